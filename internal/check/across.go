@@ -34,7 +34,7 @@ func across(checks []*checker, o *Options) {
 			continue
 		}
 		if other, taken := t.zones[string(c.z.apex)]; taken {
-			c.atPos("zone-twice", c.z.start(), "the zone "+text(c.z.apex)+" is already defined by "+other.z.file, "remove one of the two files")
+			c.atPos("zone-twice", c.z.start(), "zone "+text(c.z.apex)+" is already defined by "+other.z.file, "remove one of the two files")
 			c.refused = true
 			continue
 		}
@@ -103,7 +103,7 @@ func (t *together) parent(child *checker) {
 	}
 	k, at := p.z.resolve(child.z.apex)
 	if k != delegated {
-		child.at("not-delegated", child.z.soa, "the zone "+text(child.z.apex)+" is not delegated in "+text(p.z.apex)+" ("+p.z.file+"), so resolvers cannot find it", "add NS records to the parent zone, plus DS records if this zone is signed")
+		child.at("not-delegated", child.z.soa, "zone "+text(child.z.apex)+" is not delegated in "+text(p.z.apex)+" ("+p.z.file+"), so resolvers cannot find it", "add NS records to the parent zone, plus DS records if this zone is signed")
 		return
 	}
 	cut := p.z.find(child.z.apex)
@@ -172,7 +172,7 @@ func (t *together) sameKeys(p, child *checker, cut nameID) {
 			}
 		}
 	}
-	what := "no DNSKEY in the child zone (" + child.z.file + ") matches the delegation's DS records, so validating resolvers reject the whole zone"
+	what := "no DNSKEY in the child zone (" + child.z.file + ") matches the delegation's DS records, so validating resolvers will reject the whole zone"
 	p.at("ds-no-key", first, what, "add a DS record for a key that signs the zone, or remove the DS records")
 }
 
@@ -204,7 +204,7 @@ func (t *together) targets(c *checker) {
 			continue
 		}
 		what := map[wire.Type]pointer{wire.TypeNS: nsPointer, wire.TypeMX: mxPointer, wire.TypeSRV: srvPointer}[typ].what
-		what = "the " + what + " " + text(target) + ", in the zone " + text(other.z.apex) + " (" + other.z.file + "), "
+		what = "the " + what + " " + text(target) + " in zone " + text(other.z.apex) + " (" + other.z.file + ") "
 		switch {
 		case k == missing:
 			c.at("target-elsewhere", r, what+"does not exist", "add its address there, or correct the name")
@@ -221,15 +221,15 @@ func (t *together) addresses(c *checker) {
 	if !t.reverse {
 		return
 	}
-	said := map[netip.Addr]bool{}
+	seen := map[netip.Addr]bool{}
 	for r := range c.z.all(wire.TypePTR, wire.TypeA, wire.TypeAAAA) {
 		switch p := c.z.rec(r); {
 		case c.z.nm(p.owner).cut:
 		case p.typ == wire.TypePTR:
 			t.forward(c, r)
 		case !inReverse(c.z.apex):
-			if a, ok := netip.AddrFromSlice(c.z.data(r)); ok && !said[a] && !t.mailChecked[a] {
-				said[a] = true
+			if a, ok := netip.AddrFromSlice(c.z.data(r)); ok && !seen[a] && !t.mailChecked[a] {
+				seen[a] = true
 				t.backward(c, r, a)
 			}
 		}
@@ -251,7 +251,7 @@ func (t *together) forward(c *checker, r recID) {
 	case k == missing:
 		c.at("ptr-no-address", r, text(target)+" does not exist in "+other.z.file, "add it there with the address "+want.String()+", or correct the PTR")
 	case k.found() && !slices.Contains(other.z.hostAt(other.z.nameOf(n)), want):
-		c.at("ptr-no-address", r, text(target)+" does not have the address "+want.String()+" in "+other.z.file+", so the PTR fails forward confirmation", "add the address there, or correct the PTR")
+		c.at("ptr-no-address", r, text(target)+" does not have the address "+want.String()+" in "+other.z.file+", so forward and reverse DNS do not match", "add the address there, or correct the PTR")
 	}
 }
 

@@ -25,7 +25,7 @@ type Options struct {
 	// Origin is the initial origin of every file, in lower-case wire form. If nil, it is derived
 	// from the file name.
 	Origin []byte
-	// Names gives the zones of files that are not named after their zone.
+	// Names maps file names to zone names, for files that are not named after their zone.
 	Names zonedir.Names
 	// MaxSize limits the expanded size of one file, in octets (see zonefile.Options). Zero selects
 	// the server's default.
@@ -36,7 +36,7 @@ type Options struct {
 	NoWarnings bool
 	// Whole indicates that the files are the complete set of served zones. Dir sets it.
 	Whole bool
-	// Entries holds the names under checks: in the configuration, or nil if they are unknown.
+	// Entries is the set of entry names in the configuration's "checks" section, or nil if unknown.
 	Entries map[string]bool
 	// Rankings provides geolocation data. If it is nil, the rules that need that data are skipped.
 	Rankings *steer.Rankings
@@ -51,16 +51,16 @@ type Report struct {
 	Nodes []netip.Addr
 	// Cited maps each configuration entry referenced by use= to the addresses probed with it.
 	Cited map[string][]netip.Addr
-	// beside counts the findings outside zone files, by severity.
-	beside [2]int
+	// nonZone counts the findings outside zone files, by severity.
+	nonZone [2]int
 }
 
 // Add adds findings that do not belong to a zone file.
-func (r *Report) Add(beside []zonefile.Finding) {
-	for i := range beside {
-		r.beside[beside[i].Severity]++
+func (r *Report) Add(nonZone []zonefile.Finding) {
+	for i := range nonZone {
+		r.nonZone[nonZone[i].Severity]++
 	}
-	r.Findings = append(r.Findings, beside...)
+	r.Findings = append(r.Findings, nonZone...)
 	slices.SortStableFunc(r.Findings, byPosition)
 }
 
@@ -86,7 +86,7 @@ const maxPerRule = 1000
 
 // Errors returns the total number of errors, including those outside zone files.
 func (r *Report) Errors() (n int) {
-	n = r.beside[zonefile.Error]
+	n = r.nonZone[zonefile.Error]
 	for i := range r.Zones {
 		n += r.Zones[i].Errors
 	}
@@ -95,7 +95,7 @@ func (r *Report) Errors() (n int) {
 
 // Warnings returns the total number of warnings, including those outside zone files.
 func (r *Report) Warnings() (n int) {
-	n = r.beside[zonefile.Warning]
+	n = r.nonZone[zonefile.Warning]
 	for i := range r.Zones {
 		n += r.Zones[i].Warnings
 	}
@@ -202,7 +202,7 @@ func (c *checker) alone(b *zone.Builder) {
 	c.signatures()
 }
 
-// look applies the rules for one name and its targets.
+// look applies the rules that concern one owner name and the targets of its records.
 func (c *checker) look(n *node) {
 	if len(n.sets) == 0 {
 		return

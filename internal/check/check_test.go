@@ -20,10 +20,10 @@ import (
 
 var update = flag.Bool("update", false, "write the golden files anew")
 
-// today is when the zones in testdata are checked.
+// today returns the fixed time at which the zones in testdata are checked.
 func today() time.Time { return time.Date(2026, 11, 20, 12, 0, 0, 0, time.UTC) }
 
-// testCase is a zone file of testdata, or a directory of them.
+// testCase is a zone file or a directory of zone files in testdata.
 type testCase struct {
 	name  string
 	files []string
@@ -54,8 +54,7 @@ func testCases(t *testing.T) (cases []testCase) {
 	return cases
 }
 
-// wanted reads what the comments `; want RULE..` in files say, as file:line
-// rule.
+// wanted returns the findings expected by "; want RULE" comments, formatted as "file:line rule".
 func wanted(t *testing.T, files []string) (out []string) {
 	t.Helper()
 	for _, file := range files {
@@ -76,8 +75,8 @@ func wanted(t *testing.T, files []string) (out []string) {
 	return out
 }
 
-// Every zone in testdata gives the findings that its comments say, in the words
-// of the golden file beside it; every rule has a case that is named after it.
+// Each zone in testdata must produce the findings in its comments, worded as in its golden file.
+// Every rule must have a test case named after it.
 func TestRules(t *testing.T) {
 	met := map[string]bool{}
 	world := builtInWorld()
@@ -96,7 +95,7 @@ func TestRules(t *testing.T) {
 				fmt.Fprintf(&golden, "%s [%s]\n", f, f.Rule)
 				met[tt.name+" "+f.Rule] = true
 				if !slices.Contains(read, f.Pos.File) {
-					read = append(read, f.Pos.File) // included
+					read = append(read, f.Pos.File) // an included file
 				}
 			}
 			slices.Sort(got)
@@ -129,8 +128,8 @@ func compareGolden(t *testing.T, file, got string) {
 	}
 }
 
-// What serve would say of a file is said here too, in the same words and at the
-// same place; where serve knows no place, at a better one.
+// Every finding from serve is also reported by check, with the same wording and position. Where
+// serve has no exact position, check may supply one.
 func TestSameWordsAsServe(t *testing.T) {
 	type key struct{ place, rule string }
 	for _, tt := range testCases(t) {
@@ -153,7 +152,7 @@ func TestSameWordsAsServe(t *testing.T) {
 				}
 				found := here[key{f.Pos.String(), f.Rule}]
 				if f.Severity == zonefile.Warning {
-					found.Severity = f.Severity // see reading.found
+					found.Severity = f.Severity // see checker.addParserFinding
 				}
 				if d := gocmp.Diff(f, found); d != "" {
 					t.Errorf("%s (-serve +check):\n%s", f.Pos, d)
@@ -166,7 +165,7 @@ func TestSameWordsAsServe(t *testing.T) {
 	}
 }
 
-// The samples that users begin with are spotless.
+// The sample zones must produce no findings.
 func TestSamples(t *testing.T) {
 	report, err := Dir(filepath.Join("..", "..", "zones"), Options{Now: today()})
 	if err != nil {
@@ -187,7 +186,7 @@ func TestRuleTable(t *testing.T) {
 	}
 }
 
-// The table in the documentation is that of the rules.
+// The table in docs/check.md must match Rules.
 func TestDocumentation(t *testing.T) {
 	data, err := os.ReadFile(filepath.Join("..", "..", "docs", "check.md"))
 	if err != nil {
@@ -216,7 +215,7 @@ func TestDocumentation(t *testing.T) {
 	}
 }
 
-// write puts a zone file into a directory of its own.
+// write creates a zone file in a new temporary directory.
 func write(t testing.TB, name, text string) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), name)
@@ -234,7 +233,7 @@ func TestOptions(t *testing.T) {
 		r := Files(files, o)
 		return [2]int{r.Errors(), r.Warnings()}
 	}
-	// Both make the zone example.org, which is an error more.
+	// Both files define example.org, which adds one more error.
 	if got := count(Options{}, path, warned); got != [2]int{4, 4} {
 		t.Errorf("errors and warnings: %v", got)
 	}
@@ -251,7 +250,7 @@ func TestOptions(t *testing.T) {
 	}
 }
 
-// A file that cannot be read is a finding, like others.
+// An unreadable file is reported as an ordinary finding.
 func TestUnreadable(t *testing.T) {
 	dir := t.TempDir()
 	bad := write(t, "a..b.zone", "@ 300 SOA ns1 hostmaster 1 3600 600 604800 300\n")
@@ -272,7 +271,7 @@ func TestUnreadable(t *testing.T) {
 	}
 }
 
-// Of one rule and zone the first findings are told, and the others counted.
+// Findings beyond the limit per rule and zone are counted but not reported.
 func TestManyFindings(t *testing.T) {
 	path := write(t, "example.zone", `$TTL 300
 @ SOA ns1 hostmaster 1 3600 600 604800 300
@@ -288,7 +287,7 @@ $GENERATE 1-1500 a$ CNAME nowhere
 	}
 }
 
-// Findings come in the order of files, lines and columns.
+// Findings are sorted by file, line and column.
 func TestOrder(t *testing.T) {
 	var files []string
 	err := filepath.WalkDir("testdata", func(path string, d fs.DirEntry, err error) error {

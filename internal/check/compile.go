@@ -67,7 +67,7 @@ func placeholders(apex []byte) (soa, ns wire.RR) {
 	return wire.RR{Owner: apex, Type: wire.TypeSOA, TTL: 60, Data: make([]byte, 22)}, wire.RR{Owner: apex, Type: wire.TypeNS, TTL: 60, Data: []byte{0}}
 }
 
-// take adds the records of a name to the zone.
+// take adds a name's records to b and unlinks those that b rejects.
 func (c *checker) take(b *zone.Builder, n nameID) {
 	z := c.z
 	cut := len(z.owner(n)) > len(z.apex) && in(z.owner(n), z.apex) && z.set(n, wire.TypeNS) != 0
@@ -138,8 +138,8 @@ func (z *zoneData) settle() {
 	}
 }
 
-// catalog reports whether this is a catalog zone: it has a version and members
-// (RFC 9432 4.2 and 4.1).
+// catalog reports whether z is a catalog zone, which is recognised by its "version" and "zones"
+// names (RFC 9432 4.2 and 4.1).
 func (z *zoneData) catalog() bool {
 	_, members := z.zone.Find(slices.Concat([]byte("\x05zones"), z.apex))
 	return members && z.set(z.find(slices.Concat([]byte("\x07version"), z.apex)), wire.TypeTXT) != 0

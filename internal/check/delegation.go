@@ -23,7 +23,7 @@ func (c *checker) hidden(n *node) bool {
 		case !c.glue(n, s):
 			why := ""
 			if s.typ == wire.TypeA || s.typ == wire.TypeAAAA {
-				why = ", and no NS record points to " + text(n.owner)
+				why = " and " + text(n.owner) + " is not an NS target"
 			}
 			c.at("occluded-by-cut", s.recs[0], "this "+wire.TypeString(s.typ)+" record is never served: "+top+" is delegated"+why, "move it to the zone "+top)
 		}
@@ -41,7 +41,7 @@ func (c *checker) delegation(n *node) {
 	z := c.z
 	if ds := n.get(wire.TypeDS); ds != nil && !n.cut {
 		if len(n.owner) == len(z.apex) {
-			c.at("ds-apex", ds[0], "the DS record of a zone belongs in its parent zone and is never queried here", "move it to the parent zone (RFC 4035 2.4)")
+			c.at("ds-apex", ds[0], "a DS record at the zone apex is never queried", "move it to the parent zone (RFC 4035 2.4)")
 		} else {
 			c.at("ds-without-ns", ds[0], text(n.owner)+" has a DS record but is not delegated", "add NS records, or remove the DS record (RFC 4035 2.4)")
 		}
@@ -74,11 +74,12 @@ func (c *checker) delegate(n *node, r recID) {
 		c.plain(r, nsPointer.what)
 	case in(target, n.owner) && k == delegated && len(n.owner) > len(z.apex):
 		if !c.numeric(r, target, nsPointer.what) {
-			// RFC 9471 2.1: resolvers cannot reach the child to look up its servers.
-			c.at("glue-missing", r, "the name server "+text(target)+" is inside "+text(n.owner)+" itself and has no glue, so resolvers cannot reach it", c.dotOr(target, k, "add its address here: "+text(target)+" A ..."))
+			// RFC 9471 2.1: without glue, resolvers cannot reach the child zone to look up its
+			// servers.
+			c.at("glue-missing", r, "the name server "+text(target)+" is inside the delegated zone "+text(n.owner)+" but has no glue, so resolvers cannot reach it", c.dotOr(target, k, "add its address here: "+text(target)+" A ..."))
 		}
 	case k == delegated:
-		c.at("glue-sibling", r, "the name server "+text(target)+" is below the delegation of "+text(z.nameOf(top))+" and has no glue, so resolvers need an extra lookup, or fail if the two depend on each other", "add its address here: "+text(target)+" A ... (RFC 9471 2.2)")
+		c.at("glue-sibling", r, "the name server "+text(target)+" is below the delegation of "+text(z.nameOf(top))+" and has no glue, so resolvers need an extra lookup, or fail if the two delegations depend on each other", "add its address here: "+text(target)+" A ... (RFC 9471 2.2)")
 	default:
 		c.follow(r, target, nsPointer)
 	}
@@ -92,9 +93,9 @@ func (c *checker) nameServers() {
 	}
 	switch {
 	case len(recs) == 1:
-		c.at("ns-single", recs[0], "the zone has one name server: this is a single point of failure", "list at least two, in different locations (RFC 2182 5)")
+		c.at("ns-single", recs[0], "the zone has only one name server, which is a single point of failure", "list at least two, in different locations (RFC 2182 5)")
 	case len(recs) > 1 && c.oneAddress(recs):
-		c.at("ns-one-address", recs[1], "all name servers of the zone have the same address: this is a single point of failure", "move one of them to a different address and location (RFC 2182 5)")
+		c.at("ns-one-address", recs[1], "all of the zone's name servers share one address, which is a single point of failure", "move one of them to a different address and location (RFC 2182 5)")
 	}
 }
 

@@ -36,7 +36,7 @@ func (t *together) confirm(c *checker, r recID, a netip.Addr, name []byte) {
 	reverse := reverseOf(a)
 	other, k, n := t.resolve(reverse)
 	if other == nil || !inReverse(other.z.apex) || k != missing && (!k.found() || n.HasCNAME()) {
-		return // unknown, or delegated elsewhere (RFC 2317)
+		return // the reverse zone is not in this run, or the name is delegated (RFC 2317)
 	}
 	t.mailChecked[a] = true
 	what := "mail from " + text(name) + " will often be rejected: its address " + a.String()
@@ -62,7 +62,8 @@ func (t *together) confirm(c *checker, r recID, a netip.Addr, name []byte) {
 	}
 }
 
-// resolvesTo reports whether name resolves to a. It assumes so if the lookup leaves the checked zones.
+// resolvesTo reports whether name resolves to the address a. It also returns true if the lookup
+// leaves the checked zones, since the result is then unknown.
 func (t *together) resolvesTo(name []byte, a netip.Addr) bool {
 	for range 8 { // resolvers follow at least this many aliases
 		c, k, n := t.resolve(name)
@@ -94,7 +95,7 @@ func looksDynamic(name []byte, a netip.Addr) bool {
 		return true
 	}
 	for range 2 {
-		// Match separated octets, or concatenated ones of three digits each.
+		// Match the octets either with separators or zero-padded and run together.
 		numbers := fmt.Sprintf(`(^|\D)0{0,2}%d\D+0{0,2}%d\D+0{0,2}%d\D+0{0,2}%d(\D|$)|%03[1]d%03[2]d%03[3]d%03[4]d`, b[0], b[1], b[2], b[3])
 		if found, _ := regexp.MatchString(numbers, host); found {
 			return true

@@ -143,7 +143,7 @@ func (z *zoneData) add(rr *wire.RR, pos zonefile.Pos) error {
 
 func clamp32(n int) uint32 { return uint32(min(n, math.MaxUint32)) }
 
-// enlist appends a record to the list of its name.
+// enlist appends r to the linked list of records owned by n.
 func (z *zoneData) enlist(n nameID, r recID) {
 	p := z.nm(n)
 	if p.last == 0 {

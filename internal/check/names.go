@@ -52,7 +52,7 @@ func isHostName(name []byte) bool {
 	return true
 }
 
-// exemptOwner reports whether owner is exempt from host name rules because it belongs to Active
+// exemptOwner reports whether owner is exempt from hostname rules because it belongs to Active
 // Directory's global catalog or SPF's exists: mechanism.
 func exemptOwner(owner []byte) bool {
 	if wire.EqualFold(labelAt(owner, 0), []byte("gc")) && wire.EqualFold(labelAt(owner, 1), []byte("_msdcs")) {
@@ -70,7 +70,7 @@ func exemptOwner(owner []byte) bool {
 // (RFC 4592 2.1.1).
 func isWildcard(name []byte) bool { return bytes.HasPrefix(name, []byte{1, '*'}) }
 
-// hostNames checks owners that must be host names.
+// hostNames checks owners that must be hostnames.
 func (c *checker) hostNames(n *node) {
 	owner := n.owner
 	if isWildcard(owner) {
@@ -81,17 +81,17 @@ func (c *checker) hostNames(n *node) {
 	}
 	for _, t := range []wire.Type{wire.TypeA, wire.TypeAAAA, wire.TypeMX} {
 		if recs := n.get(t); recs != nil {
-			c.at("host-name", recs[0], "the owner of this "+wire.TypeString(t)+" record, "+text(n.owner)+", is not a host name", "use only letters, digits and interior hyphens (RFC 1123 2.1): some programs reject other characters")
+			c.at("host-name", recs[0], "the owner of this "+wire.TypeString(t)+" record, "+text(n.owner)+", is not a valid hostname", "use only letters, digits and interior hyphens (RFC 1123 2.1): some programs reject other characters")
 			return
 		}
 	}
 }
 
-// ownerName checks the owner for a missing final dot and for wildcard mistakes.
+// ownerName checks the owner for a missing trailing dot and for wildcard mistakes.
 func (c *checker) ownerName(n *node) {
 	rel := n.owner[:len(n.owner)-len(c.z.apex)]
 	if c.repeats(n.owner) {
-		c.at("final-dot", n.recs[0], "the owner "+text(n.owner)+" ends in the zone's name twice", "add a final dot, or omit the zone name")
+		c.at("final-dot", n.recs[0], "the owner "+text(n.owner)+" contains the zone name twice", "add a trailing dot, or omit the zone name")
 		return
 	}
 	if n.get(wire.TypeNSEC3) != nil {
@@ -99,7 +99,7 @@ func (c *checker) ownerName(n *node) {
 	}
 	for i, l := range labels(rel) {
 		if bytes.IndexByte(l, '*') >= 0 && (i > 0 || len(l) > 1) {
-			c.at("wildcard-shape", n.recs[0], "an asterisk in "+text(n.owner)+" is not a wildcard", "use a single asterisk as the first label (RFC 4592 2.1.1)")
+			c.at("wildcard-shape", n.recs[0], "the asterisk in "+text(n.owner)+" is treated as a literal character, not a wildcard", "use a single asterisk as the first label (RFC 4592 2.1.1)")
 			break
 		}
 	}
@@ -107,15 +107,15 @@ func (c *checker) ownerName(n *node) {
 		return
 	}
 	if recs := n.get(wire.TypeNS); recs != nil {
-		c.at("wildcard-ns", recs[0], "a wildcard cannot delegate: NS at a wildcard is undefined", "add NS records for each name (RFC 4592 4.2)")
+		c.at("wildcard-ns", recs[0], "wildcard NS records have undefined behaviour", "add NS records for each name (RFC 4592 4.2)")
 	}
 	if recs := n.get(wire.TypeDNAME); recs != nil {
-		c.at("wildcard-dname", recs[0], "a DNAME at a wildcard is handled inconsistently by resolvers", "add a DNAME record for each name (RFC 6672 3.3)")
+		c.at("wildcard-dname", recs[0], "resolvers handle wildcard DNAME records inconsistently", "add a DNAME record for each name (RFC 6672 3.3)")
 	}
 }
 
 // repeats reports whether a name ends in the zone's name twice, as it does when
-// a final dot is missing.
+// a trailing dot is missing.
 func (c *checker) repeats(name []byte) bool {
 	apex := c.z.apex
 	if wire.Labels(apex) < 2 || len(name) < 2*len(apex)-1 || !in(name, apex) {
@@ -124,7 +124,7 @@ func (c *checker) repeats(name []byte) bool {
 	return in(append(bytes.Clone(name[:len(name)-len(apex)]), 0), apex)
 }
 
-// intendedName returns the intended name if target appears to be missing its final dot. k is the
+// intendedName returns the intended name if target appears to be missing its trailing dot. k is the
 // result of looking up target.
 func (c *checker) intendedName(target []byte, k kind) (meant []byte, ok bool) {
 	apex := c.z.apex
@@ -150,17 +150,17 @@ func topLevel(label []byte) bool {
 	return false
 }
 
-// dotOr suggests adding a final dot if target appears to be missing one. Otherwise it returns
+// dotOr suggests adding a trailing dot if target appears to be missing one. Otherwise it returns
 // remedy.
 func (c *checker) dotOr(target []byte, k kind, remedy string) string {
 	if meant, ok := c.intendedName(target, k); ok {
-		return "use " + text(meant) + " with its final dot"
+		return "use " + text(meant) + " (with the trailing dot)"
 	}
 	return remedy
 }
 
 // looksLikeAddress reports whether name is really an IPv4 or IPv6 address, written with or without
-// a final dot.
+// a trailing dot.
 func looksLikeAddress(name, apex []byte) bool {
 	if hasOctet(name, ':') {
 		return true

@@ -15,7 +15,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// randomLine is a record of a small world, in which many things meet.
+// randomLine generates a record from a small set of names, so that records often interact.
 func randomLine(t *rapid.T) string {
 	label := rapid.SampledFrom([]string{"a", "b", "*", "ns1", "x_y", "1", "_tcp", "example", "_25", `\200\255`, `A\.\000`})
 	name := func(what string) string {
@@ -46,8 +46,8 @@ func randomZone(t *rapid.T, what string) string {
 	return text
 }
 
-// Whatever files say: what serve refuses has an error, everything that serve
-// says of a line is said, and zones can be checked beside each other.
+// For any zone files, check reports an error if serve would refuse one, reproduces serve's findings
+// for each line, and can check the zones together.
 func TestRandomZones(t *testing.T) {
 	dir := t.TempDir()
 	rapid.Check(t, func(t *rapid.T) {
@@ -82,7 +82,7 @@ func TestRandomZones(t *testing.T) {
 	})
 }
 
-// What names come to here is what they come to in the zone that is served.
+// The checker must resolve names the same way as the served zone.
 func TestResolveAsServed(t *testing.T) {
 	dir := t.TempDir()
 	rapid.Check(t, func(t *rapid.T) {
@@ -112,7 +112,7 @@ func TestResolveAsServed(t *testing.T) {
 	})
 }
 
-// kindOf is what a zone that is served makes of a name.
+// kindOf returns the result of looking up name in a served zone.
 func kindOf(z *zone.Zone, name *wire.Name) kind {
 	m := z.Lookup(name)
 	switch m.Kind {

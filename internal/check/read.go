@@ -53,7 +53,7 @@ func (c *checker) read(path string) {
 	case full != nil:
 		c.fail("zone-too-large", full.Error(), "split it into delegated subzones")
 	case err != nil:
-		c.fail("unreadable", reason(err), "fix it and check again")
+		c.fail("unreadable", reason(err), "make sure the file is readable and try again")
 	}
 	c.refused = c.refused || c.stats.Errors > 0
 }
@@ -85,8 +85,9 @@ func include(root *os.Root, dir, name string) (io.ReadCloser, error) {
 	return f, nil
 }
 
-// addParserFinding adds a finding from the parser. Ineffective steering is only a warning in serve, since
-// the zone can still be served, but it is an error here because the author meant to steer.
+// addParserFinding adds a finding from the parser. Misplaced or truncated steering records are
+// promoted to errors: serve only warns because it can still serve the zone, but the steering will
+// not work as intended.
 func (c *checker) addParserFinding(f zonefile.Finding) {
 	last := len(c.z.records)
 	if f.Rule == steer.RuleMisplaced || f.Rule == zonefile.RuleCut && c.places.Knows(c.z.owner(c.z.rec(recID(last)).owner)) {

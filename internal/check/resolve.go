@@ -73,7 +73,7 @@ func empty(n zone.Node) bool {
 	return !it.Next()
 }
 
-// lookup is a case-insensitive find.
+// lookup is like find, but ignores case.
 func (z *zoneData) lookup(text []byte) nameID {
 	var lower [wire.MaxName]byte
 	return z.find(wire.AppendLower(lower[:0], text))

@@ -31,7 +31,7 @@ func (c *checker) reverse(n *node) {
 	}
 	for _, t := range []wire.Type{wire.TypeA, wire.TypeAAAA} {
 		if recs := n.get(t); recs != nil && !n.nsTarget {
-			c.at("address-reverse", recs[0], "unexpected "+wire.TypeString(t)+" record in the reverse tree, at "+text(n.owner), "move it to the forward zone, or use a PTR record")
+			c.at("address-reverse", recs[0], "unexpected "+wire.TypeString(t)+" record in a reverse zone at "+text(n.owner), "move it to the forward zone, or use a PTR record")
 		}
 	}
 	if ptr == nil || hasUnderscore(n.owner) || len(n.owner) == len(c.z.apex) || isWildcard(n.owner) {
@@ -62,7 +62,7 @@ func hasUnderscore(name []byte) bool {
 // reverseNameError explains why owner is not a valid reverse name. It returns "" for valid names,
 // including RFC 2317 forms.
 func reverseNameError(owner []byte) string {
-	top := wire.Labels(owner) - 2 // where in-addr.arpa or ip6.arpa begins
+	top := wire.Labels(owner) - 2 // index of the "in-addr" or "ip6" label
 	six := in(owner, []byte(ip6Arpa))
 	for i, l := range labels(owner) {
 		switch {
@@ -71,10 +71,10 @@ func reverseNameError(owner []byte) string {
 			return "the label " + zonefileQuote(string(l)) + " is not a hexadecimal digit"
 		case six:
 		case !isNumber(l):
-			return "" // RFC 2317 4: such a label may have any form
+			return "" // RFC 2317 4: classless delegation labels may have any form
 		default:
 			if n, err := strconv.ParseUint(string(l), 10, 8); err != nil || len(l) > len(strconv.Itoa(int(n))) {
-				return "the label " + zonefileQuote(string(l)) + " is not an octet"
+				return "the label " + zonefileQuote(string(l)) + " is not a valid IPv4 octet"
 			}
 		}
 	}
@@ -90,7 +90,7 @@ func reverseNameError(owner []byte) string {
 // addressOf returns the address encoded in a reverse name.
 func addressOf(owner []byte) (a netip.Addr, ok bool) {
 	labels := strings.Split(text(lowered(owner)), ".")
-	slices.Reverse(labels) // "", "arpa", "in-addr" or "ip6"
+	slices.Reverse(labels) // now starts with "", "arpa" and either "in-addr" or "ip6"
 	switch len(labels) {
 	case 3 + 4:
 		a, _ = netip.ParseAddr(strings.Join(labels[3:], "."))

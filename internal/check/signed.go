@@ -57,13 +57,13 @@ func (c *checker) signatures() {
 		c.cur.load(c.z, nameID(i+1))
 		s.name(&c.cur)
 	}
-	const again = "re-sign the zone"
-	c.reportTally(&s.expired, "%d signature%s expired, the earliest on "+stamp(s.expired.when)+": validating resolvers reject the covered records", again)
-	c.reportTally(&s.expires, "%d signature%s will expire within three days, the earliest on "+stamp(s.expires.when), again+" before then")
-	c.reportTally(&s.future, "%d signature%s not valid yet, the earliest starting on "+stamp(s.future.when), "check the clock of the signing machine")
-	c.reportTally(&s.foreign, "%d signature%s made by a key that has no DNSKEY at the apex", again+", or add the DNSKEY")
-	c.reportTally(&s.bare, "%d unsigned RRset%s in a signed zone: records were added after signing", again)
-	c.reportTally(&s.orphan, "%d signature%s for RRsets that do not exist: records were removed after signing", again)
+	const remedy = "re-sign the zone"
+	c.reportTally(&s.expired, "%d signature%s expired, the earliest on "+stamp(s.expired.when)+": validating resolvers reject the covered records", remedy)
+	c.reportTally(&s.expires, "%d signature%s will expire within three days, the earliest on "+stamp(s.expires.when), remedy+" before then")
+	c.reportTally(&s.future, "%d signature%s not valid yet, the earliest starting on "+stamp(s.future.when), "check the clock on the signing machine")
+	c.reportTally(&s.foreign, "%d signature%s made by a key that has no DNSKEY at the apex", remedy+", or add the DNSKEY")
+	c.reportTally(&s.bare, "%d unsigned RRset%s in a signed zone: records were added after signing", remedy)
+	c.reportTally(&s.orphan, "%d signature%s for RRsets that do not exist: records were removed after signing", remedy)
 	c.nsecs()
 	c.nsec3s()
 }
@@ -170,7 +170,7 @@ func (c *checker) nsecs() {
 		return
 	}
 	if without != 0 {
-		c.at("nsec-chain", without, "the name "+text(z.owner(z.rec(without).owner))+" has no NSEC record, unlike the other names", "re-sign the zone")
+		c.at("nsec-chain", without, "the name "+text(z.owner(z.rec(without).owner))+" is missing from the NSEC chain", "re-sign the zone")
 	}
 	c.walk(wire.TypeNSEC, z.find(z.apex), total, func(r recID) nameID { return z.lookup(z.data(r)[:wire.NameLen(z.data(r))]) })
 }
@@ -214,7 +214,7 @@ func nextHash(data []byte) []byte {
 // walk checks that a chain returns to its start after exactly total records.
 func (c *checker) walk(t wire.Type, from nameID, total int, next func(recID) nameID) {
 	z := c.z
-	const again = "re-sign the zone"
+	const remedy = "re-sign the zone"
 	steps := 0
 	for at := from; ; {
 		r := z.set(at, t)
@@ -225,12 +225,12 @@ func (c *checker) walk(t wire.Type, from nameID, total int, next func(recID) nam
 		to := next(r)
 		switch {
 		case z.set(to, t) == 0:
-			c.at("nsec-chain", r, "the "+wire.TypeString(t)+" chain is broken: the next name has no record of this type", again)
+			c.at("nsec-chain", r, "the "+wire.TypeString(t)+" chain is broken: the next name has no record of this type", remedy)
 			return
 		case to == from && steps == total:
 			return
 		case to == from || steps > total:
-			c.at("nsec-chain", r, fmt.Sprintf("the %s chain ends here after %d of %d records", wire.TypeString(t), min(steps, total), total), again)
+			c.at("nsec-chain", r, fmt.Sprintf("the %s chain ends here after %d of %d records", wire.TypeString(t), min(steps, total), total), remedy)
 			return
 		}
 		at = to
@@ -249,7 +249,7 @@ func (c *checker) bitmap(n nameID, r recID) {
 		}
 	}
 	if !maps.Equal(listed, has) {
-		c.at("nsec-types", r, "the NSEC record does not list the types that "+text(z.owner(n))+" has", "re-sign the zone")
+		c.at("nsec-types", r, "the NSEC type bitmap does not match the records at "+text(z.owner(n)), "re-sign the zone")
 	}
 }
 

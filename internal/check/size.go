@@ -35,11 +35,11 @@ func (c *checker) sizes(n *node) {
 		if size <= udpSize {
 			continue
 		}
-		what := fmt.Sprintf("an answer with the %d %s records of %s takes %d octets", len(s.recs), wire.TypeString(s.typ), text(n.owner), size)
+		what := fmt.Sprintf("a response with all %d %s records for %s is %d octets", len(s.recs), wire.TypeString(s.typ), text(n.owner), size)
 		if size > messageSize {
-			c.at("answer-impossible", s.recs[0], what+", more than the maximum message size (65535)", "spread the records over several names")
+			c.at("answer-impossible", s.recs[0], what+", which exceeds the maximum message size (65535)", "spread the records over several names")
 		} else {
-			c.at("answer-large", s.recs[0], what+", more than the 1232 that fit over UDP: it is truncated and retried over TCP", "remove unneeded records, or make sure TCP works")
+			c.at("answer-large", s.recs[0], what+", which exceeds the UDP limit (1232) and forces a retry over TCP", "remove unneeded records, or make sure TCP works")
 		}
 	}
 }
@@ -94,6 +94,6 @@ func (c *checker) referral(n *node) {
 		}
 	}
 	if size > udpSize && len(recs) > 0 {
-		c.at("referral-large", recs[0], fmt.Sprintf("a referral to %s takes %d octets with its required glue, more than the 1232 that fit over UDP: it is truncated and retried over TCP", text(n.owner), size), "use fewer name servers, or ones outside the delegated zone")
+		c.at("referral-large", recs[0], fmt.Sprintf("a referral to %s is %d octets including required glue, which exceeds the UDP limit (1232) and forces a retry over TCP", text(n.owner), size), "use fewer name servers, or ones outside the delegated zone")
 	}
 }

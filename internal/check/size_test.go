@@ -15,7 +15,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// The size that is told of an answer is what another encoder makes of it.
+// The reported response size must match that of an independent encoder.
 func TestCompressedSize(t *testing.T) {
 	dir := t.TempDir()
 	rapid.Check(t, func(t *rapid.T) {
@@ -56,7 +56,7 @@ func TestCompressedSize(t *testing.T) {
 	})
 }
 
-// A reverse name is that of its address and of no other, as miekg/dns makes it.
+// Reverse names must round-trip to their addresses and agree with miekg/dns.
 func TestReverseNames(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		size := rapid.SampledFrom([]int{4, 16}).Draw(t, "size")
@@ -66,7 +66,7 @@ func TestReverseNames(t *testing.T) {
 		}
 		name := reverseOf(a)
 		want, err := dns.ReverseAddr(a.String())
-		// It takes ::ffff:192.0.2.1 for an IPv4 address.
+		// miekg/dns treats ::ffff:192.0.2.1 as an IPv4 address.
 		if (err != nil || text(name) != want) && !a.Is4In6() {
 			t.Errorf("%s: %s, want %s, %v", a, text(name), want, err)
 		}

@@ -15,14 +15,14 @@ import (
 
 // steering is the result of compiling a zone's steering records.
 type steering struct {
-	// lost is set if some input is unreadable, so names that appear to be missing may exist.
-	lost bool
-	// rules is set if the zone has policies. with lists the apexes of the zones they import from,
-	// and takes lists the absolute imported names.
-	rules bool
-	with  []string
-	takes []string
-	cited map[string][]netip.Addr
+	// incomplete is set if some input is unreadable, so names that appear to be missing may exist.
+	incomplete bool
+	// hasPolicies is set if the zone has policies. with lists the apexes of the zones they import
+	// from, and imports lists the absolute imported names.
+	hasPolicies bool
+	with        []string
+	imports     []string
+	cited       map[string][]netip.Addr
 	// unused lists declarations that this zone does not use. They are reported only if no other
 	// zone uses them either.
 	unused []steer.Problem
@@ -52,7 +52,7 @@ func (t *together) steer(checks []*checker, o *Options) {
 
 // compileSteering compiles one zone's steering records.
 func (c *checker) compileSteering(t *together, o *Options) {
-	s := steering{lost: c.broken}
+	s := steering{incomplete: c.broken}
 	program, problems := steer.Compile(c.zone, steer.Options{
 		Rankings: o.Rankings, Advise: true,
 		With: func(apex []byte) *zone.Zone { return t.with(c, &s, apex, o) },
@@ -62,7 +62,7 @@ func (c *checker) compileSteering(t *together, o *Options) {
 		switch {
 		case p.Rule == steer.RuleUnused:
 			s.unused = append(s.unused, *p)
-		case !s.lost || aboutText(p.Rule):
+		case !s.incomplete || aboutText(p.Rule):
 			c.steered(p)
 		}
 	}
@@ -83,8 +83,8 @@ func (c *checker) entries(p *steer.Program, known map[string]bool) {
 		}
 		owner := slices.Concat([]byte{byte(len(k.Name))}, []byte(k.Name), []byte("\x06_check"), c.z.apex)
 		f := c.places.Finding(&steer.Problem{
-			Owner: owner, Text: "use=" + k.Use + ": the configuration has no such entry under checks:, so nothing is probed",
-			Remedy: "add it, or correct use=",
+			Owner: owner, Text: "use=" + k.Use + ": no such entry in the \"checks\" section of the configuration, so nothing is probed",
+			Remedy: "add the entry, or correct the name",
 		})
 		c.atPos("steer-entry", f.Pos, f.Message, f.Remedy)
 	}
@@ -97,10 +97,10 @@ func (t *together) with(c *checker, s *steering, apex []byte, o *Options) *zone.
 	case other == nil && o.Whole:
 		return nil // the compiler reports this as an error
 	case other == nil:
-		s.lost = true
+		s.incomplete = true
 		c.at("steer-without", c.z.soa, "steering uses names from "+text(apex)+" (with=), which is not among the checked zones", "specify that zone's file as well")
 	case other.zone == nil || other.broken:
-		s.lost = s.lost || other.broken
+		s.incomplete = s.incomplete || other.broken
 	default:
 		return other.zone
 	}
@@ -118,7 +118,7 @@ func blankZone() *zone.Zone {
 	return z
 }
 
-// aboutText reports whether a rule depends on only one record.
+// aboutText reports whether a rule checks only the text of a single steering record.
 func aboutText(id string) bool {
 	r, _ := ruleOf(id)
 	return r.Subject == steeringText
@@ -165,7 +165,7 @@ func (c *checker) ownRecord(p *steer.Problem) recID {
 
 // note records the zone's probe targets and the names it uses from other zones.
 func (s *steering) note(p *steer.Program) {
-	s.rules, s.cited = len(p.Rules()) > 0, p.Cited()
+	s.hasPolicies, s.cited = len(p.Rules()) > 0, p.Cited()
 	for _, t := range p.Targets {
 		if t.Own {
 			s.nodes = append(s.nodes, t.Addr)
@@ -178,43 +178,43 @@ func (s *steering) note(p *steer.Program) {
 		return
 	}
 	for i := range p.Sites {
-		s.takes = append(s.takes, p.Sites[i].Name+"._site."+p.Sites[i].Zone)
+		s.imports = append(s.imports, p.Sites[i].Name+"._site."+p.Sites[i].Zone)
 	}
 	for i := range p.Nodes {
-		s.takes = append(s.takes, p.Nodes[i].Name+"._node."+p.Nodes[i].Zone)
+		s.imports = append(s.imports, p.Nodes[i].Name+"._node."+p.Nodes[i].Zone)
 	}
 	for i := range p.Checks {
-		s.takes = append(s.takes, p.Checks[i].Name+"._check."+p.Checks[i].Zone)
+		s.imports = append(s.imports, p.Checks[i].Name+"._check."+p.Checks[i].Zone)
 	}
 }
 
 // unused reports declarations that no zone uses. A zone without policies is skipped unless a
 // checked zone imports from it, because its users may not be part of this run.
 func (t *together) unused(checks []*checker) {
-	taken, lent := map[string]bool{}, map[string]bool{}
+	imported, importedFrom := map[string]bool{}, map[string]bool{}
 	for _, c := range checks {
-		for _, name := range c.steering.takes {
-			taken[name] = true
+		for _, name := range c.steering.imports {
+			imported[name] = true
 		}
 		for _, zone := range c.steering.with {
-			lent[zone] = true
+			importedFrom[zone] = true
 		}
 	}
 	for _, c := range checks {
 		s := &c.steering
-		if s.lost || !s.rules && !lent[text(c.z.apex)] {
+		if s.incomplete || !s.hasPolicies && !importedFrom[text(c.z.apex)] {
 			continue
 		}
 		for i := range s.unused {
-			if !taken[plainName(s.unused[i].Owner)] {
+			if !imported[plainName(s.unused[i].Owner)] {
 				c.steered(&s.unused[i])
 			}
 		}
 	}
 }
 
-// plainName formats a declaration's name like note does: the raw first label, then the rest in
-// presentation form.
+// plainName formats a declaration's name to match steering.imports: the raw first label, then the
+// rest in presentation form.
 func plainName(owner []byte) string {
 	n := 1 + int(owner[0])
 	return string(owner[1:n]) + "." + text(owner[n:])
@@ -225,7 +225,7 @@ func (c *checker) bounded(p *steer.Program) {
 	if c.counts["answer-large"] == 0 {
 		return
 	}
-	few := map[zonefile.Pos]bool{}
+	fitsUDP := map[zonefile.Pos]bool{}
 	for _, r := range p.Rules() {
 		n := c.z.find(append(slices.Clone(r.Owner), c.z.apex...))
 		for _, t := range [...]wire.Type{wire.TypeA, wire.TypeAAAA} {
@@ -234,11 +234,11 @@ func (c *checker) bounded(p *steer.Program) {
 				continue
 			}
 			size := headerSize + len(c.z.owner(n)) + r.Spec.Answers*(recordSize+int(c.z.rec(rec).length))
-			few[c.z.pos(rec)] = size <= udpSize
+			fitsUDP[c.z.pos(rec)] = size <= udpSize
 		}
 	}
 	c.found = slices.DeleteFunc(c.found, func(f zonefile.Finding) bool {
-		return f.Rule == "answer-large" && few[f.Pos]
+		return f.Rule == "answer-large" && fitsUDP[f.Pos]
 	})
 }
 

@@ -18,7 +18,7 @@ import (
 	"geodns/internal/zonefile"
 )
 
-// builtInWorld is the geography that there is without a configuration.
+// builtInWorld returns rankings based on the built-in geolocation data.
 func builtInWorld() *steer.Rankings {
 	return steer.NewRankings(func() *geo.Table {
 		t, err := geo.Load(geo.Options{BuiltIn: builtin.World, Centre: country.Centre, Locate: towns.Locate, Continent: country.Continent})
@@ -29,7 +29,7 @@ func builtInWorld() *steer.Rankings {
 	})
 }
 
-// accept adds what serve says of the steering of a zone that is served alone.
+// accept adds the steering findings that serve would report if this were its only zone.
 func accept(r *zonedir.Result) {
 	if r.Zone == nil {
 		return
@@ -53,7 +53,7 @@ ns2 A 198.51.100.53
 www A 192.0.2.10
 `
 
-// rulesIn are the rules of the findings in zones, by name, in their order.
+// rulesIn checks the zones and returns the rule IDs of the findings, in order.
 func rulesIn(t *testing.T, zones map[string]string, o Options) string {
 	t.Helper()
 	dir := t.TempDir()
@@ -73,8 +73,8 @@ func rulesIn(t *testing.T, zones map[string]string, o Options) string {
 	return strings.Join(list, " ")
 }
 
-// What can't be read hides what seems to be missing, in the zone itself and in
-// those that take names from it.
+// Unreadable input suppresses findings about missing names, both in the zone itself and in zones
+// that import from it.
 func TestUnreadableHides(t *testing.T) {
 	const policy = "www._steer TXT \"v=steer1; policy=nearest; with=infra.example; floor=0\"\n"
 	with := strings.Replace(policy, "; floor=0", "; check=web; default=lon", 1)
@@ -100,8 +100,8 @@ func TestUnreadableHides(t *testing.T) {
 	}
 }
 
-// Zones without policies declare for others, and are left alone unless these
-// are here and name them.
+// A zone without policies holds declarations for other zones. Its unused declarations are reported
+// only if a checked zone imports from it.
 func TestUnused(t *testing.T) {
 	const infra = "lon._site TXT \"v=site1; net=192.0.2.0/24\"\nold._site TXT \"v=site1; net=203.0.113.0/24\"\n"
 	const user = "www._steer TXT \"v=steer1; with=infra.test\"\n"
@@ -120,7 +120,7 @@ func TestUnused(t *testing.T) {
 	}
 }
 
-// Every kind of problem that steering has is a rule of the table.
+// Every steering rule must appear in the rule table.
 func TestSteeringRules(t *testing.T) {
 	kinds := 0
 	for _, dir := range []string{"../steer/rules.go", "../steer/record/types.go"} {

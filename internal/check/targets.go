@@ -35,7 +35,7 @@ func (c *checker) targets(n *node) {
 			c.nullAlone(s, "mx-null", "a null MX declares that the name accepts no mail, but there is another MX", "remove one of the two (RFC 7505 3)")
 		case wire.TypeSRV:
 			c.pointers(s, srvPointer)
-			c.nullAlone(s, "srv-null", "an SRV with the target . declares the service unavailable, but there is another SRV", "remove one of the two (RFC 2782)")
+			c.nullAlone(s, "srv-null", "an SRV with the target \".\" declares the service unavailable, but there is another SRV", "remove one of the two (RFC 2782)")
 		case wire.TypePTR:
 			for _, r := range s.recs {
 				c.plain(r, "PTR target")
@@ -94,7 +94,7 @@ func (c *checker) plain(r recID, what string) {
 	}
 	k, _ := c.z.resolve(target)
 	if meant, ok := c.intendedName(target, k); ok {
-		c.at("final-dot", r, "the "+what+" "+text(target)+" may be missing its final dot", "use "+text(meant)+" if you meant that name")
+		c.at("final-dot", r, "the "+what+" "+text(target)+" may be missing its trailing dot", "use "+text(meant)+" if you meant that name")
 		return
 	}
 	c.hostTarget(r, target, what)
@@ -109,7 +109,7 @@ func (c *checker) numeric(r recID, target []byte, what string) bool {
 	return true
 }
 
-// hostTarget checks that a target is a valid host name.
+// hostTarget checks that a target is a valid hostname.
 func (c *checker) hostTarget(r recID, target []byte, what string) {
 	p := c.z.rec(r)
 	good := isHostName(target) && !(isRoot(target) && p.typ == wire.TypeNS)
@@ -123,7 +123,7 @@ func (c *checker) hostTarget(r recID, target []byte, what string) {
 	if good {
 		return
 	}
-	c.at("target-name", r, "the "+what+" "+text(target)+" is not a host name", "use only letters, digits and interior hyphens (RFC 1123 2.1)")
+	c.at("target-name", r, "the "+what+" "+text(target)+" is not a valid hostname", "use only letters, digits and interior hyphens (RFC 1123 2.1)")
 }
 
 // maxAliases is the longest CNAME chain that most resolvers follow.
@@ -166,17 +166,17 @@ func (c *checker) alias(n *node, r recID) {
 			break
 		}
 		if same(z.nameOf(next), n.owner) {
-			c.at("cname-loop", r, "the CNAME points back to itself"+after(steps), "point it to a name with data")
+			c.at("cname-loop", r, "the CNAME points back to itself"+after(steps), "point it to a name outside the loop")
 			return
 		}
 		if steps == manyAliases {
-			c.at("cname-chain", r, fmt.Sprintf("the CNAME begins a chain of %d CNAMEs, or one that loops", steps), "point it directly to the final name")
+			c.at("cname-chain", r, fmt.Sprintf("the CNAME chain loops or is at least %d records long", steps), "point it directly to the final name")
 			return
 		}
 		at = alias(next)
 	}
 	if steps > maxAliases {
-		c.at("cname-chain", r, fmt.Sprintf("the CNAME begins a chain of %d CNAMEs, and resolvers give up on long ones", steps), "point it directly to the final name")
+		c.at("cname-chain", r, fmt.Sprintf("the CNAME chain is %d records long, so resolvers may give up", steps), "point it directly to the final name")
 		return
 	}
 	if c.repeats(target) {
@@ -188,7 +188,7 @@ func after(steps int) string {
 	if steps == 1 {
 		return ""
 	}
-	return fmt.Sprintf(" after %d steps", steps)
+	return fmt.Sprintf(" after %d hops", steps)
 }
 
 // dangling reports a CNAME whose target is in this zone but has no data.
@@ -197,7 +197,7 @@ func (c *checker) dangling(r recID, target []byte, k kind, n zone.Node) bool {
 	case k == missing:
 		c.at("cname-dangling", r, "the CNAME points to "+text(target)+", which does not exist", c.dotOr(target, k, "add that name, or remove the CNAME"))
 	case k == exists && empty(n):
-		c.at("cname-dangling", r, "the CNAME points to "+text(target)+", which has no data, only names below it", c.dotOr(target, k, "add the data, or remove the CNAME"))
+		c.at("cname-dangling", r, "the CNAME points to "+text(target)+", which has subdomains but no records", c.dotOr(target, k, "add records to that name, or remove the CNAME"))
 	default:
 		return false
 	}

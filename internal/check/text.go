@@ -33,7 +33,7 @@ func (c *checker) texts(n *node) {
 		}
 		if isDMARC && bytes.HasPrefix(t, []byte("v=DMARC1")) {
 			if dmarc++; dmarc == 2 {
-				c.at("dmarc-twice", r, text(n.owner)+" has a second DMARC policy, so both are ignored", "keep one (RFC 7489 6.6.3)")
+				c.at("dmarc-twice", r, text(n.owner)+" has a second DMARC policy, so both are ignored", "remove one of them (RFC 7489 6.6.3)")
 			}
 		}
 		if isDKIM {
@@ -54,22 +54,22 @@ func (c *checker) dkim(r recID, record string) {
 	if !ok && tags["v"] != "DKIM1" || key == "" && ok {
 		return // not a DKIM record, or a revoked key
 	}
-	damage := keyDefect(tags["k"], key)
-	if damage == "" {
+	defect := keyDefect(tags["k"], key)
+	if defect == "" {
 		return
 	}
-	c.at("dkim-key", r, "the DKIM key is malformed: "+damage, "publish the whole key again; split a long value into strings of at most 255 octets, in order")
+	c.at("dkim-key", r, "the DKIM key is malformed: "+defect, "publish the whole key again; split a long value into strings of at most 255 octets, in order")
 }
 
 // keyDefect describes the defect in a public key. It returns "" if the key is valid or of an
 // unknown type.
 func keyDefect(kind, key string) string {
 	if key == "" {
-		return "it has no p="
+		return "the p= tag is missing"
 	}
 	raw, err := base64.StdEncoding.DecodeString(key)
 	if err != nil {
-		return "p= is not valid base64"
+		return "the p= value is not valid base64"
 	}
 	switch kind {
 	case "", "rsa":
@@ -79,11 +79,11 @@ func keyDefect(kind, key string) string {
 		}
 		// RFC 6376 3.6.1 specifies RSAPublicKey, although PKIX is used in practice.
 		if _, err = x509.ParsePKCS1PublicKey(raw); err != nil {
-			return "p= is not a complete RSA key"
+			return "the p= value is not a complete RSA key"
 		}
 	case "ed25519": // RFC 8463
 		if len(raw) != ed25519.PublicKeySize {
-			return fmt.Sprintf("p= has %d octets, but an Ed25519 key has %d", len(raw), ed25519.PublicKeySize)
+			return fmt.Sprintf("the p= value is %d octets long, but an Ed25519 key must be %d", len(raw), ed25519.PublicKeySize)
 		}
 	}
 	return ""

@@ -14,9 +14,9 @@ func ParseListen(s string) (netip.AddrPort, error) {
 	return parseAddress(s, 53)
 }
 
-// parseAddress parses IP:PORT. usual is the port to suggest in error messages.
-func parseAddress(s string, usual uint16) (netip.AddrPort, error) {
-	host, port, err := splitAddress(s, usual)
+// parseAddress parses IP:PORT. examplePort is the port to suggest in error messages.
+func parseAddress(s string, examplePort uint16) (netip.AddrPort, error) {
+	host, port, err := splitAddress(s, examplePort)
 	if err != nil {
 		return netip.AddrPort{}, err
 	}
@@ -25,7 +25,7 @@ func parseAddress(s string, usual uint16) (netip.AddrPort, error) {
 	}
 	addr, err := netip.ParseAddr(host)
 	if err != nil {
-		return netip.AddrPort{}, fmt.Errorf("%q is not an IP address; expected something like 127.0.0.1:%d or [::1]:%d", host, usual, usual)
+		return netip.AddrPort{}, fmt.Errorf("%q is not an IP address; expected something like 127.0.0.1:%d or [::1]:%d", host, examplePort, examplePort)
 	}
 	n, err := strconv.ParseUint(port, 10, 16)
 	if err != nil || n == 0 {
@@ -52,9 +52,9 @@ func usable(host string, addr netip.Addr) error {
 }
 
 // splitAddress splits s into host and port. Errors suggest the correct form where possible.
-func splitAddress(s string, usual uint16) (host, port string, err error) {
+func splitAddress(s string, examplePort uint16) (host, port string, err error) {
 	if s == "" {
-		return "", "", fmt.Errorf("is empty; expected IP:PORT, such as 127.0.0.1:%d", usual)
+		return "", "", fmt.Errorf("is empty; expected IP:PORT, such as 127.0.0.1:%d", examplePort)
 	}
 	if rest, ok := strings.CutPrefix(s, "["); ok {
 		host, port, ok = strings.Cut(rest, "]")
@@ -63,7 +63,7 @@ func splitAddress(s string, usual uint16) (host, port string, err error) {
 		}
 		port, ok = strings.CutPrefix(port, ":")
 		if !ok {
-			return "", "", fmt.Errorf("%q has no port; use [%s]:%d", s, host, usual)
+			return "", "", fmt.Errorf("%q has no port; use [%s]:%d", s, host, examplePort)
 		}
 		if a, err := netip.ParseAddr(host); err == nil && a.Is4() {
 			return "", "", fmt.Errorf("%q: brackets are only for IPv6; use %s:%s", s, host, port)
@@ -71,12 +71,12 @@ func splitAddress(s string, usual uint16) (host, port string, err error) {
 		return host, port, nil
 	}
 	if a, err := netip.ParseAddr(s); err == nil {
-		return "", "", fmt.Errorf("%q has no port; use %s", s, netip.AddrPortFrom(a, usual))
+		return "", "", fmt.Errorf("%q has no port; use %s", s, netip.AddrPortFrom(a, examplePort))
 	}
 	i := strings.LastIndexByte(s, ':')
 	switch {
 	case i < 0:
-		return "", "", fmt.Errorf("%q has no port; expected IP:PORT, such as 127.0.0.1:%d", s, usual)
+		return "", "", fmt.Errorf("%q has no port; expected IP:PORT, such as 127.0.0.1:%d", s, examplePort)
 	case strings.Contains(s[:i], ":"):
 		return "", "", fmt.Errorf("%q needs brackets; use [%s]:%s", s, s[:i], s[i+1:])
 	}

@@ -50,7 +50,7 @@ func anchors(name string, dst *[]Anchor) field {
 		case len(*dst) > 0 && len(*dst) < minAnchors:
 			r.fail(key, n, "the connectivity check needs at least two hosts, since one may be down; add a host in another network, or leave the list empty")
 		case len(*dst) > maxAnchors:
-			r.fail(key, n, "has %d anchors; list at most %d", len(*dst), maxAnchors)
+			r.fail(key, n, "lists %d connectivity check hosts, but the limit is %d", len(*dst), maxAnchors)
 		case len(*dst) > 0:
 			r.warnAnchors(key, *dst)
 		}
@@ -176,7 +176,7 @@ func label(name string, dst *string) field {
 		switch {
 		case !ok:
 		case len(s) > maxCheckName || strings.ContainsFunc(s, func(c rune) bool { return !isLabelRune(c) }):
-			r.fail(key, n, "%s is not a valid site name; use the single label before _site in the zones, made of letters, digits, - and _", quote(s))
+			r.fail(key, n, "%s is not a valid site name; use the NAME part of a NAME._site record (letters, digits, hyphens and underscores)", quote(s))
 		default:
 			*dst = strings.ToLower(s)
 		}

@@ -14,19 +14,19 @@ import (
 	"github.com/goccy/go-yaml/ast"
 )
 
-// Check is an entry under checks. It holds settings that a zone may reference by name but not
-// define, because they run a local program, read a local file or are secret. Exactly one of
+// Check is an entry in the "checks" section. It holds settings that a zone may reference by name
+// but not define, because they run a local program, read a local file or are secret. Exactly one of
 // Command, File and User is set.
 type Check struct {
 	// Name has 1 to 63 letters, digits, hyphens, underscores and dots.
 	Name string
 
-	// Command is a program's absolute path and its arguments (exec). Env is its environment, sorted
-	// by name.
+	// Command is the absolute path and arguments of the program that an exec check runs. Env is its
+	// environment, sorted by name.
 	Command []string
 	Env     []Variable
 
-	// File is the file to read (file). It does not have to exist.
+	// File is the path that a file check reads. The file does not have to exist.
 	File string
 
 	// User and Password are the database credentials (mysql, postgres). Password is empty if none
@@ -47,8 +47,8 @@ type Check struct {
 	Networks []netip.Prefix
 }
 
-// Unsent is an entry under checks whose password is never sent because networks: is missing. Checks
-// that use it are disabled.
+// Unsent is a "checks" entry whose password is never sent because "networks" is not set. Checks
+// that use the entry are disabled.
 type Unsent struct {
 	Name string
 	Error
@@ -70,7 +70,7 @@ const (
 	TLSVerify CheckTLS = "verify" // encrypted, with a valid certificate
 )
 
-// Check returns the named entry under checks, or nil if it does not exist.
+// Check returns the "checks" entry with the given name, or nil if it does not exist.
 func (c *Config) Check(name string) *Check {
 	i, ok := slices.BinarySearchFunc(c.Checks, name, func(e Check, name string) int { return strings.Compare(e.Name, name) })
 	if !ok {
@@ -90,7 +90,7 @@ const (
 
 const checkExample = "{command: [/usr/local/bin/check-app]}, {file: app.state} or {user: geodns, password-file: db.password, networks: [10.0.0.0/8]}"
 
-// checkEntry is an unresolved entry under checks.
+// checkEntry is a "checks" entry whose referenced files have not been read yet.
 type checkEntry struct {
 	prefix string // key path, such as checks.app
 	Check
@@ -187,7 +187,7 @@ func (r *reader) checkWords(prefix string, m *ast.MappingNode, fields []field) b
 // validateCheck reports missing and conflicting keys in an entry.
 func (r *reader) validateCheck(e *checkEntry, m *ast.MappingNode) bool {
 	before := len(r.errs)
-	beside := map[string][]string{
+	allowedWith := map[string][]string{
 		"command": {"env", "networks"},
 		"file":    nil,
 		"user":    {"password", "password-file", "database", "tls", "tls-name", "server-key", "networks"},
@@ -200,13 +200,13 @@ func (r *reader) validateCheck(e *checkEntry, m *ast.MappingNode) bool {
 		}
 	}
 	if kind == "" {
-		r.fail(e.prefix, m, "needs one of command, file or user; for example, %s", checkExample)
+		r.fail(e.prefix, m, "must set \"command\", \"file\" or \"user\"; for example, %s", checkExample)
 		return false
 	}
 	for _, kv := range m.Values {
 		k := kv.Key.(*ast.StringNode).Value
-		if k != kind && r.hasValue(m, k) && !slices.Contains(beside[kind], k) {
-			r.fail(e.prefix, kv.Key, "%s cannot be combined with %s; remove one of them, or make two entries", k, kind)
+		if k != kind && r.hasValue(m, k) && !slices.Contains(allowedWith[kind], k) {
+			r.fail(e.prefix, kv.Key, "%s cannot be combined with %s; remove one of them, or use separate entries", k, kind)
 		}
 	}
 	switch {
@@ -216,9 +216,9 @@ func (r *reader) validateCheck(e *checkEntry, m *ast.MappingNode) bool {
 	case e.password != "" && e.passwordFile != "":
 		r.fail(e.prefix, m, "password and password-file are both set; remove one of them")
 	case e.TLSName != "" && (e.TLS == "" || e.TLS == TLSOff):
-		r.failKey(join(e.prefix, "tls-name"), "has no effect without TLS; add tls: verify, or remove it")
+		r.failKey(join(e.prefix, "tls-name"), "has no effect without TLS; remove it, or set \"tls: verify\"")
 	case e.serverKey != "" && e.TLS != "" && e.TLS != TLSOff:
-		r.failKey(join(e.prefix, "server-key"), "is only for logins without TLS; remove it and set tls: verify")
+		r.failKey(join(e.prefix, "server-key"), "only applies to logins without TLS; remove it and set \"tls: verify\"")
 	case e.TLS == "":
 		e.TLS = TLSOff
 	}
@@ -246,7 +246,7 @@ func command(name string, dst *[]string) field {
 			switch {
 			case !ok:
 			case len(s) > maxText || strings.ContainsRune(s, 0):
-				r.fail(item(key, i), n, "must be at most %d bytes long and contain no NUL", maxText)
+				r.fail(item(key, i), n, "must be at most %d bytes long and contain no NUL bytes", maxText)
 			case i == 0 && (!filepath.IsAbs(s) || filepath.Clean(s) != s):
 				r.fail(item(key, i), n, "%s is not an absolute path; specify the full path to the program, such as /usr/local/bin/check-app", quote(s))
 			}
@@ -309,13 +309,13 @@ func (r *reader) resolveChecks(c *Config, withFiles bool) {
 		}
 		c.Checks = append(c.Checks, e.Check)
 		if len(e.Env) > 0 && len(e.Networks) == 0 {
-			r.warnKey(join(e.prefix, "env"), "is passed to the command for any address that a zone lists; if it holds a secret, add the networks where it may be used, such as networks: [10.0.0.0/8]")
+			r.warnKey(join(e.prefix, "env"), "these variables are passed to the command for any target address in a zone; if they contain a secret, restrict the targets, for example with \"networks: [10.0.0.0/8]\"")
 		}
 		if len(e.Password.Reveal()) > 0 && len(e.Networks) == 0 {
 			at := r.places[e.prefix]
 			c.Unsent = append(c.Unsent, Unsent{e.Name, Error{
 				File: r.name, Line: at.line, Column: at.column,
-				Message: e.prefix + ": networks: is missing, so its password is not sent and the checks that use it are disabled",
+				Message: e.prefix + ": \"networks\" is not set, so the password is not sent and checks that use this entry are disabled",
 			}})
 		}
 	}
@@ -357,7 +357,7 @@ func (r *reader) readPassword(e *checkEntry) {
 		return
 	}
 	key, file := join(e.prefix, "password-file"), e.passwordFile
-	data, ok := r.secretFile(key, file, "create it with the password and make it readable only by the server")
+	data, ok := r.secretFile(key, file, "save the password in this file and make it readable only by the server")
 	if !ok {
 		return
 	}
@@ -379,7 +379,7 @@ func (r *reader) readServerKey(e *checkEntry) {
 	}
 	key, file := join(e.prefix, "server-key"), e.serverKey
 	before := len(r.errs)
-	r.checkFile(key, file, "copy public_key.pem from the data directory of the MySQL server")
+	r.checkFile(key, file, "copy public_key.pem from the MySQL server's data directory")
 	if len(r.errs) > before {
 		return
 	}
@@ -394,14 +394,14 @@ func (r *reader) readServerKey(e *checkEntry) {
 	}
 	var ok bool
 	if e.ServerKey, ok = public.(*rsa.PublicKey); !ok {
-		r.failKey(key, "%s: not an RSA public key in PEM; copy public_key.pem from the data directory of the MySQL server", file)
+		r.failKey(key, "%s: not an RSA public key in PEM format; copy public_key.pem from the MySQL server's data directory", file)
 	}
 }
 
 // warnPassword returns a warning if p covers all addresses.
 func warnPassword(p netip.Prefix) string {
 	if p.Bits() == 0 {
-		return p.String() + " lets any zone author choose where the password is sent; list only the networks of the databases"
+		return p.String() + " lets any zone author choose where the password is sent; list only your database networks"
 	}
 	return ""
 }

@@ -13,8 +13,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Passwords come from the configuration or from files of their own, without the
-// end of the line and with every other blank.
+// Passwords may be inline or in separate files. The trailing newline is stripped, but other
+// whitespace is kept.
 func TestLoadChecks(t *testing.T) {
 	got, err := loadWith(t, map[string]string{
 		"geodns.yaml": `
@@ -42,7 +42,7 @@ checks:
 	}
 }
 
-// An older configuration without networks: is valid, and says where it lacks them.
+// An older configuration without "networks" still loads, and the affected entries are reported.
 func TestUnsentPasswords(t *testing.T) {
 	got, err := loadWith(t, map[string]string{
 		"geodns.yaml": `
@@ -88,11 +88,11 @@ anchors: ["192.0.2.1:53", "192.0.2.2:53"]
 			"geodns.yaml:1:10: anchors: all connectivity checks use the same address; add hosts in other networks",
 		}},
 		{"open configuration", `checks: {db: {user: geodns, password: hunter2}}`, []string{"geodns.yaml"}, []string{
-			"geodns.yaml:1:39: checks.db.password: is accessible to all local users; run chmod o= geodns.yaml, or use password-file",
+			"geodns.yaml:1:39: checks.db.password: is accessible to all local users; run \"chmod o= geodns.yaml\", or use password-file",
 		}},
 		{"open configuration without secrets", `checks: {db: {user: geodns, password-file: db.password}}`, []string{"geodns.yaml"}, nil},
 		{"open file", `checks: {db: {user: geodns, password-file: db.password}}`, []string{"db.password"}, []string{
-			"geodns.yaml:1:44: checks.db.password-file: db.password is accessible to all local users; run chmod o= db.password",
+			"geodns.yaml:1:44: checks.db.password-file: db.password is accessible to all local users; run \"chmod o= db.password\"",
 		}},
 		{"no directory", `checks: {a.b: {file: missing/app.state}}`, nil, []string{
 			`geodns.yaml:1:22: checks["a.b"].file: missing/app.state: directory missing does not exist`,
@@ -115,7 +115,7 @@ anchors: ["192.0.2.1:53", "192.0.2.2:53"]
 	}
 }
 
-// A program that anybody can replace runs as this server.
+// A world-writable program would let any local user run code as the server.
 func TestWarnOfOpenProgram(t *testing.T) {
 	program := filepath.Join(t.TempDir(), "check-app")
 	if err := os.WriteFile(program, nil, 0o700); err != nil {
@@ -132,8 +132,7 @@ func TestWarnOfOpenProgram(t *testing.T) {
 	}
 }
 
-// A store may be there or not, as long as it can be made; the default is nobody's
-// mistake.
+// The store need not exist as long as it can be created. The default path is never an error.
 func TestStore(t *testing.T) {
 	for _, text := range []string{"", `store: ""`, "store: geodns.db", "store: a/b/c/geodns.db", "store: there.db"} {
 		if got, err := loadWith(t, map[string]string{"geodns.yaml": text, "there.db": ""}); err != nil {
@@ -142,8 +141,8 @@ func TestStore(t *testing.T) {
 	}
 }
 
-// What another user may not write is an error for that user; what they may not
-// look at is left to the server.
+// A path that the current user cannot write is an error. A path that the user cannot inspect is
+// left for the server to check.
 func TestStoreOfOthers(t *testing.T) {
 	dir := t.TempDir()
 	if err := os.MkdirAll(filepath.Join(dir, "closed", "inside"), 0o755); err != nil {
@@ -156,8 +155,8 @@ func TestStoreOfOthers(t *testing.T) {
 	}
 	t.Cleanup(func() { _ = os.Chmod(filepath.Join(dir, "closed"), 0o700); _ = os.Chmod(dir, 0o700) })
 	tests := []struct{ store, want string }{
-		{"geodns.db", ""}, // its directory is there
-		{"state/deeper/geodns.db", "state/deeper: directory not found, and it cannot be created in " + dir + " (permission denied)"},
+		{"geodns.db", ""}, // the directory exists
+		{"state/deeper/geodns.db", "state/deeper: directory does not exist and cannot be created in " + dir + " (permission denied)"},
 		{"closed/inside/geodns.db", ""},
 		{"closed/state/geodns.db", ""},
 	}
@@ -176,8 +175,7 @@ func parseAndCheckStore(file string) (*Config, error) {
 	return r.finish(c)
 }
 
-// asNobody calls f without the rights of root. The thread that gave them up ends
-// with its goroutine.
+// asNobody calls f without root privileges. The unprivileged thread exits with its goroutine.
 func asNobody(t *testing.T, f func()) {
 	done := make(chan error)
 	go func() {

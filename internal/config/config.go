@@ -49,8 +49,8 @@ func ControlSocket(name string, data []byte) (path string, ok bool) {
 	return c.Control, !r.unreadable && !r.failed["control"]
 }
 
-// ZonePlace returns the 1-based line and column of a zone's entry under zone in the configuration
-// at path.
+// ZonePlace returns the 1-based line and column of a zone's entry in the "zone" section of the
+// configuration file at path.
 func ZonePlace(path, zone string) (line, column int) {
 	data, err := readFile(path)
 	if err != nil {
@@ -142,7 +142,7 @@ func (r *reader) checkReaders(path string) {
 		return
 	}
 	warn := func(key, remedy string) {
-		r.warnKey(key, "is accessible to all local users; run chmod o= %s, or use %s", path, remedy)
+		r.warnKey(key, "is accessible to all local users; run \"chmod o= %s\", or use %s", path, remedy)
 	}
 	if i := slices.IndexFunc(r.keys, func(e keyEntry) bool { return e.secret != "" }); i >= 0 {
 		warn(r.keys[i].prefix+".secret", "secret-file")
@@ -152,8 +152,8 @@ func (r *reader) checkReaders(path string) {
 	}
 }
 
-// unwrapped returns missing as the error if the file does not exist. Otherwise it strips the path
-// from err, since the caller's message already has it.
+// unwrapped simplifies a file error. If the file does not exist, it returns the text in missing.
+// Otherwise it strips the path from err, since the caller's message already includes it.
 func unwrapped(err error, missing string) error {
 	if missing != "" && errors.Is(err, fs.ErrNotExist) {
 		return errors.New(missing)

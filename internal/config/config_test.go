@@ -23,14 +23,12 @@ var compareAddrs = cmp.Options{
 	cmp.Comparer(func(a, b *rsa.PublicKey) bool { return a == b || a != nil && b != nil && a.Equal(b) }),
 }
 
-// -update writes what the invalid files give into them, to be read by whoever
-// changed a message before it is believed.
+// -update rewrites the expected errors in the invalid files. Review the diff before committing it.
 var update = flag.Bool("update", false, "rewrite the expected errors in testdata/invalid")
 
 const want = "# want "
 
-// Every file in testdata/invalid breaks one rule and lists, in lines that
-// begin with "# want ", all errors that Load is to give.
+// Each file in testdata/invalid breaks one rule and lists the expected errors in "# want " lines.
 func TestInvalid(t *testing.T) {
 	files, err := filepath.Glob("testdata/invalid/*.yaml")
 	if err != nil || len(files) == 0 {
@@ -63,8 +61,7 @@ func TestInvalid(t *testing.T) {
 	}
 }
 
-// lines loads an invalid file and returns its errors, the name of the file
-// left out.
+// lines loads an invalid file and returns its errors without the file name.
 func lines(t *testing.T, file string) []string {
 	c, err := Load(file)
 	if c != nil {
@@ -116,7 +113,6 @@ func TestReferenceIsDefault(t *testing.T) {
 		for _, f := range fields {
 			key := join(prefix, f.name)
 			_, given := r.places[key]
-			// The parts of what is not there yet need no mention.
 			if !given {
 				t.Errorf("docs/geodns.yaml lacks the key %s", key)
 			}
@@ -234,7 +230,7 @@ identity: {nsid: "ns 1", version: 'geodns "x"', id-server: ns1.example}
 func TestLoadValid(t *testing.T) {
 	tests := []struct {
 		file   string
-		change func(c *Config) // what differs from the default
+		change func(c *Config) // applies the expected changes to the defaults
 	}{
 		{"minimal.yaml", func(*Config) {}},
 		{"empty-keys.yaml", func(c *Config) {
@@ -242,7 +238,7 @@ func TestLoadValid(t *testing.T) {
 		}},
 		{"sync.yaml", func(c *Config) {
 			c.Store = "testdata/valid/geodns.db"
-			c.Warnings = Errors{{File: "testdata/valid/sync.yaml", Line: 3, Column: 54, Message: "keys[0].secret: is accessible to all local users; run chmod o= testdata/valid/sync.yaml, or use secret-file"}}
+			c.Warnings = Errors{{File: "testdata/valid/sync.yaml", Line: 3, Column: 54, Message: "keys[0].secret: is accessible to all local users; run \"chmod o= testdata/valid/sync.yaml\", or use secret-file"}}
 			c.Keys = []Key{{Name: "xfer.", Algorithm: "hmac-sha256", Secret: newSecret([]byte("0123456789abcdef"))}}
 			c.ZoneList = []Zone{{Name: "farm.example.", Serial: SerialStrict, ZONEMD: true, Updates: []Updates{
 				{Key: "xfer.", Names: []string{"*.web", "@"}, Types: []string{"A"}, Steering: true},
@@ -287,7 +283,7 @@ func TestLoadValid(t *testing.T) {
 	}
 }
 
-// make run uses this one; it must not point out of its directory.
+// "make run" uses the sample configuration, so its paths must stay inside its directory.
 func TestLoadSamples(t *testing.T) {
 	got, err := Load("../../zones/geodns.yaml")
 	if err != nil {
@@ -308,7 +304,7 @@ func TestLoadUnreadable(t *testing.T) {
 		{missing, missing + ": file not found; create it (docs/geodns.yaml lists all keys) or specify another with --config"},
 		{empty, empty + ": zones: " + zones + ": directory not found; create it or specify the directory with the zone files (using the default because zones is not set)"},
 		{dir, dir + ": cannot read it: is a directory"},
-		{"/dev/zero", "/dev/zero: configuration file is larger than the limit of 1048576 bytes"},
+		{"/dev/zero", "/dev/zero: configuration file exceeds the limit of 1048576 bytes"},
 	}
 	for _, tt := range tests {
 		_, err := Load(tt.path)
@@ -318,7 +314,7 @@ func TestLoadUnreadable(t *testing.T) {
 	}
 }
 
-// What would take the YAML parser long, or deep, is refused before it runs.
+// Input that is too large or too deeply nested is rejected before the YAML parser runs.
 func TestTooMuch(t *testing.T) {
 	tests := []struct{ name, text, want string }{
 		{"brackets", "keys: " + strings.Repeat("[", 100_000), "nested too deeply"},
@@ -326,7 +322,7 @@ func TestTooMuch(t *testing.T) {
 		{"marks", strings.Repeat("- ", 100_000), "nested too deeply"},
 		{"indentation", strings.Repeat(" ", 1000) + "a: 1", "nested too deeply"},
 		{"keys", strings.Repeat("a: 1\n", 100_000), "more than 20000 keys"},
-		{"size", strings.Repeat("#", maxSize+1), "larger than"},
+		{"size", strings.Repeat("#", maxSize+1), "exceeds the limit"},
 		{"tags", strings.Repeat("!!a ", 1000), "tags (!) are not supported"},
 		{"question marks", strings.Repeat("? ", 1000), "not supported"},
 	}
@@ -359,8 +355,7 @@ func TestSuggest(t *testing.T) {
 	}
 }
 
-// Whatever the text, Parse gives a valid value or errors with places that the
-// text has.
+// For any input, Parse returns either a valid configuration or errors positioned within the input.
 func FuzzParse(f *testing.F) {
 	for _, pattern := range []string{"testdata/*/*.yaml", "../../docs/geodns.yaml"} {
 		files, err := filepath.Glob(pattern)

@@ -33,7 +33,7 @@ func (r *reader) document(data []byte) ast.Node {
 func (r *reader) parseYAML(data []byte) ast.Node {
 	data = bytes.TrimPrefix(data, []byte("\ufeff"))
 	if len(data) > maxSize {
-		r.errs = append(r.errs, Error{File: r.name, Message: fmt.Sprintf("configuration file is larger than the limit of %d bytes", maxSize)})
+		r.errs = append(r.errs, Error{File: r.name, Message: fmt.Sprintf("configuration file exceeds the limit of %d bytes", maxSize)})
 		return nil
 	}
 	if !r.checkText(data) {
@@ -68,7 +68,7 @@ func (r *reader) checkText(data []byte) bool {
 				return false
 			}
 			if c < ' ' && c != '\t' || c == 0x7f {
-				r.failAt(place{n + 1, column}, "control character %U; remove it", c)
+				r.failAt(place{n + 1, column}, "unexpected control character %U; remove it", c)
 				return false
 			}
 			line = line[size:]
@@ -100,7 +100,7 @@ func (r *reader) checkTokens(tokens token.Tokens) bool {
 		case token.MappingValueType:
 			keys++
 		case token.AnchorType, token.AliasType, token.MergeKeyType:
-			r.failAt(at, "anchors, aliases and merge keys (& * <<) are not supported; write the value out (in quotes, if it begins with & or *)")
+			r.failAt(at, "YAML anchors, aliases and merge keys (& * <<) are not supported; write the value out (in quotes, if it begins with & or *)")
 		case token.TagType:
 			r.failAt(at, "tags (!) are not supported; remove the tag, or quote the value")
 		case token.MappingKeyType, token.DirectiveType:
@@ -150,7 +150,7 @@ func (r *reader) onlyBody(file *ast.File) ast.Node {
 		case body == nil:
 			body = d.Body
 		default:
-			r.failAt(placeOf(d.Body), "a second document begins here; only one is allowed, so remove the --- line")
+			r.failAt(placeOf(d.Body), "multiple YAML documents are not supported; remove the \"---\" line")
 			return nil
 		}
 	}

@@ -71,14 +71,14 @@ func httpAddress(name string, dst *netip.AddrPort) field {
 	}}
 }
 
-// address parses n as IP:PORT. Error messages suggest the usual port.
-func (r *reader) address(key string, n ast.Node, usual uint16) (netip.AddrPort, bool) {
+// address parses n as IP:PORT. examplePort is the port to suggest in error messages.
+func (r *reader) address(key string, n ast.Node, examplePort uint16) (netip.AddrPort, bool) {
 	s, ok := n.(*ast.StringNode)
 	if !ok {
-		r.fail(key, n, "must be IP:PORT, such as \"127.0.0.1:%d\", not %s", usual, kindOf(n))
+		r.fail(key, n, "must be IP:PORT, such as \"127.0.0.1:%d\", not %s", examplePort, kindOf(n))
 		return netip.AddrPort{}, false
 	}
-	a, err := parseAddress(s.Value, usual)
+	a, err := parseAddress(s.Value, examplePort)
 	if err != nil {
 		r.fail(key, n, "%v", err)
 	}
@@ -100,7 +100,7 @@ func percent(name string, dst *int) field {
 		digits, sign := strings.CutSuffix(s.Value, "%")
 		v, err := strconv.ParseUint(digits, 10, 8)
 		if !sign || err != nil || v > 100 {
-			r.fail(key, n, "%s is not a percentage from 0%% to 100%%, such as 50%%", quote(s.Value))
+			r.fail(key, n, "%s is not a valid percentage; expected 0%% to 100%%", quote(s.Value))
 			return
 		}
 		*dst = int(v)

@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// What a running server takes over, and what waits for a restart, follows from the
-// schema: `reload` said "nothing changed" of keys that a list had left out.
+// The schema determines which keys are reloaded and which need a restart. Regression test: reload
+// reported "nothing changed" for keys missing from a hand-written list.
 func TestFollow(t *testing.T) {
 	read := func(text string) *Config {
 		t.Helper()
@@ -36,7 +36,7 @@ func TestFollow(t *testing.T) {
 	}
 }
 
-// Every key that is not of a later version can be compared.
+// Every key except the reserved ones must have a value that can be compared on reload.
 func TestEveryKeyHasItsValue(t *testing.T) {
 	all := leaves("", schema(Default()))
 	for _, name := range []string{"listen", "watch", "log.level", "checks", "catalog.consume", "tls.key"} {

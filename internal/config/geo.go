@@ -14,7 +14,7 @@ import (
 // MaxFeeds is the maximum number of geofeeds.
 const MaxFeeds = 24
 
-// Geo holds the geolocation settings: the keys under geo.
+// Geo holds the geolocation settings in the "geo" section.
 type Geo struct {
 	// Database is the path to an .mmdb file; "" selects the built-in geolocation data (database:
 	// "").
@@ -26,7 +26,7 @@ type Geo struct {
 	SkipBad bool
 	// Feeds lists third-party geofeeds. Later feeds take precedence (feeds: []).
 	Feeds []Feed
-	// Whois is the file that geodns geo whois writes; "" for none (whois: "").
+	// Whois is the optional file written by "geodns geo whois" (whois: "").
 	Whois  string
 	Update GeoUpdate
 }
@@ -34,14 +34,14 @@ type Geo struct {
 // Feed is an entry under geo.feeds.
 type Feed struct {
 	File string
-	// URL is the optional download source for geodns geo update. It may contain a token.
+	// URL is the optional download source for "geodns geo update". It may contain a token.
 	URL Secret
 	// Within, if not empty, restricts the feed to these networks.
 	Within []netip.Prefix
 }
 
-// GeoUpdate is the database source for geodns geo update: the keys under geo.update. At most one of
-// MaxMind, DBIP and URL is set.
+// GeoUpdate holds the "geo.update" section, which selects where "geodns geo update" downloads the
+// database from. At most one of MaxMind, DBIP and URL is set.
 type GeoUpdate struct {
 	// MaxMind is an edition such as GeoLite2-City. It needs Account and KeyFile.
 	MaxMind string
@@ -63,7 +63,7 @@ func (g *Geo) HasFiles() bool {
 // to it.
 func (u *GeoUpdate) Key() (key Secret, warnings Errors, err error) {
 	r := reader{name: u.KeyFile}
-	data, err := r.readSecret("geo.update.key-file", u.KeyFile, "create it with your MaxMind licence key")
+	data, err := r.readSecret("geo.update.key-file", u.KeyFile, "save your MaxMind licence key in this file")
 	if err != nil {
 		return Secret{}, nil, fmt.Errorf("geo.update.key-file: %s: %w", u.KeyFile, err)
 	}
@@ -75,7 +75,7 @@ func (u *GeoUpdate) Key() (key Secret, warnings Errors, err error) {
 
 func geoSection(g *Geo) field {
 	return section("geo",
-		atStart(file("database", &g.Database, `specify an .mmdb file, fetch it with geodns geo update, or leave it empty ("") to use the built-in geolocation data`)),
+		atStart(file("database", &g.Database, `specify an .mmdb file, download one with "geodns geo update", or leave it empty ("") to use the built-in geolocation data`)),
 		atStart(file("networks", &g.Networks, `specify a CSV file or a geofeed, or leave it empty ("")`)),
 		atStart(boolean("skip-bad", &g.SkipBad)),
 		atStart(feeds("feeds", &g.Feeds)),
@@ -102,7 +102,7 @@ func feeds(name string, dst *[]Feed) field {
 			within := prefixes("within", &f.Within, func(netip.Prefix) string { return "" })
 			r.mapping(key, n, []field{path("file", &f.File, false), download("url", &f.URL), within})
 			if f.File == "" && len(r.errs) == before {
-				r.fail(key, n, "file is missing; specify where to store the feed")
+				r.fail(key, n, "\"file\" is missing; specify where to store the feed")
 			}
 			*dst = append(*dst, f)
 		})
@@ -143,11 +143,11 @@ func (r *reader) checkGeoUpdate(g *Geo) {
 	case u.DBIP != "" && u.DBIP != "city" && u.DBIP != "country" && u.DBIP != "asn":
 		r.failKey("geo.update.db-ip", "%s is not a valid value; expected one of city, country, asn", quote(u.DBIP))
 	case u.ChecksumURL.Reveal() != nil && u.URL.Reveal() == nil:
-		r.failKey("geo.update.checksum-url", "needs url; set it, or remove checksum-url")
+		r.failKey("geo.update.checksum-url", "requires \"url\"; set it, or remove \"checksum-url\"")
 	}
 }
 
-// checkGeoFiles keeps geodns geo update and geodns geo whois from overwriting another source.
+// checkGeoFiles rejects sources that share a file, since updating one would overwrite the other.
 func (r *reader) checkGeoFiles(g *Geo) {
 	used := map[string]string{filepath.Clean(g.Database): "geo.database", filepath.Clean(g.Networks): "geo.networks"}
 	use := func(key, file string) {

@@ -43,10 +43,10 @@ func (r *reader) readSecret(key, file, remedy string) ([]byte, error) {
 	case err != nil:
 		return nil, unwrapped(err, "")
 	case len(data) > maxKeyFile:
-		return nil, fmt.Errorf("secret file is larger than the limit of %d bytes", maxKeyFile)
+		return nil, fmt.Errorf("secret file exceeds the limit of %d bytes", maxKeyFile)
 	}
 	if open := info.Mode().Perm() & 0o007; open != 0 {
-		r.warnKey(key, "%s is accessible to all local users; run chmod o= %s", file, file)
+		r.warnKey(key, "%s is accessible to all local users; run \"chmod o= %s\"", file, file)
 	}
 	return data, nil
 }
@@ -138,14 +138,14 @@ func (p *keyFile) statement() (k fileKey, err error) {
 		switch word {
 		case "}":
 			if k.algorithm == "" || k.secret == "" {
-				return k, p.fail("the preceding key has no algorithm or no secret")
+				return k, p.fail("the key statement needs both an algorithm and a secret")
 			}
 			return k, p.expect(";")
 		case "algorithm":
 		case "secret":
 			dst = &k.secret
 		default:
-			return k, p.fail("expected algorithm, secret or }")
+			return k, p.fail(`expected "algorithm", "secret" or "}"`)
 		}
 		if *dst != "" {
 			return k, p.fail(word + " is specified twice")

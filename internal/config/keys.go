@@ -9,9 +9,9 @@ import (
 	"github.com/goccy/go-yaml/ast"
 )
 
-// Key is a TSIG key (RFC 8945): an entry under keys.
+// Key is a TSIG key (RFC 8945) from the "keys" section.
 type Key struct {
-	// Name is a domain name in lower case with the final dot, of at most 96
+	// Name is a domain name in lower case with the trailing dot, of at most 96
 	// octets on the wire.
 	Name string
 	// Algorithm is hmac-sha1, hmac-sha224, hmac-sha256, hmac-sha384 or hmac-sha512. hmac-md5 is
@@ -39,7 +39,7 @@ func algorithms() []string {
 	return []string{"hmac-sha256", "hmac-sha384", "hmac-sha512", "hmac-sha224", "hmac-sha1", md5Algorithm}
 }
 
-// keyEntry is an unresolved entry under keys.
+// keyEntry is a "keys" entry whose secret has not been read or decoded yet.
 type keyEntry struct {
 	prefix string // key path, such as keys[0]
 	at     place
@@ -116,17 +116,17 @@ func (r *reader) validateKeyEntry(e *keyEntry) bool {
 	}
 	if e.file != "" {
 		if e.name != "" || e.algorithm != "" || e.secret != "" || e.secretFile != "" {
-			return fail("file already provides the name, algorithm and secret (tsig-keygen format); remove the other keys")
+			return fail("\"file\" already provides the name, algorithm and secret (tsig-keygen format); remove the other settings")
 		}
 		return true
 	}
 	switch {
 	case e.name == "":
-		return fail("name is missing; use the same name as the peer, such as name: xfer.")
+		return fail("name is missing; use the same name as the peer, such as \"name: xfer.\"")
 	case e.algorithm == "":
-		return fail("algorithm is missing; set algorithm: hmac-sha256 unless the peer uses another")
+		return fail("algorithm is missing; set \"algorithm: hmac-sha256\" unless the peer uses another")
 	case e.secret == "" && e.secretFile == "":
-		return fail("secret is missing; set either secret (base64) or secret-file")
+		return fail("secret is missing; set either \"secret\" (base64) or \"secret-file\"")
 	case e.secret != "" && e.secretFile != "":
 		return fail("secret and secret-file are both set; remove one of them")
 	}
@@ -221,14 +221,14 @@ func (r *reader) inlineKey(all []keyAt, e *keyEntry, withFiles bool) []keyAt {
 	return append(all, k)
 }
 
-const md5Refused = "hmac-md5 is broken; use hmac-sha256 on both sides, or add allow-md5: true if the peer supports nothing else"
+const md5Refused = "hmac-md5 is insecure; use hmac-sha256 on both sides, or add \"allow-md5: true\" if the peer supports nothing else"
 
 // keyName returns the canonical form of a key name. Names that are equal on the wire have the same
 // form.
 func keyName(s string) (string, error) {
 	name, octets, err := canonicalName(s, "xfer.example.")
 	if octets > maxKeyName {
-		return "", errors.New(quote(s) + " is too long: signed responses would not fit in a small datagram; use a name of at most 90 characters")
+		return "", errors.New(quote(s) + " is too long: signed responses would not fit in a 512-byte UDP message; use a name of at most 90 characters")
 	}
 	return name, err
 }

@@ -21,8 +21,8 @@ const (
 	secretBase64 = "MDEyMzQ1Njc4OWFiY2RlZmdoaWprbG1ub3BxcnN0dXY="
 )
 
-// loadWith loads a configuration from a directory with the given files, which
-// only their owner may read but for those that are named in open.
+// loadWith loads a configuration from a directory with the given files. Files listed in open are
+// world-readable; the rest are private.
 func loadWith(t *testing.T, files map[string]string, open ...string) (*Config, error) {
 	t.Helper()
 	dir := t.TempDir()
@@ -43,8 +43,7 @@ func loadWith(t *testing.T, files map[string]string, open ...string) (*Config, e
 	return Load("geodns.yaml")
 }
 
-// Keys come from the configuration, from files of their own, and from files as
-// tsig-keygen and BIND's configuration have them.
+// Keys may be defined inline, with a secret file, or in a tsig-keygen (BIND) key file.
 func TestLoadKeys(t *testing.T) {
 	got, err := loadWith(t, map[string]string{
 		"geodns.yaml": `
@@ -104,12 +103,12 @@ func TestWarnings(t *testing.T) {
 			"geodns.yaml:1:120: keys[1].secret-file: short.secret: secret is weak (15 bytes); generate a 32-byte secret with tsig-keygen",
 		}},
 		{"open configuration", `{name: a, algorithm: hmac-sha256, secret: "` + secretBase64 + `"}`, []string{"geodns.yaml"}, []string{
-			"geodns.yaml:1:50: keys[0].secret: is accessible to all local users; run chmod o= geodns.yaml, or use secret-file",
+			"geodns.yaml:1:50: keys[0].secret: is accessible to all local users; run \"chmod o= geodns.yaml\", or use secret-file",
 		}},
 		{"open configuration without secrets", `{name: a, algorithm: hmac-sha256, secret-file: a.secret}`, []string{"geodns.yaml"}, nil},
 		{"open files", `{name: a, algorithm: hmac-sha256, secret-file: a.secret}, {file: b.key}`, []string{"a.secret", "b.key"}, []string{
-			"geodns.yaml:1:55: keys[0].secret-file: a.secret is accessible to all local users; run chmod o= a.secret",
-			"geodns.yaml:1:73: keys[1].file: b.key is accessible to all local users; run chmod o= b.key",
+			"geodns.yaml:1:55: keys[0].secret-file: a.secret is accessible to all local users; run \"chmod o= a.secret\"",
+			"geodns.yaml:1:73: keys[1].file: b.key is accessible to all local users; run \"chmod o= b.key\"",
 		}},
 	}
 	for _, tt := range tests {
@@ -131,13 +130,12 @@ func TestWarnings(t *testing.T) {
 		})
 	}
 	got, err := Parse("geodns.yaml", []byte("transfer: {allow: [0.0.0.0/0]}"))
-	if err != nil || len(got.Warnings) != 1 || !strings.Contains(got.Warnings[0].Error(), "1:20: transfer.allow[0]: 0.0.0.0/0 lets everyone transfer") {
+	if err != nil || len(got.Warnings) != 1 || !strings.Contains(got.Warnings[0].Error(), "1:20: transfer.allow[0]: 0.0.0.0/0 allows zone transfers from any address") {
 		t.Errorf("%v, %v", got.Warnings, err)
 	}
 }
 
-// Parse opens no file, so keys that are in files are not known, and may be
-// cited.
+// Parse opens no files, so it must accept references to keys that a key file may define.
 func TestParseWithoutFiles(t *testing.T) {
 	got, err := Parse("geodns.yaml", []byte(`
 keys: [{file: missing.key}, {name: a, algorithm: hmac-sha256, secret-file: missing.secret}]
@@ -148,7 +146,7 @@ transfer: {allow: ["key:unknown"]}
 	}
 }
 
-// A pipe without a writer, or an endless device, is no file of keys.
+// Pipes and devices are rejected as key files, since reading them might never finish.
 func TestKeyFilesThatAreNone(t *testing.T) {
 	for _, file := range []string{"/dev/zero", "big.key"} {
 		_, err := loadWith(t, map[string]string{
@@ -161,8 +159,7 @@ func TestKeyFilesThatAreNone(t *testing.T) {
 	}
 }
 
-// No secret is shown by anything that prints, logs or encodes a configuration,
-// wherever it is kept.
+// Printing, logging or encoding a configuration never reveals a secret.
 func TestSecretsHidden(t *testing.T) {
 	c, err := loadWith(t, map[string]string{"geodns.yaml": `keys: [{name: xfer, algorithm: hmac-sha256, secret: "` + secretBase64 + `"}]
 checks:
@@ -214,7 +211,7 @@ checks:
 	}
 }
 
-// No message shows a secret, whatever is wrong around it.
+// Error messages never reveal a secret, even if the surrounding syntax is invalid.
 func TestErrorsHideSecrets(t *testing.T) {
 	for _, text := range []string{
 		"keys: SECRET", "keys: [SECRET]", "keys: {SECRET: 1}", "keys: [{SECRET}]", "keys: [[SECRET]]", "keys: [{secret: [SECRET]}]",
@@ -241,7 +238,7 @@ func TestErrorsHideSecrets(t *testing.T) {
 	}
 }
 
-// Whatever a file of keys is, reading it ends, and its errors have a place.
+// Parsing terminates for any key file, and every error has a position.
 func FuzzKeyFile(f *testing.F) {
 	files, err := filepath.Glob("testdata/invalid/key-files/*")
 	if err != nil || len(files) == 0 {

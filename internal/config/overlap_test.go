@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// Addresses that can't be listened on together were accepted, and the server did not
+// Regression test: conflicting listen addresses passed validation, and the server then failed to
 // start.
 func TestOverlap(t *testing.T) {
 	for _, tt := range []struct{ text, want string }{

@@ -26,12 +26,12 @@ type reader struct {
 	failed map[string]bool
 	// warnings lists settings that are valid but risky.
 	warnings Errors
-	// keys holds the usable entries under keys, and badKeys is set if any were rejected. cited
-	// lists the references to keys.
+	// keys holds the valid "keys" entries, and badKeys is set if any were rejected. cited lists the
+	// references to TSIG keys from other settings.
 	keys    []keyEntry
 	badKeys bool
 	cited   []keyRef
-	// checks holds the usable entries under checks.
+	// checks holds the valid "checks" entries.
 	checks []checkEntry
 }
 
@@ -98,9 +98,9 @@ func kindOf(n ast.Node) string {
 		if strings.Contains(n.Value, "://") {
 			return "a URL" // URLs may contain tokens.
 		}
-		return "the text " + quote(n.Value)
+		return "the string " + quote(n.Value)
 	case *ast.LiteralNode:
-		return "a block of text"
+		return "a multi-line string"
 	case *ast.BoolNode:
 		return strconv.FormatBool(n.Value)
 	case *ast.NullNode:
@@ -239,7 +239,7 @@ func path(name string, dst *string, mayBeEmpty bool) field {
 		case s == "" && !mayBeEmpty:
 			r.fail(key, n, "is empty; specify a path, either absolute or relative to this file")
 		case strings.ContainsRune(s, 0):
-			r.fail(key, n, "%s contains a NUL, which is not allowed in a path", quote(s))
+			r.fail(key, n, "%s contains a NUL byte, which is not allowed in a path", quote(s))
 		default:
 			*dst = r.resolvePath(s)
 		}
@@ -258,7 +258,7 @@ func integer(name string, dst *int, low, high int) field {
 	return field{name: name, value: dst, read: func(r *reader, key string, n ast.Node) {
 		i, ok := n.(*ast.IntegerNode)
 		if !ok {
-			r.fail(key, n, "must be a whole number from %d to %d, without quotes, not %s", low, high, kindOf(n))
+			r.fail(key, n, "must be an unquoted integer from %d to %d, not %s", low, high, kindOf(n))
 			return
 		}
 		v, ok := wholeNumber(i.Value)

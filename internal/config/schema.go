@@ -42,7 +42,7 @@ type Config struct {
 	// HTTP is the address for metrics and status; the zero value disables it (http:
 	// 127.0.0.1:8053).
 	HTTP netip.AddrPort
-	// HTTPHosts lists the host names that the HTTP endpoint accepts in addition to IP addresses and
+	// HTTPHosts lists the hostnames that the HTTP endpoint accepts in addition to IP addresses and
 	// localhost (http-hosts: []).
 	HTTPHosts []string
 	Geo       Geo
@@ -79,7 +79,7 @@ type Config struct {
 	Warnings Errors
 }
 
-// Journal holds the keys under journal, which limit the zone changes stored for IXFR and history.
+// Journal holds the "journal" section, which limits the zone changes stored for IXFR and history.
 type Journal struct {
 	// Zone is the maximum journal size per zone in bytes, at least 1 MiB; a larger zone may use up
 	// to its own size (zone: 64MiB). Total limits the whole store (total: 8GiB).
@@ -108,7 +108,7 @@ const (
 	FormatJSON LogFormat = "json"
 )
 
-// Log holds the logging settings: the keys under log.
+// Log holds the settings in the "log" section.
 type Log struct {
 	// Level is the minimum level that is logged (level: info).
 	Level slog.Level
@@ -116,7 +116,7 @@ type Log struct {
 	Format LogFormat
 }
 
-// Limits holds the keys under limits, which prevent a single client from exhausting resources.
+// Limits holds the "limits" section, which prevents a single client from exhausting resources.
 type Limits struct {
 	// UDPPayload is the maximum UDP response size in octets, 512 to 4096. It is advertised in OPT
 	// (RFC 6891 6.2.5) (udp-payload: 1232).
@@ -144,15 +144,15 @@ type Limits struct {
 	ZoneFile int64
 }
 
-// Identity holds the strings that identify the server to clients: the keys under identity. An empty
+// Identity holds the "identity" section: the strings that identify the server to clients. An empty
 // string discloses nothing. Each is limited to 255 octets, the size of a character-string (RFC 1035
 // 3.3).
 type Identity struct {
-	// NSID answers the NSID option (RFC 5001) (nsid: "").
+	// NSID is the value returned in the NSID option, RFC 5001 (nsid: "").
 	NSID string
-	// Version answers version.bind and version.server CH TXT (version: "").
+	// Version is the answer to CH TXT queries for version.bind and version.server (version: "").
 	Version string
-	// IDServer answers id.server and hostname.bind CH TXT (RFC 4892)
+	// IDServer is the answer to CH TXT queries for id.server and hostname.bind, RFC 4892
 	// (id-server: "").
 	IDServer string
 }

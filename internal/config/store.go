@@ -36,7 +36,7 @@ func (r *reader) checkCreatable(dir string) {
 			r.failKey("store", "%s: not a directory; choose another path for the database", at)
 		case err == nil && at != dir:
 			if err := unix.Access(at, unix.W_OK|unix.X_OK); err != nil {
-				r.failKey("store", "%s: directory not found, and it cannot be created in %s (%v); create it, or choose another path for the database", dir, at, err)
+				r.failKey("store", "%s: directory does not exist and cannot be created in %s (%v); create it, or choose another path for the database", dir, at, err)
 			}
 		// A permission error suggests that the server will run as a different user.
 		case err != nil && !errors.Is(err, fs.ErrPermission) && at != filepath.Dir(at):

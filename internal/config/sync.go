@@ -14,9 +14,9 @@ import (
 	"geodns/internal/wire"
 )
 
-// Zone holds the settings for one zone: an entry under zone.
+// Zone holds the settings for one zone, from the "zone" section.
 type Zone struct {
-	// Name is the zone name, in lower case with the final dot.
+	// Name is the zone name, in lower case with the trailing dot.
 	Name string
 	// File is the file name in the zones directory, or "" for NAME.zone (file: "").
 	File string
@@ -26,8 +26,9 @@ type Zone struct {
 	ZONEMD bool
 	// Updates lists the permissions for dynamic updates (updates: []).
 	Updates []Updates
-	// Shared lets policies in any zone use this zone's sites, nodes and checks (with=), even
-	// policies written by keys and primaries without access to them (shared: false).
+	// Shared lets policies in any zone use this zone's sites, nodes and checks through with=, even
+	// if the policy comes from an update key or primary that has no access to this zone (shared:
+	// false).
 	Shared bool
 }
 
@@ -54,9 +55,9 @@ type Updates struct {
 	Steering bool
 }
 
-// Secondary is a zone transferred from other servers: an entry under secondary or catalog.consume.
+// Secondary is a zone transferred from other servers, listed in "secondary" or "catalog.consume".
 type Secondary struct {
-	// Zone is the zone name, in lower case with the final dot.
+	// Zone is the zone name, in lower case with the trailing dot.
 	Zone string
 	// Primaries lists the servers to transfer from. It is never empty.
 	Primaries []Primary
@@ -73,7 +74,7 @@ type Primary struct {
 	TLSName string
 }
 
-// Catalog holds the keys under catalog (RFC 9432).
+// Catalog holds the catalog zone settings (RFC 9432) in the "catalog" section.
 type Catalog struct {
 	// Produce is the name of an optional catalog zone that lists the zones in the zones directory.
 	Produce string
@@ -81,7 +82,7 @@ type Catalog struct {
 	Consume []Secondary
 }
 
-// TLS holds the keys under tls.
+// TLS holds the settings in the "tls" section.
 type TLS struct {
 	// Listen lists the addresses for transfers over TLS (RFC 9103).
 	Listen []netip.AddrPort
@@ -97,7 +98,7 @@ type Target struct {
 }
 
 // ZoneOf returns the settings for a zone, or nil if it has no entry. name must be in lower case
-// with the final dot.
+// with the trailing dot.
 func (c *Config) ZoneOf(name string) *Zone {
 	i, ok := slices.BinarySearchFunc(c.ZoneList, name, func(z Zone, name string) int { return strings.Compare(z.Name, name) })
 	if !ok {
@@ -115,7 +116,7 @@ func canonicalName(s, example string) (name string, octets int, err error) {
 			return dns.CanonicalName(name), octets, nil
 		}
 	}
-	return "", 0, errors.New(quote(s) + " is not a domain name; expected something like " + example)
+	return "", 0, errors.New(quote(s) + " is not a valid domain name; expected something like " + example)
 }
 
 func zoneName(s string) (string, error) {
@@ -242,7 +243,7 @@ func (r *reader) updates(key string, n ast.Node, zone string) (u Updates, ok boo
 			}
 			switch _, valid := dns.IsDomainName(whole); {
 			case !valid || name == "":
-				return fmt.Errorf("%s is not a domain name; expected something like www, \"*.farm\" or \"@\"", quote(s))
+				return fmt.Errorf("%s is not a valid domain name; expected something like www, \"*.farm\" or \"@\"", quote(s))
 			case !dns.IsSubDomain(zone, whole):
 				return fmt.Errorf("%s is outside zone %s; use a name in the zone (relative names have no trailing dot)", quote(s), zone)
 			}
@@ -257,7 +258,7 @@ func (r *reader) updates(key string, n ast.Node, zone string) (u Updates, ok boo
 		boolean("steering", &u.Steering),
 	})
 	if len(r.errs) == before && u.Key == "" {
-		r.fail(key, n, "key is missing; set it to the TSIG key that signs these updates")
+		r.fail(key, n, "\"key\" is missing; set it to the TSIG key that signs these updates")
 	}
 	return u, len(r.errs) == before
 }
@@ -331,9 +332,9 @@ func (r *reader) secondary(key string, n ast.Node) (s Secondary, ok bool) {
 	case len(r.errs) > before:
 		return s, false
 	case s.Zone == "":
-		r.fail(key, n, "zone is missing; for example, zone: example.org")
+		r.fail(key, n, "zone name is missing; add it, as in {zone: example.org}")
 	case len(own) == 0:
-		r.fail(key, n, "no primaries listed; for example, primaries: [\"192.0.2.53:53\"]")
+		r.fail(key, n, "no primaries listed; add at least one, as in {primaries: [\"192.0.2.53:53\"]}")
 	}
 	open := false
 	for _, p := range own {
@@ -350,7 +351,7 @@ func (r *reader) secondary(key string, n ast.Node) (s Secondary, ok bool) {
 		open = open || p.Key == "" && p.TLS != TLSVerify && !p.Addr.Addr().IsLoopback()
 	}
 	if open {
-		r.warnKey(key, "transfers are not authenticated and can be altered in transit; share a TSIG key with the primaries and set key")
+		r.warnKey(key, "transfers are not authenticated and can be altered in transit; share a TSIG key with the primaries and set \"key\" to its name")
 	}
 	return s, len(r.errs) == before
 }
@@ -371,7 +372,7 @@ func (r *reader) primary(key string, n ast.Node) (p Primary) {
 	}
 	r.mapping(key, n, append([]field{oneAddress("at", &p.Addr)}, r.connectionFields(&p)...))
 	if !p.Addr.IsValid() && !r.failed[key+".at"] {
-		r.fail(key, n, "address is missing; for example, at: \"192.0.2.53:53\"")
+		r.fail(key, n, "address is missing; add it, as in {at: \"192.0.2.53:53\"}")
 	}
 	return p
 }
@@ -434,7 +435,7 @@ func notified(name string, dst *[]Target, ns *bool) field {
 			if _, ok := n.(*ast.MappingNode); ok {
 				r.mapping(key, n, []field{oneAddress("to", &t.Addr), r.citedKey("key", &t.Key)})
 				if !t.Addr.IsValid() && !r.failed[key+".to"] {
-					r.fail(key, n, "address is missing; for example, to: \"192.0.2.1:53\"")
+					r.fail(key, n, "address is missing; add it, as in {to: \"192.0.2.1:53\"}")
 				}
 			} else {
 				t.Addr, _ = r.address(key, n, 53)
@@ -457,11 +458,11 @@ func (r *reader) checkSync(c *Config) {
 	for i := range c.Catalog.Consume {
 		name := c.Catalog.Consume[i].Zone
 		if name == c.Catalog.Produce || slices.ContainsFunc(c.Secondary, func(s Secondary) bool { return s.Zone == name }) {
-			r.failKey(item("catalog.consume", i), "%s is already a secondary zone or the produced catalog; rename or remove one of them", name)
+			r.failKey(item("catalog.consume", i), "%s is also listed in \"secondary\" or \"catalog.produce\"; rename or remove one of them", name)
 		}
 	}
 	if slices.ContainsFunc(c.Secondary, func(s Secondary) bool { return s.Zone == c.Catalog.Produce }) {
-		r.failKey("catalog.produce", "%s is a secondary zone; rename or remove one of them", c.Catalog.Produce)
+		r.failKey("catalog.produce", "%s is also configured as a secondary zone; rename or remove one of them", c.Catalog.Produce)
 	}
 	for i := range c.ZoneList {
 		z := &c.ZoneList[i]
@@ -474,10 +475,10 @@ func (r *reader) checkSync(c *Config) {
 		if _, given := r.places[key]; !given {
 			key = "limits.transfer-memory"
 		}
-		r.warnKey(key, "one zone of %s can use more than half of the %s for all transfers and block transfers from other primaries; raise transfer-memory, or lower transfer-zone",
+		r.warnKey(key, "a single transfer may use %s, more than half of the total transfer memory (%s), which could block transfers from other primaries; raise transfer-memory, or lower transfer-zone",
 			sizeText(l.TransferZone), sizeText(l.TransferMemory))
 	}
 	if len(c.TLS.Listen) > 0 && (c.TLS.Certificate == "" || c.TLS.Key == "") {
-		r.failKey("tls.listen", "requires a certificate and a key; set tls: {certificate: cert.pem, key: key.pem}")
+		r.failKey("tls.listen", "requires a certificate and a key; set \"tls.certificate\" and \"tls.key\"")
 	}
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/goccy/go-yaml/ast"
 )
 
-// Transfer holds the zone transfer settings: the keys under transfer.
+// Transfer holds the zone transfer settings in the "transfer" section.
 type Transfer struct {
 	// Allow lists the peers that may transfer zones, by address or key (allow: []).
 	Allow []Peer
@@ -26,8 +26,8 @@ type Transfer struct {
 	Max int
 }
 
-// Peer identifies clients that may transfer zones: by Prefix or, if Prefix is zero, by a signature
-// with Key.
+// Peer identifies clients that may transfer zones. A client matches if its address is in Prefix or,
+// when Prefix is zero, if its request is signed with Key.
 type Peer struct {
 	Prefix netip.Prefix
 	// Key is the Name of one of Config.Keys.
@@ -95,7 +95,7 @@ func (r *reader) peer(key string, n ast.Node) (p Peer, ok bool) {
 		return p, false
 	}
 	if p.Key == "" && p.Prefix.Bits() == 0 {
-		r.warnKey(key, "%s lets everyone transfer the zones; list only your secondaries", p.Prefix)
+		r.warnKey(key, "%s allows zone transfers from any address; list only your secondaries", p.Prefix)
 	}
 	return p, true
 }
@@ -114,14 +114,14 @@ func (r *reader) peerMapping(key string, m *ast.MappingNode) (p Peer, ok bool) {
 	before := len(r.errs)
 	r.mapping(key, m, fields)
 	if !ok && len(r.errs) == before {
-		r.fail(key, m, "peer is missing; for example, {peer: 192.0.2.1, strip: true}")
+		r.fail(key, m, "peer is missing; add it, as in {peer: 192.0.2.1, strip: true}")
 	}
 	p.Strip = strip
 	return p, ok
 }
 
 // errNoPrefix means that the input is neither an address nor a prefix.
-var errNoPrefix = errors.New("no address or prefix")
+var errNoPrefix = errors.New("not an address or prefix")
 
 // parsePrefix parses a prefix or a single address.
 func parsePrefix(s string) (netip.Prefix, error) {
@@ -165,7 +165,7 @@ func (r *reader) checkTransferKeys(c *Config) {
 // knownKeys returns a hint that lists the configured keys.
 func knownKeys(keys []Key) string {
 	if len(keys) == 0 {
-		return "add it under keys"
+		return "define it in the \"keys\" section"
 	}
 	const most = 5
 	var names []string

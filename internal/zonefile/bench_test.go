@@ -11,7 +11,7 @@ import (
 	"github.com/miekg/dns"
 )
 
-// million is a zone of n plain A records without TTL.
+// million returns a zone with n A records that have no explicit TTL.
 func million(n int) []byte {
 	var b bytes.Buffer
 	b.WriteString("$TTL 300\n@ IN SOA ns host 1 3600 600 604800 60\n")
@@ -21,7 +21,7 @@ func million(n int) []byte {
 	return b.Bytes()
 }
 
-// mixed is a zone of n records of several types, as people write them.
+// mixed returns a realistic zone with n records of several types.
 func mixed(n int) []byte {
 	var b bytes.Buffer
 	b.WriteString("$TTL 300\n@ IN SOA ns host 1 3600 600 604800 60\n")
@@ -50,13 +50,13 @@ func benchmarkParse(b *testing.B, text []byte) {
 func BenchmarkParse1M(b *testing.B)      { benchmarkParse(b, million(1000000)) }
 func BenchmarkParseMixed1M(b *testing.B) { benchmarkParse(b, mixed(1000000)) }
 
-// BenchmarkParseForeign is the road through the library.
+// BenchmarkParseForeign10k measures parsing of a less common record type.
 func BenchmarkParseForeign10k(b *testing.B) {
 	benchmarkParse(b, []byte("$TTL 300\n"+strings.Repeat("a HTTPS 1 . alpn=h2,h3 ipv4hint=192.0.2.1\n", 10000)))
 }
 
-// BenchmarkMiekgZoneParser1M reads the file of BenchmarkParse1M with the parser
-// of miekg/dns, for comparison. It makes no wire form.
+// BenchmarkMiekgZoneParser1M parses the same input as BenchmarkParse1M with miekg/dns, for
+// comparison. It does not convert records to wire form.
 func BenchmarkMiekgZoneParser1M(b *testing.B) {
 	text := million(1000000)
 	b.SetBytes(int64(len(text)))

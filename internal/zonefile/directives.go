@@ -28,7 +28,7 @@ func (p *parser) directive() {
 	case "$GENERATE":
 		p.generate()
 	default:
-		p.fail(t, 0, "directive", quote(p.text(t))+" is not a directive", `use $ORIGIN, $TTL, $INCLUDE or $GENERATE; escape a leading dollar sign in an owner as \$`)
+		p.fail(t, 0, "directive", "unknown directive "+quote(p.text(t)), `use $ORIGIN, $TTL, $INCLUDE or $GENERATE; escape a leading dollar sign in an owner as \$`)
 	}
 }
 
@@ -40,7 +40,7 @@ func (p *parser) arguments(least, most int, form string) bool {
 		return p.fail(last, int(last.end-last.start), "directive", "missing argument after "+string(p.text(&toks[0])), "expected "+form)
 	}
 	if len(toks)-1 > most {
-		return p.fail(&toks[most+1], 0, "directive", quote(p.text(&toks[most+1]))+" is an extra argument to "+string(p.text(&toks[0])), "expected "+form)
+		return p.fail(&toks[most+1], 0, "directive", "unexpected argument "+quote(p.text(&toks[most+1]))+" after "+string(p.text(&toks[0])), "expected "+form)
 	}
 	return true
 }
@@ -48,7 +48,7 @@ func (p *parser) arguments(least, most int, form string) bool {
 // originDirective handles $ORIGIN. A relative name is resolved against the current origin (RFC 1035
 // 5.1).
 func (p *parser) originDirective() {
-	if !p.arguments(1, 1, "$ORIGIN and a name") {
+	if !p.arguments(1, 1, "$ORIGIN <name>") {
 		return
 	}
 	if kept, ok := p.originName(&p.lx.toks[1]); ok {
@@ -75,7 +75,7 @@ func (p *parser) setOrigin(name []byte) {
 
 // ttlDirective handles $TTL (RFC 2308 4).
 func (p *parser) ttlDirective() {
-	if !p.arguments(1, 1, "$TTL and a time in seconds") {
+	if !p.arguments(1, 1, "$TTL <seconds>") {
 		return
 	}
 	if v, ok := p.ttl(&p.lx.toks[1]); ok {
@@ -86,7 +86,7 @@ func (p *parser) ttlDirective() {
 // include handles $INCLUDE (RFC 1035 5.1). The origin and owner are restored afterwards, but TTL
 // changes persist, as in BIND.
 func (p *parser) include() {
-	if p.generated != nil || !p.arguments(1, 2, "$INCLUDE, a file and an optional origin") {
+	if p.generated != nil || !p.arguments(1, 2, "$INCLUDE <file> [<origin>]") {
 		return
 	}
 	t := &p.lx.toks[1]
@@ -128,7 +128,7 @@ func (p *parser) mayInclude(t *token, name string) bool {
 func (p *parser) open(t *token, name string, origin []byte) {
 	f, err := p.o.Open(name)
 	if err != nil {
-		p.fail(t, 0, "include", "cannot open the included file: "+err.Error(), "correct its name, which is relative to the including file")
+		p.fail(t, 0, "include", "cannot open the included file: "+err.Error(), "check the path, which is relative to the including file")
 		return
 	}
 	outer := p.source

@@ -16,7 +16,7 @@ func (p *parser) stringsField(t wire.Type, k, at int) bool {
 			return false
 		}
 		if len(p.data) > wire.MaxData {
-			return p.fail(&p.lx.toks[at], 0, "rdata-length", "the strings of this "+wire.TypeString(t)+" record take more than "+itoa(wire.MaxData)+" octets", "shorten them: a longer record does not fit in a zone transfer")
+			return p.fail(&p.lx.toks[at], 0, "rdata-length", "the strings in this "+wire.TypeString(t)+" record exceed "+itoa(wire.MaxData)+" octets", "shorten them so that the record fits in a zone transfer")
 		}
 	}
 	return true
@@ -40,8 +40,8 @@ func (p *parser) stringField(t wire.Type, kind byte, k, at int) bool {
 	}
 	n := len(p.data) - start - 1
 	if n > 255 {
-		// RFC 1035 3.3: one length octet.
-		return p.fail(tok, 0, "string-length", fieldText(t, k)+" has "+itoa(n)+" octets, but a string has at most 255", `split it into several: "..." "..." (they are joined where it matters, as in DKIM)`)
+		// RFC 1035 3.3: the length must fit in one octet.
+		return p.fail(tok, 0, "string-length", fieldText(t, k)+" is "+itoa(n)+" octets long, but the limit per string is 255", `split it into several quoted strings: "..." "..." (SPF and DKIM clients concatenate them)`)
 	}
 	p.data[start] = byte(n)
 	if kind == 't' {
@@ -58,7 +58,7 @@ func (p *parser) checkTag(tok *token, tag []byte) bool {
 		bad = bad || !isDigit(c) && (c < 'a' || c > 'z')
 	}
 	if bad || tok.quoted {
-		return p.fail(tok, 0, "caa-tag", "the tag of this CAA record, "+quote(p.text(tok))+", must contain only letters and digits", `use issue, issuewild or iodef, such as: 0 issue "ca.example"`)
+		return p.fail(tok, 0, "caa-tag", "the CAA tag "+quote(p.text(tok))+" must contain only letters and digits", `use issue, issuewild or iodef, such as: 0 issue "ca.example"`)
 	}
 	return true
 }
@@ -97,7 +97,7 @@ func (p *parser) hexField(t wire.Type, k, at int) bool {
 			d := hexDigit(c)
 			switch {
 			case d < 0:
-				return p.fail(tok, i, "hex", fieldText(t, k)+" has "+quote([]byte{c})+", which is not a hexadecimal digit", "check the value against its source")
+				return p.fail(tok, i, "hex", fieldText(t, k)+" contains "+quote([]byte{c})+", which is not a hexadecimal digit", "check the value against its source")
 			case high < 0:
 				high = d
 			default:
@@ -145,7 +145,7 @@ func (p *parser) hashField(t wire.Type, k, at int) bool {
 	p.data = data
 	n := len(p.data) - start - 1
 	if err != nil || tok.quoted || n == 0 || n > 255 {
-		return p.fail(tok, 0, "base32", fieldValue(t, k, text)+" is not base 32 (RFC 4648 7)", "check the value against its source")
+		return p.fail(tok, 0, "base32", fieldValue(t, k, text)+" is not valid base32hex (RFC 4648 7)", "check the value against its source")
 	}
 	p.data[start] = byte(n)
 	return true
@@ -196,7 +196,7 @@ func (p *parser) bitmapField(kind byte, at int) bool {
 		tok := &p.lx.toks[at]
 		typ, ok := wire.TypeNamed(p.text(tok))
 		if !ok || tok.quoted {
-			return p.fail(tok, 0, "type", quote(p.text(tok))+" is not a record type", "use a mnemonic, or TYPE and a number (RFC 3597)")
+			return p.fail(tok, 0, "type", quote(p.text(tok))+" is not a record type", "use a type name such as AAAA, or TYPE followed by the type number (RFC 3597)")
 		}
 		if kind == 'M' && typ > 127 {
 			return p.fail(tok, 0, "type", "NXT cannot list "+quote(p.text(tok)), "list types up to 127 (RFC 2535 5.2)")

@@ -11,9 +11,8 @@ import (
 	"geodns/internal/wire"
 )
 
-// FuzzParse holds what Parse promises for any text: it ends, every record is
-// whole and comes back the same from its own text, and every finding has a
-// place within the text and words.
+// FuzzParse checks that Parse terminates, that every record is valid and round-trips through text,
+// and that every finding has a message and a position within the input.
 func FuzzParse(f *testing.F) {
 	files, err := filepath.Glob("testdata/*.zone")
 	if err != nil || len(files) == 0 {
@@ -62,7 +61,7 @@ func checkParse(t *testing.T, text []byte) {
 	}
 }
 
-// checkRecord looks at one record, and writes and reads it again.
+// checkRecord validates a record and checks that it round-trips through text.
 func checkRecord(t *testing.T, rr *wire.RR) {
 	if wire.NameLen(rr.Owner) != len(rr.Owner) || !bytes.Equal(rr.Owner, wire.AppendLower(nil, rr.Owner)) || len(rr.Data) > wire.MaxData || rr.TTL > wire.MaxTTL || wire.MetaType(rr.Type) {
 		t.Fatalf("%+v", rr)

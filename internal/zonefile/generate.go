@@ -20,7 +20,7 @@ type generator struct {
 // generate handles BIND's "$GENERATE range owner [TTL] [class] type data". It emits records one at
 // a time and stops at the first invalid one, since the rest would fail the same way.
 func (p *parser) generate() {
-	const form = "$GENERATE, a range such as 1-9 or 0-100/2, an owner, a type and its data"
+	const form = "$GENERATE <range> <owner> <type> <data>, with a range such as 1-9 or 0-100/2"
 	if !p.arguments(4, 1<<30, form) {
 		return
 	}
@@ -65,11 +65,11 @@ func (p *parser) generateRange(t *token) (first, last, step int, ok bool) {
 	}
 	switch {
 	case t.quoted || !dashed || !ok1 || !ok2 || !ok3 || s == 0:
-		p.fail(t, 0, "generate", quote(text)+" is not a range", remedy)
+		p.fail(t, 0, "generate", quote(text)+" is not a valid range", remedy)
 	case a > b:
-		p.fail(t, 0, "generate", "the range "+quote(text)+" starts after its end", remedy)
+		p.fail(t, 0, "generate", "the range "+quote(text)+" ends before it starts", remedy)
 	case (b-a)/s >= maxGenerate:
-		p.fail(t, 0, "generate", "the range "+quote(text)+" generates more than "+itoa(maxGenerate)+" records", "split it into several lines")
+		p.fail(t, 0, "generate", "the range "+quote(text)+" generates more than "+itoa(maxGenerate)+" records", "split it into several $GENERATE directives")
 	default:
 		return int(a), int(b), int(s), true
 	}

@@ -15,13 +15,13 @@ func (p *parser) isGeneric(t *token) bool {
 // RDATA must be valid for it.
 func (p *parser) generic(t wire.Type, first int) bool {
 	toks := p.lx.toks
-	const remedy = `use \#, the length in octets and that many pairs of hexadecimal digits (RFC 3597 5)`
+	const remedy = `expected \# <length in octets> <hex data> (RFC 3597 5)`
 	if first+1 == len(toks) {
 		return p.fail(&toks[first], 0, "generic", `missing length after \#`, remedy)
 	}
 	length, ok := number(p.text(&toks[first+1]), wire.MaxData)
 	if !ok || toks[first+1].quoted {
-		return p.fail(&toks[first+1], 0, "generic", quote(p.text(&toks[first+1]))+" is not a length from 0 to "+itoa(wire.MaxData), remedy)
+		return p.fail(&toks[first+1], 0, "generic", quote(p.text(&toks[first+1]))+" is not a valid length: the range is 0 to "+itoa(wire.MaxData), remedy)
 	}
 	p.scratch = p.scratch[:0]
 	for j := first + 2; j < len(toks); j++ {
@@ -39,7 +39,7 @@ func (p *parser) generic(t wire.Type, first int) bool {
 	// The digits were validated above.
 	p.data, _ = hex.AppendDecode(p.data, p.scratch)
 	if wire.CheckData(t, p.data) != "" {
-		return p.fail(&toks[first], 0, "generic", "the data is not valid for the type "+wire.TypeString(t), "correct it, or use the standard syntax for this type")
+		return p.fail(&toks[first], 0, "generic", "the data is not valid for type "+wire.TypeString(t), "correct it, or use the standard syntax for this type")
 	}
 	if t == wire.TypeSVCB || t == wire.TypeHTTPS {
 		// Only warn: transferred records are exported in this form and must load again.

@@ -17,8 +17,8 @@ import (
 
 var update = flag.Bool("update", false, "write the golden files anew")
 
-// TestGolden reads testdata/*.zone and compares the records, each with its
-// place, and the findings with the .golden file beside.
+// TestGolden parses testdata/*.zone and compares the records, positions and findings with the
+// matching .golden files.
 func TestGolden(t *testing.T) {
 	files, err := filepath.Glob("testdata/*.zone")
 	if err != nil || len(files) == 0 {

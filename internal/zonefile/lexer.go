@@ -264,9 +264,9 @@ func (l *lexer) special(s *scanner, buf []byte) bool {
 	return true
 }
 
-// cuts reports whether a comment looks like a continuation of the preceding text, as in v=DMARC1;
-// p=none. Such a comment begins like a tag, and either touches the last token or follows an
-// unquoted tag.
+// cuts reports whether a comment looks like an accidentally cut-off part of the record, as in an
+// unquoted "v=DMARC1; p=none". Such a comment starts with "key=", and either directly follows the
+// last token or follows an unquoted key=value token.
 func (l *lexer) cuts(s *scanner, comment []byte) bool {
 	key, _, tag := bytes.Cut(bytes.TrimLeft(comment, " \t"), []byte("="))
 	last := &l.toks[len(l.toks)-1]

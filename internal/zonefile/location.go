@@ -36,7 +36,7 @@ func (p *parser) location(at int) bool {
 	cm, ok := metres(text)
 	// RFC 1876 2: from 100 km below to 42849 km above the spheroid.
 	if !ok || tok.quoted || below && cm > locAltitude || !below && cm > 1<<32-1-locAltitude {
-		return p.locationFault(at, "the altitude "+quote(p.text(tok))+" is not a number of metres from -100000.00 to 42849672.95")
+		return p.locationFault(at, "the altitude "+quote(p.text(tok))+" must be between -100000.00 and 42849672.95 metres")
 	}
 	altitude := locAltitude + cm
 	if below {
@@ -82,7 +82,7 @@ func (p *parser) angle(at int, most uint64, plus, minus byte) (stored uint32, ne
 			switch text[0] &^ 0x20 {
 			case plus, minus:
 				if v > most*locDegree {
-					return 0, at, p.locationFault(at-i, "the angle is over "+itoa(int(most))+" degrees")
+					return 0, at, p.locationFault(at-i, "the coordinate exceeds "+itoa(int(most))+" degrees")
 				}
 				if text[0]&^0x20 == plus {
 					return uint32(locCentre + v), at + 1, true
@@ -108,7 +108,7 @@ func (p *parser) angle(at int, most uint64, plus, minus byte) (stored uint32, ne
 			v += n * units[i]
 		}
 	}
-	return 0, at, p.locationFault(at, "the LOC record ends within an angle, before "+string(plus)+" or "+string(minus))
+	return 0, at, p.locationFault(at, "the LOC record has an incomplete coordinate: missing "+string(plus)+" or "+string(minus))
 }
 
 // decimal parses a fixed-point number with at most the given number of decimals and returns it

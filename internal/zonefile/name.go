@@ -39,7 +39,7 @@ func (f nameFault) text() (message, remedy string) {
 	case faultEmptyLabel:
 		return "has an empty label (two dots in a row, or a leading dot)", "remove a dot"
 	case faultLongLabel:
-		return "has a label of more than 63 octets", "shorten it (RFC 1035 2.3.4)"
+		return "has a label longer than 63 octets", "shorten it (RFC 1035 2.3.4)"
 	case faultLongName:
 		return "is longer than 255 octets, including the origin", "shorten it (RFC 1035 2.3.4)"
 	case faultEscape:

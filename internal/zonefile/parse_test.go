@@ -16,7 +16,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// read collects what Parse makes of text, one line a record or finding.
+// read parses r and returns one line per record or finding.
 func read(t testing.TB, r io.Reader, o Options) ([]string, Stats, error) {
 	t.Helper()
 	var out []string
@@ -68,24 +68,24 @@ func TestLimits(t *testing.T) {
 	if len(out) != maxFindings+1 || stats.Errors != maxFindings || err != nil || !strings.HasPrefix(out[maxFindings], "z:1000:8: parsing stopped after 1000 errors") {
 		t.Error(len(out), stats, err, out[len(out)-1])
 	}
-	// Warnings end nothing, but are reported a thousand times only.
+	// Warnings do not stop parsing, but only the first 1,000 are reported.
 	out, stats, err = read(t, strings.NewReader(strings.Repeat("a. 4294967295 A 192.0.2.1\n", 2000)), Options{})
 	if len(out) != 2000+maxFindings || stats.Records != 2000 || stats.Warnings != 2000 || err != nil {
 		t.Error(len(out), stats, err)
 	}
 	out, stats, err = read(t, strings.NewReader("a. 1 A 192.0.2.1\nb. 1 A 192.0.2.1\nc. 1 A 192.0.2.1\n"), Options{MaxSize: 250})
-	if stats.Records != 2 || err != nil || len(out) != 3 || out[2] != "z:3:1: the file expands to more than 0 MiB, counting included and generated records, so parsing stopped; raise zone-file under limits, or split the zone" {
+	if stats.Records != 2 || err != nil || len(out) != 3 || out[2] != "z:3:1: the file expands to more than 0 MiB, counting included and generated records, so parsing stopped; raise \"limits.zone-file\" in the configuration, or split the zone" {
 		t.Error(stats, err, out)
 	}
-	// A record that fits into no transfer keeps the zone from its secondaries.
+	// A record too large for a transfer would stop secondaries from receiving the zone.
 	txt := strings.Repeat(` "`+strings.Repeat("x", 255)+`"`, 256)
 	out, _, _ = read(t, strings.NewReader("a. 1 TXT "+txt+"\nb. 1 A 192.0.2.1\n"), Options{})
-	if len(out) != 2 || !strings.Contains(out[0], "take more than 64000 octets") {
+	if len(out) != 2 || !strings.Contains(out[0], "exceed 64000 octets") {
 		t.Error(out)
 	}
 	key := strings.Repeat("AAAA", 22000)
 	out, _, _ = read(t, strings.NewReader("a. 1 DNSKEY 256 3 8 "+key+"\n"), Options{})
-	if len(out) != 1 || !strings.HasPrefix(out[0], "z:1:13: the data of this DNSKEY record takes 66004 octets") {
+	if len(out) != 1 || !strings.HasPrefix(out[0], "z:1:13: the DNSKEY record data is too long (66004 octets)") {
 		t.Error(out)
 	}
 }
@@ -94,10 +94,10 @@ func TestLongEntries(t *testing.T) {
 	fill := strings.Repeat("; filling\n", 3*maxEntry/10)
 	const next = "b. 1 A 192.0.2.1\n"
 	for name, c := range map[string]struct{ text, want string }{
-		"line":        {"a. 1 TXT " + strings.Repeat("x", 2*maxEntry) + "\n" + next, "z:1:1: the entry is longer than 1 MiB; split it; no record is that large"},
-		"quote":       {"a. 1 TXT \"" + strings.Repeat("x", 2*maxEntry) + "\"\n" + next, "z:1:1: the entry is longer than 1 MiB; split it; no record is that large"},
+		"line":        {"a. 1 TXT " + strings.Repeat("x", 2*maxEntry) + "\n" + next, "z:1:1: the entry is longer than 1 MiB; split it into smaller records"},
+		"quote":       {"a. 1 TXT \"" + strings.Repeat("x", 2*maxEntry) + "\"\n" + next, "z:1:1: the entry is longer than 1 MiB; split it into smaller records"},
 		"parenthesis": {"\na. 1 TXT (\n" + fill + next, "z:2:10: this parenthesis is not closed; add ) at the end of the record"},
-		"comment":     {";" + strings.Repeat("x", 2*maxEntry) + "\n" + next, "z:1:1: the entry is longer than 1 MiB; split it; no record is that large"},
+		"comment":     {";" + strings.Repeat("x", 2*maxEntry) + "\n" + next, "z:1:1: the entry is longer than 1 MiB; split it into smaller records"},
 	} {
 		out, stats, err := read(t, strings.NewReader(c.text), Options{})
 		if err != nil || len(out) != 2 || out[0] != c.want || !strings.HasSuffix(out[1], "b.\t1\tIN\tA\t192.0.2.1") || stats.Bytes != int64(len(c.text)) {
@@ -107,15 +107,15 @@ func TestLongEntries(t *testing.T) {
 			t.Errorf("%s: %s, not %s", name, out[1], want)
 		}
 	}
-	// An entry just below the bound is read.
+	// An entry just under the size limit is accepted.
 	text := "a. 1 A (" + strings.Repeat("\n", maxEntry-40) + "192.0.2.1 )\n" + next
 	if out, _, err := read(t, strings.NewReader(text), Options{}); err != nil || len(out) != 2 || !strings.HasPrefix(out[0], "z:1:1 a.") {
 		t.Errorf("%.200q %v", out, err)
 	}
 }
 
-// TestSliding holds that the sliding buffer makes no difference: neither how
-// much a reader gives at once nor where an entry lies.
+// TestSliding checks that the result does not depend on read sizes or on where an entry falls in
+// the buffer.
 func TestSliding(t *testing.T) {
 	var b bytes.Buffer
 	b.WriteString("$ORIGIN example.\n$TTL 60\n")
@@ -141,7 +141,7 @@ func TestSliding(t *testing.T) {
 		}
 	}
 	text := b.Bytes()
-	stop := bytes.Index(text, []byte("n2650\\046x")) // keep below the limit of errors
+	stop := bytes.Index(text, []byte("n2650\\046x")) // stay below the error limit
 	text = text[:stop]
 	whole := &parser{report: func(Finding) {}}
 	var want []string
@@ -199,7 +199,7 @@ func TestReadErrors(t *testing.T) {
 	}
 }
 
-// stuck is a reader that never gives anything.
+// stuck is a reader that never returns any data.
 type stuck struct{}
 
 func (stuck) Read([]byte) (int, error) { return 0, nil }
@@ -232,8 +232,8 @@ func TestInclude(t *testing.T) {
 }
 
 func TestNoAllocations(t *testing.T) {
-	// The road of each plain type costs nothing a line: a hundred times the
-	// lines, the same allocations.
+	// Common types must not allocate per line: 100 times as many lines cause the same number of
+	// allocations.
 	line := "h%03d IN A 10.1.2.3\n  AAAA 2001:db8::1\nH%03[1]d.Sub 60 TXT \"some text\" more\n  MX 10 mail\n  SRV 1 2 3 target.Example.\n" +
 		"c NS ns.c\nd CNAME @\n@ SOA ns host 1 1h 2 3 4 ; comment\n  CAA 0 issue \"ca\"\n  DS 1 8 99 00ff\n  NSEC b A TXT\n  RRSIG A 8 2 60 20260901000000 20260801000000 1 @ AQID\n" +
 		"p PTR host\nd.x DNAME y\n\n; comment\n"
@@ -242,7 +242,7 @@ func TestNoAllocations(t *testing.T) {
 		for i := range n {
 			text = fmt.Appendf(text, line, i)
 		}
-		for len(text) < 2*usualBuffer { // so that the buffer grows alike
+		for len(text) < 2*usualBuffer { // Pad the input so that the buffer grows to the same size in both runs.
 			text = append(text, "; padding\n"...)
 		}
 		r := bytes.NewReader(nil)
@@ -276,8 +276,8 @@ func TestNames(t *testing.T) {
 		{`a\`, "", "invalid escape sequence"},
 		{`a\25`, "", "invalid escape sequence"},
 		{`a\256.`, "", "invalid escape sequence"},
-		{strings.Repeat("a", 64) + ".", "", "more than 63"},
-		{strings.Repeat("a", 64), "", "more than 63"},
+		{strings.Repeat("a", 64) + ".", "", "longer than 63"},
+		{strings.Repeat("a", 64), "", "longer than 63"},
 		{strings.Repeat("a.", 127), strings.Repeat("\x01a", 127) + "\x00", ""},
 		{strings.Repeat("a.", 128), "", "longer than 255"},
 		{strings.Repeat("a.", 122) + "aa", "", "longer than 255"},
@@ -341,8 +341,8 @@ func TestAppendRR(t *testing.T) {
 	}
 }
 
-// Each field that wire.Layout knows is read here, whatever stands there: a kind that was
-// forgotten would end the server.
+// The parser must handle every field kind in wire.Layout for any input. A missing kind would crash
+// the server.
 func TestEveryField(t *testing.T) {
 	for typ := range 65536 {
 		fields := wire.Layout(wire.Type(typ))

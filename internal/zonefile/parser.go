@@ -108,7 +108,7 @@ func (p *parser) mark() {
 	case bytes.HasPrefix(head, []byte("\xef\xbb\xbf")):
 		p.find(Finding{
 			Pos: Pos{p.file, 1, 1}, Severity: Warning, Rule: "byte-order-mark",
-			Message: "the file begins with a byte order mark, which is skipped", Remedy: "save it as UTF-8 without one",
+			Message: "the file begins with a byte order mark, which is skipped", Remedy: "save it as UTF-8 without a BOM",
 		})
 		l.pos = 3
 	case bytes.HasPrefix(head, []byte("\xff\xfe")), bytes.HasPrefix(head, []byte("\xfe\xff")):
@@ -120,7 +120,8 @@ func (p *parser) mark() {
 	}
 }
 
-// badEntry reports a lexical error and keeps the owner if possible.
+// badEntry reports a lexical error. If the entry's owner is valid, later records can still inherit
+// it.
 func (p *parser) badEntry() {
 	b := p.lx.bad
 	message, remedy := b.describe()
@@ -143,15 +144,15 @@ func (b lexError) describe() (message, remedy string) {
 	case "parenthesis-extra":
 		return "unmatched closing parenthesis", "remove it, or add the opening parenthesis"
 	case "quote-open":
-		return "this quote is not closed on its line", `add the closing quote; split a long string into several (RFC 1035 5.1)`
+		return "unterminated quoted string", `add the closing quote on the same line, or use one quoted string per line (RFC 1035 5.1)`
 	case "escape":
 		return "this backslash has no character to escape", `remove it, or use \092 for a backslash`
 	case "bare-cr":
 		return "unexpected carriage return within the line", "use LF or CRLF line endings"
 	case "entry-length":
-		return "the entry is longer than 1 MiB", "split it; no record is that large"
+		return "the entry is longer than 1 MiB", "split it into smaller records"
 	}
-	return "unexpected control character, value " + itoa(int(b.octet)), "remove it, or escape it as \\DDD; check that this is a text file"
+	return "unexpected control character with code " + itoa(int(b.octet)), "remove it, or escape it as \\DDD; check that this is a text file"
 }
 
 // entry reads a record: [owner] [TTL] [class] type RDATA, TTL and class in
@@ -251,11 +252,11 @@ func (p *parser) ttl(t *token) (uint32, bool) {
 		p.fail(t, 0, "ttl", quote(text)+" is not a valid TTL", "use seconds, or numbers with the units w, d, h, m, s, such as 1h30m")
 		return 0, false
 	case tooLarge:
-		p.fail(t, 0, "ttl-range", "the TTL "+quote(text)+" does not fit into 32 bits", "use at most 2147483647 seconds (RFC 2181 8)")
+		p.fail(t, 0, "ttl-range", "the TTL "+quote(text)+" does not fit in 32 bits", "use at most 2147483647 seconds (RFC 2181 8)")
 		return 0, false
 	case v > wire.MaxTTL:
 		// RFC 2181 8: a TTL with the top bit set is treated as 0. BIND also warns about this.
-		p.warn(t, "ttl-range", "the TTL "+quote(text)+" is over 2147483647 seconds and so means 0 (RFC 2181 8)", "use a lower TTL")
+		p.warn(t, "ttl-range", "the TTL "+quote(text)+" exceeds 2147483647 seconds and is treated as 0 (RFC 2181 8)", "use a lower TTL")
 		v = 0
 	}
 	return uint32(v), true
@@ -276,7 +277,7 @@ func (p *parser) recordType(t *token) (wire.Type, bool) {
 	typ, ok := wire.TypeNamed(text)
 	switch {
 	case !ok && text[0] == '$':
-		p.fail(t, 0, "type", quote(text)+" is not a record type", "begin a directive in the first column")
+		p.fail(t, 0, "type", quote(text)+" is not a record type", "if this is a directive, remove the indentation")
 	case !ok && isDigit(text[0]):
 		p.fail(t, 0, "type", "found a second TTL, "+quote(text)+", where a record type is expected", "remove one of the two")
 	case !ok:
@@ -299,7 +300,7 @@ func (p *parser) record(typ wire.Type, ttl ttlField, first int) {
 		return
 	}
 	if len(p.data) > wire.MaxData {
-		p.fail(&p.lx.toks[first], 0, "rdata-length", "the data of this "+wire.TypeString(typ)+" record takes "+itoa(len(p.data))+" octets", "shorten it to at most "+itoa(wire.MaxData)+": a longer one does not fit in a zone transfer")
+		p.fail(&p.lx.toks[first], 0, "rdata-length", "the "+wire.TypeString(typ)+" record data is too long ("+itoa(len(p.data))+" octets)", "shorten it to at most "+itoa(wire.MaxData)+" octets so that it fits in a zone transfer")
 		return
 	}
 	seconds, ok := p.effectiveTTL(typ, ttl, first-1)
@@ -319,11 +320,11 @@ func (p *parser) warnCut(t *token) {
 	}
 	p.find(Finding{
 		Pos: p.place(t, int(t.end-t.start)), Severity: Warning, Rule: RuleCut,
-		Message: `the text ends at its first ";": what follows is a comment`, Remedy: remedy,
+		Message: `the text is truncated at the first unquoted ";", which starts a comment`, Remedy: remedy,
 	})
 }
 
-// effectiveTTL returns the effective TTL of a record, in seconds.
+// effectiveTTL returns a record's TTL in seconds, falling back to the defaults if it is omitted.
 func (p *parser) effectiveTTL(typ wire.Type, ttl ttlField, at int) (uint32, bool) {
 	switch {
 	case ttl.set:
@@ -342,13 +343,13 @@ func (p *parser) effectiveTTL(typ wire.Type, ttl ttlField, at int) (uint32, bool
 		if v > wire.MaxTTL {
 			v = 0 // RFC 2181 8
 		}
-		p.warn(t, "ttl-missing", "the record has no TTL, so the SOA's MINIMUM, "+itoa(int(v))+" seconds, becomes the default", "add a $TTL line above (RFC 2308 4)")
+		p.warn(t, "ttl-missing", "the record has no TTL, so the SOA MINIMUM ("+itoa(int(v))+" seconds) becomes the default", "add a $TTL line above (RFC 2308 4)")
 		p.defaultTTL, p.haveDefault = v, true
 		return v, true
 	}
 	if !p.reportedNoTTL {
 		p.reportedNoTTL = true // report once, since one $TTL line fixes all records
-		p.fail(t, 0, "ttl-missing", "this record has no TTL, and no default TTL is set", "add a line such as $TTL 3600 above")
+		p.fail(t, 0, "ttl-missing", "this record has no TTL and no default is set", "add a line such as $TTL 3600 above")
 	}
 	return 0, false
 }
@@ -379,7 +380,7 @@ func (p *parser) charge(t *token, octets int64) bool {
 		return true
 	}
 	p.fail(t, 0, "size-limit", "the file expands to more than "+itoa(int(p.o.MaxSize>>20))+" MiB, counting included and generated records, so parsing stopped",
-		"raise zone-file under limits, or split the zone")
+		"raise \"limits.zone-file\" in the configuration, or split the zone")
 	p.done = true
 	return false
 }
@@ -417,7 +418,7 @@ func (p *parser) place(t *token, at int) Pos {
 // its result.
 func (p *parser) fail(t *token, at int, rule, message, remedy string) bool {
 	if g := p.generated; g != nil {
-		message = "for " + itoa(g.value) + ": " + message
+		message = "$GENERATE value " + itoa(g.value) + ": " + message
 		g.failed = true
 	}
 	p.find(Finding{Pos: p.place(t, at), Rule: rule, Message: message, Remedy: remedy})

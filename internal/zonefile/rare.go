@@ -73,7 +73,7 @@ func (p *parser) rareField(t wire.Type, kind byte, k, at int) (next int, ok bool
 	bad := func(at int, want string) (int, bool) {
 		if at >= len(toks) {
 			last := &toks[len(toks)-1]
-			return at, p.fail(last, int(last.end-last.start), "rdata-missing", "the "+wire.TypeString(t)+" record ends too early", "expected "+want)
+			return at, p.fail(last, int(last.end-last.start), "rdata-missing", "the "+wire.TypeString(t)+" record is incomplete", "expected "+want)
 		}
 		return at, p.fail(&toks[at], 0, "rdata", fieldValue(t, k, p.text(&toks[at]))+" is invalid", "expected "+want)
 	}
@@ -82,7 +82,7 @@ func (p *parser) rareField(t wire.Type, kind byte, k, at int) (next int, ok bool
 		digits, ok := bytes.CutPrefix(bytes.ToLower(text(at)), []byte("0x"))
 		data, err := hex.AppendDecode(p.data, bytes.ReplaceAll(digits, []byte("."), nil))
 		if !ok || err != nil || len(data) == len(p.data) {
-			return bad(at, "0x and hexadecimal digits, with optional dots")
+			return bad(at, "0x followed by hexadecimal digits, with optional dots")
 		}
 		p.data = data
 		return at + 1, true
@@ -102,7 +102,7 @@ func (p *parser) rareField(t wire.Type, kind byte, k, at int) (next int, ok bool
 		flag, ok1 := number(text(at), 1)
 		kind, ok2 := number(text(at+1), 127)
 		if !ok1 || !ok2 {
-			return bad(at, "0 or 1, and a relay type from 0 to 3")
+			return bad(at, "a discovery flag (0 or 1) followed by a relay type from 0 to 3")
 		}
 		p.data = append(p.data, byte(flag<<7|kind))
 		return at + 2, true
@@ -110,18 +110,18 @@ func (p *parser) rareField(t wire.Type, kind byte, k, at int) (next int, ok bool
 		switch p.data[1] & 0x7f {
 		case 0: // RFC 4025 3.1, RFC 8777 4.3.1
 			if string(text(at)) != "." {
-				return bad(at, "a dot, since type 0 means none")
+				return bad(at, "\".\" for gateway or relay type 0")
 			}
 		case 1:
 			a, ok := ipv4(text(at))
 			if !ok {
-				return bad(at, "an IPv4 address to match its type")
+				return bad(at, "an IPv4 address for gateway or relay type 1")
 			}
 			p.data = append(p.data, a[:]...)
 		case 2:
 			a, ok := ipv6(text(at))
 			if !ok {
-				return bad(at, "an IPv6 address to match its type")
+				return bad(at, "an IPv6 address for gateway or relay type 2")
 			}
 			p.data = append(p.data, a[:]...)
 		case 3:

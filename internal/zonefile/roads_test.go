@@ -12,8 +12,8 @@ import (
 	"github.com/miekg/dns"
 )
 
-// roadTypes are the types that both we and the library have a text form for, without
-// the rare ones, which the library reads too loosely to be compared with.
+// roadTypes returns the types that both this package and miekg/dns can parse. It omits rare types
+// that miekg/dns parses too loosely for a comparison.
 func roadTypes() (types []wire.Type) {
 	for t := range 65536 {
 		fields := wire.Layout(wire.Type(t))
@@ -29,8 +29,7 @@ func roadTypes() (types []wire.Type) {
 	return types
 }
 
-// throughLibrary is the data of a record as the library reads it, from its first
-// token on.
+// throughLibrary parses a record's RDATA with miekg/dns, starting at token first.
 func (p *parser) throughLibrary(t wire.Type, first int) (line, data []byte, err error) {
 	defer func() {
 		if cause := recover(); cause != nil {
@@ -61,30 +60,30 @@ func (p *parser) throughLibrary(t wire.Type, first int) (line, data []byte, err 
 	return line, buf[min(n, 11):n], err
 }
 
-// mayRefuse says where our road is stricter than miekg/dns on purpose: the rule
-// that refuses, for the type, in words of why.
+// mayRefuse reports whether this parser is deliberately stricter than miekg/dns for the given type
+// and rule.
 func mayRefuse(t wire.Type, rule string) bool {
 	switch rule {
-	case "string-length": // the library splits a string over 255 in silence
-	case "escape": // it reads \12 as 1 and 2, and \999 modulo 256
-	case "name-length": // it takes names of 256 octets and more
-	case "syntax": // where it awaits a blank, a quote passes for one
-	case "caa-tag": // it takes any tag
-	case "digest-length": // it takes any digest
-	case "hex", "base64", "base32": // it takes no digits at all for a TLSA or a key
-	case "rdata-missing": // it takes a record cut short before hex or base 64
-	case "generic": // it does not insist on the length of known types
-	case "rdata-extra": // HINFO: a third string is joined to the second
+	case "string-length": // miekg/dns silently splits strings over 255 octets
+	case "escape": // miekg/dns reads \12 as "12", and \999 modulo 256
+	case "name-length": // miekg/dns accepts names over 255 octets
+	case "syntax": // miekg/dns accepts a quote in place of a space
+	case "caa-tag": // miekg/dns accepts any tag
+	case "digest-length": // miekg/dns accepts any digest length
+	case "hex", "base64", "base32": // miekg/dns accepts empty TLSA or key data
+	case "rdata-missing": // miekg/dns accepts a missing hex or base64 field
+	case "generic": // miekg/dns does not check the length of known types
+	case "rdata-extra": // miekg/dns joins a third HINFO string to the second
 		return t == wire.TypeHINFO || t == dns.TypeUINFO || t == dns.TypeURI || t == dns.TypeCAA
-	case "number": // SOA: a unit without a number, numbers that overflow; dates out of the calendar
+	case "number": // miekg/dns accepts bare units and overflow in an SOA, and invalid dates
 		if t == dns.TypeL32 {
-			return true // it makes 0.0.0.0 of an IPv6 address
+			return true // miekg/dns turns an IPv6 address into 0.0.0.0
 		}
 		if t == dns.TypeNID || t == dns.TypeL64 {
-			return true // it looks at one of the three colons only, and not behind the last digit
+			return true // miekg/dns checks only one of the three colons and ignores trailing text
 		}
 		return t == wire.TypeSOA || t == wire.TypeRRSIG || t == wire.TypeSIG
-	case "type": // a word of five letters and more ending in digits passes for TYPEnnn
+	case "type": // miekg/dns reads any word of five or more characters ending in digits as TYPEnnn
 		return t == wire.TypeNSEC || t == wire.TypeNSEC3 || t == dns.TypeCSYNC
 	default:
 		return false
@@ -92,28 +91,27 @@ func mayRefuse(t wire.Type, rule string) bool {
 	return true
 }
 
-// mayAccept says where our road accepts on purpose what miekg/dns refuses.
+// mayAccept reports whether this parser deliberately accepts data that miekg/dns rejects.
 func mayAccept(t wire.Type, data []byte) bool {
 	switch t {
 	case dns.TypeCAA, dns.TypeURI:
-		return len(data) > 255 // it splits the value, and then has two; RFC 8659 4.1 sets no bound
+		return len(data) > 255 // miekg/dns splits long values; RFC 8659 4.1 sets no limit
 	case wire.TypeNSEC, wire.TypeNSEC3, dns.TypeCSYNC:
-		return true // it wants the types in order and once each, and an NSEC3's hash of 20 octets
+		return true // miekg/dns requires sorted, unique types and a 20-octet NSEC3 hash
 	case dns.TypeNAPTR, dns.TypeX25, dns.TypeUINFO:
-		return true // it wants quotes, or wants none; RFC 1035 5.1 leaves that to the author
+		return true // miekg/dns requires or forbids quotes; RFC 1035 5.1 makes them optional
 	case wire.TypeDNSKEY, dns.TypeCDNSKEY, wire.TypeKEY, dns.TypeRKEY, wire.TypeRRSIG, wire.TypeSIG:
-		return true // it knows no mnemonics of algorithms there, or in capitals only
+		return true // miekg/dns accepts algorithm mnemonics only in upper case, if at all
 	case dns.TypeNID, dns.TypeL64:
-		return true // it wants leading zeros, which BIND does not write
+		return true // miekg/dns requires leading zeros, which BIND omits
 	case wire.TypeHINFO:
 		return true // RFC 1035 3.3.2: strings may be empty
 	}
 	return false
 }
 
-// FuzzRoads holds that our road and the library's give the same data for the
-// same entry, and refuse the same ones, but for what mayRefuse and mayAccept
-// list.
+// FuzzRoads checks that this parser and miekg/dns produce the same RDATA and reject the same
+// entries, apart from the exceptions in mayRefuse and mayAccept.
 func FuzzRoads(f *testing.F) {
 	types := roadTypes()
 	index := map[wire.Type]uint16{}
@@ -142,7 +140,7 @@ func compareRoads(t *testing.T, typ wire.Type, data string) {
 		return
 	}
 	if fields := wire.Layout(typ); fields != "S" && hasGlued(p.lx.toks) {
-		return // where the library awaits a blank it drops whatever stands there
+		return // miekg/dns discards any token where it expects a space
 	}
 	line, library, err := p.throughLibrary(typ, 4)
 	p.entry()
@@ -167,12 +165,12 @@ func hasGlued(toks []token) bool {
 	return false
 }
 
-// sameButFor is where both give data, and the library's is wrong.
+// sameButFor reports whether a known miekg/dns bug explains the difference between two results.
 func sameButFor(t wire.Type, own, library []byte) bool {
 	switch t {
-	case wire.TypeNSEC3: // it writes the length of any hash as 20
+	case wire.TypeNSEC3: // miekg/dns always writes a hash length of 20
 		return len(own) == len(library)
-	case wire.TypeHINFO: // it splits one string at its blanks
+	case wire.TypeHINFO: // miekg/dns splits a single string at its spaces
 		return true
 	}
 	return false

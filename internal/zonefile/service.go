@@ -42,17 +42,17 @@ func (p *parser) serviceField(t wire.Type, at int) bool {
 		value, escape := appendString(nil, text, true)
 		key, plain, ok := serviceKey(name)
 		if !ok || tok.quoted || escape >= 0 || at < len(toks) && toks[at].glued {
-			return p.fail(tok, 0, "service", quote(p.text(tok))+" is not a valid key in this "+wire.TypeString(t)+" record", "use a key such as alpn or key667, followed by = and its value, in quotes or without blanks")
+			return p.fail(tok, 0, "service", quote(p.text(tok))+" is not a valid key in this "+wire.TypeString(t)+" record", "use key=value with a key such as alpn or key667; quote values that contain spaces")
 		}
 		param := binary.BigEndian.AppendUint16(nil, key)
 		param = append(param, 0, 0)
 		if plain {
 			param = append(param, value...)
 		} else if param, ok = appendValue(param, key, value); !ok {
-			return p.fail(tok, 0, "service", quote(text)+" is not a valid value for the key "+string(name), "correct it (RFC 9460 7)")
+			return p.fail(tok, 0, "service", quote(text)+" is not a valid value for the key "+string(name), "see RFC 9460 7 for the format")
 		}
 		if len(param) > wire.MaxData {
-			return p.fail(tok, 0, "rdata-length", "the value of the key "+string(name)+" takes more than "+itoa(wire.MaxData)+" octets", "shorten it")
+			return p.fail(tok, 0, "rdata-length", "the value of the key "+string(name)+" exceeds "+itoa(wire.MaxData)+" octets", "shorten it")
 		}
 		binary.BigEndian.PutUint16(param[2:], uint16(len(param)-4))
 		params = append(params, param)
@@ -66,10 +66,10 @@ func (p *parser) serviceField(t wire.Type, at int) bool {
 	_, keys := wire.Service(p.data)
 	path := wire.ServiceKey(keys, keyDoHPath)
 	if _, variables, _ := bytes.Cut(path, []byte("{")); path != nil && !bytes.Contains(variables, []byte("dns")) {
-		p.warn(&toks[first], "service", "the value of dohpath has no variable named dns, and many clients cannot read this record", "use a template such as /dns-query{?dns}")
+		p.warn(&toks[first], "service", "the dohpath template has no \"dns\" variable, so many clients cannot parse this record", "use a template such as /dns-query{?dns}")
 	}
 	if p.data[0] == 0 && p.data[1] == 0 && len(params) > 0 {
-		p.warn(&toks[first], "service", "a record of priority 0 is an alias, whose keys are ignored", "remove the keys, or use a priority from 1 to 65535 (RFC 9460 2.4.2)")
+		p.warn(&toks[first], "service", "keys are ignored in an alias record (priority 0)", "remove the keys, or use a priority from 1 to 65535 (RFC 9460 2.4.2)")
 	}
 	return true
 }
@@ -163,14 +163,14 @@ func checkService(data []byte) (message, remedy string) {
 		key, value := int(binary.BigEndian.Uint16(one)), one[4:]
 		switch {
 		case key == last:
-			return "a key appears twice", "remove the duplicate"
+			return "a service parameter key appears twice", "remove the duplicate"
 		case key == keyReserved:
 			return "the key 65535 is reserved", "use another key"
 		case key == keyNoDefaultALPN && wire.ServiceKey(params, keyALPN) == nil:
 			return "no-default-alpn requires alpn", "add alpn, or remove no-default-alpn (RFC 9460 7.1.1)"
 		case !validValue(key, value):
 			name, _, _ := strings.Cut(strings.Fields(serviceKeys)[key], "=")
-			return "the key " + name + " has an invalid or missing value", "correct it (RFC 9460 7)"
+			return "the key " + name + " has an invalid or missing value", "see RFC 9460 7 for the format"
 		}
 		last = key
 	}
@@ -208,20 +208,20 @@ func validValue(key int, value []byte) bool {
 // itself, and may only list keys that are present.
 func checkMandatory(list, params []byte) (message, remedy string) {
 	if len(list) == 0 || len(list)%2 != 0 {
-		return "mandatory lists no key", "list at least one, or remove it"
+		return `the "mandatory" list is empty`, "add at least one key, or remove the list"
 	}
 	last := -1
 	for ; len(list) > 0; list = list[2:] {
 		key := int(binary.BigEndian.Uint16(list))
 		switch {
 		case key == keyMandatory:
-			return "mandatory lists itself", "remove it from its list"
+			return `the "mandatory" list must not include itself`, `remove "mandatory" from the list`
 		case key == keyReserved:
-			return "mandatory lists an invalid key", "correct its name"
+			return `the "mandatory" list contains an invalid key`, "correct its name"
 		case key <= last:
-			return "mandatory lists a key twice", "list each key once"
+			return `the "mandatory" list contains a duplicate key`, "list each key once"
 		case wire.ServiceKey(params, uint16(key)) == nil:
-			return "mandatory lists a key that is missing", "add the key, or remove it from the list (RFC 9460 8)"
+			return `a key in the "mandatory" list is missing from the record`, "add the key, or remove it from the list (RFC 9460 8)"
 		}
 		last = key
 	}

@@ -59,7 +59,7 @@ func (p *parser) fields(t wire.Type, kinds string, at int) bool {
 		// RFC 5155 7.1: the bitmap of an empty non-terminal's NSEC3 is empty.
 		if at == len(toks) && strings.IndexByte("omMwvA", kind) < 0 && (kind != 'B' || !p.keyless(t)) {
 			last := &toks[len(toks)-1]
-			return p.fail(last, int(last.end-last.start), "rdata-missing", "the "+wire.TypeString(t)+" record ends before its "+fieldName(t, k), expected(t))
+			return p.fail(last, int(last.end-last.start), "rdata-missing", "the "+wire.TypeString(t)+" record is missing its "+fieldName(t, k), expected(t))
 		}
 		var ok bool
 		switch kind {
@@ -125,7 +125,7 @@ func (p *parser) expectEnd(t wire.Type, at int) bool {
 		return true
 	}
 	extra := &p.lx.toks[at]
-	return p.fail(extra, 0, "rdata-extra", quote(p.text(extra))+" is an extra field in a record of type "+wire.TypeString(t), expected(t))
+	return p.fail(extra, 0, "rdata-extra", "unexpected extra field "+quote(p.text(extra))+" in this "+wire.TypeString(t)+" record", expected(t))
 }
 
 // fieldName returns the display name of field k of a type.
@@ -146,7 +146,7 @@ func fieldValue(t wire.Type, k int, text []byte) string {
 // unquoted rejects a quoted token in a non-string field.
 func (p *parser) unquoted(t wire.Type, k, at int) bool {
 	if tok := &p.lx.toks[at]; tok.quoted {
-		return p.fail(tok, 0, "syntax", fieldValue(t, k, p.text(tok))+" is quoted", "remove the quotes")
+		return p.fail(tok, 0, "syntax", fieldValue(t, k, p.text(tok))+" must not be quoted", "remove the quotes")
 	}
 	return true
 }
@@ -175,11 +175,11 @@ var numbers = [...]struct {
 	'2': {upTo(65535, ""), "a number from 0 to 65535"},
 	'4': {upTo(1<<32-1, ""), "a number from 0 to 4294967295"},
 	'a': {algorithm, "a number from 0 to 255, or a mnemonic such as ECDSAP256SHA256"},
-	'd': {signatureTime, "a time as YYYYMMDDHHmmSS, or seconds since 1970"},
+	'd': {signatureTime, "a timestamp in the form YYYYMMDDHHmmSS, or seconds since 1970"},
 	'e': {upTo(65535, certificateTypes), "a number from 0 to 65535, or a mnemonic such as PKIX"},
 	'g': {groups, "four groups of hexadecimal digits separated by colons, such as 0014:4fff:ff20:ee64"},
 	'i': {func(b []byte) (uint64, bool) { a, ok := ipv4(b); return uint64(binary.BigEndian.Uint32(a[:])), ok }, "an IPv4 address"},
-	'p': {func(b []byte) (uint64, bool) { v, ok, tooLarge := period(b); return v, ok && !tooLarge }, "a number of seconds up to 4294967295, or a time such as 1h30m"},
+	'p': {func(b []byte) (uint64, bool) { v, ok, tooLarge := period(b); return v, ok && !tooLarge }, "a number of seconds up to 4294967295, or a duration such as 1h30m"},
 	'q': {upTo(255, protocols), "a number from 0 to 255, TCP or UDP"},
 	'u': {func(b []byte) (uint64, bool) { return eui(b, 6) }, "six pairs of hexadecimal digits separated by hyphens, such as 00-00-5e-00-53-2a"},
 	'U': {func(b []byte) (uint64, bool) { return eui(b, 8) }, "eight pairs of hexadecimal digits separated by hyphens, such as 00-00-5e-ef-10-00-00-2a"},
@@ -195,7 +195,7 @@ func (p *parser) numberField(t wire.Type, kind byte, k, at int) bool {
 	text := p.text(&p.lx.toks[at])
 	v, ok := numbers[kind].read(text)
 	if !ok {
-		return p.fail(&p.lx.toks[at], 0, "number", fieldValue(t, k, text)+" is not "+numbers[kind].want, "correct it")
+		return p.fail(&p.lx.toks[at], 0, "number", fieldValue(t, k, text)+" is invalid", "expected "+numbers[kind].want)
 	}
 	for i := wire.FixedLen(kind) - 1; i >= 0; i-- {
 		p.data = append(p.data, byte(v>>(8*i)))

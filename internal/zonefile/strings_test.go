@@ -8,7 +8,7 @@ import (
 	"geodns/internal/wire"
 )
 
-// Every octet of a text is found where it stands.
+// Every octet of a TXT record must map to its position in the file.
 func TestStretches(t *testing.T) {
 	tests := []struct{ text, want string }{
 		{`a 1 TXT "abc"`, "0@1:10"},

@@ -13,7 +13,7 @@ import (
 	"geodns/internal/wire"
 )
 
-// TestWriter writes what the files of testdata say, and reads the same again.
+// TestWriter checks that the records in testdata round-trip through Writer and Parse.
 func TestWriter(t *testing.T) {
 	files, err := filepath.Glob("testdata/*.zone")
 	if err != nil || len(files) == 0 {
@@ -100,7 +100,7 @@ type full struct{}
 
 func (full) Write([]byte) (int, error) { return 0, errors.New("the disk is full") }
 
-// Whoever closes a file learns that it is not all there.
+// Close must report an earlier write error.
 func TestWriterFails(t *testing.T) {
 	w := NewWriter(full{}, mustName("example."), 60, "")
 	_ = w.Add(&wire.RR{Owner: mustName("example."), Type: wire.TypeA, Data: []byte{1, 2, 3, 4}})
