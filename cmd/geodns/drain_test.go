@@ -102,7 +102,7 @@ func TestDrain(t *testing.T) {
 		return st
 	}
 	code, out, errs := s.geodns("drain", "lon")
-	if code != exitFailure || out != lost+moved || errs != "refused, and nothing was changed: 1 name would lose the last live node; use --force to drain anyway\n" {
+	if code != exitFailure || out != lost+moved || errs != "refused (no changes made): 1 name would have no live nodes left; use --force to drain anyway\n" {
 		t.Errorf("refused: %d\n%s%s", code, out, errs)
 	}
 	active(0)
@@ -111,7 +111,7 @@ func TestDrain(t *testing.T) {
 	}
 	active(0)
 	code, out, errs = s.geodns("drain", "LON", "--force", "--reason", "new switch")
-	if code != exitOK || !strings.Contains(out, "lon (site of s.example.): drained until ") || !strings.Contains(out, "(in 1h0m)") || !strings.Contains(errs, "lost on restart: there is no store") {
+	if code != exitOK || !strings.Contains(out, "lon (site of s.example.): drained until ") || !strings.Contains(out, "(in 1h0m)") || !strings.Contains(errs, "lost on restart: no store is available") {
 		t.Errorf("forced: %d\n%s%s", code, out, errs)
 	}
 	// What is in force doesn't hang on the version of the zone.
@@ -219,7 +219,7 @@ www._steer TXT "v=steer1; check=port"
 	}
 	_, out, _ := s.geodns("status")
 	for _, want := range []string{
-		"targets: 1 up, 1 down, 0 unknown, 1 not probed\n", "! here is drained, by command until ",
+		"targets: 1 up, 1 down, 0 unknown, 1 not probed\n", "! here is drained by command until ",
 		"www.s.example.  A     all     1/3   here 0/2 drained\n", "by command\n", "not probed: 127.9.9.9 is a loopback address",
 	} {
 		if !strings.Contains(out, want) {
@@ -304,7 +304,7 @@ func TestNodesText(t *testing.T) {
 	want := `
 targets: 70 up, 1 down, 0 unknown, 1 not probed, 1 damped
 ! lon of s. will be drained from 13:00:00 (in 1h0m) until 15:00:00 (in 3h0m): why?
-! web1 is drained, by command until geodns undrain
+! web1 is drained by command until geodns undrain
 ! the drains will be lost on restart: no store
 
 NAME    TYPE  POLICY   LIVE  ANSWERED FROM

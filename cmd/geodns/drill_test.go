@@ -90,8 +90,8 @@ func TestDrillPlanFiles(t *testing.T) {
 		"solo.s.example.   A     1/1 -> 0/1  17.1s       60s  100.0%: ",
 		"  lon -> nyc\n",
 		"! blind.s.example. A: 1 record is not probed: clients would still be sent to it\n",
-		"! solo.s.example. A: no live nodes left; empty=all: all records are served as if they were live\n",
-		"at worst, no client is sent to lon after 107s, except for the names marked ! above: 17.1s until the answers of www.s.example. A change, plus their TTL of 90s\n",
+		"! solo.s.example. A: no live nodes left; all records are served as if they were live (empty=all)\n",
+		"in the worst case, clients stop using lon after 107s, except for the names marked ! above: 17.1s until the answers for www.s.example. A change, plus their TTL of 90s\n",
 		"3 steered names with records at the site, 0 without\n",
 	} {
 		if !strings.Contains(out, want) {
@@ -141,7 +141,7 @@ func TestDrillServer(t *testing.T) {
 			t.Fatal("the drill doesn't begin")
 		}
 	}
-	if _, out, _ := s.geodns("status"); !strings.Contains(out, "drill in progress: lon is lost until ") {
+	if _, out, _ := s.geodns("status"); !strings.Contains(out, "drill in progress: simulating an outage of lon until ") {
 		t.Errorf("status says nothing of it:\n%s", out)
 	}
 	if _, body := s.get("/metrics"); !strings.Contains(body, "geodns_drill 1\n") {
@@ -151,7 +151,7 @@ func TestDrillServer(t *testing.T) {
 		t.Errorf("stop: code %d\n%s%s", code, out, errs)
 	}
 	out := <-done
-	for _, want := range []string{"lon is lost from ", "and it was stopped: 2 targets", "not evaluated: ", "PROMISED"} {
+	for _, want := range []string{"simulating an outage of lon from ", "was stopped): 2 targets", "not evaluated: ", "PROMISED"} {
 		if !strings.Contains(out, want) {
 			t.Errorf("lacks %q:\n%s", want, out)
 		}
@@ -164,11 +164,11 @@ func TestDrillServer(t *testing.T) {
 func TestDrillState(t *testing.T) {
 	now := time.Now()
 	on := control.DrillState{Site: "lon", Until: now.Add(time.Minute)}
-	if got := drillStateText(&on, now); !strings.Contains(got, "lon is lost until") || !strings.Contains(got, "(in 1m0s)") {
+	if got := drillStateText(&on, now); !strings.Contains(got, "outage of lon until") || !strings.Contains(got, "(in 1m0s)") {
 		t.Error(got)
 	}
 	on.Over = true
-	if got := drillStateText(&on, now); !strings.Contains(got, "no longer lost") {
+	if got := drillStateText(&on, now); !strings.Contains(got, "drill finished") {
 		t.Error(got)
 	}
 }

@@ -64,17 +64,17 @@ func TestFailback(t *testing.T) {
 	serves("lon", "")
 	do(exitOK, "drain", "lon", "--for", "forever")
 	serves("nyc", "")
-	if _, errs := do(exitFailure, "failback", "www.s.example", "--to", "lon"); errs != "refused, and nothing was changed: www.s.example.: lon is drained; use --force to do it anyway\n" {
+	if _, errs := do(exitFailure, "failback", "www.s.example", "--to", "lon"); errs != "refused (no changes made): www.s.example.: lon is drained; use --force to do it anyway\n" {
 		t.Errorf("drained: %s", errs)
 	}
 	do(exitOK, "undrain", "lon")
 	serves("nyc", "")
-	if out, _ := do(exitOK, "status"); !strings.Contains(out, ", chosen by this server: lon was drained); moves when nyc fails, or on geodns failback\n") {
+	if out, _ := do(exitOK, "status"); !strings.Contains(out, ", chosen by this server: lon was drained); moves when nyc fails or you run geodns failback\n") {
 		t.Errorf("status:\n%s", out)
 	}
 	restart()
 	serves("nyc", "")
-	if !strings.Contains(s.log.String(), "active step restored") {
+	if !strings.Contains(s.log.String(), "active failover target restored") {
 		t.Errorf("the log:\n%s", s.log)
 	}
 	const moves = "www.s.example. A: nyc (198.51.100.1) -> lon (192.0.2.1)\n"
@@ -82,11 +82,11 @@ func TestFailback(t *testing.T) {
 		t.Errorf("dry run: %s", out)
 	}
 	serves("nyc", "")
-	if out, errs := do(exitOK, "failback", "www", "--zone", "s.example", "--reason", "repaired"); out != moves+"www.s.example.: lon now serves\n" || errs != "" {
+	if out, errs := do(exitOK, "failback", "www", "--zone", "s.example", "--reason", "repaired"); out != moves+"www.s.example.: lon is now active\n" || errs != "" {
 		t.Errorf("%s%s", out, errs)
 	}
 	serves("lon", "command")
-	for _, want := range []string{"failback by command", `"reason":"repaired"`, `"command":"failback"`} {
+	for _, want := range []string{"manual failback applied", `"reason":"repaired"`, `"command":"failback"`} {
 		if !strings.Contains(s.log.String(), want) {
 			t.Errorf("the log lacks %q:\n%s", want, s.log)
 		}
@@ -103,10 +103,10 @@ func TestFailback(t *testing.T) {
 		t.Errorf("%v\n%s", err, out)
 	}
 	serves("nyc", "command")
-	if _, errs := do(exitFailure, "failback", "mail.s.example"); !strings.Contains(errs, "mail.s.example is not steered by a failover; known failovers: www.s.example.") {
+	if _, errs := do(exitFailure, "failback", "mail.s.example"); !strings.Contains(errs, "mail.s.example has no failover policy; known failovers: www.s.example.") {
 		t.Errorf("another name: %s", errs)
 	}
-	if _, errs := do(exitFailure, "failback", "www.s.example", "--to", "ams"); !strings.Contains(errs, "www.s.example.: ams is not a step of order=lon,nyc") {
+	if _, errs := do(exitFailure, "failback", "www.s.example", "--to", "ams"); !strings.Contains(errs, "www.s.example.: ams is not a failover target in order=lon,nyc") {
 		t.Errorf("another step: %s", errs)
 	}
 }
@@ -115,10 +115,10 @@ func TestFailback(t *testing.T) {
 func TestFailbackUnstored(t *testing.T) {
 	s := startSiteWith(t, "control: run/control.sock\nhttp: \"\"\n"+unwatched, [2]string{"zones/s.example.zone", fmt.Sprintf(failbackZone, "30m")})
 	code, out, errs := s.geodns("failback", "www.s.example", "--to", "nyc")
-	if code != exitOK || !strings.Contains(out, "nyc now serves; an earlier step takes over after 30m0s (failback=)\n") || errs != "warning: this change will be lost on restart: there is no store\n" {
+	if code != exitOK || !strings.Contains(out, "nyc is now active; a preferred target takes over after 30m0s (failback=)\n") || errs != "warning: this change will be lost on restart: no store is available\n" {
 		t.Errorf("%d %s%s", code, out, errs)
 	}
-	if _, out, _ := s.geodns("status"); !strings.Contains(out, "by command on this server); an earlier step takes over in 30m0s") && !strings.Contains(out, "takes over in 29m") {
+	if _, out, _ := s.geodns("status"); !strings.Contains(out, "by command on this server); a preferred target takes over in 30m0s") && !strings.Contains(out, "takes over in 29m") {
 		t.Errorf("status:\n%s", out)
 	}
 }
@@ -144,7 +144,7 @@ db._steer TXT "v=steer1; policy=failover; order=127.0.0.1,127.0.0.99; failback=m
 `, port)
 	s := startSiteWith(t, fmt.Sprintf("control: run/control.sock\nhttp: %q\nprobe-allow: [127.0.0.0/24]\nchecks: {db: {user: x, password: y, networks: [127.0.0.0/8]}}\n", at), [2]string{"zones/s.example.zone", zone})
 	s.http = at
-	const told = "no node is writable, and no previous writer is known"
+	const told = "no node is writable and no previous writer is known"
 	for end := time.Now().Add(harness.Patience); !strings.Contains(s.log.String(), told); time.Sleep(10 * time.Millisecond) {
 		if time.Now().After(end) {
 			t.Fatalf("no alarm:\n%s", s.log)
@@ -168,7 +168,7 @@ db._steer TXT "v=steer1; policy=failover; order=127.0.0.1,127.0.0.99; failback=m
 	if run([]string{"explain", "db.s.example", "A", "--client", "192.0.2.9", "--socket", filepath.Join(s.dir, "run/control.sock")}, &out, &errs); !strings.Contains(out.String(), "no current or previous writer is known") || !strings.Contains(out.String(), "SERVFAIL") {
 		t.Errorf("explain:\n%s%s", &out, &errs)
 	}
-	if code, out, errs := s.geodns("failback", "db.s.example", "--to", "127.0.0.99", "--force"); code != exitOK || !strings.Contains(out, "no step, no-writer -> 127.0.0.99 (127.0.0.99), as-if-live\n") {
+	if code, out, errs := s.geodns("failback", "db.s.example", "--to", "127.0.0.99", "--force"); code != exitOK || !strings.Contains(out, "no target, no-writer -> 127.0.0.99 (127.0.0.99), as-if-live\n") {
 		t.Errorf("forced: %d\n%s%s", code, out, errs)
 	}
 }

@@ -12,8 +12,8 @@ import (
 	"geodns/internal/world"
 )
 
-// waiting is a failover with failback=manual of three steps, in slots 0 to 2, that are judged
-// by what a test says.
+// waiting is a failover with failback=manual and three targets, in slots 0 to 2, whose health the
+// test controls.
 type waiting struct {
 	*Keeper
 	states []health.State
@@ -25,7 +25,8 @@ type waiting struct {
 
 func wait(t *testing.T) *waiting { return waitFor(t, "db") }
 
-// waitFor has the failover ask some of two checks: slots are by address, then by check.
+// waitFor sets up the failover with one or both of two checks. Slots are ordered by address, then
+// by check.
 func waitFor(t *testing.T, checks string) *waiting {
 	slots := 3 * len(strings.Split(checks, ","))
 	w := &waiting{states: slices.Repeat([]health.State{health.Up}, slots), heard: make([]time.Time, slots), silent: map[uint32]bool{}}
@@ -51,11 +52,11 @@ db._steer TXT "v=steer1; policy=failover; order=192.0.2.1,192.0.2.2,192.0.2.3; c
 	}
 	w.answer()
 	w.Serve(world.Change{Put: []*world.Served{s}})
-	w.started = true // as from the first verdicts on
+	w.started = true // as if the first verdicts had arrived
 	return w
 }
 
-// answer has all steps answer a probe that begins now.
+// answer simulates a fresh probe response from every target.
 func (w *waiting) answer() {
 	for i := range w.heard {
 		w.heard[i] = time.Now()
@@ -69,7 +70,8 @@ func (w *waiting) serves(t *testing.T, when, step string) {
 	}
 }
 
-// A command that came while a failover waited for its steps kept it from ever asking them again.
+// Regression: a command issued while a failover was waiting for probes stopped it from ever
+// requesting them again.
 func TestAskedAfterCommand(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := wait(t)
@@ -93,7 +95,8 @@ func TestAskedAfterCommand(t *testing.T) {
 	})
 }
 
-// A step that is drained, and answers, isn't gone, and its return isn't waited for.
+// A drained target that still responds has not failed, so the failover does not wait for it to
+// recover.
 func TestDrainedIsNotGone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := wait(t)
@@ -111,7 +114,7 @@ func TestDrainedIsNotGone(t *testing.T) {
 	})
 }
 
-// Each command counts more than all that was decided before it.
+// Each command overrides all earlier decisions.
 func TestCommandsAreCounted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := wait(t)
@@ -126,8 +129,8 @@ func TestCommandsAreCounted(t *testing.T) {
 	})
 }
 
-// A step of which only one check answers again was waited for as long as that did, while the
-// next one was up.
+// Regression: a failover waited indefinitely for a target that passed only one of its checks, even
+// though the next target was up.
 func TestHalfReturned(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := waitFor(t, "db,web")

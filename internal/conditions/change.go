@@ -28,8 +28,8 @@ type user struct {
 	rule int
 }
 
-// use registers a rule as a user of a slot. Rules from replaced zone versions are pruned when the
-// list is full. k.mu is held.
+// use records that a rule depends on a verdict slot. Rules from replaced zone versions are pruned
+// when the list is full. k.mu is held.
 func (k *Keeper) use(b *steer.Bound, local uint32, u user) {
 	if b.Slots == nil {
 		return
@@ -71,12 +71,12 @@ type change struct {
 	// commands follow the wall clock, even if it is adjusted.
 	now, clock time.Time
 	drains
-	// put holds the modified steered zones, and plain all other zone changes. own marks the zones
-	// whose rule state is safe to modify.
+	// put holds the modified steered zones; plain holds all other zone changes. own marks the zones
+	// whose rule state has been copied and is safe to modify.
 	put   map[*steered]*world.Served
 	plain world.Change
 	own   map[*steered]bool
-	// turns lists the changes of rule state, and again has each rule's next update time.
+	// turns lists the rule state changes; again maps each rule to its next update time.
 	turns []turn
 	again map[user]time.Time
 	// waits records which rules are waiting for probe results (true) or have stopped (false).
@@ -223,7 +223,7 @@ func (k *Keeper) wake(now time.Time) {
 }
 
 // applyVerdicts stores the current verdicts in the World and updates the rules affected by changes.
-// It first updates the links of the given zones.
+// It first checks whether the primaries of the given zones are reachable.
 func (n *change) applyVerdicts(zones iter.Seq[*steered]) {
 	k, was := n.k, n.w.Verdicts
 	if k.o.Verdicts != nil {
@@ -313,7 +313,7 @@ func (n *change) update(z *steered, rule int) {
 func (n *change) nextOf(z *steered, b *steer.Bound, rule int, before *steer.Now) (past *steer.Past, now *steer.Now, again time.Time) {
 	defer func() {
 		if r := recover(); r != nil {
-			n.k.o.Log.Error("panic in a policy; its state is unchanged: please report this", "event", "policy-panicked", "name", ownerOf(z.apex, b.Rules()[rule]),
+			n.k.o.Log.Error("panic in a steering policy: keeping its previous state; please report this bug", "event", "policy-panicked", "name", ownerOf(z.apex, b.Rules()[rule]),
 				"zone", wire.NameString(z.apex), "panic", r, "stack", string(debug.Stack()))
 			past, now = b.Past[rule], before
 		}

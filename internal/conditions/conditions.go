@@ -36,8 +36,8 @@ type Options struct {
 	Ask    func(slots []uint32)
 	// Isolated, if not nil, reports whether this server is cut off from others.
 	Isolated func() bool
-	// Link, if not nil, returns a secondary's link to the primary of a zone. Changes take effect at
-	// the next ApplyVerdicts.
+	// Link, if not nil, reports whether a secondary zone's primary is reachable. Changes take
+	// effect at the next ApplyVerdicts.
 	Link func(apex []byte) decision.Link
 	// Name identifies this server in the decisions that it shares.
 	Name string
@@ -61,15 +61,15 @@ type Keeper struct {
 	// zones holds the served zones that have steering, by apex.
 	zones map[string]*steered
 	// away holds the state of zones that are not currently served, by name. For served zones, it
-	// holds the dormant decisions.
+	// holds the decisions of removed failovers (see steer.Dormant).
 	away map[string]absent
 	// copies is the set of secondary zones whose answers depend on the link to their primary.
 	copies map[*steered]struct{}
 	// users lists the rules whose state depends on each verdict slot.
 	users [][]user
-	// waiting is the set of rules for which Past.Waits is true.
+	// waiting is the set of rules that are waiting for probe results.
 	waiting map[user]bool
-	due     due.Agenda  // scheduled rule updates; each item is a user
+	due     due.Agenda  // scheduled rule updates; Item.Of identifies the rule
 	timer   *time.Timer // fires at the next scheduled update
 	// ramping is the number of rules with a ramp in progress.
 	ramping int
@@ -83,7 +83,7 @@ type Keeper struct {
 	started  bool
 	stopped  bool
 
-	storing  sync.Mutex // held while a Known is stored
+	storing  sync.Mutex // serialises saves to the store
 	unstored string     // why the state is not stored, or "" if it is
 }
 

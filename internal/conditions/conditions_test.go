@@ -9,7 +9,7 @@ import (
 	"geodns/internal/world"
 )
 
-// A verdict that a zone used must not keep the zone's data once it is served no more.
+// A verdict slot must not keep a zone's data in memory after the zone is removed.
 func TestZonesAreLetGo(t *testing.T) {
 	k := New(world.NewHolder(), Options{Verdicts: func() *health.Verdicts { return health.NewVerdicts(make([]health.State, 4), nil) }})
 	serve := func() *world.Served {
@@ -30,7 +30,7 @@ func TestZonesAreLetGo(t *testing.T) {
 	}
 }
 
-// Each new version of a zone left behind when its failover was to go back, until that time came.
+// Regression: each version of a zone leaked its scheduled failback until it was due.
 func TestDueTimesAreLetGo(t *testing.T) {
 	states := make([]health.State, 2)
 	k := New(world.NewHolder(), Options{Verdicts: func() *health.Verdicts { return health.NewVerdicts(states, nil) }})

@@ -13,8 +13,8 @@ import (
 	"geodns/internal/zonefile"
 )
 
-// BenchmarkVerdict is one verdict that turns, among 100,000 failovers: in zones of 100
-// each, and in one zone.
+// BenchmarkVerdict measures one verdict change with 100,000 failovers, either in zones of 100 or
+// all in one zone.
 func BenchmarkVerdict(b *testing.B) {
 	const rules = 100_000
 	for _, each := range []int{100, rules} {
@@ -42,7 +42,7 @@ func BenchmarkVerdict(b *testing.B) {
 	}
 }
 
-// manyFailovers is the steering of a zone with n failovers, each between nodes of its own.
+// manyFailovers compiles a zone with n failovers that share no nodes.
 func manyFailovers(tb testing.TB, number, n int) *steer.Program {
 	var text strings.Builder
 	text.WriteString("db._check TXT \"v=check1; type=tcp; port=3306\"\n")
@@ -54,7 +54,7 @@ func manyFailovers(tb testing.TB, number, n int) *steer.Program {
 	return programOf(tb, fmt.Sprintf("z%d.example.", number), text.String())
 }
 
-// programOf is the steering of a zone.
+// programOf compiles a zone's steering.
 func programOf(tb testing.TB, origin, text string) *steer.Program {
 	text = "$ORIGIN " + origin + "\n$TTL 300\n@ SOA ns1 hostmaster 1 2 3 4 60\n@ NS ns1\nns1 A 192.0.2.53\n" + text
 	build := zone.NewBuilder()

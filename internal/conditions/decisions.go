@@ -10,7 +10,7 @@ import (
 	"geodns/internal/wire"
 )
 
-// refreshLink updates a secondary's link to the primary of a zone.
+// refreshLink updates whether a secondary zone's primary is reachable.
 func (n *change) refreshLink(z *steered) {
 	if _, follows := n.k.copies[z]; !follows {
 		return
@@ -77,7 +77,7 @@ func (k *Keeper) ToPublish(program *steer.Program) (records []wire.RR) {
 	return records
 }
 
-// Decisions returns the decisions in force for a zone, even if it has expired.
+// Decisions returns a zone's current failover decisions, even if the zone has expired.
 func (k *Keeper) Decisions(apex []byte) []wire.RR {
 	k.mu.Lock()
 	x := k.known(apex)
@@ -85,8 +85,8 @@ func (k *Keeper) Decisions(apex []byte) []wire.RR {
 	return k.records(apex, x.pasts, func(s *steer.Side) bool { return s.Step != "" })
 }
 
-// Unreported returns, by apex, the local decisions that outrank what a reachable primary has
-// published.
+// Unreported returns, by apex, the local failover decisions that supersede those published by a
+// reachable primary.
 func (k *Keeper) Unreported() map[string][]wire.RR {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -174,7 +174,7 @@ func (k *Keeper) Yield(apex []byte, records []wire.RR) (commands []string) {
 // logOverruled logs that another server's decision replaced the local one.
 func (k *Keeper) logOverruled(zone, name string, lost, won *steer.Side) {
 	text := func(s *steer.Side) string {
-		return fmt.Sprintf("%s (commands %d, turns %d), %s", s.Step, s.Commands, s.Turns, s.Why())
+		return fmt.Sprintf("%s (after %d operator commands, then %d automatic switches), %s", s.Step, s.Commands, s.Turns, s.Why())
 	}
 	k.o.Log.Warn("failover decision overruled by another name server", "event", "failover-overruled", "name", name, "zone", zone, "lost", text(lost), "won", text(won))
 }

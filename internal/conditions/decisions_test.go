@@ -36,8 +36,8 @@ func TestAdopt(t *testing.T) {
 	}
 }
 
-// After a partition, the primary's verdict about the step that the others chose is still "down".
-// Only a fresh failure may move the failover back.
+// After a partition, the primary still considers the target that the other servers chose to be
+// down. Only a fresh failure may switch the failover back.
 func TestAdoptedStepWithStaleVerdict(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := wait(t)
@@ -62,7 +62,8 @@ func TestAdoptedStepWithStaleVerdict(t *testing.T) {
 	})
 }
 
-// Each lost probe of the only standby restarted the ten seconds in which the active step may return.
+// Regression: each lost probe of the only standby restarted the active target's ten-second grace
+// period.
 func TestLossyStandbyTakesOver(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := wait(t)

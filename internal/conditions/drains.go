@@ -22,10 +22,10 @@ type drains struct {
 	local health.Drains // set on this server
 	// transferred holds the drains transferred with secondary zones, by zone name.
 	transferred map[string]health.Drains
-	// all combines both lists, without the drains that had ended by time at.
+	// all holds the local and transferred drains that had not ended at the last update (at).
 	all health.Drains
 	at  time.Time
-	// index indexes all as of time at.
+	// index is a lookup table for the same drains.
 	index steer.DrainIndex
 	next  time.Time // next start or end of a drain, or zero
 }

@@ -15,7 +15,7 @@ import (
 	"geodns/internal/world"
 )
 
-// store is a Store in memory.
+// store is an in-memory Store.
 type store struct {
 	known Known
 	fails error
@@ -38,7 +38,7 @@ type bench struct {
 	cut atomic.Bool // this server is isolated
 }
 
-// zones of which a.example. loses the last live node of a name with nyc.
+// sites returns the test zones. Draining nyc removes the last live node of a name in a.example.
 func sites(t *testing.T) world.Change {
 	const lon = "lon._site TXT \"v=site1; net=192.0.2.0/24\"\nwww A 192.0.2.10\nwww A 203.0.113.8\nwww._steer TXT v=steer1\n"
 	return world.Change{Put: []*world.Served{
@@ -52,7 +52,7 @@ ny._steer TXT v=steer1
 	}}
 }
 
-// start makes a Keeper that serves sites.
+// start returns a Keeper that serves the test zones.
 func start(t *testing.T, s Store) *bench {
 	t.Helper()
 	b := &bench{log: &bytes.Buffer{}}
@@ -64,12 +64,12 @@ func start(t *testing.T, s Store) *bench {
 	return b
 }
 
-// vanish ends the serving of all zones.
+// vanish removes all zones.
 func (b *bench) vanish() {
 	b.Serve(world.Change{Remove: [][]byte{[]byte("\x01a\x07example\x00"), []byte("\x01b\x07example\x00")}})
 }
 
-// drained is what is in force.
+// drained reports whether a site or node is currently drained.
 func (b *bench) drained(zone, name string) bool {
 	return slices.ContainsFunc(b.Places(), func(p Place) bool { return p.Zone == zone && p.Name == name && p.Commanded })
 }
@@ -91,7 +91,7 @@ func sleep(d time.Duration) {
 
 func clock() time.Time { return time.Now().Round(0) }
 
-// A drain begins when it is to, is counted down to, and ends by itself.
+// A scheduled drain starts and ends on time, and TTLs count down to it.
 func TestSpan(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var s store
@@ -137,7 +137,8 @@ func TestSpan(t *testing.T) {
 	})
 }
 
-// A clock that was ahead began a drain of next week; set right, it went on.
+// Regression: a clock that was ahead started next week's drain, which stayed active after the clock
+// was corrected.
 func TestClockSetBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := start(t, nil)
@@ -164,7 +165,7 @@ func TestClockSetBack(t *testing.T) {
 	})
 }
 
-// The last live node of a name is not taken from it, unless somebody insists.
+// Draining a name's last live node is refused unless forced.
 func TestRefused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var s store
@@ -182,7 +183,7 @@ func TestRefused(t *testing.T) {
 		if out, err := b.Drain(DrainOrder{Name: "nyc", Force: true}); err != nil || out.Refused || !b.drained("a.example.", "nyc") {
 			t.Errorf("forced: %+v %v", out, err)
 		}
-		// Without an end it goes on.
+		// A drain without an end time stays active.
 		sleep(1000 * time.Hour)
 		if !b.drained("a.example.", "nyc") {
 			t.Error("it ended")
@@ -208,7 +209,7 @@ func TestUndrain(t *testing.T) {
 		if out, err := b.Undrain("B.example", "Lon", false); err != nil || len(out.Drains) != 1 || b.drained("b.example.", "lon") || !b.drained("a.example.", "lon") {
 			t.Errorf("one zone's: %+v %v", out, err)
 		}
-		drain(DrainOrder{Name: "lon", For: time.Hour}) // of all zones, too
+		drain(DrainOrder{Name: "lon", For: time.Hour}) // also drain it in all zones
 		if out, err := b.Undrain("a.example.", "lon", false); err != nil || len(out.Drains) != 1 || len(out.Others) != 1 || !b.drained("a.example.", "lon") {
 			t.Errorf("%+v %v", out, err)
 		}
@@ -222,7 +223,7 @@ func TestUndrain(t *testing.T) {
 				t.Errorf("undrain %s %s: %v, want %s", tt.zone, tt.name, err, tt.want)
 			}
 		}
-		// A zone that has gone does not keep its drain from being taken back.
+		// A drain can be cancelled after its zone is removed.
 		b.vanish()
 		if out, err := b.Undrain("", "lon", false); err != nil || len(out.Drains) != 1 || len(s.known.Drains) != 0 {
 			t.Errorf("of a zone that has gone: %+v %v", out, err)
@@ -254,17 +255,16 @@ func TestErrors(t *testing.T) {
 			t.Error(err)
 		}
 		b.vanish()
-		if _, err := b.Drain(DrainOrder{Name: "lon"}); err == nil || !strings.Contains(err.Error(), "no zone served here has policies") {
+		if _, err := b.Drain(DrainOrder{Name: "lon"}); err == nil || !strings.Contains(err.Error(), "no steering policy on this server uses") {
 			t.Errorf("without any: %v", err)
 		}
-		if len(b.list()) != 0 || b.Unstored() != "there is no store" {
+		if len(b.list()) != 0 || b.Unstored() != "no store is available" {
 			t.Errorf("%v %s", b.list(), b.Unstored())
 		}
 	})
 }
 
-// What was in force is so again after a restart, but for what has ended since.
-// A store that fails does not keep a drain from being in force.
+// Drains survive a restart unless they have ended. A drain takes effect even if the store fails.
 func TestStore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		begin := clock()
@@ -302,8 +302,8 @@ func TestStore(t *testing.T) {
 	})
 }
 
-// What a zone brings with it is in force beside what is commanded here, ends on
-// time though nobody says so, is not stored, and is not ours to take back.
+// Transferred drains apply alongside local ones and expire without another transfer. They are not
+// stored and cannot be cancelled locally.
 func TestForeign(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var s store
@@ -342,8 +342,8 @@ func TestForeign(t *testing.T) {
 	})
 }
 
-// What is drained while this server is cut off ends when it is no longer, and is not
-// stored; what was drained before goes on.
+// Drains set during isolation are not stored and end when the server reconnects. Earlier drains
+// continue.
 func TestIsolated(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var s store

@@ -45,7 +45,7 @@ type Turn struct {
 	Before, After Answered
 }
 
-// Answered holds the candidate addresses and the stage at which they were found.
+// Answered holds the candidate addresses and the fallback stage that produced them.
 type Answered struct {
 	Stage     steer.Stage
 	Addresses []netip.Addr
@@ -85,7 +85,7 @@ func (k *Keeper) Failback(o FailbackOrder) (out Outcome, err error) {
 		}
 		for i := range found {
 			if x := &out.Failovers[i]; !x.Same {
-				k.o.Log.Info("failback by command", "event", "failback-commanded", "name", x.After.Owner, "zone", x.After.Zone, "type", x.After.Types,
+				k.o.Log.Info("manual failback applied", "event", "failback-commanded", "name", x.After.Owner, "zone", x.After.Zone, "type", x.After.Types,
 					"from", x.Before.Step, "to", x.After.Step, "force", o.Force, "reason", x.After.Reason)
 			}
 		}
@@ -110,8 +110,8 @@ func (n *change) failback(f failover, o *FailbackOrder) (*Failback, error) {
 	past := before.Past[r.Number]
 	was := past.Serves()
 	same := was.Step == next.Step && (next.By != steer.ByForce || was.By == next.By)
-	// Confirming the active step is also a command: it must outrank moves that this server has not
-	// seen yet.
+	// Record the command even if the target is already active, so that it overrides switches on
+	// other servers that this one has not seen yet.
 	if !same || r.Shared() {
 		next.Since, next.Reason = n.now, o.Reason
 		if was.Step == next.Step {
@@ -181,7 +181,7 @@ func failovers(w *world.World, zoneName, name string) (found []failover, o other
 			case is && r.Kind() == steer.Aliases && len(r.Order()) > 0:
 				o.policy = "a failover between aliases, which are not probed: drain one of its sites instead"
 			case is && o.policy == "":
-				o.policy = "policy=" + r.PolicyName() + ", which has no active step"
+				o.policy = "policy=" + r.PolicyName() + ", which is not a failover policy"
 			case r.FailsOver():
 				o.failovers = append(o.failovers, owner)
 			}

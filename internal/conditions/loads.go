@@ -35,14 +35,14 @@ type load struct {
 	fresh bool // not evaluated yet
 }
 
-// Spilling is the stored state of a site or node that spills.
+// Spilling is the stored state of an overloaded site or node that diverts some of its clients.
 type Spilling struct {
 	steer.Unit
 	Capacity uint64
 	spill.State
 }
 
-// spilling returns the sites and nodes that spill, in no particular order.
+// spilling returns the sites and nodes that are diverting clients, in no particular order.
 func (l *loads) spilling() (list []Spilling) {
 	for u, p := range l.places {
 		if p.Spills() {
@@ -128,9 +128,9 @@ func (k *Keeper) count(u steer.Unit, capacity, answers uint64, seconds float64) 
 	about := []any{kind, u.Name, "zone", u.Zone, "answers-a-second", int64(p.Rate + 0.5), "capacity", capacity}
 	switch {
 	case p.Spills() && !spilled:
-		k.o.Log.With("event", "spill-started").Warn("site or node is over capacity: spilling some clients elsewhere", about...)
+		k.o.Log.With("event", "spill-started").Warn("site or node is over capacity: diverting some clients elsewhere", about...)
 	case spilled && !p.Spills():
-		k.o.Log.With("event", "spill-ended").Info("site or node is back within capacity: spilling stopped", about...)
+		k.o.Log.With("event", "spill-ended").Info("site or node is back within capacity: no longer diverting clients", about...)
 	}
 }
 
@@ -163,7 +163,7 @@ func (k *Keeper) Loads() []Load {
 	return list
 }
 
-// Ramping is a site, or a record, that is being ramped up.
+// Ramping is a recovered site or record whose traffic is being restored gradually.
 type Ramping struct {
 	Zone, Name string // the zone and steered name, with trailing dots
 	// Either Site (a label) or Address is set.

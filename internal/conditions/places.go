@@ -12,7 +12,7 @@ import (
 	"geodns/internal/world"
 )
 
-// Effect is the effect of drains on one record type of a steered name.
+// Effect describes how drains change one record type of a steered name.
 type Effect struct {
 	Zone, Name string // with trailing dots
 	Policy     string
@@ -36,7 +36,7 @@ type Site struct {
 	steer.Count
 }
 
-// Named is a steered name.
+// Named describes a steered name and its available records.
 type Named struct {
 	Zone, Name string // with trailing dots
 	Policy     string
@@ -63,22 +63,22 @@ func effects(before, after *world.World) (list []Effect) {
 					e.Failover = failbackOf(is.Apex(), r, was.Steering, is.Steering, after.Verdicts, b.Type)
 					e.Failover.Same = e.Failover.Before.Step == e.Failover.After.Step
 				}
-				// An alias falls back to the ordinary CNAME, and a writer stays active until
-				// another takes over.
+				// Exceptions: an alias falls back to its static CNAME, and a writable database
+				// stays active until another takes over.
 				e.Lost = b.Live > 0 && a.Live == 0 && r.Kind() != steer.Aliases && !(a.Writer && e.Failover.stays())
 				list = append(list, e)
 			}
 		}
 		return true
 	})
-	slices.SortStableFunc(list, func(a, b Effect) int { return inOrder(a.Zone, a.Name, b.Zone, b.Name) })
+	slices.SortStableFunc(list, func(a, b Effect) int { return comparePairs(a.Zone, a.Name, b.Zone, b.Name) })
 	return list
 }
 
-// stays reports whether the previously active step is still returned.
+// stays reports whether answers still point to the previously active failover target.
 func (f *Failback) stays() bool { return f.Same && len(f.Answers[0].After.Addresses) > 0 }
 
-func inOrder(zone, name, otherZone, otherName string) int {
+func comparePairs(zone, name, otherZone, otherName string) int {
 	return cmp.Or(strings.Compare(zone, otherZone), strings.Compare(name, otherName))
 }
 
@@ -181,6 +181,6 @@ func (k *Keeper) Places() []Place {
 		}
 		return true
 	})
-	slices.SortFunc(list, func(a, b Place) int { return inOrder(a.Name, a.Zone, b.Name, b.Zone) })
+	slices.SortFunc(list, func(a, b Place) int { return comparePairs(a.Name, a.Zone, b.Name, b.Zone) })
 	return list
 }

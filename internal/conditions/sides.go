@@ -106,7 +106,7 @@ func (k *Keeper) logTurn(id ruleID, t turn) {
 	name, types := shown(t.apex, []byte(id.owner)), id.types.String()
 	if t.is == nil {
 		if !was.Alarm.IsZero() {
-			log.Info("writer alarm ended: the failover no longer exists", "event", "writer-alarm-ended", "name", name, "zone", wire.NameString(t.apex), "type", types)
+			log.Info("writer alarm cleared: the failover no longer exists", "event", "writer-alarm-ended", "name", name, "zone", wire.NameString(t.apex), "type", types)
 		}
 		return
 	}
@@ -124,7 +124,7 @@ func (k *Keeper) logTurn(id ruleID, t turn) {
 		if s.Server != "" {
 			attrs = append(attrs, "server", s.Server)
 		}
-		log.With("event", "failover-moved").Warn("active failover step changed", attrs...)
+		log.With("event", "failover-moved").Warn("failover switched target", attrs...)
 		if s.Server != "" && was.Server == "" && (was.Ahead || !was.Copy) {
 			k.logOverruled(wire.NameString(t.apex), name, &was, &s)
 		}
@@ -134,7 +134,7 @@ func (k *Keeper) logTurn(id ruleID, t turn) {
 	case !s.Alarm.IsZero() && (was.Alarm.IsZero() || was.Writers != s.Writers):
 		log.With("event", "writer-alarm-raised").Error(alarmText(&s), about...)
 	case s.Alarm.IsZero() && !was.Alarm.IsZero():
-		log.With("event", "writer-alarm-ended").Warn("writer alarm ended: one node is writable again", about...)
+		log.With("event", "writer-alarm-ended").Warn("writer alarm cleared: exactly one node is writable again", about...)
 	}
 }
 
@@ -148,7 +148,7 @@ func alarmText(s *steer.Side) string {
 	case s.Step != "":
 		return what + ": keeping the last answer"
 	case s.Writers == "":
-		return what + ", and no previous writer is known: answering SERVFAIL unless the first step may be writable"
+		return what + " and no previous writer is known: returning SERVFAIL unless the first failover target might be writable"
 	}
-	return what + ", and no previous writer is known: answering with the first step if it is writable, otherwise SERVFAIL"
+	return what + " and no previous writer is known: returning the first failover target if it is writable, otherwise SERVFAIL"
 }

@@ -12,7 +12,7 @@ import (
 	"geodns/internal/world"
 )
 
-// A change and an alarm are logged once; what is so at the start is no change.
+// Each switch and alarm is logged once. The initial state is not logged as a change.
 func TestTold(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		out := &bytes.Buffer{}
@@ -25,7 +25,7 @@ func TestTold(t *testing.T) {
 			}
 			return x
 		}
-		// are makes these the sides of the failovers db and www.
+		// are sets the state of the db and www failovers.
 		are := func(db, www *steer.Past) {
 			k.replace(func(n *change) bool {
 				for apex, is := range map[string]*steer.Past{"\x02db\x00": db, "\x03www\x00": www} {
@@ -44,16 +44,16 @@ func TestTold(t *testing.T) {
 		synctest.Wait()
 		for i, step := range []struct {
 			db, www *steer.Past
-			want    []string // lines, each by words that it must have
+			want    []string // a required substring for each log line
 		}{
 			{side("one", false, ""), lon, nil},
-			{side("one", false, ""), nyc, []string{`level=WARN msg="active failover step changed" event=failover-moved name=www. zone=www. type="" from=lon to=nyc by=verdict`}},
+			{side("one", false, ""), nyc, []string{`level=WARN msg="failover switched target" event=failover-moved name=www. zone=www. type="" from=lon to=nyc by=verdict`}},
 			{side("one", true, ""), nyc, []string{`level=ERROR msg="no node is writable: keeping the last answer" event=writer-alarm-raised name=db. zone=db. type="" writers="" answered=one`}},
 			{side("one", true, ""), nyc, nil},
 			{side("one", true, "one,two"), nyc, []string{`level=ERROR msg="several nodes are writable: keeping the last answer" event=writer-alarm-raised name=db. zone=db. type="" writers="one two" answered=one`}},
-			{side("two", false, ""), nyc, []string{`active failover step changed" event=failover-moved name=db.`, `level=WARN msg="writer alarm ended: one node is writable again" event=writer-alarm-ended name=db.`}},
-			{side("", true, ""), nyc, []string{`level=WARN msg="active failover step changed"`, `msg="no node is writable, and no previous writer is known: answering SERVFAIL unless the first step may be writable"`}},
-			{nil, nyc, []string{`msg="writer alarm ended: the failover no longer exists" event=writer-alarm-ended name=db.`}},
+			{side("two", false, ""), nyc, []string{`failover switched target" event=failover-moved name=db.`, `level=WARN msg="writer alarm cleared: exactly one node is writable again" event=writer-alarm-ended name=db.`}},
+			{side("", true, ""), nyc, []string{`level=WARN msg="failover switched target"`, `msg="no node is writable and no previous writer is known: returning SERVFAIL unless the first failover target might be writable"`}},
+			{nil, nyc, []string{`msg="writer alarm cleared: the failover no longer exists" event=writer-alarm-ended name=db.`}},
 		} {
 			out.Reset()
 			are(step.db, step.www)

@@ -17,7 +17,7 @@ type Known struct {
 	Spill []Spilling
 }
 
-// Store persists a Known across restarts.
+// Store persists the runtime state across restarts.
 type Store interface {
 	Load() (Known, error)
 	Save(Known) error
@@ -26,7 +26,7 @@ type Store interface {
 // Start restores as much stored state as it can read. Call it before serving any zone.
 func (k *Keeper) Start() error {
 	if k.o.Store == nil {
-		k.unstored = "there is no store"
+		k.unstored = "no store is available"
 		return nil
 	}
 	all, err := k.o.Store.Load()
@@ -75,7 +75,8 @@ func (k *Keeper) toStore() (all Known) {
 	return all
 }
 
-// stored saves the state if a command was applied, and returns Unstored.
+// stored saves the state if a command was applied. It returns the reason the state is not saved, or
+// "" if it is.
 func (k *Keeper) stored(applied bool) string {
 	if applied {
 		k.Keep()

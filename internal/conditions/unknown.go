@@ -15,7 +15,7 @@ import (
 // maxNamed is the maximum number of names listed in an error.
 const maxNamed = 8
 
-func added(names []string, name string) []string {
+func appendUnique(names []string, name string) []string {
 	if slices.Contains(names, name) {
 		return names
 	}
@@ -37,7 +37,7 @@ func (k *Keeper) find(zone, name string) ([]Place, error) {
 	case len(all) > 0:
 		return nil, fmt.Errorf("zone %s has no steering policy for %s; did you mean zone %s?", zone, name, all[0].Zone)
 	}
-	return nil, fmt.Errorf("no steering policy for %s: no name with a _steer record has that address", name)
+	return nil, fmt.Errorf("no steering policy for %s: the address does not belong to any name with a _steer record", name)
 }
 
 // find returns the sites and nodes with a name, limited to zone if it is set. The error suggests
@@ -49,9 +49,9 @@ func find(places []Place, zone, name string) (found []Place, err error) {
 		case p.Name == name && (zone == "" || p.Zone == zone):
 			found = append(found, *p)
 		case p.Name == name:
-			elsewhere = added(elsewhere, p.Zone)
+			elsewhere = appendUnique(elsewhere, p.Zone)
 		case plain.Distance(p.Name, name) <= max(1, len(name)/3):
-			near = added(near, p.Name+" ("+p.Zone+")")
+			near = appendUnique(near, p.Name+" ("+p.Zone+")")
 		}
 	}
 	what := fmt.Sprintf("site or node %q not found", name)
@@ -63,11 +63,11 @@ func find(places []Place, zone, name string) (found []Place, err error) {
 	case len(near) > 0:
 		return nil, fmt.Errorf("%s; did you mean %s?", what, plain.List(near, maxNamed))
 	case len(places) == 0:
-		return nil, fmt.Errorf("%s: no zone served here has policies with sites or nodes", what)
+		return nil, fmt.Errorf("%s: no steering policy on this server uses sites or nodes", what)
 	}
 	var all []string
 	for i := range places {
-		all = added(all, places[i].Name+" ("+places[i].Zone+")")
+		all = appendUnique(all, places[i].Name+" ("+places[i].Zone+")")
 	}
 	return nil, fmt.Errorf("%s; known names: %s", what, plain.List(all, maxNamed))
 }
@@ -104,22 +104,22 @@ type others struct {
 
 // unknown returns an error that explains the failed lookup and lists the existing failovers.
 func (o *others) unknown(zoneName, name string) error {
-	what := fmt.Sprintf("%s is not steered by a failover", name)
+	what := fmt.Sprintf("%s has no failover policy", name)
 	if o.policy != "" {
-		what = fmt.Sprintf("%s is steered by %s", name, o.policy)
+		what = fmt.Sprintf("%s uses %s", name, o.policy)
 	}
 	if zoneName != "" && !o.served {
 		return fmt.Errorf("the zone %s is not served here", absolute(zoneName))
 	}
 	if len(o.failovers) == 0 {
-		return fmt.Errorf("%s; no zone served here has a failover", what)
+		return fmt.Errorf("%s; no failovers are configured on this server", what)
 	}
 	// List similar names first.
-	slices.SortStableFunc(o.failovers, func(a, b string) int { return cmp.Compare(unlike(a, name), unlike(b, name)) })
+	slices.SortStableFunc(o.failovers, func(a, b string) int { return cmp.Compare(suggestionRank(a, name), suggestionRank(b, name)) })
 	return fmt.Errorf("%s; known failovers: %s", what, plain.List(o.failovers, maxNamed))
 }
 
-func unlike(owner, name string) int {
+func suggestionRank(owner, name string) int {
 	first, _, _ := strings.Cut(strings.ToLower(name), ".")
 	if strings.HasPrefix(owner, first) {
 		return 0

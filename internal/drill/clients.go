@@ -12,8 +12,8 @@ import (
 
 // Client represents the clients of one location in a forecast.
 type Client struct {
-	// Prefix is a network at that location. A query with this client subnet gets the forecast
-	// answer.
+	// Prefix is a network at the clients' location. Use it as the client subnet in a query to
+	// reproduce the forecast answer.
 	Prefix  string `json:"prefix"`
 	Country string `json:"country"` // ISO 3166-1; empty if unknown
 	City    string `json:"city,omitempty"`

@@ -20,7 +20,7 @@ import (
 	"geodns/internal/zonefile"
 )
 
-// cluster is the zone of the tests: London and New York, and records of no site.
+// cluster is the test zone, with records in London, in New York and at no site.
 const cluster = `$ORIGIN c.example.
 $TTL 300
 @ SOA ns1 hostmaster 1 60 60 60 60
@@ -75,7 +75,7 @@ far._steer TXT "v=steer1; check=web"
 cdn._steer TXT "v=steer1; policy=nearest; cname=lon:eu.cdn.example.; cname=nyc:us.cdn.example."
 `
 
-// networks is where the clients of the tests are.
+// networks defines the locations of the test clients.
 const networks = `prefix,country,subdivision,city,lat,lon,asn
 203.0.113.0/24,GB,,London,51.51,-0.13,
 100.64.0.0/16,US,NY,New York,40.71,-74.01,
@@ -95,7 +95,7 @@ func geography(t *testing.T) *place.Table {
 	return table
 }
 
-// serve compiles zones; what is checked is up, but for some addresses.
+// serve compiles zones. All targets are up except those listed in down.
 func serve(t *testing.T, table *place.Table, zones []string, down ...string) *world.World {
 	t.Helper()
 	w := world.New()
@@ -136,7 +136,7 @@ func serve(t *testing.T, table *place.Table, zones []string, down ...string) *wo
 	return w
 }
 
-// always permits all probes but that of one address.
+// always allows probing every address but one.
 func always(a netip.Addr, _ bool) bool { return a == netip.MustParseAddr("192.0.2.254") }
 
 func options(t *testing.T, w *world.World, table *place.Table) *Options {
@@ -148,15 +148,14 @@ func options(t *testing.T, w *world.World, table *place.Table) *Options {
 	return &Options{Whence: Whence{World: w, Refused: always, Now: time.Unix(1_800_000_000, 0)}, Site: site, Table: table}
 }
 
-// line is a name of a plan in a few words.
+// line summarises the forecast for one name.
 func line(n *Name) string {
 	text := fmt.Sprintf("%s %s %d/%d>%d/%d", strings.TrimSuffix(n.Name, ".c.example."), n.Type, n.Before.Live, n.Before.All, n.After.Live, n.After.All)
 	if n.Lost {
 		text += " LOST"
 	}
 	if n.Then != "" {
-		then, _, _ := strings.Cut(n.Then, ":")
-		text += " " + then
+		text += " " + strings.TrimSuffix(n.Then[strings.LastIndex(n.Then, "(")+1:], ")")
 	}
 	if n.Unnoticed > 0 {
 		text += fmt.Sprintf(" unnoticed %d of %d", n.Unnoticed, n.At)
@@ -188,7 +187,7 @@ func TestPlan(t *testing.T) {
 		got = append(got, line(&p.Names[i]))
 	}
 	want := []string{
-		"last A 1/1>0/1 LOST the last resort from empty= is served 17.1s+300 [[US GB ] lon>the last resort]",
+		"last A 1/1>0/1 LOST empty= 17.1s+300 [[US GB ] lon>the last resort]",
 		"none A 1/1>0/1 LOST empty=none 17.1s+300 [[US GB ] lon>no data]",
 		"solo A 1/1>0/1 LOST empty=all 17.1s+300 [[US GB ] lon>lon (as-if-live)]",
 		"blind A 2/2>2/2 unnoticed 1 of 1",
@@ -214,7 +213,7 @@ func TestPlan(t *testing.T) {
 	}
 }
 
-// compare compares line by line.
+// compare reports the lines that differ.
 func compare(t *testing.T, got, want []string) {
 	t.Helper()
 	for i := range max(len(got), len(want)) {
@@ -231,7 +230,7 @@ func compare(t *testing.T, got, want []string) {
 	}
 }
 
-// What is as it is before the loss, and what is not to be lost.
+// A plan accounts for the state before the outage and for records that it does not affect.
 func TestPlanSituations(t *testing.T) {
 	table := geography(t)
 	const head = "$ORIGIN c.example.\n$TTL 60\n@ SOA ns1 hostmaster 1 60 60 60 60\n@ NS ns1\nns1 A 192.0.2.53\n" +
@@ -302,7 +301,7 @@ func TestPlanSituations(t *testing.T) {
 	}
 }
 
-// Sites of one name in several zones, and sites that there are not.
+// A site name may be declared in several zones, or in none.
 func TestPlanSites(t *testing.T) {
 	other := strings.NewReplacer("c.example.", "d.example.", "192.0.2.", "203.0.113.").Replace(cluster)
 	w := serve(t, geography(t), []string{cluster, other})
@@ -340,7 +339,8 @@ func TestPlanSites(t *testing.T) {
 	}
 }
 
-// The clients of a log, through aliases; loads against capacities.
+// Logged queries are followed through aliases, and the resulting loads are compared with
+// capacities.
 func TestPlanLog(t *testing.T) {
 	table := geography(t)
 	w := serve(t, table, []string{cluster})
@@ -397,7 +397,7 @@ func TestPlanLog(t *testing.T) {
 	}
 }
 
-// Of very many names only some are listed, and all count.
+// The list of names is truncated, but the totals include every name.
 func TestPlanMany(t *testing.T) {
 	table := geography(t)
 	var zone, log strings.Builder
@@ -423,7 +423,7 @@ func TestPlanMany(t *testing.T) {
 	}
 }
 
-// Without a log each country counts by its addresses, and weights are a whole.
+// Without a log, countries are weighted by address count, and the weights add up to 1.
 func TestClients(t *testing.T) {
 	table := geography(t)
 	sum := 0.0
@@ -442,8 +442,8 @@ func TestClients(t *testing.T) {
 	}
 }
 
-// The sites' shares add up, also where names of more types than are listed share
-// them: the names that weren't looked at had counted, too.
+// Site shares add up to 100% even if the list of names is truncated. Regression: omitted names were
+// included in the divisor.
 func TestPlanOfManyNames(t *testing.T) {
 	table := geography(t)
 	var b strings.Builder

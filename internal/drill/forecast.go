@@ -18,8 +18,8 @@ type Outcome struct {
 	Sites []SiteShare `json:"sites"`
 	// Stage is the stage of the fallback chain that produced the answer. See geodns explain.
 	Stage string `json:"stage"`
-	// Records lists the records that may be returned, sorted. If they depend on more than the site,
-	// one client serves as an example.
+	// Records lists the records that may be returned, sorted. If they vary between the group's
+	// clients, they are those for the first client.
 	Records []string `json:"records"`
 
 	shares map[int]float64 // keyed by index in Program.Sites, or -1 for no site
@@ -56,7 +56,7 @@ func (o *Outcome) String() string {
 	return text
 }
 
-// Move is the effect of a loss on a group of clients with the same outcomes.
+// Move describes the answers that one group of clients gets before and after an outage.
 type Move struct {
 	From Outcome `json:"from"`
 	To   Outcome `json:"to"`
@@ -88,7 +88,7 @@ type forecaster struct {
 	chooser *steer.Chooser
 }
 
-// moves groups clients by outcome. Groups that move come first.
+// moves groups clients by outcome. Groups whose answers change come first.
 func (f *forecaster) moves(x *subject, clients []Client) []Move {
 	var list []*Move
 	groups := map[string]*Move{}

@@ -26,8 +26,8 @@ type Loss struct {
 type lost struct {
 	site string
 	how  How
-	// addrs records whether each target known at the start is lost. Targets added later are matched
-	// against nets by longest prefix.
+	// addrs records whether each target known at the start is part of the outage. Targets added
+	// later are matched against nets by longest prefix.
 	addrs map[netip.Addr]bool
 	nets  []siteNet
 	over  chan struct{} // closed when the outage ends
@@ -112,7 +112,7 @@ func (l *Loss) finish(x *lost) {
 	}
 }
 
-// lose builds the outage for a scene.
+// lose returns a simulated outage that covers the site's addresses and networks.
 func (s *scene) lose(how How) *lost {
 	x := &lost{site: s.site.Name, how: how, addrs: map[netip.Addr]bool{}}
 	for _, st := range s.zones {

@@ -55,7 +55,7 @@ type watch struct {
 // origin is the site a record belongs to.
 type origin struct {
 	site string
-	lost bool // the record is lost and a check will detect it
+	lost bool // the outage affects the record and a check will detect that
 }
 
 func newWatch(n *Name) *watch {
@@ -284,7 +284,7 @@ func (x *watch) result(lasted time.Duration) Measured {
 	}
 	switch {
 	case n.Converge.Server == 0:
-		m.Verdict, m.Why = NotJudged, "no check covers its records at this site"
+		m.Verdict, m.Why = NotJudged, "no check covers this name's records at the site"
 	case !x.leaves:
 		m.Verdict, m.Why = NotJudged, "no other node is live: "+n.Then
 	case x.gone >= 0 && x.gone <= promise:

@@ -15,8 +15,8 @@ import (
 	"geodns/internal/zonefile"
 )
 
-// Plan is the forecast of a loss. Its JSON form is read by scripts: fields are
-// added, never changed.
+// Plan is the forecast of a site outage. Scripts read its JSON form, so fields may be added but not
+// changed.
 type Plan struct {
 	Site string `json:"site"`
 	Zone string `json:"zone"` // empty for all zones
@@ -39,7 +39,7 @@ type Plan struct {
 	Unaffected int `json:"unaffected"`
 	// Undrained lists the site's addresses that the plan omits, with reasons.
 	Undrained []string `json:"undrained,omitempty"`
-	// Sites is each site's load before and after the loss.
+	// Sites is each site's load before and after the outage.
 	Sites []Load `json:"sites"`
 	// PerSecond is the query rate used to compute loads, or 0 if unknown. RateOf describes its
 	// source.
@@ -94,7 +94,7 @@ type Count struct {
 	Stage string `json:"stage"`
 }
 
-// Converge is the worst-case time from a loss until no client is sent to the site.
+// Converge is the worst-case time from the start of an outage until no client is sent to the site.
 type Converge struct {
 	Name string `json:"name"`
 	// Server is the time until no answer points to the site, in seconds: fall x every + timeout +
@@ -325,21 +325,21 @@ func (p *planner) name(x *subject) Name {
 
 func countOf(c *steer.Census) Count { return Count{Live: c.Live, All: c.All, Stage: c.Stage.String()} }
 
-// then describes the effect of empty= on a name with no live records.
+// then describes how a name with no live records is answered, according to its empty= setting.
 func then(spec *record.Steer, c *steer.Census) string {
 	switch {
 	case c.Stage == steer.Nothing:
-		return "empty=none: the answer is empty"
+		return "the answer is empty (empty=none)"
 	case c.Stage == steer.OtherFamily:
-		return "the answer is empty: the active step only has records of the other address family"
+		return "the answer is empty: the active failover target only has records of the other address family"
 	case c.Stage == steer.LastResort:
-		return "the last resort from empty= is served"
+		return "the fallback addresses are served (empty=)"
 	case spec.Empty == record.EmptyHold:
-		return "empty=hold: the last answer is still served"
+		return "the last answer is still served (empty=hold)"
 	case c.Stage == steer.AsIfUndrained:
-		return "empty=all: all records are served as if they were live, even drained ones"
+		return "all records are served as if they were live, even drained ones (empty=all)"
 	}
-	return "empty=all: all records are served as if they were live"
+	return "all records are served as if they were live (empty=all)"
 }
 
 // converge returns the worst-case time until no cache points to the lost site.
@@ -478,7 +478,7 @@ func (l loads) at(x *subject, site int) *Load {
 	return l[k]
 }
 
-// list returns the sites by descending load after the loss.
+// list returns the sites by descending load after the outage.
 func (l loads) list(perSecond float64) []Load {
 	out := []Load{}
 	for _, one := range l {

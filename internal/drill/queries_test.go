@@ -10,7 +10,7 @@ import (
 
 func TestReadLog(t *testing.T) {
 	tests := []struct {
-		line, want string // client name type, or a part of what is wrong
+		line, want string // want is "client name type" or part of the error
 	}{
 		{"192.0.2.7 WWW.example.org a", "192.0.2.0/24 www.example.org. A"},
 		{"192.0.2.0/20 www.example.org. AAAA", "192.0.0.0/20 www.example.org. AAAA"},

@@ -55,14 +55,14 @@ type Report struct {
 	Ended time.Time `json:"ended"`
 	// End is the reason the drill ended.
 	End string `json:"end"`
-	// Targets counts the lost targets, and Probes the intercepted probes.
+	// Targets counts the targets in the outage. Probes counts the intercepted probes.
 	Targets int        `json:"targets"`
 	Probes  uint64     `json:"probes-not-sent"`
 	Names   []Measured `json:"names"`
 	// NamesAll counts the affected names. Only the first MaxWatched are sampled.
 	NamesAll int `json:"names-all"`
-	// Held is true if every name expected to leave the site did so in time. Back is true if every
-	// name has fully recovered.
+	// Held is true if every name expected to fail over did so in time. Back is true if every name
+	// has fully recovered.
 	Held bool `json:"held"`
 	Back bool `json:"back"`
 }

@@ -44,7 +44,7 @@ func (o *Order) check() error {
 // Server holds a Runner's dependencies.
 type Server struct {
 	World   func() *world.World
-	Refused func(a netip.Addr, own bool) bool // see Whence
+	Refused func(a netip.Addr, own bool) bool // reports whether probing an address is forbidden
 	Table   func() *place.Table               // returns nil without geolocation data
 	// PerSecond returns the measured query rate, or 0 if unknown.
 	PerSecond func() float64
@@ -138,7 +138,7 @@ func (r *Runner) Run(ctx context.Context, o Order, emit func(Event) error) error
 		return err
 	}
 	if plan.Targets == 0 {
-		return fmt.Errorf("no nodes are probed at %s, so a drill would have no effect: add check= to its names, and run geodns status to list addresses excluded from probing", o.Site.Name)
+		return fmt.Errorf("no nodes are probed at %s, so a drill would have no effect: add a check= tag to the site's steering policies, or run geodns status to see which addresses are excluded from probing", o.Site.Name)
 	}
 	if plan.Lost > 0 && !o.Force {
 		return emit(Event{Plan: plan, Refused: true})

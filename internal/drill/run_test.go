@@ -17,8 +17,8 @@ import (
 	"geodns/internal/world"
 )
 
-// What is lost is not sent to, and fails after as long as it would have taken;
-// what waits when it is over has learned nothing.
+// An intercepted probe sends nothing and takes as long to fail as a real one would. A probe still
+// waiting when the drill ends has no result.
 func TestLoss(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var l Loss
@@ -77,15 +77,14 @@ func TestLoss(t *testing.T) {
 	})
 }
 
-// theatre is a pretended server: what is lost is down a while later, and up again
-// a while after it is back.
+// theatre is a fake server whose targets go down and recover with a delay.
 type theatre struct {
 	loss     Loss
 	runner   *Runner
 	up, down *world.World
-	// falls and rises are how long that takes.
+	// falls and rises are the delays before targets go down and come back up.
 	falls, rises time.Duration
-	lostAt       atomic.Int64 // 0: it isn't lost
+	lostAt       atomic.Int64 // 0 if there is no outage
 	backAt       atomic.Int64
 }
 
@@ -136,7 +135,7 @@ func open(t *testing.T, text string) *theatre {
 	return th
 }
 
-// world is the one of the moment.
+// world returns the current World.
 func (th *theatre) world() *world.World {
 	lost := th.loss.Lost(netip.MustParseAddr("192.0.2.10"))
 	now := time.Now().UnixNano()
@@ -155,7 +154,7 @@ func (th *theatre) world() *world.World {
 	return th.up
 }
 
-// play runs a drill, and returns what was told.
+// play runs a drill and returns its events.
 func (th *theatre) play(ctx context.Context, o Order) (events []Event, err error) {
 	if o.Site.Name == "" {
 		o.Site.Name = "lon"
@@ -232,7 +231,7 @@ func TestRun(t *testing.T) {
 	})
 }
 
-// Promises that are not kept, and what is not back, are told.
+// Missed failover deadlines and names that do not recover are reported.
 func TestRunBroken(t *testing.T) {
 	tests := []struct {
 		name         string
@@ -264,9 +263,9 @@ func TestRunBroken(t *testing.T) {
 	}
 }
 
-// Whatever ends it, the site is back, and the server can have another one.
+// However a drill ends, the site is restored and another drill can start.
 func TestRunEnds(t *testing.T) {
-	const after = 300 * time.Millisecond // before the promise can be judged
+	const after = 300 * time.Millisecond // before the failover deadline
 	tests := []struct {
 		name string
 		end  func(th *theatre, gone func())
@@ -316,7 +315,7 @@ func TestRunEnds(t *testing.T) {
 	}
 }
 
-// Who doesn't listen delays nothing: the drill ends at its time.
+// A drill ends on time even if the client stops reading.
 func TestRunDeaf(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		th := open(t, stageZone)
@@ -346,7 +345,7 @@ func TestRunDeaf(t *testing.T) {
 	})
 }
 
-// What can't be rehearsed is refused, with what to do.
+// A drill that cannot run is refused with a suggested fix.
 func TestRunRefused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		th := open(t, stageZone+soloZone)
@@ -358,7 +357,7 @@ func TestRunRefused(t *testing.T) {
 			t.Fatal(err)
 		}
 		r := reportOf(t, events)
-		if m := of(t, r, "solo"); m.Verdict != NotJudged || !strings.Contains(m.Why, "no other node is live: empty=all") || m.Gone != nil || !r.OK() {
+		if m := of(t, r, "solo"); m.Verdict != NotJudged || !strings.Contains(m.Why, "no other node is live: all records are served") || m.Gone != nil || !r.OK() {
 			t.Errorf("by force: %+v, ok %t", m, r.OK())
 		}
 		for _, tt := range []struct {

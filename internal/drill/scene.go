@@ -10,25 +10,25 @@ import (
 	"geodns/internal/world"
 )
 
-// scene models the world before and after a loss. It binds copies of the zones to private verdicts
-// in which the lost targets are down, so live answers are unaffected.
+// scene models the served zones before and after a site outage. It binds copies of the zones to
+// private verdicts in which the site's targets are down, so live answers are unaffected.
 type scene struct {
 	site          Site
 	zones         []*stage
 	of            map[*steer.Program]*stage
 	before, after *health.Verdicts
-	targets       int // number of lost targets
-	unaffected    int // steered names with no record at the site, by type
+	targets       int // number of targets in the outage
+	unaffected    int // number of steered RRsets with no record at the site
 }
 
-// stage is one zone of a scene.
+// stage holds one zone's steering before and after the outage.
 type stage struct {
 	served        *world.Served
 	before, after *steer.Bound
 	loss          *steer.Loss
 }
 
-// newScene builds the scene for a loss. If all is true, it includes unaffected zones.
+// newScene models an outage of the site. If all is true, it includes unaffected zones.
 func newScene(w *Whence, site Site, all bool) (*scene, error) {
 	s := &scene{site: site, of: map[*steer.Program]*stage{}}
 	var before, after []health.State
@@ -137,7 +137,7 @@ func (x *subject) at() (away, unnoticed int) {
 	return away, unnoticed
 }
 
-// touched reports whether the loss affects the name.
+// touched reports whether the outage affects the name.
 func (x *subject) touched() bool {
 	away, _ := x.at()
 	return away > 0 || slices.ContainsFunc(x.fates, func(f steer.Fate) bool { return f.Noticed })
@@ -164,7 +164,7 @@ func (x *subject) siteName(site int) string {
 	return x.before.Sites[site].Name
 }
 
-// census counts the name's available records before and after the loss.
+// census counts the name's available records before and after the outage.
 func (x *subject) census(s *scene, c *steer.Chooser) (before, after steer.Census) {
 	pick := func(b *steer.Bound, v *health.Verdicts) steer.Census {
 		for _, one := range b.Census(x.rule, v, c) {

@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// TestRegistries holds the guard against IANA's special-purpose address registries
-// for IPv4 and IPv6, row by row, and what lies beside them.
+// TestRegistries checks every row of IANA's IPv4 and IPv6 special-purpose address registries, and
+// neighbouring ranges.
 func TestRegistries(t *testing.T) {
 	g := New(nil)
 	g.own = func(netip.Addr) bool { return false }
@@ -45,7 +45,7 @@ func TestRegistries(t *testing.T) {
 		// iana-ipv6-special-registry
 		{"::1/128", "RFC 4291", false},
 		{"::/128", "RFC 4291", false},
-		{"::ffff:0:0/96", "RFC 4291", false}, // ::ffff:0.0.0.0, and the last one
+		{"::ffff:0:0/96", "RFC 4291", false}, // ::ffff:0.0.0.0 to ::ffff:255.255.255.255
 		{"64:ff9b:1::/48", "RFC 8215", false},
 		{"100::/64", "RFC 6666", false},
 		{"100:0:0:1::/64", "RFC 9780", false},
@@ -66,14 +66,14 @@ func TestRegistries(t *testing.T) {
 		{"5f00::/16", "RFC 9602", false},
 		{"fc00::/7", "RFC 4193", false},
 		{"fe80::/10", "RFC 4291", false},
-		// What other registries have.
+		// Ranges from other registries.
 		{"224.0.0.0/4", "RFC 5771", false},
 		{"ff00::/8", "RFC 4291", false},
 		{"fec0::/10", "RFC 3879", false},
 		{"::/96", "RFC 4291 2.5.5.1", false},
 		{"::ffff:0:0:0/96", "RFC 2765 2.1", false},
 		{"168.63.129.16/32", "Azure", false},
-		// IPv4 in IPv6: as the IPv4 address.
+		// An embedded IPv4 address is treated like the address itself.
 		{"64:ff9b::/104", "RFC 6052: 0.0.0.0/8", false},
 		{"64:ff9b::10.0.0.0/104", "RFC 6052: 10.0.0.0/8", false},
 		{"64:ff9b::9.9.9.0/120", "RFC 6052: public", true},
@@ -85,7 +85,7 @@ func TestRegistries(t *testing.T) {
 		{"::ffff:9.9.9.0/120", "RFC 4291 2.5.5.2: public", true},
 		{"::ffff:100.64.0.0/106", "RFC 4291 2.5.5.2: 100.64.0.0/10", false},
 		{"::ffff:198.18.0.0/111", "RFC 4291 2.5.5.2: 198.18.0.0/15", false},
-		// The Internet.
+		// Public ranges.
 		{"1.0.0.0/8", "public", true},
 		{"9.0.0.0/8", "public", true},
 		{"11.0.0.0/8", "public", true},
@@ -106,7 +106,7 @@ func TestRegistries(t *testing.T) {
 	}
 }
 
-// last is the last address of a block.
+// last returns the last address in a prefix.
 func last(p netip.Prefix) netip.Addr {
 	b := p.Addr().AsSlice()
 	for i := p.Bits(); i < 8*len(b); i++ {
@@ -125,7 +125,7 @@ func TestAllowed(t *testing.T) {
 		"fe80::1%eth0":           "",
 		"192.0.2.1":              "",
 		"10.2.0.0":               "10.2.0.0 is a private address (RFC 1918)",
-		"::ffff:0.0.0.0":         "0.0.0.0 is an address of \"this network\" (RFC 791)",
+		"::ffff:0.0.0.0":         "0.0.0.0 is a \"this network\" address (RFC 791)",
 		"64:ff9b::a01:203":       "",
 		"64:ff9b::7f00:1":        "64:ff9b::7f00:1 maps to 127.0.0.1, which is a loopback address (RFC 1122)",
 		"9.9.9.9":                "9.9.9.9 is an address of this machine",
@@ -146,7 +146,7 @@ func TestAllowed(t *testing.T) {
 	}
 }
 
-// TestOwn goes by what every machine has: its loopback addresses.
+// TestOwn uses loopback addresses because every machine has them.
 func TestOwn(t *testing.T) {
 	for text, want := range map[string]bool{"127.0.0.1": true, "127.9.9.9": true, "192.0.2.77": false, "2001:db8::7": false} {
 		if got := isOwn(netip.MustParseAddr(text)); got != want {

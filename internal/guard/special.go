@@ -14,7 +14,7 @@ func in(prefix, what string) block { return block{netip.MustParsePrefix(prefix),
 // The first match wins. Anycast ranges are included because the nearest instance may be on the
 // internal network.
 var blocks = [...]block{
-	in("0.0.0.0/8", "an address of \"this network\" (RFC 791)"),
+	in("0.0.0.0/8", "a \"this network\" address (RFC 791)"),
 	in("10.0.0.0/8", "a private address (RFC 1918)"),
 	in("100.64.0.0/10", "a carrier-grade NAT address (RFC 6598)"),
 	in("127.0.0.0/8", "a loopback address (RFC 1122)"),
@@ -65,7 +65,7 @@ func special(a netip.Addr) string {
 		}
 	}
 	if a.Is6() && !allocated.Contains(a) && !nat64.Contains(a) {
-		return "not an allocated address (RFC 4291)"
+		return "an unallocated address (RFC 4291)"
 	}
 	return ""
 }

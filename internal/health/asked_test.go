@@ -2,7 +2,7 @@ package health
 
 import "testing"
 
-// What agents ask for lies beside the states, in verdicts of its own.
+// Agent requests are applied to a copy of the verdicts and do not change the states.
 func TestWithAsked(t *testing.T) {
 	plain := NewVerdicts([]State{Up, Down, Up}, nil)
 	if plain.WithAsked(nil) != plain {

@@ -50,8 +50,8 @@ func TestDrains(t *testing.T) {
 	}
 }
 
-// Several drains of a name stand side by side: none ends earlier because another
-// was given, and one that prolongs what is in force replaces it.
+// A name can have several drains. A new drain never shortens another, but replaces an active one
+// that it extends.
 func TestSeveral(t *testing.T) {
 	at := func(minutes int) time.Time { return start.Add(time.Duration(minutes) * time.Minute) }
 	lon := func(from, until int) Drain { return Drain{Name: "lon", From: at(from), Until: at(until)} }
@@ -59,7 +59,7 @@ func TestSeveral(t *testing.T) {
 	tests := []struct {
 		name string
 		has  Drains
-		add  Drain // at minute 10
+		add  Drain // added at minute 10
 		want Drains
 	}{
 		{"one for later", Drains{lon(0, 60)}, lon(100, 200), Drains{lon(0, 60), lon(100, 200)}},
@@ -77,7 +77,7 @@ func TestSeveral(t *testing.T) {
 	}
 }
 
-// What several drains cover turns when the last of them ends, not when one does.
+// With overlapping drains, a name stays drained until the last one ends.
 func TestTurn(t *testing.T) {
 	at := func(minutes int) time.Time { return start.Add(time.Duration(minutes) * time.Minute) }
 	list := Drains{{From: at(0), Until: at(60)}, {From: at(30), Until: at(90)}, {From: at(100)}}

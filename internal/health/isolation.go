@@ -18,22 +18,22 @@ type Ruling uint8
 
 // The possible rulings.
 const (
-	// Counts marks the target down: the server is connected, or isolation can't be detected.
+	// Counts means that the target is marked down: the server is connected, or isolation can't be
+	// detected.
 	Counts Ruling = iota
-	// Pending keeps the target's state until the anchors have been probed.
+	// Pending means that the target keeps its state until the connectivity checks finish.
 	Pending
-	// Withheld keeps the target's state because the server is isolated.
+	// Withheld means that the target keeps its state because the server is isolated.
 	Withheld
 )
 
 // Isolation distinguishes dead nodes from a server that is cut off from them. It applies only to
 // remote targets; failures at the server's own site always count.
 //
-// The server becomes isolated when failures would mark a target down, all anchors have failed and
-// no remote host has responded. Only probes that started no earlier than the target's deciding
-// probe are considered. Any such response proves that the target itself has failed, and its verdict
-// stays unchanged until the cause is known. A single remote response to such a probe ends
-// isolation.
+// When a failed probe would mark a target down, the verdict is deferred until the cause is known.
+// Only probes that started no earlier than the failed one count as evidence. If any remote host
+// responds, the target itself has failed. If none does and all anchors (connectivity checks) fail,
+// the server is isolated until a remote host responds again.
 //
 // The caller supplies all times; began is the start of a probe.
 type Isolation struct {

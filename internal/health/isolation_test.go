@@ -7,11 +7,10 @@ import (
 	"time"
 )
 
-// story plays events and returns what was ruled, a letter each: c counts,
-// p pending, w withheld, e isolation ended by the event. An event is
-// "WHAT BEGAN AT", in seconds since the start: turn, out (something outside
-// answered), or a number for an anchor with + answered, - failed, ! can't be
-// asked.
+// story replays events and returns one letter per decision: c (counts), p (pending), w (withheld)
+// or e (the event ended isolation). An event is "WHAT BEGAN AT", with times in seconds. WHAT is
+// "turn" (a target would go down), "out" (a remote host responded), or an anchor number followed by
+// + (responded), - (failed) or ! (failed locally).
 func story(t *testing.T, anchors int, events string) string {
 	t.Helper()
 	s := NewIsolation(anchors)
@@ -78,7 +77,7 @@ func TestIsolation(t *testing.T) {
 	}
 }
 
-// What failed in a probe of before the end says nothing.
+// Failures of probes that started before isolation ended are ignored.
 func TestOutdated(t *testing.T) {
 	s := NewIsolation(2)
 	at := func(n int) time.Time { return start.Add(time.Duration(n) * time.Second) }
@@ -104,8 +103,8 @@ func TestOutdated(t *testing.T) {
 	}
 }
 
-// What is withheld counts failures and turns nothing, until it is made to fall;
-// what is forgiven has to fail anew.
+// Withheld failures are counted but do not change the state until the verdict is applied. After a
+// reset, counting starts from zero.
 func TestWithhold(t *testing.T) {
 	up, _ := run(Target{}, rule, "+--")
 	held := Withhold(up, start)
@@ -122,7 +121,7 @@ func TestWithhold(t *testing.T) {
 	if f := Forgive(fell); f.Fails != fell.Fails || f.State != Down {
 		t.Errorf("what is down is forgiven nothing: %+v", f)
 	}
-	// Of a target of which nothing was known, the next result decides.
+	// The next result decides the state of a target that has no verdict yet.
 	fresh := Withhold(Target{}, start)
 	if fresh.State != Unknown || fresh.Fails != 1 {
 		t.Errorf("a new one, withheld: %+v", fresh)

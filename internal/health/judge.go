@@ -2,7 +2,7 @@ package health
 
 import "time"
 
-// Rule defines how probe results determine a state.
+// Rule holds the thresholds and timing used to derive a health state from probe results.
 type Rule struct {
 	// Fall consecutive failures mark a target down, and Rise successes mark it up. Both are at
 	// least 1.
@@ -92,7 +92,7 @@ func Demote(t Target, r Rule, at time.Time) (next Target, turned bool) {
 // Withhold counts a failure like Judge, but leaves the state unchanged.
 func Withhold(t Target, at time.Time) Target { return t.count(false, at) }
 
-// Fall marks a target down after its failures were withheld.
+// Fall applies a deferred down verdict; see Withhold.
 func Fall(t Target, at time.Time) Target {
 	if t.unjudged() {
 		return t.take(Down, at)

@@ -10,8 +10,8 @@ var (
 	start = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 )
 
-// run judges results that come each interval; '+' is a success, '-' a failure,
-// a digit that many minutes without a result. It returns the states after each.
+// run applies one result per interval and returns the state after each. '+' is a success, '-' is a
+// failure, and a digit is that many minutes without a result.
 func run(t Target, r Rule, results string) (Target, string) {
 	at := start
 	var states []byte
@@ -36,7 +36,7 @@ func TestJudge(t *testing.T) {
 		{"rise", "+---++", "uuuddu"},
 		{"a failure in between begins anew", "+---+-+-++", "uuudddddd" + "u"},
 		{"down at the start rises as usual", "-++", "ddu"},
-		// Turns: down, up, down: then a return takes 2 << 2 successes.
+		// After down, up, down, recovery takes 2 << 2 successes.
 		{"damped", "+---++---++++++++", "uuuddu" + "uud" + "dddddddu"},
 		{"a quiet window forgets", "+---++---99++", "uuuddu" + "uud" + "du"},
 	}
@@ -47,7 +47,7 @@ func TestJudge(t *testing.T) {
 	}
 }
 
-// What was answered before it was probed is not taken away by one failure.
+// One failure does not remove a target that was being served before its first probe.
 func TestServed(t *testing.T) {
 	for results, want := range map[string]string{"+": "u", "--+": "??u", "---": "??d", "-+---": "?uuud"} {
 		if _, got := run(Target{Served: true}, rule, results); got != want {
@@ -56,7 +56,7 @@ func TestServed(t *testing.T) {
 	}
 }
 
-// Damping ends at sixteen times the rise.
+// Damping is capped at 16 times Rise.
 func TestDampingIsBounded(t *testing.T) {
 	target, _ := run(Target{}, Rule{Fall: 1, Rise: 1, Every: time.Second}, "+")
 	for range 10 {
@@ -96,7 +96,7 @@ func TestExpire(t *testing.T) {
 			t.Errorf("%s: %v, stale %t, turned %t", tt.name, got.State, got.Stale, turned)
 		}
 	}
-	// What has expired needs Rise successes again, and any failure counts on.
+	// An expired target needs Rise successes again, and its failures keep counting.
 	got, _ := Expire(Target{State: Up, Seen: start, Since: start}, rule, old)
 	if got, turned := Judge(got, true, rule, old); turned || got.State != Unknown {
 		t.Errorf("one success after a silence makes %v", got.State)

@@ -7,8 +7,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// The registry equals a map with counts: one slot a target, nobody's slot
-// twice, and none that is in use given away.
+// The registry behaves like a reference-counted map: each target has a unique slot, which is never
+// reassigned while in use.
 func TestRegistry(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		r := NewRegistry[string]()

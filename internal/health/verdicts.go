@@ -37,7 +37,7 @@ const (
 // judged masks the bits that determine whether a slot may appear in answers.
 const judged = 0xbbbb_bbbb_bbbb_bbbb
 
-// WholeShare is a slot's share, in percent, unless its agent reduces it.
+// WholeShare is a target's default share of its clients, in percent. An agent can reduce it.
 const WholeShare = 100
 
 // Verdicts holds the state of each slot, which is an address paired with a check. In a nil Verdicts

@@ -30,7 +30,8 @@ func (m *Monitor) applyAgent(t *target, r *probe.Result) {
 			"address", t.key.Addr.String(), "check", t.name, "zone", t.zone, "drain", next.drain, "reason", r.Reason)
 		m.change()
 	}
-	// Agents that report load send a new percentage every time, so defer publishing to the sweep.
+	// Agents that report load send a new weight with every reply, so publish at most once per
+	// sweep.
 	m.sharesChanged = m.sharesChanged || next.less != was.less
 }
 

@@ -14,8 +14,8 @@ import (
 	"geodns/internal/steer/record"
 )
 
-// What an agent asks for holds until its next answer, and no other check's
-// result is taken for a wish.
+// An agent's request applies until its next reply. Results from other check types are never treated
+// as requests.
 func TestAgent(t *testing.T) {
 	m := New(Options{Log: slog.New(slog.DiscardHandler)})
 	agent := &target{key: Key{Addr: netip.MustParseAddr("192.0.2.1")}, check: record.Check{Type: record.CheckAgent}}
@@ -56,8 +56,7 @@ func TestAgent(t *testing.T) {
 	wants("no agent", false, 100)
 }
 
-// An agent wants no new clients, and its check is edited: clients came until it was asked
-// again.
+// Regression: editing a check cancelled its agent's drain until the next probe.
 func TestAgentsDrainOutlivesEdit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const agent = "v=check1; type=agent; port=80; timeout=500ms; fall=3; rise=2; every="

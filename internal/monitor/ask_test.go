@@ -10,8 +10,8 @@ import (
 	"geodns/internal/steer/record"
 )
 
-// Whoever asks wants to hear of a probe that began after that: one that was under way is no
-// answer, and a failover that took it for one waited until something else turned.
+// Only a probe started after the call satisfies Ask. Regression: a probe already in flight was
+// accepted, which left a failover waiting until another verdict changed.
 func TestAskDuringProbe(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := run(t, nil, func(_ *bench, o *Options) {

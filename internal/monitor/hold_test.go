@@ -16,7 +16,7 @@ import (
 	"geodns/internal/steer/record"
 )
 
-// line is a pretended connection that is held.
+// line is a fake held connection.
 type line struct {
 	died   func(string)
 	closed atomic.Bool
@@ -24,19 +24,19 @@ type line struct {
 
 func (l *line) Close() { l.closed.Store(true) }
 
-// holding is a Monitor of one target that holds its connection.
+// holding is a Monitor with one target, whose connection is held.
 type holding struct {
 	m    *Monitor
 	slot uint32
 	dead atomic.Bool
-	// closes: the other side closes each connection at once.
+	// closes makes the peer close each connection immediately.
 	closes atomic.Bool
 
 	mu    sync.Mutex
-	lines []*line // see all
+	lines []*line // read through the all method
 }
 
-// all are the connections that there were, the last one last.
+// all returns every connection so far, oldest first.
 func (h *holding) all() []*line {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -78,13 +78,13 @@ func hold(t *testing.T) *holding {
 	return h
 }
 
-// The death of a held connection is confirmed by probes that follow at once: no
-// interval passes before the target is down.
+// A dropped connection triggers back-to-back probes, so the target goes down in less than an
+// interval.
 func TestHeldDeath(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := hold(t)
 		sleep(12 * time.Second)
-		// Each probe has a new connection, and lets go of the one before.
+		// Each probe opens a new connection and closes the previous one.
 		lines := h.all()
 		n := len(lines)
 		if n < 3 || !lines[n-2].closed.Load() || lines[n-1].closed.Load() {
@@ -99,8 +99,8 @@ func TestHeldDeath(t *testing.T) {
 	})
 }
 
-// A connection that ends although the target lives, as where servers close what
-// is idle, costs one probe and changes nothing.
+// If a healthy target closes an idle connection, it gets one extra probe and its state is
+// unchanged.
 func TestHeldIdle(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := hold(t)
@@ -111,7 +111,7 @@ func TestHeldIdle(t *testing.T) {
 		if got, probes := h.m.Verdicts().State(h.slot), len(h.all())-len(lines); got != health.Up || probes != 1 {
 			t.Errorf("the target is %s after %d probes, want up after one", got, probes)
 		}
-		// One failure later, nothing is confirmed in haste.
+		// A later failure does not trigger back-to-back probes.
 		h.dead.Store(true)
 		sleep(5 * time.Second)
 		if got := h.m.Verdicts().State(h.slot); got != health.Up {
@@ -120,8 +120,8 @@ func TestHeldIdle(t *testing.T) {
 	})
 }
 
-// A server that closes each connection as soon as it has answered was asked without a
-// pause, thousands of times a second.
+// Regression: a server that closed each connection right after responding was probed thousands of
+// times a second.
 func TestHeldClosedAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := hold(t)
@@ -136,7 +136,7 @@ func TestHeldClosedAtOnce(t *testing.T) {
 	})
 }
 
-// What nothing names any more lets go of its connection.
+// Removing a target closes its connection.
 func TestHeldGone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := hold(t)

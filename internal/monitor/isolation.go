@@ -97,8 +97,8 @@ func (m *Monitor) answered(t *target, began, now time.Time) {
 	m.resolve(now)
 }
 
-// probeAnchorsEarly probes the anchors alongside a probe that could mark a target down, so that
-// their results are ready in time.
+// probeAnchorsEarly starts the connectivity checks in parallel with a probe that could mark t down,
+// so that the decision need not wait for them.
 func (m *Monitor) probeAnchorsEarly(t *target) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

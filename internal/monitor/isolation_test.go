@@ -14,13 +14,12 @@ import (
 	"geodns/internal/steer/record"
 )
 
-// anchorRTT is how long the pretended anchors take to answer.
+// anchorRTT is the response time of the fake anchors.
 const anchorRTT = 20 * time.Millisecond
 
-// The addresses of the pretended anchors.
 var anchorAddrs = []netip.Addr{netip.MustParseAddr("203.0.113.1"), netip.MustParseAddr("203.0.113.2")}
 
-// anchored gives a Monitor two anchors, and a site.
+// anchored configures a Monitor with two anchors and a site.
 func anchored(site string) func(*bench, *Options) {
 	return func(b *bench, o *Options) {
 		o.Site = site
@@ -36,7 +35,7 @@ func anchored(site string) func(*bench, *Options) {
 	}
 }
 
-// silence says which addresses never answer from now on.
+// silence sets whether probes of the addresses time out.
 func (b *bench) silence(on bool, addrs ...netip.Addr) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -45,7 +44,7 @@ func (b *bench) silence(on bool, addrs ...netip.Addr) {
 	}
 }
 
-// unaskable says which addresses this machine can't ask from now on.
+// unaskable sets whether probes of the addresses fail locally.
 func (b *bench) unaskable(on bool, addrs ...netip.Addr) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -54,8 +53,7 @@ func (b *bench) unaskable(on bool, addrs ...netip.Addr) {
 	}
 }
 
-// steady fails if verdicts that were published since an index name another state
-// of a slot.
+// steady checks that a slot has the wanted state in every publication from the given index on.
 func (b *bench) steady(from int, slot uint32, want health.State) {
 	b.t.Helper()
 	for _, p := range b.publications()[from:] {
@@ -66,8 +64,7 @@ func (b *bench) steady(from int, slot uint32, want health.State) {
 	}
 }
 
-// downAt is when a slot was first published as down, of what was published since
-// an index.
+// downAt returns when a slot was first published as down, searching from the given index.
 func (b *bench) downAt(from int, slot uint32) time.Time {
 	b.t.Helper()
 	for _, p := range b.publications()[from:] {
@@ -79,13 +76,12 @@ func (b *bench) downAt(from int, slot uint32) time.Time {
 	return time.Time{}
 }
 
-// The uplink is cut: nothing outside answers. No verdict changes, for as long as
-// it lasts; a node of the own site that dies meanwhile is down all the same.
-// Afterwards all is as it was, and a node that died outside is down when it has
-// failed as often as its check says.
+// While the uplink is cut, remote verdicts do not change, but a local node that dies is still
+// marked down. After the uplink is restored, a remote node that died goes down after the usual
+// number of failures.
 func TestUplinkCut(t *testing.T) { uplinkCut(t, false) }
 
-// The same with anchors and a site that a reload has brought.
+// Like TestUplinkCut, but the anchors and site are set by a reload.
 func TestUplinkCutReloaded(t *testing.T) { uplinkCut(t, true) }
 
 func uplinkCut(t *testing.T, reloaded bool) {
@@ -157,12 +153,11 @@ func uplinkCut(t *testing.T, reloaded bool) {
 	})
 }
 
-// A real loss is not delayed by anchors that answer: what the check takes decides,
-// and at most the time that an anchor takes.
+// Responsive anchors delay the detection of a real outage by at most their response time.
 func TestSiteLoss(t *testing.T) {
 	for _, tt := range []struct {
 		name, check string
-		silent      bool // or it refuses
+		silent      bool // time out instead of refusing
 	}{
 		{"silent", webCheck, true},
 		{"refuses", webCheck, false},
@@ -172,7 +167,7 @@ func TestSiteLoss(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				b := run(t, nil, anchored(""))
-				// All there is outside, but for the anchors.
+				// These are the only remote hosts apart from the anchors.
 				p := program(t, tt.check, addr(1), addr(2))
 				slots := b.m.Bind(p, nil)
 				b.serve()
@@ -202,9 +197,8 @@ func TestSiteLoss(t *testing.T) {
 	}
 }
 
-// While the probe is under way that may take a node down, the anchors are asked:
-// when it has failed, they have answered. While nothing is to be decided, they are
-// left in peace.
+// Anchors are probed in parallel with a probe that could mark a node down, so their results are
+// ready when it fails. Otherwise they get no extra probes.
 func TestAskedAhead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := run(t, nil, anchored(""))
@@ -246,8 +240,8 @@ func TestAskedAhead(t *testing.T) {
 	})
 }
 
-// Anchors that are silent hold nothing while a node outside answers; one that is
-// about to turn waits for that answer.
+// Unresponsive anchors do not imply isolation if a remote node responds. A down verdict waits for
+// that response.
 func TestSilentAnchors(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := run(t, nil, anchored(""))
@@ -268,8 +262,8 @@ func TestSilentAnchors(t *testing.T) {
 	})
 }
 
-// A probe that was under way when isolation ended fails for what was before: it
-// takes nobody down, even where one failure is enough.
+// A failed probe that was in flight when isolation ended does not mark a node down, even with
+// fall=1.
 func TestUnderWayAtTheEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := run(t, nil, anchored(""))
@@ -291,8 +285,8 @@ func TestUnderWayAtTheEnd(t *testing.T) {
 	})
 }
 
-// After ten minutes what was held takes effect, and what fails then too; the
-// server is isolated all the same, until something answers.
+// After ten minutes, deferred and new failures take effect. The server stays isolated until a
+// remote host responds.
 func TestTenMinutes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := run(t, nil, anchored(""))
@@ -323,8 +317,8 @@ func TestTenMinutes(t *testing.T) {
 	})
 }
 
-// Isolated from the start: nothing is known of anything, which counts as live,
-// and listening waits no longer than usual.
+// If the server starts isolated, all targets are unknown and count as live, and startup takes no
+// longer than usual.
 func TestIsolatedStart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := run(t, nil, anchored(""))
@@ -343,7 +337,7 @@ func TestIsolatedStart(t *testing.T) {
 	})
 }
 
-// Dead at the start, with anchors that answer: known before the first answer.
+// If the anchors respond, a node that is dead at startup is marked down before serving begins.
 func TestDeadAtStart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := run(t, nil, anchored(""))
@@ -357,8 +351,8 @@ func TestDeadAtStart(t *testing.T) {
 	})
 }
 
-// The server's own link is gone, with its routes: nothing can be asked. Verdicts
-// are not forgotten for that while the anchors, which answered before, say nothing.
+// If the server loses its link and routes, every probe fails locally. Verdicts do not expire while
+// previously working anchors are failing too.
 func TestNothingCanBeAsked(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := run(t, nil, anchored(""))
@@ -381,8 +375,7 @@ func TestNothingCanBeAsked(t *testing.T) {
 	})
 }
 
-// A process that stood still hears nothing of anybody, and forgets no verdict for
-// that.
+// Verdicts do not expire just because the process was paused.
 func TestStoodStill(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := run(t, nil)
@@ -390,7 +383,7 @@ func TestStoodStill(t *testing.T) {
 		b.serve()
 		sleep(10 * time.Second)
 		b.unaskable(true, addr(1))
-		// As if it had been stopped right after the last sweep, for a minute.
+		// Simulate a one-minute pause right after the last sweep.
 		b.m.mu.Lock()
 		b.m.swept = time.Now().Add(-time.Minute)
 		b.m.targets[slot].judged.Seen = time.Now().Add(-time.Minute)
@@ -402,10 +395,11 @@ func TestStoodStill(t *testing.T) {
 	})
 }
 
-// A zone said that another zone's node in New York is in London, where the server stands:
-// when the uplink was cut, that node went down for both, and a second writer served. Or it
-// said that a node in London is in New York: its answers "proved" that there was no cut.
-// What a zone says of places counts for its own targets only, and never as such a proof.
+// A zone's site assignments apply only to its own targets and cannot fake connectivity.
+//
+// Regression, on a server in London with its uplink cut: if a zone assigned another zone's New York
+// node to London, the node went down for both zones and a second writer was served. If it assigned
+// a London node to New York, that node's replies hid the isolation.
 func TestForeignClaims(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := run(t, nil, anchored("lon"))
@@ -434,8 +428,8 @@ func TestForeignClaims(t *testing.T) {
 	})
 }
 
-// What is at the own site is told by each program for itself, the longest match first. What
-// any of them places there proves nothing.
+// Each program determines its local addresses by longest prefix match. A reply from an address that
+// any program considers local does not prove connectivity.
 func TestVicinity(t *testing.T) {
 	site := func(name string, nets ...string) steer.Site {
 		s := steer.Site{Name: name}

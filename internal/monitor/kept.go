@@ -9,8 +9,8 @@ import (
 	"geodns/internal/steer/record"
 )
 
-// keptFor is the maximum age, in intervals, at which a restored verdict counts as the first result.
-// Older verdicts are restored too, but startup waits for a fresh result.
+// keptFor is the maximum age, in probe intervals, at which a restored verdict can replace the first
+// probe. Older verdicts are restored too, but startup waits for a fresh result.
 const keptFor = 3
 
 // Kept is a verdict that is saved across restarts.
@@ -56,8 +56,8 @@ func (m *Monitor) recall(t *target, now time.Time) (known, met bool) {
 	return true, met
 }
 
-// leave keeps a removed target's verdict for as long as recall would accept it, so that a dead node
-// stays down if its zone returns shortly. m.mu must be held.
+// leave caches a removed target's verdict for a few probe intervals, so that a dead node stays down
+// if its zone is soon added again. m.mu must be held.
 func (m *Monitor) leave(t *target) {
 	if m.serving && t.judged.State != health.Unknown {
 		k := Key{Addr: t.key.Addr, Check: t.key.Check}

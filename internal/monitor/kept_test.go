@@ -13,8 +13,8 @@ import (
 	"geodns/internal/steer/record"
 )
 
-// A verdict of before is taken up if it is of the same target. If it is older than
-// three intervals, another result is waited for.
+// A saved verdict is restored for the same target. If it is older than three intervals, startup
+// waits for a fresh result.
 func TestRecall(t *testing.T) {
 	now := time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC)
 	key := Key{Addr: netip.MustParseAddr("192.0.2.1"), Check: "v=check1; type=tcp; port=80"}
@@ -47,8 +47,8 @@ func TestRecall(t *testing.T) {
 	}
 }
 
-// When a zone went and returned, its nodes were unknown: clients were sent to the dead ones until
-// those had been probed again.
+// Regression: removing and re-adding a zone reset its nodes to unknown, so dead ones got clients
+// until the next probe.
 func TestReturn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := run(t, nil)
@@ -77,9 +77,8 @@ func TestReturn(t *testing.T) {
 	})
 }
 
-// A check that says something else makes new targets. They are what they were,
-// until as many results have come as a turn takes; but nobody is taken for
-// writable who was only asked whether he lives.
+// Editing a check creates new targets, which inherit the old state until enough results arrive to
+// change it. A check that requires a writable role does not inherit from a plain liveness check.
 func TestInherit(t *testing.T) {
 	const (
 		other  = "v=check1; type=tcp; port=81; every=1s; timeout=500ms; fall=3; rise=2"
@@ -87,7 +86,7 @@ func TestInherit(t *testing.T) {
 	)
 	tests := []struct {
 		name, check, label, zone string
-		up, down                 health.State // right afterwards
+		up, down                 health.State // states right after the edit
 	}{
 		{"another port", other, "web", "example.", health.Up, health.Down},
 		{"another label", other, "new", "example.", health.Unknown, health.Joining},
@@ -100,7 +99,7 @@ func TestInherit(t *testing.T) {
 				b := run(t, nil)
 				live, dead := addr(1), addr(2)
 				b.set(true, dead)
-				// Somebody else named them first.
+				// Another zone added the targets first.
 				alien := program(t, webCheck, live, dead)
 				alien.Checks[0].Zone = "alien."
 				b.m.Bind(alien, nil)
@@ -124,8 +123,8 @@ func TestInherit(t *testing.T) {
 	}
 }
 
-// After a restart a single lost packet took a node down, and a flapping one had its
-// damping forgotten, if the stored verdicts were older than three intervals.
+// Regression: after a restart with verdicts older than three intervals, one lost packet marked a
+// node down and flap damping was reset.
 func TestRecallAfterLong(t *testing.T) {
 	check := program(t, webCheck, addr(1)).Checks[0].Check.String()
 	const up, down = health.Up, health.Down
@@ -133,9 +132,9 @@ func TestRecallAfterLong(t *testing.T) {
 		name   string
 		before health.Target
 		gap    time.Duration
-		first  bool // the result after the restart; then the opposite
-		always bool // or not: always the same
-		// served is the state when answers begin, and later that after ten seconds.
+		first  bool // first result after the restart; later ones are the opposite
+		always bool // repeat the first result instead
+		// served is the state when serving starts; later is the state ten seconds after that.
 		served, later health.State
 	}{
 		{"one lost packet", health.Target{State: up}, time.Minute, false, false, up, up},
@@ -171,8 +170,8 @@ func TestRecallAfterLong(t *testing.T) {
 	}
 }
 
-// Once no target was waited for, none was any more: a zone that was taken up after another one
-// had gone, before the server answered, had dead nodes in its first answers.
+// Regression: startup stopped waiting once the number of pending targets first reached zero, so a
+// zone added after another was removed had dead nodes in its first answers.
 func TestStartWaitsForAll(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := run(t, nil)

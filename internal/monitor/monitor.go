@@ -78,7 +78,7 @@ type Monitor struct {
 	mu       sync.Mutex
 	registry *health.Registry[Key]
 	targets  []*target     // indexed by slot; nil if unused
-	serving  bool          // startup is over, so new targets may start as joining
+	serving  bool          // startup is over, so new targets may start in state health.Joining
 	unseen   int           // probed targets without a result yet
 	first    chan struct{} // closed and replaced when unseen reaches zero
 	swept    time.Time     // time of the last sweep
@@ -91,13 +91,13 @@ type Monitor struct {
 	anchors   []*watch
 	far       *probe.Schedule // anchor probes
 	isolation *health.Isolation
-	waiting   map[*target]bool // see target.deferredSince
+	waiting   map[*target]bool // targets with a deferred down verdict
 	asked     time.Time        // time of the last early anchor probe
 	expired   bool             // isolation has outlasted health.HoldFor
 	site      string           // see Options.Site
 	vicinity  vicinity
 
-	sharesChanged bool // an agent's share differs from the published one
+	sharesChanged bool // an agent has changed its weight since the last publication
 }
 
 // target is the state of a target used by at least one zone.
@@ -147,8 +147,8 @@ func New(o Options) *Monitor {
 }
 
 // Bind starts probing a program's targets and returns their verdict slots. Probing continues until
-// Unbind. arrivals returns each target's previous status and is called only if there are new
-// targets. A nil arrivals gives all targets the zero Arrival.
+// Unbind. arrivals reports whether each target was already being served; it is called only if there
+// are new targets. If arrivals is nil, all targets get the zero Arrival.
 func (m *Monitor) Bind(p *steer.Program, arrivals func() []steer.Arrival) []uint32 {
 	if len(p.Targets) == 0 {
 		return nil

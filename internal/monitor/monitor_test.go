@@ -18,16 +18,15 @@ import (
 	"geodns/internal/steer/record"
 )
 
-// bench is a Monitor with nodes that are pretended: by address, whether they
-// answer.
+// bench is a Monitor with fake nodes whose behaviour is set by address.
 type bench struct {
 	t *testing.T
 	m *Monitor
 
 	mu        sync.Mutex
 	dead      map[netip.Addr]bool
-	silent    map[netip.Addr]bool // never answer before the timeout
-	local     map[netip.Addr]bool // can't be asked
+	silent    map[netip.Addr]bool // probes time out
+	local     map[netip.Addr]bool // probes fail locally
 	asked     map[Key]int
 	published []publication
 }
@@ -37,7 +36,7 @@ type publication struct {
 	v  *health.Verdicts
 }
 
-// run makes a Monitor, and runs it until the bubble's test ends.
+// run starts a Monitor that runs until the test ends.
 func run(t *testing.T, allowed func(netip.Addr, bool) string, with ...func(*bench, *Options)) *bench {
 	b := &bench{t: t, dead: map[netip.Addr]bool{}, silent: map[netip.Addr]bool{}, local: map[netip.Addr]bool{}, asked: map[Key]int{}}
 	if allowed == nil {
@@ -85,7 +84,7 @@ func (b *bench) publish() {
 	b.published = append(b.published, publication{time.Now(), v})
 }
 
-// set says which addresses are dead from now on; none: all.
+// set marks addresses as dead or alive. With no addresses, it applies to all.
 func (b *bench) set(dead bool, addrs ...netip.Addr) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -106,12 +105,12 @@ func (b *bench) publications() []publication {
 	return slices.Clone(b.published)
 }
 
-// addr is the n-th address.
+// addr returns the n-th test address.
 func addr(n int) netip.Addr { return netip.AddrFrom4([4]byte{192, 0, byte(2 + n>>8), byte(n)}) }
 
 const webCheck = "v=check1; type=tcp; port=80; every=1s; timeout=500ms; fall=3; rise=2"
 
-// program names addresses under one check.
+// program returns a program that applies one check to the addresses.
 func program(t *testing.T, check string, addrs ...netip.Addr) *steer.Program {
 	t.Helper()
 	c, problems := record.ParseCheck([]byte(check), record.Origin{Apex: []byte("\x07example\x00")})
@@ -136,14 +135,13 @@ func (b *bench) want(slot uint32, want health.State, when string) {
 	}
 }
 
-// sleep lets time pass, and what is due by then happen.
+// sleep advances the clock and waits for any work that is due.
 func sleep(d time.Duration) {
 	time.Sleep(d)
 	synctest.Wait()
 }
 
-// However many nodes turn at once, verdicts are published at once, and then at
-// most one time each 20 ms.
+// However many nodes change state, verdicts are published immediately and then at most every 20 ms.
 func TestBurst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := run(t, nil)
@@ -178,8 +176,8 @@ func TestBurst(t *testing.T) {
 				t.Fatal("a verdict that turned is not published")
 			}
 		}
-		// 1,000 nodes turn within fall × every: that many publications there is
-		// time for.
+		// All 1,000 nodes change state within fall × every, which limits the number of
+		// publications.
 		if most := int((4*time.Second)/quiet) + 10; len(list) > most {
 			t.Errorf("%d publications, want %d at most", len(list), most)
 		}
@@ -189,8 +187,7 @@ func TestBurst(t *testing.T) {
 	})
 }
 
-// A node that comes back and goes again has to prove itself for longer each
-// time; while it is steady for long, no more.
+// A flapping node needs more successes for each recovery. A long stable period resets the damping.
 func TestDamping(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := run(t, nil)
@@ -212,8 +209,8 @@ func TestDamping(t *testing.T) {
 		for range 5 {
 			took = append(took, back())
 		}
-		// The first turn is not damped; each later one doubles, twice a round:
-		// down and up.
+		// The first change is not damped. Each later one doubles the threshold, and a round has
+		// two: down and up.
 		if want := []int{2, 8, 32, 32, 32}; !slices.Equal(took, want) {
 			t.Errorf("successes until it is up again: %v, want %v", took, want)
 		}
@@ -225,7 +222,7 @@ func TestDamping(t *testing.T) {
 		if _, counts := b.m.Targets(0); counts.Damped != 0 {
 			t.Error("after ten steady minutes it is still damped")
 		}
-		// That time alone made it calm is published.
+		// The end of the damping window triggers a publication.
 		list2 := b.publications()
 		if last := list2[len(list2)-1].v; last.Troubled(slot) {
 			t.Error("the last publication says that it is troubled")
@@ -233,8 +230,8 @@ func TestDamping(t *testing.T) {
 	})
 }
 
-// What is new while others are served waits for its first verdict, but not for
-// ever; at the start nobody waits for anybody.
+// A target added to a served name is left out until its first verdict, for a limited time. This
+// does not apply at startup.
 func TestJoining(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := run(t, nil)
@@ -253,7 +250,7 @@ func TestJoining(t *testing.T) {
 		if _, c := b.m.Targets(0); c.Joining != 2 || c.Unknown != 0 {
 			t.Errorf("%d joining, want 2; %d unknown, want 0", c.Joining, c.Unknown)
 		}
-		// One timeout and a second later what could not be asked counts as live.
+		// After the timeout plus one second, a target that could not be probed counts as live.
 		sleep(1500*time.Millisecond + sweep)
 		b.want(slots[1], health.Down, "its first result was bad")
 		b.want(slots[2], health.Unknown, "nothing is known of it")
@@ -266,7 +263,7 @@ func TestJoining(t *testing.T) {
 	})
 }
 
-// At the start, listening waits for first results, but not for long.
+// Startup waits a limited time for the first results.
 func TestLate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := run(t, nil)
@@ -283,7 +280,7 @@ func TestLate(t *testing.T) {
 	})
 }
 
-// An up verdict of which nothing is heard for long is no longer believed.
+// An up verdict expires if no results arrive.
 func TestExpire(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := run(t, nil)
@@ -322,8 +319,7 @@ func TestExpire(t *testing.T) {
 	})
 }
 
-// A target is probed once, however many zones name it and whatever they call
-// the check, until the last of them is gone.
+// Zones share one probe per target, whatever they call the check, until the last zone is removed.
 func TestShared(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := run(t, nil)
@@ -355,7 +351,7 @@ func TestShared(t *testing.T) {
 		if list, c := b.m.Targets(0); len(list) != 0 || c != (Counts{}) {
 			t.Errorf("left: %v %+v", list, c)
 		}
-		// Its slot is another's now, which nothing is known of.
+		// The slot is reused for a new target, whose state is unknown.
 		b.mu.Lock()
 		b.silent[addr(2)] = true
 		b.mu.Unlock()
@@ -367,8 +363,8 @@ func TestShared(t *testing.T) {
 	})
 }
 
-// Who may not have an address probed gets no verdict of it, and does not keep
-// those from theirs who may.
+// A zone that may not probe an address gets no verdict for it. Zones that may probe it are
+// unaffected.
 func TestRefused(t *testing.T) {
 	for _, order := range []string{"refused first", "allowed first"} {
 		t.Run(order, func(t *testing.T) {
@@ -405,7 +401,7 @@ func TestRefused(t *testing.T) {
 	}
 }
 
-// What is wrong comes first, and a limit leaves out what is well.
+// Unhealthy targets come first, so a limit drops the healthy ones.
 func TestTargets(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := run(t, nil)
@@ -418,7 +414,7 @@ func TestTargets(t *testing.T) {
 		b.serve()
 		sleep(100 * time.Millisecond)
 		b.set(true, addrs[5])
-		sleep(1100 * time.Millisecond) // one failure, and no turn
+		sleep(1100 * time.Millisecond) // one failure, not enough to change the state
 		list, c := b.m.Targets(4)
 		var got []string
 		for i := range list {
@@ -451,8 +447,8 @@ func BenchmarkTargets(b *testing.B) {
 	}
 }
 
-// TestOwnAddress has an address become this machine's own, which is not probed, and
-// stop being that: verdicts and counts follow without a restart.
+// An address is not probed while it belongs to this machine. Verdicts and counts update without a
+// restart when it is added or removed.
 func TestOwnAddress(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := addr(1)

@@ -11,8 +11,8 @@ import (
 	"geodns/internal/steer/record"
 )
 
-// Databases that swapped roles several times counted as flapping: the writer's name stayed
-// on a read-only database for 32 good probes.
+// Regression: repeated role swaps counted as flapping, so the writer's name pointed to a read-only
+// database for 32 successful probes.
 func TestRolesAreNotDamped(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const writer = "v=check1; type=mysql; port=80; use=db; role=writable; every=1s; timeout=500ms; fall=3; rise=2"
@@ -43,7 +43,8 @@ func TestRolesAreNotDamped(t *testing.T) {
 			sleep(1100 * time.Millisecond)
 		}
 		want("writable again,", health.Up)
-		// One that doesn't answer has to prove itself, in whatever role it returns.
+		// A database that stops responding must meet the rise threshold, whichever role it returns
+		// in.
 		dead = true
 		sleep(4 * time.Second)
 		want("dead,", health.Down)
@@ -56,7 +57,8 @@ func TestRolesAreNotDamped(t *testing.T) {
 	})
 }
 
-// A database that was promoted after a restart had to prove itself like a dead one that returned.
+// Regression: a database promoted after a restart had to meet the rise threshold as if it had been
+// down.
 func TestRolesOutliveProcess(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const writer = "v=check1; type=mysql; port=80; use=db; role=writable; every=1s; timeout=500ms; fall=3; rise=5"
@@ -77,7 +79,7 @@ func TestRolesOutliveProcess(t *testing.T) {
 			sleep(10 * time.Second)
 			var kept []Kept
 			for _, k := range b.m.Keep() {
-				x := &k.Target // as the store has it
+				x := &k.Target // keep only the fields that the store saves
 				kept = append(kept, Kept{Key: k.Key, Target: health.Target{State: x.State, Fails: x.Fails, Successes: x.Successes, Since: x.Since, Seen: x.Seen, Turned: x.Turned, Damping: x.Damping}})
 			}
 			was := dead

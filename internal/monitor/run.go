@@ -46,7 +46,7 @@ func (m *Monitor) sweep() {
 	m.swept = now
 	m.publishShares()
 	m.expireKept(now)
-	// The process was paused, so it couldn't have received results.
+	// A long gap means that the process was paused and could not have received results.
 	if now.Sub(before) > 2*sweep {
 		m.resumed = now
 	}
@@ -84,7 +84,7 @@ func (m *Monitor) age(t *target, before, now time.Time) {
 }
 
 // Serve waits, up to the given duration, for every target's first result, and returns how many are
-// still missing. Targets added afterwards can start as joining.
+// still missing. Targets added afterwards may be left out of answers until their first verdict.
 func (m *Monitor) Serve(ctx context.Context, most time.Duration) (late int) {
 	ctx, cancel := context.WithTimeout(ctx, most)
 	defer cancel()

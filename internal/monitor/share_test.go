@@ -19,8 +19,8 @@ import (
 	"geodns/internal/zonefile"
 )
 
-// A zone with thousands of checks at a node, among them the one of another zone, kept the
-// other one's from being made: it counted as one of the many.
+// Regression: a check shared with a zone that had thousands of checks on the same node was charged
+// to that zone and starved.
 func TestSameCheckOfCrowdedZone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := run(t, nil, func(_ *bench, o *Options) { o.Vouched = func(netip.Addr) bool { return false } })
@@ -40,8 +40,8 @@ func TestSameCheckOfCrowdedZone(t *testing.T) {
 	})
 }
 
-// The programs of one zone took all places that those of an entry of checks: have, and no
-// other zone's were run: each of its probes failed.
+// Regression: one zone's commands used up an entry's process limit, so all probes from other zones
+// failed.
 func TestZonesShareCommands(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const exec = "v=check1; type=exec; use=x; every=1s; timeout=500ms"
@@ -68,7 +68,7 @@ func TestZonesShareCommands(t *testing.T) {
 	})
 }
 
-// checked is the steering of a zone with a name that has these addresses, and a check.
+// checked compiles a zone with one name that has the given check and addresses.
 func checked(t *testing.T, apex, check string, addrs ...netip.Addr) *steer.Program {
 	t.Helper()
 	text := "$ORIGIN " + apex + "\n$TTL 60\n@ SOA ns1 hostmaster 1 2 3 4 60\n@ NS ns1\nns1 A 192.0.2.53\n" +

@@ -23,10 +23,10 @@ func (r *attempt) Agent() (string, error) {
 		return "", err
 	}
 	line, err := agentLine(bufio.NewReaderSize(c, maxAgent))
-	var much sizeLimitError
+	var tooLarge sizeLimitError
 	switch {
-	case errors.As(err, &much):
-		return "", fmt.Errorf("the agent sent more than %d octets", maxAgent)
+	case errors.As(err, &tooLarge):
+		return "", fmt.Errorf("the agent sent more than %d bytes", maxAgent)
 	case err != nil:
 		return "", r.failed("waiting for the agent's reply", err)
 	}

@@ -53,7 +53,7 @@ func TestAgent(t *testing.T) {
 			}
 		}
 		ap := serve(t, at, func(c net.Conn) { io.WriteString(c, strings.Repeat("up ", 1000)) })
-		wantFail(t, ask(t, target(t, ap, "type=agent"), plenty), "more than 1024 octets")
+		wantFail(t, ask(t, target(t, ap, "type=agent"), plenty), "more than 1024 bytes")
 		ap = serve(t, at, func(c net.Conn) {})
 		wantFail(t, ask(t, target(t, ap, "type=agent"), plenty), "connection closed")
 	}
@@ -81,8 +81,8 @@ func TestFile(t *testing.T) {
 	}
 }
 
-// Nodes that share a file are probed at the same time: all but one failed, since an earlier
-// probe still read it.
+// Regression: when nodes that share a file were probed concurrently, all but one failed because a
+// read was already in progress.
 func TestFileShared(t *testing.T) {
 	to := target(t, netip.AddrPortFrom(loopback4, 0), "type=file; use=state")
 	f := &fileRead{done: make(chan struct{}), text: "up\n"}
@@ -91,7 +91,7 @@ func TestFileShared(t *testing.T) {
 	wantOK(t, ask(t, to, plenty), "status file: reported up")
 }
 
-// What is no ordinary file is this machine's trouble, and never blocks.
+// Anything other than a regular file causes a local failure and never blocks.
 func TestFileOdd(t *testing.T) {
 	pipe := filepath.Join(t.TempDir(), "pipe")
 	if err := syscall.Mkfifo(pipe, 0o600); err != nil {

@@ -123,8 +123,8 @@ func read(s interface {
 		return n, err
 	}
 	_ = raw.Control(func(fd uintptr) {
-		if came, failure := unix.Read(int(fd), p); !errors.Is(failure, unix.EAGAIN) && !errors.Is(failure, unix.EINTR) {
-			n, err = max(came, 0), failure
+		if got, failure := unix.Read(int(fd), p); !errors.Is(failure, unix.EAGAIN) && !errors.Is(failure, unix.EINTR) {
+			n, err = max(got, 0), failure
 		}
 	})
 	return n, err
@@ -194,7 +194,8 @@ func (c *conn) take() (fd int, logout []byte) {
 	return fd, c.logout
 }
 
-// end closes every descriptor that was not handed over. It may be called after Close.
+// end closes the connection and any duplicate descriptor the Holder has not claimed. It may be
+// called after Close.
 func (c *conn) end() {
 	c.Close()
 	if fd, _ := c.take(); fd >= 0 {

@@ -17,14 +17,14 @@ import (
 	"github.com/jackc/pgx/v5/pgproto3"
 )
 
-// A record that leads to a hostile server with use=db got the password: by full
-// caching_sha2 authentication with the server's own RSA key, by sha256_password,
-// or in plain text over TLS with any certificate.
+// Regression: a record with use=db that pointed to a hostile server leaked the password through
+// full caching_sha2 authentication with the server's own RSA key, through sha256_password, or as
+// cleartext over unverified TLS.
 
-// hostileMySQL asks for the password in some way, and collects what it gets.
+// hostileMySQL tries to obtain the password and records what it receives.
 type hostileMySQL struct {
-	method string   // that the greeting names
-	asks   [][]byte // sent one after the other, each after a packet from the client
+	method string   // login method announced in the greeting
+	asks   [][]byte // sent in order, one after each client packet
 	key    *rsa.PrivateKey
 	tls    *tls.Config
 	got    chan []byte
@@ -60,7 +60,7 @@ func (s *hostileMySQL) handle(c net.Conn) {
 	}
 }
 
-// pemOf is a public key as a MySQL server sends it.
+// pemOf encodes a public key as a MySQL server would.
 func pemOf(t testing.TB, key *rsa.PublicKey) []byte {
 	t.Helper()
 	der, err := x509.MarshalPKIXPublicKey(key)
@@ -108,8 +108,8 @@ func TestMySQLHostile(t *testing.T) {
 	}
 }
 
-// A PostgreSQL server that is not known gets neither the password nor a login by
-// md5, whose salt has 32 bits.
+// An unverified PostgreSQL server gets neither the password nor an md5 response, whose salt has
+// only 32 bits.
 func TestPostgresHostile(t *testing.T) {
 	a := newAuthority(t)
 	for _, mode := range []TLS{TLSOff, TLSOn} {
@@ -165,13 +165,13 @@ func TestMySQLFull(t *testing.T) {
 		to.Entry = &Entry{User: "probe", Password: mysqlPassword, Networks: home}
 		return to
 	}(), plenty)
-	if !res.Local || !strings.Contains(res.Reason, "tls: verify or server-key") {
+	if !res.Local || !strings.Contains(res.Reason, `"tls: verify" or "server-key"`) {
 		t.Errorf("%+v", res)
 	}
 }
 
-// A method without a nonce was taken for a broken server: mysql_clear_password (PAM, LDAP)
-// never logged in, and what isn't supported was not named.
+// Regression: login methods without a nonce were treated as malformed, so mysql_clear_password
+// (PAM, LDAP) never worked and errors did not name unsupported methods.
 func TestMySQLMethodsWithoutNonce(t *testing.T) {
 	a := newAuthority(t)
 	key, err := rsa.GenerateKey(rand.Reader, 2048)
@@ -186,8 +186,8 @@ func TestMySQLMethodsWithoutNonce(t *testing.T) {
 		says string
 	}{
 		{"\xfemysql_clear_password\x00", verified, true, ""},
-		{"\xfemysql_clear_password\x00", &Entry{}, false, "the server requested a cleartext password (mysql_clear_password): add tls: verify to the entry"},
-		{"\xfemysql_clear_password\x00", &Entry{ServerKey: &key.PublicKey}, false, "(mysql_clear_password): add tls: verify to the entry"},
+		{"\xfemysql_clear_password\x00", &Entry{}, false, "the server requested a cleartext password (mysql_clear_password): add \"tls: verify\" to entry"},
+		{"\xfemysql_clear_password\x00", &Entry{ServerKey: &key.PublicKey}, false, "(mysql_clear_password): add \"tls: verify\" to entry"},
 		{"\xfedialog\x00\x04Password: ", verified, false, `login method "dialog", which is not supported`},
 		{"\xfeauth_gssapi_client\x00", verified, false, `login method "auth_gssapi_client", which is not supported`},
 		{"\xfemysql_native_password\x00short", verified, false, "not a MySQL server"},

@@ -136,7 +136,7 @@ func (r *attempt) compare(in *dns.Msg) (string, error) {
 	}
 	for _, want := range r.c.Answers {
 		if !slices.ContainsFunc(in.Answer, r.matches(want)) {
-			return "", fmt.Errorf("answered %s without %q", got, want)
+			return "", fmt.Errorf("answered %s without the expected record %q", got, want)
 		}
 	}
 	return fmt.Sprintf("answered %s, %d records", got, len(in.Answer)), nil

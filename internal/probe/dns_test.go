@@ -34,7 +34,7 @@ func serveDNS(t *testing.T, at netip.Addr, h dns.HandlerFunc) netip.AddrPort {
 	return l.Addr().(*net.TCPAddr).AddrPort()
 }
 
-// zone is a small one; big.example does not fit into a datagram.
+// zone serves a small test zone. The answer for big.example does not fit in a datagram.
 func zone(w dns.ResponseWriter, q *dns.Msg) {
 	m := new(dns.Msg)
 	m.SetReply(q)
@@ -88,7 +88,7 @@ func TestDNS(t *testing.T) {
 		{"; name=www; qtype=A", true, "2 records"},
 		{"; name=www; qtype=A; answer=192.0.2.2", true, "NOERROR"},
 		{"; name=www; qtype=A; answer=192.0.2.2; answer=192.0.2.1", true, "NOERROR"},
-		{"; name=www; qtype=A; answer=192.0.2.3", false, `answered NOERROR without "192.0.2.3"`},
+		{"; name=www; qtype=A; answer=192.0.2.3", false, `answered NOERROR without the expected record "192.0.2.3"`},
 		{"; name=www; qtype=AAAA; answer=2001:DB8:0::1", true, "NOERROR"},
 		{"; qtype=MX; answer=10 mx1.example.", true, "NOERROR"},
 		{"; qtype=MX; answer=20 mx1.example.", false, "without"},
@@ -122,7 +122,7 @@ func TestDNS(t *testing.T) {
 	}
 }
 
-// Datagrams that answer nothing, before and instead of the answer.
+// Stray datagrams arrive before the response, or instead of it.
 func TestDNSDatagrams(t *testing.T) {
 	answer := func(q []byte) []byte {
 		in := new(dns.Msg)

@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-// plugin is what the test's own program does when it is run as a plugin.
+// plugin is the entry point when the test binary runs as a plugin.
 func plugin(args []string) {
 	switch args[0] {
 	case "exit":
@@ -80,7 +80,7 @@ func TestExec(t *testing.T) {
 			t.Errorf("%d %q: %+v", tt.code, tt.output, res)
 		}
 	}
-	// What zones name got the secrets in env.
+	// Regression: the command ran with the secrets in env for any address that a zone listed.
 	elsewhere := command(t, "exit", "0", "")
 	elsewhere.Entry.Networks = []netip.Prefix{netip.MustParsePrefix("10.0.0.0/8")}
 	if res := ask(t, elsewhere, plenty); !res.Local || !strings.Contains(res.Reason, "does not allow running its command for 127.0.0.1") {
@@ -91,7 +91,7 @@ func TestExec(t *testing.T) {
 	wantFail(t, ask(t, command(t, "sleep"), little), "ms while waiting for the program")
 }
 
-// The program knows whom it is to probe, and nothing of this server.
+// The program receives the target's details but none of the server's environment.
 func TestExecEnvironment(t *testing.T) {
 	t.Setenv("GEODNS_SECRET", "secret")
 	to := command(t, "env")
@@ -115,8 +115,7 @@ func TestExecEnvironment(t *testing.T) {
 	}
 }
 
-// The whole group ends with the probe: children at the deadline, and what the
-// program left running when it ended well.
+// The whole process group is killed when the probe ends, whether it times out or succeeds.
 func TestExecGroup(t *testing.T) {
 	for _, kind := range []string{"children", "orphans"} {
 		file := filepath.Join(t.TempDir(), "pid")

@@ -21,7 +21,7 @@ func (r *attempt) File() (string, error) {
 		return "", err
 	}
 	if e.File == "" {
-		return "", local("entry %q under checks: in geodns.yaml has no file setting", r.c.Use)
+		return "", local("entry %q in the \"checks\" section of geodns.yaml has no \"file\" setting", r.c.Use)
 	}
 	f := e.read()
 	select {

@@ -13,7 +13,7 @@ import (
 	"google.golang.org/grpc/health/grpc_health_v1"
 )
 
-// serveGRPC runs a gRPC server, with a health service if there is one.
+// serveGRPC runs a gRPC server, with a health service if h is not nil.
 func serveGRPC(t *testing.T, at netip.Addr, h *health.Server, conf *tls.Config) netip.AddrPort {
 	t.Helper()
 	l, err := net.Listen("tcp", netip.AddrPortFrom(at, 0).String())

@@ -17,7 +17,7 @@ func TestGuarded(t *testing.T) {
 	reached := make(chan string, 100)
 	at := serve(t, loopback4, func(c net.Conn) { reached <- "TCP" })
 	udp, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(at))
-	for err != nil { // another process has the port
+	for err != nil { // another process is using the port
 		at = serve(t, loopback4, func(net.Conn) { reached <- "TCP" })
 		udp, err = net.ListenUDP("udp", net.UDPAddrFromAddrPort(at))
 	}

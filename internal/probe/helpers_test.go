@@ -25,7 +25,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	// A server for TestExec: what it does is said by its arguments.
+	// Act as the plugin for TestExec. The arguments select the behaviour.
 	if len(os.Args) > 1 && os.Args[1] == "plugin" {
 		plugin(os.Args[2:])
 		return
@@ -33,7 +33,7 @@ func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m)
 }
 
-// loopbacks are the loopback addresses that the machine has.
+// loopbacks returns this machine's loopback addresses.
 func loopbacks(t testing.TB) []netip.Addr {
 	t.Helper()
 	out := []netip.Addr{netip.MustParseAddr("127.0.0.1")}
@@ -46,10 +46,10 @@ func loopbacks(t testing.TB) []netip.Addr {
 
 var loopback4 = netip.MustParseAddr("127.0.0.1")
 
-// home is where the tests' servers are.
+// home lists the networks that test servers listen on.
 var home = []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8"), netip.MustParsePrefix("::1/128")}
 
-// serve runs a TCP server until the test ends; each connection is one call.
+// serve runs a TCP server until the test ends, calling handle for each connection.
 func serve(t testing.TB, at netip.Addr, handle func(net.Conn)) netip.AddrPort {
 	t.Helper()
 	l, err := net.Listen("tcp", netip.AddrPortFrom(at, 0).String())
@@ -86,8 +86,7 @@ func serve(t testing.TB, at netip.Addr, handle func(net.Conn)) netip.AddrPort {
 	return l.Addr().(*net.TCPAddr).AddrPort()
 }
 
-// target is what a _check record asks of an address. The port is added to types
-// that have one.
+// target builds a Target from the text of a _check record, adding the port if the type uses one.
 func target(t testing.TB, ap netip.AddrPort, check string) Target {
 	t.Helper()
 	text := "v=check1; " + check
@@ -121,7 +120,7 @@ const (
 	little = 150 * time.Millisecond
 )
 
-// wantOK and wantFail look at a result, and at what it must say.
+// wantOK and wantFail check a result's status and reason.
 func wantOK(t testing.TB, res Result, says string) {
 	t.Helper()
 	if !res.OK || !strings.Contains(res.Reason, says) {
@@ -136,7 +135,7 @@ func wantFail(t testing.TB, res Result, says string) {
 	}
 }
 
-// authority makes certificates.
+// authority is a test CA.
 type authority struct {
 	key   *ecdsa.PrivateKey
 	cert  *x509.Certificate
@@ -165,8 +164,8 @@ func newAuthority(t testing.TB) *authority {
 	return a
 }
 
-// config is a server's, with a certificate for www.example that ends after a
-// time.
+// config returns a server configuration with a certificate for www.example that expires after the
+// given duration.
 func (a *authority) config(t testing.TB, ends time.Duration, protos ...string) *tls.Config {
 	t.Helper()
 	leaf := &x509.Certificate{
@@ -180,7 +179,7 @@ func (a *authority) config(t testing.TB, ends time.Duration, protos ...string) *
 	return &tls.Config{Certificates: []tls.Certificate{{Certificate: [][]byte{der}, PrivateKey: a.key}}, NextProtos: protos}
 }
 
-// await takes from a channel, or ends the test.
+// await receives from a channel, or fails the test on timeout.
 func await[T any](t testing.TB, c <-chan T) (v T) {
 	t.Helper()
 	select {

@@ -140,7 +140,8 @@ func (c *Held) Close() {
 	c.h.drop(c)
 }
 
-// sendLogout sends the logout message without blocking. Errors no longer matter at this point.
+// sendLogout sends the logout message without blocking. It ignores errors because the connection is
+// about to be closed.
 func (c *Held) sendLogout() {
 	if len(c.logout) > 0 {
 		_ = unix.Send(int(c.key.fd), c.logout, unix.MSG_DONTWAIT|unix.MSG_NOSIGNAL)

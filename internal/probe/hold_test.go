@@ -25,7 +25,7 @@ func newHolder(t testing.TB) *Holder {
 	return h
 }
 
-// hold probes and keeps the connection; reasons come on the channel.
+// hold probes and keeps the connection open. If it drops, the channel receives the reason.
 func hold(t testing.TB, h *Holder, to Target) (*Held, Result, <-chan string) {
 	t.Helper()
 	died := make(chan string, 2)
@@ -35,14 +35,13 @@ func hold(t testing.TB, h *Holder, to Target) (*Held, Result, <-chan string) {
 	return held, res, died
 }
 
-// relay stands before a server, notes what clients say, and cuts connections on
-// command.
+// relay is a proxy that records what clients send and cuts connections on demand.
 type relay struct {
 	to    netip.AddrPort
 	mu    sync.Mutex
 	conns []*net.TCPConn
 	said  []byte
-	ended chan struct{} // one for each client that hung up
+	ended chan struct{} // receives a value whenever a client disconnects
 }
 
 func (y *relay) handle(c net.Conn) {
@@ -90,8 +89,8 @@ func (y *relay) heard() string {
 	return string(y.said)
 }
 
-// holdables are servers of all types whose connections are held, and what the
-// last words of their clients contain.
+// holdables returns a server and the expected logout message for each check type that can hold its
+// connection.
 func holdables(t *testing.T) []struct {
 	check string
 	at    netip.AddrPort
@@ -126,8 +125,8 @@ func holdables(t *testing.T) []struct {
 	}
 }
 
-// Each type's connection outlasts its probe, is noticed when it dies in either
-// way, and ends with the protocol's farewell when it is let go.
+// For each type, the connection outlives the probe, both a close and a reset are detected, and
+// releasing it sends the protocol's logout message.
 func TestHold(t *testing.T) {
 	h := newHolder(t)
 	for _, tt := range holdables(t) {
@@ -171,7 +170,7 @@ func TestHold(t *testing.T) {
 	}
 }
 
-// A peer may send a little on a held connection, but not without end.
+// A peer may send only a limited amount of unsolicited data on a held connection.
 func TestHoldUnasked(t *testing.T) {
 	h := newHolder(t)
 	more := make(chan bool)
@@ -200,7 +199,7 @@ func TestHoldUnasked(t *testing.T) {
 	}
 }
 
-// What can't be held is probed all the same.
+// The probe still runs if its connection can't be held.
 func TestHoldNot(t *testing.T) {
 	h := newHolder(t)
 	closing := serveHTTP(t, loopback4, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { w.Header().Set("Connection", "close") }), nil)
@@ -221,7 +220,7 @@ func TestHoldNot(t *testing.T) {
 		}
 		held.Close()
 	}
-	// Failures are never held.
+	// A failed probe's connection is never held.
 	broken := serveHTTP(t, loopback4, site(nil), nil)
 	held, res, _ := hold(t, h, target(t, broken, "type=http; path=/broken"))
 	wantFail(t, res, "503")
@@ -236,7 +235,7 @@ func TestHoldNot(t *testing.T) {
 	}
 }
 
-// Many connections need one goroutine, and all their deaths are told.
+// One goroutine watches many connections and reports every disconnect.
 func TestHoldMany(t *testing.T) {
 	const many = 500
 	h := newHolder(t)
@@ -266,7 +265,7 @@ func TestHoldMany(t *testing.T) {
 	}
 }
 
-// Connections come and go at both ends at once.
+// Connections are opened and closed concurrently, from both ends.
 func TestHoldChurn(t *testing.T) {
 	h := newHolder(t)
 	ap := serve(t, loopback4, func(c net.Conn) { c.Read(make([]byte, 1)) })

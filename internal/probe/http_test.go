@@ -14,7 +14,7 @@ import (
 	"time"
 )
 
-// site answers by its paths.
+// site returns a handler whose response depends on the path.
 func site(seen func(*http.Request)) http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
@@ -46,7 +46,7 @@ func site(seen func(*http.Request)) http.Handler {
 
 func pad(w io.Writer, n int) { w.Write(make([]byte, n)) }
 
-// serveHTTP runs an HTTP server, with TLS if there is a configuration.
+// serveHTTP runs an HTTP server, with TLS if conf is not nil.
 func serveHTTP(t testing.TB, at netip.Addr, h http.Handler, conf *tls.Config) netip.AddrPort {
 	t.Helper()
 	l, err := net.Listen("tcp", netip.AddrPortFrom(at, 0).String())
@@ -202,7 +202,7 @@ func TestCertificates(t *testing.T) {
 			}
 		}
 	}
-	// A server that only speaks HTTP/1.1 is not taken for one of HTTP/2.
+	// An HTTP/1.1-only server fails an HTTP/2 check.
 	old := serveHTTP(t, loopback4, site(nil), a.config(t, time.Hour, "http/1.1"))
 	wantFail(t, ask(t, target(t, old, "type=https; http2=yes"), plenty), "HTTP/2")
 	plain := serveHTTP(t, loopback4, site(nil), nil)

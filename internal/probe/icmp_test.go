@@ -12,7 +12,7 @@ func TestICMP(t *testing.T) {
 	for _, at := range loopbacks(t) {
 		to := target(t, netip.AddrPortFrom(at, 0), "type=icmp")
 		res := ask(t, to, plenty)
-		// Where the test may not send ICMP, the probe must say what is missing.
+		// Without permission to send ICMP, the probe must name the missing capability.
 		if res.OK == res.Local || res.Local && !strings.Contains(res.Reason, "CAP_NET_RAW") {
 			t.Errorf("%s: %+v", at, res)
 		}
@@ -24,7 +24,7 @@ func TestICMP(t *testing.T) {
 	}
 }
 
-// echoed is the reply to a request.
+// echoed returns the reply to an echo request.
 func echoed(r *attempt, req []byte) []byte {
 	b := append([]byte(nil), req...)
 	b[0] = echoReply4
@@ -61,7 +61,7 @@ func TestICMPReply(t *testing.T) {
 			if !r.t.Addr.Is4() {
 				continue
 			}
-			// With IP headers of both sizes.
+			// Try the minimum and maximum IP header sizes.
 			for _, words := range []int{5, 15} {
 				header := make([]byte, words*4)
 				header[0] = 0x40 | byte(words)

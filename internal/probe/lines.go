@@ -47,7 +47,7 @@ func (d *dialog) line(doing string) (string, error) {
 	b, err := d.br.ReadSlice('\n')
 	switch {
 	case errors.Is(err, bufio.ErrBufferFull):
-		return "", fmt.Errorf("received a line of more than %d octets while %s", maxLine, doing)
+		return "", fmt.Errorf("received a line of more than %d bytes while %s", maxLine, doing)
 	case err != nil:
 		return "", d.r.failed(doing, err)
 	}
@@ -64,7 +64,7 @@ func (d *dialog) say(line, doing string) error {
 // expect verifies that the banner contains the expected text.
 func (d *dialog) expect(banner string) error {
 	if want := d.r.c.Expect; !strings.Contains(banner, want) {
-		return fmt.Errorf("the banner %q does not contain expect=%q", banner, want)
+		return fmt.Errorf("the banner %q does not contain the expected text %q", banner, want)
 	}
 	return nil
 }

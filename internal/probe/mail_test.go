@@ -12,12 +12,10 @@ import (
 	"time"
 )
 
-// turn is what a scripted server waits for, and says then; "TLS" as the answer
-// begins TLS.
+// turn is a line that a scripted server expects, and its reply. The reply "TLS" starts a handshake.
 type turn struct{ hear, say string }
 
-// script plays a server. It sends on heard what came too much or not as
-// expected, and what came last.
+// script returns a scripted server that reports unexpected or final client input on last.
 func script(conf *tls.Config, turns []turn, last chan<- string) func(net.Conn) {
 	return func(c net.Conn) {
 		br := bufio.NewReader(c)
@@ -60,7 +58,7 @@ func TestMail(t *testing.T) {
 		{"smtp", "type=smtp", []turn{{"", "220 mx ESMTP\r\n"}, {"EHLO ", ehlo}}, true, "220 mx ESMTP", "QUIT\r\n"},
 		{"smtp, long banner", "type=smtp; helo=ns1", []turn{{"", "220-wait\r\n220 mx\r\n"}, {"EHLO ns1.example\r\n", ehlo}}, true, "220-wait", "QUIT\r\n"},
 		{"smtp, expected", "type=smtp; expect=ESMTP", []turn{{"", "220 mx ESMTP\r\n"}, {"EHLO ", ehlo}}, true, "220", "QUIT\r\n"},
-		{"smtp, not expected", "type=smtp; expect=Postfix", []turn{{"", "220 mx ESMTP\r\n"}}, false, `does not contain expect="Postfix"`, ""},
+		{"smtp, not expected", "type=smtp; expect=Postfix", []turn{{"", "220 mx ESMTP\r\n"}}, false, `does not contain the expected text "Postfix"`, ""},
 		{"smtp, busy", "type=smtp", []turn{{"", "421 too busy\r\n"}}, false, `received "421 too busy" while waiting for the greeting`, ""},
 		{"smtp, no greeting", "type=smtp", []turn{{"", "hello\r\n"}}, false, `invalid SMTP reply "hello"`, ""},
 		{"smtp, mixed codes", "type=smtp", []turn{{"", "220-mx\r\n221 mx\r\n"}}, false, "inconsistent codes", ""},
@@ -141,9 +139,9 @@ func TestTCP(t *testing.T) {
 	}{
 		{"type=tcp", "", true, "connected"},
 		{"type=tcp; expect=SSH-2", "SSH-2.0-x\r\n", true, "banner SSH-2.0-x"},
-		{"type=tcp; expect=SSH-2", "no\nSSH-2.0-x\r\n", false, `the banner "no" does not contain expect="SSH-2"`},
+		{"type=tcp; expect=SSH-2", "no\nSSH-2.0-x\r\n", false, `the banner "no" does not contain the expected text "SSH-2"`},
 		{"type=tcp; expect=SSH-2", "SSH-2.0-x", false, "connection closed while waiting for the banner"},
-		{"type=tcp; expect=SSH-2", strings.Repeat("x", maxLine) + "SSH-2\n", false, "a line of more than 4096 octets"},
+		{"type=tcp; expect=SSH-2", strings.Repeat("x", maxLine) + "SSH-2\n", false, "a line of more than 4096 bytes"},
 	}
 	for _, at := range loopbacks(t) {
 		for _, tt := range tests {

@@ -51,9 +51,9 @@ func (r *attempt) loginTLS(e *Entry) *tls.Config {
 }
 
 func (r *attempt) mysqlFailed(doing string, err error) error {
-	var said *mysqlError
-	if errors.As(err, &said) {
-		return fmt.Errorf("error %d while %s: %s", said.code, doing, said.message)
+	var serverErr *mysqlError
+	if errors.As(err, &serverErr) {
+		return fmt.Errorf("error %d while %s: %s", serverErr.code, doing, serverErr.message)
 	}
 	if isLocal(err) {
 		return err
@@ -102,13 +102,13 @@ func (r *attempt) galera(c *mysqlConn) error {
 
 func (r *attempt) mysqlLag(c *mysqlConn) (string, error) {
 	rows, err := c.query("SHOW REPLICA STATUS")
-	var said *mysqlError
-	if errors.As(err, &said) && said.code == mysqlSyntax {
+	var serverErr *mysqlError
+	if errors.As(err, &serverErr) && serverErr.code == mysqlSyntax {
 		// Before MySQL 8.0.22 and MariaDB 10.5.1.
 		rows, err = c.query("SHOW SLAVE STATUS")
 	}
 	if err != nil {
-		return "", r.mysqlFailed("querying the lag", err)
+		return "", r.mysqlFailed("querying replication lag", err)
 	}
 	if len(rows) == 0 {
 		if r.c.Role == record.RoleReplica {

@@ -20,12 +20,12 @@ const (
 	clientSSL     = 0x800
 )
 
-// mysqlPacket is a packet of the MySQL protocol.
+// mysqlPacket adds the packet header to a payload.
 func mysqlPacket(seq byte, payload []byte) []byte {
 	return append([]byte{byte(len(payload)), byte(len(payload) >> 8), byte(len(payload) >> 16), seq}, payload...)
 }
 
-// mysqlGreeting is a handshake of protocol 10, for mysql_native_password.
+// mysqlGreeting returns a protocol 10 handshake for mysql_native_password.
 func mysqlGreeting() []byte {
 	b := []byte("\x0a8.0.40-test\x00\x01\x00\x00\x00" + mysqlNonce[:8] + "\x00")
 	const caps = 0x1 | 0x8 | 0x200 | clientSSL | 0x2000 | 0x8000 | 0x80000
@@ -38,8 +38,8 @@ func mysqlGreeting() []byte {
 	return mysqlPacket(0, b)
 }
 
-// mysqlServer lets in one password, and answers statements by a table of
-// results: lines of values, the first being the columns'.
+// mysqlServer accepts one password and answers statements from a table. Each result is a list of
+// lines, starting with the column names.
 type mysqlServer struct {
 	results map[string][]string
 	tls     *tls.Config
@@ -48,7 +48,7 @@ type mysqlServer struct {
 
 func (s *mysqlServer) handle(c net.Conn) {
 	c.Write(mysqlGreeting())
-	// Nothing must be read ahead: TLS may follow.
+	// Don't read ahead: a TLS handshake may follow.
 	seq, login, err := mysqlRead(c)
 	if err != nil {
 		return
@@ -103,7 +103,7 @@ func mysqlRead(br io.Reader) (seq byte, payload []byte, err error) {
 	return h[3], payload, err
 }
 
-// mysqlScramble is the proof of mysql_native_password.
+// mysqlScramble computes the mysql_native_password response.
 func mysqlScramble(password string) []byte {
 	one := sha1.Sum([]byte(password))
 	two := sha1.Sum(one[:])
@@ -126,7 +126,7 @@ func mysqlString(b []byte, s string) []byte {
 	return append(append(b, byte(len(s))), s...)
 }
 
-// mysqlRows is a result set in the text protocol.
+// mysqlRows encodes a result set in the text protocol.
 func mysqlRows(seq byte, lines []string) (out []byte) {
 	send := func(p []byte) {
 		out = append(out, mysqlPacket(seq, p)...)
@@ -232,7 +232,7 @@ func TestMySQLLogin(t *testing.T) {
 	}
 }
 
-// A packet that would need much room is refused before there is any.
+// An oversized packet is rejected before memory is allocated for it.
 func TestMySQLPackets(t *testing.T) {
 	ap := serve(t, loopback4, func(c net.Conn) {
 		c.Write([]byte("\xff\xff\xff\x00"))

@@ -27,7 +27,7 @@ const (
 	mysqlConnAttributes = 1 << 20
 )
 
-// The first octet of a packet from the server.
+// Server packet types, identified by the first octet.
 const (
 	mysqlOK       = 0x00
 	mysqlMoreAuth = 0x01
@@ -68,7 +68,7 @@ func (c *mysqlConn) read() ([]byte, error) {
 	}
 	n := int(head[0]) | int(head[1])<<8 | int(head[2])<<16
 	if n > maxPacket {
-		return nil, fmt.Errorf("oversized packet of %d octets: this is not a MySQL server", n)
+		return nil, fmt.Errorf("packet too large (%d bytes): this is not a MySQL server", n)
 	}
 	c.seq = head[3] + 1
 	p := make([]byte, n)
@@ -98,7 +98,7 @@ func (c *mysqlConn) write(payload []byte) error {
 	return err
 }
 
-// command begins a new exchange.
+// command sends a command packet, which resets the sequence number.
 func (c *mysqlConn) command(code byte, text string) error {
 	c.seq = 0
 	return c.write(append([]byte{code}, text...))

@@ -49,7 +49,7 @@ func (r *attempt) loginMySQL(conn *conn, e *Entry) (*mysqlConn, error) {
 	hello = append(hello, make([]byte, 23)...)
 	if e.TLS != TLSOff {
 		if g.capabilities&mysqlTLS == 0 {
-			return nil, fmt.Errorf("the server does not offer TLS, which the entry %q in geodns.yaml requires", r.c.Use)
+			return nil, fmt.Errorf("the server does not offer TLS, but entry %q in geodns.yaml requires it", r.c.Use)
 		}
 		if err := c.write(hello); err != nil {
 			return nil, err
@@ -86,7 +86,7 @@ func (r *attempt) mysqlCapabilities(g *mysqlGreet, e *Entry) uint32 {
 	return caps | g.capabilities&(mysqlPluginAuth|mysqlConnAttributes)
 }
 
-// mysqlHello completes the client's first packet.
+// mysqlHello appends the user, password proof and options to the handshake response in b.
 func mysqlHello(b []byte, e *Entry, capabilities uint32, method string, proof []byte) []byte {
 	b = append(b, e.User+"\x00"...)
 	b = append(append(b, byte(len(proof))), proof...)
@@ -202,11 +202,11 @@ func (r *attempt) mysqlPassword(e *Entry, method string, nonce []byte) ([]byte, 
 
 // unsafe returns the error for a method that would reveal the password.
 func (r *attempt) unsafe(method string) error {
-	remedy := "tls: verify or server-key"
+	remedy := `"tls: verify" or "server-key"`
 	if method == mysqlClear {
-		remedy = "tls: verify"
+		remedy = `"tls: verify"`
 	}
-	return local("the server requested a cleartext password (%s): add %s to the entry %q in geodns.yaml", method, remedy, r.c.Use)
+	return local("the server requested a cleartext password (%s): add %s to entry %q in geodns.yaml", method, remedy, r.c.Use)
 }
 
 // ed25519Proof signs the nonce for MariaDB's ed25519 method. The key is derived from a password of

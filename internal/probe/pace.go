@@ -92,7 +92,7 @@ func (s *Schedule) pass(t *Task, now time.Time) bool {
 	return true
 }
 
-// open releases the next waiting task.
+// open releases the next task waiting for rate limiter p.
 func (s *Schedule) open(p *pace, now time.Time) {
 	if t := p.turn(); t != nil {
 		p.take(now)
@@ -115,7 +115,8 @@ func (p *pace) take(now time.Time) {
 	p.next = p.next.Add(p.gap)
 }
 
-// turn returns the first task of the next zone, or nil if all waiting tasks were removed.
+// turn dequeues the next task in round-robin zone order. It returns nil if all waiting tasks were
+// removed.
 func (p *pace) turn() *Task {
 	for len(p.turns) > 0 {
 		zone := p.turns[0]

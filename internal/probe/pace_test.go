@@ -9,16 +9,16 @@ import (
 	"time"
 )
 
-// The targets of one zone that never answered took all places, and no other zone was
-// probed any more, or only what the first did not name as well.
+// Regression: one zone's unresponsive targets occupied every slot, which starved other zones'
+// targets, or at least the shared ones.
 func TestZonesShareProbes(t *testing.T) {
 	for _, first := range []string{"other", "hostile"} {
 		zonesShareProbes(t, first)
 	}
 }
 
-// zonesShareProbes has a zone probed beside a hostile one; first is which of them named
-// the target first.
+// zonesShareProbes probes a zone alongside a hostile one. first is the zone that added the target
+// first.
 func zonesShareProbes(t *testing.T, first string) {
 	other := 0
 	run(t, 64, time.Minute, func(s *Schedule) {
@@ -42,14 +42,14 @@ func zonesShareProbes(t *testing.T, first string) {
 	}
 }
 
-// Thousands of checks by one zone at an address, or around it, put the one check of
-// another zone at the end of their queue, so that it ran three times in a minute.
+// Regression: thousands of checks from one zone on an address or its network delayed another zone's
+// only check so much that it ran three times a minute.
 func TestZonesTakeTurns(t *testing.T) {
 	node := netip.MustParseAddr("192.0.2.1")
 	for _, tt := range []struct {
 		name   string
-		addr   func(i int) netip.Addr // of the hostile zone's i-th check
-		shared bool                   // the hostile zone named the same check first
+		addr   func(i int) netip.Addr // address of the hostile zone's i-th check
+		shared bool                   // the hostile zone added the same check first
 	}{
 		{"address", func(int) netip.Addr { return node }, false},
 		{"network", func(i int) netip.Addr { return netip.AddrFrom4([4]byte{192, 0, 2, byte(2 + i%250)}) }, false},
@@ -83,14 +83,13 @@ func TestZonesTakeTurns(t *testing.T) {
 	}
 }
 
-// One zone that named thousands of addresses had them probed so often that nothing was left
-// of the processors.
+// Regression: probing a zone with thousands of addresses used all the CPU.
 func TestServerIsNotBusyWithProbes(t *testing.T) {
 	const seconds = 2
 	var probes [2]atomic.Int64
 	run(t, 4096, seconds*time.Second, func(s *Schedule) {
 		for i := range 4000 {
-			zone := min(i, 1) // the first task is of a zone of its own
+			zone := min(i, 1) // the first task belongs to a separate zone
 			s.Add(&Task{
 				Every: 200 * time.Millisecond, Timeout: 100 * time.Millisecond, Zone: []string{"other", "hostile"}[zone],
 				Addr:   netip.AddrFrom4([4]byte{9, byte(i >> 8), byte(i), 1}),
@@ -104,7 +103,7 @@ func TestServerIsNotBusyWithProbes(t *testing.T) {
 	}
 }
 
-// Some thousand checks of one address made a flood.
+// Regression: thousands of checks on one address flooded it.
 func TestAddressIsNotFlooded(t *testing.T) {
 	probes, tasks := 0, []*Task{}
 	var s *Schedule
@@ -130,9 +129,10 @@ func TestAddressIsNotFlooded(t *testing.T) {
 	}
 }
 
-// Many zones together held all slots.
+// Regression: many zones together could occupy every slot.
 func TestManyZonesLeaveRoom(t *testing.T) {
-	// A local zone is safe from any probes, and one from the same primary from slow ones.
+	// No probes may starve a local zone, and slow probes may not starve a zone from the same
+	// primary.
 	for victim, timeout := range map[string]time.Duration{"local": slowAfter, "copy": time.Hour} {
 		probes := 0
 		run(t, 64, 4*time.Second, func(s *Schedule) {
@@ -160,7 +160,7 @@ func TestManyZonesLeaveRoom(t *testing.T) {
 	}
 }
 
-// A removed target held its slot until the probe timed out.
+// Regression: a removed target held its slot until the probe timed out.
 func TestRemoveCancelsProbe(t *testing.T) {
 	var cause error
 	run(t, 1, time.Minute, func(s *Schedule) {

@@ -13,13 +13,12 @@ import (
 	"time"
 )
 
-// asChild is set where the test runs in a network of its own.
+// asChild is set when the test runs in its own network namespace.
 const asChild = "GEODNS_TEST_FEW_PORTS"
 
-// A connection takes a local port for itself only towards one target: so that the
-// number of targets is not bounded by the number of ports, nor the kernel busy with
-// looking for one that nobody has. Where there are two ports, ten nodes can be
-// connected to at once.
+// Connections to different targets share local ports, so the port range does not limit the number
+// of targets and the kernel need not search for an unused port. Two ports are enough for ten
+// concurrent connections.
 func TestPortsAreShared(t *testing.T) {
 	if os.Getenv(asChild) != "" {
 		connectWithFewPorts(t)

@@ -129,12 +129,12 @@ func (r *attempt) postgresConfig(e *Entry) (*pgconn.Config, error) {
 }
 
 func (r *attempt) postgresFailed(doing string, err error) error {
-	var said *pgconn.PgError
-	if errors.As(err, &said) {
-		return fmt.Errorf("error %s while %s: %s", said.Code, doing, said.Message)
+	var serverErr *pgconn.PgError
+	if errors.As(err, &serverErr) {
+		return fmt.Errorf("error %s while %s: %s", serverErr.Code, doing, serverErr.Message)
 	}
 	if strings.Contains(err.Error(), "require_auth check failed") {
-		return local("the server requested a cleartext password or md5 authentication: add tls: verify to the entry %q in geodns.yaml, or switch its user to scram-sha-256", r.c.Use)
+		return local("the server requested a cleartext password or md5 authentication: add \"tls: verify\" to entry %q in geodns.yaml, or switch the database user to scram-sha-256", r.c.Use)
 	}
 	if c := r.connection(); c != nil && c.broken() != nil {
 		return r.libraryError(doing, c.broken())

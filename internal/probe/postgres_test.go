@@ -14,16 +14,16 @@ import (
 	"geodns/internal/steer/record"
 )
 
-// postgresServer lets in one password, asked for in a way, and answers every
-// query with one row.
+// postgresServer accepts one password, using a configurable method, and answers every query with
+// one row.
 type postgresServer struct {
-	row  []string // "NULL" stands for it
+	row  []string // "NULL" represents SQL NULL
 	auth string   // "", "password" or "none"
 	tls  *tls.Config
 	err  *pgproto3.ErrorResponse
 	quit chan string
 
-	asks pgproto3.BackendMessage // instead of auth; got: whether there was an answer
+	asks pgproto3.BackendMessage // overrides auth; got reports whether the client replied
 	got  chan bool
 }
 
@@ -148,7 +148,7 @@ func TestPostgresLogin(t *testing.T) {
 		return ask(t, to, plenty)
 	}
 	secret := "a very secret password"
-	// In plain text no password is sent in plain text.
+	// A cleartext password is never sent without TLS.
 	got := make(chan string, 1)
 	res := try(&postgresServer{row: row, auth: "password", quit: got}, &Entry{User: "probe", Password: "p", Networks: home})
 	wantFail(t, res, "requested a cleartext password")
@@ -168,7 +168,7 @@ func TestPostgresLogin(t *testing.T) {
 	wantFail(t, try(denied, &Entry{User: "probe"}), "error 57P03 while querying the role: starting up")
 }
 
-// What this server's environment says of other databases does not matter.
+// PG* environment variables do not affect probes.
 func TestPostgresEnvironment(t *testing.T) {
 	for k, v := range map[string]string{
 		"PGHOST": "192.0.2.1", "PGPORT": "1", "PGUSER": "other", "PGPASSWORD": "other", "PGSSLMODE": "verify-full",
@@ -182,7 +182,7 @@ func TestPostgresEnvironment(t *testing.T) {
 	wantOK(t, ask(t, to, plenty), "writable")
 }
 
-// A server that asked for ten million rounds took this machine's processors.
+// Regression: a server that requested ten million SCRAM iterations exhausted our CPU.
 func TestPostgresRounds(t *testing.T) {
 	for text, ok := range map[string]bool{"R,,r=a,i,s=i=,i=4096": true, "r=,i=99999,i=99999": true, "r=a,s=b,i=10000000": false, "r=a,s=b,i=+010000000": false} {
 		for _, r := range []io.Reader{strings.NewReader(text), iotest.OneByteReader(strings.NewReader(text))} {

@@ -30,8 +30,8 @@ type Target struct {
 	Guard *guard.Guard
 }
 
-// Entry is an entry under checks: in the configuration. It holds commands, local files and secrets,
-// which zones can refer to but not define. It must not be copied after first use.
+// Entry is an entry in the "checks" section of the configuration. It holds commands, local files
+// and secrets, which zones can refer to but not define. It must not be copied after first use.
 type Entry struct {
 	Name string
 
@@ -226,7 +226,7 @@ func (r *attempt) addrPort() netip.AddrPort { return netip.AddrPortFrom(r.t.Addr
 
 func (r *attempt) entry() (*Entry, error) {
 	if r.t.Entry == nil {
-		return nil, local("entry %q not found under checks: in geodns.yaml; add it, or correct use=", r.c.Use)
+		return nil, local("entry %q not found in the \"checks\" section of geodns.yaml; add it, or correct the check's use= tag", r.c.Use)
 	}
 	return r.t.Entry, nil
 }

@@ -18,7 +18,7 @@ import (
 	"geodns/internal/steer/record"
 )
 
-// overTCP are checks of all types over TCP, in each of their shapes.
+// overTCP lists every variant of the TCP-based checks.
 var overTCP = []string{
 	"type=tcp; expect=ready", "type=tcp; tls=yes", "type=http", "type=http; body=ready", "type=http; method=HEAD",
 	"type=https", "type=https; http2=yes", "type=smtp", "type=smtp; tls=yes", "type=smtp; tls=starttls",
@@ -26,11 +26,11 @@ var overTCP = []string{
 	"type=dns; transport=tcp", "type=mysql; use=db", "type=postgres; use=db", "type=grpc", "type=grpc; tls=yes", "type=agent",
 }
 
-// stubborn are servers with which no probe succeeds, and what ends it.
+// stubborn lists misbehaving servers that must fail every probe.
 var stubborn = []struct {
 	name   string
 	handle func(net.Conn)
-	// greeted begins with what the protocol expects first.
+	// greeted makes the server send a valid greeting first.
 	greeted bool
 }{
 	{"closes", func(c net.Conn) {}, false},
@@ -66,7 +66,7 @@ func trickle(c net.Conn, octet string) {
 	}
 }
 
-// flood sends for as long as it is read.
+// flood writes data until the peer stops reading.
 func flood(c net.Conn, data []byte) {
 	for {
 		if _, err := c.Write(data); err != nil {
@@ -82,7 +82,7 @@ func noise(n int) []byte {
 	return b
 }
 
-// greeting is how a server of a type begins.
+// greeting returns a valid server greeting for a check type.
 func greeting(ct record.CheckType) string {
 	switch ct {
 	case record.CheckHTTP:
@@ -103,8 +103,8 @@ func greeting(ct record.CheckType) string {
 	return ""
 }
 
-// Whatever a server does, a probe ends with its context and fails with a reason
-// that gives nothing away.
+// Whatever a server does, a probe ends with its context and fails without leaking secrets in the
+// reason.
 func TestStubbornServers(t *testing.T) {
 	for _, s := range stubborn {
 		t.Run(s.name, func(t *testing.T) {
@@ -112,7 +112,7 @@ func TestStubbornServers(t *testing.T) {
 			var wg sync.WaitGroup
 			for _, check := range overTCP {
 				to := stubbornTarget(t, check, s.handle, s.greeted)
-				// Nothing but the greeting is asked of these.
+				// These checks only need the greeting.
 				greets := s.greeted && (check == "type=pop3" || check == "type=imap")
 				wg.Go(func() {
 					if greets {
@@ -133,7 +133,7 @@ func TestStubbornServers(t *testing.T) {
 func stubbornTarget(t *testing.T, check string, handle func(net.Conn), greeted bool) Target {
 	ct := target(t, netip.AddrPortFrom(loopback4, 1), check).Check.Type
 	if ct == record.CheckPostgres || strings.Contains(check, "tls=yes") || ct == record.CheckHTTPS {
-		// They begin with a question of the client.
+		// In these protocols the client speaks first.
 		greeted = false
 	}
 	to := target(t, serve(t, loopback4, func(c net.Conn) {
@@ -146,7 +146,7 @@ func stubbornTarget(t *testing.T, check string, handle func(net.Conn), greeted b
 	return to
 }
 
-// The memory that a flood costs is bounded by the budgets.
+// The read budgets limit memory use during a flood.
 func TestFloodMemory(t *testing.T) {
 	for _, check := range overTCP {
 		ap := serve(t, loopback4, func(c net.Conn) {
@@ -168,8 +168,7 @@ func TestFloodMemory(t *testing.T) {
 	}
 }
 
-// Nobody listens: the reason says so for each type, and the failure is the
-// target's.
+// Every check type reports a refused connection and blames the target.
 func TestRefused(t *testing.T) {
 	for _, at := range loopbacks(t) {
 		l, err := net.Listen("tcp", netip.AddrPortFrom(at, 0).String())
@@ -190,7 +189,7 @@ func TestRefused(t *testing.T) {
 	}
 }
 
-// A context that is cancelled, without a deadline, ends every probe.
+// Cancelling a context that has no deadline ends every probe.
 func TestCancelled(t *testing.T) {
 	ap := serve(t, loopback4, block)
 	udp, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(ap))
@@ -206,7 +205,7 @@ func TestCancelled(t *testing.T) {
 			ctx, cancel := context.WithCancel(t.Context())
 			time.AfterFunc(50*time.Millisecond, cancel)
 			if check == "type=tcp; tls=yes" {
-				cancel() // before it begins
+				cancel() // before the probe starts
 			}
 			wantFail(t, Probe(ctx, to), "timeout after")
 		})
@@ -223,7 +222,7 @@ func TestNoEntry(t *testing.T) {
 	}
 }
 
-// A password goes only where its entry says.
+// A password is sent only to the entry's networks.
 func TestNetworks(t *testing.T) {
 	ap := serve(t, loopback4, func(net.Conn) { t.Error("connected") })
 	for _, networks := range [][]netip.Prefix{nil, {netip.MustParsePrefix("10.0.0.0/8"), netip.MustParsePrefix("127.0.0.2/32")}} {
@@ -239,8 +238,8 @@ func TestNetworks(t *testing.T) {
 	}
 }
 
-// A network without a route says something of a target only if the machine has
-// routes of that family at all.
+// "Network unreachable" counts against a target only if this machine has routes for its address
+// family.
 func TestUnreachable(t *testing.T) {
 	for _, tt := range []struct {
 		err    error
@@ -264,7 +263,7 @@ func TestUnreachable(t *testing.T) {
 	}
 }
 
-// What breaks a library does not end the server.
+// A panic in a library does not crash the server.
 func TestPanic(t *testing.T) {
 	to := target(t, netip.AddrPortFrom(loopback4, 1), "type=dns")
 	to.Check.Name = "\xff"

@@ -13,7 +13,6 @@ import (
 	"geodns/internal/steer/record"
 )
 
-// reach asks once.
 func reach(t *testing.T, how record.CheckType, at netip.AddrPort) Result {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), plenty)
@@ -21,7 +20,7 @@ func reach(t *testing.T, how record.CheckType, at netip.AddrPort) Result {
 	return Reach(ctx, how, at)
 }
 
-// Whatever is answered shows that there is a way.
+// Any response proves that the host is reachable.
 func TestReachDNS(t *testing.T) {
 	for _, rcode := range []int{dns.RcodeSuccess, dns.RcodeServerFailure, dns.RcodeRefused, dns.RcodeFormatError, 23} {
 		asked := make(chan dns.Question, 1)
@@ -41,7 +40,7 @@ func TestReachDNS(t *testing.T) {
 	}
 }
 
-// Silence, and a port that nobody listens at, show nothing.
+// Neither a timeout nor a closed port counts as reachable.
 func TestReachNobody(t *testing.T) {
 	silent, err := net.ListenPacket("udp", "127.0.0.1:0")
 	if err != nil {

@@ -63,15 +63,15 @@ func (n sizeLimitError) Error() string { return fmt.Sprintf("received more than 
 
 // failed describes a network error in plain words. doing names the step that failed.
 func (r *attempt) failed(doing string, err error) error {
-	var much sizeLimitError
+	var tooLarge sizeLimitError
 	var invalid *tls.CertificateVerificationError
 	var refusal *guard.Refusal
 	var text string
 	switch {
 	case errors.As(err, &refusal):
 		return refusal
-	case errors.As(err, &much):
-		return fmt.Errorf("%w while %s", much, doing)
+	case errors.As(err, &tooLarge):
+		return fmt.Errorf("%w while %s", tooLarge, doing)
 	case errors.As(err, &invalid):
 		text = fmt.Sprintf("the certificate is not valid: %v", invalid.Err)
 	case errors.Is(err, syscall.ECONNREFUSED):

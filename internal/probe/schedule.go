@@ -20,8 +20,8 @@ type Task struct {
 	// Report receives each result and its start time. It may be called once more shortly after
 	// Remove.
 	Report func(r Result, began time.Time)
-	// Zone is the first zone to use the task (see Share). Each zone must leave slots free for
-	// others. If Zone is empty, that limit doesn't apply.
+	// Zone is the first zone to use the task (see Share). The task counts towards that zone's limit
+	// on concurrent probes. If Zone is empty, no such limit applies.
 	Zone string
 	// Addr is the probed address, used for rate limiting. If it is zero, there is no rate limit.
 	Addr netip.Addr
@@ -32,7 +32,7 @@ type Task struct {
 	charged account   // account charged for the probe in flight
 	paces   [3]*pace  // rate limiters for the address, network and server
 	passed  int       // number of rate limiters passed so far
-	opens   *pace     // set if this task is a rate limiter's gate rather than a target
+	opens   *pace     // if set, this task is not a probe but the timer of this rate limiter
 	running bool      // a probe is in flight
 	again   bool      // probe again as soon as the current probe finishes
 	gone    bool
@@ -56,7 +56,7 @@ type Schedule struct {
 }
 
 const (
-	// jitter shortens each interval by up to a tenth.
+	// jitter shortens each interval by a random fraction of up to 1/jitter.
 	jitter = 10
 	// restart is the retry delay when no slot is free.
 	restart = 10 * time.Millisecond

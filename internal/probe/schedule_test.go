@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// run runs a schedule for a while, in a bubble of invented time.
+// run runs a schedule for the given duration with a fake clock.
 func run(t *testing.T, most int, lasting time.Duration, f func(*Schedule)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
@@ -21,7 +21,7 @@ func run(t *testing.T, most int, lasting time.Duration, f func(*Schedule)) {
 	})
 }
 
-// Intervals are kept, and only ever shortened, by a tenth at most.
+// Jitter shortens an interval by at most a tenth and never lengthens it.
 func TestScheduleIntervals(t *testing.T) {
 	const every = 5 * time.Second
 	var began []time.Time
@@ -42,7 +42,7 @@ func TestScheduleIntervals(t *testing.T) {
 	}
 }
 
-// The context of a probe ends after its timeout.
+// A probe's context expires after its timeout.
 func TestScheduleTimeout(t *testing.T) {
 	var took time.Duration
 	run(t, 1, 3*time.Second, func(s *Schedule) {
@@ -62,7 +62,7 @@ func TestScheduleTimeout(t *testing.T) {
 	}
 }
 
-// At most so many probes are under way, and none is forgotten for that.
+// The concurrency limit is enforced without dropping any probes.
 func TestScheduleBound(t *testing.T) {
 	const most, tasks = 4, 40
 	under, highest := 0, 0
@@ -97,7 +97,7 @@ func TestScheduleBound(t *testing.T) {
 	}
 }
 
-// A removed target is probed no more, and Soon brings a probe forward.
+// A removed target is no longer probed, and Soon brings a probe forward.
 func TestScheduleRemoveAndSoon(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := NewSchedule(10)
@@ -128,14 +128,14 @@ func TestScheduleRemoveAndSoon(t *testing.T) {
 	})
 }
 
-// Silence says nothing of a target if this process was late by more than half of the
-// timeout when the probe's time was up. A probe that ends late by itself is no excuse.
+// A timeout does not count against a target if this process noticed the deadline more than half a
+// timeout late. A probe that is merely slow to return still counts.
 func TestScheduleLate(t *testing.T) {
 	const timeout = 200 * time.Millisecond
 	for _, tt := range []struct {
 		name    string
-		stopped bool          // the deadline was not noticed yet
-		woken   time.Duration // or when, after the begin
+		stopped bool          // the deadline has not been noticed yet
+		woken   time.Duration // otherwise, when it was noticed, relative to the start
 		late    time.Duration
 	}{
 		{"in time", true, 0, 0},
@@ -175,7 +175,7 @@ func TestScheduleLate(t *testing.T) {
 	}
 }
 
-// What a late process makes of a result.
+// A stall turns a timeout into a local failure.
 func TestExcuse(t *testing.T) {
 	const timeout = 200 * time.Millisecond
 	for _, tt := range []struct {
@@ -199,7 +199,7 @@ func TestExcuse(t *testing.T) {
 	}
 }
 
-// What has come by the end of a probe's time is read, and silence stays silence.
+// Data that has arrived is still read after the deadline. Without data, the read times out.
 func TestReadLate(t *testing.T) {
 	for _, said := range []string{"503", ""} {
 		at := serve(t, loopback4, func(c net.Conn) {

@@ -13,7 +13,7 @@ import (
 	"geodns/internal/wire"
 )
 
-// stored keeps what is known, as a store does.
+// stored is an in-memory conditions.Store.
 type stored struct {
 	known conditions.Known
 	full  bool
@@ -29,7 +29,7 @@ func (f *stored) Save(known conditions.Known) error {
 	return nil
 }
 
-// side has it stored that a step of the failover db of a.example. serves.
+// side stores step as the active target of a failover in a.example.
 func (f *stored) side(owner, step string) {
 	if f.known.Zones == nil {
 		f.known.Zones = map[string][]steer.Memory{}
@@ -38,7 +38,7 @@ func (f *stored) side(owner, step string) {
 	f.known.Zones["a.example."] = append(f.known.Zones["a.example."], steer.Memory{Rule: rule, Side: steer.Side{Step: step}})
 }
 
-// sides are those that are stored, but for times.
+// sides returns the stored failover targets, without timestamps.
 func (f *stored) sides(s *server) string {
 	s.Keep()
 	var list []string
@@ -53,8 +53,8 @@ func (f *stored) sides(s *server) string {
 	return strings.Join(list, "; ")
 }
 
-// What was stored before the zone was served is its side when it is, whatever the
-// verdicts were; and what a zone that is broken for a while had is its own again.
+// A stored failover target is restored when its zone is served, regardless of earlier node health.
+// It also survives the zone being temporarily broken.
 func TestActiveSidesOutliveProcess(t *testing.T) {
 	f := &stored{}
 	before := newServerOf(t, f)
@@ -95,8 +95,8 @@ func TestActiveSidesOutliveProcess(t *testing.T) {
 	}
 }
 
-// A restart while what served is down: verdicts decide, and if all are down, what
-// served before does.
+// If the active target is down after a restart, node health decides. If all targets are down, the
+// previous one stays active.
 func TestActiveSidesMeetVerdicts(t *testing.T) {
 	z := zoneOf(t, "a.example.", dbRecords+dbPolicy+"; failback=manual\"\n")
 	for _, tt := range []struct {
@@ -116,7 +116,7 @@ func TestActiveSidesMeetVerdicts(t *testing.T) {
 	}
 }
 
-// Another side is heard of at once, and what did not change is not.
+// A change of target is reported immediately, and nothing is reported without a change.
 func TestActiveSidesAreFollowed(t *testing.T) {
 	s := newServer(t)
 	s.put(zoneOf(t, "a.example.", dbRecords+dbPolicy+"; failback=manual\"\n"))
@@ -175,9 +175,9 @@ func TestFailback(t *testing.T) {
 		{conditions.FailbackOrder{Name: "DB.A.example."}, nil, goes, "192.0.2.1"},
 		{conditions.FailbackOrder{Name: "db", Zone: "A.example", To: "192.0.2.2"}, nil, "db.a.example. A manual 192.0.2.1>192.0.2.2 true[192.0.2.1]>[192.0.2.2]", "192.0.2.2"},
 		{conditions.FailbackOrder{Name: "db.a.example", To: "192.0.2.1", Force: true}, []string{"192.0.2.1"}, goes, "192.0.2.1"},
-		{conditions.FailbackOrder{Name: "db.a.example", To: "lon"}, nil, "db.a.example.: lon is not a step of order=192.0.2.1,192.0.2.2", "192.0.2.1"},
-		{conditions.FailbackOrder{Name: "www.a.example"}, nil, "www.a.example is steered by policy=all, which has no active step; known failovers: db.a.example.", "192.0.2.1"},
-		{conditions.FailbackOrder{Name: "dbs.a.example"}, nil, "dbs.a.example is not steered by a failover; known failovers: db.a.example.", "192.0.2.1"},
+		{conditions.FailbackOrder{Name: "db.a.example", To: "lon"}, nil, "db.a.example.: lon is not a failover target in order=192.0.2.1,192.0.2.2", "192.0.2.1"},
+		{conditions.FailbackOrder{Name: "www.a.example"}, nil, "www.a.example uses policy=all, which is not a failover policy; known failovers: db.a.example.", "192.0.2.1"},
+		{conditions.FailbackOrder{Name: "dbs.a.example"}, nil, "dbs.a.example has no failover policy; known failovers: db.a.example.", "192.0.2.1"},
 		{conditions.FailbackOrder{Name: "db", Zone: "b.example"}, nil, "the zone b.example. is not served here", "192.0.2.1"},
 	}
 	for i, tt := range tests {
@@ -189,7 +189,7 @@ func TestFailback(t *testing.T) {
 	}
 }
 
-// Of the failovers of one name all go, or none.
+// A failback switches either all of a name's failovers or none.
 func TestFailbackOfAllOrNone(t *testing.T) {
 	s := newServer(t)
 	s.put(zoneOf(t, "a.example.", dbRecords+`db AAAA 2001:db8::1
@@ -215,7 +215,7 @@ db._steer TXT "v=steer1; type=AAAA; policy=failover; order=2001:db8::1,2001:db8:
 	}
 }
 
-// Many failovers that are stored cost little each.
+// The cost per stored failover stays low even when there are many.
 func TestManyActiveSides(t *testing.T) {
 	f := &stored{}
 	var b strings.Builder

@@ -11,14 +11,14 @@ import (
 	"github.com/miekg/dns"
 )
 
-// crowd asks as clients of many networks in London, in turn.
+// crowd simulates clients from many London networks, in rotation.
 type crowd struct {
 	t    *testing.T
 	conn *dns.Conn
 	next int
 }
 
-// crowdSize is how many networks it has.
+// crowdSize is the number of networks in a crowd.
 const crowdSize = 250
 
 func (c *cluster) crowd() *crowd {
@@ -31,7 +31,7 @@ func (c *cluster) crowd() *crowd {
 	return &crowd{t: c.t, conn: conn}
 }
 
-// ask asks once for www, and returns its one address and how long that holds.
+// ask queries www once and returns the address and TTL.
 func (k *crowd) ask() (at netip.Addr, ttl uint32) {
 	k.t.Helper()
 	m := new(dns.Msg)
@@ -59,7 +59,7 @@ func (k *crowd) ask() (at netip.Addr, ttl uint32) {
 	return at, a.Hdr.Ttl
 }
 
-// all asks for each network once, and returns how many are sent to some nodes.
+// all sends one query per network, and returns how many networks are sent to the given nodes.
 func (k *crowd) all(nodes ...*node) (n int) {
 	k.t.Helper()
 	for range crowdSize {
@@ -73,7 +73,7 @@ func (k *crowd) all(nodes ...*node) (n int) {
 	return n
 }
 
-// during asks so often a second, as long as it takes.
+// during sends rate queries per second for d.
 func (k *crowd) during(d time.Duration, rate int) {
 	k.t.Helper()
 	end := time.Now().Add(d)
@@ -83,8 +83,7 @@ func (k *crowd) during(d time.Duration, rate int) {
 	}
 }
 
-// Cluster 12: a full site spills to the next instead of drowning, as much as it
-// is too much; the others stay where they are.
+// Cluster 12: a site that is over capacity passes only its excess clients to the next site.
 func TestSpill(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
@@ -102,14 +101,15 @@ www._steer TXT "v=steer1; policy=nearest; check=web; answers=1"
 	}
 	const rate = 120
 	k.during(21*time.Second, rate)
-	// 36 to 40 of 120 a second: as many of the networks, which all ask alike.
+	// The site takes 36 to 40 of 120 queries per second. All networks query at the same rate, so it
+	// keeps that share of them.
 	if n := k.all(nodes[:2]...); n < crowdSize/6 || n > crowdSize/2 {
 		t.Errorf("full: %d of %d networks are sent to London, of which a third fits in", n, crowdSize)
 	}
-	if !strings.Contains(c.server.Log(), "spilling some clients elsewhere") {
+	if !strings.Contains(c.server.Log(), "diverting some clients elsewhere") {
 		t.Error("the log says nothing of it")
 	}
-	// Who is full, and dead, passes nobody over: the other site is left.
+	// A full site does not pass clients to a site that is down.
 	nodes[2].kill()
 	deadline := time.Now().Add(patience)
 	for k.all(nodes[:2]...) != crowdSize {
@@ -119,7 +119,7 @@ www._steer TXT "v=steer1; policy=nearest; check=web; answers=1"
 	}
 }
 
-// Cluster 12: a site that returns is ramped up.
+// Cluster 12: a recovered site gets its clients back gradually.
 func TestRamp(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
@@ -147,8 +147,8 @@ www._steer TXT "v=steer1; policy=nearest; check=web; answers=1; ramp=10s"
 	for _, x := range nodes[:2] {
 		x.boot()
 	}
-	// It grows, never shrinks, holds some back at first, and all are back at the
-	// end; no answer is kept beyond that.
+	// The share starts low, never shrinks and ends at 100%. No TTL extends past the end of the
+	// ramp.
 	begin, last, low := time.Now(), 0, crowdSize
 	for last < crowdSize {
 		if time.Since(begin) > 2*patience {
@@ -156,7 +156,7 @@ www._steer TXT "v=steer1; policy=nearest; check=web; answers=1; ramp=10s"
 		}
 		_, ttl := k.ask()
 		n := k.all(nodes[:2]...)
-		if n < last-crowdSize/50 { // a network may be asked about just before a step
+		if n < last-crowdSize/50 { // a network may be queried just before the share increases
 			t.Fatalf("%d of %d are sent to London, and there were %d before", n, crowdSize, last)
 		}
 		if n > 0 {
@@ -172,7 +172,7 @@ www._steer TXT "v=steer1; policy=nearest; check=web; answers=1; ramp=10s"
 	}
 }
 
-// oneAnswer are the records of the nodes, with a TTL that a ramp cuts short.
+// oneAnswer returns the nodes' records, with a TTL long enough for a ramp to shorten it.
 func oneAnswer(nodes []*node) string {
 	var b strings.Builder
 	for _, n := range nodes {

@@ -21,13 +21,13 @@ import (
 	"geodns/tests/harness"
 )
 
-// rehearsal is a server of two sites that can be told to rehearse: London's
-// nodes are at the low addresses, New York's at the high ones.
+// rehearsal is a server with two sites for running drills. London's nodes have the low addresses
+// and New York's the high ones.
 type rehearsal struct {
 	*cluster
 	socket   string
 	lon, nyc []netip.Addr
-	logs     []string // London's nodes write down who asks them
+	logs     []string // access logs of London's nodes
 }
 
 func newRehearsal(t *testing.T) *rehearsal {
@@ -84,7 +84,7 @@ probe-allow: [127.0.0.0/8]
 	return r
 }
 
-// loggingWeb is web with a log of requests.
+// loggingWeb is like web, but with an access log.
 func (c *cluster) loggingWeb(addr netip.Addr) (log string) {
 	c.t.Helper()
 	dir := c.t.TempDir()
@@ -107,7 +107,7 @@ http {
 	return log
 }
 
-// requests is how many probes London's nodes have written down.
+// requests returns the number of probes that London's nodes have logged.
 func (r *rehearsal) requests() (n int) {
 	r.t.Helper()
 	for _, log := range r.logs {
@@ -120,14 +120,14 @@ func (r *rehearsal) requests() (n int) {
 	return n
 }
 
-// drill runs a geodns drill command to its end.
+// drill runs a geodns drill command and waits for it to exit.
 func (r *rehearsal) drill(args ...string) (code int, stdout, stderr string) {
 	r.t.Helper()
 	p := r.start(args...)
 	return p.wait()
 }
 
-// rehearsing is a geodns drill command that runs.
+// rehearsing is a running geodns drill command.
 type rehearsing struct {
 	t        *testing.T
 	cmd      *exec.Cmd
@@ -155,7 +155,7 @@ func (p *rehearsing) wait() (code int, stdout, stderr string) {
 	return p.cmd.ProcessState.ExitCode(), p.out.String(), p.err.String()
 }
 
-// forecast is what the test reads of a plan.
+// forecast holds the relevant fields of a drill plan.
 type forecast struct {
 	Lost  int
 	Names []struct {
@@ -174,7 +174,7 @@ type forecast struct {
 	}
 }
 
-// measured is what it reads of a report.
+// measured holds the relevant fields of a drill report.
 type measured struct {
 	End        string
 	Held, Back bool
@@ -187,7 +187,7 @@ type measured struct {
 	}
 }
 
-// asSubnet asks for A records as a client of a prefix would.
+// asSubnet queries A records with the given client subnet.
 func (r *rehearsal) asSubnet(name, prefix string) (addrs []string) {
 	r.t.Helper()
 	p := netip.MustParsePrefix(prefix)
@@ -210,11 +210,10 @@ func (r *rehearsal) asSubnet(name, prefix string) (addrs []string) {
 	return addrs
 }
 
-// compare asks as clients of the forecast, and says how many answers were as
-// foretold.
+// compare queries as the clients in the forecast, and returns how many answers matched it.
 func (r *rehearsal) compare(f *forecast, lost bool) (checked int) {
 	r.t.Helper()
-	const each = 25 // of the clients that move alike
+	const each = 25 // sample size per group of clients
 	for _, n := range f.Names {
 		for _, m := range n.Moves {
 			want := m.From.Records
@@ -232,8 +231,8 @@ func (r *rehearsal) compare(f *forecast, lost bool) (checked int) {
 	return checked
 }
 
-// A site is rehearsed to be lost: the plan foretells what clients are then told,
-// nodes there get no probes, all is back afterwards, whatever ends the drill.
+// A drill simulates the loss of a site. The plan predicts the answers, the site's nodes get no
+// probes, and everything is restored however the drill ends.
 func TestDrill(t *testing.T) {
 	t.Parallel()
 	r := newRehearsal(t)
@@ -257,7 +256,7 @@ func TestDrill(t *testing.T) {
 	if n := r.compare(&f, false); n < 100 {
 		t.Errorf("only %d answers were compared", n)
 	}
-	if code, out, errs = r.drill("run", "--lose", "lon"); code != 1 || !strings.Contains(out, "solo."+origin+" A: no live nodes left; empty=all") || !strings.Contains(errs, "refused, and nothing was changed: 1 name would lose") {
+	if code, out, errs = r.drill("run", "--lose", "lon"); code != 1 || !strings.Contains(out, "solo."+origin+" A: no live nodes left; all records are served") || !strings.Contains(errs, "refused (no changes made): 1 name would lose") {
 		t.Errorf("run without --force: code %d\n%s%s", code, out, errs)
 	}
 
@@ -293,7 +292,7 @@ func TestDrill(t *testing.T) {
 	}
 }
 
-// judgeReport judges the report of a drill that came to its end.
+// judgeReport checks the report of a completed drill.
 func (r *rehearsal) judgeReport(code int, out, errs, end string) {
 	r.t.Helper()
 	var m measured
@@ -316,14 +315,14 @@ func (r *rehearsal) judgeReport(code int, out, errs, end string) {
 			continue
 		}
 		r.t.Logf("%s: %s; gone after %.0f ms of %.0f, back %.0f ms after the end", n.Name, n.Verdict, *n.Gone, n.Promise, *n.BackMs)
-		// What the server says of itself is strict; this machine may be busy.
+		// The reported deadline must be exact, but the measured time gets slack for a busy machine.
 		if most := float64(addNoise(r.t, promise).Milliseconds()); n.Promise != float64(promise.Milliseconds()) || *n.Gone > most {
 			r.t.Errorf("%s was gone after %.0f ms, promised %.0f", n.Name, *n.Gone, n.Promise)
 		}
 	}
 }
 
-// Whatever becomes of who runs a drill, what it took away is put back.
+// A drill is rolled back even if the command running it is interrupted or killed.
 func TestDrillInterrupted(t *testing.T) {
 	t.Parallel()
 	r := newRehearsal(t)
@@ -337,7 +336,7 @@ func TestDrillInterrupted(t *testing.T) {
 		{"killed", "the client disconnected", func(p *rehearsing) { _ = p.cmd.Process.Kill() }},
 		{"terminated", "it was stopped", func(p *rehearsing) { _ = p.cmd.Process.Signal(syscall.SIGTERM) }},
 		{"stopped by another command", "it was stopped", func(*rehearsing) {
-			if code, out, errs := r.drill("stop"); code != 0 || out != "lon is no longer lost: probing has resumed\n" {
+			if code, out, errs := r.drill("stop"); code != 0 || out != "drill stopped: probing of lon has resumed\n" {
 				t.Errorf("stop: code %d\n%s%s", code, out, errs)
 			}
 		}},
@@ -358,7 +357,7 @@ func TestDrillInterrupted(t *testing.T) {
 		} else {
 			r.judgeReport(code, out, errs, how.log)
 		}
-		// The drill is over for the server, too: after it there can be another one.
+		// The server must also consider the drill finished, so that another can start.
 		if code, _, errs := r.drill("stop"); code != 1 || !strings.Contains(errs, "no drill is running") {
 			t.Errorf("%s: a drill is still on: code %d, %s", how.name, code, errs)
 		}

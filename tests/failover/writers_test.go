@@ -15,21 +15,22 @@ import (
 	"github.com/miekg/dns"
 )
 
-// database is a MariaDB: a node with a role.
+// database is a MariaDB node, either writable or read-only.
 type database struct {
 	*node
 	admin *sql.DB
 }
 
-// emptyDatabase makes the files of a new one.
+// emptyDatabase initialises a MariaDB data directory.
 func emptyDatabase(t *testing.T, dir string) {
 	t.Helper()
 	run(t, "mariadb-install-db", "--no-defaults", "--datadir="+dir, "--user="+userName(), "--auth-root-authentication-method=normal",
 		"--skip-test-db", "--skip-name-resolve", "--innodb-log-file-size=4M",
-		"--tmpdir="+t.TempDir()) // two at once get in each other's way in /tmp
+		"--tmpdir="+t.TempDir()) // concurrent runs would conflict in /tmp
 }
 
-// userName is whom the database is to run as: it refuses root, unless told.
+// userName returns the user to run MariaDB as. It only runs as root if that is specified
+// explicitly.
 func userName() string {
 	if os.Geteuid() == 0 {
 		return "root"
@@ -37,16 +38,16 @@ func userName() string {
 	return os.Getenv("USER")
 }
 
-// database starts one at an address, with a copy of files. It takes writes.
+// database starts a writable database at an address, using a copy of files.
 func (c *cluster) database(addr netip.Addr, files string) *database {
 	c.t.Helper()
 	return c.databaseAt(addr, files, nil)
 }
 
-// databaseAt starts one at a site; nil: on this machine.
+// databaseAt starts a database at a site, or locally if at is nil.
 func (c *cluster) databaseAt(addr netip.Addr, files string, at *site) *database {
 	c.t.Helper()
-	dir, err := os.MkdirTemp("", "gdmy") // the path of a Unix socket is short
+	dir, err := os.MkdirTemp("", "gdmy") // Unix socket paths must be short
 	if err != nil {
 		c.t.Fatal(err)
 	}
@@ -62,7 +63,7 @@ func (c *cluster) databaseAt(addr netip.Addr, files string, at *site) *database 
 	d.boot()
 	cfg := mysql.NewConfig()
 	cfg.User, cfg.Net, cfg.Addr = "root", "unix", socket
-	cfg.Logger = &mysql.NopLogger{} // that a connection broke is no surprise here
+	cfg.Logger = &mysql.NopLogger{} // broken connections are expected
 	connector, err := mysql.NewConnector(cfg)
 	if err != nil {
 		c.t.Fatal(err)
@@ -72,11 +73,11 @@ func (c *cluster) databaseAt(addr netip.Addr, files string, at *site) *database 
 	return d
 }
 
-// readOnly makes the database take writes, or none, and returns when it was so.
+// readOnly sets or clears read-only mode and returns the time of the change.
 func (d *database) readOnly(yes bool) time.Time {
 	d.t.Helper()
-	// The connection may be one of before a crash, and a database that starts
-	// opens its port before it listens on its socket.
+	// Retry, because the connection may predate a crash, and MariaDB opens its TCP port before its
+	// Unix socket.
 	var err error
 	for end := time.Now().Add(10 * time.Second); time.Now().Before(end); time.Sleep(10 * time.Millisecond) {
 		if _, err = d.admin.Exec(fmt.Sprintf("SET GLOBAL read_only = %t", yes)); err == nil {
@@ -87,9 +88,8 @@ func (d *database) readOnly(yes bool) time.Time {
 	return time.Time{}
 }
 
-// Cluster 8: two databases, of which one takes writes. There is never more than
-// one address in an answer; the one that takes writes is answered; and as long
-// as none does, or both do, it stays as it was.
+// Cluster 8: two databases, one of them writable. Answers contain only the writer's address. If
+// neither or both are writable, the answer does not change.
 func TestWriters(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
@@ -110,8 +110,8 @@ db._steer TXT "v=steer1; policy=failover; order=one,two; failback=manual; check=
 	w := c.watch("db", dns.TypeA, "")
 	begin := time.Now()
 	isOne, isTwo := only(one.addr), only(two.addr)
-	// turns are the times since which somebody else is to be answered; what was
-	// right before may be answered until the promise is over.
+	// turn records a change in the expected answer. The previous answer is allowed until the
+	// failover deadline.
 	type turn struct {
 		from  time.Time
 		right netip.Addr
@@ -121,7 +121,7 @@ db._steer TXT "v=steer1; policy=failover; order=one,two; failback=manual; check=
 	becomes := func(from time.Time, right netip.Addr, why string) {
 		turns = append(turns, turn{from, right, why})
 	}
-	// unchanged looks for a while whether what is answered stays.
+	// unchanged checks that the answer stays the same for a while.
 	unchanged := func(why string, is func(*sighting) bool) {
 		w.stays(promise+250*time.Millisecond, func(s *sighting) string {
 			if !is(s) {
@@ -154,7 +154,7 @@ db._steer TXT "v=steer1; policy=failover; order=one,two; failback=manual; check=
 	for _, alarm := range []string{
 		"no node is writable: keeping the last answer",
 		"several nodes are writable: keeping the last answer",
-		"writer alarm ended: one node is writable again",
+		"writer alarm cleared: exactly one node is writable again",
 	} {
 		if !strings.Contains(c.server.Log(), alarm) {
 			t.Errorf("the log does not say: %s", alarm)
@@ -190,13 +190,12 @@ func (c *cluster) crash() {
 			c.t.Fatal("the server does not die")
 		}
 	}
-	time.Sleep(10 * gap) // until the harness knows
-	_ = c.server.Stop()  // which says that it died
+	time.Sleep(10 * gap) // let the harness notice the exit
+	_ = c.server.Stop()  // the error only reports the crash
 }
 
-// A name server that comes to know databases of which none takes writes answers
-// none of them; and one that crashes while the writer is dead goes on answering
-// the writer, from its first answer on: it does not take the reader that is left.
+// A name server that has never seen a writable database returns no address. One that crashes while
+// the writer is down still returns the writer after restarting, never the remaining replica.
 func TestWritersOutliveServer(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
@@ -226,7 +225,7 @@ db._steer TXT "v=steer1; policy=failover; order=one,two; failback=manual; check=
 	at := two.readOnly(false)
 	w.until("names the second one, which has been promoted", at, only(two.addr))
 	two.kill()
-	time.Sleep(promise) // until that is known, and stored
+	time.Sleep(promise) // wait for the failure to be detected and stored
 	w.stop()
 	c.crash()
 
