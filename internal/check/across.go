@@ -34,7 +34,7 @@ func across(checks []*checker, o *Options) {
 			continue
 		}
 		if other, taken := t.zones[string(c.z.apex)]; taken {
-			c.atPos("zone-twice", c.z.start(), "zone "+text(c.z.apex)+" is already defined by "+other.z.file, "remove one of the two files")
+			c.atPos("zone-twice", c.z.start(), "the zone "+text(c.z.apex)+" is already defined by "+other.z.file, "remove one of the two files")
 			c.refused = true
 			continue
 		}
@@ -103,7 +103,7 @@ func (t *together) parent(child *checker) {
 	}
 	k, at := p.z.resolve(child.z.apex)
 	if k != delegated {
-		child.at("not-delegated", child.z.soa, "zone "+text(child.z.apex)+" is not delegated in "+text(p.z.apex)+" ("+p.z.file+"), so resolvers cannot find it", "add NS records to the parent zone, plus DS records if this zone is signed")
+		child.at("not-delegated", child.z.soa, "the zone "+text(child.z.apex)+" is not delegated in "+text(p.z.apex)+" ("+p.z.file+"), so resolvers cannot find it", "add NS records to the parent zone, plus DS records if this zone is signed")
 		return
 	}
 	cut := p.z.find(child.z.apex)
