@@ -8,8 +8,8 @@ import (
 	"geodns/internal/zonestore"
 )
 
-// The side of a failover that was taken out of its zone while no server ran was kept for
-// ever: written anew months later, it answered the other database.
+// Regression: if a failover was removed while the server was stopped, its active target was kept
+// forever. Recreated months later, the failover pointed to the wrong database.
 func TestFailoverRemovedWhileStopped(t *testing.T) { synctest.Test(t, failoverRemovedWhileStopped) }
 
 func failoverRemovedWhileStopped(t *testing.T) {
@@ -30,7 +30,7 @@ func failoverRemovedWhileStopped(t *testing.T) {
 	s.want("a.example.", "db", "192.0.2.1")
 }
 
-// A side that could not be stored for a moment was never stored.
+// Regression: a failed write of the active failover target was never retried.
 func TestSideStoredLater(t *testing.T) {
 	f := &stored{full: true}
 	s := newServerOf(t, f)
@@ -45,14 +45,14 @@ func TestSideStoredLater(t *testing.T) {
 	}
 }
 
-// What was live last (empty=hold) was forgotten when a zone was away for a moment.
+// Regression: the last live answer (empty=hold) was lost when a zone was briefly out of service.
 func TestHeldWhileAway(t *testing.T) {
 	text := "w A 192.0.2.1\nw A 192.0.2.2\nw A 192.0.2.3\none._node TXT \"v=node1; addr=192.0.2.1\"\nc._check TXT \"v=check1; type=tcp; port=80\"\nw._steer TXT \"v=steer1; check=c; empty=hold\"\n"
 	for _, how := range []string{"expired", "removed"} {
 		t.Run(how, func(t *testing.T) {
 			s := newServer(t)
 			z := zoneOf(t, "a.example.", text)
-			s.drained("one") // from the start: it was never live
+			s.drained("one") // drained from the start, so it is never live
 			s.put(z)
 			s.turn("192.0.2.1", "192.0.2.2", "192.0.2.3")
 			s.drained()
@@ -70,8 +70,8 @@ func TestHeldWhileAway(t *testing.T) {
 	}
 }
 
-// The last good policy of a copy was forgotten when the copy had expired, and both writers
-// were answered.
+// Regression: a secondary zone lost its last good policy on expiry, so answers included both
+// writers.
 func TestFormerWhileAway(t *testing.T) {
 	const (
 		good = "db A 192.0.2.1\ndb A 192.0.2.2\ndb._steer TXT \"v=steer1; policy=failover; order=192.0.2.2,192.0.2.1\"\n"
@@ -101,7 +101,8 @@ func TestFormerWhileAway(t *testing.T) {
 	}
 }
 
-// A site that was ramped up got all of its clients at once when its zone had been away.
+// Regression: a site that was ramping up got all its clients at once after its zone was briefly out
+// of service.
 func TestRampWhileAway(t *testing.T) {
 	text := fileSites + fileRecords + "c._check TXT \"v=check1; type=tcp; port=80\"\nget._steer TXT \"v=steer1; policy=nearest; ramp=1h; check=c\"\n"
 	for _, how := range []string{"expired", "removed"} {
@@ -128,7 +129,8 @@ func TestRampWhileAway(t *testing.T) {
 	}
 }
 
-// A new record that had never been up was ramped up if the server had restarted meanwhile.
+// Regression: after a restart, a new record that had never been up was ramped up as if it had
+// recovered.
 func TestNewRecordAcrossRestart(t *testing.T) {
 	const (
 		old   = fileRecords + "get._steer TXT \"v=steer1; ramp=1h\"\n"

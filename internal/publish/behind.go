@@ -17,23 +17,24 @@ type behind struct {
 	drafts  map[string][]*draft
 	waiting []string
 	running int
-	// owed holds each zone's newest version that could not be stored, by apex.
-	owed map[string]*draft
+	// failedWrites holds each zone's newest version that could not be stored, by apex.
+	failedWrites map[string]*draft
 	// expected holds the apexes whose new version may be served already, but is not queued yet.
 	expected map[string]bool
 }
 
-// maxBehind is the number of zones stored concurrently, which lets them share the cost of a disk
+// maxWriters is the number of zones stored concurrently, which lets them share the cost of a disk
 // sync.
-const maxBehind = 32
+const maxWriters = 32
 
-func newBehind(p *Publisher) *behind {
-	b := &behind{p: p, drafts: map[string][]*draft{}, owed: map[string]*draft{}, expected: map[string]bool{}}
+func newWriteQueue(p *Publisher) *behind {
+	b := &behind{p: p, drafts: map[string][]*draft{}, failedWrites: map[string]*draft{}, expected: map[string]bool{}}
 	b.done = sync.NewCond(&b.mu)
 	return b
 }
 
-// expect makes wait block for the zones of some drafts until done is called.
+// expect marks the drafts' zones as having a pending write, so that wait blocks until done is
+// called.
 func (b *behind) expect(list []*draft) (done func()) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -59,7 +60,7 @@ func (b *behind) add(d *draft) {
 		b.waiting = append(b.waiting, key)
 	}
 	b.drafts[key] = append(b.drafts[key], d)
-	if b.running < maxBehind {
+	if b.running < maxWriters {
 		b.running++
 		go b.run()
 	}
@@ -80,8 +81,8 @@ func (b *behind) run() {
 				b.p.o.Failed(d.Apex, Unkept, err)
 			}
 			if !d.announced {
-				// Even an unchanged zone may have been removed and added again, so its secondaries
-				// must be watched again.
+				// Announce even an unchanged zone: it may have been removed and added again, in
+				// which case monitoring of its secondaries must restart.
 				b.p.o.Served(d.zone)
 			}
 		}
@@ -115,19 +116,19 @@ func (b *behind) flush() {
 	}
 }
 
-// debt returns a zone's newest version that could not be stored, or nil.
-func (b *behind) debt(apex []byte) *draft {
+// failedWrite returns a zone's newest version that could not be stored, or nil.
+func (b *behind) failedWrite(apex []byte) *draft {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.owed[string(apex)]
+	return b.failedWrites[string(apex)]
 }
 
-// owe marks a version for retry if its write failed, and clears the mark otherwise.
-func (b *behind) owe(d *draft, err error) {
+// recordResult marks a version for retry if its write failed, and clears the mark otherwise.
+func (b *behind) recordResult(d *draft, err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.owed[string(d.Apex)] = d; err == nil {
-		delete(b.owed, string(d.Apex))
+	if b.failedWrites[string(d.Apex)] = d; err == nil {
+		delete(b.failedWrites, string(d.Apex))
 	}
 }
 
@@ -135,19 +136,19 @@ func (b *behind) owe(d *draft, err error) {
 func (p *Publisher) Unkept() int {
 	p.behind.mu.Lock()
 	defer p.behind.mu.Unlock()
-	return len(p.behind.owed)
+	return len(p.behind.failedWrites)
 }
 
 // KeepAgain retries the failed writes.
 func (p *Publisher) KeepAgain() {
 	p.behind.mu.Lock()
-	apexes := slices.Collect(maps.Keys(p.behind.owed))
+	apexes := slices.Collect(maps.Keys(p.behind.failedWrites))
 	p.behind.mu.Unlock()
 	for _, apex := range apexes {
 		unlock := p.locks.lock([]byte(apex))
 		p.behind.wait([]byte(apex)) // a pending write may replace the failed version
-		if debt := p.behind.debt([]byte(apex)); debt != nil {
-			again := *debt
+		if failedWrite := p.behind.failedWrite([]byte(apex)); failedWrite != nil {
+			again := *failedWrite
 			again.announced = true
 			p.behind.add(&again)
 		}

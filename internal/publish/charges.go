@@ -24,9 +24,9 @@ func (p *Publisher) setCharge(apex []byte, program *steer.Program) {
 	}
 }
 
-// chargedBeside returns the budget used by other zones from the same primary. The caller must hold
+// chargedByOthers returns the budget used by other zones from the same primary. The caller must hold
 // p.mu.
-func (p *Publisher) chargedBeside(apex []byte) int64 {
+func (p *Publisher) chargedByOthers(apex []byte) int64 {
 	primary := p.o.Treatment(apex).Primary
 	if own := p.charges[string(apex)]; own.primary == primary {
 		return p.charged[primary] - own.amount

@@ -12,7 +12,7 @@ import (
 // The zones from one primary share a budget. Small zones and other primaries are not affected.
 func TestPrimaryBudget(t *testing.T) {
 	s := newServer(t)
-	s.o.Treatment = func(apex []byte) Treatment { // one primary for each first letter
+	s.o.Treatment = func(apex []byte) Treatment { // the zone's first letter selects its primary
 		return Treatment{Copy: true, Primary: netip.AddrPortFrom(netip.IPv6Loopback(), uint16(apex[1]))}
 	}
 	install := func(origin string, addresses, wantRules int) {

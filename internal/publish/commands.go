@@ -21,8 +21,8 @@ func stateOwner(z *zone.Zone, labels []byte) []byte {
 // Commanded reports whether name is in the zone's _state subtree.
 func Commanded(z *zone.Zone, name []byte) bool { return wire.HasSuffix(name, stateOwner(z, nil)) }
 
-// SyncState updates the _state records of all local zones to match the active commands, so that
-// secondaries apply them. Each changed zone gets a new serial.
+// SyncState updates the _state records of all local zones to match the current drains and failover
+// decisions, so that secondaries apply them. Each changed zone gets a new serial.
 func (p *Publisher) SyncState() {
 	var list [][]byte
 	p.conditions.World().Zones.Each(func(s *world.Served) bool {
@@ -69,7 +69,7 @@ func (p *Publisher) stateChange(z *zone.Zone, program *steer.Program) (c *zone.C
 	return &zone.Changeset{Del: without(have, want), Add: without(want, have)}, want
 }
 
-// command updates a draft's _state records to match the active commands.
+// command updates a draft's _state records to match the current drains and failover decisions.
 func (p *Publisher) command(d *draft) error {
 	c, state := p.stateChange(d.zone, d.program)
 	if c.Empty() {

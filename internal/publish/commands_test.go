@@ -10,7 +10,7 @@ import (
 	"geodns/internal/zone"
 )
 
-// commands has the drains that are given travel with the zones, and returns where errors come.
+// commands enables publishing drains as _state records, and returns the list that collects errors.
 func (s *server) commands() *[]error {
 	var errs []error
 	s.Publisher.o.Commands = func(z *zone.Zone, program *steer.Program) []wire.RR {
@@ -21,13 +21,13 @@ func (s *server) commands() *[]error {
 	return &errs
 }
 
-// copied are the drains that copies of a.example. obey.
+// copied returns the number of drains that secondaries of a.example. would apply.
 func (s *server) copied() int {
 	return len(DrainsOf(s.served("a.example.").Steering.Program, "a.example."))
 }
 
-// Two drains of the same time, one of all zones and one of this, made the same record twice. Then
-// no copy heard of them, and no change of the zone's file was served.
+// Regression: a global drain and a per-zone drain with the same times produced a duplicate record.
+// Neither reached the secondaries, and changes to the zone file were no longer served.
 func TestDrainsOfTheSameTime(t *testing.T) {
 	s := newServer(t)
 	errs := s.commands()
@@ -50,8 +50,8 @@ func TestDrainsOfTheSameTime(t *testing.T) {
 	}
 }
 
-// The same came of a reason of nothing but a space, which no copy could read, and of a record
-// below _state in the zone's file that can't be read.
+// Regression: a drain reason of only a space, which secondaries could not parse, blocked
+// replication and file changes. So did a malformed _state record in the zone file.
 func TestUnreadableCommands(t *testing.T) {
 	s := newServer(t)
 	errs := s.commands()

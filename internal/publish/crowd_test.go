@@ -10,8 +10,8 @@ import (
 	"geodns/internal/world"
 )
 
-// TestChangeAmongMany: each change looked at every zone that is served, so that a catalog of
-// 40,000 members took most of a minute, during which nothing else was done.
+// Regression: every change scanned all served zones, so a catalog with 40,000 members blocked other
+// work for most of a minute.
 func TestChangeAmongMany(t *testing.T) {
 	quickest := func(zones int) time.Duration {
 		p := publish.New(conditions.New(world.NewHolder(), conditions.Options{}), publish.Options{})

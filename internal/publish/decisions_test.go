@@ -68,7 +68,7 @@ func (p *pair) command(o conditions.FailbackOrder) {
 	}
 }
 
-// A step is forced because the primary's probes can't reach it. Those of the secondary can.
+// A failover is forced to a target that the secondary's probes can reach but the primary's can't.
 func TestForceSurvivesGathering(t *testing.T) {
 	p := newPair(t, &stored{})
 	p.edit(dbManual)
@@ -76,11 +76,11 @@ func TestForceSurvivesGathering(t *testing.T) {
 	p.command(conditions.FailbackOrder{To: "192.0.2.2", Force: true})
 	p.settle()
 	p.primary.want("a.example.", "db", "192.0.2.2")
-	p.adopt(p.secondary.Decisions([]byte(dbApex))) // as at every start
+	p.adopt(p.secondary.Decisions([]byte(dbApex))) // happens at every startup
 	p.primary.want("a.example.", "db", "192.0.2.2")
 }
 
-// The version that removes the active step still names it in _state.
+// The version that removes the active failover target still names it in _state.
 func TestSecondaryFollowsWhenActiveStepIsRemoved(t *testing.T) {
 	three := "db A 192.0.2.3\n" + strings.Replace(dbManual, "192.0.2.2;", "192.0.2.2,192.0.2.3;", 1)
 	p := newPair(t, &stored{})
@@ -107,7 +107,8 @@ func TestRankSurvivesFailbackAuto(t *testing.T) {
 	p.primary.want("a.example.", "db", "192.0.2.1")
 }
 
-// A secondary moves while its primary is down for the upgrade to ranked decisions.
+// A secondary fails over while its primary is down for an upgrade to a release that ranks
+// decisions.
 func TestMoveOutranksUpgradedPrimary(t *testing.T) {
 	const text = dbRecords + dbPolicy + "; failback=manual; lead=self\"\n"
 	f := &stored{}
@@ -123,7 +124,7 @@ func TestMoveOutranksUpgradedPrimary(t *testing.T) {
 	p.primary.want("a.example.", "db", "192.0.2.1")
 }
 
-// A failover that moved under an older release has the rank of a first decision.
+// A failover that switched under an older release is ranked like an initial decision.
 func TestUpgradedDecisionOutlivesItsPolicy(t *testing.T) {
 	f := &stored{}
 	f.side("db", "192.0.2.2")
@@ -177,7 +178,8 @@ func TestDecisionTravelsWithAnyReason(t *testing.T) {
 	}
 }
 
-// The primary restarts without its store and can't gather. Its first choice is no move.
+// The primary restarts without its store and can't fetch the secondary's decisions. Its initial
+// choice must not count as a switch.
 func TestUpgradedDecisionOutranksFreshPrimary(t *testing.T) {
 	text := strings.Replace(dbManual, "192.0.2.1,192.0.2.2", "192.0.2.2,192.0.2.1", 1)
 	f := &stored{}

@@ -37,7 +37,7 @@ func (p *Publisher) Edit(apex []byte, origin zonestore.Origin, edit func(cur *zo
 	if d.cur == nil {
 		return ErrNotServed
 	}
-	d.kept, d.err = p.known(apex) // edit may read the store
+	d.kept, d.err = p.known(apex) // waits for pending writes, because edit may read the store
 	editions := edit(d.cur)
 	if len(editions) == 0 {
 		return nil
@@ -51,7 +51,7 @@ func (p *Publisher) Edit(apex []byte, origin zonestore.Origin, edit func(cur *zo
 		return err
 	}
 	d.zone = last.Zone
-	if err := p.steerEdited(d); err != nil {
+	if err := p.compileEdited(d); err != nil {
 		return err
 	}
 	if err := p.seal(d, last.Changes); err != nil {

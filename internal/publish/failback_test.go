@@ -91,7 +91,7 @@ func TestActiveSidesOutliveProcess(t *testing.T) {
 	}
 	s.ForgetSides(z.Apex())
 	if got := f.sides(s); got != "" {
-		t.Errorf("of a zone that is gone for good: %s", got)
+		t.Errorf("permanently removed zone: %s", got)
 	}
 }
 

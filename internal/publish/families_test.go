@@ -23,14 +23,14 @@ lon._site TXT "v=site1; net=192.0.2.0/24; net=2001:db8:1::/48"
 nyc._site TXT "v=site1; net=198.51.100.0/24; net=2001:db8:2::/48"
 `
 
-// A name has a failover for A and another for AAAA: copies followed one of them, drawn by lot,
-// for both.
+// Regression: if a name had separate failovers for A and AAAA, secondaries applied one of them, at
+// random, to both types.
 func TestCopiesFollowEachFamily(t *testing.T) {
 	s := newServer(t)
 	s.o.Commands = func(_ *zone.Zone, p *steer.Program) []wire.RR { return s.ToPublish(p) }
 	s.put(zoneOf(t, "a.example.", bothFamilies))
 	s.turn("2001:db8:1::1") // London's IPv6 fails
-	s.turn()                // and is back
+	s.turn()                // and recovers
 	sides := func(s *server) string {
 		var list []string
 		for _, x := range s.ActiveSides() {
@@ -56,8 +56,8 @@ func TestCopiesFollowEachFamily(t *testing.T) {
 	}
 }
 
-// A copy comes with a mistake in the policy of AAAA: that of A is good, and the last good
-// one of AAAA goes on.
+// If a transferred zone has an invalid AAAA policy, the A policy still applies and the last good
+// AAAA policy stays in use.
 func TestMistakeForOneFamily(t *testing.T) {
 	const families = `www A 192.0.2.1
 www A 198.51.100.1

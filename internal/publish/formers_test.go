@@ -7,9 +7,9 @@ import (
 	"geodns/internal/zonestore"
 )
 
-// What a policy needs was lost by the zone in with=, or the policy of a copy was mistyped:
-// the last good one went on until the next restart, and then both writers were answered, or
-// SERVFAIL. Copies were SERVFAIL as soon as the zone in with= had lost a site.
+// Regression: if a policy lost a dependency in its with= zone, or arrived by transfer with a typo,
+// the last good policy survived only until a restart. After that, queries got both writers or
+// SERVFAIL. Secondaries returned SERVFAIL as soon as the with= zone lost a site.
 func TestFormersOutliveRestarts(t *testing.T) {
 	const (
 		records = "db A 192.0.2.1\ndb A 192.0.2.129\n"

@@ -48,9 +48,9 @@ func (p *Publisher) keepFirst(d *draft) error {
 	return p.write(d)
 }
 
-// keepBehind queues a served version if its mode is storeLater, and reports whether it was queued.
+// queueWrite queues a served version if its mode is storeLater, and reports whether it was queued.
 // The queue calls Options.Served after the write.
-func (p *Publisher) keepBehind(d *draft) bool {
+func (p *Publisher) queueWrite(d *draft) bool {
 	if p.o.Store == nil || d.mode != storeLater {
 		return false
 	}
@@ -65,13 +65,13 @@ func (p *Publisher) known(apex []byte) (k kept, err error) {
 		return k, nil
 	}
 	p.behind.wait(apex)
-	debt := p.behind.debt(apex)
-	if debt != nil {
-		err = p.keep(debt)
+	failedWrite := p.behind.failedWrite(apex)
+	if failedWrite != nil {
+		err = p.keep(failedWrite)
 	}
 	if k = p.last(apex); err != nil {
 		// The unstored version is still the newest.
-		k.known, k.whole, k.serial, k.source = true, true, debt.zone.Serial(), debt.source
+		k.known, k.whole, k.serial, k.source = true, true, failedWrite.zone.Serial(), failedWrite.source
 	}
 	return k, err
 }
@@ -79,29 +79,29 @@ func (p *Publisher) known(apex []byte) (k kept, err error) {
 // keep stores a version, along with any data from earlier failed writes. On failure, the version is
 // still served and the write is retried later.
 func (p *Publisher) keep(d *draft) error {
-	if debt := p.behind.debt(d.Apex); debt != nil && debt != d {
-		d = d.after(debt)
+	if failedWrite := p.behind.failedWrite(d.Apex); failedWrite != nil && failedWrite != d {
+		d = d.after(failedWrite)
 	}
 	err := p.write(d)
 	if err != nil && d.mode == storeLater {
 		err = errors.Join(err, p.o.Store.NoteUnstored(d.Apex, d.zone.Serial()))
 	}
-	p.behind.owe(d, err)
+	p.behind.recordResult(d, err)
 	return err
 }
 
-// after returns a copy of d that includes the unstored data from debt.
-func (d *draft) after(debt *draft) *draft {
+// after returns a copy of d that also includes the data from an earlier failed write.
+func (d *draft) after(failedWrite *draft) *draft {
 	n := *d
-	if debt.fresh {
-		n.fresh, n.cur = true, debt.cur
+	if failedWrite.fresh {
+		n.fresh, n.cur = true, failedWrite.cur
 		if !d.fresh {
-			n.version = debt.version
+			n.version = failedWrite.version
 		}
-		n.steps = nil // the steps start from a version that was never stored
+		n.steps = nil // these changes are relative to a version that was never stored
 	}
 	if d.source.Apart && n.seed == nil {
-		n.seed = debt.seed
+		n.seed = failedWrite.seed
 	}
 	return &n
 }
@@ -198,8 +198,8 @@ func (p *Publisher) whole(apex []byte) *zone.Zone {
 	if p.o.Store == nil {
 		return nil
 	}
-	if debt := p.behind.debt(apex); debt != nil {
-		return debt.zone
+	if failedWrite := p.behind.failedWrite(apex); failedWrite != nil {
+		return failedWrite.zone
 	}
 	z, _ := p.o.Store.LoadZone(apex)
 	return z
@@ -215,7 +215,7 @@ func (p *Publisher) keepSeed(file *zone.Zone, rewound zonestore.Hash) error {
 }
 
 // kept describes a zone's stored state: its newest version, and whether it has a snapshot and a
-// seed.
+// merge baseline (seed).
 type kept struct {
 	known, whole, seeded bool
 	removed              bool // the zone was taken out of service
@@ -266,11 +266,11 @@ func (p *Publisher) sourceOf(d *draft, file uint64, apart bool) Source {
 	return s
 }
 
-// Stored values of Source.Apart. Earlier releases wrote neither, and stored a zone's contents only
-// if it was Apart.
+// On-disk markers for a version that came from its file alone, or also has other changes. Earlier
+// releases wrote neither, and stored a zone's contents only in the second case.
 const (
-	byMade = 1
-	byMore = 2
+	markerFileOnly = 1
+	markerModified = 2
 )
 
 // hash encodes s for the store. SourceOf decodes it.
@@ -280,9 +280,9 @@ func (s Source) hash() (h zonestore.Hash) {
 	if s.Sealed {
 		h[16] = 1
 	}
-	h[17] = byMade
+	h[17] = markerFileOnly
 	if s.Apart {
-		h[17] = byMore
+		h[17] = markerModified
 	}
 	return h
 }
@@ -292,6 +292,6 @@ func SourceOf(z *zonestore.ZoneInfo) Source {
 	h := &z.Source
 	return Source{
 		File: binary.BigEndian.Uint64(h[:]), Commands: binary.BigEndian.Uint64(h[8:]), Sealed: h[16] != 0,
-		Apart: h[17] == byMore || h[17] == 0 && z.Current != nil,
+		Apart: h[17] == markerModified || h[17] == 0 && z.Current != nil,
 	}
 }

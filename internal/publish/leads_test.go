@@ -10,7 +10,7 @@ import (
 	"geodns/internal/zonestore"
 )
 
-// turn makes some addresses be down, all others up.
+// turn marks the given addresses down and all others up.
 func (s *server) turn(down ...string) {
 	clear(s.watch.down)
 	for _, k := range keysOf(s.served("a.example.").Steering.Program) {
@@ -27,9 +27,8 @@ const (
 	dbPolicy = "db._steer TXT \"v=steer1; policy=failover; order=192.0.2.1,192.0.2.2; check=db"
 )
 
-// The step that serves goes on across what else changes: other zones, and new
-// versions of its own. When the zone goes and returns, it is where it was: the other
-// database is the old one.
+// The active failover target survives changes to its own and other zones. It also survives removing
+// and re-adding the zone, because the other database is stale.
 func TestLeadIsKept(t *testing.T) {
 	s := newServer(t)
 	z := zoneOf(t, "a.example.", dbRecords+dbPolicy+"; failback=manual\"\n")
@@ -52,8 +51,8 @@ func TestLeadIsKept(t *testing.T) {
 	s.want("a.example.", "db", "192.0.2.2")
 }
 
-// A step that got another name in its zone was another one: the failover went back to the first
-// step, an old database, though nobody had commanded that.
+// Regression: renaming the active target made the failover return by itself to its first target, a
+// stale database.
 func TestLeadIsRenamed(t *testing.T) {
 	f := &stored{}
 	s := newServerOf(t, f)
@@ -70,15 +69,15 @@ func TestLeadIsRenamed(t *testing.T) {
 	s.want("a.example.", "db", "192.0.2.2")
 	s.Keep()
 
-	// A site takes the place of the node while no server runs.
+	// The node is replaced by a site while the server is stopped.
 	s = newServerOf(t, f)
 	s.put(zoneOf(t, "a.example.", dbRecords+"ams._site TXT \"v=site1; net=192.0.2.2/32\"\n"+
 		"db._steer TXT \"v=steer1; policy=failover; order=one,ams; check=db; failback=manual\"\n"))
 	s.want("a.example.", "db", "192.0.2.2")
 }
 
-// When all steps had been gone, the one that served was no longer waited for if the server was
-// started again meanwhile: whichever database returned first became the one that is answered.
+// Regression: after a restart with all targets down, the failover stopped waiting for its last
+// active target and used whichever database recovered first.
 func TestLeadReturnsAcrossRestart(t *testing.T) {
 	f := &stored{}
 	s := newServerOf(t, f)
@@ -96,7 +95,7 @@ func TestLeadReturnsAcrossRestart(t *testing.T) {
 	s.want("a.example.", "db", "192.0.2.2")
 }
 
-// A drain moves a failover as a death does, in the same World.
+// A drain switches a failover just as a failure does, within the same World snapshot.
 func TestLeadIsDrained(t *testing.T) {
 	s := newServer(t)
 	s.put(zoneOf(t, "a.example.", dbRecords+dbPolicy+"; failback=manual\"\n"))
@@ -106,7 +105,7 @@ func TestLeadIsDrained(t *testing.T) {
 	s.want("a.example.", "db", "192.0.2.2")
 }
 
-// What returns only when it was up for long does so without that anything turns.
+// A delayed failback happens on time, without needing another health change.
 func TestLeadReturnsInTime(t *testing.T) {
 	s := newServer(t)
 	s.put(zoneOf(t, "a.example.", dbRecords+dbPolicy+"; failback=1s\"\n"))
@@ -120,7 +119,7 @@ func TestLeadReturnsInTime(t *testing.T) {
 	}
 }
 
-// Publishing verdicts leaves failovers alone that they don't change.
+// Publishing node health leaves unaffected failovers alone.
 func TestLeadStays(t *testing.T) {
 	s := newServer(t)
 	s.put(zoneOf(t, "a.example.", dbRecords+dbPolicy+"\"\n"))
@@ -132,8 +131,8 @@ func TestLeadStays(t *testing.T) {
 	}
 }
 
-// After a restart a copy may be there before the zone that its failover takes names
-// from; where the failover was is not forgotten meanwhile.
+// After a restart, a secondary zone may load before its with= zone. The active failover target must
+// be remembered in the meantime.
 func TestLeadWaitsForItsZone(t *testing.T) {
 	f := &stored{}
 	f.side("db", "two")
@@ -150,7 +149,7 @@ func TestLeadWaitsForItsZone(t *testing.T) {
 	s.want("a.example.", "db", "192.0.2.2")
 }
 
-// A _steer record was deleted by mistake and put back: clients returned to the stale database.
+// Regression: deleting and restoring a _steer record sent clients back to the stale database.
 func TestDecisionOutlivesItsPolicy(t *testing.T) {
 	for _, restart := range []bool{false, true} {
 		f := &stored{}

@@ -60,7 +60,7 @@ func (p *Publisher) chooseContent(d *draft) (err error) {
 // fileIsCurrent reports whether the file has the same records as d.cur, as it does after an export.
 func (d *draft) fileIsCurrent() bool {
 	file, _, err := WithSerial(d.Zone, d.cur.Serial())
-	return err == nil && onlyOurs(d.cur, zone.Diff(d.cur, file), d.kept.source.Sealed)
+	return err == nil && onlyGenerated(d.cur, zone.Diff(d.cur, file), d.kept.source.Sealed)
 }
 
 // number assigns a serial to a version from a file. If nothing changed, it reuses d.cur.
@@ -124,7 +124,7 @@ func (p *Publisher) numberNext(d *draft, back bool) (err error) {
 		d.zone, d.fresh = cur, false
 		return nil
 	}
-	if signed || p.o.Treatment(d.Apex).Strict && !onlyOurs(cur, changes, d.kept.source.Sealed) {
+	if signed || p.o.Treatment(d.Apex).Strict && !onlyGenerated(cur, changes, d.kept.source.Sealed) {
 		return &SerialError{Apex: d.Apex, File: d.zone.Serial(), Served: cur.Serial(), Signed: signed}
 	}
 	d.zone, _, err = WithSerial(d.zone, next)
@@ -193,9 +193,9 @@ func (p *Publisher) reportOvertaking(d *draft) {
 	}
 }
 
-// onlyOurs reports whether a change affects only generated records: _state and, if sealed, the
+// onlyGenerated reports whether a change affects only generated records: _state and, if sealed, the
 // digest.
-func onlyOurs(z *zone.Zone, c *zone.Changeset, sealed bool) bool {
+func onlyGenerated(z *zone.Zone, c *zone.Changeset, sealed bool) bool {
 	for _, rr := range slices.Concat(c.Del, c.Add) {
 		if !Commanded(z, rr.Owner) && !(sealed && rr.Type == zonemd.Type) {
 			return false
@@ -267,7 +267,7 @@ func (e *SerialError) Error() string {
 // Remedy returns advice for the operator.
 func (e *SerialError) Remedy() string {
 	if e.Signed {
-		return fmt.Sprintf("re-sign the zone with serial %d or more (dnssec-signzone -N): geodns can't raise the serial of a signed zone", e.Served+1)
+		return fmt.Sprintf("re-sign the zone with serial %d or more (dnssec-signzone -N): geodns cannot raise the serial of a signed zone", e.Served+1)
 	}
-	return fmt.Sprintf("raise the serial to %d or more, or set serial: auto to raise it automatically", e.Served+1)
+	return fmt.Sprintf("raise the serial to %d or more, or set \"serial: auto\" to raise it automatically", e.Served+1)
 }

@@ -2,7 +2,7 @@
 // transfer or a command, is a draft that passes through these stages, each in its own file:
 //
 //	number  determine the records and the serial
-//	steer   compile the steering for the current geography
+//	steer   compile the steering for the geolocation data
 //	seal    add the digest
 //	keep    write to the store, before or after serving
 //	swap    put it into the World, with the zones that depend on it
@@ -13,7 +13,7 @@
 // Finally, Options.Served announces the version.
 //
 // Invariant: publishing is atomic. All zones in one Publish appear together, each with steering
-// compiled for that version and the current geography. Any failure leaves the old World in place.
+// compiled for that version and the geolocation data. Any failure leaves the old World in place.
 package publish
 
 import (
@@ -33,14 +33,14 @@ import (
 type Change struct {
 	// Apex is the zone's name in wire form, lower case.
 	Apex []byte
-	// Zone is the new version. If it is nil, see Vacant.
+	// Zone is the new version, or nil if the zone was removed or has no data (see Vacant).
 	Zone *zone.Zone
 	// Steering is the program from Check or Compile, or nil if the zone has no steering.
 	Steering *steer.Program
 	// File is a hash of the source files, or 0 if there are none. By is the name of the first file.
 	File uint64
 	By   string
-	// Reapply makes an unchanged file replace a zone that has since been changed by other means.
+	// Reapply applies a file even if it is unchanged, replacing later changes such as a rollback.
 	Reapply bool
 	// Vacant applies when Zone is nil. If it is true, the zone exists but has no data (SERVFAIL).
 	// Otherwise the zone is removed (REFUSED).
@@ -53,7 +53,7 @@ type Treatment struct {
 	Copy bool
 	// Primary is the first primary of a secondary zone.
 	Primary netip.AddrPort
-	// Updates is true if the zone accepts dynamic updates, so its file is only the seed.
+	// Updates is true if the zone accepts dynamic updates, so file edits are merged into it.
 	Updates bool
 	// Strict requires a changed file to have a newer serial. Otherwise the serial is raised
 	// automatically.
@@ -92,8 +92,8 @@ type Options struct {
 	// Lends reports whether policies in one zone (to) may use names from another (apex) through
 	// with=. If not, apex is treated as missing. A nil Lends allows everything.
 	Lends func(apex, to []byte) bool
-	// Commands returns the _state records for a local zone's active commands, in any order. program
-	// may be nil.
+	// Commands returns the _state records for a local zone's drains and failover decisions, in any
+	// order. program may be nil.
 	Commands func(z *zone.Zone, program *steer.Program) []wire.RR
 
 	// Served is called at least once for each served version, to announce it to other servers. It
@@ -116,11 +116,11 @@ type Publisher struct {
 
 	mu       sync.Mutex // held while steering is compiled and put into a World
 	rankings *steer.Rankings
-	// borrowers holds the apexes of zones that use with=, or once did, so that a change need not
+	// dependents holds the apexes of zones that use with=, or once did, so that a change need not
 	// scan every zone.
-	borrowers map[string]struct{}
-	charges   map[string]charge        // by apex
-	charged   map[netip.AddrPort]int64 // totals by primary
+	dependents map[string]struct{}
+	charges    map[string]charge        // by apex
+	charged    map[netip.AddrPort]int64 // totals by primary
 }
 
 // New returns a Publisher.
@@ -146,9 +146,9 @@ func New(k *conditions.Keeper, o Options) *Publisher {
 	if o.Failed == nil {
 		o.Failed = func([]byte, Trouble, error) {}
 	}
-	p := &Publisher{conditions: k, o: o, rankings: o.Rankings, locks: newLocks(), borrowers: map[string]struct{}{}}
+	p := &Publisher{conditions: k, o: o, rankings: o.Rankings, locks: newLocks(), dependents: map[string]struct{}{}}
 	p.charges, p.charged = map[string]charge{}, map[netip.AddrPort]int64{}
-	p.behind = newBehind(p)
+	p.behind = newWriteQueue(p)
 	return p
 }
 
@@ -212,15 +212,15 @@ func (p *Publisher) Publish(changes []Change) {
 	_ = p.finish(list...) // versions from files are stored in the background
 }
 
-// settle runs a version from a file through the stages up to seal. Apart from the serial (see
-// nextSerial), the result depends only on the file, the configuration, the active commands and the
-// store. contents holds the zones that change with it.
+// settle compiles a version from a file and adds its _state records, serial and digest. Apart from
+// the serial (see nextSerial), the result depends only on the file, the configuration, the active
+// commands and the store. contents holds the zones that change with it.
 func (p *Publisher) settle(d *draft, contents map[string]*zone.Zone) error {
 	if d.err != nil {
 		return d.err
 	}
 	if d.source.Apart {
-		if err := p.steerStrictly(d, contents); err != nil {
+		if err := p.compileStrict(d, contents); err != nil {
 			return err
 		}
 	}
@@ -231,7 +231,7 @@ func (p *Publisher) settle(d *draft, contents map[string]*zone.Zone) error {
 		return err
 	}
 	if d.zone == d.cur {
-		return p.steerStrictly(d, contents)
+		return p.compileStrict(d, contents)
 	}
 	return p.seal(d, nil)
 }
@@ -283,7 +283,8 @@ func (p *Publisher) Check(changes []Change) []Checked {
 // falls back to its previous steering, if any.
 func (p *Publisher) Install(z *zone.Zone, changes []*zone.Changeset, origin zonestore.Origin, by string, report func([]steer.Problem)) {
 	v := zonestore.Version{Serial: z.Serial(), At: time.Now(), Origin: origin, By: by}
-	// Apart prevents a file from replacing this version just because of a restart.
+	// Mark the version as not coming from a file, so that a restart alone does not replace it with
+	// the file's contents.
 	d := &draft{Change: Change{Apex: z.Apex()}, zone: z, fresh: true, source: Source{Apart: true}, version: v, mode: storeBestEffort}
 	defer p.locks.lock(d.Apex)()
 	d.cur = p.Serving(d.Apex)
@@ -298,8 +299,8 @@ func (p *Publisher) Install(z *zone.Zone, changes []*zone.Changeset, origin zone
 // for report.
 func (p *Publisher) Restore(z *zone.Zone, report func([]steer.Problem)) {
 	defer p.locks.lock(z.Apex())()
-	if debt := p.behind.debt(z.Apex()); debt != nil {
-		z = debt.zone
+	if failedWrite := p.behind.failedWrite(z.Apex()); failedWrite != nil {
+		z = failedWrite.zone
 	}
 	p.take(&draft{Change: Change{Apex: z.Apex()}, zone: z, mode: alreadyStored}, report)
 }
@@ -345,7 +346,7 @@ func (p *Publisher) swapAndQueue(list []*draft) (unqueued []*zone.Zone) {
 	defer p.behind.expect(list)()
 	p.swap(list)
 	for _, d := range list {
-		if d.zone != nil && !p.keepBehind(d) {
+		if d.zone != nil && !p.queueWrite(d) {
 			unqueued = append(unqueued, d.zone)
 		}
 	}

@@ -23,13 +23,13 @@ import (
 	"geodns/internal/zonestore"
 )
 
-// fataler is what *testing.T and *rapid.T have in common.
+// fataler is the interface shared by *testing.T and *rapid.T.
 type fataler interface {
 	Helper()
 	Fatalf(format string, args ...any)
 }
 
-// zoneOf compiles the records of a zone beside its SOA and NS.
+// zoneOf builds a zone from text, adding SOA and NS records.
 func zoneOf(t fataler, origin, text string) *zone.Zone {
 	t.Helper()
 	text = fmt.Sprintf("$ORIGIN %s\n$TTL 300\n@ SOA ns1 hostmaster 1 2 3 4 60\n@ NS ns1\nns1 A 192.0.2.53\n", origin) + text
@@ -54,8 +54,8 @@ func zoneOf(t fataler, origin, text string) *zone.Zone {
 	return z
 }
 
-// watch is a Health that remembers for each slot what it is about, and sees to
-// it that none is given back while the World has it.
+// watch is a Health that tracks each slot's target and checks that no slot is released while the
+// World uses it.
 type watch struct {
 	t        fataler
 	registry *health.Registry[target]
@@ -104,7 +104,7 @@ func (w *watch) Verdicts() *health.Verdicts {
 	return health.NewVerdicts(states, nil)
 }
 
-// server is a Publisher with what it publishes to.
+// server bundles a Publisher with the state that it publishes to.
 type server struct {
 	t fataler
 	*Publisher
@@ -112,13 +112,13 @@ type server struct {
 	live  *world.Holder
 	watch *watch
 	told  []string
-	// turned is how often somebody heard of other sides.
+	// turned counts notifications of failover changes.
 	turned int
 }
 
 func newServer(t fataler) *server { return newServerOf(t, nil) }
 
-// newServerOf is one that was started with what is stored.
+// newServerOf starts a server from the state in store.
 func newServerOf(t fataler, store conditions.Store) *server {
 	s := &server{t: t, live: world.NewHolder()}
 	s.watch = newWatch(t, s.live)
@@ -137,7 +137,7 @@ func newServerOf(t fataler, store conditions.Store) *server {
 	return s
 }
 
-// drained drains these sites and nodes from now on, and no others.
+// drained sets the drained sites and nodes to exactly these names.
 func (s *server) drained(names ...string) {
 	var list health.Drains
 	for _, name := range names {
@@ -146,7 +146,7 @@ func (s *server) drained(names ...string) {
 	s.SetForeign("test.", list)
 }
 
-// put publishes zones, all at once.
+// put publishes zones atomically.
 func (s *server) put(zones ...*zone.Zone) {
 	s.t.Helper()
 	fresh := map[string]*zone.Zone{}
@@ -179,7 +179,7 @@ func (s *server) served(origin string) *world.Served {
 	return s.live.Load().Zones.Get(name.Bytes())
 }
 
-// answer is what a name's A records are chosen from: their addresses.
+// answer returns the candidate addresses for a name's A records.
 func (s *server) answer(origin, owner string) (list []string) {
 	s.t.Helper()
 	w, z := s.live.Load(), s.served(origin)
@@ -220,8 +220,7 @@ lon._site TXT "v=site1; net=192.0.2.0/24; at=51.51,-0.13"
 nyc._site TXT "v=site1; net=198.51.100.0/24; at=40.71,-74.01"
 `
 
-// Verdicts find their nodes again after the zone was published anew with other
-// records.
+// Health stays attached to the right nodes when a zone is republished with different records.
 func TestRebind(t *testing.T) {
 	s := newServer(t)
 	s.put(zoneOf(t, "example.", twoSites))
@@ -229,7 +228,7 @@ func TestRebind(t *testing.T) {
 	s.watch.down[target{netip.MustParseAddr("192.0.2.1"), s.served("example.").Steering.Checks[0].String()}] = true
 	s.ApplyVerdicts()
 	s.want("example.", "www", "198.51.100.1")
-	// The records change their order, and others come in front.
+	// Reorder the records and insert others before them.
 	s.put(zoneOf(t, "example.", "a A 192.0.2.77\na._steer TXT \"v=steer1; check=web\"\nwww A 198.51.100.2\n"+twoSites))
 	s.want("example.", "www", "198.51.100.1", "198.51.100.2")
 	s.want("example.", "a", "192.0.2.77")
@@ -245,15 +244,15 @@ func TestRebind(t *testing.T) {
 	}
 }
 
-// Policies that take names from another zone follow it; if they can't, they stay
-// as they were, and somebody is told.
+// Policies track changes to their with= zone. If they no longer compile, the old ones stay in use
+// and an error is reported.
 func TestDependents(t *testing.T) {
 	s := newServer(t)
 	infra := func(net string) *zone.Zone {
 		return zoneOf(t, "infra.", "lon._site TXT \"v=site1; net="+net+"; at=51.51,-0.13\"\nweb._check TXT \"v=check1; type=tcp; port=80\"\n")
 	}
 	shop := zoneOf(t, "shop.", "www A 192.0.2.1\nwww A 192.0.2.129\nwww._steer TXT \"v=steer1; policy=failover; order=lon; check=web; with=infra\"\n")
-	s.put(infra("192.0.2.0/25"), shop) // at once: neither is served before
+	s.put(infra("192.0.2.0/25"), shop) // publish both together for the first time
 	s.want("shop.", "www", "192.0.2.1")
 	s.SetForeign("test.", health.Drains{{Name: "lon", Zone: "infra.", From: time.Now()}})
 	if s.served("shop.").Steering.Drained == nil {
@@ -271,8 +270,8 @@ func TestDependents(t *testing.T) {
 	}
 }
 
-// Copies come in any order, and at the same time: the one that names another is
-// steered as soon as both are there.
+// Secondary zones may arrive in any order or concurrently. A zone that uses with= is steered as
+// soon as both have arrived.
 func TestDependentCopies(t *testing.T) {
 	infra := zoneOf(t, "infra.", "lon._site TXT \"v=site1; net=192.0.2.0/25; at=51.51,-0.13\"\nweb._check TXT \"v=check1; type=tcp; port=80\"\n")
 	shop := zoneOf(t, "shop.", "www A 192.0.2.1\nwww A 192.0.2.129\nwww._steer TXT \"v=steer1; policy=failover; order=lon; check=web; with=infra\"\n")
@@ -297,11 +296,11 @@ func TestDependentCopies(t *testing.T) {
 	t.Run("the other one meanwhile", func(t *testing.T) {
 		s := newServer(t)
 		for s.locks.stripe(shop.Apex()) == s.locks.stripe(infra.Apex()) {
-			s = newServer(t) // the one would wait for the other, within it
+			s = newServer(t) // zones that share a lock would deadlock in the nested install
 		}
 		s.o.Treatment = func([]byte) Treatment { return Treatment{Copy: true} }
 		told := false
-		// Its steering has been compiled, without the other one.
+		// At this point, shop's steering has been compiled without the other zone.
 		install(s, shop, func() {
 			told = true
 			install(s, infra, func() {})
@@ -312,7 +311,7 @@ func TestDependentCopies(t *testing.T) {
 	})
 }
 
-// Drains are in force in zones that come later, and end.
+// Drains also apply to zones published later, until they end.
 func TestDrainsStay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newServer(t)
@@ -322,7 +321,7 @@ func TestDrainsStay(t *testing.T) {
 		s.want("example.", "www", "198.51.100.1")
 		s.put(zoneOf(t, "example.", "x A 192.0.2.9\n"+twoSites))
 		s.want("example.", "www", "198.51.100.1")
-		// Geography too has everything compiled anew.
+		// Changing the geolocation data also recompiles everything.
 		s.SetRankings(steer.NewRankings(s.Rankings().Table))
 		s.want("example.", "www", "198.51.100.1")
 		before := s.live.Load()
@@ -332,7 +331,7 @@ func TestDrainsStay(t *testing.T) {
 		if s.live.Load().Clock != 0 {
 			t.Error("nothing is to come, and the clock goes on")
 		}
-		// The old World is what it was.
+		// The old World is unchanged.
 		if before.Zones.Get(z.Apex()).Steering.Drained == nil || before.Clock == 0 {
 			t.Error("a World was changed")
 		}
@@ -344,7 +343,7 @@ func TestDrainsStay(t *testing.T) {
 	})
 }
 
-// Until a drain begins or ends, no answer may be kept beyond that.
+// No answer may be cached past the start or end of a drain.
 func TestCountdown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newServer(t)
@@ -372,7 +371,7 @@ func TestCountdown(t *testing.T) {
 					t.Fatalf("after all, the TTL is %d", got)
 				}
 			} else {
-				// As late as it may be answered.
+				// Assume that the answer is sent at the last possible moment.
 				if last := at.Add(time.Second + time.Duration(got)*time.Second); last.After(change) {
 					t.Fatalf("%v before the change, an answer is kept for %d s", change.Sub(at), got)
 				}
@@ -389,8 +388,7 @@ func TestCountdown(t *testing.T) {
 	})
 }
 
-// What a drain would do is said before it is done, and of the time when it
-// begins.
+// A drain's effects are predicted in advance, as of its start time.
 func TestWouldDrain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newServer(t)
@@ -438,7 +436,7 @@ alias._steer TXT "v=steer1; policy=failover; order=lon,nyc; cname=lon:l.example.
 		all["www.b. A"] = "1/1 to 0/1 as-if-undrained true"
 		check("lon of all zones", told("", "lon", 0), all)
 		check("later", told("", "lon", time.Hour), all)
-		// With New York drained for an hour, London is all there is; not later.
+		// While New York is drained for an hour, London is the only site left.
 		if _, err := s.Drain(conditions.DrainOrder{Name: "nyc", For: time.Hour}); err != nil {
 			t.Fatal(err)
 		}
@@ -475,8 +473,8 @@ func TestPlaces(t *testing.T) {
 	}
 }
 
-// After any publications, the slots of every program lead to its own targets,
-// and the verdicts that are published with them are theirs.
+// After any sequence of publications, each program's slots refer to its own targets and their
+// health.
 func TestSlotsNeverMixed(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s := newServer(t)
@@ -547,7 +545,7 @@ func TestSlotsNeverMixed(t *testing.T) {
 					}
 					return true
 				})
-				// What no World names any more is given back.
+				// Slots that no World uses are released.
 				for slot := range s.watch.registry.Len() {
 					k := s.watch.registry.Key(uint32(slot))
 					if at, ok := s.watch.registry.Slot(k); ok && at == uint32(slot) && !used[k] {

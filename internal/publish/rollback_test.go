@@ -8,8 +8,8 @@ import (
 	"geodns/internal/zonemd"
 )
 
-// version builds a version of example., with a refresh time of its own, addresses of
-// www.example., and perhaps a command.
+// version builds the zone "example." with the given refresh time, www addresses and optional _state
+// record.
 func version(t *testing.T, serial, refresh byte, state string, addresses ...byte) *zone.Zone {
 	t.Helper()
 	const apex = "\x07example\x00"
@@ -36,7 +36,7 @@ func version(t *testing.T, serial, refresh byte, state string, addresses ...byte
 	return z
 }
 
-// digested is a version with its digest.
+// digested returns z with a digest added.
 func digested(t *testing.T, z *zone.Zone) *zone.Zone {
 	t.Helper()
 	rr, err := zonemd.Record(z, zonemd.SHA384)
@@ -49,11 +49,10 @@ func digested(t *testing.T, z *zone.Zone) *zone.Zone {
 	return z
 }
 
-// A rollback says what the older version said, but for the serial and the
-// commands in force.
+// A rollback restores the older version, except for the serial and the _state records.
 func TestRollback(t *testing.T) {
 	for name, tt := range map[string]struct {
-		old, cur, want *zone.Zone // nil: nothing changes
+		old, cur, want *zone.Zone // want is nil if nothing changes
 	}{
 		"records":       {version(t, 1, 9, "", 1, 2), version(t, 5, 9, "", 2, 3), version(t, 6, 9, "", 1, 2)},
 		"SOA":           {version(t, 1, 9, "", 1), version(t, 5, 8, "", 1), version(t, 6, 9, "", 1)},

@@ -83,7 +83,7 @@ func (p *Publisher) dropped(d *draft) []wire.RR {
 	if err != nil {
 		seed = d.cur
 	}
-	origins, _ := p.origins(d.Apex, gone) // an export puts updates into the seed
+	origins, _ := p.origins(d.Apex, gone) // after an export, the seed also contains updated records
 	return slices.DeleteFunc(gone, func(rr wire.RR) bool {
 		_, inFile := find(seed, &rr)
 		return inFile && origins[zone.RecordKey(&rr)] != zonestore.FromUpdate

@@ -16,8 +16,9 @@ const (
 	fileRecords = "get A 192.0.2.1\nget A 198.51.100.1\n"
 )
 
-// Counts and shares belong to a site, in all versions of all zones that use it. Counts become
-// rates, and rates shares; what goes is forgotten, and what is new is counted for a while first.
+// A site's answer counts and traffic share span all versions of all zones that use it. Shares are
+// derived from the answer rate. Removed sites are forgotten, and new ones are measured for a while
+// first.
 func TestShares(t *testing.T) {
 	s := newServer(t)
 	full := strings.ReplaceAll(fileSites, "capacity=900", "capacity=100")
@@ -27,7 +28,7 @@ func TestShares(t *testing.T) {
 	version(full, "")
 	s.put(zoneOf(t, "b.example.", fileRecords+"get._steer TXT \"v=steer1; policy=nearest; with=a.example.\"\n"), zoneOf(t, "c.example.", ""))
 	c, now := steer.NewChooser(), time.Now()
-	// step has lon answered by both zones for ten seconds, each time to another network.
+	// step makes both zones answer with lon for ten seconds, to a different network each time.
 	step := func(what string, answers int, want string, spills bool) {
 		t.Helper()
 		for i := range answers {
@@ -64,8 +65,7 @@ func TestShares(t *testing.T) {
 	step("nothing is left", 0, "", false)
 }
 
-// What returns is ramped up, across what else changes, and its answers count down
-// to the end.
+// A ramp-up after recovery survives unrelated changes, and TTLs count down to its end.
 func TestRampIsKept(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newServer(t)

@@ -34,9 +34,9 @@ func (p *Publisher) Compile(z *zone.Zone, others map[string]*zone.Zone) (*steer.
 	return p.compile(z, others, nil, p.o.Treatment(z.Apex()).Copy)
 }
 
-// steerStrictly compiles the steering of a version that differs from its file, and fails on any
+// compileStrict compiles the steering of a version that differs from its file, and fails on any
 // error.
-func (p *Publisher) steerStrictly(d *draft, others map[string]*zone.Zone) error {
+func (p *Publisher) compileStrict(d *draft, others map[string]*zone.Zone) error {
 	var problems []steer.Problem
 	d.program, problems = p.Compile(d.zone, others)
 	return Failure(problems)
@@ -52,9 +52,9 @@ func (p *Publisher) steer(z *zone.Zone, others map[string]*zone.Zone, old *steer
 	return program, problems
 }
 
-// steerEdited compiles the steering of an edited version. It tolerates existing errors, such as a
+// compileEdited compiles the steering of an edited version. It tolerates existing errors, such as a
 // site that was removed from the zone in with=.
-func (p *Publisher) steerEdited(d *draft) error {
+func (p *Publisher) compileEdited(d *draft) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	var problems []steer.Problem
@@ -80,7 +80,7 @@ func (p *Publisher) recompile(z *zone.Zone, old *steer.Program, fresh map[string
 // compile compiles a zone's steering. If lenient is set, invalid policies fall back to old (if not
 // nil), the served program or the state from before a restart. The caller must hold p.mu.
 func (p *Publisher) compile(z *zone.Zone, others map[string]*zone.Zone, old *steer.Program, lenient bool) (*steer.Program, []steer.Problem) {
-	o := steer.Options{Rankings: p.rankings, Lenient: lenient, Charged: p.chargedBeside(z.Apex()), With: func(apex []byte) *zone.Zone {
+	o := steer.Options{Rankings: p.rankings, Lenient: lenient, Charged: p.chargedByOthers(z.Apex()), With: func(apex []byte) *zone.Zone {
 		if !p.o.Lends(apex, z.Apex()) {
 			return nil
 		}
@@ -129,17 +129,17 @@ func (p *Publisher) overtaken(program *steer.Program, fresh map[string]*zone.Zon
 			return true
 		}
 	}
-	return program.Rankings() != p.rankings || program.Charge() > max(0, steer.SharedBudget-p.chargedBeside(program.Zone().Apex()))
+	return program.Rankings() != p.rankings || program.Charge() > max(0, steer.SharedBudget-p.chargedByOthers(program.Zone().Apex()))
 }
 
-// borrowersOf returns the served zones whose with= refers to a zone selected by wanted. The caller
+// dependentsOf returns the served zones whose with= refers to a zone selected by wanted. The caller
 // must hold p.mu.
-func (p *Publisher) borrowersOf(wanted func(apex []byte) bool) (list []*world.Served) {
+func (p *Publisher) dependentsOf(wanted func(apex []byte) bool) (list []*world.Served) {
 	zones := p.conditions.World().Zones
-	for apex := range p.borrowers {
+	for apex := range p.dependents {
 		s := zones.Get([]byte(apex))
 		if s == nil || s.Zone == nil || s.Steering == nil || len(s.Steering.With()) == 0 {
-			delete(p.borrowers, apex)
+			delete(p.dependents, apex)
 		} else if slices.ContainsFunc(s.Steering.With(), wanted) {
 			list = append(list, s)
 		}
@@ -151,7 +151,7 @@ func (p *Publisher) borrowersOf(wanted func(apex []byte) bool) (list []*world.Se
 func (p *Publisher) Dependents(apex []byte) (names []string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for _, s := range p.borrowersOf(func(with []byte) bool { return bytes.Equal(with, apex) }) {
+	for _, s := range p.dependentsOf(func(with []byte) bool { return bytes.Equal(with, apex) }) {
 		names = append(names, wire.NameString(s.Apex()))
 	}
 	slices.Sort(names)

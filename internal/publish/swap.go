@@ -26,7 +26,7 @@ func (p *Publisher) swap(list []*draft) {
 			c.Remove = append(c.Remove, d.Apex)
 		}
 	}
-	for _, s := range p.borrowersOf(func(with []byte) bool { return fresh[string(with)] != nil }) {
+	for _, s := range p.dependentsOf(func(with []byte) bool { return fresh[string(with)] != nil }) {
 		if _, changed := fresh[string(s.Apex())]; !changed {
 			c.Put = append(c.Put, p.bound(s.Zone, p.recompile(s.Zone, s.Steering.Program, fresh)))
 		}
@@ -56,7 +56,7 @@ func (p *Publisher) bound(z *zone.Zone, program *steer.Program) *world.Served {
 		return world.Serve(z)
 	}
 	if len(program.With()) > 0 {
-		p.borrowers[string(z.Apex())] = struct{}{}
+		p.dependents[string(z.Apex())] = struct{}{}
 	}
 	s := world.Steered(program)
 	s.Steering.Copy = p.o.Treatment(z.Apex()).Copy

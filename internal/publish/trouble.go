@@ -11,9 +11,9 @@ const (
 	Outdated Trouble = "zone steering is no longer valid: keeping the previous policies"
 	Unkept   Trouble = "cannot store zone version: serving it anyway, with a gap in the history"
 	Unread   Trouble = "cannot read zone history from the store: starting a new history"
-	// Unrewound means that rewindSeed failed.
+	// Unrewound means that the merge baseline could not be reverted after a rollback.
 	Unrewound Trouble = "the zone was rolled back, but future file edits may merge incorrectly: run geodns zone export --write before editing the file"
-	// Uncompacted means that changes keep accumulating in the journal.
+	// Uncompacted means that compaction failed, so the journal keeps growing.
 	Uncompacted Trouble = "cannot compact the zone journal"
 )
 
