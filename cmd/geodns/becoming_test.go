@@ -155,7 +155,7 @@ func TestOldPrimaryReturns(t *testing.T) {
 	old.begin()
 	await(t, "the newer version is reported", func() bool {
 		return slices.ContainsFunc(old.status().Warnings, func(w string) bool {
-			return strings.Contains(w, "has a newer version of 1 zone than this server, such as serial 11 of a.example. (here 10)")
+			return strings.Contains(w, "has a newer version of 1 zone than this server, such as serial 11 of a.example. (local serial 10)")
 		})
 	})
 	if !strings.Contains(old.log.String(), "check whether it was promoted to primary") {
@@ -196,8 +196,8 @@ func TestFilesOfCopiesRemoved(t *testing.T) {
 func TestNobodyNotified(t *testing.T) {
 	s := startSiteWith(t, "store: \"\"\ncontrol: run/control.sock\nhttp: \"\"\ntransfer: {allow: [127.0.0.1]}\n",
 		[2]string{"zones/b.example.zone", "$TTL 60\n@ SOA ns1 hostmaster 1 3600 600 604800 60\n@ NS ns1\n@ NS ns2\nns1 A 127.0.0.8\nns2 A 127.0.0.9\n"})
-	s.has(`(?s).*! some name servers are not notified of changes, .*: 127\.0\.0\.9; add under transfer: notify: \["127\.0\.0\.9:53"\]\n.*`, "status")
-	if _, out, _ := s.geodns("check", "--config", s.config); !strings.Contains(out, "add notify: [ns] under transfer") {
+	s.has(`(?s).*! some name servers are not notified of changes, .*: 127\.0\.0\.9; set transfer\.notify to \["127\.0\.0\.9:53"\]\n.*`, "status")
+	if _, out, _ := s.geodns("check", "--config", s.config); !strings.Contains(out, "set transfer.notify to [ns]") {
 		t.Error(out)
 	}
 }

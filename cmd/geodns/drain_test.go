@@ -386,5 +386,5 @@ func TestDrainNotPassedOn(t *testing.T) {
 		t.Error(stderr)
 	}
 	primary.reconfigure("allow: [127.0.0.1]", "allow: [{peer: 127.0.0.1, strip: true}]")
-	primary.says("not replicated to secondaries with strip: true", "drain", "lon")
+	primary.says(`not replicated to secondaries that have "strip: true" set`, "drain", "lon")
 }

@@ -69,7 +69,7 @@ func TestFailback(t *testing.T) {
 	}
 	do(exitOK, "undrain", "lon")
 	serves("nyc", "")
-	if out, _ := do(exitOK, "status"); !strings.Contains(out, ", chosen by this server: lon was drained); moves when nyc fails or you run geodns failback\n") {
+	if out, _ := do(exitOK, "status"); !strings.Contains(out, ", chosen by this server: lon was drained); switches when nyc fails or you run geodns failback\n") {
 		t.Errorf("status:\n%s", out)
 	}
 	restart()

@@ -169,7 +169,7 @@ func TestOperate(t *testing.T) {
 	if st.LastReload == nil || st.LastReload.OK() {
 		t.Errorf("last reload is %+v", st.LastReload)
 	}
-	if code, body := s.get("/readyz"); code != 503 || !strings.Contains(body, "zone a.example. has been broken since ") || !strings.Contains(body, "serial 1 stays in service") {
+	if code, body := s.get("/readyz"); code != 503 || !strings.Contains(body, "zone a.example. has been broken since ") || !strings.Contains(body, "still serving serial 1") {
 		t.Errorf("readyz: %d %s", code, body)
 	}
 	if code, body := s.get("/healthz"); code != 200 {

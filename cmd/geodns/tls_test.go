@@ -127,12 +127,12 @@ func TestTLSRenewal(t *testing.T) {
 		reason    string // of readyz
 	}{
 		{oldCert, oldKey, 2, "cert.pem: the certificate expires at ", ""},
-		{oldCert, otherKey, 2, "key.pem: does not match the certificate in ", "keeping the previous one"},
-		{"nothing", goodKey, 2, "cert.pem: contains no PEM data; it must contain the server's certificate", "keeping the previous one"},
-		{goodKey, goodKey, 2, `cert.pem: contains only a block of type "PRIVATE KEY"`, "keeping the previous one"},
-		{good, "-----BEGIN ENCRYPTED PRIVATE KEY-----\nAAAA\n-----END ENCRYPTED PRIVATE KEY-----\n", 2, "key.pem: contains only an encrypted key", "cannot reload"},
+		{oldCert, otherKey, 2, "key.pem: private key does not match the certificate in ", "keeping the previous one"},
+		{"nothing", goodKey, 2, "cert.pem: file contains no PEM data; it must contain the server's certificate", "keeping the previous one"},
+		{goodKey, goodKey, 2, `cert.pem: file contains only a block of type "PRIVATE KEY"`, "keeping the previous one"},
+		{good, "-----BEGIN ENCRYPTED PRIVATE KEY-----\nAAAA\n-----END ENCRYPTED PRIVATE KEY-----\n", 2, "key.pem: file contains only an encrypted key", "cannot reload"},
 		{"-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n", goodKey, 2, "cert.pem: cannot parse the first certificate: ", "cannot reload"},
-		{strings.Repeat("x", 1<<20+1), goodKey, 2, "cert.pem: is larger than 1048576 bytes", "cannot reload"},
+		{strings.Repeat("x", 1<<20+1), goodKey, 2, "cert.pem: file is larger than 1048576 bytes", "cannot reload"},
 		{gone, goneKey, 4, "cert.pem: the certificate expired at ", "TLS: the certificate expired at "},
 		{good, goodKey, 5, "", ""},
 	} {
@@ -202,7 +202,7 @@ func TestTLSStart(t *testing.T) {
 	}
 	var errs harness.Output
 	code := run([]string{"serve", "--config", filepath.Join(dir, "geodns.yaml")}, &errs, &errs)
-	if want := filepath.Join(dir, "key.pem") + ": does not match the certificate in "; code != exitConfig || !strings.Contains(errs.String(), want) {
+	if want := filepath.Join(dir, "key.pem") + ": private key does not match the certificate in "; code != exitConfig || !strings.Contains(errs.String(), want) {
 		t.Errorf("code %d, want %d and %q:\n%s", code, exitConfig, want, &errs)
 	}
 }

@@ -163,7 +163,7 @@ func TestZoneHistory(t *testing.T) {
 	if z := s.zone("a.example"); z.Serial != 12 {
 		t.Errorf("a dry run made %d", z.Serial)
 	}
-	s.has(`.*a\.example\.: rolled back to serial 10 \(published as 13\): 2 records removed, 1 added\n\S+ differs, and .*`, "zone", "rollback", "a.example", "10")
+	s.has(`.*a\.example\.: rolled back to serial 10 \(published as 13\): 2 records removed, 1 added\n\S+ differs from this version .*`, "zone", "rollback", "a.example", "10")
 	s.has(`a\.example\.: nothing to do: serial 13 has the same records as serial 13\n`, "zone", "rollback", "a.example", "13")
 	sameContent(t, "rolled back", s.exportedZone("a.example"), old)
 	if text := s.must("zone", "export", "a.example", "--all"); !strings.Contains(text, "lon._state") {
@@ -236,7 +236,7 @@ func TestZoneCommandsRefused(t *testing.T) {
 	)
 	s.refused("strict.example. gets its serial from its file", "zone", "rollback", "strict.example", "1")
 	s.refused("serial 7 of a.example. is not stored", "zone", "rollback", "a.example", "7")
-	s.refused("includes other files with $INCLUDE", "zone", "export", "more.example", "--write")
+	s.refused("has $INCLUDE directives that would be lost", "zone", "export", "more.example", "--write")
 	s.refused("not a secondary zone", "zone", "retransfer", "a.example")
 	s.write("zones/a.example.zone", steeredText(11, "x A 1.2.3\n"))
 	s.refused("a.example.zone for zone a.example. has errors", "zone", "export", "a.example", "--write")

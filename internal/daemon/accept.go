@@ -14,8 +14,8 @@ import (
 
 // notUsed is the finding for a zone file whose zone has another source in the configuration.
 const (
-	notUsed       = "the zone has another source (secondary or catalog in the configuration), so this file is not used"
-	notUsedRemedy = "remove the file, or the zone's entry in the configuration"
+	notUsed       = "the zone is configured as a secondary or catalog zone, so this file is not used"
+	notUsedRemedy = "remove either the file or the zone's entry in the configuration"
 )
 
 // Rule names for findings about a zone file and dynamic updates.
@@ -36,11 +36,11 @@ func (d *instance) acceptZones(list []*zonedir.Result) {
 			refuse(r, "secondary", notUsed, notUsedRemedy)
 			continue
 		}
-		if d.refuseUndecided(r) {
+		if d.refuseDiverged(r) {
 			continue
 		}
 		if !d.serving.Load() && d.publisher.Apart(r.Apex) {
-			d.restoreOwn(r.Apex) // other zones may need it, and no queries are served yet
+			d.restoreLocal(r.Apex) // other zones may need it, and no queries are served yet
 		}
 		own = append(own, r)
 		changes = append(changes, publish.Change{Apex: r.Apex, Zone: r.Zone, File: r.Source})
@@ -95,13 +95,14 @@ func droppedFinding(r *zonedir.Result, c *publish.Checked) zonefile.Finding {
 	name := wire.NameString(r.Apex)
 	return zonefile.Finding{
 		Pos: zonefile.Pos{File: r.File, Line: 1, Column: 1}, Severity: zonefile.Warning, Rule: ruleDropped,
-		Message: fmt.Sprintf("this version of the file deletes %s of serial %d that came from dynamic updates or the former primary, such as %s",
+		Message: fmt.Sprintf("this version of the file deletes %s (present in serial %d) that came from dynamic updates or the former primary, such as %s",
 			plain.Count(len(c.Dropped), "record"), c.Before.Serial(), recordLines(c.Dropped, 1)[0]),
 		Remedy: fmt.Sprintf("to keep them, run geodns zone rollback %s %d and geodns zone export --write %[1]s, then commit the file", name, c.Before.Serial()),
 	}
 }
 
-// noteMerge remembers the first finding of ruleConflict and ruleDropped until the file is read again.
+// noteMerge records a file's first ruleConflict and ruleDropped findings, which status shows until
+// the file is read again.
 func (d *instance) noteMerge(r *zonedir.Result) {
 	for _, rule := range []string{ruleConflict, ruleDropped} {
 		if i := slices.IndexFunc(r.Findings, func(f zonefile.Finding) bool { return f.Rule == rule }); i >= 0 && r.Zone != nil {

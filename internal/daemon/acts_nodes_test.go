@@ -5,10 +5,10 @@ import (
 	"net"
 )
 
-// actsNodes are what the names of zones lead to: they take connections, or are down.
+// actsNodes are the nodes that the test zones point to. Each either accepts connections or is down.
 type actsNodes struct {
 	port   int
-	listen map[string]net.Listener // by address; nil: it is down
+	listen map[string]net.Listener // by address; nil if the node is down
 }
 
 func nodeAddresses() []string {
@@ -24,7 +24,7 @@ func startActsNodes() *actsNodes {
 		if len(n.listen) == len(nodeAddresses()) {
 			return n
 		}
-		n.close() // somebody else has the port of the first
+		n.close() // the first node's port is in use on another address
 	}
 }
 
@@ -52,7 +52,7 @@ func (n *actsNodes) close() {
 	}
 }
 
-// turn stops a node, or starts it.
+// turn toggles a node between up and down.
 func (n *actsNodes) turn(i int) {
 	address := nodeAddresses()[i%len(nodeAddresses())]
 	if l := n.listen[address]; l != nil {
@@ -63,8 +63,7 @@ func (n *actsNodes) turn(i int) {
 	n.start(address)
 }
 
-// steady waits until the server has seen how the nodes are, what catalogs list, and
-// lists what its own files make.
+// steady waits until node health, consumed catalogs and the produced catalog are all up to date.
 func (x *stage) steady() {
 	if x.problem != "" {
 		return

@@ -9,22 +9,22 @@ import (
 	"github.com/miekg/dns"
 )
 
-// actsPrimary is where zones can be taken from: it has one of any name, and a catalog
-// that lists some.
+// actsPrimary is a fake primary that serves a zone for any name, and a catalog that lists some of
+// them.
 type actsPrimary struct {
 	at      string
 	catalog string
-	begin   zoneFile // what its zones say first
+	begin   zoneFile // initial contents of its zones
 	mu      sync.Mutex
 	zones   map[string]*zoneFile
-	serial  int // of the catalog
+	serial  int // the catalog's serial
 	members map[string]bool
 	close   func()
 }
 
 func startActsPrimary(t *testing.T, at, catalog string, begin zoneFile) *actsPrimary {
 	p := &actsPrimary{at: at, catalog: catalog, begin: begin, zones: map[string]*zoneFile{}, serial: 1}
-	// One that stays, so that the others are never more than shrink-limit allows.
+	// One permanent member keeps removals of the others within shrink-limit.
 	p.members = map[string]bool{strings.Replace(catalog, ".cat.", ".test.", 1): true}
 	var servers []*dns.Server
 	p.close = func() {
@@ -47,7 +47,7 @@ func startActsPrimary(t *testing.T, at, catalog string, begin zoneFile) *actsPri
 	return p
 }
 
-// zone is what the primary says of one. p.mu is held.
+// zone returns the contents of a zone. The caller must hold p.mu.
 func (p *actsPrimary) zone(name string) *zoneFile {
 	if p.zones[name] == nil {
 		z := p.begin
@@ -65,7 +65,7 @@ func (p *actsPrimary) change(name string, n int) {
 	z.failover = n >= 4
 }
 
-// drain drains a site of a zone, or no longer, and returns which.
+// drain toggles a site's drain in a zone and returns the new state.
 func (p *actsPrimary) drain(name string) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -81,7 +81,7 @@ func (p *actsPrimary) content(name string) records {
 	return contentOf(parsed(p.text(name), name))
 }
 
-// text is a zone or the catalog. p.mu is held.
+// text returns a zone or the catalog as a zone file. The caller must hold p.mu.
 func (p *actsPrimary) text(name string) string {
 	if name != p.catalog {
 		return p.zone(name).text()
@@ -95,7 +95,7 @@ func (p *actsPrimary) text(name string) string {
 	return text
 }
 
-// relist puts a zone into the catalog, or takes it out.
+// relist toggles a zone's membership in the catalog.
 func (p *actsPrimary) relist(name string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -109,7 +109,7 @@ func (p *actsPrimary) lists(name string) bool {
 	return p.members[name]
 }
 
-// ServeDNS answers questions for the SOA and for the zone, and nothing else.
+// ServeDNS answers only SOA queries and zone transfers.
 func (p *actsPrimary) ServeDNS(w dns.ResponseWriter, q *dns.Msg) {
 	p.mu.Lock()
 	name := q.Question[0].Name

@@ -20,16 +20,16 @@ import (
 	"geodns/tests/harness"
 )
 
-// actor is a server on the files of a directory.
+// actor is a server under test that runs from a directory.
 type actor interface {
 	start() error
-	stop()      // as SIGTERM does
-	kill()      // as kill -9 does
-	settle()    // has what was commanded published and kept, as far as that can be hurried
-	geography() // has the places of clients read again, if that can be hurried
-	// full has its disk full from now on, or no longer; a restart ends it, too.
+	stop()      // like SIGTERM
+	kill()      // like kill -9
+	settle()    // publishes and stores pending commands now, if possible
+	geography() // reloads the geolocation data now, if possible
+	// full starts or stops simulating a full disk. A restart also stops it.
 	full(on bool) error
-	said() string // its log
+	said() string // returns the log
 }
 
 // inProcess runs a server in this process.
@@ -38,7 +38,7 @@ type inProcess struct {
 	d   *instance
 	log *harness.Output
 	end func() error
-	// replaced are the files that full has replaced, by their descriptors.
+	// replaced tracks the file descriptors that full has redirected.
 	replaced map[int]int
 }
 
@@ -79,8 +79,8 @@ func (p *inProcess) stop() {
 	}
 }
 
-// kill leaves the store as it is at this moment, whatever the server does at its end.
-// A crash in the middle of a write is for built: files can't be copied at one moment.
+// kill simulates a crash by discarding anything that the server stores during shutdown. Files can't
+// be copied atomically, so only the separate-process variant tests crashes in mid-write.
 func (p *inProcess) kill() {
 	p.settle()
 	store := filepath.Join(p.dir, "store")
@@ -105,14 +105,14 @@ func (p *inProcess) geography() { p.d.reloadGeography() }
 
 func (p *inProcess) said() string { return warnings(p.log) }
 
-// warnings are the lines of a log that say what went wrong.
+// warnings returns the log lines that report problems.
 func warnings(log *harness.Output) string {
 	return strings.Join(slices.DeleteFunc(strings.SplitAfter(log.String(), "\n"), func(line string) bool {
 		return strings.Contains(line, `"level":"INFO"`)
 	}), "")
 }
 
-// full has /dev/full stand in the place of the open files of the store.
+// full redirects the store's open files to /dev/full.
 func (p *inProcess) full(on bool) error {
 	if !on {
 		for fd, file := range p.replaced {
@@ -146,7 +146,7 @@ func (p *inProcess) full(on bool) error {
 	return err
 }
 
-// built runs a server that was built.
+// built runs the compiled server as a separate process.
 type built struct {
 	binary, dir string
 	cmd         *exec.Cmd
@@ -184,7 +184,7 @@ func (*built) settle()        {}
 func (*built) geography()     {}
 func (b *built) said() string { return warnings(b.log) }
 
-// full lets no file have any octets more.
+// full simulates a full disk with a file size limit.
 func (b *built) full(on bool) error {
 	limit := unix.Rlimit{Cur: unix.RLIM_INFINITY, Max: unix.RLIM_INFINITY}
 	if on {

@@ -19,22 +19,22 @@ import (
 	"geodns/tests/harness"
 )
 
-// stage is a server with its files and its store, and what is known about them.
+// stage holds a test server, its files and store, and their expected state.
 type stage struct {
 	t       *testing.T
 	ctx     context.Context
 	dir     string
-	host    string // its address, and at that with the port
+	host    string // IP address; at also includes the port
 	at      string
 	server  actor
 	begin   func(dir string) actor
 	primary *actsPrimary
 	nodes   *actsNodes
 	zones   map[string]*actedZone
-	problem string // the first
+	problem string // first problem found
 
-	// strip: others get zones without their steering. follow: zones are taken from
-	// providers as their catalogs say, each from its owner.
+	// strip is true if peers get zones without steering records. follow is true if the providers'
+	// catalogs are consumed.
 	strip, follow bool
 	providers     []*actsPrimary
 	owners        map[string]*actsPrimary
@@ -63,10 +63,10 @@ func newStage(t *testing.T, begin func(dir string) actor) *stage {
 	return x
 }
 
-// stages counts them: each has an address of its own.
+// stages counts the stages created, to give each a unique address.
 var stages atomic.Uint32
 
-// settleIn takes a directory, in memory if there is such a file system, and an address.
+// settleIn allocates an address and a directory, on an in-memory file system if available.
 func (x *stage) settleIn() {
 	var err error
 	if x.dir, err = os.MkdirTemp("/dev/shm", "geodns-acts-"); err != nil {
@@ -86,7 +86,7 @@ func (x *stage) settleIn() {
 	x.server = x.begin(x.dir)
 }
 
-// smallWorld makes a database of places, since it takes long to read the built-in one.
+// smallWorld creates a small geolocation database, because the built-in one is slow to load.
 func (x *stage) smallWorld() {
 	list := filepath.Join(x.dir, "world.csv")
 	x.write(list, "prefix,country\n127.0.0.0/8,GB\n")
@@ -184,13 +184,13 @@ func (x *stage) start() {
 	}
 	for _, z := range x.zones {
 		if z.file.broken && z.disk != z.text && !z.copied {
-			x.believe(z) // it broke while nobody looked: what it said may be kept nowhere
+			x.believe(z) // the file broke while the server was down, so its last contents may not be stored
 		}
 	}
 	x.hasRead()
 }
 
-// fresh is a stage whose server begins on copies of files and store.
+// fresh returns a new stage whose server starts from copies of the files and store.
 func (x *stage) fresh() *stage {
 	c := new(stage)
 	*c = *x
@@ -217,8 +217,8 @@ func (x *stage) fresh() *stage {
 	return c
 }
 
-// copyWhole copies a file, or a database between two of its transactions: each ends
-// with one of the first pages.
+// copyWhole makes a consistent copy of a file or database. It relies on every transaction ending
+// with a write to one of the first pages.
 func copyWhole(from, to string) error {
 	for {
 		data, err := os.ReadFile(from)
@@ -235,10 +235,10 @@ func copyWhole(from, to string) error {
 	}
 }
 
-// compare starts a server afresh on copies, and compares what both say.
+// compare checks that the server answers like a new one started from copies of its files and store.
 func (x *stage) compare() {
 	for wait := time.Duration(0); x.problem == ""; wait = 2*wait + 25*time.Millisecond {
-		time.Sleep(wait) // only if there is a difference, which may be about to go
+		time.Sleep(wait) // only waits after a mismatch, which may be transient
 		x.steady()
 		c := x.fresh()
 		c.steady()
@@ -273,7 +273,7 @@ func difference(whose, mine, other, others string) string {
 	return b.String()
 }
 
-// view is what a server says, but for what is left to chance, counters and ages.
+// view returns a server's observable state, excluding random choices, counters and ages.
 func (x *stage) view() map[string]string {
 	v := map[string]string{}
 	for _, z := range x.zones {
@@ -320,13 +320,13 @@ func (x *stage) view() map[string]string {
 	return v
 }
 
-// ask has a question of a client explained.
+// ask returns the explain report for a client's query.
 func (x *stage) ask(name, typ string) (r explain.Report, err error) {
 	q := control.Question{Name: name, Type: typ, Client: "127.9.0.1", Draw: "0x0000000000000001"}
 	return r, x.control().Explain(x.ctx, q, &r)
 }
 
-// chain is how a question is answered: a line for each link of the choice.
+// chain describes how a query is answered, with one line per selection stage.
 func (x *stage) chain(name, typ string) string {
 	r, err := x.ask(name, typ)
 	if err != nil {

@@ -12,21 +12,21 @@ import (
 	"geodns/tests/harness"
 )
 
-// act is something that happens to a server. It does nothing where it makes no
-// sense, so that sequences can be shortened.
+// act is an action applied to a server. It is a no-op where it does not apply, so that sequences
+// can be minimised.
 type act struct {
 	name string
 	do   func(x *stage, z *actedZone, n int)
 }
 
-// acts is the table of them all. A new one is a line here, as long as it changes
-// nothing that zones have to say; what it changes there is noted in z.
+// acts returns all actions. To add one, add a line here; if it changes a zone's expected contents,
+// it must record that in z.
 func acts() []act {
 	edit := func(change func(f *zoneFile, n int)) func(*stage, *actedZone, int) {
 		return func(x *stage, z *actedZone, n int) {
 			change(&z.file, n)
 			x.save(z)
-			if n%4 != 3 { // else the next act meets a file that was not read yet
+			if n%4 != 3 { // otherwise the next action runs before the file is read
 				x.reload()
 			}
 		}
@@ -102,7 +102,7 @@ func (x *stage) reload() {
 	x.hasRead()
 }
 
-// geography moves the clients.
+// geography changes the clients' locations.
 func (x *stage) geography(_ *actedZone, n int) {
 	x.placeClients(n)
 	x.server.geography()
@@ -119,7 +119,7 @@ func (x *stage) placeClients(n int) {
 	x.write(filepath.Join(x.dir, "networks.csv"), "prefix,country,subdivision,city,lat,lon,asn\n127.9.0.0/16,"+place+"\n")
 }
 
-// rollback goes back by n+1 versions.
+// rollback goes back n+1 versions.
 func (x *stage) rollback(z *actedZone, n int) {
 	h, err := x.control().History(x.ctx, z.name, 100)
 	if err != nil || len(h.Versions) == 0 {
@@ -135,7 +135,7 @@ func (x *stage) rollback(z *actedZone, n int) {
 	}
 }
 
-// export has the server write the file.
+// export makes the server write the zone file.
 func (x *stage) export(z *actedZone, _ int) {
 	if z.file.deleted || z.file.broken {
 		return
@@ -146,7 +146,7 @@ func (x *stage) export(z *actedZone, _ int) {
 	}
 }
 
-// update adds a host, or deletes one, such as those of the file.
+// update adds or deletes a host, which may be one from the file.
 func (x *stage) update(z *actedZone, n int) {
 	host := hostRecord(z.name, [...]string{"u0", "u1"}[n%2], n%2)
 	if n >= 4 {
@@ -155,7 +155,7 @@ func (x *stage) update(z *actedZone, n int) {
 	x.updated(z, host, n < 2, x.sendUpdate(z.name, host, n < 2))
 }
 
-// updated notes what an update did.
+// updated records the effect of an update.
 func (x *stage) updated(z *actedZone, host dns.RR, add, done bool) {
 	if z.served == nil || !z.updates || z.copied {
 		return
@@ -174,22 +174,22 @@ func (x *stage) updated(z *actedZone, host dns.RR, add, done bool) {
 	}
 }
 
-// switchUpdates has edits of the file merged into what is served from then on, or
-// makes the file all of the zone again: then what updates have done may go.
+// switchUpdates toggles dynamic updates. When they are on, file edits are merged into the zone.
+// When they are off, the file defines the whole zone, so earlier updates may be lost.
 func (x *stage) switchUpdates(z *actedZone, _ int) {
 	x.reload()
 	z.updates = !z.updates
 	x.configure()
 	x.reload()
 	if z.served == nil {
-		return // it is away
+		return // the zone is not served
 	}
 	if z.read = z.served; !z.updates {
 		x.believe(z)
 	}
 }
 
-// changePrimary makes a version at the primary.
+// changePrimary creates a new version on the primary.
 func (x *stage) changePrimary(z *actedZone, n int) {
 	x.primary.change(z.name, n)
 	if z.copied {
@@ -198,7 +198,7 @@ func (x *stage) changePrimary(z *actedZone, n int) {
 	}
 }
 
-// drainAtPrimary drains a site there, or no longer.
+// drainAtPrimary toggles a site's drain on the primary.
 func (x *stage) drainAtPrimary(z *actedZone, _ int) {
 	drained := x.primary.drain(z.name)
 	if z.copied {
@@ -207,7 +207,7 @@ func (x *stage) drainAtPrimary(z *actedZone, _ int) {
 	}
 }
 
-// drained reports whether the primary's drain of a zone is in force.
+// drained reports whether the primary's drain is active in a zone.
 func (x *stage) drained(zone string) bool {
 	st, err := x.control().Status(x.ctx, true)
 	return err == nil && slices.ContainsFunc(st.Nodes.Drains, func(d control.Drain) bool {
@@ -215,11 +215,11 @@ func (x *stage) drained(zone string) bool {
 	})
 }
 
-// switchSecondary takes a zone from the primary, or no longer.
+// switchSecondary toggles whether a zone is transferred from the primary.
 func (x *stage) switchSecondary(z *actedZone, _ int) {
 	x.reload()
 	z.copied = !z.copied
-	x.save(z) // a file that is to count has a newer serial than the copy, if it must
+	x.save(z) // gives the file a newer serial than the transferred version, if required
 	z.serial, z.versions, z.text, z.read, z.served, z.removed, z.left = 0, map[uint32]servedVersion{}, "", nil, nil, nil, ""
 	x.configure()
 	x.reload()
@@ -236,7 +236,7 @@ func (x *stage) awaitCopy(z *actedZone) {
 	z.served = want
 }
 
-// await waits for what has to come.
+// await waits until ok returns true.
 func (x *stage) await(what string, ok func() bool) {
 	for end := time.Now().Add(harness.Patience); !ok(); time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {

@@ -15,11 +15,11 @@ import (
 	"time"
 )
 
-// TestActs does random acts (acts_table_test.go) to a server: whatever sequence
-// of them led here, it answers as one that is started afresh on the same files and
-// store does, and both say what the files, updates and commands ask for.
+// TestActs applies random actions (acts_table_test.go) to a server. After any sequence, it must
+// answer like a server freshly started from the same files and store, and both must reflect the
+// files, updates and commands.
 //
-// A sequence that fails is shrunk and printed; to replay it:
+// A failing sequence is minimised and printed. To replay it:
 //
 //	GEODNS_TEST_ACTS='comment@plain.0; restart@plain.0' go test ./internal/daemon -run TestActs
 func TestActs(t *testing.T) {
@@ -31,8 +31,8 @@ func TestActs(t *testing.T) {
 	sequences(t, 300, startInProcess)
 }
 
-// TestActsBuilt does the same to a server that is a process of its own, and is killed
-// in earnest.
+// TestActsBuilt is like TestActs, but runs the server as a separate process that can really be
+// killed.
 func TestActsBuilt(t *testing.T) {
 	binary := os.Getenv("GEODNS_TEST_BINARY")
 	if binary == "" {
@@ -44,35 +44,35 @@ func TestActsBuilt(t *testing.T) {
 	sequences(t, 10, func(dir string) actor { return &built{binary: binary, dir: dir} })
 }
 
-// failedOnce are sequences that random ones were shortened to.
+// failedOnce returns the minimised sequences from past failures.
 func failedOnce() []string {
 	return []string{
-		"comment@plain.0",  // steering was gone
-		"export@plain.0",   // the same
+		"comment@plain.0",  // steering was lost
+		"export@plain.0",   // steering was lost
 		"break@plain.0",    // SERVFAIL after a restart
 		"case@seeded.0",    // the MX was deleted
-		"soa@seeded.5",     // was dropped
-		"zonemd@plain.0",   // a digest under the serial of before, and only after a restart
-		"failover@plain.0", // a new serial at each first restart
-		"return@copied.0",  // the file beside a copy took the copy down
+		"soa@seeded.5",     // the SOA edit was ignored
+		"zonemd@plain.0",   // the digest appeared only after a restart, under the old serial
+		"failover@plain.0", // the next restart raised the serial
+		"return@copied.0",  // a local file took the secondary zone down
 		"soa@plain.6; rollback@plain.1",
-		"ttl@seeded.5; rollback@seeded.1", // a restart undid it
+		"ttl@seeded.5; rollback@seeded.1", // a restart undid the rollback
 		"updates@plain.0; serial@plain.5",
 		"secondary@seeded.0",
 		"strict@plain.0; ttl@plain.7; many@plain.5",
 		"secondary@seeded.7; promote@seeded.6",
-		"update@seeded.1; delete@seeded.5; return@seeded.2", // what updates did returns with the file
+		"update@seeded.1; delete@seeded.5; return@seeded.2", // restoring the file also restores the updates
 		"many@plain.1; many@plain.1; many@plain.1",          // the file was refused after a restart
 		"promote@copied.0; mount@plain.0",                   // the zone was removed
-		"delete@seeded.3; delete@plain.6; promote@copied.3", // a restart removed zones that were kept
+		"delete@seeded.3; delete@plain.6; promote@copied.3", // a restart removed zones that were still being served
 		// The corrected file was refused.
 		"update@seeded.0; steering@seeded.2; rollback@seeded.0; restart@seeded.0; check@seeded.0",
 		"steering@plain.2; rollback@plain.0; updates@plain.0; check@plain.0",
 	}
 }
 
-// step is one act of a sequence: on a zone, with a number that it makes of what it
-// likes.
+// step is one action in a sequence. It has a zone and a numeric argument whose meaning depends on
+// the action.
 type step struct {
 	act  string
 	zone string
@@ -103,7 +103,7 @@ func parseSequence(t *testing.T, text string) (list []step) {
 	return list
 }
 
-// longest is how many acts a sequence has at most.
+// longest is the maximum length of a sequence.
 const longest = 8
 
 func randomSequence(r *rand.Rand) []step {
@@ -115,7 +115,7 @@ func randomSequence(r *rand.Rand) []step {
 	return list
 }
 
-// sequences does n random ones, or those that the environment asks for.
+// sequences runs n random sequences, or those specified in the environment.
 func sequences(t *testing.T, n int, start func(dir string) actor) {
 	if text := os.Getenv("GEODNS_TEST_ACTS"); text != "" {
 		if problem, log := play(t, start, parseSequence(t, text)); problem != "" {
@@ -158,7 +158,7 @@ func sequences(t *testing.T, n int, start func(dir string) actor) {
 	all.Wait()
 }
 
-// findings are the sequences that fail, told apart by their acts.
+// findings holds the failing sequences, deduplicated by their actions.
 type findings struct {
 	most int
 	mu   sync.Mutex
@@ -171,7 +171,7 @@ func (f *findings) enough() bool {
 	return len(f.seen) >= f.most
 }
 
-// another reports whether none of the same acts was found before.
+// another reports whether this is the first failure with these actions.
 func (f *findings) another(list []step) bool {
 	var names []string
 	for _, s := range list {
@@ -186,7 +186,7 @@ func (f *findings) another(list []step) bool {
 	return !was
 }
 
-// shrink leaves out what a failure does not need.
+// shrink removes the steps that are not needed to reproduce a failure.
 func shrink(t *testing.T, start func(string) actor, list []step, problem string) ([]step, string) {
 	for i := len(list) - 1; i >= 0; i-- {
 		less := append(append([]step(nil), list[:i]...), list[i+1:]...)
@@ -197,8 +197,8 @@ func shrink(t *testing.T, start func(string) actor, list []step, problem string)
 	return list, problem
 }
 
-// play does a sequence in a directory of its own, and says what is wrong then. log is what
-// the server has logged last.
+// play runs a sequence in a new directory. It returns any problem found and the end of the server's
+// log.
 func play(t *testing.T, start func(dir string) actor, list []step) (problem, log string) {
 	x := newStage(t, start)
 	defer x.close()

@@ -9,7 +9,7 @@ import (
 	"geodns/internal/control"
 )
 
-// editTwice saves a file a second time while the first one may be being read.
+// editTwice saves a file again while the server may still be reading the first edit.
 func (x *stage) editTwice(z *actedZone, n int) {
 	z.file.ttl = 60 + n
 	x.save(z)
@@ -27,7 +27,7 @@ func (x *stage) editTwice(z *actedZone, n int) {
 	x.reload()
 }
 
-// editMany has a file gain many hosts, or lose them, in steps that shrink-limit allows.
+// editMany adds or removes many hosts, in batches small enough for shrink-limit.
 func (x *stage) editMany(z *actedZone, n int) {
 	if x.reload(); z.file.broken || z.file.deleted {
 		return
@@ -37,7 +37,7 @@ func (x *stage) editMany(z *actedZone, n int) {
 	x.reload()
 }
 
-// promote makes a file of a copy, as it is, and the zone is ours from then on.
+// promote writes a secondary zone to a file and makes this server its primary.
 func (x *stage) promote(z *actedZone, _ int) {
 	if !z.copied {
 		return
@@ -50,12 +50,12 @@ func (x *stage) promote(z *actedZone, _ int) {
 	x.write(filepath.Join(x.dir, "zones", z.fileName()), text.String())
 	z.copied, z.file.deleted, z.file.broken = false, false, false
 	z.disk, z.text, z.read, z.removed, z.left = "exported", "exported", z.served, nil, ""
-	z.versions = map[uint32]servedVersion{} // of a copy it isn't known what others get
+	z.versions = map[uint32]servedVersion{} // we don't know what peers received while it was a secondary zone
 	x.configure()
 	x.reload()
 }
 
-// rename gives a zone's file another name, in one reload with the configuration.
+// rename renames a zone's file and updates the configuration in a single reload.
 func (x *stage) rename(z *actedZone, _ int) {
 	if x.reload(); z.disk == "" {
 		return
@@ -69,7 +69,7 @@ func (x *stage) rename(z *actedZone, _ int) {
 	x.reload()
 }
 
-// restore brings a zone back whose file was deleted.
+// restore recovers a zone whose file was deleted.
 func (x *stage) restore(z *actedZone, _ int) {
 	x.reload()
 	_, err := x.control().Restore(x.ctx, z.name, control.RestoreOrder{})
@@ -82,7 +82,7 @@ func (x *stage) restore(z *actedZone, _ int) {
 	}
 }
 
-// mountLate starts the server before its zones are there.
+// mountLate starts the server before its zones directory is mounted.
 func (x *stage) mountLate(_ *actedZone, n int) {
 	x.reload()
 	if n%2 == 0 {
@@ -96,13 +96,13 @@ func (x *stage) mountLate(_ *actedZone, n int) {
 	if n >= 4 {
 		x.reload()
 	}
-	x.steady() // our catalog goes on listing them
+	x.steady() // our catalog must still list the zones
 	_, _ = os.Remove(zones), os.Rename(away, zones)
 	x.reload()
 }
 
-// fillDisk has things happen while nothing can be stored. What is acknowledged is
-// not lost, and all goes on when there is room again.
+// fillDisk makes changes while the disk is full. Acknowledged changes must survive, and the server
+// must recover once space is freed.
 func (x *stage) fillDisk(z *actedZone, n int) {
 	x.reload()
 	x.server.settle()
@@ -124,7 +124,7 @@ func (x *stage) fillDisk(z *actedZone, n int) {
 	x.truths("what happened without room")
 	if n >= 4 {
 		x.server.kill()
-		z.serial, z.versions = 0, map[uint32]servedVersion{} // of what was kept nowhere
+		z.serial, z.versions = 0, map[uint32]servedVersion{} // forget versions that were never stored
 		x.start()
 	} else if err := x.server.full(false); err != nil {
 		x.t.Fatal(err)
@@ -132,10 +132,10 @@ func (x *stage) fillDisk(z *actedZone, n int) {
 	x.reload()
 }
 
-// memberNames are the zones that catalogs may list.
+// memberNames returns the zones that catalogs may list.
 func memberNames() []string { return []string{"m0.test.", "m1.test.", "one.test.", "two.test."} }
 
-// switchFollowing takes zones as catalogs say, or no longer.
+// switchFollowing toggles whether catalogs are consumed.
 func (x *stage) switchFollowing(*actedZone, int) {
 	x.reload()
 	x.follow = !x.follow
@@ -144,7 +144,8 @@ func (x *stage) switchFollowing(*actedZone, int) {
 	x.followed()
 }
 
-// changeCatalog has a provider list a zone, or no longer; the zone may move to the other.
+// changeCatalog adds a zone to a provider's catalog or removes it, which may move the zone to the
+// other provider.
 func (x *stage) changeCatalog(_ *actedZone, n int) {
 	p := x.providers[n%2]
 	p.relist(memberNames()[n/2%2])
@@ -154,8 +155,8 @@ func (x *stage) changeCatalog(_ *actedZone, n int) {
 	x.followed()
 }
 
-// followed waits until members are served as their owners have them: a zone stays with the
-// catalog that had it first.
+// followed waits until each member is served with its owner's data. The owner is the catalog that
+// listed the zone first.
 func (x *stage) followed() {
 	for _, name := range memberNames() {
 		x.await(name+" is what catalogs say", func() bool {
@@ -176,7 +177,7 @@ func (x *stage) followed() {
 	}
 }
 
-// leadsTo reports whether a record names a zone.
+// leadsTo reports whether any record points to zone.
 func (r records) leadsTo(zone string) bool {
 	for text := range r {
 		if strings.HasSuffix(text, "\tptr\t"+zone) {

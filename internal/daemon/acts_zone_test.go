@@ -17,13 +17,13 @@ import (
 	"geodns/tests/harness"
 )
 
-// zoneFile is what a zone's file says.
+// zoneFile models the contents of a zone file.
 type zoneFile struct {
 	serial, ttl, minimum, comments, hosts, policy int
-	more                                          int // hosts, by manyHosts
+	more                                          int // extra hosts, in batches of manyHosts
 	upper, failover, broken, deleted, unchecked   bool
-	drained                                       bool // by a command of the server that has the file
-	port                                          int  // of the nodes, for their check
+	drained                                       bool // drained on the server that has the file
+	port                                          int  // the port that nodes are probed on
 }
 
 func (f *zoneFile) text() string {
@@ -75,7 +75,7 @@ db A 127.2.0.9
 	return b.String()
 }
 
-// manyHosts are fewer than a zone may lose at once, and not if it loses them several times.
+// manyHosts is chosen so that shrink-limit allows removing one batch, but not several at once.
 const manyHosts = 7
 
 func hostName(i int) string { return fmt.Sprint("h", i) }
@@ -84,7 +84,7 @@ func hostRecord(zone, host string, i int) dns.RR {
 	return &dns.A{Hdr: dns.RR_Header{Name: host + "." + zone, Rrtype: dns.TypeA, Class: dns.ClassINET}, A: net.IPv4(127, 0, 0, byte(i+1))}
 }
 
-// records are those of a zone, without TTL and serial, digests and commands.
+// records is a zone's set of records, ignoring TTLs, the serial, digests and _state records.
 type records map[string]bool
 
 func contentOf(list []dns.RR) records {
@@ -116,31 +116,31 @@ func parsed(text, zone string) (list []dns.RR) {
 	return list
 }
 
-// actedZone is a zone as the acts have left it.
+// actedZone is the expected state of a zone after the actions so far.
 type actedZone struct {
-	name string // with its final dot
+	name string // includes the trailing dot
 	file zoneFile
-	// What the configuration says of it.
+	// The zone's configuration.
 	updates, strict, sealed, copied, renamed bool
 
-	// disk is the file, text what the server has read of it last, and read its records;
-	// served is what it has to serve, nil: that is nothing, or not known.
+	// disk is the file's current text, text is the version that the server last read, and read
+	// holds that version's records. served holds the expected records, or nil if there are none or
+	// they are unknown.
 	disk, text   string
 	read, served records
-	dynamic      []string                 // the records that an update was the last to add or delete
-	removed      records                  // what was served when its file was deleted
-	left         string                   // what that file said
-	serial       uint32                   // the newest that was served
-	versions     map[uint32]servedVersion // by their serials
+	dynamic      []string                 // records last added or deleted by an update
+	removed      records                  // records served when the file was deleted
+	left         string                   // text of the deleted file
+	serial       uint32                   // newest serial served
+	versions     map[uint32]servedVersion // by serial
 }
 
-// servedVersion is what was served with one serial.
+// servedVersion holds the contents served under one serial.
 type servedVersion struct {
 	records records
 	whole   string
 }
 
-// fileName is that of the zone's file.
 func (z *actedZone) fileName() string {
 	if z.renamed {
 		return "db." + z.name[:len(z.name)-1]
@@ -148,7 +148,7 @@ func (z *actedZone) fileName() string {
 	return z.name + "zone"
 }
 
-// save writes a zone's file as editors do.
+// save writes a zone's file the way an editor would.
 func (x *stage) save(z *actedZone) {
 	path := filepath.Join(x.dir, "zones", z.fileName())
 	if z.file.deleted {
@@ -163,7 +163,7 @@ func (x *stage) save(z *actedZone) {
 	x.write(path, z.disk)
 }
 
-// hasRead notes that the server has read all files.
+// hasRead updates the model after the server has read all files.
 func (x *stage) hasRead() {
 	for _, z := range x.zones {
 		if !z.copied {
@@ -185,7 +185,7 @@ func (z *actedZone) hasRead() {
 	case z.file.broken:
 		return
 	case z.text == "" && z.removed != nil && z.read != nil && (z.updates || z.disk == z.left):
-		z.served = z.removed // what was done to it returns with the file
+		z.served = z.removed // restoring the file also restores earlier changes
 		if z.disk != z.left {
 			z.merge()
 		}
@@ -199,7 +199,7 @@ func (z *actedZone) hasRead() {
 	z.text = z.disk
 }
 
-// merge does to what is served what the file changed.
+// merge applies the file's changes to the expected records.
 func (z *actedZone) merge() {
 	now := contentOf(parsed(z.disk, z.name))
 	z.dynamic = slices.DeleteFunc(z.dynamic, func(rr string) bool { return now[rr] != z.read[rr] && now[rr] != z.served[rr] })
@@ -213,7 +213,7 @@ func (z *actedZone) merge() {
 	z.read = now
 }
 
-// rewind counts the file edits that a rollback undid as not read yet.
+// rewind marks the file edits that a rollback undid as unread.
 func (z *actedZone) rewind(before records) {
 	if z.read = maps.Clone(z.read); z.read == nil {
 		return
@@ -227,7 +227,7 @@ func (z *actedZone) rewind(before records) {
 	}
 }
 
-// believe takes for right what is served, where it may be one thing or another.
+// believe accepts the served records as correct, for cases with more than one valid outcome.
 func (x *stage) believe(z *actedZone) {
 	z.served = nil
 	if list := x.transfer(z.name); len(list) > 0 {
@@ -235,8 +235,8 @@ func (x *stage) believe(z *actedZone) {
 	}
 }
 
-// truths checks what holds whatever happened: what is known of a zone is served, its
-// serial never goes down, and each stands for one content.
+// truths checks the invariants: each zone serves the expected records, its serial never decreases,
+// and no serial is reused for different contents.
 func (x *stage) truths(after string) {
 	for _, z := range x.zones {
 		if z.served == nil {
@@ -244,13 +244,13 @@ func (x *stage) truths(after string) {
 		}
 		var list []dns.RR
 		var now servedVersion
-		// Versions that strip: asks for come a moment after the reload.
+		// Versions caused by a change to "strip" appear shortly after the reload.
 		x.await("all get "+z.name+" at the same serial, which stands for one content", func() bool {
 			if list = x.transfer(z.name); len(list) == 0 {
 				return true
 			}
 			now = servedVersion{contentOf(list), wholeOf(list)}
-			if !z.copied { // whose serials are others'
+			if !z.copied { // a secondary zone's serials come from its primary
 				others := x.transferAs("others.", z.name)
 				if len(others) == 0 || list[0].String() != others[0].String() {
 					return false
@@ -287,7 +287,8 @@ func wholeOf(list []dns.RR) string {
 	return strings.Join(lines, "\n")
 }
 
-// transfer is a zone, with its hidden records, the SOA first; nil: it is not served.
+// transfer returns a zone's records, including hidden ones, with the SOA first. It returns nil if
+// the zone is not served.
 func (x *stage) transfer(zone string) []dns.RR { return x.transferAs("acts.", zone) }
 
 func (x *stage) transferAs(key, zone string) (list []dns.RR) {
@@ -306,10 +307,10 @@ func (x *stage) transferAs(key, zone string) (list []dns.RR) {
 		}
 		list = append(list, e.RR...)
 	}
-	return list[:len(list)-1] // the SOA comes twice
+	return list[:len(list)-1] // drop the closing SOA
 }
 
-// sendUpdate reports whether an update was acknowledged.
+// sendUpdate sends an update and reports whether it was acknowledged.
 func (x *stage) sendUpdate(zone string, rr dns.RR, add bool) bool {
 	m := new(dns.Msg)
 	m.SetUpdate(zone)

@@ -72,8 +72,8 @@ func shrunk(old, new *catalog.Catalog, limit int) error {
 	return fmt.Errorf("%d of the %d zones in the catalog would be removed or reset, more than shrink-limit allows (%d%%); if that is intended, run geodns reload --force", lost, had, limit)
 }
 
-// forceCatalogs accepts the catalogs that acceptCatalog held back, and returns a line for each one
-// that is fetched again.
+// forceCatalogs overrides the safety limits for catalogs that acceptCatalog rejected, and returns a
+// message for each one that is transferred again.
 func (d *instance) forceCatalogs() (fetched []string) {
 	d.produceCatalog(true)
 	s := &d.sync
@@ -91,8 +91,8 @@ func (d *instance) forceCatalogs() (fetched []string) {
 	return fetched
 }
 
-// heldReasons lists the catalogs whose newest version was refused.
-func (d *instance) heldReasons() (reasons []string) {
+// rejectedCatalogReasons lists the catalogs whose newest version was refused.
+func (d *instance) rejectedCatalogReasons() (reasons []string) {
 	s := &d.sync
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -202,7 +202,7 @@ func (d *instance) wanted(cfg *config.Config, owners map[string]catalog.Owner) [
 		taken[list[i].Zone] = true
 	}
 	made := map[string]bool{}
-	for _, name := range d.ownNames() {
+	for _, name := range d.localZoneNames() {
 		taken[name], made[name] = true, true
 	}
 	primaries := map[string][]config.Primary{}
@@ -223,8 +223,8 @@ func (d *instance) wanted(cfg *config.Config, owners map[string]catalog.Owner) [
 	return list
 }
 
-// ownNames returns the names of all zones with a file, even a broken one.
-func (d *instance) ownNames() (names []string) {
+// localZoneNames returns the names of all zones with a file, even a broken one.
+func (d *instance) localZoneNames() (names []string) {
 	if d.zones == nil {
 		return nil
 	}
@@ -318,7 +318,7 @@ func (d *instance) logClashes(now catalog.Ownership) {
 		if i == maxLogged {
 			break
 		}
-		d.log.Error("zone is listed in multiple catalogs and stays with this one: to move it, remove it from this catalog, or add a coo record that points to the new catalog (RFC 9432 4.4.1)", "event", "catalog-member-duplicated",
+		d.log.Error("zone is listed in multiple catalogs, keeping its current catalog: to move it, remove it from that catalog or add a change-of-ownership (coo) record that points to the new catalog (RFC 9432 4.4.1)", "event", "catalog-member-duplicated",
 			"zone", wire.NameString([]byte(name)), "catalog", wire.NameString([]byte(now.Owners[name].Catalog)))
 	}
 	d.clashes = now.Clashes
@@ -343,7 +343,7 @@ func (d *instance) produceCatalog(force bool) {
 		old, _ = d.store.LoadZone(apex) // on error, start a new catalog
 	}
 	var members []catalog.Member
-	for _, n := range d.ownNames() {
+	for _, n := range d.localZoneNames() {
 		if apex := apexOf(n); !s.rules.Load().lists(apex) {
 			members = append(members, catalog.Member{Name: []byte(apex)})
 		}
@@ -351,8 +351,8 @@ func (d *instance) produceCatalog(force bool) {
 	var serial uint32
 	if old == nil {
 		if len(members) == 0 {
-			// An empty catalog would remove all zones from its consumers, and we don't know whether
-			// it had members before.
+			// Don't publish an empty catalog: if an earlier version had members, its consumers
+			// would remove all of those zones.
 			return
 		}
 		serial = uint32(time.Now().Unix())
@@ -391,7 +391,7 @@ func (d *instance) endCatalog(name string) {
 	d.sync.mu.Lock()
 	delete(d.sync.held, string(apex))
 	d.sync.mu.Unlock()
-	if !d.sync.rules.Load().secondary(apex) && !slices.Contains(d.ownNames(), name) {
+	if !d.sync.rules.Load().secondary(apex) && !slices.Contains(d.localZoneNames(), name) {
 		d.publisher.Publish([]publish.Change{{Apex: apex}})
 	}
 }

@@ -130,7 +130,7 @@ func (f *configCheck) sharing(cfg *config.Config, zones []check.Summary) {
 	}
 	if t := &cfg.Transfer; len(zones) > 0 && len(t.Allow) > 0 && len(t.Notify) == 0 && !t.NotifyNS {
 		f.warn(1, 1,
-			"transfer.allow permits zone transfers, but no server is notified of changes: drains, failbacks and edits reach secondaries up to one refresh interval late; add notify: [ns] under transfer, or list the secondaries there")
+			"transfer.allow permits zone transfers, but no server is notified of changes: drains, failbacks and edits reach secondaries up to one refresh interval late; set transfer.notify to [ns] or to a list of secondaries")
 	}
 }
 

@@ -11,7 +11,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// Whatever geography says of its files is told, error by error.
+// Each error in the geolocation files is reported separately.
 func TestCheckGeoErrors(t *testing.T) {
 	one, two := geo.Error{File: "a", Line: 1, Message: "x"}, geo.Error{File: "b", Message: "y"}
 	tests := []struct {

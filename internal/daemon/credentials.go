@@ -9,11 +9,11 @@ import (
 	"geodns/internal/zonefile"
 )
 
-// unsentPasswords reports the entries under checks: that are disabled because they don't specify
-// where their password may be sent. cited maps each entry to the addresses probed with it.
+// unsentPasswords reports the "checks" entries that are disabled because they don't specify where
+// their password may be sent. cited maps each entry to the addresses probed with it.
 func unsentPasswords(cfg *config.Config, cited map[string][]netip.Addr) (found []zonefile.Finding) {
 	for _, c := range cfg.Unsent {
-		remedy := "add the database networks to the entry, such as networks: [10.0.0.0/8]"
+		remedy := `list the database networks in the entry, for example "networks: [10.0.0.0/8]"`
 		if addrs := cited[c.Name]; len(addrs) > 0 {
 			slices.SortFunc(addrs, netip.Addr.Compare)
 			list := make([]string, 0, len(addrs))
@@ -24,7 +24,7 @@ func unsentPasswords(cfg *config.Config, cited map[string][]netip.Addr) (found [
 				}
 				list = append(list, text)
 			}
-			remedy = "if these are your databases, add to the entry: networks: [" + strings.Join(list, ", ") + "]"
+			remedy = "if these are your databases, add this line to the entry: networks: [" + strings.Join(list, ", ") + "]"
 		}
 		found = append(found, fileFinding(c.File, c.Line, c.Column, zonefile.Error, "configuration", c.Message))
 		found[len(found)-1].Remedy = remedy
@@ -32,7 +32,7 @@ func unsentPasswords(cfg *config.Config, cited map[string][]netip.Addr) (found [
 	return found
 }
 
-// cited maps each entry under checks: to the addresses that served zones probe with it.
+// cited maps each entry in the "checks" section to the addresses that are probed with it.
 func (d *instance) cited() map[string][]netip.Addr {
 	all := map[string][]netip.Addr{}
 	for s := range d.holder.Load().Zones.Each {

@@ -8,11 +8,11 @@ import (
 	"geodns/internal/zone"
 )
 
-// What leads to a zone in the store was damaged while the server ran: the history of the zone
-// is to start anew, as the log says.
+// If a zone's entry in the store is corrupted while the server runs, a new history must be started,
+// as the log message promises.
 func TestHistoryAnewAfterDamage(t *testing.T) {
 	l := openLibrary(t)
-	l.full = true // it says that the history starts anew
+	l.full = true // expect the error about starting a new history
 	l.file(fileText("10", "ns"))
 	l.file(fileText("10", "ns mail"))
 	data, err := os.ReadFile(l.path)

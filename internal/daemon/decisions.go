@@ -66,7 +66,7 @@ func (d *instance) gatherDecisions(ctx context.Context) {
 	for p, s := range peers {
 		if s.Err != nil {
 			reason, _, _ := strings.Cut(s.Err.Error(), "; ") // the remedy only applies to zone transfers
-			d.log.Info("starting without a secondary's failover decisions: it will report any newer ones when it reconnects", "event", "decisions-unavailable",
+			d.log.Info("cannot fetch failover decisions from a secondary at startup: it will report any newer ones when it reconnects", "event", "decisions-unavailable",
 				"secondary", p.Addr, "reason", reason)
 		}
 	}
@@ -118,6 +118,6 @@ func (d *instance) ungrantedDecisions() []string {
 	if len(zones) == 0 {
 		return nil
 	}
-	return []string{fmt.Sprintf("%s has a failover with lead=self, but secondaries are not allowed to report their decisions, so it will fail back when this server recovers from an outage; list their key under transfer.decisions",
+	return []string{fmt.Sprintf("%s has a failover with lead=self, but secondaries are not allowed to report their decisions: a failover made while this server is down will be undone when it returns; add their key to transfer.decisions",
 		wire.NameString(zones[0].Apex()))}
 }

@@ -10,7 +10,8 @@ import (
 	"geodns/internal/transfer/notify"
 )
 
-// A third party got a request signed with a granted key, and replayed it to read the decisions.
+// Regression: a third party could receive a request signed with an authorised key and replay it to
+// read the failover decisions.
 func TestThirdPartiesGetNoSignedRequest(t *testing.T) {
 	z := &transfer.Zone{
 		Deciders: []string{"a.", "b."},
@@ -29,7 +30,7 @@ func TestThirdPartiesGetNoSignedRequest(t *testing.T) {
 	}
 }
 
-// A key without a grant on the primary moved a failover through a secondary that had granted it.
+// Regression: a key that was authorised only on a secondary could switch a failover on the primary.
 func TestGrantCoversPrimaryZonesOnly(t *testing.T) {
 	cfg := &config.Config{Transfer: config.Transfer{Decisions: []string{"a."}}}
 	r, err := rulesOf(cfg, []config.Secondary{{Zone: "copy.", Primaries: []config.Primary{{}}}})

@@ -23,8 +23,8 @@ const (
 	noteDiverged = "a secondary had this serial from elsewhere"
 )
 
-// recallDiverged loads the list of diverged zones from the store.
-func (d *instance) recallDiverged() {
+// loadDiverged loads the list of diverged zones from the store.
+func (d *instance) loadDiverged() {
 	states, _ := d.store.States() // any error was reported when drains were loaded
 	for _, s := range states {
 		if serial, err := strconv.ParseUint(s.Value, 10, 32); err == nil && s.Kind == kindDiverged {
@@ -41,7 +41,8 @@ func (d *instance) noteUnsent(z *zone.Zone) {
 	}
 }
 
-// sending is called before a zone is transferred.
+// sending marks a zone's version as sent and waits until it is stored. It is called before each
+// outgoing transfer.
 func (d *instance) sending(apex []byte) {
 	d.sync.unsent.Delete(string(apex))
 	d.publisher.Kept(apex)
@@ -96,12 +97,12 @@ func (d *instance) undecided(apex []byte) (theirs uint32, err error) {
 	if info, err := d.store.Zone(apex); err != nil || !info.Removed.IsZero() || !wire.NewerSerial(theirs, info.Newest.Serial) {
 		return 0, nil
 	}
-	return theirs, fmt.Errorf("updates and edits of %s are refused: this server lost its store, and serial %d on a secondary may be the only copy of the dynamic records; %s", name, theirs, divergedRemedy(name, theirs))
+	return theirs, fmt.Errorf("updates and edits to %s are refused: this server lost its store, and serial %d on a secondary may be the only copy of the dynamic records; %s", name, theirs, divergedRemedy(name, theirs))
 }
 
-// refuseUndecided refuses an edited file of a diverged zone, unless its serial is newer than the
+// refuseDiverged refuses an edited file of a diverged zone, unless its serial is newer than the
 // secondary's.
-func (d *instance) refuseUndecided(r *zonedir.Result) bool {
+func (d *instance) refuseDiverged(r *zonedir.Result) bool {
 	theirs, why := d.undecided(r.Apex)
 	if why == nil || wire.NewerSerial(r.Zone.Serial(), theirs) {
 		return false

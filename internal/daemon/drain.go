@@ -100,7 +100,7 @@ func (d *instance) withheldWarnings(out *conditions.Drained, dry bool) (list []s
 		}
 	}
 	if slices.ContainsFunc(d.sync.rules.Load().all.Allow, func(p transfer.Peer) bool { return p.Strip }) {
-		list = append(list, "not replicated to secondaries with strip: true: they always answer with all addresses in the zone")
+		list = append(list, `not replicated to secondaries that have "strip: true" set: they always answer with all addresses in the zone`)
 	}
 	return list
 }

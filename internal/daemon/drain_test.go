@@ -7,7 +7,7 @@ import (
 	"geodns/internal/control"
 )
 
-// Of a great many names few are kept while they are sorted, and the right ones.
+// Collecting many names uses bounded memory and keeps the ones that sort first.
 func TestNames(t *testing.T) {
 	n := names{limit: 10}
 	for i := range 1000 {

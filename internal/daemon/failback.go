@@ -13,7 +13,7 @@ import (
 	"geodns/internal/wire"
 )
 
-// Failback changes the active step of the selected failovers.
+// Failback switches the selected failovers to another target.
 func (d *instance) Failback(o control.FailbackOrder) (control.FailbackResult, error) {
 	r := control.FailbackResult{Failovers: []control.Failback{}, DryRun: o.DryRun}
 	for _, apex := range d.conditions.CopiesWith(o.Zone, o.Name) {
@@ -80,9 +80,9 @@ func sideOf(s *conditions.ActiveSide) control.Side {
 	return out
 }
 
-// addSides adds the failovers to a status: first those in alarm, then those not on their first
-// step, then the rest.
-func (d *instance) addSides(n *control.Nodes, limit int) {
+// addFailovers adds the failovers to a status: first those with an alarm, then those not on their
+// preferred target, then the rest.
+func (d *instance) addFailovers(n *control.Nodes, limit int) {
 	list := d.conditions.ActiveSides()
 	n.Sides, n.SidesAll, n.SidesUnstored = []control.Side{}, len(list), d.conditions.Unstored()
 	rank := func(s *conditions.ActiveSide) int {
@@ -104,8 +104,8 @@ func (d *instance) addSides(n *control.Nodes, limit int) {
 	}
 }
 
-// sideMetrics counts the failovers, and the writers of each role-based failover.
-func (d *instance) sideMetrics(n *metrics.Nodes) {
+// failoverMetrics counts the failovers, and the writers of each role-based failover.
+func (d *instance) failoverMetrics(n *metrics.Nodes) {
 	list := d.conditions.ActiveSides()
 	var first, other, held uint64
 	for i := range list {

@@ -22,8 +22,8 @@ import (
 	"geodns/internal/zonefile"
 )
 
-// A name server without IPv6 never hears of its nodes' IPv6 addresses: they count as live, and a
-// failover that stays where it is waited for them for ever.
+// Regression: a server without IPv6 can't probe its nodes' IPv6 addresses. They counted as live, so
+// a sticky failover waited for them forever.
 func TestFailoverWithoutIPv6(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var keeper *conditions.Keeper

@@ -52,7 +52,7 @@ func (f *Files) Explain(asked *explain.Asked, draw uint64) (*explain.Report, err
 	if err == nil {
 		r.Source = "files"
 		for i := range r.Choices {
-			r.Choices[i].Active = nil // only a running server knows the active step
+			r.Choices[i].Active = nil // only a running server knows the active failover target
 		}
 	}
 	return r, err

@@ -29,13 +29,13 @@ import (
 	"geodns/internal/zonedir"
 )
 
-// supplier is a primary with a catalog of its own. Only one goroutine at a time looks at
-// it: nothing is asked while the clock of the test stands.
+// supplier is a fake primary with a catalog. It needs no lock, because no requests arrive while the
+// test clock is stopped.
 type supplier struct {
 	name    string
 	at      netip.AddrPort
 	dead    bool
-	serial  uint32 // of all its zones
+	serial  uint32 // shared by all its zones
 	catalog *zone.Zone
 	members map[string]catalog.Member
 }
@@ -54,7 +54,7 @@ func (p *supplier) list(t *testing.T) {
 	}
 }
 
-// zone is what the supplier has of a zone; nil: it doesn't have it.
+// zone returns the supplier's version of a zone, or nil if it has none.
 func (p *supplier) zone(t *testing.T, apex []byte) *zone.Zone {
 	if string(apex) == apexOf(p.name+".") {
 		return p.catalog
@@ -74,7 +74,7 @@ func (p *supplier) zone(t *testing.T, apex []byte) *zone.Zone {
 	return z
 }
 
-// follower is a secondary without sockets, with a store.
+// follower is a secondary that has a store but no sockets.
 type follower struct {
 	*instance
 	t         *testing.T
@@ -140,11 +140,11 @@ func (f *follower) ask(p fetch.Primary, apex []byte) (*zone.Zone, error) {
 	return nil, &fetch.Error{Cause: fetch.Denied, From: p.Addr, Apex: apex, What: "the primary answers REFUSED"}
 }
 
-// TestFollowingInAnyOrder does what can happen to a server that takes zones from two
-// suppliers with catalogs, in any order. At the end it has to serve what one would that
-// was just started: each zone that is listed, with its supplier's data, and no other.
+// TestFollowingInAnyOrder applies random events to a server that consumes two catalogs. It must end
+// up like a freshly started server, serving exactly the listed zones, each with its supplier's
+// data.
 func TestFollowingInAnyOrder(t *testing.T) {
-	const runs = 12 // each writes its store to the disk
+	const runs = 12 // kept low because each run writes a store to disk
 	type act struct {
 		what  string
 		which int
@@ -234,11 +234,11 @@ func followInOrder(t *testing.T, acts []string, which []int) (wrong string) {
 			}
 			synctest.Wait()
 		}
-		time.Sleep(time.Second) // a transfer under way must not see the last serial at its old supplier
+		time.Sleep(time.Second) // a transfer in flight must not get the final serial from its old supplier
 		for _, p := range f.suppliers {
 			p.dead, p.serial = false, 1000
 		}
-		time.Sleep(3 * time.Hour) // all are asked again, for the catalogs first
+		time.Sleep(3 * time.Hour) // long enough to refresh the catalogs and then all zones
 		synctest.Wait()
 		for _, name := range []string{"a.", "b."} {
 			if text := f.judge(cfg, name); text != "" {
@@ -250,10 +250,10 @@ func followInOrder(t *testing.T, acts []string, which []int) (wrong string) {
 	return wrong
 }
 
-// judge says what is wrong with how a zone is served.
+// judge describes any problem with how a zone is served.
 func (f *follower) judge(cfg *config.Config, name string) string {
 	apex := []byte(apexOf(name))
-	var from []string // whose data may be served
+	var from []string // suppliers whose data is acceptable
 	direct := len(cfg.Secondary) > 0 && cfg.Secondary[0].Zone == name
 	for _, p := range f.suppliers {
 		_, has := p.members[string(apex)]
@@ -268,7 +268,7 @@ func (f *follower) judge(cfg *config.Config, name string) string {
 	s := f.holder.Load().Zones.Get(apex)
 	switch {
 	case s == nil && len(from) == 0, direct && len(from) == 0:
-		return "" // a zone by hand that its primary doesn't have is what it was, or SERVFAIL
+		return "" // a configured zone missing from its primary keeps its old data or returns SERVFAIL
 	case s == nil:
 		return "is not served, though it is listed"
 	case len(from) == 0:
@@ -283,8 +283,8 @@ func (f *follower) judge(cfg *config.Config, name string) string {
 	return ""
 }
 
-// A catalog handed a zone over to another one whose supplier was down, and whose serials are
-// lower. If a restart came before that supplier answered, the data of the old one stayed.
+// Regression: a zone moved to a catalog whose primary was down and had lower serials. If the server
+// restarted before that primary responded, it kept the old primary's data.
 func TestHandedOverBeforeRestart(t *testing.T) {
 	store := filepath.Join(t.TempDir(), "geodns.db")
 	synctest.Test(t, func(t *testing.T) {
@@ -329,15 +329,15 @@ func TestHandedOverBeforeRestart(t *testing.T) {
 	})
 }
 
-// A reload that promotes a secondary, while the catalogs are about to be looked at: the
-// configuration before was followed after the new one, and the zone's file was refused.
+// Regression: a reload that promoted a secondary raced with a catalog update. The old configuration
+// was applied after the new one, so the zone's file was rejected.
 func TestOlderConfigurationFollowsNewer(t *testing.T) {
 	f := &follower{t: t}
 	before, after := config.Default(), config.Default()
 	before.Store = filepath.Join(t.TempDir(), "geodns.db")
 	before.Secondary = []config.Secondary{{Zone: "a.", Primaries: []config.Primary{{Addr: netip.MustParseAddrPort("192.0.2.1:53")}}}}
 	f.start(before)
-	f.stop() // what looks at the catalogs is this test
+	f.stop() // the test applies the catalogs itself
 	var both sync.WaitGroup
 	f.sync.following.Lock()
 	for _, cfg := range []*config.Config{after, nil} {
@@ -346,7 +346,7 @@ func TestOlderConfigurationFollowsNewer(t *testing.T) {
 				t.Error(err)
 			}
 		})
-		time.Sleep(10 * time.Millisecond) // so that they follow in this order
+		time.Sleep(10 * time.Millisecond) // makes the calls run in this order
 	}
 	f.sync.following.Unlock()
 	both.Wait()

@@ -16,8 +16,8 @@ import (
 	"geodns/tests/harness"
 )
 
-// One host that asked often enough, with client subnets of London that it made up, had the
-// site there passed over by nearly all of its clients.
+// Regression: by sending enough queries with forged London client subnets, a single host could
+// divert nearly all clients away from the London site.
 func TestOneHostFillsNoSite(t *testing.T) {
 	p := &inProcess{dir: t.TempDir()}
 	zone := pairText(1, `lon._site TXT "v=site1; net=192.0.2.0/25; at=51.51,-0.13; continent=EU; capacity=100"
@@ -34,7 +34,7 @@ www._steer TXT "v=steer1; policy=nearest; default=lon"
 	var q wire.Query
 	r, v := wire.NewReply(), resolver.Resolver{Lane: 1}
 	now := time.Now()
-	// load asks 2,000 times in what counts as ten seconds, and returns what lon spills.
+	// load sends 2,000 queries in a simulated ten seconds, and returns the share diverted from lon.
 	load := func(source func(i int) uint64) float64 {
 		t.Helper()
 		d.conditions.JudgeLoads(now)

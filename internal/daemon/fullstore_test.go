@@ -13,7 +13,7 @@ import (
 	"geodns/internal/zonestore"
 )
 
-// manyNames is a zone's file with n names more.
+// manyNames returns a zone file with n extra names.
 func manyNames(ttl, n int) string {
 	var b strings.Builder
 	b.WriteString(strings.Replace(fileText("10", "ns www"), "$TTL 60", fmt.Sprintf("$TTL %d", ttl), 1))
@@ -23,7 +23,7 @@ func manyNames(ttl, n int) string {
 	return b.String()
 }
 
-// fill leaves the store no room for more than it has; free gives it back.
+// fill stops the store from growing, until free is called.
 func (l *library) fill() {
 	l.t.Helper()
 	info, err := os.Stat(l.path)
@@ -39,8 +39,8 @@ func (l *library) free() {
 	l.full = false
 }
 
-// One version that could not be kept, on a full disk or beyond the journal's limit,
-// made every later update fail: for ever, though there was room again.
+// Regression: after one write failed on a full disk or the journal limit, all later updates failed,
+// even once space was freed.
 func TestKeptAgainAfterFailure(t *testing.T) {
 	for name, limits := range map[string]func(size int64) zonestore.Limits{
 		"full disk":     func(size int64) zonestore.Limits { return zonestore.Limits{Total: size} },
@@ -60,7 +60,7 @@ func TestKeptAgainAfterFailure(t *testing.T) {
 			l.file(manyNames(60, 20_000))
 			l.full = false
 			if name == "full disk" {
-				l.store.SetLimits(zonestore.Limits{}) // there is room again
+				l.store.SetLimits(zonestore.Limits{}) // lift the limit
 			}
 			l.update("a2")
 			l.update("a3")
@@ -74,8 +74,8 @@ func TestKeptAgainAfterFailure(t *testing.T) {
 	}
 }
 
-// A zone that was removed and came back while the disk was full had an older serial than
-// before: its secondaries never took what it said from then on.
+// Regression: removing and re-adding a zone while the disk was full lowered its serial, so
+// secondaries ignored all further changes.
 func TestSerialAfterRemovalOnFullDisk(t *testing.T) {
 	l := openLibrary(t)
 	l.file(fileText("10", "ns"))
@@ -93,13 +93,13 @@ func TestSerialAfterRemovalOnFullDisk(t *testing.T) {
 	}
 }
 
-// While one compaction of a large zone ran, each further update started another one:
-// 18 at once, and the store grew from 35 to 532 MiB.
+// Regression: while a large zone was being compacted, every update started another compaction. With
+// 18 running at once, the store grew from 35 to 532 MiB.
 func TestOneCompactionAtATime(t *testing.T) {
 	l := openLibrary(t)
 	l.updates = true
 	l.file(manyNames(60, 50_000))
-	l.update("first") // from now on the store has all of the zone
+	l.update("first") // the store now has the whole zone
 	before, err := os.Stat(l.path)
 	if err != nil {
 		t.Fatal(err)
@@ -120,7 +120,7 @@ func TestOneCompactionAtATime(t *testing.T) {
 	}
 }
 
-// A serial that could not be stored was used again after a restart, for other contents.
+// Regression: a serial that could not be stored was reused for different contents after a restart.
 func TestSerialAfterRestartOnFullDisk(t *testing.T) {
 	for _, names := range []string{"ns", "ns www"} {
 		l := openLibrary(t)

@@ -33,11 +33,11 @@ type probes struct {
 	monitor *monitor.Monitor
 	guard   *guard.Guard                            // restricts the addresses that zones can make us contact
 	entries atomic.Pointer[map[string]*probe.Entry] // configured entries that checks can refer to
-	held    *probe.Holder                           // connections held open; may be nil
+	held    *probe.Holder                           // keeps connections open between probes; may be nil
 	loss    drill.Loss                              // intercepts probes during a drill
 }
 
-// open creates the monitor without starting it. changed is called when verdicts change.
+// open creates the monitor without starting it. changed is called when node health changes.
 func (p *probes) open(cfg *config.Config, log *slog.Logger, primary func(apex string) netip.AddrPort, changed func()) {
 	p.guard = guard.New(cfg.ProbeAllow)
 	p.entries.Store(checkEntries(cfg))
@@ -86,7 +86,7 @@ func (d *instance) conditionsChanged(commands bool) {
 		wake(d.commanded)
 		wake(d.sync.reportsDirty)
 	}
-	d.keepSoon()
+	d.scheduleSave()
 }
 
 // holding returns the function that keeps connections open between probes, or nil if the system
@@ -103,7 +103,7 @@ func (p *probes) holding(log *slog.Logger) func(context.Context, monitor.Key, *r
 			return nil, r
 		}
 		held, r := p.held.Hold(ctx, p.target(k, check), func(reason string) {
-			// A drill simulates a broken link, which would hide a closed connection.
+			// Ignore the close during a drill: over a broken link, we would never have seen it.
 			if !p.loss.Lost(k.Addr) {
 				died(reason)
 			}
@@ -216,7 +216,7 @@ func probeAllow(allowed []netip.Prefix, more []netip.Addr) string {
 // health results and the secondaries' decisions arrive, or ctx is cancelled.
 func (d *instance) watchNodes(ctx, alive context.Context) {
 	d.beside.Go(func() { d.monitor.Run(alive) })
-	d.keepVerdicts(alive)
+	d.persistHealth(alive)
 	d.runSync(alive)
 	begin := time.Now()
 	var gathering sync.WaitGroup
@@ -227,10 +227,10 @@ func (d *instance) watchNodes(ctx, alive context.Context) {
 		d.log.Warn("health of some nodes is still unknown: treating them as live", "event", "start-wait-expired",
 			"waited", time.Since(begin).Round(time.Millisecond).String(), "unknown", late)
 	}
-	d.warnOfSite()
+	d.warnUnusedSite()
 	for _, f := range unsentPasswords(d.startConfig, d.cited()) {
 		d.log.Error("checks disabled by a configuration error", "event", "checks-disabled", "error", f.String())
 	}
 	d.conditions.ApplyVerdicts()
-	d.beside.Go(func() { d.conditions.Run(alive) }) // answers are counted from now on
+	d.beside.Go(func() { d.conditions.Run(alive) }) // starts measuring query load
 }

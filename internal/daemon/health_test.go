@@ -16,8 +16,8 @@ func TestMayProbe(t *testing.T) {
 	}{
 		{"9.9.9.9", true, true},
 		{"2620:fe::fe", true, true},
-		{"9.9.9.9", false, false}, // not the zone's own
-		{"8.8.8.8", false, true},  // but allowed
+		{"9.9.9.9", false, false}, // not in the zone's records
+		{"8.8.8.8", false, true},  // not in the zone, but explicitly allowed
 		{"10.1.2.3", true, true},
 		{"10.2.2.3", true, false},
 		{"127.0.0.1", true, true},
@@ -39,9 +39,8 @@ func TestMayProbe(t *testing.T) {
 	}
 }
 
-// Each version of a zone has all its targets judged, and asked the kernel about each
-// address, so that an update of a zone with 5,000 nodes took twice as long. What is this
-// machine's own address is found out at each probe.
+// Regression: every zone version queried the kernel for each target address, which doubled the
+// update time for a zone with 5,000 nodes. Local addresses are now detected at probe time.
 func TestMayProbeAsksNoKernel(t *testing.T) {
 	g, a := guard.New(nil), netip.MustParseAddr("9.9.9.9")
 	if n := testing.AllocsPerRun(100, func() { mayProbe(g, a, true) }); n > 0 {

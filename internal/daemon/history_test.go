@@ -44,7 +44,7 @@ func TestHistory(t *testing.T) {
 	bad := errors.New("bad")
 	h.configured(bad)
 	h.note(control.Reload{At: at, Error: "bad"}, true)
-	// What the watcher reads does not mend the configuration.
+	// Reading zone files does not clear a configuration error.
 	h.read(nil)
 	h.note(control.Reload{At: at.Add(1), BrokenAll: 1}, false)
 	if m := h.metrics(); m.OK || h.lastError() != bad || !m.Last.Equal(at.Add(1)) {

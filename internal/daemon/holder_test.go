@@ -42,7 +42,7 @@ func self(t *testing.T) string {
 func TestWhoHolds(t *testing.T) {
 	tests := []struct {
 		network, held string
-		asked         string // address; the port is the held one
+		asked         string // IP address to look up, on the socket's port
 		found         bool
 	}{
 		{"udp4", "127.0.0.1:0", "127.0.0.1", true},
@@ -71,7 +71,7 @@ func TestWhoHolds(t *testing.T) {
 	}
 }
 
-// The other protocol, and a connection that merely has the port, hold nothing.
+// Sockets of the other protocol and mere connections don't count as holding a port.
 func TestWhoHoldsNobody(t *testing.T) {
 	udp := hold(t, "udp4", "127.0.0.1:0")
 	if got := whoHolds("tcp", udp); got != "" {
@@ -89,7 +89,7 @@ func TestWhoHoldsNobody(t *testing.T) {
 	}
 }
 
-// Another process is named rather than this one, which holds the neighbour.
+// The other process is reported, even though this one has the same port on another address.
 func TestWhoHoldsOther(t *testing.T) {
 	cmd := exec.Command(os.Args[0], "-test.run=^TestHelperHolds$")
 	cmd.Env = append(os.Environ(), "GEODNS_TEST_HOLD=1")
@@ -118,7 +118,7 @@ func TestWhoHoldsOther(t *testing.T) {
 	}
 }
 
-// A process of another user shows its files to nobody, so its user is named.
+// Another user's open files can't be inspected, so the user is reported instead.
 func TestWhoHoldsUnreadable(t *testing.T) {
 	dir := t.TempDir()
 	table := filepath.Join(dir, "self", "net")
@@ -143,8 +143,8 @@ func TestWhoHoldsUnreadable(t *testing.T) {
 	}
 }
 
-// TestHelperHolds is the other process of TestWhoHoldsOther: it holds a port
-// until its input ends.
+// TestHelperHolds is the child process for TestWhoHoldsOther. It holds a port until stdin is
+// closed.
 func TestHelperHolds(t *testing.T) {
 	if os.Getenv("GEODNS_TEST_HOLD") == "" {
 		return

@@ -13,8 +13,8 @@ import (
 	"geodns/internal/zonestore"
 )
 
-// withCatalog runs a test on a follower of a catalog that lists the zone a. relist lists
-// other zones or labels, and waits for the follower.
+// withCatalog runs a test on a consumer of a catalog that lists the zone "a". relist changes the
+// catalog's zones or labels and waits for the consumer to catch up.
 func withCatalog(t *testing.T, test func(f *follower, relist func(label string, names ...string))) {
 	cfg := config.Default()
 	cfg.Store = filepath.Join(t.TempDir(), "geodns.db")
@@ -39,16 +39,16 @@ func withCatalog(t *testing.T, test func(f *follower, relist func(label string, 
 	})
 }
 
-// New labels emptied all zones of a catalog, in spite of shrink-limit.
+// Regression: changing the member labels reset all zones in a catalog, bypassing shrink-limit.
 func TestCatalogResetsAll(t *testing.T) {
 	withCatalog(t, func(f *follower, relist func(string, ...string)) {
-		if relist("y", "a."); len(f.heldReasons()) != 1 {
+		if relist("y", "a."); len(f.rejectedCatalogReasons()) != 1 {
 			f.t.Error("the catalog was accepted")
 		}
 	})
 }
 
-// A catalog erased the updates of a removed local zone by listing its name.
+// Regression: a catalog could erase a removed local zone's updates by listing its name.
 func TestCatalogListsRemovedZone(t *testing.T) {
 	withCatalog(t, func(f *follower, relist func(string, ...string)) {
 		apex := []byte(apexOf("v."))

@@ -28,7 +28,7 @@ func (e *endpoint) serve(at netip.AddrPort) error {
 	}
 	s, err := metrics.Listen(at, e.what)
 	if old := e.now.Load(); errors.Is(err, syscall.EADDRINUSE) && old != nil && old.Addr().Port() == at.Port() {
-		// Our own listener on 127.0.0.1 blocks 0.0.0.0, and vice versa.
+		// Close the old listener first: 127.0.0.1 and 0.0.0.0 can't be bound to the same port.
 		e.replace(nil)
 		if s, err = metrics.Listen(at, e.what); err != nil {
 			if back, err := metrics.Listen(old.Addr(), e.what); err == nil {
@@ -37,7 +37,7 @@ func (e *endpoint) serve(at netip.AddrPort) error {
 		}
 	}
 	if err != nil {
-		attrs := []any{"error", err, "remedy", `set http: in the configuration to another address, or to "" to disable it`}
+		attrs := []any{"error", err, "remedy", `set "http" in the configuration to another address, or to "" to disable it`}
 		if errors.Is(err, syscall.EADDRINUSE) {
 			if who := whoHolds("tcp", at); who != "" {
 				attrs = append(attrs, "held-by", who)

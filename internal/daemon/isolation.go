@@ -10,7 +10,7 @@ import (
 	"geodns/internal/steer/record"
 )
 
-// anchors converts the configured anchors for the monitor.
+// anchors converts the configured connectivity checks (anchors) to the monitor's type.
 func anchors(cfg *config.Config) (list []monitor.Anchor) {
 	how := map[config.AnchorKind]record.CheckType{
 		config.AnchorDNS: record.CheckDNS, config.AnchorTCP: record.CheckTCP, config.AnchorICMP: record.CheckICMP,
@@ -23,15 +23,15 @@ func anchors(cfg *config.Config) (list []monitor.Anchor) {
 	return list
 }
 
-// warnOfSite warns if no zone uses this server's site.
-func (d *instance) warnOfSite() {
+// warnUnusedSite warns if no zone uses this server's site.
+func (d *instance) warnUnusedSite() {
 	if cfg := d.config.Load(); cfg.Site != "" && len(cfg.Anchors) > 0 && !d.monitor.SiteDeclared() {
 		d.log.Warn("no steered name uses the site configured for this server: treating all nodes as remote", "event", "site-unused",
-			"site", cfg.Site, "remedy", "correct site:, or declare it as "+cfg.Site+"._site in a zone")
+			"site", cfg.Site, "remedy", "correct the site setting, or add a "+cfg.Site+"._site record to a zone")
 	}
 }
 
-// isolation returns the isolation status, or nil if there are no anchors.
+// isolation returns the state of the connectivity checks, or nil if none are configured.
 func (d *instance) isolation() *control.Isolation {
 	i := d.monitor.Isolation()
 	if len(i.Anchors) == 0 {

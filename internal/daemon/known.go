@@ -16,26 +16,27 @@ import (
 	"geodns/internal/zonestore"
 )
 
-// known persists conditions in the store. Each drain is stored as a command, and rule state is
-// stored as JSON with the verdicts it was derived from. Active failover steps are also stored as
-// commands, as in earlier releases, so that an upgrade or downgrade never sends clients to the
-// wrong database.
+// known persists drains, failover decisions and steering state. Each drain is stored as a command
+// entry (zonestore.State), and rule state is stored as JSON with the node health it was derived
+// from. Active failover targets are also stored as command entries, as in earlier releases, so that
+// an upgrade or downgrade never sends clients to the wrong database.
 type known struct {
 	*instance
-	commands []zonestore.State // as last stored
-	leftOut  bool              // the last save omitted some verdicts
+	commands []zonestore.State // the entries written by the last save
+	leftOut  bool              // true if the last save omitted the health of some nodes
 }
 
 const (
 	kindDrain   = "drain"
 	kindActive  = "active"
 	subjectRule = "rule " // followed by the record types
-	// maxSides limits the active steps stored as commands, to leave room for drains.
-	maxSides = 5000
+	// maxStoredFailovers limits how many active failover targets are stored as commands, to leave room for
+	// drains.
+	maxStoredFailovers = 5000
 )
 
-// Load returns the stored state. If drains and active steps can't be read, it returns partial state
-// and the error.
+// Load returns the stored state. If drains and active failover targets can't be read, it returns
+// partial state and the error.
 func (s *known) Load() (all conditions.Known, err error) {
 	data, err := s.store.Memory()
 	if err == nil && len(data) > 0 {
@@ -43,7 +44,7 @@ func (s *known) Load() (all conditions.Known, err error) {
 	}
 	if err != nil {
 		s.storeErrors.Add(1)
-		s.log.Warn("cannot read stored steering state: resetting ramps, capacity tracking and empty=hold answers", "event", "state-read-failed", "error", err)
+		s.log.Warn("cannot read stored steering state: resetting traffic ramp-ups, capacity tracking and last live answers (empty=hold)", "event", "state-read-failed", "error", err)
 		all = conditions.Known{}
 	}
 	if all.Zones == nil {
@@ -62,9 +63,9 @@ func (s *known) Load() (all conditions.Known, err error) {
 		case isDrain(st):
 			all.Drains = append(all.Drains, health.Drain{Zone: st.Zone, Name: st.Name, From: st.From, Until: st.Until, Reason: st.Reason})
 		case st.Kind == kindActive && rule:
-			s.log.Info("active step restored", "event", "failover-restored", "name", st.Name, "type", types, "step", st.Value, "since", st.From.UTC(), "by", st.By, "reason", st.Reason)
+			s.log.Info("active failover target restored", "event", "failover-restored", "name", st.Name, "type", types, "step", st.Value, "since", st.From.UTC(), "by", st.By, "reason", st.Reason)
 			owner := strings.TrimSuffix(apexOf(st.Name), apexOf(st.Zone))
-			recallSide(all.Zones, st.Zone, append([]byte{byte(steer.ParseTypes(types))}, owner...),
+			restoreFailover(all.Zones, st.Zone, append([]byte{byte(steer.ParseTypes(types))}, owner...),
 				steer.Side{Step: st.Value, Since: st.From, Back: st.Until, By: st.By, Reason: st.Reason})
 		}
 	}
@@ -76,12 +77,12 @@ func isDrain(st *zonestore.State) bool {
 	return kind == kindDrain
 }
 
-func inOrder(a, b zonestore.State) int { return a.Compare(b.Key) }
+func compareStates(a, b zonestore.State) int { return a.Compare(b.Key) }
 
 func isKnown(st *zonestore.State) bool { return isDrain(st) || st.Kind == kindActive }
 
-// recallSide adds a rule's active step to its restored state.
-func recallSide(zones map[string][]steer.Memory, zone string, rule []byte, side steer.Side) {
+// restoreFailover adds a rule's active failover target to its restored state.
+func restoreFailover(zones map[string][]steer.Memory, zone string, rule []byte, side steer.Side) {
 	list := zones[zone]
 	i := len(list) - 1 // search backwards: a dormant decision is listed after the rule that replaced it
 	for i >= 0 && !bytes.Equal(list[i].Rule, rule) {
@@ -93,7 +94,7 @@ func recallSide(zones map[string][]steer.Memory, zone string, rule []byte, side 
 	list[i].Side, zones[zone] = ranked(side, list[i].Side), list
 }
 
-// ranked combines an active step stored as a command with the decision counters from the rule's
+// ranked combines a failover target stored as a command with the decision counters from the rule's
 // state. If the two disagree, the command is newer: it is written first, and older releases write
 // nothing else.
 func ranked(side, memory steer.Side) steer.Side {
@@ -113,11 +114,11 @@ func ranked(side, memory steer.Side) steer.Side {
 	return side
 }
 
-// Save stores the conditions and verdicts.
+// Save stores drains, failover decisions, steering state and node health.
 func (s *known) Save(all conditions.Known) error {
 	if err := s.saveCommands(&all); err != nil {
 		s.storeErrors.Add(1)
-		return err // rule state must never be newer than the commands: see ranked
+		return err // stop here: stored rule state must never be newer than the commands
 	}
 	if s.store.ReadOnly() == nil {
 		s.saveVerdicts(&all)
@@ -125,13 +126,13 @@ func (s *known) Save(all conditions.Known) error {
 	return nil
 }
 
-// saveCommands replaces the stored drains and active steps.
+// saveCommands replaces the stored drains and active failover targets.
 func (s *known) saveCommands(all *conditions.Known) error {
-	list := sidesOf(all.Zones)
+	list := failoverStates(all.Zones)
 	for i, d := range all.Drains {
 		list = append(list, zonestore.State{Key: drainKey(all.Drains, i), From: d.From, Until: d.Until, Reason: d.Reason})
 	}
-	slices.SortFunc(list, inOrder)
+	slices.SortFunc(list, compareStates)
 	if s.commands != nil && reflect.DeepEqual(s.commands, list) {
 		return nil
 	}
@@ -166,19 +167,19 @@ func drainKey(list []health.Drain, i int) zonestore.Key {
 	return k
 }
 
-// sidesOf returns the active steps of all zones as commands, deterministically. It picks up to
-// maxSides round-robin, so that a large zone can't crowd out the others.
-func sidesOf(zones map[string][]steer.Memory) (list []zonestore.State) {
+// failoverStates returns the active failover targets of all zones as commands, in a deterministic order.
+// It picks up to maxStoredFailovers round-robin, so that a large zone can't crowd out the others.
+func failoverStates(zones map[string][]steer.Memory) (list []zonestore.State) {
 	var waiting [][]zonestore.State // one list per zone
 	for zone, memories := range zones {
-		if sides := sidesOfZone(zone, memories); len(sides) > 0 {
+		if sides := zoneFailoverStates(zone, memories); len(sides) > 0 {
 			waiting = append(waiting, sides)
 		}
 	}
-	slices.SortFunc(waiting, func(a, b []zonestore.State) int { return inOrder(a[0], b[0]) })
+	slices.SortFunc(waiting, func(a, b []zonestore.State) int { return compareStates(a[0], b[0]) })
 	for len(waiting) > 0 {
 		for i, sides := range waiting {
-			if len(list) == maxSides {
+			if len(list) == maxStoredFailovers {
 				return list
 			}
 			list, waiting[i] = append(list, sides[0]), sides[1:]
@@ -188,7 +189,7 @@ func sidesOf(zones map[string][]steer.Memory) (list []zonestore.State) {
 	return list
 }
 
-func sidesOfZone(zone string, memories []steer.Memory) (list []zonestore.State) {
+func zoneFailoverStates(zone string, memories []steer.Memory) (list []zonestore.State) {
 	for _, m := range memories {
 		if side := &m.Side; side.Step != "" {
 			owner := wire.NameString(append(slices.Clone(m.Rule[1:]), apexOf(zone)...))
@@ -198,7 +199,7 @@ func sidesOfZone(zone string, memories []steer.Memory) (list []zonestore.State) 
 			})
 		}
 	}
-	slices.SortFunc(list, inOrder)
+	slices.SortFunc(list, compareStates)
 	return list
 }
 
@@ -230,8 +231,8 @@ func (s *known) saveVerdicts(all *conditions.Known) {
 	}
 }
 
-// warnLeftOut warns when verdicts first fail to fit in the store, and names the zone with the
-// longest check.
+// warnLeftOut warns when node health first exceeds the storage limit, and names the zone with the
+// longest check definition.
 func (s *known) warnLeftOut(left []zonestore.Verdict, kept []monitor.Kept) {
 	if len(left) > 0 && !s.leftOut {
 		check := left[len(left)-1].Check

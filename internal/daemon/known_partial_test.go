@@ -13,7 +13,8 @@ import (
 	"geodns/internal/zonestore"
 )
 
-// If only one of Save's two writes succeeds, the old step must not return with a higher rank.
+// If only one of Save's two writes succeeds, the old failover target must not come back with a
+// higher rank.
 func TestPartialSaveInventsNoDecision(t *testing.T) {
 	log := slog.New(slog.DiscardHandler)
 	store, err := zonestore.Open(filepath.Join(t.TempDir(), "geodns.db"), log)

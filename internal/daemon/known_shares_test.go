@@ -18,7 +18,8 @@ import (
 	"geodns/internal/zonestore"
 )
 
-// A zone with very many failovers, whose name sorts first, took all room for sides.
+// Regression: a zone that had many failovers and sorted first used up the whole quota of stored
+// failover targets.
 func TestSidesTakeTurns(t *testing.T) {
 	zones := map[string][]steer.Memory{}
 	add := func(zone string, n int) {
@@ -26,20 +27,20 @@ func TestSidesTakeTurns(t *testing.T) {
 			zones[zone] = append(zones[zone], steer.Memory{Rule: fmt.Appendf(nil, "\x01\x06n%05d", i), Side: steer.Side{Step: "nyc"}})
 		}
 	}
-	add("a.example.", maxSides+200)
+	add("a.example.", maxStoredFailovers+200)
 	add("b.example.", 3)
 	add("c.example.", 40)
 	got := map[string]int{}
-	for _, st := range sidesOf(zones) {
+	for _, st := range failoverStates(zones) {
 		got[st.Zone]++
 	}
-	if want := map[string]int{"a.example.": maxSides - 43, "b.example.": 3, "c.example.": 40}; fmt.Sprint(got) != fmt.Sprint(want) {
+	if want := map[string]int{"a.example.": maxStoredFailovers - 43, "b.example.": 3, "c.example.": 40}; fmt.Sprint(got) != fmt.Sprint(want) {
 		t.Errorf("sides by zone: %v, want %v", got, want)
 	}
 }
 
-// Once the checks of one zone were longer than all that can be stored, no verdict was stored, nor
-// what answers remember.
+// Regression: if one zone's checks exceeded the storage limit, no node health or steering state was
+// stored at all.
 func TestHugeChecks(t *testing.T) {
 	store, err := zonestore.Open(filepath.Join(t.TempDir(), "geodns.db"), slog.New(slog.DiscardHandler))
 	if err != nil {

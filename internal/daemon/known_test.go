@@ -14,8 +14,8 @@ import (
 	"geodns/internal/zonestore"
 )
 
-// What the release before stored is known, and what is stored now is known to it: drains and
-// sides as commands. Of more sides than there is room for as commands none is lost here.
+// Drains and failover targets are stored compatibly with the previous release, in both directions.
+// This release loses no targets even if there are too many to store as commands.
 func TestKnownOfOtherReleases(t *testing.T) {
 	store, err := zonestore.Open(filepath.Join(t.TempDir(), "geodns.db"), slog.New(slog.DiscardHandler))
 	if err != nil {
@@ -64,15 +64,15 @@ func TestKnownOfOtherReleases(t *testing.T) {
 	if again, err := s.Load(); err != nil || again.Zones["a.example."][0].Side != list[0].Side {
 		t.Errorf("stored was %+v, and is %+v, %v", list[0].Side, again.Zones["a.example."], err)
 	}
-	for i := range maxSides + 3 {
+	for i := range maxStoredFailovers + 3 {
 		all.Zones["b.example."] = append(all.Zones["b.example."], steer.Memory{Rule: fmt.Appendf(nil, "\x01\x06n%05d", i), Side: steer.Side{Step: "nyc"}})
 	}
 	if err := s.Save(all); err != nil {
 		t.Fatal(err)
 	}
 	again, err := s.Load()
-	if err != nil || len(again.Drains) != 1 || len(again.Zones["b.example."]) != maxSides+3 || again.Zones["b.example."][maxSides+2].Side.Step != "nyc" {
-		t.Errorf("%d sides of %d, %v", len(again.Zones["b.example."]), maxSides+3, err)
+	if err != nil || len(again.Drains) != 1 || len(again.Zones["b.example."]) != maxStoredFailovers+3 || again.Zones["b.example."][maxStoredFailovers+2].Side.Step != "nyc" {
+		t.Errorf("%d sides of %d, %v", len(again.Zones["b.example."]), maxStoredFailovers+3, err)
 	}
 	if err := s.Save(conditions.Known{}); err != nil {
 		t.Fatal(err)

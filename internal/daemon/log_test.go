@@ -17,7 +17,7 @@ func TestLogger(t *testing.T) {
 	}{
 		{config.FormatText, `level=WARN msg="look here" n=1`},
 		{config.FormatJSON, `"level":"WARN","msg":"look here","n":1`},
-		{config.FormatAuto, `"level":"WARN","msg":"look here","n":1`}, // no terminal
+		{config.FormatAuto, `"level":"WARN","msg":"look here","n":1`}, // not a terminal
 	}
 	for _, tt := range tests {
 		var out bytes.Buffer

@@ -52,7 +52,7 @@ func (d *instance) nodes(all bool) control.Nodes {
 		n.Unprobed = &control.Unprobed{Addresses: list, ProbeAllow: probeAllow(d.config.Load().ProbeAllow, list)}
 	}
 	n.Isolation = d.isolation()
-	d.addSides(&n, limit)
+	d.addFailovers(&n, limit)
 	addPlaces(&n, places, list, now, limit)
 	d.addNames(&n, limit)
 	d.addLoads(&n, limit)
@@ -193,7 +193,7 @@ func (d *instance) nodeMetrics(limit int) metrics.Nodes {
 			Durations: metrics.Histogram{Label: t.Type, Bounds: monitor.DurationBounds(), Counts: t.Durations, Sum: t.Sum},
 		})
 	}
-	d.sideMetrics(&n)
+	d.failoverMetrics(&n)
 	n.Drains, n.Names, n.StoreErrors = d.drainCounts(), d.nameCounts(), d.storeErrors.Load()
 	n.Drill = d.drillActive()
 	n.Loads, n.Ramps = d.loadMetrics(limit)

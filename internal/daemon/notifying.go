@@ -124,26 +124,26 @@ func (d *instance) logUnnotified() {
 	if len(r.notify) == 0 && !r.notifyNS {
 		level = slog.LevelWarn // no server is notified at all
 	}
-	d.log.Log(context.Background(), level, "some name servers are not notified of changes", "event", "name-servers-not-notified", "servers", servers, "remedy", "add under transfer: "+d.notifyLine(servers))
+	d.log.Log(context.Background(), level, "some name servers are not notified of changes", "event", "name-servers-not-notified", "servers", servers, "remedy", d.notifyRemedy(servers))
 }
 
-// notifyLine suggests the configuration needed to notify servers.
-func (d *instance) notifyLine(servers []netip.Addr) string {
+// notifyRemedy returns advice on how to configure NOTIFY for the given servers.
+func (d *instance) notifyRemedy(servers []netip.Addr) string {
 	r := d.sync.rules.Load()
 	if !r.notifyNS && !slices.ContainsFunc(servers, func(a netip.Addr) bool { return d.guard.Judge(a) != nil }) {
 		if len(r.notify) == 0 {
-			return "notify: [ns]"
+			return "set transfer.notify to [ns]"
 		}
-		return "ns, in the existing notify: list"
+		return `add "ns" to transfer.notify`
 	}
 	var list []string
 	for _, a := range servers {
 		list = append(list, strconv.Quote(netip.AddrPortFrom(a, 53).String()))
 	}
 	if text := strings.Join(list, ", "); len(r.notify) > 0 || r.notifyNS {
-		return text + ", in the existing notify: list"
+		return "add " + text + " to transfer.notify"
 	}
-	return "notify: [" + strings.Join(list, ", ") + "]"
+	return "set transfer.notify to [" + strings.Join(list, ", ") + "]"
 }
 
 // maxUnnotified limits how many unnotified name servers are listed.

@@ -7,8 +7,8 @@ import (
 	"geodns/internal/config"
 )
 
-// Other servers were contacted from 127.0.0.1 if that was listened on first, which
-// reaches none of them.
+// Regression: if 127.0.0.1 was the first listen address, it was used as the source address even for
+// remote servers.
 func TestSourceFor(t *testing.T) {
 	for _, tt := range []struct {
 		listen   []string

@@ -8,8 +8,8 @@ import (
 	"geodns/internal/zonestore"
 )
 
-// A version that could not be kept on a full disk was not kept later, when there was room:
-// after a restart its serial was given to another content.
+// Regression: a write that failed on a full disk was never retried, so after a restart the serial
+// was reused for different contents.
 func TestSerialAfterFullDisk(t *testing.T) {
 	l := openLibrary(t)
 	l.file(fileText("10", "ns"))
@@ -24,8 +24,8 @@ func TestSerialAfterFullDisk(t *testing.T) {
 	}
 }
 
-// After a full disk the store had what the file said, and not the version that it led
-// to: an edit of a zone that takes updates was lost at the next restart.
+// Regression: on a full disk, the file's contents were stored but the merged version was not, so an
+// edit to a dynamic zone was lost on restart.
 func TestEditAfterFullDisk(t *testing.T) {
 	l := openLibrary(t)
 	l.updates = true
@@ -33,7 +33,7 @@ func TestEditAfterFullDisk(t *testing.T) {
 	l.update("node")
 	l.fill()
 	l.file(manyNames(60, 20_000))
-	l.file(manyNames(60, 20_000) + "; a comment\n") // or geodns zone reload
+	l.file(manyNames(60, 20_000) + "; a comment\n") // same effect as geodns zone reload
 	l.free()
 	text := manyNames(60, 20_000) + "; another\n"
 	l.file(text)
@@ -50,8 +50,7 @@ func TestEditAfterFullDisk(t *testing.T) {
 	}
 }
 
-// A rollback was undone by the first restart after updates: was switched on and an update
-// had come.
+// Regression: a restart undid a rollback if dynamic updates had since been enabled and used.
 func TestRollbackThenUpdates(t *testing.T) {
 	l := openLibrary(t)
 	f := fileText("11", "ns new")
@@ -69,7 +68,7 @@ func TestRollbackThenUpdates(t *testing.T) {
 	}
 	l.want(12, "ns")
 	l.updates = true
-	l.file(f) // what a reload does when updates: changed
+	l.file(f) // a reload rereads the file when "updates" changes
 	l.want(12, "ns")
 	l.update("node")
 	l.want(13, "node ns")
@@ -83,8 +82,8 @@ func TestRollbackThenUpdates(t *testing.T) {
 	l.want(13, "node ns")
 }
 
-// A version that could not be kept, and then a broken file: every update failed until the
-// file was mended, though there was room again.
+// Regression: after a failed write followed by a broken file, all updates failed until the file was
+// fixed, even once disk space was freed.
 func TestBrokenFileAfterFullDisk(t *testing.T) {
 	l := openLibrary(t)
 	l.updates = true
@@ -97,7 +96,7 @@ func TestBrokenFileAfterFullDisk(t *testing.T) {
 	l.update("b")
 }
 
-// A secondary with a full store took no new versions, until its copies expired.
+// Regression: a secondary with a full store rejected new versions until its zones expired.
 func TestCopyOnFullDisk(t *testing.T) {
 	l := openLibrary(t)
 	first, next := zoneFrom(t, fileText("10", "ns")), zoneFrom(t, manyNames(60, 20_000))
@@ -110,8 +109,8 @@ func TestCopyOnFullDisk(t *testing.T) {
 	}
 }
 
-// What geodns zone restore had salvaged of a damaged store was given up for the file at the
-// next restart.
+// Regression: records that geodns zone restore had salvaged from a corrupt store were replaced by
+// the file on restart.
 func TestRestoredUpdatesStay(t *testing.T) {
 	l := openLibrary(t)
 	l.updates = true
@@ -119,7 +118,7 @@ func TestRestoredUpdatesStay(t *testing.T) {
 	l.update("a")
 	restored, _, err := publish.WithSerial(l.served(), 20)
 	if err == nil {
-		err = l.store.Forget([]byte(libraryApex)) // it was damaged
+		err = l.store.Forget([]byte(libraryApex)) // simulate corruption
 	}
 	if err == nil {
 		err = l.KeepSeed(zoneFrom(t, fileText("10", "ns")))
@@ -133,7 +132,7 @@ func TestRestoredUpdatesStay(t *testing.T) {
 	l.want(20, "a ns")
 }
 
-// A version of a copy that could not be kept was kept later over the newer one.
+// Regression: retrying a failed write of a secondary zone overwrote a newer version.
 func TestOlderCopyOnFullDisk(t *testing.T) {
 	l := openLibrary(t)
 	first := zoneFrom(t, fileText("10", "ns"))

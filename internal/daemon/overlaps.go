@@ -31,8 +31,8 @@ func (d *instance) newOverlaps(cfg *config.Config, taken map[string]bool, owners
 	return o
 }
 
-// refuses reports whether a member must not be served. The closest enclosing zone that is local,
-// configured or from an earlier catalog must delegate it to this server.
+// refuses reports whether a catalog member must not be served. A member is only allowed if its
+// closest parent zone (local, configured or from an earlier catalog) delegates it to this server.
 func (o *overlaps) refuses(name string) bool {
 	by := o.owners[name].Catalog
 	for above := name; len(above) > 1; {
@@ -82,7 +82,7 @@ func (o *overlaps) logChanged() {
 	}{
 		{
 			o.found, "catalog-members-refused", "catalog members are not served: they would override names in zones from another source",
-			"list them under secondary:, or delegate them in the parent zone to one of its own name servers and run geodns reload",
+			"configure them as secondary zones, or delegate them in the parent zone to one of its own name servers and run geodns reload",
 		},
 		{
 			o.hidden, "catalog-members-shadowed", "catalog members are served from local files, not from their primaries",

@@ -69,19 +69,19 @@ func (d *instance) raiseSerial(apex []byte, peer netip.AddrPort, serial uint32, 
 	}
 }
 
-// newerElsewhere returns the newest serial seen on a secondary, if it is newer than ours. Only
+// newerPeerSerial returns the newest serial seen on a secondary, if it is newer than ours. Only
 // configured secondaries count: zone data must not decide whose serials we follow.
-func (d *instance) newerElsewhere(apex []byte) (serial uint32, newer bool) {
+func (d *instance) newerPeerSerial(apex []byte) (serial uint32, newer bool) {
 	if d.sync.watcher == nil || wire.NameString(apex) == d.config.Load().Catalog.Produce {
 		return 0, false
 	}
 	return d.sync.watcher.Newest(apex, func(peer netip.AddrPort) bool { return d.unlisted(peer) == nil })
 }
 
-// replacedShown is how long status reports a replacement.
+// replacedShown is how long status warns that a secondary's version was overwritten.
 const replacedShown = 24 * time.Hour
 
-const replacedRemedy = "if another server is the primary now, see docs/replication.md, When the old primary returns; otherwise, reapply the lost changes here"
+const replacedRemedy = `if another server is the primary now, see "When the old primary returns" in docs/replication.md; otherwise, reapply the lost changes here`
 
 // replacement records that a local change replaced a secondary's newer version of a zone.
 type replacement struct {
@@ -122,7 +122,7 @@ func (d *instance) withheld(apex []byte) *world.Served {
 	if s == nil || s.Zone == nil || s.Steering == nil {
 		return nil
 	}
-	if seen, newer := d.newerElsewhere(apex); !newer || !wire.NewerSerial(seen, s.Zone.Serial()) {
+	if seen, newer := d.newerPeerSerial(apex); !newer || !wire.NewerSerial(seen, s.Zone.Serial()) {
 		return nil
 	}
 	return s
@@ -133,8 +133,8 @@ func (d *instance) syncWarnings(now time.Time) []string {
 	list := []string{}
 	if r := d.sync.rules.Load(); len(r.notify) == 0 && !r.notifyNS {
 		if servers := d.unnotified(); len(servers) > 0 {
-			list = append(list, fmt.Sprintf("some name servers are not notified of changes, drains and failbacks, so they receive them up to one refresh interval late: %s; add under transfer: %s",
-				strings.Trim(fmt.Sprint(servers), "[]"), d.notifyLine(servers)))
+			list = append(list, fmt.Sprintf("some name servers are not notified of changes, so edits, drains and failbacks can take up to one refresh interval to reach them: %s; %s",
+				strings.Trim(fmt.Sprint(servers), "[]"), d.notifyRemedy(servers)))
 		}
 	}
 	list = append(list, d.ungrantedDecisions()...)
@@ -154,7 +154,7 @@ func (d *instance) syncWarnings(now time.Time) []string {
 			continue
 		}
 		z := &p.List[ahead]
-		list = append(list, fmt.Sprintf("%s has a newer version of %s than this server, such as serial %d of %s (here %d), and is ignoring local changes: drains and failovers are not replicated, and a file edit, update or rollback here would replace that version. If it was promoted to primary, make this server its secondary (docs/replication.md, When the old primary returns); if not, raise the serials in the zone files here",
+		list = append(list, fmt.Sprintf("%s has a newer version of %s than this server, such as serial %d of %s (local serial %d), and is ignoring local changes: drains and failovers are not replicated. A file edit, update or rollback here would overwrite its version. If it was promoted to primary, make this server its secondary (see \"When the old primary returns\" in docs/replication.md); if not, raise the serials in the zone files here",
 			p.Addr, plain.Count(p.Ahead, "zone"), z.Serial, wire.NameString(z.Apex), z.Ours))
 	}
 	return append(list, d.replacedWarnings(now)...)

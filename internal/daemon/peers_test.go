@@ -14,7 +14,7 @@ import (
 
 var peersNow = time.Unix(1_800_000_000, 0).UTC()
 
-// watched is one secondary of each kind.
+// watched returns a status with one secondary in each state.
 func watched() converge.Status {
 	addr := func(i byte) netip.AddrPort { return netip.AddrPortFrom(netip.AddrFrom4([4]byte{192, 0, 2, i}), 53) }
 	ago := func(d time.Duration) time.Time { return peersNow.Add(-d) }
@@ -36,7 +36,7 @@ func watched() converge.Status {
 	}}
 }
 
-// What the server tells of secondaries is what the command's tests print.
+// The peer status must match the fixture that the CLI tests print.
 func TestPeersOf(t *testing.T) {
 	s := watched()
 	got, err := json.MarshalIndent(peersOf(&s), "", "  ")
@@ -75,7 +75,7 @@ func TestPeerMetrics(t *testing.T) {
 	}
 }
 
-// A Watcher is read as it is; lists end, unless all is asked for.
+// Peer status comes straight from the Watcher. Lists are truncated unless all is set.
 func TestPeersReaders(t *testing.T) {
 	w := converge.New(converge.Options{Peers: func([]byte) []converge.Peer {
 		return []converge.Peer{{Addr: netip.MustParseAddrPort("[2001:db8::1]:53")}}

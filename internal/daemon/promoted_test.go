@@ -9,9 +9,9 @@ import (
 	"geodns/internal/control"
 )
 
-// A secondary that was made the primary, as docs/replication.md says, and is started before its
-// zones directory is mounted goes on serving the zone: what its store has of it came by
-// transfer, and so the missing file was no reason to keep it.
+// A promoted secondary (see docs/replication.md) keeps serving its zone if it starts before the
+// zones directory is mounted. It used to drop the zone: the stored version came from a transfer, so
+// the file was not recognised as missing.
 func TestPromotedSecondaryWithLateMount(t *testing.T) {
 	x := newStage(t, startInProcess)
 	defer x.close()

@@ -9,9 +9,8 @@ import (
 	"geodns/internal/control"
 )
 
-// What the primary had drained stays drained when a secondary is made the primary, by a reload
-// or a restart, and travels on from there: clients went back to the site that was lost. The
-// active steps of failovers stay, too.
+// Drains and active failover targets survive when a secondary is promoted by a reload or restart,
+// and are replicated from the new primary. Clients used to be sent back to the failed site.
 func TestPromotionKeepsCommands(t *testing.T) {
 	for _, how := range []string{"reload", "restart", "restore"} {
 		t.Run(how, func(t *testing.T) {
@@ -20,7 +19,7 @@ func TestPromotionKeepsCommands(t *testing.T) {
 			x.start()
 			z := x.zones["copied"]
 			x.awaitCopy(z)
-			x.changePrimary(z, 4) // has a failover
+			x.changePrimary(z, 4) // this version has a failover
 			x.drainAtPrimary(z, 0)
 			var text strings.Builder
 			if err := x.control().Export(x.ctx, z.name, control.ExportOrder{}, &text); err != nil {

@@ -55,9 +55,9 @@ func (d *instance) reasons() []string {
 	}
 	reasons = append(reasons, d.storeReasons()...)
 	reasons = append(reasons, d.certificates.reasons()...)
-	reasons = append(reasons, d.copyReasons()...)
+	reasons = append(reasons, d.secondaryReasons()...)
 	reasons = append(reasons, d.divergedReasons()...)
-	reasons = append(reasons, d.heldReasons()...)
+	reasons = append(reasons, d.rejectedCatalogReasons()...)
 	reasons = append(reasons, d.withReasons()...)
 	broken := d.allBroken()
 	for i := range broken {
@@ -67,7 +67,7 @@ func (d *instance) reasons() []string {
 		}
 		z := broken[i]
 		if served := d.publisher.Serving([]byte(apexOf(z.Name))); served != nil {
-			z.Serial = served.Serial() // updates and drains continue while a file is broken
+			z.Serial = served.Serial() // the serial can advance even while the file is broken
 		}
 		reasons = append(reasons, brokenReason(&z))
 	}
@@ -94,10 +94,10 @@ func (d *instance) withReasons() (reasons []string) {
 	for _, apex := range slices.Sorted(maps.Keys(missing)) {
 		name := wire.NameString([]byte(apex))
 		if d.publisher.Serving([]byte(apex)) != nil {
-			reasons = append(reasons, "zone "+missing[apex]+" may not use zone "+name+" (with="+name+") because its primaries are not allowed to transfer that zone: its failover names return SERVFAIL; if you control both zones, set shared: true for "+name+" under zone:")
+			reasons = append(reasons, "zone "+missing[apex]+" may not use zone "+name+" (with="+name+") because its primaries are not allowed to transfer that zone: its failover names return SERVFAIL; if you control both zones, set \"shared: true\" for "+name+" in the \"zone\" section")
 			continue
 		}
-		reasons = append(reasons, "zone "+name+" is not served here, but zone "+missing[apex]+" needs it (with="+name+"): failover names return SERVFAIL; add the missing zone under secondary:")
+		reasons = append(reasons, "zone "+name+" is not served here, but zone "+missing[apex]+" needs it (with="+name+"): failover names return SERVFAIL; add the missing zone to the \"secondary\" section")
 	}
 	return reasons
 }
@@ -109,7 +109,7 @@ func brokenReason(z *control.Zone) string {
 	}
 	text := what + " has been broken since " + z.Since.UTC().Format("2006-01-02T15:04:05Z")
 	if z.State == control.StateKept {
-		text += fmt.Sprintf(", serial %d stays in service", z.Serial)
+		text += fmt.Sprintf(" (still serving serial %d)", z.Serial)
 	}
 	if len(z.Findings) > 0 {
 		text += ": " + z.Findings[0].String()
@@ -150,9 +150,9 @@ func (d *instance) Status(all bool) control.Status {
 		Drill:      d.drillState(),
 	}
 	beside, records := d.countSecondaries()
-	s.Zones, s.Records = s.Zones+beside, s.Records+records+d.recordsBeyondFiles()
+	s.Zones, s.Records = s.Zones+beside, s.Records+records+d.rollbackRecordDelta()
 	for i := range s.Broken {
-		d.servedAs(&s.Broken[i]) // updates continue while a file is broken
+		d.fillFromServed(&s.Broken[i]) // dynamic updates still apply while the file is broken
 	}
 	s.Queries.Total = s.Queries.UDP + s.Queries.TCP
 	s.Queries.PerSecond, s.Queries.Seconds = d.rate.mean()

@@ -72,6 +72,6 @@ func (d *instance) applyProbing(cfg *config.Config, changed []string) {
 		d.publisher.SetRankings(d.publisher.Rankings())
 	}
 	if has("anchors") || has("site") {
-		d.warnOfSite()
+		d.warnUnusedSite()
 	}
 }

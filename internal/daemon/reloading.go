@@ -28,7 +28,7 @@ const maxReported = 1000
 // reading specifies which files to read, and how.
 type reading struct {
 	zonedir.ScanOptions
-	// reapply makes an unchanged file replace a zone that has since been changed by other means.
+	// reapply applies a file even if it is unchanged, replacing later changes such as a rollback.
 	reapply bool
 }
 
@@ -42,7 +42,7 @@ func (d *instance) load(o reading) (results []zonedir.Result, err error) {
 	}
 	d.logStaleLock()
 	if len(results) == 0 {
-		d.noteBroken(nil) // A broken file that had no zone may have been deleted.
+		d.cacheBroken(nil) // A broken file that had no zone may have been deleted.
 		return nil, nil
 	}
 	if err := d.takeOver(results); err != nil {
@@ -67,16 +67,16 @@ func (d *instance) load(o reading) (results []zonedir.Result, err error) {
 		}
 	}
 	d.publisher.Publish(changes)
-	d.zonesRemoved(removed, "its file is gone", "put the file back")
+	d.zonesRemoved(removed, "its file was deleted", "restore the file")
 	if cfg := d.config.Load(); cfg != nil && (cfg.Catalog.Produce != "" || len(cfg.Catalog.Consume) > 0) {
 		d.catalogsChanged()
 	}
-	d.noteBroken(results)
+	d.cacheBroken(results)
 	d.noteHeld()
 	d.log.With("event", "zone-files-read").Info("zone files read", summary(results)...)
 	if records >= manyRecords && !d.serving.Load() {
 		d.beside.Go(func() {
-			d.publisher.Flush() // storing the zones makes garbage, too
+			d.publisher.Flush() // wait for the writes, which also allocate
 			runtime.GC()        // pooled buffers survive one collection
 			debug.FreeOSMemory()
 		})
@@ -108,14 +108,14 @@ func (d *instance) changeOf(r *zonedir.Result, reapply bool) (ch publish.Change,
 		return publish.Change{Apex: r.Apex, Zone: r.Zone, Steering: r.Steering, File: r.Source, By: filepath.Base(r.File), Reapply: reapply}, true
 	case r.Gone:
 		return publish.Change{Apex: r.Apex}, true
-	case d.restoreOwn(r.Apex):
+	case d.restoreLocal(r.Apex):
 		return ch, false
 	}
 	return publish.Change{Apex: r.Apex, Vacant: true}, true
 }
 
-// readingRoom is the minimum extra memory that a reload may use before garbage collection starts.
-const readingRoom = 256 << 20
+// reloadHeadroom is the minimum extra memory that a reload may use before garbage collection starts.
+const reloadHeadroom = 256 << 20
 
 // tuneGC tunes the garbage collector for loading zones, and returns a function that restores the
 // previous settings.
@@ -130,7 +130,7 @@ func (d *instance) tuneGC() (end func()) {
 	}
 	used := memoryInUse()
 	limit := debug.SetMemoryLimit(-1)
-	debug.SetMemoryLimit(min(limit, used+max(used, readingRoom)))
+	debug.SetMemoryLimit(min(limit, used+max(used, reloadHeadroom)))
 	collect := debug.SetGCPercent(-1)
 	return func() {
 		debug.SetGCPercent(collect)
@@ -215,9 +215,9 @@ func (d *instance) reread(before *rules) ([]zonedir.Result, error) {
 	return d.load(reading{ScanOptions: zonedir.ScanOptions{All: true, Names: files}})
 }
 
-// rereadUsers retries files that were rejected because their with= zone was missing or incomplete.
+// rereadDependents retries files that were rejected because their with= zone was missing or incomplete.
 // It is called whenever the zone at apex gets a new version.
-func (d *instance) rereadUsers(apex []byte) {
+func (d *instance) rereadDependents(apex []byte) {
 	name := wire.NameString(apex)
 	var files []string
 	for _, z := range d.allBroken() {
@@ -294,7 +294,7 @@ func (d *instance) listChanges(r *control.Reload, results []zonedir.Result) {
 	r.BrokenAll = len(r.Broken)
 	r.Broken = slices.Clone(r.Broken[:min(len(r.Broken), maxReported)])
 	for i := range r.Broken {
-		d.servedAs(&r.Broken[i])
+		d.fillFromServed(&r.Broken[i])
 	}
 }
 
@@ -311,7 +311,7 @@ func (d *instance) ReloadZone(name string, force bool) (control.Reload, error) {
 		}
 	}
 	if len(files) == 0 {
-		return control.Reload{}, errCopy(zones[0].Name)
+		return control.Reload{}, errSecondaryHasNoFile(zones[0].Name)
 	}
 	r := d.reloadZones(reading{zonedir.ScanOptions{All: true, Names: files, Force: force}, true})
 	// Report problems with this zone only.
@@ -322,7 +322,7 @@ func (d *instance) ReloadZone(name string, force bool) (control.Reload, error) {
 	}
 	for i := range now {
 		if now[i].Broken() {
-			now[i].Findings = d.foundIn(now[i].File)
+			now[i].Findings = d.fileFindings(now[i].File)
 			r.Broken = append(r.Broken, now[i])
 		}
 	}
@@ -330,8 +330,8 @@ func (d *instance) ReloadZone(name string, force bool) (control.Reload, error) {
 	return r, nil
 }
 
-// foundIn returns the findings for a broken file.
-func (d *instance) foundIn(file string) []control.Finding {
+// fileFindings returns the findings for a broken file.
+func (d *instance) fileFindings(file string) []control.Finding {
 	for _, z := range d.allBroken() {
 		if z.File == file {
 			return z.Findings

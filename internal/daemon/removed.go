@@ -20,8 +20,8 @@ import (
 const (
 	// removedShown is how long status lists a removed zone.
 	removedShown = 24 * time.Hour
-	// removedKept is how long the store retains a removed zone's last version and history.
-	removedKept = 30 * 24 * time.Hour
+	// removedRetention is how long the store retains a removed zone's last version and history.
+	removedRetention = 30 * 24 * time.Hour
 )
 
 // removals records, by apex, when zones were removed by deleting their file or their secondary
@@ -82,10 +82,10 @@ func (d *instance) expectZones() (copies [][]byte) {
 		switch z := &zones[i]; {
 		case !z.Removed.IsZero():
 			d.removed.list[string(z.Apex)] = z.Removed
-		case cameByTransfer(z):
+		case wasTransferred(z):
 			copies = append(copies, z.Apex)
 			if !rules.secondary(z.Apex) {
-				d.recallDrains(z.Apex)
+				d.restoreDrains(z.Apex)
 			}
 		case z.Newest.At.IsZero(), rules.lists(string(z.Apex)), z.Newest.Origin == zonestore.FromCommand && z.Newest.By == byCatalog:
 		default:
@@ -98,8 +98,8 @@ func (d *instance) expectZones() (copies [][]byte) {
 	return copies
 }
 
-// recallDrains restores the drains of a former secondary zone, which may now have a file.
-func (d *instance) recallDrains(apex []byte) {
+// restoreDrains restores the drains of a former secondary zone, which may now have a file.
+func (d *instance) restoreDrains(apex []byte) {
 	if z, err := d.store.LoadZone(apex); err == nil { // errors are reported when the zone is served
 		program, _ := d.publisher.Compile(z, nil)
 		name := wire.NameString(apex)
@@ -123,8 +123,8 @@ func (d *instance) inheritDrains(apex []byte) {
 	if !d.wasRemoved(apex) {
 		return
 	}
-	if info, err := d.store.Zone(apex); err == nil && cameByTransfer(&info) {
-		d.recallDrains(apex)
+	if info, err := d.store.Zone(apex); err == nil && wasTransferred(&info) {
+		d.restoreDrains(apex)
 		d.conditions.TakeOver(wire.NameString(apex))
 	}
 }
@@ -132,7 +132,7 @@ func (d *instance) inheritDrains(apex []byte) {
 // recordsOfFile returns the record count of a zone's last accepted file, or 0 if unknown.
 func (d *instance) recordsOfFile(z *zonestore.ZoneInfo) int {
 	switch {
-	case z.Seed != nil && z.Seed.Source == zonestore.Hash{}: // a rollback has not changed the seed
+	case z.Seed != nil && z.Seed.Source == zonestore.Hash{}: // the merge baseline still matches the file (no rollback)
 		return z.Seed.Records
 	case z.Current == nil, publish.SourceOf(z).Apart:
 		return 0
@@ -169,7 +169,7 @@ func (d *instance) guessFileName(z *zonestore.ZoneInfo) string {
 		return z.Newest.By
 	}
 	name := zoneFileName(wire.NameString(z.Apex))
-	list, _ := d.store.History(z.Apex, mostVersions) // on error, use the default name
+	list, _ := d.store.History(z.Apex, allVersions) // on error, use the default name
 	for i := range list {
 		if v := &list[i]; v.Origin == zonestore.FromFile && v.By != "" {
 			// The file may have been renamed since.
@@ -251,13 +251,13 @@ func (d *instance) wasRemoved(apex []byte) bool {
 	return ok
 }
 
-// forgetRemoved deletes zones from the store after removedKept, unless other zones still depend on
+// forgetRemoved deletes zones from the store after removedRetention, unless other zones still depend on
 // them.
 func (d *instance) forgetRemoved() {
 	d.removed.mu.Lock()
 	var old [][]byte
 	for apex, at := range d.removed.list {
-		if time.Since(at) > removedKept {
+		if time.Since(at) > removedRetention {
 			old = append(old, []byte(apex))
 		}
 	}

@@ -46,10 +46,9 @@ full A 127.77.3.1
 full._steer TXT "v=steer1; policy=nearest"
 `
 
-// After a restart a server answered as one that knows nothing: a site on its ramp, and
-// a full one, got all of their clients at once, failback=10m began anew, a node that
-// flaps was back at once, answers after a turn could be kept for long, and what
-// empty=hold answered was forgotten.
+// Regression: a restart lost all steering state. Recovering and overloaded sites got all their
+// clients at once, the failback=10m timer restarted, flapping nodes returned immediately, TTLs were
+// no longer shortened after a health change, and empty=hold forgot its last answer.
 func TestRestartChangesNoAnswer(t *testing.T) {
 	at, port := harness.FreePort(t), fmt.Sprint(harness.FreePort(t).Port())
 	p := &inProcess{dir: t.TempDir()}
@@ -151,7 +150,7 @@ func TestRestartChangesNoAnswer(t *testing.T) {
 		answer("full")
 	}
 	p.d.conditions.JudgeLoads(time.Now().Add(10 * time.Second))
-	time.Sleep(500 * time.Millisecond) // so that 127.77.1.2 was found down long before
+	time.Sleep(500 * time.Millisecond) // so that 127.77.1.2 is marked down well before the next change
 	turns("127.77.1.3", "down")
 	turns("127.77.1.1", "down")
 	turns("127.77.1.1", "up")

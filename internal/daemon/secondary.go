@@ -28,7 +28,7 @@ func (d *instance) refreshOptions() refresh.Options {
 		},
 		Have: func(apex []byte) *zone.Zone {
 			if !d.storedCopy(apex) {
-				return nil // any transfer replaces a version from a file, whatever its serial
+				return nil // return nil so that any transfer replaces a file's version, whatever its serial
 			}
 			return d.publisher.Serving(apex)
 		},
@@ -60,12 +60,12 @@ func (d *instance) storedCopy(apex []byte) bool {
 		return !made
 	}
 	z, err := d.store.Zone(apex)
-	return err != nil || cameByTransfer(&z)
+	return err != nil || wasTransferred(&z)
 }
 
-// cameByTransfer reports whether a zone's newest version was transferred and no file has taken over
+// wasTransferred reports whether a zone's newest version was transferred and no file has taken over
 // since. A file with identical records takes over without creating a version.
-func cameByTransfer(z *zonestore.ZoneInfo) bool {
+func wasTransferred(z *zonestore.ZoneInfo) bool {
 	return z.Newest.Origin == zonestore.FromTransfer && publish.SourceOf(z).File == 0
 }
 
@@ -82,7 +82,7 @@ func (d *instance) acceptCopy(apex []byte, got *fetch.Got) error {
 	if r := zonemd.Verify(got.Zone); r.Status == zonemd.Mismatch {
 		return errors.New(r.Text) // RFC 8976 4
 	} else if r.Status != zonemd.None {
-		d.log.Debug("digest of transferred zone checked", "event", "digest-checked", "zone", wire.NameString(apex), "status", r.Status.String(), "text", r.Text)
+		d.log.Debug("checked ZONEMD digest of transferred zone", "event", "digest-checked", "zone", wire.NameString(apex), "status", r.Status.String(), "text", r.Text)
 	}
 	return nil
 }
@@ -152,9 +152,9 @@ func (d *instance) restoreCopy(s *config.Secondary) {
 	}
 }
 
-// restoreOwn loads a local zone from the store, which may have changes that are not in the file. It
+// restoreLocal loads a local zone from the store, which may have changes that are not in the file. It
 // does nothing if the zone is already served, and reports whether it is served afterwards.
-func (d *instance) restoreOwn(apex []byte) bool {
+func (d *instance) restoreLocal(apex []byte) bool {
 	if d.store != nil && d.publisher.Serving(apex) == nil {
 		d.restoreZone(apex, nil) // problems in its file were already reported
 	}
@@ -208,7 +208,7 @@ func (d *instance) setSecondaries(list []config.Secondary) {
 // dropSecondaries stops serving secondary zones that are no longer wanted. Zones selected by keep
 // stay in the store as removed zones, and are returned.
 func (d *instance) dropSecondaries(old, now []config.Secondary, keep func(apex []byte) bool) (removed [][]byte) {
-	own := d.ownNames()
+	own := d.localZoneNames()
 	wanted := make(map[string]bool, len(now))
 	for _, s := range now {
 		wanted[s.Zone] = true
@@ -219,14 +219,14 @@ func (d *instance) dropSecondaries(old, now []config.Secondary, keep func(apex [
 		}
 		if slices.Contains(own, s.Zone) {
 			d.conditions.TakeOver(s.Zone)
-			continue // a file takes over from the served version
+			continue // the zone stays in service, now from its file
 		}
 		apex := []byte(apexOf(s.Zone))
 		d.publisher.Publish([]publish.Change{{Apex: apex}})
 		d.conditions.SetForeign(s.Zone, nil) // must come after Publish: see leavingCopy
 		if d.store != nil {
 			// A catalog must not erase the data of a former local zone with the same name.
-			if z, err := d.store.Zone(apex); err == nil && (keep(apex) || !z.Newest.At.IsZero() && !cameByTransfer(&z)) {
+			if z, err := d.store.Zone(apex); err == nil && (keep(apex) || !z.Newest.At.IsZero() && !wasTransferred(&z)) {
 				removed = append(removed, apex)
 				continue
 			}
@@ -234,9 +234,9 @@ func (d *instance) dropSecondaries(old, now []config.Secondary, keep func(apex [
 				d.log.Warn("cannot remove secondary zone from the store", "event", "copy-delete-failed", "zone", s.Zone, "error", err)
 			}
 		}
-		d.conditions.ForgetSides(apex) // the primary can resend the active steps
+		d.conditions.ForgetSides(apex) // the primary can resend the failover state
 	}
-	d.zonesRemoved(removed, "it is no longer configured as a secondary", "configure it as secondary again")
+	d.zonesRemoved(removed, "it is no longer configured as a secondary", "add it back to the configuration")
 	return removed
 }
 

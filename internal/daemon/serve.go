@@ -69,15 +69,15 @@ type instance struct {
 	// reloading is held while zone files are read and published, so that an older version never
 	// replaces a newer one.
 	reloading   sync.Mutex
-	broken      atomic.Pointer[[]control.Zone] // see noteBroken
+	broken      atomic.Pointer[[]control.Zone] // cached list of broken zone files
 	removed     removals
-	merges      sync.Map // mergeKey to zonefile.Finding: see noteMerge
-	stale       string   // see logStaleLock
+	merges      sync.Map // merge warnings (zonefile.Finding), by mergeKey
+	stale       string   // the stale git lock that was last logged
 	counted     recordCounts
 	history     history // reload outcomes
 	sync        syncing
 	secondaries []config.Secondary // current secondary zones
-	clashes     []string           // see logClashes
+	clashes     []string           // zones already logged as being in several catalogs
 
 	// Persistent state.
 	store *zonestore.Store // nil if there is no store
@@ -85,10 +85,10 @@ type instance struct {
 	newStore bool
 	// storeErrors counts failed store operations.
 	storeErrors atomic.Uint64
-	storeDirty  chan struct{} // see keepSoon
-	commanded   chan struct{} // signals a change to drains or active steps
+	storeDirty  chan struct{} // signals that node health or steering state needs saving
+	commanded   chan struct{} // signals a change to drains or active failover targets
 	storeError  error         // set if the configured store is unusable
-	lost        sync.Map      // apex to error, for zones whose newest version can't be loaded
+	lost        sync.Map      // load errors by apex, for zones whose newest version is corrupt
 
 	// Probes and drills.
 	probes
@@ -132,7 +132,7 @@ func (d *instance) run(ctx context.Context) error {
 		d.log.Error("cannot load geolocation file: ignoring it until it is fixed", "event", "geography-load-failed", "error", err)
 	}
 	primary := func(apex string) netip.AddrPort { return d.sync.rules.Load().primary(apex) }
-	d.probes.open(d.startConfig, d.log, primary, func() { d.conditions.ApplyVerdicts(); d.keepSoon() })
+	d.probes.open(d.startConfig, d.log, primary, func() { d.conditions.ApplyVerdicts(); d.scheduleSave() })
 	defer d.probes.close()
 	d.openStore()
 	if err := d.prepareSync(); err != nil {
@@ -141,12 +141,12 @@ func (d *instance) run(ctx context.Context) error {
 	d.storeDirty, d.commanded = make(chan struct{}, 1), make(chan struct{}, 1)
 	d.conditions = d.newConditions(d.holder)
 	d.publisher = publish.New(d.conditions, d.syncOptions(publish.Options{Rankings: d.geography.rankings(), Health: d.monitor}))
-	// Closing the store may be slow, so it is not in d.ending, which has a time limit.
+	// Closing the store may be slow, so it is exempt from the shutdown timeout.
 	defer d.closeStore()
 	defer func() { _ = d.ending.all(context.Background()) }() // errors were already reported
 	d.startSync()
 	if err := d.conditions.Start(); err != nil {
-		d.log.Error("stored state not fully restored", "event", "state-restore-failed", "error", err)
+		d.log.Error("cannot restore some of the saved state", "event", "state-restore-failed", "error", err)
 	}
 	d.drills = d.newDrills()
 
@@ -155,7 +155,7 @@ func (d *instance) run(ctx context.Context) error {
 		return err
 	}
 	d.ending.with(d.watcher.Close)
-	if err := d.firstZones(); err != nil {
+	if err := d.loadInitialZones(); err != nil {
 		return err
 	}
 	first := d.holder.Load().Zones
@@ -185,12 +185,12 @@ func (d *instance) run(ctx context.Context) error {
 	d.serving.Store(true)
 	for s := range d.holder.Load().Zones.Each {
 		if was := first.Get(s.Apex()); was == nil || was.Zone != s.Zone {
-			d.rereadUsers(s.Apex()) // transferred after the files were read
+			d.rereadDependents(s.Apex()) // this zone was transferred after the files were read
 		}
 	}
 	d.follow(alive)
 	d.announceServing()
-	d.ending.with(d.announceEnding)
+	d.ending.with(d.announceShutdown)
 	return runUntilSignal(ctx, signals, d.hangup, d.zones.End, d.ending.all, d.log)
 }
 
@@ -238,8 +238,8 @@ func (d *instance) configure() (*config.Config, error) {
 	return cfg, nil
 }
 
-// firstZones loads the initial zones from the store, files and catalogs.
-func (d *instance) firstZones() error {
+// loadInitialZones loads the initial zones from the store, files and catalogs.
+func (d *instance) loadInitialZones() error {
 	d.restore()
 	copies := d.expectZones()
 	if _, err := d.load(reading{ScanOptions: zonedir.ScanOptions{All: true}}); err != nil {
@@ -306,9 +306,9 @@ func explainBind(err error) error {
 // the machine has IPv6.
 func explainMissing(where string, errno syscall.Errno, at netip.AddrPort, six bool) error {
 	if at.Addr().Is6() && !at.Addr().Is4In6() && !six {
-		return fmt.Errorf("%s: %w; this machine has no IPv6: remove the address from listen, or use --listen 127.0.0.1:%d", where, errno, at.Port())
+		return fmt.Errorf("%s: %w; this machine has no IPv6: remove the address from the listen setting, or use --listen 127.0.0.1:%d", where, errno, at.Port())
 	}
-	return fmt.Errorf("%s: %w; this machine does not have that address: assign it to an interface, or remove the address from listen", where, errno)
+	return fmt.Errorf("%s: %w; this machine does not have that address: assign it to an interface, or remove the address from the listen setting", where, errno)
 }
 
 // hasIPv6 reports whether any interface has an IPv6 address.
@@ -336,8 +336,8 @@ func (d *instance) announceServing() {
 	d.manager.ready(fmt.Sprintf("serving %d zones", zones))
 }
 
-// announceEnding notifies systemd and the components that shutdown has begun.
-func (d *instance) announceEnding() {
+// announceShutdown notifies systemd and the components that shutdown has begun.
+func (d *instance) announceShutdown() {
 	d.stopping.Store(true)
 	if d.store != nil {
 		d.store.Ending()

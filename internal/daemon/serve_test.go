@@ -15,7 +15,7 @@ import (
 	"geodns/internal/server"
 )
 
-// What is in the way of an address is told with what can be done.
+// Bind errors include the cause and a remedy.
 func TestExplainBind(t *testing.T) {
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -28,7 +28,7 @@ func TestExplainBind(t *testing.T) {
 	if got := explainBind(err); got == nil || !strings.HasPrefix(got.Error(), want) || !strings.Contains(got.Error(), fmt.Sprintf("(pid %d); stop it", os.Getpid())) || !errors.Is(got, syscall.EADDRINUSE) {
 		t.Errorf("a port that is taken: %v; want %s", got, want)
 	}
-	// TEST-NET-1 is nobody's own (RFC 5737).
+	// TEST-NET-1 is never assigned to a host (RFC 5737).
 	_, err = server.Listen(server.Config{Listen: []netip.AddrPort{netip.MustParseAddrPort("192.0.2.1:5353")}})
 	if got := explainBind(err); got == nil || !strings.Contains(got.Error(), "this machine does not have that address") {
 		t.Errorf("an address of others: %v", got)
@@ -52,7 +52,7 @@ func TestExplainBind(t *testing.T) {
 	for _, tt := range []struct {
 		six  bool
 		want string
-	}{{false, "this machine has no IPv6: remove the address from listen, or use --listen 127.0.0.1:53"}, {true, "this machine does not have that address"}} {
+	}{{false, "this machine has no IPv6: remove the address from the listen setting, or use --listen 127.0.0.1:53"}, {true, "this machine does not have that address"}} {
 		if got := explainMissing("cannot listen", unix.EAFNOSUPPORT, six, tt.six); !strings.Contains(got.Error(), tt.want) {
 			t.Errorf("IPv6 %v: %v, want %s", tt.six, got, tt.want)
 		}

@@ -26,7 +26,7 @@ func (d *instance) startServices(ctx context.Context) {
 func (d *instance) endpoints() metrics.Endpoints {
 	return metrics.Endpoints{
 		Metrics: metrics.NewRegistry(metrics.Sources{
-			Traffic: d.traffic, Zones: d.zoneSums, Reloads: d.history.metrics, Nodes: d.nodeMetrics,
+			Traffic: d.traffic, Zones: d.zoneMetrics, Reloads: d.history.metrics, Nodes: d.nodeMetrics,
 			Peers: func(limit int) metrics.Peers {
 				s := d.sync.watcher.Status(0)
 				return peerMetrics(&s, limit)
@@ -43,9 +43,9 @@ func (d *instance) startControl() {
 	}
 	s, err := control.Listen(d.startConfig.Control, control.Handlers{Commands: d, Log: d.log})
 	if err != nil {
-		remedy := `set control: in the configuration to another path, or to "" to disable it`
+		remedy := `set "control" in the configuration to another path, or to "" to disable it`
 		if errors.Is(err, fs.ErrPermission) {
-			remedy = `run as root, or set control: in the configuration to a path that this user can write to, or to "" to disable it`
+			remedy = `run as root, or set "control" in the configuration to a path that this user can write to, or to "" to disable it`
 		}
 		d.log.Error("cannot open control socket: geodns status and geodns reload are unavailable; use SIGHUP to reload", "event", "control-listen-failed", "error", err, "remedy", remedy)
 		return

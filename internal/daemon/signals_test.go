@@ -14,8 +14,8 @@ import (
 	"time"
 )
 
-// bubble runs a signalLoop in a bubble of synctest, whose time passes only when
-// nothing else can happen.
+// bubble runs a signalLoop under synctest, where time advances only when all goroutines are
+// blocked.
 type bubble struct {
 	*signalLoop
 	signals chan os.Signal
@@ -100,7 +100,7 @@ func TestSignalsFailedReloadIsLogged(t *testing.T) {
 	})
 }
 
-// Signals during a reload make one more reload, and an end waits for it.
+// Signals received during a reload trigger one more reload, and shutdown waits for it.
 func TestSignalsDuringReload(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := start()
@@ -179,7 +179,7 @@ func TestSignalsSecondEndsAtOnce(t *testing.T) {
 		h.run(t)
 		began := time.Now()
 		h.send(syscall.SIGTERM)
-		h.send(syscall.SIGHUP) // is no second one
+		h.send(syscall.SIGHUP) // does not count as a second signal
 		if len(h.result) != 0 {
 			t.Fatalf("SIGHUP ended a shutdown: %v", <-h.result)
 		}
@@ -198,7 +198,7 @@ func TestSignalsContextEnds(t *testing.T) {
 		h := start()
 		h.shutdown = func(ctx context.Context) error {
 			h.note("shutdown")
-			return ctx.Err() // of its own, which has not ended
+			return ctx.Err() // shutdown gets a separate context, which is still live
 		}
 		h.run(t)
 		broken := errors.New("a socket broke")
@@ -210,7 +210,7 @@ func TestSignalsContextEnds(t *testing.T) {
 	})
 }
 
-// The same with real signals to this process.
+// This test sends real signals to the test process.
 func TestRunUntilSignal(t *testing.T) {
 	reloaded := make(chan struct{}, 1)
 	result := make(chan error, 1)
@@ -236,7 +236,7 @@ func TestRunUntilSignal(t *testing.T) {
 	}
 	for {
 		select {
-		case <-reloaded: // of an earlier SIGHUP
+		case <-reloaded: // from an earlier SIGHUP
 		case err := <-result:
 			if err != nil {
 				t.Errorf("%v, want no error", err)

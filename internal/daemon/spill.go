@@ -10,7 +10,8 @@ import (
 	"geodns/internal/metrics"
 )
 
-// addLoads adds the load of sites and nodes, busiest first, and the active ramps.
+// addLoads adds the load of sites and nodes to n, busiest first, and any traffic ramp-ups in
+// progress.
 func (d *instance) addLoads(n *control.Nodes, limit int) {
 	places := d.conditions.Loads()
 	slices.SortStableFunc(places, func(a, b conditions.Load) int {

@@ -15,13 +15,13 @@ import (
 )
 
 const (
-	// storeEvery is the interval between periodic writes of node health. Changes also trigger a
+	// storeInterval is the interval between periodic writes of node health. Changes also trigger a
 	// write.
-	storeEvery = 10 * time.Second
-	// To avoid saturating a slow disk, each write is followed by a pause of storeRest times its
+	storeInterval = 10 * time.Second
+	// To avoid saturating a slow disk, each write is followed by a pause of storePauseFactor times its
 	// duration, and at least storePause.
-	storePause = 20 * time.Millisecond
-	storeRest  = 10
+	storePause       = 20 * time.Millisecond
+	storePauseFactor = 10
 )
 
 // openStore opens the database. If that fails, the server still serves the zones that don't need
@@ -38,17 +38,17 @@ func (d *instance) openStore() {
 		takesUpdates := slices.ContainsFunc(d.startConfig.ZoneList, func(z config.Zone) bool { return len(z.Updates) > 0 })
 		if _, none := os.Stat(d.startConfig.Store); errors.Is(none, fs.ErrNotExist) && !takesUpdates {
 			d.log.Warn("running without a store: drains, node health and zone history will be lost on restart", "event", "store-create-failed", "error", err,
-				"remedy", `set store to a writable file, or to "" to disable it`)
+				"remedy", `set "store" to a writable path, or to "" to disable it`)
 			return
 		}
 		d.storeError = err
 		d.log.Error("cannot open the store: zones that accept updates return SERVFAIL; drains and changes will be lost on restart", "event", "store-open-failed", "error", err,
-			"remedy", `make it readable and writable and restart the server, or set store to another file`)
+			"remedy", `make the file readable and writable, or set "store" to another path, then restart the server`)
 		return
 	}
 	if err := d.store.ReadOnly(); err != nil {
 		d.storeErrors.Add(1)
-		d.log.Error("the store is read-only: stored zones are served, updates are refused, drains and changes will be lost on restart", "event", "store-read-only", "file", d.startConfig.Store, "error", err,
+		d.log.Error("the store is read-only: serving stored zones but refusing updates; drains and changes will be lost on restart", "event", "store-read-only", "file", d.startConfig.Store, "error", err,
 			"remedy", "make it writable and restart the server")
 	}
 	d.limitStore(d.startConfig)
@@ -78,8 +78,8 @@ func (d *instance) limitStore(cfg *config.Config) {
 	}
 }
 
-// keepSoon schedules a write of node health and steering state.
-func (d *instance) keepSoon() { wake(d.storeDirty) }
+// scheduleSave schedules a write of node health and steering state.
+func (d *instance) scheduleSave() { wake(d.storeDirty) }
 
 // wake signals the loop that receives from c without blocking. c has a buffer of one.
 func wake(c chan<- struct{}) {
@@ -89,13 +89,13 @@ func wake(c chan<- struct{}) {
 	}
 }
 
-// keepVerdicts stores node health on each change, periodically and at shutdown.
-func (d *instance) keepVerdicts(ctx context.Context) {
+// persistHealth stores node health on each change, periodically and at shutdown.
+func (d *instance) persistHealth(ctx context.Context) {
 	if d.store == nil {
 		return
 	}
 	d.beside.Go(func() {
-		tick := time.NewTicker(storeEvery)
+		tick := time.NewTicker(storeInterval)
 		defer tick.Stop()
 		for ended := false; !ended; {
 			select {
@@ -116,8 +116,8 @@ func (d *instance) keepVerdicts(ctx context.Context) {
 			select {
 			case <-ctx.Done():
 			case <-d.commanded: // a failover must be stored immediately
-				d.keepSoon()
-			case <-time.After(max(storePause, storeRest*time.Since(begin))):
+				d.scheduleSave()
+			case <-time.After(max(storePause, storePauseFactor*time.Since(begin))):
 			}
 		}
 	})

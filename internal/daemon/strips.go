@@ -14,19 +14,19 @@ import (
 	"geodns/internal/zonestore"
 )
 
-// Changing strip: in transfer.allow changes the records that secondaries get, even if no zone
-// changed. Every steered zone then gets a new version that can't be sent incrementally (see
-// journal.Changes), which forces a full transfer.
+// Changing the "strip" option in transfer.allow changes the records that secondaries get, even if
+// no zone changed. Every steered zone therefore gets a new version that can't be sent incrementally
+// (see journal.Changes), which forces a full transfer.
 
-// noteStrip marks versions created by a change to strip:.
+// noteStrip marks versions created by a change to the "strip" option.
 const noteStrip = "strip: in transfer.allow has changed"
 
 // maxKeptSerials limits the logged list of zones whose serial can't be raised.
 const maxKeptSerials = 20
 
-// stripsOf returns a fingerprint of the peers that may get zones without steering. It ignores other
+// stripFingerprint returns a fingerprint of the peers that may get zones without steering. It ignores other
 // peers, so that adding or removing one does not republish every zone.
-func stripsOf(allow []transfer.Peer) string {
+func stripFingerprint(allow []transfer.Peer) string {
 	var strips []transfer.Peer
 	for _, p := range allow {
 		if slices.ContainsFunc(allow, func(o transfer.Peer) bool { return o.Strip && peersOverlap(p, o) }) {
@@ -48,10 +48,10 @@ func peersOverlap(a, b transfer.Peer) bool {
 	return a.Key != "" || b.Key != "" || a.Prefix.Overlaps(b.Prefix)
 }
 
-// followStrips republishes zones if the strip settings changed, even across a restart. before is
+// applyStripChanges republishes zones if the strip settings changed, even across a restart. before is
 // the result of the previous call, or "" on the first.
-func (d *instance) followStrips(before string) (now string) {
-	now = stripsOf(d.sync.rules.Load().all.Allow)
+func (d *instance) applyStripChanges(before string) (now string) {
+	now = stripFingerprint(d.sync.rules.Load().all.Allow)
 	key := zonestore.Key{Subject: "peers", Name: "transfer.allow", Kind: "strip"}
 	if before == "" && d.store != nil {
 		states, err := d.store.States()
@@ -90,7 +90,7 @@ func (d *instance) renewZones() {
 		}
 	}
 	if len(others) > 0 {
-		d.log.Warn("strip: in transfer.allow has changed, but signed and transferred zones keep their serials: run geodns zone retransfer --full for them on the secondaries", "event", "strip-serials-unchanged", "zones", others)
+		d.log.Warn("the strip option in transfer.allow changed, but signed and transferred zones keep their serials: run geodns zone retransfer --full for them on the secondaries", "event", "strip-serials-unchanged", "zones", others)
 	}
 	for _, apex := range list {
 		err := d.publisher.Edit(apex, zonestore.FromCommand, func(cur *zone.Zone) []publish.Edition {
@@ -101,7 +101,7 @@ func (d *instance) renewZones() {
 			return []publish.Edition{{Zone: next, Changes: changes, Note: noteStrip, Same: true}}
 		})
 		if err != nil {
-			d.log.Error("strip: in transfer.allow has changed, but the zone's serial can't be raised: run geodns zone retransfer --full on its secondaries", "event", "strip-renewal-failed",
+			d.log.Error("cannot raise the zone serial after the strip option in transfer.allow changed: run geodns zone retransfer --full on its secondaries", "event", "strip-renewal-failed",
 				"zone", wire.NameString(apex), "error", err)
 		}
 	}

@@ -7,7 +7,7 @@ import (
 	"geodns/internal/transfer"
 )
 
-// Each peer that came or went gave all steered zones new versions.
+// Regression: adding or removing any peer created new versions of all steered zones.
 func TestStripsOf(t *testing.T) {
 	strip := transfer.Peer{Prefix: netip.MustParsePrefix("192.0.2.0/24"), Strip: true}
 	within := transfer.Peer{Prefix: netip.MustParsePrefix("192.0.2.1/32")}
@@ -24,7 +24,7 @@ func TestStripsOf(t *testing.T) {
 		{[]transfer.Peer{strip}, []transfer.Peer{strip, key}, false},
 		{[]transfer.Peer{{Key: "b.", Strip: true}}, []transfer.Peer{{Key: "b.", Strip: true}, key}, true},
 	} {
-		if same := stripsOf(tt.a) == stripsOf(tt.b); same != tt.same {
+		if same := stripFingerprint(tt.a) == stripFingerprint(tt.b); same != tt.same {
 			t.Errorf("%v and %v: %v", tt.a, tt.b, same)
 		}
 	}

@@ -40,7 +40,7 @@ type syncing struct {
 
 	keys  atomic.Pointer[tsig.Keyring]
 	rules atomic.Pointer[rules]
-	// stateDirty signals that the active commands may have changed.
+	// stateDirty signals that drains or failover decisions may have changed.
 	stateDirty chan struct{}
 	// reportsDirty signals that there may be decisions to report to a primary.
 	reportsDirty chan struct{}
@@ -50,15 +50,15 @@ type syncing struct {
 	following    sync.Mutex
 	producing    sync.Mutex // held while building the produced catalog
 	produced     string     // name of the last produced catalog
-	overtaken    sync.Map   // see overtake
-	replaced     sync.Map   // apex to replacement: see overtook
-	// unsent and diverged hold serials, by apex: see noteUnsent and diverge.
+	overtaken    sync.Map   // secondaries that were found to be ahead and already handled
+	replaced     sync.Map   // overwritten secondary versions (replacement), by apex
+	// unsent holds serials that have not been transferred yet, and diverged holds secondaries'
+	// serials that this server never sent. Both are keyed by apex.
 	unsent, diverged sync.Map
 	// unnotified is the list that logUnnotified last logged.
 	unnotified []netip.Addr
-	leaving    []config.Secondary // see dropLeaving
-	// rolledBack holds the apexes of rolled-back zones that may still differ from their files: see
-	// differs.
+	leaving    []config.Secondary // secondary zones that dropLeaving may have to remove
+	// rolledBack holds the apexes of rolled-back zones that may still differ from their files.
 	rolledBack sync.Map
 	// skippedMembers holds warnings about skipped catalog members.
 	skippedMembers atomic.Pointer[[]string]
@@ -78,7 +78,7 @@ type syncing struct {
 
 // rules holds the configured permissions and zone settings.
 type rules struct {
-	all   *transfer.Zone            // for zones that are not listed
+	all   *transfer.Zone            // defaults for zones with no entry in zones
 	zones map[string]*transfer.Zone // by apex
 	// primaries lists the primaries of each secondary zone, by apex.
 	primaries map[string][]config.Primary
@@ -90,7 +90,8 @@ type rules struct {
 	// listed holds the configured secondary zones and the produced catalog, which files can't
 	// override. It excludes catalog members.
 	listed map[string]bool
-	// shares is true if transfers are allowed, so commands must be published in the zones.
+	// shares is true if transfers are allowed, so drains and failover decisions must be published
+	// as _state records.
 	shares bool
 }
 
@@ -261,7 +262,7 @@ func (d *instance) syncOptions(o publish.Options) publish.Options {
 		return d.stateRecords(z, program)
 	}
 	o.Treatment = func(apex []byte) publish.Treatment { return s.rules.Load().treatment(apex) }
-	o.Seen, o.Overtook = d.newerElsewhere, d.overtook
+	o.Seen, o.Overtook = d.newerPeerSerial, d.overtook
 	o.Numbered = d.noteUnsent
 	o.Lends = d.lends
 	o.Served, o.Gone, o.Failed = d.served, d.gone, d.publishFailed
@@ -305,7 +306,7 @@ func (d *instance) startSync() {
 	s := &d.sync
 	var changes send.Journal
 	if d.store != nil {
-		d.recallDiverged()
+		d.loadDiverged()
 		changes = journal{d.store, &s.diverged}
 	}
 	s.notifier = notify.New(notify.Options{
@@ -338,7 +339,7 @@ func (d *instance) startSync() {
 	s.room = fetch.NewRoom(d.startConfig.Limits.TransferMemory)
 	s.refresher = refresh.New(d.refreshOptions())
 	s.watcher = converge.New(converge.Options{
-		Peers: d.watchedOf, Returned: s.notifier.Again, Ahead: d.overtake, Level: d.commandsChanged, Log: d.log,
+		Peers: d.watchedPeers, Returned: s.notifier.Again, Ahead: d.overtake, Level: d.commandsChanged, Log: d.log,
 		Serial: func(ctx context.Context, p converge.Peer, apex []byte) (uint32, error) {
 			peer := fetch.Primary{Addr: p.Addr, Key: p.Key, Source: d.sourceFor(p.Addr.Addr()), Control: d.unlisted(p.Addr).Control}
 			seen, err := fetch.Serial(ctx, peer, apex, s.keys.Load())
@@ -368,14 +369,14 @@ func (d *instance) runSync(ctx context.Context) {
 		s.watcher.Run(ctx)
 	})
 	d.beside.Go(func() {
-		strips := d.followStrips("")
+		strips := d.applyStripChanges("")
 		for {
 			select {
 			case <-ctx.Done():
 				return
 			case <-s.stateDirty:
 				d.publisher.SyncState()
-				strips = d.followStrips(strips)
+				strips = d.applyStripChanges(strips)
 			case <-s.catalogDirty:
 				d.produceCatalog(false)
 				if err := d.followCatalogs(nil); err != nil {
@@ -401,15 +402,15 @@ func (d *instance) stateRecords(z *zone.Zone, program *steer.Program) []wire.RR 
 // served is called for every version that is served, after an attempt to store it.
 func (d *instance) served(z *zone.Zone) {
 	d.zoneServed(z.Apex())
-	d.rereadUsers(z.Apex())
+	d.rereadDependents(z.Apex())
 	s := &d.sync
 	if s.notifier == nil {
-		return // nothing is served yet
+		return // still starting up
 	}
 	d.announce(z)
-	_, behind := d.newerElsewhere(z.Apex())
+	_, behind := d.newerPeerSerial(z.Apex())
 	if s.watcher.Published(z.Apex(), z.Serial()); behind {
-		d.commandsChanged() // commands may have been withheld until now
+		d.commandsChanged() // publish any drains that were held back while a secondary was ahead
 	}
 	if !s.rules.Load().secondary(z.Apex()) {
 		return
@@ -432,15 +433,15 @@ func (d *instance) served(z *zone.Zone) {
 // gone stops notifying and watching secondaries for a zone that is no longer served.
 func (d *instance) gone(apex []byte) {
 	if d.sync.notifier == nil {
-		return // nothing is served yet
+		return // still starting up
 	}
 	d.sync.notifier.Forget(apex)
 	d.sync.watcher.Forget(apex)
 }
 
-// watchedOf returns the secondaries whose serials are monitored for a local zone. These are the
+// watchedPeers returns the secondaries whose serials are monitored for a local zone. These are the
 // servers that receive NOTIFY.
-func (d *instance) watchedOf(apex []byte) (list []converge.Peer) {
+func (d *instance) watchedPeers(apex []byte) (list []converge.Peer) {
 	z := d.publisher.Serving(apex)
 	if z == nil || d.sync.rules.Load().secondary(apex) {
 		return nil

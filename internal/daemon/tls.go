@@ -55,7 +55,7 @@ func loadCertificate(c config.TLS) (*tls.Certificate, error) {
 	}
 	cert, err := tls.X509KeyPair(chain, key)
 	if err != nil {
-		return nil, config.Errors{{File: c.Key, Message: fmt.Sprintf("does not match the certificate in %s: %s; use the key that the certificate was issued for, and replace both together",
+		return nil, config.Errors{{File: c.Key, Message: fmt.Sprintf("private key does not match the certificate in %s: %s; use the key that the certificate was issued for, and replace both together",
 			c.Certificate, strings.TrimPrefix(err.Error(), "tls: "))}}
 	}
 	return &cert, nil
@@ -69,15 +69,15 @@ func readPEM(file, kind, what string) ([]byte, error) {
 	}
 	f, err := os.Open(file)
 	if err != nil {
-		return fail("cannot read it: %v", errors.Unwrap(err))
+		return fail("cannot read file: %v", errors.Unwrap(err))
 	}
 	defer f.Close()
 	rest, err := io.ReadAll(io.LimitReader(f, maxPEM+1))
 	switch {
 	case err != nil:
-		return fail("cannot read it: %v", err)
+		return fail("cannot read file: %v", err)
 	case len(rest) > maxPEM:
-		return fail("is larger than %d bytes", maxPEM)
+		return fail("file is larger than %d bytes", maxPEM)
 	}
 	var out []byte
 	seen := ""
@@ -95,9 +95,9 @@ func readPEM(file, kind, what string) ([]byte, error) {
 	case out != nil:
 		return out, nil
 	case seen != "":
-		return fail("contains only %s", seen)
+		return fail("file contains only %s", seen)
 	}
-	return fail("contains no PEM data")
+	return fail("file contains no PEM data")
 }
 
 // quoteShort truncates and quotes text from a file.

@@ -9,14 +9,14 @@ import (
 )
 
 // unavailable returns an error if a zone's newest version can't be loaded, so that queries get
-// SERVFAIL instead of stale data. For a dynamic zone, only the store has that version: the file is
-// just the seed.
+// SERVFAIL instead of stale data. For a dynamic zone, only the store has that version, because
+// updates are not written to the file.
 func (d *instance) unavailable(apex []byte) error {
 	if rules := d.sync.rules.Load(); rules == nil || rules.zone(apex).Updates == nil {
 		return nil
 	}
 	if d.storeError != nil {
-		return fmt.Errorf("%s accepts updates, which are kept in the store: %w", wire.NameString(apex), d.storeError)
+		return fmt.Errorf("cannot load the dynamic updates for %s from the store: %w", wire.NameString(apex), d.storeError)
 	}
 	if why, ok := d.lost.Load(string(apex)); ok {
 		return why.(error)

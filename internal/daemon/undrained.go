@@ -26,7 +26,7 @@ func (d *instance) findUndrained(r *zonedir.Result) {
 	warn := func(kind, name string) {
 		r.Findings = append(r.Findings, zonefile.Finding{
 			Pos: zonefile.Pos{File: r.File, Line: 1, Column: 1}, Severity: zonefile.Warning, Rule: "drained",
-			Message: fmt.Sprintf("the %s %s is drained by command, but no policy uses that name any more: if it was renamed, its addresses are back in service", kind, name),
+			Message: fmt.Sprintf("the %s %s has an active drain, but no policy uses that name any more: if it was renamed, its addresses are back in service", kind, name),
 			Remedy:  "run geodns drain with the new name",
 		})
 	}

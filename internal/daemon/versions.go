@@ -11,7 +11,7 @@ import (
 // journal provides zone changes for incremental transfers.
 type journal struct {
 	store    *zonestore.Store
-	diverged *sync.Map // see syncing
+	diverged *sync.Map // points to the map in instance.sync
 }
 
 // Changes implements send.Journal.

@@ -23,7 +23,7 @@ import (
 	"geodns/internal/zonestore"
 )
 
-// library is a publisher with a store, which can be started anew.
+// library is a restartable publisher with a store.
 type library struct {
 	*publish.Publisher
 	t       *testing.T
@@ -33,10 +33,10 @@ type library struct {
 	strict  bool
 	updates bool
 	sealed  bool
-	seen    uint32 // the serial of a secondary
+	seen    uint32 // a secondary's serial
 	drains  health.Drains
 	refused []error
-	full    bool // versions may fail to be kept
+	full    bool // store errors are expected
 }
 
 func openLibrary(t *testing.T) *library {
@@ -70,7 +70,7 @@ func (l *library) start() {
 	})
 }
 
-// restart ends the process, and begins anew: nothing is served yet.
+// restart simulates a process restart, after which no zone is served.
 func (l *library) restart() {
 	l.t.Helper()
 	l.Close()
@@ -80,7 +80,7 @@ func (l *library) restart() {
 	l.start()
 }
 
-// file publishes what a file says, whose hash is that of its text.
+// file publishes text as the zone's file, using a hash of the text as its source.
 func (l *library) file(text string) {
 	l.t.Helper()
 	z := zoneFrom(l.t, text)
@@ -100,7 +100,7 @@ const libraryApex = "\x01a\x07example\x00"
 
 func (l *library) served() *zone.Zone { return l.Serving([]byte(libraryApex)) }
 
-// want checks the serial, and which of the names below the zone exist.
+// want checks the zone's serial and which names exist in it.
 func (l *library) want(serial uint32, names string) {
 	l.t.Helper()
 	z := l.served()
@@ -123,8 +123,7 @@ func (l *library) want(serial uint32, names string) {
 	}
 }
 
-// chain reads the journal from a serial, and reports whether it leads from there
-// to what is served.
+// chain checks that replaying the journal on top of from yields the served version.
 func (l *library) chain(from *zone.Zone) error {
 	l.t.Helper()
 	l.Flush()
@@ -140,7 +139,7 @@ func (l *library) chain(from *zone.Zone) error {
 	return err
 }
 
-// update adds a name by an edit.
+// update adds a name, as a dynamic update would.
 func (l *library) update(name string) {
 	l.t.Helper()
 	err := l.Edit([]byte(libraryApex), zonestore.FromUpdate, func(cur *zone.Zone) []publish.Edition {
@@ -156,7 +155,7 @@ func (l *library) update(name string) {
 	}
 }
 
-// No update of a batch gets a serial that a secondary may have, and IXFR leads across the gap.
+// No update in a batch reuses a serial that a secondary may have, and IXFR works across the gap.
 func TestBatchBeyondSecondary(t *testing.T) {
 	l := openLibrary(t)
 	l.updates = true
@@ -206,8 +205,7 @@ func fileText(serial, names string) string {
 	return text
 }
 
-// Who edits a file need not raise its serial, and may: each version has one that
-// is newer, through restarts too.
+// Raising the serial in the file is optional: every version gets a newer one, even across restarts.
 func TestSerialAuto(t *testing.T) {
 	l := openLibrary(t)
 	l.file(fileText("10", "ns"))
@@ -238,7 +236,7 @@ func TestSerialAuto(t *testing.T) {
 		t.Errorf("from before the last change: %v", err)
 	}
 
-	// What changed while nobody looked is a version like any other.
+	// An edit made while the server was stopped creates a normal version.
 	l.restart()
 	l.file(fileText("5", "ns www"))
 	l.want(23, "ns www")
@@ -247,8 +245,7 @@ func TestSerialAuto(t *testing.T) {
 	}
 }
 
-// A comment makes no version, neither when it comes nor at the next start, and
-// loses no history.
+// Adding a comment creates no version, even after a restart, and preserves the history.
 func TestCommentMakesNoVersion(t *testing.T) {
 	l := openLibrary(t)
 	l.file(fileText("10", "ns"))
@@ -263,8 +260,8 @@ func TestCommentMakesNoVersion(t *testing.T) {
 	}
 }
 
-// A command that is in force at a restart makes no version, and the file goes on
-// to be served, whoever numbers it.
+// Restarting with an active command creates no version, and the file is still served in either
+// serial mode.
 func TestCommandThroughRestart(t *testing.T) {
 	for _, strict := range []bool{false, true} {
 		l := openLibrary(t)
@@ -286,7 +283,7 @@ func TestCommandThroughRestart(t *testing.T) {
 	}
 }
 
-// serial: strict takes no content under a serial that is there.
+// "serial: strict" rejects changed contents under an existing serial.
 func TestSerialStrict(t *testing.T) {
 	l := openLibrary(t)
 	l.strict = true
@@ -303,8 +300,7 @@ func TestSerialStrict(t *testing.T) {
 	}
 }
 
-// A zone that takes updates keeps them when its file changes, and when it is
-// restarted; the file's edits are merged into it.
+// Dynamic updates survive file changes and restarts. File edits are merged into the zone.
 func TestUpdatesAndFile(t *testing.T) {
 	l := openLibrary(t)
 	l.updates = true
@@ -331,7 +327,7 @@ func TestUpdatesAndFile(t *testing.T) {
 	l.want(14, "mail node1 node2 ns")
 	l.file(fileText("10", "ns"))
 	l.want(15, "node1 node2 ns")
-	// What an update did that the file does too is done once.
+	// A change made by both an update and the file is applied once.
 	l.update("both")
 	l.file(fileText("10", "ns") + "both A 192.0.2.9\n")
 	l.want(16, "both node1 node2 ns")
@@ -342,7 +338,7 @@ func TestUpdatesAndFile(t *testing.T) {
 	}
 }
 
-// Commands travel as records below _state, each time with a new serial.
+// Commands are replicated as _state records, and each change gets a new serial.
 func TestStateRecords(t *testing.T) {
 	l := openLibrary(t)
 	site := "lon._site TXT \"v=site1; net=192.0.2.0/24\"\n"
@@ -360,7 +356,7 @@ func TestStateRecords(t *testing.T) {
 	if want := (health.Drain{Zone: "a.example.", Name: "lon", From: begin, Until: begin.Add(time.Hour), Reason: "new switch; rack 3"}); len(got) != 1 || got[0] != want {
 		t.Errorf("a secondary reads %+v, want %+v", got, want)
 	}
-	// The file knows nothing of it, and takes nothing away.
+	// Loading the file, which has no _state records, does not remove the drain.
 	l.file(fileText("10", "ns www") + site)
 	l.want(12, "lon._site lon._state ns www")
 	l.restart()
@@ -374,7 +370,7 @@ func TestStateRecords(t *testing.T) {
 	}
 }
 
-// zonemd: make gives each version a digest of its own, however it came about.
+// "zonemd: make" generates a digest for every version, whatever its origin.
 func TestSealed(t *testing.T) {
 	for _, updates := range []bool{false, true} {
 		l := openLibrary(t)

@@ -12,7 +12,7 @@ func (d *instance) watch() error {
 	d.zones = zonedir.New(d.startConfig.Zones)
 	d.zones.Accept = d.acceptZones
 	d.zones.Elsewhere = func(apex string) bool { return d.sync.rules.Load().lists(apex) || d.catalogued(apex) }
-	d.zones.Users = d.sharedUsers
+	d.zones.Users = d.replicatedDependents
 	d.applyConfig(d.startConfig)
 	var err error
 	d.watcher, err = d.zones.Watch(zonedir.WatchOptions{Mode: zonedir.Mode(d.startConfig.Watch), Log: d.log})

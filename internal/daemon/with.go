@@ -9,9 +9,9 @@ import (
 	"geodns/internal/wire"
 )
 
-// sharedUsers returns the zones that refer to apex in with=, or nil if transfers are disabled.
+// replicatedDependents returns the zones that refer to apex in with=, or nil if transfers are disabled.
 // Their drains reach secondaries through the zone at apex, so it must stay in service.
-func (d *instance) sharedUsers(apex []byte) (list []string) {
+func (d *instance) replicatedDependents(apex []byte) (list []string) {
 	if d.sync.rules.Load().shares {
 		for _, name := range d.publisher.Dependents(apex) {
 			list = append(list, apexOf(name))
@@ -20,14 +20,14 @@ func (d *instance) sharedUsers(apex []byte) (list []string) {
 	return list
 }
 
-// lends is like rules.lends, but also allows a removed secondary zone if it was transferred from
-// one of the borrowing zone's primaries.
+// lends reports whether the zone "to" may refer to apex in with=. In addition to what the rules
+// allow, it accepts a removed secondary zone that came from one of the referring zone's primaries.
 func (d *instance) lends(apex, to []byte) bool {
 	r := d.sync.rules.Load()
 	if ok := r.lends(apex, to); ok || d.store == nil || r.secondary(apex) {
 		return ok
 	}
-	if info, err := d.store.Zone(apex); err != nil || info.Removed.IsZero() || !cameByTransfer(&info) {
+	if info, err := d.store.Zone(apex); err != nil || info.Removed.IsZero() || !wasTransferred(&info) {
 		return false
 	}
 	t, _, _ := d.store.Timers(apex) // after an error, no primary matches
@@ -42,7 +42,7 @@ func (d *instance) withWarnings() (list []string) {
 		}
 		name, with, rules := wire.NameString(s.Apex()), s.Steering.With(), s.Steering.Rules()
 		if i := slices.IndexFunc(with, d.wasRemoved); i >= 0 {
-			list = append(list, fmt.Sprintf("%s uses the removed zone %s (with=): its drains don't reach secondaries, and new secondaries can't steer; restore it, or remove with=", name, wire.NameString(with[i])))
+			list = append(list, fmt.Sprintf("%s uses the removed zone %s (with=): drains are not replicated and steering will fail on new secondaries; restore that zone or remove the with= tag", name, wire.NameString(with[i])))
 		}
 		if i := slices.IndexFunc(rules, (*steer.Rule).Outdated); i >= 0 {
 			list = append(list, fmt.Sprintf("%s is no longer valid, so its last good version stays in use: edits to %s are rejected until it is fixed; run geodns check on the primary", rules[i].SteerName, name))

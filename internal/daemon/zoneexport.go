@@ -52,7 +52,7 @@ func (d *instance) Export(name string, o control.ExportOrder) (func(io.Writer) e
 			return nil, err
 		}
 		if z, err = z.Apply(undo); err != nil {
-			return nil, fmt.Errorf("the stored history of %s does not reach back to serial %d: %w", wire.NameString(apex), *o.Serial, err)
+			return nil, fmt.Errorf("the stored history of %s does not go back to serial %d: %w", wire.NameString(apex), *o.Serial, err)
 		}
 	}
 	return func(w io.Writer) error {
@@ -155,7 +155,7 @@ func (d *instance) WriteZone(name string) (out control.Written, err error) {
 			return nil, nil
 		}
 		var results []zonedir.Result
-		for try := 0; try == 0 || errors.Is(refused, errEdited) && try < mostEdits; try++ {
+		for try := 0; try == 0 || errors.Is(refused, errEdited) && try < maxWriteAttempts; try++ {
 			read, err := d.load(reading{ScanOptions: zonedir.ScanOptions{Names: []string{filepath.Base(path)}}})
 			if results = append(results, read...); err != nil {
 				return results, err
@@ -240,8 +240,8 @@ func (d *instance) asFile(cur *zone.Zone) (*zone.Zone, error) {
 // errEdited means that the file was modified after it was read.
 var errEdited = errors.New("the file is being edited: try again once it is saved")
 
-// mostEdits limits the attempts to write a file that keeps changing.
-const mostEdits = 5
+// maxWriteAttempts limits the attempts to write a file that keeps changing.
+const maxWriteAttempts = 5
 
 // replaceFile atomically replaces a file's contents, preserving its owner and mode. It writes
 // nothing if the contents are the same or the file has changed since it was read.
@@ -256,7 +256,7 @@ func replaceFile(path string, read uint64, text []byte) (same bool, err error) {
 	case bytes.Equal(old, text):
 		return true, nil
 	case includes.Match(old):
-		return false, fmt.Errorf("%s includes other files with $INCLUDE, which would no longer be used: inline their records first, or export to another file", path)
+		return false, fmt.Errorf("%s has $INCLUDE directives that would be lost: inline the included records first, or export to another file", path)
 	case xxhash.Sum64(old) != read:
 		return false, errEdited
 	}

@@ -15,8 +15,8 @@ import (
 	"geodns/internal/control"
 )
 
-// What somebody saved while the server was reading a zone's file was gone when geodns zone export
-// --write wrote it.
+// Regression: geodns zone export --write overwrote an edit that was saved while the server was
+// reading the file.
 func TestExportOverAnEdit(t *testing.T) {
 	x := newStage(t, startInProcess)
 	defer x.close()
@@ -39,7 +39,8 @@ func TestExportOverAnEdit(t *testing.T) {
 	}
 }
 
-// A file of another user failed with a bare "operation not permitted" about a temporary file.
+// Regression: exporting to another user's file failed with a bare "operation not permitted" error
+// for a temporary file.
 func TestExportToForeignFile(t *testing.T) {
 	const owner, server = 1234, 1235
 	dir := t.TempDir()
@@ -76,7 +77,8 @@ func TestExportToForeignFile(t *testing.T) {
 	}
 }
 
-// geodns zone restore wrote the file in place: after a crash, half a zone would be served.
+// Regression: geodns zone restore wrote the file in place, so a crash could leave half a zone to be
+// served.
 func TestRestoreIsAtomic(t *testing.T) {
 	x := newStage(t, startInProcess)
 	defer x.close()

@@ -40,10 +40,10 @@ func errNoVersion(apex []byte) error {
 	return fmt.Errorf("%s has no records yet: its file has errors or it has not been transferred; see geodns zone status", wire.NameString(apex))
 }
 
-var errNoStore = errors.New(`zone history requires a store: set store in the configuration and restart the server`)
+var errNoStore = errors.New(`zone history requires a store: set "store" in the configuration and restart the server`)
 
-// mostVersions exceeds the length of any zone's history.
-const mostVersions = math.MaxInt32
+// allVersions is a limit large enough to select a zone's entire history.
+const allVersions = math.MaxInt32
 
 // History returns the newest n versions of a zone.
 func (d *instance) History(name string, n int) (control.History, error) {
@@ -87,8 +87,8 @@ func versionInfo(s *zonestore.Summary, reachable bool) control.Version {
 	}
 }
 
-// errEnough stops a journal scan early.
-var errEnough = errors.New("enough")
+// errStopScan stops a journal scan early.
+var errStopScan = errors.New("enough")
 
 // Change returns the changes that produced a version of a zone.
 func (d *instance) Change(name string, serial uint32) (control.ZoneChange, error) {
@@ -96,7 +96,7 @@ func (d *instance) Change(name string, serial uint32) (control.ZoneChange, error
 	if err != nil {
 		return control.ZoneChange{}, err
 	}
-	list, err := d.summaries(apex, mostVersions)
+	list, err := d.summaries(apex, allVersions)
 	if err != nil {
 		return control.ZoneChange{}, err
 	}
@@ -104,7 +104,7 @@ func (d *instance) Change(name string, serial uint32) (control.ZoneChange, error
 	i := slices.IndexFunc(list, func(s zonestore.Summary) bool { return s.Serial == serial })
 	switch {
 	case i < 0:
-		return control.ZoneChange{}, errNotKept(apex, serial)
+		return control.ZoneChange{}, errSerialNotStored(apex, serial)
 	case list[i].Whole:
 		return control.ZoneChange{}, fmt.Errorf("no changes are stored for serial %d of %s: it is the start of the history", serial, shown)
 	}
@@ -113,18 +113,19 @@ func (d *instance) Change(name string, serial uint32) (control.ZoneChange, error
 		out.DelAll, out.AddAll = len(c.Del), len(c.Add)
 		out.Del, out.Add = recordLines(c.Del, control.MaxLines), recordLines(c.Add, control.MaxLines)
 		out.Incomplete = len(out.Del) < out.DelAll || len(out.Add) < out.AddAll
-		return errEnough
+		return errStopScan
 	})
 	switch {
 	case errors.Is(err, zonestore.ErrNotThere):
 		return out, fmt.Errorf("the changes that led to serial %d of %s are no longer stored; run geodns zone history to list the available versions", serial, shown)
-	case errors.Is(err, errEnough):
+	case errors.Is(err, errStopScan):
 		return out, nil
 	}
 	return out, err
 }
 
-// recordLines sorts records in export order and formats the first ones as master file lines.
+// recordLines sorts records in export order and formats them as master file lines, up to the given
+// limit.
 func recordLines(list []wire.RR, most int) []string {
 	list = slices.Clone(list)
 	slices.SortStableFunc(list, func(a, b wire.RR) int {
@@ -137,7 +138,7 @@ func recordLines(list []wire.RR, most int) []string {
 	return lines
 }
 
-func errNotKept(apex []byte, serial uint32) error {
+func errSerialNotStored(apex []byte, serial uint32) error {
 	return fmt.Errorf("serial %d of %s is not stored; run geodns zone history to list the available versions", serial, wire.NameString(apex))
 }
 
@@ -154,16 +155,16 @@ func (d *instance) undoing(apex []byte, z *zone.Zone, serial uint32) (*zone.Chan
 	err := d.store.Journal(apex, serial, func(c *zonestore.Change) error {
 		net.Take(&zone.Changeset{Del: c.Del, Add: c.Add})
 		if c.Serial == z.Serial() {
-			return errEnough // ignore versions newer than z
+			return errStopScan // ignore versions newer than z
 		}
 		return nil
 	})
 	switch {
-	case errors.Is(err, errEnough):
+	case errors.Is(err, errStopScan):
 		return net.Undo(), nil
 	case err == nil || errors.Is(err, zonestore.ErrNotThere):
-		// Without an error, the journal ended early because z could not be stored.
-		return nil, errNotKept(apex, serial)
+		// If err is nil, the journal ends before z because z could not be stored.
+		return nil, errSerialNotStored(apex, serial)
 	}
 	return nil, err
 }

@@ -74,7 +74,7 @@ func (d *instance) zonesNamed(apex []byte) []control.Zone {
 	list := d.zoneList(func(s *zonedir.State) bool { return apex == nil || s.Zone == shown && !copied })
 	for i := range list {
 		if list[i].Name != "" {
-			list[i].Notified = d.notifiedOf([]byte(apexOf(list[i].Name)))
+			list[i].Notified = d.notifyStatus([]byte(apexOf(list[i].Name)))
 		}
 	}
 	list = append(list, d.copies(want)...)
@@ -95,8 +95,8 @@ func (d *instance) countSecondaries() (zones, records int) {
 	return zones, records
 }
 
-// copyReasons lists the secondary zones that can't be served.
-func (d *instance) copyReasons() (reasons []string) {
+// secondaryReasons lists the secondary zones that can't be served.
+func (d *instance) secondaryReasons() (reasons []string) {
 	more := 0
 	for _, s := range d.sync.refresher.Status() {
 		state := copyState(&s)

@@ -21,7 +21,7 @@ func (d *instance) Restore(name string, o control.RestoreOrder, by string) (cont
 	res := control.RestoreResult{DryRun: o.DryRun, FromFile: o.FromFile}
 	apex, kept, err := d.zoneNamed(name)
 	if e := new(control.NotServedError); errors.As(err, &e) && len(d.config.Load().Catalog.Consume) > 0 {
-		return res, fmt.Errorf("no version of %s is stored here; if a catalog listed it, run geodns zone restore on its primary", e.Zone)
+		return res, fmt.Errorf("no version of %s is stored here; if it was a catalog member, run geodns zone restore on its primary", e.Zone)
 	}
 	if err != nil {
 		return res, err
@@ -33,7 +33,7 @@ func (d *instance) Restore(name string, o control.RestoreOrder, by string) (cont
 	d.reloading.Lock()
 	defer d.reloading.Unlock()
 	if _, lost := d.lost.Load(string(apex)); !lost {
-		return res, fmt.Errorf("%s has lost no updates, so there is nothing to restore; use geodns zone rollback to return to an older version", res.Zone)
+		return res, fmt.Errorf("%s has not lost any updates, so there is nothing to restore; use geodns zone rollback to return to an older version", res.Zone)
 	}
 	info, err := d.store.Zone(apex)
 	if err != nil {
@@ -56,7 +56,7 @@ func (d *instance) Restore(name string, o control.RestoreOrder, by string) (cont
 	if o.DryRun {
 		return res, nil
 	}
-	// Future edits of the file are merged into the zone.
+	// Store the file as the baseline, so that future edits are merged into the zone.
 	if file != nil {
 		if err := d.publisher.KeepSeed(file); err != nil {
 			return res, err

@@ -60,7 +60,7 @@ func (d *instance) differs(apex string) string {
 	if _, was := d.sync.rolledBack.Load(apex); !was {
 		return ""
 	}
-	d.publisher.Kept([]byte(apex)) // Apart reads the store
+	d.publisher.Kept([]byte(apex)) // finish pending writes before reading the store below
 	merged := d.sync.rules.Load().zone([]byte(apex)).Updates != nil
 	if !d.publisher.Apart([]byte(apex)) || merged && !d.publisher.Rewound([]byte(apex)) {
 		d.sync.rolledBack.Delete(apex)
@@ -70,7 +70,7 @@ func (d *instance) differs(apex string) string {
 	if merged {
 		return name + " was rolled back: its file still has the reverted edits, which will be reapplied when it next changes; fix the file or run geodns zone export --write " + name
 	}
-	return name + " was rolled back or previously updated: its file differs, and will replace the served version when next edited; fix the file or run geodns zone export --write " + name
+	return name + " was changed by a rollback or dynamic updates: its file differs and will replace the served version when next edited; fix the file or run geodns zone export --write " + name
 }
 
 // updatesEnded records the zones for which a reload disabled dynamic updates, and warns about those
@@ -122,7 +122,7 @@ func (d *instance) mayRollBack(apex []byte, z *zone.Zone, res *control.RollbackR
 	case z.Signed():
 		return fmt.Errorf("%s is signed: a new serial would invalidate the SOA signature; export the older version, sign it, and save it as %s", res.Zone, res.File)
 	case hasDigest(z) && !rules.sealed[string(apex)]:
-		return fmt.Errorf("%s has its own digest (ZONEMD), which would not match a new serial: set zonemd: make for it in the configuration, or export the older version and save it as %s", res.Zone, res.File)
+		return fmt.Errorf("%s has its own digest (ZONEMD), which would not match a new serial: set \"zonemd: make\" for it in the configuration, or export the older version and save it as %s", res.Zone, res.File)
 	case !res.Merged && rules.strict[string(apex)]:
 		return fmt.Errorf("%s gets its serial from its file (serial: strict): export the older version, raise its serial, and save it as %s", res.Zone, res.File)
 	}

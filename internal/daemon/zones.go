@@ -30,11 +30,11 @@ func fileNames(cfg *config.Config) zonedir.Names {
 // copies reports whether cfg has any secondary zones.
 func copies(cfg *config.Config) bool { return len(cfg.Secondary)+len(cfg.Catalog.Consume) > 0 }
 
-// unserved is the warning for an entry under zone: that matches no zone.
+// unserved is the warning for an entry in the "zone" section that matches no zone.
 const unserved = "no such zone is served, so the entry has no effect; correct its name"
 
-// unservedZones returns the entries under zone: that have no effect. It returns none if catalogs
-// are consumed, because they may add any zone.
+// unservedZones returns the entries in the "zone" section that have no effect. It returns none if
+// catalogs are consumed, because they may add any zone.
 func unservedZones(cfg *config.Config, served func(name string) bool) (list []config.Zone) {
 	if len(cfg.Catalog.Consume) > 0 {
 		return nil
@@ -103,7 +103,7 @@ func (d *instance) report(r *zonedir.Result) {
 	findings := d.warned.fresh(r)
 	for i, f := range findings {
 		if i == maxLogged {
-			d.log.Error("more errors in the file: see geodns check", "event", "more-findings-omitted", "file", r.File, "findings", len(findings)-i)
+			d.log.Error("further zone file problems omitted: run geodns check to see them all", "event", "more-findings-omitted", "file", r.File, "findings", len(findings)-i)
 			break
 		}
 		level := slog.LevelError
@@ -114,7 +114,7 @@ func (d *instance) report(r *zonedir.Result) {
 	}
 	name := wire.NameString(r.Apex)
 	switch {
-	case r.Gone: // see zonesRemoved
+	case r.Gone: // logged by zonesRemoved
 	case r.Kept:
 		d.log.Error("zone file has errors: still serving the last good version", "event", "zone-file-broken", "zone", name, "file", r.File)
 	case r.Apex == nil: // the findings were logged above

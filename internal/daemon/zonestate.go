@@ -26,7 +26,7 @@ func (d *instance) zoneOf(s *zonedir.State) control.Zone {
 	if d.sync.rules.Load().lists(apexOf(z.Name)) {
 		z.Name, z.Serial, z.Records, z.Loaded = "", 0, 0, time.Time{} // the file is not used
 	}
-	served := d.servedAs(&z)
+	served := d.fillFromServed(&z)
 	z.Differs = d.differs(apexOf(z.Name))
 	if s.Findings > 0 {
 		z.Findings = append(z.Findings, findingOf(s.First))
@@ -43,10 +43,10 @@ func (d *instance) zoneOf(s *zonedir.State) control.Zone {
 	return z
 }
 
-// servedAs fills in z from the served version and reports whether there is one. The served serial
+// fillFromServed fills in z from the served version and reports whether there is one. The served serial
 // may differ from the file's, and the record count may differ after updates, a rollback or a failed
 // load.
-func (d *instance) servedAs(z *control.Zone) bool {
+func (d *instance) fillFromServed(z *control.Zone) bool {
 	apex := apexOf(z.Name)
 	if z.Name == "" || apex == "" {
 		return false
@@ -62,8 +62,9 @@ func (d *instance) servedAs(z *control.Zone) bool {
 	return true
 }
 
-// recordsBeyondFiles returns how many more records the rolled-back zones have than their files.
-func (d *instance) recordsBeyondFiles() (n int) {
+// rollbackRecordDelta returns the difference between the number of records served for rolled-back
+// zones and the number in their files.
+func (d *instance) rollbackRecordDelta() (n int) {
 	for apex := range d.sync.rolledBack.Range {
 		if z := d.publisher.Serving([]byte(apex.(string))); z != nil && d.differs(apex.(string)) != "" {
 			if s := d.zones.StateOf(wire.NameString(z.Apex())); !s.Loaded.IsZero() {
@@ -81,7 +82,7 @@ func (d *instance) changedZone(r *zonedir.Result) control.Zone {
 		Serial: r.Zone.Serial(), Records: r.Stats.Records,
 		Findings: findingsOf(r), FindingsAll: len(r.Findings), Notified: []control.Notified{},
 	}
-	d.servedAs(&z)
+	d.fillFromServed(&z)
 	return z
 }
 
@@ -89,7 +90,7 @@ func findingOf(f zonefile.Finding) control.Finding {
 	return control.Finding{At: f.Pos.String(), Severity: f.Severity.String(), Message: f.Message, Remedy: f.Remedy, Rule: f.Rule}
 }
 
-// findingsOf returns the first findings, errors before warnings.
+// findingsOf returns up to maxFindings findings, errors first.
 func findingsOf(r *zonedir.Result) []control.Finding {
 	sorted := slices.Clone(r.Findings)
 	slices.SortStableFunc(sorted, func(a, b zonefile.Finding) int { return cmp.Compare(a.Severity, b.Severity) })
@@ -100,9 +101,9 @@ func findingsOf(r *zonedir.Result) []control.Finding {
 	return out
 }
 
-// noteBroken caches the broken files and their findings after each scan, so that frequent readiness
+// cacheBroken caches the broken files and their findings after each scan, so that frequent readiness
 // checks don't walk 100,000 zones.
-func (d *instance) noteBroken(results []zonedir.Result) {
+func (d *instance) cacheBroken(results []zonedir.Result) {
 	list := []control.Zone{}
 	if d.zones.Counts().Broken > 0 {
 		known := map[string][]control.Finding{}
@@ -145,7 +146,7 @@ func (d *instance) zoneList(want func(*zonedir.State) bool) []control.Zone {
 	return out
 }
 
-func (d *instance) zoneSums(limit int) metrics.Zones {
+func (d *instance) zoneMetrics(limit int) metrics.Zones {
 	c := d.zones.Counts()
 	z := metrics.Zones{
 		Serving: c.Zones, Records: c.Records, Broken: c.Broken, Shrunk: c.Shrunk,

@@ -37,11 +37,11 @@ func (d *instance) Notify(name string) ([]control.Notified, error) {
 	}
 	d.publisher.Kept(apex)
 	d.sync.notifier.Notify(apex, z.SOA(), peers)
-	return d.notifiedOf(apex), nil
+	return d.notifyStatus(apex), nil
 }
 
-// notifiedOf returns the notification status of a zone's peers.
-func (d *instance) notifiedOf(apex []byte) []control.Notified {
+// notifyStatus returns the notification status of a zone's peers.
+func (d *instance) notifyStatus(apex []byte) []control.Notified {
 	list := []control.Notified{}
 	for _, s := range d.sync.notifier.Status(apex) {
 		list = append(list, notifiedInfo(&s))
@@ -63,7 +63,7 @@ func (d *instance) copies(want func(apex []byte) bool) []control.Zone {
 		if !want(s.Apex) {
 			continue
 		}
-		z := control.Zone{Name: wire.NameString(s.Apex), State: copyState(&s), Findings: []control.Finding{}, Serial: s.Serial, Copy: copyInfo(&s), Notified: d.notifiedOf(s.Apex)}
+		z := control.Zone{Name: wire.NameString(s.Apex), State: copyState(&s), Findings: []control.Finding{}, Serial: s.Serial, Copy: copyInfo(&s), Notified: d.notifyStatus(s.Apex)}
 		if have := d.publisher.Serving(s.Apex); have != nil {
 			z.Serial, z.Records = have.Serial(), d.counted.records(have)
 		}
@@ -106,7 +106,7 @@ func (d *instance) generatedZones(known []control.Zone, want func(apex []byte) b
 		if names[name] || !want(apex) {
 			continue
 		}
-		z := control.Zone{Name: name, State: control.StateServing, Findings: []control.Finding{}, Notified: d.notifiedOf(apex)}
+		z := control.Zone{Name: name, State: control.StateServing, Findings: []control.Finding{}, Notified: d.notifyStatus(apex)}
 		if have := d.publisher.Serving(apex); have != nil {
 			z.Serial, z.Records = have.Serial(), d.counted.records(have)
 			out = append(out, z)
@@ -119,7 +119,7 @@ func isZone(apex []byte) func([]byte) bool {
 	return func(other []byte) bool { return bytes.Equal(apex, other) }
 }
 
-// errCopy returns the error for using a file command on a secondary zone.
-func errCopy(name string) error {
+// errSecondaryHasNoFile returns the error for using a file command on a secondary zone.
+func errSecondaryHasNoFile(name string) error {
 	return errors.New(name + " has no file here because it is a secondary zone: run geodns zone retransfer to fetch it again")
 }
