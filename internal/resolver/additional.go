@@ -30,7 +30,7 @@ func (v *Resolver) additional() {
 			v.service(*s)
 		}
 	}
-	// The records of an alias target may have further targets.
+	// SVCB and HTTPS records that were added for an alias target have targets too.
 	for i := 0; i < len(v.r.Additional); i++ {
 		if s := &v.r.Additional[i]; s.Type == wire.TypeSVCB || s.Type == wire.TypeHTTPS {
 			v.service(*s)

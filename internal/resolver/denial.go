@@ -8,8 +8,8 @@ import (
 // This file builds proofs of nonexistence from a signed zone's NSEC (RFC 4035 3.1.3) or NSEC3 (RFC
 // 5155 7.2) records.
 
-// proving reports whether the client wants proofs and the zone is signed.
-func (v *Resolver) proving() bool { return v.q.EDNS.DO && v.z.Signed() }
+// needsProofs reports whether the client wants proofs and the zone is signed.
+func (v *Resolver) needsProofs() bool { return v.q.EDNS.DO && v.z.Signed() }
 
 // relative returns name without the apex.
 func (v *Resolver) relative(name *wire.Name) []byte {
@@ -18,7 +18,7 @@ func (v *Resolver) relative(name *wire.Name) []byte {
 
 // denyName proves that a name doesn't exist and that no wildcard matches it.
 func (v *Resolver) denyName(name *wire.Name, m *zone.Match) {
-	if !v.proving() {
+	if !v.needsProofs() {
 		return
 	}
 	if v.z.NSEC3() != nil {
@@ -35,7 +35,7 @@ func (v *Resolver) denyName(name *wire.Name, m *zone.Match) {
 
 // denyType proves that a name, or its matching wildcard, lacks the queried type.
 func (v *Resolver) denyType(name *wire.Name, n zone.Node, encloser *zone.Match) {
-	if !v.proving() {
+	if !v.needsProofs() {
 		return
 	}
 	if v.z.NSEC3() != nil {
@@ -65,7 +65,7 @@ func (v *Resolver) denyType(name *wire.Name, n zone.Node, encloser *zone.Match) 
 // denyExpansion proves that there is no closer match than the wildcard (RFC 4035 3.1.3.3, RFC 5155
 // 7.2.6).
 func (v *Resolver) denyExpansion(name *wire.Name, m *zone.Match) {
-	if !v.proving() {
+	if !v.needsProofs() {
 		return
 	}
 	if v.z.NSEC3() != nil {
@@ -75,8 +75,8 @@ func (v *Resolver) denyExpansion(name *wire.Name, m *zone.Match) {
 	v.nsec(v.relative(name))
 }
 
-// denyDS adds a cut's DS, or proves that it has none (RFC 4035 3.1.4,
-// RFC 5155 7.2.7).
+// denyDS adds a delegation's DS records, or proves that it has no DS (RFC 4035 3.1.4, RFC 5155
+// 7.2.7).
 func (v *Resolver) denyDS(n zone.Node, cut []byte) {
 	if !v.z.Signed() {
 		return // Unsigned records prove nothing.
@@ -97,9 +97,9 @@ func (v *Resolver) denyDS(n zone.Node, cut []byte) {
 	}
 }
 
-// encloserProof adds the closest encloser proof (RFC 5155 7.2.1): the first matching NSEC3 from
-// label at upwards, and the NSEC3 that covers the next closer name. It returns the label index of
-// the closest provable encloser.
+// encloserProof adds the closest encloser proof (RFC 5155 7.2.1): the NSEC3 of the nearest ancestor
+// that has one, and the NSEC3 that covers the next closer name. The search starts at the given
+// label index. It returns the label index of the closest provable encloser.
 func (v *Resolver) encloserProof(name *wire.Name, at int) int {
 	apex := name.NLabels - v.z.Labels()
 	for ; at < apex; at++ {

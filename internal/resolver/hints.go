@@ -34,7 +34,7 @@ func (v *Resolver) hints(owner []byte, n zone.Node, s *zone.RRset) {
 		}
 	}
 	if owner != nil && found.depends && v.q.EDNS.ECS.Present {
-		v.traceAlone(owner, s.Type)
+		v.traceOmitted(owner, s.Type)
 		v.r.Answer = v.r.Answer[:len(v.r.Answer)-1]
 		return
 	}
@@ -49,7 +49,7 @@ func (v *Resolver) hints(owner []byte, n zone.Node, s *zone.RRset) {
 	for data, rest, ok := wire.NextRecord(s.Records); ok; data, rest, ok = wire.NextRecord(rest) {
 		at := len(out)
 		out = append(out, 0, 0)
-		out = v.hinted(out, n, data)
+		out = v.appendWithHints(out, n, data)
 		binary.BigEndian.PutUint16(out[at:], uint16(len(out)-at-2))
 	}
 	v.r.Answer[len(v.r.Answer)-1].Records = out
@@ -93,7 +93,7 @@ func (v *Resolver) hintRoom(n zone.Node, data []byte, found *hintInfo) (room int
 		}
 		if rule := v.steering.Find(hash, n.Rel(), t); rule != nil {
 			found.steered = true
-			found.costly = found.costly || !v.affords(rule)
+			found.costly = found.costly || !v.chargeEffort(rule)
 			found.depends = found.depends || rule.Depends()
 			last, _ := v.lastResort(rule, t)
 			room += len(s.Records) + len(last.Records)
@@ -113,8 +113,8 @@ func hintType(one []byte) wire.Type {
 	return 0
 }
 
-// hinted appends a record's data with the chosen hints.
-func (v *Resolver) hinted(out []byte, n zone.Node, data []byte) []byte {
+// appendWithHints appends a record's data with the chosen hints.
+func (v *Resolver) appendWithHints(out []byte, n zone.Node, data []byte) []byte {
 	n, params, ok := v.serviceNode(n, data)
 	if !ok {
 		return append(out, data...)
@@ -130,14 +130,14 @@ func (v *Resolver) hinted(out []byte, n zone.Node, data []byte) []byte {
 		} else if rule := v.steering.Find(hash, n.Rel(), t); rule == nil {
 			out = append(out, one...)
 		} else {
-			out = v.hint(out, one, n, rule, &s, mandates(mandatory, one))
+			out = v.hint(out, one, n, rule, &s, isMandatory(mandatory, one))
 		}
 	}
 	return out
 }
 
-// mandates reports whether a hint's key is in the list of mandatory keys.
-func mandates(keys, one []byte) bool {
+// isMandatory reports whether a hint's key is in the list of mandatory keys.
+func isMandatory(keys, one []byte) bool {
 	for ; len(keys) >= 2; keys = keys[2:] {
 		if keys[0] == one[0] && keys[1] == one[1] {
 			return true
@@ -174,7 +174,7 @@ func (v *Resolver) hint(out, was []byte, n zone.Node, rule *steer.Rule, s *zone.
 		a.TTL = min(a.TTL, last.TTL)
 	}
 	if v.byECS() {
-		// Both families are ranked the same way, but a set may have several targets.
+		// Use the longest scope, because the RRset may have several targets with different scopes.
 		v.r.Scope = max(v.r.Scope, res.Scope)
 	}
 	at := len(out)

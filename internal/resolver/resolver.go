@@ -28,11 +28,11 @@ const (
 	TooLong                   // a DNAME produced a name that is too long (RFC 6672 2.2)
 	NotOurs                   // the name is not in any served zone
 	NotReady                  // the zone is known, but can't be served now
-	BadClass                  // not IN
-	NoTransfer                // AXFR or IXFR
+	BadClass                  // the query class is not supported
+	NoTransfer                // an AXFR or IXFR request was rejected
 	NotAllowed                // NOTIFY, UPDATE, or a steering record of a signed zone
 	BadKey                    // signed with an unknown key
-	Chaos                     // a server's identity (RFC 4892)
+	Chaos                     // a query for the server's identity (RFC 4892)
 	NoWriter                  // no writable node is known (role=writable)
 	Outcomes   = iota         // the number of outcomes
 )
@@ -58,8 +58,8 @@ type Asked struct {
 	TCP bool
 	// Signed means that the query is signed with a known key (RFC 8945).
 	Signed bool
-	// Sees, if not nil, reports whether the client sees a zone's stored records instead of steered
-	// answers, and whether it sees the steering records.
+	// Sees, if not nil, returns the client's privileges for a zone: whether it gets the stored
+	// records instead of steered answers, and whether it may read the steering records.
 	Sees func(apex []byte) (stored, steering bool)
 	// Source is the query's source address.
 	Source steer.Client
@@ -76,8 +76,8 @@ const maxSteps = 16
 // Resolver resolves one query at a time. Each worker needs its own, because it holds per-query
 // state.
 type Resolver struct {
-	// Lane is the worker's lane in steer.Meters, which counts answers for sites and nodes with a
-	// capacity. Lanes start at 1; 0 disables counting.
+	// Lane selects this worker's counters in steer.Meters, which counts answers for sites and nodes
+	// that have a capacity. Lanes are numbered from 1; 0 disables counting.
 	Lane int
 
 	w     *world.World
@@ -97,7 +97,7 @@ type Resolver struct {
 	shown    bool         // the client sees the steering records of z
 	at       uint64       // hash of the current node, if z has steering
 	chooser  *steer.Chooser
-	now      steer.Moment // see moment
+	now      steer.Moment // reused for each steering decision; see moment
 }
 
 // Resolve fills r with the answer to a well-formed request.
@@ -152,7 +152,7 @@ func (v *Resolver) query() Outcome {
 		if v.in.Sees != nil {
 			v.stored, v.shown = v.in.Sees(v.z.Apex())
 		}
-		v.readyChooser()
+		v.resetChooser()
 	}
 	if v.q.EDNS.Version {
 		// RFC 9660 2.1: report the zone that encloses the query name. The whole answer comes from
@@ -211,7 +211,7 @@ func (v *Resolver) step(name *wire.Name, owner []byte) (target []byte, o Outcome
 		v.traceStep(name, &m)
 	}
 	if v.z.Signed() && v.withheld(name) {
-		if len(v.r.Answer) == 0 { // otherwise the answer ends at the alias
+		if len(v.r.Answer) == 0 { // after an alias, return the alias instead of REFUSED
 			v.r.AA, v.r.Rcode = false, wire.RcodeRefused
 		}
 		return nil, NotAllowed
@@ -411,8 +411,8 @@ func minimum(records []byte) uint32 {
 	return binary.BigEndian.Uint32(records[len(records)-4:])
 }
 
-// referral adds a cut's NS records and glue and, on request, its DS or proof that it has none. AA
-// stays set if the answer has an alias.
+// referral adds a delegation's NS records and glue. If the DO bit is set, it also adds the DS
+// records or a proof of their absence. AA stays set if the answer contains an alias.
 func (v *Resolver) referral(m *zone.Match, owner []byte) Outcome {
 	s, _ := m.Node.Set(wire.TypeNS)
 	if len(v.r.Answer) == 0 {

@@ -40,9 +40,9 @@ func (v *Resolver) withheld(name *wire.Name) bool {
 	return exists && !v.shown
 }
 
-// readyChooser resets the chooser. It is allocated on first use, because servers without steering
+// resetChooser resets the chooser. It is allocated on first use, because servers without steering
 // never need it.
-func (v *Resolver) readyChooser() {
+func (v *Resolver) resetChooser() {
 	if v.chooser == nil {
 		v.chooser = steer.NewChooser()
 	}
@@ -94,7 +94,7 @@ func (v *Resolver) steered(owner []byte, n zone.Node, s *zone.RRset) Outcome {
 	if owner != nil && rule.Depends() && v.q.EDNS.ECS.Present {
 		// RFC 7871 7.2.1: the alias is valid for all clients but its target is not, so return only
 		// the alias. The resolver will query the target separately and learn its scope.
-		v.traceAlone(owner, s.Type)
+		v.traceOmitted(owner, s.Type)
 		return Answered
 	}
 	return v.chosen(owner, n, s, rule)
@@ -129,7 +129,7 @@ func (v *Resolver) chosen(owner []byte, n zone.Node, s *zone.RRset, rule *steer.
 		v.count(rule, s.Type, &res)
 	}
 	ttl := v.ttl(rule, s, &res)
-	s.TTL = ttl // also applies to a denial
+	s.TTL = ttl // the caller also uses this TTL for a negative answer
 	switch res.Stage {
 	case steer.Nothing, steer.OtherFamily:
 		return NoData
@@ -152,9 +152,9 @@ func (v *Resolver) chosen(owner []byte, n zone.Node, s *zone.RRset, rule *steer.
 	return Answered
 }
 
-// noWriter answers SERVFAIL when no writable node is or was known. NODATA would be cached for the
-// negative TTL (RFC 2308 5), whereas resolvers retry a failure soon (RFC 2308 7.1) and may serve
-// stale data meanwhile (RFC 8767).
+// noWriter answers SERVFAIL when no node has ever been seen to be writable. NODATA would be cached
+// for the negative TTL (RFC 2308 5), whereas resolvers retry a failure soon (RFC 2308 7.1) and may
+// serve stale data meanwhile (RFC 8767).
 func (v *Resolver) noWriter() Outcome {
 	v.r.AA, v.r.Answer = false, v.r.Answer[:0]
 	v.r.SetEDE(wire.EDEInvalidData, "no writable node is known")
@@ -188,15 +188,16 @@ func (v *Resolver) lastResort(rule *steer.Rule, t wire.Type) (set zone.RRset, ok
 	return n.Set(t)
 }
 
-// steerAlias replaces the ordinary CNAME with the one for the client's site. It reports whether the
-// answer must end before this CNAME, as in steered.
+// steerAlias replaces the default CNAME with the one for the client's site. It reports whether the
+// CNAME must be omitted because it is client-specific and was reached through another alias (RFC
+// 7871 7.2.1).
 func (v *Resolver) steerAlias(owner []byte, n zone.Node, s *zone.RRset) (alone bool) {
 	rule := v.steering.Find(v.at, n.Rel(), wire.TypeCNAME)
 	if rule == nil {
 		return false
 	}
 	if owner != nil && rule.Depends() && v.q.EDNS.ECS.Present {
-		v.traceAlone(owner, s.Type)
+		v.traceOmitted(owner, s.Type)
 		return true
 	}
 	m := v.moment(false)
@@ -249,7 +250,7 @@ func (v *Resolver) extraSteered(owner []byte, n zone.Node, s *zone.RRset) (done 
 	if rule == nil || v.stored {
 		return false
 	}
-	if !v.affords(rule) {
+	if !v.chargeEffort(rule) {
 		return true
 	}
 	m := v.moment(true)
@@ -263,12 +264,12 @@ func (v *Resolver) extraSteered(owner []byte, n zone.Node, s *zone.RRset) (done 
 	return true
 }
 
-// maxEffort limits the total cost (steer.Rule.Cost) of choosing hints and additional data. It
-// allows a hundred small choices, or one of the largest.
+// maxEffort limits the total cost (steer.Rule.Cost) of choosing hints and additional data. It is
+// enough to evaluate a hundred small rules, or one rule of the maximum size.
 const maxEffort = steer.MaxTargets
 
-// affords reports whether maxEffort allows another choice, and if so charges its cost.
-func (v *Resolver) affords(rule *steer.Rule) bool {
+// chargeEffort reports whether maxEffort allows another choice, and if so charges its cost.
+func (v *Resolver) chargeEffort(rule *steer.Rule) bool {
 	if v.effort > maxEffort {
 		return false
 	}
@@ -276,8 +277,8 @@ func (v *Resolver) affords(rule *steer.Rule) bool {
 	return true
 }
 
-// summary describes the answer that an unsigned query would get, and why. Key holders see it in dig
-// as an extended error (RFC 8914).
+// summary describes the answer that an unsigned query would get, and why. It is sent to authorised
+// clients as an extended error (RFC 8914), which dig displays.
 func (v *Resolver) summary(rule *steer.Rule, s *zone.RRset, res *steer.Result) string {
 	return v.steering.Summary(rule, s.Type, res)
 }

@@ -75,7 +75,7 @@ func (v *Resolver) traceStep(name *wire.Name, m *zone.Match) {
 	v.in.Trace.Path = append(v.in.Trace.Path, s)
 }
 
-func (v *Resolver) traceAlone(owner []byte, t wire.Type) {
+func (v *Resolver) traceOmitted(owner []byte, t wire.Type) {
 	if v.in.Trace != nil {
 		v.in.Trace.Alone, v.in.Trace.AloneType = slices.Clone(owner), t
 	}

@@ -21,9 +21,9 @@ type Encoder struct {
 }
 
 const (
-	tableBits = 9
-	tableSize = 1 << tableBits
-	tableMost = tableSize * 3 / 4
+	tableBits       = 9
+	tableSize       = 1 << tableBits
+	maxTableEntries = tableSize * 3 / 4
 	// maxPointer is the largest offset that fits in 14 bits.
 	maxPointer = 1<<14 - 1
 	noParent   = 0
@@ -39,7 +39,7 @@ type tableEntry struct {
 	pointers uint16 // number of pointers between the label and the root
 }
 
-// forget empties the table.
+// forget clears the compression table.
 func (e *Encoder) forget() {
 	e.gen++
 	if e.gen == 0 {
@@ -77,7 +77,7 @@ func (e *Encoder) find(parent uint16, lab []byte) (off uint16, slot int) {
 	for i := h >> (32 - tableBits); ; i = (i + 1) & (tableSize - 1) {
 		t := &e.table[i&(tableSize-1)]
 		if t.gen != e.gen {
-			if e.used >= tableMost {
+			if e.used >= maxTableEntries {
 				return 0, -1
 			}
 			return 0, int(i)
@@ -152,7 +152,7 @@ func (e *Encoder) name(name []byte) bool {
 	}
 	end := start + head + 2
 	if parent == noParent {
-		end-- // the root's octet instead of a pointer
+		end-- // the name ends with a zero octet instead of a two-octet pointer
 	}
 	if end > e.max {
 		return false

@@ -135,7 +135,7 @@ func (c *ECS) parse(data []byte) bool {
 		return false
 	}
 	if rest := source % 8; rest != 0 && addr[len(addr)-1]<<rest != 0 {
-		return false // bits beyond the prefix
+		return false // address bits beyond the prefix must be zero
 	}
 	*c = ECS{Present: true, Family: family, Source: source}
 	copy(c.Addr[:], addr)

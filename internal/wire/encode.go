@@ -217,7 +217,7 @@ func (e *Encoder) record(s *Set, class uint16, data []byte) bool {
 	return e.body(s, class, data)
 }
 
-// body appends the fields after the owner.
+// body appends a record's type, class, TTL and RDATA, and reports whether they fit.
 func (e *Encoder) body(s *Set, class uint16, data []byte) bool {
 	if len(e.msg)+10 > e.max {
 		return false

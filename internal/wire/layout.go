@@ -206,7 +206,7 @@ var highLayouts = [...]layout{
 	{"DLV", "2a1h", "key tag,algorithm,digest type,digest"},
 }
 
-const tooShort = "ends too early"
+const tooShort = "is truncated"
 
 // CheckData validates uncompressed RDATA against its type's layout. It returns the problem, or ""
 // if the data is valid.
@@ -224,7 +224,7 @@ func CheckData(t Type, data []byte) string {
 		at += n
 	}
 	if at != len(data) {
-		return "is longer than its fields"
+		return "has trailing data"
 	}
 	return ""
 }
@@ -250,7 +250,7 @@ func FieldLen(kind byte, data []byte, at int) (n int, bad string) {
 	switch kind {
 	case 'C', 'c', 'f', 'n':
 		if n = NameLen(b); n == 0 {
-			return 0, "has a name that is malformed or must not be compressed"
+			return 0, "has a malformed name, or a pointer in a name that must not be compressed"
 		}
 		return n, ""
 	case 'o':

@@ -12,7 +12,7 @@ const soaNumbers = 20
 
 // SOA is the parsed RDATA of an SOA record (RFC 1035 3.3.13). Times are in seconds.
 type SOA struct {
-	Primary, Mailbox                        []byte // names within the RDATA
+	Primary, Mailbox                        []byte // slices of the RDATA, in wire form
 	Serial, Refresh, Retry, Expire, Minimum uint32
 }
 
@@ -122,8 +122,8 @@ func ServiceKey(keys []byte, key uint16) []byte {
 	return nil
 }
 
-// NextServiceKey splits the first parameter off a well-formed list. one holds the 16-bit key, the
-// 16-bit length and the value, and is nil at the end.
+// NextServiceKey returns the first parameter of a well-formed list, and the remaining ones. The
+// parameter includes its 16-bit key and 16-bit length. It is nil at the end of the list.
 func NextServiceKey(keys []byte) (one, rest []byte) {
 	if len(keys) < 4 {
 		return nil, nil

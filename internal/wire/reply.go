@@ -46,8 +46,8 @@ type Reply struct {
 	scratch []byte
 }
 
-// scratchSize limits the space for a reply's synthesised records and names (one per step of a
-// chain).
+// scratchSize limits the space for a reply's synthesised records and names. Each alias in a chain
+// may need one.
 const scratchSize = 16 << 10
 
 // NewReply returns a Reply with enough capacity for realistic answers, so that its worker need not

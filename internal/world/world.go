@@ -1,5 +1,6 @@
 // Package world owns the snapshot from which every query is answered: the zones and their
-// associated state. Answering is a pure function of a World, the question, the client and a draw.
+// associated state. Answering is a pure function of a World, the question, the client and a
+// random number.
 //
 // Invariant: World and Table are immutable. With returns a copy that shares the unchanged parts, so
 // changing one zone among 100,000 costs a few pages of memory.
@@ -42,8 +43,8 @@ type Served struct {
 // Serve returns a Served for a zone without steering.
 func Serve(z *zone.Zone) *Served { return &Served{apex: z.Apex(), Zone: z} }
 
-// Steered returns a Served for p's own zone, so that a zone is never paired with the program of
-// another version.
+// Steered returns a Served for the zone that p was compiled from, so that a zone is never paired
+// with the steering program of another version.
 func Steered(p *steer.Program) *Served {
 	s := Serve(p.Zone())
 	s.Steering = &steer.Bound{Program: p}
@@ -75,7 +76,7 @@ type Table struct {
 	buckets [buckets]*bucket
 	// labels has bit n set if any apex has n labels, so lookups can skip other suffix lengths.
 	labels [2]uint64
-	counts [wire.MaxLabels + 1]uint32 // apexes by their number of labels
+	counts [wire.MaxLabels + 1]uint32 // number of apexes with each label count
 	count  int
 }
 

@@ -25,7 +25,7 @@ type arena struct {
 	// tail is the number of octets written to the last chunk by all versions that share it. If it
 	// exceeds used, another version has appended, and this one must start a new chunk.
 	tail  *atomic.Int64
-	used  int // octets of the last chunk that this version knows to be written
+	used  int // octets in use in the last chunk, as seen by this version
 	live  int // octets of nodes that this version can reach
 	total int // octets of all nodes in the chunks
 }
@@ -37,7 +37,7 @@ func (a *arena) at(pos uint32) []byte {
 // newArena returns an arena whose first chunk has the given size in octets.
 func newArena(size int) arena {
 	first := make([]byte, max(size, reserved))
-	// Tombstones point here, at a name length that no node has.
+	// Tombstones point here. No node has a name of length 0xff, so they never match a look-up.
 	first[gone*unit] = 0xff
 	a := arena{chunks: [][]byte{first}, tail: new(atomic.Int64), used: reserved}
 	a.tail.Store(reserved)

@@ -31,21 +31,21 @@ type Builder struct {
 
 	// early holds the records that precede the SOA, which determines the apex.
 	early []wire.RR
-	aside []byte // see putAside
+	aside []byte // deferred records; see deferRecord
 	late  map[string]*later
 }
 
 // later tracks the records added to a name after its node was written.
 type later struct {
-	head         int // the last entry in Builder.aside, plus one
+	head         int // offset of the name's last entry in Builder.aside, plus one
 	cname, other bool
 	only         map[wire.Type][]byte // RDATA of singleton types such as CNAME
 }
 
 const (
 	firstChunk = 64 << 10 // octets
-	// keptPlaces is the largest capacity of places that is kept between zones.
-	keptPlaces = 64 << 10
+	// maxKeptPositions is the largest capacity of places that is kept between zones.
+	maxKeptPositions = 64 << 10
 )
 
 // NewBuilder returns an empty Builder.
@@ -65,12 +65,12 @@ func (b *Builder) Reset(names int) {
 		b.index = newIndex(rand.Uint64(), names, 0)
 	} else {
 		clear(b.slots)
-		b.index = index{seed: rand.Uint64(), slots: pageSize, place: tagPlaces, flat: b.slots}
+		b.index = index{seed: rand.Uint64(), slots: pageSize, place: taggedPosMask, flat: b.slots}
 	}
 	b.apex, b.records, b.size = nil, 0, 0
 	b.cur.rel, b.cur.sets = b.cur.rel[:0], b.cur.sets[:0]
 	b.early, b.aside, b.late = nil, nil, nil
-	if cap(b.places) > keptPlaces {
+	if cap(b.places) > maxKeptPositions {
 		b.places = nil
 	}
 	b.places = b.places[:0]
@@ -138,7 +138,7 @@ func (b *Builder) add(rr *wire.RR) *Problem {
 	if len(b.cur.sets) == 0 {
 		b.hash = b.index.hashRel(rel)
 		if _, _, pos, ok := b.index.find(&b.arena, b.hash, nil, rel); ok {
-			return b.putAside(pos, rel, rr)
+			return b.deferRecord(pos, rel, rr)
 		}
 	}
 	p := b.cur.add(rr, true)
@@ -166,16 +166,16 @@ func (d *draft) mixed() bool {
 	return p == cnameConflict
 }
 
-// undoAdd undoes an add that started a new set.
+// undoAdd removes the record that was just added, if it started a new RRset.
 func (d *draft) undoAdd(rr *wire.RR) {
 	if last := len(d.sets) - 1; d.sets[last].typ == rr.Type && d.sets[last].count == 1 {
 		d.sets = d.sets[:last]
 	}
 }
 
-// putAside buffers a record whose name already has a node. An entry holds the offset of the
+// deferRecord buffers a record whose name already has a node. An entry holds the offset of the
 // previous entry (8 octets), the type, the TTL, the length and the RDATA.
-func (b *Builder) putAside(pos uint32, rel []byte, rr *wire.RR) *Problem {
+func (b *Builder) deferRecord(pos uint32, rel []byte, rr *wire.RR) *Problem {
 	if b.late == nil {
 		b.late = map[string]*later{}
 	}
@@ -298,7 +298,7 @@ var zoneTooLarge = &Problem{Rule: "zone-too-large", Message: "the zone is larger
 
 var noNS = &Problem{Rule: "no-ns", Message: "the apex has no NS record", Remedy: "add one for each name server: `@ NS ns1`"}
 
-// merge adds the records from putAside to their nodes.
+// merge adds the records from deferRecord to their nodes.
 func (b *Builder) merge() (problems []*Problem) {
 	var d draft
 	var chain []int

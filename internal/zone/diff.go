@@ -61,7 +61,8 @@ func matching(n Node, s *RRset) RRset {
 	return RRset{}
 }
 
-// missing appends the records of s that other lacks. If the TTLs differ, it appends all of them.
+// missing appends the records that are in s but not in other. If the TTLs differ, it appends all
+// records of s.
 func missing(to []wire.RR, owner []byte, s, other *RRset) []wire.RR {
 	var have map[string]bool
 	if other.TTL == s.TTL {

@@ -110,7 +110,7 @@ func Single(t wire.Type) string {
 }
 
 func second(t wire.Type) *Problem {
-	return &Problem{Rule: "single", Message: "a second record: " + Single(t), Remedy: "keep one of them"}
+	return &Problem{Rule: "single", Message: "conflicting record: " + Single(t), Remedy: "keep one of them"}
 }
 
 // add adds a record to the draft. A duplicate is ignored with a warning. If the TTL differs from
@@ -124,7 +124,7 @@ func (d *draft) add(rr *wire.RR, lowest bool) *Problem {
 	i := d.find(rr.Type, covered)
 	if i < 0 {
 		if len(d.sets) >= MaxSets {
-			return &Problem{Rule: "too-many-types", Message: fmt.Sprintf("the name has more than %d types", MaxSets), Remedy: "spread them over several names"}
+			return &Problem{Rule: "too-many-types", Message: fmt.Sprintf("the name has more than %d record types", MaxSets), Remedy: "spread them over several names"}
 		}
 		if n := len(d.sets); n < cap(d.sets) {
 			d.sets = d.sets[:n+1]
@@ -273,11 +273,11 @@ func (d *draft) conflict() *Problem {
 
 var cnameConflict = &Problem{Rule: "cname-and-other", Message: "CNAME and other data at the same name", Remedy: "remove either the CNAME or the other records (RFC 2181 10.1)"}
 
-// stored reports whether the draft needs a node.
+// stored reports whether the name has records or children, and therefore needs a node.
 func (d *draft) stored() bool { return d.children > 0 || len(d.sets) > 0 }
 
-// visible reports whether the name exists in DNS terms. Names with only NSEC3 don't (RFC 5155
-// 7.2.8).
+// visible reports whether the name exists for queries. A name with only NSEC3 records is treated as
+// nonexistent (RFC 5155 7.2.8).
 func (d *draft) visible() bool {
 	if d.children > 0 || len(d.rel) == 0 {
 		return true

@@ -27,13 +27,13 @@ type index struct {
 	pages []*page
 }
 
-const tagPlaces = 1<<26 - 1
+const taggedPosMask = 1<<26 - 1
 
 // newIndex returns an empty index for n names in an arena of the given size in units.
 func newIndex(seed uint64, n, units int) index {
 	x := index{seed: seed, place: ^uint32(0)}
-	if units <= tagPlaces {
-		x.place = tagPlaces
+	if units <= taggedPosMask {
+		x.place = taggedPosMask
 	}
 	x.slots = newIndexSlots(n)
 	if x.slots <= pageSize {

@@ -322,7 +322,7 @@ func TestLargeArena(t *testing.T) {
 	}
 	want := dump(&z)
 	stretch(1 << 8)
-	if z.index.place != tagPlaces {
+	if z.index.place != taggedPosMask {
 		t.Fatal("a small zone without tags")
 	}
 	next, err := z.Apply(bump(&z, 1234, 1234, 5))

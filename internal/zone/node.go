@@ -17,17 +17,17 @@ import (
 //	     4  TTL, in seconds
 //	     2  length of the records
 //	     n  packed records (wire.NextRecord)
-//	2  zero, a type that no set has
+//	2  terminator: type 0
 //
 // RRSIGs form one set per covered type, because they are looked up that way and share the TTL of
 // the RRset that they cover.
 const (
-	flagCut      = 1 << iota // NS, not at the apex: RFC 1034 4.2
+	flagCut      = 1 << iota // has NS records and is not the apex (RFC 1034 4.2)
 	flagDNAME                // RFC 6672
-	flagWildcard             // there is a child "*"
-	flagChildren             // names exist below
+	flagWildcard             // has a wildcard child
+	flagChildren             // has child names
 	flagCNAME
-	flagNSEC   // has an NSEC, or NSEC3
+	flagNSEC   // has an NSEC or NSEC3 record
 	flagHidden // has only NSEC3, so the name does not exist (RFC 5155 7.2.8)
 	flagDead   // superseded by another node; used only by Builder
 )

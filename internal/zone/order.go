@@ -40,7 +40,7 @@ func chainOf(apex Node) (nsec3 []byte, signed bool) {
 	return nsec3, nsec || signed
 }
 
-// reorder rebuilds the order from all nodes.
+// reorder rebuilds the sorted list of NSEC or NSEC3 owners from scratch.
 func (z *Zone) reorder() {
 	nsec3, signed := chainOf(z.node)
 	if !signed {

@@ -23,7 +23,7 @@ func manyFiles(b *testing.B) (*Dir, string, []*zone.Zone) {
 			b.Fatal(err)
 		}
 	}
-	time.Sleep(clockGrain)
+	time.Sleep(mtimeResolution)
 	d := New(at)
 	results, err := d.Scan(ScanOptions{All: true})
 	if err != nil || len(results) != manyZones {

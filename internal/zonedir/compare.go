@@ -24,7 +24,7 @@ func (s *scan) compare(f *file, r *reading) {
 // limit returns the missing files that count as deleted. If too many are missing, the likely cause
 // is an unmounted file system or a partial checkout, so their zones are kept until the files
 // return. Each kept zone is reported once in results.
-func (t *settling) limit(away []string, readings []reading) (gone []string, results []Result) {
+func (t *reconciler) limit(away []string, readings []reading) (gone []string, results []Result) {
 	made := map[string]bool{}
 	for i := range readings {
 		made[string(readings[i].Apex)] = true
@@ -69,8 +69,8 @@ func (t *settling) limit(away []string, readings []reading) (gone []string, resu
 			Remedy:  "check that the zones directory is mounted and complete; to remove the zones, run geodns reload --force",
 		}}}
 		if !tooMany {
-			r.Findings[0].Message = fmt.Sprintf("the zone file for %s is missing, but %s still uses the zone (with=), and secondaries need it", wire.NameString(f.apex), user)
-			r.Findings[0].Remedy = "restore the file, or remove with= and run geodns reload --force"
+			r.Findings[0].Message = fmt.Sprintf("the zone file for %s is missing, but %s still uses the zone in a with= setting, so secondaries need it", wire.NameString(f.apex), user)
+			r.Findings[0].Remedy = "restore the file, or remove the with= setting and run geodns reload --force"
 		}
 		t.states.note(name, &r)
 		results = append(results, r)
@@ -80,7 +80,7 @@ func (t *settling) limit(away []string, readings []reading) (gone []string, resu
 
 // user returns the name of a zone that depends on f's zone, or "". Zones whose files were also
 // removed or edited don't count.
-func (t *settling) user(f *file, away []string, readings []reading) string {
+func (t *reconciler) user(f *file, away []string, readings []reading) string {
 	if t.Users == nil {
 		return ""
 	}

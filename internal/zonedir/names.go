@@ -101,7 +101,7 @@ func Unnamed(dir string, n Names) string {
 	if zone == "" {
 		zone = "example.org"
 	}
-	return fmt.Sprintf("no zone files found in %s, only %s; rename them to NAME%s, such as %s%s, or list each in the configuration: zone: {%s: {file: %s}}",
+	return fmt.Sprintf("no zone files found in %s, only %s; rename them to NAME%s, such as %s%s, or list each in the configuration, as in `zone: {%s: {file: %s}}`",
 		dir, found, Suffix, zone, Suffix, zone, first)
 }
 
@@ -152,7 +152,7 @@ func Unread(dir string, n Names) (list []string) {
 		if !e.Type().IsRegular() || made[zone+"."] || !strings.Contains(zone, ".") || !hasSOA(filepath.Join(dir, file)) {
 			continue
 		}
-		list = append(list, fmt.Sprintf("%s is ignored; rename it to %s%s, or list it in the configuration: zone: {%s: {file: %s}}",
+		list = append(list, fmt.Sprintf("%s is ignored; rename it to %s%s, or add `zone: {%s: {file: %s}}` to the configuration",
 			filepath.Join(dir, file), zone, Suffix, zone, file))
 	}
 	return list

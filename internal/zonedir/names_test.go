@@ -16,7 +16,7 @@ func TestUnnamed(t *testing.T) {
 		want  string
 	}{
 		{"", nil, "(directory is empty); add files named NAME.zone"},
-		{"named.conf db.example.org", nil, "only db.example.org and 1 more; rename them to NAME.zone, such as example.org.zone, or list each in the configuration: zone: {example.org: {file: db.example.org}}"},
+		{"named.conf db.example.org", nil, "only db.example.org and 1 more; rename them to NAME.zone, such as example.org.zone, or list each in the configuration, as in `zone: {example.org: {file: db.example.org}}`"},
 		{"hosts", nil, "only hosts; rename them to NAME.zone, such as example.org.zone"},
 		{".hidden.zone", nil, "directory is empty"},
 		{"db.example.org", Names{"db.example.org": "example.org."}, ""},

@@ -32,7 +32,7 @@ func (s *scan) displacedZone(name string, origin, apex []byte) []byte {
 func otherZone(soa zonefile.Pos, name string, had, now []byte) zonefile.Finding {
 	return zonefile.Finding{
 		Pos: soa, Severity: zonefile.Error, Rule: RuleOtherZone,
-		Message: fmt.Sprintf("the file used to define the zone %s, but now defines %s", wire.NameString(had), wire.NameString(now)),
+		Message: fmt.Sprintf("the file previously defined the zone %s, but now defines %s", wire.NameString(had), wire.NameString(now)),
 		Remedy:  OtherZoneRemedy(name, had, now),
 	}
 }
@@ -46,5 +46,5 @@ func OtherZoneRemedy(name string, wanted, made []byte) string {
 	if zone == "" {
 		return "correct $ORIGIN"
 	}
-	return fmt.Sprintf("correct $ORIGIN, or rename the file to %s%s, or list it in the configuration: zone: {%s: {file: %s}}", zone, Suffix, zone, name)
+	return fmt.Sprintf("correct $ORIGIN, or rename the file to %s%s, or add `zone: {%s: {file: %s}}` to the configuration", zone, Suffix, zone, name)
 }

@@ -13,15 +13,15 @@ import (
 
 // Reading a large zone occupies a CPU for much of a second. To avoid delaying queries, readers run
 // in the scheduler's idle class, where any waking thread preempts them. A busy machine would starve
-// them, so after lowFor they continue in short slices with at least a quarter of a CPU. Leaving the
+// them, so after maxIdleTime they continue in short slices with at least a quarter of a CPU. Leaving the
 // idle class needs CAP_SYS_NICE; without it, readers use short slices from the start.
 
 const (
-	lowFor     = 5 * time.Second
-	shortSlice = 100 * time.Microsecond
-	// laterNice gives a reader a weight of 335 where others have 1,024
-	// (sched_prio_to_weight).
-	laterNice = 5
+	maxIdleTime = 5 * time.Second
+	shortSlice  = 100 * time.Microsecond
+	// readerNice is the nice value of readers outside the idle class. It gives them a scheduler
+	// weight of 335 instead of the default 1,024 (sched_prio_to_weight).
+	readerNice = 5
 
 	schedBatch = 3 // see sched(7)
 	schedIdle  = 5
@@ -33,7 +33,7 @@ const (
 type readers struct {
 	mu      sync.Mutex
 	threads []int // threads in the idle class
-	late    bool  // lowFor has passed
+	late    bool  // maxIdleTime has passed
 }
 
 // yield locks the calling goroutine to its thread, lowers the thread's priority if the kernel
@@ -42,7 +42,7 @@ func (r *readers) yield() (thread int) {
 	runtime.LockOSThread()
 	thread = unix.Gettid()
 	if !mayRaise() {
-		setScheduling(thread, schedBatch, laterNice, shortSlice)
+		setScheduling(thread, schedBatch, readerNice, shortSlice)
 		return thread
 	}
 	r.mu.Lock()
@@ -66,7 +66,7 @@ func (r *readers) raise() {
 	defer r.mu.Unlock()
 	r.late = true
 	for _, thread := range r.threads {
-		setScheduling(thread, schedBatch, laterNice, shortSlice)
+		setScheduling(thread, schedBatch, readerNice, shortSlice)
 	}
 }
 

@@ -24,7 +24,7 @@ type reading struct {
 	stamps []stamp // nil if the read failed and must be retried
 	// includes holds the relative paths named by $INCLUDE, even those that could not be opened.
 	includes []string
-	deps     []string // see places
+	deps     []string // other paths that the file depends on; see depsOf
 	sum      uint64   // hash of the input and the findings
 	busy     bool     // a writer is active, so the read was skipped or is inconsistent
 	absent   bool     // the file vanished after it was listed
@@ -39,14 +39,14 @@ type loader struct {
 
 func newLoader(s *scan) *loader { return &loader{s, zone.NewBuilder(), xxhash.New()} }
 
-// errEnded aborts a read. See Dir.End.
-var errEnded = errors.New("the server is shutting down")
+// errShuttingDown aborts a read. See Dir.End.
+var errShuttingDown = errors.New("the server is shutting down")
 
 // While an older version is served, a file that is open for writing is not read until it has been
-// unchanged for copiedFor. A file that ends mid-line must be unchanged for endsWithin.
+// unchanged for openFileWait. A file that ends mid-line must be unchanged for partialLineWait.
 const (
-	copiedFor  = time.Minute
-	endsWithin = 2 * time.Second
+	openFileWait    = time.Minute
+	partialLineWait = 2 * time.Second
 )
 
 // OpenFlags are the flags for opening zone files. O_NONBLOCK avoids hanging on a named pipe.
@@ -70,7 +70,7 @@ func (l *loader) load(name string, deadline time.Time) reading {
 		a.past = !deadline.IsZero() && a.began.After(deadline)
 		before := l.git.state()
 		careful := !a.past || l.waitsForGit()
-		retry := careful && l.git.locked(before) // even after the deadline
+		retry := careful && l.git.locked(before) // keep waiting for git even after the deadline
 		if !retry {
 			a.open(name)
 			changed := !l.steady(a.r.stamps)
@@ -118,7 +118,7 @@ func (a *attempt) open(name string) {
 	}()
 	origin, err := a.places.named().Origin(name)
 	if err != nil {
-		r.problem("file-name", err.Error(), "name the file after its zone, as in example.org.zone, or set file: for the zone in the configuration")
+		r.problem("file-name", err.Error(), "name the file after its zone, as in example.org.zone, or set the zone's `file` key in the configuration")
 	}
 	r.Apex = origin
 	f, err := os.OpenFile(r.File, OpenFlags, 0)
@@ -135,7 +135,7 @@ func (a *attempt) open(name string) {
 		return
 	}
 	if err := a.fits(info); err != nil {
-		r.problem("size-limit", err.Error(), "raise zone-file under limits, or split the zone")
+		r.problem("size-limit", err.Error(), "raise limits.zone-file, or split the zone")
 		return
 	}
 	if a.note(f, name, info); !a.writer {
@@ -159,14 +159,14 @@ func (a *attempt) note(f *os.File, name string, info fs.FileInfo) {
 	open, known := writing(f)
 	switch age := s.age(a.began); {
 	case a.past:
-		a.writer = a.writer || open && a.quiet > 0 && age < copiedFor
-	case open, !known && age < a.quiet, a.quiet > 0 && age < endsWithin && cutOff(f, info.Size()):
+		a.writer = a.writer || open && a.quiet > 0 && age < openFileWait
+	case open, !known && age < a.quiet, a.quiet > 0 && age < partialLineWait && endsMidLine(f, info.Size()):
 		a.writer = true
 	}
 }
 
-// cutOff reports whether a file ends mid-line, as a partial copy usually does.
-func cutOff(f *os.File, size int64) bool {
+// endsMidLine reports whether a file ends mid-line, as a partial copy usually does.
+func endsMidLine(f *os.File, size int64) bool {
 	var last [1]byte
 	_, err := f.ReadAt(last[:], size-1)
 	return err == nil && last[0] != '\n'
@@ -248,7 +248,7 @@ type hashed struct {
 // later.
 func (a *attempt) include(name string) (io.ReadCloser, error) {
 	if a.ended.Load() {
-		return nil, errEnded
+		return nil, errShuttingDown
 	}
 	rel := Within(a.path, name)
 	a.r.includes = append(a.r.includes, rel)

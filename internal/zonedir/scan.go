@@ -145,7 +145,8 @@ func (s *scan) todo(there []string) (names []string) {
 	return names
 }
 
-// free reports whether a file was rejected as a duplicate of a zone that is now unowned.
+// free reports whether a file was rejected as a duplicate, but no other file defines its zone any
+// more.
 func (s *scan) free(name string) bool {
 	apex, waits := s.waiting[name]
 	_, owned := s.owners[apex]
@@ -206,7 +207,7 @@ func (s *scan) read(names []string) []reading {
 func (s *scan) each(n int, yield bool, f func(l *loader, i int)) {
 	next := make(chan int)
 	var threads readers
-	defer time.AfterFunc(lowFor, threads.raise).Stop()
+	defer time.AfterFunc(maxIdleTime, threads.raise).Stop()
 	var wg sync.WaitGroup
 	for range min(runtime.NumCPU(), n) {
 		wg.Go(func() {

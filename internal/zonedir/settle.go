@@ -9,8 +9,8 @@ import (
 	"geodns/internal/wire"
 )
 
-// settling is the phase of a scan that assigns zones to the files just read.
-type settling struct {
+// reconciler is the phase of a scan that assigns zones to the files just read.
+type reconciler struct {
 	*scan
 	freed map[string]string // former file of each released zone, by apex
 	held  map[string]file   // state of each file before its zone was released
@@ -18,7 +18,7 @@ type settling struct {
 
 // settle compares the readings with the previous state and returns the results to report. Each zone
 // has one file. If the file is refused, the zone keeps its last good version.
-func (t *settling) settle(readings []reading) (results []Result) {
+func (t *reconciler) settle(readings []reading) (results []Result) {
 	t.accept(readings)
 	order := make([]*reading, 0, len(readings))
 	for i := range readings {
@@ -41,7 +41,7 @@ func (t *settling) settle(readings []reading) (results []Result) {
 }
 
 // accept passes the valid versions to the Accept hook.
-func (t *settling) accept(readings []reading) {
+func (t *reconciler) accept(readings []reading) {
 	if t.Accept == nil {
 		return
 	}
@@ -57,7 +57,7 @@ func (t *settling) accept(readings []reading) {
 }
 
 // gone returns a result for each zone that no file defines any more.
-func (t *settling) gone() (results []Result) {
+func (t *reconciler) gone() (results []Result) {
 	for apex, name := range t.freed {
 		if _, again := t.owners[apex]; !again {
 			results = append(results, Result{File: filepath.Join(t.path, name), Apex: []byte(apex), Gone: true})
@@ -86,7 +86,7 @@ func (s *scan) rank(r *reading) int {
 }
 
 // release detaches a zone from its file.
-func (t *settling) release(name string) {
+func (t *reconciler) release(name string) {
 	f := t.files[name]
 	t.held[name] = *f
 	t.freed[string(f.apex)] = name
@@ -95,7 +95,7 @@ func (t *settling) release(name string) {
 }
 
 // forget drops a deleted file.
-func (t *settling) forget(name string) {
+func (t *reconciler) forget(name string) {
 	f := t.files[name]
 	if f == nil {
 		return
@@ -110,7 +110,7 @@ func (t *settling) forget(name string) {
 }
 
 // validate decides whether to accept a version, ignoring conflicts with other files.
-func (t *settling) validate(r *reading) {
+func (t *reconciler) validate(r *reading) {
 	name := r.name()
 	f := t.files[name]
 	if f == nil {
@@ -136,7 +136,7 @@ func (t *settling) validate(r *reading) {
 }
 
 // take assigns a zone to the file that defines it, and reports whether the result is new.
-func (t *settling) take(r *reading) bool {
+func (t *reconciler) take(r *reading) bool {
 	name := r.name()
 	f := t.files[name]
 	now := verdict{sum: r.sum, what: good}
@@ -144,7 +144,7 @@ func (t *settling) take(r *reading) bool {
 	switch other, owned := t.owners[string(r.Apex)]; {
 	case r.Apex == nil:
 		now.what = broken
-	case owned && other != name && !t.yields(other, r):
+	case owned && other != name && !t.takeOver(other, r):
 		now.what, now.also = taken, other
 		t.waiting[name] = string(r.Apex)
 		t.refuse(f, r, other)
@@ -168,9 +168,10 @@ func (t *settling) take(r *reading) bool {
 	return true
 }
 
-// yields releases a zone from its current file if r takes precedence, and reports whether it did. r
-// takes precedence if it alone has a valid version or is named after the zone.
-func (t *settling) yields(owner string, r *reading) bool {
+// takeOver detaches a zone from its current file if the file read in r takes precedence, and reports
+// whether it did. A file takes precedence if it is the only one with a valid version, or the only
+// one named after the zone.
+func (t *reconciler) takeOver(owner string, r *reading) bool {
 	f := t.files[owner]
 	if r.Zone == nil || f.loaded && (!f.odd || t.files[r.name()].odd) {
 		return false
@@ -182,7 +183,7 @@ func (t *settling) yields(owner string, r *reading) bool {
 
 // refuse rejects a file whose zone is already defined by another file. As with a broken file, any
 // zone that it previously defined is still served.
-func (t *settling) refuse(f *file, r *reading, other string) {
+func (t *reconciler) refuse(f *file, r *reading, other string) {
 	r.problem("zone-twice",
 		"the zone "+wire.NameString(r.Apex)+" is already defined by "+filepath.Join(t.path, other),
 		"remove one of the two files")
@@ -195,7 +196,8 @@ func (t *settling) refuse(f *file, r *reading, other string) {
 	f.loaded, f.records = had.loaded, had.records
 }
 
-// freed returns the files not read in this pass that were waiting for a zone that is now unowned.
+// freed returns the files that were rejected as duplicates and no longer conflict with another
+// file, except those already read in this pass.
 func (s *scan) freed() (names []string) {
 	for name := range s.waiting {
 		if s.free(name) && !s.done[name] {

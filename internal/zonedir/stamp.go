@@ -19,9 +19,9 @@ type stamp struct {
 	young bool
 }
 
-// clockGrain is the gap between two writes that guarantees different timestamps. Some file systems
+// mtimeResolution is the gap between two writes that guarantees different timestamps. Some file systems
 // have a resolution of two seconds.
-const clockGrain = 2 * time.Second
+const mtimeResolution = 2 * time.Second
 
 func stampOf(name string, info fs.FileInfo) stamp {
 	s := stamp{name: name, size: info.Size(), mtime: info.ModTime().UnixNano()}
@@ -48,9 +48,10 @@ func (s *stamp) age(now time.Time) time.Duration {
 	return max(0, time.Duration(now.UnixNano()-max(s.mtime, s.ctime)))
 }
 
-// readAt returns s with young set for a read at the given time.
+// readAt returns a copy of s that records whether the file had only just been written when it was
+// read.
 func (s stamp) readAt(now time.Time) stamp {
-	s.young = !s.missing && s.age(now) < clockGrain
+	s.young = !s.missing && s.age(now) < mtimeResolution
 	return s
 }
 

@@ -147,7 +147,7 @@ func (w *Watcher) start() {
 	if w.o.Mode != Poll {
 		n, err := w.o.open()
 		if err != nil {
-			w.withoutEvents(err)
+			w.fallBackToPolling(err)
 		} else {
 			w.set = newWatchSet(n)
 			w.follow()
@@ -266,7 +266,7 @@ func (w *Watcher) failed(err error) {
 	w.follow()
 }
 
-// follow updates the watches to the current paths.
+// follow updates the watches to cover the directories that the zone files now depend on.
 func (w *Watcher) follow() {
 	if w.set == nil {
 		return
@@ -275,7 +275,7 @@ func (w *Watcher) follow() {
 	if err != nil {
 		w.set.close()
 		w.set = nil
-		w.withoutEvents(err)
+		w.fallBackToPolling(err)
 		w.everything()
 		w.schedule()
 		return
@@ -291,14 +291,14 @@ func (w *Watcher) follow() {
 
 func (w *Watcher) describe() {
 	if fs := w.set.blind; fs != "" {
-		w.setHow(fmt.Sprintf("events, and polling every %v: %s may not report all changes", w.o.Interval, fs))
+		w.setHow(fmt.Sprintf("events plus polling every %v, because %s may not report all changes", w.o.Interval, fs))
 		return
 	}
 	w.setHow("events")
 }
 
-// withoutEvents reports the fallback to polling and its cause.
-func (w *Watcher) withoutEvents(err error) {
+// fallBackToPolling reports the fallback to polling and its cause.
+func (w *Watcher) fallBackToPolling(err error) {
 	remedy := remedyFor(err)
 	w.o.Log.Warn("file events are unavailable; polling the zones directory instead", "event", "file-events-unavailable", "error", err, "interval", w.o.Interval, "remedy", remedy)
 	w.setHow(fmt.Sprintf("polling every %v: %v", w.o.Interval, err))

@@ -419,11 +419,11 @@ func TestBlindKinds(t *testing.T) {
 		unix.SMB2_SUPER_MAGIC: "SMB", unix.V9FS_MAGIC: "9p", unix.OVERLAYFS_SUPER_MAGIC: "overlayfs", unix.EXT4_SUPER_MAGIC: "", unix.TMPFS_MAGIC: "",
 		unix.CEPH_SUPER_MAGIC: "Ceph", unix.AFS_FS_MAGIC: "AFS", unix.CODA_SUPER_MAGIC: "Coda",
 	} {
-		if got := blindKind(magic); got != want {
+		if got := unreliableFSName(magic); got != want {
 			t.Errorf("%x is %q, want %q", magic, got, want)
 		}
 	}
-	if got := blindSystem("/no/such"); got != "" {
+	if got := unreliableFS("/no/such"); got != "" {
 		t.Errorf("a file that isn't there is on %q", got)
 	}
 }

@@ -73,7 +73,7 @@ func (s *watchSet) sync(dirs []string) (news bool, err error) {
 	}
 	s.blind, s.unsure = "", false
 	for _, path := range dirs {
-		if kind := blindSystem(path); kind != "" {
+		if kind := unreliableFS(path); kind != "" {
 			s.blind = kind
 		}
 		id, ok := identify(path)
@@ -110,17 +110,17 @@ func identify(path string) (id identity, ok bool) {
 	return id, true
 }
 
-// blindSystem returns the type of path's file system if its events miss some changes, such as those
+// unreliableFS returns the type of path's file system if its events miss some changes, such as those
 // made remotely or below an overlay. Otherwise it returns "".
-func blindSystem(path string) string {
+func unreliableFS(path string) string {
 	var st unix.Statfs_t
 	if unix.Statfs(path, &st) != nil {
 		return ""
 	}
-	return blindKind(int64(st.Type))
+	return unreliableFSName(int64(st.Type))
 }
 
-func blindKind(magic int64) string {
+func unreliableFSName(magic int64) string {
 	switch uint32(magic) {
 	case unix.NFS_SUPER_MAGIC:
 		return "NFS"
@@ -146,7 +146,7 @@ func blindKind(magic int64) string {
 func remedyFor(err error) string {
 	switch {
 	case errors.Is(err, unix.ENOSPC):
-		return "raise sysctl fs.inotify.max_user_watches, and restart the server"
+		return "raise sysctl fs.inotify.max_user_watches, then restart the server"
 	case errors.Is(err, unix.EMFILE):
 		return "raise sysctl fs.inotify.max_user_instances or the open file limit, then restart the server"
 	}

@@ -53,8 +53,8 @@ type Dir struct {
 	// Users, if not nil, returns the apexes of the zones that depend on apex. Removing a zone
 	// requires Force while any dependent zone's file is unchanged.
 	Users func(apex []byte) []string
-	// MaxSize limits the octets that one file may produce (see zonefile.Options). It may be changed
-	// between scans.
+	// MaxSize limits the expanded size of one file, in octets (see zonefile.Options). It may be
+	// changed between scans.
 	MaxSize int64
 	// Patience limits the total time that a scan waits for files that are open for writing. It is
 	// also the timeout for a single git lock.
@@ -63,14 +63,14 @@ type Dir struct {
 	// must be missing to count as deleted. The first scan doesn't wait.
 	Quiet time.Duration
 
-	// Accept, if not nil, checks the versions of one pass before they are accepted. It may set
+	// Accept, if not nil, is called to validate the zone versions that a scan has read. It may set
 	// Steering, add findings, or refuse a version by setting Zone to nil.
 	Accept func([]*Result)
 
 	path    string
 	files   map[string]*file  // by name
 	owners  map[string]string // the file that defines each zone, by apex
-	waiting map[string]string // by file name, the apex that another file already defines
+	waiting map[string]string // the apex of each file that was rejected as a duplicate, by file name
 	scanned bool              // a scan has completed
 	size    int64             // MaxSize in the last scan
 	ended   atomic.Bool
@@ -93,7 +93,7 @@ type file struct {
 type verdict struct {
 	sum  uint64 // hash of the input and the findings
 	what outcome
-	also string // the conflicting file, if the outcome is taken
+	also string // the other file that defines the same zone, if any
 }
 
 type outcome uint8
@@ -103,7 +103,7 @@ const (
 	good
 	broken
 	shrunk  // refused by the shrink limit
-	missing // missing along with too many others
+	missing // the file is missing, but its zone is kept as a precaution
 	taken   // refused since the zone belongs to another file
 )
 
@@ -146,8 +146,8 @@ type Result struct {
 	Gone bool
 	// Kept means that the file was refused, but its zone has an older good version.
 	Kept bool
-	// Shrunk means that Force would accept the change. Missing means that the file is missing along
-	// with too many others.
+	// Shrunk means that the shrink limit refused the change; Force overrides it. Missing means that
+	// the file is missing, but its zone is kept as a precaution.
 	Shrunk   bool
 	Missing  bool
 	Findings []zonefile.Finding
@@ -189,7 +189,7 @@ func (d *Dir) Scan(o ScanOptions) ([]Result, error) {
 		return nil, nil
 	}
 	d.size = d.MaxSize
-	t := &settling{s, map[string]string{}, map[string]file{}}
+	t := &reconciler{s, map[string]string{}, map[string]file{}}
 	away, results := t.limit(s.away(there), readings)
 	for _, name := range away {
 		t.forget(name)

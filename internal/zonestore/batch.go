@@ -145,7 +145,7 @@ func (b *batch) head(apex []byte) (head, error) {
 	case err == nil:
 		return *h, nil
 	case isDamage(err):
-		return head{}, b.s.damaged(apex, err)
+		return head{}, b.s.corruptZone(apex, err)
 	}
 	return head{}, err
 }
@@ -201,14 +201,14 @@ func (b *batch) finish() error {
 	if b.err != nil || b.more == 0 {
 		return b.err
 	}
-	n, err := countOfZones(b.tx)
+	n, err := zoneCount(b.tx)
 	if err != nil {
 		return err
 	}
-	return putCountOfZones(b.tx, n+b.more)
+	return putZoneCount(b.tx, n+b.more)
 }
 
-// keeps reports whether the transaction has a head for the zone.
+// keeps reports whether the zone exists in the database, as seen by this transaction.
 func (b *batch) keeps(apex []byte) bool {
 	in := b.tx.Bucket([]byte(bucketZones))
 	return in != nil && in.Get(apex) != nil
@@ -313,8 +313,8 @@ func (s *Store) retire(dead []uint64) {
 	}
 }
 
-// dropAtOnce limits the blobs dropped in one transaction, so that other writers don't wait long.
-const dropAtOnce = 2048
+// dropBatch limits the blobs dropped in one transaction, so that other writers don't wait long.
+const dropBatch = 2048
 
 // drop deletes all blobs of a generation.
 func (s *Store) drop(gen uint64) error {
@@ -323,13 +323,13 @@ func (s *Store) drop(gen uint64) error {
 		for more := true; more; {
 			var keys [][]byte
 			read := func(tx *bolt.Tx) error {
-				keys = keysOf(tx.Bucket([]byte(name)), prefix, dropAtOnce)
+				keys = keysOf(tx.Bucket([]byte(name)), prefix, dropBatch)
 				return nil
 			}
 			if err := s.view(read); err != nil {
 				return err
 			}
-			if more = len(keys) == dropAtOnce; len(keys) == 0 {
+			if more = len(keys) == dropBatch; len(keys) == 0 {
 				break
 			}
 			err := s.commit(len(keys)*perChange, func(b *batch) error {

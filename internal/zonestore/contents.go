@@ -47,7 +47,7 @@ func (s *Store) PutContent(apex []byte, kind Kind, v Version, source Hash, each 
 			h, err := b.headOrNew(apex)
 			switch {
 			case isDamage(err):
-				// Replace the damaged head. Its generations are dropped when the store is reopened.
+				// Replace the corrupt head. Its generations are dropped when the store is reopened.
 				h = head{}
 			case err != nil:
 				return err
@@ -76,7 +76,7 @@ func (b *batch) replace(h *head, kind Kind, c stored) {
 	h.contents[kind] = c
 }
 
-// lookup returns a zone's head, or an empty head if it is missing or damaged.
+// lookup returns a zone's head, or an empty head if it is missing or corrupt.
 func (s *Store) lookup(apex []byte) (h head, err error) {
 	err = s.view(func(tx *bolt.Tx) error {
 		found, err := readHead(tx, apex)
@@ -91,13 +91,13 @@ func (s *Store) lookup(apex []byte) (h head, err error) {
 	return h, err
 }
 
-// gatherer writes a zone's records under a generation that no head references yet.
-type gatherer struct {
+// snapshotWriter writes a zone's records under a generation that no head references yet.
+type snapshotWriter struct {
 	s      *Store
 	packer packer
 	gen    uint64
-	// full holds the completed blobs that are waiting to be written. The first has the blob number
-	// written.
+	// full holds the completed blobs that are waiting to be written. written counts those that are
+	// already stored.
 	full    [][]byte
 	written uint32
 	blob    []byte
@@ -110,8 +110,8 @@ type gatherer struct {
 }
 
 // gather consumes all records. The caller must call end on the result, even after an error.
-func (s *Store) gather(apex []byte, each Records) (*gatherer, error) {
-	w := &gatherer{s: s, gen: s.newGeneration(), packer: packer{apex: apex}}
+func (s *Store) gather(apex []byte, each Records) (*snapshotWriter, error) {
+	w := &snapshotWriter{s: s, gen: s.newGeneration(), packer: packer{apex: apex}}
 	if wire.NameLen(apex) != len(apex) {
 		return w, fmt.Errorf("%q is not a valid zone name", apex)
 	}
@@ -122,7 +122,7 @@ func (s *Store) gather(apex []byte, each Records) (*gatherer, error) {
 	return w, err
 }
 
-func (w *gatherer) add(rr *wire.RR) error {
+func (w *snapshotWriter) add(rr *wire.RR) error {
 	if w.blob == nil {
 		// Most zones are small, so only later blobs are allocated at full size.
 		size := sealSize + 1<<10
@@ -152,14 +152,14 @@ func (w *gatherer) add(rr *wire.RR) error {
 }
 
 // close finishes the current blob.
-func (w *gatherer) close() {
+func (w *snapshotWriter) close() {
 	if w.blob != nil {
 		w.full, w.size, w.blob = append(w.full, w.blob), w.size+len(w.blob), nil
 	}
 }
 
 // stage writes the finished blobs.
-func (w *gatherer) stage() error {
+func (w *snapshotWriter) stage() error {
 	err := w.s.commit(w.size, func(b *batch) error {
 		w.put(b)
 		return nil
@@ -173,14 +173,14 @@ func (w *gatherer) stage() error {
 	return nil
 }
 
-func (w *gatherer) put(b *batch) {
+func (w *snapshotWriter) put(b *batch) {
 	for i, blob := range w.full {
 		b.put(bucketContents, contentKey(w.gen, w.written+uint32(i)), blob)
 	}
 }
 
 // finish writes the remaining blobs, in the transaction that updates the head.
-func (w *gatherer) finish(b *batch, v Version, source Hash) stored {
+func (w *snapshotWriter) finish(b *batch, v Version, source Hash) stored {
 	w.close()
 	w.put(b)
 	return stored{
@@ -190,7 +190,7 @@ func (w *gatherer) finish(b *batch, v Version, source Hash) stored {
 }
 
 // end cleans up and returns err. On failure it drops the blobs that were already written.
-func (w *gatherer) end(err error) error {
+func (w *snapshotWriter) end(err error) error {
 	if err != nil && w.written > 0 {
 		w.s.retire([]uint64{w.gen})
 	}
@@ -201,7 +201,7 @@ func (w *gatherer) end(err error) error {
 }
 
 // Content calls rec for each record of a zone's stored contents. The record is valid only during
-// the call. After an error the caller must discard the records, because those before a damaged blob
+// the call. After an error the caller must discard the records, because those before a corrupt blob
 // have already been delivered. The error is ErrNotThere if the contents don't exist.
 func (s *Store) Content(apex []byte, kind Kind, rec func(*wire.RR) error) (Content, error) {
 	h, err := s.hold(apex)
@@ -260,15 +260,15 @@ func (s *Store) blob(apex []byte, bucket string, key, to []byte) ([]byte, error)
 func (s *Store) cannotRead(apex []byte, err error) error {
 	switch {
 	case isDamage(err):
-		return s.damaged(apex, err)
+		return s.corruptZone(apex, err)
 	case errors.Is(err, ErrNotThere):
 		return faultf(ErrNotThere, "%s: requested version of zone %s not found", s.path, wire.NameString(apex))
 	}
 	return fmt.Errorf("cannot read %s from %s: %w", wire.NameString(apex), s.path, err)
 }
 
-// damaged returns the error for a corrupted zone, and logs it once per zone.
-func (s *Store) damaged(apex []byte, err error) error {
+// corruptZone returns the error for a corrupt zone, and logs it once per zone.
+func (s *Store) corruptZone(apex []byte, err error) error {
 	name := wire.NameString(apex)
 	if _, logged := s.logged.LoadOrStore(name, true); !logged {
 		s.log.Error("cannot load the latest zone version: store is corrupt", "event", "stored-zone-damaged", "zone", name, "file", s.path, "damage", err.Error())

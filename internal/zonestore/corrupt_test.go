@@ -86,7 +86,7 @@ func fastDir(t testing.TB) string {
 	return dir
 }
 
-// open opens a store with a file that has been damaged: no serial may be lower than it
+// open opens a store with a file that has been corrupt: no serial may be lower than it
 // was, and what a zone had must be there, unless the store says that it is lost. It
 // returns how many zones are.
 func (in *sample) open(t *testing.T, file []byte, what string) (lost int) {
@@ -146,7 +146,7 @@ func (in *sample) open(t *testing.T, file []byte, what string) (lost int) {
 	return lost
 }
 
-// One damaged octet rolled all zones back to their files, with lower serials and a
+// One corrupt octet rolled all zones back to their files, with lower serials and a
 // readiness that said ok; 85 of 100 random corruptions ended so.
 func TestDamaged(t *testing.T) {
 	in := sampleStore(t)

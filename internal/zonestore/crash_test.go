@@ -157,7 +157,7 @@ func TestKilledWhileWriting(t *testing.T) {
 	}
 }
 
-// A process that dies while it makes the file leaves nothing that looks damaged.
+// A process that dies while it makes the file leaves nothing that looks corrupt.
 func TestKilledWhileCreating(t *testing.T) {
 	var log logged
 	path := filepath.Join(t.TempDir(), "geodns.db")

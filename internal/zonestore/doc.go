@@ -6,7 +6,7 @@
 //
 //	meta      layout, zones        the layout version; the number of zones
 //	verdicts  all                  every verdict
-//	verdicts  memory               steering memory, such as active steps and ramps
+//	verdicts  memory               steering memory, such as the active failover targets
 //	state     all                  every active command
 //	zones     apex                 references to the zone's data (see head)
 //	contents  generation, number   256 KiB of records each (see packer)
@@ -22,8 +22,8 @@
 // Invariant: reads see the state after a complete transaction: the last one acknowledged or, after
 // a crash, possibly the next one. Open detects violations by walking the pages, since bbolt trusts
 // its file (see verify), by verifying checksums, and by comparing serials with a separate file
-// (see serialFile). A damaged file is kept as NAME.corrupt-TIME and replaced by a new one with
-// every intact blob (see wreck). A zone whose newest version is lost keeps its serial and returns
+// (see serialFile). A corrupt file is kept as NAME.corrupt-TIME and replaced by a new one with
+// every intact blob (see salvageIndex). A zone whose newest version is lost keeps its serial and returns
 // ErrDamaged until it is stored again or forgotten. A failed write leaves the file unchanged.
 //
 // # Layouts
@@ -38,5 +38,5 @@
 //   - Any other change raises the major version. A release that reads it must ship before one
 //     that writes it. Newer files are refused and left untouched.
 //   - 1.1 added zones. 1.2 added their removal times and the steering memory.
-//   - The meta bucket, its layout key and the way that is sealed never change.
+//   - The meta bucket, its layout key and that key's checksum format never change.
 package zonestore

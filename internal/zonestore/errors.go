@@ -21,8 +21,8 @@ var (
 	ErrFull = errors.New("out of space")
 	// ErrLong means that a zone's changes exceed their limit. It wraps ErrFull. Storing the whole
 	// zone resolves it.
-	ErrLong = fmt.Errorf("%w for more changes", ErrFull)
-	// ErrDamaged means that stored data is corrupted.
+	ErrLong = fmt.Errorf("%w in the zone's journal", ErrFull)
+	// ErrDamaged means that stored data is corrupt.
 	ErrDamaged = errors.New("the store is corrupt")
 )
 

@@ -13,7 +13,7 @@ import (
 )
 
 // A zone that was forgotten while something of it was being written (a compaction) was
-// noted beside the store, but was not in it: the next start took the store for corrupted.
+// noted beside the store, but was not in it: the next start took the store for corrupt.
 func TestForgetWhileWriting(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "geodns.db")
 	s := mustOpen(t, path, &logged{})

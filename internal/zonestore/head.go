@@ -201,7 +201,7 @@ func decodeHead(payload []byte) (*head, error) {
 	}
 	h.journal, h.first, h.next, h.replay = d.uvarint(), d.uvarint(), d.uvarint(), d.uvarint()
 	h.oldest, h.octets, h.behind = d.number32(), d.size(), d.size()
-	if d.err == nil && len(d.rest) > 0 { // since 1.2
+	if d.err == nil && len(d.rest) > 0 { // field added in layout 1.2
 		h.removed = d.time()
 	}
 	if d.err != nil {
@@ -214,8 +214,8 @@ func decodeHead(payload []byte) (*head, error) {
 	return h, nil
 }
 
-// countOfZones returns the expected number of heads, which is needed to detect a missing one.
-func countOfZones(tx *bolt.Tx) (int, error) {
+// zoneCount returns the expected number of heads, which is needed to detect a missing one.
+func zoneCount(tx *bolt.Tx) (int, error) {
 	payload, err := get(tx, bucketMeta, keyZones)
 	if err != nil {
 		return 0, err
@@ -225,7 +225,7 @@ func countOfZones(tx *bolt.Tx) (int, error) {
 	return int(n), d.err
 }
 
-func putCountOfZones(tx *bolt.Tx, n int) error {
+func putZoneCount(tx *bolt.Tx, n int) error {
 	return put(tx, bucketMeta, keyZones, binary.AppendUvarint(nil, uint64(n)))
 }
 

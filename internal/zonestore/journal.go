@@ -81,8 +81,9 @@ func (b *batch) append(apex []byte, list []*packed) error {
 	return nil
 }
 
-// Begin records a version that can be rebuilt from its source alone, and drops any seed. Unless v
-// is already the newest stored version, Begin also drops the contents and restarts history at v.
+// Begin records a version whose records need not be stored, because they can be read from its
+// source again. It drops the Seed snapshot, if any. Unless v is already the newest stored version,
+// Begin also drops the Current snapshot and restarts history at v.
 func (s *Store) Begin(apex []byte, v Version, source Hash) error {
 	journal := s.newGeneration()
 	return s.commit(perChange, func(b *batch) error {
@@ -135,7 +136,7 @@ func (s *Store) Compact(apex []byte, each Records) error {
 
 // compact makes the gathered records the zone's current contents. It fails if the journal was
 // replaced, because the same serial may then identify different records.
-func (b *batch) compact(apex []byte, w *gatherer, journal uint64) error {
+func (b *batch) compact(apex []byte, w *snapshotWriter, journal uint64) error {
 	h, err := b.head(apex)
 	switch {
 	case err != nil:

@@ -29,8 +29,8 @@ const (
 
 	// maxBehind limits a zone's uncompacted changes, as a multiple of the journal limit.
 	maxBehind = 4
-	// cutAtOnce limits the number of changes trimmed per append.
-	cutAtOnce = 1024
+	// trimBatch limits the number of changes trimmed per append.
+	trimBatch = 1024
 )
 
 // SetLimits replaces the limits, which take effect with the next change.
@@ -100,7 +100,7 @@ func (b *batch) trim(h *head, l bounds) {
 		// Serials are comparable only within half of the serial space (RFC 1982 3.2).
 		far := h.tail.Serial-h.oldest >= 1<<31
 		tooMuch := h.octets > most.octets || h.next-h.first > most.changes
-		if !far && (!tooMuch || i == cutAtOnce) || !b.cutOldest(h) {
+		if !far && (!tooMuch || i == trimBatch) || !b.cutOldest(h) {
 			return
 		}
 	}
@@ -151,7 +151,7 @@ func (s *Store) shed(need int64) bool {
 	}
 	slices.SortFunc(list, func(a, b candidate) int { return int(b.h.octets - b.h.behind - a.h.octets + a.h.behind) })
 	// Copy-on-write needs room for both versions of a page.
-	need += shedMore
+	need += shedHeadroom
 	did := false
 	for i := range list {
 		apex, before := list[i].apex, list[i].h.octets
@@ -167,16 +167,17 @@ func (s *Store) shed(need int64) bool {
 	return did
 }
 
-// shedMore is the number of extra octets freed, so that the next write need not shed again.
-const shedMore = 1 << 20
+// shedHeadroom is the number of extra octets to free, so that the next write does not hit the size
+// limit again.
+const shedHeadroom = 1 << 20
 
-// shedZone drops up to cutAtOnce of a zone's oldest changes.
+// shedZone drops up to trimBatch of a zone's oldest changes.
 func (s *Store) shedZone(apex []byte) (h head, err error) {
 	r := &request{do: func(b *batch) (err error) {
 		if h, err = b.head(apex); err != nil {
 			return err
 		}
-		for range cutAtOnce {
+		for range trimBatch {
 			if h.first >= h.replay || !b.cutOldest(&h) {
 				break
 			}

@@ -14,11 +14,11 @@ import (
 )
 
 // openLocked opens a file like os.OpenFile and waits for the same lock that bbolt uses. It returns
-// errAgain if the file was replaced in the meantime.
+// errReopen if the file was replaced in the meantime.
 func openLocked(path string, flag int, wait time.Duration) (*os.File, error) {
 	// Check first, because opening a device can have side effects.
 	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
-		return nil, errors.New("not a regular file; set store to another path in geodns.yaml")
+		return nil, errors.New("not a regular file; set `store` to another path in geodns.yaml")
 	}
 	f, err := os.OpenFile(path, flag, fileMode)
 	if err != nil {
@@ -48,7 +48,7 @@ func lock(f *os.File, how int, wait time.Duration) error {
 		case !errors.Is(err, unix.EWOULDBLOCK):
 			return fmt.Errorf("cannot lock file: %w", err)
 		case time.Since(began) >= wait, isRunning(f):
-			return fmt.Errorf("it is in use by %s; stop that process, or set store to another file in geodns.yaml", holder(f))
+			return fmt.Errorf("it is in use by %s; stop that process, or set `store` to another path in geodns.yaml", holder(f))
 		}
 	}
 }
@@ -57,8 +57,8 @@ func lock(f *os.File, how int, wait time.Duration) error {
 // starts to shut down, so other processes know whether the file is worth waiting for.
 const running = 1 << 50
 
-// markRunning locks or unlocks the octet at running. If locking fails, other processes just wait
-// until they time out.
+// markRunning takes or releases the lock that marks this process as running. If locking fails,
+// other processes just wait until they time out.
 func markRunning(f *os.File, kind int16) {
 	_ = unix.FcntlFlock(f.Fd(), unix.F_OFD_SETLK, &unix.Flock_t{Type: kind, Start: running, Len: 1})
 }
@@ -68,7 +68,7 @@ func isRunning(f *os.File) bool {
 	return unix.FcntlFlock(f.Fd(), unix.F_OFD_GETLK, &l) == nil && l.Type != unix.F_UNLCK
 }
 
-// sameFile returns errAgain if path no longer refers to f.
+// sameFile returns errReopen if path no longer refers to f.
 func sameFile(f *os.File, path string) error {
 	mine, err := f.Stat()
 	if err != nil {
@@ -76,7 +76,7 @@ func sameFile(f *os.File, path string) error {
 	}
 	now, err := os.Stat(path)
 	if errors.Is(err, fs.ErrNotExist) || err == nil && !os.SameFile(mine, now) {
-		return errAgain
+		return errReopen
 	}
 	return err
 }

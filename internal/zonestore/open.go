@@ -19,7 +19,7 @@ const (
 	lockWait = 5 * time.Second
 	// lockRetry is the interval between attempts to lock.
 	lockRetry = 50 * time.Millisecond
-	// attempts limits the retries when the file appears, vanishes or is found damaged while
+	// attempts limits the retries when the file appears, vanishes or is found corrupt while
 	// opening.
 	attempts = 5
 
@@ -27,7 +27,7 @@ const (
 	dirMode  = 0o750
 )
 
-// Open opens the store, creating the file and its directories if needed. A corrupted file is
+// Open opens the store, creating the file and its directories if needed. A corrupt file is
 // logged, moved aside and replaced. An unwritable file is opened read-only (see ReadOnly). If the
 // file is in use, has a newer layout or belongs to another program, Open fails and leaves it
 // untouched.
@@ -44,7 +44,7 @@ func open(path string, log *slog.Logger, wait time.Duration) (*Store, error) {
 		if errors.Is(err, fs.ErrNotExist) {
 			err = replace(path, log, wait, err)
 		}
-		if errors.Is(err, errAgain) {
+		if errors.Is(err, errReopen) {
 			continue
 		}
 		if isUnwritable(err) {
@@ -80,17 +80,17 @@ func readable(path string, log *slog.Logger, wait time.Duration, why error) (*St
 func newStore(path string, log *slog.Logger) *Store {
 	s := &Store{path: path, log: log}
 	s.gens.held, s.gens.dead = map[uint64]int{}, map[uint64]bool{}
-	// Generations are never reused, so that leftovers in a damaged file can't be mistaken for new
+	// Generations are never reused, so that leftovers in a corrupt file can't be mistaken for new
 	// data.
 	s.gens.last = uint64(time.Now().UnixMicro())
 	return s
 }
 
-// errAgain means that the file was just replaced and must be opened again.
-var errAgain = errors.New("store file was replaced")
+// errReopen means that the file was just replaced and must be opened again.
+var errReopen = errors.New("store file was replaced")
 
-// existing opens an existing file. If it is damaged, existing salvages it into a new file and
-// returns errAgain.
+// existing opens an existing file. If it is corrupt, existing salvages it into a new file and
+// returns errReopen.
 func existing(path string, log *slog.Logger, wait time.Duration) (*Store, error) {
 	s := newStore(path, log)
 	err := s.load(wait)
@@ -151,8 +151,8 @@ func (s *Store) open(path string, file func() (*os.File, error)) error {
 			FreelistType: bolt.FreelistMapType,
 			MaxSize:      maxFile,
 			NoStatistics: true,
-			// Otherwise every transaction writes the freelist, which grows with all dropped data.
-			// See Close.
+			// Otherwise every transaction would write the freelist, which grows as data is deleted.
+			// Close writes it once instead.
 			NoFreelistSync: true,
 			ReadOnly:       s.readOnly != nil,
 			OpenFile: func(string, int, os.FileMode) (*os.File, error) {
@@ -184,9 +184,9 @@ func (s *Store) abandon() {
 }
 
 // replace builds a new file next to path and moves it into place once it is complete, so that a
-// crash leaves nothing that looks damaged. why indicates whether the old file is damaged, empty or
-// missing. A damaged file is salvaged and kept under another name. On success replace returns
-// errAgain.
+// crash leaves nothing that looks corrupt. why indicates whether the old file is corrupt, empty or
+// missing. A corrupt file is salvaged and kept under another name. On success replace returns
+// errReopen.
 func replace(path string, log *slog.Logger, wait time.Duration, why error) error {
 	w, end, err := searchFile(path)
 	if err != nil {
@@ -223,7 +223,7 @@ func replace(path string, log *slog.Logger, wait time.Duration, why error) error
 	}
 	s.abandon()
 	switch {
-	case errors.Is(err, errAgain):
+	case errors.Is(err, errReopen):
 	case err != nil && errors.Is(why, fs.ErrNotExist):
 		return err
 	case err != nil:
@@ -231,21 +231,21 @@ func replace(path string, log *slog.Logger, wait time.Duration, why error) error
 	case errors.Is(why, errEmpty) && lost == 0:
 		log.Warn("store file was empty; created a new store", "event", "empty-store-replaced", "file", path)
 	case !errors.Is(why, fs.ErrNotExist) || lost > 0:
-		log.Error("store corruption detected; rebuilt it from the recoverable data", "event", "store-corrupted", "file", path, "damage", why.Error(), "kept-as", aside,
+		log.Error("store corruption detected; rebuilt the store from the recoverable data", "event", "store-corrupted", "file", path, "damage", why.Error(), "kept-as", aside,
 			"zones-intact", whole, "zones-damaged", lost, "drains-and-other-commands", recoveryStatus(commands))
 	}
-	return errAgain
+	return errReopen
 }
 
 // install moves draft to path. If aside is not empty, the old file is kept under that name. If path
-// was missing and another process has since created it, install returns errAgain.
+// was missing and another process has since created it, install returns errReopen.
 func install(draft, path, aside string, missing bool) error {
 	if missing {
 		switch err := os.Link(draft, path); {
 		case err == nil:
 			return errors.Join(os.Remove(draft), syncDir(path))
 		case errors.Is(err, fs.ErrExist):
-			return errors.Join(os.Remove(draft), errAgain)
+			return errors.Join(os.Remove(draft), errReopen)
 		}
 		// Not every file system supports hard links.
 	}

@@ -14,9 +14,9 @@ import (
 	"geodns/internal/wire"
 )
 
-// wreck indexes every blob with a valid checksum in a damaged file, whether or not it is reachable.
+// salvageIndex indexes every blob with a valid checksum in a corrupt file, whether or not it is reachable.
 // This includes old blobs in pages that bbolt has freed.
-type wreck struct {
+type salvageIndex struct {
 	v verifier
 	// blobs holds the distinct blobs for each bucket and key.
 	blobs map[string][]piece
@@ -37,7 +37,7 @@ func blobKey(bucket string, key []byte) string { return bucket + "\x00" + string
 
 // searchFile runs search on the file at path, which may be missing. The file stays open until end
 // is called.
-func searchFile(path string) (w *wreck, end func() error, err error) {
+func searchFile(path string) (w *salvageIndex, end func() error, err error) {
 	all, err := readSerials(path + serialsSuffix)
 	if err != nil {
 		return nil, nil, err
@@ -61,8 +61,8 @@ func searchFile(path string) (w *wreck, end func() error, err error) {
 }
 
 // search scans every page of a file for blobs.
-func search(f io.ReaderAt, size int64, all map[string]noted) (*wreck, error) {
-	w := &wreck{v: verifier{f: f, size: size}, blobs: map[string][]piece{}, noted: all}
+func search(f io.ReaderAt, size int64, all map[string]noted) (*salvageIndex, error) {
+	w := &salvageIndex{v: verifier{f: f, size: size}, blobs: map[string][]piece{}, noted: all}
 	if w.v.findPageSize() != nil {
 		w.v.pageSize = int64(os.Getpagesize())
 	}
@@ -85,7 +85,7 @@ func search(f io.ReaderAt, size int64, all map[string]noted) (*wreck, error) {
 }
 
 // take indexes the blobs of a leaf page and of its inline buckets.
-func (w *wreck) take(p *page) {
+func (w *salvageIndex) take(p *page) {
 	for i := range p.count {
 		e, err := p.element(i)
 		if err != nil || e.valueSize > maxPiece {
@@ -117,14 +117,14 @@ func (w *wreck) take(p *page) {
 
 // blob returns the blob for a key, or nil if it is missing. It also returns nil if several versions
 // were found, because there is no way to identify the newest.
-func (w *wreck) blob(bucket string, key []byte) []byte {
+func (w *salvageIndex) blob(bucket string, key []byte) []byte {
 	if list := w.blobs[blobKey(bucket, key)]; len(list) == 1 {
 		return w.read(list[0])
 	}
 	return nil
 }
 
-func (w *wreck) read(p piece) []byte {
+func (w *salvageIndex) read(p piece) []byte {
 	blob := make([]byte, p.size)
 	if _, err := w.v.f.ReadAt(blob, p.at); err != nil {
 		return nil
@@ -133,7 +133,7 @@ func (w *wreck) read(p piece) []byte {
 }
 
 // commands returns the encoded active commands, or nil if they are lost.
-func (w *wreck) commands() []byte {
+func (w *salvageIndex) commands() []byte {
 	for _, p := range w.blobs[blobKey(bucketState, []byte(keyAll))] {
 		if p.sum == w.noted[notedCommands].sum {
 			if payload, err := unseal(bucketState, keyAll, w.read(p)); err == nil {
@@ -144,8 +144,8 @@ func (w *wreck) commands() []byte {
 	return nil
 }
 
-// zones returns the apexes found in the damaged file or the serials file.
-func (w *wreck) zones() []string {
+// zones returns the apexes found in the corrupt file or the serials file.
+func (w *salvageIndex) zones() []string {
 	names := map[string]bool{}
 	for name := range w.noted {
 		names[name] = name != notedCommands
@@ -161,7 +161,7 @@ func (w *wreck) zones() []string {
 
 // head returns a zone's newest head, extended by any later changes, or nil if none was found. sure
 // reports whether it is known to be the newest version.
-func (w *wreck) head(apex string) (newest *head, sure bool) {
+func (w *salvageIndex) head(apex string) (newest *head, sure bool) {
 	n, known := w.noted[apex]
 	for _, p := range w.blobs[blobKey(bucketZones, []byte(apex))] {
 		h, err := openHead(apex, w.read(p))
@@ -197,7 +197,7 @@ func (w *wreck) head(apex string) (newest *head, sure bool) {
 }
 
 // change reads a change with all its blobs, or returns nil if it is incomplete.
-func (w *wreck) change(h *head, n uint64) *packed {
+func (w *salvageIndex) change(h *head, n uint64) *packed {
 	p, err := assemble(h.journal, n, func(key string) ([]byte, error) {
 		return unseal(bucketChanges, key, w.blob(bucketChanges, []byte(key)))
 	})
@@ -208,7 +208,7 @@ func (w *wreck) change(h *head, n uint64) *packed {
 }
 
 // holds reports whether all blobs of c are intact.
-func (w *wreck) holds(c *stored) bool {
+func (w *salvageIndex) holds(c *stored) bool {
 	for i := range c.blobs {
 		if len(w.blobs[blobKey(bucketContents, contentKey(c.gen, i))]) != 1 {
 			return false
@@ -218,7 +218,7 @@ func (w *wreck) holds(c *stored) bool {
 }
 
 // salvage copies all intact zone data into a new store.
-func (s *Store) salvage(w *wreck) (whole, lost int, err error) {
+func (s *Store) salvage(w *salvageIndex) (whole, lost int, err error) {
 	for _, apex := range w.zones() {
 		h, sure := w.head(apex)
 		if h == nil {
@@ -250,7 +250,7 @@ func (s *Store) salvage(w *wreck) (whole, lost int, err error) {
 			if n, ok := w.noted[apex]; ok && (!h.known || wire.NewerSerial(n.serial, serial)) {
 				serial = n.serial
 			}
-			v := Version{Serial: serial, At: time.Now(), Origin: h.tail.Origin, Note: "the store was damaged"}
+			v := Version{Serial: serial, At: time.Now(), Origin: h.tail.Origin, Note: "the store was corrupt"}
 			h.resetHistory(v, Hash{}, s.newGeneration())
 			h.lost = true
 		}
@@ -261,9 +261,9 @@ func (s *Store) salvage(w *wreck) (whole, lost int, err error) {
 	return whole, lost, nil
 }
 
-// salvageRecords rebuilds a damaged zone's current contents from its surviving contents and
+// salvageRecords rebuilds a corrupt zone's current contents from its surviving contents and
 // changes.
-func (s *Store) salvageRecords(w *wreck, apex []byte, h *head) error {
+func (s *Store) salvageRecords(w *salvageIndex, apex []byte, h *head) error {
 	records := map[string]wire.RR{}
 	key := func(rr *wire.RR) string {
 		if rr.Type == wire.TypeSOA {
@@ -327,8 +327,8 @@ func (s *Store) salvageRecords(w *wreck, apex []byte, h *head) error {
 	return g.end(err)
 }
 
-// copyZone copies a zone's blobs from the damaged file and writes its head.
-func (s *Store) copyZone(w *wreck, apex []byte, h *head) error {
+// copyZone copies a zone's blobs from the corrupt file and writes its head.
+func (s *Store) copyZone(w *salvageIndex, apex []byte, h *head) error {
 	type copied struct {
 		bucket string
 		key    []byte

@@ -54,7 +54,7 @@ func keyText(key string) string {
 	return key
 }
 
-// damage is an error that describes how a file is corrupted.
+// damage is an error that describes how a file is corrupt.
 type damage struct{ what string }
 
 func (d damage) Error() string { return d.what }

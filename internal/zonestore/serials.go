@@ -48,7 +48,7 @@ func line(name string, n noted) []byte {
 	return append(hex.AppendEncode(nil, sealed("", "", b)), '\n')
 }
 
-// readSerials reads the serials file, skipping damaged lines.
+// readSerials reads the serials file, skipping corrupt lines.
 func readSerials(path string) (map[string]noted, error) { return readMarked(path, "") }
 
 // readMarked is like readSerials, but reads only the lines prefixed with mark.
@@ -120,7 +120,7 @@ const (
 
 // NoteUnstored records the serial of a version that is served although it could not be stored.
 func (s *Store) NoteUnstored(apex []byte, serial uint32) error {
-	f, n := &s.serials, noted{serial: serial, sum: 1} // never the zero value
+	f, n := &s.serials, noted{serial: serial, sum: 1} // the zero value would mean "not stored"
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if s.ReadOnly() != nil || f.unstored[string(apex)] == n {
@@ -131,7 +131,7 @@ func (s *Store) NoteUnstored(apex []byte, serial uint32) error {
 	if err != nil {
 		return err
 	}
-	size, err := file.Write(append([]byte("\n"+unstoredMark), line(string(apex), n)...)) // the last line may be torn
+	size, err := file.Write(append([]byte("\n"+unstoredMark), line(string(apex), n)...)) // the previous line may be incomplete
 	f.size += int64(size)
 	if err = errors.Join(err, file.Sync(), file.Close()); err == nil {
 		f.unstored[string(apex)] = n
@@ -148,7 +148,7 @@ func (s *Store) Unstored(apex []byte) (serial uint32, ok bool) {
 }
 
 // sync flushes the file to disk. If that fails and power is lost, the next start logs the zone as
-// damaged.
+// corrupt.
 func (f *serialFile) sync() {
 	f.mu.Lock()
 	defer f.mu.Unlock()

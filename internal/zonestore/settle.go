@@ -11,7 +11,7 @@ import (
 func (s *Store) settle() {
 	s.inUse = true
 	s.opened, _ = s.file.Stat()                                            // used to detect deletion of the file
-	s.serials.unstored, _ = readMarked(s.path+serialsSuffix, unstoredMark) // load has just read the file
+	s.serials.unstored, _ = readMarked(s.path+serialsSuffix, unstoredMark) // load has already checked that it is readable
 	older := false
 	var orphans []uint64
 	err := s.view(func(tx *bolt.Tx) error {

@@ -30,7 +30,7 @@ func (k Key) Compare(o Key) int {
 // check for expiry.
 type State struct {
 	Key
-	// Value is the command's argument, such as the active step.
+	// Value is the command's argument, such as the failover target to activate.
 	Value string
 	// From and Until are the start and end, stored to the microsecond. A zero From means
 	// immediately, and a zero Until means never.
@@ -161,12 +161,12 @@ func decodeStates(payload []byte) ([]State, error) {
 			s.newer = slices.Clone(e.rest)
 		}
 		if n := len(all); n > 0 && all[n-1].Compare(s.Key) >= 0 {
-			return nil, damagef("the commands are not in order")
+			return nil, damagef("stored commands are out of order")
 		}
 		all = append(all, s)
 	}
 	if d.err == nil && len(d.rest) > 0 {
-		return nil, damagef("unexpected data after the commands")
+		return nil, damagef("unexpected data after the stored commands")
 	}
 	return all, d.err
 }

@@ -59,7 +59,7 @@ type Store struct {
 	gens    generations
 	timers  waitingTimers
 	serials serialFile
-	logged  sync.Map // names of zones that were logged as damaged
+	logged  sync.Map // names of zones that were logged as corrupt
 }
 
 // ReadOnly returns the error that prevents writes until the store is reopened, or nil if it is
@@ -190,7 +190,7 @@ func (s *Store) write(f func(*bolt.Tx) error) error {
 // errBroken is returned after a panic in bbolt.
 var errBroken = errors.New("the file is corrupt or was modified by another process; restart the server to rebuild the store from the recoverable data")
 
-// guard runs f and turns panics into errors, because bbolt panics on a corrupted file. It also
+// guard runs f and turns panics into errors, because bbolt panics on a corrupt file. It also
 // catches faults in the memory map, which occur if another process truncates the file.
 func (s *Store) guard(f func() error) (err error) {
 	if s.broken.Load() {
@@ -267,7 +267,7 @@ func checkZones(tx *bolt.Tx, all map[string]noted) error {
 	for apex := range newest {
 		return damagef("the zone %s is missing", wire.NameString([]byte(apex)))
 	}
-	want, err := countOfZones(tx)
+	want, err := zoneCount(tx)
 	if err == nil && n != want {
 		return damagef("found %d of %d zones", n, want)
 	}
@@ -298,14 +298,14 @@ func checkLayout(tx *bolt.Tx) error {
 		ours = ours || tx.Bucket([]byte(name)) != nil
 	}
 	if !ours {
-		return errors.New("the database belongs to another program; set store to another file in geodns.yaml")
+		return errors.New("the database belongs to another program; set `store` to another path in geodns.yaml")
 	}
 	major, minor, err := layoutOf(tx)
 	switch {
 	case err != nil:
 		return err
 	case major > layoutMajor:
-		return fmt.Errorf("file format %d.%d is too new (this release supports %s); upgrade geodns, or set store to another file in geodns.yaml", major, minor, layout())
+		return fmt.Errorf("file format %d.%d is too new (this release supports %s); upgrade geodns, or set `store` to another path in geodns.yaml", major, minor, layout())
 	}
 	for _, name := range zoneBuckets() {
 		if minor >= 1 && tx.Bucket([]byte(name)) == nil {
@@ -323,7 +323,7 @@ func zoneBuckets() []string {
 // upgrade brings a new file, or one with an older minor version, to the current layout.
 func upgrade(tx *bolt.Tx) error {
 	if tx.Bucket([]byte(bucketZones)) == nil { // before 1.1
-		if err := putCountOfZones(tx, 0); err != nil {
+		if err := putZoneCount(tx, 0); err != nil {
 			return err
 		}
 	}

@@ -443,7 +443,7 @@ func unpacked(t *testing.T, name string) []byte {
 }
 
 // A file of before serials were noted beside it: a zone with two updates, and one that
-// its file makes. It is read as it is; when it is damaged, no serial is lower than what
+// its file makes. It is read as it is; when it is corrupt, no serial is lower than what
 // is left says, and a zone with updates is not taken for whole.
 func TestWithoutSerials(t *testing.T) {
 	file := unpacked(t, "layout-1.1.db.gz")
@@ -485,7 +485,7 @@ func TestWithoutSerials(t *testing.T) {
 	}
 }
 
-// What is no store is not taken for a damaged one.
+// What is no store is not taken for a corrupt one.
 func TestNotAStore(t *testing.T) {
 	dir := t.TempDir()
 	others := filepath.Join(dir, "others.db")

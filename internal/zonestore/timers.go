@@ -124,7 +124,7 @@ func (s *Store) Timers(apex []byte) (t Timers, ok bool, err error) {
 		return err
 	})
 	if errors.Is(err, ErrDamaged) {
-		return Timers{}, false, s.damaged(apex, err)
+		return Timers{}, false, s.corruptZone(apex, err)
 	}
 	return t, ok, err
 }

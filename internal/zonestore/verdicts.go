@@ -72,7 +72,7 @@ func FitVerdicts(all []Verdict) (fit, left []Verdict) {
 	size = 0
 	for i := range all {
 		size += maxVerdictSize
-		if i == 0 || all[i].Check != all[i-1].Check { // each text is stored once
+		if i == 0 || all[i].Check != all[i-1].Check { // each distinct check is stored only once
 			size += maxCheckPrefix + len(all[i].Check)
 		}
 		if size > maxVerdictsSize || i == maxVerdicts {

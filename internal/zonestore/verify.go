@@ -175,7 +175,7 @@ func (p *page) read() error {
 // octets returns n octets from an offset in the page.
 func (p *page) octets(at, n int64) ([]byte, error) {
 	if at < 0 || n < 0 || at > p.size || n > p.size-at {
-		return nil, damagef("data in the page at %d is out of bounds", p.at)
+		return nil, damagef("data in the page at offset %d is out of bounds", p.at)
 	}
 	if at+n <= int64(len(p.head)) {
 		return p.head[at : at+n], nil
@@ -187,7 +187,7 @@ func (p *page) octets(at, n int64) ([]byte, error) {
 	return b, nil
 }
 
-// readError treats a truncated file as damaged. Other read errors may be transient.
+// readError treats a truncated file as corrupt. Other read errors may be transient.
 func readError(err error) error {
 	if errors.Is(err, io.EOF) {
 		return damagef("the file is truncated")
@@ -217,14 +217,14 @@ func (p *page) element(i int) (e element, err error) {
 		e.flags, pos, keySize, e.valueSize = number32(b), int64(number32(b[4:])), int64(number32(b[8:])), int64(number32(b[12:]))
 	}
 	if keySize == 0 || keySize > maxKeySize || at+pos < int64(pageHeader+p.count*elementSize) || e.flags&^bucketElement != 0 {
-		return e, damagef("element %d of the page at %d is invalid", i, p.at)
+		return e, damagef("element %d of the page at offset %d is invalid", i, p.at)
 	}
 	if e.key, err = p.octets(at+pos, keySize); err != nil {
 		return e, err
 	}
 	e.value = at + pos + keySize
 	if p.flags == pageLeaf && (e.value > p.size || e.valueSize > p.size-e.value) {
-		return e, damagef("a value in the page at %d is out of bounds", p.at)
+		return e, damagef("a value in the page at offset %d is out of bounds", p.at)
 	}
 	return e, nil
 }
@@ -239,7 +239,7 @@ func (p *page) elements(keys keyRange) ([]element, error) {
 		}
 		if bytes.Compare(e.key, keys.low) < 0 || keys.high != nil && bytes.Compare(e.key, keys.high) >= 0 ||
 			i > 0 && bytes.Compare(all[i-1].key, e.key) >= 0 {
-			return nil, damagef("keys are out of order in the page at %d", p.at)
+			return nil, damagef("keys are out of order in the page at offset %d", p.at)
 		}
 		e.key = slices.Clone(e.key)
 		all = append(all, e)
@@ -283,7 +283,7 @@ func (v *verifier) tree(id uint64, keys keyRange, depth int) error {
 // bucket verifies a bucket, which either has its own pages or is inline.
 func (v *verifier) bucket(p *page, e element, depth int) error {
 	if e.valueSize < bucketSize {
-		return damagef("a bucket in the page at %d is too short", p.at)
+		return damagef("a bucket in the page at offset %d is too short", p.at)
 	}
 	head, err := p.octets(e.value, bucketSize)
 	if err != nil {
@@ -294,13 +294,13 @@ func (v *verifier) bucket(p *page, e element, depth int) error {
 	}
 	in := &page{v: v, at: p.at + e.value + bucketSize, size: e.valueSize - bucketSize}
 	if in.size < pageHeader {
-		return damagef("a bucket in the page at %d is too short", p.at)
+		return damagef("a bucket in the page at offset %d is too short", p.at)
 	}
 	if err := in.read(); err != nil {
 		return err
 	}
 	if in.flags != pageLeaf || number32(in.head[12:]) != 0 {
-		return damagef("a bucket in the page at %d has unexpected type %#x", p.at, in.flags)
+		return damagef("a bucket in the page at offset %d has unexpected type %#x", p.at, in.flags)
 	}
 	all, err := in.elements(keyRange{})
 	if err != nil {
@@ -308,7 +308,7 @@ func (v *verifier) bucket(p *page, e element, depth int) error {
 	}
 	// Inline buckets can't contain other buckets.
 	if slices.ContainsFunc(all, func(e element) bool { return e.flags != 0 }) {
-		return damagef("a bucket in the page at %d is nested too deeply", p.at)
+		return damagef("a bucket in the page at offset %d is nested too deeply", p.at)
 	}
 	return nil
 }

@@ -32,13 +32,13 @@ type ZoneInfo struct {
 	Removed time.Time
 }
 
-// Zones lists the stored zones in no particular order. It logs and skips those with a damaged head.
+// Zones lists the stored zones in no particular order. It logs and skips those with a corrupt head.
 func (s *Store) Zones() (list []ZoneInfo, err error) {
 	err = s.view(func(tx *bolt.Tx) error {
 		list = nil
 		return eachHead(tx, func(apex []byte, h *head, err error) error {
 			if err != nil {
-				_ = s.damaged(apex, err)
+				_ = s.corruptZone(apex, err)
 				return nil
 			}
 			list = append(list, s.info(apex, h))
@@ -135,7 +135,7 @@ func (s *Store) SetRemoved(at time.Time, apexes ...[]byte) error {
 func (s *Store) Forget(apex []byte) error {
 	s.timers.forget(apex)
 	forgotten := line(string(apex), noted{})
-	s.note(forgotten) // crash safety; repeated below to follow any writes in flight
+	s.note(forgotten) // in case of a crash; written again below, after any writes in flight
 	s.serials.sync()
 	return s.commit(perChange, func(b *batch) error {
 		b.notes = append(b.notes, forgotten...)

@@ -136,21 +136,21 @@ func malformed() []hostile {
 		{"length beyond the message", Broken, "declared length of 40000", func(c *conversation) {
 			_ = c.send(c.rawMessage(2, packed(base(7)[0]), recordHead(ns, dns.TypeTXT, 40000), []byte("\x01a")))
 		}},
-		{"A of 5", Broken, "longer than its fields", data(dns.TypeA, 5, "\x01\x02\x03\x04\x05")},
-		{"A of 3", Broken, "ends too early", data(dns.TypeA, 3, "\x01\x02\x03")},
-		{"AAAA of 4", Broken, "ends too early", data(dns.TypeAAAA, 4, "\x01\x02\x03\x04")},
+		{"A of 5", Broken, "has trailing data", data(dns.TypeA, 5, "\x01\x02\x03\x04\x05")},
+		{"A of 3", Broken, "is truncated", data(dns.TypeA, 3, "\x01\x02\x03")},
+		{"AAAA of 4", Broken, "is truncated", data(dns.TypeAAAA, 4, "\x01\x02\x03\x04")},
 		{"MX without name", Broken, "a truncated name", data(dns.TypeMX, 2, "\x00\x01")},
-		{"MX too long", Broken, "longer than its fields", data(dns.TypeMX, 4, "\x00\x01\x00\x00")},
+		{"MX too long", Broken, "has trailing data", data(dns.TypeMX, 4, "\x00\x01\x00\x00")},
 		{"name leaves its data", Broken, "a truncated name", data(dns.TypeNS, 3, "\x05ab")},
-		{"TXT overruns", Broken, "ends too early", data(dns.TypeTXT, 3, "\x09ab")},
-		{"TXT of nothing", Broken, "ends too early", data(dns.TypeTXT, 0, "")},
+		{"TXT overruns", Broken, "is truncated", data(dns.TypeTXT, 3, "\x09ab")},
+		{"TXT of nothing", Broken, "is truncated", data(dns.TypeTXT, 0, "")},
 		{"SRV compressed wrongly", Broken, "points to octet", data(dns.TypeSRV, 8, "\x00\x01\x00\x01\x00\x01\xff\xff")},
 		{"RRSIG compressed", Broken, "must not be compressed", data(dns.TypeRRSIG, 21, "\x00\x01\x08\x02\x00\x00\x00\x3c\x00\x00\x00\x00\x00\x00\x00\x00\x00\x01\xc0\x0c\x01")},
 		{"NSEC with a broken bitmap", Broken, "bitmap", data(dns.TypeNSEC, 4, "\x00\x00\x21\x01")},
 		{"SVCB keys fall", Broken, "ascending", data(dns.TypeSVCB, 11, "\x00\x01\x00\x00\x03\x00\x00\x00\x01\x00\x00")},
-		{"HIP overruns", Broken, "ends too early", data(dns.TypeHIP, 4, "\x10\x02\x00\x20")},
+		{"HIP overruns", Broken, "is truncated", data(dns.TypeHIP, 4, "\x10\x02\x00\x20")},
 		{"unknown gateway", Broken, "gateway", data(dns.TypeIPSECKEY, 3, "\x01\x09\x02")},
-		{"APL overruns", Broken, "ends too early", data(dns.TypeAPL, 5, "\x00\x01\x18\x04\x01")},
+		{"APL overruns", Broken, "is truncated", data(dns.TypeAPL, 5, "\x00\x01\x18\x04\x01")},
 		{"pointer to itself", Broken, "not to an earlier name", func(c *conversation) {
 			head := c.rawMessage(2, packed(base(7)[0]))
 			at := len(head)
@@ -331,7 +331,7 @@ func TestSlow(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			p := listen(t, test.serve)
 			_, err := fetchFrom(p, nil, Options{Stall: 200 * time.Millisecond, MinRate: 1000})
-			checkError(t, err, p.Addr, test.cause, "fewer than 200 in 200ms")
+			checkError(t, err, p.Addr, test.cause, "fewer than 200 octets in 200ms")
 		})
 	}
 	t.Run("over all", func(t *testing.T) {
@@ -358,7 +358,7 @@ func TestMeter(t *testing.T) {
 	for _, test := range tests {
 		synctest.Test(t, func(t *testing.T) {
 			near, far := net.Pipe()
-			m := &meter{Conn: near, window: 10 * time.Second, least: 100, waiting: true}
+			m := &meter{Conn: near, window: 10 * time.Second, minOctets: 100, waiting: true}
 			var wg sync.WaitGroup
 			wg.Go(func() {
 				defer func() { _ = far.Close() }()

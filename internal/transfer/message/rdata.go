@@ -32,7 +32,7 @@ func (r *Reader) rdata(rec *Record) (data []byte, bad string) {
 		at += n
 	}
 	if at != len(msg) {
-		return nil, "is longer than its fields"
+		return nil, "has trailing data"
 	}
 	if len(r.data) > 0xffff {
 		return nil, "is longer than 65535 octets after decompression"
