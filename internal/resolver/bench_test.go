@@ -6,8 +6,7 @@ import (
 	"geodns/internal/resolver"
 )
 
-// BenchmarkQuery answers questions to a zone of 10,000 hosts, from the packed
-// request to the packed reply.
+// BenchmarkQuery measures queries against a zone of 10,000 hosts, including parsing and encoding.
 func BenchmarkQuery(b *testing.B) {
 	paths := loadPaths(b, 10_000)
 	for i := range loads {

@@ -11,8 +11,7 @@ import (
 	"geodns/internal/resolver"
 )
 
-// hosts is a zone of n hosts with an IPv4 and an IPv6 address each, and one of
-// everything else.
+// hosts returns a zone with n dual-stack hosts and one example of every other feature.
 func hosts(t fataler, n int) *plainZone {
 	var b strings.Builder
 	b.WriteString(`ns1 A 192.0.2.53
@@ -44,8 +43,7 @@ svc HTTPS 1 host1 alpn=h2
 	return parsed(t, "example.", b.String())
 }
 
-// pretend adds records of the size of signatures and denials, with nothing in
-// them that anybody could verify.
+// pretend adds fake signatures and denial records of realistic size.
 func pretend(t fataler, z *plainZone, nsec3 bool) *plainZone {
 	t.Helper()
 	add := func(format string, args ...any) {
@@ -86,11 +84,11 @@ func pretend(t fataler, z *plainZone, nsec3 bool) *plainZone {
 	return z
 }
 
-// load is a kind of question, for the budgets and the benchmarks.
+// load is a query workload for the allocation tests and benchmarks.
 type load struct {
 	name    string
 	zone    string
-	ask     func(i int) *dns.Msg // the i-th
+	ask     func(i int) *dns.Msg // returns query number i
 	tcp     bool
 	outcome resolver.Outcome
 	want    string // see summary
@@ -148,10 +146,10 @@ var loads = []load{
 	{"nsec3-nodata", "nsec3", secure("host%d.example.", dns.TypeMX), false, resolver.NoData, "NOERROR aa 0 4 0"},
 }
 
-// loadHosts is how many hosts the loads ask for.
+// loadHosts is the number of hosts that the workloads query.
 const loadHosts = 1000
 
-// loadPaths are paths to zones of n hosts, by their kind.
+// loadPaths returns a query path for each kind of zone, with n hosts each.
 func loadPaths(t fataler, n int) map[string]*path {
 	return map[string]*path{
 		"plain": newPath(t, hosts(t, n)),
@@ -160,7 +158,7 @@ func loadPaths(t fataler, n int) map[string]*path {
 	}
 }
 
-// requests are the packed questions of a load.
+// requests returns the workload's queries in wire form.
 func (l *load) requests(t fataler) (reqs [][]byte) {
 	for i := range loadHosts {
 		req, err := l.ask(i).Pack()
@@ -172,7 +170,7 @@ func (l *load) requests(t fataler) (reqs [][]byte) {
 	return reqs
 }
 
-// TestNoAllocations: from the message to the reply, nothing is allocated.
+// Parsing, resolving and encoding must not allocate.
 func TestNoAllocations(t *testing.T) {
 	paths := loadPaths(t, loadHosts)
 	for i := range loads {

@@ -13,7 +13,7 @@ import (
 	"geodns/internal/world"
 )
 
-// parsed makes a zone of master file text below an apex.
+// parsed builds a zone from zone file text.
 func parsed(t fataler, apex, text string) *plainZone {
 	t.Helper()
 	z := &plainZone{apex: apex}
@@ -27,7 +27,7 @@ func parsed(t fataler, apex, text string) *plainZone {
 	return z
 }
 
-// TestOutcomes: what is answered without data, and what it is called.
+// TestOutcomes checks the response and the Outcome for queries that return no data.
 func TestOutcomes(t *testing.T) {
 	zones := []*plainZone{
 		parsed(t, "example.", "ns1 A 192.0.2.53\nw A 192.0.2.1\nc CNAME c\nout CNAME outside.test.\nsub NS ns.sub\n"+
@@ -45,8 +45,8 @@ func TestOutcomes(t *testing.T) {
 		change  func(*dns.Msg)
 		tcp     bool
 		outcome resolver.Outcome
-		want    string // name of the RCODE, AA, and counts of the sections; OPT is not counted
-		ede     int    // -1: none
+		want    string // RCODE, AA flag and section counts, excluding OPT
+		ede     int    // -1 if no extended error is expected
 	}{
 		{"w.example.", dns.TypeA, nil, false, resolver.Answered, "NOERROR aa 1 0 0", -1},
 		{"w.example.", dns.TypeMX, nil, false, resolver.NoData, "NOERROR aa 0 1 0", -1},
@@ -92,7 +92,7 @@ func TestOutcomes(t *testing.T) {
 
 func chaos(m *dns.Msg) { m.Question[0].Qclass = dns.ClassCHAOS }
 
-// summary is what a reply is, in short.
+// summary returns a short description of a response.
 func summary(r *dns.Msg) string {
 	aa := ""
 	if r.Authoritative {
@@ -101,7 +101,7 @@ func summary(r *dns.Msg) string {
 	return fmt.Sprintf("%s%s %d %d %d", dns.RcodeToString[r.Rcode], aa, len(r.Answer), len(r.Ns), len(without(r.Extra, dns.TypeOPT)))
 }
 
-// extended is the code of the extended error, -1 for none.
+// extended returns the extended error code, or -1 if it is absent.
 func extended(r *dns.Msg) int {
 	for _, o := range r.IsEdns0().Option {
 		if e, ok := o.(*dns.EDNS0_EDE); ok {
@@ -111,7 +111,7 @@ func extended(r *dns.Msg) int {
 	return -1
 }
 
-// Each outcome has a name of its own.
+// Outcome names must be unique.
 func TestOutcomeNames(t *testing.T) {
 	names := map[string]bool{}
 	for o := range resolver.Outcome(resolver.Outcomes) {
@@ -122,8 +122,7 @@ func TestOutcomeNames(t *testing.T) {
 	}
 }
 
-// TestUnknownKey: what is signed is answered with BADKEY and a TSIG without MAC
-// (RFC 8945 5.2.1, 5.3.2).
+// A query signed with an unknown key gets BADKEY in a TSIG without a MAC (RFC 8945 5.2.1, 5.3.2).
 func TestUnknownKey(t *testing.T) {
 	p := newPath(t, parsed(t, "example.", "ns1 A 192.0.2.53\n"))
 	m := question("ns1.example.", dns.TypeA, dns.ClassINET, 1232, false)
@@ -146,7 +145,7 @@ func TestUnknownKey(t *testing.T) {
 	}
 }
 
-// TestLongChain: a chain is followed to its end if it isn't too long.
+// An alias chain is followed to its end unless it exceeds the length limit.
 func TestLongChain(t *testing.T) {
 	var b strings.Builder
 	for i := range 40 {
@@ -165,7 +164,7 @@ func TestLongChain(t *testing.T) {
 	}
 }
 
-// TestLongestName: a DNAME may make names of 255 octets (RFC 6672 2.2).
+// DNAME substitution may produce names of up to 255 octets (RFC 6672 2.2).
 func TestLongestName(t *testing.T) {
 	p := newPath(t, parsed(t, "example.", "d DNAME "+strings.Repeat("x.", 100)+"test.\n")) // 206 octets
 	for n, want := range map[int]string{48: "NOERROR aa 2 0 0", 49: "YXDOMAIN aa 1 0 0"} {
@@ -176,8 +175,8 @@ func TestLongestName(t *testing.T) {
 	}
 }
 
-// TestWildcardCut: what a wildcard delegates has a DS at its parent, and its
-// addresses are not the parent's to give (RFC 4592 4.2).
+// The parent is authoritative for the DS of a delegated wildcard, but not for its addresses (RFC
+// 4592 4.2).
 func TestWildcardCut(t *testing.T) {
 	p := newPath(t, parsed(t, "example.", "mail MX 10 x.w\n*.w NS ns.test.\n*.w A 192.0.2.1\n*.w DS 1 13 2 "+strings.Repeat("0f", 32)+"\n"))
 	for _, tt := range []struct {
@@ -197,7 +196,7 @@ func TestWildcardCut(t *testing.T) {
 	}
 }
 
-// TestRotation: each address comes first equally often, and all are there.
+// Every answer contains all addresses, and each comes first equally often.
 func TestRotation(t *testing.T) {
 	p := newPath(t, parsed(t, "example.", "w A 192.0.2.1\nw A 192.0.2.2\nw A 192.0.2.3\nv AAAA 2001:db8::1\nv AAAA 2001:db8::2\n"))
 	for _, q := range []struct {
@@ -221,8 +220,7 @@ func TestRotation(t *testing.T) {
 	}
 }
 
-// TestManyServers: a delegation with more glue than is looked up for a datagram
-// says so, and is given over TCP.
+// A referral that exceeds the glue limit is truncated over UDP and complete over TCP.
 func TestManyServers(t *testing.T) {
 	var b strings.Builder
 	for i := range 100 {
@@ -238,8 +236,7 @@ func TestManyServers(t *testing.T) {
 	}
 }
 
-// TestIterations: an NSEC3 hash that costs too much is not computed; the
-// answer goes without the proof (RFC 9276 3.2).
+// The proof is omitted if the NSEC3 hash is too expensive to compute (RFC 9276 3.2).
 func TestIterations(t *testing.T) {
 	for _, tt := range []struct {
 		iterations int
@@ -255,7 +252,7 @@ func TestIterations(t *testing.T) {
 	}
 }
 
-// TestSIG: SIG are told apart by what they cover, and all of them answered.
+// SIG records are grouped by covered type, and a SIG query returns all groups.
 func TestSIG(t *testing.T) {
 	sig := func(covered string) string {
 		return fmt.Sprintf("w SIG %s 13 2 300 20370101000000 20200101000000 1 example. AAAA\n", covered)
@@ -268,7 +265,7 @@ func TestSIG(t *testing.T) {
 	}
 }
 
-// A zone above another one answered for its DS without delegating it.
+// Regression: an ancestor zone answered DS queries for a zone that it did not delegate.
 func TestDSWithoutDelegation(t *testing.T) {
 	p := newPath(t, parsed(t, "example.", "k CNAME evil.test.\n"), parsed(t, "k.example.", ""))
 	r, _ := p.ask(t, question("k.example.", dns.TypeDS, dns.ClassINET, 0, false), resolver.Asked{})
@@ -277,7 +274,7 @@ func TestDSWithoutDelegation(t *testing.T) {
 	}
 }
 
-// A signed zone showed its steering records to everybody.
+// Regression: a signed zone exposed its steering records to all clients.
 func TestSignedSteeringRecords(t *testing.T) {
 	p := newPath(t, parsed(t, "example.", `@ DNSKEY 257 3 13 AAAA
 @ RRSIG SOA 13 1 300 20300101000000 20200101000000 1 example. AAAA

@@ -10,9 +10,8 @@ import (
 	"geodns/internal/world"
 )
 
-// TestCountdown: nothing that a rule chooses is kept beyond the time when its
-// answers change: answers, aliases, additional data and hints alike. It costs no
-// allocation.
+// The TTLs of steered answers, aliases, additional data and hints must expire by the next scheduled
+// change. Computing them must not allocate.
 func TestCountdown(t *testing.T) {
 	z := parsed(t, "example.", `www A 192.0.2.1
 www AAAA 2001:db8::1
@@ -27,7 +26,8 @@ cdn._steer TXT "v=steer1; policy=nearest; default=l; cname=l:other.example.net."
 `)
 	p := newSteeredPath(t, z, steeredWorld(t, steeredPlaces))
 	const clock = int64(1_800_000_000_000)
-	// until has all rules change some milliseconds after the World's clock.
+	// until schedules a change to all rules, the given number of milliseconds after the World's
+	// clock.
 	until := func(after int64) {
 		w := *p.world
 		w.Clock = clock

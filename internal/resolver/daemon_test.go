@@ -14,9 +14,9 @@ import (
 	"github.com/miekg/dns"
 )
 
-// Other servers, started on a free loopback port to be asked the same.
+// This file starts other name servers on loopback, to compare their answers with ours.
 
-// command finds a program, also where Debian has those of administrators.
+// command finds a program in PATH or in Debian's sbin directory.
 func command(t testing.TB, name string) string {
 	t.Helper()
 	if path, err := exec.LookPath(name); err == nil {
@@ -29,7 +29,7 @@ func command(t testing.TB, name string) string {
 	return path
 }
 
-// freePort is a port that nobody on the loopback address uses, for UDP and TCP.
+// freePort returns a loopback port that is free for both UDP and TCP.
 func freePort(t testing.TB) int {
 	t.Helper()
 	for range 100 {
@@ -49,11 +49,11 @@ func freePort(t testing.TB) int {
 	return 0
 }
 
-// server says how to start one: the program, its arguments, and what its
-// configuration, the file conf in dir, is to hold.
+// server returns the program and arguments that start a name server, and the contents of its
+// configuration file, dir/conf.
 type server func(dir string, port int, zones []string) (name string, args []string, conf string)
 
-// knot is a server.
+// knot configures Knot DNS.
 func knot(dir string, port int, zones []string) (name string, args []string, conf string) {
 	var b strings.Builder
 	fmt.Fprintf(&b, "server:\n  listen: 127.0.0.1@%d\n  rundir: %s\n  background-workers: 1\n  udp-workers: 1\n  tcp-workers: 1\n", port, dir)
@@ -65,7 +65,7 @@ func knot(dir string, port int, zones []string) (name string, args []string, con
 	return "knotd", []string{"-c", filepath.Join(dir, "conf")}, b.String()
 }
 
-// nsd is a server.
+// nsd configures NSD.
 func nsd(dir string, port int, zones []string) (name string, args []string, conf string) {
 	var b strings.Builder
 	fmt.Fprintf(&b, "server:\n  ip-address: 127.0.0.1@%d\n  username: \"\"\n  server-count: 1\n  database: \"\"\n  rrl-ratelimit: 0\n  minimal-responses: no\n", port)
@@ -79,13 +79,13 @@ func nsd(dir string, port int, zones []string) (name string, args []string, conf
 	return "nsd", []string{"-d", "-c", filepath.Join(dir, "conf")}, b.String()
 }
 
-// peer is a server that runs, and a connection to it.
+// peer is a running name server and a connection to it.
 type peer struct {
 	conn *dns.Conn
 	log  *bytes.Buffer
 }
 
-// startPeer starts a server with zones, and ends it with the test.
+// startPeer starts a server for the given zones and stops it when the test ends.
 func startPeer(t testing.TB, how server, zones []*plainZone) *peer {
 	t.Helper()
 	dir, port := t.TempDir(), freePort(t)
@@ -143,7 +143,7 @@ func (p *peer) serves(names []string) bool {
 	return true
 }
 
-// ask sends a question over the connection and waits for the reply.
+// ask sends a query and waits for the response.
 func (p *peer) ask(m *dns.Msg) (*dns.Msg, error) {
 	if err := p.conn.SetDeadline(time.Now().Add(10 * time.Second)); err != nil {
 		return nil, err

@@ -10,8 +10,8 @@ import (
 	"geodns/internal/resolver"
 )
 
-// TestProofOfDeepName: for a name of a hundred labels a hundred hashes of 500 iterations were
-// made, which took tens of milliseconds a query. Such a proof is left out; cheap ones are not.
+// Regression: a name with 100 labels needed 100 hashes of 500 iterations, taking tens of
+// milliseconds per query. Expensive proofs must be omitted and cheap ones kept.
 func TestProofOfDeepName(t *testing.T) {
 	deep := strings.Repeat("a.", 100) + "x"
 	for iterations, proofs := range map[int]bool{0: true, resolver.MaxIterations: false} {
@@ -25,8 +25,8 @@ func TestProofOfDeepName(t *testing.T) {
 	}
 }
 
-// TestManyHints: a choice was made for each hint of an HTTPS set, however many there are. A
-// set with very many stays as it is.
+// Regression: every hint in an HTTPS RRset was steered, without limit. An RRset with too many hints
+// must be returned unchanged.
 func TestManyHints(t *testing.T) {
 	for hints, want := range map[int]string{2: "10.0.0.2", 300: "10.0.0.1"} {
 		var b strings.Builder

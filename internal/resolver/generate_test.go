@@ -9,8 +9,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// Random zones and questions. Few labels, so that names meet; odd ones, since
-// any octet is allowed (RFC 2181 11).
+// This file generates random zones and queries. The label set is small so that names collide, and
+// includes unusual labels because any octet is allowed (RFC 2181 11).
 
 var (
 	someLabel = rapid.SampledFrom([]string{
@@ -29,11 +29,11 @@ var (
 	someTTL = rapid.SampledFrom([]uint32{0, 60, 300, 86400, 1<<31 - 1})
 )
 
-// sketch is a zone in the making.
+// sketch is a zone under construction.
 type sketch struct {
 	t    *rapid.T
 	zone *plainZone
-	pool []string // names to be used again and again
+	pool []string // names to reuse
 }
 
 func below(label, name string) string {
@@ -49,7 +49,7 @@ func fits(name string) bool {
 	return err == nil && n <= 255
 }
 
-// name draws a name in the zone: one of the pool, or something below it.
+// name draws a name from the pool, or a subdomain of one.
 func (s *sketch) name() string {
 	n := rapid.SampledFrom(s.pool).Draw(s.t, "name")
 	for range rapid.SampledFrom([]int{0, 0, 0, 1, 1, 2}).Draw(s.t, "depth") {
@@ -60,7 +60,7 @@ func (s *sketch) name() string {
 	return n
 }
 
-// target draws a name that a record may lead to.
+// target draws a name for a record to point to.
 func (s *sketch) target() string {
 	switch rapid.IntRange(0, 12).Draw(s.t, "target") {
 	case 0:
@@ -75,7 +75,7 @@ func (s *sketch) target() string {
 	return s.name()
 }
 
-// allowed says whether a zone may hold the record beside what it holds.
+// allowed reports whether rr can coexist with the zone's existing records.
 func (s *sketch) allowed(rr dns.RR) bool {
 	name, t := rr.Header().Name, rr.Header().Rrtype
 	if name == s.zone.apex && (t == dns.TypeCNAME || t == dns.TypeDS) {
@@ -93,7 +93,7 @@ func (s *sketch) allowed(rr dns.RR) bool {
 	return true
 }
 
-// put adds a record, with the TTL of its RRset, if the zone may have it.
+// put adds a record if it is allowed, using the TTL of its RRset.
 func (s *sketch) put(name string, t uint16, rdata string, ttl uint32) {
 	if have := s.zone.at(name, t); len(have) > 0 {
 		ttl = have[0].Header().Ttl
@@ -107,7 +107,7 @@ func (s *sketch) put(name string, t uint16, rdata string, ttl uint32) {
 	}
 }
 
-// normal brings a record into the form in which it comes out of a message.
+// normal normalises a record by packing and unpacking it.
 func normal(t fataler, rr dns.RR) dns.RR {
 	rr.Header().Name = strings.ToLower(rr.Header().Name)
 	buf := make([]byte, 1000)
@@ -145,7 +145,7 @@ func (s *sketch) rdata(t uint16) string {
 	return fmt.Sprintf(`\# %d %s`, n, strings.Repeat("0f", n))
 }
 
-// drawZone draws a zone of some apex.
+// drawZone draws a zone with the given apex.
 func drawZone(t *rapid.T, apex string, most int) *plainZone {
 	s := &sketch{t: t, zone: &plainZone{apex: apex}, pool: []string{apex}}
 	for range rapid.IntRange(3, 10).Draw(t, "names") {
@@ -168,7 +168,7 @@ func drawZone(t *rapid.T, apex string, most int) *plainZone {
 	return s.zone
 }
 
-// enlarge makes one RRset so large that it does not fit everywhere.
+// enlarge grows one RRset beyond the smaller message size limits.
 func (s *sketch) enlarge() {
 	name := s.name()
 	typ := rapid.SampledFrom([]uint16{dns.TypeA, dns.TypeAAAA, dns.TypeNS, dns.TypeMX}).Draw(s.t, "large type")
@@ -190,7 +190,7 @@ func (s *sketch) enlarge() {
 	}
 }
 
-// drawQname draws a name that has something to do with the zones.
+// drawQname draws a query name related to the names in the zones.
 func drawQname(t *rapid.T, zones []*plainZone) string {
 	z := rapid.SampledFrom(zones).Draw(t, "zone")
 	names := []string{"elsewhere.invalid."}
@@ -225,7 +225,7 @@ func drawQname(t *rapid.T, zones []*plainZone) string {
 	return n
 }
 
-// drawZones draws a zone and perhaps others below it.
+// drawZones draws a zone and, optionally, some subzones.
 func drawZones(t *rapid.T) []*plainZone {
 	zones := []*plainZone{drawZone(t, someApex.Draw(t, "apex"), 35)}
 	for range rapid.SampledFrom([]int{0, 0, 1, 2}).Draw(t, "others") {

@@ -7,16 +7,15 @@ import (
 	"github.com/miekg/dns"
 )
 
-// The oracle: RFC 1034 4.3.2 by the letter over plain lists of records. Every
-// question to the data is answered by looking through all of them. Names are
-// text as miekg/dns unpacks them.
+// The oracle is a literal implementation of RFC 1034 4.3.2 that uses linear searches over lists of
+// records. Names are in the text form that miekg/dns produces.
 
 // plainZone is a zone as a list of records.
 type plainZone struct {
 	apex string
 	rrs  []dns.RR
-	// signed: a DS says something. The signatures and denials of a signed zone
-	// are not the oracle's matter, but for who asks for them.
+	// signed means that referrals may include DS records. The oracle ignores signatures and denial
+	// records unless they are queried explicitly.
 	signed bool
 }
 
@@ -40,8 +39,7 @@ func (z *plainZone) all(name string) (found []dns.RR) {
 	return found
 }
 
-// exists: a name exists if it, or a name below it, owns a record (RFC 4592
-// 2.2.2).
+// exists reports whether name or any of its descendants owns a record (RFC 4592 2.2.2).
 func (z *plainZone) exists(name string) bool {
 	for _, rr := range z.rrs {
 		if dns.IsSubDomain(name, rr.Header().Name) {
@@ -51,7 +49,7 @@ func (z *plainZone) exists(name string) bool {
 	return false
 }
 
-// up is a name without its first n labels.
+// up returns name without its first n labels.
 func up(name string, n int) string {
 	l := dns.SplitDomainName(name)
 	if n >= len(l) {
@@ -68,7 +66,7 @@ func (z *plainZone) path(name string) (names []string) {
 	return names
 }
 
-// place is where the walk down to a name ends.
+// place is the outcome of a walk down to a name.
 type place int
 
 const (
@@ -78,8 +76,8 @@ const (
 	redirected
 )
 
-// walk is step 3 of RFC 1034 4.3.2: it goes down to name, and returns where
-// that ended. For missing names that is the closest encloser (RFC 4592 3.3.1).
+// walk descends to name and returns where it stopped (RFC 1034 4.3.2 step 3). For a missing name,
+// that is the closest encloser (RFC 4592 3.3.1).
 func (z *plainZone) walk(name string) (place, string) {
 	encloser := z.apex
 	for _, n := range z.path(name) {
@@ -99,7 +97,7 @@ func (z *plainZone) walk(name string) (place, string) {
 	return missing, encloser
 }
 
-// wildcardOf is the name of the source of synthesis below an encloser.
+// wildcardOf returns the wildcard name directly below encloser.
 func wildcardOf(encloser string) string {
 	if encloser == "." {
 		return "*."
@@ -107,7 +105,7 @@ func wildcardOf(encloser string) string {
 	return "*." + encloser
 }
 
-// owned returns copies of records, with another owner.
+// owned returns copies of rrs with the owner set to name.
 func owned(rrs []dns.RR, name string) (copies []dns.RR) {
 	for _, rr := range rrs {
 		c := dns.Copy(rr)
@@ -117,36 +115,35 @@ func owned(rrs []dns.RR, name string) (copies []dns.RR) {
 	return copies
 }
 
-// expected is what the oracle says.
+// expected is the response that the oracle predicts.
 type expected struct {
 	rcode int
 	aa    bool
-	// answer, authority and additional data of a reply without limit.
+	// The sections of the response, assuming no size limit.
 	answer, authority, additional []dns.RR
-	// required is the part of additional that must not be missing without TC.
+	// required holds the additional records whose omission must set TC.
 	required []dns.RR
 }
 
-// oracle answers questions.
+// oracle is the reference resolver.
 type oracle struct {
 	zones []*plainZone
-	// most is how many aliases a server answers with.
+	// most is the maximum number of aliases in an answer.
 	most int
 }
 
-// asked is a question with what else decides the answer.
+// asked holds a question and the other inputs that determine its answer.
 type asked struct {
 	name       string
 	typ, class uint16
 	do         bool
 	partial    bool
-	// choice is the type that an answer to ANY may be confined to (RFC 8482
-	// 4.1), if partial.
+	// choice is the only type returned for an ANY query if partial is set (RFC 8482 4.1).
 	choice uint16
 }
 
-// zoneFor is step 2: the nearest ancestor of the name, but of two sides of a
-// cut the upper one for DS (RFC 4035 3.1.4.1).
+// zoneFor returns the closest enclosing zone (step 2), or the parent zone for a DS query at a zone
+// cut (RFC 4035 3.1.4.1).
 func (o *oracle) zoneFor(name string, t uint16) (best *plainZone) {
 	var above *plainZone
 	for _, z := range o.zones {
@@ -173,7 +170,7 @@ func (o *oracle) ask(q asked) *expected {
 	if z == nil {
 		return &expected{rcode: dns.RcodeRefused}
 	}
-	// RFC 1034 6.2.2: of class *, an answer is never authoritative.
+	// RFC 1034 6.2.2: an answer of class ANY is never authoritative.
 	e := &expected{aa: q.class == dns.ClassINET}
 	name, been := q.name, map[string]bool{}
 	for n := 0; n < o.most && dns.IsSubDomain(z.apex, name) && !been[strings.ToLower(name)]; n++ {
@@ -188,7 +185,7 @@ func (o *oracle) ask(q asked) *expected {
 	return e
 }
 
-// step answers for one name. It returns the name to go on with, if any.
+// step resolves one name and returns the next name to follow, if any.
 func (z *plainZone) step(e *expected, q asked, name string) (next string) {
 	where, node := z.walk(name)
 	switch where {
@@ -209,7 +206,7 @@ func (z *plainZone) step(e *expected, q asked, name string) (next string) {
 		}
 		rrs := owned(z.all(source), name)
 		if len(z.at(source, dns.TypeNS)) > 0 && q.typ != dns.TypeDS {
-			// RFC 4592 4.2 leaves it open. We delegate each name.
+			// RFC 4592 4.2 leaves this undefined. We treat each matching name as delegated.
 			z.refer(e, q, name, rrs)
 			return ""
 		}
@@ -228,7 +225,7 @@ func only(rrs []dns.RR, t uint16) (some []dns.RR) {
 	return some
 }
 
-// match is step 3a, over the records of a node.
+// match implements step 3a for the records of one node.
 func (z *plainZone) match(e *expected, q asked, name string, rrs []dns.RR) (next string) {
 	of := func(t uint16) []dns.RR { return only(rrs, t) }
 	hit := of(q.typ)
@@ -250,7 +247,7 @@ func (z *plainZone) match(e *expected, q asked, name string, rrs []dns.RR) (next
 	return ""
 }
 
-// redirect is RFC 6672 3.2, step 3C.
+// redirect implements RFC 6672 3.2, step 3C.
 func (z *plainZone) redirect(e *expected, q asked, name, at string) (next string) {
 	d := z.at(at, dns.TypeDNAME)[0].(*dns.DNAME)
 	if !slices.ContainsFunc(e.answer, func(rr dns.RR) bool { return dns.IsDuplicate(rr, d) }) {
@@ -276,15 +273,15 @@ func (z *plainZone) redirect(e *expected, q asked, name, at string) (next string
 	return to
 }
 
-// negative adds the SOA, with the TTL of RFC 2308 3 and 5.
+// negative adds the SOA with the negative caching TTL (RFC 2308 3 and 5).
 func (z *plainZone) negative(e *expected) {
 	soa := dns.Copy(z.at(z.apex, dns.TypeSOA)[0]).(*dns.SOA)
 	soa.Hdr.Ttl = min(soa.Hdr.Ttl, soa.Minttl)
 	e.authority = append(e.authority, soa)
 }
 
-// refer is step 3b, with the DS of RFC 4035 3.1.4. In an unsigned zone a DS
-// proves nothing, and is only answered when asked for.
+// refer implements step 3b and adds the DS (RFC 4035 3.1.4). In an unsigned zone a DS proves
+// nothing, so it is returned only for DS queries.
 func (z *plainZone) refer(e *expected, q asked, cut string, rrs []dns.RR) {
 	if len(e.answer) == 0 {
 		e.aa = false
@@ -305,7 +302,7 @@ func (z *plainZone) refer(e *expected, q asked, cut string, rrs []dns.RR) {
 	}
 }
 
-// add puts a record into the additional section, unless the reply has it.
+// add adds a record to the additional section, unless it is already in the response.
 func add(e *expected, rr dns.RR) bool {
 	for _, have := range [][]dns.RR{e.answer, e.additional} {
 		if slices.ContainsFunc(have, func(h dns.RR) bool { return dns.IsDuplicate(h, rr) }) {
@@ -316,8 +313,7 @@ func add(e *expected, rr dns.RR) bool {
 	return true
 }
 
-// available returns what the zone can say of a name's records: its own, a
-// wildcard's, or glue.
+// available returns the records for a name, including wildcard matches and glue.
 func (z *plainZone) available(name string) []dns.RR {
 	if !dns.IsSubDomain(z.apex, name) {
 		return nil
@@ -338,8 +334,7 @@ func (z *plainZone) addresses(name string) []dns.RR {
 	return append(only(rrs, dns.TypeA), only(rrs, dns.TypeAAAA)...)
 }
 
-// extras is step 6, with what RFC 1035 3.3.9 and 3.3.11, RFC 2782 and RFC 9460
-// 4.1 want of it.
+// extras fills the additional section (step 6; RFC 1035 3.3.9 and 3.3.11, RFC 2782, RFC 9460 4.1).
 func (z *plainZone) extras(e *expected) {
 	for i := 0; i < len(e.answer)+len(e.additional); i++ {
 		rr := append(slices.Clone(e.answer), e.additional...)[i]
@@ -368,8 +363,8 @@ func (z *plainZone) extras(e *expected) {
 	}
 }
 
-// service returns whose addresses go with a SVCB record, and adds the records
-// that an alias leads to.
+// service returns the name whose addresses accompany an SVCB record. In alias mode it also adds the
+// target's records.
 func (z *plainZone) service(e *expected, rr *dns.SVCB) (target string) {
 	switch {
 	case rr.Target != ".":

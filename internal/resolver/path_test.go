@@ -13,13 +13,13 @@ import (
 	"geodns/internal/zone"
 )
 
-// fataler is what *testing.T, *testing.B and *rapid.T have in common.
+// fataler is implemented by *testing.T, *testing.B and *rapid.T.
 type fataler interface {
 	Helper()
 	Fatalf(format string, args ...any)
 }
 
-// wireRR takes a record apart into wire form.
+// wireRR converts a record to wire form.
 func wireRR(t fataler, rr dns.RR) *wire.RR {
 	t.Helper()
 	buf := make([]byte, 70000)
@@ -34,7 +34,7 @@ func wireRR(t fataler, rr dns.RR) *wire.RR {
 	}
 }
 
-// compiled makes the zone that is served.
+// compiled compiles z for serving.
 func compiled(t fataler, z *plainZone) *zone.Zone {
 	t.Helper()
 	b := zone.NewBuilder()
@@ -50,7 +50,7 @@ func compiled(t fataler, z *plainZone) *zone.Zone {
 	return c
 }
 
-// path is the way of a query through the server, without sockets.
+// path is the server's query path without the sockets.
 type path struct {
 	world    *world.World
 	query    wire.Query
@@ -93,7 +93,7 @@ func (p *path) answer(req []byte, in resolver.Asked) []byte {
 	return p.encoder.Append(p.out, req, &p.query, p.reply, &p.response)
 }
 
-// ask sends a message through, and returns the reply and its length.
+// ask runs a query and returns the response and its length.
 func (p *path) ask(t fataler, m *dns.Msg, in resolver.Asked) (*dns.Msg, int) {
 	t.Helper()
 	req, err := m.Pack()
@@ -111,7 +111,7 @@ func (p *path) ask(t fataler, m *dns.Msg, in resolver.Asked) (*dns.Msg, int) {
 	return reply, len(res)
 }
 
-// question makes a request. size 0 is one without EDNS.
+// question builds a query. A size of 0 disables EDNS.
 func question(name string, t, class uint16, size uint16, do bool) *dns.Msg {
 	m := &dns.Msg{MsgHdr: dns.MsgHdr{Id: 4711}, Question: []dns.Question{{Name: name, Qtype: t, Qclass: class}}}
 	if size > 0 {
@@ -120,8 +120,8 @@ func question(name string, t, class uint16, size uint16, do bool) *dns.Msg {
 	return m
 }
 
-// lines is a section in a form that can be compared. Letters are in lower case:
-// names may come in the case of another place in the message.
+// lines formats a section for comparison. It uses lower case because compression can change the
+// case of names.
 func lines(section []dns.RR) (l []string) {
 	for _, rr := range section {
 		if rr.Header().Rrtype != dns.TypeOPT {
@@ -132,7 +132,7 @@ func lines(section []dns.RR) (l []string) {
 	return l
 }
 
-// sets is a section as its RRsets; RRSIGs are told apart by what they cover.
+// sets groups a section into RRsets. RRSIGs are grouped by covered type.
 func sets(section []dns.RR) map[string][]string {
 	by := map[string][]dns.RR{}
 	for _, rr := range section {
@@ -153,7 +153,8 @@ func sets(section []dns.RR) map[string][]string {
 	return m
 }
 
-// partOf reports what is in part that is not in whole, or not as whole RRsets.
+// partOf returns "" if part consists of complete RRsets from whole, and describes the mismatch
+// otherwise.
 func partOf(part, whole []dns.RR) string {
 	w := sets(whole)
 	for key, set := range sets(part) {
@@ -164,13 +165,13 @@ func partOf(part, whole []dns.RR) string {
 	return ""
 }
 
-// lacks reports whether a section lacks a record.
+// lacks reports whether any of the given records is missing from section.
 func lacks(section, of []dns.RR) bool {
 	have := lines(section)
 	return slices.ContainsFunc(lines(of), func(l string) bool { return !slices.Contains(have, l) })
 }
 
-// text is a master file. Knot knows the class by its name only.
+// text returns z as a zone file. The class is written as a mnemonic, which Knot requires.
 func (z *plainZone) text() string {
 	var b strings.Builder
 	for _, rr := range z.rrs {

@@ -12,9 +12,8 @@ import (
 	"geodns/internal/resolver"
 )
 
-// TestPeers asks Knot and NSD what the resolver is asked, of zones with fixed
-// seeds. What is answered otherwise must be for one of the reasons below, and
-// each reason must occur.
+// TestPeers compares our responses with those of Knot and NSD, using zones generated from fixed
+// seeds. Every difference must match one of the reasons below, and every reason must occur.
 func TestPeers(t *testing.T) {
 	zones := peerZones()
 	ours := newPath(t, zones...)
@@ -45,8 +44,8 @@ func TestPeers(t *testing.T) {
 	}
 }
 
-// peerZones are zones that every server loads, without the DNAMEs that lead to
-// themselves: each server gives up on these in its own way.
+// peerZones returns zones that all servers can load. They have no DNAME loops, because each server
+// handles those differently.
 func peerZones() (zones []*plainZone) {
 	for i := range 20 {
 		z := rapid.Custom(func(t *rapid.T) *plainZone { return drawZone(t, fmt.Sprintf("z%d.test.", i), 35) }).Example(i)
@@ -57,7 +56,7 @@ func peerZones() (zones []*plainZone) {
 		dnames := only(z.rrs, dns.TypeDNAME)
 		z.rrs = slices.DeleteFunc(z.rrs, func(rr dns.RR) bool {
 			return slices.ContainsFunc(dnames, func(d dns.RR) bool {
-				// Nothing may stand below a DNAME (RFC 6672 2.4).
+				// No records may exist below a DNAME (RFC 6672 2.4).
 				return rr.Header().Name != d.Header().Name && dns.IsSubDomain(d.Header().Name, rr.Header().Name)
 			})
 		})
@@ -73,20 +72,20 @@ func peerQuestion(z *plainZone) *rapid.Generator[*dns.Msg] {
 	})
 }
 
-// reason is why a reply differs from a peer's, on purpose.
+// reason explains an intentional difference from another server's response.
 type reason struct {
 	what string
 	is   func(d *difference) bool
 }
 
-// difference is a question with the two replies.
+// difference holds a query and both responses.
 type difference struct {
 	zone         *plainZone
 	q            dns.Question
 	ours, theirs *dns.Msg
 }
 
-// same reports whether the replies are the same, but for the order of records.
+// same reports whether the responses are equal, ignoring record order.
 func (d *difference) same() bool {
 	return differs(d.theirs, &expected{
 		rcode: d.ours.Rcode, aa: d.ours.Authoritative, answer: d.ours.Answer, authority: d.ours.Ns, additional: d.ours.Extra,
@@ -113,7 +112,7 @@ func comparePeer(t *testing.T, ours *path, p *peer, z *plainZone, m *dns.Msg, re
 	t.Errorf("%v\nours %v\ntheirs %v", d.q, r, theirs)
 }
 
-// part reports whether the peer's answer section is a part of ours.
+// part reports whether the peer's answer section is a subset of ours.
 func (d *difference) part() bool { return partOf(d.theirs.Answer, d.ours.Answer) == "" }
 
 // alike reports whether status and answers are the same.
@@ -121,14 +120,14 @@ func (d *difference) alike() bool {
 	return d.ours.Rcode == d.theirs.Rcode && d.ours.Authoritative == d.theirs.Authoritative && slices.Equal(lines(d.ours.Answer), lines(d.theirs.Answer))
 }
 
-// apexNS reports whether the peer's authority section is ours, or the apex's NS
-// where ours is empty.
+// apexNS reports whether the authority sections match, allowing the peer to add the apex NS records
+// if ours is empty.
 func (d *difference) apexNS() bool {
 	theirs := lines(d.theirs.Ns)
 	return slices.Equal(theirs, lines(d.ours.Ns)) || len(d.ours.Ns) == 0 && slices.Equal(theirs, lines(d.zone.at(d.zone.apex, dns.TypeNS)))
 }
 
-// wildcardCut reports whether we delegated a name by the NS of a wildcard.
+// wildcardCut reports whether our response is a referral from a wildcard's NS records.
 func (d *difference) wildcardCut() bool {
 	ns := only(d.ours.Ns, dns.TypeNS)
 	return len(ns) > 0 && len(d.zone.at(ns[0].Header().Name, dns.TypeNS)) == 0

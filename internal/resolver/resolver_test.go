@@ -10,14 +10,13 @@ import (
 	"geodns/internal/resolver"
 )
 
-// mostAliases is how many aliases are followed, one after the other.
+// mostAliases is the maximum length of an alias chain in an answer.
 const mostAliases = 17
 
-// TestEqualsOracle: over TCP, the reply is what the oracle says; over UDP it is
-// the same if that fits, else a part of it with nothing missing unsaid.
+// Responses must match the oracle. A UDP response that does not fit may be a subset, but must set
+// TC if it omits required records.
 func TestEqualsOracle(t *testing.T) { rapid.Check(t, equalsOracle) }
 
-// FuzzEqualsOracle is the same.
 func FuzzEqualsOracle(f *testing.F) { f.Fuzz(rapid.MakeFuzz(equalsOracle)) }
 
 func equalsOracle(t *rapid.T) {
@@ -35,7 +34,7 @@ func equalsOracle(t *rapid.T) {
 	}
 }
 
-// differs says how a reply differs from what was expected, in full.
+// differs describes how a response differs from the complete expected one.
 func differs(r *dns.Msg, e *expected) string {
 	switch {
 	case r.Rcode != e.rcode:
@@ -95,7 +94,7 @@ func compareUDP(t *rapid.T, p *path, o *oracle, q asked, size uint16, do bool, d
 	}
 }
 
-// chosen is the type with which ANY was answered.
+// chosen returns the type that the server chose for an ANY query.
 func chosen(r *dns.Msg) uint16 {
 	if len(r.Answer) == 0 {
 		return dns.TypeNone

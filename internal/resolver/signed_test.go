@@ -14,7 +14,7 @@ import (
 	"geodns/internal/resolver"
 )
 
-// signing is a way to sign a zone, as arguments of dnssec-signzone.
+// signing is a set of dnssec-signzone options.
 type signing struct {
 	name string
 	args []string
@@ -27,15 +27,14 @@ var signings = []signing{
 	{"nsec3-opt-out", []string{"-3", "-", "-A"}},
 }
 
-// signedZone is a zone with what dnssec-signzone made of it.
+// signedZone is a zone signed by dnssec-signzone.
 type signedZone struct {
-	plain  *plainZone // for the oracle: without what only denies
+	plain  *plainZone // for the oracle; excludes records used only for denial
 	served *plainZone
 	key    *dns.DNSKEY
 }
 
-// sign has BIND's tool sign a zone. The validity of signatures is no matter
-// here.
+// sign signs a zone with dnssec-signzone. The validity period is irrelevant here.
 func sign(t *testing.T, z *plainZone, how signing) *signedZone {
 	t.Helper()
 	dir := t.TempDir()
@@ -83,8 +82,7 @@ func (s *signedZone) read(t *testing.T, file string) {
 	}
 }
 
-// signable are zones that can be signed: nobody can sign what a wildcard
-// delegates.
+// signable returns zones without wildcard delegations, which can't be signed.
 func signable(n int) (zones []*plainZone) {
 	for _, z := range peerZones()[:n] {
 		z.rrs = slices.DeleteFunc(z.rrs, func(rr dns.RR) bool {
@@ -97,8 +95,7 @@ func signable(n int) (zones []*plainZone) {
 	return zones
 }
 
-// TestSigned asks signed zones with DO: the reply is what the oracle says, and
-// convinces a validator.
+// With DO set, responses from signed zones must match the oracle and pass validation.
 func TestSigned(t *testing.T) {
 	for _, how := range signings {
 		t.Run(how.name, func(t *testing.T) {
@@ -121,7 +118,7 @@ func TestSigned(t *testing.T) {
 	}
 }
 
-// withDO is a question that wants proofs.
+// withDO sets the DO bit in a query.
 func withDO(m *dns.Msg) *dns.Msg {
 	m.IsEdns0().SetDo()
 	return m
@@ -135,7 +132,7 @@ func compareSigned(t *testing.T, s *signedZone, p *path, o *oracle, m *dns.Msg, 
 	if q.Qtype != dns.TypeRRSIG && q.Qtype != dns.TypeANY {
 		bare.Answer = without(r.Answer, dns.TypeRRSIG)
 	} else {
-		// Signatures of what was answered on the way are there too.
+		// Ignore RRSIGs, because the response also has those of the aliases that were followed.
 		e.answer, bare.Answer = without(e.answer, dns.TypeRRSIG), without(r.Answer, dns.TypeRRSIG)
 	}
 	if what := differs(bare, e); what != "" {
@@ -151,9 +148,9 @@ func without(rrs []dns.RR, types ...uint16) []dns.RR {
 	return slices.DeleteFunc(slices.Clone(rrs), func(rr dns.RR) bool { return slices.Contains(types, rr.Header().Rrtype) })
 }
 
-// TestSignedPeers compares the proofs with those of Knot. (NSD's don't always
-// prove that there is no wildcard: it gives the NSEC of the name before "*",
-// though that name's own children stand in between.)
+// TestSignedPeers compares our proofs with Knot's. NSD is not used because its wildcard denials can
+// be wrong: it returns the NSEC of the name before "*" even if that name's children sort in
+// between.
 func TestSignedPeers(t *testing.T) {
 	for _, how := range signings {
 		t.Run(how.name, func(t *testing.T) {
@@ -177,8 +174,8 @@ func TestSignedPeers(t *testing.T) {
 	}
 }
 
-// compareProofs compares the denials where the replies say the same, and
-// returns how many those were.
+// compareProofs compares the denial records if the responses otherwise agree, and returns the
+// number compared.
 func compareProofs(t *testing.T, ours *path, p *peer, m *dns.Msg) int {
 	theirs, err := p.ask(m)
 	if err != nil {
@@ -188,8 +185,8 @@ func compareProofs(t *testing.T, ours *path, p *peer, m *dns.Msg) int {
 	denials := func(m *dns.Msg) []string {
 		return lines(append(only(m.Ns, dns.TypeNSEC), only(m.Ns, dns.TypeNSEC3)...))
 	}
-	// Knot gives up, with an empty reply, below ENTs that opt-out leaves without
-	// an NSEC3.
+	// Knot returns an empty response below empty non-terminals that have no NSEC3 because of
+	// opt-out.
 	if r.Rcode != theirs.Rcode || r.Authoritative != theirs.Authoritative || !slices.Equal(lines(r.Answer), lines(theirs.Answer)) {
 		return 0
 	}
@@ -199,9 +196,9 @@ func compareProofs(t *testing.T, ours *path, p *peer, m *dns.Msg) int {
 	return len(denials(r))
 }
 
-// While a signer changes the salt, the NSEC3s of both chains stand side by side, and
-// denials were made of both: validators answered SERVFAIL. The one that NSEC3PARAM
-// names is complete (RFC 5155 4), and proves all.
+// Regression: during a salt change, denials mixed NSEC3 records from both chains, so validators
+// returned SERVFAIL. Only the chain named by NSEC3PARAM may be used, because it is complete (RFC
+// 5155 4).
 func TestTwoChains(t *testing.T) {
 	z := parsed(t, "example.", "@ NS ns1\nns1 A 192.0.2.1\na A 192.0.2.1\nb A 192.0.2.1\nc A 192.0.2.1\nd A 192.0.2.1\n")
 	served, other := sign(t, z, signing{"old", []string{"-3", "a1"}}).served, sign(t, z, signing{"new", []string{"-3", "b2"}}).served

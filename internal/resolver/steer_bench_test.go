@@ -20,8 +20,8 @@ import (
 	"geodns/internal/steer"
 )
 
-// benchWorld is the world that geodns carries, or the database that
-// GEODNS_BENCH_MMDB names.
+// benchWorld returns rankings from the database in GEODNS_BENCH_MMDB, or from the built-in
+// geolocation data.
 func benchWorld(b *testing.B) *steer.Rankings {
 	b.Helper()
 	table, err := geo.Load(geo.Options{
@@ -35,8 +35,8 @@ func benchWorld(b *testing.B) *steer.Rankings {
 	return steer.NewRankings(func() *geoplace.Table { return table })
 }
 
-// steeredRun answers questions for one name, from a network each that stands in
-// turn at the end of the one request, as packets come into one buffer.
+// steeredRun queries one name from many networks. It overwrites the ECS address at the end of a
+// single request, to mimic a reused receive buffer.
 type steeredRun struct {
 	path     *path
 	req      []byte
@@ -53,7 +53,7 @@ func newSteeredRun(b *testing.B, p *path, name string) *steeredRun {
 	r := &steeredRun{path: p, req: req}
 	random := rand.New(rand.NewPCG(5, 6))
 	for i := range r.networks {
-		// One of those that are given to anybody.
+		// Pick a random unicast network.
 		r.networks[i] = [3]byte{byte(1 + random.IntN(222)), byte(random.Uint32()), byte(random.Uint32())}
 	}
 	return r
@@ -62,8 +62,7 @@ func newSteeredRun(b *testing.B, p *path, name string) *steeredRun {
 // block is how many answers are timed together.
 const block = 2048
 
-// once answers a block of questions, and says how long one took, in
-// nanoseconds.
+// once runs a block of queries and returns the mean time per query, in nanoseconds.
 func (r *steeredRun) once(b *testing.B) float64 {
 	start := time.Now()
 	for range block {
@@ -76,8 +75,8 @@ func (r *steeredRun) once(b *testing.B) float64 {
 	return float64(time.Since(start)) / block
 }
 
-// compareRuns answers by both in turn, so that what else the machine does slows
-// them alike, and reports the medians, and how many times slower the second is.
+// compareRuns interleaves two runs so that background load affects them equally. It reports their
+// medians and the ratio of the second to the first.
 func compareRuns(b *testing.B, one, other *steeredRun) {
 	var ones, others []float64
 	for b.Loop() {
@@ -92,9 +91,9 @@ func compareRuns(b *testing.B, one, other *steeredRun) {
 	b.ReportMetric(y/x, "times")
 }
 
-// BenchmarkSteeredOverPlain compares steered answers (the other) with plain
-// ones (the one) of the same shape: as many records, and ECS in question and
-// answer, from the packed request to the packed reply. The limit is 1.3 times.
+// BenchmarkSteeredOverPlain compares steered answers ("other") with plain answers ("one"),
+// including parsing and encoding. Both have ECS and the same number of records. The ratio should
+// not exceed 1.3.
 func BenchmarkSteeredOverPlain(b *testing.B) {
 	k := benchWorld(b)
 	for _, sites := range []int{2, 4, 40, 200} {
@@ -107,8 +106,8 @@ func BenchmarkSteeredOverPlain(b *testing.B) {
 	}
 }
 
-// BenchmarkManySites compares 200 sites (the other) with two (the one). The
-// limit is 1.1 times.
+// BenchmarkManySites compares 200 sites ("other") with two ("one"). The ratio should not exceed
+// 1.1.
 func BenchmarkManySites(b *testing.B) {
 	k := benchWorld(b)
 	few, many := newSteeredPath(b, benchZone(b, 2), k), newSteeredPath(b, benchZone(b, 200), k)
@@ -117,7 +116,7 @@ func BenchmarkManySites(b *testing.B) {
 	}
 }
 
-// benchZone has two nodes a site; each answer has two records.
+// benchZone returns a zone with two nodes per site, so each answer has two records.
 func benchZone(b *testing.B, sites int) *plainZone {
 	var t strings.Builder
 	for i := range sites {

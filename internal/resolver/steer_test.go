@@ -19,10 +19,10 @@ import (
 	"geodns/internal/world"
 )
 
-// steeredPlaces is how many networks the steered paths' world has.
+// steeredPlaces is the number of networks in the test geolocation data.
 const steeredPlaces = 2000
 
-// steeredWorld ranks by a random world below 11.0.0.0/8 and 2a00::/16.
+// steeredWorld returns rankings from random geolocation data for 11.0.0.0/8 and 2a00::/16.
 func steeredWorld(t testing.TB, places int) *steer.Rankings {
 	t.Helper()
 	random := rand.New(rand.NewPCG(1, 2))
@@ -58,7 +58,7 @@ func newSteeredPath(t fataler, z *plainZone, k *steer.Rankings) *path {
 	return p
 }
 
-// judge gives the nodes of the path's one zone their verdicts.
+// judge sets the health of the nodes in the path's zone.
 func (p *path) judge(verdict func(addr string) health.State) {
 	w := *p.world
 	w.Zones.Each(func(s *world.Served) bool {
@@ -73,8 +73,8 @@ func (p *path) judge(verdict func(addr string) health.State) {
 	p.world = &w
 }
 
-// steeredHosts is a zone in which names are steered in all ways, between some
-// sites of one node a family each.
+// steeredHosts returns a zone that uses every kind of steering. Each site has one node per address
+// family.
 func steeredHosts(t fataler, sites int) *plainZone {
 	t.Helper()
 	var b strings.Builder
@@ -109,8 +109,7 @@ plain A 192.0.2.1
 	return parsed(t, "example.", b.String())
 }
 
-// ecs makes a question with a client's network of 24 or 48 bits, the i-th of
-// the steered world.
+// ecs builds a query whose client subnet (/24 or /48) is test network number i.
 func ecs(name string, typ uint16, i int, v6 bool) *dns.Msg {
 	m := question(name, typ, dns.ClassINET, 1232, false)
 	o := &dns.EDNS0_SUBNET{Code: dns.EDNS0SUBNET, Family: 1, SourceNetmask: 24, Address: net.IPv4(byte(11+i>>16), byte(i>>8), byte(i), 0).To4()}
@@ -122,12 +121,12 @@ func ecs(name string, typ uint16, i int, v6 bool) *dns.Msg {
 	return m
 }
 
-// source is who asks without a client's network.
+// source returns the source address for a query without ECS.
 func source(i int) steer.Client {
 	return steer.Client{V4: true, Lo: uint64(11<<24 + i<<8 + 1)}
 }
 
-// steeredLoads are questions that are steered.
+// steeredLoads returns the workloads for steered names.
 func steeredLoads() []load {
 	kind := func(name string, typ uint16, want string) load {
 		return load{name: name, want: want, ask: func(i int) *dns.Msg {
@@ -154,8 +153,7 @@ func steeredLoads() []load {
 	}
 }
 
-// TestNoAllocationsSteered: nor does a steered answer take memory, with ECS and
-// without, whatever the verdicts.
+// Steered answers must not allocate, regardless of ECS and node health.
 func TestNoAllocationsSteered(t *testing.T) {
 	k := steeredWorld(t, steeredPlaces)
 	for _, sites := range []int{4, 40} {
@@ -188,7 +186,7 @@ func TestNoAllocationsSteered(t *testing.T) {
 	}
 }
 
-// scopeOf is the scope of a reply; -1: it has none.
+// scopeOf returns a response's ECS scope, or -1 if it has no ECS option.
 func scopeOf(r *dns.Msg) int {
 	if o := r.IsEdns0(); o != nil {
 		for _, opt := range o.Option {
@@ -200,9 +198,8 @@ func scopeOf(r *dns.Msg) int {
 	return -1
 }
 
-// TestClientOfAnswer: ECS goes before the packet's source, a source of /0 asks
-// for nobody's place but the asker's, and who doesn't ask for a scope gets none
-// (RFC 7871 7.1.2, 7.2.1).
+// ECS takes precedence over the source address unless its prefix length is 0. A query without ECS
+// gets no scope (RFC 7871 7.1.2, 7.2.1).
 func TestClientOfAnswer(t *testing.T) {
 	p := newSteeredPath(t, steeredHosts(t, 4), steeredWorld(t, steeredPlaces))
 	asked := func(m *dns.Msg, from int) (string, int) {
@@ -241,8 +238,8 @@ func TestClientOfAnswer(t *testing.T) {
 	}
 }
 
-// TestAliasOfSteered: with ECS, a CNAME to what depends on the client is
-// answered alone and for everybody (RFC 7871 7.2.1); without, it is followed.
+// With ECS, a CNAME that points to a client-specific name is returned alone, with scope 0 (RFC 7871
+// 7.2.1). Without ECS, it is followed.
 func TestAliasOfSteered(t *testing.T) {
 	p := newSteeredPath(t, steeredHosts(t, 4), steeredWorld(t, steeredPlaces))
 	r, _ := p.ask(t, ecs("alias.example.", dns.TypeA, 3, false), resolver.Asked{})
@@ -255,8 +252,7 @@ func TestAliasOfSteered(t *testing.T) {
 	}
 }
 
-// TestSteeredCNAME: who asks for the CNAME itself gets the one that the others
-// follow.
+// A CNAME query returns the same target that other query types follow.
 func TestSteeredCNAME(t *testing.T) {
 	p := newSteeredPath(t, steeredHosts(t, 4), steeredWorld(t, steeredPlaces))
 	targets := map[string]int{}
@@ -273,8 +269,7 @@ func TestSteeredCNAME(t *testing.T) {
 	}
 }
 
-// TestAdditionalOfSteered: what is put beside an answer doesn't depend on who
-// asks (RFC 7871 7.2.1), and names nobody that is down.
+// Additional data must not depend on the client (RFC 7871 7.2.1) or include nodes that are down.
 func TestAdditionalOfSteered(t *testing.T) {
 	z := parsed(t, "example.", `lon._site TXT "v=site1; net=10.0.0.0/16; at=51.51,-0.13"
 nyc._site TXT "v=site1; net=10.1.0.0/16; at=40.71,-74.01"

@@ -9,8 +9,8 @@ import (
 	"github.com/miekg/dns"
 )
 
-// validator judges a reply as a validating resolver does that knows the zone's
-// key: by RFC 4035 5 and RFC 5155 8, and by nothing but what the reply holds.
+// validator checks a response as a validating resolver would (RFC 4035 5, RFC 5155 8), using only
+// the zone's key and the records in the response.
 type validator struct {
 	zone   *plainZone
 	key    *dns.DNSKEY
@@ -48,9 +48,9 @@ func (v *validator) validate() error {
 	return v.end(v.target(q.Name, q.Qtype), q.Qtype)
 }
 
-// signatures checks that all RRsets of a section verify. In the answer and the
-// authority all must be signed, but for NS of a delegation and CNAMEs that a
-// DNAME makes (RFC 4035 5.3, RFC 6672 5.3.1).
+// signatures verifies all RRsets in a section. Those in the answer and authority sections must be
+// signed, except for delegation NS records and CNAMEs synthesised from a DNAME (RFC 4035 5.3, RFC
+// 6672 5.3.1).
 func (v *validator) signatures(section []dns.RR, must bool) error {
 	for _, rr := range section {
 		h := rr.Header()
@@ -77,8 +77,8 @@ func (v *validator) signatures(section []dns.RR, must bool) error {
 	return nil
 }
 
-// verified reports whether a section has a good signature of a set. An
-// expansion of a wildcard has to be proved.
+// verified reports whether a section has a valid signature for an RRset. A wildcard expansion also
+// needs a proof.
 func (v *validator) verified(section, set []dns.RR) (bool, error) {
 	h := set[0].Header()
 	for _, rr := range section {
@@ -105,7 +105,7 @@ func (v *validator) verified(section, set []dns.RR) (bool, error) {
 	return false, nil
 }
 
-// synthesised reports whether a CNAME follows from a DNAME of the section.
+// synthesised reports whether a CNAME was derived from a DNAME in the section.
 func (v *validator) synthesised(section []dns.RR, c *dns.CNAME) bool {
 	for _, rr := range only(section, dns.TypeDNAME) {
 		d := rr.(*dns.DNAME)
@@ -124,8 +124,8 @@ func (v *validator) synthesised(section []dns.RR, c *dns.CNAME) bool {
 	return false
 }
 
-// target follows the aliases of the answer. It returns "" if the question is
-// answered, or can't be within the zone.
+// target returns the last name in the alias chain, or "" if the query is answered or can't be
+// answered from this zone.
 func (v *validator) target(name string, t uint16) string {
 	been := map[string]bool{}
 	for !been[strings.ToLower(name)] && dns.IsSubDomain(v.zone.apex, name) {
@@ -151,7 +151,7 @@ func (v *validator) target(name string, t uint16) string {
 	return ""
 }
 
-// end checks what is said of the last name.
+// end validates the result for the last name in the chain.
 func (v *validator) end(name string, t uint16) error {
 	switch {
 	case name == "" || v.r.Rcode == dns.RcodeYXDomain:
@@ -170,8 +170,7 @@ func (v *validator) end(name string, t uint16) error {
 	return errors.New("neither an answer, nor a denial, nor a referral")
 }
 
-// covered reports whether something denies that name exists: an NSEC the name
-// itself, an NSEC3 the next closer name.
+// covered reports whether an NSEC covers name or an NSEC3 covers the next closer name.
 func (v *validator) covered(name, next string) bool {
 	for _, n := range v.nsec {
 		if covers(n, name) {
@@ -181,9 +180,9 @@ func (v *validator) covered(name, next string) bool {
 	return slices.ContainsFunc(v.nsec3, func(n *dns.NSEC3) bool { return n.Cover(next) })
 }
 
-// covers reports whether an NSEC denies a name (RFC 4034 4.1.1): it stands
-// before the name, and the next owner behind; the last one leads to the apex.
-// What stands at a cut or DNAME says nothing of names below (RFC 6840 4.1, 4.3).
+// covers reports whether name sorts between an NSEC's owner and its next name (RFC 4034 4.1.1). The
+// last NSEC wraps around to the apex. An NSEC at a zone cut or DNAME proves nothing about the names
+// below it (RFC 6840 4.1, 4.3).
 func covers(n *dns.NSEC, name string) bool {
 	owner, next := sortKey(n.Hdr.Name), sortKey(n.NextDomain)
 	key := sortKey(name)
@@ -196,13 +195,13 @@ func covers(n *dns.NSEC, name string) bool {
 	return true
 }
 
-// cutBits reports whether types are those of the parent's side of a cut.
+// cutBits reports whether a type bitmap belongs to the parent side of a zone cut.
 func cutBits(types []uint16) bool {
 	return slices.Contains(types, dns.TypeNS) && !slices.Contains(types, dns.TypeSOA)
 }
 
-// sortKey is a name as RFC 4034 6.1 compares it: its labels from the right, as
-// octets in lower case.
+// sortKey returns a name's lower-case labels from right to left, for canonical ordering (RFC 4034
+// 6.1).
 func sortKey(name string) (key []string) {
 	wire := make([]byte, 300)
 	if _, err := dns.PackDomainName(strings.ToLower(name), wire, 0, nil, false); err != nil {
@@ -217,7 +216,7 @@ func sortKey(name string) (key []string) {
 
 func (v *validator) signedByNSEC3() bool { return len(v.nsec3) > 0 }
 
-// nameError is RFC 4035 5.4 and RFC 5155 8.4.
+// nameError validates an NXDOMAIN response (RFC 4035 5.4, RFC 5155 8.4).
 func (v *validator) nameError(name string) error {
 	v.proofs["name error"]++
 	if v.signedByNSEC3() {
@@ -225,9 +224,9 @@ func (v *validator) nameError(name string) error {
 		if err != nil {
 			return err
 		}
-		// An ENT above insecure delegations only has no NSEC3 with opt-out. If
-		// there is a wildcard beside it, nobody can prove that it doesn't
-		// stand for the names below the ENT.
+		// With opt-out, an empty non-terminal that has only insecure delegations below it has no
+		// NSEC3. It is then impossible to prove that a sibling wildcard does not match its
+		// subdomains.
 		if star := wildcardOf(encloser); !v.covered("", star) && !(optOut && v.zone.exists(star)) {
 			return fmt.Errorf("nothing denies %s", star)
 		}
@@ -243,7 +242,7 @@ func (v *validator) nameError(name string) error {
 	return nil
 }
 
-// enclosed returns the closest encloser that the NSEC shows which covers name.
+// enclosed derives the closest encloser from the NSEC that covers name.
 func (v *validator) enclosed(name string) (encloser string, ok bool) {
 	for _, n := range v.nsec {
 		if covers(n, name) {
@@ -254,7 +253,7 @@ func (v *validator) enclosed(name string) (encloser string, ok bool) {
 	return "", false
 }
 
-// encloser is the closest encloser proof of RFC 5155 8.3.
+// encloser validates the closest encloser proof (RFC 5155 8.3).
 func (v *validator) encloser(name string) (encloser string, optOut bool, err error) {
 	for i := 1; i <= dns.CountLabel(name)-dns.CountLabel(v.zone.apex); i++ {
 		m := v.match(up(name, i))
@@ -284,7 +283,7 @@ func (v *validator) match(name string) *dns.NSEC3 {
 	return nil
 }
 
-// lacking says what is wrong with a proof that a name lacks a type.
+// lacking returns an error unless the type bitmap proves that t is absent.
 func lacking(types []uint16, t uint16) error {
 	if slices.Contains(types, t) || slices.Contains(types, dns.TypeCNAME) {
 		return fmt.Errorf("type %d or a CNAME is there: %v", t, types)
@@ -295,7 +294,7 @@ func lacking(types []uint16, t uint16) error {
 	return nil
 }
 
-// noData is RFC 4035 5.4 and RFC 5155 8.5 to 8.7.
+// noData validates a NODATA response (RFC 4035 5.4, RFC 5155 8.5 to 8.7).
 func (v *validator) noData(name string, t uint16) error {
 	if v.signedByNSEC3() {
 		return v.noData3(name, t)
@@ -306,7 +305,7 @@ func (v *validator) noData(name string, t uint16) error {
 			return lacking(n.TypeBitMap, t)
 		}
 		if covers(n, name) && dns.IsSubDomain(name, n.NextDomain) {
-			v.proofs["no data"]++ // an ENT
+			v.proofs["no data"]++ // empty non-terminal
 			return nil
 		}
 	}
@@ -321,7 +320,7 @@ func (v *validator) noData(name string, t uint16) error {
 			return lacking(n.TypeBitMap, t)
 		}
 		if covers(n, star) && dns.IsSubDomain(star, n.NextDomain) {
-			v.proofs["wildcard no data"]++ // an ENT
+			v.proofs["wildcard no data"]++ // empty non-terminal
 			return nil
 		}
 	}
@@ -348,8 +347,7 @@ func (v *validator) noData3(name string, t uint16) error {
 	return nil
 }
 
-// referral is RFC 4035 5.2 and RFC 5155 8.9: a DS, or a proof that there is
-// none.
+// referral checks that a referral has a DS or a proof of its absence (RFC 4035 5.2, RFC 5155 8.9).
 func (v *validator) referral(cut string) error {
 	if len(only(v.r.Ns, dns.TypeDS)) > 0 {
 		v.proofs["secure referral"]++

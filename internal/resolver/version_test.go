@@ -11,7 +11,7 @@ import (
 	"geodns/internal/world"
 )
 
-// versioned asks for the version of the zone as well (RFC 9660).
+// versioned adds the ZONEVERSION option to a query (RFC 9660).
 func versioned(m *dns.Msg) *dns.Msg {
 	if m.IsEdns0() == nil {
 		m.SetEdns0(1232, false)
@@ -21,8 +21,8 @@ func versioned(m *dns.Msg) *dns.Msg {
 	return m
 }
 
-// version is what a reply says: the count of labels, the type and the serial; empty
-// if it has no such option.
+// version returns the label count, type and serial from a response's ZONEVERSION option, or "" if
+// it is absent.
 func version(t *testing.T, m *dns.Msg) (found string) {
 	t.Helper()
 	if m.IsEdns0() == nil {
@@ -40,7 +40,7 @@ func version(t *testing.T, m *dns.Msg) (found string) {
 	return found
 }
 
-// atSerial gives a zone another serial.
+// atSerial sets a zone's serial.
 func atSerial(serial uint32, z *plainZone) *plainZone {
 	for _, rr := range z.rrs {
 		if soa, ok := rr.(*dns.SOA); ok {
@@ -50,14 +50,13 @@ func atSerial(serial uint32, z *plainZone) *plainZone {
 	return z
 }
 
-// TestZoneVersion: the serial of the zone that answers, and how many labels of the
-// question's name are that zone's, whatever the answer is.
+// Every kind of answer reports the serial and label count of the zone that it came from.
 func TestZoneVersion(t *testing.T) {
 	p := newPath(t,
 		atSerial(1<<32-1, parsed(t, "example.", "www A 192.0.2.1\nto CNAME www.a.b.example.\nout CNAME www.invalid.\nold DNAME new\nsub NS ns.sub\nns.sub A 192.0.2.2\n*.wild A 192.0.2.3\na.b NS ns.invalid.\na.b DS 1 13 2 "+fmt.Sprintf("%064d", 0)+"\n")),
 		atSerial(7, parsed(t, "a.b.example.", "www A 192.0.2.4\n")),
 	)
-	// One that is known and can't be served now.
+	// Add a zone that is configured but unavailable.
 	p.world.Zones = p.world.Zones.With(world.Change{Put: []*world.Served{world.Vacant([]byte("\x07waiting\x00"))}})
 	tests := []struct {
 		name string
@@ -72,9 +71,9 @@ func TestZoneVersion(t *testing.T) {
 		{"x.old.example.", dns.TypeA, "1 0 4294967295"},
 		{"x.sub.example.", dns.TypeA, "1 0 4294967295"}, // a referral
 		{"out.example.", dns.TypeA, "1 0 4294967295"},
-		{"to.example.", dns.TypeA, "1 0 4294967295"}, // not the target's
+		{"to.example.", dns.TypeA, "1 0 4294967295"}, // the alias's zone, not the target's
 		{"www.a.b.example.", dns.TypeA, "3 0 7"},
-		{"a.b.example.", dns.TypeDS, "1 0 4294967295"}, // the parent's
+		{"a.b.example.", dns.TypeDS, "1 0 4294967295"}, // the parent zone
 		{"www.elsewhere.", dns.TypeA, ""},
 		{"www.waiting.", dns.TypeA, ""},
 		{"version.bind.", dns.TypeTXT, ""},
@@ -88,7 +87,7 @@ func TestZoneVersion(t *testing.T) {
 		if got := version(t, r); got != tt.want {
 			t.Errorf("%s %s: %q, want %q", tt.name, dns.TypeToString[tt.typ], got, tt.want)
 		}
-		// Who did not ask is not told; nor is what was told before still there.
+		// The option is sent only on request, and must not leak from the previous response.
 		r, _ = p.ask(t, question(tt.name, tt.typ, class, 1232, false), resolver.Asked{})
 		if got := version(t, r); got != "" {
 			t.Errorf("%s %s: %q was not asked for", tt.name, dns.TypeToString[tt.typ], got)

@@ -10,8 +10,8 @@ import (
 	"geodns/internal/resolver"
 )
 
-// Where a writer is looked for, none is known and none was, there is nothing that
-// may be kept: SERVFAIL, whatever alias led there, and nothing beside an answer.
+// If no node has ever been writable, the response is SERVFAIL, even through an alias. The name's
+// addresses are also omitted from additional data.
 func TestNoWriter(t *testing.T) {
 	z := parsed(t, "example.", `w._check TXT "v=check1; type=mysql; use=db; role=writable"
 db A 10.0.0.1

@@ -14,7 +14,7 @@ import (
 	"geodns/internal/wire"
 )
 
-// sample is a reply to be encoded, with what it is to become.
+// sample is a reply to encode and the expected result.
 type sample struct {
 	req   []byte
 	query wire.Query
@@ -24,7 +24,7 @@ type sample struct {
 	sets [3][][]record
 }
 
-// record is one record, its RDATA without compression.
+// record is a resource record with uncompressed RDATA.
 type record struct {
 	owner []byte
 	typ   wire.Type
@@ -38,7 +38,7 @@ var encodedTypes = rapid.SampledFrom([]wire.Type{
 	wire.TypeTXT, wire.TypeSRV, wire.TypeDNAME, wire.TypeRRSIG, wire.TypeHTTPS, 65400,
 })
 
-// names are drawn anew or built upon those before.
+// names generates names, either from scratch or by extending earlier ones.
 type names struct {
 	t    *rapid.T
 	pool [][]byte
@@ -84,7 +84,7 @@ func (p *names) data(t wire.Type) []byte {
 	return rapid.SliceOfN(rapid.Byte(), 0, 9).Draw(p.t, "data")
 }
 
-// set draws a Set and the records that it stands for.
+// set draws a Set and returns the records that it should encode to.
 func (p *names) set(class uint16, asked []byte) (s wire.Set, want []record) {
 	s.Type = encodedTypes.Draw(p.t, "type")
 	s.TTL = rapid.SampledFrom([]uint32{0, 300, 1<<31 - 1}).Draw(p.t, "ttl")
@@ -163,15 +163,14 @@ func drawSample(t *rapid.T) *sample {
 	return s
 }
 
-// encode encodes the sample; the query and the reply are left as they were.
+// encode encodes the sample without modifying its query or reply.
 func (s *sample) encode(e *wire.Encoder, limit int) []byte {
 	q, r, x := s.query, *s.reply, s.resp
 	x.Limit = limit
 	return e.Append(make([]byte, 0, limit), s.req, &q, &r, &x)
 }
 
-// property: whatever the reply, the message holds it, as far as the limit
-// allows.
+// property checks that the encoded message contains as much of the reply as the size limit allows.
 func property(t *rapid.T) {
 	s := drawSample(t)
 	e := new(wire.Encoder)
@@ -206,7 +205,7 @@ func (s *sample) check(t *rapid.T, msg []byte, limit int, fits bool) {
 		t.Fatalf("header %+v", m.MsgHdr)
 	}
 	got := walk(t, msg)
-	missing := false // something that needs TC
+	missing := false // a required RRset was omitted, so TC must be set
 	for section := range s.sets {
 		for i, set := range s.sets[section] {
 			if n := len(set); n <= len(got[section]) && sameRecords(got[section][:n], set) && !missing {
@@ -229,7 +228,7 @@ func (s *sample) check(t *rapid.T, msg []byte, limit int, fits bool) {
 	}
 }
 
-// zoneVersion is the ZONEVERSION option of a message.
+// zoneVersion returns a message's ZONEVERSION option.
 func zoneVersion(m *dns.Msg) *dns.EDNS0_ZONEVERSION {
 	if o := m.IsEdns0(); o != nil {
 		for _, option := range o.Option {
@@ -247,8 +246,8 @@ func sameRecords(a, b []record) bool {
 	})
 }
 
-// sameData: names may come in the case of another place in the message, in
-// types whose names are compressed.
+// sameData compares RDATA, ignoring case in types with compressible names, because compression can
+// change it.
 func sameData(a, b record) bool {
 	if _, ok := namesAt(a.typ); ok {
 		return wire.EqualFold(a.data, b.data)
@@ -256,7 +255,7 @@ func sameData(a, b record) bool {
 	return bytes.Equal(a.data, b.data)
 }
 
-// namesAt says where names stand that may be compressed: RFC 1035 types only.
+// namesAt returns the offset of the compressible names in RDATA. Only RFC 1035 types have them.
 func namesAt(t wire.Type) (at int, ok bool) {
 	switch t {
 	case 2, 3, 4, 5, 6, 7, 8, 9, 12, 14:
@@ -267,7 +266,7 @@ func namesAt(t wire.Type) (at int, ok bool) {
 	return 0, false
 }
 
-// walk takes a message apart, and checks its pointers.
+// walk parses a message and checks its compression pointers.
 func walk(t *rapid.T, msg []byte) (sections [3][]record) {
 	t.Helper()
 	_, at := expand(t, msg, 12)
@@ -302,8 +301,8 @@ func walk(t *rapid.T, msg []byte) (sections [3][]record) {
 	return sections
 }
 
-// expand reads a name, whose pointers have to lead to names before it, by so many
-// steps at most that Go's resolver reads it too, which gives up after 10.
+// expand decompresses a name. Pointers must point backwards, and the chain must be short enough for
+// Go's resolver, which gives up after 10.
 func expand(t *rapid.T, msg []byte, at int) (name []byte, end int) {
 	t.Helper()
 	for before, pointers := at, 0; ; {
@@ -338,8 +337,7 @@ func expand(t *rapid.T, msg []byte, at int) (name []byte, end int) {
 
 func TestEncode(t *testing.T) { rapid.Check(t, property) }
 
-// TestFullTable: more names than the table holds, far more than pointers can
-// lead to.
+// TestFullTable encodes more names than the compression table can hold or pointers can reach.
 func TestFullTable(t *testing.T) {
 	for _, n := range []int{100, 1000, 2000} {
 		rapid.Check(t, func(t *rapid.T) {
@@ -363,7 +361,7 @@ func TestFullTable(t *testing.T) {
 	}
 }
 
-// TestFarNames: names are pointed to as far as 14 bits reach, and not beyond.
+// Compression is used only for offsets that fit in 14 bits.
 func TestFarNames(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		at := rapid.IntRange(1<<14-20, 1<<14+20).Draw(t, "where the name stands")
@@ -379,7 +377,7 @@ func TestFarNames(t *testing.T) {
 		}
 		msg := s.encode(new(wire.Encoder), 65535)
 		s.check(t, msg, 65535, true)
-		// Labels are entered from the right; the second stands two octets on.
+		// Labels enter the table from right to left. The second label is at offset 2.
 		want := at + len(target) + 12 + len(target)
 		if at+2 < 1<<14 {
 			want = at + len(target) + 12 + 2
@@ -390,7 +388,7 @@ func TestFarNames(t *testing.T) {
 	})
 }
 
-// TestForgottenNames: nothing points to a name of a set that was taken back.
+// Compression pointers must not refer to an RRset that was rolled back.
 func TestForgottenNames(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s := &sample{reply: wire.NewReply(), req: append(header(0, 1), askA...)}
@@ -414,8 +412,7 @@ func TestForgottenNames(t *testing.T) {
 	})
 }
 
-// TestGenerations: an Encoder forgets, also after more messages than its
-// counter counts.
+// The compression table is cleared between messages, even when the generation counter wraps.
 func TestGenerations(t *testing.T) {
 	msg := append(header(0, 1), askA...)
 	q := &wire.Query{}
@@ -431,8 +428,8 @@ func TestGenerations(t *testing.T) {
 	}
 }
 
-// TestLostSignature: what is left out of the additional section takes its
-// signature with it, and TC is not set (RFC 4035 3.1.1).
+// If an RRset is omitted from the additional section, so is its signature. TC is not set (RFC 4035
+// 3.1.1).
 func TestLostSignature(t *testing.T) {
 	msg := append(header(0, 1), askA...)
 	q := &wire.Query{}
@@ -450,7 +447,7 @@ func TestLostSignature(t *testing.T) {
 	}
 }
 
-// TestScratch: scratch is bounded, and what was handed out stays.
+// The scratch buffer is bounded, and earlier slices stay valid.
 func TestScratch(t *testing.T) {
 	r := wire.NewReply()
 	r.Reset()

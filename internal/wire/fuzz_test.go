@@ -11,8 +11,8 @@ import (
 	"geodns/internal/wire"
 )
 
-// FuzzParse: no message does harm; what is accepted means to miekg/dns what it
-// means to us; what is answered can be read.
+// FuzzParse checks that parsing never panics, that miekg/dns agrees on accepted messages, and that
+// responses are well formed.
 func FuzzParse(f *testing.F) {
 	for _, seed := range []string{
 		"", string(header(0x8000, 1)), string(header(0x0100, 1)) + askA, string(header(1<<11, 1)) + askA, string(header(0, 2)) + askA + askA,
@@ -103,8 +103,7 @@ func compareParsed(t *testing.T, q *wire.Query, m *dns.Msg) {
 	}
 }
 
-// FuzzEDNS: whatever an OPT holds, the reply's OPT has only what the server
-// knows, and of ECS what was sent.
+// FuzzEDNS checks that responses contain only supported options and echo the client subnet.
 func FuzzEDNS(f *testing.F) {
 	for _, seed := range []string{
 		"", option(3, ""), option(8, "\x00\x01\x14\x00\xc0\x00\x10"), option(8, "\x00\x02\x00\x00"), option(8, "\x00\x00\x00\x00"), option(8, "\x00\x03\x08\x00\x01"),
@@ -161,8 +160,8 @@ func FuzzEDNS(f *testing.F) {
 	})
 }
 
-// unknownFamily reports whether there is an ECS of a family that miekg/dns does
-// not read. With source 0 it is echoed like others.
+// unknownFamily reports whether the ECS option has a family that miekg/dns can't parse. With a
+// source prefix length of 0, it is echoed as usual.
 func unknownFamily(t *testing.T, q *wire.Query, res []byte) bool {
 	t.Helper()
 	if q.EDNS.ECS.Family <= wire.FamilyIPv6 {
@@ -174,13 +173,12 @@ func unknownFamily(t *testing.T, q *wire.Query, res []byte) bool {
 	return true
 }
 
-// ecsData is a client subnet as it stands in an option.
+// ecsData encodes the query's client subnet as option data.
 func ecsData(q *wire.Query) []byte {
 	c := &q.EDNS.ECS
 	return append([]byte{byte(c.Family >> 8), byte(c.Family), c.Source, 0}, c.Addr[:(c.Source+7)/8]...)
 }
 
-// FuzzEncode: see property.
 func FuzzEncode(f *testing.F) {
 	f.Add([]byte{})
 	f.Add(bytes.Repeat([]byte("geodns, geodns. "), 200))

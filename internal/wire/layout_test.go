@@ -10,9 +10,9 @@ import (
 	"geodns/internal/wire"
 )
 
-// Names in the data of KX, NAPTR, RP and RRSIG were compared with case: updates and
-// IXFRs found no such record to delete. These are the types of RFC 4034 6.2, HINFO
-// and A6 left out, without NSEC (RFC 6840 5.1).
+// Regression: names in KX, NAPTR, RP and RRSIG data were compared case-sensitively, so updates and
+// IXFRs could not find the record to delete. The test covers the types in RFC 4034 6.2, except
+// HINFO, A6 and NSEC (RFC 6840 5.1).
 func TestTypesComparedWithoutCase(t *testing.T) {
 	want := []wire.Type{2, 3, 4, 5, 6, 7, 8, 9, 12, 14, 15, 17, 18, 21, 24, 26, 30, 33, 35, 36, 39, 46}
 	var got []wire.Type
@@ -34,8 +34,8 @@ func TestSameData(t *testing.T) {
 	}{
 		{wire.TypeNS, "\x01a\x00", "\x01A\x00", true},
 		{wire.TypeMX, "AA\x01a\x00", "AA\x01A\x00", true},
-		{wire.TypeMX, "AA\x01a\x00", "aa\x01a\x00", false}, // 16705 and 24929
-		{wire.TypeMX, "AA\x01a", "AA\x01A", false},         // no MX
+		{wire.TypeMX, "AA\x01a\x00", "aa\x01a\x00", false}, // preferences 16705 and 24929
+		{wire.TypeMX, "AA\x01a", "AA\x01A", false},         // malformed MX
 		{wire.TypeSOA, "\x01a\x00\x01b\x0012345678901234567890", "\x01A\x00\x01B\x0012345678901234567890", true},
 		{wire.TypeSOA, "\x01a\x00\x01b\x00aaaaaaaaaaaaaaaaaaaa", "\x01a\x00\x01b\x00Aaaaaaaaaaaaaaaaaaaa", false},
 		{wire.TypeRRSIG, "\x00\x01\x08\x01ttttddddiiiikk\x01a\x00sig", "\x00\x01\x08\x01ttttddddiiiikk\x01A\x00sig", true},
@@ -54,7 +54,7 @@ func TestSameData(t *testing.T) {
 	}
 }
 
-// Each mnemonic that the library knows means the same here.
+// Our mnemonics must agree with those of miekg/dns.
 func TestMnemonics(t *testing.T) {
 	for typ := range 65536 {
 		name := wire.TypeString(wire.Type(typ))

@@ -13,8 +13,7 @@ import (
 	"geodns/internal/wire"
 )
 
-// labels are drawn from few octets, so that names resemble each other; some of
-// these mean something elsewhere.
+// Labels use a small alphabet, so that names are often similar. It includes special characters.
 var someOctet = rapid.SampledFrom([]byte("aAbBzZ.\\*0@[`{ \x00\x7f\xff\xc0\"();$"))
 
 // drawName draws a valid name in wire form.
@@ -33,7 +32,7 @@ func drawName(t *rapid.T) []byte {
 	return append(name, 0)
 }
 
-// split takes a name apart, naively.
+// split splits a name into labels.
 func split(name []byte) (labels []string) {
 	for name[0] != 0 {
 		labels = append(labels, string(name[1:1+int(name[0])]))

@@ -8,9 +8,9 @@ import (
 	"geodns/internal/wire"
 )
 
-// RFC 7830 4, RFC 8467 4.1: messages are filled up to a multiple of the block where
-// the client pads and the transport hides it, whatever else is in the OPT, with
-// zeros; the limit holds.
+// If the client requests padding on an encrypted transport, the response is padded with zeros to a
+// multiple of the block size, regardless of other options. Padding never exceeds the size limit
+// (RFC 7830 4, RFC 8467 4.1).
 func TestPadding(t *testing.T) {
 	ask := func(options ...dns.EDNS0) []byte {
 		m := new(dns.Msg)

@@ -10,7 +10,7 @@ import (
 	"geodns/internal/wire"
 )
 
-// header makes one of ID 0x1234, with flags and counts.
+// header returns a message header with ID 0x1234 and the given flags and counts.
 func header(flags uint16, counts ...uint16) []byte {
 	b := []byte{0x12, 0x34, byte(flags >> 8), byte(flags), 0, 0, 0, 0, 0, 0, 0, 0}
 	for i, n := range counts {
@@ -19,12 +19,12 @@ func header(flags uint16, counts ...uint16) []byte {
 	return b
 }
 
-// opt is an OPT record of 4096 octets of payload.
+// opt returns an OPT record with a payload size of 4096.
 func opt(version, flags uint8, rdata string) string {
 	return "\x00\x00\x29\x10\x00\x00" + string([]byte{version, flags}) + "\x00" + string([]byte{byte(len(rdata) >> 8), byte(len(rdata))}) + rdata
 }
 
-// option is an EDNS option.
+// option encodes an EDNS option.
 func option(code uint8, data string) string {
 	return string([]byte{0, code, byte(len(data) >> 8), byte(len(data))}) + data
 }
@@ -35,8 +35,7 @@ const (
 	tsig = "\x01k\x00\x00\xfa\x00\xff\x00\x00\x00\x00\x00\x1d\x0bhmac-sha256\x00\x00\x00\x00\x00\x00\x01\x01\x2c\x00\x00\x12\x34\x00\x00\x00\x00"
 )
 
-// reply parses and, if there is an answer to be sent without looking anything
-// up, encodes it.
+// reply parses msg and encodes the response, if any, without a zone look-up.
 func reply(t testing.TB, msg []byte, tcp bool) (*wire.Query, wire.Verdict, []byte) {
 	t.Helper()
 	q := &wire.Query{}
@@ -54,7 +53,7 @@ func reply(t testing.TB, msg []byte, tcp bool) (*wire.Query, wire.Verdict, []byt
 	return q, verdict, new(wire.Encoder).Append(make([]byte, 0, 65535), msg, q, r, x)
 }
 
-// Points 11 to 18 of the list of what naive servers get wrong.
+// TestParse covers malformed and unusual requests that servers often mishandle.
 func TestParse(t *testing.T) {
 	msg := func(flags uint16, counts []uint16, parts ...string) string {
 		return string(header(flags, counts...)) + strings.Join(parts, "")
@@ -173,8 +172,8 @@ func TestParse(t *testing.T) {
 	}
 }
 
-// checkReply checks what all replies have in common: only ID, opcode and RD are
-// echoed, and the question if it could be read.
+// checkReply checks that a response echoes only the ID, the opcode, RD and, if readable, the
+// question.
 func checkReply(t *testing.T, name, req string, res []byte, opt bool) {
 	t.Helper()
 	m := &dns.Msg{}
@@ -194,7 +193,7 @@ func checkReply(t *testing.T, name, req string, res []byte, opt bool) {
 	}
 }
 
-// TestParsed: what Parse makes of a question.
+// TestParsed checks the fields of a parsed query.
 func TestParsed(t *testing.T) {
 	msg := append(header(0x0100, 1, 0, 0, 1), askA+opt(0, 0x80, option(3, "")+option(9, "")+option(11, "")+option(19, "")+option(8, "\x00\x02\x14\x00\x20\x01\x10"))...)
 	for _, tcp := range []bool{false, true} {
@@ -216,7 +215,7 @@ func TestParsed(t *testing.T) {
 	}
 }
 
-// TestOptions: the options of replies.
+// TestOptions checks the EDNS options in responses.
 func TestOptions(t *testing.T) {
 	ecs := func(data string) string { return option(8, data) }
 	tests := []struct {
@@ -249,8 +248,7 @@ func TestOptions(t *testing.T) {
 	}
 }
 
-// TestScope: the scope of an answer is sent back, but none for source 0
-// (RFC 7871 7.2.1).
+// The response carries the answer's scope, or 0 if the source prefix length is 0 (RFC 7871 7.2.1).
 func TestScope(t *testing.T) {
 	for source, scope := range map[byte]byte{24: 17, 0: 0} {
 		addr := "\xc0\x00\x02"[:(source+7)/8]

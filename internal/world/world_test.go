@@ -13,7 +13,7 @@ import (
 	"geodns/internal/zone"
 )
 
-// name puts a name together.
+// name builds a wire-form name from labels.
 func name(labels ...string) string {
 	var b []byte
 	for _, l := range labels {
@@ -28,7 +28,7 @@ func drawName(t *rapid.T) string {
 	labels := rapid.SliceOfN(someLabels, 0, 5).Draw(t, "labels")
 	n := name(labels...)
 	if rapid.IntRange(0, 20).Draw(t, "deep") == 0 {
-		// One label is left for what is asked below it.
+		// Leave room for one more label, to query a subdomain.
 		for len(n)+4 <= wire.MaxName {
 			n = "\x01x" + n
 		}
@@ -36,7 +36,7 @@ func drawName(t *rapid.T) string {
 	return n
 }
 
-// longest is the longest match by trying them all.
+// longest finds the longest matching zone by brute force.
 func longest(zones map[string]*Served, asked string, above bool) (*Served, int) {
 	if above {
 		if asked == name() {
@@ -101,8 +101,8 @@ func compare(t rapid.TB, table *Table, zones map[string]*Served, names []string)
 	}
 }
 
-// TestTableEqualsMap: a tree of tables, any of them changed again; each equals
-// a map that was changed alike, and stays what it was.
+// TestTableEqualsMap derives tables from random earlier versions. Each must match a map with the
+// same changes, and earlier versions must not change.
 func TestTableEqualsMap(t *testing.T) {
 	type version struct {
 		table *Table
@@ -136,8 +136,7 @@ func TestTableEqualsMap(t *testing.T) {
 	})
 }
 
-// TestTableOfMany fills the buckets, empties them and fills them again, by
-// small and large changes.
+// TestTableOfMany fills, empties and refills the buckets, using both small and large changes.
 func TestTableOfMany(t *testing.T) {
 	random := rand.New(rand.NewPCG(3, 4))
 	table, zones := NewTable(), map[string]*Served{}
@@ -174,7 +173,6 @@ func TestTableOfMany(t *testing.T) {
 	}
 }
 
-// TestServed: what a Served says of itself.
 func TestServed(t *testing.T) {
 	z := compiled(t, name("example"))
 	if s := Serve(z); s.Zone != z || string(s.Apex()) != name("example") {
@@ -200,7 +198,7 @@ func compiled(t testing.TB, apex string) *zone.Zone {
 	return z
 }
 
-// many is a table of n zones.
+// many returns a table of n zones.
 func many(n int) *Table {
 	var c Change
 	for i := range n {
@@ -209,7 +207,7 @@ func many(n int) *Table {
 	return NewTable().With(c)
 }
 
-// TestFindAllocatesNothing: nor does Get.
+// Neither Find nor Get may allocate.
 func TestFindAllocatesNothing(t *testing.T) {
 	table := many(1000)
 	var n wire.Name
@@ -230,8 +228,8 @@ func TestFindAllocatesNothing(t *testing.T) {
 	}
 }
 
-// TestChangeBudget: one zone among 100,000 that comes, is exchanged, or goes
-// costs at most 40 KB. TotalAlloc counts all that was ever allocated.
+// Adding, replacing or removing one of 100,000 zones allocates at most 40 KB, as measured by
+// TotalAlloc.
 func TestChangeBudget(t *testing.T) {
 	table := many(100_000)
 	changes := map[string]func(i int) Change{

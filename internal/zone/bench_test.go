@@ -10,7 +10,7 @@ import (
 	"geodns/internal/wire"
 )
 
-// hosts is a zone of n owners with an A record each, host0 to hostN.
+// hosts returns a zone with n names, starting at host0, each with one A record.
 func hosts(b *Builder, n int) *Zone {
 	apex := name("big", "example")
 	b.Reset(n)
@@ -33,7 +33,7 @@ func appendHost(to []byte, i int, apex string) []byte {
 	return append(to, apex...)
 }
 
-// heap is what is allocated on the heap after a collection, in octets.
+// heap returns the heap size after a garbage collection, in octets.
 func heap() uint64 {
 	var m runtime.MemStats
 	runtime.GC()
@@ -98,8 +98,7 @@ func BenchmarkBuild(b *testing.B) {
 	}
 }
 
-// bump is a changeset that raises the serial, and exchanges the address of one
-// host.
+// bump returns a changeset that increments the serial and replaces one host's address.
 func bump(z *Zone, host int, from, to int) *Changeset {
 	apex := string(z.Apex())
 	owner := string(appendHost(nil, host, apex))
@@ -111,7 +110,7 @@ func bump(z *Zone, host int, from, to int) *Changeset {
 
 func BenchmarkApply(b *testing.B) {
 	z := hosts(NewBuilder(), million)
-	turn := make([]int, million) // how often a host's address changed
+	turn := make([]int, million) // number of address changes per host
 	b.ReportAllocs()
 	for i := 0; b.Loop(); i++ {
 		host := i * 7919 % million
@@ -125,7 +124,7 @@ func BenchmarkApply(b *testing.B) {
 	}
 }
 
-// BenchmarkMemory reports what zones take, in MiB.
+// BenchmarkMemory reports the memory used by zones, in MiB.
 func BenchmarkMemory(b *testing.B) {
 	b.Run("million", func(b *testing.B) {
 		for b.Loop() {
@@ -150,7 +149,7 @@ func BenchmarkMemory(b *testing.B) {
 	})
 }
 
-// small is a zone of ten records at six names.
+// small returns a zone with ten records and six names.
 func small(b *Builder, i int) *Zone {
 	apex := string(appendHost(nil, i, name("example")))
 	in := func(label string) string { return string([]byte{byte(len(label))}) + label + apex }

@@ -9,7 +9,7 @@ import (
 	"geodns/internal/wire"
 )
 
-// TestReadersAllocateNothing: what a query asks of a zone.
+// The methods used on the query path must not allocate.
 func TestReadersAllocateNothing(t *testing.T) {
 	apex := name("example")
 	deep := name("x", "deep", "down", "example")
@@ -54,11 +54,11 @@ func TestReadersAllocateNothing(t *testing.T) {
 	}
 }
 
-// TestApplyBudget: a record and the SOA among 200,000 names cost at most 40 KB,
-// whatever the collector does: TotalAlloc counts all that was ever allocated.
+// Changing one record and the SOA in a zone of 200,000 names allocates at most 40 KB. TotalAlloc is
+// cumulative, so garbage collection does not affect the result.
 func TestApplyBudget(t *testing.T) {
 	z := hosts(NewBuilder(), 200_000)
-	z, err := z.Apply(bump(z, 0, 0, 1)) // The first begins a chunk of the arena.
+	z, err := z.Apply(bump(z, 0, 0, 1)) // The first change allocates a new arena chunk.
 	must(t, err)
 	const changes = 50
 	var before, after runtime.MemStats
@@ -78,9 +78,8 @@ func TestApplyBudget(t *testing.T) {
 	}
 }
 
-// TestReadersWhileApplying: readers of old and new versions need no lock. Each
-// version has one address at all names: a reader that sees two has seen a
-// change.
+// Readers of old and new versions need no lock. All names in a version have the same address, so a
+// reader that sees two addresses has observed a mutation.
 func TestReadersWhileApplying(t *testing.T) {
 	const names = 40
 	apex := name("example")
@@ -108,7 +107,7 @@ func TestReadersWhileApplying(t *testing.T) {
 			for i := 0; !done.Load(); i++ {
 				z := current.Load()
 				if r == 0 {
-					z = old // One that is out of date for long.
+					z = old // Read a much older version.
 					if i%50 == 49 {
 						old = current.Load()
 					}
@@ -123,7 +122,8 @@ func TestReadersWhileApplying(t *testing.T) {
 	for n := 1; n <= 300; n++ {
 		base := current.Load()
 		c := &Changeset{Del: version(n - 1), Add: version(n)}
-		// Two at once on one base: both are right, one of them is served.
+		// Apply two changes to the same base concurrently. Both results must be correct, though
+		// only one is served.
 		var forks [2]*Zone
 		var writers sync.WaitGroup
 		for i := range forks {
@@ -145,7 +145,7 @@ func TestReadersWhileApplying(t *testing.T) {
 	readers.Wait()
 }
 
-// uniform reports whether all names have the address of the zone's serial.
+// uniform reports whether every name has the address derived from the zone's serial.
 func uniform(z *Zone, names int) bool {
 	want := address(int(z.Serial()))
 	var n wire.Name

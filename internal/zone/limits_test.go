@@ -10,8 +10,8 @@ import (
 	"geodns/internal/wire"
 )
 
-// TestLargeZone crosses the thresholds that small zones don't reach: an index
-// in pages that grows, an order in many chunks, arena chunks, compaction.
+// TestLargeZone exercises code that small zones don't reach: growth of a paged index, multiple
+// order and arena chunks, and compaction.
 func TestLargeZone(t *testing.T) {
 	apex := name("example")
 	random := rand.New(rand.NewPCG(1, 2))
@@ -37,7 +37,7 @@ func TestLargeZone(t *testing.T) {
 	first, firstDump := z, dump(z)
 	for step := range 150 {
 		c := &Changeset{}
-		// It grows, shrinks to nothing, and grows again.
+		// The zone grows, shrinks until empty, then grows again.
 		if shrink := step/30%2 == 1; shrink {
 			for _, r := range m.records() {
 				if r.Type != wire.TypeSOA && string(r.Owner) != apex && random.IntN(6) == 0 && m.del(&r) == nil {
@@ -73,9 +73,8 @@ func TestLargeZone(t *testing.T) {
 	}
 }
 
-// largeDump is what a fresh compile of the model looks like: the model's own
-// dump takes too long for many names, and is held against the Builder by
-// TestBuilderEqualsModel.
+// largeDump compiles the model and dumps the result, because the model's own dump is too slow for
+// large zones. TestBuilderEqualsModel checks that the two agree.
 func largeDump(m *model) string {
 	b := NewBuilder()
 	for _, r := range m.records() {
@@ -85,8 +84,8 @@ func largeDump(m *model) string {
 	return dump(z)
 }
 
-// TestCompileIntoPages builds more names than one page of the index and one
-// chunk of the arena hold, with and without a guess at their number.
+// TestCompileIntoPages builds a zone that exceeds one index page and one arena chunk, with and
+// without a size hint.
 func TestCompileIntoPages(t *testing.T) {
 	for _, guess := range []int{0, 1, 700, 40_000, 1_000_000} {
 		b := NewBuilder()
@@ -113,7 +112,7 @@ func TestCompileIntoPages(t *testing.T) {
 			t.Fatalf("guess %d: an index of %d slots for %d names", guess, z.index.slots, z.Names())
 		}
 		before := dump(z)
-		b.Reset(0) // Nothing of the zone is the Builder's any more.
+		b.Reset(0) // Reusing the Builder must not affect the zone.
 		for _, r := range basics(name("other")) {
 			b.Add(&r)
 		}
@@ -124,7 +123,7 @@ func TestCompileIntoPages(t *testing.T) {
 	}
 }
 
-// TestBuilderLeavesZonesAlone: zones of one Builder share no memory with it.
+// Finished zones share no memory with their Builder.
 func TestBuilderLeavesZonesAlone(t *testing.T) {
 	b := NewBuilder()
 	var zones []*Zone
@@ -141,7 +140,7 @@ func TestBuilderLeavesZonesAlone(t *testing.T) {
 	}
 }
 
-// TestHugeNode: a node larger than a chunk of the arena, in a zone with others.
+// TestHugeNode mixes ordinary nodes with one that is larger than an arena chunk.
 func TestHugeNode(t *testing.T) {
 	apex := name("example")
 	m := newModel(apex)
@@ -172,8 +171,8 @@ func TestHugeNode(t *testing.T) {
 	}
 }
 
-// TestBounds: 512 types at a name, 64 KiB in a set, and RDATA that fits into no
-// message. The zone is what it was before the refusal.
+// TestBounds checks the limits on types per name (512), RRset size (64 KiB) and RDATA size. A
+// refused change leaves the zone unchanged.
 func TestBounds(t *testing.T) {
 	apex, at := name("example"), name("a", "example")
 	tests := []struct {
@@ -229,7 +228,7 @@ func TestBounds(t *testing.T) {
 				if string(r.Owner) == apex {
 					continue
 				}
-				// Behind the SOA, all of one name together.
+				// Add the SOA first, then the records grouped by name.
 				if b.Apex() == nil {
 					for _, r := range basics(apex) {
 						b.Add(&r)
@@ -249,9 +248,7 @@ func TestBounds(t *testing.T) {
 	}
 }
 
-// TestLongSetOfDuplicates: a record that comes again and again is looked for,
-// and found, in a set of any length, in whatever case its name comes; sets stay
-// as long as their different records are.
+// Duplicates are detected and dropped in RRsets of any size, ignoring the case of names.
 func TestLongSetOfDuplicates(t *testing.T) {
 	apex, at := name("example"), name("a", "example")
 	for _, apart := range []bool{false, true} {
@@ -293,8 +290,7 @@ func TestLongSetOfDuplicates(t *testing.T) {
 	}
 }
 
-// TestCoveredOfMalformed: RRSIGs too short to cover a type stay what they are,
-// however many there are.
+// RRSIGs that are too short to have a covered type are preserved unchanged.
 func TestCoveredOfMalformed(t *testing.T) {
 	apex := name("example")
 	m := newModel(apex)
@@ -311,9 +307,8 @@ func TestCoveredOfMalformed(t *testing.T) {
 	}
 }
 
-// TestLargeArena makes an arena as large as no test can fill: its chunks in
-// between are empty. Beyond 256 MiB entries have no tags; beyond 16 GiB nothing
-// is taken.
+// TestLargeArena simulates a huge arena by inserting empty chunks. Above 256 MiB, index entries
+// have no hash tags. Above 16 GiB, changes are refused.
 func TestLargeArena(t *testing.T) {
 	z := *hosts(NewBuilder(), 3000)
 	stretch := func(chunks int) {
@@ -360,7 +355,7 @@ func TestLargeArena(t *testing.T) {
 	}
 }
 
-// TestBuilderPastTags: a Builder whose arena passes 256 MiB drops the tags.
+// A Builder drops the hash tags once its arena exceeds 256 MiB.
 func TestBuilderPastTags(t *testing.T) {
 	apex := name("example")
 	b := NewBuilder()
@@ -392,8 +387,7 @@ func TestBuilderPastTags(t *testing.T) {
 	}
 }
 
-// TestManyChangesStayBounded: thousands of small changes to a small zone, each
-// held against what the zone may take.
+// A small zone's memory use stays bounded over thousands of small changes.
 func TestManyChangesStayBounded(t *testing.T) {
 	z := small(NewBuilder(), 1)
 	apex := string(z.Apex())
@@ -433,8 +427,8 @@ func soaOf(z *Zone) wire.RR {
 	return wire.RR{Owner: z.Apex(), Type: wire.TypeSOA, TTL: s.TTL, Data: data}
 }
 
-// TestForksStayBounded: changes to one old version, again and again, as when
-// each is refused by what comes after Apply.
+// Memory use stays bounded when one version is changed repeatedly, as happens if each result is
+// rejected after Apply.
 func TestForksStayBounded(t *testing.T) {
 	z := hosts(NewBuilder(), 3000)
 	whole := dump(z)
@@ -448,7 +442,7 @@ func TestForksStayBounded(t *testing.T) {
 	if dump(z) != whole {
 		t.Fatal("the base changed")
 	}
-	// Each the base of the next, but overtaken by another.
+	// Build a chain of versions in which a competing change is always applied first.
 	first := z.Bytes()
 	for i := range 500 {
 		_, err := z.Apply(bump(z, i, i, i+5000))
@@ -463,9 +457,8 @@ func TestForksStayBounded(t *testing.T) {
 	}
 }
 
-// TestHostileOrderIsLinear: a million records of a thousand names, a name's
-// never two in a row, nor in the order in which the names came. What is written
-// is what there is, but for each name's first record.
+// TestHostileOrderIsLinear interleaves a million records for a thousand names, so that records with
+// the same name are never adjacent. Only each name's first record may be written twice.
 func TestHostileOrderIsLinear(t *testing.T) {
 	apex := name("example")
 	const names, each = 1000, 1000
@@ -508,8 +501,7 @@ func TestHostileOrderIsLinear(t *testing.T) {
 	}
 }
 
-// TestDeepNames: names of as many labels as there can be, with all that is
-// between them.
+// TestDeepNames checks names with the maximum number of labels, and their empty non-terminals.
 func TestDeepNames(t *testing.T) {
 	apex := name("e")
 	m := newModel(apex)
@@ -538,7 +530,7 @@ func TestDeepNames(t *testing.T) {
 	compare(t, again, m, all)
 }
 
-// hostsAt is hosts in another zone, with the TTL 60.
+// hostsAt is like hosts, but uses the given apex and a TTL of 60.
 func hostsAt(b *Builder, apex string, n int) *Zone {
 	b.Reset(0)
 	for _, r := range basics(apex) {

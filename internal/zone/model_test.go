@@ -14,8 +14,8 @@ import (
 	"geodns/internal/wire"
 )
 
-// model is a zone as naive as can be: every answer is found by walking over
-// all of it. The compiled zone must equal it.
+// model is a naive reference implementation of a zone, based on linear scans. The compiled zone
+// must match it.
 type model struct {
 	apex  string
 	names map[string]map[setID]*modelSet
@@ -25,7 +25,7 @@ type setID struct{ typ, covered wire.Type }
 
 type modelSet struct {
 	ttl     uint32
-	records map[string]string // by what makes two records the same
+	records map[string]string // keyed by canonical RDATA
 }
 
 func newModel(apex string) *model {
@@ -51,7 +51,7 @@ func idOf(rr *wire.RR) setID {
 	return id
 }
 
-// sameKey is RDATA with the name at its end in lower case.
+// sameKey returns RDATA with its trailing name in lower case.
 func sameKey(t wire.Type, data []byte) string {
 	at, ok := map[wire.Type]int{wire.TypeNS: 0, wire.TypeCNAME: 0, wire.TypePTR: 0, wire.TypeDNAME: 0, wire.TypeMX: 2, wire.TypeSRV: 6}[t]
 	if !ok || at > len(data) {
@@ -65,7 +65,7 @@ func sameKey(t wire.Type, data []byte) string {
 	}, latin1(data[at:]))
 }
 
-// latin1 makes each octet a rune, so that strings.Map leaves them all alone.
+// latin1 converts each octet to a rune, so that strings.Map does not mangle invalid UTF-8.
 func latin1(b []byte) string {
 	r := make([]rune, len(b))
 	for i, c := range b {
@@ -90,14 +90,13 @@ func up(name string) string { return name[1+int(name[0]):] }
 
 var errModel = errors.New("refused by the model")
 
-// misplaced says that no zone can hold the record, whatever else there is.
+// misplaced reports whether rr is invalid regardless of the zone's other records.
 func (m *model) misplaced(rr *wire.RR) bool {
 	return wire.MetaType(rr.Type) || !m.inZone(string(rr.Owner)) ||
 		rr.Type == wire.TypeSOA && string(rr.Owner) != m.apex || len(rr.Data) > 65533
 }
 
-// add takes a record in. again: a record that is there already is no error,
-// and of two TTLs the lower one holds.
+// add adds a record. If again is set, duplicates are allowed and the lower TTL wins.
 func (m *model) add(rr *wire.RR, again bool) error {
 	if m.misplaced(rr) {
 		return errModel
@@ -153,7 +152,7 @@ func (m *model) del(rr *wire.RR) error {
 	return nil
 }
 
-// check holds the rules that need more than one record.
+// check enforces the rules that involve more than one record.
 func (m *model) check() error {
 	has := func(name string, t wire.Type) bool { return m.names[name][setID{typ: t}] != nil }
 	if !has(m.apex, wire.TypeSOA) || !has(m.apex, wire.TypeNS) {
@@ -174,7 +173,7 @@ func (m *model) check() error {
 	return nil
 }
 
-// apply is what Apply has to do: all, or nothing and an error.
+// apply is the reference for Apply: it applies all changes or returns an error.
 func (m *model) apply(c *Changeset) (*model, error) {
 	n := m.clone()
 	for i := range c.Del {
@@ -190,7 +189,7 @@ func (m *model) apply(c *Changeset) (*model, error) {
 	return n, n.check()
 }
 
-// records lists all records, in no order.
+// records returns all records in no particular order.
 func (m *model) records() (list []wire.RR) {
 	for name, sets := range m.names {
 		for id, s := range sets {
@@ -202,8 +201,8 @@ func (m *model) records() (list []wire.RR) {
 	return list
 }
 
-// exists is the set of names that exist: those with something but NSEC3, and
-// the ones above them (RFC 4592 2.2, RFC 5155 7.2.8).
+// exists returns the names that have records other than NSEC3, and their ancestors (RFC 4592 2.2,
+// RFC 5155 7.2.8).
 func (m *model) exists() map[string]bool {
 	e := map[string]bool{m.apex: true}
 	for name, sets := range m.names {
@@ -219,7 +218,7 @@ func (m *model) exists() map[string]bool {
 	return e
 }
 
-// lookup is RFC 1034 4.3.2 step 3 by the letter.
+// lookup is a literal implementation of RFC 1034 4.3.2 step 3.
 func (m *model) lookup(exists map[string]bool, name string) (kind Kind, node string) {
 	path := []string{name}
 	for path[0] != m.apex {
@@ -239,8 +238,8 @@ func (m *model) lookup(exists map[string]bool, name string) (kind Kind, node str
 	return Exact, name
 }
 
-// chain is the names with NSEC, or with NSEC3 by the least usable NSEC3PARAM, in
-// canonical order, and that NSEC3PARAM; nil if there is no chain.
+// chain returns the names in the NSEC or NSEC3 chain in canonical order, or nil if there is no
+// chain. For NSEC3 it uses and returns the lowest usable NSEC3PARAM.
 func (m *model) chain() (names []string, nsec3 string) {
 	apex := m.names[m.apex]
 	if params := apex[setID{typ: wire.TypeNSEC3PARAM}]; params != nil {
@@ -279,7 +278,7 @@ func labelsFromRight(name string) (l []string) {
 	return l
 }
 
-// dump is everything that a zone of these contents has to be, as text.
+// dump returns the expected state of the zone as text.
 func (m *model) dump() string {
 	var lines []string
 	exists := m.exists()
@@ -311,7 +310,7 @@ func finishDump(lines, chain []string, nsec3 string) string {
 	return fmt.Sprintf("%s\nnsec3=%q %q", strings.Join(lines, "\n"), nsec3, chain)
 }
 
-// dump is a compiled zone in the same words.
+// dump formats a compiled zone like model.dump.
 func dump(z *Zone) string {
 	var lines, chain []string
 	z.index.each(func(pos uint32) bool {
@@ -336,8 +335,8 @@ func dump(z *Zone) string {
 	return finishDump(lines, chain, string(z.NSEC3()))
 }
 
-// compare holds a compiled zone against a model: contents, order, the look-up
-// of some names, and what must be true of the memory inside.
+// compare checks a compiled zone against a model: its contents, order, look-ups of the given names
+// and internal invariants.
 func compare(t rapid.TB, z *Zone, m *model, names []string) {
 	t.Helper()
 	if got, want := dump(z), m.dump(); got != want {
@@ -390,7 +389,7 @@ func compareLookup(t rapid.TB, z *Zone, m *model, exists map[string]bool, name s
 	}
 }
 
-// compareDenial looks for the last name of the chain that is not after name.
+// compareDenial checks that Denial finds the last name in the chain at or before name.
 func compareDenial(t rapid.TB, z *Zone, chain []string, name string) {
 	t.Helper()
 	n, exact, ok := z.Denial([]byte(strings.TrimSuffix(name, string(z.Apex()))))
@@ -414,7 +413,7 @@ func compareDenial(t rapid.TB, z *Zone, chain []string, name string) {
 	}
 }
 
-// audit checks what every zone's memory must hold to.
+// audit checks the invariants of a zone's memory layout.
 func audit(t rapid.TB, z *Zone) {
 	t.Helper()
 	names, live := 0, 0
@@ -459,7 +458,7 @@ func audit(t rapid.TB, z *Zone) {
 	}
 }
 
-// compile builds a zone of records that must be fine.
+// compile builds a zone and fails the test if the records are invalid.
 func compile(t rapid.TB, b *Builder, records []wire.RR) *Zone {
 	t.Helper()
 	b.Reset(0)
@@ -475,7 +474,7 @@ func compile(t rapid.TB, b *Builder, records []wire.RR) *Zone {
 	return z
 }
 
-// name puts a name together.
+// name builds a wire-form name from labels.
 func name(labels ...string) string {
 	var b []byte
 	for _, l := range labels {
@@ -488,7 +487,7 @@ func rr(owner string, t wire.Type, ttl uint32, data string) wire.RR {
 	return wire.RR{Owner: []byte(owner), Type: t, TTL: ttl, Data: []byte(data)}
 }
 
-// soa is the RDATA of a SOA with that serial.
+// soa returns SOA RDATA with the given serial.
 func soa(serial uint32) string {
 	b := []byte(name("ns1") + name("root"))
 	for _, v := range []uint32{serial, 3600, 600, 604800, 300} {
@@ -499,12 +498,12 @@ func soa(serial uint32) string {
 
 func address(n int) string { return string([]byte{10, byte(n >> 16), byte(n >> 8), byte(n)}) }
 
-// basics are the records that every zone needs.
+// basics returns the records that every zone needs.
 func basics(apex string) []wire.RR {
 	return []wire.RR{rr(apex, wire.TypeSOA, 3600, soa(1)), rr(apex, wire.TypeNS, 3600, name("ns1"))}
 }
 
-// sorted is a changeset in an order of its own, to be compared.
+// sorted returns the records in a fixed order, for comparison.
 func sorted(list []wire.RR) []wire.RR {
 	list = slices.Clone(list)
 	slices.SortFunc(list, func(a, b wire.RR) int {

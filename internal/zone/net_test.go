@@ -8,8 +8,7 @@ import (
 	"geodns/internal/wire"
 )
 
-// Whatever changes led from one version to another, what Net makes of them leads
-// back: to the records, the TTLs and the SOA of before.
+// Undoing any sequence of changes restores the original records, TTLs and SOA.
 func TestNet(t *testing.T) {
 	apex := name("example")
 	rapid.Check(t, func(t *rapid.T) {
@@ -54,7 +53,7 @@ func TestNet(t *testing.T) {
 	})
 }
 
-// What came and went again is not touched.
+// A record that is added and then removed does not appear in the net change.
 func TestNetForgets(t *testing.T) {
 	var net Net
 	www, old := rr(name("www"), wire.TypeA, 60, address(1)), rr(name("old"), wire.TypeA, 60, address(2))

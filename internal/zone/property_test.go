@@ -12,8 +12,8 @@ import (
 	"geodns/internal/wire"
 )
 
-// TestMain runs more rounds than rapid's 100, which take but an instant, unless
-// a number is asked for.
+// TestMain raises rapid's default of 100 rounds, because these tests are fast. An explicit count
+// takes precedence.
 func TestMain(m *testing.M) {
 	flag.Parse()
 	if checks := flag.Lookup("rapid.checks"); checks.Value.String() == checks.DefValue {
@@ -24,8 +24,8 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// Few labels, so that names meet; odd ones, since any octet is allowed
-// (RFC 2181 11).
+// The label set is small so that names collide, and includes unusual labels because any octet is
+// allowed (RFC 2181 11).
 var (
 	someLabels = rapid.SampledFrom([]string{"a", "b", "*", "\x00", ".", "\xff", "www", strings.Repeat("l", 63)})
 	someTypes  = rapid.SampledFrom([]wire.Type{
@@ -69,7 +69,7 @@ func drawData(t *rapid.T, typ wire.Type) string {
 	case wire.TypeSOA:
 		return soa(rapid.Uint32().Draw(t, "serial"))
 	case wire.TypeNSEC3, wire.TypeNSEC3PARAM:
-		// Flags, and one of two salts: chains stand side by side while it changes.
+		// Draw the flags and one of two salts, because two chains coexist during a salt change.
 		return "\x01" + rapid.SampledFrom([]string{"\x00", "\x00", "\x01"}).Draw(t, "flags") + "\x00\x00\x01" + rapid.SampledFrom([]string{"a", "b"}).Draw(t, "salt")
 	case wire.TypeRRSIG, wire.TypeSIG:
 		covered := coverable.Draw(t, "covered")
@@ -86,7 +86,7 @@ func drawRR(t *rapid.T, apex string) wire.RR {
 	return rr(drawOwner(t, apex), typ, someTTL.Draw(t, "ttl"), drawData(t, typ))
 }
 
-// drawOddRR may draw a record that no zone takes.
+// drawOddRR draws a record that may be invalid.
 func drawOddRR(t *rapid.T, apex string) wire.RR {
 	r := drawRR(t, apex)
 	switch rapid.IntRange(0, 60).Draw(t, "oddity") {
@@ -144,8 +144,7 @@ func must(t rapid.TB, err error) {
 	}
 }
 
-// TestBuilderEqualsModel: the records of a valid zone, in any order and some of
-// them twice, compile to what the model says.
+// A valid zone compiles to match the model, regardless of record order and duplicates.
 func TestBuilderEqualsModel(t *testing.T) {
 	b := NewBuilder()
 	rapid.Check(t, func(t *rapid.T) {
@@ -159,8 +158,8 @@ func TestBuilderEqualsModel(t *testing.T) {
 	})
 }
 
-// TestBuilderRefuses: whatever comes, the Builder either says what is wrong, or
-// makes the zone that the records that it took make.
+// For any input, the Builder either reports an error or builds a zone from exactly the records that
+// it accepted.
 func TestBuilderRefuses(t *testing.T) {
 	b := NewBuilder()
 	rapid.Check(t, func(t *rapid.T) {
@@ -172,7 +171,7 @@ func TestBuilderRefuses(t *testing.T) {
 		for range rapid.IntRange(0, 25).Draw(t, "records") {
 			records = append(records, drawOddRR(t, apex))
 		}
-		// The first SOA says what the apex is: it stays in front of others.
+		// Keep the first SOA in front, because it determines the apex.
 		tail := rapid.Permutation(records[1:]).Draw(t, "order")
 		records = append(records[:1:1], tail...)
 
@@ -206,7 +205,7 @@ func TestBuilderRefuses(t *testing.T) {
 	})
 }
 
-// drawChange draws a changeset, mostly one that m takes.
+// drawChange draws a changeset that is usually valid for m.
 func drawChange(t *rapid.T, m *model) *Changeset {
 	c := &Changeset{}
 	have := m.records()
@@ -219,7 +218,7 @@ func drawChange(t *rapid.T, m *model) *Changeset {
 		} else if now.del(&r) != nil {
 			continue
 		}
-		r.TTL++ // of no importance
+		r.TTL++ // deletion ignores the TTL
 		r.Data = swapCase(r)
 		c.Del = append(c.Del, r)
 	}
@@ -239,8 +238,7 @@ func drawChange(t *rapid.T, m *model) *Changeset {
 	return c
 }
 
-// conflicts reports whether a record that was just added breaks a rule, and
-// then takes it out again.
+// conflicts reports whether the record just added breaks a rule, and removes it if so.
 func conflicts(m *model, r *wire.RR) bool {
 	one := newModel(m.apex)
 	for _, b := range basics(m.apex) {
@@ -264,7 +262,7 @@ func conflicts(m *model, r *wire.RR) bool {
 
 func sortRecords(list []wire.RR) { copy(list, sorted(list)) }
 
-// swapCase writes names in RDATA in the other case: they stay the same.
+// swapCase inverts the case of the names in RDATA, giving an equivalent record.
 func swapCase(r wire.RR) []byte {
 	if r.Type != wire.TypeNS && r.Type != wire.TypePTR && r.Type != wire.TypeDNAME {
 		return r.Data
@@ -272,8 +270,8 @@ func swapCase(r wire.RR) []byte {
 	return []byte(strings.ToUpper(string(r.Data)))
 }
 
-// TestApplyEqualsCompile: a tree of versions, any of them changed again; each
-// equals a fresh compile of its model, and stays what it was.
+// TestApplyEqualsCompile derives versions from random earlier ones. Each must match a fresh build
+// of its model, and earlier versions must not change.
 func TestApplyEqualsCompile(t *testing.T) {
 	type version struct {
 		z     *Zone
@@ -310,8 +308,7 @@ func TestApplyEqualsCompile(t *testing.T) {
 	})
 }
 
-// TestDiff: what Diff says, applied to the old version, makes the new one, and
-// is no longer than needed.
+// Diff returns a minimal changeset that turns the old version into the new one.
 func TestDiff(t *testing.T) {
 	b, b2 := NewBuilder(), NewBuilder()
 	rapid.Check(t, func(t *rapid.T) {
@@ -338,7 +335,7 @@ func TestDiff(t *testing.T) {
 	})
 }
 
-// differing counts the records of m that n doesn't hold with the same TTL.
+// differing counts the records in m that are missing from n or have a different TTL there.
 func differing(m, n *model) int {
 	count := 0
 	for _, r := range m.records() {
@@ -353,8 +350,7 @@ func differing(m, n *model) int {
 	return count
 }
 
-// FuzzApply reads a run of changesets out of octets, and holds Apply against
-// the model.
+// FuzzApply decodes its input as a sequence of changesets and checks Apply against the model.
 func FuzzApply(f *testing.F) {
 	f.Add([]byte{})
 	f.Add([]byte("\x80\x11\x01\x02\x80\x21\x03\x00\xff\x11\x01\x02"))
@@ -372,7 +368,7 @@ func FuzzApply(f *testing.F) {
 		z := compile(t, b, basics(apex))
 		for len(in) > 0 {
 			c := &Changeset{}
-			// Four octets a record: what to do and how deep, two labels, type, data.
+			// Each record uses four octets: operation and depth, two labels, type, and data.
 			for len(in) >= 4 && in[0] != 0xff {
 				owner := apex
 				for i := range int(in[0] & 3) {

@@ -7,8 +7,8 @@ import (
 	"geodns/internal/wire"
 )
 
-// TestRules: one zone for each rule that zones are held to, by the Builder, in
-// a row and with other names in between, and by Apply.
+// TestRules checks each validation rule through Apply and through the Builder, with a name's
+// records both adjacent and interleaved with others.
 func TestRules(t *testing.T) {
 	apex, a := name("example"), name("a", "example")
 	tests := []struct {
@@ -62,7 +62,7 @@ func TestRules(t *testing.T) {
 	}
 }
 
-// rulesOf lists what rules records break: what is refused, at Add or at Finish.
+// rulesOf returns the rules that Add or Finish reports as violated.
 func rulesOf(b *Builder, records []wire.RR) (rules []string) {
 	note := func(p *Problem) {
 		if p != nil && !p.Warning {
@@ -82,8 +82,7 @@ func rulesOf(b *Builder, records []wire.RR) (rules []string) {
 	return rules
 }
 
-// TestLongSetForgets: a record that went out of a long set, whose keys are
-// kept, can come again.
+// A record that was removed from a large, indexed RRset can be added again.
 func TestLongSetForgets(t *testing.T) {
 	var d draft
 	record := func(i int) *wire.RR {
@@ -116,8 +115,7 @@ func TestLongSetForgets(t *testing.T) {
 	}
 }
 
-// TestEarlyRecords: those before the SOA are kept until it comes, but not
-// without end, and what is wrong with them is told with their owner.
+// Records before the SOA are buffered, up to a limit. Their errors include the owner name.
 func TestEarlyRecords(t *testing.T) {
 	apex := name("example")
 	b := NewBuilder()
@@ -149,8 +147,7 @@ func TestEarlyRecords(t *testing.T) {
 	}
 }
 
-// TestRefusedAside: what comes of a name that was left, and is refused, is told
-// at once, and leaves no trace.
+// An invalid record for a name that already has a node is rejected immediately and has no effect.
 func TestRefusedAside(t *testing.T) {
 	apex, a := name("example"), name("a", "example")
 	b := NewBuilder()

@@ -13,8 +13,8 @@ import (
 
 const manyZones = 100_000
 
-// manyFiles makes a directory of zone files that nobody wrote just now, and
-// reads it. The zones are kept, as a server does.
+// manyFiles creates and scans a directory of zone files that don't count as recently written. It
+// retains the zones, as a server would.
 func manyFiles(b *testing.B) (*Dir, string, []*zone.Zone) {
 	b.Helper()
 	at := b.TempDir()
@@ -36,7 +36,7 @@ func manyFiles(b *testing.B) (*Dir, string, []*zone.Zone) {
 	return d, at, kept
 }
 
-// BenchmarkScanUnchanged is what polling 100,000 zone files costs.
+// BenchmarkScanUnchanged measures the cost of polling 100,000 zone files.
 func BenchmarkScanUnchanged(b *testing.B) {
 	d, _, kept := manyFiles(b)
 	for b.Loop() {
@@ -47,7 +47,7 @@ func BenchmarkScanUnchanged(b *testing.B) {
 	runtime.KeepAlive(kept)
 }
 
-// BenchmarkScanOne is one changed file among 100,000, by its name.
+// BenchmarkScanOne measures a scan of one named, changed file among 100,000.
 func BenchmarkScanOne(b *testing.B) {
 	d, at, kept := manyFiles(b)
 	for i := 2; b.Loop(); i++ {
@@ -61,8 +61,8 @@ func BenchmarkScanOne(b *testing.B) {
 	runtime.KeepAlive(kept)
 }
 
-// BenchmarkScanAll is the first scan of 100,000 zone files, and the memory that
-// is kept of them beside the zones.
+// BenchmarkScanAll measures the first scan of 100,000 zone files and the memory retained, excluding
+// the zones.
 func BenchmarkScanAll(b *testing.B) {
 	d, at, kept := manyFiles(b)
 	var with, without runtime.MemStats

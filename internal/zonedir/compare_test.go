@@ -9,11 +9,11 @@ import (
 
 func TestShrinkLimit(t *testing.T) {
 	f := newFolder(t)
-	const more = 3 // records of text beside the addresses
+	const more = 3 // records that text adds besides the addresses
 	f.write("a.test.zone", text(1, 20-more))
 	f.write("small.test.zone", text(1, ShrinkFrom-1-more))
 	f.changed("a.test.zone a.test. 1", "small.test.zone small.test. 1")
-	f.write("a.test.zone", text(2, 10-more)) // half
+	f.write("a.test.zone", text(2, 10-more)) // half of the records
 	f.write("small.test.zone", text(2, 0))
 	f.changed("a.test.zone a.test. 2", "small.test.zone small.test. 2")
 	f.write("a.test.zone", text(3, 4-more))
@@ -27,7 +27,7 @@ func TestShrinkLimit(t *testing.T) {
 		st.First.Message != "the new version would remove 6 of 10 records (more than 50 percent)" || !strings.Contains(st.First.Remedy, "geodns reload --force") {
 		t.Errorf("state is %+v", st)
 	}
-	// It is still compared with what is served.
+	// The file is still compared with the served version.
 	f.write("a.test.zone", text(4, 4-more))
 	f.changed("a.test.zone a.test. kept shrink-limit")
 	f.expect(ScanOptions{Names: []string{"small.test.zone"}, Force: true})
@@ -49,7 +49,7 @@ func TestShrinkLimit(t *testing.T) {
 	f.changed("a.test.zone a.test. 8")
 }
 
-// A refused file that grows again is taken.
+// A refused file is accepted once it grows again.
 func TestShrinkMended(t *testing.T) {
 	f := newFolder(t)
 	f.write("a.test.zone", text(1, 20))
@@ -102,7 +102,7 @@ func TestStates(t *testing.T) {
 	}
 }
 
-// States are read while scans go on: for the race detector.
+// Read the states during scans, so that the race detector can check them.
 func TestStatesWhileScanning(t *testing.T) {
 	f := newFolder(t)
 	done := make(chan struct{})
@@ -129,8 +129,8 @@ func TestStatesWhileScanning(t *testing.T) {
 	wg.Wait()
 }
 
-// A directory that lost most of its zones at once is not mounted, or is being checked
-// out: they stay until they are back, or somebody insists.
+// If most files vanish at once, the directory is probably unmounted or in the middle of a checkout.
+// The zones are kept until the files return or removal is forced.
 func TestZonesMissing(t *testing.T) {
 	f := newFolder(t)
 	for _, name := range []string{"a", "b", "c"} {

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// A server that was reading a large file didn't end.
+// Regression: the server did not shut down while it was reading a large file.
 func TestEnd(t *testing.T) {
 	dir := t.TempDir()
 	text := "@ 60 SOA a b 1 1 1 1 1\n@ 60 NS a\n" + strings.Repeat("$GENERATE 0-1000000 a$ 60 A 192.0.2.1\n", 1000)

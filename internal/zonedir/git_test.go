@@ -31,8 +31,8 @@ func (f *folder) checkout() {
 	})
 }
 
-// The second look for a deleted file ignored git's lock, and removed the zone whose file the
-// next checkout was replacing at that moment.
+// Regression: the second check for a deleted file ignored git's lock, so a zone was removed while
+// the next checkout was replacing its file.
 func TestCheckoutDuringSecondLook(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := inGit(t)
@@ -43,8 +43,8 @@ func TestCheckoutDuringSecondLook(t *testing.T) {
 	})
 }
 
-// On a busy machine, reading alone can use up a scan's patience. The lock of a running git then
-// counted as stale at once, and a file that was deleted meanwhile as still being written.
+// Regression: on a busy machine, reading alone used up the scan's timeout. An active git lock was
+// then treated as stale, and a deleted file was reported as still being written.
 func TestCheckoutDuringSlowScan(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := inGit(t)

@@ -15,16 +15,16 @@ func TestIncludes(t *testing.T) {
 	f.write("b.test.zone", text(1, 1, "$INCLUDE inc/common.txt", "$INCLUDE inc/later.txt"))
 	f.changed("a.test.zone a.test. 1", "b.test.zone b.test. broken include")
 	f.changed()
-	// What was missing comes.
+	// Create the missing include.
 	f.write("inc/later.txt", "later A 192.0.2.1\n")
 	f.changed("b.test.zone b.test. 1")
-	// What several include changes.
+	// Change a file that several zones include.
 	f.write("inc/common.txt", "www A 192.0.2.2\n")
 	f.changed("a.test.zone a.test. 1", "b.test.zone b.test. 1")
 	f.changed()
 	f.remove("inc/common.txt")
 	f.changed("a.test.zone a.test. kept include", "b.test.zone b.test. kept include")
-	// The whole directory goes, and comes as another one.
+	// Remove the whole directory, then replace it.
 	f.remove("inc")
 	f.changed("b.test.zone b.test. kept include include")
 	f.changed()
@@ -33,7 +33,7 @@ func TestIncludes(t *testing.T) {
 	f.write("v2/later.txt", "later A 192.0.2.1\n")
 	f.link("v2", "inc")
 	f.changed("a.test.zone a.test. 1", "b.test.zone b.test. 1")
-	// An include that cannot be read, but is there, is not read for ever.
+	// An include that exists but is unreadable is not retried on every scan.
 	f.remove("v2/later.txt")
 	f.mkdir("v2/later.txt")
 	f.changed("b.test.zone b.test. kept include")
@@ -60,7 +60,7 @@ func TestIncludesOutside(t *testing.T) {
 			t.Errorf("$INCLUDE %s: %s", include, got)
 		}
 	}
-	// What leads inside, by whatever way, is fine.
+	// Any path that resolves inside the directory is allowed.
 	for name, include := range map[string]string{
 		"plain": "inside/fine.txt", "dots2": "inside/../inside/fine.txt", "absolute2": f.path("inside/fine.txt"), "link2": "fine.txt",
 	} {
@@ -76,8 +76,8 @@ func TestIncludesOutside(t *testing.T) {
 	}
 }
 
-// A zone file may be a symbolic link, to anywhere: whoever may write into the
-// directory chose it.
+// A zone file may be a symbolic link to any path, because creating the link requires write access
+// to the directory.
 func TestLinkedZones(t *testing.T) {
 	f := newFolder(t)
 	f.dir.ShrinkLimit = 0
@@ -95,8 +95,7 @@ func TestLinkedZones(t *testing.T) {
 	f.changed("a.test.zone a.test. gone")
 }
 
-// As Kubernetes mounts a ConfigMap: all files are links through ..data, which
-// is exchanged.
+// In a Kubernetes ConfigMap, all files are links through ..data, which is swapped on each update.
 func TestConfigMap(t *testing.T) {
 	f := newFolder(t)
 	version := func(name string, serial int, zones ...string) {

@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// A directory without zone files says what it holds, and how to name that: it was
-// served in silence.
+// Regression: a directory without zone files produced no warning. The message must list the files
+// found and explain how to rename them.
 func TestUnnamed(t *testing.T) {
 	for _, tt := range []struct {
 		files string
@@ -34,7 +34,7 @@ func TestUnnamed(t *testing.T) {
 	}
 }
 
-// An absolute path into the directory is one within, also through a symbolic link.
+// An absolute path counts as inside the directory, even through a symbolic link.
 func TestWithin(t *testing.T) {
 	top := t.TempDir()
 	link := filepath.Join(top, "link")

@@ -9,13 +9,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// TestYield reads from the kernel what becomes of a reading thread: it gives
-// way, and where it may be brought back, raise does that; after raise, and for
-// threads that left, nothing is changed.
+// TestYield checks a reader's scheduling class in the kernel. yield lowers it and raise lifts it
+// again, if permitted. Threads that start after raise or have already left are unaffected.
 func TestYield(t *testing.T) {
 	var r readers
 	done := make(chan struct{})
-	go func() { // its thread ends with it
+	go func() { // the thread exits with the goroutine
 		defer close(done)
 		thread := r.yield()
 		low := schedBatch

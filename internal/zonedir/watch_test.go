@@ -17,18 +17,18 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// patience bounds how long a test waits for what has to come.
+// patience is the timeout for expected events.
 const patience = 20 * time.Second
 
 // watched is a folder that is being watched.
 type watched struct {
 	*folder
 	w *Watcher
-	// batches are those that were received.
+	// batches holds the batches received so far.
 	batches []Batch
 }
 
-// quick watches with short times, and never looks by itself.
+// quick returns options with short delays and effectively no polling.
 func quick() WatchOptions {
 	return WatchOptions{Settle: 20 * time.Millisecond, Sweep: time.Hour, Interval: time.Hour}
 }
@@ -50,7 +50,7 @@ func (f *watched) next() Batch {
 		f.batches = append(f.batches, b)
 		results, err := f.dir.Scan(ScanOptions{Names: b.Names})
 		if err != nil {
-			f.Log(err) // The directory may be away for a moment.
+			f.Log(err) // The directory may be missing briefly.
 		}
 		f.publish(results)
 		return b
@@ -60,7 +60,7 @@ func (f *watched) next() Batch {
 	return Batch{}
 }
 
-// serials are the zones that are served, with their serials.
+// serials lists the served zones and their serials.
 func (f *folder) serials() string {
 	var list []string
 	for name, z := range f.served {
@@ -82,7 +82,7 @@ func (f *watched) until(want ...string) {
 	}
 }
 
-// calm takes the batches that follow from what the watcher found to watch.
+// calm consumes the batches that are triggered by adding watches.
 func (f *watched) calm() {
 	f.Helper()
 	for {
@@ -128,7 +128,7 @@ func TestWatchFiles(t *testing.T) {
 	}
 }
 
-// Files that are no zones, and that none includes, are nobody's business.
+// Files that are neither zones nor included by a zone are ignored.
 func TestWatchIgnores(t *testing.T) {
 	f := newFolder(t)
 	f.write("a.test.zone", text(1, 1))
@@ -147,14 +147,14 @@ func TestWatchIgnores(t *testing.T) {
 	w.until("a.test. 2")
 }
 
-// A burst is one pass.
+// A burst of changes triggers a single scan.
 func TestWatchBurst(t *testing.T) {
 	const files = 10_000
 	f := newFolder(t)
 	o := quick()
 	o.Settle, o.Most = 2*time.Second, time.Minute
 	w := f.watch(o)
-	w.next() // of the start
+	w.next() // the initial batch
 	w.batches = nil
 	for i := range files {
 		f.write(fmt.Sprintf("z%d.test.zone", i), text(1, 0))
@@ -167,7 +167,7 @@ func TestWatchBurst(t *testing.T) {
 	}
 }
 
-// What keeps changing is looked at in between.
+// Continuous changes can't postpone a scan indefinitely.
 func TestWatchMost(t *testing.T) {
 	f := newFolder(t)
 	o := quick()
@@ -198,12 +198,12 @@ func TestWatchIncludes(t *testing.T) {
 			t.Errorf("batch is %+v", b)
 		}
 	}
-	// A directory that wasn't there comes with what it holds.
+	// A new directory appears, with files in it.
 	f.mkdir("new")
 	f.write("new/soa.txt", text(3, 1))
 	w.until("a.test. 2", "b.test. 3", "c.test. 1")
 	w.calm()
-	// One takes the place of another.
+	// One directory replaces another.
 	f.mkdir("inc.new/deep")
 	f.write("inc.new/deep/common.txt", "")
 	f.write("inc.new/deep/soa.txt", text(4, 1))
@@ -257,7 +257,7 @@ func TestWatchConfigMap(t *testing.T) {
 	}
 }
 
-// The directory itself is replaced: by renaming, and by turning a link.
+// The zones directory itself is replaced, by a rename and by retargeting a symbolic link.
 func TestWatchDirectoryReplaced(t *testing.T) {
 	f := newFolder(t)
 	f.write("a.test.zone", text(1, 1))
@@ -311,12 +311,12 @@ func TestWatchPolls(t *testing.T) {
 	w.until("b.test. 1")
 }
 
-// However well events work, it is looked at all now and then.
+// All files are scanned periodically, even when events are available.
 func TestWatchSweeps(t *testing.T) {
 	f := newFolder(t)
 	fake := &fakeNotifier{}
 	w := f.watch(WatchOptions{Sweep: 10 * time.Millisecond, open: fake.open})
-	f.write("a.test.zone", text(1, 1)) // of which the fake tells nothing
+	f.write("a.test.zone", text(1, 1)) // the fake notifier sends no event for this
 	w.until("a.test. 1")
 }
 
@@ -333,12 +333,12 @@ func TestWatchOff(t *testing.T) {
 	}
 }
 
-// fakeNotifier is a system that gives no events but those that a test makes.
+// fakeNotifier delivers only the events that a test injects.
 type fakeNotifier struct {
 	mu       sync.Mutex
 	list     []string
-	refuse   error // of Add
-	missing  error // of open
+	refuse   error // returned by Add
+	missing  error // returned by open
 	events   chan fsnotify.Event
 	failures chan error
 }
@@ -388,7 +388,7 @@ func TestWatchOverflow(t *testing.T) {
 	w.until("a.test. 1")
 }
 
-// Without inotify it polls, and says what can be done.
+// Without inotify, the Watcher polls and logs a remedy.
 func TestWatchLimits(t *testing.T) {
 	for _, tt := range []struct {
 		fake *fakeNotifier

@@ -26,7 +26,7 @@ func (f *folder) add(w *os.File, text string) {
 	f.must(err)
 }
 
-// soon does something while a scan waits, and waits for it.
+// soon runs do in the background while a scan waits. The returned function waits for it to finish.
 func (f *folder) soon(do func()) (wait func()) {
 	done := make(chan struct{})
 	go func() {
@@ -67,8 +67,8 @@ func TestWriting(t *testing.T) {
 	}
 }
 
-// Who opens the file for writing while the lease is held waits for it to be
-// given back, and the signal that comes of it (SIGIO) harms nobody.
+// A writer that opens the file during the lease just waits for its release. The resulting SIGIO is
+// harmless.
 func TestWritersAreNotHurt(t *testing.T) {
 	f := newFolder(t)
 	f.write("a.test.zone", text(1, 1))
@@ -92,8 +92,8 @@ func TestWritersAreNotHurt(t *testing.T) {
 	}
 }
 
-// A scan waits for who has a zone's file, or what it includes, open for
-// writing; what others have written is read all the same.
+// A scan waits while a zone file or one of its includes is open for writing. Other changed files
+// are still read.
 func TestWaitsForWriters(t *testing.T) {
 	for _, held := range []string{"a.test.zone", "inc.txt"} {
 		f := newFolder(t)
@@ -118,7 +118,7 @@ func TestWaitsForWriters(t *testing.T) {
 	}
 }
 
-// Patience ends: a file that somebody keeps open, but doesn't change, is read.
+// A file that stays open but does not change is read after the timeout.
 func TestPatienceWithWriters(t *testing.T) {
 	f := newFolder(t)
 	f.dir.Patience = 20 * time.Millisecond
@@ -127,8 +127,7 @@ func TestPatienceWithWriters(t *testing.T) {
 	f.changed("a.test.zone a.test. 1")
 }
 
-// A file that is being changed all the time is not read, and the last good
-// version stays.
+// A file that keeps changing is not read, and the last good version is kept.
 func TestNeverStill(t *testing.T) {
 	f := newFolder(t)
 	f.dir.Patience = 20 * time.Millisecond
@@ -148,7 +147,7 @@ func TestNeverStill(t *testing.T) {
 		}
 	}()
 	f.changed("a.test.zone a.test. kept being-written")
-	f.changed() // The same isn't told twice.
+	f.changed() // The same result is not reported twice.
 	close(stop)
 	<-done
 	f.must(w.Close())
@@ -156,8 +155,8 @@ func TestNeverStill(t *testing.T) {
 	f.changed("a.test.zone a.test. 2")
 }
 
-// A zone file that was copied slowly was served half: once patience had ended, or, where
-// each part is written by itself, at once.
+// Regression: a slowly copied zone file was served incomplete, either after the timeout or, if the
+// file was closed between writes, immediately.
 func TestCopiedSlowly(t *testing.T) {
 	f := newFolder(t)
 	f.write("a.test.zone", text(1, 30))
@@ -186,7 +185,7 @@ func TestCopiedSlowly(t *testing.T) {
 	}
 }
 
-// Where leases are not to be had, a file must have been left alone for a while.
+// Without leases, a file is read only after it has been unchanged for a while.
 func TestQuietWithoutLeases(t *testing.T) {
 	f := newFolder(t)
 	l := newLoader(&scan{Dir: New(f.at), quiet: time.Hour})
@@ -203,7 +202,7 @@ func TestQuietWithoutLeases(t *testing.T) {
 	}
 }
 
-// What git is doing, by hand: each step of a checkout, with a scan between.
+// Simulate a git checkout, scanning after each step.
 func TestGitLock(t *testing.T) {
 	for _, linked := range []bool{false, true} {
 		f := newFolder(t)
@@ -241,7 +240,7 @@ func TestGitLock(t *testing.T) {
 	}
 }
 
-// A lock that a dead git left behind costs patience once.
+// A lock left by a crashed git delays only one scan.
 func TestGitStaleLock(t *testing.T) {
 	f := newFolder(t)
 	f.dir.Patience = 20 * time.Millisecond
@@ -283,7 +282,7 @@ func TestGitFile(t *testing.T) {
 	}
 }
 
-// Neither a pipe nor a device is waited for, or read.
+// Pipes and devices are rejected without blocking.
 func TestNotRegular(t *testing.T) {
 	f := newFolder(t)
 	f.must(syscall.Mkfifo(f.path("pipe.zone"), 0o644))
@@ -293,7 +292,7 @@ func TestNotRegular(t *testing.T) {
 	f.changed("a.test.zone a.test. broken include", "pipe.zone pipe. broken unreadable", "zero.zone zero. broken unreadable")
 }
 
-// A file that goes and comes again was never gone.
+// A file that disappears briefly does not count as deleted.
 func TestGoneForAMoment(t *testing.T) {
 	f := newFolder(t)
 	f.dir.Quiet = 300 * time.Millisecond

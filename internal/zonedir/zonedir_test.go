@@ -23,7 +23,7 @@ type folder struct {
 	*testing.T
 	at  string
 	dir *Dir
-	// served is what a publisher would serve, by the zone's name; nil: SERVFAIL.
+	// served holds the zones that would be served, by name. A nil zone means SERVFAIL.
 	served map[string]*zone.Zone
 }
 
@@ -59,7 +59,7 @@ func (f *folder) rename(old, new string) {
 
 func (f *folder) remove(name string) { f.Helper(); f.must(os.RemoveAll(f.path(name))) }
 
-// link makes, or replaces as ConfigMaps do, a symbolic link.
+// link creates a symbolic link, or replaces it as a ConfigMap update does.
 func (f *folder) link(to, name string) {
 	f.Helper()
 	_ = os.Remove(f.path(name + ".new"))
@@ -67,7 +67,7 @@ func (f *folder) link(to, name string) {
 	f.rename(name+".new", name)
 }
 
-// text is a zone with a serial and some addresses.
+// text returns a zone file with the given serial and number of addresses.
 func text(serial, addresses int, lines ...string) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "$TTL 300\n@ SOA ns1 hostmaster %d 3600 600 604800 60\n@ NS ns1\nns1 A 192.0.2.53\n", serial)
@@ -77,8 +77,8 @@ func text(serial, addresses int, lines ...string) string {
 	return b.String() + strings.Join(lines, "\n") + "\n"
 }
 
-// scan scans, does what a publisher does, and returns one line a result: the
-// file, the zone, what became of it, and the rules of the findings.
+// scan runs a scan and updates served. It returns one line per result, with the file, zone, outcome
+// and violated rules.
 func (f *folder) scan(o ScanOptions) string {
 	f.Helper()
 	results, err := f.dir.Scan(o)
@@ -127,7 +127,7 @@ func (f *folder) expect(o ScanOptions, want ...string) {
 	}
 }
 
-// changed expects of a scan of all files.
+// changed scans all files and checks the results.
 func (f *folder) changed(want ...string) {
 	f.Helper()
 	f.expect(ScanOptions{}, want...)
@@ -152,7 +152,7 @@ func TestNewChangedGone(t *testing.T) {
 	f.changed()
 }
 
-// Named files are looked at, others are not.
+// Only the named files are scanned.
 func TestSome(t *testing.T) {
 	f := newFolder(t)
 	for _, name := range []string{"a.test.zone", "b.test.zone", "c.test.zone"} {
@@ -178,7 +178,7 @@ func TestBrokenKeepsTheLast(t *testing.T) {
 	f.changed("a.test.zone a.test. 1", "b.test.zone b.test. broken address")
 	f.write("a.test.zone", text(2, 1, "www A nonsense"))
 	f.changed("a.test.zone a.test. kept address")
-	f.changed() // The same isn't told twice.
+	f.changed() // The same result is not reported twice.
 	f.write("a.test.zone", "")
 	f.changed("a.test.zone a.test. kept no-soa")
 	f.write("a.test.zone", text(3, 1))
@@ -200,7 +200,7 @@ func TestAnotherApex(t *testing.T) {
 	f.write("a.test.zone", text(2, 1))
 	f.changed("a.test.zone a.test. 2")
 
-	// Files that are not named after their zones exchange them.
+	// Files that are not named after their zones can swap zones.
 	f.write("b.zone", moved("b.test.", 7))
 	f.write("c.zone", moved("c.test.", 1))
 	f.changed("b.zone b.test. 7", "c.zone c.test. 1")
@@ -209,10 +209,10 @@ func TestAnotherApex(t *testing.T) {
 	f.changed("b.zone c.test. 2", "c.zone b.test. 8")
 	f.write("b.zone", moved("c.tset.", 3))
 	f.changed("b.zone c.test. kept other-zone")
-	// A file of another name takes over.
+	// A file with a different name takes over the zone.
 	f.rename("c.zone", "z.test.zone")
 	f.changed("z.test.zone b.test. 8")
-	// A file may always make the zone that it is named after.
+	// A file may always define the zone that it is named after.
 	f.write("z.test.zone", text(9, 1))
 	f.changed("z.test.zone b.test. gone", "z.test.zone z.test. 9")
 }
@@ -224,14 +224,14 @@ func TestTwoFilesOneZone(t *testing.T) {
 	f.write("c.zone", same+text(2, 1))
 	f.changed("b.zone same.test. 1", "c.zone - broken zone-twice")
 	f.changed()
-	// Who has it keeps it, though the other comes first by name.
+	// The current file keeps the zone, even though the other file sorts first.
 	f.write("a.zone", same+text(3, 1))
 	f.expect(ScanOptions{All: true}, "a.zone - broken zone-twice", "b.zone same.test. 1", "c.zone - broken zone-twice")
 	f.changed()
-	// Looked at alone, its end makes the next one's turn.
+	// Removing the file passes the zone to the next one, even if only the removed file is scanned.
 	f.remove("b.zone")
 	f.expect(ScanOptions{Names: []string{"b.zone"}}, "a.zone same.test. 3", "c.zone - broken zone-twice")
-	// A file that wants what is taken keeps what it had.
+	// A file that tries to define another file's zone keeps its previous zone.
 	f.write("d.zone", "$ORIGIN d.test.\n"+text(5, 1))
 	f.changed("d.zone d.test. 5")
 	f.write("d.zone", same+text(6, 1))
@@ -244,7 +244,7 @@ func TestTwoFilesOneZone(t *testing.T) {
 	f.changed("d.zone d.test. gone", "d.zone same.test. 6")
 }
 
-// A file that makes nothing of a zone gives way to one that does.
+// A broken file loses its zone to a valid file.
 func TestBrokenYields(t *testing.T) {
 	f := newFolder(t)
 	f.write("a.test.zone", "nonsense")
@@ -276,7 +276,7 @@ func TestUnreadable(t *testing.T) {
 	if _, err := New(f.path("missing")).Scan(ScanOptions{All: true}); err == nil || !strings.Contains(err.Error(), "zones directory") {
 		t.Errorf("no error for a directory that isn't there: %v", err)
 	}
-	// The directory goes for a moment: nothing changes.
+	// Nothing changes if the directory disappears briefly.
 	f.must(os.Rename(f.at, f.at+".away"))
 	if _, err := f.dir.Scan(ScanOptions{}); err == nil {
 		t.Error("no error for a directory that went")
@@ -285,7 +285,7 @@ func TestUnreadable(t *testing.T) {
 	f.changed()
 }
 
-// The ctime, the size and the inode tell what the mtime doesn't.
+// The ctime, size and inode reveal changes that the mtime misses.
 func TestRacyTimes(t *testing.T) {
 	f := newFolder(t)
 	at := time.Now().Add(-time.Hour)
@@ -293,7 +293,7 @@ func TestRacyTimes(t *testing.T) {
 	f.write("a.test.zone", text(1, 1))
 	same("a.test.zone")
 	f.changed("a.test.zone a.test. 1")
-	f.write("a.test.zone", text(2, 1)) // as long as before
+	f.write("a.test.zone", text(2, 1)) // same size as before
 	same("a.test.zone")
 	f.changed("a.test.zone a.test. 2")
 	f.write("next", text(3, 1))
@@ -301,8 +301,8 @@ func TestRacyTimes(t *testing.T) {
 	f.rename("next", "a.test.zone")
 	f.changed("a.test.zone a.test. 3")
 
-	// A file that was written just before it was read is read again, even if
-	// its stamp says that nothing changed.
+	// A file that was written just before it was read is read again, even if its stamp is
+	// unchanged.
 	st := f.dir.files["a.test.zone"].stamps
 	if len(st) != 1 || !st[0].young {
 		t.Fatalf("stamps are %+v, want a young one", st)

@@ -14,7 +14,7 @@ import (
 
 const many = 1_000_000
 
-// largeZone are n A records below an apex, its SOA first.
+// largeZone returns an SOA followed by n A records.
 func largeZone(apex []byte, serial uint32, n int) Records {
 	return func(yield func(*wire.RR) error) error {
 		soa := soaOf(apex, serial)
@@ -62,7 +62,7 @@ func BenchmarkContent(b *testing.B) {
 	})
 }
 
-// residentFile is how much of mapped files is in the memory of this process.
+// residentFile returns the resident size of this process's file mappings.
 func residentFile(b *testing.B) float64 {
 	status, err := os.ReadFile("/proc/self/smaps_rollup")
 	must(b, err)
@@ -114,7 +114,7 @@ func BenchmarkAppend(b *testing.B) {
 	}
 }
 
-// BenchmarkZones keeps many small zones, and opens a store that has them.
+// BenchmarkZones stores many small zones, then reopens the store.
 func BenchmarkZones(b *testing.B) {
 	const zones = 10_000
 	var log logged

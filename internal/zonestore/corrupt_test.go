@@ -17,17 +17,17 @@ import (
 	"geodns/internal/wire"
 )
 
-// sample is a store with what it held.
+// sample is a store file and its expected contents.
 type sample struct {
 	file, serials []byte
-	zones         map[string][]wire.RR // of those that have contents: their newest version
+	zones         map[string][]wire.RR // the newest version of each zone that has a snapshot
 	newest        map[string]uint32
 }
 
 const samplePage = 4096
 
-// sampleStore has zones that only the store has, some with many changes and one that
-// takes several blobs, and others of which it has but the serials and changes.
+// sampleStore builds a store in which some zones have snapshots and others have only serials and
+// changes. Some have many changes, and one spans several blobs.
 func sampleStore(t testing.TB) *sample {
 	t.Helper()
 	var log logged
@@ -75,7 +75,7 @@ func recordText(rr *wire.RR) string {
 	return string(rr.Owner) + string([]byte{byte(rr.Type >> 8), byte(rr.Type), byte(rr.TTL)}) + string(rr.Data)
 }
 
-// fastDir is a directory in memory, where there is one: hundreds of stores are written.
+// fastDir returns an in-memory directory if possible, because the tests write hundreds of stores.
 func fastDir(t testing.TB) string {
 	t.Helper()
 	dir, err := os.MkdirTemp("/dev/shm", "geodns")
@@ -86,9 +86,8 @@ func fastDir(t testing.TB) string {
 	return dir
 }
 
-// open opens a store with a file that has been corrupt: no serial may be lower than it
-// was, and what a zone had must be there, unless the store says that it is lost. It
-// returns how many zones are.
+// open opens a corrupt store file and returns the number of lost zones. No serial may decrease, and
+// each zone must be either intact or reported as lost.
 func (in *sample) open(t *testing.T, file []byte, what string) (lost int) {
 	t.Helper()
 	var log logged
@@ -146,8 +145,8 @@ func (in *sample) open(t *testing.T, file []byte, what string) (lost int) {
 	return lost
 }
 
-// One corrupt octet rolled all zones back to their files, with lower serials and a
-// readiness that said ok; 85 of 100 random corruptions ended so.
+// Regression: one corrupt octet rolled all zones back to their files, lowering their serials, while
+// the server reported ready. This happened in 85 of 100 random corruptions.
 func TestDamaged(t *testing.T) {
 	in := sampleStore(t)
 	if lost := in.open(t, in.file, "nothing"); lost != 0 {
@@ -181,7 +180,7 @@ func TestDamaged(t *testing.T) {
 			}
 		})
 	}
-	// Each page that bbolt follows, in its header, its elements and its end.
+	// Corrupt the header, elements and end of each reachable page.
 	t.Run("structure", func(t *testing.T) {
 		done := map[uint16]int{}
 		for p := range pages {
@@ -207,7 +206,7 @@ func TestDamaged(t *testing.T) {
 
 var sampleApex = name("a.example.")
 
-// fillZones keeps two zones, one of them with a seed and two changes, and timers.
+// fillZones stores timers and two zones, one of which has a seed and two changes.
 func fillZones(t testing.TB, s *Store) {
 	t.Helper()
 	must(t, s.PutContent(sampleApex, Seed, Version{Serial: 4}, Hash{1}, small(sampleApex, 4)))
@@ -218,8 +217,8 @@ func fillZones(t testing.TB, s *Store) {
 	must(t, s.FlushTimers())
 }
 
-// holdsZones returns an error if what fillZones kept can't be read, and fails if
-// something else is there.
+// holdsZones returns an error if the data from fillZones is unreadable, and fails the test if it
+// differs.
 func holdsZones(t testing.TB, s *Store, what string) error {
 	t.Helper()
 	var got []wire.RR
@@ -249,8 +248,7 @@ func holdsZones(t testing.TB, s *Store, what string) error {
 	return err
 }
 
-// manyKeys are enough for trees of pages, with values that need several, and a
-// bucket in a bucket.
+// manyKeys writes enough data to create branch pages, overflow pages and a nested bucket.
 func manyKeys(tx *bolt.Tx) error {
 	b, err := tx.CreateBucket([]byte("of a newer release"))
 	if err != nil {
@@ -271,7 +269,7 @@ func manyKeys(tx *bolt.Tx) error {
 	return in.Put([]byte("key"), []byte("value"))
 }
 
-// An empty file is nothing to be afraid of.
+// An empty file is treated as a new store.
 func TestEmptyFile(t *testing.T) {
 	var log logged
 	path := filepath.Join(t.TempDir(), "geodns.db")
@@ -284,8 +282,8 @@ func TestEmptyFile(t *testing.T) {
 	}
 }
 
-// A file that is cut short while it is in use is an error, not the end of the
-// process; the next start begins anew.
+// Truncating the file while it is in use causes an error, not a crash. The next start rebuilds the
+// store.
 func TestCutShortInUse(t *testing.T) {
 	var log logged
 	path := filepath.Join(t.TempDir(), "geodns.db")
@@ -312,7 +310,7 @@ func TestCutShortInUse(t *testing.T) {
 	}
 }
 
-// A page that leads back to itself would end the process in bbolt.
+// A page that points to itself would crash bbolt.
 func TestEndlessTree(t *testing.T) {
 	in := sampleStore(t)
 	branches := 0
@@ -330,8 +328,7 @@ func TestEndlessTree(t *testing.T) {
 	}
 }
 
-// Whatever a file is, opening it ends, and what is taken for sound does not lead bbolt
-// astray.
+// Verification terminates for any input, and bbolt can safely read any file that passes.
 func FuzzVerify(f *testing.F) {
 	f.Add(make([]byte, 4*samplePage), uint16(0))
 	in := sampleStore(f)
@@ -342,8 +339,8 @@ func FuzzVerify(f *testing.F) {
 	})
 }
 
-// A list of free pages has its length elsewhere when it is long, and pages need
-// not be those of this machine.
+// A long freelist stores its length in a different field. The page size may also differ from this
+// machine's.
 func TestManyFreePages(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "geodns.db")
 	db, err := bolt.Open(path, fileMode, &bolt.Options{PageSize: minPageSize, NoSync: true, NoGrowSync: true})
@@ -386,7 +383,7 @@ func TestManyFreePages(t *testing.T) {
 	} {
 		_, err := f.WriteAt(tt.bad, tt.at)
 		must(t, err)
-		// That pages are missing from the list only wastes them.
+		// Pages missing from the freelist only waste space.
 		if err := verify(f, info.Size()); isDamage(err) != (tt.name != "fewer than were written") {
 			t.Errorf("%s: %v", tt.name, err)
 		}
@@ -396,7 +393,7 @@ func TestManyFreePages(t *testing.T) {
 	must(t, verify(f, info.Size()))
 }
 
-// A blob whose checksum is right may still be none of ours.
+// A blob with a valid checksum may still be malformed.
 func TestDecodeDamage(t *testing.T) {
 	verdict := func(entry ...byte) []byte {
 		return append([]byte{1, 1, 'c', 1, byte(len(entry))}, entry...)

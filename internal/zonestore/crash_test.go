@@ -18,7 +18,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// runChild is what a child process does: it is killed, or limited.
+// runChild is the entry point for child processes, which the tests kill or run with resource
+// limits.
 func runChild(role string, args []string) int {
 	var err error
 	switch log := slog.New(slog.NewTextHandler(os.Stderr, nil)); role {
@@ -42,7 +43,7 @@ func runChild(role string, args []string) int {
 	return 0
 }
 
-// numbered are the contents after that many changes.
+// numbered returns the expected contents after n changes.
 func numbered(n int) ([]Verdict, []State) {
 	verdicts := sampleVerdicts()
 	verdicts[0].Check = fmt.Sprint(n)
@@ -51,8 +52,7 @@ func numbered(n int) ([]Verdict, []State) {
 	return verdicts, states
 }
 
-// writeForEver changes the store again and again, and says after each change
-// that it is done.
+// writeForEver changes the store in a loop and prints a line after each change.
 func writeForEver(path string, log *slog.Logger) error {
 	s, err := Open(path, log)
 	if err != nil {
@@ -71,7 +71,7 @@ func writeForEver(path string, log *slog.Logger) error {
 	}
 }
 
-// number is the last change that a store has.
+// number returns the number of the last stored change.
 func number(s *Store) (int, error) {
 	states, err := s.States()
 	if err != nil || len(states) == 0 {
@@ -80,7 +80,7 @@ func number(s *Store) (int, error) {
 	return strconv.Atoi(strings.TrimRight(states[0].Reason, "."))
 }
 
-// createForEver makes stores, and removes them.
+// createForEver creates and removes stores in a loop.
 func createForEver(path string, log *slog.Logger) error {
 	for n := 0; ; n++ {
 		s, err := Open(path, log)
@@ -107,7 +107,7 @@ func startChild(t *testing.T, role, path string) (*exec.Cmd, io.Reader, *strings
 	return c, out, &errs
 }
 
-// killAfter reads so many lines of a child and kills it. It returns the last
+// killAfter kills a child after reading the given number of lines from it, and returns the last
 // line.
 func killAfter(t *testing.T, role, path string, lines int) string {
 	t.Helper()
@@ -130,8 +130,7 @@ func killAfter(t *testing.T, role, path string, lines int) string {
 	return last
 }
 
-// A process that dies while it writes loses nothing that it said was done, and
-// at most what it was just doing.
+// A crash may lose the write in flight, but never an acknowledged one.
 func TestKilledWhileWriting(t *testing.T) {
 	var log logged
 	path := filepath.Join(t.TempDir(), "geodns.db")
@@ -146,7 +145,7 @@ func TestKilledWhileWriting(t *testing.T) {
 		}
 		verdicts, err := s.Verdicts()
 		must(t, err)
-		// Two transactions a change.
+		// Each change takes two transactions.
 		if n := verdicts[0].Check; n != fmt.Sprint(got) && n != fmt.Sprint(got-1) || n != fmt.Sprint(last) && n != fmt.Sprint(last+1) {
 			t.Errorf("the verdicts are of change %s; the command of %d, and %d was done", n, got, last)
 		}
@@ -157,7 +156,7 @@ func TestKilledWhileWriting(t *testing.T) {
 	}
 }
 
-// A process that dies while it makes the file leaves nothing that looks corrupt.
+// A crash while the file is being created leaves nothing that looks corrupt.
 func TestKilledWhileCreating(t *testing.T) {
 	var log logged
 	path := filepath.Join(t.TempDir(), "geodns.db")
@@ -174,7 +173,7 @@ func TestKilledWhileCreating(t *testing.T) {
 	}
 }
 
-// fillUp writes until there is no room, and goes on when there is some again.
+// fillUp writes until it runs out of space, then checks that writes resume once space is available.
 func fillUp(path string, log *slog.Logger) error {
 	s, err := Open(path, log)
 	if err != nil {
@@ -188,8 +187,8 @@ func fillUp(path string, log *slog.Logger) error {
 	if err != nil {
 		return err
 	}
-	// Every write beyond the limit fails, as on a disk that is full. The signal
-	// that comes with it would end the process.
+	// Writes beyond the limit fail as if the disk were full. Ignore SIGXFSZ, which would kill the
+	// process.
 	signal.Ignore(unix.SIGXFSZ)
 	limit := unix.Rlimit{Cur: uint64(info.Size()), Max: unix.RLIM_INFINITY}
 	if err := unix.Setrlimit(unix.RLIMIT_FSIZE, &limit); err != nil {
@@ -218,8 +217,7 @@ func fillUp(path string, log *slog.Logger) error {
 	return s.Close()
 }
 
-// A disk that is full is an error; what was there stays, and can be changed as
-// soon as there is room.
+// A full disk causes an error but no data loss. Writes resume once space is available.
 func TestNoSpace(t *testing.T) {
 	var log logged
 	path := filepath.Join(t.TempDir(), "geodns.db")

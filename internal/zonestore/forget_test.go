@@ -12,8 +12,8 @@ import (
 	"geodns/internal/wire"
 )
 
-// A zone that was forgotten while something of it was being written (a compaction) was
-// noted beside the store, but was not in it: the next start took the store for corrupt.
+// Regression: a zone that was deleted during compaction remained in the serials file, so the next
+// start treated the store as corrupt.
 func TestForgetWhileWriting(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "geodns.db")
 	s := mustOpen(t, path, &logged{})
@@ -35,8 +35,8 @@ func TestForgetWhileWriting(t *testing.T) {
 	}
 }
 
-// On a full disk the note that a zone was forgotten got lost, and so did the store at the
-// next start.
+// Regression: on a full disk, a zone's deletion was not recorded in the serials file, so the next
+// start treated the store as corrupt.
 func TestForgetOnFullDisk(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "geodns.db")
 	s := mustOpen(t, path, &logged{})
@@ -45,10 +45,10 @@ func TestForgetOnFullDisk(t *testing.T) {
 	file := s.serials.file
 	full, err := os.OpenFile("/dev/full", os.O_WRONLY, 0)
 	must(t, err)
-	must(t, os.MkdirAll(path+serialsSuffix+".new", 0o755)) // so that it can't be written anew
+	must(t, os.MkdirAll(path+serialsSuffix+".new", 0o755)) // prevents the file from being rewritten
 	s.serials.file = full
 	must(t, s.Forget(apex))
-	s.serials.file = file // there is room again
+	s.serials.file = file // space is available again
 	must(t, os.Remove(path+serialsSuffix+".new"))
 	must(t, s.PutState(State{Key: Key{Subject: "site", Name: "lon", Kind: "drain"}}))
 	mustClose(t, s)
@@ -60,8 +60,8 @@ func TestForgetOnFullDisk(t *testing.T) {
 	}
 }
 
-// A compaction that took long brought back a content that had been replaced under the same
-// serial, as a forced transfer does.
+// Regression: a slow compaction restored old contents after they had been replaced under the same
+// serial, as by a forced transfer.
 func TestCompactionBringsOldBack(t *testing.T) {
 	s, _ := openTemp(t)
 	apex := name("a.example.")

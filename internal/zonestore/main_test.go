@@ -7,8 +7,8 @@ import (
 	"go.uber.org/goleak"
 )
 
-// child is the variable that makes the test binary one of the processes in
-// crash_test.go.
+// child is the environment variable that runs the test binary as a child process (see
+// crash_test.go).
 const child = "GEODNS_TEST_STORE_CHILD"
 
 func TestMain(m *testing.M) {

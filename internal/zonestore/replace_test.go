@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// Many commands are replaced at once, or none of them.
+// Replacing several commands is atomic.
 func TestReplaceStates(t *testing.T) {
 	s, err := Open(filepath.Join(t.TempDir(), "db"), slog.New(slog.DiscardHandler))
 	if err != nil {

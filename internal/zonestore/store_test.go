@@ -22,7 +22,7 @@ import (
 
 var compare = cmp.Options{cmpopts.EquateComparable(netip.Addr{}), cmpopts.IgnoreUnexported(State{}), cmpopts.EquateEmpty()}
 
-// logged is what a store logs, for a test to read.
+// logged captures a store's log output.
 type logged struct{ bytes.Buffer }
 
 func (l *logged) logger() *slog.Logger { return slog.New(slog.NewTextHandler(&l.Buffer, nil)) }
@@ -50,7 +50,7 @@ func must(t testing.TB, err error) {
 	}
 }
 
-// holds fails unless a store holds these.
+// holds fails the test unless the store contains the given verdicts and states.
 func holds(t *testing.T, s *Store, verdicts []Verdict, states []State) {
 	t.Helper()
 	gotVerdicts, err := s.Verdicts()
@@ -103,7 +103,7 @@ func TestRestart(t *testing.T) {
 
 	s = mustOpen(t, path, &log)
 	holds(t, s, sampleVerdicts(), sampleStates())
-	// Replaced and forgotten, but for what was never there.
+	// Replace and delete commands. Deleting an unknown command has no effect.
 	changed := sampleStates()
 	changed[1].Value = "lon"
 	must(t, s.PutState(changed[1]))
@@ -116,8 +116,8 @@ func TestRestart(t *testing.T) {
 	holds(t, s, sampleVerdicts()[:1], changed[:2])
 	mustClose(t, s)
 
-	// What answers remember counts with the verdicts that it was kept with only: an
-	// older release keeps others, and leaves it as it is.
+	// The steering memory is valid only with the verdicts it was stored with, because an older
+	// release rewrites the verdicts without updating it.
 	s = mustOpen(t, path, &log)
 	must(t, s.SetVerdicts(sampleVerdicts(), []byte("ramps")))
 	mustClose(t, s)
@@ -136,7 +136,7 @@ func TestRestart(t *testing.T) {
 		t.Errorf("logged: %s", log.String())
 	}
 	names, err := filepath.Glob(filepath.Join(filepath.Dir(path), "*"))
-	if err != nil || len(names) != 2 { // the other one has the serials
+	if err != nil || len(names) != 2 { // the second file is the serials file
 		t.Errorf("there are %v, %v", names, err)
 	}
 	if info, err := os.Stat(path); err != nil || info.Mode().Perm() != fileMode {
@@ -144,7 +144,7 @@ func TestRestart(t *testing.T) {
 	}
 }
 
-// A store equals a map and a list, whatever is done to it.
+// After any sequence of operations, the store matches an in-memory model.
 func TestModel(t *testing.T) {
 	dir := t.TempDir()
 	runs := 0
@@ -154,7 +154,7 @@ func TestModel(t *testing.T) {
 		path := filepath.Join(dir, fmt.Sprint(runs), "geodns.db")
 		reopen := func() *Store {
 			s := mustOpen(t, path, &log)
-			// Nothing here ends the process, so that nothing need be on the disk.
+			// This test does not simulate crashes, so skip fsync.
 			s.db.NoSync = true
 			return s
 		}
@@ -213,8 +213,7 @@ func TestModel(t *testing.T) {
 	})
 }
 
-// Nobody waits for another longer than a transaction takes, and no change is
-// lost.
+// Concurrent callers block for at most one transaction, and no change is lost.
 func TestConcurrent(t *testing.T) {
 	var log logged
 	s := mustOpen(t, filepath.Join(t.TempDir(), "geodns.db"), &log)
@@ -244,7 +243,7 @@ func TestConcurrent(t *testing.T) {
 	}
 }
 
-// What can't be kept is refused, and what was there stays.
+// Data that can't be stored is refused, and existing data is unaffected.
 func TestBounds(t *testing.T) {
 	var log logged
 	s := mustOpen(t, filepath.Join(t.TempDir(), "geodns.db"), &log)
@@ -295,7 +294,7 @@ func TestBounds(t *testing.T) {
 	}
 }
 
-// The size of the file is bounded: what would make it larger is refused.
+// Writes that would exceed the file size limit are refused.
 func TestFileIsBounded(t *testing.T) {
 	var log logged
 	s := mustOpen(t, filepath.Join(t.TempDir(), "geodns.db"), &log)
@@ -318,7 +317,7 @@ func TestFileIsBounded(t *testing.T) {
 	if states, err := s.States(); err != nil || len(states) != n-1+len(sampleStates()) {
 		t.Errorf("%d commands after %d were taken, %v", len(states), n-1, err)
 	}
-	// With room again, it goes on.
+	// Writes succeed again once the limit is raised.
 	s.db.MaxSize = maxFile
 	for i := range n {
 		large.Name = fmt.Sprintf("x%03d", i)
@@ -327,7 +326,7 @@ func TestFileIsBounded(t *testing.T) {
 	holds(t, s, sampleVerdicts(), sampleStates())
 }
 
-// writeRaw changes a closed store behind its back.
+// writeRaw modifies a closed store directly through bbolt.
 func writeRaw(t *testing.T, path string, f func(*bolt.Tx) error) {
 	t.Helper()
 	db, err := bolt.Open(path, fileMode, nil)
@@ -358,7 +357,7 @@ func TestLayouts(t *testing.T) {
 			t.Errorf("it was not left as it is: %v, %s", err, log.String())
 		}
 	})
-	// A file that the first release wrote is used as it is, and takes zones.
+	// A file written by the first release can be opened and can store zones.
 	t.Run("older minor", func(t *testing.T) {
 		var log logged
 		path := filepath.Join(t.TempDir(), "geodns.db")
@@ -384,7 +383,7 @@ func TestLayouts(t *testing.T) {
 			t.Errorf("logged: %s", log.String())
 		}
 	})
-	// What a newer release added is left there, by this one's changes too.
+	// Writes preserve data that a newer release added.
 	t.Run("newer minor", func(t *testing.T) {
 		var log logged
 		path := filepath.Join(t.TempDir(), "geodns.db")
@@ -442,9 +441,9 @@ func unpacked(t *testing.T, name string) []byte {
 	return file
 }
 
-// A file of before serials were noted beside it: a zone with two updates, and one that
-// its file makes. It is read as it is; when it is corrupt, no serial is lower than what
-// is left says, and a zone with updates is not taken for whole.
+// The fixture predates the serials file. It has one zone with two updates and one loaded from a
+// zone file, and must be readable as is. After corruption, no serial may be lower than the highest
+// surviving one, and the updated zone must not be reported as intact.
 func TestWithoutSerials(t *testing.T) {
 	file := unpacked(t, "layout-1.1.db.gz")
 	updated, made := name("farm.example."), name("file.example.")
@@ -453,7 +452,7 @@ func TestWithoutSerials(t *testing.T) {
 		var log logged
 		must(t, os.RemoveAll(path+serialsSuffix))
 		if damaged {
-			// Both pages of metadata: nothing leads to the rest.
+			// Erase both metadata pages, making all other pages unreachable.
 			clear(file[:2*samplePage])
 		}
 		must(t, os.WriteFile(path, file, fileMode))
@@ -476,7 +475,7 @@ func TestWithoutSerials(t *testing.T) {
 			t.Errorf("damaged %t: %s", damaged, log.String())
 		}
 		mustClose(t, s)
-		// What made it one of this layout left it whole.
+		// The layout upgrade left the file intact.
 		log.Reset()
 		mustClose(t, mustOpen(t, path, &log))
 		if log.Len() > 0 {
@@ -485,7 +484,7 @@ func TestWithoutSerials(t *testing.T) {
 	}
 }
 
-// What is no store is not taken for a corrupt one.
+// A file that is not a store is not treated as a corrupt one.
 func TestNotAStore(t *testing.T) {
 	dir := t.TempDir()
 	others := filepath.Join(dir, "others.db")
@@ -517,7 +516,8 @@ func TestLocked(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "geodns.db")
 	s := mustOpen(t, path, &log)
 	fill(t, s)
-	// Nobody waits for who goes on: a second server answered nothing for 5 s.
+	// Opening fails immediately if the owner is still running. Previously, a second server hung for
+	// 5 s.
 	_, err := open(path, log.logger(), time.Hour)
 	if err == nil || !strings.Contains(err.Error(), "it is in use by ") {
 		t.Errorf("opened twice: %v", err)
@@ -525,7 +525,7 @@ func TestLocked(t *testing.T) {
 	if who := holder(s.file); strings.Contains(who, "pid") && !strings.Contains(who, fmt.Sprintf("pid %d", os.Getpid())) {
 		t.Errorf("the holder is %s; this is %d", who, os.Getpid())
 	}
-	// Whoever waits for one that ends gets it as soon as it is free.
+	// If the owner is shutting down, opening waits until the file is released.
 	s.Ending()
 	opened := make(chan error)
 	var waiting *Store
@@ -555,8 +555,7 @@ func TestLockOwner(t *testing.T) {
 	}
 }
 
-// Whatever a blob holds, decoding ends, and what was decoded encodes to what
-// decodes to the same.
+// Decoding terminates for any input, and decoded values survive a round trip.
 func FuzzDecode(f *testing.F) {
 	verdicts, err := encodeVerdicts(sampleVerdicts())
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// What FitVerdicts lets through can be stored, and what it leaves out has the longest checks.
+// The verdicts that FitVerdicts keeps can be stored, and those it drops have the longest checks.
 func TestFitVerdicts(t *testing.T) {
 	s, err := Open(filepath.Join(t.TempDir(), "geodns.db"), slog.New(slog.DiscardHandler))
 	must(t, err)

@@ -26,16 +26,16 @@ import (
 
 const (
 	crashZones = 4
-	// crashWindow is how many hosts a zone has, as far as its serial goes.
+	// crashWindow is the number of hosts in a zone, once its serial is high enough.
 	crashWindow = 40
-	// crashFiller makes the first zone so large that it is staged: octets.
+	// crashFiller is the padding, in octets, that makes the first zone span several transactions.
 	crashFiller = 5 << 20
 )
 
 func crashZone(i int) []byte { return name(fmt.Sprintf("z%d.example.", i)) }
 
-// atSerial is what one of the zones consists of at a serial: each version has
-// another host, and has lost the oldest.
+// atSerial returns the records of zone i at a serial. Each version adds a host and removes the
+// oldest.
 func atSerial(i int, serial uint32) Records {
 	apex := crashZone(i)
 	return func(yield func(*wire.RR) error) error {
@@ -57,7 +57,7 @@ func atSerial(i int, serial uint32) Records {
 	}
 }
 
-// nextSerial leads from a serial to the next.
+// nextSerial returns the change from serial to the next version.
 func nextSerial(i int, serial uint32) *Change {
 	apex := crashZone(i)
 	c := step(apex, serial, 1)
@@ -67,8 +67,8 @@ func nextSerial(i int, serial uint32) *Change {
 	return c
 }
 
-// changeZones changes zones for ever, all of them at once, and says after each
-// change which zone has which serial.
+// changeZones changes all zones concurrently in a loop, printing the zone and serial after each
+// change.
 func changeZones(path string, log *slog.Logger) error {
 	s, err := Open(path, log)
 	if err != nil {
@@ -100,7 +100,7 @@ func changeZone(s *Store, i int) error {
 		case what < 4:
 			err = s.Compact(apex, atSerial(i, serial-min(serial-1, rand.Uint32N(3))))
 			if errors.Is(err, ErrNotThere) {
-				// It was not there at that serial.
+				// That serial is not in the journal.
 				err = nil
 			}
 		case what < 8:
@@ -119,8 +119,7 @@ func changeZone(s *Store, i int) error {
 	}
 }
 
-// killAtRandom kills a child at a random moment, and returns the last serial that
-// it said to be done of each zone.
+// killAtRandom kills a child at a random moment and returns each zone's last acknowledged serial.
 func killAtRandom(t *testing.T, path string) map[int]uint32 {
 	t.Helper()
 	c, out, errs := startChild(t, "zones", path)
@@ -133,7 +132,7 @@ func killAtRandom(t *testing.T, path string) map[int]uint32 {
 		t.Fatalf("the child ended by itself: %v, %s", err, errs)
 	}
 	done := map[int]uint32{}
-	// The last line may be half there.
+	// The last line may be incomplete.
 	for line := range strings.Lines(string(text)) {
 		var i int
 		var serial uint32
@@ -144,7 +143,7 @@ func killAtRandom(t *testing.T, path string) map[int]uint32 {
 	return done
 }
 
-// crashesVariable makes tests longer: how often a child is killed.
+// crashesVariable is the environment variable that sets how many times a child is killed.
 const crashesVariable = "GEODNS_TEST_CRASHES"
 
 func crashes(t *testing.T) int {
@@ -157,9 +156,8 @@ func crashes(t *testing.T) int {
 	return n
 }
 
-// A process that dies while it changes zones loses no change that it said was
-// done, and leaves none half there: what is loaded is the zone at that serial, or
-// that of the next change, and the journal leads to it.
+// A crash never loses an acknowledged change or leaves a partial one. Each zone loads at its last
+// acknowledged serial or the next one, with a consistent journal.
 func TestKilledWhileChangingZones(t *testing.T) {
 	var log logged
 	path := filepath.Join(t.TempDir(), "geodns.db")
@@ -178,7 +176,7 @@ func TestKilledWhileChangingZones(t *testing.T) {
 			}
 			must(t, err)
 			seen++
-			// The first contents, or a jump, may have been under way.
+			// The initial snapshot or a serial jump may have been in progress.
 			if got := z.Newest.Serial; got < kept[i] || got > kept[i]+10 {
 				t.Errorf("zone %d has serial %d; %d was done", i, got, kept[i])
 			}
@@ -194,7 +192,7 @@ func TestKilledWhileChangingZones(t *testing.T) {
 	}
 }
 
-// strandedIn counts the generations in a file to which nothing leads.
+// strandedIn counts the unreferenced generations in a file.
 func strandedIn(t *testing.T, path string) (n int) {
 	t.Helper()
 	s := newStore(path, (&logged{}).logger())
@@ -212,7 +210,7 @@ func strandedIn(t *testing.T, path string) (n int) {
 	return n
 }
 
-// checkZone compares what is kept of a zone with what it should be at its serial.
+// checkZone compares a stored zone with the expected records for its serial.
 func checkZone(t *testing.T, s *Store, i int, z *ZoneInfo) {
 	t.Helper()
 	have := map[string]bool{}
@@ -244,14 +242,13 @@ func checkZone(t *testing.T, s *Store, i int, z *ZoneInfo) {
 	}
 }
 
-// fillDisk fills a small disk, in a mount namespace of its own, and tells what
-// came of it.
+// fillDisk fills a small file system in a private mount namespace and prints the results.
 func fillDisk(dir string, log *slog.Logger) error {
 	if err := errors.Join(unix.Mount("none", "/", "", unix.MS_REC|unix.MS_PRIVATE, ""),
 		unix.Mount("tmpfs", dir, "tmpfs", 0, "size=24m")); err != nil {
 		return err
 	}
-	// Of other programs, to be removed later.
+	// Simulate another program's data, which is removed later to free space.
 	ballast := filepath.Join(dir, "ballast")
 	if err := os.WriteFile(ballast, make([]byte, 6<<20), 0o600); err != nil {
 		return err
@@ -266,7 +263,7 @@ func fillDisk(dir string, log *slog.Logger) error {
 		s.PutContent(other, Current, Version{Serial: 1}, Hash{}, small(other, 1))); err != nil {
 		return err
 	}
-	// Too much at once, in stages; then little by little, by many.
+	// First write an oversized zone, then fill the disk with small concurrent changes.
 	err = s.PutContent(apex, Current, Version{Serial: 9}, Hash{}, largeZone(apex, 9, 3_000_000))
 	fmt.Println("contents:", errors.Is(err, ErrFull), err)
 	if err := os.WriteFile(filepath.Join(dir, "rest"), make([]byte, 23<<20), 0o600); !errors.Is(err, unix.ENOSPC) {
@@ -282,8 +279,7 @@ func fillDisk(dir string, log *slog.Logger) error {
 	if err := holdsSerial(s, apex, serial); err != nil {
 		return err
 	}
-	// What was refused is not there after a restart either, which a full disk
-	// does not prevent.
+	// The store can be reopened on a full disk, and the refused changes are still absent.
 	if err := s.Close(); err != nil {
 		return err
 	}
@@ -301,8 +297,8 @@ func fillDisk(dir string, log *slog.Logger) error {
 	return err
 }
 
-// appendUntilFull appends changes from several sides until none is taken; it
-// returns the last serial that was.
+// appendUntilFull appends changes concurrently until they fail, and returns the last accepted
+// serial.
 func appendUntilFull(s *Store, apex []byte, serial uint32) (uint32, error) {
 	var group sync.WaitGroup
 	var mu sync.Mutex
@@ -333,7 +329,7 @@ func appendUntilFull(s *Store, apex []byte, serial uint32) (uint32, error) {
 	return serial, failed
 }
 
-// holdsSerial fails unless a zone can be read, and is at a serial.
+// holdsSerial returns an error unless the zone is readable and has the given serial.
 func holdsSerial(s *Store, apex []byte, serial uint32) error {
 	var soa []byte
 	keep := func(list []wire.RR) {
@@ -353,8 +349,7 @@ func holdsSerial(s *Store, apex []byte, serial uint32) error {
 	return nil
 }
 
-// A disk that is full is an error that says so; what was kept stays, and is
-// changed again as soon as there is room.
+// A full disk causes a clear error but no data loss. Writes resume once space is available.
 func TestFullDisk(t *testing.T) {
 	c := exec.Command(os.Args[0], t.TempDir())
 	c.Env = append(os.Environ(), child+"=disk")
@@ -365,14 +360,14 @@ func TestFullDisk(t *testing.T) {
 		c.SysProcAttr.GidMappings = []syscall.SysProcIDMap{{HostID: os.Getgid(), Size: 1}}
 	}
 	out, err := c.CombinedOutput()
-	// Neither where it is not allowed, nor below a root that is no mount point.
+	// Mounting fails without permission, or if the root directory is not a mount point.
 	if errors.Is(err, unix.EPERM) || bytes.Contains(out, []byte(unix.EPERM.Error())) || bytes.Equal(bytes.TrimSpace(out), []byte(unix.EINVAL.Error())) {
-		// TestNoSpace has the like, by a limit of the file's size.
+		// TestNoSpace covers similar cases with a file size limit.
 		t.Logf("NOT TESTED: no file system can be mounted here: %v, %s", err, out)
 		return
 	}
 	lines := slices.Collect(strings.Lines(string(out)))
-	// The store logs that serials can't be noted either.
+	// Ignore the log lines about failing to write the serials file.
 	lines = slices.DeleteFunc(lines, func(l string) bool { return strings.HasPrefix(l, "time=") })
 	if err != nil || len(lines) != 3 || lines[2] != "works again\n" {
 		t.Fatalf("%v: %s", err, out)

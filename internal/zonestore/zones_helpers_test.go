@@ -14,7 +14,7 @@ import (
 	"geodns/internal/wire"
 )
 
-// name is the wire form of a name without escapes.
+// name converts a name without escapes to wire form.
 func name(text string) []byte {
 	var out []byte
 	for _, label := range strings.Split(strings.TrimSuffix(text, "."), ".") {
@@ -30,14 +30,14 @@ func soaOf(apex []byte, serial uint32) wire.RR {
 	return wire.RR{Owner: apex, Type: wire.TypeSOA, TTL: 3600, Data: append(data, make([]byte, 16)...)}
 }
 
-// hostOf is an A record for each number.
+// hostOf returns the A record of host number n.
 func hostOf(apex []byte, n uint32) wire.RR {
 	label := fmt.Sprintf("h%d", n)
 	owner := append(append([]byte{byte(len(label))}, label...), apex...)
 	return wire.RR{Owner: owner, Type: wire.TypeA, TTL: 60, Data: binary.BigEndian.AppendUint32(nil, n)}
 }
 
-// step is a change from a serial to the n-th after it, that adds an A record.
+// step returns a change that adds an A record and increases the serial by n.
 func step(apex []byte, from, n uint32) *Change {
 	return &Change{
 		From: from, Version: Version{Serial: from + n, At: day, Origin: FromUpdate, By: "farm."},
@@ -46,13 +46,13 @@ func step(apex []byte, from, n uint32) *Change {
 	}
 }
 
-// small is a zone of a few records.
+// small returns a zone with a few records.
 func small(apex []byte, serial uint32) Records {
 	ns := wire.RR{Owner: apex, Type: wire.TypeNS, TTL: 300, Data: name("ns1.example.")}
 	return listed([]wire.RR{soaOf(apex, serial), ns})
 }
 
-// copied is a record that can be kept.
+// copied returns a deep copy of rr.
 func copied(rr *wire.RR) wire.RR {
 	return wire.RR{Owner: bytes.Clone(rr.Owner), Type: rr.Type, TTL: rr.TTL, Data: bytes.Clone(rr.Data)}
 }
@@ -81,7 +81,7 @@ func contentOf(t testing.TB, s *Store, apex []byte, kind Kind) (c Content, list 
 	return c, list
 }
 
-// serials are those that the journal leads through.
+// serials returns the sequence of serials in the journal.
 func serials(t testing.TB, s *Store, apex []byte, from uint32) []uint32 {
 	t.Helper()
 	list := []uint32{from}
@@ -89,7 +89,7 @@ func serials(t testing.TB, s *Store, apex []byte, from uint32) []uint32 {
 	return list
 }
 
-// ignore is for changes and records that don't matter.
+// These callbacks discard changes and records.
 func ignoreChange(*Change) error  { return nil }
 func ignoreRecord(*wire.RR) error { return nil }
 
@@ -115,7 +115,7 @@ func reopen(t testing.TB, s *Store, path string) *Store {
 	return next
 }
 
-// expect fails unless an error is of a kind and says something.
+// expect fails the test unless err matches kind and contains the given text.
 func expect(t testing.TB, what string, err, kind error, says string) {
 	t.Helper()
 	if err == nil || kind != nil && !errors.Is(err, kind) || !strings.Contains(err.Error(), says) {
@@ -123,8 +123,7 @@ func expect(t testing.TB, what string, err, kind error, says string) {
 	}
 }
 
-// generationsIn counts the generations of which there are blobs, and those that
-// something leads to.
+// generationsIn returns the generations that have blobs and those that are referenced.
 func generationsIn(t testing.TB, s *Store) (there, used map[uint64]bool) {
 	t.Helper()
 	there, used = map[uint64]bool{}, map[uint64]bool{}
@@ -145,7 +144,7 @@ func generationsIn(t testing.TB, s *Store) (there, used map[uint64]bool) {
 	return there, used
 }
 
-// tidy fails if there are blobs to which nothing leads.
+// tidy fails the test if any blobs are unreferenced.
 func tidy(t testing.TB, s *Store) {
 	t.Helper()
 	there, used := generationsIn(t, s)

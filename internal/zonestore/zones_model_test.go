@@ -11,10 +11,10 @@ import (
 	"geodns/internal/wire"
 )
 
-// modelZone is what a store should keep of a zone: all of it in plain lists.
+// modelZone is the in-memory reference model of a stored zone.
 type modelZone struct {
-	versions []modelVersion // the oldest first; the first is what history begins with
-	current  int            // which of them is kept as a whole; -1: none
+	versions []modelVersion // oldest first, from the start of history
+	current  int            // index of the version that has a snapshot, or -1
 	seed     []wire.RR
 }
 
@@ -50,7 +50,7 @@ func drawRecords(t *rapid.T, apex []byte, serial uint32) []wire.RR {
 	return list
 }
 
-// A store equals plain lists, whatever is done to it.
+// After any sequence of operations, the store matches the model.
 func TestZonesModel(t *testing.T) {
 	dir := t.TempDir()
 	runs := 0
@@ -85,7 +85,7 @@ type zonesModel struct {
 
 func (m *zonesModel) open() {
 	m.s = mustOpen(m.t, m.path, &m.log)
-	// Nothing here ends the process, so that nothing need be on the disk.
+	// This test does not simulate crashes, so skip fsync.
 	m.s.db.NoSync = true
 }
 
@@ -155,7 +155,7 @@ func (m *zonesModel) compact(rt *rapid.T) {
 	}
 	which := rapid.IntRange(0, len(z.versions)-1).Draw(rt, "which")
 	v := &z.versions[which]
-	// What is kept as a whole need not be what changes make of it, to a store.
+	// The store does not require a snapshot to match the result of the changes.
 	v.records = drawRecords(rt, apex, v.serial)
 	for i := which + 1; i < len(z.versions); i++ {
 		z.versions[i].records = append(slices.Clone(z.versions[i-1].records), z.versions[i].change.Add...)
@@ -222,8 +222,7 @@ func (m *zonesModel) compareZone(apex []byte, z *modelZone) {
 	}
 }
 
-// Whatever blobs hold, decoding ends, and what was decoded encodes to what
-// decodes to the same.
+// Decoding terminates for any input, and decoded values survive a round trip.
 func FuzzDecodeZones(f *testing.F) {
 	apex := name("example.org.")
 	p, err := pack(apex, step(apex, 1, 1))

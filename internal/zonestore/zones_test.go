@@ -51,7 +51,7 @@ func equalRR(a, b wire.RR) bool {
 	return a.Type == b.Type && a.TTL == b.TTL && bytes.Equal(a.Owner, b.Owner) && bytes.Equal(a.Data, b.Data)
 }
 
-// What can't be kept is refused, and what was kept stays.
+// Invalid contents are refused, and existing data is unaffected.
 func TestContentRefused(t *testing.T) {
 	s, _ := openTemp(t)
 	apex := name("example.org.")
@@ -87,7 +87,7 @@ func TestContentRefused(t *testing.T) {
 }
 
 func TestAppendRefused(t *testing.T) {
-	const half = 1 << 31 // of all serials
+	const half = 1 << 31 // half of the serial space
 	s, _ := openTemp(t)
 	apex := name("example.org.")
 	expect(t, "no zone", s.Append(apex, step(apex, 1, 1)), ErrNotThere, "example.org.")
@@ -131,7 +131,7 @@ func TestAppendRefused(t *testing.T) {
 	}
 }
 
-// A change of any size comes back as it was.
+// A change of any size survives a round trip.
 func TestLargeChange(t *testing.T) {
 	s, path := openTemp(t)
 	apex := name("example.org.")
@@ -152,8 +152,8 @@ func TestLargeChange(t *testing.T) {
 		!slices.EqualFunc(got[0].Del, large.Del, equalRR) || !slices.EqualFunc(got[0].Add, large.Add, equalRR) {
 		t.Errorf("the change is another")
 	}
-	// Of a zone of which only history is kept, a change larger than its journal may
-	// be is kept without its records.
+	// For a zone without a snapshot, a change that exceeds the journal limit is stored without its
+	// records.
 	s.SetLimits(Limits{ZoneJournal: 1 << 20})
 	only := name("example.com.")
 	must(t, s.Begin(only, Version{Serial: 1, At: day}, Hash{}))
@@ -175,8 +175,8 @@ func TestLargeChange(t *testing.T) {
 	tidy(t, s)
 }
 
-// Changes are cut off at the oldest end, and no further than loading allows; a
-// journal reaches back before what was compacted.
+// The oldest changes are trimmed first, except those needed to load the zone. The journal may keep
+// changes from before the last compaction.
 func TestLimits(t *testing.T) {
 	s, path := openTemp(t)
 	apex := name("example.org.")
@@ -192,7 +192,7 @@ func TestLimits(t *testing.T) {
 	if z, err := s.Zone(apex); err != nil || z.Changes != 101 || z.Oldest != 1 {
 		t.Errorf("cut off what loading needs: %+v, %v", z, err)
 	}
-	// As the zone was at serial 51.
+	// Store a snapshot at serial 51.
 	must(t, s.Compact(apex, small(apex, 51)))
 	if z, err := s.Zone(apex); err != nil || z.Changes != 60 || z.Oldest != 42 || z.Current.Serial != 51 || z.Current.By != "farm." {
 		t.Errorf("after compacting: %+v, %v", z, err)
@@ -213,7 +213,7 @@ func TestLimits(t *testing.T) {
 	if list, err := s.History(apex, 1000); err != nil || len(list) != 60 || list[59].Whole {
 		t.Errorf("history that was cut off ends with %+v, %v", list[len(list)-1], err)
 	}
-	// By octets.
+	// Now test the size limit.
 	must(t, s.Compact(apex, small(apex, 102)))
 	z, err := s.Zone(apex)
 	must(t, err)
@@ -229,7 +229,7 @@ func TestLimits(t *testing.T) {
 	expect(t, "no such serial", s.Compact(apex, small(apex, 7)), ErrNotThere, "example.org.")
 }
 
-// What is behind the contents is bounded, too.
+// The backlog of uncompacted changes is limited too.
 func TestMustCompact(t *testing.T) {
 	s, _ := openTemp(t)
 	s.SetLimits(Limits{ZoneJournal: 2000})
@@ -254,7 +254,7 @@ func TestMustCompact(t *testing.T) {
 	}
 }
 
-// Whoever reads, reads one version, whatever is written meanwhile.
+// A reader sees one consistent version despite concurrent writes.
 func TestReadWhileChanged(t *testing.T) {
 	s, _ := openTemp(t)
 	apex := name("example.org.")
@@ -288,7 +288,7 @@ func TestReadWhileChanged(t *testing.T) {
 	}
 }
 
-// What is acknowledged isn't dropped by who didn't know of it.
+// Storing a snapshot must not discard a change that was acknowledged in the meantime.
 func TestChangedWhileWritten(t *testing.T) {
 	s, _ := openTemp(t)
 	apex := name("example.org.")
@@ -316,14 +316,14 @@ func TestChangedWhileWritten(t *testing.T) {
 	tidy(t, s)
 }
 
-// Zones of which only history is kept.
+// TestBegin covers zones that have history but no snapshot.
 func TestBegin(t *testing.T) {
 	s, path := openTemp(t)
 	apex := name("example.org.")
 	v := Version{Serial: 5, At: day, Origin: FromFile, By: "example.org.zone"}
 	must(t, s.Begin(apex, v, Hash{1}))
 	must(t, s.Append(apex, step(apex, 5, 1)))
-	// The same version of another source: what led to it stays.
+	// The same serial with a different source keeps the history.
 	v.Serial = 6
 	must(t, s.Begin(apex, v, Hash{2}))
 	s = reopen(t, s, path)
@@ -337,14 +337,14 @@ func TestBegin(t *testing.T) {
 	if err != nil || len(list) != 2 || !list[1].Whole || list[1].By != "example.org.zone" || list[0].From != 5 {
 		t.Errorf("%+v, %v", list, err)
 	}
-	// Another version: history begins anew.
+	// A different serial restarts history.
 	v.Serial = 100
 	must(t, s.Begin(apex, v, Hash{3}))
 	if got := serials(t, s, apex, 100); len(got) != 1 {
 		t.Errorf("%v", got)
 	}
 	expect(t, "what led to another", s.Journal(apex, 5, ignoreChange), ErrNotThere, "")
-	// Contents begin it, and stay.
+	// Storing a snapshot restarts history, and Begin keeps that snapshot.
 	must(t, s.PutContent(apex, Current, Version{Serial: 100}, Hash{}, small(apex, 100)))
 	must(t, s.Append(apex, step(apex, 100, 1)))
 	v.Serial = 101
@@ -359,7 +359,7 @@ func TestBegin(t *testing.T) {
 	tidy(t, s)
 }
 
-// Zones of package zone come back.
+// A zone.Zone survives a round trip through the store.
 func TestLoadZone(t *testing.T) {
 	s, path := openTemp(t)
 	apex := name("example.org.")
@@ -393,7 +393,7 @@ func TestLoadZone(t *testing.T) {
 	expect(t, "a record that isn't there", err, nil, "is invalid")
 }
 
-// Those who wait share a transaction, and each gets its own answer.
+// Concurrent callers share a transaction, but each gets its own result.
 func TestAppendTogether(t *testing.T) {
 	s, path := openTemp(t)
 	const writers, each = 32, 20
@@ -417,7 +417,7 @@ func TestAppendTogether(t *testing.T) {
 				if err := s.Append(apex, step(apex, 1+n, 1)); err != nil {
 					t.Error(err)
 				}
-				// One of them all gets each serial of this zone.
+				// Exactly one caller succeeds for each serial of the shared zone.
 				switch err := s.Append(shared, step(shared, 1+n, 1)); {
 				case err == nil:
 					mu.Lock()
@@ -475,7 +475,7 @@ func TestTimers(t *testing.T) {
 	if _, ok, err := s.Timers(b); ok || err != nil {
 		t.Errorf("forgotten: %v, %v", ok, err)
 	}
-	old := encodeTimers(Timers{Serial: 7, Primary: "x"}) // before there were keys
+	old := encodeTimers(Timers{Serial: 7, Primary: "x"}) // the format before Key was added
 	if got, err := decodeTimers(old[sealSize : len(old)-2]); err != nil || got != (Timers{Serial: 7, Primary: "x"}) {
 		t.Errorf("%+v %v", got, err)
 	}
@@ -484,8 +484,8 @@ func TestTimers(t *testing.T) {
 	expect(t, "closed", s.PutTimers(a, first), nil, "closed")
 }
 
-// History makes room for what is current, and what finds none leaves all as it
-// was.
+// History is dropped to make room for current data. A write that still does not fit changes
+// nothing.
 func TestTotal(t *testing.T) {
 	s, _ := openTemp(t)
 	const total = 48 << 20
