@@ -9,8 +9,8 @@ import (
 	"geodns/tests/harness"
 )
 
-// The data centre with the primary and the active database is lost. On the surviving
-// secondary geodns failback said that it had moved the name, and nothing had changed.
+// Regression: after losing the site with the primary and the active database, geodns failback on
+// the surviving secondary reported success but changed nothing.
 func TestFailbackWhileCutOff(t *testing.T) {
 	const db = "$TTL 60\n@ SOA ns1.example.net. hostmaster 1 3600 600 604800 60\n@ NS ns1.example.net.\n" +
 		"db A 192.0.2.1\ndb A 198.51.100.1\ndb._steer TXT \"v=steer1; policy=failover; order=ams,fra; failback=manual\"\n" +
@@ -35,13 +35,13 @@ func TestFailbackWhileCutOff(t *testing.T) {
 	if err := primary.end(); err != nil {
 		t.Fatal(err)
 	}
-	if out := s.must("failback", "db.d.example", "--to", "fra"); !strings.Contains(out, "fra now serves on this server; the primary is lost") {
+	if out := s.must("failback", "db.d.example", "--to", "fra"); !strings.Contains(out, "fra is now active on this server; the primary is lost") {
 		t.Error(out)
 	}
 	if !answers(fra)() {
 		t.Error("the lost database is still answered")
 	}
-	s.has(".*fra serves .*by command on this server.*the primary is lost.*", "status")
+	s.has(".*fra serves .*by command on this server.*primary unreachable.*", "status")
 	s.restart()
 	await(t, "the command outlives a restart", answers(fra))
 
@@ -49,7 +49,7 @@ func TestFailbackWhileCutOff(t *testing.T) {
 	await(t, "without a key to report with, the primary is followed again", answers(ams))
 }
 
-// A drain moves a manual failover for good, and neither command said so.
+// Regression: neither drain nor undrain mentioned that a manual failover does not switch back.
 func TestDrainOfFailover(t *testing.T) {
 	s := startSiteWith(t, "control: run/control.sock\nhttp: \"\"\nstore: geodns.db\n"+unwatched, [2]string{"zones/d.example.zone", "$TTL 60\n" +
 		"@ SOA ns1.example.net. hostmaster 1 3600 600 604800 60\n@ NS ns1.example.net.\n" +
@@ -67,7 +67,7 @@ func TestDrainOfFailover(t *testing.T) {
 	}
 }
 
-// A zone file that vanishes and returns: its failover is where it was.
+// A failover keeps its active target when its zone file is removed and restored.
 func TestSideOfRemovedZone(t *testing.T) {
 	const head = "$TTL 60\n@ SOA ns1 hostmaster 10 3600 600 604800 60\n NS ns1\nns1 A 127.0.0.1\n"
 	const db = head + "db A 192.0.2.1\ndb A 198.51.100.1\ndb._steer TXT \"v=steer1; policy=failover; order=lon,nyc; failback=manual\"\n" +
@@ -76,7 +76,7 @@ func TestSideOfRemovedZone(t *testing.T) {
 	s := newSite(t)
 	s.write("geodns.yaml", fmt.Sprintf("listen: [%q]\nstore: geodns.db\ncontrol: run/control.sock\nhttp: \"\"\n", at))
 	s.write("zones/d.example.zone", db)
-	s.write("zones/x.example.zone", head) // or else half of all zones are gone
+	s.write("zones/x.example.zone", head) // otherwise half of the zones would disappear
 	s.write("zones/y.example.zone", head)
 	s.begin()
 	ask := func() string {

@@ -34,8 +34,8 @@ nyc._site TXT "v=site1; net=198.51.100.0/24"
 www._steer TXT "v=steer1; policy=failover; order=lon,nyc; failback=%s"
 `
 
-// A manual failover stays where it is until a command, across a restart too; and
-// what is refused says why.
+// A manual failover keeps its target until a failback command, even across a restart. Refusals
+// include a reason.
 func TestFailback(t *testing.T) {
 	s := startSiteWith(t, "control: run/control.sock\nstore: geodns.db\nhttp: \"\"\n"+unwatched, [2]string{"zones/s.example.zone", fmt.Sprintf(failbackZone, "manual")})
 	serves := func(step, by string) {
@@ -111,7 +111,7 @@ func TestFailback(t *testing.T) {
 	}
 }
 
-// Without a store a command is obeyed all the same, and says that it is lost.
+// Without a store, failback still works but warns that it will not survive a restart.
 func TestFailbackUnstored(t *testing.T) {
 	s := startSiteWith(t, "control: run/control.sock\nhttp: \"\"\n"+unwatched, [2]string{"zones/s.example.zone", fmt.Sprintf(failbackZone, "30m")})
 	code, out, errs := s.geodns("failback", "www.s.example", "--to", "nyc")
@@ -123,10 +123,10 @@ func TestFailbackUnstored(t *testing.T) {
 	}
 }
 
-// Where a writer is looked for and nobody was asked, or none says so, that is an
-// alarm: in the log, in status, in the metrics; and the answer is a failure.
+// If no node is known to be writable, an alarm appears in the log, status and metrics, and queries
+// fail.
 func TestWritersAlarm(t *testing.T) {
-	l, err := net.Listen("tcp", "127.0.0.1:0") // no database: it never says anything
+	l, err := net.Listen("tcp", "127.0.0.1:0") // a listener that never responds
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -150,7 +150,7 @@ db._steer TXT "v=steer1; policy=failover; order=127.0.0.1,127.0.0.99; failback=m
 			t.Fatalf("no alarm:\n%s", s.log)
 		}
 	}
-	time.Sleep(300 * time.Millisecond) // for a second one, which must not come
+	time.Sleep(300 * time.Millisecond) // allow time for an unwanted duplicate
 	if n := strings.Count(s.log.String(), told); n != 1 {
 		t.Errorf("the alarm was told %d times:\n%s", n, s.log)
 	}

@@ -14,7 +14,7 @@ func oldRules(p policy) rules {
 		return p != writable && (l == Heard || l == Connecting || l == Lost && p == manual)
 	}
 	return rules{
-		merge: func(d, _ Decision) Decision { return d }, // nothing was reported
+		merge: func(d, _ Decision) Decision { return d }, // secondaries did not report decisions
 		follow: func(d, published Decision, l Link) Decision {
 			if follows(l) {
 				return published
@@ -24,7 +24,7 @@ func oldRules(p policy) rules {
 		obeys: func(Link) bool { return true },
 		command: func(d Decision, step string, forced bool, l Link) Decision {
 			if follows(l) {
-				return d // the step in the copy replaced it at once
+				return d // the transferred step overrode the command immediately
 			}
 			return d.Command(step, forced)
 		},
@@ -37,7 +37,7 @@ func oldRules(p policy) rules {
 	}
 }
 
-// oldNext goes by verdicts alone, however old they are.
+// oldNext uses only verdicts, even stale ones.
 func oldNext(d Decision, o *Outlook) Decision {
 	var ups []string
 	for _, s := range o.Steps {
@@ -57,8 +57,8 @@ func oldNext(d Decision, o *Outlook) Decision {
 	return d
 }
 
-// The model finds what went wrong in drills with the old rules. The trace may use only the kinds
-// of events that the drill had.
+// The model reproduces the failures that drills found in the old rules, using only the kinds of
+// event that occurred in each drill.
 func TestOldRules(t *testing.T) {
 	var found [policies]symptoms
 	for p := range policies {

@@ -17,8 +17,9 @@ type Decision struct {
 	Forced bool
 }
 
-// Over reports whether d outranks o: by commands, then by turns. A tie means that two servers
-// decided during a partition; the step's name breaks it the same way everywhere.
+// Over reports whether d outranks o, comparing Commands and then Turns. A tie means that two
+// servers decided independently during a partition; it is broken by step name, so that all servers
+// agree.
 func (d Decision) Over(o Decision) bool {
 	return cmp.Or(cmp.Compare(d.Commands, o.Commands), cmp.Compare(d.Turns, o.Turns), cmp.Compare(d.Step, o.Step)) > 0
 }
@@ -66,7 +67,7 @@ const (
 	Lost
 )
 
-// Obeys reports whether a server accepts an operator's command.
+// Obeys reports whether a server in this link state accepts operator commands.
 func (l Link) Obeys() bool { return l != Heard && l != Connecting }
 
 // Sight is a server's view of a step's health.
@@ -88,7 +89,7 @@ const (
 	Up
 )
 
-// Step is a step of a failover.
+// Step is the name and health of one failover target.
 type Step struct {
 	Name  string
 	Sight Sight
@@ -107,7 +108,7 @@ type Outlook struct {
 	Returning bool
 }
 
-// Leads reports whether the server may move the failover by itself.
+// Leads reports whether this server may fail over automatically.
 func (o *Outlook) Leads() bool {
 	return o.Link == Primary || o.Link == Unpublished || o.Link == Lost && (o.LeadSelf || o.Writer)
 }
@@ -122,7 +123,8 @@ func (o *Outlook) Gone() bool {
 	return true
 }
 
-// Next returns the decision for the given outlook, which is d unless there is a reason to move.
+// Next returns the decision to use given o. It keeps the active step unless there is a reason to
+// switch.
 func (d Decision) Next(o *Outlook) Decision {
 	serves := o.sight(d.Step)
 	if serves == Up {

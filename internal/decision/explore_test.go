@@ -26,7 +26,7 @@ type explorer struct {
 	networks frontier[network]
 	moves    map[stance][]packed
 
-	serverStates int // singles, times the conditions of the steps that fit them
+	serverStates int // single-server states times their compatible step conditions
 	found        symptoms
 	example      string // the first state that broke an invariant
 }
@@ -51,7 +51,7 @@ type single struct {
 // network is a state of the second half.
 type network struct {
 	servers  [maxServers]server
-	commands int8 // that may still come
+	commands int8 // commands remaining
 }
 
 // frontier is a queue that accepts each state once.
@@ -107,7 +107,7 @@ func (m *model) conditions() [][1 + maxSteps]condition {
 	return list
 }
 
-// stances returns all that a server can start with, or be put in by other servers.
+// stances returns every stance that a server can start in or adopt from other servers.
 func (m *model) stances() []stance {
 	list := []stance{{link: Primary}, {link: Connecting}, {link: Unpublished}}
 	for j := uint8(1); j <= m.steps; j++ {
@@ -126,7 +126,7 @@ func (x *explorer) exploreServer() {
 	conditions, stances := x.conditions(), x.stances()
 	for _, steps := range conditions {
 		for _, to := range stances {
-			x.try(single{stance: to}, steps, input{kind: adopts}) // a start
+			x.try(single{stance: to}, steps, input{kind: adopts}) // server startup
 		}
 	}
 	var tried frontier[single] // what other servers can cause depends only on the step and the view
@@ -166,7 +166,7 @@ func (x *explorer) visit(one single, steps [1 + maxSteps]condition) {
 	}
 }
 
-// try has a server react to an input, and records the result.
+// try applies an input to a server and records the result.
 func (x *explorer) try(one single, steps [1 + maxSteps]condition, in input) single {
 	decided, v, found := x.react(situation{decided: one.decided, link: one.link, steps: steps}, one.view, in)
 	note(x, found, one)
@@ -210,7 +210,7 @@ func disruptions(list []event, w *world, i uint8) []event {
 	return append(list, event{kind: kinds[0], server: i}, event{kind: kinds[1], server: i})
 }
 
-// move has a server make each move that the first half recorded.
+// move applies each move that the first half recorded to a server.
 func (x *explorer) move(n network, i uint8, s situation) {
 	from := stanceOf(s.decided, s.link)
 	for _, to := range x.moves[from] {
@@ -233,7 +233,7 @@ func (x *explorer) move(n network, i uint8, s situation) {
 // normalize maps networks that behave alike to one. It sorts the secondaries, and keeps only the
 // order of the turns: 0 stays, and the others become 2, 4 or 6, with room for a move in between.
 func (m *model) normalize(n network) network {
-	var used [2]uint64 // by commands, a bit for each number of turns
+	var used [2]uint64 // a bitset of Turns values for each Commands value
 	for _, x := range n.servers {
 		used[x.decided.commands] |= 1<<x.decided.turns | 1
 	}

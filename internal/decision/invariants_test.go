@@ -60,7 +60,8 @@ func (s symptoms) when(broken bool) symptoms {
 	return 0
 }
 
-// claim is why the active step must stay, by what really happened. The rules never see it.
+// claim is the reason why the active step must not change, based on the true history. It is hidden
+// from the rules under test.
 type claim uint8
 
 const (
@@ -90,7 +91,7 @@ func (m *model) mayMove(l Link) bool {
 	return l != Heard && l != Connecting && (l != Lost || m.policy != manual)
 }
 
-// checkMove checks what a server decided by itself.
+// checkMove checks an automatic decision.
 func (m *model) checkMove(s situation, v view, next packed) symptoms {
 	was := s.decided
 	found := forceBroken.when(next.forced != (was.forced && v.sights[was.step] != Up))
@@ -127,7 +128,7 @@ func checkCommand(s situation, was, now packed, step uint8) symptoms {
 		notCounted.when(now.commands <= was.commands)
 }
 
-// checkMerge checks what a server made of another server's decision.
+// checkMerge checks the result of merging another server's decision.
 func checkMerge(w *world, was, now packed) symptoms {
 	older := now.rank() < was.rank()
 	return olderWins.when(older) |

@@ -50,7 +50,7 @@ type model struct {
 
 	// These limit search and walk, but not explore.
 	faults  int8
-	before  []event // happen first
+	before  []event // initial events
 	only    []kind  // if set, the only faults, repairs and commands
 	ignored symptoms
 

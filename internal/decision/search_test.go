@@ -29,8 +29,8 @@ func (m *model) first() state {
 	return s
 }
 
-// possible returns all events that can happen in a state, and what is wrong with the state.
-// Unless x is nil, it must cover the state.
+// possible returns all events that can happen in a state, and the invariants that it breaks. Unless
+// x is nil, it must cover the state.
 func (m *model) possible(s *state, x *explorer) ([]event, symptoms) {
 	list, found := m.events(make([]event, 0, 64), &s.world, s.left), notCovered.when(x != nil && !x.covers(*s))
 	var resting [maxServers]bool
@@ -46,7 +46,7 @@ func (m *model) possible(s *state, x *explorer) ([]event, symptoms) {
 	return list, found &^ m.ignored
 }
 
-// after returns the state after an event, and what went wrong on the way.
+// after returns the state after an event, and any invariants that the transition broke.
 func (m *model) after(s state, e event) (state, symptoms) {
 	var inputs [maxServers]input
 	var found, more symptoms

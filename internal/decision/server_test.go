@@ -7,7 +7,7 @@ import "slices"
 // view is what a server knows about the steps. No other server can see it.
 type view struct {
 	sights [1 + maxSteps]Sight
-	open   bool // the active step is not up by its verdict
+	open   bool // the active step is not marked up
 	stale  bool // that verdict is older than the decision, or the step passes probes again
 	gone   bool // all steps were down when the server last decided
 
@@ -21,7 +21,7 @@ type situation struct {
 	decided packed
 	link    Link
 	dead    bool
-	steps   [1 + maxSteps]condition // as its probes find them
+	steps   [1 + maxSteps]condition // as seen by this server's probes
 }
 
 // input is what a server reacts to.
@@ -46,7 +46,8 @@ func (w *world) situation(i uint8) situation {
 	return s
 }
 
-// local returns the probes and timeouts that would change a view. Without any, the server is at rest.
+// local returns the probes and timeouts that would change a view. If there are none, the server is
+// idle.
 func (m *model) local(s situation, v view) (list []input) {
 	if s.dead {
 		return nil
@@ -87,7 +88,7 @@ func (m *model) probed(s situation, v view, in input) view {
 	return v
 }
 
-// live and failed report the verdict behind a sight.
+// live and failed report the verdict that a health view implies.
 func live(s Sight) bool   { return s == Up || s == Asked || s == Failing }
 func failed(s Sight) bool { return s == Down || s == Idle }
 
@@ -131,7 +132,8 @@ func (v *view) awaits(n uint8) bool {
 	return slices.Contains(v.sights[1:1+n], Unheard)
 }
 
-// setOpen records whether the active step is in doubt. From then on, older probes prove nothing.
+// setOpen records whether the active step is in doubt. Once it is, earlier probe results count as
+// stale.
 func (v *view) setOpen(open bool) {
 	if open == v.open {
 		return

@@ -14,7 +14,7 @@ type condition uint8
 
 const (
 	down     condition = iota
-	up                 // and writable, if that matters
+	up                 // also writable, with role=writable
 	readOnly           // only with role=writable
 	slow               // probes hang until the step comes up or they time out
 )
@@ -47,7 +47,7 @@ type server struct {
 	// the copy matters, because following the same decision twice changes nothing.
 	unpublished bool
 	dead, cut   bool
-	site        uint8 // the only step that it reaches while it is cut off; 0: it reaches all
+	site        uint8 // the only step reachable during a partition, or 0 for all
 }
 
 // world is the state of the model without the views. The first server is the primary.
@@ -56,7 +56,7 @@ type world struct {
 	steps   [1 + maxSteps]condition
 }
 
-// budget is what may still happen.
+// budget is the number of faults and commands remaining.
 type budget struct{ faults, commands int8 }
 
 type kind uint8
@@ -72,7 +72,7 @@ const (
 	dies
 	cutOff
 
-	// What follows a fault is free.
+	// Consequences of a fault, which do not use up the budget.
 	stepUp
 	stepReadOnly
 	stepTimesOut
@@ -83,14 +83,14 @@ const (
 
 	command
 
-	// The protocol: these events are bound to happen.
+	// Protocol events, which always happen eventually.
 	transfers
 	reports
 	hears
 	loses
 	gathered
 
-	// Local events, which are bound to happen, too.
+	// Local events, which also always happen eventually.
 	probes
 	probesOnce
 	waitEnds
@@ -101,7 +101,7 @@ const (
 	reconsiders
 )
 
-// event happens to a server, a step, or both. A report happens to the primary.
+// event applies to a server, a step or both. Reports apply to the primary.
 type event struct {
 	kind               kind
 	server, step, from uint8
@@ -180,7 +180,7 @@ func (m *model) events(list []event, w *world, left budget) []event {
 		x, p := &w.servers[i], &w.servers[0]
 		add(!x.dead, dies, i, 0)
 		add(x.dead, restarts, i, 0)
-		// An empty secondary is as good as dead until it gets the zone.
+		// An empty secondary is effectively dead until it receives the zone.
 		add(x.dead && (i == 0 || !x.cut && !p.cut && p.link == Primary), restartsEmpty, i, 0)
 		add(x.cut, reconnects, i, 0)
 		for j := range m.steps + 1 {
@@ -225,7 +225,8 @@ func (m *model) pending(list []event, w *world, i uint8) []event {
 	return list
 }
 
-// transferred returns a secondary after it has got the primary's decision, as in steer.Rule.follow.
+// transferred returns a secondary's state after it receives the primary's decision, as in
+// steer.Rule.follow.
 func (m *model) transferred(x server, published packed) server {
 	if x.unpublished = published.step == 0; !x.unpublished {
 		x.decided = pack(m.rules.follow(x.decided.unpack(), published.unpack(), x.link))
@@ -233,8 +234,8 @@ func (m *model) transferred(x server, published packed) server {
 	return x
 }
 
-// apply changes the world by an event. It returns the input for the event's server, which has yet
-// to react.
+// apply updates the world with an event. It returns the input that the affected server must still
+// process.
 func (m *model) apply(w *world, left *budget, e event) (input, symptoms) {
 	if e.kind <= cutOff {
 		left.faults--
@@ -278,7 +279,7 @@ func (m *model) apply(w *world, left *budget, e event) (input, symptoms) {
 	return input{}, 0
 }
 
-// exchange is apply for the events of the protocol.
+// exchange is like apply, but for protocol events.
 func (m *model) exchange(w *world, e event) (input, symptoms) {
 	x := &w.servers[e.server]
 	was, in := x.decided, input{kind: reconsiders}

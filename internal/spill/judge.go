@@ -1,6 +1,6 @@
 package spill
 
-// Tuning constants. A site or node that spills is kept between low and 1 times its capacity. Within
+// Tuning constants. An overloaded site or node is kept at a utilisation between low and 1. Within
 // that band its share is constant, so noise does not move clients.
 const (
 	low = 0.9
@@ -25,8 +25,8 @@ type State struct {
 	Share float64
 	// Rate is the answers per second in the last interval.
 	Rate float64
-	// Demand is the estimated rate at a full share. It is smoothed for small capacities, where
-	// noise would dominate.
+	// Demand is the estimated answer rate if no clients were sent elsewhere. It is smoothed for
+	// small capacities, where noise would dominate.
 	Demand float64
 	// Grew is set if the last change increased the share. Wait is the number of intervals to back
 	// off after an overshoot, and Waited is how many have passed.

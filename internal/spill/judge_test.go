@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// One judgement, case by case: what named a place, at its share, and the share
-// that follows. All intervals are ten seconds.
+// Each case gives an answer rate, the current share and the expected new share. All intervals are
+// ten seconds.
 func TestJudge(t *testing.T) {
 	tests := []struct {
 		name                  string
@@ -48,14 +48,14 @@ func TestJudge(t *testing.T) {
 	}
 }
 
-// A cluster is sites in the order of all its clients, with shares that are
-// judged; clients are networks that ask for so many answers a second each.
+// cluster simulates sites that all clients rank in the same order. Each client is a network with
+// its own query rate.
 type cluster struct {
 	t        *testing.T
 	capacity []float64
 	states   []State
-	weight   []float64   // of each client, whose sum is 1
-	hash     [][]float64 // of each client, for each site
+	weight   []float64   // per client; the weights sum to 1
+	hash     [][]float64 // per client and site
 	random   *rand.Rand
 }
 
@@ -63,7 +63,7 @@ func newCluster(t *testing.T, clients int, capacity ...float64) *cluster {
 	c := &cluster{t: t, capacity: capacity, states: make([]State, len(capacity)), random: rand.New(rand.NewPCG(1, 2))}
 	sum := 0.0
 	for range clients {
-		// Few clients ask for much: resolvers of large networks.
+		// A few clients send most queries, like the resolvers of large networks.
 		w := math.Pow(c.random.Float64(), -0.4)
 		sum += w
 		c.weight = append(c.weight, w)
@@ -79,14 +79,14 @@ func newCluster(t *testing.T, clients int, capacity ...float64) *cluster {
 	return c
 }
 
-// site is where a client goes.
+// site returns the site that a client is sent to.
 func (c *cluster) site(client int) int {
 	best, most := 0, -1.0
 	for s := range c.capacity {
 		if share := c.states[s].Share; share == 0 || c.hash[client][s] < share {
 			return s
 		}
-		// All pass: by capacity.
+		// If no site admits the client, choose by capacity.
 		if score := -c.capacity[s] / math.Log(math.Mod(c.hash[client][s]*977, 1)); score > most {
 			best, most = s, score
 		}
@@ -94,14 +94,14 @@ func (c *cluster) site(client int) int {
 	return best
 }
 
-// step is ten seconds of so many answers a second. It returns the rates.
+// step simulates ten seconds at the given answer rate and returns each site's rate.
 func (c *cluster) step(demand float64) []float64 {
 	rates := make([]float64, len(c.capacity))
 	for i, w := range c.weight {
 		rates[c.site(i)] += w * demand
 	}
 	for s := range rates {
-		// What was counted is not exactly what is to be expected.
+		// Add sampling noise to the count.
 		n := rates[s] * 10
 		rates[s] = math.Max(0, n+math.Sqrt(n)*c.random.NormFloat64()) / 10
 		c.states[s] = Judge(c.states[s], c.capacity[s], rates[s], 10)
@@ -109,8 +109,8 @@ func (c *cluster) step(demand float64) []float64 {
 	return rates
 }
 
-// run is so many steps; it returns the mean rates of the last ten, and how often
-// a share changed in those.
+// run simulates several steps. It returns the mean rates and the number of share changes over the
+// last ten.
 func (c *cluster) run(steps int, demand float64) (mean []float64, changes int) {
 	mean = make([]float64, len(c.capacity))
 	for i := range steps {
@@ -138,9 +138,8 @@ func (c *cluster) wants(what string, got []float64, low, high []float64) {
 	}
 }
 
-// A load that doubles, stays, and goes: the first site keeps to its capacity
-// within two intervals, the rest goes to the next, nothing swings, and all comes
-// back.
+// When the load doubles, the first site is back within capacity after two intervals and the excess
+// goes to the next site. Shares do not oscillate, and recover when the load drops.
 func TestLoadStep(t *testing.T) {
 	c := newCluster(t, 5000, 1000, 1000, 5000)
 	mean, changes := c.run(20, 800)
@@ -149,7 +148,7 @@ func TestLoadStep(t *testing.T) {
 		t.Errorf("%d changes while nothing is full", changes)
 	}
 
-	c.step(2000) // it was not expected
+	c.step(2000) // a sudden increase
 	if second := c.step(2000); second[0] > 1060 {
 		t.Errorf("twice its capacity: still %.1f answers a second after one step", second[0])
 	}
@@ -169,7 +168,7 @@ func TestLoadStep(t *testing.T) {
 	}
 }
 
-// More than all can take is shared by the capacities, and nobody is turned away.
+// Load beyond the total capacity is divided in proportion to capacity, and every client is served.
 func TestAllFull(t *testing.T) {
 	c := newCluster(t, 5000, 1000, 500, 2500)
 	mean, _ := c.run(60, 8000)
@@ -184,8 +183,8 @@ func TestAllFull(t *testing.T) {
 	}
 }
 
-// A single network that asks for most of it can only be here or there. The share
-// must not be thrown about by it: what was too much is tried again with patience.
+// A network that sends most of the queries cannot be split. Backing off after an overshoot must
+// keep the share from flapping.
 func TestOneLargeNetwork(t *testing.T) {
 	c := newCluster(t, 2000, 1000, 5000)
 	for i := range c.weight {
@@ -203,7 +202,7 @@ func TestOneLargeNetwork(t *testing.T) {
 	}
 }
 
-// Small capacities are judged by chance as little as large ones.
+// Noise affects small capacities no more than large ones.
 func TestSmallCapacity(t *testing.T) {
 	c := newCluster(t, 500, 2, 100)
 	_, changes := c.run(200, 1.5)

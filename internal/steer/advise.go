@@ -25,7 +25,7 @@ func (b *ruleBuilder) advise() {
 	}
 	b.adviseSites()
 	if b.spec.Ramp > 0 && (b.rule.cnames != nil || b.rule.steps != nil) {
-		b.problem(record.RuleNoEffect, "ramp", "ramp= has no effect here: a single site or step gets all clients", "remove it", true)
+		b.problem(record.RuleNoEffect, "ramp", "ramp= has no effect here: failover and CNAME policies cannot shift traffic gradually", "remove it", true)
 	}
 	if b.rule.cnames == nil {
 		b.adviseFloor()
@@ -39,7 +39,7 @@ func (b *ruleBuilder) advise() {
 func (b *ruleBuilder) adviseTTL() {
 	if high := b.spec.TTLHigh; high > 0 {
 		if high > maxTTL {
-			b.problem(RuleTTL, "ttl", fmt.Sprintf("answers are cached for up to %d seconds: clients may use a down or drained node for that long", high), fmt.Sprintf("lower the upper limit to %d or less", maxTTL), true)
+			b.problem(RuleTTL, "ttl", fmt.Sprintf("answers are cached for up to %d seconds: clients may use a down or drained node for that long", high), fmt.Sprintf("reduce the maximum in ttl= to %d or less", maxTTL), true)
 		}
 		return
 	}
@@ -83,7 +83,7 @@ func (b *ruleBuilder) adviseSites() {
 		s := &b.p.Sites[at]
 		words := len(s.Subdivisions) + len(s.Countries) + len(s.ASNs) + len(s.Continents)
 		if b.rule.holds(SiteID(id)) && !s.Placed && words == 0 && !named[s.Name] {
-			b.problem(RuleSiteNowhere, "policy", fmt.Sprintf("the site %q has no location or country, so it is never the nearest", s.Name), "add at=, or a tag such as country=, to "+s.Name+"._site", true)
+			b.problem(RuleSiteNowhere, "policy", fmt.Sprintf("the site %q has no location or country, so it is never the nearest", s.Name), "add coordinates (at=) or a region (such as country=) to "+s.Name+"._site", true)
 		}
 	}
 }
@@ -112,7 +112,7 @@ func (b *ruleBuilder) adviseFloor() {
 		for f := range b.rule.family {
 			n := len(b.rule.family[f].bySite[id].members)
 			if n > 0 && n < floor {
-				b.problem(RuleFloor, "floor", fmt.Sprintf("the site %q can never be up: floor=%d exceeds its %d %s records", b.p.Sites[at].Name, floor, n, familyNames[f]), "lower the floor, use a percentage such as floor=50%, or add records", true)
+				b.problem(RuleFloor, "floor", fmt.Sprintf("the site %q can never be up: floor=%d exceeds its %d %s records", b.p.Sites[at].Name, floor, n, familyNames[f]), "lower this minimum, use a percentage such as floor=50%, or add records", true)
 			}
 		}
 	}
@@ -170,14 +170,14 @@ func (b *ruleBuilder) adviseFamilies() {
 		has := func(s step) bool { return r.holdsFamily(&s, Family(f)) }
 		for _, s := range r.steps {
 			if !has(s) && r.holdsFamily(&s, Family(1-f)) && slices.ContainsFunc(r.steps, has) {
-				b.about(RuleOneFamily, "order", s.name, fmt.Sprintf("the step %q has no %s record, but other steps do: while it is active, clients that ask for %s get no data", s.name, name, name),
+				b.about(RuleOneFamily, "order", s.name, fmt.Sprintf("the failover target %q has no %s record, but other targets do: while it is active, %s queries return no data", s.name, name, name),
 					"add one, use a dual-stack node, or steer A and AAAA separately with type=", true)
 			}
 		}
 		elsewhere := slices.ContainsFunc(r.family[f].members, func(m member) bool { return m.site != NoSite })
 		for id, at := range r.sites {
 			if r.steps == nil && elsewhere && len(r.family[f].bySite[id].members) == 0 && len(r.family[1-f].bySite[id].members) > 0 {
-				b.problem(RuleOneFamily, "policy", fmt.Sprintf("the site %q has no %s records, but other sites do: its clients that ask for %s are sent elsewhere", b.p.Sites[at].Name, name, name), "add one", true)
+				b.problem(RuleOneFamily, "policy", fmt.Sprintf("the site %q has no %s records, but other sites do: %s queries from its clients are answered with another site", b.p.Sites[at].Name, name, name), "add one", true)
 			}
 		}
 	}

@@ -18,8 +18,7 @@ import (
 	"github.com/maxmind/mmdbwriter/mmdbtype"
 )
 
-// advised are the rules of the problems of a zone with advice, with the octets
-// they are at.
+// advised compiles a zone with Options.Advise and returns the rule and offset of each problem.
 func advised(t *testing.T, text string, table *geo.Table) string {
 	t.Helper()
 	o := steer.Options{Advise: true}
@@ -34,7 +33,7 @@ func advised(t *testing.T, text string, table *geo.Table) string {
 	return strings.Join(list, " ")
 }
 
-// sitesAt are two sites with a record of www each, at two places.
+// sitesAt returns a zone with sites at two locations, each with one www record.
 func sitesAt(one, two string) string {
 	return fmt.Sprintf(`one._site TXT "v=site1; net=192.0.2.0/24; at=%s"
 two._site TXT "v=site1; net=198.51.100.0/24; at=%s"
@@ -43,8 +42,8 @@ www A 198.51.100.1
 `, one, two)
 }
 
-// Sites in one country are told where nothing smaller is known, and nobody has
-// decided.
+// Several sites in one country cause a warning if the data is only country-level and no tag chooses
+// between them.
 func TestAdviseCountry(t *testing.T) {
 	world, err := geo.Load(geo.Options{BuiltIn: builtin.World, Centre: country.Centre, Locate: towns.Locate, Continent: country.Continent})
 	if err != nil {
@@ -87,7 +86,7 @@ func TestAdviseCountry(t *testing.T) {
 	}
 }
 
-// cityTable is a geography which knows two places in one country.
+// cityTable returns geolocation data with two locations in one country.
 func cityTable(t *testing.T, dir string) *geo.Table {
 	t.Helper()
 	file := mmdbOf(t, dir, map[string][2]float64{"203.0.113.0/25": {40.71, -74.01}, "203.0.113.128/25": {37.77, -122.42}})
@@ -98,8 +97,8 @@ func cityTable(t *testing.T, dir string) *geo.Table {
 	return table
 }
 
-// Advice is silent about what has errors, about floors and families that are
-// met, and about what is used.
+// There are no warnings for policies with errors, attainable floors, matching address families or
+// declarations in use.
 func TestAdvise(t *testing.T) {
 	sites := sitesAt("51.51,-0.13", "40.71,-74.01")
 	tests := []struct{ name, text, want string }{

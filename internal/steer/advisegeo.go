@@ -11,7 +11,8 @@ import (
 	"geodns/internal/steer/record"
 )
 
-// manyUsers is the warning threshold, in millions, for a country's users sent to a distant site.
+// manyUsers is how many million users in a country must be sent to a distant site to trigger a
+// warning.
 const manyUsers = 30
 
 // survey works out which of a rule's sites each country is sent to.
@@ -63,7 +64,8 @@ func (c *compiler) firstTime(key string) bool {
 	return !seen
 }
 
-// examine warns of sites that share a country, or else returns the country's detour, if any.
+// examine returns the detour that a country's users take, if any. If the location data cannot
+// distinguish between the country's sites, it warns about that instead.
 func (s *survey) examine(c country.Country) detour {
 	p := s.order.net.PlaceOf(c)
 	ranks, _ := s.order.rate(nil, &p)
@@ -101,7 +103,7 @@ func (s *survey) adviseShared(code, chosen string) bool {
 		return false
 	}
 	if list := strings.Join(names, ", "); s.firstTime(code + " " + list) {
-		s.problem(RuleOneCountry, "policy", fmt.Sprintf("the sites %s are all in %s, and the geolocation data is only country-level: all clients there go to %q", list, code, chosen),
+		s.problem(RuleOneCountry, "policy", fmt.Sprintf("the sites %s are all in %s, but the geolocation data is only country-level: all clients there go to %q", list, code, chosen),
 			s.confirm(code, chosen), true)
 	}
 	return true

@@ -8,7 +8,7 @@ import (
 	"geodns/internal/zone"
 )
 
-// Arrival is the status of a target's address relative to the previous version of the zone.
+// Arrival describes whether a target's address is new in this version of the zone.
 type Arrival uint8
 
 // Arrival values. If several apply to a target, the highest wins.

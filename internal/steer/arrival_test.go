@@ -8,7 +8,7 @@ import (
 	"geodns/internal/steer"
 )
 
-// Only what is added beside others waits for its first verdict.
+// An address waits for its first verdict only if it is added next to existing ones.
 func TestArrivals(t *testing.T) {
 	const (
 		web    = "www A 192.0.2.1\nwww A 192.0.2.2\n"

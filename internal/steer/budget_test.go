@@ -12,14 +12,14 @@ import (
 	"geodns/internal/wire"
 )
 
-// workload is a policy for the budgets and the benchmarks.
+// workload is a policy used in allocation tests and benchmarks.
 type workload struct {
 	name   string
 	policy string // tags of www's policy
 	sites  int
-	each   int // records a site and family
-	// moment is what is down, drained or full then: the sites have a capacity in
-	// the last three.
+	each   int // records per site and family
+	// moment selects what is down, drained or full. With the last three values, the sites have a
+	// capacity.
 	moment string // "", "verdicts", "drained", "nothing-live", "capacity", "spill" or "overflow"
 }
 
@@ -57,7 +57,7 @@ func workloads() []workload {
 	}
 }
 
-// serve compiles the workload, in a world of many places.
+// serve compiles the workload with the given rankings.
 func (w *workload) serve(t fataler, k *steer.Rankings) *cluster {
 	t.Helper()
 	var b strings.Builder
@@ -95,12 +95,12 @@ func (w *workload) serve(t fataler, k *steer.Rankings) *cluster {
 	return c
 }
 
-// share is which part of its clients each site takes; 0: they have no capacity.
+// share returns the fraction of clients that each site admits, or 0 if no capacity is set.
 func (w *workload) share() float64 {
 	return map[string]float64{"capacity": 1, "spill": 0.5, "overflow": 0.01}[w.moment]
 }
 
-// randomWorld is n places, with prefixes of IPv4 and IPv6.
+// randomWorld returns n locations with IPv4 and IPv6 prefixes.
 func randomWorld(n int) string {
 	random := rand.New(rand.NewPCG(9, 10))
 	var b strings.Builder
@@ -122,8 +122,7 @@ func randomClient(random *rand.Rand, n int) netip.Addr {
 	return netip.AddrFrom16(b)
 }
 
-// TestNoAllocations: choosing takes no memory, whatever the policy and however
-// much is down.
+// Record selection never allocates, for any policy or health state.
 func TestNoAllocations(t *testing.T) {
 	k := rankings(tableOf(t, t.TempDir(), randomWorld(2000)))
 	random := rand.New(rand.NewPCG(1, 1))
@@ -171,7 +170,7 @@ nyc._site TXT "v=site1; net=198.51.100.0/24; at=40.71,-74.01"
 cdn._steer TXT "v=steer1; policy=nearest; cname=lon:a.test.; cname=nyc:b.test."
 `
 
-// TestNoAllocationsThinAlias is the same for MX, and for CNAMEs.
+// MX and CNAME selection never allocate.
 func TestNoAllocationsThinAlias(t *testing.T) {
 	k := rankings(tableOf(t, t.TempDir(), randomWorld(2000)))
 	random := rand.New(rand.NewPCG(1, 1))
@@ -192,7 +191,7 @@ func TestNoAllocationsThinAlias(t *testing.T) {
 	})
 }
 
-// BenchmarkAddress chooses for clients from all over a random world.
+// BenchmarkAddress selects addresses for clients in random locations.
 func BenchmarkAddress(b *testing.B) {
 	k := rankings(tableOf(b, b.TempDir(), randomWorld(100_000)))
 	random := rand.New(rand.NewPCG(1, 1))

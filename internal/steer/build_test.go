@@ -48,7 +48,7 @@ func zoneOf(t fataler, text string) *zone.Zone {
 	return z
 }
 
-// tableOf reads own networks.
+// tableOf builds a location table from a networks file.
 func tableOf(t fataler, dir, csv string) *geo.Table {
 	t.Helper()
 	file := filepath.Join(dir, "networks.csv")
@@ -66,7 +66,7 @@ func rankings(table *geo.Table) *steer.Rankings {
 	return steer.NewRankings(func() *geo.Table { return table })
 }
 
-// noWorld ranks by no geography.
+// noWorld returns rankings without geolocation data.
 func noWorld(t fataler) *steer.Rankings {
 	t.Helper()
 	table, err := geo.Load(geo.Options{})
@@ -76,7 +76,7 @@ func noWorld(t fataler) *steer.Rankings {
 	return rankings(table)
 }
 
-// cluster is a zone with its steering, and what is asked of it.
+// cluster is a zone with its compiled steering and query state.
 type cluster struct {
 	zone    *zone.Zone
 	program *steer.Program
@@ -84,7 +84,7 @@ type cluster struct {
 	moment  steer.Moment
 }
 
-// serve compiles a zone that has to compile.
+// serve compiles a zone and fails the test on error.
 func serve(t fataler, text string, k *steer.Rankings) *cluster {
 	t.Helper()
 	z := zoneOf(t, text)
@@ -95,7 +95,7 @@ func serve(t fataler, text string, k *steer.Rankings) *cluster {
 	return &cluster{z, p, steer.NewChooser(), steer.Moment{Bound: &steer.Bound{Program: p}}}
 }
 
-// relative is a name below the apex as the zone has it; "" is the apex.
+// relative converts a name below the apex to relative wire form; "" is the apex.
 func relative(name string) (out []byte) {
 	if name == "" {
 		return nil
@@ -115,7 +115,7 @@ func (c *cluster) rule(t fataler, name string, typ wire.Type) *steer.Rule {
 	return r
 }
 
-// records are the packed records of a name.
+// records returns the packed records of a name.
 func (c *cluster) records(t fataler, name string, typ wire.Type) []byte {
 	t.Helper()
 	n, ok := c.zone.Find(append(relative(name), c.zone.Apex()...))
@@ -159,14 +159,14 @@ func (c *cluster) judge(verdict func(a netip.Addr, check string) health.State) {
 	b := *c.moment.Bound
 	b.Slots = make([]uint32, len(c.program.Targets))
 	for i, target := range c.program.Targets {
-		// In another order than the program's, so that mixing them up shows.
+		// Reverse the order, to catch confusion between local and global slots.
 		slot := len(states) - 1 - i
 		b.Slots[i], states[slot] = uint32(slot), verdict(target.Addr, c.program.Checks[target.Check].Name)
 	}
 	c.moment.Bound, c.moment.Verdicts = &b, health.NewVerdicts(states, nil)
 }
 
-// down makes some addresses be down, all others up.
+// down marks the given addresses down and all others up.
 func (c *cluster) down(addrs ...string) {
 	c.judge(func(a netip.Addr, _ string) health.State {
 		for _, d := range addrs {
@@ -197,7 +197,6 @@ func (c *cluster) drain(drained func(name string, node bool) bool) {
 	c.moment.Bound = &b
 }
 
-// clientOf is an address as those who choose have it.
 func clientOf(a netip.Addr) steer.Client {
 	if a.Is4() {
 		b := a.As4()
@@ -211,7 +210,7 @@ func clientOf(a netip.Addr) steer.Client {
 	return c
 }
 
-// picked are the chosen addresses, in the order of the answer.
+// picked returns the chosen addresses in answer order.
 func picked(addrs []netip.Addr, res steer.Result) (out []netip.Addr) {
 	if res.Stage >= steer.LastResort {
 		return nil
@@ -225,7 +224,7 @@ func picked(addrs []netip.Addr, res steer.Result) (out []netip.Addr) {
 	return out
 }
 
-// pool is the text of a name with n addresses, from 192.0.2.1 on.
+// pool returns zone text for a name with n addresses, starting at 192.0.2.1.
 func pool(name string, n int) string {
 	var b strings.Builder
 	for i := range n {

@@ -36,8 +36,8 @@ type SiteCount struct {
 // Census describes the records currently available for answers of one type.
 type Census struct {
 	Type wire.Type
-	// Stage is the stage that serves an unknown client. For a location-based policy, it covers all
-	// sites together.
+	// Stage is the fallback level used for a client of unknown location. For a location-based
+	// policy, it covers all sites together.
 	Stage Stage
 	Count
 	// Writer is set if only the writable node is returned (role=writable).

@@ -12,7 +12,7 @@ import (
 	"geodns/internal/wire"
 )
 
-// counted is a zone in which every kind of rule has something at two sites.
+// counted is a zone in which every kind of rule has records at two sites.
 const counted = `www A 192.0.2.1
 www A 192.0.2.2
 www A 198.51.100.1
@@ -37,7 +37,7 @@ _steer TXT "v=steer1; type=MX; check=web"
 alias._steer TXT "v=steer1; policy=nearest; cname=lon:l.elsewhere.net.; cname=nyc:n.elsewhere.net."
 `
 
-// bound compiles a zone, with the verdicts that its addresses are down.
+// bound compiles a zone and marks the given addresses down.
 func bound(t *testing.T, text string, down ...string) (*steer.Bound, *health.Verdicts) {
 	t.Helper()
 	p, problems := steer.Compile(zoneOf(t, top+text), steer.Options{Rankings: noWorld(t)})
@@ -63,7 +63,7 @@ func ownerOf(r *steer.Rule) string {
 
 func TestCensus(t *testing.T) {
 	tests := []struct {
-		name, drained string // a site by command
+		name, drained string // drained is a site drained by command
 		down          []string
 		want          string
 	}{
@@ -124,14 +124,13 @@ func TestUnitCount(t *testing.T) {
 	}
 }
 
-// Each rule counts down to the first change of what it has, and no other rule
-// does.
+// A scheduled change caps the TTL of only the rules that it affects.
 func TestUntil(t *testing.T) {
 	b, _ := bound(t, counted+"lone A 203.0.113.7\nlone._steer TXT v=steer1\n")
 	at := time.UnixMilli(1_800_000_000_000)
 	drains := health.Drains{{Name: "lon", From: at.Add(time.Hour)}, {Name: "n1", From: at.Add(time.Minute)}, {Name: "nyc", From: at.Add(time.Second)}}
 	_, b.Until = b.DrainedBy(steer.IndexDrains(drains, at))
-	// nyc is drained by the zone itself: no command changes that.
+	// The zone itself drains nyc, so commands have no effect on it.
 	want := map[string]time.Duration{"www": time.Minute, "order": time.Minute, "": time.Hour, "alias": time.Hour, "lone": 0}
 	for _, r := range b.Rules() {
 		left := want[ownerOf(r)]

@@ -44,7 +44,8 @@ type Result struct {
 	Unsteady bool
 }
 
-// Moment holds all inputs to a choice other than the question.
+// Moment holds the state that record selection depends on: health, drains, the client and a random
+// number.
 type Moment struct {
 	*Bound
 	Verdicts *health.Verdicts
@@ -53,7 +54,7 @@ type Moment struct {
 	// 7871 7.2.1).
 	Nobody bool
 	Draw   uint64
-	// Senses is only needed for failover decisions.
+	// Senses provides recent probe results. Only failover decisions need it.
 	Senses *Senses
 }
 
@@ -117,7 +118,7 @@ func (c *Chooser) Address(m *Moment, r *Rule, f Family, t *Trace) Result {
 			return res
 		}
 	}
-	// No step of the failover has a record.
+	// No failover step has a record to return.
 	res.Stage, res.Scope = Nothing, 0
 	if r.blocked || r.neverHadWriter(m) && r.holdsFamily(&r.steps[0], f) {
 		res.Stage = NoWriter

@@ -12,8 +12,8 @@ import (
 // and the zone's author controls when that happens.
 const MaxDrains = 1000
 
-// Command is a record below _state: a command in force on the primary, transferred with the zone.
-// An unparsable record has a zero State and no effect.
+// Command is a _state record, which carries an operator's command from the primary to its
+// secondaries. An unparsable record has a zero State and no effect.
 type Command struct {
 	// Name is the command's subject: the labels before _state, in lower case and without the root
 	// octet.
@@ -86,7 +86,7 @@ func (c *compiler) command(apex []byte, r *raw, head []byte) {
 // tooManyDrains counts a drain and reports whether it exceeds MaxDrains.
 func (c *compiler) tooManyDrains(owner, data []byte) bool {
 	if c.drains++; c.drains == MaxDrains+1 {
-		c.problem(record.RuleNoEffect, owner, data, 0, fmt.Sprintf("the zone has more than %d drains: this and later drains are ignored", MaxDrains), "cancel some, or drain whole sites", true)
+		c.problem(record.RuleNoEffect, owner, data, 0, fmt.Sprintf("the zone has more than %d drains: this drain and all later ones are ignored", MaxDrains), "cancel some, or drain whole sites", true)
 	}
 	return c.drains > MaxDrains
 }

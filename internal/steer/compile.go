@@ -97,7 +97,7 @@ func Compile(z *zone.Zone, o Options) (*Program, []Problem) {
 	}
 	c := &compiler{z: z, o: o, p: &Program{zone: z, origin: strings.ToLower(wire.NameString(z.Apex())), rankings: o.Rankings}, with: map[*zone.Zone]*declared{}, owned: map[string][]*Rule{}, targets: map[Target]uint32{}, advised: map[string]bool{}, specs: map[string]*parsedPolicy{}}
 	if z.Signed() {
-		c.problem(RuleSigned, z.Apex(), nil, 0, "the zone is signed, and steering would invalidate its signatures", "remove the steering records or the signatures", false)
+		c.problem(RuleSigned, z.Apex(), nil, 0, "cannot steer a signed zone: steering would invalidate its signatures", "remove the steering records or the signatures", false)
 		return nil, c.problems
 	}
 	c.own = c.declarations(z, true)
@@ -397,7 +397,7 @@ func (b *ruleBuilder) add() {
 	r := b.rule
 	for _, o := range b.owned[string(r.Owner)] {
 		if o.overlaps(r) {
-			b.problem(RuleOverlap, "type", "these record types are already steered by "+o.SteerName, "set type= in each, or remove one", false)
+			b.problem(RuleOverlap, "type", "these record types are already steered by "+o.SteerName, "use a different type= in each policy, or remove one of them", false)
 			return
 		}
 	}

@@ -12,8 +12,7 @@ import (
 	"geodns/internal/wire"
 )
 
-// quickest is how long the quickest of many answers takes: what else the machine does
-// delays some of them only.
+// quickest returns the fastest of many answer times, to filter out noise from other processes.
 func (c *cluster) quickest(t *testing.T) time.Duration {
 	t.Helper()
 	r := c.rule(t, "www", wire.TypeA)
@@ -27,8 +26,8 @@ func (c *cluster) quickest(t *testing.T) time.Duration {
 	return least
 }
 
-// TestCostOfWords: 200 sites with 500 words each made a query for their name take
-// thousands of comparisons, so that few queries kept a server from all others.
+// Regression test: with 200 sites of 500 tags each, a query took thousands of comparisons, so a few
+// queries could starve the server.
 func TestCostOfWords(t *testing.T) {
 	k := rankings(tableOf(t, t.TempDir(), "prefix,country,subdivision,lat,lon\n11.0.0.0/24,US,CA,37,-122\n"))
 	serving := func(words string) time.Duration {
@@ -50,7 +49,7 @@ func TestCostOfWords(t *testing.T) {
 	}
 }
 
-// TestCostOfMany: a pick from 1000 records took time by the square of their number.
+// Regression test: picking from 1000 records took quadratic time.
 func TestCostOfMany(t *testing.T) {
 	k := rankings(tableOf(t, t.TempDir(), randomWorld(10)))
 	for _, pick := range []string{"sticky", "weighted"} {

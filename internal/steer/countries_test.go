@@ -31,7 +31,8 @@ const (
 	seventeen = "iad cmh sfo pdx yul dub lhr cdg fra arn gru nrt icn kix sin syd bom"
 )
 
-// A client is an address in the built-in world, or the place in a geofeed's line.
+// Each client is either an address in the built-in geolocation data or a location in geofeed
+// format.
 func TestWhereCountriesGo(t *testing.T) {
 	for _, tt := range []struct{ why, sites, clients, want string }{
 		{"cables lead west", nine, "IR IQ SA UZ KZ KG TJ AF IR,,Mashhad", "fra"},
@@ -82,7 +83,7 @@ func TestReportAgreesWithAnswers(t *testing.T) {
 	}
 }
 
-// sitesFor returns the site that policy=nearest answers each client with.
+// sitesFor returns the site that policy=nearest chooses for each client.
 func sitesFor(t *testing.T, sites string, clients []string) (chosen []string) {
 	t.Helper()
 	o := geo.Options{Networks: filepath.Join(t.TempDir(), "feed"), Centre: country.Centre, Locate: towns.Locate}

@@ -27,8 +27,8 @@ type Senses struct {
 	Starting bool
 }
 
-// decide moves a shared failover based on local health data, if this server may do so. It returns
-// when to re-evaluate even if no verdict changes.
+// decide switches a shared failover to another step based on local health data, if this server is
+// allowed to. It returns when to re-evaluate even if no verdict changes.
 func (r *Rule) decide(m *Moment, x *known, at time.Time) (again time.Time) {
 	old := r.stepNamed(x.Step)
 	switch {
@@ -87,7 +87,8 @@ func (r *Rule) sights(m *Moment, since time.Time) []decision.Step {
 
 func notDown(s decision.Step) bool { return s.Sight != decision.Down }
 
-// await sets o.Waited and o.Returning, and returns when the next wait ends.
+// await updates the grace periods for first probe results (o.Waited) and for recovery from a total
+// outage (o.Returning). It returns when the next one ends.
 func (r *Rule) await(m *Moment, x *known, o *decision.Outlook, at time.Time) (again time.Time) {
 	if m.Senses != nil && slices.ContainsFunc(o.Steps, func(s decision.Step) bool { return s.Sight == decision.Unheard }) {
 		if until := x.open.Add(m.Senses.Wait); at.Before(until) {

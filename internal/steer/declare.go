@@ -56,7 +56,7 @@ func (c *compiler) declarations(z *zone.Zone, own bool) *declared {
 	return d
 }
 
-// raw is an RRset below one of the subtrees.
+// raw is an unparsed RRset in a steering subtree.
 type raw struct {
 	owner   []byte
 	rel     int // length of the part below the apex
@@ -196,7 +196,8 @@ func (c *compiler) shared(z *zone.Zone, r *raw) ([]byte, bool) {
 	return s.Records, ok
 }
 
-// index builds nets and addrs.
+// index builds the lookup tables for networks and addresses, and reports duplicates and unknown
+// sites.
 func (d *declared) index(c *compiler, own bool) {
 	lengths := map[int]bool{}
 	for _, s := range sorted(d.sites) {
@@ -320,9 +321,9 @@ func (b *ruleBuilder) scope() bool {
 	if z == nil {
 		text := "the zone " + wire.NameString(apex) + " is not served here"
 		if b.o.Lenient {
-			text += ", or not shared with this one"
+			text += ", or is not shared with this zone"
 		}
-		b.problem(RuleWith, "with", text, "serve it, or declare its sites, nodes and checks in this zone", b.o.Lenient)
+		b.problem(RuleWith, "with", text, "add that zone to this server, or declare its sites, nodes and checks in this zone", b.o.Lenient)
 		return b.o.Lenient
 	}
 	if b.with[z] == nil {

@@ -49,8 +49,8 @@ func IndexDrains(list health.Drains, at time.Time) DrainIndex {
 	return x
 }
 
-// and combines two sets of drains on one unit. If they overlap, turn may be too early but is never
-// too late.
+// and combines two sets of drains on one unit. If they overlap, the computed time of the next
+// change may be too early, but never too late.
 func (d drained) and(o drained) drained {
 	turn := sooner(d.turn, o.turn)
 	switch {

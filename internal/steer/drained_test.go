@@ -10,8 +10,7 @@ import (
 	"geodns/internal/steer"
 )
 
-// The cost of drains for a program does not depend on how many there are: whoever writes a
-// zone chooses that.
+// The cost of applying drains must not depend on their number, which the zone's author controls.
 func TestManyDrains(t *testing.T) {
 	b, _ := bound(t, counted)
 	at := time.UnixMilli(1_800_000_000_000)
@@ -34,7 +33,7 @@ func TestManyDrains(t *testing.T) {
 	}
 }
 
-// A zone commands a limited number of drains. Active sides of failovers don't count.
+// The number of drains in a zone is limited. Failover decisions do not count towards the limit.
 func TestMaxDrains(t *testing.T) {
 	text := strings.Builder{}
 	text.WriteString(top + counted)

@@ -45,7 +45,8 @@ func (r *Rule) untroubled(m *Moment, fam *family) bool {
 	return !fam.drained && m.Drained == nil && (!fam.probed || m.Slots == nil || r.certain == nil && m.Verdicts.Quiet())
 }
 
-// live evaluates a member's verdicts. Each check needs enough live targets.
+// live returns a member's eligibility based on health alone. Each of its checks needs enough live
+// targets.
 func (r *Rule) live(m *Moment, x *member) eligibility {
 	probes, awaited := 0, false
 	if x.checks > 0 {

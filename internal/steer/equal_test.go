@@ -17,14 +17,13 @@ import (
 	"pgregory.net/rapid"
 )
 
-// TestEqualsOracle: what is chosen among addresses is what the naive oracle
-// finds, on random zones, worlds, verdicts, drains and clients.
+// Address selection matches the oracle for random zones, locations, verdicts, drains and clients.
 func TestEqualsOracle(t *testing.T) {
 	dir := t.TempDir()
 	rapid.Check(t, func(t *rapid.T) { equalsOracle(t, dir) })
 }
 
-// FuzzEqualsOracle is the same, led by coverage.
+// FuzzEqualsOracle is the coverage-guided version of TestEqualsOracle.
 func FuzzEqualsOracle(f *testing.F) {
 	f.Fuzz(rapid.MakeFuzz(func(t *rapid.T) {
 		dir, err := os.MkdirTemp("", "steer")
@@ -58,7 +57,7 @@ func equalsOracle(t *rapid.T, dir string) {
 	}
 }
 
-// serve compiles the model, and brings it to its moment.
+// serve compiles the model and applies its runtime state.
 func (m *model) serve(t fataler, dir, owner string) *cluster {
 	t.Helper()
 	c := serve(t, m.text(owner), rankings(tableOf(t, dir, m.csv())))
@@ -66,7 +65,7 @@ func (m *model) serve(t fataler, dir, owner string) *cluster {
 	return c
 }
 
-// bring brings a cluster to the model's moment.
+// bring applies the model's runtime state to a cluster.
 func (m *model) bring(c *cluster) {
 	c.judge(func(a netip.Addr, check string) health.State { return m.verdict[probed{a, check}] })
 	c.drain(func(name string, _ bool) bool { return m.drained[name] })
@@ -74,7 +73,7 @@ func (m *model) bring(c *cluster) {
 	if len(m.drained) == 0 {
 		b.Drained = nil
 	}
-	b.Now = []*steer.Now{{Active: uint8(m.active + 1), Forced: m.forced, Kept: m.keptBits()}} // 0: none
+	b.Now = []*steer.Now{{Active: uint8(m.active + 1), Forced: m.forced, Kept: m.keptBits()}} // 0 means no active step
 	c.moment.Bound = &b
 	m.press(c)
 }
@@ -124,12 +123,11 @@ func compare(t *rapid.T, m *model, c *cluster, f int, a netip.Addr) {
 	}
 }
 
-// misordered says what is wrong with an answer: which of the candidates, how
-// many, and in which order.
+// misordered describes any error in the choice, number or order of an answer's records.
 func (m *model) misordered(f int, answer []netip.Addr, want *outcome, a netip.Addr) string {
 	count, candidates := want.count, want.candidates
 	if m.steer.Pick == record.PickWeighted {
-		// A weight of 0 means: only if nothing else is left.
+		// A record of weight 0 is used only if nothing else is left.
 		heavy := slices.DeleteFunc(slices.Clone(want.candidates), func(x netip.Addr) bool { return m.share(f, x, want.candidates) == 0 })
 		if len(heavy) > 0 {
 			candidates, count = heavy, min(count, len(heavy))
@@ -157,9 +155,8 @@ func (m *model) misordered(f int, answer []netip.Addr, want *outcome, a netip.Ad
 	return ""
 }
 
-// share is what a record weighs beside the others that were found, as the design
-// has it: an address or node that the policy names by itself; a site that it names
-// as a whole, and one that it doesn't as many as it has nodes.
+// share returns a record's weight relative to the other candidates. An explicit address or node
+// weight applies directly. A site's weight is divided among its nodes and defaults to their number.
 func (m *model) share(f int, x netip.Addr, found []netip.Addr) float64 {
 	named := func(what string) (float64, bool) {
 		for _, w := range m.steer.Weights {
@@ -172,7 +169,7 @@ func (m *model) share(f int, x netip.Addr, found []netip.Addr) float64 {
 	if n, ok := named(x.String()); ok {
 		return n
 	}
-	// The records of a node share its weight, but for those that are named.
+	// A node's records share its weight, except those with an explicit weight.
 	perNode := func(x netip.Addr, weight float64) float64 {
 		if node := m.nodeOf(x); node != "" {
 			records := 0
@@ -222,7 +219,7 @@ func (m *model) share(f int, x netip.Addr, found []netip.Addr) float64 {
 	return float64(len(nodes)) * own(x) / whole
 }
 
-// unlikely says which chance is not the share of the record's weight.
+// unlikely describes any probability that does not match the record's weight.
 func (m *model) unlikely(f int, found []netip.Addr, chances []float64) string {
 	sum := 0.0
 	for _, x := range found {
@@ -239,7 +236,7 @@ func (m *model) unlikely(f int, found []netip.Addr, chances []float64) string {
 	return ""
 }
 
-// TestThinEqualsOracle: MX records are left out as the oracle leaves them out.
+// MX filtering matches the oracle.
 func TestThinEqualsOracle(t *testing.T) {
 	dir := t.TempDir()
 	rapid.Check(t, func(t *rapid.T) {
@@ -281,7 +278,7 @@ func (m *model) drawExchangers(t *rapid.T) {
 	m.drawNodes(t, all)
 }
 
-// thinned says what is wrong with an answer of MX records.
+// thinned describes any error in an MX answer.
 func (m *model) thinned(res steer.Result, records []byte) string {
 	stage, fit := steer.Nothing, []int(nil)
 	for l, s := range []steer.Stage{steer.Normal, steer.Held, steer.AsIfLive, steer.AsIfUndrained} {
@@ -290,7 +287,7 @@ func (m *model) thinned(res steer.Result, records []byte) string {
 		}
 		for i, e := range m.exch {
 			if level(l) == asLast {
-				// One of its addresses is not drained.
+				// The target needs at least one undrained address.
 				if slices.Contains(m.keptMX, i) && (e.addrs == nil || len(m.these(e.addrs, asIfLive)) > 0) {
 					fit = append(fit, i)
 				}
@@ -330,7 +327,7 @@ func (m *model) thinned(res steer.Result, records []byte) string {
 	return ""
 }
 
-// TestAliasEqualsOracle: the CNAME is that of the site that the oracle finds.
+// CNAME selection matches the oracle.
 func TestAliasEqualsOracle(t *testing.T) {
 	dir := t.TempDir()
 	rapid.Check(t, func(t *rapid.T) {
@@ -370,7 +367,7 @@ func TestAliasEqualsOracle(t *testing.T) {
 	})
 }
 
-// alias is the site whose CNAME is answered, its target, and the scope.
+// alias returns the chosen site, its CNAME target and the scope.
 func (m *model) alias(a netip.Addr) (site, target string, scope int) {
 	steps := m.steer.Order
 	if m.steer.Policy == record.PolicyNearest {
@@ -395,9 +392,8 @@ func (m *model) alias(a netip.Addr) (site, target string, scope int) {
 	return "", "", scope
 }
 
-// TestFewTargetsByWeight: of the SRV records of one priority answers= keeps some by
-// their weights (RFC 2782), and one of weight 0 hardly ever; MX records are alike.
-// All were kept in turn, whatever their weight.
+// Within a priority, answers= selects SRV records by weight (RFC 2782), and rarely one of weight 0.
+// MX records are equally likely. Weights used to be ignored.
 func TestFewTargetsByWeight(t *testing.T) {
 	c := serve(t, top+`_sip._tcp SRV 10 30 5060 a.elsewhere.test.
 _sip._tcp SRV 10 10 5060 b.elsewhere.test.

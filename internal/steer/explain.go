@@ -12,8 +12,8 @@ import (
 	"geodns/internal/wire"
 )
 
-// This file supports explanations and is not on the query path. It calls the functions that serve
-// queries, so the two always agree.
+// This file supports geodns explain and is not on the query path. It reuses the functions that
+// serve queries, so explanations always match the answers.
 
 // Member is one record of a rule.
 type Member struct {
@@ -213,7 +213,7 @@ func (b *Bound) SideOf(r *Rule) Side {
 // Ranks reports whether sites are ordered by client location.
 func (r *Rule) Ranks() bool { return r.ranking != nil }
 
-// Sticks reports whether the client's network decides the pick.
+// Sticks reports whether the rule uses pick=sticky.
 func (r *Rule) Sticks() bool { return r.pick == record.PickSticky }
 
 // CNAME returns a site's packed CNAME, or nil.

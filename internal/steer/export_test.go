@@ -2,12 +2,12 @@ package steer
 
 import "slices"
 
-// RampOf is a Ramp as tests want it: the shares of a rule's sites and records.
+// RampOf returns a Ramp with the given shares for a rule's sites and records.
 func RampOf(sites []uint32, members [families][]uint32, end int64) *Ramp {
 	return &Ramp{sites, members, end}
 }
 
-// NumberedSites are the labels of a rule's sites, in its own order.
+// NumberedSites returns the labels of a rule's sites, indexed by SiteID.
 func (p *Program) NumberedSites(r *Rule) (names []string) {
 	for s := range r.sites {
 		names = append(names, p.SiteName(r, SiteID(s)))
@@ -15,8 +15,8 @@ func (p *Program) NumberedSites(r *Rule) (names []string) {
 	return names
 }
 
-// RampShare is rampShare.
+// RampShare exports rampShare for tests.
 var RampShare = rampShare
 
-// Ramped reports whether some rule has ramp=, and can.
+// Ramped reports whether ramp= is in effect for any rule.
 func (p *Program) Ramped() bool { return slices.ContainsFunc(p.rules, (*Rule).ramped) }

@@ -10,7 +10,7 @@ import (
 // step is a failover step: a site, or one record per family.
 type step struct {
 	name   string
-	site   SiteID // if NoSite, record applies
+	site   SiteID // NoSite if the step is a node or an address
 	record [families]int
 }
 
@@ -27,7 +27,7 @@ func (b *ruleBuilder) order() {
 		case site != nil:
 			s.site = b.localSite(site)
 			if r.cnames == nil && !answered {
-				b.about(RuleSiteEmpty, "order", what, fmt.Sprintf("the name has no record at the site %q", what), "add one, or remove the step", true)
+				b.about(RuleSiteEmpty, "order", what, fmt.Sprintf("the name has no record at the site %q", what), "add one, or remove the site from order=", true)
 			}
 		case r.cnames != nil:
 			b.about(RuleStepUnknown, "order", what, fmt.Sprintf("site %q not found", what), "declare it, or correct the name", false)
@@ -85,7 +85,8 @@ func (c *Chooser) step(m *Moment, r *Rule, f Family, s *step, p pass, res *Resul
 		t.note(s.name, Serves)
 	}
 	if r.certain == nil && m.revives(r) && r.holdsFamily(s, f) {
-		// The family may be unreachable only from this server.
+		// The addresses of this family may be unreachable from this server only, so return them
+		// anyway.
 		t.stage(AsIfLive)
 		res.Stage = AsIfLive
 		c.stepRecords(m, r, f, s, pass{stage: AsIfLive}, res, t)
@@ -175,6 +176,6 @@ func (b *ruleBuilder) adviseSteps() {
 		}
 	}
 	if len(stray) > 0 {
-		b.problem(RuleStray, "order", some(stray)+" not in any step of order=, and will never be returned", "add the site, node or address to order=, or remove the record", true)
+		b.problem(RuleStray, "order", some(stray)+" not covered by order= and will never be returned", "add the site, node or address to order=, or remove the record", true)
 	}
 }

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// Nodes that fail together are found down one after the other, in any order. All of them
-// are held, and none that went long before.
+// Simultaneous failures are detected one by one, in any order. empty=hold keeps all those nodes,
+// but none that failed much earlier.
 func TestHoldOfWhatFailedTogether(t *testing.T) {
 	const text = `
 db._check TXT "v=check1; type=tcp; port=80; every=5s; timeout=2s; fall=3"
@@ -24,10 +24,10 @@ db._steer TXT "v=steer1; empty=hold; check=db"
 		{6 * time.Second, "--+-", "3"},
 		{6 * time.Second, "----", "123 held"},
 		{time.Hour, "----", "123 held"},
-		// One is back a moment earlier than the others, and fails again.
+		// One node recovers just before the others, then fails again.
 		{time.Second, "+---", "1"},
 		{17 * time.Second, "----", "123 held"},
-		// One was alone for longer than verdicts take.
+		// One node was the only live one for longer than the detection time.
 		{time.Second, "+---", "1"},
 		{18 * time.Second, "----", "1 held"},
 	} {

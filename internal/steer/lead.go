@@ -32,8 +32,8 @@ type Side struct {
 	// Plain is set if a server without stored state would choose the same step.
 	Plain bool
 	// Role is set if a check has role=writable. Writers lists the writable steps, separated by
-	// commas. Alarm is when there stopped being exactly one writer; it is zero if there is one or
-	// nothing is known yet.
+	// commas. Alarm is the time since which there has been no writer or more than one; it is zero
+	// if there is exactly one or nothing is known yet.
 	Role    bool
 	Writers string
 	Alarm   time.Time
@@ -114,7 +114,8 @@ func (r *Rule) upSince(x *Past) map[string]time.Time {
 	return up
 }
 
-// judge moves a failover that each server decides independently. See leads for was and up.
+// judge updates the active step of a failover that each server decides independently. was and up
+// are the old and new recovery times of the earlier steps.
 func (r *Rule) judge(m *Moment, s *Side, was map[string]time.Time, at time.Time) (up map[string]time.Time) {
 	// If the failover used to be shared, the primary keeps Commands and Turns. They must outrank a
 	// secondary's old decision if the failover becomes shared again.
@@ -145,11 +146,11 @@ func (r *Rule) move(m *Moment, s *Side, to string, at time.Time) {
 	case old < 0 && s.Since.IsZero():
 		s.Reason = ""
 	case old < 0:
-		s.Reason = "the active step was removed from the zone"
+		s.Reason = "the active failover target was removed from the zone"
 	case s.Role:
-		s.Reason = to + " was the only writable step"
+		s.Reason = to + " was the only writable target"
 	case r.firstUp(m, old) == old:
-		s.Reason = to + " was up again"
+		s.Reason = to + " recovered"
 	default:
 		s.Reason = s.Step + " was " + r.why(m, &r.steps[old])
 	}

@@ -15,8 +15,7 @@ import (
 	"geodns/internal/steer/record"
 )
 
-// follows serves a failover over time: what is down, and in how many minutes,
-// leads to which node answering.
+// follows runs a failover over time, to check which node is returned after each health change.
 type follows struct {
 	*cluster
 	lead []*steer.Past
@@ -72,12 +71,12 @@ func TestLead(t *testing.T) {
 			{3, []string{b}, "1"},
 			{4, nil, "1"},
 			{5, []string{a, b, c}, "1"},
-			// What served may be the first to return, for ten seconds.
+			// The active step gets ten seconds to recover.
 			{6, []string{a, b}, "1"},
 			{7, []string{a, b}, "3"},
 			{8, nil, "3"},
 		}},
-		// Failovers that begin while all is down: the first step may be the first to return.
+		// If everything is down at the start, the first step gets time to recover.
 		{"on command, all down at first", "; failback=manual", "", []step{
 			{0, []string{a, b, c}, "1"}, {1, []string{a, b}, "1"}, {2, []string{a, b}, "3"}, {3, nil, "3"},
 		}},
@@ -87,32 +86,32 @@ func TestLead(t *testing.T) {
 			{2, nil, "2"},
 			{11, nil, "2"},
 			{12, nil, "1"},
-			// Up, down again, and up: the time begins anew.
+			// Flapping restarts the failback timer.
 			{20, []string{a}, "2"},
 			{21, nil, "2"},
 			{25, []string{a}, "2"},
 			{32, nil, "2"},
 			{41, nil, "2"},
 			{42, nil, "1"},
-			// What serves dies: nobody waits.
+			// If the active step fails, the delay does not apply.
 			{50, []string{a}, "2"},
 			{51, nil, "2"},
 			{52, []string{b}, "1"},
 		}},
 		{"after a while of its own", "; failback=10m", "", []step{
 			{0, []string{a, b}, "3"},
-			{1, []string{a}, "3"}, // the second has returned
-			{10, nil, "3"},        // and the first
+			{1, []string{a}, "3"}, // the second step recovers
+			{10, nil, "3"},        // the first step recovers
 			{11, nil, "2"},
 			{19, nil, "2"},
 			{20, nil, "1"},
 		}},
 		{"the writer", "; failback=manual", "; role=writable", []step{
 			{0, []string{b, c}, "1"},
-			{1, []string{a, b, c}, "1"}, // none
+			{1, []string{a, b, c}, "1"}, // no writer
 			{2, []string{a, c}, "2"},    // promoted
-			{3, []string{c}, "2"},       // the old one has returned, and takes writes
-			{4, []string{b}, "2"},       // two others do
+			{3, []string{c}, "2"},       // the old writer recovers and is still writable
+			{4, []string{b}, "2"},       // two other nodes are writable
 			{5, []string{a, b, c}, "2"},
 			{6, []string{b, c}, "1"},
 			{7, nil, "1"},
@@ -128,7 +127,7 @@ func TestLead(t *testing.T) {
 	}
 }
 
-// Whoever waits for an earlier step to be up for long is told until when.
+// While a failback delay is running, Next returns its end time.
 func TestLeadAgain(t *testing.T) {
 	x := &follows{cluster: serve(t, failover(threeSteps, "; failback=10m", ""), noWorld(t))}
 	if _, again := x.at(t, 0, "192.0.2.1"); !again.IsZero() {
@@ -144,8 +143,7 @@ func TestLeadAgain(t *testing.T) {
 	}
 }
 
-// A new version of the zone, with other steps in another order, goes on where
-// the old one was.
+// The active step carries over to a zone version that changes and reorders the steps.
 func TestLeadOfNextVersion(t *testing.T) {
 	x := &follows{cluster: serve(t, failover(threeSteps, "; failback=manual", ""), noWorld(t))}
 	x.at(t, 0, "192.0.2.1")
@@ -159,8 +157,7 @@ func TestLeadOfNextVersion(t *testing.T) {
 	}
 }
 
-// A failover between aliases has nothing to remember: what stands behind them is
-// not probed.
+// A CNAME failover has no state, because its targets are not probed.
 func TestLeadOfAliases(t *testing.T) {
 	c := serve(t, top+`
 www CNAME www.cdn.example.
@@ -176,8 +173,8 @@ www._steer TXT "v=steer1; policy=failover; order=nyc,lon; cname=lon:a.cdn.exampl
 	}
 }
 
-// As long as something is live, a failover that goes back by itself answers as
-// one that remembers nothing; on random zones, verdicts and drains.
+// While anything is live, failback=auto gives the same answers as a stateless failover, for random
+// zones, verdicts and drains.
 func TestLeadIsTheFirst(t *testing.T) {
 	dir := t.TempDir()
 	rapid.Check(t, func(t *rapid.T) {
@@ -207,7 +204,7 @@ func TestLeadIsTheFirst(t *testing.T) {
 	})
 }
 
-// with chooses by another past.
+// with selects records using the given state.
 func (c *cluster) with(r *steer.Rule, f steer.Family, now []*steer.Now) steer.Result {
 	was := c.moment
 	defer func() { c.moment = was }()
@@ -219,14 +216,14 @@ func (c *cluster) with(r *steer.Rule, f steer.Family, now []*steer.Now) steer.Re
 	return res
 }
 
-// choose has the cluster choose by a past.
+// choose sets the state that the cluster selects records with.
 func (c *cluster) choose(now []*steer.Now) {
 	b := *c.moment.Bound
 	b.Now = now
 	c.moment.Bound = &b
 }
 
-// follow goes on to a time, and has the cluster choose by that.
+// follow advances the state to the given time and applies it to the cluster.
 func (c *cluster) follow(was []*steer.Past, at time.Time) (pasts []*steer.Past, again time.Time) {
 	pasts, now, again := c.next(was, at)
 	c.choose(now)
@@ -234,7 +231,7 @@ func (c *cluster) follow(was []*steer.Past, at time.Time) (pasts []*steer.Past, 
 	return pasts, again
 }
 
-// next is what all rules remember at a time.
+// next returns the state of all rules at the given time.
 func (c *cluster) next(was []*steer.Past, at time.Time) (pasts []*steer.Past, now []*steer.Now, again time.Time) {
 	m := &steer.Moment{Bound: c.moment.Bound, Verdicts: c.moment.Verdicts}
 	pasts, now = make([]*steer.Past, len(c.program.Rules())), make([]*steer.Now, len(c.program.Rules()))
@@ -249,16 +246,15 @@ func (c *cluster) next(was []*steer.Past, at time.Time) (pasts []*steer.Past, no
 	return pasts, now, again
 }
 
-// A copy of a zone goes by its primary's word where nobody but an operator turns a
-// failover back: also when that step is down, and when the primary is not heard.
-// With lead=self the copy judges while that lasts; writers that say so themselves,
-// and failovers that go back by themselves, are always its own to judge.
+// With failback=manual, a secondary follows its primary, even if the step is down or the primary is
+// unreachable. With lead=self, it decides for itself while the primary is unreachable. With
+// role=writable or automatic failback, it does not need lead=self to do so.
 func TestLeadOfCopy(t *testing.T) {
 	const a, b = "192.0.2.1", "192.0.2.2"
 	told := "\ndb._state TXT \"v=state1; active=192.0.2.2\"\n"
 	tests := []struct {
 		name, tags, state string
-		own, alone        bool     // it is no copy; the primary is not heard
+		own, alone        bool     // own: not a secondary; alone: the primary is unreachable
 		want              []string // all up; the second down; the first down; all up
 	}{
 		{"told", "; failback=manual", told, false, false, []string{"2", "2", "2", "2"}},
@@ -292,8 +288,8 @@ func linkOf(lost bool) decision.Link {
 	return decision.Heard
 }
 
-// A record without counters comes from an older release, or was written by hand. Such a primary
-// takes no reports, so a secondary follows it again as soon as it is heard.
+// A record without counters comes from an older release or was written by hand. Such a primary
+// accepts no reports, so a secondary follows it again as soon as it is reachable.
 func TestLeadOfCopyReturns(t *testing.T) {
 	x := &follows{cluster: serve(t, failover(threeSteps, "; failback=manual; lead=self", "")+"\ndb._state TXT \"v=state1; active=192.0.2.2\"\n", noWorld(t))}
 	if !x.moment.HasDecisions() {
@@ -307,9 +303,9 @@ func TestLeadOfCopyReturns(t *testing.T) {
 		want  string
 	}{
 		{false, nil, "2"},
-		{false, []string{b}, "2"}, // the primary may see more
+		{false, []string{b}, "2"}, // the primary may still reach the node
 		{true, []string{b}, "1"},
-		{true, nil, "1"}, // what serves goes on
+		{true, nil, "1"}, // the active step stays active
 		{false, nil, "2"},
 		{true, nil, "2"},
 	} {
@@ -320,14 +316,14 @@ func TestLeadOfCopyReturns(t *testing.T) {
 	}
 }
 
-// The time of each step goes on across a restart, also from a store of before, which has one
-// time for all.
+// Each step's failback timer survives a restart, even with the old store format that has one timer
+// for all steps.
 func TestLeadAfterRestart(t *testing.T) {
 	const a, b = "192.0.2.1", "192.0.2.2"
 	for _, tt := range []struct {
 		name string
 		old  bool
-		want []string // in the minutes 11 and 20
+		want []string // at minutes 11 and 20
 	}{{"", false, []string{"2", "1"}}, {"of before", true, []string{"1", "1"}}} {
 		x := &follows{cluster: serve(t, failover(threeSteps, "; failback=10m", ""), noWorld(t))}
 		x.at(t, 0, a, b)
@@ -353,8 +349,8 @@ func TestLeadAfterRestart(t *testing.T) {
 	}
 }
 
-// Where each site has lost one family, clients who asked for the family that the serving step had
-// lost got no data, whoever else had some: it may be this server alone that can't reach it.
+// Regression test: when each site had lost one address family, queries for the family that the
+// active step had lost got no data. That family may be unreachable from this server only.
 func TestHalfDeadSteps(t *testing.T) {
 	c := serve(t, top+`
 db A 192.0.2.1

@@ -7,9 +7,9 @@ import (
 	"geodns/internal/steer"
 )
 
-// In a zone that came by transfer, a policy that can't be compiled is replaced by
-// what served before, or else by all records; a failover by nothing, since all of
-// its records must not be answered. The other policies are as they should be.
+// In a transferred zone, an invalid policy falls back to its last good version, or else to all
+// records. A failover returns no records instead, since returning all is unsafe. Other policies are
+// unaffected.
 func TestLenient(t *testing.T) {
 	const (
 		good     = "www._steer TXT \"v=steer1; answers=1\"\n"
@@ -70,7 +70,8 @@ func TestLenient(t *testing.T) {
 	}
 }
 
-// answered is how many addresses of a name are answered: all, if it has no policy.
+// answered returns the number of addresses in the answer for a name. Without a policy, that is all
+// of them.
 func (c *cluster) answered(t *testing.T, name string) (int, steer.Stage) {
 	t.Helper()
 	all := len(c.addrs(t, name, steer.V4))

@@ -5,9 +5,9 @@ import (
 	"slices"
 )
 
-// Shared policies, checks and MX targets multiply, so a small zone can compile to a huge
-// Program. The compiler therefore charges for each step, whether or not it keeps the result.
-// The prices are estimates, in bytes of memory.
+// Shared policies, checks and MX targets are expanded for every use, so a small zone can compile to
+// a huge Program. The compiler therefore charges all work against a budget, even if it discards the
+// result. The prices are estimates, in bytes of memory.
 const (
 	pricePolicy  = 512
 	priceText    = 8 // per byte of policy text, per use
@@ -19,7 +19,7 @@ const (
 )
 
 const (
-	// A zone may cost baseBudget, plus growth times its own size.
+	// A zone's budget is baseBudget plus growth times the zone's size.
 	baseBudget = 64 << 20
 	growth     = 64
 	// SharedBudget limits one zone, and all zones from one primary together. The first
@@ -63,7 +63,7 @@ func (c *compiler) account() {
 		text += fmt.Sprintf(" (other zones from its primary use %d KiB)", c.o.Charged>>10)
 	}
 	if c.o.Lenient {
-		text += ": the remaining names get all their records, or SERVFAIL if they are failovers"
+		text += ": queries for the remaining names return all records (SERVFAIL for failover names)"
 	}
 	c.problems = slices.Insert(c.problems, 0, Problem{
 		Owner: c.z.Apex(), Rule: RuleTooMany, Text: text, Remedy: "steer fewer names and addresses, or use fewer checks", Warning: c.o.Lenient,

@@ -18,7 +18,7 @@ func numbered(n int, text string) string {
 	return b.String()
 }
 
-// Small zones compiled to millions of targets, or for minutes.
+// Regression test: small zones could produce millions of targets or take minutes to compile.
 func TestZoneBudget(t *testing.T) {
 	const failover = "zzzz A 192.0.2.1\nzzzz._steer TXT \"v=steer1;policy=failover;order=192.0.2.1\"\n"
 	names := numbered(20, "n# A 10.0.0.#\nn# MX 1 big\nn#._steer CNAME big._steer\n") + "big MX 1 big\nbig A 10.1.0.1\n"
@@ -52,7 +52,7 @@ func TestBudgetFollowsSize(t *testing.T) {
 	}
 }
 
-// Each broken policy of a name was compared with all the others.
+// Regression test: each invalid policy of a name was compared with all the others.
 func TestManyPoliciesOfOneName(t *testing.T) {
 	tried := 0
 	z := zoneOf(t, top+numbered(100, "ns1._steer TXT \"v=steer1;ttl=x#\"\n"))

@@ -43,7 +43,7 @@ func (p *Program) CutOff(lost func(zone, name string) bool, refused func(*Target
 			if x.siteUnit == noUnit || !l.Sites[x.siteUnit-uint32(len(p.Nodes))] {
 				return
 			}
-			// A node's probe targets are behind the same link as its site.
+			// Losing a site also makes the probe targets of its nodes unreachable.
 			for _, local := range x.targets {
 				l.Targets[local] = true
 			}

@@ -8,8 +8,8 @@ import (
 	"geodns/internal/steer"
 )
 
-// One policy can name thousands of things that don't exist. A few of them are reported, and
-// none is compared with each address.
+// A policy may list thousands of unknown names. Only a few are reported, and looking one up must
+// not scan all addresses.
 func TestManyUnknownNames(t *testing.T) {
 	const most, addresses = 16, 200
 	records := "lon._site TXT \"v=site1; at=51.51,-0.13\"\nalias CNAME a.example.net.\n" + pool("www", addresses)

@@ -21,12 +21,14 @@ type Memory struct {
 	At []byte `json:",omitempty"`
 	// Up records when each earlier step came up: see Past.
 	Up map[string]time.Time `json:",omitempty"`
-	// Gone is set if all steps were down, and Found is when the first recovered: see Rule.await.
+	// Gone is set if all failover steps were down. Found is when the first of them recovered (see
+	// Rule.await).
 	Gone  bool      `json:",omitempty"`
 	Found time.Time `json:",omitzero"`
 	// Removed is when the failover was removed from the zone: see Dormant.
 	Removed time.Time `json:",omitzero"`
-	// Held lists the last live records of each type while none is live: see keptSet.
+	// Held lists the most recently live records of each type. It is set only while some type has no
+	// live record (see keptSet).
 	Held [3][]byte `json:",omitzero"`
 	// Away lists the sites and records to ramp up when they recover. Back has the recovery times of
 	// those ramping up now.
@@ -161,7 +163,7 @@ func steeringOf(z *zone.Zone) (list []wire.RR) {
 	return list
 }
 
-// Per-zone limits on dormant decisions.
+// How long the decisions of removed failovers are kept, and how many per zone.
 const (
 	dormantFor = 30 * 24 * time.Hour
 	maxDormant = 1000
@@ -190,7 +192,7 @@ func (x *Past) lasts() bool { return x != nil && (x.moved() || x.decision().Coun
 // key returns the value for Memory.Rule.
 func (x *Past) key() []byte { return append([]byte{byte(x.types)}, x.owner...) }
 
-// IsDormant reports whether x was returned by Dormant.
+// IsDormant reports whether x belongs to a failover that was removed from the zone.
 func (x *Past) IsDormant() bool { return !x.removed.IsZero() }
 
 // Expired reports whether x has been dormant for too long to be reused.

@@ -7,7 +7,7 @@ import (
 	"geodns/internal/steer"
 )
 
-// What is remembered of a zone that is not served is stored again: nothing of it may get lost.
+// The state of a zone that is not being served must survive being loaded and stored again.
 func TestRememberedAgain(t *testing.T) {
 	all := steer.Remembered{Zones: map[string][]steer.Memory{"a.example.": {{
 		Rule: []byte("\x01\x03www"), Held: [3][]byte{{192, 0, 2, 1}, {}, {}}, Away: []string{"site lon"},

@@ -60,7 +60,7 @@ func (x *count) add(network uint64) {
 	}
 	for i := range x.askers {
 		a := &x.askers[i].answers
-		a.Store(max(1, a.Load()) - 1) // a shared lane may lose a few updates
+		a.Store(max(1, a.Load()) - 1) // workers that share a lane may lose a few updates
 	}
 }
 

@@ -15,22 +15,21 @@ import (
 	"pgregory.net/rapid"
 )
 
-// model is a zone, a world and a moment as plain lists and maps: what the
-// naive oracle chooses by.
+// model is the oracle's input: a zone, geolocation data and runtime state, as plain lists and maps.
 type model struct {
 	sites   map[string]record.Site
 	nodes   map[string]record.Node
 	checks  map[string]record.Check
-	steer   record.Steer // of www, or of mail or cdn
+	steer   record.Steer // the policy for www, mail or cdn
 	addrs   [2][]netip.Addr
 	exch    []exchanger
 	world   []region
 	verdict map[probed]health.State
-	drained map[string]bool // by label, nodes and sites
-	active  int             // step of a failover; -1: none
-	forced  bool            // it serves whatever its verdict
-	kept    []netip.Addr    // what was live last, for empty=hold
-	keptMX  []int           // the same, of exchangers
+	drained map[string]bool // nodes and sites, by label
+	active  int             // the active failover step, or -1
+	forced  bool            // the active step is used regardless of health
+	kept    []netip.Addr    // the last live addresses, for empty=hold
+	keptMX  []int           // the last live MX records
 	pressure
 }
 
@@ -39,7 +38,7 @@ type probed struct {
 	check string
 }
 
-// region is an own network.
+// region is an operator-defined network with a location.
 type region struct {
 	net         netip.Prefix
 	country     string
@@ -50,7 +49,8 @@ type region struct {
 	lat, lon    float64
 }
 
-// exchanger is an MX record with the addresses of its target; nil: not ours.
+// exchanger is an MX record with its target's addresses, which are nil for a target outside the
+// zone.
 type exchanger struct {
 	priority int
 	target   string
@@ -73,7 +73,7 @@ func some[T any](t *rapid.T, of []T, most int) (out []T) {
 	return out
 }
 
-// siteAddr is an address in the net of a site; those of site -1 are in no net.
+// siteAddr returns an address in a site's network, or outside all sites if site is -1.
 func siteAddr(f, site, host int) netip.Addr {
 	if site < 0 {
 		site = 200
@@ -86,8 +86,8 @@ func siteAddr(f, site, host int) netip.Addr {
 
 func siteLabel(i int) string { return fmt.Sprintf("s%d", i) }
 
-// degrees is anywhere: numbers as rapid likes to draw them lie so evenly that
-// many points would be equally far from others.
+// degrees generates a scattered coordinate. The regular numbers that rapid prefers would make many
+// points equidistant.
 func degrees(t *rapid.T, most uint32) float64 {
 	n := rapid.Uint32().Draw(t, "degrees")
 	return float64((n*2654435761+0x5bd1e995)%(2*most*1e4))/1e4 - float64(most)
@@ -106,7 +106,7 @@ func (m *model) drawSites(t *rapid.T) {
 		for f := range 2 {
 			s.Nets = append(s.Nets, netip.PrefixFrom(siteAddr(f, i, 0), []int{16, 48}[f]).Masked())
 		}
-		// A host of the next site is here: the longest match wins.
+		// Claim one host from the next site's network, to test longest-prefix matching.
 		if chance(t, 3) {
 			a := siteAddr(0, (i+1)%n, 1)
 			s.Nets = append(s.Nets, netip.PrefixFrom(a, 32))
@@ -163,12 +163,12 @@ func (m *model) drawAddrs(t *rapid.T) {
 	}
 }
 
-// anySite is the label of a site.
+// anySite returns the label of a random site.
 func (m *model) anySite(t *rapid.T) string {
 	return siteLabel(rapid.IntRange(0, len(m.sites)-1).Draw(t, "site"))
 }
 
-// thing is the label of a site or a node, or an address.
+// thing returns a random site label, node label or address.
 func (m *model) thing(t *rapid.T) string {
 	switch rapid.IntRange(0, 3).Draw(t, "thing") {
 	case 0:
@@ -258,7 +258,7 @@ func (m *model) drawPolicy(t *rapid.T) {
 	}
 }
 
-// matches reports whether something is a site, or stands for a record.
+// matches reports whether what names a site or identifies a record.
 func (m *model) matches(what string) bool {
 	if _, ok := m.sites[what]; ok {
 		return true
@@ -275,7 +275,8 @@ func (m *model) matches(what string) bool {
 
 func (m *model) drawWorld(t *rapid.T) {
 	seen := map[netip.Prefix]bool{}
-	// The oracle does not unwrap Teredo, 6to4 or NAT64, so own networks cover them.
+	// The oracle does not unwrap Teredo, 6to4 or NAT64, so cover them with operator-defined
+	// networks.
 	for _, text := range []string{"2001::/32", "2002::/16", "64:ff9b::/96"} {
 		r := region{net: netip.MustParsePrefix(text), asn: 64999}
 		m.world, seen[r.net] = append(m.world, r), true
@@ -305,7 +306,7 @@ func (m *model) drawWorld(t *rapid.T) {
 	}
 }
 
-// drawPrefix is one of few, so that they are nested and neighbours.
+// drawPrefix draws from a small set, so that prefixes are often nested or adjacent.
 func drawPrefix(t *rapid.T) netip.Prefix {
 	a := drawClient(t)
 	bits := rapid.IntRange(0, a.BitLen()).Draw(t, "bits")
@@ -327,7 +328,7 @@ func (m *model) drawMoment(t *rapid.T) {
 	clear(m.drained)
 	m.forced, m.kept, m.keptMX = false, nil, nil
 	if m.active = -1; chance(t, 3) {
-		// Nothing happens: all is up.
+		// Everything is up.
 		for p := range m.verdict {
 			m.verdict[p] = health.Up
 		}
@@ -378,7 +379,7 @@ func (m *model) drawMoment(t *rapid.T) {
 	}
 }
 
-// keptBits is what was live last, as a Bound has it.
+// keptBits returns the last live records as bitsets.
 func (m *model) keptBits() (k steer.Kept) {
 	mark := func(of, i int) {
 		if k[of] == nil {
@@ -420,7 +421,7 @@ func drawModel(t *rapid.T) *model {
 	return m
 }
 
-// csv is the world as own networks.
+// csv returns the regions as a networks file.
 func (m *model) csv() string {
 	var b strings.Builder
 	b.WriteString("prefix,country,subdivision,lat,lon,asn,continent\n")
@@ -437,7 +438,7 @@ func (m *model) csv() string {
 	return b.String()
 }
 
-// text is the zone.
+// text returns the zone file.
 func (m *model) text(owner string) string {
 	var b strings.Builder
 	b.WriteString(top)
@@ -475,7 +476,7 @@ func (m *model) text(owner string) string {
 	return b.String()
 }
 
-// txt is a text as the strings of a TXT record.
+// txt formats s as the strings of a TXT record.
 func txt(s string) string {
 	var parts []string
 	for part := range slices.Chunk([]byte(s), 200) {

@@ -27,7 +27,7 @@ func (b *ruleBuilder) rank() {
 		}
 	}
 	if len(stray) > 0 {
-		b.problem(RuleStray, "policy", some(stray)+" not at any site, and will be returned only when no site is up", "add it to the net= of a site", true)
+		b.problem(RuleStray, "policy", some(stray)+" not in any site and will be returned only when no site is up", "add a matching net= to a _site record", true)
 	}
 	if b.o.Rankings == nil || b.o.Advise {
 		return

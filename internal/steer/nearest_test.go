@@ -20,18 +20,17 @@ import (
 	"geodns/internal/wire"
 )
 
-// point is where something is, in degrees.
+// point is a position in degrees.
 type point struct{ lat, lon float64 }
 
-// envCity names a City database in MaxMind's format in which the tests of the
-// nearest site are run too.
+// envCity is the environment variable that names an optional MaxMind City database to test with.
 const envCity = "GEODNS_TEST_CITY"
 
 // near is a zone whose www has an address of each family at each site.
 type near struct {
 	*cluster
 	table *geo.Table
-	at    []point // of the sites, by their number
+	at    []point // site positions, by index
 }
 
 func newNear(t fataler, table *geo.Table, k *steer.Rankings, sites int) *near {
@@ -51,8 +50,7 @@ func newNear(t fataler, table *geo.Table, k *steer.Rankings, sites int) *near {
 	return n
 }
 
-// choose is the site that answers a client, the sites ranked for it, and the
-// scope.
+// choose returns the site chosen for a client, and the scope.
 func (n *near) choose(r *steer.Rule, a netip.Addr, t *steer.Trace) (site string, scope int) {
 	n.ask(a, 1)
 	res := n.chooser.Address(&n.moment, r, steer.V4, t)
@@ -79,8 +77,8 @@ func cost(p *geo.Place, site point) float64 {
 	return from.Cost(to.(*route.Site))
 }
 
-// nearestTo is a brute-force search. Sites within a metre of the nearest are
-// all right.
+// nearestTo finds the nearest site by brute force. It also returns any that are at most a metre
+// further away.
 func (n *near) nearestTo(p *geo.Place) (labels []string) {
 	best := 1e9
 	far := make([]float64, len(n.at))
@@ -96,16 +94,15 @@ func (n *near) nearestTo(p *geo.Place) (labels []string) {
 	return labels
 }
 
-// TestNearest: for random clients of a world, the site is the one that a
-// brute-force search finds; its scope holds for all of the
-// prefix, and no scope overlaps another one.
+// Random clients get the same site as a brute-force search finds. Each answer is valid for its
+// whole scope, and scopes do not overlap.
 func TestNearest(t *testing.T) {
 	const places = 5000
 	testNearest(t, tableOf(t, t.TempDir(), randomWorld(places)), func(r *rand.Rand) netip.Addr { return randomClient(r, places) })
 }
 
-// TestNearestWorld is the same with the built-in world, and with a database if
-// there is one to try.
+// TestNearestWorld repeats TestNearest with the built-in geolocation data, and with a database if
+// one is available.
 func TestNearestWorld(t *testing.T) {
 	worlds := []geo.Options{{BuiltIn: builtin.World, Centre: country.Centre, Locate: towns.Locate, Continent: country.Continent}}
 	if name := os.Getenv(envCity); name != "" {
@@ -151,8 +148,7 @@ func testNearest(t *testing.T, table *geo.Table, client func(*rand.Rand) netip.A
 	}
 }
 
-// check compares one client's site, and proves its scope. key is the order of
-// the sites.
+// check verifies one client's site and scope. key encodes the site order.
 func (n *near) check(t *testing.T, random *rand.Rand, a netip.Addr) (prefix netip.Prefix, key string) {
 	t.Helper()
 	r := n.rule(t, "www", wire.TypeA)
@@ -181,21 +177,21 @@ func (n *near) check(t *testing.T, random *rand.Rand, a netip.Addr) (prefix neti
 			t.Fatalf("%v of %v, the scope of %v: %s, /%d; want %s, /%d", b, prefix, a, s, bits, site, scope)
 		}
 		if i%8 > 0 {
-			continue // Tracing takes its time.
+			continue // Tracing is slow.
 		}
 		if n.choose(r, b, &other); !slices.Equal(other.Ranked, trace.Ranked) {
 			t.Fatalf("%v of %v, the scope of %v: %v; want %v", b, prefix, a, other.Ranked, trace.Ranked)
 		}
 	}
-	// A bit wider, and it holds no more.
+	// The scope must be as wide as possible.
 	if scope > 0 && !n.differs(r, a, scope-1, trace.Ranked) {
 		t.Fatalf("%v: the scope could be wider than /%d", a, scope)
 	}
 	return prefix, fmt.Sprint(trace.Ranked)
 }
 
-// differs reports whether somebody in the other half of a prefix around a has
-// another order.
+// differs reports whether any client in the other half of a prefix around a has a different site
+// order.
 func (n *near) differs(r *steer.Rule, a netip.Addr, bits int, ranked []steer.SiteID) bool {
 	b := a.AsSlice()
 	b[bits/8] ^= 0x80 >> (bits % 8)
@@ -207,7 +203,7 @@ func (n *near) differs(r *steer.Rule, a netip.Addr, bits int, ranked []steer.Sit
 		if !slices.Equal(trace.Ranked, ranked) {
 			return true
 		}
-		// On to what comes after this one's scope.
+		// Skip to the end of this client's scope.
 		p, _ := at.Prefix(scope)
 		if at = lastOf(p).Next(); !at.IsValid() {
 			break
@@ -231,7 +227,7 @@ func disjoint(t *testing.T, seen map[netip.Prefix]string) {
 	}
 }
 
-// world is some places of which words and distance say different things.
+// world lists locations for which tags and distance select different sites.
 const world = `prefix,country,subdivision,continent,asn,lat,lon
 11.0.0.0/24,US,CA,NA,64500,37.77,-122.42
 11.0.1.0/24,US,,NA,64500,40.71,-74.01
@@ -261,8 +257,8 @@ www A 10.6.1.1
 c._check TXT "v=check1; type=tcp; port=80"
 `
 
-// TestWordsBeforeDistance: what the sites say goes before what is near:
-// subdivision, country, network, continent; and a policy's own word before all.
+// Tags take precedence over distance, in this order: the policy's country=, then the site's
+// subdivision, country, ASN and continent.
 func TestWordsBeforeDistance(t *testing.T) {
 	tests := []struct {
 		policy, client, site, why string
@@ -300,8 +296,7 @@ func TestWordsBeforeDistance(t *testing.T) {
 	}
 }
 
-// TestDefaultDown: where the default site is down, those of unknown place get
-// all that is live.
+// If the default site is down, clients of unknown location get all live records.
 func TestDefaultDown(t *testing.T) {
 	c := serve(t, top+words+"www._steer TXT \"v=steer1; policy=nearest; check=c; default=old\"\n", rankings(tableOf(t, t.TempDir(), world)))
 	c.down("10.3.1.1", "10.0.1.1")
@@ -312,8 +307,7 @@ func TestDefaultDown(t *testing.T) {
 	}
 }
 
-// TestBeyondTheNearest: with more sites than are ranked beforehand, and the
-// nearest of them down, the next one is found too.
+// If all sites in the precomputed ranking are down, the next nearest is still found.
 func TestBeyondTheNearest(t *testing.T) {
 	const places = 300
 	table := tableOf(t, t.TempDir(), randomWorld(places))
@@ -337,7 +331,7 @@ func TestBeyondTheNearest(t *testing.T) {
 		for lost := range 39 {
 			var down []string
 			for _, s := range order[:lost] {
-				// IPv6 is enough: both families go to one site.
+				// Losing one family is enough, because A and AAAA use the same site.
 				down = append(down, siteAddr(lost%2, s, 1).String())
 			}
 			n.down(down...)
@@ -357,9 +351,8 @@ func TestBeyondTheNearest(t *testing.T) {
 	}
 }
 
-// TestScopeBeyondTheNearest: two networks have the same eight sites nearest, in
-// the same order, and are one scope; with these down, they go to other sites,
-// and are two.
+// Two networks with the same eight nearest sites share a scope. When those sites are down, the
+// networks go to different sites and need separate scopes.
 func TestScopeBeyondTheNearest(t *testing.T) {
 	var b strings.Builder
 	b.WriteString(top)

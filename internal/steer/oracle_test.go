@@ -13,29 +13,29 @@ import (
 	"geodns/internal/steer/record"
 )
 
-// The oracle is the chain as the design tells it, step by step over the lists
-// of a model: slow, and by code of its own.
+// The oracle is a slow, independent implementation of record selection. It follows the design step
+// by step, using the model's plain lists.
 
-// outcome is what the oracle expects of a choice.
+// outcome is the result that the oracle expects.
 type outcome struct {
 	stage      steer.Stage
-	site       string // "": none, or several
+	site       string // "" for none or several
 	scope      int
-	candidates []netip.Addr // in the order of the zone
-	count      int          // how many of them are answered
+	candidates []netip.Addr // in zone order
+	count      int          // how many candidates are returned
 }
 
-// level says what counts as live: what is, all that is not drained, or all.
+// level determines which records count as live.
 type level int
 
 const (
 	asIs   level = iota
-	asLast       // what was live last, and is not drained
+	asLast       // the last live records, unless drained
 	asIfLive
 	asIfUndrained
 )
 
-// nodeOf is the label of the node that has an address; "": none.
+// nodeOf returns the label of an address's node, or "" if it has none.
 func (m *model) nodeOf(a netip.Addr) string {
 	for label, n := range m.nodes {
 		if slices.Contains(n.Addrs, a) {
@@ -45,8 +45,7 @@ func (m *model) nodeOf(a netip.Addr) string {
 	return ""
 }
 
-// siteOf is the label of an address's site: the node's word, else the longest
-// prefix.
+// siteOf returns the label of an address's site, from its node's site= or else the longest prefix.
 func (m *model) siteOf(a netip.Addr) string {
 	if n := m.nodeOf(a); n != "" && m.nodes[n].Site != "" {
 		return m.nodes[n].Site
@@ -67,8 +66,8 @@ func (m *model) isDrained(a netip.Addr) bool {
 	return n != "" && (m.nodes[n].Drain || m.drained[n]) || s != "" && (m.sites[s].Drain || m.drained[s]) || m.agentDrains(a)
 }
 
-// isLive: for each check, enough of what it probes is up, or may be. joining: what
-// is new may be, too.
+// isLive reports whether each check has enough targets that are or may be up. If joining is set,
+// new targets count too.
 func (m *model) isLive(a netip.Addr, joining bool) bool {
 	probes, need := m.probesOf(a)
 	for _, check := range m.steer.Check {
@@ -77,7 +76,7 @@ func (m *model) isLive(a netip.Addr, joining bool) bool {
 			switch v := m.verdict[probed{p, check}]; {
 			case v == health.Up:
 				fit++
-			// Another address of the same node, which is new, takes nothing from it.
+			// Adding an address to a node must not take the node down.
 			case v == health.Unknown, v == health.Joining && (joining || p != a && len(m.nodes[m.nodeOf(a)].Probes) == 0):
 				if m.checks[check].Role != record.RoleWritable {
 					fit++
@@ -106,12 +105,12 @@ func (m *model) eligible(a netip.Addr, l level) bool {
 	return true
 }
 
-// neverHadWriter: it is looked for a writer, and none was ever known.
+// neverHadWriter reports whether the policy needs a writer but has never seen one.
 func (m *model) neverHadWriter() bool {
 	return m.steer.Policy == record.PolicyFailover && m.writers() && m.active < 0
 }
 
-// isSurelyNot: for some check, too many of what it probes are down.
+// isSurelyNot reports whether any check has too many targets down.
 func (m *model) isSurelyNot(a netip.Addr) bool {
 	probes, need := m.probesOf(a)
 	return slices.ContainsFunc(m.steer.Check, func(check string) bool {
@@ -126,8 +125,8 @@ func (m *model) isSurelyNot(a netip.Addr) bool {
 	})
 }
 
-// probesOf is what is probed for an address, and how many of it have to be live: all
-// addresses of a node, which are up and down as one.
+// probesOf returns the addresses probed for a, and how many must be live. A node's addresses go up
+// and down together.
 func (m *model) probesOf(a netip.Addr) (probes []netip.Addr, need int) {
 	if n := m.nodeOf(a); n != "" {
 		if len(m.nodes[n].Probes) > 0 {
@@ -138,7 +137,7 @@ func (m *model) probesOf(a netip.Addr) (probes []netip.Addr, need int) {
 	return []netip.Addr{a}, 1
 }
 
-// at are the owner's addresses of a family at a site.
+// at returns the owner's addresses of one family at a site.
 func (m *model) at(f int, site string) (out []netip.Addr) {
 	for _, a := range m.addrs[f] {
 		if m.siteOf(a) == site {
@@ -148,7 +147,8 @@ func (m *model) at(f int, site string) (out []netip.Addr) {
 	return out
 }
 
-// counts: it counts for its site, even if it waits for its first verdict.
+// counts reports whether a counts towards its site's floor, which it does even before its first
+// verdict.
 func (m *model) counts(a netip.Addr, l level) bool {
 	return m.eligible(a, l) || l == asIs && !m.isDrained(a) && m.isLive(a, true)
 }
@@ -162,7 +162,7 @@ func (m *model) these(addrs []netip.Addr, l level) (out []netip.Addr) {
 	return out
 }
 
-// isUp: the site meets its floor in each family that it holds.
+// isUp reports whether the site meets its floor in each of its address families.
 func (m *model) isUp(site string, l level) bool {
 	for f := range m.addrs {
 		held := m.at(f, site)
@@ -186,15 +186,15 @@ func (m *model) isUp(site string, l level) bool {
 	return true
 }
 
-// pass is one go through the chain.
+// pass configures one attempt to find candidates.
 type pass struct {
 	stage  steer.Stage
 	level  level
 	floors bool
-	spread bool // clients may be passed over
+	spread bool // sites and nodes may shed clients
 }
 
-// choose is the whole chain. a is the client; an invalid one is nobody.
+// choose runs the full selection for client a. An invalid address means that there is no client.
 func (m *model) choose(f int, a netip.Addr) outcome {
 	if m.steer.Policy == record.PolicyFailover {
 		o := m.failover(f)
@@ -243,13 +243,13 @@ func (m *model) choose(f int, a netip.Addr) outcome {
 	return o
 }
 
-// holds: some record of the family was live last.
+// holds reports whether empty=hold remembers any record of the family.
 func (m *model) holds(f int) bool {
 	return m.steer.Empty == record.EmptyHold &&
 		slices.ContainsFunc(m.kept, func(a netip.Addr) bool { return slices.Contains(m.addrs[f], a) })
 }
 
-// stepHas: the step has a record of the family.
+// stepHas reports whether a failover step has a record of the family.
 func (m *model) stepHas(f int, what string) bool {
 	if _, ok := m.sites[what]; ok {
 		return len(m.at(f, what)) > 0
@@ -257,7 +257,7 @@ func (m *model) stepHas(f int, what string) bool {
 	return m.recordOf(f, what).IsValid()
 }
 
-// counted takes answers=N, and bounds the scope of what is sticky.
+// counted applies answers= and narrows the scope for sticky picks.
 func (m *model) counted(f int, a netip.Addr, o outcome) outcome {
 	o.count = len(o.candidates)
 	if m.steer.Answers > 0 {
@@ -269,8 +269,7 @@ func (m *model) counted(f int, a netip.Addr, o outcome) outcome {
 	return o
 }
 
-// run finds the candidates of one pass. beyond: the nearest sites, near of
-// them, had none.
+// run finds the candidates of one pass. beyond is set if the first near sites had none.
 func (m *model) run(f int, a netip.Addr, p pass, order []string, near int) (site string, found []netip.Addr, beyond bool) {
 	if order == nil {
 		site, found = m.everywhere(f, a, p)
@@ -297,7 +296,7 @@ func (m *model) run(f int, a netip.Addr, p pass, order []string, near int) (site
 	return "", m.these(m.at(f, ""), p.level), len(order) > near
 }
 
-// siteGives is what a site that is up has to give.
+// siteGives returns a site's eligible records, if the site is up.
 func (m *model) siteGives(f int, site string, p pass) []netip.Addr {
 	if p.floors && !m.isUp(site, p.level) {
 		return nil
@@ -318,7 +317,7 @@ func (m *model) everywhere(f int, a netip.Addr, p pass) (site string, found []ne
 	client := a
 	for _, a := range m.these(m.addrs[f], p.level) {
 		s := m.siteOf(a)
-		// Without a floor, all sites serve and none has to be up as a whole.
+		// Without a floor, records are eligible regardless of the state of their site.
 		if p.floors && m.steer.Floor != (record.Floor{}) && s != "" && !m.isUp(s, p.level) {
 			continue
 		}
@@ -337,7 +336,7 @@ func (m *model) everywhere(f int, a netip.Addr, p pass) (site string, found []ne
 	return "", found
 }
 
-// failover finds the step that serves, by both families, and then what it has of one.
+// failover finds the active step using both families, then returns its records of family f.
 func (m *model) failover(f int) outcome {
 	steps := slices.Clone(m.steer.Order)
 	if m.active >= 0 {
@@ -345,7 +344,7 @@ func (m *model) failover(f int) outcome {
 	}
 	apart := m.apart()
 	if m.writers() || m.forced && !apart {
-		steps = steps[:1] // else there might be a second one
+		steps = steps[:1] // any other step could be a second writer
 	}
 	revives := m.forced || m.steer.Empty == record.EmptyAll || m.steer.Empty == record.EmptyHold
 	for _, p := range []pass{
@@ -369,7 +368,7 @@ func (m *model) failover(f int) outcome {
 				continue
 			}
 			if own == nil && revives && !m.writers() {
-				// Perhaps it can't be seen from here.
+				// The family may be unreachable from this server only.
 				p = pass{steer.AsIfLive, asIfLive, false, false}
 				site, own = m.stepGives(f, what, p)
 			}
@@ -385,7 +384,8 @@ func (m *model) failover(f int) outcome {
 	return outcome{stage: steer.Nothing}
 }
 
-// apart reports whether each step is one address: each family then has an order of its own.
+// apart reports whether every step is a single address, in which case each family has its own
+// order.
 func (m *model) apart() bool {
 	return !m.writers() && len(m.addrs[0]) > 0 && len(m.addrs[1]) > 0 && !slices.ContainsFunc(m.steer.Order, func(what string) bool {
 		_, site := m.sites[what]
@@ -393,7 +393,7 @@ func (m *model) apart() bool {
 	})
 }
 
-// stepGives is what a step has to give of a family.
+// stepGives returns a step's eligible records of one family.
 func (m *model) stepGives(f int, what string, p pass) (site string, found []netip.Addr) {
 	if _, ok := m.sites[what]; ok {
 		return what, m.siteGives(f, what, p)
@@ -405,12 +405,12 @@ func (m *model) stepGives(f int, what string, p pass) (site string, found []neti
 	return m.siteOf(own), []netip.Addr{own}
 }
 
-// writers reports whether the policy is about who takes writes.
+// writers reports whether the policy has a check with role=writable.
 func (m *model) writers() bool {
 	return slices.ContainsFunc(m.steer.Check, func(check string) bool { return m.checks[check].Role == record.RoleWritable })
 }
 
-// recordOf is the one record that a step which is no site answers.
+// recordOf returns the record for a step that is a node or an address.
 func (m *model) recordOf(f int, what string) netip.Addr {
 	for _, a := range m.addrs[f] {
 		if a.String() == what || m.nodeOf(a) == what {
@@ -420,8 +420,7 @@ func (m *model) recordOf(f int, what string) netip.Addr {
 	return netip.Addr{}
 }
 
-// used are the sites between which the policy chooses, those first that come
-// first in the zone.
+// used returns the sites that the policy chooses between, in zone order.
 func (m *model) used() (out []string) {
 	add := func(s string) {
 		if s != "" && !slices.Contains(out, s) {
@@ -443,7 +442,7 @@ func (m *model) used() (out []string) {
 	return out
 }
 
-// placeOf is the smallest region that holds an address, or nil.
+// placeOf returns the smallest region that contains a, or nil.
 func (m *model) placeOf(a netip.Addr) (best *region) {
 	for i := range m.world {
 		if r := &m.world[i]; r.net.Contains(a) && (best == nil || r.net.Bits() > best.net.Bits()) {
@@ -453,7 +452,7 @@ func (m *model) placeOf(a netip.Addr) (best *region) {
 	return best
 }
 
-// plain is a place without the prefix that has it.
+// plain returns a region's location without its prefix.
 func (m *model) plain(r *region) (p region) {
 	if r != nil {
 		p = *r
@@ -462,7 +461,7 @@ func (m *model) plain(r *region) (p region) {
 	return p
 }
 
-// The ranks, in the design's order.
+// Rank classes, in order of precedence.
 const (
 	overruled = iota
 	ofSubdivision
@@ -495,9 +494,8 @@ func (m *model) rank(label string, r *region) int {
 	return ofNothing
 }
 
-// order is the sites for a place, best first; nil: nothing speaks for any. near
-// is how many of them are told apart for the scope; for who needs those beyond,
-// that of the place holds.
+// order returns the sites for a location, best first, or nil if none can be ranked. The first near
+// sites determine the scope; a client that needs a later one gets the scope of its location.
 func (m *model) order(r *region) (order []string, near int) {
 	if r == nil {
 		return nil, 0
@@ -519,7 +517,7 @@ func (m *model) order(r *region) (order []string, near int) {
 	return sites, min(8, len(sites))
 }
 
-// haversine is the great-circle distance in km.
+// haversine returns the great-circle distance in km.
 func haversine(lat1, lon1, lat2, lon2 float64) float64 {
 	const rad = math.Pi / 180
 	s1, s2 := math.Sin((lat2-lat1)*rad/2), math.Sin((lon2-lon1)*rad/2)
@@ -527,8 +525,8 @@ func haversine(lat1, lon1, lat2, lon2 float64) float64 {
 	return 2 * 6371 * math.Asin(math.Sqrt(min(h, 1)))
 }
 
-// scope is the length of the widest prefix around a in which all places have
-// the same key. The place changes only where a region begins or ends.
+// scope returns the length of the widest prefix around a in which all locations have the same key.
+// The location changes only at region boundaries.
 func (m *model) scope(a netip.Addr, key func(*region) string) int {
 	keys := map[*region]string{}
 	of := func(a netip.Addr) string {

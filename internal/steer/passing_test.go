@@ -15,7 +15,7 @@ import (
 	"geodns/internal/wire"
 )
 
-// Two sites for everybody: lon is nearer to all, since nothing else has a place.
+// twoSites is a zone with two sites, of which lon is nearer to every client.
 const twoSites = `www A 192.0.2.1
 www A 192.0.2.2
 www A 198.51.100.1
@@ -27,7 +27,7 @@ func sitesText(lon, nyc string) string {
 	return fmt.Sprintf("lon._site TXT \"v=site1; net=192.0.2.0/24; net=2001:db8:1::/48; at=51.51,-0.13%s\"\nnyc._site TXT \"v=site1; net=198.51.100.0/24; net=2001:db8:2::/48; at=40.71,-74.01%s\"\n", lon, nyc)
 }
 
-// clientNets are clients, one of each of n networks.
+// clientNets returns n clients, each in a different network.
 func clientNets(n int) (out []netip.Addr) {
 	for i := range n {
 		out = append(out, netip.AddrFrom4([4]byte{10, byte(i >> 8), byte(i), 7}))
@@ -35,14 +35,13 @@ func clientNets(n int) (out []netip.Addr) {
 	return out
 }
 
-// londoners is geography in which all clients are in London.
+// londoners returns rankings that locate all clients in London.
 func londoners(t *testing.T) *steer.Rankings {
 	t.Helper()
 	return rankings(tableOf(t, t.TempDir(), "prefix,lat,lon\n10.0.0.0/8,51.5,0\n"))
 }
 
-// tally asks for each client once, and counts the answers at each site ("":
-// several), and how often each address was among them.
+// tally queries once per client and counts the answers by site ("" for several) and by address.
 func (c *cluster) tally(t *testing.T, clients []netip.Addr) (sites, addrs map[string]int) {
 	t.Helper()
 	r := c.rule(t, "www", wire.TypeA)
@@ -87,8 +86,8 @@ func about(t *testing.T, what string, got, of int, want float64) {
 	}
 }
 
-// A share is that of the clients' networks; the others go to the next site, by
-// that one's share, and nobody is turned away.
+// A site admits its share of client networks. The rest go to the next site, subject to that site's
+// share. Every client gets an answer.
 func TestSpill(t *testing.T) {
 	const n = 4096
 	clients := clientNets(n)
@@ -96,7 +95,7 @@ func TestSpill(t *testing.T) {
 	for _, tt := range []struct{ lon, nyc, wantLon float64 }{
 		{1, 1, 1},
 		{0.25, 1, 0.25},
-		{0.5, 0.5, 0.5 + 0.25*0.75}, // three of four whom both pass are lon's
+		{0.5, 0.5, 0.5 + 0.25*0.75}, // lon gets three quarters of the clients that neither site admits
 		{0, 0, 0.75},
 	} {
 		c.spill(map[string]float64{"lon": tt.lon, "nyc": tt.nyc})
@@ -108,8 +107,7 @@ func TestSpill(t *testing.T) {
 	}
 }
 
-// Who is taken stays when the share grows, and a whole network is passed over
-// or taken alike.
+// Admitted clients stay when the share grows, and all clients in a network are treated alike.
 func TestSpillIsSteady(t *testing.T) {
 	c := serve(t, top+twoSites+sitesText("; capacity=300", "")+"www._steer TXT \"v=steer1; policy=nearest\"\n", londoners(t))
 	r := c.rule(t, "www", wire.TypeA)
@@ -137,8 +135,8 @@ func TestSpillIsSteady(t *testing.T) {
 	}
 }
 
-// A full node is passed over within its site; a site all of whose nodes pass a
-// client over spills; and what all pass over goes by the nodes' capacities.
+// A full node sheds clients to other nodes at its site, then to the next site. Clients that no node
+// admits are distributed by capacity.
 func TestSpillOfNodes(t *testing.T) {
 	const n = 4096
 	nodes := "a._node TXT \"v=node1; addr=192.0.2.1; capacity=300\"\nb._node TXT \"v=node1; addr=192.0.2.2; capacity=100\"\n"
@@ -160,8 +158,8 @@ func TestSpillOfNodes(t *testing.T) {
 	about(t, "both full, by capacity", addrs["192.0.2.1"], n, 0.75)
 }
 
-// With policy=all a full site's records are answered less, and floors, weights
-// and the rest go on to count.
+// With policy=all, a full site's records are returned less often. Floors, weights and other
+// settings still apply.
 func TestSpillOfAll(t *testing.T) {
 	const n = 4096
 	c := serve(t, top+twoSites+sitesText("; capacity=300", "")+"www._steer TXT \"v=steer1; answers=1\"\n", londoners(t))
@@ -170,7 +168,7 @@ func TestSpillOfAll(t *testing.T) {
 	about(t, "lon", addrs["192.0.2.1"]+addrs["192.0.2.2"], n, 0.2)
 }
 
-// A failover's step serves alone: no capacity sends a client elsewhere.
+// The active failover step gets all clients, regardless of capacity.
 func TestFailoverDoesNotSpill(t *testing.T) {
 	c := serve(t, top+twoSites+sitesText("; capacity=300", "; capacity=3")+"www._steer TXT \"v=steer1; policy=failover; order=lon,nyc; ramp=5m\"\n", londoners(t))
 	if c.rule(t, "www", wire.TypeA).Spreads() || c.program.Ramped() || steer.NewMeters(1).Cells(c.program) != nil {
@@ -178,7 +176,7 @@ func TestFailoverDoesNotSpill(t *testing.T) {
 	}
 }
 
-// Answers are counted for each site and node that they name, once.
+// An answer is counted once for each site and node in it.
 func TestCount(t *testing.T) {
 	nodes := "a._node TXT \"v=node1; addr=192.0.2.1; addr=192.0.2.2; capacity=300\"\n"
 	c := serve(t, top+twoSites+sitesText("; capacity=500", "")+nodes+"www._steer TXT \"v=steer1\"\nmore._steer TXT \"v=steer1; answers=1\"\nmore A 192.0.2.2\nmore A 198.51.100.9\n", londoners(t))
@@ -208,7 +206,7 @@ func TestCount(t *testing.T) {
 	count("more", 1, steer.Result{Pick: []uint16{0}})
 	wants("another name", 4, 4)
 
-	// The next version of the zone counts on, until nobody uses the unit.
+	// Counters carry over to new zone versions until the unit is no longer used.
 	b.Cells = meters.Cells(b.Program)
 	wants("counted on", 4, 4)
 	meters.Forget(func(u steer.Unit) bool { return u.Node })
@@ -216,14 +214,13 @@ func TestCount(t *testing.T) {
 	wants("lon begins anew", 4, 0)
 }
 
-// moments are ramps as a table tells them: what is down or drained at a time,
-// and the shares that follow.
+// Each case lists what is down or drained over time, and the expected shares.
 func TestRamps(t *testing.T) {
 	start := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	const extra = "www AAAA 2001:db8:1::1\nwww AAAA 2001:db8:2::1\n"
 	type moment struct {
 		at    time.Duration
-		down  string // addresses, with blanks
+		down  string // space-separated addresses
 		drain string // a site
 		want  string // what is being ramped up
 	}
@@ -237,7 +234,7 @@ func TestRamps(t *testing.T) {
 		}},
 		{"a site returns, and grows to its end", "policy=nearest; check=web; ramp=100s", []moment{
 			{0, "", "", ""},
-			{1 * time.Second, "192.0.2.1 192.0.2.2", "", ""}, // no A left: one site for both families
+			{1 * time.Second, "192.0.2.1 192.0.2.2", "", ""}, // without a live A record, the site is down for both families
 			{2 * time.Second, "", "", "lon 1%"},
 			{3 * time.Second, "", "", "lon 2%"},
 			{52 * time.Second, "", "", "lon 50%"},
@@ -296,8 +293,8 @@ func TestRamps(t *testing.T) {
 	}
 }
 
-// A record that is new has not returned, whether its first verdict is waited
-// for or it was prepared; one that was away in the old version has.
+// A new record is not ramped up, whether or not it waits for its first verdict. A record that was
+// unavailable in the previous zone version is.
 func TestRampsOfNewVersion(t *testing.T) {
 	start := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	version := func(more string, state func(string) health.State) *cluster {
@@ -338,8 +335,8 @@ func TestRampsOfNewVersion(t *testing.T) {
 	wants("a new zone whose verdicts come", version("", up), wants("and that joins", joining, nil, 0, ""), 1, "")
 }
 
-// While everything else is down, what has returned serves everybody; and an
-// answer is not kept beyond the end of a ramp.
+// A site that is ramping up gets all clients if everything else is down. The TTL never extends past
+// the end of a ramp.
 func TestRampHoldsNobodyBack(t *testing.T) {
 	start := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	for _, policy := range []string{"policy=nearest", "policy=all"} {
@@ -374,7 +371,7 @@ func TestRampHoldsNobodyBack(t *testing.T) {
 	}
 }
 
-// What agents ask for: less, and nothing.
+// An agent can reduce a node's share or drain it.
 func TestAgents(t *testing.T) {
 	const n = 4096
 	text := strings.Replace(twoSites, "type=tcp", "type=agent", 1)
@@ -397,9 +394,8 @@ func TestAgents(t *testing.T) {
 	}
 }
 
-// TestScopesWhileSpilling: whatever is full, an answer's scope has one site in all
-// of it, is never wider than the networks that are passed over as a whole, and
-// overlaps no other.
+// Under any load, all clients in a scope get the same site. A scope is never wider than the
+// networks that are shed as a unit, and scopes do not overlap.
 func TestScopesWhileSpilling(t *testing.T) {
 	for _, sites := range []int{4, 12} {
 		for _, share := range []float64{1, 0.5, 0.02} {
@@ -441,7 +437,7 @@ func TestScopesWhileSpilling(t *testing.T) {
 	}
 }
 
-// Capacities and ramps that do nothing are told.
+// Capacities and ramps that have no effect cause a warning.
 func TestAdviseCapacity(t *testing.T) {
 	node := "a._node TXT \"v=node1; addr=192.0.2.1; capacity=3\"\n"
 	for _, tt := range []struct{ name, text, want string }{

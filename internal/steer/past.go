@@ -16,7 +16,8 @@ type Past struct {
 	known
 	// up records when each step before the active one came up, by name, for failback=DURATION.
 	up map[string]time.Time
-	// away is the ramp state of sites and records. lost has the entries of kept that are not live.
+	// away is the ramp state of sites and records. lost records when each entry in kept stopped
+	// being live.
 	away map[string]rampState
 	lost losses
 	// removed is when the failover was removed from the zone: see Dormant.
@@ -28,8 +29,8 @@ type known struct {
 	Side
 	// at holds the addresses of the active step: see stepOf.
 	at string
-	// open is when a shared failover started to need a new decision. gone is set if all steps were
-	// down, and found is when the first recovered. See decide.
+	// open is when a shared failover's active step came into doubt. gone is set if all steps were
+	// down, and found is when the first of them recovered. See decide.
 	open  time.Time
 	gone  bool
 	found time.Time

@@ -83,8 +83,8 @@ func (c *Chooser) pick(m *Moment, r *Rule, fam *family, res *Result, t *Trace) {
 	}
 }
 
-// hand reserves room for n picks. The answer to one question always fits; if a response needs more,
-// hand returns nil and all records are used.
+// hand reserves room for n picks. The answer to one question always fits. If a response needs more
+// room, the result is nil and all records are used.
 func (c *Chooser) hand(n int) []uint16 {
 	at := len(c.picks)
 	if at+n > cap(c.picks) {
@@ -94,7 +94,7 @@ func (c *Chooser) hand(n int) []uint16 {
 	return c.picks[at : at+n : at+n]
 }
 
-// handCopy copies list into space reserved with hand.
+// handCopy copies list into the pick buffer.
 func (c *Chooser) handCopy(list []uint16) []uint16 {
 	picks := c.hand(len(list))
 	copy(picks, list)

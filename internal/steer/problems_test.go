@@ -9,7 +9,7 @@ import (
 	"geodns/internal/zone"
 )
 
-// problemsOf are the problems of a zone, a line each.
+// problemsOf compiles a zone and returns one line per problem.
 func problemsOf(t fataler, text string, o steer.Options) (p *steer.Program, list []string) {
 	t.Helper()
 	p, problems := steer.Compile(zoneOf(t, text), o)
@@ -32,8 +32,7 @@ www A 192.0.2.1
 www A 198.51.100.1
 `
 
-// TestProblems: what is wrong beyond a record's own text, each with the place
-// in it and a remedy.
+// Problems that span several records are reported with a position and a remedy.
 func TestProblems(t *testing.T) {
 	other := zoneOf(t, strings.ReplaceAll(top, "example.", "other.")+"far._site TXT \"v=site1; net=203.0.113.0/24; at=0,0\"\nbad._site TXT \"v=site1; nett=1\"\n")
 	var crowd strings.Builder // a policy with 17 checks for each of 1000 addresses
@@ -56,7 +55,7 @@ func TestProblems(t *testing.T) {
 		},
 		{
 			pair + `www._steer TXT "v=steer1; policy=neerest"`,
-			`error steer-value at 17: www._steer.example.: policy="neerest" is not a valid value; did you mean nearest? The values are all, nearest, failover`,
+			`error steer-value at 17: www._steer.example.: policy="neerest" is not a valid value; did you mean nearest? Valid values are all, nearest, failover`,
 		},
 		{
 			pair + `www._steer TXT "v=steer1; policy=nearest; default=par"`,
@@ -86,7 +85,7 @@ error steer-step-unknown at 47: www._steer.example.: site, node or address "two"
 		{
 			pair + `par._site TXT "v=site1; net=203.0.113.0/24"
 www._steer TXT "v=steer1; policy=failover; order=lon,par"`,
-			`warning steer-site-empty at 37: www._steer.example.: the name has no record at the site "par"; add one, or remove the step`,
+			`warning steer-site-empty at 37: www._steer.example.: the name has no record at the site "par"; add one, or remove the site from order=`,
 		},
 		{
 			pair + `par._site TXT "v=site1; net=192.0.2.0/24"`,
@@ -114,7 +113,7 @@ error steer-name at 0: _node.example.: the name must be a single label followed 
 		{
 			pair + `www._steer TXT "v=steer1"
 www._steer TXT "v=steer1; type=AAAA,A"`,
-			`error steer-overlap at 15: www._steer.example.: these record types are already steered by www._steer.example.; set type= in each, or remove one`,
+			`error steer-overlap at 15: www._steer.example.: these record types are already steered by www._steer.example.; use a different type= in each policy, or remove one of them`,
 		},
 		{
 			pair + `www AAAA 2001:db8::1
@@ -206,7 +205,7 @@ shop._steer A 192.0.2.1`,
 		},
 		{
 			pair + `www._steer TXT "v=steer1; with=nowhere.test."`,
-			`error steer-with at 15: www._steer.example.: the zone nowhere.test. is not served here; serve it, or declare its sites, nodes and checks in this zone`,
+			`error steer-with at 15: www._steer.example.: the zone nowhere.test. is not served here; add that zone to this server, or declare its sites, nodes and checks in this zone`,
 		},
 		{
 			pair + `www._steer TXT "v=steer1; policy=nearest; with=other.; default=far"`,
@@ -225,7 +224,7 @@ www._steer TXT "v=steer1; policy=nearest"`,
 			pair + `www A 203.0.113.1
 www A 203.0.113.2
 www._steer TXT "v=steer1; policy=nearest"`,
-			`warning steer-stray at 17: www._steer.example.: 203.0.113.1 and 1 more are not at any site, and will be returned only when no site is up; add it to the net= of a site`,
+			`warning steer-stray at 17: www._steer.example.: 203.0.113.1 and 1 more are not in any site and will be returned only when no site is up; add a matching net= to a _site record`,
 		},
 		{
 			pair + `www._steer TXT "v=" "steer1; " "check=nope"`,

@@ -153,10 +153,10 @@ func (r *Rule) Cost() int { return 128 + r.looks }
 type family struct {
 	members []member // by the record's index in the RRset
 	bySite  []group
-	twice   []uint16 // all indexes, twice: see Chooser.quick
+	twice   []uint16 // all indexes repeated twice, so that any rotation is a subslice
 	sums    []uint64 // cumulative weights: see Chooser.draw
 	weights []uint64 // per member, in weightUnits; nil unless pick=weighted
-	keys    []uint64 // per member, stored contiguously: see pick
+	keys    []uint64 // the members' hashes, stored contiguously for fast sticky picks
 	shared  bool     // the policy gives a site a weight
 	held    bool     // the RRset exists
 	// probed is set if any member has targets, and drained if the zone drains any member.
@@ -228,7 +228,7 @@ type Bound struct {
 	Cells []Cell
 }
 
-// noUnit means no site or, during compilation, no node.
+// noUnit marks a member without a site or, during compilation, without a node.
 const noUnit = ^uint32(0)
 
 func bit(set []uint64, i uint32) bool {

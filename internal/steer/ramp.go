@@ -154,7 +154,8 @@ func (m *Moment) siteJoins(r *Rule, s SiteID) bool {
 	return false
 }
 
-// rampShare returns the share after the elapsed time. It starts at one step and ends at Whole.
+// rampShare returns the share of clients after the elapsed time. It starts just above zero and
+// grows to Whole.
 func rampShare(since, ramp time.Duration) uint32 {
 	if since >= ramp {
 		return Whole

@@ -10,7 +10,8 @@ import (
 	"geodns/internal/geo/place"
 )
 
-// Each set of sites kept its orders for all the world, until the server was out of memory.
+// Regression test: every set of sites kept a full precomputed ranking, until the server ran out of
+// memory.
 func TestRankingsBounded(t *testing.T) {
 	k := NewRankings(func() *geo.Table {
 		table, err := geo.Load(geo.Options{})
@@ -29,7 +30,8 @@ func TestRankingsBounded(t *testing.T) {
 	}
 }
 
-// Each new set of sites visited all the others, so a zone with many took minutes to compile.
+// Regression test: adding a set of sites scanned all the others, so a zone with many took minutes
+// to compile.
 func TestNewRankingVisitsFewOthers(t *testing.T) {
 	k := NewRankings(func() *geo.Table { return place.NewBuilder().Table() })
 	const each = 20 * maxViews

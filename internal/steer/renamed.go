@@ -46,7 +46,7 @@ func (x *known) had(a netip.Addr) bool {
 	return false
 }
 
-// Side returns the side stored in x, using the step's current name.
+// Side returns the active failover step stored in x, under the step's current name.
 func (r *Rule) Side(x *Past) Side {
 	s := x.Serves()
 	if x != nil {

@@ -48,7 +48,8 @@ func (c *compiler) target(t Target) uint32 {
 	return slot
 }
 
-// certain marks the policy's checks that have role=writable.
+// certain returns a flag for each of the policy's checks that is set for role=writable. It returns
+// nil if no check has that role.
 func (b *ruleBuilder) certain() (list []bool) {
 	some := false
 	for _, label := range b.spec.Check {
@@ -318,7 +319,7 @@ func (b *ruleBuilder) enter(f, i int) {
 	}
 }
 
-// last compiles the last resort in empty=.
+// last compiles the fallback addresses or host specified in empty=.
 func (b *ruleBuilder) last() {
 	r := b.rule
 	for _, a := range b.spec.EmptyAddrs {

@@ -38,7 +38,7 @@ func (s *Side) decision() decision.Decision {
 	return decision.Decision{Commands: s.Commands, Turns: s.Turns, Step: s.Step, Forced: s.By == ByForce}
 }
 
-// moved reports whether the side comes from a shared decision other than the initial one.
+// moved reports whether the shared decision has changed since the initial one.
 func (s *Side) moved() bool { return s.Commands > 0 || s.Turns > 1 }
 
 // SameDecision reports whether two sides come from the same decision.
@@ -106,7 +106,8 @@ func (r *Rule) published(m *Moment) (Side, decision.Link) {
 	return Side{}, decision.Unpublished
 }
 
-// follow merges the primary's decision on a secondary, and counts a promotion as a command.
+// follow merges the primary's decision on a secondary. When a secondary is promoted to primary,
+// that counts as an operator's command.
 func (r *Rule) follow(m *Moment, x *known, at time.Time) {
 	published, link := r.published(m)
 	switch d := x.decision(); {
@@ -138,7 +139,7 @@ func (r *Rule) rank(m *Moment, x *known, next decision.Decision) {
 	x.Commands, x.Turns, x.Ahead = next.Commands, next.Turns, x.Link == decision.Lost
 }
 
-// keep applies the result of a merge with another server's side.
+// keep adopts d, the result of merging the local decision with another server's.
 func (x *known) keep(d decision.Decision, other *Side, at time.Time) {
 	if d.Step == x.Step && d.Commands == x.Commands && d.Turns == x.Turns {
 		if x.By == ByForce && !d.Forced {
@@ -194,7 +195,7 @@ func (s *Side) Why() string {
 	return text
 }
 
-// Prospect describes what would activate another step.
+// Prospect describes, for status output, what would make the failover switch to another step.
 func (r *Rule) Prospect(s *Side) string {
 	switch {
 	case s.Link == decision.Connecting:
@@ -204,9 +205,9 @@ func (r *Rule) Prospect(s *Side) string {
 	case s.Link == decision.Heard:
 		return "follows the primary"
 	case s.Follows:
-		return "the primary is lost: moves only if you run geodns failback here"
+		return "primary unreachable: switches only if you run geodns failback here"
 	case s.Link == decision.Lost:
-		return "the primary is lost: " + r.trigger(s)
+		return "primary unreachable: " + r.trigger(s)
 	}
 	return r.trigger(s)
 }
@@ -215,17 +216,17 @@ func (r *Rule) Prospect(s *Side) string {
 func (r *Rule) trigger(s *Side) string {
 	switch {
 	case s.Role:
-		return "moves when another step is the only writable one"
+		return "switches when another target is the only writable one"
 	case s.By == ByForce:
 		return "stays until " + s.Step + " recovers or you run geodns failback"
 	case s.Held:
-		return "moves when another step is up, unless " + s.Step + " recovers first"
+		return "switches when another target is up, unless " + s.Step + " recovers first"
 	case r.Shared():
-		return "moves when " + s.Step + " fails, or on geodns failback"
+		return "switches when " + s.Step + " fails or you run geodns failback"
 	case s.First:
-		return "moves when " + s.Step + " fails"
+		return "switches when " + s.Step + " fails"
 	case r.Spec.Failback.Mode == record.FailbackAfter:
-		return "moves when " + s.Step + " fails, or an earlier step has been up for " + r.FailbackName()
+		return "switches when " + s.Step + " fails or a preferred target has been up for " + r.FailbackName()
 	}
-	return "moves when " + s.Step + " fails, or an earlier step is up"
+	return "switches when " + s.Step + " fails or a preferred target is up"
 }

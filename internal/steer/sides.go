@@ -93,7 +93,7 @@ func (b *Bound) Failback(v *health.Verdicts, r *Rule, to string, force bool) (s 
 	step := 0
 	if to != "" {
 		if step = r.stepNamed(to); step < 0 {
-			return s, nil, fmt.Errorf("%s is not a step of order=%s", to, strings.Join(r.Order(), ","))
+			return s, nil, fmt.Errorf("%s is not a failover target in order=%s", to, strings.Join(r.Order(), ","))
 		}
 	} else if first := r.firstUp(m, -1); first >= 0 {
 		step = first
@@ -138,7 +138,7 @@ func (r *Rule) why(m *Moment, s *step) string {
 	case none:
 		return "without records"
 	case r.stepUp(m, s, false):
-		return "below its floor, or up in one family only"
+		return "below its minimum of live nodes (floor=), or up in only one address family"
 	case down:
 		return "down"
 	case drained:
@@ -156,9 +156,9 @@ func (r *Rule) refuseWriter(m *Moment, step int) *Refusal {
 	case open == 1 && found == step:
 		return nil
 	case open == 1:
-		return &Refusal{Text: fmt.Sprintf("%s is the writable node, not %s; promote %s in the database: the answers follow automatically", r.steps[found].name, name, name)}
+		return &Refusal{Text: fmt.Sprintf("%s is the writable node, not %s; promote %s in the database; DNS answers will follow automatically", r.steps[found].name, name, name)}
 	case len(names) > 1:
-		return &Refusal{Text: fmt.Sprintf("%s are writable, and DNS can't stop writes to any of them; make all but one read-only", strings.Join(names, " and ")), Forcible: true}
+		return &Refusal{Text: fmt.Sprintf("%s are writable at the same time, which DNS cannot prevent; make all but one read-only", strings.Join(names, " and ")), Forcible: true}
 	case len(names) == 1:
 		return &Refusal{Text: names[0] + " is writable but drained; undrain it, or promote another node", Forcible: true}
 	}

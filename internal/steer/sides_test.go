@@ -14,7 +14,7 @@ import (
 	"geodns/internal/steer"
 )
 
-// past is a cluster with what it remembers, and its clock.
+// past is a cluster with its steering state and a clock.
 type past struct {
 	*cluster
 	lead []*steer.Past
@@ -25,20 +25,20 @@ func newPast(t fataler, text string) *past {
 	return &past{cluster: serve(t, text, noWorld(t)), now: time.Unix(1_700_000_000, 0)}
 }
 
-// next goes on by some minutes, with the verdicts as they are.
+// next advances the clock without changing any verdicts.
 func (x *past) next(minutes int) {
 	x.now = x.now.Add(time.Duration(minutes) * time.Minute)
 	x.lead, _ = x.follow(x.program.Inherit(x.lead), x.now)
 }
 
-// say gives the addresses 192.0.2.1 and on their verdicts: + up, - down, ? unknown.
+// say sets the verdicts of consecutive addresses from 192.0.2.1: + up, - down, ? unknown.
 func (x *past) say(verdicts string) {
 	x.judge(func(a netip.Addr, _ string) health.State {
 		return map[byte]health.State{'+': health.Up, '-': health.Down, '?': health.Unknown}[verdicts[a.As4()[3]-1]]
 	})
 }
 
-// rule is that of db, or of www.
+// only returns the rule for db or www.
 func (x *past) only(t fataler) *steer.Rule {
 	t.Helper()
 	if len(x.program.Rules()) != 1 {
@@ -55,7 +55,7 @@ func (x *past) side(t fataler) steer.Side {
 	return x.lead[0].Side
 }
 
-// tell makes a side the one that serves, as far as it can.
+// tell activates s, if possible.
 func (x *past) tell(s steer.Side) {
 	x.lead = x.program.Inherit(x.lead)
 	for i, r := range x.program.Rules() {
@@ -63,7 +63,7 @@ func (x *past) tell(s steer.Side) {
 	}
 }
 
-// answer is what is answered, the last octets, and how far down the chain.
+// answer returns the last octet of each address in the answer, and the fallback stage.
 func (x *past) answer(t fataler) string {
 	t.Helper()
 	stage, addrs := x.moment.Bound.Answers(x.only(t), steer.V4, x.moment.Verdicts, x.chooser)
@@ -77,7 +77,7 @@ func (x *past) answer(t fataler) string {
 	return text
 }
 
-// command gives one, and says whether it was refused.
+// command runs a failback command and returns the refusal, if any.
 func (x *past) command(t fataler, to string, force bool) string {
 	t.Helper()
 	r := x.only(t)
@@ -94,8 +94,9 @@ func (x *past) command(t fataler, to string, force bool) string {
 	return ""
 }
 
-// Where a writer is looked for: one is answered; of none or several, what was
-// answered is held; and if nothing was, only a first step that may be one.
+// With role=writable, the sole writer is returned. With no writer or several, the previous answer
+// is kept. Without a previous answer, only the first step is returned, and only if it may be
+// writable.
 func TestWriterIsHeld(t *testing.T) {
 	type step struct {
 		verdicts, want, writers string
@@ -150,7 +151,7 @@ func TestWriterIsHeld(t *testing.T) {
 	}
 }
 
-// A writer that is drained takes writes, and is not answered if another one does.
+// A drained writer still counts as writable, but is not returned if there is another writer.
 func TestWriterIsDrained(t *testing.T) {
 	x := newPast(t, failover("one,192.0.2.2,192.0.2.3", "", "; role=writable")+"one._node TXT \"v=node1; addr=192.0.2.1\"\n")
 	x.drain(func(name string, _ bool) bool { return name == "one" })
@@ -166,7 +167,7 @@ func TestWriterIsDrained(t *testing.T) {
 	}
 }
 
-// The alarm has one beginning, whatever becomes of the writers meanwhile.
+// The alarm keeps its start time while the set of writers changes.
 func TestAlarmSince(t *testing.T) {
 	x := newPast(t, failover(threeSteps, "", "; role=writable"))
 	x.say("+--")
@@ -191,7 +192,7 @@ func TestFailbackCommand(t *testing.T) {
 	type step struct {
 		verdicts string
 		minutes  int
-		to       string // "-": no command
+		to       string // "-" for no command
 		force    bool
 		refused  string
 		want     string
@@ -208,7 +209,7 @@ func TestFailbackCommand(t *testing.T) {
 			{"+++", 1, c, false, "", "3", "command"},
 			{"-++", 1, "", false, "", "2", "command"},
 			{"-++", 1, a, false, a + " is down (true)", "2", "command"},
-			{"++-", 1, "192.0.2.9", false, "192.0.2.9 is not a step of order=" + threeSteps, "2", "command"},
+			{"++-", 1, "192.0.2.9", false, "192.0.2.9 is not a failover target in order=" + threeSteps, "2", "command"},
 			{"+-+", 1, "-", false, "", "1", ""},
 		}},
 		{"forced", "; failback=manual", "", []step{
@@ -232,7 +233,7 @@ func TestFailbackCommand(t *testing.T) {
 			{"-++", 1, "-", false, "", "2", ""},
 			{"+++", 1, "-", false, "", "2", ""},
 			{"+++", 1, "", false, "", "1", "command"},
-			// One that comes later is left again after the same while.
+			// The failback delay also applies after a command selects a later step.
 			{"+++", 1, c, false, "", "3", "command"},
 			{"+++", 9, "-", false, "", "3", "command"},
 			{"+++", 1, "-", false, "", "1", ""},
@@ -244,12 +245,12 @@ func TestFailbackCommand(t *testing.T) {
 			{"+++", 1, "-", false, "", "1", ""},
 		}},
 		{"the writer", "; failback=manual", "; role=writable", []step{
-			{"-+-", 1, a, false, "192.0.2.2 is the writable node, not 192.0.2.1; promote 192.0.2.1 in the database: the answers follow automatically (false)", "2", ""},
-			{"-+-", 1, a, true, "192.0.2.2 is the writable node, not 192.0.2.1; promote 192.0.2.1 in the database: the answers follow automatically (false)", "2", ""},
+			{"-+-", 1, a, false, "192.0.2.2 is the writable node, not 192.0.2.1; promote 192.0.2.1 in the database; DNS answers will follow automatically (false)", "2", ""},
+			{"-+-", 1, a, true, "192.0.2.2 is the writable node, not 192.0.2.1; promote 192.0.2.1 in the database; DNS answers will follow automatically (false)", "2", ""},
 			{"-+-", 1, "", false, "", "2", "command"},
 			{"---", 1, "", false, "no node is writable; promote one in the database (true)", "2 as-if-live", "command"},
 			{"---", 1, c, true, "", "3 as-if-live", "command"},
-			{"++-", 1, a, false, "192.0.2.1 and 192.0.2.2 are writable, and DNS can't stop writes to any of them; make all but one read-only (true)", "3 as-if-live", "command"},
+			{"++-", 1, a, false, "192.0.2.1 and 192.0.2.2 are writable at the same time, which DNS cannot prevent; make all but one read-only (true)", "3 as-if-live", "command"},
 			{"++-", 1, a, true, "", "1", "command"},
 			{"-+-", 1, "-", false, "", "2", ""},
 		}},
@@ -271,8 +272,7 @@ func TestFailbackCommand(t *testing.T) {
 	}
 }
 
-// What is commanded survives the process: the side that is told is the one that
-// serves, as far as it can.
+// A step selected by command stays active after a restart, if possible.
 func TestToldSides(t *testing.T) {
 	x := newPast(t, failover(threeSteps, "; failback=manual", ""))
 	x.say("+++")
@@ -296,7 +296,7 @@ func TestToldSides(t *testing.T) {
 	if s := begin("+++").side(t); s.Since != told.Since || s.By != steer.ByCommand || s.Reason != "test" || s.Plain {
 		t.Errorf("%+v, want what it was: %+v", s, told)
 	}
-	// Of a step that is gone nothing is left.
+	// The state of a removed step is discarded.
 	y := newPast(t, failover("192.0.2.1,192.0.2.3", "; failback=manual", ""))
 	y.tell(told)
 	y.say("+++")
@@ -306,7 +306,7 @@ func TestToldSides(t *testing.T) {
 	}
 }
 
-// A name that gets its first AAAA record is the same failover.
+// A failover keeps its state when the name gets its first AAAA record.
 func TestLeadOfOtherFamilies(t *testing.T) {
 	const nodes = "one._node TXT \"v=node1; addr=192.0.2.1; addr=2001:db8::1\"\ntwo._node TXT \"v=node1; addr=192.0.2.2; addr=2001:db8::2\"\n"
 	four := top + pool("db", 2) + nodes + "db._check TXT \"v=check1; type=tcp; port=1\"\ndb._steer TXT \"v=steer1; policy=failover; order=one,two; check=db; failback=manual\"\n"
@@ -332,7 +332,7 @@ db._steer TXT "v=steer1; empty=hold; check=db"
 `
 	x := newPast(t, text)
 	for i, s := range []struct{ verdicts, drained, want string }{
-		{"----", "", "1234 as-if-live"}, // nothing is known of before
+		{"----", "", "1234 as-if-live"}, // no previous state
 		{"++--", "", "12"},
 		{"----", "", "12 held"},
 		{"----", "one", "2 held"},
@@ -354,7 +354,7 @@ db._steer TXT "v=steer1; empty=hold; check=db"
 			t.Errorf("%d: of %s, drained %q, %q is answered, want %q", i, s.verdicts, s.drained, got, s.want)
 		}
 	}
-	// Another version, with records that come and go, in another order.
+	// A new zone version adds, removes and reorders records.
 	x.say("+-+-")
 	x.drain(func(string, bool) bool { return false })
 	x.next(1)
@@ -366,7 +366,7 @@ db._steer TXT "v=steer1; empty=hold; check=db"
 	}
 }
 
-// MX records are held as addresses are.
+// empty=hold also applies to MX records.
 func TestHoldOfTargets(t *testing.T) {
 	x := newPast(t, top+`
 db MX 10 mx1
@@ -400,10 +400,10 @@ db._steer TXT "v=steer1; type=MX; empty=hold; check=db"
 	}
 }
 
-// Whatever happens to nodes, zones and the process: with failback=manual a step
-// that is up serves until it is not, or until a command; and of those who look for
-// a writer there is one address at most in an answer, and none whose last probe
-// said that it is none, but where it was answered before.
+// Two invariants hold across node failures, zone changes and restarts. With failback=manual, a step
+// stays active until it fails or a command replaces it. With role=writable, an answer has at most
+// one address, and includes a node known to be read-only only if that node was already being
+// returned.
 func TestNeverBackByItself(t *testing.T) {
 	const orders = 3
 	rapid.Check(t, func(t *rapid.T) {
@@ -474,5 +474,5 @@ func (x *past) is(host string, s health.State) bool {
 	return false
 }
 
-// isUp: it counts as live.
+// isUp reports whether host counts as live.
 func (x *past) isUp(host string) bool { return !x.is(host, health.Down) }

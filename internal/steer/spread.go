@@ -45,8 +45,8 @@ type spreadSite struct {
 
 type spreadMember struct {
 	key uint64 // hash of the node's name or the address
-	// capacity is the record's weight when everything is full: its part of the node's capacity, or
-	// else of the site's. It is 0 if neither is set.
+	// capacity is the record's weight when all sites and nodes are full. It is the record's share
+	// of its node's capacity, or else of its site's, or 0 if neither has one.
 	capacity   float64
 	unit       uint32
 	node, site uint16 // indexes in spread.units, or noCell
@@ -56,7 +56,7 @@ type spreadMember struct {
 // spread sets r.spread if the rule can shed clients. All units must already be numbered.
 func (c *compiler) spread(r *Rule) {
 	if r.steps != nil || r.Kind() != Addresses {
-		// Only one step may serve at a time.
+		// A failover sends all clients to one step, so it never sheds any.
 		return
 	}
 	s := &spread{agents: c.agents(r)}

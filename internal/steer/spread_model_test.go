@@ -14,12 +14,12 @@ import (
 	"pgregory.net/rapid"
 )
 
-// pressure is what makes sites and nodes take a part of their clients, in the
-// model: shares up to steer.Whole, by label or address.
+// pressure models the limits that make sites and nodes shed clients, as shares up to steer.Whole,
+// by label or address.
 type pressure struct {
 	spill  map[string]uint32
 	ramp   map[string]uint32
-	share  map[probed]int // of agents, in percent
+	share  map[probed]int // reported by agents, in percent
 	drains map[probed]bool
 }
 
@@ -27,7 +27,7 @@ func share(t *rapid.T) uint32 {
 	return rapid.SampledFrom([]uint32{0, 1, steer.Whole / 4, steer.Whole / 2, steer.Whole - 1, steer.Whole}).Draw(t, "share")
 }
 
-// drawPressure draws what is full, what returns, and what agents say.
+// drawPressure generates random overloads, ramps and agent reports.
 func (m *model) drawPressure(t *rapid.T) {
 	m.pressure = pressure{map[string]uint32{}, map[string]uint32{}, map[probed]int{}, map[probed]bool{}}
 	if chance(t, 2) {
@@ -68,7 +68,7 @@ func (m *model) drawPressure(t *rapid.T) {
 	}
 }
 
-// sortedNodes are the nodes by their labels: drawing has to repeat itself.
+// sortedNodes yields the nodes in label order, so that generation is reproducible.
 func (m *model) sortedNodes() func(func(string, record.Node) bool) {
 	var labels []string
 	for label := range m.nodes {
@@ -95,7 +95,7 @@ func (m *model) sortedVerdicts() func(func(probed) bool) {
 	return slices.Values(list)
 }
 
-// press brings a cluster under the model's pressure.
+// press applies the model's pressure to a cluster.
 func (m *model) press(c *cluster) {
 	b := *c.moment.Bound
 	p := c.program
@@ -149,7 +149,7 @@ func (m *model) press(c *cluster) {
 	c.moment.Bound, c.moment.Verdicts = &b, c.moment.Verdicts.WithAsked(asked)
 }
 
-// spreads: the policy is one whose clients may be passed over.
+// spreads reports whether the policy can shed clients.
 func (m *model) spreads() bool {
 	if m.steer.Policy == record.PolicyFailover {
 		return false
@@ -169,7 +169,7 @@ func (m *model) spreads() bool {
 	return m.steer.Ramp > 0 || slices.ContainsFunc(m.steer.Check, func(c string) bool { return m.checks[c].Type == record.CheckAgent })
 }
 
-// agentDrains: too few of what is probed for it take new clients.
+// agentDrains reports whether agents have drained too many of an address's targets.
 func (m *model) agentDrains(a netip.Addr) bool {
 	probes, need := m.probesOf(a)
 	return slices.ContainsFunc(m.steer.Check, func(check string) bool {
@@ -183,7 +183,7 @@ func (m *model) agentDrains(a netip.Addr) bool {
 	})
 }
 
-// The hash, as the product defines it.
+// scramble must match the hash in the production code.
 func scramble(z uint64) uint64 {
 	z = (z ^ z>>30) * 0xbf58476d1ce4e5b9
 	z = (z ^ z>>27) * 0x94d049bb133111eb
@@ -250,8 +250,7 @@ func (m *model) memberTakes(a, x netip.Addr) bool {
 	return admitted(a, m.memberKey(x), share*least/steer.Whole)
 }
 
-// admits are those of a site's records that take a client; nil: he is passed
-// over.
+// admits returns the site's records that admit a client, or nil if the site sheds it.
 func (m *model) admits(a netip.Addr, site string, found []netip.Addr) (out []netip.Addr) {
 	if site != "" && !m.siteTakes(a, site) {
 		return nil
@@ -264,7 +263,7 @@ func (m *model) admits(a netip.Addr, site string, found []netip.Addr) (out []net
 	return out
 }
 
-// drawn is the score of a place for clients whom all pass over.
+// drawn scores a site or node for a client that none admits.
 func drawn(a netip.Addr, key uint64, capacity float64) float64 {
 	if capacity == 0 {
 		return math.Inf(1)
@@ -275,8 +274,7 @@ func drawn(a netip.Addr, key uint64, capacity float64) float64 {
 
 func (m *model) isRamping(label string) bool { return rampOf(m.pressure.ramp, label) < steer.Whole }
 
-// record is what one record of a family stands for, of its node's capacity or
-// its site's.
+// capacityOf returns one record's share of its node's or site's capacity.
 func (m *model) capacityOf(f int, x netip.Addr) (capacity float64, own bool) {
 	of := func(total uint64, same func(netip.Addr) bool) float64 {
 		n := 0
@@ -296,7 +294,7 @@ func (m *model) capacityOf(f int, x netip.Addr) (capacity float64, own bool) {
 	return 0, false
 }
 
-// room is a site's capacity; 0: nobody bounded it.
+// room returns a site's capacity, or 0 if it is unlimited.
 func (m *model) room(s string) (sum float64) {
 	if c := m.sites[s].Capacity; c > 0 {
 		return float64(c)
@@ -316,7 +314,7 @@ func (m *model) room(s string) (sum float64) {
 	return sum
 }
 
-// overflowed is the site of a client whom all these pass over.
+// overflowed returns the site for a client that all the given sites shed.
 func (m *model) overflowed(a netip.Addr, passed []string) string {
 	best, most := passed[0], -1.0
 	for _, s := range passed {
@@ -327,7 +325,7 @@ func (m *model) overflowed(a netip.Addr, passed []string) string {
 	return best
 }
 
-// remaining are those of the records that all pass a client over that serve him.
+// remaining returns the records to use for a client that none of them admits.
 func (m *model) remaining(f int, a netip.Addr, found []netip.Addr) (out []netip.Addr) {
 	for _, x := range found {
 		if !m.isRamping(x.String()) && !m.isRamping(m.siteOf(x)) {

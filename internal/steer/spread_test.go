@@ -15,12 +15,11 @@ import (
 
 const draws = 1_000_000
 
-// within reports whether a count is as expected, but for a share of it.
+// within reports whether got matches want within a relative tolerance.
 func within(got int, want, share float64) bool { return math.Abs(float64(got)-want) <= share*want }
 
-// spread asks draws times, each time with another random number, and counts
-// how often each record came first, and how often at all. The numbers are the
-// same in each run, so that a result that is near the limit stays where it is.
+// spread queries repeatedly and counts how often each record comes first, and how often it appears
+// at all. The random numbers are fixed, so borderline results do not flake.
 func spread(t *testing.T, c *cluster, client netip.Addr) (first, all []int) {
 	t.Helper()
 	r := c.rule(t, "www", wire.TypeA)
@@ -42,7 +41,7 @@ func spread(t *testing.T, c *cluster, client netip.Addr) (first, all []int) {
 	return first, all
 }
 
-// TestRotationIsEven: each of n live nodes comes first as often as the others.
+// Each live node comes first equally often.
 func TestRotationIsEven(t *testing.T) {
 	for _, n := range []int{2, 3, 7, 16} {
 		c := serve(t, top+pool("www", n)+"www._steer TXT \"v=steer1\"\n", noWorld(t))
@@ -55,8 +54,7 @@ func TestRotationIsEven(t *testing.T) {
 	}
 }
 
-// TestRotationOfLive: the share of those that are down goes to all others
-// alike, not to the next one.
+// The share of a down node is spread evenly over the others, not given to its neighbour.
 func TestRotationOfLive(t *testing.T) {
 	c := serve(t, top+pool("www", 8)+"c._check TXT \"v=check1; type=tcp; port=80\"\nwww._steer TXT \"v=steer1; check=c\"\n", noWorld(t))
 	c.down("192.0.2.1", "192.0.2.2", "192.0.2.5")
@@ -72,7 +70,7 @@ func TestRotationOfLive(t *testing.T) {
 	}
 }
 
-// TestFewOfMany: two of sixteen nodes an answer, and all of them are used.
+// With two of sixteen nodes per answer, all nodes are used.
 func TestFewOfMany(t *testing.T) {
 	for _, pick := range []string{"rotate", "weighted"} {
 		c := serve(t, top+pool("www", 16)+"www._steer TXT \"v=steer1; answers=2; pick="+pick+"\"\n", noWorld(t))
@@ -85,7 +83,7 @@ func TestFewOfMany(t *testing.T) {
 	}
 }
 
-// TestFewOfAnyNumber: also where the number of nodes is no multiple.
+// The load stays even if the number of nodes is not a multiple of answers=.
 func TestFewOfAnyNumber(t *testing.T) {
 	c := serve(t, top+pool("www", 7)+"www._steer TXT \"v=steer1; answers=3\"\n", noWorld(t))
 	first, all := spread(t, c, netip.MustParseAddr("192.0.2.1"))
@@ -96,7 +94,7 @@ func TestFewOfAnyNumber(t *testing.T) {
 	}
 }
 
-// TestWeights: each node comes first as often as its weight says.
+// Each node comes first in proportion to its weight.
 func TestWeights(t *testing.T) {
 	weights := []int{1, 2, 3, 10, 4, 0}
 	var b strings.Builder
@@ -120,8 +118,8 @@ func TestWeights(t *testing.T) {
 	}
 }
 
-// TestWeightsOfSites: a site's weight is shared by its nodes; what the policy names
-// by itself is outside it, and a site that it doesn't name weighs its number of nodes.
+// A site's weight is divided among its nodes, except those with an explicit weight. A site's
+// default weight is its number of nodes.
 func TestWeightsOfSites(t *testing.T) {
 	c := serve(t, top+`www A 192.0.2.1
 www A 192.0.2.2
@@ -140,8 +138,7 @@ www._steer TXT "v=steer1; pick=weighted; weight=3@lon; weight=1@198.51.100.1"
 	}
 }
 
-// TestCanary: 5 % are 5 %, however many nodes the other side has, and while some
-// of them are down.
+// A 5% canary gets 5%, however many other nodes there are and even if some are down.
 func TestCanary(t *testing.T) {
 	const n = 100_000
 	for _, nodes := range []int{1, 2, 7, 40} {
@@ -171,14 +168,13 @@ func TestCanary(t *testing.T) {
 	}
 }
 
-// TestHeavyAmongMany: where one node outweighs the others, the second answer is
-// each of them alike. Numbers that had been drawn in vain decided again, and gave
-// the last one 24 % too little.
+// If one node outweighs the rest, they are all equally likely to come second. Reusing rejected
+// random numbers once gave the last node 24% too few answers.
 func TestHeavyAmongMany(t *testing.T) {
 	c := serve(t, top+pool("www", 8)+"www._steer TXT \"v=steer1; pick=weighted; weight=70@192.0.2.1; answers=2\"\n", noWorld(t))
 	first, all := spread(t, c, netip.MustParseAddr("192.0.2.1"))
 	for i := 1; i < 8; i++ {
-		// After the heavy one, or after another one that was first.
+		// A light node comes second after either the heavy node or another light one.
 		second := 70.0/77/7 + 6*1.0/77/76
 		if !within(first[i], draws/77.0, 0.03) || !within(all[i]-first[i], draws*second, 0.015) {
 			t.Errorf("node %d was first %d times, and second %d times, not %.0f", i, first[i], all[i]-first[i], draws*second)
@@ -186,8 +182,7 @@ func TestHeavyAmongMany(t *testing.T) {
 	}
 }
 
-// TestSecondIsWeighted: without replacement, the second comes from those that
-// are left by their weights.
+// The second record is drawn by weight from the remaining ones.
 func TestSecondIsWeighted(t *testing.T) {
 	c := serve(t, top+pool("www", 3)+"www._steer TXT \"v=steer1; pick=weighted; answers=2; weight=1@192.0.2.1; weight=2@192.0.2.2; weight=3@192.0.2.3\"\n", noWorld(t))
 	r := c.rule(t, "www", wire.TypeA)
@@ -211,7 +206,7 @@ func TestSecondIsWeighted(t *testing.T) {
 	}
 }
 
-// stickyFirst is the address that a client gets first.
+// stickyFirst returns the first address in a client's answer.
 func (c *cluster) stickyFirst(t fataler, client netip.Addr, draw uint64) netip.Addr {
 	t.Helper()
 	f := steer.V4
@@ -222,8 +217,7 @@ func (c *cluster) stickyFirst(t fataler, client netip.Addr, draw uint64) netip.A
 
 const stickyZone = "c._check TXT \"v=check1; type=tcp; port=80\"\nwww._steer TXT \"v=steer1; pick=sticky; check=c; answers=2\"\n"
 
-// networks are clients, one of a network of its own each: n of IPv4, then n of
-// IPv6.
+// networks returns n IPv4 and then n IPv6 clients, each in a different network.
 func networks(n int) (out []netip.Addr) {
 	random := rand.New(rand.NewPCG(3, 4))
 	seen := map[netip.Prefix]bool{}
@@ -249,8 +243,8 @@ func networks(n int) (out []netip.Addr) {
 	return out
 }
 
-// TestStickyMovesOnlyTheirs: losing one of ten nodes moves the clients of that
-// node, and nobody else; they spread over all that are left.
+// Losing one of ten nodes moves only that node's clients, and spreads them over all remaining
+// nodes.
 func TestStickyMovesOnlyTheirs(t *testing.T) {
 	c := serve(t, top+pool("www", 10)+stickyZone, noWorld(t))
 	clients := networks(20_000)
@@ -295,8 +289,8 @@ func TestStickyMovesOnlyTheirs(t *testing.T) {
 	}
 }
 
-// TestStickyNetwork: who a client's neighbours are decides, not the draw, not
-// the order of the records; and the scope is just that.
+// A sticky pick depends only on the client's network, not on the random number or record order. The
+// scope is that network.
 func TestStickyNetwork(t *testing.T) {
 	c := serve(t, top+pool("www", 10)+stickyZone, noWorld(t))
 	lines := strings.Split(strings.TrimSpace(pool("www", 10)), "\n")
@@ -323,7 +317,7 @@ func TestStickyNetwork(t *testing.T) {
 	}
 }
 
-// inside is a random address of a prefix.
+// inside returns a random address in p.
 func inside(random *rand.Rand, p netip.Prefix) netip.Addr {
 	b := p.Addr().AsSlice()
 	for i := p.Bits(); i < 8*len(b); i++ {

@@ -44,14 +44,14 @@ type TraceStep struct {
 const Overflow = "overflow"
 
 // Serves is the TraceStep.Why for an active step with no live record of the queried family.
-const Serves = "is active but has no live record of this family"
+const Serves = "is active but has no live record of this address family"
 
 const (
-	whyNoRecord = "has no record of this family"
+	whyNoRecord = "has no record of this address family"
 	whyNothing  = "has no eligible record"
-	whyFloor    = "is below its floor"
-	whyOther    = "is not live in its other family"
-	whyFamily   = "its %s records are below its floor, and A and AAAA must use the same site"
+	whyFloor    = "has too few live nodes"
+	whyOther    = "is not live in the other address family"
+	whyFamily   = "has too few live %s records; A and AAAA must use the same site"
 	whyNodes    = "all of its nodes were skipped for this client"
 	whyOverflow = "all live sites or nodes were skipped for this client; using one anyway"
 )

@@ -15,7 +15,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// owners hold all that can be steered, and some of what can't.
+// owners contains every steerable record type, and some that cannot be steered.
 const owners = `www A 192.0.2.1
 www A 192.0.2.2
 www A 198.51.100.1
@@ -33,7 +33,7 @@ mx.sub A 192.0.2.4
 @ A 192.0.2.10
 `
 
-// tags are what records are made of here, by the record that they fit.
+// tags returns the tags to build test records from, by record kind.
 func tags() map[string][]string {
 	return map[string][]string{
 		"v=site1": {
@@ -53,7 +53,7 @@ func tags() map[string][]string {
 	}
 }
 
-// drawText is a record that begins as it should.
+// drawText generates a record with a valid version tag.
 func drawText(t *rapid.T, head string) string {
 	parts := []string{head}
 	own, _, _ := strings.Cut(head, ";")
@@ -67,9 +67,8 @@ func drawText(t *rapid.T, head string) string {
 	return strings.Join(parts, "; ")
 }
 
-// TestWhatCompilesChooses: whatever a zone's steering records say, compiling
-// them says what is wrong or makes a Program, and choosing by that never fails
-// and gives records that there are.
+// Any steering records either produce errors or compile to a Program that never fails and returns
+// only existing records.
 func TestWhatCompilesChooses(t *testing.T) {
 	table := tableOf(t, t.TempDir(), world)
 	compiled := 0
@@ -83,7 +82,7 @@ func TestWhatCompilesChooses(t *testing.T) {
 	}
 }
 
-// FuzzWhatCompilesChooses is the same, led by coverage.
+// FuzzWhatCompilesChooses is the coverage-guided version of TestWhatCompilesChooses.
 func FuzzWhatCompilesChooses(f *testing.F) {
 	dir, err := os.MkdirTemp("", "steer")
 	if err != nil {
@@ -145,7 +144,7 @@ func whatCompiles(t *rapid.T, k *steer.Rankings) (rules int) {
 	return len(p.Rules())
 }
 
-// wellFormed chooses by a rule in every way.
+// wellFormed runs every kind of selection on a rule and checks the results.
 func (c *cluster) wellFormed(t *rapid.T, r *steer.Rule, text string) {
 	n, ok := c.zone.Find(append(slices.Clone(r.Owner), c.zone.Apex()...))
 	if !ok {

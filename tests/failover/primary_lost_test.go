@@ -13,32 +13,32 @@ import (
 	"github.com/miekg/dns"
 )
 
-// settled is how long after the return of a site all servers agree at the latest.
+// settled is the deadline for all servers to agree after a site recovers.
 const settled = 5 * time.Second
 
-// alone is how long after the cut a secondary knows that it is.
+// alone is the deadline for a secondary to detect that its primary is lost.
 const alone = 6*time.Second + promise
 
-// commanded is how long a command takes to reach a secondary at the latest.
+// commanded is the deadline for a command to reach a secondary.
 const commanded = time.Second
 
-// lostPrimary is cluster 3: the primary and the secondary, the nodes of both
-// sites, and clients that ask both servers all the time.
+// lostPrimary is cluster 3: a primary, a secondary, nodes at both sites, and clients that query
+// both servers continuously.
 type lostPrimary struct {
 	*region
 	lonDB, nycDB *database
-	fourth       *node // of New York
+	fourth       *node // in New York
 
-	at map[string]*watcher // of both servers, by who asks what
-	// begin is when they began, restarted when the secondary was started again.
+	at map[string]*watcher // keyed by server and query
+	// begin is when the watchers started, and restarted is when the secondary was restarted.
 	begin, restarted time.Time
 }
 
 const (
-	// shortZone has copies that expire soon.
+	// shortZone has a short SOA expire time.
 	shortZone = "short.example."
-	// selfZone is a failover with lead=self, in a zone of its own: that asks its
-	// primary all the time, and others should not profit by it.
+	// selfZone holds a failover with lead=self. It is a separate zone so that its frequent polling
+	// of the primary does not help the other names.
 	selfZone = "alone.example."
 )
 
@@ -80,8 +80,8 @@ _steer 60 TXT "v=steer1; policy=failover; order=lon,nyc; failback=manual; lead=s
 	return x
 }
 
-// writeZone writes the zone of the primary, with more records. Its SOA would have
-// secondaries ask again after ten minutes.
+// writeZone writes the primary's zone with extra records. Its SOA makes secondaries wait ten
+// minutes between polls.
 func (x *lostPrimary) writeZone(more string) {
 	x.t.Helper()
 	x.cluster.dir = x.one.dir
@@ -115,7 +115,7 @@ db._steer    TXT "v=steer1; policy=failover; order=lon,nyc; failback=manual; che
 `) + more)
 }
 
-// lostNames are those that are asked for, of both servers.
+// lostNames returns the names to query on both servers.
 func lostNames() map[string]string {
 	names := map[string]string{"self": selfZone}
 	for _, name := range []string{"www", "order", "moved", "held", "db", "late"} {
@@ -124,7 +124,7 @@ func lostNames() map[string]string {
 	return names
 }
 
-// observe begins to ask a server.
+// observe starts querying a server.
 func (x *lostPrimary) observe(n *nameServer) {
 	x.t.Helper()
 	where := "one "
@@ -139,8 +139,7 @@ func (x *lostPrimary) observe(n *nameServer) {
 	}
 }
 
-// until waits until those who ask are told something, and returns how long that
-// took since a time.
+// until waits until the given watchers get a matching answer, and returns the elapsed time.
 func (x *lostPrimary) until(since time.Time, what string, is func(*sighting) bool, who ...string) time.Duration {
 	x.t.Helper()
 	var took time.Duration
@@ -150,7 +149,7 @@ func (x *lostPrimary) until(since time.Time, what string, is func(*sighting) boo
 	return took.Round(time.Millisecond)
 }
 
-// within fails if something took too long, and prints how long.
+// within prints a duration and fails the test if it exceeds bound.
 func (x *lostPrimary) within(what string, took, bound time.Duration) {
 	x.t.Helper()
 	x.t.Logf("%s: %v, of %v", what, took, bound)
@@ -171,14 +170,13 @@ func (x *lostPrimary) tells(n *nameServer, want map[string]bool) {
 	x.t.Errorf("the status of %s has the drains %v (true: the primary's), want %v", n.addr, got, want)
 }
 
-// of is for answers with exactly these addresses of a site.
+// of matches answers with exactly the given addresses at a site.
 func of(s *site, lasts ...int) func(*sighting) bool { return only(s.all(lasts...)...) }
 
 func serving(s *sighting) bool { return s.rcode == dns.RcodeSuccess && s.serial != 0 }
 
-// Cluster 3: the site with the primary name server is cut off. The secondary goes
-// on answering, probing and steering alone; even after a crash; and when the site
-// returns, all agree within five seconds.
+// Cluster 3: the primary's site is cut off. The secondary keeps answering, probing and steering,
+// even after a crash. When the site recovers, the servers agree within five seconds.
 func TestPrimaryLost(t *testing.T) {
 	t.Parallel()
 	needsNamespaces(t)
@@ -186,7 +184,7 @@ func TestPrimaryLost(t *testing.T) {
 	x.begin = time.Now()
 	x.observe(x.one)
 	x.observe(x.two)
-	// The first copy may still be on its way.
+	// The initial transfer may still be in progress.
 	x.begin = x.at["two short"].until("is served", x.begin, serving).got
 	x.reached()
 	cut := x.alone()
@@ -198,8 +196,7 @@ func TestPrimaryLost(t *testing.T) {
 	x.two.finish()
 }
 
-// reached: a drain and a failover that are commanded on the primary are obeyed by
-// the secondary.
+// reached checks that the secondary applies a drain and a failover requested on the primary.
 func (x *lostPrimary) reached() {
 	x.t.Helper()
 	for _, name := range []string{"order", "moved", "held", "self"} {
@@ -221,8 +218,8 @@ func (x *lostPrimary) reached() {
 	x.tells(x.two, map[string]bool{"nyc2": true, "nyc3": true})
 }
 
-// alone: the site of the primary is cut off. Each server goes by what it sees; what
-// only an operator may turn stays as the primary said last.
+// alone cuts off the primary's site. Each server uses its own probe results, while manual failovers
+// keep the primary's last decision.
 func (x *lostPrimary) alone() (cut time.Time) {
 	x.t.Helper()
 	cut = x.cut()
@@ -231,15 +228,16 @@ func (x *lostPrimary) alone() (cut time.Time) {
 	x.within("the secondary failed over", x.until(cut, "names New York's node", of(x.nyc, 10), "two order"), bound)
 	x.within("the primary's failover that an operator had turned", x.until(cut, "names London's node", of(x.lon, 10), "one moved"), bound)
 	x.within("the failover with lead=self acted alone", x.until(cut, "names New York's node", of(x.nyc, 10), "two self"), alone)
-	// Until the primary counts as lost for this zone, too, the secondary follows its writer.
-	x.shows(`held\.cluster.*the primary is lost`, x.two)
+	// The secondary keeps the primary's choice of writer until it considers the primary lost for
+	// this zone too.
+	x.shows(`held\.cluster.*primary unreachable`, x.two)
 	promoted := x.nycDB.readOnly(false)
 	x.within("the promoted database was answered", x.until(promoted, "names New York's database", of(x.nyc, 13), "two db"), promise)
 	return cut
 }
 
-// apart: while it does not hear of the primary, the secondary lets the primary's
-// drain end, and is commanded itself.
+// apart checks that, during the partition, the secondary lets the primary's drain expire and
+// accepts local commands.
 func (x *lostPrimary) apart(cut time.Time) {
 	x.t.Helper()
 	x.until(cut, "names who is no longer drained: the primary's drain has ended by itself", of(x.nyc, 10, 11, 15), "two www")
@@ -250,7 +248,7 @@ func (x *lostPrimary) apart(cut time.Time) {
 	x.tells(x.two, map[string]bool{"nyc2": false, "nyc3": true})
 }
 
-// changed: meanwhile the primary is commanded, and its zone file edited.
+// changed runs commands and edits the zone file on the primary during the partition.
 func (x *lostPrimary) changed() {
 	x.t.Helper()
 	since := time.Now()
@@ -262,8 +260,8 @@ func (x *lostPrimary) changed() {
 	x.tells(x.one, map[string]bool{"lon2": false})
 }
 
-// crashed: the secondary loses its power while the primary is away. From its first
-// answer on it is what it was.
+// crashed kills the secondary during the partition. It must restore its state before sending its
+// first answer.
 func (x *lostPrimary) crashed(cut time.Time) {
 	x.t.Helper()
 	expired := x.at["two short"].until("has expired", cut, func(s *sighting) bool { return s.rcode == dns.RcodeServerFailure })
@@ -277,7 +275,7 @@ func (x *lostPrimary) crashed(cut time.Time) {
 	x.restarted = began
 	first := x.until(began, "is answered", func(*sighting) bool { return true }, "two www")
 	x.t.Logf("the secondary answered %v after its start", first)
-	// What was answered before it died is not to be judged here.
+	// Exclude answers from before the crash.
 	time.Sleep(2 * promise)
 	for name, is := range map[string]func(*sighting) bool{
 		"www": of(x.nyc, 10, 15), "far": of(x.nyc, 10, 15), "order": of(x.nyc, 10), "moved": of(x.nyc, 10),
@@ -297,7 +295,7 @@ func (x *lostPrimary) crashed(cut time.Time) {
 	x.within("after its crash the secondary steers", x.until(died, "names who lives", of(x.nyc, 10), "two www"), promise)
 }
 
-// judgeSecondary looks at all that the secondary said since the cut, until now.
+// judgeSecondary checks all of the secondary's answers since the partition began.
 func (x *lostPrimary) judgeSecondary(cut time.Time) {
 	x.t.Helper()
 	var lost []outage
@@ -321,8 +319,7 @@ func (x *lostPrimary) judgeSecondary(cut time.Time) {
 			})
 		case "short":
 			w.stop()
-			// The last time that it was confirmed was up to a second before, and the
-			// retry that every server is granted counts as well.
+			// Allow for the last refresh being up to a second earlier, and for one retry.
 			w.always(x.begin, func(s *sighting) string {
 				if s.got.Before(cut.Add(3*time.Second)) && !serving(s) {
 					return "a copy that has not expired is not served"
@@ -344,8 +341,8 @@ func (x *lostPrimary) judgeSecondary(cut time.Time) {
 	}
 }
 
-// returned: the site is back. Both servers say the same, but for what was commanded
-// on the secondary alone.
+// returned reconnects the site. Both servers must agree, except for commands run only on the
+// secondary.
 func (x *lostPrimary) returned(cut time.Time) {
 	x.t.Helper()
 	x.at["one moved"].always(cut.Add(addNoise(x.t, promise)), func(s *sighting) string {
@@ -354,8 +351,8 @@ func (x *lostPrimary) returned(cut time.Time) {
 		}
 		return ""
 	})
-	// Nothing else is to tell the secondary: what it asked when it was started again
-	// has been given up, and the next NOTIFY is seven seconds away.
+	// Wait until nothing else can trigger a refresh: the secondary's startup queries have timed
+	// out, and the next NOTIFY is seven seconds away.
 	time.Sleep(time.Until(x.restarted.Add(9500 * time.Millisecond)))
 	mended := x.mend()
 	x.t.Logf("London was away for %v", mended.Sub(cut).Round(time.Millisecond))
@@ -367,8 +364,7 @@ func (x *lostPrimary) returned(cut time.Time) {
 
 	since := time.Now()
 	x.two.command("undrain", "nyc2")
-	// Both databases take writes: each server holds what it answered, and no server
-	// names two.
+	// Both databases are writable. Each server keeps its previous answer, and neither returns both.
 	x.agree(since, "without the local drain all but the writers are the same", func(name string) bool { return !isDB(name) })
 	x.lonDB.readOnly(true)
 	x.agree(time.Now(), "with one writer everything is the same", func(string) bool { return true })
@@ -386,8 +382,8 @@ func (x *lostPrimary) returned(cut time.Time) {
 
 func isDB(name string) bool { return strings.HasPrefix(name, "db ") }
 
-// agree waits until both servers say the same about what is wanted, and fails if
-// that is later than promised.
+// agree waits until both servers give the same answers for the wanted names, and fails if they miss
+// the deadline.
 func (x *lostPrimary) agree(since time.Time, what string, wanted func(name string) bool) {
 	x.t.Helper()
 	var differ []string
@@ -409,7 +405,7 @@ func (x *lostPrimary) agree(since time.Time, what string, wanted func(name strin
 	x.t.Errorf("not true within %v: %s; the primary and the secondary say\n%s", 2*patience, what, strings.Join(differ, "\n"))
 }
 
-// answers are what a server says now about everything, to clients at both sites.
+// answers returns a server's current answers for all names, for clients at both sites.
 func (x *lostPrimary) answers(n *nameServer) map[string]string {
 	x.t.Helper()
 	list := map[string]string{}
@@ -423,7 +419,7 @@ func (x *lostPrimary) answers(n *nameServer) map[string]string {
 	return list
 }
 
-// ask asks once, for a client at a site.
+// ask sends one query on behalf of a client at a site.
 func (x *lostPrimary) ask(n *nameServer, name string, qtype uint16, client *site) string {
 	x.t.Helper()
 	m := new(dns.Msg)

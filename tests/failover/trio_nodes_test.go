@@ -13,8 +13,8 @@ import (
 	"github.com/miekg/dns"
 )
 
-// Both databases lose power and return writable, the former replica first. All servers
-// keep answering the former writer.
+// Both databases lose power and come back writable, the former replica first. All servers keep
+// returning the former writer.
 func TestTrioWriters(t *testing.T) {
 	t.Parallel()
 	x := newTrio(t)
@@ -37,13 +37,13 @@ db._steer TXT "v=steer1; policy=failover; order=lon,nyc; failback=manual; check=
 	replica.kill()
 	writer.kill()
 	x.shows(" 0 up, 2 down", x.servers...)
-	// They recover behind firewalls, so that the order of their return does not depend on the load.
+	// They restart behind firewalls, so that the recovery order does not depend on machine load.
 	for _, d := range []*database{replica, writer} {
 		d.at.filter(d.addr.String(), "iifname != "+d.at.inside+" drop")
 		d.boot()
 		d.readOnly(false)
 	}
-	x.lon.filter(replica.addr.String(), `iifname "to*" drop`) // ns1 alone sees it
+	x.lon.filter(replica.addr.String(), `iifname "to*" drop`) // only ns1 can reach it
 	x.shows(" 1 up, 1 down", x.one)
 	x.nyc.filter("", "")
 	x.shows(" 1 up, 1 down", x.secondaries...)
@@ -66,8 +66,8 @@ func (x *trio) moves(name, to string, failed time.Time) {
 	x.figure("agreement after a move", followed-decided, afterDecision)
 }
 
-// London's nodes answer later than the others. New failovers begin there all the same, on
-// running servers and on secondaries that start with an empty store.
+// London's nodes respond more slowly than the others. New failovers must still start in London,
+// both on running servers and on secondaries with an empty store.
 func TestTrioFreshStart(t *testing.T) {
 	t.Parallel()
 	x := newTrio(t)
@@ -92,7 +92,8 @@ func TestTrioFreshStart(t *testing.T) {
 		x.settle(x.servers...)
 	}
 	for _, name := range names {
-		// A server fails until it has the zone, and denies a name until it has that version.
+		// A server returns SERVFAIL until it has the zone, and NXDOMAIN until it has the version
+		// with the name.
 		x.went(name, "((SERVFAIL|NXDOMAIN|lon) )*lon", x.servers...)
 	}
 	x.finish()
@@ -147,14 +148,14 @@ func TestTrioOverload(t *testing.T) {
 	x.crowdGoes("stay in London", x.servers, x.lon.all(10, 11, 12))
 
 	x.went("self", "lon", x.servers...)
-	x.moves("self", "nyc", x.fail(x.lon.all(10, 11)...)) // below its floor
+	x.moves("self", "nyc", x.fail(x.lon.all(10, 11)...)) // too few live nodes for floor=
 	x.blackout()
 	x.fleet.Draining = x.nyc.all(12)
 	x.save()
 	x.crowdGoes("avoid the drained node, and spill from New York to Tokyo", x.secondaries, x.nyc.all(10, 11), x.tyo.all(10, 11, 12))
 	x.went("self", "lon nyc", x.servers...) // failovers don't spill
 
-	x.shows("the primary is lost", x.secondaries...)
+	x.shows("primary unreachable", x.secondaries...)
 	failed := x.fail(x.nyc.all(11, 12)...)
 	x.figure("step below its floor, primary already lost", x.reaches("self", "tyo", failed, x.secondaries...), deadStep)
 	x.crowdGoes("leave New York, which is below its floor", x.secondaries, x.tyo.all(10, 11, 12))
@@ -162,7 +163,8 @@ func TestTrioOverload(t *testing.T) {
 	x.finish()
 }
 
-// crowdGoes queries as many networks in London until each server sends them to exactly these nodes.
+// crowdGoes sends queries from many London networks until each server returns exactly the given
+// nodes.
 func (x *trio) crowdGoes(what string, servers []*nameServer, nodes ...[]netip.Addr) {
 	x.t.Helper()
 	x.eventually("London's clients "+what, func() bool {

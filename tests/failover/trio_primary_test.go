@@ -9,7 +9,7 @@ import (
 	"github.com/miekg/dns"
 )
 
-// In these drills, the site of the primary is lost.
+// These tests simulate the loss of the primary's site.
 
 // Without the primary, secondaries hold a failback=manual name until an operator moves it.
 // The command outlasts the primary's return; from then on, secondaries refuse commands.
@@ -21,8 +21,8 @@ func TestTrioCommand(t *testing.T) {
 	x.figure("dead step, failback=auto", x.reaches("auto", "nyc", x.blackout(), x.secondaries...), deadStep)
 	x.went("held", "lon", x.servers...)
 	x.t.Logf("ns2 obeyed after %v", x.failback("held", "nyc", x.two).Round(time.Millisecond))
-	x.shows(`held\.\S+ A: nyc serves.*by command.*the primary is lost`, x.two)
-	x.shows(`held\.\S+ A: .*lon.*moves only if you run geodns failback here`, x.three)
+	x.shows(`held\.\S+ A: nyc serves.*by command.*primary unreachable`, x.two)
+	x.shows(`held\.\S+ A: .*lon.*switches only if you run geodns failback here`, x.three)
 	x.went("held", "lon", x.three)
 
 	returned := x.powerOn("held", "nyc")
@@ -38,8 +38,8 @@ func TestTrioCommand(t *testing.T) {
 	x.finish()
 }
 
-// powerOn ends a blackout, and returns when. It checks that ns1 answers a name with a place
-// from its very first answer on.
+// powerOn ends a blackout and returns the time of recovery. It checks that ns1 returns the given
+// site from its very first answer.
 func (x *trio) powerOn(name, place string) time.Time {
 	x.t.Helper()
 	at := x.mend()
@@ -56,8 +56,8 @@ func (x *trio) powerOn(name, place string) time.Time {
 	return at
 }
 
-// With lead=self, names move to New York when London loses power. After London's return,
-// no server names it until an operator says so, even if the primary has lost its store.
+// With lead=self, names move to New York when London loses power. No server switches back until an
+// operator requests it, even if the primary has lost its store.
 func TestTrioPowerLoss(t *testing.T) {
 	t.Parallel()
 	for _, test := range []struct {
@@ -96,8 +96,8 @@ func TestTrioPowerLoss(t *testing.T) {
 	}
 }
 
-// London is cut off, and its primary keeps running. Afterwards it adopts the move of the
-// secondaries, although its own verdict on New York is still "down".
+// London is cut off while its primary keeps running. Afterwards the primary adopts the secondaries'
+// failover, although it still considers New York down.
 func TestTrioPartition(t *testing.T) {
 	t.Parallel()
 	x := newTrio(t)
@@ -114,7 +114,7 @@ func TestTrioPartition(t *testing.T) {
 	x.finish()
 }
 
-// Without transfer.decisions, the secondaries give up their move and log an error.
+// Without transfer.decisions, the secondaries revert their failover and log an error.
 func TestTrioWithoutGrant(t *testing.T) {
 	t.Parallel()
 	x := newTrio(t)

@@ -14,11 +14,11 @@ import (
 	"github.com/miekg/dns"
 )
 
-// steadyTiming tolerates a machine that stalls for two seconds. With failback=manual, one
-// wrong verdict would move a name for good.
+// steadyTiming tolerates a two-second stall. With failback=manual, one false alarm would move a
+// name permanently.
 const steadyTiming = "every=800ms; timeout=800ms; fall=3; rise=2"
 
-// The bounds of docs/failover.md, for steadyTiming.
+// The time limits documented in docs/failover.md, calculated for steadyTiming.
 const (
 	deadStep          = (3*800 + 800 + 100) * time.Millisecond
 	deadStepFollowing = deadStep + time.Second
@@ -40,7 +40,7 @@ type trio struct {
 	fleetFile string
 }
 
-// query is a name that one server is asked for.
+// query identifies a name queried on one server.
 type query struct {
 	server *nameServer
 	name   string
@@ -111,7 +111,8 @@ func (x *trio) boot() {
 	}
 }
 
-// start boots the servers, waits until they are in sync, and begins to log the answers for some names.
+// start boots the servers, waits until they are in sync, and starts recording answers for the given
+// names.
 func (x *trio) start(names ...string) {
 	x.t.Helper()
 	x.boot()
@@ -120,7 +121,7 @@ func (x *trio) start(names ...string) {
 	x.flush(x.servers...)
 }
 
-// record begins to log the answers of all servers for some names.
+// record starts recording every server's answers for the given names.
 func (x *trio) record(names ...string) {
 	for _, n := range x.servers {
 		for _, name := range names {
@@ -139,13 +140,14 @@ func (x *trio) finish() {
 	}
 }
 
-// fail makes exactly these nodes answer 500, all at the same moment, which it returns.
+// fail makes exactly the given nodes return HTTP 500 simultaneously, and returns the time of the
+// change.
 func (x *trio) fail(nodes ...netip.Addr) time.Time {
 	x.fleet.Failing = nodes
 	return x.save()
 }
 
-// blackout takes London down, name server included, and returns when.
+// blackout takes London down, including its name server, and returns the time of the failure.
 func (x *trio) blackout() time.Time {
 	x.one.kill()
 	return x.cut()
@@ -177,7 +179,7 @@ func (x *trio) settle(servers ...*nameServer) {
 // inSync waits until the other servers follow the first one and have its version.
 func (x *trio) inSync(servers ...*nameServer) {
 	x.t.Helper()
-	pending := regexp.MustCompile("waiting for the primary|reporting this decision|the primary is lost")
+	pending := regexp.MustCompile("waiting for the primary|reporting this decision|primary unreachable")
 	for _, n := range servers[1:] {
 		x.eventually(x.id(n)+" follows its primary", func() bool {
 			status, _ := n.try("status", "--all")
@@ -187,7 +189,7 @@ func (x *trio) inSync(servers ...*nameServer) {
 	x.flush(servers...)
 }
 
-// flush waits until each log of some servers has a new answer.
+// flush waits for a new answer in each of the given servers' logs.
 func (x *trio) flush(servers ...*nameServer) {
 	x.t.Helper()
 	now := time.Now()
@@ -198,8 +200,8 @@ func (x *trio) flush(servers ...*nameServer) {
 	}
 }
 
-// place returns the sites in an answer, such as "lon" or "lon+nyc". Other addresses stand
-// for themselves, and an answer without any is its response code.
+// place returns the sites in an answer, such as "lon" or "lon+nyc". Other addresses are returned
+// unchanged. For an answer without addresses, it returns the response code.
 func (x *trio) place(s *sighting) string {
 	if len(s.addrs) == 0 {
 		return dns.RcodeToString[s.rcode]
@@ -218,8 +220,8 @@ func (x *trio) place(s *sighting) string {
 	return strings.Join(slices.Compact(places), "+")
 }
 
-// reaches waits until servers answer a name with a place, and returns how long after a time
-// the last of them did.
+// reaches waits until all servers return the given site for a name, and returns how long the
+// slowest took.
 func (x *trio) reaches(name, place string, since time.Time, servers ...*nameServer) (took time.Duration) {
 	x.t.Helper()
 	for _, n := range servers {
@@ -229,8 +231,8 @@ func (x *trio) reaches(name, place string, since time.Time, servers ...*nameServ
 	return took
 }
 
-// went checks every answer that servers have given for a name. The places that they named,
-// in order and without repetitions, must match a regular expression such as "lon nyc".
+// went checks each server's answer history for a name. The sequence of sites, with repeats
+// collapsed, must match a regular expression such as "lon nyc".
 func (x *trio) went(name, pattern string, servers ...*nameServer) {
 	x.t.Helper()
 	for _, n := range servers {
@@ -246,7 +248,8 @@ func (x *trio) went(name, pattern string, servers ...*nameServer) {
 	}
 }
 
-// figure prints a time beside its bound. Only a full run, on an idle machine, enforces the bound.
+// figure prints a duration and its limit. The limit is only enforced in a full run on an idle
+// machine.
 func (x *trio) figure(what string, took, bound time.Duration) {
 	x.t.Helper()
 	x.t.Logf("%s: %v (bound %v)", what, took.Round(time.Millisecond), bound)
@@ -255,7 +258,8 @@ func (x *trio) figure(what string, took, bound time.Duration) {
 	}
 }
 
-// failback gives the command on the first server, and waits until all of them obey.
+// failback runs the failback command on the first server, and waits until all servers have applied
+// it.
 func (x *trio) failback(name, to string, servers ...*nameServer) time.Duration {
 	x.t.Helper()
 	at := time.Now()

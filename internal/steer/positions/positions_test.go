@@ -20,8 +20,8 @@ lon._site TXT   "v=site1; " "net=192.0.2.0/24"
 $GENERATE 1-1 a$._site TXT "\"v=site1; net=y\""
 `
 
-// A problem stands at its octet, at its record, at its owner's first one, or
-// nowhere.
+// A problem's position falls back from the exact octet to the record, to the owner's first record,
+// and finally to the start of the file.
 func TestFinding(t *testing.T) {
 	p := In("f")
 	owners := map[string][]byte{}

@@ -176,11 +176,11 @@ func (c *Check) answer(p *parser, t *Tag) {
 func (p *parser) path(t *Tag) string {
 	switch {
 	case t.Value[0] != '/':
-		p.bad(t, "path="+quote(t.Value)+" does not begin with /", "start the path with /, without scheme and host")
+		p.bad(t, "path="+quote(t.Value)+" does not begin with /", "specify only the path, without a scheme or host")
 	case strings.ContainsFunc(t.Value, func(r rune) bool { return r <= ' ' || r >= 0x7f || r == '#' }):
 		p.bad(t, "path="+quote(t.Value)+" has a character that is not allowed in a request", "percent-encode spaces and non-ASCII characters (such as %20), and remove any # fragment")
 	case len(t.Value) > 1024:
-		p.bad(t, fmt.Sprintf("path= has %d octets", len(t.Value)), "shorten it to 1024")
+		p.bad(t, fmt.Sprintf("path= has %d octets", len(t.Value)), "shorten it to at most 1024 octets")
 	}
 	return t.Value
 }
@@ -194,7 +194,7 @@ func (p *parser) status(t *Tag) (out []StatusRange) {
 		r := StatusRange{code(low), code(high)}
 		switch {
 		case r.Low == 0 || r.High == 0:
-			p.fail(it.at, t.Key, quote(it.text)+" is not a status code", "use a code from 100 to 599, or a range, as in status=200-299,404")
+			p.fail(it.at, t.Key, quote(it.text)+" is not a valid HTTP status code", "use a code from 100 to 599, or a range, as in status=200-299,404")
 		case r.Low > r.High:
 			p.fail(it.at, t.Key, "the range "+it.text+" is empty", "put the lower code first")
 		default:
@@ -252,7 +252,7 @@ func (p *parser) qtype(t *Tag) wire.Type {
 			return q.t
 		}
 	}
-	// RFC 3597 5.
+	// Accept the generic TYPEnnn form (RFC 3597 5).
 	if digits, ok := strings.CutPrefix(v, "TYPE"); ok {
 		n, err := strconv.ParseUint(digits, 10, 16)
 		if err == nil && !wire.MetaType(wire.Type(n)) {
@@ -310,7 +310,7 @@ func (p *parser) use(t *Tag) string {
 		ok = ok && (letter(c) || digit(c) || c == '-' || c == '_' || c == '.')
 	}
 	if !ok {
-		p.bad(t, "use="+quote(t.Value)+" is not a valid name for an entry under checks:", "specify only the name, using letters, digits, -, _ and .; the command, file or credentials belong in geodns.yaml")
+		p.bad(t, "use="+quote(t.Value)+" is not a valid entry name", "use only letters, digits, hyphens, underscores and dots; define the command, file or credentials in the checks section of geodns.yaml")
 		return ""
 	}
 	return t.Value

@@ -17,11 +17,11 @@ func TestCheckProblems(t *testing.T) {
 		},
 		{
 			`v=check1; type=ftp`,
-			`15 type: type="ftp" is not a valid value; the values are tcp, http, https, smtp, imap, pop3, dns, icmp, mysql, postgres, grpc, exec, agent, file`,
+			`15 type: type="ftp" is not a valid value; valid values are tcp, http, https, smtp, imap, pop3, dns, icmp, mysql, postgres, grpc, exec, agent, file`,
 		},
 		{
 			`v=check1; type=htp`,
-			`15 type: type="htp" is not a valid value; did you mean http? The values are tcp, http, https, smtp, imap, pop3, dns, icmp, mysql, postgres, grpc, exec, agent, file`,
+			`15 type: type="htp" is not a valid value; did you mean http? Valid values are tcp, http, https, smtp, imap, pop3, dns, icmp, mysql, postgres, grpc, exec, agent, file`,
 		},
 		{
 			`v=check1; type=icmp; port=80`,
@@ -49,15 +49,15 @@ func TestCheckProblems(t *testing.T) {
 		},
 		{
 			`v=check1; type=http; every=5`,
-			`27 every: every="5" is not a duration; add the unit, as in every=5s`,
+			`27 every: every="5" is not a valid duration; add the unit, as in every=5s`,
 		},
 		{
 			`v=check1; type=http; every=fast`,
-			`27 every: every="fast" is not a duration; use a whole number and its unit: 200ms, 5s, 1m, 2h or 1d`,
+			`27 every: every="fast" is not a valid duration; use a whole number with a unit, such as 200ms, 5s, 1m, 2h or 1d`,
 		},
 		{
 			`v=check1; type=http; every=1.5s`,
-			`27 every: every="1.5s" is not a duration; use a whole number and its unit: 200ms, 5s, 1m, 2h or 1d`,
+			`27 every: every="1.5s" is not a valid duration; use a whole number with a unit, such as 200ms, 5s, 1m, 2h or 1d`,
 		},
 		{
 			`v=check1; type=http; every=100ms`,
@@ -93,7 +93,7 @@ func TestCheckProblems(t *testing.T) {
 		},
 		{
 			`v=check1; type=http; path=healthz`,
-			`26 path: path="healthz" does not begin with /; start the path with /, without scheme and host`,
+			`26 path: path="healthz" does not begin with /; specify only the path, without a scheme or host`,
 		},
 		{
 			`v=check1; type=http; path=/a b`,
@@ -101,7 +101,7 @@ func TestCheckProblems(t *testing.T) {
 		},
 		{
 			`v=check1; type=http; path=/a;b=c`,
-			`29 b: unknown tag b= in _check records; remove it (a ";" in a value is written %3B); the tags are v, type, port, every, timeout, fall, rise, hold, path, host, method, status, body, http2, tls, sni, verify, cert-days, expect, helo, name, qtype, rcode, answer, transport, use, role, lag, service, must`,
+			`29 b: unknown tag b= in _check records; remove it (a ";" in a value must be escaped as %3B); valid tags are v, type, port, every, timeout, fall, rise, hold, path, host, method, status, body, http2, tls, sni, verify, cert-days, expect, helo, name, qtype, rcode, answer, transport, use, role, lag, service, must`,
 		},
 		{
 			`v=check1; type=http; path=/a#b`,
@@ -109,43 +109,43 @@ func TestCheckProblems(t *testing.T) {
 		},
 		{
 			`v=check1; type=http; path=/` + strings.Repeat("x", 1024),
-			`26 path: path= has 1025 octets; shorten it to 1024`,
+			`26 path: path= has 1025 octets; shorten it to at most 1024 octets`,
 		},
 		{
 			`v=check1; type=http; host=www.cluster.example`,
-			`warning 26 host: "www.cluster.example" is relative to the apex because it has no final dot; use www.cluster.example. if that is the whole name`,
+			`warning 26 host: "www.cluster.example" is relative to the apex because it has no final dot; use www.cluster.example. if you meant an absolute name`,
 		},
 		{
 			`v=check1; type=http; host=192.0.2.1`,
-			`26 host: "192.0.2.1" is not a host name; specify a hostname without a port, or remove the tag to use the probed address`,
+			`26 host: "192.0.2.1" is not a valid hostname; specify a hostname without a port, or remove the tag to use the probed address`,
 		},
 		{
 			`v=check1; type=http; host=www:8080`,
-			`26 host: "www:8080" is not a host name; specify a hostname without a port, or remove the tag to use the probed address`,
+			`26 host: "www:8080" is not a valid hostname; specify a hostname without a port, or remove the tag to use the probed address`,
 		},
 		{
 			`v=check1; type=http; host=w!w`,
-			`26 host: "w!w" is not a host name; use letters, digits, - and _ only`,
+			`26 host: "w!w" is not a valid hostname; use only letters, digits, hyphens and underscores`,
 		},
 		{
 			`v=check1; type=http; host=w w`,
-			`26 host: "w w" is not a domain name: spaces and non-ASCII characters are not allowed; use labels separated by dots, as in www, or www.example. with a final dot if it is not below the apex`,
+			`26 host: "w w" is not a valid domain name: spaces and non-ASCII characters are not allowed; use a relative name (www) or an absolute name with a final dot (www.example.)`,
 		},
 		{
 			`v=check1; type=http; method=POST`,
-			`28 method: method="POST" is not a valid value; the values are GET, HEAD`,
+			`28 method: method="POST" is not a valid value; valid values are GET, HEAD`,
 		},
 		{
 			`v=check1; type=http; status=20x`,
-			`28 status: "20x" is not a status code; use a code from 100 to 599, or a range, as in status=200-299,404`,
+			`28 status: "20x" is not a valid HTTP status code; use a code from 100 to 599, or a range, as in status=200-299,404`,
 		},
 		{
 			`v=check1; type=http; status=200-`,
-			`28 status: "200-" is not a status code; use a code from 100 to 599, or a range, as in status=200-299,404`,
+			`28 status: "200-" is not a valid HTTP status code; use a code from 100 to 599, or a range, as in status=200-299,404`,
 		},
 		{
 			`v=check1; type=http; status=200,600`,
-			`32 status: "600" is not a status code; use a code from 100 to 599, or a range, as in status=200-299,404`,
+			`32 status: "600" is not a valid HTTP status code; use a code from 100 to 599, or a range, as in status=200-299,404`,
 		},
 		{
 			`v=check1; type=http; status=299-200`,
@@ -165,23 +165,23 @@ func TestCheckProblems(t *testing.T) {
 		},
 		{
 			`v=check1; type=tcp; port=1; tls=starttls`,
-			`32 tls: tls="starttls" is not a valid value; the values are no, yes`,
+			`32 tls: tls="starttls" is not a valid value; valid values are no, yes`,
 		},
 		{
 			`v=check1; type=smtp; sni=mx1`,
-			`21 sni: sni= is set in a check without TLS; add tls=yes, or remove it`,
+			`21 sni: sni= requires TLS; add tls=yes, or remove this tag`,
 		},
 		{
 			`v=check1; type=smtp; tls=no; verify=yes`,
-			`29 verify: verify= is set in a check without TLS; add tls=yes, or remove it`,
+			`29 verify: verify= requires TLS; add tls=yes, or remove this tag`,
 		},
 		{
 			`v=check1; type=https; verify=yes`,
-			`29 verify: verify=yes has no name to verify the certificate against; add host=NAME`,
+			`29 verify: verify=yes requires a hostname to verify the certificate against; add host=NAME`,
 		},
 		{
 			`v=check1; type=smtp; tls=starttls; verify=yes`,
-			`42 verify: verify=yes has no name to verify the certificate against; add sni=NAME`,
+			`42 verify: verify=yes requires a hostname to verify the certificate against; add sni=NAME`,
 		},
 		{
 			`v=check1; type=https; cert-days=0`,
@@ -189,7 +189,7 @@ func TestCheckProblems(t *testing.T) {
 		},
 		{
 			`v=check1; type=dns; name=a..b`,
-			`25 name: "a..b" is not a domain name: a label is empty; use labels separated by dots, as in www, or www.example. with a final dot if it is not below the apex`,
+			`25 name: "a..b" is not a valid domain name: a label is empty; use a relative name (www) or an absolute name with a final dot (www.example.)`,
 		},
 		{
 			`v=check1; type=dns; qtype=ANY`,
@@ -201,7 +201,7 @@ func TestCheckProblems(t *testing.T) {
 		},
 		{
 			`v=check1; type=dns; rcode=YES`,
-			`26 rcode: rcode="YES" is not a valid value; the values are NOERROR, NXDOMAIN, REFUSED, SERVFAIL`,
+			`26 rcode: rcode="YES" is not a valid value; valid values are NOERROR, NXDOMAIN, REFUSED, SERVFAIL`,
 		},
 		{
 			`v=check1; type=dns; qtype=A; answer=www`,
@@ -221,19 +221,19 @@ func TestCheckProblems(t *testing.T) {
 		},
 		{
 			`v=check1; type=dns; transport=tls`,
-			`30 transport: transport="tls" is not a valid value; the values are udp, tcp`,
+			`30 transport: transport="tls" is not a valid value; valid values are udp, tcp`,
 		},
 		{
 			`v=check1; type=mysql`,
-			`10 use: type=mysql has no use=; set it to the entry under checks: in geodns.yaml that holds the command, the file or the credentials`,
+			`10 use: type=mysql has no use=; set it to the entry in the checks section of geodns.yaml that defines the command, file or credentials`,
 		},
 		{
 			`v=check1; type=exec; use=/bin/sh`,
-			`25 use: use="/bin/sh" is not a valid name for an entry under checks:; specify only the name, using letters, digits, -, _ and .; the command, file or credentials belong in geodns.yaml`,
+			`25 use: use="/bin/sh" is not a valid entry name; use only letters, digits, hyphens, underscores and dots; define the command, file or credentials in the checks section of geodns.yaml`,
 		},
 		{
 			`v=check1; type=mysql; use=app; role=writer`,
-			`36 role: role="writer" is not a valid value; the values are any, writable, replica`,
+			`36 role: role="writer" is not a valid value; valid values are any, writable, replica`,
 		},
 		{
 			`v=check1; type=mysql; use=app; role=writable; lag=5s`,

@@ -19,7 +19,7 @@ func (p *parser) checkWhole(c *Check) {
 		}
 	}
 	if c.Use == "" && p.tag("use") == nil && c.Type.Knows("use") {
-		p.missingTag(p.tag("type").At, "use", "type="+string(c.Type)+" has no use=", "set it to the entry under checks: in geodns.yaml that holds the command, the file or the credentials")
+		p.missingTag(p.tag("type").At, "use", "type="+string(c.Type)+" has no use=", "set it to the entry in the checks section of geodns.yaml that defines the command, file or credentials")
 	}
 	if t := p.tag("body"); t != nil && c.Method == "HEAD" {
 		p.clash(t.ValueAt, t.Key, "body= cannot be combined with method=HEAD, whose responses have no body", "remove one of them")
@@ -36,7 +36,7 @@ func (p *parser) validateTLS(c *Check) {
 	if c.TLS == TLSNone {
 		for _, key := range []string{"sni", "verify", "cert-days"} {
 			if t := p.tag(key); t != nil {
-				p.clash(t.At, key, key+"= is set in a check without TLS", "add tls=yes, or remove it")
+				p.clash(t.At, key, key+"= requires TLS", "add tls=yes, or remove this tag")
 			}
 		}
 		return
@@ -49,7 +49,7 @@ func (p *parser) validateTLS(c *Check) {
 		if c.Type.Knows("host") {
 			remedy = "add host=NAME"
 		}
-		p.clash(t.ValueAt, t.Key, "verify=yes has no name to verify the certificate against", remedy)
+		p.clash(t.ValueAt, t.Key, "verify=yes requires a hostname to verify the certificate against", remedy)
 	}
 }
 

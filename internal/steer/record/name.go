@@ -15,7 +15,7 @@ func (n Name) value() []string { return valueIf(n != "", n.String()) }
 func (p *parser) name(key string, it item) (Name, bool) {
 	n, wrong := readName(it.text, p.origin.Apex)
 	if wrong != "" {
-		p.fail(it.at, key, quote(it.text)+" is not a domain name: "+wrong, "use labels separated by dots, as in www, or www.example. with a final dot if it is not below the apex")
+		p.fail(it.at, key, quote(it.text)+" is not a valid domain name: "+wrong, "use a relative name (www) or an absolute name with a final dot (www.example.)")
 		return "", false
 	}
 	p.warnDot(key, it)
@@ -34,7 +34,7 @@ func (p *parser) warnDot(key string, it item) {
 		return
 	}
 	if top := lastLabel([]byte(n)); wire.EqualFold(top, lastLabel(apex)) {
-		p.add(true, RuleFinalDot, it.at, key, quote(it.text)+" is relative to the apex because it has no final dot", "use "+it.text+". if that is the whole name")
+		p.add(true, RuleFinalDot, it.at, key, quote(it.text)+" is relative to the apex because it has no final dot", "use "+it.text+". if you meant an absolute name")
 	}
 }
 
@@ -54,7 +54,7 @@ func lastLabel(name []byte) []byte {
 func (p *parser) hostname(t *Tag) (string, bool) {
 	it := item{t.Value, t.ValueAt}
 	if looksLikeAddr(t.Value) {
-		p.bad(t, quote(t.Value)+" is not a host name", "specify a hostname without a port, or remove the tag to use the probed address")
+		p.bad(t, quote(t.Value)+" is not a valid hostname", "specify a hostname without a port, or remove the tag to use the probed address")
 		return "", false
 	}
 	n, ok := p.name(t.Key, it)
@@ -62,13 +62,13 @@ func (p *parser) hostname(t *Tag) (string, bool) {
 		return "", false
 	}
 	if !n.isHost() {
-		p.bad(t, quote(t.Value)+" is not a host name", "use letters, digits, - and _ only")
+		p.bad(t, quote(t.Value)+" is not a valid hostname", "use only letters, digits, hyphens and underscores")
 		return "", false
 	}
 	return strings.TrimSuffix(n.String(), "."), true
 }
 
-// isHost reports whether n contains only host name characters (RFC 1123 2.1) and cannot be mistaken
+// isHost reports whether n contains only hostname characters (RFC 1123 2.1) and cannot be mistaken
 // for an address.
 func (n Name) isHost() bool {
 	text := n.String()

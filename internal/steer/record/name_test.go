@@ -41,7 +41,7 @@ func TestReadName(t *testing.T) {
 	}
 }
 
-// Only a name that ends like the apex makes one think of a forgotten dot.
+// The missing-dot warning applies only to names with the same top-level label as the apex.
 func TestWarnDot(t *testing.T) {
 	for _, c := range []struct {
 		apex, name string

@@ -214,7 +214,7 @@ func (p *parser) split() {
 			p.all = append(p.all, t)
 			continue
 		}
-		p.fail(t.At, "", quote(t.Key)+" is not a tag", `use key=value pairs separated by ";", and escape a ";" in a value as %3B`)
+		p.fail(t.At, "", quote(t.Key)+" is not a valid tag", `use key=value pairs separated by ";", and escape a ";" in a value as %3B`)
 	}
 }
 
@@ -288,7 +288,7 @@ func (p *parser) wrongVersion(v *Tag, want string) {
 	case name != p.record && len(docsOf(name)) > 0:
 		bad("this is a _"+name+" record in the _"+p.record+" subtree", "move it to the _"+name+" subtree, or begin it with "+want)
 	default:
-		bad(quote(v.Value)+" is not a version of a _"+p.record+" record", "begin the record with "+want)
+		bad(quote(v.Value)+" is not a valid version for a _"+p.record+" record", "begin the record with "+want)
 	}
 }
 
@@ -327,7 +327,7 @@ func (p *parser) readMust() {
 func (p *parser) unknown(t Tag, docs []TagDoc) {
 	switch {
 	case slices.Contains(p.must, t.Key):
-		p.add(false, RuleUnknownTag, t.At, t.Key, "unknown tag "+t.Key+"= in _"+p.record+" records, and must= lists it", suggest(t.Key, docs))
+		p.add(false, RuleUnknownTag, t.At, t.Key, "unknown tag "+t.Key+"= in _"+p.record+" records is required by must=", suggest(t.Key, docs))
 	case p.origin.Lenient:
 		p.add(true, RuleUnknownTag, t.At, t.Key, "unknown tag "+t.Key+"= is ignored", "use a geodns version that supports it, or remove the tag")
 	case p.errors >= maxProblems:
@@ -380,7 +380,7 @@ func suggest(key string, docs []TagDoc) string {
 			return key + "= belongs in a _" + tagDocs[i].Record + " record"
 		}
 	}
-	return `remove it (a ";" in a value is written %3B); the tags are ` + strings.Join(keys, ", ")
+	return `remove it (a ";" in a value must be escaped as %3B); valid tags are ` + strings.Join(keys, ", ")
 }
 
 // quote truncates and quotes a value for a message.

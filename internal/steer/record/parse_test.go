@@ -13,7 +13,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// parsed are texts and what they say; Tags are left out.
+// parsed lists record texts and their expected values, without Tags.
 var parsed = []struct {
 	text string
 	want any
@@ -144,7 +144,7 @@ func TestParse(t *testing.T) {
 		if d := diff(c.want, got); d != "" {
 			t.Errorf("%s: -want +got\n%s", c.text, d)
 		}
-		// The canonical form says the same.
+		// The canonical form must parse to the same value.
 		text := got.(fmt.Stringer).String()
 		again, problems := parseAny(text, Origin{Apex: apex})
 		if d := diff(got, again); d != "" || len(problems) > 0 {
@@ -159,9 +159,9 @@ func TestVersion(t *testing.T) {
 		{site, "  hello world", "2 v: the record does not begin with v=site1; begin it with v=site1, or move it out of the _site subtree"},
 		{site, "net=192.0.2.0/24; !; colour=red", "0 v: the record does not begin with v=site1; begin it with v=site1, or move it out of the _site subtree"},
 		{site, "net=192.0.2.0/24; v=site1", "18 v: v= is not the first tag; begin the record with v=site1"},
-		{steer, "v=spf1 -all", `2 v: "spf1 -all" is not a version of a _steer record; begin the record with v=steer1`},
-		{steer, "v=", `2 v: "" is not a version of a _steer record; begin the record with v=steer1`},
-		{steer, "v=steer", `2 v: "steer" is not a version of a _steer record; begin the record with v=steer1`},
+		{steer, "v=spf1 -all", `2 v: "spf1 -all" is not a valid version for a _steer record; begin the record with v=steer1`},
+		{steer, "v=", `2 v: "" is not a valid version for a _steer record; begin the record with v=steer1`},
+		{steer, "v=steer", `2 v: "steer" is not a valid version for a _steer record; begin the record with v=steer1`},
 		{steer, "v=steer2; policy=x", `2 v: version "2" of _steer records is not supported; use v=steer1, or upgrade geodns`},
 		{check, "v=site1; net=192.0.2.0/24", "2 v: this is a _site record in the _check subtree; move it to the _site subtree, or begin it with v=check1"},
 		{node, "v=node1 addr=192.0.2.1", `2 v: missing ";" after v=node1; separate tags with ";"`},
@@ -175,8 +175,7 @@ func TestVersion(t *testing.T) {
 	}
 }
 
-// Whatever a text is, its problems are few, and an error is among them however
-// many warnings come first.
+// The number of problems is bounded, but warnings never crowd out an error.
 func TestBounded(t *testing.T) {
 	s, problems := ParseSite([]byte("v=site1"+strings.Repeat(";a=1", 16000)+"; net=1"), Origin{Apex: apex, Lenient: true})
 	if len(problems) != maxProblems+1 || !Failed(problems) {
@@ -229,11 +228,11 @@ func TestSteers(t *testing.T) {
 	}
 }
 
-// The table is what the parsers read: each example is accepted, a tag that
-// repeats may stand twice, and every check knows a tag of each group.
+// The tag table matches the parsers: every example is accepted, repeatable tags may appear twice,
+// and each check type accepts its tags.
 func TestTags(t *testing.T) {
 	tags := Tags()
-	whole := map[string]string{ // what an example needs beside itself
+	whole := map[string]string{ // other tags that an example requires
 		"node": "addr=192.0.2.99", "node need": "addr=192.0.2.99; probe=10.0.0.1", "check type": "",
 		"check sni": "tls=yes", "check verify": "tls=yes; sni=www", "check cert-days": "tls=yes",
 		"check answer": "qtype=A", "steer order": "policy=failover", "steer failback": "policy=failover; order=a",
@@ -281,7 +280,7 @@ func TestTags(t *testing.T) {
 	}
 }
 
-// besideCheck makes a check of a type to which an example can be added.
+// besideCheck returns a check of the given type that an example tag can be added to.
 func besideCheck(ct CheckType, tag, beside string) string {
 	out := "type=" + string(ct)
 	if (ct == CheckTCP || ct == CheckGRPC || ct == CheckAgent) && tag != "port" {

@@ -58,7 +58,7 @@ func (p Policy) has(tag string) bool { return slices.Contains(policies[p].tags, 
 // other policies.
 func (p *parser) validatePolicy(s *Steer) {
 	if s.Policy.has("order") && p.tag("order") == nil {
-		p.missingTag(p.tag("policy").ValueAt, "policy", "policy="+s.Policy.String()+" has no order=", "add the sites, nodes or addresses with the preferred one first, as in order=lon,nyc")
+		p.missingTag(p.tag("policy").ValueAt, "policy", "policy="+s.Policy.String()+" has no order=", "list the sites, nodes or addresses in order of preference, as in order=lon,nyc")
 	}
 	for i := range p.tags {
 		t := &p.tags[i]
@@ -72,10 +72,10 @@ func (p *parser) validatePolicy(s *Steer) {
 			}
 		}
 		if with != nil {
-			p.clash(t.At, t.Key, t.Key+"= is only for "+strings.Join(with, " and ")+", but the policy is "+s.Policy.String(), "set "+with[0]+", or remove this tag")
+			p.clash(t.At, t.Key, t.Key+"= applies only to "+strings.Join(with, " and ")+", but the policy is "+s.Policy.String(), "set "+with[0]+", or remove this tag")
 		}
 	}
 	if t := p.tag("lead"); t != nil && s.LeadSelf && s.Policy.has("lead") && s.Failback.Mode != FailbackManual {
-		p.clash(t.At, t.Key, "lead=self is only for failback=manual", "set failback=manual, or remove lead=: with automatic failback, each server already decides independently")
+		p.clash(t.At, t.Key, "lead=self requires failback=manual", "set failback=manual, or remove lead=: with automatic failback, each server already decides independently")
 	}
 }

@@ -26,7 +26,7 @@ func problemsOf(record, text string, o Origin) (problems []Problem) {
 	return problems
 }
 
-// show is one problem a line.
+// show formats problems, one per line.
 func show(problems []Problem) string {
 	var lines []string
 	for _, p := range problems {
@@ -64,7 +64,7 @@ func TestSiteProblems(t *testing.T) {
 		},
 		{
 			`v=site1; colour=red`,
-			`9 colour: unknown tag colour= in _site records; remove it (a ";" in a value is written %3B); the tags are v, net, at, subdivision, country, asn, continent, drain, capacity, must`,
+			`9 colour: unknown tag colour= in _site records; remove it (a ";" in a value must be escaped as %3B); valid tags are v, net, at, subdivision, country, asn, continent, drain, capacity, must`,
 		},
 		{
 			`v=site1; net`,
@@ -84,15 +84,15 @@ func TestSiteProblems(t *testing.T) {
 		},
 		{
 			`v=site1; net=192.0.2.1`,
-			`13 net: "192.0.2.1" has no prefix length; use 192.0.2.1/32 for this one address`,
+			`13 net: "192.0.2.1" has no prefix length; use 192.0.2.1/32 for a single address`,
 		},
 		{
 			`v=site1; net=2001:db8::1`,
-			`13 net: "2001:db8::1" has no prefix length; use 2001:db8::1/128 for this one address`,
+			`13 net: "2001:db8::1" has no prefix length; use 2001:db8::1/128 for a single address`,
 		},
 		{
 			`v=site1; net=192.0.2.0/33`,
-			`13 net: "192.0.2.0/33" is not a prefix; use an address and a length, as in 192.0.2.0/24 or 2001:db8::/32`,
+			`13 net: "192.0.2.0/33" is not a valid network prefix; use CIDR notation, as in 192.0.2.0/24 or 2001:db8::/32`,
 		},
 		{
 			`v=site1; net=192.0.2.0/24,198.51.100.0/24`,
@@ -108,20 +108,20 @@ func TestSiteProblems(t *testing.T) {
 		},
 		{
 			`v=site1; at=51.51`,
-			`12 at: at="51.51" is not a latitude and a longitude; use two numbers separated by a comma, north and east positive, as in at=51.51,-0.13`,
+			`12 at: at="51.51" is not a valid latitude,longitude pair; use positive degrees for north and east, as in at=51.51,-0.13`,
 		},
 		{
 			`v=site1; at=north,2`,
-			`12 at: "north" is not a latitude; use decimal degrees, as in 51.51 or -0.13`,
+			`12 at: "north" is not a valid latitude; use decimal degrees, as in 51.51 or -0.13`,
 		},
 		{
 			`v=site1; at=1e1,2`,
-			`12 at: "1e1" is not a latitude; use decimal degrees, as in 51.51 or -0.13`,
+			`12 at: "1e1" is not a valid latitude; use decimal degrees, as in 51.51 or -0.13`,
 		},
 		{
 			`v=site1; at=NaN,Inf`,
-			`12 at: "NaN" is not a latitude; use decimal degrees, as in 51.51 or -0.13
-16 at: "Inf" is not a longitude; use decimal degrees, as in 51.51 or -0.13`,
+			`12 at: "NaN" is not a valid latitude; use decimal degrees, as in 51.51 or -0.13
+16 at: "Inf" is not a valid longitude; use decimal degrees, as in 51.51 or -0.13`,
 		},
 		{
 			`v=site1; at=90.1,0`,
@@ -193,11 +193,11 @@ func TestSiteProblems(t *testing.T) {
 		},
 		{
 			`v=site1; drain=maybe`,
-			`15 drain: drain="maybe" is not a valid value; the values are yes, no`,
+			`15 drain: drain="maybe" is not a valid value; valid values are yes, no`,
 		},
 		{
 			`v=site1; drain=ye`,
-			`15 drain: drain="ye" is not a valid value; did you mean yes? The values are yes, no`,
+			`15 drain: drain="ye" is not a valid value; did you mean yes? Valid values are yes, no`,
 		},
 		{
 			`v=site1; capacity=0`,
@@ -209,7 +209,7 @@ func TestSiteProblems(t *testing.T) {
 		},
 		{
 			`v=site1; net=192.0.2.0/24; !x=1`,
-			`27 : "!x" is not a tag; use key=value pairs separated by ";", and escape a ";" in a value as %3B`,
+			`27 : "!x" is not a valid tag; use key=value pairs separated by ";", and escape a ";" in a value as %3B`,
 		},
 		{
 			`v=site1; must=country`,
@@ -217,7 +217,7 @@ func TestSiteProblems(t *testing.T) {
 		},
 		{
 			`v=site1; must=net,colour; net=192.0.2.0/24`,
-			`18 must: unknown tag colour= in _site records; remove it (a ";" in a value is written %3B); the tags are v, net, at, subdivision, country, asn, continent, drain, capacity, must`,
+			`18 must: unknown tag colour= in _site records; remove it (a ";" in a value must be escaped as %3B); valid tags are v, net, at, subdivision, country, asn, continent, drain, capacity, must`,
 		},
 		{
 			`v=site1; must=at,,at; at=1,2`,
@@ -239,15 +239,15 @@ func TestLenientProblems(t *testing.T) {
 		},
 		{
 			`v=site1; colour=red; must=colour`,
-			`9 colour: unknown tag colour= in _site records, and must= lists it; remove it (a ";" in a value is written %3B); the tags are v, net, at, subdivision, country, asn, continent, drain, capacity, must`,
+			`9 colour: unknown tag colour= in _site records is required by must=; remove it (a ";" in a value must be escaped as %3B); valid tags are v, net, at, subdivision, country, asn, continent, drain, capacity, must`,
 		},
 		{
 			`v=site1; must=colour`,
-			`warning 14 must: unknown tag colour= in _site records; remove it (a ";" in a value is written %3B); the tags are v, net, at, subdivision, country, asn, continent, drain, capacity, must`,
+			`warning 14 must: unknown tag colour= in _site records; remove it (a ";" in a value must be escaped as %3B); valid tags are v, net, at, subdivision, country, asn, continent, drain, capacity, must`,
 		},
 		{
 			`v=site1; net=1`,
-			`13 net: "1" is not a prefix; use an address and a length, as in 192.0.2.0/24 or 2001:db8::/32`,
+			`13 net: "1" is not a valid network prefix; use CIDR notation, as in 192.0.2.0/24 or 2001:db8::/32`,
 		},
 	})
 }
@@ -260,7 +260,7 @@ func TestNodeProblems(t *testing.T) {
 		},
 		{
 			`v=node1; addr=192.0.2`,
-			`14 addr: "192.0.2" is not an address; use an IPv4 or IPv6 address, as in 192.0.2.1 or 2001:db8::1`,
+			`14 addr: "192.0.2" is not a valid IP address; use an IPv4 or IPv6 address, as in 192.0.2.1 or 2001:db8::1`,
 		},
 		{
 			`v=node1; addr=0.0.0.0`,
@@ -276,7 +276,7 @@ func TestNodeProblems(t *testing.T) {
 		},
 		{
 			`v=node1; addr=fe80::1%eth0`,
-			`14 addr: the address "fe80::1%eth0" has a zone; remove the % suffix`,
+			`14 addr: the address "fe80::1%eth0" has an IPv6 zone ID; remove the % suffix`,
 		},
 		{
 			`v=node1; addr=::ffff:192.0.2.1`,
@@ -316,7 +316,7 @@ func TestNodeProblems(t *testing.T) {
 		},
 		{
 			`v=node1; addr=192.0.2.1; site=lon._site`,
-			`30 site: "lon._site" is not a valid site, node or check name; use the single label before _site, _node or _check, made of letters, digits, - and _`,
+			`30 site: "lon._site" is not a valid site, node or check name; use the single label before _site, _node or _check (letters, digits, hyphens and underscores only)`,
 		},
 		{
 			`v=node1; addr=192.0.2.1; net=192.0.2.0/24`,

@@ -75,7 +75,7 @@ var protocols = []protocol{
 }
 
 // textPorts documents the default ports of protocols.
-const textPorts = "http 80, https 443, smtp 25 (tls=yes: 465), imap 143 (993), pop3 110 (995), dns 53, mysql 3306, postgres 5432; tcp, grpc and agent need it"
+const textPorts = "http 80, https 443, smtp 25 (tls=yes: 465), imap 143 (993), pop3 110 (995), dns 53, mysql 3306, postgres 5432; required for tcp, grpc and agent"
 
 // protocol returns the properties of t, or the zero value for an unknown type.
 func (t CheckType) protocol() (p protocol) {

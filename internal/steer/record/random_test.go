@@ -13,7 +13,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// Random values of each record, valid by themselves.
+// Generators of valid random values for each record kind.
 
 var (
 	drawLabel = rapid.StringMatching(`[a-z0-9_-]{1,12}`)
@@ -53,7 +53,7 @@ func drawLabels(t *rapid.T, g *rapid.Generator[string], least int) []string {
 	return out
 }
 
-// drawName is a name of any octets.
+// drawName generates a name containing arbitrary octets.
 func drawName(t *rapid.T) Name {
 	var b []byte
 	for range rapid.IntRange(0, 4).Draw(t, "depth") {
@@ -242,7 +242,7 @@ func drawSteer(t *rapid.T) Steer {
 	return s
 }
 
-// drawWith draws what excludes other tags.
+// drawWith generates the tags that exclude other tags.
 func drawWith(t *rapid.T, s *Steer) {
 	if rapid.Bool().Draw(t, "ramp") {
 		s.Ramp = drawDuration(t, time.Second, day)
@@ -277,7 +277,7 @@ func drawState(t *rapid.T) State {
 	return s
 }
 
-// What is formatted is read as the same value, without a word.
+// A formatted record parses back to the same value, with no problems.
 func TestRoundTrip(t *testing.T) {
 	draws := map[string]func(*rapid.T) fmt.Stringer{
 		site:  func(t *rapid.T) fmt.Stringer { return drawSite(t) },
@@ -322,7 +322,7 @@ func seeds(f *testing.F, record string) {
 	}
 }
 
-// fuzz holds what is true of any text.
+// fuzz checks the properties that must hold for any input.
 func fuzz(f *testing.F, record string) {
 	seeds(f, record)
 	f.Fuzz(func(t *testing.T, text []byte, lenient bool) {
@@ -358,8 +358,7 @@ func FuzzCheck(f *testing.F) { fuzz(f, check) }
 func FuzzSteer(f *testing.F) { fuzz(f, steer) }
 func FuzzState(f *testing.F) { fuzz(f, state) }
 
-// Every octet of a joined record is read a bounded number of times, whatever
-// tag repeats.
+// Parsing takes linear time, whichever tag is repeated.
 func BenchmarkParseLongest(b *testing.B) {
 	for _, part := range []string{"; net=10.0.0.0/8", ";a", "; must=a", ";;;;;;", "; country=US"} {
 		text := []byte("v=site1" + strings.Repeat(part, 65000/len(part)))

@@ -48,7 +48,7 @@ func (p *parser) time(t *Tag) time.Time {
 	if err == nil && when.Nanosecond() == 0 && when.UTC().Year() > 0 && when.UTC().Year() < 10000 {
 		return when.UTC()
 	}
-	p.bad(t, t.Key+"="+quote(t.Value)+" is not a time", "use RFC 3339 with whole seconds, such as 2026-11-20T14:00:00Z")
+	p.bad(t, t.Key+"="+quote(t.Value)+" is not a valid timestamp", "use RFC 3339 with whole seconds, such as 2026-11-20T14:00:00Z")
 	return time.Time{}
 }
 
@@ -58,18 +58,18 @@ func (p *parser) stateWhole(s *State) {
 	}
 	for _, key := range []string{"from", "until"} {
 		if t := p.tag(key); t != nil && !s.Drain {
-			p.clash(t.At, key, key+"= requires drain", "add drain, or remove it")
+			p.clash(t.At, key, key+"= requires drain", "add the drain tag, or remove this tag")
 		}
 	}
 	for _, key := range []string{"type", "commands", "turns", "force", "by", "since"} {
 		if t := p.tag(key); t != nil && s.Active == "" {
-			p.clash(t.At, key, key+"= requires active=", "add active=, or remove it")
+			p.clash(t.At, key, key+"= requires active=", "add active=, or remove this tag")
 		}
 	}
 	if t := p.tag("until"); t != nil && !s.From.IsZero() && !s.Until.After(s.From) {
-		p.clash(t.ValueAt, t.Key, "until= is not after from=", "use a later time")
+		p.clash(t.ValueAt, t.Key, "until= must be later than from=", "use a later time")
 	}
 	if !s.Drain && s.Active == "" {
-		p.missingTag(p.all[0].At, "", "the record contains no command", "add drain or active=, or remove the record")
+		p.missingTag(p.all[0].At, "", "the record contains no command", "add a drain or active= tag, or remove the record")
 	}
 }

@@ -94,7 +94,7 @@ func (p *parser) failback(t *Tag) Failback {
 		return Failback{Mode: FailbackManual}
 	}
 	if !digit(t.Value[0]) {
-		p.bad(t, "failback="+quote(t.Value)+" is not a valid value", "use auto, manual, or a duration as in 10m")
+		p.bad(t, "failback="+quote(t.Value)+" is not a valid value", "use auto, manual, or a duration such as 10m")
 		return Failback{}
 	}
 	d, ok := p.duration(t, time.Second, 30*day)
@@ -126,7 +126,7 @@ func (p *parser) countryOverride(t *Tag) (c CountryOverride, ok bool) {
 	}
 	code, okCountry := p.country(t.Key, country)
 	to, okSite := p.label(t.Key, site)
-	ok = okCountry && okSite && p.once(t, code, "the country "+code+" is sent to a site twice", "keep one of them")
+	ok = okCountry && okSite && p.once(t, code, "the country "+code+" is assigned to a site more than once", "keep one of them")
 	return CountryOverride{code, to}, ok
 }
 
@@ -137,13 +137,13 @@ func (p *parser) floor(t *Tag) (f Floor) {
 	case err != nil:
 		p.bad(t, "floor="+quote(t.Value)+" is neither a percentage nor a number", "use a value such as floor=50% or floor=2")
 	case n == 0:
-		p.bad(t, "floor="+t.Value+" is always met", "remove floor=, or use 1 or more")
+		p.bad(t, "floor="+t.Value+" has no effect", "remove floor=, or use 1 or more")
 	case percent && n > 100:
 		p.bad(t, "floor="+t.Value+" is more than 100%", "use 1% to 100%")
 	case percent:
 		f.Percent = int(n)
 	case n > 65535:
-		p.bad(t, "floor="+t.Value+" is more than an RRset can hold", "use 65535 or less")
+		p.bad(t, "floor="+t.Value+" exceeds the maximum size of an RRset", "use 65535 or less")
 	default:
 		f.Count = int(n)
 	}
@@ -156,18 +156,18 @@ func (p *parser) zone(t *Tag) Name {
 	switch {
 	case wrong != "" || t.Value == "@":
 		if wrong == "" {
-			wrong = "@ would be this zone itself"
+			wrong = "@ refers to the current zone"
 		}
 		p.bad(t, quote(t.Value)+" is not a valid zone name: "+wrong, "use the full name of a zone that is served here")
 		return ""
 	case wire.EqualFold([]byte(n), p.origin.Apex):
-		p.bad(t, "with= names this zone itself", "remove it: a zone's own sites, checks and nodes are always looked up first")
+		p.bad(t, "with= refers to the current zone", "remove it: a zone's own sites, checks and nodes are always looked up first")
 		return ""
 	}
 	return n
 }
 
-// empty parses the answer to give when nothing is live. A host name that equals a keyword must be
+// empty parses the answer to give when nothing is live. A hostname that equals a keyword must be
 // written with its final dot.
 func (p *parser) empty(s *Steer, t *Tag) {
 	words := emptyWords[:]
@@ -178,13 +178,13 @@ func (p *parser) empty(s *Steer, t *Tag) {
 	items := t.items()
 	if !looksLikeAddr(items[0].text) {
 		if near := nearest(t.Value, words); near != "" && !strings.HasSuffix(t.Value, ".") {
-			p.warn(RuleWord, t, "empty="+quote(t.Value)+" is treated as a host name", "did you mean "+near+"?")
+			p.warn(RuleWord, t, "empty="+quote(t.Value)+" is treated as a hostname", "did you mean "+near+"?")
 		}
 		n, ok := p.name(t.Key, item{t.Value, t.ValueAt})
 		switch {
 		case !ok:
 		case !n.isHost():
-			p.bad(t, "empty="+quote(t.Value)+" is not all, none, hold or a valid host name", "use a name of letters, digits, - and _, or addresses")
+			p.bad(t, "empty="+quote(t.Value)+" is not all, none, hold or a valid hostname", "use IP addresses, or a hostname containing only letters, digits, hyphens and underscores")
 		default:
 			s.Empty, s.EmptyHost = EmptyHost, n
 		}
@@ -208,7 +208,7 @@ func (p *parser) weight(t *Tag) (w Weight, ok bool) {
 	number, what, ok := strings.Cut(t.Value, "@")
 	n, err := strconv.ParseUint(trim(number), 10, 16)
 	if !ok || err != nil {
-		p.bad(t, "weight="+quote(t.Value)+" is not a number from 0 to 65535 at a site, node or address", "use a value such as weight=3@lon")
+		p.bad(t, "weight="+quote(t.Value)+" is not a valid weight", "use a number from 0 to 65535 followed by @ and a site, node or address, as in weight=3@lon")
 		return w, false
 	}
 	label, ok := p.step(t.Key, item{trim(what), t.ValueAt + len(number) + 1 + indent(what)})
@@ -222,7 +222,7 @@ func (p *parser) cname(t *Tag) (c CNAME, ok bool) {
 	}
 	site, okSite := p.label(t.Key, left)
 	target, okTarget := p.name(t.Key, right)
-	ok = okSite && okTarget && p.once(t, site, "the site "+site+" has two cname=", "keep one of them: a name has one CNAME (RFC 2181 10.1)")
+	ok = okSite && okTarget && p.once(t, site, "the site "+site+" has more than one cname= tag", "keep one of them: a name can have only one CNAME (RFC 2181 10.1)")
 	return CNAME{site, target}, ok
 }
 
@@ -235,7 +235,7 @@ func (p *parser) ttl(t *Tag) (low, high uint32) {
 	b, errB := strconv.ParseUint(trim(second), 10, 31)
 	switch {
 	case errA != nil || errB != nil:
-		p.bad(t, "ttl="+quote(t.Value)+" is not a range of seconds", fmt.Sprintf("use a value such as ttl=30-300, without units, up to %d (RFC 2181 8)", uint32(math.MaxInt32)))
+		p.bad(t, "ttl="+quote(t.Value)+" is not a valid TTL range", fmt.Sprintf("use seconds without a unit, as in ttl=30-300; the maximum is %d (RFC 2181 8)", uint32(math.MaxInt32)))
 	case b == 0:
 		p.bad(t, "ttl="+t.Value+" would disable caching", "use 1 or more")
 	case a > b:

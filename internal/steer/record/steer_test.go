@@ -9,15 +9,15 @@ func TestSteerProblems(t *testing.T) {
 	testProblems(t, Origin{Apex: apex}, []problemCase{
 		{
 			`v=steer1; policy=closest`,
-			`17 policy: policy="closest" is not a valid value; the values are all, nearest, failover`,
+			`17 policy: policy="closest" is not a valid value; valid values are all, nearest, failover`,
 		},
 		{
 			`v=steer1; policy=neares`,
-			`17 policy: policy="neares" is not a valid value; did you mean nearest? The values are all, nearest, failover`,
+			`17 policy: policy="neares" is not a valid value; did you mean nearest? Valid values are all, nearest, failover`,
 		},
 		{
 			`v=steer1; pick=random`,
-			`15 pick: pick="random" is not a valid value; the values are rotate, weighted, sticky`,
+			`15 pick: pick="random" is not a valid value; valid values are rotate, weighted, sticky`,
 		},
 		{
 			`v=steer1; type=TXT`,
@@ -33,17 +33,17 @@ func TestSteerProblems(t *testing.T) {
 		},
 		{
 			`v=steer1; policy=failover`,
-			`17 policy: policy=failover has no order=; add the sites, nodes or addresses with the preferred one first, as in order=lon,nyc`,
+			`17 policy: policy=failover has no order=; list the sites, nodes or addresses in order of preference, as in order=lon,nyc`,
 		},
 		{
 			`v=steer1; order=lon`,
-			`10 order: order= is only for policy=failover, but the policy is all; set policy=failover, or remove this tag`,
+			`10 order: order= applies only to policy=failover, but the policy is all; set policy=failover, or remove this tag`,
 		},
 		{
 			`v=steer1; policy=nearest; order=lon; failback=manual; lead=self`,
-			`26 order: order= is only for policy=failover, but the policy is nearest; set policy=failover, or remove this tag
-37 failback: failback= is only for policy=failover, but the policy is nearest; set policy=failover, or remove this tag
-54 lead: lead= is only for policy=failover, but the policy is nearest; set policy=failover, or remove this tag`,
+			`26 order: order= applies only to policy=failover, but the policy is nearest; set policy=failover, or remove this tag
+37 failback: failback= applies only to policy=failover, but the policy is nearest; set policy=failover, or remove this tag
+54 lead: lead= applies only to policy=failover, but the policy is nearest; set policy=failover, or remove this tag`,
 		},
 		{
 			`v=steer1; policy=failover; order=lon,nyc,LON`,
@@ -55,11 +55,11 @@ func TestSteerProblems(t *testing.T) {
 		},
 		{
 			`v=steer1; policy=failover; order=lon,192.0.2.300`,
-			`37 order: "192.0.2.300" is not an address; use an IPv4 or IPv6 address, as in 192.0.2.1 or 2001:db8::1`,
+			`37 order: "192.0.2.300" is not a valid IP address; use an IPv4 or IPv6 address, as in 192.0.2.1 or 2001:db8::1`,
 		},
 		{
 			`v=steer1; policy=failover; order=lon; failback=never`,
-			`47 failback: failback="never" is not a valid value; use auto, manual, or a duration as in 10m`,
+			`47 failback: failback="never" is not a valid value; use auto, manual, or a duration such as 10m`,
 		},
 		{
 			`v=steer1; policy=failover; order=lon; failback=0s`,
@@ -67,27 +67,27 @@ func TestSteerProblems(t *testing.T) {
 		},
 		{
 			`v=steer1; policy=failover; order=lon; failback=5`,
-			`47 failback: failback="5" is not a duration; add the unit, as in failback=5s`,
+			`47 failback: failback="5" is not a valid duration; add the unit, as in failback=5s`,
 		},
 		{
 			`v=steer1; policy=failover; order=lon; lead=me`,
-			`43 lead: lead="me" is not a valid value; the values are primary, self`,
+			`43 lead: lead="me" is not a valid value; valid values are primary, self`,
 		},
 		{
 			`v=steer1; policy=failover; order=lon; lead=self`,
-			`38 lead: lead=self is only for failback=manual; set failback=manual, or remove lead=: with automatic failback, each server already decides independently`,
+			`38 lead: lead=self requires failback=manual; set failback=manual, or remove lead=: with automatic failback, each server already decides independently`,
 		},
 		{
 			`v=steer1; policy=failover; order=lon; default=lon`,
-			`38 default: default= is only for policy=nearest, but the policy is failover; set policy=nearest, or remove this tag`,
+			`38 default: default= applies only to policy=nearest, but the policy is failover; set policy=nearest, or remove this tag`,
 		},
 		{
 			`v=steer1; policy=failover; order=lon; country=CN:tarpit`,
-			`38 country: country= is only for policy=nearest and policy=all, but the policy is failover; set policy=nearest, or remove this tag`,
+			`38 country: country= applies only to policy=nearest and policy=all, but the policy is failover; set policy=nearest, or remove this tag`,
 		},
 		{
 			`v=steer1; default=lon`,
-			`10 default: default= is only for policy=nearest, but the policy is all; set policy=nearest, or remove this tag`,
+			`10 default: default= applies only to policy=nearest, but the policy is all; set policy=nearest, or remove this tag`,
 		},
 		{
 			`v=steer1; policy=nearest; country=CN`,
@@ -103,11 +103,11 @@ func TestSteerProblems(t *testing.T) {
 		},
 		{
 			`v=steer1; policy=nearest; country=CN:a.b`,
-			`37 country: "a.b" is not a valid site, node or check name; use the single label before _site, _node or _check, made of letters, digits, - and _`,
+			`37 country: "a.b" is not a valid site, node or check name; use the single label before _site, _node or _check (letters, digits, hyphens and underscores only)`,
 		},
 		{
 			`v=steer1; policy=nearest; country=CN:a; country=cn:b`,
-			`48 country: the country CN is sent to a site twice; keep one of them`,
+			`48 country: the country CN is assigned to a site more than once; keep one of them`,
 		},
 		{
 			`v=steer1; check=web,web`,
@@ -115,15 +115,15 @@ func TestSteerProblems(t *testing.T) {
 		},
 		{
 			`v=steer1; check=web mail`,
-			`16 check: "web mail" is not a valid site, node or check name; use the single label before _site, _node or _check, made of letters, digits, - and _`,
+			`16 check: "web mail" is not a valid site, node or check name; use the single label before _site, _node or _check (letters, digits, hyphens and underscores only)`,
 		},
 		{
 			`v=steer1; floor=0`,
-			`16 floor: floor=0 is always met; remove floor=, or use 1 or more`,
+			`16 floor: floor=0 has no effect; remove floor=, or use 1 or more`,
 		},
 		{
 			`v=steer1; floor=0%`,
-			`16 floor: floor=0% is always met; remove floor=, or use 1 or more`,
+			`16 floor: floor=0% has no effect; remove floor=, or use 1 or more`,
 		},
 		{
 			`v=steer1; floor=101%`,
@@ -131,7 +131,7 @@ func TestSteerProblems(t *testing.T) {
 		},
 		{
 			`v=steer1; floor=65536`,
-			`16 floor: floor=65536 is more than an RRset can hold; use 65535 or less`,
+			`16 floor: floor=65536 exceeds the maximum size of an RRset; use 65535 or less`,
 		},
 		{
 			`v=steer1; floor=half`,
@@ -139,15 +139,15 @@ func TestSteerProblems(t *testing.T) {
 		},
 		{
 			`v=steer1; empty=nothing at all`,
-			`16 empty: "nothing at all" is not a domain name: spaces and non-ASCII characters are not allowed; use labels separated by dots, as in www, or www.example. with a final dot if it is not below the apex`,
+			`16 empty: "nothing at all" is not a valid domain name: spaces and non-ASCII characters are not allowed; use a relative name (www) or an absolute name with a final dot (www.example.)`,
 		},
 		{
 			`v=steer1; empty=non`,
-			`warning 16 empty: empty="non" is treated as a host name; did you mean none?`,
+			`warning 16 empty: empty="non" is treated as a hostname; did you mean none?`,
 		},
 		{
 			`v=steer1; empty=192.0.2`,
-			`16 empty: "192.0.2" is not an address; use an IPv4 or IPv6 address, as in 192.0.2.1 or 2001:db8::1`,
+			`16 empty: "192.0.2" is not a valid IP address; use an IPv4 or IPv6 address, as in 192.0.2.1 or 2001:db8::1`,
 		},
 		{
 			`v=steer1; empty=192.0.2.1,192.0.2.1`,
@@ -155,27 +155,27 @@ func TestSteerProblems(t *testing.T) {
 		},
 		{
 			`v=steer1; empty=a/b`,
-			`16 empty: empty="a/b" is not all, none, hold or a valid host name; use a name of letters, digits, - and _, or addresses`,
+			`16 empty: empty="a/b" is not all, none, hold or a valid hostname; use IP addresses, or a hostname containing only letters, digits, hyphens and underscores`,
 		},
 		{
 			`v=steer1; weight=3@lon`,
-			`10 weight: weight= is only for pick=weighted, but the pick is rotate; set pick=weighted, or remove the weights`,
+			`10 weight: weight= requires pick=weighted, but pick is set to rotate; set pick=weighted, or remove the weights`,
 		},
 		{
 			`v=steer1; pick=sticky; weight=3@lon`,
-			`23 weight: weight= is only for pick=weighted, but the pick is sticky; set pick=weighted, or remove the weights`,
+			`23 weight: weight= requires pick=weighted, but pick is set to sticky; set pick=weighted, or remove the weights`,
 		},
 		{
 			`v=steer1; pick=weighted; weight=3`,
-			`32 weight: weight="3" is not a number from 0 to 65535 at a site, node or address; use a value such as weight=3@lon`,
+			`32 weight: weight="3" is not a valid weight; use a number from 0 to 65535 followed by @ and a site, node or address, as in weight=3@lon`,
 		},
 		{
 			`v=steer1; pick=weighted; weight=x@lon`,
-			`32 weight: weight="x@lon" is not a number from 0 to 65535 at a site, node or address; use a value such as weight=3@lon`,
+			`32 weight: weight="x@lon" is not a valid weight; use a number from 0 to 65535 followed by @ and a site, node or address, as in weight=3@lon`,
 		},
 		{
 			`v=steer1; pick=weighted; weight=65536@lon`,
-			`32 weight: weight="65536@lon" is not a number from 0 to 65535 at a site, node or address; use a value such as weight=3@lon`,
+			`32 weight: weight="65536@lon" is not a valid weight; use a number from 0 to 65535 followed by @ and a site, node or address, as in weight=3@lon`,
 		},
 		{
 			`v=steer1; pick=weighted; weight=1@lon; weight=2@LON`,
@@ -203,15 +203,15 @@ func TestSteerProblems(t *testing.T) {
 		},
 		{
 			`v=steer1; cname=lon:a; cname=lon:b`,
-			`29 cname: the site lon has two cname=; keep one of them: a name has one CNAME (RFC 2181 10.1)`,
+			`29 cname: the site lon has more than one cname= tag; keep one of them: a name can have only one CNAME (RFC 2181 10.1)`,
 		},
 		{
 			`v=steer1; cname=lon:a; type=A`,
-			`23 type: type= cannot be combined with cname=; remove it: a CNAME answers for every type`,
+			`23 type: type= cannot be combined with cname=; remove it: a CNAME applies to all query types`,
 		},
 		{
 			`v=steer1; cname=lon:a; answers=2`,
-			`31 answers: answers= cannot be combined with cname=; remove it: a name has one CNAME (RFC 2181 10.1)`,
+			`31 answers: answers= cannot be combined with cname=; remove it: a name can have only one CNAME (RFC 2181 10.1)`,
 		},
 		{
 			`v=steer1; cname=lon:a; empty=192.0.2.1`,
@@ -219,11 +219,11 @@ func TestSteerProblems(t *testing.T) {
 		},
 		{
 			`v=steer1; cname=lon:a.cdn.example`,
-			`warning 20 cname: "a.cdn.example" is relative to the apex because it has no final dot; use a.cdn.example. if that is the whole name`,
+			`warning 20 cname: "a.cdn.example" is relative to the apex because it has no final dot; use a.cdn.example. if you meant an absolute name`,
 		},
 		{
 			`v=steer1; ttl=30s-300s`,
-			`14 ttl: ttl="30s-300s" is not a range of seconds; use a value such as ttl=30-300, without units, up to 2147483647 (RFC 2181 8)`,
+			`14 ttl: ttl="30s-300s" is not a valid TTL range; use seconds without a unit, as in ttl=30-300; the maximum is 2147483647 (RFC 2181 8)`,
 		},
 		{
 			`v=steer1; ttl=300-30`,
@@ -235,7 +235,7 @@ func TestSteerProblems(t *testing.T) {
 		},
 		{
 			`v=steer1; ttl=1-2147483648`,
-			`14 ttl: ttl="1-2147483648" is not a range of seconds; use a value such as ttl=30-300, without units, up to 2147483647 (RFC 2181 8)`,
+			`14 ttl: ttl="1-2147483648" is not a valid TTL range; use seconds without a unit, as in ttl=30-300; the maximum is 2147483647 (RFC 2181 8)`,
 		},
 		{
 			`v=steer1; ramp=0s`,
@@ -243,11 +243,11 @@ func TestSteerProblems(t *testing.T) {
 		},
 		{
 			`v=steer1; with=cluster.example`,
-			`15 with: with= names this zone itself; remove it: a zone's own sites, checks and nodes are always looked up first`,
+			`15 with: with= refers to the current zone; remove it: a zone's own sites, checks and nodes are always looked up first`,
 		},
 		{
 			`v=steer1; with=@`,
-			`15 with: "@" is not a valid zone name: @ would be this zone itself; use the full name of a zone that is served here`,
+			`15 with: "@" is not a valid zone name: @ refers to the current zone; use the full name of a zone that is served here`,
 		},
 		{
 			`v=steer1; with=a..b`,
@@ -255,11 +255,11 @@ func TestSteerProblems(t *testing.T) {
 		},
 		{
 			`v=steer1; type=MX; policy=failover; order=lon`,
-			`26 policy: policy=failover does not apply to MX records; remove it and use their own priorities; they are filtered by check=`,
+			`26 policy: policy=failover does not apply to MX records; remove it and use record priorities instead; check= still removes unhealthy targets`,
 		},
 		{
 			`v=steer1; type=A,SRV; policy=failover; order=lon`,
-			`29 policy: policy=failover does not apply to SRV records; remove it and use their own priorities; they are filtered by check=`,
+			`29 policy: policy=failover does not apply to SRV records; remove it and use record priorities instead; check= still removes unhealthy targets`,
 		},
 		{
 			`v=steer1; type=MX; empty=192.0.2.1`,
@@ -278,23 +278,23 @@ func TestStateProblems(t *testing.T) {
 	testProblems(t, Origin{Apex: apex}, []problemCase{
 		{
 			`v=state1`,
-			`0 : the record contains no command; add drain or active=, or remove the record`,
+			`0 : the record contains no command; add a drain or active= tag, or remove the record`,
 		},
 		{
 			`v=state1; drain=no`,
-			`16 drain: drain="no" is not a valid value; the only value is yes`,
+			`16 drain: drain="no" is not a valid value; the only valid value is yes`,
 		},
 		{
 			`v=state1; drain; until=tomorrow`,
-			`23 until: until="tomorrow" is not a time; use RFC 3339 with whole seconds, such as 2026-11-20T14:00:00Z`,
+			`23 until: until="tomorrow" is not a valid timestamp; use RFC 3339 with whole seconds, such as 2026-11-20T14:00:00Z`,
 		},
 		{
 			`v=state1; until=2026-11-20T14:00:00Z; active=lon`,
-			`10 until: until= requires drain; add drain, or remove it`,
+			`10 until: until= requires drain; add the drain tag, or remove this tag`,
 		},
 		{
 			`v=state1; drain; from=2026-11-20T14:00:00Z; until=2026-11-20T14:00:00Z`,
-			`50 until: until= is not after from=; use a later time`,
+			`50 until: until= must be later than from=; use a later time`,
 		},
 		{
 			`v=state1; drain; drain`,
@@ -302,7 +302,7 @@ func TestStateProblems(t *testing.T) {
 		},
 		{
 			`v=state1; active=192.0.2`,
-			`17 active: "192.0.2" is not an address; use an IPv4 or IPv6 address, as in 192.0.2.1 or 2001:db8::1`,
+			`17 active: "192.0.2" is not a valid IP address; use an IPv4 or IPv6 address, as in 192.0.2.1 or 2001:db8::1`,
 		},
 		{
 			`v=state1; drain; until`,
@@ -310,11 +310,11 @@ func TestStateProblems(t *testing.T) {
 		},
 		{
 			`v=state1; drain; active=lon,nyc`,
-			`24 active: "lon,nyc" is not a valid site, node or check name; use the single label before _site, _node or _check, made of letters, digits, - and _`,
+			`24 active: "lon,nyc" is not a valid site, node or check name; use the single label before _site, _node or _check (letters, digits, hyphens and underscores only)`,
 		},
 		{
 			`v=state1; drain; reason=` + strings.Repeat("x", 256),
-			`24 reason: reason= has 256 octets; shorten it to 255`,
+			`24 reason: reason= has 256 octets; shorten it to at most 255 octets`,
 		},
 	})
 }

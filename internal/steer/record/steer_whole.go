@@ -14,7 +14,7 @@ func (p *parser) steerWhole(s *Steer) {
 		p.validatePolicy(s)
 	}
 	if t := p.tag("weight"); t != nil && (s.Pick == PickSticky || s.Pick == PickRotate && p.readable("pick", "rotate")) {
-		p.clash(t.At, t.Key, "weight= is only for pick=weighted, but the pick is "+pickWords[s.Pick], "set pick=weighted, or remove the weights")
+		p.clash(t.At, t.Key, "weight= requires pick=weighted, but pick is set to "+pickWords[s.Pick], "set pick=weighted, or remove the weights")
 	}
 	p.validateFiltered(s)
 	p.validateCNAME(s)
@@ -45,7 +45,7 @@ func (p *parser) validateFiltered(s *Steer) {
 		return
 	}
 	if s.Policy.Sequence() == InSteps {
-		p.clash(p.tag("policy").ValueAt, "policy", "policy="+s.Policy.String()+" does not apply to "+thin+" records", "remove it and use their own priorities; they are filtered by check=")
+		p.clash(p.tag("policy").ValueAt, "policy", "policy="+s.Policy.String()+" does not apply to "+thin+" records", "remove it and use record priorities instead; check= still removes unhealthy targets")
 		return // avoid reporting order= as well
 	}
 	if s.Empty == EmptyAddress || s.Empty == EmptyHost {
@@ -68,10 +68,10 @@ func (p *parser) validateCNAME(s *Steer) {
 		return
 	}
 	if t := p.tag("type"); t != nil {
-		p.clash(t.At, t.Key, "type= cannot be combined with cname=", "remove it: a CNAME answers for every type")
+		p.clash(t.At, t.Key, "type= cannot be combined with cname=", "remove it: a CNAME applies to all query types")
 	}
 	if t := p.tag("answers"); t != nil && s.Answers > 1 {
-		p.clash(t.ValueAt, t.Key, "answers= cannot be combined with cname=", "remove it: a name has one CNAME (RFC 2181 10.1)")
+		p.clash(t.ValueAt, t.Key, "answers= cannot be combined with cname=", "remove it: a name can have only one CNAME (RFC 2181 10.1)")
 	}
 	if s.Empty == EmptyAddress {
 		p.clash(p.tag("empty").ValueAt, "empty", "empty= with an address cannot be combined with cname=", "use a hostname instead")

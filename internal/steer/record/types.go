@@ -202,8 +202,8 @@ type Failback struct {
 	After time.Duration // positive; set only for FailbackAfter
 }
 
-// Floor is the minimum part of a site that must be live. At most one field is set; the zero value
-// means no floor.
+// Floor is the minimum number or percentage of a site's records that must be live. At most one
+// field is set; the zero value means no minimum.
 type Floor struct {
 	Percent int // 1 to 100
 	Count   int // at least 1

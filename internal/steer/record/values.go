@@ -34,12 +34,12 @@ func (p *parser) word(t *Tag, words ...string) (string, bool) {
 		}
 	}
 	values := strings.Join(words, ", ")
-	remedy := "the values are " + values
+	remedy := "valid values are " + values
 	if len(words) == 1 {
-		remedy = "the only value is " + values
+		remedy = "the only valid value is " + values
 	}
 	if near := nearest(t.Value, words); near != "" {
-		remedy = "did you mean " + near + "? The values are " + values
+		remedy = "did you mean " + near + "? Valid values are " + values
 	}
 	p.bad(t, t.Key+"="+quote(t.Value)+" is not a valid value", remedy)
 	return "", false
@@ -93,11 +93,11 @@ func (p *parser) duration(t *Tag, low, high time.Duration) (time.Duration, bool)
 		p.bad(t, fmt.Sprintf("%s=%s is outside the range %s to %s", t.Key, t.Value, durationText(low), durationText(high)), "choose a duration in this range")
 		return 0, false
 	}
-	remedy := "use a whole number and its unit: 200ms, 5s, 1m, 2h or 1d"
+	remedy := "use a whole number with a unit, such as 200ms, 5s, 1m, 2h or 1d"
 	if _, err := strconv.ParseUint(t.Value, 10, 32); err == nil {
 		remedy = "add the unit, as in " + t.Key + "=" + t.Value + "s"
 	}
-	p.bad(t, t.Key+"="+quote(t.Value)+" is not a duration", remedy)
+	p.bad(t, t.Key+"="+quote(t.Value)+" is not a valid duration", remedy)
 	return 0, false
 }
 
@@ -106,9 +106,9 @@ func readAddr(s string) (a netip.Addr, text, remedy string) {
 	a, err := netip.ParseAddr(s)
 	switch {
 	case err != nil:
-		return a, quote(s) + " is not an address", "use an IPv4 or IPv6 address, as in 192.0.2.1 or 2001:db8::1"
+		return a, quote(s) + " is not a valid IP address", "use an IPv4 or IPv6 address, as in 192.0.2.1 or 2001:db8::1"
 	case a.Zone() != "":
-		return a, "the address " + quote(s) + " has a zone", "remove the % suffix"
+		return a, "the address " + quote(s) + " has an IPv6 zone ID", "remove the % suffix"
 	case a.Is4In6():
 		return a, quote(s) + " is an IPv4 address in IPv6 form", "use " + a.Unmap().String()
 	case a.IsUnspecified() || a.IsMulticast() || a == netip.AddrFrom4([4]byte{255, 255, 255, 255}):
@@ -138,9 +138,9 @@ func (p *parser) prefix(t *Tag) (netip.Prefix, bool) {
 	case err == nil:
 		p.bad(t, fmt.Sprintf("%s has host bits set", t.Value), "use "+n.Masked().String())
 	case addrErr == nil && a.Zone() == "":
-		p.bad(t, quote(t.Value)+" has no prefix length", "use "+netip.PrefixFrom(a, a.BitLen()).String()+" for this one address")
+		p.bad(t, quote(t.Value)+" has no prefix length", "use "+netip.PrefixFrom(a, a.BitLen()).String()+" for a single address")
 	default:
-		p.bad(t, quote(t.Value)+" is not a prefix", "use an address and a length, as in 192.0.2.0/24 or 2001:db8::/32")
+		p.bad(t, quote(t.Value)+" is not a valid network prefix", "use CIDR notation, as in 192.0.2.0/24 or 2001:db8::/32")
 	}
 	return n, false
 }
@@ -158,7 +158,7 @@ func (p *parser) label(key string, it item) (string, bool) {
 	case s == "":
 		p.fail(it.at, key, "a name is missing in "+key+"=", "remove the extra comma, or add the name")
 	default:
-		p.fail(it.at, key, quote(it.text)+" is not a valid site, node or check name", "use the single label before _site, _node or _check, made of letters, digits, - and _")
+		p.fail(it.at, key, quote(it.text)+" is not a valid site, node or check name", "use the single label before _site, _node or _check (letters, digits, hyphens and underscores only)")
 	}
 	return "", false
 }
@@ -201,7 +201,7 @@ func (p *parser) text255(t *Tag) (string, bool) {
 	if len(t.Value) <= 255 {
 		return t.Value, true
 	}
-	p.bad(t, fmt.Sprintf("%s= has %d octets", t.Key, len(t.Value)), "shorten it to 255")
+	p.bad(t, fmt.Sprintf("%s= has %d octets", t.Key, len(t.Value)), "shorten it to at most 255 octets")
 	return "", false
 }
 
