@@ -14,10 +14,10 @@ import (
 	"geodns/tests/harness"
 )
 
-// What becomes of a zone that is served when a reload changes where it comes from.
+// These tests cover reloads that change the source of a served zone.
 
-// A catalog zone that was a plain copy first, and then was followed as a catalog: its
-// members were set up only with its next version.
+// Regression: when an ordinary secondary zone was reconfigured as a catalog, its members were not
+// set up until its next version.
 func TestSecondaryBecomesCatalog(t *testing.T) {
 	at := harness.FreePort(t)
 	primary := startSiteWith(t, fmt.Sprintf("store: geodns.db\ncontrol: run/control.sock\nhttp: \"\"\ntransfer: {allow: [127.0.0.1], notify: [%q]}\ncatalog: {produce: cat.example}\n%s", at, unwatched),
@@ -38,8 +38,8 @@ func TestSecondaryBecomesCatalog(t *testing.T) {
 	}
 }
 
-// Without a store, a zone of a file that became a copy in a reload went on with the file's
-// data until that expired, if the file had the higher serial.
+// Regression: without a store, a primary zone reconfigured as a secondary kept serving the file's
+// data until expiry if the file had the higher serial.
 func TestFileBecomesCopyWithoutStore(t *testing.T) {
 	primary := startSiteWith(t, "control: run/control.sock\nhttp: \"\"\ntransfer: {allow: [127.0.0.1]}\n",
 		[2]string{"zones/b.example.zone", plainText("primary")})
@@ -57,8 +57,8 @@ func TestFileBecomesCopyWithoutStore(t *testing.T) {
 	})
 }
 
-// A secondary that a reload adds to transfer.notify was not notified until the next
-// edit, and one that was taken out was notified on, and listed until a restart.
+// Regression: a secondary added to transfer.notify was not notified until the next edit. A removed
+// one was still notified and listed until a restart.
 func TestNotifyChanges(t *testing.T) {
 	at := harness.FreePort(t)
 	base := fmt.Sprintf("store: geodns.db\ncontrol: run/control.sock\nhttp: \"\"\n%s", unwatched)
@@ -86,8 +86,8 @@ func TestNotifyChanges(t *testing.T) {
 	}
 }
 
-// The catalog of our zones was served on, and never changed again, when a reload renamed or
-// dropped it; after a restart it was reported as a zone whose file was removed.
+// Regression: after a reload renamed or dropped our catalog, a stale version stayed in service.
+// After a restart it was reported as a zone whose file had been removed.
 func TestCatalogRenamed(t *testing.T) {
 	s := startSiteWith(t, "store: geodns.db\ncontrol: run/control.sock\nhttp: \"\"\ncatalog: {produce: cat.example}\n")
 	text, err := os.ReadFile(s.config)
@@ -113,8 +113,8 @@ func TestCatalogRenamed(t *testing.T) {
 	}
 }
 
-// A primary that was built anew without its store had lower serials than its secondaries,
-// which took no edit, drain or failback from it from then on.
+// Regression: a primary rebuilt without its store had lower serials than its secondaries, so they
+// ignored its edits, drains and failbacks.
 func TestPrimaryWithoutItsStore(t *testing.T) {
 	primary, secondary := pair(t)
 	primary.write("zones/a.example.zone", pairText(400, ""))
@@ -139,8 +139,8 @@ func TestPrimaryWithoutItsStore(t *testing.T) {
 	}
 }
 
-// An old primary that returned after another server had taken its place raised its serials
-// beyond that server's, and its old data replaced all changes since.
+// Regression: a former primary came back, raised its serials above those of its replacement, and
+// overwrote newer changes with stale data.
 func TestOldPrimaryReturns(t *testing.T) {
 	old, promoted := pair(t)
 	promoted.awaitSerial("a.example", 10)
@@ -166,8 +166,8 @@ func TestOldPrimaryReturns(t *testing.T) {
 	}
 }
 
-// An old primary that becomes a secondary was asked to remove its zone files, and then warned that
-// they are missing, and that its zones are gone.
+// Regression: a primary demoted to secondary asked for its zone files to be removed, then warned
+// that the files and zones were missing.
 func TestFilesOfCopiesRemoved(t *testing.T) {
 	primary := startSiteWith(t, "control: run/control.sock\nhttp: \"\"\ntransfer: {allow: [127.0.0.1]}\n", [2]string{"zones/b.example.zone", pairText(20, "")})
 	s := startSiteWith(t, "store: geodns.db\ncontrol: run/control.sock\nhttp: \"\"\n", [2]string{"zones/b.example.zone", pairText(10, "")})
@@ -191,8 +191,8 @@ func TestFilesOfCopiesRemoved(t *testing.T) {
 	await(t, "all is well", func() bool { return len(s.status().Reasons) == 0 })
 }
 
-// Who upgraded from a version that notified all name servers was not warned that it no
-// longer does.
+// Regression: there was no warning after upgrading from a version that notified all name servers by
+// default.
 func TestNobodyNotified(t *testing.T) {
 	s := startSiteWith(t, "store: \"\"\ncontrol: run/control.sock\nhttp: \"\"\ntransfer: {allow: [127.0.0.1]}\n",
 		[2]string{"zones/b.example.zone", "$TTL 60\n@ SOA ns1 hostmaster 1 3600 600 604800 60\n@ NS ns1\n@ NS ns2\nns1 A 127.0.0.8\nns2 A 127.0.0.9\n"})
@@ -202,7 +202,7 @@ func TestNobodyNotified(t *testing.T) {
 	}
 }
 
-// overtaken is a primary with serial 11, and a secondary that has serial 12 from another one.
+// overtaken returns a primary at serial 11 and a secondary that got serial 12 from another primary.
 func overtaken(t *testing.T) (primary, secondary *site) {
 	t.Helper()
 	primary, secondary = pair(t)
@@ -231,8 +231,8 @@ func overtaken(t *testing.T) (primary, secondary *site) {
 
 const sited = "www A 198.51.100.1\nlon._site TXT \"v=site1; net=192.0.2.0/24\"\nwww._steer TXT v=steer1\n"
 
-// A server that was made the primary again gave its next version a serial that a secondary had
-// from the primary in between: the secondary kept the other contents for ever, as "in sync".
+// Regression: a reinstated primary reused a serial that a secondary had received from the interim
+// primary. The secondary kept the wrong content but was reported as in sync.
 func TestSerialBeyondSecondary(t *testing.T) {
 	primary, secondary := overtaken(t)
 	for i, serial := range []int{10, 14, 14} { // the first and the last are too low
@@ -245,13 +245,13 @@ func TestSerialBeyondSecondary(t *testing.T) {
 	}
 }
 
-// Drains on an old primary that had returned raised its serial beyond the new primary's, and its
-// old data replaced the new ones. They are passed on once its zone file makes a newer version.
+// Regression: drains on a returning former primary raised its serial above the new primary's, so
+// stale data overwrote newer data. Drains now propagate only after a zone file edit.
 func TestDrainOnOldPrimary(t *testing.T) {
 	primary, secondary := overtaken(t)
 	for _, command := range []string{"drain", "undrain", "drain"} {
 		primary.says("not replicated", command, "lon")
-		time.Sleep(200 * time.Millisecond) // a version would be made behind the command
+		time.Sleep(200 * time.Millisecond) // a new version would be published asynchronously
 	}
 	primary.must("reload")
 	if z := primary.zone("a.example"); z.Serial != 11 {

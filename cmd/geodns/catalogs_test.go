@@ -11,12 +11,12 @@ import (
 	"geodns/tests/harness"
 )
 
-// plainText is a zone without anything that can change by itself.
+// plainText returns a zone with only static records.
 func plainText(text string) string {
 	return "$TTL 60\n@ SOA ns1.example.net. hostmaster 1 3600 600 604800 60\n@ NS ns1.example.net.\n@ TXT " + text + "\n"
 }
 
-// catalogued are a primary of three zones with a catalog, and a secondary that follows it.
+// catalogued returns a primary with three zones in a catalog, and a secondary that consumes it.
 func catalogued(t *testing.T) (primary, secondary *site) {
 	t.Helper()
 	at := harness.FreePort(t)
@@ -37,13 +37,12 @@ func (s *site) remove(names ...string) {
 	}
 }
 
-// restart ends the server and starts it again.
 func (s *site) restart() {
 	s.t.Helper()
 	if err := s.end(); err != nil {
 		s.t.Fatal(err)
 	}
-	s.log = &harness.Output{} // in which begin waits for the word that it serves
+	s.log = &harness.Output{} // begin waits for "serving" in this log
 	s.begin()
 }
 
@@ -57,7 +56,7 @@ func await(t *testing.T, what string, ok func() bool) {
 	}
 }
 
-// copied lists the zones that a site takes from others, and serves.
+// copied lists the secondary zones that the server is serving.
 func (s *site) copied() string {
 	s.t.Helper()
 	_, out, _ := s.geodns("zone", "status")
@@ -70,8 +69,8 @@ func (s *site) copied() string {
 	return strings.Join(names, " ")
 }
 
-// An old primary that returned as a secondary went on serving its old files, without a word,
-// since they prevail over the catalog's zones.
+// Regression: a primary demoted to secondary silently kept serving its old files, because files
+// take precedence over catalog members.
 func TestFileHidesCatalogMember(t *testing.T) {
 	_, secondary := catalogued(t)
 	await(t, "all members are copied", func() bool { return secondary.copied() == "a b c cat" })
@@ -92,8 +91,8 @@ func TestFileHidesCatalogMember(t *testing.T) {
 	})
 }
 
-// A new version of a catalog without most of its members removed them at once from those
-// who follow it, with their copies, whatever had become of the primary.
+// Regression: when a catalog lost most of its members, consumers immediately deleted those zones
+// and their stored copies.
 func TestCatalogShrinks(t *testing.T) {
 	primary, secondary := catalogued(t)
 	await(t, "all members are copied", func() bool { return secondary.copied() == "a b c cat" })
@@ -117,8 +116,8 @@ func TestCatalogShrinks(t *testing.T) {
 	await(t, "the zones are removed", func() bool { return secondary.copied() == "c cat" && !held() })
 }
 
-// A broken catalog took all members away at the next restart: it had been stored in the
-// place of the last good one.
+// Regression: a broken catalog replaced the last good one in the store, so all members disappeared
+// at the next restart.
 func TestCatalogBreaks(t *testing.T) {
 	primary, secondary := catalogued(t)
 	await(t, "all members are copied", func() bool { return secondary.copied() == "a b c cat" })
@@ -139,9 +138,8 @@ func TestCatalogBreaks(t *testing.T) {
 	}
 }
 
-// A zone that two providers list was taken from the one that had it by whoever came first in
-// the configuration, and when it changed hands the old provider's data stayed, since its
-// serial was as high (RFC 9432 5.2).
+// Regression: if two catalogs listed a zone, the first one configured took it from its current
+// owner. The old owner's data then stayed because its serial was no lower (RFC 9432 5.2).
 func TestCatalogsClash(t *testing.T) {
 	at := harness.FreePort(t)
 	provider := func(name string) *site {

@@ -33,17 +33,19 @@ func newCheck() *cobra.Command {
 	var f checkFlags
 	cmd := &cobra.Command{
 		Use:   "check [ZONEFILE|DIRECTORY...]",
-		Short: "Check the configuration and its zones, or zone files",
-		Long: `Check reads zone files as the server does, and checks each zone as a whole and the zones
-together. Without files it checks the configuration and all its zones.
+		Short: "Check the configuration or individual zone files",
+		Long: `Check parses zone files the same way the server does, then validates each zone and the
+references between zones. With no arguments, it checks the configuration and all its
+zones.
 
-The exit code is 0 without errors, 1 with errors, and 78 if the configuration is invalid.`,
+The exit code is 0 on success, 1 if errors are found, and 78 if the configuration is
+invalid.`,
 		RunE: func(cmd *cobra.Command, files []string) error { return f.run(cmd, files) },
 	}
 	flags := cmd.Flags()
 	flags.StringVar(&f.config, "config", defaultConfig, "the configuration file")
 	flags.StringVarP(&f.output, "output", "o", "text", "text or json")
-	flags.StringVar(&f.origin, "origin", "", "the `NAME` of the zone; default: from the file's name")
+	flags.StringVar(&f.origin, "origin", "", "zone `NAME`; default: derived from the file name")
 	flags.StringSliceVar(&f.ignore, "ignore", nil, "ignore warnings from these comma-separated `RULES`")
 	flags.BoolVar(&f.warnings, "warnings", true, "show warnings as well as errors")
 	flags.BoolVar(&f.strict, "strict", false, "treat warnings as errors")
@@ -97,11 +99,11 @@ func (f *checkFlags) options(cmd *cobra.Command, files []string) (o check.Option
 		o.Origin = wire.AppendLower(nil, name)
 	}
 	o.Ignore, o.NoWarnings = f.ignore, !f.warnings
-	return o, cmp.Or(checkOutput(f.output), knownRules(f.ignore))
+	return o, cmp.Or(checkOutput(f.output), checkIgnoredRules(f.ignore))
 }
 
-// knownRules rejects rules that do not exist or cannot be ignored.
-func knownRules(ids []string) error {
+// checkIgnoredRules rejects rules that do not exist or cannot be ignored.
+func checkIgnoredRules(ids []string) error {
 	rules := check.Rules()
 	for _, id := range ids {
 		i := slices.IndexFunc(rules, func(r check.Rule) bool { return r.ID == id })
@@ -156,7 +158,7 @@ func zoneSummary(w *page, z *check.Summary) string {
 		found = append(found, plain.Count(z.Warnings, "warning"))
 	}
 	if z.Left > 0 {
-		found = append(found, fmt.Sprintf("%d more of the same kinds", z.Left))
+		found = append(found, fmt.Sprintf("%d more not shown", z.Left))
 	}
 	all := strings.Join(found, ", ")
 	switch {

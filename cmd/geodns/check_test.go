@@ -56,7 +56,7 @@ func TestCheckCommand(t *testing.T) {
 		args   string
 		code   int
 		stdout string
-		stderr string // part of it
+		stderr string // expected substring
 	}{
 		{"DIR/good.zone", exitOK, good, ""},
 		{"-q DIR/good.zone", exitOK, "", ""},
@@ -92,7 +92,7 @@ func TestCheckCommand(t *testing.T) {
 	}
 }
 
-// A directory is checked like the one of a configuration.
+// A directory argument is checked like a configured zones directory.
 func TestCheckDirectory(t *testing.T) {
 	dir := zoneFiles(t, map[string]string{"example.org.zone": checkedTop, "notes.txt": "no zone"})
 	var stdout, stderr bytes.Buffer
@@ -102,7 +102,7 @@ func TestCheckDirectory(t *testing.T) {
 	}
 }
 
-// The JSON form is read by scripts: its fields stay.
+// Scripts parse the JSON output, so its fields must be stable.
 func TestCheckJSON(t *testing.T) {
 	dir := zoneFiles(t, map[string]string{"a.zone": checkedTop + "www CNAME nowhere\n@ MX 1 nowhere\n"})
 	var stdout, stderr bytes.Buffer
@@ -162,7 +162,7 @@ func TestCheckRules(t *testing.T) {
 	}
 }
 
-// Colours are for terminals; what a file says cannot steer one.
+// Colour is used only on terminals, and file content cannot inject escape sequences.
 func TestCheckColours(t *testing.T) {
 	r := &check.Report{
 		Findings: []zonefile.Finding{
@@ -182,7 +182,7 @@ func TestCheckColours(t *testing.T) {
 			t.Fatal(err)
 		}
 		want := "<1>a?[2J:1:2<0>: <31>bad?; mend? it<0> [x]\n<1>b:3:4<0>: <33>warning: odd<0> [y]\n" +
-			"a: 0 records: <31>1 error; the server would reject this file<0>\nb: zone b., serial 1, 1 record: <33>ok, 2 warnings, 3 more of the same kinds<0>\nc: serial 0, 2 records: <32>ok<0>\n" +
+			"a: 0 records: <31>1 error; the server would reject this file<0>\nb: zone b., serial 1, 1 record: <33>ok, 2 warnings, 3 more not shown<0>\nc: serial 0, 2 records: <32>ok<0>\n" +
 			"d: serial 0, 2 records: <31>2 errors, 1 warning<0>\n"
 		for _, code := range []int{0, 1, 31, 32, 33} {
 			escape := ""

@@ -10,7 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// What a configuration names is checked with it.
+// Checking a configuration also checks the files it refers to.
 func TestCheckConfiguration(t *testing.T) {
 	const twoSites = checkedTop + `www 60 A 192.0.2.10
     60 A 198.51.100.10
@@ -41,12 +41,12 @@ www._steer TXT "v=steer1; policy=nearest"
 	tests := []struct {
 		args string
 		code int
-		want string // of each finding, its place and rule
+		want string // position and rule of each finding
 	}{
 		{"--config DIR/plain.yaml", exitOK, "example.org.zone:12:34 steer-one-country"},
 		{"DIR/example.org.zone", exitOK, "example.org.zone:12:34 steer-one-country"},
 		{"--warnings=false --config DIR/plain.yaml", exitOK, ""},
-		// A database of cities divides the country; a few own networks do not.
+		// A city database resolves locations within a country; a few custom networks do not.
 		{"--config DIR/cities.yaml", exitOK, ""},
 		{"--config DIR/own.yaml", exitOK, "example.org.zone:12:34 steer-one-country"},
 		{"--config DIR/badown.yaml", exitFailure, "bad.csv:2:17 geo-networks bad.csv:3:1 geo-networks"},

@@ -20,8 +20,8 @@ type drainCommand struct {
 }
 
 const (
-	forever = "forever"
-	oneUnit = "specify one site or node, such as lon or 192.0.2.10; geodns status lists them"
+	forever         = "forever"
+	siteOrNodeUsage = "specify one site or node, such as lon or 192.0.2.10; geodns status lists them"
 )
 
 func newDrain() *cobra.Command {
@@ -29,15 +29,15 @@ func newDrain() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "drain SITE|NODE|ADDRESS",
 		Short: "Take a site or node out of the answers",
-		Long: `Drain takes a site or node out of the answers, whatever its health, so that it gets no
-new clients. It first prints how the answers for each steered name change. The drain
-ends automatically after an hour, or after the duration given with --for.
+		Long: `Drain removes a site or node from DNS answers, regardless of its health, so that it gets
+no new clients. It first shows how each steered name is affected. The drain ends
+automatically after an hour, or after the duration given with --for.
 
-It is refused if a steered name would lose its last live node, unless --force is given.
-With --at it begins later, and TTLs count down to that time, so that no cache keeps an
-answer beyond it. A site or node may have several drains: a new one never shortens
-another. To shorten a drain, cancel it first (geodns undrain).`,
-		Args: exactly(1, oneUnit),
+The command is refused if a steered name would lose its last live node, unless you use
+--force. Use --at to schedule the drain; TTLs then count down to the start time so that
+cached answers expire by then. A site or node can have several drains, and a new one
+never shortens an existing one. To shorten a drain, first cancel it with geodns undrain.`,
+		Args: exactly(1, siteOrNodeUsage),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			x.order.Name = args[0]
 			if err := x.when(time.Now()); err != nil {
@@ -49,8 +49,8 @@ another. To shorten a drain, cancel it first (geodns undrain).`,
 	}
 	x.flags(cmd, readTimeout)
 	flags := cmd.Flags()
-	flags.StringVar(&x.order.Zone, "zone", "", "restrict to the site or node declared in this `ZONE`; default: all with this name")
-	flags.StringVar(&x.length, "for", "1h", "`DURATION`, such as 90s, 30m, 2h or 3d; forever: until geodns undrain")
+	flags.StringVar(&x.order.Zone, "zone", "", "restrict to the site or node declared in this `ZONE`; default: all zones")
+	flags.StringVar(&x.length, "for", "1h", "`DURATION`, such as 90s, 30m, 2h or 3d; use forever to drain until cancelled")
 	flags.StringVar(&x.at, "at", "", "start `TIME`, such as 02:00 (next occurrence, local time) or 2026-11-20T02:00:00Z")
 	flags.StringVar(&x.order.Reason, "reason", "", "the reason to show in geodns status")
 	flags.BoolVar(&x.order.Force, "force", false, "drain even if a steered name loses its last live node")
@@ -66,7 +66,7 @@ func (x *drainCommand) when(now time.Time) (err error) {
 	if x.length == forever {
 		return nil
 	}
-	lasts, err := parseLength(x.length)
+	lasts, err := parseDuration(x.length)
 	x.order.Seconds = lasts.Seconds()
 	return err
 }
@@ -95,8 +95,8 @@ func parseAt(text string, now time.Time) (time.Time, error) {
 	return at, nil
 }
 
-// parseLength parses a Go duration or a number of days.
-func parseLength(text string) (time.Duration, error) {
+// parseDuration parses a Go duration or a number of days.
+func parseDuration(text string) (time.Duration, error) {
 	d, err := time.ParseDuration(text)
 	if days, isDays := strings.CutSuffix(text, "d"); isDays {
 		var n int
@@ -118,7 +118,7 @@ func newUndrain() *cobra.Command {
 		Short: "Cancel a drain",
 		Long: `Undrain cancels the active drain of a site or node. If there is none, it
 cancels those that are scheduled for later.`,
-		Args: exactly(1, oneUnit),
+		Args: exactly(1, siteOrNodeUsage),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			o.Name = args[0]
 			res, err := r.server.Undrain(cmd.Context(), o)
@@ -126,7 +126,7 @@ cancels those that are scheduled for later.`,
 		},
 	}
 	r.flags(cmd, readTimeout)
-	cmd.Flags().StringVar(&o.Zone, "zone", "", "cancel only the drain set for this `ZONE`; default: all with this name")
+	cmd.Flags().StringVar(&o.Zone, "zone", "", "cancel only the drain set for this `ZONE`; default: all zones")
 	cmd.Flags().BoolVar(&o.DryRun, "dry-run", false, "only show how the answers would change")
 	return cmd
 }
@@ -142,7 +142,7 @@ func (r *remote) showDrain(cmd *cobra.Command, res *control.DrainResult, err err
 func drainText(out, stderr io.Writer, res *control.DrainResult, what string, now time.Time) error {
 	w := newPage(out)
 	if len(res.Primaries) > 0 {
-		w.printf("this server only: it transfers the zone from %s, and all other servers keep answering with %s; to drain it everywhere, run geodns drain on the primary\n",
+		w.printf("this drain applies to this server only, which is a secondary of %s; other servers still answer with %s; to drain it everywhere, run geodns drain on the primary\n",
 			plain.Text(strings.Join(res.Primaries, ", ")), plain.Text(res.Drains[0].Name))
 	}
 	for i := range res.Changed {
@@ -150,7 +150,7 @@ func drainText(out, stderr io.Writer, res *control.DrainResult, what string, now
 	}
 	w.more(res.ChangedAll-len(res.Changed), "names")
 	if res.ChangedAll == 0 {
-		w.printf("no steered answers change\n")
+		w.printf("no steered answers are affected\n")
 	}
 	for _, note := range res.Undrained {
 		w.printf("note: %s\n", plain.Text(note))
@@ -158,13 +158,13 @@ func drainText(out, stderr io.Writer, res *control.DrainResult, what string, now
 	verb := map[string]string{"drain": "drained", "undrain": "no longer drained"}[what]
 	switch {
 	case res.Refused:
-		fmt.Fprintf(stderr, "refused, and nothing was changed: %s would lose the last live node; use --force to drain anyway\n", plain.Count(res.Lost, "name"))
+		fmt.Fprintf(stderr, "refused (no changes made): %s would have no live nodes left; use --force to drain anyway\n", plain.Count(res.Lost, "name"))
 		return w.err
 	case res.DryRun:
 		verb = "not changed; would be " + verb
 	}
 	for i := range res.Drains {
-		w.printf("%s: %s%s\n", plain.Text(unitText(&res.Drains[i], res.Places)), verb, spanText(&res.Drains[i], what, now))
+		w.printf("%s: %s%s\n", plain.Text(drainSubject(&res.Drains[i], res.Places)), verb, spanText(&res.Drains[i], what, now))
 	}
 	if what == "drain" && len(res.Drains) > 0 && res.Drains[0].Isolated {
 		w.printf("note: this server is isolated; the drain applies only here and ends when connectivity returns\n")
@@ -184,8 +184,8 @@ func drainText(out, stderr io.Writer, res *control.DrainResult, what string, now
 	return w.err
 }
 
-// unitText names the drained site or node and the zones that declare it.
-func unitText(d *control.Drain, places []control.Place) string {
+// drainSubject names the drained site or node and the zones that declare it.
+func drainSubject(d *control.Drain, places []control.Place) string {
 	var of []string
 	for i := range places {
 		if p := &places[i]; p.Name == d.Name && (d.Zone == "" || p.Zone == d.Zone) {
@@ -234,20 +234,20 @@ func changeText(w *page, c *control.NameChange) {
 	w.printf("%s\n", plain.Text(line))
 }
 
-// movedText describes the effect on a failover's active step.
+// movedText describes how a drain or undrain affects a failover's active target.
 func movedText(f *control.Failback) string {
-	serves := turnText(&f.After, &f.Answers[0].After)
+	serves := activeTargetText(&f.After, &f.Answers[0].After)
 	// Manual failback does not apply if the primary or the database role decides.
 	manual := f.Policy == "manual" && !f.After.Role && f.After.By != control.ByPrimary
 	switch {
 	case !f.Same && manual:
-		return turnText(&f.Before, &f.Answers[0].Before) + " -> " + serves + "; stays there until geodns failback"
+		return activeTargetText(&f.Before, &f.Answers[0].Before) + " -> " + serves + "; stays there until geodns failback"
 	case !f.Same:
-		return turnText(&f.Before, &f.Answers[0].Before) + " -> " + serves + nextText(f)
+		return activeTargetText(&f.Before, &f.Answers[0].Before) + " -> " + serves + nextText(f)
 	case f.After.Role:
-		return turnText(&f.After, &control.Answered{Addresses: f.Answers[0].After.Addresses, Stage: control.StageNormal}) + " stays active until another node is writable"
+		return activeTargetText(&f.After, &control.Answered{Addresses: f.Answers[0].After.Addresses, Stage: control.StageNormal}) + " stays active until another node is writable"
 	case f.After.PrimaryLost && f.After.Held:
-		return serves + " stays active: the primary is lost, so run geodns failback --to STEP here"
+		return serves + " stays active: the primary is unreachable; to switch, run geodns failback --to STEP on this server"
 	case manual && !f.After.First:
 		return serves + " stays active until geodns failback"
 	}

@@ -58,12 +58,12 @@ func TestWhen(t *testing.T) {
 		}
 	}
 	for text, want := range map[string]time.Duration{"90s": 90 * time.Second, "2h30m": 150 * time.Minute, "3d": 72 * time.Hour} {
-		if got, err := parseLength(text); err != nil || got != want {
+		if got, err := parseDuration(text); err != nil || got != want {
 			t.Errorf("--for %s: %v %v, want %v", text, got, err, want)
 		}
 	}
 	for _, text := range []string{"", "d", "1.5d", "99999999d", "1h1d", "0"} {
-		if got, err := parseLength(text); err == nil {
+		if got, err := parseDuration(text); err == nil {
 			t.Errorf("--for %q: %v, want an error", text, got)
 		}
 	}
@@ -87,8 +87,8 @@ solo._steer TXT "v=steer1"
 	return startSiteWith(t, "control: run/control.sock\nhttp: \"\"\n"+unwatched+more, [2]string{"zones/s.example.zone", zone})
 }
 
-// A drain says what it would do, is refused where a name has nothing else, is in
-// force at once when it is forced, survives a reload, and is taken back.
+// A drain previews its effect, is refused if it would leave a name without live nodes, applies
+// immediately when forced, survives a reload, and can be cancelled.
 func TestDrain(t *testing.T) {
 	s := drainSite(t, "")
 	const lost = "solo.s.example. A: 1 of 1 (lon 1) -> 0 of 1, as-if-undrained: no live nodes left\n"
@@ -114,7 +114,7 @@ func TestDrain(t *testing.T) {
 	if code != exitOK || !strings.Contains(out, "lon (site of s.example.): drained until ") || !strings.Contains(out, "(in 1h0m)") || !strings.Contains(errs, "lost on restart: no store is available") {
 		t.Errorf("forced: %d\n%s%s", code, out, errs)
 	}
-	// What is in force doesn't hang on the version of the zone.
+	// Active drains are independent of the zone version.
 	if code, out, errs := s.geodns("zone", "reload", "s.example"); code != exitOK {
 		t.Fatalf("reload: %d\n%s%s", code, out, errs)
 	}
@@ -150,7 +150,7 @@ func TestDrain(t *testing.T) {
 	}
 }
 
-// What begins later is told, and as JSON too; a drain without an end warns.
+// Scheduled drains appear in text and JSON output. A drain with no end time prints a warning.
 func TestDrainLater(t *testing.T) {
 	s := drainSite(t, "")
 	code, out, errs := s.geodns("drain", "nyc", "--at", "2100-01-01T00:00:00Z", "--for", "forever", "-o", "json")
@@ -174,8 +174,7 @@ func TestDrainLater(t *testing.T) {
 	}
 }
 
-// Status and metrics tell of what is probed: real and forced state stand beside
-// each other.
+// Status and metrics show both probe results and drains.
 func TestNodesLive(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -243,7 +242,7 @@ www._steer TXT "v=steer1; check=port"
 	}
 }
 
-// A drain is in force again after a restart.
+// A drain survives a restart.
 func TestDrainRestart(t *testing.T) {
 	s := drainSite(t, "store: geodns.db\n")
 	if code, out, errs := s.geodns("drain", "nyc", "--for", "2h", "--reason", "why"); code != exitOK || strings.Contains(errs, "restart") {
@@ -327,8 +326,8 @@ and 68 more targets; --all lists them
 	}
 }
 
-// Watching tells again and again, goes on while the server is away, and ends
-// without a failure when it is interrupted.
+// --watch refreshes repeatedly, keeps going while the server is down, and exits cleanly on
+// interrupt.
 func TestWatch(t *testing.T) {
 	now := time.Now()
 	watch := func(v view, answers ...error) (string, error) {
@@ -373,7 +372,7 @@ func TestWatch(t *testing.T) {
 	}
 }
 
-// geodns drain reported success alone, although secondaries went on answering the site.
+// Regression: geodns drain gave no warning when secondaries kept answering with the drained site.
 func TestDrainNotPassedOn(t *testing.T) {
 	primary, _ := overtaken(t)
 	const want = "warning: not replicated to secondaries: one of them has a newer version of a.example."

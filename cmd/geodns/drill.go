@@ -31,24 +31,24 @@ func newDrillPlan() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "plan --lose SITE [NAME...]",
 		Short: "Show how the loss of a site would change the answers",
-		Long: `Plan shows what would happen if a site were cut off: where each name would be answered
-from, by country or for the clients in a log; the load on the other sites; and how long
-it takes at most until no client is sent to the site. It changes nothing.
+		Long: `Plan predicts the effects of a site outage without changing anything. It shows where
+clients would be sent (by country, or from a query log), the load on the remaining
+sites, and the worst-case failover time.
 
-It asks the running server over its control socket. With --config it reads the files of a
-configuration instead, and assumes that all nodes are up. The exit code is 1 if a name
-would lose its last live node.
+By default it queries the running server. With --config it works offline from the
+configuration and zone files, assuming that all nodes are up. The exit code is 1 if a
+name would lose its last live node.
 
-A log has one query per line, CLIENT NAME TYPE, optionally with a time such as
-2026-11-20T12:00:00Z in front. BIND's query log works, too.`,
+The query log has one "CLIENT NAME TYPE" entry per line, optionally preceded by a
+timestamp such as 2026-11-20T12:00:00Z. BIND query logs are also supported.`,
 		RunE: func(cmd *cobra.Command, names []string) error {
 			x.question.Names = names
 			return x.run(cmd)
 		},
 	}
 	flags := cmd.Flags()
-	flags.StringVar(&x.question.Site, "lose", "", "the `SITE` whose outage to simulate")
-	flags.StringVar(&x.question.Zone, "zone", "", "restrict to the site declared in this `ZONE`; default: all with this name")
+	flags.StringVar(&x.question.Site, "lose", "", "simulate an outage of this `SITE`")
+	flags.StringVar(&x.question.Zone, "zone", "", "restrict to the site declared in this `ZONE`; default: all zones")
 	flags.StringVar(&x.queries, "queries", "", "a query log `FILE`; - for standard input")
 	x.offlineFlags(cmd)
 	return cmd
@@ -100,7 +100,7 @@ func (x *drillPlan) online(cmd *cobra.Command) (p *drill.Plan, err error) {
 	}
 	p = &drill.Plan{}
 	if err := client.DrillPlan(cmd.Context(), x.question, p); err != nil {
-		return nil, fmt.Errorf("%w; or plan offline with --config FILE", err)
+		return nil, fmt.Errorf("%w (to work offline, use --config FILE)", err)
 	}
 	return p, nil
 }

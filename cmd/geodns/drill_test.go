@@ -40,7 +40,7 @@ func TestDrillUsage(t *testing.T) {
 	}
 }
 
-// drilledZone has sites, of which nothing answers at London: 127.0.0.2.
+// drilledZone has several sites. Nothing listens on London's address, 127.0.0.2.
 const drilledZone = `$TTL 300
 @ SOA ns1 hostmaster 1 60 60 60 60
 @ NS ns1
@@ -57,7 +57,7 @@ solo._steer TXT "v=steer1; check=web"
 blind._steer TXT "v=steer1"
 `
 
-// A plan of files: what people see, and what scripts read.
+// Covers the text and JSON output of an offline plan.
 func TestDrillPlanFiles(t *testing.T) {
 	dir := t.TempDir()
 	for name, text := range map[string]string{
@@ -117,7 +117,7 @@ func TestDrillPlanFiles(t *testing.T) {
 	}
 }
 
-// A plan, and a drill, of a server that runs.
+// Covers drill plan and drill run against a running server.
 func TestDrillServer(t *testing.T) {
 	at := harness.FreePort(t).String()
 	s := startSiteWith(t, "control: run/control.sock\nhttp: "+at+"\nprobe-allow: [127.0.0.0/8]\nstart-wait: 1s\n"+unwatched, [2]string{"zones/s.example.zone", drilledZone})
@@ -173,7 +173,7 @@ func TestDrillState(t *testing.T) {
 	}
 }
 
-// The plan that the manual shows is the one of the zone that it shows.
+// The example plan in the manual matches its example zone.
 func TestDrillManual(t *testing.T) {
 	text, err := os.ReadFile("../../docs/drill.md")
 	if err != nil {

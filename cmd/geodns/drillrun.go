@@ -29,24 +29,25 @@ func newDrillRun() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "run --lose SITE [--for 5m]",
 		Short: "Simulate a site outage and measure the failover",
-		Long: `Run makes the probes of a site fail on the running server, as if its link were cut: they
-are not sent, and each fails after its timeout. The effects are real: nodes go down,
-answers change, TTLs drop. It prints the progress every second, and finally whether each
-name failed over in time: within fall x every + timeout + 100 ms.
+		Long: `Run simulates a site outage on the running server: probes to the site time out without
+being sent. The effects are real: nodes are marked down, answers change and TTLs drop.
+Progress is printed every second. The final report shows whether each name failed over
+within the time implied by its health check ("fall" x "every" + "timeout" + 100 ms).
 
-The drill ends after --for, at Ctrl-C, with geodns drill stop, and when this command or
-the server ends. After one Ctrl-C the report is still printed; a second one skips it. The
-probes are then sent again, and nodes recover as usual. Nothing is stored.
+The drill ends when the --for duration elapses, when you press Ctrl-C or run geodns
+drill stop, or when this command or the server exits. Press Ctrl-C twice to skip the
+report. Probing then resumes and nodes recover as usual. Nothing is stored.
 
-It is refused if a name would lose its last live node, unless --force. The exit code is 0
-if all names failed over in time and all nodes are back, otherwise 1.`,
+The drill is refused if a name would lose its last live node, unless you use --force.
+The exit code is 0 if all names failed over in time and all nodes recovered, otherwise
+1.`,
 		Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return x.run(cmd) },
 	}
 	x.flags(cmd, noTimeout)
 	flags := cmd.Flags()
-	flags.StringVar(&x.order.Site, "lose", "", "the `SITE` whose outage to simulate")
-	flags.StringVar(&x.order.Zone, "zone", "", "restrict to the site declared in this `ZONE`; default: all with this name")
+	flags.StringVar(&x.order.Site, "lose", "", "simulate an outage of this `SITE`")
+	flags.StringVar(&x.order.Zone, "zone", "", "restrict to the site declared in this `ZONE`; default: all zones")
 	flags.StringVar(&x.length, "for", "5m", "`DURATION`, such as 90s or 5m; at most an hour")
 	flags.StringVar(&x.order.How, "how", string(drill.HowTimeout), "how probes fail: timeout (like a cut link) or refused (immediately)")
 	flags.BoolVar(&x.order.Force, "force", false, "run even if a steered name loses its last live node")
@@ -128,7 +129,7 @@ func (v *drillView) line(text json.RawMessage) error {
 	case e.Begun != nil && !v.json:
 		v.begun = e.Begun.Since
 		v.progress("")
-		fmt.Fprintf(v.out, "%s is lost from %s until %s; %s will fail; Ctrl-C ends it\n", plain.Text(e.Begun.Site),
+		fmt.Fprintf(v.out, "simulating an outage of %s from %s until %s; %s will fail; press Ctrl-C to stop\n", plain.Text(e.Begun.Site),
 			e.Begun.Since.Local().Format(time.TimeOnly), e.Begun.Until.Local().Format(time.TimeOnly), plain.Count(v.plan.Targets, "target"))
 	case e.Tick != nil && !v.json:
 		v.progress(tickText(e.Tick))
@@ -171,7 +172,7 @@ func (v *drillView) end() error {
 	case err != nil:
 		return err
 	case v.refused:
-		fmt.Fprintf(v.errs, "refused, and nothing was changed: %s would lose the last live node; use --force to run the drill anyway\n", plain.Count(v.plan.Lost, "name"))
+		fmt.Fprintf(v.errs, "refused (no changes made): %s would have no live nodes left; use --force to run the drill anyway\n", plain.Count(v.plan.Lost, "name"))
 		return errReported
 	case !v.report.OK():
 		return errReported
@@ -188,7 +189,7 @@ func newDrillStop() *cobra.Command {
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			s, err := r.server.DrillStop(cmd.Context())
 			return r.show(cmd, s, err, func(out io.Writer) error {
-				_, err := fmt.Fprintf(out, "%s is no longer lost: probing has resumed\n", plain.Text(s.Site))
+				_, err := fmt.Fprintf(out, "drill stopped: probing of %s has resumed\n", plain.Text(s.Site))
 				return err
 			})
 		},

@@ -11,26 +11,26 @@ import (
 	"geodns/internal/plain"
 )
 
-// maxCountries limits the countries listed on one line.
+// maxCountries is the maximum number of countries listed on one line.
 const maxCountries = 6
 
 // planText prints a plan, worst effects first.
 func planText(out io.Writer, p *drill.Plan) error {
 	w := newPage(out)
-	w.printf("if %s%s were lost: %s would stop answering%s\n", plain.Text(p.Site), ofZones(p.Zones), plain.Count(p.Targets, "probed target"), within(p.Nets))
+	w.printf("if %s%s were lost: %s would stop answering%s\n", plain.Text(p.Site), zonesSuffix(p.Zones), plain.Count(p.Targets, "probed target"), within(p.Nets))
 	if p.Log != nil {
 		w.printf("of %d queries in the log, %d are for steered names%s\n", p.Log.Questions, p.Log.Steered, logText(p.Log))
 	}
 	planTable(w, p)
 	lostText(w, p)
-	unnoticedText(w, p)
+	unprobedText(w, p)
 	loadTable(w, p)
 	if c := &p.Worst; c.Total > 0 {
 		but := ""
 		if p.Lost > 0 || p.Unnoticed > 0 {
 			but = ", except for the names marked ! above"
 		}
-		w.printf("\nat worst, no client is sent to %s after %s%s: %s until the answers of %s change, plus their TTL of %ds\n",
+		w.printf("\nin the worst case, clients stop using %s after %s%s: %s until the answers for %s change, plus their TTL of %ds\n",
 			plain.Text(p.Site), seconds(c.Total), but, seconds(c.Server), plain.Text(c.Name), c.TTL)
 	}
 	for _, note := range p.Undrained {
@@ -49,11 +49,11 @@ func atSite(p *drill.Plan) (n int) {
 	return n + p.NamesAll - len(p.Names)
 }
 
-// maxWarned limits the names that get an individual warning.
+// maxWarned is the maximum number of names that get an individual warning.
 const maxWarned = 10
 
-// unnoticedText lists the names whose clients would still be sent to the site.
-func unnoticedText(w *page, p *drill.Plan) {
+// unprobedText lists the names whose clients would still be sent to the site.
+func unprobedText(w *page, p *drill.Plan) {
 	n := 0
 	for i := range p.Names {
 		x := &p.Names[i]
@@ -72,7 +72,7 @@ func unnoticedText(w *page, p *drill.Plan) {
 	w.more(max(n, p.Unnoticed)-min(n, maxWarned), "such names")
 }
 
-func ofZones(zones []string) string {
+func zonesSuffix(zones []string) string {
 	if len(zones) == 0 {
 		return ""
 	}
@@ -96,7 +96,7 @@ func logText(l *drill.Summary) (text string) {
 	return text
 }
 
-// planTable prints a row for each group of clients that moves.
+// planTable prints a row for each group of clients that would be sent to another site.
 func planTable(w *page, p *drill.Plan) {
 	type row struct {
 		n *drill.Name
@@ -185,7 +185,7 @@ func loadTable(w *page, p *drill.Plan) {
 	if len(p.Sites) == 0 {
 		return
 	}
-	what := "share of these names' answers, by " + p.Weighed
+	what := "share of answers for these names, weighted by " + p.Weighed
 	if p.PerSecond > 0 {
 		what += fmt.Sprintf("; %.1f queries per second, %s", p.PerSecond, p.RateOf)
 	}
@@ -234,21 +234,21 @@ func tickText(t *drill.Tick) string {
 		}
 		answers = append(answers, fmt.Sprintf("%s %d", name, a.N))
 	}
-	state := fmt.Sprintf("lost for %s, %s left: %d of %s gone", seconds0(t.Seconds), seconds0(t.Left), t.Gone, plain.Count(t.Names, "name"))
+	state := fmt.Sprintf("%s elapsed, %s left: %d of %s failed over", wholeSeconds(t.Seconds), wholeSeconds(t.Left), t.Gone, plain.Count(t.Names, "name"))
 	if t.Over {
-		state = fmt.Sprintf("over for %s: %d of %s back", seconds0(t.Seconds), t.Back, plain.Count(t.Names, "name"))
+		state = fmt.Sprintf("outage ended %s ago: %d of %s recovered", wholeSeconds(t.Seconds), t.Back, plain.Count(t.Names, "name"))
 	}
 	return plain.Text(fmt.Sprintf("%s; sampled answers: %s; %.0f queries per second", state, strings.Join(answers, ", "), t.PerSecond))
 }
 
-func seconds0(s float64) string {
+func wholeSeconds(s float64) string {
 	return plain.Age(time.Duration(s*float64(time.Second)) + time.Second/2)
 }
 
 func reportText(out io.Writer, r *drill.Report) error {
 	w := newPage(out)
 	lasted := r.Ended.Sub(r.Since).Round(10 * time.Millisecond)
-	w.printf("%s was lost for %s, and %s: %s, %d probes not sent\n", plain.Text(r.Site), lasted, plain.Text(r.End), plain.Count(r.Targets, "target"), r.Probes)
+	w.printf("simulated outage of %s lasted %s (%s): %s, %d probes not sent\n", plain.Text(r.Site), lasted, plain.Text(r.End), plain.Count(r.Targets, "target"), r.Probes)
 	w.table("NAME\tTYPE\tPROMISED\tFIRST OUT\tGONE\tBACK\tANSWERED BEFORE\tDURING\tAFTER\tVERDICT", len(r.Names), r.NamesAll-len(r.Names), "names", func(i int) {
 		m := &r.Names[i]
 		verdict, code := m.Verdict, green
@@ -308,7 +308,7 @@ func shares(list []drill.Answers) string {
 // drillStateText formats the drill line of geodns status.
 func drillStateText(s *control.DrillState, now time.Time) string {
 	if s.Over {
-		return "drill finished: " + s.Site + " is no longer lost; waiting for its nodes to return"
+		return "drill finished: waiting for the nodes at " + s.Site + " to recover"
 	}
-	return "drill in progress: " + s.Site + " is lost until " + clockText(s.Until, now) + "; geodns drill stop ends it"
+	return "drill in progress: simulating an outage of " + s.Site + " until " + clockText(s.Until, now) + "; run geodns drill stop to end it early"
 }

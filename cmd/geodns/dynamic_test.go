@@ -8,13 +8,13 @@ import (
 	"github.com/miekg/dns"
 )
 
-// edit writes the file of a.example, and reloads it.
+// edit rewrites and reloads the zone file for a.example.
 func (s *site) edit(more string) {
 	s.write("zones/a.example.zone", pairText(10, more))
 	s.geodns("reload")
 }
 
-// answers checks the one address of a name in a.example.
+// answers checks that a name in a.example resolves to exactly the given address.
 func (s *site) answers(name, want string) {
 	s.t.Helper()
 	if got := s.address(name + ".a.example."); got != want {
@@ -30,7 +30,7 @@ func (s *site) healthy() {
 	}
 }
 
-// updatedSite serves a.example with serial 11, which an update made.
+// updatedSite serves a.example at serial 11, after one dynamic update.
 func updatedSite(t *testing.T, more string) *site {
 	s := startSiteWith(t, takesUpdates, [2]string{"zones/a.example.zone", pairText(10, more)})
 	s.add("dyn.a.example. 60 A 192.0.2.77")
@@ -67,7 +67,8 @@ func TestCheckoutAfterExport(t *testing.T) {
 	s.healthy()
 }
 
-// So did a promotion with a file that lacks them.
+// Regression: promoting a secondary silently deleted dynamic records that were not in the zone
+// file.
 func TestPromotionFromGit(t *testing.T) {
 	primary, s := pair(t)
 	primary.edit("dyn A 192.0.2.77\n")
@@ -79,7 +80,8 @@ func TestPromotionFromGit(t *testing.T) {
 	s.answers("dyn", "192.0.2.77")
 }
 
-// Without updates:, a comment deleted all dynamic records, past shrink-limit.
+// Regression: with updates disabled, editing a comment deleted all dynamic records, bypassing
+// shrink-limit.
 func TestEditAfterUpdatesEnded(t *testing.T) {
 	s := updatedSite(t, "")
 	for i := range 8 {
@@ -105,7 +107,8 @@ func TestReloadAfterConflict(t *testing.T) {
 	s.healthy()
 }
 
-// Reports had the file's record count after a rollback, and the serial at which the file broke.
+// Regression: reports showed the file's record count after a rollback, and a stale serial while the
+// file was broken.
 func TestReportsFollowServedVersion(t *testing.T) {
 	s := startSiteWith(t, withStore, [2]string{"zones/a.example.zone", pairText(10, "x A 192.0.2.1\n")})
 	s.edit("")
@@ -119,7 +122,8 @@ func TestReportsFollowServedVersion(t *testing.T) {
 	s.says("serial 13 stays", "reload")
 }
 
-// A secondary called warnings errors, and did not say where to restore a catalog's member.
+// Regression: a secondary reported warnings as errors and did not say where to restore a catalog
+// member.
 func TestAdviceOnSecondary(t *testing.T) {
 	primary, s := catalogued(t)
 	primary.edit("up._check TXT \"v=check1; type=http; every=500ms; fall=2\"\nx A 127.0.0.1\nx._steer TXT \"v=steer1; check=up\"\n")

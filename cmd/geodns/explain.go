@@ -25,12 +25,12 @@ func newExplain() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "explain NAME TYPE --client ADDRESS",
 		Short: "Show how a query is answered, and why",
-		Long: `Explain shows how a query is answered for one client, and why: the client's location,
-each step of the choice with the records that it kept and removed, and for how long and
-which clients the answer may be cached.
+		Long: `Explain shows how and why a client gets a particular answer. It prints the client's
+location, the records kept or removed at each selection step, and the answer's TTL and
+cache scope.
 
-It asks the running server over its control socket. With --config it reads the files of a
-configuration instead, and assumes that all nodes are up.`,
+By default it queries the running server. With --config it works offline from the
+configuration and zone files, assuming that all nodes are up.`,
 		Args: exactly(2, "specify a name and a type, such as www.example.org A"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			x.question.Name, x.question.Type = args[0], args[1]
@@ -39,8 +39,8 @@ configuration instead, and assumes that all nodes are up.`,
 	}
 	flags := cmd.Flags()
 	flags.StringVar(&x.question.Client, "client", "", "the `ADDRESS` of the querying resolver")
-	flags.StringVar(&x.question.ECS, "ecs", "", "the client subnet (ECS) in the query, a `PREFIX`; default: none")
-	flags.StringVar(&x.question.Draw, "draw", "", "the random `NUMBER` shown by an earlier explanation, to repeat its choice")
+	flags.StringVar(&x.question.ECS, "ecs", "", "the client subnet (ECS) `PREFIX` to send in the query; default: none")
+	flags.StringVar(&x.question.Draw, "draw", "", "reuse the random `NUMBER` from an earlier run to reproduce its answer")
 	x.offlineFlags(cmd)
 	return cmd
 }
@@ -72,7 +72,7 @@ func (x *explanation) online(cmd *cobra.Command) (r *explain.Report, why, err er
 	}
 	r = &explain.Report{}
 	if err := client.Explain(cmd.Context(), x.question, r); err != nil {
-		return nil, nil, fmt.Errorf("%w; or explain offline with --config FILE", err)
+		return nil, nil, fmt.Errorf("%w (to work offline, use --config FILE)", err)
 	}
 	switch {
 	case r.Served():

@@ -21,7 +21,7 @@ import (
 	"geodns/tests/harness"
 )
 
-// steeredZone has policies whose answers are the same sets whatever is drawn.
+// steeredZone has policies that return the same set of records for any random seed.
 const steeredZone = `$TTL 300
 @        SOA ns1 hostmaster 5 60 60 60 60
          NS  ns1
@@ -51,7 +51,7 @@ db._steer TXT "v=steer1; policy=failover; order=nyc,lon"
 cdn._steer TXT "v=steer1; policy=nearest; cname=lon:a.cdn.example.; cname=nyc:b.cdn.example."
 `
 
-// ownNetworks lie over the built-in world.
+// ownNetworks overrides the built-in geolocation data.
 const ownNetworks = "prefix,country,city,lat,lon\n10.1.0.0/16,DE,Berlin,52.5,13.4\n10.2.0.0/16,US,Denver,39.7,-105.0\n"
 
 // steeredSite serves steeredZone as s.example, and a zone that is broken.
@@ -63,10 +63,10 @@ func steeredSite(t *testing.T) *site {
 	return s
 }
 
-// addr is where DNS is served.
+// addr returns the DNS listen address.
 func (s *site) addr() string { return s.status().Listen[0] }
 
-// explained runs the command line.
+// explained runs geodns explain.
 func explained(t *testing.T, args ...string) (stdout, stderr string, code int) {
 	t.Helper()
 	var out, errs bytes.Buffer
@@ -74,7 +74,7 @@ func explained(t *testing.T, args ...string) (stdout, stderr string, code int) {
 	return out.String(), errs.String(), code
 }
 
-// reportOf runs it with -o json.
+// reportOf runs geodns explain -o json and decodes the report.
 func reportOf(t *testing.T, args ...string) *explain.Report {
 	t.Helper()
 	out, errs, code := explained(t, append(args, "-o", "json")...)
@@ -90,13 +90,13 @@ func reportOf(t *testing.T, args ...string) *explain.Report {
 	return r
 }
 
-// someQuestions are names of steeredZone with a type.
+// someQuestions returns name and type pairs in steeredZone.
 func someQuestions() []string {
 	return []string{"www A", "www AAAA", "sticky A", "app A", "db A", "db AAAA", "cdn A", "alias A", "text TXT", "text A", "none A", "@ NS"}
 }
 
-// someSubnet is a random client subnet: of the whole world, or of the own
-// networks; now and then one of IPv6, or /0.
+// someSubnet returns a random client subnet from the whole address space or from ownNetworks. It is
+// occasionally IPv6 or /0.
 func someSubnet(rng *rand.Rand) netip.Prefix {
 	var b [16]byte
 	binary.BigEndian.PutUint64(b[:], rng.Uint64())
@@ -113,7 +113,7 @@ func someSubnet(rng *rand.Rand) netip.Prefix {
 	return p
 }
 
-// asked is what a question of steeredZone is on the command line.
+// asked converts a question in steeredZone to command-line arguments.
 func asked(question string) []string {
 	f := strings.Fields(question)
 	if f[0] == "@" {
@@ -122,7 +122,7 @@ func asked(question string) []string {
 	return []string{f[0] + ".s.example", f[1]}
 }
 
-// What is explained is what is answered: to random clients, by the network.
+// Explanations match the real network responses for random clients.
 func TestExplainedIsAnswered(t *testing.T) {
 	s := steeredSite(t)
 	socket := filepath.Join(s.dir, "run/control.sock")
@@ -141,7 +141,7 @@ func TestExplainedIsAnswered(t *testing.T) {
 	}
 }
 
-// exchange asks by UDP.
+// exchange sends a query over UDP.
 func exchange(t *testing.T, at string, q []string, subnet netip.Prefix) *dns.Msg {
 	t.Helper()
 	m := new(dns.Msg)
@@ -169,7 +169,7 @@ func scopeOf(m *dns.Msg) int {
 	return -1
 }
 
-// lines and linesOf are a section as a set.
+// lines and linesOf normalise a section for comparison regardless of order.
 func lines(list []dns.RR) []string {
 	out := []string{}
 	for _, rr := range list {
@@ -188,7 +188,7 @@ func linesOf(list []explain.RR) []string {
 	return out
 }
 
-// dig sees it, too.
+// Explanations match the output of dig.
 func TestExplainedIsDug(t *testing.T) {
 	s := steeredSite(t)
 	host, port, _ := strings.Cut(s.addr(), ":")
@@ -212,7 +212,7 @@ func TestExplainedIsDug(t *testing.T) {
 	}
 }
 
-// The files alone say what the server says that serves them.
+// Offline explanations match those from a server running on the same files.
 func TestOfflineIsOnline(t *testing.T) {
 	s := steeredSite(t)
 	rng := rand.New(rand.NewPCG(3, 4))

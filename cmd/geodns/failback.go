@@ -19,15 +19,15 @@ func newFailback() *cobra.Command {
 	var o control.FailbackOrder
 	cmd := &cobra.Command{
 		Use:   "failback NAME",
-		Short: "Choose the active step of a failover",
-		Long: `Failback chooses the active step of a failover: the first step of order= that is up, or
-the one given with --to. It first prints the answers before and after. The step serves
-as long as it is up. When it goes down, or after failback=DURATION, the zone's policy
-decides again.
+		Short: "Switch a failover to its preferred target, or to a given one",
+		Long: `Failback switches a failover to the first healthy target in its "order=" list, or to the
+target given with --to. It prints the answers before and after the switch. The zone's
+policy takes over again when the target goes down or the "failback=" duration elapses.
 
-A step that is down or drained is refused, unless --force is given: it then serves even
-while it is down, and the policy decides again once it has been up. With role=writable in
-the check, the command can't override a database that reports being writable.`,
+Switching to a target that is down or drained requires --force. A forced target stays
+active while it is down; the policy applies again once it has recovered. If the health
+check uses "role=writable", the command cannot override a database that reports itself
+as writable.`,
 		Args: exactly(1, "specify one failover, such as www.example.org; geodns status lists them"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			o.Name = args[0]
@@ -39,10 +39,10 @@ the check, the command can't override a database that reports being writable.`,
 	}
 	r.flags(cmd, readTimeout)
 	flags := cmd.Flags()
-	flags.StringVar(&o.Zone, "zone", "", "only in this `ZONE`; NAME may then be relative to it")
-	flags.StringVar(&o.To, "to", "", "the `STEP` of order= to activate; default: the first that is up")
+	flags.StringVar(&o.Zone, "zone", "", "restrict to this `ZONE`; NAME may then be relative to it")
+	flags.StringVar(&o.To, "to", "", "the failover target to activate (a `STEP` listed in \"order=\"); default: the first that is up")
 	flags.StringVar(&o.Reason, "reason", "", "the reason to show in geodns status")
-	flags.BoolVar(&o.Force, "force", false, "activate the step even if it is down or drained")
+	flags.BoolVar(&o.Force, "force", false, "activate the target even if it is down or drained")
 	flags.BoolVar(&o.DryRun, "dry-run", false, "only show how the answers would change")
 	return cmd
 }
@@ -56,13 +56,13 @@ func failbackText(out, stderr io.Writer, res *control.FailbackResult) error {
 		changed = changed || !x.Same
 		for j := range x.Answers {
 			t := &x.Answers[j]
-			w.printf("%s\n", plain.Text(fmt.Sprintf("%s %s: %s -> %s", x.After.Name, t.Type, turnText(&x.Before, &t.Before), turnText(&x.After, &t.After))))
+			w.printf("%s\n", plain.Text(fmt.Sprintf("%s %s: %s -> %s", x.After.Name, t.Type, activeTargetText(&x.Before, &t.Before), activeTargetText(&x.After, &t.After))))
 		}
 	}
 	if res.Refused {
 		for i := range res.Failovers {
 			if x := &res.Failovers[i]; x.Refused != "" {
-				text := fmt.Sprintf("refused, and nothing was changed: %s: %s", x.After.Name, x.Refused)
+				text := fmt.Sprintf("refused (no changes made): %s: %s", x.After.Name, x.Refused)
 				if x.Forcible {
 					text += "; use --force to do it anyway"
 				}
@@ -80,9 +80,9 @@ func failbackText(out, stderr io.Writer, res *control.FailbackResult) error {
 	return w.err
 }
 
-// turnText formats the active step and its addresses.
-func turnText(s *control.Side, a *control.Answered) string {
-	text := cmp.Or(s.Step, "no step")
+// activeTargetText formats the active failover target and its addresses.
+func activeTargetText(s *control.Side, a *control.Answered) string {
+	text := cmp.Or(s.Step, "no target")
 	if len(a.Addresses) > 0 {
 		text += " (" + strings.Join(a.Addresses, ", ") + ")"
 	}
@@ -94,7 +94,7 @@ func turnText(s *control.Side, a *control.Answered) string {
 
 // doneText describes the action taken and what happens next.
 func doneText(x *control.Failback, dry bool) string {
-	what := x.After.Step + " now serves"
+	what := x.After.Step + " is now active"
 	switch {
 	case x.Same:
 		what = x.After.Step + " is already active"
@@ -107,31 +107,31 @@ func doneText(x *control.Failback, dry bool) string {
 func nextText(x *control.Failback) string {
 	switch {
 	case x.After.By == steer.ByForce:
-		return ", by force, until it recovers"
+		return " (forced until it recovers)"
 	case x.After.By == control.ByCutOff:
-		return " on this server; the primary is lost, so repeat this on the other secondaries. When the primary returns, it adopts the decision if transfer.decisions there lists this server's key"
+		return " on this server; the primary is lost, so repeat this on the other secondaries. When the primary returns, it will adopt this decision if its transfer.decisions setting lists this server's key"
 	case !x.After.Back.IsZero():
-		return fmt.Sprintf("; an earlier step takes over after %s (failback=)", x.Policy)
+		return fmt.Sprintf("; a preferred target takes over after %s (failback=)", x.Policy)
 	}
 	return ""
 }
 
-// sidesText prints a line for each failover, and marks those that need attention.
-func sidesText(w *page, n *control.Nodes, now time.Time) {
+// failoversText prints a line for each failover, and marks those that need attention.
+func failoversText(w *page, n *control.Nodes, now time.Time) {
 	for i := range n.Sides {
 		s := &n.Sides[i]
 		switch {
 		case s.Alarmed():
 			w.remark(red, alarmLine(s, now))
 		case s.Step != "" && (s.Held || !s.First || s.By == steer.ByForce || s.By == control.ByCutOff || s.PrimaryLost):
-			w.remark(yellow, sideLine(s, now))
+			w.remark(yellow, failoverLine(s, now))
 		case s.Step != "":
-			w.printf("  %s\n", plain.Text(sideLine(s, now)))
+			w.printf("  %s\n", plain.Text(failoverLine(s, now)))
 		}
 	}
 	for i := range n.Sides {
 		if n.SidesUnstored != "" && n.Sides[i].By != "" {
-			w.printf("%s the active steps will be lost on restart: %s\n", w.paint(yellow, "!"), plain.Text(n.SidesUnstored))
+			w.printf("%s the failover state will be lost on restart: %s\n", w.paint(yellow, "!"), plain.Text(n.SidesUnstored))
 			break
 		}
 	}
@@ -152,15 +152,16 @@ func alarmLine(s *control.Side, now time.Time) string {
 	return text + "; " + s.Step + " stays active (" + s.Why + "); " + s.Next
 }
 
-// sideLine describes the active step: its age, its reason and what would change it.
-func sideLine(s *control.Side, now time.Time) string {
+// failoverLine describes the active failover target: how long it has been active, why it was chosen and
+// what would cause a switch.
+func failoverLine(s *control.Side, now time.Time) string {
 	text := fmt.Sprintf("%s %s: %s serves", s.Name, s.Types, s.Step)
 	if s.Held {
 		text = fmt.Sprintf("%s %s: %s is not up, but stays active", s.Name, s.Types, s.Step)
 	}
 	text += fmt.Sprintf(" (for %s, %s); ", plain.Age(max(0, now.Sub(s.Since))), s.Why)
 	if !s.Back.IsZero() {
-		return text + "an earlier step takes over in " + plain.Age(s.Back.Sub(now)+time.Second/2)
+		return text + "a preferred target takes over in " + plain.Age(s.Back.Sub(now)+time.Second/2)
 	}
 	return text + s.Next
 }

@@ -11,7 +11,7 @@ import (
 	"geodns/tests/harness"
 )
 
-// address is what a site answers for the A records of a name, or the RCODE.
+// address returns the server's answer to an A query, or the RCODE.
 func (s *site) address(name string) string {
 	s.t.Helper()
 	r, err := dns.Exchange(new(dns.Msg).SetQuestion(name, dns.TypeA), s.addr())
@@ -24,9 +24,9 @@ func (s *site) address(name string) string {
 	return r.Answer[0].(*dns.A).A.String()
 }
 
-// A zone that was taken out of secondary: was deleted from the store at once: whoever made a
-// secondary the primary that way had lost it, and a zone that takes its sites from it (with=)
-// was answered SERVFAIL from the next restart on.
+// Regression: removing a zone from the "secondary" setting deleted it from the store immediately.
+// Promoting a secondary that way lost the zone, and zones that imported its sites (with=) returned
+// SERVFAIL after the next restart.
 func TestFormerCopyIsKept(t *testing.T) {
 	const sites = "lon._site 60 TXT \"v=site1; net=192.0.2.0/24\"\n"
 	primary := startSiteWith(t, withStore, [2]string{"zones/infra.example.zone", harness.ZoneText(1, 4) + sites})
@@ -64,8 +64,8 @@ func TestFormerCopyIsKept(t *testing.T) {
 	answers("made the primary", "192.0.2.53")
 }
 
-// A file that was refused, since the configuration names another one for its zone, took the
-// zone over at a restart if the newest version was made by a drain.
+// Regression: a file rejected in favour of the zone's configured file took over after a restart if
+// the newest version came from a drain.
 func TestLeftoverFile(t *testing.T) {
 	s := withOthers(t, "zone: {x.example: {file: db.x}}\n", [2]string{"zones/db.x", harness.ZoneText(10, 5) +
 		"www 60 A 192.0.2.1\nlon._site 60 TXT \"v=site1; net=192.0.2.0/24\"\nwww._steer 60 TXT \"v=steer1; policy=failover; order=lon\"\n"})

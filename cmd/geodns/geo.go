@@ -42,12 +42,12 @@ func newGeoLookup() *cobra.Command {
 	var l lookup
 	cmd := &cobra.Command{
 		Use:   "lookup ADDRESS...",
-		Short: "Show the location of addresses, and its source",
-		Long: `Lookup shows the location that the server uses for an address, the prefix that shares
-this location, and its source.
+		Short: "Show where addresses are located and which source was used",
+		Long: `Lookup shows the location that the server uses for an address, the prefix it applies to,
+and the data source.
 
-It reads the sources in the configuration. If there is no configuration, or no database in
-it, the built-in geolocation data is used.`,
+It uses the configured geolocation sources. If no database is configured, it falls back
+to the built-in data.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			l.named = cmd.Flags().Changed("config")
 			return l.run(cmd, args)
@@ -72,7 +72,7 @@ func (l *lookup) run(cmd *cobra.Command, args []string) error {
 	for i, arg := range args {
 		a, err := netip.ParseAddr(arg)
 		if err != nil || a.Zone() != "" {
-			return usageError{fmt.Errorf("%q is not an IP address, such as 192.0.2.1 or 2001:db8::1", arg)}
+			return usageError{fmt.Errorf("%q is not an IP address (examples: 192.0.2.1, 2001:db8::1)", arg)}
 		}
 		addrs[i] = a.Unmap()
 	}

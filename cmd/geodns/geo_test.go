@@ -16,8 +16,7 @@ import (
 	"geodns/tests/harness"
 )
 
-// runGeo runs a command line in which DIR stands for a directory, and again in
-// what is printed.
+// runGeo runs a command line. DIR stands for dir in both the arguments and the output.
 func runGeo(dir, line string) (code int, stdout, stderr string) {
 	var out, errs bytes.Buffer
 	args := strings.Fields(line)
@@ -30,7 +29,7 @@ func runGeo(dir, line string) (code int, stdout, stderr string) {
 	return code, strings.ReplaceAll(out.String(), dir, "DIR"), strings.ReplaceAll(errs.String(), dir, "DIR")
 }
 
-// geoFiles writes the files of the tests into a new directory.
+// geoFiles writes the test files to a new directory.
 func geoFiles(t *testing.T, files map[string]string) string {
 	t.Helper()
 	dir := t.TempDir()
@@ -39,7 +38,7 @@ func geoFiles(t *testing.T, files map[string]string) string {
 		if err := os.WriteFile(path, []byte(text), 0o644); err != nil {
 			t.Fatal(err)
 		}
-		// A geofeed has no date but its file's.
+		// A geofeed is dated by its modification time.
 		if at := time.Date(2026, 3, 4, 5, 6, 7, 0, time.UTC); os.Chtimes(path, at, at) != nil {
 			t.Fatal("cannot set the time of a file")
 		}
@@ -177,8 +176,7 @@ func TestGeoLookupJSON(t *testing.T) {
 	}
 }
 
-// Without a configuration it is the built-in world, and it is named with its
-// date and licence.
+// Without a configuration, lookup uses the built-in data and shows its date and licence.
 func TestGeoLookupBuiltIn(t *testing.T) {
 	info, err := builtin.About()
 	if err != nil {
@@ -208,7 +206,6 @@ func TestGeoLookupBuiltIn(t *testing.T) {
 	}
 }
 
-// What is said of an old world names a remedy.
 func TestFindWords(t *testing.T) {
 	table, err := geo.Load(geo.Options{})
 	if err != nil {
@@ -234,12 +231,12 @@ func TestGeoErrors(t *testing.T) {
 	tests := []struct {
 		line   string
 		code   int
-		stderr string // begins with this
+		stderr string // expected prefix
 	}{
 		{"geo", exitUsage, "geodns geo: missing command: lookup, report, build, update or whois; see geodns geo --help\n"},
 		{"geo lokup", exitUsage, "geodns geo: unknown command \"lokup\", did you mean lookup?; see geodns geo --help\n"},
 		{"geo lookup", exitUsage, "geodns geo lookup: missing address; see"},
-		{"geo lookup 192.0.2", exitUsage, "geodns geo lookup: \"192.0.2\" is not an IP address, such as 192.0.2.1 or 2001:db8::1; see"},
+		{"geo lookup 192.0.2", exitUsage, "geodns geo lookup: \"192.0.2\" is not an IP address (examples: 192.0.2.1, 2001:db8::1); see"},
 		{"geo lookup fe80::1%eth0", exitUsage, "geodns geo lookup: \"fe80::1%eth0\" is not an IP address"},
 		{"geo lookup -o yaml ::1", exitUsage, "geodns geo lookup: --output \"yaml\" is invalid: expected text or json; see"},
 		{"geo lookup --config DIR/b.yaml ::1", exitConfig, "DIR/b.yaml:"},
@@ -277,8 +274,8 @@ func TestGeoErrors(t *testing.T) {
 	}
 }
 
-// A mistake in the own networks left the running server as it was, and at the next start there
-// was no name server. Now it serves without them until they are corrected.
+// Regression: an error in geo.networks left the running server unaffected but prevented the next
+// start. The server now starts without the file until it is fixed.
 func TestStartWithBrokenNetworks(t *testing.T) {
 	s := newSite(t)
 	s.write("zones/a.example.zone", harness.ZoneText(1, 4))

@@ -53,25 +53,25 @@ func newGeoBuild() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "build --out FILE [--delegated|--geofeed|--tor|--csv FILE]...",
 		Short: "Build an .mmdb database from registry files, geofeeds and CSV",
-		Long: `Build makes a location database in the City layout of the .mmdb format, for geo.database
-and for other programs that read .mmdb files.
+		Long: `Build creates an .mmdb geolocation database (City layout) for use as geo.database
+or by other programs that read .mmdb files.
 
-If several files have an address, the last one on the command line wins; within a file,
-the longest prefix. An option takes several files:
+If several files cover an address, the last one on the command line wins; within a file,
+the longest prefix wins. A flag can be followed by several files:
 
     geodns geo build --out world.mmdb --delegated stats/delegated-*
 
-If a line is invalid, nothing is written. The new database is read back and compared
+If a line is invalid, nothing is written. The new database is read back and verified
 before it replaces the old one.`,
 		RunE: func(cmd *cobra.Command, args []string) error { return b.run(cmd, args) },
 	}
 	flags := cmd.Flags()
 	flags.StringVar(&b.out, "out", "", "the database `FILE` to write, such as world.mmdb")
-	flags.Var(sourceFlag{geobuild.Delegated, &b.sources}, "delegated", "a registry's statistics, such as delegated-ripencc-extended-latest")
+	flags.Var(sourceFlag{geobuild.Delegated, &b.sources}, "delegated", "an RIR statistics file, such as delegated-ripencc-extended-latest")
 	flags.Var(sourceFlag{geobuild.Geofeed, &b.sources}, "geofeed", "a geofeed (RFC 8805)")
 	flags.Var(sourceFlag{geobuild.Tor, &b.sources}, "tor", "Tor's geoip or geoip6, from Debian's tor-geoipdb package")
 	flags.Var(sourceFlag{geobuild.CSV, &b.sources}, "csv", "prefixes as CSV; the first line names the columns")
-	flags.BoolVar(&b.skipBad, "skip-bad", false, "skip invalid lines, and report them")
+	flags.BoolVar(&b.skipBad, "skip-bad", false, "report and skip invalid lines")
 	return cmd
 }
 

@@ -23,9 +23,10 @@ func newGeoReport() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "report SITE...",
 		Short: "Show which site would serve each country",
-		Long: `Report shows where policy=nearest sends each country when only the client's country is
-known, with its users and the length of the route, and marks doubtful choices. All figures
-are estimates. No zone is read, so country= and similar tags are not applied.
+		Long: `Report shows which site "policy=nearest" would choose for each country when only the
+client's country is known. It lists user counts and route lengths, and flags doubtful
+choices. All figures are estimates. No zones are read, so overrides such as "country="
+are not applied.
 
 A SITE is NAME=LAT,LON or [NAME=]CITY,COUNTRY. The country may include a subdivision.`,
 		Example: `  geodns geo report fra=50.11,8.68 iad=Ashburn,US-VA Singapore,SG
@@ -62,7 +63,7 @@ func parseSites(args []string) (sites []coverage.Site, err error) {
 			return nil, fmt.Errorf("site %q: %w", arg, err)
 		}
 		if slices.ContainsFunc(sites, func(o coverage.Site) bool { return o.Name == s.Name }) {
-			return nil, fmt.Errorf("two sites are named %q; give each its own NAME=", s.Name)
+			return nil, fmt.Errorf("two sites are named %q; use a unique name for each", s.Name)
 		}
 		sites = append(sites, s)
 	}

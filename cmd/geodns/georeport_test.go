@@ -14,9 +14,9 @@ func TestGeoReportAndPoints(t *testing.T) {
 		code int
 		want string
 	}{
-		{"geo report" + sites, exitOK, `US United States +320.0 M +iad +\d+ km +- +pdx +split: \d\d % of its people are much nearer to pdx`},
-		{"geo report" + sites, exitOK, `IR Iran .* fra .* Frankfurt .* cables: Mumbai is nearer on the map(?s).*more countries; --all`},
-		{"geo report London,GB Tokyo,JP", exitOK, `IN India .* close: \w+ is almost as near`},
+		{"geo report" + sites, exitOK, `US United States +320.0 M +iad +\d+ km +- +pdx +split: \d\d % of its population is much closer to pdx`},
+		{"geo report" + sites, exitOK, `IR Iran .* fra .* Frankfurt .* cables: Mumbai is geographically closer(?s).*more countries; --all`},
+		{"geo report London,GB Tokyo,JP", exitOK, `IN India .* close: \w+ is almost as close`},
 		{"geo report --all 1.35,103.82", exitOK, `(?s)SG +251 .* 100.0 %.*Andorra`},
 		{"geo report -o json" + sites, exitOK, `"name": "Iran",\s+"users-millions": 72,\s+"site": "fra"`},
 		{"geo report", exitUsage, "no site given"},

@@ -49,7 +49,7 @@ doubtful, the busiest first. Unless addresses are given, it also refreshes old a
 	flags.StringVar(&w.config, "config", defaultConfig, "the configuration `FILE` that lists the geolocation sources")
 	flags.StringVar(&w.out, "out", "", "use this `FILE` instead of the configuration's geo.whois")
 	flags.StringVar(&w.queries, "queries", "", "a query log `FILE`, as for drill plan; - for standard input")
-	flags.StringSliceVar(&w.doubt, "doubt", nil, "also look up clients in these `COUNTRIES` whose region is unknown, such as US,CA")
+	flags.StringSliceVar(&w.doubt, "doubt", nil, "also look up clients with an unknown region in these `COUNTRIES`, such as US,CA")
 	flags.IntVar(&w.pass.Limit, "limit", 100, "maximum number of networks to look up")
 	flags.DurationVar(&w.pass.MaxAge, "max-age", 30*24*time.Hour, "refresh cached results older than this")
 	flags.DurationVar(&w.client.Interval, "interval", 2*time.Second, "pause between requests")
@@ -89,7 +89,7 @@ func (w *geoWhois) arguments(args []string) error {
 	for _, arg := range args {
 		a, err := netip.ParseAddr(arg)
 		if err != nil || a.Zone() != "" {
-			return fmt.Errorf("%q is not an IP address, such as 192.0.2.1 or 2001:db8::1", arg)
+			return fmt.Errorf("%q is not an IP address (examples: 192.0.2.1, 2001:db8::1)", arg)
 		}
 		w.addrs = append(w.addrs, a)
 	}

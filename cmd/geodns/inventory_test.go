@@ -30,9 +30,9 @@ import (
 
 const inventoryFile = "testdata/inventory.txt"
 
-// TestInventory compares what scripts, zone files and dashboards rely on with a list:
-// commands, flags, exit codes, configuration keys, tags of steering records, rules of
-// check, metrics, and the fields of JSON. Nothing of it may get lost. After an addition:
+// TestInventory checks the public interface against a golden list:
+// commands, flags, exit codes, configuration keys, steering tags, check rules,
+// metrics and JSON fields. Nothing may be removed. After an addition:
 //
 //	GEODNS_TEST_WRITE=1 go test ./cmd/geodns -run TestInventory
 func TestInventory(t *testing.T) {
@@ -69,7 +69,7 @@ func TestInventory(t *testing.T) {
 	}
 }
 
-// commandsOf lists a command with its flags, and those below it.
+// commandsOf lists a command, its flags and its subcommands.
 func commandsOf(c *cobra.Command) []string {
 	list := []string{c.CommandPath()}
 	flag := func(f *pflag.Flag) {
@@ -86,7 +86,7 @@ func commandsOf(c *cobra.Command) []string {
 	return list
 }
 
-// exitCodes are what command lines of each kind end with.
+// exitCodes returns the exit code for each kind of outcome.
 func exitCodes(t *testing.T) (list []string) {
 	dir := t.TempDir()
 	for name, text := range map[string]string{
@@ -113,8 +113,8 @@ func exitCodes(t *testing.T) (list []string) {
 	return list
 }
 
-// configurationKeys are those of the documented configuration, which has all of them, and
-// of a sample for what is in lists.
+// configurationKeys returns all keys in the documented configuration, plus the keys of list entries
+// from a sample.
 func configurationKeys(t *testing.T) []string {
 	all := map[string]bool{}
 	for _, path := range []string{"../../docs/geodns.yaml", "testdata/lists.yaml"} {
@@ -186,7 +186,7 @@ func metricNames() (list []string) {
 	return list
 }
 
-// jsonFields are those of what the commands print with -o json.
+// jsonFields returns the fields that commands print with -o json.
 func jsonFields() []string {
 	all := map[string]bool{}
 	for command, v := range map[string]any{

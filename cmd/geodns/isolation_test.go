@@ -15,7 +15,7 @@ func TestIsolationText(t *testing.T) {
 	anchors := []control.Anchor{
 		{Anchor: "192.0.2.1:53", Reason: "timeout after 1s while waiting for the answer", At: now},
 		{Anchor: "icmp://203.0.113.7", OK: true, Reason: "echo reply", At: now},
-		{Anchor: "tcp://198.51.100.1:443"}, // not asked yet
+		{Anchor: "tcp://198.51.100.1:443"}, // not probed yet
 	}
 	if got, want := anchorsText(&control.Isolation{Anchors: anchors}), "1 of 3 responding; 192.0.2.1:53: timeout after 1s while waiting for the answer"; got != want {
 		t.Errorf("anchors: %q, want %q", got, want)
@@ -30,7 +30,7 @@ func TestIsolationText(t *testing.T) {
 		}},
 		{"one", control.Isolation{Since: since, Until: until, Held: 1}, []string{"or from any node; health changes for 1 target are deferred until"}},
 		{"nothing to hold", control.Isolation{Since: since, Until: until}, []string{"or from any node; health changes are deferred until " + until.UTC().Format(time.RFC3339)}},
-		{"too long", control.Isolation{Since: since.Add(-time.Hour), Until: now.Add(-time.Minute)}, []string{"health changes have not been deferred since"}},
+		{"too long", control.Isolation{Since: since.Add(-time.Hour), Until: now.Add(-time.Minute)}, []string{"deferral of health changes ended at"}},
 	} {
 		tt.i.Isolated, tt.i.Anchors = true, anchors
 		got := tt.i.Text()
@@ -48,7 +48,7 @@ func TestIsolationText(t *testing.T) {
 	}
 }
 
-// What is held, and what joins, is shown as that.
+// Status shows deferred health changes and joining targets.
 func TestVerdictStates(t *testing.T) {
 	now := time.Now()
 	for _, tt := range []struct {

@@ -10,9 +10,9 @@ import (
 	"geodns/tests/harness"
 )
 
-// A primary of one zone learned what is hidden in others of its secondary: a failover that
-// named a node of such a zone (with=) was answered if the guess was right. It may name those
-// that come from the same primary, as the zones of one owner do, and those that are shared.
+// Regression: a primary could discover hidden node names in its secondary's other zones by guessing
+// them in a failover (with=). It may now refer only to zones from the same primary and to shared
+// zones.
 func TestPrimaryGuessesForeignNodes(t *testing.T) {
 	const node = "secret._node TXT \"v=node1; addr=10.20.30.40\"\n"
 	primary := startSiteWith(t, "control: run/control.sock\nhttp: \"\"\ntransfer: {allow: [127.0.0.1]}\n",

@@ -23,7 +23,7 @@ func (s *site) failsUpdate() {
 	}
 }
 
-// Updates were acknowledged, and lost at the next start.
+// Regression: acknowledged updates were lost at the next start.
 func TestStoreDeleted(t *testing.T) {
 	s := updatedSite(t, "")
 	s.remove("geodns.db", "geodns.db.serials")
@@ -36,7 +36,7 @@ func TestStoreDeleted(t *testing.T) {
 	s.answers("dyn", "192.0.2.77")
 }
 
-// rebuild starts the server again with another file and a backup of its store, or none.
+// rebuild restarts the server with a different zone file and an optional store backup.
 func (s *site) rebuild(more string, backup []byte) {
 	if err := s.end(); err != nil {
 		s.t.Fatal(err)
@@ -74,7 +74,7 @@ func TestRebuiltPrimaryWaits(t *testing.T) {
 	primary.healthy()
 }
 
-// A secondary kept other records under the same serial for good.
+// Regression: a secondary permanently kept different records under the same serial.
 func TestOneSerialForTwoContents(t *testing.T) {
 	primary, secondary := pair(t)
 	secondary.awaitSerial("a.example", 10)

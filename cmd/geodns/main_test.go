@@ -16,8 +16,8 @@ func TestRun(t *testing.T) {
 	tests := []struct {
 		args   string
 		code   int
-		stdout string // begins with this
-		stderr string // is this
+		stdout string // expected prefix
+		stderr string // expected error output
 	}{
 		{"", exitUsage, "", "geodns: missing command; see geodns --help\n"},
 		{"versoin", exitUsage, "", "geodns: unknown command \"versoin\", did you mean version?; see geodns --help\n"},
@@ -29,7 +29,7 @@ func TestRun(t *testing.T) {
 		{"--version", exitOK, "geodns ", ""},
 		{"version -o json", exitOK, "{\n  \"version\": ", ""},
 		{"version -o yaml", exitUsage, "", "geodns version: --output \"yaml\" is invalid: expected text or json; see geodns version --help\n"},
-		// Whoever asks for JSON gets JSON, errors too.
+		// With -o json, errors are JSON too.
 		{"geo lookup -o json --config x 1.2.3", exitUsage, "", "{\n  \"error\": \"geodns geo lookup: "},
 		{"--help", exitOK, "Authoritative DNS server", ""},
 		{"help version", exitOK, "Print the version", ""},

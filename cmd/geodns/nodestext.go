@@ -11,7 +11,7 @@ import (
 
 // nodesText prints the node status tables, skipping empty ones.
 func nodesText(w *page, n *control.Nodes, now time.Time) {
-	sidesText(w, n, now)
+	failoversText(w, n, now)
 	if n.TargetsAll > 0 {
 		w.printf("\ntargets: %s\n", countsText(&n.Counts))
 	}
@@ -60,15 +60,15 @@ func drainLine(d *control.Drain, now time.Time) string {
 	case d.Unmatched:
 		return text + " is not in any zone, so its drain" + spanText(d, "drain", now) + " has no effect: if it was renamed, drain it by its new name"
 	case d.Active && d.Primary:
-		text += " is drained, by the primary"
+		text += " is drained by the primary"
 	case d.Active:
-		text += " is drained, by command"
+		text += " is drained by command"
 	default:
 		text += " will be drained"
 	}
 	text += spanText(d, "drain", now)
 	if d.Isolated {
-		text += ", only on this server and while it is isolated"
+		text += " (on this server only, while it is isolated)"
 	}
 	if d.Reason != "" {
 		text += ": " + d.Reason
@@ -194,7 +194,7 @@ func verdictText(w *page, t *control.Target, now time.Time) string {
 	return text
 }
 
-// anchorsText summarises which anchors respond.
+// anchorsText summarises the results of the connectivity checks (anchors).
 func anchorsText(i *control.Isolation) string {
 	text := fmt.Sprintf("%d of %d responding", i.Answering(), len(i.Anchors))
 	for k := range i.Anchors {
@@ -213,7 +213,8 @@ func isolationNote(i *control.Isolation) string {
 	return fmt.Sprintf(", isolated (health changes deferred: %d)", i.Held)
 }
 
-// loadsText prints the capacity and ramp tables, skipping empty ones.
+// loadsText prints the tables of capacity use and of sites ramping up after recovery. Empty tables
+// are skipped.
 func loadsText(w *page, n *control.Nodes, now time.Time) {
 	w.table("CAPACITY OF\tKIND\tZONE\tANSWERS/S\tOF\tSPILLS", len(n.Loads), n.LoadsAll-len(n.Loads), "sites and nodes with a capacity", func(i int) {
 		x := &n.Loads[i]

@@ -15,7 +15,7 @@ import (
 	"geodns/tests/harness"
 )
 
-// withOthers is a site with more zones, so that the shrink limit is no matter.
+// withOthers starts a server with extra zones so that the shrink limit is not reached.
 func withOthers(t *testing.T, more string, files ...[2]string) *site {
 	for _, n := range []string{"b", "c", "d"} {
 		files = append(files, [2]string{"zones/" + n + ".example.zone", harness.ZoneText(1, 4)})
@@ -23,8 +23,8 @@ func withOthers(t *testing.T, more string, files ...[2]string) *site {
 	return startSiteWith(t, withStore+more, files...)
 }
 
-// A zone whose steering names another zone in with= went on when that zone was removed,
-// and was SERVFAIL after the next restart.
+// Regression: a zone kept working when its with= zone was removed, but returned SERVFAIL after the
+// next restart.
 func TestZoneOfWithRemoved(t *testing.T) {
 	s := withOthers(t, "",
 		[2]string{"zones/infra.example.zone", harness.ZoneText(1, 4) + "lon._site 60 TXT \"v=site1; net=192.0.2.0/24\"\n"},
@@ -40,7 +40,8 @@ func TestZoneOfWithRemoved(t *testing.T) {
 	}
 }
 
-// A zone whose file has another name was REFUSED after a restart if the file was broken.
+// Regression: a zone with a custom file name returned REFUSED after a restart if the file was
+// broken.
 func TestBrokenFileOfAnotherName(t *testing.T) {
 	text := "other.example. 60 SOA ns1.other.example. h.other.example. 10 60 60 60 60\nother.example. 60 NS ns1.other.example.\nns1.other.example. 60 A 192.0.2.1\n"
 	s := withOthers(t, "", [2]string{"zones/cluster.zone", text})
@@ -55,8 +56,8 @@ func TestBrokenFileOfAnotherName(t *testing.T) {
 	}
 }
 
-// A zone that was removed and later taken from another server lost its copy in the store
-// 30 days after the removal.
+// Regression: a zone that was removed and later added as a secondary lost its stored copy 30 days
+// after the removal.
 func TestCopyOfRemovedZone(t *testing.T) {
 	primary := startSiteWith(t, withStore, [2]string{"zones/x.example.zone", harness.ZoneText(100, 4)})
 	s := withOthers(t, "", [2]string{"zones/x.example.zone", harness.ZoneText(1, 4)})
@@ -97,14 +98,14 @@ func TestCopyOfRemovedZone(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.restart()
-	s.restart() // while the primary is away
+	s.restart() // while the primary is down
 	if z := s.zone("x.example"); z.Serial != 100 {
 		t.Errorf("the copy is lost: %+v", z)
 	}
 }
 
-// A secondary whose configuration was changed while it was down kept the copies of zones
-// that it no longer has for ever: they count as removed.
+// Regression: zones dropped from the configuration while the secondary was down stayed in its store
+// forever. They now count as removed.
 func TestCopiesOfFormerZones(t *testing.T) {
 	primary := startSiteWith(t, withStore, [2]string{"zones/x.example.zone", harness.ZoneText(100, 4)})
 	s := withOthers(t, fmt.Sprintf("secondary: [{zone: x.example, primaries: [%q]}]\n", primary.addr()))
@@ -124,7 +125,7 @@ func TestCopiesOfFormerZones(t *testing.T) {
 	}
 }
 
-// A file that had lost most of its records was refused, and taken at the next restart.
+// Regression: a file rejected for losing most of its records was accepted at the next restart.
 func TestShrunkFileAfterRestart(t *testing.T) {
 	s := withOthers(t, "", [2]string{"zones/x.example.zone", harness.ZoneText(1, 40)})
 	s.write("zones/x.example.zone", harness.ZoneText(1, 5))
@@ -135,8 +136,8 @@ func TestShrunkFileAfterRestart(t *testing.T) {
 	}
 }
 
-// A file that broke while no server ran took its zone offline: of zones that only files
-// make, the store had no contents.
+// Regression: a file that broke while the server was down took its zone offline, because the store
+// held no content for file-only zones.
 func TestFileBrokenWhileDown(t *testing.T) {
 	s := withOthers(t, "", [2]string{"zones/x.example.zone", harness.ZoneText(1, 4)})
 	if err := s.end(); err != nil {
@@ -156,8 +157,8 @@ func TestFileBrokenWhileDown(t *testing.T) {
 	}
 }
 
-// A zone whose steering names another zone in with= was SERVFAIL after a restart if the
-// file of that one was broken, though that one was served from the store.
+// Regression: a zone returned SERVFAIL after a restart if its with= zone had a broken file, even
+// though that zone was served from the store.
 func TestZoneOfWithBroken(t *testing.T) {
 	infra := harness.ZoneText(1, 4) + "lon._site 60 TXT \"v=site1; net=192.0.2.0/24\"\n"
 	s := withOthers(t, "", [2]string{"zones/infra.example.zone", infra},
@@ -172,8 +173,8 @@ func TestZoneOfWithBroken(t *testing.T) {
 	}
 }
 
-// A primary whose zone file has another name than its zone took that out of its catalog
-// when it was started with the file broken: the secondaries deleted their copies.
+// Regression: if a zone file with a custom name was broken at startup, the primary dropped the zone
+// from its catalog and the secondaries deleted their copies.
 func TestBrokenFileLeavesCatalog(t *testing.T) {
 	text := "other.example. 60 SOA ns1.example.net. h.example.net. 10 60 60 60 60\nother.example. 60 NS ns1.example.net.\n"
 	primary, secondary := catalogued(t)
@@ -191,7 +192,7 @@ func TestBrokenFileLeavesCatalog(t *testing.T) {
 	}
 }
 
-// The file of a removed zone whose name has a slash (RFC 2317) could not be written again.
+// Regression: a removed zone with a slash in its name (RFC 2317) could not be restored.
 func TestRestoreSlash(t *testing.T) {
 	s := withOthers(t, "", [2]string{"zones/reverse.zone", "$ORIGIN 0/25.2.0.192.in-addr.arpa.\n" + harness.ZoneText(1, 5)})
 	s.remove("zones/reverse.zone")
@@ -199,8 +200,8 @@ func TestRestoreSlash(t *testing.T) {
 	s.must("zone", "restore", "0/25.2.0.192.in-addr.arpa")
 }
 
-// The file that the configuration names was written again by another name, and refused when
-// it came back.
+// Regression: restore ignored the configured file name, and the original file was rejected when it
+// came back.
 func TestRestoreNamed(t *testing.T) {
 	s := withOthers(t, "zone: {db.example: {file: db.named}}\n", [2]string{"zones/db.named", harness.ZoneText(1, 5)})
 	s.remove("zones/db.named")
@@ -211,7 +212,8 @@ func TestRestoreNamed(t *testing.T) {
 	}
 }
 
-// A zone that lacked a site of the zone in with= stayed broken after that one was mended.
+// Regression: a zone that needed a site missing from its with= zone stayed broken after the site
+// was added.
 func TestZoneOfWithMended(t *testing.T) {
 	infra := harness.ZoneText(1, 4) + "lon._site 60 TXT \"v=site1; net=192.0.2.0/24\"\n"
 	db := harness.ZoneText(1, 4) + "db 60 A 192.0.2.1\ndb._steer 60 TXT \"v=steer1; policy=failover; order=lon; with=infra.example.\"\n"
@@ -228,8 +230,8 @@ func TestZoneOfWithMended(t *testing.T) {
 	await(t, "the zone that uses it is read again", func() bool { return s.zone("db.example").State == control.StateServing })
 }
 
-// The same if the zone of with= no longer declares a site: what was compiled before stayed
-// until a restart, which served nothing of the zone.
+// Regression: when the with= zone dropped a site, the old steering stayed in use until a restart,
+// after which the zone was not served.
 func TestZoneOfWithChanged(t *testing.T) {
 	infra := harness.ZoneText(1, 4) + "lon._site 60 TXT \"v=site1; net=192.0.2.0/24\"\n"
 	s := withOthers(t, "", [2]string{"zones/infra.example.zone", infra},
@@ -247,7 +249,7 @@ func TestZoneOfWithChanged(t *testing.T) {
 
 const takesFromInfra = "db 60 A 192.0.2.1\ndb._steer 60 TXT \"v=steer1; policy=failover; order=lon; with=infra.example.\"\n"
 
-// A zone whose with= zone was broken at the start stayed SERVFAIL when that was mended.
+// Regression: a zone whose with= zone was broken at startup still returned SERVFAIL after the fix.
 func TestZoneOfWithComes(t *testing.T) {
 	infra := harness.ZoneText(1, 4) + "lon._site 60 TXT \"v=site1; net=192.0.2.0/24\"\n"
 	s := withOthers(t, "", [2]string{"zones/infra.example.zone", infra + "x 60 A 1.2.3\n"}, [2]string{"zones/db.example.zone", harness.ZoneText(1, 4) + takesFromInfra})
@@ -258,7 +260,7 @@ func TestZoneOfWithComes(t *testing.T) {
 	s.awaitSerial("db.example", 1)
 }
 
-// The same where that zone is a copy, which comes after the files were read.
+// A zone recovers when its with= zone is transferred after the files have been loaded.
 func TestCopyOfWithComes(t *testing.T) {
 	primary := startSiteWith(t, withStore, [2]string{"zones/infra.example.zone", harness.ZoneText(1, 4) + "lon._site 60 TXT \"v=site1; net=192.0.2.0/24\"\n"})
 	s := withOthers(t, fmt.Sprintf("secondary: [{zone: infra.example, primaries: [%q]}]\n", primary.addr()), [2]string{"zones/db.example.zone", harness.ZoneText(1, 4) + takesFromInfra})
@@ -272,11 +274,11 @@ func TestCopyOfWithComes(t *testing.T) {
 	s.awaitSerial("db.example", 1)
 }
 
-// The same where the copy comes before anything is served, while first verdicts are waited
-// for: the zone that uses it stayed SERVFAIL.
+// Regression: a zone kept returning SERVFAIL if its with= zone was transferred while startup was
+// waiting for the first probe results.
 func TestCopyOfWithComesEarly(t *testing.T) {
 	primary := startSiteWith(t, withStore, [2]string{"zones/infra.example.zone", harness.ZoneText(1, 4) + "lon._site 60 TXT \"v=site1; net=192.0.2.0/24\"\n"})
-	// A name server takes connections, and never answers HTTP.
+	// A name server accepts connections but never answers HTTP.
 	slow := fmt.Sprintf("a 60 A 127.0.0.1\na._steer 60 TXT \"v=steer1; check=web\"\nweb._check 60 TXT \"v=check1; type=http; port=%s; every=2s; timeout=2s\"\n", primary.addr()[strings.LastIndexByte(primary.addr(), ':')+1:])
 	s := withOthers(t, fmt.Sprintf("probe-allow: [127.0.0.1]\nsecondary: [{zone: infra.example, primaries: [%q]}]\n", primary.addr()),
 		[2]string{"zones/slow.example.zone", harness.ZoneText(1, 4) + slow}, [2]string{"zones/db.example.zone", harness.ZoneText(1, 4) + takesFromInfra})
@@ -284,7 +286,7 @@ func TestCopyOfWithComesEarly(t *testing.T) {
 	s.awaitSerial("db.example", 1)
 }
 
-// A removed zone whose file came back broken is served, and still counted as removed.
+// Regression: a removed zone whose file came back broken was served but still listed as removed.
 func TestRemovedZoneBackBroken(t *testing.T) {
 	s := withOthers(t, "", [2]string{"zones/x.example.zone", harness.ZoneText(1, 4)})
 	s.remove("zones/x.example.zone")
@@ -299,8 +301,8 @@ func TestRemovedZoneBackBroken(t *testing.T) {
 	}
 }
 
-// A file that took over a member of a catalog was published as if it were still a copy:
-// its own copies were not told of drains.
+// Regression: a file that replaced a catalog member was still published as a secondary zone, so
+// drains did not reach its own secondaries.
 func TestFileTakesOverMember(t *testing.T) {
 	steered := func(serial int) string {
 		return fmt.Sprintf("$TTL 60\n@ SOA ns1.example.net. hostmaster %d 3600 600 604800 60\n@ NS ns1.example.net.\nwww A 192.0.2.1\nwww A 198.51.100.1\n"+

@@ -7,8 +7,8 @@ import (
 	"geodns/tests/harness"
 )
 
-// A catalog that listed www.own.example took that name from own.example, a zone of a file
-// of ours. What the zone delegates to this server, and what is above it, a catalog may bring.
+// Regression: a catalog could hijack www.own.example from the local zone own.example. A catalog may
+// still add parent zones and zones delegated to this server.
 func TestCatalogTakesNoNames(t *testing.T) {
 	primary, secondary := catalogued(t)
 	await(t, "all members are copied", func() bool { return secondary.copied() == "a b c cat" })
@@ -24,7 +24,7 @@ func TestCatalogTakesNoNames(t *testing.T) {
 		return strings.Contains(secondary.log.String(), "www.own.example. in own.example., other.own.example. in own.example.")
 	}
 	await(t, "the log says what is not", warned)
-	// A file that came while the server was down takes its names back.
+	// A file added while the server was down reclaims its names.
 	if err := secondary.end(); err != nil {
 		t.Fatal(err)
 	}

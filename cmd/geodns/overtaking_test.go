@@ -8,7 +8,7 @@ import (
 	"github.com/miekg/dns"
 )
 
-// reconfigure replaces some text of the configuration, and reloads it.
+// reconfigure replaces text in the configuration and reloads it.
 func (s *site) reconfigure(old, new string) {
 	s.t.Helper()
 	text, err := os.ReadFile(s.config)
@@ -19,7 +19,7 @@ func (s *site) reconfigure(old, new string) {
 	s.says("configuration changed", "reload")
 }
 
-// says checks that a command prints some text, to either output.
+// says checks that a command prints want to stdout or stderr.
 func (s *site) says(want string, args ...string) {
 	s.t.Helper()
 	if _, out, stderr := s.geodns(args...); !strings.Contains(out+stderr, want) {
@@ -27,8 +27,8 @@ func (s *site) says(want string, args ...string) {
 	}
 }
 
-// Updates and rollbacks took a serial that a secondary had with other contents, and nothing
-// warned that a change replaces what another primary published.
+// Regression: updates and rollbacks reused a serial that a secondary held with different content.
+// There was no warning about overwriting another primary's changes.
 func TestChangesOvertakeSecondary(t *testing.T) {
 	for name, change := range map[string]func(*site){
 		"file": func(s *site) {

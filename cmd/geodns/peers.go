@@ -11,11 +11,11 @@ import (
 	"geodns/internal/plain"
 )
 
-const peersHelp = `With --peers it shows the notified secondaries instead: how many zones are up to date on
-each, how many are behind, for how long (the lag), and how long versions took to arrive.
-The server learns this by asking them for their SOA records: after each change until
-they have it, and every few minutes. The exit code is 1 if a secondary has been behind,
-silent, or ahead of this server for more than a minute.`
+const peersHelp = `With --peers it shows the status of each notified secondary instead: how many zones are
+in sync or behind, the current lag, and recent propagation times. The server polls their
+SOA records after each change until they catch up, and every few minutes otherwise. The
+exit code is 1 if a secondary has been behind, unresponsive or ahead of this server for
+more than a minute.`
 
 // peers prints the sync status of the secondaries.
 func (r *remote) peers(cmd *cobra.Command, all bool) error {
@@ -135,7 +135,7 @@ func peerList(w *page, p *control.Peer, now time.Time) {
 func peerZoneText(z *control.PeerZone, now time.Time) string {
 	has := "its serial is unknown"
 	if z.Serial != nil {
-		has = fmt.Sprintf("it has %d", *z.Serial)
+		has = fmt.Sprintf("it has serial %d", *z.Serial)
 	}
 	text := z.Zone + ": "
 	switch z.State {
@@ -144,7 +144,7 @@ func peerZoneText(z *control.PeerZone, now time.Time) string {
 	case control.PeerBehind:
 		text += fmt.Sprintf("%s, ours is %d; behind for %s", has, z.Ours, plain.Age(now.Sub(z.Since)))
 	case control.PeerAhead:
-		text += fmt.Sprintf("%s, which is newer than %d here, for %s; it will not transfer the zone until our serial is higher. Unless it was made the primary, raise the serial here, or run geodns zone retransfer --full on the secondary", has, z.Ours, plain.Age(now.Sub(z.Since)))
+		text += fmt.Sprintf("%s, ours is %d; ahead for %s. It will not transfer the zone until our serial is higher. Unless it was promoted to primary, raise the serial here or run geodns zone retransfer --full on the secondary", has, z.Ours, plain.Age(now.Sub(z.Since)))
 	default:
 		text += has
 	}

@@ -17,7 +17,7 @@ import (
 
 var peersNow = time.Unix(1_800_000_000, 0).UTC()
 
-// watched is one secondary of each kind, as the server tells of them.
+// watched returns a status report with one secondary in each state.
 func watched(t *testing.T) (p control.Peers) {
 	t.Helper()
 	data, err := os.ReadFile("testdata/peers.json")
@@ -44,7 +44,7 @@ func TestPeersText(t *testing.T) {
 192.0.2.5:53  1      0        0       -      -                -     -     1 not known yet
 
 192.0.2.1:53:
-! a.example.: it has 4294967295, ours is 5; behind for 1m30s
+! a.example.: it has serial 4294967295, ours is 5; behind for 1m30s
 ! b.example.: missing for 3s; it answers ?SERVFAIL
 and 2 more zones; --all lists them
 
@@ -52,7 +52,7 @@ and 2 more zones; --all lists them
 ! no answer from 192.0.2.2:53
 
 192.0.2.3:53:
-! a.example.: it has 9, which is newer than 5 here, for 1m0s; it will not transfer the zone until our serial is higher. Unless it was made the primary, raise the serial here, or run geodns zone retransfer --full on the secondary
+! a.example.: it has serial 9, ours is 5; ahead for 1m0s. It will not transfer the zone until our serial is higher. Unless it was promoted to primary, raise the serial here or run geodns zone retransfer --full on the secondary
 
 192.0.2.5:53:
 ! a.example.: its serial is unknown
@@ -68,7 +68,7 @@ and 2 more zones; --all lists them
 	}
 }
 
-// The states of both sides are the same words.
+// Client and server use the same state names.
 func TestPeerStates(t *testing.T) {
 	for state, want := range []string{control.PeerInSync, control.PeerBehind, control.PeerMissing, control.PeerAhead, control.PeerUnknown} {
 		if got := converge.State(state).String(); got != want {
@@ -77,7 +77,7 @@ func TestPeerStates(t *testing.T) {
 	}
 }
 
-// Who is behind or silent for more than a minute makes it a failure.
+// A secondary that is behind or unresponsive for more than a minute fails the command.
 func TestPeersLate(t *testing.T) {
 	for _, tt := range []struct {
 		peer control.Peer
@@ -97,22 +97,22 @@ func TestPeersLate(t *testing.T) {
 	}
 }
 
-// peersTeller is a server that knows of its secondaries alone.
-type peersTeller struct {
+// fakePeers is a fake server that implements only Peers.
+type fakePeers struct {
 	control.Commands
 	peers func(all bool) control.Peers
 }
 
-func (p peersTeller) Peers(all bool) control.Peers { return p.peers(all) }
+func (p fakePeers) Peers(all bool) control.Peers { return p.peers(all) }
 
-// The command asks the server that runs, and its exit code says whether all is well.
+// The command queries the running server and reports problems through its exit code.
 func TestPeersCommand(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "s")
 	state := watched(t)
 	state.Peers = state.Peers[2:]
 	var asked []bool
 	s, err := control.Listen(path, control.Handlers{
-		Commands: peersTeller{peers: func(all bool) control.Peers { asked = append(asked, all); return state }},
+		Commands: fakePeers{peers: func(all bool) control.Peers { asked = append(asked, all); return state }},
 		Log:      slog.New(slog.DiscardHandler),
 	})
 	if err != nil {
@@ -132,7 +132,7 @@ func TestPeersCommand(t *testing.T) {
 		t.Errorf("printed\n%s", out)
 	}
 	state.Peers = append(state.Peers, watched(t).Peers[0])
-	if out := do(exitFailure, "--peers", "--all"); !strings.Contains(out, "it has 4294967295, ours is 5") {
+	if out := do(exitFailure, "--peers", "--all"); !strings.Contains(out, "it has serial 4294967295, ours is 5") {
 		t.Errorf("printed\n%s", out)
 	}
 	var got control.Peers

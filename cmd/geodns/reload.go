@@ -119,7 +119,7 @@ func reloadSummary(res *control.Reload) string {
 	}
 	text := "nothing changed"
 	if len(res.Keys)+res.GoneAll > 0 {
-		text = "no zone read"
+		text = "no zones read"
 	}
 	if res.ChangedAll > 0 {
 		text = plain.Count(res.ChangedAll, "zone") + " read"

@@ -117,7 +117,7 @@ func (r *remote) path(stderr io.Writer) (string, error) {
 		return "", err
 	}
 	if socket == "" {
-		return "", fmt.Errorf("%s disables the control socket; set control: to a path and restart the server, or specify a socket with --socket", r.config)
+		return "", fmt.Errorf("%s disables the control socket; set \"control\" to a path and restart the server, or specify a socket with --socket", r.config)
 	}
 	if err != nil {
 		fmt.Fprintf(stderr, "%v\nwarning: the configuration is invalid: a reload or restart would fail; using the control socket %s (override with --socket)\n", err, socket)

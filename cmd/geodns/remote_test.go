@@ -12,7 +12,7 @@ import (
 	"geodns/internal/control"
 )
 
-// The socket is found by the flag, the configuration, or the default.
+// The socket path comes from the flag, the configuration or the default.
 func TestSocketPath(t *testing.T) {
 	dir := t.TempDir()
 	file := func(name, text string) string {
@@ -25,15 +25,15 @@ func TestSocketPath(t *testing.T) {
 	tests := []struct {
 		name string
 		r    remote
-		want string // or what the error has
+		want string // path, or a substring of the error
 	}{
 		{"flag", remote{socket: "/x/s", config: "/none"}, "/x/s"},
-		// The zones need not be readable, or there at all.
+		// The zones need not exist or be readable.
 		{"configuration", remote{config: file("a.yaml", "zones: nowhere\ncontrol: run/s\n")}, filepath.Join(dir, "run/s")},
 		{"absolute", remote{config: file("b.yaml", "control: /y/s\n")}, "/y/s"},
 		{"none", remote{config: file("c.yaml", "control: \"\"\n")}, "disables the control socket"},
 		{"invalid", remote{config: file("d.yaml", "control: [\n")}, "d.yaml:"},
-		// A typo took away geodns drain, in an emergency too.
+		// A configuration typo must not block geodns drain in an emergency.
 		{"typo", remote{config: file("f.yaml", "zoness: {}\ncontrol: run/s\n")}, filepath.Join(dir, "run/s")},
 		{"not there", remote{config: filepath.Join(dir, "e.yaml"), named: true}, "specify the socket with --socket"},
 		{"default not there", remote{config: filepath.Join(dir, "e.yaml")}, "/run/geodns/control.sock"},
@@ -85,7 +85,7 @@ func TestRemoteUsage(t *testing.T) {
 	}
 }
 
-// bad is a file that makes no zone, with an escape sequence in its name.
+// bad returns the status of an unloadable file with an escape sequence in its name.
 func bad() control.Zone {
 	return control.Zone{
 		File: "zones/\x1b[31m.zone", State: control.StateBroken, Since: time.Unix(1800000000, 0),
@@ -194,7 +194,7 @@ c.example.: 192.0.2.53:53 does not answer
 b.example.  12      4        2027-01-15T07:59:00Z  192.0.2.53:53  serving
 b.example.: confirmed by 192.0.2.53:53 1m0s ago, transferred by IXFR; serial 13 is available; next refresh in 59m0s; expires in 7d0h
 198.51.100.53:53: acknowledged serial 12 at 2027-01-15T07:59:30Z
-198.51.100.54:53: notified of serial 12 2 times, no answer yet
+198.51.100.54:53: notified of serial 12, no response after 2 attempts
 198.51.100.55:53: did not acknowledge serial 12 in 5 attempts: REFUSED
 `
 	if out.String() != want {
@@ -202,7 +202,7 @@ b.example.: confirmed by 192.0.2.53:53 1m0s ago, transferred by IXFR; serial 13 
 	}
 }
 
-// copied is a zone that is taken from a primary, and told on.
+// copied returns the status of a secondary zone that notifies further secondaries.
 func copied() control.Zone {
 	at := time.Unix(1800000000, 0)
 	return control.Zone{

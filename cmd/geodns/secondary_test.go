@@ -8,14 +8,13 @@ import (
 	"geodns/tests/harness"
 )
 
-// shortLived is a zone of which copies expire after two seconds.
+// shortLived returns a zone that expires on secondaries after two seconds.
 func shortLived(serial int) string {
 	return fmt.Sprintf("$TTL 60\n@ SOA ns1.example.net. hostmaster %d 1 1 2 60\n@ NS ns1.example.net.\n", serial)
 }
 
-// A copy that has expired is gone (RFC 1034 4.3.5). A primary that was built anew was
-// unheard for ever, since its serials were lower; and a zone that was removed from
-// secondary: after that and added again stayed SERVFAIL, though its primary was back.
+// An expired copy is discarded (RFC 1034 4.3.5). Regression: a rebuilt primary with lower serials
+// was ignored forever, and the zone returned SERVFAIL even after being removed and added again.
 func TestExpired(t *testing.T) {
 	at := harness.FreePort(t)
 	primary := startSiteWith(t, fmt.Sprintf("control: run/control.sock\nhttp: \"\"\ntransfer: {allow: [127.0.0.1], notify: [%q]}\n%s", at, unwatched),

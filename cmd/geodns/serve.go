@@ -37,13 +37,13 @@ func newServe() *cobra.Command {
 func parseListen(o *daemon.Options, listen []string, http string) (err error) {
 	if http != "" {
 		if o.HTTP, err = netip.ParseAddrPort(http); err != nil {
-			return fmt.Errorf("--http %q is not an ADDRESS:PORT, such as 127.0.0.1:8053", http)
+			return fmt.Errorf("--http %q is invalid: expected ADDRESS:PORT, such as 127.0.0.1:8053", http)
 		}
 	}
 	for _, text := range listen {
 		at, err := netip.ParseAddrPort(text)
 		if err != nil {
-			return fmt.Errorf("--listen %q is not an ADDRESS:PORT, such as 127.0.0.1:53 or [::1]:53", text)
+			return fmt.Errorf("--listen %q is invalid: expected ADDRESS:PORT, such as 127.0.0.1:53 or [::1]:53", text)
 		}
 		o.Listen = append(o.Listen, at)
 	}

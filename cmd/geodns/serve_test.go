@@ -21,7 +21,7 @@ import (
 	"geodns/tests/harness"
 )
 
-// site is a running server in a directory of its own.
+// site is a running server with its own directory.
 type site struct {
 	t      *testing.T
 	dir    string
@@ -33,7 +33,7 @@ type site struct {
 
 func (s *site) write(name, text string) {
 	s.t.Helper()
-	// As editors do it, so that no one reads half of it.
+	// Replace the file atomically so that the server never reads a partial write.
 	path := filepath.Join(s.dir, name)
 	if err := os.WriteFile(path+".new", []byte(text), 0o644); err != nil {
 		s.t.Fatal(err)
@@ -43,11 +43,10 @@ func (s *site) write(name, text string) {
 	}
 }
 
-// unwatched is for tests that say themselves when files are read.
+// unwatched disables file watching for tests that reload explicitly.
 const unwatched = "watch: off\n"
 
-// startSite serves one good zone, a.example, until the test ends. more is
-// further configuration.
+// startSite serves one valid zone, a.example, until the test ends. more is extra configuration.
 func startSite(t *testing.T, more string) *site {
 	t.Helper()
 	at := harness.FreePort(t).String()
@@ -56,8 +55,8 @@ func startSite(t *testing.T, more string) *site {
 	return s
 }
 
-// startSiteWith is startSite with the HTTP address and the control socket in
-// more, and with further files: their names and texts.
+// startSiteWith is like startSite, but more must set the HTTP address and control socket. files
+// holds extra name and content pairs.
 func startSiteWith(t *testing.T, more string, files ...[2]string) *site {
 	t.Helper()
 	s := newSite(t)
@@ -66,14 +65,14 @@ func startSiteWith(t *testing.T, more string, files ...[2]string) *site {
 		s.write(f[0], f[1])
 	}
 	if !strings.Contains(more, "store: ") {
-		more += "store: \"\"\n" // not the machine's own
+		more += "store: \"\"\n" // avoid the system-wide store
 	}
 	s.write("geodns.yaml", fmt.Sprintf("listen: [%q]\n%s", harness.FreePort(t), more))
 	s.begin()
 	return s
 }
 
-// newSite is one without a configuration, which does not run yet.
+// newSite returns a site that is not yet configured or running.
 func newSite(t *testing.T) *site {
 	t.Helper()
 	dir := t.TempDir()
@@ -142,8 +141,8 @@ func (s *site) get(path string) (int, string) {
 	return res.StatusCode, string(body)
 }
 
-// A zone breaks, and is mended: the commands, readiness and metrics tell so,
-// and the good version stays in service.
+// Commands, readiness and metrics reflect a zone breaking and being fixed. The last good version
+// stays in service throughout.
 func TestOperate(t *testing.T) {
 	s := startSite(t, unwatched)
 	if st := s.status(); st.Zones != 1 || st.Records != 5 || st.BrokenAll != 0 || st.LastReload != nil || st.PID != os.Getpid() || st.HTTP != s.http {
@@ -156,7 +155,7 @@ func TestOperate(t *testing.T) {
 	s.write("zones/a.example.zone", "@ 60 SOA ns1 hostmaster 2 60 60 60 60\nwww 60 A 192.0.2.256\n")
 	s.write("zones/b.example.zone", harness.ZoneText(7, 4))
 	s.geodns("reload")
-	code, out, _ := s.geodns("reload") // says the same though nothing changed in between
+	code, out, _ := s.geodns("reload") // repeats the error even though nothing changed
 	for _, want := range []string{"a.example.zone:2:10: ", "a.example.: broken, serial 1 stays in service\n", "nothing changed, 1 broken"} {
 		if code != exitFailure || !strings.Contains(out, want) {
 			t.Errorf("reload of a broken zone: code %d, lacks %q:\n%s", code, want, out)
@@ -209,7 +208,7 @@ func TestOperate(t *testing.T) {
 	}
 }
 
-// A file that lost most of its records is not taken, unless it is forced.
+// A file that lost most of its records is rejected without --force.
 func TestReloadForce(t *testing.T) {
 	s := startSite(t, unwatched)
 	s.write("zones/a.example.zone", harness.ZoneText(2, 40))
@@ -226,8 +225,7 @@ func TestReloadForce(t *testing.T) {
 	}
 }
 
-// With nobody asking, a file that changed is read, and one that is broken is
-// told by readiness.
+// Changed files are reloaded automatically, and broken ones fail the readiness check.
 func TestWatched(t *testing.T) {
 	s := startSite(t, "")
 	until := func(what string, ok func(control.Status) bool) {
@@ -248,7 +246,7 @@ func TestWatched(t *testing.T) {
 		t.Fatal(err)
 	}
 	until("a zone goes", func(st control.Status) bool { return st.Zones == 1 && len(st.Reasons) == 0 })
-	// Readiness stayed lost after the directory was away for a moment, until a reload.
+	// Regression: if the directory disappeared briefly, the server stayed unready until a reload.
 	rename := func(from, to string) {
 		if err := os.Rename(filepath.Join(s.dir, from), filepath.Join(s.dir, to)); err != nil {
 			t.Fatal(err)
@@ -260,8 +258,8 @@ func TestWatched(t *testing.T) {
 	until("the directory is back", func(st control.Status) bool { return len(st.Reasons) == 0 })
 }
 
-// An invalid configuration is told, keeps what is served, and is what readiness
-// is about until it is mended. What only a restart changes is said.
+// An invalid configuration is reported and fails readiness until fixed, but does not affect
+// serving. Changes that need a restart are listed.
 func TestReloadConfiguration(t *testing.T) {
 	s := startSite(t, unwatched)
 	good, err := os.ReadFile(s.config)
@@ -278,7 +276,7 @@ func TestReloadConfiguration(t *testing.T) {
 	if code, body := s.get("/readyz"); code != 503 || !strings.Contains(body, "the last reload failed: the configuration is invalid: ") {
 		t.Errorf("readyz: %d %s", code, body)
 	}
-	// A mistake elsewhere does not hide the socket.
+	// An unrelated configuration error does not prevent finding the socket.
 	if code, _, errs := s.geodns("status"); code != exitOK || !strings.Contains(errs, "geodns.yaml:1:1: ") {
 		t.Errorf("status: %d %s", code, errs)
 	}
@@ -291,8 +289,8 @@ func TestReloadConfiguration(t *testing.T) {
 	}
 }
 
-// An HTTP address that covers the one before takes its place: it was "already in use", by
-// ourselves.
+// Regression: switching to an HTTP address that overlapped the old one failed with "already in
+// use".
 func TestHTTPAddressesInEachOthersWay(t *testing.T) {
 	s := startSite(t, unwatched)
 	good, err := os.ReadFile(s.config)
@@ -311,8 +309,7 @@ func TestHTTPAddressesInEachOthersWay(t *testing.T) {
 	}
 }
 
-// What cannot be had beside DNS is logged with what can be done, and DNS is
-// served all the same.
+// If an auxiliary service cannot start, the server logs a remedy and still serves DNS.
 func TestServicesFail(t *testing.T) {
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

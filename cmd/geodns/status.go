@@ -27,8 +27,8 @@ func newStatus() *cobra.Command {
 		Long: `Status shows the state of the running server, its probed nodes, sites, drains and
 steered names. Problems come first.
 
-With --watch it updates every second until interrupted: in place on a terminal, otherwise
-with one line each time.
+With --watch it updates every second until interrupted. If the output is not a terminal,
+it prints one summary line per update.
 
 ` + peersHelp,
 		Args: noArgs,
@@ -129,7 +129,7 @@ func statusText(out io.Writer, s *control.Status, now time.Time) error {
 	return statusPage(out, s, now, colours(out))
 }
 
-// maxRemoved limits the removed zones listed.
+// maxRemoved is the maximum number of removed zones that status lists.
 const maxRemoved = 20
 
 func statusPage(out io.Writer, s *control.Status, now time.Time, colour bool) error {

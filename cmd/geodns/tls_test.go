@@ -24,7 +24,7 @@ import (
 	"geodns/tests/harness"
 )
 
-// certificateText is a certificate of ns1.a.example and its key, in PEM.
+// certificateText returns a PEM certificate and key for ns1.a.example.
 func certificateText(t *testing.T, serial int64, until time.Duration) (cert, key string) {
 	t.Helper()
 	secret, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -52,7 +52,7 @@ func certificateText(t *testing.T, serial int64, until time.Duration) (cert, key
 
 const year = 365 * 24 * time.Hour
 
-// startTLSSite serves a.example over TLS, too; more is further configuration.
+// startTLSSite serves a.example with TLS enabled. more is extra configuration.
 func startTLSSite(t *testing.T, more string) (s *site, at string) {
 	t.Helper()
 	cert, key := certificateText(t, 1, year)
@@ -67,7 +67,7 @@ func startTLSSite(t *testing.T, more string) (s *site, at string) {
 	return s, at
 }
 
-// serialAt is the serial of the certificate that a server shows.
+// serialAt returns the serial number of the certificate that a server presents.
 func serialAt(t *testing.T, at string) int64 {
 	t.Helper()
 	conn, err := tls.Dial("tcp", at, &tls.Config{InsecureSkipVerify: true, NextProtos: []string{"dot"}}) //nolint:gosec // It is made by the test.
@@ -78,7 +78,7 @@ func serialAt(t *testing.T, at string) int64 {
 	return conn.ConnectionState().PeerCertificates[0].SerialNumber.Int64()
 }
 
-// kdig and dig ask over TLS, and check who answers; status and metrics tell.
+// kdig and dig query over TLS and verify the certificate. Status and metrics reflect this.
 func TestTLS(t *testing.T) {
 	s, at := startTLSSite(t, unwatched+"transfer: {allow: [127.0.0.1/32]}\n")
 	host, port, _ := net.SplitHostPort(at)
@@ -111,8 +111,8 @@ func TestTLS(t *testing.T) {
 	}
 }
 
-// A new certificate is served with from a reload on; what can't be served with
-// leaves the old one, is told, and keeps nothing else from being reloaded.
+// A reload activates a new certificate. An unusable one is reported, leaves the old one in place
+// and does not block the rest of the reload.
 func TestTLSRenewal(t *testing.T) {
 	s, at := startTLSSite(t, unwatched)
 	oldCert, oldKey := certificateText(t, 2, 3*24*time.Hour)
@@ -124,7 +124,7 @@ func TestTLSRenewal(t *testing.T) {
 		cert, key string
 		serves    int64
 		warning   string
-		reason    string // of readyz
+		reason    string // expected in /readyz
 	}{
 		{oldCert, oldKey, 2, "cert.pem: the certificate expires at ", ""},
 		{oldCert, otherKey, 2, "key.pem: private key does not match the certificate in ", "keeping the previous one"},
@@ -187,7 +187,7 @@ func TestTLSRenewal(t *testing.T) {
 	}
 }
 
-// A server with a certificate that it can't serve with does not start.
+// The server refuses to start with an unusable certificate.
 func TestTLSStart(t *testing.T) {
 	dir := t.TempDir()
 	cert, _ := certificateText(t, 1, year)
@@ -207,7 +207,7 @@ func TestTLSStart(t *testing.T) {
 	}
 }
 
-// startNamed starts BIND with a configuration behind that of its surroundings.
+// startNamed starts BIND with more appended to its base configuration.
 func startNamed(t *testing.T, port uint16, more string) {
 	t.Helper()
 	dir := t.TempDir()
@@ -249,8 +249,8 @@ func awaitSerial(t *testing.T, at, zone string, serial uint32) {
 	}
 }
 
-// Secondaries transfer over TLS (RFC 9103): BIND, which checks the certificate, and
-// geodns; the first version as a whole, others by what changed.
+// BIND (with certificate verification) and geodns both transfer over TLS (RFC 9103): first in full,
+// then incrementally.
 func TestTLSSecondaries(t *testing.T) {
 	bind := harness.FreePort(t)
 	s, at := startTLSSite(t, fmt.Sprintf("%stransfer: {allow: [127.0.0.1/32], notify: [%q]}\nstore: geodns.db\n", unwatched, bind))

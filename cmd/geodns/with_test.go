@@ -9,8 +9,8 @@ import (
 	"geodns/tests/harness"
 )
 
-// A secondary that lacks the zone named by with= answered SERVFAIL for the failovers that
-// need it, while readiness said that all was well.
+// Regression: a secondary missing a with= zone returned SERVFAIL for dependent failovers but
+// reported itself ready.
 func TestWithoutTheZoneOfWith(t *testing.T) {
 	const head = "$TTL 60\n@ SOA ns1 hostmaster 10 3600 600 604800 60\n NS ns1\nns1 A 127.0.0.1\n"
 	primary := startSiteWith(t, "control: run/control.sock\nhttp: \"\"\ntransfer: {allow: [127.0.0.1]}\n",

@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// Deleting the zone in with= cost secondaries their drains, and after a restart their steering.
+// Regression: deleting a with= zone made secondaries lose their drains and, after a restart, their
+// steering.
 func TestWithZoneDeleted(t *testing.T) {
 	const sites = "lon._site TXT \"v=site1; net=192.0.2.0/24\"\nnyc._site TXT \"v=site1; net=198.51.100.0/24\"\n"
 	primary, secondary := catalogued(t)

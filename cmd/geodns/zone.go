@@ -11,7 +11,7 @@ import (
 )
 
 func newZone() *cobra.Command {
-	return newGroup("zone", "Inspect and change zones of the running server",
+	return newGroup("zone", "Inspect and change zones on the running server",
 		newZoneStatus(), newZoneReload(), newZoneHistory(), newZoneExport(), newZoneRollback(), newZoneRestore(), newZoneRetransfer(), newZoneNotify())
 }
 

@@ -23,16 +23,16 @@ func newZoneExport() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "export NAME",
 		Short: "Print a zone as it is served, or write it to its file",
-		Long: `Export prints a zone as a zone file: as the running server serves it, with all updates,
-or as it was at an older serial listed by geodns zone history.
+		Long: `Export prints a zone in zone file format, including dynamic updates. Use --serial to
+export an older version listed by geodns zone history.
 
-The records below _state, which represent drains and other active commands, are left
-out, unless --all is given.
+Records under _state, which represent drains and other active commands, are omitted
+unless you use --all.
 
-With --write the server replaces the zone's file in the zones directory, so that the file
-includes dynamic updates. Comments, $GENERATE and the order of the old file are
-lost. The zone itself does not change.`,
-		Args: exactly(1, oneZone),
+With --write the server overwrites the zone's file in the zones directory. The file's
+comments, $GENERATE directives and record order are lost. The served zone does not
+change.`,
+		Args: exactly(1, zoneUsage),
 		RunE: func(cmd *cobra.Command, args []string) error { return x.run(cmd, args[0]) },
 	}
 	x.flags(cmd, reloadTimeout)

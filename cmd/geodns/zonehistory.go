@@ -12,8 +12,8 @@ import (
 	"geodns/internal/plain"
 )
 
-// oneZone is the usage error for commands that take one zone.
-const oneZone = "specify one zone, such as example.org; geodns zone status lists them"
+// zoneUsage is the usage error for commands that take one zone.
+const zoneUsage = "specify one zone, such as example.org; geodns zone status lists them"
 
 func parseSerial(what, text string) (uint32, error) {
 	n, err := strconv.ParseUint(text, 10, 32)
@@ -35,7 +35,7 @@ transfer, an update or a command), author, and the numbers of records added (+) 
 removed (-), not counting the SOA.
 
 With --diff it prints the changes made in one version.`,
-		Args: exactly(1, oneZone),
+		Args: exactly(1, zoneUsage),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if n < 1 || n > 100_000 {
 				return usageError{fmt.Errorf("-n %d: expected a number from 1 to 100000", n)}
@@ -95,7 +95,7 @@ func originText(v *control.Version) string {
 
 func historyText(out io.Writer, h *control.History) error {
 	if len(h.Versions) == 0 {
-		_, err := fmt.Fprintf(out, "no history of %s is stored; serial %d is served\n", plain.Text(h.Zone), h.Serial)
+		_, err := fmt.Fprintf(out, "no stored history for %s; the current serial is %d\n", plain.Text(h.Zone), h.Serial)
 		return err
 	}
 	w := newPage(out)

@@ -24,7 +24,7 @@ import (
 	"geodns/tests/harness"
 )
 
-// must runs a command that has to succeed, and returns what it prints.
+// must runs a command that must succeed and returns its output.
 func (s *site) must(args ...string) string {
 	s.t.Helper()
 	code, out, errs := s.geodns(args...)
@@ -42,7 +42,7 @@ func (s *site) refused(message string, args ...string) {
 	}
 }
 
-// has checks what a command prints against a pattern.
+// has matches a command's output against a pattern.
 func (s *site) has(pattern string, args ...string) {
 	s.t.Helper()
 	if out := s.must(args...); !regexp.MustCompile("(?s)^" + pattern + "$").MatchString(out) {
@@ -50,7 +50,7 @@ func (s *site) has(pattern string, args ...string) {
 	}
 }
 
-// zone is what the server tells of one.
+// zone returns the status of one zone.
 func (s *site) zone(name string) control.Zone {
 	s.t.Helper()
 	var list []control.Zone
@@ -60,7 +60,7 @@ func (s *site) zone(name string) control.Zone {
 	return list[0]
 }
 
-// exportedZone reads what zone export prints.
+// exportedZone parses the output of zone export.
 func (s *site) exportedZone(args ...string) *zone.Zone {
 	s.t.Helper()
 	return readZone(s.t, s.must(append([]string{"zone", "export"}, args...)...))
@@ -90,7 +90,7 @@ func dnsName(apex []byte) string {
 	return name
 }
 
-// sameContent compares all but the serial.
+// sameContent compares two zones, ignoring the serial.
 func sameContent(t *testing.T, what string, got, want *zone.Zone) {
 	t.Helper()
 	c := zone.Diff(want, got)
@@ -101,7 +101,7 @@ func sameContent(t *testing.T, what string, got, want *zone.Zone) {
 	}
 }
 
-// steeredText is a zone of which a site can be drained.
+// steeredText returns a zone with a site that can be drained.
 func steeredText(serial int, more string) string {
 	return fmt.Sprintf(`$ORIGIN a.example.
 $TTL 60
@@ -118,10 +118,10 @@ www._steer TXT "v=steer1"
 `, serial) + more
 }
 
-// withStore keeps versions; somebody may have the zones, so that commands travel.
+// withStore enables history and allows transfers, so that commands are published in the zones.
 const withStore = "store: geodns.db\ncontrol: run/control.sock\nhttp: \"\"\ntransfer: {allow: [127.0.0.1]}\n" + unwatched
 
-// A zone of a file: its history, older versions of it, and the way back.
+// Covers history, export and rollback for a file-backed zone.
 func TestZoneHistory(t *testing.T) {
 	first := steeredText(10, "old A 192.0.2.7\n")
 	s := startSiteWith(t, withStore, [2]string{"zones/a.example.zone", first})
@@ -143,7 +143,7 @@ func TestZoneHistory(t *testing.T) {
 	s.refused("serial 9 of a.example. is not stored", "zone", "history", "a.example", "--diff", "9")
 	s.refused("the zone b.example. is not served here", "zone", "history", "b.example")
 
-	// What it was, and what it is; the drain is no part of it.
+	// Export the old and current versions; neither includes the drain.
 	old := s.exportedZone("a.example", "--serial", "10")
 	if diff := zone.Diff(readZone(t, first), old); !diff.Empty() {
 		t.Errorf("serial 10 is exported with %v", diff)
@@ -174,7 +174,7 @@ func TestZoneHistory(t *testing.T) {
 		t.Errorf("status tells of serial %d", z.Serial)
 	}
 
-	// The way back outlives a restart: the file counts again when it changes.
+	// The rollback survives a restart and lasts until the file changes.
 	if err := s.end(); err != nil {
 		t.Fatal(err)
 	}
@@ -201,7 +201,7 @@ func (s *site) awaitSerial(name string, serial uint32) {
 	}
 }
 
-// The way back stays by writing to the file what is served.
+// Writing the served zone to its file makes a rollback permanent.
 func TestRollbackWritten(t *testing.T) {
 	s := startSiteWith(t, withStore, [2]string{"zones/a.example.zone", steeredText(10, "")})
 	s.write("zones/a.example.zone", steeredText(11, "new A 192.0.2.9\n"))
@@ -226,7 +226,7 @@ func TestRollbackWritten(t *testing.T) {
 	}
 }
 
-// What can't be rolled back, or written, says why, and nothing changes.
+// A refused rollback or write gives a reason and changes nothing.
 func TestZoneCommandsRefused(t *testing.T) {
 	s := startSiteWith(t, withStore+"zone: {strict.example: {serial: strict}}\n",
 		[2]string{"zones/a.example.zone", steeredText(10, "")},
@@ -261,7 +261,7 @@ const takesUpdates = withStore + `keys: [{name: farm., algorithm: hmac-sha256, s
 zone: {a.example: {updates: [{key: farm., names: ["*"], types: [A, TXT, MX]}]}}
 `
 
-// update changes records by a signed message.
+// update sends a signed dynamic update.
 func (s *site) update(change func(*dns.Msg, func(string) dns.RR)) {
 	s.t.Helper()
 	m := new(dns.Msg)
@@ -286,8 +286,8 @@ func (s *site) add(text string) {
 	s.update(func(m *dns.Msg, rr func(string) dns.RR) { m.Insert([]dns.RR{rr(text)}) })
 }
 
-// What updates made of a zone is written to its file, and that changes nothing:
-// neither then, nor after further updates, nor after a restart.
+// Writing dynamic updates back to the file does not alter the zone, even after further updates or a
+// restart.
 func TestWriteBack(t *testing.T) {
 	s := startSiteWith(t, takesUpdates, [2]string{"zones/a.example.zone", steeredText(10, "old A 192.0.2.7\nslow A 192.0.2.8\n")})
 	file := filepath.Join(s.dir, "zones", "a.example.zone")
@@ -329,7 +329,7 @@ func TestWriteBack(t *testing.T) {
 	s.must("zone", "reload", "a.example")
 	unchanged("read again")
 
-	// The file is the seed now: what an update takes away stays away.
+	// The file only seeds the zone: records deleted by an update stay deleted.
 	s.update(func(m *dns.Msg, rr func(string) dns.RR) {
 		m.Remove([]dns.RR{rr("node1.a.example. 60 A 192.0.2.21")})
 	})
@@ -348,7 +348,7 @@ func TestWriteBack(t *testing.T) {
 		t.Errorf("left behind: %v", left)
 	}
 
-	// Rolled back, it stays so through a restart: the store is the truth.
+	// The rollback survives a restart because the store is authoritative.
 	s.has(`.* was not changed; .* run geodns zone export --write a\.example\.\n`, "zone", "rollback", "a.example", "10")
 	before, history = s.exportedZone("a.example", "--all"), s.must("zone", "history", "a.example")
 	s.must("zone", "reload", "a.example")
@@ -356,7 +356,7 @@ func TestWriteBack(t *testing.T) {
 	sameContent(t, "rolled back", s.exportedZone("a.example"), s.exportedZone("a.example", "--serial", "10"))
 }
 
-// What was changed in the file and not been read yet is not lost.
+// File edits that have not been loaded yet are preserved.
 func TestWriteBackTakesEdits(t *testing.T) {
 	s := startSiteWith(t, takesUpdates, [2]string{"zones/a.example.zone", steeredText(10, "")})
 	s.add(`node1.a.example. 60 A 192.0.2.21`)
@@ -368,7 +368,7 @@ func TestWriteBackTakesEdits(t *testing.T) {
 	}
 }
 
-// Updates go on while the zone is written back: none is undone by the file.
+// Updates that arrive while the zone is being written back are not lost.
 func TestWriteBackBesideUpdates(t *testing.T) {
 	s := startSiteWith(t, takesUpdates, [2]string{"zones/a.example.zone", steeredText(10, "")})
 	done := make(chan struct{})
@@ -394,8 +394,7 @@ func TestWriteBackBesideUpdates(t *testing.T) {
 	}
 }
 
-// A zone whose versions carry a digest of their own has the right one after a
-// rollback, too, and none in its file.
+// The zone digest is correct after a rollback and is omitted from the zone file.
 func TestVersionsSealed(t *testing.T) {
 	s := startSiteWith(t, strings.Replace(takesUpdates, "updates:", "zonemd: make, updates:", 1), [2]string{"zones/a.example.zone", steeredText(10, "")})
 	s.add(`node1.a.example. 60 A 192.0.2.21`)

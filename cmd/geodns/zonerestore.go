@@ -15,18 +15,19 @@ func newZoneRestore() *cobra.Command {
 	var o control.RestoreOrder
 	cmd := &cobra.Command{
 		Use:   "restore NAME",
-		Short: "Restore a zone that was removed, or that lost updates",
-		Long: `Restore brings back a zone whose file was deleted, or that was taken out of secondary or
-catalog.consume in the configuration, within the last 30 days: it writes what was served to
-NAME.zone in the zones directory. Comments are lost.
+		Short: "Restore a zone that was removed or has lost updates",
+		Long: `Restore recovers a zone that was removed in the last 30 days, either by deleting its
+file or by dropping it from the "secondary" or "catalog.consume" setting. The last
+version served is written to NAME.zone in the zones directory. Comments are not
+preserved.
 
-It also restores a zone that returns SERVFAIL because the store was corrupt and some
-of its updates are lost: from the records that could be salvaged, or with --from-file
-from its file. The new serial is higher than any before, so that secondaries follow.
+It also recovers a zone that returns SERVFAIL because updates were lost to store
+corruption. It uses the salvaged records, or the zone file if you specify --from-file.
+The new serial is higher than any previous one, so secondaries pick up the change.
 
 The corrupt store is kept next to the new one (NAME.corrupt-TIME). A secondary may still
-have the lost version: run geodns zone export on it to check.`,
-		Args: exactly(1, oneZone),
+have the lost version: run geodns zone export there to check.`,
+		Args: exactly(1, zoneUsage),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			res, err := r.server.Restore(cmd.Context(), args[0], o)
 			return r.show(cmd, res, err, func(out io.Writer) error { return restoreText(out, &res) })

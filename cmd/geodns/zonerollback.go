@@ -15,13 +15,13 @@ func newZoneRollback() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "rollback NAME SERIAL",
 		Short: "Roll back a zone to an earlier version",
-		Long: `Rollback returns to the content that a zone had at an older serial, as listed by geodns
-zone history. It becomes a new version with the next serial, so that secondaries follow.
-Rollback prints the changes. Drains and other active commands are kept.
+		Long: `Rollback reverts a zone to a version listed by geodns zone history and prints the
+changes. The old content is published under a new serial so that secondaries pick it up.
+Drains and other active commands are kept.
 
-The zone's file is not changed. The rollback lasts, even after a restart, until the file
-changes or geodns zone reload reads it: correct the file, or replace it with geodns zone
-export --write. Roll back a secondary zone on its primary.`,
+The zone file is not changed. The rollback survives restarts, but lasts only until the
+file is edited or you run geodns zone reload. To make it permanent, correct the file or
+run geodns zone export --write. Secondary zones must be rolled back on their primary.`,
 		Args: exactly(2, "specify one zone and a serial; geodns zone history NAME lists the serials"),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			if o.Serial, err = parseSerial("the serial", args[1]); err != nil {
@@ -56,9 +56,9 @@ func rollbackText(out io.Writer, res *control.RollbackResult) error {
 	w.printf("%s: rolled back to serial %d (published as %d): %s removed, %d added%s\n", name, res.To, res.After, plain.Count(res.DelAll, "record"), res.AddAll, soa)
 	file := plain.Text(res.File)
 	if res.Merged {
-		w.printf("%s was not changed; the rolled-back edits will return when it next changes: correct it, or run geodns zone export --write %s\n", file, name)
+		w.printf("%s was not changed; the rolled-back edits will return the next time it is edited; correct the file or run geodns zone export --write %s\n", file, name)
 		return w.err
 	}
-	w.printf("%s differs, and will replace this version when it changes: correct it, or run geodns zone export --write %s\n", file, name)
+	w.printf("%s differs from this version and will replace it when next edited; correct the file or run geodns zone export --write %s\n", file, name)
 	return w.err
 }

@@ -24,7 +24,7 @@ func newZoneRetransfer() *cobra.Command {
 		Long: `Retransfer asks the primaries of a secondary zone for a newer version now, without
 waiting for the zone's refresh time. With --full it transfers the whole zone (AXFR),
 whatever its serial. It waits for the result.`,
-		Args: exactly(1, oneZone),
+		Args: exactly(1, zoneUsage),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			before, err := r.server.Zone(cmd.Context(), args[0])
 			if err != nil {
@@ -48,7 +48,7 @@ whatever its serial. It waits for the result.`,
 		},
 	}
 	r.flags(cmd, readTimeout)
-	cmd.Flags().BoolVar(&full, "full", false, "transfer the whole zone, whatever its serial")
+	cmd.Flags().BoolVar(&full, "full", false, "transfer the whole zone regardless of its serial")
 	cmd.Flags().DurationVar(&wait, "wait", 30*time.Second, "how long to wait for the result; 0s does not wait")
 	return cmd
 }
@@ -110,7 +110,7 @@ func newZoneNotify() *cobra.Command {
 		Long: `Notify sends a NOTIFY for a zone to all its secondaries, as the server also does after
 each change. It waits until they have acknowledged it, not until they have transferred
 the zone.`,
-		Args: exactly(1, oneZone),
+		Args: exactly(1, zoneUsage),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			list, err := r.server.Notify(cmd.Context(), args[0])
 			if err != nil {
@@ -125,7 +125,7 @@ the zone.`,
 		},
 	}
 	r.flags(cmd, readTimeout)
-	cmd.Flags().DurationVar(&wait, "wait", 10*time.Second, "how long to wait for answers; 0s does not wait")
+	cmd.Flags().DurationVar(&wait, "wait", 10*time.Second, "how long to wait for acknowledgements; 0s does not wait")
 	return cmd
 }
 
@@ -138,7 +138,7 @@ func notifiedText(w *page, list []control.Notified) error {
 		case t.Known && t.Acknowledged == t.Serial && !t.Pending:
 			what = fmt.Sprintf("acknowledged serial %d at %s", t.Acknowledged, t.At.UTC().Format(time.RFC3339))
 		case t.Pending && t.Attempts > 0:
-			what = fmt.Sprintf("notified of serial %d %s, no answer yet", t.Serial, plain.Count(t.Attempts, "time"))
+			what = fmt.Sprintf("notified of serial %d, no response after %s", t.Serial, plain.Count(t.Attempts, "attempt"))
 		case !t.Pending:
 			what = fmt.Sprintf("did not acknowledge serial %d in %s", t.Serial, plain.Count(t.Attempts, "attempt"))
 		}

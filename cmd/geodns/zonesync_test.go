@@ -15,12 +15,12 @@ import (
 	"geodns/tests/harness"
 )
 
-// pairText is a zone whose name servers are elsewhere.
+// pairText returns a zone with out-of-zone name servers.
 func pairText(serial int, more string) string {
 	return fmt.Sprintf("$TTL 60\n@ SOA ns1.example.net. hostmaster %d 3600 600 604800 60\n@ NS ns1.example.net.\nwww A 192.0.2.1\n", serial) + more
 }
 
-// pair is a primary, and a secondary that takes a.example from it.
+// pair returns a primary and a secondary for a.example.
 func pair(t *testing.T) (primary, secondary *site) {
 	t.Helper()
 	at := harness.FreePort(t)
@@ -48,7 +48,7 @@ func (s *site) awaitZone(name, what string, ok func(*control.Zone) bool) control
 	}
 }
 
-// A secondary tells how its copies are, and a primary who was told.
+// A secondary reports its transfer status, and a primary its NOTIFY status.
 func TestZoneCopies(t *testing.T) {
 	primary, secondary := pair(t)
 	z := secondary.awaitZone("a.example", "there", func(z *control.Zone) bool { return z.Serial == 10 && !z.Copy.Next.IsZero() })
@@ -70,7 +70,7 @@ func TestZoneCopies(t *testing.T) {
 	secondary.refused("has no file here", "zone", "export", "a.example", "--write")
 	secondary.has(`; a\.example\. serial 10, .*\$ORIGIN a\.example\.\n.*www\t\tA\t192\.0\.2\.1\n`, "zone", "export", "a.example")
 
-	// The primary's changes arrive, and it knows who was told.
+	// Changes reach the secondary, and the primary records the NOTIFY.
 	primary.write("zones/a.example.zone", pairText(10, "new A 192.0.2.2\n"))
 	primary.must("reload")
 	secondary.awaitSerial("a.example", 11)
@@ -88,7 +88,7 @@ func TestZoneCopies(t *testing.T) {
 	sameContent(t, "the copy of what was rolled back", secondary.exportedZone("a.example"), readZone(t, "$ORIGIN a.example.\n"+pairText(10, "")))
 }
 
-// Primaries are asked when somebody says so, and what comes of it is told.
+// Retransfer queries the primaries on demand and reports the result.
 func TestZoneRetransfer(t *testing.T) {
 	primary, secondary := pair(t)
 	secondary.awaitSerial("a.example", 10)
@@ -103,7 +103,7 @@ func TestZoneRetransfer(t *testing.T) {
 		t.Errorf("readyz: %d %s", code, body)
 	}
 
-	// Metrics tell the same.
+	// The metrics agree.
 	code, body := secondary.get("/metrics")
 	for _, want := range []string{
 		`geodns_secondary_zones{state="serving"} 1`, `geodns_secondary_zones{state="waiting"} 1`, `geodns_secondary_zones{state="expired"} 0`,
@@ -126,27 +126,26 @@ func TestZoneRetransfer(t *testing.T) {
 	if _, body := secondary.get("/metrics"); !strings.Contains(body, `geodns_secondary_zones{state="failing"} 1`) {
 		t.Error("the copy does not count as failing")
 	}
-	// Only zone status said so until the zone expired.
+	// Regression: until the zone expired, only zone status reported the failure.
 	secondary.has(`.*! 1 zone not refreshed for \S+; the first to expire is a\.example\., in 6d23h: .*`, "status")
 }
 
-// A drain that was given on a secondary looked as if it held everywhere, while all other
-// servers went on answering the site.
+// Regression: a drain on a secondary appeared to apply everywhere, although other servers kept
+// answering with the site.
 func TestDrainOnSecondary(t *testing.T) {
 	primary, secondary := pair(t)
 	primary.write("zones/a.example.zone", pairText(11, "www A 198.51.100.1\nlon._site TXT \"v=site1; net=192.0.2.0/24\"\nnyc._site TXT \"v=site1; net=198.51.100.0/24\"\nwww._steer TXT \"v=steer1\"\n"))
 	primary.must("reload")
 	secondary.awaitSerial("a.example", 11)
-	secondary.has(`this server only: it transfers the zone from `+regexp.QuoteMeta(primary.addr())+`, and all other servers keep answering with lon; to drain it everywhere, run geodns drain on the primary\n.*`, "drain", "lon")
+	secondary.has(`this drain applies to this server only, which is a secondary of `+regexp.QuoteMeta(primary.addr())+`; other servers still answer with lon; to drain it everywhere, run geodns drain on the primary\n.*`, "drain", "lon")
 	if out := primary.must("drain", "lon"); strings.Contains(out, "this server only") {
 		t.Error(out)
 	}
 }
 
-// A secondary that asked with a key which gets zones without their steering, and then
-// with one that gets all, kept what it had: the serial was the same. So it did when the key
-// was changed by a restart, or while the primary was down and a restart followed: then both
-// databases of a failover were answered for months.
+// Regression: a secondary that switched from a key for stripped zones to a key for full zones kept
+// its stripped copy, because the serial was unchanged. It then answered with both databases of a
+// failover. This also happened if the key changed across a restart, or while the primary was down.
 func TestOtherKey(t *testing.T) {
 	const keys = "keys:\n  - {name: plain., algorithm: hmac-sha256, secret: \"cGxhaW4gcGxhaW4gcGxhaW4gcGxhaW4gcGxhaW4gMzI=\"}\n" +
 		"  - {name: xfer., algorithm: hmac-sha256, secret: \"eGZlciB4ZmVyIHhmZXIgeGZlciB4ZmVyIHhmZXIgMzI=\"}\n"
@@ -165,7 +164,7 @@ func TestOtherKey(t *testing.T) {
 	secondary.begin()
 	has("there without its steering", 3)
 	configure("xfer.")
-	secondary.geodns("reload") // which warns of the secret in the configuration
+	secondary.geodns("reload") // warns about the inline secret
 	has("there with its steering", 4)
 	configure("plain.")
 	secondary.restart()
@@ -175,7 +174,7 @@ func TestOtherKey(t *testing.T) {
 		t.Fatal(err)
 	}
 	configure("xfer.")
-	secondary.geodns("reload") // which warns of the secret in the configuration
+	secondary.geodns("reload") // warns about the inline secret
 	secondary.restart()
 	primary.log = &harness.Output{}
 	primary.begin()
@@ -183,9 +182,8 @@ func TestOtherKey(t *testing.T) {
 	has("with it once the primary is back", 4)
 }
 
-// A file that is named like a zone that is taken from another server took the copy out of
-// service: while the file was there, when it was taken away, and when the entry was, as
-// promoting a secondary does in the middle of an outage.
+// Regression: a file named after a secondary zone took that zone out of service. So did removing
+// the file, or removing the configuration entry to promote the secondary.
 func TestFileBesideCopy(t *testing.T) {
 	_, s := pair(t)
 	s.awaitSerial("a.example", 10)
@@ -211,7 +209,7 @@ func TestFileBesideCopy(t *testing.T) {
 	s.must("reload", "--force")
 	serves("after the file went", 10)
 
-	// Promotion: the file counts from now on, with a newer serial than the copy had.
+	// Promotion: the file takes over, with a higher serial than the transferred copy.
 	s.write("zones/a.example.zone", pairText(5, "more A 192.0.2.2\n"))
 	text, err := os.ReadFile(s.config)
 	if err != nil {

@@ -22,8 +22,8 @@ var ErrOwner = errors.New("ownership cannot be preserved")
 // Create writes a file that must not exist yet.
 func Create(path string, fill func(*os.File) error) error { return write(path, 0o644, fill, renameNew) }
 
-// Replace atomically writes a file with the same owner and mode as like. If like is nil, the file
-// is world-readable, since the server may run as another user.
+// Replace atomically writes a file, copying its owner and mode from the like argument. If like is
+// nil, the file is world-readable, since the server may run as another user.
 func Replace(path string, like fs.FileInfo, fill func(*os.File) error) error {
 	return write(path, 0o600, func(f *os.File) error {
 		if err := copyAccess(f, like); err != nil {

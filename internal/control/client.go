@@ -19,8 +19,8 @@ import (
 
 const (
 	dialTimeout = 5 * time.Second
-	// maxAnswer limits the response size. A list of 100,000 zones is about 30 MB.
-	maxAnswer = 1 << 30
+	// maxResponse limits the response size. A list of 100,000 zones is about 30 MB.
+	maxResponse = 1 << 30
 )
 
 // Client sends commands to a server over its control socket.
@@ -52,12 +52,12 @@ func (c *Client) do(ctx context.Context, method, path string, body, into any) er
 	})
 }
 
-// ask sends a request and passes a JSON decoder for the response to read.
+// ask sends a request and calls read with a JSON decoder for the response body.
 func (c *Client) ask(ctx context.Context, method, path string, body any, read func(*json.Decoder) error) error {
 	return c.exchange(ctx, method, path, body, func(in io.Reader) error { return read(json.NewDecoder(in)) })
 }
 
-// exchange sends a request and passes the response body to read.
+// exchange sends a request and calls read with the response body.
 func (c *Client) exchange(ctx context.Context, method, path string, body any, read func(io.Reader) error) error {
 	if c.Patience > 0 {
 		var cancel context.CancelFunc
@@ -82,7 +82,7 @@ func (c *Client) exchange(ctx context.Context, method, path string, body any, re
 		return c.explain(err)
 	}
 	defer res.Body.Close()
-	answer := io.LimitReader(res.Body, maxAnswer)
+	answer := io.LimitReader(res.Body, maxResponse)
 	if res.StatusCode != http.StatusOK {
 		var f failure
 		if err := json.NewDecoder(answer).Decode(&f); err != nil || f.Error == "" {

@@ -28,10 +28,10 @@ type Commands interface {
 	// DrillStop stops the running drill, or returns an error if there is none.
 	DrillStop() (DrillState, error)
 
-	// Drain removes a site or node from the answers, and Undrain cancels that.
+	// Drain removes a site or node from the answers. Undrain cancels a drain.
 	Drain(DrainOrder) (DrainResult, error)
 	Undrain(UndrainOrder) (DrainResult, error)
-	// Failback changes the active step of a failover.
+	// Failback switches the active target of a failover.
 	Failback(FailbackOrder) (FailbackResult, error)
 
 	// The methods below return a *NotServedError for an unknown zone. The by parameter identifies
@@ -41,7 +41,7 @@ type Commands interface {
 	Zones(names []string) ([]Zone, error)
 	// ReloadZone reads one zone's file, whether it changed or not.
 	ReloadZone(zone string, force bool) (Reload, error)
-	// History returns the newest n versions of a zone, and Change returns the diff of one.
+	// History returns the newest n versions of a zone. Change returns the diff for one version.
 	History(zone string, n int) (History, error)
 	Change(zone string, serial uint32) (ZoneChange, error)
 	// Export looks up the requested version and returns a function that writes it.
@@ -58,12 +58,12 @@ type Commands interface {
 	Notify(zone string) ([]Notified, error)
 }
 
-type retransferOrder struct {
+type retransferRequest struct {
 	Full bool `json:"full"`
 }
 
-// ofZone is the path prefix of per-zone commands.
-const ofZone = "/v1/zones/{name}/"
+// zonePrefix is the path prefix of per-zone commands.
+const zonePrefix = "/v1/zones/{name}/"
 
 type route struct {
 	method string
@@ -80,7 +80,7 @@ func (h *Handlers) routes() map[string]route {
 			v := r.URL.Query()
 			return h.Explain(Question{Name: v.Get("name"), Type: v.Get("type"), Client: v.Get("client"), ECS: v.Get("ecs"), Draw: v.Get("draw")})
 		}),
-		"/v1/reload": post(h, "reload", func(c Commands, o options) (Reload, error) { return c.Reload(o.Force), nil }, wantOptions, (*options).logAttrs),
+		"/v1/reload": post(h, "reload", func(c Commands, o options) (Reload, error) { return c.Reload(o.Force), nil }, exampleReload, (*options).logAttrs),
 		"/v1/drain": post(h, "drain", Commands.Drain, `{"name": "lon", "zone": "example.org."}`, func(o *DrainOrder) []any {
 			return []any{"name", o.Name, "zone", o.Zone, "force", o.Force, "dry-run", o.DryRun}
 		}),
@@ -106,33 +106,33 @@ func (h *Handlers) routes() map[string]route {
 			}
 			return zones[0], nil
 		}),
-		ofZone + "history":          get(h.history),
-		ofZone + "history/{serial}": get(h.change),
-		ofZone + "export":           {http.MethodGet, h.export},
-		ofZone + "reload": postZone(h, "zone reload", func(c Commands, zone string, o options, _ string) (Reload, error) {
+		zonePrefix + "history":          get(h.history),
+		zonePrefix + "history/{serial}": get(h.change),
+		zonePrefix + "export":           {http.MethodGet, h.export},
+		zonePrefix + "reload": postZone(h, "zone reload", func(c Commands, zone string, o options, _ string) (Reload, error) {
 			r, err := c.ReloadZone(zone, o.Force)
 			return r, withStatus(http.StatusNotFound, err)
-		}, wantOptions, (*options).logAttrs),
-		ofZone + "write": postZone(h, "zone write", func(c Commands, zone string, _ struct{}, _ string) (Written, error) {
+		}, exampleReload, (*options).logAttrs),
+		zonePrefix + "write": postZone(h, "zone write", func(c Commands, zone string, _ struct{}, _ string) (Written, error) {
 			return c.WriteZone(zone)
 		}, "{}, or empty", nil),
-		ofZone + "rollback": postZone(h, "zone rollback", Commands.Rollback, `{"serial": 2026112001, "dry-run": false}`, func(o *RollbackOrder) []any {
+		zonePrefix + "rollback": postZone(h, "zone rollback", Commands.Rollback, `{"serial": 2026112001, "dry-run": false}`, func(o *RollbackOrder) []any {
 			return []any{"serial", o.Serial, "dry-run", o.DryRun}
 		}),
-		ofZone + "restore": postZone(h, "zone restore", Commands.Restore, `{"from-file": false, "dry-run": false}`, func(o *RestoreOrder) []any {
+		zonePrefix + "restore": postZone(h, "zone restore", Commands.Restore, `{"from-file": false, "dry-run": false}`, func(o *RestoreOrder) []any {
 			return []any{"from-file", o.FromFile, "dry-run", o.DryRun}
 		}),
-		ofZone + "retransfer": postZone(h, "zone retransfer", func(c Commands, zone string, o retransferOrder, _ string) (struct{}, error) {
+		zonePrefix + "retransfer": postZone(h, "zone retransfer", func(c Commands, zone string, o retransferRequest, _ string) (struct{}, error) {
 			return struct{}{}, c.Retransfer(zone, o.Full)
-		}, `{"full": false}, or empty`, func(o *retransferOrder) []any { return []any{"full", o.Full} }),
-		ofZone + "notify": postZone(h, "zone notify", func(c Commands, zone string, _ struct{}, _ string) ([]Notified, error) {
+		}, `{"full": false}, or empty`, func(o *retransferRequest) []any { return []any{"full", o.Full} }),
+		zonePrefix + "notify": postZone(h, "zone notify", func(c Commands, zone string, _ struct{}, _ string) ([]Notified, error) {
 			return c.Notify(zone)
 		}, "{}, or empty", nil),
 	}
 }
 
-// wantOptions is the example body shown when a reload request is invalid.
-const wantOptions = `{"force": false}, or empty`
+// exampleReload is the example body shown when a reload request is invalid.
+const exampleReload = `{"force": false}, or empty`
 
 func (o *options) logAttrs() []any { return []any{"force", o.Force} }
 
@@ -184,7 +184,7 @@ func (c *Client) Undrain(ctx context.Context, o UndrainOrder) (r DrainResult, er
 	return r, c.do(ctx, http.MethodPost, "/v1/undrain", o, &r)
 }
 
-// Failback changes the active step of a failover.
+// Failback switches the active target of a failover.
 func (c *Client) Failback(ctx context.Context, o FailbackOrder) (r FailbackResult, err error) {
 	return r, c.do(ctx, http.MethodPost, "/v1/failback", o, &r)
 }
@@ -206,7 +206,7 @@ func (c *Client) Restore(ctx context.Context, name string, o RestoreOrder) (r Re
 
 // Retransfer triggers a refresh of a secondary zone without waiting for the result.
 func (c *Client) Retransfer(ctx context.Context, name string, full bool) error {
-	return c.do(ctx, http.MethodPost, zonePath(name, "retransfer"), retransferOrder{full}, &struct{}{})
+	return c.do(ctx, http.MethodPost, zonePath(name, "retransfer"), retransferRequest{full}, &struct{}{})
 }
 
 // Notify resends NOTIFY for a zone without waiting for acknowledgements.

@@ -25,8 +25,8 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 func silent() *slog.Logger { return slog.New(slog.DiscardHandler) }
 
-// obeying carries out commands by functions of a test; what it is not told, as fixed does.
-type obeying struct {
+// fakeCommands implements Commands with test callbacks, falling back to fixed.
+type fakeCommands struct {
 	fixed
 	status   func(all bool) Status
 	peers    func(all bool) Peers
@@ -35,13 +35,13 @@ type obeying struct {
 	failback func(FailbackOrder) (FailbackResult, error)
 }
 
-func (c *obeying) Status(all bool) Status                           { return c.status(all) }
-func (c *obeying) Peers(all bool) Peers                             { return c.peers(all) }
-func (c *obeying) Drain(o DrainOrder) (DrainResult, error)          { return c.drain(o) }
-func (c *obeying) Undrain(o UndrainOrder) (DrainResult, error)      { return c.undrain(o) }
-func (c *obeying) Failback(o FailbackOrder) (FailbackResult, error) { return c.failback(o) }
+func (c *fakeCommands) Status(all bool) Status                           { return c.status(all) }
+func (c *fakeCommands) Peers(all bool) Peers                             { return c.peers(all) }
+func (c *fakeCommands) Drain(o DrainOrder) (DrainResult, error)          { return c.drain(o) }
+func (c *fakeCommands) Undrain(o UndrainOrder) (DrainResult, error)      { return c.undrain(o) }
+func (c *fakeCommands) Failback(o FailbackOrder) (FailbackResult, error) { return c.failback(o) }
 
-// fixed answers with fixed values.
+// fixed returns canned responses.
 type fixed struct{ Commands }
 
 var fixedZone = Zone{Name: "example.org.", File: "zones/example.org.zone", State: StateServing, Serial: 7, Records: 3, Loaded: time.Unix(1800000000, 0).UTC()}
@@ -122,7 +122,7 @@ func TestClient(t *testing.T) {
 	if err != nil || cmp.Diff(want, zones) != "" {
 		t.Errorf("zones: %v %+v", err, zones)
 	}
-	// A name may hold what is special in URLs.
+	// Zone names may contain characters that need URL escaping.
 	for _, name := range []string{"example.org.", "0/25.2.0.192.in-addr.arpa."} {
 		zone, err := c.Zone(ctx, name)
 		if err != nil || cmp.Diff(want[0], zone) != "" {
@@ -170,7 +170,7 @@ func TestClient(t *testing.T) {
 	}
 }
 
-// What is no request of the protocol is told so, in its own form.
+// Invalid requests get an error in the protocol's JSON format.
 func TestBadRequests(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "s")
 	start(t, path, handlers(silent()))
@@ -211,7 +211,7 @@ func TestBadRequests(t *testing.T) {
 	}
 }
 
-// The socket is for its owner and group, whatever the umask.
+// Only the owner and group can access the socket, regardless of the umask.
 func TestMode(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "s")
 	s := start(t, path, handlers(silent()))
@@ -295,7 +295,7 @@ func TestClientErrors(t *testing.T) {
 	if !strings.Contains(denied.Error(), "permission denied for the control socket") {
 		t.Errorf("no permission: error %v", denied)
 	}
-	// Something else listens there.
+	// Another program is listening on the socket.
 	for name, text := range map[string]string{
 		"stranger": "HTTP/1.1 500 No\r\nContent-Length: 0\r\n\r\n",
 		"newer":    "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n[]",

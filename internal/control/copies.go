@@ -25,7 +25,7 @@ type Copy struct {
 	// Behind is set if a primary has reported a newer serial. Seen is that serial.
 	Behind bool   `json:"behind"`
 	Seen   uint32 `json:"seen"`
-	// Lost means that no primary can be followed.
+	// Lost is set if the zone's primaries are considered lost, so failovers no longer follow them.
 	Lost bool `json:"lost"`
 	// Error is set if the refresh failed on all primaries. Warning describes a bad response from
 	// one of them.

@@ -51,15 +51,15 @@ const (
 	// eventTimeout is the write timeout for one drill event.
 	eventTimeout = 10 * time.Second
 
-	wantDrill     = `{"site": "lon", "seconds": 300}`
-	wantDrillPlan = `{"site": "lon"}`
+	exampleDrill     = `{"site": "lon", "seconds": 300}`
+	exampleDrillPlan = `{"site": "lon"}`
 )
 
 func (h *Handlers) drillPlan(w http.ResponseWriter, r *http.Request) {
 	// Allow extra time, since a large query log is looked up name by name.
 	_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(writeTimeout))
 	var q DrillQuestion
-	if !h.command(w, r, &q, wantDrillPlan) {
+	if !h.command(w, r, &q, exampleDrillPlan) {
 		return
 	}
 	plan, err := h.DrillPlan(q)
@@ -69,7 +69,7 @@ func (h *Handlers) drillPlan(w http.ResponseWriter, r *http.Request) {
 // drill streams one line of JSON per event.
 func (h *Handlers) drill(w http.ResponseWriter, r *http.Request) {
 	var o DrillOrder
-	if !h.command(w, r, &o, wantDrill) {
+	if !h.command(w, r, &o, exampleDrill) {
 		return
 	}
 	h.logCommand(r, "drill run", "site", o.Site, "zone", o.Zone, "seconds", o.Seconds, "force", o.Force)
@@ -101,8 +101,8 @@ func (c *Client) DrillStop(ctx context.Context) (s DrillState, err error) {
 	return s, c.do(ctx, http.MethodPost, pathDrillStop, struct{}{}, &s)
 }
 
-// Drill runs a drill and calls each for every event. The drill stops early if ctx is done or each
-// returns an error.
+// Drill runs a drill and passes every event to the callback. The drill stops early if ctx is done
+// or the callback returns an error.
 func (c *Client) Drill(ctx context.Context, o DrillOrder, each func(json.RawMessage) error) error {
 	return c.ask(ctx, http.MethodPost, pathDrill, o, func(d *json.Decoder) error {
 		for {

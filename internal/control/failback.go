@@ -6,16 +6,18 @@ import "time"
 const (
 	// ByPrimary means that the server follows the decision that its primary published.
 	ByPrimary = "primary"
-	// ByCutOff marks a command that the primary has not adopted yet.
+	// ByCutOff marks a failback issued on a secondary that had lost its primary. The primary has
+	// not adopted it yet.
 	ByCutOff = "cut-off"
 )
 
-// Side describes the active step of a failover.
+// Side describes a failover's active target (one entry of order=).
 type Side struct {
 	Name  string `json:"name"`
 	Zone  string `json:"zone"`
-	Types string `json:"types"` // A,AAAA
-	// Step is the active step, or empty if not known yet. First is set if it comes first in order=.
+	Types string `json:"types"` // record types, such as "A,AAAA"
+	// Step is the active target, or empty if not known yet. First is set if it is the first entry
+	// of order=.
 	Step  string    `json:"step"`
 	First bool      `json:"first"`
 	Since time.Time `json:"since"`
@@ -25,18 +27,19 @@ type Side struct {
 	By     string `json:"by"`
 	Reason string `json:"reason"`
 	Server string `json:"server"`
-	// Why describes the decision, and Next describes what would activate another step.
+	// Why explains why the target was chosen. Next describes what would cause a switch.
 	Why  string `json:"why"`
 	Next string `json:"next"`
-	// Commands and Turns determine which decision wins when name servers disagree.
+	// Commands and Turns are counters that determine which decision wins when name servers
+	// disagree.
 	Commands    uint64 `json:"commands"`
 	Turns       uint64 `json:"turns"`
 	PrimaryLost bool   `json:"primary-lost"`
-	// Held means that the step stays active although it is not up.
+	// Held is set if the target stays active although it is not up.
 	Held bool `json:"held"`
-	// Back is when an earlier step will take over if health stays the same, or zero for never.
+	// Back is when a preferred target will take over if health stays the same, or zero for never.
 	Back time.Time `json:"back"`
-	// Role is set if the check has role=writable. Writers lists the writable steps. Alarm is when
+	// Role is set if the check has role=writable. Writers lists the writable targets. Alarm is when
 	// the failover stopped having exactly one writer; it is zero if there is one writer or the
 	// roles are not known yet.
 	Role    bool      `json:"role"`
@@ -51,7 +54,7 @@ func (s *Side) Alarmed() bool { return !s.Alarm.IsZero() }
 type FailbackOrder struct {
 	Name   string `json:"name"`
 	Zone   string `json:"zone"`
-	To     string `json:"to"` // defaults to the first step that is up
+	To     string `json:"to"` // defaults to the first target that is up
 	Reason string `json:"reason"`
 	Force  bool   `json:"force"`
 	DryRun bool   `json:"dry-run"`
@@ -76,7 +79,7 @@ type Failback struct {
 	// Refused is the reason for a refusal, if any. Forcible is set if force would override it.
 	Refused  string `json:"refused"`
 	Forcible bool   `json:"forcible"`
-	Same     bool   `json:"same"` // the step was already active
+	Same     bool   `json:"same"` // the target was already active
 }
 
 // Turn is the change in the answers for one record type.
@@ -88,6 +91,6 @@ type Turn struct {
 
 // Answered is the set of addresses that answers are chosen from.
 type Answered struct {
-	Stage     string   `json:"stage"` // as in Name
+	Stage     string   `json:"stage"` // see Name.Stage
 	Addresses []string `json:"addresses"`
 }

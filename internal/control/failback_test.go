@@ -13,7 +13,7 @@ import (
 	"geodns/tests/harness"
 )
 
-// An order and what came of it pass as they are, and who gave it is noted.
+// The request and result round-trip unchanged, and the caller is logged.
 func TestFailback(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "s")
 	var log harness.Output
@@ -30,7 +30,7 @@ func TestFailback(t *testing.T) {
 		Refused: true, DryRun: true, Unstored: "no store",
 	}
 	var got FailbackOrder
-	h.Commands = &obeying{failback: func(o FailbackOrder) (FailbackResult, error) {
+	h.Commands = &fakeCommands{failback: func(o FailbackOrder) (FailbackResult, error) {
 		if got = o; o.To == "mars" {
 			return FailbackResult{}, errors.New("mars is no step")
 		}

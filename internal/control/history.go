@@ -67,7 +67,7 @@ const MaxLines = 100_000
 type ExportOrder struct {
 	// Serial selects a version. If nil, the current version is exported.
 	Serial *uint32
-	// Stripped omits steering records. All includes the records of active commands.
+	// Stripped omits steering records. All includes the _state records, such as those for drains.
 	Stripped, All bool
 }
 
@@ -147,7 +147,7 @@ func (c *Client) Export(ctx context.Context, name string, o ExportOrder, w io.Wr
 	}
 	return c.exchange(ctx, http.MethodGet, zonePath(name, "export")+"?"+v.Encode(), nil, func(body io.Reader) error {
 		n, err := io.Copy(w, body)
-		if err == nil && n >= maxAnswer {
+		if err == nil && n >= maxResponse {
 			err = errors.New("it exceeds 1 GiB")
 		}
 		if err != nil {

@@ -23,7 +23,7 @@ func known(name string) error {
 	return nil
 }
 
-// zoneCommands answers for one zone, and notes what it was asked.
+// zoneCommands fakes one zone and records the calls it receives.
 type zoneCommands struct {
 	Commands
 	asked *[]any
@@ -70,7 +70,7 @@ func (c zoneCommands) Notify(name string) ([]Notified, error) {
 	return []Notified{{Server: "192.0.2.1:53"}}, known(name)
 }
 
-// The client and the server agree on every path about versions.
+// The client and server agree on all zone history endpoints.
 func TestVersions(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "control.sock")
 	var log harness.Output
@@ -107,7 +107,7 @@ func TestVersions(t *testing.T) {
 		}
 	}
 
-	// An export that breaks off is not taken for the whole.
+	// A truncated export is reported as an error.
 	if err := c.Export(ctx, "example.org.", ExportOrder{Stripped: true}, io.Discard); err == nil || !strings.Contains(err.Error(), "the export is incomplete") {
 		t.Errorf("an export that fails: %v", err)
 	}
@@ -119,7 +119,7 @@ func TestVersions(t *testing.T) {
 	}
 }
 
-// What makes no sense is refused, with a status and a sentence.
+// Invalid requests are rejected with a status code and a message.
 func TestVersionsRefused(t *testing.T) {
 	var asked []any
 	h := handlers(silent())

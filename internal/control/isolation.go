@@ -14,7 +14,7 @@ type Isolation struct {
 	// Both are zero if the server is not isolated.
 	Since time.Time `json:"since"`
 	Until time.Time `json:"until"`
-	Held  int       `json:"held"` // targets that would be down
+	Held  int       `json:"held"` // number of targets whose change to down is deferred
 	// Site is the server's own site, if configured.
 	Site    string   `json:"site"`
 	Anchors []Anchor `json:"anchors"`
@@ -47,7 +47,7 @@ func (i *Isolation) Text() string {
 	}
 	held := fmt.Sprintf("health changes for %s are deferred until", plain.Count(i.Held, "target"))
 	if i.Held == 0 {
-		held = "health changes have not been deferred since"
+		held = "deferral of health changes ended at"
 		if time.Now().Before(i.Until) {
 			held = "health changes are deferred until"
 		}

@@ -18,8 +18,8 @@ type Nodes struct {
 	Drains    []Drain    `json:"drains"`
 	// Unstored is the reason drains cannot be stored across restarts, if any.
 	Unstored string `json:"drains-unstored"`
-	// Sides lists the failovers: first those in alarm, then those not on their first step.
-	// SidesUnstored is the reason they cannot be stored, if any.
+	// Sides lists the failovers: first those with a writer alarm, then those not on their preferred
+	// target. SidesUnstored is the reason their state cannot be stored, if any.
 	Sides         []Side `json:"sides"`
 	SidesAll      int    `json:"sides-all"`
 	SidesUnstored string `json:"sides-unstored"`
@@ -86,7 +86,7 @@ type Drain struct {
 // Records counts records by availability.
 type Records struct {
 	Live    int `json:"live"`    // live and not drained
-	Drained int `json:"drained"` // regardless of health
+	Drained int `json:"drained"` // drained, whether healthy or not
 	All     int `json:"all"`
 }
 
@@ -169,7 +169,7 @@ type Target struct {
 }
 
 // StageNormal means that a name is answered from live records. StageOtherFamily means that the
-// active step only has records of the other address family.
+// active failover target only has records of the other address family.
 const (
 	StageNormal      = "normal"
 	StageOtherFamily = "other-family"
@@ -251,6 +251,6 @@ type NameChange struct {
 	Before Name `json:"before"`
 	After  Name `json:"after"`
 	Lost   bool `json:"lost"` // the name loses its last live node
-	// Failover is the effect on the active step, or nil if the name has none.
+	// Failover is the effect on the active failover target, or nil if the name has none.
 	Failover *Failback `json:"failover,omitempty"`
 }

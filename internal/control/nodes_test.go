@@ -14,7 +14,7 @@ import (
 	"geodns/tests/harness"
 )
 
-// Orders and what came of them pass as they are, and who gave them is noted.
+// Requests and results round-trip unchanged, and the caller is logged.
 func TestDrain(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "s")
 	var log harness.Output
@@ -31,7 +31,7 @@ func TestDrain(t *testing.T) {
 		}},
 		ChangedAll: 1, Lost: 1, Refused: true, DryRun: true, Unstored: "no store",
 	}
-	var do obeying
+	var do fakeCommands
 	h.Commands = &do
 	do.drain = func(o DrainOrder) (DrainResult, error) {
 		drained = o
@@ -75,11 +75,11 @@ func TestDrain(t *testing.T) {
 	}
 }
 
-// All of everything is asked for only when it is wanted.
+// Full lists are requested only when all is set.
 func TestStatusAll(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "s")
 	h := handlers(silent())
-	h.Commands = &obeying{status: func(all bool) Status {
+	h.Commands = &fakeCommands{status: func(all bool) Status {
 		if all {
 			return Status{PID: 2}
 		}
@@ -93,7 +93,7 @@ func TestStatusAll(t *testing.T) {
 	}
 }
 
-// The keys that scripts rely on.
+// Scripts rely on these JSON keys.
 func TestNodesKeys(t *testing.T) {
 	n := Nodes{
 		Drains: []Drain{{}}, Sides: []Side{{}}, Places: []Place{{}}, Targets: []Target{{}}, Names: []Name{{Sites: []SiteRecord{{}}}},

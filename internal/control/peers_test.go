@@ -8,7 +8,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// How far the secondaries are passes as it is.
+// The sync status of secondaries round-trips unchanged.
 func TestPeers(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "s")
 	h := handlers(silent())
@@ -19,7 +19,7 @@ func TestPeers(t *testing.T) {
 		List: []PeerZone{{Zone: "a.", State: PeerBehind, Serial: &serial, Ours: 5, Since: at, Error: "x"}, {Zone: "b.", State: PeerUnknown}},
 	}}}
 	asked := map[bool]int{}
-	h.Commands = &obeying{peers: func(all bool) Peers { asked[all]++; return want }}
+	h.Commands = &fakeCommands{peers: func(all bool) Peers { asked[all]++; return want }}
 	start(t, path, h)
 	for _, all := range []bool{false, true} {
 		if got, err := NewClient(path).Peers(t.Context(), all); err != nil || cmp.Diff(want, got) != "" || asked[all] != 1 {

@@ -11,7 +11,7 @@ type Status struct {
 	Listen    []string  `json:"listen"`
 	TLS       []string  `json:"tls"`   // TLS listen addresses
 	HTTP      string    `json:"http"`  // HTTP listen address, or empty if disabled
-	Watch     string    `json:"watch"` // how zone files are watched: events, polling .., off
+	Watch     string    `json:"watch"` // how zone files are watched: events, polling or off
 	Draining  bool      `json:"draining"`
 	Zones     int       `json:"zones"`   // zones being served
 	Records   int       `json:"records"` // total across all zones

@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// Item schedules the value Of for the time At.
+// Item is a scheduled entry: Of is the caller's value and At is its due time.
 type Item struct {
 	At    time.Time
 	Of    any
@@ -50,7 +50,7 @@ func (a *Agenda) Take(now time.Time) *Item {
 	return heap.Pop(&a.order).(*Item)
 }
 
-// Longest is the maximum wait, even if nothing is due.
+// Longest is the maximum duration that Wait returns.
 const Longest = time.Hour
 
 // Wait returns the time until the next item is due, at most Longest.

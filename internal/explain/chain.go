@@ -11,7 +11,7 @@ import (
 	"geodns/internal/wire"
 )
 
-// chain builds the steps of a choice.
+// chain builds the report's list of selection steps for one steered RRset.
 type chain struct {
 	choice  *resolver.Choice
 	m       *steer.Moment
@@ -34,20 +34,21 @@ func itemOf(m *steer.Member) Item { return Item{Name: m.Name, Node: m.Node, Site
 // addresses returns the steps for A or AAAA records.
 func (ch *chain) addresses() []Step {
 	ch.members = ch.m.Members(ch.r, ch.f)
-	steps, live := ch.eligible("the " + ch.typ() + " records of the name")
+	steps, live := ch.eligible("all " + ch.typ() + " records at this name")
 	steps = append(steps, ch.sites(live)...)
 	steps = append(steps, ch.spread()...)
 	return append(steps, ch.picked()...)
 }
 
-// spread returns the step for spills and ramps, or nil if they do not apply.
+// spread returns the step that shows clients being diverted from sites that are over capacity or
+// ramping up. It returns nil if neither can apply.
 func (ch *chain) spread() []Step {
 	if !ch.r.Spreads() || ch.stage() > steer.BelowFloor {
 		return nil
 	}
-	s := newStep("spread", "nothing is full or being ramped up: no clients are diverted")
+	s := newStep("spread", "no clients are diverted: nothing is over capacity or recovering")
 	if ch.m.Spreads(ch.r) {
-		s.Note = "by a hash of the client's network, " + prefixOf(ch.m.Client.Addr(), int(steer.StickyScope(&ch.m.Client)))
+		s.Note = "chosen by hashing the client network " + prefixOf(ch.m.Client.Addr(), int(steer.StickyScope(&ch.m.Client)))
 	}
 	for i := range ch.choice.Steps {
 		x := &ch.choice.Steps[i]
@@ -78,7 +79,7 @@ func takes(x *steer.TraceStep) *float64 {
 // targets returns the steps for MX or SRV records.
 func (ch *chain) targets() []Step {
 	ch.members = ch.m.Hosts(ch.r)
-	steps, _ := ch.eligible("the targets; a target is live if any of its addresses is")
+	steps, _ := ch.eligible("all target hosts; a host is live if it has a live address")
 	return append(steps, ch.picked()...)
 }
 
@@ -181,24 +182,24 @@ func emptyName(s *record.Steer) string {
 	return s.Empty.String()
 }
 
-// picked returns the pick, answers and order steps.
+// picked returns the last three selection steps: "pick", "answers" and "order".
 func (ch *chain) picked() []Step {
 	switch ch.stage() {
 	case steer.LastResort:
-		return []Step{newStep("answers", "nothing is live: the last resort, empty="+emptyName(ch.r.Spec))}
+		return []Step{newStep("answers", "nothing is live, so the answer is the fallback set by empty="+emptyName(ch.r.Spec))}
 	case steer.Nothing:
 		return []Step{newStep("answers", ch.nothingWhy())}
 	case steer.NoWriter:
 		return []Step{newStep("answers", noWriterWhy)}
 	case steer.OtherFamily:
-		return []Step{newStep("answers", "A and AAAA are answered from one step, and the active step has no live "+ch.typ()+" record: no data")}
+		return []Step{newStep("answers", "A and AAAA share the active failover target, which has no live "+ch.typ()+" record: no data")}
 	}
 	candidates, taken := ch.choice.Candidates, ch.choice.Picked
 	answers := newStep("answers", "no limit: answers= is not set")
 	if n := ch.r.Spec.Answers; n > 0 {
 		answers.Note = fmt.Sprintf("answers=%d", n)
 		if ch.r.Kind() == steer.Targets {
-			answers.Note += " within one priority"
+			answers.Note += " per priority"
 		}
 	}
 	for _, i := range candidates {
@@ -221,20 +222,20 @@ func (ch *chain) picked() []Step {
 	case ch.r.Kind() == steer.Targets:
 		order.Note = "clients sort by priority"
 	case ch.drawn:
-		order.Note = "as drawn"
+		order.Note = "random order"
 	default:
 		order.Note = "fixed for this client while the same records are live"
 	}
 	return []Step{pick, answers, order}
 }
 
-const noWriterWhy = "no current or previous writer is known, and the first step of order= is not writable: SERVFAIL"
+const noWriterWhy = "returning SERVFAIL because no current or previous writer is known and the first failover target is not writable"
 
 func (ch *chain) nothingWhy() string {
 	if ch.r.Spec.Empty == record.EmptyNone {
-		return "nothing is live, so empty=none applies: no data"
+		return "nothing is live, so the answer is empty (empty=none)"
 	}
-	return "no step in order= has a record: no data"
+	return "no failover target has a record, so the answer is empty"
 }
 
 // pick returns the step that lists the candidates and their probabilities.
@@ -249,11 +250,11 @@ func (ch *chain) pick(candidates, taken []uint16) Step {
 		ch.drawn = len(taken) < n
 		s.Note = "targets are only filtered; the client chooses"
 		if ch.drawn {
-			s.Note = "drawn within one priority, SRV records by their weights"
+			s.Note = "chosen at random within each priority (by weight for SRV records)"
 		}
 	case ch.r.Sticks():
 		at := ch.m.Client.Addr()
-		s.Note = "sticky: by a hash of the client's network, " + prefixOf(at, int(steer.StickyScope(&ch.m.Client)))
+		s.Note = "sticky: chosen by hashing the client network " + prefixOf(at, int(steer.StickyScope(&ch.m.Client)))
 	default:
 		ch.drawn = true
 		s.Note = ch.chances(candidates, shares)
@@ -272,7 +273,7 @@ func (ch *chain) chances(candidates []uint16, shares []*float64) string {
 	if ch.r.Spec.Pick == record.PickWeighted {
 		note = "weighted, but all weights are 0: each is equally likely"
 		if chances = ch.r.Chances(ch.f, candidates); chances != nil {
-			note = "by weight: the share is how often each comes first"
+			note = "weighted: the percentage is each record's chance of coming first"
 		}
 	}
 	for j := range shares {

@@ -69,12 +69,12 @@ func (e *explainer) rank(c *resolver.Choice, out *Choice) {
 	}
 	out.RankingWhy = "by client location: matching sites first, then the nearest"
 	if len(ranked) == 0 {
-		out.RankingWhy = "the client location is unknown, and default= is not set: all sites"
+		out.RankingWhy = "the client location is unknown and there is no default site, so all sites are used"
 		if r.Kind() == steer.Aliases {
-			out.RankingWhy = "the client location is unknown, and default= is not set: no site"
+			out.RankingWhy = "the client location is unknown and there is no default site, so no site is chosen"
 		}
 		if d := c.Moment.SiteName(r, r.Default()); d != "" {
-			out.RankingWhy = "the client location is unknown: default=" + d
+			out.RankingWhy = "the client location is unknown; using default=" + d
 		}
 	}
 }
@@ -95,7 +95,7 @@ func (e *explainer) ttl(c *resolver.Choice) TTL {
 	spec := c.Rule.Spec
 	switch {
 	case spec.TTLHigh == 0:
-		t.Why = "the zone's TTL: the policy has no ttl="
+		t.Why = "the TTL from the zone, since the policy does not set one"
 	case c.Result.Unsteady:
 		t.Why = fmt.Sprintf("the low end of ttl=%d-%d: the state changed recently", spec.TTLLow, spec.TTLHigh)
 	case spec.TTLLow == spec.TTLHigh:
@@ -104,7 +104,7 @@ func (e *explainer) ttl(c *resolver.Choice) TTL {
 		t.Why = fmt.Sprintf("the high end of ttl=%d-%d: no recent changes", spec.TTLLow, spec.TTLHigh)
 	}
 	if c.Result.Stage == steer.LastResort {
-		t.Why += ", or the TTL of the last resort if lower"
+		t.Why += ", or the fallback record's TTL if lower"
 	}
 	return t
 }

@@ -25,7 +25,7 @@ import (
 
 var update = flag.Bool("update", false, "write the golden files anew")
 
-// networks is the geography of the tests.
+// networks returns the geolocation data for the tests.
 func networks(t *testing.T) *geo.Table {
 	t.Helper()
 	data, err := os.ReadFile("testdata/networks.csv")
@@ -36,7 +36,7 @@ func networks(t *testing.T) *geo.Table {
 	if err := os.WriteFile(file, data, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	// The file's time is shown.
+	// The modification time appears in the output.
 	if err := os.Chtimes(file, time.Time{}, time.Date(2026, 11, 20, 0, 0, 0, 0, time.UTC)); err != nil {
 		t.Fatal(err)
 	}
@@ -47,9 +47,8 @@ func networks(t *testing.T) *geo.Table {
 	return table
 }
 
-// cluster serves testdata/cluster.example.zone. What is down are addresses, all
-// others that are checked are up, unless nothing is known at all; the drained
-// are sites, by command.
+// cluster serves testdata/cluster.example.zone in situation s. Probed addresses are up unless s
+// lists them as down or has no health data.
 func cluster(t *testing.T, table *geo.Table, s situation) *world.World {
 	t.Helper()
 	text, err := os.ReadFile("testdata/cluster.example.zone")
@@ -59,7 +58,7 @@ func cluster(t *testing.T, table *geo.Table, s situation) *world.World {
 	return serve(t, string(text), table, s)
 }
 
-// serve is cluster for the text of any zone.
+// serve is like cluster, but takes the zone text.
 func serve(t *testing.T, text string, table *geo.Table, s situation) *world.World {
 	t.Helper()
 	b := zone.NewBuilder()
@@ -111,7 +110,7 @@ func sitesOf(p *steer.Program) []steer.Site {
 	return p.Sites
 }
 
-// situation is how the nodes are.
+// situation describes node health and drains.
 type situation struct {
 	probed  bool
 	down    []string // addresses
@@ -130,7 +129,7 @@ func (s *situation) judge(w *world.World, b *steer.Bound) {
 	w.Verdicts = health.NewVerdicts(states, nil)
 }
 
-// ask explains a question: name, type, client and perhaps a client subnet.
+// ask explains a query given as name, type, client and an optional client subnet.
 func ask(t *testing.T, w *world.World, table *geo.Table, question string) *Report {
 	t.Helper()
 	f := append(strings.Fields(question), "", "")
@@ -146,7 +145,7 @@ func ask(t *testing.T, w *world.World, table *geo.Table, question string) *Repor
 	return r
 }
 
-// golden compares with a file.
+// golden compares got with a golden file.
 func golden(t *testing.T, name, got string) {
 	t.Helper()
 	path := filepath.Join("testdata", name)
@@ -164,7 +163,6 @@ func golden(t *testing.T, name, got string) {
 	}
 }
 
-// What people see, in all kinds of situations.
 func TestText(t *testing.T) {
 	table := networks(t)
 	up := situation{probed: true}
@@ -220,7 +218,7 @@ func TestText(t *testing.T) {
 	}
 }
 
-// What the manual shows is what is printed.
+// The example in the manual matches the real output.
 func TestManual(t *testing.T) {
 	manual, err := os.ReadFile("../../docs/explain.md")
 	if err != nil {
@@ -235,8 +233,7 @@ func TestManual(t *testing.T) {
 	}
 }
 
-// The ranking that is told is the one that is gone by, beyond the sites whose
-// order is computed beforehand, too.
+// The reported ranking is the one actually used, even beyond the precomputed sites.
 func TestRankingIsGoneBy(t *testing.T) {
 	const sites = 12
 	table := networks(t)
@@ -262,7 +259,7 @@ func TestRankingIsGoneBy(t *testing.T) {
 	}
 }
 
-// What programs read. Keys are only ever added.
+// Scripts parse the JSON output, so keys may only be added.
 func TestJSON(t *testing.T) {
 	table := networks(t)
 	w := cluster(t, table, situation{probed: true, down: []string{"198.51.100.10", "192.0.2.25"}})
@@ -289,7 +286,7 @@ func TestJSON(t *testing.T) {
 	}
 }
 
-// nullList is the key of a list that is null; "": there is none.
+// nullList returns the key of a list that is null, or "" if there is none.
 func nullList(v any) string {
 	switch v := v.(type) {
 	case []any:
@@ -312,7 +309,7 @@ func nullList(v any) string {
 	return ""
 }
 
-// A long answer comes by TCP; a zone without steering needs no geography.
+// A large answer is retried over TCP. A zone without steering needs no geolocation data.
 func TestTruncated(t *testing.T) {
 	var text strings.Builder
 	text.WriteString("$ORIGIN big.example.\n$TTL 60\n@ SOA ns hostmaster 1 1 1 1 1\n@ NS ns\nns A 192.0.2.53\n")
@@ -327,14 +324,14 @@ func TestTruncated(t *testing.T) {
 	if err := r.Text(&out, false); err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{"serial 1, no steering", "over TCP: truncated over UDP", "and 180 more: use -o json for the full list", "the zone, which has no steering"} {
+	for _, want := range []string{"serial 1, no steering", "over TCP (the UDP response was truncated)", "and 180 more: use -o json for the full list", "the zone, which has no steering"} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("the text lacks %q:\n%s", want, out.String())
 		}
 	}
 }
 
-// On a terminal there is colour, and nothing else differs.
+// Terminal output differs only in colour.
 func TestColour(t *testing.T) {
 	table := networks(t)
 	r := ask(t, cluster(t, table, situation{}), table, "www.cluster.example A 203.0.113.7")

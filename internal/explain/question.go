@@ -40,7 +40,7 @@ func Parse(name, typ, client, ecs string) (a Asked, err error) {
 		return a, errors.New("--client is missing: specify the address of the querying resolver")
 	}
 	if a.Client, err = netip.ParseAddr(client); err != nil || a.Client.Zone() != "" {
-		return a, fmt.Errorf("the client %q is not an IP address, such as 192.0.2.1 or 2001:db8::1; use --ecs for a prefix", client)
+		return a, fmt.Errorf("the client %q is not an IP address (examples: 192.0.2.1, 2001:db8::1); use --ecs for a prefix", client)
 	}
 	a.Client = a.Client.Unmap()
 	if ecs == "" {
@@ -62,11 +62,11 @@ func parsePrefix(text string) (netip.Prefix, error) {
 	return netip.Prefix{}, fmt.Errorf("the client subnet %q is not a prefix; use CIDR notation, such as 192.0.2.0/24 or 2001:db8::/56", text)
 }
 
-// ParseDraw parses a draw in hexadecimal, as in a Report, or in decimal.
+// ParseDraw parses a random seed in hexadecimal, as shown in a Report, or in decimal.
 func ParseDraw(text string) (uint64, error) {
 	n, err := strconv.ParseUint(text, 0, 64)
 	if err != nil {
-		return 0, fmt.Errorf("the draw %q is not a 64-bit number; copy it from an earlier report, such as 0x0123456789abcdef", text)
+		return 0, fmt.Errorf("--draw %q is not a 64-bit number; copy it from an earlier report (example: 0x0123456789abcdef)", text)
 	}
 	return n, nil
 }

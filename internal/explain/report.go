@@ -110,7 +110,8 @@ type Choice struct {
 	Stage string `json:"stage"`
 	// Site is the chosen site, or empty if there are several or none.
 	Site string `json:"site"`
-	// Active is the active step of a failover; null for other policies, or if none was chosen yet.
+	// Active is the active failover target. It is null for other policies, or if none has been
+	// chosen yet.
 	Active *Active `json:"active"`
 	// Ranking is the order of the sites for this client, if any.
 	Ranking []Ranked `json:"ranking"`
@@ -123,8 +124,8 @@ type Choice struct {
 	Scope Scope `json:"scope"`
 }
 
-// Active describes a failover's active step: when and why it was chosen, and what would activate
-// another step.
+// Active describes a failover's active target: when and why it was chosen, and what would cause a
+// switch.
 type Active struct {
 	Step  string    `json:"step"`
 	Since time.Time `json:"since"`
@@ -162,16 +163,16 @@ type Item struct {
 	Node string `json:"node"`
 	Site string `json:"site"`
 	Why  string `json:"why"`
-	// Floor is set only for sites.
+	// Floor compares a site's live records with its required minimum. It is null for other items.
 	Floor *Floor `json:"floor"`
 	// Share is the percentage chance of coming first, or null if the pick is not random.
 	Share *float64 `json:"share"`
 	// Takes is the percentage of its clients that the item accepts. It is null unless this client
-	// was diverted by a spill or ramp.
+	// was diverted because the item is over capacity or ramping up.
 	Takes *float64 `json:"takes"`
 }
 
-// Floor holds a site's live, total and required counts.
+// Floor holds a site's live and total record counts, and the minimum needed for it to be up.
 type Floor struct {
 	Live int `json:"live"`
 	Of   int `json:"of"`

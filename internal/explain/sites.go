@@ -7,8 +7,8 @@ import (
 	"geodns/internal/wire"
 )
 
-// sites returns one pass over the sites for each stage that was tried and had candidates. live is
-// the number of live records.
+// sites returns a site selection step for each fallback stage that was tried and had candidates.
+// live is the number of live records.
 func (ch *chain) sites(live int) []Step {
 	var steps []Step
 	last := ch.stage()
@@ -29,9 +29,9 @@ func (ch *chain) pass(st steer.Stage) Step {
 	if st == steer.BelowFloor {
 		what := "no site is up"
 		if ch.r.Shared() && ch.m.ActiveStep(ch.r) >= 0 {
-			what = "the active step is not up"
+			what = "the active target is not up"
 		}
-		s.Note += "; " + what + ", so retrying without floors"
+		s.Note += "; " + what + "; retrying without the live node minimum (floor=)"
 	}
 	switch {
 	case len(ch.r.Order()) > 0:
@@ -58,7 +58,7 @@ func (ch *chain) site(st steer.Stage, id steer.SiteID) *steer.TraceStep {
 	return ch.considered(st, func(x *steer.TraceStep) bool { return x.Member < 0 && x.Site == id })
 }
 
-// siteItem returns the item for a site, including its floor.
+// siteItem returns the report item for a site, including its live and required record counts.
 func (ch *chain) siteItem(id steer.SiteID) Item {
 	it := Item{Name: ch.m.SiteName(ch.r, id)}
 	if ch.r.Kind() == steer.Aliases {
@@ -81,19 +81,19 @@ func (ch *chain) inOrder(s *Step, st steer.Stage) {
 	}
 }
 
-// tried is a site or failover step with its trace entry, which is nil if it was not considered.
+// tried is a site or failover target with its trace entry, which is nil if it was not considered.
 type tried struct {
 	Item
 	*steer.TraceStep
 }
 
-// first adds the attempts to s and reports whether one succeeded. If alone is set, everything after
-// the winner is excluded.
-func (s *Step) first(list []tried, alone bool) bool {
+// first sorts the candidates into s.In and s.Out and reports whether one was chosen. If exclusive
+// is set, all candidates after the chosen one go into s.Out.
+func (s *Step) first(list []tried, exclusive bool) bool {
 	winner := ""
 	for _, x := range list {
 		switch {
-		case winner != "" && (alone || x.TraceStep == nil):
+		case winner != "" && (exclusive || x.TraceStep == nil):
 			x.Item.Why = winner + " comes first"
 		case x.TraceStep == nil:
 			x.Item.Why = "was not considered"
@@ -111,7 +111,8 @@ func (s *Step) first(list []tried, alone bool) bool {
 	return winner != ""
 }
 
-// failover lists the steps, active step first, and marks the first that is up.
+// failover lists the failover targets, starting with the active one, and marks the first that is
+// up.
 func (ch *chain) failover(s *Step, st steer.Stage) {
 	names := ch.r.Order()
 	var list []tried
@@ -126,9 +127,9 @@ func (ch *chain) failover(s *Step, st steer.Stage) {
 		})})
 	}
 	if active := ch.m.ActiveStep(ch.r); active >= 0 {
-		s.Note += "; the active step is " + names[active]
+		s.Note += "; the active target is " + names[active]
 		if ch.m.SideOf(ch.r).By == steer.ByForce {
-			s.Note += ", by force"
+			s.Note += " (forced)"
 		}
 		first := list[active]
 		list = slices.Insert(slices.Delete(list, active, active+1), 0, first)
@@ -153,7 +154,7 @@ func (ch *chain) together(s *Step, st steer.Stage) {
 		case byDefault && id != ch.choice.Result.Site:
 			it.Why = "default=" + ch.m.SiteName(ch.r, ch.choice.Result.Site)
 		case st == ch.stage() && !ch.answers(id), st != ch.stage() && x == nil:
-			it.Why = ch.nothingAt(id)
+			it.Why = ch.emptySiteReason(id)
 		default:
 			s.In = append(s.In, it)
 			continue
@@ -171,7 +172,7 @@ func (ch *chain) answers(id steer.SiteID) bool {
 	return slices.ContainsFunc(ch.choice.Candidates, func(i uint16) bool { return ch.members[i].Site == name })
 }
 
-func (ch *chain) nothingAt(id steer.SiteID) string {
+func (ch *chain) emptySiteReason(id steer.SiteID) string {
 	if _, of, _ := ch.m.Floor(ch.r, ch.f, id); of == 0 {
 		return "has no " + ch.typ() + " record"
 	}
@@ -183,7 +184,7 @@ func (ch *chain) aliases() []Step {
 	s := ch.pass(steer.Normal)
 	a := newStep("answers", "the default CNAME: no site was chosen")
 	if id := ch.choice.Result.Site; id != steer.NoSite {
-		a.Note = "the CNAME of the site"
+		a.Note = "the chosen site's CNAME"
 		target, _, _ := wire.NextRecord(ch.r.CNAME(id))
 		a.In = append(a.In, Item{Name: wire.NameString(target), Site: ch.m.SiteName(ch.r, id)})
 	}

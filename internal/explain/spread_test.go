@@ -9,8 +9,8 @@ import (
 	"geodns/internal/world"
 )
 
-// Who is full says so, and who was passed over for that; when all are, that one
-// of them serves all the same.
+// The report names full sites and the records skipped as a result. If all are full, it says that
+// one is used anyway.
 func TestSpread(t *testing.T) {
 	const text = `$ORIGIN s.example.
 $TTL 60
@@ -40,15 +40,15 @@ www._steer TXT "v=steer1"
 		c := ask(t, w, table, "www.s.example A 203.0.113.1 203.0.113.0/24").Choices[0]
 		i := slices.IndexFunc(c.Steps, func(s Step) bool { return s.Step == "spread" })
 		if i < 0 {
-			t.Fatal("the step is not told")
+			t.Fatal("the spread step is missing")
 		}
 		return c.Steps[i], c.Scope
 	}
 	s, scope := spread()
-	if len(s.In) != 2 || len(s.Out) != 0 || !strings.Contains(s.Note, "nothing is full") {
+	if len(s.In) != 2 || len(s.Out) != 0 || !strings.Contains(s.Note, "nothing is over capacity") {
 		t.Errorf("nothing is full: %+v", s)
 	}
-	if scope.Length != 24 || !strings.Contains(scope.Why, "per client network") {
+	if scope.Length != 24 || !strings.Contains(scope.Why, "one network at a time") {
 		t.Errorf("the scope is %+v", scope)
 	}
 	shares(0.001, 1)

@@ -22,7 +22,7 @@ func (r *Report) Text(w io.Writer, colour bool) error {
 	root := branch{text: fmt.Sprintf("%s %s asked by %s%s, %s", r.Question.Name, r.Question.Type, r.Question.Client, ecsSuffix(r.Question.ECS), asked), style: bold}
 	root.add(r.zoneBranch())
 	root.add(r.clientBranch())
-	root.add(branch{key: "why", text: r.Why, kids: r.pathBranches()})
+	root.add(branch{key: "why", text: r.Why, children: r.pathBranches()})
 	for i := range r.Choices {
 		root.add(r.Choices[i].branch(r.Draw))
 	}
@@ -89,14 +89,14 @@ func (r *Report) clientBranch() branch {
 	if p.At != nil {
 		b.add(branch{key: "point", text: p.Point.Describe()})
 	}
-	says := p.Source
+	source := p.Source
 	if p.Database != "" {
-		says += ", " + p.Database
+		source += ", " + p.Database
 	}
 	if p.Date != "" {
-		says += " of " + p.Date
+		source += " of " + p.Date
 	}
-	b.add(branch{key: "source", text: says + ", for all of " + p.Network})
+	b.add(branch{key: "source", text: source + ", for all of " + p.Network})
 	return b
 }
 
@@ -105,16 +105,16 @@ func (r *Report) pathBranches() []branch {
 	if len(r.Path) < 2 {
 		return nil
 	}
-	var kids []branch
+	var children []branch
 	for i := range r.Path {
 		l := &r.Path[i]
 		text := l.Found
 		if l.At != l.Name {
 			text += " " + l.At
 		}
-		kids = append(kids, branch{key: l.Name, text: text + ": " + cmp.Or(strings.Join(l.Types, " "), "no records")})
+		children = append(children, branch{key: l.Name, text: text + ": " + cmp.Or(strings.Join(l.Types, " "), "no records")})
 	}
-	return kids
+	return children
 }
 
 // distance describes the route to a site whose distance is known.
@@ -134,7 +134,7 @@ func (k *Ranked) distance() string {
 func (c *Choice) branch(draw string) branch {
 	b := branch{text: c.Owner + " " + c.Type + " by " + c.Record, style: bold}
 	if c.Hint {
-		b.text = "hints of " + b.text
+		b.text = "address hints for " + b.text
 	}
 	b.add(branch{key: "policy", text: c.Text})
 	if a := c.Active; a != nil {
@@ -159,7 +159,7 @@ func (c *Choice) branch(draw string) branch {
 	for i := range c.Steps {
 		step := c.Steps[i].branch()
 		if c.Drawn && c.Steps[i].Step == "order" {
-			step.text += " by " + draw + " (--draw)"
+			step.text += " from seed " + draw + " (--draw)"
 		}
 		b.add(step)
 	}
@@ -218,7 +218,7 @@ func (it *Item) text() string {
 		parts = append(parts, "node "+it.Node)
 	}
 	if f := it.Floor; f != nil {
-		parts = append(parts, fmt.Sprintf("%d of %d live, floor %d", f.Live, f.Of, f.Need))
+		parts = append(parts, fmt.Sprintf("%d of %d live, minimum %d", f.Live, f.Of, f.Need))
 	}
 	if it.Share != nil {
 		parts = append(parts, strconv.FormatFloat(*it.Share, 'f', 1, 64)+" %")
@@ -251,7 +251,7 @@ func (a *Answer) branch() branch {
 	}
 	b.text += fmt.Sprintf(", %d octets", a.Octets)
 	if a.Truncated {
-		b.text += ", over TCP: truncated over UDP"
+		b.text += ", over TCP (the UDP response was truncated)"
 	}
 	if a.Error != "" {
 		b.text += ", extended error " + a.Error

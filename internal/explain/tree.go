@@ -13,10 +13,10 @@ type branch struct {
 	key             string // aligned with the keys of its siblings
 	text            string
 	style           string // applies to text
-	kids            []branch
+	children        []branch
 }
 
-func (b *branch) add(kid branch) { b.kids = append(b.kids, kid) }
+func (b *branch) add(child branch) { b.children = append(b.children, child) }
 
 // Terminal colour codes (ECMA-48 8.3.117).
 const (
@@ -46,25 +46,25 @@ func (p *painter) tree(b *branch, lead string) {
 	p.paint(b.style, plain.Text(b.text))
 	p.out.WriteByte('\n')
 	width := 0
-	for i := range b.kids {
-		width = max(width, utf8.RuneCountInString(plain.Text(b.kids[i].key)))
+	for i := range b.children {
+		width = max(width, utf8.RuneCountInString(plain.Text(b.children[i].key)))
 	}
-	for i := range b.kids {
-		kid := &b.kids[i]
+	for i := range b.children {
+		child := &b.children[i]
 		twig, on := "├─ ", "│  "
-		if i == len(b.kids)-1 {
+		if i == len(b.children)-1 {
 			twig, on = "└─ ", "   "
 		}
 		p.paint(dim, lead+twig)
-		if kid.mark != "" {
-			p.paint(kid.markStyle, kid.mark+" ")
+		if child.mark != "" {
+			p.paint(child.markStyle, child.mark+" ")
 		}
-		if key := plain.Text(kid.key); key != "" {
+		if key := plain.Text(child.key); key != "" {
 			p.out.WriteString(key)
-			if kid.text != "" {
+			if child.text != "" {
 				p.out.WriteString(strings.Repeat(" ", width-utf8.RuneCountInString(key)+2))
 			}
 		}
-		p.tree(kid, lead+on)
+		p.tree(child, lead+on)
 	}
 }

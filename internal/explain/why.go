@@ -36,9 +36,9 @@ func (e *explainer) indirection(i int) string {
 	more := i < len(e.trace.Path)-1
 	switch {
 	case s.Found == resolver.FoundWildcard && more:
-		return fmt.Sprintf("%s doesn't exist, and the wildcard %s, which matches it, points to %s", name, wire.NameString(s.At), e.next(i))
+		return fmt.Sprintf("%s matches the wildcard %s, which points to %s", name, wire.NameString(s.At), e.next(i))
 	case s.Found == resolver.FoundWildcard:
-		return fmt.Sprintf("%s doesn't exist, and the wildcard %s matches it", name, wire.NameString(s.At))
+		return fmt.Sprintf("%s matches the wildcard %s", name, wire.NameString(s.At))
 	case s.Found == resolver.FoundDNAME && more:
 		return fmt.Sprintf("the DNAME at %s redirects %s to %s", wire.NameString(s.At), name, e.next(i))
 	case more:
@@ -59,7 +59,7 @@ func (e *explainer) end() string {
 	case resolver.NotReady:
 		return "the zone is configured but unavailable: its file is broken, or has not been loaded yet"
 	case resolver.NXDomain:
-		text := wire.NameString(s.Name) + " doesn't exist, and its closest existing ancestor, " + wire.NameString(s.At) + ", has no wildcard"
+		text := wire.NameString(s.Name) + " doesn't exist; its closest existing ancestor, " + wire.NameString(s.At) + ", has no wildcard"
 		if e.hidden(s.Name) {
 			text = wire.NameString(s.Name) + " is below a steering name, visible only to queries signed with a key that may transfer the zone"
 		}
@@ -95,7 +95,7 @@ func (e *explainer) hidden(name []byte) bool {
 
 func (e *explainer) noData(s *resolver.Step, typ string) string {
 	if n := len(e.trace.Choices); n > 0 && e.trace.Choices[n-1].Result.Stage >= steer.LastResort {
-		return "its " + typ + " records are steered, and none was selected"
+		return "its " + typ + " records are steered, but none was selected"
 	}
 	types := lookupOf(s).Types
 	if len(types) == 0 {
@@ -107,7 +107,7 @@ func (e *explainer) noData(s *resolver.Step, typ string) string {
 func (e *explainer) answeredWhy(s *resolver.Step, typ string) string {
 	name := wire.NameString(s.Name)
 	if e.trace.Alone != nil {
-		return fmt.Sprintf("the %s records of %s depend on the client, so all clients get only the alias, and the resolver queries its target separately (RFC 7871 7.2.1)",
+		return fmt.Sprintf("the %s records of %s depend on the client, so only the alias is returned; the resolver queries its target separately (RFC 7871 7.2.1)",
 			wire.TypeString(e.trace.AloneType), wire.NameString(e.trace.Alone))
 	}
 	switch {
@@ -121,9 +121,9 @@ func (e *explainer) answeredWhy(s *resolver.Step, typ string) string {
 		return "the records come from the zone, which has no steering"
 	}
 	if len(e.trace.Choices) > 0 && e.trace.Choices[len(e.trace.Choices)-1].Hint {
-		return "the records come from the zone, and their address hints follow the A and AAAA steering policy"
+		return "the records come from the zone; their address hints follow the A and AAAA steering policy"
 	}
-	return "the records come from the zone, and no policy steers them"
+	return "the records come from the zone and are not steered"
 }
 
 // steered reports whether a steering policy selected the name's records.
@@ -164,11 +164,11 @@ func (e *explainer) choiceScope(c *resolver.Choice) Scope {
 	sticky := r.Sticks() && r.Kind() == steer.Addresses
 	switch {
 	case c.Result.Stage >= steer.LastResort:
-		s.Why = "this is the same for all clients"
+		s.Why = "the fallback answer is the same for all clients"
 	case sticky && s.Length == int(steer.StickyScope(&c.Moment.Client)) && s.Length > int(c.Scope):
-		s.Why = "the sticky pick is the same in the whole network"
+		s.Why = "sticky selection gives all clients in this network the same answer"
 	case r.Spreads() && s.Length == int(steer.StickyScope(&c.Moment.Client)) && s.Length > int(c.Scope):
-		s.Why = "spill and ramp-up are decided per client network, so the answer applies to this whole network"
+		s.Why = "clients are diverted from full or recovering sites one network at a time, so the answer applies to this whole network"
 	case r.Ranks():
 		s.Why = "the widest prefix around the client in which the sites rank the same"
 	case sticky && s.Length == 0:

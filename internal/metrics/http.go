@@ -23,7 +23,7 @@ import (
 // memory.
 const (
 	maxConnections = 64
-	maxScrapes     = 4 // concurrent
+	maxScrapes     = 4 // concurrent scrapes
 	maxHeader      = 16 << 10
 	readTimeout    = 5 * time.Second
 	writeTimeout   = 30 * time.Second
@@ -39,7 +39,7 @@ type Endpoints struct {
 	Ready func() []string
 	// Notes optionally returns extra lines for /readyz that do not affect its status.
 	Notes func() []string
-	// Hosts optionally returns the host names to accept besides localhost and IP addresses.
+	// Hosts optionally returns the hostnames to accept besides localhost and IP addresses.
 	Hosts func() []string
 	// Version is shown on the index page.
 	Version string
@@ -128,7 +128,7 @@ func (e *Endpoints) handler() http.Handler {
 		w.Header().Set("Cache-Control", "no-store")
 		if host := hostOf(r.Host); !e.hostAllowed(host) {
 			refused.Do(func() {
-				e.Log.Warn("HTTP request refused: host name not allowed; this is logged once",
+				e.Log.Warn("HTTP request refused: hostname not allowed (logged only once)",
 					"event", "http-host-refused", "host", host, "peer", r.RemoteAddr, "remedy", "if the name belongs to this server, add it to http-hosts:")
 			})
 			w.Header().Set("Connection", "close") // free the slot for allowed clients
@@ -147,7 +147,7 @@ func hostOf(host string) string {
 	return strings.TrimSuffix(strings.Trim(host, "[]"), ".")
 }
 
-// hostAllowed reports whether a host name is allowed. This prevents DNS rebinding: a web page can
+// hostAllowed reports whether a hostname is allowed. This prevents DNS rebinding: a web page can
 // point its own name at this server, but cannot forge the Host header.
 func (e *Endpoints) hostAllowed(host string) bool {
 	if _, err := netip.ParseAddr(host); err == nil || host == "" || strings.EqualFold(host, "localhost") {

@@ -243,11 +243,11 @@ func TestMetrics(t *testing.T) {
 	}
 }
 
-// Prometheus' own tool finds nothing to complain about.
+// The metrics pass promtool's lint checks.
 func TestPromtool(t *testing.T) {
 	_, body, _ := get(t, start(t, Endpoints{}), "/metrics")
 	var problems []string
-	// What client_golang's collectors say is not ours to name.
+	// We do not control the metric names from client_golang's collectors.
 	cmd := exec.Command("promtool", "check", "metrics")
 	cmd.Stdin = strings.NewReader(body)
 	out, err := cmd.CombinedOutput()
@@ -261,7 +261,7 @@ func TestPromtool(t *testing.T) {
 	}
 }
 
-// Above the limit, zones have no series of their own.
+// Per-zone series are omitted above the limit.
 func TestManyZones(t *testing.T) {
 	for n, want := range map[int]int{MaxZones: 3 * MaxZones, MaxZones + 1: 0} {
 		_, body, _ := get(t, start(t, Endpoints{Metrics: NewRegistry(sources(n))}), "/metrics")
@@ -274,7 +274,7 @@ func TestManyZones(t *testing.T) {
 	}
 }
 
-// Above the limit, targets have no series of their own.
+// Per-target series are omitted above the limit.
 func TestManyTargets(t *testing.T) {
 	for n, want := range map[int]int{MaxTargets: 3 * MaxTargets, MaxTargets + 1: 0} {
 		from := sources(0)
@@ -289,7 +289,7 @@ func TestManyTargets(t *testing.T) {
 	}
 }
 
-// With more failovers than have series, the alarm that two nodes take writes was lost.
+// Regression: above the series limit, the alarm for two writable nodes was dropped.
 func TestManyWriters(t *testing.T) {
 	from := sources(0)
 	from.Nodes = func(int) Nodes {
@@ -306,8 +306,7 @@ func TestManyWriters(t *testing.T) {
 	}
 }
 
-// One value that can't be shown does not take the others with it, and is
-// logged.
+// An invalid metric is logged and does not affect the others.
 func TestBadLabel(t *testing.T) {
 	from := sources(0)
 	from.Zones = func(int) Zones { return Zones{Serving: 1, List: []control.Zone{{Name: "\xff."}}} }
@@ -409,9 +408,8 @@ func TestShutdownUnserved(t *testing.T) {
 	_ = again.Shutdown(context.Background())
 }
 
-// Connections that said nothing took all places, for as long as somebody opened new ones, so
-// that /healthz was not answered. They give way now, and a request that is being answered
-// does not.
+// Regression: idle connections could fill every slot and block /healthz. They are now evicted,
+// while requests in flight are not.
 func TestSilentConnections(t *testing.T) {
 	flood := func(s *Server) {
 		for range 2 * maxConnections {
@@ -438,7 +436,7 @@ func TestSilentConnections(t *testing.T) {
 	}
 }
 
-// BenchmarkScrape collects and writes, as a scrape does, but for HTTP.
+// BenchmarkScrape measures collection and encoding, without HTTP.
 func BenchmarkScrape(b *testing.B) {
 	for _, n := range []int{0, MaxZones, 100_000} {
 		b.Run(fmt.Sprintf("zones=%d", n), func(b *testing.B) {

@@ -20,7 +20,7 @@ func peers(n int) func(int) Peers {
 	}
 }
 
-// Secondaries have series of their own, unless there are very many.
+// Per-secondary series are exported up to the limit.
 func TestPeers(t *testing.T) {
 	from := sources(0)
 	from.Peers = peers(3)

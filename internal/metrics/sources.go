@@ -123,7 +123,7 @@ type Nodes struct {
 	Isolation    *control.Isolation // nil without anchors
 	// Names counts steered RRsets by state, or is nil if there are too many to scan.
 	Names []Count
-	// Failovers counts failovers by active step. Writers lists those with role=writable.
+	// Failovers counts failovers by active target. Writers lists those with role=writable.
 	Failovers []Count
 	Writers   []Writers
 	// StoreErrors counts failed store operations.

@@ -18,10 +18,11 @@ func Count(n int, what string) string {
 	return fmt.Sprintf("%d %ss", n, what)
 }
 
-// List joins up to most names and appends the number omitted.
-func List(names []string, most int) string {
-	if n := len(names); n > most {
-		return fmt.Sprintf("%s and %d more", strings.Join(names[:most], ", "), n-most)
+// List joins names with commas. If the list exceeds the limit, it is truncated and ends with "and N
+// more".
+func List(names []string, limit int) string {
+	if n := len(names); n > limit {
+		return fmt.Sprintf("%s and %d more", strings.Join(names[:limit], ", "), n-limit)
 	}
 	return strings.Join(names, ", ")
 }

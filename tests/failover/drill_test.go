@@ -256,7 +256,7 @@ func TestDrill(t *testing.T) {
 	if n := r.compare(&f, false); n < 100 {
 		t.Errorf("only %d answers were compared", n)
 	}
-	if code, out, errs = r.drill("run", "--lose", "lon"); code != 1 || !strings.Contains(out, "solo."+origin+" A: no live nodes left; all records are served") || !strings.Contains(errs, "refused (no changes made): 1 name would lose") {
+	if code, out, errs = r.drill("run", "--lose", "lon"); code != 1 || !strings.Contains(out, "solo."+origin+" A: no live nodes left; all records are served") || !strings.Contains(errs, "refused (no changes made): 1 name would have no live nodes") {
 		t.Errorf("run without --force: code %d\n%s%s", code, out, errs)
 	}
 
