@@ -118,7 +118,7 @@ func (a *attempt) open(name string) {
 	}()
 	origin, err := a.places.named().Origin(name)
 	if err != nil {
-		r.problem("file-name", err.Error(), "name the file after its zone, as in example.org.zone, or set the zone's `file` key in the configuration")
+		r.problem("file-name", err.Error(), "name the file after its zone, as in example.org.zone, or set the zone's \"file\" key in the configuration")
 	}
 	r.Apex = origin
 	f, err := os.OpenFile(r.File, OpenFlags, 0)
@@ -135,7 +135,7 @@ func (a *attempt) open(name string) {
 		return
 	}
 	if err := a.fits(info); err != nil {
-		r.problem("size-limit", err.Error(), "raise limits.zone-file, or split the zone")
+		r.problem("size-limit", err.Error(), "raise \"limits.zone-file\" in the configuration, or split the zone")
 		return
 	}
 	if a.note(f, name, info); !a.writer {

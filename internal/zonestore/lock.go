@@ -18,7 +18,7 @@ import (
 func openLocked(path string, flag int, wait time.Duration) (*os.File, error) {
 	// Check first, because opening a device can have side effects.
 	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
-		return nil, errors.New("not a regular file; set `store` to another path in geodns.yaml")
+		return nil, errors.New("not a regular file; set \"store\" to another path in geodns.yaml")
 	}
 	f, err := os.OpenFile(path, flag, fileMode)
 	if err != nil {
@@ -48,7 +48,7 @@ func lock(f *os.File, how int, wait time.Duration) error {
 		case !errors.Is(err, unix.EWOULDBLOCK):
 			return fmt.Errorf("cannot lock file: %w", err)
 		case time.Since(began) >= wait, isRunning(f):
-			return fmt.Errorf("it is in use by %s; stop that process, or set `store` to another path in geodns.yaml", holder(f))
+			return fmt.Errorf("it is in use by %s; stop that process, or set \"store\" to another path in geodns.yaml", holder(f))
 		}
 	}
 }

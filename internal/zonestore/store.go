@@ -298,14 +298,14 @@ func checkLayout(tx *bolt.Tx) error {
 		ours = ours || tx.Bucket([]byte(name)) != nil
 	}
 	if !ours {
-		return errors.New("the database belongs to another program; set `store` to another path in geodns.yaml")
+		return errors.New("the database belongs to another program; set \"store\" to another path in geodns.yaml")
 	}
 	major, minor, err := layoutOf(tx)
 	switch {
 	case err != nil:
 		return err
 	case major > layoutMajor:
-		return fmt.Errorf("file format %d.%d is too new (this release supports %s); upgrade geodns, or set `store` to another path in geodns.yaml", major, minor, layout())
+		return fmt.Errorf("file format %d.%d is too new (this release supports %s); upgrade geodns, or set \"store\" to another path in geodns.yaml", major, minor, layout())
 	}
 	for _, name := range zoneBuckets() {
 		if minor >= 1 && tx.Bucket([]byte(name)) == nil {
