@@ -28,7 +28,7 @@ const (
 	hostmaster = "\x0ahostmaster" + invalid
 )
 
-// Fixed labels in catalog names. group is the longest that can precede a member label.
+// Fixed labels used in catalog names. group is the longest label that can precede a member label.
 const (
 	zones   = "\x05zones"
 	version = "\x07version"
@@ -68,7 +68,7 @@ func makeBy(label func(name []byte, attempt int) string, old *zone.Zone, apex []
 	if m.c.Empty() {
 		return old, &m.c, nil
 	}
-	m.raise(serial)
+	m.bumpSerial(serial)
 	z, err := old.Apply(&m.c)
 	if err != nil {
 		return nil, nil, fmt.Errorf("catalog %s: %w", nameText(apex), err)
@@ -110,7 +110,7 @@ func (m *maker) prepare(members []Member) error {
 		return errors.New("invalid catalog name")
 	}
 	if room := wire.MaxName - len(group) - 1 - labelLen - len(zones); len(m.apex) > room {
-		return fmt.Errorf("the name (%d octets) is too long to add member labels; use at most %d", len(m.apex), room)
+		return fmt.Errorf("the name (%d octets) is too long to leave room for member labels; use at most %d", len(m.apex), room)
 	}
 	if m.old != nil && !bytes.Equal(m.old.Apex(), m.apex) {
 		return fmt.Errorf("the previous version belongs to zone %s", wire.NameString(m.old.Apex()))
@@ -118,7 +118,7 @@ func (m *maker) prepare(members []Member) error {
 	m.zones = append([]byte(zones), m.apex...)
 	m.wanted = make([]Member, 0, len(members))
 	for i := range members {
-		w, err := normal(&members[i])
+		w, err := normalise(&members[i])
 		if err != nil {
 			return err
 		}
@@ -139,8 +139,8 @@ func (m *maker) prepare(members []Member) error {
 	return nil
 }
 
-// normal returns a validated, lower-case copy of a member with its groups sorted.
-func normal(in *Member) (Member, error) {
+// normalise returns a validated, lower-case copy of a member with its groups sorted.
+func normalise(in *Member) (Member, error) {
 	for _, name := range [][]byte{in.Name, in.Coo} {
 		if n := wire.NameLen(name); len(name) > 0 && (n == 0 || n != len(name)) || len(in.Name) == 0 {
 			return Member{}, fmt.Errorf("%q is not a valid name in wire form", name)

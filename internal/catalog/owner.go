@@ -42,7 +42,7 @@ func Own(catalogs []*Catalog, before map[string]Owner) Ownership {
 		if had {
 			now = successor(old, list)
 			switch {
-			case now.ID != old.ID, now.Catalog != old.Catalog && !old.handsTo(&now, list):
+			case now.ID != old.ID, now.Catalog != old.Catalog && !old.allowsMigration(&now, list):
 				o.Reset = append(o.Reset, name)
 			case now.Catalog != old.Catalog:
 				o.Moved = append(o.Moved, name)
@@ -62,7 +62,7 @@ func Own(catalogs []*Catalog, before map[string]Owner) Ownership {
 // successor picks a zone's next owner from the catalogs that now list it.
 func successor(old Owner, list []Owner) Owner {
 	for _, l := range list {
-		if old.handsTo(&l, list) {
+		if old.allowsMigration(&l, list) {
 			return l
 		}
 	}
@@ -72,9 +72,9 @@ func successor(old Owner, list []Owner) Owner {
 	return list[0]
 }
 
-// handsTo reports whether o allows the zone to migrate to another catalog. It uses o's current
+// allowsMigration reports whether o allows the zone to migrate to another catalog. It uses o's current
 // entry, or its last one if o no longer lists the zone.
-func (o Owner) handsTo(to *Owner, list []Owner) bool {
+func (o Owner) allowsMigration(to *Owner, list []Owner) bool {
 	if i := slices.IndexFunc(list, func(l Owner) bool { return l.Catalog == o.Catalog }); i >= 0 {
 		o = list[i]
 	}

@@ -124,7 +124,7 @@ func setOf(z *zone.Zone, owner []byte, t wire.Type) (s zone.RRset, ok bool) {
 	return s, false
 }
 
-// collect finds the member nodes: names one label below zones that have a PTR.
+// collect finds the member nodes: the names directly below zones.<catalog> that have a PTR record.
 func (r *reader) collect() {
 	r.z.Each(func(owner []byte, s *zone.RRset) bool {
 		if s.Type != wire.TypePTR || !isMemberNode(owner, r.zones) {
@@ -145,7 +145,7 @@ func (r *reader) collect() {
 	})
 }
 
-// isMemberNode reports whether a name is one label below zones.
+// isMemberNode reports whether owner is exactly one label below the name in zones.
 func isMemberNode(owner, zones []byte) bool {
 	at := len(owner) - len(zones)
 	return at > 0 && at == 1+int(owner[0]) && bytes.Equal(owner[at:], zones)
@@ -160,9 +160,9 @@ func target(s *zone.RRset) ([]byte, bool) {
 	return wire.AppendLower(nil, data), true
 }
 
-// under returns the owner name of a member's property, or of the member itself if property is
+// propertyOwner returns the owner name of a member's property, or of the member itself if property is
 // empty. The result is valid until the next call.
-func (r *reader) under(property, id string) []byte {
+func (r *reader) propertyOwner(property, id string) []byte {
 	owner := append(append(r.owner[:0], property...), byte(len(id)))
 	return append(append(owner, id...), r.zones...)
 }
@@ -172,7 +172,7 @@ func (r *reader) under(property, id string) []byte {
 func (r *reader) properties() {
 	for i := range r.members {
 		m := &r.members[i]
-		owner := r.under(coo, m.ID)
+		owner := r.propertyOwner(coo, m.ID)
 		if s, ok := setOf(r.z, owner, wire.TypePTR); ok {
 			// RFC 9432 4.4.1: the coo property must have exactly one PTR record.
 			if n := s.Count(); n > 1 {
@@ -182,7 +182,7 @@ func (r *reader) properties() {
 				r.fail(owner, "invalid PTR target; republish the catalog")
 			}
 		}
-		owner = r.under(group, m.ID)
+		owner = r.propertyOwner(group, m.ID)
 		if s, ok := setOf(r.z, owner, wire.TypeTXT); ok {
 			m.Groups = groups(&s)
 		}
@@ -210,8 +210,8 @@ func (r *reader) checkDuplicates() {
 		a, b := &r.members[i-1], &r.members[i]
 		if bytes.Equal(a.Name, b.Name) {
 			// RFC 9432 4.2: a catalog with duplicate members must not be processed.
-			r.fail(r.under("", b.ID),
-				"%s is listed here and under the label %q; remove one of the entries (RFC 9432 4.2)", wire.NameString(b.Name), a.ID)
+			r.fail(r.propertyOwner("", b.ID),
+				"%s is also listed under the label %q; remove one of the entries (RFC 9432 4.2)", wire.NameString(b.Name), a.ID)
 		}
 	}
 	// RFC 9432 5.2: ignore a member that clashes with an existing zone.
@@ -219,7 +219,7 @@ func (r *reader) checkDuplicates() {
 		if !bytes.Equal(m.Name, r.apex) {
 			return false
 		}
-		r.addProblem(r.under("", m.ID), "the catalog lists itself; this member is ignored")
+		r.addProblem(r.propertyOwner("", m.ID), "the catalog lists itself; this member is ignored")
 		return true
 	})
 }

@@ -102,9 +102,9 @@ func TestMembers(t *testing.T) {
 		{"version 2 in strings", `version TXT "" "2"` + "\n", nil, `version "2" is not supported`},
 		{"two versions", v2 + "version TXT 1\n", nil, "found 2 TXT records"},
 		{"two PTR", v2 + "u1.zones PTR example.com.\nu1.zones PTR example.net.\nu2.zones PTR example.org.\n", nil, "u1.zones.catalog.invalid.: the member has 2 PTR records"},
-		{"a zone twice", v2 + "u2.zones PTR Example.com.\nu1.zones PTR example.com.\n", nil, `u2.zones.catalog.invalid.: example.com. is listed here and under the label "u1"`},
+		{"a zone twice", v2 + "u2.zones PTR Example.com.\nu1.zones PTR example.com.\n", nil, `u2.zones.catalog.invalid.: example.com. is also listed under the label "u1"`},
 		{"two coo", v2 + "u1.zones PTR example.com.\ncoo.u1.zones PTR a.\ncoo.u1.zones PTR b.\n", nil, "coo.u1.zones.catalog.invalid.: the coo property has 2 PTR records"},
-		{"broken, and itself", v2 + "u1.zones PTR catalog.invalid.\nu2.zones PTR catalog.invalid.\n", nil, "is listed here and under"},
+		{"broken, and itself", v2 + "u1.zones PTR catalog.invalid.\nu2.zones PTR catalog.invalid.\n", nil, "is also listed under"},
 	}
 	for _, tt := range tests {
 		if tt.want == nil {

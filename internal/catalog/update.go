@@ -19,19 +19,19 @@ func (m *maker) changes() {
 		}
 	}
 	m.remove()
-	m.differ(m.versionOwner(), wire.TypeTXT, [][]byte{[]byte("\x012")})
+	m.diffRRset(m.versionOwner(), wire.TypeTXT, [][]byte{[]byte("\x012")})
 	for i := range m.wanted {
 		w := &m.wanted[i]
 		if !m.kept[i] {
 			m.addMember(w)
 			continue
 		}
-		m.differ(m.node(group, w), wire.TypeTXT, w.groupData())
+		m.diffRRset(m.node(group, w), wire.TypeTXT, w.groupData())
 		var to [][]byte
 		if w.Coo != nil {
 			to = [][]byte{w.Coo}
 		}
-		m.differ(m.node(coo, w), wire.TypePTR, to)
+		m.diffRRset(m.node(coo, w), wire.TypePTR, to)
 	}
 }
 
@@ -68,8 +68,8 @@ func memberLabel(owner, zones []byte) (id []byte, ok bool) {
 	return nil, false
 }
 
-// differ records the changes that make an RRset equal to want.
-func (m *maker) differ(owner []byte, t wire.Type, want [][]byte) {
+// diffRRset records the changes that make an RRset equal to want.
+func (m *maker) diffRRset(owner []byte, t wire.Type, want [][]byte) {
 	s, _ := setOf(m.old, owner, t)
 	have := slices.Collect(wire.Records(s.Records))
 	same := func(list [][]byte, data []byte) bool {
@@ -88,8 +88,8 @@ func (m *maker) differ(owner []byte, t wire.Type, want [][]byte) {
 	}
 }
 
-// raise sets the new version's serial (RFC 9432 4.1).
-func (m *maker) raise(serial uint32) {
+// bumpSerial sets the new version's serial (RFC 9432 4.1).
+func (m *maker) bumpSerial(serial uint32) {
 	old := m.old.Serial()
 	if serial == 0 || !wire.NewerSerial(serial, old) {
 		serial = old + 1

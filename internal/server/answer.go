@@ -53,13 +53,13 @@ func (w *worker) answer(req []byte, from addr, udp bool, out []byte) []byte {
 	case verdict == wire.Reject:
 		w.rejected()
 	case w.exchanges && isExchange(q):
-		w.hand(req, from, nil)
+		w.deferExchange(req, from, nil)
 		return nil
 	default:
 		asked := resolver.Asked{TCP: !udp, Source: from.steered(), Draw: w.rng.Uint64(), Identity: a.identity}
 		w.resolved(a.resolver.Resolve(a.live.Load(), q, asked, a.reply))
 	}
-	res := a.encoder.Append(out, req, q, a.reply, w.respondTo(udp))
+	res := a.encoder.Append(out, req, q, a.reply, w.responseOptions(udp))
 	w.countReply(a.reply, res)
 	return res
 }
@@ -75,8 +75,8 @@ func (w *worker) rejected() {
 	w.count(Rejected)
 }
 
-// respondTo returns the encoder settings for the transport.
-func (w *worker) respondTo(udp bool) *wire.Response {
+// responseOptions returns the encoder settings for the transport.
+func (w *worker) responseOptions(udp bool) *wire.Response {
 	a := w.answers
 	x := &a.response
 	if udp {

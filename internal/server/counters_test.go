@@ -62,7 +62,7 @@ func TestTook(t *testing.T) {
 	}
 	for _, tt := range tests {
 		var w tally
-		w.took(firstUDPDuration, udpNanoseconds, 3, int64(tt.d))
+		w.recordLatency(firstUDPDuration, udpNanoseconds, 3, int64(tt.d))
 		buckets, sum := w.n.Durations(OverUDP)
 		want := make([]uint64, durationBuckets)
 		want[tt.bucket] = 3
@@ -71,8 +71,8 @@ func TestTook(t *testing.T) {
 		}
 	}
 	var w tally
-	w.took(firstTCPDuration, tcpNanoseconds, 0, 5)
-	w.took(firstTCPDuration, tcpNanoseconds, 5, -1) // a clock that went back
+	w.recordLatency(firstTCPDuration, tcpNanoseconds, 0, 5)
+	w.recordLatency(firstTCPDuration, tcpNanoseconds, 5, -1) // a clock that went back
 	if w.n != (Counters{}) {
 		t.Errorf("nothing was sent, but counted: %v", w.n)
 	}
@@ -239,7 +239,7 @@ func BenchmarkPublish(b *testing.B) {
 		w.count(UDP4Replies)
 		w.add(UDP4ReplyBytes, 60)
 		w.count(firstUDPSize)
-		w.took(firstUDPDuration, udpNanoseconds, 1, 15000)
+		w.recordLatency(firstUDPDuration, udpNanoseconds, 1, 15000)
 		w.publish()
 	}
 }

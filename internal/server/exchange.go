@@ -94,17 +94,17 @@ func isExchange(q *wire.Query) bool {
 	return q.Opcode != wire.OpcodeQuery || q.Type-wire.TypeIXFR <= wire.TypeAXFR-wire.TypeIXFR && q.Class == wire.ClassIN
 }
 
-// hand sets a request aside for the Exchanges handler. The socket's loop collects it with
-// takeHanded.
-func (w *worker) hand(req []byte, from addr, session *tsig.Session) {
+// deferExchange sets a request aside for the Exchanges handler. The socket's loop collects it with
+// takeDeferred.
+func (w *worker) deferExchange(req []byte, from addr, session *tsig.Session) {
 	w.count(Exchanged)
-	w.handed = &Exchange{Msg: req, Query: &w.answers.query, From: from.addrPort(), Session: session}
+	w.deferred = &Exchange{Msg: req, Query: &w.answers.query, From: from.addrPort(), Session: session}
 }
 
-// takeHanded returns and clears the deferred exchange, if any.
-func (w *worker) takeHanded() *Exchange {
-	x := w.handed
-	w.handed = nil
+// takeDeferred returns and clears the deferred exchange, if any.
+func (w *worker) takeDeferred() *Exchange {
+	x := w.deferred
+	w.deferred = nil
 	return x
 }
 

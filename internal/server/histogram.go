@@ -45,7 +45,7 @@ const (
 
 const (
 	sizeBuckets     = 11 // up to 64, 128, .. 32768, 65535 octets
-	leastSize       = 6  // log2 of the smallest bucket bound
+	minSizeLog2     = 6  // log2 of the smallest bucket bound
 	durationBuckets = 14 // durationBounds plus an overflow bucket
 )
 
@@ -58,7 +58,7 @@ var durationBounds = [durationBuckets - 1]int64{
 func SizeBounds() []float64 {
 	out := make([]float64, sizeBuckets)
 	for i := range out {
-		out[i] = float64(int(1) << (leastSize + i))
+		out[i] = float64(int(1) << (minSizeLog2 + i))
 	}
 	out[sizeBuckets-1] = maxMessage
 	return out
@@ -96,11 +96,11 @@ func (c *Counters) Durations(t Transport) (buckets []uint64, sum float64) {
 
 // sizeBucket returns the bucket for a reply of n octets. n must not exceed maxMessage.
 func sizeBucket(n uint32) Counter {
-	return Counter(max(leastSize, bits.Len32(n-1)) - leastSize)
+	return Counter(max(minSizeLog2, bits.Len32(n-1)) - minSizeLog2)
 }
 
-// took counts n replies that took d nanoseconds each.
-func (t *tally) took(first, total Counter, n int, d int64) {
+// recordLatency counts n replies that took d nanoseconds each.
+func (t *tally) recordLatency(first, total Counter, n int, d int64) {
 	if n <= 0 || d < 0 {
 		return
 	}

@@ -142,12 +142,12 @@ func (c *Config) complete() error {
 	if c.Workers < 0 || l.TCPClients < 0 || l.TCPPerClient < 0 || l.TCPIdle < 0 || l.TCPQueries < 0 || l.UDPPayload < 0 {
 		return errors.New("workers and limits cannot be negative: use 0 for the default")
 	}
-	usual := config.Default().Limits
+	defaults := config.Default().Limits
 	c.Workers = cmp.Or(c.Workers, CPUs())
-	l.TCPClients = cmp.Or(l.TCPClients, usual.TCPClients)
-	l.TCPPerClient = cmp.Or(l.TCPPerClient, usual.TCPPerClient)
+	l.TCPClients = cmp.Or(l.TCPClients, defaults.TCPClients)
+	l.TCPPerClient = cmp.Or(l.TCPPerClient, defaults.TCPPerClient)
 	l.UDPPayload = cmp.Or(l.UDPPayload, defaultUDPPayload)
-	l.TCPIdle = cmp.Or(l.TCPIdle, usual.TCPIdle)
+	l.TCPIdle = cmp.Or(l.TCPIdle, defaults.TCPIdle)
 	if l.UDPPayload < minUDPPayload || l.UDPPayload > maxUDPPayload {
 		return fmt.Errorf("invalid UDP payload size %d: must be between %d and %d octets", l.UDPPayload, minUDPPayload, maxUDPPayload)
 	}

@@ -24,7 +24,7 @@ func (w *worker) answerSigned(req []byte, verdict wire.Verdict, from addr, udp b
 	case verdict == wire.Reject:
 		w.rejected()
 	case w.exchanges && isExchange(&a.query):
-		w.hand(req, from, session)
+		w.deferExchange(req, from, session)
 		return nil
 	default:
 		asked := resolver.Asked{
@@ -33,7 +33,7 @@ func (w *worker) answerSigned(req []byte, verdict wire.Verdict, from addr, udp b
 		}
 		w.resolved(a.resolver.Resolve(a.live.Load(), &a.query, asked, a.reply))
 	}
-	x := w.respondTo(udp)
+	x := w.responseOptions(udp)
 	if session == nil {
 		// RFC 8945 5.3.2: BADKEY and BADSIG are answered without a signature.
 		res := a.encoder.Append(out, req, &a.query, a.reply, x)

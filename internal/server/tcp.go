@@ -88,14 +88,14 @@ type tcpConn struct {
 	s    *Server
 	conn *net.TCPConn
 	raw  syscall.RawConn
-	tls  *secured // nil for plain TCP
+	tls  *tlsState // nil for plain TCP
 	from addr
 	flow Counter // first of this address family's four counters
 	rest []byte  // partial query, including its length prefix
 
 	queries int
 
-	// The remaining fields belong to tcpTable.
+	// The remaining fields are managed by tcpTable, under its lock.
 	prev, next *tcpConn
 	idle       bool      // on the idle list
 	since      time.Time // when the connection last became idle
@@ -198,7 +198,7 @@ func (c *tcpConn) answerAll(w *worker, fd uintptr, n int) (used int, ok bool) {
 			pending += reply
 			replies++
 		}
-		x := w.takeHanded()
+		x := w.takeDeferred()
 		c.queries++
 		// Close if the message is not a query: the peer has lost framing or is not a DNS client.
 		ok = (reply > 0 || x != nil) && (limit == 0 || c.queries < limit)
@@ -206,7 +206,7 @@ func (c *tcpConn) answerAll(w *worker, fd uintptr, n int) (used int, ok bool) {
 			if !c.write(w, fd, w.out[:pending]) {
 				return used, false
 			}
-			w.took(firstTCPDuration, tcpNanoseconds, replies, int64(time.Since(began)))
+			w.recordLatency(firstTCPDuration, tcpNanoseconds, replies, int64(time.Since(began)))
 			pending, replies = 0, 0
 		}
 		if x != nil && !c.exchange(w, fd, x) {
@@ -215,7 +215,7 @@ func (c *tcpConn) answerAll(w *worker, fd uintptr, n int) (used int, ok bool) {
 	}
 	if pending > 0 {
 		if c.write(w, fd, w.out[:pending]) {
-			w.took(firstTCPDuration, tcpNanoseconds, replies, int64(time.Since(began)))
+			w.recordLatency(firstTCPDuration, tcpNanoseconds, replies, int64(time.Since(began)))
 		} else {
 			ok = false
 		}
@@ -239,7 +239,7 @@ func (c *tcpConn) answerOne(w *worker, req, out []byte) int {
 	w.current = req
 	res := w.respond(req, c.from, false, out[lenPrefix:lenPrefix:lenPrefix+maxMessage])
 	if len(res) == 0 || len(res) > maxMessage {
-		if w.handed == nil {
+		if w.deferred == nil {
 			w.count(Unanswered)
 		}
 		return 0

@@ -73,11 +73,11 @@ func (s *Server) tlsBindings() (addrs []netip.AddrPort) {
 	return addrs
 }
 
-// closeTLS closes the TLS listeners for which leaves returns true. s.mu must be held.
-func (s *Server) closeTLS(leaves func(*binding) bool) {
+// closeTLS closes the TLS listeners for which shouldClose returns true. s.mu must be held.
+func (s *Server) closeTLS(shouldClose func(*binding) bool) {
 	var stay []*binding
 	for _, b := range s.sockets {
-		if b.tls && leaves(b) {
+		if b.tls && shouldClose(b) {
 			b.close()
 			s.loops--
 		} else {
@@ -145,20 +145,20 @@ func (s *Server) admitTLS(conn *net.TCPConn) {
 		return
 	}
 	below := &records{TCPConn: conn, raw: c.raw}
-	c.tls = &secured{conn: tls.Server(below, s.tls), below: below, patience: s.limits.Load().TCPIdle}
+	c.tls = &tlsState{conn: tls.Server(below, s.tls), below: below, patience: s.limits.Load().TCPIdle}
 	s.begin(c)
 }
 
-// secured is a connection's TLS state. After the handshake, reads are non-blocking, as for plain
+// tlsState is a connection's TLS state. After the handshake, reads are non-blocking, as for plain
 // TCP.
-type secured struct {
+type tlsState struct {
 	conn     *tls.Conn
 	below    *records
 	patience time.Duration // write timeout
 	broken   bool          // a record was partly written, so no more can be sent
 }
 
-// handshake performs the TLS handshake within the table's deadline. It returns false if the
+// handshake performs the TLS handshake within the deadline set by tcpTable. It returns false if the
 // connection should be closed.
 func (c *tcpConn) handshake() (ok bool) {
 	defer func() {
@@ -196,7 +196,7 @@ func (c *tcpConn) padding() int {
 }
 
 // read decrypts the available data. It returns EAGAIN if a record is incomplete.
-func (t *secured) read(fd uintptr, b []byte) (int, syscall.Errno) {
+func (t *tlsState) read(fd uintptr, b []byte) (int, syscall.Errno) {
 	t.below.fd = fd
 	// A read can trigger a TLS write (RFC 8446 4.6.3), which blocks if the client doesn't read.
 	_ = t.below.SetWriteDeadline(time.Now().Add(t.patience))
@@ -222,7 +222,7 @@ func (c *tcpConn) writeTLS(w *worker, out []byte) bool {
 }
 
 // closeNotify sends close_notify (RFC 8446 6.1) if it can do so without blocking.
-func (t *secured) closeNotify() {
+func (t *tlsState) closeNotify() {
 	if !t.broken {
 		t.below.ending = true
 		_ = t.conn.Close()

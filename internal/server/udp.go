@@ -49,8 +49,8 @@ type mmsghdr struct {
 type udpSocket struct {
 	w    *worker
 	stop *atomic.Bool
-	// The handler, server-wide semaphore and shutdown wait group for exchanges, which run outside
-	// the batch.
+	// These fields are the handler, the server-wide semaphore and the shutdown wait group for
+	// transfers, NOTIFY and UPDATE, which are handled outside the batch.
 	exchanges  Exchanges
 	exchanging chan struct{}
 	exchangeWG *sync.WaitGroup
@@ -174,8 +174,8 @@ const (
 	endPanic              // a datagram caused a panic; call again
 )
 
-// batches serves limit batches, or runs until the server stops if limit is 0. It has the only
-// recover on the UDP path, so the defer isn't paid for per packet.
+// batches serves up to limit batches, or runs until the server stops if limit is 0. It recovers
+// from panics for the whole UDP path, which avoids a defer per packet.
 func (u *udpSocket) batches(fd uintptr, limit int) (why end) {
 	defer func() {
 		if cause := recover(); cause != nil {
@@ -238,7 +238,7 @@ func (u *udpSocket) process() {
 		at, to := i*u.inGap, k*u.outGap
 		res := w.respond(u.in[at:at+n:at+n], from, true, u.out[to:to:to+u.outMax])
 		if len(res) == 0 || len(res) > u.outMax {
-			if x := w.takeHanded(); x != nil {
+			if x := w.takeDeferred(); x != nil {
 				u.exchange(i, x)
 				continue
 			}
@@ -309,7 +309,7 @@ func (u *udpSocket) flush(fd uintptr) {
 	}
 	taken := u.send(fd, u.ready)
 	u.ready = 0
-	u.w.took(firstUDPDuration, udpNanoseconds, taken, int64(time.Since(u.began)))
+	u.w.recordLatency(firstUDPDuration, udpNanoseconds, taken, int64(time.Since(u.began)))
 }
 
 // send sends the first n replies and returns how many the kernel accepted. An error applies to the

@@ -21,14 +21,15 @@ const (
 	// maxMessage is the longest message that TCP can carry (RFC 1035 4.2.2).
 	maxMessage = 65535
 	lenPrefix  = 2
-	// flushAt is how many octets of responses are buffered before a write. Beyond that, a
-	// maximum-size message would no longer fit.
+	// flushAt is the number of buffered response octets that triggers a write. With more buffered,
+	// a maximum-size message would not fit in the buffer.
 	flushAt = 16 << 10
 	// panicBytes limits how many octets of the offending message are logged after a panic.
 	panicBytes = 512
 )
 
-// addr is a client address without pointers. An IPv4 address occupies the first 4 octets of ip.
+// addr is a pointer-free representation of a client address. An IPv4 address occupies the first 4
+// octets of ip.
 type addr struct {
 	ip   [16]byte
 	port uint16
@@ -85,10 +86,10 @@ type worker struct {
 	// in and out are used only for TCP. in fits a maximum-size message and its length prefix, and
 	// out holds unwritten responses.
 	in, out []byte
-	// exchanges is true if Config.Exchanges is set. handed is the exchange deferred by the last
+	// exchanges is true if Config.Exchanges is set. deferred is the exchange set aside for the last
 	// message.
 	exchanges bool
-	handed    *Exchange
+	deferred  *Exchange
 	// current is the TCP message being answered, for logging after a panic.
 	current          []byte
 	signatureRefused func(from netip.AddrPort, key string, why error) // see Config
@@ -118,7 +119,7 @@ func (w *worker) panicked(cause any, req []byte) {
 	if n := w.n[Panics]; bits.OnesCount64(n) != 1 {
 		return
 	}
-	w.log.Error("panic while answering; the message was dropped", "event", "query-panicked",
+	w.log.Error("panic while answering a query; no response sent", "event", "query-panicked",
 		"cause", cause, "panics", w.n[Panics],
 		"message", hex.EncodeToString(req[:min(len(req), panicBytes)]),
 		"stack", string(debug.Stack()))

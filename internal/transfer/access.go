@@ -53,15 +53,15 @@ func (z *Zone) Allows(from netip.Addr, key string) (ok, strip bool) {
 	return ok, ok && strip
 }
 
-// showsDecisions reports whether a peer may read this server's failover decisions.
-func (z *Zone) showsDecisions(from netip.Addr, key string) bool {
+// mayReadDecisions reports whether a peer may read this server's failover decisions.
+func (z *Zone) mayReadDecisions(from netip.Addr, key string) bool {
 	allowed, strip := z.Allows(from, key)
 	return allowed && !strip || key != "" && slices.Contains(z.PrimaryKeys, key)
 }
 
-// announces reports whether a peer may send NOTIFY for the zone. Only the address counts (RFC 1996
+// mayNotify reports whether a peer may send NOTIFY for the zone. Only the address counts (RFC 1996
 // 3.10), not the port or key, because a NOTIFY merely triggers a query to the primaries.
-func (z *Zone) announces(from netip.Addr) bool {
+func (z *Zone) mayNotify(from netip.Addr) bool {
 	from = from.Unmap()
 	for _, a := range z.Primaries {
 		if a.Unmap() == from {

@@ -23,8 +23,8 @@ func (e *Exchanger) sendDecisions(x *server.Exchange, name []byte) bool {
 	if s := e.served(apex); s != nil && s.Zone != nil {
 		serial = s.Zone.Serial()
 	}
-	if rules := e.o.Zone(apex); rules == nil || !rules.showsDecisions(x.From.Addr(), signer(x)) {
-		e.deny(x, name, wire.RcodeRefused, "not signed with the key of the zone's primary, and transfer.allow does not list the peer")
+	if rules := e.o.Zone(apex); rules == nil || !rules.mayReadDecisions(x.From.Addr(), signer(x)) {
+		e.deny(x, name, wire.RcodeRefused, "reading failover decisions requires the primary's key or an entry in transfer.allow")
 	} else if z := report.Zone(apex, serial, e.o.Decisions(apex)); z == nil {
 		e.deny(x, name, wire.RcodeServFail, "cannot encode the failover decisions")
 	} else {
@@ -34,8 +34,8 @@ func (e *Exchanger) sendDecisions(x *server.Exchange, name []byte) bool {
 	return true
 }
 
-// reported returns an update's records if they are all additions below _state, and nil otherwise.
-func reported(req *update.Request) (records []wire.RR) {
+// reportedDecisions returns an update's records if they are all additions below _state, and nil otherwise.
+func reportedDecisions(req *update.Request) (records []wire.RR) {
 	if req == nil || len(req.Prerequisites) > 0 {
 		return nil
 	}
@@ -49,10 +49,10 @@ func reported(req *update.Request) (records []wire.RR) {
 	return records
 }
 
-// takeReport answers the update in which a secondary reports its decisions. A replay is
-// harmless: a decision never outranks itself.
-func (e *Exchanger) takeReport(x *server.Exchange, apex []byte, rules *Zone, records []wire.RR) {
-	err := errors.New("_state accepts only failover decisions, signed with a key listed in transfer.decisions on the primary")
+// handleReport handles an update in which a secondary reports its failover decisions. Replays are
+// harmless, because adopting the same decision twice changes nothing.
+func (e *Exchanger) handleReport(x *server.Exchange, apex []byte, rules *Zone, records []wire.RR) {
+	err := errors.New("updates to _state must be failover decisions signed with a key listed in transfer.decisions on the primary")
 	if rules != nil && slices.Contains(rules.Deciders, signer(x)) {
 		err = e.o.Adopt(apex, records, x.From.Addr().Unmap().String())
 	}

@@ -25,8 +25,8 @@ type Options struct {
 	// Zone returns the immutable rules for an apex in lower-case wire form. A nil result denies all
 	// access.
 	Zone func(apex []byte) *Zone
-	// Kept, if not nil, waits until a zone's served versions and their changes are stored. It is
-	// not called for a peer that is up to date.
+	// Kept, if not nil, blocks until the zone's published versions and changes have been written to
+	// the store. It is not called for a peer that is up to date.
 	Kept func(apex []byte)
 	// Notified is called when a zone's primary sends NOTIFY. serial is nil if the message had none.
 	Notified func(apex []byte, from netip.Addr, serial *uint32)
@@ -45,7 +45,7 @@ type Exchanger struct {
 	counts [kinds]atomic.Uint64
 	// replays detects duplicate and replayed updates.
 	replays *update.Replays
-	lines   sync.Map // *lines by source
+	lines   sync.Map // log rate limiters: maps source to *logLimiter
 }
 
 // Kind is the outcome of an exchange.
@@ -213,18 +213,18 @@ func (e *Exchanger) notify(x *server.Exchange, apex []byte) {
 		e.reply(x, wire.RcodeNotImp) // RFC 1996 3.6 allows other types, but they are not used in practice
 		return
 	}
-	if !rules.announces(x.From.Addr()) {
+	if !rules.mayNotify(x.From.Addr()) {
 		e.refused(NotifyRefused, x, "NOTIFY refused", "notify-refused", apex, "the sender is not one of the zone's primaries")
 		e.reply(x, wire.RcodeRefused)
 		return
 	}
 	e.count(NotifyTaken)
-	e.o.Notified(apex, x.From.Addr().Unmap(), announced(x))
+	e.o.Notified(apex, x.From.Addr().Unmap(), notifySerial(x))
 	e.reply(x, wire.RcodeNoError)
 }
 
-// announced returns the serial in a NOTIFY (RFC 1996 3.7), or nil.
-func announced(x *server.Exchange) *uint32 {
+// notifySerial returns the serial in a NOTIFY (RFC 1996 3.7), or nil.
+func notifySerial(x *server.Exchange) *uint32 {
 	serial, ok := x.Query.SOASerial(x.Msg)
 	if !ok || binary.BigEndian.Uint16(x.Msg[6:]) == 0 {
 		return nil
@@ -232,8 +232,8 @@ func announced(x *server.Exchange) *uint32 {
 	return &serial
 }
 
-// errSeen marks a duplicate of an update that was already answered.
-var errSeen = errors.New("duplicate update: not applied again; repeating the original response")
+// errDuplicate marks a duplicate of an update that was already answered.
+var errDuplicate = errors.New("duplicate update ignored; resending the original response")
 
 // update handles a dynamic update (RFC 2136).
 func (e *Exchanger) update(x *server.Exchange, apex []byte) {
@@ -247,18 +247,18 @@ func (e *Exchanger) update(x *server.Exchange, apex []byte) {
 	if x.Session != nil { // unsigned updates are refused without parsing
 		req, err = update.Parse(x.Msg)
 	}
-	switch decisions := reported(req); {
+	switch decisions := reportedDecisions(req); {
 	case s == nil:
 		e.refuseUpdate(x, apex, wire.RcodeNotAuth, errors.New("the zone is not served here"))
 		return
 	case len(decisions) > 0:
-		e.takeReport(x, apex, rules, decisions)
+		e.handleReport(x, apex, rules, decisions)
 		return
 	case rules != nil && len(rules.Primaries) > 0:
 		e.refuseUpdate(x, apex, wire.RcodeRefused, errors.New("this server is a secondary for the zone; send updates to the primary"))
 		return
 	case len(grants) == 0:
-		e.refuseUpdate(x, apex, wire.RcodeRefused, errors.New("the key is not listed under updates: for this zone"))
+		e.refuseUpdate(x, apex, wire.RcodeRefused, errors.New("the key is not listed in the zone's \"updates\" setting"))
 		return
 	case s.Zone == nil:
 		e.refuseUpdate(x, apex, wire.RcodeServFail, errors.New("the zone is currently unavailable"))
@@ -267,7 +267,7 @@ func (e *Exchanger) update(x *server.Exchange, apex []byte) {
 		e.refuseUpdate(x, apex, rcodeOf(err), err)
 		return
 	}
-	if err := e.foreign(x, req); err != nil {
+	if err := e.checkZoneReferences(x, req); err != nil {
 		e.refuseUpdate(x, apex, wire.RcodeRefused, err)
 		return
 	}
@@ -275,7 +275,7 @@ func (e *Exchanger) update(x *server.Exchange, apex []byte) {
 		rcode wire.Rcode
 		err   error
 	}
-	r := result{err: errSeen}
+	r := result{err: errDuplicate}
 	mac, signed := x.Session.Request()
 	rcode, ok := e.replays.Once(signer(x), mac, signed, time.Now(), func() wire.Rcode {
 		done := make(chan result, 1)
@@ -287,7 +287,7 @@ func (e *Exchanger) update(x *server.Exchange, apex []byte) {
 	// waits for the response.
 	switch {
 	case !ok:
-		e.refuseUpdate(x, apex, wire.RcodeNotAuth, errors.New("signed before this server started, or too old for the replay cache: sign it again and check both clocks"))
+		e.refuseUpdate(x, apex, wire.RcodeNotAuth, errors.New("possible replay: the update was signed before this server started or is too old; check the clocks on both sides, then resend it with a new signature"))
 	case r.err == nil:
 		e.count(UpdateDone)
 		e.reply(x, rcode)
@@ -299,13 +299,13 @@ func (e *Exchanger) update(x *server.Exchange, apex []byte) {
 	}
 }
 
-// foreign refuses policies that refer to a zone whose steering records the key may not read.
+// checkZoneReferences refuses policies that refer to a zone whose steering records the key may not read.
 // Otherwise refusals and answers would leak those records.
-func (e *Exchanger) foreign(x *server.Exchange, req *update.Request) error {
+func (e *Exchanger) checkZoneReferences(x *server.Exchange, req *update.Request) error {
 	for _, apex := range req.With() {
 		_, sees := x.Session.Sees(apex)
 		if rules := e.o.Zone(apex); !sees && (rules == nil || !rules.Shared) {
-			return fmt.Errorf("with=%s: the key may not read steering records in that zone; to allow it, set shared: true for that zone in geodns.yaml", wire.NameString(apex))
+			return fmt.Errorf("with=%s: the key may not read steering records in that zone; to allow it, set \"shared: true\" for that zone in geodns.yaml", wire.NameString(apex))
 		}
 	}
 	return nil

@@ -55,7 +55,8 @@ func (e *Exchanger) refused(k Kind, x *server.Exchange, message, event string, a
 	e.log(slog.LevelInfo, k, x, message, event, "zone", wire.NameString(apex), "peer", x.From.String(), "key", signer(x), "why", why)
 }
 
-// signatureRefused is used only for logging; the server counts these requests.
+// signatureRefused is an extra Kind used only to rate-limit log lines. Package server counts these
+// requests.
 const signatureRefused = kinds
 
 // SignatureRefused logs a request refused for a bad signature. The sender is unauthenticated, so

@@ -54,7 +54,7 @@ func refuse(f Fault, format string, args ...any) error {
 func (r *Keyring) Ask(msg []byte, name string, now time.Time) (signed []byte, x *Exchange, err error) {
 	k := r.named(name)
 	if k == nil {
-		return nil, nil, fmt.Errorf("key %q not found; add it to keys: in geodns.yaml", name)
+		return nil, nil, fmt.Errorf("key %q not found; add it to the \"keys\" section of geodns.yaml", name)
 	}
 	if len(msg) < wire.HeaderLen {
 		return nil, nil, fmt.Errorf("cannot sign a message of %d octets", len(msg))
@@ -107,7 +107,7 @@ func (x *Exchange) Verify(msg []byte, now time.Time) (plain []byte, signed bool,
 
 func (x *Exchange) verify(msg []byte, now time.Time) (plain []byte, signed bool, err error) {
 	if len(msg) < wire.HeaderLen {
-		return nil, false, refuse(Malformed, "the response has %d octets, too few for a DNS message", len(msg))
+		return nil, false, refuse(Malformed, "the response (%d octets) is too short to be a DNS message", len(msg))
 	}
 	if id := binary.BigEndian.Uint16(msg[atID:]); id != x.id {
 		return nil, false, refuse(Malformed, "the response has ID %d, expected %d", id, x.id)
@@ -202,7 +202,7 @@ func (x *Exchange) reported(rec *record, now time.Time) error {
 	f := Fault(rec.rr.Error)
 	switch f {
 	case BadKey:
-		return refuse(f, "the peer returned BADKEY: it has no key %s with %s; compare the name and algorithm on both sides", x.key.text, x.key.alg.text)
+		return refuse(f, "the peer returned BADKEY: it has no key %s with algorithm %s; compare the name and algorithm on both sides", x.key.text, x.key.alg.text)
 	case BadSig:
 		return refuse(f, "the peer returned BADSIG: it has a different secret for key %s; compare the secrets on both sides", x.key.text)
 	case BadTrunc:

@@ -145,38 +145,38 @@ func append48(b []byte, v uint64) []byte {
 	return append(b, byte(v>>40), byte(v>>32), byte(v>>24), byte(v>>16), byte(v>>8), byte(v))
 }
 
-var errCut = errors.New("the message ends in the middle of a record")
+var errTruncated = errors.New("the message ends in the middle of a record")
 
-var errPlace = errors.New("the TSIG is not the last record")
+var errNotLast = errors.New("the TSIG is not the last record")
 
 // find returns the offset of a message's TSIG, or 0 if it has none. The TSIG must be the last
 // record of the additional section (RFC 8945 5.1). Other records are skipped without parsing.
 func find(msg []byte) (at int, err error) {
 	if len(msg) < wire.HeaderLen {
-		return 0, errCut
+		return 0, errTruncated
 	}
 	count := func(i int) int { return int(binary.BigEndian.Uint16(msg[i:])) }
 	at = wire.HeaderLen
 	for range count(4) {
 		if at = wire.SkipName(msg, at) + 4; at == 4 || at > len(msg) {
-			return 0, errCut
+			return 0, errTruncated
 		}
 	}
 	for left := count(6) + count(8) + count(atARCount); left > 0; left-- {
 		start := at
 		if at = wire.SkipName(msg, at); at == 0 || at+10 > len(msg) {
-			return 0, errCut
+			return 0, errTruncated
 		}
 		if count(at) == int(dns.TypeTSIG) {
 			if left > 1 || count(atARCount) == 0 {
-				return 0, errPlace
+				return 0, errNotLast
 			}
 			return start, nil
 		}
 		at += 10 + count(at+8)
 	}
 	if at != len(msg) {
-		return 0, errCut
+		return 0, errTruncated
 	}
 	return 0, nil
 }

@@ -21,7 +21,8 @@ type Grant struct {
 	// Types lists the allowed types. If empty, all are allowed except SOA, NS, DNSKEY and DS at the
 	// apex.
 	Types []wire.Type
-	// Steering also allows the steering subtrees, except _state, which commands manage.
+	// Steering also allows updates to the steering subtrees, except _state, which only geodns
+	// commands may change.
 	Steering bool
 }
 
@@ -49,13 +50,13 @@ func ParsePattern(text string, apex []byte, parse func(text string, origin []byt
 	}
 	name, err := parse(rest, apex)
 	if err == nil && !wire.HasSuffix(name, apex) {
-		err = refuse(wire.RcodeNotZone, name, "is not in the zone %s", wire.NameString(apex))
+		err = refuse(wire.RcodeNotZone, name, "the name is not in the zone %s", wire.NameString(apex))
 	}
 	return Pattern{name, below}, err
 }
 
-// byName lists the apex types that must be granted explicitly.
-var byName = [...]wire.Type{wire.TypeSOA, wire.TypeNS, wire.TypeDNSKEY, wire.TypeDS}
+// explicitTypes lists the apex types that must be granted explicitly.
+var explicitTypes = [...]wire.Type{wire.TypeSOA, wire.TypeNS, wire.TypeDNSKEY, wire.TypeDS}
 
 // allow checks that every update record is permitted (RFC 2136 3.3).
 func (g Grants) allow(z *zone.Zone, list []Record) error {
@@ -65,7 +66,7 @@ func (g Grants) allow(z *zone.Zone, list []Record) error {
 			continue // prescan reports this
 		}
 		if publish.Commanded(z, rr.Name) {
-			return refuse(wire.RcodeRefused, rr.Name, "records below _state are managed by commands: use geodns drain, undrain and failback")
+			return refuse(wire.RcodeRefused, rr.Name, "records below _state cannot be changed by dynamic update; use the geodns drain, undrain or failback command")
 		}
 		if rr.Class == wire.ClassANY && rr.Type == wire.TypeANY {
 			if err := g.allowAll(z, rr.Name); err != nil {
@@ -107,7 +108,7 @@ func (r *Request) With() (apexes [][]byte) {
 }
 
 func notGranted(name []byte, t wire.Type) error {
-	return refuse(wire.RcodeRefused, name, "the key may not change type %d at this name", t)
+	return refuse(wire.RcodeRefused, name, "the key may not change records of type %d at this name", t)
 }
 
 // allowAll checks permission to delete all RRsets at a name. Every existing type must be granted,
@@ -150,5 +151,5 @@ func (g *Grant) coversType(t wire.Type, apex bool) bool {
 	if len(g.Types) > 0 {
 		return slices.Contains(g.Types, t)
 	}
-	return !apex || !slices.Contains(byName[:], t)
+	return !apex || !slices.Contains(explicitTypes[:], t)
 }

@@ -27,7 +27,7 @@ func Parse(msg []byte) (*Request, error) {
 		return nil, err
 	}
 	req := &Request{Zone: apex}
-	k := keeper{free: make([]byte, 0, len(msg)), most: len(msg) / leastRecord}
+	k := copier{free: make([]byte, 0, len(msg)), most: len(msg) / minRecordSize}
 	if req.Prerequisites, err = k.section(&r, message.Prerequisites); err != nil {
 		return nil, malformed(err)
 	}
@@ -63,25 +63,25 @@ func readZone(r *message.Reader) ([]byte, error) {
 	return append([]byte(nil), q.Name...), nil
 }
 
-// keeper copies records out of a message, so that a Request does not alias the message buffer.
-type keeper struct {
+// copier copies records out of a message, so that a Request does not alias the message buffer.
+type copier struct {
 	free  []byte
 	most  int    // maximum number of records that fit in the message
 	owner []byte // previous owner, often shared by the next record
 }
 
-func (k *keeper) keep(b []byte) []byte {
+func (k *copier) keep(b []byte) []byte {
 	at := len(k.free)
 	k.free = append(k.free, b...)
 	return k.free[at:len(k.free):len(k.free)]
 }
 
-// leastRecord is the size of the smallest record: a root owner and no RDATA. It bounds allocations,
+// minRecordSize is the size of the smallest record: a root owner and no RDATA. It bounds allocations,
 // since the header's counts are untrusted.
-const leastRecord = 11
+const minRecordSize = 11
 
 // section reads the prerequisites or the updates.
-func (k *keeper) section(r *message.Reader, section int) ([]Record, error) {
+func (k *copier) section(r *message.Reader, section int) ([]Record, error) {
 	list := make([]Record, 0, min(r.Left(section), k.most))
 	for {
 		var rec message.Record

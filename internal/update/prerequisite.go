@@ -9,7 +9,7 @@ import (
 
 // prerequisites checks that all prerequisites hold (RFC 2136 3.2).
 func prerequisites(z *zone.Zone, list []Record) error {
-	var w wants
+	var w requiredSets
 	for i := range list {
 		rr := &list[i]
 		if rr.TTL != 0 {
@@ -73,10 +73,10 @@ func inUse(z *zone.Zone, name []byte, t wire.Type) bool {
 	return false
 }
 
-// wants collects the RRsets of value-dependent prerequisites (RFC 2136 3.2.3).
-type wants struct {
-	order  []*want
-	places map[string]*want
+// requiredSets collects the RRsets of value-dependent prerequisites (RFC 2136 3.2.3).
+type requiredSets struct {
+	order []*want
+	byKey map[string]*want
 }
 
 type want struct {
@@ -86,15 +86,15 @@ type want struct {
 }
 
 // want adds a record to the RRset that it belongs to.
-func (w *wants) want(rr *Record) {
-	if w.places == nil {
-		w.places = map[string]*want{}
+func (w *requiredSets) want(rr *Record) {
+	if w.byKey == nil {
+		w.byKey = map[string]*want{}
 	}
 	which := string(binary.BigEndian.AppendUint16(nil, rr.Type)) + string(rr.Name)
-	s := w.places[which]
+	s := w.byKey[which]
 	if s == nil {
 		s = &want{name: rr.Name, typ: rr.Type, data: map[string]struct{}{}}
-		w.places[which] = s
+		w.byKey[which] = s
 		w.order = append(w.order, s)
 	}
 	s.data[key(rr.Type, rr.Data)] = struct{}{}

@@ -14,9 +14,9 @@ import (
 // MaxWaiting limits the queued updates per zone, excluding the batch being stored.
 const MaxWaiting = 4096
 
-// maxTogether limits the records per batch, so that a backlog does not become one huge edit. A
+// maxBatchRecords limits the records per batch, so that a backlog does not become one huge edit. A
 // single update may exceed it.
-const maxTogether = 1 << 16
+const maxBatchRecords = 1 << 16
 
 // ErrBusy means that the zone's update queue is full.
 var ErrBusy = fmt.Errorf("more than %d updates are queued for the zone; reduce the update rate, or batch changes into one message", MaxWaiting)
@@ -58,9 +58,9 @@ type job struct {
 	depends bool
 }
 
-// NewUpdater returns an Updater. It refuses updates that make a zone larger than most.
-func NewUpdater(edit Edit, failed Failed, most func() int64) *Updater {
-	return &Updater{edit: edit, failed: failed, most: most, queues: map[string]*queue{}}
+// NewUpdater returns an Updater that refuses updates that would grow a zone beyond maxSize().
+func NewUpdater(edit Edit, failed Failed, maxSize func() int64) *Updater {
+	return &Updater{edit: edit, failed: failed, most: maxSize, queues: map[string]*queue{}}
 }
 
 // Submit queues a request for a zone, subject to grants. apex is in lower-case wire form. done is
@@ -77,7 +77,8 @@ func (u *Updater) Submit(apex []byte, req *Request, by string, grants Grants, do
 	done(wire.RcodeServFail, ErrBusy)
 }
 
-// enqueue queues a job. If the queue is full, ok is false and first marks the first rejection.
+// enqueue queues a job. If the queue is full, ok is false, and first reports whether this is the
+// first rejection since the last batch was taken.
 func (u *Updater) enqueue(apex []byte, j *job) (first, ok bool) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -119,7 +120,7 @@ func (u *Updater) take(q *queue) []*job {
 	n, records := 0, 0
 	for ; n < len(q.waiting); n++ {
 		records += len(q.waiting[n].req.Updates)
-		if n > 0 && records > maxTogether {
+		if n > 0 && records > maxBatchRecords {
 			break
 		}
 	}
@@ -146,7 +147,7 @@ func (u *Updater) do(apex []byte, batch []*job) {
 	for _, j := range batch {
 		switch {
 		case err != nil && j.depends && steering:
-			j.done(wire.RcodeRefused, refuse(wire.RcodeRefused, nil, "the zone's steering would be invalid: %v", err))
+			j.done(wire.RcodeRefused, refuse(wire.RcodeRefused, nil, "the zone's steering records would be invalid: %v", err))
 		case err != nil && j.depends:
 			failed++
 			j.done(wire.RcodeServFail, err)
@@ -206,7 +207,7 @@ func (u *Updater) applyBatch(apex []byte, batch []*job) (err error) {
 // fits refuses an update that grows a zone beyond the limit. An oversized zone may still shrink.
 func (u *Updater) fits(cur, next *zone.Zone) error {
 	if most := u.most(); next.Size() > cur.Size() && int64(next.Size()) > most {
-		return refuse(wire.RcodeRefused, next.Apex(), "the zone would exceed %d MiB; delete records, or raise zone-file under limits", most>>20)
+		return refuse(wire.RcodeRefused, next.Apex(), "the zone would exceed %d MiB; delete records, or raise limits.zone-file", most>>20)
 	}
 	return nil
 }

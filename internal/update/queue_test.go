@@ -314,11 +314,11 @@ func TestLargeBatch(t *testing.T) {
 		kept := 0
 		for _, list := range s.edits[1:] {
 			kept += len(list)
-			if len(list)*3001 > maxTogether {
+			if len(list)*3001 > maxBatchRecords {
 				t.Errorf("%d updates of 3,001 records were kept together", len(list))
 			}
 		}
-		if kept != n || len(s.edits) != 1+(n*3001+maxTogether-1)/(maxTogether/3001*3001) {
+		if kept != n || len(s.edits) != 1+(n*3001+maxBatchRecords-1)/(maxBatchRecords/3001*3001) {
 			t.Errorf("%d versions in %d edits", kept, len(s.edits))
 		}
 	})

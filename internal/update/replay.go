@@ -28,7 +28,8 @@ func NewReplays() *Replays { return &Replays{start: time.Now()} }
 
 // Once calls do for a new update and returns the cached result for a duplicate. An update that
 // failed with SERVFAIL was not applied and may be retried. If a key exceeds maxSeen updates in the
-// window, the oldest are evicted, and ok is false for unseen updates signed no later than those.
+// window, the oldest are evicted. ok is false for an uncached update that was signed before startup
+// or no later than an evicted one, since it could be a replay.
 func (r *Replays) Once(key string, mac []byte, signed uint64, now time.Time, do func() wire.Rcode) (rcode wire.Rcode, ok bool) {
 	// Use elapsed time, because the wall clock may have been adjusted since startup.
 	start := now.Add(-time.Since(r.start))

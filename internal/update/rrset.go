@@ -13,10 +13,10 @@ type rrset struct {
 	old, ttl     uint32 // original and current TTL
 	records      []record
 	count        int // records currently present
-	// places indexes records by key. It is built only after a large set has been scanned
+	// byKey indexes records by key. It is built only after a large set has been scanned
 	// repeatedly, so many changes take linear time and a single change needs no map.
-	places map[string]int
-	scans  int
+	byKey map[string]int
+	scans int
 }
 
 // record tracks whether a record was present before the update and is present now. old and now are
@@ -50,10 +50,10 @@ func key(t wire.Type, data []byte) string { return string(wire.AppendDataKey(nil
 // find returns the index of a present or deleted record, or -1.
 func (s *rrset) find(data []byte) int {
 	if len(s.records) > longSet && s.scans >= maxScans {
-		if s.places == nil {
+		if s.byKey == nil {
 			s.index()
 		}
-		if i, ok := s.places[key(s.typ, data)]; ok {
+		if i, ok := s.byKey[key(s.typ, data)]; ok {
 			return i
 		}
 		return -1
@@ -68,9 +68,9 @@ func (s *rrset) find(data []byte) int {
 }
 
 func (s *rrset) index() {
-	s.places = make(map[string]int, len(s.records)+1)
+	s.byKey = make(map[string]int, len(s.records)+1)
 	for i := range s.records {
-		s.places[key(s.typ, s.records[i].now)] = i
+		s.byKey[key(s.typ, s.records[i].now)] = i
 	}
 }
 
@@ -88,8 +88,8 @@ func (s *rrset) add(ttl uint32, data []byte) {
 	if i < 0 {
 		i = len(s.records)
 		s.records = append(s.records, record{})
-		if s.places != nil {
-			s.places[key(s.typ, data)] = i
+		if s.byKey != nil {
+			s.byKey[key(s.typ, data)] = i
 		}
 	}
 	r := &s.records[i]

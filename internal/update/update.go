@@ -79,7 +79,7 @@ func Do(z *zone.Zone, req *Request, grants Grants) (next *zone.Zone, changes *zo
 }
 
 func outside(z *zone.Zone, rr *Record) error {
-	return refuse(wire.RcodeNotZone, rr.Name, "is not in the zone %s", wire.NameString(z.Apex()))
+	return refuse(wire.RcodeNotZone, rr.Name, "the name is not in the zone %s", wire.NameString(z.Apex()))
 }
 
 // prescan checks that all records are well formed before any is applied (RFC 2136 3.4.1).
@@ -99,7 +99,7 @@ func prescan(z *zone.Zone, list []Record) error {
 			}
 		case wire.ClassANY:
 			if rr.TTL != 0 || len(rr.Data) > 0 || rr.Type != wire.TypeANY && wire.MetaType(rr.Type) {
-				return refuse(wire.RcodeFormErr, rr.Name, "an RRset deletion has a non-zero TTL, data or an invalid type")
+				return refuse(wire.RcodeFormErr, rr.Name, "an RRset deletion has a non-zero TTL, unexpected data or an invalid type")
 			}
 		case wire.ClassNONE:
 			if rr.TTL != 0 || wire.MetaType(rr.Type) {

@@ -119,7 +119,7 @@ func (v *verification) precheck(d *digest, all []digest) {
 	}
 	// RFC 8976 4: an unknown scheme or hash is neither a success nor a failure.
 	if why := unsupported(d.scheme, d.algorithm); why != "" {
-		v.note(Unsupported, "ZONEMD %s; configure the primary to use scheme 1 with hash 1 or 2", why)
+		v.note(Unsupported, "ZONEMD %s; configure the primary to use scheme 1 with hash algorithm 1 (SHA-384) or 2 (SHA-512)", why)
 		return
 	}
 	// RFC 8976 4: the serials must match.
@@ -172,7 +172,7 @@ func (v *verification) reason() string {
 	if (nsec || nsec3) && !signed {
 		return "the zone was signed, but its RRSIG records are missing; include them, because the digest covers them"
 	}
-	return "records were changed, added or lost after it was computed; transfer the zone again and check any intermediaries between this server and the primary"
+	return "records were changed, added or lost after the digest was computed; transfer the zone again and check any intermediaries between this server and the primary"
 }
 
 func algorithmName(a uint8) string {

@@ -4,13 +4,13 @@ import "time"
 
 // bucket is a token bucket that limits the query rate.
 type bucket struct {
-	apart time.Duration // average interval between queries
-	full  time.Time     // when the bucket is full again
+	interval time.Duration // average interval between queries
+	full     time.Time     // when the bucket is full again
 }
 
 // wait returns the time until the next query may start.
 func (b *bucket) wait(now time.Time) time.Duration {
-	return max(0, b.full.Add(-burst*b.apart).Sub(now))
+	return max(0, b.full.Add(-burst*b.interval).Sub(now))
 }
 
 // take consumes one token.
@@ -18,5 +18,5 @@ func (b *bucket) take(now time.Time) {
 	if b.full.Before(now) {
 		b.full = now
 	}
-	b.full = b.full.Add(b.apart)
+	b.full = b.full.Add(b.interval)
 }

@@ -45,8 +45,8 @@ type Options struct {
 
 	// Workers is the maximum number of queries in flight.
 	Workers int
-	// Rate is the maximum number of queries per second. SweepRate limits the share for copies that
-	// were last in sync or have never been queried.
+	// Rate is the maximum number of queries per second. SweepRate is a tighter limit that applies to
+	// routine polls, for copies that were in sync or have never been queried.
 	Rate, SweepRate int
 	// Period is the target duration of a sweep over all zone-peer pairs. SweepRate may make it
 	// longer; see Status.Sweep.
@@ -67,25 +67,25 @@ func (o Options) withDefaults() Options {
 
 const (
 	// firstPause is the delay before the first poll for a new version. The interval then doubles up
-	// to mostPause.
+	// to maxPause.
 	firstPause = 100 * time.Millisecond
-	mostPause  = 30 * time.Second
-	// newsPause caps a lagging peer's poll interval when a new version is published, since the peer
+	maxPause   = 30 * time.Second
+	// pauseAfterPublish caps a lagging peer's poll interval when a new version is published, since the peer
 	// may have recovered.
-	newsPause = time.Second
-	// slowRate limits the queries per second to one peer for zones that have long been stale. With
-	// many zones, intervals therefore exceed mostPause.
+	pauseAfterPublish = time.Second
+	// slowRate limits the queries per second to one peer for zones that have been stale for a long
+	// time. With many such zones, the poll interval can exceed maxPause.
 	slowRate = 50
-	// firstRest is the initial backoff for an unresponsive peer. It doubles up to mostRest, which
+	// firstBackoff is the initial backoff for an unresponsive peer. It doubles up to maxBackoff, which
 	// is short so that a peer catches up within seconds after a partition.
-	firstRest = time.Second
-	mostRest  = 2 * time.Second
-	// mostShare is the maximum number of concurrent queries to one peer.
-	mostShare = 16
+	firstBackoff = time.Second
+	maxBackoff   = 2 * time.Second
+	// maxPerPeer is the maximum number of concurrent queries to one peer.
+	maxPerPeer = 16
 	// burst is the number of queries that may start at once.
 	burst = 50
-	// quiet is the minimum interval between warnings about a peer's missing zones.
-	quiet = time.Minute
+	// warnInterval is the minimum interval between warnings about a peer's missing zones.
+	warnInterval = time.Minute
 	// maxSamples is the number of recent samples used to compute a peer's percentiles.
 	maxSamples = 1000
 	// maxVersions limits the outstanding versions tracked per zone. Older ones are merged.

@@ -11,10 +11,10 @@ import (
 
 // peerState is the state of a peer across all its zones.
 type peerState struct {
-	due.Item // end of the backoff
-	addr     netip.AddrPort
-	pairs    int
-	wanting  int // number of pairs that need polling
+	due.Item  // end of the backoff
+	addr      netip.AddrPort
+	pairs     int
+	needsPoll int // number of pairs that need polling
 	// ready holds the pairs that are due for a query.
 	ready   list.List
 	listed  bool // in Watcher.turn
@@ -70,7 +70,7 @@ func (p *peerState) markDown(why string, now time.Time) (news bool) {
 		p.silent = now
 	}
 	p.silence = why
-	p.until = now.Add(min(firstRest<<min(p.fails, 16), mostRest))
+	p.until = now.Add(min(firstBackoff<<min(p.fails, 16), maxBackoff))
 	p.fails++
 	return news
 }
@@ -91,7 +91,7 @@ func (p *peerState) failed(why string, now time.Time) {
 
 // maxInterval returns the maximum poll interval for the peer's pairs.
 func (p *peerState) maxInterval() time.Duration {
-	return max(mostPause, time.Duration(p.wanting)*time.Second/slowRate)
+	return max(maxPause, time.Duration(p.needsPoll)*time.Second/slowRate)
 }
 
 // convergence records how long versions took to reach a peer.

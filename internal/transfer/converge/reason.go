@@ -8,30 +8,30 @@ import (
 	"geodns/internal/wire"
 )
 
-// fate is the outcome of a query.
-type fate uint8
+// queryResult is the outcome of a query.
+type queryResult uint8
 
 const (
 	// answer means that the peer returned its serial.
-	answer fate = iota
+	answer queryResult = iota
 	// silence means that the peer is unresponsive for all zones.
 	silence
 	// missing means that the peer does not have the zone or refused the query.
 	missing
-	// unclear means that the response was unusable.
-	unclear
-	// unasked means that a local error prevented the query.
-	unasked
+	// unusable means that the response was unusable.
+	unusable
+	// notSent means that a local error prevented the query.
+	notSent
 )
 
-// classify classifies err and returns a description with a remedy.
-func classify(err error) (fate, string) {
+// classify returns the kind of outcome that err represents, and a description with a remedy.
+func classify(err error) (queryResult, string) {
 	if err == nil {
 		return answer, ""
 	}
 	var e *fetch.Error
 	if !errors.As(err, &e) {
-		return unasked, "cannot send the query: " + err.Error()
+		return notSent, "cannot send the query: " + err.Error()
 	}
 	switch e.Cause {
 	case fetch.Unreachable, fetch.Stalled, fetch.Cancelled:
@@ -39,11 +39,11 @@ func classify(err error) (fate, string) {
 	case fetch.Denied:
 		return missing, refusal(e.Rcode)
 	case fetch.Signature:
-		return unclear, "invalid response signature: " + e.What + "; compare the key and the clock on both sides"
+		return unusable, "invalid response signature: " + e.What + "; check that the keys match and the clocks are synchronised"
 	case fetch.Local:
-		return unasked, "cannot send the query: " + e.What
+		return notSent, "cannot send the query: " + e.What
 	}
-	return unclear, "malformed response: " + e.What
+	return unusable, "malformed response: " + e.What
 }
 
 // refusal explains a secondary's RCODE.
@@ -56,7 +56,7 @@ func refusal(code wire.Rcode) string {
 	case wire.RcodeNXDomain:
 		return "the secondary returned NXDOMAIN: it does not have the zone; configure the zone there"
 	case wire.RcodeRefused:
-		return "the secondary returned REFUSED: it does not have the zone, or blocks this server; configure the zone there and allow queries from this server"
+		return "the secondary returned REFUSED: it does not have the zone, or does not accept queries from this server; check its zone list and access rules"
 	case wire.RcodeNotAuth:
 		return "the secondary returned NOTAUTH: it is missing the zone or the key; compare the configuration on both sides"
 	}

@@ -92,7 +92,7 @@ func (p *pair) state() State {
 	switch {
 	case !p.missing.IsZero():
 		return Missing
-	case !p.lacks.IsZero():
+	case !p.behindSince.IsZero():
 		return Behind
 	case !p.known:
 		return Unknown
@@ -184,7 +184,7 @@ func (s *PeerStatus) count(p *pair, now time.Time) bool {
 	case Unknown:
 		s.Unknown++
 	}
-	return p.wanting() || !p.ahead.IsZero()
+	return p.needsPoll() || !p.ahead.IsZero()
 }
 
 // fillList fills List and, unless Error is set, sets it to the first error among pairs.

@@ -35,7 +35,7 @@ type Watcher struct {
 func New(o Options) *Watcher {
 	o = o.withDefaults()
 	return &Watcher{
-		o: o, loop: due.NewLoop(), tokens: bucket{apart: time.Second / time.Duration(o.Rate)},
+		o: o, loop: due.NewLoop(), tokens: bucket{interval: time.Second / time.Duration(o.Rate)},
 		zones: map[string]*zoneState{}, peers: map[netip.AddrPort]*peerState{},
 	}
 }
@@ -70,7 +70,7 @@ func (w *Watcher) serves(apex []byte, serial uint32, fresh bool) {
 			break
 		}
 		w.change(p, func() { p.published(fresh, now) })
-		if fresh && !p.lacks.IsZero() {
+		if fresh && !p.behindSince.IsZero() {
 			w.pollSoon(p, now)
 		}
 	}
@@ -85,7 +85,7 @@ func (w *Watcher) pollSoon(p *pair, now time.Time) {
 	if first {
 		p.pause = firstPause
 	}
-	p.pause = min(p.pause, newsPause)
+	p.pause = min(p.pause, pauseAfterPublish)
 	if p.queued || p.running {
 		return
 	}
@@ -162,7 +162,7 @@ func (w *Watcher) add(z *zoneState, addr netip.AddrPort, key string) *pair {
 	p.Of = p
 	w.ring = append(w.ring, p)
 	peer.pairs++
-	peer.wanting++
+	peer.needsPoll++
 	return p
 }
 
@@ -190,8 +190,8 @@ func (w *Watcher) remove(p *pair) {
 	w.ring[last] = nil
 	w.ring = w.ring[:last]
 	p.peer.pairs--
-	if p.wanting() {
-		p.peer.wanting--
+	if p.needsPoll() {
+		p.peer.needsPoll--
 	}
 	w.forget(p.peer)
 }
@@ -206,13 +206,13 @@ func (w *Watcher) forget(p *peerState) {
 
 // change calls do to modify p, and updates the peer's count of pairs that need polling.
 func (w *Watcher) change(p *pair, do func()) {
-	was := p.wanting()
+	was := p.needsPoll()
 	do()
-	switch is := p.wanting(); {
+	switch is := p.needsPoll(); {
 	case is && !was:
-		p.peer.wanting++
+		p.peer.needsPoll++
 	case was && !is:
-		p.peer.wanting--
+		p.peer.needsPoll--
 	}
 }
 
@@ -241,7 +241,7 @@ func (w *Watcher) step(ctx context.Context, jobs *sync.WaitGroup) time.Duration 
 			w.enqueue(of, now)
 		}
 	}
-	sleep := w.sweepOn(now)
+	sleep := w.advanceSweep(now)
 	if limited := w.dispatch(ctx, jobs, now); limited > 0 {
 		sleep = min(sleep, limited)
 	}
@@ -253,10 +253,10 @@ func (w *Watcher) every() time.Duration {
 	return max(time.Second/time.Duration(w.o.SweepRate), w.o.Period/time.Duration(max(1, len(w.ring))))
 }
 
-// sweepOn queues the pairs that are due in the sweep and returns the time until the next one. It
+// advanceSweep queues the pairs that are due in the sweep and returns the time until the next one. It
 // skips pairs that are already scheduled and peers with a backlog. An unresponsive peer always has
 // a backlog, unless the queried zone was removed.
-func (w *Watcher) sweepOn(now time.Time) time.Duration {
+func (w *Watcher) advanceSweep(now time.Time) time.Duration {
 	if len(w.ring) == 0 {
 		w.sweep = time.Time{}
 		return due.Longest
@@ -294,10 +294,10 @@ func (w *Watcher) list(p *peerState, now time.Time) {
 	}
 }
 
-// share returns the concurrency limit per peer. It leaves workers for each peer even if all the
-// others hang.
+// share returns the concurrency limit per peer, chosen so that every peer still gets workers if all
+// the others hang.
 func (w *Watcher) share() int {
-	return min(mostShare, max(1, w.o.Workers/max(1, len(w.peers))))
+	return min(maxPerPeer, max(1, w.o.Workers/max(1, len(w.peers))))
 }
 
 // dispatch starts queries while workers are available. It returns the delay imposed by the rate
@@ -360,11 +360,11 @@ func (w *Watcher) outcome(p *pair, serial uint32, err error, now time.Time) (new
 	switch {
 	case kind == silence:
 		return w.unanswered(p, why, now)
-	case kind == unasked && p.peer.inBackoff():
+	case kind == notSent && p.peer.inBackoff():
 		// Schedule another attempt to detect recovery.
-		p.peer.until = now.Add(firstRest)
+		p.peer.until = now.Add(firstBackoff)
 		w.agenda.Set(&p.peer.Item, p.peer.until)
-	case kind != unasked && p.peer.markUp(now):
+	case kind != notSent && p.peer.markUp(now):
 		w.agenda.Set(&p.peer.Item, time.Time{})
 		news = append(news, func() {
 			w.o.Log.Info("secondary is responding again", "event", "secondary-recovered", "peer", p.peer.addr)
@@ -375,7 +375,7 @@ func (w *Watcher) outcome(p *pair, serial uint32, err error, now time.Time) (new
 		return news
 	}
 	// Warnings about missing zones are rate-limited.
-	if peer := p.peer; kind == missing && p.missing.IsZero() && (peer.warned.IsZero() || now.Sub(peer.warned) >= quiet) {
+	if peer := p.peer; kind == missing && p.missing.IsZero() && (peer.warned.IsZero() || now.Sub(peer.warned) >= warnInterval) {
 		peer.warned = now
 		news = append(news, func() {
 			w.o.Log.Warn("secondary is not serving the zone", "event", "secondary-zone-missing", "peer", peer.addr, "zone", wire.NameString(p.zone.apex), "error", why)
@@ -398,7 +398,7 @@ func (w *Watcher) outcome(p *pair, serial uint32, err error, now time.Time) (new
 	if ahead && p.ahead.IsZero() && w.o.Level != nil {
 		news = append(news, w.o.Level)
 	}
-	w.again(p, progress, now)
+	w.reschedule(p, progress, now)
 	// A recovered peer has missed NOTIFYs, and its next refresh may be hours away.
 	if back := p.peer.back; w.o.Returned != nil && !back.IsZero() && !p.returned.Equal(back) {
 		if p.returned = back; !p.behind().IsZero() {
@@ -428,12 +428,12 @@ func (w *Watcher) unanswered(p *pair, why string, now time.Time) (news []func())
 	return news
 }
 
-// again schedules a pair's next poll. Healthy pairs are left to the sweep.
-func (w *Watcher) again(p *pair, progress bool, now time.Time) {
+// reschedule schedules a pair's next poll. Healthy pairs are left to the sweep.
+func (w *Watcher) reschedule(p *pair, progress bool, now time.Time) {
 	if p.Planned() || p.queued {
 		return
 	}
-	if !p.wanting() {
+	if !p.needsPoll() {
 		p.pause = 0
 		return
 	}

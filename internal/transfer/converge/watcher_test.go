@@ -261,7 +261,7 @@ func TestPauses(t *testing.T) {
 		h.Published(zoneA, 2)
 		h.sleep(3 * time.Minute)
 		got := h.asked(s[0], begin)
-		if len(got) < 10 || len(got) > 14 || got[len(got)-1]-got[len(got)-2] != mostPause.Milliseconds()+1 {
+		if len(got) < 10 || len(got) > 14 || got[len(got)-1]-got[len(got)-2] != maxPause.Milliseconds()+1 {
 			t.Errorf("asked at %v ms", got)
 		}
 		again := time.Now()
@@ -392,12 +392,12 @@ func TestDeadPeer(t *testing.T) {
 			t.Errorf("the dead one was asked %d times in ten minutes", n)
 		}
 		h.change(func() {
-			if h.most > DefaultWorkers || s[0].most > mostShare || s[1].most > mostShare {
+			if h.most > DefaultWorkers || s[0].most > maxPerPeer || s[1].most > maxPerPeer {
 				t.Errorf("at once: %d questions, to the dead one %d, to the living one %d", h.most, s[0].most, s[1].most)
 			}
 			s[0].dead, s[0].serial = false, 2
 		})
-		h.sleep(mostRest + DefaultTimeout + 12*time.Second)
+		h.sleep(maxBackoff + DefaultTimeout + 12*time.Second)
 		if p := h.status(s[0]); p.InSync != zones || p.Lag != 0 || p.Error != "" || !p.Silent.IsZero() || p.Took < 10*time.Minute {
 			t.Errorf("back: %+v", p)
 		}
@@ -520,7 +520,7 @@ func TestFaults(t *testing.T) {
 				t.Errorf("%v: asked %d times, %d errors", tt.fault, n, p.Errors)
 			}
 			h.change(func() { s[0].fault = nil })
-			h.sleep(mostPause + time.Second)
+			h.sleep(maxPause + time.Second)
 			if p := h.status(s[0]); p.InSync != 1 || p.Error != "" {
 				t.Errorf("afterwards: %+v", p)
 			}

@@ -17,8 +17,8 @@ type zoneState struct {
 	pairs    []*pair
 }
 
-// version is one version of a zone or a merged run of them. A run has the newest serial and the
-// oldest time.
+// version is one version of a zone, or several consecutive versions merged into one entry with the
+// newest serial and the oldest time.
 type version struct {
 	serial uint32
 	at     time.Time // when it was served here
@@ -60,7 +60,7 @@ func (z *zoneState) prune() {
 		return
 	}
 	for _, p := range z.pairs {
-		if !p.lacks.IsZero() {
+		if !p.behindSince.IsZero() {
 			return
 		}
 	}
@@ -77,11 +77,11 @@ type pair struct {
 	// known is true if serial is valid.
 	known  bool
 	serial uint32
-	// lacks, missing and ahead are the times when the peer fell behind, reported having no copy,
+	// behindSince, missing and ahead are the times when the peer fell behind, reported having no copy,
 	// and got ahead of us. Each is zero if it does not apply.
-	lacks, missing, ahead time.Time
-	followed              bool // see Options.Ahead
-	// measured is true if lacks is a publication time from which convergence can be measured.
+	behindSince, missing, ahead time.Time
+	followed                    bool // see Options.Ahead
+	// measured is true if behindSince is a publication time from which convergence can be measured.
 	measured bool
 	reason   string // error from the last query, if any
 	pause    time.Duration
@@ -93,17 +93,17 @@ type pair struct {
 	gone    bool
 }
 
-// wanting reports whether the pair needs polling ahead of the sweep.
-func (p *pair) wanting() bool {
-	return !p.known || !p.lacks.IsZero() || !p.missing.IsZero() || p.reason != ""
+// needsPoll reports whether the pair needs polling ahead of the sweep.
+func (p *pair) needsPoll() bool {
+	return !p.known || !p.behindSince.IsZero() || !p.missing.IsZero() || p.reason != ""
 }
 
 // behind returns when the copy became stale or went missing, or zero.
 func (p *pair) behind() time.Time {
-	if p.lacks.IsZero() || !p.missing.IsZero() && p.missing.Before(p.lacks) {
+	if p.behindSince.IsZero() || !p.missing.IsZero() && p.missing.Before(p.behindSince) {
 		return p.missing
 	}
-	return p.lacks
+	return p.behindSince
 }
 
 // published records a new version of the zone. fresh means that it was just created, so its
@@ -111,28 +111,28 @@ func (p *pair) behind() time.Time {
 func (p *pair) published(fresh bool, now time.Time) {
 	if p.known && has(p.serial, p.zone.serial()) {
 		// The peer has already transferred this version.
-		p.lacks = time.Time{}
+		p.behindSince = time.Time{}
 		p.compare(now)
 		return
 	}
 	p.ahead = time.Time{}
-	if fresh && p.lacks.IsZero() {
-		p.lacks, p.measured = now, true
+	if fresh && p.behindSince.IsZero() {
+		p.behindSince, p.measured = now, true
 	}
 }
 
 // recordSerial records the peer's serial. took is the propagation time of a newly arrived version,
 // or zero if none arrived or the time is unknown.
 func (p *pair) recordSerial(serial uint32, now time.Time) (took time.Duration, progress bool) {
-	was := p.lacks
+	was := p.behindSince
 	p.known, p.serial, p.missing, p.reason = true, serial, time.Time{}, ""
-	p.lacks = p.zone.since(serial)
-	progress = !was.IsZero() && (p.lacks.IsZero() || p.lacks.After(was))
+	p.behindSince = p.zone.since(serial)
+	progress = !was.IsZero() && (p.behindSince.IsZero() || p.behindSince.After(was))
 	if progress && p.measured {
 		took = now.Sub(was)
 	}
-	if was.IsZero() && !p.lacks.IsZero() {
-		p.measured = false // discovered by the sweep
+	if was.IsZero() && !p.behindSince.IsZero() {
+		p.measured = false // the sweep found this lag, so its start time is unknown
 	} else if progress {
 		p.measured = true // any outstanding version has a known publication time
 	}
@@ -160,8 +160,8 @@ func (p *pair) compare(now time.Time) {
 }
 
 // Newest returns the newest serial last seen on any peer, and whether it is newer than ours. It
-// considers only peers for which counts returns true.
-func (w *Watcher) Newest(apex []byte, counts func(netip.AddrPort) bool) (serial uint32, newer bool) {
+// considers only peers for which include returns true.
+func (w *Watcher) Newest(apex []byte, include func(netip.AddrPort) bool) (serial uint32, newer bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	z := w.zones[string(apex)]
@@ -170,7 +170,7 @@ func (w *Watcher) Newest(apex []byte, counts func(netip.AddrPort) bool) (serial 
 	}
 	serial = z.serial()
 	for _, p := range z.pairs {
-		if p.known && wire.NewerSerial(p.serial, serial) && counts(p.peer.addr) {
+		if p.known && wire.NewerSerial(p.serial, serial) && include(p.peer.addr) {
 			serial, newer = p.serial, true
 		}
 	}

@@ -23,8 +23,8 @@ type changelog struct {
 }
 
 const (
-	leastChunk = 1 << 10
-	mostChunk  = 64 << 10
+	minChunk = 1 << 10
+	maxChunk = 64 << 10
 	// rrSize and changesetSize are the memory overhead per record and per change.
 	rrSize        = 64
 	changesetSize = 64
@@ -33,7 +33,7 @@ const (
 // keep copies b into a shared chunk, to avoid one allocation per record.
 func (l *changelog) keep(b []byte) []byte {
 	if len(b) > len(l.free) {
-		l.chunk = min(max(2*l.chunk, leastChunk), mostChunk)
+		l.chunk = min(max(2*l.chunk, minChunk), maxChunk)
 		l.free = make([]byte, max(l.chunk, len(b)))
 	}
 	kept := l.free[:len(b):len(b)]
@@ -68,11 +68,11 @@ func (in *intake) delta(rr *wire.RR) error {
 	in.log.list = append(in.log.list, c)
 	in.log.size += changesetSize
 	in.phase = inDeleted
-	return in.bounded()
+	return in.checkSize()
 }
 
-// bounded enforces MaxChanges.
-func (in *intake) bounded() error {
+// checkSize enforces MaxChanges.
+func (in *intake) checkSize() error {
 	if in.log.size > in.o.MaxChanges {
 		return fault(TooLarge, seeLimits, "the changes need more than %d octets of memory", in.o.MaxChanges)
 	}
@@ -92,7 +92,7 @@ func (in *intake) change(rr *wire.RR) error {
 	default:
 		c.Add = append(c.Add, in.log.record(rr))
 	}
-	return in.bounded()
+	return in.checkSize()
 }
 
 // added starts a change's additions with its new SOA. Serials must increase without passing the
@@ -107,7 +107,7 @@ func (in *intake) added(c *zone.Changeset, rr *wire.RR) error {
 	c.Add = append(c.Add, kept)
 	in.log.last = kept.Data
 	in.phase = inAdded
-	return in.bounded()
+	return in.checkSize()
 }
 
 // nextDelta processes the SOA after a change, which ends the transfer or starts the next change.
@@ -138,8 +138,9 @@ func (in *intake) apply(ctx context.Context) (*Got, error) {
 			e.err = err
 			return nil, e
 		}
-		// Many small changes can grow a zone beyond the limit. Size can be twice the AXFR estimate,
-		// so the AXFR fallback makes the final decision.
+		// Many small changes can grow a zone beyond the limit. z.Size can be up to twice the
+		// estimate used during an AXFR, so allow for that; the AXFR fallback then applies the exact
+		// limit.
 		if z = next; int64(z.Size())/2 > in.o.MaxOctets {
 			return nil, tooManyOctets(in.o.MaxOctets)
 		}
@@ -153,18 +154,18 @@ func (in *intake) apply(ctx context.Context) (*Got, error) {
 // dropExisting drops additions that already exist with the same TTL and are not deleted by c. NSD 4.6
 // (create-ixfr) sends these for owners with several types. The resulting zone is the same.
 func dropExisting(z *zone.Zone, c *zone.Changeset) {
-	var going map[string]bool
+	var deleted map[string]bool
 	c.Add = slices.DeleteFunc(c.Add, func(rr wire.RR) bool {
 		if rr.Type == wire.TypeSOA || !holds(z, &rr) {
 			return false
 		}
-		if going == nil {
-			going = make(map[string]bool, len(c.Del))
+		if deleted == nil {
+			deleted = make(map[string]bool, len(c.Del))
 			for i := range c.Del {
-				going[zone.RecordKey(&c.Del[i])] = true
+				deleted[zone.RecordKey(&c.Del[i])] = true
 			}
 		}
-		return !going[zone.RecordKey(&rr)]
+		return !deleted[zone.RecordKey(&rr)]
 	})
 }
 

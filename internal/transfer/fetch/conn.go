@@ -25,12 +25,12 @@ type stream struct {
 	stop  func() bool
 }
 
-// meter counts received octets and enforces a minimum number per window.
+// meter wraps a connection to count received octets and enforce a minimum transfer rate.
 type meter struct {
 	net.Conn
-	window time.Duration
-	least  int64
-	octets int64 // total received
+	window    time.Duration
+	minOctets int64
+	octets    int64 // total received
 
 	opened int64     // octets when the window began
 	until  time.Time // end of the window, or zero before the first
@@ -62,7 +62,7 @@ func (m *meter) Read(b []byte) (int, error) {
 		if !late {
 			return n, err
 		}
-		if m.octets-m.opened < m.least {
+		if m.octets-m.opened < m.minOctets {
 			return n, errStalled
 		}
 		m.open()
@@ -72,7 +72,7 @@ func (m *meter) Read(b []byte) (int, error) {
 	}
 }
 
-// open starts a new window.
+// open starts a new rate measurement window.
 func (m *meter) open() { m.opened, m.until = m.octets, time.Now().Add(m.window) }
 
 // dial connects to a primary. The connection is closed when ctx ends.
@@ -86,9 +86,9 @@ func dial(ctx context.Context, p *Primary, o *Options) (*stream, error) {
 		if ctx.Err() != nil {
 			return nil, ended(ctx)
 		}
-		return nil, because(err, fault(Unreachable, seeNetwork, "TCP connection failed: %v", err))
+		return nil, withCause(err, fault(Unreachable, seeNetwork, "TCP connection failed: %v", err))
 	}
-	m := &meter{Conn: conn, window: o.Stall, least: max(1, int64(o.Stall.Seconds()*float64(o.MinRate)))}
+	m := &meter{Conn: conn, window: o.Stall, minOctets: max(1, int64(o.Stall.Seconds()*float64(o.MinRate)))}
 	s := &stream{conn: m, meter: m}
 	s.stop = context.AfterFunc(ctx, func() { _ = conn.Close() })
 	if p.TLS != nil {
@@ -129,7 +129,7 @@ func (s *stream) secure(ctx context.Context, p *Primary) error {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
 	if err := t.HandshakeContext(ctx); err != nil {
-		return because(err, fault(Unreachable, "check that the primary offers transfers over TLS on this port and presents the expected certificate", "TLS handshake failed: %v", err))
+		return withCause(err, fault(Unreachable, "check that the primary offers transfers over TLS on this port and presents the expected certificate", "TLS handshake failed: %v", err))
 	}
 	if got := t.ConnectionState().NegotiatedProtocol; got != "dot" {
 		return fault(Unreachable, "check that this is the primary's port for DNS over TLS (853)", "the primary did not negotiate DNS over TLS (ALPN %q, not \"dot\")", got)
@@ -184,27 +184,27 @@ func (s *stream) fault(ctx context.Context, err error) *Error {
 	case ctx.Err() != nil:
 		return ended(ctx)
 	case errors.Is(err, errStalled), errors.Is(err, os.ErrDeadlineExceeded):
-		return because(err, fault(cause, seeSpeed, "stalled after %d octets: received fewer than %d in %v", s.meter.opened, s.meter.least, s.meter.window))
+		return withCause(err, fault(cause, seeSpeed, "stalled after %d octets: received fewer than %d octets in %v", s.meter.opened, s.meter.minOctets, s.meter.window))
 	}
 	if cause == Stalled {
 		cause = Broken
 	}
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-		return because(err, fault(cause, seeLog, "the primary closed the connection after %d octets, before the response was complete", s.meter.octets))
+		return withCause(err, fault(cause, seeLog, "the primary closed the connection after %d octets, before the response was complete", s.meter.octets))
 	}
-	return because(err, fault(cause, seeNetwork, "connection lost after %d octets: %v", s.meter.octets, err))
+	return withCause(err, fault(cause, seeNetwork, "connection lost after %d octets: %v", s.meter.octets, err))
 }
 
 // ended returns the Error for a context that is done.
 func ended(ctx context.Context) *Error {
 	err := context.Cause(ctx)
 	if errors.Is(err, context.DeadlineExceeded) {
-		return because(err, fault(Stalled, seeSpeed, "timed out"))
+		return withCause(err, fault(Stalled, seeSpeed, "timed out"))
 	}
-	return because(err, fault(Cancelled, "", "cancelled locally: %v", err))
+	return withCause(err, fault(Cancelled, "", "cancelled locally: %v", err))
 }
 
-func because(err error, e *Error) *Error {
+func withCause(err error, e *Error) *Error {
 	e.err = err
 	return e
 }

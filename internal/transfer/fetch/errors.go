@@ -73,7 +73,7 @@ func CauseOf(err error) Cause {
 	return Local
 }
 
-// fault returns an Error without request details, which the about function adds later.
+// fault returns an Error without request details; withRequest adds them later.
 func fault(c Cause, remedy, format string, args ...any) *Error {
 	return &Error{Cause: c, What: fmt.Sprintf(format, args...), Remedy: remedy}
 }
@@ -82,15 +82,15 @@ const (
 	seeLog     = "check the primary's log and try the same query with dig"
 	seeSource  = "correct the zone on the primary"
 	seeNetwork = "check that the primary is running and not blocked by a firewall"
-	seeLimits  = "if the zone is meant to be this large, raise transfer-zone under limits: in geodns.yaml"
+	seeLimits  = "if this size is expected, raise limits.transfer-zone in geodns.yaml"
 	seeSpeed   = "check whether the primary or the network is overloaded"
 )
 
 // broken returns the Error for a protocol violation.
 func broken(format string, args ...any) *Error { return fault(Broken, seeLog, format, args...) }
 
-// about adds the primary, zone and request type to an error.
-func about(err error, p *Primary, apex []byte, asked string) error {
+// withRequest adds the primary, zone and request type to an error.
+func withRequest(err error, p *Primary, apex []byte, asked string) error {
 	e := asError(err)
 	e.From, e.Apex, e.Asked = p.Addr, apex, asked
 	return e
@@ -111,7 +111,7 @@ func denied(code wire.Rcode) *Error {
 	case wire.RcodeRefused:
 		e.What, e.Remedy = "the primary returned REFUSED", "check that it serves the zone and allows transfers for this server's address or key"
 	case wire.RcodeNotAuth:
-		e.What, e.Remedy = "the primary returned NOTAUTH: it is not authoritative for the zone, or does not accept the signature", "compare the zone and the key on both sides"
+		e.What, e.Remedy = "the primary returned NOTAUTH: it is not authoritative for the zone, or does not accept the signature", "check that the zone name and the key match on both sides"
 	default:
 		e.What = fmt.Sprintf("the primary returned error code %d", code)
 	}

@@ -23,17 +23,17 @@ func Fetch(ctx context.Context, p Primary, apex []byte, have *zone.Zone, o Optio
 	if o.Room == nil {
 		return fetch(ctx, p, apex, have, o)
 	}
-	o.portion = &portion{room: o.Room, from: p.Addr.Addr()}
+	o.reservation = &reservation{room: o.Room, from: p.Addr.Addr()}
 	for size := int64(firstShare); ; size = o.MaxOctets {
-		if err := o.portion.wait(ctx, size); err != nil {
-			return nil, about(err, &p, apex, "the zone")
+		if err := o.reservation.wait(ctx, size); err != nil {
+			return nil, withRequest(err, &p, apex, "the zone")
 		}
 		got, err := fetch(ctx, p, apex, have, o)
 		if err == nil && !got.UpToDate {
-			got.portion = o.portion
+			got.reservation = o.reservation
 			return got, nil
 		}
-		o.portion.free()
+		o.reservation.free()
 		if !errors.Is(err, errNoRoom) {
 			return got, err
 		}
@@ -45,15 +45,15 @@ func fetch(ctx context.Context, p Primary, apex []byte, have *zone.Zone, o Optio
 	ctx, cancel := context.WithTimeout(ctx, o.Timeout)
 	defer cancel()
 	if have == nil {
-		f := fetching{p: &p, apex: apex, o: &o, kind: wire.TypeAXFR}
+		f := attempt{p: &p, apex: apex, o: &o, kind: wire.TypeAXFR}
 		return f.run(ctx)
 	}
-	f := fetching{p: &p, apex: apex, have: have, o: &o, kind: wire.TypeIXFR}
+	f := attempt{p: &p, apex: apex, have: have, o: &o, kind: wire.TypeIXFR}
 	got, err := f.run(ctx)
 	if err == nil || !f.fallback(asError(err)) {
 		return got, err
 	}
-	g := fetching{p: &p, apex: apex, have: have, o: &o, kind: wire.TypeAXFR}
+	g := attempt{p: &p, apex: apex, have: have, o: &o, kind: wire.TypeAXFR}
 	got, again := g.run(ctx)
 	if again != nil {
 		e := asError(again)
@@ -66,8 +66,8 @@ func fetch(ctx context.Context, p Primary, apex []byte, have *zone.Zone, o Optio
 	return got, nil
 }
 
-// fetching is one attempt to get a zone.
-type fetching struct {
+// attempt is one attempt to get a zone.
+type attempt struct {
 	p    *Primary
 	apex []byte
 	have *zone.Zone
@@ -83,13 +83,13 @@ type fetching struct {
 }
 
 // fallback reports whether an AXFR may succeed where this IXFR failed with err.
-func (f *fetching) fallback(err *Error) bool {
+func (f *attempt) fallback(err *Error) bool {
 	switch err.Cause {
 	case Denied, Broken, OutOfSync, TooLarge, BadZone:
 		return true
 	case Unreachable:
 		// The primary accepted the connection but closed it on receiving the query.
-		return f.sent && isEnd(err)
+		return f.sent && isClosedByPeer(err)
 	case Stalled:
 		// The primary sent only a newer SOA. RFC 1995 4 allows that only over UDP; treat it as a
 		// hint to request the whole zone.
@@ -98,24 +98,24 @@ func (f *fetching) fallback(err *Error) bool {
 	return false
 }
 
-func (f *fetching) asked() string {
+func (f *attempt) asked() string {
 	if f.kind == wire.TypeIXFR {
 		return KindIXFR
 	}
 	return KindAXFR
 }
 
-func (f *fetching) run(ctx context.Context) (*Got, error) {
+func (f *attempt) run(ctx context.Context) (*Got, error) {
 	got, err := f.exchange(ctx)
 	if err != nil {
-		return nil, about(err, f.p, f.apex, f.asked())
+		return nil, withRequest(err, f.p, f.apex, f.asked())
 	}
 	got.Octets, got.Messages = f.octets, f.messages
 	return got, nil
 }
 
 // exchange sends the query and processes the response.
-func (f *fetching) exchange(ctx context.Context) (*Got, error) {
+func (f *attempt) exchange(ctx context.Context) (*Got, error) {
 	id := uint16(rand.Uint32())
 	msg, x, err := sign(f.o.Keys, f.p, f.query(id))
 	if err != nil {
@@ -158,7 +158,7 @@ func (f *fetching) exchange(ctx context.Context) (*Got, error) {
 }
 
 // message verifies and processes one response message.
-func (f *fetching) message(r *reader, msg []byte) error {
+func (f *attempt) message(r *reader, msg []byte) error {
 	if f.x != nil {
 		plain, _, err := f.x.Verify(msg, time.Now())
 		if err != nil {
@@ -195,7 +195,7 @@ func (f *fetching) message(r *reader, msg []byte) error {
 }
 
 // query builds the request. For IXFR, the authority section carries the local SOA (RFC 1995 3).
-func (f *fetching) query(id uint16) []byte {
+func (f *attempt) query(id uint16) []byte {
 	msg := question(id, f.apex, f.kind)
 	if f.kind != wire.TypeIXFR {
 		return msg
@@ -225,14 +225,14 @@ func sign(keys *tsig.Keyring, p *Primary, msg []byte) ([]byte, *tsig.Exchange, e
 	}
 	signed, x, err := keys.Ask(msg, p.Key, time.Now())
 	if err != nil {
-		return nil, nil, because(err, fault(Local, "", "cannot sign the query: %v", err))
+		return nil, nil, withCause(err, fault(Local, "", "cannot sign the query: %v", err))
 	}
 	return signed, x, nil
 }
 
 // unsigned returns the Error for a rejected signature.
 func unsigned(err error) *Error {
-	e := because(err, fault(Signature, "", "%v", err))
+	e := withCause(err, fault(Signature, "", "%v", err))
 	if !strings.Contains(e.What, "; ") { // most TSIG errors already include a remedy
 		e.Remedy = "check that the key name, algorithm and secret match on both sides"
 	}

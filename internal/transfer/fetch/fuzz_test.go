@@ -40,7 +40,7 @@ func FuzzMessages(f *testing.F) {
 	before := have.Records()
 	f.Fuzz(func(t *testing.T, msg []byte, incremental bool) {
 		o := Options{MaxRecords: 1000}.withDefaults()
-		fetch := fetching{p: &Primary{}, apex: wireName(apexText), o: &o, kind: wire.TypeAXFR}
+		fetch := attempt{p: &Primary{}, apex: wireName(apexText), o: &o, kind: wire.TypeAXFR}
 		if incremental {
 			fetch.have, fetch.kind = have, wire.TypeIXFR
 		}

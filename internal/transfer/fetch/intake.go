@@ -53,8 +53,8 @@ func (in *intake) take(rr *wire.RR) error {
 		return fault(TooLarge, seeLimits, "received more than %d records", in.o.MaxRecords)
 	case in.octets > in.o.MaxOctets:
 		return tooManyOctets(in.o.MaxOctets)
-	case in.o.portion != nil && in.octets > in.o.portion.size:
-		if err := in.o.portion.need(in.octets); err != nil {
+	case in.o.reservation != nil && in.octets > in.o.reservation.size:
+		if err := in.o.reservation.need(in.octets); err != nil {
 			return err
 		}
 	}

@@ -44,8 +44,8 @@ type Options struct {
 	// MaxOctets limits both the octets received and the memory used for them.
 	MaxOctets int64
 	// Room, if not nil, is the memory budget shared by all transfers.
-	Room    *Room
-	portion *portion // reservation in Room
+	Room        *Room
+	reservation *reservation // reservation in Room
 	// MaxChanges limits the memory for IXFR changes, in octets. Exceeding it causes a fallback to
 	// AXFR.
 	MaxChanges int64
@@ -98,9 +98,9 @@ type Got struct {
 	// Fallback is the IXFR error that caused a fallback to AXFR, or nil.
 	Fallback error
 
-	portion *portion
+	reservation *reservation
 }
 
 // Done releases the transfer's reservation in the Room. Call it after installing or discarding the
 // zone.
-func (g *Got) Done() { g.portion.free() }
+func (g *Got) Done() { g.reservation.free() }

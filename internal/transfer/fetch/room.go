@@ -8,12 +8,12 @@ import (
 	"sync"
 )
 
-// Room is the memory budget shared by all transfers. A transfer that runs out releases its
-// reservation and restarts when there is enough for the largest allowed zone. This avoids deadlock
-// and never blocks a primary in mid-response.
+// Room is the memory budget shared by all transfers. If a transfer cannot grow its reservation, it
+// releases it and restarts once there is enough memory for the largest allowed zone. This avoids
+// deadlock and never blocks a primary in mid-response.
 //
-// Each primary gets at most half of the budget, so it cannot starve the others. A lone request is
-// always granted, however small the budget.
+// Each primary gets at most half of the budget, so it cannot starve the others. If nothing else is
+// reserved, a request is always granted, however small the budget.
 type Room struct {
 	mu      sync.Mutex
 	size    int64
@@ -51,8 +51,8 @@ func (r *Room) ask(from netip.Addr, size int64) *share {
 }
 
 // grant serves waiting requests in order. A request that does not fit blocks later ones, so small
-// zones cannot starve a large one. If it exceeds its primary's half, it blocks only that primary's
-// requests.
+// zones cannot starve a large one. A request that exceeds the per-primary limit blocks only that
+// primary's requests.
 func (r *Room) grant() {
 	full := false
 	kept := map[netip.Addr]bool{}
@@ -71,7 +71,7 @@ func (r *Room) grant() {
 	})
 }
 
-// fits reports whether s fits in its primary's half and in the total budget.
+// fits reports whether s fits within the per-primary limit (half the budget) and within the total.
 func (r *Room) fits(s *share) (half, all bool) {
 	of := r.by[s.from]
 	return of == 0 || of+s.size <= r.size/2, r.used == 0 || r.used+s.size <= r.size
@@ -95,7 +95,7 @@ func (r *Room) more(from netip.Addr, size int64) *share {
 	return s
 }
 
-// release releases a granted share or cancels a waiting one.
+// release frees the memory of a granted request, or cancels a waiting one.
 func (r *Room) release(s *share) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -116,8 +116,8 @@ const firstShare = 1 << 20
 // errNoRoom means that a reservation could not grow.
 var errNoRoom = errors.New("transfer memory limit reached")
 
-// portion is a transfer's reservation in a Room. A nil portion is unlimited.
-type portion struct {
+// reservation is the memory that one transfer holds. A nil reservation is unlimited.
+type reservation struct {
 	room   *Room
 	from   netip.Addr
 	size   int64
@@ -125,7 +125,7 @@ type portion struct {
 }
 
 // wait blocks until size octets are reserved or ctx is done.
-func (p *portion) wait(ctx context.Context, size int64) error {
+func (p *reservation) wait(ctx context.Context, size int64) error {
 	s := p.room.ask(p.from, size)
 	select {
 	case <-s.granted:
@@ -139,11 +139,11 @@ func (p *portion) wait(ctx context.Context, size int64) error {
 }
 
 // need grows the reservation to at least octets, or fails without blocking.
-func (p *portion) need(octets int64) error {
+func (p *reservation) need(octets int64) error {
 	for octets > p.size {
 		s := p.room.more(p.from, p.size)
 		if s == nil {
-			return because(errNoRoom, fault(Local, "", "%v", errNoRoom))
+			return withCause(errNoRoom, fault(Local, "", "%v", errNoRoom))
 		}
 		p.size += s.size
 		p.shares = append(p.shares, s)
@@ -152,7 +152,7 @@ func (p *portion) need(octets int64) error {
 }
 
 // free releases the whole reservation.
-func (p *portion) free() {
+func (p *reservation) free() {
 	if p == nil {
 		return
 	}

@@ -39,7 +39,7 @@ var errTruncated = errors.New("truncated")
 // is truncated, incorrectly signed or missing. If p.TLS is set, it uses only TLS. apex is in
 // lower-case wire form. Errors have type *Error.
 func Serial(ctx context.Context, p Primary, apex []byte, keys *tsig.Keyring) (Seen, error) {
-	a := asking{p: &p, apex: apex, keys: keys, edns: true}
+	a := soaQuery{p: &p, apex: apex, keys: keys, edns: true}
 	seen, err := a.ask(ctx)
 	// RFC 6891 7: servers without EDNS answer FORMERR (or NOTIMP).
 	var e *Error
@@ -48,13 +48,13 @@ func Serial(ctx context.Context, p Primary, apex []byte, keys *tsig.Keyring) (Se
 		seen, err = a.ask(ctx)
 	}
 	if err != nil {
-		return Seen{}, about(err, &p, apex, "SOA")
+		return Seen{}, withRequest(err, &p, apex, "SOA")
 	}
 	return seen, nil
 }
 
-// asking holds the state of one SOA query.
-type asking struct {
+// soaQuery holds the state of one SOA query.
+type soaQuery struct {
 	p    *Primary
 	apex []byte
 	keys *tsig.Keyring
@@ -65,7 +65,7 @@ type asking struct {
 }
 
 // query builds a query with a new ID.
-func (a *asking) query() ([]byte, error) {
+func (a *soaQuery) query() ([]byte, error) {
 	a.id = uint16(rand.Uint32())
 	msg := question(a.id, a.apex, wire.TypeSOA)
 	if a.edns {
@@ -78,7 +78,7 @@ func (a *asking) query() ([]byte, error) {
 	return msg, err
 }
 
-func (a *asking) ask(ctx context.Context) (Seen, error) {
+func (a *soaQuery) ask(ctx context.Context) (Seen, error) {
 	if a.p.TLS != nil {
 		return a.overTCP(ctx)
 	}
@@ -111,7 +111,7 @@ func (a *asking) ask(ctx context.Context) (Seen, error) {
 }
 
 // overUDP sends one query. It ignores responses that do not match, since they may be spoofed.
-func (a *asking) overUDP(ctx context.Context, wait time.Duration) (Seen, error) {
+func (a *soaQuery) overUDP(ctx context.Context, wait time.Duration) (Seen, error) {
 	msg, err := a.query()
 	if err != nil {
 		return Seen{}, err
@@ -122,7 +122,7 @@ func (a *asking) overUDP(ctx context.Context, wait time.Duration) (Seen, error) 
 	}
 	conn, err := d.DialContext(ctx, "udp", a.p.Addr.String())
 	if err != nil {
-		return Seen{}, because(err, fault(Unreachable, seeNetwork, "cannot send the query over UDP: %v", err))
+		return Seen{}, withCause(err, fault(Unreachable, seeNetwork, "cannot send the query over UDP: %v", err))
 	}
 	defer func() { _ = conn.Close() }()
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
@@ -133,12 +133,12 @@ func (a *asking) overUDP(ctx context.Context, wait time.Duration) (Seen, error) 
 		return Seen{}, noAnswer(err)
 	}
 	buf := make([]byte, 4096)
-	var doubt error // why the last response was rejected
+	var rejection error // why the last response was rejected
 	for {
 		n, err := conn.Read(buf)
 		if err != nil {
-			if doubt != nil && errors.Is(err, os.ErrDeadlineExceeded) {
-				return Seen{}, doubt
+			if rejection != nil && errors.Is(err, os.ErrDeadlineExceeded) {
+				return Seen{}, rejection
 			}
 			return Seen{}, noAnswer(err)
 		}
@@ -146,19 +146,19 @@ func (a *asking) overUDP(ctx context.Context, wait time.Duration) (Seen, error) 
 		if ours {
 			return seen, err
 		}
-		doubt = err
+		rejection = err
 	}
 }
 
 func noAnswer(err error) *Error {
 	if errors.Is(err, os.ErrDeadlineExceeded) {
-		return because(err, fault(Unreachable, seeNetwork, "no response over UDP"))
+		return withCause(err, fault(Unreachable, seeNetwork, "no response over UDP"))
 	}
-	return because(err, fault(Unreachable, seeNetwork, "no response over UDP: %v", err))
+	return withCause(err, fault(Unreachable, seeNetwork, "no response over UDP: %v", err))
 }
 
 // overTCP sends the query over TCP or TLS.
-func (a *asking) overTCP(ctx context.Context) (Seen, error) {
+func (a *soaQuery) overTCP(ctx context.Context) (Seen, error) {
 	msg, err := a.query()
 	if err != nil {
 		return Seen{}, err
@@ -176,7 +176,7 @@ func (a *asking) overTCP(ctx context.Context) (Seen, error) {
 
 // answer parses a response. If it cannot be matched to the query, ours is false and err gives the
 // reason.
-func (a *asking) answer(msg []byte) (seen Seen, ours bool, err error) {
+func (a *soaQuery) answer(msg []byte) (seen Seen, ours bool, err error) {
 	var r reader
 	if err := r.open(msg, a.id); err != nil {
 		return Seen{}, false, err
@@ -198,12 +198,12 @@ func (a *asking) answer(msg []byte) (seen Seen, ours bool, err error) {
 }
 
 // read extracts the serial and the EXPIRE option from a matching response.
-func (a *asking) read(r *reader) (Seen, error) {
+func (a *soaQuery) read(r *reader) (Seen, error) {
 	if r.Rcode() != wire.RcodeNoError {
 		return Seen{}, denied(r.Rcode())
 	}
 	if r.Flags()&message.FlagTC != 0 {
-		return Seen{}, because(errTruncated, fault(Unreachable, "", "the UDP response is truncated"))
+		return Seen{}, withCause(errTruncated, fault(Unreachable, "", "the UDP response is truncated"))
 	}
 	if r.Flags()&message.FlagAA == 0 {
 		return Seen{}, fault(Denied, "check that the zone is loaded on the primary and has not expired", "the primary is not authoritative for the zone")
@@ -227,7 +227,7 @@ func (a *asking) read(r *reader) (Seen, error) {
 	return seen, err
 }
 
-// isEnd reports whether a connection was closed by the other side.
-func isEnd(err error) bool {
+// isClosedByPeer reports whether a connection was closed by the other side.
+func isClosedByPeer(err error) bool {
 	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
 }

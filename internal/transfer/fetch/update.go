@@ -15,8 +15,8 @@ import (
 // and the signature.
 const updateSize = 48 << 10
 
-// Update sends small records to a primary in signed updates (RFC 2136 2.5.1), over TCP or TLS.
-// Errors have type *Error.
+// Update sends records to a primary in signed dynamic updates (RFC 2136 2.5.1), over TCP or TLS.
+// Each record must be small; see updateSize. Errors have type *Error.
 func Update(ctx context.Context, p Primary, apex []byte, records []wire.RR, keys *tsig.Keyring) error {
 	for len(records) > 0 {
 		msg := question(uint16(rand.Uint32()), apex, wire.TypeSOA)
@@ -31,7 +31,7 @@ func Update(ctx context.Context, p Primary, apex []byte, records []wire.RR, keys
 			records = records[1:]
 		}
 		if err := sendUpdate(ctx, &p, msg, keys); err != nil {
-			return about(err, &p, apex, "UPDATE")
+			return withRequest(err, &p, apex, "UPDATE")
 		}
 	}
 	return nil
@@ -39,7 +39,7 @@ func Update(ctx context.Context, p Primary, apex []byte, records []wire.RR, keys
 
 func sendUpdate(ctx context.Context, p *Primary, msg []byte, keys *tsig.Keyring) error {
 	if p.Key == "" {
-		return fault(Local, "set a key for the zone under secondary: in geodns.yaml", "no TSIG key configured")
+		return fault(Local, "set a key for the zone in the \"secondary\" section of geodns.yaml", "no TSIG key configured")
 	}
 	msg, x, err := sign(keys, p, msg)
 	if err != nil {

@@ -71,8 +71,8 @@ func FuzzReceive(f *testing.F) {
 	begin := func() (*Notifier, []byte) {
 		n := New(Options{Keys: keys})
 		n.Notify(apex, soa(1), []Peer{{Addr: one, Key: "xfer"}})
-		letters, _ := n.compose(time.Now())
-		return n, letters[0].msg
+		batch, _ := n.compose(time.Now())
+		return n, batch[0].msg
 	}
 	_, msg := begin()
 	msg[2] |= 0x80

@@ -58,7 +58,7 @@ func (n *Notifier) receive(msg []byte, from netip.AddrPort, now time.Time) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	t := n.asked[question{from, binary.BigEndian.Uint16(msg)}]
-	if t == nil || !t.asks(msg) {
+	if t == nil || !t.matches(msg) {
 		return
 	}
 	if t.exchange != nil {
@@ -80,8 +80,8 @@ func (n *Notifier) receive(msg []byte, from netip.AddrPort, now time.Time) {
 	n.drop(t)
 }
 
-// asks reports whether a response matches this NOTIFY. Some peers omit the question.
-func (t *target) asks(msg []byte) bool {
+// matches reports whether a response matches this NOTIFY. Some peers omit the question.
+func (t *target) matches(msg []byte) bool {
 	if binary.BigEndian.Uint16(msg[4:]) == 0 {
 		return true
 	}
@@ -100,7 +100,7 @@ func rcode(code int) string {
 	case wire.RcodeRefused, wire.RcodeNotAuth:
 		return fmt.Sprintf("%s: configure it as a secondary for the zone and allow NOTIFY from this server", name)
 	case wire.RcodeNotImp:
-		return fmt.Sprintf("%s: it does not support NOTIFY; remove it from notify:", name)
+		return fmt.Sprintf("%s: it does not support NOTIFY; remove it from the \"notify\" list", name)
 	}
 	return name
 }

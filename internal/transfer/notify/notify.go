@@ -58,14 +58,15 @@ type Status struct {
 }
 
 const (
-	// At most burst NOTIFYs are sent per pause, or about 12,000 per second.
+	// NOTIFYs are sent in bursts with a pause between them, which limits the rate to about 12,000
+	// per second.
 	burst = 64
 	pause = 5 * time.Millisecond
-	// apart is the minimum interval between NOTIFYs for one zone and peer. Changes within it are
+	// minInterval is the minimum interval between NOTIFYs for one zone and peer. Changes within it are
 	// coalesced.
-	apart = 100 * time.Millisecond
-	// quiet is the minimum interval between warnings about a peer.
-	quiet = time.Minute
+	minInterval = 100 * time.Millisecond
+	// warnInterval is the minimum interval between warnings about a peer.
+	warnInterval = time.Minute
 )
 
 // backoff returns the timeout for an attempt. RFC 1996 3.6 leaves this open but suggests 60 s and 5
@@ -80,13 +81,13 @@ type Notifier struct {
 	o    Options
 	loop due.Loop
 
-	mu     sync.Mutex
-	zones  map[string]*zoneState
-	queue  due.Agenda // pending targets
-	rest   time.Time  // earliest start of the next burst
-	asked  map[question]*target
-	warned map[netip.AddrPort]time.Time
-	news   []failure
+	mu       sync.Mutex
+	zones    map[string]*zoneState
+	queue    due.Agenda // pending targets
+	rest     time.Time  // earliest start of the next burst
+	asked    map[question]*target
+	warned   map[netip.AddrPort]time.Time
+	failures []failure
 
 	socks sockets
 }
@@ -171,7 +172,7 @@ func (n *Notifier) Notify(apex []byte, soa wire.RR, peers []Peer) {
 		old[p] = t
 		t.state.Serial, t.state.Since, t.state.Attempts, t.state.Error = z.serial, now, 0, ""
 		z.targets = append(z.targets, t)
-		n.queue.Set(&t.Item, latest(now, t.state.Sent.Add(apart)))
+		n.queue.Set(&t.Item, latest(now, t.state.Sent.Add(minInterval)))
 	}
 	for _, t := range old {
 		if t.zone != z {
@@ -196,10 +197,10 @@ func (n *Notifier) Again(apex []byte, peer netip.AddrPort) {
 		if t.peer.Addr != peer {
 			continue
 		}
-		if !t.Planned() || t.At.After(now.Add(apart)) {
+		if !t.Planned() || t.At.After(now.Add(minInterval)) {
 			n.release(t)
 			t.state.Since, t.state.Attempts, t.state.Error = now, 0, ""
-			n.queue.Set(&t.Item, latest(now, t.state.Sent.Add(apart)))
+			n.queue.Set(&t.Item, latest(now, t.state.Sent.Add(minInterval)))
 			n.loop.Wake()
 		}
 	}
@@ -246,66 +247,66 @@ func (n *Notifier) Pending() int {
 func (n *Notifier) Run(ctx context.Context) {
 	defer n.close()
 	n.loop.Run(ctx, func() time.Duration {
-		letters, wait := n.compose(time.Now())
-		for i := range letters {
-			n.post(&letters[i])
+		batch, wait := n.compose(time.Now())
+		for i := range batch {
+			n.post(&batch[i])
 		}
 		n.logFailures()
 		return wait
 	})
 }
 
-// letter is an outgoing message.
-type letter struct {
+// outgoing is an outgoing message.
+type outgoing struct {
 	to  question
 	msg []byte
 }
 
 // compose builds up to one burst of due messages and returns the time until more are due.
-func (n *Notifier) compose(now time.Time) (letters []letter, wait time.Duration) {
+func (n *Notifier) compose(now time.Time) (batch []outgoing, wait time.Duration) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	// Keep bursts apart, however often new versions arrive.
 	if wait := n.rest.Sub(now); wait > 0 {
 		return nil, wait
 	}
-	for len(letters) < burst {
+	for len(batch) < burst {
 		it := n.queue.Take(now)
 		if it == nil {
-			return letters, n.queue.Wait(now)
+			return batch, n.queue.Wait(now)
 		}
 		if l, ok := n.step(it.Of.(*target), now); ok {
-			letters = append(letters, l)
+			batch = append(batch, l)
 		}
 	}
 	n.rest = now.Add(pause)
-	return letters, pause
+	return batch, pause
 }
 
 // step makes a target's next attempt, or gives up.
-func (n *Notifier) step(t *target, now time.Time) (letter, bool) {
+func (n *Notifier) step(t *target, now time.Time) (outgoing, bool) {
 	s := &t.state
 	if s.Attempts == attempts {
 		n.fail(t, now, "no answer after "+fmt.Sprint(attempts)+" attempts", s.Error)
-		return letter{}, false
+		return outgoing{}, false
 	}
 	if !t.hasID {
 		if !n.name(t) {
 			n.queue.Set(&t.Item, now.Add(time.Second))
-			return letter{}, false
+			return outgoing{}, false
 		}
 		t.signed = now
 	}
 	msg, exchange, err := n.message(t)
 	if err != nil {
 		n.fail(t, now, err.Error(), "")
-		return letter{}, false
+		return outgoing{}, false
 	}
 	t.exchange = exchange
 	s.Attempts++
 	s.Sent = now
 	n.queue.Set(&t.Item, now.Add(backoff(s.Attempts)))
-	return letter{to: question{t.peer.Addr, t.id}, msg: msg}, true
+	return outgoing{to: question{t.peer.Addr, t.id}, msg: msg}, true
 }
 
 // name assigns a message ID that is unique for the target's peer. It returns false if too many IDs
@@ -343,14 +344,14 @@ func (n *Notifier) fail(t *target, now time.Time, what, last string) {
 	}
 	t.state.Error = what
 	n.drop(t)
-	if last, ok := n.warned[t.peer.Addr]; ok && now.Sub(last) < quiet {
+	if last, ok := n.warned[t.peer.Addr]; ok && now.Sub(last) < warnInterval {
 		return
 	}
 	if len(n.warned) > 4096 {
 		clear(n.warned) // bound memory under peer churn
 	}
 	n.warned[t.peer.Addr] = now
-	n.news = append(n.news, failure{t.peer.Addr, t.zone.apex, t.zone.serial, what})
+	n.failures = append(n.failures, failure{t.peer.Addr, t.zone.apex, t.zone.serial, what})
 }
 
 // failure is a queued warning.
@@ -364,11 +365,11 @@ type failure struct {
 // logFailures logs the warnings queued by fail, outside the lock.
 func (n *Notifier) logFailures() {
 	n.mu.Lock()
-	news := n.news
-	n.news = nil
+	failures := n.failures
+	n.failures = nil
 	n.mu.Unlock()
-	for i := range news {
-		f := &news[i]
+	for i := range failures {
+		f := &failures[i]
 		n.o.Log.Warn("cannot notify secondary; it will catch up at its next refresh (logged at most once a minute per peer)", "event", "notify-failed",
 			"peer", f.peer, "zone", wire.NameString(f.apex), "serial", f.serial, "cause", f.cause)
 	}

@@ -563,11 +563,11 @@ func TestIDsRunOut(t *testing.T) {
 	}
 	n.Notify(apex, soa(1), []Peer{{Addr: one}})
 	now := time.Now()
-	if letters, wait := n.compose(now); len(letters) != 0 || wait < 900*time.Millisecond {
-		t.Fatalf("%d messages, wait %s", len(letters), wait)
+	if batch, wait := n.compose(now); len(batch) != 0 || wait < 900*time.Millisecond {
+		t.Fatalf("%d messages, wait %s", len(batch), wait)
 	}
 	clear(n.asked)
-	if letters, _ := n.compose(now.Add(2 * time.Second)); len(letters) != 1 || n.Status(apex)[0].Attempts != 1 {
-		t.Errorf("%d messages", len(letters))
+	if batch, _ := n.compose(now.Add(2 * time.Second)); len(batch) != 1 || n.Status(apex)[0].Attempts != 1 {
+		t.Errorf("%d messages", len(batch))
 	}
 }

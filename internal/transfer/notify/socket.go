@@ -27,7 +27,7 @@ type sockets struct {
 }
 
 // post sends a message. A failure is recorded in the status and retried like a timeout.
-func (n *Notifier) post(l *letter) {
+func (n *Notifier) post(l *outgoing) {
 	err := n.o.Allowed(l.to.addr)
 	var c Conn
 	if err == nil {

@@ -15,13 +15,13 @@ import (
 	"geodns/internal/wire"
 )
 
-// place is a zone's scheduling state.
-type place uint8
+// schedState is a zone's scheduling state.
+type schedState uint8
 
 const (
-	idle    place = iota // not due yet
-	waiting              // in a primary's queue
-	asking               // an attempt is in flight
+	idle    schedState = iota // not due yet
+	waiting                   // in a primary's queue
+	asking                    // an attempt is in flight
 )
 
 // entry is the state of a zone. Refresher.mu guards all fields except serving.
@@ -34,64 +34,66 @@ type entry struct {
 	// Refresher.mu, or use TryLock.
 	serving sync.Mutex
 
-	at      place
+	at      schedState
 	in      *queue // the queue that holds element
 	element *list.Element
 	due     time.Time
 	round   *round
 	began   time.Time // start of the last round
-	// parked is the dead primary that the zone is waiting for, at most until due.
-	parked *primary
-	wish   wish // request to run at due or after the current round
-	cancel context.CancelFunc
-	gone   bool // removed by SetZones
+	// parked is the unresponsive primary that the zone is waiting for. The wait ends at e.due at
+	// the latest.
+	parked  *primary
+	request request // pending early refresh; runs at e.due or after the current round
+	cancel  context.CancelFunc
+	gone    bool // removed by SetZones
 
-	times   times
-	expires time.Time // zero if there is no copy
-	expired bool
-	owed    bool           // a requested full transfer is outstanding
-	giver   netip.AddrPort // primary that supplied the copy
-	key     string         // see Timers.Key
-	state   State          // Serial, Held and the fields used only for reporting
-	ahead   []sighting
-	fails   int // consecutive failed rounds
+	times       times
+	expires     time.Time // zero if there is no copy
+	expired     bool
+	fullPending bool           // a requested full transfer is outstanding
+	supplier    netip.AddrPort // primary that supplied the copy
+	key         string         // see Timers.Key
+	state       State          // Serial, Held and the fields used only for reporting
+	ahead       []seenSerial
+	fails       int // consecutive failed rounds
 
-	link     decision.Link
-	followed time.Time // when a primary was last heard
-	lost     time.Time // deadline for hearing a primary, or zero
-	asks     int       // callers waiting in Ask
+	link        decision.Link
+	lastContact time.Time // when a primary last returned a usable response
+	lost        time.Time // when the primaries will count as lost unless one responds, or zero
+	waiters     int       // callers waiting in Ask
 }
 
 // asked returns the key now configured for the primary that supplied the copy, or for the first
-// primary if that one was removed. A change of key forces a full transfer, because different keys
-// may get different records for the same serial (strip:).
+// primary if that one was removed. A change of key forces a full transfer, because the "strip"
+// setting can give different keys different records for the same serial.
 func (e *entry) asked() string {
 	if len(e.primaries) == 0 {
 		return e.key
 	}
-	return keyOf(&e.primaries[max(0, slices.IndexFunc(e.primaries, func(p fetch.Primary) bool { return p.Addr == e.giver }))])
+	return keyOf(&e.primaries[max(0, slices.IndexFunc(e.primaries, func(p fetch.Primary) bool { return p.Addr == e.supplier }))])
 }
 
 // keyOf returns a primary's key in the format of Timers.Key.
 func keyOf(p *fetch.Primary) string { return cmp.Or(p.Key, "-") }
 
-// sighting records that a primary has a version newer than the local copy. The serial comes from
+// seenSerial records that a primary has a version newer than the local copy. The serial comes from
 // the last SOA query or a later NOTIFY.
-type sighting struct {
+type seenSerial struct {
 	of     netip.AddrPort
 	serial uint32
 }
 
-// saw records a primary's serial.
-func (e *entry) saw(of netip.AddrPort, serial uint32) {
-	e.ahead = slices.DeleteFunc(e.ahead, func(s sighting) bool { return s.of == of })
-	e.ahead = append(e.ahead, sighting{of, serial})
+// recordSerial records a primary's serial.
+func (e *entry) recordSerial(of netip.AddrPort, serial uint32) {
+	e.ahead = slices.DeleteFunc(e.ahead, func(s seenSerial) bool { return s.of == of })
+	e.ahead = append(e.ahead, seenSerial{of, serial})
 	e.compare()
 }
 
-// compare drops sightings that are not newer than the copy and puts the newest first.
+// compare drops the entries of e.ahead that are not newer than the local copy, and moves the newest
+// to the front.
 func (e *entry) compare() {
-	e.ahead = slices.DeleteFunc(e.ahead, func(s sighting) bool {
+	e.ahead = slices.DeleteFunc(e.ahead, func(s seenSerial) bool {
 		return e.state.Held && !wire.NewerSerial(s.serial, e.state.Serial)
 	})
 	for i := range e.ahead {
@@ -104,8 +106,8 @@ func (e *entry) compare() {
 // behind reports whether any primary has a newer version.
 func (e *entry) behind() bool { return len(e.ahead) > 0 }
 
-// wish is a request to refresh a zone early.
-type wish struct {
+// request is a request to refresh a zone early.
+type request struct {
 	set   bool
 	full  bool           // force an AXFR
 	first netip.AddrPort // primary to query first; zero keeps the configured order
@@ -114,8 +116,8 @@ type wish struct {
 	known  bool
 }
 
-// and merges two requests.
-func (w wish) and(v wish) wish {
+// merge merges two requests.
+func (w request) merge(v request) request {
 	if !w.set {
 		return v
 	}
@@ -123,7 +125,7 @@ func (w wish) and(v wish) wish {
 	if !v.first.IsValid() {
 		v.first = w.first
 	}
-	// Keep the newer serial. If either is unknown, so is the result.
+	// Keep the newer serial. If either serial is unknown, the merged one is unknown too.
 	if v.known = v.known && w.known; v.known && wire.NewerSerial(w.serial, v.serial) {
 		v.serial = w.serial
 	}
@@ -136,11 +138,11 @@ type round struct {
 	next   int // index in plan
 	full   bool
 	urgent bool
-	// passed lists the primaries skipped as dead.
-	passed []fetch.Primary
-	waited bool // waited for a dead primary
-	ok     bool // a primary confirmed or replaced the copy
-	errs   []error
+	// skipped lists the primaries skipped as dead.
+	skipped []fetch.Primary
+	waited  bool // waited for a dead primary
+	ok      bool // a primary confirmed or replaced the copy
+	errs    []error
 }
 
 // next returns the time of the zone's next event: refresh, expiry or loss of its primary.
@@ -162,7 +164,7 @@ func (e *entry) next() time.Time {
 }
 
 // stale reports whether the local copy already satisfies w.
-func (e *entry) stale(w *wish) bool {
+func (e *entry) stale(w *request) bool {
 	return w.known && !w.full && e.state.Held && !wire.NewerSerial(w.serial, e.state.Serial)
 }
 
@@ -173,4 +175,4 @@ func (e *entry) rest() {
 }
 
 // urgent reports whether the zone has priority over routine refreshes.
-func (e *entry) urgent() bool { return e.wish.set || !e.state.Held }
+func (e *entry) urgent() bool { return e.request.set || !e.state.Held }

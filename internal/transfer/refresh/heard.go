@@ -7,11 +7,12 @@ import (
 	"geodns/internal/wire"
 )
 
-// A primary is "heard" if it returned a correctly signed serial within lostAfter, and that version
-// is present locally or could be transferred. A primary that responds but refuses transfers, has a
-// wrong clock or serves old data is therefore "lost", like a dead one.
+// A primary counts as reachable if it returned a correctly signed serial within lostAfter and that
+// version is present locally or could be transferred. A primary that responds but refuses
+// transfers, has a wrong clock or serves old data therefore counts as lost, just as if it were
+// down.
 
-// Link returns the state of the link to a zone's primaries: heard, lost or still connecting. It
+// Link returns the state of the link to a zone's primaries: reachable, lost or still connecting. It
 // also schedules an early query; later queries depend on Options.Pulse.
 func (r *Refresher) Link(apex []byte) decision.Link {
 	r.mu.Lock()
@@ -37,30 +38,30 @@ func (r *Refresher) Ask(apex []byte) (heard bool) {
 		return false
 	}
 	begin := time.Now()
-	e.asks++
-	r.want(e, wish{set: true}, begin)
+	e.waiters++
+	r.want(e, request{set: true}, begin)
 	r.loop.Wake()
-	for e.followed.Before(begin) && (e.at != idle || e.began.Before(begin)) && time.Since(begin) < pulseWait {
+	for e.lastContact.Before(begin) && (e.at != idle || e.began.Before(begin)) && time.Since(begin) < pulseWait {
 		r.mu.Unlock()
 		time.Sleep(askEvery)
 		r.mu.Lock()
 	}
-	e.asks--
-	r.setLink(e, !e.followed.Before(begin))
+	e.waiters--
+	r.setLink(e, !e.lastContact.Before(begin))
 	return e.link == decision.Heard
 }
 
 // isMonitored reports whether the zone's primaries need liveness monitoring.
 func (r *Refresher) isMonitored(e *entry) bool {
-	return e.asks > 0 || r.o.Pulse != nil && e.state.Held && r.o.Pulse(e.apex)
+	return e.waiters > 0 || r.o.Pulse != nil && e.state.Held && r.o.Pulse(e.apex)
 }
 
-// setLink marks the link to the zone's primaries as heard or lost, and clears the loss deadline.
+// setLink marks the zone's primaries as reachable or lost, and clears the loss deadline.
 func (r *Refresher) setLink(e *entry, heard bool) {
 	e.lost = time.Time{}
 	link := decision.Lost
 	if heard {
-		link, e.followed = decision.Heard, time.Now()
+		link, e.lastContact = decision.Heard, time.Now()
 	}
 	if e.link != link {
 		e.link = link
@@ -70,11 +71,12 @@ func (r *Refresher) setLink(e *entry, heard bool) {
 	r.agenda.Set(&e.Item, e.next())
 }
 
-// setLossDeadline sets a deadline, no earlier than until, after which the zone's primaries count as lost.
+// setLossDeadline sets the time after which the zone's primaries count as lost, unless one is
+// already set. The until argument is a lower bound.
 func (r *Refresher) setLossDeadline(e *entry, until time.Time) {
 	if e.link != decision.Lost && e.lost.IsZero() {
 		e.lost = until
-		r.extendLossDeadline(e, e.followed.Add(lostAfter))
+		r.extendLossDeadline(e, e.lastContact.Add(lostAfter))
 	}
 }
 
@@ -86,14 +88,14 @@ func (r *Refresher) extendLossDeadline(e *entry, until time.Time) {
 	r.agenda.Set(&e.Item, e.next())
 }
 
-// lose marks the zone's primaries as lost.
-func (r *Refresher) lose(e *entry, now time.Time) {
+// markLost marks the zone's primaries as lost.
+func (r *Refresher) markLost(e *entry, now time.Time) {
 	if r.queued(e, now) {
 		r.extendLossDeadline(e, now.Add(pulse))
 		return
 	}
 	if r.setLink(e, false); r.isMonitored(e) {
-		r.o.Log.Warn("primary lost: failovers no longer follow it, and geodns failback works on this server", "event", "primary-lost", "zone", wire.NameString(e.apex), "error", e.state.LastError)
+		r.o.Log.Warn("primary lost: no longer following its failover decisions; 'geodns failback' can now be run on this server", "event", "primary-lost", "zone", wire.NameString(e.apex), "error", e.state.LastError)
 	}
 }
 
@@ -111,7 +113,7 @@ func (r *Refresher) noteProgress(e *entry) {
 		e.lost = time.Time{}
 		r.setLossDeadline(e, time.Now().Add(lostAfter)) // the transfer may still stall
 		if e.link == decision.Heard {
-			e.followed = time.Now()
+			e.lastContact = time.Now()
 		}
 	}
 }

@@ -100,13 +100,13 @@ func TestDeadPrimary(t *testing.T) {
 		if _, _, n := h.questions(dead); n > 400 || n < 300 {
 			t.Errorf("the dead primary was asked %d times in an hour", n)
 		}
-		if st := h.state(many(5000, dead)[4999].Apex); !strings.Contains(st.LastError, "will be retried") || st.Next.IsZero() {
+		if st := h.state(many(5000, dead)[4999].Apex); !strings.Contains(st.LastError, "waiting to retry") || st.Next.IsZero() {
 			t.Errorf("%+v", st)
 		}
 		h.change(func() { dead.dead, dead.after = false, 10*time.Millisecond })
-		h.sleep(mostBackOff + 9*time.Second + 5000/2*10*time.Millisecond)
+		h.sleep(maxBackOff + 9*time.Second + 5000/2*10*time.Millisecond)
 		soon := len(h.happened())
-		h.sleep(mostRetry) // those that were asked for in vain
+		h.sleep(maxRetry) // those that were asked for in vain
 		if later := len(h.happened()); soon < 4980 || soon+later != 5000 {
 			t.Errorf("%d of its zones were installed when it was back, %d later", soon, later)
 		}
@@ -130,7 +130,7 @@ func TestDeadFirst(t *testing.T) {
 		h.sleep(3 * refreshTime * time.Second)
 		h.wantEvents()
 		h.change(func() { alive.dead = false })
-		h.sleep(retryTime*time.Second + mostBackOff + 30*time.Second)
+		h.sleep(retryTime*time.Second + maxBackOff + 30*time.Second)
 		if got := len(h.happened()); got != 1000 {
 			t.Errorf("%d zones were installed when the second was back", got)
 		}
@@ -151,7 +151,7 @@ func TestNotifyRevives(t *testing.T) {
 		h.Notified(zones[7].Apex, s.addr.Addr(), nil)
 		h.sleep(time.Second)
 		soon := len(h.happened())
-		h.sleep(mostRetry) // those that were asked for in vain
+		h.sleep(maxRetry) // those that were asked for in vain
 		if later := len(h.happened()); soon < 80 || soon+later != 100 {
 			t.Errorf("%d zones were installed at once, %d later", soon, later)
 		}

@@ -49,8 +49,8 @@ const (
 type Options struct {
 	// Serial and Fetch query one primary; see fetch.Serial and fetch.Fetch.
 	Serial func(ctx context.Context, p fetch.Primary, apex []byte) (fetch.Seen, error)
-	// Fetch calls came each time it receives part of the zone.
-	Fetch func(ctx context.Context, p fetch.Primary, apex []byte, have *zone.Zone, came func()) (*fetch.Got, error)
+	// Fetch calls progress each time it receives part of the zone.
+	Fetch func(ctx context.Context, p fetch.Primary, apex []byte, have *zone.Zone, progress func()) (*fetch.Got, error)
 
 	// Have returns the copy being served, or nil.
 	Have func(apex []byte) *zone.Zone

@@ -13,13 +13,13 @@ type primary struct {
 	addr     netip.AddrPort
 	zones    int // number of zones that use it
 	running  int
-	// urgent has priority over routine in three turns out of four.
+	// The urgent queue is served first in three turns out of four, so routine is never starved.
 	urgent, routine queue
 	turn            int
 	listed          bool // in Refresher.ready
 
 	// fails counts consecutive zones that got no response, and failed is the latest of them. The
-	// primary is dead once fails reaches trip.
+	// primary is dead once fails reaches deadThreshold.
 	fails  int
 	failed *entry
 	alive  time.Time // when it last answered
@@ -27,7 +27,7 @@ type primary struct {
 	until  time.Time // end of the backoff
 }
 
-func (p *primary) dead() bool { return p.fails >= trip }
+func (p *primary) dead() bool { return p.fails >= deadThreshold }
 
 // inBackoff reports whether the primary is in backoff.
 func (p *primary) inBackoff(now time.Time) bool { return p.dead() && now.Before(p.until) }
@@ -62,20 +62,20 @@ func (p *primary) take() *entry {
 }
 
 // answered marks the primary as alive and reports whether it was dead.
-func (p *primary) answered(now time.Time) (news bool) {
-	news, p.alive = p.dead(), now
+func (p *primary) answered(now time.Time) (changed bool) {
+	changed, p.alive = p.dead(), now
 	p.fails, p.failed, p.steps, p.until = 0, nil, 0, time.Time{}
-	return news
+	return changed
 }
 
 // silent records an unanswered query and reports whether it caused the primary to be marked dead.
-// One zone is not enough, because the problem may be specific to that zone.
-func (p *primary) silent(e *entry, now time.Time) (news bool) {
+// Failures for a single zone never do, because the problem may be specific to that zone.
+func (p *primary) silent(e *entry, now time.Time) (changed bool) {
 	if p.dead() {
 		// Ignore attempts that started before the backoff.
 		if !now.Before(p.until) {
 			p.steps++
-			p.until = now.Add(doubled(firstBackOff, mostBackOff, p.steps))
+			p.until = now.Add(doubled(firstBackOff, maxBackOff, p.steps))
 		}
 		return false
 	}

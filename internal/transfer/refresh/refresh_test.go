@@ -81,7 +81,7 @@ func TestFirstRetries(t *testing.T) {
 			t.Errorf("%+v", st)
 		}
 		h.change(func() { s.dead = false })
-		h.sleep(mostRetry)
+		h.sleep(maxRetry)
 		h.wantEvents("install example.")
 		if st := h.state(apex); st.LastError != "" || !st.Held {
 			t.Errorf("%+v", st)
@@ -203,29 +203,29 @@ func TestRestartWithoutPrimary(t *testing.T) {
 func TestOtherKey(t *testing.T) {
 	run(t, func(t *testing.T) {
 		h := newHouse(t, Options{})
-		giver, other := h.server(1, 5), h.server(2, 5)
+		supplier, other := h.server(1, 5), h.server(2, 5)
 		with := func(s *server, key string) fetch.Primary { return fetch.Primary{Addr: s.addr, Key: key} }
 		tests := []struct {
-			name, key string
-			owed      bool
-			now       []fetch.Primary
-			whole     bool
+			name, key   string
+			fullPending bool
+			now         []fetch.Primary
+			whole       bool
 		}{
-			{"the same", "a.", false, []fetch.Primary{with(other, "b."), with(giver, "a.")}, false},
-			{"another", "a.", false, []fetch.Primary{with(giver, "b.")}, true},
-			{"none any more", "a.", false, []fetch.Primary{with(giver, "")}, true},
-			{"one since", "-", false, []fetch.Primary{with(giver, "a.")}, true},
-			{"never one", "-", false, []fetch.Primary{with(giver, "")}, false},
-			{"unknown", "", false, []fetch.Primary{with(giver, "a.")}, false},
+			{"the same", "a.", false, []fetch.Primary{with(other, "b."), with(supplier, "a.")}, false},
+			{"another", "a.", false, []fetch.Primary{with(supplier, "b.")}, true},
+			{"none any more", "a.", false, []fetch.Primary{with(supplier, "")}, true},
+			{"one since", "-", false, []fetch.Primary{with(supplier, "a.")}, true},
+			{"never one", "-", false, []fetch.Primary{with(supplier, "")}, false},
+			{"unknown", "", false, []fetch.Primary{with(supplier, "a.")}, false},
 			{"another giver", "a.", false, []fetch.Primary{with(other, "a.")}, false},
 			{"another giver and key", "a.", false, []fetch.Primary{with(other, "b.")}, true},
-			{"owed", "a.", true, []fetch.Primary{with(giver, "a.")}, true},
+			{"owed", "a.", true, []fetch.Primary{with(supplier, "a.")}, true},
 		}
 		var zones []Zone
 		for i, test := range tests {
 			a := apexOf(fmt.Sprint(i))
 			h.copies[string(a)] = version(a, 5)
-			h.timers[string(a)] = Timers{Serial: 5, Expire: time.Now().Add(time.Hour), Primary: giver.addr.String(), Key: test.key, Owed: test.owed}
+			h.timers[string(a)] = Timers{Serial: 5, Expire: time.Now().Add(time.Hour), Primary: supplier.addr.String(), Key: test.key, Owed: test.fullPending}
 			zones = append(zones, Zone{Apex: a, Primaries: test.now})
 		}
 		h.SetZones(zones)

@@ -79,7 +79,7 @@ func (r *Refresher) SetZones(zones []Zone) {
 	}
 	r.mu.Unlock()
 	for _, e := range removed {
-		e.settle() // otherwise a concurrent install would be served indefinitely
+		e.waitForCallbacks() // otherwise a concurrent install would be served indefinitely
 	}
 	for _, e := range expired {
 		r.endExpired(e)
@@ -129,10 +129,10 @@ func (r *Refresher) restore(e *entry, now time.Time) {
 	}
 	e.state.LastOK = t.Refreshed
 	if addr, err := netip.ParseAddrPort(t.Primary); err == nil {
-		e.state.Primary, e.giver = addr, addr
+		e.state.Primary, e.supplier = addr, addr
 	}
 	e.key = cmp.Or(t.Key, e.asked())
-	e.owed = t.Owed
+	e.fullPending = t.Owed
 }
 
 // keep updates the primaries of an existing zone.
@@ -143,16 +143,16 @@ func (r *Refresher) keep(e *entry, primaries []fetch.Primary, now time.Time) {
 	r.count(primaries, 1)
 	r.count(e.primaries, -1)
 	e.primaries = slices.Clone(primaries)
-	e.ahead = slices.DeleteFunc(e.ahead, func(s sighting) bool {
+	e.ahead = slices.DeleteFunc(e.ahead, func(s seenSerial) bool {
 		return !slices.ContainsFunc(primaries, func(p fetch.Primary) bool { return p.Addr == s.of })
 	})
 	e.compare()
 	if !same {
 		// Finish the current attempt, but skip the remaining old primaries.
 		if rd := e.round; rd != nil && e.at == asking {
-			rd.plan, rd.passed = rd.plan[:rd.next+1], nil
+			rd.plan, rd.skipped = rd.plan[:rd.next+1], nil
 		}
-		r.want(e, wish{set: true}, now)
+		r.want(e, request{set: true}, now)
 	}
 }
 
@@ -196,8 +196,8 @@ func (r *Refresher) remove(e *entry) {
 	r.count(e.primaries, -1)
 }
 
-// settle waits for a running Install or Expire to finish.
-func (e *entry) settle() {
+// waitForCallbacks waits for a running Install or Expire to finish.
+func (e *entry) waitForCallbacks() {
 	e.serving.Lock()
 	defer e.serving.Unlock()
 }
@@ -216,12 +216,12 @@ func (r *Refresher) Notified(apex []byte, from netip.Addr, serial *uint32) bool 
 	if i < 0 {
 		return false
 	}
-	w := wish{set: true, first: e.primaries[i].Addr}
+	w := request{set: true, first: e.primaries[i].Addr}
 	if serial != nil {
 		w.serial, w.known = *serial, true
-		seen := slices.ContainsFunc(e.ahead, func(s sighting) bool { return s.of == w.first && !wire.NewerSerial(*serial, s.serial) })
+		seen := slices.ContainsFunc(e.ahead, func(s seenSerial) bool { return s.of == w.first && !wire.NewerSerial(*serial, s.serial) })
 		if !seen { // ignore a delayed NOTIFY
-			e.saw(w.first, *serial)
+			e.recordSerial(w.first, *serial)
 		}
 	}
 	// A NOTIFY shows that the primary is alive.
@@ -245,9 +245,9 @@ func (r *Refresher) Retransfer(apex []byte, full bool) error {
 	defer r.mu.Unlock()
 	e := r.zones[string(apex)]
 	if e == nil {
-		return fmt.Errorf("%s is not a secondary zone; list it under secondary: in geodns.yaml", wire.NameString(apex))
+		return fmt.Errorf("%s is not a secondary zone; add it to the \"secondary\" section of geodns.yaml", wire.NameString(apex))
 	}
-	r.want(e, wish{set: true, full: full}, time.Now())
+	r.want(e, request{set: true, full: full}, time.Now())
 	r.loop.Wake()
 	return nil
 }
@@ -261,15 +261,15 @@ func (r *Refresher) RetryFailed() {
 	for _, e := range r.zones {
 		if e.state.LastError != "" {
 			e.fails = 0
-			r.want(e, wish{set: true}, now)
+			r.want(e, request{set: true}, now)
 		}
 	}
 	r.loop.Wake()
 }
 
 // want schedules an early refresh.
-func (r *Refresher) want(e *entry, w wish, now time.Time) {
-	e.wish = e.wish.and(w)
+func (r *Refresher) want(e *entry, w request, now time.Time) {
+	e.request = e.request.merge(w)
 	if w.full {
 		r.save(e) // the request must survive a restart
 	}
@@ -278,7 +278,7 @@ func (r *Refresher) want(e *entry, w wish, now time.Time) {
 	}
 	// Restart a queued round so that it reflects the new request.
 	if e.at == waiting {
-		e.wish.full = e.wish.full || e.round.full
+		e.request.full = e.request.full || e.round.full
 		e.rest()
 	}
 	e.due = now

@@ -15,13 +15,13 @@ import (
 	"geodns/internal/zone"
 )
 
-// begin starts a round by queueing the zone at its first primary for dispatch.
+// begin starts a refresh round by adding the zone to its first primary's queue.
 func (r *Refresher) begin(e *entry, now time.Time) {
-	rd := &round{plan: slices.Clone(e.primaries), full: e.wish.full || e.owed || e.state.Held && e.key != e.asked(), urgent: e.urgent()}
-	e.owed = rd.full
+	rd := &round{plan: slices.Clone(e.primaries), full: e.request.full || e.fullPending || e.state.Held && e.key != e.asked(), urgent: e.urgent()}
+	e.fullPending = rd.full
 	// Query the sender of the NOTIFY first (RFC 1996 3.11), unless another primary has a newer
 	// version. The rest follow in configured order.
-	first := e.wish.first
+	first := e.request.first
 	if e.behind() {
 		first = e.ahead[0].of
 	}
@@ -29,7 +29,7 @@ func (r *Refresher) begin(e *entry, now time.Time) {
 		p := rd.plan[i]
 		rd.plan = slices.Insert(slices.Delete(rd.plan, i, i+1), 0, p)
 	}
-	e.wish, e.round, e.began = wish{}, rd, now
+	e.request, e.round, e.began = request{}, rd, now
 	r.setLossDeadline(e, now.Add(pulseWait))
 	r.advance(e, now)
 }
@@ -43,16 +43,16 @@ func (r *Refresher) advance(e *entry, now time.Time) {
 			r.enqueue(e, p, now)
 			return
 		}
-		rd.passed = append(rd.passed, rd.plan[rd.next])
+		rd.skipped = append(rd.skipped, rd.plan[rd.next])
 		rd.next++
 	}
-	if rd.ok || len(rd.passed) == 0 {
+	if rd.ok || len(rd.skipped) == 0 {
 		r.finishRound(e, now)
 		return
 	}
 	// All remaining primaries are dead. Wait for the one whose backoff ends first, but no longer
 	// than the retry interval.
-	rd.plan = []fetch.Primary{slices.MinFunc(rd.passed, func(a, b fetch.Primary) int {
+	rd.plan = []fetch.Primary{slices.MinFunc(rd.skipped, func(a, b fetch.Primary) int {
 		return r.peer(a.Addr).until.Compare(r.peer(b.Addr).until)
 	})}
 	rd.next = 0
@@ -61,7 +61,7 @@ func (r *Refresher) advance(e *entry, now time.Time) {
 		rd.errs = rd.errs[len(rd.errs)-1:] // keep the list from growing while the primary is dead
 	}
 	rd.waited = true
-	rd.errs = append(rd.errs, fmt.Errorf("%s did not respond for other zones and will be retried shortly; check that it is running and not blocked by a firewall", p.addr))
+	rd.errs = append(rd.errs, fmt.Errorf("waiting to retry %s, which did not respond to queries for other zones; check that it is running and not blocked by a firewall", p.addr))
 	e.state.LastError = joined(rd.errs)
 	e.parked = p
 	e.due = now.Add(r.retry(e))
@@ -171,7 +171,7 @@ func (a *attempt) run() {
 	rd.next++
 	if done {
 		rd.next = len(rd.plan)
-		rd.passed = nil
+		rd.skipped = nil
 	}
 	r.advance(e, now)
 }
@@ -229,7 +229,7 @@ func (a *attempt) try() (ok, done bool, err error) {
 		if err != nil {
 			return false, false, err
 		}
-		a.saw(s.Serial)
+		a.recordSerial(s.Serial)
 		if seen = &s; !wire.NewerSerial(s.Serial, have.Serial()) {
 			return a.compare(have, seen)
 		}
@@ -239,7 +239,7 @@ func (a *attempt) try() (ok, done bool, err error) {
 		return false, false, err
 	}
 	defer got.Done()
-	a.saw(got.Serial)
+	a.recordSerial(got.Serial)
 	if got.UpToDate {
 		return a.compare(have, &fetch.Seen{Serial: got.Serial})
 	}
@@ -250,9 +250,9 @@ func (a *attempt) try() (ok, done bool, err error) {
 // primaries in parallel, in case this one is dead.
 func (a *attempt) serial(have *zone.Zone) (fetch.Seen, error) {
 	a.r.mu.Lock()
-	pulses, all := a.r.isMonitored(a.e), a.e.primaries
+	monitored, all := a.r.isMonitored(a.e), a.e.primaries
 	a.r.mu.Unlock()
-	if !pulses {
+	if !monitored {
 		return a.r.o.Serial(a.ctx, a.primary, a.e.apex)
 	}
 	var others sync.WaitGroup
@@ -292,11 +292,11 @@ func (a *attempt) checkOther(ctx context.Context, p fetch.Primary, have *zone.Zo
 	}
 }
 
-// saw records the primary's serial.
-func (a *attempt) saw(serial uint32) {
+// recordSerial records the primary's serial.
+func (a *attempt) recordSerial(serial uint32) {
 	a.r.mu.Lock()
 	defer a.r.mu.Unlock()
-	a.e.saw(a.primary.Addr, serial)
+	a.e.recordSerial(a.primary.Addr, serial)
 }
 
 // compare handles a primary that has nothing newer. An equal serial confirms the copy, but the
@@ -319,7 +319,7 @@ func (a *attempt) confirm(have *zone.Zone, seen *fetch.Seen) (there bool) {
 }
 
 func older(p fetch.Primary, apex []byte, there, here uint32) error {
-	return fmt.Errorf("%s has serial %d of %s, which is not newer than the local serial %d; keeping the local copy. If that server has the correct data, raise its serial above %d, or force a transfer with geodns zone retransfer --full %s",
+	return fmt.Errorf("%s has serial %d of %s, which is not newer than the local serial %d; keeping the local copy. If that server has the correct data, raise its serial above %d, or force a transfer with 'geodns zone retransfer --full %s'",
 		p.Addr, there, wire.NameString(apex), here, here, wire.NameString(apex))
 }
 
@@ -335,7 +335,7 @@ func (a *attempt) install(got *fetch.Got, seen *fetch.Seen) (ok, done bool, err 
 		return false, true, nil
 	}
 	if err := r.o.Accept(e.apex, got); err != nil {
-		return false, false, fmt.Errorf("%s of %s from %s with serial %d was refused: %w", got.Kind, wire.NameString(e.apex), a.primary.Addr, got.Serial, err)
+		return false, false, fmt.Errorf("%s of %s from %s (serial %d) was rejected: %w", got.Kind, wire.NameString(e.apex), a.primary.Addr, got.Serial, err)
 	}
 	// Update the link first, because installing the zone depends on its state.
 	r.mu.Lock()
@@ -373,9 +373,9 @@ func (r *Refresher) fresh(a *attempt, z *zone.Zone, seen *fetch.Seen, kind strin
 	s.Held, s.Serial, s.Primary, s.LastOK = true, z.Serial(), a.primary.Addr, now
 	e.compare()
 	if kind != "" {
-		s.Kind, e.giver, e.key = kind, a.primary.Addr, keyOf(&a.primary)
+		s.Kind, e.supplier, e.key = kind, a.primary.Addr, keyOf(&a.primary)
 	}
-	e.owed = false
+	e.fullPending = false
 	r.save(e)
 	r.setLink(e, true)
 	return true
@@ -387,7 +387,7 @@ func (r *Refresher) save(e *entry) {
 		ok := e.state.LastOK
 		r.o.Timers.Save(e.apex, Timers{
 			Serial: e.state.Serial, Refreshed: ok, Refresh: ok.Add(e.times.refresh), Expire: e.expires,
-			Primary: e.giver.String(), Key: e.key, Owed: e.owed || e.wish.full,
+			Primary: e.supplier.String(), Key: e.key, Owed: e.fullPending || e.request.full,
 		})
 	}
 }
@@ -398,15 +398,16 @@ func (r *Refresher) finishRound(e *entry, now time.Time) {
 	e.at, e.round, e.parked = idle, nil, nil
 	if rd.ok {
 		e.fails, e.state.LastError = 0, ""
-		e.due = now.Add(early(e.times.refresh))
-		// A copy from another secondary may expire before then (RFC 7314).
+		e.due = now.Add(jittered(e.times.refresh))
+		// A copy obtained from another secondary may expire before the next refresh is due (RFC
+		// 7314).
 		rest := e.expires.Sub(now)
 		e.due = earlier(e.due, now.Add(r.o.bounded(max(rest-e.times.retry, rest/2))))
 		if e.behind() {
 			e.due = now.Add(r.retry(e))
 		}
 		if r.isMonitored(e) {
-			e.due = earlier(e.due, now.Add(early(pulse)))
+			e.due = earlier(e.due, now.Add(jittered(pulse)))
 		}
 		if text := joined(rd.errs); text != e.state.Warning {
 			e.state.Warning = text
@@ -417,11 +418,11 @@ func (r *Refresher) finishRound(e *entry, now time.Time) {
 	} else {
 		r.failed(e, rd, now)
 	}
-	if e.wish.set && !e.stale(&e.wish) {
-		r.want(e, e.wish, now)
+	if e.request.set && !e.stale(&e.request) {
+		r.want(e, e.request, now)
 		return
 	}
-	e.wish = wish{}
+	e.request = request{}
 	r.agenda.Set(&e.Item, e.next())
 }
 
@@ -431,7 +432,7 @@ func (r *Refresher) failed(e *entry, rd *round, now time.Time) {
 	e.fails++
 	r.setLossDeadline(e, now)
 	if len(rd.plan) == 0 {
-		rd.errs = []error{errors.New("the zone has no primaries; list them under secondary: in geodns.yaml")}
+		rd.errs = []error{errors.New("the zone has no primaries; add them in the \"secondary\" section of geodns.yaml")}
 	}
 	text := joined(rd.errs)
 	log := r.o.Log.Warn
@@ -445,16 +446,16 @@ func (r *Refresher) failed(e *entry, rd *round, now time.Time) {
 // retry returns the delay after a failed round.
 func (r *Refresher) retry(e *entry) time.Duration {
 	if e.state.Held || e.expired {
-		retry := early(e.times.retry)
+		retry := jittered(e.times.retry)
 		if e.expired {
-			retry = min(retry, early(mostRetry))
+			retry = min(retry, jittered(maxRetry))
 		}
 		if r.isMonitored(e) {
-			retry = min(retry, early(pulseRetry))
+			retry = min(retry, jittered(pulseRetry))
 		}
 		return retry
 	}
-	return early(r.o.bounded(doubled(firstRetry, mostRetry, e.fails)))
+	return jittered(r.o.bounded(doubled(firstRetry, maxRetry, e.fails)))
 }
 
 // joined formats errs as one line.

@@ -79,7 +79,7 @@ func (r *Refresher) due(e *entry, now time.Time) (expired bool) {
 		}
 	}
 	if !e.lost.IsZero() && !now.Before(e.lost) {
-		r.lose(e, now)
+		r.markLost(e, now)
 	}
 	if !now.Before(e.due) {
 		switch {

@@ -17,16 +17,17 @@ const (
 	spread = 10 * time.Millisecond
 	// notifyGap is the minimum interval between rounds triggered by NOTIFY.
 	notifyGap = 100 * time.Millisecond
-	// firstRetry is the initial retry delay for a zone without a copy. It doubles up to mostRetry.
+	// firstRetry is the initial retry delay for a zone without a copy. It doubles up to maxRetry.
 	firstRetry = 2 * time.Second
-	mostRetry  = 10 * time.Minute
-	// trip is the number of consecutive unanswered zones that marks a primary as dead.
-	trip = 3
-	// firstBackOff is the initial backoff for a dead primary. It doubles up to mostBackOff, which
-	// is short so that a site catches up within seconds after a partition. One query at a time is
-	// cheap.
+	maxRetry   = 10 * time.Minute
+	// deadThreshold is the number of zones in a row whose queries must go unanswered before a primary is
+	// marked dead.
+	deadThreshold = 3
+	// firstBackOff is the initial backoff for a dead primary. It doubles up to maxBackOff, which
+	// is short so that a site catches up within seconds after a partition. Frequent retries are
+	// cheap, because only one query is in flight at a time.
 	firstBackOff = time.Second
-	mostBackOff  = 2 * time.Second
+	maxBackOff   = 2 * time.Second
 	// pulse is the poll interval for monitored primaries. pulseWait is the timeout, long enough to
 	// fall back to TCP. pulseRetry is the delay after a failure.
 	pulse      = 2 * time.Second
@@ -36,7 +37,7 @@ const (
 	lostAfter = pulse + pulseWait
 	// askEvery is how often Ask checks for a result.
 	askEvery = 10 * time.Millisecond
-	// busy is the retry delay for an expiry blocked by an install.
+	// busy is how long to postpone expiring a zone while a new version is being installed.
 	busy = 100 * time.Millisecond
 )
 
@@ -59,17 +60,17 @@ func (o *Options) bounded(d time.Duration) time.Duration { return min(max(d, o.M
 
 func seconds(n uint32) time.Duration { return time.Duration(n) * time.Second }
 
-// early returns d reduced by a random jitter.
-func early(d time.Duration) time.Duration {
+// jittered returns d reduced by a random jitter.
+func jittered(d time.Duration) time.Duration {
 	return d - time.Duration(rand.Float64()*jitter*float64(d))
 }
 
-// doubled returns first doubled n times, capped at most.
-func doubled(first, most time.Duration, n int) time.Duration {
-	for ; n > 0 && first < most; n-- {
+// doubled returns first doubled n times, but no more than limit.
+func doubled(first, limit time.Duration, n int) time.Duration {
+	for ; n > 0 && first < limit; n-- {
 		first *= 2
 	}
-	return min(first, most)
+	return min(first, limit)
 }
 
 // expiry returns the expiry time of a copy that was just supplied or confirmed. The primary's own

@@ -1,8 +1,8 @@
 // Package report carries failover decisions from secondaries to their primary. A secondary sends
 // them when it regains contact, and a primary fetches them at startup.
 //
-// Invariant: a secondary in contact with its primary does not disagree with it for long. Either the
-// primary publishes the decision or the secondary abandons it.
+// Invariant: a secondary and its primary converge quickly once they are in contact. Either the
+// primary publishes the secondary's decision or the secondary abandons it.
 package report
 
 import (
@@ -23,9 +23,9 @@ const (
 	// retry is the interval between reports for a zone, and timeout is the time limit for each.
 	retry   = 500 * time.Millisecond
 	timeout = 2 * time.Second
-	// patience is how long a primary has to publish a decision. It exceeds the time needed to
+	// publishTimeout is how long a primary has to publish a decision. It exceeds the time needed to
 	// detect a lost primary, so a decision is not abandoned if the primary recovers only briefly.
-	patience = 10 * time.Second
+	publishTimeout = 10 * time.Second
 	// parallel is the maximum number of concurrent requests per server.
 	parallel = 8
 	// maxCommands limits the number of commands suggested in a log line.
@@ -34,7 +34,7 @@ const (
 
 // Sender reports a secondary's failover decisions to its primaries.
 type Sender struct {
-	// Unreported returns, by apex, the decisions that outrank those of a reachable primary.
+	// Unreported returns, by apex, the local decisions that supersede those of a reachable primary.
 	Unreported func() map[string][]wire.RR
 	Primaries  func(apex []byte) []fetch.Primary
 	// Update sends records to a primary; see fetch.Update.
@@ -44,7 +44,7 @@ type Sender struct {
 	Log   *slog.Logger
 }
 
-// Run reports decisions after each signal on changed, until the context ends.
+// Run reports decisions each time the changed channel is signalled, until ctx is done.
 func (s *Sender) Run(ctx context.Context, changed <-chan struct{}) {
 	var deadlines map[string]time.Time
 	for {
@@ -61,17 +61,17 @@ func (s *Sender) Run(ctx context.Context, changed <-chan struct{}) {
 	}
 }
 
-// round sends one report per zone. It returns the deadlines of the pending reports, carrying over
-// those in was.
-func (s *Sender) round(ctx context.Context, was map[string]time.Time) map[string]time.Time {
+// round sends one report per zone. It returns the deadlines of the pending reports, keeping any
+// that are already set in previous.
+func (s *Sender) round(ctx context.Context, previous map[string]time.Time) map[string]time.Time {
 	deadlines, now := map[string]time.Time{}, time.Now()
 	jobs := newPool()
 	defer jobs.Wait()
 	for apex, records := range s.Unreported() {
 		id := fmt.Sprint(records)
-		deadline, ok := was[id]
+		deadline, ok := previous[id]
 		if !ok {
-			deadline = time.Now().Add(patience)
+			deadline = time.Now().Add(publishTimeout)
 		}
 		deadlines[id] = deadline
 		jobs.start(func() { s.report(ctx, []byte(apex), records, now.After(deadline)) })
@@ -91,8 +91,8 @@ func (s *Sender) report(ctx context.Context, apex []byte, records []wire.RR, las
 		all.Go(func() { errs[i] = s.Update(limited, p, apex, records) })
 	}
 	all.Wait()
-	hope := len(errs) == 0 || slices.ContainsFunc(errs, func(err error) bool { return !refused(err) })
-	if ctx.Err() != nil || hope && !last {
+	retryable := len(errs) == 0 || slices.ContainsFunc(errs, func(err error) bool { return !refused(err) })
+	if ctx.Err() != nil || retryable && !last {
 		return
 	}
 	err := errors.Join(errs...)
@@ -100,8 +100,8 @@ func (s *Sender) report(ctx context.Context, apex []byte, records []wire.RR, las
 		err = errors.New("the primary accepted the report but did not publish it")
 	}
 	if commands := s.Yield(apex, records); len(commands) > 0 {
-		s.Log.Error("primary did not adopt this server's failover decisions: following the primary again", "event", "decisions-abandoned", "zone", wire.NameString(apex), "error", err,
-			"remedy", "on the primary, check that transfer.decisions lists this server's key, and run: "+plain.List(commands, maxCommands))
+		s.Log.Error("primary did not adopt this server's failover decisions: reverting to the primary's decisions", "event", "decisions-abandoned", "zone", wire.NameString(apex), "error", err,
+			"remedy", "on the primary, check that transfer.decisions lists this server's key, then run: "+plain.List(commands, maxCommands))
 	}
 }
 

@@ -25,8 +25,8 @@ func TestSender(t *testing.T) {
 		{"refused", []error{denied}, never, 0},
 		{"adopted by one of two", []error{denied, nil}, time.Second, never},
 		{"the primary is lost again", []error{dead}, 6 * time.Second, never},
-		{"TCP is blocked", []error{dead}, never, patience + retry},
-		{"accepted but not published", []error{nil}, never, patience + retry},
+		{"TCP is blocked", []error{dead}, never, publishTimeout + retry},
+		{"accepted but not published", []error{nil}, never, publishTimeout + retry},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			begin := time.Now()

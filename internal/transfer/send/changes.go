@@ -13,8 +13,8 @@ import (
 // tiny zone. A full transfer would save almost nothing.
 const smallDelta = 16 << 10
 
-// errEnough stops the journal walk at the target serial.
-var errEnough = errors.New("target serial reached")
+// errTargetReached stops the journal walk at the target serial.
+var errTargetReached = errors.New("target serial reached")
 
 // changes answers IXFR (RFC 1995 2 and 4).
 func (s *Sender) changes(t *stream) error {
@@ -64,7 +64,7 @@ func (s *Sender) collect(t *stream) (all *zone.Changeset, why string) {
 		if soaAt(c.Del) < 0 || soaAt(c.Add) < 0 {
 			return errNoSOA
 		}
-		one := &zone.Changeset{Del: t.shown(c.Del), Add: t.shown(c.Add)}
+		one := &zone.Changeset{Del: t.visible(c.Del), Add: t.visible(c.Add)}
 		if net != nil {
 			if net.Take(one); net.Held() <= s.maxHeld {
 				return nil
@@ -89,8 +89,8 @@ func (s *Sender) collect(t *stream) (all *zone.Changeset, why string) {
 	return all, ""
 }
 
-// shown returns the records in list that are not hidden.
-func (t *stream) shown(list []wire.RR) []wire.RR {
+// visible returns the records in list that are not hidden.
+func (t *stream) visible(list []wire.RR) []wire.RR {
 	if t.hidden == nil {
 		return list
 	}
@@ -119,12 +119,12 @@ func (s *Sender) walk(t *stream, f func(c *Change) error) error {
 		}
 		// Later journal entries were published after this transfer began.
 		if at = c.To; at == to {
-			return errEnough
+			return errTargetReached
 		}
 		return nil
 	})
 	switch {
-	case errors.Is(err, errEnough):
+	case errors.Is(err, errTargetReached):
 		return nil
 	case err != nil:
 		return err
@@ -146,7 +146,7 @@ func (s *Sender) streamJournal(t *stream) error {
 		return errNoRoom
 	}
 	return t.framed(func() error {
-		return s.walk(t, func(c *Change) error { return t.change(t.shown(c.Del), t.shown(c.Add)) })
+		return s.walk(t, func(c *Change) error { return t.change(t.visible(c.Del), t.visible(c.Add)) })
 	})
 }
 

@@ -10,26 +10,26 @@ import (
 // message is a response being built: a header, an optional question and the answer section.
 type message struct {
 	buf []byte
-	// limit and most are the soft and hard size limits in octets, excluding anything after the
-	// answer section.
+	// limit is the soft size limit in octets and most is the hard one. Both exclude anything after
+	// the answer section.
 	limit, most int
 	records     int
 	names       names
 }
 
-// filled is the target message size in octets. It keeps every name within reach of compression
+// targetSize is the target message size in octets. It keeps every name within reach of compression
 // pointers, and some clients (dig) take quadratic time in the number of records per message.
-const filled = maxPointer + 1
+const targetSize = maxPointer + 1
 
 // begin resets the message to a blank header and the question. most is the maximum size in octets,
-// and behind is the space to reserve after the answer section.
-func (m *message) begin(question []byte, most, behind int) {
+// and reserve is the space to leave after the answer section.
+func (m *message) begin(question []byte, most, reserve int) {
 	if m.buf == nil {
 		m.buf = make([]byte, 0, maxMessage+1024)
 		m.names.seed = maphash.MakeSeed()
 	}
 	m.names.forget()
-	m.limit, m.most, m.records = min(most, filled)-behind, most-behind, 0
+	m.limit, m.most, m.records = min(most, targetSize)-reserve, most-reserve, 0
 	m.buf = append(m.buf[:0], make([]byte, wire.HeaderLen)...)
 	if len(question) > 4 {
 		// Names that match exactly can point into the question.
@@ -69,7 +69,8 @@ func (m *message) add(owner []byte, t wire.Type, ttl uint32, data []byte) bool {
 	return true
 }
 
-// appendData appends RDATA, compressing the names that start at offset at, and updates RDLENGTH.
+// appendData appends RDATA and updates RDLENGTH. It compresses the consecutive names that start at
+// data[at]; named is their number.
 func (n *names) appendData(b, data []byte, named, at int) []byte {
 	length := len(b) - 2
 	b = append(b, data[:min(at, len(data))]...)

@@ -27,7 +27,7 @@ func TestTableOfNamesFull(t *testing.T) {
 			t.Fatal("full")
 		}
 	}
-	if m.names.used < tableMost {
+	if m.names.used < tableMaxUsed {
 		t.Fatalf("%d labels do not fill the table", m.names.used)
 	}
 	m.buf[7] = byte(m.records)

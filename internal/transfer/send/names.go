@@ -27,9 +27,9 @@ type names struct {
 }
 
 const (
-	tableBits = 12
-	tableSize = 1 << tableBits
-	tableMost = tableSize * 3 / 4
+	tableBits    = 12
+	tableSize    = 1 << tableBits
+	tableMaxUsed = tableSize * 3 / 4
 	// maxPointer is the largest offset that fits in 14 bits.
 	maxPointer = 1<<14 - 1
 	// maxPointers limits the length of a pointer chain, as in package wire.
@@ -57,7 +57,7 @@ func (n *names) find(buf []byte, parent uint16, lab []byte) (at uint16, slot int
 	for i := h >> (64 - tableBits); ; i = (i + 1) & (tableSize - 1) {
 		e := n.table[i]
 		if e.at == 0 {
-			if n.used >= tableMost {
+			if n.used >= tableMaxUsed {
 				return 0, -1
 			}
 			return 0, int(i)
@@ -115,8 +115,8 @@ func (n *names) appendName(buf, name []byte) ([]byte, uint16) {
 	return buf, uint16(start)
 }
 
-// enter adds the labels written at start to the table, from right to left. slot and last are the
-// rightmost label's slot and its entry without the offset.
+// enter adds the labels written at buf[start:] to the table, from right to left. last is the entry
+// for the rightmost label, with its offset not yet set, and slot is its position in the table.
 func (n *names) enter(buf []byte, offs []uint8, start, end int, last label, slot int) {
 	for i := len(offs) - 1; i >= 0; i-- {
 		at := start + int(offs[i])

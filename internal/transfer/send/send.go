@@ -36,7 +36,7 @@ type Sender struct {
 	streams sync.Pool
 }
 
-// maxHeld is enough for about 80,000 records.
+// maxHeld is the default for Sender.maxHeld, enough for about 80,000 records.
 const maxHeld = 8 << 20
 
 // New returns a Sender. If journal is nil, IXFR falls back to full transfers. hidden reports
@@ -116,7 +116,7 @@ func (s *Sender) Serve(req *Request, write func(msg []byte) error) (Outcome, err
 	case req.Query.Type == wire.TypeAXFR:
 		err = errors.New("AXFR is not defined over UDP (RFC 5936 4.2)")
 	default:
-		err = fmt.Errorf("type %d is not a transfer", req.Query.Type)
+		err = fmt.Errorf("query type %d is not AXFR or IXFR", req.Query.Type)
 	}
 	return t.out, err
 }

@@ -43,7 +43,7 @@ func (t *stream) withOPT() bool { return t.out.Messages == 0 && t.req.Query.EDNS
 // next starts a message. Only the first includes the question, which is optional in the rest (RFC
 // 5936 2.2.1).
 func (t *stream) next() {
-	most, behind := t.req.MaxSize, 0
+	most, reserve := t.req.MaxSize, 0
 	switch {
 	case most <= 0 && t.req.UDP:
 		most = wire.MinUDPSize
@@ -51,16 +51,16 @@ func (t *stream) next() {
 		most = maxMessage
 	}
 	if t.withOPT() {
-		behind += optSize
+		reserve += optSize
 	}
 	if t.req.Session != nil {
-		behind += t.req.Session.Size()
+		reserve += t.req.Session.Size()
 	}
 	var question []byte
 	if t.out.Messages == 0 {
 		question = t.req.Message[wire.HeaderLen : wire.HeaderLen+t.req.Query.QuestionLen]
 	}
-	t.m.begin(question, most, behind)
+	t.m.begin(question, most, reserve)
 }
 
 // add appends a record, starting a new message if necessary.
@@ -171,7 +171,7 @@ func (t *stream) hides(owner []byte, typ wire.Type) bool {
 	return t.hidden != nil && (typ == wire.TypeZONEMD || t.hidden(owner[:len(owner)-len(t.soa.Owner)]))
 }
 
-// onlySOA sends only the SOA.
+// onlySOA discards any partial response and answers with just the zone's SOA.
 func (t *stream) onlySOA(kind Kind) error {
 	t.restart()
 	t.out.Kind = kind
