@@ -19,7 +19,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// list makes members of names.
+// list returns a Member for each name.
 func list(t testing.TB, names ...string) (out []Member) {
 	t.Helper()
 	for _, n := range names {
@@ -28,7 +28,7 @@ func list(t testing.TB, names ...string) (out []Member) {
 	return out
 }
 
-// dump is a zone as text, sorted, without its SOA.
+// dump returns a zone's records as sorted text, without the SOA.
 func dump(z *zone.Zone) string {
 	var lines []string
 	z.Each(func(owner []byte, s *zone.RRset) bool {
@@ -56,7 +56,7 @@ func TestMakeNew(t *testing.T) {
 	}
 	sum := sha1.Sum([]byte("\x01b\x07example\x00"))
 	b := hex.EncodeToString(sum[:])
-	// The label that BIND's manual gives domain.example.
+	// This is the label for domain.example in the BIND manual.
 	want := []string{
 		"5960775ba382e7a4e09263fc06e7c00569b6a05c.zones.catalog.invalid. 0 IN PTR domain.example.",
 		b + ".zones.catalog.invalid. 0 IN PTR b.example.",
@@ -118,9 +118,9 @@ func TestSerial(t *testing.T) {
 		{5, 5, 6},
 		{5, 4, 6},
 		{5, 2026, 2026},
-		{1<<32 - 1, 0, 1}, // not 0, which some take for none
+		{1<<32 - 1, 0, 1}, // skips 0, which some servers treat as unset
 		{1<<32 - 1, 3, 3},
-		{1<<32 - 2, 0, 1<<32 - 1}, // 0 is no hint, though it is after that serial
+		{1<<32 - 2, 0, 1<<32 - 1}, // 0 means no hint, even though it is the newer serial
 		{1, 1<<31 + 1, 2},         // RFC 1982 3.2: neither is greater
 		{1, 1 << 31, 1 << 31},
 	}
@@ -136,14 +136,14 @@ func TestSerial(t *testing.T) {
 		if again, err := old.Apply(c); err != nil || dump(again) != dump(z) || again.Serial() != z.Serial() {
 			t.Errorf("the changes do not lead to the zone: %v", err)
 		}
-		// Nothing to be done: nothing happens, however high the hint.
+		// Without changes, Make returns the same zone regardless of the serial hint.
 		if same, c, err := Make(z, name(t, origin), tt.want+9, list(t, "A.")); err != nil || same != z || !c.Empty() {
 			t.Errorf("%v, %v", c, err)
 		}
 	}
 }
 
-// What stands in the version before, and Make did not put there.
+// Make preserves records in the previous version that it did not create.
 func TestMakeKeeps(t *testing.T) {
 	const (
 		front = "other.catalog.invalid. 0 IN TXT \"x\"\n"
@@ -198,20 +198,20 @@ func TestMakeKeeps(t *testing.T) {
 	}
 }
 
-// poorLabel has labels of one octet, so that they collide.
+// poorLabel generates one-octet labels to force collisions.
 func poorLabel(name []byte, attempt int) string {
 	sum := sha1.Sum(append(bytes.Clone(name), byte(attempt), byte(attempt>>8)))
 	return string('a' + sum[0]%26)
 }
 
-// From list to list: each catalog says what it was made of, the changes are those
-// that there are, and labels stay.
+// Across a series of member lists, each catalog matches its input, the changes are accurate, and
+// labels are stable.
 func TestMakeModel(t *testing.T) {
 	someName := rapid.SampledFrom([]string{".", "a.", "A.", "b.", "a.b.", "c.", "d.", "e.", "f.", "g.", "catalog.invalid.", `\000.`, "*.a."})
 	someGroups := rapid.SliceOfN(rapid.SampledFrom([]string{"g", "h", "", "G"}), 0, 2)
 	rapid.Check(t, func(r *rapid.T) {
-		// A label that one zone left and another took brings records of the one in
-		// place of the same of the other.
+		// When a label is reused for another zone, identical records may be deleted and added
+		// again.
 		label, exact := hashLabel, true
 		if rapid.Bool().Draw(r, "poor") {
 			label, exact = poorLabel, false
@@ -246,8 +246,8 @@ func TestMakeModel(t *testing.T) {
 	})
 }
 
-// checkMade compares a catalog with what it was made of. labels are those of the
-// version before, and become those of this one.
+// checkMade compares a catalog with its input. labels holds the previous version's labels and is
+// updated in place.
 func checkMade(r *rapid.T, z *zone.Zone, want map[string]Member, labels map[string]string) {
 	got, problems := Members(z)
 	if got == nil || len(problems) > 0 || len(got.Members) != len(want) {
@@ -288,7 +288,7 @@ func checkChanges(r *rapid.T, old, z *zone.Zone, c *zone.Changeset, exact bool) 
 	}
 }
 
-// All primaries make the same catalog of the same zones, in whatever order.
+// The same zones produce the same catalog regardless of input order.
 func TestMakeOrder(t *testing.T) {
 	var members []Member
 	for i := range 12 {

@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// listing is what a catalog says of the only zone here: "a:u1" that a lists it under u1,
-// "a:u1>b" that it lets b have it.
+// listing builds a catalog with one zone. "a:u1" means that catalog a lists it under label u1, and
+// "a:u1>b" also allows migration to catalog b.
 func listing(t *testing.T, text string) *Catalog {
 	t.Helper()
 	name, member, ok := strings.Cut(text, ":")
@@ -25,12 +25,12 @@ func listing(t *testing.T, text string) *Catalog {
 	return c
 }
 
-// A zone stays with the catalog that has it until that one hands it over or lets it go, and
-// what is kept of it changes hands only with its label (RFC 9432 4.4.1, 5.2, 5.4).
+// A zone stays with its catalog until that catalog hands it over or removes it. Its state survives
+// a handover only if the label is unchanged (RFC 9432 4.4.1, 5.2, 5.4).
 func TestOwn(t *testing.T) {
 	tests := []struct {
 		name  string
-		steps []string // what the catalogs say, and then whose the zone is, with "reset", "moved", "clash"
+		steps []string // the listings, then the expected owner and any of "reset", "moved" and "clash"
 	}{
 		{"taken without a word", []string{"a: b:u1 = b", "a:u1 b:u1 = b clash", "a:u1 b: = a reset"}},
 		{"two at once", []string{"a:u1 b:u1 = a clash", "a:u1 b:u1 = a clash"}},

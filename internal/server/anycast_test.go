@@ -9,11 +9,11 @@ import (
 	"testing"
 )
 
-// inNamespace is set where the test runs in a network of its own.
+// inNamespace is the environment variable that is set inside the test's network namespace.
 const inNamespace = "GEODNS_TEST_ANYCAST"
 
-// A wildcard socket answered no UDP from an IPv6 prefix that is routed to the
-// machine as a whole, as anycast does it: such addresses are on no interface.
+// Regression test: a wildcard UDP socket could not reply from a locally routed IPv6 prefix, as used
+// for anycast, because such addresses are not assigned to an interface.
 func TestAnycastPrefix(t *testing.T) {
 	if os.Getenv(inNamespace) != "" {
 		askPrefix(t)

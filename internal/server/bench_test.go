@@ -11,8 +11,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// batchClient asks in batches of up to batchSize, over one connected socket,
-// and allocates nothing either.
+// batchClient sends batches of up to batchSize queries over one connected socket, without
+// allocating.
 type batchClient struct {
 	tb     testing.TB
 	conn   *net.UDPConn
@@ -24,8 +24,8 @@ type batchClient struct {
 	query  []byte
 	onRead func(fd uintptr) bool
 	onSend func(fd uintptr)
-	want   int // how many to ask, and how many answers are left to come
-	bad    int // answers that are none
+	want   int // queries to send, then responses outstanding
+	bad    int // invalid responses
 }
 
 func newBatchClient(tb testing.TB, to netip.AddrPort) *batchClient {
@@ -83,7 +83,7 @@ func (c *batchClient) read(fd uintptr) bool {
 	return true
 }
 
-// exchange asks n queries at once and waits for as many answers.
+// exchange sends n queries at once and waits for their responses.
 func (c *batchClient) exchange(n int) {
 	c.want = n
 	if err := c.raw.Control(c.onSend); err != nil {
@@ -97,8 +97,7 @@ func (c *batchClient) exchange(n int) {
 	}
 }
 
-// Reading, answering and sending batches allocates nothing, on a socket of one
-// address and on a wildcard socket, over IPv4 and IPv6.
+// Serving batches does not allocate, on bound and wildcard sockets, over IPv4 and IPv6.
 func TestUDPAllocatesNothing(t *testing.T) {
 	for _, at := range []string{"127.0.0.1:0", "0.0.0.0:0", "[::1]:0", "[::]:0"} {
 		t.Run(at, func(t *testing.T) {
@@ -115,8 +114,8 @@ func TestUDPAllocatesNothing(t *testing.T) {
 	}
 }
 
-// BenchmarkUDP asks in batches over loopback: client and server share the CPUs,
-// so this is the time for both and for the kernel's work, a query.
+// BenchmarkUDP sends batches over loopback. The time per query includes the client, the server and
+// the kernel, since they share the CPUs.
 func BenchmarkUDP(b *testing.B) {
 	for _, at := range []string{"127.0.0.1:0", "0.0.0.0:0", "[::1]:0"} {
 		b.Run(at, func(b *testing.B) {
@@ -131,7 +130,7 @@ func BenchmarkUDP(b *testing.B) {
 	}
 }
 
-// BenchmarkTCP asks in pipelined batches over one connection.
+// BenchmarkTCP sends pipelined batches over one connection.
 func BenchmarkTCP(b *testing.B) {
 	s := start(b, Config{Listen: listen("127.0.0.1:0"), Workers: 1}, nil)
 	c := dial(b, s.Addrs()[0])

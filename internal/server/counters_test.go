@@ -10,7 +10,7 @@ import (
 	"geodns/internal/world"
 )
 
-// What is counted after a batch is read as it was counted, and nothing twice.
+// Published counts are read back exactly, without double counting.
 func TestTallyPublishes(t *testing.T) {
 	var w tally
 	var want Counters
@@ -72,7 +72,7 @@ func TestTook(t *testing.T) {
 	}
 	var w tally
 	w.recordLatency(firstTCPDuration, tcpNanoseconds, 0, 5)
-	w.recordLatency(firstTCPDuration, tcpNanoseconds, 5, -1) // a clock that went back
+	w.recordLatency(firstTCPDuration, tcpNanoseconds, 5, -1) // the clock went backwards
 	if w.n != (Counters{}) {
 		t.Errorf("nothing was sent, but counted: %v", w.n)
 	}
@@ -96,8 +96,8 @@ func TestTypeCounter(t *testing.T) {
 	}
 }
 
-// message is query(1) for a type, with an OPT of 4096 octets if there are
-// options or flags for it.
+// message returns query(1) with the given type. If there are options or flags, it adds an OPT with
+// a payload size of 4096.
 func message(typ wire.Type, do bool, options ...byte) []byte {
 	q := query(1)
 	q[len(q)-4], q[len(q)-3] = byte(typ>>8), byte(typ)
@@ -113,8 +113,7 @@ func message(typ wire.Type, do bool, options ...byte) []byte {
 	return append(q, options...)
 }
 
-// What was asked, with which options, and how replies went out is counted over
-// both transports.
+// Query types, EDNS options and replies are counted on both transports.
 func TestCounts(t *testing.T) {
 	s, err := Listen(Config{Listen: listen("127.0.0.1:0"), Workers: 1})
 	if err != nil {
@@ -176,7 +175,6 @@ func total(counts []uint64) (sum uint64) {
 	return sum
 }
 
-// A truncated reply is counted as such.
 func TestCountsTruncated(t *testing.T) {
 	w := newTestWorker()
 	reply := w.answers.reply
@@ -212,8 +210,8 @@ func TestCountingAllocatesNothing(t *testing.T) {
 	}
 }
 
-// BenchmarkAnswer answers without sockets, a batch a query: what a query costs
-// a worker beside the kernel, with the counting and publishing.
+// BenchmarkAnswer measures a worker's cost per query without sockets. It includes counting and
+// publishing, with one query per batch.
 func BenchmarkAnswer(b *testing.B) {
 	w := newTestWorker()
 	req := message(wire.TypeAAAA, true)
@@ -225,7 +223,7 @@ func BenchmarkAnswer(b *testing.B) {
 	}
 }
 
-// BenchmarkPublish publishes what one query over UDP changes.
+// BenchmarkPublish publishes the counters changed by one UDP query.
 func BenchmarkPublish(b *testing.B) {
 	var w tally
 	b.ReportAllocs()

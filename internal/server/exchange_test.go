@@ -60,8 +60,8 @@ func packed(t *testing.T, m *dns.Msg) []byte {
 	return data
 }
 
-// Updates are answered from the address that was asked, with their question, and
-// signed if they were.
+// A response to an update comes from the queried address, echoes the question, and is signed if the
+// request was.
 func TestExchangeUpdate(t *testing.T) {
 	for _, at := range []string{"127.0.0.1:0", "[::1]:0", "0.0.0.0:0"} {
 		s := startExchanging(t, at)
@@ -87,7 +87,7 @@ func TestExchangeUpdate(t *testing.T) {
 	}
 }
 
-// What is forged is answered before anybody else sees it.
+// A forged request is rejected before it reaches the handler.
 func TestExchangeForged(t *testing.T) {
 	s := startExchanging(t, "127.0.0.1:0")
 	m := new(dns.Msg)
@@ -102,7 +102,7 @@ func TestExchangeForged(t *testing.T) {
 	}
 }
 
-// Answers of an exchange come between those of what was asked before and after.
+// Responses to an exchange stay in order with those to the surrounding queries.
 func TestExchangeOverTCP(t *testing.T) {
 	s := startExchanging(t, "127.0.0.1:0")
 	c := dial(t, s.Addrs()[0])
@@ -134,7 +134,7 @@ func TestExchangeOverTCP(t *testing.T) {
 	}
 }
 
-// Over UDP there is one message; what gets none is as if it had been lost.
+// Only one message can be sent over UDP. If the handler sends none, the request is dropped.
 func TestExchangeOverUDP(t *testing.T) {
 	s := startExchanging(t, "127.0.0.1:0")
 	got, _ := askUDP(t, s.Addrs()[0], packed(t, newQuestion("example.", dns.TypeIXFR, 0)))
@@ -149,7 +149,7 @@ func TestExchangeOverUDP(t *testing.T) {
 	eventually(t, s, "both are counted", func(c Counters) bool { return c[Exchanged] == 2 && c[Unanswered] == 1 })
 }
 
-// Ordinary questions cost nothing more.
+// An Exchanges handler adds no allocations to ordinary queries.
 func TestExchangeAllocations(t *testing.T) {
 	s := startExchanging(t, "127.0.0.1:0")
 	w := newWorker(s)

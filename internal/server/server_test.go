@@ -21,7 +21,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// patience is how long a test waits for what must come before it fails.
+// patience is the timeout for events that a test expects.
 const patience = 20 * time.Second
 
 func listen(at ...string) (all []netip.AddrPort) {
@@ -31,7 +31,7 @@ func listen(at ...string) (all []netip.AddrPort) {
 	return all
 }
 
-// loopback is where a client reaches the server at a.
+// loopback returns the address to dial for a server listening on a.
 func loopback(a netip.AddrPort) netip.AddrPort {
 	switch a.Addr() {
 	case netip.IPv4Unspecified():
@@ -42,8 +42,7 @@ func loopback(a netip.AddrPort) netip.AddrPort {
 	return a
 }
 
-// echo answers every message with itself and QR set, so that the tests of the
-// sockets do not depend on what the server knows.
+// echo returns each message with QR set, so that socket tests do not depend on zone data.
 func echo(req []byte, _ addr, _ bool, out []byte) []byte {
 	if len(req) > cap(out) {
 		return nil
@@ -74,7 +73,7 @@ func start(tb testing.TB, cfg Config, hook answerFunc) *Server {
 	return s
 }
 
-// query asks for example. A with the given ID.
+// query returns a query for example. A with the given ID.
 func query(id uint16) []byte {
 	q := []byte{0, 0, 1, 0, 0, 1, 0, 0, 0, 0, 0, 0, 7, 'e', 'x', 'a', 'm', 'p', 'l', 'e', 0, 0, 1, 0, 1}
 	binary.BigEndian.PutUint16(q, id)
@@ -96,7 +95,7 @@ func eventually(tb testing.TB, s *Server, what string, ok func(c Counters) bool)
 	tb.Fatalf("never: %s; counters: %v", what, s.Counters())
 }
 
-// client is a TCP client whose failures end the test.
+// tcpClient is a TCP client that fails the test on any error.
 type tcpClient struct {
 	tb   testing.TB
 	conn *net.TCPConn
@@ -127,7 +126,7 @@ func (c *tcpClient) readFull(b []byte) {
 	}
 }
 
-// expect reads one message that must be the answer to q.
+// expect reads one message and checks that it is the response to q.
 func (c *tcpClient) expect(q []byte) {
 	c.tb.Helper()
 	got := make([]byte, lenPrefix+len(q))
@@ -139,8 +138,7 @@ func (c *tcpClient) expect(q []byte) {
 	}
 }
 
-// expectClosed reads until the server closes and fails if anything comes
-// before that.
+// expectClosed checks that the server closes the connection without sending more data.
 func (c *tcpClient) expectClosed() {
 	c.tb.Helper()
 	n, err := c.conn.Read(make([]byte, 1))
@@ -176,15 +174,14 @@ func TestListenErrors(t *testing.T) {
 	if ae.Network != "tcp" || ae.Addr != s.Addrs()[0] || !strings.Contains(err.Error(), s.Addrs()[0].String()) {
 		t.Errorf("error %q names %s %s, want tcp %s", err, ae.Network, ae.Addr, s.Addrs()[0])
 	}
-	// RFC 5737: not on any machine.
+	// A documentation address (RFC 5737) is not assigned to any machine.
 	_, err = Listen(Config{Listen: listen("203.0.113.77:0")})
 	if !errors.Is(err, unix.EADDRNOTAVAIL) {
 		t.Errorf("foreign address: error %v", err)
 	}
 }
 
-// A UDP port that someone else holds is an error, and leaves no TCP socket
-// behind.
+// If the UDP port is in use, Listen fails without leaking the TCP socket.
 func TestListenIsAllOrNothing(t *testing.T) {
 	for range portTries {
 		holder, err := net.ListenUDP("udp4", net.UDPAddrFromAddrPort(listen("127.0.0.1:0")[0]))
@@ -195,7 +192,7 @@ func TestListenIsAllOrNothing(t *testing.T) {
 		at := holder.LocalAddr().(*net.UDPAddr).AddrPort()
 		l, err := net.ListenTCP("tcp4", net.TCPAddrFromAddrPort(at))
 		if err != nil {
-			continue // TCP has another use for this port
+			continue // the TCP port is in use
 		}
 		_ = l.Close()
 		_, err = Listen(Config{Listen: []netip.AddrPort{at}})
@@ -212,8 +209,8 @@ func TestListenIsAllOrNothing(t *testing.T) {
 	t.Fatal("no port is free for TCP and UDP")
 }
 
-// 0.0.0.0 and [::] are two addresses, with the same port too, and port 0 gives
-// UDP and TCP one port.
+// 0.0.0.0 and [::] can be bound separately on the same port. Port 0 picks one port for both UDP and
+// TCP.
 func TestAddrs(t *testing.T) {
 	s := start(t, Config{Listen: listen("0.0.0.0:0"), Workers: 2}, nil)
 	port := s.Addrs()[0].Port()
@@ -247,7 +244,7 @@ func TestShutdownWithoutServe(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	s.Serve() // does nothing any more
+	s.Serve() // now a no-op
 	again, err := Listen(Config{Listen: at})
 	if err != nil {
 		t.Fatalf("the address is still taken: %v", err)
@@ -255,7 +252,7 @@ func TestShutdownWithoutServe(t *testing.T) {
 	_ = again.Shutdown(t.Context())
 }
 
-// Panics are counted, and logged with the message, but not all of them.
+// Every panic is counted, but only some are logged with the offending message.
 func TestPanicReport(t *testing.T) {
 	var log bytes.Buffer
 	w := &worker{log: slog.New(slog.NewTextHandler(&log, nil))}
@@ -270,8 +267,8 @@ func TestPanicReport(t *testing.T) {
 	}
 }
 
-// Without zones every query is refused over both transports, with its ID and
-// question, RA, Z, AD and CD off, and responses are left alone.
+// Without zones, every query is refused on both transports. The response echoes the ID and question
+// and clears RA, Z, AD and CD. Incoming responses are ignored.
 func TestWithoutZones(t *testing.T) {
 	s, err := Listen(Config{Listen: listen("127.0.0.1:0"), Workers: 1})
 	if err != nil {

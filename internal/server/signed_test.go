@@ -27,15 +27,15 @@ import (
 
 var tsigAlgorithms = []string{"hmac-md5", "hmac-sha1", "hmac-sha224", "hmac-sha256", "hmac-sha384", "hmac-sha512"}
 
-// secretOf is a secret for an algorithm, in base64.
+// secretOf returns the base64 test secret for an algorithm.
 func secretOf(alg string) string {
 	return base64.StdEncoding.EncodeToString([]byte("the secret of " + alg))
 }
 
-// manyTexts is how many TXT records many.example has, each of 100 octets.
+// manyTexts is the number of 100-octet TXT records at many.example.
 const manyTexts = 40
 
-// signedWorld serves example. from a Holder.
+// signedWorld returns a Holder that serves the example. zone.
 func signedWorld(tb testing.TB) *world.Holder {
 	tb.Helper()
 	texts := []string{
@@ -46,7 +46,7 @@ func signedWorld(tb testing.TB) *world.Holder {
 	}
 	for i := range manyTexts {
 		texts = append(texts, fmt.Sprintf("many.example. 300 TXT %0100d", i))
-		// Many small RRsets' worth of addresses: room is filled to the octet.
+		// Records of many sizes exercise the exact size limit.
 		texts = append(texts, fmt.Sprintf("n%d.example. 300 TXT %0*d", i, 5*i+1, 0))
 	}
 	b := zone.NewBuilder()
@@ -79,7 +79,7 @@ func signedWorld(tb testing.TB) *world.Holder {
 	return h
 }
 
-// allKeys has a key of each algorithm, that is called like it.
+// allKeys returns one key per algorithm, named after the algorithm.
 func allKeys(tb testing.TB) *tsig.Keyring {
 	tb.Helper()
 	var keys []tsig.Key
@@ -97,7 +97,7 @@ func allKeys(tb testing.TB) *tsig.Keyring {
 	return r
 }
 
-// longKey is the longest name that a key may have.
+// longKey returns a key name of the maximum length.
 func longKey() string {
 	return strings.Repeat("k", 63) + "." + strings.Repeat("l", tsig.MaxName-64-2) + "."
 }
@@ -113,7 +113,7 @@ func startSigned(tb testing.TB) *Server {
 	return s
 }
 
-// signedQuery is a query that miekg/dns signed at a time, and its MAC.
+// signedQuery signs a query with miekg/dns at the given time, and returns it with its MAC.
 func signedQuery(tb testing.TB, m *dns.Msg, alg string, at time.Time) ([]byte, string) {
 	tb.Helper()
 	return signedBy(tb, m, alg+".key.", alg, secretOf(alg), at)
@@ -130,7 +130,7 @@ func signedBy(tb testing.TB, m *dns.Msg, name, alg, secret string, at time.Time)
 	return data, mac
 }
 
-// newQuestion has an OPT if size is not 0.
+// newQuestion builds a query, with an OPT unless size is 0.
 func newQuestion(name string, t, size uint16) *dns.Msg {
 	m := new(dns.Msg)
 	m.SetQuestion(name, t)
@@ -160,8 +160,7 @@ func tool(t *testing.T, name string, to netip.AddrPort, key string, args ...stri
 	return string(out)
 }
 
-// dig and kdig verify the replies to what they signed, whatever the algorithm,
-// transport and case of the key's name.
+// dig and kdig accept the signed replies for every algorithm, transport and key name case.
 func TestSignedByTools(t *testing.T) {
 	to := startSigned(t).Addrs()[0]
 	for _, alg := range tsigAlgorithms {
@@ -183,7 +182,7 @@ func TestSignedByTools(t *testing.T) {
 	}
 }
 
-// What is wrong with a signature is told as dig understands it.
+// dig recognises the TSIG errors that the server returns.
 func TestBadSignaturesByDig(t *testing.T) {
 	s := startSigned(t)
 	tests := []struct{ key, want string }{
@@ -206,8 +205,8 @@ func TestBadSignaturesByDig(t *testing.T) {
 	}
 }
 
-// BADTIME is signed, and tells the client's time and the server's (RFC 8945
-// 5.2.3); after BADKEY and BADSIG there is no MAC.
+// BADTIME responses are signed and carry both the client's and the server's time (RFC 8945 5.2.3).
+// BADKEY and BADSIG responses have no MAC.
 func TestSignatureErrors(t *testing.T) {
 	at := time.Unix(1_800_000_000, 0)
 	w := signedWorker(t, at)
@@ -231,10 +230,10 @@ func TestSignatureErrors(t *testing.T) {
 			t.Errorf("%s: %v", dns.RcodeToString[int(code)], r)
 		}
 	}
-	// RFC 8945 5.2: what cannot be read is FORMERR, without a TSIG.
+	// RFC 8945 5.2: a malformed TSIG gets an unsigned FORMERR.
 	good, _ := signedQuery(t, m, "hmac-sha256", at)
 	short := bytes.Clone(good)
-	mac := bytes.LastIndex(short, []byte("\x00\x20")) // its size, 32 octets
+	mac := bytes.LastIndex(short, []byte("\x00\x20")) // the MAC size field: 32 octets
 	short[mac+1] = 31
 	if r := ask(short); r.Rcode != dns.RcodeFormatError || r.IsTsig() != nil {
 		t.Errorf("a TSIG that cannot be read: %v", r)
@@ -244,7 +243,7 @@ func TestSignatureErrors(t *testing.T) {
 	}
 }
 
-// signedWorker answers from signedWorld at a time.
+// signedWorker returns a worker that serves signedWorld with a fixed clock.
 func signedWorker(tb testing.TB, at time.Time) *worker {
 	tb.Helper()
 	s := &Server{cfg: Config{Live: signedWorld(tb)}}
@@ -255,8 +254,7 @@ func signedWorker(tb testing.TB, at time.Time) *worker {
 	return w
 }
 
-// An answer and its TSIG are within the limit together. What is not truncated
-// is whole.
+// The size limit includes the TSIG. A response without TC is complete.
 func TestSignedTruncation(t *testing.T) {
 	w := signedWorker(t, time.Now())
 	whole, cut := 0, 0
@@ -316,8 +314,7 @@ func TestSignedWorstCase(t *testing.T) {
 	}
 }
 
-// All kinds of replies are signed: to transfers, updates, and to requests that
-// are rejected before they are looked at.
+// Replies to transfers, updates and rejected requests are signed too.
 func TestSignedKinds(t *testing.T) {
 	w := signedWorker(t, time.Now())
 	badVersion := newQuestion("www.example.", dns.TypeA, 1232)
@@ -348,15 +345,15 @@ func TestSignedKinds(t *testing.T) {
 			t.Errorf("%s: %v", tt.name, r)
 			continue
 		}
-		// miekg/dns verifies no message with NOTAUTH.
+		// miekg/dns refuses to verify NOTAUTH responses.
 		if err := dns.TsigVerify(res, secretOf("hmac-sha256"), mac, false); err != nil && r.Rcode != dns.RcodeNotAuth {
 			t.Errorf("%s: %v", tt.name, err)
 		}
 	}
 }
 
-// Only to a key that may transfer is shown what is stored: steering records,
-// and all addresses of a steered name.
+// Only keys with transfer access see the stored data: steering records and all addresses of a
+// steered name.
 func TestTrustedSeesWhatIsStored(t *testing.T) {
 	w := signedWorker(t, time.Now())
 	ask := func(m *dns.Msg, alg string) *dns.Msg {
@@ -384,8 +381,7 @@ func TestTrustedSeesWhatIsStored(t *testing.T) {
 	}
 }
 
-// Signed and unsigned queries may follow each other in one write; each answer
-// is signed as its query was.
+// Signed and unsigned queries can be mixed in one write. Each response is signed like its query.
 func TestSignedPipelining(t *testing.T) {
 	s := startSigned(t)
 	c := dial(t, s.Addrs()[0])
@@ -397,7 +393,7 @@ func TestSignedPipelining(t *testing.T) {
 		m.Id = uint16(i)
 		q := sent{}
 		data, err := m.Pack()
-		if alg := i % len(tsigAlgorithms); err == nil && alg > 0 { // miekg/dns knows no hmac-md5
+		if alg := i % len(tsigAlgorithms); err == nil && alg > 0 { // miekg/dns does not support hmac-md5
 			q.alg = tsigAlgorithms[alg]
 			data, q.mac = signedQuery(t, m, q.alg, time.Now())
 		}
@@ -423,8 +419,7 @@ func TestSignedPipelining(t *testing.T) {
 	}
 }
 
-// Keys can be replaced while queries are answered: each gets an answer by the
-// old keys or the new ones.
+// Keys can be replaced under load. Each query is handled with either the old or the new keys.
 func TestSetKeys(t *testing.T) {
 	s := startSigned(t)
 	old := allKeys(t)
@@ -455,8 +450,8 @@ func TestSetKeys(t *testing.T) {
 	}
 }
 
-// Whatever a message with a TSIG is, the answer is a message within its limit,
-// in the buffer that was given, and data goes only to who signed it rightly.
+// For any message with a TSIG, the response is valid, within the size limit and in the supplied
+// buffer. Only correctly signed requests get data.
 func FuzzAnswerSigned(f *testing.F) {
 	at := time.Unix(1_800_000_000, 0)
 	w := signedWorker(f, at)

@@ -22,7 +22,7 @@ func serveTCP(t *testing.T, l config.Limits) *Server {
 	return start(t, Config{Listen: listen("127.0.0.1:0"), Workers: 1, Limits: l}, nil)
 }
 
-// 1,000 queries in one write are answered in their order (RFC 7766 6.2.1.1).
+// 1,000 queries in one write are answered in order (RFC 7766 6.2.1.1).
 func TestTCPPipelining(t *testing.T) {
 	for _, at := range []string{"127.0.0.1:0", "[::1]:0"} {
 		s := start(t, Config{Listen: listen(at), Workers: 1}, nil)
@@ -39,7 +39,7 @@ func TestTCPPipelining(t *testing.T) {
 	}
 }
 
-// A query may come in any pieces, its length prefix too (RFC 7766 8).
+// A query may be split anywhere, even within its length prefix (RFC 7766 8).
 func TestTCPPieces(t *testing.T) {
 	s := serveTCP(t, config.Limits{})
 	c := dial(t, s.Addrs()[0])
@@ -51,7 +51,7 @@ func TestTCPPieces(t *testing.T) {
 	for id := uint16(1); id <= 3; id++ {
 		c.expect(query(id))
 	}
-	// One whole and a part of the next; the rest of it and one more.
+	// Send one query and part of a second, then the remainder and a third.
 	cut := len(framed(query(1))) + 5
 	c.write(stream[:cut])
 	c.expect(query(1))
@@ -60,7 +60,7 @@ func TestTCPPieces(t *testing.T) {
 	c.expect(query(3))
 }
 
-// Messages of 64 KiB go both ways, several at once, mixed with short ones.
+// 64 KiB messages work in both directions when pipelined with short ones.
 func TestTCPLongMessages(t *testing.T) {
 	s := serveTCP(t, config.Limits{})
 	c := dial(t, s.Addrs()[0])
@@ -87,8 +87,7 @@ func TestTCPLongMessages(t *testing.T) {
 	}
 }
 
-// What is no query closes the connection, after the answers to what came
-// before.
+// Garbage closes the connection once the preceding queries have been answered.
 func TestTCPGarbage(t *testing.T) {
 	s := start(t, Config{Listen: listen("127.0.0.1:0"), Workers: 1}, func(req []byte, from addr, udp bool, out []byte) []byte {
 		switch req[0] {
@@ -131,8 +130,8 @@ func TestTCPGarbage(t *testing.T) {
 	c.expectClosed()
 }
 
-// A client that closes its side after asking gets its answers; one that closes
-// before it reads them does no harm.
+// A client that half-closes still gets its responses. One that disconnects without reading them
+// does no harm.
 func TestTCPClientCloses(t *testing.T) {
 	s := serveTCP(t, config.Limits{})
 	c := dial(t, s.Addrs()[0])
@@ -147,7 +146,7 @@ func TestTCPClientCloses(t *testing.T) {
 		c := dial(t, s.Addrs()[0])
 		for range 20 {
 			if _, err := c.conn.Write(framed(query(1))); err != nil {
-				break // reset by the server, whose answers met a closed socket
+				break // connection reset after the server wrote to a closed socket
 			}
 		}
 		_ = c.conn.SetLinger(0)
@@ -160,8 +159,7 @@ func TestTCPClientCloses(t *testing.T) {
 	eventually(t, s, "all are closed", func(c Counters) bool { return c[TCPOpen] == 0 })
 }
 
-// Idle connections end, and so do those that send a byte now and then: only a
-// whole query earns more time.
+// Idle and trickling connections time out, because only a complete query extends the deadline.
 func TestTCPTimeouts(t *testing.T) {
 	s := serveTCP(t, config.Limits{TCPIdle: 500 * time.Millisecond})
 	silent, asked, slow := dial(t, s.Addrs()[0]), dial(t, s.Addrs()[0]), dial(t, s.Addrs()[0])
@@ -191,8 +189,8 @@ func TestTCPTimeouts(t *testing.T) {
 	eventually(t, s, "timeouts are counted", func(c Counters) bool { return c[TCPTimeouts] == 3 && c[TCPOpen] == 0 })
 }
 
-// A client that does not read what it asked for is cut off, and the server
-// holds no more for it than the kernel's buffers and its own.
+// A client that does not read its responses is disconnected. It ties up only the kernel's and the
+// worker's buffers.
 func TestTCPSlowReader(t *testing.T) {
 	s := serveTCP(t, config.Limits{TCPIdle: 150 * time.Millisecond})
 	c := dial(t, s.Addrs()[0])
@@ -223,7 +221,7 @@ func TestTCPQueriesLimit(t *testing.T) {
 	c.expectClosed()
 }
 
-// expectRefused connects and must be reset, be it before connect returns.
+// expectRefused checks that a new connection is reset, possibly before connect returns.
 func expectRefused(t *testing.T, to netip.AddrPort) {
 	t.Helper()
 	conn, err := net.DialTCP("tcp", nil, net.TCPAddrFromAddrPort(to))
@@ -238,7 +236,7 @@ func expectRefused(t *testing.T, to netip.AddrPort) {
 	(&tcpClient{t, conn}).expectClosed()
 }
 
-// One client gets its places and no more; others still get theirs.
+// The per-client connection limit is enforced without affecting other clients.
 func TestTCPPerClient(t *testing.T) {
 	s := start(t, Config{Listen: listen("0.0.0.0:0"), Workers: 1, Limits: config.Limits{TCPPerClient: 3}}, nil)
 	to := loopback(s.Addrs()[0])
@@ -259,7 +257,7 @@ func TestTCPPerClient(t *testing.T) {
 	o := &tcpClient{t, other}
 	o.write(framed(query(9)))
 	o.expect(query(9))
-	// A place that is given back can be had again.
+	// Closing a connection frees its slot.
 	_ = held[0].conn.Close()
 	eventually(t, s, "the place is free", func(c Counters) bool { return c[TCPOpen] == 3 })
 	again := dial(t, to)
@@ -270,8 +268,7 @@ func TestTCPPerClient(t *testing.T) {
 	})
 }
 
-// One connection over the total takes the place of the longest idle one; where
-// none is idle it is refused.
+// At the total limit, a new connection evicts the one idle longest, or is refused if none is idle.
 func TestTCPTotal(t *testing.T) {
 	busy := make(chan struct{})
 	release := sync.OnceFunc(func() { close(busy) })
@@ -284,12 +281,12 @@ func TestTCPTotal(t *testing.T) {
 			}
 			return echo(req, from, udp, out)
 		})
-	t.Cleanup(release) // before the one that shuts down
+	t.Cleanup(release) // runs before the shutdown cleanup
 	ask := func(c *tcpClient, id uint16) {
 		t.Helper()
 		c.write(framed(query(id)))
 		c.expect(query(id))
-		// An answer can be here before its connection is idle again.
+		// A response can arrive before the server marks its connection idle.
 		eventually(t, s, "all are idle", func(c Counters) bool { return uint64(idleCount(s)) == c[TCPOpen] })
 	}
 	a, b, c := dial(t, s.Addrs()[0]), dial(t, s.Addrs()[0]), dial(t, s.Addrs()[0])
@@ -317,7 +314,8 @@ func TestTCPTotal(t *testing.T) {
 	}
 }
 
-// Clients that kept all places busy, and didn't read their answers, kept out all others.
+// Regression test: clients that filled every slot and never read their responses locked out all
+// others.
 func TestTCPBusyGivesWay(t *testing.T) {
 	busy := make(chan struct{})
 	release := sync.OnceFunc(func() { close(busy) })
@@ -358,8 +356,7 @@ func idleCount(s *Server) (n int) {
 	return n
 }
 
-// Evicting a connection that is just being served, over and over, neither
-// deadlocks nor loses count.
+// Repeatedly evicting active connections causes no deadlock or miscount.
 func TestTCPEvictionUnderLoad(t *testing.T) {
 	s := serveTCP(t, config.Limits{TCPClients: 4})
 	done := make(chan struct{})
@@ -388,8 +385,7 @@ func TestTCPEvictionUnderLoad(t *testing.T) {
 	}
 }
 
-// Shutdown answers what has been asked, closes idle connections at once, and
-// accepts nothing new.
+// Shutdown answers pending queries, closes idle connections immediately and stops accepting.
 func TestTCPShutdownAnswers(t *testing.T) {
 	entered, busy := make(chan struct{}), make(chan struct{})
 	release := sync.OnceFunc(func() { close(busy) })
@@ -400,7 +396,7 @@ func TestTCPShutdownAnswers(t *testing.T) {
 		}
 		return echo(req, from, udp, out)
 	})
-	t.Cleanup(release) // before the one that shuts down
+	t.Cleanup(release) // runs before the shutdown cleanup
 	idle, half, asked := dial(t, s.Addrs()[0]), dial(t, s.Addrs()[0]), dial(t, s.Addrs()[0])
 	idle.write(framed(query(1)))
 	idle.expect(query(1))
@@ -429,7 +425,7 @@ func TestTCPShutdownAnswers(t *testing.T) {
 	}
 }
 
-// When its time is up Shutdown cuts off who does not read.
+// At its deadline, Shutdown disconnects clients that are not reading.
 func TestTCPShutdownTimeIsUp(t *testing.T) {
 	s := serveTCP(t, config.Limits{TCPIdle: time.Hour})
 	c := dial(t, s.Addrs()[0])
@@ -450,8 +446,7 @@ func TestTCPShutdownTimeIsUp(t *testing.T) {
 	}
 }
 
-// exhausted is a listener on a machine without file descriptors, until it is
-// one without a listener.
+// exhausted is a listener that simulates running out of file descriptors and then being closed.
 type exhausted struct {
 	fails int
 	err   error
@@ -467,8 +462,8 @@ func (e *exhausted) AcceptTCP() (*net.TCPConn, error) {
 
 func (e *exhausted) Addr() net.Addr { return &net.TCPAddr{} }
 
-// Out of file descriptors, accepting goes on later, and idle connections make
-// room; other failures cost nobody a connection.
+// When file descriptors run out, the server evicts idle connections and retries. Other accept
+// errors evict nothing.
 func TestTCPAcceptFails(t *testing.T) {
 	s := serveTCP(t, config.Limits{})
 	c := dial(t, s.Addrs()[0])
@@ -485,7 +480,7 @@ func TestTCPAcceptFails(t *testing.T) {
 	}
 }
 
-// An idle connection that has asked costs the server less than 16 KiB.
+// A connection that is idle after a query uses less than 16 KiB on the server.
 func TestTCPIdleMemory(t *testing.T) {
 	const conns = 400
 	s := serveTCP(t, config.Limits{TCPClients: conns, TCPPerClient: conns, TCPIdle: time.Minute})
@@ -510,7 +505,7 @@ func TestTCPIdleMemory(t *testing.T) {
 		}
 		return fd
 	}
-	_ = unix.Close(ask()) // what the first one needs stays
+	_ = unix.Close(ask()) // warm up one-time allocations
 	eventually(t, s, "it is closed", func(c Counters) bool { return c[TCPOpen] == 0 })
 	before := memory()
 	for range conns {
@@ -535,7 +530,7 @@ func dialRaw(to netip.AddrPort) (int, error) {
 	return fd, err
 }
 
-// The counters of workers that are gone stay.
+// Counts from discarded workers are retained.
 func TestPoolKeepsCounts(t *testing.T) {
 	s := &Server{}
 	p := newPool(s, 2)

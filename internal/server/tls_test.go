@@ -29,7 +29,7 @@ import (
 	"geodns/internal/config"
 )
 
-// certificate is a new one with a serial, which tells them apart.
+// certificate generates a certificate that can be identified by its serial.
 func certificate(tb testing.TB, serial int64) *tls.Certificate {
 	tb.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -44,7 +44,7 @@ func certificate(tb testing.TB, serial int64) *tls.Certificate {
 	return &tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}
 }
 
-// startTLS serves over TLS at the addresses, and over TCP at one more.
+// startTLS serves TLS on the given addresses and plain TCP on another.
 func startTLS(t *testing.T, l config.Limits, hook answerFunc, at ...string) *Server {
 	t.Helper()
 	return start(t, Config{
@@ -54,7 +54,7 @@ func startTLS(t *testing.T, l config.Limits, hook answerFunc, at ...string) *Ser
 
 const loopback4 = "127.0.0.1:0"
 
-// tlsClient is a client whose failures end the test.
+// tlsClient is a TLS client that fails the test on any error.
 type tlsClient struct {
 	tb   testing.TB
 	tcp  *net.TCPConn
@@ -62,7 +62,7 @@ type tlsClient struct {
 }
 
 func clientConfig() *tls.Config {
-	return &tls.Config{InsecureSkipVerify: true, NextProtos: []string{"dot"}} //nolint:gosec // The server's is made by the test.
+	return &tls.Config{InsecureSkipVerify: true, NextProtos: []string{"dot"}} //nolint:gosec // The test generates the server's certificate.
 }
 
 func dialTLS(tb testing.TB, to netip.AddrPort) *tlsClient {
@@ -96,7 +96,7 @@ func (c *tlsClient) next() []byte {
 	return msg
 }
 
-// expect reads one message that must be the answer to q.
+// expect reads one message and checks that it is the response to q.
 func (c *tlsClient) expect(q []byte) {
 	c.tb.Helper()
 	want := bytes.Clone(q)
@@ -106,7 +106,7 @@ func (c *tlsClient) expect(q []byte) {
 	}
 }
 
-// expectEnd fails unless the server says that it closes, and does.
+// expectEnd checks that the server sends close_notify and closes the connection.
 func (c *tlsClient) expectEnd() {
 	c.tb.Helper()
 	if n, err := c.conn.Read(make([]byte, 1)); n > 0 || !errors.Is(err, io.EOF) {
@@ -117,8 +117,7 @@ func (c *tlsClient) expectEnd() {
 	}
 }
 
-// Queries in any number a record, with any part of them in it, are answered in
-// their order, and counted.
+// Queries are answered in order and counted, however they are split across TLS records.
 func TestTLS(t *testing.T) {
 	s := startTLS(t, config.Limits{}, nil, loopback4, "[::1]:0")
 	long := make([]byte, maxMessage)
@@ -174,7 +173,7 @@ func (c trickle) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// Records may come in any pieces, those of the handshake too.
+// TLS records may be split anywhere, including during the handshake.
 func TestTLSPieces(t *testing.T) {
 	s := startTLS(t, config.Limits{}, nil, loopback4)
 	tcp := dial(t, s.TLSAddrs()[0]).conn
@@ -186,7 +185,7 @@ func TestTLSPieces(t *testing.T) {
 	}
 }
 
-// RFC 9103 7.1: "dot" by ALPN, and TLS 1.3.
+// RFC 9103 7.1 requires ALPN "dot" and TLS 1.3.
 func TestTLSRefused(t *testing.T) {
 	s := startTLS(t, config.Limits{}, nil, loopback4)
 	for _, tt := range []struct {
@@ -211,7 +210,7 @@ func TestTLSRefused(t *testing.T) {
 	eventually(t, s, "all are counted and closed", func(c Counters) bool { return c[TLSFailed] == 4 && c[TCPOpen] == 0 && c[TLSHandshakes] == 0 })
 }
 
-// A new certificate is for new connections; the old ones go on.
+// A new certificate applies to new connections and leaves existing ones open.
 func TestTLSCertificate(t *testing.T) {
 	s := startTLS(t, config.Limits{}, nil, loopback4)
 	old := dialTLS(t, s.TLSAddrs()[0])
@@ -229,9 +228,9 @@ func TestTLSCertificate(t *testing.T) {
 	}
 }
 
-// An address that covers one that is served couldn't take its place.
+// Regression test: a wildcard address could not replace a specific address on the same port.
 func TestTLSAddressesInEachOthersWay(t *testing.T) {
-	// None of the ports from which connections are made: one would keep 0.0.0.0 from us.
+	// Avoid ephemeral ports, because an outgoing connection on one would prevent binding 0.0.0.0.
 	port := uint16(0)
 	for port == 0 {
 		at := uint16(10_000 + mathrand.IntN(20_000))
@@ -268,8 +267,8 @@ func TestTLSAddressesInEachOthersWay(t *testing.T) {
 	}
 }
 
-// What is no query, or no TLS, closes the connection, after the answers to what
-// came before; a panic costs no more than that.
+// Invalid DNS or TLS data closes the connection once the preceding queries have been answered. A
+// panic also affects only that connection.
 func TestTLSGarbage(t *testing.T) {
 	s := startTLS(t, config.Limits{}, func(req []byte, from addr, udp bool, out []byte) []byte {
 		if req[0] == 0xff {
@@ -319,7 +318,7 @@ func TestTLSGarbage(t *testing.T) {
 	eventually(t, s, "all are closed", func(c Counters) bool { return c[TCPOpen] == 0 && c[Panics] == 1 && c[TLSHandshakes] == 8 })
 }
 
-// Who does not shake hands, asks nothing, or asks too slowly, is let go.
+// Clients that never handshake, send no query or send too slowly time out.
 func TestTLSTimeouts(t *testing.T) {
 	s := startTLS(t, config.Limits{TCPIdle: 400 * time.Millisecond}, nil, loopback4)
 	silent, half := dial(t, s.TLSAddrs()[0]), dial(t, s.TLSAddrs()[0])
@@ -338,7 +337,7 @@ func TestTLSTimeouts(t *testing.T) {
 	})
 }
 
-// A client that does not read what it asked for is cut off.
+// A client that does not read its responses is disconnected.
 func TestTLSSlowReader(t *testing.T) {
 	s := startTLS(t, config.Limits{TCPIdle: 150 * time.Millisecond}, nil, loopback4)
 	c := dialTLS(t, s.TLSAddrs()[0])
@@ -355,12 +354,12 @@ func TestTLSSlowReader(t *testing.T) {
 	eventually(t, s, "it is counted", func(c Counters) bool { return c[SendErrors] == 1 && c[TCPOpen] == 0 })
 }
 
-// The limits are those of TCP, and for both together.
+// TCP and TLS share the same limits.
 func TestTLSLimits(t *testing.T) {
 	s := startTLS(t, config.Limits{TCPPerClient: 2, TCPQueries: 3}, nil, loopback4)
 	plain := dial(t, s.Addrs()[0])
 	plain.write(framed(query(1)))
-	plain.expect(query(1)) // else others, by another socket, could be first
+	plain.expect(query(1)) // otherwise the other listener could accept first
 	c := dialTLS(t, s.TLSAddrs()[0])
 	expectRefused(t, s.TLSAddrs()[0])
 	expectRefused(t, s.Addrs()[0])
@@ -374,7 +373,7 @@ func TestTLSLimits(t *testing.T) {
 	eventually(t, s, "they are counted", func(c Counters) bool { return c[TCPRefused] == 2 && c[TCPOpen] == 1 })
 }
 
-// Whoever waits longest goes first, be it in the middle of a handshake.
+// The connection idle longest is evicted first, even during its handshake.
 func TestTLSEviction(t *testing.T) {
 	s := startTLS(t, config.Limits{TCPClients: 2}, nil, loopback4)
 	shaking := dial(t, s.TLSAddrs()[0])
@@ -393,7 +392,8 @@ func TestTLSEviction(t *testing.T) {
 	}
 }
 
-// Shutdown answers what has been asked, and ends what is idle or has not begun.
+// Shutdown answers pending queries and closes connections that are idle or have not completed the
+// handshake.
 func TestTLSShutdown(t *testing.T) {
 	entered, busy := make(chan struct{}), make(chan struct{})
 	release := sync.OnceFunc(func() { close(busy) })
@@ -428,7 +428,7 @@ func TestTLSShutdown(t *testing.T) {
 	}
 }
 
-// Transfers go over TLS as over TCP, between ordinary questions (RFC 9103 6.1).
+// Transfers can be mixed with ordinary queries over TLS, as over TCP (RFC 9103 6.1).
 func TestTLSExchange(t *testing.T) {
 	s, err := Listen(Config{
 		Listen: listen(loopback4), ListenTLS: listen(loopback4), Certificate: certificate(t, 1), Workers: 1,
@@ -467,8 +467,8 @@ func TestTLSExchange(t *testing.T) {
 	eventually(t, s, "they are counted", func(c Counters) bool { return c[Exchanged] == 2 && c[TLSQueries] == 4 })
 }
 
-// RFC 7830 4, RFC 8467 4.1: who pads gets padding, in blocks of 468 octets, unless
-// everybody could read the answer.
+// Responses to padded queries are padded to 468-octet blocks, but only on encrypted transports (RFC
+// 7830 4, RFC 8467 4.1).
 func TestTLSPadding(t *testing.T) {
 	s, err := Listen(Config{Listen: listen(loopback4), ListenTLS: listen(loopback4), Certificate: certificate(t, 1), Workers: 1, Live: signedWorld(t)})
 	if err != nil {
@@ -507,7 +507,7 @@ func TestTLSPadding(t *testing.T) {
 	}
 }
 
-// An idle connection that has asked costs the server less than 64 KiB.
+// A connection that is idle after a query uses less than 64 KiB on the server.
 func TestTLSIdleMemory(t *testing.T) {
 	const conns = 100
 	s := startTLS(t, config.Limits{TCPClients: conns, TCPPerClient: conns, TCPIdle: time.Minute}, nil, loopback4)
@@ -518,7 +518,7 @@ func TestTLSIdleMemory(t *testing.T) {
 		runtime.ReadMemStats(&m)
 		return m.HeapAlloc + m.StackInuse
 	}
-	// Full records leave the longest buffers.
+	// Maximum-size records leave the largest buffers behind.
 	ask := func() int {
 		c := dialTLS(t, s.TLSAddrs()[0])
 		c.write(bytes.Repeat(framed(query(1)), 600))
@@ -529,7 +529,7 @@ func TestTLSIdleMemory(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		// Only the server's memory counts: the client keeps a file descriptor.
+		// Keep only the client's file descriptor, so that only the server's memory is measured.
 		fd := -1
 		_ = raw.Control(func(old uintptr) { fd, err = unix.Dup(int(old)) })
 		if err != nil {

@@ -14,8 +14,7 @@ import (
 	"geodns/internal/config"
 )
 
-// askUDP sends msg from a socket of its own and returns the answer and who
-// sent it.
+// askUDP sends msg from a new socket and returns the response and its source address.
 func askUDP(t *testing.T, to netip.AddrPort, msg []byte) ([]byte, netip.AddrPort) {
 	t.Helper()
 	conn, err := net.ListenUDP("udp", &net.UDPAddr{IP: net.IP(loopbackOf(to).AsSlice())})
@@ -42,7 +41,7 @@ func loopbackOf(a netip.AddrPort) netip.Addr {
 	return netip.IPv6Loopback()
 }
 
-// On a wildcard address the answer comes from the address that was asked.
+// A wildcard socket replies from the address that the query was sent to.
 func TestUDPAnswersFromTheAddressAsked(t *testing.T) {
 	s := start(t, Config{Listen: listen("0.0.0.0:0", "[::]:0"), Workers: 2}, nil)
 	four, six := s.Addrs()[0], s.Addrs()[1]
@@ -58,7 +57,7 @@ func TestUDPAnswersFromTheAddressAsked(t *testing.T) {
 	}
 }
 
-// The answerer is told the client's address and transport.
+// The answerer receives the client's address and transport.
 func TestFrom(t *testing.T) {
 	type call struct {
 		from addr
@@ -84,8 +83,8 @@ func TestFrom(t *testing.T) {
 	}
 }
 
-// 10,000 queries with different IDs, lengths and never more than 80 on the
-// way: every one is answered, with its own answer.
+// Each of 10,000 queries with different IDs and lengths gets the matching response. At most 80 are
+// in flight.
 func TestUDPAnswersAll(t *testing.T) {
 	const total, window = 10000, 80
 	s := start(t, Config{Listen: listen("127.0.0.1:0"), Workers: 2}, nil)
@@ -122,8 +121,8 @@ func TestUDPAnswersAll(t *testing.T) {
 	})
 }
 
-// What cannot be answered is dropped, from the middle of batches too, and the
-// rest is answered to whom it belongs.
+// Unusable datagrams are dropped, even in mid-batch, and the other responses reach the right
+// clients.
 func TestUDPDrops(t *testing.T) {
 	for _, at := range []string{"127.0.0.1:0", "0.0.0.0:0", "[::]:0"} {
 		s := start(t, Config{Listen: listen(at), Workers: 1, Limits: config.Limits{UDPPayload: 600}},
@@ -131,7 +130,7 @@ func TestUDPDrops(t *testing.T) {
 				if req[0] == 0xff {
 					return nil
 				}
-				if req[0] == 0xfe { // against the contract: longer than out may be
+				if req[0] == 0xfe { // break the contract by exceeding cap(out)
 					return make([]byte, 601)
 				}
 				return echo(req, from, udp, out)
@@ -151,8 +150,8 @@ func TestUDPDrops(t *testing.T) {
 		for r := range rounds {
 			for i, conn := range conns {
 				for _, msg := range [][]byte{
-					{}, {1, 2, 3}, make([]byte, headerLen-1), // short
-					make([]byte, minUDPQuery+1), make([]byte, 60000), // long
+					{}, {1, 2, 3}, make([]byte, headerLen-1), // too short
+					make([]byte, minUDPQuery+1), make([]byte, 60000), // too long
 					query(0xff00), query(0xfe00), // left without an answer
 					query(uint16(r*len(conns) + i)),
 				} {
@@ -180,8 +179,7 @@ func TestUDPDrops(t *testing.T) {
 	}
 }
 
-// A datagram that makes the answerer panic is dropped and counted, the others
-// of its batch are answered.
+// A datagram that causes a panic is dropped and counted. The rest of its batch is answered.
 func TestUDPPanic(t *testing.T) {
 	s := start(t, Config{Listen: listen("127.0.0.1:0"), Workers: 1}, func(req []byte, from addr, udp bool, out []byte) []byte {
 		if req[0] == 0xff {
@@ -195,7 +193,7 @@ func TestUDPPanic(t *testing.T) {
 	}
 	defer conn.Close()
 	_ = conn.SetDeadline(time.Now().Add(patience))
-	const total = 100 // an unread socket of the default size holds as many
+	const total = 100 // fits in a default-size socket buffer
 	for id := range uint16(total) {
 		for _, q := range [][]byte{query(0xff00), query(id), query(0xff01)} {
 			if _, err := conn.Write(q); err != nil {
@@ -215,7 +213,7 @@ func TestUDPPanic(t *testing.T) {
 	eventually(t, s, "panics are counted", func(c Counters) bool { return c[Panics] == 2*total && c[UDP4Replies] == total })
 }
 
-// localSocket is a udpSocket without a server behind it.
+// localSocket returns a udpSocket that is not being served.
 func localSocket(t *testing.T, at string) *udpSocket {
 	t.Helper()
 	s, err := Listen(Config{Listen: listen(at), Workers: 1})
@@ -227,8 +225,7 @@ func localSocket(t *testing.T, at string) *udpSocket {
 	return u
 }
 
-// A reply that the kernel refuses does not take the rest of the batch along:
-// the first, middle and last one each.
+// If the kernel rejects the first, a middle or the last reply, the rest of the batch is still sent.
 func TestUDPSendErrorKeepsTheBatch(t *testing.T) {
 	u := localSocket(t, "127.0.0.1:0")
 	conn, err := net.ListenUDP("udp4", net.UDPAddrFromAddrPort(listen("127.0.0.1:0")[0]))
@@ -264,8 +261,8 @@ func TestUDPSendErrorKeepsTheBatch(t *testing.T) {
 	}
 }
 
-// A full socket is waited for while it has room again soon, and given up when
-// it stays full. A pair of Unix sockets is full when it is not read.
+// The sender waits briefly for a full socket to drain, and gives up if it stays full. An unread
+// Unix socket pair simulates this.
 func TestUDPSendToFullSocket(t *testing.T) {
 	pair, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_DGRAM|unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
@@ -313,7 +310,7 @@ func TestUDPSendToFullSocket(t *testing.T) {
 	}
 }
 
-// The pktinfo of a reply names no interface unless the address is link-local.
+// A reply's pktinfo specifies an interface only for link-local addresses.
 func TestPinSource(t *testing.T) {
 	u := localSocket(t, "[::]:0")
 	for _, c := range []struct {
@@ -333,8 +330,7 @@ func TestPinSource(t *testing.T) {
 	}
 }
 
-// A datagram from port 0, or one whose address asked is not known, is not
-// answered, and its slot is as good as new.
+// A datagram from port 0 or without a destination address is dropped, and its slot is reset.
 func TestUsable(t *testing.T) {
 	u := localSocket(t, "0.0.0.0:0")
 	m := &u.rx[0]
@@ -361,7 +357,6 @@ func TestUsable(t *testing.T) {
 	}
 }
 
-// What has arrived before Shutdown is answered.
 func TestUDPShutdownAnswersWhatArrived(t *testing.T) {
 	hold := make(chan struct{})
 	release := sync.OnceFunc(func() { close(hold) })
@@ -374,7 +369,7 @@ func TestUDPShutdownAnswersWhatArrived(t *testing.T) {
 		<-hold
 		return echo(req, from, udp, out)
 	})
-	t.Cleanup(release) // before the one that shuts down
+	t.Cleanup(release) // runs before the shutdown cleanup
 	conn, err := net.DialUDP("udp", nil, net.UDPAddrFromAddrPort(s.Addrs()[0]))
 	if err != nil {
 		t.Fatal(err)

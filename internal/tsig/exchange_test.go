@@ -16,7 +16,7 @@ import (
 	"geodns/internal/wire"
 )
 
-// ask is a signed question, its Exchange, and what a server makes of it.
+// ask returns a signed query, the client's Exchange and the server's Session.
 func ask(tb testing.TB, alg string) (req []byte, x *Exchange, s *Session) {
 	tb.Helper()
 	keys := newKeyring(tb, alg)
@@ -34,7 +34,7 @@ func ask(tb testing.TB, alg string) (req []byte, x *Exchange, s *Session) {
 	return req, x, s
 }
 
-// envelope is one message of an answer, not signed, with n addresses.
+// envelope returns an unsigned response message with n addresses.
 func envelope(tb testing.TB, n int) []byte {
 	tb.Helper()
 	m := new(dns.Msg)
@@ -62,8 +62,7 @@ func sign(tb testing.TB, s *Session, msg []byte, at time.Time) []byte {
 	return out
 }
 
-// wants checks that an answer is refused for a fault, and that the text says
-// what is written.
+// wants checks that err has the given fault and contains text.
 func wants(tb testing.TB, err error, f Fault, text string) {
 	tb.Helper()
 	if !errors.Is(err, f) || !strings.Contains(err.Error(), text) {
@@ -71,8 +70,7 @@ func wants(tb testing.TB, err error, f Fault, text string) {
 	}
 }
 
-// miekg/dns verifies our questions, and we the answers that it signs, one
-// message or many.
+// miekg/dns verifies our queries, and we verify its single- and multi-message responses.
 func TestExchangeWithLibrary(t *testing.T) {
 	for _, alg := range algorithms {
 		at := time.Now()
@@ -111,9 +109,8 @@ func TestExchangeWithLibrary(t *testing.T) {
 	}
 }
 
-// Our server signs some of the messages of an answer, and our client accepts
-// exactly those answers of which the first and the last are signed, and at most
-// 99 in a row are not.
+// A partly signed response is accepted exactly when its first and last messages are signed and at
+// most 99 in a row are not.
 func TestExchangeUnsignedBetween(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		_, x, s := ask(t, "hmac-sha256")
@@ -153,8 +150,7 @@ func TestExchangeUnsignedBetween(t *testing.T) {
 	})
 }
 
-// chained signs a message with others before it that were not signed, put
-// together by hand (RFC 8945 5.3.1).
+// chained manually signs a message that follows unsigned ones (RFC 8945 5.3.1).
 func chained(tb testing.TB, s *Session, msg, between []byte) []byte {
 	tb.Helper()
 	if s.messages == 0 || between == nil {
@@ -177,8 +173,8 @@ func chained(tb testing.TB, s *Session, msg, between []byte) []byte {
 	return out
 }
 
-// Messages left out, repeated, exchanged or changed are found; what comes after
-// is refused as well.
+// Omitted, repeated, reordered and modified messages are detected. All later messages are rejected
+// too.
 func TestExchangeTampering(t *testing.T) {
 	tests := []struct {
 		name  string
@@ -310,7 +306,7 @@ func TestExchangeErrors(t *testing.T) {
 	}
 }
 
-// A forged answer over UDP does not spoil the right one behind it.
+// A forged UDP response does not prevent accepting the real one after it.
 func TestExchangeForgedFirst(t *testing.T) {
 	_, x, s := ask(t, "hmac-sha512")
 	right := sign(t, s, envelope(t, 1), now)
@@ -356,7 +352,7 @@ func TestAskErrors(t *testing.T) {
 	}
 }
 
-// Whatever comes as an answer, it is accepted only if it is what was signed.
+// A response is accepted only if it matches the signed data.
 func FuzzExchange(f *testing.F) {
 	_, _, s := ask(f, "hmac-sha256")
 	good := sign(f, s, envelope(f, 2), now)

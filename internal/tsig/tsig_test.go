@@ -21,10 +21,10 @@ import (
 
 const theSecret = "a secret that must never be printed"
 
-// now is the time of all tests.
+// now is the fixed clock for all tests.
 var now = time.Unix(1_800_000_000, 0)
 
-// algorithms are those that miekg/dns can sign with, too.
+// algorithms lists the algorithms that miekg/dns also supports.
 var algorithms = []string{"hmac-sha1", "hmac-sha224", "hmac-sha256", "hmac-sha384", "hmac-sha512"}
 
 func newKeyring(tb testing.TB, alg string) *Keyring {
@@ -41,7 +41,7 @@ func newKeyring(tb testing.TB, alg string) *Keyring {
 
 func encoded(secret string) string { return base64.StdEncoding.EncodeToString([]byte(secret)) }
 
-// question is www.example. A with an OPT.
+// question returns a query for www.example. A with an OPT.
 func question() *dns.Msg {
 	m := new(dns.Msg)
 	m.SetQuestion("www.example.", dns.TypeA)
@@ -50,7 +50,7 @@ func question() *dns.Msg {
 	return m
 }
 
-// signed is a request that miekg/dns signed, and its MAC in hexadecimal.
+// signed signs a request with miekg/dns and returns it with its hex MAC.
 func signed(tb testing.TB, m *dns.Msg, name, alg, secret string, at time.Time) ([]byte, string) {
 	tb.Helper()
 	m.SetTsig(name, alg+".", 300, at.Unix())
@@ -61,8 +61,7 @@ func signed(tb testing.TB, m *dns.Msg, name, alg, secret string, at time.Time) (
 	return data, mac
 }
 
-// resign changes the TSIG of a message, whose MAC the message then has to be
-// given by change.
+// resign modifies a message's TSIG with change, which must also set the MAC.
 func resign(tb testing.TB, msg []byte, change func(rr *dns.TSIG)) []byte {
 	tb.Helper()
 	at, err := find(msg)
@@ -81,7 +80,7 @@ func resign(tb testing.TB, msg []byte, change func(rr *dns.TSIG)) []byte {
 	return out
 }
 
-// plainMAC is RFC 8945 4.3 for hmac-sha256, put together by hand.
+// plainMAC is an independent implementation of RFC 8945 4.3 for hmac-sha256.
 func plainMAC(msg []byte, rr *dns.TSIG) string {
 	at, _ := find(msg)
 	h := hmac.New(sha256.New, []byte(theSecret))
@@ -148,8 +147,8 @@ func TestUntrusted(t *testing.T) {
 	}
 }
 
-// A transfer's messages are chained: each is signed with the MAC before it, and
-// after the first one with the timers only (RFC 8945 5.3.1).
+// Each MAC in a transfer covers the previous one. After the first message, the only TSIG variables
+// covered are the timers (RFC 8945 5.3.1).
 func TestManyMessages(t *testing.T) {
 	keys := newKeyring(t, "hmac-sha256")
 	req, mac := signed(t, question(), "xfer.example.", "hmac-sha256", theSecret, time.Now())
@@ -180,7 +179,7 @@ func TestManyMessages(t *testing.T) {
 	}
 }
 
-// What is wrong is told as RFC 8945 5.2 says, in its order.
+// Faults are reported in the order specified by RFC 8945 5.2.
 func TestFaults(t *testing.T) {
 	const alg = "hmac-sha256"
 	request := func(name, alg, secret string, at time.Time) []byte {
@@ -216,7 +215,7 @@ func TestFaults(t *testing.T) {
 		{"just too early", request("xfer.example.", alg, theSecret, now.Add(301*time.Second)), BadTime, true},
 		{"late and wrong: the MAC comes first", request("xfer.example.", alg, "wrong", now.Add(-time.Hour)), BadSig, false},
 		{"long fudge", with(func(rr *dns.TSIG) { rr.TimeSigned -= 300; rr.Fudge = 3600 }), nil, true},
-		// The sender chose for how long a message could be sent again.
+		// Regression test: the sender could extend the replay window with a large fudge.
 		{"long fudge, late", with(func(rr *dns.TSIG) { rr.TimeSigned -= 301; rr.Fudge = 3600 }), BadTime, true},
 		{"no fudge", with(func(rr *dns.TSIG) { rr.Fudge = 0 }), nil, true},
 		{"no fudge, late", with(func(rr *dns.TSIG) { rr.Fudge = 0; rr.TimeSigned-- }), BadTime, true},
@@ -285,8 +284,8 @@ func TestForwarded(t *testing.T) {
 	}
 }
 
-// BADTIME and BADTRUNC are signed; BADTIME tells the client its own time, and
-// the server's in the other data (RFC 8945 5.2.3).
+// BADTIME and BADTRUNC responses are signed. BADTIME echoes the client's time and puts the server's
+// in Other Data (RFC 8945 5.2.3).
 func TestSignedErrors(t *testing.T) {
 	old := now.Add(-time.Hour)
 	req, mac := signed(t, question(), "xfer.example.", "hmac-sha256", theSecret, old)
@@ -367,7 +366,7 @@ func TestNewKeyringErrors(t *testing.T) {
 	}
 }
 
-// No secret appears in what is printed, logged or encoded.
+// Printing, logging and encoding never reveal a secret.
 func TestSecretsHidden(t *testing.T) {
 	k := Key{Name: "xfer.", Algorithm: "hmac-sha256", Secret: []byte(theSecret)}
 	r, err := NewKeyring([]Key{k})
@@ -410,7 +409,7 @@ func TestSecretsHidden(t *testing.T) {
 	}
 }
 
-// Each fault has a text and an RCODE of its kind.
+// Each fault has the appropriate text and RCODE.
 func TestFaultText(t *testing.T) {
 	for f, name := range map[Fault]string{Malformed: "FORMERR", BadSig: "BADSIG", BadKey: "BADKEY", BadTime: "BADTIME", BadTrunc: "BADTRUNC"} {
 		if !strings.HasPrefix(f.Error(), "TSIG "+name+": ") {
@@ -425,8 +424,7 @@ func TestFaultText(t *testing.T) {
 	}
 }
 
-// Whatever is done to a signed message, it is accepted only if what was signed
-// is what it says still; and nothing else is signed back.
+// A mutated message is accepted, and gets a signed response, only if its signed content is intact.
 func FuzzVerify(f *testing.F) {
 	keys := newKeyring(f, "hmac-sha256")
 	good, _ := signed(f, question(), "xfer.example.", "hmac-sha256", theSecret, now)
@@ -453,9 +451,8 @@ func FuzzVerify(f *testing.F) {
 			}
 			return
 		}
-		// Nobody but us has the secret, so this is the message that was signed
-		// but for the ID, the case of the key's name and a pointer, and the
-		// length of the MAC, none of which are.
+		// The fuzzer lacks the secret, so this must be the original message apart from the unsigned
+		// parts: the ID, the key name's case and compression, and the MAC length.
 		rec, perr := parse(msg)
 		orig, _ := parse(good)
 		if perr != nil || rec.header != orig.header || !bytes.Equal(msg[12:rec.at], good[12:orig.at]) || !bytes.Equal(rec.variables(), orig.variables()) {

@@ -9,7 +9,7 @@ import (
 	"geodns/internal/wire"
 )
 
-// parseName reads a name as main's parser does.
+// parseName stands in for the production name parser.
 func parseName(text string, origin []byte) ([]byte, error) {
 	var name []byte
 	if text == "@" {
@@ -40,7 +40,6 @@ func patterns(t *testing.T, texts ...string) (list []Pattern) {
 	return list
 }
 
-// TestPatterns: which names a pattern means.
 func TestPatterns(t *testing.T) {
 	names := []string{"example.", "farm.example.", "a.farm.example.", "b.a.farm.example.", "*.farm.example.", "xfarm.example.", "other.example."}
 	for pattern, want := range map[string][]string{
@@ -72,7 +71,7 @@ func TestPatterns(t *testing.T) {
 	}
 }
 
-// TestGrants: who may do what (RFC 2136 3.3).
+// TestGrants checks update permissions (RFC 2136 3.3).
 func TestGrants(t *testing.T) {
 	const (
 		a, mx, txt = wire.TypeA, wire.TypeMX, wire.TypeTXT
@@ -146,7 +145,7 @@ func TestGrants(t *testing.T) {
 			}
 		})
 	}
-	// Prerequisites need no grants, and come first; form comes after permission.
+	// Prerequisites need no grant and are checked first, then permissions, then record format.
 	for _, test := range []struct {
 		want wire.Rcode
 		ops  []string

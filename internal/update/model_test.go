@@ -14,8 +14,8 @@ import (
 	"geodns/internal/zone"
 )
 
-// model is a zone as a set of records, and the pseudocode of RFC 2136 3.2.5 and
-// 3.4.2.7 on it, word by word. Do must equal it.
+// model is the reference implementation for Do. It follows the pseudocode in RFC 2136 3.2.5 and
+// 3.4.2.7 literally, on a plain set of records.
 type model struct {
 	apex    string
 	records []modelRecord
@@ -38,8 +38,8 @@ func modelOf(z *zone.Zone) *model {
 	return m
 }
 
-// same compares RDATA (RFC 2136 1.1.1 and RFC 4343: names without case). All
-// names of the test are ASCII, and no number in front of one is a letter.
+// same compares RDATA, ignoring the case of names (RFC 2136 1.1.1, RFC 4343). It assumes that names
+// are ASCII and that no numeric field before a name contains the code of a letter.
 func same(t wire.Type, a, b string) bool {
 	switch t {
 	case wire.TypeNS, wire.TypeCNAME, wire.TypeDNAME, wire.TypeMX:
@@ -56,7 +56,7 @@ func (m *model) remove(match func(*modelRecord) bool) {
 	m.records = slices.DeleteFunc(m.records, func(r modelRecord) bool { return match(&r) })
 }
 
-// prerequisites is RFC 2136 3.2.5. Names are in the zone, classes and TTLs right.
+// prerequisites implements RFC 2136 3.2.5. It assumes in-zone names and valid classes and TTLs.
 func (m *model) prerequisites(list []Record) wire.Rcode {
 	for i := range list {
 		rr := &list[i]
@@ -81,7 +81,7 @@ func (m *model) prerequisites(list []Record) wire.Rcode {
 	return wire.RcodeNoError
 }
 
-// exactly reports whether the RRset of rr is what the list says of it.
+// exactly reports whether rr's RRset matches the records given for it in list.
 func (m *model) exactly(list []Record, rr *Record) bool {
 	wanted := func(data string) bool {
 		return slices.ContainsFunc(list, func(w Record) bool {
@@ -96,7 +96,7 @@ func (m *model) exactly(list []Record, rr *Record) bool {
 	})
 }
 
-// do is RFC 2136 3.4.2.7.
+// do implements RFC 2136 3.4.2.7.
 func (m *model) do(rr *Record) {
 	name := string(rr.Name)
 	switch rr.Class {
@@ -164,7 +164,7 @@ func (m *model) soa() *modelRecord {
 
 func (m *model) serial() uint32 { return serial([]byte(m.soa().data)) }
 
-// serial is that of an SOA, by which the model does not rely on what it judges.
+// serial extracts an SOA's serial without using the code under test.
 func serial(soa []byte) uint32 { return binary.BigEndian.Uint32(soa[len(soa)-20:]) }
 
 func (m *model) texts() (list []string) {
@@ -175,8 +175,8 @@ func (m *model) texts() (list []string) {
 	return list
 }
 
-// breaks reports whether the zone breaks a rule that RFC 2136 doesn't know: DNAME
-// and NS at one name below the apex (RFC 6672 2.3).
+// breaks reports whether the zone has both DNAME and NS at a name below the apex. RFC 6672 2.3
+// forbids this, but RFC 2136 does not cover it.
 func (m *model) breaks() bool {
 	for _, r := range m.records {
 		if r.typ == wire.TypeDNAME && r.name != m.apex &&
@@ -187,7 +187,7 @@ func (m *model) breaks() bool {
 	return false
 }
 
-// update does a request to a copy, with what is answered.
+// update applies a request to a copy of the model and returns the copy and the RCODE.
 func (m *model) update(req *Request) (*model, wire.Rcode) {
 	if rcode := m.prerequisites(req.Prerequisites); rcode != wire.RcodeNoError {
 		return m, rcode
@@ -207,7 +207,7 @@ func (m *model) update(req *Request) (*model, wire.Rcode) {
 	return n, wire.RcodeNoError
 }
 
-// genRecord makes records that meet each other often.
+// genRecord generates records that often collide.
 func genRecord(z *zone.Zone) *rapid.Generator[Record] {
 	return rapid.Custom(func(t *rapid.T) Record {
 		owner := rapid.SampledFrom([]string{"example.", "a.example.", "b.example.", "c.b.example.", "*.b.example.", "x._steer.example."}).Draw(t, "owner")
@@ -233,7 +233,7 @@ func genRecord(z *zone.Zone) *rapid.Generator[Record] {
 	})
 }
 
-// genRequest makes updates; mostly such whose prerequisites have a chance.
+// genRequest generates updates, mostly with prerequisites that can succeed.
 func genRequest(z *zone.Zone) *rapid.Generator[*Request] {
 	return rapid.Custom(func(t *rapid.T) *Request {
 		req := &Request{Zone: z.Apex()}
@@ -266,7 +266,7 @@ func genRequest(z *zone.Zone) *rapid.Generator[*Request] {
 	})
 }
 
-// TestEqualsModel: one update after the other, by messages.
+// Do agrees with the model over a series of update messages.
 func TestEqualsModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		z := zoneOf(t, some...)

@@ -15,8 +15,8 @@ func in(rr Record, class uint16, ttl uint32) Record {
 	return rr
 }
 
-// TestForm: what RFC 2136 3.2 and 3.4.1 allow of classes, types, TTLs and data;
-// anything else is refused before anything is done.
+// Classes, types, TTLs and data that RFC 2136 3.2 and 3.4.1 forbid are refused before any change is
+// applied.
 func TestForm(t *testing.T) {
 	a := recordOf(t, "n.example. 0 A 192.0.2.1")
 	bare := func(typ wire.Type) Record { return Record{Name: nameOf(t, "n.example."), Type: typ} }
@@ -71,7 +71,7 @@ func TestForm(t *testing.T) {
 		{"class 0", in(a, 0, 60), wire.RcodeFormErr},
 		{"outside", in(outside, wire.ClassIN, 60), wire.RcodeNotZone},
 	} {
-		// Behind one that would change something.
+		// Put the record after a valid one that would change the zone.
 		first := recordOf(t, "first.example. 60 A 192.0.2.1")
 		t.Run("update/"+test.name, func(t *testing.T) { checkForm(t, nil, []Record{first, test.rr}, test.rcode) })
 	}
@@ -88,7 +88,7 @@ func checkForm(t *testing.T, prerequisites, updates []Record, want wire.Rcode) {
 	}
 }
 
-// TestParse: what a library writes, with compression, EDNS and TSIG, is read.
+// Parse accepts messages from miekg/dns with compression, EDNS and TSIG.
 func TestParse(t *testing.T) {
 	m := new(dns.Msg)
 	m.SetUpdate("ExaMple.")
@@ -118,7 +118,7 @@ func TestParse(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	clear(msg) // it is the caller's
+	clear(msg) // the result must not alias msg
 	name := func(s string) []byte { return nameOf(t, s) }
 	data := func(s string) []byte { return recordOf(t, ". 0 "+s).Data }
 	want := &Request{
@@ -151,7 +151,7 @@ func TestParse(t *testing.T) {
 	}
 }
 
-// TestParseRefuses: messages that are no updates, or broken.
+// Parse rejects malformed messages and those that are not updates.
 func TestParseRefuses(t *testing.T) {
 	good := messageOf(nameOf(t, "example."), nil, []Record{recordOf(t, "n.example. 60 MX 1 a.")})
 	with := func(change func(b []byte)) []byte {
@@ -198,8 +198,7 @@ func TestParseRefuses(t *testing.T) {
 	}
 }
 
-// TestParseBounded: a message that is announced, or points, to be large is as
-// large as it is.
+// Inflated counts and compression pointers cannot cause unbounded memory use.
 func TestParseBounded(t *testing.T) {
 	msg := messageOf(nameOf(t, "example."), nil, nil)
 	binary.BigEndian.PutUint16(msg[6:], 65535)
@@ -212,7 +211,7 @@ func TestParseBounded(t *testing.T) {
 	if one > 20 {
 		t.Errorf("%v allocations", one)
 	}
-	// The longest name, and then as many MINFO as a message takes, of two of it.
+	// Fill the message with MINFO records that each point twice to a maximum-length name.
 	long := append(bytes.Repeat([]byte("\x3faaaaaaaabbbbbbbbccccccccddddddddeeeeeeeeffffffffgggggggghhhhhhh"), 3), 0)
 	msg = append(messageOf(long, nil, nil), 0xc0, 12, 0, 1, 0, 1, 0, 0, 0, 0, 0, 4, 1, 2, 3, 4)
 	n := 1
@@ -233,8 +232,8 @@ func TestParseBounded(t *testing.T) {
 	}
 }
 
-// FuzzParse: whatever comes, nothing panics, what is taken can be read without the
-// message, and if it can be done its changes lead to the result.
+// Parse never panics, accepted records are independent of the message, and the changes from a
+// successful update produce its result.
 func FuzzParse(f *testing.F) {
 	for _, ops := range [][]string{
 		{"! n.example.", "= a.example. A 192.0.2.1", "? m.example. MX", "+ n.example. 60 A 192.0.2.1", "- a.example. A 192.0.2.2", "- c.example."},

@@ -17,19 +17,18 @@ import (
 	"geodns/internal/zone"
 )
 
-// store is an edit: it keeps versions of example. in some time, and refuses what
-// it is told to.
+// store is a fake Edit for the example. zone, with a write delay and injectable failures.
 type store struct {
 	mu    sync.Mutex
 	cur   *zone.Zone
 	takes time.Duration
-	// brokenAt is the edit whose keeping fails; poison is a name that makes steering
-	// invalid, and crash one that makes it panic.
+	// brokenAt is the number of the edit whose write fails. poison is a name that makes steering
+	// invalid, and crash is a name that causes a panic.
 	brokenAt      int
 	poison, crash []byte
 
-	edits [][]publish.Edition // that were kept
-	tried int                 // edits that were not empty
+	edits [][]publish.Edition // stored edits
+	tried int                 // number of non-empty edits
 }
 
 func (s *store) edit(_ []byte, edit func(*zone.Zone) []publish.Edition) error {
@@ -59,7 +58,7 @@ func (s *store) edit(_ []byte, edit func(*zone.Zone) []publish.Edition) error {
 	return nil
 }
 
-// answers are what was told of updates, in the order in which it was.
+// answers records the results of updates, in order.
 type answers struct {
 	mu     sync.Mutex
 	list   []string
@@ -88,8 +87,8 @@ func (a *answers) tell(apex []byte, updates int, err error) {
 	a.failed = append(a.failed, fmt.Sprintf("%s %d %.20v", wire.NameString(apex), updates, err))
 }
 
-// told is what was told since the last call.
-func (a *answers) told() []string {
+// results returns the results since the last call.
+func (a *answers) results() []string {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	list := a.list
@@ -100,7 +99,7 @@ func (a *answers) told() []string {
 func (a *answers) check(t *testing.T, want ...string) {
 	t.Helper()
 	a.wg.Wait()
-	if got := a.told(); !slices.Equal(got, want) {
+	if got := a.results(); !slices.Equal(got, want) {
 		t.Errorf("answers %q, want %q", got, want)
 	}
 }
@@ -118,7 +117,7 @@ func (a *answers) checkFailed(t *testing.T, want ...string) {
 
 func unbounded() int64 { return math.MaxInt64 }
 
-// bubble runs a test with a store that takes 5 ms of the bubble's time.
+// bubble runs a test in a synctest bubble, with a store that takes 5 ms per write.
 func bubble(t *testing.T, test func(t *testing.T, s *store, u *Updater, a *answers)) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &store{cur: zoneOf(t, some...), takes: 5 * time.Millisecond}
@@ -133,12 +132,12 @@ func bubble(t *testing.T, test func(t *testing.T, s *store, u *Updater, a *answe
 	})
 }
 
-// TestTogether: what comes while another is kept is kept together, each as its own
-// version, on what the one before it made; refusals too come in order.
+// Updates that arrive during a write are stored in one batch, as consecutive versions. Refusals are
+// also answered in order.
 func TestTogether(t *testing.T) {
 	bubble(t, func(t *testing.T, s *store, u *Updater, a *answers) {
 		a.submit(t, u, "first", all, "+ n1.example. 60 A 192.0.2.1")
-		synctest.Wait() // it is being kept
+		synctest.Wait() // the write is in progress
 		a.submit(t, u, "second", all, "! n2.example.", "+ n2.example. 60 A 192.0.2.1")
 		a.submit(t, u, "again", all, "! n2.example.", "+ n2.example. 60 A 192.0.2.2")
 		a.submit(t, u, "nothing", all, "+ n2.example. 60 A 192.0.2.1")
@@ -146,7 +145,7 @@ func TestTogether(t *testing.T) {
 		a.submit(t, u, "third", all, "? n2.example.", "? n1.example.", "- n1.example.", "+ n3.example. 60 A 192.0.2.1")
 		a.submit(t, u, "late", all, "? n1.example.")
 		synctest.Wait()
-		if list := a.told(); len(list) != 0 {
+		if list := a.results(); len(list) != 0 {
 			t.Errorf("%q is told before it is kept", list)
 		}
 		start := time.Now()
@@ -176,8 +175,8 @@ func TestTogether(t *testing.T) {
 	})
 }
 
-// TestStoreFails: what can't be kept is not acknowledged, nor what depends on it;
-// what doesn't is answered, and somebody is told once.
+// If a write fails, the updates that depend on it are not acknowledged. Independent ones are
+// answered, and the failure is reported once.
 func TestStoreFails(t *testing.T) {
 	bubble(t, func(t *testing.T, s *store, u *Updater, a *answers) {
 		s.brokenAt = 2
@@ -200,7 +199,7 @@ func TestStoreFails(t *testing.T) {
 	})
 }
 
-// TestNotServed: an edit that never came to the updates answers for none of them.
+// If the edit fails before applying any update, none is acknowledged.
 func TestNotServed(t *testing.T) {
 	bubble(t, func(t *testing.T, s *store, u *Updater, a *answers) {
 		s.cur = nil
@@ -210,7 +209,7 @@ func TestNotServed(t *testing.T) {
 	})
 }
 
-// TestInvalidSteering: only who makes it invalid is refused, whoever came with him.
+// Only the update that invalidates steering is refused, not the rest of its batch.
 func TestInvalidSteering(t *testing.T) {
 	bubble(t, func(t *testing.T, s *store, u *Updater, a *answers) {
 		s.poison = nameOf(t, "bad.example.")
@@ -222,7 +221,7 @@ func TestInvalidSteering(t *testing.T) {
 			switch i {
 			case 17, 60, 61:
 				op, rcode = fmt.Sprintf("+ bad.example. 60 A 192.0.2.%d", i), 5
-			case 62: // it depends on one that is refused
+			case 62: // depends on a refused update
 				op, rcode = "? bad.example.", 3
 			}
 			a.submit(t, u, fmt.Sprint(i), all, op)
@@ -239,7 +238,7 @@ func TestInvalidSteering(t *testing.T) {
 	})
 }
 
-// TestPanic: it costs those who came with it their answer, nobody else.
+// A panic fails only the updates in the same batch.
 func TestPanic(t *testing.T) {
 	bubble(t, func(t *testing.T, s *store, u *Updater, a *answers) {
 		s.crash = nameOf(t, "bad.example.")
@@ -251,13 +250,12 @@ func TestPanic(t *testing.T) {
 	})
 }
 
-// TestBusy: a zone's queue has an end; those beyond it are turned away at once, and
-// somebody is told once.
+// Updates beyond the queue limit are rejected immediately, and the failure is reported once.
 func TestBusy(t *testing.T) {
 	bubble(t, func(t *testing.T, s *store, u *Updater, a *answers) {
 		waited := 0
 		told := func() []string {
-			list := a.told()
+			list := a.results()
 			n := len(list)
 			list = slices.DeleteFunc(list, func(s string) bool { return s == "waits 0" })
 			waited += n - len(list)
@@ -272,7 +270,7 @@ func TestBusy(t *testing.T) {
 			for range 3 {
 				a.submit(t, u, "busy", all)
 			}
-			if want := []string{"busy 2", "busy 2", "busy 2"}; !slices.Equal(told(), want) {
+			if want := []string{"busy 2", "busy 2", "busy 2"}; !slices.Equal(results(), want) {
 				t.Fatal("those beyond the bound are not turned away")
 			}
 			a.checkFailed(t, "example. 1 more than 4096 updat")
@@ -280,13 +278,13 @@ func TestBusy(t *testing.T) {
 		a.submit(t, u, "first", all, "+ n1.example. 60 A 192.0.2.1")
 		synctest.Wait()
 		fill("+ n2.example. 60 A 192.0.2.1")
-		time.Sleep(7 * time.Millisecond) // those that waited are being kept
-		if list := a.told(); !slices.Equal(list, []string{"first 0"}) {
+		time.Sleep(7 * time.Millisecond) // the queued updates are being stored
+		if list := a.results(); !slices.Equal(list, []string{"first 0"}) {
 			t.Errorf("%q", list)
 		}
 		fill("+ n3.example. 60 A 192.0.2.1")
 		a.wg.Wait()
-		if list := told(); len(list) != 0 || waited != 2*MaxWaiting {
+		if list := results(); len(list) != 0 || waited != 2*MaxWaiting {
 			t.Errorf("%d were answered, and then %q", waited, list)
 		}
 		if s.cur.Serial() != 4 {
@@ -297,7 +295,7 @@ func TestBusy(t *testing.T) {
 	})
 }
 
-// TestLargeBatch: records that are kept together are bounded, whatever waits.
+// The number of records per batch is limited, regardless of the backlog.
 func TestLargeBatch(t *testing.T) {
 	bubble(t, func(t *testing.T, s *store, u *Updater, a *answers) {
 		var ops []string
@@ -324,8 +322,8 @@ func TestLargeBatch(t *testing.T) {
 	})
 }
 
-// TestTooLarge: a key for names below one could fill memory and disk. What makes a zone
-// larger than is allowed is refused; what makes it smaller is not, though it still is.
+// Updates that grow a zone beyond the limit are refused, but an oversized zone may shrink. A key
+// restricted to one subtree used to be able to fill memory and disk.
 func TestTooLarge(t *testing.T) {
 	bubble(t, func(t *testing.T, s *store, u *Updater, a *answers) {
 		most := int64(s.cur.Size()) + 2*104
@@ -342,7 +340,7 @@ func TestTooLarge(t *testing.T) {
 	})
 }
 
-// TestZonesApart: zones do not wait for each other.
+// Zones do not block each other.
 func TestZonesApart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		z := zoneOf(t)
@@ -369,8 +367,8 @@ func TestZonesApart(t *testing.T) {
 	})
 }
 
-// BenchmarkUpdater is one update of one new record at a time from each of 500
-// clients, read from its message, to one zone that a store takes 5 ms to keep.
+// BenchmarkUpdater measures parsing and applying single-record updates from 500 clients to one
+// zone, with a store that takes 5 ms per write.
 func BenchmarkUpdater(b *testing.B) {
 	s := &store{cur: zoneOf(b, some...), takes: 5 * time.Millisecond}
 	u := NewUpdater(s.edit, nil, unbounded)
@@ -406,8 +404,7 @@ func BenchmarkUpdater(b *testing.B) {
 	b.ReportMetric(float64(b.N)/b.Elapsed().Seconds(), "updates/s")
 }
 
-// BenchmarkDo is one update of one record, in a zone with a large RRset beside it,
-// and in that RRset.
+// BenchmarkDo measures a single-record update, both next to and within a large RRset.
 func BenchmarkDo(b *testing.B) {
 	lines := make([]string, 9000)
 	for i := range lines {

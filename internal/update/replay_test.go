@@ -11,7 +11,7 @@ import (
 	"geodns/internal/wire"
 )
 
-// An update that came again was done again, whatever had happened since.
+// Regression test: a replayed update was applied again, regardless of later changes.
 func TestReplays(t *testing.T) { synctest.Test(t, testReplays) }
 
 func testReplays(t *testing.T) {
@@ -49,8 +49,8 @@ func testReplays(t *testing.T) {
 	}
 }
 
-// Memory is bounded; what was forgotten early is not taken again. Others' updates are: a
-// key for one name had shut out those of all zones.
+// The cache is bounded, and evicted updates cannot be replayed. Other keys are unaffected: one key
+// used to be able to lock out all the others.
 func TestReplaysBounded(t *testing.T) {
 	r, now := NewReplays(), time.Now()
 	take := func(key string, i int) bool {
@@ -71,8 +71,8 @@ func TestReplaysBounded(t *testing.T) {
 	}
 }
 
-// After a restart, an update that came before was done again. And when a machine's clock was
-// two hours ahead at the start, and was then set right, all updates were refused for as long.
+// Regression test: an update could be replayed after a restart. Also, if the clock was two hours
+// fast at startup and then corrected, all updates were refused for two hours.
 func TestReplaysOfLastProcess(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for _, set := range []time.Duration{0, -2 * time.Hour, 2 * time.Hour} {

@@ -19,13 +19,13 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// fataler is what *testing.T, *testing.B and *rapid.T have in common.
+// fataler is the interface shared by *testing.T, *testing.B and *rapid.T.
 type fataler interface {
 	Helper()
 	Fatalf(format string, args ...any)
 }
 
-// nameOf is a name in wire form, lower case.
+// nameOf converts a name to lower-case wire form.
 func nameOf(t fataler, text string) []byte {
 	t.Helper()
 	buf := make([]byte, 256)
@@ -36,7 +36,7 @@ func nameOf(t fataler, text string) []byte {
 	return wire.AppendLower(nil, buf[:n])
 }
 
-// recordOf is a record from its text.
+// recordOf parses a record.
 func recordOf(t fataler, text string) Record {
 	t.Helper()
 	rr, err := dns.NewRR(text)
@@ -55,10 +55,10 @@ func recordOf(t fataler, text string) Record {
 
 const soaFormat = "example. 300 SOA ns1.example. host.example. %d 3600 600 604800 60"
 
-// base is what zoneOf gives a zone beside its SOA.
+// base holds the records that zoneOf always adds besides the SOA.
 var base = []string{"example. 300 NS ns1.example.", "ns1.example. 300 A 192.0.2.53"}
 
-// zoneOf compiles a zone example. of serial 1.
+// zoneOf compiles the example. zone with serial 1.
 func zoneOf(t fataler, lines ...string) *zone.Zone {
 	t.Helper()
 	b := zone.NewBuilder()
@@ -75,7 +75,7 @@ func zoneOf(t fataler, lines ...string) *zone.Zone {
 	return z
 }
 
-// textOf is a record as text.
+// textOf formats a record.
 func textOf(owner []byte, typ wire.Type, ttl uint32, data []byte) string {
 	msg := append([]byte(nil), owner...)
 	msg = binary.BigEndian.AppendUint16(msg, typ)
@@ -88,7 +88,7 @@ func textOf(owner []byte, typ wire.Type, ttl uint32, data []byte) string {
 	return strings.ReplaceAll(strings.ReplaceAll(rr.String(), "\tIN\t", " "), "\t", " ")
 }
 
-// textsOf is a zone as text, in order.
+// textsOf returns a zone's records as sorted text.
 func textsOf(z *zone.Zone) (list []string) {
 	z.Each(func(owner []byte, s *zone.RRset) bool {
 		for data := range wire.Records(s.Records) {
@@ -100,9 +100,9 @@ func textsOf(z *zone.Zone) (list []string) {
 	return list
 }
 
-// opOf is a record of an update and the section that it is in, from what is like
-// nsupdate's words: "?" in use or there, "!" not, "=" exactly so, "+" add, "-"
-// delete; behind them a name, a type, data; "+" has a TTL too.
+// opOf parses an nsupdate-like operation and returns its record and section. The operators are "?"
+// (exists), "!" (does not exist), "=" (matches exactly), "+" (add) and "-" (delete). A name, type
+// and data follow; "+" also takes a TTL.
 func opOf(t fataler, text string) (Record, int) {
 	t.Helper()
 	kind, rest := text[:1], text[2:]
@@ -132,7 +132,7 @@ func opOf(t fataler, text string) (Record, int) {
 	return rr, message.Prerequisites
 }
 
-// messageOf is an update of a zone, of records as they are.
+// messageOf encodes an update without validating its records.
 func messageOf(zone []byte, prerequisites, updates []Record) []byte {
 	msg := make([]byte, wire.HeaderLen)
 	msg[2] = wire.OpcodeUpdate << 3
@@ -150,7 +150,7 @@ func messageOf(zone []byte, prerequisites, updates []Record) []byte {
 	return msg
 }
 
-// requestOf is an update of example. that has been sent and read.
+// requestOf encodes and parses an update to the example. zone.
 func requestOf(t fataler, ops ...string) *Request {
 	t.Helper()
 	var sections [2][]Record
@@ -165,13 +165,13 @@ func requestOf(t fataler, ops ...string) *Request {
 	return req
 }
 
-// all are the grants of who may do anything.
+// all grants every permission.
 var all = Grants{
 	{Steering: true},
 	{Types: []wire.Type{wire.TypeSOA, wire.TypeNS, wire.TypeDNSKEY, wire.TypeDS}},
 }
 
-// rcodeOf is that of an error of Parse or Do.
+// rcodeOf returns the RCODE for an error from Parse or Do.
 func rcodeOf(t fataler, err error) wire.Rcode {
 	t.Helper()
 	var r *Refusal
@@ -186,9 +186,8 @@ func rcodeOf(t fataler, err error) wire.Rcode {
 	return r.Rcode
 }
 
-// done does an update that is to succeed, and sees that its changes lead to what
-// it gives, that nothing goes only to come again, and that the version before is
-// as it was.
+// done applies an update that must succeed. It checks that the changes produce the returned zone,
+// that no record is both deleted and added, and that the old version is unmodified.
 func done(t fataler, z *zone.Zone, req *Request, grants Grants) (*zone.Zone, *zone.Changeset) {
 	t.Helper()
 	before := textsOf(z)

@@ -10,15 +10,14 @@ import (
 	"geodns/internal/zone"
 )
 
-// updateTest is an update of a zone that has the records zone beside base: what is
-// answered, and what there is then beside base and, if nothing else changed, the
-// records that keeps says are still there.
+// updateTest describes an update, the zone's initial records, and the expected RCODE and final
+// records. The records in base are implied.
 type updateTest struct {
 	name  string
 	zone  []string
 	ops   []string
 	rcode wire.Rcode
-	want  []string // nil: as before; else the records beside base
+	want  []string // records besides base, or nil if unchanged
 }
 
 func (test *updateTest) run(t *testing.T) {
@@ -48,7 +47,7 @@ func (test *updateTest) run(t *testing.T) {
 	}
 }
 
-// zoneWith compiles a zone of nothing but lines.
+// zoneWith compiles a zone from lines alone.
 func zoneWith(t *testing.T, lines []string) *zone.Zone {
 	t.Helper()
 	b := zone.NewBuilder()
@@ -65,13 +64,13 @@ func zoneWith(t *testing.T, lines []string) *zone.Zone {
 	return z
 }
 
-// some is what most zones of the tables have.
+// some holds the initial records for most test cases.
 var some = []string{
 	"a.example. 60 A 192.0.2.1", "a.example. 60 A 192.0.2.2", "a.example. 60 TXT \"x\"",
 	"c.example. 60 CNAME a.example.", "host.ent.example. 60 A 192.0.2.3", "m.example. 60 MX 10 a.example.",
 }
 
-// TestPrerequisites: the five kinds (RFC 2136 2.4), holding and not (3.2).
+// TestPrerequisites covers success and failure for all five kinds (RFC 2136 2.4 and 3.2).
 func TestPrerequisites(t *testing.T) {
 	const add = "+ new.example. 60 A 192.0.2.9"
 	added := append(slices.Clone(some), "new.example. 60 A 192.0.2.9")
@@ -116,7 +115,7 @@ func TestPrerequisites(t *testing.T) {
 	}
 }
 
-// TestUpdates: what records of updates do (RFC 2136 3.4.2).
+// TestUpdates checks the effect of each kind of update record (RFC 2136 3.4.2).
 func TestUpdates(t *testing.T) {
 	without := func(gone ...string) []string {
 		return slices.DeleteFunc(slices.Clone(some), func(s string) bool { return slices.Contains(gone, s) })
@@ -190,7 +189,7 @@ func TestUpdates(t *testing.T) {
 			ops:  []string{`+ w.example. 60 TYPE11 \# 7 c0000201 06 0040`},
 			want: []string{`w.example. 60 TYPE11 \# 7 c0000201 06 0040`, `w.example. 60 TYPE11 \# 6 c0000201 11 80`},
 		},
-		// It was taken, and no secondary got the zone any more.
+		// Regression test: this record was accepted and then broke all transfers of the zone.
 		{name: "too long for a transfer", ops: []string{`+ n.example. 60 TYPE65280 \# 64001 ` + strings.Repeat("00", 64001)}, rcode: wire.RcodeRefused},
 		{name: "DNAME beside NS", ops: []string{"+ n.example. 60 A 192.0.2.1", "+ d.example. 60 DNAME a.", "+ d.example. 60 NS a."}, rcode: wire.RcodeRefused},
 	} {
@@ -201,7 +200,7 @@ func TestUpdates(t *testing.T) {
 	}
 }
 
-// TestSigned: what an update can't keep signed, or would sign, it leaves alone.
+// Updates that would change or create a signed zone are refused.
 func TestSigned(t *testing.T) {
 	sign := []string{
 		"example. 300 RRSIG SOA 8 1 300 20300101000000 20200101000000 1 example. AQ==",
@@ -219,7 +218,7 @@ func TestSigned(t *testing.T) {
 	if _, _, err := Do(zoneOf(t), requestOf(t, ops...), all); rcodeOf(t, err) != wire.RcodeRefused {
 		t.Errorf("an update that signs: %v", err)
 	}
-	// Signatures alone do no harm; each type that is covered has a TTL of its own.
+	// RRSIGs alone are allowed, with a separate TTL for each covered type.
 	z, _ := done(t, zoneOf(t), requestOf(t,
 		"+ a.example. 60 RRSIG A 8 1 300 20300101000000 20200101000000 1 example. AQ==",
 		"+ a.example. 90 RRSIG TXT 8 1 300 20300101000000 20200101000000 1 example. AQ=="), all)
@@ -232,8 +231,8 @@ func TestSigned(t *testing.T) {
 	}
 }
 
-// TestSerial: an SOA in an update counts if its serial is newer (RFC 2136 3.4.2.2,
-// RFC 1982); else a change gets the next one.
+// An SOA in an update applies only if its serial is newer (RFC 2136 3.4.2.2, RFC 1982). Otherwise a
+// change increments the serial.
 func TestSerial(t *testing.T) {
 	soa := func(serial uint32) string { return "+ " + fmt.Sprintf(soaFormat, serial) }
 	const add = "+ n.example. 60 A 192.0.2.1"
@@ -270,7 +269,7 @@ func TestSerial(t *testing.T) {
 	}
 }
 
-// TestTwice: an update that is done again does nothing (RFC 2136 3.4.2.2, 5.1).
+// Repeating an update changes nothing (RFC 2136 3.4.2.2, 5.1).
 func TestTwice(t *testing.T) {
 	req := requestOf(t, "- a.example. A", "+ a.example. 30 A 192.0.2.7", "+ n.example. 60 CNAME a.example.")
 	z, _ := done(t, zoneOf(t, some...), req, all)
@@ -279,8 +278,7 @@ func TestTwice(t *testing.T) {
 	}
 }
 
-// TestMany: 1,000 changes in one message, which is one version; and many records of
-// one name, in which each is looked for.
+// 1,000 changes in one message produce one version, and lookups work in a large RRset.
 func TestMany(t *testing.T) {
 	var ops, want []string
 	for i := range 1000 {
@@ -298,7 +296,7 @@ func TestMany(t *testing.T) {
 	for i := range 2000 {
 		ops = append(ops, fmt.Sprintf("+ big.example. 60 NS n%d.Example.", i))
 	}
-	ops = slices.Concat(ops, ops) // the second time they are there
+	ops = slices.Concat(ops, ops) // the second copies already exist
 	if z, _ = done(t, z, requestOf(t, ops...), all); z.Records() != 3000+3 {
 		t.Fatalf("%d records", z.Records())
 	}
@@ -310,7 +308,7 @@ func TestMany(t *testing.T) {
 			ops[i] = fmt.Sprintf("- big.example. NS N%d.example.", i)
 		}
 	}
-	// All of them are there, and not only every other one.
+	// The RRset holds all the records, so listing every other one does not match.
 	if _, _, err := Do(z, requestOf(t, ops...), all); rcodeOf(t, err) != wire.RcodeNXRRSet {
 		t.Fatal(err)
 	}

@@ -16,11 +16,10 @@ import (
 	"pgregory.net/rapid"
 )
 
-// slowDigest computes a digest as RFC 8976 3.3 reads, over a list of records, by
-// the message packing and the records of miekg/dns.
+// slowDigest is a literal implementation of RFC 8976 3.3 that uses miekg/dns to encode records.
 func slowDigest(t interface{ Fatal(...any) }, list []wire.RR, apex []byte, algorithm uint8) []byte {
 	type row struct {
-		owner []string // from the right
+		owner []string // labels from right to left
 		typ   wire.Type
 		data  string
 		whole []byte
@@ -73,7 +72,7 @@ func labelsFromRight(name []byte) (labels []string) {
 	return labels
 }
 
-// lowerNames brings the names in RDATA into the form of RFC 4034 6.2, 3.
+// lowerNames lower-cases the names in RDATA (RFC 4034 6.2, item 3).
 func lowerNames(rr dns.RR) {
 	low := func(names ...*string) {
 		for _, n := range names {
@@ -128,8 +127,8 @@ func lowerNames(rr dns.RR) {
 
 const basics = "@ SOA Ns1 Admin.Example. 7 1 1 1 1\n@ NS Ns1\n@ ZONEMD 7 1 1 000000000000000000000000\n"
 
-// someRecords draws records of all types whose names are lower-cased, and of some
-// whose names are not, at few owners.
+// someRecords draws records for a few owners. It covers every type whose names are lower-cased, and
+// some others.
 func someRecords(t *rapid.T) string {
 	owner := rapid.SampledFrom([]string{"@", "a", "A", "b", "*", "a.b", "Z.a", `\000`, `\001`, `\000.\001`, `\001.a`, "ab", "a-b", `a\000`, "zz.a.b"})
 	target := rapid.SampledFrom([]string{".", "Example.", "a", "A", "B.Net.", "b.net.", `x\.Y.z.`})
@@ -153,7 +152,7 @@ func someRecords(t *rapid.T) string {
 	return b.String()
 }
 
-// The digest is that of the oracle, for any records, in any order.
+// The digest matches slowDigest for any records in any order.
 func TestOracle(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
 		list := records(t, "$TTL 300\n"+basics+someRecords(r), "example.")
@@ -172,12 +171,12 @@ func TestOracle(t *testing.T) {
 	})
 }
 
-// Every record counts, and every one that is changed; the case of its names does
-// not where DNS doesn't look at it; nor does what the RFC leaves out.
+// Removing or changing any record changes the digest. The case of case-insensitive names and the
+// records that the RFC excludes do not affect it.
 func TestEveryRecordCounts(t *testing.T) {
 	for _, v := range vectors {
 		list := records(t, file(t, v.file), v.origin)
-		// A record that stands twice is one.
+		// Duplicate records count once.
 		slices.SortFunc(list, func(a, b wire.RR) int { return strings.Compare(key(&a), key(&b)) })
 		list = slices.CompactFunc(list, func(a, b wire.RR) bool { return key(&a) == key(&b) })
 		z := compile(t, list)
@@ -213,7 +212,7 @@ func key(r *wire.RR) string {
 	return string(r.Owner) + string([]byte{byte(r.Type >> 8), byte(r.Type)}) + string(r.Data)
 }
 
-// changeable is an octet of RDATA that can change without making a name invalid.
+// changeable returns the index of an RDATA octet that can change without making a name invalid.
 func changeable(r *wire.RR) int {
 	switch r.Type {
 	case wire.TypeNS, wire.TypePTR, wire.TypeNSEC:
@@ -224,13 +223,13 @@ func changeable(r *wire.RR) int {
 	return len(r.Data) - 1
 }
 
-// These have no name in wire.
+// Package wire has no constants for these types.
 const (
 	typeNAPTR wire.Type = 35
 	typeA6    wire.Type = 38
 )
 
-// upperNames writes the names in RDATA in capitals.
+// upperNames upper-cases the names in RDATA.
 func upperNames(data []byte, t wire.Type) []byte {
 	from, to := wire.FoldedNames(t, data)
 	out := bytes.Clone(data)
@@ -242,7 +241,7 @@ func upperNames(data []byte, t wire.Type) []byte {
 	return out
 }
 
-// Types of which miekg/dns knows no names, and RDATA that is cut short.
+// TestNames covers truncated RDATA and types whose names miekg/dns does not parse.
 func TestNames(t *testing.T) {
 	tests := []struct {
 		typ        wire.Type
@@ -272,7 +271,7 @@ func TestNames(t *testing.T) {
 	}
 }
 
-// Keys compare as names do, and can be read back.
+// Keys sort in canonical name order and can be decoded.
 func TestKeys(t *testing.T) {
 	name := rapid.Custom(func(t *rapid.T) []byte {
 		label := rapid.OneOf(

@@ -35,8 +35,8 @@ func records(t testing.TB, text, origin string) (list []wire.RR) {
 	return list
 }
 
-// compile makes a zone of records. Those out of the zone are left out; whatever
-// else is wrong fails the test.
+// compile builds a zone from records. It skips out-of-zone records and fails the test on any other
+// error.
 func compile(t testing.TB, list []wire.RR) *zone.Zone {
 	t.Helper()
 	b := zone.NewBuilder()
@@ -75,7 +75,7 @@ var vectors = []struct{ file, origin string }{
 	{"testdata/a5.zone", "root-servers.net."},
 }
 
-// published are the digests that a zone's apex carries, by hash algorithm.
+// published returns the digests at a zone's apex, by hash algorithm.
 func published(z *zone.Zone) map[uint8][]byte {
 	set, _ := z.ApexNode().Set(Type)
 	m := map[uint8][]byte{}
@@ -107,8 +107,7 @@ func TestVectors(t *testing.T) {
 	}
 }
 
-// A record made for each vector's zone says what the RFC's does, whatever of the
-// old one stands in the zone.
+// Record reproduces the RFC's ZONEMD for each test vector, regardless of any existing ZONEMD.
 func TestRecord(t *testing.T) {
 	for _, v := range vectors {
 		all := records(t, file(t, v.file), v.origin)
@@ -165,7 +164,7 @@ func TestDigestRefuses(t *testing.T) {
 	}
 }
 
-// The zone of RFC 8976 A.1, with other ZONEMD records.
+// TestVerify uses the zone from RFC 8976 A.1 with various ZONEMD records.
 func TestVerify(t *testing.T) {
 	const (
 		right = "c68090d90a7aed716bc459f9340e3d7c1370d4d24b7e2fc3a1ddc0b9a87153b9a9713b3c9ae5cc27777f98b8e730044c"
@@ -189,7 +188,7 @@ func TestVerify(t *testing.T) {
 		{"too short for its hash", "@ ZONEMD 2018031900 1 1 " + right[:40], Mismatch, "20 octets instead of 48"},
 		{"longer than its hash", "@ ZONEMD 2018031900 1 1 " + right + "00", Mismatch, "49 octets instead of 48"},
 		{"that of the other hash", "@ ZONEMD 2018031900 1 2 " + right, Mismatch, "48 octets instead of 64"},
-		// RFC 8976 4: those with the same scheme and hash are not looked at.
+		// RFC 8976 4: records with a duplicate scheme and hash are ignored.
 		{"twice", "@ ZONEMD 2018031900 1 1 " + right + "\n@ ZONEMD 2018031900 1 1 " + wrong, Unsupported, "2 ZONEMD records have scheme 1 and hash algorithm 1"},
 		{"right, and unknown", "@ ZONEMD 2018031900 9 9 " + right + "\n@ ZONEMD 2018031900 1 1 " + right, OK, "SHA-384"},
 		{"right, and short", short + "\n@ ZONEMD 2018031900 1 2 " + wrong + "\n@ ZONEMD 2018031900 1 1 " + right, OK, "SHA-384"},
@@ -205,8 +204,8 @@ func TestVerify(t *testing.T) {
 	}
 }
 
-// quiet reads records of which some are meant to be wrong: ZONEMD as the type of
-// unknown form, in which nobody looks at its digest.
+// quiet parses records that may be deliberately invalid. It reads ZONEMD as an unknown type, so
+// that the digest is not validated.
 func quiet(t *testing.T, text string) []wire.RR {
 	t.Helper()
 	var out []string
@@ -231,9 +230,8 @@ func quiet(t *testing.T, text string) []wire.RR {
 	return records(t, "$TTL 300\n"+strings.Join(out, "\n"), "example.")
 }
 
-// The root zone as the tests keep it has no signatures (see
-// tests/testdata/README.md), which IANA's digest covers: it cannot match, and
-// what is said tells why. A digest made for what there is does match.
+// The test copy of the root zone has no signatures (see tests/testdata/README.md), so IANA's digest
+// cannot match and the error must explain why. A recomputed digest does match.
 func TestRootZone(t *testing.T) {
 	list := rootZone(t)
 	z := compile(t, list)

@@ -15,7 +15,7 @@ import (
 	"geodns/internal/transfer/fetch"
 )
 
-// secondary answers SOA over real sockets with a serial, or REFUSED if that is 0.
+// secondary answers SOA queries on a real socket with serial, or with REFUSED if serial is 0.
 func secondary(t testing.TB, serial *atomic.Uint32) netip.AddrPort {
 	conn, err := net.ListenPacket("udp", "127.0.0.1:0")
 	if err != nil {
@@ -43,7 +43,7 @@ func secondary(t testing.TB, serial *atomic.Uint32) netip.AddrPort {
 	return conn.LocalAddr().(*net.UDPAddr).AddrPort()
 }
 
-// overUDP asks as the server does.
+// overUDP returns Options that send real queries, as in production.
 func overUDP(peers ...netip.AddrPort) Options {
 	var list []Peer
 	for _, p := range peers {
@@ -70,8 +70,8 @@ func begin(t testing.TB, w *Watcher) {
 	}
 }
 
-// Real sockets: one secondary that follows, one that refuses, one where nobody
-// listens.
+// This test uses real sockets, with one working secondary, one that refuses queries and one closed
+// port.
 func TestLoopback(t *testing.T) {
 	var follows, refuses atomic.Uint32
 	follows.Store(1)
@@ -108,8 +108,7 @@ func TestLoopback(t *testing.T) {
 	}
 }
 
-// BenchmarkQuestions is what a question costs, over real sockets, with what the
-// other side takes.
+// BenchmarkQuestions measures one query over real sockets, including the peer's work.
 func BenchmarkQuestions(b *testing.B) {
 	var serial atomic.Uint32
 	serial.Store(1)
@@ -127,7 +126,7 @@ func BenchmarkQuestions(b *testing.B) {
 	}
 }
 
-// BenchmarkStatus is what a scrape costs with 10,000 zones at 10 peers.
+// BenchmarkStatus measures a metrics scrape with 10,000 zones and 10 peers.
 func BenchmarkStatus(b *testing.B) {
 	var peers []netip.AddrPort
 	for i := range 10 {

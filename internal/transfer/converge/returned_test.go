@@ -10,7 +10,7 @@ import (
 	"geodns/internal/wire"
 )
 
-// Who is back, and lacks a version or a zone, is told of: once a return, and soon.
+// A peer that recovers with a stale or missing zone is reported promptly, once per recovery.
 func TestReturned(t *testing.T) {
 	var mu sync.Mutex
 	told := map[string]int{}
@@ -41,7 +41,7 @@ func TestReturned(t *testing.T) {
 			if got := take(); len(got) != 0 {
 				t.Errorf("while one is silent: %v", got)
 			}
-			// c is as it was.
+			// Zone c is unchanged.
 			h.change(func() { s[0].dead = false; s[0].serials["a"], s[0].serials["b"] = 0, 0 })
 			h.sleep(DefaultTimeout + maxBackoff)
 			if got := take(); len(got) != 2 || got["a. 192.0.2.1"] != 1 || got["b. 192.0.2.1"] != 1 {
@@ -63,8 +63,8 @@ func TestReturned(t *testing.T) {
 	})
 }
 
-// A secondary was silent, and the zone that it was asked about was removed: nobody asked it
-// again, and it stayed silent though it was back.
+// Regression test: if the zone being polled on an unresponsive secondary was removed, polling
+// stopped and its recovery went unnoticed.
 func TestZoneGoesWhileSilent(t *testing.T) {
 	run(t, 1, Options{}, func(h *house, s []*server) {
 		s[0].serial = 1

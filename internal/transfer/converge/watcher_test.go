@@ -25,35 +25,34 @@ func apexOf(name string) []byte { return append(append([]byte{byte(len(name))}, 
 
 var zoneA = apexOf("a")
 
-// server is a secondary. Its fields are guarded by house.mu.
+// server is a fake secondary. Its fields are guarded by house.mu.
 type server struct {
 	addr    netip.AddrPort
 	serials map[string]uint32
-	serial  uint32 // of zones that are not in serials
-	lost    bool   // it answers SERVFAIL
+	serial  uint32 // default for zones not in serials
+	lost    bool   // answer SERVFAIL
 	dead    bool
-	after   time.Duration // answers come after so long
-	fault   error         // what is answered instead
+	after   time.Duration // response delay
+	fault   error         // error to return instead of a serial
 	asked   []time.Time
 	keys    map[string]int
-	now     int // questions that it is just answering
+	now     int // queries in flight
 	most    int
 }
 
-// house is a primary.
+// house is the primary under test.
 type house struct {
 	*Watcher
 	t       *testing.T
 	mu      sync.Mutex
 	servers map[netip.AddrPort]*server
 	peers   func(apex []byte) []Peer
-	now     int // questions under way
+	now     int // queries in flight
 	most    int
 	begin   time.Time
 }
 
-// run runs f in a bubble with a clock of its own, with so many secondaries that
-// are peers of all zones.
+// run runs f in a synctest bubble with n secondaries, each a peer for all zones.
 func run(t *testing.T, n int, o Options, f func(h *house, s []*server)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
@@ -79,7 +78,7 @@ func run(t *testing.T, n int, o Options, f func(h *house, s []*server)) {
 	})
 }
 
-// answer is what Options.Serial does.
+// answer implements Options.Serial.
 func (h *house) answer(ctx context.Context, p Peer, apex []byte) (uint32, error) {
 	h.mu.Lock()
 	s := h.servers[p.Addr]
@@ -113,7 +112,7 @@ func (h *house) answer(ctx context.Context, p Peer, apex []byte) (uint32, error)
 	return s.serial, nil
 }
 
-// change does something to servers.
+// change runs f under the lock that guards the servers.
 func (h *house) change(f func()) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -125,7 +124,7 @@ func (h *house) sleep(d time.Duration) {
 	synctest.Wait()
 }
 
-// status is that of one server.
+// status returns the status of one server.
 func (h *house) status(s *server) PeerStatus {
 	h.t.Helper()
 	for _, p := range h.Status(10).Peers {
@@ -140,7 +139,8 @@ func (h *house) status(s *server) PeerStatus {
 	return PeerStatus{}
 }
 
-// asked is when a server was, in ms since a time, since that was last asked for.
+// asked returns the times of the queries to s since the last call, in milliseconds relative to
+// since.
 func (h *house) asked(s *server, since time.Time) (ms []int64) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -151,7 +151,7 @@ func (h *house) asked(s *server, since time.Time) (ms []int64) {
 	return ms
 }
 
-// A version that arrives is seen, and how long it took.
+// The Watcher detects a version's arrival and measures the delay.
 func TestConverges(t *testing.T) {
 	run(t, 2, Options{}, func(h *house, s []*server) {
 		s[0].serial, s[1].serial = 1, 1
@@ -176,7 +176,7 @@ func TestConverges(t *testing.T) {
 		if got, want := h.asked(s[0], published), []int64{100}; !slices.Equal(got, want) {
 			t.Errorf("the quick one was asked at %v ms, want %v", got, want)
 		}
-		// 1 ms an answer, and doubling pauses.
+		// Each response takes 1 ms, and the poll interval doubles.
 		if got, want := h.asked(s[1], published), []int64{100, 301, 702}; !slices.Equal(got, want) {
 			t.Errorf("the slow one was asked at %v ms, want %v", got, want)
 		}
@@ -193,8 +193,7 @@ func TestConverges(t *testing.T) {
 	})
 }
 
-// What is published before Run was there at the start: it is no convergence. Who
-// its peers are is asked again then.
+// Versions published before Run do not count towards convergence. Run reloads their peers.
 func TestStart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var peers []Peer
@@ -217,7 +216,7 @@ func TestStart(t *testing.T) {
 	})
 }
 
-// A peer that lacks versions lags by the oldest of them, and catches up by and by.
+// Lag is measured from the oldest missing version and shrinks as the peer catches up.
 func TestLag(t *testing.T) {
 	run(t, 1, Options{}, func(h *house, s []*server) {
 		s[0].serial = 10
@@ -236,7 +235,7 @@ func TestLag(t *testing.T) {
 		if p := h.status(s[0]); !p.List[0].Since.Equal(first.Add(40*time.Second)) || p.Samples != 1 {
 			t.Errorf("it lacks one: %+v", p)
 		}
-		h.change(func() { s[0].serial = 14 }) // beyond ours
+		h.change(func() { s[0].serial = 14 }) // newer than ours
 		h.sleep(2 * time.Minute)
 		p := h.status(s[0])
 		if p.Lag != 0 || p.Ahead != 1 || p.Samples != 2 || p.List[0].State != Ahead || p.List[0].Since.IsZero() {
@@ -249,8 +248,8 @@ func TestLag(t *testing.T) {
 	})
 }
 
-// A peer that answers, but never has the version, is asked less and less often; a
-// new version makes it a second.
+// A responsive peer that stays behind is polled less and less often. A new version cuts the
+// interval to one second.
 func TestPauses(t *testing.T) {
 	run(t, 1, Options{}, func(h *house, s []*server) {
 		s[0].serial = 1
@@ -270,7 +269,7 @@ func TestPauses(t *testing.T) {
 		if got := h.asked(s[0], again); len(got) != 1 || got[0] > 1000 {
 			t.Errorf("after a new version asked at %v ms", got)
 		}
-		// Many versions in a row make no more questions.
+		// A burst of versions causes no extra queries.
 		for i := range uint32(100) {
 			h.Published(zoneA, 4+i)
 			h.sleep(100 * time.Millisecond)
@@ -281,7 +280,7 @@ func TestPauses(t *testing.T) {
 	})
 }
 
-// Serials go round (RFC 1982), and one that is as far ahead as behind is neither.
+// Serials wrap around, and one exactly half the range away is neither newer nor older (RFC 1982).
 func TestSerials(t *testing.T) {
 	run(t, 1, Options{}, func(h *house, s []*server) {
 		s[0].serial = 1<<32 - 1
@@ -302,7 +301,7 @@ func TestSerials(t *testing.T) {
 		if p := h.status(s[0]); p.Behind != 1 || p.Lag == 0 {
 			t.Errorf("neither: %+v", p)
 		}
-		// Back by hand: what the peer has is newer now.
+		// After a manual serial rollback, the peer is ahead.
 		h.change(func() { s[0].serial = 3 })
 		h.sleep(time.Minute)
 		h.Published(zoneA, 1)
@@ -312,8 +311,8 @@ func TestSerials(t *testing.T) {
 	})
 }
 
-// A peer that has followed us and then is ahead has changes from elsewhere; one that never
-// did may only remember what we have forgotten.
+// A peer that gets ahead after following us has changes from elsewhere. One that never followed us
+// may just have a version that we lost.
 func TestAheadAfterFollowing(t *testing.T) {
 	var heard []string
 	o := Options{Ahead: func(_ []byte, _ netip.AddrPort, serial uint32, followed bool) {
@@ -334,7 +333,7 @@ func TestAheadAfterFollowing(t *testing.T) {
 	})
 }
 
-// A zone that a peer has lost is noticed by the sweep, and counts as behind.
+// The sweep detects a zone that a peer has lost, and counts it as behind.
 func TestLostZone(t *testing.T) {
 	run(t, 1, Options{}, func(h *house, s []*server) {
 		s[0].serial = 5
@@ -356,8 +355,7 @@ func TestLostZone(t *testing.T) {
 	})
 }
 
-// A dead peer with 10,000 new versions is asked one question at a time, and the
-// living one has them all in its time.
+// With 10,000 new versions, a dead peer gets one query at a time and does not delay the live peer.
 func TestDeadPeer(t *testing.T) {
 	const zones = 10_000
 	run(t, 2, Options{}, func(h *house, s []*server) {
@@ -376,7 +374,7 @@ func TestDeadPeer(t *testing.T) {
 		for i := range zones {
 			h.Published(apexOf(fmt.Sprint("z", i)), 2)
 		}
-		h.sleep(12 * time.Second) // 10,000 questions, 1,000 a second
+		h.sleep(12 * time.Second) // 10,000 queries at 1,000 per second
 		alive, dead := h.status(s[1]), h.status(s[0])
 		if alive.InSync != zones || alive.Took > 12*time.Second || alive.Samples != maxSamples || alive.P50 > alive.P99 || alive.P50 == 0 {
 			t.Errorf("the living one: %+v", alive)
@@ -404,7 +402,7 @@ func TestDeadPeer(t *testing.T) {
 	})
 }
 
-// However many die at once, each living one has its share of the workers.
+// Each live peer keeps its share of the workers, however many others fail at once.
 func TestManyDead(t *testing.T) {
 	run(t, 20, Options{}, func(h *house, s []*server) {
 		for _, one := range s {
@@ -414,15 +412,14 @@ func TestManyDead(t *testing.T) {
 		for i := range 200 {
 			h.Published(apexOf(fmt.Sprint("z", i)), 2)
 		}
-		h.sleep(DefaultTimeout - time.Second) // none of the dead has been given up
+		h.sleep(DefaultTimeout - time.Second) // no query to a dead peer has timed out yet
 		if p := h.status(s[7]); p.InSync != 200 {
 			t.Errorf("after %v: %+v", time.Since(begin), p)
 		}
 	})
 }
 
-// The sweep asks everything once in its period, which grows with what there is;
-// and no faster than it may.
+// The sweep polls every pair once per period. The period grows as needed to respect the rate limit.
 func TestSweep(t *testing.T) {
 	for _, tt := range []struct {
 		zones int
@@ -451,7 +448,7 @@ func TestSweep(t *testing.T) {
 	}
 }
 
-// Peers come and go, and so do zones; what is under way for them ends quietly.
+// Peers and zones can be added and removed while their queries are in flight.
 func TestPeersChange(t *testing.T) {
 	run(t, 3, Options{}, func(h *house, s []*server) {
 		all := h.peers(nil)
@@ -492,7 +489,7 @@ func TestPeersChange(t *testing.T) {
 	})
 }
 
-// What can't be asked, or answers nonsense, is told, and makes no haste.
+// Local errors and malformed responses are reported and do not cause rapid retries.
 func TestFaults(t *testing.T) {
 	for _, tt := range []struct {
 		fault error
@@ -528,7 +525,7 @@ func TestFaults(t *testing.T) {
 	}
 }
 
-// 10,000 zones that a living peer doesn't have are not asked for all the time.
+// Polling is rate-limited when a live peer is missing 10,000 zones.
 func TestManyLost(t *testing.T) {
 	run(t, 1, Options{}, func(h *house, s []*server) {
 		s[0].lost = true
@@ -544,8 +541,7 @@ func TestManyLost(t *testing.T) {
 	})
 }
 
-// Versions are told apart as long as there are few, and taken together then: the
-// lag is never told too short.
+// Versions are merged once there are too many to track, but lag is never understated.
 func TestVersions(t *testing.T) {
 	z := &zoneState{}
 	begin := time.Unix(1_800_000_000, 0)

@@ -11,8 +11,8 @@ import (
 	"github.com/miekg/dns"
 )
 
-// envelopes is an AXFR of n hosts, each message behind its length, as servers
-// send it: compressed, some 16 KiB a message. The ID is 0.
+// envelopes returns a typical AXFR of n hosts: length-prefixed, compressed messages of about 16 KiB
+// with ID 0.
 func envelopes(n int) []byte {
 	var out []byte
 	m := new(dns.Msg)
@@ -38,7 +38,7 @@ func envelopes(n int) []byte {
 	return out
 }
 
-// BenchmarkAXFR is a transfer of 1,000,000 records over loopback.
+// BenchmarkAXFR transfers 1,000,000 records over loopback.
 func BenchmarkAXFR(b *testing.B) {
 	const n = 1_000_000
 	all := envelopes(n)

@@ -19,7 +19,7 @@ import (
 	"geodns/internal/wire"
 )
 
-// TestAXFR: the zone comes whole, in whatever messages.
+// The whole zone arrives, however it is split into messages.
 func TestAXFR(t *testing.T) {
 	want := build(base(7))
 	for _, size := range []int{1, 2, 100} {
@@ -45,8 +45,7 @@ func TestAXFR(t *testing.T) {
 	}
 }
 
-// TestAXFRWithoutQuestion: messages behind the first may lack it (RFC 5936
-// 2.2.2).
+// Messages after the first may omit the question (RFC 5936 2.2.2).
 func TestAXFRWithoutQuestion(t *testing.T) {
 	p := listen(t, func(c *conversation) {
 		all := axfr(7)
@@ -60,8 +59,7 @@ func TestAXFRWithoutQuestion(t *testing.T) {
 	equalZones(t, got.Zone, build(base(7)))
 }
 
-// TestIXFR: the changes come, lead to the new version, and say what changed;
-// the old one is as it was.
+// An IXFR returns the new version and the changes, and leaves the old version unmodified.
 func TestIXFR(t *testing.T) {
 	have := build(base(5))
 	before := contents(have)
@@ -96,7 +94,7 @@ func TestIXFR(t *testing.T) {
 	}
 }
 
-// TestIXFRCase: compression may change the case of names, of the SOA's too.
+// Compression may change the case of names, including those in the SOA.
 func TestIXFRCase(t *testing.T) {
 	p := listen(t, func(c *conversation) {
 		old := soa(5).(*dns.SOA)
@@ -113,8 +111,7 @@ func TestIXFRCase(t *testing.T) {
 	}
 }
 
-// TestIXFRKnown: what comes and is there already is no harm, and no part of the
-// change, unless it also goes.
+// Adding an existing record is ignored, unless the same change also deletes it.
 func TestIXFRKnown(t *testing.T) {
 	p := listen(t, func(c *conversation) {
 		ns1 := rr("ns1.example. 300 IN A 192.0.2.53")
@@ -133,7 +130,7 @@ func TestIXFRKnown(t *testing.T) {
 	equalZones(t, got.Zone, build(want))
 }
 
-// TestIXFRAnswers: what else an IXFR may be answered with, without asking again.
+// The other valid responses to an IXFR are handled without a second request.
 func TestIXFRAnswers(t *testing.T) {
 	tests := []struct {
 		name    string
@@ -164,7 +161,7 @@ func TestIXFRAnswers(t *testing.T) {
 	}
 }
 
-// TestIXFRWraps: serials go round (RFC 1982).
+// Serials wrap around (RFC 1982).
 func TestIXFRWraps(t *testing.T) {
 	const last = 1<<32 - 1
 	p := listen(t, func(c *conversation) {
@@ -179,8 +176,7 @@ func TestIXFRWraps(t *testing.T) {
 	}
 }
 
-// TestFallback: an IXFR that is refused, wrong or too large is followed by an
-// AXFR.
+// An IXFR that is refused, invalid or too large falls back to AXFR.
 func TestFallback(t *testing.T) {
 	big := []dns.RR{soa(6), soa(5), soa(6)}
 	for i := range 200 {
@@ -270,7 +266,7 @@ func big4(i int) string {
 	return string("0123456789abcdef"[i/16%16]) + string("0123456789abcdef"[i%16])
 }
 
-// TestFallbackFails: the error tells of both attempts.
+// If the fallback fails too, the error describes both attempts.
 func TestFallbackFails(t *testing.T) {
 	p := listen(t, func(c *conversation) {
 		if c.isIXFR() {
@@ -284,8 +280,8 @@ func TestFallbackFails(t *testing.T) {
 	checkError(t, err, p.Addr, Denied, "NOTIMP")
 }
 
-// TestNames: names in RDATA come out whole, in the case that they have, owners
-// in lower case; types that are not known as they are.
+// Names in RDATA are decompressed with their case preserved, owners are lower-cased, and unknown
+// types are copied verbatim.
 func TestNames(t *testing.T) {
 	records := append(base(1),
 		rr("MX.example. 60 IN MX 10 Mail.example."), rr("srv.example. 60 IN SRV 1 2 3 Target.example."),
@@ -306,7 +302,7 @@ func TestNames(t *testing.T) {
 	equalZones(t, got.Zone, build(records))
 }
 
-// TestLargeTTL: one with its top bit set means 0 (RFC 2181 8).
+// A TTL with the top bit set is treated as 0 (RFC 2181 8).
 func TestLargeTTL(t *testing.T) {
 	p := listen(t, func(c *conversation) {
 		_ = c.reply(append(base(1), rr("ttl.example. 2147483648 IN A 192.0.2.1"), soa(1))...)
@@ -321,7 +317,7 @@ func TestLargeTTL(t *testing.T) {
 	}
 }
 
-// TestSource: the question comes from the address that is configured.
+// Queries are sent from the configured source address.
 func TestSource(t *testing.T) {
 	var from netip.Addr
 	p := listen(t, func(c *conversation) {
@@ -337,7 +333,7 @@ func TestSource(t *testing.T) {
 	}
 }
 
-// certificate is one for 127.0.0.1, and the pool that trusts it.
+// certificate returns a certificate for 127.0.0.1 and a pool that trusts it.
 func certificate(t *testing.T) (tls.Certificate, *x509.CertPool) {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -361,7 +357,7 @@ func certificate(t *testing.T) (tls.Certificate, *x509.CertPool) {
 	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}, pool
 }
 
-// TestTLS: transfers and serials over TLS, and what is refused (RFC 9103 7.1).
+// Transfers and SOA queries work over TLS, and unsuitable servers are rejected (RFC 9103 7.1).
 func TestTLS(t *testing.T) {
 	cert, pool := certificate(t)
 	serve := func(server *tls.Config) *peer {
@@ -402,7 +398,7 @@ func TestTLS(t *testing.T) {
 	checkError(t, err, q.Addr, Unreachable, "TLS handshake failed")
 }
 
-// TestNewer holds the comparison to RFC 1982.
+// Serial comparison follows RFC 1982.
 func TestNewer(t *testing.T) {
 	for _, test := range []struct {
 		a, b uint32

@@ -13,9 +13,8 @@ import (
 	"geodns/internal/zone"
 )
 
-// FuzzMessages: any messages at all, split as their first octets say, in answer
-// to an AXFR and to an IXFR. Nothing panics; what is taken is a zone that holds
-// what its records and lengths promise, and the copy stays as it was.
+// FuzzMessages feeds arbitrary length-prefixed messages to an AXFR and an IXFR. Nothing may panic,
+// an accepted zone must be well formed, and the local copy must not change.
 func FuzzMessages(f *testing.F) {
 	seed := func(records ...dns.RR) {
 		m := new(dns.Msg)
@@ -59,8 +58,8 @@ func FuzzMessages(f *testing.F) {
 	})
 }
 
-// checkZone sees that all that a zone holds can be read by somebody else, and
-// is without pointers.
+// checkZone checks that every record in z can be parsed independently and has no compression
+// pointers.
 func checkZone(t *testing.T, z *zone.Zone) {
 	z.Each(func(owner []byte, s *zone.RRset) bool {
 		if wire.NameLen(owner) != len(owner) || !wire.HasSuffix(owner, z.Apex()) {
@@ -70,8 +69,7 @@ func checkZone(t *testing.T, z *zone.Zone) {
 			if bad := wire.CheckData(s.Type, data); bad != "" {
 				t.Fatalf("type %d: %x %s", s.Type, data, bad)
 			}
-			// All that is read out of it has to be the same without a message
-			// around it.
+			// The RDATA must parse identically outside its original message.
 			out, err := again(s.Type, data)
 			if err != nil || !bytes.Equal(out, data) {
 				t.Fatalf("type %d: %x, read again: %x %v", s.Type, data, out, err)
@@ -81,7 +79,7 @@ func checkZone(t *testing.T, z *zone.Zone) {
 	})
 }
 
-// again reads RDATA as it would stand in a message of its own.
+// again parses RDATA as the only record of a new message.
 func again(t wire.Type, data []byte) ([]byte, error) {
 	msg := make([]byte, wire.HeaderLen, wire.HeaderLen+11+len(data))
 	msg[7] = 1

@@ -18,8 +18,7 @@ import (
 	"github.com/miekg/dns"
 )
 
-// raw is an answer to an AXFR of example., of so many records, which follow as
-// octets.
+// rawMessage builds an AXFR response for example. from raw records, with count as its answer count.
 func (c *conversation) rawMessage(count int, records ...[]byte) []byte {
 	m := new(dns.Msg)
 	m.SetReply(c.req)
@@ -31,7 +30,7 @@ func (c *conversation) rawMessage(count int, records ...[]byte) []byte {
 	return append(b, slices.Concat(records...)...)
 }
 
-// packed is records without compression.
+// packed encodes records without compression.
 func packed(records ...dns.RR) []byte {
 	var out []byte
 	buf := make([]byte, 70000)
@@ -45,7 +44,7 @@ func packed(records ...dns.RR) []byte {
 	return out
 }
 
-// header of a record, for RDATA that lies.
+// recordHead builds a record header with an arbitrary RDLENGTH.
 func recordHead(owner []byte, t uint16, length int) []byte {
 	b := append([]byte(nil), owner...)
 	b = binary.BigEndian.AppendUint16(b, t)
@@ -54,12 +53,12 @@ func recordHead(owner []byte, t uint16, length int) []byte {
 	return binary.BigEndian.AppendUint16(b, uint16(length))
 }
 
-// first is a record behind the zone's first two, as octets, and the final SOA.
+// around sends a raw record between the zone's first two records and the final SOA.
 func (c *conversation) around(record []byte) {
 	_ = c.send(c.rawMessage(4, packed(base(7)[:2]...), record, packed(soa(7))))
 }
 
-// hostile is a peer that does something wrong: what, and what is said of it.
+// hostile describes a misbehaving peer and the expected error.
 type hostile struct {
 	name  string
 	cause Cause
@@ -181,8 +180,7 @@ func malformed() []hostile {
 	}
 }
 
-// TestHostile: whatever a primary does wrong, the error says it, and the copy
-// is untouched.
+// Each kind of misbehaviour by a primary produces a descriptive error.
 func TestHostile(t *testing.T) {
 	for _, test := range append(wrongAnswers(), malformed()...) {
 		t.Run(test.name, func(t *testing.T) {
@@ -196,14 +194,14 @@ func TestHostile(t *testing.T) {
 	}
 }
 
-// TestHostileKeepsCopy: the same, with a copy, to which IXFR and AXFR go wrong.
+// The local copy is unchanged when both IXFR and AXFR fail in these ways.
 func TestHostileKeepsCopy(t *testing.T) {
 	for _, test := range append(wrongAnswers(), malformed()...) {
 		p := listen(t, test.serve)
 		have := build(base(5))
 		got, err := fetchFrom(p, have, Options{})
 		switch {
-		case test.name == "other type": // that is the answer to an IXFR
+		case test.name == "other type": // valid as a response to IXFR
 			continue
 		case err == nil:
 			t.Errorf("%s: it was taken: %+v", test.name, got)
@@ -212,7 +210,7 @@ func TestHostileKeepsCopy(t *testing.T) {
 	}
 }
 
-// endless sends valid records for ever, and counts its octets.
+// endless sends valid records forever and counts the octets sent.
 func endless(sent *atomic.Int64, first ...dns.RR) func(*conversation) {
 	return func(c *conversation) {
 		if c.reply(first...) != nil {
@@ -231,8 +229,7 @@ func endless(sent *atomic.Int64, first ...dns.RR) func(*conversation) {
 	}
 }
 
-// TestTooLarge: who sends without end is cut off at the bounds: of memory, of
-// records, of memory for changes.
+// An endless transfer is cut off at the limit on memory, records or change size.
 func TestTooLarge(t *testing.T) {
 	const bound = 256 << 10
 	tests := []struct {
@@ -267,7 +264,7 @@ func TestTooLarge(t *testing.T) {
 				checkError(t, err, p.Addr, Denied, "the preceding IXFR failed: message")
 				equalZones(t, have, build(base(5)))
 			}
-			// What lies in the buffers of sockets was sent too, so a wide berth.
+			// Allow a generous margin for data still in the socket buffers.
 			if n := sent.Load(); n > 64<<20 {
 				t.Errorf("it was let send %d octets", n)
 			}
@@ -275,7 +272,7 @@ func TestTooLarge(t *testing.T) {
 	}
 }
 
-// TestExpansion: names that compression makes short count as long as they are.
+// Compressed names count at their expanded length.
 func TestExpansion(t *testing.T) {
 	long := strings.Repeat(strings.Repeat("a", 63)+".", 3) + "example."
 	p := listen(t, func(c *conversation) {
@@ -294,7 +291,7 @@ func TestExpansion(t *testing.T) {
 			}
 		}
 	})
-	// 1000 records: 16 KB as they come, 215 KB written out.
+	// 1000 records take 16 KB on the wire and 215 KB expanded.
 	got, err := fetchFrom(p, nil, Options{MaxOctets: 200 << 10})
 	checkError(t, err, p.Addr, TooLarge, "message 2: ")
 	if got != nil {
@@ -302,10 +299,10 @@ func TestExpansion(t *testing.T) {
 	}
 }
 
-// wireLen is where the first record of rawMessage begins.
+// wireLen returns the offset of the first record in rawMessage.
 func wireLen(c *conversation) int { return len(c.rawMessage(0)) }
 
-// TestSlow: who drips, or falls silent, at any place, is not waited for.
+// A primary that trickles data or stalls at any point times out.
 func TestSlow(t *testing.T) {
 	drip := func(c *conversation) {
 		b := c.rawMessage(7, packed(axfr(7)...))
@@ -341,7 +338,7 @@ func TestSlow(t *testing.T) {
 	})
 }
 
-// TestMeter: windows begin with the first octet, and each has to bring enough.
+// The first window starts with the first octet, and every window must meet the minimum.
 func TestMeter(t *testing.T) {
 	tests := []struct {
 		name  string
@@ -374,7 +371,7 @@ func TestMeter(t *testing.T) {
 			_ = near.Close()
 			wg.Wait()
 			if errors.Is(err, io.ErrClosedPipe) {
-				err = nil // a pipe takes no deadline any more once its other end is closed
+				err = nil // setting a deadline fails once the pipe's other end is closed
 			}
 			if good := err == nil && n == 1000; good != test.good || !good && !errors.Is(err, errStalled) {
 				t.Errorf("%s: %d octets, %v", test.name, n, err)
@@ -383,7 +380,7 @@ func TestMeter(t *testing.T) {
 	}
 }
 
-// TestCancelled: who asks can give up at any time.
+// The caller can cancel a transfer at any time.
 func TestCancelled(t *testing.T) {
 	ctx, cancel := context.WithCancel(context.Background())
 	p := listen(t, func(c *conversation) {
@@ -397,7 +394,7 @@ func TestCancelled(t *testing.T) {
 	checkError(t, err, p.Addr, Cancelled, "cancelled locally")
 }
 
-// TestNobody: no primary listens.
+// Nothing is listening on the primary's port.
 func TestNobody(t *testing.T) {
 	p := listen(t, func(*conversation) {})
 	p.Addr = closedPort(t)

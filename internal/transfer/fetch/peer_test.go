@@ -24,7 +24,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 const apexText = "example."
 
-// wireName is a name in wire form.
+// wireName converts a name to wire form.
 func wireName(text string) []byte {
 	b := make([]byte, 255)
 	n, err := dns.PackDomainName(text, b, 0, nil, false)
@@ -34,7 +34,7 @@ func wireName(text string) []byte {
 	return b[:n]
 }
 
-// rr is a record from its text.
+// rr parses a record.
 func rr(text string) dns.RR {
 	r, err := dns.NewRR(text)
 	if err != nil {
@@ -47,8 +47,8 @@ func soa(serial uint32) dns.RR {
 	return rr(fmt.Sprintf("example. 300 IN SOA ns1.example. hostmaster.example. %d 3600 600 604800 60", serial))
 }
 
-// base is the zone of a serial, without its final SOA: a record differs from
-// serial to serial.
+// base returns the test zone for a serial, without the final SOA. One record varies with the
+// serial.
 func base(serial uint32) []dns.RR {
 	return []dns.RR{
 		soa(serial), rr("example. 300 IN NS ns1.example."), rr("example. 300 IN NS NS2.Example."),
@@ -60,7 +60,7 @@ func base(serial uint32) []dns.RR {
 // axfr is base with its final SOA.
 func axfr(serial uint32) []dns.RR { return append(base(serial), soa(serial)) }
 
-// step is what IXFR says of one serial to the next, in the case of base.
+// step returns the IXFR records that take base from one serial to the next.
 func step(from uint32) []dns.RR {
 	return []dns.RR{
 		soa(from), rr(fmt.Sprintf("n%d.example. 60 IN A 192.0.2.1", from)),
@@ -68,7 +68,7 @@ func step(from uint32) []dns.RR {
 	}
 }
 
-// toWire is a record as zones hold it.
+// toWire converts a record to the form stored in zones.
 func toWire(r dns.RR) wire.RR {
 	buf := make([]byte, 70000)
 	n, err := dns.PackRR(r, buf, 0, nil, false)
@@ -97,7 +97,7 @@ func build(records []dns.RR) *zone.Zone {
 	return z
 }
 
-// contents is a zone as text to compare.
+// contents returns a zone's records as text, for comparison.
 func contents(z *zone.Zone) map[string]int {
 	m := map[string]int{}
 	z.Each(func(owner []byte, s *zone.RRset) bool {
@@ -124,13 +124,13 @@ func equalZones(t *testing.T, got, want *zone.Zone) {
 	}
 }
 
-// conversation is one connection of a peer: what a scenario talks with.
+// conversation is the fake peer's side of one connection.
 type conversation struct {
 	net.Conn
 	t   *testing.T
 	req *dns.Msg
 	raw []byte
-	n   int // which connection of the peer it is, from 1 on
+	n   int // connection number, starting at 1
 }
 
 // reply sends records in a message, packed with compression.
@@ -160,11 +160,10 @@ func (c *conversation) rcode(code int) error {
 	return c.replyWith(func(m *dns.Msg) { m.Rcode = code })
 }
 
-// isIXFR reports whether that was asked for.
 func (c *conversation) isIXFR() bool { return c.req.Question[0].Qtype == dns.TypeIXFR }
 
-// peer listens on TCP and answers each connection's first question by serve.
-// The connection is closed when serve returns.
+// peer listens on TCP and passes each connection's first query to serve. The connection is closed
+// when serve returns.
 type peer struct {
 	Primary
 	asked atomic.Int32
@@ -233,8 +232,8 @@ func fetchFrom(p *peer, have *zone.Zone, o Options) (*Got, error) {
 	return Fetch(ctx, p.Primary, wireName(apexText), have, o)
 }
 
-// checkError holds an error to what every one must say: who, about what, what
-// is wrong, and, where somebody can do something, what.
+// checkError checks that an error names the primary, the zone, the problem and, where applicable, a
+// remedy.
 func checkError(t *testing.T, err error, from netip.AddrPort, cause Cause, what string) {
 	t.Helper()
 	if err == nil {

@@ -16,8 +16,8 @@ func (s *share) has() bool {
 	}
 }
 
-// TestRoom: one primary does not keep out another, what waits comes in its order, and
-// what is alone always gets what it asks for.
+// One primary cannot starve another, requests are granted in order, and a lone request always
+// succeeds.
 func TestRoom(t *testing.T) {
 	a, b := netip.MustParseAddr("192.0.2.1"), netip.MustParseAddr("192.0.2.2")
 	r := NewRoom(100)
@@ -46,16 +46,16 @@ func TestRoom(t *testing.T) {
 	}
 }
 
-// A large zone that waited for room was passed over by small ones for ever: those of its
-// own primary, and those of others.
+// Regression test: a large zone waiting for memory was starved by small zones, from the same
+// primary or others.
 func TestLargeZoneIsNotStarved(t *testing.T) {
 	a, b := netip.MustParseAddr("192.0.2.1"), netip.MustParseAddr("192.0.2.2")
 	for _, c := range []struct {
-		of   netip.Addr // the small ones
+		of   netip.Addr // primary of the small zones
 		size int64
 	}{{a, 50}, {b, 80}, {b, 200}} {
 		r := NewRoom(100)
-		under := r.ask(c.of, 30) // some other transfer always is under way
+		under := r.ask(c.of, 30) // another transfer is always in progress
 		large := r.ask(a, c.size)
 		for i := 0; !large.has(); i++ {
 			if i == 100 {
@@ -68,8 +68,8 @@ func TestLargeZoneIsNotStarved(t *testing.T) {
 	}
 }
 
-// TestNoRoom: transfers that together need more memory than there is all succeed, one
-// after the other. Without a common bound, four endless ones took all that the machine had.
+// Transfers that together exceed the budget all succeed, one after another. Without a shared limit,
+// four endless transfers exhausted the machine's memory.
 func TestNoRoom(t *testing.T) {
 	const zones, size = 4, 2 << 20
 	records := base(7)

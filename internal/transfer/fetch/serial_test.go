@@ -14,7 +14,7 @@ import (
 	"geodns/internal/tsig"
 )
 
-// closedPort is one where nobody listens on UDP or TCP.
+// closedPort returns an address with no UDP or TCP listener.
 func closedPort(t *testing.T) netip.AddrPort {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -25,8 +25,7 @@ func closedPort(t *testing.T) netip.AddrPort {
 	return l.Addr().(*net.TCPAddr).AddrPort()
 }
 
-// both listens on one port of UDP and TCP: udp is handed each datagram and
-// gives what is to be sent back.
+// both listens for UDP and TCP on the same port. udp returns the replies to each datagram.
 func both(t *testing.T, udp func(req *dns.Msg, raw []byte) [][]byte, tcp func(*conversation)) *peer {
 	t.Helper()
 	p := listen(t, tcp)
@@ -82,7 +81,7 @@ func askSerial(p *peer, keys *tsig.Keyring) (Seen, error) {
 
 func noTCP(c *conversation) { c.t.Error("asked over TCP") }
 
-// TestSerial: the question, its EXPIRE option, and the answer.
+// TestSerial checks the query, its EXPIRE option and the result.
 func TestSerial(t *testing.T) {
 	p := both(t, func(req *dns.Msg, _ []byte) [][]byte {
 		opt := req.IsEdns0()
@@ -101,7 +100,7 @@ func TestSerial(t *testing.T) {
 	}
 }
 
-// TestSerialWithoutEDNS: servers that do not know EDNS are asked without.
+// The query is retried without EDNS if the server does not support it.
 func TestSerialWithoutEDNS(t *testing.T) {
 	p := both(t, func(req *dns.Msg, _ []byte) [][]byte {
 		if req.IsEdns0() != nil {
@@ -114,8 +113,7 @@ func TestSerialWithoutEDNS(t *testing.T) {
 	}
 }
 
-// TestSerialForged: what isn't the answer to the question is passed over, and
-// the answer waited for.
+// Responses that do not match the query are ignored while waiting for the real one.
 func TestSerialForged(t *testing.T) {
 	p := both(t, func(req *dns.Msg, raw []byte) [][]byte {
 		other := req.Copy()
@@ -133,8 +131,7 @@ func TestSerialForged(t *testing.T) {
 	}
 }
 
-// TestSerialOverTCP: an answer that is truncated, or does not come, is asked
-// for over TCP.
+// A truncated or missing response causes a retry over TCP.
 func TestSerialOverTCP(t *testing.T) {
 	var questions atomic.Int32
 	for name, udp := range map[string]func(*dns.Msg, []byte) [][]byte{
@@ -154,7 +151,7 @@ func TestSerialOverTCP(t *testing.T) {
 	}
 }
 
-// TestSerialErrors: what cannot be used, and what is said of it.
+// Unusable responses produce descriptive errors.
 func TestSerialErrors(t *testing.T) {
 	tests := []struct {
 		name  string

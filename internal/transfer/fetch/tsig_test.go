@@ -18,7 +18,7 @@ func keyring(t *testing.T, secret string) *tsig.Keyring {
 	return r
 }
 
-// signer answers as a primary with keys does. when is its clock.
+// signer is a fake primary that signs its responses, using when as its clock.
 type signer struct {
 	*conversation
 	session *tsig.Session
@@ -46,8 +46,8 @@ func (s *signer) signed(records ...dns.RR) error {
 	return s.send(b)
 }
 
-// withKeys is a peer that has a keyring: serve gets verified questions, all
-// others are answered as RFC 8945 says.
+// withKeys starts a peer that passes verified queries to serve and rejects the rest according to
+// RFC 8945.
 func withKeys(t *testing.T, keys *tsig.Keyring, serve func(*signer)) *peer {
 	p := listen(t, func(c *conversation) {
 		session, err := keys.Verify(c.raw, time.Now())
@@ -61,7 +61,7 @@ func withKeys(t *testing.T, keys *tsig.Keyring, serve func(*signer)) *peer {
 	return p
 }
 
-// TestSigned: AXFR and IXFR in signed messages (RFC 8945 5.3.1).
+// AXFR and IXFR work with signed messages (RFC 8945 5.3.1).
 func TestSigned(t *testing.T) {
 	keys := keyring(t, "secret")
 	p := withKeys(t, keys, func(s *signer) {
@@ -89,8 +89,7 @@ func TestSigned(t *testing.T) {
 	}
 }
 
-// TestSignatures: what is not signed as it must be is thrown away, and no AXFR
-// asked for after it.
+// An incorrectly signed response is discarded, with no fallback to AXFR.
 func TestSignatures(t *testing.T) {
 	keys := keyring(t, "secret")
 	tests := []struct {
@@ -128,7 +127,7 @@ func TestSignatures(t *testing.T) {
 			return withKeys(t, keys, func(s *signer) {
 				_ = s.signed(base(7)...)
 				_ = s.send(s.pack(rr("evil.example. 60 IN A 192.0.2.1")))
-				_ = s.signed(soa(7)) // signed without knowing of it
+				_ = s.signed(soa(7)) // the MAC does not cover the preceding message
 			})
 		}},
 		{"changed on its way", "BADSIG", func() *peer {
@@ -171,7 +170,7 @@ func TestSignatures(t *testing.T) {
 	checkError(t, err, p.Addr, Local, "missing.")
 }
 
-// TestSerialSigned: over UDP, where what is not signed rightly is passed over.
+// Over UDP, incorrectly signed responses are ignored.
 func TestSerialSigned(t *testing.T) {
 	keys := keyring(t, "secret")
 	sign := func(req *dns.Msg, raw []byte, r *tsig.Keyring) []byte {

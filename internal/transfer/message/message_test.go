@@ -11,7 +11,7 @@ import (
 	"geodns/internal/wire"
 )
 
-// pack is a message of records as a library writes it, compressed.
+// pack encodes a message with miekg/dns, using compression.
 func pack(t testing.TB, m *dns.Msg) []byte {
 	t.Helper()
 	m.Compress = true
@@ -31,7 +31,7 @@ func rr(t testing.TB, text string) dns.RR {
 	return r
 }
 
-// bare is the RDATA of a record without compression.
+// bare returns a record's uncompressed RDATA.
 func bare(t testing.TB, r dns.RR) []byte {
 	t.Helper()
 	buf := make([]byte, 70000)
@@ -42,7 +42,7 @@ func bare(t testing.TB, r dns.RR) []byte {
 	return bytes.Clone(buf[wire.NameLen(buf)+10 : end])
 }
 
-// TestReader reads a message of all sections, twice with one Reader.
+// TestReader reads a message with records in every section, twice with the same Reader.
 func TestReader(t *testing.T) {
 	m := new(dns.Msg)
 	m.SetQuestion("Sub.Example.", dns.TypeIXFR)
@@ -97,18 +97,18 @@ func TestReader(t *testing.T) {
 	}
 }
 
-// message is one that says it has one record in the answer section.
+// message builds a message whose header declares one answer record.
 func message(record ...byte) []byte {
 	return append([]byte{0, 0, 0, 0, 0, 0, 0, 1, 0, 0, 0, 0}, record...)
 }
 
-// record is one at the root, of class IN.
+// record builds a class IN record owned by the root.
 func record(typ wire.Type, data ...byte) []byte {
 	b := binary.BigEndian.AppendUint16([]byte{0}, typ)
 	return wire.AppendRecord(append(b, 0, 1, 0, 0, 0, 60), data)
 }
 
-// only reads the one record of a message to the end.
+// only parses a whole message and returns the RDATA of its only record.
 func only(msg []byte) ([]byte, error) {
 	var r Reader
 	var rec Record
@@ -126,7 +126,7 @@ func only(msg []byte) ([]byte, error) {
 	return data, err
 }
 
-// TestBroken: messages that aren't what they say.
+// Malformed messages are rejected.
 func TestBroken(t *testing.T) {
 	long := bytes.Repeat([]byte("\x3faaaaaaaabbbbbbbbccccccccddddddddeeeeeeeeffffffffgggggggghhhhhhh"), 4)
 	for _, test := range []struct {
@@ -182,7 +182,6 @@ func TestBroken(t *testing.T) {
 	}
 }
 
-// TestQuestionBroken: questions that can't be read.
 func TestQuestionBroken(t *testing.T) {
 	for _, b := range [][]byte{{}, {0}, {0, 0, 1, 0}, {1, 'a', 0, 0, 6, 0}, {0xc0, 12, 0, 1, 0, 1}, {0x41, 0, 0, 1, 0, 1}} {
 		var r Reader
@@ -195,8 +194,7 @@ func TestQuestionBroken(t *testing.T) {
 	}
 }
 
-// TestData: types of all shapes that a library writes are read as it writes them
-// without compression.
+// For each RDATA layout, Data matches the uncompressed encoding from miekg/dns.
 func TestData(t *testing.T) {
 	for _, text := range []string{
 		"A 192.0.2.1", "NS ns.a.example.", "CNAME A.example.", "SOA a.example. b.example. 1 2 3 4 5", "PTR a.example.",
@@ -212,7 +210,7 @@ func TestData(t *testing.T) {
 	} {
 		want := rr(t, "example. 60 IN "+text)
 		m := new(dns.Msg)
-		m.Answer = []dns.RR{want, want} // so that there is something to point to
+		m.Answer = []dns.RR{want, want} // the first copy provides compression targets
 		msg := pack(t, m)
 		var r Reader
 		var rec Record
@@ -233,10 +231,10 @@ func TestData(t *testing.T) {
 	}
 }
 
-// TestDataTooLong: RDATA that fits only as long as its names are compressed.
+// RDATA that becomes too long when decompressed is rejected.
 func TestDataTooLong(t *testing.T) {
 	name := append(bytes.Repeat([]byte("\x3faaaaaaaabbbbbbbbccccccccddddddddeeeeeeeeffffffffgggggggghhhhhhh"), 3), 0)
-	nxt := append([]byte{0xc0, 12}, make([]byte, 65400)...) // NXT: a name, and anything
+	nxt := append([]byte{0xc0, 12}, make([]byte, 65400)...) // NXT: a name followed by arbitrary data
 	msg := message(name...)
 	msg = append(msg, 0, byte(wire.TypeNXT), 0, 1, 0, 0, 0, 0)
 	if data, err := only(wire.AppendRecord(msg, nxt)); err == nil || !strings.Contains(err.Error(), "65535") {
@@ -248,8 +246,8 @@ func TestDataTooLong(t *testing.T) {
 	}
 }
 
-// FuzzReader: whatever comes, it is read to its end or refused, and RDATA that was
-// read once is read the same again without the message.
+// Any input is either parsed completely or rejected. Accepted RDATA parses identically outside its
+// message.
 func FuzzReader(f *testing.F) {
 	m := new(dns.Msg)
 	m.SetQuestion("example.", dns.TypeAXFR)

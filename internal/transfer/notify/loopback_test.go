@@ -10,7 +10,7 @@ import (
 	"github.com/miekg/dns"
 )
 
-// Real sockets of both families, one of which loses the first NOTIFY.
+// This test uses real IPv4 and IPv6 sockets. One peer drops the first NOTIFY.
 func TestLoopback(t *testing.T) {
 	for _, host := range []string{"127.0.0.1", "::1"} {
 		peer, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(netip.AddrPortFrom(netip.MustParseAddr(host), 0)))
@@ -66,7 +66,7 @@ func TestLoopback(t *testing.T) {
 	}
 }
 
-// Anything at all may come to the socket.
+// The Notifier tolerates arbitrary datagrams.
 func FuzzReceive(f *testing.F) {
 	begin := func() (*Notifier, []byte) {
 		n := New(Options{Keys: keys})

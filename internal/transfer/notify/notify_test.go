@@ -31,7 +31,6 @@ var (
 	two  = netip.MustParseAddrPort("[2001:db8::2]:5300")
 )
 
-// soa is a SOA with a serial.
 func soa(serial uint32) wire.RR {
 	data := append([]byte("\x03ns1\x07example\x00\x00"), 0, 0, 0, 0)
 	binary.BigEndian.PutUint32(data[len(data)-4:], serial)
@@ -46,7 +45,7 @@ func keys() *tsig.Keyring {
 	return r
 }
 
-// sent is a message that the world got, and when, since it began.
+// sent is a message sent to the fake network, with its time since the test began.
 type sent struct {
 	to  netip.AddrPort
 	msg *dns.Msg
@@ -56,14 +55,13 @@ type sent struct {
 
 func (s *sent) serial() uint32 { return s.msg.Answer[0].(*dns.SOA).Serial }
 
-// world stands for the network, in fake time. answer says what comes back, and
-// from where.
+// world is a fake network. answer supplies each response and its source address.
 type world struct {
 	mu     sync.Mutex
 	begin  time.Time
 	sent   []sent
 	answer func(s *sent) (reply []byte, from netip.AddrPort)
-	broken error // of writing
+	broken error // write error
 	opened []string
 }
 
@@ -108,7 +106,7 @@ func (s *socket) ReadFromUDPAddrPort(b []byte) (int, netip.AddrPort, error) {
 
 func (s *socket) Close() error { close(s.closed); return nil }
 
-// accept answers as a secondary does.
+// accept acknowledges a NOTIFY, like a secondary.
 func accept(s *sent) ([]byte, netip.AddrPort) { return reply(s, 0), s.to }
 
 func reply(s *sent, rcode int) []byte {
@@ -138,7 +136,7 @@ func run(t *testing.T, o Options, f func(t *testing.T, w *world, n *Notifier)) {
 	})
 }
 
-// times are when messages were sent to a peer.
+// times returns when messages were sent to a peer.
 func (w *world) times(to netip.AddrPort) (at []time.Duration) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -179,11 +177,11 @@ func TestAcknowledged(t *testing.T) {
 	})
 }
 
-// The attempts and their distances, and what a lost answer and a late one do.
+// TestRetries checks the retry schedule and the effect of lost and late responses.
 func TestRetries(t *testing.T) {
 	seconds := func(at []time.Duration) string { return fmt.Sprint(at) }
 	tests := []struct {
-		answered int // the attempt that is answered, 0: none
+		answered int // which attempt is answered, or 0 for none
 		want     string
 	}{{0, "[0s 1s 3s 7s 15s]"}, {1, "[0s]"}, {3, "[0s 1s 3s]"}, {5, "[0s 1s 3s 7s 15s]"}}
 	for _, tt := range tests {
@@ -219,8 +217,8 @@ func TestRetries(t *testing.T) {
 	}
 }
 
-// Who was not there is told again when somebody knows that it is back: once, and at
-// once, however long the next attempt would be away; others are left in peace.
+// A recovered peer is notified once and immediately, regardless of its retry schedule. Other peers
+// are not affected.
 func TestAgain(t *testing.T) {
 	run(t, Options{}, func(t *testing.T, w *world, n *Notifier) {
 		there := false
@@ -230,13 +228,13 @@ func TestAgain(t *testing.T) {
 			}
 			return nil, one
 		}
-		n.Again(apex, one) // of a zone that nobody was told of
+		n.Again(apex, one) // no NOTIFY was ever sent for this zone
 		n.Notify(apex, soa(7), []Peer{{Addr: one}, {Addr: two}})
 		sleep := func(d time.Duration) {
 			time.Sleep(d)
 			synctest.Wait()
 		}
-		sleep(8 * time.Second) // the next one would be at 15s
+		sleep(8 * time.Second) // the next attempt is due at 15s
 		n.Again(apex, one)
 		sleep(time.Minute)
 		if got := fmt.Sprint(w.times(one)); got != "[0s 1s 3s 7s 8s 9s 11s 15s 23s]" {
@@ -246,8 +244,8 @@ func TestAgain(t *testing.T) {
 			t.Errorf("to the other one at %s", got)
 		}
 		there = true
-		n.Again(apex, one) // given up
-		n.Again(apex, one) // under way
+		n.Again(apex, one) // after giving up
+		n.Again(apex, one) // already in flight
 		n.Again(apex, netip.MustParseAddrPort("192.0.2.77:53"))
 		sleep(time.Minute)
 		if s := n.Status(apex)[0]; len(w.times(one)) != 10 || !s.Known || s.Acked != 7 || s.Pending || s.Error != "" {
@@ -256,8 +254,8 @@ func TestAgain(t *testing.T) {
 	})
 }
 
-// A newer version replaces the older one, whose answer does not count any more;
-// many at once are told of once.
+// A newer version replaces a pending NOTIFY, whose response is then ignored. A burst of versions
+// causes one NOTIFY.
 func TestNewerReplaces(t *testing.T) {
 	run(t, Options{}, func(t *testing.T, w *world, n *Notifier) {
 		peers := []Peer{{Addr: one}}
@@ -286,7 +284,7 @@ func TestNewerReplaces(t *testing.T) {
 		if s := n.Status(apex)[0]; s.Acked != 50 || s.Pending {
 			t.Errorf("%+v", s)
 		}
-		// The same again, as a command may want it.
+		// A command may request the same NOTIFY again.
 		n.Notify(apex, soa(50), peers)
 		time.Sleep(time.Second)
 		synctest.Wait()
@@ -315,7 +313,7 @@ func TestPeersGo(t *testing.T) {
 	})
 }
 
-// What is no answer to this NOTIFY does not end it.
+// Unrelated responses do not stop the retries.
 func TestForeignAnswers(t *testing.T) {
 	elsewhere := netip.MustParseAddrPort("192.0.2.1:54")
 	tests := []struct {
@@ -358,7 +356,7 @@ func TestForeignAnswers(t *testing.T) {
 	}
 }
 
-// An answer of any kind ends it, but only NOERROR says that the peer knows.
+// Any RCODE stops the retries, but only NOERROR is an acknowledgement.
 func TestRefused(t *testing.T) {
 	for code, want := range map[int]string{dns.RcodeRefused: "REFUSED: configure it as a secondary", dns.RcodeNotAuth: "NOTAUTH", dns.RcodeNotImplemented: "NOTIMP: it does not support NOTIFY", 15: "RCODE 15"} {
 		run(t, Options{}, func(t *testing.T, w *world, n *Notifier) {
@@ -373,7 +371,7 @@ func TestRefused(t *testing.T) {
 	}
 }
 
-// Signed NOTIFYs want signed answers.
+// A signed NOTIFY requires a signed response.
 func TestSigned(t *testing.T) {
 	other, err := tsig.NewKeyring([]tsig.Key{{Name: "xfer", Algorithm: "hmac-sha256", Secret: []byte("another")}})
 	if err != nil {
@@ -402,7 +400,7 @@ func TestSigned(t *testing.T) {
 		key    string
 		answer func(s *sent) ([]byte, netip.AddrPort)
 		sent   int
-		want   string // empty: it is confirmed
+		want   string // empty if the NOTIFY should be acknowledged
 	}{
 		{"right", "xfer.", sign(keys()), 1, ""},
 		{"peer has another secret", "xfer.", sign(other), 5, "last error: the peer returned NOTAUTH without a signature"},
@@ -426,7 +424,7 @@ func TestSigned(t *testing.T) {
 			}
 		})
 	}
-	// The first answer is lost and comes after the second question: it will do.
+	// A response to the first attempt is still valid after the second has been sent.
 	run(t, Options{Keys: keys}, func(t *testing.T, w *world, n *Notifier) {
 		var first []byte
 		w.answer = func(s *sent) ([]byte, netip.AddrPort) {
@@ -445,7 +443,7 @@ func TestSigned(t *testing.T) {
 	})
 }
 
-// What can't be sent is tried again, and told.
+// Send errors are retried and reported.
 func TestSendingFails(t *testing.T) {
 	run(t, Options{}, func(t *testing.T, w *world, n *Notifier) {
 		w.broken = errors.New("network is unreachable")
@@ -464,7 +462,7 @@ func TestSendingFails(t *testing.T) {
 			t.Errorf("%+v", s)
 		}
 	})
-	// No socket of this family.
+	// No socket can be opened for this address family.
 	synctest.Test(t, func(t *testing.T) {
 		n := New(Options{Listen: func(string, netip.AddrPort) (Conn, error) { return nil, errors.New("no IPv6 here") }})
 		ctx, cancel := context.WithCancel(t.Context())
@@ -481,7 +479,7 @@ func TestSendingFails(t *testing.T) {
 	})
 }
 
-// A long name and a long SOA: then the SOA is left out (RFC 1996 3.7).
+// The SOA is omitted if it would make the message too long (RFC 1996 3.7).
 func TestLongNames(t *testing.T) {
 	label := append([]byte{60}, bytes.Repeat([]byte("x"), 60)...)
 	long := append(slices.Concat(label, label, label, label), 0)
@@ -501,8 +499,8 @@ func TestLongNames(t *testing.T) {
 	})
 }
 
-// Very many zones and peers, half of which are dead: the others have all been
-// told within seconds, nothing is left over, and the log stays short.
+// With many zones and half the peers dead, the live peers are notified within seconds, nothing
+// leaks and the log stays short.
 func TestMany(t *testing.T) {
 	const zones, peers = 2000, 20
 	var log bytes.Buffer
@@ -555,7 +553,8 @@ func TestMany(t *testing.T) {
 	}
 }
 
-// More zones to one peer than there are IDs: none gets lost, the last ones wait.
+// If a peer has more zones than there are message IDs, the excess NOTIFYs wait instead of being
+// dropped.
 func TestIDsRunOut(t *testing.T) {
 	n := New(Options{})
 	for i := range 1 << 16 {

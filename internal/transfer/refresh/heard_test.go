@@ -11,7 +11,7 @@ import (
 	"geodns/internal/zone"
 )
 
-// A primary that answers was heard, even if its versions couldn't be had.
+// Regression test: a responsive primary counted as reachable even if its transfers failed.
 func TestHeard(t *testing.T) {
 	for name, test := range map[string]struct {
 		zones   int
@@ -31,7 +31,7 @@ func TestHeard(t *testing.T) {
 		"the first dead":  {1, func(_ *house, a, _ *server) { a.dead = true }, false},
 		"the second dead": {1, func(_ *house, _, b *server) { b.dead = true }, false},
 		"both dead":       {1, func(_ *house, a, b *server) { a.dead, b.dead = true, true }, true},
-		// Most zones only wait for them, and are not asked for.
+		// Most zones just wait for the dead primaries and send no queries.
 		"both dead, many zones": {100, func(_ *house, a, b *server) { a.dead, b.dead = true, true }, true},
 		"many zones, one dead":  {100, func(_ *house, a, _ *server) { a.dead = true }, false},
 	} {
@@ -71,7 +71,7 @@ func TestHeard(t *testing.T) {
 	}
 }
 
-// A version that is on its way is as good as one that is here, for as long as it comes.
+// The primary counts as reachable as long as a transfer makes progress.
 func TestHeardDuringTransfer(t *testing.T) {
 	for _, stalls := range []bool{false, true} {
 		run(t, func(t *testing.T) {
@@ -110,7 +110,7 @@ func TestHeardDuringTransfer(t *testing.T) {
 	}
 }
 
-// Ask says at once how it stands, however long ago the primary was asked.
+// An on-demand check returns the current state promptly, however old the last query is.
 func TestAsk(t *testing.T) {
 	run(t, func(t *testing.T) {
 		h, s := one(t)

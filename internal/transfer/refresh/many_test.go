@@ -13,8 +13,8 @@ import (
 	"geodns/internal/zone"
 )
 
-// TestManyZones: 10,000 zones are fetched by few attempts at a time, and do not
-// come due at once afterwards, nor when the process starts again.
+// 10,000 zones are fetched with limited concurrency. Their refreshes are spread out, including
+// after a restart.
 func TestManyZones(t *testing.T) {
 	const n = 10_000
 	run(t, func(t *testing.T) {
@@ -61,7 +61,7 @@ func TestManyZones(t *testing.T) {
 	})
 }
 
-// TestStartSpreads: many young copies are not all looked after at once.
+// The first refreshes of unexpired copies are spread out at startup.
 func TestStartSpreads(t *testing.T) {
 	run(t, func(t *testing.T) {
 		h := newHouse(t, Options{Most: 100})
@@ -83,8 +83,8 @@ func TestStartSpreads(t *testing.T) {
 	})
 }
 
-// TestDeadPrimary: the zones of one that is dead do not delay those of others,
-// cost little, and are fetched soon when it is back.
+// A dead primary's zones do not delay other zones, cause few queries, and are fetched soon after it
+// recovers.
 func TestDeadPrimary(t *testing.T) {
 	run(t, func(t *testing.T) {
 		h := newHouse(t, Options{Most: 8})
@@ -106,14 +106,14 @@ func TestDeadPrimary(t *testing.T) {
 		h.change(func() { dead.dead, dead.after = false, 10*time.Millisecond })
 		h.sleep(maxBackOff + 9*time.Second + 5000/2*10*time.Millisecond)
 		soon := len(h.happened())
-		h.sleep(maxRetry) // those that were asked for in vain
+		h.sleep(maxRetry) // wait for the zones whose attempts failed
 		if later := len(h.happened()); soon < 4980 || soon+later != 5000 {
 			t.Errorf("%d of its zones were installed when it was back, %d later", soon, later)
 		}
 	})
 }
 
-// TestDeadFirst: zones with another primary go there.
+// Zones fall back to another primary if the first is dead.
 func TestDeadFirst(t *testing.T) {
 	run(t, func(t *testing.T) {
 		h := newHouse(t, Options{Most: 8})
@@ -125,7 +125,7 @@ func TestDeadFirst(t *testing.T) {
 		if got := len(h.happened()); got != 1000 {
 			t.Errorf("%d zones were installed", got)
 		}
-		// Both are dead, and one comes back: whichever it is, all zones do.
+		// If both primaries are dead, all zones recover when either one returns.
 		h.change(func() { alive.serial = 6; alive.dead = true })
 		h.sleep(3 * refreshTime * time.Second)
 		h.wantEvents()
@@ -137,7 +137,7 @@ func TestDeadFirst(t *testing.T) {
 	})
 }
 
-// TestNotifyRevives: a NOTIFY shows that a primary lives.
+// A NOTIFY marks a dead primary as alive.
 func TestNotifyRevives(t *testing.T) {
 	run(t, func(t *testing.T) {
 		h := newHouse(t, Options{})
@@ -151,15 +151,14 @@ func TestNotifyRevives(t *testing.T) {
 		h.Notified(zones[7].Apex, s.addr.Addr(), nil)
 		h.sleep(time.Second)
 		soon := len(h.happened())
-		h.sleep(maxRetry) // those that were asked for in vain
+		h.sleep(maxRetry) // wait for the zones whose attempts failed
 		if later := len(h.happened()); soon < 80 || soon+later != 100 {
 			t.Errorf("%d zones were installed at once, %d later", soon, later)
 		}
 	})
 }
 
-// TestOneBadZone: one that gets no answer, is refused, or makes what is called
-// panic does not disturb the others.
+// A zone that times out, is refused or causes a callback to panic does not affect the others.
 func TestOneBadZone(t *testing.T) {
 	bad := map[string]func(*house){
 		"no answer": func(h *house) {
@@ -231,8 +230,7 @@ func TestOneBadZone(t *testing.T) {
 
 var badApex = apexOf("bad")
 
-// TestSetZones: zones come, stay and go; what goes is not installed, and its
-// transfer ends.
+// Zones can be added, kept and removed. A removed zone's transfer is cancelled and not installed.
 func TestSetZones(t *testing.T) {
 	run(t, func(t *testing.T) {
 		h := newHouse(t, Options{})
@@ -250,7 +248,7 @@ func TestSetZones(t *testing.T) {
 		h.wantEvents("install z2-1.")
 		h.wantQuestions(a, 0, 0, 1)
 
-		// Another primary is asked at once.
+		// A new primary is queried immediately.
 		moved := []Zone{zones[0], {Apex: zones[1].Apex, Primaries: primariesOf(b)}}
 		h.SetZones(moved)
 		h.sleep(time.Second)
@@ -284,7 +282,7 @@ func TestSetZones(t *testing.T) {
 	})
 }
 
-// TestNoPrimaries: a zone without any is told as such, and disturbs nobody.
+// A zone without primaries reports an error and does not affect the others.
 func TestNoPrimaries(t *testing.T) {
 	run(t, func(t *testing.T) {
 		h := newHouse(t, Options{})
@@ -297,7 +295,7 @@ func TestNoPrimaries(t *testing.T) {
 	})
 }
 
-// TestStop: Run ends what is under way.
+// Stopping Run cancels the attempts in flight.
 func TestStop(t *testing.T) {
 	run(t, func(t *testing.T) {
 		h := newHouse(t, Options{})
@@ -309,12 +307,12 @@ func TestStop(t *testing.T) {
 		if h.underWay() == 0 {
 			t.Error("nothing is under way")
 		}
-		// The end of the test ends Run, and the bubble would not end if
-		// anything were left.
+		// Run stops when the test ends. A leaked goroutine would keep the synctest bubble from
+		// exiting.
 	})
 }
 
-// TestStatusOrder: in the canonical order of names.
+// Status is sorted in canonical name order.
 func TestStatusOrder(t *testing.T) {
 	h := newHouse(t, Options{})
 	s := h.server(1, 5)

@@ -12,8 +12,8 @@ import (
 	"geodns/internal/wire"
 )
 
-// TestOneFailure: one of two primaries announces a version that it can't give yet. The
-// other one, which has not heard of it, confirmed the copy for a whole refresh time.
+// Regression test: one primary announced a version that it could not supply yet. The other, still
+// on the old version, confirmed the copy for a whole refresh interval.
 func TestOneFailure(t *testing.T) {
 	run(t, func(t *testing.T) {
 		h := newHouse(t, Options{})
@@ -39,8 +39,8 @@ func TestOneFailure(t *testing.T) {
 	})
 }
 
-// TestTwoNotifies: a primary announces 7, and another one, which takes the zone from it, 6
-// right behind. The 7 was forgotten for a whole refresh time.
+// Regression test: one primary announced serial 7, and a downstream primary announced 6 just after.
+// Serial 7 was forgotten for a whole refresh interval.
 func TestTwoNotifies(t *testing.T) {
 	run(t, func(t *testing.T) {
 		h := newHouse(t, Options{})
@@ -65,8 +65,7 @@ func TestTwoNotifies(t *testing.T) {
 	})
 }
 
-// TestRemovedDuringInstall: a zone that is removed while its copy is being installed was
-// served for ever.
+// Regression test: a zone removed while its copy was being installed was served forever.
 func TestRemovedDuringInstall(t *testing.T) {
 	run(t, func(t *testing.T) {
 		h, _ := one(t)
@@ -80,14 +79,14 @@ func TestRemovedDuringInstall(t *testing.T) {
 		<-begun
 		go close(goOn)
 		h.SetZones(nil)
-		h.wantEvents("install example.") // and not later
+		h.wantEvents("install example.") // no further events
 		synctest.Wait()
 		h.wantEvents()
 	})
 }
 
-// TestAnyOrder does what can happen to two zones in any order. After it, each zone that is
-// wanted has to follow its primaries as if it had just been added, and the others are gone.
+// TestAnyOrder applies events to two zones in random order. Afterwards, each configured zone must
+// follow its primaries as if newly added, and removed zones must be gone.
 func TestAnyOrder(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		acts := rapid.SliceOfN(rapid.SampledFrom([]string{
@@ -113,7 +112,7 @@ func inOrder(t *testing.T, acts []string, who []int) (wrong string) {
 			h.change(func() {
 				for _, z := range zones {
 					name := string(z.Apex)
-					if !contains(list, name) { // as whoever calls SetZones does
+					if !contains(list, name) { // mimic the caller of SetZones
 						delete(h.copies, name)
 						delete(h.silent, name)
 						delete(h.timers, name)
@@ -151,7 +150,7 @@ func inOrder(t *testing.T, acts []string, who []int) (wrong string) {
 				}
 				h.Notified(z.Apex, s.addr.Addr(), &serial)
 			case "retransfer", "full":
-				_ = h.Retransfer(z.Apex, act == "full") // it may not be there
+				_ = h.Retransfer(z.Apex, act == "full") // the zone may have been removed
 			case "moment":
 				h.sleep(50 * time.Millisecond)
 			case "retry":
@@ -168,8 +167,8 @@ func inOrder(t *testing.T, acts []string, who []int) (wrong string) {
 				stop = h.begun()
 			}
 		}
-		// The first primary announces a version, higher than any there was, which it can't
-		// give at first. The other one has not heard of it.
+		// The first primary announces a new highest serial but cannot supply it at first. The other
+		// primary does not have it.
 		if len(zones[0].Primaries) == 1 {
 			zones[0].Primaries = primariesOf(servers...)
 			set(slices.DeleteFunc(slices.Clone(zones), func(z Zone) bool { return !contains(wanted, string(z.Apex)) })...)

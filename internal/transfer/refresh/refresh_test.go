@@ -12,7 +12,7 @@ import (
 
 var apex = apexOf("example")
 
-// one is a house with one zone of one primary, which has serial 5.
+// one sets up a secondary with one zone and one primary at serial 5.
 func one(t *testing.T) (*house, *server) {
 	h := newHouse(t, Options{})
 	s := h.server(1, 5)
@@ -20,8 +20,8 @@ func one(t *testing.T) (*house, *server) {
 	return h, s
 }
 
-// TestLife: fetched at once, looked after when it is time, and fetched again
-// when there is something newer.
+// A zone is fetched immediately, refreshed on schedule, and fetched again when its serial
+// increases.
 func TestLife(t *testing.T) {
 	run(t, func(t *testing.T) {
 		h, s := one(t)
@@ -63,8 +63,7 @@ func TestLife(t *testing.T) {
 	})
 }
 
-// TestFirstRetries: a zone of which there is no copy is asked for again, ever
-// more rarely.
+// A zone without a copy is retried at increasing intervals.
 func TestFirstRetries(t *testing.T) {
 	run(t, func(t *testing.T) {
 		h, s := one(t)
@@ -89,7 +88,7 @@ func TestFirstRetries(t *testing.T) {
 	})
 }
 
-// A zone whose entry was corrected waited for as long as its failures had made the pause.
+// Regression test: a zone waited out its backoff even after its configuration was corrected.
 func TestRetryFailed(t *testing.T) {
 	run(t, func(t *testing.T) {
 		h, s := one(t)
@@ -98,7 +97,7 @@ func TestRetryFailed(t *testing.T) {
 		h.sleep(time.Hour)
 		h.change(func() { s.dead = false })
 		h.questions(s)
-		h.sleep(8 * time.Second) // what is under way ends
+		h.sleep(8 * time.Second) // let the current attempt finish
 		h.RetryFailed()
 		h.sleep(time.Second)
 		h.wantEvents("install example.")
@@ -110,9 +109,9 @@ func TestRetryFailed(t *testing.T) {
 	})
 }
 
-// TestExpire: retried as the SOA says, expired once, retried on, and brought
-// back by a primary, whatever its serial: a rebuilt one, whose serials are lower, was
-// not heard for ever (RFC 1034 4.3.5).
+// A zone is retried at the SOA retry interval, expires once, and is then restored regardless of the
+// primary's serial (RFC 1034 4.3.5). A rebuilt primary with lower serials used to be ignored
+// forever.
 func TestExpire(t *testing.T) {
 	for _, serial := range []uint32{4, 5, 6} {
 		run(t, func(t *testing.T) {
@@ -148,8 +147,8 @@ func TestExpire(t *testing.T) {
 	}
 }
 
-// TestRestart: the store says how old a copy is. One that has expired is not
-// served from the start; a young one is, and looked after soon.
+// A copy's age is restored from the store. An expired copy is not served; a valid one is served and
+// refreshed soon.
 func TestRestart(t *testing.T) {
 	run(t, func(t *testing.T) {
 		h := newHouse(t, Options{})
@@ -181,7 +180,7 @@ func TestRestart(t *testing.T) {
 	})
 }
 
-// TestRestartWithoutPrimary: what the store says holds although nobody answers.
+// The stored timers apply even if no primary responds.
 func TestRestartWithoutPrimary(t *testing.T) {
 	run(t, func(t *testing.T) {
 		h := newHouse(t, Options{})
@@ -198,8 +197,7 @@ func TestRestartWithoutPrimary(t *testing.T) {
 	})
 }
 
-// TestOtherKey: a copy that was asked for with another key than now is fetched whole, and so
-// is one that was to be when the process ended.
+// A change of key forces a full transfer, and a pending full transfer survives a restart.
 func TestOtherKey(t *testing.T) {
 	run(t, func(t *testing.T) {
 		h := newHouse(t, Options{})
@@ -242,14 +240,13 @@ func TestOtherKey(t *testing.T) {
 	})
 }
 
-// TestPrimaries: asked in their order; who is dead, or older, is no reason not
-// to take what another has.
+// Primaries are queried in order. A dead or outdated one does not prevent a transfer from another.
 func TestPrimaries(t *testing.T) {
 	tests := []struct {
 		name                string
 		first, second       uint32
 		firstDead           bool
-		serial              uint32 // afterwards, of the 5 that are here
+		serial              uint32 // expected serial; the copy starts at 5
 		asksSecond          bool
 		lastError, complain string
 	}{
@@ -288,8 +285,8 @@ func TestPrimaries(t *testing.T) {
 	}
 }
 
-// TestOlderExpires: a primary that went back does not keep a copy fresh; once that has
-// expired, whatever the primary has is fetched.
+// A primary with an older serial does not keep the copy fresh. Once the copy expires, the older
+// version is fetched.
 func TestOlderExpires(t *testing.T) {
 	run(t, func(t *testing.T) {
 		h, s := one(t)
@@ -301,8 +298,8 @@ func TestOlderExpires(t *testing.T) {
 	})
 }
 
-// TestNotifyIsHeard: only of primaries, for zones that there are, and followed
-// only if it tells something newer.
+// A NOTIFY is accepted only from a primary of a known zone, and triggers a refresh only for a newer
+// serial.
 func TestNotifyIsHeard(t *testing.T) {
 	run(t, func(t *testing.T) {
 		h := newHouse(t, Options{})
@@ -329,7 +326,7 @@ func TestNotifyIsHeard(t *testing.T) {
 		h.wantQuestions(a, 0, 0, 0)
 		h.wantQuestions(b, 0, 0, 0)
 
-		// The second notifies, and is asked first; the first is then not.
+		// The second primary sends the NOTIFY, so it is queried first and the other is skipped.
 		h.change(func() { a.serial, b.serial = 6, 6 })
 		if !h.Notified(apex, b.addr.Addr(), &higher) {
 			t.Error("not accepted")
@@ -339,7 +336,7 @@ func TestNotifyIsHeard(t *testing.T) {
 		h.wantQuestions(a, 0, 0, 0)
 		h.wantQuestions(b, 1, 1, 0)
 
-		// Without a serial, there may be something.
+		// A NOTIFY without a serial always triggers a query.
 		h.sleep(time.Second)
 		h.Notified(apex, a.addr.Addr(), nil)
 		synctest.Wait()
@@ -348,8 +345,8 @@ func TestNotifyIsHeard(t *testing.T) {
 	})
 }
 
-// TestNotifyMeanwhile: one that comes while a transfer is under way has one
-// more look follow, unless the transfer brought what it told.
+// A NOTIFY during a transfer triggers another refresh, unless the transfer delivered the announced
+// version.
 func TestNotifyMeanwhile(t *testing.T) {
 	run(t, func(t *testing.T) {
 		h, s := one(t)
@@ -380,7 +377,7 @@ func TestNotifyMeanwhile(t *testing.T) {
 	})
 }
 
-// TestNotifyFlood: any number of NOTIFYs causes few questions.
+// A flood of NOTIFYs causes only a few queries.
 func TestNotifyFlood(t *testing.T) {
 	run(t, func(t *testing.T) {
 		h, s := one(t)
@@ -397,8 +394,7 @@ func TestNotifyFlood(t *testing.T) {
 	})
 }
 
-// TestRetransfer: at once, and, if full, whatever the serials; if that fails,
-// it is still wanted at the retry.
+// Retransfer starts immediately. A full transfer ignores serials and is retried if it fails.
 func TestRetransfer(t *testing.T) {
 	run(t, func(t *testing.T) {
 		h, s := one(t)
@@ -431,8 +427,8 @@ func TestRetransfer(t *testing.T) {
 	})
 }
 
-// TestRefused: a copy that is not taken leaves the old one, is told, and the
-// next primary asked.
+// If a transfer is rejected, the old copy is kept, the error is reported and the next primary is
+// tried.
 func TestRefused(t *testing.T) {
 	run(t, func(t *testing.T) {
 		h := newHouse(t, Options{})
@@ -462,7 +458,7 @@ func TestRefused(t *testing.T) {
 		if st.Serial != 7 || !st.Behind || st.SeenSerial != 8 || !strings.Contains(st.LastError, errRefused.Error()) {
 			t.Errorf("%+v", st)
 		}
-		// They went back: nobody has anything newer any more.
+		// Both primaries roll back, so neither has a newer version.
 		h.change(func() { a.serial, b.serial = 7, 7 })
 		h.sleep(retryTime * time.Second)
 		if st := h.state(apex); st.Behind || st.LastError != "" {
@@ -471,8 +467,7 @@ func TestRefused(t *testing.T) {
 	})
 }
 
-// TestExpireOption: a primary that is a secondary itself tells how old its copy
-// is (RFC 7314).
+// A primary that is itself a secondary reports its copy's remaining lifetime (RFC 7314).
 func TestExpireOption(t *testing.T) {
 	run(t, func(t *testing.T) {
 		h, s := one(t)
@@ -485,7 +480,7 @@ func TestExpireOption(t *testing.T) {
 		if st := h.state(apex); time.Until(st.Expires) != 100*time.Second {
 			t.Errorf("a new version: %+v", st)
 		}
-		// One that confirms does not make the copy last shorter.
+		// A confirmation never shortens the copy's lifetime.
 		h.sleep(time.Second)
 		rest = 50
 		h.Notified(apex, s.addr.Addr(), nil)
@@ -510,7 +505,7 @@ func TestExpireOption(t *testing.T) {
 	})
 }
 
-// TestBounds: what SOAs say is bounded.
+// SOA timers are clamped.
 func TestBounds(t *testing.T) {
 	o := Options{Min: 10 * time.Second, Max: time.Hour}.withDefaults()
 	tests := []struct {
@@ -529,8 +524,7 @@ func TestBounds(t *testing.T) {
 	}
 }
 
-// TestExpireDuringInstall: a copy that expires while its successor is being
-// installed does not.
+// A copy does not expire while its replacement is being installed.
 func TestExpireDuringInstall(t *testing.T) {
 	run(t, func(t *testing.T) {
 		h, s := one(t)
@@ -553,8 +547,7 @@ func TestExpireDuringInstall(t *testing.T) {
 	})
 }
 
-// TestPulse: where it matters that a primary is heard, it is asked all the time,
-// and what turns is told.
+// A monitored zone's primary is polled continuously, and link changes are reported.
 func TestPulse(t *testing.T) {
 	run(t, func(t *testing.T) {
 		turns := 0
@@ -599,7 +592,7 @@ func TestPulse(t *testing.T) {
 	})
 }
 
-// TestNoPulse: elsewhere the SOA says when to ask, and nothing is told.
+// An unmonitored zone follows the SOA timers, and link changes are not reported.
 func TestNoPulse(t *testing.T) {
 	run(t, func(t *testing.T) {
 		h := newHouse(t, Options{Pulse: func([]byte) bool { return false }, Turned: func() { t.Error("told") }})
@@ -611,7 +604,7 @@ func TestNoPulse(t *testing.T) {
 		if soa, _, _ := h.questions(s); soa < 4 || soa > 10 {
 			t.Errorf("asked %d times", soa)
 		}
-		// Who asks has it asked.
+		// Reading the link state schedules a query.
 		h.Heard(apex)
 		h.sleep(pulse + 8*time.Second)
 		if soa, _, _ := h.questions(s); h.Heard(apex) || soa != 1 {
@@ -620,8 +613,8 @@ func TestNoPulse(t *testing.T) {
 	})
 }
 
-// A secondary that had its copy from another one, whose own was about to expire, did not
-// ask again before its refresh time was over, and was SERVFAIL until then.
+// Regression test: a copy obtained from another secondary shortly before expiry was not refreshed
+// early, so the zone returned SERVFAIL until the refresh interval ended.
 func TestAskedWhenExpired(t *testing.T) {
 	for _, dead := range []bool{false, true} {
 		run(t, func(t *testing.T) {
@@ -637,7 +630,7 @@ func TestAskedWhenExpired(t *testing.T) {
 				t.Fatalf("%+v", st)
 			}
 			whole := uint32(expireTime)
-			h.change(func() { a.expire, a.dead = &whole, dead }) // its own primary has confirmed its copy
+			h.change(func() { a.expire, a.dead = &whole, dead }) // the upstream secondary has refreshed its copy
 			h.sleep(8 * time.Minute)
 			h.change(func() { a.dead = false })
 			h.sleep(2 * time.Minute)

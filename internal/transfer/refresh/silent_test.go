@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// While a primary is dead, the error of its zones grew with each question: to megabytes
-// within a day.
+// Regression test: while a primary was dead, its zones' error text grew with each query, reaching
+// megabytes within a day.
 func TestErrorOfDeadPrimaryIsShort(t *testing.T) {
 	run(t, func(t *testing.T) {
 		h := newHouse(t, Options{})

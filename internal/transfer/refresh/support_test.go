@@ -23,7 +23,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// The times of the zones here, in seconds.
+// SOA timers of the test zones, in seconds.
 const (
 	refreshTime = 3600
 	retryTime   = 600
@@ -34,7 +34,7 @@ func apexOf(name string) []byte {
 	return append(append([]byte{byte(len(name))}, name...), 0)
 }
 
-// version is a zone of a serial.
+// version returns a zone with the given serial.
 func version(apex []byte, serial uint32) *zone.Zone {
 	return versionWith(apex, serial, refreshTime, retryTime, expireTime)
 }
@@ -54,18 +54,18 @@ func versionWith(apex []byte, numbers ...uint32) *zone.Zone {
 	return z
 }
 
-// server is a primary. Its fields are guarded by house.mu.
+// server is a fake primary. Its fields are guarded by house.mu.
 type server struct {
 	addr   netip.AddrPort
-	serial uint32 // of all its zones
+	serial uint32 // shared by all its zones
 	has    map[string]*zone.Zone
 	dead   bool
-	after  time.Duration // each answer comes after so long
-	broken error         // what Fetch fails with
-	expire *uint32       // what it says of EXPIRE
+	after  time.Duration // response delay
+	broken error         // error returned by Fetch
+	expire *uint32       // value of the EXPIRE option
 	asked  []question
-	now    int // questions that it is just answering
-	most   int // the most of these at once
+	now    int // queries in flight
+	most   int // peak queries in flight
 }
 
 type question struct {
@@ -75,7 +75,7 @@ type question struct {
 	soa  bool
 }
 
-// house is a secondary: what it serves, and what happened.
+// house is the secondary under test. It records the served zones and all events.
 type house struct {
 	t *testing.T
 	*Refresher
@@ -88,7 +88,7 @@ type house struct {
 	refuse     func(apex []byte, got *fetch.Got) error
 	installing func() // called before a version is served
 	now        int
-	most       int // the most attempts at once
+	most       int // peak concurrent attempts
 	begin      time.Time
 }
 
@@ -109,7 +109,7 @@ func newHouse(t *testing.T, o Options) *house {
 	return h
 }
 
-// run runs the house as long as f does, in a bubble with a clock of its own.
+// run runs f in a synctest bubble.
 func run(t *testing.T, f func(t *testing.T)) {
 	t.Helper()
 	synctest.Test(t, f)
@@ -151,7 +151,7 @@ func (h *house) event(what string, apex []byte) {
 	h.events = append(h.events, event{time.Since(h.begin), what + " " + wire.NameString(apex)})
 }
 
-// ask is what both kinds of questions have in common.
+// ask holds the logic shared by SOA queries and transfers.
 func (h *house) ask(ctx context.Context, p fetch.Primary, q question) (*server, error) {
 	h.mu.Lock()
 	s := h.servers[p.Addr]
@@ -270,27 +270,27 @@ func (h *house) Save(apex []byte, t Timers) {
 	h.timers[string(apex)] = t
 }
 
-// change does something to servers.
+// change runs f under the lock that guards the servers.
 func (h *house) change(f func()) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	f()
 }
 
-// underWay is how many questions are.
+// underWay returns the number of queries in flight.
 func (h *house) underWay() int {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.now
 }
 
-// sleep lets time pass, and what is under way come to an end.
+// sleep advances the clock and waits for goroutines to settle.
 func (h *house) sleep(d time.Duration) {
 	time.Sleep(d)
 	synctest.Wait()
 }
 
-// happened are the events since it was last asked for them.
+// happened returns the events since the last call.
 func (h *house) happened() (list []string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -308,7 +308,7 @@ func (h *house) wantEvents(want ...string) {
 	}
 }
 
-// questions are those of a server since it was last asked for them.
+// questions counts the queries to s since the last call.
 func (h *house) questions(s *server) (soa, ixfr, axfr int) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -333,7 +333,7 @@ func (h *house) wantQuestions(s *server, soa, ixfr, axfr int) {
 	}
 }
 
-// state is that of the only zone, or of the one that is named.
+// state returns the state of the named zone, or of the only zone.
 func (h *house) state(apex []byte) State {
 	h.t.Helper()
 	for _, s := range h.Status() {

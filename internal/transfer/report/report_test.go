@@ -18,8 +18,8 @@ func TestSender(t *testing.T) {
 	denied, dead := &fetch.Error{Cause: fetch.Denied, Rcode: wire.RcodeRefused}, &fetch.Error{Cause: fetch.Unreachable}
 	for _, tt := range []struct {
 		name            string
-		replies         []error       // of a primary each
-		settled, yields time.Duration // when the decision is published or the primary lost; when it is given up
+		replies         []error       // one per primary
+		settled, yields time.Duration // time until the decision is published or the primary lost, and until it is abandoned
 	}{
 		{"adopted", []error{nil}, time.Second, never},
 		{"refused", []error{denied}, never, 0},

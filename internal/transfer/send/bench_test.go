@@ -10,7 +10,7 @@ import (
 	"geodns/internal/zone"
 )
 
-// hosts is a zone of n owners with a record each.
+// hosts returns a zone with n owners and one record each.
 func hosts(tb testing.TB, n int, typ wire.Type) *zone.Zone {
 	tb.Helper()
 	b := zone.NewBuilder()

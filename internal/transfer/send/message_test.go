@@ -13,8 +13,8 @@ import (
 	"geodns/internal/wire"
 )
 
-// Names of one-letter labels, more than the table holds: all are still right,
-// and what is in the table already is still pointed to.
+// When one-letter labels overflow the compression table, names stay correct and existing entries
+// are still used.
 func TestTableOfNamesFull(t *testing.T) {
 	m := new(message)
 	m.names.apex = []byte("\x07example\x00")
@@ -46,7 +46,7 @@ func TestTableOfNamesFull(t *testing.T) {
 	}
 }
 
-// RDATA that is not as its type says goes out as it is, whatever it is.
+// RDATA that is malformed for its type is sent verbatim.
 func TestRDATAThatIsNone(t *testing.T) {
 	for _, typ := range []wire.Type{wire.TypeNS, wire.TypeMX, wire.TypeSOA} {
 		for _, data := range [][]byte{{}, {1}, {0, 10}, {0, 10, 64, 1}, {0, 10, 5, 'a'}, {1, 'a', 0, 1, 'b'}, bytes.Repeat([]byte{1, 'a'}, 200)} {
@@ -59,7 +59,6 @@ func TestRDATAThatIsNone(t *testing.T) {
 	}
 }
 
-// One Sender serves many at once.
 func TestConcurrent(t *testing.T) {
 	z := hosts(t, 2000, wire.TypeMX)
 	want := set(z, false)
@@ -81,17 +80,17 @@ func TestConcurrent(t *testing.T) {
 	wg.Wait()
 }
 
-// failing is a test that another goroutine may fail.
+// failing wraps a testing.T so that other goroutines can fail the test.
 type failing struct{ *testing.T }
 
 func (f failing) Fatalf(format string, args ...any) { f.Errorf(format, args...) }
 
-// Behind what a pointer can say, names are written out, and are not pointed to.
+// Names beyond pointer range are written in full and never used as compression targets.
 func TestBeyondPointers(t *testing.T) {
 	m := new(message)
 	m.names.apex = []byte("\x07example\x00")
 	m.begin(nil, maxMessage, 0)
-	m.limit = m.most // as if messages were filled further
+	m.limit = m.most // fill the message beyond the usual target size
 	var want []wire.RR
 	for i := range 4 {
 		want = append(want, big(fmt.Sprintf("l%d", i), 5400))
@@ -117,8 +116,8 @@ func TestBeyondPointers(t *testing.T) {
 	}
 }
 
-// Names that lie below each other were compressed to a chain of pointers as long as
-// their number; many readers follow 10 or 16 (dnspython, Go).
+// Regression test: nested names produced pointer chains as long as their depth, but many parsers
+// (dnspython, Go) follow only 10 or 16 pointers.
 func TestFewPointers(t *testing.T) {
 	m := new(message)
 	m.names.apex = []byte("\x07example\x00")

@@ -12,8 +12,8 @@ import (
 	"geodns/internal/zone"
 )
 
-// drawn draws a record of a small world, so that changes meet the same ones
-// again: names of all depths, hidden ones, RDATA names of either case.
+// drawn draws a record from a small set, so that changes often overlap. The set has names of
+// various depths, hidden names and mixed-case RDATA names.
 func drawn(rt *rapid.T, tb testing.TB) wire.RR {
 	label := rapid.SampledFrom([]string{"a", "b", "www", "*", "_tcp", "a-rather-long-label-that-is-worth-a-pointer"})
 	owner := ""
@@ -23,7 +23,7 @@ func drawn(rt *rapid.T, tb testing.TB) wire.RR {
 	owner += rapid.SampledFrom([]string{"", "", "", "_site.", "_state."}).Draw(rt, "subtree")
 	target := rapid.SampledFrom([]string{"Mail.Example.", "mail.example.", "www.a.example.", "example.", "EXAMPLE.", "other.test.", "a.Other.test.", "."}).Draw(rt, "target")
 	n := rapid.IntRange(0, 3).Draw(rt, "n")
-	// One TTL a type, since an RRset has one.
+	// Use one TTL per type, since the records of an RRset must share it.
 	data := rapid.SampledFrom([]string{
 		fmt.Sprintf("60 A 192.0.2.%d", n), fmt.Sprintf("61 AAAA 2001:db8::%d", n), fmt.Sprintf("62 MX %d %s", n, target),
 		fmt.Sprintf("63 TXT \"text %d\"", n), fmt.Sprintf("64 SRV 0 0 %d %s", n, target), fmt.Sprintf("65 PTR %s", target),
@@ -32,7 +32,7 @@ func drawn(rt *rapid.T, tb testing.TB) wire.RR {
 	return record(tb, owner+"example. "+data)
 }
 
-// version changes a zone by some records, and returns the change too.
+// version makes random changes to a zone and returns the new version and the change.
 func version(rt *rapid.T, tb testing.TB, z *zone.Zone) (*zone.Zone, Change) {
 	c := Change{From: z.Serial(), To: z.Serial() + uint32(rapid.IntRange(1, 1<<27).Draw(rt, "step"))}
 	c.Del = append(c.Del, record(tb, soaText(c.From)))
@@ -60,7 +60,7 @@ func version(rt *rapid.T, tb testing.TB, z *zone.Zone) (*zone.Zone, Change) {
 	return next, c
 }
 
-// stored is the record of the zone that is the same as rr to DNS.
+// stored returns the zone's record that is equivalent to rr under DNS comparison rules.
 func stored(z *zone.Zone, rr *wire.RR) (wire.RR, bool) {
 	n, ok := z.Find(rr.Owner)
 	if !ok {
@@ -75,8 +75,8 @@ func stored(z *zone.Zone, rr *wire.RR) (wire.RR, bool) {
 	return wire.RR{}, false
 }
 
-// A client that has any version, and asks in any way, has ours afterwards, octet
-// by octet; or is told in the one message of UDP to come by TCP.
+// For any starting version and request type, the client ends up with an exact copy of our version
+// or, over UDP, is asked to retry over TCP.
 func TestClientGetsVersion(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		serial := rapid.Uint32().Draw(rt, "serial")
@@ -88,7 +88,7 @@ func TestClientGetsVersion(t *testing.T) {
 		}
 		s := newSender(j)
 		s.maxHeld = rapid.SampledFrom([]int{0, 1500, maxHeld}).Draw(rt, "held")
-		// Not always the newest: the journal goes on beyond the snapshot.
+		// Sometimes pick an older version, so that the journal extends beyond the snapshot.
 		to := rapid.IntRange(0, len(versions)-1).Draw(rt, "to")
 		from := rapid.IntRange(0, to).Draw(rt, "from")
 		a := asked{
@@ -116,7 +116,7 @@ func TestClientGetsVersion(t *testing.T) {
 	})
 }
 
-// Condensed changes have nothing in them that the two versions have both.
+// Condensed changes omit the records common to both versions.
 func TestCondensedIsDifference(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		versions := []*zone.Zone{texts(t, 7)}

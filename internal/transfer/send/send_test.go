@@ -15,7 +15,7 @@ import (
 	"geodns/internal/zone"
 )
 
-// change is a Change with its SOAs, out of text.
+// change builds a Change from text and adds its SOAs.
 func change(tb testing.TB, from, to uint32, del, add []string) Change {
 	tb.Helper()
 	c := Change{From: from, To: to, Del: []wire.RR{record(tb, soaText(from))}, Add: []wire.RR{record(tb, soaText(to))}}
@@ -28,7 +28,7 @@ func change(tb testing.TB, from, to uint32, del, add []string) Change {
 	return c
 }
 
-// list is the records of an answer by their owners and types, for comparing.
+// list formats the owners and types in a response, for comparison.
 func list(r reply) string {
 	var b strings.Builder
 	for i := range r.rrs {
@@ -45,7 +45,7 @@ func list(r reply) string {
 	return strings.TrimSpace(b.String())
 }
 
-// The form of answers to IXFR, octet for octet as RFC 1995 7 shows it.
+// IXFR responses have exactly the format shown in RFC 1995 7.
 func TestIncrementalForm(t *testing.T) {
 	a := func(name string, n, ttl int) []string {
 		return []string{fmt.Sprintf("%s.example. %d A 192.0.2.%d", name, ttl, n)}
@@ -78,7 +78,7 @@ func TestIncrementalForm(t *testing.T) {
 		if got := list(r); got != tt.want || r.out.Kind != Changes || r.out.Why != "" || r.out.From != tt.changes[0].From {
 			t.Errorf("%s: %+v\ngot  %s\nwant %s", tt.name, r.out, got, tt.want)
 		}
-		// Those that are too many to hold go out as they are in the journal.
+		// Changes too large to buffer are streamed straight from the journal.
 		s := newSender(j)
 		s.maxHeld = 0
 		r = transfer(t, s, tt.zone, asked{typ: dns.TypeIXFR, serial: tt.changes[0].From, strip: tt.strip})
@@ -88,7 +88,7 @@ func TestIncrementalForm(t *testing.T) {
 	}
 }
 
-// Each change by itself, where they are not condensed.
+// Changes that are not condensed are sent one by one.
 func TestPassedOnForm(t *testing.T) {
 	s := newSender(&journal{changes: []Change{
 		change(t, 1, 2, nil, []string{"a.example. 60 A 192.0.2.1", "x._site.example. 60 A 192.0.2.9"}),
@@ -106,8 +106,7 @@ func TestPassedOnForm(t *testing.T) {
 	}
 }
 
-// What can't be answered by changes is answered by the zone over TCP, and by the
-// SOA over UDP.
+// If changes cannot be sent, IXFR returns the full zone over TCP and only the SOA over UDP.
 func TestIncrementalFallsBack(t *testing.T) {
 	z := texts(t, 5)
 	var huge []string
@@ -147,7 +146,7 @@ func TestIncrementalFallsBack(t *testing.T) {
 	}
 }
 
-// A large deletion and addition that cancel out are not taken for large.
+// A large deletion and addition that cancel out count as a small change.
 func TestCondensedIsSmall(t *testing.T) {
 	var many []string
 	for i := range 1000 {
@@ -164,7 +163,7 @@ func TestCondensedIsSmall(t *testing.T) {
 	}
 }
 
-// Who has our version or a newer one is told so by the SOA (RFC 1995 2, RFC 1982).
+// A client with our version or a newer one gets only the SOA (RFC 1995 2, RFC 1982).
 func TestCurrent(t *testing.T) {
 	z := texts(t, 5, "a.example. 60 A 192.0.2.1")
 	for _, tt := range []struct {
@@ -184,7 +183,7 @@ func TestCurrent(t *testing.T) {
 	}
 }
 
-// Over UDP changes come if they fit, to the octet (RFC 1995 2).
+// Changes are sent over UDP if they fit, up to the exact limit (RFC 1995 2).
 func TestDatagramFits(t *testing.T) {
 	text := func(n int) []string { return []string{"t.example. 60 TXT " + strings.Repeat("x", n)} }
 	kinds := map[Kind]int{}
@@ -204,8 +203,8 @@ func TestDatagramFits(t *testing.T) {
 	}
 }
 
-// Everything is in a whole zone: glue, what is occluded, other subtrees; the
-// apex right behind the SOA.
+// A full transfer includes glue, occluded records and all subtrees. Apex records directly follow
+// the SOA.
 func TestWhole(t *testing.T) {
 	lines := []string{
 		"ns1.example. 60 A 192.0.2.53", "sub.example. 60 NS ns.sub.example.", "ns.sub.example. 60 A 192.0.2.1", "deep.er.sub.example. 60 TXT occluded",
@@ -231,7 +230,7 @@ func TestWhole(t *testing.T) {
 	}
 }
 
-// The case of names in RDATA survives the compression (RFC 5936 3.4).
+// Compression preserves the case of names in RDATA (RFC 5936 3.4).
 func TestCaseKept(t *testing.T) {
 	z := texts(t, 1, "a.example. 60 MX 1 Mail.Example.", "b.example. 60 MX 1 mail.example.", "c.example. 60 MX 1 MAIL.example.", "d.example. 60 NS eXAMPLE.")
 	for _, name := range []string{"example.", "EXAMPLE."} {
@@ -244,7 +243,7 @@ func TestCaseKept(t *testing.T) {
 	}
 }
 
-// The root zone, whose apex no pointer can say.
+// The root zone is a special case, because its apex is never compressed.
 func TestRootZone(t *testing.T) {
 	rrs := []wire.RR{
 		record(t, ". 300 SOA a.root. host. 1 3600 600 604800 60"), record(t, ". 300 NS a.root."), record(t, "a.root. 60 A 192.0.2.1"),
@@ -259,7 +258,7 @@ func TestRootZone(t *testing.T) {
 	same(t, got, set(z, false))
 }
 
-// Messages are filled, and names stay right where pointers don't reach.
+// Messages are filled, and names beyond pointer range stay correct.
 func TestManyMessages(t *testing.T) {
 	b := []string{}
 	for i := range 6000 {
@@ -283,8 +282,7 @@ func TestManyMessages(t *testing.T) {
 	}
 }
 
-// A name of the most labels, again and again, fills the table of names but
-// breaks nothing.
+// Many names with the maximum number of labels fill the compression table without causing errors.
 func TestManyLabels(t *testing.T) {
 	var lines []string
 	for i := range 200 {
@@ -300,17 +298,17 @@ func TestManyLabels(t *testing.T) {
 	same(t, got, set(z, false))
 }
 
-// big is a record of that many octets of RDATA.
+// big returns a record with n octets of RDATA.
 func big(owner string, n int) wire.RR {
 	name := append([]byte{byte(len(owner))}, owner+"\x07example\x00"...)
 	return wire.RR{Owner: name, Type: 65280, TTL: 60, Data: bytes.Repeat([]byte{7}, n)}
 }
 
-// The largest record that a message can hold goes out in one of its own, and a
-// larger one is an error that says which.
+// The largest possible record is sent in a separate message. A larger one causes an error that
+// names it.
 func TestLargeRecords(t *testing.T) {
 	base := []wire.RR{record(t, soaText(1)), record(t, "example. 300 NS ns1.example.")}
-	// The header, the owner and ten octets take 37; the signature is asked.
+	// The header, owner and fixed record fields take 37 octets, plus any signature.
 	for n := 65535 - 40; n <= 65533; n++ {
 		z := compile(t, append(slices.Clone(base), big("large", n)))
 		for _, signed := range []bool{false, true} {
@@ -331,8 +329,7 @@ func TestLargeRecords(t *testing.T) {
 	}
 }
 
-// The longest record that a zone file or an update may bring goes out, however long the
-// names beside it are.
+// The longest record allowed in a zone file or update can be sent even with maximum-length names.
 func TestLongestRecordFits(t *testing.T) {
 	long := bytes.Repeat(append([]byte{62}, strings.Repeat("x", 62)...), 4)
 	apex := append(long[:len(long):len(long)], "\x01x\x00"...)
@@ -342,14 +339,14 @@ func TestLongestRecordFits(t *testing.T) {
 		{Owner: apex, Type: 65280, Data: make([]byte, wire.MaxData)},
 		{Owner: apex, Type: wire.TypeNS, Data: []byte{0}},
 	}), asked{typ: dns.TypeAXFR, edns: true})
-	most := 65535 - 2*wire.MaxName - 10 - 6 - 64 // without the longest TSIG
+	most := 65535 - 2*wire.MaxName - 10 - 6 - 64 // leave room for the longest TSIG
 	req.MaxSize = most
 	if out, err := newSender(nil).Serve(req, func([]byte) error { return nil }); err != nil || out.Records != 4 {
 		t.Errorf("%+v, %v", out, err)
 	}
 }
 
-// A SOA alone at the beginning of an answer to IXFR would be another answer.
+// The first IXFR message must not hold only an SOA, because that has a different meaning.
 func TestNeverBeginsWithSOAAlone(t *testing.T) {
 	large := big("x", 30000)
 	large.Owner = []byte("\x07example\x00")
@@ -360,7 +357,7 @@ func TestNeverBeginsWithSOAAlone(t *testing.T) {
 	}
 }
 
-// A client that is gone ends the transfer at once, and nothing is tried instead.
+// A write error ends the transfer immediately, with no fallback.
 func TestWriteFails(t *testing.T) {
 	gone := errors.New("gone")
 	var lines []string
@@ -396,8 +393,8 @@ func TestWriteFails(t *testing.T) {
 	}
 }
 
-// A journal that breaks when it is read again gives an error if something has
-// been sent, else the zone.
+// If the second journal read fails, the transfer falls back to the full zone, or fails if a message
+// was already sent.
 func TestPassedOnBreaks(t *testing.T) {
 	var lines []string
 	for i := range 9000 {
@@ -416,7 +413,7 @@ func TestPassedOnBreaks(t *testing.T) {
 	}
 }
 
-// flaky breaks off after one change, the second time.
+// flaky is a journal whose second read fails after one change.
 type flaky struct {
 	journal
 	calls int
@@ -447,7 +444,7 @@ func TestClientSerial(t *testing.T) {
 		t.Fatalf("%x, %v", got, err)
 	}
 	with := func(f func(msg []byte) []byte) []byte { return f(bytes.Clone(good)) }
-	rr := wire.HeaderLen + req.Query.QuestionLen + len("\x07example\x00") // behind the owner
+	rr := wire.HeaderLen + req.Query.QuestionLen + len("\x07example\x00") // offset after the owner
 	for name, msg := range map[string][]byte{
 		"nothing in the authority section": with(func(m []byte) []byte { m[9] = 0; return m }),
 		"two in it":                        with(func(m []byte) []byte { m[9] = 2; return m }),

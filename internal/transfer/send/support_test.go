@@ -20,16 +20,16 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// now is the time of all tests.
+// now is the fixed clock for all tests.
 var now = time.Unix(1_800_000_000, 0)
 
-// hidden is what main hands over, for two subtrees.
+// hidden stands in for the production filter and hides two subtrees.
 func hidden(rel []byte) bool {
 	text := string(rel)
 	return strings.HasSuffix(text, "\x05_site") || strings.HasSuffix(text, "\x06_state")
 }
 
-// record is a record from its text.
+// record parses a record.
 func record(tb testing.TB, text string) wire.RR {
 	tb.Helper()
 	rr, err := dns.NewRR(text)
@@ -53,12 +53,12 @@ func fromLibrary(tb testing.TB, rr dns.RR) wire.RR {
 	}
 }
 
-// soaText is the SOA of a version.
+// soaText returns the text of an SOA with the given serial.
 func soaText(serial uint32) string {
 	return fmt.Sprintf("Example. 300 SOA NS1.example. host.Example. %d 3600 600 604800 60", serial)
 }
 
-// compile makes a zone out of records.
+// compile builds a zone from records.
 func compile(tb testing.TB, rrs []wire.RR) *zone.Zone {
 	tb.Helper()
 	b := zone.NewBuilder()
@@ -74,7 +74,7 @@ func compile(tb testing.TB, rrs []wire.RR) *zone.Zone {
 	return z
 }
 
-// texts makes a zone example. out of records beside its SOA.
+// texts builds the example. zone from an SOA and the given records.
 func texts(tb testing.TB, serial uint32, lines ...string) *zone.Zone {
 	tb.Helper()
 	rrs := []wire.RR{record(tb, soaText(serial)), record(tb, "example. 300 NS ns1.example.")}
@@ -84,12 +84,12 @@ func texts(tb testing.TB, serial uint32, lines ...string) *zone.Zone {
 	return compile(tb, rrs)
 }
 
-// key is what tells records apart, the case of names and the TTL included.
+// key identifies a record, including its TTL and the case of its names.
 func key(rr *wire.RR) string {
 	return fmt.Sprintf("%s %d %d %x", wire.NameString(rr.Owner), rr.TTL, rr.Type, rr.Data)
 }
 
-// set is the records of a zone, without those that are hidden if strip.
+// set returns a zone's records, omitting hidden ones if strip is set.
 func set(z *zone.Zone, strip bool) map[string]bool {
 	all := map[string]bool{}
 	z.Each(func(owner []byte, s *zone.RRset) bool {
@@ -104,10 +104,10 @@ func set(z *zone.Zone, strip bool) map[string]bool {
 	return all
 }
 
-// journal is one in memory.
+// journal is an in-memory Journal.
 type journal struct {
 	changes []Change
-	broken  error // returned behind the changes
+	broken  error // returned after the changes
 }
 
 func (j *journal) Changes(_ []byte, from uint32, f func(*Change) error) error {
@@ -116,7 +116,7 @@ func (j *journal) Changes(_ []byte, from uint32, f func(*Change) error) error {
 		return errors.New("the journal begins later")
 	}
 	for i := at; i < len(j.changes); i++ {
-		// What the caller is given is gone afterwards.
+		// The data is valid only during the callback.
 		c := Change{From: j.changes[i].From, To: j.changes[i].To, Del: cloned(j.changes[i].Del), Add: cloned(j.changes[i].Add)}
 		err := f(&c)
 		for _, rr := range append(c.Del, c.Add...) {
@@ -138,7 +138,7 @@ func cloned(list []wire.RR) []wire.RR {
 	return out
 }
 
-// asked is how a client asks.
+// asked holds the parameters of a client's request.
 type asked struct {
 	typ    uint16
 	serial uint32
@@ -147,10 +147,10 @@ type asked struct {
 	signed bool
 	edns   bool
 	size   int
-	name   string // as asked; empty: the apex as it is
+	name   string // query name; defaults to the apex
 }
 
-// reply is what came.
+// reply is a received response.
 type reply struct {
 	out  Outcome
 	msgs []*dns.Msg
@@ -167,7 +167,7 @@ func keys(tb testing.TB) *tsig.Keyring {
 	return r
 }
 
-// request is a question, and what a server makes of it.
+// request builds a query and parses it as the server would.
 func request(tb testing.TB, z *zone.Zone, a asked) (*Request, *tsig.Exchange) {
 	tb.Helper()
 	m := new(dns.Msg)
@@ -210,15 +210,14 @@ func request(tb testing.TB, z *zone.Zone, a asked) (*Request, *tsig.Exchange) {
 	return req, x
 }
 
-// newSender is a Sender at the time of all tests.
+// newSender returns a Sender that uses the fixed test clock.
 func newSender(j Journal) *Sender {
 	s := New(j, hidden)
 	s.now = func() time.Time { return now }
 	return s
 }
 
-// transfer asks, checks everything about the form of the answer, and returns
-// its records.
+// transfer runs a transfer, validates the response format and returns the records.
 func transfer(tb testing.TB, s *Sender, z *zone.Zone, a asked) reply {
 	tb.Helper()
 	req, x := request(tb, z, a)
@@ -263,7 +262,7 @@ func cmpOr(a, b int) int {
 	return b
 }
 
-// read takes a message apart by the library, and checks its form.
+// read parses a message with miekg/dns and validates its format.
 func (r *reply) read(tb testing.TB, msg []byte, req *Request) {
 	tb.Helper()
 	first := len(r.msgs) == 0
@@ -290,8 +289,8 @@ func (r *reply) read(tb testing.TB, msg []byte, req *Request) {
 	}
 }
 
-// apply is what a client does with an answer: it has got a version already, or
-// none, and returns what it has afterwards. It does not forgive anything.
+// apply applies the response to have, like a strict client, and returns the result. have may be
+// empty.
 func (r *reply) apply(have map[string]bool) (map[string]bool, error) {
 	rrs := r.rrs
 	soa := func(i int) bool { return i < len(rrs) && rrs[i].Type == wire.TypeSOA }
@@ -326,7 +325,7 @@ func (r *reply) apply(have map[string]bool) (map[string]bool, error) {
 	return got, nil
 }
 
-// same reports how two contents differ.
+// same fails the test if two sets of records differ.
 func same(tb interface{ Fatalf(string, ...any) }, got, want map[string]bool) {
 	for k := range want {
 		if !got[k] {
