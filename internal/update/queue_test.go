@@ -110,7 +110,7 @@ func (a *answers) checkFailed(t *testing.T, want ...string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if !slices.Equal(a.failed, want) {
-		t.Errorf("told of %q, want %q", a.failed, want)
+		t.Errorf("reported %q, want %q", a.failed, want)
 	}
 	a.failed = nil
 }
@@ -146,7 +146,7 @@ func TestTogether(t *testing.T) {
 		a.submit(t, u, "late", all, "? n1.example.")
 		synctest.Wait()
 		if list := a.results(); len(list) != 0 {
-			t.Errorf("%q is told before it is kept", list)
+			t.Errorf("%q was acknowledged before it was stored", list)
 		}
 		start := time.Now()
 		a.check(t, "first 0", "second 0", "again 6", "nothing 0", "stranger 5", "third 0", "late 3")
@@ -254,7 +254,7 @@ func TestPanic(t *testing.T) {
 func TestBusy(t *testing.T) {
 	bubble(t, func(t *testing.T, s *store, u *Updater, a *answers) {
 		waited := 0
-		told := func() []string {
+		results := func() []string {
 			list := a.results()
 			n := len(list)
 			list = slices.DeleteFunc(list, func(s string) bool { return s == "waits 0" })
