@@ -11,8 +11,8 @@ import (
 	"geodns/internal/geo/place"
 )
 
-// benchTable is of the database that GEODNS_BENCH_MMDB names, else generated:
-// 600,000 networks, nested and side by side.
+// benchTable loads the database in GEODNS_BENCH_MMDB, or generates 600,000 nested and adjacent
+// networks if that is unset.
 func benchTable(tb testing.TB) *Table {
 	tb.Helper()
 	name := os.Getenv("GEODNS_BENCH_MMDB")
@@ -39,7 +39,7 @@ func benchTableOf(tb testing.TB, networks int) *Table {
 	return t
 }
 
-// manyNetworks is the text of n random networks at some places.
+// manyNetworks returns a networks file with n random networks.
 func manyNetworks(n, places int) string {
 	r := rand.New(rand.NewPCG(1, 2))
 	seen := map[string]bool{}
@@ -67,8 +67,7 @@ func manyNetworks(n, places int) string {
 	return b.String()
 }
 
-// clientsOf are addresses in ranges of the View, one of so many of each family,
-// which has to be a power of two.
+// clientsOf returns n addresses per family from the View's ranges. n must be a power of two.
 func clientsOf(v *place.View, n int) (four []uint32, six []uint64) {
 	r := rand.New(rand.NewPCG(3, 4))
 	for a := uint64(0); a < 1<<32; {
@@ -86,7 +85,7 @@ func clientsOf(v *place.View, n int) (four []uint32, six []uint64) {
 	return four[:n], six[:n]
 }
 
-// fourClasses are places in four quarters of the world, as of four sites.
+// fourClasses divides the world into four classes, simulating four sites.
 func fourClasses(t *Table) []uint32 {
 	class := make([]uint32, t.Len())
 	for i, p := range t.Each() {
@@ -106,7 +105,7 @@ func BenchmarkFind(b *testing.B) {
 	four, six := clientsOf(v, 4096)
 	n4, n6 := v.Ranges()
 	b.Logf("table: %d places, %d octets; view: %d + %d ranges, %d octets", t.Len(), t.Size(), n4, n6, v.Size())
-	for _, n := range []int{16, 256, len(four)} { // how much of the caches they need
+	for _, n := range []int{16, 256, len(four)} { // vary the pressure on the CPU caches
 		b.Run(fmt.Sprintf("4/%dclients", n), func(b *testing.B) {
 			for i := 0; b.Loop(); i++ {
 				v.Find4(four[i&(n-1)])

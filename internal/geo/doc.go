@@ -19,7 +19,7 @@ type (
 	Info   = place.Info
 )
 
-// The sources.
+// Source values, re-exported from package place.
 const (
 	Nowhere  = place.Nowhere
 	Networks = place.Networks

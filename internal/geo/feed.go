@@ -49,9 +49,9 @@ func (f *Feed) rejectReason(p netip.Prefix) string {
 	case p.Bits() < widest:
 		return "is too wide for one operator's feed; if it is correct, add it to geo.networks"
 	case !f.admits(netip.PrefixFrom(p.Addr(), min(p.Bits(), block))):
-		return fmt.Sprintf("could change the location of its whole /%d; add that block to the feed's within list, or use geo.networks", block)
+		return fmt.Sprintf("could change the location of its whole /%d; add that block to the feed's \"within\" list, or use geo.networks", block)
 	case len(f.Within) == 0 && hasPrivate(p):
-		return "contains private addresses; if it is correct, add it to the feed's within list"
+		return "contains private addresses; if it is correct, add it to the feed's \"within\" list"
 	}
 	return ""
 }
@@ -121,7 +121,7 @@ func (l *layer) unreadable() (changed bool) {
 	case l.source == place.Whois:
 		changed, l.table, l.err = l.table != nil, nil, nil
 	default:
-		l.err = Error{File: l.File, Message: "file not found; fetch it with geodns geo update, or correct the path"}
+		l.err = Error{File: l.File, Message: "file not found; fetch it with \"geodns geo update\", or correct the path"}
 	}
 	return changed
 }
@@ -135,7 +135,7 @@ func (l *layer) read(content []byte, o Options) (*Table, error) {
 		return nil, err
 	}
 	if l.source != place.Whois && len(l.Within) == 0 && max(cover(list.four, true, widestInFeed4), cover(list.six, false, widestInFeed6)) > maxCover {
-		return nil, Error{File: l.File, Message: "the feed covers too many addresses for one operator; restrict it with a within list"}
+		return nil, Error{File: l.File, Message: "the feed covers too many addresses for one operator; restrict it with a \"within\" list"}
 	}
 	info := list.info(l.source, l.File, l.stamp)
 	for _, n := range slices.Concat(list.four, list.six) {

@@ -54,7 +54,7 @@ func TestFeedOverDatabase(t *testing.T) {
 	f.must(err)
 	for addr, want := range map[string]Place{
 		"89.160.20.112": {Country: "FR", ASN: 29518, Source: place.FirstFeed},
-		"216.160.83.56": with(milton(), 209), // The database agrees, and knows more.
+		"216.160.83.56": with(milton(), 209), // The database agrees with the feed and is more precise.
 		"2002:a01::":    {Country: "JP", Source: place.FirstFeed + 1},
 		"10.2.0.0":      {},
 	} {
@@ -85,7 +85,8 @@ func TestSkipBad(t *testing.T) {
 	}
 }
 
-// A line of commas took a hundred times its size in memory, and as a header slowed every row.
+// Regression test: a line of commas used a hundred times its size in memory. As a header, it also
+// slowed down every row.
 func TestFeedSkipsLongLines(t *testing.T) {
 	commas := strings.Repeat(",", 2000)
 	info, err := Options{}.CheckFeed(Feed{}, []byte("#"+commas+"\n5.0.0.0/24,SE"+commas+"\n5.0.1.0/24,SE\n"))
@@ -96,7 +97,7 @@ func TestFeedSkipsLongLines(t *testing.T) {
 
 func TestFeedLines(t *testing.T) {
 	const net, point = "5.0.0.0/24,", "prefix,country,lat,lon\n5.0.0.0/24,"
-	for _, tt := range [][3]string{ // below, above, the place of 5.0.0.1
+	for _, tt := range [][3]string{ // lower layer, upper layer, expected place of 5.0.0.1
 		{net + "SE", "5.0.0.1,FR", "SE,, country"},
 		{net + "SE", net + "FR\n5.0.0.1,", "FR,, country"},
 		{"", "5.0.0.9,FR", "FR,, country"},
@@ -154,7 +155,7 @@ func TestFeedLimits(t *testing.T) {
 	}
 }
 
-// Status waited for a database to be parsed. Here that would be a deadlock.
+// Regression test: status blocked while a database was being parsed, which would deadlock here.
 func TestStatusDuringReload(t *testing.T) {
 	var k *Keeper
 	k = NewKeeper(Options{BuiltIn: func() (World, error) {

@@ -52,7 +52,7 @@ func twoLetters(v mmdbdata.Cursor, to *string) {
 	}
 }
 
-// number returns NaN for a value that is not a number.
+// number returns the numeric value at v, or NaN if it is not a number.
 func number(v mmdbdata.Cursor) float64 {
 	if isText(v) {
 		if f, err := strconv.ParseFloat(strings.TrimPrefix(text(v), "AS"), 64); err == nil {

@@ -12,8 +12,8 @@ import (
 	"geodns/internal/geo/place"
 )
 
-// What the Table says of every network of MaxMind's own test databases is what
-// geoip2-golang reads there: fields that we take are taken as they stand.
+// For every network in MaxMind's test databases, the Table has the same values that geoip2-golang
+// reads.
 func TestEqualsGeoIP2(t *testing.T) {
 	for _, file := range []string{"GeoIP2-City-Test.mmdb", "GeoIP2-Country-Test.mmdb", "GeoIP2-Enterprise-Test.mmdb"} {
 		path := filepath.Join("testdata", "maxmind", file)
@@ -34,7 +34,7 @@ func TestEqualsGeoIP2(t *testing.T) {
 			}
 			n, _ := table.Find(at)
 			got := table.Place(n)
-			// Of what geoip2 doesn't know, or we take no note of.
+			// Ignore the fields that are not comparable.
 			got.Source, got.ASN, got.City = want.Source, want.ASN, want.City
 			if !want.Located {
 				got.Located, got.Lat, got.Lon = false, 0, 0
@@ -54,7 +54,7 @@ func TestEqualsGeoIP2(t *testing.T) {
 	}
 }
 
-// addressesOf are the first addresses of a database's networks.
+// addressesOf returns the first address of each network in a database.
 func addressesOf(t *testing.T, path string) (list []netip.Addr) {
 	t.Helper()
 	r, err := maxminddb.Open(path)
@@ -71,7 +71,7 @@ func addressesOf(t *testing.T, path string) (list []netip.Addr) {
 	return list
 }
 
-// geoip2Place is what geoip2-golang reads of an address.
+// geoip2Place looks up an address with geoip2-golang.
 func geoip2Place(t *testing.T, db *geoip2.Reader, file string, at netip.Addr) (p place.Place, ok bool) {
 	t.Helper()
 	if file == "GeoIP2-Country-Test.mmdb" {

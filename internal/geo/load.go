@@ -31,7 +31,7 @@ func Load(o Options) (*Table, error) {
 // Keeper keeps a Table in sync with its source files. It is safe for concurrent use.
 type Keeper struct {
 	o Options
-	// last can be read while a Reload holds mu, which may take seconds.
+	// last is atomic so that readers need not wait for Reload, which may hold mu for seconds.
 	last atomic.Pointer[outcome]
 
 	mu             sync.Mutex
@@ -183,7 +183,8 @@ func (k *Keeper) lay(lower *Table) (*Table, stamp, error) {
 	return over.Table(list.four, list.six, list.info(Networks, k.o.Networks, s)), s, nil
 }
 
-// stamp detects changes to a file. The zero value means that no file is configured.
+// stamp is the metadata used to detect changes to a file. The zero value means that no file is
+// configured.
 type stamp struct {
 	size         int64
 	mtime, ctime int64 // nanoseconds since 1970

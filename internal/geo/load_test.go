@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// folder is a directory with a database and own networks.
+// folder is a directory with a database and a networks file.
 type folder struct {
 	*testing.T
 	dir string
@@ -33,15 +33,15 @@ func (f *folder) must(err error) {
 	}
 }
 
-// replace puts a file there by renaming.
+// replace writes a file using an atomic rename.
 func (f *folder) replace(name string, content []byte) {
 	f.Helper()
 	f.must(os.WriteFile(f.path("new"), content, 0o600))
 	f.must(os.Rename(f.path("new"), f.path(name)))
 }
 
-// expect reloads, and checks the outcome: whether the Table changed, a part of
-// the error, and the countries of two addresses, one in own networks.
+// expect reloads and checks whether the Table changed, the error text, and the countries of one
+// database address and one operator address.
 func (f *folder) expect(changed bool, problem, london, own string) {
 	f.Helper()
 	before := f.k.table
@@ -62,7 +62,7 @@ func countryAt(t *Table, addr string) string {
 	return t.Place(n).Country
 }
 
-// A Keeper reads what changed, and what is refused changes nothing.
+// A Keeper reloads changed files and keeps the previous content of rejected ones.
 func TestKeeper(t *testing.T) {
 	f := newFolder(t)
 	city, asn := read(t, database("GeoIP2-City-Test")), read(t, database("GeoLite2-ASN-Test"))
@@ -73,7 +73,7 @@ func TestKeeper(t *testing.T) {
 	f.expect(true, "", "GB", "US")
 	f.expect(false, "", "GB", "US")
 
-	// One file is broken, the other one changes nonetheless.
+	// A broken file does not block changes to the other file.
 	f.replace("db", city[:len(city)/2])
 	f.expect(false, "file is truncated", "GB", "US")
 	f.expect(false, "file is truncated", "GB", "US")
@@ -91,8 +91,8 @@ func TestKeeper(t *testing.T) {
 	f.replace("nets", []byte("192.0.2.0/24,FR\n81.2.69.0/24,FR\n"))
 	f.expect(true, "", "FR", "FR")
 
-	// Another database, under the same networks. A new one with errors in the
-	// networks waits for these.
+	// Swap the database. If the networks file has errors, the new database is not used until they
+	// are fixed.
 	f.replace("nets", []byte("x"))
 	f.replace("db", asn)
 	f.expect(false, `"x" is not a prefix`, "FR", "FR")
@@ -100,7 +100,7 @@ func TestKeeper(t *testing.T) {
 	f.expect(true, "", "", "")
 }
 
-// In place: same inode, same size, and so soon that only the time tells.
+// An in-place write keeps the inode and size, so only the timestamps reveal the change.
 func TestKeeperInPlace(t *testing.T) {
 	f := newFolder(t)
 	f.replace("db", read(t, database("GeoIP2-City-Test")))
@@ -112,7 +112,7 @@ func TestKeeperInPlace(t *testing.T) {
 	f.expect(true, "", "GB", "SE")
 }
 
-// A Table stays as it is when another one is made.
+// A reload does not modify earlier Tables.
 func TestTablesStay(t *testing.T) {
 	f := newFolder(t)
 	f.replace("db", read(t, database("GeoIP2-City-Test")))
@@ -133,7 +133,7 @@ func TestTablesStay(t *testing.T) {
 	}
 }
 
-// watch runs Watch until the test ends, and returns where changes are told.
+// watch runs Watch until the test ends, and returns a channel that signals changes.
 func (f *folder) watch(o WatchOptions) <-chan struct{} {
 	ctx, cancel := context.WithCancel(f.Context())
 	told, done := make(chan struct{}), make(chan struct{})
@@ -154,7 +154,7 @@ func (f *folder) watch(o WatchOptions) <-chan struct{} {
 	return told
 }
 
-// until waits until an own address is in a country.
+// until waits until the operator's test address is located in the given country.
 func (f *folder) until(told <-chan struct{}, want string) {
 	f.Helper()
 	for {
@@ -169,7 +169,7 @@ func (f *folder) until(told <-chan struct{}, want string) {
 	}
 }
 
-// Changes are told: by renaming, in place, and by links that turn.
+// Watch detects renames, in-place writes and retargeted symbolic links.
 func TestWatch(t *testing.T) {
 	f := newFolder(t)
 	f.replace("db", read(t, database("GeoLite2-ASN-Test")))
@@ -197,7 +197,7 @@ func TestWatch(t *testing.T) {
 	f.until(told, "GB")
 }
 
-// Where events are missed, it is looked at all the same.
+// Polling catches changes that produce no file event.
 func TestWatchSweeps(t *testing.T) {
 	f := newFolder(t)
 	f.must(os.Mkdir(f.path("sub"), 0o700))
@@ -211,14 +211,14 @@ func TestWatchSweeps(t *testing.T) {
 	f.until(told, "SE")
 }
 
-// With nothing to watch, it waits for the end.
+// With no files to watch, Watch blocks until it is cancelled.
 func TestWatchNothing(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	NewKeeper(Options{}).Watch(ctx, WatchOptions{}, func() { t.Error("a change is told") })
 }
 
-// A pipe isn't waited for.
+// Loading does not block on a named pipe.
 func TestPipe(t *testing.T) {
 	f := newFolder(t)
 	f.must(syscall.Mkfifo(f.path("nets"), 0o600))

@@ -16,7 +16,7 @@ import (
 // Remedies for an unusable database.
 const (
 	remedyDownload = "; download it again, or restore the previous file"
-	remedyLayout   = "; use a database with the City, Country, ASN, ISP or Enterprise layout, or a flat one with country_code"
+	remedyLayout   = "; use a database with the City, Country, ASN, ISP or Enterprise layout, or one with a top-level country_code field"
 )
 
 // readDatabase builds a Table from a database's content. name is used only in the Table's Info.
@@ -71,7 +71,8 @@ func verify(reader *maxminddb.Reader) error {
 	return reader.Verify()
 }
 
-// buildTime returns the zero time if the database's date is implausible.
+// buildTime converts a database's build timestamp. It returns the zero time if the date is
+// implausible.
 func buildTime(epoch uint) time.Time {
 	const year9999 = 253402300799
 	if epoch == 0 || epoch > year9999 {

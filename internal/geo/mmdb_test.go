@@ -15,7 +15,7 @@ import (
 	"geodns/internal/geo/place"
 )
 
-// centre is a country's centre, as Options want it, of a world of two.
+// centre implements Options.Centre for two countries.
 func centre(country string) (lat, lon float64, ok bool) {
 	switch country {
 	case "GB":
@@ -38,13 +38,13 @@ func milton() Place {
 	return Place{Country: "US", Continent: "NA", Subdivision: "WA", City: "Milton", Lat: 47.2513, Lon: -122.3149, Located: true, Source: Database}
 }
 
-// with is a place with the number of an autonomous system.
+// with returns p with its AS number set.
 func with(p Place, asn uint32) Place {
 	p.ASN = asn
 	return p
 }
 
-// Each of MaxMind's layouts that says where addresses are.
+// Every MaxMind layout with location data is supported.
 func TestLayouts(t *testing.T) {
 	type places map[string]Place
 	for file, want := range map[string]places{
@@ -84,8 +84,8 @@ func TestLayouts(t *testing.T) {
 
 func database(name string) string { return filepath.Join("testdata", "maxmind", name+".mmdb") }
 
-// A Table equals the reader's own look-ups, on both sides of each network's
-// edges, and aliases of IPv4 don't leak.
+// A Table matches the library's look-ups on both sides of every network boundary, and IPv4 aliases
+// do not leak into IPv6.
 func TestEqualsReader(t *testing.T) {
 	for _, name := range []string{"GeoIP2-City-Test", "GeoLite2-ASN-Test", "GeoIP2-Enterprise-Test"} {
 		table, err := Load(Options{Database: database(name), verbatim: true})
@@ -125,7 +125,7 @@ func TestEqualsReader(t *testing.T) {
 	}
 }
 
-// readPlace is a place by reflection, as most programs read it.
+// readPlace decodes a place using reflection, as most programs do.
 func readPlace(t *testing.T, reader *maxminddb.Reader, a netip.Addr) (p Place) {
 	var r struct {
 		Country struct {
@@ -152,8 +152,7 @@ func readPlace(t *testing.T, reader *maxminddb.Reader, a netip.Addr) (p Place) {
 	return p
 }
 
-// What is no database of places, and what is broken, is refused, with the file
-// and a remedy.
+// Corrupt files and databases without locations are rejected with the file name and a remedy.
 func TestRefused(t *testing.T) {
 	for _, tt := range []struct{ file, want string }{
 		{"GeoIP2-Anonymous-IP-Test", `(type "GeoIP2-Anonymous-IP") contains no countries, coordinates or AS numbers; use a database with the City`},
@@ -185,14 +184,14 @@ func TestRefused(t *testing.T) {
 		t.Fatalf("%d broken databases, %v", len(bad), err)
 	}
 	for _, name := range bad {
-		// Some of them are odd but readable, and only have no places.
+		// Some of these files are readable but contain no locations.
 		if _, err := Load(Options{Database: name}); err == nil || !strings.Contains(err.Error(), remedyDownload) && !strings.Contains(err.Error(), remedyLayout) {
 			t.Errorf("%s: error is %v", name, err)
 		}
 	}
 }
 
-// A file that ends anywhere before its end is refused.
+// A file is rejected wherever it is truncated.
 func TestTruncated(t *testing.T) {
 	content := read(t, database("GeoLite2-City-Test"))
 	for n := 0; n < len(content)-1; n += 1 + n/20 {
@@ -200,7 +199,7 @@ func TestTruncated(t *testing.T) {
 			t.Errorf("%d octets of %d are taken", n, len(content))
 		}
 	}
-	// A new file's beginning over an old file's end, as while it is overwritten.
+	// Simulate a partly overwritten file: new content followed by old content.
 	other := read(t, database("GeoIP2-City-Test"))
 	for _, n := range []int{1000, 5000, 12000, 20000} {
 		if _, err := readDatabase("f", append(slices.Clone(other[:n]), content[n:]...), Options{}); err == nil {
@@ -218,7 +217,6 @@ func read(t *testing.T, name string) []byte {
 	return content
 }
 
-// Places and files that can't be read.
 func TestUnreadable(t *testing.T) {
 	dir := t.TempDir()
 	empty := filepath.Join(dir, "empty.mmdb")
@@ -260,8 +258,8 @@ func worldOf(ranges ...Range) func() (World, error) {
 	return func() (World, error) { return World{Type: "test", Ranges: slices.Values(ranges)}, nil }
 }
 
-// The built-in data stands in for a database, and countries bring what follows
-// from them.
+// The built-in data is used if there is no database, and missing fields are derived from the
+// country.
 func TestBuiltIn(t *testing.T) {
 	table, err := Load(Options{
 		BuiltIn:   worldOf(Range{netip.MustParseAddr("1.0.0.0"), netip.MustParseAddr("1.0.0.255"), "gb"}, Range{netip.MustParseAddr("1.0.1.0"), netip.MustParseAddr("1.0.1.255"), "??"}),
@@ -288,12 +286,12 @@ func TestBuiltIn(t *testing.T) {
 	}
 }
 
-// A tree whose branches grow together again would have 2^96 networks.
+// Shared branches can make a small tree expand to 2^96 networks.
 func TestSharedBranches(t *testing.T) {
 	const nodes = 96
 	content := make([]byte, nodes*6)
 	for i := range nodes {
-		next := i + 1 // the last one: no data
+		next := i + 1 // the last node points to "no data"
 		for _, at := range []int{i * 6, i*6 + 3} {
 			content[at+1], content[at+2] = byte(next>>8), byte(next)
 		}
@@ -307,14 +305,14 @@ func TestSharedBranches(t *testing.T) {
 	if leaves > shares*nodes {
 		t.Errorf("%d leaves were visited", leaves)
 	}
-	// In a tree for IPv4 it is too deep besides.
+	// As an IPv4 tree, it is also too deep.
 	tr = tree{content: content, nodes: nodes, record: 24, leaf: count}
 	if err := tr.walk4(); err == nil {
 		t.Error("a tree of 96 levels is taken for IPv4")
 	}
 }
 
-// Records of all sizes are read as the specification says.
+// All record sizes are decoded according to the specification.
 func TestChildren(t *testing.T) {
 	b := []byte{0x12, 0x34, 0x56, 0x78, 0x9a, 0xbc, 0xde, 0xf0}
 	for _, tt := range []struct {
@@ -328,7 +326,7 @@ func TestChildren(t *testing.T) {
 	}
 }
 
-// What a database says is checked before anybody relies on it.
+// Values from a database are validated before use.
 func TestTidy(t *testing.T) {
 	for _, tt := range []struct{ in, want Place }{
 		{Place{Country: "us", Continent: "na", Subdivision: "ca"}, Place{Country: "US", Continent: "NA", Subdivision: "CA"}},
@@ -350,8 +348,7 @@ func TestTidy(t *testing.T) {
 	}
 }
 
-// Whatever the octets are, a database is taken or refused, but never ends the
-// program; a Table that comes of it covers all addresses.
+// No input crashes the parser, and any resulting Table covers all addresses.
 func FuzzDatabase(f *testing.F) {
 	for _, name := range []string{"GeoLite2-ASN-Test", "GeoIP2-Enterprise-Test", "MaxMind-DB-test-broken-pointers-24", "bad/libmaxminddb-deep-nesting"} {
 		content, err := os.ReadFile(database(name))
@@ -376,13 +373,13 @@ func FuzzDatabase(f *testing.F) {
 	})
 }
 
-// checkCover checks that the scopes of a Table, one after the other, cover all
-// addresses, and that each one's last address is of its place and scope.
+// checkCover checks that consecutive scopes cover all addresses, and that the first and last
+// address of each return the same place and scope.
 func checkCover(t *testing.T, table *Table) {
 	t.Helper()
 	for _, a := range []netip.Addr{netip.IPv4Unspecified(), netip.IPv6Unspecified()} {
 		for n := 0; a.IsValid(); n++ {
-			if a.Is4In6() { // That is looked up as IPv4.
+			if a.Is4In6() { // IPv4-mapped addresses are looked up as IPv4.
 				a = netip.MustParseAddr("::1:0:0:0")
 			}
 			if a == netip.MustParseAddr("2001::") { // Teredo repeats the scopes of IPv4 2^64 times.

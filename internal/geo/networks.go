@@ -80,7 +80,7 @@ func (r *networksReader) readAll(text string) (networksFile, error) {
 	r.out.four, r.out.six = r.distinct(r.out.four), r.distinct(r.out.six)
 	if bad, good := r.out.skipped, len(r.out.four)+len(r.out.six); bad.Count > good {
 		r.errs = append(r.errs, Error{File: r.name, Line: bad.Line, Column: bad.Column, Message: fmt.Sprintf(
-			"too many bad lines to skip (%d of %d), such as this one: %s", bad.Count, bad.Count+good, bad.Reason)})
+			"too many bad lines to skip (%d of %d), including this one: %s", bad.Count, bad.Count+good, bad.Reason)})
 	}
 	if len(r.errs) > 0 {
 		slices.SortStableFunc(r.errs, func(a, b Error) int {
@@ -120,7 +120,7 @@ func (r *networksReader) readLine() {
 	r.skip(before)
 }
 
-// skip replaces errs[from:] with one skipped line, if SkipBad is set.
+// skip discards errs[from:] and counts the line as skipped instead, if SkipBad is set.
 func (r *networksReader) skip(from int) {
 	if !r.SkipBad || len(r.errs) == from {
 		return

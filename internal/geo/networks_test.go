@@ -13,7 +13,7 @@ import (
 	"geodns/internal/geo/place"
 )
 
-// loadNetworks loads own networks of a text.
+// loadNetworks loads text as the operator's networks file.
 func loadNetworks(t testing.TB, text string) (*Table, error) {
 	t.Helper()
 	name := filepath.Join(t.TempDir(), "networks.csv")
@@ -25,7 +25,7 @@ func loadNetworks(t testing.TB, text string) (*Table, error) {
 	}})
 }
 
-// own is a place of own networks.
+// own marks a place as coming from the operator's networks.
 func own(p Place) Place {
 	p.Source = Networks
 	return p
@@ -61,7 +61,7 @@ func TestNetworks(t *testing.T) {
 			places{
 				"192.0.2.9":    own(Place{Country: "US", Continent: "NA", Subdivision: "CA", City: "Los Angeles", Lat: 39.5, Lon: -98.25, Located: true}),
 				"2001:db8::9":  inCA,
-				"198.51.100.1": own(Place{}), // is not to be located
+				"198.51.100.1": own(Place{}), // deliberately has no location
 				"203.0.113.1":  inUS, "203.0.113.2": {},
 			},
 		},
@@ -91,7 +91,7 @@ func TestNetworks(t *testing.T) {
 	}
 }
 
-// One invalid file a rule, with the place and the remedy.
+// Each rule has one invalid file. The error must include the position and a remedy.
 func TestNetworksErrors(t *testing.T) {
 	for _, tt := range []struct{ text, want string }{
 		{"192.0.2.1/24,US\n", "1:1: 192.0.2.1/24 has host bits set; use 192.0.2.0/24"},
@@ -138,7 +138,7 @@ func TestNetworksErrors(t *testing.T) {
 	}
 }
 
-// All errors are told, in the order of the lines, up to a bound.
+// All errors are reported in line order, up to a limit.
 func TestNetworksAllErrors(t *testing.T) {
 	_, err := loadNetworks(t, "prefix,country,asn\n10.0.0.0/8,US,1\nx,usa,y\n10.0.0.0/8,US,2\n")
 	var errs Errors
@@ -162,7 +162,7 @@ func TestNetworksAllErrors(t *testing.T) {
 	}
 }
 
-// Values of a file are shown short, and without what would upset a terminal.
+// Quoted values are truncated, and control characters are replaced.
 func TestClip(t *testing.T) {
 	for in, want := range map[string]string{
 		"abc": "abc", "a\x00b\x1b[0m": "a\ufffdb\ufffd[0m", "a\xff": "a\ufffd",
@@ -176,7 +176,7 @@ func TestClip(t *testing.T) {
 	}
 }
 
-// Own networks win over a database, and replace a place as a whole.
+// The operator's networks override the database and replace every field of a place.
 func TestNetworksOverDatabase(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "networks.csv")
 	if err := os.WriteFile(name, []byte("prefix,country\n81.2.69.142,US\n2001:218::/33,US\n"), 0o600); err != nil {
@@ -209,8 +209,7 @@ func TestNetworksOverDatabase(t *testing.T) {
 	}
 }
 
-// Whatever the text is, errors have a place in it, and what is taken covers all
-// addresses.
+// For any input, errors have a valid position and an accepted Table covers all addresses.
 func FuzzNetworks(f *testing.F) {
 	f.Add("prefix,country,subdivision,city,lat,lon,asn,continent\n192.0.2.0/24,GB,ENG,London,51.51,-0.13,64500,EU\n")
 	f.Add("192.0.2.0/24,US,US-CA,\"Los, \"\"Angeles\"\"\",\r\n2001:db8::1/128,,,, # x\n")

@@ -143,7 +143,7 @@ func (r *row) read(c column, f Field) {
 		r.subdivision(f)
 	case colCity:
 		if !printable(f.Text) {
-			r.fail(f.At, "%q is not a valid city name: it must be UTF-8 without control characters, at most %d bytes", clip(f.Text), maxCity)
+			r.fail(f.At, "%q is not a valid city name: it must be UTF-8 without control characters, and at most %d bytes", clip(f.Text), maxCity)
 		}
 		p.City = f.Text
 	case colLat:
@@ -191,7 +191,7 @@ func (r *row) subdivision(f Field) {
 		own = strings.ToUpper(r.fields[i].Text)
 	}
 	switch c, territory := country.Territory(of, part); {
-	case territory && own == c.Code: // HK,CN-HK
+	case territory && own == c.Code: // a territory listed as both country and subdivision, as in "HK,CN-HK"
 		return
 	case !isSubdivision(part) || full && !isCountry(of):
 		r.fail(f.At, "%q is not a subdivision; expected an ISO 3166-2 code, such as US-CA", clip(f.Text))
@@ -236,7 +236,7 @@ func (r *row) position() {
 	}
 }
 
-// asn reads 64500 or AS64500.
+// asn parses an AS number, such as 64500 or AS64500.
 func (r *row) asn(f Field) {
 	text := f.Text
 	if len(text) > 2 && strings.EqualFold(text[:2], "AS") {

@@ -14,14 +14,14 @@ type tree struct {
 	nodes   uint32
 	record  uint // record size in bits; a node has two records
 	leaf    func(four bool, first place.Key, offset uint32) error
-	// four is the root of the IPv4 subtree in a dual-stack tree. It is at least nodes if there is
-	// no such subtree.
+	// four is the root of the IPv4 subtree in a dual-stack tree. A value >= nodes means that there
+	// is no such subtree.
 	four uint32
 	left int // remaining budget of node visits
 }
 
 // errShared means that the tree has too many shared branches to walk.
-var errShared = errors.New("branches of the search tree are shared")
+var errShared = errors.New("the search tree has too many shared branches")
 
 // shares is the maximum average number of visits per node. A true tree needs one; the margin allows
 // for databases that deduplicate branches.

@@ -46,7 +46,7 @@ func (w *worldReader) add(r Range) error {
 	if !known {
 		at = w.country(r.Country)
 	}
-	if first != w.next[family] { // a gap
+	if first != w.next[family] { // there is a gap before this range
 		w.bound(family, w.next[family], 0)
 	}
 	w.bound(family, first, at)

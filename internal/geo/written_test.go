@@ -17,7 +17,7 @@ import (
 	"github.com/maxmind/mmdbwriter/mmdbtype"
 )
 
-// write makes a database of networks and records.
+// write builds a database from prefixes and their records.
 func write(t *testing.T, o mmdbwriter.Options, records map[string]mmdbtype.DataType) []byte {
 	t.Helper()
 	o.DatabaseType, o.Description, o.IncludeReservedNetworks = "test", map[string]string{"en": "a test"}, true
@@ -25,7 +25,7 @@ func write(t *testing.T, o mmdbwriter.Options, records map[string]mmdbtype.DataT
 	if err != nil {
 		t.Fatal(err)
 	}
-	// Wider networks first: later ones replace what lies within.
+	// Insert wider networks first, because an insertion replaces everything it covers.
 	for _, prefix := range slices.SortedFunc(maps.Keys(records), byLength) {
 		record := records[prefix]
 		_, network, err := net.ParseCIDR(prefix)
@@ -55,7 +55,7 @@ func at(lat, lon float64) mmdbtype.Map {
 	return mmdbtype.Map{"location": mmdbtype.Map{"latitude": mmdbtype.Float64(lat), "longitude": mmdbtype.Float64(lon)}}
 }
 
-// Records as databases of many makers have them.
+// Record layouts from various vendors are decoded.
 func TestRecords(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
@@ -87,7 +87,7 @@ func TestRecords(t *testing.T) {
 			t.Errorf("%s: it is at %+v, want %+v", tt.name, table.Place(n), tt.want)
 		}
 	}
-	// A record that looks like ours and isn't.
+	// These records use known keys with unexpected types.
 	for _, record := range []mmdbtype.Map{
 		{"country": mmdbtype.Uint32(49)},
 		{"location": mmdbtype.Map{"latitude": mmdbtype.String("1")}},
@@ -102,15 +102,14 @@ func TestRecords(t *testing.T) {
 	}
 }
 
-// Databases of one family, of all sizes of records, and networks that are wider
-// than all of IPv4.
+// This covers single-family databases, all record sizes, and networks wider than the IPv4 subtree.
 func TestFamilies(t *testing.T) {
 	de, se := countryRecord("country", "DE"), countryRecord("country", "SE")
 	for _, tt := range []struct {
 		name    string
 		version int
 		records map[string]mmdbtype.DataType
-		want    map[string]string // countries, and scopes
+		want    map[string]string // country and scope by address
 	}{
 		{"IPv4 only", 4, map[string]mmdbtype.DataType{"1.0.0.0/24": de, "255.255.255.255/32": se}, map[string]string{"1.0.0.9": "DE", "255.255.255.255": "SE", "::1.0.0.9": "", "2.0.0.0": ""}},
 		{"IPv6 only", 6, map[string]mmdbtype.DataType{"2001:db8::/32": de}, map[string]string{"2001:db8::1": "DE", "1.0.0.0": "", "ffff::": ""}},
@@ -134,7 +133,7 @@ func TestFamilies(t *testing.T) {
 	}
 }
 
-// A date that can't be is none.
+// An implausible date is treated as unknown.
 func TestBuildTime(t *testing.T) {
 	for epoch, want := range map[uint]int{0: 1, 1 << 63: 1, 1767225600: 2026} {
 		if got := buildTime(epoch).Year(); got != want {
@@ -143,7 +142,7 @@ func TestBuildTime(t *testing.T) {
 	}
 }
 
-// Without events it looks, and says so.
+// Without file events, Watch logs a warning and polls.
 func TestWatchWithoutEvents(t *testing.T) {
 	var log bytes.Buffer
 	w := watcher{WatchOptions: WatchOptions{Log: slog.New(slog.NewTextHandler(&log, nil)), Interval: time.Second}}

@@ -41,7 +41,7 @@ func All() iter.Seq[Network] { return slices.Values(networks[:]) }
 func Note(a netip.Addr) string {
 	for n := range All() {
 		if n.Prefix.Contains(a) {
-			return n.Operator + "'s resolvers use " + n.Prefix.String() + " worldwide; add the operator's geofeed to locate them, or set default= in the policy"
+			return n.Operator + "'s resolvers use " + n.Prefix.String() + " worldwide; add the operator's geofeed to locate them, or set \"default=\" in the steering policy"
 		}
 	}
 	return ""

@@ -7,7 +7,7 @@ import (
 	"geodns/internal/geo/anycast"
 )
 
-// A registration does not place a public resolver; its geofeed does, by city.
+// Public resolvers are located by the cities in their geofeed, not by their registration.
 func TestAnycast(t *testing.T) {
 	d, err := Read(Options{Sources: []Source{
 		{Geofeed, write(t, "feed", "162.158.4.0/24,JP,,Osaka,\n")},

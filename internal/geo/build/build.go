@@ -20,11 +20,11 @@ const MaxRanges = 1 << 22
 // Kind is the format of a source.
 type Kind uint8
 
-// The formats.
+// The supported source formats.
 const (
-	Delegated Kind = iota // the statistics of AFRINIC, APNIC, ARIN, LACNIC, RIPE NCC
+	Delegated Kind = iota // delegation statistics from AFRINIC, APNIC, ARIN, LACNIC or RIPE NCC
 	Geofeed               // RFC 8805
-	Tor                   // geoip and geoip6 of tor-geoipdb
+	Tor                   // the geoip and geoip6 files from tor-geoipdb
 	CSV                   // prefix,country,...
 )
 

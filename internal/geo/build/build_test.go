@@ -18,15 +18,15 @@ import (
 	"pgregory.net/rapid"
 )
 
-// entry is a line of a source for the naive map.
+// entry is one source line in the reference implementation.
 type entry struct {
 	layer, line int
 	first, last netip.Addr
 	place       Place
 }
 
-// ask finds an address among all lines: the last source, then the narrowest
-// range, then the last line.
+// ask looks up an address by linear search. The last source wins, then the narrowest range, then
+// the last line.
 func ask(all []entry, a netip.Addr) Place {
 	var best *entry
 	for i := range all {
@@ -49,8 +49,7 @@ func narrower(a, b *entry) bool {
 	return x.Less(y) || x == y && a.line > b.line
 }
 
-// random makes sources in all formats that crowd together in a few networks,
-// and the entries that they mean.
+// random generates heavily overlapping sources in all formats, and the equivalent entries.
 func random(t *testing.T, rnd *rand.Rand) (sources []Source, all []entry) {
 	codes := []string{"DE", "FR", "US", "SE", "BR"}
 	ip := func(four bool) netip.Addr {
@@ -94,7 +93,7 @@ func random(t *testing.T, rnd *rand.Rand) (sources []Source, all []entry) {
 				}
 			case seen[p]:
 				continue
-			case kind == Geofeed && rnd.IntN(5) == 0: // hides what is below
+			case kind == Geofeed && rnd.IntN(5) == 0: // masks earlier sources
 				e.place.Country = ""
 				fmt.Fprintf(&s, "%s\n", p)
 			case kind == Geofeed:
@@ -110,7 +109,7 @@ func random(t *testing.T, rnd *rand.Rand) (sources []Source, all []entry) {
 	return sources, all
 }
 
-// What is read back of the file is what a naive map of all lines says.
+// The written database matches the reference implementation.
 func TestEqualsNaiveMap(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(1, 2))
 	for range 10 {
@@ -143,13 +142,12 @@ func TestEqualsNaiveMap(t *testing.T) {
 	}
 }
 
-// Flattened spans are disjoint, in order, and neighbours differ, at the ends of
-// all addresses, too.
+// Flattened spans are disjoint, sorted and merged, even at the ends of the address space.
 func TestFlatten(t *testing.T) {
 	top := place.Key{Hi: ^uint64(0), Lo: ^uint64(0)}
 	rapid.Check(t, func(t *rapid.T) {
 		var all []span
-		near := func(n uint8) place.Key { // near either end
+		near := func(n uint8) place.Key { // near the start or end of the address space
 			if n < 128 {
 				return place.Key{Lo: uint64(n)}
 			}
@@ -201,7 +199,7 @@ func TestFlatten(t *testing.T) {
 	})
 }
 
-// All of a place is in the file, where readers of the City layout look for it.
+// Every field is stored where readers of the City layout expect it.
 func TestLayout(t *testing.T) {
 	feed := "prefix,country,subdivision,city,lat,lon,asn\n192.0.2.0/24,US,CA,San José,37.3,-121.9,64500\n2001:db8::/32,JP\n198.51.100.0/24,,,,,,64501\n::/0,BR\n"
 	d, err := Read(Options{Sources: []Source{{CSV, write(t, "f", feed)}}})
@@ -231,7 +229,7 @@ func TestLayout(t *testing.T) {
 		"192.0.2.77":   "map[city:map[names:map[en:San José]] continent:map[code:NA names:map[en:North America]] country:map[iso_code:US names:map[en:United States]] location:map[latitude:37.3 longitude:-121.9] registered_country:map[iso_code:US names:map[en:United States]] subdivisions:[map[iso_code:CA]] traits:map[autonomous_system_number:64500]]",
 		"2001:db8::1":  "map[continent:map[code:AS names:map[en:Asia]] country:map[iso_code:JP names:map[en:Japan]] location:map[latitude:36.143 longitude:138.442] registered_country:map[iso_code:JP names:map[en:Japan]]]",
 		"198.51.100.9": "map[traits:map[autonomous_system_number:64501]]",
-		"203.0.113.1":  "<nil>", // ::/0 says nothing of IPv4
+		"203.0.113.1":  "<nil>", // ::/0 does not cover IPv4
 		"::2:0:0":      "map[continent:map[code:SA names:map[en:South America]] country:map[iso_code:BR names:map[en:Brazil]] location:map[latitude:-12.099 longitude:-49.559] registered_country:map[iso_code:BR names:map[en:Brazil]]]",
 	}
 	for a, want := range tests {
@@ -246,7 +244,6 @@ func TestLayout(t *testing.T) {
 	}
 }
 
-// The same data give the same octets.
 func TestReproducible(t *testing.T) {
 	var files [2]bytes.Buffer
 	path := write(t, "geoip", tor)
@@ -264,7 +261,7 @@ func TestReproducible(t *testing.T) {
 	}
 }
 
-// A file that isn't what it should be doesn't come into the old one's place.
+// A file that fails verification does not replace the old one.
 func TestVerify(t *testing.T) {
 	read := func(text string) *Data {
 		d, err := Read(Options{Sources: []Source{{Geofeed, write(t, "f", text)}}})
@@ -303,7 +300,7 @@ func TestVerify(t *testing.T) {
 	if err == nil || !strings.HasSuffix(err.Error(), ": no such file or directory") {
 		t.Error(err)
 	}
-	// The rename fails, and nothing is left lying about.
+	// A failed rename leaves no temporary file behind.
 	if err := os.Mkdir(filepath.Join(dir, "d.mmdb"), 0o700); err != nil {
 		t.Fatal(err)
 	}
@@ -315,7 +312,7 @@ func TestVerify(t *testing.T) {
 	}
 }
 
-// Nothing that stands in a file makes reading fail but by its problems.
+// Bad input only ever causes reported problems, never other failures.
 func FuzzRead(f *testing.F) {
 	for kind, text := range map[Kind]string{Delegated: delegated, Tor: tor, Geofeed: geofeed, CSV: table8} {
 		f.Add(uint8(kind), []byte(text))

@@ -50,7 +50,7 @@ func (l *lines) next() ([]byte, error) {
 	return bytes.TrimSuffix(bytes.TrimSuffix(text, []byte("\n")), []byte("\r")), nil
 }
 
-// split cuts a line at sep.
+// split splits a line into fields at sep, trimming spaces and recording each field's offset.
 func split(line string, sep byte, into []geo.Field) []geo.Field {
 	into = into[:0]
 	for at := 0; ; {

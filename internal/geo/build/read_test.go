@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// write puts text into a file of a directory that goes away.
+// write creates a file in a temporary directory.
 func write(t testing.TB, name, text string) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), name)
@@ -20,7 +20,7 @@ func write(t testing.TB, name, text string) string {
 	return path
 }
 
-// show is what Read makes of a text: its ranges, a line each.
+// show formats the ranges, one per line.
 func show(d *Data) string {
 	var s strings.Builder
 	for r := range d.Ranges() {
@@ -87,7 +87,7 @@ const tor = `# Generated: Thu, 25 Jun 2026 04:33:59 GMT
 `
 
 func TestTor(t *testing.T) {
-	// As Windows writes it, too: with a byte order mark and CR LF.
+	// Also test the Windows format, with a byte order mark and CRLF.
 	for _, text := range []string{tor, "\ufeff" + strings.ReplaceAll(tor, "\n", "\r\n")} {
 		d, err := Read(Options{Sources: []Source{{Tor, write(t, "geoip", text)}}})
 		if err != nil {
@@ -172,7 +172,7 @@ func TestCSV(t *testing.T) {
 	}
 }
 
-// Each bad line is told with its place, and left out if that is asked for.
+// Each bad line is reported with its position, and skipped if SkipBad is set.
 func TestBadLines(t *testing.T) {
 	long := "192.0.2.0/24," + strings.Repeat("x", maxLine)
 	tests := []struct {
@@ -193,7 +193,7 @@ func TestBadLines(t *testing.T) {
 		{Delegated, "ripencc|DE|ipv6|2001:db8::|129|20200101|allocated|x", `28: "129" is not a valid IPv6 prefix length; expected 1 to 128`},
 		{Delegated, "ripencc|DE|ipv6|2001:db8::1|32|20200101|allocated|x", `17: 2001:db8::1/32 has host bits set; use 2001:db8::/32`},
 		{Delegated, "ripencc|DEU|ipv4|192.0.2.0|256|20200101|allocated|x", `9: "DEU" is not a country code; expected a two-letter ISO 3166-1 code, such as DE`},
-		{Tor, "1,2", "1: 2 fields instead of start,end,country; is this a Tor geoip or geoip6 file?"},
+		{Tor, "1,2", "1: expected 3 fields (start,end,country), found 2; is this a Tor geoip or geoip6 file?"},
 		{Tor, "1,4294967296,DE", `3: "4294967296" is not a numeric IPv4 address; expected 0 to 4294967295`},
 		{Tor, "2,1,DE", "3: the range ends before it begins; swap start and end"},
 		{Tor, "2001:db8::,5,DE", `12: "5" is not a valid IPv6 host address`},
@@ -220,7 +220,7 @@ func TestBadLines(t *testing.T) {
 		{CSV, "192.0.2.0/24,DE,,,1,", "19: lat or lon is missing; specify both, or omit both to use the city, subdivision or country"},
 		{CSV, "192.0.2.0/24,DE,,,,,AS", `21: "AS" is not an AS number; expected something like 64500`},
 		{CSV, "192.0.2.0/24,DE,,,,,,XX", `22: "XX" is not a continent; expected AF, AN, AS, EU, NA, OC or SA`},
-		{CSV, "192.0.2.0/24,DE,,,,,,,x", "23: 9 fields, but the header has 8 columns; quote values that contain commas"},
+		{CSV, "192.0.2.0/24,DE,,,,,,,x", "23: the line has 9 fields, but the header has 8 columns; quote values that contain commas"},
 	}
 	good := map[Kind]string{
 		Delegated: "ripencc|SE|ipv4|203.0.113.0|256|20200101|allocated|x\n", Tor: "3405803776,3405804031,SE\n",
@@ -242,7 +242,7 @@ func TestBadLines(t *testing.T) {
 	}
 }
 
-// What spoils the file as a whole is not skipped.
+// Errors that affect the whole file cannot be skipped.
 func TestRefused(t *testing.T) {
 	dir := t.TempDir()
 	tests := []struct{ path, want string }{
@@ -260,7 +260,7 @@ func TestRefused(t *testing.T) {
 	}
 }
 
-// A prefix may stand twice only if it says the same.
+// A duplicate prefix is allowed only if it has the same location.
 func TestDuplicates(t *testing.T) {
 	path := write(t, "feed", "2001:db8::/32,DE\n192.0.2.0/24,DE\n192.0.2.0/24,FR\n192.0.2.0/25,FR\n192.0.2.0/24,DE\n2001:db8::/32,SE\n")
 	want := path + ":3:1: 192.0.2.0/24 is already on line 2 with a different location; remove one of them\n" +
@@ -275,7 +275,7 @@ func TestDuplicates(t *testing.T) {
 	}
 }
 
-// However many bad lines a file has, few are kept.
+// The number of stored problems is limited.
 func TestManyProblems(t *testing.T) {
 	path := write(t, "feed", strings.Repeat("x,y\n", 1000))
 	_, err := Read(Options{Sources: []Source{{Geofeed, path}, {Geofeed, path}}})

@@ -112,7 +112,7 @@ func (r *reader) tor(line string) {
 	var buf [4]geo.Field
 	f := split(line, ',', buf[:])
 	if len(f) != 3 {
-		r.bad(0, "%d fields instead of start,end,country; is this a Tor geoip or geoip6 file?", len(f))
+		r.bad(0, "expected 3 fields (start,end,country), found %d; is this a Tor geoip or geoip6 file?", len(f))
 		return
 	}
 	four := !strings.Contains(f[0].Text, ":")

@@ -57,7 +57,7 @@ func (t *table) row(line string) {
 	case t.order == nil && t.head(f):
 		return
 	case len(f) > len(t.order) && !t.lenient:
-		t.bad(f[len(t.order)].At, "%d fields, but the header has %d columns; quote values that contain commas", len(f), len(t.order))
+		t.bad(f[len(t.order)].At, "the line has %d fields, but the header has %d columns; quote values that contain commas", len(f), len(t.order))
 		return
 	}
 	row := row{}
@@ -219,7 +219,7 @@ func (r *reader) degrees(f geo.Field, limit float64) (float64, bool) {
 		r.bad(f.At, "%q is not a valid coordinate; expected degrees from -%v to %v, such as 51.51", clip(f.Text), limit, limit)
 		return 0, false
 	}
-	return v + 0, true // no -0, so that equal places are equal
+	return v + 0, true // adding 0 turns -0 into 0, so that equal places are encoded identically
 }
 
 func (r *reader) system(p *Place, f geo.Field) bool {

@@ -16,7 +16,7 @@ import (
 	"geodns/internal/geo/place"
 )
 
-// sizeBudget is what the world may add to the program, in octets.
+// sizeBudget is the maximum size of the built-in data, in octets.
 const sizeBudget = 800_000
 
 func TestWorld(t *testing.T) {
@@ -89,7 +89,7 @@ func TestAbout(t *testing.T) {
 		stale bool
 	}{
 		{made.Date, false},
-		{made.Date.AddDate(-1, 0, 0), false}, // a wrong clock
+		{made.Date.AddDate(-1, 0, 0), false}, // the system clock is wrong
 		{time.Date(2027, 6, 25, 3, 59, 59, 0, time.UTC), false},
 		{time.Date(2027, 6, 25, 4, 0, 0, 0, time.UTC), false},
 		{time.Date(2027, 6, 25, 4, 0, 1, 0, time.UTC), true},
@@ -113,7 +113,6 @@ func encoded(t interface{ Fatal(...any) }, list []geo.Range) []byte {
 	return b.Bytes()
 }
 
-// What is encoded comes out again.
 func TestRoundTrip(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var list []geo.Range
@@ -127,7 +126,7 @@ func TestRoundTrip(t *testing.T) {
 				n := place.Key{Hi: rapid.Uint64().Draw(t, "hi"), Lo: rapid.Uint64().Draw(t, "lo")}
 				keep := rapid.UintRange(0, 128).Draw(t, "keep")
 				if keep < 128 {
-					n = left(right(n, keep), keep) // round ones, too
+					n = left(right(n, keep), keep) // include round numbers
 				}
 				if top.Less(n) {
 					n = place.Key{Lo: n.Lo >> 32}
@@ -178,7 +177,7 @@ func TestEncodeErrors(t *testing.T) {
 	}
 }
 
-// A reader may stop early.
+// Callers may stop iterating early.
 func TestStop(t *testing.T) {
 	w, err := World()
 	if err != nil {
@@ -195,7 +194,7 @@ func TestStop(t *testing.T) {
 	}
 }
 
-// A damaged file is refused, and nothing that it says makes the program fail.
+// Corrupt files are rejected without a panic.
 func FuzzDecode(f *testing.F) {
 	ip := netip.MustParseAddr
 	good := encoded(f, []geo.Range{
@@ -224,7 +223,7 @@ func FuzzDecode(f *testing.F) {
 	})
 }
 
-// Bodies that inflate, but aren't right.
+// These bodies decompress successfully but have invalid content.
 func TestDamaged(t *testing.T) {
 	one := columns{segments: 1, countries: []byte{1}, zeros: []byte{8}, lengths: []byte{0}}
 	none := columns{}

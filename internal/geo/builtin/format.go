@@ -71,7 +71,7 @@ func appendNumber(b []byte, a place.Key) []byte {
 // uvarint decodes a number written by appendNumber. n is its length, or 0 if it is malformed.
 func uvarint(b []byte) (a place.Key, n int) {
 	for i, c := range b {
-		if i == 19 || i == 18 && c > 3 { // 18*7 bits and two more
+		if i == 19 || i == 18 && c > 3 { // overflow: 128 bits are 18 groups of 7 bits, plus 2
 			return place.Key{}, 0
 		}
 		part := left(place.Key{Lo: uint64(c & 0x7f)}, uint(7*i))

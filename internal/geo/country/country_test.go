@@ -7,7 +7,7 @@ import (
 	"unicode/utf8"
 )
 
-// iso is the list of ISO 3166-1 alpha-2, in 249 codes.
+// iso lists all 249 ISO 3166-1 alpha-2 codes.
 const iso = `
 AD AE AF AG AI AL AM AO AQ AR AS AT AU AW AX AZ BA BB BD BE BF BG BH BI BJ BL BM BN BO BQ BR BS BT BV BW BY BZ
 CA CC CD CF CG CH CI CK CL CM CN CO CR CU CV CW CX CY CZ DE DJ DK DM DO DZ EC EE EG EH ER ES ET FI FJ FK FM FO FR
@@ -38,9 +38,9 @@ func TestComplete(t *testing.T) {
 	}
 }
 
-// A country lies in the box that its continent spans.
+// Every country is within its continent's bounding box.
 func TestContinentsContain(t *testing.T) {
-	boxes := map[string][4]float64{ // south, north, west, east; east < west: across 180 degrees
+	boxes := map[string][4]float64{ // south, north, west, east; east < west if the box crosses the antimeridian
 		"AF": {-36, 38, -26, 64}, "AN": {-90, -49, -180, 180}, "AS": {-13, 56, 25, 151},
 		"EU": {34, 81, -32, 66}, "NA": {7, 84, -170, -11}, "OC": {-48, 29, 110, -109}, "SA": {-57, 13, -93, -32},
 	}

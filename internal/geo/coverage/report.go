@@ -89,7 +89,7 @@ func (r *Report) add(net *route.Network, targets []*route.Site, c country.Countr
 		row.Next = order[1].Name
 	}
 	if share, better := net.Misled(c, targets, best.index); share >= 0.1 {
-		row.Doubt, row.Why = "split", fmt.Sprintf("%.0f %% of its people are much nearer to %s", 100*share, r.Sites[better].Name)
+		row.Doubt, row.Why = "split", fmt.Sprintf("%.0f %% of its population is much closer to %s", 100*share, r.Sites[better].Name)
 	} else {
 		row.Doubt, row.Why = doubt(order)
 	}
@@ -106,9 +106,9 @@ func doubt(order []option) (kind, why string) {
 		case best.Via == "" && o.Via == "", at.Km(towns.Point{Lat: o.Lat, Lon: o.Lon}.Vector()) < route.MuchFarther:
 			// No cables are involved, or the sites are too close for the choice to matter.
 		case o.cost < 1.1*best.cost:
-			return "close", o.Name + " is almost as near"
+			return "close", o.Name + " is almost as close"
 		case o.Straight < 0.8*best.Straight:
-			return "cables", o.Name + " is nearer on the map"
+			return "cables", o.Name + " is geographically closer"
 		}
 	}
 	return "", ""

@@ -60,7 +60,8 @@ func (r *Report) SVG() []byte {
 	return b.Bytes()
 }
 
-// dots gives each inhabited cell to the country that has the most towns in it.
+// dots returns the map dots for each country. A cell belongs to the country with the most towns in
+// it.
 func dots() map[string][]image.Point {
 	type claim struct {
 		cell    int

@@ -86,7 +86,7 @@ func (j *Job) install(old, content []byte, now time.Time) (*geo.Info, error) {
 		return nil, errors.New("the download is not usable: " + text)
 	}
 	if info.Networks == 0 {
-		return nil, errors.New("the download has no networks with a location; check the URL and, for a feed, its within list")
+		return nil, errors.New("the download has no networks with a location; check the URL (and the \"within\" list, if it is a feed)")
 	}
 	was, _ := j.Check(old) // An invalid old file is neither compared nor backed up.
 	if why := suspicious(was, info, now); why != "" && !j.Force {
@@ -107,7 +107,7 @@ func suspicious(was, is geo.Info, now time.Time) string {
 	case !is.Built.IsZero() && is.Built.Before(was.Built):
 		return fmt.Sprintf("(%s) is older than the current file (%s)", date, was.Built.Format(time.DateOnly))
 	case 2*is.Networks < was.Networks:
-		return fmt.Sprintf("has lost more than half of the networks (%d, was %d)", is.Networks, was.Networks)
+		return fmt.Sprintf("has fewer than half as many networks as the current file (%d, down from %d)", is.Networks, was.Networks)
 	}
 	return ""
 }

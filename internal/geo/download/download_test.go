@@ -175,7 +175,7 @@ func TestBadDownloadsChangeNothing(t *testing.T) {
 		"no .mmdb":                 body(archive("a.csv", next)),
 		"is older":                 body(database(6, 8)),
 		"in the future":            body(database(-9, 8)),
-		"more than half":           body(database(1, 3)),
+		"fewer than half":          body(database(1, 3)),
 		"up to date":               body(old),
 	} {
 		j := newJob(t, anyURL(), h)
@@ -216,7 +216,8 @@ func TestStalledDownload(t *testing.T) {
 	}
 }
 
-// A link planted beside the file made root overwrite its target and give it away.
+// Regression test: a link planted next to the file made root overwrite the link's target and change
+// its owner.
 func TestLinksBesideTheFileAreNotFollowed(t *testing.T) {
 	for _, suffix := range []string{".previous", ".receipt"} {
 		next := database(1, 4)

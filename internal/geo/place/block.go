@@ -2,8 +2,8 @@ package place
 
 import "slices"
 
-// The prefix lengths of a block: the longest client subnets that resolvers send
-// (RFC 7871 section 11.1). Finer ranges only multiply scopes.
+// A block is the longest client subnet that resolvers send (RFC 7871 section 11.1). These are its
+// prefix lengths. Locating smaller ranges would only fragment the scopes.
 const (
 	BlockBits4 = 24
 	BlockBits6 = 56
@@ -52,7 +52,7 @@ func (b *blocks) add(start Key, place uint32) {
 	b.start, b.place = start, place
 }
 
-// count credits addresses to the current place.
+// count adds a number of addresses to the current place's tally for this block.
 func (b *blocks) count(addresses Key) {
 	if b.place == 0 || addresses == (Key{}) {
 		return

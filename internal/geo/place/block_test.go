@@ -6,7 +6,8 @@ import (
 	"testing"
 )
 
-// Blocks have the place that counting their addresses gives, at both ends of both families.
+// Each block gets the place with the most addresses, at both ends of the IPv4 and IPv6 address
+// space.
 func TestBlocksByCounting(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	const size = 4 * 256
@@ -58,7 +59,7 @@ func commonest(places []uint32) (best uint32) {
 	return best
 }
 
-// In and around the embedded ranges, every address in a scope has its class and scope.
+// In and around the embedded ranges, all addresses within a scope return the same class and scope.
 func TestEmbeddedScopes(t *testing.T) {
 	r := rand.New(rand.NewPCG(3, 4))
 	table := largeTable(2000, 20).ByBlock()

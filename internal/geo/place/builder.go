@@ -37,7 +37,7 @@ func (f *four) put(b bound4) {
 	}
 }
 
-// add6 is add4 for IPv6.
+// add6 is like add4, but for IPv6.
 func (b *builder) add6(start Key, class uint32) {
 	if start != b.pending6.Key {
 		b.put6(b.pending6.Hi, b.pending6.Lo, b.pending6.class)
@@ -76,8 +76,8 @@ func (b *builder) put6(hi, lo uint64, class uint32) {
 	b.last = class
 }
 
-// close ends the list of a divided /64. It starts a range right after the /64 unless next starts
-// there.
+// close ends the list of a divided /64. It starts a new range right after the /64, unless the next
+// bound is already at that address.
 func (b *builder) close(next Key) {
 	s := &b.v.six
 	b.open = false
@@ -98,7 +98,7 @@ func (b *builder) seal() *View {
 	if s := b.v.six.starts; b.open && s[len(s)-1] != math.MaxUint64 {
 		b.close(Key{})
 	}
-	v := new(b.v) // A pointer into a Builder would keep its maps alive.
+	v := new(b.v) // Copy the View, because a pointer into the Builder would keep its maps alive.
 	if len(v.six.lists) > 0 {
 		v.six.lists = append(v.six.lists, uint32(len(v.six.subs)))
 	}

@@ -7,14 +7,14 @@ import "net/netip"
 // them.
 const embedded = divided - 1
 
-// The upper halves of the embedded ranges.
+// The upper 64 bits of the IPv6 prefixes that embed IPv4 addresses.
 const (
 	nat64     = 0x0064_ff9b << 32 // 64:ff9b::/96, RFC 6052 section 2.1
 	teredo    = 0x2001_0000 << 32 // 2001::/32, RFC 4380 section 4
 	sixToFour = 0x2002 << 48      // 2002::/16, RFC 3056 section 2
 )
 
-// embeddedEdges returns where the ranges begin and end, in order.
+// embeddedEdges returns the start and end of each IPv4-embedding prefix, in address order.
 func embeddedEdges() []Key {
 	return []Key{{nat64, 0}, {nat64, 1 << 32}, {teredo, 0}, {teredo + 1<<32, 0}, {sixToFour, 0}, {sixToFour + 1<<48, 0}}
 }

@@ -10,8 +10,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// naive is what a Table must equal: networks one after the other, the longest
-// that holds an address wins, then ranges.
+// naive is a reference implementation of Table. It scans the networks for the longest match, then
+// falls back to the ranges.
 type naive struct {
 	networks []naiveNetwork
 	ranges   []naiveRange
@@ -27,7 +27,7 @@ type naiveNetwork struct {
 	asn uint32
 }
 
-// at names the place of an address.
+// at returns the name of an address's place.
 func (n *naive) at(a netip.Addr) string {
 	name, length := "", -1
 	for _, p := range n.networks {
@@ -46,8 +46,8 @@ func (n *naive) at(a netip.Addr) string {
 	return ""
 }
 
-// uniform reports whether all addresses of a prefix are of one class. Classes
-// change only where a network or range begins, or after its end.
+// uniform reports whether all addresses in a prefix have the same class. The class can only change
+// at the edge of a network or range.
 func (n *naive) uniform(p netip.Prefix, class func(netip.Addr) uint32) bool {
 	want := class(p.Addr())
 	same := func(a netip.Addr) bool { return !a.IsValid() || !p.Contains(a) || class(a) == want }
@@ -64,7 +64,7 @@ func (n *naive) uniform(p netip.Prefix, class func(netip.Addr) uint32) bool {
 	return true
 }
 
-// scope is the length of the widest uniform prefix around an address.
+// scope returns the length of the widest uniform prefix around an address.
 func (n *naive) scope(a netip.Addr, class func(netip.Addr) uint32) int {
 	for bits := 0; ; bits++ {
 		p, err := a.Prefix(bits)
@@ -86,7 +86,7 @@ func lastOf(p netip.Prefix) netip.Addr {
 	return a
 }
 
-// nameOf is a place as naive names it.
+// nameOf returns the name that naive uses for a place.
 func nameOf(p Place) string {
 	if p.Source == Networks {
 		return fmt.Sprint("AS", p.ASN)
@@ -94,7 +94,7 @@ func nameOf(p Place) string {
 	return p.Country
 }
 
-// drawAddr draws addresses that have much in common, so that they nest.
+// drawAddr generates addresses with long common prefixes, so that networks nest.
 func drawAddr(t *rapid.T) netip.Addr {
 	edge := rapid.SampledFrom([]uint64{0, 1, 1 << 63, 1<<64 - 1, 0xc000_0200_0000_0000, 0xffff, 1<<32 - 1})
 	if rapid.Bool().Draw(t, "four") {
@@ -124,7 +124,7 @@ func drawPrefix(t *rapid.T) netip.Prefix {
 	return p
 }
 
-// drawWorld draws a source of ranges with own networks over them.
+// drawWorld generates ranges overlaid with operator networks.
 func drawWorld(t *rapid.T) *naive {
 	n := &naive{}
 	var last [2]netip.Addr
@@ -147,7 +147,7 @@ func drawWorld(t *rapid.T) *naive {
 	return n
 }
 
-// table is the real one of it: the ranges, and the networks over them.
+// table builds the equivalent Table.
 func (n *naive) table() *Table {
 	b := NewBuilder()
 	bound := func(a netip.Addr, at uint32) {
@@ -186,7 +186,7 @@ func keyOf(a netip.Addr) Key {
 	return Key{binary.BigEndian.Uint64(b[:8]), binary.BigEndian.Uint64(b[8:])}
 }
 
-// clients are addresses at and around all bounds, and some others.
+// clients returns addresses at and around every bound, plus a few others.
 func (n *naive) clients(t *rapid.T) (list []netip.Addr) {
 	add := func(a netip.Addr) {
 		for _, a := range []netip.Addr{a.Prev(), a, a.Next()} {
@@ -211,7 +211,7 @@ func (n *naive) clients(t *rapid.T) (list []netip.Addr) {
 	return list
 }
 
-// Tables and Views equal the naive ones, at every bound.
+// Tables and Views match the reference implementation at every bound.
 func TestNaive(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		n := drawWorld(t)
@@ -245,7 +245,7 @@ func TestNaive(t *testing.T) {
 	})
 }
 
-// checkShape checks what View says of itself.
+// checkShape checks the documented invariants of a View.
 func checkShape(t interface{ Fatalf(string, ...any) }, v *View) {
 	for _, six := range []bool{false, true} {
 		c := v.walk(six)
@@ -266,8 +266,8 @@ func checkShape(t interface{ Fatalf(string, ...any) }, v *View) {
 	}
 }
 
-// On a larger table, scopes hold for random addresses within, and not for the
-// prefix that is a bit wider; prefixes of different answers don't overlap.
+// In a large table, random addresses within a scope share its class, and the scope cannot be
+// widened by one bit. Scopes of different answers do not overlap.
 func TestScopes(t *testing.T) {
 	table := largeTable(20_000, 50)
 	view := table.View(fourClasses(table))
@@ -290,8 +290,8 @@ func TestScopes(t *testing.T) {
 			continue
 		}
 		narrow++
-		// One of the classes must change in the other half of the wider prefix: a
-		// walk over its bounds finds where.
+		// The other half of the wider prefix must contain a different class. Walk its bounds to
+		// find it.
 		wider, _ := a.Prefix(scope - 1)
 		if uniformIn(view, wider) {
 			t.Fatalf("%v has scope %d, but %v is all of one class", a, scope, wider)
@@ -302,7 +302,7 @@ func TestScopes(t *testing.T) {
 	}
 }
 
-// randomAddr is an address near a bound.
+// randomAddr returns an address near a bound.
 func randomAddr(r *rand.Rand, v *View) netip.Addr {
 	if r.IntN(2) == 0 {
 		var b [4]byte
@@ -315,7 +315,7 @@ func randomAddr(r *rand.Rand, v *View) netip.Addr {
 	return netip.AddrFrom16(b)
 }
 
-// within is a random address of a prefix.
+// within returns a random address in a prefix.
 func within(r *rand.Rand, p netip.Prefix) netip.Addr {
 	b := p.Addr().AsSlice()
 	for i := p.Bits(); i < len(b)*8; i++ {
@@ -325,7 +325,7 @@ func within(r *rand.Rand, p netip.Prefix) netip.Addr {
 	return a
 }
 
-// uniformIn reports whether no class changes within a prefix.
+// uniformIn reports whether a prefix contains only one class.
 func uniformIn(v *View, p netip.Prefix) bool {
 	first, last := keyOf(p.Addr()), keyOf(lastOf(p))
 	c := v.walk(p.Addr().Is6())
@@ -338,7 +338,7 @@ func uniformIn(v *View, p netip.Prefix) bool {
 	return true
 }
 
-// largeTable is of random networks at some places, nested and side by side.
+// largeTable builds a Table from random nested and adjacent networks.
 func largeTable(networks, places int) *Table {
 	r := rand.New(rand.NewPCG(1, 2))
 	n := &naive{}
@@ -356,7 +356,7 @@ func largeTable(networks, places int) *Table {
 	return n.table()
 }
 
-// randomPrefix is one of IPv4, or of 2000::/4.
+// randomPrefix returns a random prefix in IPv4 or 2000::/4.
 func randomPrefix(r *rand.Rand, bits, family int) netip.Prefix {
 	var b [16]byte
 	binary.BigEndian.PutUint64(b[:], 1<<61|r.Uint64()>>4)
@@ -368,7 +368,7 @@ func randomPrefix(r *rand.Rand, bits, family int) netip.Prefix {
 	return p
 }
 
-// fourClasses are places in four classes, as of four sites.
+// fourClasses divides the places into four classes, simulating four sites.
 func fourClasses(t *Table) []uint32 {
 	class := make([]uint32, t.Len())
 	for i, p := range t.Each() {

@@ -15,8 +15,8 @@ import "fmt"
 // Source identifies where a place came from.
 type Source uint8
 
-// The sources. In order of priority they are Networks, feeds, Whois and Database. BuiltIn is used
-// if no database is configured.
+// Source values. From highest to lowest priority, they are Networks, feeds, Whois and Database.
+// BuiltIn is used if no database is configured.
 const (
 	Nowhere   Source = iota // the address is not in any source
 	Networks                // the operator's own networks
@@ -57,7 +57,7 @@ func (s Source) String() string {
 type Place struct {
 	Country     string  // ISO 3166-1 alpha-2 in upper case: "US"
 	Continent   string  // AF, AN, AS, EU, NA, OC or SA
-	Subdivision string  // ISO 3166-2 without the country: "CA" of US-CA
+	Subdivision string  // ISO 3166-2 without the country prefix, such as "CA" for US-CA
 	City        string  // English name, for display only
 	Lat, Lon    float64 // degrees, if Located
 	ASN         uint32  // autonomous system number, or 0 if unknown

@@ -48,7 +48,7 @@ func (t *Table) Len() int { return len(t.places) }
 func (t *Table) Place(n uint32) Place { return t.places[n].unpack(t.cities, t.codes) }
 
 // Places returns all places, indexed by number. There may be half a million, and the result uses
-// four times as much memory as the packed form. Each avoids this cost.
+// four times as much memory as the packed form. Use Each to avoid this cost.
 func (t *Table) Places() []Place {
 	list := make([]Place, len(t.places))
 	for i, p := range t.Each() {

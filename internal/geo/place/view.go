@@ -2,7 +2,8 @@ package place
 
 import "math/bits"
 
-// View is an immutable partition of the address space into classes.
+// View is an immutable partition of the address space into classes. A class is a number that
+// identifies a group of places, such as those served by one site.
 type View struct {
 	four four
 	six  six
@@ -17,7 +18,7 @@ type four struct {
 	// index maps an address's leading bits to the last bound at or before the first address with
 	// those bits. An extra entry marks the end.
 	index []uint32
-	// shift extracts those leading bits. It is 32 minus their number.
+	// shift is the right shift that turns an address into a position in index.
 	shift uint8
 }
 
@@ -26,9 +27,9 @@ type four struct {
 // least two classes; its first and last class may continue outside it. All other ranges differ in
 // class from their neighbours.
 type six struct {
-	starts  []uint64 // upper halves, starting with 0
-	classes []uint32 // a class, or divided | list number
-	index   []uint32 // as in four, for 2000::/3
+	starts  []uint64 // upper 64 bits of each range's first address; the first is 0
+	classes []uint32 // class of each range, or a list number with the divided flag set
+	index   []uint32 // like four.index, but covers only 2000::/3
 	shift   uint8    // extracts the leading bits that follow 2000::/3
 	// lists holds the offset in subs of each divided /64's list, followed by the end of the last
 	// list.

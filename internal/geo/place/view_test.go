@@ -7,7 +7,6 @@ import (
 	"testing"
 )
 
-// A look-up allocates nothing.
 func TestFindAllocations(t *testing.T) {
 	table := (&naive{networks: []naiveNetwork{
 		{netip.MustParsePrefix("192.0.2.0/24"), 1},
@@ -29,7 +28,7 @@ func TestFindAllocations(t *testing.T) {
 	}
 }
 
-// A View of one class is tiny, whatever it was made from.
+// A View with one class is tiny, regardless of the Table's size.
 func TestViewOneClass(t *testing.T) {
 	table := largeTable(10_000, 20_000)
 	v := table.View(make([]uint32, table.Len()))
@@ -44,7 +43,7 @@ func TestViewOneClass(t *testing.T) {
 	}
 }
 
-// Memory follows the ranges, for Views and Tables.
+// The memory use of Views and Tables is proportional to the number of ranges.
 func TestSizes(t *testing.T) {
 	table := largeTable(100_000, 20_000)
 	v := table.View(fourClasses(table))
@@ -63,7 +62,7 @@ func TestSizes(t *testing.T) {
 	}
 }
 
-// A View needs to know the class of each place.
+// Table.View requires a class for every place.
 func TestViewWrong(t *testing.T) {
 	table := (&naive{}).table()
 	defer func() {
@@ -74,7 +73,7 @@ func TestViewWrong(t *testing.T) {
 	table.View(nil)
 }
 
-// What isn't an address, and IPv4 in IPv6 form.
+// Find handles invalid and IPv4-mapped addresses.
 func TestFindForms(t *testing.T) {
 	table := (&naive{networks: []naiveNetwork{
 		{netip.MustParsePrefix("192.0.2.0/24"), 1},
@@ -108,7 +107,7 @@ func TestSourceNames(t *testing.T) {
 	}
 }
 
-// Places come back as they were put, by number.
+// Places survive packing and can be retrieved by number.
 func TestPlaces(t *testing.T) {
 	want := []Place{
 		{},
@@ -116,7 +115,7 @@ func TestPlaces(t *testing.T) {
 		{Country: "US", Continent: "NA", Subdivision: "CA", City: "Paso Robles", Source: Networks},
 		{Lat: -90, Lon: 180, Located: true, Source: BuiltIn},
 		{Subdivision: "A"},
-		{Located: true}, // which is not the unknown one
+		{Located: true}, // distinct from the unknown place
 	}
 	b := NewBuilder()
 	for range 2 {

@@ -70,7 +70,7 @@ func Follow(u *url.URL, send func(*url.URL) (*http.Response, error)) (*http.Resp
 		case err != nil:
 			return nil, fmt.Errorf("%s: invalid redirect", u.Host)
 		case next.Scheme != "https" && next.Scheme != u.Scheme:
-			return nil, fmt.Errorf("%s: refused a redirect to a URL without HTTPS", u.Host)
+			return nil, fmt.Errorf("%s: refusing to follow a redirect to a non-HTTPS URL", u.Host)
 		}
 		next.User = nil
 		u = next

@@ -14,7 +14,7 @@ import (
 	"geodns/internal/guard"
 )
 
-// echo redirects to the parameter "to", or repeats the credentials that it got.
+// echo redirects to the "to" parameter, or echoes the request's credentials.
 func echo(w http.ResponseWriter, r *http.Request) {
 	if to := r.FormValue("to"); to != "" {
 		http.Redirect(w, r, strings.Replace(to, "self", r.URL.String(), 1), http.StatusFound)
@@ -43,7 +43,7 @@ func TestRedirects(t *testing.T) {
 		{open, first.URL, other.URL, "got <>"},
 		{strict, first.URL, other.URL, "not contacted, because 127.0.0.1 is a loopback"},
 		{strict, first.URL, "https://localhost:1", "is a loopback"},
-		{open, first.URL, plain.URL, "without HTTPS"},
+		{open, first.URL, plain.URL, "non-HTTPS URL"},
 		{open, first.URL, "https://SECRET:x:/%", "invalid redirect"},
 		{strict, plain.URL, "self", "too many redirects"},
 		{&Client{}, first.URL, "", "certificate"},

@@ -117,7 +117,7 @@ var trunks = [...]struct {
 	{guam, tokyo, 35},
 	{guam, hongKong, 50},
 	{guam, sydney, 100},    // much traffic takes detours
-	{singapore, perth, 78}, // likewise
+	{singapore, perth, 78}, // much traffic takes detours
 	{sydney, seattle, 167},
 	{sydney, losAngeles, 161},
 	{auckland, losAngeles, 140},

@@ -77,7 +77,7 @@ func New() *Network {
 
 func index(code string) int { return int(code[0]-'A')*26 + int(code[1]-'A') }
 
-// land returns nil for an unknown country.
+// land returns the country with the given code, or nil if it is unknown.
 func (n *Network) land(code string) *land {
 	if len(code) != 2 || code[0]-'A' >= 26 || code[1]-'A' >= 26 {
 		return nil

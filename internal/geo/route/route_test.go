@@ -39,7 +39,7 @@ func TestTables(t *testing.T) {
 	}
 }
 
-// Routes between cities are the same in both directions, and cost no memory.
+// Routes between cities are symmetric, and computing them does not allocate.
 func TestSymmetric(t *testing.T) {
 	n := New()
 	var from []From

@@ -8,7 +8,7 @@ import (
 	"geodns/internal/geo/place"
 )
 
-// With the 800,000 octets allowed for world.bin, geography stays below 2 MB.
+// Together with the 800,000 octets allowed for world.bin, the embedded data must stay below 2 MB.
 func TestFile(t *testing.T) {
 	n := 0
 	for code := range All() {

@@ -49,7 +49,7 @@ func Open(name string) (*File, error) {
 	}
 	f := &File{name: name, lock: lock, entries: map[netip.Prefix]Entry{}}
 	if err = syscall.Flock(int(lock.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
-		err = fmt.Errorf("cannot lock %s (%w); wait for the other geodns geo whois to finish", name, err)
+		err = fmt.Errorf("cannot lock %s (%w); wait for the other \"geodns geo whois\" process to finish", name, err)
 	} else {
 		err = f.read()
 	}
@@ -68,7 +68,7 @@ func (f *File) read() error {
 	r := csv.NewReader(bytes.NewReader(data))
 	r.Comment = '#'
 	if names, err := r.Read(); err != io.EOF && strings.Join(names, ",") != header {
-		return fmt.Errorf("%s was not written by geodns geo whois and will not be overwritten; specify another file", f.name)
+		return fmt.Errorf("%s was not written by \"geodns geo whois\" and will not be overwritten; specify another file", f.name)
 	}
 	for {
 		v, err := r.Read()

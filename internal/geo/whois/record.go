@@ -17,7 +17,7 @@ type record struct {
 	bits                       int // length of the widest prefix around the address within the network, or 0
 	country, subdivision, city string
 	source                     string
-	geofeed                    string   // its URL (RFC 9632)
+	geofeed                    string   // URL of the network's geofeed (RFC 9632)
 	next                       referral // a server with more detail
 	incomplete                 error    // error from querying next
 }
@@ -31,7 +31,7 @@ func (r record) refine(detail record, err error) (record, error) {
 		r.incomplete = err
 		return r, nil
 	}
-	// Trust a holder only within its own allocation.
+	// Trust the network owner's server only for addresses allocated to that owner.
 	detail.bits, detail.geofeed = max(detail.bits, r.bits), cmp.Or(detail.geofeed, r.geofeed)
 	return detail, nil
 }

@@ -19,8 +19,8 @@ import (
 	"geodns/internal/guard"
 )
 
-// textServer answers whois or, with a banner, rwhois. SELF in the reply is its address.
-// An rwhois server, and one without a reply, keeps the connection open.
+// textServer starts a whois server, or an rwhois server if banner is set. SELF in the reply is
+// replaced with its address. The connection stays open for rwhois or if reply is empty.
 func textServer(t *testing.T, banner, reply string) string {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -61,7 +61,7 @@ func redirect(to string) http.HandlerFunc {
 	return http.RedirectHandler(to, http.StatusMovedPermanently).ServeHTTP
 }
 
-// wide is an RDAP reply about 5.0.0.0/9.
+// wide returns a handler that sends an RDAP reply for 5.0.0.0/9.
 func wide(members string) http.HandlerFunc {
 	return body(`{"startAddress":"5.0.0.0","endAddress":"5.127.255.255",` + members + `}`)
 }

@@ -34,11 +34,11 @@ type Run struct {
 	failed map[string]bool // errors already reported
 }
 
-// Result is the outcome for the address in Asked.
+// Result is the outcome of looking up one address.
 type Result struct {
 	Entry
 	Cached bool
-	// Geofeed is the URL of the feed that the holder publishes, if any.
+	// Geofeed is the URL of the feed that the network's owner publishes, if any.
 	Geofeed string
 	// Incomplete is the error from following a referral to a more specific server, if any.
 	Incomplete error

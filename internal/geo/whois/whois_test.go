@@ -130,7 +130,7 @@ func TestCacheAndRefresh(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "whois.csv")
 	for i, step := range []struct {
 		minutes, limit       int
-		reply, clients, want string // countries of 5.1, 5.2 and 5.3; requests; left
+		reply, clients, want string // want lists the countries of 5.1, 5.2 and 5.3, then the requests made and networks left
 	}{
 		{0, 2, `"SE"`, "5.1.0.0 5.1.9.0 5.2.0.0 5.3.0.0", "SE SE  3 1"},
 		{30, 2, `"FR"`, "5.1.7.0", "SE SE  0 0"},
@@ -190,7 +190,7 @@ func TestDoubtful(t *testing.T) {
 		t.Errorf("doubtful: %v", got)
 	}
 	f.expect(t, "162.158.0.0", "Cloudflare.*geofeed")
-	// The answer does not spread to neighbours that have a place.
+	// The result does not extend to neighbours that already have a location.
 	f.expect(t, "5.0.10.0 5.0.11.0", "^5.0.10.0/23 FR.*\n.*cached=true")
 }
 
@@ -202,7 +202,8 @@ func TestLockIsNotCreatedThroughLink(t *testing.T) {
 	}
 }
 
-// A customer's server placed its provider's /16 if the customer's record had no country.
+// Regression test: a customer's server could relocate its provider's /16 if the customer's record
+// had no country.
 func TestReferralStaysInItsNetwork(t *testing.T) {
 	greedy := textServer(t, "%rwhois\n", "network:IP-Network:5.0.0.0/8\nnetwork:Country:JP\n%ok\n")
 	customer := "NetRange: 5.1.2.0 - 5.1.2.255\nReferralServer: rwhois://" + greedy + "\n\n"

@@ -38,7 +38,7 @@ func run(stdout io.Writer, out string, files []string) error {
 	}
 	for _, f := range data.Files {
 		if f.Date.IsZero() {
-			return fmt.Errorf("%s: the line \"# Generated:\" with the date is missing; use the unmodified file from tor-geoipdb", f.Source.Path)
+			return fmt.Errorf("%s: the \"# Generated:\" date line is missing; use the unmodified file from tor-geoipdb", f.Source.Path)
 		}
 	}
 	var b bytes.Buffer

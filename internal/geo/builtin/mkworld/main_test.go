@@ -34,8 +34,8 @@ func TestRun(t *testing.T) {
 		t.Errorf("it says %q", said.String())
 	}
 	for want, files := range map[string][]string{
-		"specify the geoip": nil, "undated: the line \"# Generated:\"": {good, undated},
-		"bad:2:1: 2 fields": {bad}, "none: cannot read file": {filepath.Join(dir, "none")},
+		"specify the geoip": nil, "undated: the \"# Generated:\" date line": {good, undated},
+		"bad:2:1: expected 3 fields": {bad}, "none: cannot read file": {filepath.Join(dir, "none")},
 	} {
 		if err := run(&said, out, files); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v: %v, want %s", files, err, want)

@@ -12,7 +12,7 @@ import (
 	"geodns/internal/geo/towns"
 )
 
-// message encodes a Canadian town named Twin; lat and lon are steps in degrees.
+// message encodes a Canadian town named Twin. lat and lon are deltas in degrees.
 func message(admin string, people uint64, lat, lon int64) (b []byte) {
 	for field, s := range map[protowire.Number]string{fieldName: "Twin", fieldCountry: "CA", fieldAdmin: admin} {
 		b = protowire.AppendString(protowire.AppendTag(b, field, protowire.BytesType), s)
