@@ -16,7 +16,7 @@ import (
 
 const alertsFile = "../docs/alerts.yml"
 
-// alertRules are docs/alerts.yml as far as these tests look at it.
+// alertRules holds the relevant fields of docs/alerts.yml.
 type alertRules struct {
 	Groups []struct {
 		Rules []struct {
@@ -38,8 +38,8 @@ func readAlerts(t *testing.T) (text string, rules alertRules) {
 	return string(data), rules
 }
 
-// TestAlertsNameWhatIs holds the alert rules to metrics that exist and to runbooks
-// that exist; docs/metrics.md has to know the metrics, too.
+// TestAlertsNameWhatIs checks that alert rules refer only to existing metrics and runbooks, and
+// that docs/metrics.md lists the metrics.
 func TestAlertsNameWhatIs(t *testing.T) {
 	text, rules := readAlerts(t)
 	known := metricNames(t)
@@ -84,7 +84,7 @@ func TestAlertsNameWhatIs(t *testing.T) {
 	}
 }
 
-// metricNames are those that the program can tell.
+// metricNames returns the metrics that geodns can export.
 func metricNames(t *testing.T) map[string]bool {
 	t.Helper()
 	files, err := filepath.Glob("../internal/metrics/*.go")
@@ -107,10 +107,10 @@ func metricNames(t *testing.T) map[string]bool {
 	return names
 }
 
-// series are values over time, in promtool's notation, a minute each.
+// series holds time series in promtool notation, with one sample per minute.
 type series map[string]string
 
-// well is how a server is that needs nobody.
+// well returns the metrics of a healthy server.
 func well() series {
 	return series{
 		`up{job="geodns", instance="one"}`:                                                                "1x3000",
@@ -148,8 +148,8 @@ func well() series {
 	}
 }
 
-// sick are what makes each alert fire, at a minute from the start; the others
-// that fire with it are listed, too.
+// sick lists, for each alert, the series that trigger it, the minute it fires, and any other alerts
+// that fire with it.
 var sick = []struct {
 	alert, metric, values string
 	minute                int
@@ -181,8 +181,8 @@ var sick = []struct {
 	{alert: "GeodnsSerialsDiffer", metric: `geodns_zone_serial{job="geodns", instance="two", zone="a.example."}`, values: "4x3000", minute: 16},
 }
 
-// TestAlerts has Prometheus' own tool try the rules: nothing fires while all is
-// well, each fires for what it is about, and for nothing else.
+// TestAlerts tests the rules with promtool. No alert fires for a healthy server, and each fires
+// only for its own condition.
 func TestAlerts(t *testing.T) {
 	_, rules := readAlerts(t)
 	tested := map[string]bool{}
@@ -199,7 +199,7 @@ func TestAlerts(t *testing.T) {
 		all[s.metric] = s.values
 		trial(&b, all, s.minute, append([]string{s.alert}, s.with...))
 	}
-	// What could not be stored at the start.
+	// Cover store failures at startup.
 	late := well()
 	late[`process_start_time_seconds{job="geodns", instance="one"}`] = "0x3000"
 	late[`geodns_store_errors_total{job="geodns", instance="one"}`] = "1x3000"
@@ -223,7 +223,7 @@ func TestAlerts(t *testing.T) {
 	}
 }
 
-// trial writes a test for promtool: the series, and which alerts fire at a minute.
+// trial writes a promtool test case with the series and the alerts expected at the given minute.
 func trial(b *strings.Builder, all series, minute int, firing []string) {
 	fmt.Fprintf(b, "- interval: 1m\n  input_series:\n")
 	for _, name := range slices.Sorted(maps.Keys(all)) {

@@ -16,13 +16,12 @@ import (
 	"github.com/miekg/dns"
 )
 
-// TestReadme does what the README tells a newcomer: make, make run, and the
-// session, whose output has to be what the README shows. Then it goes through the
-// examples of docs/steering.md in the same way. Records may come in any order, and
-// message IDs differ.
+// TestReadme follows the README's quick start (make, make run and the sample session) and compares
+// the output. It does the same for the examples in docs/steering.md. Record order and message IDs
+// are ignored.
 func TestReadme(t *testing.T) {
 	port := unusedPort(t)
-	// A newcomer has no store: what was tried out before is not in the answers.
+	// Start without a store, like a new user, so that earlier runs do not affect the answers.
 	for _, file := range []string{"../run/geodns.db", "../run/geodns.db.serials"} {
 		if err := os.Remove(file); err != nil && !os.IsNotExist(err) {
 			t.Fatal(err)
@@ -35,8 +34,7 @@ func TestReadme(t *testing.T) {
 	t.Run("README.md", func(t *testing.T) { runSession(t, "../README.md", port, 6) })
 }
 
-// runSession runs the commands of a document, of which there are so many at
-// least.
+// runSession runs a document's commands. least is the minimum number expected.
 func runSession(t *testing.T, file string, port, least int) {
 	text, err := os.ReadFile(file)
 	if err != nil {
@@ -54,14 +52,14 @@ func runSession(t *testing.T, file string, port, least int) {
 		}
 		cmd := exec.Command("bash", "-c", command)
 		cmd.Dir = ".."
-		out, _ := cmd.CombinedOutput() // check fails on purpose, and says so
+		out, _ := cmd.CombinedOutput() // check is expected to fail; its output shows it
 		if got, want := comparable(string(out)), comparable(c.output); !slices.Equal(got, want) {
 			t.Errorf("$ %s\nprints\n%s\nbut %s shows\n%s", c.command, out, file, c.output)
 		}
 	}
 }
 
-// makeRun runs make run until the test ends.
+// makeRun runs "make run" until the test ends.
 func makeRun(t *testing.T, port int) {
 	cmd := exec.Command("make", "run", fmt.Sprintf("PORT=%d", port))
 	cmd.Dir = ".."
@@ -88,7 +86,7 @@ func makeRun(t *testing.T, port int) {
 	t.Fatal("make run does not answer")
 }
 
-// step is a command of a document and what it prints.
+// step is a command in a document and its expected output.
 type step struct{ command, output string }
 
 // sessions finds the commands in a document's console blocks.
@@ -109,7 +107,7 @@ func sessions(text string) (steps []step) {
 
 var messageID = regexp.MustCompile(`\bid: \d+`)
 
-// comparable is an output as sorted lines, without what differs each time.
+// comparable returns the output as sorted lines, without the parts that vary between runs.
 func comparable(output string) (lines []string) {
 	for line := range strings.Lines(messageID.ReplaceAllString(output, "id: N")) {
 		if words := strings.Fields(line); len(words) > 0 {
@@ -129,7 +127,7 @@ func hasIPv6() bool {
 }
 
 func unusedPort(t *testing.T) int {
-	// Below those that the system gives to clients, and with the one for HTTP (Makefile).
+	// Choose a port below the ephemeral range whose HTTP port (see the Makefile) is also free.
 	for {
 		port := 20_000 + rand.IntN(5_000)
 		a, err := net.Listen("tcp4", fmt.Sprintf("127.0.0.1:%d", port))

@@ -20,12 +20,11 @@ import (
 
 const rootFile = "testdata/root.zone.gz"
 
-// rrsets are the RRsets of a zone: owner, type, and the records as text.
+// rrsets holds a zone's records as text, keyed by owner and type.
 type rrsets map[string]map[uint16][]string
 
-// rootZone unpacks the root zone into dir and returns its RRsets as miekg/dns
-// reads them, an implementation that the server's own reading has nothing to do
-// with for common types.
+// rootZone unpacks the root zone into dir and parses it with miekg/dns, which is independent of the
+// server's parser for common types.
 func rootZone(t *testing.T, dir string) rrsets {
 	t.Helper()
 	f, err := os.Open(rootFile)
@@ -66,10 +65,8 @@ func rootZone(t *testing.T, dir string) rrsets {
 	return sets
 }
 
-// TestRootZone serves the root zone and asks it for every delegation's NS and
-// DS, and every RRset of the apex, each over the network; the replies have to
-// be what the file says, glue included. The file has no RRSIG, so that nothing
-// is asked with DO.
+// TestRootZone serves the root zone and queries every delegation's NS and DS and every apex RRset.
+// The responses must match the file, including glue. The file has no RRSIGs, so DO is never set.
 func TestRootZone(t *testing.T) {
 	if err := harness.NoteSources(".."); err != nil {
 		t.Fatal(err)
@@ -96,21 +93,20 @@ func TestRootZone(t *testing.T) {
 	t.Logf("%d questions", len(asks))
 }
 
-// rootAsker asks a server for what the sets say.
+// rootAsker queries a server and compares its responses with the RRsets.
 type rootAsker struct {
 	sets rrsets
 	addr string
 }
 
-// rootAsk is one question: check says what is wrong with its reply.
+// rootAsk is a query with a function that checks its response.
 type rootAsk struct {
 	name  string
 	typ   uint16
 	check func(*dns.Msg) error
 }
 
-// asks are all questions: NS and DS of each delegation, a name below it, and
-// the RRsets of the apex.
+// asks returns all queries: NS, DS and a child name for each delegation, and the apex RRsets.
 func (r *rootAsker) asks() []rootAsk {
 	var out []rootAsk
 	for typ := range r.sets["."] {
@@ -128,7 +124,7 @@ func (r *rootAsker) asks() []rootAsk {
 	return out
 }
 
-// askAll asks with a bounded number of clients at once.
+// askAll sends the queries with limited concurrency.
 func (r *rootAsker) askAll(asks []rootAsk) []error {
 	const clients = 16
 	queue := make(chan rootAsk)
@@ -154,7 +150,7 @@ func (r *rootAsker) askAll(asks []rootAsk) []error {
 	return wrong
 }
 
-// ask asks by UDP, and by TCP if the reply is truncated.
+// ask queries over UDP, and retries over TCP if the response is truncated.
 func (r *rootAsker) ask(a rootAsk) error {
 	m := new(dns.Msg)
 	m.SetQuestion(a.name, a.typ)
@@ -202,8 +198,8 @@ func (r *rootAsker) referral(name string) func(*dns.Msg) error {
 	}
 }
 
-// ds checks the DS of a delegation, which the root answers itself, or that
-// there is none (RFC 4035 3.1.4.1).
+// ds checks that the root answers authoritatively with a delegation's DS, or with NODATA (RFC 4035
+// 3.1.4.1).
 func (r *rootAsker) ds(name string) func(*dns.Msg) error {
 	if r.sets[name][dns.TypeDS] != nil {
 		return r.answer(name, dns.TypeDS)
@@ -216,7 +212,7 @@ func (r *rootAsker) ds(name string) func(*dns.Msg) error {
 	}
 }
 
-// glue is every address that the zone has for the servers of a delegation.
+// glue returns the zone's addresses for a delegation's name servers.
 func (r *rootAsker) glue(name string) []string {
 	var out []string
 	for _, text := range r.sets[name][dns.TypeNS] {
@@ -237,7 +233,7 @@ func withoutOPT(rrs []dns.RR) []dns.RR {
 	return slices.DeleteFunc(slices.Clone(rrs), func(rr dns.RR) bool { return rr.Header().Rrtype == dns.TypeOPT })
 }
 
-// same compares a section with what is due, in any order.
+// same compares a section with the expected records, ignoring order.
 func same(section string, got []dns.RR, want []string) error {
 	texts := make([]string, 0, len(got))
 	for _, rr := range got {

@@ -1,6 +1,6 @@
-// Package tests holds the black-box scenarios: one txtar file each, filed by
-// RFC in scenarios and by bug in bugs, run against a server process over real
-// sockets. See README.md for how to write one.
+// Package tests runs black-box scenarios against a server process over real sockets. Each scenario
+// is a txtar file, organised by RFC in scenarios/ and by bug in bugs/. See README.md for how to
+// write one.
 package tests
 
 import (
@@ -22,7 +22,7 @@ func TestScenarios(t *testing.T) {
 	runScripts(t, "scenarios", 1)
 }
 
-// TestBugs runs what was once wrong. There may be nothing yet.
+// TestBugs runs the regression scenarios, if there are any.
 func TestBugs(t *testing.T) {
 	runScripts(t, "bugs", 0)
 }

@@ -9,8 +9,7 @@ import (
 	"geodns/internal/steer/record"
 )
 
-// TestTagTables keeps the tables of docs/steering.md equal to what the program
-// knows of the tags.
+// TestTagTables checks that the tables in docs/steering.md match the tag definitions in the code.
 func TestTagTables(t *testing.T) {
 	text, err := os.ReadFile("../docs/steering.md")
 	if err != nil {
@@ -25,7 +24,7 @@ func TestTagTables(t *testing.T) {
 	}
 }
 
-// tagTables writes a table for each of the records.
+// tagTables returns one table per kind of steering record.
 func tagTables() string {
 	var b strings.Builder
 	last := ""
@@ -68,5 +67,5 @@ func says(d *record.TagDoc) string {
 	return text + ": `" + d.Example + "`"
 }
 
-// cell makes a text fit for a Markdown table.
+// cell escapes text for a Markdown table.
 func cell(s string) string { return strings.ReplaceAll(s, "|", `\|`) }

@@ -14,26 +14,25 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// load asks a server at a steady rate over UDP and notes when each answer
-// comes. It is one thread on the first CPU, without the runtime's poller in
-// between: so that what it measures is the server.
+// load sends UDP queries at a steady rate and records their latency. It uses one thread on the
+// first CPU and bypasses Go's poller to minimise measurement overhead.
 type load struct {
-	rate    int           // questions a second
-	lasting time.Duration // how long to ask
-	name    func() string // what to ask for next (type A)
+	rate    int           // queries per second
+	lasting time.Duration // duration of the run
+	name    func() string // returns the name for the next A query
 }
 
-// answered is what came of a load.
+// answered holds the results of a load run.
 type answered struct {
 	asked     int
 	unequal   int // answers that weren't NOERROR with an address
 	latencies []time.Duration
 }
 
-// lost is how many questions got no answer.
+// lost returns the number of unanswered queries.
 func (a *answered) lost() int { return a.asked - len(a.latencies) }
 
-// at returns the latency below which a share of the answers was.
+// at returns the latency at the given quantile.
 func (a *answered) at(share float64) time.Duration {
 	if len(a.latencies) == 0 {
 		return 0
@@ -42,28 +41,27 @@ func (a *answered) at(share float64) time.Duration {
 }
 
 const (
-	// loadSockets spreads the questions over the server's workers. The message
-	// ID says which question an answer is to: it comes round after 65,536
-	// questions of one socket.
+	// loadSockets spreads queries over the server's workers. Responses are matched by message ID,
+	// which wraps after 65,536 queries per socket.
 	loadSockets = 4
 	loadCPU     = 0
 	serverCPU   = "1"
-	lastAnswer  = time.Second // how long to wait for it
+	lastAnswer  = time.Second // how long to wait for the last response
 )
 
 type asker struct {
 	fds     [loadSockets]int
-	sent    [loadSockets][1 << 16]int64 // when, in nanoseconds; 0: answered
+	sent    [loadSockets][1 << 16]int64 // send time in nanoseconds, or 0 once answered
 	polls   [loadSockets]unix.PollFd
 	packets [][]byte
 	result  answered
 }
 
-// run asks until the time is over. It is bounded: rate times lasting questions.
+// run sends queries for the configured duration, at most rate * lasting in total.
 func (l load) run(b *testing.B, port int) *answered {
 	done := make(chan *answered)
 	go func() {
-		runtime.LockOSThread() // for good: the thread is pinned
+		runtime.LockOSThread() // never unlocked, because the thread is pinned to a CPU
 		done <- l.thread(b, port)
 	}()
 	return <-done
@@ -125,7 +123,7 @@ func (a *asker) wait(most time.Duration) {
 	_, _ = unix.Ppoll(a.polls[:], &timeout, nil)
 }
 
-// receive takes what has come.
+// receive reads all pending responses.
 func (a *asker) receive() {
 	var buf [1500]byte
 	for socket, fd := range a.fds {
@@ -139,7 +137,7 @@ func (a *asker) receive() {
 			}
 			at := &a.sent[socket][binary.BigEndian.Uint16(buf[:])]
 			if *at == 0 {
-				continue // a second answer
+				continue // duplicate response
 			}
 			a.result.latencies = append(a.result.latencies, time.Duration(time.Now().UnixNano()-*at))
 			*at = 0
@@ -150,7 +148,7 @@ func (a *asker) receive() {
 	}
 }
 
-// questions packs some beforehand, so that asking costs little.
+// questions packs queries in advance to keep sending cheap.
 func (l load) questions() [][]byte {
 	packets := make([][]byte, 10_000)
 	for i := range packets {
@@ -158,14 +156,14 @@ func (l load) questions() [][]byte {
 		m.RecursionDesired = false
 		packet, err := m.Pack()
 		if err != nil {
-			panic(err) // the names are the benchmark's own
+			panic(err) // the benchmark generates only valid names
 		}
 		packets[i] = packet
 	}
 	return packets
 }
 
-// anyHost is a random host of the large zone.
+// anyHost returns a random hostname in the large zone.
 func anyHost() string { return fmt.Sprintf("h%d.example.com.", rand.IntN(manyRecords)) }
 
 func freePort(b *testing.B) int {

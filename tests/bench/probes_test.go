@@ -18,14 +18,13 @@ import (
 
 const (
 	probedTargets = 20_000
-	probedNames   = 20 // of 1,000 addresses each
+	probedNames   = 20 // each with 1,000 addresses
 	probedFor     = 40 * time.Second
 )
 
-// BenchmarkProbes is what it takes to probe 20,000 nodes each ten seconds: in
-// parts of one core, and in memory. The limits are half a core and 200 MiB. The
-// nodes answer, refuse, or don't, by the kind of check; they are addresses of this
-// machine, whose own part is not counted.
+// BenchmarkProbes measures the CPU and memory needed to probe 20,000 nodes every ten seconds. The
+// limits are half a core and 200 MiB. Depending on the check, nodes respond, refuse or stay silent.
+// They run locally, but their cost is not counted.
 func BenchmarkProbes(b *testing.B) {
 	web := httpNode(b)
 	mute := muteNode(b)
@@ -53,7 +52,7 @@ func measureProbes(b *testing.B, check string) {
 		if err := cmd.Start(); err != nil {
 			b.Fatal(err)
 		}
-		time.Sleep(20 * time.Second) // the first round, at once, is not the rule
+		time.Sleep(20 * time.Second) // skip the initial burst of probes
 		reply, _, err := (&dns.Client{Timeout: 5 * time.Second}).Exchange(new(dns.Msg).SetQuestion("ns1.example.com.", dns.TypeA), fmt.Sprintf("127.0.0.1:%d", port))
 		if err != nil || len(reply.Answer) != 1 {
 			_ = cmd.Process.Kill()
@@ -70,7 +69,7 @@ func measureProbes(b *testing.B, check string) {
 	b.ReportMetric(0, "ns/op")
 }
 
-// writeProbed writes a zone of nodes that are all probed each ten seconds.
+// writeProbed writes a zone whose nodes are all probed every ten seconds.
 func writeProbed(b *testing.B, path, check string) {
 	f, err := os.Create(path)
 	if err != nil {
@@ -93,7 +92,7 @@ func writeProbed(b *testing.B, path, check string) {
 	}
 }
 
-// httpNode answers on all addresses of this machine, as cheaply as can be.
+// httpNode starts a minimal HTTP server on all local addresses.
 func httpNode(b *testing.B) (port int) {
 	const answer = "HTTP/1.1 200 OK\r\nContent-Length: 5\r\nConnection: close\r\n\r\nwell\n"
 	return node(b, func(c net.Conn) {
@@ -104,12 +103,12 @@ func httpNode(b *testing.B) (port int) {
 	})
 }
 
-// muteNode takes connections and says nothing.
+// muteNode accepts connections but never responds.
 func muteNode(b *testing.B) (port int) {
 	return node(b, func(c net.Conn) { _, _ = io.Copy(io.Discard, c) })
 }
 
-// node serves on all addresses of this machine.
+// node starts a server on all local addresses.
 func node(b *testing.B, serve func(net.Conn)) (port int) {
 	l, err := net.Listen("tcp", "0.0.0.0:0")
 	if err != nil {
@@ -131,7 +130,7 @@ func node(b *testing.B, serve func(net.Conn)) (port int) {
 	return l.Addr().(*net.TCPAddr).Port
 }
 
-// cpuTime is what a process has used of the processors, in user and kernel.
+// cpuTime returns a process's user and system CPU time.
 func cpuTime(b *testing.B, pid int) time.Duration {
 	data, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	if err != nil {

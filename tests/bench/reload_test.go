@@ -20,13 +20,12 @@ var nsd = server{"nsd", func(b *testing.B, dir, zones string, port int) *exec.Cm
 }}
 
 const (
-	reloadRate    = 100_000 // questions a second
+	reloadRate    = 100_000 // queries per second
 	reloadLasting = 6 * time.Second
 )
 
-// BenchmarkReload reloads a zone of 1,000,000 records while 100,000 questions a
-// second are asked, all on one CPU: what is lost, and how the latency compares with the same
-// load when nothing is reloaded.
+// BenchmarkReload reloads a 1,000,000-record zone on one CPU at 100,000 queries per second. It
+// measures lost queries, and latency compared with a run without reloads.
 func BenchmarkReload(b *testing.B) {
 	for _, s := range []server{geodns, nsd, knot} {
 		b.Run(s.name, func(b *testing.B) {
@@ -77,13 +76,13 @@ func (s server) reload(b *testing.B) {
 	b.ReportMetric(float64(busy.at(1).Microseconds()), "us-max-reload")
 }
 
-// pinned keeps a server on a CPU of its own, away from who asks: there it has
-// to reload and to answer.
+// pinned pins the server to one CPU, separate from the load generator, for both reloading and
+// answering.
 func pinned(cmd *exec.Cmd) *exec.Cmd {
 	return exec.Command("taskset", append([]string{"-c", serverCPU}, cmd.Args...)...)
 }
 
-// raiseSerial makes the zone's serial 2, in a new file as editors do.
+// raiseSerial sets the zone's serial to 2 by replacing the file, as editors do.
 func raiseSerial(b *testing.B, path string) {
 	text, err := os.ReadFile(path)
 	if err != nil {

@@ -1,5 +1,5 @@
-// Package bench measures geodns as its users meet it, as a whole process,
-// beside other servers in the same run. It has benchmarks only.
+// Package bench measures geodns as a complete process and compares it with other servers in the
+// same run. It contains only benchmarks.
 package bench
 
 import (
@@ -21,16 +21,15 @@ const (
 	startLimit  = 60 * time.Second
 )
 
-// server is a way to start a DNS server on a port of 127.0.0.1, serving the
-// *.zone files of a directory.
+// server describes how to start a DNS server on 127.0.0.1 with the *.zone files in a directory.
 type server struct {
 	name string
-	// start writes what is needed below dir and returns the command.
+	// start writes the server's files under dir and returns the command.
 	start func(b *testing.B, dir, zones string, port int) *exec.Cmd
 }
 
 var geodns = server{"geodns", func(b *testing.B, dir, zones string, port int) *exec.Cmd {
-	bin := os.Getenv("GEODNS_TEST_BINARY") // one that is built already
+	bin := os.Getenv("GEODNS_TEST_BINARY") // an optional prebuilt binary
 	if bin == "" {
 		bin = filepath.Join(dir, "geodns")
 		build := exec.Command("go", "build", "-o", bin, "geodns/cmd/geodns")
@@ -52,8 +51,8 @@ var knot = server{"knot", func(b *testing.B, dir, zones string, port int) *exec.
 	return exec.Command("knotd", "-c", filepath.Join(dir, "knot.conf"))
 }}
 
-// BenchmarkStartup is the time from the start of a process to its first answer
-// from a zone of 1,000,000 A records, and what it then has resident.
+// BenchmarkStartup measures resident memory and the time to the first answer for a zone with
+// 1,000,000 A records.
 func BenchmarkStartup(b *testing.B) {
 	zones := b.TempDir()
 	writeLargeZone(b, filepath.Join(zones, "example.com.zone"))
@@ -62,7 +61,7 @@ func BenchmarkStartup(b *testing.B) {
 	}
 }
 
-// BenchmarkManyZones is the same for 100,000 zones of 10 records.
+// BenchmarkManyZones is like BenchmarkStartup, but with 100,000 zones of 10 records.
 func BenchmarkManyZones(b *testing.B) {
 	zones := b.TempDir()
 	for i := range manyZones {
@@ -114,7 +113,7 @@ func (s server) measure(b *testing.B, zones, name string) {
 		}
 		awaitAnswer(b, cmd, port, name)
 		took += time.Since(begin)
-		time.Sleep(500 * time.Millisecond) // for what is freed behind the start
+		time.Sleep(500 * time.Millisecond) // let the server release its startup memory
 		resident = max(resident, residentKiB(b, cmd.Process.Pid))
 		_ = cmd.Process.Kill()
 		_ = cmd.Wait()
@@ -124,7 +123,7 @@ func (s server) measure(b *testing.B, zones, name string) {
 	b.ReportMetric(0, "ns/op")
 }
 
-// awaitAnswer asks for a name until it has an address.
+// awaitAnswer polls a name until it returns an address.
 func awaitAnswer(b *testing.B, cmd *exec.Cmd, port int, name string) {
 	client := &dns.Client{Timeout: 5 * time.Millisecond}
 	question := new(dns.Msg).SetQuestion(name, dns.TypeA)
@@ -140,7 +139,7 @@ func awaitAnswer(b *testing.B, cmd *exec.Cmd, port int, name string) {
 
 func residentKiB(b *testing.B, pid int) int { return statusKiB(b, pid, "VmRSS:") }
 
-// statusKiB is a line of what the system says about a process.
+// statusKiB reads a value from /proc/PID/status.
 func statusKiB(b *testing.B, pid int, key string) (kib int) {
 	data, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
 	if err != nil {

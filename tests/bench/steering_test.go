@@ -18,13 +18,12 @@ const (
 	ownNetworks  = 1_000_000
 	steeredNames = 100_000
 	steeredSites = 8
-	// sets is how many different sets of sites the names have.
+	// sets is the number of distinct site combinations across all names.
 	sets = 16
 )
 
-// BenchmarkSteeredStartup is the time from the start of a process to its first
-// steered answer, with 1,000,000 own networks and 100,000 steered names, and
-// what it then has resident. The limit is five seconds.
+// BenchmarkSteeredStartup measures resident memory and the time to the first steered answer, with
+// 1,000,000 operator networks and 100,000 steered names. The limit is five seconds.
 func BenchmarkSteeredStartup(b *testing.B) {
 	zones, world := b.TempDir(), filepath.Join(b.TempDir(), "own.csv")
 	writeNetworks(b, world)
@@ -47,7 +46,7 @@ func BenchmarkSteeredStartup(b *testing.B) {
 		awaitSteered(b, cmd, port)
 		took += time.Since(begin)
 		peak = max(peak, statusKiB(b, cmd.Process.Pid, "VmHWM:"))
-		time.Sleep(2 * time.Second) // for what is freed behind the start
+		time.Sleep(2 * time.Second) // let the server release its startup memory
 		resident = max(resident, residentKiB(b, cmd.Process.Pid))
 		_ = cmd.Process.Signal(syscall.SIGTERM)
 		_ = cmd.Wait()
@@ -58,7 +57,7 @@ func BenchmarkSteeredStartup(b *testing.B) {
 	b.ReportMetric(0, "ns/op")
 }
 
-// networkOf is the n-th own network: one of /24 or of /48 in two.
+// networkOf returns the nth operator network, alternating between /24 and /48.
 func networkOf(n int) string {
 	if n%2 == 1 {
 		return fmt.Sprintf("2a00:%x:%x::/48", n>>16, n&0xffff)
@@ -66,7 +65,7 @@ func networkOf(n int) string {
 	return fmt.Sprintf("%d.%d.%d.0/24", 11+n>>17, n>>9&255, n>>1&255)
 }
 
-// writeNetworks writes own networks at some thousand places.
+// writeNetworks writes a networks file with a few thousand locations.
 func writeNetworks(b *testing.B, path string) {
 	create(b, path, func(w *bufio.Writer) {
 		fmt.Fprintln(w, "prefix,country,lat,lon")
@@ -77,13 +76,12 @@ func writeNetworks(b *testing.B, path string) {
 	})
 }
 
-// siteAddress is the address of a host at a site.
+// siteAddress returns the address of a host at a site.
 func siteAddress(site, host int) string {
 	return fmt.Sprintf("10.%d.%d.%d", site, host>>8&255, host&255)
 }
 
-// writeSteered writes names with a node at each site of a set of sites, and a
-// policy of their own each.
+// writeSteered writes names that each have their own policy and one node per site in their set.
 func writeSteered(b *testing.B, path string) {
 	create(b, path, func(w *bufio.Writer) {
 		fmt.Fprint(w, "$ORIGIN example.com.\n$TTL 300\n@ IN SOA ns1 hostmaster 1 3600 600 604800 300\n@ IN NS ns1\nns1 IN A 192.0.2.53\n")
@@ -92,7 +90,7 @@ func writeSteered(b *testing.B, path string) {
 		}
 		for n := range steeredNames {
 			for s := range steeredSites {
-				// Two sites at least, and others by the set.
+				// Every name has the first two sites; its set determines the rest.
 				if s < 2 || n%sets>>(s%4)&1 == 1 {
 					fmt.Fprintf(w, "w%d IN A %s\n", n, siteAddress(s, n))
 				}
@@ -118,8 +116,8 @@ func create(b *testing.B, path string, content func(*bufio.Writer)) {
 	}
 }
 
-// awaitSteered asks for a steered name until it has one address, for a network
-// that the last line of the own networks has.
+// awaitSteered polls a steered name until it returns one address for the last network in the
+// networks file.
 func awaitSteered(b *testing.B, cmd *exec.Cmd, port int) {
 	client := &dns.Client{Timeout: 5 * time.Millisecond}
 	m := new(dns.Msg).SetQuestion(fmt.Sprintf("w%d.example.com.", steeredNames-2), dns.TypeA)

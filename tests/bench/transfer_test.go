@@ -15,8 +15,8 @@ import (
 	"github.com/miekg/dns"
 )
 
-// BenchmarkTransfer is how long dig takes to transfer a zone of 1,000,000 records,
-// from geodns and from NSD in turn.
+// BenchmarkTransfer measures how long dig takes to transfer 1,000,000 records from geodns and from
+// NSD.
 func BenchmarkTransfer(b *testing.B) {
 	zones := b.TempDir()
 	writeLargeZone(b, filepath.Join(zones, "example.com.zone"))
@@ -44,7 +44,7 @@ func BenchmarkTransfer(b *testing.B) {
 	}
 }
 
-// BenchmarkIncrement is how long an IXFR of ten records takes of a zone of 1,000,000.
+// BenchmarkIncrement measures a ten-record IXFR from a 1,000,000-record zone.
 func BenchmarkIncrement(b *testing.B) {
 	zones := b.TempDir()
 	path := filepath.Join(zones, "example.com.zone")
@@ -83,8 +83,8 @@ func BenchmarkIncrement(b *testing.B) {
 	b.ReportMetric(0, "ns/op")
 }
 
-// BenchmarkUpdates is how many dynamic updates a second are done, signed, over UDP,
-// each kept before it is answered, by 64 clients.
+// BenchmarkUpdates measures signed dynamic updates per second from 64 UDP clients. Each update is
+// stored before it is acknowledged.
 func BenchmarkUpdates(b *testing.B) {
 	const clients, secret = 64, "MDEyMzQ1Njc4OWFiY2RlZg=="
 	zones := b.TempDir()
@@ -117,7 +117,7 @@ func BenchmarkUpdates(b *testing.B) {
 	b.ReportMetric(0, "ns/op")
 }
 
-// allowing is geodns with more in its configuration.
+// allowing returns a geodns server with extra configuration.
 func allowing(config string) server {
 	return server{"geodns", func(b *testing.B, dir, zones string, port int) *exec.Cmd {
 		cmd := geodns.start(b, dir, zones, port)

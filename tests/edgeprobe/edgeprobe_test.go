@@ -1,6 +1,6 @@
-// Package edgeprobe sends odd messages to a server, and holds each of its
-// replies to be one that BIND, NSD or Knot gives too. What these said is kept
-// in testdata/reference.tsv, with their versions in its first line.
+// Package edgeprobe sends unusual messages to a server and checks that each response matches BIND,
+// NSD or Knot. Their responses are recorded in testdata/reference.tsv, whose first line lists their
+// versions.
 package edgeprobe
 
 import (
@@ -14,7 +14,7 @@ import (
 	"geodns/tests/harness"
 )
 
-// zone is what all the probes are about.
+// zone is the zone that all probes query.
 const zone = `$ORIGIN example.
 $TTL 3600
 @    SOA  ns1 hostmaster 1 3600 600 604800 60
@@ -30,11 +30,10 @@ var target harness.Target
 
 func TestMain(m *testing.M) { os.Exit(harness.Main(m, &target)) }
 
-// question is the probes' plain question; a probe that begins with it differs
-// in what comes after it.
+// question is the standard question. Probes that use it differ only in what follows.
 const question = "question www.example. A"
 
-// probes returns the messages; the names are the reference's.
+// probes returns the messages, named as in the reference file.
 func probes() []harness.Probe {
 	p := func(name string, lines ...string) harness.Probe {
 		return harness.Probe{Name: name, Lines: lines}
@@ -88,7 +87,7 @@ func probes() []harness.Probe {
 	}
 }
 
-// reference reads what each server replied, by the probe's name.
+// reference loads each server's recorded responses, keyed by probe name.
 func reference(t *testing.T) map[string]map[harness.Kind]string {
 	t.Helper()
 	f, err := os.Open(referenceFile)
@@ -113,9 +112,8 @@ func reference(t *testing.T) map[string]map[harness.Kind]string {
 	return out
 }
 
-// like reports whether a reply is what a server of the reference says. The
-// authority and additional data of a positive answer are a matter of taste:
-// there, the reference's numbers are an upper bound.
+// like reports whether a response matches a reference server's. Authority and additional records
+// are optional in positive answers, so their reference counts are only upper bounds.
 func like(got, want string) bool {
 	if got == want {
 		return true

@@ -10,8 +10,8 @@ import (
 	"github.com/miekg/dns"
 )
 
-// A node answers 503 while the name server's machine is so busy that the server reads
-// every answer late. What the node said counts all the same.
+// A node's 503 response counts as a failure even if the name server is too overloaded to read it in
+// time.
 func TestRefusalToABusyServer(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
@@ -22,9 +22,9 @@ func TestRefusalToABusyServer(t *testing.T) {
 		if !ill.Load() {
 			return
 		}
-		// Nothing of the answer is read before the probe's time was up for long.
+		// Keep the server from reading the response until well after the probe's timeout.
 		_ = syscall.Kill(c.server.Pid(), syscall.SIGSTOP)
-		time.Sleep(timeout / 3) // until all its threads stand still
+		time.Sleep(timeout / 3) // wait for all its threads to stop
 		time.AfterFunc(2*timeout, func() { _ = syscall.Kill(c.server.Pid(), syscall.SIGCONT) })
 		w.WriteHeader(http.StatusServiceUnavailable)
 	})

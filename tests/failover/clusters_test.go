@@ -10,9 +10,9 @@ import (
 	"github.com/miekg/dns"
 )
 
-// Cluster 4: all nodes are active, and an answer has two of them. Each node gets
-// its share, a dead one's goes to the others evenly, and whoever ignores the TTL
-// and keeps an answer has an address that works when one of the two dies.
+// Cluster 4: all nodes are active, and each answer has two. Traffic is spread evenly, including a
+// failed node's share. A client that ignores the TTL still has a working address if one of the two
+// fails.
 func TestActive(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
@@ -41,8 +41,8 @@ www._steer TXT "v=steer1; check=web; answers=2"
 	})
 }
 
-// shares fails if some of the nodes that are to be answered since a time are
-// named much more often than others, or others are at all.
+// shares fails the test if the answers since the given time are spread unevenly over nodes, or
+// include other addresses.
 func (w *watcher) shares(since time.Time, nodes []netip.Addr) {
 	w.t.Helper()
 	first, total := map[netip.Addr]int{}, 0
@@ -55,8 +55,7 @@ func (w *watcher) shares(since time.Time, nodes []netip.Addr) {
 	}
 	even := float64(total) / float64(len(nodes))
 	for a, n := range first {
-		// Even the share of a random pick would be further off once in a million
-		// runs.
+		// Even a random pick would exceed these limits only once in a million runs.
 		if share := float64(n) / even; !slices.Contains(nodes, a) || total < 50 || share < .4 || share > 1.8 {
 			w.t.Errorf("%s is first in %d of %d answers, and %d nodes are there", a, n, total, len(nodes))
 		}
@@ -66,9 +65,8 @@ func (w *watcher) shares(since time.Time, nodes []netip.Addr) {
 	}
 }
 
-// Cluster 5: in the dumb one a machine leaves the pool until it is back; the
-// intelligent one knows where clients are, and sends them to the next site when
-// theirs dies, and back.
+// Cluster 5: the simple pool only removes a failed machine until it recovers. The location-aware
+// pool sends clients to the next site while theirs is down.
 func TestIntelligent(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
@@ -99,15 +97,15 @@ dumb._steer TXT "v=steer1; check=web"
 	fromNewYork.until("names New York's nodes", begin, only(nyc))
 	dumb.until("names all", begin, only(nodes))
 
-	// One of two: its site goes on.
+	// One of the two nodes fails, so the site stays up.
 	outages := []outage{{node: lon[0].addr, from: lon[0].kill()}}
 	dumb.until("names the others", begin, only(nodes[1:]))
 	fromLondon.until("names the other one in London", begin, only(lon[1:]))
-	// And both.
+	// Now both are down.
 	outages = append(outages, outage{node: lon[1].addr, from: lon[1].freeze()})
 	fromLondon.until("names New York's", begin, only(nyc))
 	dumb.until("names New York's", begin, only(nyc))
-	// Both back; the first one died a while ago.
+	// Both recover, the first after a longer outage.
 	outages[1].to = lon[1].thaw()
 	outages[0].to = time.Now()
 	lon[0].boot()
@@ -147,9 +145,9 @@ func sameAddrs(a, b []netip.Addr) bool {
 	return slices.Equal(a, b)
 }
 
-// Cluster 6: planned downtime is a line in the zone. The node gets no new
-// clients although it lives, nobody is left without an answer, and when the line
-// is gone the node is back at once: it has been probed all the time.
+// Cluster 6: planned downtime takes one line in the zone. The healthy node gets no new clients, and
+// every query is still answered. Removing the line restores the node immediately, because probing
+// never stopped.
 func TestPlanned(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
@@ -172,7 +170,7 @@ www._steer TXT "v=steer1; check=web"
 
 	c.zone(zone(2, "; drain=yes"))
 	w.until("names the other one only", begin, func(s *sighting) bool { return sameAddrs(s.addrs, addrs(nodes[1:])) })
-	// The reboot that it is for: not a word of it in the answers.
+	// Rebooting the drained node does not affect the answers.
 	drained := time.Now()
 	nodes[0].kill()
 	time.Sleep(promise)
@@ -184,8 +182,7 @@ www._steer TXT "v=steer1; check=web"
 		}
 		return ""
 	})
-	// With the other one dead as well, nothing is left: the chain goes on as if
-	// what is not drained lived (empty=all), and a drain stays what it is.
+	// If the other node fails too, empty=all treats it as live. The drain still applies.
 	o := outage{node: nodes[1].addr, from: nodes[1].kill()}
 	w.until("names a node", o.from, func(s *sighting) bool { return len(s.addrs) > 0 })
 	time.Sleep(addNoise(t, killed))
@@ -203,8 +200,8 @@ www._steer TXT "v=steer1; check=web"
 	})
 }
 
-// Cluster 7: what is answered is a virtual address that nobody listens at here;
-// the real servers behind it are probed, and two of three must live.
+// Cluster 7: the answer is a virtual address with no listener in this test. The real servers behind
+// it are probed, and two of the three must be up.
 func TestDirectServerReturn(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
@@ -247,8 +244,8 @@ www._steer TXT "v=steer1; policy=failover; order=vip1,vip2; check=web"
 	})
 }
 
-// Cluster 2: the first of two MX hangs; mail goes to the second, and the first
-// keeps its preference when it is back.
+// Cluster 2: the first of two MX hosts hangs, so mail goes to the second. The first keeps its
+// preference when it recovers.
 func TestMail(t *testing.T) {
 	t.Parallel()
 	needsUsers(t)

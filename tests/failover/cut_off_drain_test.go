@@ -9,9 +9,9 @@ import (
 	"github.com/miekg/dns"
 )
 
-// The primary is cut off, and its operator drains the other site, so that nobody
-// who still reaches it is sent away. When the network is back, the secondary must not
-// obey: that drained the healthy site everywhere.
+// While the primary is cut off, its operator drains the other site to keep the remaining clients
+// local. When the network returns, the secondary must ignore that drain. It used to drain the
+// healthy site everywhere.
 func TestDrainWhileCutOff(t *testing.T) {
 	t.Parallel()
 	needsNamespaces(t)
@@ -61,7 +61,7 @@ www._steer TXT "v=steer1; check=web"
 	r.one.command("drain", "nyc", "--for", "2h")
 	here.until("names London alone", drained, london)
 
-	// The next version of the zone has all that the primary commands.
+	// The next version of the zone includes all of the primary's commands.
 	back := r.mend()
 	r.zone(zone + "after 30 A 192.0.2.1\n")
 	r.two.watch("after."+origin, dns.TypeA, 14).until("has the new version", back, func(s *sighting) bool { return len(s.addrs) == 1 })

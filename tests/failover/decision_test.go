@@ -14,8 +14,8 @@ import (
 	"github.com/miekg/dns"
 )
 
-// moody takes connections, and greets after a while with a word that can be changed: a
-// node that is well or not, and exactly when.
+// moody is a node that sends a configurable greeting after a delay, so that tests control exactly
+// when it is healthy.
 type moody struct {
 	word atomic.Pointer[string]
 }
@@ -47,8 +47,8 @@ func newMoody(t *testing.T, at netip.AddrPort, after time.Duration) *moody {
 	return g
 }
 
-// Failovers that are new begin with the first step, although the second one's nodes answer
-// their first probes a moment earlier: failback=manual would stay there.
+// A new failover starts with its first target even if the second passes its initial probes slightly
+// earlier. Otherwise failback=manual would keep it on the second.
 func TestFirstStepIsSlower(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
@@ -73,8 +73,8 @@ func TestFirstStepIsSlower(t *testing.T) {
 	}
 }
 
-// All nodes of a failover fail at once for a while, as when what they share is gone: what was
-// answered stays, meanwhile and afterwards.
+// All nodes of a failover fail briefly at once, as when a shared dependency is down. The answer
+// must not change during or after the outage.
 func TestAllFailForAMoment(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
@@ -93,7 +93,7 @@ db._steer TXT "v=steer1; policy=failover; order=ADDR.10,ADDR.11,ADDR.12; failbac
 	w := c.watch("db", dns.TypeA, "")
 	begin := time.Now()
 	w.until("names the first step", begin, only(c.addr(10)))
-	// The last time they need so many successes that it takes over ten seconds.
+	// By the last round, damping makes recovery take over ten seconds.
 	for range 4 {
 		for _, n := range nodes {
 			n.say("error")
@@ -111,13 +111,13 @@ db._steer TXT "v=steer1; policy=failover; order=ADDR.10,ADDR.11,ADDR.12; failbac
 		}
 		return ""
 	})
-	// The real thing.
+	// Now cause a real failure.
 	nodes[0].say("error")
 	w.until("names the second step", time.Now(), only(c.addr(11)))
 }
 
-// Both databases lose power, and return one after the other, each taking writes: the one that
-// was answered stays, since it may be the first to return for ten seconds.
+// Both databases lose power and come back writable, one after the other. The previous writer stays
+// in the answer, because it has a ten-second grace period.
 func TestBothWritersReturn(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)

@@ -21,28 +21,27 @@ import (
 	"github.com/miekg/dns"
 )
 
-// mailbox is a Dovecot: a master, and the processes that it starts for those who
-// connect, one for IMAP and one for POP3.
+// mailbox is a Dovecot instance: a master process, with one login process each for IMAP and POP3.
 type mailbox struct{ *node }
 
-// pop3 is the port of POP3; that of IMAP is the cluster's.
+// pop3 returns the POP3 port. IMAP uses the cluster's port.
 func (c *cluster) pop3() int { return c.port + 1 }
 
-// mailbox starts a Dovecot at an address.
+// mailbox starts Dovecot at an address.
 func (c *cluster) mailbox(addr netip.Addr) *mailbox {
 	c.t.Helper()
-	// Without these Dovecot starts all the same, and lacks a protocol.
+	// Dovecot would start without these programs, but with a protocol missing.
 	for _, program := range []string{"/usr/lib/dovecot/imap", "/usr/lib/dovecot/pop3"} {
 		if _, err := os.Stat(program); err != nil {
 			c.t.Fatalf("%v; scripts/deps installs what the tests need", err)
 		}
 	}
-	dir, err := os.MkdirTemp("", "gddc") // the paths of its sockets are short
+	dir, err := os.MkdirTemp("", "gddc") // Unix socket paths must be short
 	if err != nil {
 		c.t.Fatal(err)
 	}
 	c.t.Cleanup(func() { _ = os.RemoveAll(dir) })
-	if err := os.Chmod(dir, 0o755); err != nil { // its login processes are somebody else's
+	if err := os.Chmod(dir, 0o755); err != nil { // the login processes run as another user
 		c.t.Fatal(err)
 	}
 	certificate(c.t, dir)
@@ -86,7 +85,7 @@ service pop3-login {
 	return m
 }
 
-// certificate writes a self-signed one, and its key.
+// certificate writes a self-signed certificate and its key.
 func certificate(t *testing.T, dir string) {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -110,7 +109,7 @@ func certificate(t *testing.T, dir string) {
 	write(t, dir, "key", string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: secret})))
 }
 
-// login is the id of the process that greets those who connect by a protocol.
+// login returns the PID of the login process for a protocol.
 func (m *mailbox) login(protocol string) int {
 	m.t.Helper()
 	for end := time.Now().Add(patience); time.Now().Before(end); time.Sleep(10 * time.Millisecond) {
@@ -129,13 +128,13 @@ func (m *mailbox) login(protocol string) int {
 	return 0
 }
 
-// parent is the id of a process's parent; 0 if the process has ended.
+// parent returns the parent PID, or 0 if the process has exited.
 func parent(pid int) int {
 	data, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	if err != nil {
 		return 0
 	}
-	// The name before it is in parentheses, and may hold anything: proc(5).
+	// Skip the command name, which is in parentheses and may contain any character. See proc(5).
 	_, rest, _ := strings.Cut(string(data), ") ")
 	if f := strings.Fields(rest); len(f) > 1 {
 		if n, err := strconv.Atoi(f[1]); err == nil {
@@ -160,9 +159,9 @@ func (m *mailbox) tell(pid int, s syscall.Signal) time.Time {
 	return at
 }
 
-// Cluster 2's connector: two mailboxes, asked as mail programs ask them, with
-// STARTTLS. What hangs is a part of one, then the whole, and then it is dead; a
-// login process that dies is started again by its master, and nobody leaves.
+// Cluster 2's connector has two mailbox servers, probed with STARTTLS like a mail client. First one
+// protocol hangs, then a whole server, which is finally killed. A killed login process is restarted
+// by its master and causes no failover.
 func TestConnector(t *testing.T) {
 	t.Parallel()
 	needsUsers(t)
@@ -193,7 +192,7 @@ port._steer TXT "v=steer1; check=port"
 		w.until("names both", begin, only(pair...))
 	}
 
-	// IMAP of the first hangs: its port still takes connections, and POP3 goes on.
+	// IMAP hangs on the first server. Its port still accepts connections, and POP3 keeps working.
 	login := one.login("imap")
 	hung := outage{node: one.addr, from: one.tell(login, syscall.SIGSTOP)}
 	left := []time.Duration{imap.leaves(one.node, hung.from), both.leaves(one.node, hung.from)}
@@ -210,7 +209,7 @@ port._steer TXT "v=steer1; check=port"
 		w.until("names both again", hung.to, only(pair...))
 	}
 
-	// A login process that dies is started again: no answer changes.
+	// A killed login process is restarted, so no answer changes.
 	died := two.tell(two.login("pop3"), syscall.SIGKILL)
 	time.Sleep(promise)
 	for _, w := range all {
@@ -222,7 +221,7 @@ port._steer TXT "v=steer1; check=port"
 		})
 	}
 
-	// The second hangs as a whole, and is killed when it is back.
+	// The whole second server hangs, and is killed after it recovers.
 	frozen := outage{node: two.addr, from: two.freeze()}
 	for _, w := range []*watcher{imap, pop3, both} {
 		left = append(left, w.leaves(two.node, frozen.from))

@@ -11,8 +11,8 @@ import (
 	"github.com/miekg/dns"
 )
 
-// The site of the database that takes writes is drained before it is switched over: that needs
-// no force, the writer stays until the other one is promoted, and a replica is no dead node.
+// The writer's site can be drained before a switchover without --force. The writer stays in the
+// answers until the replica is promoted, and the replica is not reported as a failed node.
 func TestDrainOfTheWriter(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)

@@ -1,13 +1,12 @@
-// Package failover holds the scenarios in which real nodes die: nginx, Postfix
-// and MariaDB are started here, killed, frozen, cut off and slowed, while
-// clients ask a server process about them all the time.
+// Package failover tests failover with real nodes. It starts nginx, Postfix and MariaDB, then
+// kills, freezes, disconnects or slows them while clients continuously query a server process.
 //
-// Invariant: what is promised is judged by the answers alone. A node that has
-// been down for longer than the promise is in no answer until it is back,
-// whatever else goes on; how soon it leaves and returns is measured and printed.
+// Invariant: guarantees are checked from the answers alone. A node that has been down for longer
+// than the failover deadline appears in no answer until it recovers. The times to remove and
+// restore it are measured and printed.
 //
-// The tests run in a network namespace of their own, which ends with them, so
-// that links and filters of the machine are never touched.
+// The tests run in a temporary network namespace, so the host's links and firewall rules are never
+// touched.
 package failover
 
 import (
@@ -36,8 +35,8 @@ func TestMain(m *testing.M) {
 	if code, done := isolate(); done {
 		os.Exit(code)
 	}
-	// The scenarios wait for most of their time, so that more of them go on at
-	// once than there are processors; those under load are alone.
+	// The scenarios mostly wait, so run more in parallel than there are CPUs. Load tests run on
+	// their own.
 	if err := flag.Set("test.parallel", "6"); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
@@ -45,29 +44,27 @@ func TestMain(m *testing.M) {
 	os.Exit(harness.Main(m, &target))
 }
 
-// How nodes are probed in these scenarios, and what follows of it.
+// The probe settings for these scenarios, and the resulting deadlines.
 const (
 	every   = 200 * time.Millisecond
 	timeout = 150 * time.Millisecond
 	fall    = 2
-	// promise is how long after its death a node may be in answers: fall x every
-	// + timeout + 100 ms.
+	// promise is the failover deadline: how long a failed node may remain in answers.
 	promise = fall*every + timeout + 100*time.Millisecond
-	// killed is the same for a node whose machine still says that it is dead, so
-	// that no probe of it lasts.
+	// killed is the deadline if the node's host refuses connections, so that probes fail
+	// immediately.
 	killed = 500 * time.Millisecond
-	// held is the same where the probe's connection is held.
+	// held is the deadline if the check keeps a connection open.
 	held = 100 * time.Millisecond
-	// back is how long after its return a node may be missing.
+	// back is the deadline for a recovered node to reappear in answers.
 	back = 700 * time.Millisecond
-	// noise is what a busy machine may add to the worst of each. It is not added
-	// when a full run is asked for.
+	// noise is the slack added to each deadline for busy machines. Full runs get no slack.
 	noise = time.Second
-	// patience is when something that should happen counts as lost.
+	// patience is the timeout when waiting for a condition.
 	patience = 15 * time.Second
 )
 
-// timing is the part of a check that says so.
+// timing is the probe settings above in check syntax.
 const timing = "every=200ms; timeout=150ms; fall=2; rise=2"
 
 // cluster is one scenario: a server, its zone, and the addresses of its nodes.
@@ -75,23 +72,21 @@ type cluster struct {
 	t      *testing.T
 	dir    string
 	server *harness.Server
-	// prefix is the first three octets of the scenario's own addresses, port
-	// that of its nodes.
+	// prefix is the first three octets of the scenario's addresses, and port is its nodes' port.
 	prefix string
 	port   int
-	// probes is how many probes are under way at some moment.
+	// probes is the maximum number of probes in flight.
 	probes int
-	// config is what the server's configuration says beside the usual.
+	// config is extra server configuration.
 	config string
-	// store is the file of the server's database, and control its socket; "": none.
+	// store and control are the optional paths of the server's store and control socket.
 	store, control string
 }
 
-// taken are the second octets in use: of a scenario's own addresses, and of those
-// of its sites.
+// taken records the second octets in use by scenarios and their sites.
 var taken sync.Map
 
-// newCluster reserves addresses: loopback ones, which need no interface.
+// newCluster reserves a range of loopback addresses, which need no interface setup.
 func newCluster(t *testing.T) *cluster {
 	t.Helper()
 	if err := harness.NoteSources("../.."); err != nil {
@@ -111,7 +106,7 @@ func newCluster(t *testing.T) *cluster {
 	return c
 }
 
-// addr is one of the scenario's addresses.
+// addr returns the scenario's address with the given last octet.
 func (c *cluster) addr(last int) netip.Addr {
 	return netip.MustParseAddr(fmt.Sprintf("%s.%d", c.prefix, last))
 }
@@ -126,9 +121,8 @@ $TTL 300
 ns1  A   192.0.2.53
 `
 
-// zone writes the zone, as an editor that writes in place would not: at once.
-// In it ADDR stands for the first three octets, PORT for the port, TIMING for
-// what is common to all checks.
+// zone writes the zone file atomically. It replaces ADDR with the first three octets, PORT with the
+// port and TIMING with the common probe settings.
 func (c *cluster) zone(text string) {
 	c.t.Helper()
 	text = strings.NewReplacer("ADDR", c.prefix, "PORT", fmt.Sprint(c.port), "TIMING", timing).Replace(text)
@@ -141,8 +135,7 @@ func (c *cluster) zone(text string) {
 	}
 }
 
-// networks says where clients are: those of 127.44/16 in London, of 127.1/16
-// in New York.
+// networks locates 127.44/16 in London and 127.1/16 in New York.
 const networks = `prefix,country,subdivision,city,lat,lon,asn
 127.44.0.0/16,GB,,London,51.51,-0.13,
 127.1.0.0/16,US,NY,New York,40.71,-74.01,
@@ -154,7 +147,7 @@ const (
 	newYork = "127.1.0.1"
 )
 
-// serve starts the server, which ends with the test.
+// serve starts the server and stops it when the test ends.
 func (c *cluster) serve() {
 	c.t.Helper()
 	if err := os.WriteFile(filepath.Join(c.dir, "networks.csv"), []byte(networks), 0o644); err != nil {
@@ -174,7 +167,7 @@ probe-allow: [127.0.0.0/8, 10.0.0.0/8, "fd00::/8"]
 	c.server = s
 	c.t.Cleanup(func() {
 		if c.server != s {
-			return // it has crashed, and another one has taken over
+			return // this server crashed and was replaced
 		}
 		if err := s.Stop(); err != nil {
 			c.t.Error(err)

@@ -10,8 +10,7 @@ import (
 	"github.com/miekg/dns"
 )
 
-// six is one of the scenario's IPv6 addresses, which lasts as long as the network
-// namespace.
+// six returns an IPv6 address for the scenario. It exists until the network namespace is removed.
 func (c *cluster) six(last int) netip.Addr {
 	c.t.Helper()
 	second, third, _ := strings.Cut(strings.TrimPrefix(c.prefix, "127."), ".")
@@ -20,10 +19,9 @@ func (c *cluster) six(last int) netip.Addr {
 	return a
 }
 
-// IPv4 and IPv6 of one machine, tied by a _node that needs both (need=2), leave
-// together: nobody is sent by IPv4 to a machine of which half is dead. And a site
-// whose IPv6 is dead is left in both families, since a client should find both at
-// one site.
+// IPv4 and IPv6 addresses linked by a _node record with need=2 are removed together, so no client
+// is sent to a half-failed machine. A site that loses IPv6 fails over for both families, since a
+// client should get both from one site.
 func TestFamilies(t *testing.T) {
 	t.Parallel()
 	needsNamespaces(t)
@@ -62,7 +60,7 @@ near._steer TXT "v=steer1; policy=nearest; check=web"
 	near6.until("names London's again", to, only(near[0].six))
 
 	distribution(t, "a killed IPv6 address in answers", left, killed)
-	// Between the one death and the other are some hundred milliseconds.
+	// The two failures are a few hundred milliseconds apart.
 	within := addNoise(t, 2*killed)
 	tied4.judge([]outage{{tied[0].four, from, to}}, within)
 	tied6.judge([]outage{{tied[0].six, from, to}}, within)
@@ -98,8 +96,7 @@ db._steer  TXT "v=steer1; policy=failover; order=one,two; failback=manual; check
 	six.until("names the second step", died, only(standby[0].six))
 }
 
-// machine is a node that answers at an address of each family; the process behind
-// the IPv6 one is the one that dies.
+// machine is a dual-stack node. The tests kill the process behind its IPv6 address.
 type machine struct {
 	*node
 	four, six netip.Addr
@@ -116,7 +113,7 @@ func (c *cluster) machines(lasts ...int) (list []machine) {
 	return list
 }
 
-// records46 are a name's records of both families.
+// records46 returns the A and AAAA records for a name.
 func records46(name string, list []machine) string {
 	var b strings.Builder
 	for _, m := range list {

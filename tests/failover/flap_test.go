@@ -10,7 +10,7 @@ import (
 	"github.com/miekg/dns"
 )
 
-// turns are how often a node left the answers, and how often it came back.
+// turns counts how often a node was removed from the answers and restored.
 func (w *watcher) turns(a netip.Addr) (left, came int) {
 	in, first := false, true
 	for _, s := range w.sightings() {
@@ -28,9 +28,9 @@ func (w *watcher) turns(a netip.Addr) (left, came int) {
 	return left, came
 }
 
-// A node that dies again and again has to prove itself for longer each time: of
-// rise=1 a return takes 1, 4 and 16 good probes, and never more. Others feel
-// nothing of it, and while it is so, answers are kept for a short time only.
+// A node that fails repeatedly takes longer to be restored each time: with rise=1, it needs 1, 4
+// and at most 16 successful probes. Other nodes are unaffected, and answers have a short TTL in the
+// meantime.
 func TestDamping(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
@@ -54,9 +54,8 @@ www._steer TXT "v=steer1; check=web; ttl=5-60"
 		lives := time.Now()
 		took := w.returns(bad, lives)
 		outages = append(outages, o)
-		// The first good probe comes after an interval at most, the others each
-		// after one, of which jitter takes a tenth. It may have come before the
-		// node's start was noticed here.
+		// The first successful probe comes within one interval, possibly before the test sees the
+		// node start. Later probes are one interval apart, less up to 10% jitter.
 		least, most := time.Duration(probes-1)*every*9/10-lives.Sub(o.to), addNoise(t, time.Duration(probes)*every+timeout)
 		t.Logf("return %d took %v; %d good probes in a row take %v to %v", len(outages), took.Round(time.Millisecond), probes, least.Round(time.Millisecond), most)
 		if took < least || took > most {
@@ -81,9 +80,8 @@ www._steer TXT "v=steer1; check=web; ttl=5-60"
 	})
 }
 
-// A node that is up and down in a rhythm, without end, would turn with every
-// change. Damped, it stays out after its third death, and is back when it has
-// been well for 16 good probes.
+// Without damping, a flapping node would change the answers every time. With damping, it stays out
+// after its third failure until it passes 16 consecutive probes.
 func TestFlapping(t *testing.T) {
 	t.Parallel()
 	const (
@@ -117,9 +115,8 @@ www._steer TXT "v=steer1; check=web"
 	w.judge(outages, addNoise(t, killed))
 	left, came := w.turns(bad.addr)
 	t.Logf("%d deaths: it left the answers %d times, and was back for good %v after the last return", beats, left, quiet.Round(time.Millisecond))
-	// The first return takes one good probe, the second four, for which a beat has
-	// room (unless the machine is very busy), the third one sixteen, for which it
-	// hasn't.
+	// The recoveries need 1, 4 and 16 successful probes. Each up period is long enough for 4
+	// (unless the machine is very busy), but not for 16.
 	if left < 2 || left > 3 || came != left {
 		t.Errorf("of %d deaths it left the answers %d times and came back %d times, want three", beats, left, came)
 	}
@@ -134,8 +131,8 @@ www._steer TXT "v=steer1; check=web"
 	})
 }
 
-// Cluster 4: inside a site heartbeat gives the address of a dead node to a live
-// one. Who is quicker at that than fall probes is never missed in the answers.
+// Cluster 4: heartbeat moves a failed node's address to another node at the site. If that happens
+// before fall= probes have failed, the address stays in the answers.
 func TestTakenOver(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
@@ -149,7 +146,7 @@ www._steer TXT "v=steer1; check=web"
 	begin := time.Now()
 	for range 3 {
 		nodes[0].kill()
-		time.Sleep(420 * time.Millisecond) // so that one probe or two find nobody
+		time.Sleep(420 * time.Millisecond) // let one or two probes fail
 		nodes[0] = c.web(nodes[0].addr, nil)
 		time.Sleep(500 * time.Millisecond)
 	}
@@ -162,8 +159,8 @@ www._steer TXT "v=steer1; check=web"
 	})
 }
 
-// All nodes fail at the same moment, and the verdicts on them come one after the other.
-// What is held is the pool of before, not the last one or two.
+// All nodes fail at once but are marked down one by one. The server must keep returning the whole
+// pool, not just the last one or two nodes.
 func TestHoldOfAPool(t *testing.T) {
 	t.Parallel()
 	const nodes = 6

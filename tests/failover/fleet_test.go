@@ -12,9 +12,9 @@ import (
 	"time"
 )
 
-// envFleet names the environment variable that turns this program into the nodes of a site.
-// Its value is a file with a fleet. The nodes need a process of their own: on a busy machine,
-// the tests' process stalls for seconds while it starts commands.
+// envFleet is the environment variable that makes the test binary act as a site's nodes. Its value
+// is the path of a fleet file. The nodes need a separate process, because on a busy machine the
+// test process can stall for seconds while starting commands.
 const envFleet = "GEODNS_TEST_FLEET"
 
 // fleet describes web nodes and their agents. All sites read it from one file for each
@@ -25,7 +25,7 @@ type fleet struct {
 	Failing, Slow, Draining []netip.Addr
 }
 
-// save replaces the fleet's file, and returns when.
+// save replaces the fleet file and returns the time of the change.
 func (x *trio) save() time.Time {
 	x.t.Helper()
 	text, err := json.Marshal(x.fleet)

@@ -17,8 +17,7 @@ import (
 	"github.com/miekg/dns"
 )
 
-// hostile are the ways in which a target misbehaves, each with what is to become
-// of it.
+// hostile lists the ways a target can misbehave, with the expected result for each.
 var hostile = []struct {
 	name  string
 	speak func(net.Conn, <-chan struct{})
@@ -62,7 +61,7 @@ var hostile = []struct {
 	}, true},
 }
 
-// flood writes the same again and again until the peer has enough.
+// flood writes b repeatedly until the peer disconnects.
 func flood(c net.Conn, end <-chan struct{}, b []byte) {
 	for {
 		select {
@@ -105,8 +104,7 @@ func hostileNode(t *testing.T, at netip.AddrPort, speak func(net.Conn, <-chan st
 					case <-stop:
 					}
 				}()
-				// A peer is heard out first, as a reset would else come before it
-				// has spoken.
+				// Read the request first, or the reset could arrive before the peer has sent it.
 				_, _ = c.Read(make([]byte, 4096))
 				speak(c, end)
 			})
@@ -119,10 +117,10 @@ func hostileNode(t *testing.T, at netip.AddrPort, speak func(net.Conn, <-chan st
 	})
 }
 
-// Targets that misbehave cost bounded memory and nobody else's time: the
-// answers go on, and a good node that dies among them leaves as soon as ever.
+// Misbehaving targets use bounded memory and do not delay queries or other probes. A normal node
+// that fails is removed as quickly as usual.
 func TestHostile(t *testing.T) {
-	const each = 5 // of a kind
+	const each = 5 // nodes per kind
 	c := newCluster(t)
 	good := c.webs(10, 11)
 	var text strings.Builder
@@ -150,7 +148,7 @@ odd._steer TXT "v=steer1; check=web"
 	c.serve()
 	www, odd := c.watch("www", dns.TypeA, ""), c.watch("odd", dns.TypeA, "")
 	begin := time.Now()
-	// A body is not read to its end.
+	// Probes do not read the whole body.
 	odd.until("names those whose header is fine", begin, func(s *sighting) bool { return sameAddrs(s.addrs, live) })
 	time.Sleep(time.Second)
 	before := c.memory()
@@ -172,7 +170,7 @@ odd._steer TXT "v=steer1; check=web"
 	})
 }
 
-// memory is how much of it the server's process holds, in octets.
+// memory returns the server's memory use in octets.
 func (c *cluster) memory() int {
 	c.t.Helper()
 	data, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", c.server.Pid()))

@@ -20,14 +20,13 @@ import (
 	"geodns/tests/harness"
 )
 
-// settling is for how long nothing goes down after a server was isolated.
+// settling is the grace period after isolation during which no node is marked down.
 const settling = 5 * time.Second
 
-// islands are a server beside the site lon, and beyond links of their own the
-// site nyc and two anchors.
+// islands is a server at the site lon, with separate links to the site nyc and to two anchors.
 type islands struct {
 	*twoSites
-	one, two *site // the anchors'
+	one, two *site // the anchors' sites
 	socket   string
 }
 
@@ -42,7 +41,7 @@ func newIslands(t *testing.T) *islands {
 // serveAtLon starts the server.
 func (x *islands) serveAtLon() {
 	x.t.Helper()
-	dir, err := os.MkdirTemp("", "gdis") // the path of a socket is short
+	dir, err := os.MkdirTemp("", "gdis") // Unix socket paths must be short
 	if err != nil {
 		x.t.Fatal(err)
 	}
@@ -71,10 +70,10 @@ anchors: ["tcp://%s.10:%d", "icmp://%s.10"]
 	})
 }
 
-// sites are the links to everything but lon.
+// sites returns every site except lon.
 func (x *islands) sites() []*site { return []*site{x.nyc, x.one, x.two} }
 
-// ready is what readyz says.
+// ready returns the readyz response.
 func (x *islands) ready() (status int, text string) {
 	x.t.Helper()
 	r, err := http.Get("http://" + x.prefix + ".2:8053/readyz")
@@ -89,7 +88,7 @@ func (x *islands) ready() (status int, text string) {
 	return r.StatusCode, string(b)
 }
 
-// state is what geodns status says of the server's connection.
+// state is the connectivity information in geodns status.
 type state struct {
 	Nodes struct {
 		Isolation struct {
@@ -118,8 +117,7 @@ func (x *islands) status() (s state) {
 	return s
 }
 
-// awaitIsolation waits until status and readyz say that the server is isolated,
-// or no longer.
+// awaitIsolation waits until status and readyz report the wanted isolation state.
 func (x *islands) awaitIsolation(want bool) (s state) {
 	x.t.Helper()
 	for deadline := time.Now().Add(patience); ; time.Sleep(20 * time.Millisecond) {
@@ -134,10 +132,9 @@ func (x *islands) awaitIsolation(want bool) (s state) {
 	}
 }
 
-// The server's uplink is cut: nothing outside its site answers. No answer changes
-// for as long as that lasts, readyz and status say so; a node of its own site that
-// dies meanwhile leaves as ever, since it can be told. After the cut all goes on as
-// before, and a real loss is noticed again.
+// The server's uplink is cut. Answers do not change, and readyz and status report the isolation.
+// Failed local nodes are still removed, since their probes remain reliable. After the uplink
+// returns, real failures are detected again.
 func TestUplinkCut(t *testing.T) {
 	t.Parallel()
 	needsNamespaces(t)
@@ -146,8 +143,7 @@ func TestUplinkCut(t *testing.T) {
 		cut, mend func(*site)
 	}{
 		{"nothing comes back", (*site).cut, (*site).mend},
-		// The links go down at this end, and the routes with them: nothing can even
-		// be sent.
+		// Taking the local end of a link down removes its routes, so sending fails immediately.
 		{"nothing goes out", func(s *site) { run(s.t, "ip", "link", "set", s.outside, "down") }, func(s *site) { run(s.t, "ip", "link", "set", s.outside, "up") }},
 	} {
 		t.Run(how.name, func(t *testing.T) {
@@ -181,7 +177,7 @@ far._steer  TXT "v=steer1; check=web; empty=none"
 			if i := s.Nodes.Isolation; i.Until.Sub(i.Since) != 10*time.Minute || len(i.Anchors) != 2 || i.Anchors[0].OK || i.Anchors[1].OK {
 				t.Errorf("status says %+v", i)
 			}
-			// Beside the server, verdicts are verdicts.
+			// Health changes of local nodes still apply.
 			died := lon.kill()
 			near.until("names New York's node", died, only(x.nycAddr))
 			near.stays(3*time.Second, func(s *sighting) string {
@@ -196,7 +192,7 @@ far._steer  TXT "v=steer1; check=web; empty=none"
 				}
 			}
 
-			// The network returns bit by bit, the anchors first.
+			// The network recovers gradually, starting with the anchors.
 			mended := time.Now()
 			how.mend(x.one)
 			how.mend(x.two)
@@ -218,7 +214,7 @@ far._steer  TXT "v=steer1; check=web; empty=none"
 			}
 			near.judge([]outage{{node: lon.addr, from: died}}, addNoise(t, killed))
 
-			// The real thing, with anchors that answer.
+			// Now cause a real failure, with the anchors reachable.
 			lost := outage{node: x.nycAddr, from: time.Now()}
 			x.nyc.cut()
 			far.until("has no data", lost.from, func(s *sighting) bool { return len(s.addrs) == 0 })
@@ -233,14 +229,14 @@ far._steer  TXT "v=steer1; check=web; empty=none"
 	}
 }
 
-// A site is lost, the anchors answer: they cost no time. The same without anchors
-// is TestSiteLost.
+// Reachable anchors do not delay failover when a site is lost. TestSiteLost covers the case without
+// anchors.
 func TestSiteLostWithAnchors(t *testing.T) {
 	t.Parallel()
 	needsNamespaces(t)
 	x := newIslands(t)
-	// All that is not at lon is lost at once: only the anchors tell that it is not
-	// the server. Each is lost once: a second return would be damped.
+	// Every node outside lon fails at once, so only the anchors show that the server is still
+	// connected. Each node fails only once, to avoid damping.
 	x.zone(x.both("www") + x.text("TIMING") + `
 www._steer TXT "v=steer1; policy=failover; order=nyc,lon; check=web; empty=none"
 `)
@@ -259,7 +255,7 @@ www._steer TXT "v=steer1; policy=failover; order=nyc,lon; check=web; empty=none"
 	}
 }
 
-// slowGreeter takes connections at an address, and says a word after a while.
+// slowGreeter accepts connections and sends a greeting after a delay.
 func slowGreeter(t *testing.T, at netip.AddrPort, after time.Duration) {
 	t.Helper()
 	l, err := net.Listen("tcp", at.String())
@@ -282,10 +278,9 @@ func slowGreeter(t *testing.T, at netip.AddrPort, after time.Duration) {
 	}()
 }
 
-// The server itself is stopped for a while, as a machine may be that has too much
-// to do. Nobody is taken for dead for that: not for want of results, nor because
-// what was answered in time was read too late. The nodes take half of each interval
-// to answer, so that whenever it is stopped it waits for some.
+// The server is suspended for a while, as on an overloaded machine. No node may be marked down
+// because of missing results or responses read late. The nodes take half an interval to respond, so
+// some probes are always in flight.
 func TestStopped(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)

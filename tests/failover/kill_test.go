@@ -11,12 +11,11 @@ import (
 	"github.com/miekg/dns"
 )
 
-// envKills names the environment variable that says how many nodes are killed.
-// If it is set, the machine is expected to do nothing else, and nothing is added
-// for noise.
+// envKills is the environment variable that sets the number of nodes to kill. If it is set, the
+// machine is assumed to be idle and deadlines get no slack.
 const envKills = "GEODNS_TEST_KILLS"
 
-// addNoise is a bound as it is judged by.
+// addNoise adds slack for busy machines to a deadline, except in a full run.
 func addNoise(t *testing.T, d time.Duration) time.Duration {
 	if os.Getenv(envKills) != "" {
 		return d
@@ -24,7 +23,7 @@ func addNoise(t *testing.T, d time.Duration) time.Duration {
 	return d + noise
 }
 
-// records are A records of www, one a node.
+// records returns one www A record per node.
 func records(nodes []*node) string {
 	var b strings.Builder
 	for _, n := range nodes {
@@ -40,9 +39,8 @@ func addrs(nodes []*node) (list []netip.Addr) {
 	return list
 }
 
-// A node that is killed leaves the answers in half a second, and is back soon
-// after it is. Each is killed once: a second time within ten minutes would be
-// damped.
+// A killed node is removed within half a second and restored soon after it restarts. Each node is
+// killed only once, because a second failure within ten minutes triggers damping.
 func TestKills(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
@@ -81,7 +79,7 @@ www._steer TXT "v=steer1; check=web"
 	})
 }
 
-// A held connection tells of the death at once, however seldom is probed.
+// A persistent connection detects a failure immediately, regardless of the probe interval.
 func TestHeld(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
@@ -110,7 +108,7 @@ www._steer TXT "v=steer1; check=web"
 	}
 }
 
-// A node that hangs still takes connections: only that nobody answers tells.
+// A hung node still accepts connections, so only the missing response reveals the failure.
 func TestFrozen(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)

@@ -12,19 +12,18 @@ import (
 	"github.com/miekg/dns"
 )
 
-// envRate names the environment variable that says how many questions a second
-// are asked while nodes die.
+// envRate is the environment variable that sets the queries per second for load tests.
 const envRate = "GEODNS_TEST_RATE"
 
-// flooder asks one question at a rate, and notes every answer. Its questions
-// are told apart by their message IDs.
+// flooder repeats a query at a fixed rate and records every answer. It matches responses by message
+// ID.
 type flooder struct {
 	t    *testing.T
 	conn *net.UDPConn
 	wg   sync.WaitGroup
 	end  chan struct{}
 
-	asked int // by the sender
+	asked int // owned by the sending goroutine
 	mu    sync.Mutex
 	sent  [1 << 16]time.Time
 	log   []sighting
@@ -49,9 +48,9 @@ func (c *cluster) flood(name string, rate int) *flooder {
 	return f
 }
 
-// send asks so many questions a second; after a pause it does not catch up.
+// send sends rate queries per second. It does not catch up after a stall.
 func (f *flooder) send(packed []byte, rate int) {
-	const most = 100 // at once
+	const most = 100 // maximum burst size
 	last, owed := time.Now(), 0.
 	for id := uint16(0); ; time.Sleep(time.Millisecond) {
 		select {
@@ -96,8 +95,7 @@ func (f *flooder) receive() {
 	}
 }
 
-// stop ends the questions, waits a moment for what is still under way, and
-// returns the answers.
+// stop stops sending, waits briefly for queries in flight, and returns the answers.
 func (f *flooder) stop() []sighting {
 	close(f.end)
 	_ = f.conn.SetReadDeadline(time.Now().Add(300 * time.Millisecond))
@@ -106,8 +104,8 @@ func (f *flooder) stop() []sighting {
 	return f.log
 }
 
-// While questions pour in, nodes are killed, frozen and brought back: no answer
-// names one that has been down for longer than the promise.
+// Nodes are killed, frozen and restored under heavy load. No answer may include a failed node after
+// the failover deadline.
 func TestUnderLoad(t *testing.T) {
 	c := newCluster(t)
 	nodes := c.webs(10, 11, 12, 13, 14, 15)
@@ -139,7 +137,7 @@ www._steer TXT "v=steer1; check=web; answers=3"
 		}
 		outages = append(outages, o)
 	}
-	time.Sleep(noise) // so that what is judged with it added shows, too
+	time.Sleep(noise) // keep querying past the deadline and its slack
 	log := f.stop()
 	took := time.Since(begin)
 	t.Logf("%d questions, %.0f a second, %d answers", f.asked, float64(f.asked)/took.Seconds(), len(log))
@@ -167,8 +165,7 @@ www._steer TXT "v=steer1; check=web; answers=3"
 	t.Logf("the longest that a dead node was in answers: %v; at most %v wanted", worst.Round(time.Millisecond), within)
 }
 
-// judgeDoctored fails if the judge would not have found a wrong answer: the log
-// is taken with one address changed.
+// judgeDoctored changes one address in the log and checks that the wrong answer is detected.
 func judgeDoctored(t *testing.T, log []sighting, outages []outage, within time.Duration) {
 	t.Helper()
 	dead, end := outages[len(outages)-1], len(log)-1

@@ -12,19 +12,19 @@ import (
 	"testing"
 )
 
-// envInside names the environment variable that tells the tests where they run:
-// in a namespace of their own, or else why not.
+// envInside is the environment variable that indicates whether the tests run in their own
+// namespace, and if not, why.
 const envInside = "GEODNS_TEST_NAMESPACE"
 
 const ownNamespace = "own"
 
-// isolate runs the tests in a new network namespace, in a process of their own,
-// and returns their exit code. done is false in that process.
+// isolate reruns the tests in a child process with a new network namespace, and returns its exit
+// code. done is false in the child.
 func isolate() (code int, done bool) {
 	switch os.Getenv(envInside) {
 	case "":
 	case ownNamespace:
-		// Nothing works in a new namespace, not even what is within the machine.
+		// Even the loopback interface is down in a new namespace.
 		if _, err := try("ip", "link", "set", "lo", "up"); err != nil {
 			fmt.Fprintln(os.Stderr, err)
 			return 1, true
@@ -33,10 +33,10 @@ func isolate() (code int, done bool) {
 	default:
 		return 0, false
 	}
-	// Other tests go on at the same time, and whoever gets no time to probe takes
-	// everybody for dead. It is no failure if that can't be had.
+	// Try to raise the priority. Other tests run concurrently, and a CPU-starved server would mark
+	// every node down.
 	_ = syscall.Setpriority(syscall.PRIO_PROCESS, 0, -10)
-	// What ends with its parent ends with the parent's thread.
+	// Pdeathsig fires when the parent thread exits, so keep this thread alive.
 	runtime.LockOSThread()
 	flags := uintptr(syscall.CLONE_NEWNET)
 	if os.Geteuid() != 0 {
@@ -67,7 +67,7 @@ func isolate() (code int, done bool) {
 	return 0, true
 }
 
-// again is this program once more.
+// again returns a command that re-executes the test binary.
 func again(inside string) *exec.Cmd {
 	cmd := exec.Command(os.Args[0], os.Args[1:]...)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, os.Stdout, os.Stderr
@@ -104,8 +104,8 @@ func try(name string, args ...string) (string, error) {
 	return string(out), nil
 }
 
-// site is a data centre: a network namespace with one link to the outside.
-// It lasts as long as the process that holds it, and its link with it.
+// site is a data centre, simulated by a network namespace with one uplink. Both are removed when
+// the process that holds the namespace exits.
 type site struct {
 	t       *testing.T
 	prefix  string // the first three octets of its addresses
@@ -114,8 +114,8 @@ type site struct {
 	inside  string
 }
 
-// needsNamespaces skips a test that cuts links where network namespaces are denied, as in
-// some containers. On a machine that has them it fails instead.
+// needsNamespaces skips the test if network namespaces are not permitted, as in some containers. If
+// they should work but do not, the test fails.
 func needsNamespaces(t *testing.T) {
 	t.Helper()
 	why := os.Getenv(envInside)
@@ -128,22 +128,20 @@ func needsNamespaces(t *testing.T) {
 	t.Skipf("there are no network namespaces here (%s); run it as root, or allow user namespaces", why)
 }
 
-// needsUsers skips a test whose processes become other users, as Postfix and Dovecot
-// must, where they may not.
+// needsUsers skips the test if processes cannot switch users, which Postfix and Dovecot require.
 func needsUsers(t *testing.T) {
 	t.Helper()
 	users, err := os.ReadFile("/proc/self/uid_map")
 	if err != nil {
 		t.Fatal(err)
 	}
-	// The whole system has 2^32-1 of them, a namespace of an ordinary user one.
+	// The initial namespace maps 2^32-1 user IDs; an unprivileged one maps only one.
 	if f := strings.Fields(string(users)); os.Geteuid() != 0 || len(f) != 3 || f[2] == "1" {
 		t.Skip("its nodes run as several users, which takes root")
 	}
 }
 
-// newSite makes the n-th site of a scenario. Its nodes are at the addresses
-// from 10 on.
+// newSite creates a scenario's nth site. Its node addresses start at .10.
 func newSite(t *testing.T, c *cluster, n int) *site {
 	t.Helper()
 	second, third, _ := strings.Cut(strings.TrimPrefix(c.prefix, "127."), ".")
@@ -163,13 +161,13 @@ func newSite(t *testing.T, c *cluster, n int) *site {
 	return s
 }
 
-// ip runs several commands of ip(8) at the site, in one process.
+// ip runs a batch of ip(8) commands at the site.
 func (s *site) ip(commands ...string) {
 	s.t.Helper()
 	s.run("ip", "-batch", write(s.t, s.t.TempDir(), "commands", strings.Join(commands, "\n")+"\n"))
 }
 
-// enter are the words before a command that is to run at the site.
+// enter returns the command prefix for running a program at the site.
 func (s *site) enter() []string {
 	return []string{"nsenter", fmt.Sprintf("--net=/proc/%d/ns/net", s.holder.pid()), "--"}
 }
@@ -181,13 +179,13 @@ func (s *site) run(words ...string) {
 	run(s.t, all[0], all[1:]...)
 }
 
-// cut takes the site off the network; mend puts it back.
+// cut disconnects the site, and mend reconnects it.
 func (s *site) cut() { s.run("ip", "link", "set", s.inside, "down") }
 
 func (s *site) mend() { s.run("ip", "link", "set", s.inside, "up") }
 
-// filter makes the site's firewall treat what comes for an address as a rule of
-// nftables says; "" takes it away again.
+// filter applies an nftables rule to incoming packets for an address. An empty rule removes the
+// filter.
 func (s *site) filter(address, rule string) {
 	s.t.Helper()
 	s.run("nft", "add table inet failover; flush table inet failover")

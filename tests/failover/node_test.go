@@ -20,12 +20,11 @@ import (
 type command struct {
 	name string
 	args []string
-	// namespace: in a network namespace of its own.
+	// namespace runs the process in a new network namespace.
 	namespace bool
 }
 
-// process is one that was started here. It is ended by its id, with all that it
-// has started, when the test ends.
+// process is a child process. It is killed with its descendants when the test ends.
 type process struct {
 	t    *testing.T
 	cmd  *exec.Cmd
@@ -63,8 +62,7 @@ func start(t *testing.T, c command) *process {
 
 func (p *process) pid() int { return p.cmd.Process.Pid }
 
-// signal sends one to the process and to what it has started: they are one
-// group.
+// signal sends s to the whole process group.
 func (p *process) signal(s syscall.Signal) {
 	p.t.Helper()
 	if err := syscall.Kill(-p.pid(), s); err != nil {
@@ -72,7 +70,7 @@ func (p *process) signal(s syscall.Signal) {
 	}
 }
 
-// ended reports whether the process is no more.
+// ended reports whether the process has exited.
 func (p *process) ended() bool {
 	select {
 	case <-p.done:
@@ -82,7 +80,7 @@ func (p *process) ended() bool {
 	}
 }
 
-// kill ends the process as a power cut would, if it still is.
+// kill kills the process if it is still running, simulating a power cut.
 func (p *process) kill() {
 	if !p.ended() {
 		p.signal(syscall.SIGKILL)
@@ -90,19 +88,18 @@ func (p *process) kill() {
 	}
 }
 
-// node is a machine that does work: a process that takes connections at an
-// address.
+// node simulates a machine with a process that listens at an address.
 type node struct {
 	t    *testing.T
 	addr netip.Addr
 	port int
 	cmd  command
-	at   *site // nil: on this machine
+	at   *site // nil for a local node
 
 	*process
 }
 
-// boot starts the node, and returns when it takes connections.
+// boot starts the node and waits until it accepts connections.
 func (n *node) boot() {
 	n.t.Helper()
 	c := n.cmd
@@ -124,15 +121,14 @@ func (n *node) boot() {
 	}
 }
 
-// kill, freeze and thaw return when it was done.
+// kill, freeze and thaw return the time of the action.
 func (n *node) kill() time.Time {
 	at := time.Now()
 	n.process.kill()
 	return at
 }
 
-// freeze makes the node hang: its machine goes on taking connections, and
-// nobody answers.
+// freeze suspends the node. The kernel still accepts connections, but they get no response.
 func (n *node) freeze() time.Time {
 	n.t.Helper()
 	at := time.Now()
@@ -146,13 +142,13 @@ func (n *node) thaw() time.Time {
 	return time.Now()
 }
 
-// web starts an nginx at an address.
+// web starts nginx at an address.
 func (c *cluster) web(addr netip.Addr, at *site) *node {
 	c.t.Helper()
 	dir := c.t.TempDir()
-	user := "" // whom its directories are to belong to
+	user := "" // the owner of nginx's directories
 	if os.Geteuid() == 0 {
-		user = "user root;\n" // there may be nobody else in the namespace
+		user = "user root;\n" // root may be the only user in the namespace
 	}
 	conf := fmt.Sprintf(`%[3]sdaemon off; master_process off; pid %[1]s/pid;
 events { worker_connections 256; }
@@ -169,7 +165,7 @@ http {
 	return n
 }
 
-// webs starts several, at once.
+// webs starts several nginx nodes.
 func (c *cluster) webs(lasts ...int) []*node {
 	c.t.Helper()
 	nodes := make([]*node, len(lasts))
@@ -179,7 +175,7 @@ func (c *cluster) webs(lasts ...int) []*node {
 	return nodes
 }
 
-// healthz answers probes at an address as the test says.
+// healthz serves probes at an address using the given handler.
 func (c *cluster) healthz(at netip.Addr, answer func(http.ResponseWriter)) {
 	c.t.Helper()
 	l, err := net.Listen("tcp", netip.AddrPortFrom(at, uint16(c.port)).String())
@@ -191,10 +187,10 @@ func (c *cluster) healthz(at netip.Addr, answer func(http.ResponseWriter)) {
 	c.t.Cleanup(func() { _ = s.Close() })
 }
 
-// smtp starts a Postfix at an address: its master and what that starts.
+// smtp starts Postfix at an address.
 func (c *cluster) smtp(addr netip.Addr) *node {
 	c.t.Helper()
-	dir, err := os.MkdirTemp("", "gdpf") // what Postfix starts must be able to enter it
+	dir, err := os.MkdirTemp("", "gdpf") // must be accessible to Postfix's child processes
 	if err != nil {
 		c.t.Fatal(err)
 	}
@@ -247,7 +243,7 @@ func write(t *testing.T, dir, name, text string) string {
 	return file
 }
 
-// number reads an environment variable that holds one.
+// number reads an integer from an environment variable.
 func number(t *testing.T, name string, standard int) int {
 	t.Helper()
 	text := os.Getenv(name)

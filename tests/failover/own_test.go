@@ -13,10 +13,10 @@ import (
 	"geodns/tests/harness"
 )
 
-// TestOwnAddress has a node at a public address of the name server's own machine.
-// Zone data could read services there which trust their own machine; so it is not
-// probed unless it is listed, and status and check give the line to add. When the
-// address moves elsewhere, the node is probed without a restart.
+// TestOwnAddress puts a node on a public address of the name server's host. Zone data could use
+// probes to read services that trust local connections, so the address must be allowed explicitly;
+// status and check show the line to add. If the address moves to another host, probing starts
+// without a restart.
 func TestOwnAddress(t *testing.T) {
 	needsNamespaces(t)
 	const own = "203.1.114.5"
@@ -42,7 +42,7 @@ func TestOwnAddress(t *testing.T) {
 tcp._check TXT "v=check1; type=tcp; port=PORT; TIMING"
 www._steer TXT "v=steer1; policy=all; check=tcp"
 `)
-	dir, err := os.MkdirTemp("", "gdown") // the path of a socket is short
+	dir, err := os.MkdirTemp("", "gdown") // Unix socket paths must be short
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -75,7 +75,7 @@ probe-allow: [127.0.0.0/8]
 	if len(reached) > 0 {
 		t.Error("the node was probed")
 	}
-	// Now packets for it leave, and get lost.
+	// Packets for the address now leave the host and are dropped.
 	run(t, "ip", "address", "del", own+"/32", "dev", "lo")
 	run(t, "ip", "route", "add", own+"/32", "dev", "lo")
 	for begin := time.Now(); !strings.Contains(geodns("status"), "down for"); time.Sleep(50 * time.Millisecond) {

@@ -10,8 +10,7 @@ import (
 	"github.com/miekg/dns"
 )
 
-// twin is a second server with the same zone and the same nodes, which knows
-// nothing of the first.
+// twin returns an independent second server with the same zone and nodes.
 func (c *cluster) twin() *cluster {
 	c.t.Helper()
 	other := *c
@@ -29,9 +28,9 @@ func (c *cluster) twin() *cluster {
 	return &other
 }
 
-// Cluster 8, with two name servers that know nothing of each other: no answer of
-// either has two addresses, and however the roles turn, within the promise both
-// name the same writer. A step that is written to by two is left by neither.
+// Cluster 8 with two independent name servers. No answer has two addresses, and after any role
+// change both servers return the same writer within the failover deadline. Neither switches while
+// both databases are writable.
 func TestWritersOfTwoServers(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
@@ -52,7 +51,7 @@ db._steer TXT "v=steer1; policy=failover; order=one,two; failback=manual; check=
 	servers := []*watcher{c.watch("db", dns.TypeA, ""), c.twin().watch("db", dns.TypeA, "")}
 	begin := time.Now()
 	within := addNoise(t, fall*every+200*time.Millisecond+100*time.Millisecond)
-	// agree waits until both name somebody, and then looks that both stay with it.
+	// agree waits until both servers give the expected answer, then checks that it is stable.
 	agree := func(why string, is func(*sighting) bool) {
 		t.Helper()
 		since := time.Now()
@@ -98,7 +97,7 @@ db._steer TXT "v=steer1; policy=failover; order=one,two; failback=manual; check=
 		var path []string
 		for _, s := range w.sightings() {
 			if len(s.addrs) == 0 {
-				continue // told above
+				continue // already reported above
 			}
 			if who := s.addrs[0].String(); len(path) == 0 || path[len(path)-1] != who {
 				path = append(path, who)

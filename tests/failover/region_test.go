@@ -20,12 +20,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// region is several data centres with a name server each, and a line between any two.
+// region is a full mesh of data centres, each with a name server.
 type region struct {
 	*cluster
 	lon, nyc *site
 	one, two *nameServer   // the primary in London, the secondary in New York
-	servers  []*nameServer // these two, and any that were added
+	servers  []*nameServer // all servers, including one and two
 }
 
 func newRegion(t *testing.T) *region {
@@ -35,8 +35,7 @@ func newRegion(t *testing.T) *region {
 	return r
 }
 
-// addSite adds a site and returns its name server. At every site, the line to the n-th
-// site is named "to" and n.
+// addSite adds a site and returns its name server. At every site, the link to site N is named toN.
 func (r *region) addSite() *nameServer {
 	n := len(r.servers) + 1
 	s := newSite(r.t, r.cluster, n)
@@ -55,8 +54,8 @@ func (r *region) addSite() *nameServer {
 	return r.servers[n-1]
 }
 
-// cut makes London's lines drop every packet; mend ends that. (Taking the links down would
-// not do: a server without a route knows that the fault is its own.) Both return when they began.
+// cut drops all packets on London's links, and mend restores them. Both return their start time.
+// The links stay up, because a server without a route would detect that the fault is local.
 func (r *region) cut() time.Time {
 	at := time.Now()
 	for _, n := range r.servers {
@@ -71,7 +70,7 @@ func (r *region) cut() time.Time {
 
 func (r *region) mend() time.Time {
 	at := time.Now()
-	for _, n := range slices.Backward(r.servers) { // London last, so that all lines return at once
+	for _, n := range slices.Backward(r.servers) { // London last, so that all links recover at once
 		n.site.run("nft", "delete table inet cut")
 	}
 	return at
@@ -100,7 +99,7 @@ func (r *region) shows(pattern string, servers ...*nameServer) {
 	}
 }
 
-// at is an address of a site.
+// at returns the site's address with the given last octet.
 func (s *site) at(last int) netip.Addr {
 	return netip.MustParseAddr(fmt.Sprintf("%s.%d", s.prefix, last))
 }
@@ -113,7 +112,7 @@ func (s *site) all(lasts ...int) (list []netip.Addr) {
 	return list
 }
 
-// dial opens a UDP socket at the site: it stays there.
+// dial opens a UDP socket in the site's network namespace.
 func (s *site) dial(to netip.AddrPort, from netip.Addr) net.Conn {
 	s.t.Helper()
 	there, err := os.Open(fmt.Sprintf("/proc/%d/ns/net", s.holder.pid()))
@@ -134,7 +133,7 @@ func (s *site) dial(to netip.AddrPort, from netip.Addr) net.Conn {
 	d := net.Dialer{LocalAddr: net.UDPAddrFromAddrPort(netip.AddrPortFrom(from, 0))}
 	conn, err := d.Dial("udp", to.String())
 	if back := unix.Setns(int(home.Fd()), unix.CLONE_NEWNET); back != nil {
-		panic(back) // what runs on this thread from now on would be at the wrong place
+		panic(back) // the thread would be stuck in the wrong namespace
 	}
 	if err != nil {
 		s.t.Fatal(err)
@@ -142,7 +141,7 @@ func (s *site) dial(to netip.AddrPort, from netip.Addr) net.Conn {
 	return conn
 }
 
-// nameServer is a geodns at a site.
+// nameServer is a geodns process at a site.
 type nameServer struct {
 	t      *testing.T
 	site   *site
@@ -154,7 +153,7 @@ type nameServer struct {
 
 func newNameServer(t *testing.T, at *site) *nameServer {
 	t.Helper()
-	dir, err := os.MkdirTemp("", "gdns") // the path of a socket is short
+	dir, err := os.MkdirTemp("", "gdns") // Unix socket paths must be short
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -162,13 +161,12 @@ func newNameServer(t *testing.T, at *site) *nameServer {
 	if err := os.Mkdir(filepath.Join(dir, "zones"), 0o755); err != nil {
 		t.Fatal(err)
 	}
-	// The built-in world would take most of the processor time of a start.
+	// Loading the built-in geolocation data would dominate the startup time.
 	run(t, "cp", "../../internal/geo/testdata/maxmind/GeoLite2-Country-Test.mmdb", filepath.Join(dir, "world.mmdb"))
 	return &nameServer{t: t, site: at, addr: netip.AddrPortFrom(at.at(18), 5300), dir: dir, socket: filepath.Join(dir, "socket")}
 }
 
-// configure writes the configuration: what all servers of a region have in
-// common, and more.
+// configure writes the region's common configuration, followed by more.
 func (n *nameServer) configure(r *region, more string) {
 	n.t.Helper()
 	write(n.t, n.dir, "networks.csv", networks+fmt.Sprintf(`%s.0/24,GB,,London,51.51,-0.13,
@@ -187,11 +185,10 @@ keys: [{name: xfer., algorithm: hmac-sha256, secret: "bm90aGluZyB0aGF0IGFueWJvZH
 %s`, n.addr, more))
 }
 
-// traveller is the last octet of a Londoner in New York.
+// traveller is the last octet of a client at the New York site that is geolocated in London.
 const traveller = 19
 
-// launch starts the server; boot returns when it can be commanded, which is when
-// it answers.
+// launch starts the server. Unlike boot, it does not wait for the server to be ready.
 func (n *nameServer) launch() {
 	n.t.Helper()
 	words := append(n.site.enter(), target.Binary, "serve", "--config", filepath.Join(n.dir, "geodns.yaml"))
@@ -223,7 +220,7 @@ func (n *nameServer) boot() {
 	}
 }
 
-// finish ends the server as an operator does, and looks how that went.
+// finish stops the server gracefully and checks that it exited cleanly.
 func (n *nameServer) finish() {
 	n.t.Helper()
 	n.signal(syscall.SIGTERM)
@@ -241,7 +238,7 @@ func (n *nameServer) finish() {
 	}
 }
 
-// command gives a command to the server; it must be obeyed.
+// command runs a control command, which must succeed.
 func (n *nameServer) command(words ...string) {
 	n.t.Helper()
 	if _, err := n.try(words...); err != nil {
@@ -260,7 +257,7 @@ func (n *nameServer) try(words ...string) ([]byte, error) {
 	return out, err
 }
 
-// drains are those in force, by name: true for those that the primary commands.
+// drains returns the active drains by name. The value is true if the drain came from the primary.
 func (n *nameServer) drains() map[string]bool {
 	n.t.Helper()
 	var s struct {
@@ -291,7 +288,7 @@ func (n *nameServer) drains() map[string]bool {
 	return list
 }
 
-// watch begins to ask the server, from its own site.
+// watch starts querying the server from its own site.
 func (n *nameServer) watch(name string, qtype uint16, last int) *watcher {
 	n.t.Helper()
 	return observe(n.t, n.site.dial(n.addr, n.site.at(last)), dns.Fqdn(name), qtype, 5*gap)

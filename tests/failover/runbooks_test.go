@@ -17,23 +17,20 @@ import (
 	"geodns/tests/harness"
 )
 
-// envUpdate names the environment variable that has the outputs in the runbooks
-// written anew, instead of compared.
+// envUpdate is the environment variable that regenerates the outputs in the runbooks instead of
+// comparing them.
 const envUpdate = "GEODNS_TEST_UPDATE"
 
-// runbooks are the pages about what to do when something is wrong. Each is gone
-// through as an administrator would: the commands in its console blocks are typed
-// on a server that serves the sample cluster.example, whose nodes are at the
-// addresses that the sample names, and the outputs have to be those of the page.
-// What happens meanwhile stands in comments of the page:
-//
-//	<!-- test: lose 127.0.1.0/24 -->
+// runbooks is the directory of troubleshooting guides. The test runs the commands in their console
+// blocks against the sample zone cluster.example, with nodes at the sample's addresses, and
+// compares the output with the page. Events are scripted in HTML comments such as "<!-- test: lose
+// 127.0.1.0/24 -->".
 const runbooks = "../../docs/runbooks"
 
 func TestRunbooks(t *testing.T) {
 	t.Parallel()
-	needsNamespaces(t)                                // the addresses and ports of the sample are those of the machine
-	for _, command := range []string{"curl", "dig"} { // that the pages use
+	needsNamespaces(t)                                // the sample's fixed addresses and ports could conflict with the host's
+	for _, command := range []string{"curl", "dig"} { // used by the runbooks
 		if _, err := exec.LookPath(command); err != nil {
 			t.Fatalf("%v: scripts/deps installs it", err)
 		}
@@ -68,14 +65,14 @@ func TestRunbooks(t *testing.T) {
 	}
 }
 
-// part is a part of a page: text, a command with its output, or what happens.
+// part is a section of a page: text, a command with its output, or a scripted event.
 type part struct {
 	text            string
 	command, output string
 	event           string
 }
 
-// partsOf takes a page apart; joined puts it together again.
+// partsOf splits a page into parts, and joined reassembles it.
 func partsOf(page string) (parts []part) {
 	inside := false
 	for line := range strings.Lines(page) {
@@ -116,7 +113,7 @@ func joined(parts []part) string {
 	return b.String()
 }
 
-// What is taken apart is put together as it was.
+// Splitting and joining a page leaves it unchanged.
 func TestPartsOf(t *testing.T) {
 	t.Parallel()
 	page := "# One\n\n<!-- test: lose X -->\n```console\n$ a | b\n1\n\n2\n$ c\n```\nmore\n```\n$ not run\n```\n"
@@ -130,19 +127,19 @@ func TestPartsOf(t *testing.T) {
 	}
 }
 
-// desk is where an administrator sits: a shell in which the commands of a page
-// work, and the world outside, in which things happen.
+// desk is the environment for a runbook: a shell for its commands, and the simulated network for
+// its events.
 type desk struct {
 	*cluster
 	web  map[netip.Addr]*node
-	lost []string // prefixes that nothing reaches
-	// fresh: something has happened since the last command.
+	lost []string // unreachable prefixes
+	// fresh is set if an event has occurred since the last command.
 	fresh bool
 	// varies matches what may differ in the output of the next command.
 	varies string
 }
 
-// newDesk serves cluster.example, with its nodes, as /etc/geodns would.
+// newDesk starts the nodes of cluster.example and serves the zone as if installed in /etc/geodns.
 func newDesk(t *testing.T) *desk {
 	d := &desk{cluster: newCluster(t), web: map[netip.Addr]*node{}, fresh: true}
 	d.port = 80
@@ -150,14 +147,14 @@ func newDesk(t *testing.T) *desk {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// As the sample says, nobody would want to wait for it in a test.
+	// The sample's probe intervals are too long for a test.
 	faster := regexp.MustCompile(`every=\d+s(; timeout=\d+s)?`).ReplaceAllString(string(sample), "every=200ms; timeout=150ms; fall=3")
 	write(t, d.dir, "zones/cluster.example.zone", faster)
 	for _, text := range []string{"127.0.1.10", "127.0.2.10"} {
 		a := netip.MustParseAddr(text)
 		d.web[a] = d.cluster.web(a, nil)
 	}
-	// Mail and what is far away answers in this process.
+	// Mail servers and remote nodes are simulated in this process.
 	for _, text := range []string{"127.0.1.25:25", "127.0.2.25:25"} {
 		greeter(t, text, "220 mx.cluster.example ESMTP\r\n", "250 mx.cluster.example\r\n")
 	}
@@ -180,11 +177,10 @@ anchors: ["tcp://127.0.8.1:443", "tcp://127.0.9.1:443"]
 probe-allow: [127.0.0.0/8]
 `
 
-// serveAsInstalled starts the server, and puts a geodns and a dig for its
-// administrator beside it.
+// serveAsInstalled starts the server and creates geodns and dig wrappers that connect to it.
 func (d *desk) serveAsInstalled() {
 	d.t.Helper()
-	dir, err := os.MkdirTemp("", "gdrb") // the path of a socket is short
+	dir, err := os.MkdirTemp("", "gdrb") // Unix socket paths must be short
 	if err != nil {
 		d.t.Fatal(err)
 	}
@@ -213,8 +209,8 @@ func (d *desk) serveAsInstalled() {
 	})
 }
 
-// greeter listens at an address, says the lines in turn, each but the first when
-// it was told something, and then listens until the peer has enough.
+// greeter starts a server that sends the first line on connect and one more line per request, then
+// reads until the peer disconnects.
 func greeter(t *testing.T, at string, lines ...string) {
 	t.Helper()
 	l, err := net.Listen("tcp", at)
@@ -245,8 +241,7 @@ func greeter(t *testing.T, at string, lines ...string) {
 	}()
 }
 
-// follow does what a part of a page says, and returns how many commands that
-// were.
+// follow executes one part of a page and returns the number of commands run.
 func (d *desk) follow(p *part) int {
 	d.t.Helper()
 	switch {
@@ -258,14 +253,14 @@ func (d *desk) follow(p *part) int {
 		return 0
 	case os.Getenv(envUpdate) != "":
 		if d.fresh {
-			time.Sleep(4 * time.Second) // until all have noticed
+			time.Sleep(4 * time.Second) // let all checks detect the event
 		}
 		d.fresh = false
 		p.output = d.typed(p.command)
 		return 1
 	}
-	// What happened takes a moment to be noticed. What changes something is done
-	// once; and where one output was wrong, those after it may well be.
+	// Retry, because events take time to detect. Do not retry commands with side effects, or after
+	// an earlier mismatch.
 	end := time.Now().Add(patience)
 	if changes.MatchString(p.command) || d.t.Failed() {
 		end = time.Time{}
@@ -285,27 +280,27 @@ func (d *desk) follow(p *part) int {
 	}
 }
 
-// changes matches the commands that are not repeated.
+// changes matches commands with side effects, which are not retried.
 var changes = regexp.MustCompile(`^geodns (drain|undrain|failback|reload|drill run)\b`)
 
-// typed runs a command line in a shell, and returns what is to be seen then.
+// typed runs a shell command and returns its output.
 func (d *desk) typed(command string) string {
 	cmd := exec.Command("bash", "-c", command)
 	cmd.Dir = d.dir
 	cmd.Env = append(os.Environ(), "PATH="+d.dir+"/bin:"+os.Getenv("PATH")+":/usr/sbin", "LC_ALL=C", "TZ=UTC")
-	out, _ := cmd.CombinedOutput() // some fail on purpose, and say so
+	out, _ := cmd.CombinedOutput() // some commands are expected to fail; their output shows it
 	text := strings.ReplaceAll(string(out), d.dir, "/etc/geodns")
 	return strings.ReplaceAll(text, fmt.Sprintf("127.0.0.1:%d ", d.server.Port), "")
 }
 
-// happen makes happen what a comment of a page says.
+// happen triggers an event scripted in a page.
 func (d *desk) happen(event string) {
 	d.t.Helper()
 	words := strings.Fields(event)
 	switch what, args := words[0], words[1:]; what {
 	case "varies": // a regular expression
 		d.varies = strings.Join(args, " ")
-	case "lose": // prefixes: no packet reaches them any more
+	case "lose": // make prefixes unreachable
 		d.lose(args)
 	case "mend":
 		d.mend()
@@ -315,7 +310,7 @@ func (d *desk) happen(event string) {
 		d.at(args[0]).boot()
 	case "restart": // the name server
 		d.restart()
-	case "edit": // the zone, by a sed script
+	case "edit": // edit the zone with a sed script
 		run(d.t, "sed", append([]string{"-i", "-e", strings.Join(args, " ")}, filepath.Join(d.dir, "zones/cluster.example.zone"))...)
 	case "wait":
 		pause, err := time.ParseDuration(args[0])
@@ -349,7 +344,7 @@ func (d *desk) mend() {
 	run(d.t, "nft", "add table inet runbooks; flush table inet runbooks")
 }
 
-// restart ends the server and starts it again, with the same store.
+// restart restarts the server with the same store.
 func (d *desk) restart() {
 	d.t.Helper()
 	if err := d.server.Stop(); err != nil {
@@ -361,7 +356,7 @@ func (d *desk) restart() {
 	}
 }
 
-// What differs from run to run, and what stands for it.
+// differing lists patterns that vary between runs, and their placeholders.
 var differing = []struct {
 	what *regexp.Regexp
 	to   string
@@ -376,15 +371,15 @@ var differing = []struct {
 	{regexp.MustCompile(`\b\d+ of \d+ (successful probes|failures)`), "N $1"},
 	{regexp.MustCompile(`\d+(\.\d+)? (queries|connections?|responses|per second)`), "N $2"},
 	{regexp.MustCompile(`\b(UDP|TCP) \d+`), "$1 N"},
-	{regexp.MustCompile(`\s(now|never)\s`), " SPAN "}, // when the next probe is
-	// Right after a turn the last probes are told in one of several ways.
+	{regexp.MustCompile(`\s(now|never)\s`), " SPAN "}, // time of the next probe
+	// Right after a health change, the last probe error can take several forms.
 	{regexp.MustCompile(`(timeout after SPAN while|connect: |the connection was )[^;]*`), "FAILED"},
 	{regexp.MustCompile(`(, damped)?$`), ""},
 	{regexp.MustCompile(`, \d+ damped`), ""},
 	{regexp.MustCompile(`; N (successful probes|failures)|: N (successful probes|failures)`), ""},
 }
 
-// blurred is an output as sorted lines, without what differs each time.
+// blurred returns the output as sorted lines, with the variable parts masked.
 func blurred(output string) (lines []string) {
 	for line := range strings.Lines(output) {
 		line = strings.TrimSpace(line)

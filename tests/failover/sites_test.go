@@ -9,8 +9,7 @@ import (
 	"github.com/miekg/dns"
 )
 
-// twoSites are two data centres with a web node each, beyond links that can be
-// cut.
+// twoSites is a pair of data centres, each with a web node and a link that can be cut.
 type twoSites struct {
 	*cluster
 	lon, nyc         *site
@@ -26,7 +25,7 @@ func newTwoSites(t *testing.T) *twoSites {
 	return s
 }
 
-// site is a zone's text about the two, with a check.
+// text returns the zone records that define both sites and a check.
 func (s *twoSites) text(check string) string {
 	return fmt.Sprintf(`
 lon._site  TXT "v=site1; net=%s.0/24; at=51.51,-0.13"
@@ -35,7 +34,7 @@ web._check TXT "v=check1; type=http; port=PORT; path=/healthz; %s"
 `, s.lon.prefix, s.nyc.prefix, check)
 }
 
-// both are the records of a name at both sites.
+// both returns a name's records at both sites.
 func (s *twoSites) both(name string) string {
 	return fmt.Sprintf("%[1]s 30 A %[2]s\n%[1]s 30 A %[3]s\n", name, s.lonAddr, s.nycAddr)
 }
@@ -44,9 +43,8 @@ func only(list ...netip.Addr) func(*sighting) bool {
 	return func(s *sighting) bool { return sameAddrs(s.addrs, list) }
 }
 
-// A whole site is cut off: the other one answers for it. Both are cut off: each
-// name is answered as its empty= declares. When a site is back, so are its
-// answers.
+// If one site is cut off, its clients go to the other. If both are, each name follows its empty=
+// setting. A recovered site returns to the answers.
 func TestSiteLost(t *testing.T) {
 	t.Parallel()
 	needsNamespaces(t)
@@ -94,7 +92,7 @@ order._steer TXT "v=steer1; policy=failover; order=lon,nyc; check=web; empty=non
 	for _, w := range []*watcher{none, resort, order} {
 		w.judge([]outage{lost, lostToo}, addNoise(t, promise))
 	}
-	// With empty=all somebody dead is named while there is nobody else.
+	// With empty=all, failed nodes are returned while no node is up.
 	www.judge([]outage{{node: s.lonAddr, from: lost.from, to: both}, lostToo}, addNoise(t, promise))
 	far.judge([]outage{lost}, addNoise(t, promise))
 	for _, w := range []*watcher{www, far} {
@@ -107,9 +105,8 @@ order._steer TXT "v=steer1; policy=failover; order=lon,nyc; check=web; empty=non
 	}
 }
 
-// A firewall that drops, one that rejects, a link that is too slow and one that
-// loses everything are all the same to a client: the node leaves. One packet
-// lost in thirty changes nothing: so many failures in a row are improbable.
+// A node is removed if its firewall drops or rejects packets, or if its link is too slow or loses
+// everything. Losing one packet in thirty has no effect, because consecutive failures are unlikely.
 func TestBadLinks(t *testing.T) {
 	t.Parallel()
 	needsNamespaces(t)
@@ -130,7 +127,8 @@ www._steer TXT "v=steer1; policy=failover; order=lon,nyc; check=web; empty=none"
 		}
 		return ""
 	})
-	// Each turn within ten minutes doubles what a return takes: 1, 4, 16 probes.
+	// Each health change within ten minutes doubles the probes needed, so the recoveries take 1, 4
+	// and 16.
 	var outages []outage
 	for _, how := range []struct {
 		name         string
@@ -158,9 +156,8 @@ www._steer TXT "v=steer1; policy=failover; order=lon,nyc; check=web; empty=none"
 	})
 }
 
-// slow makes each packet of the site take as long as on a line of two kilobits a
-// second; fast ends that. (netem would say it more directly, but not every
-// kernel has it.)
+// slow limits the site's link to 2 kbit/s, and fast removes the limit. netem would be simpler, but
+// not every kernel has it.
 func (s *site) slow() {
 	s.run("tc", "qdisc", "add", "dev", s.inside, "root", "tbf", "rate", "2kbit", "burst", "100", "limit", "10000")
 }

@@ -7,8 +7,8 @@ import (
 	"github.com/miekg/dns"
 )
 
-// With failback=DURATION each step waits for its own time. The first one took over as soon as
-// any earlier step had been up for so long, a second after its own return.
+// With failback=DURATION, each failover target has its own timer. The first target used to take
+// over a second after recovering if any other preferred target had been up long enough.
 func TestStepsWaitForThemselves(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)

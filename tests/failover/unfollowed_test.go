@@ -17,7 +17,7 @@ import (
 	"geodns/tests/harness"
 )
 
-// follower is a secondary of a failover with lead=self, whose primaries do as a test says.
+// follower is a secondary with a lead=self failover. The test controls its primaries.
 type follower struct {
 	*cluster
 	socket, http string
@@ -30,7 +30,7 @@ const (
 	xfer   = "xfer."
 )
 
-// primary serves the zone.
+// primary is a fake primary name server.
 type primary struct {
 	f    *follower
 	addr netip.AddrPort
@@ -39,17 +39,17 @@ type primary struct {
 	does conduct
 }
 
-// conduct is what a primary does, and does wrong.
+// conduct configures a fake primary's behaviour and faults.
 type conduct struct {
 	serial uint32
-	dead   bool          // it answers nothing
-	rcode  int           // of its answers
-	denies int           // the same, for transfers only
-	clock  time.Duration // by which its clock is wrong
-	slow   time.Duration // for so long a transfer lasts
+	dead   bool          // never respond
+	rcode  int           // RCODE for all responses
+	denies int           // RCODE for transfers only
+	clock  time.Duration // clock skew
+	slow   time.Duration // duration of a transfer
 }
 
-// set changes what a primary does, and returns when.
+// set changes the primary's behaviour and returns the time of the change.
 func (p *primary) set(c conduct) time.Time {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -57,7 +57,7 @@ func (p *primary) set(c conduct) time.Time {
 	return time.Now()
 }
 
-// records are the zone's, without the SOA at the end.
+// records returns the zone's records, without the closing SOA.
 func (p *primary) records(serial uint32) (list []dns.RR) {
 	text := strings.NewReplacer("SERIAL", fmt.Sprint(serial), "ADDR", p.f.prefix, "PORT", fmt.Sprint(p.f.port), "TIMING", timing).Replace(`$ORIGIN cluster.example.
 $TTL 30
@@ -114,7 +114,7 @@ func (p *primary) ServeDNS(w dns.ResponseWriter, req *dns.Msg) {
 			parts <- &dns.Envelope{RR: list[:1]}
 		}()
 		if err := new(dns.Transfer).Out(w, req, parts); err != nil {
-			for range parts { // the secondary has left
+			for range parts { // the secondary has disconnected
 			}
 		}
 		return
@@ -170,13 +170,13 @@ secondary: [{zone: cluster.example, primaries: [%s], key: %s}]
 	return f
 }
 
-// status is what a command prints.
+// status runs a command and returns its output.
 func (f *follower) status(words ...string) string {
 	out, _ := exec.Command(target.Binary, append(words, "--socket", f.socket)...).CombinedOutput()
 	return string(out)
 }
 
-// ready is what readyz says.
+// ready returns the readyz response.
 func (f *follower) ready() (code int, text string) {
 	f.t.Helper()
 	r, err := http.Get("http://" + f.http + "/readyz")
@@ -191,15 +191,15 @@ func (f *follower) ready() (code int, text string) {
 	return r.StatusCode, string(b)
 }
 
-// A failover with lead=self follows its primary for as long as that can be followed. One that
-// answers, but whose versions can't be had, led clients to a dead site until it was killed.
+// A failover with lead=self follows its primary only while transfers work. A primary that responded
+// but failed transfers used to keep clients at a dead site until the primary was killed.
 func TestPrimaryNotFollowed(t *testing.T) {
 	t.Parallel()
 	for _, test := range []struct {
 		name      string
 		primaries int
 		happens   conduct
-		lost      string // why the primary counts as lost; "": it does not
+		lost      string // why the primary is considered lost; empty if it is not
 	}{
 		{"refuses the transfer", 1, conduct{serial: 6, denies: dns.RcodeRefused}, "AXFR of cluster.example. from PRIMARY: message 1: the primary returned REFUSED"},
 		{"refuses the SOA", 1, conduct{serial: 5, rcode: dns.RcodeRefused}, "SOA of cluster.example. from PRIMARY: the primary returned REFUSED"},
@@ -218,7 +218,7 @@ func TestPrimaryNotFollowed(t *testing.T) {
 			w := f.watch("www", dns.TypeA, "")
 			begin := time.Now()
 			w.until("names London's node", begin, only(lon.addr))
-			time.Sleep(2 * promise) // until New York's is up, too
+			time.Sleep(2 * promise) // wait for the New York node to come up too
 
 			first := f.primaries[0]
 			began := first.set(test.happens)

@@ -15,29 +15,29 @@ import (
 	"github.com/miekg/dns"
 )
 
-// sighting is one answer: what was told, and to a question of when.
+// sighting is one recorded answer, with timestamps.
 type sighting struct {
-	asked time.Time // before the question was sent
-	got   time.Time // after the answer had come
+	asked time.Time // just before the query was sent
+	got   time.Time // just after the response arrived
 	rcode int
 	ttl   uint32
 	addrs []netip.Addr // in the order of the answer
-	names []string     // of MX and SRV: the targets
-	// serial is that of a SOA.
+	names []string     // MX and SRV targets
+	// serial is set for SOA answers.
 	serial uint32
 }
 
 func (s *sighting) has(a netip.Addr) bool { return slices.Contains(s.addrs, a) }
 
-// outage is a time in which a node was dead.
+// outage is a period during which a node was down.
 type outage struct {
 	node     netip.Addr
-	from, to time.Time // a zero to: it is still dead
+	from, to time.Time // to is zero if the node is still down
 }
 
-// broken returns what breaks the promise: answers that name a node which, when
-// they were asked for, had been dead for longer than may be, and that was still
-// dead when they came. They are in the order of the log, at most some.
+// broken returns the first few answers that missed the failover deadline. Such an answer includes a
+// node that had been down too long when the query was sent, and was still down when the response
+// arrived.
 func broken(log []sighting, outages []outage, within time.Duration) (wrong []string) {
 	const most = 5
 	for i := range log {
@@ -54,7 +54,7 @@ func broken(log []sighting, outages []outage, within time.Duration) (wrong []str
 	return wrong
 }
 
-// watcher asks one question all the time.
+// watcher repeats one query continuously.
 type watcher struct {
 	t     *testing.T
 	name  string
@@ -63,13 +63,13 @@ type watcher struct {
 
 	mu   sync.Mutex
 	log  []sighting
-	lost atomic.Int64 // questions without an answer
+	lost atomic.Int64 // unanswered queries
 }
 
-// gap is how long a watcher waits from an answer to its next question.
+// gap is a watcher's default pause between queries.
 const gap = 2 * time.Millisecond
 
-// watch begins to ask for a name of the zone, from an address ("": any).
+// watch starts querying a name in the zone. from is an optional source address.
 func (c *cluster) watch(name string, qtype uint16, from string) *watcher {
 	c.t.Helper()
 	full := dns.Fqdn(name + "." + origin)
@@ -89,7 +89,7 @@ func (c *cluster) watch(name string, qtype uint16, from string) *watcher {
 	return w
 }
 
-// observe begins to ask over a socket, with a pause after each answer.
+// observe starts querying over conn, pausing after each response.
 func observe(t *testing.T, conn net.Conn, name string, qtype uint16, pause time.Duration) *watcher {
 	w := &watcher{t: t, name: name, pause: pause}
 	var wg sync.WaitGroup
@@ -113,7 +113,7 @@ func observe(t *testing.T, conn net.Conn, name string, qtype uint16, pause time.
 	return w
 }
 
-// ask asks once and takes a note.
+// ask sends one query and records the answer.
 func (w *watcher) ask(conn net.Conn, qtype uint16) {
 	m := new(dns.Msg)
 	m.SetQuestion(w.name, qtype)
@@ -152,7 +152,7 @@ func (w *watcher) ask(conn net.Conn, qtype uint16) {
 	w.mu.Unlock()
 }
 
-// read takes from an answer what is judged.
+// read extracts the relevant fields from a response.
 func (s *sighting) read(r *dns.Msg) {
 	s.rcode = r.Rcode
 	for _, rr := range r.Answer {
@@ -179,8 +179,7 @@ func (w *watcher) sightings() []sighting {
 	return slices.Clip(w.log)
 }
 
-// until waits for an answer to a question of after a time of which something is
-// true, and returns it.
+// until waits for and returns a matching answer to a query sent after the given time.
 func (w *watcher) until(what string, after time.Time, true func(*sighting) bool) sighting {
 	w.t.Helper()
 	seen, last := 0, ""
@@ -198,7 +197,7 @@ func (w *watcher) until(what string, after time.Time, true func(*sighting) bool)
 	panic("unreachable")
 }
 
-// String is the answer in a few words.
+// String summarises the answer.
 func (s *sighting) String() string {
 	var words []string
 	for _, a := range s.addrs {
@@ -211,8 +210,8 @@ func (s *sighting) String() string {
 	return fmt.Sprintf("%s [%s]", dns.RcodeToString[s.rcode], strings.Join(words, " "))
 }
 
-// leaves waits until a node that died at a time is in no answer any more, and
-// returns how long after its death it was last named.
+// leaves waits until a failed node is removed from the answers, and returns how long after the
+// failure it last appeared.
 func (w *watcher) leaves(n *node, died time.Time) time.Duration {
 	w.t.Helper()
 	first := w.until("no longer names "+n.addr.String(), died, func(s *sighting) bool { return !s.has(n.addr) })
@@ -225,15 +224,14 @@ func (w *watcher) leaves(n *node, died time.Time) time.Duration {
 	return took
 }
 
-// returns waits until a node that lives again since a time is in an answer, and
-// returns how long that took.
+// returns waits until a recovered node appears in an answer, and returns how long that took.
 func (w *watcher) returns(n *node, since time.Time) time.Duration {
 	w.t.Helper()
 	return w.until("names "+n.addr.String()+" again", since, func(s *sighting) bool { return s.has(n.addr) }).asked.Sub(since)
 }
 
-// always says of every answer to a question of after a time what is wrong with
-// it, and fails for each kind once.
+// always checks every answer to a query sent after the given time, and reports each kind of problem
+// once.
 func (w *watcher) always(after time.Time, wrong func(*sighting) string) {
 	w.t.Helper()
 	told := map[string]bool{}
@@ -253,8 +251,7 @@ func (w *watcher) always(after time.Time, wrong func(*sighting) string) {
 	}
 }
 
-// judge ends the watching, and fails for what breaks the promise and if
-// questions were lost.
+// judge stops the watcher, and fails the test for missed deadlines or lost queries.
 func (w *watcher) judge(outages []outage, within time.Duration) {
 	w.t.Helper()
 	w.stop()
@@ -267,8 +264,7 @@ func (w *watcher) judge(outages []outage, within time.Duration) {
 	}
 }
 
-// pauses says, if the test has failed, for how long nothing was asked or
-// answered: a machine that stood still explains a lot.
+// pauses logs gaps in the traffic if the test failed, since a stalled machine is a likely cause.
 func (w *watcher) pauses() {
 	var most time.Duration
 	log := w.sightings()
@@ -280,7 +276,7 @@ func (w *watcher) pauses() {
 	}
 }
 
-// stays looks for a while that nothing changes that must not.
+// stays checks that the answers remain correct for d.
 func (w *watcher) stays(d time.Duration, wrong func(*sighting) string) {
 	w.t.Helper()
 	from := time.Now()
@@ -288,8 +284,8 @@ func (w *watcher) stays(d time.Duration, wrong func(*sighting) string) {
 	w.always(from, wrong)
 }
 
-// distribution prints what was measured, and fails if it is over a bound: the
-// median as it is, the worst with what noise may add.
+// distribution prints the measured times. It fails the test if the median exceeds bound, or the
+// maximum exceeds bound plus slack.
 func distribution(t *testing.T, what string, took []time.Duration, bound time.Duration) {
 	t.Helper()
 	slices.Sort(took)
@@ -303,7 +299,7 @@ func distribution(t *testing.T, what string, took []time.Duration, bound time.Du
 	}
 }
 
-// What breaks the promise is found in a log that was doctored, and only there.
+// Missed deadlines are detected in a tampered log, and not in a correct one.
 func TestBroken(t *testing.T) {
 	t.Parallel()
 	a, b := netip.MustParseAddr("192.0.2.1"), netip.MustParseAddr("192.0.2.2")

@@ -12,7 +12,7 @@ import (
 	"github.com/miekg/dns"
 )
 
-// answerOf makes an answer to a question of zone 7 with records.
+// answerOf builds a response with the given records for a query in zone 7.
 func answerOf(t *testing.T, q *question, records ...dns.RR) []byte {
 	t.Helper()
 	m := new(dns.Msg)
@@ -29,7 +29,7 @@ func answerOf(t *testing.T, q *question, records ...dns.RR) []byte {
 	return packed
 }
 
-// some are the addresses from..to-1 of a version.
+// some returns a version's address records numbered from..to-1.
 func some(name string, version, from, to int) (list []dns.RR) {
 	for i := from; i < to; i++ {
 		list = append(list, &dns.A{
@@ -40,7 +40,7 @@ func some(name string, version, from, to int) (list []dns.RR) {
 	return list
 }
 
-// The checker takes what is right, and nothing else.
+// The checker accepts only correct answers.
 func TestChecker(t *testing.T) {
 	questions := questionsOf(7)
 	set, both, host := &questions[1], &questions[2], &questions[4+5]
@@ -61,7 +61,7 @@ func TestChecker(t *testing.T) {
 		what  string
 		q     *question
 		reply []byte
-		want  string // the version, or a part of the error
+		want  string // the version, or a substring of the error
 	}{
 		{"good", both, good, "300"},
 		{"reversed", both, answerOf(t, both, append(some(name, 300, 20, 40), some(name, 300, 0, 20)...)...), "300"},
@@ -93,7 +93,7 @@ func TestChecker(t *testing.T) {
 	}
 }
 
-// A SOA's version is its refresh.
+// The SOA's refresh field encodes the version.
 func TestCheckerSOA(t *testing.T) {
 	q := &questionsOf(7)[0]
 	soa, err := dns.NewRR("z7.test. 5 SOA ns1.z7.test. hostmaster.z7.test. 1 1234 600 604800 60")
@@ -105,8 +105,7 @@ func TestCheckerSOA(t *testing.T) {
 	}
 }
 
-// Versions may be missed, and come back if git brings them back, but never
-// otherwise.
+// Versions may be skipped, but an old one may reappear only if git restored it.
 func TestObserver(t *testing.T) {
 	h := &history{}
 	for _, v := range []int{1, 2, 3, 2, 4, 4} {
@@ -136,8 +135,7 @@ func TestObserver(t *testing.T) {
 	}
 }
 
-// The test notices a work tree that is not what it believes: everything else
-// rests on that.
+// The other tests rely on verify detecting an unexpected work tree.
 func TestVerify(t *testing.T) {
 	const env = "GEODNS_TEST_VERIFY"
 	if os.Getenv(env) != "" {

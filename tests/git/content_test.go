@@ -10,25 +10,26 @@ import (
 	"github.com/miekg/dns"
 )
 
-// Every version of a zone writes its number into all its records, so that an
-// answer tells of which versions it is made.
+// Every record encodes its zone's version number, so an answer shows which versions it was built
+// from.
 const (
 	zones   = 100 // z0.test. to z99.test.
-	inSet   = 40  // addresses at set, all from the zone's file
-	inBoth  = 40  // addresses at both, one half from the file, one from the include
-	inInc   = 20  // addresses at inc, all from the include
+	inSet   = 40  // addresses at "set", all from the zone file
+	inBoth  = 40  // addresses at "both", half from the zone file and half from the include
+	inInc   = 20  // addresses at "inc", all from the include
 	hosts   = 40  // h0 to h39, one address each
-	absent  = 0   // the version of a zone that is not there
+	absent  = 0   // the version of a zone that does not exist
 	maxVers = 1<<16 - 1
 )
 
-// Main commits change the first zones, topics the next, and the last come and go.
+// Commits on main change the first group of zones, and topic branches the second. The remaining
+// zones are added and removed.
 const (
 	firstTopic  = 80
 	firstToggle = 95
 )
 
-// versions is what a work tree holds: the version of each zone.
+// versions holds the version of each zone in a work tree.
 type versions [zones]int
 
 func zoneName(k int) string { return fmt.Sprintf("z%d.test.", k) }
@@ -37,15 +38,15 @@ func zonePath(k int) string { return fmt.Sprintf("zones/z%d.test.zone", k) }
 
 func includePath(k int) string { return fmt.Sprintf("zones/inc/z%d.txt", k) }
 
-// addresses writes those of a name that number from..to-1 of a version.
+// addresses writes a name's address records numbered from..to-1 for a version.
 func addresses(b *strings.Builder, name string, version, from, to int) {
 	for i := from; i < to; i++ {
 		fmt.Fprintf(b, "%s A 10.%d.%d.%d\n", name, version>>8, version&255, i)
 	}
 }
 
-// zoneText is a version of any zone. The SOA's refresh tells it, too: its serial is
-// raised by the server where git goes back.
+// zoneText returns one version of a zone. The SOA encodes the version in its refresh field, because
+// the server raises the serial when git goes back in history.
 func zoneText(k, version int) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "$TTL 5\n@ SOA ns1 hostmaster %d %d 600 604800 60\n@ NS ns1\nns1 A 192.0.2.53\n", version, version)
@@ -65,16 +66,16 @@ func includeText(version int) string {
 	return b.String()
 }
 
-// question is one of those that are asked of each zone.
+// question is one of the queries sent for each zone.
 type question struct {
 	name   string
 	qtype  uint16
 	first  int // the first address
-	expect int // how many records
+	expect int // expected number of records
 	packed []byte
 }
 
-// questionsOf are all questions about a zone.
+// questionsOf returns all queries for a zone.
 func questionsOf(k int) []question {
 	list := []question{
 		{name: "", qtype: dns.TypeSOA, expect: 1},
@@ -91,7 +92,7 @@ func questionsOf(k int) []question {
 		m.SetEdns0(1232, false)
 		packed, err := m.Pack()
 		if err != nil {
-			panic(err) // The names are the test's own.
+			panic(err) // The test generates only valid names.
 		}
 		list[i].packed = packed
 	}
@@ -100,8 +101,8 @@ func questionsOf(k int) []question {
 
 const headerLen = 12
 
-// check reads the version out of a reply, and reports what is wrong with it: a
-// mixture of versions, too few or too many records, or another failure.
+// check extracts the version from a reply. It returns an error for mixed versions, a wrong record
+// count or any other failure.
 func (q *question) check(reply []byte) (version int, err error) {
 	if len(reply) < headerLen || reply[2]&0x80 == 0 {
 		return 0, errors.New("not a reply")
@@ -125,8 +126,8 @@ func (q *question) check(reply []byte) (version int, err error) {
 	return q.records(reply, end+4, count)
 }
 
-// records reads the records from at on. All have to be of one version, and each
-// address there only once.
+// records parses the records starting at offset at. They must have the same version and distinct
+// addresses.
 func (q *question) records(reply []byte, at, count int) (version int, err error) {
 	var seen [256]bool
 	for i := range count {

@@ -1,9 +1,8 @@
-// Package git holds the test of zones that are kept in git: a server watches a
-// work tree in which git checks out, pulls, reverts, rebases and stashes, while
-// it is asked all the time.
+// Package git tests zones kept in git. A server watches a work tree and answers queries
+// continuously while git checks out, pulls, reverts, rebases and stashes.
 //
-// Invariant: every answer is checked. It has to be of one version, of all of
-// it, and versions have to follow each other as git made them.
+// Invariant: every answer is checked. It must be complete and come from a single version, and
+// versions must appear in the order that git produced them.
 package git
 
 import (
@@ -25,8 +24,8 @@ import (
 	"geodns/tests/harness"
 )
 
-// envEdits names the environment variable that says how often the work tree is
-// to change; from longEdits on the load is a full one, too.
+// envEdits is the environment variable that sets the number of work tree changes. A value of
+// longEdits or more also enables the full query load.
 const envEdits = "GEODNS_TEST_EDITS"
 
 const (
@@ -34,8 +33,8 @@ const (
 	longEdits  = 2000
 )
 
-// bound is when a commit that is not served counts as lost. How soon it is
-// served is printed, not judged: that depends on what else the machine does.
+// bound is the timeout for a commit to be served. The actual delay is only printed, since it
+// depends on machine load.
 const bound = time.Minute
 
 func edits(t *testing.T) int {
@@ -60,7 +59,7 @@ func TestServe(t *testing.T) {
 		t.Fatal(err)
 	}
 	if target.Kind != harness.Geodns {
-		return // Others have to be told of every change.
+		return // Other servers need an explicit reload after each change.
 	}
 	n, rate := edits(t), 5_000
 	if n >= longEdits {
@@ -93,10 +92,9 @@ func TestServe(t *testing.T) {
 	report(t, r, a, time.Since(start))
 }
 
-// TestWatch does the same in this process, for the race detector: what watches
-// and reads, what publishes and what answers, without sockets. It reads at once
-// when something changes: that a server waits until all is quiet must not be
-// what keeps versions apart.
+// TestWatch is like TestServe, but runs in-process without sockets so that the race detector covers
+// watching, loading, publishing and answering. It reloads immediately, because consistency must not
+// depend on waiting for changes to settle.
 func TestWatch(t *testing.T) {
 	r := newRepository(t, random(t), 40, 4)
 	dir := zonedir.New(filepath.Join(r.tree, "zones"))
@@ -148,7 +146,7 @@ func TestWatch(t *testing.T) {
 	report(t, r, a, time.Since(start))
 }
 
-// random prints its seed, so that a failure can be had again.
+// random returns a generator and logs its seed, so that failures can be reproduced.
 func random(t *testing.T) *rand.Rand {
 	seed := rand.Uint64()
 	if given, err := strconv.ParseUint(os.Getenv("GEODNS_TEST_SEED"), 10, 64); err == nil {
@@ -158,10 +156,10 @@ func random(t *testing.T) *rand.Rand {
 	return rand.New(rand.NewPCG(seed, 0))
 }
 
-// maxRow is how many edits come in a row before the last one is waited for.
+// maxRow is the maximum number of consecutive edits before waiting for the server.
 const maxRow = 8
 
-// work edits, and waits now and then for the last edit to be served.
+// work makes n edits, occasionally waiting for the latest to be served.
 func work(t *testing.T, r *repository, a *asker, ask exchange, n int) {
 	var took []time.Duration
 	for r.edits < n {
@@ -189,7 +187,7 @@ func work(t *testing.T, r *repository, a *asker, ask exchange, n int) {
 	}
 }
 
-// report prints what was done, and fails if it was nothing.
+// report prints statistics, and fails the test if nothing was exercised.
 func report(t *testing.T, r *repository, a *asker, took time.Duration) {
 	asked, answered := a.asked.Load(), a.answered.Load()
 	t.Logf("%d edits; %d questions, %d answers, %.0f a second; %d wrong", r.edits, asked, answered, float64(answered)/took.Seconds(), a.errors.Load())
@@ -198,7 +196,7 @@ func report(t *testing.T, r *repository, a *asker, took time.Duration) {
 	}
 }
 
-// resolving is an exchange with the resolver in this process.
+// resolving returns an exchange that calls the in-process resolver.
 func resolving(holder *world.Holder) exchange {
 	var q wire.Query
 	var v resolver.Resolver
@@ -216,7 +214,7 @@ func resolving(holder *world.Holder) exchange {
 	}
 }
 
-// inProcess asks the resolver.
+// inProcess queries the resolver directly.
 func (a *asker) inProcess(holder *world.Holder) {
 	ask, o := resolving(holder), &observer{h: a.history}
 	rng := rand.New(rand.NewPCG(rand.Uint64(), 2))

@@ -6,15 +6,14 @@ import (
 	"sync"
 )
 
-// history is which versions of each zone the work tree went through, and so
-// what may be served, in this order.
+// history lists each zone's versions in the order they appeared in the work tree. They may only be
+// served in that order.
 type history struct {
 	mu  sync.Mutex
 	seq [zones][]int
 }
 
-// add notes that the work tree is about to become so. It has to be called
-// before it does.
+// add records the next content of the work tree. Call it before making the change.
 func (h *history) add(v *versions) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -25,19 +24,18 @@ func (h *history) add(v *versions) {
 	}
 }
 
-// observer is one client, which is answered in the order in which it asks. What
-// it sees of a zone has to go the way that the work tree went, though it may
-// miss some of it.
+// observer is a client whose queries are answered in order. The versions it sees must follow the
+// history, though it may skip some.
 type observer struct {
 	h  *history
-	at [zones]int // how far that is certain
+	at [zones]int // earliest possible position in each zone's history
 }
 
-// see notes that a zone was answered from a version.
+// see records that an answer came from the given version of a zone.
 func (o *observer) see(k, version int) error {
 	o.h.mu.Lock()
 	defer o.h.mu.Unlock()
-	// The first place that fits leaves open all that can come after.
+	// Use the earliest match, which rules out the fewest later versions.
 	rest := o.h.seq[k][o.at[k]:]
 	i := slices.Index(rest, version)
 	if i < 0 {

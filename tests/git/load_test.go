@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// asker asks questions at a steady rate, and checks every answer.
+// asker sends queries at a steady rate and checks every answer.
 type asker struct {
 	t         *testing.T
 	history   *history
@@ -24,7 +24,7 @@ type asker struct {
 	errors    atomic.Int64
 }
 
-// maxErrors is how many are told.
+// maxErrors limits the number of errors reported.
 const maxErrors = 20
 
 func newAsker(t *testing.T, h *history) *asker {
@@ -35,7 +35,7 @@ func newAsker(t *testing.T, h *history) *asker {
 	return a
 }
 
-// end stops asking, and waits for the answers that are under way.
+// end stops sending and waits for queries in flight.
 func (a *asker) end() {
 	close(a.stop)
 	a.wg.Wait()
@@ -50,14 +50,14 @@ func (a *asker) stopped() bool {
 	}
 }
 
-// fail tells of a wrong answer.
+// fail reports a wrong answer.
 func (a *asker) fail(format string, args ...any) {
 	if a.errors.Add(1) <= maxErrors {
 		a.t.Errorf(format, args...)
 	}
 }
 
-// judge checks the answer to a question that an observer asked.
+// judge checks the answer to an observer's query.
 func (a *asker) judge(o *observer, k, i int, reply []byte) {
 	a.answered.Add(1)
 	q := &a.questions[k][i]
@@ -70,8 +70,7 @@ func (a *asker) judge(o *observer, k, i int, reply []byte) {
 	}
 }
 
-// pick chooses a question: half of them are those whose answers have most
-// versions to mix.
+// pick chooses a query. Half the time, it picks the one most likely to expose mixed versions.
 func (a *asker) pick(rng *rand.Rand) (k, i int) {
 	k = rng.IntN(zones)
 	if rng.IntN(2) == 0 {
@@ -80,15 +79,15 @@ func (a *asker) pick(rng *rand.Rand) (k, i int) {
 	return k, rng.IntN(len(a.questions[k]))
 }
 
-// conn asks from one socket, which the server answers in order: with
-// SO_REUSEPORT all from one address and port goes to one of its sockets.
+// conn is one client socket. Its queries are answered in order, because SO_REUSEPORT sends all
+// traffic from one address and port to the same server socket.
 type conn struct {
 	*asker
 	udp  *net.UDPConn
 	sent [1 << 16]atomic.Uint32 // by message ID: zone and question, plus one
 }
 
-// over asks a server from some sockets, so many questions a second in all.
+// over sends a total of rate queries per second from several sockets.
 func (a *asker) over(port, sockets, rate int) {
 	for range sockets {
 		udp, err := net.DialUDP("udp", nil, &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1), Port: port})
@@ -108,7 +107,7 @@ func (a *asker) over(port, sockets, rate int) {
 	}
 }
 
-// maxBurst bounds how many questions are sent at once after a pause.
+// maxBurst limits the queries sent at once after a stall.
 const maxBurst = 200
 
 func (c *conn) send(rate int) {
@@ -118,7 +117,7 @@ func (c *conn) send(rate int) {
 	for n := 0; !c.stopped(); time.Sleep(time.Millisecond) {
 		due := int(time.Since(start).Seconds()*float64(rate)) - skipped
 		if late := due - n - maxBurst; late > 0 {
-			skipped += late // The machine is busy: fewer are asked.
+			skipped += late // The machine is busy, so skip some queries.
 			due -= late
 		}
 		for ; n < due; n++ {
@@ -148,7 +147,7 @@ func (c *conn) receive() {
 		}
 		what := c.sent[binary.BigEndian.Uint16(buf)].Swap(0)
 		if what == 0 {
-			continue // It came too late: the ID was used again.
+			continue // The response is so late that its ID has been reused.
 		}
 		c.judge(o, int(what-1)>>16, int(what-1)&0xffff, buf[:n])
 	}
@@ -188,8 +187,7 @@ func dial(t *testing.T, port int) exchange {
 	}
 }
 
-// await asks for zones until all are served in these versions, and returns how
-// long that took.
+// await polls until every zone is served at the wanted version, and returns how long that took.
 func (a *asker) await(ask exchange, want *versions, bound time.Duration) (time.Duration, error) {
 	start := time.Now()
 	for k := range zones {
@@ -212,8 +210,8 @@ func (a *asker) await(ask exchange, want *versions, bound time.Duration) (time.D
 	return time.Since(start), nil
 }
 
-// whole asks everything, of zones in these versions. A server that is behind may still pass
-// through others: await can have met an earlier time of the same version.
+// whole sends every query and expects the wanted versions. A lagging server may still pass through
+// other versions, because await may have seen an earlier occurrence of the same one.
 func (a *asker) whole(ask exchange, want *versions) {
 	start := time.Now()
 	for k := range zones {

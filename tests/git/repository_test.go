@@ -12,7 +12,7 @@ import (
 	"testing"
 )
 
-// repository is a clone whose work tree is served, with what it is cloned from.
+// repository is a clone whose work tree is served, together with its origin.
 type repository struct {
 	t       *testing.T
 	rng     *rand.Rand
@@ -20,22 +20,22 @@ type repository struct {
 	tree    string
 	history *history
 
-	main   []versions // of the commits on main
+	main   []versions // one entry per commit on main
 	topics []topic
-	now    versions // what the work tree holds
-	head   int      // the commit on main that is checked out; -1: another
-	edits  int      // how often the work tree changed
+	now    versions // current content of the work tree
+	head   int      // index of the checked-out commit on main, or -1 if not on main
+	edits  int      // number of work tree changes
 }
 
-// topic is a branch of some commits.
+// topic is a topic branch.
 type topic struct {
-	base  int        // the commit on main that it leaves from
-	steps []versions // of its commits: only the topic's zones count
+	base  int        // the commit on main that it branches from
+	steps []versions // one entry per commit; only the topic's zones are relevant
 }
 
 const topicSteps = 3
 
-// newRepository makes a history of some commits and checks out the first.
+// newRepository generates a history and checks out the first commit.
 func newRepository(t *testing.T, rng *rand.Rand, commits, topics int) *repository {
 	t.Helper()
 	top := t.TempDir()
@@ -45,7 +45,7 @@ func newRepository(t *testing.T, rng *rand.Rand, commits, topics int) *repositor
 	cmd.Stdin = strings.NewReader(r.write(commits, topics))
 	r.run(cmd)
 	r.git(top, "clone", "-q", r.origin, r.tree)
-	// What the server writes beside the zones is no matter of git's.
+	// Make git ignore the files that the server writes next to the zones.
 	if err := os.WriteFile(filepath.Join(r.tree, ".git", "info", "exclude"), []byte("/*\n!/zones\n"), 0o644); err != nil {
 		t.Fatal(err)
 	}
@@ -56,8 +56,8 @@ func newRepository(t *testing.T, rng *rand.Rand, commits, topics int) *repositor
 	return r
 }
 
-// write makes the commits, as git fast-import reads them. Commits are tagged m0,
-// m1, .. and the ends of topics t0, t1, ..
+// write returns the commits in git fast-import format. Commits on main are tagged m0, m1 and so on,
+// and topic tips t0, t1 and so on.
 func (r *repository) write(commits, topics int) string {
 	var b strings.Builder
 	marks := 0
@@ -114,7 +114,7 @@ func (r *repository) write(commits, topics int) string {
 	return b.String()
 }
 
-// change makes a commit's difference: mostly a few zones, sometimes all.
+// change applies one commit's changes, usually to a few zones and sometimes to all.
 func (r *repository) change(v *versions, version int) {
 	n := 1 + r.rng.IntN(5)
 	if r.rng.IntN(10) == 0 {
@@ -132,7 +132,7 @@ func (r *repository) change(v *versions, version int) {
 	}
 }
 
-// edit does one thing that people do with git, which is one edit or several.
+// edit performs a typical git operation, which may change the work tree several times.
 func (r *repository) edit() {
 	switch r.rng.IntN(8) {
 	case 0, 1, 2:
@@ -148,7 +148,7 @@ func (r *repository) edit() {
 	}
 }
 
-// another is a commit on main that is not checked out.
+// another returns a commit on main other than the current one.
 func (r *repository) another() int {
 	for {
 		if i := r.rng.IntN(len(r.main)); i != r.head && r.main[i] != r.now {
@@ -157,7 +157,7 @@ func (r *repository) another() int {
 	}
 }
 
-// becomes notes what the work tree will hold next.
+// becomes records the next expected content of the work tree.
 func (r *repository) becomes(v versions, head int) {
 	r.history.add(&v)
 	r.now, r.head = v, head
@@ -185,8 +185,8 @@ func (r *repository) revert() {
 	r.git(r.tree, "revert", "--no-edit", "HEAD")
 }
 
-// rebase moves a topic to another commit: the work tree becomes that, and then
-// each step of the topic on it.
+// rebase rebases a topic branch. The work tree passes through the new base and then each replayed
+// commit.
 func (r *repository) rebase() {
 	i := r.rng.IntN(len(r.topics))
 	t := &r.topics[i]
@@ -207,8 +207,7 @@ func (r *repository) rebase() {
 	r.git(r.tree, "rebase", "-q", "--onto", fmt.Sprint("m", onto), fmt.Sprint("m", t.base))
 }
 
-// stash takes some zones from another commit, puts that away, brings it back,
-// and gives it up.
+// stash checks out some zones from another commit, then stashes, restores and discards the changes.
 func (r *repository) stash() {
 	from := r.another()
 	clean, dirty := r.now, r.now
@@ -234,7 +233,7 @@ func (r *repository) stash() {
 	r.git(r.tree, "reset", "-q", "--hard")
 }
 
-// verify holds that the work tree is what the test believes.
+// verify checks that the work tree has the expected content.
 func (r *repository) verify() {
 	r.t.Helper()
 	for k := range zones {
@@ -250,7 +249,7 @@ func (r *repository) verify() {
 	}
 }
 
-// command is git with nobody's configuration.
+// command returns a git command that ignores user and system configuration.
 func (r *repository) command(dir string, args ...string) *exec.Cmd {
 	cmd := exec.Command("git", append([]string{"-c", "gc.auto=0", "-c", "maintenance.auto=false", "-c", "advice.detachedHead=false"}, args...)...)
 	cmd.Dir = dir

@@ -8,20 +8,19 @@ import (
 	"strings"
 )
 
-// Spec is what a scenario wants of a server.
+// Spec describes the server that a scenario needs.
 type Spec struct {
-	// Dir holds the folder zones, and takes the server's own files.
+	// Dir contains the zones directory and the server's working files.
 	Dir string
-	// Config is a geodns configuration to use instead of the one that the
-	// harness writes; @PORT@ in it stands for the port.
+	// Config replaces the generated geodns configuration. @PORT@ is expanded to the port.
 	Config string
-	// Unloaded are zones whose files cannot be loaded: nobody waits for them.
+	// Unloaded lists zones that are expected to fail loading, so Start does not wait for them.
 	Unloaded []string
-	// Identity; empty: not set.
+	// NSID, Version and ID optionally set the server's identity.
 	NSID, Version, ID string
-	// Idle is the TCP idle timeout in seconds; 0: the server's own.
+	// Idle is the TCP idle timeout in seconds, or 0 for the server's default.
 	Idle int
-	// Probes is how many sockets the server may have open because it asks others: nodes and secondaries.
+	// Probes is the number of outgoing sockets allowed for contacting nodes and secondaries.
 	Probes int
 }
 
@@ -117,7 +116,7 @@ func nsdConfig(s Spec, port int, state string, zs []zone) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "server:\n  ip-address: 127.0.0.1@%d\n  username: \"\"\n  chroot: \"\"\n", port)
 	fmt.Fprintf(&b, "  pidfile: %[1]s/nsd.pid\n  xfrdfile: %[1]s/xfrd\n  xfrdir: %[1]s\n  zonelistfile: %[1]s/zones\n  zonesdir: %[2]s\n", state, s.Dir)
-	// Without a database, which all NSDs of a machine would share.
+	// Disable the database, which all NSD instances on the machine would share.
 	b.WriteString("  database: \"\"\n  server-count: 1\n  minimal-responses: yes\n  refuse-any: no\n  round-robin: yes\n  rrl-ratelimit: 0\n  log-only-syslog: no\n")
 	if s.NSID != "" {
 		fmt.Fprintf(&b, "  nsid: \"ascii_%s\"\n", s.NSID)

@@ -9,26 +9,25 @@ import (
 	"github.com/miekg/dns"
 )
 
-// block is one question of a scenario and the replies that it accepts.
+// block is one query in a scenario, with its acceptable replies.
 type block struct {
 	file  string
 	line  int
 	title string
-	// args are what dig is called with; nil for a raw message.
+	// args holds the arguments for dig. It is nil for a raw message.
 	args []string
-	// message are the lines that assemble a raw message; nil for dig.
+	// message holds the lines that describe a raw message. It is nil for dig.
 	message []string
-	// accept are the replies that will do; at least one.
+	// accept lists one or more acceptable replies.
 	accept []*Expect
-	// differs are the servers that the block is left out with.
+	// differs lists the servers for which the block is skipped.
 	differs []Kind
 }
 
 // String names the block in messages.
 func (b *block) String() string { return fmt.Sprintf("%s:%d: %s", b.file, b.line, b.title) }
 
-// readBlocks reads a file of questions: blocks of lines between blank lines.
-// See the README for the notation.
+// readBlocks parses a file of queries, separated by blank lines. See the README for the syntax.
 func readBlocks(path, name string) ([]*block, error) {
 	data, err := os.ReadFile(path)
 	if err != nil {
@@ -97,7 +96,7 @@ func (r *blockReader) add(n int, l string) error {
 	return nil
 }
 
-// finish makes a block of the pending lines.
+// finish builds a block from the pending lines.
 func (r *blockReader) finish() (*block, error) {
 	b := &block{file: r.file, line: r.start, title: r.pending[0], differs: r.differs}
 	lines := r.pending
@@ -137,7 +136,7 @@ func (r *blockReader) finish() (*block, error) {
 	}
 }
 
-// digQuestion is the question that dig sends, as its reply has to echo it.
+// digQuestion returns the question that dig sends, which the reply must echo.
 func (b *block) digQuestion() string {
 	name, typ, class := b.args[0], "A", "IN"
 	if !strings.HasSuffix(name, ".") {
@@ -160,8 +159,8 @@ func (b *block) digQuestion() string {
 	return name + " " + class + " " + typ
 }
 
-// tolerate takes into account what another server's most minimal answers leave
-// out: NSD's have no additional data but glue.
+// tolerate allows for other servers' minimal responses. NSD's contain no additional data except
+// glue.
 func (b *block) tolerate(kind Kind, got *Reply) {
 	for _, e := range b.accept {
 		if kind == NSD && slices.Contains(got.Flags, "aa") && len(got.Records[sectionAdditional]) == 0 {
@@ -170,8 +169,7 @@ func (b *block) tolerate(kind Kind, got *Reply) {
 	}
 }
 
-// check compares a reply with all that the block accepts, and says what is
-// wrong; "" if nothing is.
+// check returns "" if a reply is acceptable, and describes the mismatch otherwise.
 func (b *block) check(got *Reply, question string) string {
 	var out strings.Builder
 	for i, e := range b.accept {
@@ -188,7 +186,7 @@ func (b *block) check(got *Reply, question string) string {
 	return fmt.Sprintf("%s\n%s  the reply was:\n    %s", b, out.String(), strings.Join(short(reply), "\n    "))
 }
 
-// short leaves out what is beyond some lines: a wrong reply may have hundreds.
+// short truncates a list of lines, since a wrong reply may have hundreds.
 func short(lines []string) []string {
 	const most = 15
 	if len(lines) <= most {
@@ -197,8 +195,8 @@ func short(lines []string) []string {
 	return append(lines[:most:most], fmt.Sprintf("... and %d more", len(lines)-most))
 }
 
-// Ask asks every question of a file that is meant for the server and returns
-// what is wrong with the replies, a text each.
+// Ask sends every query in a file that applies to the server, and returns one message per wrong
+// reply.
 func Ask(s *Server, path, name string) ([]string, error) {
 	return ask(s, asker{port: s.Port}, path, name)
 }

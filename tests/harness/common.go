@@ -12,12 +12,12 @@ import (
 	"time"
 )
 
-// What tests need that start servers, as processes or in their own.
+// This file has helpers for tests that start servers, either in-process or as child processes.
 
-// Patience is how long a test waits for what must come.
+// Patience is the timeout when waiting for an expected event.
 const Patience = 20 * time.Second
 
-// Output is what a server printed, readable while it runs.
+// Output collects a server's output. It can be read while the server runs.
 type Output struct {
 	mu sync.Mutex
 	b  bytes.Buffer
@@ -35,21 +35,21 @@ func (o *Output) String() string {
 	return o.b.String()
 }
 
-// Reset forgets what was printed so far.
+// Reset discards the output so far.
 func (o *Output) Reset() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.b.Reset()
 }
 
-// The ports to choose from: below those that the system gives to clients, since
-// servers bind with SO_REUSEPORT and would share a port without a word.
+// Test ports are below the ephemeral range, because servers bind with SO_REUSEPORT and could
+// silently share a port with a client.
 const (
 	firstPort = 10000
 	lastPort  = 32000
 )
 
-// freePort is one of the loopback address that nobody has now, for UDP and TCP.
+// freePort returns a loopback port that is currently free for both UDP and TCP.
 func freePort() (int, error) {
 	for range 100 {
 		port := firstPort + rand.IntN(lastPort-firstPort)
@@ -79,7 +79,7 @@ func reserve(port int) bool {
 	return err == nil
 }
 
-// FreePort is an address of this machine with a port that nobody has now, for UDP and TCP.
+// FreePort returns a local address whose port is currently free for both UDP and TCP.
 func FreePort(t testing.TB) netip.AddrPort {
 	t.Helper()
 	port, err := freePort()
@@ -89,7 +89,7 @@ func FreePort(t testing.TB) netip.AddrPort {
 	return netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), uint16(port))
 }
 
-// ZoneText is a zone file with a serial and so many records, three at least.
+// ZoneText returns a zone file with the given serial and number of records (at least three).
 func ZoneText(serial, records int) string {
 	text := fmt.Sprintf("@ 60 SOA ns1 hostmaster %d 60 60 60 60\n@ 60 NS ns1\nns1 60 A 192.0.2.53\n", serial)
 	for i := range records - 3 {

@@ -11,9 +11,9 @@ import (
 	"strings"
 )
 
-// digDefaults make dig send nothing but what a scenario asks for: no RD, no
-// EDNS, no AD, no TCP (which ANY would take), no retry with another version. It asks again when
-// nothing comes, as a machine under load may lose a datagram.
+// digDefaults returns options that make dig send only what a scenario specifies: no RD, EDNS, AD,
+// TCP (the default for ANY) or version negotiation. Retries stay enabled, since a busy machine may
+// drop a datagram.
 func digDefaults() []string {
 	return []string{
 		"+notcp", "+norec", "+noedns", "+nocookie", "+noadflag", "+ignore", "+noednsneg", "+noidnin", "+noidnout",
@@ -21,12 +21,12 @@ func digDefaults() []string {
 	}
 }
 
-// asker is who asks a server's questions, and how.
+// asker holds the client settings for querying a server.
 type asker struct {
 	port int
-	// from is the source address; "": the system's choice.
+	// from is the optional source address.
 	from string
-	// key signs the questions: ALGORITHM:NAME:SECRET as dig's -y; "": none does.
+	// key is the optional TSIG key, as ALGORITHM:NAME:SECRET for dig -y.
 	key string
 }
 
@@ -41,13 +41,12 @@ func (a asker) args() []string {
 	return append(args, digDefaults()...)
 }
 
-// dig asks several questions, each given by dig's arguments, with one run of
-// dig. The replies are in the order of the questions; one that did not come is
-// a Drop.
+// dig sends several queries in one dig run. Each query is a list of dig arguments. Replies are
+// returned in query order, with Drop set for missing ones.
 func (a asker) dig(questions [][]string) ([]*Reply, error) {
 	args := a.args()
 	for i, q := range questions {
-		// -q makes a name of whatever comes next; the id tells the replies apart.
+		// -q forces the next argument to be read as a name. Replies are matched by ID.
 		args = append(append(args, "-q"), q...)
 		args = append(args, "+qid="+strconv.Itoa(i+1))
 	}
@@ -141,7 +140,7 @@ func (p *digParser) header(m []string) error {
 	return nil
 }
 
-// content takes note of a line within a section.
+// content records a line within a section.
 func (p *digParser) content(l string) error {
 	switch p.section {
 	case "question":
@@ -162,7 +161,7 @@ func (p *digParser) content(l string) error {
 	return nil
 }
 
-// digOption describes a line of dig's OPT pseudosection in the words of ednsOf.
+// digOption converts a line of dig's OPT pseudosection to the format of ednsOf.
 func digOption(l string) []string {
 	if m := digEDNS.FindStringSubmatch(l); m != nil {
 		out := []string{"size=" + m[4]}
@@ -193,7 +192,7 @@ func digOption(l string) []string {
 	return []string{"unknown:" + l}
 }
 
-// hexText is the text that hex digits stand for.
+// hexText decodes hex digits to text.
 func hexText(digits string) string {
 	b, err := hex.DecodeString(digits)
 	if err != nil {

@@ -1,9 +1,7 @@
-// Package harness owns what the black-box scenarios are made of: it starts a
-// server (geodns, or Knot, NSD or BIND to prove an expectation), asks it over
-// the network with dig and with raw messages, and compares the replies with
-// what a scenario expects.
+// Package harness owns the infrastructure for black-box scenarios. It starts a server, queries it
+// with dig and raw messages, and compares the replies with the scenario. The server is geodns, or
+// Knot, NSD or BIND to validate the scenario itself.
 //
-// Invariant: every process that is started is ended by its own id before the
-// test ends, and every reply is compared in one normal form (Reply), however it
-// was obtained.
+// Invariant: every process is stopped by its PID before the test ends, and every reply is
+// normalised to a Reply before comparison.
 package harness

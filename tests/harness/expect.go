@@ -10,15 +10,15 @@ import (
 // Expect is one reply that a scenario accepts.
 type Expect struct {
 	Reply
-	// counts are numbers of records a section that stand for the records.
+	// counts holds the expected record count for sections whose records are not listed.
 	counts map[string]int
-	// any are the sections that are not looked at.
+	// any lists the sections that are not checked.
 	any map[string]bool
-	// noQuestion: the question is not echoed.
+	// noQuestion expects an empty question section.
 	noQuestion bool
-	// ednsAny: whatever the OPT holds will do.
+	// ednsAny accepts any OPT content.
 	ednsAny bool
-	// minOctets and maxOctets bound the message's length; 0: not looked at.
+	// minOctets and maxOctets bound the message length. Zero disables the check.
 	minOctets, maxOctets int
 }
 
@@ -101,7 +101,7 @@ func (e *Expect) section(name, rest string) error {
 	return err
 }
 
-// differences says where a reply is not what is expected; none: it is.
+// differences lists the ways in which a reply differs from the expectation.
 func (e *Expect) differences(got *Reply, question string) []string {
 	if e.Drop || got.Drop {
 		if e.Drop == got.Drop {
@@ -146,8 +146,8 @@ func (e *Expect) differences(got *Reply, question string) []string {
 	return d
 }
 
-// recordDifferences lists the records that are there or missing wrongly. Both
-// lists are sorted, and a record counts as often as it is there.
+// recordDifferences lists unexpected and missing records, counting duplicates. Both inputs must be
+// sorted.
 func recordDifferences(section string, got, want []string) []string {
 	var d []string
 	i, j := 0, 0

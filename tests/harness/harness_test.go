@@ -9,7 +9,7 @@ import (
 	"github.com/miekg/dns"
 )
 
-// good is a reply that the expectation of goodLines describes.
+// good returns a reply that matches goodLines.
 func good() *Reply {
 	return &Reply{
 		Rcode: "NOERROR", Flags: []string{"aa"}, Question: []string{"wWw.example. IN A"}, Octets: 60,
@@ -24,8 +24,7 @@ answer WWW.example. 60 IN A 192.0.2.1
 edns nsid=x
 octets 12-60`
 
-// TestExpectNoticesEverything holds that each single change of a good reply is
-// found: an expectation that lets something pass proves nothing.
+// TestExpectNoticesEverything checks that any single change to a correct reply is detected.
 func TestExpectNoticesEverything(t *testing.T) {
 	e, err := parseExpect(strings.Split(goodLines, "\n"))
 	if err != nil {
@@ -88,8 +87,8 @@ func readBlocksOf(t *testing.T, text string) ([]*block, error) {
 	return readBlocks(path, "questions")
 }
 
-// TestBlockErrors holds that a slip of the pen is an error with its line, and
-// not a question that is left out.
+// TestBlockErrors checks that a typo is reported with its line number, rather than silently
+// skipping a query.
 func TestBlockErrors(t *testing.T) {
 	for text, want := range map[string]string{
 		"":                          "no questions",
@@ -111,8 +110,8 @@ func TestBlockErrors(t *testing.T) {
 	}
 }
 
-// TestSane holds that broken replies are noticed: wrong id or opcode, octets
-// left over, and compression where it is not allowed.
+// TestSane checks that malformed replies are detected: wrong ID or opcode, trailing octets, and
+// forbidden compression.
 func TestSane(t *testing.T) {
 	m := new(dns.Msg)
 	m.SetQuestion("example.", dns.TypeSRV)
@@ -141,8 +140,7 @@ func TestSane(t *testing.T) {
 	if sane(raw[:len(raw)-1], m.Id, 0) == nil {
 		t.Error("an octet that is missing is not noticed")
 	}
-	// The last label and root of the target, "example" and its length and the
-	// root, give way to a pointer to the question.
+	// Replace the target's "example." suffix with a compression pointer to the question.
 	const tail = len("example") + 2
 	compressed := append(raw[:len(raw)-tail:len(raw)-tail], 0xc0, 12)
 	at := len(raw) - len("target.example.") - 1 - 6 - 2 // RDLENGTH

@@ -13,17 +13,16 @@ import (
 // EnvServer names the environment variable that chooses the server under test.
 const EnvServer = "GEODNS_TEST_SERVER"
 
-// EnvBuildFlags names the environment variable with extra flags for the build
-// of geodns, such as "-race".
+// EnvBuildFlags is the environment variable for extra geodns build flags, such as "-race".
 const EnvBuildFlags = "GEODNS_TEST_BUILDFLAGS"
 
-// EnvBinary names the environment variable with a geodns that is built already.
+// EnvBinary is the environment variable for the path of a prebuilt geodns.
 const EnvBinary = "GEODNS_TEST_BINARY"
 
 // Kind is a server that scenarios can be run against.
 type Kind string
 
-// The servers: the one under test, and those that expectations are proven by.
+// The server under test, and the reference servers used to validate scenarios.
 const (
 	Geodns Kind = "geodns"
 	Knot   Kind = "knot"
@@ -31,17 +30,17 @@ const (
 	BIND   Kind = "bind"
 )
 
-// Target is the server that a test run is about.
+// Target is the server under test.
 type Target struct {
 	Kind Kind
 	// Binary is the program to start.
 	Binary string
-	// ports are those that were given to servers.
+	// ports records the ports already assigned to servers.
 	ports *sync.Map
 }
 
-// NewTarget reads the choice of server from the environment; geodns is built
-// into dir. An error says what to do.
+// NewTarget selects the server from the environment, building geodns into dir if needed. Errors
+// include a remedy.
 func NewTarget(dir string) (Target, error) {
 	kind := Kind(os.Getenv(EnvServer))
 	switch kind {
@@ -81,8 +80,7 @@ func build(dir string) (string, error) {
 	return bin, nil
 }
 
-// Main is a package's TestMain: it makes the server under test, once, and
-// returns the exit code of the tests.
+// Main implements TestMain. It builds the server once, runs the tests and returns their exit code.
 func Main(m interface{ Run() int }, target *Target) int {
 	flag.Parse()
 	dir, err := os.MkdirTemp("", "geodns-tests")

@@ -19,26 +19,26 @@ import (
 const (
 	// udpWait bounds how long a reply may take.
 	udpWait = 5 * time.Second
-	// afterWait is how long a reply may come after the reply to a question
-	// that was sent after it. The server reads both from one socket, in order.
+	// afterWait is how long to keep waiting for a reply after the sentinel query was answered. The
+	// server reads both queries in order from one socket.
 	afterWait = 50 * time.Millisecond
-	// sentinelWait is how long nothing may come before that question is sent.
+	// sentinelWait is how long to wait for a reply before sending the sentinel query.
 	sentinelWait = 20 * time.Millisecond
 )
 
-// message is a raw request in the making.
+// message is a raw request under construction.
 type message struct {
 	id        uint16
 	flags     uint16
 	counts    [4]uint16
-	fixed     [4]bool // counts that a header line sets
+	fixed     [4]bool // section counts set explicitly by a header line
 	body      []byte
 	questions []dns.Question
-	cut       int // octets to send; -1: all
+	cut       int // number of octets to send, or -1 for all
 	tcp       bool
 }
 
-// assemble makes a message of a scenario's lines; the README lists them.
+// assemble builds a message from a scenario's lines. See the README for the syntax.
 func assemble(lines []string) (*message, error) {
 	m := &message{id: uint16(rand.Uint32()), cut: -1}
 	for _, l := range lines {
@@ -74,7 +74,7 @@ func (m *message) line(word, rest string) error {
 		m.body = append(m.body, b...)
 		return err
 	case "echo":
-		// The question that octets stand for, as the reply has to echo it.
+		// Declare the question encoded in raw octets, which the reply must echo.
 		return m.echo(strings.Fields(rest))
 	case "cut":
 		n, err := strconv.Atoi(rest)
@@ -114,7 +114,7 @@ func (m *message) count(section int) {
 	}
 }
 
-// echo notes a question without writing it.
+// echo records an expected question without adding it to the message.
 func (m *message) echo(words []string) error {
 	if len(words) < 2 {
 		return errors.New("a question takes NAME TYPE [CLASS]")
@@ -166,9 +166,8 @@ func (m *message) record(section int, text string) error {
 	return err
 }
 
-// opt appends an OPT: owner=, in=SECTION, version=, size=, flags=, and options
-// as CODE:HEX in this order, CODE*N for N zero octets; rdlen= overrules its
-// length.
+// opt appends an OPT record. It accepts owner=, in=SECTION, version=, size=, flags=, and rdlen= to
+// override the length. Options are added in order, as CODE:HEX or as CODE*N for N zero octets.
 func (m *message) opt(words []string) error {
 	owner, section := ".", 3
 	var size, version, flags, rdlen uint64 = 1232, 0, 0, 1 << 16
@@ -236,8 +235,8 @@ func appendOption(b []byte, text string) ([]byte, error) {
 	return append(b, data...), nil
 }
 
-// tsig appends a TSIG by a key that nobody knows (RFC 8945 4.2): tsig KEY
-// [class=IN] [in=SECTION]. Its signature is all zeros.
+// tsig appends a TSIG record with an unknown key and an all-zero signature (RFC 8945 4.2). The
+// syntax is "tsig KEY [class=IN] [in=SECTION]".
 func (m *message) tsig(words []string) error {
 	section, class := 3, uint16(dns.ClassANY)
 	for _, w := range words[1:] {
@@ -267,7 +266,7 @@ func (m *message) tsig(words []string) error {
 	return err
 }
 
-// bytes is the message on the wire.
+// bytes returns the message in wire format.
 func (m *message) bytes() []byte {
 	b := binary.BigEndian.AppendUint16(nil, m.id)
 	b = binary.BigEndian.AppendUint16(b, m.flags)
@@ -281,8 +280,8 @@ func (m *message) bytes() []byte {
 	return b
 }
 
-// exchange sends the message and returns the reply in normal form. What every
-// reply must have is checked here: the id, the opcode, QR.
+// exchange sends the message and returns the normalised reply, after checking its ID, opcode and QR
+// bit.
 func (m *message) exchange(addr string) (*Reply, error) {
 	raw, err := exchangeRaw(addr, m.bytes(), m.tcp)
 	if err != nil {
@@ -297,7 +296,7 @@ func (m *message) exchange(addr string) (*Reply, error) {
 	return replyOf(raw)
 }
 
-// exchangeRaw sends a request and returns what comes, nil if nothing does.
+// exchangeRaw sends a request and returns the reply, or nil if there is none.
 func exchangeRaw(addr string, request []byte, tcp bool) ([]byte, error) {
 	if tcp {
 		return exchangeTCP(addr, request)
@@ -317,8 +316,8 @@ func exchangeRaw(addr string, request []byte, tcp bool) ([]byte, error) {
 	return awaitUDP(c, id)
 }
 
-// awaitUDP returns the reply to a request, nil if there is none. That there is
-// none is known when a question that was sent after it has its reply.
+// awaitUDP returns the reply to a request, or nil if the request was dropped. A drop is detected
+// when a later sentinel query is answered instead.
 func awaitUDP(c net.Conn, id uint16) ([]byte, error) {
 	buf := make([]byte, dns.MaxMsgSize)
 	sent, answered := false, false
@@ -348,7 +347,7 @@ func awaitUDP(c net.Conn, id uint16) ([]byte, error) {
 	}
 }
 
-// sendSentinel asks a question that every server answers.
+// sendSentinel sends a query that every server answers.
 func sendSentinel(c net.Conn, id uint16) error {
 	q := new(dns.Msg)
 	q.SetQuestion("sentinel.invalid.", dns.TypeA)

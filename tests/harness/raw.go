@@ -2,16 +2,14 @@ package harness
 
 import "fmt"
 
-// Probe is a raw message that is sent to a server on its own, outside of a
-// scenario.
+// Probe is a raw message sent outside a scenario.
 type Probe struct {
 	Name string
-	// Lines assemble the message, in the notation of the scenarios.
+	// Lines describes the message in scenario syntax.
 	Lines []string
 }
 
-// Send sends the probe's message over UDP and returns the header of what comes,
-// nil if nothing does.
+// Send sends the probe over UDP and returns the reply's header, or nil if there is no reply.
 func (p Probe) Send(s *Server) (*Reply, error) {
 	m, err := assemble(p.Lines)
 	if err != nil {
@@ -24,9 +22,8 @@ func (p Probe) Send(s *Server) (*Reply, error) {
 	return r, nil
 }
 
-// Summary is the reply on one line, as in the reference of the edge probes:
-// RCODE, flags, and how many records each section has. Flags that must not be
-// set at all (Z, AD, CD) are one word.
+// Summary formats the RCODE, flags and section counts on one line, as in the edge probes' reference
+// file. Flags that must never be set (Z, AD, CD) are shown as one word.
 func (r *Reply) Summary() string {
 	if r.Drop {
 		return "drop"

@@ -8,32 +8,31 @@ import (
 	"github.com/miekg/dns"
 )
 
-// The sections of a reply, in the words of a scenario.
+// The section names used in scenarios.
 const (
 	sectionAnswer     = "answer"
 	sectionAuthority  = "authority"
 	sectionAdditional = "additional"
 )
 
-// ourUDPSize is the payload size that an expected OPT names if it says nothing
-// else.
+// ourUDPSize is the default payload size expected in an OPT record.
 const ourUDPSize = "1232"
 
-// Reply is the normal form of a reply. Records are text, "owner TTL [class]
-// type RDATA" with the class left out when it is IN, names in lower case.
+// Reply is a normalised reply. Records have the form "owner TTL [class] type RDATA", with
+// lower-case names and class IN omitted.
 type Reply struct {
-	// Drop: nothing came.
+	// Drop is set if no reply arrived.
 	Drop bool
-	// Rcode is "NOERROR" and so on.
+	// Rcode is the response code, such as "NOERROR".
 	Rcode string
-	// Flags holds aa, tc, rd, ra, ad, cd and z, those that are set.
+	// Flags lists the flags that are set, out of aa, tc, rd, ra, ad, cd and z.
 	Flags []string
-	// Question holds "name class type", with the name's case as it came.
+	// Question holds "name class type", preserving the name's case.
 	Question []string
 	// Records holds the records by section, sorted.
 	Records map[string][]string
-	// EDNS says what the OPT holds, a word each ("size=1232", "nsid=x"); nil
-	// if there is none.
+	// EDNS lists the OPT record's fields, such as "size=1232" and "nsid=x". It is nil without an
+	// OPT record.
 	EDNS []string
 	// TSIG is "key ERROR" if there is a TSIG.
 	TSIG string
@@ -41,7 +40,7 @@ type Reply struct {
 	Octets int
 }
 
-// String is the reply in the notation of a scenario.
+// String formats the reply in scenario syntax.
 func (r *Reply) String() string {
 	if r.Drop {
 		return "drop\n"
@@ -67,8 +66,8 @@ func (r *Reply) String() string {
 	return b.String()
 }
 
-// foldedTypes are the types whose RDATA is all names and numbers, so that its
-// case says nothing.
+// foldedType reports whether a type's RDATA has only names and numbers, and is therefore
+// case-insensitive.
 func foldedType(t string) bool {
 	switch t {
 	case "A", "AAAA", "NS", "CNAME", "DNAME", "SOA", "PTR", "MX", "SRV", "MB", "MD", "MF", "MG", "MR", "MINFO", "DS", "SVCB", "HTTPS", "NSEC":
@@ -77,7 +76,7 @@ func foldedType(t string) bool {
 	return false
 }
 
-// normalRecord brings a record's text to the normal form.
+// normalRecord normalises a record's text.
 func normalRecord(text string) (string, error) {
 	f := fields(text)
 	if len(f) < 3 {
@@ -93,14 +92,14 @@ func normalRecord(text string) (string, error) {
 		}
 	}
 	if f[2] == "RRSIG" && len(f) > 6 {
-		// Type covered, algorithm and labels say which signature it is; the rest
-		// would only make scenarios hard to read.
+		// The type covered, algorithm and labels identify a signature. The rest would clutter the
+		// scenarios.
 		f = f[:6]
 	}
 	return strings.Join(f, " "), nil
 }
 
-// fields splits at blanks that are not within quotes.
+// fields splits text at unquoted spaces.
 func fields(text string) []string {
 	var out []string
 	var b strings.Builder
@@ -128,8 +127,7 @@ func fields(text string) []string {
 	return out
 }
 
-// replyOf brings a raw message to the normal form. Every octet of it has to
-// make sense.
+// replyOf parses a raw message strictly and normalises it.
 func replyOf(raw []byte) (*Reply, error) {
 	m := new(dns.Msg)
 	if err := m.Unpack(raw); err != nil {
@@ -209,7 +207,7 @@ func flagsOf(raw []byte) []string {
 	return out
 }
 
-// ednsOf describes an OPT, a word each.
+// ednsOf describes an OPT record, with one word per field.
 func ednsOf(o *dns.OPT) []string {
 	out := []string{fmt.Sprintf("size=%d", o.UDPSize())}
 	if o.Version() != 0 {

@@ -8,9 +8,8 @@ import (
 	"golang.org/x/net/dns/dnsmessage"
 )
 
-// sane checks what holds for every reply, whatever was asked: it is a response
-// to this id and opcode, every octet belongs to a record, and names are
-// compressed only where RFC 3597 4 allows it.
+// sane checks the rules for every reply: it must be a response with the query's ID and opcode, have
+// no trailing octets, and compress names only where RFC 3597 4 allows.
 func sane(raw []byte, id, flags uint16) error {
 	if len(raw) < 12 {
 		return fmt.Errorf("the reply has %d octets only", len(raw))
@@ -24,7 +23,7 @@ func sane(raw []byte, id, flags uint16) error {
 	case got&0x7800 != flags&0x7800:
 		return fmt.Errorf("the reply has opcode %d, the request %d", got>>11&15, flags>>11&15)
 	}
-	// Go's resolver follows 10 pointers of name compression, not more.
+	// Go's resolver follows at most 10 compression pointers.
 	if err := new(dnsmessage.Message).Unpack(raw); err != nil {
 		return fmt.Errorf("the reply cannot be read by Go's resolver: %w", err)
 	}
@@ -61,8 +60,8 @@ func records(raw []byte) error {
 	return nil
 }
 
-// compression checks that RDATA is as long as it is without compression, for
-// all types but those of RFC 1035 (RFC 3597 4).
+// compression checks that RDATA is uncompressed, except for the types defined in RFC 1035 (RFC 3597
+// 4).
 func compression(rr dns.RR) error {
 	switch rr.Header().Rrtype {
 	case dns.TypeNS, dns.TypeCNAME, dns.TypeSOA, dns.TypePTR, dns.TypeMX, dns.TypeMD, dns.TypeMF,
@@ -70,7 +69,7 @@ func compression(rr dns.RR) error {
 		return nil
 	}
 	wire := rr.Header().Rdlength
-	// PackRR notes the length of what it packed in the header.
+	// PackRR stores the packed RDATA length in the header.
 	if _, err := dns.PackRR(rr, make([]byte, 2*dns.MaxMsgSize), 0, nil, false); err != nil {
 		return fmt.Errorf("%s: %w", rr, err)
 	}

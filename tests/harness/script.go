@@ -15,13 +15,13 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 )
 
-// awaitWait bounds how long a change may take to be seen.
+// awaitWait is the timeout for a change to become visible.
 const awaitWait = 10 * time.Second
 
-// sessionKey is where a script keeps its session among testscript's values.
+// sessionKey is the testscript value key for a script's session.
 type sessionKey struct{}
 
-// session is what the commands of one script share.
+// session is the state shared by a script's commands.
 type session struct {
 	target Target
 	server *Server
@@ -31,17 +31,17 @@ type session struct {
 // Params returns testscript parameters with the commands of the harness:
 //
 //	serve [key=value...]    start the server on zones/*.zone
-//	stop                    stop it, and check that it ended well
-//	reload                  send the server SIGHUP, by which it reads its files again
-//	ask [option] FILE...    ask the questions of a file and compare
-//	await FILE...           the same, again and again until it is right
-//	tcp FILE...             hold the conversation of a file
+//	stop                    stop it, and check that it exited cleanly
+//	reload                  send the server SIGHUP to reload its files
+//	ask [option] FILE...    send the queries in a file and check the replies
+//	await FILE...           like ask, but retry until the replies match
+//	tcp FILE...             run the TCP conversation in a file
 //	dig ARGS...             ask one question; the reply goes to stdout
 //	check FILE...           check zone files; the findings go to stdout
 //	samples [NAME...]       copy zones of the sample clusters into zones/
 //	share N NAME TYPE ...   ask N times, and compare how often each record comes first
-//	log                     what the server printed goes to stdout
-//	geodns ARGS...          run a command of geodns against the server
+//	log                     print the server's output to stdout
+//	geodns ARGS...          run a geodns command against the server
 func Params(target Target) testscript.Params {
 	return testscript.Params{
 		ContinueOnError:    true,
@@ -75,8 +75,8 @@ func Params(target Target) testscript.Params {
 	}
 }
 
-// reporter finds how to fail a test from a deferred function, where
-// testscript's own way cannot be used.
+// reporter returns a way to fail the test from a deferred function, where testscript's own methods
+// cannot be used.
 func reporter(t testscript.T) func(string, ...any) {
 	if e, ok := t.(interface{ Errorf(string, ...any) }); ok {
 		return e.Errorf
@@ -97,7 +97,7 @@ func (s *session) stop() {
 
 func of(ts *testscript.TestScript) *session { return ts.Value(sessionKey{}).(*session) }
 
-// running is the script's server; the script fails if there is none.
+// running returns the script's server, or fails the script if none is running.
 func running(ts *testscript.TestScript, neg bool) *Server {
 	s := of(ts)
 	if s.server == nil {
@@ -158,7 +158,7 @@ func cmdStop(ts *testscript.TestScript, neg bool, _ []string) {
 	ts.Check(err)
 }
 
-// askerOf takes the options from a command's arguments.
+// askerOf parses a command's options and returns the remaining arguments.
 func askerOf(server *Server, args []string) (asker, []string) {
 	who := asker{port: server.Port}
 	for len(args) > 0 {
@@ -188,7 +188,7 @@ func cmdAsk(ts *testscript.TestScript, neg bool, args []string) {
 	}
 }
 
-// cmdAwait asks until all replies are right, for changes that take a moment.
+// cmdAwait repeats the queries until all replies match, for changes that are not immediate.
 func cmdAwait(ts *testscript.TestScript, neg bool, args []string) {
 	server := running(ts, neg)
 	for _, f := range args {
@@ -218,8 +218,7 @@ func cmdDig(ts *testscript.TestScript, neg bool, args []string) {
 	fmt.Fprint(ts.Stdout(), replies[0])
 }
 
-// cmdCheck runs the server's checker of zone files. What it prints goes to
-// stdout, wherever it went.
+// cmdCheck runs the server's zone file checker and sends its combined output to stdout.
 func cmdCheck(ts *testscript.TestScript, neg bool, args []string) {
 	target := of(ts).target
 	for _, f := range args {
@@ -258,8 +257,8 @@ func cmdReload(ts *testscript.TestScript, neg bool, _ []string) {
 	ts.Check(running(ts, neg).cmd.Process.Signal(syscall.SIGHUP))
 }
 
-// cmdGeodns runs a command against the running server, or, with !, one that is to
-// fail. What it prints goes to stdout, wherever it went.
+// cmdGeodns runs a command against the server and sends its combined output to stdout. With "!",
+// the command must fail.
 func cmdGeodns(ts *testscript.TestScript, neg bool, args []string) {
 	target := of(ts).target
 	if target.Kind != Geodns {

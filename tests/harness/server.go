@@ -18,16 +18,15 @@ import (
 )
 
 const (
-	// startWait bounds how long a server may take until it answers.
+	// startWait is the timeout for a server to start answering.
 	startWait = 15 * time.Second
-	// stopWait bounds how long a server may take to end after SIGTERM.
+	// stopWait is the timeout for a server to exit after SIGTERM.
 	stopWait = 10 * time.Second
-	// pollEvery is how often a condition is looked at again.
+	// pollEvery is the polling interval when waiting for a condition.
 	pollEvery = 10 * time.Millisecond
 )
 
-// crash matches what a Go program prints when it breaks. A recovered panic is
-// logged by geodns with the same word.
+// crash matches the output of a crashing Go program, and geodns's log line for a recovered panic.
 var crash = regexp.MustCompile(`(?i)\bpanic\b|^fatal error:|DATA RACE|(?m)^goroutine \d+ \[`)
 
 // Server is a running server process.
@@ -37,33 +36,33 @@ type Server struct {
 
 	cmd    *exec.Cmd
 	state  string
-	log    *os.File      // without a name; the server writes to it itself, so that nothing is ever on its way
+	log    *os.File      // an unlinked file that the server writes directly, so no output is buffered
 	done   chan struct{} // closed when the process has ended
-	socks  int           // open sockets right after the start, and those of probes
+	socks  int           // sockets open after startup, plus an allowance for probes
 	exited error         // valid after done
 }
 
-// Addr is where the server listens, over UDP and TCP.
+// Addr returns the server's UDP and TCP address.
 func (s *Server) Addr() string { return fmt.Sprintf("127.0.0.1:%d", s.Port) }
 
-// Log is what the server printed so far.
+// Log returns the server's output so far.
 func (s *Server) Log() string {
 	text, _ := io.ReadAll(io.NewSectionReader(s.log, 0, math.MaxInt64))
 	return string(text)
 }
 
-// Pid is the id of the server's process.
+// Pid returns the server's process ID.
 func (s *Server) Pid() int { return s.cmd.Process.Pid }
 
-// Start starts a server and returns when it answers. A port that someone else
-// took in the meantime is replaced by another one.
+// Start starts a server and waits until it answers. If the port turns out to be in use, it retries
+// with another.
 func (t Target) Start(spec Spec) (*Server, error) {
 	for attempt := 1; ; attempt++ {
 		s, err := t.start(spec)
 		if err == nil {
 			return s, nil
 		}
-		// NSD's processes sometimes miss each other at the start.
+		// NSD's processes sometimes fail to synchronise at startup.
 		again := strings.Contains(strings.ToLower(err.Error()), "in use") || strings.Contains(err.Error(), "did not get start signal")
 		if attempt == 5 || !again {
 			return nil, err
@@ -76,7 +75,7 @@ func (t Target) start(spec Spec) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	// Not below spec.Dir: a Unix socket's path must be shorter than that.
+	// A path under spec.Dir would be too long for a Unix socket.
 	state, err := os.MkdirTemp("", "gd")
 	if err != nil {
 		return nil, err
@@ -96,7 +95,7 @@ func (t Target) start(spec Spec) (*Server, error) {
 	s.cmd = exec.Command(t.Binary, args...)
 	s.cmd.Dir = spec.Dir
 	s.cmd.Stdout, s.cmd.Stderr = s.log, s.log
-	// Not even a test that is killed leaves it behind.
+	// Kill the server even if the test process is killed.
 	s.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	if err := s.cmd.Start(); err != nil {
 		return nil, errors.Join(err, os.RemoveAll(state))
@@ -126,8 +125,7 @@ func (t Target) freePort() (int, error) {
 	}
 }
 
-// await returns when the server answers for every zone that can be loaded, and
-// accepts TCP.
+// await waits until the server answers for every loadable zone and accepts TCP connections.
 func (s *Server) await(spec Spec) error {
 	zs, err := spec.zones()
 	if err != nil {
@@ -165,8 +163,8 @@ func orExited(err error) error {
 	return err
 }
 
-// answers reports whether the server says something about a zone; if it is
-// wanted, that has to be the zone's SOA.
+// answers reports whether the server responds for a zone. If wanted is set, the response must
+// contain the zone's SOA.
 func (s *Server) answers(client *dns.Client, name string, wanted bool) bool {
 	m := new(dns.Msg)
 	m.SetQuestion(name, dns.TypeSOA)
@@ -178,8 +176,8 @@ func (s *Server) answers(client *dns.Client, name string, wanted bool) bool {
 	return !wanted || r.Rcode == dns.RcodeSuccess && len(r.Answer) > 0
 }
 
-// Stop ends the server and reports what was wrong with it: that it had died,
-// printed a panic, kept sockets open, or did not end properly.
+// Stop stops the server. It returns an error if the server crashed, panicked, leaked sockets or did
+// not exit cleanly.
 func (s *Server) Stop() error {
 	defer s.kill()
 	select {
@@ -211,7 +209,7 @@ func (s *Server) Stop() error {
 	return nil
 }
 
-// kill makes sure that nothing is left of the server.
+// kill terminates the server and cleans up after it.
 func (s *Server) kill() {
 	select {
 	case <-s.done:
@@ -222,8 +220,7 @@ func (s *Server) kill() {
 	_ = os.RemoveAll(s.state)
 }
 
-// leaks reports sockets that the server did not close after the clients were
-// gone. Their closing may take a moment.
+// leaks reports sockets that are still open shortly after the clients have disconnected.
 func (s *Server) leaks() error {
 	var now int
 	for deadline := time.Now().Add(5 * time.Second); ; {

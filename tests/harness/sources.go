@@ -7,11 +7,10 @@ import (
 	"strings"
 )
 
-// NoteSources looks at every source file below root (a path from the test's own
-// folder) that geodns is built of, and at the variables that choose the server.
-// go test notes what a test looks at, and takes a cached result only if nothing
-// of it has changed; without this it would not know that geodns is under test.
-// Call it from within a test.
+// NoteSources makes the go test cache depend on geodns's source files and on the environment
+// variables that select the server. The cache only tracks what a test accesses, so it would
+// otherwise miss changes to geodns. root is relative to the test's directory. Call NoteSources from
+// within a test.
 func NoteSources(root string) error {
 	_, _, _ = os.Getenv(EnvServer), os.Getenv(EnvBuildFlags), os.Getenv(EnvBinary)
 	for _, dir := range []string{"cmd", "internal", "go.mod", "go.sum"} {

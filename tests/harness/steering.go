@@ -15,12 +15,11 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 )
 
-// samplesDir is where the sample clusters are, seen from the package that runs
-// the scripts.
+// samplesDir is the path of the sample clusters, relative to the package that runs the scripts.
 const samplesDir = "../zones"
 
-// cmdSamples copies sample clusters, and where their clients are, into the
-// script's folder: all of them, or those that are named.
+// cmdSamples copies the named sample clusters (by default all) and their client locations into the
+// script's directory.
 func cmdSamples(ts *testscript.TestScript, neg bool, names []string) {
 	if neg {
 		ts.Fatalf("! means nothing here")
@@ -49,15 +48,15 @@ func copyFile(ts *testscript.TestScript, from, to string) {
 	ts.Check(os.WriteFile(to, data, 0o644))
 }
 
-// cmdLog prints what the server said so far.
+// cmdLog prints the server's output so far.
 func cmdLog(ts *testscript.TestScript, neg bool, _ []string) {
 	fmt.Fprint(ts.Stdout(), running(ts, neg).Log())
 }
 
-// cmdShare asks a question many times, and compares how often each record comes
-// first with what is expected: "share 3000 www.example. A 192.0.2.1=1/3 ...".
-// [from=ADDRESS] says who asks. Records that are not named must never come first.
-// The word same instead of records: one of them is always first.
+// cmdShare repeats a query and checks how often each record comes first, as in "share 3000
+// www.example. A 192.0.2.1=1/3 ...". The option from=ADDRESS sets the source address. Unlisted
+// records must never come first. Use "same" instead of a list to require that one record is always
+// first.
 func cmdShare(ts *testscript.TestScript, neg bool, args []string) {
 	server := running(ts, neg)
 	who, args := askerOf(server, args)
@@ -91,7 +90,7 @@ func cmdShare(ts *testscript.TestScript, neg bool, args []string) {
 	}
 }
 
-// fraction reads 1/3 or 0.25.
+// fraction parses a value such as 1/3 or 0.25.
 func fraction(ts *testscript.TestScript, s string) float64 {
 	above, below, _ := strings.Cut(s, "/")
 	a, err := strconv.ParseFloat(above, 64)
@@ -101,7 +100,7 @@ func fraction(ts *testscript.TestScript, s string) float64 {
 	return a / b
 }
 
-// firsts counts the data of the first records of n answers.
+// firsts sends n queries and counts how often each RDATA comes first.
 func (a asker) firsts(n int, name string, typ uint16) (map[string]int, error) {
 	dialer := &net.Dialer{}
 	if a.from != "" {
@@ -128,8 +127,8 @@ func (a asker) firsts(n int, name string, typ uint16) (map[string]int, error) {
 	return got, nil
 }
 
-// compareShares says which counts are no longer chance: farther from what is
-// expected than six standard deviations, which happens once in 500 million.
+// compareShares reports counts that are more than six standard deviations from the expected value.
+// The odds of that happening by chance are 1 in 500 million.
 func compareShares(n int, got map[string]int, want map[string]float64) string {
 	var out strings.Builder
 	for data, share := range want {

@@ -16,7 +16,7 @@ import (
 	"github.com/miekg/dns"
 )
 
-// tcpWait bounds every wait of a TCP script that names no time of its own.
+// tcpWait is the default timeout in TCP scripts.
 const tcpWait = 10 * time.Second
 
 // tcpScript is a conversation over one TCP connection at a time.
@@ -25,13 +25,13 @@ type tcpScript struct {
 	conn net.Conn
 	out  []byte
 	next uint16
-	// open maps the ids that still wait for a reply to their question.
+	// open holds the unanswered questions by message ID.
 	open map[uint16]dns.Question
 	got  map[string]int // replies by RCODE since the last expect
 }
 
-// TalkTCP runs the conversation that a file describes, a step a line; the
-// README lists the steps. The error names the line.
+// TalkTCP runs the conversation in a file, one step per line. See the README for the steps. Errors
+// include the line number.
 func TalkTCP(s *Server, path, name string) error {
 	data, err := os.ReadFile(path)
 	if err != nil {
@@ -82,7 +82,7 @@ func (t *tcpScript) step(word string, args []string) error {
 	case "expect":
 		return t.expect(args)
 	case "half-close":
-		// The server may have closed it already, which closed is there to see.
+		// The server may already have closed the connection; the "closed" step checks that.
 		if err := t.conn.(*net.TCPConn).CloseWrite(); !errors.Is(err, syscall.ENOTCONN) {
 			return err
 		}
@@ -100,8 +100,8 @@ func (t *tcpScript) step(word string, args []string) error {
 	return errors.New("no step of a conversation: use connect, put, octets, flush, expect, half-close, closed, wait, hang-up")
 }
 
-// put appends queries, framed, to what flush sends: put [COUNT] NAME TYPE
-// [PADDING], which is the length of an unknown EDNS option to add.
+// put queues framed queries for flush. The syntax is "put [COUNT] NAME TYPE [PADDING]", where
+// PADDING is the length of an unknown EDNS option to add.
 func (t *tcpScript) put(args []string) error {
 	count := 1
 	if n, err := strconv.Atoi(args[0]); err == nil {
@@ -137,7 +137,7 @@ func (t *tcpScript) put(args []string) error {
 	return nil
 }
 
-// flush writes what was put, in one piece or in pieces of so many octets.
+// flush sends the queued queries, optionally in chunks of a given size.
 func (t *tcpScript) flush(args []string) error {
 	if err := t.conn.SetWriteDeadline(time.Now().Add(tcpWait)); err != nil {
 		return err
@@ -157,15 +157,15 @@ func (t *tcpScript) flush(args []string) error {
 		}
 		t.out = t.out[n:]
 		if len(t.out) > 0 {
-			// So that the pieces travel in segments of their own.
+			// Pause so that each chunk goes in a separate TCP segment.
 			time.Sleep(time.Millisecond)
 		}
 	}
 	return nil
 }
 
-// expect reads until every question has its reply, in whatever order, and
-// compares their RCODEs: expect COUNT RCODE [COUNT RCODE]...
+// expect reads all outstanding replies, in any order, and checks their RCODEs. The syntax is
+// "expect COUNT RCODE [COUNT RCODE]...".
 func (t *tcpScript) expect(args []string) error {
 	want := map[string]int{}
 	for i := 0; i+1 < len(args); i += 2 {
@@ -196,7 +196,7 @@ func (t *tcpScript) expect(args []string) error {
 	return nil
 }
 
-// read takes in one reply, which must belong to an open question.
+// read reads one reply, which must match an outstanding query.
 func (t *tcpScript) read() error {
 	raw, err := readFrame(t.conn)
 	if err != nil {
@@ -225,8 +225,8 @@ func (t *tcpScript) read() error {
 	return nil
 }
 
-// closed expects that the server closes the connection without another word:
-// closed [DURATION], the most that it may take.
+// closed expects the server to close the connection without sending more data. The syntax is
+// "closed [DURATION]", with an optional timeout.
 func (t *tcpScript) closed(args []string) error {
 	within := tcpWait
 	if len(args) > 0 {

@@ -29,7 +29,7 @@ nyc._site TXT "v=site1; net=198.51.100.0/24; at=40.71,-74.01"
 
 const nearest = "www._steer TXT \"v=steer1; policy=nearest\"\n"
 
-// networks is a world in which one network is near a point.
+// networks returns a networks file that locates one network at the given position.
 func networks(lat, lon float64) string {
 	return fmt.Sprintf("prefix,lat,lon\n203.0.113.0/24,%.2f,%.2f\n2001:db8::/32,%.2f,%.2f\n", lat, lon, lat, lon)
 }
@@ -40,7 +40,7 @@ const (
 	nyc    = "198.51.100.1"
 )
 
-// answers is the address that the client gets, or all of them.
+// answers returns the addresses that the client gets.
 func answers(t *testing.T, s *harness.Server) string {
 	t.Helper()
 	var list []string
@@ -50,7 +50,7 @@ func answers(t *testing.T, s *harness.Server) string {
 	return strings.Join(list, " ")
 }
 
-// await waits until something is so.
+// await waits until a condition holds.
 func await(t *testing.T, s *harness.Server, what string, so func() bool) {
 	t.Helper()
 	for end := time.Now().Add(takenWithin); !so(); time.Sleep(20 * time.Millisecond) {
@@ -60,7 +60,7 @@ func await(t *testing.T, s *harness.Server, what string, so func() bool) {
 	}
 }
 
-// said waits until the server has told of something since its log was so long.
+// said waits until all parts appear in the server's log after offset since.
 func said(t *testing.T, s *harness.Server, since int, parts ...string) {
 	t.Helper()
 	await(t, s, "the log says "+strings.Join(parts, ", "), func() bool {
@@ -77,8 +77,8 @@ func said(t *testing.T, s *harness.Server, since int, parts ...string) {
 	})
 }
 
-// TestBrokenSteering: a _steer record that is wrong keeps the zone as it was,
-// data and steering, and is told with its line and a remedy.
+// An invalid _steer record leaves the zone's data and steering unchanged, and is reported with its
+// line and a remedy.
 func TestBrokenSteering(t *testing.T) {
 	file := "zones/cluster.test.zone"
 	s, dir := serve(t, target, config("geo: {networks: own.csv}\n"), map[string]string{
@@ -107,8 +107,8 @@ func TestBrokenSteering(t *testing.T) {
 	await(t, s, "the corrected file is served", func() bool { return answers(t, s) == nyc && plain() == "192.0.2.9" })
 }
 
-// TestBadNetworks: own networks that are wrong change nothing; good ones are
-// taken, whether the file is replaced or written into.
+// An invalid networks file changes nothing. A valid one is loaded, whether it is replaced or
+// modified in place.
 func TestBadNetworks(t *testing.T) {
 	s, dir := serve(t, target, config("geo: {networks: own.csv}\n"), map[string]string{
 		"zones/cluster.test.zone": fmt.Sprintf(cluster, 1) + nearest, "own.csv": networks(50, 0),
@@ -135,13 +135,13 @@ func TestBadNetworks(t *testing.T) {
 	await(t, s, "networks that were overwritten are taken", func() bool { return answers(t, s) == lon })
 }
 
-// database builds an .mmdb in which the client is near a point.
+// database builds an .mmdb file that locates the client at the given position.
 func database(t *testing.T, lat, lon float64) []byte {
 	t.Helper()
 	dir := t.TempDir()
 	var csv strings.Builder
 	csv.WriteString(networks(lat, lon))
-	for i := range 2000 { // so that there is something to cut off
+	for i := range 2000 { // make the file large enough to truncate
 		fmt.Fprintf(&csv, "%s/32,%d,%d\n", netip.AddrFrom4([4]byte{10, byte(i >> 8), byte(i), 1}), i%90, i%180)
 	}
 	write(t, filepath.Join(dir, "world.csv"), csv.String())
@@ -157,8 +157,7 @@ func database(t *testing.T, lat, lon float64) []byte {
 	return content
 }
 
-// TestTruncatedDatabase: a database that is cut off, or is none, changes
-// nothing; a good one is taken.
+// A truncated or invalid database changes nothing. A valid one is loaded.
 func TestTruncatedDatabase(t *testing.T) {
 	atLon, atNyc := database(t, 50, 0), database(t, 40, -74)
 	s, dir := serve(t, target, config("geo: {database: world.mmdb}\n"), map[string]string{
@@ -168,7 +167,7 @@ func TestTruncatedDatabase(t *testing.T) {
 	if got := answers(t, s); got != lon {
 		t.Fatalf("the client near London gets %q", got)
 	}
-	// A cut anywhere, a part that was flipped, nothing at all.
+	// Try truncated, corrupted and empty files.
 	flipped := append([]byte(nil), atNyc...)
 	for i := range 64 {
 		flipped[len(flipped)/4+i] ^= 0xff

@@ -11,7 +11,7 @@ import (
 	"github.com/miekg/dns"
 )
 
-// TestFreshGeography: a running server steers by what geo update and geo whois fetch.
+// A running server picks up the data fetched by "geo update" and "geo whois".
 func TestFreshGeography(t *testing.T) {
 	web := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		fmt.Fprint(w, map[string]string{

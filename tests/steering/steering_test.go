@@ -1,6 +1,5 @@
-// Package steering proves, with servers started for it, what steering must not
-// do: change what isn't steered, show itself to strangers, or be carried away
-// by bad input.
+// Package steering uses real servers to check that steering does not affect unsteered names, expose
+// its records to unauthorised clients, or break on bad input.
 package steering
 
 import (
@@ -27,17 +26,16 @@ func TestMain(m *testing.M) { os.Exit(harness.Main(m, &target)) }
 const (
 	keyName = "xfer."
 	secret  = "c3RlZXJpbmcgaXMgbm8gc2VjcmV0Li4="
-	// takenWithin is how long a change of a file may take until it is served, on
-	// a machine that is busy with other tests.
+	// takenWithin is the timeout for a file change to be served on a busy machine.
 	takenWithin = 15 * time.Second
 )
 
-// config is a geodns.yaml with a key that may transfer; more is added to it.
+// config returns a geodns.yaml with a transfer key, followed by more.
 func config(more string) string {
 	return fmt.Sprintf("listen: [\"127.0.0.1:@PORT@\"]\nzones: zones\nstore: \"\"\ncontrol: \"\"\nhttp: \"\"\nkeys:\n  - {name: %s, algorithm: hmac-sha256, secret: \"%s\"}\ntransfer:\n  allow: [\"key:%s\"]\n%s", keyName, secret, keyName, more)
 }
 
-// serve starts a server with some files, which stops with the test.
+// serve starts a server with the given files and stops it when the test ends.
 func serve(t *testing.T, on harness.Target, conf string, files map[string]string) (*harness.Server, string) {
 	t.Helper()
 	dir := t.TempDir()
@@ -56,7 +54,7 @@ func serve(t *testing.T, on harness.Target, conf string, files map[string]string
 	return s, dir
 }
 
-// write makes a file anew, and puts it in its place at once.
+// write replaces a file atomically.
 func write(t *testing.T, path, text string) {
 	t.Helper()
 	err := os.MkdirAll(filepath.Dir(path), 0o755)
@@ -71,7 +69,7 @@ func write(t *testing.T, path, text string) {
 	}
 }
 
-// overwrite writes into a file where it is, as cp does.
+// overwrite modifies a file in place, as cp does.
 func overwrite(t *testing.T, path string, content []byte) {
 	t.Helper()
 	if err := os.WriteFile(path, content, 0o644); err != nil {
@@ -79,7 +77,7 @@ func overwrite(t *testing.T, path string, content []byte) {
 	}
 }
 
-// ask sends one question, with a client's network if it is not empty.
+// ask sends one query, with network as the client subnet unless it is empty.
 func ask(t *testing.T, s *harness.Server, name string, typ uint16, network string) *dns.Msg {
 	t.Helper()
 	m := new(dns.Msg)
@@ -106,7 +104,7 @@ func ask(t *testing.T, s *harness.Server, name string, typ uint16, network strin
 	return nil
 }
 
-// text is all of a reply that is about the zone's data, in an order of its own.
+// text formats the zone data in a reply, in canonical order.
 func text(m *dns.Msg) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s aa=%t tc=%t\n", dns.RcodeToString[m.Rcode], m.Authoritative, m.Truncated)
@@ -123,7 +121,7 @@ func text(m *dns.Msg) string {
 	return b.String()
 }
 
-// peer is another server than the one under test.
+// peer returns a reference server of the given kind.
 func peer(t *testing.T, kind harness.Kind) harness.Target {
 	t.Helper()
 	t.Setenv(harness.EnvServer, string(kind))

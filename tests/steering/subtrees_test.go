@@ -18,17 +18,16 @@ import (
 // without them.
 type zone struct {
 	name          string
-	plain, hidden string   // text of what stays, and of the subtrees
-	owners        []string // names below the apex that something was written for
+	plain, hidden string   // zone text for the ordinary records and for the subtrees
+	owners        []string // names below the apex that have records
 	steered       []string
 }
 
-// pick is one of some.
+// pick returns a random element.
 func pick[T any](r *rand.Rand, of ...T) T { return of[r.IntN(len(of))] }
 
-// randomZone has names of the kinds that a subtree could have an effect on:
-// wildcards, at the apex too, empty non-terminals, aliases, delegations, names
-// like the steering labels.
+// randomZone generates names that a subtree could affect: wildcards (including at the apex), empty
+// non-terminals, aliases, delegations, and names that resemble steering labels.
 func randomZone(r *rand.Rand, name string) *zone {
 	z := &zone{name: name}
 	var b strings.Builder
@@ -66,7 +65,7 @@ func randomZone(r *rand.Rand, name string) *zone {
 	if maybe() {
 		put("d", "DNAME %s", pick(r, "w", "_site", "nowhere"))
 	}
-	// Names that are like the subtrees', and aren't.
+	// These names only resemble steering subtrees.
 	for _, owner := range []string{"_tcp", "_sites", "x._tcp", "_site.www", "_steer.a", "lon"} {
 		if maybe() {
 			put(owner, "TXT \"%s\"", owner)
@@ -76,8 +75,7 @@ func randomZone(r *rand.Rand, name string) *zone {
 	return z
 }
 
-// subtrees is steering of www and mail. The check is nobody's, so that nothing
-// is probed.
+// subtrees returns steering records for www and mail. The check is unused, so nothing is probed.
 func subtrees(r *rand.Rand) string {
 	text := `lon._site TXT "v=site1; net=192.0.2.0/24; at=51.51,-0.13"
 nyc._site TXT "v=site1; net=198.51.100.0/24; at=40.71,-74.01"
@@ -91,13 +89,13 @@ mail._steer TXT "v=steer1; type=MX; answers=1"
 	return text + fmt.Sprintf("www._steer TXT \"v=steer1; %s\"\n", pick(r, "policy=nearest", "policy=all; answers=1", "policy=failover; order=lon,nyc", "pick=sticky; answers=1"))
 }
 
-// questions are names of all kinds, with a type each.
+// questions returns queries for every kind of name.
 func (z *zone) questions() (out []dns.Question) {
 	var names []string
 	for _, o := range z.owners {
 		name := strings.TrimPrefix(o+".", "@.") + z.name
 		names = append(names, name, "no."+name, "a.no."+name)
-		// Empty non-terminals on the way.
+		// Include the empty non-terminals above each owner.
 		for at := strings.IndexByte(o, '.'); at >= 0; at = strings.IndexByte(o, '.') {
 			o = o[at+1:]
 			names = append(names, o+"."+z.name, "x."+o+"."+z.name)
@@ -112,7 +110,7 @@ func (z *zone) questions() (out []dns.Question) {
 	return out
 }
 
-// below are questions for the subtrees themselves.
+// below returns queries for names inside the subtrees.
 func (z *zone) below() (out []dns.Question) {
 	for _, name := range []string{
 		"_site", "lon._site", "x.lon._site", "nope._site", "_node", "one._node", "_check", "web._check", "_steer", "www._steer", "x._steer",
@@ -131,7 +129,7 @@ func (z *zone) hiddenName(name string) bool {
 	return ok && slices.Contains([]string{"_site", "_node", "_check", "_steer", "_state"}, rel[strings.LastIndexByte(rel, '.')+1:])
 }
 
-// touches reports whether a reply has anything of a name that matches.
+// touches reports whether a reply involves a matching name.
 func touches(m *dns.Msg, match func(string) bool) bool {
 	for _, section := range [][]dns.RR{m.Answer, m.Ns, m.Extra} {
 		for _, rr := range section {
@@ -146,7 +144,7 @@ func touches(m *dns.Msg, match func(string) bool) bool {
 	return match(m.Question[0].Name)
 }
 
-// isSteered matches the names of which an answer is chosen, with the subtrees.
+// isSteered reports whether a name is steered when the subtrees are present.
 func (z *zone) isSteered(name string) bool {
 	return slices.ContainsFunc(z.steered, func(s string) bool { return strings.EqualFold(name, s+"."+z.name) })
 }
@@ -159,7 +157,7 @@ func zones(n int) (list []*zone) {
 	return list
 }
 
-// pair starts a server twice: with the subtrees in its zones, and without.
+// pair starts two servers, one with the subtrees and one without.
 func pair(t *testing.T, on harness.Target, list []*zone, conf string) (with, without *harness.Server) {
 	t.Helper()
 	full, plain := map[string]string{}, map[string]string{}
@@ -172,9 +170,8 @@ func pair(t *testing.T, on harness.Target, list []*zone, conf string) (with, wit
 	return with, without
 }
 
-// TestSubtreesChangeNothingElse: on BIND, NSD and geodns, all answers but those
-// from the subtrees are the same without them; on geodns but those that are
-// steered.
+// On BIND, NSD and geodns, adding the subtrees changes no answer outside them, except for steered
+// names on geodns.
 func TestSubtreesChangeNothingElse(t *testing.T) {
 	if err := harness.NoteSources("../.."); err != nil {
 		t.Fatal(err)
@@ -211,8 +208,7 @@ func TestSubtreesChangeNothingElse(t *testing.T) {
 	}
 }
 
-// TestSubtreesAreHidden: who has no key is told that there are no such names,
-// as if there were none.
+// Clients without a key get the same responses as if the subtrees did not exist.
 func TestSubtreesAreHidden(t *testing.T) {
 	list := zones(16)
 	with, without := pair(t, target, list, config(""))
@@ -222,7 +218,7 @@ func TestSubtreesAreHidden(t *testing.T) {
 			a, b := ask(t, with, q.Name, q.Qtype, ""), ask(t, without, q.Name, q.Qtype, "")
 			names[b.Rcode]++
 			if touches(b, z.isSteered) {
-				continue // The wildcard leads to a steered name.
+				continue // The wildcard points to a steered name.
 			}
 			if text(a) != text(b) {
 				t.Errorf("%s %s shows:\n%s\nwant:\n%s", q.Name, dns.Type(q.Qtype), text(a), text(b))
@@ -234,7 +230,7 @@ func TestSubtreesAreHidden(t *testing.T) {
 	}
 }
 
-// TestKeySeesSubtrees: who may transfer the zone sees what is stored, by dig.
+// A client with a transfer key can query the stored records with dig.
 func TestKeySeesSubtrees(t *testing.T) {
 	list := zones(2)
 	s, _ := pair(t, target, list, config(""))

@@ -13,29 +13,28 @@ import (
 
 const catalogZone = "catalog.example"
 
-// producing and following are what a geodns says about the catalog.
+// producing and following are the geodns configurations for a catalog's producer and consumer.
 const producing = "catalog: {produce: " + catalogZone + "}\n"
 
 func (n *network) following(host int) string {
 	return fmt.Sprintf("catalog: {consume: [{zone: %s, key: %s, primaries: [%q]}]}\n", catalogZone, keyName, n.at(host))
 }
 
-// bindFollows is a BIND that takes what a catalog lists.
+// bindFollows starts BIND as a catalog consumer.
 func (n *network) bindFollows(host, primary int) *server {
 	n.t.Helper()
 	r := &role{zones: map[string]string{catalogZone: ""}, primary: primary}
 	from := fmt.Sprintf("{ %s port %d key %s; }", n.addr(primary), n.port, keyName)
-	conf := n.bind(host, r) // its first block is that of the options
+	conf := n.bind(host, r) // starts with the options block
 	const options = "options {\n"
 	conf = options + fmt.Sprintf(" catalog-zones { zone %q default-primaries %s in-memory yes min-update-interval 1; };\n", catalogZone, from) + conf[len(options):]
-	// Members are told of like the catalog; their NOTIFY comes from the primary.
+	// Accept NOTIFY from the primary for member zones as well as the catalog.
 	conf = options + fmt.Sprintf(" allow-notify { key %s; };\n", keyName) + conf[len(options):]
 	write(n.t, conf, n.home(host), "bind.conf")
 	return n.serve(harness.BIND, host, program(n.t, "named"), "-g", "-n", "1", "-c", filepath.Join(n.home(host), "bind.conf"))
 }
 
-// knotFollows is a Knot that takes what a catalog lists, and gives its primary the rights that the
-// recipe in docs/replication.md does.
+// knotFollows starts Knot as a catalog consumer, with the permissions shown in docs/replication.md.
 func (n *network) knotFollows(host, primary int) *server {
 	n.t.Helper()
 	page, err := os.ReadFile("../../docs/replication.md")
@@ -53,8 +52,8 @@ func (n *network) knotFollows(host, primary int) *server {
 	return n.serve(harness.Knot, host, program(n.t, "knotd"), "-c", filepath.Join(n.home(host), "knot.conf"))
 }
 
-// A new zone file on the primary appears on BIND, Knot and another geodns with
-// nothing configured there, changes there, and goes there with its file.
+// Adding, editing or deleting a zone file on the primary propagates to BIND, Knot and another
+// geodns without further configuration.
 func TestCatalogProduced(t *testing.T) {
 	t.Parallel()
 	n, r := newNetwork(t), random(t)
@@ -78,7 +77,8 @@ func TestCatalogProduced(t *testing.T) {
 		reaches(t, s, second.zone, 2)
 		has(t, s, second.zone, second.content())
 	}
-	// By the recipe, Knot refused to say which version of the catalog it had, and counted as behind.
+	// With the documented configuration, Knot used to refuse queries for the catalog's serial and
+	// was reported as behind.
 	until(t, "status --peers shows Knot in sync", func() bool {
 		for line := range strings.Lines(main.control("status", "--peers")) {
 			if strings.HasPrefix(line, n.at(4)+" ") {
@@ -96,7 +96,7 @@ func TestCatalogProduced(t *testing.T) {
 	}
 }
 
-// The catalog that a Knot makes is followed.
+// geodns consumes a catalog produced by Knot.
 func TestCatalogConsumed(t *testing.T) {
 	t.Parallel()
 	n, r := newNetwork(t), random(t)

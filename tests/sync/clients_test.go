@@ -11,8 +11,8 @@ import (
 	"geodns/tests/harness"
 )
 
-// nsupdate of BIND and of Knot, unchanged: additions, prerequisites, removals,
-// over UDP and TCP; what each says, and what the zone holds afterwards.
+// BIND's and Knot's nsupdate send additions, prerequisites and deletions over UDP and TCP. The test
+// checks their output and the resulting zone.
 func TestNsupdate(t *testing.T) {
 	t.Parallel()
 	n, r := newNetwork(t), random(t)
@@ -22,7 +22,7 @@ func TestNsupdate(t *testing.T) {
 	head := fmt.Sprintf("server %s %d\nzone farm.example.\nkey hmac-sha256:%s %s\n", s.addr(), n.port, updName, updKey)
 	steps := []struct {
 		lines string
-		fails string // what is printed; "": it is done
+		fails string // expected error output; empty on success
 		does  []step
 	}{
 		{"update add n1.farm.example. 60 A 192.0.2.1\nupdate add n1.farm.example. 60 A 192.0.2.2\n", "", []step{
@@ -35,12 +35,12 @@ func TestNsupdate(t *testing.T) {
 		{"prereq yxrrset n1.farm.example. A 192.0.2.2\nprereq yxrrset n1.farm.example. A 192.0.2.1\nupdate del n1.farm.example. A 192.0.2.1\n", "", []step{
 			{drop, m.record("n1 60 A 192.0.2.1")},
 		}},
-		// RFC 2136 3.4.2.2: no CNAME beside other data, and the other way round; no error.
+		// RFC 2136 3.4.2.2: an addition that would mix a CNAME with other data is silently ignored.
 		{"update add n1.farm.example. 60 CNAME www.farm.example.\n", "", nil},
 		{"update add n3.farm.example. 60 CNAME www.farm.example.\nupdate add n3.farm.example. 60 A 192.0.2.1\n", "", []step{
 			{add, m.record("n3 60 CNAME www")},
 		}},
-		// 3.4.2.4: the last NS of the zone stays, and so does its SOA.
+		// RFC 2136 3.4.2.4: the zone's SOA and last NS record cannot be deleted.
 		{"update del farm.example. NS\nupdate del farm.example. SOA\n", "", nil},
 		{"update add elsewhere.test. 60 A 192.0.2.1\n", "NOTZONE", nil},
 		{"update del n1.farm.example.\nupdate del n3.farm.example. CNAME\n", "", []step{
@@ -69,17 +69,16 @@ func TestNsupdate(t *testing.T) {
 	has(t, second, m.zone, m.content())
 }
 
-// The wire habits of ExternalDNS, cert-manager, octoDNS, dnscontrol and Terraform:
-// a zone read by AXFR, many changes in one message, signed ordinary questions,
-// SOA questions on the way from the name to the zone, updates over UDP, NS at the
-// apex.
+// This imitates ExternalDNS, cert-manager, octoDNS, dnscontrol and Terraform: reading a zone by
+// AXFR, batched changes, signed queries, zone discovery by SOA, updates over UDP, and apex NS
+// changes.
 func TestClientsHabits(t *testing.T) {
 	t.Parallel()
 	n, r := newNetwork(t), random(t)
 	m := newModel(r, "farm.example.")
 	s := n.geodns(1, setup{zones: map[string]string{"farm.example": m.text(1)}, more: takesUpdates})
 
-	// lego and cert-manager look for the zone of a name by its SOA.
+	// lego and cert-manager find a name's zone with SOA queries.
 	name := "_acme-challenge.very.deep.name.farm.example."
 	for at := name; at != m.zone; at = at[strings.IndexByte(at, '.')+1:] {
 		a := asked(t, s, "udp", at, dns.TypeSOA, false)
@@ -90,7 +89,7 @@ func TestClientsHabits(t *testing.T) {
 	if a := asked(t, s, "udp", m.zone, dns.TypeSOA, true); a.IsTsig() == nil || len(a.Answer) != 1 {
 		t.Errorf("a signed question for the SOA is answered with\n%v", a)
 	}
-	// An ACME challenge comes and goes, by UDP; the answer is there at once.
+	// Add and remove an ACME challenge over UDP. It must be served immediately.
 	challenge := step{add, m.record("_acme-challenge.very.deep.name 120 TXT token")}
 	for _, kind := range []int{add, drop} {
 		if rcode, err := send(s.at(), "udp", update(m.zone, []step{{kind, challenge.rr}})); err != nil || rcode != dns.RcodeSuccess {
@@ -100,7 +99,8 @@ func TestClientsHabits(t *testing.T) {
 			t.Errorf("%d times TXT after the update:\n%v", len(a.Answer), a)
 		}
 	}
-	// 1,000 changes in one message, and another 1,000 that undo them: one serial each.
+	// Make 1,000 changes in one message and undo them in another. Each message raises the serial
+	// once.
 	before := serialOf(s.at(), m.zone)
 	for _, kind := range []int{add, drop} {
 		var steps []step
@@ -135,7 +135,7 @@ func TestClientsHabits(t *testing.T) {
 	has(t, s, m.zone, m.content())
 }
 
-// asked asks an ordinary question, signed or not.
+// asked sends an ordinary query, optionally signed.
 func asked(t *testing.T, s *server, network, name string, typ uint16, signed bool) *dns.Msg {
 	t.Helper()
 	m := new(dns.Msg).SetQuestion(name, typ)

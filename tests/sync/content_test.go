@@ -14,26 +14,26 @@ import (
 	"geodns/tests/harness"
 )
 
-// secrets are the keys that this side knows.
+// secrets holds the test client's TSIG keys.
 var secrets = map[string]string{keyName: secret, updName: updKey}
 
-// content is a zone as a server has it: each record as text, without the SOA.
+// content holds a server's copy of a zone as text records, without the SOA.
 type content struct {
 	serial  uint32
 	records map[string]bool
 }
 
-// canonical is a record as text, by which records are compared.
+// canonical formats a record for comparison.
 func canonical(rr dns.RR) string {
 	fields := strings.Fields(rr.String())
 	fields[0] = strings.ToLower(fields[0])
 	if fields[2] == "CLASS1" {
-		fields[2] = "IN" // of types that have no name
+		fields[2] = "IN" // unknown types are printed with CLASS1
 	}
 	return strings.Join(fields, " ")
 }
 
-// transfer asks for a zone, whole or from a serial on, and returns what comes.
+// transfer returns the records of an AXFR, or of an IXFR if from is not nil.
 func transfer(at, zone string, from *uint32) (list []dns.RR, err error) {
 	m := new(dns.Msg)
 	if from == nil {
@@ -62,7 +62,7 @@ func transfer(at, zone string, from *uint32) (list []dns.RR, err error) {
 	return list, err
 }
 
-// axfr is a server's version of a zone.
+// axfr fetches a server's version of a zone.
 func axfr(at, zone string) (*content, error) {
 	list, err := transfer(at, zone, nil)
 	if err != nil {
@@ -71,7 +71,7 @@ func axfr(at, zone string) (*content, error) {
 	return wholeOf(list)
 }
 
-// wholeOf is what an AXFR says.
+// wholeOf builds a zone's content from an AXFR response.
 func wholeOf(list []dns.RR) (*content, error) {
 	if len(list) < 2 {
 		return nil, fmt.Errorf("a transfer of %d records", len(list))
@@ -92,8 +92,8 @@ func wholeOf(list []dns.RR) (*content, error) {
 	return c, nil
 }
 
-// replay brings a version up to date by IXFR (RFC 1995 4), strictly: what is taken
-// away has to be there, what is added has not. incremental says how it came.
+// replay updates c by IXFR (RFC 1995 4). Deleted records must exist, and added ones must not.
+// incremental is false if the server sent the full zone.
 func (c *content) replay(at, zone string) (incremental bool, err error) {
 	list, err := transfer(at, zone, &c.serial)
 	if err != nil {
@@ -146,7 +146,7 @@ func (c *content) apply(list []dns.RR, newest uint32) error {
 	return nil
 }
 
-// differences between what should be and what is; none: "".
+// differences describes how got differs from want, or returns "" if they are equal.
 func differences(want, got map[string]bool) string {
 	var lines []string
 	for text := range want {
@@ -166,9 +166,8 @@ func differences(want, got map[string]bool) string {
 	return strings.Join(lines, "\n")
 }
 
-// has fails the test unless a server's zone is what it should be; it returns it.
-// The others may take a moment: an NSD that is being replaced by its successor
-// sends transfers that are cut off, or that belong to neither version.
+// has checks and returns a server's copy of a zone. Third-party servers get retries, because NSD
+// can send truncated or inconsistent transfers while it replaces its processes.
 func has(t *testing.T, s *server, zone string, want map[string]bool) *content {
 	t.Helper()
 	end := time.Now()
@@ -193,7 +192,7 @@ func has(t *testing.T, s *server, zone string, want map[string]bool) *content {
 	}
 }
 
-// serialOf asks for a zone's serial; 0: there is none.
+// serialOf queries a zone's serial. It returns 0 if the zone is not served.
 func serialOf(at, zone string) uint32 {
 	client := &dns.Client{Timeout: time.Second}
 	m := new(dns.Msg).SetQuestion(zone, dns.TypeSOA)
@@ -222,7 +221,7 @@ func reaches(t *testing.T, s *server, zone string, serial uint32) {
 	}, s.log)
 }
 
-// dialFrom asks over UDP from an address.
+// dialFrom returns a UDP dialer with the given source address.
 func dialFrom(addr string) *net.Dialer {
 	return &net.Dialer{LocalAddr: &net.UDPAddr{IP: net.ParseIP(addr)}, Timeout: 5 * time.Second}
 }

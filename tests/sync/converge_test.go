@@ -23,12 +23,12 @@ nyc._site  TXT "v=site1; net=198.51.100.0/24"
 www._steer TXT "v=steer1; policy=all"
 `
 
-// bound is what a machine that does much else may take; what is promised, 0.5 s,
-// is printed and compared by whoever reads it.
+// bound is a generous timeout for busy machines. The documented 0.5 s is not enforced; the measured
+// time is printed for comparison.
 const bound = 15 * time.Second
 
-// From git pull on the primary to the new answer on ten secondaries; and from a
-// drain on the primary to answers without the drained site.
+// This measures how long a git pull and a drain on the primary take to change the answers on ten
+// secondaries.
 func TestTenSecondaries(t *testing.T) {
 	n := newNetwork(t)
 	dir := n.home(1)
@@ -84,7 +84,7 @@ func TestTenSecondaries(t *testing.T) {
 	}
 }
 
-// all waits until all servers answer a name as they should.
+// all waits until every server gives the expected answer for a name.
 func all(t *testing.T, servers []*server, name string, is func([]string) bool) {
 	t.Helper()
 	for _, s := range servers {
@@ -92,7 +92,7 @@ func all(t *testing.T, servers []*server, name string, is func([]string) bool) {
 	}
 }
 
-// addresses are those that a name is answered by, sorted.
+// addresses queries a name and returns its sorted addresses.
 func addresses(at, name string) (list []string) {
 	m := new(dns.Msg).SetQuestion(name, dns.TypeA)
 	m.RecursionDesired = false

@@ -14,8 +14,8 @@ import (
 	"github.com/miekg/dns"
 )
 
-// pairs are names that are only ever added, and removed, two at a time: what
-// should be there of them, by what was acknowledged.
+// pairs tracks names that are always added and removed in pairs, and their expected state based on
+// acknowledged updates.
 type pairs struct {
 	zone string
 	mu   sync.Mutex
@@ -30,14 +30,14 @@ type presence int
 const (
 	there presence = iota
 	gone
-	either // nobody has said what became of the update
+	either // the update's outcome is unknown
 )
 
 func (p *pairs) record(half string, i int) string {
 	return fmt.Sprintf("%s%d.%s 60 IN A 192.0.2.%d", half, i, p.zone, i%250)
 }
 
-// one sends an update, and notes what came of it.
+// one sends an update and records the outcome.
 func (p *pairs) one(at string, r *rand.Rand) {
 	p.mu.Lock()
 	i, then := p.next, there
@@ -66,7 +66,7 @@ func (p *pairs) one(at string, r *rand.Rand) {
 	}
 	rcode, err := sendWithin(time.Second, at, []string{"tcp", "udp"}[r.IntN(2)], u)
 	if err != nil {
-		time.Sleep(5 * time.Millisecond) // there may be nobody to ask
+		time.Sleep(5 * time.Millisecond) // the server may be down
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -78,8 +78,7 @@ func (p *pairs) one(at string, r *rand.Rand) {
 	p.lost++
 }
 
-// judge compares a zone with what was acknowledged. What nobody knew is known
-// afterwards.
+// judge compares a zone with the acknowledged updates, and resolves unknown outcomes.
 func (p *pairs) judge(t *testing.T, c *content, base map[string]bool) {
 	t.Helper()
 	p.mu.Lock()
@@ -107,7 +106,7 @@ func (p *pairs) judge(t *testing.T, c *content, base map[string]bool) {
 	}
 }
 
-// editor changes a zone file all the time: two records always say the same.
+// editor continuously rewrites a zone file, keeping two records equal.
 type editor struct {
 	zone, dir string
 	version   int
@@ -129,8 +128,7 @@ func (e *editor) edit(t *testing.T) {
 	write(t, text, e.dir, "zones", strings.TrimSuffix(e.zone, ".")+".zone")
 }
 
-// kill -9 at random moments of the primary, or of the secondary, during updates,
-// transfers and reloads.
+// The primary or secondary gets SIGKILL at random times during updates, transfers and reloads.
 func TestCrashes(t *testing.T) {
 	t.Parallel()
 	n, r := newNetwork(t), random(t)
@@ -150,7 +148,7 @@ func TestCrashes(t *testing.T) {
 		}
 		follow[zone] = c
 	}
-	changes := 0 // of the follower that came as such
+	changes := 0 // incremental transfers received by the follower
 	for round := range number(t, "GEODNS_TEST_CRASHES", 10) {
 		victim := main
 		if r.IntN(4) == 0 {
@@ -159,7 +157,7 @@ func TestCrashes(t *testing.T) {
 		disturb(t, r, p, e, main, follow, func() {
 			time.Sleep(time.Duration(r.IntN(250)) * time.Millisecond)
 			victim.kill()
-			// Once more while it starts, sometimes.
+			// Sometimes kill it again during startup.
 			if r.IntN(3) == 0 {
 				victim.launch()
 				time.Sleep(time.Duration(r.IntN(40)) * time.Millisecond)
@@ -179,8 +177,8 @@ func TestCrashes(t *testing.T) {
 			} else if incremental && c.serial != before {
 				changes++
 			} else if !incremental && zone == p.zone {
-				// What a file was before the process began is not kept, so that a file
-				// that changed meanwhile begins anew.
+				// A file's content from before startup is not kept, so its history restarts if it
+				// changed while the server was down.
 				t.Errorf("IXFR of %s from %d to %d came as a whole", zone, before, c.serial)
 			}
 			whole := has(t, main, zone, c.records)
@@ -208,8 +206,7 @@ func TestCrashes(t *testing.T) {
 	}
 }
 
-// disturb updates, edits, reloads and transfers while crash goes on, and ends
-// after it.
+// disturb runs updates, edits, reloads and transfers until crash returns.
 func disturb(t *testing.T, r *rand.Rand, p *pairs, e *editor, main *server, follow map[string]*content, crash func()) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())

@@ -12,8 +12,8 @@ import (
 	"github.com/miekg/dns"
 )
 
-// A full disk: updates are refused, what was served goes on being served, the log
-// says why; with room again all goes on as before.
+// When the disk is full, updates are refused with a logged reason and zones are still served.
+// Updates resume once space is freed.
 func TestFullDisk(t *testing.T) {
 	t.Parallel()
 	n, r := newNetwork(t), random(t)
@@ -29,7 +29,7 @@ func TestFullDisk(t *testing.T) {
 		sent(t, s, update(m.zone, m.change()))
 	}
 	before := has(t, s, m.zone, m.content())
-	// The server's files as it sees them.
+	// Access the files through the server's mount namespace.
 	filler := fmt.Sprintf("/proc/%d/root%s/filler", s.pid(), store)
 	fill(t, filler)
 
@@ -78,8 +78,8 @@ func TestFullDisk(t *testing.T) {
 	}
 }
 
-// mounted are the words before a command that run it in a mount namespace of its
-// own, after a command that mounts something. Where that is denied, the test is skipped.
+// mounted returns a command prefix that creates a mount namespace and runs mount in it first. It
+// skips the test if that is not permitted.
 func mounted(t *testing.T, mount string) []string {
 	t.Helper()
 	within := []string{"unshare", "--mount"}
@@ -96,8 +96,8 @@ func mounted(t *testing.T, mount string) []string {
 	return within
 }
 
-// A store that can only be read: what it holds is served, updates are refused, and
-// readiness says why. They were acknowledged, and gone after the next restart.
+// With a read-only store, zones are served, updates are refused, and the readiness check gives the
+// reason. Updates used to be acknowledged and then lost on restart.
 func TestReadOnlyStore(t *testing.T) {
 	t.Parallel()
 	n, r := newNetwork(t), random(t)
@@ -134,7 +134,7 @@ func TestReadOnlyStore(t *testing.T) {
 	s.stop()
 }
 
-// A copy that the damaged store of a secondary has lost is transferred again.
+// A secondary transfers a zone again if its stored copy is corrupt.
 func TestDamagedCopy(t *testing.T) {
 	t.Parallel()
 	n := newNetwork(t)

@@ -13,11 +13,11 @@ import (
 	"github.com/miekg/dns"
 )
 
-// liar is a primary that answers transfers as a test says.
+// liar is a fake primary whose transfer responses the test controls.
 type liar struct {
 	mu     sync.Mutex
 	serial uint32
-	answer func(l *liar, w dns.ResponseWriter, req *dns.Msg) // nil: the truth
+	answer func(l *liar, w dns.ResponseWriter, req *dns.Msg) // nil for a correct response
 	asked  int                                               // transfers since answer was set
 }
 
@@ -38,7 +38,7 @@ func soaOf(serial uint32) dns.RR {
 	return rrs(fmt.Sprintf("ZONE 300 IN SOA ns1.ZONE h.ZONE %d 3600 2 604800 60", serial))[0]
 }
 
-// truth is the zone of a serial.
+// truth returns the correct zone for a serial.
 func truth(serial uint32) []dns.RR {
 	return append([]dns.RR{soaOf(serial)}, rrs("ZONE 300 IN NS ns1.ZONE", "ns1.ZONE 300 IN A 127.0.0.8", fmt.Sprintf("v.ZONE 300 IN TXT \"%d\"", serial))...)
 }
@@ -63,7 +63,7 @@ func (l *liar) ServeDNS(w dns.ResponseWriter, req *dns.Msg) {
 	l.reply(w, req, append(truth(serial), soaOf(serial))...)
 }
 
-// reply sends one message, signed. It reports whether that could be.
+// reply sends one signed message and reports whether it succeeded.
 func (l *liar) reply(w dns.ResponseWriter, req *dns.Msg, list ...dns.RR) bool {
 	m := new(dns.Msg).SetReply(req)
 	m.Authoritative, m.Answer = true, list
@@ -115,7 +115,7 @@ var lies = map[string]func(l *liar, w dns.ResponseWriter, req *dns.Msg){
 			panic(err)
 		}
 		at := len(packed)
-		packed[7] = 2 // one record more, whose name points to itself
+		packed[7] = 2 // add a record whose name points to itself
 		_, _ = w.Write(append(packed, 0xc0|byte(at>>8), byte(at), 0, 1, 0, 1, 0, 0, 0, 1, 0, 4, 1, 2, 3, 4))
 	},
 	"without a signature": func(l *liar, w dns.ResponseWriter, req *dns.Msg) {
@@ -136,8 +136,8 @@ var lies = map[string]func(l *liar, w dns.ResponseWriter, req *dns.Msg){
 	},
 }
 
-// Whatever a primary sends, the secondary keeps its good copy, does not grow, and
-// takes the next version that is right.
+// Whatever a primary sends, the secondary keeps its good copy, uses bounded memory, and accepts the
+// next valid version.
 func TestHostilePrimary(t *testing.T) {
 	t.Parallel()
 	n := newNetwork(t)
@@ -155,7 +155,7 @@ func TestHostilePrimary(t *testing.T) {
 		l.set(2, lie)
 		n.tell(t, g)
 		until(t, "geodns asks for the zone: "+what, func() bool { l.mu.Lock(); defer l.mu.Unlock(); return l.asked > 0 }, g.log)
-		// The next thing that it does with the zone comes after it is through with this.
+		// The secondary finishes this transfer before it does anything else with the zone.
 		for end := time.Now().Add(300 * time.Millisecond); time.Now().Before(end); time.Sleep(20 * time.Millisecond) {
 			c, err := axfr(g.at(), lied)
 			if err != nil || c.serial != good || !c.records[fmt.Sprintf("v.%s 300 IN TXT \"%d\"", lied, good)] || len(c.records) != 3 {
@@ -171,7 +171,7 @@ func TestHostilePrimary(t *testing.T) {
 	}
 }
 
-// resident is a server's memory, in KiB.
+// resident returns a server's resident memory in KiB.
 func resident(t *testing.T, s *server) (kib int) {
 	t.Helper()
 	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", s.pid()))
@@ -196,7 +196,7 @@ func (l *liar) set(raise uint32, answer func(*liar, dns.ResponseWriter, *dns.Msg
 	return l.serial
 }
 
-// tell sends a NOTIFY in the primary's name.
+// tell sends a NOTIFY on behalf of the primary.
 func (n *network) tell(t *testing.T, to *server) {
 	t.Helper()
 	m := new(dns.Msg).SetNotify(lied)

@@ -10,18 +10,18 @@ import (
 	"github.com/miekg/dns"
 )
 
-// model is what a zone should hold, kept by nothing but the changes that are made
-// to it: RRsets by owner and type, without the SOA.
+// model is a zone's expected content, derived only from the changes made. It holds RRsets by owner
+// and type, without the SOA.
 type model struct {
 	r    *rand.Rand
 	zone string
 	sets map[string]map[uint16][]dns.RR
 }
 
-// step is one line of a change, as RFC 2136 2.5 knows them.
+// step is one update operation (RFC 2136 2.5).
 type step struct {
 	kind int
-	rr   dns.RR // of dropSet only owner and type count, of dropName the owner
+	rr   dns.RR // dropSet uses only the owner and type; dropName only the owner
 }
 
 const (
@@ -31,8 +31,8 @@ const (
 	dropName
 )
 
-// The beginnings of owners that only one kind of content is at, so that no change
-// makes a zone that a server may refuse. The apex's NS and A of ns1 stay.
+// base is the initial zone. Each kind of content has its own owner prefix, so that no change
+// produces an invalid zone. The apex NS and ns1's A record never change.
 const base = `@ 300 NS ns1
 ns1 300 A 127.0.0.8
 www 60 A 192.0.2.10
@@ -56,8 +56,8 @@ func newModel(r *rand.Rand, zone string) *model {
 	return m
 }
 
-// record reads a line; names are relative to the zone. It is packed once, so that
-// it is written as one that came over the network.
+// record parses a line with names relative to the zone. A round trip through wire format makes it
+// print like a received record.
 func (m *model) record(line string) dns.RR {
 	zp := dns.NewZoneParser(strings.NewReader(line+"\n"), m.zone, "")
 	rr, ok := zp.Next()
@@ -75,10 +75,10 @@ func (m *model) record(line string) dns.RR {
 	return rr
 }
 
-// ownerOf is the owner of a record: names are equal whatever their case.
+// ownerOf returns a record's owner in lower case.
 func ownerOf(rr dns.RR) string { return strings.ToLower(rr.Header().Name) }
 
-// do makes a step.
+// do applies a step to the model.
 func (m *model) do(s step) {
 	owner, typ := ownerOf(s.rr), s.rr.Header().Rrtype
 	set := m.sets[owner][typ]
@@ -107,7 +107,7 @@ func (m *model) do(s step) {
 	}
 }
 
-// content is what an AXFR should say.
+// content returns the expected AXFR content.
 func (m *model) content() map[string]bool {
 	c := map[string]bool{}
 	for _, types := range m.sets {
@@ -120,13 +120,13 @@ func (m *model) content() map[string]bool {
 	return c
 }
 
-// text is the zone as a file.
+// text formats the model as a zone file.
 func (m *model) text(serial uint32) string {
 	var lines []string
 	for _, types := range m.sets {
 		for _, set := range types {
 			for _, rr := range set {
-				lines = append(lines, strings.Replace(rr.String(), "\tCLASS1\t", "\tIN\t", 1)) // Knot knows no CLASS1
+				lines = append(lines, strings.Replace(rr.String(), "\tCLASS1\t", "\tIN\t", 1)) // Knot does not accept CLASS1
 			}
 		}
 	}
@@ -134,8 +134,7 @@ func (m *model) text(serial uint32) string {
 	return fmt.Sprintf("%s 300 SOA ns1.%[1]s hostmaster.%[1]s %d 3600 2 604800 60\n%s\n", m.zone, serial, strings.Join(lines, "\n"))
 }
 
-// change makes a random change, and returns its steps. The zone is not the same
-// afterwards.
+// change makes a random change that is never a no-op, and returns its steps.
 func (m *model) change() (steps []step) {
 	before := m.content()
 	for {
@@ -154,7 +153,7 @@ func (m *model) change() (steps []step) {
 
 func oneOf[T any](r *rand.Rand, list ...T) T { return list[r.IntN(len(list))] }
 
-// random are steps that leave a zone that every server takes.
+// random returns steps that keep the zone valid for every server.
 func (m *model) random() []step {
 	switch n := m.r.IntN(20); {
 	case n < 8:
@@ -173,13 +172,13 @@ func (m *model) random() []step {
 	return []step{{dropName, m.record(m.ordinary() + " 0 A 0.0.0.0")}}
 }
 
-// ordinary is an owner of data of any type: names at several depths, empty
-// non-terminals above, wildcards.
+// ordinary returns a random owner for ordinary records. The names vary in depth and include
+// wildcards and children of empty non-terminals.
 func (m *model) ordinary() string {
 	return fmt.Sprintf(oneOf(m.r, "h%d", "h%d", "a.b%d", "deep.e.r%d", "*.w%d", "x.w%d", "_sip._tcp.s%d", "Case.h%d"), m.r.IntN(6))
 }
 
-// data is random RDATA of a random type.
+// data returns a random type and RDATA.
 func (m *model) data() string {
 	n := m.r.IntN(200)
 	return fmt.Sprintf(oneOf(
@@ -198,7 +197,7 @@ func (m *model) adding() []step {
 	return []step{{add, rr}}
 }
 
-// some is a random RRset at an ordinary owner; nil: there is none.
+// some returns a random RRset at an ordinary owner, or nil if there is none.
 func (m *model) some() []dns.RR {
 	for range 20 {
 		types := m.sets[m.record(m.ordinary()+" 0 A 0.0.0.0").Header().Name]
@@ -217,7 +216,7 @@ func (m *model) dropping() []step {
 	return []step{{oneOf(m.r, drop, drop, dropSet), oneOf(m.r, set...)}}
 }
 
-// replacing gives an RRset another TTL, and a record more.
+// replacing changes an RRset's TTL and adds a record.
 func (m *model) replacing() []step {
 	set := m.some()
 	if set == nil {
@@ -241,7 +240,7 @@ func (m *model) alias() []step {
 	return []step{{dropSet, rr}, {add, rr}}
 }
 
-// delegation makes or ends one, with its glue and its DS.
+// delegation adds or removes a delegation with its glue and DS.
 func (m *model) delegation() []step {
 	cut := fmt.Sprintf("d%d", m.r.IntN(4))
 	ns := m.record(cut + " 300 NS ns." + cut)
@@ -253,8 +252,7 @@ func (m *model) delegation() []step {
 	return []step{{add, ns}, {dropSet, glue}, {add, glue}, {dropSet, ds}, {add, ds}}
 }
 
-// steering changes what www is answered by. There is no check, so that nothing
-// is probed.
+// steering changes how www is steered. It uses no check, so nothing is probed.
 func (m *model) steering() []step {
 	switch m.r.IntN(3) {
 	case 0:
@@ -271,7 +269,7 @@ func (m *model) steering() []step {
 	return []step{{dropSet, rr}, {add, rr}}
 }
 
-// update is a change as a message of RFC 2136.
+// update converts steps to an RFC 2136 message.
 func update(zone string, steps []step) *dns.Msg {
 	u := new(dns.Msg).SetUpdate(zone)
 	for _, s := range steps {

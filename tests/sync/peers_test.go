@@ -9,12 +9,12 @@ import (
 	"geodns/tests/harness"
 )
 
-// role is what a peer does with a zone.
+// role configures a peer as a primary or secondary.
 type role struct {
-	zones   map[string]string // text by name without the final dot; "" as a secondary
-	primary int               // as a secondary: where it comes from
-	tell    []int             // as a primary: who is told
-	key     string            // the secret of the transfers; "": keyName's
+	zones   map[string]string // zone text by name (no trailing dot); the text is empty on a secondary
+	primary int               // host to transfer from, on a secondary
+	tell    []int             // hosts to notify, on a primary
+	key     string            // transfer secret; defaults to keyName's
 }
 
 func (r *role) secret() string {
@@ -24,7 +24,7 @@ func (r *role) secret() string {
 	return r.key
 }
 
-// peer starts a server of others, as primary or secondary.
+// peer starts a third-party server as a primary or secondary.
 func (n *network) peer(kind harness.Kind, host int, r role) *server {
 	n.t.Helper()
 	dir := n.home(host)

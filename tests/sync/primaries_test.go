@@ -9,13 +9,12 @@ import (
 	"geodns/tests/harness"
 )
 
-// pace is after how many changes a secondary is waited for: Knot tells of them once
-// a second.
+// pace is the number of changes between waits for the secondary. Knot sends NOTIFY only once per
+// second.
 var pace = map[harness.Kind]int{harness.BIND: 5, harness.NSD: 5, harness.Knot: 20}
 
-// 200 random changes on BIND, Knot and NSD arrive at a geodns that is their
-// secondary, and at another one behind it, all but the first version by IXFR.
-// BIND and Knot are changed by update, NSD by its zone file.
+// 200 random changes on BIND, Knot and NSD reach a geodns secondary and a second one chained to it,
+// by IXFR after the initial transfer. BIND and Knot get dynamic updates; NSD gets zone file edits.
 func TestPrimaries(t *testing.T) {
 	t.Parallel()
 	for host, kind := range []harness.Kind{bindHost: harness.BIND, 1: harness.NSD, 2: harness.Knot} {
@@ -39,7 +38,7 @@ func TestPrimaries(t *testing.T) {
 					main.signal(syscall.SIGHUP)
 					until(t, "NSD serves the changed file", func() bool { return serialOf(main.at(), m.zone) == serial+1 }, main.log)
 				}
-				// All of them send a zone as a whole when the changes are more than that.
+				// All three send the full zone if the changes would be larger.
 				serial = serialOf(main.at(), m.zone)
 				if i%pace[kind] == 0 {
 					reaches(t, first, m.zone, serial)
@@ -54,8 +53,8 @@ func TestPrimaries(t *testing.T) {
 				}
 				whole, steps := fetched(t, s)
 				t.Logf("to the geodns at %s: %d times whole, %d times as changes", s.addr(), whole, steps)
-				// NSD 4.6 makes changes of two files that do not always lead from one to
-				// the other; then it has to be asked for the whole zone.
+				// NSD 4.6 sometimes computes a wrong diff between two files, which forces a full
+				// transfer.
 				if (whole != 1 && kind != harness.NSD) || steps < 5 {
 					t.Errorf("%d times whole, %d times as changes:\n%s", whole, steps, s.log())
 				}
@@ -64,7 +63,7 @@ func TestPrimaries(t *testing.T) {
 	}
 }
 
-// fetched counts the transfers to a geodns, by its log.
+// fetched counts the incoming transfers in a geodns log.
 func fetched(t *testing.T, s *server) (whole, changes int) {
 	t.Helper()
 	for line := range lines(t, s) {

@@ -13,10 +13,10 @@ import (
 	"time"
 )
 
-// patience is when something that should happen counts as lost.
+// patience is the timeout when waiting for a condition.
 const patience = 30 * time.Second
 
-// until waits for something, and fails the test if it does not come.
+// until waits for a condition, and fails the test on timeout.
 func until(t *testing.T, what string, is func() bool, more ...func() string) {
 	t.Helper()
 	for end := time.Now().Add(patience); !is(); time.Sleep(3 * time.Millisecond) {
@@ -31,7 +31,7 @@ func until(t *testing.T, what string, is func() bool, more ...func() string) {
 	}
 }
 
-// output is what a process printed, readable while it runs.
+// output collects a process's output. It can be read while the process runs.
 type output struct {
 	mu sync.Mutex
 	b  bytes.Buffer
@@ -49,16 +49,16 @@ func (o *output) String() string {
 	return o.b.String()
 }
 
-// process is one that a test has started.
+// process is a child process started by a test.
 type process struct {
 	t      *testing.T
 	cmd    *exec.Cmd
 	out    *output
-	done   chan struct{} // closed when it has ended
+	done   chan struct{} // closed when the process exits
 	exited error         // valid after done
 }
 
-// program is where a program of a Debian package is.
+// program returns the path of a program installed by a Debian package.
 func program(t *testing.T, name string) string {
 	t.Helper()
 	for _, p := range []string{name, "/usr/sbin/" + name} {
@@ -70,14 +70,12 @@ func program(t *testing.T, name string) string {
 	return ""
 }
 
-// start starts a program, which ends with the test at the latest. What it prints
-// is added to out.
+// start starts a program and kills it when the test ends. Its output is appended to out.
 func start(t *testing.T, dir string, out *output, path string, args ...string) *process {
 	t.Helper()
 	p := &process{t: t, cmd: exec.Command(path, args...), out: out, done: make(chan struct{})}
 	p.cmd.Dir, p.cmd.Stdout, p.cmd.Stderr = dir, out, out
-	// A group of its own, since NSD is several processes; not even a test that is
-	// killed leaves it behind.
+	// Use a process group because NSD forks. Pdeathsig cleans up even if the test is killed.
 	p.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
 	p.cmd.WaitDelay = time.Second
 	if err := p.cmd.Start(); err != nil {
@@ -93,7 +91,7 @@ func start(t *testing.T, dir string, out *output, path string, args ...string) *
 
 func (p *process) pid() int { return p.cmd.Process.Pid }
 
-// ended reports whether the process is no more.
+// ended reports whether the process has exited.
 func (p *process) ended() bool {
 	select {
 	case <-p.done:
@@ -103,7 +101,7 @@ func (p *process) ended() bool {
 	}
 }
 
-// kill ends the process, and what it has started, as a power cut would.
+// kill kills the process and its children, simulating a power cut.
 func (p *process) kill() {
 	if !p.ended() {
 		_ = syscall.Kill(-p.pid(), syscall.SIGKILL)
@@ -118,7 +116,7 @@ func (p *process) signal(s syscall.Signal) {
 	}
 }
 
-// sockets counts those that the process holds.
+// sockets returns the number of open sockets in the process.
 func (p *process) sockets() (n int) {
 	dir := fmt.Sprintf("/proc/%d/fd", p.pid())
 	entries, err := os.ReadDir(dir)
@@ -154,7 +152,7 @@ func try(t *testing.T, dir, input, name string, args ...string) (string, error) 
 	return string(out), err
 }
 
-// write replaces a file, at once.
+// write replaces a file atomically.
 func write(t *testing.T, text string, path ...string) {
 	t.Helper()
 	file := filepath.Join(path...)

@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// A restarted secondary answers by what it has, drains included, while its primary
-// is dead; a restarted primary goes on with its numbers and its drains.
+// A restarted secondary serves its stored zones and drains while its primary is down. A restarted
+// primary keeps its serials and drains.
 func TestRestarts(t *testing.T) {
 	t.Parallel()
 	n := newNetwork(t)
@@ -36,7 +36,7 @@ func TestRestarts(t *testing.T) {
 	}
 	main.control("undrain", "lon")
 	all(t, []*server{main, second}, "www", func(list []string) bool { return len(list) == 2 })
-	// What was undone while the secondary was dead, it learns when it is back.
+	// The secondary catches up on a drain that was cancelled while it was down.
 	second.kill()
 	main.control("drain", "nyc", "--for", "1h", "--force")
 	second.boot()

@@ -15,7 +15,7 @@ import (
 	"geodns/tests/harness"
 )
 
-// changes is how many random changes are made: GEODNS_TEST_CHANGES.
+// changes returns the number of random changes to make.
 func changes(t *testing.T) int { return number(t, "GEODNS_TEST_CHANGES", 200) }
 
 func number(t *testing.T, variable string, otherwise int) int {
@@ -31,7 +31,7 @@ func number(t *testing.T, variable string, otherwise int) int {
 	return n
 }
 
-// random is a source of changes, whose seed is printed.
+// random returns a generator and logs its seed.
 func random(t *testing.T) *rand.Rand {
 	t.Helper()
 	seed := uint64(number(t, "GEODNS_TEST_SEED", 1+rand.IntN(1<<30)))
@@ -39,7 +39,7 @@ func random(t *testing.T) *rand.Rand {
 	return rand.New(rand.NewPCG(seed, 0))
 }
 
-// sent sends an update, which has to be done.
+// sent sends an update, which must succeed.
 func sent(t *testing.T, s *server, m *dns.Msg) {
 	t.Helper()
 	if rcode, err := send(s.at(), "tcp", m); err != nil || rcode != dns.RcodeSuccess {
@@ -47,8 +47,7 @@ func sent(t *testing.T, s *server, m *dns.Msg) {
 	}
 }
 
-// send sends a message signed by the key of updates, and returns the answer's
-// RCODE.
+// send sends a message signed with the update key and returns the response code.
 func send(at, network string, m *dns.Msg) (int, error) {
 	return sendWithin(10*time.Second, at, network, m)
 }
@@ -65,8 +64,8 @@ func sendWithin(patience time.Duration, at, network string, m *dns.Msg) (int, er
 
 const takesUpdates = "zone: {farm.example: {updates: [{key: " + updName + ", steering: true}, {key: " + updName + ", names: [\"@\"], types: [NS, SOA]}]}}\n"
 
-// 200 random changes by file and by update arrive at BIND, NSD, Knot and another
-// geodns, and all of them but the first version by IXFR.
+// 200 random file edits and updates reach BIND, NSD, Knot and another geodns, by IXFR after the
+// initial transfer.
 func TestSecondaries(t *testing.T) {
 	t.Parallel()
 	n, r := newNetwork(t), random(t)
@@ -86,7 +85,7 @@ func TestSecondaries(t *testing.T) {
 			reaches(t, s, zone+".", 1)
 		}
 	}
-	// follow is somebody who only asks for changes, now and then.
+	// follow simulates a client that occasionally requests an IXFR.
 	follow := map[string]*content{}
 	for _, m := range []*model{file, farm} {
 		follow[m.zone] = has(t, main, m.zone, m.content())
@@ -136,7 +135,7 @@ func TestSecondaries(t *testing.T) {
 	}
 }
 
-// sentTo counts the transfers to a secondary, by the log of a geodns.
+// sentTo counts the transfers to a secondary in a geodns log.
 func sentTo(t *testing.T, from, to *server, zone string) (whole, changes int) {
 	t.Helper()
 	for line := range lines(t, from) {
@@ -155,14 +154,14 @@ func sentTo(t *testing.T, from, to *server, zone string) (whole, changes int) {
 	return whole, changes
 }
 
-// lines are what a geodns has logged.
+// lines yields the parsed lines of a geodns log.
 func lines(t *testing.T, s *server) func(func(map[string]any) bool) {
 	t.Helper()
 	return func(yield func(map[string]any) bool) {
 		for text := range strings.Lines(s.log()) {
 			var line map[string]any
 			if err := json.Unmarshal([]byte(text), &line); err != nil {
-				continue // half a line, or the runtime's
+				continue // a partial line, or output from the Go runtime
 			}
 			if !yield(line) {
 				return

@@ -1,10 +1,8 @@
-// Package syncing holds the scenarios in which servers keep zones equal: geodns
-// with BIND, NSD, Knot and others of its own, each in its own process with its
-// own directory and loopback address, as primaries and as secondaries.
+// Package syncing tests zone replication between geodns and BIND, NSD, Knot or other geodns
+// servers, in both directions. Each server has its own process, directory and loopback address.
 //
-// Invariant: what is right is said by the model of a zone that a test changes
-// (model_test.go), which knows nothing of any server; a server is judged by what
-// it sends: AXFR, IXFR and answers.
+// Invariant: the expected content comes from an independent model of the zone (model_test.go).
+// Servers are checked only through their AXFR, IXFR and query responses.
 package syncing
 
 import (
@@ -32,7 +30,7 @@ var target harness.Target
 
 func TestMain(m *testing.M) {
 	flag.Parse()
-	// They wait for most of their time.
+	// The tests mostly wait, so run several in parallel.
 	if err := flag.Set("test.parallel", "4"); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
@@ -40,7 +38,7 @@ func TestMain(m *testing.M) {
 	os.Exit(harness.Main(m, &target))
 }
 
-// The key that transfers are signed with, and the one of updates.
+// The TSIG keys for transfers and updates.
 const (
 	keyName = "xfer.example."
 	secret  = "MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY="
@@ -48,8 +46,7 @@ const (
 	updKey  = "ZmVkY2JhOTg3NjU0MzIxMGZlZGNiYTk4NzY1NDMyMTA="
 )
 
-// network is where the servers of one test are: loopback addresses of its own,
-// which need no interface, and one port.
+// network is a range of loopback addresses and a port, reserved for one test's servers.
 type network struct {
 	t      *testing.T
 	prefix string // the first three octets
@@ -64,7 +61,7 @@ func newNetwork(t *testing.T) *network {
 	if err := harness.NoteSources("../.."); err != nil {
 		t.Fatal(err)
 	}
-	// Not t.TempDir: the path of a Unix socket is short.
+	// t.TempDir would be too long for a Unix socket path.
 	dir, err := os.MkdirTemp("", "gs")
 	if err != nil {
 		t.Fatal(err)
@@ -83,7 +80,7 @@ func newNetwork(t *testing.T) *network {
 	return n
 }
 
-// free reports whether BIND can have the port.
+// free reports whether the port is available for BIND.
 func (n *network) free() bool {
 	if n.port == 0 {
 		return false
@@ -100,11 +97,11 @@ func (n *network) free() bool {
 	return u.Close() == nil
 }
 
-// bindHost is the host that BIND is: it listens on no address but those that an
-// interface has, and so on none of the network's own.
+// bindHost is BIND's host number. BIND only listens on addresses assigned to an interface, so it
+// cannot use the network's range.
 const bindHost = 0
 
-// addr is the address of a host.
+// addr returns a host's address.
 func (n *network) addr(host int) string {
 	if host == bindHost {
 		return "127.0.0.1"
@@ -112,7 +109,7 @@ func (n *network) addr(host int) string {
 	return fmt.Sprintf("%s.%d", n.prefix, host)
 }
 
-// at is it with the port, as geodns writes it.
+// at returns a host's address and port in geodns syntax.
 func (n *network) at(host int) string { return fmt.Sprintf("%s:%d", n.addr(host), n.port) }
 
 // server is a running server.
@@ -124,10 +121,10 @@ type server struct {
 	dir  string
 	path string
 	args []string
-	base int // sockets right after the start
+	base int // number of open sockets after startup
 }
 
-// serve makes a server of a program, and starts it.
+// serve starts a program as a server.
 func (n *network) serve(kind harness.Kind, host int, path string, args ...string) *server {
 	n.t.Helper()
 	s := &server{n: n, kind: kind, host: host, dir: n.home(host), path: path, args: args}
@@ -136,7 +133,7 @@ func (n *network) serve(kind harness.Kind, host int, path string, args ...string
 	return s
 }
 
-// home is the directory of a server.
+// home returns a server's directory.
 func (n *network) home(host int) string {
 	n.t.Helper()
 	dir := filepath.Join(n.dir, fmt.Sprint(host))
@@ -146,8 +143,7 @@ func (n *network) home(host int) string {
 	return dir
 }
 
-// boot starts the server, for the first time or once more, and waits until it
-// answers anything.
+// boot starts or restarts the server and waits until it responds.
 func (s *server) boot() {
 	s.n.t.Helper()
 	s.launch()
@@ -170,10 +166,10 @@ func (s *server) addr() string { return s.n.addr(s.host) }
 func (s *server) at() string   { return s.n.at(s.host) }
 func (s *server) log() string  { return s.out.String() }
 
-// panicked matches what geodns prints when it breaks, recovered or not.
+// panicked matches the output of a crash or recovered panic.
 var panicked = regexp.MustCompile(`(?i)\bpanic\b|(?m)^fatal error:|DATA RACE|^goroutine \d+ \[`)
 
-// stop ends a geodns as a service manager does, and tells what was wrong with it.
+// stop stops geodns as a service manager would, and reports any problems.
 func (s *server) stop() {
 	s.n.t.Helper()
 	if err := s.stopped(); err != nil {
@@ -205,21 +201,21 @@ func (s *server) stopped() error {
 	return nil
 }
 
-// spare is how many sockets more than at the start are nobody's fault: those that
-// NOTIFY is sent from, and connections that peers keep open.
+// spare is the number of extra sockets not counted as leaks. It allows for NOTIFY and for
+// connections that peers keep open.
 const spare = 8
 
-// setup is what a test wants of a geodns.
+// setup is a test's geodns configuration.
 type setup struct {
-	zones     map[string]string // name without the final dot: text
-	secondary map[string][]int  // names of zones, and where they come from
-	notify    []int             // who is told
-	more      string            // further lines of the configuration
-	key       string            // of the transfers; "": keyName's
-	within    []string          // words before the command
+	zones     map[string]string // zone text by name (no trailing dot)
+	secondary map[string][]int  // primaries by zone name
+	notify    []int             // hosts to notify
+	more      string            // extra configuration lines
+	key       string            // transfer secret; defaults to keyName's
+	within    []string          // command prefix
 }
 
-// geodns starts one.
+// geodns starts a geodns server.
 func (n *network) geodns(host int, s setup) *server {
 	n.t.Helper()
 	dir := n.home(host)
@@ -244,7 +240,7 @@ func (n *network) geodns(host int, s setup) *server {
 	return g
 }
 
-// configure writes a geodns's configuration.
+// configure writes a geodns configuration file.
 func (n *network) configure(host int, s setup) {
 	n.t.Helper()
 	key := s.key

@@ -20,8 +20,7 @@ import (
 
 const tlsName = "ns1.example.test"
 
-// certificate makes one that says both a name and an address, and its key: files
-// in dir. It is its own authority.
+// certificate writes a self-signed certificate for a name and an address, and its key, to dir.
 func (n *network) certificate(dir string, host int) (cert, key string) {
 	n.t.Helper()
 	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -47,11 +46,11 @@ func (n *network) certificate(dir string, host int) (cert, key string) {
 	return cert, key
 }
 
-// secure is the port of TLS.
+// secure returns the TLS port.
 func (n *network) secure() int { return n.port + 1 }
 
-// BIND, NSD and another geodns take zones from a geodns over TLS (RFC 9103),
-// having verified its certificate. Nothing but TLS is told to them for transfers.
+// BIND, NSD and another geodns verify a geodns primary's certificate and transfer zones over TLS
+// (RFC 9103). They are configured with no other transport for transfers.
 func TestTLSSecondaries(t *testing.T) {
 	t.Parallel()
 	n, r := newNetwork(t), random(t)
@@ -91,8 +90,7 @@ func TestTLSSecondaries(t *testing.T) {
 	}
 }
 
-// A geodns takes a zone from BIND over TLS if the certificate is for the name that
-// was said, and not otherwise.
+// geodns transfers a zone from BIND over TLS only if the certificate matches the configured name.
 func TestTLSPrimary(t *testing.T) {
 	t.Parallel()
 	n, r := newNetwork(t), random(t)
@@ -100,7 +98,7 @@ func TestTLSPrimary(t *testing.T) {
 	cert, key := n.certificate(n.home(bindHost), bindHost)
 	bind := n.bind(bindHost, &role{zones: map[string]string{"example.org": ""}})
 	bind = strings.Replace(bind, "options {\n", fmt.Sprintf("tls own { cert-file %q; key-file %q; };\noptions {\n listen-on port %d tls own { 127.0.0.1; };\n", cert, key, n.secure()), 1)
-	// Over TLS only.
+	// Allow transfers over TLS only.
 	bind = strings.Replace(bind, "allow-transfer {", fmt.Sprintf("allow-transfer port %d transport tls {", n.secure()), 1)
 	at := strings.Index(bind, "zone \"example.org\"")
 	bind = bind[:at] + fmt.Sprintf("zone \"example.org\" { type primary; file \"example.org.zone\"; allow-update { key %s; }; also-notify port %d { %s key %s; }; };\n", updName, n.port, n.addr(5), keyName)

@@ -13,13 +13,13 @@ import (
 	"geodns/tests/harness"
 )
 
-const other = "YWJjZGVmZ2hpamtsbW5vcHFyc3R1dnd4eXphYmNkZWY=" // a secret that nobody has
+const other = "YWJjZGVmZ2hpamtsbW5vcHFyc3R1dnd4eXphYmNkZWY=" // a secret that matches no valid key
 
-// signed is a message of a client whose key, secret or clock may be wrong.
+// signed describes a client whose key, secret or clock may be wrong.
 type signed struct {
 	name, key, secret string
 	late              time.Duration
-	rcode, tsig       int // of the answer
+	rcode, tsig       int // expected in the response
 }
 
 var signers = []signed{
@@ -32,8 +32,8 @@ var signers = []signed{
 	{name: "a key for something else", key: updName, secret: updKey, rcode: dns.RcodeRefused},
 }
 
-// exchange sends a message over TCP, and returns the first message of the answer
-// and what its TSIG says. The answer's own signature is not looked at.
+// exchange sends a message over TCP and returns the RCODE and TSIG error of the first response. It
+// does not verify the response's signature.
 func exchange(t *testing.T, at string, m *dns.Msg, by signed) (rcode, tsig int) {
 	t.Helper()
 	conn, err := dns.DialTimeout("tcp", at, 5*time.Second)
@@ -58,7 +58,7 @@ func exchange(t *testing.T, at string, m *dns.Msg, by signed) (rcode, tsig int) 
 	}
 	if s := r.IsTsig(); s != nil {
 		tsig = int(s.Error)
-		// RFC 8945 5.2.3: signed, with the server's time, so that the client can tell.
+		// RFC 8945 5.2.3: a BADTIME response is signed and includes the server's time.
 		if by.tsig == dns.RcodeBadTime && (s.MACSize == 0 || s.OtherLen != 6) {
 			t.Errorf("%s: BADTIME is not signed, or is without the server's time: %v", by.name, s)
 		}
@@ -72,7 +72,7 @@ func exchange(t *testing.T, at string, m *dns.Msg, by signed) (rcode, tsig int) 
 	return r.Rcode, tsig
 }
 
-// AXFR, IXFR, UPDATE and NOTIFY by right, wrong and no signatures.
+// AXFR, IXFR, UPDATE and NOTIFY are tested with valid, invalid and missing signatures.
 func TestSignatures(t *testing.T) {
 	t.Parallel()
 	n, r := newNetwork(t), random(t)
@@ -88,7 +88,7 @@ func TestSignatures(t *testing.T) {
 	for kind, make := range kinds {
 		for _, by := range signers {
 			if kind == "UPDATE" {
-				// The keys change places.
+				// Swap the transfer and update keys.
 				switch by.key {
 				case keyName:
 					if by.secret == secret {
@@ -113,7 +113,7 @@ func TestSignatures(t *testing.T) {
 	notifies(t, n, m.zone, second)
 }
 
-// notifies: NOTIFY is taken from the primary's address, and refused from others.
+// notifies checks that NOTIFY is accepted only from the primary's address.
 func notifies(t *testing.T, n *network, zone string, second *server) {
 	t.Helper()
 	m := new(dns.Msg).SetNotify(zone)
@@ -136,8 +136,8 @@ func notifies(t *testing.T, n *network, zone string, second *server) {
 	}
 }
 
-// A geodns whose secret is wrong gets nothing, says so, and gets the zone once the
-// secret has been set right; a peer with a wrong secret gets nothing from geodns.
+// A geodns secondary with the wrong secret reports the failure, and gets the zone once the secret
+// is corrected. A geodns primary refuses peers with the wrong secret.
 func TestWrongSecretBetweenServers(t *testing.T) {
 	t.Parallel()
 	for host, kind := range []harness.Kind{bindHost: harness.BIND, 1: harness.NSD, 2: harness.Knot} {

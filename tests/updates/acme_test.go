@@ -27,24 +27,24 @@ import (
 	"github.com/miekg/dns"
 )
 
-// witness passes questions on to the server under test, and notes what TXT records
-// it was told: it is the resolver of the authority.
+// witness is the CA's resolver. It forwards queries to the server under test and records the TXT
+// answers.
 type witness struct {
 	mu   sync.Mutex
 	seen map[string]map[string]bool // TXT records by owner
 }
 
-// listen returns where the witness is asked.
+// listen starts the witness and returns its address.
 func (w *witness) listen(t *testing.T, s *server) string {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0") // Pebble asks over TCP
+	l, err := net.Listen("tcp", "127.0.0.1:0") // Pebble queries over TCP
 	if err != nil {
 		t.Fatal(err)
 	}
 	server := &dns.Server{Listener: l, Handler: dns.HandlerFunc(func(out dns.ResponseWriter, m *dns.Msg) {
 		r, _, err := (&dns.Client{Timeout: 5 * time.Second}).Exchange(m, s.Addr())
 		if err != nil {
-			return // nothing comes, and the authority says so
+			return // the CA will report the missing response
 		}
 		w.note(r)
 		_ = out.WriteMsg(r)
@@ -66,13 +66,12 @@ func (w *witness) note(r *dns.Msg) {
 	}
 }
 
-// authority is a certification authority that gives a certificate to who can
-// change the server's zone (RFC 8555 8.4): Pebble, which is what the makers of
-// ACME clients test them with.
+// authority is a certificate authority that uses DNS challenges (RFC 8555 8.4). It runs Pebble, the
+// standard test server for ACME clients.
 type authority struct {
 	witness
-	url  string // of its directory
-	root string // file with the certificate that clients trust it by
+	url  string // ACME directory URL
+	root string // path of the certificate that clients must trust
 }
 
 func newAuthority(t *testing.T, s *server) *authority {
@@ -85,7 +84,7 @@ func newAuthority(t *testing.T, s *server) *authority {
 	front := wfe.New(quiet, store, validator, issuer, nil, true, false, 1, 1)
 	pages := front.Handler()
 	web := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		w.Header().Set("Retry-After", "1") // or lego waits for 5 to 8 s, each time
+		w.Header().Set("Retry-After", "1") // otherwise lego waits 5 to 8 s per poll
 		pages.ServeHTTP(w, r)
 	}))
 	t.Cleanup(web.Close)
@@ -106,7 +105,7 @@ func client(t *testing.T, env []string, name string, args ...string) {
 	}
 }
 
-// certified looks at a certificate, and at what the authority was shown for it.
+// certified checks a certificate and the challenge tokens that the CA saw.
 func certified(t *testing.T, a *authority, file string, names []string, tokens map[string]int) {
 	t.Helper()
 	text, err := os.ReadFile(file)
@@ -136,9 +135,9 @@ func certified(t *testing.T, a *authority, file string, names []string, tokens m
 	}
 }
 
-// certbot with its plugin for RFC 2136 gets a certificate for a zone and all names
-// below: two tokens at one owner. It asks for the SOA of each level to find the
-// zone, adds the tokens, and takes away exactly those.
+// certbot's RFC 2136 plugin gets a certificate for the apex and its wildcard, which needs two
+// tokens at one owner. It finds the zone with SOA queries, adds the tokens, and then removes only
+// those.
 func TestCertbot(t *testing.T) {
 	t.Parallel()
 	s := start(t)
@@ -160,8 +159,8 @@ dns_rfc2136_algorithm = HMAC-SHA512
 	s.expect(before, before.serial+4, nil, nil)
 }
 
-// lego gets a certificate for two names. It walks up from _acme-challenge.NAME by
-// questions for SOA, and replaces the whole RRset by its token.
+// lego gets a certificate for two names. It walks up from _acme-challenge.NAME with SOA queries,
+// and replaces the whole RRset with its token.
 func TestLego(t *testing.T) {
 	t.Parallel()
 	s := start(t)
@@ -178,8 +177,8 @@ func TestLego(t *testing.T) {
 	s.expect(before, before.serial+4, nil, nil)
 }
 
-// A certificate is not given for a zone that its key may not change: the test of
-// the two above, whose authority does ask.
+// No certificate is issued if the key cannot update the zone. This shows that the CA in the two
+// tests above really validates.
 func TestCertificateWithoutGrant(t *testing.T) {
 	t.Parallel()
 	s := start(t)

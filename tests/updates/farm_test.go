@@ -18,19 +18,19 @@ import (
 	"github.com/miekg/dns"
 )
 
-// Cluster 9: the sample farm.example and the sample configuration, of which only
-// the way of probing is another, for ports that an ordinary user may have.
+// Cluster 9 uses the sample zone farm.example and the sample configuration. Only the checks are
+// changed, to use unprivileged ports.
 
-// The keys of the pools, as zones/geodns.yaml has them.
+// The pools' keys, from zones/geodns.yaml.
 var (
 	webPool = key{"web.farm.example.", dns.HmacSHA256, "d2ViIG1hY2hpbmVzIG9mIGZhcm0uZXhhbXBsZSwgMzI="}
 	apiPool = key{"api.farm.example.", dns.HmacSHA256, "YXBpIG1hY2hpbmVzIG9mIGZhcm0uZXhhbXBsZSwgMzI="}
 )
 
-// machines is how many of them register at once, half of them at each site.
+// machines is the number of machines that register concurrently, half at each site.
 const machines = 100
 
-// machine is a web server at an address of its own.
+// machine is a web server with its own address.
 type machine struct {
 	f    *farm
 	addr string
@@ -45,7 +45,7 @@ type farm struct {
 	live map[string]bool // addresses of machines that are registered and live
 }
 
-// site is a prefix of addresses, and a client who is nearest to it.
+// site is an address prefix and a client located near it.
 type site struct{ prefix, client string }
 
 var sites = []site{{"127.0.91.", "127.44.0.1"}, {"127.0.92.", "127.1.0.1"}} // London, New York
@@ -62,7 +62,7 @@ func newFarm(t *testing.T) *farm {
 	}
 	config = replace(t, config, "networks.csv", write(t, sample(t, "networks.csv"), t.TempDir(), "networks.csv"))
 	for _, s := range sites {
-		f.start(s.prefix + "1") // which the file has
+		f.start(s.prefix + "1") // already in the zone file
 	}
 	f.server = startWith(t, config+"probe-allow: [127.0.88.0/21]\n", 3*machines, map[string]string{"farm.example": zone})
 	return f
@@ -77,7 +77,7 @@ func sample(t *testing.T, name string) string {
 	return string(text)
 }
 
-// replace replaces what has to be there once.
+// replace replaces a string that must occur exactly once.
 func replace(t *testing.T, text, old, young string) string {
 	t.Helper()
 	if old == "" || strings.Count(text, old) != 1 {
@@ -86,7 +86,7 @@ func replace(t *testing.T, text, old, young string) string {
 	return strings.Replace(text, old, young, 1)
 }
 
-// freePort is one that nobody has at any address of the machines.
+// freePort returns a port that is free on every machine's address.
 func freePort(t *testing.T) int {
 	t.Helper()
 	for range 100 {
@@ -116,8 +116,7 @@ func (f *farm) start(addr string) *machine {
 	return m
 }
 
-// tell sends the update by which a machine comes or goes: its address in the
-// pool's name, and a name of its own.
+// tell registers or deregisters a machine by updating the pool's name and the machine's own name.
 func (m *machine) tell(comes bool) error {
 	var list []dns.RR
 	for _, name := range []string{"www", "node" + strings.ReplaceAll(m.addr, ".", "-") + ".web"} {
@@ -140,7 +139,7 @@ func (m *machine) tell(comes bool) error {
 	return err
 }
 
-// all does something with each of many, at once.
+// all calls do concurrently for each element.
 func all[T any](list []T, do func(T) error) error {
 	errs := make([]error, len(list))
 	var wait sync.WaitGroup
@@ -151,8 +150,7 @@ func all[T any](list []T, do func(T) error) error {
 	return errors.Join(errs...)
 }
 
-// add starts machines at each site, from a number on, and has all of them register
-// at once.
+// add starts machines at each site, numbered starting at from, and registers them concurrently.
 func (f *farm) add(from, each int) []*machine {
 	f.t.Helper()
 	var list []*machine
@@ -170,8 +168,8 @@ func (f *farm) add(from, each int) []*machine {
 	return list
 }
 
-// wwwOf asks once as a client, whose answer has to be of his site, and of four
-// machines at most.
+// wwwOf queries as a site's client. The answer must contain at most four machines, all from that
+// site.
 func (f *farm) wwwOf(s site) ([]string, error) {
 	c := &dns.Client{Timeout: 5 * time.Second, Dialer: &net.Dialer{LocalAddr: &net.UDPAddr{IP: net.ParseIP(s.client)}, Timeout: 5 * time.Second}}
 	r, _, err := c.Exchange(new(dns.Msg).SetQuestion("www.farm.example.", dns.TypeA), f.Addr())
@@ -190,8 +188,7 @@ func (f *farm) wwwOf(s site) ([]string, error) {
 	return got, nil
 }
 
-// answered waits until the clients of both sites are led to all machines that
-// live there, and to no others.
+// answered waits until each site's clients get exactly that site's live machines.
 func (f *farm) answered(when string) {
 	f.t.Helper()
 	for _, s := range sites {
@@ -207,7 +204,7 @@ func (f *farm) answered(when string) {
 				f.t.Fatalf("%s: clients at %s are led to %v, not to %v", when, s.client, slices.Sorted(maps.Keys(got)), slices.Sorted(maps.Keys(want)))
 			}
 			got = map[string]bool{}
-			for range 5 * machines { // to miss one of 51 by chance: 10^-18
+			for range 5 * machines { // the chance of missing one of 51 machines is 10^-18
 				list, err := f.wwwOf(s)
 				if err != nil {
 					f.t.Fatalf("%s: %v", when, err)
@@ -220,7 +217,7 @@ func (f *farm) answered(when string) {
 	}
 }
 
-// stored is how many addresses www has, which who may change it is told.
+// stored returns the number of www addresses, as seen by a client that may update them.
 func (f *farm) stored() int {
 	f.t.Helper()
 	r := f.signed(webPool, "tcp", new(dns.Msg).SetQuestion("www.farm.example.", dns.TypeA))
@@ -237,8 +234,8 @@ func (f *farm) serial() uint32 {
 	return 0
 }
 
-// The machines register, die, are replaced, return and leave, all by themselves,
-// many at once; one server, of which nothing is told, started or read anew.
+// Machines register, fail, are replaced, recover and deregister concurrently. The server needs no
+// commands, restarts or reloads.
 func TestFarm(t *testing.T) {
 	t.Parallel()
 	f := newFarm(t)
@@ -254,7 +251,7 @@ func TestFarm(t *testing.T) {
 		t.Errorf("www has %d addresses, not %d", n, machines+2)
 	}
 
-	// Ten die without a word: their probes say so, the zone does not.
+	// Ten machines crash. They stay in the zone, so only probes detect the failure.
 	dead := slices.Concat(list[:5], list[len(list)-5:])
 	for _, m := range dead {
 		if err := m.web.Close(); err != nil {
@@ -267,7 +264,7 @@ func TestFarm(t *testing.T) {
 		t.Errorf("www has %d addresses after ten have died, not %d", n, machines+2)
 	}
 
-	// Others take their places, while some leave in good order.
+	// New machines replace them, while others deregister cleanly.
 	leaving := list[10:40]
 	left := make(chan error, 1)
 	go func() { left <- all(leaving, func(m *machine) error { return m.tell(false) }) }()
@@ -283,7 +280,7 @@ func TestFarm(t *testing.T) {
 		t.Errorf("www has %d addresses, not %d", n, machines+2-len(leaving)+10)
 	}
 
-	// The dead are started again, and need not register.
+	// The crashed machines restart without registering again.
 	for _, m := range dead {
 		f.start(m.addr)
 		f.live[m.addr] = true
@@ -292,7 +289,7 @@ func TestFarm(t *testing.T) {
 	f.poolsApart()
 }
 
-// poolsApart: no pool's key changes another pool's names, or any other ones.
+// poolsApart checks that a pool's key cannot change names outside that pool.
 func (f *farm) poolsApart() {
 	f.t.Helper()
 	before := f.serial()

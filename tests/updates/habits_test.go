@@ -10,10 +10,10 @@ import (
 	"github.com/miekg/dns"
 )
 
-// update is an empty update of the zone.
+// update returns an empty update message for the zone.
 func update() *dns.Msg { return new(dns.Msg).SetUpdate(apex) }
 
-// sent sends an update, which has to be done.
+// sent sends an update, which must succeed.
 func (s *server) sent(k key, network string, m *dns.Msg) {
 	s.t.Helper()
 	if r := s.signed(k, network, m); r.Rcode != dns.RcodeSuccess {
@@ -21,10 +21,9 @@ func (s *server) sent(k key, network string, m *dns.Msg) {
 	}
 }
 
-// ExternalDNS (provider rfc2136) reads the zone by a signed AXFR, all of it in
-// its types; then sends a message of its own over UDP for each name and type. What
-// it made, it knows by a TXT record beside it; a changed name is taken away by its
-// old values, in one message, and added in the next one.
+// ExternalDNS (provider rfc2136) reads the zone with a signed AXFR, then sends one UDP message per
+// name and type. It marks its records with a TXT record. To change a name, it deletes the old
+// values in one message and adds the new ones in the next.
 func TestExternalDNS(t *testing.T) {
 	t.Parallel()
 	s := start(t)
@@ -42,7 +41,7 @@ func TestExternalDNS(t *testing.T) {
 	}
 	moved := []string{"app 120 A 203.0.113.3"}
 	m := update()
-	m.Remove(records(t, "app 0 A 203.0.113.1", "app 0 A 203.0.113.2")) // the TTL is not looked at (RFC 2136 2.5.4)
+	m.Remove(records(t, "app 0 A 203.0.113.1", "app 0 A 203.0.113.2")) // the TTL is ignored (RFC 2136 2.5.4)
 	s.sent(boss, "udp", m)
 	zone = s.expect(zone, zone.serial+1, app, nil)
 	m = update()
@@ -57,10 +56,9 @@ func TestExternalDNS(t *testing.T) {
 	}
 }
 
-// cert-manager (and lego, from which it came) finds the zone by asking for the SOA
-// of each level, from the root down or from the name up: the zone is where the
-// answer has one. Names above and beside have to be refused, or denied, without
-// one; then comes an update that adds the token, and one that takes away that one.
+// cert-manager (like lego, on which it is based) finds the zone by querying the SOA at each level
+// until an answer contains one. Other names must get a refusal or negative response with no SOA in
+// the answer. It then adds the token in one update and removes it in another.
 func TestCertManager(t *testing.T) {
 	t.Parallel()
 	s := start(t)
@@ -107,8 +105,8 @@ func TestCertManager(t *testing.T) {
 	s.expect(before, before.serial+4, nil, nil)
 }
 
-// octoDNS (octodns-bind) reads the zone by AXFR, and sends one message over TCP
-// with all that differs: first what goes, record by record, then what comes.
+// octoDNS (octodns-bind) reads the zone by AXFR and sends all changes in one TCP message:
+// individual deletions first, then additions.
 func TestOctoDNS(t *testing.T) {
 	t.Parallel()
 	s := start(t)
@@ -117,7 +115,7 @@ func TestOctoDNS(t *testing.T) {
 	var old, young []string
 	for i := range many {
 		old = append(old, fmt.Sprintf("h%d 300 A 192.0.2.%d", i, 1+i%250))
-		young = append(young, fmt.Sprintf("h%d 600 A 203.0.113.%d", i+many/2, 1+i%250)) // half of the names are others
+		young = append(young, fmt.Sprintf("h%d 600 A 203.0.113.%d", i+many/2, 1+i%250)) // half of the names are new
 	}
 	m := update()
 	m.Insert(records(t, old...))
@@ -134,11 +132,10 @@ func TestOctoDNS(t *testing.T) {
 	s.expect(before, zone.serial+1, nil, nil)
 }
 
-// dnscontrol (axfrddns) reads by a signed AXFR and sends one message over TCP, in
-// which a CNAME comes after the deletion of its name; with changed NS records, one
-// of a name that does not exist is added first and taken away last, so that none
-// of the others is the last one (RFC 2136 3.4.2.4). Beside it, what others do who
-// are careful: prerequisites that nobody has changed the records meanwhile.
+// dnscontrol (axfrddns) reads the zone with a signed AXFR and sends one TCP message, deleting a
+// name before adding a CNAME there. To change NS records it adds a temporary dummy, so that it
+// never deletes the last one (RFC 2136 3.4.2.4). The test also covers the prerequisites that other
+// clients use to detect concurrent changes.
 func TestDNSControl(t *testing.T) {
 	t.Parallel()
 	s := start(t)
@@ -158,8 +155,8 @@ func TestDNSControl(t *testing.T) {
 	more := []string{"@ 600 NS ns1.zone.example.", "@ 600 NS ns3.zone.example.", "ns3 600 A 127.0.0.1", "old 600 CNAME www.zone.example."}
 	zone = s.expect(zone, zone.serial+1, less, more)
 
-	// RFC 2136 2.4.2: the whole RRset is as it was read. The same update a second
-	// time, as a message of its own, finds that it isn't.
+	// RFC 2136 2.4.2: require the whole RRset to be unchanged. Repeating the update in a new
+	// message therefore fails.
 	m = update()
 	m.Used(records(t, "mail 0 A 192.0.2.25"))
 	m.RRsetNotUsed(records(t, "mail 0 AAAA ::"))
@@ -174,11 +171,10 @@ func TestDNSControl(t *testing.T) {
 	s.expect(zone, zone.serial, nil, nil)
 }
 
-// Terraform (provider dns) signs its ordinary questions too. It reads an RRset,
-// changes it record by record over UDP, and reads it back, after which it must be
-// what was wanted, at once and for a steered name too; the whole RRset is deleted
-// by class ANY. To import a name it asks for the SOA from the name up. The NS
-// records of a delegation it takes from the authority section.
+// Terraform (provider dns) also signs ordinary queries. It reads an RRset, changes individual
+// records over UDP, and expects to read the result back immediately, even for a steered name. It
+// deletes RRsets with class ANY. To import a name it walks up the tree with SOA queries. It reads a
+// delegation's NS records from the authority section.
 func TestTerraform(t *testing.T) {
 	t.Parallel()
 	s := start(t)
@@ -200,7 +196,7 @@ func TestTerraform(t *testing.T) {
 	if r := read(apex, dns.TypeSOA); len(data(r, dns.TypeSOA)) != 1 {
 		t.Errorf("the SOA of the zone: %v", r)
 	}
-	for _, name := range []string{"tf", "www"} { // www is steered, and answers one address
+	for _, name := range []string{"tf", "www"} { // www is steered and normally returns one address
 		var had []string
 		for line := range zone.records {
 			if f := strings.Fields(line); f[0] == name+"."+apex {
@@ -218,7 +214,7 @@ func TestTerraform(t *testing.T) {
 		}
 		zone = s.expect(zone, zone.serial+1, had, wanted)
 	}
-	// A policy by place without a record at any site is none: nothing is done.
+	// A location-based policy needs a record at some site, so this update is rejected.
 	lost := update()
 	lost.RemoveRRset(records(t, "www 0 A 192.0.2.0"))
 	lost.Insert(records(t, "www 300 A 203.0.113.7", "tf 300 A 192.0.2.77"))
@@ -240,8 +236,8 @@ func TestTerraform(t *testing.T) {
 	s.expect(zone, zone.serial+2, []string{"tf 300 A 192.0.2.7", "tf 300 A 192.0.2.8", "tf 300 A 198.51.100.9"}, nil)
 }
 
-// An NS record of the zone's own name comes and goes, with its address: the
-// answers for NS follow, and who is not granted NS by name may not do it.
+// Adding and removing an apex NS record and its address changes the NS answers. This requires an
+// explicit grant for NS.
 func TestApexNS(t *testing.T) {
 	t.Parallel()
 	s := start(t)
@@ -266,8 +262,8 @@ func TestApexNS(t *testing.T) {
 	names("ns1.zone.example.", "ns2.zone.example.")
 	zone = s.expect(zone, zone.serial+1, more, nil)
 
-	// RFC 2136 3.4.2.3: deleting all NS records of the apex at once is passed over,
-	// as is deleting its SOA; the other records of the apex go.
+	// RFC 2136 3.4.2.3: deleting the apex's NS RRset or SOA is ignored, but its other records are
+	// deleted.
 	m := update()
 	m.RemoveRRset(records(t, "@ 0 NS ."))
 	m.RemoveRRset(records(t, "@ 0 MX 0 ."))
@@ -276,8 +272,8 @@ func TestApexNS(t *testing.T) {
 	s.expect(zone, zone.serial+1, []string{"@ 300 MX 10 mail.zone.example."}, nil)
 }
 
-// An update that somebody reads on its way and sends again was applied again: the
-// machine that had left was back. It is not applied, and gets its first reply.
+// A replayed update gets the original reply and is not applied. It used to be applied again, which
+// could restore a machine that had deregistered.
 func TestReplayedUpdate(t *testing.T) {
 	t.Parallel()
 	s := start(t)

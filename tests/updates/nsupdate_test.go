@@ -36,7 +36,7 @@ func lines(n int, line string) string {
 
 func list(text string) []string { return strings.Split(strings.TrimSpace(text), "\n") }
 
-// What nsupdate does, each step on the zone as the one before left it.
+// The steps run in order, each starting from the previous step's zone.
 func TestNsupdate(t *testing.T) {
 	t.Parallel()
 	s := start(t)
@@ -44,10 +44,10 @@ func TestNsupdate(t *testing.T) {
 	thousand := lines(1000, "n# 60 A 192.0.2.7")
 	tests := []struct {
 		name       string
-		args       []string // of nsupdate; nil: the key of all
+		args       []string // nsupdate arguments; nil selects the full-access key
 		commands   string
-		fails      string   // what it says, if it fails
-		less, more []string // what it does, if it doesn't
+		fails      string   // expected error output, if any
+		less, more []string // records removed and added on success
 	}{
 		{name: "add over UDP", commands: "update add new.zone.example 60 A 192.0.2.77", more: []string{"new 60 A 192.0.2.77"}},
 		{name: "add what is there", commands: "update add new.zone.example 60 A 192.0.2.77"},
@@ -133,7 +133,7 @@ func TestNsupdate(t *testing.T) {
 		if ok != (tt.fails == "") || !strings.Contains(out, tt.fails) {
 			t.Errorf("%s: succeeded=%t, wanted %q\n%s", tt.name, ok, tt.fails, out)
 		}
-		// One version for an update that does something, none for another.
+		// The serial increases by one only if the update changes something.
 		serial := zone.serial
 		if len(tt.less)+len(tt.more) > 0 {
 			serial++

@@ -18,13 +18,13 @@ import (
 	"time"
 )
 
-// recipe finds what docs/replication.md shows behind "<!-- test: KIND -->".
+// recipe matches a code block that follows "<!-- test: KIND -->" in docs/replication.md.
 var recipe = regexp.MustCompile("(?s)<!-- test: ([a-z]+) -->\n```[a-z]*\n(.*?)```\n")
 
-// checker is how a server's configuration is checked without starting it.
+// checker validates a server's configuration without starting the server.
 type checker struct {
 	program string
-	args    []string // behind these comes the file
+	args    []string // the file name is appended
 	around  string   // the configuration, with %s for the recipe
 }
 
@@ -35,7 +35,7 @@ var checkers = map[string]checker{
 	"knot":   {"/usr/sbin/knotc", []string{"conf-check"}, "server:\n    rundir: \".\"\n%s"},
 }
 
-// command is the check of a file.
+// command returns the command that checks a file.
 func (c checker) command(file string) *exec.Cmd {
 	args := append([]string(nil), c.args...)
 	if c.program == "/usr/sbin/knotc" {
@@ -50,8 +50,8 @@ func (c checker) command(file string) *exec.Cmd {
 	return exec.Command(program, args...)
 }
 
-// Each configuration of docs/replication.md is one that its server takes: BIND,
-// NSD and Knot by their own checkers, geodns by geodns check.
+// Every configuration in docs/replication.md passes its server's checker: BIND's, NSD's, Knot's or
+// "geodns check".
 func TestRecipes(t *testing.T) {
 	t.Parallel()
 	page, err := os.ReadFile("../../docs/replication.md")
@@ -80,7 +80,7 @@ func TestRecipes(t *testing.T) {
 		if out, err := cmd.CombinedOutput(); err != nil {
 			t.Errorf("%s: %v\n%s\n%s", kind, err, text, out)
 		}
-		// What is checked says something: with a word that nobody knows it is refused.
+		// Make sure that the checker works: it must reject a misspelt keyword.
 		broken := write(t, fmt.Sprintf(c.around, strings.Replace(text, "key", "kee", 1)), dir, "broken.conf")
 		cmd = c.command(broken)
 		cmd.Dir = dir
@@ -98,7 +98,7 @@ func TestRecipes(t *testing.T) {
 	}
 }
 
-// recipeDir is a directory with the files that the recipes name.
+// recipeDir creates a directory with the files that the recipes refer to.
 func recipeDir(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
@@ -111,7 +111,7 @@ func recipeDir(t *testing.T) string {
 	return dir
 }
 
-// certificate writes a certificate of its own making, and its key.
+// certificate writes a self-signed certificate and its key.
 func certificate(t *testing.T, certFile, keyFile string) {
 	t.Helper()
 	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)

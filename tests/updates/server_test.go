@@ -1,9 +1,8 @@
-// Package updates holds the scenarios in which zones are changed by messages
-// (RFC 2136): by nsupdate, certbot and lego as they are, by the wire habits of
-// programs that manage zones, and by the machines of a farm.
+// Package updates tests dynamic updates (RFC 2136). It runs unmodified nsupdate, certbot and lego,
+// imitates the messages of zone management tools, and simulates a self-registering farm.
 //
-// Invariant: what an update did is read from the server, by transfer and by
-// question, never from what the client says of it.
+// Invariant: the effect of an update is verified by transfers and queries, never from the client's
+// output.
 package updates
 
 import (
@@ -28,8 +27,8 @@ import (
 var target harness.Target
 
 func TestMain(m *testing.M) {
-	// Pebble's: it validates at once, refuses no nonces by chance, and believes
-	// nothing that it validated before.
+	// Configure Pebble to validate immediately, never reject valid nonces, and never reuse
+	// authorisations.
 	for name, value := range map[string]string{"PEBBLE_VA_NOSLEEP": "1", "PEBBLE_WFE_NONCEREJECT": "0", "PEBBLE_AUTHZREUSE": "0"} {
 		if err := os.Setenv(name, value); err != nil {
 			panic(err)
@@ -41,8 +40,8 @@ func TestMain(m *testing.M) {
 // key is a TSIG key of the server under test.
 type key struct{ name, algorithm, secret string }
 
-// The keys: one that may do everything, one that may only add and take away what
-// certificates need, and one that the server knows for something else.
+// The test keys: one with full access, one limited to ACME challenges, and one configured for
+// another purpose.
 var (
 	boss     = newKey("boss.example.", dns.HmacSHA256, 'b')
 	certs    = newKey("certs.example.", dns.HmacSHA512, 'c')
@@ -53,7 +52,7 @@ func newKey(name, algorithm string, letter byte) key {
 	return key{name, algorithm, base64.StdEncoding.EncodeToString(slices.Repeat([]byte{letter}, 32))}
 }
 
-// text is the key as nsupdate -y takes it.
+// text formats the key for nsupdate -y.
 func (k key) text() string {
 	return strings.TrimSuffix(k.algorithm, ".") + ":" + strings.TrimSuffix(k.name, ".") + ":" + k.secret
 }
@@ -62,8 +61,8 @@ func (k key) yaml() string {
 	return fmt.Sprintf("{name: %s, algorithm: %s, secret: %q}", k.name, strings.TrimSuffix(k.algorithm, "."), k.secret)
 }
 
-// apex is the zone of most tests, and base what is in it at first. Its name servers
-// are the server under test: nobody else is told of changes.
+// apex is the zone used by most tests, and base is its initial content. Its NS records point to the
+// server under test, so no other server is notified.
 const (
 	apex = "zone.example."
 	base = `$ORIGIN zone.example.
@@ -87,14 +86,14 @@ www._steer TXT "v=steer1; policy=nearest; answers=1"
 `
 )
 
-// server is a geodns with one zone.
+// server is a geodns process with one zone.
 type server struct {
 	*harness.Server
 	t   *testing.T
 	dir string
 }
 
-// start starts a geodns with the zone and keys of most tests.
+// start starts geodns with the default zone and keys.
 func start(t *testing.T) *server {
 	t.Helper()
 	config := fmt.Sprintf(`listen: ["127.0.0.1:@PORT@"]
@@ -114,7 +113,7 @@ zone:
 	return startWith(t, config, 0, map[string]string{"zone.example": base})
 }
 
-// startWith starts a geodns with a configuration and zones by their names.
+// startWith starts geodns with the given configuration and zones, keyed by name.
 func startWith(t *testing.T, config string, probes int, zones map[string]string) *server {
 	t.Helper()
 	if err := harness.NoteSources("../.."); err != nil {
@@ -152,7 +151,7 @@ func write(t *testing.T, text string, path ...string) string {
 	return file
 }
 
-// ask asks a question as an ordinary client, without a signature.
+// ask sends an unsigned query.
 func (s *server) ask(name string, qtype uint16) *dns.Msg {
 	s.t.Helper()
 	r, _, err := (&dns.Client{Timeout: 5 * time.Second}).Exchange(new(dns.Msg).SetQuestion(name, qtype), s.Addr())
@@ -162,7 +161,7 @@ func (s *server) ask(name string, qtype uint16) *dns.Msg {
 	return r
 }
 
-// data is the RDATA of an answer's records of a type, sorted.
+// data returns the sorted RDATA of the answer records of one type.
 func data(r *dns.Msg, qtype uint16) (list []string) {
 	for _, rr := range r.Answer {
 		if rr.Header().Rrtype == qtype {
@@ -173,8 +172,7 @@ func data(r *dns.Msg, qtype uint16) (list []string) {
 	return list
 }
 
-// signed sends a message that a key has signed, and returns the answer, whose
-// signature has to be right.
+// signed sends a signed message and returns the response, whose signature must be valid.
 func (s *server) signed(k key, network string, m *dns.Msg) *dns.Msg {
 	s.t.Helper()
 	r, err := s.exchange(k, network, m)
@@ -197,7 +195,7 @@ func (s *server) exchange(k key, network string, m *dns.Msg) (*dns.Msg, error) {
 	return r, nil
 }
 
-// content is the zone as it is transferred: records as text, without the SOA.
+// content holds a transferred zone's records as text, without the SOA.
 type content struct {
 	serial  uint32
 	records map[string]bool
@@ -239,11 +237,11 @@ func (s *server) axfr(k key, zone string) *content {
 	return c
 }
 
-// canonical is a record's text with single spaces.
+// canonical collapses the whitespace in a record's text.
 func canonical(text string) string { return strings.Join(strings.Fields(text), " ") }
 
-// expect compares the zone with what it should be: the content of before, less
-// some records, and with some more. It returns what the zone is now.
+// expect checks that the zone equals before, with less removed and more added. It returns the
+// current content.
 func (s *server) expect(before *content, serial uint32, less, more []string) *content {
 	s.t.Helper()
 	want := maps.Clone(before.records)
@@ -278,7 +276,7 @@ func (s *server) expect(before *content, serial uint32, less, more []string) *co
 	return now
 }
 
-// fullOf is "www 60 A 192.0.2.1" as a transfer has it.
+// fullOf expands a line such as "www 60 A 192.0.2.1" to the form seen in a transfer.
 func fullOf(line string) string {
 	f := strings.SplitN(canonical(line), " ", 3)
 	owner := f[0] + "." + apex
@@ -288,7 +286,7 @@ func fullOf(line string) string {
 	return owner + " " + f[1] + " IN " + f[2]
 }
 
-// records reads lines as fullOf's.
+// records parses lines in the format that fullOf accepts.
 func records(t *testing.T, lines ...string) (list []dns.RR) {
 	t.Helper()
 	for _, line := range lines {
