@@ -157,8 +157,8 @@ func zoneSummary(w *page, z *check.Summary) string {
 	if z.Warnings > 0 {
 		found = append(found, plain.Count(z.Warnings, "warning"))
 	}
-	if z.Left > 0 {
-		found = append(found, fmt.Sprintf("%d more not shown", z.Left))
+	if z.Omitted > 0 {
+		found = append(found, fmt.Sprintf("%d more not shown", z.Omitted))
 	}
 	all := strings.Join(found, ", ")
 	switch {
@@ -218,7 +218,7 @@ func printJSON(out io.Writer, r *check.Report) error {
 	}
 	for _, z := range r.Zones {
 		all.Zones = append(all.Zones, zoneJSON{
-			z.File, z.Zone, z.Serial, z.Records, z.Names, z.Errors, z.Warnings, z.Left, z.Refused, z.Took.Seconds(),
+			z.File, z.Zone, z.Serial, z.Records, z.Names, z.Errors, z.Warnings, z.Omitted, z.Refused, z.Took.Seconds(),
 		})
 	}
 	return encode(out, all)

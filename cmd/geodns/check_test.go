@@ -171,7 +171,7 @@ func TestCheckColours(t *testing.T) {
 		},
 		Zones: []check.Summary{
 			{File: "a", Errors: 1, Refused: true},
-			{File: "b", Zone: "b.", Serial: 1, Records: 1, Warnings: 2, Left: 3},
+			{File: "b", Zone: "b.", Serial: 1, Records: 1, Warnings: 2, Omitted: 3},
 			{File: "c", Records: 2},
 			{File: "d", Records: 2, Errors: 2, Warnings: 1},
 		},

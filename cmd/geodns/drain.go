@@ -15,7 +15,7 @@ import (
 
 type drainCommand struct {
 	remote
-	order      control.DrainOrder
+	order      control.DrainRequest
 	at, length string // unparsed flag values
 }
 
@@ -40,7 +40,7 @@ never shortens an existing one. To shorten a drain, first cancel it with geodns 
 		Args: exactly(1, siteOrNodeUsage),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			x.order.Name = args[0]
-			if err := x.when(time.Now()); err != nil {
+			if err := x.parseSchedule(time.Now()); err != nil {
 				return usageError{err}
 			}
 			res, err := x.server.Drain(cmd.Context(), x.order)
@@ -58,8 +58,8 @@ never shortens an existing one. To shorten a drain, first cancel it with geodns 
 	return cmd
 }
 
-// when parses --at and --for.
-func (x *drainCommand) when(now time.Time) (err error) {
+// parseSchedule parses --at and --for.
+func (x *drainCommand) parseSchedule(now time.Time) (err error) {
 	if x.order.At, err = parseAt(x.at, now); err != nil {
 		return err
 	}
@@ -112,7 +112,7 @@ func parseDuration(text string) (time.Duration, error) {
 
 func newUndrain() *cobra.Command {
 	var r remote
-	var o control.UndrainOrder
+	var o control.UndrainRequest
 	cmd := &cobra.Command{
 		Use:   "undrain SITE|NODE|ADDRESS",
 		Short: "Cancel a drain",
@@ -245,7 +245,7 @@ func movedText(f *control.Failback) string {
 	case !f.Same:
 		return activeTargetText(&f.Before, &f.Answers[0].Before) + " -> " + serves + nextText(f)
 	case f.After.Role:
-		return activeTargetText(&f.After, &control.Answered{Addresses: f.Answers[0].After.Addresses, Stage: control.StageNormal}) + " stays active until another node is writable"
+		return activeTargetText(&f.After, &control.AnswerSet{Addresses: f.Answers[0].After.Addresses, Stage: control.StageNormal}) + " stays active until another node is writable"
 	case f.After.PrimaryLost && f.After.Held:
 		return serves + " stays active: the primary is unreachable; to switch, run geodns failback --to STEP on this server"
 	case manual && !f.After.First:

@@ -123,7 +123,7 @@ func TestDrain(t *testing.T) {
 	if !d.Active || d.Name != "lon" || d.Reason != "new switch" || d.Until.Sub(d.From) != time.Hour {
 		t.Errorf("%+v", d)
 	}
-	if n := st.Nodes.Names; len(n) != 2 || n[0].Name != "solo.s.example." || n[0].Stage != "as-if-undrained" || n[1].Records != (control.Records{Live: 1, Drained: 1, All: 2}) || st.Nodes.NamesTroubled != 2 {
+	if n := st.Nodes.Names; len(n) != 2 || n[0].Name != "solo.s.example." || n[0].Stage != "as-if-undrained" || n[1].Records != (control.Records{Live: 1, Drained: 1, All: 2}) || st.Nodes.NamesDegraded != 2 {
 		t.Errorf("%+v", n)
 	}
 	if p := st.Nodes.Places; len(p) != 2 || p[0].Name != "lon" || p[0].Drained != "by command" || p[1].Drained != "" {
@@ -161,7 +161,7 @@ func TestDrainLater(t *testing.T) {
 	if r.Refused || r.DryRun || len(r.Drains) != 1 || r.Drains[0].Active || !r.Drains[0].Until.IsZero() || r.Drains[0].From.Year() != 2100 || r.ChangedAll != 1 || r.Changed[0].After.Records.Live != 1 {
 		t.Errorf("%+v", r)
 	}
-	if n := s.status().Nodes; n.NamesTroubled != 0 || len(n.Drains) != 1 || n.Drains[0].Active {
+	if n := s.status().Nodes; n.NamesDegraded != 0 || len(n.Drains) != 1 || n.Drains[0].Active {
 		t.Errorf("%+v", n)
 	}
 	code, out, errs = s.geodns("drain", "nyc", "--for", "forever")
@@ -213,7 +213,7 @@ www._steer TXT "v=steer1; check=port"
 	if up.Verdict != "up" || !up.OK || up.Seconds <= 0 {
 		t.Errorf("%+v", up)
 	}
-	if x := n.Names[0]; x.Records != (control.Records{Live: 1, Drained: 2, All: 3}) || x.Well() {
+	if x := n.Names[0]; x.Records != (control.Records{Live: 1, Drained: 2, All: 3}) || x.Healthy() {
 		t.Errorf("%+v", x)
 	}
 	_, out, _ := s.geodns("status")
@@ -290,7 +290,7 @@ func nodesAt(now time.Time) control.Nodes {
 			{Name: "www.s.", Type: "A", Policy: "nearest", Stage: "below-floor", Records: control.Records{Live: 1, Drained: 1, All: 3}, Sites: []control.SiteRecord{{Site: "lon", Records: control.Records{Live: 1, All: 2}}, {Site: "nyc", Records: control.Records{Drained: 1, All: 1}}}},
 			{Name: "s.", Type: "MX", Policy: "all", Stage: "normal", Records: control.Records{Live: 2, All: 2}},
 		},
-		NamesAll: 2, NamesTroubled: 1,
+		NamesAll: 2, NamesDegraded: 1,
 	}
 }
 

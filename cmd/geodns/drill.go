@@ -21,7 +21,7 @@ func newDrill() *cobra.Command {
 
 type drillPlan struct {
 	remote
-	question control.DrillQuestion
+	question control.DrillPlanRequest
 	queries  string // file name
 	log      *drill.Log
 }

@@ -20,7 +20,7 @@ import (
 
 type drillRun struct {
 	remote
-	order  control.DrillOrder
+	order  control.DrillRequest
 	length string
 }
 
@@ -64,7 +64,7 @@ func (x *drillRun) check() error {
 		return fmt.Errorf("--for %q is not a duration between 1s and 1h: use a value such as 90s or 5m", x.length)
 	}
 	x.order.Seconds = lasts.Seconds()
-	if how := drill.How(x.order.How); how != drill.HowTimeout && how != drill.HowRefused {
+	if how := drill.FailureMode(x.order.How); how != drill.HowTimeout && how != drill.HowRefused {
 		return fmt.Errorf("--how %q is invalid: expected timeout or refused", x.order.How)
 	}
 	return nil

@@ -85,7 +85,7 @@ func (x *explanation) online(cmd *cobra.Command) (r *explain.Report, why, err er
 }
 
 // offline explains the query from the configuration and zone files, without a server.
-func (x *explanation) offline(stderr io.Writer, asked *explain.Asked, draw uint64) (r *explain.Report, why, err error) {
+func (x *explanation) offline(stderr io.Writer, asked *explain.Query, draw uint64) (r *explain.Report, why, err error) {
 	files, err := daemon.ReadFiles(x.config)
 	if err != nil {
 		return nil, nil, err

@@ -16,7 +16,7 @@ import (
 
 func newFailback() *cobra.Command {
 	var r remote
-	var o control.FailbackOrder
+	var o control.FailbackRequest
 	cmd := &cobra.Command{
 		Use:   "failback NAME",
 		Short: "Switch a failover to its preferred target, or to a given one",
@@ -81,7 +81,7 @@ func failbackText(out, stderr io.Writer, res *control.FailbackResult) error {
 }
 
 // activeTargetText formats the active failover target and its addresses.
-func activeTargetText(s *control.Side, a *control.Answered) string {
+func activeTargetText(s *control.FailoverState, a *control.AnswerSet) string {
 	text := cmp.Or(s.Step, "no target")
 	if len(a.Addresses) > 0 {
 		text += " (" + strings.Join(a.Addresses, ", ") + ")"
@@ -138,7 +138,7 @@ func failoversText(w *page, n *control.Nodes, now time.Time) {
 }
 
 // alarmLine describes a failover that does not have exactly one writable node.
-func alarmLine(s *control.Side, now time.Time) string {
+func alarmLine(s *control.FailoverState, now time.Time) string {
 	text := fmt.Sprintf("%s %s: ", s.Name, s.Types)
 	if len(s.Writers) == 0 {
 		text += "no node is writable"
@@ -154,7 +154,7 @@ func alarmLine(s *control.Side, now time.Time) string {
 
 // failoverLine describes the active failover target: how long it has been active, why it was chosen and
 // what would cause a switch.
-func failoverLine(s *control.Side, now time.Time) string {
+func failoverLine(s *control.FailoverState, now time.Time) string {
 	text := fmt.Sprintf("%s %s: %s serves", s.Name, s.Types, s.Step)
 	if s.Held {
 		text = fmt.Sprintf("%s %s: %s is not up, but stays active", s.Name, s.Types, s.Step)

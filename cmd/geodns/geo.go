@@ -84,7 +84,7 @@ func (l *lookup) run(cmd *cobra.Command, args []string) error {
 	if err != nil {
 		return printFileError(cmd.ErrOrStderr(), err)
 	}
-	world, err := builtin.About()
+	world, err := builtin.Metadata()
 	if err != nil {
 		return err
 	}

@@ -178,7 +178,7 @@ func TestGeoLookupJSON(t *testing.T) {
 
 // Without a configuration, lookup uses the built-in data and shows its date and licence.
 func TestGeoLookupBuiltIn(t *testing.T) {
-	info, err := builtin.About()
+	info, err := builtin.Metadata()
 	if err != nil {
 		t.Fatal(err)
 	}

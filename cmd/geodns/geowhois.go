@@ -143,7 +143,7 @@ func (w *geoWhois) clients(cmd *cobra.Command) ([]netip.Addr, error) {
 	for _, q := range log.Queries {
 		counts[q.Client.Addr()] += q.Count
 	}
-	return whois.Doubtful(w.pass.Table, counts, append(w.doubt, "EU")), nil
+	return whois.PoorlyLocated(w.pass.Table, counts, append(w.doubt, "EU")), nil
 }
 
 // ask runs the lookups and saves the results, including partial results after an interrupt.

@@ -131,7 +131,7 @@ func configurationKeys(t *testing.T) []string {
 		}
 		noteKeys(all, "", tree)
 	}
-	for _, key := range config.AtStart() {
+	for _, key := range config.RestartKeys() {
 		delete(all, key)
 		all[key+" at-start"] = true
 	}
@@ -193,8 +193,8 @@ func jsonFields() []string {
 		"status": control.Status{}, "status --peers": control.Peers{}, "reload": control.Reload{},
 		"drain": control.DrainResult{}, "failback": control.FailbackResult{}, "explain": explain.Report{}, "geo report": coverage.Report{},
 		"drill plan": drill.Plan{}, "drill run": drill.Report{}, "check": checkJSON{}, "check --rules": []ruleJSON{}, "geo lookup": []foundJSON{},
-		"zone status": []control.Zone{}, "zone notify": []control.Notified{}, "zone history": control.History{}, "zone history --serial": control.ZoneChange{},
-		"zone rollback": control.RollbackResult{}, "zone restore": control.RestoreResult{}, "zone export --write": control.Written{},
+		"zone status": []control.Zone{}, "zone notify": []control.NotifyStatus{}, "zone history": control.History{}, "zone history --serial": control.ZoneChange{},
+		"zone rollback": control.RollbackResult{}, "zone restore": control.RestoreResult{}, "zone export --write": control.WriteResult{},
 	} {
 		noteFields(all, command, reflect.TypeOf(v), nil)
 	}

@@ -86,7 +86,7 @@ func namesTable(w *page, n *control.Nodes) {
 
 func nameColour(n *control.Name) string {
 	switch {
-	case n.Well():
+	case n.Healthy():
 		return green
 	case n.Stage == control.StageNormal:
 		return yellow

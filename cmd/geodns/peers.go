@@ -27,11 +27,11 @@ func (r *remote) peers(cmd *cobra.Command, all bool) error {
 func peersLate(p *control.Peers, now time.Time) bool {
 	for i := range p.Peers {
 		one := &p.Peers[i]
-		if one.LagSeconds > control.PeerPatience.Seconds() || !one.Silent.IsZero() && now.Sub(one.Silent) > control.PeerPatience {
+		if one.LagSeconds > control.PeerGracePeriod.Seconds() || !one.Silent.IsZero() && now.Sub(one.Silent) > control.PeerGracePeriod {
 			return true
 		}
 		for _, z := range one.List {
-			if z.State == control.PeerAhead && now.Sub(z.Since) > control.PeerPatience {
+			if z.State == control.PeerAhead && now.Sub(z.Since) > control.PeerGracePeriod {
 				return true
 			}
 		}
@@ -95,7 +95,7 @@ func peerText(w *page, p *control.Peer, now time.Time) string {
 	switch {
 	case silent != "":
 		return w.paint(red, silent)
-	case p.LagSeconds > control.PeerPatience.Seconds():
+	case p.LagSeconds > control.PeerGracePeriod.Seconds():
 		return w.paint(red, "behind")
 	case p.Behind > 0:
 		return w.paint(yellow, "behind")
@@ -121,7 +121,7 @@ func peerList(w *page, p *control.Peer, now time.Time) {
 	for i := range p.List {
 		z := &p.List[i]
 		code := yellow
-		if (z.State == control.PeerBehind || z.State == control.PeerMissing) && now.Sub(z.Since) > control.PeerPatience {
+		if (z.State == control.PeerBehind || z.State == control.PeerMissing) && now.Sub(z.Since) > control.PeerGracePeriod {
 			code = red
 		}
 		w.remark(code, peerZoneText(z, now))

@@ -84,7 +84,7 @@ func (r *remote) client(cmd *cobra.Command, timeout time.Duration) (*control.Cli
 		return nil, err
 	}
 	c := control.NewClient(path)
-	c.Patience = timeout
+	c.Timeout = timeout
 	return c, nil
 }
 

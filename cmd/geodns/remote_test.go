@@ -207,11 +207,11 @@ func copied() control.Zone {
 	at := time.Unix(1800000000, 0)
 	return control.Zone{
 		Name: "b.example.", State: control.StateServing, Serial: 12, Records: 4,
-		Copy: &control.Copy{
-			Primary: "192.0.2.53:53", Kind: "IXFR", Confirmed: at.Add(-time.Minute), Asked: at.Add(-time.Minute),
+		Copy: &control.TransferStatus{
+			Primary: "192.0.2.53:53", Kind: "IXFR", Confirmed: at.Add(-time.Minute), LastAttempt: at.Add(-time.Minute),
 			Next: at.Add(59 * time.Minute), Expires: at.Add(7 * 24 * time.Hour), Behind: true, Seen: 13,
 		},
-		Notified: []control.Notified{
+		Notified: []control.NotifyStatus{
 			{Server: "198.51.100.53:53", Serial: 12, Known: true, Acknowledged: 12, At: at.Add(-30 * time.Second), Attempts: 1},
 			{Server: "198.51.100.54:53", Serial: 12, Known: true, Acknowledged: 11, Attempts: 2, Pending: true},
 			{Server: "198.51.100.55:53", Serial: 12, Attempts: 5, Error: "REFUSED"},
@@ -220,5 +220,5 @@ func copied() control.Zone {
 }
 
 func waiting() control.Zone {
-	return control.Zone{Name: "c.example.", State: control.StateWaiting, Copy: &control.Copy{Error: "192.0.2.53:53 does not answer"}}
+	return control.Zone{Name: "c.example.", State: control.StateWaiting, Copy: &control.TransferStatus{Error: "192.0.2.53:53 does not answer"}}
 }

@@ -120,7 +120,7 @@ func (v *view) show(s *control.Status, now time.Time) error {
 	}
 	n := &s.Nodes
 	_, err := fmt.Fprintf(v.out, "%s %.1f queries per second; targets: %s; %s; %d of %s degraded\n", now.Format(time.TimeOnly),
-		s.Queries.PerSecond, countsText(&n.Counts)+isolationNote(n.Isolation), plain.Count(len(n.Drains), "drain"), n.NamesTroubled, plain.Count(n.NamesAll, "steered name"))
+		s.Queries.PerSecond, countsText(&n.Counts)+isolationNote(n.Isolation), plain.Count(len(n.Drains), "drain"), n.NamesDegraded, plain.Count(n.NamesAll, "steered name"))
 	return err
 }
 

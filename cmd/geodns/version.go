@@ -39,7 +39,7 @@ func newVersion() *cobra.Command {
 			if err := checkOutput(output); err != nil {
 				return err
 			}
-			world, err := builtin.About()
+			world, err := builtin.Metadata()
 			if err != nil {
 				return err
 			}

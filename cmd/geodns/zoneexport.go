@@ -13,7 +13,7 @@ import (
 
 type exportCommand struct {
 	remote
-	order  control.ExportOrder
+	order  control.ExportRequest
 	serial string
 	write  bool
 }
@@ -67,7 +67,7 @@ func (x *exportCommand) run(cmd *cobra.Command, name string) error {
 	return x.show(cmd, res, err, func(out io.Writer) error { return writtenText(out, &res) })
 }
 
-func writtenText(out io.Writer, res *control.Written) error {
+func writtenText(out io.Writer, res *control.WriteResult) error {
 	what := "written"
 	if res.Same {
 		what = "is already up to date"

@@ -107,13 +107,13 @@ func historyText(out io.Writer, h *control.History) error {
 			if by == "" {
 				by = "-"
 			}
-			if !v.Whole {
+			if !v.Initial {
 				added, deleted = strconv.Itoa(v.Added), strconv.Itoa(v.Deleted)
 			}
 			for _, more := range []struct {
 				so   bool
 				text string
-			}{{v.Whole, "history begins here"}, {v.Cut, "changes not stored"}, {!v.Reachable, "cannot be restored"}} {
+			}{{v.Initial, "history begins here"}, {v.DiffOmitted, "changes not stored"}, {!v.Reachable, "cannot be restored"}} {
 				if more.so && note != "" {
 					note += "; "
 				}

@@ -12,7 +12,7 @@ import (
 
 func newZoneRestore() *cobra.Command {
 	var r remote
-	var o control.RestoreOrder
+	var o control.RestoreRequest
 	cmd := &cobra.Command{
 		Use:   "restore NAME",
 		Short: "Restore a zone that was removed or has lost updates",

@@ -11,7 +11,7 @@ import (
 
 func newZoneRollback() *cobra.Command {
 	var r remote
-	var o control.RollbackOrder
+	var o control.RollbackRequest
 	cmd := &cobra.Command{
 		Use:   "rollback NAME SERIAL",
 		Short: "Roll back a zone to an earlier version",

@@ -35,10 +35,10 @@ whatever its serial. It waits for the result.`,
 			}
 			asked := time.Time{}
 			if before.Copy != nil {
-				asked = before.Copy.Asked
+				asked = before.Copy.LastAttempt
 			}
 			now, err := watchZone(cmd.Context(), r.server, args[0], wait, func(z *control.Zone) bool {
-				return z.Copy != nil && z.Copy.Asked.After(asked) && !z.Copy.Next.IsZero()
+				return z.Copy != nil && z.Copy.LastAttempt.After(asked) && !z.Copy.Next.IsZero()
 			})
 			if now == nil {
 				err = r.show(cmd, before, err, func(out io.Writer) error { return unansweredText(out, &before, wait) })
@@ -118,9 +118,9 @@ the zone.`,
 			}
 			z, err := watchZone(cmd.Context(), r.server, args[0], wait, func(z *control.Zone) bool {
 				list = z.Notified
-				return !slices.ContainsFunc(list, func(t control.Notified) bool { return t.Pending })
+				return !slices.ContainsFunc(list, func(t control.NotifyStatus) bool { return t.Pending })
 			})
-			failed := z == nil || slices.ContainsFunc(list, func(t control.Notified) bool { return t.Error != "" })
+			failed := z == nil || slices.ContainsFunc(list, func(t control.NotifyStatus) bool { return t.Error != "" })
 			return failedIf(wait > 0 && failed, r.show(cmd, list, err, func(out io.Writer) error { return notifiedText(newPage(out), list) }))
 		},
 	}
@@ -130,7 +130,7 @@ the zone.`,
 }
 
 // notifiedText prints the NOTIFY status of each secondary.
-func notifiedText(w *page, list []control.Notified) error {
+func notifiedText(w *page, list []control.NotifyStatus) error {
 	for i := range list {
 		t := &list[i]
 		what := "not notified yet"

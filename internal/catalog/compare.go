@@ -10,11 +10,11 @@ import (
 
 // Changes is the difference between two versions of a catalog. All lists are sorted by name.
 type Changes struct {
-	// Came lists the zones to add.
-	Came []Member
-	// Gone lists the zones to remove, along with their stored state, provided that this catalog
+	// Added lists the zones to add.
+	Added []Member
+	// Removed lists the zones to remove, along with their stored state, provided that this catalog
 	// added them (RFC 9432 5.3).
-	Gone []Member
+	Removed []Member
 	// Reset lists the new entries of zones whose label changed. Their state is discarded and they
 	// are treated as new zones (RFC 9432 5.4).
 	Reset []Member
@@ -24,7 +24,7 @@ type Changes struct {
 
 // Empty reports whether there are no changes.
 func (c *Changes) Empty() bool {
-	return len(c.Came) == 0 && len(c.Gone) == 0 && len(c.Reset) == 0 && len(c.Changed) == 0
+	return len(c.Added) == 0 && len(c.Removed) == 0 && len(c.Reset) == 0 && len(c.Changed) == 0
 }
 
 // Compare returns the changes between two versions of a catalog. old is nil for a new catalog. Do
@@ -39,10 +39,10 @@ func Compare(old, new *Catalog) Changes {
 	for len(a) > 0 || len(b) > 0 {
 		switch first := order(a, b); {
 		case first < 0:
-			c.Gone = append(c.Gone, a[0])
+			c.Removed = append(c.Removed, a[0])
 			a = a[1:]
 		case first > 0:
-			c.Came = append(c.Came, b[0])
+			c.Added = append(c.Added, b[0])
 			b = b[1:]
 		default:
 			switch {

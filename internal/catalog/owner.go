@@ -26,9 +26,9 @@ type Ownership struct {
 	Clashes []string
 }
 
-// Own determines the owner of every zone in catalogs. before is the previous result; a zone without
+// AssignOwners determines the owner of every zone in catalogs. before is the previous result; a zone without
 // a previous owner goes to the first catalog that lists it. The returned lists are sorted.
-func Own(catalogs []*Catalog, before map[string]Owner) Ownership {
+func AssignOwners(catalogs []*Catalog, before map[string]Owner) Ownership {
 	all := map[string][]Owner{}
 	for _, c := range catalogs {
 		for _, m := range c.Members {

@@ -50,7 +50,7 @@ func TestOwn(t *testing.T) {
 			for _, text := range strings.Fields(says) {
 				catalogs = append(catalogs, listing(t, text))
 			}
-			o := Own(catalogs, before)
+			o := AssignOwners(catalogs, before)
 			before = o.Owners
 			var got []string
 			for _, owner := range o.Owners {

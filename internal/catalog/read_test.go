@@ -195,7 +195,7 @@ func TestCompare(t *testing.T) {
 		for _, l := range []struct {
 			name    string
 			members []Member
-		}{{"came", c.Came}, {"gone", c.Gone}, {"reset", c.Reset}, {"changed", c.Changed}} {
+		}{{"came", c.Added}, {"gone", c.Removed}, {"reset", c.Reset}, {"changed", c.Changed}} {
 			for _, m := range l.members {
 				out = append(out, l.name+" "+showMember(&m))
 			}

@@ -18,18 +18,18 @@ import (
 	"geodns/internal/zonedir"
 )
 
-// together holds the zones of one run, indexed by name.
-type together struct {
+// zoneSet holds the zones of one run, indexed by name.
+type zoneSet struct {
 	zones       map[string]*checker
 	reverse     bool // the run includes a reverse zone
 	blank       *zone.Zone
 	mailChecked map[netip.Addr]bool // mail exchanger addresses already checked
 }
 
-// across applies the rules that span zones.
-func across(checks []*checker, o *Options) {
-	t := together{zones: map[string]*checker{}, blank: blankZone(), mailChecked: map[netip.Addr]bool{}}
-	for _, c := range ownFirst(checks, o.Names) {
+// checkAcrossZones applies the rules that span zones.
+func checkAcrossZones(checks []*checker, o *Options) {
+	t := zoneSet{zones: map[string]*checker{}, blank: blankZone(), mailChecked: map[netip.Addr]bool{}}
+	for _, c := range matchingFilesFirst(checks, o.Names) {
 		if c.z.soa == 0 {
 			continue
 		}
@@ -59,9 +59,9 @@ func across(checks []*checker, o *Options) {
 	}
 }
 
-// ownFirst sorts files that are named after their zone first, so that they take precedence when two
+// matchingFilesFirst sorts files that are named after their zone first, so that they take precedence when two
 // files define the same zone.
-func ownFirst(checks []*checker, names zonedir.Names) []*checker {
+func matchingFilesFirst(checks []*checker, names zonedir.Names) []*checker {
 	var own, odd []*checker
 	for _, c := range checks {
 		if origin, err := names.Origin(filepath.Base(c.z.file)); err == nil && bytes.Equal(origin, c.z.apex) {
@@ -74,7 +74,7 @@ func ownFirst(checks []*checker, names zonedir.Names) []*checker {
 }
 
 // zoneOf returns the zone of this run that contains name, or nil.
-func (t *together) zoneOf(name []byte) *checker {
+func (t *zoneSet) zoneOf(name []byte) *checker {
 	for name = lowered(name); name != nil; name = wire.Parent(name) {
 		if c := t.zones[string(name)]; c != nil {
 			return c
@@ -84,7 +84,7 @@ func (t *together) zoneOf(name []byte) *checker {
 }
 
 // resolve looks up a name in its zone, if that zone is part of the run.
-func (t *together) resolve(name []byte) (c *checker, k kind, n zone.Node) {
+func (t *zoneSet) resolve(name []byte) (c *checker, k kind, n zone.Node) {
 	if c = t.zoneOf(name); c != nil {
 		k, n = c.z.resolve(name)
 	}
@@ -92,7 +92,7 @@ func (t *together) resolve(name []byte) (c *checker, k kind, n zone.Node) {
 }
 
 // parent compares a zone with the delegation in its parent zone.
-func (t *together) parent(child *checker) {
+func (t *zoneSet) parent(child *checker) {
 	up := wire.Parent(child.z.apex)
 	if up == nil || child.z.catalog() {
 		return
@@ -116,7 +116,7 @@ func (t *together) parent(child *checker) {
 }
 
 // sameServers compares the NS records of parent and child (RFC 1034 4.2.2).
-func (t *together) sameServers(p, child *checker, cut nameID) {
+func (t *zoneSet) sameServers(p, child *checker, cut nameID) {
 	first := p.z.set(cut, wire.TypeNS)
 	above, below := hostsOf(p.z, cut), hostsOf(child.z, child.apexNode.id)
 	if len(below) == 0 || slices.Equal(above, below) {
@@ -135,10 +135,10 @@ func hostsOf(z *zoneData, n nameID) (hosts []string) {
 }
 
 // sameGlue compares the parent's glue with the addresses in the child.
-func (t *together) sameGlue(p, child *checker, cut nameID) {
+func (t *zoneSet) sameGlue(p, child *checker, cut nameID) {
 	for r := range p.z.of(cut, wire.TypeNS) {
 		host := p.z.data(r)
-		above, below := p.z.hostAt(host), child.z.hostAt(host)
+		above, below := p.z.addressesOf(host), child.z.addressesOf(host)
 		if k, _ := child.z.resolve(host); k != exists || len(above) == 0 || slices.Equal(above, below) {
 			continue
 		}
@@ -160,14 +160,14 @@ func list(addrs []netip.Addr) string {
 }
 
 // sameKeys checks that at least one DS of a delegation matches a key of the child (RFC 4035 5.2).
-func (t *together) sameKeys(p, child *checker, cut nameID) {
+func (t *zoneSet) sameKeys(p, child *checker, cut nameID) {
 	first := p.z.set(cut, wire.TypeDS)
 	if first == 0 {
 		return
 	}
 	for r := range p.z.of(cut, wire.TypeDS) {
 		for _, k := range child.apexNode.get(wire.TypeDNSKEY) {
-			if fits, known := digests(p.z.data(r), child.z.apex, child.z.data(k)); fits || !known {
+			if fits, known := dsMatchesKey(p.z.data(r), child.z.apex, child.z.data(k)); fits || !known {
 				return
 			}
 		}
@@ -176,9 +176,9 @@ func (t *together) sameKeys(p, child *checker, cut nameID) {
 	p.at("ds-no-key", first, what, "add a DS record for a key that signs the zone, or remove the DS records")
 }
 
-// digests reports whether a DS record matches a key, and whether the digest type is supported (RFC
+// dsMatchesKey reports whether a DS record matches a key, and whether the digest type is supported (RFC
 // 4034 5.1.4, RFC 4509, RFC 6605).
-func digests(ds, owner, key []byte) (fits, known bool) {
+func dsMatchesKey(ds, owner, key []byte) (fits, known bool) {
 	if len(ds) < 4 || len(key) < 4 {
 		return false, true
 	}
@@ -195,7 +195,7 @@ func dnskey(owner, data []byte) *dns.DNSKEY {
 }
 
 // targets checks NS, MX and SRV targets in other zones of the run.
-func (t *together) targets(c *checker) {
+func (t *zoneSet) targets(c *checker) {
 	for r := range c.z.all(wire.TypeNS, wire.TypeMX, wire.TypeSRV) {
 		typ := c.z.rec(r).typ
 		target := wire.Target(typ, c.z.data(r))
@@ -217,7 +217,7 @@ func (t *together) targets(c *checker) {
 }
 
 // addresses cross-checks address records against the reverse zones of the run.
-func (t *together) addresses(c *checker) {
+func (t *zoneSet) addresses(c *checker) {
 	if !t.reverse {
 		return
 	}
@@ -237,7 +237,7 @@ func (t *together) addresses(c *checker) {
 }
 
 // forward checks that the target of a PTR has the matching address.
-func (t *together) forward(c *checker, r recID) {
+func (t *zoneSet) forward(c *checker, r recID) {
 	want, ok := addressOf(c.z.owner(c.z.rec(r).owner))
 	target := c.z.data(r)
 	other, k, n := t.resolve(target)
@@ -250,13 +250,13 @@ func (t *together) forward(c *checker, r recID) {
 	switch {
 	case k == missing:
 		c.at("ptr-no-address", r, text(target)+" does not exist in "+other.z.file, "add it there with the address "+want.String()+", or correct the PTR")
-	case k.found() && !slices.Contains(other.z.hostAt(other.z.nameOf(n)), want):
+	case k.found() && !slices.Contains(other.z.addressesOf(other.z.nameOf(n)), want):
 		c.at("ptr-no-address", r, text(target)+" does not have the address "+want.String()+" in "+other.z.file+", so forward and reverse DNS do not match", "add the address there, or correct the PTR")
 	}
 }
 
 // backward checks that an address has a PTR.
-func (t *together) backward(c *checker, r recID, a netip.Addr) {
+func (t *zoneSet) backward(c *checker, r recID, a netip.Addr) {
 	name := reverseOf(a)
 	other, k, n := t.resolve(name)
 	if other == nil || other == c || !inReverse(other.z.apex) {

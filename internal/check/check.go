@@ -34,8 +34,8 @@ type Options struct {
 	Ignore []string
 	// NoWarnings suppresses all warnings.
 	NoWarnings bool
-	// Whole indicates that the files are the complete set of served zones. Dir sets it.
-	Whole bool
+	// AllZones indicates that the files are the complete set of served zones. Dir sets it.
+	AllZones bool
 	// Entries is the set of entry names in the configuration's "checks" section, or nil if unknown.
 	Entries map[string]bool
 	// Rankings provides geolocation data. If it is nil, the rules that need that data are skipped.
@@ -73,8 +73,8 @@ type Summary struct {
 	Names    int // including empty non-terminals
 	Errors   int
 	Warnings int
-	// Left is the number of omitted findings. Only the first 1,000 per rule and zone are reported.
-	Left int
+	// Omitted is the number of omitted findings. Only the first 1,000 per rule and zone are reported.
+	Omitted int
 	// Refused is set if serve would refuse the file.
 	Refused bool
 	// Took is the time spent reading the file and applying the single-zone rules.
@@ -109,7 +109,7 @@ func Dir(path string, o Options) (Report, error) {
 	if err != nil {
 		return Report{}, err
 	}
-	o.Whole = true
+	o.AllZones = true
 	return Files(files, o), nil
 }
 
@@ -144,7 +144,7 @@ func Files(paths []string, o Options) Report {
 	}
 	close(next)
 	wg.Wait()
-	across(checks, &o)
+	checkAcrossZones(checks, &o)
 	return reportOf(checks)
 }
 
@@ -174,7 +174,7 @@ func (rd *reader) check(path string, o *Options) *checker {
 	c := &checker{o: o, z: newZoneData(path), counts: map[string]int{}, cur: rd.scratch}
 	c.read(path)
 	if c.stats.Records > 0 || !c.refused {
-		c.alone(rd.builder)
+		c.checkZone(rd.builder)
 	}
 	rd.scratch, c.cur = c.cur, node{}
 	c.broken = c.refused
@@ -182,8 +182,8 @@ func (rd *reader) check(path string, o *Options) *checker {
 	return c
 }
 
-// alone applies the single-zone rules.
-func (c *checker) alone(b *zone.Builder) {
+// checkZone applies the single-zone rules.
+func (c *checker) checkZone(b *zone.Builder) {
 	z := c.z
 	if !c.compile(b) {
 		return
@@ -196,14 +196,14 @@ func (c *checker) alone(b *zone.Builder) {
 	c.soa()
 	for i := range z.names {
 		c.cur.load(z, nameID(i+1))
-		c.look(&c.cur)
+		c.checkName(&c.cur)
 	}
 	c.nameServers()
 	c.signatures()
 }
 
-// look applies the rules that concern one owner name and the targets of its records.
-func (c *checker) look(n *node) {
+// checkName applies the rules that concern one owner name and the targets of its records.
+func (c *checker) checkName(n *node) {
 	if len(n.sets) == 0 {
 		return
 	}
@@ -268,7 +268,7 @@ func byPosition(a, b zonefile.Finding) int {
 func (c *checker) summary() Summary {
 	s := Summary{
 		File: c.z.file, Serial: c.serial, Records: c.stats.Records, Names: c.names,
-		Left: c.left, Refused: c.refused, Took: c.took,
+		Omitted: c.left, Refused: c.refused, Took: c.took,
 	}
 	if len(c.z.apex) > 0 {
 		s.Zone = wire.NameString(c.z.apex)

@@ -82,7 +82,7 @@ func TestRules(t *testing.T) {
 	world := builtInWorld()
 	for _, tt := range testCases(t) {
 		t.Run(tt.name, func(t *testing.T) {
-			o := Options{Now: today(), Rankings: world, Whole: tt.name != "steer-without"}
+			o := Options{Now: today(), Rankings: world, AllZones: tt.name != "steer-without"}
 			if tt.name == "steer-entry" {
 				o.Entries = map[string]bool{"db": true}
 			}
@@ -136,7 +136,7 @@ func TestSameWordsAsServe(t *testing.T) {
 		for _, file := range tt.files {
 			here := map[key]zonefile.Finding{}
 			rules := map[string]bool{}
-			report := Files([]string{file}, Options{Now: today(), Whole: true})
+			report := Files([]string{file}, Options{Now: today(), AllZones: true})
 			for _, f := range report.Findings {
 				here[key{f.Pos.String(), f.Rule}] = f
 				rules[f.Rule] = true
@@ -282,7 +282,7 @@ ns2 A 192.0.2.2
 $GENERATE 1-1500 a$ CNAME nowhere
 `)
 	r := Files([]string{path}, Options{Now: today()})
-	if got := r.Zones[0]; got.Warnings != maxPerRule || got.Left != 500 {
+	if got := r.Zones[0]; got.Warnings != maxPerRule || got.Omitted != 500 {
 		t.Errorf("%+v", got)
 	}
 }

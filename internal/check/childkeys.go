@@ -41,7 +41,7 @@ func (c *checker) fitsKey(t wire.Type, data []byte) bool {
 			if bytes.Equal(data, c.z.data(k)) {
 				return true
 			}
-		} else if fits, known := digests(data, c.z.apex, c.z.data(k)); fits || !known {
+		} else if fits, known := dsMatchesKey(data, c.z.apex, c.z.data(k)); fits || !known {
 			return true
 		}
 	}

@@ -31,7 +31,7 @@ func (c *checker) compile(b *zone.Builder) bool {
 		return false
 	}
 	b.Add(&soa)
-	c.take(b, apex)
+	c.addRecords(b, apex)
 	whole := z.soa != 0 && z.set(apex, wire.TypeNS) != 0
 	if !whole {
 		b.Add(&ns)
@@ -41,7 +41,7 @@ func (c *checker) compile(b *zone.Builder) bool {
 	}
 	for n := nameID(1); int(n) <= len(z.names); n++ {
 		if n != apex {
-			c.take(b, n)
+			c.addRecords(b, n)
 		}
 	}
 	var problems []*zone.Problem
@@ -58,7 +58,7 @@ func (c *checker) compile(b *zone.Builder) bool {
 			c.zone = z.zone
 		}
 	}
-	z.settle()
+	z.markCuts()
 	return true
 }
 
@@ -67,8 +67,8 @@ func placeholders(apex []byte) (soa, ns wire.RR) {
 	return wire.RR{Owner: apex, Type: wire.TypeSOA, TTL: 60, Data: make([]byte, 22)}, wire.RR{Owner: apex, Type: wire.TypeNS, TTL: 60, Data: []byte{0}}
 }
 
-// take adds a name's records to b and unlinks those that b rejects.
-func (c *checker) take(b *zone.Builder, n nameID) {
+// addRecords adds a name's records to b and unlinks those that b rejects.
+func (c *checker) addRecords(b *zone.Builder, n nameID) {
 	z := c.z
 	cut := len(z.owner(n)) > len(z.apex) && in(z.owner(n), z.apex) && z.set(n, wire.TypeNS) != 0
 	add := b.Add
@@ -81,7 +81,7 @@ func (c *checker) take(b *zone.Builder, n nameID) {
 		p := z.rec(r)
 		next := p.next
 		p.next = 0
-		if r == z.soa || c.fits(add, r, cut) {
+		if r == z.soa || c.tryAdd(add, r, cut) {
 			z.enlist(n, r)
 		} else {
 			p.owner = 0
@@ -106,9 +106,9 @@ func withoutDNAME(b *zone.Builder) func(*wire.RR) *zone.Problem {
 	}
 }
 
-// fits reports whether the zone accepts a record alongside the earlier records of its name. cut is
+// tryAdd reports whether the zone accepts a record alongside the earlier records of its name. cut is
 // set if the name is delegated.
-func (c *checker) fits(add func(*wire.RR) *zone.Problem, r recID, cut bool) bool {
+func (c *checker) tryAdd(add func(*wire.RR) *zone.Problem, r recID, cut bool) bool {
 	rr := c.z.rr(r)
 	if cut && (rr.Type == wire.TypeNS || rr.Type == wire.TypeDNAME) {
 		n, other := c.z.rec(r).owner, wire.TypeNS+wire.TypeDNAME-rr.Type
@@ -123,8 +123,8 @@ func (c *checker) fits(add func(*wire.RR) *zone.Problem, r recID, cut bool) bool
 	return p == nil || p.Rule == "ttl-differs"
 }
 
-// settle marks the names that are delegated, hidden or eligible for glue.
-func (z *zoneData) settle() {
+// markCuts marks the names that are delegated, hidden or eligible for glue.
+func (z *zoneData) markCuts() {
 	for r := range z.all(wire.TypeNS) {
 		if n := z.lookup(z.data(r)); n != 0 {
 			z.nm(n).nsTarget = true

@@ -70,13 +70,13 @@ func (c *checker) delegate(n *node, r recID) {
 	target := z.data(r)
 	k, top := z.resolve(target)
 	switch {
-	case k == delegated && len(z.hostAt(target)) > 0:
-		c.plain(r, nsPointer.what)
+	case k == delegated && len(z.addressesOf(target)) > 0:
+		c.checkTargetSyntax(r, nsPointer.what)
 	case in(target, n.owner) && k == delegated && len(n.owner) > len(z.apex):
-		if !c.numeric(r, target, nsPointer.what) {
+		if !c.rejectAddress(r, target, nsPointer.what) {
 			// RFC 9471 2.1: without glue, resolvers cannot reach the child zone to look up its
 			// servers.
-			c.at("glue-missing", r, "the name server "+text(target)+" is inside the delegated zone "+text(n.owner)+" but has no glue, so resolvers cannot reach it", c.dotOr(target, k, "add its address here: "+text(target)+" A ..."))
+			c.at("glue-missing", r, "the name server "+text(target)+" is inside the delegated zone "+text(n.owner)+" but has no glue, so resolvers cannot reach it", c.suggestDotOr(target, k, "add its address here: "+text(target)+" A ..."))
 		}
 	case k == delegated:
 		c.at("glue-sibling", r, "the name server "+text(target)+" is below the delegation of "+text(z.nameOf(top))+" and has no glue, so resolvers need an extra lookup, or fail if the two delegations depend on each other", "add its address here: "+text(target)+" A ... (RFC 9471 2.2)")
@@ -105,7 +105,7 @@ func (c *checker) oneAddress(recs []recID) bool {
 	var all []netip.Addr
 	for _, r := range recs {
 		target := c.z.data(r)
-		addrs := c.z.hostAt(target)
+		addrs := c.z.addressesOf(target)
 		if !in(target, c.z.apex) || len(addrs) == 0 {
 			return false
 		}

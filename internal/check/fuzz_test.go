@@ -31,7 +31,7 @@ func FuzzFiles(f *testing.F) {
 				t.Fatal(err)
 			}
 		}
-		report := Files(zones, Options{Now: today(), Whole: true, Rankings: world})
+		report := Files(zones, Options{Now: today(), AllZones: true, Rankings: world})
 		if s := report.Zones[0]; s.Refused && s.Errors == 0 {
 			t.Errorf("refused without an error: %q", text)
 		}

@@ -13,7 +13,7 @@ import (
 
 // mailNodes checks the addresses of a zone's mail exchangers in any zone of the run. Mail receivers
 // reject clients without forward-confirmed reverse DNS (RFC 1912 2.1, RFC 8601 3).
-func (t *together) mailNodes(c *checker) {
+func (t *zoneSet) mailNodes(c *checker) {
 	if !t.reverse {
 		return
 	}
@@ -32,7 +32,7 @@ func (t *together) mailNodes(c *checker) {
 }
 
 // confirm checks that an address has forward-confirmed reverse DNS.
-func (t *together) confirm(c *checker, r recID, a netip.Addr, name []byte) {
+func (t *zoneSet) confirm(c *checker, r recID, a netip.Addr, name []byte) {
 	reverse := reverseOf(a)
 	other, k, n := t.resolve(reverse)
 	if other == nil || !inReverse(other.z.apex) || k != missing && (!k.found() || n.HasCNAME()) {
@@ -64,7 +64,7 @@ func (t *together) confirm(c *checker, r recID, a netip.Addr, name []byte) {
 
 // resolvesTo reports whether name resolves to the address a. It also returns true if the lookup
 // leaves the checked zones, since the result is then unknown.
-func (t *together) resolvesTo(name []byte, a netip.Addr) bool {
+func (t *zoneSet) resolvesTo(name []byte, a netip.Addr) bool {
 	for range 8 { // resolvers follow at least this many aliases
 		c, k, n := t.resolve(name)
 		switch {
@@ -73,7 +73,7 @@ func (t *together) resolvesTo(name []byte, a netip.Addr) bool {
 		case !k.found():
 			return true
 		case !n.HasCNAME():
-			return slices.Contains(c.z.hostAt(c.z.nameOf(n)), a)
+			return slices.Contains(c.z.addressesOf(c.z.nameOf(n)), a)
 		}
 		name = alias(n)
 	}

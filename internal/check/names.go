@@ -90,7 +90,7 @@ func (c *checker) hostNames(n *node) {
 // ownerName checks the owner for a missing trailing dot and for wildcard mistakes.
 func (c *checker) ownerName(n *node) {
 	rel := n.owner[:len(n.owner)-len(c.z.apex)]
-	if c.repeats(n.owner) {
+	if c.repeatsApex(n.owner) {
 		c.at("final-dot", n.recs[0], "the owner "+text(n.owner)+" contains the zone name twice", "add a trailing dot, or omit the zone name")
 		return
 	}
@@ -114,9 +114,9 @@ func (c *checker) ownerName(n *node) {
 	}
 }
 
-// repeats reports whether a name ends in the zone's name twice, as it does when
+// repeatsApex reports whether a name ends in the zone's name twice, as it does when
 // a trailing dot is missing.
-func (c *checker) repeats(name []byte) bool {
+func (c *checker) repeatsApex(name []byte) bool {
 	apex := c.z.apex
 	if wire.Labels(apex) < 2 || len(name) < 2*len(apex)-1 || !in(name, apex) {
 		return false
@@ -132,7 +132,7 @@ func (c *checker) intendedName(target []byte, k kind) (meant []byte, ok bool) {
 		return nil, false
 	}
 	meant = append(bytes.Clone(target[:len(target)-len(apex)]), 0)
-	if c.repeats(target) {
+	if c.repeatsApex(target) {
 		return meant, true
 	}
 	n := wire.Labels(meant)
@@ -150,9 +150,9 @@ func topLevel(label []byte) bool {
 	return false
 }
 
-// dotOr suggests adding a trailing dot if target appears to be missing one. Otherwise it returns
+// suggestDotOr suggests adding a trailing dot if target appears to be missing one. Otherwise it returns
 // remedy.
-func (c *checker) dotOr(target []byte, k kind, remedy string) string {
+func (c *checker) suggestDotOr(target []byte, k kind, remedy string) string {
 	if meant, ok := c.intendedName(target, k); ok {
 		return "use " + text(meant) + " (with the trailing dot)"
 	}

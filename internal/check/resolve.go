@@ -93,8 +93,8 @@ func (z *zoneData) of(n nameID, types ...wire.Type) iter.Seq[recID] {
 	}
 }
 
-// hostAt returns the sorted addresses of a name, including glue. It ignores case.
-func (z *zoneData) hostAt(name []byte) (addrs []netip.Addr) {
+// addressesOf returns the sorted addresses of a name, including glue. It ignores case.
+func (z *zoneData) addressesOf(name []byte) (addrs []netip.Addr) {
 	for r := range z.of(z.lookup(name), wire.TypeA, wire.TypeAAAA) {
 		if a, ok := netip.AddrFromSlice(z.data(r)); ok {
 			addrs = append(addrs, a)

@@ -85,7 +85,7 @@ func (c *checker) svcb(n *node, t wire.Type, recs []recID) {
 			alias = r
 			if same(target, n.owner) {
 				c.at("svcb-loop", r, "the "+name+" alias points to itself", "point it elsewhere (RFC 9460 2.4.2)")
-			} else if !isRoot(target) && !c.offers(target, t) {
+			} else if !isRoot(target) && !c.hasType(target, t) {
 				c.follow(r, target, svcbPointer)
 			}
 			continue
@@ -96,7 +96,7 @@ func (c *checker) svcb(n *node, t wire.Type, recs []recID) {
 		service = r
 		// RFC 9460 7.3: with ipv4hint or ipv6hint, the record already carries addresses.
 		if wire.ServiceKey(keys, 4) == nil && wire.ServiceKey(keys, 6) == nil {
-			c.serve(n, r, target)
+			c.checkServiceTarget(n, r, target)
 		}
 	}
 	if alias != 0 && service != 0 {
@@ -104,14 +104,14 @@ func (c *checker) svcb(n *node, t wire.Type, recs []recID) {
 	}
 }
 
-// offers reports whether name has records of type t.
-func (c *checker) offers(name []byte, t wire.Type) bool {
+// hasType reports whether name has records of type t.
+func (c *checker) hasType(name []byte, t wire.Type) bool {
 	k, n := c.z.resolve(name)
 	return k.found() && has(n, t)
 }
 
-// serve checks the target of a ServiceMode record.
-func (c *checker) serve(n *node, r recID, target []byte) {
+// checkServiceTarget checks the target of a ServiceMode record.
+func (c *checker) checkServiceTarget(n *node, r recID, target []byte) {
 	if !same(target, n.owner) {
 		c.follow(r, target, svcbPointer)
 		return

@@ -11,7 +11,7 @@ import (
 	"geodns/internal/wire"
 )
 
-const soon = 3 * day // seconds
+const expiryWarning = 3 * day // seconds
 
 // tally merges many records into one finding, so that expired signatures are not reported thousands
 // of times.
@@ -116,7 +116,7 @@ func (s *signing) signature(r recID, data []byte) {
 	switch left := int32(expiration - now); {
 	case left < 0:
 		s.expired.timed(r, s.o.Now.Add(time.Duration(left)*time.Second))
-	case left < soon:
+	case left < expiryWarning:
 		s.expires.timed(r, s.o.Now.Add(time.Duration(left)*time.Second))
 	}
 	if ahead := int32(inception - now); ahead > 0 {

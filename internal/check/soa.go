@@ -29,7 +29,7 @@ func (c *checker) soa() {
 	case s.Refresh < 60:
 		c.at("soa-refresh", rec, fmt.Sprintf("REFRESH is only %d seconds, so secondaries will poll very frequently", s.Refresh), "set it to at least 60, and rely on NOTIFY for fast updates")
 	case s.Refresh > week:
-		c.at("soa-refresh", rec, fmt.Sprintf("REFRESH is %s, so a secondary that misses a NOTIFY may serve stale data for that long", span(s.Refresh)), "use at most 7d; 86400 is common (RIPE-203)")
+		c.at("soa-refresh", rec, fmt.Sprintf("REFRESH is %s, so a secondary that misses a NOTIFY may serve stale data for that long", formatDuration(s.Refresh)), "use at most 7d; 86400 is common (RIPE-203)")
 	}
 	switch {
 	case s.Retry == 0:
@@ -41,10 +41,10 @@ func (c *checker) soa() {
 	case uint64(s.Expire) <= uint64(s.Refresh)+uint64(s.Retry):
 		c.at("soa-expire", rec, fmt.Sprintf("EXPIRE (%d seconds) should exceed REFRESH plus RETRY, or one missed refresh will expire the zone on secondaries", s.Expire), "use a week or more, such as 604800 to 3600000 (RFC 1912 2.2)")
 	case s.Expire < 2*day:
-		c.at("soa-expire", rec, fmt.Sprintf("EXPIRE is only %s, so the zone would expire if the primary were down for a weekend", span(s.Expire)), "use a week or more, such as 604800 to 3600000 (RFC 1912 2.2)")
+		c.at("soa-expire", rec, fmt.Sprintf("EXPIRE is only %s, so the zone would expire if the primary were down for a weekend", formatDuration(s.Expire)), "use a week or more, such as 604800 to 3600000 (RFC 1912 2.2)")
 	}
 	if s.Minimum > day {
-		c.at("soa-minimum", rec, fmt.Sprintf("MINIMUM is %s, so cached negative answers can hide a new name for that long", span(s.Minimum)), "use one to three hours, and set the default TTL with $TTL (RFC 2308 4, 5)")
+		c.at("soa-minimum", rec, fmt.Sprintf("MINIMUM is %s, so cached negative answers can hide a new name for that long", formatDuration(s.Minimum)), "use one to three hours, and set the default TTL with $TTL (RFC 2308 4, 5)")
 	}
 }
 
@@ -53,7 +53,7 @@ func (c *checker) soaNames(rec recID, s *wire.SOA) {
 	case looksLikeAddress(s.Primary, c.z.apex):
 		c.at("soa-mname", rec, "the SOA primary server "+text(s.Primary)+" looks like an address", "use the primary server's hostname")
 	case k == missing || k == exists && empty(n):
-		c.at("soa-mname", rec, "the SOA primary server "+text(s.Primary)+" does not exist", c.dotOr(s.Primary, k, "use the primary server's hostname, with a trailing dot if it is in another zone"))
+		c.at("soa-mname", rec, "the SOA primary server "+text(s.Primary)+" does not exist", c.suggestDotOr(s.Primary, k, "use the primary server's hostname, with a trailing dot if it is in another zone"))
 	}
 	switch {
 	// RFC 1035 8: the first label is the local part.
@@ -63,7 +63,7 @@ func (c *checker) soaNames(rec recID, s *wire.SOA) {
 		c.at("soa-rname", rec, "the SOA contact address "+text(s.Mailbox)+" has no domain", "use a full address in DNS form, such as hostmaster.example.org. (RFC 1035 8)")
 	case same(s.Mailbox, c.z.apex):
 		c.at("soa-rname", rec, "the SOA contact address "+text(s.Mailbox)+" is just the zone name", "prepend a mailbox name, such as hostmaster (RFC 2142 7)")
-	case c.repeats(s.Mailbox):
+	case c.repeatsApex(s.Mailbox):
 		c.at("soa-rname", rec, "the SOA contact address "+text(s.Mailbox)+" contains the zone name twice", "add a trailing dot")
 	}
 }
@@ -81,8 +81,8 @@ func (c *checker) serialNumber(rec recID, serial uint32) {
 	}
 }
 
-// span formats a duration for a message.
-func span(seconds uint32) string {
+// formatDuration formats a duration for a message.
+func formatDuration(seconds uint32) string {
 	d := time.Duration(seconds) * time.Second
 	if d >= 48*time.Hour {
 		return fmt.Sprintf("%d days", seconds/day)
@@ -101,7 +101,7 @@ func (c *checker) ttls(n *node) {
 		case ttl == 0:
 			c.at("ttl-zero", r, "the TTL is 0, so resolvers cannot cache the answer", "use a TTL such as 60, unless this is intended")
 		case ttl > week:
-			c.at("ttl-long", r, "the TTL is "+span(ttl)+", so mistakes can stay cached for a long time (many resolvers cap TTLs at one week)", "use at most 604800")
+			c.at("ttl-long", r, "the TTL is "+formatDuration(ttl)+", so mistakes can stay cached for a long time (many resolvers cap TTLs at one week)", "use at most 604800")
 		}
 	}
 }

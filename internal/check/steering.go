@@ -30,7 +30,7 @@ type steering struct {
 }
 
 // steer compiles the steering of all zones as serve does, on all CPUs.
-func (t *together) steer(checks []*checker, o *Options) {
+func (t *zoneSet) steer(checks []*checker, o *Options) {
 	next := make(chan *checker)
 	var wg sync.WaitGroup
 	for range min(runtime.GOMAXPROCS(0), len(checks)) {
@@ -51,7 +51,7 @@ func (t *together) steer(checks []*checker, o *Options) {
 }
 
 // compileSteering compiles one zone's steering records.
-func (c *checker) compileSteering(t *together, o *Options) {
+func (c *checker) compileSteering(t *zoneSet, o *Options) {
 	s := steering{incomplete: c.broken}
 	program, problems := steer.Compile(c.zone, steer.Options{
 		Rankings: o.Rankings, Advise: true,
@@ -62,13 +62,13 @@ func (c *checker) compileSteering(t *together, o *Options) {
 		switch {
 		case p.Rule == steer.RuleUnused:
 			s.unused = append(s.unused, *p)
-		case !s.incomplete || aboutText(p.Rule):
-			c.steered(p)
+		case !s.incomplete || isTextRule(p.Rule):
+			c.addSteeringProblem(p)
 		}
 	}
 	if program != nil {
 		s.note(program)
-		c.bounded(program)
+		c.dropSizeWarnings(program)
 		c.entries(program, o.Entries)
 	}
 	c.steering = s
@@ -91,10 +91,10 @@ func (c *checker) entries(p *steer.Program, known map[string]bool) {
 }
 
 // with returns the zone that a with= tag refers to.
-func (t *together) with(c *checker, s *steering, apex []byte, o *Options) *zone.Zone {
+func (t *zoneSet) with(c *checker, s *steering, apex []byte, o *Options) *zone.Zone {
 	other := t.zones[string(apex)]
 	switch {
-	case other == nil && o.Whole:
+	case other == nil && o.AllZones:
 		return nil // the compiler reports this as an error
 	case other == nil:
 		s.incomplete = true
@@ -118,8 +118,8 @@ func blankZone() *zone.Zone {
 	return z
 }
 
-// aboutText reports whether a rule checks only the text of a single steering record.
-func aboutText(id string) bool {
+// isTextRule reports whether a rule checks only the text of a single steering record.
+func isTextRule(id string) bool {
 	r, _ := ruleOf(id)
 	return r.Subject == steeringText
 }
@@ -133,8 +133,8 @@ func ruleOf(id string) (r Rule, ok bool) {
 	return rules[i], true
 }
 
-// steered adds a steering problem at its position in the file.
-func (c *checker) steered(p *steer.Problem) {
+// addSteeringProblem adds a steering problem at its position in the file.
+func (c *checker) addSteeringProblem(p *steer.Problem) {
 	if !p.Warning {
 		c.refused = true
 	}
@@ -165,7 +165,7 @@ func (c *checker) ownRecord(p *steer.Problem) recID {
 
 // note records the zone's probe targets and the names it uses from other zones.
 func (s *steering) note(p *steer.Program) {
-	s.hasPolicies, s.cited = len(p.Rules()) > 0, p.Cited()
+	s.hasPolicies, s.cited = len(p.Rules()) > 0, p.AddressesByUse()
 	for _, t := range p.Targets {
 		if t.Own {
 			s.nodes = append(s.nodes, t.Addr)
@@ -190,7 +190,7 @@ func (s *steering) note(p *steer.Program) {
 
 // unused reports declarations that no zone uses. A zone without policies is skipped unless a
 // checked zone imports from it, because its users may not be part of this run.
-func (t *together) unused(checks []*checker) {
+func (t *zoneSet) unused(checks []*checker) {
 	imported, importedFrom := map[string]bool{}, map[string]bool{}
 	for _, c := range checks {
 		for _, name := range c.steering.imports {
@@ -207,7 +207,7 @@ func (t *together) unused(checks []*checker) {
 		}
 		for i := range s.unused {
 			if !imported[plainName(s.unused[i].Owner)] {
-				c.steered(&s.unused[i])
+				c.addSteeringProblem(&s.unused[i])
 			}
 		}
 	}
@@ -220,8 +220,8 @@ func plainName(owner []byte) string {
 	return string(owner[1:n]) + "." + text(owner[n:])
 }
 
-// bounded removes answer-large findings where answers= keeps the response small enough.
-func (c *checker) bounded(p *steer.Program) {
+// dropSizeWarnings removes answer-large findings where answers= keeps the response small enough.
+func (c *checker) dropSizeWarnings(p *steer.Program) {
 	if c.counts["answer-large"] == 0 {
 		return
 	}

@@ -84,11 +84,11 @@ func TestUnreadableHides(t *testing.T) {
 		o     Options
 		want  string
 	}{
-		{"its own text", map[string]string{"example": "lon A 192.0.2.300\n" + with}, Options{Whole: true}, "address"},
-		{"its own text, but not the record's", map[string]string{"example": "lon A 192.0.2.300\n" + policy}, Options{Whole: true}, "address steer-value"},
-		{"the other zone", map[string]string{"example": with, "infra.example": "lon A 192.0.2.300\n"}, Options{Whole: true}, "not-delegated address"},
-		{"the other zone has nothing", map[string]string{"example": with, "infra.example": ""}, Options{Whole: true}, "steer-no-site steer-check-unknown steer-site-unknown not-delegated"},
-		{"the other zone is not served", map[string]string{"example": with}, Options{Whole: true}, "steer-with"},
+		{"its own text", map[string]string{"example": "lon A 192.0.2.300\n" + with}, Options{AllZones: true}, "address"},
+		{"its own text, but not the record's", map[string]string{"example": "lon A 192.0.2.300\n" + policy}, Options{AllZones: true}, "address steer-value"},
+		{"the other zone", map[string]string{"example": with, "infra.example": "lon A 192.0.2.300\n"}, Options{AllZones: true}, "not-delegated address"},
+		{"the other zone has nothing", map[string]string{"example": with, "infra.example": ""}, Options{AllZones: true}, "steer-no-site steer-check-unknown steer-site-unknown not-delegated"},
+		{"the other zone is not served", map[string]string{"example": with}, Options{AllZones: true}, "steer-with"},
 		{"the other zone is not checked", map[string]string{"example": with}, Options{}, "steer-without"},
 		{"left out", map[string]string{"example": with}, Options{Ignore: []string{"steer-without"}}, ""},
 		{"without warnings", map[string]string{"example": "lon._site TXT \"v=site1; net=203.0.113.0/24\"\nwww._steer TXT \"v=steer1\"\n"}, Options{NoWarnings: true}, ""},
@@ -114,7 +114,7 @@ func TestUnused(t *testing.T) {
 		{map[string]string{"infra.test": infra, "example": user}, "steer-unused"},
 		{map[string]string{"infra.test": infra, "example": user, "b.test": strings.Replace(user, "www", "ftp", 1) + "ftp A 203.0.113.1\n"}, ""},
 	} {
-		if got := rulesIn(t, tt.zones, Options{Whole: true}); got != tt.want {
+		if got := rulesIn(t, tt.zones, Options{AllZones: true}); got != tt.want {
 			t.Errorf("%v: %q, want %q", tt.zones, got, tt.want)
 		}
 	}

@@ -38,7 +38,7 @@ func (c *checker) targets(n *node) {
 			c.nullAlone(s, "srv-null", "an SRV with the target \".\" declares the service unavailable, but there is another SRV", "remove one of the two (RFC 2782)")
 		case wire.TypePTR:
 			for _, r := range s.recs {
-				c.plain(r, "PTR target")
+				c.checkTargetSyntax(r, "PTR target")
 			}
 		}
 	}
@@ -64,7 +64,7 @@ func (c *checker) nullAlone(s *set, r string, message, remedy string) {
 
 // follow checks that a target resolves to a host.
 func (c *checker) follow(r recID, target []byte, p pointer) {
-	if c.numeric(r, target, p.what) {
+	if c.rejectAddress(r, target, p.what) {
 		return
 	}
 	z := c.z
@@ -73,23 +73,23 @@ func (c *checker) follow(r recID, target []byte, p pointer) {
 	case k == redirected && !p.mayAlias:
 		c.at(p.alias, r, name+" is below the DNAME "+text(z.nameOf(n))+", so it is an alias", "use the canonical hostname")
 	case k == missing:
-		c.at(p.none, r, name+" does not exist", c.dotOr(target, k, "add its A or AAAA record, or correct the name"))
+		c.at(p.none, r, name+" does not exist", c.suggestDotOr(target, k, "add its A or AAAA record, or correct the name"))
 	case !k.found():
 		c.hostTarget(r, target, p.what)
 	case n.HasCNAME() && p.mayAlias:
 	case n.HasCNAME():
 		c.at(p.alias, r, name+" is an alias", "use the name that the CNAME at "+text(z.nameOf(n))+" points to")
 	case !hasAddress(n):
-		c.at(p.none, r, name+" has no address", c.dotOr(target, k, "add its A or AAAA record"))
+		c.at(p.none, r, name+" has no address", c.suggestDotOr(target, k, "add its A or AAAA record"))
 	default:
-		c.plain(r, p.what)
+		c.checkTargetSyntax(r, p.what)
 	}
 }
 
-// plain checks the syntax of a target name.
-func (c *checker) plain(r recID, what string) {
+// checkTargetSyntax checks the syntax of a target name.
+func (c *checker) checkTargetSyntax(r recID, what string) {
 	target := wire.Target(c.z.rec(r).typ, c.z.data(r))
-	if c.numeric(r, target, what) {
+	if c.rejectAddress(r, target, what) {
 		return
 	}
 	k, _ := c.z.resolve(target)
@@ -100,8 +100,8 @@ func (c *checker) plain(r recID, what string) {
 	c.hostTarget(r, target, what)
 }
 
-// numeric reports an address written in place of a name.
-func (c *checker) numeric(r recID, target []byte, what string) bool {
+// rejectAddress reports an address written in place of a name.
+func (c *checker) rejectAddress(r recID, target []byte, what string) bool {
 	if !looksLikeAddress(target, c.z.apex) {
 		return false
 	}
@@ -129,8 +129,8 @@ func (c *checker) hostTarget(r recID, target []byte, what string) {
 // maxAliases is the longest CNAME chain that most resolvers follow.
 const maxAliases = 8
 
-// manyAliases is the chain length at which the checker gives up.
-const manyAliases = 64
+// maxChainWalk is the chain length at which the checker gives up.
+const maxChainWalk = 64
 
 // aliases checks the target of a name's CNAME or DNAME.
 func (c *checker) aliases(n *node) {
@@ -140,12 +140,12 @@ func (c *checker) aliases(n *node) {
 	if recs := n.get(wire.TypeDNAME); recs != nil {
 		target := c.z.data(recs[0])
 		switch {
-		case c.numeric(recs[0], target, "DNAME target"):
+		case c.rejectAddress(recs[0], target, "DNAME target"):
 		case in(target, n.owner) && len(n.owner) > 1:
 			// RFC 6672 2.2: each substitution would make the name longer.
 			c.at("dname-loop", recs[0], "the DNAME points to "+text(target)+", which is at or below "+text(n.owner)+" itself", "point it elsewhere")
-		case c.repeats(target):
-			c.plain(recs[0], "DNAME target")
+		case c.repeatsApex(target):
+			c.checkTargetSyntax(recs[0], "DNAME target")
 		}
 	}
 }
@@ -153,7 +153,7 @@ func (c *checker) aliases(n *node) {
 func (c *checker) alias(n *node, r recID) {
 	z := c.z
 	target := z.data(r)
-	if c.numeric(r, target, "CNAME target") {
+	if c.rejectAddress(r, target, "CNAME target") {
 		return
 	}
 	steps := 1
@@ -169,7 +169,7 @@ func (c *checker) alias(n *node, r recID) {
 			c.at("cname-loop", r, "the CNAME points back to itself"+after(steps), "point it to a name outside the loop")
 			return
 		}
-		if steps == manyAliases {
+		if steps == maxChainWalk {
 			c.at("cname-chain", r, fmt.Sprintf("the CNAME chain loops or is at least %d records long", steps), "point it directly to the final name")
 			return
 		}
@@ -179,8 +179,8 @@ func (c *checker) alias(n *node, r recID) {
 		c.at("cname-chain", r, fmt.Sprintf("the CNAME chain is %d records long, so resolvers may give up", steps), "point it directly to the final name")
 		return
 	}
-	if c.repeats(target) {
-		c.plain(r, "CNAME target")
+	if c.repeatsApex(target) {
+		c.checkTargetSyntax(r, "CNAME target")
 	}
 }
 
@@ -195,9 +195,9 @@ func after(steps int) string {
 func (c *checker) dangling(r recID, target []byte, k kind, n zone.Node) bool {
 	switch {
 	case k == missing:
-		c.at("cname-dangling", r, "the CNAME points to "+text(target)+", which does not exist", c.dotOr(target, k, "add that name, or remove the CNAME"))
+		c.at("cname-dangling", r, "the CNAME points to "+text(target)+", which does not exist", c.suggestDotOr(target, k, "add that name, or remove the CNAME"))
 	case k == exists && empty(n):
-		c.at("cname-dangling", r, "the CNAME points to "+text(target)+", which has subdomains but no records", c.dotOr(target, k, "add records to that name, or remove the CNAME"))
+		c.at("cname-dangling", r, "the CNAME points to "+text(target)+", which has subdomains but no records", c.suggestDotOr(target, k, "add records to that name, or remove the CNAME"))
 	default:
 		return false
 	}

@@ -32,7 +32,7 @@ func waitFor(t *testing.T, checks string) *waiting {
 	w := &waiting{states: slices.Repeat([]health.State{health.Up}, slots), heard: make([]time.Time, slots), silent: map[uint32]bool{}}
 	w.Keeper = New(world.NewHolder(), Options{
 		Verdicts: func() *health.Verdicts { return health.NewVerdicts(w.states, nil) },
-		Senses: &steer.Senses{Heard: func(slot uint32) (time.Time, health.Outcome) {
+		Senses: &steer.ProbeResults{Heard: func(slot uint32) (time.Time, health.Outcome) {
 			if w.silent[slot] || w.states[slot] == health.Down && !w.rising[slot] {
 				return w.heard[slot], health.Failed
 			}

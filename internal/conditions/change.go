@@ -22,38 +22,38 @@ type steered struct {
 	ended   bool // this version is no longer served
 }
 
-// user is a rule whose state depends on a verdict.
-type user struct {
+// ruleRef is a rule whose state depends on a verdict.
+type ruleRef struct {
 	zone *steered
 	rule int
 }
 
 // use records that a rule depends on a verdict slot. Rules from replaced zone versions are pruned
 // when the list is full. k.mu is held.
-func (k *Keeper) use(b *steer.Bound, local uint32, u user) {
+func (k *Keeper) use(b *steer.Bound, local uint32, u ruleRef) {
 	if b.Slots == nil {
 		return
 	}
 	slot := int(b.Slots[local])
 	if slot >= len(k.users) {
-		k.users = append(k.users, make([][]user, slot+1-len(k.users))...)
+		k.users = append(k.users, make([][]ruleRef, slot+1-len(k.users))...)
 	}
 	list := k.users[slot]
 	if n := len(list); n > 0 && list[n-1] == u {
 		return
 	}
 	if len(list) == cap(list) {
-		list = slices.DeleteFunc(list, func(u user) bool { return u.zone.ended })
+		list = slices.DeleteFunc(list, func(u ruleRef) bool { return u.zone.ended })
 		list = slices.Grow(list, len(list)/4+1) // amortise the pruning
 	}
 	k.users[slot] = append(list, u)
 }
 
 // plan schedules an update of a rule. k.mu is held.
-func (k *Keeper) plan(u user, at time.Time) {
+func (k *Keeper) plan(u ruleRef, at time.Time) {
 	it := u.zone.due[u.rule]
 	if it == nil {
-		it = &due.Item{Of: u}
+		it = &due.Item{Value: u}
 		if u.zone.due == nil {
 			u.zone.due = map[int]*due.Item{}
 		}
@@ -78,9 +78,9 @@ type change struct {
 	own   map[*steered]bool
 	// turns lists the rule state changes; again maps each rule to its next update time.
 	turns []turn
-	again map[user]time.Time
+	again map[ruleRef]time.Time
 	// waits records which rules are waiting for probe results (true) or have stopped (false).
-	waits map[user]bool
+	waits map[ruleRef]bool
 	// ramps is the change in each zone's number of ramping rules.
 	ramps map[*steered]int
 }
@@ -90,7 +90,7 @@ func (k *Keeper) begin() *change {
 	now := time.Now()
 	return &change{
 		k: k, w: *k.served.Load(), now: now, clock: now.Round(0), drains: k.drains,
-		put: map[*steered]*world.Served{}, own: map[*steered]bool{}, ramps: map[*steered]int{}, waits: map[user]bool{}, again: map[user]time.Time{},
+		put: map[*steered]*world.Served{}, own: map[*steered]bool{}, ramps: map[*steered]int{}, waits: map[ruleRef]bool{}, again: map[ruleRef]time.Time{},
 	}
 }
 
@@ -125,7 +125,7 @@ func (k *Keeper) replaceWorld(do func(n *change) bool) (done bool, turns map[rul
 // enforce applies a change and publishes the new World. k.mu is held.
 func (k *Keeper) enforce(n *change) {
 	for it := k.due.Take(n.now); it != nil; it = k.due.Take(n.now) {
-		u := it.Of.(user)
+		u := it.Value.(ruleRef)
 		n.update(u.zone, u.rule)
 	}
 	k.ask(n)
@@ -156,7 +156,7 @@ func (k *Keeper) enforce(n *change) {
 }
 
 // senses returns Options.Senses, with Starting set until Run is called. k.mu is held.
-func (k *Keeper) senses() *steer.Senses {
+func (k *Keeper) senses() *steer.ProbeResults {
 	if k.o.Senses == nil || k.started {
 		return k.o.Senses
 	}
@@ -209,7 +209,7 @@ func (k *Keeper) wake(now time.Time) {
 		return
 	}
 	wait := k.due.Wait(now)
-	if next := k.next; k.ramping > 0 || !next.IsZero() || len(k.alone()) > 0 {
+	if next := k.next; k.ramping > 0 || !next.IsZero() || len(k.setWhileIsolated()) > 0 {
 		wait = min(wait, tickEvery)
 		if !next.IsZero() {
 			wait = min(wait, next.Sub(now))
@@ -232,9 +232,9 @@ func (n *change) applyVerdicts(zones iter.Seq[*steered]) {
 	for z := range zones {
 		n.refreshLink(z)
 	}
-	maps.DeleteFunc(k.waiting, func(u user, _ bool) bool { return u.zone.ended })
+	maps.DeleteFunc(k.waiting, func(u ruleRef, _ bool) bool { return u.zone.ended })
 	changed := maps.Clone(k.waiting) // a set, so that each rule is updated only once
-	n.w.Verdicts.EachTurned(was, func(slot uint32) {
+	n.w.Verdicts.EachChanged(was, func(slot uint32) {
 		if int(slot) < len(k.users) {
 			for _, u := range k.users[slot] {
 				changed[u] = true
@@ -285,7 +285,7 @@ func (n *change) update(z *steered, rule int) {
 		return
 	}
 	b := n.served(z).Steering
-	was, before := b.Past[rule], (*steer.Now)(nil)
+	was, before := b.Past[rule], (*steer.QueryState)(nil)
 	if b.Now != nil {
 		before = b.Now[rule]
 	}
@@ -294,23 +294,23 @@ func (n *change) update(z *steered, rule int) {
 		n.remember(z, rule, past)
 	}
 	if waits := past.Waits(); waits || was.Waits() {
-		n.waits[user{z, rule}] = waits
+		n.waits[ruleRef{z, rule}] = waits
 	}
 	if !now.Equal(before) {
 		if b = n.writablePasts(z); b.Now == nil {
-			b.Now = make([]*steer.Now, len(b.Past))
+			b.Now = make([]*steer.QueryState, len(b.Past))
 		}
 		b.Now[rule] = now
 		n.ramps[z] += ramps(now) - ramps(before)
 	}
 	if !again.IsZero() {
-		n.again[user{z, rule}] = again
+		n.again[ruleRef{z, rule}] = again
 	}
 }
 
 // nextOf returns a rule's next state. After a panic it keeps the old state, so that a bug triggered
 // by one rule cannot stop the others.
-func (n *change) nextOf(z *steered, b *steer.Bound, rule int, before *steer.Now) (past *steer.Past, now *steer.Now, again time.Time) {
+func (n *change) nextOf(z *steered, b *steer.Bound, rule int, before *steer.QueryState) (past *steer.RuleState, now *steer.QueryState, again time.Time) {
 	defer func() {
 		if r := recover(); r != nil {
 			n.k.o.Log.Error("panic in a steering policy: keeping its previous state; please report this bug", "event", "policy-panicked", "name", ownerOf(z.apex, b.Rules()[rule]),
@@ -322,14 +322,14 @@ func (n *change) nextOf(z *steered, b *steer.Bound, rule int, before *steer.Now)
 }
 
 // remember replaces a rule's state and records the change.
-func (n *change) remember(z *steered, rule int, past *steer.Past) {
+func (n *change) remember(z *steered, rule int, past *steer.RuleState) {
 	b := n.writablePasts(z)
 	n.turns = append(n.turns, turn{z.apex, b.Past[rule], past})
 	b.Past[rule] = past
 }
 
 // ramps returns 1 if a ramp is in progress, and otherwise 0.
-func ramps(now *steer.Now) int {
+func ramps(now *steer.QueryState) int {
 	if now == nil || now.Ramp == nil {
 		return 0
 	}

@@ -32,7 +32,7 @@ type Options struct {
 	Verdicts func() *health.Verdicts
 	// Senses, if not nil, provides probe details beyond verdicts. Ask requests immediate probes;
 	// ApplyVerdicts is called when they finish.
-	Senses *steer.Senses
+	Senses *steer.ProbeResults
 	Ask    func(slots []uint32)
 	// Isolated, if not nil, reports whether this server is cut off from others.
 	Isolated func() bool
@@ -62,14 +62,14 @@ type Keeper struct {
 	zones map[string]*steered
 	// away holds the state of zones that are not currently served, by name. For served zones, it
 	// holds the decisions of removed failovers (see steer.Dormant).
-	away map[string]absent
+	away map[string]zoneState
 	// copies is the set of secondary zones whose answers depend on the link to their primary.
 	copies map[*steered]struct{}
 	// users lists the rules whose state depends on each verdict slot.
-	users [][]user
+	users [][]ruleRef
 	// waiting is the set of rules that are waiting for probe results.
-	waiting map[user]bool
-	due     due.Agenda  // scheduled rule updates; Item.Of identifies the rule
+	waiting map[ruleRef]bool
+	due     due.Queue   // scheduled rule updates; Item.Value identifies the rule
 	timer   *time.Timer // fires at the next scheduled update
 	// ramping is the number of rules with a ramp in progress.
 	ramping int
@@ -87,9 +87,9 @@ type Keeper struct {
 	unstored string     // why the state is not stored, or "" if it is
 }
 
-// absent is the state of a zone that is not served.
-type absent struct {
-	pasts []*steer.Past
+// zoneState is the state of a zone that is not served.
+type zoneState struct {
+	pasts []*steer.RuleState
 	// program is the zone's last compiled steering. It is kept if the zone may be served again, as
 	// with an expired secondary zone.
 	program *steer.Program
@@ -100,8 +100,8 @@ func New(h *world.Holder, o Options) *Keeper {
 	o.Log = cmp.Or(o.Log, slog.New(slog.DiscardHandler))
 	return &Keeper{
 		o: o, served: h,
-		zones: map[string]*steered{}, away: map[string]absent{}, copies: map[*steered]struct{}{},
-		meters: steer.NewMeters(lanesEach * runtime.GOMAXPROCS(0)), unlogged: map[ruleID]turn{}, waiting: map[user]bool{},
+		zones: map[string]*steered{}, away: map[string]zoneState{}, copies: map[*steered]struct{}{},
+		meters: steer.NewMeters(lanesEach * runtime.GOMAXPROCS(0)), unlogged: map[ruleID]turn{}, waiting: map[ruleRef]bool{},
 		loads: loads{places: map[steer.Unit]*load{}},
 	}
 }
@@ -137,8 +137,8 @@ func (k *Keeper) Serve(c world.Change) {
 		for _, apex := range c.Remove {
 			x := n.unfollow(apex)
 			n.noteEnded(apex, x.pasts, nil)
-			kept := steer.Remember(map[string][]*steer.Past{"": x.pasts}) // keep only stored state, to free the zone data
-			k.setAway(apex, absent{pasts: kept.Recall()[""]})
+			kept := steer.Remember(map[string][]*steer.RuleState{"": x.pasts}) // keep only stored state, to free the zone data
+			k.setAway(apex, zoneState{pasts: kept.Recall()[""]})
 		}
 		for _, s := range c.Put {
 			if z := n.follow(s); z != nil {
@@ -165,24 +165,24 @@ func (k *Keeper) ApplyVerdicts() {
 }
 
 // known returns the state of a zone, whether or not it is served. k.mu is held.
-func (k *Keeper) known(apex []byte) absent {
+func (k *Keeper) known(apex []byte) zoneState {
 	x := k.away[wire.NameString(apex)]
-	x.pasts = slices.DeleteFunc(slices.Clone(x.pasts), func(p *steer.Past) bool { return p.Expired(time.Now()) })
+	x.pasts = slices.DeleteFunc(slices.Clone(x.pasts), func(p *steer.RuleState) bool { return p.Expired(time.Now()) })
 	if s := k.served.Load().Zones.Get(apex); s != nil && s.Steering != nil {
-		return absent{append(slices.Clip(s.Steering.Past), x.pasts...), s.Steering.Program}
+		return zoneState{append(slices.Clip(s.Steering.Past), x.pasts...), s.Steering.Program}
 	}
 	return x
 }
 
 // setAway keeps the state of a zone that is not served.
-func (k *Keeper) setAway(apex []byte, x absent) {
+func (k *Keeper) setAway(apex []byte, x zoneState) {
 	if x.pasts != nil || x.program != nil {
 		k.away[wire.NameString(apex)] = x
 	}
 }
 
 // unfollow stops tracking a version of a zone and returns its state.
-func (n *change) unfollow(apex []byte) absent {
+func (n *change) unfollow(apex []byte) zoneState {
 	x := n.k.known(apex)
 	if z := n.k.zones[string(apex)]; z != nil {
 		n.k.ramping -= z.ramping
@@ -198,8 +198,8 @@ func (n *change) unfollow(apex []byte) absent {
 }
 
 // noteEnded records the rules whose state does not carry over to the next version of a zone.
-func (n *change) noteEnded(apex []byte, pasts, next []*steer.Past) {
-	left := map[*steer.Past]bool{nil: true}
+func (n *change) noteEnded(apex []byte, pasts, next []*steer.RuleState) {
+	left := map[*steer.RuleState]bool{nil: true}
 	for _, past := range next {
 		left[past] = true
 	}
@@ -218,13 +218,13 @@ func (n *change) follow(s *world.Served) *steered {
 		k.setAway(apex, x)
 		return nil
 	}
-	var next []*steer.Past
+	var next []*steer.RuleState
 	if b != nil && b.Remembers() {
 		b.Past = b.Inherit(x.pasts)
 		next = b.Past
 	}
 	n.noteEnded(apex, x.pasts, next)
-	k.setAway(apex, absent{pasts: steer.Dormant(x.pasts, next, n.clock)})
+	k.setAway(apex, zoneState{pasts: steer.Dormant(x.pasts, next, n.clock)})
 	if b == nil {
 		return nil
 	}
@@ -243,7 +243,7 @@ func (n *change) follow(s *world.Served) *steered {
 	}
 	for i, r := range b.Rules() {
 		if r.Remembers() {
-			r.EachTarget(func(local uint32) { k.use(b, local, user{z, i}) })
+			r.EachTarget(func(local uint32) { k.use(b, local, ruleRef{z, i}) })
 		}
 	}
 	return z

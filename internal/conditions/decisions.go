@@ -15,7 +15,7 @@ func (n *change) refreshLink(z *steered) {
 	if _, follows := n.k.copies[z]; !follows {
 		return
 	}
-	link := decision.Heard
+	link := decision.Connected
 	if n.k.o.Link != nil {
 		link = n.k.o.Link(z.apex)
 	}
@@ -99,9 +99,9 @@ func (k *Keeper) Unreported() map[string][]wire.RR {
 	return all
 }
 
-func unreported(s *steer.Side) bool { return s.Ahead && s.Link == decision.Heard }
+func unreported(s *steer.Side) bool { return s.Ahead && s.Link == decision.Connected }
 
-func (k *Keeper) records(apex []byte, pasts []*steer.Past, wanted func(*steer.Side) bool) (list []wire.RR) {
+func (k *Keeper) records(apex []byte, pasts []*steer.RuleState, wanted func(*steer.Side) bool) (list []wire.RR) {
 	for _, past := range pasts {
 		if past == nil || past.IsDormant() || !wanted(&past.Side) {
 			continue

@@ -30,8 +30,8 @@ type drains struct {
 	next  time.Time // next start or end of a drain, or zero
 }
 
-// alone returns the drains set while this server was isolated.
-func (d *drains) alone() health.Drains {
+// setWhileIsolated returns the drains set while this server was isolated.
+func (d *drains) setWhileIsolated() health.Drains {
 	return slices.DeleteFunc(slices.Clone(d.local), func(x health.Drain) bool { return !x.Isolated })
 }
 
@@ -63,7 +63,7 @@ func (n *change) setDrains(local health.Drains) {
 // advanceDrains starts and ends the drains that are due, and reports whether there were any.
 func (n *change) advanceDrains() bool {
 	log, local := n.k.o.Log, n.local
-	if alone := n.alone(); len(alone) > 0 && !n.k.isolated() {
+	if alone := n.setWhileIsolated(); len(alone) > 0 && !n.k.isolated() {
 		log.Info("this server is no longer isolated: drains set during isolation have ended", "event", "isolation-drains-ended", "drains", len(alone))
 		local = local.Without(alone)
 	}
@@ -74,10 +74,10 @@ func (n *change) advanceDrains() bool {
 	n.setDrains(slices.DeleteFunc(slices.Clone(local), func(d health.Drain) bool {
 		switch {
 		case d.Over(n.clock):
-			log.With("event", "drain-ended").Info("drain ended", about(&d)...)
+			log.With("event", "drain-ended").Info("drain ended", drainAttrs(&d)...)
 			return true
 		case d.From.After(n.at) && d.Active(n.clock):
-			log.With("event", "drain-started").Info("drain started", about(&d)...)
+			log.With("event", "drain-started").Info("drain started", drainAttrs(&d)...)
 		}
 		return false
 	}))
@@ -131,8 +131,8 @@ func (k *Keeper) Drains() (local, foreign health.Drains) {
 	return slices.Clone(k.local), k.foreign(time.Now())
 }
 
-// about returns a drain's log attributes.
-func about(d *health.Drain) []any {
+// drainAttrs returns a drain's log attributes.
+func drainAttrs(d *health.Drain) []any {
 	attrs := []any{"name", d.Name}
 	if d.Zone != "" {
 		attrs = append(attrs, "zone", d.Zone)
@@ -216,7 +216,7 @@ func (k *Keeper) Drain(o DrainOrder) (out Drained, err error) {
 		if out.Refused || o.DryRun {
 			return false
 		}
-		k.o.Log.With("event", "drain-set").Info("drain set", append(about(&d), "force", o.Force)...)
+		k.o.Log.With("event", "drain-set").Info("drain set", append(drainAttrs(&d), "force", o.Force)...)
 		if then != n {
 			n.setDrains(list)
 		}
@@ -272,7 +272,7 @@ func (k *Keeper) Undrain(zone, name string, dryRun bool) (out Drained, err error
 			return false
 		}
 		for i := range out.Drains {
-			k.o.Log.With("event", "drain-cancelled").Info("drain cancelled", about(&out.Drains[i])...)
+			k.o.Log.With("event", "drain-cancelled").Info("drain cancelled", drainAttrs(&out.Drains[i])...)
 		}
 		return true
 	})

@@ -17,14 +17,14 @@ import (
 
 // store is an in-memory Store.
 type store struct {
-	known Known
+	known SavedState
 	fails error
 	saves int
 }
 
-func (s *store) Load() (Known, error) { return s.known, s.fails }
+func (s *store) Load() (SavedState, error) { return s.known, s.fails }
 
-func (s *store) Save(known Known) error {
+func (s *store) Save(known SavedState) error {
 	if s.fails == nil {
 		s.known = known
 		s.saves++
@@ -121,7 +121,7 @@ func TestSpan(t *testing.T) {
 			t.Error("it has ended too early")
 		}
 		sleep(time.Second)
-		if b.Keep(); len(b.list()) != 0 || b.drained("a.example.", "lon") || len(s.known.Drains) != 0 {
+		if b.Save(); len(b.list()) != 0 || b.drained("a.example.", "lon") || len(s.known.Drains) != 0 {
 			t.Errorf("it has not ended: %v, stored %v", b.list(), s.known.Drains)
 		}
 		before := b.World()
@@ -268,7 +268,7 @@ func TestErrors(t *testing.T) {
 func TestStore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		begin := clock()
-		s := store{known: Known{Drains: []health.Drain{
+		s := store{known: SavedState{Drains: []health.Drain{
 			{Name: "lon", From: begin.Add(-time.Hour), Until: begin.Add(time.Hour)},
 			{Name: "nyc", From: begin.Add(-2 * time.Hour), Until: begin.Add(-time.Hour)},
 			{Name: "web1", From: begin.Add(time.Hour)},

@@ -160,7 +160,7 @@ type failover struct {
 }
 
 // failovers finds a name's failovers, limited to one zone if zoneName is set.
-func failovers(w *world.World, zoneName, name string) (found []failover, o others) {
+func failovers(w *world.World, zoneName, name string) (found []failover, o suggestions) {
 	zoneName, name = absolute(zoneName), strings.ToLower(name)
 	full := absolute(name)
 	w.Zones.Each(func(s *world.Served) bool {

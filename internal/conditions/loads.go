@@ -105,7 +105,7 @@ func (k *Keeper) JudgeLoads(now time.Time) {
 // count updates the load of a site or node after an interval. If seconds is 0, it only sets a
 // baseline.
 func (k *Keeper) count(u steer.Unit, capacity, answers uint64, seconds float64) {
-	askers, p := k.meters.Askers(u), k.places[u]
+	askers, p := k.meters.TopNetworks(u), k.places[u]
 	switch {
 	case p == nil:
 		// Discard the first interval, which is incomplete.

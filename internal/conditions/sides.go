@@ -38,24 +38,26 @@ func (k *Keeper) ActiveSides() (list []ActiveSide) {
 	return list
 }
 
-// shown returns the full name of a relative owner in presentation form.
-func shown(apex, owner []byte) string { return wire.NameString(slices.Concat(owner, apex)) }
+// fullName returns the full name of a relative owner in presentation form.
+func fullName(apex, owner []byte) string { return wire.NameString(slices.Concat(owner, apex)) }
 
-func ownerOf(apex []byte, r *steer.Rule) string { return shown(apex, r.Owner) }
+func ownerOf(apex []byte, r *steer.Rule) string { return fullName(apex, r.Owner) }
 
-// Formers returns a function that looks up the previous policies of an owner (relative to the
+// PreviousPolicies returns a function that looks up the previous policies of an owner (relative to the
 // apex). They come from the most recently served version or from the store.
-func (k *Keeper) Formers(apex []byte) func(owner []byte) []steer.Former {
+func (k *Keeper) PreviousPolicies(apex []byte) func(owner []byte) []steer.FallbackPolicy {
 	k.mu.Lock()
 	x := k.known(apex)
 	k.mu.Unlock()
-	stored := map[string][]steer.Former{}
+	stored := map[string][]steer.FallbackPolicy{}
 	for _, past := range x.pasts {
 		if owner, f := past.Former(); f.Text != "" {
 			stored[owner] = append(stored[owner], f)
 		}
 	}
-	return func(owner []byte) []steer.Former { return append(x.program.Formers(owner), stored[string(owner)]...) }
+	return func(owner []byte) []steer.FallbackPolicy {
+		return append(x.program.FallbackPolicies(owner), stored[string(owner)]...)
+	}
 }
 
 // ForgetSides drops the state of a zone that was permanently removed.
@@ -72,7 +74,7 @@ func (k *Keeper) ForgetSides(apex []byte) {
 // turn is a change in a rule's state. Either state may be nil.
 type turn struct {
 	apex    []byte
-	was, is *steer.Past
+	was, is *steer.RuleState
 }
 
 // ruleID identifies a rule across all zones.
@@ -103,7 +105,7 @@ func (k *Keeper) noteTurn(t turn) bool {
 // logTurn logs a change in a failover.
 func (k *Keeper) logTurn(id ruleID, t turn) {
 	was, s, log := t.was.Serves(), t.is.Serves(), k.o.Log
-	name, types := shown(t.apex, []byte(id.owner)), id.types.String()
+	name, types := fullName(t.apex, []byte(id.owner)), id.types.String()
 	if t.is == nil {
 		if !was.Alarm.IsZero() {
 			log.Info("writer alarm cleared: the failover no longer exists", "event", "writer-alarm-ended", "name", name, "zone", wire.NameString(t.apex), "type", types)

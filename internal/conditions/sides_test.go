@@ -17,18 +17,18 @@ func TestTold(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		out := &bytes.Buffer{}
 		k := New(world.NewHolder(), Options{Log: slog.New(slog.NewTextHandler(out, nil))})
-		now := map[string]*steer.Past{}
-		side := func(step string, alarm bool, writers string) *steer.Past {
-			x := &steer.Past{}
+		now := map[string]*steer.RuleState{}
+		side := func(step string, alarm bool, writers string) *steer.RuleState {
+			x := &steer.RuleState{}
 			if x.Step = step; alarm {
 				x.Role, x.Writers, x.Alarm = true, writers, time.Unix(1, 0)
 			}
 			return x
 		}
 		// are sets the state of the db and www failovers.
-		are := func(db, www *steer.Past) {
+		are := func(db, www *steer.RuleState) {
 			k.replace(func(n *change) bool {
-				for apex, is := range map[string]*steer.Past{"\x02db\x00": db, "\x03www\x00": www} {
+				for apex, is := range map[string]*steer.RuleState{"\x02db\x00": db, "\x03www\x00": www} {
 					if now[apex].Serves() != is.Serves() {
 						n.turns = append(n.turns, turn{[]byte(apex), now[apex], is})
 						now[apex] = is
@@ -43,7 +43,7 @@ func TestTold(t *testing.T) {
 		go k.Run(t.Context())
 		synctest.Wait()
 		for i, step := range []struct {
-			db, www *steer.Past
+			db, www *steer.RuleState
 			want    []string // a required substring for each log line
 		}{
 			{side("one", false, ""), lon, nil},

@@ -8,8 +8,8 @@ import (
 	"geodns/internal/wire"
 )
 
-// Known is the state that survives a restart.
-type Known struct {
+// SavedState is the state that survives a restart.
+type SavedState struct {
 	// Drains lists the local drains, except those that end when this server is no longer isolated.
 	Drains []health.Drain `json:"-"`
 	// Remembered is the rule state: active steps, held answers and ramps.
@@ -19,8 +19,8 @@ type Known struct {
 
 // Store persists the runtime state across restarts.
 type Store interface {
-	Load() (Known, error)
-	Save(Known) error
+	Load() (SavedState, error)
+	Save(SavedState) error
 }
 
 // Start restores as much stored state as it can read. Call it before serving any zone.
@@ -39,11 +39,11 @@ func (k *Keeper) Start() error {
 		for _, d := range all.Drains {
 			if !d.Over(n.clock) {
 				local = local.With(d, n.clock)
-				k.o.Log.With("event", "drain-restored").Info("drain restored", about(&d)...)
+				k.o.Log.With("event", "drain-restored").Info("drain restored", drainAttrs(&d)...)
 			}
 		}
 		for name, pasts := range all.Recall() {
-			k.away[name] = absent{pasts: pasts}
+			k.away[name] = zoneState{pasts: pasts}
 		}
 		k.recall(all.Spill)
 		n.setDrains(local)
@@ -53,7 +53,7 @@ func (k *Keeper) Start() error {
 }
 
 // toStore returns the state to persist.
-func (k *Keeper) toStore() (all Known) {
+func (k *Keeper) toStore() (all SavedState) {
 	k.mu.Lock()
 	all.Spill = k.spilling()
 	for _, d := range k.local {
@@ -61,7 +61,7 @@ func (k *Keeper) toStore() (all Known) {
 			all.Drains = append(all.Drains, d)
 		}
 	}
-	pasts := map[string][]*steer.Past{}
+	pasts := map[string][]*steer.RuleState{}
 	for name, x := range k.away {
 		pasts[name] = x.pasts
 	}
@@ -79,13 +79,13 @@ func (k *Keeper) toStore() (all Known) {
 // "" if it is.
 func (k *Keeper) stored(applied bool) string {
 	if applied {
-		k.Keep()
+		k.Save()
 	}
 	return k.Unstored()
 }
 
-// Keep saves the current state.
-func (k *Keeper) Keep() {
+// Save saves the current state.
+func (k *Keeper) Save() {
 	if k.o.Store == nil {
 		return
 	}

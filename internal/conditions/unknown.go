@@ -94,8 +94,8 @@ func (n *change) notDrained(zone, name string) error {
 	return fmt.Errorf("%s is not drained", name)
 }
 
-// others holds suggestions for when a failover is not found.
-type others struct {
+// suggestions holds suggestions for when a failover is not found.
+type suggestions struct {
 	failovers []string
 	// policy describes the name's actual policy, if it has one.
 	policy string
@@ -103,7 +103,7 @@ type others struct {
 }
 
 // unknown returns an error that explains the failed lookup and lists the existing failovers.
-func (o *others) unknown(zoneName, name string) error {
+func (o *suggestions) unknown(zoneName, name string) error {
 	what := fmt.Sprintf("%s has no failover policy", name)
 	if o.policy != "" {
 		what = fmt.Sprintf("%s uses %s", name, o.policy)

@@ -165,16 +165,16 @@ func (r *reader) checkEntry(e *checkEntry, n ast.Node) bool {
 		prefixes("networks", &e.Networks, warnPassword),
 	}
 	r.places[e.prefix] = placeOf(n)
-	if !r.checkWords(e.prefix, m, fields) {
+	if !r.rejectUnknownKeys(e.prefix, m, fields) {
 		return false
 	}
 	r.mapping(e.prefix, m, fields)
 	return len(r.errs) == before && r.validateCheck(e, m)
 }
 
-// checkWords rejects unknown keys without showing them, because a missing colon turns a password
+// rejectUnknownKeys rejects unknown keys without showing them, because a missing colon turns a password
 // into a key.
-func (r *reader) checkWords(prefix string, m *ast.MappingNode, fields []field) bool {
+func (r *reader) rejectUnknownKeys(prefix string, m *ast.MappingNode, fields []field) bool {
 	for _, kv := range m.Values {
 		if s, ok := kv.Key.(*ast.StringNode); !ok || find(fields, s.Value) == nil {
 			r.fail(prefix, kv.Key, "unknown key (not shown, it may be a secret); valid keys: %s", namesOf(fields))
@@ -331,7 +331,7 @@ func (r *reader) checkProgram(e *checkEntry) {
 	info, err := os.Stat(file)
 	switch {
 	case err != nil:
-		r.failKey(key, "%s: %v", file, unwrapped(err, "file not found; install it, or correct the path"))
+		r.failKey(key, "%s: %v", file, fileError(err, "file not found; install it, or correct the path"))
 	case !info.Mode().IsRegular() || info.Mode().Perm()&0o111 == 0:
 		r.failKey(key, "%s: not an executable file; correct the path, or make it executable with chmod +x", file)
 	case info.Mode().Perm()&0o002 != 0:

@@ -21,7 +21,7 @@ func Load(path string) (*Config, error) {
 	if !r.unreadable {
 		r.checkFiles(c)
 		r.checkAddresses(c)
-		r.checkReaders(path)
+		r.checkPermissions(path)
 		r.checkSync(c)
 		r.resolveKeys(c, true)
 		r.resolveChecks(c, true)
@@ -49,9 +49,9 @@ func ControlSocket(name string, data []byte) (path string, ok bool) {
 	return c.Control, !r.unreadable && !r.failed["control"]
 }
 
-// ZonePlace returns the 1-based line and column of a zone's entry in the "zone" section of the
+// ZonePosition returns the 1-based line and column of a zone's entry in the "zone" section of the
 // configuration file at path.
-func ZonePlace(path, zone string) (line, column int) {
+func ZonePosition(path, zone string) (line, column int) {
 	data, err := readFile(path)
 	if err != nil {
 		return 1, 1
@@ -86,12 +86,12 @@ func parse(name string, data []byte) (*Config, *reader) {
 func readFile(path string) ([]byte, error) {
 	f, err := os.Open(path)
 	if err != nil {
-		return nil, unwrapped(err, "file not found; create it (docs/geodns.yaml lists all keys) or specify another with --config")
+		return nil, fileError(err, "file not found; create it (docs/geodns.yaml lists all keys) or specify another with --config")
 	}
 	defer f.Close()
 	data, err := io.ReadAll(io.LimitReader(f, maxSize+1))
 	if err != nil {
-		return nil, unwrapped(err, "")
+		return nil, fileError(err, "")
 	}
 	return data, nil
 }
@@ -102,7 +102,7 @@ func (r *reader) checkFiles(c *Config) {
 		info, err := os.Stat(c.Zones)
 		switch {
 		case err != nil:
-			r.failKey("zones", "%s: %v", c.Zones, unwrapped(err, "directory not found; create it or specify the directory with the zone files"))
+			r.failKey("zones", "%s: %v", c.Zones, fileError(err, "directory not found; create it or specify the directory with the zone files"))
 		case !info.IsDir():
 			r.failKey("zones", "%s: not a directory; specify the directory with the zone files", c.Zones)
 		}
@@ -110,7 +110,7 @@ func (r *reader) checkFiles(c *Config) {
 	for i := range c.ZoneList {
 		z := &c.ZoneList[i]
 		if _, err := os.Stat(filepath.Join(c.Zones, z.File)); err != nil {
-			r.warnKey("zone."+z.Name, "file: %s: %v", z.File, unwrapped(err, "file not found in "+c.Zones+", so the zone is not served; correct the name"))
+			r.warnKey("zone."+z.Name, "file: %s: %v", z.File, fileError(err, "file not found in "+c.Zones+", so the zone is not served; correct the name"))
 		}
 	}
 	for _, f := range leaves("", schema(c)) {
@@ -129,14 +129,14 @@ func (r *reader) checkFile(key, file, remedy string) {
 	info, err := os.Stat(file)
 	switch {
 	case err != nil:
-		r.failKey(key, "%s: %v", file, unwrapped(err, "file not found; "+remedy))
+		r.failKey(key, "%s: %v", file, fileError(err, "file not found; "+remedy))
 	case !info.Mode().IsRegular():
 		r.failKey(key, "%s: not a regular file; %s", file, remedy)
 	}
 }
 
-// checkReaders warns if a configuration with inline secrets is accessible to all users.
-func (r *reader) checkReaders(path string) {
+// checkPermissions warns if a configuration with inline secrets is accessible to all users.
+func (r *reader) checkPermissions(path string) {
 	info, err := os.Stat(path)
 	if err != nil || info.Mode().Perm()&0o007 == 0 {
 		return
@@ -152,9 +152,9 @@ func (r *reader) checkReaders(path string) {
 	}
 }
 
-// unwrapped simplifies a file error. If the file does not exist, it returns the text in missing.
+// fileError simplifies a file error. If the file does not exist, it returns the text in missing.
 // Otherwise it strips the path from err, since the caller's message already includes it.
-func unwrapped(err error, missing string) error {
+func fileError(err error, missing string) error {
 	if missing != "" && errors.Is(err, fs.ErrNotExist) {
 		return errors.New(missing)
 	}

@@ -8,10 +8,10 @@ func atStart(f field) field {
 	return f
 }
 
-// Follow prepares c to replace the running configuration: keys that are only read at startup keep
+// Reconcile prepares c to replace the running configuration: keys that are only read at startup keep
 // their running values. It returns the keys that changed and the keys whose change requires a
 // restart.
-func (c *Config) Follow(running *Config) (changed, restart []string) {
+func (c *Config) Reconcile(running *Config) (changed, restart []string) {
 	was := leaves("", schema(running))
 	for i, f := range leaves("", schema(c)) {
 		switch {
@@ -55,8 +55,8 @@ func same(a, b reflect.Value) bool {
 	return reflect.DeepEqual(a.Interface(), b.Interface())
 }
 
-// AtStart lists the keys that are read only when the server starts.
-func AtStart() (keys []string) {
+// RestartKeys lists the keys that are read only when the server starts.
+func RestartKeys() (keys []string) {
 	for _, f := range leaves("", schema(Default())) {
 		if f.atStart {
 			keys = append(keys, f.name)

@@ -12,8 +12,8 @@ import (
 // maxKeyFile is the maximum size of a key file, in bytes.
 const maxKeyFile = 64 << 10
 
-// makeKey is the remedy for a missing key file.
-const makeKey = "generate one with tsig-keygen and make it readable only by the server"
+// missingKeyHint is the remedy for a missing key file.
+const missingKeyHint = "generate one with tsig-keygen and make it readable only by the server"
 
 // secretFile reads a file that holds secrets. remedy is shown if the file is missing.
 func (r *reader) secretFile(key, file, remedy string) ([]byte, bool) {
@@ -31,17 +31,17 @@ func (r *reader) readSecret(key, file, remedy string) ([]byte, error) {
 		return nil, errors.New("not a regular file; specify the file that contains the secret")
 	}
 	if err != nil {
-		return nil, unwrapped(err, "file not found; "+remedy)
+		return nil, fileError(err, "file not found; "+remedy)
 	}
 	f, err := os.Open(file)
 	if err != nil {
-		return nil, unwrapped(err, "")
+		return nil, fileError(err, "")
 	}
 	defer f.Close()
 	data, err := io.ReadAll(io.LimitReader(f, maxKeyFile+1))
 	switch {
 	case err != nil:
-		return nil, unwrapped(err, "")
+		return nil, fileError(err, "")
 	case len(data) > maxKeyFile:
 		return nil, fmt.Errorf("secret file exceeds the limit of %d bytes", maxKeyFile)
 	}
@@ -54,7 +54,7 @@ func (r *reader) readSecret(key, file, remedy string) ([]byte, error) {
 // keysOfFile reads the keys from a file in tsig-keygen format.
 func (r *reader) keysOfFile(all []keyAt, e *keyEntry) []keyAt {
 	key, file := e.prefix+".file", e.file
-	data, ok := r.secretFile(key, file, makeKey)
+	data, ok := r.secretFile(key, file, missingKeyHint)
 	if !ok {
 		return all
 	}

@@ -85,7 +85,7 @@ func (r *reader) keyEntry(e *keyEntry, n ast.Node) bool {
 		path("file", &e.file, false),
 		boolean("allow-md5", &e.allowMD5),
 	}
-	if !r.keyWords(e.prefix, m, fields) {
+	if !r.rejectLongKeys(e.prefix, m, fields) {
 		return false
 	}
 	r.mapping(e.prefix, m, fields)
@@ -95,9 +95,9 @@ func (r *reader) keyEntry(e *keyEntry, n ast.Node) bool {
 	return r.validateKeyEntry(e)
 }
 
-// keyWords rejects mapping keys that are too long to be typos. It does not show them, because a
+// rejectLongKeys rejects mapping keys that are too long to be typos. It does not show them, because a
 // missing colon turns a secret into a key.
-func (r *reader) keyWords(prefix string, m *ast.MappingNode, fields []field) bool {
+func (r *reader) rejectLongKeys(prefix string, m *ast.MappingNode, fields []field) bool {
 	const longest = len("secret-file") + 4
 	for _, kv := range m.Values {
 		if s, ok := kv.Key.(*ast.StringNode); !ok || len(s.Value) > longest {
@@ -214,7 +214,7 @@ func (r *reader) inlineKey(all []keyAt, e *keyEntry, withFiles bool) []keyAt {
 	case e.secret != "":
 		k.Secret = r.secret(e.prefix+".secret", "", e.secret)
 	case withFiles:
-		if data, ok := r.secretFile(e.prefix+".secret-file", e.secretFile, makeKey); ok {
+		if data, ok := r.secretFile(e.prefix+".secret-file", e.secretFile, missingKeyHint); ok {
 			k.Secret = r.secret(e.prefix+".secret-file", e.secretFile, strings.TrimSpace(string(data)))
 		}
 	}

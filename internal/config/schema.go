@@ -219,7 +219,7 @@ func schema(c *Config) []field {
 		keys("keys", &c.Keys),
 		section("transfer",
 			peers("allow", &c.Transfer.Allow),
-			notified("notify", &c.Transfer.Notify, &c.Transfer.NotifyNS),
+			notifyTargets("notify", &c.Transfer.Notify, &c.Transfer.NotifyNS),
 			citedKeys("decisions", &c.Transfer.Decisions),
 			integer("max", &c.Transfer.Max, 1, 1000),
 		),

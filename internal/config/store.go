@@ -23,7 +23,7 @@ func (r *reader) checkStore(file string) {
 	case errors.Is(err, fs.ErrNotExist), errors.Is(err, unix.ENOTDIR):
 		r.checkCreatable(filepath.Dir(file))
 	default:
-		r.failKey("store", "%s: %v", file, unwrapped(err, ""))
+		r.failKey("store", "%s: %v", file, fileError(err, ""))
 	}
 }
 

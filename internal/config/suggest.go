@@ -21,7 +21,7 @@ func suggest(prefix, name string, fields []field) string {
 	if best != "" {
 		return fmt.Sprintf("did you mean %s?", best)
 	}
-	if key := elsewhere("", name, schema(Default())); key != "" {
+	if key := findKeyPath("", name, schema(Default())); key != "" {
 		return fmt.Sprintf("did you mean %s?", key)
 	}
 	if prefix == "" {
@@ -38,14 +38,14 @@ func namesOf(fields []field) string {
 	return strings.Join(names, ", ")
 }
 
-// elsewhere returns the path of the first key with the given name.
-func elsewhere(prefix, name string, fields []field) string {
+// findKeyPath returns the path of the first key with the given name.
+func findKeyPath(prefix, name string, fields []field) string {
 	for _, f := range fields {
 		key := join(prefix, f.name)
 		if f.name == name {
 			return key
 		}
-		if k := elsewhere(key, name, f.keys); k != "" {
+		if k := findKeyPath(key, name, f.keys); k != "" {
 			return k
 		}
 	}

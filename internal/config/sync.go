@@ -423,8 +423,8 @@ func oneAddress(name string, dst *netip.AddrPort) field {
 	}}
 }
 
-// notified declares the list of servers to notify of changes.
-func notified(name string, dst *[]Target, ns *bool) field {
+// notifyTargets declares the list of servers to notify of changes.
+func notifyTargets(name string, dst *[]Target, ns *bool) field {
 	return field{name: name, value: []any{dst, ns}, read: func(r *reader, key string, n ast.Node) {
 		r.each(key, n, "[\"192.0.2.1:53\", {to: \"192.0.2.2:53\", key: xfer.}]", func(key string, n ast.Node) {
 			var t Target

@@ -25,8 +25,8 @@ const (
 
 // Client sends commands to a server over its control socket.
 type Client struct {
-	// Patience is the request timeout, or 0 for none.
-	Patience time.Duration
+	// Timeout is the request timeout, or 0 for none.
+	Timeout time.Duration
 
 	path string
 	http http.Client
@@ -44,7 +44,7 @@ func NewClient(path string) *Client {
 }
 
 func (c *Client) do(ctx context.Context, method, path string, body, into any) error {
-	return c.ask(ctx, method, path, body, func(d *json.Decoder) error {
+	return c.requestJSON(ctx, method, path, body, func(d *json.Decoder) error {
 		if err := d.Decode(into); err != nil {
 			return fmt.Errorf("cannot parse the response from %s; is the server a different version? %w", c.path, err)
 		}
@@ -52,16 +52,16 @@ func (c *Client) do(ctx context.Context, method, path string, body, into any) er
 	})
 }
 
-// ask sends a request and calls read with a JSON decoder for the response body.
-func (c *Client) ask(ctx context.Context, method, path string, body any, read func(*json.Decoder) error) error {
+// requestJSON sends a request and calls read with a JSON decoder for the response body.
+func (c *Client) requestJSON(ctx context.Context, method, path string, body any, read func(*json.Decoder) error) error {
 	return c.exchange(ctx, method, path, body, func(in io.Reader) error { return read(json.NewDecoder(in)) })
 }
 
 // exchange sends a request and calls read with the response body.
 func (c *Client) exchange(ctx context.Context, method, path string, body any, read func(io.Reader) error) error {
-	if c.Patience > 0 {
+	if c.Timeout > 0 {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, c.Patience)
+		ctx, cancel = context.WithTimeout(ctx, c.Timeout)
 		defer cancel()
 	}
 	var in io.Reader

@@ -21,18 +21,18 @@ type Commands interface {
 	Reload(force bool) Reload
 
 	// DrillPlan returns a JSON-encodable forecast for the loss of a site.
-	DrillPlan(DrillQuestion) (any, error)
+	DrillPlan(DrillPlanRequest) (any, error)
 	// Drill runs a drill and passes each event to emit. It stops early if ctx is done or emit
 	// fails, which means that the client has disconnected.
-	Drill(ctx context.Context, o DrillOrder, emit func(any) error) error
+	Drill(ctx context.Context, o DrillRequest, emit func(any) error) error
 	// DrillStop stops the running drill, or returns an error if there is none.
 	DrillStop() (DrillState, error)
 
 	// Drain removes a site or node from the answers. Undrain cancels a drain.
-	Drain(DrainOrder) (DrainResult, error)
-	Undrain(UndrainOrder) (DrainResult, error)
+	Drain(DrainRequest) (DrainResult, error)
+	Undrain(UndrainRequest) (DrainResult, error)
 	// Failback switches the active target of a failover.
-	Failback(FailbackOrder) (FailbackResult, error)
+	Failback(FailbackRequest) (FailbackResult, error)
 
 	// The methods below return a *NotServedError for an unknown zone. The by parameter identifies
 	// the caller.
@@ -45,17 +45,17 @@ type Commands interface {
 	History(zone string, n int) (History, error)
 	Change(zone string, serial uint32) (ZoneChange, error)
 	// Export looks up the requested version and returns a function that writes it.
-	Export(zone string, o ExportOrder) (func(io.Writer) error, error)
+	Export(zone string, o ExportRequest) (func(io.Writer) error, error)
 	// WriteZone exports a zone to its own file.
-	WriteZone(zone string) (Written, error)
+	WriteZone(zone string) (WriteResult, error)
 	// Rollback republishes the content of an older version.
-	Rollback(zone string, o RollbackOrder, by string) (RollbackResult, error)
+	Rollback(zone string, o RollbackRequest, by string) (RollbackResult, error)
 	// Restore brings back a zone whose newest version was lost.
-	Restore(zone string, o RestoreOrder, by string) (RestoreResult, error)
+	Restore(zone string, o RestoreRequest, by string) (RestoreResult, error)
 	// Retransfer triggers a refresh of a secondary zone, by AXFR if full is set.
 	Retransfer(zone string, full bool) error
 	// Notify resends NOTIFY to all of a zone's secondaries.
-	Notify(zone string) ([]Notified, error)
+	Notify(zone string) ([]NotifyStatus, error)
 }
 
 type retransferRequest struct {
@@ -81,13 +81,13 @@ func (h *Handlers) routes() map[string]route {
 			return h.Explain(Question{Name: v.Get("name"), Type: v.Get("type"), Client: v.Get("client"), ECS: v.Get("ecs"), Draw: v.Get("draw")})
 		}),
 		"/v1/reload": post(h, "reload", func(c Commands, o options) (Reload, error) { return c.Reload(o.Force), nil }, exampleReload, (*options).logAttrs),
-		"/v1/drain": post(h, "drain", Commands.Drain, `{"name": "lon", "zone": "example.org."}`, func(o *DrainOrder) []any {
+		"/v1/drain": post(h, "drain", Commands.Drain, `{"name": "lon", "zone": "example.org."}`, func(o *DrainRequest) []any {
 			return []any{"name", o.Name, "zone", o.Zone, "force", o.Force, "dry-run", o.DryRun}
 		}),
-		"/v1/undrain": post(h, "undrain", Commands.Undrain, `{"name": "lon", "zone": "example.org."}`, func(o *UndrainOrder) []any {
+		"/v1/undrain": post(h, "undrain", Commands.Undrain, `{"name": "lon", "zone": "example.org."}`, func(o *UndrainRequest) []any {
 			return []any{"name", o.Name, "zone", o.Zone, "dry-run", o.DryRun}
 		}),
-		"/v1/failback": post(h, "failback", Commands.Failback, `{"name": "www.example.org.", "to": "lon"}`, func(o *FailbackOrder) []any {
+		"/v1/failback": post(h, "failback", Commands.Failback, `{"name": "www.example.org.", "to": "lon"}`, func(o *FailbackRequest) []any {
 			return []any{"name", o.Name, "zone", o.Zone, "to", o.To, "force", o.Force, "dry-run", o.DryRun}
 		}),
 
@@ -113,19 +113,19 @@ func (h *Handlers) routes() map[string]route {
 			r, err := c.ReloadZone(zone, o.Force)
 			return r, withStatus(http.StatusNotFound, err)
 		}, exampleReload, (*options).logAttrs),
-		zonePrefix + "write": postZone(h, "zone write", func(c Commands, zone string, _ struct{}, _ string) (Written, error) {
+		zonePrefix + "write": postZone(h, "zone write", func(c Commands, zone string, _ struct{}, _ string) (WriteResult, error) {
 			return c.WriteZone(zone)
 		}, "{}, or empty", nil),
-		zonePrefix + "rollback": postZone(h, "zone rollback", Commands.Rollback, `{"serial": 2026112001, "dry-run": false}`, func(o *RollbackOrder) []any {
+		zonePrefix + "rollback": postZone(h, "zone rollback", Commands.Rollback, `{"serial": 2026112001, "dry-run": false}`, func(o *RollbackRequest) []any {
 			return []any{"serial", o.Serial, "dry-run", o.DryRun}
 		}),
-		zonePrefix + "restore": postZone(h, "zone restore", Commands.Restore, `{"from-file": false, "dry-run": false}`, func(o *RestoreOrder) []any {
+		zonePrefix + "restore": postZone(h, "zone restore", Commands.Restore, `{"from-file": false, "dry-run": false}`, func(o *RestoreRequest) []any {
 			return []any{"from-file", o.FromFile, "dry-run", o.DryRun}
 		}),
 		zonePrefix + "retransfer": postZone(h, "zone retransfer", func(c Commands, zone string, o retransferRequest, _ string) (struct{}, error) {
 			return struct{}{}, c.Retransfer(zone, o.Full)
 		}, `{"full": false}, or empty`, func(o *retransferRequest) []any { return []any{"full", o.Full} }),
-		zonePrefix + "notify": postZone(h, "zone notify", func(c Commands, zone string, _ struct{}, _ string) ([]Notified, error) {
+		zonePrefix + "notify": postZone(h, "zone notify", func(c Commands, zone string, _ struct{}, _ string) ([]NotifyStatus, error) {
 			return c.Notify(zone)
 		}, "{}, or empty", nil),
 	}
@@ -175,32 +175,32 @@ func (c *Client) ReloadZone(ctx context.Context, name string, force bool) (r Rel
 }
 
 // Drain takes a site or node out of the answers.
-func (c *Client) Drain(ctx context.Context, o DrainOrder) (r DrainResult, err error) {
+func (c *Client) Drain(ctx context.Context, o DrainRequest) (r DrainResult, err error) {
 	return r, c.do(ctx, http.MethodPost, "/v1/drain", o, &r)
 }
 
 // Undrain cancels a drain.
-func (c *Client) Undrain(ctx context.Context, o UndrainOrder) (r DrainResult, err error) {
+func (c *Client) Undrain(ctx context.Context, o UndrainRequest) (r DrainResult, err error) {
 	return r, c.do(ctx, http.MethodPost, "/v1/undrain", o, &r)
 }
 
 // Failback switches the active target of a failover.
-func (c *Client) Failback(ctx context.Context, o FailbackOrder) (r FailbackResult, err error) {
+func (c *Client) Failback(ctx context.Context, o FailbackRequest) (r FailbackResult, err error) {
 	return r, c.do(ctx, http.MethodPost, "/v1/failback", o, &r)
 }
 
 // WriteZone exports a zone to its own file.
-func (c *Client) WriteZone(ctx context.Context, name string) (r Written, err error) {
+func (c *Client) WriteZone(ctx context.Context, name string) (r WriteResult, err error) {
 	return r, c.do(ctx, http.MethodPost, zonePath(name, "write"), struct{}{}, &r)
 }
 
 // Rollback republishes the content of an older version.
-func (c *Client) Rollback(ctx context.Context, name string, o RollbackOrder) (r RollbackResult, err error) {
+func (c *Client) Rollback(ctx context.Context, name string, o RollbackRequest) (r RollbackResult, err error) {
 	return r, c.do(ctx, http.MethodPost, zonePath(name, "rollback"), o, &r)
 }
 
 // Restore brings back a zone whose newest version was lost.
-func (c *Client) Restore(ctx context.Context, name string, o RestoreOrder) (r RestoreResult, err error) {
+func (c *Client) Restore(ctx context.Context, name string, o RestoreRequest) (r RestoreResult, err error) {
 	return r, c.do(ctx, http.MethodPost, zonePath(name, "restore"), o, &r)
 }
 
@@ -210,6 +210,6 @@ func (c *Client) Retransfer(ctx context.Context, name string, full bool) error {
 }
 
 // Notify resends NOTIFY for a zone without waiting for acknowledgements.
-func (c *Client) Notify(ctx context.Context, name string) (list []Notified, err error) {
+func (c *Client) Notify(ctx context.Context, name string) (list []NotifyStatus, err error) {
 	return list, c.do(ctx, http.MethodPost, zonePath(name, "notify"), struct{}{}, &list)
 }

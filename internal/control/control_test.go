@@ -30,16 +30,16 @@ type fakeCommands struct {
 	fixed
 	status   func(all bool) Status
 	peers    func(all bool) Peers
-	drain    func(DrainOrder) (DrainResult, error)
-	undrain  func(UndrainOrder) (DrainResult, error)
-	failback func(FailbackOrder) (FailbackResult, error)
+	drain    func(DrainRequest) (DrainResult, error)
+	undrain  func(UndrainRequest) (DrainResult, error)
+	failback func(FailbackRequest) (FailbackResult, error)
 }
 
-func (c *fakeCommands) Status(all bool) Status                           { return c.status(all) }
-func (c *fakeCommands) Peers(all bool) Peers                             { return c.peers(all) }
-func (c *fakeCommands) Drain(o DrainOrder) (DrainResult, error)          { return c.drain(o) }
-func (c *fakeCommands) Undrain(o UndrainOrder) (DrainResult, error)      { return c.undrain(o) }
-func (c *fakeCommands) Failback(o FailbackOrder) (FailbackResult, error) { return c.failback(o) }
+func (c *fakeCommands) Status(all bool) Status                             { return c.status(all) }
+func (c *fakeCommands) Peers(all bool) Peers                               { return c.peers(all) }
+func (c *fakeCommands) Drain(o DrainRequest) (DrainResult, error)          { return c.drain(o) }
+func (c *fakeCommands) Undrain(o UndrainRequest) (DrainResult, error)      { return c.undrain(o) }
+func (c *fakeCommands) Failback(o FailbackRequest) (FailbackResult, error) { return c.failback(o) }
 
 // fixed returns canned responses.
 type fixed struct{ Commands }

@@ -8,16 +8,16 @@ const (
 	StateWaiting = "waiting" // not transferred yet; queries get SERVFAIL
 )
 
-// Copy is the transfer status of a secondary zone.
-type Copy struct {
+// TransferStatus is the transfer status of a secondary zone.
+type TransferStatus struct {
 	// Primary is the server that last sent or confirmed the copy, if any.
 	Primary string `json:"primary"`
 	// Kind is AXFR or IXFR, or empty if the transfer predates this process.
 	Kind string `json:"kind"`
-	// Confirmed and Asked are the times of the last successful refresh and the last attempt. Zero
+	// Confirmed and LastAttempt are the times of the last successful refresh and the last attempt. Zero
 	// means never.
-	Confirmed time.Time `json:"confirmed"`
-	Asked     time.Time `json:"asked"`
+	Confirmed   time.Time `json:"confirmed"`
+	LastAttempt time.Time `json:"asked"`
 	// Next is the time of the next refresh, or zero if one is running or queued.
 	Next time.Time `json:"next"`
 	// Expires is the expiry time, or zero if there is no copy.
@@ -33,8 +33,8 @@ type Copy struct {
 	Warning string `json:"warning"`
 }
 
-// Notified is the NOTIFY status of one secondary for one zone.
-type Notified struct {
+// NotifyStatus is the NOTIFY status of one secondary for one zone.
+type NotifyStatus struct {
 	Server string `json:"server"`
 	Key    string `json:"key"`    // signing key, if any
 	Serial uint32 `json:"serial"` // latest serial to announce

@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// DrillOrder is the body of POST /v1/drill.
-type DrillOrder struct {
+// DrillRequest is the body of POST /v1/drill.
+type DrillRequest struct {
 	Site string `json:"site"`
 	Zone string `json:"zone"` // empty for all zones that declare the site
 	// Seconds is the maximum duration. Zero means five minutes.
@@ -21,8 +21,8 @@ type DrillOrder struct {
 	Force bool   `json:"force"`
 }
 
-// DrillQuestion is the body of POST /v1/drill/plan.
-type DrillQuestion struct {
+// DrillPlanRequest is the body of POST /v1/drill/plan.
+type DrillPlanRequest struct {
 	Site  string   `json:"site"`
 	Zone  string   `json:"zone"`
 	Names []string `json:"names"`
@@ -58,7 +58,7 @@ const (
 func (h *Handlers) drillPlan(w http.ResponseWriter, r *http.Request) {
 	// Allow extra time, since a large query log is looked up name by name.
 	_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(writeTimeout))
-	var q DrillQuestion
+	var q DrillPlanRequest
 	if !h.command(w, r, &q, exampleDrillPlan) {
 		return
 	}
@@ -68,7 +68,7 @@ func (h *Handlers) drillPlan(w http.ResponseWriter, r *http.Request) {
 
 // drill streams one line of JSON per event.
 func (h *Handlers) drill(w http.ResponseWriter, r *http.Request) {
-	var o DrillOrder
+	var o DrillRequest
 	if !h.command(w, r, &o, exampleDrill) {
 		return
 	}
@@ -92,7 +92,7 @@ func (h *Handlers) drill(w http.ResponseWriter, r *http.Request) {
 }
 
 // DrillPlan fetches the forecast for the loss of a site and decodes it into plan.
-func (c *Client) DrillPlan(ctx context.Context, q DrillQuestion, plan any) error {
+func (c *Client) DrillPlan(ctx context.Context, q DrillPlanRequest, plan any) error {
 	return c.do(ctx, http.MethodPost, pathDrillPlan, q, plan)
 }
 
@@ -103,8 +103,8 @@ func (c *Client) DrillStop(ctx context.Context) (s DrillState, err error) {
 
 // Drill runs a drill and passes every event to the callback. The drill stops early if ctx is done
 // or the callback returns an error.
-func (c *Client) Drill(ctx context.Context, o DrillOrder, each func(json.RawMessage) error) error {
-	return c.ask(ctx, http.MethodPost, pathDrill, o, func(d *json.Decoder) error {
+func (c *Client) Drill(ctx context.Context, o DrillRequest, each func(json.RawMessage) error) error {
+	return c.requestJSON(ctx, http.MethodPost, pathDrill, o, func(d *json.Decoder) error {
 		for {
 			var line json.RawMessage
 			switch err := d.Decode(&line); {

@@ -2,7 +2,7 @@ package control
 
 import "time"
 
-// Values of Side.By on a secondary.
+// Values of FailoverState.By on a secondary.
 const (
 	// ByPrimary means that the server follows the decision that its primary published.
 	ByPrimary = "primary"
@@ -11,8 +11,8 @@ const (
 	ByCutOff = "cut-off"
 )
 
-// Side describes a failover's active target (one entry of order=).
-type Side struct {
+// FailoverState describes a failover's active target (one entry of order=).
+type FailoverState struct {
 	Name  string `json:"name"`
 	Zone  string `json:"zone"`
 	Types string `json:"types"` // record types, such as "A,AAAA"
@@ -48,10 +48,10 @@ type Side struct {
 }
 
 // Alarmed reports whether there is no writer or more than one.
-func (s *Side) Alarmed() bool { return !s.Alarm.IsZero() }
+func (s *FailoverState) Alarmed() bool { return !s.Alarm.IsZero() }
 
-// FailbackOrder is the body of POST /v1/failback.
-type FailbackOrder struct {
+// FailbackRequest is the body of POST /v1/failback.
+type FailbackRequest struct {
 	Name   string `json:"name"`
 	Zone   string `json:"zone"`
 	To     string `json:"to"` // defaults to the first target that is up
@@ -72,25 +72,25 @@ type FailbackResult struct {
 // Failback is the effect of a command on one failover.
 type Failback struct {
 	// Policy is the zone's failback= value: auto, manual or a duration.
-	Policy  string `json:"failback"`
-	Before  Side   `json:"before"`
-	After   Side   `json:"after"`
-	Answers []Turn `json:"answers"`
+	Policy  string         `json:"failback"`
+	Before  FailoverState  `json:"before"`
+	After   FailoverState  `json:"after"`
+	Answers []AnswerChange `json:"answers"`
 	// Refused is the reason for a refusal, if any. Forcible is set if force would override it.
 	Refused  string `json:"refused"`
 	Forcible bool   `json:"forcible"`
 	Same     bool   `json:"same"` // the target was already active
 }
 
-// Turn is the change in the answers for one record type.
-type Turn struct {
-	Type   string   `json:"type"`
-	Before Answered `json:"before"`
-	After  Answered `json:"after"`
+// AnswerChange is the change in the answers for one record type.
+type AnswerChange struct {
+	Type   string    `json:"type"`
+	Before AnswerSet `json:"before"`
+	After  AnswerSet `json:"after"`
 }
 
-// Answered is the set of addresses that answers are chosen from.
-type Answered struct {
+// AnswerSet is the set of addresses that answers are chosen from.
+type AnswerSet struct {
 	Stage     string   `json:"stage"` // see Name.Stage
 	Addresses []string `json:"addresses"`
 }

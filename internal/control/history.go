@@ -40,10 +40,10 @@ type Version struct {
 	// Added and Deleted count records, without the SOA.
 	Added   int `json:"added"`
 	Deleted int `json:"deleted"`
-	// Whole is set if the history begins with this version.
-	Whole bool `json:"whole"`
-	// Cut is set if the diff is not stored.
-	Cut bool `json:"cut"`
+	// Initial is set if the history begins with this version.
+	Initial bool `json:"whole"`
+	// DiffOmitted is set if the diff is not stored.
+	DiffOmitted bool `json:"cut"`
 	// Reachable is set if the version is available for export and rollback.
 	Reachable bool `json:"reachable"`
 }
@@ -63,16 +63,16 @@ type ZoneChange struct {
 // MaxLines limits the records in each list of a ZoneChange.
 const MaxLines = 100_000
 
-// ExportOrder holds the options of an export.
-type ExportOrder struct {
+// ExportRequest holds the options of an export.
+type ExportRequest struct {
 	// Serial selects a version. If nil, the current version is exported.
 	Serial *uint32
 	// Stripped omits steering records. All includes the _state records, such as those for drains.
 	Stripped, All bool
 }
 
-// Written is the result of exporting a zone to its own file.
-type Written struct {
+// WriteResult is the result of exporting a zone to its own file.
+type WriteResult struct {
 	Zone    string `json:"zone"`
 	File    string `json:"file"`
 	Serial  uint32 `json:"serial"`
@@ -81,8 +81,8 @@ type Written struct {
 	Same bool `json:"same"`
 }
 
-// RollbackOrder is the body of POST /v1/zones/NAME/rollback.
-type RollbackOrder struct {
+// RollbackRequest is the body of POST /v1/zones/NAME/rollback.
+type RollbackRequest struct {
 	Serial uint32 `json:"serial"`
 	DryRun bool   `json:"dry-run"`
 }
@@ -110,8 +110,8 @@ type RollbackResult struct {
 	Merged bool `json:"merged"`
 }
 
-// RestoreOrder is the body of POST /v1/zones/NAME/restore.
-type RestoreOrder struct {
+// RestoreRequest is the body of POST /v1/zones/NAME/restore.
+type RestoreRequest struct {
 	// FromFile restores from the zone file instead of the salvaged records.
 	FromFile bool `json:"from-file"`
 	DryRun   bool `json:"dry-run"`
@@ -140,7 +140,7 @@ func (c *Client) Change(ctx context.Context, name string, serial uint32) (v Zone
 }
 
 // Export writes a zone as a master file.
-func (c *Client) Export(ctx context.Context, name string, o ExportOrder, w io.Writer) error {
+func (c *Client) Export(ctx context.Context, name string, o ExportRequest, w io.Writer) error {
 	v := url.Values{"stripped": {strconv.FormatBool(o.Stripped)}, "all": {strconv.FormatBool(o.All)}}
 	if o.Serial != nil {
 		v.Set("serial", serialText(*o.Serial))
@@ -187,7 +187,7 @@ func (h *Handlers) change(r *http.Request) (any, error) {
 
 func (h *Handlers) export(w http.ResponseWriter, r *http.Request) {
 	q := r.URL.Query()
-	o := ExportOrder{Stripped: q.Get("stripped") == "true", All: q.Get("all") == "true"}
+	o := ExportRequest{Stripped: q.Get("stripped") == "true", All: q.Get("all") == "true"}
 	var err error
 	if text := q.Get("serial"); text != "" {
 		var serial uint32

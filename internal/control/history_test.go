@@ -41,7 +41,7 @@ func (c zoneCommands) Change(name string, serial uint32) (ZoneChange, error) {
 	return ZoneChange{Zone: name, Version: Version{Serial: serial}, Del: []string{"a"}, Add: []string{}}, known(name)
 }
 
-func (c zoneCommands) Export(name string, o ExportOrder) (func(io.Writer) error, error) {
+func (c zoneCommands) Export(name string, o ExportRequest) (func(io.Writer) error, error) {
 	*c.asked = append(*c.asked, o)
 	return func(w io.Writer) error {
 		_, err := io.WriteString(w, strings.Repeat("text\n", 20_000))
@@ -52,11 +52,11 @@ func (c zoneCommands) Export(name string, o ExportOrder) (func(io.Writer) error,
 	}, known(name)
 }
 
-func (c zoneCommands) WriteZone(name string) (Written, error) {
-	return Written{Zone: name, Serial: 7}, known(name)
+func (c zoneCommands) WriteZone(name string) (WriteResult, error) {
+	return WriteResult{Zone: name, Serial: 7}, known(name)
 }
 
-func (c zoneCommands) Rollback(name string, o RollbackOrder, by string) (RollbackResult, error) {
+func (c zoneCommands) Rollback(name string, o RollbackRequest, by string) (RollbackResult, error) {
 	*c.asked = append(*c.asked, o, strings.HasPrefix(by, "uid "))
 	return RollbackResult{Zone: name, To: o.Serial, Before: 7, After: 8, Del: []string{}, Add: []string{}}, known(name)
 }
@@ -66,8 +66,8 @@ func (c zoneCommands) Retransfer(name string, full bool) error {
 	return known(name)
 }
 
-func (c zoneCommands) Notify(name string) ([]Notified, error) {
-	return []Notified{{Server: "192.0.2.1:53"}}, known(name)
+func (c zoneCommands) Notify(name string) ([]NotifyStatus, error) {
+	return []NotifyStatus{{Server: "192.0.2.1:53"}}, known(name)
 }
 
 // The client and server agree on all zone history endpoints.
@@ -91,16 +91,16 @@ func TestVersions(t *testing.T) {
 	change, err := c.Change(ctx, "example.org.", serial)
 	same("change", change, ZoneChange{Zone: "example.org.", Version: Version{Serial: serial}, Del: []string{"a"}, Add: []string{}}, err)
 	var text bytes.Buffer
-	err = c.Export(ctx, "example.org.", ExportOrder{Serial: &serial, All: true}, &text)
+	err = c.Export(ctx, "example.org.", ExportRequest{Serial: &serial, All: true}, &text)
 	same("export", text.String(), strings.Repeat("text\n", 20_000), err)
 	written, err := c.WriteZone(ctx, "example.org.")
-	same("write", written, Written{Zone: "example.org.", Serial: 7}, err)
-	res, err := c.Rollback(ctx, "example.org.", RollbackOrder{Serial: 3, DryRun: true})
+	same("write", written, WriteResult{Zone: "example.org.", Serial: 7}, err)
+	res, err := c.Rollback(ctx, "example.org.", RollbackRequest{Serial: 3, DryRun: true})
 	same("rollback", res, RollbackResult{Zone: "example.org.", To: 3, Before: 7, After: 8, Del: []string{}, Add: []string{}}, err)
 	same("retransfer", nil, nil, c.Retransfer(ctx, "example.org.", true))
 	told, err := c.Notify(ctx, "example.org.")
-	same("notify", told, []Notified{{Server: "192.0.2.1:53"}}, err)
-	same("asked", asked, []any{5, ExportOrder{Serial: &serial, All: true}, RollbackOrder{Serial: 3, DryRun: true}, true, true}, nil)
+	same("notify", told, []NotifyStatus{{Server: "192.0.2.1:53"}}, err)
+	same("asked", asked, []any{5, ExportRequest{Serial: &serial, All: true}, RollbackRequest{Serial: 3, DryRun: true}, true, true}, nil)
 	for _, command := range []string{"zone write", "zone rollback", "zone retransfer", "zone notify"} {
 		if !strings.Contains(log.String(), `command="`+command+`"`) {
 			t.Errorf("the log lacks %s:\n%s", command, log.String())
@@ -108,10 +108,10 @@ func TestVersions(t *testing.T) {
 	}
 
 	// A truncated export is reported as an error.
-	if err := c.Export(ctx, "example.org.", ExportOrder{Stripped: true}, io.Discard); err == nil || !strings.Contains(err.Error(), "the export is incomplete") {
+	if err := c.Export(ctx, "example.org.", ExportRequest{Stripped: true}, io.Discard); err == nil || !strings.Contains(err.Error(), "the export is incomplete") {
 		t.Errorf("an export that fails: %v", err)
 	}
-	if err := c.Export(ctx, "b.", ExportOrder{}, io.Discard); err == nil || !strings.Contains(err.Error(), "the zone b. is not served here") {
+	if err := c.Export(ctx, "b.", ExportRequest{}, io.Discard); err == nil || !strings.Contains(err.Error(), "the zone b. is not served here") {
 		t.Errorf("an export of nothing: %v", err)
 	}
 	if _, err := c.Change(ctx, "example.org.", 1); err == nil || err.Error() != "serial 1 is not kept" {

@@ -20,9 +20,9 @@ type Nodes struct {
 	Unstored string `json:"drains-unstored"`
 	// Sides lists the failovers: first those with a writer alarm, then those not on their preferred
 	// target. SidesUnstored is the reason their state cannot be stored, if any.
-	Sides         []Side `json:"sides"`
-	SidesAll      int    `json:"sides-all"`
-	SidesUnstored string `json:"sides-unstored"`
+	Sides         []FailoverState `json:"sides"`
+	SidesAll      int             `json:"sides-all"`
+	SidesUnstored string          `json:"sides-unstored"`
 	// The lists may be truncated; see MaxListed.
 	Places     []Place  `json:"places"`
 	PlacesAll  int      `json:"places-all"`
@@ -36,8 +36,8 @@ type Nodes struct {
 	LoadsAll int    `json:"loads-all"`
 	Ramps    []Ramp `json:"ramps"`
 	RampsAll int    `json:"ramps-all"`
-	// NamesTroubled counts the names with a record that is down or drained.
-	NamesTroubled int `json:"names-troubled"`
+	// NamesDegraded counts the names with a record that is down or drained.
+	NamesDegraded int `json:"names-troubled"`
 }
 
 // UnprobedText is the message that introduces Unprobed.ProbeAllow.
@@ -90,8 +90,8 @@ type Records struct {
 	All     int `json:"all"`
 }
 
-// Well reports whether all records are live and not drained.
-func (r *Records) Well() bool { return r.Live == r.All }
+// AllLive reports whether all records are live and not drained.
+func (r *Records) AllLive() bool { return r.Live == r.All }
 
 // Values of Place.Kind.
 const (
@@ -190,9 +190,9 @@ type Name struct {
 	Sites   []SiteRecord `json:"sites"`
 }
 
-// Well reports whether all expected records are available.
-func (n *Name) Well() bool {
-	return (n.Stage == StageNormal || n.Stage == StageOtherFamily) && (n.Records.Well() || n.Writer && n.Records.Live == 1)
+// Healthy reports whether all expected records are available.
+func (n *Name) Healthy() bool {
+	return (n.Stage == StageNormal || n.Stage == StageOtherFamily) && (n.Records.AllLive() || n.Writer && n.Records.Live == 1)
 }
 
 // SiteRecord counts a name's records at one site.
@@ -201,8 +201,8 @@ type SiteRecord struct {
 	Records Records `json:"records"`
 }
 
-// DrainOrder is the body of POST /v1/drain.
-type DrainOrder struct {
+// DrainRequest is the body of POST /v1/drain.
+type DrainRequest struct {
 	Name string    `json:"name"`
 	Zone string    `json:"zone"`
 	At   time.Time `json:"at"` // zero means now
@@ -213,8 +213,8 @@ type DrainOrder struct {
 	DryRun  bool    `json:"dry-run"`
 }
 
-// UndrainOrder is the body of POST /v1/undrain.
-type UndrainOrder struct {
+// UndrainRequest is the body of POST /v1/undrain.
+type UndrainRequest struct {
 	Name   string `json:"name"`
 	Zone   string `json:"zone"`
 	DryRun bool   `json:"dry-run"`

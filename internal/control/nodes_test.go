@@ -19,8 +19,8 @@ func TestDrain(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "s")
 	var log harness.Output
 	h := handlers(slog.New(slog.NewTextHandler(&log, nil)))
-	var drained DrainOrder
-	var undrained UndrainOrder
+	var drained DrainRequest
+	var undrained UndrainRequest
 	want := DrainResult{
 		Drains: []Drain{{Name: "lon", Zone: "example.", Active: true, From: time.Unix(1800000000, 0).UTC(), Until: time.Unix(1800003600, 0).UTC(), Reason: "why"}},
 		Places: []Place{{Kind: KindSite, Name: "lon", Zone: "example.", Records: Records{Live: 1, Drained: 2, All: 3}}},
@@ -33,28 +33,28 @@ func TestDrain(t *testing.T) {
 	}
 	var do fakeCommands
 	h.Commands = &do
-	do.drain = func(o DrainOrder) (DrainResult, error) {
+	do.drain = func(o DrainRequest) (DrainResult, error) {
 		drained = o
 		if o.Name == "" {
 			return DrainResult{}, errors.New("nothing is called that")
 		}
 		return want, nil
 	}
-	do.undrain = func(o UndrainOrder) (DrainResult, error) {
+	do.undrain = func(o UndrainRequest) (DrainResult, error) {
 		undrained = o
 		return want, nil
 	}
 	start(t, path, h)
 	c, ctx := NewClient(path), t.Context()
 
-	order := DrainOrder{Name: "lon", Zone: "example.", At: time.Unix(1800000000, 0).UTC(), Seconds: 3600, Reason: "why", Force: true, DryRun: true}
+	order := DrainRequest{Name: "lon", Zone: "example.", At: time.Unix(1800000000, 0).UTC(), Seconds: 3600, Reason: "why", Force: true, DryRun: true}
 	if res, err := c.Drain(ctx, order); err != nil || cmp.Diff(want, res) != "" || drained != order {
 		t.Errorf("drain %+v: %v %s", drained, err, cmp.Diff(want, res))
 	}
-	if res, err := c.Undrain(ctx, UndrainOrder{"lon", "example.", true}); err != nil || cmp.Diff(want, res) != "" || undrained != (UndrainOrder{"lon", "example.", true}) {
+	if res, err := c.Undrain(ctx, UndrainRequest{"lon", "example.", true}); err != nil || cmp.Diff(want, res) != "" || undrained != (UndrainRequest{"lon", "example.", true}) {
 		t.Errorf("undrain %+v: %v %s", undrained, err, cmp.Diff(want, res))
 	}
-	if _, err := c.Drain(ctx, DrainOrder{}); err == nil || err.Error() != "nothing is called that" {
+	if _, err := c.Drain(ctx, DrainRequest{}); err == nil || err.Error() != "nothing is called that" {
 		t.Errorf("drain nothing: %v", err)
 	}
 	for _, want := range []string{"command=drain name=lon zone=example. force=true dry-run=true uid=", "command=undrain name=lon zone=example. dry-run=true uid="} {
@@ -96,7 +96,7 @@ func TestStatusAll(t *testing.T) {
 // Scripts rely on these JSON keys.
 func TestNodesKeys(t *testing.T) {
 	n := Nodes{
-		Drains: []Drain{{}}, Sides: []Side{{}}, Places: []Place{{}}, Targets: []Target{{}}, Names: []Name{{Sites: []SiteRecord{{}}}},
+		Drains: []Drain{{}}, Sides: []FailoverState{{}}, Places: []Place{{}}, Targets: []Target{{}}, Names: []Name{{Sites: []SiteRecord{{}}}},
 	}
 	data, err := json.Marshal(n)
 	if err != nil {

@@ -2,8 +2,8 @@ package control
 
 import "time"
 
-// PeerPatience is how long a secondary may be behind or silent before that counts as a failure.
-const PeerPatience = time.Minute
+// PeerGracePeriod is how long a secondary may be behind or silent before that counts as a failure.
+const PeerGracePeriod = time.Minute
 
 // Peers is the response to GET /v1/peers: the sync status of the secondaries.
 type Peers struct {
@@ -59,7 +59,7 @@ const (
 
 // PeerZone is the state of a zone on a secondary.
 type PeerZone struct {
-	Zone   string    `json:"zone"` // with a final dot
+	Zone   string    `json:"zone"` // with a trailing dot
 	State  string    `json:"state"`
 	Serial *uint32   `json:"serial"` // the secondary's serial, or null if unknown
 	Ours   uint32    `json:"ours"`

@@ -65,7 +65,7 @@ const (
 
 // Zone is the status of a zone, or of a file that failed to load.
 type Zone struct {
-	Name    string `json:"zone"` // with a final dot; empty if unknown
+	Name    string `json:"zone"` // with a trailing dot; empty if unknown
 	File    string `json:"file"` // empty for a secondary zone
 	State   string `json:"state"`
 	Serial  uint32 `json:"serial"`  // current serial
@@ -80,9 +80,9 @@ type Zone struct {
 	// Differs is a notice that a rolled-back zone no longer matches its file.
 	Differs string `json:"differs,omitempty"`
 	// Copy is the transfer status of a secondary zone, or null for a primary zone.
-	Copy *Copy `json:"copy"`
+	Copy *TransferStatus `json:"copy"`
 	// Notified is the NOTIFY status of each secondary.
-	Notified []Notified `json:"told"`
+	Notified []NotifyStatus `json:"told"`
 }
 
 // Broken reports whether the zone's file is broken.

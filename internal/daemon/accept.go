@@ -39,7 +39,7 @@ func (d *instance) acceptZones(list []*zonedir.Result) {
 		if d.refuseDiverged(r) {
 			continue
 		}
-		if !d.serving.Load() && d.publisher.Apart(r.Apex) {
+		if !d.serving.Load() && d.publisher.DiffersFromFile(r.Apex) {
 			d.restoreLocal(r.Apex) // other zones may need it, and no queries are served yet
 		}
 		own = append(own, r)

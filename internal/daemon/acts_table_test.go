@@ -62,13 +62,13 @@ func acts() []act {
 		{"export", (*stage).export},
 		{"update", (*stage).update},
 		{"drain", func(x *stage, z *actedZone, n int) {
-			_, _ = x.control().Drain(x.ctx, control.DrainOrder{Name: siteNamed(n), Zone: z.name, Force: true})
+			_, _ = x.control().Drain(x.ctx, control.DrainRequest{Name: siteNamed(n), Zone: z.name, Force: true})
 		}},
 		{"undrain", func(x *stage, z *actedZone, n int) {
-			_, _ = x.control().Undrain(x.ctx, control.UndrainOrder{Name: siteNamed(n), Zone: z.name})
+			_, _ = x.control().Undrain(x.ctx, control.UndrainRequest{Name: siteNamed(n), Zone: z.name})
 		}},
 		{"failback", func(x *stage, z *actedZone, n int) {
-			_, _ = x.control().Failback(x.ctx, control.FailbackOrder{Name: "db." + z.name, To: siteNamed(n), Force: true})
+			_, _ = x.control().Failback(x.ctx, control.FailbackRequest{Name: "db." + z.name, To: siteNamed(n), Force: true})
 		}},
 
 		{"primary", (*stage).changePrimary},
@@ -127,7 +127,7 @@ func (x *stage) rollback(z *actedZone, n int) {
 	}
 	v := h.Versions[min(n, len(h.Versions)-1)]
 	before := z.served
-	if _, err := x.control().Rollback(x.ctx, z.name, control.RollbackOrder{Serial: v.From}); err == nil {
+	if _, err := x.control().Rollback(x.ctx, z.name, control.RollbackRequest{Serial: v.From}); err == nil {
 		if z.served = z.versions[v.From].records; z.served == nil {
 			x.believe(z)
 		}

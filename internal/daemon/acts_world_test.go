@@ -43,7 +43,7 @@ func (x *stage) promote(z *actedZone, _ int) {
 		return
 	}
 	var text strings.Builder
-	if err := x.control().Export(x.ctx, z.name, control.ExportOrder{}, &text); err != nil {
+	if err := x.control().Export(x.ctx, z.name, control.ExportRequest{}, &text); err != nil {
 		x.fail("%s can't be exported: %v", z.name, err)
 		return
 	}
@@ -72,7 +72,7 @@ func (x *stage) rename(z *actedZone, _ int) {
 // restore recovers a zone whose file was deleted.
 func (x *stage) restore(z *actedZone, _ int) {
 	x.reload()
-	_, err := x.control().Restore(x.ctx, z.name, control.RestoreOrder{})
+	_, err := x.control().Restore(x.ctx, z.name, control.RestoreRequest{})
 	switch {
 	case err == nil:
 		z.file.deleted, z.file.broken = false, false

@@ -48,8 +48,8 @@ func (d *instance) overwrites(old, new *catalog.Catalog) error {
 	if old == nil {
 		return nil // the operator has just configured this catalog
 	}
-	for _, m := range catalog.Compare(old, new).Came {
-		if d.wasRemoved(m.Name) && !d.storedCopy(m.Name) && d.publisher.Apart(m.Name) {
+	for _, m := range catalog.Compare(old, new).Added {
+		if d.wasRemoved(m.Name) && !d.storedCopy(m.Name) && d.publisher.DiffersFromFile(m.Name) {
 			return fmt.Errorf("the catalog adds %s, which would overwrite the stored updates of the removed local zone; if that is intended, run geodns reload --force", wire.NameString(m.Name))
 		}
 	}
@@ -65,7 +65,7 @@ func shrunk(old, new *catalog.Catalog, limit int) error {
 	}
 	changes := catalog.Compare(old, new)
 	// A member with a new label loses its data, too (RFC 9432 5.4).
-	lost, had := len(changes.Gone)+len(changes.Reset), len(old.Members)
+	lost, had := len(changes.Removed)+len(changes.Reset), len(old.Members)
 	if lost*100 <= limit*had {
 		return nil
 	}
@@ -161,7 +161,7 @@ func (d *instance) ownership(cfg *config.Config) catalog.Ownership {
 			followed = append(followed, c)
 		}
 	}
-	return catalog.Own(followed, s.owners)
+	return catalog.AssignOwners(followed, s.owners)
 }
 
 // catalogued reports whether a consumed catalog lists the zone.
@@ -193,9 +193,9 @@ func (d *instance) restoreOwners(cfg *config.Config) {
 	s.owners = d.ownership(cfg).Owners
 }
 
-// wanted returns all secondary zones: configured zones, consumed catalogs and their members. A
+// wantedSecondaries returns all secondary zones: configured zones, consumed catalogs and their members. A
 // member never overrides an existing zone (RFC 9432 5.2) or the names below it.
-func (d *instance) wanted(cfg *config.Config, owners map[string]catalog.Owner) []config.Secondary {
+func (d *instance) wantedSecondaries(cfg *config.Config, owners map[string]catalog.Owner) []config.Secondary {
 	list := slices.Concat(cfg.Secondary, cfg.Catalog.Consume)
 	taken := map[string]bool{cfg.Catalog.Produce: true}
 	for i := range list {
@@ -247,7 +247,7 @@ func (d *instance) followCatalogs(cfg *config.Config) error {
 	}
 	d.readServed(cfg)
 	now := d.ownership(cfg)
-	list := d.wanted(cfg, now.Owners)
+	list := d.wantedSecondaries(cfg, now.Owners)
 	r, err := rulesOf(cfg, list)
 	if err != nil {
 		return err

@@ -42,7 +42,7 @@ func Check(configuration string, files []string, o check.Options) (check.Report,
 			beside = append(beside, noZones(path, nil)...)
 		}
 		all = append(all, list...)
-		o.Whole = len(files) == 1
+		o.AllZones = len(files) == 1
 	}
 	report := check.Files(all, o)
 	report.Add(beside)
@@ -51,7 +51,7 @@ func Check(configuration string, files []string, o check.Options) (check.Report,
 
 // noZones returns a finding if dir contains no zone files.
 func noZones(dir string, names zonedir.Names) []zonefile.Finding {
-	if text := zonedir.Unnamed(dir, names); text != "" {
+	if text := zonedir.NoZonesHint(dir, names); text != "" {
 		return []zonefile.Finding{fileFinding(dir, 0, 0, zonefile.Error, "no-zones", text)}
 	}
 	return nil
@@ -92,7 +92,7 @@ func (f *configCheck) run(o check.Options) (check.Report, error) {
 	for i := range cfg.Checks {
 		o.Entries[cfg.Checks[i].Name] = true
 	}
-	if !copies(cfg) {
+	if !hasSecondaries(cfg) {
 		f.found = append(f.found, noZones(cfg.Zones, o.Names)...)
 	}
 	report, err := check.Dir(cfg.Zones, o)
@@ -100,18 +100,18 @@ func (f *configCheck) run(o check.Options) (check.Report, error) {
 		return report, err
 	}
 	f.sharing(cfg, report.Zones)
-	for _, text := range zonedir.Unread(cfg.Zones, o.Names) {
+	for _, text := range zonedir.IgnoredFileWarnings(cfg.Zones, o.Names) {
 		f.warn(1, 1, text)
 	}
 	served := func(name string) bool {
 		return slices.ContainsFunc(report.Zones, func(z check.Summary) bool { return z.Zone == name })
 	}
 	for _, z := range unservedZones(cfg, served) {
-		line, column := config.ZonePlace(f.config, z.Name)
+		line, column := config.ZonePosition(f.config, z.Name)
 		f.warn(line, column, "zone."+z.Name+": "+unserved)
 	}
 	g := guard.New(cfg.ProbeAllow)
-	refused := slices.DeleteFunc(report.Nodes, func(a netip.Addr) bool { r := g.Judge(a); return r == nil || !r.Own && !a.Unmap().IsPrivate() })
+	refused := slices.DeleteFunc(report.Nodes, func(a netip.Addr) bool { r := g.Check(a); return r == nil || !r.Own && !a.Unmap().IsPrivate() })
 	if len(refused) > 0 {
 		f.warn(0, 0, control.UnprobedText+" "+probeAllow(cfg.ProbeAllow, refused))
 	}

@@ -37,7 +37,7 @@ func (d *instance) cited() map[string][]netip.Addr {
 	all := map[string][]netip.Addr{}
 	for s := range d.holder.Load().Zones.Each {
 		if s.Steering != nil {
-			for use, addrs := range s.Steering.Cited() {
+			for use, addrs := range s.Steering.AddressesByUse() {
 				all[use] = append(all[use], addrs...)
 			}
 		}

@@ -30,7 +30,7 @@ func serverName(cfg *config.Config) string {
 // cancelled.
 func (d *instance) reportDecisions(ctx context.Context) {
 	s := report.Sender{
-		Unreported: d.conditions.Unreported, Yield: d.conditions.Yield, Log: d.log,
+		Unreported: d.conditions.Unreported, Abandon: d.conditions.Yield, Log: d.log,
 		Primaries: func(apex []byte) []fetch.Primary { return d.primariesOf(d.sync.rules.Load().primaries[string(apex)]) },
 		Update: func(ctx context.Context, p fetch.Primary, apex []byte, records []wire.RR) error {
 			return fetch.Update(ctx, p, apex, records, d.sync.keys.Load())
@@ -54,7 +54,7 @@ func (d *instance) gatherDecisions(ctx context.Context) {
 				continue
 			}
 			if peers[p] == nil {
-				server := fetch.Primary{Addr: p.Addr, Source: d.sourceFor(p.Addr.Addr()), Control: d.unlisted(p.Addr).Control}
+				server := fetch.Primary{Addr: p.Addr, Source: d.sourceFor(p.Addr.Addr()), Control: d.guardFor(p.Addr).Control}
 				peers[p] = &report.Secondary{Server: server, Keys: keys}
 			}
 			peers[p].Zones = append(peers[p].Zones, z.Apex())

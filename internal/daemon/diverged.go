@@ -41,17 +41,17 @@ func (d *instance) noteUnsent(z *zone.Zone) {
 	}
 }
 
-// sending marks a zone's version as sent and waits until it is stored. It is called before each
+// beforeTransfer marks a zone's version as sent and waits until it is stored. It is called before each
 // outgoing transfer.
-func (d *instance) sending(apex []byte) {
+func (d *instance) beforeTransfer(apex []byte) {
 	d.sync.unsent.Delete(string(apex))
-	d.publisher.Kept(apex)
+	d.publisher.WaitStored(apex)
 }
 
 // checkSerial detects divergence: a secondary reporting a serial that this server has never sent.
 func (d *instance) checkSerial(apex []byte, peer netip.AddrPort, serial uint32) {
 	switch {
-	case d.unlisted(peer) != nil || !d.sync.unsent.CompareAndDelete(string(apex), serial):
+	case d.guardFor(peer) != nil || !d.sync.unsent.CompareAndDelete(string(apex), serial):
 	case d.newStore && !d.storesUpdates(apex):
 		d.raiseSerial(apex, peer, serial, noteDiverged)
 	default:
@@ -85,14 +85,14 @@ func divergedRemedy(name string, serial uint32) string {
 	return fmt.Sprintf("run geodns zone export %s on the secondary, copy the records that you need into the zone file here, and raise its serial to %d or more", name, serial+1)
 }
 
-// undecided returns an error while a secondary is ahead with what may be the only copy of a zone's
+// divergenceError returns an error while a secondary is ahead with what may be the only copy of a zone's
 // dynamic records. Any new version would replace it.
-func (d *instance) undecided(apex []byte) (theirs uint32, err error) {
+func (d *instance) divergenceError(apex []byte) (theirs uint32, err error) {
 	value, ok := d.sync.diverged.Load(string(apex))
 	if !ok || !d.storesUpdates(apex) {
 		return 0, nil
 	}
-	d.publisher.Kept(apex)
+	d.publisher.WaitStored(apex)
 	theirs, name := value.(uint32), wire.NameString(apex)
 	if info, err := d.store.Zone(apex); err != nil || !info.Removed.IsZero() || !wire.NewerSerial(theirs, info.Newest.Serial) {
 		return 0, nil
@@ -103,7 +103,7 @@ func (d *instance) undecided(apex []byte) (theirs uint32, err error) {
 // refuseDiverged refuses an edited file of a diverged zone, unless its serial is newer than the
 // secondary's.
 func (d *instance) refuseDiverged(r *zonedir.Result) bool {
-	theirs, why := d.undecided(r.Apex)
+	theirs, why := d.divergenceError(r.Apex)
 	if why == nil || wire.NewerSerial(r.Zone.Serial(), theirs) {
 		return false
 	}
@@ -118,7 +118,7 @@ func (d *instance) refuseDiverged(r *zonedir.Result) bool {
 func (d *instance) divergedReasons() (list []string) {
 	for key, theirs := range d.sync.diverged.Range {
 		apex := []byte(key.(string))
-		if _, err := d.undecided(apex); err != nil {
+		if _, err := d.divergenceError(apex); err != nil {
 			list = append(list, err.Error())
 		} else if z := d.publisher.Serving(apex); z != nil && z.Serial() == theirs && !d.sync.rules.Load().secondary(apex) {
 			name := wire.NameString(apex)

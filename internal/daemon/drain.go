@@ -12,7 +12,7 @@ import (
 )
 
 // Drain drains a site or node.
-func (d *instance) Drain(o control.DrainOrder) (control.DrainResult, error) {
+func (d *instance) Drain(o control.DrainRequest) (control.DrainResult, error) {
 	const most = 10 * 365 * 24 * time.Hour
 	if o.Seconds < 0 || o.Seconds > most.Seconds() {
 		return control.DrainResult{}, errors.New("the maximum drain duration is ten years; to drain indefinitely, use --for forever")
@@ -40,7 +40,7 @@ func (d *instance) Drain(o control.DrainOrder) (control.DrainResult, error) {
 }
 
 // Undrain cancels a drain.
-func (d *instance) Undrain(o control.UndrainOrder) (control.DrainResult, error) {
+func (d *instance) Undrain(o control.UndrainRequest) (control.DrainResult, error) {
 	out, err := d.conditions.Undrain(o.Zone, o.Name, o.DryRun)
 	return d.drainResult(&out, o.DryRun), err
 }

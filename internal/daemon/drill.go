@@ -17,7 +17,7 @@ import (
 func (d *instance) newDrills() *drill.Runner {
 	return drill.NewRunner(&d.loss, drill.Server{
 		World:   d.holder.Load,
-		Refused: func(a netip.Addr, own bool) bool { return mayProbe(d.guard, a, own) != "" || d.guard.Judge(a) != nil },
+		Refused: func(a netip.Addr, own bool) bool { return mayProbe(d.guard, a, own) != "" || d.guard.Check(a) != nil },
 		Table:   func() *geo.Table { return d.publisher.Rankings().Table() },
 		PerSecond: func() float64 {
 			perSecond, _ := d.rate.mean()
@@ -47,7 +47,7 @@ func stateOf(s *drill.State) *control.DrillState {
 }
 
 // DrillPlan predicts the effect of losing a site.
-func (d *instance) DrillPlan(q control.DrillQuestion) (any, error) {
+func (d *instance) DrillPlan(q control.DrillPlanRequest) (any, error) {
 	var log *drill.Log
 	if len(q.Log) > 0 {
 		if err := json.Unmarshal(q.Log, &log); err != nil {
@@ -66,7 +66,7 @@ func (d *instance) DrillStop() (control.DrillState, error) {
 	return *stateOf(&s), nil
 }
 
-func (d *instance) plan(q control.DrillQuestion, log *drill.Log) (*drill.Plan, error) {
+func (d *instance) plan(q control.DrillPlanRequest, log *drill.Log) (*drill.Plan, error) {
 	site, err := drill.NewSite(q.Site, q.Zone)
 	if err != nil {
 		return nil, err
@@ -79,7 +79,7 @@ func (d *instance) plan(q control.DrillQuestion, log *drill.Log) (*drill.Plan, e
 }
 
 // Drill runs a drill and passes its events to emit.
-func (d *instance) Drill(ctx context.Context, o control.DrillOrder, emit func(any) error) error {
+func (d *instance) Drill(ctx context.Context, o control.DrillRequest, emit func(any) error) error {
 	site, err := drill.NewSite(o.Site, o.Zone)
 	if err != nil {
 		return err
@@ -92,6 +92,6 @@ func (d *instance) Drill(ctx context.Context, o control.DrillOrder, emit func(an
 		lasts = time.Duration(o.Seconds * float64(time.Second))
 	}
 	return d.drills.Run(ctx, drill.Order{
-		Site: site, For: lasts, How: cmp.Or(drill.How(o.How), drill.HowTimeout), Force: o.Force,
+		Site: site, For: lasts, How: cmp.Or(drill.FailureMode(o.How), drill.HowTimeout), Force: o.Force,
 	}, func(e drill.Event) error { return emit(e) })
 }

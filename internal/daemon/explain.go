@@ -10,7 +10,7 @@ import (
 
 // ParseQuestion parses q. draw is the random value used for steering, and is generated if q does
 // not specify one.
-func ParseQuestion(q *control.Question) (asked explain.Asked, draw uint64, err error) {
+func ParseQuestion(q *control.Question) (asked explain.Query, draw uint64, err error) {
 	asked, err = explain.Parse(q.Name, q.Type, q.Client, q.ECS)
 	if err != nil {
 		return asked, 0, err
@@ -36,6 +36,6 @@ func (d *instance) Explain(q control.Question) (any, error) {
 	return r, nil
 }
 
-func (d *instance) explain(asked *explain.Asked, draw uint64) (*explain.Report, error) {
+func (d *instance) explain(asked *explain.Query, draw uint64) (*explain.Report, error) {
 	return explain.Explain(d.holder.Load(), func() *geo.Table { return d.publisher.Rankings().Table() }, asked, draw)
 }

@@ -14,10 +14,10 @@ import (
 )
 
 // Failback switches the selected failovers to another target.
-func (d *instance) Failback(o control.FailbackOrder) (control.FailbackResult, error) {
+func (d *instance) Failback(o control.FailbackRequest) (control.FailbackResult, error) {
 	r := control.FailbackResult{Failovers: []control.Failback{}, DryRun: o.DryRun}
 	for _, apex := range d.conditions.CopiesWith(o.Zone, o.Name) {
-		d.sync.refresher.Ask(apex)
+		d.sync.refresher.CheckPrimaries(apex)
 	}
 	out, err := d.conditions.Failback(conditions.FailbackOrder{
 		Zone: o.Zone, Name: o.Name, To: o.To, Reason: o.Reason, Force: o.Force, DryRun: o.DryRun,
@@ -41,32 +41,32 @@ func (d *instance) Failback(o control.FailbackOrder) (control.FailbackResult, er
 }
 
 func failbackOf(x *conditions.Failback) control.Failback {
-	one := control.Failback{Policy: x.Policy, Before: sideOf(&x.Before), After: sideOf(&x.After), Answers: []control.Turn{}, Same: x.Same}
+	one := control.Failback{Policy: x.Policy, Before: sideOf(&x.Before), After: sideOf(&x.After), Answers: []control.AnswerChange{}, Same: x.Same}
 	if x.Refused != nil {
 		one.Refused, one.Forcible = x.Refused.Text, x.Refused.Forcible
 	}
 	for _, t := range x.Answers {
-		one.Answers = append(one.Answers, control.Turn{Type: wire.TypeString(t.Type), Before: answeredOf(&t.Before), After: answeredOf(&t.After)})
+		one.Answers = append(one.Answers, control.AnswerChange{Type: wire.TypeString(t.Type), Before: answeredOf(&t.Before), After: answeredOf(&t.After)})
 	}
 	return one
 }
 
-func answeredOf(a *conditions.Answered) control.Answered {
-	out := control.Answered{Stage: a.Stage.String(), Addresses: []string{}}
+func answeredOf(a *conditions.Answered) control.AnswerSet {
+	out := control.AnswerSet{Stage: a.Stage.String(), Addresses: []string{}}
 	for _, addr := range a.Addresses {
 		out.Addresses = append(out.Addresses, addr.String())
 	}
 	return out
 }
 
-func sideOf(s *conditions.ActiveSide) control.Side {
-	out := control.Side{
+func sideOf(s *conditions.ActiveSide) control.FailoverState {
+	out := control.FailoverState{
 		Name: s.Owner, Zone: s.Zone, Types: s.Types, Step: s.Step, First: s.First, Since: s.Since, By: s.By, Reason: s.Reason,
 		Held: s.Held, Back: s.Back, Role: s.Role, Writers: []string{}, Alarm: s.Alarm,
 		Server: s.Server, Commands: s.Commands, Turns: s.Turns, PrimaryLost: s.Link == decision.Lost,
 	}
 	if s.Step != "" {
-		out.Why, out.Next = s.Why(), s.Rule.Prospect(&s.Side)
+		out.Why, out.Next = s.Why(), s.Rule.SwitchCondition(&s.Side)
 	}
 	switch {
 	case s.Ahead && s.By != "":
@@ -84,7 +84,7 @@ func sideOf(s *conditions.ActiveSide) control.Side {
 // preferred target, then the rest.
 func (d *instance) addFailovers(n *control.Nodes, limit int) {
 	list := d.conditions.ActiveSides()
-	n.Sides, n.SidesAll, n.SidesUnstored = []control.Side{}, len(list), d.conditions.Unstored()
+	n.Sides, n.SidesAll, n.SidesUnstored = []control.FailoverState{}, len(list), d.conditions.Unstored()
 	rank := func(s *conditions.ActiveSide) int {
 		switch {
 		case !s.Alarm.IsZero():

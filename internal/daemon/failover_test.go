@@ -36,12 +36,12 @@ func TestFailoverWithoutIPv6(t *testing.T) {
 				}
 				return probe.Result{OK: k.Addr.String() != dead, Reason: "pretended", Weight: -1}
 			},
-			Allowed: func(netip.Addr, bool) string { return "" },
-			Changed: func() { keeper.ApplyVerdicts() },
-			Most:    10, Log: slog.New(slog.DiscardHandler),
+			Allowed:     func(netip.Addr, bool) string { return "" },
+			Changed:     func() { keeper.ApplyVerdicts() },
+			MaxInFlight: 10, Log: slog.New(slog.DiscardHandler),
 		})
 		keeper = conditions.New(world.NewHolder(), conditions.Options{
-			Verdicts: m.Verdicts, Senses: &steer.Senses{Heard: m.Heard, Wait: 3 * time.Second}, Ask: m.Ask,
+			Verdicts: m.Verdicts, Senses: &steer.ProbeResults{Heard: m.LastProbe, Wait: 3 * time.Second}, Ask: m.Ask,
 		})
 		p := publish.New(keeper, publish.Options{Health: m})
 		b := zone.NewBuilder()
@@ -72,7 +72,7 @@ db._steer TXT "v=steer1; policy=failover; order=one,two; check=db; failback=manu
 		defer running.Wait()
 		defer cancel()
 		p.Publish([]publish.Change{{Apex: z.Apex(), Zone: z, Steering: program}})
-		m.Serve(ctx, 3*time.Second)
+		m.AwaitFirstResults(ctx, 3*time.Second)
 		serves := func(when, want string) {
 			t.Helper()
 			if got := keeper.ActiveSides(); len(got) != 1 || got[0].Step != want {

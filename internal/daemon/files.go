@@ -39,7 +39,7 @@ func ReadFiles(path string) (*Files, error) {
 	d.zones = zonedir.New(d.startConfig.Zones)
 	d.zones.SetNames(fileNames(d.startConfig))
 	d.zones.Accept = d.acceptZones
-	results, err := d.load(reading{ScanOptions: zonedir.ScanOptions{All: true}})
+	results, err := d.load(loadOptions{ScanOptions: zonedir.ScanOptions{All: true}})
 	return &Files{d, results}, err
 }
 
@@ -47,7 +47,7 @@ func ReadFiles(path string) (*Files, error) {
 func (f *Files) Dir() string { return f.d.startConfig.Zones }
 
 // Explain describes how a query would be answered.
-func (f *Files) Explain(asked *explain.Asked, draw uint64) (*explain.Report, error) {
+func (f *Files) Explain(asked *explain.Query, draw uint64) (*explain.Report, error) {
 	r, err := f.d.explain(asked, draw)
 	if err == nil {
 		r.Source = "files"
@@ -59,7 +59,7 @@ func (f *Files) Explain(asked *explain.Asked, draw uint64) (*explain.Report, err
 }
 
 // Plan predicts the effect of losing a site, assuming that all nodes are up.
-func (f *Files) Plan(q control.DrillQuestion, log *drill.Log) (*drill.Plan, error) {
+func (f *Files) Plan(q control.DrillPlanRequest, log *drill.Log) (*drill.Plan, error) {
 	f.d.drills = f.d.newDrills()
 	p, err := f.d.plan(q, log)
 	if err == nil {

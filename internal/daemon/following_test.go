@@ -97,19 +97,19 @@ func (f *follower) start(cfg *config.Config) {
 	d.publisher = publish.New(d.conditions, d.syncOptions(publish.Options{}))
 	d.startSync()
 	o := d.refreshOptions()
-	o.Serial = func(_ context.Context, p fetch.Primary, apex []byte) (fetch.Seen, error) {
+	o.Serial = func(_ context.Context, p fetch.Primary, apex []byte) (fetch.SOAResult, error) {
 		z, err := f.ask(p, apex)
 		if err != nil {
-			return fetch.Seen{}, err
+			return fetch.SOAResult{}, err
 		}
-		return fetch.Seen{Serial: z.Serial()}, nil
+		return fetch.SOAResult{Serial: z.Serial()}, nil
 	}
-	o.Fetch = func(_ context.Context, p fetch.Primary, apex []byte, have *zone.Zone, _ func()) (*fetch.Got, error) {
+	o.Fetch = func(_ context.Context, p fetch.Primary, apex []byte, have *zone.Zone, _ func()) (*fetch.Result, error) {
 		z, err := f.ask(p, apex)
 		if err != nil {
 			return nil, err
 		}
-		return &fetch.Got{Serial: z.Serial(), Zone: z, Kind: fetch.KindAXFR}, nil
+		return &fetch.Result{Serial: z.Serial(), Zone: z, Kind: fetch.KindAXFR}, nil
 	}
 	d.sync.refresher = refresh.New(o)
 	d.zones = zonedir.New(f.t.TempDir())
@@ -122,7 +122,7 @@ func (f *follower) start(cfg *config.Config) {
 	d.runSync(ctx)
 	f.stop = func() {
 		cancel()
-		d.beside.Wait()
+		d.goroutines.Wait()
 		d.closeStore()
 	}
 }
@@ -137,7 +137,7 @@ func (f *follower) ask(p fetch.Primary, apex []byte) (*zone.Zone, error) {
 			return z, nil
 		}
 	}
-	return nil, &fetch.Error{Cause: fetch.Denied, From: p.Addr, Apex: apex, What: "the primary answers REFUSED"}
+	return nil, &fetch.Error{Cause: fetch.Denied, From: p.Addr, Apex: apex, Problem: "the primary answers REFUSED"}
 }
 
 // TestFollowingInAnyOrder applies random events to a server that consumes two catalogs. It must end

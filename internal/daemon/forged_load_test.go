@@ -46,7 +46,7 @@ www._steer TXT "v=steer1; policy=nearest; default=lon"
 			if err != nil || q.Parse(msg, false) != wire.Accept {
 				t.Fatal(err)
 			}
-			v.Resolve(d.holder.Load(), &q, resolver.Asked{Source: steer.Client{V4: true, Lo: source(i)}, Draw: uint64(i)}, r)
+			v.Resolve(d.holder.Load(), &q, resolver.Request{Source: steer.Client{V4: true, Lo: source(i)}, Draw: uint64(i)}, r)
 		}
 		now = now.Add(10 * time.Second)
 		d.conditions.JudgeLoads(now)

@@ -82,7 +82,7 @@ func TestSerialAfterRemovalOnFullDisk(t *testing.T) {
 	l.fill()
 	l.file(manyNames(60, 20_000))
 	l.file(manyNames(61, 20_000))
-	if l.Unkept() != 1 {
+	if l.UnstoredCount() != 1 {
 		t.Fatal("the store had room")
 	}
 	before := l.served()
@@ -128,7 +128,7 @@ func TestSerialAfterRestartOnFullDisk(t *testing.T) {
 		first := l.served()
 		l.fill()
 		l.file(manyNames(60, 20_000))
-		if l.Unkept() != 1 {
+		if l.UnstoredCount() != 1 {
 			t.Fatal("the store had room")
 		}
 		l.restart()

@@ -90,7 +90,7 @@ func (g *geography) warnings() (list []string) {
 
 // warnIfStale warns if the built-in geolocation data is out of date.
 func (g *geography) warnIfStale() {
-	about, err := builtin.About()
+	about, err := builtin.Metadata()
 	if err == nil && g.files.Database == "" && about.Stale(time.Now()) {
 		g.log.Warn("built-in geolocation data is more than a year old: some locations may be out of date", "event", "geography-stale",
 			"made", about.Date.Format(time.DateOnly), "remedy", "upgrade geodns, or create a database with geodns geo build and set geo.database")

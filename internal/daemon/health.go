@@ -48,15 +48,15 @@ func (p *probes) open(cfg *config.Config, log *slog.Logger, primary func(apex st
 			}
 			return probe.Probe(ctx, p.target(k, check))
 		},
-		Hold:    p.holding(log),
-		Allowed: func(a netip.Addr, own bool) string { return mayProbe(p.guard, a, own) },
-		Vouched: p.guard.Allowed,
-		Changed: changed,
-		Most:    maxProbesInFlight,
-		Primary: primary,
-		Anchors: anchors(cfg),
-		Site:    cfg.Site,
-		Log:     log,
+		Hold:        p.newHoldFunc(log),
+		Allowed:     func(a netip.Addr, own bool) string { return mayProbe(p.guard, a, own) },
+		Allowlisted: p.guard.Allowed,
+		Changed:     changed,
+		MaxInFlight: maxProbesInFlight,
+		Primary:     primary,
+		Anchors:     anchors(cfg),
+		Site:        cfg.Site,
+		Log:         log,
 	})
 }
 
@@ -67,13 +67,13 @@ func (p *probes) target(k monitor.Key, check *record.Check) probe.Target {
 func (d *instance) newConditions(holder *world.Holder) *conditions.Keeper {
 	o := conditions.Options{
 		Verdicts: d.monitor.Verdicts, Changed: d.conditionsChanged, Log: d.log,
-		Senses: &steer.Senses{Heard: d.monitor.Heard, Wait: d.startConfig.StartWait}, Ask: d.monitor.Ask,
+		Senses: &steer.ProbeResults{Heard: d.monitor.LastProbe, Wait: d.startConfig.StartWait}, Ask: d.monitor.Ask,
 		Isolated: func() bool { return d.isolated() != "" },
 		Link:     func(apex []byte) decision.Link { return d.sync.refresher.Link(apex) },
 		Name:     serverName(d.startConfig), Gathering: len(d.startConfig.Transfer.Decisions) > 0,
 	}
 	if d.store != nil {
-		o.Store = &known{instance: d}
+		o.Store = &stateStore{instance: d}
 	}
 	return conditions.New(holder, o)
 }
@@ -89,9 +89,9 @@ func (d *instance) conditionsChanged(commands bool) {
 	d.scheduleSave()
 }
 
-// holding returns the function that keeps connections open between probes, or nil if the system
+// newHoldFunc returns the function that keeps connections open between probes, or nil if the system
 // lacks the resources.
-func (p *probes) holding(log *slog.Logger) func(context.Context, monitor.Key, *record.Check, func(string)) (monitor.Held, probe.Result) {
+func (p *probes) newHoldFunc(log *slog.Logger) func(context.Context, monitor.Key, *record.Check, func(string)) (monitor.Held, probe.Result) {
 	var err error
 	if p.held, err = probe.NewHolder(); err != nil {
 		log.Warn("cannot keep connections open between probes: hold=yes has no effect", "event", "hold-unavailable", "error", err)
@@ -117,7 +117,7 @@ func (p *probes) holding(log *slog.Logger) func(context.Context, monitor.Key, *r
 
 // drilled returns a simulated probe result if a drill covers the address.
 func (p *probes) drilled(ctx context.Context, a netip.Addr) (r probe.Result, lost bool) {
-	x, lost := p.loss.Meets(ctx, a)
+	x, lost := p.loss.Intercept(ctx, a)
 	return probe.Result{Reason: x.Reason, Local: x.Over}, lost
 }
 
@@ -168,7 +168,7 @@ func checkEntries(cfg *config.Config) *map[string]*probe.Entry {
 // appears in the zone's records. Local addresses can change, so they are checked on each probe
 // rather than here.
 func mayProbe(g *guard.Guard, a netip.Addr, own bool) string {
-	refusal := g.JudgeKind(a)
+	refusal := g.CheckRange(a)
 	switch {
 	case refusal != nil:
 		return refusal.Error() + ": add it to probe-allow to enable probing"
@@ -215,13 +215,13 @@ func probeAllow(allowed []netip.Prefix, more []netip.Addr) string {
 // watchNodes starts probing, which continues until alive is cancelled. It blocks until the initial
 // health results and the secondaries' decisions arrive, or ctx is cancelled.
 func (d *instance) watchNodes(ctx, alive context.Context) {
-	d.beside.Go(func() { d.monitor.Run(alive) })
+	d.goroutines.Go(func() { d.monitor.Run(alive) })
 	d.persistHealth(alive)
 	d.runSync(alive)
 	begin := time.Now()
 	var gathering sync.WaitGroup
 	gathering.Go(func() { d.gatherDecisions(ctx) })
-	late := d.monitor.Serve(ctx, d.startConfig.StartWait)
+	late := d.monitor.AwaitFirstResults(ctx, d.startConfig.StartWait)
 	gathering.Wait()
 	if late > 0 {
 		d.log.Warn("health of some nodes is still unknown: treating them as live", "event", "start-wait-expired",
@@ -232,5 +232,5 @@ func (d *instance) watchNodes(ctx, alive context.Context) {
 		d.log.Error("checks disabled by a configuration error", "event", "checks-disabled", "error", f.String())
 	}
 	d.conditions.ApplyVerdicts()
-	d.beside.Go(func() { d.conditions.Run(alive) }) // starts measuring query load
+	d.goroutines.Go(func() { d.conditions.Run(alive) }) // starts measuring query load
 }

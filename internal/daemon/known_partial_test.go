@@ -22,10 +22,10 @@ func TestPartialSaveInventsNoDecision(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer store.Close()
-	s := &known{instance: &instance{store: store, log: log, probes: probes{monitor: monitor.New(monitor.Options{})}}}
+	s := &stateStore{instance: &instance{store: store, log: log, probes: probes{monitor: monitor.New(monitor.Options{})}}}
 	save := func(step string, turns uint64, drains ...health.Drain) error {
 		side := steer.Side{Step: step, Turns: turns, Since: time.Unix(1_800_000_000+int64(turns), 0)}
-		all := conditions.Known{Drains: drains}
+		all := conditions.SavedState{Drains: drains}
 		all.Zones = map[string][]steer.Memory{"a.example.": {{Rule: []byte("\x01\x02db"), Side: side}}}
 		return s.Save(all)
 	}

@@ -49,7 +49,7 @@ func TestHugeChecks(t *testing.T) {
 	defer store.Close()
 	const small, huge = 3, 40
 	m := monitor.New(monitor.Options{Allowed: func(netip.Addr, bool) string { return "" }, Log: slog.New(slog.DiscardHandler)})
-	var before []monitor.Kept
+	var before []monitor.SavedVerdict
 	programs := []*steer.Program{{}, {}}
 	for i := range small + huge {
 		path, p, zone := "/", programs[0], "b.example."
@@ -60,14 +60,14 @@ func TestHugeChecks(t *testing.T) {
 		addr := netip.AddrFrom4([4]byte{192, 0, 2, byte(i)})
 		p.Checks = append(p.Checks, steer.Check{Name: "web", Zone: zone, Check: c})
 		p.Targets = append(p.Targets, steer.Target{Addr: addr, Check: len(p.Checks) - 1, Own: true})
-		before = append(before, monitor.Kept{Key: monitor.Key{Addr: addr, Check: c.String()}, Target: health.Target{State: health.Down, Seen: time.Now()}})
+		before = append(before, monitor.SavedVerdict{Key: monitor.Key{Addr: addr, Check: c.String()}, Target: health.Target{State: health.Down, Seen: time.Now()}})
 	}
 	m.Restore(before)
 	m.Bind(programs[1], nil)
 	m.Bind(programs[0], nil)
 	var log bytes.Buffer
-	s := &known{instance: &instance{store: store, log: slog.New(slog.NewTextHandler(&log, nil)), probes: probes{monitor: m}}}
-	all := conditions.Known{}
+	s := &stateStore{instance: &instance{store: store, log: slog.New(slog.NewTextHandler(&log, nil)), probes: probes{monitor: m}}}
+	all := conditions.SavedState{}
 	all.Zones = map[string][]steer.Memory{"b.example.": {{Rule: []byte("\x03\x02db"), Away: []string{"site lon"}}}}
 	for range 2 {
 		if err := s.Save(all); err != nil {

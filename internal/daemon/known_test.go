@@ -22,7 +22,7 @@ func TestKnownOfOtherReleases(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer store.Close()
-	s := &known{instance: &instance{store: store, log: slog.New(slog.DiscardHandler), probes: probes{monitor: monitor.New(monitor.Options{})}}}
+	s := &stateStore{instance: &instance{store: store, log: slog.New(slog.DiscardHandler), probes: probes{monitor: monitor.New(monitor.Options{})}}}
 	begin := time.UnixMicro(1_800_000_000_000_000).UTC()
 	side := zonestore.State{
 		Key: zonestore.Key{Zone: "a.example.", Subject: "rule A,AAAA", Name: "db.a.example.", Kind: "active"}, Value: "nyc",
@@ -74,7 +74,7 @@ func TestKnownOfOtherReleases(t *testing.T) {
 	if err != nil || len(again.Drains) != 1 || len(again.Zones["b.example."]) != maxStoredFailovers+3 || again.Zones["b.example."][maxStoredFailovers+2].Side.Step != "nyc" {
 		t.Errorf("%d sides of %d, %v", len(again.Zones["b.example."]), maxStoredFailovers+3, err)
 	}
-	if err := s.Save(conditions.Known{}); err != nil {
+	if err := s.Save(conditions.SavedState{}); err != nil {
 		t.Fatal(err)
 	}
 	if states, err := store.States(); err != nil || len(states) != 1 {

@@ -43,7 +43,7 @@ func (d *instance) nodes(all bool) control.Nodes {
 	n.TargetsAll = counts.Targets
 	n.Counts = control.Counts{
 		Up: counts.Up, Down: counts.Down, Ineligible: counts.Ineligible, Unknown: counts.Unknown, Refused: counts.Refused,
-		Stale: counts.Stale, Joining: counts.Joining, Damped: counts.Damped, Probes: d.monitor.Stats().UnderWay,
+		Stale: counts.Stale, Joining: counts.Joining, Damped: counts.Damped, Probes: d.monitor.Stats().InFlight,
 	}
 	for i := range targets {
 		n.Targets = append(n.Targets, targetOf(&targets[i]))
@@ -76,9 +76,9 @@ func targetOf(t *monitor.Target) control.Target {
 		Address: t.Addr.String(), Check: t.Name, Zone: t.Zone, Type: string(t.Type), Text: t.Check,
 		Verdict: t.Judged.Verdict(), Since: t.Judged.Since, Stale: t.Judged.Stale, Joining: t.Joining, Refused: t.Why,
 		OK: t.Last.OK, Reason: t.Last.Reason, Seconds: t.Last.RTT.Seconds(), At: t.LastAt, Next: t.Next,
-		Fails: t.Judged.Fails, Successes: t.Judged.Successes, Fall: t.Rule.Fall, Rise: t.Asks,
+		Fails: t.Judged.Fails, Successes: t.Judged.Successes, Fall: t.Rule.Fall, Rise: t.SuccessesNeeded,
 	}
-	out.Damped, out.Held = t.Asks > t.Rule.Rise, t.Held
+	out.Damped, out.Held = t.SuccessesNeeded > t.Rule.Rise, t.Held
 	if t.Joining {
 		out.Verdict = health.Joining.String()
 	}
@@ -127,10 +127,10 @@ func (d *instance) addNames(n *control.Nodes, limit int) {
 		for i := range p.Types {
 			one := nameOf(&p, &p.Types[i])
 			n.NamesAll++
-			if one.Well() {
+			if one.Healthy() {
 				well.add(one)
 			} else {
-				n.NamesTroubled++
+				n.NamesDegraded++
 				ill.add(one)
 			}
 		}
@@ -182,8 +182,8 @@ func (d *instance) nodeMetrics(limit int) metrics.Nodes {
 			{Label: "joining", N: uint64(c.Joining)},
 			{Label: "refused", N: uint64(c.Refused)},
 		},
-		Turns:  []metrics.Count{{Label: "up", N: s.Up}, {Label: "down", N: s.Down}, {Label: "unknown", N: s.Unknown}},
-		Damped: c.Damped, UnderWay: s.UnderWay, Publications: s.Publications, Isolation: d.isolation(),
+		HealthChanges: []metrics.Count{{Label: "up", N: s.Up}, {Label: "down", N: s.Down}, {Label: "unknown", N: s.Unknown}},
+		Damped:        c.Damped, InFlight: s.InFlight, Publications: s.Publications, Isolation: d.isolation(),
 	}
 	for i := range s.Types {
 		t := &s.Types[i]
@@ -229,7 +229,7 @@ func (d *instance) nameCounts() []metrics.Count {
 		}
 		for i := range p.Types {
 			switch one := nameOf(&p, &p.Types[i]); {
-			case one.Well():
+			case one.Healthy():
 				whole++
 			case one.Records.Live == 0 && (!one.Writer || p.Types[i].Stage != steer.AsIfUndrained):
 				none++

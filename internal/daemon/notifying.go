@@ -22,7 +22,7 @@ func (d *instance) peersToNotify(z *zone.Zone) []notify.Peer {
 	peers := slices.Clone(r.notify)
 	if r.notifyNS {
 		for _, a := range d.nameServers(z, d.ownAddresses()) {
-			if d.guard.Judge(a) == nil {
+			if d.guard.Check(a) == nil {
 				peers = append(peers, notify.Peer{Addr: netip.AddrPortFrom(a, 53)})
 			}
 		}
@@ -99,7 +99,7 @@ func (d *instance) unnotified() (servers []netip.Addr) {
 			continue
 		}
 		for _, a := range d.nameServers(s.Zone, own) {
-			if !seen[a] && (!r.notifyNS || d.guard.Judge(a) != nil) {
+			if !seen[a] && (!r.notifyNS || d.guard.Check(a) != nil) {
 				seen[a] = true
 				servers = append(servers, a)
 			}
@@ -130,7 +130,7 @@ func (d *instance) logUnnotified() {
 // notifyRemedy returns advice on how to configure NOTIFY for the given servers.
 func (d *instance) notifyRemedy(servers []netip.Addr) string {
 	r := d.sync.rules.Load()
-	if !r.notifyNS && !slices.ContainsFunc(servers, func(a netip.Addr) bool { return d.guard.Judge(a) != nil }) {
+	if !r.notifyNS && !slices.ContainsFunc(servers, func(a netip.Addr) bool { return d.guard.Check(a) != nil }) {
 		if len(r.notify) == 0 {
 			return "set transfer.notify to [ns]"
 		}
@@ -149,9 +149,9 @@ func (d *instance) notifyRemedy(servers []netip.Addr) string {
 // maxUnnotified limits how many unnotified name servers are listed.
 const maxUnnotified = 20
 
-// unlisted returns the guard to use when contacting a server. For a configured peer it returns nil,
+// guardFor returns the guard to use when contacting a server. For a configured peer it returns nil,
 // which allows everything.
-func (d *instance) unlisted(to netip.AddrPort) *guard.Guard {
+func (d *instance) guardFor(to netip.AddrPort) *guard.Guard {
 	if slices.ContainsFunc(d.sync.rules.Load().notify, func(p notify.Peer) bool { return p.Addr == to }) {
 		return nil
 	}

@@ -121,7 +121,7 @@ func TestRestoredUpdatesStay(t *testing.T) {
 		err = l.store.Forget([]byte(libraryApex)) // simulate corruption
 	}
 	if err == nil {
-		err = l.KeepSeed(zoneFrom(t, fileText("10", "ns")))
+		err = l.StoreSeed(zoneFrom(t, fileText("10", "ns")))
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -144,7 +144,7 @@ func TestOlderCopyOnFullDisk(t *testing.T) {
 	install(first)
 	l.fill()
 	install(large)
-	if l.Unkept() != 1 {
+	if l.UnstoredCount() != 1 {
 		t.Fatal("the large version was kept")
 	}
 	install(last)

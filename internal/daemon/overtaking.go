@@ -25,7 +25,7 @@ import (
 func (d *instance) overtake(apex []byte, peer netip.AddrPort, serial uint32, followed bool) {
 	s, name := &d.sync, wire.NameString(apex)
 	r := s.rules.Load()
-	if r.secondary(apex) || d.unlisted(peer) != nil || name == d.config.Load().Catalog.Produce {
+	if r.secondary(apex) || d.guardFor(peer) != nil || name == d.config.Load().Catalog.Produce {
 		return
 	}
 	if d.newStore && !followed && d.storesUpdates(apex) {
@@ -75,7 +75,7 @@ func (d *instance) newerPeerSerial(apex []byte) (serial uint32, newer bool) {
 	if d.sync.watcher == nil || wire.NameString(apex) == d.config.Load().Catalog.Produce {
 		return 0, false
 	}
-	return d.sync.watcher.Newest(apex, func(peer netip.AddrPort) bool { return d.unlisted(peer) == nil })
+	return d.sync.watcher.Newest(apex, func(peer netip.AddrPort) bool { return d.guardFor(peer) == nil })
 }
 
 // replacedShown is how long status warns that a secondary's version was overwritten.
@@ -93,7 +93,7 @@ type replacement struct {
 // because a former primary coming back online is indistinguishable from the current primary
 // restored from a backup, which must be able to publish.
 func (d *instance) overtook(apex []byte, theirs, ours uint32) {
-	if _, err := d.undecided(apex); err != nil {
+	if _, err := d.divergenceError(apex); err != nil {
 		return // the operator is deliberately resolving a divergence
 	}
 	d.sync.replaced.Store(string(apex), replacement{theirs, ours, time.Now()})
@@ -140,7 +140,7 @@ func (d *instance) syncWarnings(now time.Time) []string {
 	list = append(list, d.ungrantedDecisions()...)
 	list = append(list, *d.sync.skippedMembers.Load()...)
 	for _, lost := range []bool{true, false} {
-		if text := d.unconfirmed(now, lost); text != "" {
+		if text := d.refreshWarning(now, lost); text != "" {
 			list = append(list, text)
 		}
 	}
@@ -148,7 +148,7 @@ func (d *instance) syncWarnings(now time.Time) []string {
 	for i := range s.Peers {
 		p := &s.Peers[i]
 		ahead := slices.IndexFunc(p.List, func(z converge.ZoneStatus) bool {
-			return z.State == converge.Ahead && (!d.newStore || now.Sub(z.Since) > control.PeerPatience) // give overtake time to fix it
+			return z.State == converge.Ahead && (!d.newStore || now.Sub(z.Since) > control.PeerGracePeriod) // give overtake time to fix it
 		})
 		if ahead < 0 || len(list) >= maxReasons {
 			continue

@@ -19,7 +19,7 @@ func TestPromotedSecondaryWithLateMount(t *testing.T) {
 	z := x.zones["copied"]
 	x.awaitCopy(z)
 	var text strings.Builder
-	if err := x.control().Export(x.ctx, z.name, control.ExportOrder{}, &text); err != nil {
+	if err := x.control().Export(x.ctx, z.name, control.ExportRequest{}, &text); err != nil {
 		t.Fatal(err)
 	}
 	z.copied = false

@@ -22,7 +22,7 @@ func TestPromotionKeepsCommands(t *testing.T) {
 			x.changePrimary(z, 4) // this version has a failover
 			x.drainAtPrimary(z, 0)
 			var text strings.Builder
-			if err := x.control().Export(x.ctx, z.name, control.ExportOrder{}, &text); err != nil {
+			if err := x.control().Export(x.ctx, z.name, control.ExportRequest{}, &text); err != nil {
 				t.Fatal(err)
 			}
 			if how == "restart" {
@@ -32,7 +32,7 @@ func TestPromotionKeepsCommands(t *testing.T) {
 			x.configure()
 			if how == "restore" {
 				x.reload()
-				if _, err := x.control().Restore(x.ctx, z.name, control.RestoreOrder{}); err != nil {
+				if _, err := x.control().Restore(x.ctx, z.name, control.RestoreRequest{}); err != nil {
 					t.Fatal(err, x.server.said())
 				}
 			} else {
@@ -54,11 +54,11 @@ func TestPromotionKeepsCommands(t *testing.T) {
 				}
 				return false
 			})
-			if _, err := x.control().Undrain(x.ctx, control.UndrainOrder{Name: "lon", Zone: z.name}); err != nil {
+			if _, err := x.control().Undrain(x.ctx, control.UndrainRequest{Name: "lon", Zone: z.name}); err != nil {
 				t.Error(err)
 			}
 			st, err := x.control().Status(x.ctx, true)
-			if err != nil || !slices.ContainsFunc(st.Nodes.Sides, func(s control.Side) bool { return s.Name == "db."+z.name && s.Step == "nyc" }) {
+			if err != nil || !slices.ContainsFunc(st.Nodes.Sides, func(s control.FailoverState) bool { return s.Name == "db."+z.name && s.Step == "nyc" }) {
 				t.Errorf("nyc no longer serves: %v, %+v", err, st.Nodes.Sides)
 			}
 			if x.problem != "" {

@@ -37,14 +37,14 @@ func (d *instance) reloadConfig(r *control.Reload) error {
 			cfg.HTTP = running.HTTP
 		}
 	}
-	changed, restart := cfg.Follow(running)
+	changed, restart := cfg.Reconcile(running)
 	if err := d.applySync(cfg); err != nil {
 		return err
 	}
 	d.applyConfig(cfg)
 	d.server.SetKeys(d.sync.keys.Load())
 	d.server.SetLimits(cfg.Limits)
-	d.sync.refresher.SetMost(cfg.Transfer.Max)
+	d.sync.refresher.SetMaxConcurrent(cfg.Transfer.Max)
 	d.applyProbing(cfg, changed)
 	if renewed && !slices.Contains(changed, "tls.certificate") {
 		changed = append(changed, "tls.certificate")
@@ -65,7 +65,7 @@ func (d *instance) applyProbing(cfg *config.Config, changed []string) {
 	has := func(key string) bool { return slices.Contains(changed, key) }
 	d.probes.apply(cfg, has)
 	if has("probe-allow") {
-		d.sync.watcher.Renew() // probe-allow also restricts the name servers from notify: [ns]
+		d.sync.watcher.ReloadPeers() // probe-allow also restricts the name servers from notify: [ns]
 	}
 	if slices.ContainsFunc([]string{"probe-allow", "site", "zone", "transfer.allow", "secondary"}, has) {
 		// Targets and with= permissions are resolved when steering is compiled, so recompile it.

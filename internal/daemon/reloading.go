@@ -25,15 +25,15 @@ const manyRecords = 50_000
 // maxReported limits each list of zones in a reload result.
 const maxReported = 1000
 
-// reading specifies which files to read, and how.
-type reading struct {
+// loadOptions specifies which files to read, and how.
+type loadOptions struct {
 	zonedir.ScanOptions
 	// reapply applies a file even if it is unchanged, replacing later changes such as a rollback.
 	reapply bool
 }
 
 // load reads zone files and publishes their zones. The caller holds d.reloading, except at startup.
-func (d *instance) load(o reading) (results []zonedir.Result, err error) {
+func (d *instance) load(o loadOptions) (results []zonedir.Result, err error) {
 	defer d.tuneGC()()
 	defer func() { d.history.read(err) }()
 	results, err = d.zones.Scan(o.ScanOptions)
@@ -75,7 +75,7 @@ func (d *instance) load(o reading) (results []zonedir.Result, err error) {
 	d.noteHeld()
 	d.log.With("event", "zone-files-read").Info("zone files read", summary(results)...)
 	if records >= manyRecords && !d.serving.Load() {
-		d.beside.Go(func() {
+		d.goroutines.Go(func() {
 			d.publisher.Flush() // wait for the writes, which also allocate
 			runtime.GC()        // pooled buffers survive one collection
 			debug.FreeOSMemory()
@@ -186,7 +186,7 @@ func (d *instance) reload(force bool) control.Reload {
 		if err != nil {
 			return again, err
 		}
-		more, err := d.load(reading{ScanOptions: zonedir.ScanOptions{Force: force}})
+		more, err := d.load(loadOptions{ScanOptions: zonedir.ScanOptions{Force: force}})
 		r.Warnings = append(r.Warnings, d.updatesEnded(before)...)
 		r.Warnings = append(r.Warnings, d.unservedWarnings()...)
 		if force && err == nil {
@@ -212,7 +212,7 @@ func (d *instance) reread(before *rules) ([]zonedir.Result, error) {
 	if len(files) == 0 {
 		return nil, nil
 	}
-	return d.load(reading{ScanOptions: zonedir.ScanOptions{All: true, Names: files}})
+	return d.load(loadOptions{ScanOptions: zonedir.ScanOptions{All: true, Names: files}})
 }
 
 // rereadDependents retries files that were rejected because their with= zone was missing or incomplete.
@@ -228,8 +228,8 @@ func (d *instance) rereadDependents(apex []byte) {
 		}
 	}
 	if len(files) > 0 && d.serving.Load() && !d.stopping.Load() {
-		d.beside.Go(func() {
-			d.reloadZones(reading{ScanOptions: zonedir.ScanOptions{All: true, Names: files}})
+		d.goroutines.Go(func() {
+			d.reloadZones(loadOptions{ScanOptions: zonedir.ScanOptions{All: true, Names: files}})
 		})
 	}
 }
@@ -244,7 +244,7 @@ func (d *instance) Reload(force bool) control.Reload {
 }
 
 // reloadZones reads the zone files selected by o, for the watcher and geodns zone reload.
-func (d *instance) reloadZones(o reading) control.Reload {
+func (d *instance) reloadZones(o loadOptions) control.Reload {
 	return d.serially(false, func(*control.Reload) ([]zonedir.Result, error) { return d.load(o) })
 }
 
@@ -313,7 +313,7 @@ func (d *instance) ReloadZone(name string, force bool) (control.Reload, error) {
 	if len(files) == 0 {
 		return control.Reload{}, errSecondaryHasNoFile(zones[0].Name)
 	}
-	r := d.reloadZones(reading{zonedir.ScanOptions{All: true, Names: files, Force: force}, true})
+	r := d.reloadZones(loadOptions{zonedir.ScanOptions{All: true, Names: files, Force: force}, true})
 	// Report problems with this zone only.
 	r.Broken = []control.Zone{}
 	now, err := d.Zones([]string{name})

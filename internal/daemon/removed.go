@@ -76,7 +76,7 @@ func (d *instance) expectZones() (copies [][]byte) {
 		d.log.Warn("cannot read the zone list from the store: deleted zone files will not be detected", "event", "zone-list-read-failed", "error", err)
 	}
 	d.removed.held = d.heldBefore()
-	d.zones.Held = d.removed.held
+	d.zones.KeepMissing = d.removed.held
 	rules := d.sync.rules.Load()
 	for i := range zones {
 		switch z := &zones[i]; {
@@ -89,7 +89,7 @@ func (d *instance) expectZones() (copies [][]byte) {
 			}
 		case z.Newest.At.IsZero(), rules.lists(string(z.Apex)), z.Newest.Origin == zonestore.FromCommand && z.Newest.By == byCatalog:
 		default:
-			if publish.SourceOf(z).Apart {
+			if publish.SourceOf(z).Modified {
 				d.sync.rolledBack.Store(string(z.Apex), nil)
 			}
 			d.zones.Expect(d.guessFileName(z), z.Apex, d.recordsOfFile(z))
@@ -134,7 +134,7 @@ func (d *instance) recordsOfFile(z *zonestore.ZoneInfo) int {
 	switch {
 	case z.Seed != nil && z.Seed.Source == zonestore.Hash{}: // the merge baseline still matches the file (no rollback)
 		return z.Seed.Records
-	case z.Current == nil, publish.SourceOf(z).Apart:
+	case z.Current == nil, publish.SourceOf(z).Modified:
 		return 0
 	case z.Current.Serial == z.Newest.Serial:
 		return z.Current.Records
@@ -209,7 +209,7 @@ func (d *instance) zonesRemoved(apexes [][]byte, why, back string) {
 		d.log.With("event", "zone-removed").Warn("zone removed: "+why+", so its names are no longer served", attrs...)
 	}
 	cfg := d.config.Load()
-	for _, text := range zonedir.Unread(cfg.Zones, fileNames(cfg)) {
+	for _, text := range zonedir.IgnoredFileWarnings(cfg.Zones, fileNames(cfg)) {
 		d.log.Warn(text, "event", "zone-file-ignored", "remedy", "if the configuration now lists it, run geodns reload")
 	}
 	d.noteRemoved(time.Now(), apexes...)

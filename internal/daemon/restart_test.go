@@ -165,7 +165,7 @@ func TestRestartChangesNoAnswer(t *testing.T) {
 		t.Errorf("before the restart: %v", before)
 	}
 	await("all is stored", func() bool {
-		var known conditions.Known
+		var known conditions.SavedState
 		data, err := p.d.store.Memory()
 		_ = json.Unmarshal(data, &known)
 		states, _ := p.d.store.States()

@@ -20,11 +20,11 @@ import (
 func (d *instance) refreshOptions() refresh.Options {
 	s := &d.sync
 	o := refresh.Options{
-		Serial: func(ctx context.Context, p fetch.Primary, apex []byte) (fetch.Seen, error) {
+		Serial: func(ctx context.Context, p fetch.Primary, apex []byte) (fetch.SOAResult, error) {
 			return fetch.Serial(ctx, p, apex, s.keys.Load())
 		},
-		Fetch: func(ctx context.Context, p fetch.Primary, apex []byte, have *zone.Zone, came func()) (*fetch.Got, error) {
-			return fetch.Fetch(ctx, p, apex, have, fetch.Options{Keys: s.keys.Load(), Room: s.room, MaxOctets: d.config.Load().Limits.TransferZone, Came: came})
+		Fetch: func(ctx context.Context, p fetch.Primary, apex []byte, have *zone.Zone, came func()) (*fetch.Result, error) {
+			return fetch.Fetch(ctx, p, apex, have, fetch.Options{Keys: s.keys.Load(), Budget: s.room, MaxOctets: d.config.Load().Limits.TransferZone, OnProgress: came})
 		},
 		Have: func(apex []byte) *zone.Zone {
 			if !d.storedCopy(apex) {
@@ -32,13 +32,13 @@ func (d *instance) refreshOptions() refresh.Options {
 			}
 			return d.publisher.Serving(apex)
 		},
-		Accept:  d.acceptCopy,
-		Install: d.installCopy,
-		Expire:  func(apex []byte) { d.publisher.Vacate(apex) }, // RFC 1034 4.3.5
-		Pulse:   d.needsPrimary,
-		Turned:  d.conditions.ApplyVerdicts,
-		Most:    d.startConfig.Transfer.Max,
-		Log:     d.log,
+		Accept:        d.acceptCopy,
+		Install:       d.installCopy,
+		Expire:        func(apex []byte) { d.publisher.Vacate(apex) }, // RFC 1034 4.3.5
+		Monitored:     d.needsPrimary,
+		OnLinkChange:  d.conditions.ApplyVerdicts,
+		MaxConcurrent: d.startConfig.Transfer.Max,
+		Log:           d.log,
 	}
 	if d.store != nil {
 		o.Timers = storedTimers{d}
@@ -70,7 +70,7 @@ func wasTransferred(z *zonestore.ZoneInfo) bool {
 }
 
 // acceptCopy validates a transferred zone.
-func (d *instance) acceptCopy(apex []byte, got *fetch.Got) error {
+func (d *instance) acceptCopy(apex []byte, got *fetch.Result) error {
 	if !d.sync.rules.Load().secondary(apex) {
 		return errors.New("the zone is no longer configured as a secondary")
 	}
@@ -88,7 +88,7 @@ func (d *instance) acceptCopy(apex []byte, got *fetch.Got) error {
 }
 
 // installCopy serves a transferred zone that passed acceptCopy.
-func (d *instance) installCopy(apex []byte, got *fetch.Got) {
+func (d *instance) installCopy(apex []byte, got *fetch.Result) {
 	if d.publisher.Serving(apex) == nil && d.sync.rules.Load().lists(string(apex)) {
 		defer d.catalogsChanged() // the zone may delegate catalog members to this server
 	}
@@ -132,7 +132,7 @@ func (d *instance) restore() {
 // followRestored restores the members of the catalogs.
 func (d *instance) followRestored() error {
 	d.restoreOwners(d.startConfig)
-	all := d.wanted(d.startConfig, d.sync.owners)
+	all := d.wantedSecondaries(d.startConfig, d.sync.owners)
 	r, err := rulesOf(d.startConfig, all)
 	if err != nil {
 		return err
@@ -167,7 +167,7 @@ func (d *instance) restoreLocal(apex []byte) bool {
 func (d *instance) restoreZone(apex []byte, report func([]steer.Problem)) {
 	z, err := d.store.LoadZone(apex)
 	switch {
-	case errors.Is(err, zonestore.ErrNotThere):
+	case errors.Is(err, zonestore.ErrNotFound):
 	case err != nil:
 		d.noteLost(apex, err)
 	default:

@@ -75,7 +75,7 @@ type instance struct {
 	stale       string   // the stale git lock that was last logged
 	counted     recordCounts
 	history     history // reload outcomes
-	sync        syncing
+	sync        replicationState
 	secondaries []config.Secondary // current secondary zones
 	clashes     []string           // zones already logged as being in several catalogs
 
@@ -102,8 +102,8 @@ type instance struct {
 	serving      atomic.Bool // set once queries are served
 	stopping     atomic.Bool // set when shutdown begins
 
-	beside sync.WaitGroup // background goroutines
-	ending ending
+	goroutines sync.WaitGroup // background goroutines
+	ending     shutdownHooks
 }
 
 // run starts the components in dependency order and stops them in reverse. It returns when all have
@@ -143,7 +143,7 @@ func (d *instance) run(ctx context.Context) error {
 	d.publisher = publish.New(d.conditions, d.syncOptions(publish.Options{Rankings: d.geography.rankings(), Health: d.monitor}))
 	// Closing the store may be slow, so it is exempt from the shutdown timeout.
 	defer d.closeStore()
-	defer func() { _ = d.ending.all(context.Background()) }() // errors were already reported
+	defer func() { _ = d.ending.runAll(context.Background()) }() // errors were already reported
 	d.startSync()
 	if err := d.conditions.Start(); err != nil {
 		d.log.Error("cannot restore some of the saved state", "event", "state-restore-failed", "error", err)
@@ -154,7 +154,7 @@ func (d *instance) run(ctx context.Context) error {
 	if err := d.watch(); err != nil {
 		return err
 	}
-	d.ending.with(d.watcher.Close)
+	d.ending.register(d.watcher.Close)
 	if err := d.loadInitialZones(); err != nil {
 		return err
 	}
@@ -162,9 +162,9 @@ func (d *instance) run(ctx context.Context) error {
 
 	// Wait for the initial health checks, so that early answers don't include dead nodes.
 	alive, end := context.WithCancel(context.Background())
-	d.ending.with(func() {
+	d.ending.register(func() {
 		end()
-		d.beside.Wait()
+		d.goroutines.Wait()
 		if d.serving.Load() {
 			d.log.Info("server stopped", "event", "server-stopped")
 		}
@@ -181,7 +181,7 @@ func (d *instance) run(ctx context.Context) error {
 	signals, release := catchSignals()
 	defer release()
 	d.server.Serve()
-	d.ending.within(d.server.Shutdown)
+	d.ending.registerContext(d.server.Shutdown)
 	d.serving.Store(true)
 	for s := range d.holder.Load().Zones.Each {
 		if was := first.Get(s.Apex()); was == nil || was.Zone != s.Zone {
@@ -190,29 +190,29 @@ func (d *instance) run(ctx context.Context) error {
 	}
 	d.follow(alive)
 	d.announceServing()
-	d.ending.with(d.announceShutdown)
-	return runUntilSignal(ctx, signals, d.hangup, d.zones.End, d.ending.all, d.log)
+	d.ending.register(d.announceShutdown)
+	return runUntilSignal(ctx, signals, d.hangup, d.zones.End, d.ending.runAll, d.log)
 }
 
-// ending stops components in reverse order of registration.
-type ending struct {
+// shutdownHooks stops components in reverse order of registration.
+type shutdownHooks struct {
 	mu    sync.Mutex
 	parts []func(context.Context) error
 }
 
-// with registers f to run at shutdown.
-func (e *ending) with(f func()) {
-	e.within(func(context.Context) error {
+// register registers f to run at shutdown.
+func (e *shutdownHooks) register(f func()) {
+	e.registerContext(func(context.Context) error {
 		f()
 		return nil
 	})
 }
 
-// within registers a slow shutdown step, which must stop when its context is done.
-func (e *ending) within(f func(context.Context) error) { e.parts = append(e.parts, f) }
+// registerContext registers a slow shutdown step, which must stop when its context is done.
+func (e *shutdownHooks) registerContext(f func(context.Context) error) { e.parts = append(e.parts, f) }
 
-// all stops every component. Concurrent callers block until shutdown is complete.
-func (e *ending) all(ctx context.Context) error {
+// runAll stops every component. Concurrent callers block until shutdown is complete.
+func (e *shutdownHooks) runAll(ctx context.Context) error {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	var errs []error
@@ -242,7 +242,7 @@ func (d *instance) configure() (*config.Config, error) {
 func (d *instance) loadInitialZones() error {
 	d.restore()
 	copies := d.expectZones()
-	if _, err := d.load(reading{ScanOptions: zonedir.ScanOptions{All: true}}); err != nil {
+	if _, err := d.load(loadOptions{ScanOptions: zonedir.ScanOptions{All: true}}); err != nil {
 		return err
 	}
 	d.forgetRemoved()
@@ -340,7 +340,7 @@ func (d *instance) announceServing() {
 func (d *instance) announceShutdown() {
 	d.stopping.Store(true)
 	if d.store != nil {
-		d.store.Ending()
+		d.store.BeginShutdown()
 	}
 	d.manager.stopping()
 	d.drills.Close("the server is shutting down")

@@ -15,11 +15,11 @@ import (
 
 func (d *instance) startServices(ctx context.Context) {
 	d.rate.read = d.queries
-	d.beside.Go(func() { d.rate.run(ctx) })
-	d.beside.Go(func() { d.geography.watch(ctx, d.reloadGeography) })
+	d.goroutines.Go(func() { d.rate.run(ctx) })
+	d.goroutines.Go(func() { d.geography.watch(ctx, d.reloadGeography) })
 	d.http = endpoint{log: d.log, what: d.endpoints()}
 	_ = d.http.serve(d.startConfig.HTTP) // serve logs its errors
-	d.ending.within(d.http.end)
+	d.ending.registerContext(d.http.end)
 	d.startControl()
 }
 
@@ -51,5 +51,5 @@ func (d *instance) startControl() {
 		return
 	}
 	s.Serve()
-	d.ending.within(s.Shutdown)
+	d.ending.registerContext(s.Shutdown)
 }

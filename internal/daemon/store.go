@@ -57,9 +57,9 @@ func (d *instance) openStore() {
 		d.storeErrors.Add(1)
 		d.log.Warn("cannot read stored node health: all nodes start as unknown", "event", "verdicts-read-failed", "error", err)
 	}
-	list := make([]monitor.Kept, len(verdicts))
+	list := make([]monitor.SavedVerdict, len(verdicts))
 	for i, v := range verdicts {
-		list[i] = monitor.Kept{
+		list[i] = monitor.SavedVerdict{
 			Key: monitor.Key{Addr: v.Addr, Check: v.Check},
 			Target: health.Target{
 				State: health.State(v.State), Fails: v.Fails, Successes: v.Successes,
@@ -94,7 +94,7 @@ func (d *instance) persistHealth(ctx context.Context) {
 	if d.store == nil {
 		return
 	}
-	d.beside.Go(func() {
+	d.goroutines.Go(func() {
 		tick := time.NewTicker(storeInterval)
 		defer tick.Stop()
 		for ended := false; !ended; {
@@ -103,7 +103,7 @@ func (d *instance) persistHealth(ctx context.Context) {
 				ended = true
 			case <-tick.C:
 				if d.store.ReadOnly() == nil {
-					d.publisher.KeepAgain()
+					d.publisher.RetryWrites()
 				}
 			case <-d.storeDirty:
 			}
@@ -112,7 +112,7 @@ func (d *instance) persistHealth(ctx context.Context) {
 			default:
 			}
 			begin := time.Now()
-			d.conditions.Keep()
+			d.conditions.Save()
 			select {
 			case <-ctx.Done():
 			case <-d.commanded: // a failover must be stored immediately

@@ -29,12 +29,12 @@ import (
 	"geodns/internal/zonestore"
 )
 
-// syncing holds the state of zone replication.
-type syncing struct {
+// replicationState holds the state of zone replication.
+type replicationState struct {
 	exchanger *transfer.Exchanger
 	notifier  *notify.Notifier
 	refresher *refresh.Refresher
-	room      *fetch.Room // memory budget for incoming transfers
+	room      *fetch.Budget // memory budget for incoming transfers
 	updater   *update.Updater
 	watcher   *converge.Watcher
 
@@ -221,7 +221,7 @@ func (d *instance) prepareSync() error {
 	s.held, s.forced = map[string]error{}, map[string]bool{}
 	s.stateDirty, s.catalogDirty = make(chan struct{}, 1), make(chan struct{}, 1)
 	s.reportsDirty = make(chan struct{}, 1)
-	r, err := rulesOf(d.startConfig, d.wanted(d.startConfig, nil))
+	r, err := rulesOf(d.startConfig, d.wantedSecondaries(d.startConfig, nil))
 	if err != nil {
 		return err
 	}
@@ -272,11 +272,11 @@ func (d *instance) syncOptions(o publish.Options) publish.Options {
 func (d *instance) publishFailed(apex []byte, what publish.Trouble, err error) {
 	level, key := slog.LevelError, "error"
 	switch what {
-	case publish.Unkept:
+	case publish.StoreFailed:
 		d.storeErrors.Add(1)
 	case publish.Outdated:
 		key = "problem"
-	case publish.Uncompacted:
+	case publish.CompactionFailed:
 		level = slog.LevelWarn
 	}
 	d.log.Log(context.Background(), level, string(what), "event", what.Event(), "zone", wire.NameString(apex), key, err)
@@ -293,7 +293,7 @@ func (d *instance) applySync(cfg *config.Config) error {
 	d.sync.refresher.RetryFailed() // a key, an address or TLS may have been corrected
 	d.sync.room.SetSize(cfg.Limits.TransferMemory)
 	d.limitStore(cfg)
-	d.sync.watcher.Renew()
+	d.sync.watcher.ReloadPeers()
 	d.announceAll(d.peersChanged)
 	d.logUnnotified()
 	d.commandsChanged()
@@ -311,13 +311,13 @@ func (d *instance) startSync() {
 	}
 	s.notifier = notify.New(notify.Options{
 		Keys: s.keys.Load, Log: d.log, Source: d.sourceFor,
-		Allowed: func(to netip.AddrPort) error { return d.unlisted(to).Control("", to.String(), nil) },
+		Allowed: func(to netip.AddrPort) error { return d.guardFor(to).Control("", to.String(), nil) },
 	})
 	s.updater = update.NewUpdater(func(apex []byte, edit func(*zone.Zone) []publish.Edition) error {
 		if d.store == nil {
 			return cmp.Or(d.storeError, errNoStore) // an acknowledged update must never be lost
 		}
-		if _, err := d.undecided(apex); err != nil {
+		if _, err := d.divergenceError(apex); err != nil {
 			return err
 		}
 		return d.publisher.Edit(apex, zonestore.FromUpdate, edit)
@@ -326,22 +326,22 @@ func (d *instance) startSync() {
 		d.log.Error("dynamic updates failed with SERVFAIL", "event", "updates-failed", "zone", wire.NameString(apex), "updates", updates, "error", err)
 	}, func() int64 { return d.config.Load().Limits.ZoneFile })
 	s.exchanger = transfer.New(transfer.Options{
-		Live:      d.holder,
-		Sender:    send.New(changes, steer.Hidden),
-		Zone:      func(apex []byte) *transfer.Zone { return s.rules.Load().zone(apex) },
-		Kept:      d.sending,
-		Notified:  func(apex []byte, from netip.Addr, serial *uint32) { s.refresher.Notified(apex, from, serial) },
-		Update:    s.updater.Submit,
-		Decisions: d.conditions.Decisions,
-		Adopt:     d.conditions.Adopt,
-		Log:       d.log,
+		Live:       d.holder,
+		Sender:     send.New(changes, steer.Hidden),
+		Zone:       func(apex []byte) *transfer.Zone { return s.rules.Load().zone(apex) },
+		WaitStored: d.beforeTransfer,
+		Notified:   func(apex []byte, from netip.Addr, serial *uint32) { s.refresher.Notified(apex, from, serial) },
+		Update:     s.updater.Submit,
+		Decisions:  d.conditions.Decisions,
+		Adopt:      d.conditions.Adopt,
+		Log:        d.log,
 	})
-	s.room = fetch.NewRoom(d.startConfig.Limits.TransferMemory)
+	s.room = fetch.NewBudget(d.startConfig.Limits.TransferMemory)
 	s.refresher = refresh.New(d.refreshOptions())
 	s.watcher = converge.New(converge.Options{
-		Peers: d.watchedPeers, Returned: s.notifier.Again, Ahead: d.overtake, Level: d.commandsChanged, Log: d.log,
+		Peers: d.watchedPeers, OnRecovered: s.notifier.Resend, Ahead: d.overtake, OnNoLongerAhead: d.commandsChanged, Log: d.log,
 		Serial: func(ctx context.Context, p converge.Peer, apex []byte) (uint32, error) {
-			peer := fetch.Primary{Addr: p.Addr, Key: p.Key, Source: d.sourceFor(p.Addr.Addr()), Control: d.unlisted(p.Addr).Control}
+			peer := fetch.Primary{Addr: p.Addr, Key: p.Key, Source: d.sourceFor(p.Addr.Addr()), Control: d.guardFor(p.Addr).Control}
 			seen, err := fetch.Serial(ctx, peer, apex, s.keys.Load())
 			if err == nil {
 				d.checkSerial(apex, p.Addr, seen.Serial)
@@ -360,15 +360,15 @@ func (d *instance) runSync(ctx context.Context) {
 			s.watcher.Served(z.Apex(), z.Zone.Serial())
 		}
 	}
-	d.beside.Go(func() { s.notifier.Run(ctx) })
-	d.beside.Go(func() { s.refresher.Run(ctx) })
-	d.beside.Go(func() { d.reportDecisions(ctx) })
-	d.beside.Go(func() {
+	d.goroutines.Go(func() { s.notifier.Run(ctx) })
+	d.goroutines.Go(func() { s.refresher.Run(ctx) })
+	d.goroutines.Go(func() { d.reportDecisions(ctx) })
+	d.goroutines.Go(func() {
 		d.publisher.Flush() // measure convergence only for versions published after startup
 		d.announceAll(func(*zone.Zone) bool { return true })
 		s.watcher.Run(ctx)
 	})
-	d.beside.Go(func() {
+	d.goroutines.Go(func() {
 		strips := d.applyStripChanges("")
 		for {
 			select {

@@ -65,7 +65,7 @@ func (d *instance) storeReasons() []string {
 	case d.store != nil && d.store.ReadOnly() != nil:
 		reasons = append(reasons, fmt.Sprintf("the store %s is read-only: updates are refused, and drains will be lost on restart: %v", d.startConfig.Store, d.store.ReadOnly()))
 	}
-	if n := d.publisher.Unkept(); d.store != nil && d.store.ReadOnly() == nil && n > 0 {
+	if n := d.publisher.UnstoredCount(); d.store != nil && d.store.ReadOnly() == nil && n > 0 {
 		reasons = append(reasons, fmt.Sprintf("cannot write %s to the store %s: recent changes will be lost on restart; check for a full disk", plain.Count(n, "zone"), d.startConfig.Store))
 	}
 	return reasons

@@ -11,8 +11,8 @@ import (
 func (d *instance) watch() error {
 	d.zones = zonedir.New(d.startConfig.Zones)
 	d.zones.Accept = d.acceptZones
-	d.zones.Elsewhere = func(apex string) bool { return d.sync.rules.Load().lists(apex) || d.catalogued(apex) }
-	d.zones.Users = d.replicatedDependents
+	d.zones.ServedElsewhere = func(apex string) bool { return d.sync.rules.Load().lists(apex) || d.catalogued(apex) }
+	d.zones.Dependants = d.replicatedDependents
 	d.applyConfig(d.startConfig)
 	var err error
 	d.watcher, err = d.zones.Watch(zonedir.WatchOptions{Mode: zonedir.Mode(d.startConfig.Watch), Log: d.log})
@@ -21,13 +21,13 @@ func (d *instance) watch() error {
 
 // follow reloads files as the watcher reports changes.
 func (d *instance) follow(ctx context.Context) {
-	d.beside.Go(func() {
+	d.goroutines.Go(func() {
 		for {
 			select {
 			case <-ctx.Done():
 				return
 			case b := <-d.watcher.Batches():
-				if r := d.reloadZones(reading{ScanOptions: zonedir.ScanOptions{Names: b.Names}}); r.Error != "" {
+				if r := d.reloadZones(loadOptions{ScanOptions: zonedir.ScanOptions{Names: b.Names}}); r.Error != "" {
 					d.log.Error("cannot read zone files: still serving the previous versions", "event", "zone-files-read-failed", "error", r.Error)
 				}
 			}

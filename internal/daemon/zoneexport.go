@@ -24,21 +24,21 @@ import (
 	"geodns/internal/zonestore"
 )
 
-// exported selects the names to export.
-type exported struct{ stripped, all bool }
+// exportFilter selects the names to export.
+type exportFilter struct{ stripped, all bool }
 
-func (e exported) takes(z *zone.Zone, owner []byte) bool {
+func (e exportFilter) takes(z *zone.Zone, owner []byte) bool {
 	switch {
 	case e.stripped:
 		return !steer.Hidden(owner[:len(owner)-len(z.Apex())])
 	case e.all:
 		return true
 	}
-	return !publish.Commanded(z, owner)
+	return !publish.IsStateName(z, owner)
 }
 
 // Export finds a version of a zone and returns a function that writes it.
-func (d *instance) Export(name string, o control.ExportOrder) (func(io.Writer) error, error) {
+func (d *instance) Export(name string, o control.ExportRequest) (func(io.Writer) error, error) {
 	apex, z, err := d.zoneNamed(name)
 	switch {
 	case err != nil:
@@ -47,7 +47,7 @@ func (d *instance) Export(name string, o control.ExportOrder) (func(io.Writer) e
 		return nil, errNoVersion(apex)
 	}
 	if o.Serial != nil {
-		undo, err := d.undoing(apex, z, *o.Serial)
+		undo, err := d.undoChanges(apex, z, *o.Serial)
 		if err != nil {
 			return nil, err
 		}
@@ -56,14 +56,14 @@ func (d *instance) Export(name string, o control.ExportOrder) (func(io.Writer) e
 		}
 	}
 	return func(w io.Writer) error {
-		_, err := export(w, z, exported{stripped: o.Stripped, all: o.All})
+		_, err := export(w, z, exportFilter{stripped: o.Stripped, all: o.All})
 		return err
 	}, nil
 }
 
 // export writes a zone as a master file in canonical order (RFC 4034 6.1), starting with the SOA.
 // It returns the number of records written.
-func export(w io.Writer, z *zone.Zone, which exported) (records int, err error) {
+func export(w io.Writer, z *zone.Zone, which exportFilter) (records int, err error) {
 	owners, ttl := ownersOf(z, which)
 	f := zonefile.NewWriter(w, z.Apex(), ttl, fmt.Sprintf("%s serial %d, as geodns serves it", wire.NameString(z.Apex()), z.Serial()))
 	var sets []zone.RRset
@@ -101,7 +101,7 @@ func rank(t wire.Type) int {
 }
 
 // ownersOf returns the sorted owner names and the most common RRset TTL.
-func ownersOf(z *zone.Zone, which exported) (owners [][]byte, ttl uint32) {
+func ownersOf(z *zone.Zone, which exportFilter) (owners [][]byte, ttl uint32) {
 	ttls := map[uint32]int{}
 	var names []byte // one shared buffer, because there may be many names
 	var ends []int
@@ -138,7 +138,7 @@ var includes = regexp.MustCompile(`(?im)^\$INCLUDE\b`)
 
 // WriteZone exports a zone to its own file. It first loads pending edits so that they are not lost,
 // and afterwards reloads the file to confirm that it yields the same zone.
-func (d *instance) WriteZone(name string) (out control.Written, err error) {
+func (d *instance) WriteZone(name string) (out control.WriteResult, err error) {
 	apex, _, err := d.zoneNamed(name)
 	if err != nil {
 		return out, err
@@ -156,7 +156,7 @@ func (d *instance) WriteZone(name string) (out control.Written, err error) {
 		}
 		var results []zonedir.Result
 		for try := 0; try == 0 || errors.Is(refused, errEdited) && try < maxWriteAttempts; try++ {
-			read, err := d.load(reading{ScanOptions: zonedir.ScanOptions{Names: []string{filepath.Base(path)}}})
+			read, err := d.load(loadOptions{ScanOptions: zonedir.ScanOptions{Names: []string{filepath.Base(path)}}})
 			if results = append(results, read...); err != nil {
 				return results, err
 			}
@@ -166,7 +166,7 @@ func (d *instance) WriteZone(name string) (out control.Written, err error) {
 			return results, nil
 		}
 		// The deletions were already served, so bypass the shrink limit.
-		more, err := d.load(reading{ScanOptions: zonedir.ScanOptions{Names: []string{filepath.Base(path)}, Force: true}})
+		more, err := d.load(loadOptions{ScanOptions: zonedir.ScanOptions{Names: []string{filepath.Base(path)}, Force: true}})
 		return append(results, more...), err
 	})
 	switch {
@@ -192,7 +192,7 @@ func (d *instance) fileOf(name string) (string, error) {
 
 // writeFile writes the current version under the zone's lock. Otherwise, reading the file back
 // could undo a concurrent update.
-func (d *instance) writeFile(apex []byte, out *control.Written) error {
+func (d *instance) writeFile(apex []byte, out *control.WriteResult) error {
 	path, err := d.fileOf(out.Zone)
 	if err != nil {
 		return err
@@ -202,7 +202,7 @@ func (d *instance) writeFile(apex []byte, out *control.Written) error {
 		var text bytes.Buffer
 		var says *zone.Zone
 		if says, err = d.asFile(cur); err == nil {
-			out.Records, err = export(&text, says, exported{})
+			out.Records, err = export(&text, says, exportFilter{})
 		}
 		if err != nil {
 			return nil
@@ -214,7 +214,7 @@ func (d *instance) writeFile(apex []byte, out *control.Written) error {
 		if d.store != nil && d.sync.rules.Load().zone(apex).Updates != nil {
 			// This version is the baseline for future merges. A crash before it is stored is
 			// harmless: the file is then merged as an edit that has already been applied.
-			err = d.publisher.KeepSeed(says)
+			err = d.publisher.StoreSeed(says)
 		}
 		return nil
 	})
@@ -226,7 +226,7 @@ func (d *instance) asFile(cur *zone.Zone) (*zone.Zone, error) {
 	c := &zone.Changeset{}
 	sealed := d.sync.rules.Load().sealed[string(cur.Apex())]
 	cur.Each(func(owner []byte, s *zone.RRset) bool {
-		if (exported{}).takes(cur, owner) && (!sealed || s.Type != zonemd.Type || len(owner) != len(cur.Apex())) {
+		if (exportFilter{}).takes(cur, owner) && (!sealed || s.Type != zonemd.Type || len(owner) != len(cur.Apex())) {
 			return true
 		}
 		for data := range wire.Records(s.Records) {

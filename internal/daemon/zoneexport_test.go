@@ -25,7 +25,7 @@ func TestExportOverAnEdit(t *testing.T) {
 	z.file.hosts = 3
 	x.save(z) // after the file was read
 	d, path := x.server.(*inProcess).d, filepath.Join(x.dir, "zones", z.fileName())
-	if err := d.writeFile([]byte(apexOf(z.name)), &control.Written{Zone: z.name}); !errors.Is(err, errEdited) {
+	if err := d.writeFile([]byte(apexOf(z.name)), &control.WriteResult{Zone: z.name}); !errors.Is(err, errEdited) {
 		t.Errorf("the error is %v", err)
 	}
 	if text, _ := os.ReadFile(path); string(text) != z.disk {
@@ -94,7 +94,7 @@ func TestRestoreIsAtomic(t *testing.T) {
 		t.Fatal(err)
 	}
 	x.reload()
-	if _, err := x.control().Restore(x.ctx, z.name, control.RestoreOrder{}); err != nil {
+	if _, err := x.control().Restore(x.ctx, z.name, control.RestoreRequest{}); err != nil {
 		t.Fatal(err)
 	}
 	if err := writeAtomically(path, nil, nil); !errors.Is(err, os.ErrExist) {

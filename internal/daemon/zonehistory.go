@@ -25,7 +25,7 @@ func (d *instance) zoneNamed(name string) (apex []byte, z *zone.Zone, err error)
 		if !d.wasRemoved(apex) {
 			return nil, nil, &control.NotServedError{Zone: wire.NameString(apex)}
 		}
-		d.publisher.Kept(apex)
+		d.publisher.WaitStored(apex)
 		z, err = d.store.LoadZone(apex)
 		return apex, z, err
 	}
@@ -72,9 +72,9 @@ func (d *instance) summaries(apex []byte, n int) ([]zonestore.Summary, error) {
 	if d.store == nil {
 		return nil, errNoStore
 	}
-	d.publisher.Kept(apex)
+	d.publisher.WaitStored(apex)
 	list, err := d.store.History(apex, n)
-	if errors.Is(err, zonestore.ErrNotThere) {
+	if errors.Is(err, zonestore.ErrNotFound) {
 		return nil, nil
 	}
 	return list, err
@@ -83,7 +83,7 @@ func (d *instance) summaries(apex []byte, n int) ([]zonestore.Summary, error) {
 func versionInfo(s *zonestore.Summary, reachable bool) control.Version {
 	return control.Version{
 		Serial: s.Serial, From: s.From, At: s.At, Origin: string(s.Origin), By: s.By, Note: s.Note,
-		Added: max(0, s.Add-1), Deleted: max(0, s.Del-1), Whole: s.Whole, Cut: s.Cut, Reachable: reachable,
+		Added: max(0, s.Add-1), Deleted: max(0, s.Del-1), Initial: s.Whole, DiffOmitted: s.Cut, Reachable: reachable,
 	}
 }
 
@@ -116,7 +116,7 @@ func (d *instance) Change(name string, serial uint32) (control.ZoneChange, error
 		return errStopScan
 	})
 	switch {
-	case errors.Is(err, zonestore.ErrNotThere):
+	case errors.Is(err, zonestore.ErrNotFound):
 		return out, fmt.Errorf("the changes that led to serial %d of %s are no longer stored; run geodns zone history to list the available versions", serial, shown)
 	case errors.Is(err, errStopScan):
 		return out, nil
@@ -142,18 +142,18 @@ func errSerialNotStored(apex []byte, serial uint32) error {
 	return fmt.Errorf("serial %d of %s is not stored; run geodns zone history to list the available versions", serial, wire.NameString(apex))
 }
 
-// undoing returns the changes that revert z to an older serial.
-func (d *instance) undoing(apex []byte, z *zone.Zone, serial uint32) (*zone.Changeset, error) {
+// undoChanges returns the changes that revert z to an older serial.
+func (d *instance) undoChanges(apex []byte, z *zone.Zone, serial uint32) (*zone.Changeset, error) {
 	if z.Serial() == serial {
 		return &zone.Changeset{}, nil
 	}
 	if d.store == nil {
 		return nil, errNoStore
 	}
-	d.publisher.Kept(apex)
+	d.publisher.WaitStored(apex)
 	var net zone.Net
 	err := d.store.Journal(apex, serial, func(c *zonestore.Change) error {
-		net.Take(&zone.Changeset{Del: c.Del, Add: c.Add})
+		net.Add(&zone.Changeset{Del: c.Del, Add: c.Add})
 		if c.Serial == z.Serial() {
 			return errStopScan // ignore versions newer than z
 		}
@@ -162,7 +162,7 @@ func (d *instance) undoing(apex []byte, z *zone.Zone, serial uint32) (*zone.Chan
 	switch {
 	case errors.Is(err, errStopScan):
 		return net.Undo(), nil
-	case err == nil || errors.Is(err, zonestore.ErrNotThere):
+	case err == nil || errors.Is(err, zonestore.ErrNotFound):
 		// If err is nil, the journal ends before z because z could not be stored.
 		return nil, errSerialNotStored(apex, serial)
 	}

@@ -125,10 +125,10 @@ func (d *instance) secondaryReasons() (reasons []string) {
 	return reasons
 }
 
-// unconfirmed returns a warning about served secondary zones that are failing to refresh, or "" if
+// refreshWarning returns a warning about served secondary zones that are failing to refresh, or "" if
 // there are none. If lost is true, it covers zones whose primary is considered lost; otherwise it
 // covers the rest.
-func (d *instance) unconfirmed(now time.Time, lost bool) string {
+func (d *instance) refreshWarning(now time.Time, lost bool) string {
 	n, since := 0, time.Time{}
 	var first refresh.State // first to expire
 	for _, s := range d.sync.refresher.Status() {
@@ -160,7 +160,7 @@ func (d *instance) unconfirmed(now time.Time, lost bool) string {
 // notes returns warnings that don't fail the readiness check. A lost primary affects all its
 // secondaries, and they must not all be taken out of service.
 func (d *instance) notes() []string {
-	if text := d.unconfirmed(time.Now(), true); text != "" {
+	if text := d.refreshWarning(time.Now(), true); text != "" {
 		return []string{text}
 	}
 	return nil

@@ -17,7 +17,7 @@ import (
 
 // Restore recovers a zone whose newest version is lost, from salvaged data or from its file. The
 // new serial is newer than any served before.
-func (d *instance) Restore(name string, o control.RestoreOrder, by string) (control.RestoreResult, error) {
+func (d *instance) Restore(name string, o control.RestoreRequest, by string) (control.RestoreResult, error) {
 	res := control.RestoreResult{DryRun: o.DryRun, FromFile: o.FromFile}
 	apex, kept, err := d.zoneNamed(name)
 	if e := new(control.NotServedError); errors.As(err, &e) && len(d.config.Load().Catalog.Consume) > 0 {
@@ -58,7 +58,7 @@ func (d *instance) Restore(name string, o control.RestoreOrder, by string) (cont
 	}
 	// Store the file as the baseline, so that future edits are merged into the zone.
 	if file != nil {
-		if err := d.publisher.KeepSeed(file); err != nil {
+		if err := d.publisher.StoreSeed(file); err != nil {
 			return res, err
 		}
 	}
@@ -70,7 +70,7 @@ func (d *instance) Restore(name string, o control.RestoreOrder, by string) (cont
 	}
 	// Reloading changes no records, but associates the file with the zone.
 	base := filepath.Base(d.zones.StateOf(res.Zone).File)
-	_, err = d.load(reading{ScanOptions: zonedir.ScanOptions{All: true, Names: []string{base}, Force: true}})
+	_, err = d.load(loadOptions{ScanOptions: zonedir.ScanOptions{All: true, Names: []string{base}, Force: true}})
 	return res, err
 }
 
@@ -96,13 +96,13 @@ func (d *instance) restoreRemoved(z *zone.Zone, res control.RestoreResult) (cont
 		return res, nil
 	}
 	var text bytes.Buffer
-	if _, err := export(&text, z, exported{}); err != nil {
+	if _, err := export(&text, z, exportFilter{}); err != nil {
 		return res, err
 	}
 	if err := writeAtomically(res.File, text.Bytes(), nil); err != nil {
 		return res, fmt.Errorf("%w; run geodns zone export %s to print the zone", err, res.Zone)
 	}
-	d.reloadZones(reading{ScanOptions: zonedir.ScanOptions{Names: []string{name}}})
+	d.reloadZones(loadOptions{ScanOptions: zonedir.ScanOptions{Names: []string{name}}})
 	if served := d.publisher.Serving(z.Apex()); served != nil {
 		res.Serial = served.Serial()
 		return res, nil

@@ -17,7 +17,7 @@ import (
 const shownLines = 20
 
 // Rollback publishes the records of an older version as a new version.
-func (d *instance) Rollback(name string, o control.RollbackOrder, by string) (control.RollbackResult, error) {
+func (d *instance) Rollback(name string, o control.RollbackRequest, by string) (control.RollbackResult, error) {
 	res := control.RollbackResult{To: o.Serial, DryRun: o.DryRun, Del: []string{}, Add: []string{}}
 	apex, z, err := d.zoneNamed(name)
 	if err != nil {
@@ -55,14 +55,14 @@ func (d *instance) Rollback(name string, o control.RollbackOrder, by string) (co
 	return res, nil
 }
 
-// differs returns a warning if a rolled-back zone differs from its file, ignoring merged updates.
-func (d *instance) differs(apex string) string {
+// rollbackWarning returns a warning if a rolled-back zone differs from its file, ignoring merged updates.
+func (d *instance) rollbackWarning(apex string) string {
 	if _, was := d.sync.rolledBack.Load(apex); !was {
 		return ""
 	}
-	d.publisher.Kept([]byte(apex)) // finish pending writes before reading the store below
+	d.publisher.WaitStored([]byte(apex)) // finish pending writes before reading the store below
 	merged := d.sync.rules.Load().zone([]byte(apex)).Updates != nil
-	if !d.publisher.Apart([]byte(apex)) || merged && !d.publisher.Rewound([]byte(apex)) {
+	if !d.publisher.DiffersFromFile([]byte(apex)) || merged && !d.publisher.Rewound([]byte(apex)) {
 		d.sync.rolledBack.Delete(apex)
 		return ""
 	}
@@ -83,7 +83,7 @@ func (d *instance) updatesEnded(before *rules) (list []string) {
 			continue
 		}
 		d.sync.rolledBack.Store(key, nil)
-		if text := d.differs(key); text != "" {
+		if text := d.rollbackWarning(key); text != "" {
 			list = append(list, text)
 		}
 	}
@@ -94,7 +94,7 @@ func (d *instance) updatesEnded(before *rules) (list []string) {
 // rollbackWarnings lists the rolled-back zones whose files have not been corrected.
 func (d *instance) rollbackWarnings() (list []string) {
 	d.sync.rolledBack.Range(func(apex, _ any) bool {
-		if text := d.differs(apex.(string)); text != "" {
+		if text := d.rollbackWarning(apex.(string)); text != "" {
 			list = append(list, text)
 		}
 		return len(list) < maxReasons
@@ -138,7 +138,7 @@ func hasDigest(z *zone.Zone) bool {
 // changes.
 func (d *instance) rolledBack(apex []byte, cur *zone.Zone, res *control.RollbackResult) (*zone.Zone, *zone.Changeset, error) {
 	res.Before, res.After = cur.Serial(), cur.Serial()
-	undo, err := d.undoing(apex, cur, res.To)
+	undo, err := d.undoChanges(apex, cur, res.To)
 	if err != nil {
 		return nil, nil, err
 	}

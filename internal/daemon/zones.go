@@ -27,8 +27,8 @@ func fileNames(cfg *config.Config) zonedir.Names {
 	return names
 }
 
-// copies reports whether cfg has any secondary zones.
-func copies(cfg *config.Config) bool { return len(cfg.Secondary)+len(cfg.Catalog.Consume) > 0 }
+// hasSecondaries reports whether cfg has any secondary zones.
+func hasSecondaries(cfg *config.Config) bool { return len(cfg.Secondary)+len(cfg.Catalog.Consume) > 0 }
 
 // unserved is the warning for an entry in the "zone" section that matches no zone.
 const unserved = "no such zone is served, so the entry has no effect; correct its name"
@@ -55,10 +55,10 @@ func (d *instance) unservedWarnings() (list []string) {
 	for _, z := range unservedZones(cfg, func(name string) bool { return zones.Get([]byte(apexOf(name))) != nil }) {
 		list = append(list, "zone."+z.Name+": "+unserved)
 	}
-	if text := zonedir.Unnamed(cfg.Zones, fileNames(cfg)); text != "" && !copies(cfg) {
+	if text := zonedir.NoZonesHint(cfg.Zones, fileNames(cfg)); text != "" && !hasSecondaries(cfg) {
 		list = append(list, text)
 	} else {
-		list = append(list, zonedir.Unread(cfg.Zones, fileNames(cfg))...)
+		list = append(list, zonedir.IgnoredFileWarnings(cfg.Zones, fileNames(cfg))...)
 	}
 	return list
 }

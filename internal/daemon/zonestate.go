@@ -21,13 +21,13 @@ func (d *instance) zoneOf(s *zonedir.State) control.Zone {
 	z := control.Zone{
 		Name: s.Zone, File: s.File, State: control.StateServing,
 		Serial: s.Serial, Records: s.Records, Loaded: s.Loaded, Since: s.Broken,
-		Findings: []control.Finding{}, FindingsAll: s.Findings, Notified: []control.Notified{},
+		Findings: []control.Finding{}, FindingsAll: s.Findings, Notified: []control.NotifyStatus{},
 	}
 	if d.sync.rules.Load().lists(apexOf(z.Name)) {
 		z.Name, z.Serial, z.Records, z.Loaded = "", 0, 0, time.Time{} // the file is not used
 	}
 	served := d.fillFromServed(&z)
-	z.Differs = d.differs(apexOf(z.Name))
+	z.Differs = d.rollbackWarning(apexOf(z.Name))
 	if s.Findings > 0 {
 		z.Findings = append(z.Findings, findingOf(s.First))
 	}
@@ -56,7 +56,7 @@ func (d *instance) fillFromServed(z *control.Zone) bool {
 		return false
 	}
 	z.Serial = have.Serial()
-	if d.sync.rules.Load().zone([]byte(apex)).Updates != nil || !z.Since.IsZero() || d.differs(apex) != "" {
+	if d.sync.rules.Load().zone([]byte(apex)).Updates != nil || !z.Since.IsZero() || d.rollbackWarning(apex) != "" {
 		z.Records = d.counted.records(have)
 	}
 	return true
@@ -66,7 +66,7 @@ func (d *instance) fillFromServed(z *control.Zone) bool {
 // zones and the number in their files.
 func (d *instance) rollbackRecordDelta() (n int) {
 	for apex := range d.sync.rolledBack.Range {
-		if z := d.publisher.Serving([]byte(apex.(string))); z != nil && d.differs(apex.(string)) != "" {
+		if z := d.publisher.Serving([]byte(apex.(string))); z != nil && d.rollbackWarning(apex.(string)) != "" {
 			if s := d.zones.StateOf(wire.NameString(z.Apex())); !s.Loaded.IsZero() {
 				n += d.counted.records(z) - s.Records
 			}
@@ -80,7 +80,7 @@ func (d *instance) changedZone(r *zonedir.Result) control.Zone {
 	z := control.Zone{
 		Name: wire.NameString(r.Apex), File: r.File, State: control.StateServing,
 		Serial: r.Zone.Serial(), Records: r.Stats.Records,
-		Findings: findingsOf(r), FindingsAll: len(r.Findings), Notified: []control.Notified{},
+		Findings: findingsOf(r), FindingsAll: len(r.Findings), Notified: []control.NotifyStatus{},
 	}
 	d.fillFromServed(&z)
 	return z

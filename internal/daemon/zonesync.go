@@ -22,7 +22,7 @@ func (d *instance) Retransfer(name string, full bool) error {
 }
 
 // Notify resends NOTIFY to a zone's secondaries.
-func (d *instance) Notify(name string) ([]control.Notified, error) {
+func (d *instance) Notify(name string) ([]control.NotifyStatus, error) {
 	apex, _, err := d.zoneNamed(name)
 	if err != nil {
 		return nil, err
@@ -35,22 +35,22 @@ func (d *instance) Notify(name string) ([]control.Notified, error) {
 	if len(peers) == 0 {
 		return nil, fmt.Errorf("no servers to notify for %s: list its secondaries under transfer.notify in the configuration, then run geodns reload", wire.NameString(apex))
 	}
-	d.publisher.Kept(apex)
+	d.publisher.WaitStored(apex)
 	d.sync.notifier.Notify(apex, z.SOA(), peers)
 	return d.notifyStatus(apex), nil
 }
 
 // notifyStatus returns the notification status of a zone's peers.
-func (d *instance) notifyStatus(apex []byte) []control.Notified {
-	list := []control.Notified{}
+func (d *instance) notifyStatus(apex []byte) []control.NotifyStatus {
+	list := []control.NotifyStatus{}
 	for _, s := range d.sync.notifier.Status(apex) {
 		list = append(list, notifiedInfo(&s))
 	}
 	return list
 }
 
-func notifiedInfo(s *notify.Status) control.Notified {
-	return control.Notified{
+func notifiedInfo(s *notify.Status) control.NotifyStatus {
+	return control.NotifyStatus{
 		Server: s.Peer.Addr.String(), Key: s.Peer.Key, Serial: s.Serial, Since: s.Since, Sent: s.Sent, Attempts: s.Attempts,
 		Pending: s.Pending, Acknowledged: s.Acked, Known: s.Known, At: s.AckedAt, Error: s.Error,
 	}
@@ -82,9 +82,9 @@ func copyState(s *refresh.State) string {
 	return control.StateServing
 }
 
-func copyInfo(s *refresh.State) *control.Copy {
-	c := &control.Copy{
-		Kind: s.Kind, Confirmed: s.LastOK, Asked: s.LastTry, Next: s.Next, Expires: s.Expires,
+func copyInfo(s *refresh.State) *control.TransferStatus {
+	c := &control.TransferStatus{
+		Kind: s.Kind, Confirmed: s.LastOK, LastAttempt: s.LastTry, Next: s.Next, Expires: s.Expires,
 		Behind: s.Behind, Seen: s.SeenSerial, Lost: s.Lost, Error: s.LastError, Warning: s.Warning,
 	}
 	if s.Primary != (netip.AddrPort{}) {

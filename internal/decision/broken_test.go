@@ -11,7 +11,7 @@ import (
 // count but never compare, so that the invariants know which decision is the newer one.
 func oldRules(p policy) rules {
 	follows := func(l Link) bool {
-		return p != writable && (l == Heard || l == Connecting || l == Lost && p == manual)
+		return p != writable && (l == Connected || l == Connecting || l == Lost && p == manual)
 	}
 	return rules{
 		merge: func(d, _ Decision) Decision { return d }, // secondaries did not report decisions
@@ -28,7 +28,7 @@ func oldRules(p policy) rules {
 			}
 			return d.Command(step, forced)
 		},
-		next: func(d Decision, o *Outlook) Decision {
+		next: func(d Decision, o *Inputs) Decision {
 			if follows(o.Link) {
 				return d
 			}
@@ -38,7 +38,7 @@ func oldRules(p policy) rules {
 }
 
 // oldNext uses only verdicts, even stale ones.
-func oldNext(d Decision, o *Outlook) Decision {
+func oldNext(d Decision, o *Inputs) Decision {
 	var ups []string
 	for _, s := range o.Steps {
 		if s.Sight == Up || live(s.Sight) && s.Name != d.Step {
@@ -101,15 +101,15 @@ func settled() (list []event) {
 
 // The exhaustive check notices when a single rule is missing.
 func TestMissingRule(t *testing.T) {
-	distort := func(change func(Decision, *Outlook)) func(*rules) {
+	distort := func(change func(Decision, *Inputs)) func(*rules) {
 		return func(r *rules) {
-			r.next = func(d Decision, o *Outlook) Decision { change(d, o); return d.Next(o) }
+			r.next = func(d Decision, o *Inputs) Decision { change(d, o); return d.Next(o) }
 		}
 	}
-	trust := func(active bool, verdict Sight) func(*rules) {
-		return distort(func(d Decision, o *Outlook) {
+	trust := func(active bool, verdict StepHealth) func(*rules) {
+		return distort(func(d Decision, o *Inputs) {
 			for i, s := range o.Steps {
-				if s.Sight == Asked && (s.Name == d.Step) == active {
+				if s.Sight == Stale && (s.Name == d.Step) == active {
 					o.Steps[i].Sight = verdict
 				}
 			}
@@ -122,10 +122,10 @@ func TestMissingRule(t *testing.T) {
 	}{
 		{"a fresh probe of the new step", trust(false, Up), movesWhileAllDown},
 		{"a fresh probe of an adopted step", trust(true, Down), leavesLiveStep},
-		{"waiting for first results", distort(func(_ Decision, o *Outlook) { o.Waited = true }), movesEarly},
-		{"time to return", distort(func(_ Decision, o *Outlook) { o.Returning = false }), noTimeToReturn},
-		{"lead=self", distort(func(_ Decision, o *Outlook) { o.LeadSelf = false }), staysOnDead},
-		{"following", distort(func(_ Decision, o *Outlook) { o.Link = Primary }), followerMoves},
+		{"waiting for first results", distort(func(_ Decision, o *Inputs) { o.Waited = true }), movesEarly},
+		{"time to return", distort(func(_ Decision, o *Inputs) { o.Returning = false }), noTimeToReturn},
+		{"lead=self", distort(func(_ Decision, o *Inputs) { o.LeadSelf = false }), staysOnDead},
+		{"following", distort(func(_ Decision, o *Inputs) { o.Link = Primary }), followerMoves},
 		{"refusing commands", func(r *rules) { r.obeys = oldRules(leadSelf).obeys }, wrongRefusal},
 		{"reports", func(r *rules) { r.merge = oldRules(leadSelf).merge }, disagreement},
 	} {

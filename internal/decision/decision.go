@@ -17,10 +17,10 @@ type Decision struct {
 	Forced bool
 }
 
-// Over reports whether d outranks o, comparing Commands and then Turns. A tie means that two
+// Outranks reports whether d outranks o, comparing Commands and then Turns. A tie means that two
 // servers decided independently during a partition; it is broken by step name, so that all servers
 // agree.
-func (d Decision) Over(o Decision) bool {
+func (d Decision) Outranks(o Decision) bool {
 	return cmp.Or(cmp.Compare(d.Commands, o.Commands), cmp.Compare(d.Turns, o.Turns), cmp.Compare(d.Step, o.Step)) > 0
 }
 
@@ -35,9 +35,9 @@ func (d Decision) Command(step string, forced bool) Decision {
 // Merge returns the decision to keep when another server reports o.
 func (d Decision) Merge(o Decision) Decision {
 	switch {
-	case o.Over(d):
+	case o.Outranks(d):
 		return o
-	case !d.Over(o):
+	case !d.Outranks(o):
 		d.Forced = d.Forced && o.Forced // cleared once either server has seen the step up
 	}
 	return d
@@ -46,7 +46,7 @@ func (d Decision) Merge(o Decision) Decision {
 // Follow returns the decision that a secondary keeps after receiving the primary's. If the result
 // outranks published, the secondary must report it to the primary.
 func (d Decision) Follow(published Decision, l Link) Decision {
-	if d.Step == "" || !d.Counted() || !published.Counted() && l == Heard {
+	if d.Step == "" || !d.Counted() || !published.Counted() && l == Connected {
 		return published
 	}
 	return d.Merge(published)
@@ -63,27 +63,27 @@ const (
 	Unpublished
 	// Connecting means that the server has just started and is waiting for its peers.
 	Connecting
-	Heard
+	Connected
 	Lost
 )
 
-// Obeys reports whether a server in this link state accepts operator commands.
-func (l Link) Obeys() bool { return l != Heard && l != Connecting }
+// AcceptsCommands reports whether a server in this link state accepts operator commands.
+func (l Link) AcceptsCommands() bool { return l != Connected && l != Connecting }
 
-// Sight is a server's view of a step's health.
-type Sight uint8
+// StepHealth is a server's view of a step's health.
+type StepHealth uint8
 
 // Sight values.
 const (
-	// Unheard means that no probe result has arrived yet.
-	Unheard Sight = iota
+	// Unprobed means that no probe result has arrived yet.
+	Unprobed StepHealth = iota
 	Down
 	// Idle means that the database responds but is not writable.
 	Idle
-	// Asked means that the verdict may be stale. It applies to a standby that is up but has not
+	// Stale means that the verdict may be stale. It applies to a standby that is up but has not
 	// been probed since the active step went down. It also applies to an active step that is marked
 	// down but is passing probes again, or has not been probed since another server chose it.
-	Asked
+	Stale
 	// Failing means that a standby is still marked up but failed its latest probe.
 	Failing
 	Up
@@ -92,11 +92,11 @@ const (
 // Step is the name and health of one failover target.
 type Step struct {
 	Name  string
-	Sight Sight
+	Sight StepHealth
 }
 
-// Outlook holds all inputs to a server's decision.
-type Outlook struct {
+// Inputs holds all inputs to a server's decision.
+type Inputs struct {
 	Steps []Step // as in order=
 	Link  Link
 	// LeadSelf is lead=self, and Writer is role=writable.
@@ -109,12 +109,12 @@ type Outlook struct {
 }
 
 // Leads reports whether this server may fail over automatically.
-func (o *Outlook) Leads() bool {
+func (o *Inputs) Leads() bool {
 	return o.Link == Primary || o.Link == Unpublished || o.Link == Lost && (o.LeadSelf || o.Writer)
 }
 
 // Gone reports whether all steps are known to be down or failing.
-func (o *Outlook) Gone() bool {
+func (o *Inputs) Gone() bool {
 	for i := range o.Steps {
 		if s := o.Steps[i].Sight; s != Down && s != Failing {
 			return false
@@ -125,7 +125,7 @@ func (o *Outlook) Gone() bool {
 
 // Next returns the decision to use given o. It keeps the active step unless there is a reason to
 // switch.
-func (d Decision) Next(o *Outlook) Decision {
+func (d Decision) Next(o *Inputs) Decision {
 	serves := o.sight(d.Step)
 	if serves == Up {
 		d.Forced = false
@@ -156,7 +156,7 @@ func (d Decision) Move(step string, l Link) Decision {
 }
 
 // sight returns the state of a step, or Down if it was removed from the zone.
-func (o *Outlook) sight(step string) Sight {
+func (o *Inputs) sight(step string) StepHealth {
 	for i := range o.Steps {
 		if o.Steps[i].Name == step {
 			return o.Steps[i].Sight
@@ -167,14 +167,14 @@ func (o *Outlook) sight(step string) Sight {
 
 // first returns the first step that is up. It returns "" if none is, or if an earlier step is still
 // undetermined.
-func (o *Outlook) first() string {
+func (o *Inputs) first() string {
 	for i := range o.Steps {
 		switch o.Steps[i].Sight {
 		case Up:
 			return o.Steps[i].Name
-		case Asked:
+		case Stale:
 			return ""
-		case Unheard:
+		case Unprobed:
 			if !o.Waited {
 				return ""
 			}
@@ -185,7 +185,7 @@ func (o *Outlook) first() string {
 
 // writer returns the only writable step. It returns "" if there are none or several, or if results
 // are pending.
-func (o *Outlook) writer() string {
+func (o *Inputs) writer() string {
 	one := ""
 	for i := range o.Steps {
 		switch o.Steps[i].Sight {
@@ -194,9 +194,9 @@ func (o *Outlook) writer() string {
 				return ""
 			}
 			one = o.Steps[i].Name
-		case Asked:
+		case Stale:
 			return ""
-		case Unheard:
+		case Unprobed:
 			if !o.Waited {
 				return ""
 			}

@@ -88,7 +88,7 @@ func (m *model) claim(s situation, v view) claim {
 
 // mayMove restates rules 4 and 5.
 func (m *model) mayMove(l Link) bool {
-	return l != Heard && l != Connecting && (l != Lost || m.policy != manual)
+	return l != Connected && l != Connecting && (l != Lost || m.policy != manual)
 }
 
 // checkMove checks an automatic decision.
@@ -103,7 +103,7 @@ func (m *model) checkMove(s situation, v view, next packed) symptoms {
 		rivals = m.steps
 	}
 	for j := uint8(1); j <= rivals; j++ {
-		found |= wrongChoice.when(j != next.step && (v.sights[j] == Up || v.sights[j] == Asked))
+		found |= wrongChoice.when(j != next.step && (v.sights[j] == Up || v.sights[j] == Stale))
 	}
 	dark := count(s.steps, up) == 0
 	provisional := s.link == Unpublished && was.rank() == 0

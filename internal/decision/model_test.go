@@ -31,14 +31,14 @@ const (
 type rules struct {
 	merge   func(d, reported Decision) Decision
 	follow  func(d, published Decision, l Link) Decision
-	next    func(Decision, *Outlook) Decision
+	next    func(Decision, *Inputs) Decision
 	obeys   func(Link) bool
 	command func(d Decision, step string, forced bool, l Link) Decision
 }
 
 func currentRules() rules {
 	return rules{
-		merge: Decision.Merge, follow: Decision.Follow, next: Decision.Next, obeys: Link.Obeys,
+		merge: Decision.Merge, follow: Decision.Follow, next: Decision.Next, obeys: Link.AcceptsCommands,
 		command: func(d Decision, step string, forced bool, _ Link) Decision { return d.Command(step, forced) },
 	}
 }
@@ -55,7 +55,7 @@ type model struct {
 	ignored symptoms
 
 	// decide reuses these, to save allocations.
-	outlook Outlook
+	outlook Inputs
 	sights  [maxSteps]Step
 }
 

@@ -6,7 +6,7 @@ import "slices"
 
 // view is what a server knows about the steps. No other server can see it.
 type view struct {
-	sights [1 + maxSteps]Sight
+	sights [1 + maxSteps]StepHealth
 	open   bool // the active step is not marked up
 	stale  bool // that verdict is older than the decision, or the step passes probes again
 	gone   bool // all steps were down when the server last decided
@@ -54,7 +54,7 @@ func (m *model) local(s situation, v view) (list []input) {
 	}
 	overdue := false
 	for j := uint8(1); j <= m.steps; j++ {
-		overdue = overdue || s.steps[j] == slow && v.sights[j] == Unheard
+		overdue = overdue || s.steps[j] == slow && v.sights[j] == Unprobed
 		for _, in := range [...]input{{probes, j}, {probesOnce, j}} {
 			if m.probed(s, v, in) != v {
 				list = append(list, in)
@@ -76,7 +76,7 @@ func (m *model) probed(s situation, v view, in input) view {
 	switch c := s.steps[in.step]; {
 	case c == slow:
 	case in.kind == probes:
-		*sight = [...]Sight{down: Down, up: Up, readOnly: Idle}[c]
+		*sight = [...]StepHealth{down: Down, up: Up, readOnly: Idle}[c]
 		v.stale = v.stale && !active
 	case c == down && live(*sight) && v.open && s.decided.step > 0:
 		*sight = Failing
@@ -89,8 +89,8 @@ func (m *model) probed(s situation, v view, in input) view {
 }
 
 // live and failed report the verdict that a health view implies.
-func live(s Sight) bool   { return s == Up || s == Asked || s == Failing }
-func failed(s Sight) bool { return s == Down || s == Idle }
+func live(s StepHealth) bool   { return s == Up || s == Stale || s == Failing }
+func failed(s StepHealth) bool { return s == Down || s == Idle }
 
 // react returns a server's decision and view after an input.
 func (m *model) react(s situation, v view, in input) (packed, view, symptoms) {
@@ -129,7 +129,7 @@ func (m *model) react(s situation, v view, in input) (packed, view, symptoms) {
 
 // awaits reports whether one of the first n steps has no probe result yet.
 func (v *view) awaits(n uint8) bool {
-	return slices.Contains(v.sights[1:1+n], Unheard)
+	return slices.Contains(v.sights[1:1+n], Unprobed)
 }
 
 // setOpen records whether the active step is in doubt. Once it is, earlier probe results count as
@@ -142,7 +142,7 @@ func (v *view) setOpen(open bool) {
 	for j, sight := range v.sights {
 		if live(sight) {
 			if v.sights[j] = Up; open {
-				v.sights[j] = Asked
+				v.sights[j] = Stale
 			}
 		}
 	}
@@ -152,12 +152,12 @@ func (m *model) decide(s situation, v *view) packed {
 	active := s.decided.step
 	v.setOpen(!live(v.sights[active]))
 	o := &m.outlook
-	*o = Outlook{Steps: m.sights[:m.steps], Link: s.link, LeadSelf: m.policy == leadSelf, Writer: m.policy == writable, Waited: v.waited}
+	*o = Inputs{Steps: m.sights[:m.steps], Link: s.link, LeadSelf: m.policy == leadSelf, Writer: m.policy == writable, Waited: v.waited}
 	for j := range o.Steps {
 		o.Steps[j] = Step{stepNames[1+j], v.sights[1+j]}
 	}
 	if v.stale && o.Leads() {
-		o.Steps[active-1].Sight = Asked
+		o.Steps[active-1].Sight = Stale
 	}
 	gone := o.Gone()
 	v.gone, v.returning = gone, !gone && (v.gone || v.returning)
@@ -172,8 +172,8 @@ func (m *model) decide(s situation, v *view) packed {
 // command is geodns failback --force, as in steer.Bound.Failback and steer.Rule.Commanded.
 func (m *model) command(s *situation, v *view, step uint8) symptoms {
 	obeys := m.rules.obeys(s.link)
-	found := wrongRefusal.when(obeys == (s.link == Heard || s.link == Connecting))
-	writers := count(v.sights, Up) + count(v.sights, Asked) + count(v.sights, Failing)
+	found := wrongRefusal.when(obeys == (s.link == Connected || s.link == Connecting))
+	writers := count(v.sights, Up) + count(v.sights, Stale) + count(v.sights, Failing)
 	if !obeys || m.policy == writable && writers == 1 && !live(v.sights[step]) {
 		return found
 	}

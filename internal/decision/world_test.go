@@ -141,7 +141,7 @@ func (e event) String() string {
 // begin returns the world in which a failover was just added to the zone.
 func (m *model) begin() (w world) {
 	for i := uint8(1); i < m.servers; i++ {
-		w.servers[i] = server{link: Heard, unpublished: true}
+		w.servers[i] = server{link: Connected, unpublished: true}
 	}
 	for j := uint8(1); j <= m.steps; j++ {
 		if w.steps[j] = up; m.policy == writable && j > 1 {
@@ -214,11 +214,11 @@ func (m *model) pending(list []event, w *world, i uint8) []event {
 		}
 	case m.transferred(*x, p.decided) != *x:
 		list = append(list, event{kind: transfers, server: i})
-	case x.link != Heard:
+	case x.link != Connected:
 		list = append(list, event{kind: hears, server: i})
 	}
 	own, known := x.decided.unpack(), p.decided.unpack()
-	sent := p.link == Connecting || x.link == Heard && !x.unpublished && own.Over(known)
+	sent := p.link == Connecting || x.link == Connected && !x.unpublished && own.Outranks(known)
 	if sent && w.connected(i) && own.Counted() && m.rules.merge(known, own) != known {
 		list = append(list, event{kind: reports, from: i})
 	}
@@ -289,7 +289,7 @@ func (m *model) exchange(w *world, e event) (input, symptoms) {
 	case reports:
 		x.decided = pack(m.rules.merge(was.unpack(), w.servers[e.from].decided.unpack()))
 	case hears:
-		x.link = Heard
+		x.link = Connected
 	case loses:
 		x.link = Lost
 	case gathered:

@@ -42,8 +42,8 @@ func (s *Site) covers(zone, name string) bool {
 	return name == s.Name && (s.Zone == "" || strings.EqualFold(zone, s.Zone))
 }
 
-// Whence is the input shared by forecasts and drills.
-type Whence struct {
+// Input is the input shared by forecasts and drills.
+type Input struct {
 	World *world.World
 	// Refused reports whether an address in a zone may not be probed. own is true if the zone has a
 	// record with that address.
@@ -51,7 +51,7 @@ type Whence struct {
 	Now     time.Time
 }
 
-func (w *Whence) refused(t *steer.Target) bool { return w.Refused(t.Addr, t.Own) }
+func (w *Input) refused(t *steer.Target) bool { return w.Refused(t.Addr, t.Own) }
 
 // maxNamed is the maximum number of names listed in an error.
 const maxNamed = 8

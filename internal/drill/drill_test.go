@@ -145,7 +145,7 @@ func options(t *testing.T, w *world.World, table *place.Table) *Options {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &Options{Whence: Whence{World: w, Refused: always, Now: time.Unix(1_800_000_000, 0)}, Site: site, Table: table}
+	return &Options{Input: Input{World: w, Refused: always, Now: time.Unix(1_800_000_000, 0)}, Site: site, Table: table}
 }
 
 // line summarises the forecast for one name.
@@ -279,7 +279,7 @@ func TestPlanSituations(t *testing.T) {
 			w := serve(t, table, []string{text}, tt.down...)
 			s := w.Zones.Get([]byte("\x01c\x07example\x00"))
 			if tt.active > 0 {
-				s = s.With(func(b *steer.Bound) { b.Now = []*steer.Now{{Active: tt.active}} })
+				s = s.With(func(b *steer.Bound) { b.Now = []*steer.QueryState{{Active: tt.active}} })
 			}
 			if tt.drained {
 				s = s.With(func(b *steer.Bound) {
@@ -334,7 +334,7 @@ func TestPlanSites(t *testing.T) {
 	if _, err := NewSite("", ""); err == nil {
 		t.Error("no site was named, and that was no error")
 	}
-	if _, err := Make(&Options{Whence: Whence{World: world.New(), Refused: always}, Site: Site{Name: "lon"}}); err == nil || !strings.Contains(err.Error(), "no steering policy on this server uses sites") {
+	if _, err := Make(&Options{Input: Input{World: world.New(), Refused: always}, Site: Site{Name: "lon"}}); err == nil || !strings.Contains(err.Error(), "no steering policy on this server uses sites") {
 		t.Errorf("nothing is served: %v", err)
 	}
 }

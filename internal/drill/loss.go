@@ -6,14 +6,14 @@ import (
 	"sync/atomic"
 )
 
-// How is the failure mode that a drill simulates.
-type How string
+// FailureMode is the failure mode that a drill simulates.
+type FailureMode string
 
 // HowTimeout simulates a cut link, which drops packets. HowRefused simulates an orderly shutdown,
 // where probes are refused immediately.
 const (
-	HowTimeout How = "timeout"
-	HowRefused How = "refused"
+	HowTimeout FailureMode = "timeout"
+	HowRefused FailureMode = "refused"
 )
 
 // Loss intercepts probes during a drill. The zero Loss lets all probes through.
@@ -25,7 +25,7 @@ type Loss struct {
 // lost describes a simulated outage.
 type lost struct {
 	site string
-	how  How
+	how  FailureMode
 	// addrs records whether each target known at the start is part of the outage. Targets added
 	// later are matched against nets by longest prefix.
 	addrs map[netip.Addr]bool
@@ -73,9 +73,9 @@ type Result struct {
 	Over bool
 }
 
-// Meets intercepts a probe. If lost is true, the caller must send nothing to the address and use r
-// instead. Meets blocks as long as the failing probe would, so ctx must carry the probe's timeout.
-func (l *Loss) Meets(ctx context.Context, a netip.Addr) (r Result, lost bool) {
+// Intercept intercepts a probe. If lost is true, the caller must send nothing to the address and use r
+// instead. Intercept blocks as long as the failing probe would, so ctx must carry the probe's timeout.
+func (l *Loss) Intercept(ctx context.Context, a netip.Addr) (r Result, lost bool) {
 	now := l.now.Load()
 	if now == nil || !now.holds(a) {
 		return r, false
@@ -113,7 +113,7 @@ func (l *Loss) finish(x *lost) {
 }
 
 // lose returns a simulated outage that covers the site's addresses and networks.
-func (s *scene) lose(how How) *lost {
+func (s *scene) lose(how FailureMode) *lost {
 	x := &lost{site: s.site.Name, how: how, addrs: map[netip.Addr]bool{}}
 	for _, st := range s.zones {
 		if !st.loss.Any() {

@@ -192,7 +192,7 @@ func (s *sampler) ask(w *world.World, x *watch, c *steer.Client, ph phase) (lead
 	if !s.query.SetQuestion(x.x.owner, x.x.typ, wire.ClassIN) {
 		return false
 	}
-	s.resolver.Resolve(w, &s.query, resolver.Asked{Source: *c, Draw: rand.Uint64()}, s.reply)
+	s.resolver.Resolve(w, &s.query, resolver.Request{Source: *c, Draw: rand.Uint64()}, s.reply)
 	first := true
 	for i := range s.reply.Answer {
 		set := &s.reply.Answer[i]

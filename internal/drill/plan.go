@@ -122,7 +122,7 @@ type Load struct {
 
 // Options holds the inputs for a Plan.
 type Options struct {
-	Whence
+	Input
 	Site Site
 	// Names lists names to include in addition to the affected ones.
 	Names []string
@@ -140,7 +140,7 @@ func Make(o *Options) (*Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	s, err := newScene(&o.Whence, o.Site, o.Log != nil || len(o.Names) > 0)
+	s, err := newScene(&o.Input, o.Site, o.Log != nil || len(o.Names) > 0)
 	if err != nil {
 		return nil, err
 	}
@@ -317,7 +317,7 @@ func (p *planner) name(x *subject) Name {
 	// An alias is never lost, because it falls back to its static CNAME.
 	n.Lost = before.Live > 0 && after.Live == 0 && x.rule.Kind() != steer.Aliases
 	if after.Live == 0 && x.rule.Kind() != steer.Aliases {
-		n.Then = then(x.rule.Spec, &after)
+		n.Then = describeFallback(x.rule.Spec, &after)
 	}
 	n.Converge = x.converge(n.Name + " " + n.Type)
 	return n
@@ -325,8 +325,8 @@ func (p *planner) name(x *subject) Name {
 
 func countOf(c *steer.Census) Count { return Count{Live: c.Live, All: c.All, Stage: c.Stage.String()} }
 
-// then describes how a name with no live records is answered, according to its empty= setting.
-func then(spec *record.Steer, c *steer.Census) string {
+// describeFallback describes how a name with no live records is answered, according to its empty= setting.
+func describeFallback(spec *record.Steer, c *steer.Census) string {
 	switch {
 	case c.Stage == steer.Nothing:
 		return "the answer is empty (empty=none)"
@@ -430,7 +430,7 @@ func (q *prober) rule(o *Options, x *Query) (a asked) {
 		q.reply = wire.NewReply()
 	}
 	var trace resolver.Trace
-	q.resolver.Resolve(o.World, &q.query, resolver.Asked{Source: steer.ClientOf(x.Client.Addr()), Trace: &trace}, q.reply)
+	q.resolver.Resolve(o.World, &q.query, resolver.Request{Source: steer.ClientOf(x.Client.Addr()), Trace: &trace}, q.reply)
 	for i := range trace.Choices {
 		if c := &trace.Choices[i]; !c.Hint && c.Type == t {
 			a = asked{c.Rule, c.Type}

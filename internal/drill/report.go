@@ -15,10 +15,10 @@ type Event struct {
 
 // State describes a running drill.
 type State struct {
-	Site  string    `json:"site"`
-	Zone  string    `json:"zone"` // empty for all zones that declare the site
-	How   How       `json:"how"`
-	Since time.Time `json:"since"`
+	Site  string      `json:"site"`
+	Zone  string      `json:"zone"` // empty for all zones that declare the site
+	How   FailureMode `json:"how"`
+	Since time.Time   `json:"since"`
 	// Until is the scheduled end.
 	Until time.Time `json:"until"`
 	// Over is true once probes have resumed and the drill is waiting for recovery.

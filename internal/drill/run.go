@@ -26,7 +26,7 @@ const (
 type Order struct {
 	Site Site
 	For  time.Duration
-	How  How
+	How  FailureMode
 	// Force runs the drill even if a name would lose its last live node.
 	Force bool
 }
@@ -75,7 +75,7 @@ func NewRunner(l *Loss, s Server) *Runner { return &Runner{loss: l, server: s} }
 // Plan forecasts the effect of losing a site now.
 func (r *Runner) Plan(site Site, names []string, log *Log) (*Plan, error) {
 	p, err := Make(&Options{
-		Whence: r.whence(), Site: site, Names: names, Table: r.server.Table(), PerSecond: r.server.PerSecond(), Log: log,
+		Input: r.input(), Site: site, Names: names, Table: r.server.Table(), PerSecond: r.server.PerSecond(), Log: log,
 	})
 	if p != nil {
 		p.Source = "server"
@@ -83,8 +83,8 @@ func (r *Runner) Plan(site Site, names []string, log *Log) (*Plan, error) {
 	return p, err
 }
 
-func (r *Runner) whence() Whence {
-	return Whence{World: r.server.World(), Refused: r.server.Refused, Now: time.Now()}
+func (r *Runner) input() Input {
+	return Input{World: r.server.World(), Refused: r.server.Refused, Now: time.Now()}
 }
 
 // Now returns the running drill and whether there is one.
@@ -128,7 +128,7 @@ func (r *Runner) Run(ctx context.Context, o Order, emit func(Event) error) error
 	if err := o.check(); err != nil {
 		return err
 	}
-	whence := r.whence()
+	whence := r.input()
 	scene, err := newScene(&whence, o.Site, false)
 	if err != nil {
 		return err

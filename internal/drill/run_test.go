@@ -28,7 +28,7 @@ func TestLoss(t *testing.T) {
 			begin := time.Now()
 			ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
 			defer cancel()
-			r, lost := l.Meets(ctx, a)
+			r, lost := l.Intercept(ctx, a)
 			return r, lost, time.Since(begin)
 		}
 		if _, lost, _ := meets(known); lost {

@@ -29,11 +29,11 @@ type stage struct {
 }
 
 // newScene models an outage of the site. If all is true, it includes unaffected zones.
-func newScene(w *Whence, site Site, all bool) (*scene, error) {
+func newScene(w *Input, site Site, all bool) (*scene, error) {
 	s := &scene{site: site, of: map[*steer.Program]*stage{}}
 	var before, after []health.State
 	var troubled, alarmed []bool
-	var requests []health.Asked
+	var requests []health.AgentRequest
 	w.World.Zones.Each(func(z *world.Served) bool {
 		if z.Steering == nil || z.Zone == nil {
 			return true
@@ -51,7 +51,7 @@ func newScene(w *Whence, site Site, all bool) (*scene, error) {
 				slot := z.Steering.Slots[i]
 				state, trouble = w.World.Verdicts.State(slot), w.World.Verdicts.Troubled(slot)
 				if v := w.World.Verdicts; v.Drained(slot) || v.Share(slot) < health.WholeShare {
-					requests = append(requests, health.Asked{Slot: uint32(len(before)), Drain: v.Drained(slot), Share: v.Share(slot)})
+					requests = append(requests, health.AgentRequest{Slot: uint32(len(before)), Drain: v.Drained(slot), Share: v.Share(slot)})
 				}
 			}
 			b.Slots = append(b.Slots, uint32(len(before)))
@@ -68,8 +68,8 @@ func newScene(w *Whence, site Site, all bool) (*scene, error) {
 		s.of[b.Program] = st
 		return true
 	})
-	s.before = health.NewVerdicts(before, troubled).WithAsked(requests)
-	s.after = health.NewVerdicts(after, alarmed).WithAsked(requests)
+	s.before = health.NewVerdicts(before, troubled).WithAgentRequests(requests)
+	s.after = health.NewVerdicts(after, alarmed).WithAgentRequests(requests)
 	for _, st := range s.zones {
 		if st.before.Remembers() {
 			st.after.Lose(s.before, s.after, w.Now)

@@ -1,7 +1,7 @@
 // Package due owns scheduling: it orders items by due time and waits for the next one. It suits
 // callers that revisit many items on separate schedules.
 //
-// Invariant: an Item is in at most one Agenda, and appears there once. Neither type has a lock; the
+// Invariant: an Item is in at most one Queue, and appears there once. Neither type has a lock; the
 // owner must hold its own.
 package due
 
@@ -14,23 +14,23 @@ import (
 // Item is a scheduled entry: Of is the caller's value and At is its due time.
 type Item struct {
 	At    time.Time
-	Of    any
+	Value any
 	place int // heap index plus 1, or 0 if not scheduled
 }
 
-// Planned reports whether the item is in an Agenda.
-func (it *Item) Planned() bool { return it.place > 0 }
+// Scheduled reports whether the item is in a Queue.
+func (it *Item) Scheduled() bool { return it.place > 0 }
 
-// Agenda is a queue of items ordered by due time. The zero value is empty.
-type Agenda struct{ order order }
+// Queue is a queue of items ordered by due time. The zero value is empty.
+type Queue struct{ order order }
 
 // Set schedules or reschedules an item. The zero time removes it.
-func (a *Agenda) Set(it *Item, at time.Time) {
+func (a *Queue) Set(it *Item, at time.Time) {
 	switch {
-	case at.IsZero() && it.Planned():
+	case at.IsZero() && it.Scheduled():
 		heap.Remove(&a.order, it.place-1)
 	case at.IsZero():
-	case it.Planned():
+	case it.Scheduled():
 		it.At = at
 		heap.Fix(&a.order, it.place-1)
 	default:
@@ -40,25 +40,25 @@ func (a *Agenda) Set(it *Item, at time.Time) {
 }
 
 // Len returns the number of items.
-func (a *Agenda) Len() int { return len(a.order) }
+func (a *Queue) Len() int { return len(a.order) }
 
 // Take removes and returns the earliest item that is due, or nil if none is.
-func (a *Agenda) Take(now time.Time) *Item {
+func (a *Queue) Take(now time.Time) *Item {
 	if len(a.order) == 0 || a.order[0].At.After(now) {
 		return nil
 	}
 	return heap.Pop(&a.order).(*Item)
 }
 
-// Longest is the maximum duration that Wait returns.
-const Longest = time.Hour
+// MaxWait is the maximum duration that Wait returns.
+const MaxWait = time.Hour
 
-// Wait returns the time until the next item is due, at most Longest.
-func (a *Agenda) Wait(now time.Time) time.Duration {
+// Wait returns the time until the next item is due, at most MaxWait.
+func (a *Queue) Wait(now time.Time) time.Duration {
 	if len(a.order) == 0 {
-		return Longest
+		return MaxWait
 	}
-	return min(Longest, max(0, a.order[0].At.Sub(now)))
+	return min(MaxWait, max(0, a.order[0].At.Sub(now)))
 }
 
 // order is a min-heap by due time.

@@ -9,14 +9,14 @@ import (
 
 func TestAgenda(t *testing.T) {
 	now := time.Now()
-	var a Agenda
-	if a.Take(now) != nil || a.Wait(now) != Longest {
+	var a Queue
+	if a.Take(now) != nil || a.Wait(now) != MaxWait {
 		t.Fatal("the empty agenda has something")
 	}
 	items := make([]Item, 200)
 	for range 5 {
 		for i := range items {
-			items[i].Of = i
+			items[i].Value = i
 			at := now.Add(time.Duration(rand.IntN(1000)) * time.Millisecond)
 			if i%3 == 0 {
 				at = time.Time{}
@@ -25,8 +25,8 @@ func TestAgenda(t *testing.T) {
 		}
 	}
 	for i := range items {
-		if items[i].Planned() != (i%3 != 0) {
-			t.Fatalf("item %d: %t", i, items[i].Planned())
+		if items[i].Scheduled() != (i%3 != 0) {
+			t.Fatalf("item %d: %t", i, items[i].Scheduled())
 		}
 	}
 	last, n := now, a.Len()
@@ -35,7 +35,7 @@ func TestAgenda(t *testing.T) {
 			t.Fatal("an item came too early")
 		}
 		it := a.Take(later)
-		if it.At.Before(last) || it.Planned() {
+		if it.At.Before(last) || it.Scheduled() {
 			t.Fatalf("%+v came behind %v", it, last)
 		}
 		last = it.At
@@ -55,10 +55,10 @@ func TestLoop(t *testing.T) {
 		case 2:
 			l.Wake()
 			l.Wake()
-			return Longest
+			return MaxWait
 		}
 		cancel()
-		return Longest
+		return MaxWait
 	})
 	if steps != 3 {
 		t.Errorf("%d steps", steps)

@@ -40,7 +40,7 @@ func activeOf(c *resolver.Choice) *Active {
 	if s.Step == "" {
 		return nil
 	}
-	return &Active{Step: s.Step, Since: s.Since.UTC().Truncate(time.Second), Why: s.Why(), Next: c.Rule.Prospect(&s)}
+	return &Active{Step: s.Step, Since: s.Since.UTC().Truncate(time.Second), Why: s.Why(), Next: c.Rule.SwitchCondition(&s)}
 }
 
 // rank fills in the site ranking for the client's location.

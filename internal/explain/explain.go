@@ -20,7 +20,7 @@ const maxMessage = 65535
 // Explain resolves a query against w and reports how the answer was chosen. draw determines all
 // random choices. table supplies geolocation data for zones without steering; it may be nil or
 // return nil.
-func Explain(w *world.World, table func() *geo.Table, asked *Asked, draw uint64) (*Report, error) {
+func Explain(w *world.World, table func() *geo.Table, asked *Query, draw uint64) (*Report, error) {
 	e := explainer{w: w, asked: asked, draw: draw, reply: wire.NewReply()}
 	if err := e.ask(); err != nil {
 		return nil, err
@@ -36,7 +36,7 @@ func Explain(w *world.World, table func() *geo.Table, asked *Asked, draw uint64)
 // explainer holds the state of one explanation.
 type explainer struct {
 	w       *world.World
-	asked   *Asked
+	asked   *Query
 	draw    uint64
 	table   *geo.Table // nil without geolocation data
 	msg     []byte
@@ -54,26 +54,26 @@ func (e *explainer) ask() error {
 	if e.msg, err = e.asked.message(); err != nil {
 		return fmt.Errorf("cannot encode the query: %w", err)
 	}
-	if err := e.once(false); err != nil {
+	if err := e.resolve(false); err != nil {
 		return err
 	}
 	if !e.answer.Truncated {
 		return nil
 	}
-	if err := e.once(true); err != nil {
+	if err := e.resolve(true); err != nil {
 		return err
 	}
 	e.answer.Truncated = true
 	return nil
 }
 
-func (e *explainer) once(tcp bool) error {
+func (e *explainer) resolve(tcp bool) error {
 	if v := e.query.Parse(e.msg, tcp); v != wire.Accept {
 		return fmt.Errorf("the query for %s was rejected (RCODE %d)", wire.NameString(e.asked.Name), e.query.Rcode)
 	}
 	e.trace = resolver.Trace{}
 	var r resolver.Resolver
-	e.outcome = r.Resolve(e.w, &e.query, resolver.Asked{TCP: tcp, Source: steer.ClientOf(e.asked.Client), Draw: e.draw, Trace: &e.trace}, e.reply)
+	e.outcome = r.Resolve(e.w, &e.query, resolver.Request{TCP: tcp, Source: steer.ClientOf(e.asked.Client), Draw: e.draw, Trace: &e.trace}, e.reply)
 	x := wire.Response{Limit: wire.UDPLimit(&e.query, payload), UDPSize: payload}
 	if tcp {
 		x.Limit = maxMessage
@@ -150,10 +150,10 @@ func (e *explainer) subject() (netip.Addr, bool) {
 
 func (e *explainer) client() Client {
 	at, byECS := e.subject()
-	c := Client{Address: at.String(), Whence: "source", Why: "the query has no client subnet, so its source address is used"}
+	c := Client{Address: at.String(), Origin: "source", Why: "the query has no client subnet, so its source address is used"}
 	switch {
 	case byECS:
-		c.Whence, c.Why = "ecs", "the client subnet "+e.asked.ECS.String()+" takes precedence over the source address"
+		c.Origin, c.Why = "ecs", "the client subnet "+e.asked.ECS.String()+" takes precedence over the source address"
 	case e.asked.ECS.IsValid():
 		c.Why = "the client subnet /0 opts out of ECS, so the source address is used (RFC 7871 7.1.2)"
 	}

@@ -13,8 +13,8 @@ import (
 	"geodns/internal/zonefile"
 )
 
-// Asked is a parsed, valid query.
-type Asked struct {
+// Query is a parsed, valid query.
+type Query struct {
 	Name   []byte // wire form
 	Type   wire.Type
 	Client netip.Addr
@@ -23,7 +23,7 @@ type Asked struct {
 
 // Parse parses a query. ecs is a prefix, an address or empty. Errors name the invalid part and how
 // to fix it.
-func Parse(name, typ, client, ecs string) (a Asked, err error) {
+func Parse(name, typ, client, ecs string) (a Query, err error) {
 	if a.Name, err = zonefile.ParseName(name, []byte{0}); err != nil {
 		return a, fmt.Errorf("%q is not a domain name: %w", name, err)
 	}
@@ -72,7 +72,7 @@ func ParseDraw(text string) (uint64, error) {
 }
 
 // strings formats the query for the Report.
-func (a *Asked) strings() Question {
+func (a *Query) strings() Question {
 	q := Question{Name: wire.NameString(a.Name), Type: wire.TypeString(a.Type), Client: a.Client.String()}
 	if a.ECS.IsValid() {
 		q.ECS = a.ECS.String()
@@ -85,7 +85,7 @@ func (a *Asked) strings() Question {
 const payload = 1232
 
 // message returns the query in wire form.
-func (a *Asked) message() ([]byte, error) {
+func (a *Query) message() ([]byte, error) {
 	m := new(dns.Msg)
 	m.Question = []dns.Question{{Name: ".", Qtype: a.Type, Qclass: wire.ClassIN}}
 	m.SetEdns0(payload, false)

@@ -35,7 +35,7 @@ type Report struct {
 
 // Question identifies the query and its client.
 type Question struct {
-	Name   string `json:"name"`   // with its final dot
+	Name   string `json:"name"`   // with its trailing dot
 	Type   string `json:"type"`   // mnemonic or TYPEnnn
 	Client string `json:"client"` // source address
 	ECS    string `json:"ecs"`    // EDNS Client Subnet prefix, if any
@@ -54,8 +54,8 @@ type Zone struct {
 // Client describes the address used for steering.
 type Client struct {
 	Address string `json:"address"`
-	// Whence is the origin of the address: "source" or "ecs". Why explains it.
-	Whence string `json:"whence"`
+	// Origin is the origin of the address: "source" or "ecs". Why explains it.
+	Origin string `json:"whence"`
 	Why    string `json:"why"`
 	// Place is the client's location, or null without geolocation data.
 	Place *Place `json:"place"`

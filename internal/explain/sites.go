@@ -39,7 +39,7 @@ func (ch *chain) pass(st steer.Stage) Step {
 	case ch.choice.Ranked != nil:
 		ch.inOrder(&s, st)
 	default:
-		ch.together(&s, st)
+		ch.unranked(&s, st)
 	}
 	return s
 }
@@ -76,7 +76,7 @@ func (ch *chain) inOrder(s *Step, st steer.Stage) {
 	for _, k := range ch.r.Rank(&ch.m.Client) {
 		list = append(list, tried{ch.siteItem(k.Site), ch.site(st, k.Site)})
 	}
-	if !s.first(list, false) && len(ch.choice.Candidates) > 0 && st == ch.stage() {
+	if !s.addCandidates(list, false) && len(ch.choice.Candidates) > 0 && st == ch.stage() {
 		s.Note += "; none of them is up: using records without a site"
 	}
 }
@@ -87,9 +87,9 @@ type tried struct {
 	*steer.TraceStep
 }
 
-// first sorts the candidates into s.In and s.Out and reports whether one was chosen. If exclusive
+// addCandidates sorts the candidates into s.In and s.Out and reports whether one was chosen. If exclusive
 // is set, all candidates after the chosen one go into s.Out.
-func (s *Step) first(list []tried, exclusive bool) bool {
+func (s *Step) addCandidates(list []tried, exclusive bool) bool {
 	winner := ""
 	for _, x := range list {
 		switch {
@@ -134,11 +134,11 @@ func (ch *chain) failover(s *Step, st steer.Stage) {
 		first := list[active]
 		list = slices.Insert(slices.Delete(list, active, active+1), 0, first)
 	}
-	s.first(list, true)
+	s.addCandidates(list, true)
 }
 
-// together lists the sites when they are not ranked, so several can serve at once.
-func (ch *chain) together(s *Step, st steer.Stage) {
+// unranked lists the sites when they are not ranked, so several can serve at once.
+func (ch *chain) unranked(s *Step, st steer.Stage) {
 	if ch.r.Ranks() {
 		s.Note += ", client location unknown"
 	}
@@ -153,7 +153,7 @@ func (ch *chain) together(s *Step, st steer.Stage) {
 			it.Why = "the client location is unknown"
 		case byDefault && id != ch.choice.Result.Site:
 			it.Why = "default=" + ch.m.SiteName(ch.r, ch.choice.Result.Site)
-		case st == ch.stage() && !ch.answers(id), st != ch.stage() && x == nil:
+		case st == ch.stage() && !ch.hasCandidate(id), st != ch.stage() && x == nil:
 			it.Why = ch.emptySiteReason(id)
 		default:
 			s.In = append(s.In, it)
@@ -166,8 +166,8 @@ func (ch *chain) together(s *Step, st steer.Stage) {
 	}
 }
 
-// answers reports whether a site has a candidate.
-func (ch *chain) answers(id steer.SiteID) bool {
+// hasCandidate reports whether a site has a candidate.
+func (ch *chain) hasCandidate(id steer.SiteID) bool {
 	name := ch.m.SiteName(ch.r, id)
 	return slices.ContainsFunc(ch.choice.Candidates, func(i uint16) bool { return ch.members[i].Site == name })
 }

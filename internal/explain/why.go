@@ -106,9 +106,9 @@ func (e *explainer) noData(s *resolver.Step, typ string) string {
 
 func (e *explainer) answeredWhy(s *resolver.Step, typ string) string {
 	name := wire.NameString(s.Name)
-	if e.trace.Alone != nil {
+	if e.trace.Omitted != nil {
 		return fmt.Sprintf("the %s records of %s depend on the client, so only the alias is returned; the resolver queries its target separately (RFC 7871 7.2.1)",
-			wire.TypeString(e.trace.AloneType), wire.NameString(e.trace.Alone))
+			wire.TypeString(e.trace.OmittedType), wire.NameString(e.trace.Omitted))
 	}
 	switch {
 	case e.steered(s.Name):
@@ -144,7 +144,7 @@ func (e *explainer) scope() Scope {
 		s.Why = "the query has no client subnet, so none is returned"
 	case !byECS:
 		s.Why = "the client subnet is /0, and so is the scope"
-	case e.trace.Alone != nil && last < 0:
+	case e.trace.Omitted != nil && last < 0:
 		s.Why = "the alias is the same for all clients"
 	case last < 0:
 		s.Why = "the answer doesn't depend on the client"

@@ -104,7 +104,7 @@ func (l *layer) reload(o Options) (changed bool) {
 	}
 	var content []byte
 	if content, l.stamp, l.err = readFile(l.File); l.err != nil {
-		return l.unreadable()
+		return l.handleReadError()
 	}
 	t, err := l.read(content, o)
 	if l.err = err; err == nil {
@@ -113,9 +113,9 @@ func (l *layer) reload(o Options) (changed bool) {
 	return err == nil
 }
 
-// unreadable handles a read error. A missing whois file is not an error, because it is only a
+// handleReadError handles a read error. A missing whois file is not an error, because it is only a
 // cache.
-func (l *layer) unreadable() (changed bool) {
+func (l *layer) handleReadError() (changed bool) {
 	switch _, err := os.Stat(l.File); {
 	case !errors.Is(err, fs.ErrNotExist):
 	case l.source == place.Whois:
@@ -164,13 +164,13 @@ func (o Options) withLayers(base *Table, layers []*layer) *Table {
 		case all == nil:
 			all = l.table
 		default:
-			all = all.Merge(l.table, o.hasOwnPoint)
+			all = all.Merge(l.table, o.hasExplicitPosition)
 		}
 	}
 	if all == nil {
 		return base
 	}
-	return base.Merge(all, o.hasOwnPoint).ByBlock()
+	return base.Merge(all, o.hasExplicitPosition).ByBlock()
 }
 
 // CheckFeed validates a feed with the server's parser. Built is zero in the result, because feeds

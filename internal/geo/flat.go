@@ -13,9 +13,9 @@ import (
 func (r *record) flat(key []byte, v mmdbdata.Cursor) (mmdbdata.Cursor, error) {
 	switch string(key) {
 	case "country", "country_code":
-		twoLetters(v, &r.country)
+		readCode(v, &r.country)
 	case "continent", "continent_code":
-		twoLetters(v, &r.continent)
+		readCode(v, &r.continent)
 	case "region_code":
 		r.subdivision = text(v)
 	case "city":
@@ -29,7 +29,7 @@ func (r *record) flat(key []byte, v mmdbdata.Cursor) (mmdbdata.Cursor, error) {
 			r.asn = uint64(n)
 		}
 	default:
-		return r.system(key, v) // the ASN and ISP layouts
+		return r.readASN(key, v) // the ASN and ISP layouts
 	}
 	return v.Skip()
 }
@@ -45,8 +45,8 @@ func text(v mmdbdata.Cursor) string {
 	return s
 }
 
-// twoLetters accepts a code, but ignores the full name that some layouts store under the same key.
-func twoLetters(v mmdbdata.Cursor, to *string) {
+// readCode accepts a code, but ignores the full name that some layouts store under the same key.
+func readCode(v mmdbdata.Cursor, to *string) {
 	if s := text(v); len(s) == 2 {
 		*to = s
 	}

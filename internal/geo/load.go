@@ -89,7 +89,7 @@ func (k *Keeper) Reload() (t *Table, changed bool, err error) {
 	k.networks = networks
 	if fresh && k.base != nil {
 		lower := k.o.withLayers(k.base, k.layers)
-		t, stamp, err := k.lay(lower)
+		t, stamp, err := k.overlayNetworks(lower)
 		k.networks, k.networksErr = stamp, err
 		if err == nil {
 			k.table, k.networksLoaded, changed = t, true, true
@@ -145,7 +145,7 @@ func withLocations(t *Table, o Options) (*Table, error) {
 	if err != nil {
 		return nil, err
 	}
-	return world.Merge(t, o.hasOwnPoint), nil
+	return world.Merge(t, o.hasExplicitPosition), nil
 }
 
 func (o Options) builder() *place.Builder {
@@ -166,8 +166,8 @@ func readBuiltIn(o Options) (*Table, error) {
 	return readWorld(world, o)
 }
 
-// lay overlays the operator's networks on the lower sources.
-func (k *Keeper) lay(lower *Table) (*Table, stamp, error) {
+// overlayNetworks overlays the operator's networks on the lower sources.
+func (k *Keeper) overlayNetworks(lower *Table) (*Table, stamp, error) {
 	if k.o.Networks == "" {
 		return lower, stamp{}, nil
 	}

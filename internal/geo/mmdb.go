@@ -105,9 +105,9 @@ func (d *decoder) leaf(four bool, first place.Key, offset uint32) error {
 		}
 	}
 	if four {
-		d.Four(uint32(first.Lo), at)
+		d.AddIPv4(uint32(first.Lo), at)
 	} else {
-		d.Six(first, at)
+		d.AddIPv6(first, at)
 	}
 	return nil
 }
@@ -121,7 +121,7 @@ func (d *decoder) placeAt(offset uint32) (uint32, error) {
 	if err := d.record.read(d.data.CursorAt(uint(offset))); err != nil {
 		return 0, err
 	}
-	if p := d.tidy(d.record.place()); hasData(&p) {
+	if p := d.normalise(d.record.place()); hasData(&p) {
 		n = d.Place(p)
 	}
 	d.places[offset] = n

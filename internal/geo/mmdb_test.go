@@ -302,7 +302,7 @@ func TestSharedBranches(t *testing.T) {
 	if err := tr.walk6(); !errors.Is(err, errShared) {
 		t.Errorf("error is %v", err)
 	}
-	if leaves > shares*nodes {
+	if leaves > maxVisitsPerNode*nodes {
 		t.Errorf("%d leaves were visited", leaves)
 	}
 	// As an IPv4 tree, it is also too deep.
@@ -342,7 +342,7 @@ func TestTidy(t *testing.T) {
 		{Place{Located: true, Lon: -180.1}, Place{}},
 		{Place{Located: true, Lat: -90, Lon: 180}, Place{Located: true, Lat: -90, Lon: 180}},
 	} {
-		if got := (Options{}).tidy(tt.in); got != tt.want {
+		if got := (Options{}).normalise(tt.in); got != tt.want {
 			t.Errorf("%+v becomes %+v, want %+v", tt.in, got, tt.want)
 		}
 	}

@@ -49,30 +49,30 @@ func (r *record) field(key []byte, v mmdbdata.Cursor) (mmdbdata.Cursor, error) {
 	}
 	switch string(key) {
 	case "country":
-		return each(v, only("iso_code", &r.country))
+		return each(v, stringField("iso_code", &r.country))
 	case "registered_country":
-		return each(v, only("iso_code", &r.registered))
+		return each(v, stringField("iso_code", &r.registered))
 	case "continent":
-		return each(v, only("code", &r.continent))
+		return each(v, stringField("code", &r.continent))
 	case "subdivisions":
-		return r.largest(v)
+		return r.firstSubdivision(v)
 	case "city":
 		return each(v, func(key []byte, v mmdbdata.Cursor) (mmdbdata.Cursor, error) {
 			if string(key) == "names" {
-				return each(v, only("en", &r.city))
+				return each(v, stringField("en", &r.city))
 			}
 			return v.Skip()
 		})
 	case "location":
 		return each(v, r.location)
 	case "traits": // the Enterprise layout
-		return each(v, r.system)
+		return each(v, r.readASN)
 	}
 	return r.flat(key, v)
 }
 
-// only returns a visitor that reads the string value of one key.
-func only(name string, to *string) visitor {
+// stringField returns a visitor that reads the string value of one key.
+func stringField(name string, to *string) visitor {
 	return func(key []byte, v mmdbdata.Cursor) (next mmdbdata.Cursor, err error) {
 		if string(key) != name {
 			return v.Skip()
@@ -82,8 +82,8 @@ func only(name string, to *string) visitor {
 	}
 }
 
-// largest reads the first subdivision, which contains any later ones.
-func (r *record) largest(v mmdbdata.Cursor) (mmdbdata.Cursor, error) {
+// firstSubdivision reads the first subdivision, which contains any later ones.
+func (r *record) firstSubdivision(v mmdbdata.Cursor) (mmdbdata.Cursor, error) {
 	list, err := v.Slice()
 	if err != nil {
 		return v, err
@@ -95,7 +95,7 @@ func (r *record) largest(v mmdbdata.Cursor) (mmdbdata.Cursor, error) {
 			return list.End()
 		}
 		if i == 0 {
-			next, err = each(value, only("iso_code", &r.subdivision))
+			next, err = each(value, stringField("iso_code", &r.subdivision))
 		} else {
 			next, err = value.Skip()
 		}
@@ -117,7 +117,7 @@ func (r *record) location(key []byte, v mmdbdata.Cursor) (next mmdbdata.Cursor, 
 	return next, err
 }
 
-func (r *record) system(key []byte, v mmdbdata.Cursor) (next mmdbdata.Cursor, err error) {
+func (r *record) readASN(key []byte, v mmdbdata.Cursor) (next mmdbdata.Cursor, err error) {
 	if string(key) != "autonomous_system_number" {
 		return v.Skip()
 	}

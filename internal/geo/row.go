@@ -100,7 +100,7 @@ func (r *networksReader) readPlace() (n uint32, ok bool) {
 	if len(r.errs) > before {
 		return 0, false
 	}
-	n = r.Place(r.tidy(row.place))
+	n = r.Place(r.normalise(row.place))
 	if len(r.seen) < maxSeen {
 		r.seen[string(r.scratch)] = n
 	}

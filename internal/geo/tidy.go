@@ -12,9 +12,9 @@ import (
 // maxCity is the maximum length of a city name, in octets. Longer names are dropped.
 const maxCity = 128
 
-// tidy upper-cases a place's codes, drops invalid values, and fills in the fields that can be
+// normalise upper-cases a place's codes, drops invalid values, and fills in the fields that can be
 // derived from the country.
-func (o Options) tidy(p Place) Place {
+func (o Options) normalise(p Place) Place {
 	p.Country, p.Continent, p.Subdivision = strings.ToUpper(p.Country), strings.ToUpper(p.Continent), strings.ToUpper(p.Subdivision)
 	if c, ok := country.Territory(p.Country, p.Subdivision); ok {
 		if p.Continent == country.Continent(p.Country) {
@@ -54,10 +54,10 @@ func (o Options) tidy(p Place) Place {
 	return p
 }
 
-// hasOwnPoint reports whether p has explicit coordinates rather than ones derived from its country,
+// hasExplicitPosition reports whether p has explicit coordinates rather than ones derived from its country,
 // subdivision or city.
-func (o Options) hasOwnPoint(p Place) bool {
-	named := o.tidy(Place{Country: p.Country, Subdivision: p.Subdivision, City: p.City})
+func (o Options) hasExplicitPosition(p Place) bool {
+	named := o.normalise(Place{Country: p.Country, Subdivision: p.Subdivision, City: p.City})
 	return p.Located && math.Hypot(p.Lat-named.Lat, p.Lon-named.Lon) > 1e-5
 }
 

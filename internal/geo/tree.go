@@ -23,13 +23,13 @@ type tree struct {
 // errShared means that the tree has too many shared branches to walk.
 var errShared = errors.New("the search tree has too many shared branches")
 
-// shares is the maximum average number of visits per node. A true tree needs one; the margin allows
+// maxVisitsPerNode is the maximum average number of visits per node. A true tree needs one; the margin allows
 // for databases that deduplicate branches.
-const shares = 8
+const maxVisitsPerNode = 8
 
 func (t *tree) walk4() error {
-	t.four, t.left = t.nodes, shares*int(t.nodes)
-	return t.down(0, 0, place.Key{}, 32)
+	t.four, t.left = t.nodes, maxVisitsPerNode*int(t.nodes)
+	return t.descend(0, 0, place.Key{}, 32)
 }
 
 // walk6 walks a dual-stack tree, which stores IPv4 at ::/96.
@@ -38,21 +38,21 @@ func (t *tree) walk6() error {
 	for ; depth < 96 && node < t.nodes; depth++ {
 		node, _ = t.children(node)
 	}
-	t.four, t.left = node, shares*int(t.nodes)
-	if err := t.down(node, 0, place.Key{}, 32); err != nil {
+	t.four, t.left = node, maxVisitsPerNode*int(t.nodes)
+	if err := t.descend(node, 0, place.Key{}, 32); err != nil {
 		return err
 	}
 	if depth < 96 {
 		// A single wider leaf covers all of IPv4, so it applies to IPv6 as well.
 		t.four = t.nodes
 	}
-	return t.down(0, 0, place.Key{}, 128)
+	return t.descend(0, 0, place.Key{}, 128)
 }
 
-// down visits the subtree at node, which covers the prefix first/depth.
-func (t *tree) down(node uint32, depth uint8, first place.Key, width uint8) error {
+// descend visits the subtree at node, which covers the prefix first/depth.
+func (t *tree) descend(node uint32, depth uint8, first place.Key, width uint8) error {
 	if node >= t.nodes {
-		return t.end(node, first, width)
+		return t.visitLeaf(node, first, width)
 	}
 	if width == 128 && node == t.four {
 		// Skip the IPv4 subtree and its aliases, such as 2002::/16 for 6to4. A Table looks these up
@@ -66,7 +66,7 @@ func (t *tree) down(node uint32, depth uint8, first place.Key, width uint8) erro
 		return errShared
 	}
 	left, right := t.children(node)
-	if err := t.down(left, depth+1, first, width); err != nil {
+	if err := t.descend(left, depth+1, first, width); err != nil {
 		return err
 	}
 	switch rest := width - depth - 1; {
@@ -75,12 +75,12 @@ func (t *tree) down(node uint32, depth uint8, first place.Key, width uint8) erro
 	default:
 		first.Lo |= 1 << rest
 	}
-	return t.down(right, depth+1, first, width)
+	return t.descend(right, depth+1, first, width)
 }
 
-// end handles a leaf record. A value equal to nodes means no data; a greater value is a data offset
+// visitLeaf handles a leaf record. A value equal to nodes means no data; a greater value is a data offset
 // that includes the 16-octet separator.
-func (t *tree) end(node uint32, first place.Key, width uint8) error {
+func (t *tree) visitLeaf(node uint32, first place.Key, width uint8) error {
 	offset := uint32(noRecord)
 	if node > t.nodes {
 		if node-t.nodes < 16 {

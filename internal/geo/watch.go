@@ -70,7 +70,7 @@ func (k *Keeper) Watch(ctx context.Context, o WatchOptions, onChange func()) {
 		case <-time.After(look):
 		}
 		// Update the watches first, so that no later change is missed.
-		w.follow()
+		w.updateWatches()
 		if k.stale() {
 			onChange()
 		}
@@ -101,7 +101,7 @@ func (w *watcher) open() {
 		return
 	}
 	w.events = events
-	w.follow()
+	w.updateWatches()
 }
 
 func (w *watcher) close() {
@@ -124,8 +124,8 @@ func (w *watcher) channels() (<-chan fsnotify.Event, <-chan error) {
 	return w.events.Events, w.events.Errors
 }
 
-// follow updates the watches to match the files' current directories.
-func (w *watcher) follow() {
+// updateWatches updates the watches to match the files' current directories.
+func (w *watcher) updateWatches() {
 	if w.events == nil {
 		return
 	}

@@ -59,7 +59,7 @@ func (w *worldReader) add(r Range) error {
 
 // country returns the number of a country's place.
 func (w *worldReader) country(code string) (n uint32) {
-	if p := w.tidy(Place{Country: code, Source: BuiltIn}); hasData(&p) {
+	if p := w.normalise(Place{Country: code, Source: BuiltIn}); hasData(&p) {
 		n = w.Place(p)
 	}
 	w.countries[code] = n
@@ -68,8 +68,8 @@ func (w *worldReader) country(code string) (n uint32) {
 
 func (w *worldReader) bound(family int, start place.Key, at uint32) {
 	if family == 0 {
-		w.Four(uint32(start.Lo), at)
+		w.AddIPv4(uint32(start.Lo), at)
 	} else {
-		w.Six(start, at)
+		w.AddIPv6(start, at)
 	}
 }

@@ -151,7 +151,7 @@ func TestWatchWithoutEvents(t *testing.T) {
 	if events, errs := w.channels(); events != nil || errs != nil {
 		t.Error("there are events")
 	}
-	w.follow()
+	w.updateWatches()
 	if !strings.Contains(log.String(), "no inotify") || !strings.Contains(log.String(), "interval=1s") {
 		t.Errorf("log is %s", log.String())
 	}

@@ -47,18 +47,18 @@ func (g *Guard) Allowed(a netip.Addr) bool {
 	return slices.ContainsFunc(*g.allowed.Load(), func(p netip.Prefix) bool { return p.Contains(a) })
 }
 
-// Judge returns the reason an address must not be contacted, or nil if it is allowed. This
+// Check returns the reason an address must not be contacted, or nil if it is allowed. This
 // machine's addresses can change, so they are looked up on every call.
-func (g *Guard) Judge(a netip.Addr) *Refusal {
+func (g *Guard) Check(a netip.Addr) *Refusal {
 	if g == nil {
 		return nil
 	}
 	return g.judge(a, g.own)
 }
 
-// JudgeKind is like Judge but ignores this machine's addresses, so its refusals do not depend on
+// CheckRange is like Check but ignores this machine's addresses, so its refusals do not depend on
 // network state.
-func (g *Guard) JudgeKind(a netip.Addr) *Refusal {
+func (g *Guard) CheckRange(a netip.Addr) *Refusal {
 	return g.judge(a, func(netip.Addr) bool { return false })
 }
 
@@ -87,7 +87,7 @@ func (g *Guard) Control(_, address string, _ syscall.RawConn) error {
 	if err != nil {
 		return fmt.Errorf("cannot check address %q: %w", address, err)
 	}
-	if r := g.Judge(to.Addr()); r != nil {
+	if r := g.Check(to.Addr()); r != nil {
 		return r
 	}
 	return nil

@@ -99,7 +99,7 @@ func TestRegistries(t *testing.T) {
 	} {
 		p := netip.MustParsePrefix(tt.block)
 		for _, a := range []netip.Addr{p.Addr(), last(p)} {
-			if r := g.Judge(a); (r == nil) != tt.free {
+			if r := g.Check(a); (r == nil) != tt.free {
 				t.Errorf("%s of %s (%s): %v, want free: %v", a, tt.block, tt.rfc, r, tt.free)
 			}
 		}
@@ -134,14 +134,14 @@ func TestAllowed(t *testing.T) {
 		"2002:a01:203:7f00::1:1": "",
 	} {
 		got := ""
-		if r := g.Judge(netip.MustParseAddr(text)); r != nil {
+		if r := g.Check(netip.MustParseAddr(text)); r != nil {
 			got = r.Error()
 		}
 		if got != want {
 			t.Errorf("%s: %q, want %q", text, got, want)
 		}
 	}
-	if r := (*Guard)(nil).Judge(netip.MustParseAddr("127.0.0.1")); r != nil {
+	if r := (*Guard)(nil).Check(netip.MustParseAddr("127.0.0.1")); r != nil {
 		t.Errorf("a nil Guard: %v", r)
 	}
 }
@@ -178,6 +178,6 @@ func TestOwn(t *testing.T) {
 func BenchmarkJudge(b *testing.B) {
 	g, a := New(nil), netip.MustParseAddr("9.9.9.9")
 	for b.Loop() {
-		g.Judge(a)
+		g.Check(a)
 	}
 }

@@ -93,9 +93,9 @@ func (l Drains) Next(after time.Time) (next time.Time) {
 	return next
 }
 
-// Turn returns the next time the list switches between having an active drain and having none, or
+// NextTransition returns the next time the list switches between having an active drain and having none, or
 // zero if it never does.
-func (l Drains) Turn(after time.Time) time.Time {
+func (l Drains) NextTransition(after time.Time) time.Time {
 	l = slices.Clone(l)
 	slices.SortFunc(l, func(a, b Drain) int { return a.From.Compare(b.From) })
 	drained, end := false, after

@@ -82,11 +82,11 @@ func TestTurn(t *testing.T) {
 	at := func(minutes int) time.Time { return start.Add(time.Duration(minutes) * time.Minute) }
 	list := Drains{{From: at(0), Until: at(60)}, {From: at(30), Until: at(90)}, {From: at(100)}}
 	for _, tt := range []struct{ after, want int }{{-5, 0}, {0, 90}, {70, 90}, {90, 100}} {
-		if got := list.Turn(at(tt.after)); !got.Equal(at(tt.want)) {
+		if got := list.NextTransition(at(tt.after)); !got.Equal(at(tt.want)) {
 			t.Errorf("after %d minutes it turns at %s, want minute %d", tt.after, got, tt.want)
 		}
 	}
-	if got := list.Turn(at(100)); !got.IsZero() {
+	if got := list.NextTransition(at(100)); !got.IsZero() {
 		t.Errorf("after all it turns at %s", got)
 	}
 }

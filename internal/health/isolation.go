@@ -13,14 +13,14 @@ const (
 	minAnchors = 2
 )
 
-// Ruling determines whether probe failures may mark a target down.
-type Ruling uint8
+// IsolationDecision determines whether probe failures may mark a target down.
+type IsolationDecision uint8
 
 // The possible rulings.
 const (
 	// Counts means that the target is marked down: the server is connected, or isolation can't be
 	// detected.
-	Counts Ruling = iota
+	Counts IsolationDecision = iota
 	// Pending means that the target keeps its state until the connectivity checks finish.
 	Pending
 	// Withheld means that the target keeps its state because the server is isolated.
@@ -57,10 +57,10 @@ type anchor struct {
 // than two, the server is never isolated.
 func NewIsolation(anchors int) *Isolation { return &Isolation{anchors: make([]anchor, anchors)} }
 
-// Asked records an anchor probe and reports whether it ended isolation. local marks a failure
+// RecordAnchor records an anchor probe and reports whether it ended isolation. local marks a failure
 // caused by this machine, such as a missing permission, which indicates isolation only if the
 // anchor has responded before.
-func (s *Isolation) Asked(n int, ok, local bool, began, at time.Time) (ended bool) {
+func (s *Isolation) RecordAnchor(n int, ok, local bool, began, at time.Time) (ended bool) {
 	a := &s.anchors[n]
 	a.began, a.ok = began, ok
 	a.answered = a.answered || ok
@@ -82,7 +82,7 @@ func (s *Isolation) Answered(began, at time.Time) (ended bool) {
 
 // Rule decides whether failures may mark a remote target down. began is the start of the deciding
 // probe, or of the first such probe if the verdict is already pending.
-func (s *Isolation) Rule(began, at time.Time) Ruling {
+func (s *Isolation) Rule(began, at time.Time) IsolationDecision {
 	usable, allFailed := s.allFailed(began)
 	switch {
 	case usable < minAnchors && s.since.IsZero():

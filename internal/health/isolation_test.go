@@ -30,7 +30,7 @@ func story(t *testing.T, anchors int, events string) string {
 			over = s.Answered(from, at)
 		default:
 			kind := what[len(what)-1]
-			over = s.Asked(int(what[0]-'0'), kind == '+', kind == '!', from, at)
+			over = s.RecordAnchor(int(what[0]-'0'), kind == '+', kind == '!', from, at)
 		}
 		if over {
 			out.WriteByte('e')
@@ -85,7 +85,7 @@ func TestOutdated(t *testing.T) {
 		t.Error("outdated before anything happened")
 	}
 	for n := range 2 {
-		s.Asked(n, false, false, at(1), at(2))
+		s.RecordAnchor(n, false, false, at(1), at(2))
 	}
 	if s.Rule(at(1), at(2)) != Withheld {
 		t.Fatal("not isolated")
@@ -115,10 +115,10 @@ func TestWithhold(t *testing.T) {
 	if fell.State != Down || !fell.Turned.Equal(start.Add(time.Second)) || !fell.Since.Equal(fell.Turned) {
 		t.Errorf("fell: %+v", fell)
 	}
-	if _, states := run(Forgive(held), rule, "---"); states != "uud" {
+	if _, states := run(ResetFailures(held), rule, "---"); states != "uud" {
 		t.Errorf("after it is forgiven: %s, want uud", states)
 	}
-	if f := Forgive(fell); f.Fails != fell.Fails || f.State != Down {
+	if f := ResetFailures(fell); f.Fails != fell.Fails || f.State != Down {
 		t.Errorf("what is down is forgiven nothing: %+v", f)
 	}
 	// The next result decides the state of a target that has no verdict yet.
@@ -129,7 +129,7 @@ func TestWithhold(t *testing.T) {
 	if first := Fall(fresh, start); first.State != Down || !first.Turned.IsZero() {
 		t.Errorf("a new one that fell: %+v", first)
 	}
-	if _, states := run(Forgive(fresh), rule, "+"); states != "u" {
+	if _, states := run(ResetFailures(fresh), rule, "+"); states != "u" {
 		t.Errorf("a new one, forgiven: %s, want u", states)
 	}
 }

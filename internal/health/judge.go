@@ -61,7 +61,7 @@ func Judge(t Target, ok bool, r Rule, at time.Time) (next Target, turned bool) {
 	t = t.count(ok, at)
 	if t.Demoted {
 		if t.Demoted = !ok && t.Fails < r.Fall; ok {
-			return t.assume(Up, at), true
+			return t.switchRole(Up, at), true
 		}
 		return t, false
 	}
@@ -81,7 +81,7 @@ func Judge(t Target, ok bool, r Rule, at time.Time) (next Target, turned bool) {
 func Demote(t Target, r Rule, at time.Time) (next Target, turned bool) {
 	t = t.count(true, at)
 	if turned = t.State != Down; turned {
-		t = t.assume(Down, at)
+		t = t.switchRole(Down, at)
 	}
 	if turned || t.Demoted || t.Successes >= t.rise(r, at) {
 		t.Demoted, t.Successes = true, 0
@@ -100,8 +100,8 @@ func Fall(t Target, at time.Time) Target {
 	return t.turn(Down, at)
 }
 
-// Forgive resets the failure count of a target that is not down.
-func Forgive(t Target) Target {
+// ResetFailures resets the failure count of a target that is not down.
+func ResetFailures(t Target) Target {
 	if t.State != Down {
 		t.Fails = 0
 	}
@@ -148,8 +148,8 @@ func (t Target) turn(s State, at time.Time) Target {
 	return t.take(s, at)
 }
 
-// assume switches between up and down after a role change, without adding damping.
-func (t Target) assume(s State, at time.Time) Target {
+// switchRole switches between up and down after a role change, without adding damping.
+func (t Target) switchRole(s State, at time.Time) Target {
 	if at.Sub(t.Turned) >= DampingWindow {
 		t.Damping = 0
 	}
@@ -165,8 +165,8 @@ func (t *Target) rise(r Rule, at time.Time) int {
 	return r.Rise << t.Damping
 }
 
-// Asks returns the number of consecutive successes the target needs to recover.
-func (t *Target) Asks(r Rule, at time.Time) int {
+// SuccessesNeeded returns the number of consecutive successes the target needs to recover.
+func (t *Target) SuccessesNeeded(r Rule, at time.Time) int {
 	if t.Demoted {
 		return 1
 	}

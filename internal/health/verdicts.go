@@ -68,8 +68,8 @@ func NewVerdicts(states []State, troubled []bool) *Verdicts {
 	return v
 }
 
-// Asked holds the drain and share requested by a target's agent.
-type Asked struct {
+// AgentRequest holds the drain and share requested by a target's agent.
+type AgentRequest struct {
 	// Slot identifies the target.
 	Slot uint32
 	// Drain is true if the target should get no new clients.
@@ -78,8 +78,8 @@ type Asked struct {
 	Share uint8
 }
 
-// WithAsked returns the verdicts with the agents' requests applied.
-func (v *Verdicts) WithAsked(list []Asked) *Verdicts {
+// WithAgentRequests returns the verdicts with the agents' requests applied.
+func (v *Verdicts) WithAgentRequests(list []AgentRequest) *Verdicts {
 	if len(list) == 0 {
 		return v
 	}
@@ -120,8 +120,8 @@ func (v *Verdicts) slot(slot uint32) uint64 {
 	return v.words[slot/perWord] >> (slot % perWord * slotBits)
 }
 
-// EachTurned calls f for each slot whose state or agent drain differs between was and v.
-func (v *Verdicts) EachTurned(was *Verdicts, f func(slot uint32)) {
+// EachChanged calls f for each slot whose state or agent drain differs between was and v.
+func (v *Verdicts) EachChanged(was *Verdicts, f func(slot uint32)) {
 	word := func(v *Verdicts, i int) uint64 {
 		if v == nil || i >= len(v.words) {
 			return 0

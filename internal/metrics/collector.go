@@ -229,7 +229,7 @@ func (c *collector) nodes(s sink) {
 		s.gauge(d.writers, float64(x.N), x.Zone, x.Name, x.Type)
 	}
 	s.counter(d.storeErrors, n.StoreErrors)
-	s.counts(d.turns, n.Turns)
+	s.counts(d.turns, n.HealthChanges)
 	s.gauge(d.ramps, float64(n.Ramps))
 	if len(n.Loads) <= MaxTargets {
 		for i := range n.Loads {
@@ -250,7 +250,7 @@ func (c *collector) nodes(s sink) {
 	s.gauge(d.held, float64(n.Isolation.Held))
 	s.gauge(d.drill, boolValue(n.Drill))
 	s.counter(d.publications, n.Publications)
-	s.gauge(d.inFlight, float64(n.UnderWay))
+	s.gauge(d.inFlight, float64(n.InFlight))
 	for i := range n.Probes {
 		p := &n.Probes[i]
 		for _, r := range p.Results {

@@ -50,7 +50,7 @@ func zones(n int) func(int) Zones {
 	return func(limit int) Zones {
 		z := Zones{Serving: n, Broken: 1, Records: 10 * n, Shrunk: 1, Loads: 8, Failures: 3, Copies: []Count{{"serving", 1}, {"expired", 2}}, Exchanges: []Count{{"ixfr", 5}}}
 		if n < limit {
-			z.List = append(z.List, control.Zone{Name: "copy.example.", Serial: 7, Records: 4, Copy: &control.Copy{Expires: time.Unix(1, 0)}})
+			z.List = append(z.List, control.Zone{Name: "copy.example.", Serial: 7, Records: 4, Copy: &control.TransferStatus{Expires: time.Unix(1, 0)}})
 		}
 		for i := 0; i < n && n <= limit; i++ {
 			z.List = append(z.List, control.Zone{Name: fmt.Sprintf("zone%d.example.", i), Serial: uint32(2026112000 + i), Records: 10, Loaded: time.Unix(1800000000, 5e8)})
@@ -62,14 +62,14 @@ func zones(n int) func(int) Zones {
 func nodes(n int) func(int) Nodes {
 	return func(limit int) Nodes {
 		all := Nodes{
-			Targets: []Count{{"up", 7}, {"down", 2}, {"unknown", 1}, {"refused", 0}},
-			Turns:   []Count{{"up", 3}, {"down", 5}},
-			Damped:  1, Drill: true,
+			Targets:       []Count{{"up", 7}, {"down", 2}, {"unknown", 1}, {"refused", 0}},
+			HealthChanges: []Count{{"up", 3}, {"down", 5}},
+			Damped:        1, Drill: true,
 			Probes: []Probes{{
 				Type: "http", Results: []Count{{"ok", 40}, {"failed", 3}},
 				Durations: Histogram{Label: "http", Bounds: []float64{0.01, 0.1}, Counts: []uint64{30, 10, 3}, Sum: 2.5},
 			}},
-			UnderWay: 6, Publications: 9,
+			InFlight: 6, Publications: 9,
 			Drains: []Count{{"active", 1}, {"scheduled", 2}}, Names: []Count{{"reduced", 3}}, StoreErrors: 8,
 			Loads: []Load{{"site", "lon", "a.example.", 950, 1000, 0.25}}, Ramps: 4,
 			Failovers: []Count{{"held", 2}}, Writers: []Writers{{"example.", "db.example.", "A", 2}},

@@ -111,13 +111,13 @@ type Reloads struct {
 
 // Nodes holds the health and steering metrics.
 type Nodes struct {
-	Targets []Count // targets by state
-	Turns   []Count // health changes by new state
-	Drill   bool    // a drill is simulating the loss of a site
-	Damped  int     // targets that flapped and need extra successes
-	Probes  []Probes
-	// UnderWay is the number of probes in flight.
-	UnderWay     int
+	Targets       []Count // targets by state
+	HealthChanges []Count // health changes by new state
+	Drill         bool    // a drill is simulating the loss of a site
+	Damped        int     // targets that flapped and need extra successes
+	Probes        []Probes
+	// InFlight is the number of probes in flight.
+	InFlight     int
 	Publications uint64 // health snapshots published
 	Drains       []Count
 	Isolation    *control.Isolation // nil without anchors

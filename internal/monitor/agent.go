@@ -37,13 +37,13 @@ func (m *Monitor) applyAgent(t *target, r *probe.Result) {
 
 // withAgentRequests adds the agents' requests to v. m.mu must be held.
 func (m *Monitor) withAgentRequests(v *health.Verdicts) *health.Verdicts {
-	var list []health.Asked
+	var list []health.AgentRequest
 	for slot, t := range m.targets {
 		if t != nil && t.request != (agentRequest{}) {
-			list = append(list, health.Asked{Slot: uint32(slot), Drain: t.request.drain, Share: health.WholeShare - t.request.less})
+			list = append(list, health.AgentRequest{Slot: uint32(slot), Drain: t.request.drain, Share: health.WholeShare - t.request.less})
 		}
 	}
-	return v.WithAsked(list)
+	return v.WithAgentRequests(list)
 }
 
 // publishShares publishes changed agent weights, once per sweep. m.mu must be held.

@@ -20,9 +20,9 @@ func (m *Monitor) Ask(slots []uint32) {
 	}
 }
 
-// Heard returns the start time and outcome of a slot's last finished probe. The time is zero if
+// LastProbe returns the start time and outcome of a slot's last finished probe. The time is zero if
 // none has finished. A target that is not probed, or can't be probed from here, always passes.
-func (m *Monitor) Heard(slot uint32) (began time.Time, outcome health.Outcome) {
+func (m *Monitor) LastProbe(slot uint32) (began time.Time, outcome health.Outcome) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	t := m.targets[slot]

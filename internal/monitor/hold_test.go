@@ -49,7 +49,7 @@ func hold(t *testing.T) *holding {
 	h := &holding{}
 	h.m = New(Options{
 		Allowed: func(netip.Addr, bool) string { return "" },
-		Changed: func() {}, Most: 10, Log: slog.New(slog.DiscardHandler),
+		Changed: func() {}, MaxInFlight: 10, Log: slog.New(slog.DiscardHandler),
 		Probe: func(context.Context, Key, *record.Check) probe.Result {
 			t.Error("a check that holds was probed without")
 			return probe.Result{}
@@ -74,7 +74,7 @@ func hold(t *testing.T) *holding {
 	go func() { defer close(done); h.m.Run(ctx) }()
 	t.Cleanup(func() { cancel(); <-done })
 	h.slot = h.m.Bind(program(t, heldCheck, addr(1)), nil)[0]
-	h.m.Serve(t.Context(), time.Second)
+	h.m.AwaitFirstResults(t.Context(), time.Second)
 	return h
 }
 

@@ -41,7 +41,7 @@ func (m *Monitor) SetAnchors(list []Anchor) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, w := range m.anchors {
-		m.far.Remove(w.task)
+		m.anchorSchedule.Remove(w.task)
 	}
 	m.watchAnchors(list)
 	m.resolve(time.Now())
@@ -63,7 +63,7 @@ func (m *Monitor) watchAnchors(list []Anchor) {
 			Report: func(r probe.Result, began time.Time) { m.reportAnchor(i, w, r, began) },
 		}
 		m.anchors = append(m.anchors, w)
-		m.far.Add(w.task)
+		m.anchorSchedule.Add(w.task)
 	}
 }
 
@@ -80,7 +80,7 @@ func (m *Monitor) reportAnchor(i int, w *watch, r probe.Result, began time.Time)
 		w.warned = true
 		m.o.Log.Warn("cannot run a connectivity check (anchors) from this machine", "event", "anchor-unusable", "anchor", w.name, "reason", r.Reason)
 	}
-	if m.isolation.Asked(i, r.OK, r.Local, began, now) {
+	if m.isolation.RecordAnchor(i, r.OK, r.Local, began, now) {
 		m.endIsolation("anchor "+w.name, now)
 	}
 	m.resolve(now)
@@ -116,13 +116,13 @@ func (m *Monitor) probeAnchorsEarly(t *target) {
 func (m *Monitor) ask(since time.Time) {
 	for _, w := range m.anchors {
 		if w.began.Before(since) {
-			m.far.Soon(w.task)
+			m.anchorSchedule.Soon(w.task)
 		}
 	}
 }
 
 // rule decides whether failures may mark a remote target down.
-func (m *Monitor) rule(t *target, began, now time.Time) health.Ruling {
+func (m *Monitor) rule(t *target, began, now time.Time) health.IsolationDecision {
 	was, _ := m.isolation.Since()
 	ruling := m.isolation.Rule(began, now)
 	if since, until := m.isolation.Since(); was.IsZero() && !since.IsZero() {
@@ -134,7 +134,7 @@ func (m *Monitor) rule(t *target, began, now time.Time) health.Ruling {
 }
 
 // withhold records a failure that would mark a target down, but keeps the current verdict.
-func (m *Monitor) withhold(t *target, began time.Time, ruling health.Ruling, now time.Time) {
+func (m *Monitor) withhold(t *target, began time.Time, ruling health.IsolationDecision, now time.Time) {
 	before := t.judged.Troubled(now)
 	t.judged = health.Withhold(t.judged, now)
 	if t.deferredSince.IsZero() {
@@ -202,7 +202,7 @@ func (m *Monitor) endIsolation(by string, now time.Time) {
 	for _, t := range m.targets {
 		if t != nil && !t.key.Near {
 			before := t.judged.Troubled(now)
-			t.judged, t.deferredSince = health.Forgive(t.judged), time.Time{}
+			t.judged, t.deferredSince = health.ResetFailures(t.judged), time.Time{}
 			if before != t.judged.Troubled(now) {
 				m.change()
 			}

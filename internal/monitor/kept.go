@@ -13,15 +13,15 @@ import (
 // probe. Older verdicts are restored too, but startup waits for a fresh result.
 const keptFor = 3
 
-// Kept is a verdict that is saved across restarts.
-type Kept struct {
+// SavedVerdict is a verdict that is saved across restarts.
+type SavedVerdict struct {
 	Key
 	Target health.Target
 	Zone   string // the zone that declares the check; ignored by Restore
 }
 
 // Restore supplies saved verdicts for targets bound from now on.
-func (m *Monitor) Restore(list []Kept) {
+func (m *Monitor) Restore(list []SavedVerdict) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.resumed = time.Now()
@@ -89,13 +89,13 @@ func (t *target) catchUp(ok bool) {
 	t.missed = 0
 }
 
-// Keep returns all verdicts, to be restored after a restart.
-func (m *Monitor) Keep() (list []Kept) {
+// Export returns all verdicts, to be restored after a restart.
+func (m *Monitor) Export() (list []SavedVerdict) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, t := range m.targets {
 		if t != nil && t.judged.State != health.Unknown {
-			list = append(list, Kept{Key: t.key, Target: t.judged, Zone: t.zone})
+			list = append(list, SavedVerdict{Key: t.key, Target: t.judged, Zone: t.zone})
 		}
 	}
 	return list

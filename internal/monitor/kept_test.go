@@ -36,7 +36,7 @@ func TestRecall(t *testing.T) {
 	}
 	for _, tt := range tests {
 		var m Monitor
-		m.Restore([]Kept{{Key: tt.key, Target: health.Target{State: tt.state, Seen: now.Add(-tt.age), Damping: 2}}})
+		m.Restore([]SavedVerdict{{Key: tt.key, Target: health.Target{State: tt.state, Seen: now.Add(-tt.age), Damping: 2}}})
 		to := &target{key: key, rule: health.Rule{Every: 10 * time.Second}}
 		if known, met := m.recall(to, now); known != tt.known || met != tt.met {
 			t.Errorf("%s: known %t, met %t", tt.name, known, met)
@@ -149,7 +149,7 @@ func TestRecallAfterLong(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				b := run(t, nil)
 				tt.before.Seen, tt.before.Turned = time.Now().Add(-tt.gap), time.Now().Add(-tt.gap)
-				b.m.Restore([]Kept{{Key: Key{Addr: addr(1), Check: check}, Target: tt.before}})
+				b.m.Restore([]SavedVerdict{{Key: Key{Addr: addr(1), Check: check}, Target: tt.before}})
 				b.set(!tt.first, addr(1))
 				b.m.o.Probe = func(ctx context.Context, k Key, c *record.Check) probe.Result {
 					defer b.set(tt.first != tt.always, k.Addr)

@@ -51,14 +51,14 @@ type Options struct {
 	Hold func(ctx context.Context, k Key, check *record.Check, died func(reason string)) (Held, probe.Result)
 	// Allowed returns why an address may not be probed, or "" if it may.
 	Allowed func(a netip.Addr, own bool) (why string)
-	// Vouched reports whether the configuration lists an address, which exempts it from rate
-	// limits. If Vouched is nil, all addresses are exempt.
-	Vouched func(a netip.Addr) bool
+	// Allowlisted reports whether the configuration lists an address, which exempts it from rate
+	// limits. If Allowlisted is nil, all addresses are exempt.
+	Allowlisted func(a netip.Addr) bool
 	// Changed is called when the result of Monitor.Verdicts changes, so that the caller can publish
 	// it.
 	Changed func()
-	// Most is the maximum number of probes in flight.
-	Most int
+	// MaxInFlight is the maximum number of probes in flight.
+	MaxInFlight int
 	// Primary is passed to probe.Schedule. Zones are identified by their apex.
 	Primary func(zone string) netip.AddrPort
 	// Anchors are used to detect isolation, which requires at least two.
@@ -88,14 +88,14 @@ type Monitor struct {
 	named    map[nameKey]uint32    // slots by check name
 	resumed  time.Time             // when this process last resumed after a pause
 
-	anchors   []*watch
-	far       *probe.Schedule // anchor probes
-	isolation *health.Isolation
-	waiting   map[*target]bool // targets with a deferred down verdict
-	asked     time.Time        // time of the last early anchor probe
-	expired   bool             // isolation has outlasted health.HoldFor
-	site      string           // see Options.Site
-	vicinity  vicinity
+	anchors        []*watch
+	anchorSchedule *probe.Schedule // anchor probes
+	isolation      *health.Isolation
+	waiting        map[*target]bool // targets with a deferred down verdict
+	asked          time.Time        // time of the last early anchor probe
+	expired        bool             // isolation has outlasted health.HoldFor
+	site           string           // see Options.Site
+	vicinity       vicinity
 
 	sharesChanged bool // an agent has changed its weight since the last publication
 }
@@ -135,10 +135,10 @@ type target struct {
 // New returns a Monitor with no targets.
 func New(o Options) *Monitor {
 	m := &Monitor{
-		o: o, schedule: probe.NewSchedule(o.Most), dirty: make(chan struct{}, 1),
+		o: o, schedule: probe.NewSchedule(o.MaxInFlight), dirty: make(chan struct{}, 1),
 		registry: health.NewRegistry[Key](), first: make(chan struct{}), stats: newStats(), named: map[nameKey]uint32{},
 		kept: map[Key]health.Target{}, leaving: map[Key]time.Time{},
-		commands: probe.NewSchedule(probe.MaxRunning), far: probe.NewSchedule(maxAnchorProbes), waiting: map[*target]bool{}, site: o.Site,
+		commands: probe.NewSchedule(probe.MaxRunning), anchorSchedule: probe.NewSchedule(maxAnchorProbes), waiting: map[*target]bool{}, site: o.Site,
 		vicinity: vicinity{map[netip.Prefix]int{}, map[*uint32][]netip.Prefix{}},
 	}
 	m.schedule.Primary, m.commands.Primary = o.Primary, o.Primary
@@ -248,7 +248,7 @@ func (m *Monitor) begin(slot uint32, zone string, key Key, check *steer.Check, a
 		Report: func(r probe.Result, began time.Time) { m.report(slot, t, r, began) },
 		Zone:   zone,
 	}
-	if m.o.Vouched != nil && !m.o.Vouched(key.Addr) {
+	if m.o.Allowlisted != nil && !m.o.Allowlisted(key.Addr) {
 		t.task.Addr = key.Addr
 	}
 	m.scheduleOf(t).Add(t.task)
@@ -305,7 +305,7 @@ func (m *Monitor) report(slot uint32, t *target, r probe.Result, began time.Time
 	now := time.Now()
 	m.stats.probed(t.check.Type, &r, now.Sub(began))
 	t.last, t.lastAt = r, now
-	if m.forbidden(t, &r); r.Refused {
+	if m.updateRefusal(t, &r); r.Refused {
 		return
 	}
 	demoted := t.check.Role != record.RoleAny && r.Role != record.RoleAny && r.Role != t.check.Role
@@ -339,9 +339,9 @@ func (m *Monitor) report(slot uint32, t *target, r probe.Result, began time.Time
 	m.confirmed(t, r.OK)
 }
 
-// forbidden updates whether a target may be probed, since this machine's addresses can change at
+// updateRefusal updates whether a target may be probed, since this machine's addresses can change at
 // any time. An unprobed target is unknown and counts as live.
-func (m *Monitor) forbidden(t *target, r *probe.Result) {
+func (m *Monitor) updateRefusal(t *target, r *probe.Result) {
 	if r.Refused == (t.refused != "") {
 		return
 	}

@@ -42,7 +42,7 @@ func run(t *testing.T, allowed func(netip.Addr, bool) string, with ...func(*benc
 	if allowed == nil {
 		allowed = func(netip.Addr, bool) string { return "" }
 	}
-	o := Options{Probe: b.probe, Allowed: allowed, Changed: b.publish, Most: 4096, Log: slog.New(slog.DiscardHandler)}
+	o := Options{Probe: b.probe, Allowed: allowed, Changed: b.publish, MaxInFlight: 4096, Log: slog.New(slog.DiscardHandler)}
 	for _, f := range with {
 		f(b, &o)
 	}
@@ -126,7 +126,7 @@ func program(t *testing.T, check string, addrs ...netip.Addr) *steer.Program {
 	return p
 }
 
-func (b *bench) serve() (late int) { return b.m.Serve(b.t.Context(), 3*time.Second) }
+func (b *bench) serve() (late int) { return b.m.AwaitFirstResults(b.t.Context(), 3*time.Second) }
 
 func (b *bench) want(slot uint32, want health.State, when string) {
 	b.t.Helper()
@@ -215,7 +215,7 @@ func TestDamping(t *testing.T) {
 			t.Errorf("successes until it is up again: %v, want %v", took, want)
 		}
 		list, counts := b.m.Targets(0)
-		if counts.Damped != 1 || list[0].Asks != 32 || !list[0].Troubled {
+		if counts.Damped != 1 || list[0].SuccessesNeeded != 32 || !list[0].Troubled {
 			t.Errorf("damped: %+v %+v", counts, list[0])
 		}
 		sleep(11 * time.Minute)
@@ -436,7 +436,7 @@ func TestTargets(t *testing.T) {
 }
 
 func BenchmarkTargets(b *testing.B) {
-	m := New(Options{Allowed: func(netip.Addr, bool) string { return "" }, Most: 1, Log: slog.New(slog.DiscardHandler)})
+	m := New(Options{Allowed: func(netip.Addr, bool) string { return "" }, MaxInFlight: 1, Log: slog.New(slog.DiscardHandler)})
 	p := &steer.Program{Checks: []steer.Check{{Name: "web"}}}
 	for i := range 20_000 {
 		p.Targets = append(p.Targets, steer.Target{Addr: netip.AddrFrom4([4]byte{10, 0, byte(i >> 8), byte(i)}), Own: true})

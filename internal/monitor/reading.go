@@ -23,8 +23,8 @@ type Target struct {
 	Rule       health.Rule
 	Judged     health.Target
 	Troubled   bool
-	// Asks is the number of consecutive successes needed to mark the target up.
-	Asks int
+	// SuccessesNeeded is the number of consecutive successes needed to mark the target up.
+	SuccessesNeeded int
 	// Last is the latest result and LastAt is when it arrived. Both are zero until a probe
 	// finishes.
 	Last   probe.Result
@@ -124,7 +124,7 @@ func (c *Counts) add(t *target, now time.Time) {
 	if t.judged.Stale {
 		c.Stale++
 	}
-	if t.judged.Asks(t.rule, now) > t.rule.Rise {
+	if t.judged.SuccessesNeeded(t.rule, now) > t.rule.Rise {
 		c.Damped++
 	}
 }
@@ -149,7 +149,7 @@ func (t *target) rank(now time.Time) int {
 func (m *Monitor) snapshot(t *target, now time.Time) Target {
 	out := Target{
 		Key: t.key, Name: t.name, Zone: t.zone, Type: t.check.Type, Rule: t.rule,
-		Judged: t.judged, Troubled: t.judged.Troubled(now), Asks: t.judged.Asks(t.rule, now),
+		Judged: t.judged, Troubled: t.judged.Troubled(now), SuccessesNeeded: t.judged.SuccessesNeeded(t.rule, now),
 		Last: t.last, LastAt: t.lastAt, Joining: t.joining.After(now), Why: t.refused,
 		Held: !t.deferredSince.IsZero(),
 	}
@@ -166,7 +166,7 @@ type Stats struct {
 	Up, Down, Unknown uint64
 	// Publications counts how often verdicts were published.
 	Publications uint64
-	UnderWay     int // probes in flight
+	InFlight     int // probes in flight
 }
 
 // TypeStats holds the counters for one check type.
@@ -224,7 +224,7 @@ func (m *Monitor) Stats() Stats {
 	s := &m.stats
 	out := Stats{
 		Up: s.turns[health.Up], Down: s.turns[health.Down], Unknown: s.turns[health.Unknown],
-		Publications: s.publications.Load(), UnderWay: int(s.inFlight.Load()),
+		Publications: s.publications.Load(), InFlight: int(s.inFlight.Load()),
 	}
 	for _, t := range s.types {
 		one := *t

@@ -77,10 +77,10 @@ func TestRolesOutliveProcess(t *testing.T) {
 			b.m.Bind(program(t, writer, addr(1)), nil)
 			b.serve()
 			sleep(10 * time.Second)
-			var kept []Kept
-			for _, k := range b.m.Keep() {
+			var kept []SavedVerdict
+			for _, k := range b.m.Export() {
 				x := &k.Target // keep only the fields that the store saves
-				kept = append(kept, Kept{Key: k.Key, Target: health.Target{State: x.State, Fails: x.Fails, Successes: x.Successes, Since: x.Since, Seen: x.Seen, Turned: x.Turned, Damping: x.Damping}})
+				kept = append(kept, SavedVerdict{Key: k.Key, Target: health.Target{State: x.State, Fails: x.Fails, Successes: x.Successes, Since: x.Since, Seen: x.Seen, Turned: x.Turned, Damping: x.Damping}})
 			}
 			was := dead
 			role, dead = record.RoleWritable, false

@@ -13,7 +13,7 @@ func (m *Monitor) Run(ctx context.Context) {
 	var probing sync.WaitGroup
 	probing.Go(func() { m.schedule.Run(ctx) })
 	probing.Go(func() { m.commands.Run(ctx) })
-	probing.Go(func() { m.far.Run(ctx) })
+	probing.Go(func() { m.anchorSchedule.Run(ctx) })
 	defer probing.Wait()
 	m.mu.Lock()
 	m.swept = time.Now()
@@ -83,9 +83,9 @@ func (m *Monitor) age(t *target, before, now time.Time) {
 	}
 }
 
-// Serve waits, up to the given duration, for every target's first result, and returns how many are
+// AwaitFirstResults waits, up to the given duration, for every target's first result, and returns how many are
 // still missing. Targets added afterwards may be left out of answers until their first verdict.
-func (m *Monitor) Serve(ctx context.Context, most time.Duration) (late int) {
+func (m *Monitor) AwaitFirstResults(ctx context.Context, most time.Duration) (late int) {
 	ctx, cancel := context.WithTimeout(ctx, most)
 	defer cancel()
 	m.mu.Lock()

@@ -23,7 +23,7 @@ import (
 // to that zone and starved.
 func TestSameCheckOfCrowdedZone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := run(t, nil, func(_ *bench, o *Options) { o.Vouched = func(netip.Addr) bool { return false } })
+		b := run(t, nil, func(_ *bench, o *Options) { o.Allowlisted = func(netip.Addr) bool { return false } })
 		many := program(t, webCheck, addr(1))
 		for i := range 4000 {
 			c, _ := record.ParseCheck(fmt.Appendf(nil, "v=check1; type=tcp; port=%d; every=1s; timeout=500ms", 1000+i), record.Origin{Apex: []byte("\x07example\x00")})

@@ -29,13 +29,13 @@ func badWords(file string, text []byte) (problems []string) {
 		{"leave it away", "omit it"},
 		{"take it away", "remove it"},
 	} {
-		// A quoted word is a JSON key, and those never change.
-		pattern, lower := "(^|[^\\w\"`])"+w[0]+`\b`, strings.ToLower(string(text))
+		// The JSON key "told" is part of the interface.
+		pattern, lower := `\b`+w[0]+"([^\\w\"`]|$)", strings.ToLower(string(text))
 		if !strings.Contains(lower, w[0]) {
 			continue
 		}
 		for _, at := range regexp.MustCompile(pattern).FindAllStringIndex(lower, -1) {
-			problems = append(problems, fmt.Sprintf("%s:%d: replace %q with %s", file, 1+strings.Count(lower[:at[1]], "\n"), w[0], w[1]))
+			problems = append(problems, fmt.Sprintf("%s:%d: replace %q with %s", file, 1+strings.Count(lower[:at[0]], "\n"), w[0], w[1]))
 		}
 	}
 	return problems

@@ -128,7 +128,7 @@ func (r *attempt) discardBody(resp *http.Response) {
 	if !r.hold {
 		return
 	}
-	r.clock()
+	r.recordRTT()
 	if resp.Close {
 		r.noHoldReason = "the server closes the connection after each response"
 		return

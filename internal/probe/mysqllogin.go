@@ -197,11 +197,11 @@ func (r *attempt) mysqlPassword(e *Entry, method string, nonce []byte) ([]byte, 
 		}
 		return rsa.EncryptOAEP(sha1.New(), rand.Reader, e.ServerKey, password, nil)
 	}
-	return nil, r.unsafe(method)
+	return nil, r.cleartextError(method)
 }
 
-// unsafe returns the error for a method that would reveal the password.
-func (r *attempt) unsafe(method string) error {
+// cleartextError returns the error for a method that would reveal the password.
+func (r *attempt) cleartextError(method string) error {
 	remedy := `"tls: verify" or "server-key"`
 	if method == mysqlClear {
 		remedy = `"tls: verify"`

@@ -151,7 +151,7 @@ func (r *attempt) do() (res Result) {
 	}()
 	reason, err := r.runProtocol()
 	if err != nil {
-		r.clock()
+		r.recordRTT()
 		res = r.result(err.Error(), false)
 		res.Refused = errors.As(err, new(*guard.Refusal))
 		res.Local = res.Refused || isLocal(err)
@@ -178,8 +178,8 @@ func (r *attempt) runProtocol() (string, error) {
 	return r.c.Type.Probe(r)
 }
 
-// clock records the RTT on its first call.
-func (r *attempt) clock() {
+// recordRTT records the RTT on its first call.
+func (r *attempt) recordRTT() {
 	if r.res.RTT == 0 {
 		r.res.RTT = max(time.Since(r.start), 1)
 	}
@@ -188,7 +188,7 @@ func (r *attempt) clock() {
 // settle is called on success, before the logout. It records the RTT and duplicates the socket if
 // the connection will be held.
 func (r *attempt) settle() {
-	r.clock()
+	r.recordRTT()
 	if c := r.connection(); r.hold && c != nil && r.noHoldReason == "" {
 		if err := c.keep(); err != nil {
 			r.noHoldReason = err.Error()
@@ -216,7 +216,7 @@ func (r *attempt) close() {
 // guarded returns an error if the target must not be contacted. It is for check types that don't
 // use a net.Dialer.
 func (r *attempt) guarded() error {
-	if refusal := r.t.Guard.Judge(r.t.Addr); refusal != nil {
+	if refusal := r.t.Guard.Check(r.t.Addr); refusal != nil {
 		return refusal
 	}
 	return nil

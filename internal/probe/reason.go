@@ -81,7 +81,7 @@ func (r *attempt) failed(doing string, err error) error {
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
 		text = "connection closed while " + doing
 	case r.ctx.Err() != nil || timedOut(err):
-		return &trouble{fmt.Sprintf("timeout after %s while %s", r.elapsed(), doing), os.ErrDeadlineExceeded}
+		return &describedError{fmt.Sprintf("timeout after %s while %s", r.elapsed(), doing), os.ErrDeadlineExceeded}
 	case errors.Is(err, syscall.EHOSTUNREACH):
 		text = "no route to host"
 	case errors.Is(err, syscall.ENETUNREACH) && !r.routed(r.t.Addr):
@@ -89,21 +89,21 @@ func (r *attempt) failed(doing string, err error) error {
 	case errors.Is(err, syscall.ENETUNREACH):
 		text = "network is unreachable"
 	case isLocalErrno(err):
-		return &trouble{fmt.Sprintf("%v on this machine while %s", bare(err), doing), err}
+		return &describedError{fmt.Sprintf("%v on this machine while %s", bare(err), doing), err}
 	default:
 		text = fmt.Sprintf("%v while %s", bare(err), doing)
 	}
 	return errors.New(text)
 }
 
-// trouble wraps an error and replaces its message.
-type trouble struct {
+// describedError wraps an error and replaces its message.
+type describedError struct {
 	text string
 	err  error
 }
 
-func (t *trouble) Error() string { return t.text }
-func (t *trouble) Unwrap() error { return t.err }
+func (t *describedError) Error() string { return t.text }
+func (t *describedError) Unwrap() error { return t.err }
 
 // elapsed returns the probe's duration so far, rounded for display.
 func (r *attempt) elapsed() time.Duration {

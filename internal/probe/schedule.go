@@ -52,7 +52,7 @@ type Schedule struct {
 	paces    map[netip.Prefix]*pace
 	inFlight map[account]int
 	wake     chan struct{}
-	under    sync.WaitGroup
+	probing  sync.WaitGroup
 }
 
 const (
@@ -131,7 +131,7 @@ func (s *Schedule) poke() {
 
 // Run starts probes until the context ends, then waits for the cancelled probes to return.
 func (s *Schedule) Run(ctx context.Context) {
-	defer s.under.Wait()
+	defer s.probing.Wait()
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {
@@ -178,14 +178,14 @@ func (s *Schedule) start(ctx context.Context) time.Duration {
 		s.count(t, 1)
 		removable, cancel := context.WithCancel(ctx)
 		t.cancel = cancel
-		s.under.Add(1)
+		s.probing.Add(1)
 		go s.probe(removable, t, now)
 	}
 	return time.Hour
 }
 
 func (s *Schedule) probe(ctx context.Context, t *Task, began time.Time) {
-	defer s.under.Done()
+	defer s.probing.Done()
 	limited, cancel := context.WithTimeout(ctx, t.Timeout)
 	c := newClock(limited)
 	r := t.Probe(limited)
@@ -218,24 +218,24 @@ func (s *Schedule) probe(ctx context.Context, t *Task, began time.Time) {
 	s.poke()
 }
 
-// clock detects whether this process was running at a probe's deadline. A process that was
+// stallDetector detects whether this process was running at a probe's deadline. A process that was
 // suspended or starved of CPU may have sent its request too late. A late return from the probe does
 // not prove a stall, because an unkillable program has the same effect.
-type clock struct {
+type stallDetector struct {
 	deadline time.Time
 	stop     func() bool
 	woken    chan time.Time // when the deadline was noticed
 }
 
-func newClock(limited context.Context) *clock {
-	c := &clock{woken: make(chan time.Time, 1)}
+func newClock(limited context.Context) *stallDetector {
+	c := &stallDetector{woken: make(chan time.Time, 1)}
 	c.deadline, _ = limited.Deadline()
 	c.stop = context.AfterFunc(limited, func() { c.woken <- time.Now() })
 	return c
 }
 
 // late returns how late the deadline was noticed. Call it before cancelling the context.
-func (c *clock) late() time.Duration {
+func (c *stallDetector) late() time.Duration {
 	at := time.Now()
 	if !c.stop() {
 		at = <-c.woken

@@ -143,7 +143,7 @@ func TestScheduleLate(t *testing.T) {
 		{"noticed late", false, timeout + 3*time.Second, 3 * time.Second},
 	} {
 		began := time.Now()
-		c := clock{deadline: began.Add(timeout), stop: func() bool { return tt.stopped }, woken: make(chan time.Time, 1)}
+		c := stallDetector{deadline: began.Add(timeout), stop: func() bool { return tt.stopped }, woken: make(chan time.Time, 1)}
 		c.woken <- began.Add(tt.woken)
 		if got := max(c.late(), 0); got != tt.late {
 			t.Errorf("%s: %v late, want %v", tt.name, got, tt.late)

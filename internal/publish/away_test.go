@@ -23,7 +23,7 @@ func failoverRemovedWhileStopped(t *testing.T) {
 	}
 	s = newServerOf(t, f)
 	s.put(zoneOf(t, "a.example.", "db A 192.0.2.1\ndb A 192.0.2.2\n"))
-	s.Keep()
+	s.Save()
 	time.Sleep(31 * 24 * time.Hour)
 	s = newServerOf(t, f)
 	s.put(zoneOf(t, "a.example.", with))
@@ -36,7 +36,7 @@ func TestSideStoredLater(t *testing.T) {
 	s := newServerOf(t, f)
 	s.put(zoneOf(t, "a.example.", dbRecords+dbPolicy+"; failback=manual\"\n"))
 	s.turn("192.0.2.1")
-	if s.Keep(); s.Unstored() != "no space left on device" {
+	if s.Save(); s.Unstored() != "no space left on device" {
 		t.Errorf("%q", s.Unstored())
 	}
 	f.full = false
@@ -142,7 +142,7 @@ func TestNewRecordAcrossRestart(t *testing.T) {
 	for range 2 {
 		s.drained("nine")
 		s.put(zoneOf(t, "a.example.", added))
-		s.Keep()
+		s.Save()
 		s = newServerOf(t, f)
 	}
 	s.drained("nine")

@@ -18,8 +18,8 @@ func stateOwner(z *zone.Zone, labels []byte) []byte {
 	return slices.Concat(labels, []byte(steer.StateLabel), z.Apex())
 }
 
-// Commanded reports whether name is in the zone's _state subtree.
-func Commanded(z *zone.Zone, name []byte) bool { return wire.HasSuffix(name, stateOwner(z, nil)) }
+// IsStateName reports whether name is in the zone's _state subtree.
+func IsStateName(z *zone.Zone, name []byte) bool { return wire.HasSuffix(name, stateOwner(z, nil)) }
 
 // SyncState updates the _state records of all local zones to match the current drains and failover
 // decisions, so that secondaries apply them. Each changed zone gets a new serial.
@@ -45,7 +45,7 @@ func (p *Publisher) SyncState() {
 			return []Edition{{Zone: next, Changes: whole, Note: "commands in force", Commands: true}}
 		})
 		if err = cmp.Or(failed, err); err != nil {
-			p.o.Failed(apex, Unkept, err)
+			p.o.Failed(apex, StoreFailed, err)
 		}
 	}
 }
@@ -69,8 +69,8 @@ func (p *Publisher) stateChange(z *zone.Zone, program *steer.Program) (c *zone.C
 	return &zone.Changeset{Del: without(have, want), Add: without(want, have)}, want
 }
 
-// command updates a draft's _state records to match the current drains and failover decisions.
-func (p *Publisher) command(d *draft) error {
+// addStateRecords updates a draft's _state records to match the current drains and failover decisions.
+func (p *Publisher) addStateRecords(d *draft) error {
 	c, state := p.stateChange(d.zone, d.program)
 	if c.Empty() {
 		return nil

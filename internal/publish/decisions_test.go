@@ -25,7 +25,7 @@ type pair struct {
 }
 
 func newPair(t *testing.T, f *stored) *pair {
-	p := &pair{t: t, secondary: newServer(t), link: decision.Heard}
+	p := &pair{t: t, secondary: newServer(t), link: decision.Connected}
 	p.startPrimary(f)
 	s := p.secondary
 	s.Keeper = conditions.New(s.live, conditions.Options{Verdicts: s.watch.Verdicts, Link: func([]byte) decision.Link { return p.link }})

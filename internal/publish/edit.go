@@ -37,7 +37,7 @@ func (p *Publisher) Edit(apex []byte, origin zonestore.Origin, edit func(cur *zo
 	if d.cur == nil {
 		return ErrNotServed
 	}
-	d.kept, d.err = p.known(apex) // waits for pending writes, because edit may read the store
+	d.kept, d.err = p.storedState(apex) // waits for pending writes, because edit may read the store
 	editions := edit(d.cur)
 	if len(editions) == 0 {
 		return nil
@@ -57,7 +57,7 @@ func (p *Publisher) Edit(apex []byte, origin zonestore.Origin, edit func(cur *zo
 	if err := p.seal(d, last.Changes); err != nil {
 		return err
 	}
-	d.source = p.sourceOf(d, d.kept.source.File, d.edited || d.kept.source.Apart)
+	d.source = p.sourceOf(d, d.kept.source.File, d.edited || d.kept.source.Modified)
 	from := d.cur.Serial()
 	for _, e := range editions {
 		d.version = zonestore.Version{Serial: e.Zone.Serial(), At: time.Now(), Origin: origin, By: e.By, Note: e.Note}
@@ -68,7 +68,7 @@ func (p *Publisher) Edit(apex []byte, origin zonestore.Origin, edit func(cur *zo
 		return err
 	}
 	if err := p.rewindSeed(d, last.Changes); err != nil {
-		p.o.Failed(apex, Unrewound, err)
+		p.o.Failed(apex, RewindFailed, err)
 	}
 	return nil
 }

@@ -15,13 +15,13 @@ import (
 
 // stored is an in-memory conditions.Store.
 type stored struct {
-	known conditions.Known
+	known conditions.SavedState
 	full  bool
 }
 
-func (f *stored) Load() (conditions.Known, error) { return f.known, nil }
+func (f *stored) Load() (conditions.SavedState, error) { return f.known, nil }
 
-func (f *stored) Save(known conditions.Known) error {
+func (f *stored) Save(known conditions.SavedState) error {
 	if f.full {
 		return errors.New("no space left on device")
 	}
@@ -40,7 +40,7 @@ func (f *stored) side(owner, step string) {
 
 // sides returns the stored failover targets, without timestamps.
 func (f *stored) sides(s *server) string {
-	s.Keep()
+	s.Save()
 	var list []string
 	for zone, memories := range f.known.Zones {
 		for _, m := range memories {

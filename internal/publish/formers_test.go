@@ -47,14 +47,14 @@ func TestFormersOutliveRestarts(t *testing.T) {
 			s := start(append([][2]string{{"infra.", infra}, {"a.example.", records + good}}, now...)...)
 			for range 2 {
 				var err error
-				s.Keep()
+				s.Save()
 				if kept, err = json.Marshal(f.known); err != nil {
 					t.Fatal(err)
 				}
 				s = start(now...)
 			}
 			s = start(append(now, [2]string{"infra.", infra}, [2]string{"a.example.", records + good})...)
-			s.Keep()
+			s.Save()
 			if m := f.known; len(m.Zones)+len(m.Lent) > 0 {
 				t.Errorf("all is well again, but this is remembered: %+v", m)
 			}

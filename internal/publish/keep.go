@@ -33,15 +33,15 @@ func (p *Publisher) keepFirst(d *draft) error {
 	case p.o.Store == nil || d.mode == storeLater || d.mode == alreadyStored:
 		return nil
 	case d.mode == storeBestEffort:
-		_, _ = p.known(d.Apex)
+		_, _ = p.storedState(d.Apex)
 		if err := p.keep(d); err != nil {
-			p.o.Failed(d.Apex, Unkept, err)
+			p.o.Failed(d.Apex, StoreFailed, err)
 		}
 		return nil
 	case d.err != nil:
 		return d.err // the previous version could not be stored
 	case !d.kept.seeded && p.o.Treatment(d.Apex).Updates:
-		if err := p.KeepSeed(d.cur); err != nil {
+		if err := p.StoreSeed(d.cur); err != nil {
 			return err
 		}
 	}
@@ -58,9 +58,9 @@ func (p *Publisher) queueWrite(d *draft) bool {
 	return true
 }
 
-// known waits for pending writes and returns a zone's stored state. If an earlier write failed, it
+// storedState waits for pending writes and returns a zone's stored state. If an earlier write failed, it
 // is retried and err is the result.
-func (p *Publisher) known(apex []byte) (k kept, err error) {
+func (p *Publisher) storedState(apex []byte) (k storedZone, err error) {
 	if p.o.Store == nil {
 		return k, nil
 	}
@@ -100,7 +100,7 @@ func (d *draft) after(failedWrite *draft) *draft {
 		}
 		n.steps = nil // these changes are relative to a version that was never stored
 	}
-	if d.source.Apart && n.seed == nil {
+	if d.source.Modified && n.seed == nil {
 		n.seed = failedWrite.seed
 	}
 	return &n
@@ -116,14 +116,14 @@ func (p *Publisher) write(d *draft) (err error) {
 	switch {
 	case err != nil:
 		return err
-	case d.seed != nil, d.source.Apart && kept.seeded:
+	case d.seed != nil, d.source.Modified && kept.seeded:
 		if d.seed != nil {
-			err = p.KeepSeed(d.seed)
+			err = p.StoreSeed(d.seed)
 		}
 		if err == nil && !d.fresh && kept.source != d.source {
 			err = p.o.Store.SetSource(d.Apex, d.version.Serial, d.source.hash())
 		}
-	case !d.source.Apart && kept.seeded, !d.fresh && kept.source != d.source:
+	case !d.source.Modified && kept.seeded, !d.fresh && kept.source != d.source:
 		err = p.o.Store.Begin(d.Apex, d.version, d.source.hash())
 	}
 	// Earlier releases did not store the contents of zones that came from files.
@@ -155,7 +155,7 @@ func (p *Publisher) record(d *draft) error {
 		case err == nil:
 			p.compact(d.Apex)
 			return nil
-		case !errors.Is(err, zonestore.ErrNotThere) && !errors.Is(err, zonestore.ErrNotNext) && !errors.Is(err, zonestore.ErrLong) && !errors.Is(err, zonestore.ErrDamaged):
+		case !errors.Is(err, zonestore.ErrNotFound) && !errors.Is(err, zonestore.ErrOutOfSequence) && !errors.Is(err, zonestore.ErrJournalFull) && !errors.Is(err, zonestore.ErrCorrupt):
 			return err // don't discard the history just because the disk is full
 		}
 	}
@@ -176,7 +176,7 @@ func serialIn(list []wire.RR) uint32 {
 // compact stores a new snapshot of a zone once many changes have accumulated. Only one compaction
 // runs per zone, because each writes the whole zone.
 func (p *Publisher) compact(apex []byte) {
-	if due, err := p.o.Store.Due(apex); err != nil || !due {
+	if due, err := p.o.Store.NeedsCompaction(apex); err != nil || !due {
 		return
 	}
 	if _, busy := p.compacted.LoadOrStore(string(apex), true); busy {
@@ -186,15 +186,15 @@ func (p *Publisher) compact(apex []byte) {
 		defer p.compacted.Delete(string(apex))
 		if z := p.Serving(apex); z != nil {
 			if err := p.o.Store.Compact(apex, zonestore.RecordsOf(z)); err != nil {
-				p.o.Failed(apex, Uncompacted, err)
+				p.o.Failed(apex, CompactionFailed, err)
 			}
 		}
 	})
 }
 
-// whole returns the newest version of a zone that isn't served, from a failed write or the store.
+// loadNewest returns the newest version of a zone that isn't served, from a failed write or the store.
 // It returns nil if none is available.
-func (p *Publisher) whole(apex []byte) *zone.Zone {
+func (p *Publisher) loadNewest(apex []byte) *zone.Zone {
 	if p.o.Store == nil {
 		return nil
 	}
@@ -205,18 +205,18 @@ func (p *Publisher) whole(apex []byte) *zone.Zone {
 	return z
 }
 
-// KeepSeed marks a file as merged into its dynamic zone. Only later edits of the file are applied
+// StoreSeed marks a file as merged into its dynamic zone. Only later edits of the file are applied
 // to the zone.
-func (p *Publisher) KeepSeed(file *zone.Zone) error { return p.keepSeed(file, zonestore.Hash{}) }
+func (p *Publisher) StoreSeed(file *zone.Zone) error { return p.keepSeed(file, zonestore.Hash{}) }
 
 func (p *Publisher) keepSeed(file *zone.Zone, rewound zonestore.Hash) error {
 	v := zonestore.Version{Serial: file.Serial(), Origin: zonestore.FromFile}
 	return p.o.Store.PutContent(file.Apex(), zonestore.Seed, v, rewound, zonestore.RecordsOf(file))
 }
 
-// kept describes a zone's stored state: its newest version, and whether it has a snapshot and a
+// storedZone describes a zone's stored state: its newest version, and whether it has a snapshot and a
 // merge baseline (seed).
-type kept struct {
+type storedZone struct {
 	known, whole, seeded bool
 	removed              bool // the zone was taken out of service
 	serial               uint32
@@ -224,12 +224,12 @@ type kept struct {
 	rewound              uint64 // the hash of the file whose edits were rolled back: see rewindSeed
 }
 
-func (p *Publisher) last(apex []byte) kept {
+func (p *Publisher) last(apex []byte) storedZone {
 	info, err := p.o.Store.Zone(apex)
-	if err != nil && !errors.Is(err, zonestore.ErrNotThere) {
-		p.o.Failed(apex, Unread, err)
+	if err != nil && !errors.Is(err, zonestore.ErrNotFound) {
+		p.o.Failed(apex, HistoryReadFailed, err)
 	}
-	k := kept{
+	k := storedZone{
 		known: !info.Newest.At.IsZero(), whole: info.Current != nil, seeded: info.Seed != nil,
 		removed: !info.Removed.IsZero(), serial: info.Newest.Serial, source: SourceOf(&info),
 	}
@@ -239,8 +239,10 @@ func (p *Publisher) last(apex []byte) kept {
 	return k
 }
 
-// Apart reports whether a zone has changes that did not come from its file.
-func (p *Publisher) Apart(apex []byte) bool { return p.o.Store != nil && p.last(apex).source.Apart }
+// DiffersFromFile reports whether a zone has changes that did not come from its file.
+func (p *Publisher) DiffersFromFile(apex []byte) bool {
+	return p.o.Store != nil && p.last(apex).source.Modified
+}
 
 // Source identifies the inputs of a version. The zero value means that they are unknown.
 type Source struct {
@@ -250,13 +252,13 @@ type Source struct {
 	Commands uint64
 	// Sealed is true if the version has a generated digest.
 	Sealed bool
-	// Apart is true if the version has other changes, from updates or a rollback.
-	Apart bool
+	// Modified is true if the version has other changes, from updates or a rollback.
+	Modified bool
 }
 
 // sourceOf returns the inputs of a draft. file is the hash of the zone file.
 func (p *Publisher) sourceOf(d *draft, file uint64, apart bool) Source {
-	s := Source{File: file, Sealed: p.seals(d.zone), Apart: apart}
+	s := Source{File: file, Sealed: p.seals(d.zone), Modified: apart}
 	for _, rr := range CommandsOf(d.zone, d.program) {
 		sum := fnv.New64a()
 		sum.Write(rr.Owner)
@@ -281,7 +283,7 @@ func (s Source) hash() (h zonestore.Hash) {
 		h[16] = 1
 	}
 	h[17] = markerFileOnly
-	if s.Apart {
+	if s.Modified {
 		h[17] = markerModified
 	}
 	return h
@@ -292,6 +294,6 @@ func SourceOf(z *zonestore.ZoneInfo) Source {
 	h := &z.Source
 	return Source{
 		File: binary.BigEndian.Uint64(h[:]), Commands: binary.BigEndian.Uint64(h[8:]), Sealed: h[16] != 0,
-		Apart: h[17] == markerModified || h[17] == 0 && z.Current != nil,
+		Modified: h[17] == markerModified || h[17] == 0 && z.Current != nil,
 	}
 }

@@ -67,7 +67,7 @@ func TestLeadIsRenamed(t *testing.T) {
 	}
 	s.put(named)
 	s.want("a.example.", "db", "192.0.2.2")
-	s.Keep()
+	s.Save()
 
 	// The node is replaced by a site while the server is stopped.
 	s = newServerOf(t, f)
@@ -87,7 +87,7 @@ func TestLeadReturnsAcrossRestart(t *testing.T) {
 	s.turn("192.0.2.1", "192.0.2.2")
 	s.turn("192.0.2.2")
 	s.want("a.example.", "db", "192.0.2.2")
-	s.Keep()
+	s.Save()
 	down := s.watch.down
 	s = newServerOf(t, f)
 	s.watch.down = down
@@ -160,7 +160,7 @@ func TestDecisionOutlivesItsPolicy(t *testing.T) {
 		s.turn()
 		s.put(zoneOf(t, "a.example.", dbRecords))
 		if restart {
-			s.Keep()
+			s.Save()
 			s = newServerOf(t, f)
 		}
 		s.put(zoneOf(t, "a.example.", "db A 192.0.2.1\n"))

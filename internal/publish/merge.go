@@ -89,7 +89,7 @@ func remaining(cur *zone.Zone, edit *zone.Changeset) *zone.Changeset {
 		replaced[key] = gone[key]
 	}
 	for _, rr := range edit.Del {
-		if have, ok := find(cur, &rr); ok && rr.Type != wire.TypeSOA && !Commanded(cur, rr.Owner) {
+		if have, ok := find(cur, &rr); ok && rr.Type != wire.TypeSOA && !IsStateName(cur, rr.Owner) {
 			c.Del = append(c.Del, have)
 		}
 	}

@@ -27,13 +27,13 @@ func (p *Publisher) begin(changes []Change) (drafts []*draft, contents map[strin
 
 // chooseContent sets d.zone to the file's records, the current version or a merge of both.
 func (p *Publisher) chooseContent(d *draft) (err error) {
-	d.kept, _ = p.known(d.Apex)
+	d.kept, _ = p.storedState(d.Apex)
 	d.cur, d.zone, d.program = p.Serving(d.Apex), d.Zone, d.Steering
-	if !d.kept.source.Apart {
+	if !d.kept.source.Modified {
 		return nil
 	}
 	if d.cur == nil {
-		if d.cur = p.whole(d.Apex); d.cur == nil {
+		if d.cur = p.loadNewest(d.Apex); d.cur == nil {
 			return nil
 		}
 	}
@@ -41,12 +41,12 @@ func (p *Publisher) chooseContent(d *draft) (err error) {
 	same := !d.Reapply && d.File != 0 && d.kept.source.File == d.File
 	switch {
 	case d.kept.seeded && t.Updates && !(same && d.kept.rewound == d.File):
-		d.source.Apart = true
+		d.source.Modified = true
 		d.zone, d.seed, d.conflicts, err = p.merge(d.cur, d.Zone)
 	case same && !d.fileIsCurrent():
 		// A rollback, or updates made before they were disabled, stay in effect until the file
 		// changes.
-		d.source.Apart, d.zone = true, d.cur
+		d.source.Modified, d.zone = true, d.cur
 		if t.Updates && !d.kept.seeded {
 			d.seed = d.Zone // the baseline for future merges
 		}
@@ -65,31 +65,31 @@ func (d *draft) fileIsCurrent() bool {
 
 // number assigns a serial to a version from a file. If nothing changed, it reuses d.cur.
 func (p *Publisher) number(d *draft) (err error) {
-	d.source = p.sourceOf(d, d.File, d.source.Apart)
+	d.source = p.sourceOf(d, d.File, d.source.Modified)
 	// If the zone was removed, we don't know which version its secondaries have.
 	back := p.Serving(d.Apex) == nil && d.kept.removed
 	if d.cur == nil && d.kept.whole && (back || d.kept.source != d.source) {
-		d.cur = p.whole(d.Apex) // the file changed while the server was stopped
+		d.cur = p.loadNewest(d.Apex) // the file changed while the server was stopped
 	}
 	if d.fresh = true; d.cur == nil {
 		err = p.numberFirst(d)
 	} else {
 		err = p.numberNext(d, back)
 	}
-	used, ok := p.forgotten(d)
+	used, ok := p.unstoredSerial(d)
 	if err != nil || !ok || d.zone.Signed() || wire.NewerSerial(d.zone.Serial(), used) || p.o.Treatment(d.Apex).Strict && d.Zone.Serial() == used {
 		return err
 	}
 	if d.fresh = true; d.cur == nil {
-		d.cur = p.whole(d.Apex) // keep the history continuous
+		d.cur = p.loadNewest(d.Apex) // keep the history continuous
 	}
 	d.zone, _, err = WithSerial(d.zone, used+1)
 	return err
 }
 
-// forgotten returns the newest serial that was served before a restart but never stored.
+// unstoredSerial returns the newest serial that was served before a restart but never stored.
 // Secondaries may have it, so it must not be used again.
-func (p *Publisher) forgotten(d *draft) (serial uint32, ok bool) {
+func (p *Publisher) unstoredSerial(d *draft) (serial uint32, ok bool) {
 	if p.o.Store == nil {
 		return 0, false
 	}
@@ -158,7 +158,7 @@ func (p *Publisher) renumber(d *draft, editions []Edition) (err error) {
 	if d.edited {
 		used = p.NewestSerial(cur)
 	}
-	if serial, ok := p.forgotten(d); ok && wire.NewerSerial(serial, used) {
+	if serial, ok := p.unstoredSerial(d); ok && wire.NewerSerial(serial, used) {
 		used = serial
 	}
 	if used == cur.Serial() {
@@ -197,7 +197,7 @@ func (p *Publisher) reportOvertaking(d *draft) {
 // digest.
 func onlyGenerated(z *zone.Zone, c *zone.Changeset, sealed bool) bool {
 	for _, rr := range slices.Concat(c.Del, c.Add) {
-		if !Commanded(z, rr.Owner) && !(sealed && rr.Type == zonemd.Type) {
+		if !IsStateName(z, rr.Owner) && !(sealed && rr.Type == zonemd.Type) {
 			return false
 		}
 	}
@@ -218,10 +218,10 @@ func (p *Publisher) numberFirst(d *draft) (err error) {
 		// The inputs are unchanged, so keep the stored serial, which we may have raised.
 		d.fresh, next = false, newest
 	case p.o.Treatment(d.Apex).Strict && d.kept.source.File != d.File:
-		d.late = &SerialError{Apex: d.Apex, File: own, Served: newest}
+		d.staleSerial = &SerialError{Apex: d.Apex, File: own, Served: newest}
 	}
 	if d.zone.Signed() && next != own {
-		d.late = &SerialError{Apex: d.Apex, File: own, Served: newest, Signed: true}
+		d.staleSerial = &SerialError{Apex: d.Apex, File: own, Served: newest, Signed: true}
 		return nil
 	}
 	d.zone, _, err = WithSerial(d.zone, next)

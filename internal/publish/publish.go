@@ -109,7 +109,7 @@ type Options struct {
 type Publisher struct {
 	conditions *conditions.Keeper
 	o          Options
-	behind     *behind
+	behind     *writeQueue
 	locks      *locks
 	compacting sync.WaitGroup
 	compacted  sync.Map // the zones that are being compacted, by apex
@@ -158,7 +158,7 @@ type draft struct {
 	// cur is the previous version, served or stored, or nil if unknown. kept is the zone's stored
 	// state.
 	cur  *zone.Zone
-	kept kept
+	kept storedZone
 	// zone is the result of the stages so far, and program is its steering.
 	zone    *zone.Zone
 	program *steer.Program
@@ -175,8 +175,8 @@ type draft struct {
 	seed *zone.Zone
 	// conflicts lists the file's records that conflict with updates.
 	conflicts []error
-	// late is set if the file's serial is too old but there is no earlier version to serve instead.
-	late error
+	// staleSerial is set if the file's serial is too old but there is no earlier version to serve instead.
+	staleSerial error
 
 	err error // set if the draft can't be published
 
@@ -195,8 +195,8 @@ func (p *Publisher) Publish(changes []Change) {
 	for _, d := range drafts {
 		if d.Zone != nil {
 			err := p.settle(d, contents)
-			if err != nil || d.late != nil {
-				p.o.Failed(d.Apex, Refused, cmp.Or(err, d.late))
+			if err != nil || d.staleSerial != nil {
+				p.o.Failed(d.Apex, Refused, cmp.Or(err, d.staleSerial))
 			}
 			if err != nil {
 				continue
@@ -219,12 +219,12 @@ func (p *Publisher) settle(d *draft, contents map[string]*zone.Zone) error {
 	if d.err != nil {
 		return d.err
 	}
-	if d.source.Apart {
+	if d.source.Modified {
 		if err := p.compileStrict(d, contents); err != nil {
 			return err
 		}
 	}
-	if err := p.command(d); err != nil {
+	if err := p.addStateRecords(d); err != nil {
 		return err
 	}
 	if err := p.number(d); err != nil {
@@ -285,14 +285,14 @@ func (p *Publisher) Install(z *zone.Zone, changes []*zone.Changeset, origin zone
 	v := zonestore.Version{Serial: z.Serial(), At: time.Now(), Origin: origin, By: by}
 	// Mark the version as not coming from a file, so that a restart alone does not replace it with
 	// the file's contents.
-	d := &draft{Change: Change{Apex: z.Apex()}, zone: z, fresh: true, source: Source{Apart: true}, version: v, mode: storeBestEffort}
+	d := &draft{Change: Change{Apex: z.Apex()}, zone: z, fresh: true, source: Source{Modified: true}, version: v, mode: storeBestEffort}
 	defer p.locks.lock(d.Apex)()
 	d.cur = p.Serving(d.Apex)
 	for _, c := range changes {
 		v.Serial = serialIn(c.Add)
 		d.steps = append(d.steps, &zonestore.Change{From: serialIn(c.Del), Version: v, Del: c.Del, Add: c.Add})
 	}
-	p.take(d, report)
+	p.serveLeniently(d, report)
 }
 
 // Restore serves a stored version unchanged, or a newer one that could not be stored. See Install
@@ -302,11 +302,11 @@ func (p *Publisher) Restore(z *zone.Zone, report func([]steer.Problem)) {
 	if failedWrite := p.behind.failedWrite(z.Apex()); failedWrite != nil {
 		z = failedWrite.zone
 	}
-	p.take(&draft{Change: Change{Apex: z.Apex()}, zone: z, mode: alreadyStored}, report)
+	p.serveLeniently(&draft{Change: Change{Apex: z.Apex()}, zone: z, mode: alreadyStored}, report)
 }
 
-// take serves a version even if its steering has errors.
-func (p *Publisher) take(d *draft, report func([]steer.Problem)) {
+// serveLeniently serves a version even if its steering has errors.
+func (p *Publisher) serveLeniently(d *draft, report func([]steer.Problem)) {
 	var problems []steer.Problem
 	p.mu.Lock()
 	d.program, problems = p.steer(d.zone, nil, nil)

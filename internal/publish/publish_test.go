@@ -187,7 +187,7 @@ func (s *server) answer(origin, owner string) (list []string) {
 		if wire.NameString(append(slices.Clone(r.Owner), z.Apex()...)) != owner+"."+origin {
 			continue
 		}
-		m := steer.Moment{Bound: z.Steering, Verdicts: w.Verdicts, Nobody: true}
+		m := steer.Moment{Bound: z.Steering, Verdicts: w.Verdicts, NoClient: true}
 		members := m.Members(r, steer.V4)
 		res := steer.NewChooser().Address(&m, r, steer.V4, nil)
 		if res.Pick == nil {

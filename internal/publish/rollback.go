@@ -36,7 +36,7 @@ func content(z *zone.Zone, list []wire.RR, soa *wire.RR) (rest []wire.RR) {
 			if soa != nil {
 				*soa = *rr
 			}
-		case !Commanded(z, rr.Owner) && rr.Type != zonemd.Type:
+		case !IsStateName(z, rr.Owner) && rr.Type != zonemd.Type:
 			rest = append(rest, *rr)
 		}
 	}

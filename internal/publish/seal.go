@@ -29,19 +29,19 @@ func (p *Publisher) seal(d *draft, changes *zone.Changeset) error {
 			return err
 		}
 		if changes != nil {
-			*changes = *both(changes, c)
+			*changes = *combineChanges(changes, c)
 		}
 	}
 	d.program = d.program.CarryOver(d.zone)
 	return nil
 }
 
-// both combines two consecutive changes into their net effect. An update may have added the digest
+// combineChanges combines two consecutive changes into their net effect. An update may have added the digest
 // that seal removes, and the stored change must still apply cleanly.
-func both(first, second *zone.Changeset) *zone.Changeset {
+func combineChanges(first, second *zone.Changeset) *zone.Changeset {
 	var net zone.Net
-	net.Take(first)
-	net.Take(second)
+	net.Add(first)
+	net.Add(second)
 	c := net.Changes()
 	c.SOAFirst()
 	return c

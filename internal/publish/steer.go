@@ -91,7 +91,7 @@ func (p *Publisher) compile(z *zone.Zone, others map[string]*zone.Zone, old *ste
 			return z
 		}
 		// A removed zone stays available as long as other zones refer to it.
-		return p.whole(apex)
+		return p.loadNewest(apex)
 	}}
 	if lenient {
 		o.Last = p.formers(z.Apex(), old)
@@ -101,13 +101,13 @@ func (p *Publisher) compile(z *zone.Zone, others map[string]*zone.Zone, old *ste
 
 // formers returns a function that looks up an owner's previous policies in old and p.conditions,
 // omitting with= zones that are no longer permitted.
-func (p *Publisher) formers(apex []byte, old *steer.Program) func(owner []byte) []steer.Former {
-	var known func(owner []byte) []steer.Former // loaded lazily, because most zones never need it
-	return func(owner []byte) []steer.Former {
+func (p *Publisher) formers(apex []byte, old *steer.Program) func(owner []byte) []steer.FallbackPolicy {
+	var known func(owner []byte) []steer.FallbackPolicy // loaded lazily, because most zones never need it
+	return func(owner []byte) []steer.FallbackPolicy {
 		if known == nil {
-			known = p.conditions.Formers(apex)
+			known = p.conditions.PreviousPolicies(apex)
 		}
-		list := append(old.Formers(owner), known(owner)...)
+		list := append(old.FallbackPolicies(owner), known(owner)...)
 		for i := range list {
 			if with := list[i].With; with != nil && !p.o.Lends(with.Apex(), apex) {
 				list[i].With = nil
@@ -117,9 +117,9 @@ func (p *Publisher) formers(apex []byte, old *steer.Program) func(owner []byte) 
 	}
 }
 
-// overtaken reports whether a program's inputs have changed since it was compiled, for example
+// needsRecompile reports whether a program's inputs have changed since it was compiled, for example
 // because two transfers finished together.
-func (p *Publisher) overtaken(program *steer.Program, fresh map[string]*zone.Zone) bool {
+func (p *Publisher) needsRecompile(program *steer.Program, fresh map[string]*zone.Zone) bool {
 	for i, apex := range program.With() {
 		z := fresh[string(apex)]
 		if z == nil {

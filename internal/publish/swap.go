@@ -21,7 +21,7 @@ func (p *Publisher) swap(list []*draft) {
 		switch {
 		case d.zone != nil:
 		case d.Vacant:
-			c.Put = append(c.Put, world.Vacant(d.Apex))
+			c.Put = append(c.Put, world.Unavailable(d.Apex))
 		default:
 			c.Remove = append(c.Remove, d.Apex)
 		}
@@ -35,7 +35,7 @@ func (p *Publisher) swap(list []*draft) {
 		if d.zone == nil {
 			continue
 		}
-		if d.program != nil && (d.program.Zone() != d.zone || p.overtaken(d.program, fresh)) {
+		if d.program != nil && (d.program.Zone() != d.zone || p.needsRecompile(d.program, fresh)) {
 			d.program = p.recompile(d.zone, d.program, fresh)
 		}
 		c.Put = append(c.Put, p.bound(d.zone, d.program))

@@ -8,13 +8,13 @@ const (
 	// Refused means that a version from a file can't be served.
 	Refused Trouble = "new zone version rejected: still serving the previous version"
 	// Outdated means that steering failed to recompile after a dependency changed.
-	Outdated Trouble = "zone steering is no longer valid: keeping the previous policies"
-	Unkept   Trouble = "cannot store zone version: serving it anyway, with a gap in the history"
-	Unread   Trouble = "cannot read zone history from the store: starting a new history"
-	// Unrewound means that the merge baseline could not be reverted after a rollback.
-	Unrewound Trouble = "the zone was rolled back, but future file edits may merge incorrectly: run geodns zone export --write before editing the file"
-	// Uncompacted means that compaction failed, so the journal keeps growing.
-	Uncompacted Trouble = "cannot compact the zone journal"
+	Outdated          Trouble = "zone steering is no longer valid: keeping the previous policies"
+	StoreFailed       Trouble = "cannot store zone version: serving it anyway, with a gap in the history"
+	HistoryReadFailed Trouble = "cannot read zone history from the store: starting a new history"
+	// RewindFailed means that the merge baseline could not be reverted after a rollback.
+	RewindFailed Trouble = "the zone was rolled back, but future file edits may merge incorrectly: run geodns zone export --write before editing the file"
+	// CompactionFailed means that compaction failed, so the journal keeps growing.
+	CompactionFailed Trouble = "cannot compact the zone journal"
 )
 
 // Event returns the stable event name for the log.
@@ -24,13 +24,13 @@ func (t Trouble) Event() string {
 		return "version-refused"
 	case Outdated:
 		return "steering-outdated"
-	case Unkept:
+	case StoreFailed:
 		return "version-store-failed"
-	case Unread:
+	case HistoryReadFailed:
 		return "history-read-failed"
-	case Unrewound:
+	case RewindFailed:
 		return "seed-rewind-failed"
-	case Uncompacted:
+	case CompactionFailed:
 		return "compaction-failed"
 	}
 	return "publish-failed"

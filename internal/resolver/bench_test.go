@@ -15,7 +15,7 @@ func BenchmarkQuery(b *testing.B) {
 			p, reqs := paths[l.zone], l.requests(b)
 			b.ReportAllocs()
 			for n := 0; b.Loop(); n++ {
-				if len(p.answer(reqs[n%len(reqs)], resolver.Asked{TCP: l.tcp, Draw: uint64(n)})) == 0 {
+				if len(p.answer(reqs[n%len(reqs)], resolver.Request{TCP: l.tcp, Draw: uint64(n)})) == 0 {
 					b.Fatal("no reply")
 				}
 			}

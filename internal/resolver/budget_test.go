@@ -178,7 +178,7 @@ func TestNoAllocations(t *testing.T) {
 		t.Run(l.name, func(t *testing.T) {
 			p, reqs := paths[l.zone], l.requests(t)
 			r := &dns.Msg{}
-			if err := r.Unpack(p.answer(reqs[1], resolver.Asked{TCP: l.tcp})); err != nil {
+			if err := r.Unpack(p.answer(reqs[1], resolver.Request{TCP: l.tcp})); err != nil {
 				t.Fatal(err)
 			}
 			if got := summary(r); got != l.want && l.want != "" || l.outcome != p.outcome && r.Rcode != dns.RcodeFormatError {
@@ -189,7 +189,7 @@ func TestNoAllocations(t *testing.T) {
 			}
 			n := 0
 			if allocs := testing.AllocsPerRun(2000, func() {
-				p.answer(reqs[n%len(reqs)], resolver.Asked{TCP: l.tcp, Draw: uint64(n)})
+				p.answer(reqs[n%len(reqs)], resolver.Request{TCP: l.tcp, Draw: uint64(n)})
 				n++
 			}); allocs != 0 {
 				t.Errorf("%v allocations", allocs)

@@ -37,7 +37,7 @@ func TestOutcomes(t *testing.T) {
 	}
 	p := newPath(t, zones...)
 	vacant := wire.AppendLower(nil, []byte("\x04gone\x00"))
-	p.world = &world.World{Zones: p.world.Zones.With(world.Change{Put: []*world.Served{world.Vacant(vacant)}})}
+	p.world = &world.World{Zones: p.world.Zones.With(world.Change{Put: []*world.Served{world.Unavailable(vacant)}})}
 	identity := &resolver.Identity{Version: wire.AppendRecord(nil, []byte("\x011")), ID: wire.AppendRecord(nil, []byte("\x01i"))}
 	tests := []struct {
 		name    string
@@ -80,7 +80,7 @@ func TestOutcomes(t *testing.T) {
 		if tt.change != nil {
 			tt.change(m)
 		}
-		r, _ := p.ask(t, m, resolver.Asked{TCP: tt.tcp, Identity: identity})
+		r, _ := p.ask(t, m, resolver.Request{TCP: tt.tcp, Identity: identity})
 		if got := summary(r); got != tt.want || p.outcome != tt.outcome {
 			t.Errorf("%v: %s, %s; want %s, %s", m.Question[0], got, p.outcome, tt.want, tt.outcome)
 		}
@@ -132,7 +132,7 @@ func TestUnknownKey(t *testing.T) {
 		t.Fatal(err)
 	}
 	r := &dns.Msg{}
-	if err := r.Unpack(p.answer(req, resolver.Asked{})); err != nil {
+	if err := r.Unpack(p.answer(req, resolver.Request{})); err != nil {
 		t.Fatal(err)
 	}
 	sig := r.IsTsig()
@@ -157,7 +157,7 @@ func TestLongChain(t *testing.T) {
 		from, aliases int
 		outcome       resolver.Outcome
 	}{{40 - 16, 16, resolver.Answered}, {40 - 17, 17, resolver.Loop}, {0, 17, resolver.Loop}} {
-		r, _ := p.ask(t, question(fmt.Sprintf("c%d.example.", tt.from), dns.TypeA, dns.ClassINET, 4096, false), resolver.Asked{TCP: true})
+		r, _ := p.ask(t, question(fmt.Sprintf("c%d.example.", tt.from), dns.TypeA, dns.ClassINET, 4096, false), resolver.Request{TCP: true})
 		if got := len(only(r.Answer, dns.TypeCNAME)); got != tt.aliases || p.outcome != tt.outcome {
 			t.Errorf("from c%d: %d aliases, %s; want %d, %s", tt.from, got, p.outcome, tt.aliases, tt.outcome)
 		}
@@ -168,7 +168,7 @@ func TestLongChain(t *testing.T) {
 func TestLongestName(t *testing.T) {
 	p := newPath(t, parsed(t, "example.", "d DNAME "+strings.Repeat("x.", 100)+"test.\n")) // 206 octets
 	for n, want := range map[int]string{48: "NOERROR aa 2 0 0", 49: "YXDOMAIN aa 1 0 0"} {
-		r, _ := p.ask(t, question(strings.Repeat("a", n)+".d.example.", dns.TypeA, dns.ClassINET, 0, false), resolver.Asked{TCP: true})
+		r, _ := p.ask(t, question(strings.Repeat("a", n)+".d.example.", dns.TypeA, dns.ClassINET, 0, false), resolver.Request{TCP: true})
 		if summary(r) != want {
 			t.Errorf("a label of %d: %s, want %s", n, summary(r), want)
 		}
@@ -190,7 +190,7 @@ func TestWildcardCut(t *testing.T) {
 		{"x.w.example.", dns.TypeDS, "NOERROR aa 1 0 0"},
 		{"*.w.example.", dns.TypeA, "NOERROR 0 1 0"},
 	} {
-		if r, _ := p.ask(t, question(tt.name, tt.typ, dns.ClassINET, 0, false), resolver.Asked{}); summary(r) != tt.want {
+		if r, _ := p.ask(t, question(tt.name, tt.typ, dns.ClassINET, 0, false), resolver.Request{}); summary(r) != tt.want {
 			t.Errorf("%s %d: %s, want %s", tt.name, tt.typ, summary(r), tt.want)
 		}
 	}
@@ -206,7 +206,7 @@ func TestRotation(t *testing.T) {
 	}{{"w.example.", dns.TypeA, 3}, {"v.example.", dns.TypeAAAA, 2}} {
 		first := map[string]int{}
 		for draw := range uint64(60) {
-			r, _ := p.ask(t, question(q.name, q.typ, dns.ClassINET, 0, false), resolver.Asked{Draw: draw})
+			r, _ := p.ask(t, question(q.name, q.typ, dns.ClassINET, 0, false), resolver.Request{Draw: draw})
 			first[r.Answer[0].String()]++
 			if l := lines(r.Answer); len(l) != q.n || len(slices.Compact(l)) != q.n {
 				t.Fatalf("records are missing: %v", r.Answer)
@@ -228,10 +228,10 @@ func TestManyServers(t *testing.T) {
 	}
 	p := newPath(t, parsed(t, "example.", b.String()))
 	m := question("a.sub.example.", dns.TypeA, dns.ClassINET, 65000, false)
-	if r, _ := p.ask(t, m, resolver.Asked{}); !r.Truncated {
+	if r, _ := p.ask(t, m, resolver.Request{}); !r.Truncated {
 		t.Errorf("over UDP: %s, not truncated", summary(r))
 	}
-	if r, _ := p.ask(t, m, resolver.Asked{TCP: true}); r.Truncated || summary(r) != "NOERROR 0 100 100" {
+	if r, _ := p.ask(t, m, resolver.Request{TCP: true}); r.Truncated || summary(r) != "NOERROR 0 100 100" {
 		t.Errorf("over TCP: %s", summary(r))
 	}
 }
@@ -245,7 +245,7 @@ func TestIterations(t *testing.T) {
 		z := parsed(t, "example.", fmt.Sprintf("@ NSEC3PARAM 1 0 %d -\n@ RRSIG SOA 13 1 300 20370101000000 20200101000000 1 example. AAAA\n"+
 			"%s NSEC3 1 0 %d - 00000000000000000000000000000000 A\n", tt.iterations, strings.Repeat("0", 32), tt.iterations))
 		p := newPath(t, z)
-		r, _ := p.ask(t, question("x.example.", dns.TypeA, dns.ClassINET, 1232, true), resolver.Asked{})
+		r, _ := p.ask(t, question("x.example.", dns.TypeA, dns.ClassINET, 1232, true), resolver.Request{})
 		if got := len(only(r.Ns, dns.TypeNSEC3)) > 0; got != tt.proofs || r.Rcode != dns.RcodeNameError {
 			t.Errorf("%d iterations: a proof: %t, want %t\n%v", tt.iterations, got, tt.proofs, r)
 		}
@@ -259,7 +259,7 @@ func TestSIG(t *testing.T) {
 	}
 	p := newPath(t, parsed(t, "example.", sig("A")+sig("MX")+strings.Replace(sig("A"), "SIG", "RRSIG", 1)))
 	for typ, want := range map[uint16]string{dns.TypeSIG: "NOERROR aa 2 0 0", dns.TypeRRSIG: "NOERROR aa 1 0 0"} {
-		if r, _ := p.ask(t, question("w.example.", typ, dns.ClassINET, 0, false), resolver.Asked{}); summary(r) != want {
+		if r, _ := p.ask(t, question("w.example.", typ, dns.ClassINET, 0, false), resolver.Request{}); summary(r) != want {
 			t.Errorf("type %d: %s, want %s", typ, summary(r), want)
 		}
 	}
@@ -268,7 +268,7 @@ func TestSIG(t *testing.T) {
 // Regression: an ancestor zone answered DS queries for a zone that it did not delegate.
 func TestDSWithoutDelegation(t *testing.T) {
 	p := newPath(t, parsed(t, "example.", "k CNAME evil.test.\n"), parsed(t, "k.example.", ""))
-	r, _ := p.ask(t, question("k.example.", dns.TypeDS, dns.ClassINET, 0, false), resolver.Asked{})
+	r, _ := p.ask(t, question("k.example.", dns.TypeDS, dns.ClassINET, 0, false), resolver.Request{})
 	if summary(r) != "NOERROR aa 0 1 0" || r.Ns[0].Header().Name != "k.example." {
 		t.Errorf("want NODATA from the child:\n%s", r)
 	}
@@ -294,7 +294,7 @@ c CNAME n._node
 		{"x._site", false, "NXDOMAIN aa 0 1 0"},
 		{"n._node", true, "NOERROR aa 1 0 0"},
 	} {
-		in := resolver.Asked{Sees: func([]byte) (bool, bool) { return true, tt.sees }}
+		in := resolver.Request{Sees: func([]byte) (bool, bool) { return true, tt.sees }}
 		if r, _ := p.ask(t, question(tt.name+".example.", dns.TypeTXT, dns.ClassINET, 0, false), in); summary(r) != tt.want {
 			t.Errorf("%s: %s, want %s", tt.name, summary(r), tt.want)
 		}

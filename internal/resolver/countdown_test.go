@@ -61,7 +61,7 @@ cdn._steer TXT "v=steer1; policy=nearest; default=l; cname=l:other.example.net."
 		}
 		ttls := func() (list []uint32) {
 			r := &dns.Msg{}
-			if err := r.Unpack(p.answer(req, resolver.Asked{})); err != nil || len(r.Answer) == 0 {
+			if err := r.Unpack(p.answer(req, resolver.Request{})); err != nil || len(r.Answer) == 0 {
 				t.Fatalf("%v: %s", err, r)
 			}
 			for _, rr := range append(r.Answer, r.Extra...) {
@@ -83,7 +83,7 @@ cdn._steer TXT "v=steer1; policy=nearest; default=l; cname=l:other.example.net."
 				}
 			}
 		}
-		if allocs := testing.AllocsPerRun(500, func() { p.answer(req, resolver.Asked{}) }); allocs != 0 {
+		if allocs := testing.AllocsPerRun(500, func() { p.answer(req, resolver.Request{}) }); allocs != 0 {
 			t.Errorf("%s %d: %v allocations", q.name, q.typ, allocs)
 		}
 	}

@@ -18,7 +18,7 @@ func TestProofOfDeepName(t *testing.T) {
 		hash := strings.ToLower(dns.HashName("example.", dns.SHA1, uint16(iterations), ""))
 		p := newPath(t, parsed(t, "example.", fmt.Sprintf("%s TXT deep\n@ NSEC3PARAM 1 0 %d -\n@ RRSIG SOA 13 1 300 20370101000000 20200101000000 1 example. AAAA\n"+
 			"%s NSEC3 1 0 %d - 00000000000000000000000000000000 A\n", deep, iterations, hash, iterations)))
-		r, _ := p.ask(t, question(deep+".example.", dns.TypeA, dns.ClassINET, 1232, true), resolver.Asked{})
+		r, _ := p.ask(t, question(deep+".example.", dns.TypeA, dns.ClassINET, 1232, true), resolver.Request{})
 		if got := len(only(r.Ns, dns.TypeNSEC3)) > 0; got != proofs || r.Rcode != dns.RcodeSuccess {
 			t.Errorf("%d iterations: a proof: %t, want %t\n%v", iterations, got, proofs, r)
 		}
@@ -35,7 +35,7 @@ func TestManyHints(t *testing.T) {
 			fmt.Fprintf(&b, "svc HTTPS %d www ipv4hint=10.0.0.1\n", i+1)
 		}
 		p := newSteeredPath(t, parsed(t, "example.", b.String()), nil)
-		r, _ := p.ask(t, question("svc.example.", dns.TypeHTTPS, dns.ClassINET, 0, false), resolver.Asked{TCP: true})
+		r, _ := p.ask(t, question("svc.example.", dns.TypeHTTPS, dns.ClassINET, 0, false), resolver.Request{TCP: true})
 		if len(r.Answer) != hints || !strings.Contains(r.Answer[0].String(), want) {
 			t.Errorf("%d hints: %d answers, the first %v, want %s", hints, len(r.Answer), r.Answer[0], want)
 		}

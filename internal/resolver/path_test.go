@@ -76,7 +76,7 @@ func newPath(t fataler, zones ...*plainZone) *path {
 }
 
 // answer takes a packed request, and returns the packed reply.
-func (p *path) answer(req []byte, in resolver.Asked) []byte {
+func (p *path) answer(req []byte, in resolver.Request) []byte {
 	switch p.query.Parse(req, in.TCP) {
 	case wire.Drop:
 		return nil
@@ -94,7 +94,7 @@ func (p *path) answer(req []byte, in resolver.Asked) []byte {
 }
 
 // ask runs a query and returns the response and its length.
-func (p *path) ask(t fataler, m *dns.Msg, in resolver.Asked) (*dns.Msg, int) {
+func (p *path) ask(t fataler, m *dns.Msg, in resolver.Request) (*dns.Msg, int) {
 	t.Helper()
 	req, err := m.Pack()
 	if err != nil {

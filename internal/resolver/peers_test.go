@@ -97,7 +97,7 @@ func comparePeer(t *testing.T, ours *path, p *peer, z *plainZone, m *dns.Msg, re
 	if err != nil {
 		t.Fatalf("%v: %v\n%s", m.Question[0], err, p.log)
 	}
-	r, _ := ours.ask(t, m, resolver.Asked{TCP: true})
+	r, _ := ours.ask(t, m, resolver.Request{TCP: true})
 	d := &difference{zone: z, q: m.Question[0], ours: r, theirs: theirs}
 	if d.same() {
 		used["no difference"]++

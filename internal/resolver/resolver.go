@@ -53,8 +53,8 @@ type Identity struct {
 	ID      []byte // id.server, hostname.bind (RFC 4892)
 }
 
-// Asked describes how a query arrived and who sent it.
-type Asked struct {
+// Request describes how a query arrived and who sent it.
+type Request struct {
 	TCP bool
 	// Signed means that the query is signed with a known key (RFC 8945).
 	Signed bool
@@ -82,7 +82,7 @@ type Resolver struct {
 
 	w     *world.World
 	q     *wire.Query
-	in    Asked
+	in    Request
 	r     *wire.Reply
 	z     *zone.Zone
 	name  wire.Name // current alias target
@@ -92,16 +92,16 @@ type Resolver struct {
 	// effort is the cost so far of choosing hints and additional data. See maxEffort.
 	effort int
 
-	steering *steer.Bound // the steering of z, or nil
-	stored   bool         // the client sees the stored records of z
-	shown    bool         // the client sees the steering records of z
-	at       uint64       // hash of the current node, if z has steering
-	chooser  *steer.Chooser
-	now      steer.Moment // reused for each steering decision; see moment
+	steering     *steer.Bound // the steering of z, or nil
+	stored       bool         // the client sees the stored records of z
+	showSteering bool         // the client sees the steering records of z
+	at           uint64       // hash of the current node, if z has steering
+	chooser      *steer.Chooser
+	now          steer.Moment // reused for each steering decision; see moment
 }
 
 // Resolve fills r with the answer to a well-formed request.
-func (v *Resolver) Resolve(w *world.World, q *wire.Query, in Asked, r *wire.Reply) Outcome {
+func (v *Resolver) Resolve(w *world.World, q *wire.Query, in Request, r *wire.Reply) Outcome {
 	v.w, v.q, v.in, v.r, v.extra, v.effort, v.hash.blocks = w, q, in, r, 0, 0, 0
 	r.Reset()
 	switch {
@@ -147,10 +147,10 @@ func (v *Resolver) query() Outcome {
 		return v.refuse(wire.RcodeServFail, NotReady)
 	}
 	v.z, v.steering = s.Zone, s.Steering
-	v.stored, v.shown = false, false
+	v.stored, v.showSteering = false, false
 	if v.steering != nil {
 		if v.in.Sees != nil {
-			v.stored, v.shown = v.in.Sees(v.z.Apex())
+			v.stored, v.showSteering = v.in.Sees(v.z.Apex())
 		}
 		v.resetChooser()
 	}
@@ -267,7 +267,7 @@ func (v *Resolver) node(name *wire.Name, owner []byte, n zone.Node, encloser *zo
 		if v.steering == nil {
 			v.answer(owner, n, &s)
 			o = Answered
-		} else if o = v.steered(owner, n, &s); o == NoData {
+		} else if o = v.answerSteered(owner, n, &s); o == NoData {
 			// A node may recover, so cap the negative TTL at the TTL of a normal answer.
 			v.negative()
 			soa := &v.r.Authority[len(v.r.Authority)-1]
@@ -346,7 +346,7 @@ func (v *Resolver) first(s *zone.RRset) int {
 // any answers QTYPE ANY with one RRset over UDP, to limit reflection attacks (RFC 8482 4.1), and
 // with all RRsets over TCP (4.4).
 func (v *Resolver) any(owner []byte, n zone.Node) Outcome {
-	if v.steering != nil && v.minimal(owner, n) {
+	if v.steering != nil && v.answerMinimalANY(owner, n) {
 		return Answered
 	}
 	before := len(v.r.Answer) // the answer may already contain a DNAME

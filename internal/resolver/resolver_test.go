@@ -53,7 +53,7 @@ func differs(r *dns.Msg, e *expected) string {
 
 func compareTCP(t *rapid.T, p *path, o *oracle, q asked, do bool, draw uint64) {
 	e := o.ask(q)
-	r, _ := p.ask(t, question(q.name, q.typ, q.class, 4096, do), resolver.Asked{TCP: true, Draw: draw})
+	r, _ := p.ask(t, question(q.name, q.typ, q.class, 4096, do), resolver.Request{TCP: true, Draw: draw})
 	if what := differs(r, e); what != "" || r.Truncated {
 		t.Fatalf("%s differs, TC is %t, for %v\n%v\nwant %s aa=%t\n%q\n%q\n%q", what, r.Truncated, q, r, dns.RcodeToString[e.rcode], e.aa, lines(e.answer), lines(e.authority), lines(e.additional))
 	}
@@ -62,7 +62,7 @@ func compareTCP(t *rapid.T, p *path, o *oracle, q asked, do bool, draw uint64) {
 func compareUDP(t *rapid.T, p *path, o *oracle, q asked, size uint16, do bool, draw uint64) {
 	m := question(q.name, q.typ, q.class, size, do)
 	limit := min(max(int(size), 512), udpPayload)
-	r, n := p.ask(t, m, resolver.Asked{Draw: draw})
+	r, n := p.ask(t, m, resolver.Request{Draw: draw})
 	if q.typ == dns.TypeANY {
 		// RFC 8482 4.1: the server chooses one RRset.
 		q.partial, q.choice = true, chosen(r)
@@ -84,7 +84,7 @@ func compareUDP(t *rapid.T, p *path, o *oracle, q asked, size uint16, do bool, d
 	}
 	whole := differs(r, e) == ""
 	if q.typ != dns.TypeANY {
-		if _, full := p.ask(t, m, resolver.Asked{TCP: true, Draw: draw}); (full <= limit) != whole {
+		if _, full := p.ask(t, m, resolver.Request{TCP: true, Draw: draw}); (full <= limit) != whole {
 			t.Fatalf("%d octets of %d are allowed, and the reply is whole: %t\n%v", limit, full, whole, r)
 		}
 	}

@@ -127,7 +127,7 @@ func withDO(m *dns.Msg) *dns.Msg {
 func compareSigned(t *testing.T, s *signedZone, p *path, o *oracle, m *dns.Msg, proofs map[string]int) {
 	q := m.Question[0]
 	e := o.ask(asked{name: q.Name, typ: q.Qtype, class: q.Qclass, do: true})
-	r, _ := p.ask(t, m, resolver.Asked{TCP: true})
+	r, _ := p.ask(t, m, resolver.Request{TCP: true})
 	bare := &dns.Msg{MsgHdr: r.MsgHdr, Answer: r.Answer, Ns: without(r.Ns, dns.TypeRRSIG, dns.TypeNSEC, dns.TypeNSEC3), Extra: without(r.Extra, dns.TypeRRSIG)}
 	if q.Qtype != dns.TypeRRSIG && q.Qtype != dns.TypeANY {
 		bare.Answer = without(r.Answer, dns.TypeRRSIG)
@@ -181,7 +181,7 @@ func compareProofs(t *testing.T, ours *path, p *peer, m *dns.Msg) int {
 	if err != nil {
 		t.Fatalf("%v: %v\n%s", m.Question[0], err, p.log)
 	}
-	r, _ := ours.ask(t, m, resolver.Asked{TCP: true})
+	r, _ := ours.ask(t, m, resolver.Request{TCP: true})
 	denials := func(m *dns.Msg) []string {
 		return lines(append(only(m.Ns, dns.TypeNSEC), only(m.Ns, dns.TypeNSEC3)...))
 	}
@@ -211,7 +211,7 @@ func TestTwoChains(t *testing.T) {
 	p := newPath(t, served)
 	for c := 'a'; c <= 'z'; c++ {
 		name := "x" + string(c) + ".example."
-		r, _ := p.ask(t, question(name, dns.TypeA, dns.ClassINET, 4096, true), resolver.Asked{TCP: true})
+		r, _ := p.ask(t, question(name, dns.TypeA, dns.ClassINET, 4096, true), resolver.Request{TCP: true})
 		covers, matches, denies := false, false, false
 		for _, rr := range r.Ns {
 			if n, ok := rr.(*dns.NSEC3); ok {

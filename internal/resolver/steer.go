@@ -13,7 +13,7 @@ import (
 // zone or change its steering.
 func (v *Resolver) hide(name *wire.Name, m *zone.Match) {
 	at := name.NLabels - v.z.Labels() - 1
-	if at < 0 || v.shown || m.Kind == zone.Redirected {
+	if at < 0 || v.showSteering || m.Kind == zone.Redirected {
 		return
 	}
 	i := int(name.Labels[at])
@@ -34,10 +34,10 @@ func (v *Resolver) withheld(name *wire.Name) bool {
 		return false
 	}
 	if v.in.Sees != nil {
-		_, v.shown = v.in.Sees(v.z.Apex())
+		_, v.showSteering = v.in.Sees(v.z.Apex())
 	}
 	_, exists := v.z.Find(top)
-	return exists && !v.shown
+	return exists && !v.showSteering
 }
 
 // resetChooser resets the chooser. It is allocated on first use, because servers without steering
@@ -53,7 +53,7 @@ func (v *Resolver) resetChooser() {
 // (see put).
 func (v *Resolver) moment(nobody bool) *steer.Moment {
 	m := &v.now
-	m.Bound, m.Verdicts, m.Nobody, m.Draw = v.steering, v.w.Verdicts, nobody, v.in.Draw
+	m.Bound, m.Verdicts, m.NoClient, m.Draw = v.steering, v.w.Verdicts, nobody, v.in.Draw
 	if !nobody {
 		m.Client = v.client()
 	}
@@ -75,8 +75,8 @@ func (v *Resolver) client() steer.Client {
 
 func (v *Resolver) byECS() bool { return v.q.EDNS.ECS.Present && v.q.EDNS.ECS.Source > 0 }
 
-// steered adds an RRset to the answer, applying its steering rule if it has one.
-func (v *Resolver) steered(owner []byte, n zone.Node, s *zone.RRset) Outcome {
+// answerSteered adds an RRset to the answer, applying its steering rule if it has one.
+func (v *Resolver) answerSteered(owner []byte, n zone.Node, s *zone.RRset) Outcome {
 	if s.Type == wire.TypeCNAME {
 		if !v.steerAlias(owner, n, s) {
 			v.answer(owner, n, s)
@@ -97,7 +97,7 @@ func (v *Resolver) steered(owner []byte, n zone.Node, s *zone.RRset) Outcome {
 		v.traceOmitted(owner, s.Type)
 		return Answered
 	}
-	return v.chosen(owner, n, s, rule)
+	return v.answerByRule(owner, n, s, rule)
 }
 
 // familyOf returns the family of an address type. For other types the result is irrelevant.
@@ -106,8 +106,8 @@ func familyOf(t wire.Type) steer.Family {
 	return f
 }
 
-// chosen answers with the records that a rule selects.
-func (v *Resolver) chosen(owner []byte, n zone.Node, s *zone.RRset, rule *steer.Rule) Outcome {
+// answerByRule answers with the records that a rule selects.
+func (v *Resolver) answerByRule(owner []byte, n zone.Node, s *zone.RRset, rule *steer.Rule) Outcome {
 	m := v.moment(false)
 	t := v.trace(owner, s.Type)
 	var res steer.Result
@@ -118,7 +118,7 @@ func (v *Resolver) chosen(owner []byte, n zone.Node, s *zone.RRset, rule *steer.
 		res = v.chooser.Thin(m, rule, t.choice())
 	}
 	t.done(m, v.byECS(), res)
-	if v.shown {
+	if v.showSteering {
 		v.r.SetEDE(wire.EDEOther, v.summary(rule, s, &res))
 	}
 	if v.stored {
@@ -204,7 +204,7 @@ func (v *Resolver) steerAlias(owner []byte, n zone.Node, s *zone.RRset) (alone b
 	t := v.trace(owner, s.Type)
 	records, res := v.chooser.Alias(m, rule, t.choice())
 	t.done(m, v.byECS(), res)
-	if v.shown {
+	if v.showSteering {
 		v.r.SetEDE(wire.EDEOther, v.summary(rule, s, &res))
 	}
 	if v.stored {
@@ -220,9 +220,9 @@ func (v *Resolver) steerAlias(owner []byte, n zone.Node, s *zone.RRset) (alone b
 	return false
 }
 
-// minimal answers ANY at a steered owner with a synthesised HINFO (RFC 8482 4.2), because the real
+// answerMinimalANY answers ANY at a steered owner with a synthesised HINFO (RFC 8482 4.2), because the real
 // records depend on the client.
-func (v *Resolver) minimal(owner []byte, n zone.Node) bool {
+func (v *Resolver) answerMinimalANY(owner []byte, n zone.Node) bool {
 	if v.stored || !v.steering.Steers(v.at, n.Rel()) {
 		return false
 	}

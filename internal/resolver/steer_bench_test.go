@@ -67,7 +67,7 @@ func (r *steeredRun) once(b *testing.B) float64 {
 	start := time.Now()
 	for range block {
 		copy(r.req[len(r.req)-3:], r.networks[r.at%len(r.networks)][:])
-		if len(r.path.answer(r.req, resolver.Asked{Draw: uint64(r.at)})) < 60 {
+		if len(r.path.answer(r.req, resolver.Request{Draw: uint64(r.at)})) < 60 {
 			b.Fatal("no answer")
 		}
 		r.at++

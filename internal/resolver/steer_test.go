@@ -168,7 +168,7 @@ func TestNoAllocationsSteered(t *testing.T) {
 			for _, l := range steeredLoads() {
 				reqs := l.requests(t)
 				r := &dns.Msg{}
-				if err := r.Unpack(p.answer(reqs[1], resolver.Asked{})); err != nil {
+				if err := r.Unpack(p.answer(reqs[1], resolver.Request{})); err != nil {
 					t.Fatal(err)
 				}
 				if got := summary(r); got != l.want && l.want != "" && moment == "quiet" {
@@ -176,7 +176,7 @@ func TestNoAllocationsSteered(t *testing.T) {
 				}
 				n := 0
 				if allocs := testing.AllocsPerRun(500, func() {
-					p.answer(reqs[n%len(reqs)], resolver.Asked{Draw: uint64(n)})
+					p.answer(reqs[n%len(reqs)], resolver.Request{Draw: uint64(n)})
 					n++
 				}); allocs != 0 {
 					t.Errorf("%s, %d sites, %s: %v allocations", l.name, sites, moment, allocs)
@@ -203,7 +203,7 @@ func scopeOf(r *dns.Msg) int {
 func TestClientOfAnswer(t *testing.T) {
 	p := newSteeredPath(t, steeredHosts(t, 4), steeredWorld(t, steeredPlaces))
 	asked := func(m *dns.Msg, from int) (string, int) {
-		r, _ := p.ask(t, m, resolver.Asked{Source: source(from)})
+		r, _ := p.ask(t, m, resolver.Request{Source: source(from)})
 		if len(r.Answer) != 1 {
 			t.Fatalf("%v", r)
 		}
@@ -242,11 +242,11 @@ func TestClientOfAnswer(t *testing.T) {
 // 7.2.1). Without ECS, it is followed.
 func TestAliasOfSteered(t *testing.T) {
 	p := newSteeredPath(t, steeredHosts(t, 4), steeredWorld(t, steeredPlaces))
-	r, _ := p.ask(t, ecs("alias.example.", dns.TypeA, 3, false), resolver.Asked{})
+	r, _ := p.ask(t, ecs("alias.example.", dns.TypeA, 3, false), resolver.Request{})
 	if len(r.Answer) != 1 || r.Answer[0].Header().Rrtype != dns.TypeCNAME || scopeOf(r) != 0 {
 		t.Errorf("with ECS: %v, scope %d", r.Answer, scopeOf(r))
 	}
-	r, _ = p.ask(t, question("alias.example.", dns.TypeA, dns.ClassINET, 1232, false), resolver.Asked{Source: source(3)})
+	r, _ = p.ask(t, question("alias.example.", dns.TypeA, dns.ClassINET, 1232, false), resolver.Request{Source: source(3)})
 	if len(r.Answer) != 2 || scopeOf(r) != -1 {
 		t.Errorf("without ECS: %v", r.Answer)
 	}
@@ -257,8 +257,8 @@ func TestSteeredCNAME(t *testing.T) {
 	p := newSteeredPath(t, steeredHosts(t, 4), steeredWorld(t, steeredPlaces))
 	targets := map[string]int{}
 	for i := range 200 {
-		a, _ := p.ask(t, ecs("cdn.example.", dns.TypeA, i, false), resolver.Asked{})
-		c, _ := p.ask(t, ecs("cdn.example.", dns.TypeCNAME, i, false), resolver.Asked{})
+		a, _ := p.ask(t, ecs("cdn.example.", dns.TypeA, i, false), resolver.Request{})
+		c, _ := p.ask(t, ecs("cdn.example.", dns.TypeCNAME, i, false), resolver.Request{})
 		if len(a.Answer) != 1 || len(c.Answer) != 1 || a.Answer[0].String() != c.Answer[0].String() || scopeOf(a) != scopeOf(c) || scopeOf(a) < 1 {
 			t.Fatalf("network %d: %v with scope %d for A, %v with scope %d for CNAME", i, a.Answer, scopeOf(a), c.Answer, scopeOf(c))
 		}
@@ -290,7 +290,7 @@ deep._site A 192.0.2.7
 		return health.Up
 	})
 	for i := range 100 {
-		r, _ := p.ask(t, ecs("example.", dns.TypeMX, i, false), resolver.Asked{})
+		r, _ := p.ask(t, ecs("example.", dns.TypeMX, i, false), resolver.Request{})
 		if got := strings.Join(lines(r.Extra), "\n"); strings.Count(got, "\n") != 1 || !strings.Contains(got, "10.0.0.1") || !strings.Contains(got, "10.1.0.1") || scopeOf(r) != 0 {
 			t.Fatalf("scope %d, beside the answer:\n%s", scopeOf(r), got)
 		}

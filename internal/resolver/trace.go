@@ -18,10 +18,10 @@ type Trace struct {
 	// Choices has an entry for each steered RRset in the answer section, in order, and for the
 	// address hints of HTTPS and SVCB records.
 	Choices []Choice
-	// Alone, if not nil, is an alias target (in wire form) that was omitted from the answer because
-	// its records of type AloneType depend on the client (RFC 7871 7.2.1).
-	Alone     []byte
-	AloneType wire.Type
+	// Omitted, if not nil, is an alias target (in wire form) that was omitted from the answer because
+	// its records of type OmittedType depend on the client (RFC 7871 7.2.1).
+	Omitted     []byte
+	OmittedType wire.Type
 }
 
 // Found describes how a name matched in its zone.
@@ -77,7 +77,7 @@ func (v *Resolver) traceStep(name *wire.Name, m *zone.Match) {
 
 func (v *Resolver) traceOmitted(owner []byte, t wire.Type) {
 	if v.in.Trace != nil {
-		v.in.Trace.Alone, v.in.Trace.AloneType = slices.Clone(owner), t
+		v.in.Trace.Omitted, v.in.Trace.OmittedType = slices.Clone(owner), t
 	}
 }
 

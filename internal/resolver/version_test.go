@@ -57,7 +57,7 @@ func TestZoneVersion(t *testing.T) {
 		atSerial(7, parsed(t, "a.b.example.", "www A 192.0.2.4\n")),
 	)
 	// Add a zone that is configured but unavailable.
-	p.world.Zones = p.world.Zones.With(world.Change{Put: []*world.Served{world.Vacant([]byte("\x07waiting\x00"))}})
+	p.world.Zones = p.world.Zones.With(world.Change{Put: []*world.Served{world.Unavailable([]byte("\x07waiting\x00"))}})
 	tests := []struct {
 		name string
 		typ  uint16
@@ -83,18 +83,18 @@ func TestZoneVersion(t *testing.T) {
 		if tt.typ == dns.TypeTXT {
 			class = dns.ClassCHAOS
 		}
-		r, _ := p.ask(t, versioned(question(tt.name, tt.typ, class, 1232, false)), resolver.Asked{})
+		r, _ := p.ask(t, versioned(question(tt.name, tt.typ, class, 1232, false)), resolver.Request{})
 		if got := version(t, r); got != tt.want {
 			t.Errorf("%s %s: %q, want %q", tt.name, dns.TypeToString[tt.typ], got, tt.want)
 		}
 		// The option is sent only on request, and must not leak from the previous response.
-		r, _ = p.ask(t, question(tt.name, tt.typ, class, 1232, false), resolver.Asked{})
+		r, _ = p.ask(t, question(tt.name, tt.typ, class, 1232, false), resolver.Request{})
 		if got := version(t, r); got != "" {
 			t.Errorf("%s %s: %q was not asked for", tt.name, dns.TypeToString[tt.typ], got)
 		}
 	}
 	root := newPath(t, atSerial(3, parsed(t, ".", "")))
-	r, _ := root.ask(t, versioned(question("www.example.", dns.TypeA, dns.ClassINET, 0, false)), resolver.Asked{})
+	r, _ := root.ask(t, versioned(question("www.example.", dns.TypeA, dns.ClassINET, 0, false)), resolver.Request{})
 	if got := version(t, r); got != "0 0 3" {
 		t.Errorf("the root: %q", got)
 	}

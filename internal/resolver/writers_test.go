@@ -43,7 +43,7 @@ db._steer TXT "v=steer1; policy=failover; order=10.0.0.1,10.0.0.2; check=w"
 		{health.Up, health.Up, "db.example.", dns.TypeA, "NOERROR aa 1 0 0", resolver.Answered, -1},
 	} {
 		says(tt.one, tt.two)
-		r, _ := p.ask(t, question(tt.name, tt.typ, dns.ClassINET, 1232, false), resolver.Asked{})
+		r, _ := p.ask(t, question(tt.name, tt.typ, dns.ClassINET, 1232, false), resolver.Request{})
 		if got := summary(r); got != tt.want || p.outcome != tt.outcome || extended(r) != tt.ede {
 			t.Errorf("%s %s, %v, %v: %s, %s, error %d; want %s, %s, %d", tt.name, dns.TypeToString[tt.typ], tt.one, tt.two, got, p.outcome, extended(r), tt.want, tt.outcome, tt.ede)
 		}

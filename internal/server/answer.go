@@ -56,7 +56,7 @@ func (w *worker) answer(req []byte, from addr, udp bool, out []byte) []byte {
 		w.deferExchange(req, from, nil)
 		return nil
 	default:
-		asked := resolver.Asked{TCP: !udp, Source: from.steered(), Draw: w.rng.Uint64(), Identity: a.identity}
+		asked := resolver.Request{TCP: !udp, Source: from.steered(), Draw: w.rng.Uint64(), Identity: a.identity}
 		w.resolved(a.resolver.Resolve(a.live.Load(), q, asked, a.reply))
 	}
 	res := a.encoder.Append(out, req, q, a.reply, w.responseOptions(udp))

@@ -27,7 +27,7 @@ func (w *worker) answerSigned(req []byte, verdict wire.Verdict, from addr, udp b
 		w.deferExchange(req, from, session)
 		return nil
 	default:
-		asked := resolver.Asked{
+		asked := resolver.Request{
 			TCP: !udp, Source: from.steered(), Signed: true, Sees: session.Sees,
 			Draw: w.rng.Uint64(), Identity: a.identity,
 		}

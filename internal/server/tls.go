@@ -144,18 +144,18 @@ func (s *Server) admitTLS(conn *net.TCPConn) {
 	if c == nil {
 		return
 	}
-	below := &records{TCPConn: conn, raw: c.raw}
-	c.tls = &tlsState{conn: tls.Server(below, s.tls), below: below, patience: s.limits.Load().TCPIdle}
+	below := &tlsTransport{TCPConn: conn, raw: c.raw}
+	c.tls = &tlsState{conn: tls.Server(below, s.tls), below: below, writeTimeout: s.limits.Load().TCPIdle}
 	s.begin(c)
 }
 
 // tlsState is a connection's TLS state. After the handshake, reads are non-blocking, as for plain
 // TCP.
 type tlsState struct {
-	conn     *tls.Conn
-	below    *records
-	patience time.Duration // write timeout
-	broken   bool          // a record was partly written, so no more can be sent
+	conn         *tls.Conn
+	below        *tlsTransport
+	writeTimeout time.Duration // write timeout
+	broken       bool          // a record was partly written, so no more can be sent
 }
 
 // handshake performs the TLS handshake within the deadline set by tcpTable. It returns false if the
@@ -168,7 +168,7 @@ func (c *tcpConn) handshake() (ok bool) {
 			ok = c.s.tcp.handshakeDone(c, false)
 		}
 	}()
-	_ = c.conn.SetWriteDeadline(time.Now().Add(min(c.tls.patience, handshakeWait)))
+	_ = c.conn.SetWriteDeadline(time.Now().Add(min(c.tls.writeTimeout, handshakeWait)))
 	err := c.tls.conn.Handshake()
 	if errors.Is(err, os.ErrDeadlineExceeded) && !c.s.tcp.timedOut(c) {
 		return false // evicted or shutting down
@@ -199,7 +199,7 @@ func (c *tcpConn) padding() int {
 func (t *tlsState) read(fd uintptr, b []byte) (int, syscall.Errno) {
 	t.below.fd = fd
 	// A read can trigger a TLS write (RFC 8446 4.6.3), which blocks if the client doesn't read.
-	_ = t.below.SetWriteDeadline(time.Now().Add(t.patience))
+	_ = t.below.SetWriteDeadline(time.Now().Add(t.writeTimeout))
 	n, err := t.conn.Read(b)
 	switch {
 	case n > 0 || err == nil, errors.Is(err, io.EOF):
@@ -212,7 +212,7 @@ func (t *tlsState) read(fd uintptr, b []byte) (int, syscall.Errno) {
 
 // writeTLS is the TLS counterpart of write.
 func (c *tcpConn) writeTLS(w *worker, out []byte) bool {
-	_ = c.conn.SetWriteDeadline(time.Now().Add(c.tls.patience))
+	_ = c.conn.SetWriteDeadline(time.Now().Add(c.tls.writeTimeout))
 	if _, err := c.tls.conn.Write(out); err != nil {
 		w.count(SendErrors)
 		c.tls.broken = true
@@ -229,10 +229,10 @@ func (t *tlsState) closeNotify() {
 	}
 }
 
-// records is the transport beneath TLS. Reads block during the handshake and become non-blocking
+// tlsTransport is the transport beneath TLS. Reads block during the handshake and become non-blocking
 // once polled is set, so a worker is borrowed only when there is data. This works because
 // crypto/tls keeps a partial record after a temporary error.
-type records struct {
+type tlsTransport struct {
 	*net.TCPConn
 	raw    syscall.RawConn
 	polled bool
@@ -241,7 +241,7 @@ type records struct {
 }
 
 // Read implements net.Conn.
-func (r *records) Read(b []byte) (int, error) {
+func (r *tlsTransport) Read(b []byte) (int, error) {
 	if !r.polled {
 		return r.TCPConn.Read(b)
 	}
@@ -262,7 +262,7 @@ func (r *records) Read(b []byte) (int, error) {
 }
 
 // Write implements net.Conn. It doesn't block when sending the closing alert.
-func (r *records) Write(b []byte) (int, error) {
+func (r *tlsTransport) Write(b []byte) (int, error) {
 	if r.ending {
 		return len(b), r.raw.Control(func(fd uintptr) { _, _ = write(fd, b) })
 	}

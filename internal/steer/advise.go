@@ -95,7 +95,7 @@ func (b *ruleBuilder) adviseEmpty(tag, label string) {
 		return
 	}
 	if id, ok := b.local[s.at]; ok && !b.rule.holds(id) {
-		b.about(RuleSiteEmpty, tag, label, fmt.Sprintf("the name has no record at the site %q", label), "add one, or use another site", true)
+		b.problemAtValue(RuleSiteEmpty, tag, label, fmt.Sprintf("the name has no record at the site %q", label), "add one, or use another site", true)
 	}
 }
 
@@ -154,7 +154,7 @@ func (b *ruleBuilder) adviseWeight() {
 		for _, at := range slices.Sorted(maps.Keys(sites)) {
 			write = append(write, fmt.Sprintf("weight=%d%s", rest, at))
 		}
-		b.about(RuleShare, "weight", w.What, fmt.Sprintf("%s gets %.0f %% of the answers: a weight is not a percentage, and every other node has weight 1", w.What, 100*share),
+		b.problemAtValue(RuleShare, "weight", w.What, fmt.Sprintf("%s gets %.0f %% of the answers: a weight is not a percentage, and every other node has weight 1", w.What, 100*share),
 			fmt.Sprintf("for %d %%, add %s", w.Weight, strings.Join(write, "; ")), true)
 		return
 	}
@@ -163,14 +163,14 @@ func (b *ruleBuilder) adviseWeight() {
 // adviseFamilies warns about single-stack sites and steps in a dual-stack rule.
 func (b *ruleBuilder) adviseFamilies() {
 	r := b.rule
-	if b.spec.Policy.Sequence() == record.Together || r.apart || !r.family[V4].held || !r.family[V6].held {
+	if b.spec.Policy.Sequence() == record.Together || r.orderPerFamily || !r.family[V4].present || !r.family[V6].present {
 		return
 	}
 	for f, name := range familyNames {
 		has := func(s step) bool { return r.holdsFamily(&s, Family(f)) }
 		for _, s := range r.steps {
 			if !has(s) && r.holdsFamily(&s, Family(1-f)) && slices.ContainsFunc(r.steps, has) {
-				b.about(RuleOneFamily, "order", s.name, fmt.Sprintf("the failover target %q has no %s record, but other targets do: while it is active, %s queries return no data", s.name, name, name),
+				b.problemAtValue(RuleOneFamily, "order", s.name, fmt.Sprintf("the failover target %q has no %s record, but other targets do: while it is active, %s queries return no data", s.name, name, name),
 					"add one, use a dual-stack node, or steer A and AAAA separately with type=", true)
 			}
 		}

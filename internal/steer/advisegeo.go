@@ -78,7 +78,7 @@ func (s *survey) examine(c country.Country) detour {
 	if best.class() == byOverride || s.adviseShared(c.Code, s.names[chosen]) || best.class() == byCountry || s.routes[chosen] == nil {
 		return detour{}
 	}
-	share, better := s.order.net.Misled(c, s.routes, chosen)
+	share, better := s.order.net.MisroutedShare(c, s.routes, chosen)
 	byTag := best.class() == byContinent && !slices.Contains(s.order.sites[better].continents, c.Continent)
 	if !byTag && !s.undivided()[c.Code] {
 		return detour{}

@@ -23,7 +23,7 @@ func (b *ruleBuilder) alias() {
 	for _, n := range b.spec.CNAMEs {
 		s := b.names.site(n.Site)
 		if s == nil {
-			b.about(RuleSiteUnknown, "cname", n.Site, fmt.Sprintf("site %q not found", n.Site), "declare "+n.Site+"._site, or correct the name", false)
+			b.problemAtValue(RuleSiteUnknown, "cname", n.Site, fmt.Sprintf("site %q not found", n.Site), "declare "+n.Site+"._site, or correct the name", false)
 			continue
 		}
 		id := b.localSite(s)
@@ -34,7 +34,7 @@ func (b *ruleBuilder) alias() {
 	}
 	b.named()
 	b.order()
-	if b.crowded() {
+	if b.tooManySites() {
 		return
 	}
 	for len(r.cnames) < len(r.sites) {

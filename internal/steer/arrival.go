@@ -66,12 +66,12 @@ func (r *Rule) answered(z *zone.Zone) (list []netip.Addr) {
 	if r.hosts == nil {
 		return addressesOf(node)
 	}
-	s, _ := node.Set(r.thins)
+	s, _ := node.Set(r.filteredType)
 	for data := range wire.Records(s.Records) {
 		if len(list) > MaxTargets {
 			break
 		}
-		list = append(list, addressesOf(hostNode(z, wire.Target(r.thins, data)))...)
+		list = append(list, addressesOf(hostNode(z, wire.Target(r.filteredType, data)))...)
 	}
 	return list
 }
@@ -83,7 +83,7 @@ func (m *Moment) withoutDown(z *zone.Zone, r *Rule, had map[netip.Addr]bool) {
 		return
 	}
 	for old := m.index.find(z.Hash(r.Owner), r.Owner); old != nil; old = old.next {
-		if old.thins == r.thins {
+		if old.filteredType == r.filteredType {
 			old.each(func(x *member) {
 				if old.live(m, x) == isDown {
 					delete(had, x.addr)

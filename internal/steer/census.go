@@ -49,7 +49,7 @@ type Census struct {
 // Census counts a rule's records by type. It skips failover records that are in no step, since they
 // are never returned. c may be any idle Chooser.
 func (b *Bound) Census(r *Rule, v *health.Verdicts, c *Chooser) (list []Census) {
-	m := &Moment{Bound: b, Verdicts: v, Nobody: true}
+	m := &Moment{Bound: b, Verdicts: v, NoClient: true}
 	switch r.Kind() {
 	case Targets:
 		return []Census{m.hostCensus(r)}
@@ -57,10 +57,10 @@ func (b *Bound) Census(r *Rule, v *health.Verdicts, c *Chooser) (list []Census) 
 		return []Census{m.aliasCensus(r)}
 	}
 	for f, t := range [families]wire.Type{wire.TypeA, wire.TypeAAAA} {
-		if r.family[f].held {
+		if r.family[f].present {
 			one := m.familyCensus(r, Family(f))
 			c.Reset()
-			one.Type, one.Writer, one.Stage = t, r.certain != nil, c.Address(m, r, Family(f), nil).Stage
+			one.Type, one.Writer, one.Stage = t, r.needsWriter != nil, c.Address(m, r, Family(f), nil).Stage
 			list = append(list, one)
 		}
 	}
@@ -90,7 +90,7 @@ func (m *Moment) familyCensus(r *Rule, f Family) (out Census) {
 }
 
 func (m *Moment) hostCensus(r *Rule) Census {
-	out := Census{Type: r.thins}
+	out := Census{Type: r.filteredType}
 	for i := range r.hosts {
 		out.add(r.reachable(m, &r.hosts[i], Normal), r.reachable(m, &r.hosts[i], AsIfLive))
 	}

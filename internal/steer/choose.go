@@ -50,12 +50,12 @@ type Moment struct {
 	*Bound
 	Verdicts *health.Verdicts
 	Client   Client
-	// Nobody is set if the choice must not depend on the client, as in the additional section (RFC
+	// NoClient is set if the choice must not depend on the client, as in the additional section (RFC
 	// 7871 7.2.1).
-	Nobody bool
-	Draw   uint64
+	NoClient bool
+	Draw     uint64
 	// Senses provides recent probe results. Only failover decisions need it.
-	Senses *Senses
+	Senses *ProbeResults
 }
 
 // Chooser is scratch space for choosing records. Each worker has its own.
@@ -89,7 +89,7 @@ func (c *Chooser) Address(m *Moment, r *Rule, f Family, t *Trace) Result {
 	res := Result{Site: NoSite, Unsteady: r.unsteady(m)}
 	fam := &r.family[f]
 	t.begin(r, f)
-	order := c.where(m, r, &res, t)
+	order := c.siteOrder(m, r, &res, t)
 	spread := r.spread != nil && m.passing(r, &res)
 	if !t.on() && !spread && c.quick(m, r, fam, order, &res) {
 		return res
@@ -150,7 +150,7 @@ func (c *Chooser) collect(m *Moment, r *Rule, f Family, p pass, order []SiteID, 
 // together collects the eligible records of all sites. Clients of unknown location get the default
 // site, if there is one.
 func (c *Chooser) together(m *Moment, r *Rule, f Family, p pass, res *Result, t *Trace) bool {
-	if r.def != NoSite && !m.Nobody && c.take(m, r, f, r.def, p, res, t) {
+	if r.def != NoSite && !m.NoClient && c.take(m, r, f, r.def, p, res, t) {
 		return true
 	}
 	fam := &r.family[f]
@@ -194,7 +194,7 @@ func (c *Chooser) take(m *Moment, r *Rule, f Family, s SiteID, p pass, res *Resu
 		t.site(s, whyNothing)
 		return false
 	}
-	if p.spread && c.passes(m, r, f, s, had, t) {
+	if p.spread && c.shedsClient(m, r, f, s, had, t) {
 		return false
 	}
 	res.Site = s
@@ -227,7 +227,7 @@ func (c *Chooser) candidate(m *Moment, r *Rule, f Family, i int, stage Stage, t 
 func (r *Rule) up(m *Moment, s SiteID, asked Family, stage Stage, t *Trace) bool {
 	for _, f := range [families]Family{asked, 1 - asked} {
 		fam := &r.family[f]
-		if !fam.held {
+		if !fam.present {
 			continue
 		}
 		g := &fam.bySite[s]

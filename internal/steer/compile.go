@@ -43,7 +43,7 @@ type Options struct {
 	Lenient bool
 	// Last returns the previous policies of an owner (relative to the apex). It is only used with
 	// Lenient.
-	Last func(owner []byte) []Former
+	Last func(owner []byte) []FallbackPolicy
 	// Charged is the Charge of all other zones from the same primary.
 	Charged int64
 	// Advise adds warnings about valid but suspicious steering. The resulting Program ranks no
@@ -102,7 +102,7 @@ func Compile(z *zone.Zone, o Options) (*Program, []Problem) {
 	}
 	c.own = c.declarations(z, true)
 	if o.Lenient {
-		c.forgive(0)
+		c.downgradeErrors(0)
 	}
 	for i := range c.steers {
 		if o.Lenient {
@@ -124,22 +124,22 @@ func Compile(z *zone.Zone, o Options) (*Program, []Problem) {
 
 // compiler compiles one zone.
 type compiler struct {
-	z        *zone.Zone
-	o        Options
-	p        *Program
-	own      *declared
-	with     map[*zone.Zone]*declared
-	owned    map[string][]*Rule       // by owner
-	specs    map[string]*parsedPolicy // by RDATA
-	targets  map[Target]uint32
-	ranked   map[string]*Ranking // see ruleBuilder.ranking
-	steers   []steering
-	advised  map[string]bool // advice already given for this zone
-	onePoint map[string]bool // see undivided
-	problems []Problem
-	failed   bool
-	drains   int  // see MaxDrains
-	blind    bool // a site, node or check failed to parse
+	z              *zone.Zone
+	o              Options
+	p              *Program
+	own            *declared
+	with           map[*zone.Zone]*declared
+	owned          map[string][]*Rule       // by owner
+	specs          map[string]*parsedPolicy // by RDATA
+	targets        map[Target]uint32
+	ranked         map[string]*Ranking // see ruleBuilder.ranking
+	steers         []steering
+	advised        map[string]bool // advice already given for this zone
+	onePoint       map[string]bool // see undivided
+	problems       []Problem
+	failed         bool
+	drains         int  // see MaxDrains
+	badDeclaration bool // a site, node or check failed to parse
 
 	spent      int64 // budget used so far
 	cutShort   bool  // a policy exceeded the budget
@@ -152,7 +152,7 @@ type steering struct {
 	owner  []byte // the steered name, relative to the apex
 	data   []byte
 	all    [][]byte // the data of all records of the owner
-	former bool     // set for a fallback policy (see Former)
+	former bool     // set for a fallback policy (see FallbackPolicy)
 	// with is the version of the with= zone to resolve names in, or nil for the current one.
 	with *zone.Zone
 }
@@ -160,7 +160,7 @@ type steering struct {
 // problem records a problem. It suppresses "not found" problems once a declaration has failed to
 // parse, since that may be the missing one.
 func (c *compiler) problem(rule string, owner, data []byte, at int, text, remedy string, warning bool) {
-	if c.blind && missing(rule) {
+	if c.badDeclaration && missing(rule) {
 		c.failed = true
 		return
 	}
@@ -326,13 +326,13 @@ type ruleBuilder struct {
 const maxProblems = 16
 
 func (b *ruleBuilder) problem(rule, tag, text, remedy string, warning bool) {
-	b.about(rule, tag, "", text, remedy, warning)
+	b.problemAtValue(rule, tag, "", text, remedy, warning)
 }
 
-// about is like problem, but points at one value of a tag. It reports a problem once even if the
+// problemAtValue is like problem, but points at one value of a tag. It reports a problem once even if the
 // policy steers several types. A "not found" message names the with= zone, so that the file is
 // reloaded when that zone changes.
-func (b *ruleBuilder) about(rule, tag, value, text, remedy string, warning bool) {
+func (b *ruleBuilder) problemAtValue(rule, tag, value, text, remedy string, warning bool) {
 	n := &b.errors
 	if warning {
 		n = &b.warnings
@@ -382,7 +382,7 @@ func (b *ruleBuilder) begin() *Rule {
 	b.rule = &Rule{
 		Owner: b.s.owner, Spec: b.spec, SteerName: wire.NameString(b.s.name),
 		pick: b.spec.Pick, answers: b.spec.Answers, def: NoSite,
-		certain: b.certain(), former: b.s.former, with: b.lender,
+		needsWriter: b.writerChecks(), former: b.s.former, with: b.lender,
 	}
 	clear(b.local)
 	b.answered = nil
@@ -410,6 +410,6 @@ func (b *ruleBuilder) add() {
 }
 
 func (r *Rule) overlaps(o *Rule) bool {
-	return r.family[V4].held && o.family[V4].held || r.family[V6].held && o.family[V6].held ||
-		r.cnames != nil || o.cnames != nil || r.hosts != nil && o.hosts != nil && r.thins == o.thins
+	return r.family[V4].present && o.family[V4].present || r.family[V6].present && o.family[V6].present ||
+		r.cnames != nil || o.cnames != nil || r.hosts != nil && o.hosts != nil && r.filteredType == o.filteredType
 }

@@ -16,8 +16,8 @@ const (
 	recheck = 100 * time.Millisecond
 )
 
-// Senses provides probe details beyond verdicts. If it is nil, all probes are assumed to pass.
-type Senses struct {
+// ProbeResults provides probe details beyond verdicts. If it is nil, all probes are assumed to pass.
+type ProbeResults struct {
 	// Heard returns the start time and outcome of a slot's last finished probe. The time is zero if
 	// none has finished.
 	Heard func(slot uint32) (began time.Time, outcome health.Outcome)
@@ -42,10 +42,10 @@ func (r *Rule) decide(m *Moment, x *known, at time.Time) (again time.Time) {
 	if old < 0 || drained || m.Senses != nil && m.Senses.Starting {
 		since = time.Time{} // trust up verdicts without a fresh probe
 	}
-	o := decision.Outlook{Steps: r.sights(m, since), Link: x.Link, LeadSelf: r.Spec.LeadSelf, Writer: x.Role, Waited: true}
+	o := decision.Inputs{Steps: r.sights(m, since), Link: x.Link, LeadSelf: r.Spec.LeadSelf, Writer: x.Role, Waited: true}
 	stale := old >= 0 && !x.open.IsZero() && o.Leads() && r.recovering(m, &r.steps[old], x.adopted)
 	if stale {
-		o.Steps[old].Sight, again = decision.Asked, at.Add(recheck)
+		o.Steps[old].Sight, again = decision.Stale, at.Add(recheck)
 	}
 	again = sooner(again, r.await(m, x, &o, at))
 	x.gone, x.Follows = x.gone && !drained, !o.Leads()
@@ -66,7 +66,7 @@ func (r *Rule) decide(m *Moment, x *known, at time.Time) (again time.Time) {
 		x.By = ByCommand
 	}
 	x.waits = !x.open.IsZero() && o.Leads() && slices.ContainsFunc(o.Steps, func(s decision.Step) bool {
-		return s.Sight == decision.Asked || s.Sight == decision.Failing || s.Sight == decision.Unheard
+		return s.Sight == decision.Stale || s.Sight == decision.Failing || s.Sight == decision.Unprobed
 	})
 	return again
 }
@@ -74,7 +74,7 @@ func (r *Rule) decide(m *Moment, x *known, at time.Time) (again time.Time) {
 // sights returns the state of each step. It ignores floors if no step meets them.
 func (r *Rule) sights(m *Moment, since time.Time) []decision.Step {
 	steps := make([]decision.Step, len(r.steps))
-	for _, floors := range [...]bool{r.certain == nil, false} {
+	for _, floors := range [...]bool{r.needsWriter == nil, false} {
 		for i := range r.steps {
 			steps[i] = decision.Step{Name: r.steps[i].name, Sight: r.sight(m, &r.steps[i], floors, since)}
 		}
@@ -89,8 +89,8 @@ func notDown(s decision.Step) bool { return s.Sight != decision.Down }
 
 // await updates the grace periods for first probe results (o.Waited) and for recovery from a total
 // outage (o.Returning). It returns when the next one ends.
-func (r *Rule) await(m *Moment, x *known, o *decision.Outlook, at time.Time) (again time.Time) {
-	if m.Senses != nil && slices.ContainsFunc(o.Steps, func(s decision.Step) bool { return s.Sight == decision.Unheard }) {
+func (r *Rule) await(m *Moment, x *known, o *decision.Inputs, at time.Time) (again time.Time) {
+	if m.Senses != nil && slices.ContainsFunc(o.Steps, func(s decision.Step) bool { return s.Sight == decision.Unprobed }) {
 		if until := x.open.Add(m.Senses.Wait); at.Before(until) {
 			o.Waited, again = false, until
 		}
@@ -144,7 +144,7 @@ func (r *Rule) healthyButDrained(m *Moment, s *step) (some bool) {
 }
 
 // sight returns the state of a step. since is when the active step went down.
-func (r *Rule) sight(m *Moment, s *step, floors bool, since time.Time) decision.Sight {
+func (r *Rule) sight(m *Moment, s *step, floors bool, since time.Time) decision.StepHealth {
 	up := r.stepUp(m, s, floors)
 	var seen [decision.Up + 1]bool
 	r.eachOf(s, func(x *member) {
@@ -152,12 +152,12 @@ func (r *Rule) sight(m *Moment, s *step, floors bool, since time.Time) decision.
 		case w == eligible && up:
 			seen[m.heard(x, since)] = true
 		case w == isAwaited, w == isUncertain:
-			seen[decision.Unheard] = true
-		case w == isDown && r.certain != nil && m.answers(x):
+			seen[decision.Unprobed] = true
+		case w == isDown && r.needsWriter != nil && m.answers(x):
 			seen[decision.Idle] = true
 		}
 	})
-	for _, sight := range [...]decision.Sight{decision.Up, decision.Asked, decision.Unheard, decision.Failing, decision.Idle} {
+	for _, sight := range [...]decision.StepHealth{decision.Up, decision.Stale, decision.Unprobed, decision.Failing, decision.Idle} {
 		if seen[sight] {
 			return sight
 		}
@@ -166,7 +166,7 @@ func (r *Rule) sight(m *Moment, s *step, floors bool, since time.Time) decision.
 }
 
 // heard classifies a live member by its probe results since the given time.
-func (m *Moment) heard(x *member, since time.Time) decision.Sight {
+func (m *Moment) heard(x *member, since time.Time) decision.StepHealth {
 	if m.Senses == nil || m.Slots == nil {
 		return decision.Up
 	}
@@ -178,9 +178,9 @@ func (m *Moment) heard(x *member, since time.Time) decision.Sight {
 		}
 		switch began, outcome := m.Senses.Heard(slot); {
 		case began.IsZero():
-			return decision.Unheard
+			return decision.Unprobed
 		case began.Before(since):
-			sight = decision.Asked
+			sight = decision.Stale
 		case outcome == health.Failed && !since.IsZero() && sight == decision.Up:
 			sight = decision.Failing
 		}
@@ -199,7 +199,7 @@ func (m *Moment) answers(x *member) bool {
 
 // Waits reports whether the next probe results may change the active step. If so, the caller should
 // probe the rule's targets at once and then re-evaluate it, even if no verdict changes.
-func (x *Past) Waits() bool { return x != nil && x.waits }
+func (x *RuleState) Waits() bool { return x != nil && x.waits }
 
 // alarm records the writable steps, and raises the writer alarm unless there is exactly one.
 func (r *Rule) alarm(m *Moment, s *Side, at time.Time) {

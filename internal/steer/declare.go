@@ -79,7 +79,7 @@ func (c *compiler) declare(z *zone.Zone, d *declared, r *raw, own bool) {
 	report := func(rule string, data []byte, text, remedy string, warning bool) {
 		if own {
 			c.problem(rule, r.owner, data, 0, text, remedy, warning)
-			c.blind = c.blind || !warning && subtree != "_steer"
+			c.badDeclaration = c.badDeclaration || !warning && subtree != "_steer"
 		}
 	}
 	if subtree == "_steer" {
@@ -140,7 +140,7 @@ func (c *compiler) declare(z *zone.Zone, d *declared, r *raw, own bool) {
 func (c *compiler) parsed(r *raw, data []byte, ps []record.Problem, own bool) bool {
 	if own {
 		ok := c.found(r.owner, data, ps)
-		c.blind = c.blind || !ok
+		c.badDeclaration = c.badDeclaration || !ok
 		return ok
 	}
 	return !slices.ContainsFunc(ps, func(p record.Problem) bool { return !p.Warning })

@@ -40,7 +40,7 @@ func IndexDrains(list health.Drains, at time.Time) DrainIndex {
 			z = zoneDrains{map[string]drained{}, map[netip.Addr]drained{}}
 			x[k.zone] = z
 		}
-		d := drained{true, list.Covers(list[0].Zone, k.name, at), list.Turn(at)}
+		d := drained{true, list.Covers(list[0].Zone, k.name, at), list.NextTransition(at)}
 		z.names[k.name] = d
 		if a, err := netip.ParseAddr(k.name); err == nil {
 			z.addrs[a] = z.addrs[a].and(d)

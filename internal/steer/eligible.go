@@ -42,7 +42,7 @@ func (r *Rule) eligible(m *Moment, x *member, stage Stage) eligibility {
 
 // untroubled reports whether all members are known to be live and undrained.
 func (r *Rule) untroubled(m *Moment, fam *family) bool {
-	return !fam.drained && m.Drained == nil && (!fam.probed || m.Slots == nil || r.certain == nil && m.Verdicts.Quiet())
+	return !fam.drained && m.Drained == nil && (!fam.probed || m.Slots == nil || r.needsWriter == nil && m.Verdicts.Quiet())
 }
 
 // live returns a member's eligibility based on health alone. Each of its checks needs enough live
@@ -64,7 +64,7 @@ func (r *Rule) live(m *Moment, x *member) eligibility {
 				joining++
 			}
 		}
-		certain := r.certain != nil && r.certain[at/probes]
+		certain := r.needsWriter != nil && r.needsWriter[at/probes]
 		need := int(x.need)
 		switch {
 		case sure >= need:

@@ -73,13 +73,13 @@ func (m *model) bring(c *cluster) {
 	if len(m.drained) == 0 {
 		b.Drained = nil
 	}
-	b.Now = []*steer.Now{{Active: uint8(m.active + 1), Forced: m.forced, Kept: m.keptBits()}} // 0 means no active step
+	b.Now = []*steer.QueryState{{Active: uint8(m.active + 1), Forced: m.forced, Kept: m.keptBits()}} // 0 means no active step
 	c.moment.Bound = &b
 	m.press(c)
 }
 
 func (c *cluster) ask(a netip.Addr, draw uint64) {
-	c.moment.Draw, c.moment.Nobody = draw, !a.IsValid()
+	c.moment.Draw, c.moment.NoClient = draw, !a.IsValid()
 	if a.IsValid() {
 		c.moment.Client = clientOf(a)
 	}

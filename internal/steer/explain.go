@@ -118,7 +118,7 @@ func (m *Moment) describe(r *Rule, members []member) []Member {
 
 // Floor returns a site's live, total and required number of records in a family.
 func (m *Moment) Floor(r *Rule, f Family, s SiteID) (live, of, floor int) {
-	if !r.family[f].held || int(s) >= len(r.family[f].bySite) {
+	if !r.family[f].present || int(s) >= len(r.family[f].bySite) {
 		return 0, 0, 0
 	}
 	g := &r.family[f].bySite[s]

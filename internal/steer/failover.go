@@ -27,20 +27,20 @@ func (b *ruleBuilder) order() {
 		case site != nil:
 			s.site = b.localSite(site)
 			if r.cnames == nil && !answered {
-				b.about(RuleSiteEmpty, "order", what, fmt.Sprintf("the name has no record at the site %q", what), "add one, or remove the site from order=", true)
+				b.problemAtValue(RuleSiteEmpty, "order", what, fmt.Sprintf("the name has no record at the site %q", what), "add one, or remove the site from order=", true)
 			}
 		case r.cnames != nil:
-			b.about(RuleStepUnknown, "order", what, fmt.Sprintf("site %q not found", what), "declare it, or correct the name", false)
+			b.problemAtValue(RuleStepUnknown, "order", what, fmt.Sprintf("site %q not found", what), "declare it, or correct the name", false)
 			continue
 		case !answered:
-			b.about(RuleStepUnknown, "order", what, fmt.Sprintf("site, node or address %q not found in the records of this name", what), "correct the name, or declare it", false)
+			b.problemAtValue(RuleStepUnknown, "order", what, fmt.Sprintf("site, node or address %q not found in the records of this name", what), "correct the name, or declare it", false)
 			continue
 		default:
 			s.record = first // a node or an address
 		}
 		r.steps = append(r.steps, s)
 	}
-	r.apart = r.certain == nil && r.family[V4].held && r.family[V6].held && !slices.ContainsFunc(r.steps, func(s step) bool {
+	r.orderPerFamily = r.needsWriter == nil && r.family[V4].present && r.family[V6].present && !slices.ContainsFunc(r.steps, func(s step) bool {
 		return s.site != NoSite || s.record[V4] >= 0 && s.record[V6] >= 0
 	})
 }
@@ -51,14 +51,14 @@ func (c *Chooser) inSteps(m *Moment, r *Rule, f Family, p pass, res *Result, t *
 		if c.step(m, r, f, &r.steps[active], p, res, t) {
 			return true
 		}
-		if (r.Shared() || m.forced(r)) && !r.apart {
+		if (r.Shared() || m.forced(r)) && !r.orderPerFamily {
 			// Keep a forced or shared step until a new decision is made. Otherwise clients could
 			// reach a second writer, and name servers would disagree.
 			return false
 		}
 	}
 	steps := r.steps
-	if r.certain != nil {
+	if r.needsWriter != nil {
 		// No writer was ever known, so only the first step qualifies.
 		steps = steps[:1]
 	}
@@ -76,7 +76,7 @@ func (c *Chooser) step(m *Moment, r *Rule, f Family, s *step, p pass, res *Resul
 	if c.stepRecords(m, r, f, s, p, res, t) {
 		return true
 	}
-	if r.apart || !r.gives(m, s, p) {
+	if r.orderPerFamily || !r.stepEligible(m, s, p) {
 		return false
 	}
 	if s.site != NoSite {
@@ -84,7 +84,7 @@ func (c *Chooser) step(m *Moment, r *Rule, f Family, s *step, p pass, res *Resul
 	} else {
 		t.note(s.name, Serves)
 	}
-	if r.certain == nil && m.revives(r) && r.holdsFamily(s, f) {
+	if r.needsWriter == nil && m.revives(r) && r.holdsFamily(s, f) {
 		// The addresses of this family may be unreachable from this server only, so return them
 		// anyway.
 		t.stage(AsIfLive)
@@ -140,7 +140,7 @@ func (m *Moment) revives(r *Rule) bool {
 
 // neverHadWriter reports whether the rule needs a writer but has never seen one.
 func (r *Rule) neverHadWriter(m *Moment) bool {
-	return r.certain != nil && r.steps != nil && r.active(m) < 0
+	return r.needsWriter != nil && r.steps != nil && r.active(m) < 0
 }
 
 // holdsFamily reports whether a step has a record of a family.

@@ -13,14 +13,14 @@ import (
 // were live shortly before the last one failed. Each server detects simultaneous failures in a
 // different order, so holding only the very last record would be arbitrary.
 
-// Kept marks the records to return when nothing is live. It has one bitset each for A, AAAA, and MX
+// LastLiveSet marks the records to return when nothing is live. It has one bitset each for A, AAAA, and MX
 // or SRV.
-type Kept [3][]uint64
+type LastLiveSet [3][]uint64
 
 // ofTargets is the index of the MX or SRV bitset in a Kept.
 const ofTargets = int(families)
 
-func (k Kept) equal(o Kept) bool {
+func (k LastLiveSet) equal(o LastLiveSet) bool {
 	for i := range k {
 		if !slices.Equal(k[i], o[i]) {
 			return false
@@ -58,7 +58,7 @@ func (r *Rule) keeps() bool {
 
 // keep returns the records to hold: the live ones, plus those that failed recently enough to be
 // part of the same outage. held reports whether some record type has no live records.
-func (r *Rule) keep(m *Moment, was *Past, at time.Time) (now keptSet, lost losses, held bool) {
+func (r *Rule) keep(m *Moment, was *RuleState, at time.Time) (now keptSet, lost losses, held bool) {
 	if !r.keeps() {
 		return now, lost, false
 	}
@@ -108,7 +108,7 @@ func (r *Rule) detectionTime(m *Moment) (most time.Duration) {
 }
 
 // bits converts a keptSet to bitsets over the rule's records.
-func (r *Rule) bits(kept *keptSet) (k Kept) {
+func (r *Rule) bits(kept *keptSet) (k LastLiveSet) {
 	for f := range r.family {
 		members := r.family[f].members
 		if kept[f] == "" || len(members) == 0 {

@@ -55,7 +55,7 @@ func (r *Rule) failsOver() bool { return len(r.steps) > 0 && r.cnames == nil }
 func (r *Rule) FailsOver() bool { return r.failsOver() }
 
 // put copies the state that queries need from x to n.
-func (r *Rule) put(n *Now, x *known) {
+func (r *Rule) put(n *QueryState, x *known) {
 	// The first step is tried first anyway. Mark it active only if no other step may replace it.
 	step := r.stepNamed(x.Step)
 	held := x.By == ByForce || x.pinned
@@ -67,15 +67,15 @@ func (r *Rule) put(n *Now, x *known) {
 	}
 }
 
-// succeed returns a failover's next state, and when to re-evaluate it even if no verdict changes.
-func (r *Rule) succeed(m *Moment, before *Past, at time.Time) (x known, up map[string]time.Time, again time.Time) {
+// nextFailoverState returns a failover's next state, and when to re-evaluate it even if no verdict changes.
+func (r *Rule) nextFailoverState(m *Moment, before *RuleState, at time.Time) (x known, up map[string]time.Time, again time.Time) {
 	x = known{Side: before.Side, open: before.open, adopted: before.adopted, gone: before.gone, found: before.found}
 	if old := r.stepOf(&before.known); old >= 0 {
 		x.Step = r.steps[old].name
 	} else {
 		x.Step, x.By = "", ""
 	}
-	if x.Role = r.certain != nil; x.Role {
+	if x.Role = r.needsWriter != nil; x.Role {
 		r.alarm(m, &x.Side, at)
 	} else {
 		x.Writers, x.Alarm = "", time.Time{}
@@ -84,7 +84,7 @@ func (r *Rule) succeed(m *Moment, before *Past, at time.Time) (x known, up map[s
 		r.follow(m, &x, at)
 		again = r.decide(m, &x, at)
 	} else {
-		up = r.judge(m, &x.Side, r.upSince(before), at)
+		up = r.decideLocally(m, &x.Side, r.upSince(before), at)
 	}
 	step := r.stepNamed(x.Step)
 	if x.Held = r.firstUp(m, -1) < 0; step >= 0 {
@@ -103,7 +103,7 @@ func (r *Rule) succeed(m *Moment, before *Past, at time.Time) (x known, up map[s
 
 // upSince returns when each step before the active one came up. Older releases stored one time for
 // all of them.
-func (r *Rule) upSince(x *Past) map[string]time.Time {
+func (r *Rule) upSince(x *RuleState) map[string]time.Time {
 	if x.up != nil || x.Back.IsZero() {
 		return x.up
 	}
@@ -114,9 +114,9 @@ func (r *Rule) upSince(x *Past) map[string]time.Time {
 	return up
 }
 
-// judge updates the active step of a failover that each server decides independently. was and up
+// decideLocally updates the active step of a failover that each server decides independently. was and up
 // are the old and new recovery times of the earlier steps.
-func (r *Rule) judge(m *Moment, s *Side, was map[string]time.Time, at time.Time) (up map[string]time.Time) {
+func (r *Rule) decideLocally(m *Moment, s *Side, was map[string]time.Time, at time.Time) (up map[string]time.Time) {
 	// If the failover used to be shared, the primary keeps Commands and Turns. They must outrank a
 	// secondary's old decision if the failover becomes shared again.
 	*s = Side{Step: s.Step, Since: s.Since, By: s.By, Reason: s.Reason, Commands: s.Commands, Turns: s.Turns}
@@ -130,7 +130,7 @@ func (r *Rule) judge(m *Moment, s *Side, was map[string]time.Time, at time.Time)
 		}
 		s.By = ByCommand
 	}
-	step, up := r.leads(m, old, was, at)
+	step, up := r.selectStep(m, old, was, at)
 	if step != old {
 		r.move(m, s, r.steps[step].name, at)
 		if s.decision().Counted() {
@@ -157,9 +157,9 @@ func (r *Rule) move(m *Moment, s *Side, to string, at time.Time) {
 	s.Step, s.Since, s.By, s.Server = to, at, "", ""
 }
 
-// leads returns the active step and, for failback=DURATION, when each earlier step came up. was is
+// selectStep returns the active step and, for failback=DURATION, when each earlier step came up. was is
 // the previous value of up. Each step has its own failback timer.
-func (r *Rule) leads(m *Moment, old int, was map[string]time.Time, at time.Time) (step int, up map[string]time.Time) {
+func (r *Rule) selectStep(m *Moment, old int, was map[string]time.Time, at time.Time) (step int, up map[string]time.Time) {
 	first := r.firstUp(m, -1)
 	switch {
 	case first < 0 && old < 0:
@@ -200,11 +200,11 @@ func (r *Rule) firstUp(m *Moment, begin int) int { return r.firstAt(m, begin, No
 func (r *Rule) firstAt(m *Moment, begin int, stage Stage) int {
 	for _, floors := range [...]bool{true, false} {
 		p := pass{stage: stage, floors: floors}
-		if begin >= 0 && r.gives(m, &r.steps[begin], p) {
+		if begin >= 0 && r.stepEligible(m, &r.steps[begin], p) {
 			return begin
 		}
 		for i := range r.steps {
-			if r.gives(m, &r.steps[i], p) {
+			if r.stepEligible(m, &r.steps[i], p) {
 				return i
 			}
 		}
@@ -240,7 +240,7 @@ func (r *Rule) eachOf(s *step, f func(*member)) {
 	for i := range r.family {
 		fam := &r.family[i]
 		switch {
-		case !fam.held:
+		case !fam.present:
 		case s.site != NoSite:
 			for _, j := range fam.bySite[s.site].members {
 				f(&fam.members[j])
@@ -253,11 +253,11 @@ func (r *Rule) eachOf(s *step, f func(*member)) {
 
 // stepUp reports whether a step has a live record in either family.
 func (r *Rule) stepUp(m *Moment, s *step, floors bool) bool {
-	return r.gives(m, s, pass{stage: Normal, floors: floors})
+	return r.stepEligible(m, s, pass{stage: Normal, floors: floors})
 }
 
-// gives reports whether a step has an eligible record in either family.
-func (r *Rule) gives(m *Moment, s *step, p pass) bool {
+// stepEligible reports whether a step has an eligible record in either family.
+func (r *Rule) stepEligible(m *Moment, s *step, p pass) bool {
 	if p.floors && s.site != NoSite && !r.up(m, s.site, V4, p.stage, nil) {
 		return false
 	}

@@ -18,7 +18,7 @@ import (
 // follows runs a failover over time, to check which node is returned after each health change.
 type follows struct {
 	*cluster
-	lead []*steer.Past
+	lead []*steer.RuleState
 }
 
 func (x *follows) at(t *testing.T, minute int, down ...string) (first string, again time.Time) {
@@ -180,9 +180,9 @@ func TestLeadIsTheFirst(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		m := drawModel(t)
 		c := m.serve(t, dir, "www")
-		var lead []*steer.Past
+		var lead []*steer.RuleState
 		for range 4 {
-			var led []*steer.Now
+			var led []*steer.QueryState
 			lead, led, _ = c.next(lead, time.Time{})
 			for f := range m.addrs {
 				if len(m.addrs[f]) == 0 {
@@ -205,11 +205,11 @@ func TestLeadIsTheFirst(t *testing.T) {
 }
 
 // with selects records using the given state.
-func (c *cluster) with(r *steer.Rule, f steer.Family, now []*steer.Now) steer.Result {
+func (c *cluster) with(r *steer.Rule, f steer.Family, now []*steer.QueryState) steer.Result {
 	was := c.moment
 	defer func() { c.moment = was }()
 	c.choose(now)
-	c.moment.Nobody, c.moment.Draw = true, 1
+	c.moment.NoClient, c.moment.Draw = true, 1
 	c.chooser.Reset()
 	res := c.chooser.Address(&c.moment, r, f, nil)
 	res.Pick = slices.Clone(res.Pick)
@@ -217,14 +217,14 @@ func (c *cluster) with(r *steer.Rule, f steer.Family, now []*steer.Now) steer.Re
 }
 
 // choose sets the state that the cluster selects records with.
-func (c *cluster) choose(now []*steer.Now) {
+func (c *cluster) choose(now []*steer.QueryState) {
 	b := *c.moment.Bound
 	b.Now = now
 	c.moment.Bound = &b
 }
 
 // follow advances the state to the given time and applies it to the cluster.
-func (c *cluster) follow(was []*steer.Past, at time.Time) (pasts []*steer.Past, again time.Time) {
+func (c *cluster) follow(was []*steer.RuleState, at time.Time) (pasts []*steer.RuleState, again time.Time) {
 	pasts, now, again := c.next(was, at)
 	c.choose(now)
 	c.moment.Past = pasts
@@ -232,9 +232,9 @@ func (c *cluster) follow(was []*steer.Past, at time.Time) (pasts []*steer.Past, 
 }
 
 // next returns the state of all rules at the given time.
-func (c *cluster) next(was []*steer.Past, at time.Time) (pasts []*steer.Past, now []*steer.Now, again time.Time) {
+func (c *cluster) next(was []*steer.RuleState, at time.Time) (pasts []*steer.RuleState, now []*steer.QueryState, again time.Time) {
 	m := &steer.Moment{Bound: c.moment.Bound, Verdicts: c.moment.Verdicts}
-	pasts, now = make([]*steer.Past, len(c.program.Rules())), make([]*steer.Now, len(c.program.Rules()))
+	pasts, now = make([]*steer.RuleState, len(c.program.Rules())), make([]*steer.QueryState, len(c.program.Rules()))
 	copy(pasts, was)
 	for i, r := range c.program.Rules() {
 		var when time.Time
@@ -285,7 +285,7 @@ func linkOf(lost bool) decision.Link {
 	if lost {
 		return decision.Lost
 	}
-	return decision.Heard
+	return decision.Connected
 }
 
 // A record without counters comes from an older release or was written by hand. Such a primary
@@ -329,7 +329,7 @@ func TestLeadAfterRestart(t *testing.T) {
 		x.at(t, 0, a, b)
 		x.at(t, 1, a)
 		x.at(t, 10)
-		stored, err := json.Marshal(steer.Remember(map[string][]*steer.Past{"example.": x.lead}))
+		stored, err := json.Marshal(steer.Remember(map[string][]*steer.RuleState{"example.": x.lead}))
 		if err != nil {
 			t.Fatal(err)
 		}

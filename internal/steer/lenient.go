@@ -11,8 +11,8 @@ import (
 // A transferred zone is served even if its steering has errors. One invalid policy must not disable
 // the zone or its other policies.
 
-// Former is a previous policy that stays in use because its replacement is invalid.
-type Former struct {
+// FallbackPolicy is a previous policy that stays in use because its replacement is invalid.
+type FallbackPolicy struct {
 	Text string
 	// With is the version of the with= zone that the policy used, or nil. Later versions may lack
 	// the names that it needs.
@@ -88,11 +88,11 @@ func (c *compiler) withdraw(problems, rules int) {
 		c.owned[key] = slices.DeleteFunc(c.owned[key], func(o *Rule) bool { return o == r })
 	}
 	c.p.rules = c.p.rules[:rules]
-	c.forgive(problems)
+	c.downgradeErrors(problems)
 }
 
-// forgive downgrades c.problems[from:] to warnings.
-func (c *compiler) forgive(from int) {
+// downgradeErrors downgrades c.problems[from:] to warnings.
+func (c *compiler) downgradeErrors(from int) {
 	for i := range c.problems[from:] {
 		c.problems[from+i].Warning = true
 	}
@@ -114,9 +114,9 @@ func (c *compiler) block(s *steering, p record.Policy) bool {
 		def: NoSite, blocked: true,
 	}
 	for f, t := range [families]wire.Type{V4: wire.TypeA, V6: wire.TypeAAAA} {
-		_, r.family[f].held = m.Node.Set(t)
+		_, r.family[f].present = m.Node.Set(t)
 	}
-	if !r.family[V4].held && !r.family[V6].held {
+	if !r.family[V4].present && !r.family[V6].present {
 		return false
 	}
 	c.p.rules = append(c.p.rules, r)
@@ -124,8 +124,8 @@ func (c *compiler) block(s *steering, p record.Policy) bool {
 	return true
 }
 
-// Formers returns the successfully compiled policies of an owner (relative to the apex).
-func (p *Program) Formers(owner []byte) (list []Former) {
+// FallbackPolicies returns the successfully compiled policies of an owner (relative to the apex).
+func (p *Program) FallbackPolicies(owner []byte) (list []FallbackPolicy) {
 	if p == nil {
 		return nil
 	}
@@ -133,12 +133,12 @@ func (p *Program) Formers(owner []byte) (list []Former) {
 		if r.blocked {
 			continue
 		}
-		if f := (Former{r.Spec.String(), r.with}); !slices.Contains(list, f) {
+		if f := (FallbackPolicy{r.Spec.String(), r.with}); !slices.Contains(list, f) {
 			list = append(list, f)
 		}
 	}
 	return list
 }
 
-// Outdated reports whether the rule is a fallback for an invalid policy (see Former).
+// Outdated reports whether the rule is a fallback for an invalid policy (see FallbackPolicy).
 func (r *Rule) Outdated() bool { return r.former }

@@ -41,9 +41,9 @@ func TestLenient(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			o := steer.Options{Lenient: true, Rankings: noWorld(t), Last: func(owner []byte) []steer.Former {
+			o := steer.Options{Lenient: true, Rankings: noWorld(t), Last: func(owner []byte) []steer.FallbackPolicy {
 				if string(owner) == "\x03www" && tt.last != "" {
-					return []steer.Former{{Text: tt.last}}
+					return []steer.FallbackPolicy{{Text: tt.last}}
 				}
 				return nil
 			}}

@@ -13,7 +13,7 @@ const (
 	priceText    = 8 // per byte of policy text, per use
 	priceProblem = 512
 	priceMember  = 128
-	priceLook    = 16   // see Rule.looks
+	priceLook    = 16   // see Rule.targetCount
 	priceWord    = 64   // per ranked site and per location tag
 	priceTarget  = 2048 // mostly allocated by the health monitor
 )

@@ -56,7 +56,7 @@ func TestBudgetFollowsSize(t *testing.T) {
 func TestManyPoliciesOfOneName(t *testing.T) {
 	tried := 0
 	z := zoneOf(t, top+numbered(100, "ns1._steer TXT \"v=steer1;ttl=x#\"\n"))
-	steer.Compile(z, steer.Options{Lenient: true, Last: func([]byte) []steer.Former { tried++; return nil }})
+	steer.Compile(z, steer.Options{Lenient: true, Last: func([]byte) []steer.FallbackPolicy { tried++; return nil }})
 	if tried != 8 {
 		t.Errorf("%d policies were tried, want 8", tried)
 	}

@@ -93,7 +93,7 @@ func (c *Check) Within() time.Duration {
 // Fates returns the Fate of each record of a type, in RRset order. The result is empty for types
 // that the rule does not steer and for aliases, which are not probed.
 func (p *Program) Fates(r *Rule, t wire.Type, l *Loss) []Fate {
-	if r.hosts != nil && r.thins == t {
+	if r.hosts != nil && r.filteredType == t {
 		out := make([]Fate, len(r.hosts))
 		for i := range r.hosts {
 			out[i] = p.hostFate(&r.hosts[i], l)
@@ -162,9 +162,9 @@ func (p *Program) hostFate(h *host, l *Loss) Fate {
 // Lose updates b as if the verdicts had changed from v to lost. Ramps are left unchanged.
 func (b *Bound) Lose(v, lost *health.Verdicts, at time.Time) {
 	m, after := &Moment{Bound: b, Verdicts: v}, &Moment{Bound: b, Verdicts: lost}
-	next := make([]*Now, len(b.rules))
+	next := make([]*QueryState, len(b.rules))
 	for i, r := range b.rules {
-		past := &Past{}
+		past := &RuleState{}
 		if step := r.active(m); r.failsOver() {
 			if step < 0 {
 				step = r.firstUp(m, -1)
@@ -179,7 +179,7 @@ func (b *Bound) Lose(v, lost *health.Verdicts, at time.Time) {
 		past, _, _ = r.Next(m, past, at)
 		_, now, _ := r.Next(after, past, at)
 		if ramp := b.ramp(r); ramp != nil || now != nil && now.Ramp != nil {
-			n := Now{}
+			n := QueryState{}
 			if now != nil {
 				n = *now
 			}

@@ -9,7 +9,7 @@ import (
 	"geodns/internal/zone"
 )
 
-// Memory is the stored form of a Past: the state, other than records and verdicts, that a rule's
+// Memory is the stored form of a RuleState: the state, other than records and verdicts, that a rule's
 // answers depend on.
 type Memory struct {
 	// Rule identifies the rule across zone versions by its types and relative owner name.
@@ -19,7 +19,7 @@ type Memory struct {
 	Side Side `json:",omitzero"`
 	// At holds the step's addresses, which identify it if it is renamed.
 	At []byte `json:",omitempty"`
-	// Up records when each earlier step came up: see Past.
+	// Up records when each earlier step came up: see RuleState.
 	Up map[string]time.Time `json:",omitempty"`
 	// Gone is set if all failover steps were down. Found is when the first of them recovered (see
 	// Rule.await).
@@ -38,12 +38,12 @@ type Memory struct {
 	Fresh []string `json:",omitempty"`
 	// Former is the fallback for an invalid policy; its Text is empty if there is none. Lent is the
 	// 1-based index of Former.With in Remembered.Lent.
-	Former Former `json:",omitzero"`
-	Lent   int    `json:",omitempty"`
+	Former FallbackPolicy `json:",omitzero"`
+	Lent   int            `json:",omitempty"`
 }
 
 // memory returns the stored form of x, and whether there is anything to store.
-func (x *Past) memory() (m Memory, some bool) {
+func (x *RuleState) memory() (m Memory, some bool) {
 	if x == nil {
 		return m, false
 	}
@@ -74,11 +74,11 @@ func (x *Past) memory() (m Memory, some bool) {
 }
 
 // past is the inverse of memory.
-func (m *Memory) past() *Past {
+func (m *Memory) past() *RuleState {
 	if len(m.Rule) == 0 {
 		return nil
 	}
-	x := &Past{types: TypeSet(m.Rule[0]), owner: m.Rule[1:], up: m.Up, removed: m.Removed, away: map[string]rampState{}}
+	x := &RuleState{types: TypeSet(m.Rule[0]), owner: m.Rule[1:], up: m.Up, removed: m.Removed, away: map[string]rampState{}}
 	x.known = known{Side: m.Side, at: string(m.At), gone: m.Gone, found: m.Found, former: m.Former}
 	for i := range x.kept {
 		x.kept[i], x.held = string(m.Held[i]), x.held || len(m.Held[i]) > 0
@@ -104,7 +104,7 @@ type Remembered struct {
 }
 
 // Remember converts the state of all zones to its stored form.
-func Remember(zones map[string][]*Past) Remembered {
+func Remember(zones map[string][]*RuleState) Remembered {
 	all := Remembered{Zones: map[string][]Memory{}}
 	var lent []*zone.Zone
 	for name, pasts := range zones {
@@ -126,7 +126,7 @@ func Remember(zones map[string][]*Past) Remembered {
 }
 
 // Recall is the inverse of Remember.
-func (all *Remembered) Recall() map[string][]*Past {
+func (all *Remembered) Recall() map[string][]*RuleState {
 	lent := make([]*zone.Zone, 1+len(all.Lent))
 	for i, records := range all.Lent {
 		b := zone.NewBuilder()
@@ -135,7 +135,7 @@ func (all *Remembered) Recall() map[string][]*Past {
 		}
 		lent[1+i], _ = b.Finish()
 	}
-	zones := map[string][]*Past{}
+	zones := map[string][]*RuleState{}
 	for name, list := range all.Zones {
 		for _, m := range list {
 			if m.Lent > 0 && m.Lent < len(lent) {
@@ -171,7 +171,7 @@ const (
 
 // Dormant returns the decisions for failovers that the next version of a zone no longer has.
 // They are kept so that undoing a bad edit does not send clients back to a stale database.
-func Dormant(pasts, next []*Past, at time.Time) (list []*Past) {
+func Dormant(pasts, next []*RuleState, at time.Time) (list []*RuleState) {
 	inherited := map[string]bool{}
 	for _, x := range next {
 		if x.lasts() {
@@ -180,22 +180,24 @@ func Dormant(pasts, next []*Past, at time.Time) (list []*Past) {
 	}
 	for _, x := range pasts {
 		if x.lasts() && !inherited[string(x.key())] && len(list) < maxDormant {
-			list = append(list, &Past{types: x.types, owner: x.owner, known: known{Side: x.Side, at: x.at}, removed: cmp.Or(x.removed, at)})
+			list = append(list, &RuleState{types: x.types, owner: x.owner, known: known{Side: x.Side, at: x.at}, removed: cmp.Or(x.removed, at)})
 		}
 	}
 	return list
 }
 
 // lasts reports whether x holds a decision that differs from a new failover's default.
-func (x *Past) lasts() bool { return x != nil && (x.moved() || x.decision().Counted() && !x.First) }
+func (x *RuleState) lasts() bool {
+	return x != nil && (x.moved() || x.decision().Counted() && !x.First)
+}
 
 // key returns the value for Memory.Rule.
-func (x *Past) key() []byte { return append([]byte{byte(x.types)}, x.owner...) }
+func (x *RuleState) key() []byte { return append([]byte{byte(x.types)}, x.owner...) }
 
 // IsDormant reports whether x belongs to a failover that was removed from the zone.
-func (x *Past) IsDormant() bool { return !x.removed.IsZero() }
+func (x *RuleState) IsDormant() bool { return !x.removed.IsZero() }
 
 // Expired reports whether x has been dormant for too long to be reused.
-func (x *Past) Expired(at time.Time) bool {
+func (x *RuleState) Expired(at time.Time) bool {
 	return x != nil && x.IsDormant() && at.Sub(x.removed) >= dormantFor
 }

@@ -134,9 +134,9 @@ func asker(source *Client) uint64 {
 	return source.Hi>>16 | 1<<63
 }
 
-// Askers returns approximate answer counts since the last call for a unit's busiest public
+// TopNetworks returns approximate answer counts since the last call for a unit's busiest public
 // networks.
-func (m *Meters) Askers(u Unit) map[uint64]uint64 {
+func (m *Meters) TopNetworks(u Unit) map[uint64]uint64 {
 	askers := map[uint64]uint64{}
 	c := m.units[u]
 	if c.cells == nil {

@@ -380,7 +380,7 @@ func (m *model) drawMoment(t *rapid.T) {
 }
 
 // keptBits returns the last live records as bitsets.
-func (m *model) keptBits() (k steer.Kept) {
+func (m *model) keptBits() (k steer.LastLiveSet) {
 	mark := func(of, i int) {
 		if k[of] == nil {
 			k[of] = make([]uint64, 1)

@@ -76,10 +76,10 @@ func (b *ruleBuilder) rankedSites() (sites []rankedSite, overrides []override) {
 	return sites, overrides
 }
 
-// where returns the site order for the client's location and sets the scope. It returns nil if no
+// siteOrder returns the site order for the client's location and sets the scope. It returns nil if no
 // order applies.
-func (c *Chooser) where(m *Moment, r *Rule, res *Result, t *Trace) (order []SiteID) {
-	if r.ranking == nil || m.Nobody {
+func (c *Chooser) siteOrder(m *Moment, r *Rule, res *Result, t *Trace) (order []SiteID) {
+	if r.ranking == nil || m.NoClient {
 		return nil
 	}
 	c.beyond = nil

@@ -273,7 +273,7 @@ func TestRamps(t *testing.T) {
 	}
 	for _, tt := range tests {
 		c := serve(t, top+twoSites+extra+sitesText("", "")+fmt.Sprintf("www._steer TXT \"v=steer1; %s\"\n", tt.policy), londoners(t))
-		var was []*steer.Past
+		var was []*steer.RuleState
 		for _, m := range tt.moments {
 			c.down(strings.Fields(m.down)...)
 			c.drain(func(name string, _ bool) bool { return name == m.drain })
@@ -311,7 +311,7 @@ func TestRampsOfNewVersion(t *testing.T) {
 			return health.Up
 		}
 	}
-	wants := func(what string, c *cluster, was []*steer.Past, at int, want string) []*steer.Past {
+	wants := func(what string, c *cluster, was []*steer.RuleState, at int, want string) []*steer.RuleState {
 		t.Helper()
 		next, _ := c.follow(c.program.Inherit(was), start.Add(time.Duration(at)*time.Second))
 		var got []string
@@ -341,7 +341,7 @@ func TestRampHoldsNobodyBack(t *testing.T) {
 	start := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	for _, policy := range []string{"policy=nearest", "policy=all"} {
 		c := serve(t, top+twoSites+sitesText("", "")+"www._steer TXT \"v=steer1; check=web; ramp=100s; "+policy+"\"\n", londoners(t))
-		look := func(was []*steer.Past, seconds int) []*steer.Past {
+		look := func(was []*steer.RuleState, seconds int) []*steer.RuleState {
 			next, _ := c.follow(was, start.Add(time.Duration(seconds)*time.Second))
 			return next
 		}
@@ -382,10 +382,10 @@ func TestAgents(t *testing.T) {
 		return c.moment.Slots[i]
 	}
 	calm := c.moment.Verdicts
-	c.moment.Verdicts = calm.WithAsked([]health.Asked{{Slot: slot("192.0.2.1"), Share: 40}})
+	c.moment.Verdicts = calm.WithAgentRequests([]health.AgentRequest{{Slot: slot("192.0.2.1"), Share: 40}})
 	_, addrs := c.tally(t, clientNets(n))
 	about(t, "40 %", addrs["192.0.2.1"], n, 0.2)
-	c.moment.Verdicts = calm.WithAsked([]health.Asked{{Slot: slot("192.0.2.1"), Share: 0, Drain: true}})
+	c.moment.Verdicts = calm.WithAgentRequests([]health.AgentRequest{{Slot: slot("192.0.2.1"), Share: 0, Drain: true}})
 	if _, addrs = c.tally(t, clientNets(n)); addrs["192.0.2.1"] != 0 || addrs["192.0.2.2"] != n {
 		t.Errorf("drained: %v", addrs)
 	}

@@ -6,9 +6,9 @@ import (
 	"time"
 )
 
-// Past is a rule's remembered state: the active failover step, the last live records for
+// RuleState is a rule's remembered state: the active failover step, the last live records for
 // empty=hold, and outages for ramp=. It is immutable, and nil means no state.
-type Past struct {
+type RuleState struct {
 	// types and owner identify the rule across zone versions, which may add, remove or reorder
 	// rules.
 	types TypeSet
@@ -24,7 +24,7 @@ type Past struct {
 	removed time.Time
 }
 
-// known is the comparable part of a Past.
+// known is the comparable part of a RuleState.
 type known struct {
 	Side
 	// at holds the addresses of the active step: see stepOf.
@@ -44,14 +44,14 @@ type known struct {
 	kept keptSet
 	held bool
 	// former is the fallback for an invalid policy.
-	former Former
+	former FallbackPolicy
 	// met is set if the previously served records are known, so that a new record can be
 	// distinguished from one that failed.
 	met bool
 }
 
 // Serves returns a failover's active step, or the zero Side if x is nil.
-func (x *Past) Serves() Side {
+func (x *RuleState) Serves() Side {
 	if x == nil {
 		return Side{}
 	}
@@ -59,44 +59,44 @@ func (x *Past) Serves() Side {
 }
 
 // Of returns the relative owner name and the types of the rule that x belongs to.
-func (x *Past) Of() (owner []byte, types TypeSet) { return x.owner, x.types }
+func (x *RuleState) Of() (owner []byte, types TypeSet) { return x.owner, x.types }
 
 // Former returns the rule's owner and the policy that served it, if one is remembered.
-func (x *Past) Former() (owner string, f Former) {
+func (x *RuleState) Former() (owner string, f FallbackPolicy) {
 	if x == nil {
 		return "", f
 	}
 	return string(x.owner), x.former
 }
 
-// Now is the part of a rule's state that queries need. It is immutable, and nil means no state.
-type Now struct {
+// QueryState is the part of a rule's state that queries need. It is immutable, and nil means no state.
+type QueryState struct {
 	// Active is the 1-based index of the active step, or 0 to use the first step that is up. The
 	// step is used while it is up, or always if Forced is set.
 	Active uint8
 	Forced bool
 	// Kept marks the records to return when nothing is live (empty=hold).
-	Kept Kept
+	Kept LastLiveSet
 	// Ramp describes the ramps in progress, or is nil. It also limits the TTL.
 	Ramp *Ramp
 }
 
 // Equal reports whether n and o lead to the same choices.
-func (n *Now) Equal(o *Now) bool {
+func (n *QueryState) Equal(o *QueryState) bool {
 	if n == nil || o == nil {
 		return n == o
 	}
 	return n.Active == o.Active && n.Forced == o.Forced && n.Kept.equal(o.Kept) && n.Ramp.equal(o.Ramp)
 }
 
-func (b *Bound) now(r *Rule) *Now {
+func (b *Bound) now(r *Rule) *QueryState {
 	if r.Number < len(b.Now) {
 		return b.Now[r.Number]
 	}
 	return nil
 }
 
-// Remembers reports whether the rule is stateful (see Past).
+// Remembers reports whether the rule is stateful (see RuleState).
 func (r *Rule) Remembers() bool {
 	return r.failsOver() || r.blocked || r.former || r.keeps() || r.ramped()
 }
@@ -111,31 +111,31 @@ func (p *Program) Remembers() bool { return slices.ContainsFunc(p.rules, (*Rule)
 // A step stays active until it is down; failback= controls when an earlier step takes over. While
 // no step is up, the last active one is kept (empty=hold). With role=writable, the only writable
 // step is active; if there are none or several, the last active one is kept.
-func (r *Rule) Next(m *Moment, was *Past, at time.Time) (next *Past, now *Now, again time.Time) {
+func (r *Rule) Next(m *Moment, was *RuleState, at time.Time) (next *RuleState, now *QueryState, again time.Time) {
 	if r.blocked || !r.Remembers() {
 		return was, nil, again // keep the state until the policy compiles again
 	}
-	var before Past
+	var before RuleState
 	if was != nil {
 		before = *was
 	}
-	next = &Past{types: r.Types(), owner: r.Owner}
-	now = &Now{}
+	next = &RuleState{types: r.Types(), owner: r.Owner}
+	now = &QueryState{}
 	next.kept, next.lost, next.held = r.keep(m, &before, at)
 	if r.failsOver() {
-		next.known, next.up, again = r.succeed(m, &before, at)
+		next.known, next.up, again = r.nextFailoverState(m, &before, at)
 	}
 	if r.ramped() {
-		look := returns{r: r, at: at, known: before.met, was: before.away, next: map[string]rampState{}}
+		look := rampBuilder{r: r, at: at, known: before.met, was: before.away, next: map[string]rampState{}}
 		now.Ramp = look.ramp(m)
 		next.away, next.met = look.next, true
 		again = sooner(again, look.again)
 	}
 	if r.former {
-		next.former = Former{r.Spec.String(), r.with}
+		next.former = FallbackPolicy{r.Spec.String(), r.with}
 	}
 	r.put(now, &next.known)
-	if now.Equal(&Now{}) {
+	if now.Equal(&QueryState{}) {
 		now = nil
 	}
 	switch {
@@ -167,9 +167,9 @@ func sooner(a, b time.Time) time.Time {
 
 // Inherit maps the state from another version of the zone to this program's rules. A rule keeps its
 // state when its address families change, so adding a first AAAA record does not cause a failback.
-func (p *Program) Inherit(was []*Past) []*Past {
-	pasts, met := make([]*Past, len(p.rules)), false
-	of := map[string][]*Past{} // by owner
+func (p *Program) Inherit(was []*RuleState) []*RuleState {
+	pasts, met := make([]*RuleState, len(p.rules)), false
+	of := map[string][]*RuleState{} // by owner
 	for _, x := range was {
 		if x != nil {
 			of[string(x.owner)] = append(of[string(x.owner)], x)
@@ -180,9 +180,9 @@ func (p *Program) Inherit(was []*Past) []*Past {
 		if !r.Remembers() {
 			continue
 		}
-		pasts[i] = r.among(of[string(r.Owner)])
+		pasts[i] = r.findState(of[string(r.Owner)])
 		if r.ramped() && met && (pasts[i] == nil || !pasts[i].met) {
-			x := Past{types: r.Types(), owner: r.Owner}
+			x := RuleState{types: r.Types(), owner: r.Owner}
 			if pasts[i] != nil {
 				x = *pasts[i]
 			}
@@ -192,13 +192,13 @@ func (p *Program) Inherit(was []*Past) []*Past {
 	return pasts
 }
 
-// among finds the rule's state in list, which holds the states for one owner name.
-func (r *Rule) among(list []*Past) *Past {
+// findState finds the rule's state in list, which holds the states for one owner name.
+func (r *Rule) findState(list []*RuleState) *RuleState {
 	const addresses = HasA | HasAAAA
 	// Only a failover inherits a decision. Under other policies, the decision stays dormant.
 	failover := r.failsOver() || r.blocked
-	if slices.ContainsFunc(list, (*Past).lasts) {
-		list = slices.DeleteFunc(slices.Clone(list), func(x *Past) bool {
+	if slices.ContainsFunc(list, (*RuleState).lasts) {
+		list = slices.DeleteFunc(slices.Clone(list), func(x *RuleState) bool {
 			return !failover && x.lasts() || failover && x.Side == Side{}
 		})
 	}
@@ -213,11 +213,11 @@ func (r *Rule) among(list []*Past) *Past {
 }
 
 // Commanded returns a failover's state after an operator has activated s.
-func (r *Rule) Commanded(was *Past, s Side) *Past {
+func (r *Rule) Commanded(was *RuleState, s Side) *RuleState {
 	old := was.Serves()
 	s.Writers, s.Alarm, s.Role = old.Writers, old.Alarm, old.Role
 	if d := old.decision(); r.Shared() || d.Counted() {
 		s.Commands = d.Command(s.Step, s.By == ByForce).Commands
 	}
-	return &Past{types: r.Types(), owner: r.Owner, known: known{Side: s, waits: was.Waits()}}
+	return &RuleState{types: r.Types(), owner: r.Owner, known: known{Side: s, waits: was.Waits()}}
 }

@@ -43,7 +43,7 @@ func (c *Chooser) pick(m *Moment, r *Rule, fam *family, res *Result, t *Trace) {
 	if r.answers > 0 {
 		k = min(n, r.answers)
 	}
-	if r.pick == record.PickSticky && !m.Nobody && len(fam.members) > 1 {
+	if r.pick == record.PickSticky && !m.NoClient && len(fam.members) > 1 {
 		// Narrow the scope even with one candidate left. If the scope depended on health, resolvers
 		// would reuse this answer for other networks.
 		res.Scope = max(res.Scope, StickyScope(&m.Client))
@@ -54,7 +54,7 @@ func (c *Chooser) pick(m *Moment, r *Rule, fam *family, res *Result, t *Trace) {
 	case r.pick == record.PickWeighted:
 		weights := c.scores[:n]
 		k = weighted(c.candidates, weights, k, fam.weigh(c.candidates, weights, c.sums[:]), draw)
-	case r.pick == record.PickSticky && !m.Nobody:
+	case r.pick == record.PickSticky && !m.NoClient:
 		c.sticky(m, fam, c.candidates, k)
 	default:
 		start := int(below(mix(draw), uint64(n)))
@@ -64,7 +64,7 @@ func (c *Chooser) pick(m *Moment, r *Rule, fam *family, res *Result, t *Trace) {
 			t.picked(c.candidates[start:], c.candidates[:start])
 			return
 		}
-		res.Pick = c.hand(k)
+		res.Pick = c.reservePicks(k)
 		if res.Pick == nil {
 			return
 		}
@@ -77,15 +77,15 @@ func (c *Chooser) pick(m *Moment, r *Rule, fam *family, res *Result, t *Trace) {
 		t.picked(res.Pick, nil)
 		return
 	}
-	if res.Pick = c.hand(k); res.Pick != nil {
+	if res.Pick = c.reservePicks(k); res.Pick != nil {
 		copy(res.Pick, c.candidates)
 		t.picked(res.Pick, nil)
 	}
 }
 
-// hand reserves room for n picks. The answer to one question always fits. If a response needs more
+// reservePicks reserves room for n picks. The answer to one question always fits. If a response needs more
 // room, the result is nil and all records are used.
-func (c *Chooser) hand(n int) []uint16 {
+func (c *Chooser) reservePicks(n int) []uint16 {
 	at := len(c.picks)
 	if at+n > cap(c.picks) {
 		return nil
@@ -94,9 +94,9 @@ func (c *Chooser) hand(n int) []uint16 {
 	return c.picks[at : at+n : at+n]
 }
 
-// handCopy copies list into the pick buffer.
-func (c *Chooser) handCopy(list []uint16) []uint16 {
-	picks := c.hand(len(list))
+// copyPicks copies list into the pick buffer.
+func (c *Chooser) copyPicks(list []uint16) []uint16 {
+	picks := c.reservePicks(len(list))
 	copy(picks, list)
 	return picks
 }
@@ -110,11 +110,11 @@ func (c *Chooser) sticky(m *Moment, fam *family, left []uint16, k int) {
 	for at, i := range left {
 		scores[at] = mix(network ^ fam.keys[i])
 	}
-	bring(left, scores, k)
+	moveBestToFront(left, scores, k)
 }
 
-// bring moves the k highest-scoring records to the front, in order. The lower index wins a tie.
-func bring(left []uint16, scores []uint64, k int) {
+// moveBestToFront moves the k highest-scoring records to the front, in order. The lower index wins a tie.
+func moveBestToFront(left []uint16, scores []uint64, k int) {
 	// Pack the record index into the low bits of the score.
 	const last = MaxMembers - 1
 	for at, i := range left {

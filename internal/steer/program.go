@@ -88,8 +88,8 @@ type Target struct {
 	Own bool
 }
 
-// Cited returns the addresses probed by checks with use=, keyed by the value of use=.
-func (p *Program) Cited() map[string][]netip.Addr {
+// AddressesByUse returns the addresses probed by checks with use=, keyed by the value of use=.
+func (p *Program) AddressesByUse() map[string][]netip.Addr {
 	cited := map[string][]netip.Addr{}
 	for _, t := range p.Targets {
 		if use := p.Checks[t.Check].Use; use != "" {
@@ -115,20 +115,20 @@ type Rule struct {
 
 	pick   record.Pick
 	spread *spread // nil if the rule never sheds clients
-	// certain marks the checks that require an up verdict (role=writable). It is nil if none does.
-	certain []bool
-	answers int
-	sites   []int // rule-local site -> Program.Sites
-	def     SiteID
-	ranking *Ranking
-	family  [families]family
-	steps   []step // for policy=failover
-	// apart is set if order= lists IPv4 and IPv6 addresses individually, so that each family has
+	// needsWriter marks the checks that require an up verdict (role=writable). It is nil if none does.
+	needsWriter []bool
+	answers     int
+	sites       []int // rule-local site -> Program.Sites
+	def         SiteID
+	ranking     *Ranking
+	family      [families]family
+	steps       []step // for policy=failover
+	// orderPerFamily is set if order= lists IPv4 and IPv6 addresses individually, so that each family has
 	// its own order.
-	apart bool
+	orderPerFamily bool
 	// cnames holds each site's packed CNAME, or nil.
-	cnames [][]byte
-	thins  wire.Type // MX or SRV, if hosts is not nil
+	cnames       [][]byte
+	filteredType wire.Type // MX or SRV, if hosts is not nil
 	// hosts holds the target of each MX or SRV record.
 	hosts []host
 	// lastResort (packed records per family) or lastHost is the value of empty=.
@@ -139,15 +139,15 @@ type Rule struct {
 	// rule is a fallback for such a policy. with is the version of the with= zone in use.
 	blocked, former bool
 	with            *zone.Zone
-	// looks is the number of targets, counting at least one per record: see MaxTargets.
-	looks int
+	// targetCount is the number of targets, counting at least one per record: see MaxTargets.
+	targetCount int
 
 	next *Rule // the same owner's rule for other types
 }
 
 // Cost estimates the work per query: the number of targets to examine, plus 128 for the choice
 // itself.
-func (r *Rule) Cost() int { return 128 + r.looks }
+func (r *Rule) Cost() int { return 128 + r.targetCount }
 
 // family is an owner's records of one address family.
 type family struct {
@@ -158,7 +158,7 @@ type family struct {
 	weights []uint64 // per member, in weightUnits; nil unless pick=weighted
 	keys    []uint64 // the members' hashes, stored contiguously for fast sticky picks
 	shared  bool     // the policy gives a site a weight
-	held    bool     // the RRset exists
+	present bool     // the RRset exists
 	// probed is set if any member has targets, and drained if the zone drains any member.
 	probed, drained bool
 }
@@ -219,8 +219,8 @@ type Bound struct {
 	// milliseconds, or 0. It is nil if nothing is scheduled. See TTL.
 	Until []int64
 	// Past holds each rule's state, and Now the part that queries need. Both may be nil.
-	Past []*Past
-	Now  []*Now
+	Past []*RuleState
+	Now  []*QueryState
 	// Spill is the share of clients (0 to Whole) that each unit has capacity for. It is nil if
 	// nothing spills.
 	Spill []uint32
@@ -258,11 +258,11 @@ func (p *Program) Steers(hash uint64, rel []byte) bool { return p.index.find(has
 func (r *Rule) Steers(t wire.Type) bool {
 	switch t {
 	case wire.TypeA:
-		return r.family[V4].held
+		return r.family[V4].present
 	case wire.TypeAAAA:
-		return r.family[V6].held
+		return r.family[V6].present
 	case wire.TypeMX, wire.TypeSRV:
-		return r.hosts != nil && r.thins == t
+		return r.hosts != nil && r.filteredType == t
 	case wire.TypeCNAME:
 		return r.cnames != nil
 	}

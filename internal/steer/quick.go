@@ -31,11 +31,11 @@ func (c *Chooser) quick(m *Moment, r *Rule, fam *family, order []SiteID, res *Re
 		res.Pick = c.draw(m, fam, list[:n], sums, k)
 		res.Site = site
 		return true
-	case r.pick == record.PickSticky && !m.Nobody:
+	case r.pick == record.PickSticky && !m.NoClient:
 		if len(fam.members) > 1 {
 			res.Scope = max(res.Scope, StickyScope(&m.Client))
 		}
-		res.Pick = c.handCopy(list[:n])
+		res.Pick = c.copyPicks(list[:n])
 		c.sticky(m, fam, res.Pick, k)
 		res.Pick = res.Pick[:min(k, len(res.Pick))]
 		res.Site = site
@@ -62,7 +62,7 @@ func (r *Rule) firstWhole(m *Moment, fam *family, order []SiteID) SiteID {
 			return s
 		}
 	}
-	if r.active(m) >= 0 || r.certain != nil {
+	if r.active(m) >= 0 || r.needsWriter != nil {
 		return NoSite
 	}
 	for i := range r.steps {

@@ -47,13 +47,13 @@ func (p *Ramp) equal(o *Ramp) bool {
 		slices.Equal(p.members[V4], o.members[V4]) && slices.Equal(p.members[V6], o.members[V6])
 }
 
-// returns computes the ramps of one rule.
+// rampBuilder computes the ramps of one rule.
 //
 // After an outage or drain, the share of clients grows over ramp=. This applies to sites under
 // policy=nearest, records at a site that stayed up, and records under policy=all. Additions to a
 // zone that was already served are not ramped up. Anything that is unavailable when a zone is first
 // served counts as having failed.
-type returns struct {
+type rampBuilder struct {
 	r         *Rule
 	at        time.Time
 	known     bool // the zone was served before
@@ -62,7 +62,7 @@ type returns struct {
 }
 
 // ramp returns the ramps in progress, or nil.
-func (k *returns) ramp(m *Moment) *Ramp {
+func (k *rampBuilder) ramp(m *Moment) *Ramp {
 	r := k.r
 	p := &Ramp{sites: make([]uint32, len(r.sites))}
 	some := false
@@ -105,7 +105,7 @@ func (p *Ramp) note(share uint32, end time.Time) bool {
 
 // advance updates the ramp of a site or record. joins means that it is new and awaits its first
 // verdict; ramps means that a ramp may start.
-func (k *returns) advance(name string, live, joins, ramps bool) (share uint32, end time.Time) {
+func (k *rampBuilder) advance(name string, live, joins, ramps bool) (share uint32, end time.Time) {
 	x, seen := k.was[name]
 	switch {
 	case !live:

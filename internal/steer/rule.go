@@ -48,9 +48,9 @@ func (c *compiler) target(t Target) uint32 {
 	return slot
 }
 
-// certain returns a flag for each of the policy's checks that is set for role=writable. It returns
+// writerChecks returns a flag for each of the policy's checks that is set for role=writable. It returns
 // nil if no check has that role.
-func (b *ruleBuilder) certain() (list []bool) {
+func (b *ruleBuilder) writerChecks() (list []bool) {
 	some := false
 	for _, label := range b.spec.Check {
 		k := b.names.check(label)
@@ -80,7 +80,7 @@ func (b *ruleBuilder) checkIDs() (ids []int) {
 	for _, label := range b.spec.Check {
 		k := b.names.check(label)
 		if k == nil {
-			b.about(RuleCheckUnknown, "check", label, fmt.Sprintf("check %q not found", label), "declare "+label+"._check, or correct the name", false)
+			b.problemAtValue(RuleCheckUnknown, "check", label, fmt.Sprintf("check %q not found", label), "declare "+label+"._check, or correct the name", false)
 			continue
 		}
 		ids = append(ids, b.useCheck(k))
@@ -114,7 +114,7 @@ func (b *ruleBuilder) member(a netip.Addr, checks []int) member {
 		each = max(1, len(node.spec.Addrs)) // see tie
 	}
 	b.spend(priceMember)
-	if b.rule.looks += max(1, each*len(checks)); b.rule.looks > MaxTargets {
+	if b.rule.targetCount += max(1, each*len(checks)); b.rule.targetCount > MaxTargets {
 		return m // the policy will be rejected
 	}
 	b.spend(priceLook * each * len(checks))
@@ -130,8 +130,8 @@ func (b *ruleBuilder) member(a netip.Addr, checks []int) member {
 	return m
 }
 
-// crowded reports whether the rule chooses between too many sites.
-func (b *ruleBuilder) crowded() bool {
+// tooManySites reports whether the rule chooses between too many sites.
+func (b *ruleBuilder) tooManySites() bool {
 	if len(b.rule.sites) <= MaxSites {
 		return false
 	}
@@ -141,7 +141,7 @@ func (b *ruleBuilder) crowded() bool {
 
 // affordable reports whether the rule fits within MaxTargets and the zone's budget.
 func (b *ruleBuilder) affordable() bool {
-	if b.rule.looks <= MaxTargets {
+	if b.rule.targetCount <= MaxTargets {
 		return !b.exhausted()
 	}
 	b.problem(RuleTooMany, "check", fmt.Sprintf("the records of this name have more than %d addresses and check targets in total", MaxTargets), "use fewer checks, or split the records across several names", false)
@@ -163,7 +163,7 @@ func (b *ruleBuilder) addresses(v4, v6 bool) {
 			return
 		}
 	}
-	if !r.family[V4].held && !r.family[V6].held {
+	if !r.family[V4].present && !r.family[V6].present {
 		b.problem(RuleNoRecords, "type", "the name has no A or AAAA records to choose from", "add some, set type= to steer other types, or remove this record", b.o.Lenient)
 		return
 	}
@@ -172,7 +172,7 @@ func (b *ruleBuilder) addresses(v4, v6 bool) {
 	}
 	b.named()
 	b.order()
-	if b.crowded() {
+	if b.tooManySites() {
 		return
 	}
 	b.group()
@@ -187,7 +187,7 @@ func (b *ruleBuilder) family(f *family, t wire.Type, checks []int) bool {
 	if !ok {
 		return true
 	}
-	f.held = true
+	f.present = true
 	for data := range wire.Records(s.Records) {
 		a, _ := netip.AddrFromSlice(data)
 		m := b.member(a, checks)
@@ -259,25 +259,25 @@ func (b *ruleBuilder) named() {
 	r := b.rule
 	if label := b.spec.Default; label != "" {
 		if s := b.names.site(label); s == nil {
-			b.about(RuleSiteUnknown, "default", label, fmt.Sprintf("site %q not found", label), "declare "+label+"._site, or correct the name", false)
+			b.problemAtValue(RuleSiteUnknown, "default", label, fmt.Sprintf("site %q not found", label), "declare "+label+"._site, or correct the name", false)
 		} else {
 			r.def = b.localSite(s)
 		}
 	}
 	for _, o := range b.spec.CountryOverrides {
 		if b.spec.Policy.Sequence() != record.ByPlace {
-			b.about(record.RuleTogether, "country", "", "country= requires policy=nearest", "set policy=nearest", false)
+			b.problemAtValue(record.RuleTogether, "country", "", "country= requires policy=nearest", "set policy=nearest", false)
 			break
 		}
 		if s := b.names.site(o.Site); s == nil {
-			b.about(RuleSiteUnknown, "country", o.Site, fmt.Sprintf("site %q not found", o.Site), "declare "+o.Site+"._site, or correct the name", false)
+			b.problemAtValue(RuleSiteUnknown, "country", o.Site, fmt.Sprintf("site %q not found", o.Site), "declare "+o.Site+"._site, or correct the name", false)
 		} else {
 			b.localSite(s)
 		}
 	}
 	for _, w := range b.spec.Weights {
 		if _, ok := b.find(w.What); !ok {
-			b.about(RuleWeight, "weight", w.What, fmt.Sprintf("this name has no site, node or address called %q", w.What), "check the spelling, or remove the weight", true)
+			b.problemAtValue(RuleWeight, "weight", w.What, fmt.Sprintf("this name has no site, node or address called %q", w.What), "check the spelling, or remove the weight", true)
 		}
 	}
 }

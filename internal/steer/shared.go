@@ -28,7 +28,7 @@ const (
 
 // Shared reports whether the rule is a failover that all name servers must agree on.
 func (r *Rule) Shared() bool {
-	return r.failsOver() && (r.certain != nil || r.Spec.Failback.Mode == record.FailbackManual)
+	return r.failsOver() && (r.needsWriter != nil || r.Spec.Failback.Mode == record.FailbackManual)
 }
 
 // HasDecisions reports whether the zone contains decisions from its primary.
@@ -123,7 +123,7 @@ func (r *Rule) follow(m *Moment, x *known, at time.Time) {
 		x.Turns = uint64(1 + min(r.stepNamed(x.Step), 1))
 	}
 	x.Copy, x.Link = m.Copy, link
-	x.Ahead = published.Step != "" && x.decision().Over(published.decision())
+	x.Ahead = published.Step != "" && x.decision().Outranks(published.decision())
 }
 
 // rank sets Commands and Turns for the move that this server is about to make.
@@ -155,14 +155,14 @@ func (x *known) keep(d decision.Decision, other *Side, at time.Time) {
 }
 
 // Merged returns a failover's state after merging a decision reported by a secondary.
-func (r *Rule) Merged(was *Past, reported Side, at time.Time) (*Past, error) {
-	x := *cmp.Or(was, &Past{types: r.Types(), owner: r.Owner})
+func (r *Rule) Merged(was *RuleState, reported Side, at time.Time) (*RuleState, error) {
+	x := *cmp.Or(was, &RuleState{types: r.Types(), owner: r.Owner})
 	if reported.Commands > x.Commands+maxLead || reported.Turns > x.Turns+maxLead {
 		return nil, errors.New("the failover decision counters are implausibly high")
 	}
 	// Ignore an equal decision. A forced step that is up for a secondary may still be down for this
 	// server.
-	if reported.decision().Over(x.decision()) {
+	if reported.decision().Outranks(x.decision()) {
 		x.keep(reported.decision(), &reported, at)
 	}
 	return &x, nil
@@ -170,7 +170,7 @@ func (r *Rule) Merged(was *Past, reported Side, at time.Time) (*Past, error) {
 
 // Yielded returns a failover's state after a secondary has dropped its decision in favour of the
 // primary's.
-func (b *Bound) Yielded(r *Rule, at time.Time) *Past {
+func (b *Bound) Yielded(r *Rule, at time.Time) *RuleState {
 	x := *b.Past[r.Number]
 	if published, _ := r.published(&Moment{Bound: b}); published.Step != "" {
 		x.keep(published.decision(), &published, at)
@@ -195,14 +195,14 @@ func (s *Side) Why() string {
 	return text
 }
 
-// Prospect describes, for status output, what would make the failover switch to another step.
-func (r *Rule) Prospect(s *Side) string {
+// SwitchCondition describes, for status output, what would make the failover switch to another step.
+func (r *Rule) SwitchCondition(s *Side) string {
 	switch {
 	case s.Link == decision.Connecting:
 		return "waiting for the primary"
-	case s.Link == decision.Heard && s.Ahead:
+	case s.Link == decision.Connected && s.Ahead:
 		return "reporting this decision to the primary"
-	case s.Link == decision.Heard:
+	case s.Link == decision.Connected:
 		return "follows the primary"
 	case s.Follows:
 		return "primary unreachable: switches only if you run geodns failback here"

@@ -60,16 +60,16 @@ func (t TypeSet) Addresses() (list []wire.Type) {
 
 // Types returns the types that the rule steers.
 func (r *Rule) Types() (t TypeSet) {
-	if r.family[V4].held {
+	if r.family[V4].present {
 		t |= HasA
 	}
-	if r.family[V6].held {
+	if r.family[V6].present {
 		t |= HasAAAA
 	}
 	switch {
 	case r.cnames != nil:
 		t |= HasCNAME
-	case r.hosts != nil && r.thins == wire.TypeSRV:
+	case r.hosts != nil && r.filteredType == wire.TypeSRV:
 		t |= HasSRV
 	case r.hosts != nil:
 		t |= HasMX
@@ -99,17 +99,17 @@ func (b *Bound) Failback(v *health.Verdicts, r *Rule, to string, force bool) (s 
 		step = first
 	}
 	s = Side{Step: r.steps[step].name, By: ByCommand}
-	if r.certain != nil {
+	if r.needsWriter != nil {
 		no = r.refuseWriter(m, step)
 	} else {
 		no = r.refuseStep(m, step)
 	}
 	if no != nil && no.Forcible && force {
-		if no = nil; r.certain == nil {
+		if no = nil; r.needsWriter == nil {
 			s.By = ByForce
 		}
 	}
-	if _, link := r.published(m); r.Shared() && !link.Obeys() {
+	if _, link := r.published(m); r.Shared() && !link.AcceptsCommands() {
 		no = &Refusal{Text: "this server follows the zone's primary, which is reachable; run geodns failback there", AtPrimary: true}
 	}
 	return s, no, nil
@@ -168,7 +168,7 @@ func (r *Rule) refuseWriter(m *Moment, step int) *Refusal {
 // Answers returns the stage and the candidate addresses of a family, given b's state. c may be any
 // idle Chooser.
 func (b *Bound) Answers(r *Rule, f Family, v *health.Verdicts, c *Chooser) (Stage, []netip.Addr) {
-	m := &Moment{Bound: b, Verdicts: v, Nobody: true}
+	m := &Moment{Bound: b, Verdicts: v, NoClient: true}
 	var t Trace
 	c.Reset()
 	stage := c.Address(m, r, f, &t).Stage

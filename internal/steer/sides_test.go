@@ -17,7 +17,7 @@ import (
 // past is a cluster with its steering state and a clock.
 type past struct {
 	*cluster
-	lead []*steer.Past
+	lead []*steer.RuleState
 	now  time.Time
 }
 

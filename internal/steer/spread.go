@@ -140,7 +140,7 @@ func (m *Moment) spreads(r *Rule) bool {
 // passing is like spreads, but returns false if there is no client. It also narrows the scope to
 // the client's network even if nothing spills, because the scope must not depend on load.
 func (m *Moment) passing(r *Rule, res *Result) bool {
-	if m.Nobody {
+	if m.NoClient {
 		return false
 	}
 	res.Scope = max(res.Scope, StickyScope(&m.Client))
@@ -148,7 +148,7 @@ func (m *Moment) passing(r *Rule, res *Result) bool {
 }
 
 // Spreads reports whether a rule may currently shed clients.
-func (m *Moment) Spreads(r *Rule) bool { return r.spread != nil && !m.Nobody && m.spreads(r) }
+func (m *Moment) Spreads(r *Rule) bool { return r.spread != nil && !m.NoClient && m.spreads(r) }
 
 // part holds the factors that limit the share of a site or node, each from 0 to Whole.
 type part struct{ spill, ramp, agent uint32 }
@@ -210,9 +210,9 @@ func takes(share uint32, network, key uint64) bool {
 // admitNetwork returns the hash of the client's network used for admission.
 func (m *Moment) admitNetwork() uint64 { return mix(stickyNetwork(&m.Client) ^ admitSalt) }
 
-// passes reports whether a site sheds the client. If not, it filters c.candidates[had:] to the
+// shedsClient reports whether a site sheds the client. If not, it filters c.candidates[had:] to the
 // records that admit the client.
-func (c *Chooser) passes(m *Moment, r *Rule, f Family, s SiteID, had int, t *Trace) bool {
+func (c *Chooser) shedsClient(m *Moment, r *Rule, f Family, s SiteID, had int, t *Trace) bool {
 	network := m.admitNetwork()
 	p := m.sitePart(r, s)
 	if !takes(p.share(), network, r.spread.sites[s].key) {
@@ -331,7 +331,7 @@ func (c *Chooser) chooseOverflow(m *Moment, r *Rule, f Family, network uint64) {
 		// Positive floats sort in the same order as their bits.
 		c.scores[at] = math.Float64bits(overflowScore(network, x.key, x.capacity))
 	}
-	bring(c.candidates, c.scores[:len(c.candidates)], k)
+	moveBestToFront(c.candidates, c.scores[:len(c.candidates)], k)
 	c.candidates = c.candidates[:k]
 	// Restore zone order, which rotation relies on.
 	slices.Sort(c.candidates)

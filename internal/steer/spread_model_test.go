@@ -116,7 +116,7 @@ func (m *model) press(c *cluster) {
 		b.Spill = nil
 	}
 	if len(m.pressure.ramp) > 0 {
-		all := make([]*steer.Now, len(p.Rules()))
+		all := make([]*steer.QueryState, len(p.Rules()))
 		copy(all, b.Now)
 		b.Now = all
 		for _, r := range p.Rules() {
@@ -130,23 +130,23 @@ func (m *model) press(c *cluster) {
 					members[f] = append(members[f], whole(a.String(), m.pressure.ramp))
 				}
 			}
-			var now steer.Now
+			var now steer.QueryState
 			if was := b.Now[r.Number]; was != nil {
 				now = *was
 			}
 			now.Ramp, b.Now[r.Number] = steer.RampOf(sites, members, 0), &now
 		}
 	}
-	var asked []health.Asked
+	var asked []health.AgentRequest
 	for i, target := range p.Targets {
 		key := probed{target.Addr, p.Checks[target.Check].Name}
-		one := health.Asked{Slot: b.Slots[i], Drain: m.pressure.drains[key], Share: health.WholeShare}
+		one := health.AgentRequest{Slot: b.Slots[i], Drain: m.pressure.drains[key], Share: health.WholeShare}
 		if s, ok := m.pressure.share[key]; ok {
 			one.Share = uint8(s)
 		}
 		asked = append(asked, one)
 	}
-	c.moment.Bound, c.moment.Verdicts = &b, c.moment.Verdicts.WithAsked(asked)
+	c.moment.Bound, c.moment.Verdicts = &b, c.moment.Verdicts.WithAgentRequests(asked)
 }
 
 // spreads reports whether the policy can shed clients.

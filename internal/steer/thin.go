@@ -45,7 +45,7 @@ func (c *Chooser) Thin(m *Moment, r *Rule, t *Trace) Result {
 	}
 	t.candidates(c.candidates)
 	c.byPriority(m, r)
-	if res.Pick = c.hand(len(c.candidates)); res.Pick != nil {
+	if res.Pick = c.reservePicks(len(c.candidates)); res.Pick != nil {
 		copy(res.Pick, c.candidates)
 	}
 	t.picked(res.Pick, nil)
@@ -118,10 +118,10 @@ func (b *ruleBuilder) thin(t wire.Type) {
 		return
 	}
 	r := b.begin()
-	r.thins = t
+	r.filteredType = t
 	checks := b.checkIDs()
 	for data := range wire.Records(s.Records) {
-		if b.rule.looks > MaxTargets {
+		if b.rule.targetCount > MaxTargets {
 			break
 		}
 		h := b.host(wire.Target(t, data), checks)

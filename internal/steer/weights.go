@@ -176,7 +176,7 @@ func (c *Chooser) draw(m *Moment, fam *family, list []uint16, sums []uint64, k i
 	sum, state := sums[len(sums)-1], m.Draw
 	var picks []uint16
 	if k*redrawRatio <= len(list) && sum > 0 {
-		picks = c.hand(k)[:0]
+		picks = c.reservePicks(k)[:0]
 		for left := 2*k + maxRedraws; left > 0 && len(picks) < cap(picks); left-- {
 			at := below(next(&state), sum)
 			j, _ := slices.BinarySearch(sums, at+1)
@@ -190,7 +190,7 @@ func (c *Chooser) draw(m *Moment, fam *family, list []uint16, sums []uint64, k i
 	}
 	// The list is short or one weight dominates. Draw the remaining picks from the unpicked
 	// entries, with fresh random numbers.
-	all := c.handCopy(list)
+	all := c.copyPicks(list)
 	if all == nil {
 		return nil
 	}

@@ -11,7 +11,7 @@ import (
 // by a signature with Key.
 type Peer struct {
 	Prefix netip.Prefix
-	Key    string // in lower case with the final dot
+	Key    string // in lower case with the trailing dot
 	// Strip omits the steering records from transfers.
 	Strip bool
 }

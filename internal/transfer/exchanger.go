@@ -25,9 +25,9 @@ type Options struct {
 	// Zone returns the immutable rules for an apex in lower-case wire form. A nil result denies all
 	// access.
 	Zone func(apex []byte) *Zone
-	// Kept, if not nil, blocks until the zone's published versions and changes have been written to
+	// WaitStored, if not nil, blocks until the zone's published versions and changes have been written to
 	// the store. It is not called for a peer that is up to date.
-	Kept func(apex []byte)
+	WaitStored func(apex []byte)
 	// Notified is called when a zone's primary sends NOTIFY. serial is nil if the message had none.
 	Notified func(apex []byte, from netip.Addr, serial *uint32)
 	// Update applies a request to a zone and calls done with the result, possibly asynchronously.
@@ -58,7 +58,7 @@ const (
 	SentCurrent
 	TransferRefused
 	TransferBroken
-	NotifyTaken
+	NotifyAccepted
 	NotifyRefused
 	UpdateDone
 	UpdateRefused // unauthorised, malformed or failed a prerequisite
@@ -151,8 +151,8 @@ func (e *Exchanger) transfer(x *server.Exchange, apex []byte) {
 			return
 		}
 	}
-	if e.o.Kept != nil && (x.Query.Type == wire.TypeAXFR || req.Serial != s.Zone.Serial()) {
-		e.o.Kept(apex)
+	if e.o.WaitStored != nil && (x.Query.Type == wire.TypeAXFR || req.Serial != s.Zone.Serial()) {
+		e.o.WaitStored(apex)
 	}
 	e.send(x, apex, req)
 }
@@ -218,7 +218,7 @@ func (e *Exchanger) notify(x *server.Exchange, apex []byte) {
 		e.reply(x, wire.RcodeRefused)
 		return
 	}
-	e.count(NotifyTaken)
+	e.count(NotifyAccepted)
 	e.o.Notified(apex, x.From.Addr().Unmap(), notifySerial(x))
 	e.reply(x, wire.RcodeNoError)
 }

@@ -25,8 +25,8 @@ type source struct {
 	key  string // signing key, or empty
 }
 
-// lines is the log rate limiter for one source.
-type lines struct {
+// logLimiter is the log rate limiter for one source.
+type logLimiter struct {
 	mu         sync.Mutex
 	until      time.Time // the end of the window
 	written    int
@@ -34,7 +34,7 @@ type lines struct {
 }
 
 // pass reports whether another line may be written, and how many were suppressed before it.
-func (l *lines) pass(now time.Time, most int) (suppressed int, ok bool) {
+func (l *logLimiter) pass(now time.Time, most int) (suppressed int, ok bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if !now.Before(l.until) {
@@ -73,9 +73,9 @@ func (e *Exchanger) log(level slog.Level, k Kind, x *server.Exchange, message, e
 	}
 	l, ok := e.lines.Load(s)
 	if !ok {
-		l, _ = e.lines.LoadOrStore(s, new(lines))
+		l, _ = e.lines.LoadOrStore(s, new(logLimiter))
 	}
-	suppressed, ok := l.(*lines).pass(time.Now(), most)
+	suppressed, ok := l.(*logLimiter).pass(time.Now(), most)
 	if !ok {
 		return
 	}

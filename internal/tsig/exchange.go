@@ -48,10 +48,10 @@ func refuse(f Fault, format string, args ...any) error {
 	return &AnswerError{Fault: f, text: fmt.Sprintf(format, args...)}
 }
 
-// Ask signs a request with the named key (see Key.Name) and returns an Exchange for verifying the
-// responses. The result reuses msg's memory if it has the capacity. Ask fails if the key is
+// SignRequest signs a request with the named key (see Key.Name) and returns an Exchange for verifying the
+// responses. The result reuses msg's memory if it has the capacity. SignRequest fails if the key is
 // unknown, or if msg is not a DNS message or would become too long.
-func (r *Keyring) Ask(msg []byte, name string, now time.Time) (signed []byte, x *Exchange, err error) {
+func (r *Keyring) SignRequest(msg []byte, name string, now time.Time) (signed []byte, x *Exchange, err error) {
 	k := r.named(name)
 	if k == nil {
 		return nil, nil, fmt.Errorf("key %q not found; add it to the \"keys\" section of geodns.yaml", name)
@@ -83,7 +83,7 @@ func (s *Session) request(msg []byte, rr *dns.TSIG) []byte {
 	return s.key.mac(msg, variables(s.key.name, s.key.alg.name, rr, nil))
 }
 
-// Key returns the signing key's name in lower-case presentation form, with the final dot.
+// Key returns the signing key's name in lower-case presentation form, with the trailing dot.
 func (x *Exchange) Key() string { return x.key.text }
 
 // Verify checks the next response message. It returns the message without its TSIG, and whether it

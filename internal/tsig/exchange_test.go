@@ -24,7 +24,7 @@ func ask(tb testing.TB, alg string) (req []byte, x *Exchange, s *Session) {
 	if err != nil {
 		tb.Fatal(err)
 	}
-	req, x, err = keys.Ask(bytes.Clone(plain), "XFER.example", now)
+	req, x, err = keys.SignRequest(bytes.Clone(plain), "XFER.example", now)
 	if err != nil {
 		tb.Fatal(err)
 	}
@@ -75,7 +75,7 @@ func TestExchangeWithLibrary(t *testing.T) {
 	for _, alg := range algorithms {
 		at := time.Now()
 		plain, _ := question().Pack()
-		req, x, err := newKeyring(t, alg).Ask(plain, "xfer.example.", at)
+		req, x, err := newKeyring(t, alg).SignRequest(plain, "xfer.example.", at)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -346,7 +346,7 @@ func TestAskErrors(t *testing.T) {
 		{keys, make([]byte, maxMessage-10), "other", "cannot sign"},
 	}
 	for _, tt := range tests {
-		if _, _, err := tt.keys.Ask(tt.msg, tt.name, now); err == nil || !strings.Contains(err.Error(), tt.want) {
+		if _, _, err := tt.keys.SignRequest(tt.msg, tt.name, now); err == nil || !strings.Contains(err.Error(), tt.want) {
 			t.Errorf("%q: %v, want %q", tt.name, err, tt.want)
 		}
 	}

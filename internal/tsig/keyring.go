@@ -25,7 +25,7 @@ const MaxName = 96
 
 // Key is a named shared secret.
 type Key struct {
-	// Name is in presentation form. Case is ignored and the final dot is optional.
+	// Name is in presentation form. Case is ignored and the trailing dot is optional.
 	Name string
 	// Algorithm is hmac-sha1, hmac-sha224, hmac-sha256, hmac-sha384,
 	// hmac-sha512 or hmac-md5 (RFC 8945 6).

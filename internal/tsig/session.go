@@ -28,18 +28,18 @@ type Session struct {
 	messages int
 
 	fault Fault // 0 if the request was valid
-	// asked, signed and fudge are the request's MAC, signing time and fudge.
-	asked  []byte
-	signed uint64
-	fudge  uint16
+	// requestMAC, signed and fudge are the request's MAC, signing time and fudge.
+	requestMAC []byte
+	signed     uint64
+	fudge      uint16
 }
 
-// Key returns the signing key's name in lower-case presentation form, with the final dot.
+// Key returns the signing key's name in lower-case presentation form, with the trailing dot.
 func (s *Session) Key() string { return s.key.text }
 
 // Request returns the request's MAC, which identifies it uniquely, and its signing time in Unix
 // seconds.
-func (s *Session) Request() (mac []byte, signed uint64) { return s.asked, s.signed }
+func (s *Session) Request() (mac []byte, signed uint64) { return s.requestMAC, s.signed }
 
 // Algorithm returns the key's algorithm; see Key.Algorithm.
 func (s *Session) Algorithm() string { return s.key.alg.text }

@@ -41,7 +41,7 @@ func (r *Keyring) Verify(msg []byte, now time.Time) (*Session, error) {
 	if !hmac.Equal(rec.mac, want[:len(rec.mac)]) {
 		return nil, BadSig
 	}
-	s := &Session{key: k, id: rec.rr.OrigId, mac: rec.mac, asked: rec.mac, signed: rec.rr.TimeSigned, fudge: rec.rr.Fudge}
+	s := &Session{key: k, id: rec.rr.OrigId, mac: rec.mac, requestMAC: rec.mac, signed: rec.rr.TimeSigned, fudge: rec.rr.Fudge}
 	// RFC 8945 5.2.3: accept the signing time plus or minus the fudge. The sender chooses the
 	// fudge, so cap it at the recommended 300 seconds (RFC 8945 10). Otherwise an eavesdropper
 	// could replay the message for hours.

@@ -65,7 +65,7 @@ func (g Grants) allow(z *zone.Zone, list []Record) error {
 		if !z.Contains(rr.Name) {
 			continue // prescan reports this
 		}
-		if publish.Commanded(z, rr.Name) {
+		if publish.IsStateName(z, rr.Name) {
 			return refuse(wire.RcodeRefused, rr.Name, "records below _state cannot be changed by dynamic update; use the geodns drain, undrain or failback command")
 		}
 		if rr.Class == wire.ClassANY && rr.Type == wire.TypeANY {

@@ -79,7 +79,7 @@ func (s *rrset) add(ttl uint32, data []byte) {
 	// RFC 2181 5.2: one TTL for the whole RRset.
 	s.ttl = ttl
 	switch {
-	case zone.Single(s.typ) != "":
+	case zone.SingletonReason(s.typ) != "":
 		s.clear()
 	case s.typ == wire.TypeWKS:
 		s.dropService(data)

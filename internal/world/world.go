@@ -60,9 +60,9 @@ func (s *Served) With(change func(*steer.Bound)) *Served {
 	return &n
 }
 
-// Vacant returns a Served for an apex (wire form, lower case) whose zone cannot
+// Unavailable returns a Served for an apex (wire form, lower case) whose zone cannot
 // be served now.
-func Vacant(apex []byte) *Served { return &Served{apex: apex} }
+func Unavailable(apex []byte) *Served { return &Served{apex: apex} }
 
 // Apex returns the zone's name in lower-case wire form.
 func (s *Served) Apex() []byte { return s.apex }

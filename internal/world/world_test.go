@@ -124,7 +124,7 @@ func TestTableEqualsMap(t *testing.T) {
 			for range rapid.IntRange(0, 12).Draw(t, "put") {
 				n := drawName(t)
 				names = append(names, n, "\x01x"+n)
-				s := Vacant([]byte(n))
+				s := Unavailable([]byte(n))
 				c.Put = append(c.Put, s)
 				zones[n] = s
 			}
@@ -159,7 +159,7 @@ func TestTableOfMany(t *testing.T) {
 			if step == 5 {
 				break
 			}
-			s := Vacant([]byte(n))
+			s := Unavailable([]byte(n))
 			c.Put = append(c.Put, s)
 			zones[n] = s
 		}
@@ -178,7 +178,7 @@ func TestServed(t *testing.T) {
 	if s := Serve(z); s.Zone != z || string(s.Apex()) != name("example") {
 		t.Errorf("Serve: %v at %q", s.Zone, s.Apex())
 	}
-	if s := Vacant([]byte(name("example"))); s.Zone != nil || string(s.Apex()) != name("example") {
+	if s := Unavailable([]byte(name("example"))); s.Zone != nil || string(s.Apex()) != name("example") {
 		t.Errorf("Vacant: %v at %q", s.Zone, s.Apex())
 	}
 	if n := New().Zones.Len(); n != 0 {
@@ -202,7 +202,7 @@ func compiled(t testing.TB, apex string) *zone.Zone {
 func many(n int) *Table {
 	var c Change
 	for i := range n {
-		c.Put = append(c.Put, Vacant([]byte(name("zone"+strconv.Itoa(i), "example"))))
+		c.Put = append(c.Put, Unavailable([]byte(name("zone"+strconv.Itoa(i), "example"))))
 	}
 	return NewTable().With(c)
 }
@@ -234,10 +234,10 @@ func TestChangeBudget(t *testing.T) {
 	table := many(100_000)
 	changes := map[string]func(i int) Change{
 		"new": func(i int) Change {
-			return Change{Put: []*Served{Vacant([]byte(name("new"+strconv.Itoa(i), "example")))}}
+			return Change{Put: []*Served{Unavailable([]byte(name("new"+strconv.Itoa(i), "example")))}}
 		},
 		"exchanged": func(i int) Change {
-			return Change{Put: []*Served{Vacant([]byte(name("zone"+strconv.Itoa(i), "example")))}}
+			return Change{Put: []*Served{Unavailable([]byte(name("zone"+strconv.Itoa(i), "example")))}}
 		},
 		"gone": func(i int) Change { return Change{Remove: [][]byte{[]byte(name("zone"+strconv.Itoa(i), "example"))}} },
 	}
@@ -267,7 +267,7 @@ func BenchmarkChange(b *testing.B) {
 	b.ReportAllocs()
 	i := 0
 	for b.Loop() {
-		table = table.With(Change{Put: []*Served{Vacant(names[i%len(names)])}})
+		table = table.With(Change{Put: []*Served{Unavailable(names[i%len(names)])}})
 		i++
 	}
 	if table.Len() != 100_000 {

@@ -11,8 +11,8 @@ const (
 	chunkMask  = 1<<chunkShift - 1
 	// reserved is the number of unused octets at the start of the arena, so that no node has
 	// position 0 (an empty slot) or 1 (a tombstone).
-	reserved = 8
-	gone     = 1
+	reserved  = 8
+	tombstone = 1
 	// maxChunks is the number of chunks that 32-bit positions can address.
 	maxChunks = 1 << (32 - chunkShift)
 )
@@ -38,7 +38,7 @@ func (a *arena) at(pos uint32) []byte {
 func newArena(size int) arena {
 	first := make([]byte, max(size, reserved))
 	// Tombstones point here. No node has a name of length 0xff, so they never match a look-up.
-	first[gone*unit] = 0xff
+	first[tombstone*unit] = 0xff
 	a := arena{chunks: [][]byte{first}, tail: new(atomic.Int64), used: reserved}
 	a.tail.Store(reserved)
 	return a

@@ -32,11 +32,11 @@ type Builder struct {
 	// early holds the records that precede the SOA, which determines the apex.
 	early []wire.RR
 	aside []byte // deferred records; see deferRecord
-	late  map[string]*later
+	late  map[string]*deferredRecords
 }
 
-// later tracks the records added to a name after its node was written.
-type later struct {
+// deferredRecords tracks the records added to a name after its node was written.
+type deferredRecords struct {
 	head         int // offset of the name's last entry in Builder.aside, plus one
 	cname, other bool
 	only         map[wire.Type][]byte // RDATA of singleton types such as CNAME
@@ -59,7 +59,7 @@ func NewBuilder() *Builder {
 // Reset clears the Builder. names is the expected number of names, or 0 if unknown.
 func (b *Builder) Reset(names int) {
 	b.arena = newArena(0)
-	b.scratch[gone*unit] = 0xff
+	b.scratch[tombstone*unit] = 0xff
 	b.arena.chunks[0] = b.scratch
 	if names > pageSize/2 {
 		b.index = newIndex(rand.Uint64(), names, 0)
@@ -177,11 +177,11 @@ func (d *draft) undoAdd(rr *wire.RR) {
 // previous entry (8 octets), the type, the TTL, the length and the RDATA.
 func (b *Builder) deferRecord(pos uint32, rel []byte, rr *wire.RR) *Problem {
 	if b.late == nil {
-		b.late = map[string]*later{}
+		b.late = map[string]*deferredRecords{}
 	}
 	l := b.late[string(rel)]
 	if l == nil {
-		l = &later{}
+		l = &deferredRecords{}
 		for it := (Node{b.arena.at(pos)}).All(); it.Next(); {
 			data, _, _ := wire.NextRecord(it.Set.Records)
 			l.note(it.Set.Type)
@@ -212,8 +212,8 @@ func (b *Builder) deferRecord(pos uint32, rel []byte, rr *wire.RR) *Problem {
 }
 
 // keep saves the RDATA of a singleton type so that a second record can be detected.
-func (l *later) keep(t wire.Type, data []byte) {
-	if Single(t) == "" {
+func (l *deferredRecords) keep(t wire.Type, data []byte) {
+	if SingletonReason(t) == "" {
 		return
 	}
 	if l.only == nil {
@@ -222,7 +222,7 @@ func (l *later) keep(t wire.Type, data []byte) {
 	l.only[t] = bytes.Clone(data)
 }
 
-func (l *later) note(t wire.Type) {
+func (l *deferredRecords) note(t wire.Type) {
 	switch {
 	case t == wire.TypeCNAME:
 		l.cname = true

@@ -95,9 +95,9 @@ func BesideCNAME(t wire.Type) bool {
 	return false
 }
 
-// Single returns the reason why a name may have only one record of a type, or "" if it may have
+// SingletonReason returns the reason why a name may have only one record of a type, or "" if it may have
 // many.
-func Single(t wire.Type) string {
+func SingletonReason(t wire.Type) string {
 	switch t {
 	case wire.TypeSOA:
 		return "a zone has exactly one SOA (RFC 1035 5.2)"
@@ -110,7 +110,7 @@ func Single(t wire.Type) string {
 }
 
 func second(t wire.Type) *Problem {
-	return &Problem{Rule: "single", Message: "conflicting record: " + Single(t), Remedy: "keep one of them"}
+	return &Problem{Rule: "single", Message: "conflicting record: " + SingletonReason(t), Remedy: "keep one of them"}
 }
 
 // add adds a record to the draft. A duplicate is ignored with a warning. If the TTL differs from
@@ -144,7 +144,7 @@ func (d *draft) add(rr *wire.RR, lowest bool) *Problem {
 	if s.has(rr.Data) {
 		return duplicate
 	}
-	if Single(rr.Type) != "" {
+	if SingletonReason(rr.Type) != "" {
 		return second(rr.Type)
 	}
 	if len(s.records)+2+len(rr.Data) > MaxRecords {

@@ -249,14 +249,14 @@ func (w *writer) remove(rel []byte) {
 	_, slot, _, ok := w.x.find(w.a, w.x.hashRel(rel), nil, rel)
 	if ok {
 		w.x.names--
-		w.set(slot, gone)
+		w.set(slot, tombstone)
 	}
 }
 
 // each calls f for every position, in no particular order, until f returns false.
 func (x *index) each(f func(pos uint32) bool) {
 	for i := uint32(0); i < x.slots; i++ {
-		if e := x.slot(i); e != 0 && e != gone && !f(e&x.place) {
+		if e := x.slot(i); e != 0 && e != tombstone && !f(e&x.place) {
 			return
 		}
 	}

@@ -426,7 +426,7 @@ func audit(t rapid.TB, z *Zone) {
 		}
 		return true
 	})
-	if n := (Node{z.at(gone)}).b[0]; n != 0xff {
+	if n := (Node{z.at(tombstone)}).b[0]; n != 0xff {
 		t.Fatalf("slots whose node is gone lead to a name of %d octets", n)
 	}
 	if names != z.Names() || z.index.used < z.index.names || z.index.used >= z.index.slots {

@@ -22,8 +22,8 @@ type netEntry struct{ before, after wire.RR }
 // netEntrySize is the approximate overhead per record, in octets.
 const netEntrySize = 250
 
-// Take adds the next change in sequence, copying its records.
-func (n *Net) Take(c *Changeset) {
+// Add adds the next change in sequence, copying its records.
+func (n *Net) Add(c *Changeset) {
 	if n.index == nil {
 		n.index = map[string]int{}
 	}
@@ -40,8 +40,8 @@ func (n *Net) Take(c *Changeset) {
 	}
 }
 
-// Held returns the approximate memory used, in octets.
-func (n *Net) Held() int { return n.held }
+// MemoryUsed returns the approximate memory used, in octets.
+func (n *Net) MemoryUsed() int { return n.held }
 
 // Changes returns the changes that turn the oldest version into the newest, including the SOA.
 func (n *Net) Changes() *Changeset {

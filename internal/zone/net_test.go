@@ -31,7 +31,7 @@ func TestNet(t *testing.T) {
 		for range rapid.IntRange(0, 4).Draw(t, "changes") {
 			last := versions[len(versions)-1]
 			next := draw(last.Serial() + 1)
-			net.Take(Diff(last, next))
+			net.Add(Diff(last, next))
 			versions = append(versions, next)
 		}
 		first, last := versions[0], versions[len(versions)-1]
@@ -57,8 +57,8 @@ func TestNet(t *testing.T) {
 func TestNetForgets(t *testing.T) {
 	var net Net
 	www, old := rr(name("www"), wire.TypeA, 60, address(1)), rr(name("old"), wire.TypeA, 60, address(2))
-	net.Take(&Changeset{Del: []wire.RR{old}, Add: []wire.RR{www}})
-	net.Take(&Changeset{Del: []wire.RR{www}, Add: []wire.RR{old}})
+	net.Add(&Changeset{Del: []wire.RR{old}, Add: []wire.RR{www}})
+	net.Add(&Changeset{Del: []wire.RR{www}, Add: []wire.RR{old}})
 	if c := net.Undo(); !c.Empty() {
 		t.Errorf("%v", c)
 	}

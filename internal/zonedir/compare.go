@@ -34,7 +34,7 @@ func (t *reconciler) limit(away []string, readings []reading) (gone []string, re
 	}
 	zones, lost := 0, 0
 	loses := func(f *file) bool {
-		return f.apex != nil && f.loaded && !made[string(f.apex)] && (t.Elsewhere == nil || !t.Elsewhere(string(f.apex)))
+		return f.apex != nil && f.loaded && !made[string(f.apex)] && (t.ServedElsewhere == nil || !t.ServedElsewhere(string(f.apex)))
 	}
 	for _, f := range t.files {
 		if f.loaded {
@@ -49,7 +49,7 @@ func (t *reconciler) limit(away []string, readings []reading) (gone []string, re
 	if t.o.Force || t.ShrinkLimit == 0 {
 		return away, nil
 	}
-	tooMany := lost*100 > t.ShrinkLimit*zones || t.Held && !t.scanned
+	tooMany := lost*100 > t.ShrinkLimit*zones || t.KeepMissing && !t.scanned
 	for _, name := range away {
 		f := t.files[name]
 		user := t.user(f, away, readings)
@@ -81,10 +81,10 @@ func (t *reconciler) limit(away []string, readings []reading) (gone []string, re
 // user returns the name of a zone that depends on f's zone, or "". Zones whose files were also
 // removed or edited don't count.
 func (t *reconciler) user(f *file, away []string, readings []reading) string {
-	if t.Users == nil {
+	if t.Dependants == nil {
 		return ""
 	}
-	for _, apex := range t.Users(f.apex) {
+	for _, apex := range t.Dependants(f.apex) {
 		name, own := t.owners[apex]
 		edited := func(r reading) bool { return r.name() == name && r.sum != t.files[name].reported.sum }
 		if _, gone := slices.BinarySearch(away, name); own && !gone && !slices.ContainsFunc(readings, edited) {

@@ -75,9 +75,9 @@ func (p *places) named() Names {
 	return p.names
 }
 
-// Unnamed returns a message that explains how to add or rename files if dir contains no zone files.
+// NoZonesHint returns a message that explains how to add or rename files if dir contains no zone files.
 // Otherwise it returns "".
-func Unnamed(dir string, n Names) string {
+func NoZonesHint(dir string, n Names) string {
 	zones, others, err := n.Files(dir)
 	if err != nil || len(zones) > 0 {
 		return ""
@@ -136,9 +136,9 @@ func Within(dir, file string) string {
 	return file
 }
 
-// Unread returns a warning for each file that has an SOA and is named like another server's zone
+// IgnoredFileWarnings returns a warning for each file that has an SOA and is named like another server's zone
 // file, but is ignored because no zone is configured for it.
-func Unread(dir string, n Names) (list []string) {
+func IgnoredFileWarnings(dir string, n Names) (list []string) {
 	zones, others, _ := n.Files(dir)
 	made := map[string]bool{}
 	for _, file := range zones {

@@ -28,7 +28,7 @@ func TestUnnamed(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if got := Unnamed(dir, tt.names); !strings.Contains(got, tt.want) || (got == "") != (tt.want == "") {
+		if got := NoZonesHint(dir, tt.names); !strings.Contains(got, tt.want) || (got == "") != (tt.want == "") {
 			t.Errorf("%q: %q, want %q", tt.files, got, tt.want)
 		}
 	}

@@ -55,10 +55,10 @@ const OpenFlags = os.O_RDONLY | unix.O_NONBLOCK
 // attempt is one try at reading a file.
 type attempt struct {
 	*loader
-	r      reading
-	began  time.Time
-	past   bool // the deadline for waiting on writers has passed
-	writer bool // a file is open for writing
+	r            reading
+	began        time.Time
+	pastDeadline bool // the deadline for waiting on writers has passed
+	writer       bool // a file is open for writing
 }
 
 // load reads a file and compiles its zone, retrying until no write overlaps the read. After the
@@ -67,9 +67,9 @@ type attempt struct {
 func (l *loader) load(name string, deadline time.Time) reading {
 	for begin := time.Now(); ; {
 		a := &attempt{loader: l, began: time.Now()}
-		a.past = !deadline.IsZero() && a.began.After(deadline)
+		a.pastDeadline = !deadline.IsZero() && a.began.After(deadline)
 		before := l.git.state()
-		careful := !a.past || l.waitsForGit()
+		careful := !a.pastDeadline || l.waitsForGit()
 		retry := careful && l.git.locked(before) // keep waiting for git even after the deadline
 		if !retry {
 			a.open(name)
@@ -80,7 +80,7 @@ func (l *loader) load(name string, deadline time.Time) reading {
 			}
 		}
 		switch {
-		case a.past && !retry, l.ended.Load():
+		case a.pastDeadline && !retry, l.ended.Load():
 			return a.unsteady(name)
 		case deadline.IsZero():
 			a.r.busy = true
@@ -158,7 +158,7 @@ func (a *attempt) note(f *os.File, name string, info fs.FileInfo) {
 	a.r.stamps = append(a.r.stamps, s)
 	open, known := writing(f)
 	switch age := s.age(a.began); {
-	case a.past:
+	case a.pastDeadline:
 		a.writer = a.writer || open && a.quiet > 0 && age < openFileWait
 	case open, !known && age < a.quiet, a.quiet > 0 && age < partialLineWait && endsMidLine(f, info.Size()):
 		a.writer = true

@@ -26,7 +26,7 @@ type scan struct {
 	serving  bool            // zones from an earlier scan are being served
 	names    map[string]bool // o.Names as a set; nil for all files
 	done     map[string]bool // files that were read in this pass
-	unsure   bool            // git was busy while the files were listed
+	gitBusy  bool            // git was busy while the files were listed
 }
 
 // begin opens the directory and starts a scan.
@@ -73,7 +73,7 @@ func (s *scan) listBetweenCheckouts() ([]string, error) {
 			return names, err
 		}
 		if !s.waitsForGit() {
-			s.unsure = true
+			s.gitBusy = true
 			return names, nil
 		}
 	}
@@ -98,7 +98,7 @@ func (s *scan) listOnce() (names []string, err error) {
 // confirm lists the files again if some have only just disappeared, because many programs delete a
 // file before writing its replacement.
 func (s *scan) confirm(names []string) ([]string, error) {
-	if len(s.away(names)) == 0 {
+	if len(s.missingFiles(names)) == 0 {
 		return names, nil
 	}
 	if info, err := os.Stat(s.path); err == nil {
@@ -111,9 +111,9 @@ func (s *scan) confirm(names []string) ([]string, error) {
 	return names, nil
 }
 
-// away returns the known files that are missing from the listing.
-func (s *scan) away(there []string) (names []string) {
-	if s.unsure {
+// missingFiles returns the known files that are missing from the listing.
+func (s *scan) missingFiles(there []string) (names []string) {
+	if s.gitBusy {
 		return nil
 	}
 	missing := func(name string) {

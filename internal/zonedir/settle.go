@@ -79,7 +79,7 @@ func (s *scan) rank(r *reading) int {
 	case mine:
 		return 2
 	}
-	if f.odd {
+	if f.nameDiffers {
 		rank += 2
 	}
 	return rank
@@ -119,14 +119,14 @@ func (t *reconciler) validate(r *reading) {
 	}
 	f.stamps = r.stamps
 	origin, err := t.places.named().Origin(name)
-	f.odd = err != nil || !bytes.Equal(origin, r.Apex)
+	f.nameDiffers = err != nil || !bytes.Equal(origin, r.Apex)
 	t.places.set(name, r.deps)
 	if r.Zone != nil && f.loaded && bytes.Equal(r.Apex, f.apex) && f.reported != (verdict{sum: r.sum, what: good}) {
 		t.compare(f, r)
 	}
 	if r.Zone == nil && f.loaded {
 		r.Apex, r.Kept = f.apex, true
-		if t.Elsewhere != nil && t.Elsewhere(string(f.apex)) {
+		if t.ServedElsewhere != nil && t.ServedElsewhere(string(f.apex)) {
 			f.records = 0 // the file's last version is no longer served
 		}
 	}
@@ -145,7 +145,7 @@ func (t *reconciler) take(r *reading) bool {
 	case r.Apex == nil:
 		now.what = broken
 	case owned && other != name && !t.takeOver(other, r):
-		now.what, now.also = taken, other
+		now.what, now.conflict = taken, other
 		t.waiting[name] = string(r.Apex)
 		t.refuse(f, r, other)
 	case r.Shrunk:
@@ -173,7 +173,7 @@ func (t *reconciler) take(r *reading) bool {
 // one named after the zone.
 func (t *reconciler) takeOver(owner string, r *reading) bool {
 	f := t.files[owner]
-	if r.Zone == nil || f.loaded && (!f.odd || t.files[r.name()].odd) {
+	if r.Zone == nil || f.loaded && (!f.nameDiffers || t.files[r.name()].nameDiffers) {
 		return false
 	}
 	t.release(owner)

@@ -13,7 +13,7 @@ import (
 // State is the status of one zone file.
 type State struct {
 	File string // the path used in findings
-	// Zone is the name of the zone, with its final dot; "" if the file has none.
+	// Zone is the name of the zone, with its trailing dot; "" if the file has none.
 	Zone    string
 	Serial  uint32    // serial of the served version
 	Records int       // records in the served version, as counted in the file

@@ -75,14 +75,14 @@ type Watcher struct {
 	how     atomic.Pointer[string]
 
 	// The remaining fields belong to the run goroutine.
-	set     *watchSet       // nil when only polling
-	pending map[string]bool // files in the next batch
-	names   []string        // pending as a list
-	all     bool            // the next batch covers all files
-	first   time.Time       // time of the first pending event
-	last    time.Time
-	settled *time.Timer
-	look    *time.Timer
+	set       *watchSet       // nil when only polling
+	pending   map[string]bool // files in the next batch
+	names     []string        // pending as a list
+	all       bool            // the next batch covers all files
+	first     time.Time       // time of the first pending event
+	last      time.Time
+	settled   *time.Timer
+	pollTimer *time.Timer
 }
 
 // Watch starts watching the directory. It sends a Batch after changes, until Close, and the
@@ -142,7 +142,7 @@ func (w *Watcher) Close() {
 
 // start subscribes to events, if possible.
 func (w *Watcher) start() {
-	w.settled, w.look = time.NewTimer(time.Hour), time.NewTimer(time.Hour)
+	w.settled, w.pollTimer = time.NewTimer(time.Hour), time.NewTimer(time.Hour)
 	w.settled.Stop()
 	if w.o.Mode != Poll {
 		n, err := w.o.open()
@@ -178,7 +178,7 @@ func (w *Watcher) run() {
 			w.failed(err)
 		case <-w.scanned:
 			w.follow()
-		case <-w.look.C:
+		case <-w.pollTimer.C:
 			w.follow()
 			w.everything()
 			w.first = time.Now().Add(-w.o.Most) // Make the batch due immediately.
@@ -192,7 +192,7 @@ func (w *Watcher) run() {
 
 func (w *Watcher) stop() {
 	w.settled.Stop()
-	w.look.Stop()
+	w.pollTimer.Stop()
 	if w.set != nil {
 		w.set.close()
 	}
@@ -284,7 +284,7 @@ func (w *Watcher) follow() {
 		w.everything() // A directory may have changed before its watch was added.
 	}
 	if w.set.unsure {
-		w.look.Reset(w.o.Settle)
+		w.pollTimer.Reset(w.o.Settle)
 	}
 	w.describe()
 }
@@ -310,5 +310,5 @@ func (w *Watcher) schedule() {
 	if w.set != nil && w.set.blind == "" {
 		every = w.o.Sweep
 	}
-	w.look.Reset(max(every, pollShare*w.dir.places.lastTook()))
+	w.pollTimer.Reset(max(every, pollShare*w.dir.places.lastTook()))
 }

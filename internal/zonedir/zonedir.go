@@ -43,16 +43,16 @@ type Dir struct {
 	// ShrinkFrom. It also limits the percentage of zones removed at once. 0 disables it. It may be
 	// changed between scans.
 	ShrinkLimit int
-	// Held means that the previous run kept zones because too many files were missing. If it is
+	// KeepMissing means that the previous run kept zones because too many files were missing. If it is
 	// set, the first scan keeps the zones of all missing files, regardless of ShrinkLimit's
 	// threshold.
-	Held bool
-	// Elsewhere, if not nil, reports whether a zone is served from another source and so needs no
+	KeepMissing bool
+	// ServedElsewhere, if not nil, reports whether a zone is served from another source and so needs no
 	// file. apex is in lower-case wire form.
-	Elsewhere func(apex string) bool
-	// Users, if not nil, returns the apexes of the zones that depend on apex. Removing a zone
+	ServedElsewhere func(apex string) bool
+	// Dependants, if not nil, returns the apexes of the zones that depend on apex. Removing a zone
 	// requires Force while any dependent zone's file is unchanged.
-	Users func(apex []byte) []string
+	Dependants func(apex []byte) []string
 	// MaxSize limits the expanded size of one file, in octets (see zonefile.Options). It may be
 	// changed between scans.
 	MaxSize int64
@@ -81,19 +81,19 @@ type Dir struct {
 
 // file is the tracked state of one zone file.
 type file struct {
-	stamps   []stamp // for the file and its includes; nil forces a read
-	apex     []byte  // the zone that it owns, or nil
-	records  int     // records in the accepted version
-	reported verdict // the last outcome reported
-	loaded   bool    // a valid version has been loaded
-	odd      bool    // the file is not named after its zone
+	stamps      []stamp // for the file and its includes; nil forces a read
+	apex        []byte  // the zone that it owns, or nil
+	records     int     // records in the accepted version
+	reported    verdict // the last outcome reported
+	loaded      bool    // a valid version has been loaded
+	nameDiffers bool    // the file is not named after its zone
 }
 
 // verdict identifies the outcome of a read, so that it is reported only once.
 type verdict struct {
-	sum  uint64 // hash of the input and the findings
-	what outcome
-	also string // the other file that defines the same zone, if any
+	sum      uint64 // hash of the input and the findings
+	what     outcome
+	conflict string // the other file that defines the same zone, if any
 }
 
 type outcome uint8
@@ -190,7 +190,7 @@ func (d *Dir) Scan(o ScanOptions) ([]Result, error) {
 	}
 	d.size = d.MaxSize
 	t := &reconciler{s, map[string]string{}, map[string]file{}}
-	away, results := t.limit(s.away(there), readings)
+	away, results := t.limit(s.missingFiles(there), readings)
 	for _, name := range away {
 		t.forget(name)
 	}

@@ -231,7 +231,7 @@ func (l *lexer) special(s *scanner, buf []byte) bool {
 		if n < 0 {
 			n = len(buf) - s.at
 		}
-		if l.cut == 0 && len(l.toks) > 0 && l.cuts(s, buf[s.at+1:s.at+n]) {
+		if l.cut == 0 && len(l.toks) > 0 && l.truncatesText(s, buf[s.at+1:s.at+n]) {
 			l.cut = len(l.toks)
 		}
 		s.at += n
@@ -264,10 +264,10 @@ func (l *lexer) special(s *scanner, buf []byte) bool {
 	return true
 }
 
-// cuts reports whether a comment looks like an accidentally cut-off part of the record, as in an
+// truncatesText reports whether a comment looks like an accidentally cut-off part of the record, as in an
 // unquoted "v=DMARC1; p=none". Such a comment starts with "key=", and either directly follows the
 // last token or follows an unquoted key=value token.
-func (l *lexer) cuts(s *scanner, comment []byte) bool {
+func (l *lexer) truncatesText(s *scanner, comment []byte) bool {
 	key, _, tag := bytes.Cut(bytes.TrimLeft(comment, " \t"), []byte("="))
 	last := &l.toks[len(l.toks)-1]
 	return tag && len(key) > 0 && len(bytes.TrimLeft(key, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_")) == 0 &&

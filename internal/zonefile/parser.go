@@ -49,9 +49,9 @@ type source struct {
 type ownerState uint8
 
 const (
-	noOwner   ownerState = iota // no record yet
-	goodOwner                   // the owner can be inherited
-	lostOwner                   // the last owner was invalid and has been reported
+	noOwner      ownerState = iota // no record yet
+	goodOwner                      // the owner can be inherited
+	invalidOwner                   // the last owner was invalid and has been reported
 )
 
 // Parse reads one master file and calls rec for each record, in order. rr and its slices are valid
@@ -80,7 +80,7 @@ func Parse(r io.Reader, o Options, rec func(rr *wire.RR, pos Pos) error, report 
 
 // run parses the current file.
 func (p *parser) run() {
-	p.mark()
+	p.handleBOM()
 	for !p.done && p.lx.next() {
 		if p.lx.bad.rule != "" {
 			p.badEntry()
@@ -99,20 +99,20 @@ func (p *parser) run() {
 	}
 }
 
-// mark handles a byte order mark at the start of the file.
-func (p *parser) mark() {
+// handleBOM handles a byte order mark at the start of the file.
+func (p *parser) handleBOM() {
 	l := p.lx
 	l.fill()
 	head := l.buf[:l.end]
 	switch {
 	case bytes.HasPrefix(head, []byte("\xef\xbb\xbf")):
-		p.find(Finding{
+		p.addFinding(Finding{
 			Pos: Pos{p.file, 1, 1}, Severity: Warning, Rule: "byte-order-mark",
 			Message: "the file begins with a byte order mark, which is skipped", Remedy: "save it as UTF-8 without a BOM",
 		})
 		l.pos = 3
 	case bytes.HasPrefix(head, []byte("\xff\xfe")), bytes.HasPrefix(head, []byte("\xfe\xff")):
-		p.find(Finding{
+		p.addFinding(Finding{
 			Pos: Pos{p.file, 1, 1}, Rule: "byte-order-mark",
 			Message: "the file is in UTF-16, which is not supported", Remedy: "save it as UTF-8 or ASCII",
 		})
@@ -125,11 +125,11 @@ func (p *parser) mark() {
 func (p *parser) badEntry() {
 	b := p.lx.bad
 	message, remedy := b.describe()
-	p.find(Finding{Pos: Pos{p.file, b.line, b.column}, Rule: b.rule, Message: message, Remedy: remedy})
+	p.addFinding(Finding{Pos: Pos{p.file, b.line, b.column}, Rule: b.rule, Message: message, Remedy: remedy})
 	if p.lx.blank {
 		return
 	}
-	p.ownerState = lostOwner
+	p.ownerState = invalidOwner
 	if len(p.lx.toks) > 0 && !p.lx.toks[0].quoted {
 		if owner, f, _ := appendName(p.owner[:0], p.text(&p.lx.toks[0]), p.originLower, &letters.lower); f == 0 {
 			p.owner, p.ownerState = owner, goodOwner
@@ -202,7 +202,7 @@ func (p *parser) entry() {
 
 // setOwner reads an owner and keeps it for the records that inherit it.
 func (p *parser) setOwner(t *token) bool {
-	p.ownerState, p.newOrigin = lostOwner, false
+	p.ownerState, p.newOrigin = invalidOwner, false
 	if t.quoted {
 		p.fail(t, 0, "syntax", "the owner "+quote(p.text(t))+" must not be quoted", "remove the quotes, and escape special characters with a backslash")
 		return false
@@ -224,7 +224,7 @@ func (p *parser) inherit(t *token) bool {
 		p.warn(t, "owner-inherited", "the line is indented, so it belongs to "+wire.NameString(p.owner)+", the owner of the previous record, not to the new origin", "specify the owner, or @ for the origin")
 	}
 	if p.ownerState == noOwner {
-		p.ownerState = lostOwner // report this only once
+		p.ownerState = invalidOwner // report this only once
 		p.fail(t, 0, "owner-missing", "the line is indented, so it inherits the previous owner, but there is no previous record", "add an owner in the first column, or @ for the origin")
 	}
 	return p.ownerState == goodOwner
@@ -246,7 +246,7 @@ func (p *parser) readTTL(t *token, ttl *ttlField) bool {
 // ttl reads a TTL, in seconds.
 func (p *parser) ttl(t *token) (uint32, bool) {
 	text := p.text(t)
-	v, ok, tooLarge := period(text)
+	v, ok, tooLarge := parseDuration(text)
 	switch {
 	case t.quoted || !ok:
 		p.fail(t, 0, "ttl", quote(text)+" is not a valid TTL", "use seconds, or numbers with the units w, d, h, m, s, such as 1h30m")
@@ -318,7 +318,7 @@ func (p *parser) warnCut(t *token) {
 	if p.generated != nil {
 		remedy = `quote the text as "\"..\"", since $GENERATE removes one pair of quotes`
 	}
-	p.find(Finding{
+	p.addFinding(Finding{
 		Pos: p.place(t, int(t.end-t.start)), Severity: Warning, Rule: RuleCut,
 		Message: `the text is truncated at the first unquoted ";", which starts a comment`, Remedy: remedy,
 	})
@@ -370,7 +370,7 @@ func (p *parser) emit(typ wire.Type, ttl uint32) {
 		p.done, p.err = true, ErrStop
 		return
 	}
-	p.find(asFinding(err, pos))
+	p.addFinding(asFinding(err, pos))
 }
 
 // charge adds to the expanded size and stops parsing if it exceeds MaxSize.
@@ -421,12 +421,12 @@ func (p *parser) fail(t *token, at int, rule, message, remedy string) bool {
 		message = "$GENERATE value " + itoa(g.value) + ": " + message
 		g.failed = true
 	}
-	p.find(Finding{Pos: p.place(t, at), Rule: rule, Message: message, Remedy: remedy})
+	p.addFinding(Finding{Pos: p.place(t, at), Rule: rule, Message: message, Remedy: remedy})
 	return false
 }
 
 func (p *parser) warn(t *token, rule, message, remedy string) {
-	p.find(Finding{Pos: p.place(t, 0), Severity: Warning, Rule: rule, Message: message, Remedy: remedy})
+	p.addFinding(Finding{Pos: p.place(t, 0), Severity: Warning, Rule: rule, Message: message, Remedy: remedy})
 }
 
 // nameFault reports an invalid name. The what argument is the subject of the message.
@@ -435,8 +435,8 @@ func (p *parser) nameFault(t *token, f nameFault, at int, what string) bool {
 	return p.fail(t, at, f.rule(), what+" "+message, remedy)
 }
 
-// find counts and reports a finding, and stops parsing after too many errors.
-func (p *parser) find(f Finding) {
+// addFinding counts and reports a finding, and stops parsing after too many errors.
+func (p *parser) addFinding(f Finding) {
 	if p.done {
 		return
 	}

@@ -64,16 +64,16 @@ func (l *lexer) recover() {
 		if n := bytes.IndexByte(line, '\n'); n >= 0 {
 			line = line[:n]
 		}
-		if plausible(line) {
+		if looksLikeEntry(line) {
 			return
 		}
 		l.skipLine()
 	}
 }
 
-// plausible reports whether line looks like the start of an entry: a directive, or [owner] [TTL]
+// looksLikeEntry reports whether line looks like the start of an entry: a directive, or [owner] [TTL]
 // [class] type followed by data.
-func plausible(line []byte) bool {
+func looksLikeEntry(line []byte) bool {
 	if len(line) == 0 {
 		return false
 	}

@@ -179,7 +179,7 @@ var numbers = [...]struct {
 	'e': {upTo(65535, certificateTypes), "a number from 0 to 65535, or a mnemonic such as PKIX"},
 	'g': {groups, "four groups of hexadecimal digits separated by colons, such as 0014:4fff:ff20:ee64"},
 	'i': {func(b []byte) (uint64, bool) { a, ok := ipv4(b); return uint64(binary.BigEndian.Uint32(a[:])), ok }, "an IPv4 address"},
-	'p': {func(b []byte) (uint64, bool) { v, ok, tooLarge := period(b); return v, ok && !tooLarge }, "a number of seconds up to 4294967295, or a duration such as 1h30m"},
+	'p': {func(b []byte) (uint64, bool) { v, ok, tooLarge := parseDuration(b); return v, ok && !tooLarge }, "a number of seconds up to 4294967295, or a duration such as 1h30m"},
 	'q': {upTo(255, protocols), "a number from 0 to 255, TCP or UDP"},
 	'u': {func(b []byte) (uint64, bool) { return eui(b, 6) }, "six pairs of hexadecimal digits separated by hyphens, such as 00-00-5e-00-53-2a"},
 	'U': {func(b []byte) (uint64, bool) { return eui(b, 8) }, "eight pairs of hexadecimal digits separated by hyphens, such as 00-00-5e-ef-10-00-00-2a"},

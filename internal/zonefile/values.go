@@ -23,10 +23,10 @@ func number(b []byte, limit uint64) (v uint64, ok bool) {
 	return v, true
 }
 
-// period parses a duration such as 3600 or 1h30m into seconds. As in BIND, it is either a bare
+// parseDuration parses a duration such as 3600 or 1h30m into seconds. As in BIND, it is either a bare
 // number or a sequence of numbers that each have a unit; otherwise ok is false. tooLarge is set for
 // a well-formed value of 2^32 or more.
-func period(b []byte) (v uint64, ok, tooLarge bool) {
+func parseDuration(b []byte) (v uint64, ok, tooLarge bool) {
 	if len(b) == 0 || !isDigit(b[0]) {
 		return 0, false, false
 	}

@@ -119,20 +119,20 @@ func (s *Store) transact(list []*request) (dead []uint64, err error) {
 		return err
 	})
 	if err == nil {
-		s.note(notes)
+		s.appendSerials(notes)
 	}
 	return dead, err
 }
 
 // batch is a transaction that several requests share.
 type batch struct {
-	s     *Store
-	tx    *bolt.Tx
-	heads map[string]*head // modified heads
-	dead  []uint64
-	more  int    // change in the number of zones
-	notes []byte // lines for the serials file
-	err   error  // the first error of the transaction itself
+	s         *Store
+	tx        *bolt.Tx
+	heads     map[string]*head // modified heads
+	dead      []uint64
+	zoneDelta int    // change in the number of zones
+	notes     []byte // lines for the serials file
+	err       error  // the first error of the transaction itself
 }
 
 // head returns a copy of a zone's head.
@@ -153,7 +153,7 @@ func (b *batch) head(apex []byte) (head, error) {
 // headOrNew is like head, but returns an empty head if the zone is not stored yet.
 func (b *batch) headOrNew(apex []byte) (head, error) {
 	h, err := b.head(apex)
-	if errors.Is(err, ErrNotThere) {
+	if errors.Is(err, ErrNotFound) {
 		err = nil
 	}
 	return h, err
@@ -189,27 +189,27 @@ func (b *batch) delete(bucket string, key []byte) {
 // finish writes the modified heads and the zone count.
 func (b *batch) finish() error {
 	for apex, h := range b.heads {
-		if !b.keeps([]byte(apex)) {
-			b.more++
+		if !b.hasZone([]byte(apex)) {
+			b.zoneDelta++
 		}
 		blob := append(make([]byte, sealSize), encodeHead(h)...)
 		b.put(bucketZones, []byte(apex), blob)
 		if h.known {
-			b.notes = append(b.notes, line(apex, noted{h.tail.Serial, sumOf(blob)})...)
+			b.notes = append(b.notes, line(apex, serialEntry{h.tail.Serial, sumOf(blob)})...)
 		}
 	}
-	if b.err != nil || b.more == 0 {
+	if b.err != nil || b.zoneDelta == 0 {
 		return b.err
 	}
 	n, err := zoneCount(b.tx)
 	if err != nil {
 		return err
 	}
-	return putZoneCount(b.tx, n+b.more)
+	return putZoneCount(b.tx, n+b.zoneDelta)
 }
 
-// keeps reports whether the zone exists in the database, as seen by this transaction.
-func (b *batch) keeps(apex []byte) bool {
+// hasZone reports whether the zone exists in the database, as seen by this transaction.
+func (b *batch) hasZone(apex []byte) bool {
 	in := b.tx.Bucket([]byte(bucketZones))
 	return in != nil && in.Get(apex) != nil
 }

@@ -83,7 +83,7 @@ func (s *Store) lookup(apex []byte) (h head, err error) {
 		switch {
 		case err == nil:
 			h = *found
-		case isDamage(err), errors.Is(err, ErrNotThere):
+		case isDamage(err), errors.Is(err, ErrNotFound):
 			err = nil
 		}
 		return err
@@ -202,7 +202,7 @@ func (w *snapshotWriter) end(err error) error {
 
 // Content calls rec for each record of a zone's stored contents. The record is valid only during
 // the call. After an error the caller must discard the records, because those before a corrupt blob
-// have already been delivered. The error is ErrNotThere if the contents don't exist.
+// have already been delivered. The error is ErrNotFound if the contents don't exist.
 func (s *Store) Content(apex []byte, kind Kind, rec func(*wire.RR) error) (Content, error) {
 	h, err := s.hold(apex)
 	if err != nil {
@@ -210,7 +210,7 @@ func (s *Store) Content(apex []byte, kind Kind, rec func(*wire.RR) error) (Conte
 	}
 	defer s.release(h)
 	if kind >= kinds || !h.has(kind) {
-		return Content{}, s.cannotRead(apex, ErrNotThere)
+		return Content{}, s.cannotRead(apex, ErrNotFound)
 	}
 	return s.read(apex, &h.contents[kind], rec)
 }
@@ -261,8 +261,8 @@ func (s *Store) cannotRead(apex []byte, err error) error {
 	switch {
 	case isDamage(err):
 		return s.corruptZone(apex, err)
-	case errors.Is(err, ErrNotThere):
-		return faultf(ErrNotThere, "%s: requested version of zone %s not found", s.path, wire.NameString(apex))
+	case errors.Is(err, ErrNotFound):
+		return faultf(ErrNotFound, "%s: requested version of zone %s not found", s.path, wire.NameString(apex))
 	}
 	return fmt.Errorf("cannot read %s from %s: %w", wire.NameString(apex), s.path, err)
 }

@@ -118,7 +118,7 @@ func (in *sample) open(t *testing.T, file []byte, what string) (lost int) {
 			}
 			return nil
 		})
-		if errors.Is(err, ErrDamaged) {
+		if errors.Is(err, ErrCorrupt) {
 			lost++
 			continue
 		}

@@ -11,23 +11,23 @@ import (
 
 // Sentinel errors for errors.Is. The errors actually returned have more detail.
 var (
-	// ErrNotThere means that the zone, its contents or the requested changes are not stored.
-	ErrNotThere = errors.New("not found in the store")
-	// ErrNotNext means that a change does not follow the stored version.
-	ErrNotNext = errors.New("the change does not follow the stored version of the zone")
+	// ErrNotFound means that the zone, its contents or the requested changes are not stored.
+	ErrNotFound = errors.New("not found in the store")
+	// ErrOutOfSequence means that a change does not follow the stored version.
+	ErrOutOfSequence = errors.New("the change does not follow the stored version of the zone")
 	// ErrChanged means that the zone was changed concurrently.
 	ErrChanged = errors.New("the zone was changed concurrently")
 	// ErrFull means that the disk is full or a limit was reached.
 	ErrFull = errors.New("out of space")
-	// ErrLong means that a zone's changes exceed their limit. It wraps ErrFull. Storing the whole
+	// ErrJournalFull means that a zone's changes exceed their limit. It wraps ErrFull. Storing the whole
 	// zone resolves it.
-	ErrLong = fmt.Errorf("%w in the zone's journal", ErrFull)
-	// ErrDamaged means that stored data is corrupt.
-	ErrDamaged = errors.New("the store is corrupt")
+	ErrJournalFull = fmt.Errorf("%w in the zone's journal", ErrFull)
+	// ErrCorrupt means that stored data is corrupt.
+	ErrCorrupt = errors.New("the store is corrupt")
 )
 
-// Is reports whether target is ErrDamaged.
-func (d damage) Is(target error) bool { return target == ErrDamaged }
+// Is reports whether target is ErrCorrupt.
+func (d damage) Is(target error) bool { return target == ErrCorrupt }
 
 // fault is a sentinel error with a specific message.
 type fault struct {

@@ -229,14 +229,14 @@ func putZoneCount(tx *bolt.Tx, n int) error {
 	return put(tx, bucketMeta, keyZones, binary.AppendUvarint(nil, uint64(n)))
 }
 
-// readHead returns a zone's head, or ErrNotThere.
+// readHead returns a zone's head, or ErrNotFound.
 func readHead(tx *bolt.Tx, apex []byte) (*head, error) {
 	if b := tx.Bucket([]byte(bucketZones)); b != nil {
 		if blob := b.Get(apex); blob != nil {
 			return openHead(string(apex), blob)
 		}
 	}
-	return nil, ErrNotThere
+	return nil, ErrNotFound
 }
 
 func openHead(apex string, blob []byte) (*head, error) {

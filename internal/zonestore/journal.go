@@ -11,10 +11,10 @@ import (
 )
 
 // Append atomically adds changes to a zone's journal and returns once they are on disk. Concurrent
-// calls share a transaction. The error is ErrNotNext if a change does not start at the preceding
-// serial, and ErrNotThere if the zone has not been created by Begin or PutContent.
+// calls share a transaction. The error is ErrOutOfSequence if a change does not start at the preceding
+// serial, and ErrNotFound if the zone has not been created by Begin or PutContent.
 //
-// The oldest changes are trimmed to stay within the limits, except those that Load needs. See Due.
+// The oldest changes are trimmed to stay within the limits, except those that Load needs. See NeedsCompaction.
 func (s *Store) Append(apex []byte, changes ...*Change) error {
 	list := make([]*packed, len(changes))
 	size := 0
@@ -24,7 +24,7 @@ func (s *Store) Append(apex []byte, changes ...*Change) error {
 			return err
 		}
 		if i > 0 && c.From != changes[i-1].Serial {
-			return faultf(ErrNotNext, "a change to %s starts at serial %d, but the previous one ends at %d", wire.NameString(apex), c.From, changes[i-1].Serial)
+			return faultf(ErrOutOfSequence, "a change to %s starts at serial %d, but the previous one ends at %d", wire.NameString(apex), c.From, changes[i-1].Serial)
 		}
 		list[i] = p
 		size += int(p.size)
@@ -42,12 +42,12 @@ func (s *Store) Append(apex []byte, changes ...*Change) error {
 func (b *batch) append(apex []byte, list []*packed) error {
 	h, err := b.head(apex)
 	switch {
-	case err == nil && !h.known, errors.Is(err, ErrNotThere):
-		return b.s.cannotRead(apex, ErrNotThere)
+	case err == nil && !h.known, errors.Is(err, ErrNotFound):
+		return b.s.cannotRead(apex, ErrNotFound)
 	case err != nil:
 		return err
 	case h.tail.Serial != list[0].From:
-		return faultf(ErrNotNext, "cannot store the change to %s: it starts at serial %d, but the stored serial is %d", wire.NameString(apex), list[0].From, h.tail.Serial)
+		return faultf(ErrOutOfSequence, "cannot store the change to %s: it starts at serial %d, but the stored serial is %d", wire.NameString(apex), list[0].From, h.tail.Serial)
 	}
 	l := b.s.limits(&h)
 	size := int64(0)
@@ -55,7 +55,7 @@ func (b *batch) append(apex []byte, list []*packed) error {
 		size += p.size
 	}
 	if h.has(Current) && (h.behind+size > maxBehind*l.octets && h.behind > 0 || list[len(list)-1].Serial-h.contents[Current].Serial >= 1<<31) {
-		return faultf(ErrLong, "zone %s has too many uncompacted changes; compact it first", wire.NameString(apex))
+		return faultf(ErrJournalFull, "zone %s has too many uncompacted changes; compact it first", wire.NameString(apex))
 	}
 	for _, p := range list {
 		if !h.has(Current) && p.size > l.octets {
@@ -170,7 +170,7 @@ func (b *batch) compact(apex []byte, w *snapshotWriter, journal uint64) error {
 			return b.s.cannotRead(apex, err)
 		}
 		if e.Cut {
-			return b.s.cannotRead(apex, ErrNotThere)
+			return b.s.cannotRead(apex, ErrNotFound)
 		}
 		behind += e.size
 	}
@@ -188,7 +188,7 @@ func findChange(tx *bolt.Tx, h *head, from uint32) (uint64, error) {
 	way := from - h.oldest
 	switch {
 	case !h.known || way > h.tail.Serial-h.oldest:
-		return 0, ErrNotThere
+		return 0, ErrNotFound
 	case from == h.tail.Serial:
 		return h.next, nil
 	}
@@ -210,13 +210,13 @@ func findChange(tx *bolt.Tx, h *head, from uint32) (uint64, error) {
 	case failed != nil:
 		return 0, failed
 	case i == int(h.next-h.first) || found.From != from:
-		return 0, ErrNotThere
+		return 0, ErrNotFound
 	}
 	return h.first + uint64(i), nil
 }
 
 // Journal calls f for each change from the given serial to the newest. Changes are streamed, and f
-// may retain them. Those appended during the call are not included. The error is ErrNotThere if the
+// may retain them. Those appended during the call are not included. The error is ErrNotFound if the
 // journal does not reach back to the serial.
 func (s *Store) Journal(apex []byte, from uint32, f func(*Change) error) error {
 	h, err := s.hold(apex)
@@ -247,7 +247,7 @@ func (s *Store) Load(apex []byte, rec func(*wire.RR) error, change func(*Change)
 		return Content{}, s.cannotRead(apex, damagef("the latest version (serial %d) is lost", h.tail.Serial))
 	}
 	if !h.has(Current) {
-		return Content{}, s.cannotRead(apex, ErrNotThere)
+		return Content{}, s.cannotRead(apex, ErrNotFound)
 	}
 	c, err := s.read(apex, &h.contents[Current], rec)
 	if err == nil {
@@ -272,7 +272,7 @@ func (s *Store) changes(apex []byte, h *head, n uint64, from uint32, f func(*Cha
 			return s.cannotRead(apex, damagef("journal entry starts at serial %d, expected %d", e.From, from))
 		}
 		if e.Cut {
-			return s.cannotRead(apex, ErrNotThere)
+			return s.cannotRead(apex, ErrNotFound)
 		}
 		c, err := unpack(apex, e, next.blobs)
 		if err != nil {
@@ -317,7 +317,7 @@ func (r *changeReader) next() (*packed, error) {
 func (r *changeReader) fill() error {
 	err := r.s.look(func(tx *bolt.Tx) error {
 		if gone, err := r.gone(tx); gone || err != nil {
-			return errors.Join(err, ErrNotThere)
+			return errors.Join(err, ErrNotFound)
 		}
 		size := int64(0)
 		for n := r.n; n < r.h.next && size < readAhead; n++ {
@@ -358,7 +358,7 @@ func assemble(journal, n uint64, read func(key string) ([]byte, error)) (*packed
 // gone reports whether the next change was trimmed after the zone's head was read.
 func (r *changeReader) gone(tx *bolt.Tx) (bool, error) {
 	h, err := readHead(tx, r.apex)
-	if errors.Is(err, ErrNotThere) {
+	if errors.Is(err, ErrNotFound) {
 		return false, nil
 	}
 	return err == nil && h.journal == r.h.journal && r.n < h.first, err

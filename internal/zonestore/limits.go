@@ -73,9 +73,9 @@ func (s *Store) limits(h *head) bounds {
 	return b
 }
 
-// Due reports whether a zone should be compacted because replaying its changes has become too
+// NeedsCompaction reports whether a zone should be compacted because replaying its changes has become too
 // costly. Append starts to fail if the backlog grows to several times this threshold.
-func (s *Store) Due(apex []byte) (bool, error) {
+func (s *Store) NeedsCompaction(apex []byte) (bool, error) {
 	h, err := s.lookup(apex)
 	if err != nil || !h.has(Current) {
 		return false, err

@@ -48,14 +48,14 @@ func open(path string, log *slog.Logger, wait time.Duration) (*Store, error) {
 			continue
 		}
 		if isUnwritable(err) {
-			if s, err = readable(path, log, wait, err); err == nil {
+			if s, err = openReadOnly(path, log, wait, err); err == nil {
 				return s, nil
 			}
 		}
 		if err != nil {
 			return nil, fmt.Errorf("cannot open store %s: %w", path, err)
 		}
-		s.settle()
+		s.finishOpen()
 		return s, nil
 	}
 	return nil, fmt.Errorf("cannot open store %s: the file keeps changing; check whether another program is writing to it", path)
@@ -66,8 +66,8 @@ func isUnwritable(err error) bool {
 	return errors.Is(err, fs.ErrPermission) || errors.Is(err, unix.EROFS)
 }
 
-// readable opens a file read-only. why is the error that prevented writing.
-func readable(path string, log *slog.Logger, wait time.Duration, why error) (*Store, error) {
+// openReadOnly opens a file read-only. why is the error that prevented writing.
+func openReadOnly(path string, log *slog.Logger, wait time.Duration, why error) (*Store, error) {
 	s := newStore(path, log)
 	s.readOnly = why
 	if err := s.load(wait); err != nil {

@@ -21,7 +21,7 @@ type salvageIndex struct {
 	// blobs holds the distinct blobs for each bucket and key.
 	blobs map[string][]piece
 	// noted is the content of the serials file.
-	noted map[string]noted
+	noted map[string]serialEntry
 }
 
 // piece is the location and checksum of a blob.
@@ -61,7 +61,7 @@ func searchFile(path string) (w *salvageIndex, end func() error, err error) {
 }
 
 // search scans every page of a file for blobs.
-func search(f io.ReaderAt, size int64, all map[string]noted) (*salvageIndex, error) {
+func search(f io.ReaderAt, size int64, all map[string]serialEntry) (*salvageIndex, error) {
 	w := &salvageIndex{v: verifier{f: f, size: size}, blobs: map[string][]piece{}, noted: all}
 	if w.v.findPageSize() != nil {
 		w.v.pageSize = int64(os.Getpagesize())

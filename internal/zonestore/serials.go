@@ -29,12 +29,12 @@ type serialFile struct {
 	limit  int64 // file size that triggers a rewrite
 	logged bool  // a write error has been logged
 	// unstored are the serials that were served but could not be stored, by apex.
-	unstored   map[string]noted
+	unstored   map[string]serialEntry
 	incomplete bool // some lines could not be written
 }
 
-// noted is a zone's entry in the serials file. The zero value means that the zone is not stored.
-type noted struct{ serial, sum uint32 }
+// serialEntry is a zone's entry in the serials file. The zero value means that the zone is not stored.
+type serialEntry struct{ serial, sum uint32 }
 
 // notedCommands is the pseudo-apex under which the checksum of the active commands is recorded.
 const notedCommands = "commands"
@@ -42,22 +42,22 @@ const notedCommands = "commands"
 // maxSerials limits how many octets of the file are read.
 const maxSerials = 1 << 30
 
-func line(name string, n noted) []byte {
+func line(name string, n serialEntry) []byte {
 	b := binary.LittleEndian.AppendUint32(make([]byte, sealSize, 16+len(name)), n.serial)
 	b = append(binary.LittleEndian.AppendUint32(b, n.sum), name...)
 	return append(hex.AppendEncode(nil, sealed("", "", b)), '\n')
 }
 
 // readSerials reads the serials file, skipping corrupt lines.
-func readSerials(path string) (map[string]noted, error) { return readMarked(path, "") }
+func readSerials(path string) (map[string]serialEntry, error) { return readMarked(path, "") }
 
 // readMarked is like readSerials, but reads only the lines prefixed with mark.
-func readMarked(path, mark string) (map[string]noted, error) {
+func readMarked(path, mark string) (map[string]serialEntry, error) {
 	text, err := readSome(path, maxSerials)
 	if errors.Is(err, fs.ErrNotExist) {
 		err = nil
 	}
-	all := map[string]noted{}
+	all := map[string]serialEntry{}
 	for l := range strings.Lines(text) {
 		l, marked := strings.CutPrefix(l, mark)
 		blob, _ := hex.DecodeString(strings.TrimSuffix(l, "\n"))
@@ -65,8 +65,8 @@ func readMarked(path, mark string) (map[string]noted, error) {
 		if !marked || err != nil || len(payload) < 8 {
 			continue
 		}
-		name, n := string(payload[8:]), noted{binary.LittleEndian.Uint32(payload), binary.LittleEndian.Uint32(payload[4:])}
-		if all[name] = n; n == (noted{}) {
+		name, n := string(payload[8:]), serialEntry{binary.LittleEndian.Uint32(payload), binary.LittleEndian.Uint32(payload[4:])}
+		if all[name] = n; n == (serialEntry{}) {
 			delete(all, name)
 		}
 	}
@@ -83,8 +83,8 @@ func Serials(path string) (map[string]uint32, error) {
 	return newest, err
 }
 
-// note appends lines to the serials file, rebuilding it from the store if necessary.
-func (s *Store) note(lines []byte) {
+// appendSerials appends lines to the serials file, rebuilding it from the store if necessary.
+func (s *Store) appendSerials(lines []byte) {
 	if !s.inUse {
 		return // the store is still being created
 	}
@@ -120,7 +120,7 @@ const (
 
 // NoteUnstored records the serial of a version that is served although it could not be stored.
 func (s *Store) NoteUnstored(apex []byte, serial uint32) error {
-	f, n := &s.serials, noted{serial: serial, sum: 1} // the zero value would mean "not stored"
+	f, n := &s.serials, serialEntry{serial: serial, sum: 1} // the zero value would mean "not stored"
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if s.ReadOnly() != nil || f.unstored[string(apex)] == n {
@@ -162,14 +162,14 @@ func (s *Store) renewSerials() error {
 	var text []byte
 	err := s.view(func(tx *bolt.Tx) error {
 		if b := tx.Bucket([]byte(bucketState)); b != nil {
-			text = line(notedCommands, noted{sum: sumOf(b.Get([]byte(keyAll)))})
+			text = line(notedCommands, serialEntry{sum: sumOf(b.Get([]byte(keyAll)))})
 		}
 		return eachHead(tx, func(apex []byte, h *head, err error) error {
 			if err == nil && h.known {
 				if !wire.NewerSerial(s.serials.unstored[string(apex)].serial, h.tail.Serial) {
 					delete(s.serials.unstored, string(apex))
 				}
-				text = append(text, line(string(apex), noted{h.tail.Serial, sumOf(tx.Bucket([]byte(bucketZones)).Get(apex))})...)
+				text = append(text, line(string(apex), serialEntry{h.tail.Serial, sumOf(tx.Bucket([]byte(bucketZones)).Get(apex))})...)
 			}
 			return err
 		})

@@ -7,8 +7,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// settle prepares a newly opened store for use. On a full disk its writes are postponed.
-func (s *Store) settle() {
+// finishOpen prepares a newly opened store for use. On a full disk its writes are postponed.
+func (s *Store) finishOpen() {
 	s.inUse = true
 	s.opened, _ = s.file.Stat()                                            // used to detect deletion of the file
 	s.serials.unstored, _ = readMarked(s.path+serialsSuffix, unstoredMark) // load has already checked that it is readable
@@ -34,7 +34,7 @@ func (s *Store) settle() {
 	if err != nil {
 		s.log.Warn("cannot upgrade the store format; continuing with the old format", "event", "store-upgrade-failed", "error", err)
 	}
-	s.note(nil)
+	s.appendSerials(nil)
 	s.retire(orphans)
 	s.releasePages()
 }

@@ -92,11 +92,11 @@ func (s *Store) ReplaceStates(keep []State, forget []Key) error {
 			return fmt.Errorf("too many active drains and other commands (%d, limit %d); cancel some first", len(all), maxStates)
 		}
 		payload := encodeStates(all)
-		note = line(notedCommands, noted{sum: checksum(bucketState, keyAll, payload)})
+		note = line(notedCommands, serialEntry{sum: checksum(bucketState, keyAll, payload)})
 		return put(tx, bucketState, keyAll, payload)
 	})
 	if err == nil {
-		s.note(note)
+		s.appendSerials(note)
 	}
 	return err
 }

@@ -97,8 +97,8 @@ func (s *Store) access() int {
 	return os.O_RDWR
 }
 
-// Ending signals that this process is shutting down, so that other processes wait for the file.
-func (s *Store) Ending() { markRunning(s.file, unix.F_UNLCK) }
+// BeginShutdown signals that this process is shutting down, so that other processes wait for the file.
+func (s *Store) BeginShutdown() { markRunning(s.file, unix.F_UNLCK) }
 
 // Close waits for transactions in flight and closes the file.
 func (s *Store) Close() error {
@@ -226,7 +226,7 @@ func put(tx *bolt.Tx, bucket, key string, payload []byte) error {
 }
 
 // check verifies the stored data and compares it with the serials file.
-func check(tx *bolt.Tx, all map[string]noted) error {
+func check(tx *bolt.Tx, all map[string]serialEntry) error {
 	if err := checkLayout(tx); err != nil {
 		return err
 	}
@@ -247,7 +247,7 @@ func check(tx *bolt.Tx, all map[string]noted) error {
 }
 
 // checkZones verifies every zone and checks that no zone is missing or has an outdated serial.
-func checkZones(tx *bolt.Tx, all map[string]noted) error {
+func checkZones(tx *bolt.Tx, all map[string]serialEntry) error {
 	n, newest := 0, maps.Clone(all)
 	delete(newest, notedCommands)
 	err := eachHead(tx, func(apex []byte, h *head, err error) error {

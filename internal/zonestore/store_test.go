@@ -459,7 +459,7 @@ func TestWithoutSerials(t *testing.T) {
 		s := mustOpen(t, path, &log)
 		z, err := s.LoadZone(updated)
 		if damaged {
-			expect(t, "damaged", err, ErrDamaged, "is lost")
+			expect(t, "damaged", err, ErrCorrupt, "is lost")
 			z, _, err = s.ContentZone(updated, Current)
 		}
 		if err != nil || z.Serial() != 3 || z.Records() != 9 {
@@ -526,7 +526,7 @@ func TestLocked(t *testing.T) {
 		t.Errorf("the holder is %s; this is %d", who, os.Getpid())
 	}
 	// If the owner is shutting down, opening waits until the file is released.
-	s.Ending()
+	s.BeginShutdown()
 	opened := make(chan error)
 	var waiting *Store
 	go func() {

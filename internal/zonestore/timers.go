@@ -22,8 +22,8 @@ type Timers struct {
 	Refreshed, Refresh, Expire time.Time
 	Primary                    string // the server that the zone came from
 	Key                        string // the TSIG key used; "-" for no key, "" if unknown
-	// Owed means that a full transfer is due, regardless of the serial.
-	Owed bool
+	// NeedsAXFR means that a full transfer is due, regardless of the serial.
+	NeedsAXFR bool
 }
 
 // timersWait is how long timer writes are delayed for batching.
@@ -31,11 +31,11 @@ const timersWait = 2 * time.Second
 
 // waitingTimers holds the unwritten timers, by apex.
 type waitingTimers struct {
-	mu     sync.Mutex
-	all    map[string]Timers
-	flush  *time.Timer // nil if no flush is scheduled
-	closed bool
-	one    sync.Mutex // serialises flushes
+	mu      sync.Mutex
+	all     map[string]Timers
+	flush   *time.Timer // nil if no flush is scheduled
+	closed  bool
+	flushMu sync.Mutex // serialises flushes
 }
 
 // PutTimers queues a zone's timers. They are written in a batch within two seconds, or by Close.
@@ -68,8 +68,8 @@ func (s *Store) flushLater() {
 // FlushTimers writes the queued timers. If it fails, they stay queued.
 func (s *Store) FlushTimers() error {
 	w := &s.timers
-	w.one.Lock()
-	defer w.one.Unlock()
+	w.flushMu.Lock()
+	defer w.flushMu.Unlock()
 	w.mu.Lock()
 	list := maps.Clone(w.all)
 	if w.flush != nil {
@@ -105,7 +105,7 @@ func (s *Store) Timers(apex []byte) (t Timers, ok bool, err error) {
 	t, ok = w.all[string(apex)]
 	w.mu.Unlock()
 	if ok {
-		return t.kept(), true, nil
+		return t.truncated(), true, nil
 	}
 	err = s.view(func(tx *bolt.Tx) error {
 		b := tx.Bucket([]byte(bucketTimers))
@@ -123,14 +123,14 @@ func (s *Store) Timers(apex []byte) (t Timers, ok bool, err error) {
 		ok = err == nil
 		return err
 	})
-	if errors.Is(err, ErrDamaged) {
+	if errors.Is(err, ErrCorrupt) {
 		return Timers{}, false, s.corruptZone(apex, err)
 	}
 	return t, ok, err
 }
 
-// kept returns t with its times truncated to the stored precision.
-func (t Timers) kept() Timers {
+// truncated returns t with its times truncated to the stored precision.
+func (t Timers) truncated() Timers {
 	d := decoder{rest: appendTime(appendTime(appendTime(nil, t.Refreshed), t.Refresh), t.Expire)}
 	t.Refreshed, t.Refresh, t.Expire = d.time(), d.time(), d.time()
 	return t
@@ -154,7 +154,7 @@ func encodeTimers(t Timers) []byte {
 	b := binary.AppendUvarint(make([]byte, sealSize, 64), uint64(t.Serial))
 	b = appendTime(appendTime(appendTime(b, t.Refreshed), t.Refresh), t.Expire)
 	b = appendText(appendText(b, t.Primary), t.Key)
-	if t.Owed {
+	if t.NeedsAXFR {
 		return append(b, 1)
 	}
 	return append(b, 0)
@@ -164,7 +164,7 @@ func decodeTimers(payload []byte) (Timers, error) {
 	d := &decoder{rest: payload}
 	t := Timers{Serial: d.number32(), Refreshed: d.time(), Refresh: d.time(), Expire: d.time(), Primary: d.text()}
 	if d.err == nil && len(d.rest) > 0 { // older releases did not write these fields
-		t.Key, t.Owed = d.text(), d.octet() == 1
+		t.Key, t.NeedsAXFR = d.text(), d.octet() == 1
 	}
 	return t, d.err
 }

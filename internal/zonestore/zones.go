@@ -48,7 +48,7 @@ func (s *Store) Zones() (list []ZoneInfo, err error) {
 	return list, err
 }
 
-// Zone describes one stored zone, or returns ErrNotThere.
+// Zone describes one stored zone, or returns ErrNotFound.
 func (s *Store) Zone(apex []byte) (ZoneInfo, error) {
 	h, err := s.hold(apex)
 	if err != nil {
@@ -119,7 +119,7 @@ func (s *Store) SetRemoved(at time.Time, apexes ...[]byte) error {
 		for _, apex := range apexes {
 			h, err := b.head(apex)
 			switch {
-			case errors.Is(err, ErrNotThere):
+			case errors.Is(err, ErrNotFound):
 				continue
 			case err != nil:
 				return err
@@ -134,8 +134,8 @@ func (s *Store) SetRemoved(at time.Time, apexes ...[]byte) error {
 // Forget deletes all of a zone's data except its commands. An unknown zone is not an error.
 func (s *Store) Forget(apex []byte) error {
 	s.timers.forget(apex)
-	forgotten := line(string(apex), noted{})
-	s.note(forgotten) // in case of a crash; written again below, after any writes in flight
+	forgotten := line(string(apex), serialEntry{})
+	s.appendSerials(forgotten) // in case of a crash; written again below, after any writes in flight
 	s.serials.sync()
 	return s.commit(perChange, func(b *batch) error {
 		b.notes = append(b.notes, forgotten...)
@@ -145,8 +145,8 @@ func (s *Store) Forget(apex []byte) error {
 		}
 		b.dead = append(b.dead, h.generations()...)
 		delete(b.heads, string(apex))
-		if b.keeps(apex) {
-			b.more--
+		if b.hasZone(apex) {
+			b.zoneDelta--
 		}
 		b.delete(bucketZones, apex)
 		b.delete(bucketTimers, apex)
@@ -207,7 +207,7 @@ func (s *Store) loaded(apex []byte, z *zone.Zone, err error) (*zone.Zone, error)
 	if err == nil {
 		return z, nil
 	}
-	if errors.Is(err, ErrNotThere) || errors.Is(err, ErrDamaged) {
+	if errors.Is(err, ErrNotFound) || errors.Is(err, ErrCorrupt) {
 		return nil, err
 	}
 	return nil, fmt.Errorf("%s: the stored zone %s is invalid: %w", s.path, wire.NameString(apex), err)

@@ -89,7 +89,7 @@ func changeZone(s *Store, i int) error {
 	switch {
 	case err == nil:
 		serial = z.Newest.Serial
-	case !errors.Is(err, ErrNotThere):
+	case !errors.Is(err, ErrNotFound):
 		return err
 	}
 	for n := 0; ; n++ {
@@ -99,7 +99,7 @@ func changeZone(s *Store, i int) error {
 			serial += 10
 		case what < 4:
 			err = s.Compact(apex, atSerial(i, serial-min(serial-1, rand.Uint32N(3))))
-			if errors.Is(err, ErrNotThere) {
+			if errors.Is(err, ErrNotFound) {
 				// That serial is not in the journal.
 				err = nil
 			}
@@ -171,7 +171,7 @@ func TestKilledWhileChangingZones(t *testing.T) {
 		s := mustOpen(t, path, &log)
 		for i := range crashZones {
 			z, err := s.Zone(crashZone(i))
-			if errors.Is(err, ErrNotThere) && kept[i] == 0 {
+			if errors.Is(err, ErrNotFound) && kept[i] == 0 {
 				continue
 			}
 			must(t, err)
@@ -318,7 +318,7 @@ func appendUntilFull(s *Store, apex []byte, serial uint32) (uint32, error) {
 				mu.Lock()
 				if err == nil {
 					serial = c.Serial
-				} else if !errors.Is(err, ErrNotNext) {
+				} else if !errors.Is(err, ErrOutOfSequence) {
 					failed = err
 				}
 				mu.Unlock()

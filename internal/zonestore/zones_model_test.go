@@ -132,7 +132,7 @@ func (m *zonesModel) append(rt *rapid.T) {
 	apex := m.apex(rt)
 	z := m.zone(apex)
 	if len(z.versions) == 0 {
-		expect(m.t, "append to nothing", m.s.Append(apex, step(apex, 1, 1)), ErrNotThere, "")
+		expect(m.t, "append to nothing", m.s.Append(apex, step(apex, 1, 1)), ErrNotFound, "")
 		return
 	}
 	var list []*Change
@@ -198,7 +198,7 @@ func (m *zonesModel) compareZone(apex []byte, z *modelZone) {
 	_, err := m.s.Load(apex, func(rr *wire.RR) error { got = append(got, copied(rr)); return nil },
 		func(c *Change) error { got = append(got, c.Add...); return nil })
 	if z.current < 0 {
-		expect(t, "load", err, ErrNotThere, "")
+		expect(t, "load", err, ErrNotFound, "")
 	} else if must(t, err); !slices.EqualFunc(got, z.last().records, equalRR) {
 		t.Errorf("loaded %v, not %v", got, z.last().records)
 	}

@@ -44,7 +44,7 @@ func TestContentRoundTrip(t *testing.T) {
 		t.Errorf("the seed replaced the zone: %v, %d", c, len(list))
 	}
 	_, err := s.Content(name("example.com."), Current, ignoreRecord)
-	expect(t, "another zone", err, ErrNotThere, "example.com.")
+	expect(t, "another zone", err, ErrNotFound, "example.com.")
 }
 
 func equalRR(a, b wire.RR) bool {
@@ -90,9 +90,9 @@ func TestAppendRefused(t *testing.T) {
 	const half = 1 << 31 // half of the serial space
 	s, _ := openTemp(t)
 	apex := name("example.org.")
-	expect(t, "no zone", s.Append(apex, step(apex, 1, 1)), ErrNotThere, "example.org.")
+	expect(t, "no zone", s.Append(apex, step(apex, 1, 1)), ErrNotFound, "example.org.")
 	must(t, s.PutContent(apex, Seed, Version{Serial: 1}, Hash{}, small(apex, 1)))
-	expect(t, "only a seed", s.Append(apex, step(apex, 1, 1)), ErrNotThere, "example.org.")
+	expect(t, "only a seed", s.Append(apex, step(apex, 1, 1)), ErrNotFound, "example.org.")
 	must(t, s.PutContent(apex, Current, Version{Serial: 5}, Hash{}, small(apex, 5)))
 	foreign := step(apex, 5, 1)
 	foreign.Add = append(foreign.Add, hostOf(name("example.com."), 1))
@@ -104,11 +104,11 @@ func TestAppendRefused(t *testing.T) {
 		kind    error
 		want    string
 	}{
-		{"older", []*Change{step(apex, 4, 1)}, ErrNotNext, "starts at serial 4, but the stored serial is 5"},
-		{"later", []*Change{step(apex, 6, 1)}, ErrNotNext, "the stored serial is 5"},
-		{"gap", []*Change{step(apex, 5, 1), step(apex, 7, 1)}, ErrNotNext, "starts at serial 7, but the previous one ends at 6"},
-		{"nothing new", []*Change{step(apex, 5, 0)}, ErrNotNext, "serial 5 is not newer than 5"},
-		{"backwards", []*Change{step(apex, 5, 1<<31)}, ErrNotNext, "is not newer than 5"},
+		{"older", []*Change{step(apex, 4, 1)}, ErrOutOfSequence, "starts at serial 4, but the stored serial is 5"},
+		{"later", []*Change{step(apex, 6, 1)}, ErrOutOfSequence, "the stored serial is 5"},
+		{"gap", []*Change{step(apex, 5, 1), step(apex, 7, 1)}, ErrOutOfSequence, "starts at serial 7, but the previous one ends at 6"},
+		{"nothing new", []*Change{step(apex, 5, 0)}, ErrOutOfSequence, "serial 5 is not newer than 5"},
+		{"backwards", []*Change{step(apex, 5, 1<<31)}, ErrOutOfSequence, "is not newer than 5"},
 		{"no SOA", []*Change{bare}, nil, "must remove the SOA with serial 5"},
 		{"another zone's record", []*Change{foreign}, nil, "not in the zone example.org."},
 	} {
@@ -120,7 +120,7 @@ func TestAppendRefused(t *testing.T) {
 	must(t, s.Append(apex))
 	must(t, s.Append(apex, step(apex, 5, 1), step(apex, 6, half-2)))
 	expect(t, "too far", s.Append(apex, step(apex, 4+half, 1)), ErrFull, "compact it first")
-	due, err := s.Due(apex)
+	due, err := s.NeedsCompaction(apex)
 	if err != nil || !due {
 		t.Errorf("due: %v, %v", due, err)
 	}
@@ -164,7 +164,7 @@ func TestLargeChange(t *testing.T) {
 	}
 	must(t, s.Append(only, wide))
 	must(t, s.Append(only, step(only, 3, 1)))
-	expect(t, "without records", s.Journal(only, 2, func(*Change) error { t.Error("a change of a cut chain"); return nil }), ErrNotThere, "example.com.")
+	expect(t, "without records", s.Journal(only, 2, func(*Change) error { t.Error("a change of a cut chain"); return nil }), ErrNotFound, "example.com.")
 	if got := serials(t, s, only, 3); !slices.Equal(got, []uint32{3, 4}) {
 		t.Errorf("behind it: %v", got)
 	}
@@ -200,8 +200,8 @@ func TestLimits(t *testing.T) {
 	if got := serials(t, s, apex, 42); len(got) != 61 || got[60] != 102 {
 		t.Errorf("from 42: %v", got)
 	}
-	expect(t, "cut off", s.Journal(apex, 41, ignoreChange), ErrNotThere, "example.org.")
-	expect(t, "not there yet", s.Journal(apex, 103, ignoreChange), ErrNotThere, "example.org.")
+	expect(t, "cut off", s.Journal(apex, 41, ignoreChange), ErrNotFound, "example.org.")
+	expect(t, "not there yet", s.Journal(apex, 103, ignoreChange), ErrNotFound, "example.org.")
 	changes := 0
 	c, err := s.Load(apex, ignoreRecord, func(*Change) error { changes++; return nil })
 	if err != nil || changes != 51 || c.Serial != 51 {
@@ -226,7 +226,7 @@ func TestLimits(t *testing.T) {
 	if got := serials(t, s, apex, 103); len(got) != 1 {
 		t.Errorf("from the newest: %v", got)
 	}
-	expect(t, "no such serial", s.Compact(apex, small(apex, 7)), ErrNotThere, "example.org.")
+	expect(t, "no such serial", s.Compact(apex, small(apex, 7)), ErrNotFound, "example.org.")
 }
 
 // The backlog of uncompacted changes is limited too.
@@ -239,7 +239,7 @@ func TestMustCompact(t *testing.T) {
 	n := uint32(1)
 	due := false
 	for ; err == nil && n < 1000; n++ {
-		due, err = s.Due(apex)
+		due, err = s.NeedsCompaction(apex)
 		must(t, err)
 		err = s.Append(apex, step(apex, n, 1))
 	}
@@ -249,7 +249,7 @@ func TestMustCompact(t *testing.T) {
 	}
 	must(t, s.Compact(apex, small(apex, n-1)))
 	must(t, s.Append(apex, step(apex, n-1, 1)))
-	if due, err := s.Due(apex); due || err != nil {
+	if due, err := s.NeedsCompaction(apex); due || err != nil {
 		t.Errorf("due after compacting: %v, %v", due, err)
 	}
 }
@@ -332,7 +332,7 @@ func TestBegin(t *testing.T) {
 		t.Errorf("%+v, %v", z, err)
 	}
 	_, err = s.Load(apex, ignoreRecord, ignoreChange)
-	expect(t, "loading", err, ErrNotThere, "example.org.")
+	expect(t, "loading", err, ErrNotFound, "example.org.")
 	list, err := s.History(apex, 10)
 	if err != nil || len(list) != 2 || !list[1].Whole || list[1].By != "example.org.zone" || list[0].From != 5 {
 		t.Errorf("%+v, %v", list, err)
@@ -343,7 +343,7 @@ func TestBegin(t *testing.T) {
 	if got := serials(t, s, apex, 100); len(got) != 1 {
 		t.Errorf("%v", got)
 	}
-	expect(t, "what led to another", s.Journal(apex, 5, ignoreChange), ErrNotThere, "")
+	expect(t, "what led to another", s.Journal(apex, 5, ignoreChange), ErrNotFound, "")
 	// Storing a snapshot restarts history, and Begin keeps that snapshot.
 	must(t, s.PutContent(apex, Current, Version{Serial: 100}, Hash{}, small(apex, 100)))
 	must(t, s.Append(apex, step(apex, 100, 1)))
@@ -423,7 +423,7 @@ func TestAppendTogether(t *testing.T) {
 					mu.Lock()
 					won++
 					mu.Unlock()
-				case !errors.Is(err, ErrNotNext):
+				case !errors.Is(err, ErrOutOfSequence):
 					t.Error(err)
 				}
 			}
@@ -450,7 +450,7 @@ func TestTimers(t *testing.T) {
 	if _, ok, err := s.Timers(a); ok || err != nil {
 		t.Errorf("%v, %v", ok, err)
 	}
-	first := Timers{Serial: 7, Refreshed: day, Refresh: day.Add(time.Hour), Expire: day.Add(time.Hour * 24), Primary: "192.0.2.53:53", Key: "a.", Owed: true}
+	first := Timers{Serial: 7, Refreshed: day, Refresh: day.Add(time.Hour), Expire: day.Add(time.Hour * 24), Primary: "192.0.2.53:53", Key: "a.", NeedsAXFR: true}
 	must(t, s.PutTimers(a, Timers{Serial: 6, Primary: "x"}))
 	must(t, s.PutTimers(a, first))
 	must(t, s.PutTimers(b, Timers{}))

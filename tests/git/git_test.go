@@ -208,7 +208,7 @@ func resolving(holder *world.Holder) exchange {
 			return nil, fmt.Errorf("the question is refused: %d", verdict)
 		}
 		draw++
-		v.Resolve(holder.Load(), &q, resolver.Asked{Draw: draw, Identity: &resolver.Identity{}}, reply)
+		v.Resolve(holder.Load(), &q, resolver.Request{Draw: draw, Identity: &resolver.Identity{}}, reply)
 		x.Limit = wire.UDPLimit(&q, 1232)
 		return e.Append(out, query, &q, reply, &x), nil
 	}

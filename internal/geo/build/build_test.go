@@ -165,7 +165,7 @@ func TestFlatten(t *testing.T) {
 			var best *span
 			for i := range all {
 				s, a := &all[i], near(uint8(n))
-				if !a.Less(s.first) && !s.last.Less(a) && (best == nil || s.over(best)) {
+				if !a.Less(s.first) && !s.last.Less(a) && (best == nil || s.overrides(best)) {
 					best = s
 				}
 			}

@@ -18,20 +18,20 @@ type span struct {
 
 func (s *span) size() place.Key { return s.last.Minus(s.first) }
 
-// over reports whether s overrides t where they overlap. The later source wins, then the narrower
+// overrides reports whether s overrides t where they overlap. The later source wins, then the narrower
 // range, then the later line.
-func (s *span) over(t *span) bool {
+func (s *span) overrides(t *span) bool {
 	return cmp.Or(cmp.Compare(s.layer, t.layer), t.size().Compare(s.size()), cmp.Compare(s.line, t.line)) > 0
 }
 
-// top is a heap of spans with the highest priority first.
-type top []*span
+// spanHeap is a heap of spans with the highest priority first.
+type spanHeap []*span
 
-func (t top) Len() int           { return len(t) }
-func (t top) Less(i, j int) bool { return t[i].over(t[j]) }
-func (t top) Swap(i, j int)      { t[i], t[j] = t[j], t[i] }
-func (t *top) Push(x any)        { *t = append(*t, x.(*span)) }
-func (t *top) Pop() any {
+func (t spanHeap) Len() int           { return len(t) }
+func (t spanHeap) Less(i, j int) bool { return t[i].overrides(t[j]) }
+func (t spanHeap) Swap(i, j int)      { t[i], t[j] = t[j], t[i] }
+func (t *spanHeap) Push(x any)        { *t = append(*t, x.(*span)) }
+func (t *spanHeap) Pop() any {
 	old := *t
 	last := old[len(old)-1]
 	*t = old[:len(old)-1]
@@ -45,7 +45,7 @@ func flatten(all []span) []span {
 	f := flattener{}
 	for i := range all {
 		s := &all[i]
-		f.until(s.first)
+		f.emitUntil(s.first)
 		f.at = s.first
 		heap.Push(&f.open, s)
 	}
@@ -54,13 +54,13 @@ func flatten(all []span) []span {
 }
 
 type flattener struct {
-	open top       // spans that have started; finished ones are removed lazily
+	open spanHeap  // spans that have started; finished ones are removed lazily
 	at   place.Key // the first address not yet emitted
 	out  []span
 }
 
-// until emits all addresses before end.
-func (f *flattener) until(end place.Key) {
+// emitUntil emits all addresses before end.
+func (f *flattener) emitUntil(end place.Key) {
 	for len(f.open) > 0 && f.at.Less(end) {
 		s := f.open[0]
 		if s.last.Less(f.at) {

@@ -33,7 +33,7 @@ func (d *Data) WriteMMDB(w io.Writer, description string) error {
 		// Keep data for ranges such as 10.0.0.0/8 and 2002::/16 at exactly those addresses.
 		IncludeReservedNetworks: true,
 		DisableIPv4Aliasing:     true,
-		KeyGenerator:            numbers{},
+		KeyGenerator:            keyGenerator{},
 	})
 	if err != nil {
 		return err
@@ -70,11 +70,11 @@ type record struct {
 	number uint32
 }
 
-// numbers generates the writer's deduplication keys.
-type numbers struct{}
+// keyGenerator generates the writer's deduplication keys.
+type keyGenerator struct{}
 
 // Key returns the record's number as text.
-func (numbers) Key(v mmdbtype.DataType) ([]byte, error) {
+func (keyGenerator) Key(v mmdbtype.DataType) ([]byte, error) {
 	r, ok := v.(record)
 	if !ok {
 		return nil, fmt.Errorf("unexpected record type %T", v)
@@ -127,7 +127,7 @@ func (d *Data) WriteFile(path, description string, stage func(what string)) erro
 		return d.verify(f.Name())
 	})
 	if err != nil {
-		return fmt.Errorf("cannot write %s: %w", path, plain(err))
+		return fmt.Errorf("cannot write %s: %w", path, withoutPath(err))
 	}
 	return nil
 }

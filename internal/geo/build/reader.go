@@ -24,30 +24,30 @@ type reader struct {
 	changed  time.Time // the latest modification time of any file
 
 	// State of the current file.
-	name  string
-	layer uint32
-	line  int
-	text  string    // the current line
-	date  time.Time // the date stated in the file
-	units int       // the number of ranges with a place
-	fatal error     // an error that stops parsing
+	name       string
+	layer      uint32
+	line       int
+	text       string    // the current line
+	date       time.Time // the date stated in the file
+	rangeCount int       // the number of ranges with a place
+	fatal      error     // an error that stops parsing
 }
 
 // file reads one source.
 func (r *reader) file(s Source) error {
 	f, err := os.Open(s.Path)
 	if err != nil {
-		return fmt.Errorf("%s: cannot read file: %w", s.Path, plain(err))
+		return fmt.Errorf("%s: cannot read file: %w", s.Path, withoutPath(err))
 	}
 	defer f.Close()
 	info, err := f.Stat()
 	if err != nil {
-		return fmt.Errorf("%s: cannot read file: %w", s.Path, plain(err))
+		return fmt.Errorf("%s: cannot read file: %w", s.Path, withoutPath(err))
 	}
 	if info.IsDir() {
 		return fmt.Errorf("%s: is a directory; specify a file", s.Path)
 	}
-	r.name, r.line, r.date, r.units = s.Path, 0, time.Time{}, 0
+	r.name, r.line, r.date, r.rangeCount = s.Path, 0, time.Time{}, 0
 	begun4, begun6 := len(r.v4), len(r.v6)
 	if err := r.lines(f, r.parser(s.Kind)); err != nil {
 		return err
@@ -62,7 +62,7 @@ func (r *reader) file(s Source) error {
 	if at := info.ModTime(); at.After(r.changed) {
 		r.changed = at
 	}
-	r.data.Files = append(r.data.Files, FileStats{s, r.date, r.units})
+	r.data.Files = append(r.data.Files, FileStats{s, r.date, r.rangeCount})
 	return nil
 }
 
@@ -90,7 +90,7 @@ func (r *reader) lines(f io.Reader, parse func(line string)) error {
 		case errors.Is(err, errLong):
 			r.bad(0, "%v", err)
 		case err != nil:
-			return fmt.Errorf("%s: cannot read file: %w", r.name, plain(err))
+			return fmt.Errorf("%s: cannot read file: %w", r.name, withoutPath(err))
 		case len(text) > 0:
 			r.text = string(text)
 			parse(r.text)
@@ -146,7 +146,7 @@ func (r *reader) add(first, last place.Key, four bool, p Place) {
 			r.data.places = append(r.data.places, p)
 			r.known[p] = n
 		}
-		r.units++
+		r.rangeCount++
 	}
 	s := span{first: first, last: last, place: n, layer: r.layer, line: uint32(r.line)}
 	if four {
@@ -225,8 +225,8 @@ func (r *reader) addPrefix(p netip.Prefix, at Place) {
 	r.add(place.KeyOf(p.Addr()), place.LastOf(p), p.Addr().Is4(), at)
 }
 
-// plain strips the file name from a file error.
-func plain(err error) error {
+// withoutPath strips the file name from a file error.
+func withoutPath(err error) error {
 	if path, ok := errors.AsType[*os.PathError](err); ok {
 		return path.Err
 	}

@@ -128,7 +128,7 @@ func (r *reader) row(row *row) {
 	}
 	if r.subdivision(&p, row.fields[colSubdivision]) && r.city(&p, row.fields[colCity]) &&
 		r.position(&p, row.fields[colLat], row.fields[colLon]) &&
-		r.system(&p, row.fields[colASN]) && r.continent(&p, row.fields[colContinent]) {
+		r.parseASN(&p, row.fields[colASN]) && r.continent(&p, row.fields[colContinent]) {
 		r.addPrefix(row.prefix, p)
 	}
 }
@@ -222,7 +222,7 @@ func (r *reader) degrees(f geo.Field, limit float64) (float64, bool) {
 	return v + 0, true // adding 0 turns -0 into 0, so that equal places are encoded identically
 }
 
-func (r *reader) system(p *Place, f geo.Field) bool {
+func (r *reader) parseASN(p *Place, f geo.Field) bool {
 	if f.Text == "" {
 		return true
 	}

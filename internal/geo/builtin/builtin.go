@@ -31,8 +31,8 @@ const staleAfter = 365 * 24 * time.Hour
 // Stale reports whether the data is old enough to warn about.
 func (i Info) Stale(now time.Time) bool { return now.Sub(i.Date) > staleAfter }
 
-// About returns the metadata without unpacking the ranges.
-func About() (Info, error) {
+// Metadata returns the metadata without unpacking the ranges.
+func Metadata() (Info, error) {
 	info, _, err := readHead([]byte(world))
 	return info, err
 }

@@ -72,7 +72,7 @@ func TestWorld(t *testing.T) {
 }
 
 func TestAbout(t *testing.T) {
-	info, err := About()
+	info, err := Metadata()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -88,7 +88,7 @@ func (r *Report) add(net *route.Network, targets []*route.Site, c country.Countr
 	if len(order) > 1 {
 		row.Next = order[1].Name
 	}
-	if share, better := net.Misled(c, targets, best.index); share >= 0.1 {
+	if share, better := net.MisroutedShare(c, targets, best.index); share >= 0.1 {
 		row.Doubt, row.Why = "split", fmt.Sprintf("%.0f %% of its population is much closer to %s", 100*share, r.Sites[better].Name)
 	} else {
 		row.Doubt, row.Why = doubt(order)

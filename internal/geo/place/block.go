@@ -89,13 +89,13 @@ func (b *blocks) flush() {
 func (t *Table) ByBlock() *Table {
 	b := NewBlockBuilder()
 	for c := t.all.walk(false); c.more; c.next() {
-		b.Four(uint32(c.start.Lo), c.class)
+		b.AddIPv4(uint32(c.start.Lo), c.class)
 	}
 	for c := t.all.walk(true); c.more; c.next() {
 		if c.class == embedded {
 			c.class = 0
 		}
-		b.Six(c.start, c.class)
+		b.AddIPv6(c.start, c.class)
 	}
 	out := *t
 	out.all = b.Table().all

@@ -26,9 +26,9 @@ func TestBlocksByCounting(t *testing.T) {
 		for i := range places {
 			if r.IntN(150) == 0 || i%128 == 0 && r.IntN(3) == 0 {
 				if now = r.Uint32N(4); four {
-					b.Four(uint32(key(i).Lo), now)
+					b.AddIPv4(uint32(key(i).Lo), now)
 				} else {
-					b.Six(key(i), now)
+					b.AddIPv6(key(i), now)
 				}
 			}
 			places[i] = now

@@ -184,11 +184,11 @@ func newBuilder(bits4, bits6 int, edges []Key) *Builder {
 // Len returns the number of places, including the unknown place.
 func (b *Builder) Len() int { return len(b.places) }
 
-// Four assigns a place to the IPv4 addresses from start onwards.
-func (b *Builder) Four(start, place uint32) { b.four.add(Key{Lo: uint64(start)}, place) }
+// AddIPv4 assigns a place to the IPv4 addresses from start onwards.
+func (b *Builder) AddIPv4(start, place uint32) { b.four.add(Key{Lo: uint64(start)}, place) }
 
-// Six assigns a place to the IPv6 addresses from start onwards.
-func (b *Builder) Six(start Key, place uint32) { b.six.add(start, place) }
+// AddIPv6 assigns a place to the IPv6 addresses from start onwards.
+func (b *Builder) AddIPv6(start Key, place uint32) { b.six.add(start, place) }
 
 // Table finishes building and returns the Table. The infos describe its sources.
 func (b *Builder) Table(infos ...Info) *Table {

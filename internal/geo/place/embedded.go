@@ -19,9 +19,9 @@ func embeddedEdges() []Key {
 	return []Key{{nat64, 0}, {nat64, 1 << 32}, {teredo, 0}, {teredo + 1<<32, 0}, {sixToFour, 0}, {sixToFour + 1<<48, 0}}
 }
 
-// inner returns the IPv4 address in an IPv6 address and its offset in bits, which
+// embeddedIPv4 returns the IPv4 address in an IPv6 address and its offset in bits, which
 // is 0 if there is none.
-func inner(hi, lo uint64) (a uint32, offset uint8) {
+func embeddedIPv4(hi, lo uint64) (a uint32, offset uint8) {
 	switch {
 	case hi>>48 == sixToFour>>48:
 		return uint32(hi >> 16), 16
@@ -37,7 +37,7 @@ func inner(hi, lo uint64) (a uint32, offset uint8) {
 // and any other address unchanged.
 func Unwrap(a netip.Addr) netip.Addr {
 	k := KeyOf(a)
-	if four, offset := inner(k.Hi, k.Lo); offset > 0 {
+	if four, offset := embeddedIPv4(k.Hi, k.Lo); offset > 0 {
 		return Key{Lo: uint64(four)}.Addr(true)
 	}
 	return a.Unmap()
@@ -45,7 +45,7 @@ func Unwrap(a netip.Addr) netip.Addr {
 
 // findInner looks up an address of class embedded. outer is the scope of its IPv6 range.
 func (v *View) findInner(hi, lo uint64, outer uint8) (class uint32, scope uint8) {
-	a, offset := inner(hi, lo)
+	a, offset := embeddedIPv4(hi, lo)
 	if class, scope = v.Find4(a); scope == 0 {
 		return class, outer
 	}

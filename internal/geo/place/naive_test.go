@@ -153,9 +153,9 @@ func (n *naive) table() *Table {
 	bound := func(a netip.Addr, at uint32) {
 		switch {
 		case a.Is4():
-			b.Four(uint32(keyOf(a).Lo), at)
+			b.AddIPv4(uint32(keyOf(a).Lo), at)
 		case a.Is6():
-			b.Six(keyOf(a), at)
+			b.AddIPv6(keyOf(a), at)
 		}
 	}
 	for _, r := range n.ranges {

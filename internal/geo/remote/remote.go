@@ -113,7 +113,7 @@ func (c *Client) proxyFor(req *http.Request, named bool) (*url.URL, error) {
 	}
 	addrs, err := net.DefaultResolver.LookupNetIP(req.Context(), "ip", req.URL.Hostname())
 	for _, a := range addrs {
-		if r := c.Guard.Judge(a); r != nil {
+		if r := c.Guard.Check(a); r != nil {
 			return nil, r
 		}
 	}

@@ -18,14 +18,14 @@ const (
 	// kmPerMs is the geographic distance that adds about 1 ms of round-trip time. For perfectly
 	// straight fibre it would be 100.
 	kmPerMs = 75
-	// nearTie is the penalty in km for foreign sites when ranking sites for a whole country.
-	nearTie = 1000
+	// foreignPenalty is the penalty in km for foreign sites when ranking sites for a whole country.
+	foreignPenalty = 1000
 	// MuchFarther is the extra distance in km that triggers a warning. It corresponds to about 30
 	// ms.
 	MuchFarther = 30 * kmPerMs
 
-	// outskirts is how far, in km, a country may extend beyond its outermost cluster.
-	outskirts = 2500
+	// borderMargin is how far, in km, a country may extend beyond its outermost cluster.
+	borderMargin = 2500
 
 	maxExits = 6
 )
@@ -87,12 +87,12 @@ func (n *Network) land(code string) *land {
 
 func (n *Network) newLand(code string, via []exit) *land {
 	c, _ := country.Lookup(code)
-	centre, people := towns.People(c)
+	centre, people := towns.Population(c)
 	l := &land{code: code, region: len(regions) + index(code), exits: via, centre: centre, middle: centre.Vector()}
 	for _, p := range people {
 		l.people = append(l.people, cluster{p.Vector(), p.Share})
 		if p.Share >= 0.01 { // ignore remote islands, which use different cables
-			l.reach = max(l.reach, l.middle.RoughKm(p.Vector())+outskirts)
+			l.reach = max(l.reach, l.middle.RoughKm(p.Vector())+borderMargin)
 		}
 	}
 	for i, e := range via {
@@ -213,7 +213,7 @@ func (f *From) Cost(s *Site) (km float64) {
 		return f.at.RoughKm(s.at)
 	}
 	if f.whole && f.land != s.land {
-		km += nearTie
+		km += foreignPenalty
 	}
 	return km
 }
@@ -239,10 +239,10 @@ func (f *From) To(s *Site) Route {
 	return r
 }
 
-// Misled returns the fraction of a country's population that is more than MuchFarther km closer to
+// MisroutedShare returns the fraction of a country's population that is more than MuchFarther km closer to
 // another site than to the chosen one. better is the best site for the largest part of that group.
 // Nil sites are skipped.
-func (n *Network) Misled(c country.Country, sites []*Site, chosen int) (share float64, better int) {
+func (n *Network) MisroutedShare(c country.Country, sites []*Site, chosen int) (share float64, better int) {
 	l, shares := n.land(c.Code), make([]float64, len(sites))
 	for _, p := range l.people {
 		f := n.fromPoint(l, p.at)

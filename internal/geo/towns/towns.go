@@ -34,9 +34,9 @@ type Cluster struct {
 	Share float64 // fraction of the country's population
 }
 
-// People returns a country's population centre and clusters. A country without towns has a single
+// Population returns a country's population centre and clusters. A country without towns has a single
 // cluster at its map label position.
-func People(c country.Country) (Point, []Cluster) {
+func Population(c country.Country) (Point, []Cluster) {
 	if s, ok := file(embedded).section(c.Code, ""); ok {
 		return s.centre(), s.clusters()
 	}

@@ -45,15 +45,15 @@ type Result struct {
 	Err        error
 }
 
-// Doubtful returns the public clients that have no country, or that the database places in one of
+// PoorlyLocated returns the public clients that have no country, or that the database places in one of
 // the given countries without further detail. The busiest come first.
-func Doubtful(t *place.Table, queries map[netip.Addr]uint64, countries []string) []netip.Addr {
+func PoorlyLocated(t *place.Table, queries map[netip.Addr]uint64, countries []string) []netip.Addr {
 	public := guard.New(nil)
 	list := slices.DeleteFunc(slices.Collect(maps.Keys(queries)), func(a netip.Addr) bool {
 		if anycast.Note(place.Unwrap(a)) != "" {
 			return true // The registry would only return the operator's head office.
 		}
-		return !vague(placeOf(t, a), countries...) || public.JudgeKind(place.Unwrap(a)) != nil
+		return !imprecise(placeOf(t, a), countries...) || public.CheckRange(place.Unwrap(a)) != nil
 	})
 	slices.SortFunc(list, func(a, b netip.Addr) int { return cmp.Or(cmp.Compare(queries[b], queries[a]), a.Compare(b)) })
 	return list
@@ -64,17 +64,17 @@ func placeOf(t *place.Table, a netip.Addr) place.Place {
 	return t.Place(n)
 }
 
-func vague(p place.Place, countries ...string) bool {
+func imprecise(p place.Place, countries ...string) bool {
 	if p.Source == place.Networks || p.Placed() && !p.Source.Global() {
 		return false
 	}
 	return p.Country == "" || slices.Contains(countries, p.Country) && p.Subdivision == "" && p.City == ""
 }
 
-// dropSettled removes entries for clients that another source can now locate.
-func (r *Run) dropSettled() {
+// dropLocated removes entries for clients that another source can now locate.
+func (r *Run) dropLocated() {
 	for prefix, e := range r.File.entries {
-		if e.Doubt != "" && !vague(placeOf(r.Table, e.Asked), e.Doubt, "EU") {
+		if e.Doubt != "" && !imprecise(placeOf(r.Table, e.Asked), e.Doubt, "EU") {
 			delete(r.File.entries, prefix)
 			r.File.changed = true
 		}
@@ -85,10 +85,10 @@ func (r *Run) dropSettled() {
 // it also refreshes stale entries. It returns the number of networks left for a later run.
 func (r *Run) Do(ctx context.Context, named, clients []netip.Addr, refresh bool) (left int) {
 	r.tried, r.failed = map[netip.Prefix]bool{}, map[string]bool{}
-	r.dropSettled()
+	r.dropLocated()
 	for _, a := range named {
 		a = place.Unwrap(a)
-		if why := guard.New(nil).JudgeKind(a); why != nil {
+		if why := guard.New(nil).CheckRange(a); why != nil {
 			r.Report(Result{Entry: Entry{Asked: a}, Err: fmt.Errorf("%w, so no registry has a location for it; add it to geo.networks", why)})
 		} else if note := anycast.Note(a); note != "" {
 			r.Report(Result{Entry: Entry{Asked: a}, Err: errors.New(note)})

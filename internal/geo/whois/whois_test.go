@@ -181,12 +181,12 @@ func TestDoubtful(t *testing.T) {
 		{Source: place.Networks},
 		{},
 	} {
-		b.Four(5<<24|uint32(i)<<9, b.Place(p))
+		b.AddIPv4(5<<24|uint32(i)<<9, b.Place(p))
 		queries[netip.AddrFrom4([4]byte{5, 0, byte(2 * i), 0})] = uint64(i)
 	}
 	f := newFixture(t, wide(`"country":"FR"`), "")
 	f.Table = b.Table()
-	if got := Doubtful(f.Table, queries, []string{"US"}); !slices.Equal(got, addrs("5.0.10.0 5.0.0.0")) {
+	if got := PoorlyLocated(f.Table, queries, []string{"US"}); !slices.Equal(got, addrs("5.0.10.0 5.0.0.0")) {
 		t.Errorf("doubtful: %v", got)
 	}
 	f.expect(t, "162.158.0.0", "Cloudflare.*geofeed")
@@ -217,7 +217,7 @@ func TestClientsYieldToDatabase(t *testing.T) {
 	named, clients := addrs("5.1.0.0"), addrs("5.2.0.0")
 	for i, subdivision := range []string{"", "", "CA"} {
 		f, b := newFixture(t, wide(`"country":"FR"`), ""), place.NewBuilder()
-		b.Four(0, b.Place(place.Place{Country: "US", Subdivision: subdivision, Source: place.Database}))
+		b.AddIPv4(0, b.Place(place.Place{Country: "US", Subdivision: subdivision, Source: place.Database}))
 		f.Table, f.Now = b.Table(), f.Now.AddDate(i, 0, 0)
 		f.File, _ = Open(name)
 		f.Do(t.Context(), named, clients, true)

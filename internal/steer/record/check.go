@@ -95,7 +95,7 @@ func (c *Check) setDefaults(o Origin) {
 }
 
 // qualify resolves single-label names in answer= against the apex. Longer names are treated as
-// absolute even without a final dot.
+// absolute even without a trailing dot.
 func (c *Check) qualify(o Origin) {
 	switch c.QType {
 	case wire.TypeNS, wire.TypeCNAME, wire.TypePTR, wire.TypeMX, wire.TypeSRV, wire.TypeDNAME:

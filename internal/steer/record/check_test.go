@@ -113,7 +113,7 @@ func TestCheckProblems(t *testing.T) {
 		},
 		{
 			`v=check1; type=http; host=www.cluster.example`,
-			`warning 26 host: "www.cluster.example" is relative to the apex because it has no final dot; use www.cluster.example. if you meant an absolute name`,
+			`warning 26 host: "www.cluster.example" is relative to the apex because it has no trailing dot; use www.cluster.example. if you meant an absolute name`,
 		},
 		{
 			`v=check1; type=http; host=192.0.2.1`,
@@ -129,7 +129,7 @@ func TestCheckProblems(t *testing.T) {
 		},
 		{
 			`v=check1; type=http; host=w w`,
-			`26 host: "w w" is not a valid domain name: spaces and non-ASCII characters are not allowed; use a relative name (www) or an absolute name with a final dot (www.example.)`,
+			`26 host: "w w" is not a valid domain name: spaces and non-ASCII characters are not allowed; use a relative name (www) or an absolute name with a trailing dot (www.example.)`,
 		},
 		{
 			`v=check1; type=http; method=POST`,
@@ -189,7 +189,7 @@ func TestCheckProblems(t *testing.T) {
 		},
 		{
 			`v=check1; type=dns; name=a..b`,
-			`25 name: "a..b" is not a valid domain name: a label is empty; use a relative name (www) or an absolute name with a final dot (www.example.)`,
+			`25 name: "a..b" is not a valid domain name: a label is empty; use a relative name (www) or an absolute name with a trailing dot (www.example.)`,
 		},
 		{
 			`v=check1; type=dns; qtype=ANY`,

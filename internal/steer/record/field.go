@@ -89,7 +89,7 @@ func textField(key string, v *string) field {
 	return field{key, func(p *parser, t *Tag) { *v, _ = p.text255(t) }, func() []string { return valueIf(*v != "", *v) }}
 }
 
-// hostField declares a hostname, which is stored without its final dot.
+// hostField declares a hostname, which is stored without its trailing dot.
 func hostField(key string, v *string, standard string) field {
 	return field{key, func(p *parser, t *Tag) { *v, _ = p.hostname(t) }, func() []string { return valueIf(*v != "" && *v != standard, *v+".") }}
 }

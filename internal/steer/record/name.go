@@ -6,16 +6,16 @@ import (
 	"geodns/internal/wire"
 )
 
-// String returns the name in presentation form, with a final dot.
+// String returns the name in presentation form, with a trailing dot.
 func (n Name) String() string { return wire.NameString([]byte(n)) }
 
 func (n Name) value() []string { return valueIf(n != "", n.String()) }
 
-// name reads a domain name; without a final dot it is relative to the apex.
+// name reads a domain name; without a trailing dot it is relative to the apex.
 func (p *parser) name(key string, it item) (Name, bool) {
 	n, wrong := readName(it.text, p.origin.Apex)
 	if wrong != "" {
-		p.fail(it.at, key, quote(it.text)+" is not a valid domain name: "+wrong, "use a relative name (www) or an absolute name with a final dot (www.example.)")
+		p.fail(it.at, key, quote(it.text)+" is not a valid domain name: "+wrong, "use a relative name (www) or an absolute name with a trailing dot (www.example.)")
 		return "", false
 	}
 	p.warnDot(key, it)
@@ -23,7 +23,7 @@ func (p *parser) name(key string, it item) (Name, bool) {
 }
 
 // warnDot warns if a relative name ends in the apex's top-level label, which suggests a missing
-// final dot.
+// trailing dot.
 func (p *parser) warnDot(key string, it item) {
 	apex := p.origin.Apex
 	if wire.Labels(apex) < 2 || strings.HasSuffix(it.text, ".") {
@@ -34,7 +34,7 @@ func (p *parser) warnDot(key string, it item) {
 		return
 	}
 	if top := lastLabel([]byte(n)); wire.EqualFold(top, lastLabel(apex)) {
-		p.add(true, RuleFinalDot, it.at, key, quote(it.text)+" is relative to the apex because it has no final dot", "use "+it.text+". if you meant an absolute name")
+		p.add(true, RuleFinalDot, it.at, key, quote(it.text)+" is relative to the apex because it has no trailing dot", "use "+it.text+". if you meant an absolute name")
 	}
 }
 
@@ -49,7 +49,7 @@ func lastLabel(name []byte) []byte {
 	}
 }
 
-// hostname parses a name of letters, digits, - and _, and returns it without the final dot for use
+// hostname parses a name of letters, digits, - and _, and returns it without the trailing dot for use
 // in HTTP, TLS and EHLO.
 func (p *parser) hostname(t *Tag) (string, bool) {
 	it := item{t.Value, t.ValueAt}
@@ -120,7 +120,7 @@ func readName(text string, apex []byte) (n Name, wrong string) {
 			return "", "it is longer than 255 octets"
 		}
 	}
-	if len(buf) == label+1 { // a final dot
+	if len(buf) == label+1 { // a trailing dot
 		return finish(buf[:label], nil)
 	}
 	return finish(buf, apex)

@@ -168,7 +168,7 @@ func (p *parser) zone(t *Tag) Name {
 }
 
 // empty parses the answer to give when nothing is live. A hostname that equals a keyword must be
-// written with its final dot.
+// written with its trailing dot.
 func (p *parser) empty(s *Steer, t *Tag) {
 	words := emptyWords[:]
 	if i := slices.Index(words, strings.ToLower(t.Value)); i >= 0 {

@@ -139,7 +139,7 @@ func TestSteerProblems(t *testing.T) {
 		},
 		{
 			`v=steer1; empty=nothing at all`,
-			`16 empty: "nothing at all" is not a valid domain name: spaces and non-ASCII characters are not allowed; use a relative name (www) or an absolute name with a final dot (www.example.)`,
+			`16 empty: "nothing at all" is not a valid domain name: spaces and non-ASCII characters are not allowed; use a relative name (www) or an absolute name with a trailing dot (www.example.)`,
 		},
 		{
 			`v=steer1; empty=non`,
@@ -219,7 +219,7 @@ func TestSteerProblems(t *testing.T) {
 		},
 		{
 			`v=steer1; cname=lon:a.cdn.example`,
-			`warning 20 cname: "a.cdn.example" is relative to the apex because it has no final dot; use a.cdn.example. if you meant an absolute name`,
+			`warning 20 cname: "a.cdn.example" is relative to the apex because it has no trailing dot; use a.cdn.example. if you meant an absolute name`,
 		},
 		{
 			`v=steer1; ttl=30s-300s`,

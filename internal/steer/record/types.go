@@ -9,7 +9,7 @@ import (
 
 // Origin is the context for parsing a record.
 type Origin struct {
-	// Apex is the zone's apex in wire form, or empty for the root. Names without a final dot are
+	// Apex is the zone's apex in wire form, or empty for the root. Names without a trailing dot are
 	// relative to it.
 	Apex []byte
 	// Lenient turns unknown tags into warnings unless must= lists them. It is set for records from
@@ -42,7 +42,7 @@ const (
 	RuleValue      = "steer-value"       // an invalid value
 	RuleTogether   = "steer-tags"        // conflicting tags
 
-	RuleFinalDot = "steer-final-dot"  // a name that may be missing its final dot
+	RuleFinalDot = "steer-final-dot"  // a name that may be missing its trailing dot
 	RuleCountry  = "steer-country"    // an unknown country code
 	RuleNoEffect = "steer-no-effect"  // a tag that has no effect
 	RuleWord     = "steer-word"       // a name that resembles a keyword
@@ -130,7 +130,7 @@ type Check struct {
 	Fall, Rise     int
 	Hold           bool // keep the connection open between probes
 
-	// For http and https. Host and SNI have no final dot; if they are empty, the address is used.
+	// For http and https. Host and SNI have no trailing dot; if they are empty, the address is used.
 	Path   string
 	Host   string // also the authority for grpc
 	Method string // "GET" or "HEAD"

@@ -32,14 +32,14 @@ type Options struct {
 	// Serial queries a peer for a zone's serial, like fetch.Serial. The cause of a fetch.Error
 	// determines whether the peer counts as unresponsive.
 	Serial func(ctx context.Context, p Peer, apex []byte) (uint32, error)
-	// Returned, if not nil, is called when an unresponsive peer recovers, once for each zone that
+	// OnRecovered, if not nil, is called when an unresponsive peer recovers, once for each zone that
 	// is stale or missing there.
-	Returned func(apex []byte, peer netip.AddrPort)
+	OnRecovered func(apex []byte, peer netip.AddrPort)
 	// Ahead, if not nil, is called when a peer serves a newer serial than ours. followed is true if
 	// the peer has served our serial or an older one since startup.
 	Ahead func(apex []byte, peer netip.AddrPort, serial uint32, followed bool)
-	// Level, if not nil, is called when a peer is no longer ahead.
-	Level func()
+	// OnNoLongerAhead, if not nil, is called when a peer is no longer ahead.
+	OnNoLongerAhead func()
 	// Log, if not nil, records peers that stop responding, recover or lose a zone.
 	Log *slog.Logger
 

@@ -39,11 +39,11 @@ func classify(err error) (queryResult, string) {
 	case fetch.Denied:
 		return missing, refusal(e.Rcode)
 	case fetch.Signature:
-		return unusable, "invalid response signature: " + e.What + "; check that the keys match and the clocks are synchronised"
+		return unusable, "invalid response signature: " + e.Problem + "; check that the keys match and the clocks are synchronised"
 	case fetch.Local:
-		return notSent, "cannot send the query: " + e.What
+		return notSent, "cannot send the query: " + e.Problem
 	}
-	return unusable, "malformed response: " + e.What
+	return unusable, "malformed response: " + e.Problem
 }
 
 // refusal explains a secondary's RCODE.

@@ -21,7 +21,7 @@ func TestReturned(t *testing.T) {
 		clear(told)
 		return was
 	}
-	o := Options{Returned: func(apex []byte, peer netip.AddrPort) {
+	o := Options{OnRecovered: func(apex []byte, peer netip.AddrPort) {
 		mu.Lock()
 		defer mu.Unlock()
 		told[wire.NameString(apex)+" "+peer.Addr().String()]++

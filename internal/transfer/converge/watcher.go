@@ -19,7 +19,7 @@ type Watcher struct {
 	mu     sync.Mutex
 	zones  map[string]*zoneState
 	peers  map[netip.AddrPort]*peerState
-	agenda due.Agenda   // pairs, and peers in backoff
+	agenda due.Queue    // pairs, and peers in backoff
 	turn   []*peerState // round-robin queue of free peers with pairs due
 	ring   []*pair      // all pairs, in sweep order
 	cursor int
@@ -90,7 +90,7 @@ func (w *Watcher) pollSoon(p *pair, now time.Time) {
 		return
 	}
 	at := now.Add(p.pause)
-	if !p.Planned() || first || at.Before(p.At) {
+	if !p.Scheduled() || first || at.Before(p.At) {
 		w.agenda.Set(&p.Item, at)
 	}
 }
@@ -107,8 +107,8 @@ func (w *Watcher) Forget(apex []byte) {
 	}
 }
 
-// Renew reloads every zone's peers from Options.Peers after a configuration change.
-func (w *Watcher) Renew() {
+// ReloadPeers reloads every zone's peers from Options.Peers after a configuration change.
+func (w *Watcher) ReloadPeers() {
 	w.mu.Lock()
 	all := make([]*zoneState, 0, len(w.zones))
 	for _, z := range w.zones {
@@ -155,11 +155,11 @@ func (w *Watcher) add(z *zoneState, addr netip.AddrPort, key string) *pair {
 	peer := w.peers[addr]
 	if peer == nil {
 		peer = &peerState{addr: addr}
-		peer.Of = peer
+		peer.Value = peer
 		w.peers[addr] = peer
 	}
 	p := &pair{zone: z, peer: peer, key: key, ringAt: len(w.ring)}
-	p.Of = p
+	p.Value = p
 	w.ring = append(w.ring, p)
 	peer.pairs++
 	peer.needsPoll++
@@ -169,7 +169,7 @@ func (w *Watcher) add(z *zoneState, addr netip.AddrPort, key string) *pair {
 // plan schedules the first query for new pairs, paced by SweepRate.
 func (w *Watcher) plan(z *zoneState, now time.Time) {
 	for _, p := range z.pairs {
-		if p.known || p.reason != "" || p.Planned() || p.queued || p.running {
+		if p.known || p.reason != "" || p.Scheduled() || p.queued || p.running {
 			continue
 		}
 		if w.fresh.Before(now) {
@@ -222,7 +222,7 @@ func (w *Watcher) Run(ctx context.Context) {
 	w.mu.Lock()
 	w.running = true
 	w.mu.Unlock()
-	w.Renew() // a peer's address may be in a zone that was loaded later
+	w.ReloadPeers() // a peer's address may be in a zone that was loaded later
 	var jobs sync.WaitGroup
 	defer jobs.Wait()
 	w.loop.Run(ctx, func() time.Duration { return w.step(ctx, &jobs) })
@@ -234,7 +234,7 @@ func (w *Watcher) step(ctx context.Context, jobs *sync.WaitGroup) time.Duration 
 	defer w.mu.Unlock()
 	now := time.Now()
 	for it := w.agenda.Take(now); it != nil; it = w.agenda.Take(now) {
-		switch of := it.Of.(type) {
+		switch of := it.Value.(type) {
 		case *peerState:
 			w.list(of, now)
 		case *pair:
@@ -259,7 +259,7 @@ func (w *Watcher) every() time.Duration {
 func (w *Watcher) advanceSweep(now time.Time) time.Duration {
 	if len(w.ring) == 0 {
 		w.sweep = time.Time{}
-		return due.Longest
+		return due.MaxWait
 	}
 	every := w.every()
 	if w.sweep.IsZero() || w.sweep.After(now.Add(every)) {
@@ -272,7 +272,7 @@ func (w *Watcher) advanceSweep(now time.Time) time.Duration {
 		w.cursor = (w.cursor + 1) % len(w.ring)
 		w.sweep = w.sweep.Add(every)
 		p := w.ring[w.cursor]
-		if !p.Planned() && !p.queued && !p.running && p.peer.ready.Len() == 0 {
+		if !p.Scheduled() && !p.queued && !p.running && p.peer.ready.Len() == 0 {
 			w.enqueue(p, now)
 		}
 	}
@@ -395,14 +395,14 @@ func (w *Watcher) outcome(p *pair, serial uint32, err error, now time.Time) (new
 			p.reason = why
 		}
 	})
-	if ahead && p.ahead.IsZero() && w.o.Level != nil {
-		news = append(news, w.o.Level)
+	if ahead && p.ahead.IsZero() && w.o.OnNoLongerAhead != nil {
+		news = append(news, w.o.OnNoLongerAhead)
 	}
 	w.reschedule(p, progress, now)
 	// A recovered peer has missed NOTIFYs, and its next refresh may be hours away.
-	if back := p.peer.back; w.o.Returned != nil && !back.IsZero() && !p.returned.Equal(back) {
+	if back := p.peer.back; w.o.OnRecovered != nil && !back.IsZero() && !p.returned.Equal(back) {
 		if p.returned = back; !p.behind().IsZero() {
-			news = append(news, func() { w.o.Returned(p.zone.apex, p.peer.addr) })
+			news = append(news, func() { w.o.OnRecovered(p.zone.apex, p.peer.addr) })
 		}
 	}
 	if followed := p.followed; w.o.Ahead != nil && kind == answer && p.ahead.Equal(now) {
@@ -430,7 +430,7 @@ func (w *Watcher) unanswered(p *pair, why string, now time.Time) (news []func())
 
 // reschedule schedules a pair's next poll. Healthy pairs are left to the sweep.
 func (w *Watcher) reschedule(p *pair, progress bool, now time.Time) {
-	if p.Planned() || p.queued {
+	if p.Scheduled() || p.queued {
 		return
 	}
 	if !p.needsPoll() {

@@ -461,7 +461,7 @@ func TestPeersChange(t *testing.T) {
 			t.Fatalf("%+v", st)
 		}
 		h.peers = func([]byte) []Peer { return []Peer{all[2], {Addr: all[0].Addr, Key: "other."}} }
-		h.Renew()
+		h.ReloadPeers()
 		h.change(func() { s[0].serial, s[2].serial = 1, 1 })
 		h.sleep(time.Minute)
 		st := h.Status(5)
@@ -496,9 +496,9 @@ func TestFaults(t *testing.T) {
 		want  string
 	}{
 		{errors.New("the key xfer. is not known"), "cannot send the query: the key xfer. is not known"},
-		{&fetch.Error{Cause: fetch.Signature, What: "BADKEY"}, "invalid response signature: BADKEY"},
-		{&fetch.Error{Cause: fetch.Broken, What: "the message ends early"}, "malformed response: the message ends early"},
-		{&fetch.Error{Cause: fetch.Local, What: "no key"}, "cannot send the query: no key"},
+		{&fetch.Error{Cause: fetch.Signature, Problem: "BADKEY"}, "invalid response signature: BADKEY"},
+		{&fetch.Error{Cause: fetch.Broken, Problem: "the message ends early"}, "malformed response: the message ends early"},
+		{&fetch.Error{Cause: fetch.Local, Problem: "no key"}, "cannot send the query: no key"},
 		{&fetch.Error{Cause: fetch.Denied, Rcode: wire.RcodeRefused}, "REFUSED"},
 		{&fetch.Error{Cause: fetch.Denied, Rcode: wire.RcodeNotAuth}, "NOTAUTH"},
 		{&fetch.Error{Cause: fetch.Denied, Rcode: wire.RcodeNXDomain}, "NXDOMAIN"},

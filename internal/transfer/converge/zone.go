@@ -85,7 +85,7 @@ type pair struct {
 	measured bool
 	reason   string // error from the last query, if any
 	pause    time.Duration
-	returned time.Time // last recovery handled for Options.Returned
+	returned time.Time // last recovery handled for Options.OnRecovered
 
 	ringAt  int // index in Watcher.ring
 	queued  bool

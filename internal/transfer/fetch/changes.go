@@ -124,7 +124,7 @@ func (in *intake) nextDelta(rr *wire.RR) error {
 }
 
 // apply builds the new version by applying all changes atomically.
-func (in *intake) apply(ctx context.Context) (*Got, error) {
+func (in *intake) apply(ctx context.Context) (*Result, error) {
 	z := in.have
 	for _, c := range in.log.list {
 		if err := ctx.Err(); err != nil {
@@ -148,7 +148,7 @@ func (in *intake) apply(ctx context.Context) (*Got, error) {
 	if z.Serial() != in.serial {
 		return nil, fault(OutOfSync, "", "the changes end at serial %d, expected %d", z.Serial(), in.serial)
 	}
-	return &Got{Serial: in.serial, Zone: z, Changes: in.log.list, Kind: KindIXFR, Records: in.records}, nil
+	return &Result{Serial: in.serial, Zone: z, Changes: in.log.list, Kind: KindIXFR, Records: in.records}, nil
 }
 
 // dropExisting drops additions that already exist with the same TTL and are not deleted by c. NSD 4.6

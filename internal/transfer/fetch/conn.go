@@ -212,6 +212,6 @@ func withCause(err error, e *Error) *Error {
 // messageNumber prefixes an error with the message number.
 func messageNumber(n int, err error) error {
 	e := asError(err)
-	e.What = fmt.Sprintf("message %d: %s", n, e.What)
+	e.Problem = fmt.Sprintf("message %d: %s", n, e.Problem)
 	return e
 }

@@ -41,10 +41,10 @@ type Error struct {
 	Cause Cause
 	From  netip.AddrPort
 	Apex  []byte
-	// Asked is the request type, such as SOA, IXFR or AXFR.
-	Asked string
-	// What describes the problem, and Remedy how to fix it.
-	What, Remedy string
+	// Request is the request type, such as SOA, IXFR or AXFR.
+	Request string
+	// Problem describes the problem, and Remedy how to fix it.
+	Problem, Remedy string
 	// Rcode is the primary's response code if Cause is Denied.
 	Rcode wire.Rcode
 
@@ -54,7 +54,7 @@ type Error struct {
 // Error returns a message with the request, the primary, the problem and the remedy.
 func (e *Error) Error() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%s of %s from %s: %s", e.Asked, wire.NameString(e.Apex), e.From, e.What)
+	fmt.Fprintf(&b, "%s of %s from %s: %s", e.Request, wire.NameString(e.Apex), e.From, e.Problem)
 	if e.Remedy != "" {
 		b.WriteString("; " + e.Remedy)
 	}
@@ -75,7 +75,7 @@ func CauseOf(err error) Cause {
 
 // fault returns an Error without request details; withRequest adds them later.
 func fault(c Cause, remedy, format string, args ...any) *Error {
-	return &Error{Cause: c, What: fmt.Sprintf(format, args...), Remedy: remedy}
+	return &Error{Cause: c, Problem: fmt.Sprintf(format, args...), Remedy: remedy}
 }
 
 const (
@@ -92,7 +92,7 @@ func broken(format string, args ...any) *Error { return fault(Broken, seeLog, fo
 // withRequest adds the primary, zone and request type to an error.
 func withRequest(err error, p *Primary, apex []byte, asked string) error {
 	e := asError(err)
-	e.From, e.Apex, e.Asked = p.Addr, apex, asked
+	e.From, e.Apex, e.Request = p.Addr, apex, asked
 	return e
 }
 
@@ -101,19 +101,19 @@ func denied(code wire.Rcode) *Error {
 	e := &Error{Cause: Denied, Rcode: code, Remedy: seeLog}
 	switch code {
 	case wire.RcodeFormErr:
-		e.What = "the primary returned FORMERR: it does not understand the query"
+		e.Problem = "the primary returned FORMERR: it does not understand the query"
 	case wire.RcodeServFail:
-		e.What, e.Remedy = "the primary returned SERVFAIL", "check that the zone is loaded on the primary and has not expired"
+		e.Problem, e.Remedy = "the primary returned SERVFAIL", "check that the zone is loaded on the primary and has not expired"
 	case wire.RcodeNXDomain:
-		e.What, e.Remedy = "the primary returned NXDOMAIN: it does not have the zone", "add the zone to the primary, or correct the primary address in geodns.yaml"
+		e.Problem, e.Remedy = "the primary returned NXDOMAIN: it does not have the zone", "add the zone to the primary, or correct the primary address in geodns.yaml"
 	case wire.RcodeNotImp:
-		e.What = "the primary returned NOTIMP: it does not support this request"
+		e.Problem = "the primary returned NOTIMP: it does not support this request"
 	case wire.RcodeRefused:
-		e.What, e.Remedy = "the primary returned REFUSED", "check that it serves the zone and allows transfers for this server's address or key"
+		e.Problem, e.Remedy = "the primary returned REFUSED", "check that it serves the zone and allows transfers for this server's address or key"
 	case wire.RcodeNotAuth:
-		e.What, e.Remedy = "the primary returned NOTAUTH: it is not authoritative for the zone, or does not accept the signature", "check that the zone name and the key match on both sides"
+		e.Problem, e.Remedy = "the primary returned NOTAUTH: it is not authoritative for the zone, or does not accept the signature", "check that the zone name and the key match on both sides"
 	default:
-		e.What = fmt.Sprintf("the primary returned error code %d", code)
+		e.Problem = fmt.Sprintf("the primary returned error code %d", code)
 	}
 	return e
 }

@@ -17,13 +17,13 @@ import (
 
 // Fetch transfers a zone from a primary. have is the local copy, or nil, and is never modified.
 // Given a copy, Fetch tries IXFR and falls back to AXFR if IXFR is unsupported or faulty. apex is
-// in lower-case wire form. Errors have type *Error. Call Got.Done once the zone is installed.
-func Fetch(ctx context.Context, p Primary, apex []byte, have *zone.Zone, o Options) (*Got, error) {
+// in lower-case wire form. Errors have type *Error. Call Result.Done once the zone is installed.
+func Fetch(ctx context.Context, p Primary, apex []byte, have *zone.Zone, o Options) (*Result, error) {
 	o = o.withDefaults()
-	if o.Room == nil {
+	if o.Budget == nil {
 		return fetch(ctx, p, apex, have, o)
 	}
-	o.reservation = &reservation{room: o.Room, from: p.Addr.Addr()}
+	o.reservation = &reservation{room: o.Budget, from: p.Addr.Addr()}
 	for size := int64(firstShare); ; size = o.MaxOctets {
 		if err := o.reservation.wait(ctx, size); err != nil {
 			return nil, withRequest(err, &p, apex, "the zone")
@@ -41,7 +41,7 @@ func Fetch(ctx context.Context, p Primary, apex []byte, have *zone.Zone, o Optio
 }
 
 // fetch runs a transfer within its memory reservation.
-func fetch(ctx context.Context, p Primary, apex []byte, have *zone.Zone, o Options) (*Got, error) {
+func fetch(ctx context.Context, p Primary, apex []byte, have *zone.Zone, o Options) (*Result, error) {
 	ctx, cancel := context.WithTimeout(ctx, o.Timeout)
 	defer cancel()
 	if have == nil {
@@ -57,7 +57,7 @@ func fetch(ctx context.Context, p Primary, apex []byte, have *zone.Zone, o Optio
 	got, again := g.run(ctx)
 	if again != nil {
 		e := asError(again)
-		e.What += fmt.Sprintf(" (the preceding IXFR failed: %s)", asError(err).What)
+		e.Problem += fmt.Sprintf(" (the preceding IXFR failed: %s)", asError(err).Problem)
 		return nil, again
 	}
 	got.Fallback = err
@@ -105,7 +105,7 @@ func (f *attempt) asked() string {
 	return KindAXFR
 }
 
-func (f *attempt) run(ctx context.Context) (*Got, error) {
+func (f *attempt) run(ctx context.Context) (*Result, error) {
 	got, err := f.exchange(ctx)
 	if err != nil {
 		return nil, withRequest(err, f.p, f.apex, f.asked())
@@ -115,7 +115,7 @@ func (f *attempt) run(ctx context.Context) (*Got, error) {
 }
 
 // exchange sends the query and processes the response.
-func (f *attempt) exchange(ctx context.Context) (*Got, error) {
+func (f *attempt) exchange(ctx context.Context) (*Result, error) {
 	id := uint16(rand.Uint32())
 	msg, x, err := sign(f.o.Keys, f.p, f.query(id))
 	if err != nil {
@@ -145,13 +145,13 @@ func (f *attempt) exchange(ctx context.Context) (*Got, error) {
 		if err := f.message(&r, msg); err != nil {
 			return nil, messageNumber(f.messages, err)
 		}
-		if f.o.Came != nil {
-			f.o.Came()
+		if f.o.OnProgress != nil {
+			f.o.OnProgress()
 		}
 	}
 	if x != nil {
 		if err := x.Finish(); err != nil {
-			return nil, unsigned(err)
+			return nil, signatureError(err)
 		}
 	}
 	return f.in.finish(ctx)
@@ -162,7 +162,7 @@ func (f *attempt) message(r *reader, msg []byte) error {
 	if f.x != nil {
 		plain, _, err := f.x.Verify(msg, time.Now())
 		if err != nil {
-			return unsigned(err)
+			return signatureError(err)
 		}
 		msg = plain
 	}
@@ -223,17 +223,17 @@ func sign(keys *tsig.Keyring, p *Primary, msg []byte) ([]byte, *tsig.Exchange, e
 	if p.Key == "" {
 		return msg, nil, nil
 	}
-	signed, x, err := keys.Ask(msg, p.Key, time.Now())
+	signed, x, err := keys.SignRequest(msg, p.Key, time.Now())
 	if err != nil {
 		return nil, nil, withCause(err, fault(Local, "", "cannot sign the query: %v", err))
 	}
 	return signed, x, nil
 }
 
-// unsigned returns the Error for a rejected signature.
-func unsigned(err error) *Error {
+// signatureError returns the Error for a rejected signature.
+func signatureError(err error) *Error {
 	e := withCause(err, fault(Signature, "", "%v", err))
-	if !strings.Contains(e.What, "; ") { // most TSIG errors already include a remedy
+	if !strings.Contains(e.Problem, "; ") { // most TSIG errors already include a remedy
 		e.Remedy = "check that the key name, algorithm and secret match on both sides"
 	}
 	return e

@@ -167,9 +167,9 @@ func (in *intake) add(rr *wire.RR) error {
 }
 
 // finish builds the zone after the last record.
-func (in *intake) finish(ctx context.Context) (*Got, error) {
+func (in *intake) finish(ctx context.Context) (*Result, error) {
 	if in.current {
-		return &Got{UpToDate: true, Serial: in.serial, Zone: in.have, Kind: KindSOA, Records: in.records}, nil
+		return &Result{UpToDate: true, Serial: in.serial, Zone: in.have, Kind: KindSOA, Records: in.records}, nil
 	}
 	if in.builder == nil {
 		return in.apply(ctx)
@@ -180,5 +180,5 @@ func (in *intake) finish(ctx context.Context) (*Got, error) {
 			return nil, fault(BadZone, seeSource, "the zone is invalid (%s): %v", p.Rule, p)
 		}
 	}
-	return &Got{Serial: in.serial, Zone: z, Kind: KindAXFR, Records: in.records}, nil
+	return &Result{Serial: in.serial, Zone: z, Kind: KindAXFR, Records: in.records}, nil
 }

@@ -226,7 +226,7 @@ func readMessage(r io.Reader) ([]byte, error) {
 // hang waits until the other side closes.
 func (c *conversation) hang() { _, _ = io.Copy(io.Discard, c) }
 
-func fetchFrom(p *peer, have *zone.Zone, o Options) (*Got, error) {
+func fetchFrom(p *peer, have *zone.Zone, o Options) (*Result, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), 15*time.Second)
 	defer cancel()
 	return Fetch(ctx, p.Primary, wireName(apexText), have, o)

@@ -43,9 +43,9 @@ type Options struct {
 	MaxRecords int
 	// MaxOctets limits both the octets received and the memory used for them.
 	MaxOctets int64
-	// Room, if not nil, is the memory budget shared by all transfers.
-	Room        *Room
-	reservation *reservation // reservation in Room
+	// Budget, if not nil, is the memory budget shared by all transfers.
+	Budget      *Budget
+	reservation *reservation // reservation in Budget
 	// MaxChanges limits the memory for IXFR changes, in octets. Exceeding it causes a fallback to
 	// AXFR.
 	MaxChanges int64
@@ -57,8 +57,8 @@ type Options struct {
 	Stall time.Duration
 	// MinRate is the minimum rate in octets per second.
 	MinRate int
-	// Came, if not nil, is called after each response message is received.
-	Came func()
+	// OnProgress, if not nil, is called after each response message is received.
+	OnProgress func()
 }
 
 func (o Options) withDefaults() Options {
@@ -71,7 +71,7 @@ func (o Options) withDefaults() Options {
 	return o
 }
 
-// Values of Got.Kind.
+// Values of Result.Kind.
 const (
 	KindAXFR = "AXFR"
 	KindIXFR = "IXFR"
@@ -79,8 +79,8 @@ const (
 	KindSOA = "SOA"
 )
 
-// Got is the result of a transfer.
-type Got struct {
+// Result is the result of a transfer.
+type Result struct {
 	// UpToDate is true if the primary has nothing newer (RFC 1982). Serial is then the primary's
 	// serial, Zone is the existing copy, and Changes is empty.
 	UpToDate bool
@@ -101,6 +101,6 @@ type Got struct {
 	reservation *reservation
 }
 
-// Done releases the transfer's reservation in the Room. Call it after installing or discarding the
+// Done releases the transfer's reservation in the Budget. Call it after installing or discarding the
 // zone.
-func (g *Got) Done() { g.reservation.free() }
+func (g *Result) Done() { g.reservation.free() }

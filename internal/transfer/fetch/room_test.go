@@ -20,7 +20,7 @@ func (s *share) has() bool {
 // succeeds.
 func TestRoom(t *testing.T) {
 	a, b := netip.MustParseAddr("192.0.2.1"), netip.MustParseAddr("192.0.2.2")
-	r := NewRoom(100)
+	r := NewBudget(100)
 	first, second, third := r.ask(a, 50), r.ask(a, 10), r.ask(b, 40)
 	if !first.has() || second.has() || !third.has() {
 		t.Error("a primary has more than half, or another one is kept out")
@@ -54,7 +54,7 @@ func TestLargeZoneIsNotStarved(t *testing.T) {
 		of   netip.Addr // primary of the small zones
 		size int64
 	}{{a, 50}, {b, 80}, {b, 200}} {
-		r := NewRoom(100)
+		r := NewBudget(100)
 		under := r.ask(c.of, 30) // another transfer is always in progress
 		large := r.ask(a, c.size)
 		for i := 0; !large.has(); i++ {
@@ -86,11 +86,11 @@ func TestNoRoom(t *testing.T) {
 		}
 		_ = c.reply(soa(7))
 	})
-	r := NewRoom(2 * size)
+	r := NewBudget(2 * size)
 	var all sync.WaitGroup
 	for range zones {
 		all.Go(func() {
-			got, err := fetchFrom(p, nil, Options{Room: r, MaxOctets: size})
+			got, err := fetchFrom(p, nil, Options{Budget: r, MaxOctets: size})
 			if err != nil {
 				t.Error(err)
 				return

@@ -17,8 +17,8 @@ import (
 	"geodns/internal/wire"
 )
 
-// Seen is the result of an SOA query.
-type Seen struct {
+// SOAResult is the result of an SOA query.
+type SOAResult struct {
 	Serial uint32
 	// Expire is the number of seconds until the primary's own copy expires, if HasExpire is set. It
 	// carries a copy's age along a chain of secondaries (RFC 7314).
@@ -38,7 +38,7 @@ var errTruncated = errors.New("truncated")
 // Serial queries a primary for a zone's serial. It uses UDP and falls back to TCP if the response
 // is truncated, incorrectly signed or missing. If p.TLS is set, it uses only TLS. apex is in
 // lower-case wire form. Errors have type *Error.
-func Serial(ctx context.Context, p Primary, apex []byte, keys *tsig.Keyring) (Seen, error) {
+func Serial(ctx context.Context, p Primary, apex []byte, keys *tsig.Keyring) (SOAResult, error) {
 	a := soaQuery{p: &p, apex: apex, keys: keys, edns: true}
 	seen, err := a.ask(ctx)
 	// RFC 6891 7: servers without EDNS answer FORMERR (or NOTIMP).
@@ -48,7 +48,7 @@ func Serial(ctx context.Context, p Primary, apex []byte, keys *tsig.Keyring) (Se
 		seen, err = a.ask(ctx)
 	}
 	if err != nil {
-		return Seen{}, withRequest(err, &p, apex, "SOA")
+		return SOAResult{}, withRequest(err, &p, apex, "SOA")
 	}
 	return seen, nil
 }
@@ -78,22 +78,22 @@ func (a *soaQuery) query() ([]byte, error) {
 	return msg, err
 }
 
-func (a *soaQuery) ask(ctx context.Context) (Seen, error) {
+func (a *soaQuery) ask(ctx context.Context) (SOAResult, error) {
 	if a.p.TLS != nil {
 		return a.overTCP(ctx)
 	}
 	var err error
 	for _, wait := range udpWaits {
-		var seen Seen
+		var seen SOAResult
 		if seen, err = a.overUDP(ctx, wait); err == nil {
 			return seen, nil
 		}
 		cause := asError(err).Cause
 		switch {
 		case ctx.Err() != nil:
-			return Seen{}, ended(ctx)
+			return SOAResult{}, ended(ctx)
 		case cause != Unreachable && cause != Signature:
-			return Seen{}, err
+			return SOAResult{}, err
 		}
 		// Retrying over UDP will not fix a closed port, a bad signature or truncation.
 		if cause == Signature || errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, errTruncated) {
@@ -107,14 +107,14 @@ func (a *soaQuery) ask(ctx context.Context) (Seen, error) {
 	if seen, failed := a.overTCP(ctx); failed == nil {
 		return seen, nil
 	}
-	return Seen{}, err
+	return SOAResult{}, err
 }
 
 // overUDP sends one query. It ignores responses that do not match, since they may be spoofed.
-func (a *soaQuery) overUDP(ctx context.Context, wait time.Duration) (Seen, error) {
+func (a *soaQuery) overUDP(ctx context.Context, wait time.Duration) (SOAResult, error) {
 	msg, err := a.query()
 	if err != nil {
-		return Seen{}, err
+		return SOAResult{}, err
 	}
 	d := net.Dialer{Control: a.p.Control}
 	if a.p.Source.IsValid() {
@@ -122,15 +122,15 @@ func (a *soaQuery) overUDP(ctx context.Context, wait time.Duration) (Seen, error
 	}
 	conn, err := d.DialContext(ctx, "udp", a.p.Addr.String())
 	if err != nil {
-		return Seen{}, withCause(err, fault(Unreachable, seeNetwork, "cannot send the query over UDP: %v", err))
+		return SOAResult{}, withCause(err, fault(Unreachable, seeNetwork, "cannot send the query over UDP: %v", err))
 	}
 	defer func() { _ = conn.Close() }()
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
 	if err := conn.SetDeadline(time.Now().Add(wait)); err != nil {
-		return Seen{}, noAnswer(err)
+		return SOAResult{}, noAnswer(err)
 	}
 	if _, err := conn.Write(msg); err != nil {
-		return Seen{}, noAnswer(err)
+		return SOAResult{}, noAnswer(err)
 	}
 	buf := make([]byte, 4096)
 	var rejection error // why the last response was rejected
@@ -138,9 +138,9 @@ func (a *soaQuery) overUDP(ctx context.Context, wait time.Duration) (Seen, error
 		n, err := conn.Read(buf)
 		if err != nil {
 			if rejection != nil && errors.Is(err, os.ErrDeadlineExceeded) {
-				return Seen{}, rejection
+				return SOAResult{}, rejection
 			}
-			return Seen{}, noAnswer(err)
+			return SOAResult{}, noAnswer(err)
 		}
 		seen, ours, err := a.answer(buf[:n])
 		if ours {
@@ -158,14 +158,14 @@ func noAnswer(err error) *Error {
 }
 
 // overTCP sends the query over TCP or TLS.
-func (a *soaQuery) overTCP(ctx context.Context) (Seen, error) {
+func (a *soaQuery) overTCP(ctx context.Context) (SOAResult, error) {
 	msg, err := a.query()
 	if err != nil {
-		return Seen{}, err
+		return SOAResult{}, err
 	}
 	reply, err := roundTrip(ctx, a.p, msg)
 	if err != nil {
-		return Seen{}, err
+		return SOAResult{}, err
 	}
 	seen, _, err := a.answer(reply)
 	if errors.Is(err, errTruncated) {
@@ -176,51 +176,51 @@ func (a *soaQuery) overTCP(ctx context.Context) (Seen, error) {
 
 // answer parses a response. If it cannot be matched to the query, ours is false and err gives the
 // reason.
-func (a *soaQuery) answer(msg []byte) (seen Seen, ours bool, err error) {
+func (a *soaQuery) answer(msg []byte) (seen SOAResult, ours bool, err error) {
 	var r reader
 	if err := r.open(msg, a.id); err != nil {
-		return Seen{}, false, err
+		return SOAResult{}, false, err
 	}
 	if a.x != nil {
 		plain, _, err := a.x.Verify(msg, time.Now())
 		if err != nil {
-			return Seen{}, false, unsigned(err)
+			return SOAResult{}, false, signatureError(err)
 		}
 		if err := r.open(plain, a.id); err != nil {
-			return Seen{}, false, err
+			return SOAResult{}, false, err
 		}
 	}
 	if err := r.question(a.apex, wire.TypeSOA); err != nil {
-		return Seen{}, false, err
+		return SOAResult{}, false, err
 	}
 	seen, err = a.read(&r)
 	return seen, true, err
 }
 
 // read extracts the serial and the EXPIRE option from a matching response.
-func (a *soaQuery) read(r *reader) (Seen, error) {
+func (a *soaQuery) read(r *reader) (SOAResult, error) {
 	if r.Rcode() != wire.RcodeNoError {
-		return Seen{}, denied(r.Rcode())
+		return SOAResult{}, denied(r.Rcode())
 	}
 	if r.Flags()&message.FlagTC != 0 {
-		return Seen{}, withCause(errTruncated, fault(Unreachable, "", "the UDP response is truncated"))
+		return SOAResult{}, withCause(errTruncated, fault(Unreachable, "", "the UDP response is truncated"))
 	}
 	if r.Flags()&message.FlagAA == 0 {
-		return Seen{}, fault(Denied, "check that the zone is loaded on the primary and has not expired", "the primary is not authoritative for the zone")
+		return SOAResult{}, fault(Denied, "check that the zone is loaded on the primary and has not expired", "the primary is not authoritative for the zone")
 	}
-	var seen Seen
+	var seen SOAResult
 	found := false
 	var rr wire.RR
 	for more, err := r.next(&rr); more || err != nil; more, err = r.next(&rr) {
 		if err != nil {
-			return Seen{}, err
+			return SOAResult{}, err
 		}
 		if rr.Type == wire.TypeSOA && string(rr.Owner) == string(a.apex) {
 			seen.Serial, found = wire.SOASerial(rr.Data)
 		}
 	}
 	if !found {
-		return Seen{}, fault(Denied, "check that the primary serves a zone with this name", "the primary's response has no SOA for the zone")
+		return SOAResult{}, fault(Denied, "check that the primary serves a zone with this name", "the primary's response has no SOA for the zone")
 	}
 	opt, err := r.End()
 	seen.Expire, seen.HasExpire = expireOption(opt)

@@ -73,7 +73,7 @@ func answerTo(req *dns.Msg, change func(*dns.Msg), records ...dns.RR) []byte {
 	return b
 }
 
-func askSerial(p *peer, keys *tsig.Keyring) (Seen, error) {
+func askSerial(p *peer, keys *tsig.Keyring) (SOAResult, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), 15*time.Second)
 	defer cancel()
 	return Serial(ctx, p.Primary, wireName(apexText), keys)
@@ -95,7 +95,7 @@ func TestSerial(t *testing.T) {
 		}, rr("eXample. 300 IN SOA ns1.example. hostmaster.example. 42 3600 600 604800 60"))}
 	}, noTCP)
 	seen, err := askSerial(p, nil)
-	if err != nil || seen != (Seen{Serial: 42, Expire: 4711, HasExpire: true}) {
+	if err != nil || seen != (SOAResult{Serial: 42, Expire: 4711, HasExpire: true}) {
 		t.Errorf("%+v %v", seen, err)
 	}
 }
@@ -108,7 +108,7 @@ func TestSerialWithoutEDNS(t *testing.T) {
 		}
 		return [][]byte{answerTo(req, nil, soa(42))}
 	}, noTCP)
-	if seen, err := askSerial(p, nil); err != nil || seen != (Seen{Serial: 42}) {
+	if seen, err := askSerial(p, nil); err != nil || seen != (SOAResult{Serial: 42}) {
 		t.Errorf("%+v %v", seen, err)
 	}
 }

@@ -52,7 +52,7 @@ func sendUpdate(ctx context.Context, p *Primary, msg []byte, keys *tsig.Keyring)
 	// The response's MAC covers the request's, so verifying it also matches the response to the
 	// request (RFC 8945 4.3.1).
 	if reply, _, err = x.Verify(reply, time.Now()); err != nil {
-		return unsigned(err)
+		return signatureError(err)
 	}
 	var r message.Reader
 	if err := r.Open(reply); err != nil || r.Rcode() == wire.RcodeNoError {

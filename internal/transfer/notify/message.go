@@ -47,7 +47,7 @@ func (n *Notifier) signed(t *target, hint bool) ([]byte, *tsig.Exchange, error) 
 	if t.peer.Key == "" {
 		return msg, nil, nil
 	}
-	return n.o.Keys().Ask(msg, t.peer.Key, t.signed)
+	return n.o.Keys().SignRequest(msg, t.peer.Key, t.signed)
 }
 
 // receive handles a datagram from an untrusted source.

@@ -83,8 +83,8 @@ type Notifier struct {
 
 	mu       sync.Mutex
 	zones    map[string]*zoneState
-	queue    due.Agenda // pending targets
-	rest     time.Time  // earliest start of the next burst
+	queue    due.Queue // pending targets
+	rest     time.Time // earliest start of the next burst
 	asked    map[question]*target
 	warned   map[netip.AddrPort]time.Time
 	failures []failure
@@ -162,7 +162,7 @@ func (n *Notifier) Notify(apex []byte, soa wire.RR, peers []Peer) {
 		switch {
 		case t == nil:
 			t = &target{peer: p}
-			t.Of = t
+			t.Value = t
 		case t.zone == z:
 			continue // listed twice
 		default:
@@ -183,9 +183,9 @@ func (n *Notifier) Notify(apex []byte, soa wire.RR, peers []Peer) {
 	n.loop.Wake()
 }
 
-// Again resends a zone's latest NOTIFY to a peer that missed or lost it, unless an attempt is
+// Resend resends a zone's latest NOTIFY to a peer that missed or lost it, unless an attempt is
 // imminent.
-func (n *Notifier) Again(apex []byte, peer netip.AddrPort) {
+func (n *Notifier) Resend(apex []byte, peer netip.AddrPort) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	z := n.zones[string(apex)]
@@ -197,7 +197,7 @@ func (n *Notifier) Again(apex []byte, peer netip.AddrPort) {
 		if t.peer.Addr != peer {
 			continue
 		}
-		if !t.Planned() || t.At.After(now.Add(minInterval)) {
+		if !t.Scheduled() || t.At.After(now.Add(minInterval)) {
 			n.release(t)
 			t.state.Since, t.state.Attempts, t.state.Error = now, 0, ""
 			n.queue.Set(&t.Item, latest(now, t.state.Sent.Add(minInterval)))
@@ -230,7 +230,7 @@ func (n *Notifier) Status(apex []byte) []Status {
 	list := make([]Status, 0, len(z.targets))
 	for _, t := range z.targets {
 		s := t.state
-		s.Peer, s.Pending = t.peer, t.Planned()
+		s.Peer, s.Pending = t.peer, t.Scheduled()
 		list = append(list, s)
 	}
 	return list
@@ -275,7 +275,7 @@ func (n *Notifier) compose(now time.Time) (batch []outgoing, wait time.Duration)
 		if it == nil {
 			return batch, n.queue.Wait(now)
 		}
-		if l, ok := n.step(it.Of.(*target), now); ok {
+		if l, ok := n.step(it.Value.(*target), now); ok {
 			batch = append(batch, l)
 		}
 	}
@@ -291,7 +291,7 @@ func (n *Notifier) step(t *target, now time.Time) (outgoing, bool) {
 		return outgoing{}, false
 	}
 	if !t.hasID {
-		if !n.name(t) {
+		if !n.assignID(t) {
 			n.queue.Set(&t.Item, now.Add(time.Second))
 			return outgoing{}, false
 		}
@@ -309,9 +309,9 @@ func (n *Notifier) step(t *target, now time.Time) (outgoing, bool) {
 	return outgoing{to: question{t.peer.Addr, t.id}, msg: msg}, true
 }
 
-// name assigns a message ID that is unique for the target's peer. It returns false if too many IDs
+// assignID assigns a message ID that is unique for the target's peer. It returns false if too many IDs
 // are in use to find one.
-func (n *Notifier) name(t *target) bool {
+func (n *Notifier) assignID(t *target) bool {
 	for range 64 {
 		q := question{t.peer.Addr, uint16(rand.Uint32())}
 		if n.asked[q] == nil {

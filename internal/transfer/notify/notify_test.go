@@ -228,14 +228,14 @@ func TestAgain(t *testing.T) {
 			}
 			return nil, one
 		}
-		n.Again(apex, one) // no NOTIFY was ever sent for this zone
+		n.Resend(apex, one) // no NOTIFY was ever sent for this zone
 		n.Notify(apex, soa(7), []Peer{{Addr: one}, {Addr: two}})
 		sleep := func(d time.Duration) {
 			time.Sleep(d)
 			synctest.Wait()
 		}
 		sleep(8 * time.Second) // the next attempt is due at 15s
-		n.Again(apex, one)
+		n.Resend(apex, one)
 		sleep(time.Minute)
 		if got := fmt.Sprint(w.times(one)); got != "[0s 1s 3s 7s 8s 9s 11s 15s 23s]" {
 			t.Errorf("sent at %s", got)
@@ -244,9 +244,9 @@ func TestAgain(t *testing.T) {
 			t.Errorf("to the other one at %s", got)
 		}
 		there = true
-		n.Again(apex, one) // after giving up
-		n.Again(apex, one) // already in flight
-		n.Again(apex, netip.MustParseAddrPort("192.0.2.77:53"))
+		n.Resend(apex, one) // after giving up
+		n.Resend(apex, one) // already in flight
+		n.Resend(apex, netip.MustParseAddrPort("192.0.2.77:53"))
 		sleep(time.Minute)
 		if s := n.Status(apex)[0]; len(w.times(one)) != 10 || !s.Known || s.Acked != 7 || s.Pending || s.Error != "" {
 			t.Errorf("%d NOTIFYs; %+v", len(w.times(one)), s)

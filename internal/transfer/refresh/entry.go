@@ -60,13 +60,13 @@ type entry struct {
 	link        decision.Link
 	lastContact time.Time // when a primary last returned a usable response
 	lost        time.Time // when the primaries will count as lost unless one responds, or zero
-	waiters     int       // callers waiting in Ask
+	waiters     int       // callers waiting in CheckPrimaries
 }
 
-// asked returns the key now configured for the primary that supplied the copy, or for the first
+// configuredKey returns the key now configured for the primary that supplied the copy, or for the first
 // primary if that one was removed. A change of key forces a full transfer, because the "strip"
 // setting can give different keys different records for the same serial.
-func (e *entry) asked() string {
+func (e *entry) configuredKey() string {
 	if len(e.primaries) == 0 {
 		return e.key
 	}
@@ -163,13 +163,13 @@ func (e *entry) next() time.Time {
 	return at
 }
 
-// stale reports whether the local copy already satisfies w.
-func (e *entry) stale(w *request) bool {
+// satisfies reports whether the local copy already satisfies w.
+func (e *entry) satisfies(w *request) bool {
 	return w.known && !w.full && e.state.Held && !wire.NewerSerial(w.serial, e.state.Serial)
 }
 
-// rest cancels a round that is still waiting in a queue.
-func (e *entry) rest() {
+// cancelRound cancels a round that is still waiting in a queue.
+func (e *entry) cancelRound() {
 	e.leave()
 	e.at, e.parked, e.round = idle, nil, nil
 }

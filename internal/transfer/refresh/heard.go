@@ -13,7 +13,7 @@ import (
 // down.
 
 // Link returns the state of the link to a zone's primaries: reachable, lost or still connecting. It
-// also schedules an early query; later queries depend on Options.Pulse.
+// also schedules an early query; later queries depend on Options.Monitored.
 func (r *Refresher) Link(apex []byte) decision.Link {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -29,8 +29,8 @@ func (r *Refresher) Link(apex []byte) decision.Link {
 	return e.link
 }
 
-// Ask queries a zone's primaries immediately and reports whether any returned a usable response.
-func (r *Refresher) Ask(apex []byte) (heard bool) {
+// CheckPrimaries queries a zone's primaries immediately and reports whether any returned a usable response.
+func (r *Refresher) CheckPrimaries(apex []byte) (heard bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	e := r.zones[string(apex)]
@@ -39,7 +39,7 @@ func (r *Refresher) Ask(apex []byte) (heard bool) {
 	}
 	begin := time.Now()
 	e.waiters++
-	r.want(e, request{set: true}, begin)
+	r.requestRefresh(e, request{set: true}, begin)
 	r.loop.Wake()
 	for e.lastContact.Before(begin) && (e.at != idle || e.began.Before(begin)) && time.Since(begin) < pulseWait {
 		r.mu.Unlock()
@@ -48,12 +48,12 @@ func (r *Refresher) Ask(apex []byte) (heard bool) {
 	}
 	e.waiters--
 	r.setLink(e, !e.lastContact.Before(begin))
-	return e.link == decision.Heard
+	return e.link == decision.Connected
 }
 
 // isMonitored reports whether the zone's primaries need liveness monitoring.
 func (r *Refresher) isMonitored(e *entry) bool {
-	return e.waiters > 0 || r.o.Pulse != nil && e.state.Held && r.o.Pulse(e.apex)
+	return e.waiters > 0 || r.o.Monitored != nil && e.state.Held && r.o.Monitored(e.apex)
 }
 
 // setLink marks the zone's primaries as reachable or lost, and clears the loss deadline.
@@ -61,11 +61,11 @@ func (r *Refresher) setLink(e *entry, heard bool) {
 	e.lost = time.Time{}
 	link := decision.Lost
 	if heard {
-		link, e.lastContact = decision.Heard, time.Now()
+		link, e.lastContact = decision.Connected, time.Now()
 	}
 	if e.link != link {
 		e.link = link
-		r.turned = r.turned || r.isMonitored(e)
+		r.linkChanged = r.linkChanged || r.isMonitored(e)
 		r.loop.Wake()
 	}
 	r.agenda.Set(&e.Item, e.next())
@@ -112,7 +112,7 @@ func (r *Refresher) noteProgress(e *entry) {
 	if e.link != decision.Lost && e.fails == 0 {
 		e.lost = time.Time{}
 		r.setLossDeadline(e, time.Now().Add(lostAfter)) // the transfer may still stall
-		if e.link == decision.Heard {
+		if e.link == decision.Connected {
 			e.lastContact = time.Now()
 		}
 	}

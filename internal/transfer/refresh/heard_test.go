@@ -26,7 +26,7 @@ func TestHeard(t *testing.T) {
 		"one can't be had, one is old": {1, func(_ *house, a, _ *server) { a.serial, a.broken = 6, errRefused }, false},
 		"versions are refused": {1, func(h *house, a, b *server) {
 			a.serial, b.serial = 6, 6
-			h.refuse = func([]byte, *fetch.Got) error { return errRefused }
+			h.refuse = func([]byte, *fetch.Result) error { return errRefused }
 		}, true},
 		"the first dead":  {1, func(_ *house, a, _ *server) { a.dead = true }, false},
 		"the second dead": {1, func(_ *house, _, b *server) { b.dead = true }, false},
@@ -37,7 +37,7 @@ func TestHeard(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			run(t, func(t *testing.T) {
-				h := newHouse(t, Options{Pulse: func([]byte) bool { return true }})
+				h := newHouse(t, Options{Monitored: func([]byte) bool { return true }})
 				a, b := h.server(1, 5), h.server(2, 5)
 				zones := many(test.zones, a, b)
 				h.SetZones(zones)
@@ -75,10 +75,10 @@ func TestHeard(t *testing.T) {
 func TestHeardDuringTransfer(t *testing.T) {
 	for _, stalls := range []bool{false, true} {
 		run(t, func(t *testing.T) {
-			h := newHouse(t, Options{Pulse: func([]byte) bool { return true }})
+			h := newHouse(t, Options{Monitored: func([]byte) bool { return true }})
 			s := h.server(1, 5)
 			ask, comes := h.o.Fetch, 0
-			h.o.Fetch = func(ctx context.Context, p fetch.Primary, apex []byte, have *zone.Zone, came func()) (*fetch.Got, error) {
+			h.o.Fetch = func(ctx context.Context, p fetch.Primary, apex []byte, have *zone.Zone, came func()) (*fetch.Result, error) {
 				for range comes {
 					time.Sleep(time.Second)
 					came()
@@ -133,7 +133,7 @@ func TestAsk(t *testing.T) {
 			h.sleep(2 * time.Minute)
 			h.change(func() { s.serial, s.dead, s.broken = test.serial, test.dead, test.broken })
 			begin := time.Now()
-			heard := h.Ask(apex)
+			heard := h.CheckPrimaries(apex)
 			if took := time.Since(begin); heard != test.heard || took > test.within || h.Heard(apex) != heard {
 				t.Errorf("%+v: heard %t after %v, and then %t", test, heard, took, h.Heard(apex))
 			}

@@ -18,7 +18,7 @@ import (
 func TestManyZones(t *testing.T) {
 	const n = 10_000
 	run(t, func(t *testing.T) {
-		h := newHouse(t, Options{Most: 16})
+		h := newHouse(t, Options{MaxConcurrent: 16})
 		var zones []Zone
 		var servers []*server
 		for i := range 10 {
@@ -64,7 +64,7 @@ func TestManyZones(t *testing.T) {
 // The first refreshes of unexpired copies are spread out at startup.
 func TestStartSpreads(t *testing.T) {
 	run(t, func(t *testing.T) {
-		h := newHouse(t, Options{Most: 100})
+		h := newHouse(t, Options{MaxConcurrent: 100})
 		s := h.server(1, 5)
 		zones := many(1000, s)
 		for _, z := range zones {
@@ -87,7 +87,7 @@ func TestStartSpreads(t *testing.T) {
 // recovers.
 func TestDeadPrimary(t *testing.T) {
 	run(t, func(t *testing.T) {
-		h := newHouse(t, Options{Most: 8})
+		h := newHouse(t, Options{MaxConcurrent: 8})
 		dead, alive := h.server(1, 5), h.server(2, 5)
 		dead.dead, alive.after = true, 10*time.Millisecond
 		h.SetZones(append(many(5000, dead), many(500, alive)...))
@@ -116,7 +116,7 @@ func TestDeadPrimary(t *testing.T) {
 // Zones fall back to another primary if the first is dead.
 func TestDeadFirst(t *testing.T) {
 	run(t, func(t *testing.T) {
-		h := newHouse(t, Options{Most: 8})
+		h := newHouse(t, Options{MaxConcurrent: 8})
 		dead, alive := h.server(1, 5), h.server(2, 5)
 		dead.dead, alive.after = true, 10*time.Millisecond
 		h.SetZones(many(1000, dead, alive))
@@ -163,15 +163,15 @@ func TestOneBadZone(t *testing.T) {
 	bad := map[string]func(*house){
 		"no answer": func(h *house) {
 			ask := h.o.Fetch
-			h.o.Fetch = func(ctx context.Context, p fetch.Primary, apex []byte, have *zone.Zone, came func()) (*fetch.Got, error) {
+			h.o.Fetch = func(ctx context.Context, p fetch.Primary, apex []byte, have *zone.Zone, came func()) (*fetch.Result, error) {
 				if string(apex) == string(badApex) {
-					return nil, &fetch.Error{Cause: fetch.Unreachable, From: p.Addr, Apex: apex, What: "no answer"}
+					return nil, &fetch.Error{Cause: fetch.Unreachable, From: p.Addr, Apex: apex, Problem: "no answer"}
 				}
 				return ask(ctx, p, apex, have, came)
 			}
 		},
 		"refused": func(h *house) {
-			h.refuse = func(apex []byte, _ *fetch.Got) error {
+			h.refuse = func(apex []byte, _ *fetch.Result) error {
 				if string(apex) == string(badApex) {
 					return errRefused
 				}
@@ -179,7 +179,7 @@ func TestOneBadZone(t *testing.T) {
 			}
 		},
 		"panic": func(h *house) {
-			h.refuse = func(apex []byte, _ *fetch.Got) error {
+			h.refuse = func(apex []byte, _ *fetch.Result) error {
 				if string(apex) == string(badApex) {
 					panic("of one zone")
 				}
@@ -188,10 +188,10 @@ func TestOneBadZone(t *testing.T) {
 		},
 		"never ends": func(h *house) {
 			ask := h.o.Fetch
-			h.o.Fetch = func(ctx context.Context, p fetch.Primary, apex []byte, have *zone.Zone, came func()) (*fetch.Got, error) {
+			h.o.Fetch = func(ctx context.Context, p fetch.Primary, apex []byte, have *zone.Zone, came func()) (*fetch.Result, error) {
 				if string(apex) == string(badApex) {
 					<-ctx.Done()
-					return nil, &fetch.Error{Cause: fetch.Cancelled, From: p.Addr, Apex: apex, What: "given up"}
+					return nil, &fetch.Error{Cause: fetch.Cancelled, From: p.Addr, Apex: apex, Problem: "given up"}
 				}
 				return ask(ctx, p, apex, have, came)
 			}

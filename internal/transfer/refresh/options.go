@@ -27,7 +27,7 @@ type Timers struct {
 	Expire    time.Time // when the copy expires
 	Primary   string    // primary that supplied the copy
 	Key       string    // key used for the transfer; "-" if unsigned, empty if unknown
-	Owed      bool      // a requested full transfer is outstanding
+	NeedsAXFR bool      // a requested full transfer is outstanding
 }
 
 // Store persists Timers. It must be safe for concurrent use. Save is called with a Refresher lock
@@ -39,39 +39,39 @@ type Store interface {
 
 // Default values for Options.
 const (
-	DefaultMost = 32
-	DefaultMin  = time.Second
-	DefaultMax  = 7 * 24 * time.Hour
+	DefaultMaxConcurrent = 32
+	DefaultMin           = time.Second
+	DefaultMax           = 7 * 24 * time.Hour
 )
 
 // Options configures a Refresher. Callbacks may run on any goroutine, concurrently for different
 // zones. Unless noted, they may call the Refresher without deadlocking.
 type Options struct {
 	// Serial and Fetch query one primary; see fetch.Serial and fetch.Fetch.
-	Serial func(ctx context.Context, p fetch.Primary, apex []byte) (fetch.Seen, error)
+	Serial func(ctx context.Context, p fetch.Primary, apex []byte) (fetch.SOAResult, error)
 	// Fetch calls progress each time it receives part of the zone.
-	Fetch func(ctx context.Context, p fetch.Primary, apex []byte, have *zone.Zone, progress func()) (*fetch.Got, error)
+	Fetch func(ctx context.Context, p fetch.Primary, apex []byte, have *zone.Zone, progress func()) (*fetch.Result, error)
 
 	// Have returns the copy being served, or nil.
 	Have func(apex []byte) *zone.Zone
 	// Accept validates a transfer. On error, the current copy stays in service and the next primary
 	// is tried. Install serves an accepted transfer.
-	Accept  func(apex []byte, got *fetch.Got) error
-	Install func(apex []byte, got *fetch.Got)
+	Accept  func(apex []byte, got *fetch.Result) error
+	Install func(apex []byte, got *fetch.Result)
 	// Expire stops serving a copy, so that queries get SERVFAIL.
 	Expire func(apex []byte)
-	// Pulse, if not nil, reports whether a loaded zone's primaries need liveness monitoring, which
+	// Monitored, if not nil, reports whether a loaded zone's primaries need liveness monitoring, which
 	// polls them every two seconds. It is called with a Refresher lock held.
-	Pulse func(apex []byte) bool
-	// Turned, if not nil, is called when the result of Link changes for a monitored zone (see
+	Monitored func(apex []byte) bool
+	// OnLinkChange, if not nil, is called when the result of Link changes for a monitored zone (see
 	// Pulse).
-	Turned func()
+	OnLinkChange func()
 	// Timers, if not nil, persists state across restarts.
 	Timers Store
 
-	// Most limits concurrent attempts. The default is DefaultMost.
-	Most int
-	// PerPrimary limits concurrent attempts per primary. The default is a quarter of Most.
+	// MaxConcurrent limits concurrent attempts. The default is DefaultMaxConcurrent.
+	MaxConcurrent int
+	// PerPrimary limits concurrent attempts per primary. The default is a quarter of MaxConcurrent.
 	PerPrimary int
 	// Min and Max clamp the SOA refresh and retry intervals. The defaults are DefaultMin and
 	// DefaultMax.
@@ -80,8 +80,8 @@ type Options struct {
 }
 
 func (o Options) withDefaults() Options {
-	o.Most = cmp.Or(o.Most, DefaultMost)
-	o.PerPrimary = cmp.Or(o.PerPrimary, max(1, o.Most/4))
+	o.MaxConcurrent = cmp.Or(o.MaxConcurrent, DefaultMaxConcurrent)
+	o.PerPrimary = cmp.Or(o.PerPrimary, max(1, o.MaxConcurrent/4))
 	o.Min = cmp.Or(o.Min, DefaultMin)
 	o.Max = cmp.Or(o.Max, max(o.Min, DefaultMax))
 	o.Log = cmp.Or(o.Log, slog.Default())

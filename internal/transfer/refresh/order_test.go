@@ -23,7 +23,7 @@ func TestOneFailure(t *testing.T) {
 		h.start()
 		h.sleep(10 * time.Second)
 		h.change(func() {
-			a.serial, a.broken = 6, &fetch.Error{Cause: fetch.Broken, From: a.addr, Apex: apex, What: "broke off"}
+			a.serial, a.broken = 6, &fetch.Error{Cause: fetch.Broken, From: a.addr, Apex: apex, Problem: "broke off"}
 		})
 		six := uint32(6)
 		h.Notified(apex, a.addr.Addr(), &six)
@@ -70,7 +70,7 @@ func TestRemovedDuringInstall(t *testing.T) {
 	run(t, func(t *testing.T) {
 		h, _ := one(t)
 		begun, goOn := make(chan bool), make(chan bool)
-		h.refuse = func([]byte, *fetch.Got) error {
+		h.refuse = func([]byte, *fetch.Result) error {
 			begun <- true
 			<-goOn
 			return nil
@@ -138,7 +138,7 @@ func inOrder(t *testing.T, acts []string, who []int) (wrong string) {
 			case "return":
 				h.change(func() { s.dead, s.broken = false, nil })
 			case "break":
-				h.change(func() { s.broken = &fetch.Error{Cause: fetch.Broken, From: s.addr, Apex: z.Apex, What: "broke off"} })
+				h.change(func() { s.broken = &fetch.Error{Cause: fetch.Broken, From: s.addr, Apex: z.Apex, Problem: "broke off"} })
 			case "newer":
 				h.change(func() { s.serial += 10 })
 			case "older":
@@ -175,7 +175,7 @@ func inOrder(t *testing.T, acts []string, who []int) (wrong string) {
 		}
 		newest := uint32(1000)
 		h.change(func() {
-			servers[0].dead, servers[0].serial, servers[0].broken = false, newest, &fetch.Error{Cause: fetch.Broken, From: servers[0].addr, Apex: apex, What: "broke off"}
+			servers[0].dead, servers[0].serial, servers[0].broken = false, newest, &fetch.Error{Cause: fetch.Broken, From: servers[0].addr, Apex: apex, Problem: "broke off"}
 			servers[1].dead, servers[1].broken = false, nil
 		})
 		for _, z := range wanted {

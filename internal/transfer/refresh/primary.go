@@ -68,9 +68,9 @@ func (p *primary) answered(now time.Time) (changed bool) {
 	return changed
 }
 
-// silent records an unanswered query and reports whether it caused the primary to be marked dead.
+// recordNoResponse records an unanswered query and reports whether it caused the primary to be marked dead.
 // Failures for a single zone never do, because the problem may be specific to that zone.
-func (p *primary) silent(e *entry, now time.Time) (changed bool) {
+func (p *primary) recordNoResponse(e *entry, now time.Time) (changed bool) {
 	if p.dead() {
 		// Ignore attempts that started before the backoff.
 		if !now.Before(p.until) {

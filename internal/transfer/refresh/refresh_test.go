@@ -223,7 +223,7 @@ func TestOtherKey(t *testing.T) {
 		for i, test := range tests {
 			a := apexOf(fmt.Sprint(i))
 			h.copies[string(a)] = version(a, 5)
-			h.timers[string(a)] = Timers{Serial: 5, Expire: time.Now().Add(time.Hour), Primary: supplier.addr.String(), Key: test.key, Owed: test.fullPending}
+			h.timers[string(a)] = Timers{Serial: 5, Expire: time.Now().Add(time.Hour), Primary: supplier.addr.String(), Key: test.key, NeedsAXFR: test.fullPending}
 			zones = append(zones, Zone{Apex: a, Primaries: test.now})
 		}
 		h.SetZones(zones)
@@ -233,7 +233,7 @@ func TestOtherKey(t *testing.T) {
 			if whole := h.state(zones[i].Apex).Kind == fetch.KindAXFR; whole != test.whole {
 				t.Errorf("%s: fetched whole: %t", test.name, whole)
 			}
-			if timers := h.timers[string(zones[i].Apex)]; timers.Owed || test.whole && timers.Key != keyOf(&test.now[0]) {
+			if timers := h.timers[string(zones[i].Apex)]; timers.NeedsAXFR || test.whole && timers.Key != keyOf(&test.now[0]) {
 				t.Errorf("%s: afterwards %+v", test.name, timers)
 			}
 		}
@@ -436,7 +436,7 @@ func TestRefused(t *testing.T) {
 		h.SetZones([]Zone{{Apex: apex, Primaries: primariesOf(a, b)}})
 		h.start()
 		h.happened()
-		h.refuse = func(_ []byte, got *fetch.Got) error {
+		h.refuse = func(_ []byte, got *fetch.Result) error {
 			if got.Serial == 6 {
 				return errRefused
 			}
@@ -450,7 +450,7 @@ func TestRefused(t *testing.T) {
 			t.Errorf("%+v", st)
 		}
 
-		h.refuse = func([]byte, *fetch.Got) error { return errRefused }
+		h.refuse = func([]byte, *fetch.Result) error { return errRefused }
 		h.change(func() { a.serial, b.serial = 8, 8 })
 		h.Notified(apex, a.addr.Addr(), nil)
 		h.sleep(time.Second)
@@ -534,7 +534,7 @@ func TestExpireDuringInstall(t *testing.T) {
 		h.change(func() { s.dead = true })
 		h.sleep(time.Until(h.state(apex).Expires) - 20*time.Second)
 		h.change(func() { s.dead, s.serial = false, 6 })
-		h.refuse = func([]byte, *fetch.Got) error {
+		h.refuse = func([]byte, *fetch.Result) error {
 			time.Sleep(time.Minute)
 			return nil
 		}
@@ -551,7 +551,7 @@ func TestExpireDuringInstall(t *testing.T) {
 func TestPulse(t *testing.T) {
 	run(t, func(t *testing.T) {
 		turns := 0
-		h := newHouse(t, Options{Pulse: func([]byte) bool { return true }, Turned: func() { turns++ }})
+		h := newHouse(t, Options{Monitored: func([]byte) bool { return true }, OnLinkChange: func() { turns++ }})
 		s := h.server(1, 5)
 		h.SetZones([]Zone{{Apex: apex, Primaries: primariesOf(s)}})
 		if h.Heard(apex) {
@@ -595,7 +595,7 @@ func TestPulse(t *testing.T) {
 // An unmonitored zone follows the SOA timers, and link changes are not reported.
 func TestNoPulse(t *testing.T) {
 	run(t, func(t *testing.T) {
-		h := newHouse(t, Options{Pulse: func([]byte) bool { return false }, Turned: func() { t.Error("told") }})
+		h := newHouse(t, Options{Monitored: func([]byte) bool { return false }, OnLinkChange: func() { t.Error("told") }})
 		s := h.server(1, 5)
 		h.SetZones([]Zone{{Apex: apex, Primaries: primariesOf(s)}})
 		h.start()

@@ -23,13 +23,13 @@ type Refresher struct {
 
 	setting sync.Mutex // held by SetZones
 
-	mu      sync.Mutex
-	zones   map[string]*entry
-	peers   map[netip.AddrPort]*primary
-	agenda  due.Agenda // zones, and primaries in backoff
-	ready   []*primary // round-robin queue of free primaries with zones waiting
-	running int
-	turned  bool // a call to Options.Turned is pending
+	mu          sync.Mutex
+	zones       map[string]*entry
+	peers       map[netip.AddrPort]*primary
+	agenda      due.Queue  // zones, and primaries in backoff
+	ready       []*primary // round-robin queue of free primaries with zones waiting
+	running     int
+	linkChanged bool // a call to Options.OnLinkChange is pending
 }
 
 // New returns a Refresher with no zones. It is idle until Run is called.
@@ -46,7 +46,7 @@ func New(o Options) *Refresher {
 func (r *Refresher) SetZones(zones []Zone) {
 	r.setting.Lock()
 	defer r.setting.Unlock()
-	fresh := r.found(zones)
+	fresh := r.newEntries(zones)
 	r.mu.Lock()
 	now := time.Now()
 	named := make(map[string]bool, len(zones))
@@ -55,7 +55,7 @@ func (r *Refresher) SetZones(zones []Zone) {
 		apex := string(zones[i].Apex)
 		named[apex] = true
 		if e := r.zones[apex]; e != nil {
-			r.keep(e, zones[i].Primaries, now)
+			r.setPrimaries(e, zones[i].Primaries, now)
 			continue
 		}
 		e := fresh[apex]
@@ -87,14 +87,14 @@ func (r *Refresher) SetZones(zones []Zone) {
 	r.loop.Wake()
 }
 
-// found creates entries for new zones and restores their stored state.
-func (r *Refresher) found(zones []Zone) map[string]*entry {
+// newEntries creates entries for new zones and restores their stored state.
+func (r *Refresher) newEntries(zones []Zone) map[string]*entry {
 	r.mu.Lock()
 	fresh := map[string]*entry{}
 	for i := range zones {
 		if apex := string(zones[i].Apex); r.zones[apex] == nil && fresh[apex] == nil {
 			e := &entry{apex: []byte(apex), primaries: slices.Clone(zones[i].Primaries), link: decision.Connecting}
-			e.Of = e
+			e.Value = e
 			e.state.Apex = e.apex
 			fresh[apex] = e
 		}
@@ -115,7 +115,7 @@ func (r *Refresher) restore(e *entry, now time.Time) {
 	}
 	e.times = r.o.timesOf(z)
 	e.state.Held, e.state.Serial = true, z.Serial()
-	e.expires, e.key = now.Add(e.times.expire), e.asked()
+	e.expires, e.key = now.Add(e.times.expire), e.configuredKey()
 	if r.o.Timers == nil {
 		return
 	}
@@ -131,12 +131,12 @@ func (r *Refresher) restore(e *entry, now time.Time) {
 	if addr, err := netip.ParseAddrPort(t.Primary); err == nil {
 		e.state.Primary, e.supplier = addr, addr
 	}
-	e.key = cmp.Or(t.Key, e.asked())
-	e.fullPending = t.Owed
+	e.key = cmp.Or(t.Key, e.configuredKey())
+	e.fullPending = t.NeedsAXFR
 }
 
-// keep updates the primaries of an existing zone.
-func (r *Refresher) keep(e *entry, primaries []fetch.Primary, now time.Time) {
+// setPrimaries updates the primaries of an existing zone.
+func (r *Refresher) setPrimaries(e *entry, primaries []fetch.Primary, now time.Time) {
 	same := slices.EqualFunc(e.primaries, primaries, func(a, b fetch.Primary) bool {
 		return a.Addr == b.Addr && a.Key == b.Key && a.Source == b.Source && (a.TLS == nil) == (b.TLS == nil)
 	})
@@ -152,7 +152,7 @@ func (r *Refresher) keep(e *entry, primaries []fetch.Primary, now time.Time) {
 		if rd := e.round; rd != nil && e.at == asking {
 			rd.plan, rd.skipped = rd.plan[:rd.next+1], nil
 		}
-		r.want(e, request{set: true}, now)
+		r.requestRefresh(e, request{set: true}, now)
 	}
 }
 
@@ -170,7 +170,7 @@ func (r *Refresher) peer(addr netip.AddrPort) *primary {
 	p := r.peers[addr]
 	if p == nil {
 		p = &primary{addr: addr}
-		p.Of = p
+		p.Value = p
 		r.peers[addr] = p
 	}
 	return p
@@ -231,8 +231,8 @@ func (r *Refresher) Notified(apex []byte, from netip.Addr, serial *uint32) bool 
 		r.o.Log.Info("primary is responding again: NOTIFY received", "event", "primary-recovered", "primary", p.addr)
 	}
 	r.list(p, now)
-	if !e.stale(&w) {
-		r.want(e, w, now)
+	if !e.satisfies(&w) {
+		r.requestRefresh(e, w, now)
 	}
 	r.loop.Wake()
 	return true
@@ -247,7 +247,7 @@ func (r *Refresher) Retransfer(apex []byte, full bool) error {
 	if e == nil {
 		return fmt.Errorf("%s is not a secondary zone; add it to the \"secondary\" section of geodns.yaml", wire.NameString(apex))
 	}
-	r.want(e, request{set: true, full: full}, time.Now())
+	r.requestRefresh(e, request{set: true, full: full}, time.Now())
 	r.loop.Wake()
 	return nil
 }
@@ -261,14 +261,14 @@ func (r *Refresher) RetryFailed() {
 	for _, e := range r.zones {
 		if e.state.LastError != "" {
 			e.fails = 0
-			r.want(e, request{set: true}, now)
+			r.requestRefresh(e, request{set: true}, now)
 		}
 	}
 	r.loop.Wake()
 }
 
-// want schedules an early refresh.
-func (r *Refresher) want(e *entry, w request, now time.Time) {
+// requestRefresh schedules an early refresh.
+func (r *Refresher) requestRefresh(e *entry, w request, now time.Time) {
 	e.request = e.request.merge(w)
 	if w.full {
 		r.save(e) // the request must survive a restart
@@ -279,7 +279,7 @@ func (r *Refresher) want(e *entry, w request, now time.Time) {
 	// Restart a queued round so that it reflects the new request.
 	if e.at == waiting {
 		e.request.full = e.request.full || e.round.full
-		e.rest()
+		e.cancelRound()
 	}
 	e.due = now
 	if soonest := e.began.Add(notifyGap); !w.full && soonest.After(now) {

@@ -17,7 +17,7 @@ import (
 
 // begin starts a refresh round by adding the zone to its first primary's queue.
 func (r *Refresher) begin(e *entry, now time.Time) {
-	rd := &round{plan: slices.Clone(e.primaries), full: e.request.full || e.fullPending || e.state.Held && e.key != e.asked(), urgent: e.urgent()}
+	rd := &round{plan: slices.Clone(e.primaries), full: e.request.full || e.fullPending || e.state.Held && e.key != e.configuredKey(), urgent: e.urgent()}
 	e.fullPending = rd.full
 	// Query the sender of the NOTIFY first (RFC 1996 3.11), unless another primary has a newer
 	// version. The rest follow in configured order.
@@ -94,17 +94,17 @@ func (r *Refresher) list(p *primary, now time.Time) {
 	}
 }
 
-// SetMost changes the limit on concurrent attempts.
-func (r *Refresher) SetMost(n int) {
+// SetMaxConcurrent changes the limit on concurrent attempts.
+func (r *Refresher) SetMaxConcurrent(n int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.o.Most, r.o.PerPrimary = n, max(1, n/4)
+	r.o.MaxConcurrent, r.o.PerPrimary = n, max(1, n/4)
 	r.loop.Wake()
 }
 
 // dispatch starts attempts in round-robin order of primaries, up to the concurrency limit.
 func (r *Refresher) dispatch(ctx context.Context, jobs *sync.WaitGroup, now time.Time) {
-	for r.running < r.o.Most && len(r.ready) > 0 {
+	for r.running < r.o.MaxConcurrent && len(r.ready) > 0 {
 		p := r.ready[0]
 		r.ready = slices.Delete(r.ready, 0, 1)
 		p.listed = false
@@ -187,7 +187,7 @@ func (r *Refresher) updateLiveness(p *primary, e *entry, err error, now time.Tim
 	case fetch.Cancelled, fetch.Stalled, fetch.Local:
 		// These errors do not show whether the primary is alive.
 	case fetch.Unreachable:
-		if p.silent(e, now) {
+		if p.recordNoResponse(e, now) {
 			r.o.Log.Warn("primary is not responding: its zones will wait or use other primaries", "event", "primary-unreachable", "primary", p.addr, "error", err)
 			r.redistribute(p, now)
 		}
@@ -223,7 +223,7 @@ func (a *attempt) try() (ok, done bool, err error) {
 		}
 	}()
 	have := a.r.current(a.e, a.full)
-	var seen *fetch.Seen
+	var seen *fetch.SOAResult
 	if have != nil {
 		s, err := a.serial(have)
 		if err != nil {
@@ -241,14 +241,14 @@ func (a *attempt) try() (ok, done bool, err error) {
 	defer got.Done()
 	a.recordSerial(got.Serial)
 	if got.UpToDate {
-		return a.compare(have, &fetch.Seen{Serial: got.Serial})
+		return a.compare(have, &fetch.SOAResult{Serial: got.Serial})
 	}
 	return a.install(got, seen)
 }
 
 // serial queries the SOA. For monitored zones it uses a short timeout and queries the other
 // primaries in parallel, in case this one is dead.
-func (a *attempt) serial(have *zone.Zone) (fetch.Seen, error) {
+func (a *attempt) serial(have *zone.Zone) (fetch.SOAResult, error) {
 	a.r.mu.Lock()
 	monitored, all := a.r.isMonitored(a.e), a.e.primaries
 	a.r.mu.Unlock()
@@ -267,8 +267,8 @@ func (a *attempt) serial(have *zone.Zone) (fetch.Seen, error) {
 	seen, err := a.r.o.Serial(ctx, a.primary, a.e.apex)
 	if err != nil && ctx.Err() != nil && a.ctx.Err() == nil {
 		err = &fetch.Error{
-			Cause: fetch.Unreachable, From: a.primary.Addr, Apex: a.e.apex, Asked: "SOA",
-			What: fmt.Sprintf("no response within %v", pulseWait), Remedy: "check that the primary is running and not blocked by a firewall",
+			Cause: fetch.Unreachable, From: a.primary.Addr, Apex: a.e.apex, Request: "SOA",
+			Problem: fmt.Sprintf("no response within %v", pulseWait), Remedy: "check that the primary is running and not blocked by a firewall",
 		}
 	}
 	return seen, err
@@ -301,7 +301,7 @@ func (a *attempt) recordSerial(serial uint32) {
 
 // compare handles a primary that has nothing newer. An equal serial confirms the copy, but the
 // other primaries are still checked for a newer version.
-func (a *attempt) compare(have *zone.Zone, seen *fetch.Seen) (ok, done bool, err error) {
+func (a *attempt) compare(have *zone.Zone, seen *fetch.SOAResult) (ok, done bool, err error) {
 	if seen.Serial != have.Serial() {
 		return false, false, older(a.primary, a.e.apex, seen.Serial, have.Serial())
 	}
@@ -312,10 +312,10 @@ func (a *attempt) compare(have *zone.Zone, seen *fetch.Seen) (ok, done bool, err
 }
 
 // confirm marks the copy as fresh if it still exists.
-func (a *attempt) confirm(have *zone.Zone, seen *fetch.Seen) (there bool) {
+func (a *attempt) confirm(have *zone.Zone, seen *fetch.SOAResult) (there bool) {
 	a.e.serving.Lock()
 	defer a.e.serving.Unlock()
-	return a.r.fresh(a, have, seen, "")
+	return a.r.markFresh(a, have, seen, "")
 }
 
 func older(p fetch.Primary, apex []byte, there, here uint32) error {
@@ -324,7 +324,7 @@ func older(p fetch.Primary, apex []byte, there, here uint32) error {
 }
 
 // install serves a new version. The round continues if another primary has an even newer one.
-func (a *attempt) install(got *fetch.Got, seen *fetch.Seen) (ok, done bool, err error) {
+func (a *attempt) install(got *fetch.Result, seen *fetch.SOAResult) (ok, done bool, err error) {
 	e, r := a.e, a.r
 	e.serving.Lock()
 	defer e.serving.Unlock()
@@ -345,7 +345,7 @@ func (a *attempt) install(got *fetch.Got, seen *fetch.Seen) (ok, done bool, err 
 	if seen != nil && seen.Serial != got.Serial {
 		seen = nil // the SOA response was for a different version
 	}
-	r.fresh(a, got.Zone, seen, got.Kind)
+	r.markFresh(a, got.Zone, seen, got.Kind)
 	attrs := []any{"zone", wire.NameString(e.apex), "serial", got.Serial, "primary", a.primary.Addr, "kind", got.Kind, "octets", got.Octets}
 	if got.Fallback != nil {
 		attrs = append(attrs, "ixfr", got.Fallback.Error())
@@ -356,9 +356,9 @@ func (a *attempt) install(got *fetch.Got, seen *fetch.Seen) (ok, done bool, err 
 	return true, !e.behind(), nil
 }
 
-// fresh records that a primary confirmed z or, if kind is set, supplied it. It returns false if the
+// markFresh records that a primary confirmed z or, if kind is set, supplied it. It returns false if the
 // zone was removed or the copy expired before the confirmation. The caller holds e.serving.
-func (r *Refresher) fresh(a *attempt, z *zone.Zone, seen *fetch.Seen, kind string) (there bool) {
+func (r *Refresher) markFresh(a *attempt, z *zone.Zone, seen *fetch.SOAResult, kind string) (there bool) {
 	times := r.o.timesOf(z)
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -387,7 +387,7 @@ func (r *Refresher) save(e *entry) {
 		ok := e.state.LastOK
 		r.o.Timers.Save(e.apex, Timers{
 			Serial: e.state.Serial, Refreshed: ok, Refresh: ok.Add(e.times.refresh), Expire: e.expires,
-			Primary: e.supplier.String(), Key: e.key, Owed: e.fullPending || e.request.full,
+			Primary: e.supplier.String(), Key: e.key, NeedsAXFR: e.fullPending || e.request.full,
 		})
 	}
 }
@@ -418,8 +418,8 @@ func (r *Refresher) finishRound(e *entry, now time.Time) {
 	} else {
 		r.failed(e, rd, now)
 	}
-	if e.request.set && !e.stale(&e.request) {
-		r.want(e, e.request, now)
+	if e.request.set && !e.satisfies(&e.request) {
+		r.requestRefresh(e, e.request, now)
 		return
 	}
 	e.request = request{}

@@ -22,7 +22,7 @@ func (r *Refresher) step(ctx context.Context, jobs *sync.WaitGroup) time.Duratio
 	now := time.Now()
 	var expired []*entry
 	for it := r.agenda.Take(now); it != nil; it = r.agenda.Take(now) {
-		switch of := it.Of.(type) {
+		switch of := it.Value.(type) {
 		case *primary:
 			r.list(of, now)
 		case *entry:
@@ -33,15 +33,15 @@ func (r *Refresher) step(ctx context.Context, jobs *sync.WaitGroup) time.Duratio
 	}
 	r.dispatch(ctx, jobs, now)
 	sleep := r.agenda.Wait(now)
-	turned := r.turned
-	r.turned = false
+	turned := r.linkChanged
+	r.linkChanged = false
 	r.mu.Unlock()
 	for _, e := range expired {
 		r.o.Expire(e.apex)
 		e.serving.Unlock()
 	}
-	if turned && r.o.Turned != nil {
-		r.o.Turned()
+	if turned && r.o.OnLinkChange != nil {
+		r.o.OnLinkChange()
 	}
 	return sleep
 }
@@ -88,7 +88,7 @@ func (r *Refresher) due(e *entry, now time.Time) (expired bool) {
 		case e.parked != nil:
 			// The retry interval has passed, and other primaries may have recovered.
 			rd := e.round
-			e.rest()
+			e.cancelRound()
 			r.failed(e, rd, now)
 			r.begin(e, now)
 		}

@@ -85,7 +85,7 @@ type house struct {
 	events     []event
 	servers    map[netip.AddrPort]*server
 	timers     map[string]Timers
-	refuse     func(apex []byte, got *fetch.Got) error
+	refuse     func(apex []byte, got *fetch.Result) error
 	installing func() // called before a version is served
 	now        int
 	most       int // peak concurrent attempts
@@ -172,22 +172,22 @@ func (h *house) ask(ctx context.Context, p fetch.Primary, q question) (*server, 
 	select {
 	case <-time.After(wait):
 	case <-ctx.Done():
-		return nil, &fetch.Error{Cause: fetch.Cancelled, From: p.Addr, Apex: apexOf("x"), What: "given up"}
+		return nil, &fetch.Error{Cause: fetch.Cancelled, From: p.Addr, Apex: apexOf("x"), Problem: "given up"}
 	}
 	if dead {
-		return nil, &fetch.Error{Cause: fetch.Unreachable, From: p.Addr, Apex: []byte(q.apex), What: "no answer"}
+		return nil, &fetch.Error{Cause: fetch.Unreachable, From: p.Addr, Apex: []byte(q.apex), Problem: "no answer"}
 	}
 	return s, nil
 }
 
-func (h *house) serial(ctx context.Context, p fetch.Primary, apex []byte) (fetch.Seen, error) {
+func (h *house) serial(ctx context.Context, p fetch.Primary, apex []byte) (fetch.SOAResult, error) {
 	s, err := h.ask(ctx, p, question{apex: string(apex), soa: true})
 	if err != nil {
-		return fetch.Seen{}, err
+		return fetch.SOAResult{}, err
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	seen := fetch.Seen{Serial: s.version(apex).Serial()}
+	seen := fetch.SOAResult{Serial: s.version(apex).Serial()}
 	if s.expire != nil {
 		seen.Expire, seen.HasExpire = *s.expire, true
 	}
@@ -201,7 +201,7 @@ func (s *server) version(apex []byte) *zone.Zone {
 	return version(apex, s.serial)
 }
 
-func (h *house) fetch(ctx context.Context, p fetch.Primary, apex []byte, have *zone.Zone, _ func()) (*fetch.Got, error) {
+func (h *house) fetch(ctx context.Context, p fetch.Primary, apex []byte, have *zone.Zone, _ func()) (*fetch.Result, error) {
 	s, err := h.ask(ctx, p, question{apex: string(apex), full: have == nil})
 	if err != nil {
 		return nil, err
@@ -212,7 +212,7 @@ func (h *house) fetch(ctx context.Context, p fetch.Primary, apex []byte, have *z
 		return nil, s.broken
 	}
 	z := s.version(apex)
-	got := &fetch.Got{Serial: z.Serial(), Zone: z, Kind: fetch.KindAXFR}
+	got := &fetch.Result{Serial: z.Serial(), Zone: z, Kind: fetch.KindAXFR}
 	if have != nil {
 		got.Kind = fetch.KindIXFR
 		if !wire.NewerSerial(z.Serial(), have.Serial()) {
@@ -228,14 +228,14 @@ func (h *house) have(apex []byte) *zone.Zone {
 	return h.copies[string(apex)]
 }
 
-func (h *house) accept(apex []byte, got *fetch.Got) error {
+func (h *house) accept(apex []byte, got *fetch.Result) error {
 	if h.refuse != nil {
 		return h.refuse(apex, got)
 	}
 	return nil
 }
 
-func (h *house) install(apex []byte, got *fetch.Got) {
+func (h *house) install(apex []byte, got *fetch.Result) {
 	if h.installing != nil {
 		h.installing()
 	}
@@ -354,4 +354,4 @@ func many(n int, p ...*server) (zones []Zone) {
 	return zones
 }
 
-func (r *Refresher) Heard(apex []byte) bool { return r.Link(apex) == decision.Heard }
+func (r *Refresher) Heard(apex []byte) bool { return r.Link(apex) == decision.Connected }

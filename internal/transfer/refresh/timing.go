@@ -35,7 +35,7 @@ const (
 	pulseRetry = time.Second
 	// lostAfter is the time without a usable response after which a primary is considered lost.
 	lostAfter = pulse + pulseWait
-	// askEvery is how often Ask checks for a result.
+	// askEvery is how often CheckPrimaries checks for a result.
 	askEvery = 10 * time.Millisecond
 	// busy is how long to postpone expiring a zone while a new version is being installed.
 	busy = 100 * time.Millisecond
@@ -76,7 +76,7 @@ func doubled(first, limit time.Duration, n int) time.Duration {
 // expiry returns the expiry time of a copy that was just supplied or confirmed. The primary's own
 // copy may be old, so its remaining lifetime overrides the SOA value (RFC 7314 4). On a
 // confirmation, that override never shortens the existing lifetime.
-func expiry(now, before time.Time, t *times, seen *fetch.Seen, confirmed bool) time.Time {
+func expiry(now, before time.Time, t *times, seen *fetch.SOAResult, confirmed bool) time.Time {
 	at := now.Add(t.expire)
 	if seen == nil || !seen.HasExpire {
 		return at

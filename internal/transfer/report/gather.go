@@ -75,7 +75,7 @@ func Gather(ctx context.Context, all []*Secondary, keys *tsig.Keyring, adopt fun
 func (s *Secondary) fetch(ctx context.Context, apex []byte, keys *tsig.Keyring) (serial uint32, records []wire.RR, err error) {
 	server := s.Server
 	for _, server.Key = range s.Keys {
-		var got *fetch.Got
+		var got *fetch.Result
 		if got, err = fetch.Fetch(ctx, server, nameOf(apex), nil, fetch.Options{Keys: keys, MaxOctets: maxOctets}); err != nil {
 			continue
 		}

@@ -39,9 +39,9 @@ type Sender struct {
 	Primaries  func(apex []byte) []fetch.Primary
 	// Update sends records to a primary; see fetch.Update.
 	Update func(ctx context.Context, p fetch.Primary, apex []byte, records []wire.RR) error
-	// Yield abandons decisions and returns the commands that would restore them.
-	Yield func(apex []byte, records []wire.RR) []string
-	Log   *slog.Logger
+	// Abandon abandons decisions and returns the commands that would restore them.
+	Abandon func(apex []byte, records []wire.RR) []string
+	Log     *slog.Logger
 }
 
 // Run reports decisions each time the changed channel is signalled, until ctx is done.
@@ -99,7 +99,7 @@ func (s *Sender) report(ctx context.Context, apex []byte, records []wire.RR, las
 	if err == nil {
 		err = errors.New("the primary accepted the report but did not publish it")
 	}
-	if commands := s.Yield(apex, records); len(commands) > 0 {
+	if commands := s.Abandon(apex, records); len(commands) > 0 {
 		s.Log.Error("primary did not adopt this server's failover decisions: reverting to the primary's decisions", "event", "decisions-abandoned", "zone", wire.NameString(apex), "error", err,
 			"remedy", "on the primary, check that transfer.decisions lists this server's key, then run: "+plain.List(commands, maxCommands))
 	}

@@ -48,8 +48,8 @@ func TestSender(t *testing.T) {
 				Update: func(_ context.Context, p fetch.Primary, _ []byte, _ []wire.RR) error {
 					return tt.replies[p.Addr.Port()]
 				},
-				Yield: func([]byte, []wire.RR) []string { yielded.Store(int64(time.Since(begin))); return nil },
-				Log:   slog.New(slog.DiscardHandler),
+				Abandon: func([]byte, []wire.RR) []string { yielded.Store(int64(time.Since(begin))); return nil },
+				Log:     slog.New(slog.DiscardHandler),
 			}
 			go s.Run(t.Context(), nil)
 			time.Sleep(time.Minute)

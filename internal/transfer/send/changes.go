@@ -66,7 +66,7 @@ func (s *Sender) collect(t *stream) (all *zone.Changeset, why string) {
 		}
 		one := &zone.Changeset{Del: t.visible(c.Del), Add: t.visible(c.Add)}
 		if net != nil {
-			if net.Take(one); net.Held() <= s.maxHeld {
+			if net.Add(one); net.MemoryUsed() <= s.maxHeld {
 				return nil
 			}
 			one, net = net.Changes(), nil

@@ -191,7 +191,7 @@ func request(tb testing.TB, z *zone.Zone, a asked) (*Request, *tsig.Exchange) {
 	req := &Request{Zone: z, UDP: a.udp, Strip: a.strip, MaxSize: a.size, Query: new(wire.Query)}
 	var x *tsig.Exchange
 	if a.signed {
-		if msg, x, err = keys(tb).Ask(msg, "xfer.", now); err != nil {
+		if msg, x, err = keys(tb).SignRequest(msg, "xfer.", now); err != nil {
 			tb.Fatal(err)
 		}
 		if req.Session, err = keys(tb).Verify(msg, now); err != nil {

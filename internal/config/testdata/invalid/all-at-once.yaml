@@ -14,5 +14,5 @@ geo: {database: missing.mmdb}
 # want 4:20: log.formt: unknown key; did you mean format?
 # want 6:16: limits.udp-payload: 100 is out of range; it must be from 512 to 4096
 # want 7:13: limits.tcp-idle: 1ms is out of range; it must be from 1s to 1h
-# want 8:7: site: "lon.example" is not a valid site name; use the single label before _site in the zones, made of letters, digits, - and _
-# want 9:17: geo.database: testdata/invalid/missing.mmdb: file not found; specify an .mmdb file, fetch it with geodns geo update, or leave it empty ("") to use the built-in geolocation data
+# want 8:7: site: "lon.example" is not a valid site name; use the NAME part of a NAME._site record (letters, digits, hyphens and underscores)
+# want 9:17: geo.database: testdata/invalid/missing.mmdb: file not found; specify an .mmdb file, download one with "geodns geo update", or leave it empty ("") to use the built-in geolocation data

@@ -17,4 +17,4 @@ anchors:
   - 192.0.2.15:53
   - 192.0.2.16:53
   - 192.0.2.17:53
-# want 3:3: anchors: has 17 anchors; list at most 16
+# want 3:3: anchors: lists 17 connectivity check hosts, but the limit is 16

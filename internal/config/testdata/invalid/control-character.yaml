@@ -1,3 +1,3 @@
 workers: 1
 log: {level: info}
-# want 2:18: control character U+0007; remove it
+# want 2:18: unexpected control character U+0007; remove it

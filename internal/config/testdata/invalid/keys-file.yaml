@@ -19,14 +19,14 @@ keys:
 # want 4:12: keys[1].file: testdata/invalid/key-files/empty.secret: contains no key; generate one with tsig-keygen
 # want 5:12: keys[2].file: testdata/invalid/key-files/unclosed-quote.key:2:10: the closing quote is missing
 # want 6:12: keys[3].file: testdata/invalid/key-files/unclosed-comment.key:2:3: unterminated comment
-# want 7:12: keys[4].file: testdata/invalid/key-files/unclosed-statement.key:3:1: expected algorithm, secret or }
-# want 8:12: keys[5].file: testdata/invalid/key-files/no-secret.key:3:1: the preceding key has no algorithm or no secret
+# want 7:12: keys[4].file: testdata/invalid/key-files/unclosed-statement.key:3:1: expected "algorithm", "secret" or "}"
+# want 8:12: keys[5].file: testdata/invalid/key-files/no-secret.key:3:1: the key statement needs both an algorithm and a secret
 # want 9:12: keys[6].file: testdata/invalid/key-files/no-semicolon.key:3:2: expected ;
 # want 10:12: keys[7].file: testdata/invalid/key-files/two-secrets.key:2:37: secret is specified twice
 # want 11:12: keys[8].file: testdata/invalid/key-files/no-name.key:1:5: expected the key's name
 # want 12:12: keys[9].file: testdata/invalid/key-files/not-a-key.key:2:1: expected a statement such as key "xfer." { algorithm hmac-sha256; secret ".."; };
-# want 13:12: keys[10].file: testdata/invalid/key-files/option.key:1:11: expected algorithm, secret or }
+# want 13:12: keys[10].file: testdata/invalid/key-files/option.key:1:11: expected "algorithm", "secret" or "}"
 # want 14:12: keys[11].file: testdata/invalid/key-files/algorithm.key: unknown algorithm "hmac-sha3"; expected one of hmac-sha256, hmac-sha384, hmac-sha512, hmac-sha224, hmac-sha1, hmac-md5
-# want 15:12: keys[12].file: testdata/invalid/key-files/md5.key: hmac-md5 is broken; use hmac-sha256 on both sides, or add allow-md5: true if the peer supports nothing else
-# want 16:12: keys[13].file: testdata/invalid/key-files/name.key: "a..b" is not a domain name; expected something like xfer.example.
+# want 15:12: keys[12].file: testdata/invalid/key-files/md5.key: hmac-md5 is insecure; use hmac-sha256 on both sides, or add "allow-md5: true" if the peer supports nothing else
+# want 16:12: keys[13].file: testdata/invalid/key-files/name.key: "a..b" is not a valid domain name; expected something like xfer.example.
 # want 17:12: keys[14].file: testdata/invalid/key-files/noise.key: not valid base64: invalid character at position 1 (value not shown); copy the whole value, as printed by tsig-keygen

@@ -18,6 +18,6 @@ transfer:
 # want 8:7: transfer.allow[4]: "fe80::1%eth0" has a scope (%eth0), which is not supported; remove it from the address
 # want 9:7: transfer.allow[5]: "xfer." is not an address, prefix or key; expected something like 192.0.2.1, 192.0.2.0/24, 2001:db8::/32 or "key:xfer."
 # want 10:7: transfer.allow[6]: must be an address, a prefix, or "key:NAME", not the number 7
-# want 11:7: transfer.allow[7]: "" is not a domain name; expected something like xfer.example.
-# want 12:7: transfer.allow[8]: "a..b" is not a domain name; expected something like xfer.example.
+# want 11:7: transfer.allow[7]: "" is not a valid domain name; expected something like xfer.example.
+# want 12:7: transfer.allow[8]: "a..b" is not a valid domain name; expected something like xfer.example.
 # want 13:7: transfer.allow[9]: contains more than a key name (not shown, it may be a secret); expected "key:NAME"

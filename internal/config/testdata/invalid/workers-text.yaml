@@ -1,2 +1,2 @@
 workers: many
-# want 1:10: workers: must be a whole number from 0 to 1024, without quotes, not the text "many"
+# want 1:10: workers: must be an unquoted integer from 0 to 1024, not the string "many"

@@ -8,13 +8,13 @@ import (
 	"sync"
 )
 
-// Room is the memory budget shared by all transfers. If a transfer cannot grow its reservation, it
+// Budget is the memory budget shared by all transfers. If a transfer cannot grow its reservation, it
 // releases it and restarts once there is enough memory for the largest allowed zone. This avoids
 // deadlock and never blocks a primary in mid-response.
 //
 // Each primary gets at most half of the budget, so it cannot starve the others. If nothing else is
 // reserved, a request is always granted, however small the budget.
-type Room struct {
+type Budget struct {
 	mu      sync.Mutex
 	size    int64
 	used    int64
@@ -22,11 +22,11 @@ type Room struct {
 	waiting []*share
 }
 
-// NewRoom returns a Room of size octets.
-func NewRoom(size int64) *Room { return &Room{size: size, by: map[netip.Addr]int64{}} }
+// NewBudget returns a Budget of size octets.
+func NewBudget(size int64) *Budget { return &Budget{size: size, by: map[netip.Addr]int64{}} }
 
 // SetSize changes the budget without affecting existing reservations.
-func (r *Room) SetSize(size int64) {
+func (r *Budget) SetSize(size int64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.size = size
@@ -41,7 +41,7 @@ type share struct {
 }
 
 // ask queues a request for memory.
-func (r *Room) ask(from netip.Addr, size int64) *share {
+func (r *Budget) ask(from netip.Addr, size int64) *share {
 	s := &share{from, size, make(chan struct{})}
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -53,7 +53,7 @@ func (r *Room) ask(from netip.Addr, size int64) *share {
 // grant serves waiting requests in order. A request that does not fit blocks later ones, so small
 // zones cannot starve a large one. A request that exceeds the per-primary limit blocks only that
 // primary's requests.
-func (r *Room) grant() {
+func (r *Budget) grant() {
 	full := false
 	kept := map[netip.Addr]bool{}
 	r.waiting = slices.DeleteFunc(r.waiting, func(s *share) bool {
@@ -72,19 +72,19 @@ func (r *Room) grant() {
 }
 
 // fits reports whether s fits within the per-primary limit (half the budget) and within the total.
-func (r *Room) fits(s *share) (half, all bool) {
+func (r *Budget) fits(s *share) (half, all bool) {
 	of := r.by[s.from]
 	return of == 0 || of+s.size <= r.size/2, r.used == 0 || r.used+s.size <= r.size
 }
 
-func (r *Room) take(s *share) {
+func (r *Budget) take(s *share) {
 	r.used += s.size
 	r.by[s.from] += s.size
 }
 
 // more reserves memory for a running transfer, or returns nil if too little is free. It bypasses
 // the queue so that the transfer finishes sooner.
-func (r *Room) more(from netip.Addr, size int64) *share {
+func (r *Budget) more(from netip.Addr, size int64) *share {
 	s := &share{from: from, size: size}
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -96,7 +96,7 @@ func (r *Room) more(from netip.Addr, size int64) *share {
 }
 
 // release frees the memory of a granted request, or cancels a waiting one.
-func (r *Room) release(s *share) {
+func (r *Budget) release(s *share) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	defer r.grant()
@@ -118,7 +118,7 @@ var errNoRoom = errors.New("transfer memory limit reached")
 
 // reservation is the memory that one transfer holds. A nil reservation is unlimited.
 type reservation struct {
-	room   *Room
+	room   *Budget
 	from   netip.Addr
 	size   int64
 	shares []*share

@@ -6,9 +6,9 @@ import (
 	"sync"
 )
 
-// behind is the write-behind queue. It stores versions that are already served, then announces
+// writeQueue is the write-behind queue. It stores versions that are already served, then announces
 // them. Each zone's versions are stored in order.
-type behind struct {
+type writeQueue struct {
 	p    *Publisher
 	mu   sync.Mutex
 	done *sync.Cond
@@ -27,15 +27,15 @@ type behind struct {
 // sync.
 const maxWriters = 32
 
-func newWriteQueue(p *Publisher) *behind {
-	b := &behind{p: p, drafts: map[string][]*draft{}, failedWrites: map[string]*draft{}, expected: map[string]bool{}}
+func newWriteQueue(p *Publisher) *writeQueue {
+	b := &writeQueue{p: p, drafts: map[string][]*draft{}, failedWrites: map[string]*draft{}, expected: map[string]bool{}}
 	b.done = sync.NewCond(&b.mu)
 	return b
 }
 
 // expect marks the drafts' zones as having a pending write, so that wait blocks until done is
 // called.
-func (b *behind) expect(list []*draft) (done func()) {
+func (b *writeQueue) expect(list []*draft) (done func()) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, d := range list {
@@ -52,7 +52,7 @@ func (b *behind) expect(list []*draft) (done func()) {
 }
 
 // add queues a version for storing.
-func (b *behind) add(d *draft) {
+func (b *writeQueue) add(d *draft) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	key := string(d.Apex)
@@ -67,7 +67,7 @@ func (b *behind) add(d *draft) {
 }
 
 // run stores versions until the queue is empty.
-func (b *behind) run() {
+func (b *writeQueue) run() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for len(b.waiting) > 0 {
@@ -78,7 +78,7 @@ func (b *behind) run() {
 		b.mu.Unlock()
 		for _, d := range list {
 			if err := b.p.keep(d); err != nil {
-				b.p.o.Failed(d.Apex, Unkept, err)
+				b.p.o.Failed(d.Apex, StoreFailed, err)
 			}
 			if !d.announced {
 				// Announce even an unchanged zone: it may have been removed and added again, in
@@ -99,7 +99,7 @@ func (b *behind) run() {
 }
 
 // wait blocks until a zone has no pending writes.
-func (b *behind) wait(apex []byte) {
+func (b *writeQueue) wait(apex []byte) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, busy := b.drafts[string(apex)]; busy || b.expected[string(apex)]; _, busy = b.drafts[string(apex)] {
@@ -108,7 +108,7 @@ func (b *behind) wait(apex []byte) {
 }
 
 // flush blocks until there are no pending writes.
-func (b *behind) flush() {
+func (b *writeQueue) flush() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for b.running > 0 {
@@ -117,14 +117,14 @@ func (b *behind) flush() {
 }
 
 // failedWrite returns a zone's newest version that could not be stored, or nil.
-func (b *behind) failedWrite(apex []byte) *draft {
+func (b *writeQueue) failedWrite(apex []byte) *draft {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.failedWrites[string(apex)]
 }
 
 // recordResult marks a version for retry if its write failed, and clears the mark otherwise.
-func (b *behind) recordResult(d *draft, err error) {
+func (b *writeQueue) recordResult(d *draft, err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.failedWrites[string(d.Apex)] = d; err == nil {
@@ -132,15 +132,15 @@ func (b *behind) recordResult(d *draft, err error) {
 	}
 }
 
-// Unkept returns the number of zones whose newest version could not be stored.
-func (p *Publisher) Unkept() int {
+// UnstoredCount returns the number of zones whose newest version could not be stored.
+func (p *Publisher) UnstoredCount() int {
 	p.behind.mu.Lock()
 	defer p.behind.mu.Unlock()
 	return len(p.behind.failedWrites)
 }
 
-// KeepAgain retries the failed writes.
-func (p *Publisher) KeepAgain() {
+// RetryWrites retries the failed writes.
+func (p *Publisher) RetryWrites() {
 	p.behind.mu.Lock()
 	apexes := slices.Collect(maps.Keys(p.behind.failedWrites))
 	p.behind.mu.Unlock()
@@ -159,7 +159,7 @@ func (p *Publisher) KeepAgain() {
 // Flush waits for pending writes and retries failed ones once.
 func (p *Publisher) Flush() {
 	p.behind.flush()
-	p.KeepAgain()
+	p.RetryWrites()
 	p.behind.flush()
 }
 
@@ -169,5 +169,5 @@ func (p *Publisher) Close() {
 	p.compacting.Wait()
 }
 
-// Kept waits for a zone's pending writes. Call it before sending the zone to another server.
-func (p *Publisher) Kept(apex []byte) { p.behind.wait(apex) }
+// WaitStored waits for a zone's pending writes. Call it before sending the zone to another server.
+func (p *Publisher) WaitStored(apex []byte) { p.behind.wait(apex) }

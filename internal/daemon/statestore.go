@@ -16,11 +16,11 @@ import (
 	"geodns/internal/zonestore"
 )
 
-// known persists drains, failover decisions and steering state. Each drain is stored as a command
+// stateStore persists drains, failover decisions and steering state. Each drain is stored as a command
 // entry (zonestore.State), and rule state is stored as JSON with the node health it was derived
 // from. Active failover targets are also stored as command entries, as in earlier releases, so that
 // an upgrade or downgrade never sends clients to the wrong database.
-type known struct {
+type stateStore struct {
 	*instance
 	commands []zonestore.State // the entries written by the last save
 	leftOut  bool              // true if the last save omitted the health of some nodes
@@ -37,7 +37,7 @@ const (
 
 // Load returns the stored state. If drains and active failover targets can't be read, it returns
 // partial state and the error.
-func (s *known) Load() (all conditions.Known, err error) {
+func (s *stateStore) Load() (all conditions.SavedState, err error) {
 	data, err := s.store.Memory()
 	if err == nil && len(data) > 0 {
 		err = json.Unmarshal(data, &all) // unknown fields are ignored
@@ -45,7 +45,7 @@ func (s *known) Load() (all conditions.Known, err error) {
 	if err != nil {
 		s.storeErrors.Add(1)
 		s.log.Warn("cannot read stored steering state: resetting traffic ramp-ups, capacity tracking and last live answers (empty=hold)", "event", "state-read-failed", "error", err)
-		all = conditions.Known{}
+		all = conditions.SavedState{}
 	}
 	if all.Zones == nil {
 		all.Zones = map[string][]steer.Memory{}
@@ -91,13 +91,13 @@ func restoreFailover(zones map[string][]steer.Memory, zone string, rule []byte, 
 	if i < 0 {
 		i, list = len(list), append(list, steer.Memory{Rule: rule})
 	}
-	list[i].Side, zones[zone] = ranked(side, list[i].Side), list
+	list[i].Side, zones[zone] = withCounters(side, list[i].Side), list
 }
 
-// ranked combines a failover target stored as a command with the decision counters from the rule's
+// withCounters combines a failover target stored as a command with the decision counters from the rule's
 // state. If the two disagree, the command is newer: it is written first, and older releases write
 // nothing else.
-func ranked(side, memory steer.Side) steer.Side {
+func withCounters(side, memory steer.Side) steer.Side {
 	side.Commands, side.Turns, side.Copy = memory.Commands, memory.Turns, memory.Copy
 	switch {
 	case side.By == "primary": // only older releases write this value and the next
@@ -115,7 +115,7 @@ func ranked(side, memory steer.Side) steer.Side {
 }
 
 // Save stores drains, failover decisions, steering state and node health.
-func (s *known) Save(all conditions.Known) error {
+func (s *stateStore) Save(all conditions.SavedState) error {
 	if err := s.saveCommands(&all); err != nil {
 		s.storeErrors.Add(1)
 		return err // stop here: stored rule state must never be newer than the commands
@@ -127,7 +127,7 @@ func (s *known) Save(all conditions.Known) error {
 }
 
 // saveCommands replaces the stored drains and active failover targets.
-func (s *known) saveCommands(all *conditions.Known) error {
+func (s *stateStore) saveCommands(all *conditions.SavedState) error {
 	list := failoverStates(all.Zones)
 	for i, d := range all.Drains {
 		list = append(list, zonestore.State{Key: drainKey(all.Drains, i), From: d.From, Until: d.Until, Reason: d.Reason})
@@ -205,9 +205,9 @@ func zoneFailoverStates(zone string, memories []steer.Memory) (list []zonestore.
 
 // saveVerdicts stores node health together with the rule state derived from it, so that health is
 // never the older of the two.
-func (s *known) saveVerdicts(all *conditions.Known) {
+func (s *stateStore) saveVerdicts(all *conditions.SavedState) {
 	data, err := json.Marshal(all)
-	kept := s.monitor.Keep()
+	kept := s.monitor.Export()
 	verdicts := make([]zonestore.Verdict, 0, len(kept))
 	for _, k := range kept {
 		if s.loss.Touched(k.Addr) {
@@ -233,10 +233,10 @@ func (s *known) saveVerdicts(all *conditions.Known) {
 
 // warnLeftOut warns when node health first exceeds the storage limit, and names the zone with the
 // longest check definition.
-func (s *known) warnLeftOut(left []zonestore.Verdict, kept []monitor.Kept) {
+func (s *stateStore) warnLeftOut(left []zonestore.Verdict, kept []monitor.SavedVerdict) {
 	if len(left) > 0 && !s.leftOut {
 		check := left[len(left)-1].Check
-		i := slices.IndexFunc(kept, func(k monitor.Kept) bool { return k.Check == check })
+		i := slices.IndexFunc(kept, func(k monitor.SavedVerdict) bool { return k.Check == check })
 		s.log.Warn("health state exceeds the storage limit (too many or overly long checks): some nodes will start as unknown after a restart", "event", "verdicts-omitted",
 			"nodes", len(left), "zone", kept[i].Zone, "octets", len(check), "remedy", "shorten this zone's check definitions")
 	}
