@@ -58,6 +58,7 @@ var tagDocs = []TagDoc{
 	{Record: site, Tag: "continent", Values: "AF|AN|AS|EU|NA|OC|SA", Repeats: true, Text: "clients on this continent are sent here with policy=nearest", Example: "continent=EU"},
 	{Record: site, Tag: "drain", Values: "yes|no", Default: "no", Text: textDrain, Example: "drain=yes"},
 	{Record: site, Tag: "capacity", Values: "NUMBER of answers per second", Text: textCapacity, Example: "capacity=900"},
+	{Record: site, Tag: "name", Values: "TEXT of at most 255 octets", Text: "the name shown on the status page instead of the label", Example: "name=New York"},
 	{Record: site, Tag: "must", Values: "TAG[,TAG...]", Text: textMust, Example: "must=net"},
 
 	{Record: node, Tag: "v", Values: "node1", Required: true, Text: "the record kind and version; must be the first tag", Example: "v=node1"},

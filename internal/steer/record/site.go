@@ -30,6 +30,7 @@ func (s *Site) fields() []field {
 		eachField("continent", &s.Continents, (*parser).continent, itself),
 		yesField("drain", &s.Drain),
 		numberField("capacity", &s.Capacity, 1, maxCapacity, 0),
+		textField("name", &s.DisplayName),
 	}
 }
 

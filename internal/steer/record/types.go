@@ -66,6 +66,7 @@ type Name string
 
 // Site is a _site record: a data centre.
 type Site struct {
+	DisplayName  string
 	Nets         []netip.Prefix
 	Lat, Lon     float64 // degrees, north and east positive; only if Placed
 	Placed       bool

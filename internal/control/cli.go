@@ -1,0 +1,32 @@
+package control
+
+import (
+	"strings"
+	"unicode"
+
+	"geodns/internal/plain"
+)
+
+// CLI describes how to run a command against this server.
+type CLI struct {
+	Program string `json:"program"`
+	Socket  string `json:"socket"` // empty if commands find the socket by default
+}
+
+// Command returns a command line for a POSIX shell. It quotes the arguments, because operators
+// paste the line and names may come from an untrusted zone.
+func (c CLI) Command(args ...string) string {
+	words := append([]string{c.Program}, args...)
+	if c.Socket != "" {
+		words = append(words, "--socket", c.Socket)
+	}
+	special := func(r rune) bool {
+		return !unicode.IsLetter(r) && !unicode.IsDigit(r) && !strings.ContainsRune("-_./:", r)
+	}
+	for i, w := range words {
+		if w == "" || strings.ContainsFunc(w, special) {
+			words[i] = "'" + strings.ReplaceAll(plain.Text(w), "'", `'\''`) + "'"
+		}
+	}
+	return strings.Join(words, " ")
+}

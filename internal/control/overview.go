@@ -1,0 +1,186 @@
+package control
+
+import "time"
+
+// Overview is the response to GET /api/v1/overview, and everything that the status page shows.
+// Times in sentences are in UTC. Rates are per second and count only this name server.
+type Overview struct {
+	Server  string    `json:"server"`
+	Version string    `json:"version"`
+	At      time.Time `json:"at"`
+	CLI     CLI       `json:"cli"`
+	// Incidents is sorted worst first. If nothing is wrong, it has one entry with LevelOK.
+	Incidents   []Incident  `json:"incidents"`
+	Changes     []Event     `json:"changes"` // newest first
+	Next        []Event     `json:"next"`    // soonest first
+	NameServers NameServers `json:"name-servers"`
+
+	// The lists are truncated, with problems first. Each has its total beside it.
+	Sites    []SiteView `json:"sites"`
+	SitesAll int        `json:"sites-all"`
+	Names    []NameView `json:"names"`
+	NamesAll int        `json:"names-all"`
+	Zones    []ZoneView `json:"zones"`
+	ZonesAll int        `json:"zones-all"`
+
+	Regions []Region `json:"regions"`
+	Flows   []Flow   `json:"flows"` // over the last minute, busiest first
+	Traffic Traffic  `json:"traffic"`
+}
+
+// Level is the severity of an incident.
+type Level string
+
+// Levels, worst first.
+const (
+	LevelCritical Level = "critical" // some users get errors now
+	LevelWarning  Level = "warning"  // something is broken, but users are served or the effect is unknown
+	LevelPlanned  Level = "planned"  // a drain or a drill
+	LevelNotice   Level = "notice"   // worth a look, such as single nodes that are down
+	LevelOK       Level = "ok"
+)
+
+// Incident describes one problem in words.
+type Incident struct {
+	Kind     string    `json:"kind"` // a stable identifier, such as site-down
+	Level    Level     `json:"level"`
+	Headline string    `json:"headline"`
+	Detail   string    `json:"detail"`
+	Since    time.Time `json:"since,omitzero"`
+	// Until is when the incident or its effect on users ends by itself.
+	Until time.Time `json:"until,omitzero"`
+	// Advice answers up to three questions, such as "Are users affected?".
+	Advice []Advice `json:"advice,omitempty"`
+}
+
+// Advice answers one question about an incident. Short can be read on its own.
+type Advice struct {
+	Question string   `json:"question"`
+	Short    string   `json:"short"`
+	Long     string   `json:"long"`
+	Commands []string `json:"commands,omitempty"` // quoted for a POSIX shell
+}
+
+// Event is a past or expected change. Subject and Text together form a sentence.
+type Event struct {
+	At time.Time `json:"at,omitzero"`
+	// When is At as text, or a condition such as "once up" if the time is unknown.
+	When    string `json:"when"`
+	Subject string `json:"subject"`
+	Text    string `json:"text"`
+	By      string `json:"by,omitempty"`   // the user or mechanism that made the change
+	Site    string `json:"site,omitempty"` // the ID of the affected site
+}
+
+// NameServers describes whether the name servers serve the same zone versions.
+type NameServers struct {
+	Level   Level    `json:"level"`
+	Summary string   `json:"summary"`
+	Details []string `json:"details,omitempty"`
+}
+
+// Health is the state of a site or node.
+type Health string
+
+// Health states.
+const (
+	HealthUp       Health = "up"
+	HealthDown     Health = "down"
+	HealthDrained  Health = "drained"
+	HealthUnknown  Health = "unknown"  // no result yet, or this server is isolated
+	HealthUnprobed Health = "unprobed" // no check, or probing is not allowed
+)
+
+// SiteView is a site with its nodes. Nodes outside all sites are listed under an empty ID.
+type SiteView struct {
+	// ID is the label, followed by a zone if different sites have that label.
+	ID     string      `json:"id"`
+	Label  string      `json:"label"`
+	Name   string      `json:"name"` // name=, or else the ID
+	At     *[2]float64 `json:"at"`   // latitude and longitude, or null
+	Health Health      `json:"health"`
+	Since  time.Time   `json:"since,omitzero"` // when it went down or was drained
+	// Nodes is sorted by name. If it is truncated, healthy nodes are omitted first.
+	Nodes    []NodeView `json:"nodes"`
+	NodesUp  int        `json:"nodes-up"`
+	NodesAll int        `json:"nodes-all"`
+	// Rate counts the answers that point to the site. Moved is the part of Rate that would normally
+	// go elsewhere. Capacity is 0 without capacity=.
+	Rate     float64 `json:"answers-per-second"`
+	Moved    float64 `json:"moved-per-second"`
+	Capacity uint64  `json:"capacity"`
+}
+
+// NodeView is the state of a node across all names that use it.
+type NodeView struct {
+	Name      string    `json:"name"` // the label, or else the address
+	Addresses []string  `json:"addresses"`
+	Health    Health    `json:"health"`
+	Reason    string    `json:"reason"` // empty if the node is up
+	Since     time.Time `json:"since,omitzero"`
+}
+
+// Region is a continent, represented by a client in one city.
+type Region struct {
+	Code string `json:"code"`
+	Name string `json:"name"`
+	City string `json:"city"`
+}
+
+// NameView shows where a steered RRset sends clients.
+type NameView struct {
+	Name    string  `json:"name"` // without the final dot
+	Type    string  `json:"type"`
+	Policy  string  `json:"policy"`
+	Level   Level   `json:"level"`
+	Records Records `json:"records"`
+	TTL     uint32  `json:"ttl"` // of current answers
+	// Routes has one entry per Region, or a single entry if the location doesn't matter.
+	Routes []Route `json:"routes"`
+}
+
+// Route lists the destinations of some clients: site labels, or else nodes or hostnames.
+type Route struct {
+	To []string `json:"to"` // empty if nothing is live
+	// Usual is the destination when nothing is down or drained, if that differs.
+	Usual []string `json:"usual,omitempty"`
+}
+
+// Flow is the estimated rate of answers that send clients from one area to one site.
+type Flow struct {
+	From  [2]float64 `json:"from"` // latitude and longitude
+	Site  string     `json:"site"` // its ID
+	Rate  float64    `json:"answers-per-second"`
+	Moved bool       `json:"moved"` // these clients would normally go elsewhere
+}
+
+// Traffic is the recent query load.
+type Traffic struct {
+	Queries uint64 `json:"queries"` // since startup
+	// Now covers the last 10 seconds. History has up to 120 points within an hour, oldest first.
+	Now     TrafficPoint   `json:"now"`
+	History []TrafficPoint `json:"history"`
+}
+
+// TrafficPoint holds the rates of an interval that ends at At. The maps omit zeros.
+type TrafficPoint struct {
+	At      time.Time          `json:"at"`
+	Queries float64            `json:"queries-per-second"`
+	Rcodes  map[string]float64 `json:"rcodes"`
+	Sites   map[string]float64 `json:"sites"` // by site ID; estimated from a sample
+	// P50 and P99 are the latency inside the server, or 0 without responses.
+	P50 float64 `json:"p50-seconds"`
+	P99 float64 `json:"p99-seconds"`
+}
+
+// ZoneView is a zone's version and replication state.
+type ZoneView struct {
+	Name    string    `json:"name"` // without the final dot
+	Level   Level     `json:"level"`
+	Serial  uint32    `json:"serial"`
+	Records int       `json:"records"`
+	Changed time.Time `json:"changed,omitzero"`
+	By      string    `json:"by"`
+	// State is a phrase such as "in sync on 2 secondaries" or "192.0.2.3:53 is 5m behind".
+	State string `json:"state"`
+}
