@@ -33,7 +33,7 @@ func tagTables() string {
 			if last != "" {
 				b.WriteString("\n")
 			}
-			fmt.Fprintf(&b, "### `_%s`\n\n| tag | values | without it | what it says |\n|---|---|---|---|\n", d.Record)
+			fmt.Fprintf(&b, "### `_%s`\n\n| tag | values | default | meaning |\n|---|---|---|---|\n", d.Record)
 			last = d.Record
 		}
 		fmt.Fprintf(&b, "| `%s` | %s | %s | %s |\n", d.Tag, cell(values(&d)), cell(without(&d)), cell(says(&d)))

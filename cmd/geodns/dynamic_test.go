@@ -118,7 +118,7 @@ func TestReportsFollowServedVersion(t *testing.T) {
 	}
 	s.edit("bad A 1\n")
 	s.must("zone", "rollback", "a.example", "11")
-	s.awaitReason("serial 13 stays")
+	s.awaitReason("still serving serial 13")
 	s.says("serial 13 stays", "reload")
 }
 

@@ -150,6 +150,7 @@ func TestStatusText(t *testing.T) {
 state          degraded
 configuration  geodns.yaml
 listening      127.0.0.1:53 [::1]:53
+status page    http://127.0.0.1:8053/
 metrics        http://127.0.0.1:8053/metrics
 zones          2 with 1 record, 1 broken
 watched by     events

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -134,6 +135,9 @@ const maxRemoved = 20
 
 func statusPage(out io.Writer, s *control.Status, now time.Time, colour bool) error {
 	w := &page{w: out, colour: colour}
+	if len(s.Incidents) > 0 {
+		incidentText(w, &s.Incidents[0])
+	}
 	w.columns(func() { serverText(w, s, now) })
 	for _, reason := range s.Reasons {
 		w.remark(red, reason)
@@ -156,6 +160,18 @@ func statusPage(out io.Writer, s *control.Status, now time.Time, colour bool) er
 	return w.err
 }
 
+// incidentText prints the summary that the status page begins with. The details follow in the tables.
+func incidentText(w *page, x *control.Incident) {
+	code := map[control.Level]string{control.LevelOK: green, control.LevelCritical: red}[x.Level]
+	w.printf("%s\n", w.paint(cmp.Or(code, yellow), plain.Text(x.Headline)))
+	w.columns(func() {
+		for _, a := range x.Advice {
+			w.printf("  %s\t%s\n", a.Question, plain.Text(a.Short))
+		}
+	})
+	w.printf("\n")
+}
+
 func serverText(w *page, s *control.Status, now time.Time) {
 	w.printf("geodns %s\tpid %d, up %s\n", plain.Text(s.Version), s.PID, plain.Age(now.Sub(s.Started)))
 	w.printf("state\t%s\n", stateText(w, s))
@@ -165,6 +181,7 @@ func serverText(w *page, s *control.Status, now time.Time) {
 		w.printf("over TLS\t%s\n", plain.Text(strings.Join(s.TLS, " ")))
 	}
 	if s.HTTP != "" {
+		w.printf("status page\thttp://%s/\n", plain.Text(s.HTTP))
 		w.printf("metrics\thttp://%s/metrics\n", plain.Text(s.HTTP))
 	}
 	w.printf("zones\t%d with %s, %d broken\n", s.Zones, plain.Count(s.Records, "record"), s.BrokenAll)

@@ -21,6 +21,8 @@ type Status struct {
 	Nodes     Nodes     `json:"nodes"`
 	// Drill is the running drill, or null.
 	Drill *DrillState `json:"drill"`
+	// Incidents is the summary that the status page shows: see Overview.
+	Incidents []Incident `json:"incidents"`
 	// Reasons lists why the server is degraded, as in /readyz.
 	Reasons    []string `json:"reasons"`
 	LastReload *Reload  `json:"last-reload"` // null before the first reload

@@ -20,7 +20,7 @@ func (d *instance) newDrills() *drill.Runner {
 		Refused: func(a netip.Addr, own bool) bool { return mayProbe(d.guard, a, own) != "" || d.guard.Check(a) != nil },
 		Table:   func() *geo.Table { return d.publisher.Rankings().Table() },
 		PerSecond: func() float64 {
-			perSecond, _ := d.rate.mean()
+			perSecond, _ := d.meter.Rate()
 			return perSecond
 		},
 		Log: d.log,

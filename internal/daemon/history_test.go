@@ -8,33 +8,6 @@ import (
 	"geodns/internal/control"
 )
 
-func TestRate(t *testing.T) {
-	var n uint64
-	r := rate{read: func() uint64 { return n }}
-	at := time.Unix(1800000000, 0)
-	check := func(perSecond, seconds float64) {
-		t.Helper()
-		if p, s := r.mean(); p != perSecond || s != seconds {
-			t.Errorf("%v a second over %v s, want %v, %v", p, s, perSecond, seconds)
-		}
-	}
-	check(0, 0)
-	r.sample(at)
-	check(0, 0)
-	for i := range 30 {
-		n += 5
-		if i >= 20 {
-			n += 15 // only the last ten seconds count
-		}
-		at = at.Add(time.Second)
-		r.sample(at)
-		if i == 2 {
-			check(5, 3)
-		}
-	}
-	check(20, 10)
-}
-
 func TestHistory(t *testing.T) {
 	var h history
 	if m := h.metrics(); h.last() != nil || !m.OK || !m.Last.IsZero() {

@@ -117,8 +117,8 @@ func brokenReason(z *control.Zone) string {
 	return text
 }
 
-// Status returns the server status.
-func (d *instance) Status(all bool) control.Status {
+// status returns the server status without its incidents.
+func (d *instance) status(all bool) control.Status {
 	zones, broken := d.zones.Counts(), d.allBroken()
 	c := d.server.Counters()
 	s := control.Status{
@@ -155,7 +155,7 @@ func (d *instance) Status(all bool) control.Status {
 		d.fillFromServed(&s.Broken[i]) // dynamic updates still apply while the file is broken
 	}
 	s.Queries.Total = s.Queries.UDP + s.Queries.TCP
-	s.Queries.PerSecond, s.Queries.Seconds = d.rate.mean()
+	s.Queries.PerSecond, s.Queries.Seconds = d.meter.Rate()
 	for _, a := range d.server.Addrs() {
 		s.Listen = append(s.Listen, a.String())
 	}
@@ -166,12 +166,6 @@ func (d *instance) Status(all bool) control.Status {
 		s.HTTP = h.Addr().String()
 	}
 	return s
-}
-
-// queries returns the total number of queries received.
-func (d *instance) queries() uint64 {
-	c := d.server.Counters()
-	return c[server.UDP4Queries] + c[server.UDP6Queries] + c[server.TCP4Queries] + c[server.TCP6Queries]
 }
 
 func (d *instance) traffic() metrics.Traffic {

@@ -19,6 +19,7 @@ import (
 	"geodns/internal/config"
 	"geodns/internal/control"
 	"geodns/internal/drill"
+	"geodns/internal/overview"
 	"geodns/internal/publish"
 	"geodns/internal/server"
 	"geodns/internal/world"
@@ -97,7 +98,8 @@ type instance struct {
 	// Listeners.
 	server       *server.Server
 	certificates certificates
-	rate         rate
+	meter        overview.Meter
+	journal      overview.Journal
 	http         endpoint
 	serving      atomic.Bool // set once queries are served
 	stopping     atomic.Bool // set when shutdown begins
@@ -121,6 +123,7 @@ func (d *instance) run(ctx context.Context) error {
 	}
 	d.config.Store(d.startConfig)
 	d.log = newLogger(d.o.Stderr, d.o.Terminal, d.startConfig.Log, &d.level)
+	d.log = slog.New(d.journal.Tap(d.log.Handler()))
 	d.manager = serviceManager{d.log}
 	for _, w := range d.startConfig.Warnings {
 		d.log.Warn("configuration warning", "event", "config-warning", "warning", w.Error())

@@ -14,8 +14,7 @@ import (
 // with a remedy and never prevents serving DNS.
 
 func (d *instance) startServices(ctx context.Context) {
-	d.rate.read = d.queries
-	d.goroutines.Go(func() { d.rate.run(ctx) })
+	d.goroutines.Go(func() { d.measureTraffic(ctx) })
 	d.goroutines.Go(func() { d.geography.watch(ctx, d.reloadGeography) })
 	d.http = endpoint{log: d.log, what: d.endpoints()}
 	_ = d.http.serve(d.startConfig.HTTP) // serve logs its errors

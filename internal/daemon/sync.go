@@ -401,6 +401,7 @@ func (d *instance) stateRecords(z *zone.Zone, program *steer.Program) []wire.RR 
 
 // served is called for every version that is served, after an attempt to store it.
 func (d *instance) served(z *zone.Zone) {
+	d.journal.ZoneChanged(z.Apex())
 	d.zoneServed(z.Apex())
 	d.rereadDependents(z.Apex())
 	s := &d.sync

@@ -159,7 +159,7 @@ func (c *Choice) branch(draw string) branch {
 	for i := range c.Steps {
 		step := c.Steps[i].branch()
 		if c.Drawn && c.Steps[i].Step == "order" {
-			step.text += " from seed " + draw + " (--draw)"
+			step.text += ", random seed " + draw + " (--draw)"
 		}
 		b.add(step)
 	}

@@ -234,3 +234,13 @@ func (m *Monitor) Stats() Stats {
 	slices.SortFunc(out.Types, func(a, b TypeStats) int { return cmp.Compare(a.Type, b.Type) })
 	return out
 }
+
+// Target returns the target in a verdict slot, or the zero Target if the slot is free.
+func (m *Monitor) Target(slot uint32) Target {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if int(slot) >= len(m.targets) || m.targets[slot] == nil {
+		return Target{}
+	}
+	return m.snapshot(m.targets[slot], time.Now())
+}

@@ -76,11 +76,12 @@ var mayImport = map[string][]string{
 	"internal/update": {"transfer/message", "wire", "zone", "steer", "publish"},
 
 	// What is handed readers by daemon.
-	"internal/control": {"plain"},
-	"internal/plain":   nil,
-	"internal/due":     nil,
-	"internal/metrics": {"control"},
-	"internal/config":  {"plain", "wire"},
+	"internal/control":  {"plain"},
+	"internal/overview": {"control", "geo/place", "health", "plain", "steer", "wire", "world"},
+	"internal/plain":    nil,
+	"internal/due":      nil,
+	"internal/metrics":  {"control"},
+	"internal/config":   {"plain", "wire"},
 
 	"internal/atomicfile": nil,
 

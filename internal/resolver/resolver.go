@@ -98,11 +98,13 @@ type Resolver struct {
 	at           uint64       // hash of the current node, if z has steering
 	chooser      *steer.Chooser
 	now          steer.Moment // reused for each steering decision; see moment
+	rule         *steer.Rule  // the rule that chose the last RRset of the answer, if any
 }
 
 // Resolve fills r with the answer to a well-formed request.
 func (v *Resolver) Resolve(w *world.World, q *wire.Query, in Request, r *wire.Reply) Outcome {
 	v.w, v.q, v.in, v.r, v.extra, v.effort, v.hash.blocks = w, q, in, r, 0, 0, 0
+	v.rule = nil
 	r.Reset()
 	switch {
 	case q.TSIG != 0 && !in.Signed:

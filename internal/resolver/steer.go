@@ -149,7 +149,23 @@ func (v *Resolver) answerByRule(owner []byte, n zone.Node, s *zone.RRset, rule *
 	v.r.Answer = put(v.r.Answer, owner, s, ttl)
 	a := &v.r.Answer[len(v.r.Answer)-1]
 	a.Pick, a.First = res.Pick, res.First
+	v.rule = rule
 	return Answered
+}
+
+// Steered reports whether a policy chose the addresses of the last answer.
+func (v *Resolver) Steered() bool {
+	return v.rule != nil && (v.q.Type == wire.TypeA || v.q.Type == wire.TypeAAAA)
+}
+
+// Sample describes the last answer, which must be Steered.
+func (v *Resolver) Sample() steer.Sample {
+	a := &v.r.Answer[len(v.r.Answer)-1]
+	s := steer.Sample{Program: v.steering.Program, Rule: v.rule, Client: v.client(), Family: familyOf(v.q.Type), First: a.First}
+	if len(a.Pick) > 0 {
+		s.First = int(a.Pick[0])
+	}
+	return s
 }
 
 // noWriter answers SERVFAIL when no node has ever been seen to be writable. NODATA would be cached

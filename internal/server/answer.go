@@ -21,6 +21,10 @@ type answerer struct {
 	identity   *resolver.Identity
 	udpPayload int
 	keys       *atomic.Pointer[tsig.Keyring] // shared with the server; holds nil if there are no keys
+
+	samples *sampleRing
+	second  int64
+	steered uint32 // answers within second: see sample
 }
 
 func newAnswerer(s *Server) *answerer {
@@ -32,6 +36,7 @@ func newAnswerer(s *Server) *answerer {
 		identity:   &s.chaos,
 		udpPayload: s.cfg.Limits.UDPPayload,
 		keys:       &s.keys,
+		samples:    &s.samples,
 	}
 }
 
@@ -58,6 +63,9 @@ func (w *worker) answer(req []byte, from addr, udp bool, out []byte) []byte {
 	default:
 		asked := resolver.Request{TCP: !udp, Source: from.steered(), Draw: w.rng.Uint64(), Identity: a.identity}
 		w.resolved(a.resolver.Resolve(a.live.Load(), q, asked, a.reply))
+		if a.resolver.Steered() {
+			w.sample(asked.Draw)
+		}
 	}
 	res := a.encoder.Append(out, req, q, a.reply, w.responseOptions(udp))
 	w.countReply(a.reply, res)

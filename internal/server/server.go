@@ -83,6 +83,7 @@ type Server struct {
 	// exchanging is a semaphore for UDP exchanges in flight.
 	exchanging chan struct{}
 	lanes      atomic.Int64 // assigns each worker its resolver.Resolver.Lane
+	samples    sampleRing
 
 	stop atomic.Bool   // read by workers once per batch
 	done chan struct{} // closed when stop is set
@@ -101,6 +102,7 @@ func Listen(cfg Config) (*Server, error) {
 		return nil, err
 	}
 	s := &Server{cfg: cfg, log: cfg.Log, done: make(chan struct{}), exchanging: make(chan struct{}, maxExchanges)}
+	s.samples.slots = make([]sampleSlot, samplesPerWorker*(1+len(cfg.Listen)*max(cfg.Workers, runtime.NumCPU())))
 	s.SetKeys(cfg.Keys)
 	s.SetCertificate(cfg.Certificate)
 	s.tls = s.tlsConfig()

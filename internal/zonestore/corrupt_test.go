@@ -428,8 +428,8 @@ func TestDecodeDamage(t *testing.T) {
 		{"more behind verdicts", append(verdict(good...), 0), verdictsError, "unexpected data after"},
 		{"nothing of commands", nil, statesError, "is truncated"},
 		{"a short command", []byte{1, 3, 0, 0, 9}, statesError, "is truncated"},
-		{"commands out of order", state("b", "a"), statesError, "not in order"},
-		{"one command twice", state("a", "a"), statesError, "not in order"},
+		{"commands out of order", state("b", "a"), statesError, "out of order"},
+		{"one command twice", state("a", "a"), statesError, "out of order"},
 		{"more behind commands", append(state("a"), 0), statesError, "unexpected data after"},
 	}
 	for _, tt := range tests {

@@ -64,7 +64,7 @@ func TestSiteProblems(t *testing.T) {
 		},
 		{
 			`v=site1; colour=red`,
-			`9 colour: unknown tag colour= in _site records; remove it (a ";" in a value must be escaped as %3B); valid tags are v, net, at, subdivision, country, asn, continent, drain, capacity, must`,
+			`9 colour: unknown tag colour= in _site records; remove it (a ";" in a value must be escaped as %3B); valid tags are v, net, at, subdivision, country, asn, continent, drain, capacity, name, must`,
 		},
 		{
 			`v=site1; net`,
@@ -217,7 +217,7 @@ func TestSiteProblems(t *testing.T) {
 		},
 		{
 			`v=site1; must=net,colour; net=192.0.2.0/24`,
-			`18 must: unknown tag colour= in _site records; remove it (a ";" in a value must be escaped as %3B); valid tags are v, net, at, subdivision, country, asn, continent, drain, capacity, must`,
+			`18 must: unknown tag colour= in _site records; remove it (a ";" in a value must be escaped as %3B); valid tags are v, net, at, subdivision, country, asn, continent, drain, capacity, name, must`,
 		},
 		{
 			`v=site1; must=at,,at; at=1,2`,
@@ -239,11 +239,11 @@ func TestLenientProblems(t *testing.T) {
 		},
 		{
 			`v=site1; colour=red; must=colour`,
-			`9 colour: unknown tag colour= in _site records is required by must=; remove it (a ";" in a value must be escaped as %3B); valid tags are v, net, at, subdivision, country, asn, continent, drain, capacity, must`,
+			`9 colour: unknown tag colour= in _site records is required by must=; remove it (a ";" in a value must be escaped as %3B); valid tags are v, net, at, subdivision, country, asn, continent, drain, capacity, name, must`,
 		},
 		{
 			`v=site1; must=colour`,
-			`warning 14 must: unknown tag colour= in _site records; remove it (a ";" in a value must be escaped as %3B); valid tags are v, net, at, subdivision, country, asn, continent, drain, capacity, must`,
+			`warning 14 must: unknown tag colour= in _site records; remove it (a ";" in a value must be escaped as %3B); valid tags are v, net, at, subdivision, country, asn, continent, drain, capacity, name, must`,
 		},
 		{
 			`v=site1; net=1`,

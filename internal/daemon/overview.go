@@ -1,0 +1,90 @@
+package daemon
+
+import (
+	"context"
+	"os"
+	"time"
+
+	"geodns/internal/config"
+	"geodns/internal/control"
+	"geodns/internal/overview"
+	"geodns/internal/zonedir"
+)
+
+// versionsShown is how many versions of each zone can appear among the last changes.
+const versionsShown = 3
+
+// Status returns the server status.
+func (d *instance) Status(all bool) control.Status {
+	s := d.status(all)
+	s.Incidents = overview.Incidents(d.overviewInput(&s))
+	return s
+}
+
+// Overview returns the model of the status page.
+func (d *instance) Overview() control.Overview {
+	return overview.Build(d.overviewInput(new(d.status(false))))
+}
+
+func (d *instance) overviewInput(s *control.Status) *overview.Input {
+	in := &overview.Input{
+		Server: serverName(d.startConfig), CLI: control.CLI{Program: os.Args[0]},
+		World: d.holder.Load(), Status: s, Peers: d.Peers(false), Now: time.Now(),
+		Target: func(slot uint32) control.Target { return targetOf(new(d.monitor.Target(slot))) },
+		Zones:  d.zonesIn, Versions: d.newestVersions, Journal: &d.journal, Meter: &d.meter,
+	}
+	if d.startConfig.Control != config.Default().Control {
+		in.CLI.Socket = d.startConfig.Control
+	}
+	return in
+}
+
+// zonesIn returns the status of the named zones.
+func (d *instance) zonesIn(names map[string]bool) []control.Zone {
+	apexes := map[string]bool{}
+	for name := range names {
+		apexes[apexOf(name)] = true
+	}
+	want := func(apex []byte) bool { return apexes[string(apex)] }
+	list := d.zoneList(func(s *zonedir.State) bool { return names[s.Zone] })
+	for i := range list {
+		list[i].Notified = d.notifyStatus([]byte(apexOf(list[i].Name)))
+	}
+	list = append(list, d.copies(want)...)
+	return append(list, d.generatedZones(list, want)...)
+}
+
+// newestVersions returns a zone's newest stored versions. Unlike History, it doesn't wait for writes.
+func (d *instance) newestVersions(name string) (list []control.Version) {
+	if d.store == nil || name == "" {
+		return nil
+	}
+	stored, _ := d.store.History([]byte(apexOf(name)), versionsShown) // store errors have their own incident
+	for i := range stored {
+		list = append(list, versionInfo(&stored[i], false))
+	}
+	return list
+}
+
+// measureTraffic feeds the meter every second until ctx is cancelled.
+func (d *instance) measureTraffic(ctx context.Context) {
+	for tick := time.Tick(time.Second); ; {
+		t := d.traffic()
+		r := overview.Reading{At: time.Now(), Rcodes: map[string]uint64{}, Durations: t.Durations[0].Counts, Bounds: t.Durations[0].Bounds}
+		for i, n := range t.Durations[1].Counts {
+			r.Durations[i] += n // UDP and TCP together
+		}
+		for _, f := range t.Flows {
+			r.Queries += f.Requests
+		}
+		for _, c := range t.Rcodes {
+			r.Rcodes[c.Label] = c.N
+		}
+		d.meter.Record(r, d.server.Samples)
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick:
+		}
+	}
+}

@@ -1,0 +1,279 @@
+package overview
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"geodns/internal/control"
+	"geodns/internal/plain"
+	"geodns/internal/steer"
+)
+
+// incidents lists everything that needs attention, worst first.
+func (s *survey) incidents() []control.Incident {
+	list := slices.Concat(s.deadNames(), s.writers(), s.unavailableZones(), s.sitesDown(), s.secondaries(),
+		s.spills(), s.degraded(), s.drill(), s.drains(), s.nodesDown(), s.failbacks(), s.warnings())
+	slices.SortStableFunc(list, func(a, b control.Incident) int { return worstFirst(a.Level, b.Level) })
+	// Isolation comes first, because it puts every probe result in doubt.
+	if list = append(s.isolation(), list...); len(list) == 0 {
+		list = append(list, s.healthy())
+	}
+	for i := range list {
+		list[i].Detail = strings.TrimSpace(s.since(list[i].Since) + list[i].Detail)
+	}
+	return first(list, maxIncidents)
+}
+
+func (s *survey) healthy() control.Incident {
+	x := control.Incident{Kind: "none", Level: control.LevelOK, Headline: "All sites are up.", Detail: "Nothing to do."}
+	count := map[control.Health]int{}
+	for _, n := range s.nodes {
+		count[n.Health]++
+	}
+	switch up := count[control.HealthUp]; {
+	case len(s.names) == 0:
+		x.Headline, x.Detail = "Serving "+plain.Count(s.World.Zones.Len(), "zone")+".", "No name is steered."
+	case count[control.HealthUnknown] > 0:
+		x.Headline, x.Detail = "No node is known to be down.", "Waiting for probe results."
+	case up == 0:
+		x.Headline, x.Detail = "No node is probed.", "geodns cannot notice a failure."
+	case count[control.HealthDrained] > 0:
+		x.Headline = "All probed nodes in service are up."
+	case up < len(s.nodes):
+		x.Headline = "All probed nodes are up."
+	case s.byKey[siteKey{}] != nil:
+		x.Headline = "All nodes are up."
+	}
+	var parts []string
+	for _, h := range []control.Health{control.HealthUp, control.HealthUnknown, control.HealthDrained, control.HealthUnprobed} {
+		if count[h] > 0 {
+			parts = append(parts, fmt.Sprintf("%d %s", count[h], h))
+		}
+	}
+	if len(parts) > 0 {
+		x.Detail += " Nodes: " + strings.Join(parts, ", ") + "."
+	}
+	return x
+}
+
+// failures summarises nodes that are down: when the last one failed, when the last cached answer
+// with one of them expires, and why they failed.
+func failures(nodes []*node) (since, cached time.Time, why string) {
+	var reasons []string
+	for _, n := range nodes {
+		since, cached, reasons = later(since, n.Since), later(cached, n.cached), append(reasons, n.Reason)
+	}
+	if len(nodes) > 0 {
+		why = fmt.Sprintf("On %s: %s.", join(nodes), strings.Join(first(distinct(reasons), 3), "; "))
+	}
+	return since, cached, why
+}
+
+// namesOf returns the names that match for any of the nodes, sorted.
+func namesOf(nodes []*node, match func(*node) []*name) (list []*name) {
+	for _, n := range nodes {
+		list = append(list, match(n)...)
+	}
+	slices.SortFunc(list, func(a, b *name) int { return cmp.Compare(a.Name, b.Name) })
+	return list
+}
+
+func (n *node) deadNames() []*name { return where(n.names, (*name).dead) }
+
+func (n *node) uncheckedNames() []*name {
+	return where(n.serving, func(of *name) bool { return !of.checked() })
+}
+
+func (s *survey) deadNames() []control.Incident {
+	names := where(s.names, func(n *name) bool { return n.dead() && !s.alarmed(n) })
+	if len(names) == 0 {
+		return nil
+	}
+	var failed []*node
+	for _, n := range first(names, maxNames) {
+		failed = append(failed, n.failed...)
+	}
+	n := names[0]
+	x := control.Incident{Kind: "name-down", Level: control.LevelCritical, Headline: clause(names, "has", "have") + " no live node."}
+	x.Since, _, x.Detail = failures(failed)
+	affected := users("Yes.", "Unless the health check is wrong, users get errors.")
+	did := done("It has nowhere to send them.", "It still returns nodes that are down, in case some of them work.")
+	fix := todo("Bring back a node.", "One is enough: "+n.Name+" uses "+join(n.failed)+".", s.CLI.Command("status"))
+	switch n.census.Stage {
+	case steer.LastResort:
+		affected.Long, did = "They get the last resort instead of your nodes.", done("Switched to the last resort.", "It is set by empty= in the policy.")
+	case steer.Nothing, steer.NoWriter:
+		affected.Long, did = "The name does not resolve.", done("Stopped returning addresses.", "")
+	case steer.AsIfUndrained:
+		affected = users("Yes, if the nodes are off.", "All nodes are drained.")
+		did.Long = "It still returns the drained nodes."
+	}
+	switch {
+	case n.Records.Live > 0 && n.rule.FailsOver():
+		x.Headline = n.Name + " points to a target that is down."
+		did = done("It did not switch.", "Failover: "+n.rule.SwitchCondition(new(n.moment.SideOf(n.rule)))+".")
+		fix = todo("Switch to a live target:", "", s.CLI.Command("failback", n.Name))
+	case n.Records.Drained > 0:
+		fix.Short, fix.Long = "Cancel a drain, or bring back a node.", clause(where(n.nodes, func(x *node) bool { return x.drained }), "is", "are")+" drained."
+	case len(n.failed) == 0:
+		fix.Short, fix.Long = "Check the policy and its probes.", ""
+	}
+	if slices.ContainsFunc(s.names, func(o *name) bool { return o.Name == n.Name && !o.dead() }) {
+		affected.Long += " Only " + n.Type + " queries for " + n.Name + " are affected."
+	}
+	x.Advice = []control.Advice{affected, did, fix}
+	return []control.Incident{x}
+}
+
+// impact answers whether users notice that nodes are down. ongoing is true if new answers still
+// lead to errors.
+func (s *survey) impact(nodes []*node, cached time.Time) (a control.Advice, ongoing bool) {
+	if dead := namesOf(nodes, (*node).deadNames); len(dead) > 0 {
+		return users("Yes.", clause(dead, "has", "have")+" no live node."), true
+	}
+	if blind := namesOf(nodes, (*node).uncheckedNames); len(blind) > 0 {
+		return users("Possibly.", clause(blind, "has", "have")+" no health check and can still send users there."), true
+	}
+	switch {
+	case cached.After(s.Now):
+		return users("Some, until "+s.clock(cached)+".", "Resolvers may still have the old addresses cached. New answers are good."), false
+	case cached.IsZero():
+		return users("No.", "No recent answer pointed there."), false
+	}
+	return users("Not since "+s.clock(cached)+".", "By then, the old answers had expired."), false
+}
+
+func (s *survey) sitesDown() (list []control.Incident) {
+	for _, at := range first(where(s.sites, (*site).down), maxIncidents) {
+		if s.drilled(at) {
+			continue
+		}
+		nodes := where(at.nodes, (*node).down)
+		since, cached, why := failures(nodes)
+		x := control.Incident{Kind: "site-down", Level: control.LevelWarning, Headline: at.Name + " is down.", Since: since, Detail: why}
+		affected, ongoing := s.impact(nodes, cached)
+		did := done("Took it out of the answers.", "")
+		if len(at.movedTo) > 0 {
+			did = done("Moved its traffic to "+join(at.movedTo)+".", loads(at.movedTo))
+		}
+		fix := todo("Repair the site. DNS needs no action.", "To keep it out of service until you are done, drain it:", s.drainCommands(at)...)
+		switch {
+		case ongoing:
+			x.Level, fix = control.LevelCritical, todo("Repair or drain the site.", "A drain also moves names without a health check:", fix.Commands...)
+			if len(namesOf(nodes, (*node).deadNames)) > 0 {
+				did.Short, fix = "Moved the names that have other live nodes.", todo("Bring back a node.", "")
+			}
+		case cached.After(s.Now):
+			x.Level, x.Until = control.LevelCritical, cached
+			x.Headline += " Some users may get errors until " + s.clock(cached) + "."
+		case len(at.movedTo) > 0:
+			x.Headline += " Users are served from " + join(at.movedTo) + "."
+		}
+		if s.isolation() == nil {
+			x.Advice = []control.Advice{affected, did, fix}
+		} else {
+			x.Level, x.Headline, x.Until = control.LevelWarning, at.Name+" is unreachable from this server.", time.Time{}
+		}
+		list = append(list, x)
+	}
+	return list
+}
+
+// loads describes how full sites are, if they have a capacity.
+func loads(sites []*site) string {
+	var text []string
+	for _, x := range first(where(sites, func(x *site) bool { return x.Capacity > 0 }), 3) {
+		text = append(text, fmt.Sprintf("%s is at %.0f\u00a0%% of its capacity.", x, 100*x.Rate/float64(x.Capacity)))
+	}
+	return strings.Join(text, " ")
+}
+
+// nodesDown reports failed nodes at sites that are still up.
+func (s *survey) nodesDown() []control.Incident {
+	nodes := where(s.nodes, func(n *node) bool { return n.down() && !n.site.down() && !s.drilled(n.site) })
+	if len(nodes) == 0 {
+		return nil
+	}
+	since, cached, why := failures(nodes)
+	x := control.Incident{Kind: "nodes-down", Level: control.LevelNotice, Since: since, Detail: why, Headline: clause(nodes, "is", "are") + " down."}
+	if len(nodes) > 2 {
+		x.Headline = fmt.Sprintf("%d of %d nodes are down.", len(nodes), len(where(s.nodes, func(n *node) bool { return n.probed })))
+	}
+	affected, ongoing := s.impact(nodes, cached)
+	did := done("Stopped sending users there.", "The remaining nodes take the traffic.")
+	fix := todo("Repair "+join(nodes)+".", "DNS needs no action: a node is live again once it passes its health check.")
+	if i := slices.IndexFunc(nodes, func(n *node) bool { return len(n.site.movedTo) > 0 }); i >= 0 {
+		at := nodes[i].site
+		x.Level, did.Long = control.LevelWarning, fmt.Sprintf("Some traffic of %s now goes to %s. %s", at, join(at.movedTo), loads(at.movedTo))
+	}
+	if ongoing {
+		x.Level, did, fix.Short = control.LevelWarning, done("Moved the traffic where it could.", ""), "Bring the nodes back."
+	} else {
+		x.Headline += " Other nodes serve the users."
+	}
+	x.Advice = []control.Advice{affected, did, fix}
+	return []control.Incident{x}
+}
+
+func (s *survey) alarmed(n *name) bool {
+	return slices.ContainsFunc(s.Status.Nodes.Sides, func(f control.FailoverState) bool { return f.Alarmed() && short(f.Name) == n.Name })
+}
+
+func (s *survey) writers() (list []control.Incident) {
+	for _, f := range s.Status.Nodes.Sides {
+		if !f.Alarmed() {
+			continue
+		}
+		x := control.Incident{Kind: "writer", Level: control.LevelCritical, Since: f.Alarm, Headline: short(f.Name) + " has no writable node."}
+		x.Advice = []control.Advice{
+			users("Yes.", "Writes fail."),
+			done("It did not switch.", "geodns reports the writer, but never elects one."),
+			todo("Promote one node.", "Make sure first that the old writer cannot return as writable."),
+		}
+		if len(f.Writers) > 1 {
+			x.Headline, x.Detail = short(f.Name)+" has more than one writable node.", join(f.Writers)+" accept writes."
+			x.Advice[0], x.Advice[2] = users("Their data is at risk.", "The databases can diverge."), todo("Make all but one read-only.", "")
+		}
+		list = append(list, x)
+	}
+	return list
+}
+
+// failbacks reports failovers that could return to their first target but wait for a command.
+func (s *survey) failbacks() []control.Incident {
+	names := where(s.names, func(n *name) bool {
+		side := n.moment.SideOf(n.rule)
+		return n.rule.Shared() && !n.census.Writer && n.Level == control.LevelOK && side.Step != "" && !side.First && side.By == ""
+	})
+	if len(names) == 0 {
+		return nil
+	}
+	fix := todo("Switch back when you are ready.", "Run this on the primary:")
+	for _, n := range first(distinct(names), 3) {
+		fix.Commands = append(fix.Commands, s.CLI.Command("failback", n))
+	}
+	return []control.Incident{{
+		Kind: "failback", Level: control.LevelNotice, Headline: clause(names, "is", "are") + " still failed over.", Detail: "The preferred target is up again.",
+		Advice: []control.Advice{users("No.", "The standby serves them."), done("It did not switch back.", "The policy has failback=manual."), fix},
+	}}
+}
+
+func (s *survey) spills() (list []control.Incident) {
+	for _, l := range s.Status.Nodes.Loads {
+		if l.Spill > 0 {
+			list = append(list, control.Incident{
+				Kind: "over-capacity", Level: control.LevelWarning, Headline: s.displayName(l.Name, l.Zone) + " is at its capacity.",
+				Detail: fmt.Sprintf("It gets %.0f answers per second and has a capacity of %d.", l.Rate, l.Capacity),
+				Advice: []control.Advice{
+					users("Some may see delays.", "They are served by their second choice."),
+					done(fmt.Sprintf("It diverts %.0f\u00a0%% of the clients.", l.Spill), "They stay if there is no room elsewhere."),
+					todo("Add capacity if this lasts.", "Then raise capacity= in "+short(l.Zone)+"."),
+				},
+			})
+		}
+	}
+	return list
+}

@@ -1,0 +1,261 @@
+package overview
+
+import (
+	"cmp"
+	"net/netip"
+	"slices"
+	"time"
+
+	"geodns/internal/control"
+	"geodns/internal/health"
+	"geodns/internal/steer"
+	"geodns/internal/wire"
+	"geodns/internal/world"
+)
+
+// survey is the state of all steered names, and of the sites and nodes that they use.
+type survey struct {
+	*Input
+	// The lists are sorted with problems first.
+	sites []*site
+	nodes []*node
+	names []*name
+	// unavailable lists the zones that return SERVFAIL.
+	unavailable []string
+
+	declared map[*steer.Site]*site
+	byKey    map[siteKey]*site
+	byLabel  map[string][]*site
+	byAddr   map[netip.Addr]*node
+	targets  map[uint32]*control.Target
+	chooser  *steer.Chooser
+}
+
+// siteKey identifies a data centre. Zones that declare the same label and networks mean the same one.
+type siteKey struct{ label, networks string }
+
+func keyOf(s *steer.Site) siteKey {
+	if s == nil {
+		return siteKey{}
+	}
+	var networks []byte
+	for _, n := range slices.SortedFunc(slices.Values(s.Nets), netip.Prefix.Compare) {
+		networks = append(n.AppendTo(networks), ' ')
+	}
+	return siteKey{s.Name, string(networks)}
+}
+
+type site struct {
+	control.SiteView
+	key     siteKey
+	zones   map[string]bool // the zones that declare it
+	nodes   []*node
+	byName  map[string]*node
+	movedTo []*site // the sites that took over its clients
+}
+
+func (x *site) String() string { return x.Name }
+
+type node struct {
+	control.NodeView
+	site  *site
+	zones map[string]bool // the zones in which a drain can name it
+	names []*name
+	// failure is the probe target that failed last, or nil if the node isn't down.
+	failure         *control.Target
+	probed, unknown bool
+	drained         bool // for at least one name
+	// serving lists the names for which the node is neither down nor drained.
+	serving []*name
+	// cached is when the last answer from before the failure expires.
+	cached time.Time
+}
+
+func (n *node) String() string { return n.Name }
+
+// name is one steered RRset.
+type name struct {
+	control.NameView
+	census steer.Census
+	moment *steer.Moment
+	rule   *steer.Rule
+	maxTTL time.Duration
+	nodes  []*node
+	failed []*node // the nodes that fail this name's checks
+}
+
+func (n *name) String() string { return n.Name }
+
+// dead reports whether the name has no usable record.
+func (n *name) dead() bool {
+	c := &n.census
+	if c.Writer && c.Stage == steer.AsIfUndrained {
+		return false // a drained writer serves until another takes over
+	}
+	return c.Stage > steer.BelowFloor && c.Stage != steer.OtherFamily
+}
+
+func newSurvey(in *Input) *survey {
+	s := &survey{
+		Input: in, chooser: steer.NewChooser(), declared: map[*steer.Site]*site{}, byKey: map[siteKey]*site{},
+		byLabel: map[string][]*site{}, byAddr: map[netip.Addr]*node{}, targets: map[uint32]*control.Target{},
+	}
+	for z := range in.World.Zones.Each {
+		if z.Zone == nil {
+			s.unavailable = append(s.unavailable, wire.NameString(z.Apex()))
+		} else if z.Steering != nil {
+			s.addNames(z)
+		}
+	}
+	slices.Sort(s.unavailable)
+	recent := in.Meter.recent()
+	for _, x := range s.sites {
+		s.identify(x)
+		s.judge(x)
+		s.measure(x, recent)
+	}
+	slices.SortFunc(s.sites, func(a, b *site) int {
+		return cmp.Or(a.rank()-b.rank(), trueFirst(a.ID != "", b.ID != ""), cmp.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID))
+	})
+	for _, x := range s.sites {
+		s.nodes = append(s.nodes, x.nodes...)
+	}
+	probed := func(n *name) bool { return len(n.nodes) > 0 && n.nodes[0].probed }
+	slices.SortFunc(s.names, func(a, b *name) int {
+		return cmp.Or(worstFirst(a.Level, b.Level), trueFirst(probed(a), probed(b)), cmp.Compare(a.Name, b.Name), cmp.Compare(a.Type, b.Type))
+	})
+	for _, n := range first(s.names, maxNames) {
+		s.route(n)
+	}
+	return s
+}
+
+func (s *survey) addNames(z *world.Served) {
+	m := &steer.Moment{Bound: z.Steering, Verdicts: s.World.Verdicts}
+	for i := range m.Sites {
+		s.site(&m.Sites[i]) // a site with only CNAMEs has no nodes
+	}
+	zone := wire.NameString(z.Apex())
+	for _, r := range m.Rules() {
+		owner := slices.Concat(r.Owner, z.Apex())
+		records, found := z.Zone.Find(owner)
+		if !found {
+			continue
+		}
+		for _, c := range m.Census(r, m.Verdicts, s.chooser) {
+			set, _ := records.Set(c.Type)
+			n := &name{census: c, moment: m, rule: r, maxTTL: time.Duration(r.TTL(set.TTL, false)) * time.Second}
+			n.NameView = control.NameView{
+				Name: short(wire.NameString(owner)), Type: wire.TypeString(c.Type), Policy: r.PolicyName(),
+				Records: control.Records(c.Count), TTL: m.CurrentTTL(r, set.TTL, s.World.Clock),
+			}
+			for u := range m.Uses(r, c.Type) {
+				s.addUse(n, s.node(&u, zone), &u)
+			}
+			n.Level = n.level()
+			s.names = append(s.names, n)
+		}
+	}
+}
+
+func (n *name) level() control.Level {
+	switch {
+	case n.dead():
+		return control.LevelCritical
+	case len(n.failed) > 0:
+		return control.LevelWarning
+	case n.Records.Drained > 0:
+		return control.LevelPlanned
+	}
+	return control.LevelOK
+}
+
+// site returns the entry for a declaration, or the one for nodes without a site if d is nil.
+func (s *survey) site(d *steer.Site) *site {
+	if x := s.declared[d]; x != nil {
+		return x
+	}
+	key := keyOf(d)
+	x := s.byKey[key]
+	if x == nil {
+		x = &site{key: key, zones: map[string]bool{}, byName: map[string]*node{}}
+		s.sites, s.byKey[key], s.byLabel[key.label] = append(s.sites, x), x, append(s.byLabel[key.label], x)
+	}
+	if s.declared[d] = x; d != nil {
+		x.zones[d.Zone], x.Name, x.Capacity = true, max(x.Name, d.DisplayName), max(x.Capacity, d.Capacity)
+		if d.Placed {
+			x.At = &[2]float64{d.Lat, d.Lon}
+		}
+	}
+	return x
+}
+
+// node returns the entry for an address that a zone uses.
+func (s *survey) node(u *steer.Use, zone string) *node {
+	x, address := s.site(u.Site), u.Addr.String()
+	label, key := address, address
+	if u.Node != nil {
+		// Labels are unique only within a zone, so a node is identified by its first address.
+		label, key = u.Node.Name, u.Node.Addrs[0].String()
+	}
+	n := x.byName[key]
+	if n == nil {
+		n = &node{NodeView: control.NodeView{Name: label}, site: x, zones: map[string]bool{}}
+		x.nodes, x.byName[key] = append(x.nodes, n), n
+	}
+	if n.zones[zone] = true; u.Node != nil {
+		n.Name, n.zones[u.Node.Zone] = label, true
+	}
+	n.Addresses, s.byAddr[u.Addr] = addOnce(n.Addresses, address), n
+	return n
+}
+
+// addUse records the state of a node for one name.
+func (s *survey) addUse(of *name, n *node, u *steer.Use) {
+	of.nodes, n.names, n.drained = append(of.nodes, n), append(n.names, of), n.drained || u.Drained
+	if !u.Down && !u.Drained {
+		n.serving = append(n.serving, of)
+	}
+	for _, local := range u.Targets {
+		t := s.target(of.moment.Slots[local])
+		switch {
+		case t == nil:
+		case t.Refused != "":
+			n.Reason = t.Refused
+			continue
+		case t.Verdict == "down" && u.Down:
+			n.fail(of, t, u.Drained)
+		case t.Held, t.Joining, t.Verdict == "unknown":
+			n.unknown, n.Reason = true, cmp.Or(t.Reason, "no probe result yet")
+		}
+		n.probed = true
+	}
+}
+
+// target returns the details of a probe target, or nil if it has been up for a while.
+func (s *survey) target(slot uint32) *control.Target {
+	if v := s.World.Verdicts; v.State(slot) == health.Up && !v.Troubled(slot) {
+		return nil
+	}
+	if s.targets[slot] == nil {
+		s.targets[slot] = new(s.Target(slot))
+	}
+	return s.targets[slot]
+}
+
+// fail records that the node fails a check of a name.
+func (n *node) fail(of *name, t *control.Target, drained bool) {
+	if n.failure == nil || t.Since.After(n.failure.Since) {
+		n.failure = t
+	}
+	if drained {
+		return
+	}
+	of.failed = append(of.failed, n)
+	// If a failover has not switched lately, the node was a standby and is in no cached answer.
+	side := of.moment.SideOf(of.rule)
+	standby := side.Step != "" && side.Step != n.site.key.label && !of.dead() && side.Since.Add(of.maxTTL).Before(t.Since)
+	if !standby && !t.Since.IsZero() {
+		n.cached = later(n.cached, t.Since.Add(of.maxTTL))
+	}
+}

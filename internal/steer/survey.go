@@ -1,0 +1,129 @@
+package steer
+
+import (
+	"iter"
+	"net/netip"
+	"slices"
+
+	"geodns/internal/geo/place"
+	"geodns/internal/wire"
+)
+
+// This file supports the status page and is not on the query path.
+
+// Use is one address in the records of a rule.
+type Use struct {
+	Addr netip.Addr
+	Node *Node // nil if not declared
+	Site *Site // nil outside all sites
+	// Down is set if the address fails its checks, whether or not it is Drained.
+	Down, Drained bool
+	// Targets holds indexes into Program.Targets and Bound.Slots.
+	Targets []uint32
+}
+
+// Uses yields the addresses that a rule can send clients to for a record type.
+func (m *Moment) Uses(r *Rule, t wire.Type) iter.Seq[Use] {
+	return func(yield func(Use) bool) {
+		if f, ok := FamilyOf(t); ok {
+			for i := range r.family[f].members {
+				if r.reached(f, i) && !yield(m.use(r, &r.family[f].members[i])) {
+					return
+				}
+			}
+		}
+		for i := range r.hosts {
+			for j := range r.hosts[i].members {
+				if !yield(m.use(r, &r.hosts[i].members[j])) {
+					return
+				}
+			}
+		}
+	}
+}
+
+func (m *Moment) use(r *Rule, x *member) Use {
+	u := Use{Addr: x.addr, Node: m.node(x), Site: m.siteOfMember(x), Drained: r.eligible(m, x, AsIfLive) == isDrained}
+	if m.Slots != nil {
+		u.Down, u.Targets = r.live(m, x) == isDown, x.targets
+	}
+	return u
+}
+
+func (p *Program) siteOfMember(x *member) *Site {
+	if x.siteUnit == noUnit {
+		return nil
+	}
+	return &p.Sites[int(x.siteUnit)-len(p.Nodes)]
+}
+
+// Destinations returns the live addresses that a client at p can get, ignoring spill and ramps. For
+// a CNAME the result has only a Site. p may be nil if the location is unknown.
+func (c *Chooser) Destinations(m *Moment, r *Rule, t wire.Type, p *place.Place) (list []Use) {
+	order := r.orderAt(p)
+	res := Result{}
+	switch f, _ := FamilyOf(t); r.Kind() {
+	case Targets:
+		for u := range m.Uses(r, t) {
+			if !u.Down && !u.Drained {
+				list = append(list, u)
+			}
+		}
+	case Aliases:
+		for i := range r.steps {
+			order = append(order, r.steps[i].site)
+		}
+		if i := slices.IndexFunc(order, func(s SiteID) bool { return c.aliasAt(m, r, s, &res, nil) }); i >= 0 {
+			list = []Use{{Site: &m.Sites[r.sites[order[i]]]}}
+		}
+	default:
+		if c.collect(m, r, f, pass{stage: Normal, floors: true}, order, &res, nil) || c.collect(m, r, f, pass{stage: BelowFloor}, order, &res, nil) {
+			for _, i := range c.candidates {
+				list = append(list, m.use(r, &r.family[f].members[i]))
+			}
+		}
+	}
+	return list
+}
+
+// orderAt ranks all sites for a location. It returns nil if the location doesn't decide.
+func (r *Rule) orderAt(p *place.Place) (order []SiteID) {
+	if r.ranking == nil || p == nil {
+		return nil
+	}
+	ranks, known := r.ranking.rate(nil, p)
+	if !known {
+		return nil
+	}
+	slices.Sort(ranks)
+	for _, k := range ranks {
+		order = append(order, k.site())
+	}
+	return order
+}
+
+// CurrentTTL returns the TTL of a rule's answers now. The arguments are those of Bound.TTL.
+func (m *Moment) CurrentTTL(r *Rule, zone uint32, clock int64) uint32 {
+	return m.TTL(r, zone, r.unsteady(m), clock)
+}
+
+// Sample records one steered A or AAAA answer.
+type Sample struct {
+	Program *Program
+	Rule    *Rule
+	Client  Client
+	Family  Family
+	First   int // the index of the answer's first record
+}
+
+// SiteOf returns the site of a sample's first record, or nil. moved reports whether the client would
+// get another site if nothing were down, drained or full.
+func (c *Chooser) SiteOf(s *Sample) (site *Site, moved bool) {
+	x := &s.Rule.family[s.Family].members[s.First]
+	if s.Rule.needsWriter == nil {
+		c.Reset()
+		usual := c.Address(&Moment{Bound: &Bound{Program: s.Program}, Client: s.Client}, s.Rule, s.Family, nil)
+		moved = usual.Site != NoSite && usual.Site != x.site
+	}
+	return s.Program.siteOfMember(x), moved
+}
