@@ -209,6 +209,28 @@ limits:
   # including records from $INCLUDE and $GENERATE. Files and dynamic updates that would
   # exceed it are refused.
   zone-file: 1GiB
+  # Soft limit for the whole process: near it, the garbage collector works harder. 0 means
+  # GOMEMLIMIT, or else 90 % of the cgroup's or the machine's memory.
+  memory: 0
+
+# Response rate limiting for UDP (floods.md). Responses over the limit are truncated, so real
+# clients retry over TCP.
+rrl:
+  # on, log-only or off.
+  mode: on
+  # Similar responses to one /24 or /56. Verified clients get five times as many.
+  responses-per-second: 200
+  # The same for responses of up to 300 octets.
+  small-responses-per-second: 2000
+  # Clients that are never limited. Your list replaces this one.
+  exempt: [127.0.0.0/8, "::1"]
+
+# DNS cookies (RFC 7873, RFC 9018).
+cookies:
+  enabled: true
+  # A file with one or two secrets of 32 hexadecimal digits, one per line. Servers that share
+  # an anycast address need the same secret. "" uses a random one until the next restart.
+  secret-file: ""
 
 tls:
   # Addresses for transfers over TLS (RFC 9103), such as "192.0.2.53:853". Queries
@@ -223,8 +245,7 @@ tls:
   certificate: ""
   key: ""
 
-# Not supported in this version; these must be empty.
-rrl: {}
+# Not supported in this version; it must be empty.
 xdp:
   interfaces: []
 

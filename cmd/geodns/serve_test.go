@@ -89,7 +89,7 @@ func (s *site) begin() {
 	t.Helper()
 	ctx, cancel := context.WithCancelCause(context.Background())
 	result := make(chan error, 1)
-	go func() { result <- daemon.Run(ctx, daemon.Options{Config: s.config, Stderr: s.log}) }()
+	go func() { result <- daemon.Run(ctx, daemon.Options{Config: s.config, Stderr: s.log, Embedded: true}) }()
 	stop := errors.New("the test is over")
 	s.end = sync.OnceValue(func() error {
 		cancel(stop)

@@ -25,6 +25,7 @@ func Load(path string) (*Config, error) {
 		r.checkSync(c)
 		r.resolveKeys(c, true)
 		r.resolveChecks(c, true)
+		r.readCookieSecrets(&c.Cookies)
 	}
 	return r.finish(c)
 }

@@ -166,6 +166,8 @@ site: LON-1
 log: {level: debug, format: json}
 limits: {udp-payload: 4096, tcp-clients: 10, tcp-per-client: 2, tcp-idle: 1m30s, tcp-queries: 7, transfer-memory: 2GiB, transfer-zone: 64MiB, zone-file: 3GiB}
 identity: {nsid: "ns 1", version: 'geodns "x"', id-server: ns1.example}
+rrl: {mode: log-only, responses-per-second: 5, small-responses-per-second: 50, exempt: [10.0.0.0/8]}
+cookies: {enabled: false}
 `))
 	if err != nil {
 		t.Fatal(err)
@@ -221,6 +223,7 @@ identity: {nsid: "ns 1", version: 'geodns "x"', id-server: ns1.example}
 		Log:      Log{Level: slog.LevelDebug, Format: FormatJSON},
 		Limits:   Limits{UDPPayload: 4096, TCPClients: 10, TCPPerClient: 2, TCPIdle: 90 * time.Second, TCPQueries: 7, TransferMemory: 2 << 30, TransferZone: 64 << 20, ZoneFile: 3 << 30},
 		Identity: Identity{NSID: "ns 1", Version: `geodns "x"`, IDServer: "ns1.example"},
+		RRL:      RRL{RRLLogOnly, 5, 50, []netip.Prefix{netip.MustParsePrefix("10.0.0.0/8")}},
 	}
 	if d := cmp.Diff(expected, got, compareAddrs); d != "" {
 		t.Errorf("(-want +got):\n%s", d)

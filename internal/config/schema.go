@@ -74,6 +74,8 @@ type Config struct {
 	Site     string
 	Log      Log
 	Limits   Limits
+	RRL      RRL
+	Cookies  Cookies
 	Identity Identity
 	// Warnings lists settings that are valid but risky, with their positions, in file order.
 	Warnings Errors
@@ -142,6 +144,9 @@ type Limits struct {
 	// and the size that a zone may reach through updates. It is in octets and at least 1 MiB
 	// (zone-file: 1GiB).
 	ZoneFile int64
+	// Memory is a soft limit for the whole process, in octets; 0 means 90 % of the machine or
+	// cgroup (memory: 0).
+	Memory int64
 }
 
 // Identity holds the "identity" section: the strings that identify the server to clients. An empty
@@ -174,6 +179,8 @@ func Default() *Config {
 		Transfer:    Transfer{Max: 16},
 		StartWait:   3 * time.Second,
 		Log:         Log{Level: slog.LevelInfo, Format: FormatAuto},
+		RRL:         defaultRRL(),
+		Cookies:     Cookies{Enabled: true},
 		Limits: Limits{
 			UDPPayload:   1232,
 			TCPClients:   1024,
@@ -246,8 +253,14 @@ func schema(c *Config) []field {
 			size("transfer-memory", &c.Limits.TransferMemory, 16<<20, 1<<44),
 			size("transfer-zone", &c.Limits.TransferZone, 1<<20, 1<<44),
 			size("zone-file", &c.Limits.ZoneFile, 1<<20, 1<<44),
+			atStart(size("memory", &c.Limits.Memory, 0, 1<<44).then(func(r *reader, key string, n ast.Node) {
+				if m := c.Limits.Memory; m > 0 && m < 64<<20 {
+					r.fail(key, n, "is too small; use at least 64MiB, or 0 for the default")
+				}
+			})),
 		),
-		reserved("rrl"),
+		rrlSection(&c.RRL),
+		cookiesSection(&c.Cookies),
 		section("tls",
 			listen("tls.listen", &c.TLS.Listen, `["127.0.0.1:853"]`),
 			file("certificate", &c.TLS.Certificate, "specify a PEM file"),

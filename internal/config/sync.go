@@ -380,7 +380,7 @@ func (r *reader) primary(key string, n ast.Node) (p Primary) {
 // size declares a size in bytes with an optional unit.
 func size(name string, dst *int64, low, high int64) field {
 	units := map[string]int64{"": 1, "KiB": 1 << 10, "MiB": 1 << 20, "GiB": 1 << 30, "TiB": 1 << 40}
-	return field{name: name, read: func(r *reader, key string, n ast.Node) {
+	return field{name: name, value: dst, read: func(r *reader, key string, n ast.Node) {
 		text := n.GetToken().Value
 		switch n.(type) {
 		case *ast.StringNode, *ast.IntegerNode:

@@ -48,7 +48,7 @@ func (p *inProcess) start() error {
 	ctx, cancel := context.WithCancelCause(context.Background())
 	log := &harness.Output{}
 	p.log = log
-	d := &instance{o: Options{Config: filepath.Join(p.dir, "geodns.yaml"), Stderr: log}}
+	d := &instance{o: Options{Config: filepath.Join(p.dir, "geodns.yaml"), Stderr: log, Embedded: true}}
 	p.d = d
 	result := make(chan error, 1)
 	go func() { result <- d.run(ctx) }()

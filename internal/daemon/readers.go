@@ -181,6 +181,7 @@ func (d *instance) traffic() metrics.Traffic {
 			{Label: "unanswered", N: c[server.Unanswered]},
 			{Label: "panic", N: c[server.Panics]},
 			{Label: "socket-full", N: c[server.SendDropped]},
+			{Label: "overload", N: c[server.ReceiveDropped]},
 		},
 		Errors: []metrics.Count{
 			{Label: "receive", N: c[server.ReceiveErrors]},
@@ -193,6 +194,12 @@ func (d *instance) traffic() metrics.Traffic {
 			{Label: "evicted", N: c[server.TCPEvicted]},
 			{Label: "timeout", N: c[server.TCPTimeouts]},
 		},
+		Cookies: []metrics.Count{
+			{Label: "new", N: c[server.CookiesNew]},
+			{Label: "valid", N: c[server.CookiesValid]},
+			{Label: "invalid", N: c[server.CookiesInvalid]},
+		},
+		Limited:   c[server.RateLimited],
 		Truncated: c[server.Truncated],
 		TCPOpen:   int(c[server.TCPOpen]),
 		TCPLimit:  d.config.Load().Limits.TCPClients,

@@ -44,6 +44,7 @@ func (d *instance) reloadConfig(r *control.Reload) error {
 	d.applyConfig(cfg)
 	d.server.SetKeys(d.sync.keys.Load())
 	d.server.SetLimits(cfg.Limits)
+	d.server.SetFloodPolicy(cfg.RRL, cfg.Cookies)
 	d.sync.refresher.SetMaxConcurrent(cfg.Transfer.Max)
 	d.applyProbing(cfg, changed)
 	if renewed && !slices.Contains(changed, "tls.certificate") {

@@ -37,6 +37,9 @@ type Options struct {
 	// Stderr receives the log. Terminal is true if Stderr is a terminal.
 	Stderr   io.Writer
 	Terminal bool
+	// Embedded is set if the server shares its process with others, as in tests. It then leaves the
+	// memory limit and capabilities alone, and loads no kernel program.
+	Embedded bool
 }
 
 // Run starts a server and blocks until it stops.
@@ -122,6 +125,9 @@ func (d *instance) run(ctx context.Context) error {
 		return err
 	}
 	d.config.Store(d.startConfig)
+	if !d.o.Embedded {
+		limitMemory(d.startConfig.Limits.Memory)
+	}
 	d.log = newLogger(d.o.Stderr, d.o.Terminal, d.startConfig.Log, &d.level)
 	d.log = slog.New(d.journal.Tap(d.log.Handler()))
 	d.manager = serviceManager{d.log}
@@ -180,6 +186,11 @@ func (d *instance) run(ctx context.Context) error {
 	}
 	d.startServices(alive)
 	setMaxProcs(d.server.Sockets())
+	if !d.o.Embedded {
+		if err := dropCapabilities(); err != nil {
+			d.log.Warn("cannot drop unneeded capabilities", "event", "capabilities-kept", "error", err)
+		}
+	}
 	// Catch signals before answering the first query.
 	signals, release := catchSignals()
 	defer release()
@@ -268,6 +279,8 @@ func (d *instance) bind() error {
 	d.server, err = server.Listen(server.Config{
 		Listen:  d.startConfig.Listen,
 		Workers: d.startConfig.Workers,
+
+		RRL: d.startConfig.RRL, Cookies: d.startConfig.Cookies, PreferVerified: !d.o.Embedded,
 
 		ListenTLS: d.startConfig.TLS.Listen, Certificate: d.certificates.current.Load(),
 		Limits:   d.startConfig.Limits,

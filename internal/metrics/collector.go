@@ -21,7 +21,7 @@ type collector struct {
 type descs struct {
 	requests, requestBytes, responsesSent, responseBytes   *prometheus.Desc
 	types, features, rcodes, outcomes, dropped, errors     *prometheus.Desc
-	truncated, sizes, durations                            *prometheus.Desc
+	truncated, limited, cookies, sizes, durations          *prometheus.Desc
 	tcpOpen, tcpLimit, tcpEvents, listeners, listenersWant *prometheus.Desc
 	tlsRequests, tlsHandshakes, tlsNotAfter                *prometheus.Desc
 	zones, broken, records, serial, zoneRecords, loaded    *prometheus.Desc
@@ -56,6 +56,8 @@ func newCollector(from Sources) *collector {
 		outcomes:  desc("outcomes_total", "Queries by outcome.", "outcome"),
 		dropped:   desc("dropped_total", "Requests dropped without a response, by reason.", "reason"),
 		errors:    desc("socket_errors_total", "Failed socket system calls, by call.", "call"),
+		limited:   desc("responses_limited_total", "Responses over the rate limit, also in log-only mode."),
+		cookies:   desc("request_cookies_total", "Requests with a DNS cookie, by its state.", "state"),
 		truncated: desc("responses_truncated_total", "Responses with TC set."),
 		sizes:     desc("response_size_bytes", "Response size in bytes.", "proto"),
 		durations: desc("request_duration_seconds", "Time from reading a request to sending its response; measured per batch for UDP.", "proto"),
@@ -165,6 +167,8 @@ func (c *collector) traffic(s sink) {
 	s.counts(d.errors, t.Errors)
 	s.counts(d.tcpEvents, t.TCPEvents)
 	s.counter(d.truncated, t.Truncated)
+	s.counter(d.limited, t.Limited)
+	s.counts(d.cookies, t.Cookies)
 	for _, h := range t.Sizes {
 		s.histogram(d.sizes, h)
 	}

@@ -42,6 +42,8 @@ type Traffic struct {
 	Errors    []Count // system calls that failed, by call
 	TCPEvents []Count // TCP connection events
 	Truncated uint64  // responses with TC set
+	Limited   uint64  // responses over the rate limit
+	Cookies   []Count // requests by the state of their cookie
 
 	Sizes     []Histogram // response sizes in octets
 	Durations []Histogram // in seconds

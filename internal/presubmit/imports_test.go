@@ -22,7 +22,10 @@ var mayImport = map[string][]string{
 	"internal/steer":     {"decision", "geo/country", "geo/place", "geo/route", "geo/towns", "health", "steer/record", "wire", "zone"},
 	"internal/world":     {"wire", "zone", "steer", "health"},
 	"internal/resolver":  {"wire", "zone", "world", "steer", "health"},
-	"internal/server":    {"config", "wire", "geo", "world", "resolver", "steer", "tsig"},
+	"internal/server":    {"config", "wire", "geo", "world", "resolver", "steer", "tsig", "cookie", "rrl", "verified"},
+	"internal/cookie":    nil,
+	"internal/rrl":       nil,
+	"internal/verified":  nil,
 	"internal/tsig":      {"wire"},
 
 	// What is read of steering and of geography.

@@ -1,8 +1,7 @@
 package resolver
 
 import (
-	"slices"
-
+	"geodns/internal/steer"
 	"geodns/internal/wire"
 	"geodns/internal/zone"
 )
@@ -23,6 +22,9 @@ func (v *Resolver) extraLimitReached() bool {
 func (v *Resolver) additional() {
 	for i := 0; i < len(v.r.Answer); i++ {
 		s := &v.r.Answer[i]
+		if v.truncates(s) {
+			return
+		}
 		switch s.Type {
 		case wire.TypeNS, wire.TypeMX, wire.TypeSRV:
 			v.targets(s)
@@ -38,15 +40,22 @@ func (v *Resolver) additional() {
 	}
 }
 
+// truncates reports whether a set is certain not to fit, which makes additional data pointless.
+func (v *Resolver) truncates(s *wire.Set) bool { return v.in.Limit > 0 && s.Exceeds(v.in.Limit) }
+
 // targets adds the addresses of the hosts that the records of s point to.
 func (v *Resolver) targets(s *wire.Set) {
+	var picked [steer.MaxMembers / 64]uint64
+	for _, i := range s.Pick {
+		picked[i/64] |= 1 << (i % 64)
+	}
 	records := s.Records
-	for i := uint16(0); ; i++ {
+	for i := 0; !v.extraLimitReached(); i++ {
 		data, rest, ok := wire.NextRecord(records)
 		if !ok {
 			return
 		}
-		if s.Pick == nil || slices.Contains(s.Pick, i) {
+		if s.Pick == nil || picked[i/64]>>(i%64)&1 != 0 {
 			v.addresses(wire.Target(s.Type, data))
 		}
 		records = rest
@@ -103,9 +112,13 @@ func (v *Resolver) extraSet(owner []byte, n zone.Node, t wire.Type) {
 }
 
 // present reports whether an RRset is already in the reply, so that duplicates are suppressed (RFC
-// 2181 5.5).
+// 2181 5.5). owner must be the name that was looked up last.
 func (v *Resolver) present(owner []byte, s *zone.RRset) bool {
-	for _, section := range [...][]wire.Set{v.r.Answer, v.r.Additional} {
+	additional, rel := v.r.Additional, v.other.Buf[:v.other.Len-len(v.z.Apex())]
+	if stamp := &v.added[(v.z.Hash(rel)>>32+uint64(s.Type))%uint64(len(v.added))]; *stamp != v.stamp {
+		*stamp, additional = v.stamp, nil
+	}
+	for _, section := range [...][]wire.Set{v.r.Answer, additional} {
 		for i := range section {
 			if v.same(&section[i], owner, s) {
 				return true

@@ -56,6 +56,8 @@ type Identity struct {
 // Request describes how a query arrived and who sent it.
 type Request struct {
 	TCP bool
+	// Limit is the maximum size of the response in octets, or 0 if unknown.
+	Limit int
 	// Signed means that the query is signed with a known key (RFC 8945).
 	Signed bool
 	// Sees, if not nil, returns the client's privileges for a zone: whether it gets the stored
@@ -91,6 +93,12 @@ type Resolver struct {
 	hash  hasher
 	// effort is the cost so far of choosing hints and additional data. See maxEffort.
 	effort int
+	// matched is the label at which the owner that the query name matched begins.
+	matched int
+	// added holds the current stamp for the hash of each RRset in the additional section. Stale
+	// stamps only cause a needless scan, so it is never cleared.
+	added [1 << 13]uint8
+	stamp uint8
 
 	steering     *steer.Bound // the steering of z, or nil
 	stored       bool         // the client sees the stored records of z
@@ -105,6 +113,7 @@ type Resolver struct {
 func (v *Resolver) Resolve(w *world.World, q *wire.Query, in Request, r *wire.Reply) Outcome {
 	v.w, v.q, v.in, v.r, v.extra, v.effort, v.hash.blocks = w, q, in, r, 0, 0, 0
 	v.rule = nil
+	v.stamp++
 	r.Reset()
 	switch {
 	case q.TSIG != 0 && !in.Signed:
@@ -129,6 +138,13 @@ func (v *Resolver) Resolve(w *world.World, q *wire.Query, in Request, r *wire.Re
 	}
 	return v.query()
 }
+
+// Matched returns the part of the last query name that exists in the zone: the whole name, a
+// delegation, the owner of a DNAME, or the closest encloser. A zone must have answered the query.
+func (v *Resolver) Matched() []byte { return v.q.Name.Suffix(v.matched) }
+
+// Apex returns the name of the zone that answered the last query.
+func (v *Resolver) Apex() []byte { return v.z.Apex() }
 
 func (v *Resolver) refuse(rcode wire.Rcode, o Outcome) Outcome {
 	v.r.Rcode = rcode
@@ -208,6 +224,9 @@ func (v *Resolver) step(name *wire.Name, owner []byte) (target []byte, o Outcome
 	if v.steering != nil {
 		v.hide(name, &m)
 		v.at = m.Hash()
+	}
+	if owner == nil {
+		v.matched = m.Label
 	}
 	if v.in.Trace != nil {
 		v.traceStep(name, &m)
@@ -424,7 +443,9 @@ func (v *Resolver) referral(m *zone.Match, owner []byte) Outcome {
 		owner = v.q.Name.Bytes()
 	}
 	v.r.Authority = put(v.r.Authority, owner, &s, s.TTL)
-	v.glue(owner, &s)
+	if !v.truncates(&v.r.Authority[len(v.r.Authority)-1]) {
+		v.glue(owner, &s)
+	}
 	if v.q.EDNS.DO {
 		v.denyDS(m.Node, owner)
 	}

@@ -4,6 +4,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"geodns/internal/cookie"
 	"geodns/internal/resolver"
 	"geodns/internal/tsig"
 	"geodns/internal/wire"
@@ -21,6 +22,9 @@ type answerer struct {
 	identity   *resolver.Identity
 	udpPayload int
 	keys       *atomic.Pointer[tsig.Keyring] // shared with the server; holds nil if there are no keys
+
+	outcome resolver.Outcome
+	cookie  [cookie.Size]byte
 
 	samples *sampleRing
 	second  int64
@@ -51,29 +55,68 @@ func (w *worker) answer(req []byte, from addr, udp bool, out []byte) []byte {
 		return nil
 	}
 	w.countQuestion(q)
+	a.outcome = resolver.NotAllowed // an error, unless the query gets resolved
+	x := w.responseOptions(udp)
+	var session *tsig.Session
+	var err error
 	if q.TSIG != 0 {
-		return w.answerSigned(req, verdict, from, udp, out)
+		session, err = a.keys.Load().Verify(req, time.Unix(0, w.now))
 	}
 	switch {
+	case err != nil:
+		w.refuseSignature(req, from, err)
 	case verdict == wire.Reject:
 		w.rejected()
 	case w.exchanges && isExchange(q):
-		w.deferExchange(req, from, nil)
+		w.deferExchange(req, from, session)
 		return nil
 	default:
-		asked := resolver.Request{TCP: !udp, Source: from.steered(), Draw: w.rng.Uint64(), Identity: a.identity}
-		w.resolved(a.resolver.Resolve(a.live.Load(), q, asked, a.reply))
+		in := resolver.Request{TCP: !udp, Limit: x.Limit, Source: from.steered(), Draw: w.rng.Uint64(), Identity: a.identity}
+		if session != nil {
+			in.Signed, in.Sees = true, session.Sees
+		}
+		w.resolved(a.resolver.Resolve(a.live.Load(), q, in, a.reply))
 		if a.resolver.Steered() {
-			w.sample(asked.Draw)
+			w.sample(in.Draw)
 		}
 	}
-	res := a.encoder.Append(out, req, q, a.reply, w.responseOptions(udp))
+	return w.encode(req, &from, udp, session, out)
+}
+
+// encode writes the reply, subject to the rate limit. session is nil for unsigned requests, and for
+// BADKEY and BADSIG, which are answered without a signature (RFC 8945 5.3.2).
+func (w *worker) encode(req []byte, from *addr, udp bool, session *tsig.Session, out []byte) []byte {
+	a := w.answers
+	q, x, signature := &a.query, &a.response, 0
+	if session != nil {
+		signature = session.Size()
+		x.Limit -= signature // RFC 8945 5.3: truncate the response if there is no room for the TSIG
+	}
+	validCookie := w.checkCookie(from)
+	res := a.encoder.Append(out, req, q, a.reply, x)
+	// A signed query can be replayed from a forged address, so it is limited too.
+	if udp && w.limited(from, len(res)+signature, validCookie) {
+		a.reply.TC, a.reply.HasEDE, q.EDNS.NSID = true, false, false
+		res = a.encoder.Append(out, req, q, a.reply, x)
+	}
+	if session != nil {
+		if len(res) > x.Limit {
+			return nil // unreachable because of tsig.MaxName
+		}
+		var err error
+		if res, err = session.Sign(res, time.Unix(0, w.now)); err != nil {
+			return nil
+		}
+	}
 	w.countReply(a.reply, res)
 	return res
 }
 
 // resolved counts a query's outcome.
-func (w *worker) resolved(outcome resolver.Outcome) { w.count(firstOutcome + Counter(outcome)) }
+func (w *worker) resolved(outcome resolver.Outcome) {
+	w.answers.outcome = outcome
+	w.count(firstOutcome + Counter(outcome))
+}
 
 // rejected builds the reply to a malformed request.
 func (w *worker) rejected() {

@@ -3,9 +3,11 @@ package server
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"hash/maphash"
 	"log/slog"
 	"net/netip"
 	"runtime"
@@ -15,7 +17,9 @@ import (
 
 	"geodns/internal/config"
 	"geodns/internal/resolver"
+	"geodns/internal/rrl"
 	"geodns/internal/tsig"
+	"geodns/internal/verified"
 	"geodns/internal/world"
 )
 
@@ -35,6 +39,11 @@ type Config struct {
 	// combined. Zero selects the default.
 	Limits   config.Limits
 	Identity Identity
+	// RRL and Cookies apply until SetFloodPolicy replaces them. Their zero values disable them.
+	RRL     config.RRL
+	Cookies config.Cookies
+	// PreferVerified gives verified clients UDP sockets of their own, if the kernel allows it.
+	PreferVerified bool
 	// Live holds the data being served.
 	Live *world.Holder
 	// Keys holds the accepted TSIG keys (RFC 8945) and may be nil. SetKeys replaces them.
@@ -84,6 +93,9 @@ type Server struct {
 	exchanging chan struct{}
 	lanes      atomic.Int64 // assigns each worker its resolver.Resolver.Lane
 	samples    sampleRing
+	defences   defences
+	turns      turns
+	udpSockets int
 
 	stop atomic.Bool   // read by workers once per batch
 	done chan struct{} // closed when stop is set
@@ -102,7 +114,6 @@ func Listen(cfg Config) (*Server, error) {
 		return nil, err
 	}
 	s := &Server{cfg: cfg, log: cfg.Log, done: make(chan struct{}), exchanging: make(chan struct{}, maxExchanges)}
-	s.samples.slots = make([]sampleSlot, samplesPerWorker*(1+len(cfg.Listen)*max(cfg.Workers, runtime.NumCPU())))
 	s.SetKeys(cfg.Keys)
 	s.SetCertificate(cfg.Certificate)
 	s.tls = s.tlsConfig()
@@ -110,15 +121,15 @@ func Listen(cfg Config) (*Server, error) {
 	s.limits.Store(&cfg.Limits)
 	s.tcp = newTCPTable(&s.limits)
 	s.pool = newPool(s, max(minPooled, 2*CPUs()))
-	for _, at := range cfg.Listen {
-		b, err := bind(at, cfg.Workers, s.log)
-		if err != nil {
-			s.closeSockets()
-			return nil, err
-		}
-		s.sockets = append(s.sockets, b)
-		s.addrs = append(s.addrs, b.addr)
+	s.turns.running, s.turns.seed = make(chan struct{}, max(1, CPUs()/2)), maphash.MakeSeed()
+	s.defences.accounts, s.defences.verified = rrl.New(), verified.New()
+	_, _ = rand.Read(s.defences.secret[:]) // never fails
+	s.SetFloodPolicy(cfg.RRL, cfg.Cookies)
+	if err := s.bindAll(); err != nil {
+		s.closeSockets()
+		return nil, err
 	}
+	s.samples.slots = make([]sampleSlot, samplesPerWorker*(s.udpSockets+1))
 	if err := s.ListenTLS(cfg.ListenTLS); err != nil {
 		s.closeSockets()
 		return nil, err
@@ -172,7 +183,7 @@ func (s *Server) Addrs() []netip.AddrPort {
 
 // Sockets returns the number of UDP sockets. Each occupies a thread that blocks in the kernel when
 // idle.
-func (s *Server) Sockets() int { return len(s.addrs) * s.cfg.Workers }
+func (s *Server) Sockets() int { return s.udpSockets }
 
 // Serve starts serving in the background. Further calls do nothing.
 func (s *Server) Serve() {
@@ -182,6 +193,7 @@ func (s *Server) Serve() {
 		return
 	}
 	s.started = true
+	s.serving.Go(s.tendDefences)
 	for _, b := range s.sockets {
 		s.serveAt(b)
 	}

@@ -36,7 +36,7 @@ func secretOf(alg string) string {
 const manyTexts = 40
 
 // signedWorld returns a Holder that serves the example. zone.
-func signedWorld(tb testing.TB) *world.Holder {
+func signedWorld(tb testing.TB, more ...string) *world.Holder {
 	tb.Helper()
 	texts := []string{
 		"example. 300 SOA ns.example. hostmaster.example. 1 3600 600 604800 60",
@@ -50,7 +50,7 @@ func signedWorld(tb testing.TB) *world.Holder {
 		texts = append(texts, fmt.Sprintf("n%d.example. 300 TXT %0*d", i, 5*i+1, 0))
 	}
 	b := zone.NewBuilder()
-	for _, text := range texts {
+	for _, text := range append(texts, more...) {
 		rr, err := dns.NewRR(text)
 		if err != nil {
 			tb.Fatal(err)

@@ -4,8 +4,11 @@ import (
 	"errors"
 	"net"
 	"os"
+	"sync"
 	"syscall"
 	"time"
+
+	"geodns/internal/verified"
 
 	"golang.org/x/sys/unix"
 )
@@ -94,6 +97,7 @@ type tcpConn struct {
 	rest []byte  // partial query, including its length prefix
 
 	queries int
+	turn    *sync.Mutex // held during a turn: see turns
 
 	// The remaining fields are managed by tcpTable, under its lock.
 	prev, next *tcpConn
@@ -178,7 +182,9 @@ func messageLen(b []byte) int {
 // connection should be closed.
 func (c *tcpConn) answerAll(w *worker, fd uintptr, n int) (used int, ok bool) {
 	began := time.Now()
-	w.now = began.UnixNano()
+	w.beginBatch(began)
+	defer c.endTurn()
+	w.defences.verified.Add(verified.Client(c.from.octets()))
 	limits := c.s.limits.Load()
 	w.idle, w.pad = limits.TCPIdle, c.padding()
 	if c.s.stop.Load() {
@@ -193,13 +199,16 @@ func (c *tcpConn) answerAll(w *worker, fd uintptr, n int) (used int, ok bool) {
 		}
 		req := w.in[used+lenPrefix:][:size:size]
 		used += lenPrefix + size
+		c.takeTurn()
 		reply := c.answerOne(w, req, w.out[pending:])
 		if reply > 0 {
 			pending += reply
 			replies++
 		}
 		x := w.takeDeferred()
-		c.queries++
+		if c.queries++; x != nil || c.queries%turnQueries == 0 {
+			c.endTurn()
+		}
 		// Close if the message is not a query: the peer has lost framing or is not a DNS client.
 		ok = (reply > 0 || x != nil) && (limit == 0 || c.queries < limit)
 		if pending > flushAt || x != nil && pending > 0 {
@@ -253,6 +262,7 @@ func (c *tcpConn) answerOne(w *worker, req, out []byte) int {
 
 // write writes out to the connection. A client that stops reading is subject to the idle timeout.
 func (c *tcpConn) write(w *worker, fd uintptr, out []byte) bool {
+	c.endTurn()
 	if c.tls != nil {
 		return c.writeTLS(w, out)
 	}

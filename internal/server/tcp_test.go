@@ -303,7 +303,7 @@ func TestTCPTotal(t *testing.T) {
 	for _, x := range []*tcpClient{a, c, d} {
 		x.write(framed(query(0xff00)))
 	}
-	eventually(t, s, "three are busy", func(Counters) bool { return entered.Load() == 3 })
+	eventually(t, s, "three are busy", func(c Counters) bool { return entered.Load() > 0 && c[TCPOpen] == 3 && idleCount(s) == 0 })
 	expectRefused(t, s.Addrs()[0])
 	release()
 	for _, x := range []*tcpClient{a, c, d} {
@@ -333,7 +333,7 @@ func TestTCPBusyGivesWay(t *testing.T) {
 	for range 3 {
 		dial(t, to).write(framed(query(0xff00)))
 	}
-	eventually(t, s, "three are busy", func(Counters) bool { return entered.Load() == 3 })
+	eventually(t, s, "three are busy", func(c Counters) bool { return entered.Load() > 0 && c[TCPOpen] == 3 && idleCount(s) == 0 })
 	conn, err := net.DialTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 9)}, net.TCPAddrFromAddrPort(to))
 	if err != nil {
 		t.Fatal(err)

@@ -144,7 +144,7 @@ func (s *Server) admitTLS(conn *net.TCPConn) {
 	if c == nil {
 		return
 	}
-	below := &tlsTransport{TCPConn: conn, raw: c.raw}
+	below := &tlsTransport{TCPConn: conn, raw: c.raw, owner: c}
 	c.tls = &tlsState{conn: tls.Server(below, s.tls), below: below, writeTimeout: s.limits.Load().TCPIdle}
 	s.begin(c)
 }
@@ -161,6 +161,7 @@ type tlsState struct {
 // handshake performs the TLS handshake within the deadline set by tcpTable. It returns false if the
 // connection should be closed.
 func (c *tcpConn) handshake() (ok bool) {
+	defer c.endTurn()
 	defer func() {
 		if cause := recover(); cause != nil {
 			c.s.log.Error("panic in a TLS handshake; the connection was closed", "event", "tls-handshake-panicked",
@@ -234,6 +235,7 @@ func (t *tlsState) closeNotify() {
 // crypto/tls keeps a partial record after a temporary error.
 type tlsTransport struct {
 	*net.TCPConn
+	owner  *tcpConn
 	raw    syscall.RawConn
 	polled bool
 	fd     uintptr // valid only during a polled read
@@ -243,7 +245,13 @@ type tlsTransport struct {
 // Read implements net.Conn.
 func (r *tlsTransport) Read(b []byte) (int, error) {
 	if !r.polled {
-		return r.TCPConn.Read(b)
+		// The handshake computes between its reads and writes.
+		r.owner.endTurn()
+		n, err := r.TCPConn.Read(b)
+		if err == nil {
+			r.owner.takeTurn()
+		}
+		return n, err
 	}
 	for {
 		n, errno := read(r.fd, b)
@@ -263,6 +271,7 @@ func (r *tlsTransport) Read(b []byte) (int, error) {
 
 // Write implements net.Conn. It doesn't block when sending the closing alert.
 func (r *tlsTransport) Write(b []byte) (int, error) {
+	r.owner.endTurn()
 	if r.ending {
 		return len(b), r.raw.Control(func(fd uintptr) { _, _ = write(fd, b) })
 	}

@@ -339,7 +339,8 @@ func TestTLSTimeouts(t *testing.T) {
 
 // A client that does not read its responses is disconnected.
 func TestTLSSlowReader(t *testing.T) {
-	s := startTLS(t, config.Limits{TCPIdle: 150 * time.Millisecond}, nil, loopback4)
+	// Longer than a TCP retransmission, so that the write times out rather than a read.
+	s := startTLS(t, config.Limits{TCPIdle: time.Second}, nil, loopback4)
 	c := dialTLS(t, s.TLSAddrs()[0])
 	_ = c.tcp.SetReadBuffer(4 << 10)
 	long := framed(make([]byte, maxMessage))

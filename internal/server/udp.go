@@ -76,7 +76,8 @@ type udpSocket struct {
 	got, at, ready int
 	began          time.Time // when the batch was read
 
-	poll [1]unix.PollFd
+	poll    [1]unix.PollFd
+	backlog backlog
 }
 
 func newUDPSocket(s *Server, b *binding, fd int) *udpSocket {
@@ -205,7 +206,8 @@ func (u *udpSocket) batches(fd uintptr, limit int) (why end) {
 			continue
 		}
 		u.began = time.Now()
-		w.now = u.began.UnixNano()
+		w.beginBatch(u.began)
+		u.adjustBacklog(fd, n)
 		w.add(u.flow+offQueries, uint64(n))
 		u.got, u.at = n, 0
 	}

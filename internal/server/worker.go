@@ -57,6 +57,13 @@ func (a *addr) steered() steer.Client {
 	return steer.Client{Hi: binary.BigEndian.Uint64(a.ip[:]), Lo: binary.BigEndian.Uint64(a.ip[8:])}
 }
 
+func (a *addr) octets() []byte {
+	if a.v4 {
+		return a.ip[:4]
+	}
+	return a.ip[:]
+}
+
 func (a *addr) addrPort() netip.AddrPort {
 	ip := netip.AddrFrom16(a.ip)
 	if a.v4 {
@@ -76,7 +83,9 @@ type worker struct {
 	answers *answerer
 	log     *slog.Logger
 	// now is the Unix time in nanoseconds at which the batch was read.
-	now int64
+	now      int64
+	defences *defences
+	policy   *floodPolicy // as of now
 	// idle is the TCP idle timeout for the RFC 7828 keepalive option. It is 0 during shutdown,
 	// which asks the client to close.
 	idle time.Duration
@@ -101,8 +110,14 @@ func newWorker(s *Server) *worker {
 	var seed [16]byte
 	_, _ = crand.Read(seed[:]) // crypto/rand.Read never fails: it ends the process instead
 	w := &worker{answers: newAnswerer(s), log: s.log, hook: s.hook, exchanges: s.cfg.Exchanges != nil, signatureRefused: s.cfg.SignatureRefused}
+	w.defences, w.policy = &s.defences, &floodPolicy{}
 	w.rng.Seed(binary.LittleEndian.Uint64(seed[:8]), binary.LittleEndian.Uint64(seed[8:]))
 	return w
+}
+
+// beginBatch reads what stays the same for a batch of queries.
+func (w *worker) beginBatch(now time.Time) {
+	w.now, w.policy = now.UnixNano(), w.defences.policy.Load()
 }
 
 func (w *worker) respond(req []byte, from addr, udp bool, out []byte) []byte {

@@ -18,6 +18,10 @@ type Encoder struct {
 	q   *Query
 	// seeded means that the query name is in the table.
 	seeded bool
+
+	// offsets[:indexed] holds the start of each record in the current set: see nthRecord.
+	offsets [1024]uint32
+	indexed int
 }
 
 const (

@@ -37,13 +37,13 @@ type EDNS struct {
 	Present   bool
 	DO        bool // RFC 3225: DNSSEC records are wanted
 	NSID      bool
-	Cookie    bool
 	Keepalive bool // only over TCP
 	Expire    bool
 	Padding   bool
 	Version   bool   // ZONEVERSION was requested
 	Size      uint16 // the client's UDP payload size, at least MinUDPSize
 	ECS       ECS
+	Cookie    []byte // the COOKIE option, which points into the request
 }
 
 // parse reads the OPT record whose type field is at msg[at:]. parseRecords has checked its bounds.
@@ -94,7 +94,9 @@ func (e *EDNS) option(code uint16, data []byte, tcp bool) bool {
 		if len(data) != 8 && (len(data) < 16 || len(data) > 40) {
 			return false
 		}
-		e.Cookie = true
+		if e.Cookie == nil { // RFC 7873 5.2: only the first one counts
+			e.Cookie = data
+		}
 	case optKeepalive:
 		// The option is ignored over UDP (RFC 7828 3.2.1), and clients must not send a timeout
 		// (3.3.1).

@@ -8,6 +8,8 @@ type Response struct {
 	UDPSize uint16
 	// NSID, if not empty, is sent on request (RFC 5001).
 	NSID []byte
+	// Cookie, if not empty, is the COOKIE option to send (RFC 7873).
+	Cookie []byte
 	// Keepalive is the TCP idle timeout sent on request, in units of 100 ms (RFC 7828 3.1).
 	Keepalive uint16
 	// Pad is the block size, in octets, for clients that request padding (RFC 7830 4, RFC 8467
@@ -86,7 +88,7 @@ func (e *Encoder) begin(out, req []byte, q *Query, limit int) {
 }
 
 // reserve returns the sizes of the OPT and TSIG records. If they don't fit, it drops the extended
-// error, then the NSID, then the TSIG.
+// error, the NSID, the cookie and then the TSIG.
 func (e *Encoder) reserve(req []byte, q *Query, r *Reply, x *Response) (opt, tsig int) {
 	opt = optLen(q, r, x)
 	free := e.max - len(e.msg)
@@ -96,6 +98,10 @@ func (e *Encoder) reserve(req []byte, q *Query, r *Reply, x *Response) (opt, tsi
 	}
 	if opt > free {
 		q.EDNS.NSID = false
+		opt = optLen(q, r, x)
+	}
+	if opt > free {
+		x.Cookie = nil
 		opt = optLen(q, r, x)
 	}
 	if r.TSIGError != 0 {
@@ -134,9 +140,13 @@ func (e *Encoder) header(q *Query, r *Reply, tc bool, count [3]int) {
 func (e *Encoder) set(s *Set, class uint16) int {
 	start := len(e.msg)
 	n := 0
+	if s.Exceeds(e.max - start) {
+		return e.undo(start)
+	}
 	if s.Pick != nil {
+		e.indexed = 1
 		for _, i := range s.Pick {
-			data := nthRecord(s.Type, s.Records, int(i))
+			data := e.nthRecord(s.Type, s.Records, int(i))
 			if !e.record(s, class, data) {
 				return e.undo(start)
 			}
@@ -186,7 +196,8 @@ func skipRecords(records []byte, n int) int {
 }
 
 // nthRecord returns the RDATA of record n. Addresses have a fixed length, so they need no scan.
-func nthRecord(t Type, records []byte, n int) []byte {
+// Other records are indexed as the scan passes them, so that a set is scanned only once.
+func (e *Encoder) nthRecord(t Type, records []byte, n int) []byte {
 	var size int
 	switch t {
 	case TypeA:
@@ -194,7 +205,13 @@ func nthRecord(t Type, records []byte, n int) []byte {
 	case TypeAAAA:
 		size = 2 + 16
 	default:
-		data, _, _ := NextRecord(records[skipRecords(records, n):])
+		for ; e.indexed <= n && e.indexed < len(e.offsets); e.indexed++ {
+			at := e.offsets[e.indexed-1]
+			e.offsets[e.indexed] = at + uint32(skipRecords(records[at:], 1))
+		}
+		known := min(n, e.indexed-1)
+		records = records[e.offsets[known]:]
+		data, _, _ := NextRecord(records[skipRecords(records, n-known):])
 		return data
 	}
 	if at := n * size; at+size <= len(records) {
@@ -261,6 +278,9 @@ func optLen(q *Query, r *Reply, x *Response) int {
 	if e.ECS.Present {
 		n += 8 + int(e.ECS.Source+7)/8
 	}
+	if len(x.Cookie) > 0 {
+		n += 4 + len(x.Cookie)
+	}
 	if e.Keepalive {
 		n += 6
 	}
@@ -294,6 +314,10 @@ func (e *Encoder) opt(q *Query, r *Reply, x *Response, n int) {
 		}
 		e.msg = append(e.msg, byte(c.Family>>8), byte(c.Family), c.Source, scope)
 		e.msg = append(e.msg, c.Addr[:bytes]...)
+	}
+	if len(x.Cookie) > 0 {
+		e.option(optCookie, len(x.Cookie))
+		e.msg = append(e.msg, x.Cookie...)
 	}
 	if q.EDNS.Keepalive {
 		e.option(optKeepalive, 2)

@@ -203,13 +203,13 @@ func TestParsed(t *testing.T) {
 			t.Errorf("%+v", q)
 		}
 		e := &q.EDNS
-		if !e.Present || !e.DO || !e.NSID || !e.Expire || !e.Version || e.Cookie || e.Keepalive != tcp || e.Size != 4096 {
+		if !e.Present || !e.DO || !e.NSID || !e.Expire || !e.Version || e.Cookie != nil || e.Keepalive != tcp || e.Size != 4096 {
 			t.Errorf("TCP %t: %+v", tcp, e)
 		}
 		if c := e.ECS; !c.Present || c.Family != wire.FamilyIPv6 || c.Source != 20 || c.Addr != [16]byte{0x20, 1, 0x10} {
 			t.Errorf("%+v", c)
 		}
-		if want := q.EDNS; !q.SetQuestion([]byte("\x01A\x00"), 28, 1) || q.EDNS == want || q.QuestionLen != 7 || string(q.Name.Bytes()) != "\x01a\x00" || q.Type != 28 {
+		if !q.SetQuestion([]byte("\x01A\x00"), 28, 1) || q.EDNS.Present || q.QuestionLen != 7 || string(q.Name.Bytes()) != "\x01a\x00" || q.Type != 28 {
 			t.Errorf("SetQuestion: %+v", q)
 		}
 	}

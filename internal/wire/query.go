@@ -97,7 +97,7 @@ func (q *Query) Parse(msg []byte, tcp bool) Verdict {
 	if qdcount == 0 {
 		// RFC 7873 5.4: a query with a COOKIE and no question requests a server cookie. Any other
 		// request without a question is malformed.
-		if !q.EDNS.Cookie || q.Opcode != OpcodeQuery {
+		if q.EDNS.Cookie == nil || q.Opcode != OpcodeQuery {
 			return q.reject(RcodeFormErr)
 		}
 		return q.reject(RcodeNoError)

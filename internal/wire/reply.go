@@ -14,6 +14,26 @@ type Set struct {
 	First int
 }
 
+// Exceeds reports whether a large set needs more than room octets even with perfect compression. It
+// is much cheaper than encoding. A false result does not mean that the set fits.
+func (s *Set) Exceeds(room int) bool { return len(s.Records) > MinUDPSize && s.exceeds(room) }
+
+func (s *Set) exceeds(room int) bool {
+	const fixed = 11 // the root as owner, type, class, TTL and length
+	if s.Pick != nil {
+		return len(s.Pick)*fixed > room
+	}
+	names, at := Compressible(s.Type)
+	for data, rest, ok := NextRecord(s.Records); ok && room >= 0; data, rest, ok = NextRecord(rest) {
+		if names == 0 {
+			room -= fixed + len(data)
+		} else {
+			room -= fixed + at + names
+		}
+	}
+	return room < 0
+}
+
 // Reply is a response before encoding. It is reused: Reset keeps the capacity of its sections.
 type Reply struct {
 	Rcode Rcode

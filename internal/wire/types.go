@@ -71,18 +71,19 @@ type Rcode uint16
 
 // Response codes (RFC 1035 4.1.1, RFC 2136 2.2, RFC 6891 9, RFC 8945 3).
 const (
-	RcodeNoError  Rcode = 0
-	RcodeFormErr  Rcode = 1
-	RcodeServFail Rcode = 2
-	RcodeNXDomain Rcode = 3
-	RcodeNotImp   Rcode = 4
-	RcodeRefused  Rcode = 5
-	RcodeYXDomain Rcode = 6
-	RcodeYXRRSet  Rcode = 7
-	RcodeNXRRSet  Rcode = 8
-	RcodeNotAuth  Rcode = 9
-	RcodeNotZone  Rcode = 10
-	RcodeBadVers  Rcode = 16
+	RcodeNoError   Rcode = 0
+	RcodeFormErr   Rcode = 1
+	RcodeServFail  Rcode = 2
+	RcodeNXDomain  Rcode = 3
+	RcodeNotImp    Rcode = 4
+	RcodeRefused   Rcode = 5
+	RcodeYXDomain  Rcode = 6
+	RcodeYXRRSet   Rcode = 7
+	RcodeNXRRSet   Rcode = 8
+	RcodeNotAuth   Rcode = 9
+	RcodeNotZone   Rcode = 10
+	RcodeBadVers   Rcode = 16
+	RcodeBadCookie Rcode = 23 // RFC 7873
 )
 
 // Opcodes (RFC 1035 4.1.1, RFC 1996, RFC 2136).

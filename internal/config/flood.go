@@ -1,0 +1,77 @@
+package config
+
+import (
+	"encoding/hex"
+	"net/netip"
+	"strings"
+)
+
+// RRLMode is the action taken on responses that exceed the rate limit.
+type RRLMode uint8
+
+// The modes of response rate limiting.
+const (
+	RRLOff     RRLMode = iota
+	RRLLogOnly         // count and log, but respond in full
+	RRLOn              // truncate
+)
+
+// RRL holds the "rrl" section, which limits similar UDP responses to one client network.
+type RRL struct {
+	Mode RRLMode // (mode: on)
+	// Rate is the limit for responses of more than 300 octets (responses-per-second: 200), and
+	// SmallRate for the others (small-responses-per-second: 2000).
+	Rate, SmallRate int
+	// Exempt lists the clients that are never limited (exempt: loopback).
+	Exempt []netip.Prefix
+}
+
+// Cookies holds the "cookies" section (RFC 7873).
+type Cookies struct {
+	Enabled    bool   // (enabled: true)
+	SecretFile string // (secret-file: "")
+	// Secrets holds the secrets from SecretFile, 16 octets each.
+	Secrets []Secret
+}
+
+func defaultRRL() RRL {
+	return RRL{RRLOn, 200, 2000, []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8"), netip.MustParsePrefix("::1/128")}}
+}
+
+func rrlSection(c *RRL) field {
+	return section("rrl",
+		choice("mode", &c.Mode, "on, log-only, off", RRLOn, RRLLogOnly, RRLOff),
+		integer("responses-per-second", &c.Rate, 1, 100_000),
+		integer("small-responses-per-second", &c.SmallRate, 1, 100_000),
+		listOf("exempt", &c.Exempt, `[192.0.2.0/24, "2001:db8::/32"]`, (*reader).prefix),
+	)
+}
+
+func cookiesSection(c *Cookies) field {
+	secrets := path("secret-file", &c.SecretFile, true)
+	secrets.value = &c.Secrets // so that a reload reports new contents
+	return section("cookies", boolean("enabled", &c.Enabled), secrets)
+}
+
+// readCookieSecrets reads the secret file. Each secret costs a hash for every forged cookie, and a
+// rollover needs only two.
+func (r *reader) readCookieSecrets(c *Cookies) {
+	const key, remedy = "cookies.secret-file", `generate a secret with "openssl rand -hex 16"`
+	if c.SecretFile == "" {
+		return
+	}
+	data, ok := r.secretFile(key, c.SecretFile, remedy)
+	for i, line := range strings.Split(string(data), "\n") {
+		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
+			continue
+		}
+		secret, err := hex.DecodeString(line)
+		if err != nil || len(secret) != 16 {
+			r.failKey(key, "%s:%d: expected 32 hexadecimal digits; %s", c.SecretFile, i+1, remedy)
+		}
+		c.Secrets = append(c.Secrets, newSecret(secret))
+	}
+	if n := len(c.Secrets); ok && (n < 1 || n > 2) {
+		r.failKey(key, "%s has %d secrets; expected one, or two during a rollover", c.SecretFile, n)
+	}
+}

@@ -1,0 +1,63 @@
+package server
+
+import (
+	"syscall"
+	"time"
+	"unsafe"
+
+	"golang.org/x/sys/unix"
+)
+
+const (
+	// backlogWindow is how often a busy socket checks for overload.
+	backlogWindow = 100 * time.Millisecond
+	// A socket is overloaded if the kernel drops more than one query in dropShare, in
+	// overloadWindows consecutive windows.
+	dropShare       = 50
+	overloadWindows = 3
+	// overloadDelay is how long queries should wait during an overload.
+	overloadDelay = 3 * time.Millisecond
+	// queuedQuery is the SO_RCVBUF needed per query, in octets. The kernel doubles it.
+	queuedQuery = 420
+)
+
+// backlog sizes a UDP socket's receive buffer. A large buffer absorbs bursts and pauses. Under
+// sustained overload it stays full and only delays every response, so it is shrunk until that ends.
+type backlog struct {
+	since    time.Time // the start of the window
+	received int
+	drops    uint32 // the kernel's counter at the start of the window
+	windows  int    // consecutive windows with drops
+}
+
+// endWindow returns the number of queries that the kernel dropped in the window, and the new buffer
+// size or 0 for no change.
+func (b *backlog) endWindow(now time.Time, drops uint32) (dropped uint32, size int) {
+	dropped, elapsed, windows := drops-b.drops, now.Sub(b.since), 0
+	if int(dropped) > b.received/dropShare && elapsed < 2*backlogWindow {
+		windows = b.windows + 1
+	}
+	switch {
+	case windows >= overloadWindows:
+		size = queuedQuery * max(2*batchSize, b.received*int(overloadDelay)/int(elapsed))
+	case b.windows >= overloadWindows:
+		size = receiveBuffer
+	}
+	*b = backlog{since: now, drops: drops, windows: windows}
+	return dropped, size
+}
+
+// adjustBacklog accounts for a batch of n queries.
+func (u *udpSocket) adjustBacklog(fd uintptr, n int) {
+	if u.backlog.received += n; u.began.Sub(u.backlog.since) < backlogWindow {
+		return
+	}
+	var info [unix.SK_MEMINFO_VARS]uint32 // stays zero if the kernel doesn't support the option
+	length := uint32(unsafe.Sizeof(info))
+	_, _, _ = syscall.RawSyscall6(unix.SYS_GETSOCKOPT, fd, unix.SOL_SOCKET, unix.SO_MEMINFO, uintptr(unsafe.Pointer(&info)), uintptr(unsafe.Pointer(&length)), 0)
+	dropped, size := u.backlog.endWindow(u.began, info[unix.SK_MEMINFO_DROPS])
+	u.w.add(ReceiveDropped, uint64(dropped))
+	if size != 0 {
+		setBuffer(int(fd), unix.SO_RCVBUFFORCE, unix.SO_RCVBUF, size)
+	}
+}

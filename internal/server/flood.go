@@ -1,0 +1,204 @@
+package server
+
+import (
+	"cmp"
+	"encoding/binary"
+	"net/netip"
+	"sync/atomic"
+	"time"
+
+	"geodns/internal/config"
+	"geodns/internal/cookie"
+	"geodns/internal/resolver"
+	"geodns/internal/rrl"
+	"geodns/internal/verified"
+	"geodns/internal/wire"
+)
+
+const (
+	// smallResponse is the size in octets up to which a response amplifies little.
+	smallResponse = 300
+	// verifiedFactor multiplies the limits of verified clients. Bots can get cookies too.
+	verifiedFactor = 5
+	// reportEvery is the minimum interval between log lines about rate limiting.
+	reportEvery = 10 * time.Second
+)
+
+// defences holds the server's state for withstanding floods.
+type defences struct {
+	accounts *rrl.Table
+	verified *verified.Set
+	policy   atomic.Pointer[floodPolicy]
+	// secret signs cookies if none is configured.
+	secret [16]byte
+	// limited is a network that was limited since the last report, as from addr.network, or 0.
+	limited atomic.Uint64
+}
+
+// floodPolicy is the immutable form of the settings. A worker loads it once per batch. The zero
+// value disables cookies and rate limiting.
+type floodPolicy struct {
+	mode            config.RRLMode
+	cost, smallCost uint64
+	exempt          []netip.Prefix
+	secrets         cookie.Secrets
+}
+
+// SetFloodPolicy applies the settings for rate limiting and cookies. It may be called at any time.
+func (s *Server) SetFloodPolicy(limits config.RRL, cookies config.Cookies) {
+	p := &floodPolicy{mode: limits.Mode, exempt: limits.Exempt}
+	if p.mode != config.RRLOff {
+		p.cost, p.smallCost = rrl.Cost(limits.Rate), rrl.Cost(limits.SmallRate)
+	}
+	if cookies.Enabled {
+		for _, secret := range cookies.Secrets {
+			p.secrets = append(p.secrets, [16]byte(secret.Reveal()))
+		}
+		if p.secrets == nil {
+			p.secrets = cookie.Secrets{s.defences.secret}
+		}
+	}
+	s.defences.policy.Store(p)
+}
+
+// checkCookie prepares the response's cookie, and reports whether the request had a valid one.
+func (w *worker) checkCookie(from *addr) (valid bool) {
+	a := w.answers
+	a.response.Cookie = nil
+	option := a.query.EDNS.Cookie
+	if len(option) == 0 || w.policy.secrets == nil {
+		return false
+	}
+	a.response.Cookie = a.cookie[:]
+	switch valid = w.policy.secrets.Respond(&a.cookie, option, from.octets(), uint32(w.now/1e9)); {
+	case valid:
+		w.count(CookiesValid)
+		w.defences.verified.Add(verified.Client(from.octets()))
+	case len(option) == cookie.ClientSize:
+		w.count(CookiesNew)
+	default:
+		// RFC 7873 5.2.4 allows a normal response, but 5.4 doesn't if the query only checks the cookie.
+		if w.count(CookiesInvalid); a.query.QuestionLen == 0 && a.reply.Rcode == wire.RcodeNoError {
+			a.reply.Rcode = wire.RcodeBadCookie
+		}
+	}
+	return valid
+}
+
+// limited counts a UDP response of the given size, and reports whether it must be truncated.
+func (w *worker) limited(from *addr, size int, validCookie bool) bool {
+	p, d := w.policy, w.defences
+	if p.mode == config.RRLOff {
+		return false
+	}
+	const small, withCookie = 1 << 32, 1 << 33
+	kind, name := w.answers.category()
+	cost := p.cost
+	if size <= smallResponse {
+		kind, cost = kind|small, p.smallCost
+	}
+	if validCookie {
+		kind |= withCookie // a separate account, which forged queries cannot exhaust
+	}
+	if validCookie || d.verified.Has(verified.Client(from.octets())) {
+		cost /= verifiedFactor
+	}
+	if d.accounts.Charge(d.accounts.Key(from.network(), kind, name), cost, w.now) {
+		return false
+	}
+	ip := from.addrPort().Addr()
+	for _, exempt := range p.exempt {
+		if exempt.Contains(ip) {
+			return false
+		}
+	}
+	if w.count(RateLimited); d.limited.Load() == 0 {
+		d.limited.Store(from.network())
+	}
+	return p.mode == config.RRLOn
+}
+
+// category returns what similar responses have in common, as in BIND. It leaves out everything that
+// an attacker can vary while still getting the same large response.
+func (a *answerer) category() (kind uint64, name []byte) {
+	const failure, answer, noData, nxDomain, referral = 0, 1 << 16, 2 << 16, 3 << 16, 4 << 16
+	r := a.reply
+	switch a.outcome {
+	case resolver.Answered, resolver.Outside, resolver.Loop:
+		if n := len(r.Answer); n > 0 {
+			return answer | uint64(r.Answer[n-1].Type), a.resolver.Matched()
+		}
+	case resolver.NoData:
+		return noData, a.resolver.Matched()
+	case resolver.Referral:
+		return referral, a.resolver.Matched()
+	case resolver.NXDomain:
+		return nxDomain, a.resolver.Apex()
+	}
+	return failure, nil
+}
+
+// network returns the client's /24 or /56, with that length in the lowest octet.
+func (a *addr) network() uint64 {
+	high := binary.BigEndian.Uint64(a.ip[:])
+	if a.v4 {
+		return high>>40<<40 | 24
+	}
+	return high>>8<<8 | 56
+}
+
+// prefixOf is the inverse of addr.network.
+func prefixOf(network uint64) netip.Prefix {
+	a := addr{v4: byte(network) == 24}
+	binary.BigEndian.PutUint64(a.ip[:], network>>8<<8)
+	return netip.PrefixFrom(a.addrPort().Addr(), int(byte(network)))
+}
+
+// tendDefences does the work that must stay off the query path, until the server stops.
+func (s *Server) tendDefences() {
+	report, age := time.Tick(reportEvery), time.Tick(verified.AgeEvery)
+	var reported uint64
+	for {
+		select {
+		case <-s.done:
+			return
+		case <-age:
+			s.defences.verified.Age()
+		case <-report:
+			if network := s.defences.limited.Swap(0); network != 0 {
+				total := s.Counters()[RateLimited]
+				s.log.Warn("responses exceeded the rate limit", "event", "rate-limited", "responses", total-reported,
+					"example", prefixOf(network).String(), "truncated", s.defences.policy.Load().mode == config.RRLOn,
+					"remedy", "if this is a legitimate resolver, add its network to rrl.exempt")
+				reported = total
+			}
+		}
+	}
+}
+
+// bindAll binds the listen addresses. With Config.PreferVerified, each gets a second set of UDP
+// sockets for verified clients, so that a flood from forged addresses fills only the first set.
+func (s *Server) bindAll() error {
+	var unavailable error
+	sets := 1
+	if s.cfg.PreferVerified {
+		if unavailable = s.defences.verified.Share(); unavailable == nil {
+			sets = 2
+		}
+	}
+	for _, at := range s.cfg.Listen {
+		b, err := bind(at, sets*s.cfg.Workers, s.log)
+		if err != nil {
+			return err
+		}
+		s.sockets, s.addrs, s.udpSockets = append(s.sockets, b), append(s.addrs, b.addr), s.udpSockets+len(b.udp)
+		if sets == 2 {
+			// Without the program, the kernel spreads all clients over both sets.
+			unavailable = cmp.Or(unavailable, s.defences.verified.Attach(b.udp[0], b.v4(), s.cfg.Workers))
+		}
+	}
+	if unavailable != nil {
+		s.log.Info("verified clients will not get priority during a flood", "event", "priority-unavailable", "error", unavailable)
+	}
+	return nil
+}
