@@ -1,6 +1,7 @@
 # make help lists the targets.
 
 PORT     ?= 5353
+TRAFFIC  ?= true
 FUZZTIME ?= 30s
 CHECKS   ?= 5000
 SEED     ?= 1
@@ -9,8 +10,6 @@ VERSION  ?= $(shell git describe --tags --always --dirty 2>/dev/null)
 
 GO      ?= go
 LDFLAGS := -s -w -X main.version=$(VERSION)
-# The IPv6 loopback address, on machines that have one.
-LISTEN6 := $(shell grep -qs ' lo$$' /proc/net/if_inet6 && echo "--listen '[::1]:$(PORT)'")
 
 .DEFAULT_GOAL := build
 .PHONY: build run test lint bench fuzz conformance pgo world clean help
@@ -18,8 +17,8 @@ LISTEN6 := $(shell grep -qs ' lo$$' /proc/net/if_inet6 && echo "--listen '[::1]:
 build: ## build bin/geodns (the default target)
 	CGO_ENABLED=0 $(GO) build -trimpath -buildvcs=false -ldflags '$(LDFLAGS)' -o bin/geodns ./cmd/geodns
 
-run: build ## serve zones/ on 127.0.0.1 and ::1, port PORT=5353; metrics on PORT + 2700
-	bin/geodns serve --config zones/geodns.yaml --listen 127.0.0.1:$(PORT) $(LISTEN6) --http 127.0.0.1:$$(($(PORT) + 2700))
+run: build ## run the demo cluster and serve zones/ on PORT=5353; status page on PORT + 2700
+	@bin/geodns demo --samples --port $(PORT) --traffic=$(TRAFFIC)
 
 # Tests, linters and the servers that tests build share one set of compiled packages. Each other
 # combination of flags compiles all dependencies again. make conformance tests with the profile.

@@ -5,139 +5,188 @@ import (
 	"math/rand/v2"
 	"net"
 	"os"
-	"os/exec"
+	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
-	"github.com/miekg/dns"
+	"geodns/tests/harness"
 )
 
-// TestReadme follows the README's quick start (make, make run and the sample session) and compares
-// the output. It does the same for the examples in docs/steering.md. Record order and message IDs
-// are ignored.
+const endOfTour = "Ctrl-C ends the demo."
+
+// TestReadme follows the README in a copy of the source tree, and then the other pages that rely on
+// make run.
 func TestReadme(t *testing.T) {
-	port := unusedPort(t)
-	// Start without a store, like a new user, so that earlier runs do not affect the answers.
-	for _, file := range []string{"../run/geodns.db", "../run/geodns.db.serials"} {
-		if err := os.Remove(file); err != nil && !os.IsNotExist(err) {
-			t.Fatal(err)
+	t.Parallel()
+	must(t, harness.NoteSources(".."))
+	ports, dir := freePorts(t), newHome(t)
+	for _, name := range []string{"Makefile", "go.mod", "go.sum", "cmd", "internal"} {
+		source, err := filepath.Abs("../" + name)
+		must(t, err)
+		must(t, os.Symlink(source, filepath.Join(dir, name)))
+	}
+	must(t, os.CopyFS(filepath.Join(dir, "zones"), os.DirFS("../zones")))
+	must(t, os.WriteFile(filepath.Join(dir, ".gitignore"), []byte(document(t, ".gitignore", ports)), 0o644))
+	first, second := openTerminal(t, dir, ports.Replace("PORT=5353")), openTerminal(t, dir)
+	second.expect("unset ${!GIT_@}; git init -q -b main && git add .", "")
+
+	readme := document(t, "README.md", ports)
+	tour, _ := first.start(blocks(readme, "sh"), endOfTour)
+	second.follow(blocks(document(t, "docs/samples.md", ports), "console"), 11)
+	second.follow(blocks(document(t, "docs/steering.md", ports), "console"), 30)
+	second.follow(blocks(readme, "console"), 15)
+	for line := range strings.Lines(transcriptOf(tour)) {
+		if !strings.Contains(readme, line) {
+			t.Errorf("the tour differs from the README's session: %s", line)
 		}
 	}
-	makeRun(t, port)
-	t.Run("samples.md", func(t *testing.T) { runSession(t, "../docs/samples.md", port, 11) })
-	t.Run("steering.md", func(t *testing.T) { runSession(t, "../docs/steering.md", port, 30) })
-	// Last, because its drain raises a serial.
-	t.Run("README.md", func(t *testing.T) { runSession(t, "../README.md", port, 6) })
+	second.expect("git ls-files --modified --others --exclude-standard", "")
+
+	// The samples are watched, and their errors reach the terminal.
+	second.expect("echo 'new A 192.0.2.1' >> zones/world.example.zone", "")
+	second.expect(ports.Replace("dig @127.0.0.1 -p 5353 +short new.world.example"), "192.0.2.1")
+	second.expect("echo 'bad A 192.0.2.256' >> zones/world.example.zone", "")
+	if before, _ := first.read("192.0.2.256"); strings.Contains(before, "level=INFO") {
+		t.Errorf("the log pushes the tour off the screen:\n%s", before)
+	}
+	first.end(syscall.SIGTERM)
+	second.expect("test ! -e zones/db.demo.example", "")
 }
 
-// runSession runs a document's commands. least is the minimum number expected.
-func runSession(t *testing.T, file string, port, least int) {
-	text, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	session := sessions(string(text))
-	if len(session) < least {
-		t.Fatalf("%s has %d commands: has its form changed?", file, len(session))
-	}
-	for _, c := range session {
-		command := strings.ReplaceAll(c.command, "-p 5353", fmt.Sprintf("-p %d", port))
-		if strings.Contains(command, "@::1") && !hasIPv6() {
-			t.Logf("this machine has no IPv6, which %q needs", c.command)
-			continue
-		}
-		cmd := exec.Command("bash", "-c", command)
-		cmd.Dir = ".."
-		out, _ := cmd.CombinedOutput() // check is expected to fail; its output shows it
-		if got, want := comparable(string(out)), comparable(c.output); !slices.Equal(got, want) {
-			t.Errorf("$ %s\nprints\n%s\nbut %s shows\n%s", c.command, out, file, c.output)
+func TestTutorial(t *testing.T) {
+	term := withBinary(t)()
+	term.follow(blocks(document(t, "docs/tutorial.md", freePorts(t)), "console"), 35)
+	term.expect("wait", "")
+}
+
+// A block of another kind would not be run.
+func TestCommandBlocksAreLabelled(t *testing.T) {
+	for file, kinds := range map[string]string{"README.md": "sh|console|zone", "docs/tutorial.md": "console"} {
+		if text := document(t, file, strings.NewReplacer()); blocks(text, kinds) != blocks(text, `\w*`) {
+			t.Errorf("%s has a block that is not labelled %s", file, kinds)
 		}
 	}
 }
 
-// makeRun runs "make run" until the test ends.
-func makeRun(t *testing.T, port int) {
-	cmd := exec.Command("make", "run", fmt.Sprintf("PORT=%d", port))
-	cmd.Dir = ".."
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	var log strings.Builder
-	cmd.Stdout, cmd.Stderr = &log, &log
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGTERM)
-		_ = cmd.Wait()
-		if t.Failed() {
-			t.Log(log.String())
-		}
-	})
-	client := &dns.Client{Timeout: 100 * time.Millisecond}
-	question := new(dns.Msg).SetQuestion("cluster.example.", dns.TypeSOA)
-	for end := time.Now().Add(6 * time.Minute); time.Now().Before(end); time.Sleep(50 * time.Millisecond) {
-		if r, _, err := client.Exchange(question, fmt.Sprintf("127.0.0.1:%d", port)); err == nil && len(r.Answer) == 1 {
-			return
-		}
-	}
-	t.Fatal("make run does not answer")
+// TestDemo follows the tour, after a run that was killed in a state that contradicts it.
+func TestDemo(t *testing.T) {
+	open, ports := withBinary(t), freePorts(t)
+	demo, term := ports.Replace("bin/geodns demo --port 5353"), open()
+	const socket = " --socket geodns-demo/control.sock"
+	killed := open()
+	killed.start(demo+" --traffic=false", endOfTour)
+	term.refuses(demo, `already running.* kill \d+`)
+	term.expect("bin/geodns drain lon"+socket, "...")
+	term.expect("bin/geodns demo stop nyc1", "...")
+	term.refuses(ports.Replace("curl -S 127.0.202.1:8054"), `curl: \(7\)`)
+	term.expect("bin/geodns status -o json"+socket+` | grep -c '"udp": *0'`, "1")
+	killed.end(syscall.SIGKILL)
+	term.refuses("bin/geodns demo stop tyo", "no running demo")
+
+	running := open()
+	tour, _ := running.start(demo, endOfTour)
+	term.expect("while bin/geodns status -o json"+socket+` | grep -q '"udp": *0'; do :; done`, "")
+	term.expect("bin/geodns reload"+socket, "...")
+	term.follow(transcriptOf(tour), 9)
+	term.expect("curl -f "+regexp.MustCompile(`http://\S+`).FindString(tour), "...")
+	term.expect("bin/geodns demo stop tyo1", "...")
+	term.expect("bin/geodns demo start tyo1", "tyo1 has failed repeatedly, so geodns waits for 4 successful probes (flap damping)\n...")
+	term.expect(ports.Replace("dig @127.0.0.1 -p 5353 -b 127.81.0.1 +short www.demo.example"), "127.0.203.1\n127.0.203.2")
+	term.expect(ports.Replace("dig @127.0.0.1 -p 5353 -b 127.81.0.1 +short shop.demo.example"), "127.0.201.1\n127.0.201.2")
+	running.end(syscall.SIGHUP)
+	term.refuses("bin/geodns demo stop tyo", "no running demo")
 }
 
-// step is a command in a document and its expected output.
-type step struct{ command, output string }
+func TestDemoErrors(t *testing.T) {
+	term, ports := withBinary(t)(), freePorts(t)
+	demo := ports.Replace("bin/geodns demo --port 5353")
+	for _, busy := range strings.Fields(ports.Replace("127.0.0.1:5353 127.0.202.2:8054 127.0.0.1:8053")) {
+		l, err := net.Listen("tcp", busy)
+		must(t, err)
+		term.refuses(demo, busy+".*already in use.*move the demo with --port")
+		must(t, l.Close())
+	}
+	term.refuses("bin/geodns demo stop paris", "the sites are lon, nyc and tyo")
+	term.refuses("bin/geodns demo --port 65000", "--port must be between")
+	term.refuses(demo+" --samples", "cannot find the samples")
+	term.refuses("chmod 777 geodns-demo; "+demo, "writable by everyone")
+}
 
-// sessions finds the commands in a document's console blocks.
-func sessions(text string) (steps []step) {
-	inside := false
-	for line := range strings.Lines(text) {
-		switch {
-		case strings.HasPrefix(line, "```"):
-			inside = strings.HasPrefix(line, "```console")
-		case inside && strings.HasPrefix(line, "$ "):
-			steps = append(steps, step{command: strings.TrimSpace(line[2:])})
-		case inside && len(steps) > 0:
-			steps[len(steps)-1].output += line
+func TestInit(t *testing.T) {
+	term := withBinary(t)()
+	const initA = "bin/geodns init --dir a "
+	for _, args := range []string{"../x", "192.0.2.1", "a.test www", "a.test fe80::1%lo", "--listen 53", "--web-port 0"} {
+		term.refuses(initA+args, "valid")
+	}
+	for _, args := range []string{"", "--listen 0.0.0.0:53", "--listen [::]:65535", "A.Test. 10.0.0.1 10.0.0.1 2001:db8::"} {
+		term.expect(initA+args+" && bin/geodns check --strict --ignore ns-single --config a/geodns.yaml && rm -r a", "...")
+	}
+	for _, file := range []string{"a/geodns.yaml", "a/zones/example.org.zone"} {
+		term.refuses("mkdir -p a/zones; echo mine > "+file+"; "+initA, file+" already exists")
+		term.expect("grep -r '' a && rm -r a", file+":mine")
+	}
+}
+
+// withBinary makes a test parallel, and returns a function that opens terminals in a directory
+// with only bin/geodns in it.
+func withBinary(t *testing.T) func() *terminal {
+	if target.Kind != harness.Geodns {
+		t.Skip("only geodns has these commands")
+	}
+	t.Parallel()
+	must(t, harness.NoteSources(".."))
+	dir := newHome(t)
+	must(t, os.Mkdir(filepath.Join(dir, "bin"), 0o755))
+	must(t, os.Symlink(target.Binary, filepath.Join(dir, "bin", "geodns")))
+	return func() *terminal { return openTerminal(t, dir, "XDG_CACHE_HOME="+dir) }
+}
+
+func document(t *testing.T, file string, ports *strings.Replacer) string {
+	text, err := os.ReadFile("../" + file)
+	must(t, err)
+	return ports.Replace(string(text))
+}
+
+// blocks joins the code blocks whose label matches a pattern.
+func blocks(text, label string) (joined string) {
+	for i, part := range strings.Split(text, "\n```") {
+		if kind, body, _ := strings.Cut(part, "\n"); i%2 == 1 && regexp.MustCompile("^("+label+")$").MatchString(kind) {
+			joined += body + "\n"
 		}
 	}
-	return steps
+	return joined
 }
 
-var messageID = regexp.MustCompile(`\bid: \d+`)
-
-// comparable returns the output as sorted lines, without the parts that vary between runs.
-func comparable(output string) (lines []string) {
-	for line := range strings.Lines(messageID.ReplaceAllString(output, "id: N")) {
-		if words := strings.Fields(line); len(words) > 0 {
-			lines = append(lines, strings.Join(words, " "))
+// transcriptOf returns the tour's commands and their output, which are indented.
+func transcriptOf(tour string) (transcript string) {
+	for line := range strings.Lines(tour) {
+		if rest, ok := strings.CutPrefix(line, "    "); ok {
+			transcript += rest
 		}
 	}
-	slices.Sort(lines)
-	return lines
+	return transcript
 }
 
-func hasIPv6() bool {
-	c, err := net.ListenPacket("udp6", "[::1]:0")
-	if err == nil {
-		_ = c.Close()
-	}
-	return err == nil
-}
-
-func unusedPort(t *testing.T) int {
-	// Choose a port below the ephemeral range whose HTTP port (see the Makefile) is also free.
+// freePorts maps the ports in the documents to free ones below the ephemeral range.
+func freePorts(t *testing.T) *strings.Replacer {
 	for {
-		port := 20_000 + rand.IntN(5_000)
-		a, err := net.Listen("tcp4", fmt.Sprintf("127.0.0.1:%d", port))
+		// Holding the first port of a block reserves the block against parallel tests.
+		base := 20_000 + 4*rand.IntN(600)
+		l, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", base))
 		if err != nil {
 			continue
 		}
-		b, err := net.Listen("tcp4", fmt.Sprintf("127.0.0.1:%d", port+2700))
-		if a.Close(); err == nil {
-			b.Close()
-			return port
+		t.Cleanup(func() { _ = l.Close() })
+		var pairs []string
+		free := true
+		for shown, offset := range map[string]int{"5353": 1, "8053": 2701, "8054": 2702, "5301": 3, "8001": 2703} {
+			pairs = append(pairs, shown, fmt.Sprint(base+offset))
+			free = free && isFree(fmt.Sprint(":", base+offset))
+		}
+		if free {
+			return strings.NewReplacer(pairs...)
 		}
 	}
 }

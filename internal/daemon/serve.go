@@ -40,6 +40,10 @@ type Options struct {
 	// Embedded is set if the server shares its process with others, as in tests. It then leaves the
 	// memory limit and capabilities alone, and loads no kernel program.
 	Embedded bool
+	// Adjust, if set, changes the configuration each time it is read.
+	Adjust func(*config.Config)
+	// Ready, if set, is called once queries are answered.
+	Ready func()
 }
 
 // Run starts a server and blocks until it stops.
@@ -249,6 +253,9 @@ func (d *instance) configure() (*config.Config, error) {
 	if len(d.o.Listen) > 0 {
 		cfg.Listen = d.o.Listen
 	}
+	if d.o.Adjust != nil {
+		d.o.Adjust(cfg)
+	}
 	return cfg, nil
 }
 
@@ -350,6 +357,9 @@ func (d *instance) announceServing() {
 	zones := d.holder.Load().Zones.Len()
 	d.log.Info("serving", "event", "server-started", "version", d.o.Version, "zones", zones, "listen", addresses(d.server.Addrs()), "tls", addresses(d.server.TLSAddrs()))
 	d.manager.ready(fmt.Sprintf("serving %d zones", zones))
+	if d.o.Ready != nil {
+		d.o.Ready()
+	}
 }
 
 // announceShutdown notifies systemd and the components that shutdown has begun.

@@ -10,7 +10,7 @@ import (
 // mayImport says which packages of the house each may import: things flow one
 // way. A package that is not here has no place in the house yet.
 var mayImport = map[string][]string{
-	"cmd/geodns":      {"check", "config", "control", "daemon", "drill", "explain", "geo", "geo/build", "geo/builtin", "geo/country", "geo/anycast", "geo/coverage", "geo/towns", "geo/download", "geo/remote", "geo/whois", "guard", "plain", "steer", "wire", "zonedir", "zonefile"},
+	"cmd/geodns":      {"check", "config", "control", "daemon", "demo", "drill", "explain", "geo", "geo/build", "geo/builtin", "geo/country", "geo/anycast", "geo/coverage", "geo/towns", "geo/download", "geo/remote", "geo/whois", "guard", "plain", "starter", "steer", "wire", "zonedir", "zonefile"},
 	"internal/daemon": {anything},
 
 	// The query path, from the message to the snapshot.
@@ -87,6 +87,10 @@ var mayImport = map[string][]string{
 	"internal/config":   {"plain", "wire"},
 
 	"internal/atomicfile": nil,
+
+	// For new users.
+	"internal/demo":    {"config", "control"},
+	"internal/starter": {"atomicfile"},
 
 	"internal/presubmit": nil,
 	// Black boxes: they know the program by its sockets.

@@ -1,0 +1,60 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/signal"
+	"syscall"
+
+	"github.com/spf13/cobra"
+
+	"geodns/internal/daemon"
+	"geodns/internal/demo"
+)
+
+func newDemo() *cobra.Command {
+	o := demo.Options{Program: os.Args[0]}
+	cmd := &cobra.Command{
+		Use:   "demo",
+		Short: "Run a demo cluster on this machine",
+		Long: `Demo runs a name server and six web nodes at three sites, all on loopback addresses, and
+prints a tour of things to try. It needs neither root nor a configuration, and every run
+starts from the same state. Its files are in ~/.cache/geodns-demo.`,
+		Args: unknownCommand, SuggestionsMinimumDistance: 2,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if o.Port == 0 || o.Port > demo.MaxPort {
+				return usageError{fmt.Errorf("--port must be between 1 and %d", demo.MaxPort)}
+			}
+			o.Stdout, o.Stderr = cmd.OutOrStdout(), cmd.ErrOrStderr()
+			return demo.Run(o, func(s demo.Server) error { return serveDemo(cmd.Context(), s) })
+		},
+	}
+	flags := cmd.Flags()
+	flags.Uint16Var(&o.Port, "port", 5353, "the DNS `PORT`; the status page uses PORT+2700, and the web nodes PORT+2701")
+	flags.BoolVar(&o.Samples, "samples", false, "also serve the source tree's ./zones, and keep files in ./run, as make run does")
+	flags.BoolVar(&o.Traffic, "traffic", true, "send sample queries over loopback, to fill the status page")
+	cmd.AddCommand(newDemoSwitch("stop", "Stop", false), newDemoSwitch("start", "Start", true))
+	return cmd
+}
+
+// serveDemo runs the demo's name server. Unlike a real one, it ends when its terminal is closed.
+func serveDemo(ctx context.Context, s demo.Server) error {
+	if !signal.Ignored(syscall.SIGHUP) {
+		var stop func()
+		ctx, stop = signal.NotifyContext(ctx, syscall.SIGHUP)
+		defer stop()
+	}
+	return daemon.Run(ctx, daemon.Options{Config: s.Config, Adjust: s.Adjust, Ready: s.Ready, Stderr: s.Log, Version: thisVersion()})
+}
+
+func newDemoSwitch(name, verb string, up bool) *cobra.Command {
+	return &cobra.Command{
+		Use:   name + " NODE|SITE",
+		Short: verb + " web nodes of the demo, and wait until geodns notices",
+		Args:  exactly(1, "specify one node or site, such as tyo1 or tyo"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return demo.Switch(cmd.Context(), args[0], up, cmd.OutOrStdout())
+		},
+	}
+}

@@ -1,0 +1,97 @@
+package main
+
+import (
+	"fmt"
+	"io"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"geodns/internal/control"
+	"geodns/internal/starter"
+)
+
+func newInit() *cobra.Command {
+	s := starter.Setup{Zone: "example.org"}
+	var listen string
+	cmd := &cobra.Command{
+		Use:   "init [ZONE [ADDRESS...]]",
+		Short: "Write a first configuration and zone",
+		Long: `Init writes a commented configuration and a zone (default: example.org) in which www leads
+to the healthy web servers among the given addresses (default: this machine). It never
+overwrites a file.
+
+As root and without --dir, it sets up /etc/geodns, for port 53 of this machine's address.
+Otherwise everything stays in one directory, and the server listens on 127.0.0.1:5301.`,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := parseSetup(&s, args, listen); err != nil {
+				return usageError{err}
+			}
+			if s.System = s.Dir == "" && os.Geteuid() == 0; s.System {
+				s.Dir = filepath.Dir(defaultConfig)
+			} else if s.Dir == "" {
+				s.Dir = "ns1"
+			}
+			if err := s.Write(); err != nil {
+				return err
+			}
+			return printNextSteps(cmd.OutOrStdout(), &s)
+		},
+	}
+	flags := cmd.Flags()
+	flags.StringVar(&s.Dir, "dir", "", "the `DIRECTORY` to write to; default: ./ns1, or /etc/geodns as root")
+	flags.StringVar(&listen, "listen", "", "the name server's `ADDRESS:PORT`")
+	flags.Uint16Var(&s.WebPort, "web-port", 80, "the `PORT` on which the web servers are probed")
+	return cmd
+}
+
+func parseSetup(s *starter.Setup, args []string, listen string) (err error) {
+	if len(args) > 0 {
+		s.Zone, args = strings.ToLower(strings.TrimSuffix(args[0], ".")), args[1:]
+	}
+	// The length limit leaves room for the names in the zone, and for the name of a temporary file.
+	const rest = `([a-z0-9-]{0,61}[a-z0-9])?`
+	if len(s.Zone) > 200 || !regexp.MustCompile(`^([a-z0-9]`+rest+`\.)*[a-z]`+rest+`$`).MatchString(s.Zone) {
+		return fmt.Errorf("%q is not a valid zone name: expected one such as example.org, of at most 200 characters", s.Zone)
+	}
+	for _, text := range args {
+		a, _ := netip.ParseAddr(text)
+		if !isHost(a) {
+			return fmt.Errorf("%q is not a valid address for a web server: expected one such as 192.0.2.10", text)
+		}
+		if !slices.Contains(s.Web, a) {
+			s.Web = append(s.Web, a)
+		}
+	}
+	if s.WebPort == 0 {
+		return fmt.Errorf("--web-port %d is invalid: expected 1 to 65535", s.WebPort)
+	}
+	s.Listen, err = netip.ParseAddrPort(listen)
+	if listen != "" && (err != nil || s.Listen.Port() == 0 || !isHost(s.Address())) {
+		return fmt.Errorf("--listen %q is invalid: expected ADDRESS:PORT, such as 127.0.0.1:53 or [::1]:53", listen)
+	}
+	return nil
+}
+
+// isHost reports whether an address is suitable for an address record.
+func isHost(a netip.Addr) bool {
+	return (a.IsGlobalUnicast() || a.IsLoopback()) && a.Zone() == "" && !a.Is4In6()
+}
+
+func printNextSteps(out io.Writer, s *starter.Setup) error {
+	serve := []string{"serve"}
+	if !s.System {
+		serve = append(serve, "--config", s.ConfigFile())
+	}
+	w := newPage(out)
+	w.printf("wrote %s and %s\n", s.ConfigFile(), s.ZoneFile())
+	w.printf("start the server:  %s\n", control.CLI{Program: os.Args[0]}.Command(serve...))
+	w.printf("query it:          dig @%s -p %d www.%s\n", s.Address(), s.Listen.Port(), s.Zone)
+	w.printf("watch it:          http://%s/\n", s.HTTP())
+	return w.err
+}

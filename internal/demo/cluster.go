@@ -1,0 +1,55 @@
+// Package demo owns the demo cluster: its zone, its web nodes, its sample traffic and its tour.
+//
+// The name server is an ordinary one, which learns of stopped nodes only by probing them. All
+// traffic stays on loopback, and every run starts from the same state, however the last one ended.
+package demo
+
+import (
+	"embed"
+	"fmt"
+	"net/netip"
+	"strings"
+	"text/template"
+)
+
+const apex = "demo.example."
+
+//go:embed *.tmpl
+var templates embed.FS
+
+// node is one web server. No sample zone uses its address.
+type node struct {
+	Name, Site, City string
+	Addr             netip.Addr
+}
+
+func nodes() (all []node) {
+	for i, site := range [][2]string{{"lon", "London"}, {"nyc", "New York"}, {"tyo", "Tokyo"}} {
+		for n := byte(1); n <= 2; n++ {
+			all = append(all, node{fmt.Sprint(site[0], n), site[0], site[1], netip.AddrFrom4([4]byte{127, 0, byte(201 + i), n})})
+		}
+	}
+	return all
+}
+
+// nodesOf returns the nodes that a node's name, its address or a site's name refers to.
+func nodesOf(name string) (found []node, err error) {
+	for _, n := range nodes() {
+		if name == n.Name || name == n.Site || name == n.Addr.String() || strings.EqualFold(name, n.City) {
+			found = append(found, n)
+		}
+	}
+	if found == nil {
+		err = fmt.Errorf("unknown node or site %q; the sites are lon, nyc and tyo, each with two nodes such as tyo1 and tyo2", name)
+	}
+	return found, err
+}
+
+// render fills in an embedded template, and panics if the template has an error.
+func render(name string, data any) string {
+	var text strings.Builder
+	if err := template.Must(template.ParseFS(templates, name+".tmpl")).Execute(&text, data); err != nil {
+		panic(err)
+	}
+	return text.String()
+}

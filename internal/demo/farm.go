@@ -1,0 +1,85 @@
+package demo
+
+import (
+	"fmt"
+	"net"
+	"net/http"
+	"net/netip"
+	"sync"
+	"time"
+)
+
+// farm runs the web nodes, and stops and starts them on request.
+type farm struct {
+	port         uint16
+	commands     net.Listener
+	stopCommands func()
+
+	mu      sync.Mutex
+	running map[node]func() // how to stop each running node
+}
+
+// openFarm starts all nodes, and opens the Unix socket for commands.
+func openFarm(port uint16, socket string) (*farm, error) {
+	l, err := net.Listen("unix", socket)
+	if err != nil {
+		return nil, fmt.Errorf("cannot open the demo's socket: %w; if the path is too long, set XDG_CACHE_HOME to a shorter one", err)
+	}
+	f := &farm{port: port, commands: l, stopCommands: func() { _ = l.Close() }, running: map[node]func(){}}
+	if err := f.set(nodes(), true); err != nil {
+		f.close()
+		return nil, err
+	}
+	return f, nil
+}
+
+// acceptCommands is called once the name server is ready. Earlier commands wait until then.
+func (f *farm) acceptCommands() { f.stopCommands = serveHTTP(f.commands, f.command) }
+
+func (f *farm) close() {
+	f.stopCommands()
+	_ = f.set(nodes(), false) // only starting can fail
+}
+
+func (f *farm) command(w http.ResponseWriter, r *http.Request) {
+	list, err := nodesOf(r.FormValue("name"))
+	if err == nil {
+		err = f.set(list, r.FormValue("up") == "true")
+	}
+	if err != nil {
+		http.Error(w, err.Error(), http.StatusConflict)
+	}
+}
+
+// set starts or stops nodes, unless they are already in that state.
+func (f *farm) set(list []node, up bool) error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for _, n := range list {
+		switch stop, running := f.running[n]; {
+		case running && !up:
+			stop()
+			delete(f.running, n)
+		case !running && up:
+			l, err := net.Listen("tcp", netip.AddrPortFrom(n.Addr, f.port).String())
+			if err != nil {
+				return fmt.Errorf("cannot start web node %s: %w", n.Name, err)
+			}
+			f.running[n] = serveHTTP(l, func(w http.ResponseWriter, _ *http.Request) {
+				fmt.Fprintf(w, "Hello from %s in %s\n", n.Name, n.City)
+			})
+		}
+	}
+	return nil
+}
+
+// serveHTTP serves l until stop closes it and all its connections.
+func serveHTTP(l net.Listener, h http.HandlerFunc) (stop func()) {
+	s := &http.Server{Handler: h, ReadTimeout: 10 * time.Second}
+	var serving sync.WaitGroup
+	serving.Go(func() { _ = s.Serve(l) })
+	return func() {
+		_ = s.Close()
+		serving.Wait()
+	}
+}

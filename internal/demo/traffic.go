@@ -1,0 +1,45 @@
+package demo
+
+import (
+	"context"
+	"math/rand/v2"
+	"net"
+	"net/netip"
+	"time"
+
+	"github.com/miekg/dns"
+)
+
+// queriesPerSecond is below the capacity of a single site, so the tour's clients never spill.
+const queriesPerSecond = 25
+
+// sendTraffic queries the server until ctx is done.
+func sendTraffic(ctx context.Context, server netip.AddrPort) {
+	tick := time.NewTicker(time.Second / queriesPerSecond)
+	defer tick.Stop()
+	client := dns.Client{Timeout: time.Second}
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+			_, _, _ = client.ExchangeContext(ctx, randomQuery(), server.String()) // only the server's counters matter
+		}
+	}
+}
+
+// randomQuery returns a query on behalf of a random IPv4 network, which the built-in geography
+// locates. Nothing is sent to that network.
+func randomQuery() *dns.Msg {
+	name := "www."
+	if rand.N(10) == 0 {
+		name = "shop."
+	}
+	var client net.IP
+	for !client.IsGlobalUnicast() || client.IsPrivate() {
+		client = net.IPv4(1+rand.N[byte](223), rand.N[byte](255), rand.N[byte](255), 0)
+	}
+	m := new(dns.Msg).SetQuestion(name+apex, dns.TypeA).SetEdns0(1232, false)
+	m.IsEdns0().Option = []dns.EDNS0{&dns.EDNS0_SUBNET{Code: dns.EDNS0SUBNET, Family: 1, SourceNetmask: 24, Address: client}}
+	return m
+}

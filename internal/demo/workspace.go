@@ -1,0 +1,123 @@
+package demo
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"syscall"
+)
+
+const (
+	// The directories of make run, relative to the source tree.
+	samplesDir   = "zones"
+	samplesState = "run"
+
+	// zoneFile does not end in .zone, so that only the demo takes it for one of the samples.
+	zoneFile      = "db.demo.example"
+	storeFile     = "demo.db"
+	controlSocket = "control.sock"
+	demoSocket    = "demo.sock"
+)
+
+// Without the samples, the demo needs its own configuration and client locations.
+const (
+	ownConfig   = "zones: .\ncontrol: ../" + controlSocket + "\nstore: ../" + storeFile + "\ngeo: {networks: networks.csv}\n"
+	ownNetworks = `prefix,country,city,lat,lon
+127.1.0.0/16,US,New York,40.71,-74.01
+127.44.0.0/16,GB,London,51.51,-0.13
+127.81.0.0/16,JP,Tokyo,35.68,139.69
+`
+)
+
+// workspace holds the files of one running demo.
+type workspace struct {
+	dir, zones string
+	lock, log  *os.File
+}
+
+func (w *workspace) path(name string) string { return filepath.Join(w.dir, name) }
+func (w *workspace) config() string          { return filepath.Join(w.zones, "geodns.yaml") }
+func (w *workspace) zone() string            { return filepath.Join(w.zones, zoneFile) }
+
+// userDir returns the directory of a demo without samples. It is the same in all of a user's
+// terminals.
+func userDir() (string, error) {
+	cache, err := os.UserCacheDir()
+	if err != nil {
+		return "", fmt.Errorf("cannot find a directory for the demo: %w; set one of them", err)
+	}
+	return filepath.Join(cache, "geodns-demo"), nil
+}
+
+// checkPrivate refuses a directory that another user could have prepared.
+func checkPrivate(dir string) error {
+	info, err := os.Lstat(dir)
+	if err == nil && (int(info.Sys().(*syscall.Stat_t).Uid) != os.Geteuid() || info.IsDir() && info.Mode()&0o002 != 0) {
+		return fmt.Errorf("%s belongs to another user or is writable by everyone; remove it and try again", dir)
+	}
+	return err
+}
+
+// openWorkspace locks the demo's directory and replaces whatever an earlier run left there.
+func openWorkspace(samples bool, zone string) (w *workspace, err error) {
+	w = &workspace{dir: samplesState, zones: samplesDir}
+	if !samples {
+		if w.dir, err = userDir(); err != nil {
+			return nil, err
+		}
+		w.zones = w.path("zones")
+	} else if _, err := os.Stat(w.config()); err != nil {
+		return nil, fmt.Errorf("cannot find the samples: %w; run this at the top of the source tree, or omit --samples", err)
+	}
+	if err := w.acquire(); err != nil {
+		return nil, err
+	}
+	w.clear()
+	if !samples {
+		err = errors.Join(os.MkdirAll(w.zones, 0o700), os.WriteFile(w.config(), []byte(ownConfig), 0o600),
+			os.WriteFile(filepath.Join(w.zones, "networks.csv"), []byte(ownNetworks), 0o600))
+	}
+	if err = errors.Join(err, os.WriteFile(w.zone(), []byte(zone), 0o644)); err == nil {
+		w.log, err = os.Create(w.path("demo.log"))
+	}
+	if err != nil {
+		w.close()
+		return nil, err
+	}
+	return w, nil
+}
+
+// acquire takes a lock that the kernel releases when the process ends.
+func (w *workspace) acquire() (err error) {
+	if err := os.MkdirAll(w.dir, 0o700); err != nil {
+		return fmt.Errorf("cannot create the demo's directory: %w", err)
+	}
+	if err := checkPrivate(w.dir); err != nil {
+		return err
+	}
+	if w.lock, err = os.OpenFile(w.path("demo.lock"), os.O_CREATE|os.O_RDWR, 0o600); err != nil {
+		return err
+	}
+	lock := syscall.Flock_t{Type: syscall.F_WRLCK}
+	if err = syscall.FcntlFlock(w.lock.Fd(), syscall.F_SETLK, &lock); err == nil {
+		return nil
+	}
+	defer w.lock.Close()
+	if syscall.FcntlFlock(w.lock.Fd(), syscall.F_GETLK, &lock) == nil && lock.Pid > 0 {
+		return fmt.Errorf("a demo is already running; end it with Ctrl-C in its terminal, or with kill %d", lock.Pid)
+	}
+	return fmt.Errorf("cannot lock %s: %w; end any other demo and try again", w.lock.Name(), err)
+}
+
+// clear removes the state of a run. Old drains and verdicts would contradict the tour.
+func (w *workspace) clear() {
+	for _, file := range []string{w.zone(), w.path(storeFile), w.path(storeFile + ".serials"), w.path(demoSocket)} {
+		_ = os.Remove(file) // usually there is none
+	}
+}
+
+func (w *workspace) close() {
+	w.clear()
+	_, _ = w.log.Close(), w.lock.Close()
+}
