@@ -34,6 +34,8 @@ func TestReadme(t *testing.T) {
 
 	readme := document(t, "README.md", ports)
 	tour, _ := first.start(blocks(readme, "sh"), endOfTour)
+	// The samples are not probed, and must not greet a new user with an alarm.
+	second.expect("bin/geodns status --socket run/control.sock | head -1 | grep -o 'are up'", "are up")
 	second.follow(blocks(document(t, "docs/samples.md", ports), "console"), 11)
 	second.follow(blocks(document(t, "docs/steering.md", ports), "console"), 30)
 	second.follow(blocks(readme, "console"), 15)

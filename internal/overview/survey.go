@@ -92,6 +92,9 @@ func (n *name) dead() bool {
 	if c.Writer && c.Stage == steer.AsIfUndrained {
 		return false // a drained writer serves until another takes over
 	}
+	if c.Writer && c.Stage == steer.AsIfLive && !slices.ContainsFunc(n.nodes, func(x *node) bool { return x.probed }) {
+		return false // without probes the writer is unknown, not down
+	}
 	return c.Stage > steer.BelowFloor && c.Stage != steer.OtherFamily
 }
 
