@@ -1,12 +1,14 @@
 package server
 
 import (
+	"bytes"
 	"cmp"
 	"fmt"
 	"net"
 	"net/netip"
 	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -202,4 +204,22 @@ func TestOneTurnPerClient(t *testing.T) {
 		c.write(framed(query(1)))
 		defer c.expect(query(1))
 	}
+}
+
+// Regression test: an evicted connection stayed open for as long as it kept sending and reading.
+func TestBusyConnectionIsEvicted(t *testing.T) {
+	entered, proceed := make(chan struct{}), make(chan struct{})
+	pause := sync.OnceFunc(func() { close(entered); <-proceed })
+	s := start(t, Config{Listen: listen("127.0.0.1:0")}, func(req []byte, from addr, udp bool, out []byte) []byte {
+		pause()
+		return echo(req, from, udp, out)
+	})
+	c := dial(t, s.Addrs()[0])
+	c.write(bytes.Repeat(framed(query(1)), 10*turnQueries))
+	<-entered
+	for conn := range s.tcp.all {
+		s.tcp.remove(conn)
+	}
+	close(proceed)
+	c.expectClosed()
 }

@@ -199,6 +199,9 @@ func (c *tcpConn) answerAll(w *worker, fd uintptr, n int) (used int, ok bool) {
 		}
 		req := w.in[used+lenPrefix:][:size:size]
 		used += lenPrefix + size
+		if c.turn == nil && !c.s.tcp.begin(c) {
+			return used, false // evicted while it was busy
+		}
 		c.takeTurn()
 		reply := c.answerOne(w, req, w.out[pending:])
 		if reply > 0 {

@@ -157,6 +157,10 @@ func (s attacked) observe(label, network string, from net.IP) (report func()) {
 	for i := range queries {
 		asking.Go(func() {
 			time.Sleep(attackTime/4 + rand.N(attackTime/2))
+			from := slices.Clone(from)
+			if network == "tcp" {
+				from[3] += byte(i % 200) // each is a new client
+			}
 			if start := time.Now(); s.ask(network, from) {
 				a.latencies[i] = time.Since(start)
 			}
