@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"os/signal"
+	"regexp"
 	"strings"
 	"syscall"
 	"time"
@@ -136,7 +137,7 @@ const maxRemoved = 20
 func statusPage(out io.Writer, s *control.Status, now time.Time, colour bool) error {
 	w := &page{w: out, colour: colour}
 	if len(s.Incidents) > 0 {
-		incidentText(w, &s.Incidents[0])
+		incidentsText(w, s.Incidents)
 	}
 	w.columns(func() { serverText(w, s, now) })
 	for _, reason := range s.Reasons {
@@ -160,15 +161,23 @@ func statusPage(out io.Writer, s *control.Status, now time.Time, colour bool) er
 	return w.err
 }
 
-// incidentText prints the summary that the status page begins with. The details follow in the tables.
-func incidentText(w *page, x *control.Incident) {
-	code := map[control.Level]string{control.LevelOK: green, control.LevelCritical: red}[x.Level]
-	w.printf("%s\n", w.paint(cmp.Or(code, yellow), plain.Text(x.Headline)))
-	w.columns(func() {
-		for _, a := range x.Advice {
-			w.printf("  %s\t%s\n", a.Question, plain.Text(a.Short))
+// incidentsText prints the summary that the status page begins with: the worst incident with its
+// advice, then the other headlines. The details follow in the tables.
+func incidentsText(w *page, list []control.Incident) {
+	clock := regexp.MustCompile(`( \d\d:\d\d(:\d\d)?)([., ])`)
+	text := func(s string) string { return clock.ReplaceAllString(plain.Text(strings.TrimSpace(s)), "$1 UTC$3") }
+	for i, x := range list {
+		code := map[control.Level]string{control.LevelOK: green, control.LevelCritical: red}[x.Level]
+		if w.printf("%s\n", w.paint(cmp.Or(code, yellow), text(x.Headline))); i > 0 {
+			continue
 		}
-	})
+		for _, a := range x.Advice {
+			w.printf("  %-22s %s\n", a.Question, text(a.Short+" "+a.Long))
+			for _, command := range a.Commands {
+				w.printf("  %-22s   %s\n", "", plain.Text(command))
+			}
+		}
+	}
 	w.printf("\n")
 }
 

@@ -8,6 +8,7 @@ import (
 	"geodns/internal/config"
 	"geodns/internal/control"
 	"geodns/internal/overview"
+	"geodns/internal/server"
 	"geodns/internal/zonedir"
 )
 
@@ -80,6 +81,7 @@ func (d *instance) measureTraffic(ctx context.Context) {
 		for _, c := range t.Rcodes {
 			r.Rcodes[c.Label] = c.N
 		}
+		r.Dropped = d.server.Counters()[server.ReceiveDropped]
 		d.meter.Record(r, d.server.Samples)
 		select {
 		case <-ctx.Done():

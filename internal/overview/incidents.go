@@ -14,10 +14,15 @@ import (
 
 // incidents lists everything that needs attention, worst first.
 func (s *survey) incidents() []control.Incident {
-	list := slices.Concat(s.deadNames(), s.writers(), s.unavailableZones(), s.sitesDown(), s.secondaries(),
+	list := slices.Concat(s.writers(), s.deadNames(), s.overload(), s.unavailableZones(), s.sitesDown(), s.secondaries(),
 		s.spills(), s.degraded(), s.drill(), s.drains(), s.nodesDown(), s.failbacks(), s.warnings())
 	slices.SortStableFunc(list, func(a, b control.Incident) int { return worstFirst(a.Level, b.Level) })
 	// Isolation comes first, because it puts every probe result in doubt.
+	for i, x := range list {
+		if s.isolation() != nil && slices.Contains([]string{"writer", "name-down", "site-down", "nodes-down"}, x.Kind) {
+			list[i].Headline, list[i].Advice = "As seen from here: "+x.Headline, nil
+		}
+	}
 	if list = append(s.isolation(), list...); len(list) == 0 {
 		list = append(list, s.healthy())
 	}
@@ -88,7 +93,7 @@ func (n *node) uncheckedNames() []*name {
 }
 
 func (s *survey) deadNames() []control.Incident {
-	names := where(s.names, func(n *name) bool { return n.dead() && !s.alarmed(n) })
+	names := where(s.names, func(n *name) bool { return n.dead() && n.moment.SideOf(n.rule).Alarm.IsZero() })
 	if len(names) == 0 {
 		return nil
 	}
@@ -129,12 +134,12 @@ func (s *survey) deadNames() []control.Incident {
 }
 
 // impact answers whether users notice that nodes are down. ongoing is true if new answers still
-// lead to errors.
-func (s *survey) impact(nodes []*node, cached time.Time) (a control.Advice, ongoing bool) {
+// lead to errors. blind lists the names that may point there without a health check.
+func (s *survey) impact(nodes []*node, blind []*name, cached time.Time) (a control.Advice, ongoing bool) {
 	if dead := namesOf(nodes, (*node).deadNames); len(dead) > 0 {
 		return users("Yes.", clause(dead, "has", "have")+" no live node."), true
 	}
-	if blind := namesOf(nodes, (*node).uncheckedNames); len(blind) > 0 {
+	if len(blind) > 0 {
 		return users("Possibly.", clause(blind, "has", "have")+" no health check and can still send users there."), true
 	}
 	switch {
@@ -154,7 +159,7 @@ func (s *survey) sitesDown() (list []control.Incident) {
 		nodes := where(at.nodes, (*node).down)
 		since, cached, why := failures(nodes)
 		x := control.Incident{Kind: "site-down", Level: control.LevelWarning, Headline: at.Name + " is down.", Since: since, Detail: why}
-		affected, ongoing := s.impact(nodes, cached)
+		affected, ongoing := s.impact(nodes, append(namesOf(at.nodes, (*node).uncheckedNames), at.aliases...), cached)
 		did := done("Took it out of the answers.", "")
 		if len(at.movedTo) > 0 {
 			did = done("Moved its traffic to "+join(at.movedTo)+".", loads(at.movedTo))
@@ -172,11 +177,7 @@ func (s *survey) sitesDown() (list []control.Incident) {
 		case len(at.movedTo) > 0:
 			x.Headline += " Users are served from " + join(at.movedTo) + "."
 		}
-		if s.isolation() == nil {
-			x.Advice = []control.Advice{affected, did, fix}
-		} else {
-			x.Level, x.Headline, x.Until = control.LevelWarning, at.Name+" is unreachable from this server.", time.Time{}
-		}
+		x.Advice = []control.Advice{affected, did, fix}
 		list = append(list, x)
 	}
 	return list
@@ -202,12 +203,15 @@ func (s *survey) nodesDown() []control.Incident {
 	if len(nodes) > 2 {
 		x.Headline = fmt.Sprintf("%d of %d nodes are down.", len(nodes), len(where(s.nodes, func(n *node) bool { return n.probed })))
 	}
-	affected, ongoing := s.impact(nodes, cached)
+	affected, ongoing := s.impact(nodes, namesOf(nodes, (*node).uncheckedNames), cached)
 	did := done("Stopped sending users there.", "The remaining nodes take the traffic.")
 	fix := todo("Repair "+join(nodes)+".", "DNS needs no action: a node is live again once it passes its health check.")
 	if i := slices.IndexFunc(nodes, func(n *node) bool { return len(n.site.movedTo) > 0 }); i >= 0 {
 		at := nodes[i].site
 		x.Level, did.Long = control.LevelWarning, fmt.Sprintf("Some traffic of %s now goes to %s. %s", at, join(at.movedTo), loads(at.movedTo))
+	}
+	if slices.ContainsFunc(s.Status.Nodes.Drains, func(d control.Drain) bool { return d.Active }) {
+		x.Level = control.LevelWarning // fewer nodes are left, and the drain must not hide that
 	}
 	if ongoing {
 		x.Level, did, fix.Short = control.LevelWarning, done("Moved the traffic where it could.", ""), "Bring the nodes back."
@@ -218,20 +222,16 @@ func (s *survey) nodesDown() []control.Incident {
 	return []control.Incident{x}
 }
 
-func (s *survey) alarmed(n *name) bool {
-	return slices.ContainsFunc(s.Status.Nodes.Sides, func(f control.FailoverState) bool { return f.Alarmed() && short(f.Name) == n.Name })
-}
-
 func (s *survey) writers() (list []control.Incident) {
 	for _, f := range s.Status.Nodes.Sides {
 		if !f.Alarmed() {
 			continue
 		}
-		x := control.Incident{Kind: "writer", Level: control.LevelCritical, Since: f.Alarm, Headline: short(f.Name) + " has no writable node."}
+		x := control.Incident{Kind: "writer", Level: control.LevelCritical, Since: f.Alarm, Headline: short(f.Name) + " has no writable node that this server can reach."}
 		x.Advice = []control.Advice{
-			users("Yes.", "Writes fail."),
+			users("Probably.", "Writes fail, unless only this server has lost the writer."),
 			done("It did not switch.", "geodns reports the writer, but never elects one."),
-			todo("Promote one node.", "Make sure first that the old writer cannot return as writable."),
+			todo("Check the old writer first.", "Promote another node only when the old one is stopped and cannot return as writable."),
 		}
 		if len(f.Writers) > 1 {
 			x.Headline, x.Detail = short(f.Name)+" has more than one writable node.", join(f.Writers)+" accept writes."
@@ -246,7 +246,8 @@ func (s *survey) writers() (list []control.Incident) {
 func (s *survey) failbacks() []control.Incident {
 	names := where(s.names, func(n *name) bool {
 		side := n.moment.SideOf(n.rule)
-		return n.rule.Shared() && !n.census.Writer && n.Level == control.LevelOK && side.Step != "" && !side.First && side.By == ""
+		return n.rule.Shared() && !n.census.Writer && n.Level == control.LevelOK && side.Step != "" && !side.First && side.By == "" &&
+			!slices.ContainsFunc(n.nodes, func(x *node) bool { return x.Health != control.HealthUp })
 	})
 	if len(names) == 0 {
 		return nil

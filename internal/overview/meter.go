@@ -40,6 +40,7 @@ const (
 type Reading struct {
 	At      time.Time
 	Queries uint64
+	Dropped uint64 // by the kernel, and not included in Queries
 	Rcodes  map[string]uint64
 	// Durations is a latency histogram. Bounds holds the upper bound of each bucket but the last,
 	// in seconds.
@@ -51,6 +52,7 @@ type Reading struct {
 type interval struct {
 	from, to  time.Time
 	queries   float64
+	dropped   float64
 	rcodes    map[string]float64
 	durations map[int]float64
 	sites     map[siteKey]answers
@@ -84,6 +86,7 @@ func (m *Meter) Record(r Reading, samples iter.Seq2[steer.Sample, int]) {
 	}
 	x := newInterval()
 	x.from, x.to, x.queries = before.At, r.At, float64(r.Queries-before.Queries)
+	x.dropped = float64(r.Dropped - before.Dropped)
 	for code, n := range r.Rcodes {
 		if n > before.Rcodes[code] {
 			x.rcodes[code] = float64(n - before.Rcodes[code])
@@ -141,6 +144,7 @@ func extend(series []*interval, x *interval, step time.Duration) []*interval {
 // add extends x by the interval that follows it.
 func (x *interval) add(next *interval) {
 	x.from, x.to, x.queries = cmp.Or(x.from, next.from), next.to, x.queries+next.queries
+	x.dropped += next.dropped
 	for code, n := range next.rcodes {
 		x.rcodes[code] += n
 	}

@@ -105,6 +105,7 @@ func serve(in *Input, z *world.Served) {
 func scenes(t *testing.T) []scene {
 	const shop = "shop A 10.0.1.1\nshop._steer TXT \"v=steer1; check=web\"\n"
 	const blind = "old A 10.0.1.1\nold A 10.0.2.1\nold._steer TXT \"v=steer1; policy=nearest\"\n"
+	const alias = "cdn 7200 CNAME a.test.\ncdn._steer TXT \"v=steer1; policy=nearest; cname=lon:b.test.\"\n"
 	behind := func(in *Input) {
 		in.Peers.Peers = []control.Peer{{Address: "10.0.2.53:53", Zones: 1, Behind: 1, LagSeconds: 900, List: []control.PeerZone{{Zone: "example."}}}}
 	}
@@ -126,6 +127,18 @@ func scenes(t *testing.T) []scene {
 		{name: "drained with a name's only node", records: shop, drained: "lon", after: time.Hour},
 		{name: "drained, secondary behind", drained: "lon", after: time.Hour, edit: behind},
 		{name: "drained, but used under another label", drained: "lon", after: time.Hour, edit: other("lon._site", "uk._site")},
+		{name: "site down, unchecked name on another address", records: strings.ReplaceAll(blind, ".1\n", ".9\n"), down: "10.0.1.", after: time.Hour},
+		{name: "site down, alias for it", records: alias, down: "10.0.1.", after: time.Hour},
+		{name: "drained, alias with a long TTL", records: alias, drained: "lon", after: time.Hour},
+		{name: "drained right after it failed", drained: "lon", down: "10.0.1.", after: time.Minute},
+		{name: "drained, and a node fails elsewhere", drained: "lon", down: "10.0.2.1", after: time.Hour},
+		{name: "drained, secondary just caught up", drained: "lon", after: time.Hour, edit: func(in *Input) {
+			in.Peers.Peers = []control.Peer{{Convergence: control.Convergence{Seconds: 3600, At: in.Now}}}
+		}},
+		{name: "overload", edit: func(in *Input) {
+			in.Meter.Record(Reading{At: in.Now.Add(-time.Second)}, nil)
+			in.Meter.Record(Reading{At: in.Now, Queries: 1000, Dropped: 1000}, maps.All(map[steer.Sample]int{}))
+		}},
 		{name: "zone unavailable", edit: func(in *Input) { serve(in, world.Unavailable([]byte("\x04lost\x00"))) }},
 		{name: "isolated", down: "10.0.2.", after: time.Hour, edit: func(in *Input) {
 			in.Status.Nodes.Isolation = &control.Isolation{Isolated: true, Since: onset(), Until: onset().Add(10 * time.Minute)}

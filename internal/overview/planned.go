@@ -56,7 +56,7 @@ func (s *survey) drainCommands(x *site) (list []string) {
 }
 
 func (s *survey) drains() (list []control.Incident) {
-	for _, d := range first(where(s.Status.Nodes.Drains, func(d control.Drain) bool { return d.Active }), maxIncidents) {
+	for _, d := range first(where(s.ordered, func(d control.Drain) bool { return d.Active }), maxIncidents) {
 		x := control.Incident{
 			Kind: "drain", Level: control.LevelPlanned, Since: d.From, Until: d.Until,
 			Headline: s.displayName(d.Name, d.Zone) + " is drained" + s.until(&d) + ".", Detail: because("By command", d.Reason) + ".",
@@ -65,23 +65,30 @@ func (s *survey) drains() (list []control.Incident) {
 			x.Level, x.Headline = control.LevelWarning, "The drain of "+d.Name+" has no effect."
 			x.Detail = "No zone uses that name any more. If it was renamed, drain it by its new name."
 		} else {
-			x.Advice = s.drainAdvice(&d)
+			s.adviseOnDrain(&x, &d)
 		}
-		// A secondary gets one copy of a drain for each zone.
-		if !slices.ContainsFunc(list, func(o control.Incident) bool { return o.Headline == x.Headline }) {
-			list = append(list, x)
-		}
+		list = append(list, x)
 	}
 	return list
 }
 
-func (s *survey) drainAdvice(d *control.Drain) []control.Advice {
+func (s *survey) adviseOnDrain(x *control.Incident, d *control.Drain) {
 	nodes := where(s.nodes, func(n *node) bool { return n.coveredBy(d) })
+	var cached time.Time // when the last answer with a node that is also down expires
+	for _, n := range where(nodes, func(n *node) bool { return n.failure != nil }) {
+		left := slices.MinFunc([]time.Time{d.From, n.failure.Since}, time.Time.Compare)
+		for _, of := range n.names {
+			cached = later(cached, left.Add(of.maxTTL))
+		}
+	}
 	affected := users("No.", "Other nodes serve them.")
 	if dead := namesOf(nodes, (*node).deadNames); len(dead) > 0 {
 		affected = users("Yes.", clause(dead, "has", "have")+" no other live node.")
-	} else if x := s.siteNamed(d.Name, d.Zone); x != nil && len(x.movedTo) > 0 {
-		affected.Long = strings.TrimSpace("They are served from " + join(x.movedTo) + ". " + loads(x.movedTo))
+	} else if cached.After(s.Now) {
+		x.Level, x.Headline = control.LevelWarning, x.Headline+" Some users may still get errors."
+		affected = users("Some, until "+s.clock(cached)+".", "Drained nodes are down, and resolvers may still have their addresses cached.")
+	} else if at := s.siteNamed(d.Name, d.Zone); at != nil && len(at.movedTo) > 0 {
+		affected.Long = strings.TrimSpace("They are served from " + join(at.movedTo) + ". " + loads(at.movedTo))
 	}
 	fix := todo("Cancel the drain when you are done.", "", s.command("undrain", d.Name, d.Zone))
 	if !d.Until.IsZero() {
@@ -94,7 +101,7 @@ func (s *survey) drainAdvice(d *control.Drain) []control.Advice {
 	}
 	off := control.Advice{Question: "Can I switch it off?"}
 	off.Short, off.Long = s.canSwitchOff(d, nodes)
-	return []control.Advice{affected, off, fix}
+	x.Advice = []control.Advice{affected, off, fix}
 }
 
 // canSwitchOff answers whether clients can still be sent to drained nodes.
@@ -112,25 +119,45 @@ func (s *survey) canSwitchOff(d *control.Drain, nodes []*node) (short, long stri
 	using := namesOf(nodes, func(n *node) []*name {
 		return append(where(n.names, func(of *name) bool { return of.census.Stage == steer.AsIfUndrained }), n.serving...)
 	})
-	expires, local := d.From, d.Isolated
-	for _, n := range nodes {
-		for _, of := range n.names {
-			expires, local = later(expires, d.From.Add(of.maxTTL)), local || of.moment.Copy && !d.Primary
-		}
+	names := namesOf(nodes, func(n *node) []*name { return n.names })
+	for _, x := range where(s.byLabel[d.Name], func(x *site) bool { return x.coveredBy(d) }) {
+		names = append(names, x.aliases...)
 	}
+	expires := s.lastAnswerExpires(d.From, slices.Compact(names))
+	local := d.Isolated || !d.Primary && slices.ContainsFunc(names, func(n *name) bool { return n.moment.Copy })
 	switch lagging := where(s.Peers.Peers, func(p control.Peer) bool { return p.InSync < p.Zones || !p.Silent.IsZero() }); {
 	case len(using) > 0:
 		return "No.", clause(using, "still points", "still point") + " to it."
 	case local:
 		return "No.", "This drain applies only to this name server."
-	case len(nodes) == 0 || d.From.IsZero():
+	case slices.ContainsFunc(s.names, func(n *name) bool { return n.census.Stage == steer.LastResort }):
+		return "Unknown.", "A name uses its last resort (empty=), which ignores drains."
+	case len(names) == 0 || d.From.IsZero():
 		return "Unknown.", "Wait for the longest TTL of the names that use it."
 	case len(lagging) > 0:
 		return "Not yet.", "The secondary " + lagging[0].Address + " may not have the drain."
 	case expires.After(s.Now):
 		return "Not before " + s.clock(expires) + ".", "Until then, resolvers may have its addresses cached."
 	}
-	return "Yes, since " + s.clock(expires) + ".", "Old answers have expired. Open connections and unsteered names may still use it."
+	return "Yes, since " + s.clock(expires) + ".", "Old answers have expired. Check its traffic first: open connections, unsteered names and other name servers may still use it."
+}
+
+// lastAnswerExpires returns when no resolver has a drained address cached for any of the names. A
+// drain takes effect late if a secondary lags, a failover switches later, or no other node is live.
+func (s *survey) lastAnswerExpires(drained time.Time, names []*name) (expires time.Time) {
+	for _, p := range s.Peers.Peers {
+		if p.Convergence.Seconds > lagTolerance.Seconds() {
+			drained = later(drained, p.Convergence.At)
+		}
+	}
+	for _, n := range names {
+		left := later(drained, n.moment.SideOf(n.rule).Since)
+		if others := where(n.nodes, func(x *node) bool { return !x.drained && !x.down() }); len(others) > 0 {
+			left = later(left, slices.MinFunc(others, func(a, b *node) int { return a.recovered.Compare(b.recovered) }).recovered)
+		}
+		expires = later(expires, left.Add(n.maxTTL))
+	}
+	return expires
 }
 
 func (s *survey) drilled(x *site) bool {
@@ -173,7 +200,7 @@ func (s *survey) next() (list []control.Event) {
 		}
 	}
 	n := &s.Status.Nodes
-	for _, d := range n.Drains {
+	for _, d := range s.ordered {
 		add(d.From, s.displayName(d.Name, d.Zone), because("will be drained", d.Reason))
 		add(d.Until, s.displayName(d.Name, d.Zone), "returns from its drain")
 	}

@@ -35,6 +35,21 @@ func (s *survey) isolation() []control.Incident {
 	return []control.Incident{x}
 }
 
+func (s *survey) overload() []control.Incident {
+	x := s.Meter.recent()
+	if x.dropped <= max(100, x.queries/100) {
+		return nil
+	}
+	return []control.Incident{{
+		Kind: "overload", Level: control.LevelWarning, Headline: "This name server is overloaded.",
+		Detail: fmt.Sprintf("It answers %.0f queries per second and loses %.0f.", x.rate(x.queries), x.rate(x.dropped)),
+		Advice: []control.Advice{
+			users("Some see delays.", "Their resolvers must retry, or ask another name server."),
+			todo("Find the source of the queries.", "Filter a flood upstream, or give geodns more CPUs."),
+		},
+	}}
+}
+
 func (s *survey) unavailableZones() []control.Incident {
 	if len(s.unavailable) == 0 {
 		return nil

@@ -55,8 +55,8 @@ func (s *survey) judgeNode(n *node) {
 		n.Health, n.Reason, n.Since = control.HealthDown, reasonOf(n.failure), n.failure.Since
 	case n.drained:
 		n.Health, n.Reason = control.HealthDrained, "drained by its zone or its agent"
-		for i := range s.Status.Nodes.Drains {
-			if d := &s.Status.Nodes.Drains[i]; d.Active && n.coveredBy(d) {
+		for i := range s.ordered {
+			if d := &s.ordered[i]; d.Active && n.coveredBy(d) {
 				n.Reason, n.Since = because("drained"+s.until(d), d.Reason), d.From
 			}
 		}
@@ -110,7 +110,7 @@ func (x *site) rank() int {
 func (s *survey) measure(x *site, recent *interval) {
 	counted := recent.sites[x.key]
 	x.Rate = recent.rate(counted.all)
-	for _, l := range s.Status.Nodes.Loads {
+	for _, l := range first(s.Status.Nodes.Loads, control.MaxListed) {
 		if l.Measured && l.Kind == control.KindSite && l.Name == x.Label && x.zones[l.Zone] && len(x.zones) == 1 {
 			x.Rate = l.Rate
 		}

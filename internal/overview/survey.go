@@ -29,6 +29,8 @@ type survey struct {
 	byAddr   map[netip.Addr]*node
 	targets  map[uint32]*control.Target
 	chooser  *steer.Chooser
+	// ordered holds the drains, without the copies that a secondary gets for each further zone.
+	ordered []control.Drain
 }
 
 // siteKey identifies a data centre. Zones that declare the same label and networks mean the same one.
@@ -51,6 +53,7 @@ type site struct {
 	zones   map[string]bool // the zones that declare it
 	nodes   []*node
 	byName  map[string]*node
+	aliases []*name // the names with a cname= for it
 	movedTo []*site // the sites that took over its clients
 }
 
@@ -69,6 +72,8 @@ type node struct {
 	serving []*name
 	// cached is when the last answer from before the failure expires.
 	cached time.Time
+	// recovered is when the node came back up, if that was recent.
+	recovered time.Time
 }
 
 func (n *node) String() string { return n.Name }
@@ -111,6 +116,16 @@ func newSurvey(in *Input) *survey {
 		}
 	}
 	slices.Sort(s.unavailable)
+	seen := map[control.Drain]bool{}
+	for _, d := range in.Status.Nodes.Drains {
+		key := d
+		if d.Primary {
+			key.Zone = ""
+		}
+		if !seen[key] {
+			s.ordered, seen[key] = append(s.ordered, d), true
+		}
+	}
 	recent := in.Meter.recent()
 	for _, x := range s.sites {
 		s.identify(x)
@@ -154,6 +169,12 @@ func (s *survey) addNames(z *world.Served) {
 			}
 			for u := range m.Uses(r, c.Type) {
 				s.addUse(n, s.node(&u, zone), &u)
+			}
+			if r.Kind() == steer.Aliases {
+				for _, at := range c.Sites {
+					x := s.site(&m.Sites[m.SiteOf(r, at.Site)])
+					x.aliases = append(x.aliases, n)
+				}
 			}
 			n.Level = n.level()
 			s.names = append(s.names, n)
@@ -228,6 +249,8 @@ func (s *survey) addUse(of *name, n *node, u *steer.Use) {
 			continue
 		case t.Verdict == "down" && u.Down:
 			n.fail(of, t, u.Drained)
+		case t.Verdict == "up" && !t.Held:
+			n.recovered = later(n.recovered, t.Since)
 		case t.Held, t.Joining, t.Verdict == "unknown":
 			n.unknown, n.Reason = true, cmp.Or(t.Reason, "no probe result yet")
 		}

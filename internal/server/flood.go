@@ -91,7 +91,7 @@ func (w *worker) limited(from *addr, size int, validCookie bool) bool {
 	if p.mode == config.RRLOff {
 		return false
 	}
-	const small, withCookie = 1 << 32, 1 << 33
+	const small, withCookie, known = 1 << 32, 1 << 33, 1 << 34
 	kind, name := w.answers.category()
 	cost := p.cost
 	if size <= smallResponse {
@@ -101,7 +101,7 @@ func (w *worker) limited(from *addr, size int, validCookie bool) bool {
 		kind |= withCookie // a separate account, which forged queries cannot exhaust
 	}
 	if validCookie || d.verified.Has(verified.Client(from.octets())) {
-		cost /= verifiedFactor
+		kind, cost = kind|known, cost/verifiedFactor
 	}
 	if d.accounts.Charge(d.accounts.Key(from.network(), kind, name), cost, w.now) {
 		return false

@@ -112,6 +112,7 @@ func TestRateLimitClients(t *testing.T) {
 	check("another client's cookie", valid, "10.0.2.1", true, 200)
 	check("TCP", hello, "10.0.2.1", false, 3000)
 	w.defences.verified.Add(verified.Client([]byte{10, 0, 3, 1}))
+	check("a forged neighbour", pack(big()), "10.0.3.2", true, 200)
 	check("verified earlier", pack(big()), "10.0.3.1", true, 1000)
 	signed, _ := signedQuery(t, big(), "hmac-sha256", time.Now())
 	check("replayed signature", signed, "10.0.4.1", true, 200)
@@ -199,6 +200,9 @@ func TestOneTurnPerClient(t *testing.T) {
 		time.Sleep(time.Millisecond)
 		return echo(req, from, udp, out)
 	})
+	s.tcp.mu.Lock() // orders the write before the first connection
+	s.turns.running = make(chan struct{}, 4)
+	s.tcp.mu.Unlock()
 	for range 30 {
 		c := dial(t, s.Addrs()[0])
 		c.write(framed(query(1)))

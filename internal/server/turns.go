@@ -3,6 +3,8 @@ package server
 import (
 	"hash/maphash"
 	"sync"
+
+	"geodns/internal/verified"
 )
 
 // turnQueries is the maximum number of queries that a connection answers in one turn.
@@ -20,7 +22,7 @@ type turns struct {
 // takeTurn waits until c may use the CPU, unless it already may.
 func (c *tcpConn) takeTurn() {
 	if t := &c.s.turns; c.turn == nil {
-		c.turn = &t.clients[maphash.Comparable(t.seed, c.from.client())%uint64(len(t.clients))]
+		c.turn = &t.clients[maphash.Comparable(t.seed, verified.Client(c.from.octets()))%uint64(len(t.clients))]
 		c.turn.Lock()
 		t.running <- struct{}{}
 	}
