@@ -86,6 +86,9 @@ var mayImport = map[string][]string{
 	"internal/metrics":  {"control"},
 	"internal/config":   {"plain", "wire"},
 
+	"internal/page":        {"control", "explain", "plain"},
+	"internal/page/mkland": {"page"},
+
 	"internal/atomicfile": nil,
 
 	// For new users.
@@ -99,6 +102,7 @@ var mayImport = map[string][]string{
 	"tests/edgeprobe": {"tests/harness"},
 	"tests/bench":     nil,
 	"tests/failover":  {"tests/harness"},
+	"tests/page":      {"tests/harness"},
 	"tests/sync":      {"tests/harness"},
 	"tests/steering":  {"tests/harness"},
 	"tests/updates":   {"tests/harness"},

@@ -1,0 +1,103 @@
+package page
+
+import (
+	"context"
+	"runtime"
+	"sync"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+const (
+	// refresh is the minimum time for which a value is cached.
+	refresh = 500 * time.Millisecond
+	// burst is the period over which an unused budget accumulates.
+	burst = 30 * time.Second
+)
+
+// budget limits work to a share of one core. It counts CPU time, so that waiting for a lock or a
+// busy machine does not delay later updates. It is safe for concurrent use.
+type budget struct {
+	percent float64
+	cpu     func() time.Duration // the CPU time of the current thread
+
+	mu   sync.Mutex
+	paid time.Time // when the work so far is paid for
+}
+
+func threadTime() time.Duration {
+	var t unix.Timespec
+	_ = unix.ClockGettime(unix.CLOCK_THREAD_CPUTIME_ID, &t) // cannot fail on Linux
+	return time.Duration(t.Nano())
+}
+
+// wait returns the time until more work is allowed.
+func (b *budget) wait() time.Duration {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return max(0, time.Until(b.paid))
+}
+
+// charged runs work and charges it to b.
+func charged[T any](b *budget, work func() T) T {
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
+	start := b.cpu()
+	value := work()
+	cost := b.cpu() - start
+
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if time.Since(b.paid) > burst {
+		b.paid = time.Now().Add(-burst)
+	}
+	b.paid = b.paid.Add(time.Duration(float64(cost) * 100 / b.percent))
+	return value
+}
+
+// lazy defers work until its result is first needed.
+func lazy[T any](b *budget, work func() T) func() T {
+	return sync.OnceValue(func() T { return charged(b, work) })
+}
+
+// turn is a mutex that a request stops waiting for when its client disconnects.
+type turn chan struct{}
+
+// do runs f under the mutex and reports whether it ran.
+func (t turn) do(ctx context.Context, f func()) bool {
+	select {
+	case t <- struct{}{}:
+		defer func() { <-t }()
+		f()
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
+// cache rebuilds a value on demand, as often as its budget allows.
+type cache[T any] struct {
+	budget *budget
+	build  func() T
+
+	turn  turn
+	value T
+	at    time.Time
+}
+
+func newCache[T any](b *budget, build func() T) *cache[T] {
+	return &cache[T]{budget: b, build: build, turn: make(turn, 1)}
+}
+
+// get returns the value and the time it was built. ok is false if ctx ended first.
+func (c *cache[T]) get(ctx context.Context) (value T, at time.Time, ok bool) {
+	ok = c.turn.do(ctx, func() {
+		if c.at.IsZero() || time.Since(c.at) >= refresh && c.budget.wait() == 0 {
+			c.value = charged(c.budget, c.build)
+			c.at = time.Now()
+		}
+		value, at = c.value, c.at
+	})
+	return value, at, ok
+}

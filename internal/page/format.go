@@ -1,0 +1,109 @@
+package page
+
+import (
+	"fmt"
+	"math"
+	"strings"
+	"time"
+	"unicode"
+	"unicode/utf8"
+)
+
+const day = 24 * time.Hour
+
+// number formats a non-negative integer of any type with thousands separators.
+func number(n any) string {
+	s := fmt.Sprint(n)
+	for i := len(s) - 3; i > 0; i -= 3 {
+		s = s[:i] + "," + s[i:]
+	}
+	return s
+}
+
+// rate keeps a decimal for small values, so that a single query is visible.
+func rate(x float64) string {
+	switch {
+	case x > 0 && x < 0.05:
+		return "<0.1"
+	case x < 10:
+		return strings.TrimSuffix(fmt.Sprintf("%.1f", x), ".0")
+	}
+	return number(int64(math.Round(x)))
+}
+
+func percent(x float64) string { return rate(x) + "\u00a0%" }
+
+// share returns part as a percentage of whole, or 0 if whole is 0.
+func share(part, whole float64) float64 {
+	if whole <= 0 {
+		return 0
+	}
+	return 100 * part / whole
+}
+
+func latency(seconds float64) string {
+	if seconds < 1e-3 {
+		return rate(seconds*1e6) + " µs"
+	}
+	return rate(seconds*1e3) + " ms"
+}
+
+func duration(d time.Duration) string {
+	switch d = max(0, d); {
+	case d >= 2*day:
+		return fmt.Sprintf("%d days", d/day)
+	case d >= time.Hour:
+		return strings.TrimSuffix(fmt.Sprintf("%d h %d min", d/time.Hour, d%time.Hour/time.Minute), " 0 min")
+	case d >= time.Minute:
+		return fmt.Sprintf("%d min", d/time.Minute)
+	}
+	return fmt.Sprintf("%d s", d/time.Second)
+}
+
+// sentence capitalises a phrase, unless it starts with a domain name, and adds a full stop.
+func sentence(s string) string {
+	if word, _, _ := strings.Cut(s, " "); word != "" && !strings.ContainsAny(word, ".=") {
+		first, n := utf8.DecodeRuneInString(s)
+		s = string(unicode.ToUpper(first)) + s[n:]
+	}
+	return strings.TrimSuffix(s, ".") + "."
+}
+
+// enumerate joins names as in "a, b and c".
+func enumerate(names []string) string {
+	if n := len(names) - 1; n > 0 {
+		return strings.Join(names[:n], ", ") + " and " + names[n]
+	}
+	return strings.Join(names, "")
+}
+
+// shorten truncates a label for a drawing, where text cannot wrap.
+func shorten(s string, limit int) string {
+	if r := []rune(s); len(r) > limit {
+		return string(r[:limit-1]) + "…"
+	}
+	return s
+}
+
+// folded is a list whose tail is hidden until the reader opens it.
+type folded[T any] struct{ Shown, More []T }
+
+func fold[T any](list []T, shown int) folded[T] {
+	shown = min(shown, len(list))
+	return folded[T]{list[:shown], list[shown:]}
+}
+
+// groupBy groups the items that have equal keys, in order of first appearance.
+func groupBy[T any](list []T, key func(T) string) [][]T {
+	var groups [][]T
+	index := map[string]int{}
+	for _, item := range list {
+		k := key(item)
+		if _, seen := index[k]; !seen {
+			index[k] = len(groups)
+			groups = append(groups, nil)
+		}
+		groups[index[k]] = append(groups[index[k]], item)
+	}
+	return groups
+}

@@ -1,0 +1,124 @@
+package page
+
+import (
+	"fmt"
+	"image"
+	"math"
+	"slices"
+	"unicode/utf8"
+)
+
+// The size of the map and of its labels, in SVG units.
+const (
+	mapWidth, mapHeight      = 1000, 480
+	letterWidth, labelHeight = 15, 36
+	pinRadius                = 15
+)
+
+// Project returns the position of a latitude and longitude on the map. The map is cut at the Bering
+// Strait and omits Antarctica. Run make land after changing it.
+func Project(at [2]float64) image.Point {
+	lat, lon := max(-56, min(84, at[0])), math.Mod(at[1]+169+360, 360)-180
+	x := mapWidth/2 - 20 + 3.1*lon*(1-0.36*lat*lat/(90*90))
+	y := 280 - 3.6*lat*(1-0.1*lat*lat/(90*90))
+	return image.Pt(max(pinRadius, min(mapWidth-pinRadius, int(math.Round(x)))), int(math.Round(y)))
+}
+
+type worldMap struct {
+	Arcs  []arc
+	Pins  []pin
+	Moved bool
+}
+
+// arc is a line from clients to a site.
+type arc struct {
+	From        image.Point
+	Path, Class string
+	Width       int
+}
+
+type pin struct {
+	image.Point
+	Name, Note, Class string
+	Plate             image.Rectangle // empty if there is no room for the label
+}
+
+func (p pin) Icon() string      { return iconOf(p.Class) }
+func (p pin) Text() image.Point { return p.Plate.Min.Add(p.Plate.Max).Div(2) }
+
+func newArc(from, to image.Point, class string, width int) arc {
+	d := to.Sub(from)
+	if d.X < 0 {
+		d = d.Mul(-1) // always bend northwards
+	}
+	via := from.Add(to).Div(2).Add(image.Pt(d.Y, -d.X).Div(5))
+	return arc{from, fmt.Sprintf("M%d %dQ%d %d %d %d", from.X, from.Y, via.X, via.Y, to.X, to.Y), class, width}
+}
+
+// Map draws the sites and the answers of the last minute.
+func (v *view) Map() *worldMap {
+	m := &worldMap{}
+	var total, busiest float64
+	for _, s := range v.Main {
+		total += s.Rate
+	}
+	places := map[string]image.Point{}
+	for _, s := range v.Main {
+		if s.At == nil {
+			continue
+		}
+		p := pin{Point: Project(*s.At), Name: shorten(s.Name, 16), Class: string(s.Health)}
+		if s.Troubled() {
+			p.Note = s.State()
+		} else if total > 0 {
+			p.Note = percent(math.Round(share(s.Rate, total)))
+		}
+		m.Pins = append(m.Pins, p)
+		if !s.Troubled() || s.Rate > 0 { // older lines would suggest that a lost site still gets clients
+			places[s.ID] = p.Point
+		}
+	}
+	var moved []arc
+	for _, f := range v.Flows {
+		to, shown := places[f.Site]
+		if !shown {
+			continue
+		}
+		busiest = max(busiest, f.Rate)
+		if width := 2 + int(share(f.Rate, busiest)/30); f.Moved {
+			moved = append(moved, newArc(Project(f.From), to, "moved "+string(v.Tone), width+1))
+		} else {
+			m.Arcs = append(m.Arcs, newArc(Project(f.From), to, "", width))
+		}
+	}
+	m.Arcs, m.Moved = append(m.Arcs, moved...), len(moved) > 0
+	m.placeLabels()
+	return m
+}
+
+// placeLabels puts each label on a free side of its pin. Earlier pins have priority, and end up
+// last so that they are drawn on top.
+func (m *worldMap) placeLabels() {
+	var taken []image.Rectangle
+	for _, p := range m.Pins {
+		taken = append(taken, image.Rectangle{Min: p.Point, Max: p.Point}.Inset(-pinRadius))
+	}
+	for i := range m.Pins {
+		p := &m.Pins[i]
+		w, h, gap := letterWidth*(utf8.RuneCountInString(p.Name+p.Note)+2), labelHeight, pinRadius+4
+		centre := min(max(-w/2, -p.X), mapWidth-p.X-w)
+		above, below := image.Pt(centre, -gap-h), image.Pt(centre, gap)
+		sides := []image.Point{below, above, image.Pt(gap, -h/2), image.Pt(-gap-w, -h/2)}
+		if p.Y < mapHeight/4 { // few lines arrive from the far north
+			sides[0], sides[1] = above, below
+		}
+		for _, side := range sides {
+			plate := image.Rect(0, 0, w, h).Add(p.Point).Add(side)
+			if plate.In(image.Rect(0, 0, mapWidth, mapHeight)) && !slices.ContainsFunc(taken, plate.Overlaps) {
+				p.Plate, taken = plate, append(taken, plate)
+				break
+			}
+		}
+	}
+	slices.Reverse(m.Pins)
+}
