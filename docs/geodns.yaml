@@ -70,6 +70,10 @@ http: 127.0.0.1:8053
 # [ns1.example.org]. Other names are refused, to prevent DNS rebinding by web pages.
 http-hosts: []
 
+# Addresses and prefixes that may read the status page and its JSON API, which reveal
+# nodes and steering; [] disables both. /metrics, /healthz and /readyz are not restricted.
+page-allow: [127.0.0.0/8, "::1"]
+
 # Client locations.
 geo:
   # An .mmdb file, which must exist; "" uses the built-in world.

@@ -145,6 +145,7 @@ shrink-limit: 7%
 store: state/geodns.db
 control: ""
 http: "[::1]:80"
+page-allow: [192.0.2.0/24]
 geo: {database: world.mmdb, networks: own/networks.csv}
 keys:
   - {name: Xfer, algorithm: hmac-sha512, secret: "MDEyMzQ1Njc4OWFiY2RlZg=="}
@@ -184,6 +185,7 @@ cookies: {enabled: false}
 		Store:       "/etc/geodns/state/geodns.db",
 		Journal:     Default().Journal,
 		HTTP:        netip.MustParseAddrPort("[::1]:80"),
+		PageAllow:   []netip.Prefix{netip.MustParsePrefix("192.0.2.0/24")},
 		Geo:         Geo{Database: "/etc/geodns/world.mmdb", Networks: "/etc/geodns/own/networks.csv"},
 		Keys: []Key{
 			{Name: "xfer.", Algorithm: "hmac-sha512", Secret: newSecret([]byte("0123456789abcdef"))},

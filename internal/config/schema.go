@@ -45,6 +45,9 @@ type Config struct {
 	// HTTPHosts lists the hostnames that the HTTP endpoint accepts in addition to IP addresses and
 	// localhost (http-hosts: []).
 	HTTPHosts []string
+	// PageAllow lists the networks that may read the status page and its API
+	// (page-allow: [127.0.0.0/8, "::1"]).
+	PageAllow []netip.Prefix
 	Geo       Geo
 	// Keys are the TSIG keys. Their names are unique (keys: []).
 	Keys     []Key
@@ -176,6 +179,7 @@ func Default() *Config {
 		Journal:     Journal{Zone: 64 << 20, Total: 8 << 30, Changes: 200_000},
 		Control:     "/run/geodns/control.sock",
 		HTTP:        netip.MustParseAddrPort("127.0.0.1:8053"),
+		PageAllow:   []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8"), netip.MustParsePrefix("::1/128")},
 		Transfer:    Transfer{Max: 16},
 		StartWait:   3 * time.Second,
 		Log:         Log{Level: slog.LevelInfo, Format: FormatAuto},
@@ -222,6 +226,7 @@ func schema(c *Config) []field {
 			}
 			return nil
 		}),
+		listOf("page-allow", &c.PageAllow, `[127.0.0.1, 10.0.0.0/8, "fd00::/8"]`, (*reader).prefix),
 		geoSection(&c.Geo),
 		keys("keys", &c.Keys),
 		section("transfer",

@@ -23,7 +23,9 @@ func ParseQuestion(q *control.Question) (asked explain.Query, draw uint64, err e
 }
 
 // Explain describes how the server would answer q.
-func (d *instance) Explain(q control.Question) (any, error) {
+func (d *instance) Explain(q control.Question) (any, error) { return d.explainQuestion(q) }
+
+func (d *instance) explainQuestion(q control.Question) (*explain.Report, error) {
 	asked, draw, err := ParseQuestion(&q)
 	if err != nil {
 		return nil, err

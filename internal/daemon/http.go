@@ -12,7 +12,8 @@ import (
 	"geodns/internal/metrics"
 )
 
-// endpoint is the HTTP server for metrics and health checks. Its address can change on reload.
+// endpoint is the HTTP server for metrics, health checks and the status page. Its address can
+// change on reload.
 type endpoint struct {
 	log  *slog.Logger
 	what metrics.Endpoints

@@ -4,10 +4,13 @@ import (
 	"context"
 	"errors"
 	"io/fs"
+	"net/netip"
 	"runtime"
 
 	"geodns/internal/control"
 	"geodns/internal/metrics"
+	"geodns/internal/page"
+	"geodns/internal/probe"
 )
 
 // startServices starts the HTTP server, the control socket and rate sampling. A failure is logged
@@ -32,7 +35,15 @@ func (d *instance) endpoints() metrics.Endpoints {
 			},
 			Build: metrics.Build{Version: d.o.Version, GoVersion: runtime.Version()},
 		}),
-		Health: d.health, Ready: d.reasons, Notes: d.notes, Hosts: func() []string { return d.config.Load().HTTPHosts }, Version: d.o.Version, Log: d.log,
+		Health: d.health, Ready: d.reasons, Notes: d.notes, Hosts: func() []string { return d.config.Load().HTTPHosts }, Log: d.log,
+		Page: page.New(page.Sources{
+			Overview:   d.Overview,
+			Status:     func() control.Status { return d.Status(false) },
+			Peers:      func() control.Peers { return d.Peers(false) },
+			Explain:    d.explainQuestion,
+			Allow:      func() []netip.Prefix { return d.config.Load().PageAllow },
+			ProbeAgent: probe.UserAgent,
+		}),
 	}
 }
 

@@ -22,12 +22,13 @@ import (
 // The HTTP server has only a few monitoring clients, and must not starve DNS of file descriptors or
 // memory.
 const (
-	maxConnections = 64
-	maxScrapes     = 4 // concurrent scrapes
-	maxHeader      = 16 << 10
-	readTimeout    = 5 * time.Second
-	writeTimeout   = 30 * time.Second
-	idleTimeout    = 10 * time.Second
+	maxConnections  = 64
+	maxPageRequests = 256 // in addition to maxConnections
+	maxScrapes      = 4   // concurrent scrapes
+	maxHeader       = 16 << 10
+	readTimeout     = 5 * time.Second
+	writeTimeout    = 30 * time.Second
+	idleTimeout     = 10 * time.Second
 )
 
 // Endpoints supplies the data that the HTTP server exposes.
@@ -41,15 +42,17 @@ type Endpoints struct {
 	Notes func() []string
 	// Hosts optionally returns the hostnames to accept besides localhost and IP addresses.
 	Hosts func() []string
-	// Version is shown on the index page.
-	Version string
-	Log     *slog.Logger
+	// Page optionally serves all other paths. Its requests may last indefinitely: they have their own
+	// connection limit, and Shutdown does not wait for them to complete.
+	Page http.Handler
+	Log  *slog.Logger
 }
 
 // Server is the HTTP server.
 type Server struct {
 	http     *http.Server
 	listener net.Listener
+	open     *connections
 	addr     netip.AddrPort
 	serving  sync.WaitGroup
 	log      *slog.Logger
@@ -61,18 +64,21 @@ func Listen(at netip.AddrPort, e Endpoints) (*Server, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot listen for HTTP on %s: %w", at, cause(err))
 	}
+	open := &connections{since: map[net.Conn]time.Time{}, page: map[net.Conn]bool{}}
 	return &Server{
 		http: &http.Server{
-			Handler:           e.handler(),
+			Handler:           e.handler(open),
 			ReadHeaderTimeout: readTimeout,
 			ReadTimeout:       readTimeout,
 			WriteTimeout:      writeTimeout,
 			IdleTimeout:       idleTimeout,
 			MaxHeaderBytes:    maxHeader,
-			ConnState:         (&connections{since: map[net.Conn]time.Time{}}).changed,
+			ConnState:         open.changed,
+			ConnContext:       func(ctx context.Context, c net.Conn) context.Context { return context.WithValue(ctx, connKey{}, c) },
 			ErrorLog:          slog.NewLogLogger(e.Log.With("event", "http-error").Handler(), slog.LevelDebug),
 		},
 		listener: l,
+		open:     open,
 		addr:     l.Addr().(*net.TCPAddr).AddrPort(),
 		log:      e.Log,
 	}, nil
@@ -101,6 +107,7 @@ func (s *Server) Serve() {
 
 // Shutdown stops the server, waiting for requests in flight until ctx is done.
 func (s *Server) Shutdown(ctx context.Context) error {
+	s.open.shutdown()
 	err := s.http.Shutdown(ctx)
 	if err != nil {
 		_ = s.http.Close()
@@ -110,7 +117,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	return err
 }
 
-func (e *Endpoints) handler() http.Handler {
+func (e *Endpoints) handler(open *connections) http.Handler {
 	var refused sync.Once
 	mux := http.NewServeMux()
 	mux.Handle("GET /metrics", promhttp.HandlerFor(e.Metrics, promhttp.HandlerOpts{
@@ -122,7 +129,13 @@ func (e *Endpoints) handler() http.Handler {
 	}))
 	mux.HandleFunc("GET /healthz", e.healthz)
 	mux.HandleFunc("GET /readyz", e.readyz)
-	mux.HandleFunc("GET /{$}", e.index)
+	if e.Page != nil {
+		mux.HandleFunc("GET /", func(w http.ResponseWriter, r *http.Request) {
+			if open.admitToPage(r.Context().Value(connKey{}).(net.Conn)) {
+				e.Page.ServeHTTP(w, r)
+			}
+		})
+	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("X-Content-Type-Options", "nosniff")
 		w.Header().Set("Cache-Control", "no-store")
@@ -205,16 +218,6 @@ func writeHealth(w http.ResponseWriter, r *http.Request, reasons, notes []string
 	}
 }
 
-func (e *Endpoints) index(w http.ResponseWriter, _ *http.Request) {
-	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
-	_, _ = fmt.Fprintf(w, `geodns %s
-
-/metrics  for Prometheus
-/healthz  200 while the process is healthy, otherwise 503
-/readyz   200 if everything is served as configured, otherwise 503 with the reasons
-`, e.Version)
-}
-
 // scrapeErrors logs errors from promhttp.
 type scrapeErrors struct{ log *slog.Logger }
 
@@ -228,6 +231,42 @@ func (s scrapeErrors) Println(v ...any) {
 type connections struct {
 	mu    sync.Mutex
 	since map[net.Conn]time.Time
+	// page holds the connections with a page request in flight. They are not in since.
+	page    map[net.Conn]bool
+	closing bool
+}
+
+// connKey is the context key for a request's connection.
+type connKey struct{}
+
+// admitToPage counts c against the page's limit until its response is sent, so that viewers cannot
+// lock out monitoring. Over the limit it closes c, because even an error response could block.
+func (o *connections) admitToPage(c net.Conn) bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	delete(o.since, c)
+	if o.closing || len(o.page) >= maxPageRequests {
+		_ = c.Close()
+		return false
+	}
+	o.page[c] = true
+	return true
+}
+
+// shutdown closes the page's connections and the unused ones. Browsers open spare connections,
+// which http.Server.Shutdown would wait for.
+func (o *connections) shutdown() {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.closing = true
+	for c := range o.page {
+		_ = c.Close()
+	}
+	for c, since := range o.since {
+		if !since.IsZero() {
+			_ = c.Close()
+		}
+	}
 }
 
 // changed is the http.Server ConnState hook. Over the limit it closes the connection that has been
@@ -235,6 +274,7 @@ type connections struct {
 func (o *connections) changed(c net.Conn, state http.ConnState) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
+	delete(o.page, c)
 	switch state {
 	case http.StateNew, http.StateIdle:
 		o.since[c] = time.Now()

@@ -370,9 +370,6 @@ func TestHealth(t *testing.T) {
 			t.Errorf("/readyz with a note: %d %q, want %q", status, body, want)
 		}
 	}
-	if status, body, _ := get(t, s, "/"); status != 200 || !strings.Contains(body, "/metrics") {
-		t.Errorf("/: %d %q", status, body)
-	}
 	res, err := http.Post("http://"+s.Addr().String()+"/metrics", "text/plain", nil)
 	if err != nil {
 		t.Fatal(err)

@@ -26,7 +26,7 @@ func (r *attempt) GRPC() (string, error) {
 		grpc.WithDisableServiceConfig(),
 		grpc.WithDisableRetry(),
 		grpc.WithIdleTimeout(0),
-		grpc.WithUserAgent(userAgent),
+		grpc.WithUserAgent(UserAgent),
 		grpc.WithInitialWindowSize(grpcWindow),
 		grpc.WithInitialConnWindowSize(grpcWindow),
 		grpc.WithReadBufferSize(4096),

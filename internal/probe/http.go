@@ -22,7 +22,8 @@ const (
 	// maxInterim bounds the interim responses before the final one.
 	maxInterim = 8
 
-	userAgent = "geodns-probe"
+	// UserAgent identifies probes to the nodes.
+	UserAgent = "geodns-probe"
 )
 
 // HTTP requests the check's path. Each probe opens a connection, as a new client would. Redirects
@@ -61,7 +62,7 @@ func (r *attempt) HTTP() (string, error) {
 // request builds the HTTP/1.1 request (RFC 9112 3).
 func (r *attempt) request() []byte {
 	b := make([]byte, 0, 256)
-	b = append(b, r.c.Method+" "+r.c.Path+" HTTP/1.1\r\nHost: "+r.authority()+"\r\nUser-Agent: "+userAgent+"\r\nAccept: */*\r\n"...)
+	b = append(b, r.c.Method+" "+r.c.Path+" HTTP/1.1\r\nHost: "+r.authority()+"\r\nUser-Agent: "+UserAgent+"\r\nAccept: */*\r\n"...)
 	if !r.hold {
 		b = append(b, "Connection: close\r\n"...)
 	}

@@ -134,7 +134,7 @@ func TestHTTPRequest(t *testing.T) {
 			if r.TLS != nil {
 				name = r.TLS.ServerName
 			}
-			if r.Host != tt.host || r.RequestURI != tt.uri || name != tt.name || r.ProtoMajor != tt.major || r.UserAgent() != userAgent {
+			if r.Host != tt.host || r.RequestURI != tt.uri || name != tt.name || r.ProtoMajor != tt.major || r.UserAgent() != UserAgent {
 				t.Errorf("Host %s, path %s, SNI %s, HTTP/%d, want %s, %s, %s, %d", r.Host, r.RequestURI, name, r.ProtoMajor, tt.host, tt.uri, tt.name, tt.major)
 			}
 		}

@@ -98,9 +98,9 @@ func mysqlHello(b []byte, e *Entry, capabilities uint32, method string, proof []
 	}
 	if capabilities&mysqlConnAttributes != 0 {
 		const key = "program_name"
-		b = append(b, byte(2+len(key)+len(userAgent)), byte(len(key)))
-		b = append(append(b, key...), byte(len(userAgent)))
-		b = append(b, userAgent...)
+		b = append(b, byte(2+len(key)+len(UserAgent)), byte(len(key)))
+		b = append(append(b, key...), byte(len(UserAgent)))
+		b = append(b, UserAgent...)
 	}
 	return b
 }

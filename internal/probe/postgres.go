@@ -110,7 +110,7 @@ func (r *attempt) postgresConfig(e *Entry) (*pgconn.Config, error) {
 	if cfg.Database == "" {
 		cfg.Database = e.User
 	}
-	cfg.RuntimeParams = map[string]string{"application_name": userAgent}
+	cfg.RuntimeParams = map[string]string{"application_name": UserAgent}
 	cfg.Fallbacks = nil
 	cfg.TLSConfig = r.loginTLS(e)
 	cfg.RequireAuth = ""
