@@ -190,7 +190,7 @@ func metricNames() (list []string) {
 func jsonFields() []string {
 	all := map[string]bool{}
 	for command, v := range map[string]any{
-		"status": control.Status{}, "status --peers": control.Peers{}, "reload": control.Reload{},
+		"api/v1/overview": control.Overview{}, "status": control.Status{}, "status --peers": control.Peers{}, "reload": control.Reload{},
 		"drain": control.DrainResult{}, "failback": control.FailbackResult{}, "explain": explain.Report{}, "geo report": coverage.Report{},
 		"drill plan": drill.Plan{}, "drill run": drill.Report{}, "check": checkJSON{}, "check --rules": []ruleJSON{}, "geo lookup": []foundJSON{},
 		"zone status": []control.Zone{}, "zone notify": []control.NotifyStatus{}, "zone history": control.History{}, "zone history --serial": control.ZoneChange{},

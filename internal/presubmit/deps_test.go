@@ -28,7 +28,8 @@ func newMachine(t *testing.T, packages string) (m machine, script string) {
 	}
 	write(t, script, string(read(t, filepath.Join(root(t), "scripts", "deps"))))
 	write(t, filepath.Join(dir, ".ci", "packages"), packages)
-	for _, p := range []string{"bash", "dirname", "chmod", "tee", "mv", "rm", "env", "cat"} {
+	write(t, filepath.Join(dir, ".ci", "npm-packages"), "")
+	for _, p := range []string{"bash", "dirname", "chmod", "tee", "mv", "rm", "env", "cat", "mkdir"} {
 		path, err := exec.LookPath(p)
 		if err != nil {
 			t.Fatal(err)
@@ -166,5 +167,20 @@ func TestDepsSudo(t *testing.T) {
 		if !strings.Contains(got, want) {
 			t.Errorf("%q is missing in %s", want, got)
 		}
+	}
+}
+
+// An npm package is installed once, and again when its version changes.
+func TestDepsNpm(t *testing.T) {
+	m, script := newMachine(t, "")
+	m.program(t, "npm", `p=${*: -1}; echo $p >>`+m.log+`; mkdir -p node_modules/gamma; echo "\"version\": \"${p#*@}\"" >node_modules/gamma/package.json`)
+	for _, version := range []string{"1.0.0", "1.0.0", "2.0.0"} {
+		write(t, filepath.Join(script, "../../.ci/npm-packages"), "gamma "+version+"\n")
+		if out, err := m.run(t, script); err != nil {
+			t.Fatalf("%v, %q", err, out)
+		}
+	}
+	if got := m.logged(t); got != "gamma@1.0.0\ngamma@2.0.0\n" {
+		t.Errorf("installed %q", got)
 	}
 }

@@ -18,7 +18,7 @@ func NoteSources(root string) error {
 			if err != nil || d.IsDir() {
 				return err
 			}
-			if strings.HasSuffix(path, ".go") || strings.HasPrefix(filepath.Base(path), "go.") {
+			if strings.HasSuffix(path, ".go") || filepath.Base(filepath.Dir(path)) == "assets" || strings.HasPrefix(filepath.Base(path), "go.") {
 				_, err = os.Stat(path)
 			}
 			return err

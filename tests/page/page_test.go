@@ -1,0 +1,221 @@
+package page
+
+import (
+	"encoding/json"
+	"fmt"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/chromedp/cdproto/emulation"
+	"github.com/chromedp/chromedp"
+	"github.com/miekg/dns"
+)
+
+// The page follows a cluster through its incidents, and passes the audit in each.
+func TestStates(t *testing.T) {
+	t.Parallel()
+	c, b := newCluster(t, 3, ""), newBrowser(t)
+	stop := c.load()
+	b.open(c.url(""))
+	b.await("h1", `^All sites are up\.$`)
+	pose()
+	b.audit("healthy", light)
+
+	c.geodns("drain", "tyo", "--for", "30m", "--reason", "new switch")
+	b.await("h1", "Tokyo is drained")
+	b.await(".countdown", "min left")
+	pose()
+	b.audit("drain", light)
+	b.audit("drain-dark", dark)
+	c.run("sh", "-c", eval[string](b, `document.querySelector("[data-key=tyo] .command code").textContent`))
+	b.await("h1", "All sites are up")
+	stop()
+
+	c = newCluster(t, 3, "") // without the drain's traffic on the map
+	c.load()
+	b.open(c.url(""))
+	b.await("h1", "All sites are up")
+	pose()
+	c.kill("lon1", "lon2", "lon3")
+	b.await(".warning h1", "London is down")
+	b.await("[data-key=lon] .problem", "refused")
+	b.await("#map .down", "London down")
+	b.await("#names", "nyc was lon")
+	pose()
+	b.audit("site-down", light)
+	b.audit("phone", phone)
+	b.open(c.url("explain?name=www.example.org&client=" + inLondon))
+	b.await("h1", `^This client gets New York, because London is down\.$`)
+	b.audit("explain", light)
+	b.audit("explain-phone", screen{390, 844, "dark"})
+	b.open(c.url("wall"))
+	b.audit("wall", wall)
+
+	c.kill("nyc1")
+	b.await(".critical h1", "shop.* no live node")
+	b.audit("wall-no-live-node", screen{1920, 1080, "light"})
+	b.open(c.url(""))
+	eval[bool](b, `document.querySelector("[data-key=lon] details").open = true`)
+	b.audit("no-live-node", dark)
+}
+
+func TestLargeCluster(t *testing.T) {
+	t.Parallel()
+	var records string
+	for i := range 57 {
+		records += fmt.Sprintf("app%d._steer TXT \"v=steer1; policy=nearest; check=web\"\n", i)
+		records += fmt.Sprintf("app%d A 127.77.1.%d\napp%[1]d A 127.77.%[3]d.%[2]d\n", i, i+1, 2+i%2)
+	}
+	c := newCluster(t, 100, records)
+	c.kill("lon77", "nyc61", "nyc62", "nyc63")
+	c.load()
+	b := newBrowser(t)
+	pose()
+	b.open(c.url(""))
+	b.await("#sites", "97 of 100 nodes up nyc61, nyc62, nyc63: .*refused")
+	if n := eval[int](b, `document.querySelectorAll("#names a").length`); n != 60 {
+		t.Errorf("%d names, want 60", n)
+	}
+	b.audit("300-nodes", light)
+}
+
+// The steps share a browser, which is slow to start, and reach the page through a proxy's prefix.
+func TestLive(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 2, "")
+	addStuckSecondary(t, c) // early, because a short lag is tolerated
+	forward := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: c.http})
+	proxy := httptest.NewServer(http.StripPrefix("/dns", forward))
+	t.Cleanup(proxy.Close)
+	b := newBrowser(t)
+	for _, step := range []func(*testing.T, *cluster, *browser){numbersAgree, secondaryIsBehind, updatesKeepState, serverIsLost, worksWithoutScript} {
+		b.open(proxy.URL + "/dns/")
+		step(t, c, b)
+	}
+}
+
+func numbersAgree(t *testing.T, c *cluster, b *browser) {
+	shown := func() int {
+		n, err := strconv.Atoi(strings.ReplaceAll(b.text("#queries"), ",", ""))
+		check(t, err)
+		return n
+	}
+	var api struct {
+		Traffic struct{ Queries int }
+		Sites   []struct {
+			ID   string
+			Rate float64 `json:"answers-per-second"`
+		}
+	}
+	fetch := func() {
+		_, body := c.get("api/v1/overview")
+		check(t, json.Unmarshal([]byte(body), &api))
+	}
+	before, stop := c.countedQueries(), c.load()
+	eventually(t, func() string {
+		fetch()
+		for _, s := range api.Sites {
+			text := b.text("[data-key=" + s.ID + "] .load")
+			if s.Rate < 10 || !strings.HasPrefix(text, fmt.Sprint(int(s.Rate+0.5), " ")) {
+				return fmt.Sprintf("%s: the page shows %q, the API %v", s.ID, text, s.Rate)
+			}
+		}
+		return ""
+	})
+	b.await("#zones .serial", "^"+c.dig("example.org", "SOA")[2]+"$")
+	sent := before + stop() + 1
+	eventually(t, func() string {
+		fetch()
+		if page, metrics := shown(), c.countedQueries(); page != sent || metrics != sent || api.Traffic.Queries != sent {
+			return fmt.Sprintf("sent %d queries; page %d, metrics %d, API %d", sent, page, metrics, api.Traffic.Queries)
+		}
+		return ""
+	})
+}
+
+func (c *cluster) countedQueries() (sum int) {
+	_, body := c.get("metrics")
+	for _, m := range regexp.MustCompile(`(?m)^geodns_requests_total\S* (\d+)$`).FindAllStringSubmatch(body, -1) {
+		n, _ := strconv.Atoi(m[1])
+		sum += n
+	}
+	return sum
+}
+
+// Tokyo's row moves to the top while it has the focus, a selection and open details.
+func updatesKeepState(t *testing.T, c *cluster, b *browser) {
+	b.do(chromedp.SendKeys(chromedp.CSS("[name=client]"), "192.0"),
+		chromedp.Click(chromedp.CSS("[data-key=tyo] summary")), chromedp.Click(chromedp.CSS("[data-key=tyo] button")))
+	const state = `[document.querySelector("[name=client]").value, document.querySelector("details[open]")?.closest("tr").dataset.key,
+		document.activeElement.nodeName, getSelection()].join()`
+	before := eval[string](b, state)
+	c.kill("tyo1")
+	b.await("[data-key=tyo] .chips .down", "^tyo1$")
+	c.kill("tyo2")
+	b.await("#sites tbody tr:first-child", "^Tokyo tyo down")
+	b.await("[data-key=tyo] .events", "down")
+	if after := eval[string](b, state); after != before || !strings.HasPrefix(after, "192.0,tyo,BUTTON,") || !strings.Contains(after, "drain tyo") {
+		t.Errorf("the state was %q and is now %q", before, after)
+	}
+}
+
+func serverIsLost(_ *testing.T, c *cluster, b *browser) {
+	b.await("#age", "live")
+	c.stop()
+	eval[int](b, `window.skipping = setInterval(() => skipped += 10000, 100)`)
+	b.await("h1", `^No data from \S+ since [\d:]+\.$`)
+	b.await("#age", "^Data is .* old$")
+	b.await("#lost .detail", "Tokyo is down")
+	eval[bool](b, `clearInterval(skipping); true`)
+	b.audit("no-contact", dark)
+	c.startNode("tyo1")
+	c.startNode("tyo2")
+	c.start()
+	b.await("h1", `^All sites are up\.$`)
+}
+
+func addStuckSecondary(t *testing.T, c *cluster) {
+	conn, err := net.ListenPacket("udp", "127.0.0.1:0")
+	check(t, err)
+	t.Cleanup(func() { conn.Close() })
+	old, err := dns.NewRR("example.org. 60 SOA ns1.example.org. hostmaster.example.org. 2026010100 3600 600 1209600 60")
+	check(t, err)
+	go dns.ActivateAndServe(nil, conn, dns.HandlerFunc(func(w dns.ResponseWriter, q *dns.Msg) {
+		m := new(dns.Msg).SetReply(q)
+		m.Authoritative, m.Answer = true, []dns.RR{old}
+		w.WriteMsg(m)
+	}))
+	c.reload(fmt.Sprintf("transfer: {allow: [127.0.0.1], notify: [%q]}\n", conn.LocalAddr()))
+}
+
+func secondaryIsBehind(_ *testing.T, c *cluster, b *browser) {
+	b.await("#zones .warning", "behind")
+	b.audit("secondary-behind", light)
+	c.reload("")
+	b.await("h1", "All sites are up")
+}
+
+func worksWithoutScript(t *testing.T, c *cluster, b *browser) {
+	_, err := chromedp.Call(b.ctx, emulation.SetScriptExecutionDisabled, emulation.SetScriptExecutionDisabledParams{Value: true})
+	check(t, err)
+	b.do(chromedp.Reload(), chromedp.Click(chromedp.CSS("[data-key=lon] summary")))
+	b.await("[data-key=lon] .command", "drain lon")
+	b.await("#map .pin", "Tokyo")
+	b.await(".command button, #age", "^$")
+	if !eval[bool](b, `!!document.querySelector("meta[http-equiv=refresh]")`) {
+		t.Error("the page does not refresh itself")
+	}
+	eval[string](b, `document.querySelector("[name=name]").value = "www.example.org"`)
+	b.do(chromedp.SendKeys(chromedp.CSS("[name=client]"), inTokyo+"\r"))
+	b.await("h1", "gets Tokyo, the nearest site")
+	answer := slices.Sorted(slices.Values(c.dig("www.example.org", "+subnet="+inTokyo)))
+	b.await(".answer b", "^"+strings.Join(answer, " ")+"$")
+}

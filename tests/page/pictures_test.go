@@ -1,0 +1,69 @@
+package page
+
+import (
+	"bytes"
+	"image"
+	"image/color"
+	"image/draw"
+	"image/png"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/chromedp/chromedp"
+)
+
+const (
+	envPictures = "GEODNS_TEST_PICTURES" // a directory for the documentation's pictures
+	envShots    = "GEODNS_TEST_SHOTS"    // a directory for screenshots of all states
+)
+
+// pose lets rates settle and graphs fill, but only if pictures are taken.
+func pose() {
+	if os.Getenv(envPictures)+os.Getenv(envShots) != "" {
+		time.Sleep(14 * time.Second)
+	}
+}
+
+func (b *browser) photograph(name string) {
+	shoot := func() []byte {
+		data, err := chromedp.Run(b.ctx, chromedp.FullScreenshot(100))
+		check(b.t, err)
+		return data
+	}
+	save := func(dir string, data []byte) {
+		check(b.t, os.MkdirAll(dir, 0o755))
+		check(b.t, os.WriteFile(filepath.Join(dir, name+".png"), data, 0o644))
+	}
+	if dir := os.Getenv(envShots); dir != "" {
+		save(dir, shoot())
+	}
+	if dir := os.Getenv(envPictures); dir != "" && slices.Contains([]string{"healthy", "site-down", "drain", "explain"}, name) {
+		full, err := png.Decode(bytes.NewReader(shoot()))
+		check(b.t, err)
+		height := eval[int](b, `document.querySelector("#names, .explain .more").offsetTop - 8`)
+		var small bytes.Buffer
+		check(b.t, (&png.Encoder{CompressionLevel: png.BestCompression}).Encode(&small, reduce(full, height)))
+		save(dir, small.Bytes())
+	}
+}
+
+// reduce crops a picture and limits it to 256 colours: the most frequent of each similar shade.
+func reduce(full image.Image, height int) image.Image {
+	small := image.NewPaletted(image.Rect(0, 0, full.Bounds().Dx(), height), nil)
+	counts := map[color.Color]int{}
+	for i := range small.Pix {
+		counts[full.At(i%small.Stride, i/small.Stride)]++
+	}
+	shades := map[[3]uint32]bool{}
+	for _, c := range slices.SortedFunc(maps.Keys(counts), func(a, b color.Color) int { return counts[b] - counts[a] }) {
+		r, g, b, _ := c.RGBA()
+		if shade := [3]uint32{r >> 11, g >> 11, b >> 11}; !shades[shade] && len(small.Palette) < 256 {
+			shades[shade], small.Palette = true, append(small.Palette, c)
+		}
+	}
+	draw.Draw(small, small.Rect, full, image.Point{}, draw.Src)
+	return small
+}
