@@ -82,8 +82,8 @@ func namesOf(nodes []*node, match func(*node) []*name) (list []*name) {
 	for _, n := range nodes {
 		list = append(list, match(n)...)
 	}
-	slices.SortFunc(list, func(a, b *name) int { return cmp.Compare(a.Name, b.Name) })
-	return list
+	slices.SortFunc(list, func(a, b *name) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Type, b.Type)) })
+	return slices.Compact(list)
 }
 
 func (n *node) deadNames() []*name { return where(n.names, (*name).dead) }

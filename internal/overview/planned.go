@@ -3,7 +3,6 @@ package overview
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -45,11 +44,11 @@ func (s *survey) command(verb, label, zone string, more ...string) string {
 
 // drainCommands returns the commands that drain a site, but no other site with the same label.
 func (s *survey) drainCommands(x *site) (list []string) {
-	zones := []string{""}
-	if x.ID != x.Label {
-		zones = slices.Sorted(maps.Keys(x.zones))
+	zones := x.Zones
+	if zones == nil {
+		zones = []string{""}
 	}
-	for _, zone := range first(zones, 5) {
+	for _, zone := range zones {
 		list = append(list, s.command("drain", x.Label, zone, "--for", "6h", "--reason", "repair"))
 	}
 	return list
@@ -123,7 +122,7 @@ func (s *survey) canSwitchOff(d *control.Drain, nodes []*node) (short, long stri
 	for _, x := range where(s.byLabel[d.Name], func(x *site) bool { return x.coveredBy(d) }) {
 		names = append(names, x.aliases...)
 	}
-	expires := s.lastAnswerExpires(d.From, slices.Compact(names))
+	expires := s.lastAnswerExpires(d.From, names)
 	local := d.Isolated || !d.Primary && slices.ContainsFunc(names, func(n *name) bool { return n.moment.Copy })
 	switch lagging := where(s.Peers.Peers, func(p control.Peer) bool { return p.InSync < p.Zones || !p.Silent.IsZero() }); {
 	case len(using) > 0:

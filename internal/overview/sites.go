@@ -14,7 +14,10 @@ import (
 func (s *survey) identify(x *site) {
 	x.Label, x.ID = x.key.label, x.key.label
 	if len(s.byLabel[x.Label]) > 1 {
-		x.ID += "." + short(slices.Min(slices.Collect(maps.Keys(x.zones))))
+		for _, zone := range first(slices.Sorted(maps.Keys(x.zones)), 20) {
+			x.Zones = append(x.Zones, short(zone))
+		}
+		x.ID += "." + x.Zones[0]
 	}
 	x.Name = cmp.Or(x.Name, x.ID, "No site")
 }

@@ -156,10 +156,11 @@ func (s site) Command() string {
 	if s.Health == control.HealthDrained {
 		args = []string{"undrain", s.Label}
 	}
-	if zone := s.zone(); zone != "" {
-		args = append(args, "--zone", zone)
+	var commands []string
+	for _, zone := range s.Zones {
+		commands = append(commands, s.View.CLI.Command(append(args, "--zone", zone)...))
 	}
-	return s.View.CLI.Command(args...)
+	return cmp.Or(strings.Join(commands, "; "), s.View.CLI.Command(args...))
 }
 
 // zone returns the zone that distinguishes the site from others with its label, if any.
