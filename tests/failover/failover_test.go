@@ -32,7 +32,7 @@ func TestMain(m *testing.M) {
 		panic(serveFleet(file))
 	}
 	flag.Parse()
-	if code, done := isolate(); done {
+	if code, done := harness.Isolate(0); done {
 		os.Exit(code)
 	}
 	// The scenarios mostly wait, so run more in parallel than there are CPUs. Load tests run on

@@ -20,8 +20,6 @@ import (
 type command struct {
 	name string
 	args []string
-	// namespace runs the process in a new network namespace.
-	namespace bool
 }
 
 // process is a child process. It is killed with its descendants when the test ends.
@@ -44,9 +42,6 @@ func start(t *testing.T, c command) *process {
 	p := &process{t: t, cmd: exec.Command(path, c.args...), out: new(bytes.Buffer), done: make(chan struct{})}
 	p.cmd.Stdout, p.cmd.Stderr = p.out, p.out
 	p.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
-	if c.namespace {
-		p.cmd.SysProcAttr.Cloneflags = syscall.CLONE_NEWNET
-	}
 	// Children that outlive the process may hold its output open.
 	p.cmd.WaitDelay = time.Second
 	if err := p.cmd.Start(); err != nil {
@@ -104,7 +99,7 @@ func (n *node) boot() {
 	n.t.Helper()
 	c := n.cmd
 	if n.at != nil {
-		words := append(append(n.at.enter(), c.name), c.args...)
+		words := append(append(n.at.Enter(), c.name), c.args...)
 		c = command{name: words[0], args: words[1:]}
 	}
 	n.process = start(n.t, c)

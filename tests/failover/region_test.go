@@ -9,7 +9,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
-	"runtime"
 	"slices"
 	"strings"
 	"syscall"
@@ -17,7 +16,6 @@ import (
 	"time"
 
 	"github.com/miekg/dns"
-	"golang.org/x/sys/unix"
 )
 
 // region is a full mesh of data centres, each with a name server.
@@ -42,11 +40,11 @@ func (r *region) addSite() *nameServer {
 	for i, other := range r.servers {
 		line := fmt.Sprint(s.prefix, i+1)
 		connect := func(from, to *site, here, there int) {
-			from.ip(fmt.Sprintf("address add %s.%d/24 dev to%d", line, here, there),
+			from.IP(fmt.Sprintf("address add %s.%d/24 dev to%d", line, here, there),
 				fmt.Sprintf("link set to%d up", there),
 				fmt.Sprintf("route add %s.0/24 via %s.%d", to.prefix, line, there))
 		}
-		s.ip(fmt.Sprintf("link add to%d type veth peer name to%d netns %d", i+1, n, other.site.holder.pid()))
+		s.IP(fmt.Sprintf("link add to%d type veth peer name to%d netns %d", i+1, n, other.site.PID))
 		connect(s, other.site, n, i+1)
 		connect(other.site, s, i+1, n)
 	}
@@ -63,7 +61,7 @@ func (r *region) cut() time.Time {
 		if n == r.one {
 			lines = `"to*"`
 		}
-		n.site.run("nft", "add table inet cut; add chain inet cut in { type filter hook input priority 0; }; add rule inet cut in iifname "+lines+" drop")
+		n.site.Run("nft", "add table inet cut; add chain inet cut in { type filter hook input priority 0; }; add rule inet cut in iifname "+lines+" drop")
 	}
 	return at
 }
@@ -71,7 +69,7 @@ func (r *region) cut() time.Time {
 func (r *region) mend() time.Time {
 	at := time.Now()
 	for _, n := range slices.Backward(r.servers) { // London last, so that all links recover at once
-		n.site.run("nft", "delete table inet cut")
+		n.site.Run("nft", "delete table inet cut")
 	}
 	return at
 }
@@ -115,29 +113,12 @@ func (s *site) all(lasts ...int) (list []netip.Addr) {
 // dial opens a UDP socket in the site's network namespace.
 func (s *site) dial(to netip.AddrPort, from netip.Addr) net.Conn {
 	s.t.Helper()
-	there, err := os.Open(fmt.Sprintf("/proc/%d/ns/net", s.holder.pid()))
-	if err != nil {
-		s.t.Fatal(err)
-	}
-	defer func() { _ = there.Close() }()
-	runtime.LockOSThread()
-	defer runtime.UnlockOSThread()
-	home, err := os.Open("/proc/thread-self/ns/net")
-	if err != nil {
-		s.t.Fatal(err)
-	}
-	defer func() { _ = home.Close() }()
-	if err := unix.Setns(int(there.Fd()), unix.CLONE_NEWNET); err != nil {
-		s.t.Fatal(err)
-	}
 	d := net.Dialer{LocalAddr: net.UDPAddrFromAddrPort(netip.AddrPortFrom(from, 0))}
-	conn, err := d.Dial("udp", to.String())
-	if back := unix.Setns(int(home.Fd()), unix.CLONE_NEWNET); back != nil {
-		panic(back) // the thread would be stuck in the wrong namespace
-	}
-	if err != nil {
-		s.t.Fatal(err)
-	}
+	var conn net.Conn
+	s.Within(func() (err error) {
+		conn, err = d.Dial("udp", to.String())
+		return err
+	})
 	return conn
 }
 
@@ -191,7 +172,7 @@ const traveller = 19
 // launch starts the server. Unlike boot, it does not wait for the server to be ready.
 func (n *nameServer) launch() {
 	n.t.Helper()
-	words := append(n.site.enter(), target.Binary, "serve", "--config", filepath.Join(n.dir, "geodns.yaml"))
+	words := append(n.site.Enter(), target.Binary, "serve", "--config", filepath.Join(n.dir, "geodns.yaml"))
 	p := start(n.t, command{name: words[0], args: words[1:]})
 	n.process = p
 	n.t.Cleanup(func() {

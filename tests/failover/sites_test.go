@@ -159,7 +159,7 @@ www._steer TXT "v=steer1; policy=failover; order=lon,nyc; check=web; empty=none"
 // slow limits the site's link to 2 kbit/s, and fast removes the limit. netem would be simpler, but
 // not every kernel has it.
 func (s *site) slow() {
-	s.run("tc", "qdisc", "add", "dev", s.inside, "root", "tbf", "rate", "2kbit", "burst", "100", "limit", "10000")
+	s.Run("tc", "qdisc", "add", "dev", s.inside, "root", "tbf", "rate", "2kbit", "burst", "100", "limit", "10000")
 }
 
-func (s *site) fast() { s.run("tc", "qdisc", "del", "dev", s.inside, "root") }
+func (s *site) fast() { s.Run("tc", "qdisc", "del", "dev", s.inside, "root") }

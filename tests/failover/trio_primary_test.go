@@ -84,9 +84,9 @@ func TestTrioPowerLoss(t *testing.T) {
 				x.one.loseStore()
 			}
 			// ns1's first SOA queries are lost, so it has the secondaries' decisions before their serials.
-			x.lon.run("nft", "add table inet soa; add chain inet soa in { type filter hook input priority 0; }; add rule inet soa in iifname \"to*\" udp sport 5300 drop")
+			x.lon.Run("nft", "add table inet soa; add chain inet soa in { type filter hook input priority 0; }; add rule inet soa in iifname \"to*\" udp sport 5300 drop")
 			x.powerOn("self", "nyc")
-			x.lon.run("nft", "delete table inet soa")
+			x.lon.Run("nft", "delete table inet soa")
 			x.settle(x.servers...)
 			x.went("self", "lon nyc", x.servers...)
 			x.figure("agreement after a command", x.failback("self", "lon", x.servers...), afterDecision)

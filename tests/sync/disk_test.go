@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/miekg/dns"
+
+	"geodns/tests/harness"
 )
 
 // When the disk is full, updates are refused with a logged reason and zones are still served.
@@ -31,7 +33,7 @@ func TestFullDisk(t *testing.T) {
 	before := has(t, s, m.zone, m.content())
 	// Access the files through the server's mount namespace.
 	filler := fmt.Sprintf("/proc/%d/root%s/filler", s.pid(), store)
-	fill(t, filler)
+	harness.Fill(t, filler)
 
 	refused := 0
 	for i := range 3000 {
@@ -153,21 +155,5 @@ func TestDamagedCopy(t *testing.T) {
 	reaches(t, second, zone, serial)
 	if aside, err := filepath.Glob(store + ".corrupt-*"); len(aside) != 1 || !strings.Contains(second.log(), "store corruption detected") {
 		t.Errorf("kept aside: %v, %v\n%s", aside, err, second.log())
-	}
-}
-
-// fill writes to a file until the disk is full.
-func fill(t *testing.T, file string) {
-	t.Helper()
-	f, err := os.Create(file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer f.Close()
-	block := make([]byte, 4096)
-	for {
-		if _, err := f.Write(block); err != nil {
-			return
-		}
 	}
 }

@@ -1,0 +1,217 @@
+package harness
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+
+	"golang.org/x/sys/unix"
+)
+
+// envInside is the environment variable that indicates whether the tests run in their own
+// namespace, and if not, why.
+const envInside = "GEODNS_TEST_NAMESPACE"
+
+const ownNamespace = "own"
+
+// Isolate reruns the tests in a child process with a new network namespace, and returns its exit
+// code. done is false in the child. unshare names further namespaces, such as CLONE_NEWNS.
+func Isolate(unshare uintptr) (code int, done bool) {
+	switch os.Getenv(envInside) {
+	case "":
+	case ownNamespace:
+		// Even the loopback interface is down in a new namespace.
+		if _, err := try("ip", "link", "set", "lo", "up"); err != nil {
+			fmt.Fprintln(os.Stderr, err)
+			return 1, true
+		}
+		return 0, false
+	default:
+		return 0, false
+	}
+	// Try to raise the priority. Other tests run concurrently, and a CPU-starved server would mark
+	// every node down.
+	_ = syscall.Setpriority(syscall.PRIO_PROCESS, 0, -10)
+	// Pdeathsig fires when the parent thread exits, so keep this thread alive.
+	runtime.LockOSThread()
+	flags := uintptr(syscall.CLONE_NEWNET)
+	if os.Geteuid() != 0 {
+		flags |= syscall.CLONE_NEWUSER
+	}
+	cmd := again(ownNamespace)
+	cmd.SysProcAttr.Cloneflags, cmd.SysProcAttr.Unshareflags = flags, unshare
+	if flags&syscall.CLONE_NEWUSER != 0 {
+		cmd.SysProcAttr.UidMappings = []syscall.SysProcIDMap{{HostID: os.Getuid(), Size: 1}}
+		cmd.SysProcAttr.GidMappings = []syscall.SysProcIDMap{{HostID: os.Getgid(), Size: 1}}
+	}
+	err := cmd.Start()
+	if err != nil {
+		cmd = again(strings.ReplaceAll(err.Error(), "\n", " "))
+		err = cmd.Start()
+	}
+	if err == nil {
+		err = cmd.Wait()
+	}
+	var exit *exec.ExitError
+	switch {
+	case errors.As(err, &exit):
+		return max(exit.ExitCode(), 1), true
+	case err != nil:
+		fmt.Fprintln(os.Stderr, err)
+		return 1, true
+	}
+	return 0, true
+}
+
+// again returns a command that re-executes the test binary.
+func again(inside string) *exec.Cmd {
+	cmd := exec.Command(os.Args[0], os.Args[1:]...)
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, os.Stdout, os.Stderr
+	cmd.Env = append(os.Environ(), envInside+"="+inside)
+	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	return cmd
+}
+
+// MustRun runs a command that must succeed, and returns what it printed.
+func MustRun(t *testing.T, name string, args ...string) string {
+	t.Helper()
+	out, err := try(name, args...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return out
+}
+
+func try(name string, args ...string) (string, error) {
+	cmd := exec.Command(name, args...)
+	cmd.Env = append(os.Environ(), "PATH="+os.Getenv("PATH")+":/usr/sbin:/sbin")
+	if path, err := exec.LookPath(name); err != nil {
+		if _, err := os.Stat("/usr/sbin/" + name); err != nil {
+			return "", fmt.Errorf("%s is not installed; scripts/deps installs what the tests need", name)
+		}
+		cmd.Path, cmd.Err = "/usr/sbin/"+name, nil
+	} else {
+		cmd.Path = path
+	}
+	out, err := cmd.CombinedOutput()
+	if err != nil {
+		return "", fmt.Errorf("%s %s: %w\n%s", name, strings.Join(args, " "), err, out)
+	}
+	return string(out), nil
+}
+
+// NeedsNamespaces skips the test if network namespaces are not permitted, as in some containers. If
+// they should work but do not, the test fails.
+func NeedsNamespaces(t *testing.T) {
+	t.Helper()
+	why := os.Getenv(envInside)
+	if why == ownNamespace {
+		return
+	}
+	if _, err := try("unshare", "--net", "--map-root-user", "true"); err == nil {
+		t.Fatalf("the tests do not run in a network namespace of their own, though this machine has them: %s", why)
+	}
+	t.Skipf("there are no network namespaces here (%s); run it as root, or allow user namespaces", why)
+}
+
+// Fill writes to a file until the disk is full.
+func Fill(t *testing.T, file string) {
+	t.Helper()
+	f, err := os.Create(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	block := make([]byte, 4096)
+	for {
+		if _, err := f.Write(block); err != nil {
+			return
+		}
+	}
+}
+
+// Site is a data centre, simulated by a network namespace with one uplink. Both are removed when
+// the test ends.
+type Site struct {
+	t *testing.T
+	// PID is the process that holds the namespace.
+	PID int
+}
+
+// NewSite creates a site with the addresses prefix.10 to prefix.19. The test is at prefix.1.
+// outside and inside name the two ends of the link.
+func NewSite(t *testing.T, prefix, outside, inside string) *Site {
+	t.Helper()
+	holder := exec.Command("sleep", "1d")
+	holder.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET, Pdeathsig: syscall.SIGKILL}
+	if err := holder.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _, _ = holder.Process.Kill(), holder.Wait() })
+	s := &Site{t: t, PID: holder.Process.Pid}
+	MustRun(t, "ip", "link", "add", outside, "type", "veth", "peer", "name", inside, "netns", strconv.Itoa(s.PID))
+	MustRun(t, "ip", "address", "add", prefix+".1/24", "dev", outside)
+	MustRun(t, "ip", "link", "set", outside, "up")
+	commands := []string{"link set lo up", "link set " + inside + " up"}
+	for last := 10; last < 20; last++ {
+		commands = append(commands, fmt.Sprintf("address add %s.%d/24 dev %s", prefix, last, inside))
+	}
+	s.IP(commands...)
+	return s
+}
+
+// IP runs a batch of ip(8) commands at the site.
+func (s *Site) IP(commands ...string) {
+	s.t.Helper()
+	file := filepath.Join(s.t.TempDir(), "commands")
+	if err := os.WriteFile(file, []byte(strings.Join(commands, "\n")+"\n"), 0o600); err != nil {
+		s.t.Fatal(err)
+	}
+	s.Run("ip", "-batch", file)
+}
+
+// Enter returns the command prefix for running a program at the site.
+func (s *Site) Enter() []string {
+	return []string{"nsenter", fmt.Sprintf("--net=/proc/%d/ns/net", s.PID), "--"}
+}
+
+// Run runs a command at the site.
+func (s *Site) Run(words ...string) {
+	s.t.Helper()
+	all := append(s.Enter(), words...)
+	MustRun(s.t, all[0], all[1:]...)
+}
+
+// Within calls open in the site's namespace. The sockets that it opens stay there.
+func (s *Site) Within(open func() error) {
+	s.t.Helper()
+	there, err := os.Open(fmt.Sprintf("/proc/%d/ns/net", s.PID))
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	defer func() { _ = there.Close() }()
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
+	home, err := os.Open("/proc/thread-self/ns/net")
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	defer func() { _ = home.Close() }()
+	if err := unix.Setns(int(there.Fd()), unix.CLONE_NEWNET); err != nil {
+		s.t.Fatal(err)
+	}
+	err = open()
+	if back := unix.Setns(int(home.Fd()), unix.CLONE_NEWNET); back != nil {
+		panic(back) // the thread would be stuck in the wrong namespace
+	}
+	if err != nil {
+		s.t.Fatal(err)
+	}
+}
