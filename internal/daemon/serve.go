@@ -201,6 +201,8 @@ func (d *instance) run(ctx context.Context) error {
 	d.server.Serve()
 	d.ending.registerContext(d.server.Shutdown)
 	d.serving.Store(true)
+	// Send NOTIFY only now, because secondaries respond with a transfer request at once.
+	d.goroutines.Go(func() { d.sync.notifier.Run(alive) })
 	for s := range d.holder.Load().Zones.Each {
 		if was := first.Get(s.Apex()); was == nil || was.Zone != s.Zone {
 			d.rereadDependents(s.Apex()) // this zone was transferred after the files were read

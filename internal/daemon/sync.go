@@ -360,7 +360,6 @@ func (d *instance) runSync(ctx context.Context) {
 			s.watcher.Served(z.Apex(), z.Zone.Serial())
 		}
 	}
-	d.goroutines.Go(func() { s.notifier.Run(ctx) })
 	d.goroutines.Go(func() { s.refresher.Run(ctx) })
 	d.goroutines.Go(func() { d.reportDecisions(ctx) })
 	d.goroutines.Go(func() {
