@@ -429,6 +429,9 @@ func (r *Refresher) finishRound(e *entry, now time.Time) {
 // failed ends an unsuccessful round.
 func (r *Refresher) failed(e *entry, rd *round, now time.Time) {
 	e.due = now.Add(r.retry(e))
+	if e.behind() && e.fails < quickRetries {
+		e.due = earlier(e.due, now.Add(jittered(r.o.bounded(firstRetry<<e.fails))))
+	}
 	e.fails++
 	r.setLossDeadline(e, now)
 	if len(rd.plan) == 0 {

@@ -20,6 +20,9 @@ const (
 	// firstRetry is the initial retry delay for a zone without a copy. It doubles up to maxRetry.
 	firstRetry = 2 * time.Second
 	maxRetry   = 10 * time.Minute
+	// quickRetries is how often a zone is retried at those delays if a newer version is known to
+	// exist. The primary does not repeat a NOTIFY that was acknowledged.
+	quickRetries = 8
 	// deadThreshold is the number of zones in a row whose queries must go unanswered before a primary is
 	// marked dead.
 	deadThreshold = 3
