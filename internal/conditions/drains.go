@@ -76,7 +76,7 @@ func (n *change) advanceDrains() bool {
 		case d.Over(n.clock):
 			log.With("event", "drain-ended").Info("drain ended", drainAttrs(&d)...)
 			return true
-		case d.From.After(n.at) && d.Active(n.clock):
+		case !d.Active(n.at) && d.Active(n.clock):
 			log.With("event", "drain-started").Info("drain started", drainAttrs(&d)...)
 		}
 		return false
@@ -234,7 +234,7 @@ func (o *DrainOrder) drain(now time.Time) (d health.Drain, err error) {
 	d = health.Drain{Name: unitName(o.Name), From: o.At, Reason: o.Reason}
 	switch {
 	case d.From.IsZero():
-		d.From = now
+		d.From, d.Immediate = now, true
 	case d.From.Before(now):
 		return d, fmt.Errorf("--at %s is in the past; omit it to start now", d.From.UTC().Format(time.RFC3339))
 	}

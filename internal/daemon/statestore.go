@@ -61,7 +61,7 @@ func (s *stateStore) Load() (all conditions.SavedState, err error) {
 		types, rule := strings.CutPrefix(st.Subject, subjectRule)
 		switch {
 		case isDrain(st):
-			all.Drains = append(all.Drains, health.Drain{Zone: st.Zone, Name: st.Name, From: st.From, Until: st.Until, Reason: st.Reason})
+			all.Drains = append(all.Drains, health.Drain{Zone: st.Zone, Name: st.Name, From: st.From, Until: st.Until, Reason: st.Reason, Immediate: st.Value == valueImmediate})
 		case st.Kind == kindActive && rule:
 			s.log.Info("active failover target restored", "event", "failover-restored", "name", st.Name, "type", types, "step", st.Value, "since", st.From.UTC(), "by", st.By, "reason", st.Reason)
 			owner := strings.TrimSuffix(apexOf(st.Name), apexOf(st.Zone))
@@ -71,6 +71,9 @@ func (s *stateStore) Load() (all conditions.SavedState, err error) {
 	}
 	return all, nil
 }
+
+// valueImmediate marks a stored drain that was not scheduled.
+const valueImmediate = "immediate"
 
 func isDrain(st *zonestore.State) bool {
 	kind, _, _ := strings.Cut(st.Kind, " ")
@@ -131,6 +134,9 @@ func (s *stateStore) saveCommands(all *conditions.SavedState) error {
 	list := failoverStates(all.Zones)
 	for i, d := range all.Drains {
 		list = append(list, zonestore.State{Key: drainKey(all.Drains, i), From: d.From, Until: d.Until, Reason: d.Reason})
+		if d.Immediate {
+			list[len(list)-1].Value = valueImmediate
+		}
 	}
 	slices.SortFunc(list, compareStates)
 	if s.commands != nil && reflect.DeepEqual(s.commands, list) {

@@ -22,11 +22,21 @@ type Drain struct {
 	// Isolated is true if the drain was created while this server was isolated. Such a drain
 	// applies only to this server and ends when the server reconnects.
 	Isolated bool `json:"isolated,omitempty"`
+	// Immediate is true if the drain was not scheduled. It applies even if the clock is before From.
+	Immediate bool `json:"-"`
+}
+
+// start returns the time from which the drain applies.
+func (d *Drain) start() time.Time {
+	if d.Immediate {
+		return time.Time{}
+	}
+	return d.From
 }
 
 // Active reports whether the drain is in effect at the given time.
 func (d *Drain) Active(at time.Time) bool {
-	return !at.Before(d.From) && (d.Until.IsZero() || at.Before(d.Until))
+	return !at.Before(d.start()) && (d.Until.IsZero() || at.Before(d.Until))
 }
 
 // Over reports whether the drain has ended.
@@ -84,7 +94,7 @@ func (l Drains) Covers(zone, name string, at time.Time) bool {
 // Next returns the next time any drain starts or ends, or zero if none does.
 func (l Drains) Next(after time.Time) (next time.Time) {
 	for i := range l {
-		for _, t := range [...]time.Time{l[i].From, l[i].Until} {
+		for _, t := range [...]time.Time{l[i].start(), l[i].Until} {
 			if t.After(after) && (next.IsZero() || t.Before(next)) {
 				next = t
 			}
@@ -97,13 +107,13 @@ func (l Drains) Next(after time.Time) (next time.Time) {
 // zero if it never does.
 func (l Drains) NextTransition(after time.Time) time.Time {
 	l = slices.Clone(l)
-	slices.SortFunc(l, func(a, b Drain) int { return a.From.Compare(b.From) })
+	slices.SortFunc(l, func(a, b Drain) int { return a.start().Compare(b.start()) })
 	drained, end := false, after
 	for i := range l {
 		d := &l[i]
 		switch {
 		case d.Over(end) || d.Over(d.From):
-		case !d.From.After(end):
+		case !d.start().After(end):
 			if drained, end = true, d.Until; end.IsZero() {
 				return end
 			}

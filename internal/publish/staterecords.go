@@ -23,7 +23,7 @@ func StateRecords(z *zone.Zone, program *steer.Program, list health.Drains) (rec
 		if covered(list, i) {
 			continue // secondaries on older releases apply only one drain per name
 		}
-		s := record.State{Drain: true, From: d.From, Until: d.Until, Reason: strings.TrimSpace(d.Reason)}
+		s := record.State{Drain: true, Immediate: d.Immediate, From: d.From, Until: d.Until, Reason: strings.TrimSpace(d.Reason)}
 		records = append(records, stateRecord(z, label(d.Name), &s))
 	}
 	return records
@@ -97,7 +97,7 @@ func DrainsOf(p *steer.Program, zone string) (list health.Drains) {
 	for i := range p.Commands {
 		c := &p.Commands[i]
 		if name := c.Label(); c.Drain && name != "" {
-			list = append(list, health.Drain{Zone: zone, Name: name, From: c.From, Until: c.Until, Reason: c.Reason})
+			list = append(list, health.Drain{Zone: zone, Name: name, From: c.From, Until: c.Until, Reason: c.Reason, Immediate: c.Immediate})
 		}
 	}
 	return list

@@ -126,6 +126,7 @@ var tagDocs = []TagDoc{
 	{Record: state, Tag: "drain", Values: "yes (the value may be omitted)", Bare: true, Text: textDrain, Example: "drain"},
 	{Record: state, Tag: "from", Values: "TIME as in RFC 3339, whole seconds", Default: "now", Text: "when the drain begins", Example: "from=2026-11-20T02:00:00Z"},
 	{Record: state, Tag: "until", Values: "TIME as in RFC 3339, whole seconds", Default: "never", Text: "when the drain ends", Example: "until=2026-11-20T14:00:00Z"},
+	{Record: state, Tag: "immediate", Values: "yes|no", Default: "no", Text: "the drain was not scheduled, so it also applies on a server whose clock is before from=", Example: "immediate=yes"},
 	{Record: state, Tag: "active", Values: "SITE|NODE|ADDRESS", Text: "the active failover target", Example: "active=lon"},
 	{Record: state, Tag: "type", Values: "A|AAAA", Default: "all types", Text: "selects the failover if the name has separate ones for A and AAAA", Example: "type=AAAA"},
 	{Record: state, Tag: "commands", Values: "N", Default: "0", Text: "the number of operator commands so far; the higher count wins", Example: "commands=2"},

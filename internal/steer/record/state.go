@@ -27,6 +27,7 @@ func (s *State) fields() []field {
 		}, func() []string { return valueIf(s.Drain, "") }},
 		timeField("from", &s.From),
 		timeField("until", &s.Until),
+		yesField("immediate", &s.Immediate),
 		labelField("active", &s.Active, (*parser).step),
 		{"type", func(p *parser, t *Tag) { s.Types = p.types(t) }, func() []string { return typesText(s.Types) }},
 		numberField("commands", &s.Commands, 0, maxCount, 0),
@@ -56,7 +57,7 @@ func (p *parser) stateWhole(s *State) {
 	if len(p.all) == 0 || p.errors > 0 {
 		return
 	}
-	for _, key := range []string{"from", "until"} {
+	for _, key := range []string{"from", "until", "immediate"} {
 		if t := p.tag(key); t != nil && !s.Drain {
 			p.clash(t.At, key, key+"= requires drain", "add the drain tag, or remove this tag")
 		}

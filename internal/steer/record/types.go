@@ -269,6 +269,8 @@ type State struct {
 	Drain bool
 	// From and Until bound the drain, to the second. A zero value leaves that end open.
 	From, Until time.Time
+	// Immediate makes the drain apply even if the clock is before From.
+	Immediate bool
 	// Active is the active step of a failover: a lower-case site or node label, or an address in
 	// canonical form.
 	Active string
