@@ -6,13 +6,14 @@ FUZZTIME ?= 30s
 CHECKS   ?= 5000
 SEED     ?= 1
 BENCH    ?= .
+DURATION ?= 1h
 VERSION  ?= $(shell git describe --tags --always --dirty 2>/dev/null)
 
 GO      ?= go
 LDFLAGS := -s -w -X main.version=$(VERSION)
 
 .DEFAULT_GOAL := build
-.PHONY: build run test lint bench fuzz conformance pgo world land pictures clean help
+.PHONY: build run test lint bench fuzz conformance chaos pgo world land pictures clean help
 
 build: ## build bin/geodns (the default target)
 	CGO_ENABLED=0 $(GO) build -trimpath -buildvcs=false -ldflags '$(LDFLAGS)' -o bin/geodns ./cmd/geodns
@@ -22,8 +23,8 @@ run: build ## run the demo cluster and serve zones/ on PORT=5353; status page on
 
 # Tests, linters and the servers that tests build share one set of compiled packages. Each other
 # combination of flags compiles all dependencies again. make conformance tests with the profile.
-test lint: export CGO_ENABLED = 0
-test lint: export GOFLAGS += -trimpath -pgo=off
+test lint chaos: export CGO_ENABLED = 0
+test lint chaos: export GOFLAGS += -trimpath -pgo=off
 
 # Random tests use a fixed seed, so that a failure points to the change under test.
 # make conformance uses a new seed.
@@ -43,6 +44,10 @@ fuzz: ## every fuzz target, FUZZTIME=30s each
 conformance: ## all tests again, each property on CHECKS=5000 random cases
 	scripts/deps
 	RAPID_CHECKS=$(CHECKS) GEODNS_TEST_EDITS=2000 GEODNS_TEST_SEQUENCES=34 GEODNS_TEST_FULL_MODEL=1 $(GO) test -count=1 -timeout 60m ./...
+
+# Every wait in the test has its own deadline.
+chaos: ## random faults on three name servers, for DURATION=1h
+	$(if $(GEODNS_TEST_BINARY),GEODNS_TEST_BINARY=$(abspath $(GEODNS_TEST_BINARY))) GEODNS_TEST_CHAOS=$(DURATION) $(GO) test -count=1 -timeout 0 -v -run TestChaos ./tests/chaos
 
 # The compiler inlines what the profile shows to be hot: 6 % less CPU per response.
 pgo: ## regenerate the profile for profile-guided optimisation

@@ -103,6 +103,7 @@ var mayImport = map[string][]string{
 	"tests/bench":     nil,
 	"tests/failover":  {"tests/harness"},
 	"tests/page":      {"tests/harness"},
+	"tests/chaos":     {"tests/harness"},
 	"tests/sync":      {"tests/harness"},
 	"tests/steering":  {"tests/harness"},
 	"tests/updates":   {"tests/harness"},

@@ -1,0 +1,272 @@
+// Package chaos owns the test that injects random faults into three name servers, their disks,
+// their links and their nodes, while zones are changed and every server is queried.
+//
+// Invariant: answers are judged by what was submitted, acknowledged and observed before them. The
+// only deadline is patience.
+package chaos
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/miekg/dns"
+
+	"geodns/tests/harness"
+)
+
+// patience is long enough for a busy machine, and much shorter than the zones' retry timer.
+const patience = 90 * time.Second
+
+var target harness.Target
+
+func TestMain(m *testing.M) {
+	flag.Parse()
+	if code, done := harness.Isolate(syscall.CLONE_NEWNS); done {
+		os.Exit(code)
+	}
+	os.Exit(harness.Main(m, &target))
+}
+
+// run is the state of a chaos test.
+type run struct {
+	*checker
+	t          *testing.T
+	random     *rand.Rand
+	duration   time.Duration // zero for the short run
+	servers    [sites]*server
+	clock      func() (int64, error)
+	versions   [probed]int
+	file       sync.Mutex   // held to write the file zone
+	refusal    atomic.Value // why a change was last retried
+	background sync.WaitGroup
+}
+
+func TestChaos(t *testing.T) {
+	r := newRun(t)
+	began := time.Now()
+	// Every fault occurs once, whatever the duration.
+	order := r.random.Perm(len(outages))
+	for i, n := range r.random.Perm(len(surroundings)) {
+		r.round(surroundings[n], outages[order[i%len(order)]])
+	}
+	r.drainWithSlowClocks()
+	r.losePrimaryStore("older")
+	for time.Since(began) < r.duration*2/3 {
+		if r.random.IntN(8) == 0 {
+			r.losePrimaryStore(pick(r, "older", "deleted", "damaged"))
+		}
+		r.round(pick(r, surroundings...), pick(r, outages...))
+	}
+	// No process is restarted in the last third, so that leaks show on the primary, too.
+	for time.Since(began) < r.duration {
+		r.round(pick(r, surroundings...), (*run).freeze)
+	}
+	r.awaitHealth()
+	r.report()
+	r.plantFaults()
+	for _, s := range r.servers {
+		s.stop(syscall.SIGTERM)
+		s.checkLog()
+	}
+}
+
+func newRun(t *testing.T) *run {
+	if target.Kind != harness.Geodns {
+		t.Skip("only geodns steers")
+	}
+	harness.NeedsNamespaces(t)
+	must(t, harness.NoteSources("../.."))
+	seed, err := strconv.ParseUint(os.Getenv("GEODNS_TEST_SEED"), 10, 64)
+	if err != nil {
+		seed = uint64(rand.Uint32())
+	}
+	t.Logf("GEODNS_TEST_SEED=%d", seed)
+	r := &run{checker: newChecker(), t: t, random: rand.New(rand.NewPCG(seed, 0))}
+	r.clock = sync.OnceValues(func() (int64, error) { return findClock(target.Binary) })
+	if text := os.Getenv("GEODNS_TEST_CHAOS"); text != "" {
+		r.duration, err = time.ParseDuration(text)
+		must(t, err)
+	}
+	t.Cleanup(r.background.Wait)
+	must(t, os.WriteFile("/proc/sys/net/ipv4/ip_forward", []byte("1"), 0))
+	for id := range sites {
+		r.servers[id] = newServer(t, id)
+		r.servers[id].startNode(r.checker)
+	}
+	for _, zone := range []string{updateZone, fileZone} {
+		must(t, r.servers[primary].write(zoneFile(zone), zoneText(zone, 0)))
+	}
+	for _, s := range r.servers {
+		r.excuse(s.id, unavailable)
+		s.start()
+		r.background.Go(func() { s.watch(r.checker) })
+	}
+	r.settle()
+	return r
+}
+
+// round has an outage begin and end during another fault, more often than not at the same site.
+func (r *run) round(surrounding, outage fault) {
+	for _, s := range r.servers {
+		s.checkLog()
+		s.log.Reset()
+	}
+	finish := r.startChanges()
+	s := pick(r, r.servers[:]...)
+	repair := surrounding(r, s)
+	r.progress()
+	resume := outage(r, pick(r, s, pick(r, r.servers[:]...)))
+	r.progress()
+	resume()
+	r.progress()
+	repair()
+	finish()
+	if r.duration == 0 {
+		r.startChanges()() // saves the wait for the periodic write after a full disk
+	}
+	r.settle()
+	if r.duration > 0 {
+		r.awaitHealth()
+	}
+	for _, s := range r.servers {
+		s.measure()
+	}
+}
+
+// progress waits for a number of answers from each running server. In a long run, that sometimes
+// outlasts the six seconds after which a primary is lost.
+func (r *run) progress() {
+	n := 1
+	if r.duration > 0 {
+		n = pick(r, 1, 1, 2, 4, 8, 24)
+	}
+	for range n {
+		r.awaitCount(subjects + 2)
+	}
+}
+
+func (r *run) awaitCount(n int) {
+	var before [sites]view
+	r.locked(func() { before = r.views })
+	for _, s := range r.servers {
+		r.await("running servers answer", func() error {
+			return unless(s.exited == nil || s.frozen || r.view(s.id).answers >= before[s.id].answers+n, s)
+		})
+	}
+}
+
+// settle waits until all servers are ready and up to date, and compares their whole zones.
+func (r *run) settle() {
+	r.awaitCount(subjects + 1)
+	r.await("the servers converge", r.converge)
+	for _, s := range r.servers {
+		for subject, zone := range []string{updateZone, fileZone} {
+			var all []dns.RR
+			r.await(s.String()+" transfers "+zone, func() (err error) {
+				all, err = s.transfer(zone)
+				return err
+			})
+			if err := sameZone(zone, r.versions[subject], all); err != nil {
+				r.t.Fatalf("%s on %s: %v", zone, s, err)
+			}
+		}
+		r.await(s.String()+" is ready", func() error {
+			_, err := s.get("/readyz")
+			return err
+		})
+	}
+}
+
+// awaitHealth waits until each node is answered again, or has passed many probes. On a stalling
+// machine it may rightly stay out; on any other, the checker has reported it by then.
+func (r *run) awaitHealth() {
+	var before [sites]view
+	r.locked(func() { before = r.views })
+	for _, s := range r.servers {
+		for node := range sites {
+			r.await(s.String()+" probes all nodes", func() error {
+				v := r.view(s.id)
+				back, passed := strings.Contains(v.last[probed].value, nodeAddress(node)), v.probes[node]-before[s.id].probes[node]
+				return unless(back && passed > 0 || passed > 2*probesToRise, nodeAddress(node))
+			})
+		}
+	}
+}
+
+// await waits until try succeeds. A wrong answer or a crash ends the test at once.
+func (r *run) await(what string, try func() error) {
+	for began := time.Now(); ; time.Sleep(40 * time.Millisecond) {
+		err := try()
+		if problems := r.takeProblems(); problems != "" {
+			r.t.Fatalf("wrong answers:\n%s", problems)
+		}
+		for _, s := range r.servers {
+			if len(s.exited) > 0 {
+				r.t.Fatalf("%s has crashed", s)
+			}
+		}
+		switch took := time.Since(began); {
+		case err == nil && took > 15*time.Second:
+			r.note("slow recovery", took.Round(time.Second), "until", what)
+			return
+		case err == nil:
+			return
+		case took > patience:
+			r.t.Fatalf("timed out waiting until %s: %v", what, err)
+		}
+	}
+}
+
+func (c *checker) takeProblems() (text string) {
+	c.locked(func() { text, c.problems = strings.Join(c.problems, "\n"), nil })
+	return text
+}
+
+// unless returns detail as an error, unless ok.
+func unless(ok bool, detail any) error {
+	if ok {
+		return nil
+	}
+	return fmt.Errorf("%+v", detail)
+}
+
+// pause waits, and reports whether ctx is still live.
+func pause(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-ctx.Done():
+	case <-time.After(d):
+	}
+	return ctx.Err() == nil
+}
+
+// note logs and counts an event.
+func (r *run) note(event string, details ...any) {
+	r.count(event)
+	r.t.Log(append([]any{time.Now().Format(time.StampMilli), event}, details...)...)
+}
+
+func (r *run) report() {
+	r.locked(func() {
+		for _, what := range slices.Sorted(maps.Keys(r.counts)) {
+			r.t.Logf("%8d %s", r.counts[what], what)
+		}
+	})
+	for _, s := range r.servers {
+		for _, metric := range slices.Sorted(maps.Keys(s.samples)) {
+			from, to, _ := growth(metric, s.samples[metric])
+			r.t.Logf("%s %s: from %.0f to %.0f in %d rounds", s, metric, from, to, len(s.samples[metric]))
+		}
+	}
+}

@@ -1,0 +1,297 @@
+package chaos
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/miekg/dns"
+
+	"geodns/tests/harness"
+)
+
+// fault breaks something at a server's site, and returns the repair.
+type fault func(*run, *server) (repair func())
+
+const store = "disk/geodns.db"
+
+var (
+	// surroundings leave the process running.
+	surroundings = []fault{(*run).losePackets, (*run).partition, (*run).failNode, (*run).fillDisk, (*run).stepClock, (*run).deleteFile, (*run).damageFile}
+	// outages interrupt it.
+	outages = []fault{(*run).kill, (*run).terminate, (*run).freeze, (*run).deleteCopy, (*run).damageCopy}
+)
+
+func pick[T any](r *run, list ...T) T { return list[r.random.IntN(len(list))] }
+
+// drop drops packets between sites. The checker still reaches every server.
+func (r *run) drop(matches ...string) func() {
+	script := "add table ip chaos; add chain ip chaos links { type filter hook forward priority 0; }"
+	for _, m := range matches {
+		script += "; add rule ip chaos links " + m + " drop"
+	}
+	r.locked(func() { r.lossy = true })
+	harness.MustRun(r.t, "nft", script)
+	return func() {
+		harness.MustRun(r.t, "nft", "flush table ip chaos")
+		r.locked(func() { r.lossy = false })
+	}
+}
+
+func (r *run) losePackets(*server) func() {
+	percent := pick(r, 5, 20, 40)
+	r.note("packet loss", percent, "%")
+	return r.drop(fmt.Sprint("numgen random mod 100 < ", percent))
+}
+
+func (r *run) partition(s *server) func() {
+	from, to := fmt.Sprint("iifname site", s.id), fmt.Sprint("oifname site", s.id)
+	matches := pick(r, []string{from, to}, []string{from}, []string{to})
+	r.note("partition", s, matches)
+	return r.drop(matches...)
+}
+
+func (r *run) failNode(s *server) func() {
+	how := pick(r, "refuses", "hangs", "returns 500")
+	r.note("node failure", nodeAddress(s.id), how)
+	r.setDead(s.id, true)
+	switch how {
+	case "refuses":
+		must(r.t, s.node.Close())
+	case "hangs":
+		s.response.Store("")
+	default:
+		s.response.Store("500 Broken")
+	}
+	return func() {
+		for _, other := range r.servers {
+			r.await("the dead node is left out", func() error {
+				return unless(!strings.Contains(r.view(other.id).last[probed].value, nodeAddress(s.id)), other)
+			})
+		}
+		r.setDead(s.id, false)
+		_ = s.node.Close()
+		s.startNode(r.checker)
+	}
+}
+
+func (r *run) fillDisk(s *server) func() {
+	r.note("full disk", s)
+	resize := func(size uint64) {
+		must(r.t, syscall.Mount("none", s.path("disk"), "tmpfs", syscall.MS_REMOUNT, fmt.Sprint("size=", size)))
+	}
+	var disk syscall.Statfs_t
+	must(r.t, syscall.Statfs(s.path("disk"), &disk))
+	resize((disk.Blocks-disk.Bfree)*uint64(disk.Bsize) + 4<<20) // less to fill
+	harness.Fill(r.t, s.path("disk/filler"))
+	s.full = true
+	return func() {
+		must(r.t, os.Remove(s.path("disk/filler")))
+		resize(1 << 30)
+		// A store that could not be created or rebuilt at startup stays closed until a restart.
+		if log := s.log.String(); strings.Contains(log, "store-open-failed") && r.view(s.id).excuses[updated]&unavailable != 0 {
+			r.note("restart to open the store", s)
+			r.halt(s, syscall.SIGTERM)()
+		}
+		s.full = false
+	}
+}
+
+// stepClock steps the clock within or beyond TSIG's five minutes. A restart also steps it back.
+func (r *run) stepClock(s *server) func() {
+	return r.stepClockBy(s, pick(r, 2*time.Minute, time.Hour, 48*time.Hour)*pick[time.Duration](r, 1, -1))
+}
+
+// drainWithSlowClocks sets clocks back to before a drain began. It must stay in force.
+func (r *run) drainWithSlowClocks() {
+	for r.startChanges()(); drainedIn(r.versions[drained]) < 0; {
+		r.startChanges()()
+	}
+	r.halt(r.servers[primary], syscall.SIGKILL)() // the drain now comes from the store
+	r.settle()
+	defer r.stepClockBy(r.servers[primary], -2*time.Minute)()
+	defer r.stepClockBy(r.servers[2], -2*time.Minute)()
+	r.change(edited)
+	r.settle()
+}
+
+func (r *run) stepClockBy(s *server, offset time.Duration) func() {
+	ret, err := r.clock()
+	if err == nil {
+		err = s.setClock(ret, offset)
+	}
+	if err != nil {
+		r.note("SKIPPED clock step", err)
+		return func() {}
+	}
+	r.note("clock step", s, offset)
+	r.await("the clock has stepped", func() error { return s.hasOffset(offset) })
+	return func() { must(r.t, s.setClock(ret, 0)) }
+}
+
+// holdFile suspends edits, and returns the zone file's text and a function that restores it.
+func (r *run) holdFile() (string, func()) {
+	r.file.Lock()
+	text, err := os.ReadFile(r.servers[primary].path(zoneFile(fileZone)))
+	must(r.t, err)
+	return string(text), func() {
+		must(r.t, r.servers[primary].write(zoneFile(fileZone), string(text)))
+		r.file.Unlock()
+	}
+}
+
+// deleteFile removes a zone from the primary. The secondaries must keep serving it.
+func (r *run) deleteFile(*server) func() {
+	r.note("deleted zone file")
+	_, restore := r.holdFile()
+	r.excuse(primary, unavailable, edited, drained, probed, failover)
+	must(r.t, os.Remove(r.servers[primary].path(zoneFile(fileZone))))
+	return restore
+}
+
+func (r *run) damageFile(*server) func() {
+	text, restore := r.holdFile()
+	text = pick(r, "", text[:strings.Index(text, "entry")], text+"log 60 A 192.0.2.1\nlog 60 A 192.0.\x00\x00")
+	r.note("damaged zone file", len(text), "octets")
+	must(r.t, r.servers[primary].write(zoneFile(fileZone), text))
+	return restore
+}
+
+// halt stops a server and returns the function that starts it.
+func (r *run) halt(s *server, signal syscall.Signal) func() {
+	// On a full disk, edits and transfers are served without being stored. Updates are not.
+	if s.full && s.id == primary {
+		r.excuse(primary, older|renumbered, edited, drained, probed, failover)
+	} else if s.full {
+		r.excuse(s.id, older|renumbered)
+	}
+	s.stop(signal)
+	r.locked(func() { r.views[s.id].streaks = [sites]streak{} })
+	return s.start
+}
+
+// mortal returns s, or the primary in place of ns3. That runs throughout, so that leaks add up.
+func (r *run) mortal(s *server) *server { return r.servers[s.id%2] }
+
+func (r *run) kill(s *server) func() {
+	r.note("kill", r.mortal(s))
+	return r.halt(r.mortal(s), syscall.SIGKILL)
+}
+
+func (r *run) terminate(s *server) func() {
+	r.note("restart", r.mortal(s))
+	return r.halt(r.mortal(s), syscall.SIGTERM)
+}
+
+func (r *run) freeze(s *server) func() {
+	r.note("freeze", s)
+	s.frozen = true
+	must(r.t, s.cmd.Process.Signal(syscall.SIGSTOP))
+	return func() {
+		s.frozen = false
+		must(r.t, s.cmd.Process.Signal(syscall.SIGCONT))
+	}
+}
+
+// deleteCopy deletes the store of a running secondary, which is killed later.
+func (r *run) deleteCopy(*server) func() {
+	s := r.servers[1]
+	r.note("deleted store", s)
+	r.deleteStore(s)
+	return func() {
+		r.excuse(s.id, older|renumbered|unavailable)
+		r.halt(s, syscall.SIGKILL)()
+	}
+}
+
+func (r *run) damageCopy(*server) func() {
+	s := r.servers[1]
+	r.note("damaged store", s)
+	start := r.halt(s, syscall.SIGKILL)
+	r.excuse(s.id, older|renumbered|unavailable)
+	r.damageStore(s)
+	return start
+}
+
+func (r *run) deleteStore(s *server) {
+	files, _ := filepath.Glob(s.path(store + "*"))
+	for _, file := range files {
+		must(r.t, os.RemoveAll(file))
+	}
+}
+
+// damageStore truncates the store, or flips bits all over it.
+func (r *run) damageStore(s *server) {
+	stride, truncate := 500+r.random.IntN(20000), pick(r, true, false, false)
+	f, err := os.OpenFile(s.path(store), os.O_RDWR, 0)
+	must(r.t, err)
+	defer f.Close()
+	if truncate {
+		must(r.t, f.Truncate(int64(stride)))
+		return
+	}
+	data, err := os.ReadFile(s.path(store))
+	must(r.t, err)
+	for at := stride; at < len(data); at += stride {
+		if data[at] != 0 { // a hole can't be written on a full disk
+			_, err := f.WriteAt([]byte{data[at] ^ 0x10}, int64(at))
+			must(r.t, err)
+		}
+	}
+}
+
+// losePrimaryStore brings the primary back with an older, deleted or damaged store. The
+// secondaries must keep every update and edit, until the primary is rebuilt from one of them.
+func (r *run) losePrimaryStore(how string) {
+	s := r.servers[primary]
+	r.note(how + " store on the primary")
+	if how == "older" {
+		start := r.halt(s, syscall.SIGKILL)
+		harness.MustRun(r.t, "cp", "-aT", s.path("disk"), s.path("backup"))
+		start()
+		finish := r.startChanges()
+		r.progress()
+		finish()
+		r.settle()
+	}
+	start := r.halt(s, syscall.SIGKILL)
+	r.excuse(primary, older|renumbered|unavailable)
+	r.excuseAll(older, drained)
+	if how == "damaged" {
+		r.damageStore(s)
+	} else {
+		r.deleteStore(s)
+	}
+	if how == "older" {
+		harness.MustRun(r.t, "cp", "-aT", s.path("backup"), s.path("disk"))
+		must(r.t, os.RemoveAll(s.path("backup")))
+	}
+	start()
+	r.progress()
+	r.rebuildPrimary()
+}
+
+// rebuildPrimary starts the primary with a new store and a secondary's copy of the update zone.
+// Drains are lost with the store.
+func (r *run) rebuildPrimary() {
+	s := r.servers[primary]
+	start := r.halt(s, syscall.SIGTERM)
+	export, err := body(r.servers[2].control.Get("http://geodns/v1/zones/" + updateZone + "/export"))
+	must(r.t, err)
+	var text strings.Builder
+	for _, rr := range records(updateZone, export) {
+		if soa, ok := rr.(*dns.SOA); ok {
+			soa.Serial += 10
+		}
+		fmt.Fprintln(&text, rr)
+	}
+	must(r.t, s.write(zoneFile(updateZone), text.String()))
+	r.deleteStore(s)
+	r.versions[drained] = 0
+	r.submit(drained, poolBut(-1))
+	start()
+	r.settle()
+}
