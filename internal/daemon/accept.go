@@ -42,6 +42,7 @@ func (d *instance) acceptZones(list []*zonedir.Result) {
 		if !d.serving.Load() && d.publisher.DiffersFromFile(r.Apex) {
 			d.restoreLocal(r.Apex) // other zones may need it, and no queries are served yet
 		}
+		d.checkLost(r.Apex)
 		own = append(own, r)
 		changes = append(changes, publish.Change{Apex: r.Apex, Zone: r.Zone, File: r.Source})
 	}

@@ -1,11 +1,13 @@
 package daemon
 
 import (
+	"errors"
 	"fmt"
 
 	"geodns/internal/control"
 	"geodns/internal/plain"
 	"geodns/internal/wire"
+	"geodns/internal/zonestore"
 )
 
 // unavailable returns an error if a zone's newest version can't be loaded, so that queries get
@@ -22,6 +24,17 @@ func (d *instance) unavailable(apex []byte) error {
 		return why.(error)
 	}
 	return nil
+}
+
+// checkLost detects lost updates before a zone is first served from its file. That version would
+// replace the secondaries' copies, which may be the only ones left.
+func (d *instance) checkLost(apex []byte) {
+	if !d.storesUpdates(apex) || d.publisher.Serving(apex) != nil {
+		return
+	}
+	if _, err := d.store.LoadZone(apex); errors.Is(err, zonestore.ErrCorrupt) {
+		d.noteLost(apex, err)
+	}
 }
 
 // noteLost handles a zone whose stored data is corrupt.
