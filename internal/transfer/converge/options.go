@@ -89,5 +89,5 @@ const (
 	// maxSamples is the number of recent samples used to compute a peer's percentiles.
 	maxSamples = 1000
 	// maxVersions limits the outstanding versions tracked per zone. Older ones are merged.
-	maxVersions = 16
+	maxVersions = 64
 )

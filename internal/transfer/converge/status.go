@@ -88,10 +88,12 @@ type ZoneStatus struct {
 	Error string // error from the last query, if any
 }
 
-func (p *pair) state() State {
+func (p *pair) state(now time.Time) State {
 	switch {
 	case !p.missing.IsZero():
 		return Missing
+	case p.behindSince.After(p.polled) && p.pollDelayed(now):
+		return Unknown
 	case !p.behindSince.IsZero():
 		return Behind
 	case !p.known:
@@ -155,7 +157,7 @@ func (w *Watcher) status(limit int) (Status, map[netip.AddrPort][]time.Duration)
 		}
 	}
 	for to, pairs := range wrong {
-		to.fillList(pairs, limit)
+		to.fillList(pairs, limit, now)
 	}
 	return s, samples
 }
@@ -173,12 +175,12 @@ func (p *peerState) status() PeerStatus {
 // count adds a pair to the totals and reports whether it belongs in List.
 func (s *PeerStatus) count(p *pair, now time.Time) bool {
 	s.Zones++
-	switch p.state() {
+	switch p.state(now) {
 	case InSync:
 		s.InSync++
 	case Behind, Missing:
 		s.Behind++
-		s.Lag = max(s.Lag, now.Sub(p.behind()))
+		s.Lag = max(s.Lag, p.lag(now))
 	case Ahead:
 		s.Ahead++
 	case Unknown:
@@ -188,9 +190,9 @@ func (s *PeerStatus) count(p *pair, now time.Time) bool {
 }
 
 // fillList fills List and, unless Error is set, sets it to the first error among pairs.
-func (s *PeerStatus) fillList(pairs []*pair, limit int) {
+func (s *PeerStatus) fillList(pairs []*pair, limit int, now time.Time) {
 	slices.SortFunc(pairs, func(a, b *pair) int {
-		return cmp.Or(cmp.Compare(a.order(), b.order()), a.shownSince().Compare(b.shownSince()), bytes.Compare(a.zone.apex, b.zone.apex))
+		return cmp.Or(cmp.Compare(a.order(now), b.order(now)), a.shownSince(now).Compare(b.shownSince(now)), bytes.Compare(a.zone.apex, b.zone.apex))
 	})
 	for _, p := range pairs {
 		if s.Error == "" && p.reason != "" {
@@ -201,15 +203,15 @@ func (s *PeerStatus) fillList(pairs []*pair, limit int) {
 	s.ListAll = len(pairs)
 	for _, p := range pairs[:min(limit, len(pairs))] {
 		s.List = append(s.List, ZoneStatus{
-			Apex: bytes.Clone(p.zone.apex), State: p.state(), Known: p.known, Serial: p.serial, Ours: p.zone.serial(),
-			Since: p.shownSince(), Error: p.reason,
+			Apex: bytes.Clone(p.zone.apex), State: p.state(now), Known: p.known, Serial: p.serial, Ours: p.zone.serial(),
+			Since: p.shownSince(now), Error: p.reason,
 		})
 	}
 }
 
 // order returns the pair's sort rank.
-func (p *pair) order() int {
-	switch p.state() {
+func (p *pair) order(now time.Time) int {
+	switch p.state(now) {
 	case Missing, Behind:
 		return 0
 	case Ahead:
@@ -219,9 +221,9 @@ func (p *pair) order() int {
 }
 
 // shownSince returns when the pair entered its current state.
-func (p *pair) shownSince() time.Time {
-	if since := p.behind(); !since.IsZero() {
-		return since
+func (p *pair) shownSince(now time.Time) time.Time {
+	if !p.behind().IsZero() {
+		return now.Add(-p.lag(now))
 	}
 	return p.ahead
 }

@@ -245,7 +245,21 @@ func (w *Watcher) step(ctx context.Context, jobs *sync.WaitGroup) time.Duration 
 	if limited := w.dispatch(ctx, jobs, now); limited > 0 {
 		sleep = min(sleep, limited)
 	}
-	return min(sleep, w.agenda.Wait(now))
+	return max(min(sleep, w.agenda.Wait(now)), w.commonBackoff(now))
+}
+
+// commonBackoff returns how long no query can start because all peers are unresponsive.
+func (w *Watcher) commonBackoff(now time.Time) time.Duration {
+	wait := maxBackoff
+	for _, p := range w.peers {
+		if !p.inBackoff() {
+			return 0
+		}
+		if p.running == 0 { // otherwise the result wakes the loop
+			wait = min(wait, p.until.Sub(now))
+		}
+	}
+	return wait
 }
 
 // every returns the interval between sweep queries.
@@ -281,7 +295,7 @@ func (w *Watcher) advanceSweep(now time.Time) time.Duration {
 
 // enqueue queues a pair to be polled as soon as its peer is free.
 func (w *Watcher) enqueue(p *pair, now time.Time) {
-	p.queued = true
+	p.queued, p.At = true, now
 	p.peer.ready.PushBack(p)
 	w.list(p.peer, now)
 }
@@ -335,7 +349,7 @@ func (w *Watcher) ask(ctx context.Context, p *pair, target Peer) {
 	cancel()
 	w.mu.Lock()
 	now := time.Now()
-	p.running = false
+	p.running, p.polled = false, now
 	p.peer.running--
 	w.active--
 	var news []func()

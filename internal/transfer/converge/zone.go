@@ -1,7 +1,9 @@
 package converge
 
 import (
+	"math"
 	"net/netip"
+	"slices"
 	"time"
 
 	"geodns/internal/due"
@@ -36,12 +38,22 @@ func (z *zoneState) append(serial uint32, now time.Time) {
 		z.versions = z.versions[:0]
 	}
 	if len(z.versions) == maxVersions {
-		for i := range maxVersions / 2 {
-			z.versions[i] = version{serial: z.versions[2*i+1].serial, at: z.versions[2*i].at}
-		}
-		z.versions = z.versions[:maxVersions/2]
+		z.merge(now)
 	}
 	z.versions = append(z.versions, version{serial: serial, at: now})
+}
+
+// merge joins the two adjacent entries that span the least time relative to their age. The error in
+// a lag thus stays a fraction of that lag, however long the zone has been changing.
+func (z *zoneState) merge(now time.Time) {
+	best, least := 0, math.Inf(1)
+	for i, next := range z.versions[2:] {
+		if span := float64(next.at.Sub(z.versions[i].at)) / float64(now.Sub(next.at)+firstPause); span < least {
+			best, least = i, span
+		}
+	}
+	z.versions[best].serial = z.versions[best+1].serial
+	z.versions = slices.Delete(z.versions, best+1, best+2)
 }
 
 // since returns the time of the oldest version newer than serial, or zero.
@@ -85,6 +97,7 @@ type pair struct {
 	measured bool
 	reason   string // error from the last query, if any
 	pause    time.Duration
+	polled   time.Time // when the last query ended
 	returned time.Time // last recovery handled for Options.OnRecovered
 
 	ringAt  int // index in Watcher.ring
@@ -106,6 +119,20 @@ func (p *pair) behind() time.Time {
 	return p.behindSince
 }
 
+// lag returns how long the copy is known to have been stale. Time that a poll spends queued behind
+// others does not count: that delay is ours, and the peer may have caught up long ago.
+func (p *pair) lag(now time.Time) time.Duration {
+	if p.pollDelayed(now) {
+		now = p.polled
+	}
+	return max(0, now.Sub(p.behind()))
+}
+
+// pollDelayed reports whether the pair's poll is overdue although the peer responds.
+func (p *pair) pollDelayed(now time.Time) bool {
+	return (p.queued || p.running) && now.Sub(p.At) > firstPause && !p.peer.inBackoff() && p.peer.answered.After(p.At)
+}
+
 // published records a new version of the zone. fresh means that it was just created, so its
 // propagation time can be measured.
 func (p *pair) published(fresh bool, now time.Time) {
@@ -124,9 +151,12 @@ func (p *pair) published(fresh bool, now time.Time) {
 // recordSerial records the peer's serial. took is the propagation time of a newly arrived version,
 // or zero if none arrived or the time is unknown.
 func (p *pair) recordSerial(serial uint32, now time.Time) (took time.Duration, progress bool) {
-	was := p.behindSince
+	was, continues := p.behindSince, p.known && has(serial, p.serial)
 	p.known, p.serial, p.missing, p.reason = true, serial, time.Time{}, ""
 	p.behindSince = p.zone.since(serial)
+	if continues && !p.behindSince.IsZero() && p.behindSince.Before(was) {
+		p.behindSince = was // merging versions must not add to a known lag
+	}
 	progress = !was.IsZero() && (p.behindSince.IsZero() || p.behindSince.After(was))
 	if progress && p.measured {
 		took = now.Sub(was)
