@@ -71,6 +71,9 @@ func (n *Notifier) receive(msg []byte, from netip.AddrPort, now time.Time) {
 		msg = plain
 	}
 	t.state.Error = ""
+	if w := n.windows[from]; w != nil {
+		w.timeouts = 0
+	}
 	if code := int(msg[3] & 15); code != int(wire.RcodeNoError) {
 		// RFC 1996 3.6: any response stops the retries.
 		n.fail(t, now, "the peer returned "+rcode(code), "")

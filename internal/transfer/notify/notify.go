@@ -1,6 +1,7 @@
 package notify
 
 import (
+	"container/list"
 	"context"
 	"fmt"
 	"log/slog"
@@ -86,6 +87,7 @@ type Notifier struct {
 	queue    due.Queue // pending targets
 	rest     time.Time // earliest start of the next burst
 	asked    map[question]*target
+	windows  map[netip.AddrPort]*window // only those in use
 	warned   map[netip.AddrPort]time.Time
 	failures []failure
 
@@ -108,6 +110,8 @@ type target struct {
 
 	id       uint16
 	hasID    bool
+	hasSlot  bool
+	waiting  *list.Element  // in window.waiting
 	exchange *tsig.Exchange // nil if unsigned
 	signed   time.Time
 	state    Status // Notifier.Status fills in Peer and Pending
@@ -138,7 +142,7 @@ func New(o Options) *Notifier {
 	}
 	return &Notifier{
 		o: o, loop: due.NewLoop(), zones: map[string]*zoneState{}, asked: map[question]*target{},
-		warned: map[netip.AddrPort]time.Time{},
+		warned: map[netip.AddrPort]time.Time{}, windows: map[netip.AddrPort]*window{},
 	}
 }
 
@@ -230,7 +234,7 @@ func (n *Notifier) Status(apex []byte) []Status {
 	list := make([]Status, 0, len(z.targets))
 	for _, t := range z.targets {
 		s := t.state
-		s.Peer, s.Pending = t.peer, t.Scheduled()
+		s.Peer, s.Pending = t.peer, t.Scheduled() || t.waiting != nil
 		list = append(list, s)
 	}
 	return list
@@ -240,7 +244,11 @@ func (n *Notifier) Status(apex []byte) []Status {
 func (n *Notifier) Pending() int {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return n.queue.Len()
+	pending := n.queue.Len()
+	for _, w := range n.windows {
+		pending += w.waiting.Len()
+	}
+	return pending
 }
 
 // Run sends NOTIFYs until ctx is done. Call it at most once.
@@ -290,12 +298,19 @@ func (n *Notifier) step(t *target, now time.Time) (outgoing, bool) {
 		n.fail(t, now, "no answer after "+fmt.Sprint(attempts)+" attempts", s.Error)
 		return outgoing{}, false
 	}
-	if !t.hasID {
+	switch s.Attempts {
+	case 0:
+		if !n.takeSlot(t) {
+			return outgoing{}, false
+		}
 		if !n.assignID(t) {
 			n.queue.Set(&t.Item, now.Add(time.Second))
 			return outgoing{}, false
 		}
 		t.signed = now
+	case 1:
+		n.windows[t.peer.Addr].timeouts++
+		n.leaveWindow(t)
 	}
 	msg, exchange, err := n.message(t)
 	if err != nil {
@@ -323,8 +338,9 @@ func (n *Notifier) assignID(t *target) bool {
 	return false
 }
 
-// release frees a target's ID, so that late responses are ignored.
+// release frees a target's slot and ID, so that late responses are ignored.
 func (n *Notifier) release(t *target) {
+	n.leaveWindow(t)
 	if t.hasID {
 		delete(n.asked, question{t.peer.Addr, t.id})
 	}

@@ -535,7 +535,7 @@ func TestMany(t *testing.T) {
 		if acked != zones*peers/2 || n.Pending() != zones*peers/2 {
 			t.Errorf("%d are told, %d are pending", acked, n.Pending())
 		}
-		time.Sleep(time.Minute)
+		time.Sleep(10 * time.Minute)
 		synctest.Wait()
 		if n.Pending() != 0 || len(n.asked) != 0 || len(w.sent) != zones*peers/2*(1+attempts) {
 			t.Errorf("%d pending, %d IDs in use, %d sent", n.Pending(), len(n.asked), len(w.sent))
@@ -548,7 +548,7 @@ func TestMany(t *testing.T) {
 			}
 		}
 	})
-	if lines := strings.Count(log.String(), "\n"); lines > peers {
+	if lines := strings.Count(log.String(), "\n"); lines > peers/2*10 {
 		t.Errorf("%d lines are logged", lines)
 	}
 }

@@ -1,0 +1,75 @@
+package notify
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func numbered(i int) []byte { return fmt.Appendf(nil, "\x05%05d\x00", i) }
+
+func settle(d time.Duration) {
+	time.Sleep(d)
+	synctest.Wait()
+}
+
+// A silent peer costs the same for any number of zones. New changes overtake its backlog, which is
+// sent as soon as it responds.
+func TestSilentPeer(t *testing.T) {
+	for _, zones := range []int{1000, 10_000} {
+		run(t, Options{}, func(t *testing.T, w *world, n *Notifier) {
+			for i := range zones {
+				n.Notify(numbered(i), soa(1), []Peer{{Addr: one}})
+			}
+			settle(20 * time.Second)
+			if most := 2*windowSize + 20*silentWindowSize; len(n.asked) > most || len(w.sent) > most*attempts || n.Pending() != zones {
+				t.Errorf("%d zones: %d in flight, %d sent, %d pending", zones, len(n.asked), len(w.sent), n.Pending())
+			}
+			n.Notify(apex, soa(1), []Peer{{Addr: one}})
+			if settle(time.Second); n.Status(apex)[0].Attempts == 0 {
+				t.Error("a new change waits for the backlog")
+			}
+			w.mu.Lock()
+			w.answer = accept
+			w.mu.Unlock()
+			if settle(2 * time.Second); n.Pending() != len(n.asked) {
+				t.Errorf("%d NOTIFYs still wait for a slot", n.Pending()-len(n.asked))
+			}
+		})
+	}
+}
+
+// Whatever happens to waiting NOTIFYs, the last version of each zone is sent and no slot leaks.
+func TestWindowLosesNothing(t *testing.T) {
+	run(t, Options{}, func(t *testing.T, w *world, n *Notifier) {
+		random, want := rand.New(rand.NewPCG(1, 2)), map[int]uint32{}
+		for serial := range uint32(5000) {
+			switch i := random.IntN(1000); random.IntN(6) {
+			case 0:
+				n.Forget(numbered(i))
+				delete(want, i)
+			case 1:
+				n.Resend(numbered(i), one)
+			case 2:
+				settle(10 * time.Millisecond)
+			default:
+				n.Notify(numbered(i), soa(serial), []Peer{{Addr: one}})
+				want[i] = serial
+			}
+		}
+		w.mu.Lock()
+		w.answer = accept
+		w.mu.Unlock()
+		settle(time.Minute)
+		for i, serial := range want {
+			if s := n.Status(numbered(i))[0]; !s.Known || s.Acked != serial {
+				t.Fatalf("zone %d: %+v, want serial %d", i, s, serial)
+			}
+		}
+		if len(n.windows)+len(n.asked)+n.Pending() > 0 {
+			t.Errorf("%d windows, %d IDs, %d pending", len(n.windows), len(n.asked), n.Pending())
+		}
+	})
+}
