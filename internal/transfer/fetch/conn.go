@@ -2,6 +2,7 @@ package fetch
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"crypto/tls"
 	"encoding/binary"
@@ -18,11 +19,12 @@ const dialTimeout = 5 * time.Second
 
 // stream is a TCP or TLS connection to a primary.
 type stream struct {
-	conn  net.Conn
-	meter *meter
-	in    *bufio.Reader
-	buf   []byte // current message
-	stop  func() bool
+	conn   net.Conn
+	meter  *meter
+	in     *bufio.Reader
+	buf    []byte // current message
+	stop   func() bool
+	expiry *time.Timer // runs while the connection is in a Pool
 }
 
 // meter wraps a connection to count received octets and enforce a minimum transfer rate.
@@ -88,9 +90,9 @@ func dial(ctx context.Context, p *Primary, o *Options) (*stream, error) {
 		}
 		return nil, withCause(err, fault(Unreachable, seeNetwork, "TCP connection failed: %v", err))
 	}
-	m := &meter{Conn: conn, window: o.Stall, minOctets: max(1, int64(o.Stall.Seconds()*float64(o.MinRate)))}
+	m := &meter{Conn: conn}
 	s := &stream{conn: m, meter: m}
-	s.stop = context.AfterFunc(ctx, func() { _ = conn.Close() })
+	s.begin(ctx, o)
 	if p.TLS != nil {
 		if err := s.secure(ctx, p); err != nil {
 			s.close()
@@ -101,20 +103,25 @@ func dial(ctx context.Context, p *Primary, o *Options) (*stream, error) {
 	return s, nil
 }
 
-// roundTrip sends one message over a new connection and returns the reply.
+// begin applies a request's limits and context to the connection.
+func (s *stream) begin(ctx context.Context, o *Options) {
+	conn := s.meter.Conn
+	*s.meter = meter{Conn: conn, window: o.Stall, minOctets: max(1, int64(o.Stall.Seconds()*float64(o.MinRate)))}
+	s.stop = context.AfterFunc(ctx, func() { _ = conn.Close() })
+}
+
+// roundTrip sends one message and returns the reply.
 func roundTrip(ctx context.Context, p *Primary, msg []byte) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*dialTimeout)
 	defer cancel()
 	o := Options{Stall: dialTimeout, MinRate: 1}.withDefaults()
-	s, err := dial(ctx, p, &o)
+	s, err := p.request(ctx, &o, msg)
 	if err != nil {
 		return nil, err
 	}
-	defer s.close()
-	if err := s.send(ctx, msg); err != nil {
-		return nil, err
-	}
-	return s.receive(ctx)
+	reply, err := s.receive(ctx)
+	defer p.release(s, err == nil)
+	return bytes.Clone(reply), err
 }
 
 // secure upgrades the connection to TLS 1.3 with ALPN "dot" (RFC 9103 7.1).

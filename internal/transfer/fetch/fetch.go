@@ -115,23 +115,22 @@ func (f *attempt) run(ctx context.Context) (*Result, error) {
 }
 
 // exchange sends the query and processes the response.
-func (f *attempt) exchange(ctx context.Context) (*Result, error) {
+func (f *attempt) exchange(ctx context.Context) (_ *Result, err error) {
 	id := uint16(rand.Uint32())
 	msg, x, err := sign(f.o.Keys, f.p, f.query(id))
 	if err != nil {
 		return nil, err
 	}
-	s, err := dial(ctx, f.p, f.o)
+	s, err := f.p.request(ctx, f.o, msg)
 	if err != nil {
 		return nil, err
 	}
-	defer s.close()
-	defer func() { f.octets = s.meter.octets }()
-	if err := s.send(ctx, msg); err != nil {
-		return nil, err
-	}
+	defer func() {
+		f.octets = s.meter.octets
+		f.p.release(s, err == nil && !f.in.current) // more messages may follow an SOA that is not newer
+	}()
 	f.id, f.x, f.sent = id, x, true
-	f.in = intake{apex: f.apex, have: f.have, o: f.o, incremental: f.kind == wire.TypeIXFR}
+	f.in = intake{apex: f.apex, have: f.have, o: f.o, pool: f.p.Pool, incremental: f.kind == wire.TypeIXFR}
 	var r reader
 	for f.in.phase != atEnd {
 		msg, err := s.receive(ctx)

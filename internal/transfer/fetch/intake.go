@@ -40,6 +40,7 @@ type intake struct {
 	parents map[uint64]struct{}
 	seed    maphash.Seed
 
+	pool    *Pool
 	builder *zone.Builder
 	log     changelog
 }
@@ -125,7 +126,7 @@ func (in *intake) start(rr *wire.RR) error {
 // begin starts building a full zone from its SOA.
 func (in *intake) begin(soa *wire.RR) error {
 	in.phase = inZone
-	in.builder = zone.NewBuilder()
+	in.builder = in.pool.builder()
 	if in.have != nil {
 		in.builder.Reset(in.have.Names())
 	}
@@ -180,5 +181,6 @@ func (in *intake) finish(ctx context.Context) (*Result, error) {
 			return nil, fault(BadZone, seeSource, "the zone is invalid (%s): %v", p.Rule, p)
 		}
 	}
+	in.pool.recycle(in.builder)
 	return &Result{Serial: in.serial, Zone: z, Kind: KindAXFR, Records: in.records}, nil
 }

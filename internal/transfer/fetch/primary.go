@@ -23,6 +23,8 @@ type Primary struct {
 	Source netip.Addr
 	// Control is passed to net.Dialer and can reject the address. It may be nil.
 	Control func(network, address string, c syscall.RawConn) error
+	// Pool, if not nil, provides open connections. Its users must agree on Control.
+	Pool *Pool
 }
 
 // Default limits for a transfer.
