@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -81,8 +82,9 @@ func (s *Store) FlushTimers() error {
 		return nil
 	}
 	err := s.commit(len(list)*perChange, func(b *batch) error {
-		for apex, t := range list {
-			b.put(bucketTimers, []byte(apex), encodeTimers(t))
+		// bbolt splits pages only on commit, so unsorted inserts would take quadratic time.
+		for _, apex := range slices.Sorted(maps.Keys(list)) {
+			b.put(bucketTimers, []byte(apex), encodeTimers(list[apex]))
 		}
 		return nil
 	})
