@@ -1,6 +1,7 @@
 package update
 
 import (
+	"bytes"
 	"slices"
 	"strings"
 
@@ -28,15 +29,17 @@ type Grant struct {
 
 // Pattern matches one name or all its descendants.
 type Pattern struct {
-	Name  []byte // wire form, lower case, absolute
+	Name  []byte // wire form, lower case, without the apex
 	Below bool   // match the descendants instead of Name
 }
 
+// matches reports whether the pattern covers a name, which is given without the apex.
 func (p *Pattern) matches(name []byte) bool {
-	if p.Below {
-		return len(name) > len(p.Name) && wire.HasSuffix(name, p.Name)
+	below := len(name) > len(p.Name)
+	for len(name) > len(p.Name) {
+		name = name[1+int(name[0]):]
 	}
-	return slices.Equal(name, p.Name)
+	return below == p.Below && slices.Equal(name, p.Name)
 }
 
 // ParsePattern parses a pattern for a zone, using parse for the name after any leading "*.".
@@ -44,7 +47,7 @@ func ParsePattern(text string, apex []byte, parse func(text string, origin []byt
 	rest, below := text, false
 	switch {
 	case text == "*":
-		return Pattern{apex, true}, nil
+		return Pattern{Below: true}, nil
 	case strings.HasPrefix(text, "*."):
 		rest, below = text[2:], true
 	}
@@ -52,7 +55,7 @@ func ParsePattern(text string, apex []byte, parse func(text string, origin []byt
 	if err == nil && !wire.HasSuffix(name, apex) {
 		err = refuse(wire.RcodeNotZone, name, "the name is not in the zone %s", wire.NameString(apex))
 	}
-	return Pattern{name, below}, err
+	return Pattern{bytes.TrimSuffix(name, apex), below}, err
 }
 
 // explicitTypes lists the apex types that must be granted explicitly.
@@ -141,7 +144,8 @@ func (g Grants) cover(z *zone.Zone, name []byte, t wire.Type) bool {
 }
 
 func (g *Grant) coversName(z *zone.Zone, name []byte) bool {
-	if !g.Steering && steer.Hidden(name[:len(name)-len(z.Apex())]) {
+	name = name[:len(name)-len(z.Apex())]
+	if !g.Steering && steer.Hidden(name) {
 		return false
 	}
 	return len(g.Names) == 0 || slices.ContainsFunc(g.Names, func(p Pattern) bool { return p.matches(name) })

@@ -56,7 +56,7 @@ func TestPatterns(t *testing.T) {
 		p := patterns(t, pattern)[0]
 		var got []string
 		for _, n := range names {
-			if p.matches(nameOf(t, n)) {
+			if name := nameOf(t, n); p.matches(name[:len(name)-len(nameOf(t, "example."))]) {
 				got = append(got, n)
 			}
 		}
