@@ -33,6 +33,9 @@ shrink-limit: 50%
 #   example.org: {file: db.example.org}
 #   cluster.example: {serial: strict}
 #   farm.example: {zonemd: make, updates: [{key: farm., names: ["*.web"], types: [A, AAAA]}]}
+#   "*.shop.example": {updates: [{key: shops.}]}
+# "*.NAME" covers all zones below NAME, and "*" all zones. A zone takes each setting from the
+# most specific entry that sets it.
 # file is the zone's file in the zones directory, if not NAME.zone.
 # serial handles a file that changed without a newer serial: auto raises the serial, strict
 # refuses the file.
@@ -127,7 +130,7 @@ transfer:
   # while this server was lost, such as [xfer.]; see docs/failover.md. These keys
   # can move failovers: give them only to your own name servers.
   decisions: []
-  # Maximum concurrent incoming transfers, 1 to 1000.
+  # Maximum concurrent incoming transfers, 1 to 1000. One primary gets a quarter of them.
   max: 16
 
 # Zones transferred from other servers:

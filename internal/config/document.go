@@ -111,7 +111,7 @@ func (r *reader) checkTokens(tokens token.Tokens) bool {
 			return false
 		}
 		if keys > maxKeys {
-			r.failAt(at, "configuration file has more than %d keys", maxKeys)
+			r.failAt(at, "configuration file has more than %d keys; for many zones, use wildcards under \"zone\" and a catalog instead of \"secondary\"", maxKeys)
 			return false
 		}
 	}

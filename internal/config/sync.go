@@ -2,7 +2,6 @@ package config
 
 import (
 	"errors"
-	"fmt"
 	"net/netip"
 	"slices"
 	"strconv"
@@ -10,50 +9,7 @@ import (
 
 	"github.com/goccy/go-yaml/ast"
 	"github.com/miekg/dns"
-
-	"geodns/internal/wire"
 )
-
-// Zone holds the settings for one zone, from the "zone" section.
-type Zone struct {
-	// Name is the zone name, in lower case with the trailing dot.
-	Name string
-	// File is the file name in the zones directory, or "" for NAME.zone (file: "").
-	File string
-	// Serial is the policy for a file that changes without a serial increase (serial: auto).
-	Serial Serial
-	// ZONEMD enables an automatically maintained zone digest, RFC 8976 (zonemd: off).
-	ZONEMD bool
-	// Updates lists the permissions for dynamic updates (updates: []).
-	Updates []Updates
-	// Shared lets policies in any zone use this zone's sites, nodes and checks through with=, even
-	// if the policy comes from an update key or primary that has no access to this zone (shared:
-	// false).
-	Shared bool
-}
-
-// Serial is the policy for numbering versions loaded from files.
-type Serial string
-
-// The serial policies.
-const (
-	SerialAuto   Serial = "auto"   // increase the serial if the file does not
-	SerialStrict Serial = "strict" // refuse a changed file without a higher serial
-)
-
-// Updates grants a TSIG key permission to make dynamic updates (RFC 2136).
-type Updates struct {
-	// Key is the Name of one of Config.Keys.
-	Key string
-	// Names lists the names that may be changed, relative to the zone or absolute. A leading "*"
-	// matches all names below. An empty list allows every name.
-	Names []string
-	// Types lists the mnemonics of the types that may be changed. An empty list allows every type
-	// except SOA, NS, DNSKEY and DS at the apex.
-	Types []string
-	// Steering also allows changes below _site, _node, _check and _steer.
-	Steering bool
-}
 
 // Secondary is a zone transferred from other servers, listed in "secondary" or "catalog.consume".
 type Secondary struct {
@@ -95,16 +51,6 @@ type Target struct {
 	Addr netip.AddrPort
 	// Key names the key that signs the notifications, if any.
 	Key string
-}
-
-// ZoneOf returns the settings for a zone, or nil if it has no entry. name must be in lower case
-// with the trailing dot.
-func (c *Config) ZoneOf(name string) *Zone {
-	i, ok := slices.BinarySearchFunc(c.ZoneList, name, func(z Zone, name string) int { return strings.Compare(z.Name, name) })
-	if !ok {
-		return nil
-	}
-	return &c.ZoneList[i]
 }
 
 // canonicalName returns the form of a domain name used for comparison, and its wire length.
@@ -151,116 +97,6 @@ func (r *reader) each(key string, n ast.Node, example string, read func(key stri
 		r.places[item(key, i)] = placeOf(n)
 		read(item(key, i), n)
 	}
-}
-
-// zones declares a mapping from zone names to their settings.
-func zones(name string, dst *[]Zone) field {
-	return field{name: name, value: dst, read: func(r *reader, key string, n ast.Node) {
-		m, ok := n.(*ast.MappingNode)
-		if !ok {
-			r.fail(key, n, "must be a mapping such as {example.org: {serial: strict}}, not %s", kindOf(n))
-			return
-		}
-		seen := firstSeen{}
-		for _, kv := range m.Values {
-			word, ok := kv.Key.(*ast.StringNode)
-			if !ok {
-				r.fail(key, kv.Key, "a zone name must be a string, not %s; put it in quotes", kindOf(kv.Key))
-				continue
-			}
-			z := Zone{Serial: SerialAuto}
-			var err error
-			if z.Name, err = zoneName(word.Value); err != nil {
-				r.fail(key, kv.Key, "%v", err)
-				continue
-			}
-			if seen.duplicate(r, key, word, z.Name) {
-				continue
-			}
-			r.places["zone."+z.Name] = placeOf(word)
-			if kv.Value.Type() != ast.NullType {
-				r.zone(key+"."+word.Value, kv.Value, &z)
-			}
-			*dst = append(*dst, z)
-		}
-		slices.SortFunc(*dst, func(a, b Zone) int { return strings.Compare(a.Name, b.Name) })
-		r.checkUniqueFiles(key, *dst)
-	}}
-}
-
-// checkUniqueFiles reports a file that is used by two zones.
-func (r *reader) checkUniqueFiles(key string, zones []Zone) {
-	seen := map[string]string{}
-	for i := range zones {
-		z := &zones[i]
-		if z.File == "" {
-			continue
-		}
-		if other := seen[z.File]; other != "" {
-			r.failAt(r.places[key], "%s: %s and %s both use the file %s; use a separate file for each zone", key, other, z.Name, quote(z.File))
-		}
-		seen[z.File] = z.Name
-	}
-}
-
-func (r *reader) zone(key string, n ast.Node, z *Zone) {
-	r.mapping(key, n, []field{
-		choice("serial", &z.Serial, "auto, strict", SerialAuto, SerialStrict),
-		{name: "file", read: func(r *reader, key string, n ast.Node) {
-			s, ok := r.str(key, n)
-			switch {
-			case !ok:
-			case strings.ContainsAny(s, "/\x00") || strings.HasPrefix(s, "."):
-				r.fail(key, n, "%s must be a plain file name in the zones directory, such as db.example.org", quote(s))
-			default:
-				z.File = s
-			}
-		}},
-		choice("zonemd", &z.ZONEMD, "off, make", false, true),
-		boolean("shared", &z.Shared),
-		{name: "updates", read: func(r *reader, key string, n ast.Node) {
-			r.each(key, n, "[{key: farm., names: [\"*.farm\"], types: [A, AAAA]}]", func(key string, n ast.Node) {
-				if u, ok := r.updates(key, n, z.Name); ok {
-					z.Updates = append(z.Updates, u)
-				}
-			})
-		}},
-	})
-}
-
-func (r *reader) updates(key string, n ast.Node, zone string) (u Updates, ok bool) {
-	before := len(r.errs)
-	r.mapping(key, n, []field{
-		r.citedKey("key", &u.Key),
-		words("names", &u.Names, "[\"*.farm\", www]", func(s string) error {
-			name := strings.TrimPrefix(s, "*.")
-			if name == "@" || name == "*" {
-				return nil
-			}
-			whole := name
-			if !dns.IsFqdn(name) {
-				whole += "." + strings.TrimPrefix(zone, ".")
-			}
-			switch _, valid := dns.IsDomainName(whole); {
-			case !valid || name == "":
-				return fmt.Errorf("%s is not a valid domain name; expected something like www, \"*.farm\" or \"@\"", quote(s))
-			case !dns.IsSubDomain(zone, whole):
-				return fmt.Errorf("%s is outside zone %s; use a name in the zone (relative names have no trailing dot)", quote(s), zone)
-			}
-			return nil
-		}),
-		words("types", &u.Types, "[A, AAAA, TXT]", func(s string) error {
-			if t, known := wire.TypeNamed([]byte(s)); !known || wire.TypeString(t) != s && !strings.HasPrefix(s, "TYPE") {
-				return fmt.Errorf("%s is not a record type; expected something like A, AAAA or TXT", quote(s))
-			}
-			return nil
-		}),
-		boolean("steering", &u.Steering),
-	})
-	if len(r.errs) == before && u.Key == "" {
-		r.fail(key, n, "\"key\" is missing; set it to the TSIG key that signs these updates")
-	}
-	return u, len(r.errs) == before
 }
 
 // words declares a list of strings, each validated by check.

@@ -1,0 +1,215 @@
+package config
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/goccy/go-yaml/ast"
+	"github.com/miekg/dns"
+
+	"geodns/internal/wire"
+)
+
+// Zone holds the settings from one entry in the "zone" section, including those that it inherits
+// from wildcards.
+type Zone struct {
+	// Name is the zone name or wildcard, in lower case with the trailing dot.
+	Name string
+	// File is the file name in the zones directory, or "" for NAME.zone (file: "").
+	File string
+	// Serial is the policy for a file that changes without a serial increase (serial: auto).
+	Serial Serial
+	// ZONEMD enables an automatically maintained zone digest, RFC 8976 (zonemd: off).
+	ZONEMD bool
+	// Updates lists the permissions for dynamic updates (updates: []).
+	Updates []Updates
+	// Shared lets policies in any zone use this zone's sites, nodes and checks through with=, even
+	// if the policy comes from an update key or primary that has no access to this zone (shared:
+	// false).
+	Shared bool
+}
+
+// Wildcard reports whether the entry covers all zones below a name, and returns that name.
+func (z *Zone) Wildcard() (parent string, ok bool) {
+	parent, ok = strings.CutPrefix(z.Name, "*.")
+	return cmp.Or(parent, "."), ok
+}
+
+// Serial is the policy for numbering versions loaded from files.
+type Serial string
+
+// The serial policies.
+const (
+	SerialAuto   Serial = "auto"   // increase the serial if the file does not
+	SerialStrict Serial = "strict" // refuse a changed file without a higher serial
+)
+
+// Updates grants a TSIG key permission to make dynamic updates (RFC 2136).
+type Updates struct {
+	// Key is the Name of one of Config.Keys.
+	Key string
+	// Names lists the names that may be changed, relative to the zone or absolute. A leading "*"
+	// matches all names below. An empty list allows every name.
+	Names []string
+	// Types lists the mnemonics of the types that may be changed. An empty list allows every type
+	// except SOA, NS, DNSKEY and DS at the apex.
+	Types []string
+	// Steering also allows changes below _site, _node, _check and _steer.
+	Steering bool
+}
+
+// ZoneOf returns the settings for a zone, or nil if it has no entry of its own. name must be in
+// lower case with the trailing dot.
+func (c *Config) ZoneOf(name string) *Zone {
+	i, ok := slices.BinarySearchFunc(c.ZoneList, name, func(z Zone, name string) int { return strings.Compare(z.Name, name) })
+	if !ok {
+		return nil
+	}
+	return &c.ZoneList[i]
+}
+
+// zones declares a mapping from zone names to their settings.
+func zones(name string, dst *[]Zone) field {
+	return field{name: name, value: dst, read: func(r *reader, key string, n ast.Node) {
+		m, ok := n.(*ast.MappingNode)
+		if !ok {
+			r.fail(key, n, "must be a mapping such as {example.org: {serial: strict}}, not %s", kindOf(n))
+			return
+		}
+		seen, entries := firstSeen{}, map[string]*ast.MappingValueNode{}
+		for _, kv := range m.Values {
+			word, ok := kv.Key.(*ast.StringNode)
+			if !ok {
+				r.fail(key, kv.Key, "a zone name must be a string, not %s; put it in quotes", kindOf(kv.Key))
+				continue
+			}
+			name, err := zoneName(word.Value)
+			switch {
+			case err != nil:
+				r.fail(key, kv.Key, "%v", err)
+			case strings.Contains(strings.TrimPrefix(name, "*."), "*"):
+				r.fail(key, kv.Key, "%s is not a valid wildcard; expected \"*\" or something like \"*.example.org\"", quote(word.Value))
+			case !seen.duplicate(r, key, word, name):
+				r.places["zone."+name], entries[name] = placeOf(word), kv
+			}
+		}
+		*dst = r.zoneEntries(key, entries)
+		r.checkUniqueFiles(key, *dst)
+	}}
+}
+
+// zoneEntries reads the entries, by name. Each starts with the settings of the closest wildcard.
+func (r *reader) zoneEntries(key string, entries map[string]*ast.MappingValueNode) (list []Zone) {
+	read := map[string]Zone{}
+	var settings func(name string) Zone
+	settings = func(name string) Zone {
+		z, done := read[name]
+		if done {
+			return z
+		}
+		if z.Serial = SerialAuto; name != "*." {
+			z = settings(wildcardAbove(name))
+		}
+		if kv := entries[name]; kv != nil {
+			if z.Name = name; kv.Value.Type() != ast.NullType {
+				r.zone(key+"."+kv.Key.(*ast.StringNode).Value, kv.Value, &z)
+			}
+		}
+		read[name] = z
+		return z
+	}
+	for _, name := range slices.Sorted(maps.Keys(entries)) {
+		list = append(list, settings(name))
+	}
+	return list
+}
+
+// wildcardAbove returns the narrowest wildcard that covers a zone name or another wildcard.
+func wildcardAbove(name string) string {
+	name = strings.TrimPrefix(name, "*.")
+	next, _ := dns.NextLabel(name, 0)
+	return "*." + name[next:]
+}
+
+// checkUniqueFiles reports a file that is used by two zones.
+func (r *reader) checkUniqueFiles(key string, zones []Zone) {
+	seen := map[string]string{}
+	for i := range zones {
+		z := &zones[i]
+		if z.File == "" {
+			continue
+		}
+		if other := seen[z.File]; other != "" {
+			r.failAt(r.places[key], "%s: %s and %s both use the file %s; use a separate file for each zone", key, other, z.Name, quote(z.File))
+		}
+		seen[z.File] = z.Name
+	}
+}
+
+func (r *reader) zone(key string, n ast.Node, z *Zone) {
+	r.mapping(key, n, []field{
+		choice("serial", &z.Serial, "auto, strict", SerialAuto, SerialStrict),
+		{name: "file", read: func(r *reader, key string, n ast.Node) {
+			s, ok := r.str(key, n)
+			switch _, wildcard := z.Wildcard(); {
+			case !ok:
+			case wildcard:
+				r.fail(key, n, "a wildcard cannot have a file; set it in an entry for the zone itself")
+			case strings.ContainsAny(s, "/\x00") || strings.HasPrefix(s, "."):
+				r.fail(key, n, "%s must be a plain file name in the zones directory, such as db.example.org", quote(s))
+			default:
+				z.File = s
+			}
+		}},
+		choice("zonemd", &z.ZONEMD, "off, make", false, true),
+		boolean("shared", &z.Shared),
+		{name: "updates", read: func(r *reader, key string, n ast.Node) {
+			z.Updates = nil // replace the inherited list
+			r.each(key, n, "[{key: farm., names: [\"*.farm\"], types: [A, AAAA]}]", func(key string, n ast.Node) {
+				if u, ok := r.updates(key, n, z.Name); ok {
+					z.Updates = append(z.Updates, u)
+				}
+			})
+		}},
+	})
+}
+
+func (r *reader) updates(key string, n ast.Node, zone string) (u Updates, ok bool) {
+	before := len(r.errs)
+	r.mapping(key, n, []field{
+		r.citedKey("key", &u.Key),
+		words("names", &u.Names, "[\"*.farm\", www]", func(s string) error {
+			name := strings.TrimPrefix(s, "*.")
+			if name == "@" || name == "*" {
+				return nil
+			}
+			whole := name
+			if !dns.IsFqdn(name) {
+				whole += "." + strings.TrimPrefix(zone, ".")
+			}
+			switch _, valid := dns.IsDomainName(whole); {
+			case !valid || name == "":
+				return fmt.Errorf("%s is not a valid domain name; expected something like www, \"*.farm\" or \"@\"", quote(s))
+			case dns.IsFqdn(name) && strings.HasPrefix(zone, "*."):
+				return fmt.Errorf("%s is absolute, but a wildcard covers many zones; use a relative name such as www", quote(s))
+			case !dns.IsSubDomain(zone, whole):
+				return fmt.Errorf("%s is outside zone %s; use a name in the zone (relative names have no trailing dot)", quote(s), zone)
+			}
+			return nil
+		}),
+		words("types", &u.Types, "[A, AAAA, TXT]", func(s string) error {
+			if t, known := wire.TypeNamed([]byte(s)); !known || wire.TypeString(t) != s && !strings.HasPrefix(s, "TYPE") {
+				return fmt.Errorf("%s is not a record type; expected something like A, AAAA or TXT", quote(s))
+			}
+			return nil
+		}),
+		boolean("steering", &u.Steering),
+	})
+	if len(r.errs) == before && u.Key == "" {
+		r.fail(key, n, "\"key\" is missing; set it to the TSIG key that signs these updates")
+	}
+	return u, len(r.errs) == before
+}
