@@ -149,6 +149,7 @@ func (k *Keeper) enforce(n *change) {
 	if *w != *was {
 		k.served.Store(w)
 	}
+	k.reportUnsettled(n.turns)
 	if k.o.Changed != nil && (changed || commands) {
 		k.o.Changed(commands)
 	}

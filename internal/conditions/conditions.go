@@ -39,6 +39,8 @@ type Options struct {
 	// Link, if not nil, reports whether a secondary zone's primary is reachable. Changes take
 	// effect at the next ApplyVerdicts.
 	Link func(apex []byte) decision.Link
+	// Unsettled, if not nil, is called when a failover in a secondary zone starts to depend on Link.
+	Unsettled func(apex []byte)
 	// Name identifies this server in the decisions that it shares.
 	Name string
 	// Gathering freezes the shared failovers in primary zones until Gathered is called.

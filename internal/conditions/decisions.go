@@ -29,6 +29,15 @@ func (n *change) setLink(z *steered, link decision.Link) {
 	}
 }
 
+// reportUnsettled calls Options.Unsettled. k.mu is held.
+func (k *Keeper) reportUnsettled(turns []turn) {
+	for _, t := range turns {
+		if k.o.Unsettled != nil && t.is.Unsettled() && !t.was.Unsettled() {
+			k.o.Unsettled(t.apex)
+		}
+	}
+}
+
 // Gathered unfreezes shared failovers once the secondaries have been asked for their decisions: see
 // Options.Gathering.
 func (k *Keeper) Gathered() {

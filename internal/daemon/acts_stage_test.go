@@ -36,6 +36,7 @@ type stage struct {
 	// strip is true if peers get zones without steering records. follow is true if the providers'
 	// catalogs are consumed.
 	strip, follow bool
+	wildcard      bool // updates are granted by a wildcard
 	providers     []*actsPrimary
 	owners        map[string]*actsPrimary
 }
@@ -127,11 +128,17 @@ const actsSecret = "YWN0cyBhY3RzIGFjdHMgYWN0cyBhY3RzIGFjdHMgMzI="
 
 func (x *stage) configure() {
 	var zones, secondary string
+	if x.wildcard {
+		zones = "  \"*\": {updates: [{key: acts.}]}\n  infra.test: {updates: []}\n"
+	}
 	for _, name := range zoneNames() {
 		z := x.zones[name]
 		var says []string
-		if z.updates {
+		switch {
+		case z.updates && !x.wildcard:
 			says = append(says, "updates: [{key: acts.}]")
+		case !z.updates && x.wildcard:
+			says = append(says, "updates: []")
 		}
 		if z.strict {
 			says = append(says, "serial: strict")

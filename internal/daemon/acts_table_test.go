@@ -78,6 +78,7 @@ func acts() []act {
 		{"updates", (*stage).switchUpdates},
 		{"strict", func(x *stage, z *actedZone, _ int) { x.reload(); z.strict = !z.strict; x.configure(); x.reload() }},
 		{"strip", func(x *stage, _ *actedZone, _ int) { x.reload(); x.strip = !x.strip; x.configure(); x.reload() }},
+		{"wildcard", func(x *stage, _ *actedZone, _ int) { x.reload(); x.wildcard = !x.wildcard; x.configure(); x.reload() }},
 		{"follow", (*stage).switchFollowing},
 		{"member", (*stage).changeCatalog},
 		{"zonemd", func(x *stage, z *actedZone, _ int) { x.reload(); z.sealed = !z.sealed; x.configure(); x.reload() }},

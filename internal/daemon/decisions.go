@@ -31,7 +31,9 @@ func serverName(cfg *config.Config) string {
 func (d *instance) reportDecisions(ctx context.Context) {
 	s := report.Sender{
 		Unreported: d.conditions.Unreported, Abandon: d.conditions.Yield, Log: d.log,
-		Primaries: func(apex []byte) []fetch.Primary { return d.primariesOf(d.sync.rules.Load().primaries[string(apex)]) },
+		Primaries: func(apex []byte) []fetch.Primary {
+			return d.primariesOf(d.sync.rules.Load().primaries[string(apex)], map[config.Primary]fetch.Primary{})
+		},
 		Update: func(ctx context.Context, p fetch.Primary, apex []byte, records []wire.RR) error {
 			return fetch.Update(ctx, p, apex, records, d.sync.keys.Load())
 		},
@@ -49,12 +51,12 @@ func (d *instance) gatherDecisions(ctx context.Context) {
 	peers := map[notify.Peer]*report.Secondary{}
 	for _, z := range d.primaryZonesWith((*steer.Rule).Shared) {
 		for _, p := range d.peersToNotify(z) {
-			keys := gatherKeys(d.sync.rules.Load().all, p)
+			keys := gatherKeys(&d.sync.rules.Load().all.Zone, p)
 			if len(keys) == 0 {
 				continue
 			}
 			if peers[p] == nil {
-				server := fetch.Primary{Addr: p.Addr, Source: d.sourceFor(p.Addr.Addr()), Control: d.guardFor(p.Addr).Control}
+				server := fetch.Primary{Addr: p.Addr, Source: d.sourceFor(p.Addr.Addr()), Control: d.guardFor(p.Addr).Control, Pool: new(fetch.Pool)}
 				peers[p] = &report.Secondary{Server: server, Keys: keys}
 			}
 			peers[p].Zones = append(peers[p].Zones, z.Apex())

@@ -36,7 +36,7 @@ func (d *instance) loadDiverged() {
 // noteUnsent records versions created from files at startup. Until the first transfer, no secondary
 // can have received them from this server.
 func (d *instance) noteUnsent(z *zone.Zone) {
-	if r := d.sync.rules.Load(); !d.serving.Load() && len(r.notify) > 0 && !z.Signed() && !r.strict[string(z.Apex())] {
+	if r := d.sync.rules.Load(); !d.serving.Load() && len(r.notify) > 0 && !z.Signed() && !r.zone(z.Apex()).strict {
 		d.sync.unsent.Store(string(z.Apex()), z.Serial())
 	}
 }

@@ -70,7 +70,9 @@ func (d *instance) newConditions(holder *world.Holder) *conditions.Keeper {
 		Senses: &steer.ProbeResults{Heard: d.monitor.LastProbe, Wait: d.startConfig.StartWait}, Ask: d.monitor.Ask,
 		Isolated: func() bool { return d.isolated() != "" },
 		Link:     func(apex []byte) decision.Link { return d.sync.refresher.Link(apex) },
-		Name:     serverName(d.startConfig), Gathering: len(d.startConfig.Transfer.Decisions) > 0,
+
+		Unsettled: func(apex []byte) { d.sync.refresher.Verify(apex) },
+		Name:      serverName(d.startConfig), Gathering: len(d.startConfig.Transfer.Decisions) > 0,
 	}
 	if d.store != nil {
 		o.Store = &stateStore{instance: d}

@@ -1,18 +1,21 @@
 package daemon
 
 import (
+	"slices"
+
 	"geodns/internal/config"
 	"geodns/internal/tsig"
+	"geodns/internal/update"
 )
 
 // keyring returns the configured TSIG keys, or nil.
-func keyring(cfg *config.Config) (*tsig.Keyring, error) {
+func (d *instance) keyring(cfg *config.Config) (*tsig.Keyring, error) {
 	if len(cfg.Keys) == 0 {
 		return nil, nil
 	}
 	keys := make([]tsig.Key, len(cfg.Keys))
 	for i, k := range cfg.Keys {
-		keys[i] = tsig.Key{Name: k.Name, Algorithm: k.Algorithm, Secret: k.Secret.Reveal(), Sees: keyVisibility(cfg, k.Name)}
+		keys[i] = tsig.Key{Name: k.Name, Algorithm: k.Algorithm, Secret: k.Secret.Reveal(), Sees: d.keyVisibility(cfg, k.Name)}
 	}
 	return tsig.NewKeyring(keys)
 }
@@ -20,21 +23,12 @@ func keyring(cfg *config.Config) (*tsig.Keyring, error) {
 // keyVisibility returns a function that reports which records the named key may see. A transfer key sees
 // everything. An update key sees its zone's stored records, so that a client can read back its
 // changes, but sees steering records only if it may change them.
-func keyVisibility(cfg *config.Config, name string) func(apex []byte) (stored, steering bool) {
+func (d *instance) keyVisibility(cfg *config.Config, name string) func(apex []byte) (stored, steering bool) {
 	if cfg.Transfer.AllowsKey(name) {
 		return func([]byte) (stored, steering bool) { return true, true }
 	}
-	updates := map[string]bool{} // by apex; true if the key may change steering records
-	for i := range cfg.ZoneList {
-		z := &cfg.ZoneList[i]
-		for _, u := range z.Updates {
-			if u.Key == name {
-				updates[apexOf(z.Name)] = updates[apexOf(z.Name)] || u.Steering
-			}
-		}
-	}
 	return func(apex []byte) (stored, steering bool) {
-		steering, stored = updates[string(apex)]
-		return stored, steering
+		grants := d.sync.rules.Load().zone(apex).Updates[name]
+		return len(grants) > 0, slices.ContainsFunc(grants, func(g update.Grant) bool { return g.Steering })
 	}
 }

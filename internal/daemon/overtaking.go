@@ -32,7 +32,7 @@ func (d *instance) overtake(apex []byte, peer netip.AddrPort, serial uint32, fol
 		d.diverge(apex, peer, serial)
 		return
 	}
-	if !d.newStore || followed || r.strict[string(apex)] {
+	if !d.newStore || followed || r.zone(apex).strict {
 		if _, logged := s.overtaken.LoadOrStore(peer.String(), nil); !logged {
 			d.log.Warn("secondary has a newer zone version and is ignoring local changes: check whether it was promoted to primary", "event", "secondary-ahead",
 				"secondary", peer, "zone", name, "serial", serial, "remedy", "see geodns status --peers")

@@ -20,7 +20,7 @@ func (d *instance) reloadConfig(r *control.Reload) error {
 		r.Warnings = append(r.Warnings, w.Error())
 	}
 	// Check for fatal errors before changing anything.
-	if _, err := keyring(cfg); err != nil {
+	if _, err := d.keyring(cfg); err != nil {
 		return err
 	}
 	if _, err := rulesOf(cfg, cfg.Secondary); err != nil {

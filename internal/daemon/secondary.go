@@ -36,7 +36,8 @@ func (d *instance) refreshOptions() refresh.Options {
 		Install:       d.installCopy,
 		Expire:        func(apex []byte) { d.publisher.Vacate(apex) }, // RFC 1034 4.3.5
 		Monitored:     d.needsPrimary,
-		OnLinkChange:  d.conditions.ApplyVerdicts,
+		OnLinkChange:  func(...[]byte) { d.conditions.ApplyVerdicts() },
+		Unsettled:     d.unsettled,
 		MaxConcurrent: d.startConfig.Transfer.Max,
 		Log:           d.log,
 	}
@@ -50,6 +51,12 @@ func (d *instance) refreshOptions() refresh.Options {
 func (d *instance) needsPrimary(apex []byte) bool {
 	s := d.holder.Load().Zones.Get(apex)
 	return s != nil && s.Steering != nil && s.Steering.HasDecisions()
+}
+
+// unsettled reports whether losing or regaining a zone's primary could change its answers now.
+func (d *instance) unsettled(apex []byte) bool {
+	s := d.holder.Load().Zones.Get(apex)
+	return s != nil && s.Steering != nil && slices.ContainsFunc(s.Steering.Past, (*steer.RuleState).Unsettled)
 }
 
 // storedCopy reports whether the served or stored version of a secondary zone came from a transfer.
@@ -183,9 +190,10 @@ func (d *instance) setSecondaries(list []config.Secondary) {
 	}
 	var zones []refresh.Zone
 	var back, vacant [][]byte
+	known := map[config.Primary]fetch.Primary{}
 	for i := range list {
 		apex := []byte(apexOf(list[i].Zone))
-		zones = append(zones, refresh.Zone{Apex: apex, Primaries: d.primariesOf(list[i].Primaries)})
+		zones = append(zones, refresh.Zone{Apex: apex, Primaries: d.primariesOf(list[i].Primaries, known)})
 		if d.wasRemoved(apex) {
 			d.restoreCopy(&list[i]) // its primary may be unreachable
 			back = append(back, apex)
@@ -209,6 +217,7 @@ func (d *instance) setSecondaries(list []config.Secondary) {
 // stay in the store as removed zones, and are returned.
 func (d *instance) dropSecondaries(old, now []config.Secondary, keep func(apex []byte) bool) (removed [][]byte) {
 	own := d.localZoneNames()
+	slices.Sort(own)
 	wanted := make(map[string]bool, len(now))
 	for _, s := range now {
 		wanted[s.Zone] = true
@@ -217,7 +226,7 @@ func (d *instance) dropSecondaries(old, now []config.Secondary, keep func(apex [
 		if wanted[s.Zone] {
 			continue
 		}
-		if slices.Contains(own, s.Zone) {
+		if _, local := slices.BinarySearch(own, s.Zone); local {
 			d.conditions.TakeOver(s.Zone)
 			continue // the zone stays in service, now from its file
 		}
@@ -240,9 +249,14 @@ func (d *instance) dropSecondaries(old, now []config.Secondary, keep func(apex [
 	return removed
 }
 
-func (d *instance) primariesOf(all []config.Primary) (list []fetch.Primary) {
+// primariesOf converts configured primaries, caching them in known. Only zones that share a TLS
+// configuration can share connections.
+func (d *instance) primariesOf(all []config.Primary, known map[config.Primary]fetch.Primary) (list []fetch.Primary) {
 	for _, p := range all {
-		list = append(list, fetch.Primary{Addr: p.Addr, Key: p.Key, TLS: tlsOf(&p), Source: d.sourceFor(p.Addr.Addr())})
+		if _, ok := known[p]; !ok {
+			known[p] = fetch.Primary{Addr: p.Addr, Key: p.Key, TLS: tlsOf(&p), Source: d.sourceFor(p.Addr.Addr()), Pool: &d.sync.connections}
+		}
+		list = append(list, known[p])
 	}
 	return list
 }

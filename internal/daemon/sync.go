@@ -3,10 +3,8 @@ package daemon
 import (
 	"cmp"
 	"context"
-	"errors"
 	"log/slog"
 	"net/netip"
-	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -25,7 +23,6 @@ import (
 	"geodns/internal/update"
 	"geodns/internal/wire"
 	"geodns/internal/zone"
-	"geodns/internal/zonefile"
 	"geodns/internal/zonestore"
 )
 
@@ -37,6 +34,8 @@ type replicationState struct {
 	room      *fetch.Budget // memory budget for incoming transfers
 	updater   *update.Updater
 	watcher   *converge.Watcher
+
+	connections fetch.Pool // to primaries
 
 	keys  atomic.Pointer[tsig.Keyring]
 	rules atomic.Pointer[rules]
@@ -76,142 +75,6 @@ type replicationState struct {
 	forced map[string]bool
 }
 
-// rules holds the configured permissions and zone settings.
-type rules struct {
-	all   *transfer.Zone            // defaults for zones with no entry in zones
-	zones map[string]*transfer.Zone // by apex
-	// primaries lists the primaries of each secondary zone, by apex.
-	primaries map[string][]config.Primary
-	notify    []notify.Peer
-	// notifyNS is true if a zone's own name servers are also notified.
-	notifyNS bool
-	strict   map[string]bool // zones whose serial comes from their file
-	sealed   map[string]bool // zones that get a digest
-	// listed holds the configured secondary zones and the produced catalog, which files can't
-	// override. It excludes catalog members.
-	listed map[string]bool
-	// shares is true if transfers are allowed, so drains and failover decisions must be published
-	// as _state records.
-	shares bool
-}
-
-func (r *rules) zone(apex []byte) *transfer.Zone {
-	if z := r.zones[string(apex)]; z != nil {
-		return z
-	}
-	return r.all
-}
-
-// secondary reports whether apex is a secondary zone.
-func (r *rules) secondary(apex []byte) bool { return len(r.zone(apex).Primaries) > 0 }
-
-// primary returns the first primary of a zone, or zero for a local zone.
-func (r *rules) primary(apex string) netip.AddrPort {
-	if list := r.primaries[apex]; len(list) > 0 {
-		return list[0].Addr
-	}
-	return netip.AddrPort{}
-}
-
-// lends reports whether policies in one zone (to) may use names from another (apex). Answers reveal
-// the contents of apex, so a secondary zone may only do so if apex is shared, or if one of its
-// primaries also serves apex or is allowed to transfer it.
-func (r *rules) lends(apex, to []byte) bool {
-	from, own := r.primaries[string(to)], r.primaries[string(apex)]
-	return len(from) == 0 || r.zone(apex).Shared || slices.ContainsFunc(from, func(p config.Primary) bool {
-		allowed, strip := r.all.Allows(p.Addr.Addr(), p.Key)
-		return allowed && !strip || slices.ContainsFunc(own, func(o config.Primary) bool {
-			return o.Addr.Addr() == p.Addr.Addr() || o.Key != "" && o.Key == p.Key
-		})
-	})
-}
-
-// lists reports whether apex is in r.listed. r is nil when reading files without a server.
-func (r *rules) lists(apex string) bool { return r != nil && r.listed[apex] }
-
-func (r *rules) treatment(apex []byte) publish.Treatment {
-	return publish.Treatment{Copy: r.secondary(apex), Primary: r.primary(string(apex)), Updates: r.zone(apex).Updates != nil, Strict: r.strict[string(apex)], Sealed: r.sealed[string(apex)]}
-}
-
-func rulesOf(cfg *config.Config, secondaries []config.Secondary) (*rules, error) {
-	r := &rules{zones: map[string]*transfer.Zone{}, strict: map[string]bool{}, sealed: map[string]bool{}, listed: map[string]bool{}, primaries: map[string][]config.Primary{}}
-	var allow []transfer.Peer
-	for _, p := range cfg.Transfer.Allow {
-		allow = append(allow, transfer.Peer{Prefix: p.Prefix, Key: p.Key, Strip: p.Strip})
-	}
-	r.all = &transfer.Zone{Allow: allow, Deciders: cfg.Transfer.Decisions}
-	r.shares, r.notifyNS = len(allow) > 0, cfg.Transfer.NotifyNS
-	for _, t := range cfg.Transfer.Notify {
-		r.notify = append(r.notify, notify.Peer{Addr: netip.AddrPortFrom(t.Addr.Addr().Unmap(), t.Addr.Port()), Key: t.Key})
-	}
-	for _, s := range slices.Concat(cfg.Secondary, cfg.Catalog.Consume) {
-		r.listed[apexOf(s.Zone)] = true
-	}
-	if cfg.Catalog.Produce != "" {
-		r.listed[apexOf(cfg.Catalog.Produce)] = true
-	}
-	for _, s := range secondaries {
-		z := &transfer.Zone{Allow: allow} // only the primary accepts failover decisions
-		for _, p := range s.Primaries {
-			z.Primaries = append(z.Primaries, p.Addr.Addr())
-			z.PrimaryKeys = append(z.PrimaryKeys, p.Key)
-		}
-		r.zones[apexOf(s.Zone)], r.primaries[apexOf(s.Zone)] = z, s.Primaries
-	}
-	for i := range cfg.ZoneList {
-		z := &cfg.ZoneList[i]
-		apex := apexOf(z.Name)
-		r.sealed[apex] = z.ZONEMD && r.zones[apex] == nil
-		r.strict[apex] = z.Serial == config.SerialStrict
-		if t := r.zones[apex]; t != nil {
-			t.Shared = z.Shared
-			continue
-		}
-		t := &transfer.Zone{Allow: allow, Deciders: cfg.Transfer.Decisions, Shared: z.Shared}
-		if len(z.Updates) > 0 {
-			var err error
-			if t.Updates, err = grantsOf(z, []byte(apex)); err != nil {
-				return nil, err
-			}
-		}
-		r.zones[apex] = t
-	}
-	return r, nil
-}
-
-// apexOf returns the wire form of a validated name.
-func apexOf(name string) string {
-	apex, err := zonefile.ParseNameLower(name, []byte{0})
-	if err != nil {
-		return ""
-	}
-	return string(apex)
-}
-
-// grantsOf returns a zone's update permissions by key.
-func grantsOf(z *config.Zone, apex []byte) (map[string]update.Grants, error) {
-	all := map[string]update.Grants{}
-	for _, u := range z.Updates {
-		g := update.Grant{Steering: u.Steering}
-		for _, text := range u.Names {
-			p, err := update.ParsePattern(text, apex, zonefile.ParseNameLower)
-			if err != nil {
-				return nil, errors.New("zone." + z.Name + "updates.names: " + err.Error())
-			}
-			g.Names = append(g.Names, p)
-		}
-		for _, text := range u.Types {
-			t, err := zonefile.ParseType(text)
-			if err != nil {
-				return nil, errors.New("zone." + z.Name + "updates.types: " + err.Error())
-			}
-			g.Types = append(g.Types, t)
-		}
-		all[u.Key] = append(all[u.Key], g)
-	}
-	return all, nil
-}
-
 // prepareSync initialises the state that publishing needs. It must run before anything is
 // published.
 func (d *instance) prepareSync() error {
@@ -231,7 +94,7 @@ func (d *instance) prepareSync() error {
 
 // setKeys installs the configured keys for outgoing requests.
 func (d *instance) setKeys(cfg *config.Config) error {
-	keys, err := keyring(cfg)
+	keys, err := d.keyring(cfg)
 	if err != nil {
 		return err
 	}
@@ -328,7 +191,7 @@ func (d *instance) startSync() {
 	s.exchanger = transfer.New(transfer.Options{
 		Live:       d.holder,
 		Sender:     send.New(changes, steer.Hidden),
-		Zone:       func(apex []byte) *transfer.Zone { return s.rules.Load().zone(apex) },
+		Zone:       func(apex []byte) *transfer.Zone { return &s.rules.Load().zone(apex).Zone },
 		WaitStored: d.beforeTransfer,
 		Notified:   func(apex []byte, from netip.Addr, serial *uint32) { s.refresher.Notified(apex, from, serial) },
 		Update:     s.updater.Submit,

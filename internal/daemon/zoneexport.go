@@ -224,7 +224,7 @@ func (d *instance) writeFile(apex []byte, out *control.WriteResult) error {
 // asFile returns a zone without its _state records and generated digest.
 func (d *instance) asFile(cur *zone.Zone) (*zone.Zone, error) {
 	c := &zone.Changeset{}
-	sealed := d.sync.rules.Load().sealed[string(cur.Apex())]
+	sealed := d.sync.rules.Load().zone(cur.Apex()).sealed
 	cur.Each(func(owner []byte, s *zone.RRset) bool {
 		if (exportFilter{}).takes(cur, owner) && (!sealed || s.Type != zonemd.Type || len(owner) != len(cur.Apex())) {
 			return true

@@ -77,11 +77,12 @@ func (d *instance) rollbackWarning(apex string) string {
 // with updates missing from their files.
 func (d *instance) updatesEnded(before *rules) (list []string) {
 	now := d.sync.rules.Load()
-	for key, was := range before.zones {
-		apex := []byte(key)
-		if was.Updates == nil || now.zone(apex).Updates != nil || now.secondary(apex) || d.publisher.Serving(apex) == nil {
+	for s := range d.holder.Load().Zones.Each {
+		apex := s.Apex()
+		if before.zone(apex).Updates == nil || now.zone(apex).Updates != nil || now.secondary(apex) || s.Zone == nil {
 			continue
 		}
+		key := string(apex)
 		d.sync.rolledBack.Store(key, nil)
 		if text := d.rollbackWarning(key); text != "" {
 			list = append(list, text)
@@ -121,9 +122,9 @@ func (d *instance) mayRollBack(apex []byte, z *zone.Zone, res *control.RollbackR
 		return fmt.Errorf("cannot roll back %s: it is a generated catalog zone (catalog.produce)", res.Zone)
 	case z.Signed():
 		return fmt.Errorf("%s is signed: a new serial would invalidate the SOA signature; export the older version, sign it, and save it as %s", res.Zone, res.File)
-	case hasDigest(z) && !rules.sealed[string(apex)]:
+	case hasDigest(z) && !rules.zone(apex).sealed:
 		return fmt.Errorf("%s has its own digest (ZONEMD), which would not match a new serial: set \"zonemd: make\" for it in the configuration, or export the older version and save it as %s", res.Zone, res.File)
-	case !res.Merged && rules.strict[string(apex)]:
+	case !res.Merged && rules.zone(apex).strict:
 		return fmt.Errorf("%s gets its serial from its file (serial: strict): export the older version, raise its serial, and save it as %s", res.Zone, res.File)
 	}
 	return nil

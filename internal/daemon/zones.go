@@ -41,7 +41,7 @@ func unservedZones(cfg *config.Config, served func(name string) bool) (list []co
 	}
 	for _, z := range cfg.ZoneList {
 		copied := slices.ContainsFunc(cfg.Secondary, func(s config.Secondary) bool { return s.Zone == z.Name })
-		if !copied && !served(z.Name) {
+		if _, wildcard := z.Wildcard(); !wildcard && !copied && !served(z.Name) {
 			list = append(list, z)
 		}
 	}

@@ -22,13 +22,14 @@ type pair struct {
 	t                  *testing.T
 	primary, secondary *server
 	link               decision.Link
+	unsettled          int // calls to conditions.Options.Unsettled
 }
 
 func newPair(t *testing.T, f *stored) *pair {
 	p := &pair{t: t, secondary: newServer(t), link: decision.Connected}
 	p.startPrimary(f)
 	s := p.secondary
-	s.Keeper = conditions.New(s.live, conditions.Options{Verdicts: s.watch.Verdicts, Link: func([]byte) decision.Link { return p.link }})
+	s.Keeper = conditions.New(s.live, conditions.Options{Verdicts: s.watch.Verdicts, Link: func([]byte) decision.Link { return p.link }, Unsettled: func([]byte) { p.unsettled++ }})
 	s.conditions = s.Keeper
 	s.o.Treatment = func([]byte) Treatment { return Treatment{Copy: true} }
 	return p
@@ -65,6 +66,21 @@ func (p *pair) command(o conditions.FailbackOrder) {
 	o.Name = "db.a.example"
 	if out, err := p.primary.Failback(o); err != nil || out.Refused {
 		p.t.Fatalf("%+v, %v", out, err)
+	}
+}
+
+// A secondary asks for a check of its link once, when the active step fails.
+func TestUnsettledIsReported(t *testing.T) {
+	p := newPair(t, &stored{})
+	p.edit(dbManual)
+	p.settle()
+	p.secondary.turn("192.0.2.2")
+	if p.unsettled != 0 {
+		t.Fatal("unsettled although the active step is up")
+	}
+	p.secondary.turn("192.0.2.1")
+	if p.transfer(); p.unsettled != 1 {
+		t.Errorf("reported %d times", p.unsettled)
 	}
 }
 

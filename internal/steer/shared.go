@@ -230,3 +230,9 @@ func (r *Rule) trigger(s *Side) string {
 	}
 	return "switches when " + s.Step + " fails or a preferred target is up"
 }
+
+// Unsettled reports whether a shared failover's step depends on the link to the primary: the active
+// step is in doubt, or a local decision has yet to be reported.
+func (x *RuleState) Unsettled() bool {
+	return x != nil && x.Copy && (!x.open.IsZero() || x.Ahead)
+}

@@ -61,6 +61,11 @@ type entry struct {
 	lastContact time.Time // when a primary last returned a usable response
 	lost        time.Time // when the primaries will count as lost unless one responds, or zero
 	waiters     int       // callers waiting in CheckPrimaries
+
+	// poll is when a monitored zone joins a pollQueue, or zero.
+	poll        time.Time
+	pollQueue   *pollQueue // the queue that holds pollElement
+	pollElement *list.Element
 }
 
 // configuredKey returns the key now configured for the primary that supplied the copy, or for the first
@@ -145,7 +150,7 @@ type round struct {
 	errs    []error
 }
 
-// next returns the time of the zone's next event: refresh, expiry or loss of its primary.
+// next returns the time of the zone's next event: refresh, poll, expiry or loss of its primary.
 func (e *entry) next() time.Time {
 	var at time.Time
 	if e.gone {
@@ -157,8 +162,10 @@ func (e *entry) next() time.Time {
 	if !e.expires.IsZero() && !e.expired && (at.IsZero() || e.expires.Before(at)) {
 		at = e.expires
 	}
-	if !e.lost.IsZero() && (at.IsZero() || e.lost.Before(at)) {
-		at = e.lost
+	for _, t := range [...]time.Time{e.lost, e.poll} {
+		if !t.IsZero() && (at.IsZero() || t.Before(at)) {
+			at = t
+		}
 	}
 	return at
 }

@@ -22,7 +22,9 @@ func (r *Refresher) Link(apex []byte) decision.Link {
 		return decision.Connecting
 	}
 	if soon := time.Now().Add(pulse); e.at == idle && e.state.Held && e.due.After(soon) {
-		e.due = soon
+		if e.planPoll(soon); e.began.IsZero() {
+			e.due = soon // the first query does not wait for a turn
+		}
 		r.agenda.Set(&e.Item, e.next())
 		r.loop.Wake()
 	}
@@ -64,9 +66,12 @@ func (r *Refresher) setLink(e *entry, heard bool) {
 		link, e.lastContact = decision.Connected, time.Now()
 	}
 	if e.link != link {
+		if r.isMonitored(e) {
+			r.pollAlike(e)
+			r.changedLinks = append(r.changedLinks, e.apex)
+			r.loop.Wake()
+		}
 		e.link = link
-		r.linkChanged = r.linkChanged || r.isMonitored(e)
-		r.loop.Wake()
 	}
 	r.agenda.Set(&e.Item, e.next())
 }
@@ -101,7 +106,7 @@ func (r *Refresher) markLost(e *entry, now time.Time) {
 
 // queued reports whether the zone is merely queued behind other zones at a responsive primary.
 func (r *Refresher) queued(e *entry, now time.Time) bool {
-	return e.at == waiting && e.parked == nil && now.Sub(r.peer(e.round.plan[e.round.next].Addr).alive) < pulseWait
+	return e.at == waiting && (e.parked == nil || !e.parked.dead()) && now.Sub(r.peer(e.round.plan[e.round.next].Addr).alive) < pulseWait
 }
 
 // noteProgress records that a newer version exists or is being transferred. This postpones the loss

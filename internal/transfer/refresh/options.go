@@ -61,11 +61,13 @@ type Options struct {
 	// Expire stops serving a copy, so that queries get SERVFAIL.
 	Expire func(apex []byte)
 	// Monitored, if not nil, reports whether a loaded zone's primaries need liveness monitoring, which
-	// polls them every two seconds. It is called with a Refresher lock held.
+	// polls them (see pollQueue). It is called with a Refresher lock held.
 	Monitored func(apex []byte) bool
-	// OnLinkChange, if not nil, is called when the result of Link changes for a monitored zone (see
-	// Pulse).
-	OnLinkChange func()
+	// Unsettled, if not nil, reports whether a monitored zone's answers currently depend on its link.
+	// Its polls then have priority. It is called with a Refresher lock held.
+	Unsettled func(apex []byte) bool
+	// OnLinkChange, if not nil, is called with the monitored zones whose Link has changed.
+	OnLinkChange func(apexes ...[]byte)
 	// Timers, if not nil, persists state across restarts.
 	Timers Store
 

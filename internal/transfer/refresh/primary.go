@@ -17,6 +17,8 @@ type primary struct {
 	urgent, routine queue
 	turn            int
 	listed          bool // in Refresher.ready
+	// Zones with a problem have their own queue of polls, so that healthy zones never delay them.
+	settled, unsettled pollQueue
 
 	// fails counts consecutive zones that got no response, and failed is the latest of them. The
 	// primary is dead once fails reaches deadThreshold.

@@ -551,7 +551,7 @@ func TestExpireDuringInstall(t *testing.T) {
 func TestPulse(t *testing.T) {
 	run(t, func(t *testing.T) {
 		turns := 0
-		h := newHouse(t, Options{Monitored: func([]byte) bool { return true }, OnLinkChange: func() { turns++ }})
+		h := newHouse(t, Options{Monitored: func([]byte) bool { return true }, OnLinkChange: func(...[]byte) { turns++ }})
 		s := h.server(1, 5)
 		h.SetZones([]Zone{{Apex: apex, Primaries: primariesOf(s)}})
 		if h.Heard(apex) {
@@ -595,7 +595,7 @@ func TestPulse(t *testing.T) {
 // An unmonitored zone follows the SOA timers, and link changes are not reported.
 func TestNoPulse(t *testing.T) {
 	run(t, func(t *testing.T) {
-		h := newHouse(t, Options{Monitored: func([]byte) bool { return false }, OnLinkChange: func() { t.Error("told") }})
+		h := newHouse(t, Options{Monitored: func([]byte) bool { return false }, OnLinkChange: func(...[]byte) { t.Error("told") }})
 		s := h.server(1, 5)
 		h.SetZones([]Zone{{Apex: apex, Primaries: primariesOf(s)}})
 		h.start()

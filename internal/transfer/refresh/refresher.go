@@ -23,13 +23,14 @@ type Refresher struct {
 
 	setting sync.Mutex // held by SetZones
 
-	mu          sync.Mutex
-	zones       map[string]*entry
-	peers       map[netip.AddrPort]*primary
-	agenda      due.Queue  // zones, and primaries in backoff
-	ready       []*primary // round-robin queue of free primaries with zones waiting
-	running     int
-	linkChanged bool // a call to Options.OnLinkChange is pending
+	mu           sync.Mutex
+	zones        map[string]*entry
+	peers        map[netip.AddrPort]*primary
+	agenda       due.Queue  // zones, and primaries in backoff
+	ready        []*primary // round-robin queue of free primaries with zones waiting
+	running      int
+	installing   int      // attempts that have given up their slot
+	changedLinks [][]byte // for the next call to Options.OnLinkChange
 }
 
 // New returns a Refresher with no zones. It is idle until Run is called.
@@ -65,7 +66,7 @@ func (r *Refresher) SetZones(zones []Zone) {
 			e.expire()
 			expired = append(expired, e)
 		}
-		e.due = now
+		e.due = now.Add(time.Duration(i - len(zones))) // keep the order: neighbours share pages in the store
 		if !e.urgent() {
 			e.due = now.Add(rand.N(spread*time.Duration(len(fresh)) + 1))
 		}
@@ -187,6 +188,7 @@ func (r *Refresher) forget(p *primary) {
 
 func (r *Refresher) remove(e *entry) {
 	e.gone = true
+	e.cancelPoll()
 	e.leave()
 	if e.cancel != nil {
 		e.cancel()
@@ -229,6 +231,7 @@ func (r *Refresher) Notified(apex []byte, from netip.Addr, serial *uint32) bool 
 	p := r.peer(w.first)
 	if p.answered(now) {
 		r.o.Log.Info("primary is responding again: NOTIFY received", "event", "primary-recovered", "primary", p.addr)
+		r.retryOrphans(p, now)
 	}
 	r.list(p, now)
 	if !e.satisfies(&w) {

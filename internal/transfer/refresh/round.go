@@ -19,6 +19,7 @@ import (
 func (r *Refresher) begin(e *entry, now time.Time) {
 	rd := &round{plan: slices.Clone(e.primaries), full: e.request.full || e.fullPending || e.state.Held && e.key != e.configuredKey(), urgent: e.urgent()}
 	e.fullPending = rd.full
+	e.cancelPoll()
 	// Query the sender of the NOTIFY first (RFC 1996 3.11), unless another primary has a newer
 	// version. The rest follow in configured order.
 	first := e.request.first
@@ -64,7 +65,7 @@ func (r *Refresher) advance(e *entry, now time.Time) {
 	rd.errs = append(rd.errs, fmt.Errorf("waiting to retry %s, which did not respond to queries for other zones; check that it is running and not blocked by a firewall", p.addr))
 	e.state.LastError = joined(rd.errs)
 	e.parked = p
-	e.due = now.Add(r.retry(e))
+	r.planRetry(e, now)
 	r.enqueue(e, p, now)
 }
 
@@ -119,6 +120,7 @@ func (r *Refresher) dispatch(ctx context.Context, jobs *sync.WaitGroup, now time
 		p.running++
 		r.running++
 		e.at, e.parked = asking, nil
+		e.cancelPoll()
 		e.state.LastTry = now
 		r.agenda.Set(&e.Item, e.next())
 		if e.fails == 0 && e.round.next == 0 && p.fails == 0 { // time spent queued does not count
@@ -139,6 +141,18 @@ type attempt struct {
 	peer    *primary
 	primary fetch.Primary
 	full    bool
+	// installing is true if the attempt gave up its slot early.
+	installing bool
+}
+
+// freeSlot lets the next attempt start. err is the result of this one. The caller holds r.mu.
+func (a *attempt) freeSlot(err error, now time.Time) {
+	r := a.r
+	r.running--
+	a.peer.running--
+	r.updateLiveness(a.peer, a.e, err, now)
+	r.list(a.peer, now)
+	r.forget(a.peer)
 }
 
 // run makes the attempt and continues the round.
@@ -151,11 +165,11 @@ func (a *attempt) run() {
 	now := time.Now()
 	e.cancel()
 	e.cancel = nil
-	r.running--
-	a.peer.running--
-	r.updateLiveness(a.peer, e, err, now)
-	r.list(a.peer, now)
-	r.forget(a.peer)
+	if a.installing {
+		r.installing--
+	} else {
+		a.freeSlot(err, now)
+	}
 	if e.gone || a.ctx.Err() != nil && fetch.CauseOf(err) == fetch.Cancelled {
 		e.at = idle
 		return
@@ -190,10 +204,12 @@ func (r *Refresher) updateLiveness(p *primary, e *entry, err error, now time.Tim
 		if p.recordNoResponse(e, now) {
 			r.o.Log.Warn("primary is not responding: its zones will wait or use other primaries", "event", "primary-unreachable", "primary", p.addr, "error", err)
 			r.redistribute(p, now)
+			r.pollOrphans(now)
 		}
 	default:
 		if p.answered(now) {
 			r.o.Log.Info("primary is responding again", "event", "primary-recovered", "primary", p.addr)
+			r.retryOrphans(p, now)
 		}
 	}
 }
@@ -340,6 +356,12 @@ func (a *attempt) install(got *fetch.Result, seen *fetch.SOAResult) (ok, done bo
 	// Update the link first, because installing the zone depends on its state.
 	r.mu.Lock()
 	r.setLink(e, true)
+	// Transfers continue while this zone waits for the disk, so that many zones share one sync.
+	if a.installing = r.installing < maxInstalling; a.installing {
+		r.installing++
+		a.freeSlot(nil, time.Now())
+		r.loop.Wake()
+	}
 	r.mu.Unlock()
 	r.o.Install(e.apex, got)
 	if seen != nil && seen.Serial != got.Serial {
@@ -404,10 +426,10 @@ func (r *Refresher) finishRound(e *entry, now time.Time) {
 		rest := e.expires.Sub(now)
 		e.due = earlier(e.due, now.Add(r.o.bounded(max(rest-e.times.retry, rest/2))))
 		if e.behind() {
-			e.due = now.Add(r.retry(e))
+			r.planRetry(e, now)
 		}
 		if r.isMonitored(e) {
-			e.due = earlier(e.due, now.Add(jittered(pulse)))
+			e.planPoll(now.Add(jittered(pulse)))
 		}
 		if text := joined(rd.errs); text != e.state.Warning {
 			e.state.Warning = text
@@ -428,7 +450,7 @@ func (r *Refresher) finishRound(e *entry, now time.Time) {
 
 // failed ends an unsuccessful round.
 func (r *Refresher) failed(e *entry, rd *round, now time.Time) {
-	e.due = now.Add(r.retry(e))
+	r.planRetry(e, now)
 	e.fails++
 	r.setLossDeadline(e, now)
 	if len(rd.plan) == 0 {
@@ -443,15 +465,20 @@ func (r *Refresher) failed(e *entry, rd *round, now time.Time) {
 	log("zone not refreshed", "event", "refresh-failed", "zone", wire.NameString(e.apex), "error", text, "next", e.due, "expires", e.expires)
 }
 
+// planRetry schedules the next round after a failure.
+func (r *Refresher) planRetry(e *entry, now time.Time) {
+	e.due = now.Add(r.retry(e))
+	if r.isMonitored(e) {
+		e.planPoll(now.Add(jittered(pulseRetry)))
+	}
+}
+
 // retry returns the delay after a failed round.
 func (r *Refresher) retry(e *entry) time.Duration {
 	if e.state.Held || e.expired {
 		retry := jittered(e.times.retry)
 		if e.expired {
 			retry = min(retry, jittered(maxRetry))
-		}
-		if r.isMonitored(e) {
-			retry = min(retry, jittered(pulseRetry))
 		}
 		return retry
 	}

@@ -25,6 +25,8 @@ func (r *Refresher) step(ctx context.Context, jobs *sync.WaitGroup) time.Duratio
 		switch of := it.Value.(type) {
 		case *primary:
 			r.list(of, now)
+		case *pollQueue:
+			r.startPolls(of, now)
 		case *entry:
 			if r.due(of, now) {
 				expired = append(expired, of)
@@ -33,15 +35,15 @@ func (r *Refresher) step(ctx context.Context, jobs *sync.WaitGroup) time.Duratio
 	}
 	r.dispatch(ctx, jobs, now)
 	sleep := r.agenda.Wait(now)
-	turned := r.linkChanged
-	r.linkChanged = false
+	changed := r.changedLinks
+	r.changedLinks = nil
 	r.mu.Unlock()
 	for _, e := range expired {
 		r.o.Expire(e.apex)
 		e.serving.Unlock()
 	}
-	if turned && r.o.OnLinkChange != nil {
-		r.o.OnLinkChange()
+	if len(changed) > 0 && r.o.OnLinkChange != nil {
+		r.o.OnLinkChange(changed...)
 	}
 	return sleep
 }
@@ -80,6 +82,9 @@ func (r *Refresher) due(e *entry, now time.Time) (expired bool) {
 	}
 	if !e.lost.IsZero() && !now.Before(e.lost) {
 		r.markLost(e, now)
+	}
+	if !e.poll.IsZero() && !now.Before(e.poll) {
+		r.queuePoll(e, now)
 	}
 	if !now.Before(e.due) {
 		switch {

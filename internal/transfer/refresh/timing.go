@@ -37,6 +37,8 @@ const (
 	lostAfter = pulse + pulseWait
 	// askEvery is how often CheckPrimaries checks for a result.
 	askEvery = 10 * time.Millisecond
+	// maxInstalling limits the zones that are being installed without holding a transfer slot.
+	maxInstalling = 128
 	// busy is how long to postpone expiring a zone while a new version is being installed.
 	busy = 100 * time.Millisecond
 )
@@ -92,6 +94,13 @@ func expiry(now, before time.Time, t *times, seen *fetch.SOAResult, confirmed bo
 
 func earlier(a, b time.Time) time.Time {
 	if a.Before(b) {
+		return a
+	}
+	return b
+}
+
+func later(a, b time.Time) time.Time {
+	if a.After(b) {
 		return a
 	}
 	return b

@@ -1,0 +1,75 @@
+package daemon
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+
+	"geodns/internal/config"
+)
+
+const wildcardKeys = `keys:
+  - {name: all., algorithm: hmac-sha256, secret: ` + actsSecret + `}
+  - {name: shop., algorithm: hmac-sha256, secret: ` + actsSecret + `}
+`
+
+func TestWildcardSettings(t *testing.T) {
+	cfg, err := config.Parse("geodns.yaml", []byte(wildcardKeys+`
+catalog: {produce: catalog.test}
+secondary: [{zone: copy.test, primaries: ["127.0.0.1:53"]}, {zone: copy.shop.test, primaries: ["127.0.0.1:53"]}]
+zone:
+  own.shop.test: {serial: auto}
+  closed.test: {updates: []}
+  "*.shop.test": {updates: [{key: shop.}], shared: true}
+  "*": {updates: [{key: all., names: [www]}], serial: strict}
+`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	r, err := rulesOf(cfg, cfg.Secondary)
+	if err != nil {
+		t.Fatal(err)
+	}
+	d := &instance{}
+	d.sync.rules.Store(r)
+	sees := d.keyVisibility(cfg, "all.")
+	for name, want := range map[string]string{ // keys, strict, shared
+		".":               "[all.] true false",
+		"shop.test":       "[all.] true false",
+		"a.myshop.test":   "[all.] true false",
+		"a.shop.test":     "[shop.] true true",
+		"a.own.shop.test": "[shop.] true true",
+		"own.shop.test":   "[shop.] false true",
+		"closed.test":     "[] true false",
+		"catalog.test":    "[] false false",
+		"copy.test":       "[] false false",
+		"copy.shop.test":  "[] false true",
+	} {
+		apex := []byte(apexOf(name))
+		z := r.zone(apex)
+		if got := fmt.Sprint(slices.Collect(maps.Keys(z.Updates)), z.strict, z.Shared); got != want {
+			t.Errorf("%s: %s, want %s", name, got, want)
+		}
+		if stored, steering := sees(apex); steering || stored != strings.Contains(want, "all.") {
+			t.Errorf("%s: the key sees stored records: %t, steering: %t", name, stored, steering)
+		}
+	}
+	if list := unservedZones(cfg, func(string) bool { return false }); len(list) != 2 {
+		t.Errorf("reported as not served: %v", list)
+	}
+}
+
+func TestWildcardErrors(t *testing.T) {
+	for entry, want := range map[string]string{
+		`"shop*.test": {}`:     "not a valid wildcard",
+		`"*.*.test": {}`:       "not a valid wildcard",
+		`"*.test": {file: db}`: "cannot have a file",
+		`"*": {updates: [{key: all., names: [a.test.]}]}`: "use a relative name",
+	} {
+		if _, err := config.Parse("geodns.yaml", []byte(wildcardKeys+"zone: {"+entry+"}")); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: %v, want %q", entry, err, want)
+		}
+	}
+}

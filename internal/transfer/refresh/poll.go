@@ -1,0 +1,136 @@
+package refresh
+
+import (
+	"container/list"
+	"slices"
+	"time"
+
+	"geodns/internal/decision"
+	"geodns/internal/due"
+	"geodns/internal/transfer/fetch"
+)
+
+// Monitored zones are polled every pulse, or take turns if there are too many. A zone skips the queue
+// when its link starts to matter (see Verify), and when its primaries stop responding.
+
+const (
+	// A pollQueue starts one poll per pollGap on average, and at most pollBurst at once.
+	pollGap   = 18 * time.Millisecond
+	pollBurst = 100
+)
+
+// pollQueue limits the rate of polls with a token bucket.
+type pollQueue struct {
+	due.Item
+	waiting list.List
+	full    time.Time // when the bucket is full again
+}
+
+// planPoll schedules a zone's next poll, unless one is pending.
+func (e *entry) planPoll(at time.Time) {
+	if e.poll.IsZero() && e.pollQueue == nil {
+		e.poll = at
+	}
+}
+
+// cancelPoll cancels a zone's pending poll, if any.
+func (e *entry) cancelPoll() {
+	if e.pollQueue != nil {
+		e.pollQueue.waiting.Remove(e.pollElement)
+	}
+	e.poll, e.pollQueue, e.pollElement = time.Time{}, nil, nil
+}
+
+// queuePoll queues a poll that is due at the zone's first primary.
+func (r *Refresher) queuePoll(e *entry, now time.Time) {
+	if e.cancelPoll(); len(e.primaries) == 0 {
+		return
+	}
+	p := r.peer(e.primaries[0].Addr)
+	q := &p.settled
+	if e.link != decision.Connected || e.fails > 0 || e.parked != nil || r.o.Unsettled != nil && r.o.Unsettled(e.apex) {
+		q = &p.unsettled
+	}
+	e.pollQueue, e.pollElement = q, q.waiting.PushBack(e)
+	if !q.Scheduled() {
+		q.Value = q
+		r.agenda.Set(&q.Item, now)
+	}
+}
+
+// startPolls starts as many queued polls as the rate allows.
+func (r *Refresher) startPolls(q *pollQueue, now time.Time) {
+	for q.full = later(q.full, now); q.waiting.Len() > 0; q.full = q.full.Add(pollGap) {
+		if q.full.Sub(now) >= pollBurst*pollGap {
+			r.agenda.Set(&q.Item, now.Add(10*pollGap)) // several polls share a wake-up
+			return
+		}
+		r.pollNow(q.waiting.Front().Value.(*entry), now)
+	}
+}
+
+// pollAlike starts a burst of polls because a zone's link is about to change. The cause, such as a
+// wrong clock, may affect other zones in the same state, and each of them starts another burst.
+func (r *Refresher) pollAlike(e *entry) {
+	if len(e.primaries) == 0 || e.gone || e.link == decision.Connecting {
+		return
+	}
+	p := r.peer(e.primaries[0].Addr)
+	q := &p.settled
+	if e.link == decision.Lost {
+		q = &p.unsettled
+	}
+	q.full = time.Time{}
+	r.startPolls(q, time.Now())
+}
+
+func (r *Refresher) pollNow(e *entry, now time.Time) {
+	e.cancelPoll()
+	if e.parked == nil || e.parked.dead() { // otherwise it is queued at a primary that has returned
+		e.due = now
+	}
+	r.agenda.Set(&e.Item, e.next())
+}
+
+// Verify polls a zone at once if it is waiting for its turn. Call it when Options.Unsettled becomes
+// true. It does not block.
+func (r *Refresher) Verify(apex []byte) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if e := r.zones[string(apex)]; e != nil && e.pollQueue != nil {
+		r.requestRefresh(e, request{set: true}, time.Now())
+		r.loop.Wake()
+	}
+}
+
+// pollOrphans starts a round for each monitored zone whose primaries are all dead. These
+// rounds send nothing until a primary returns, but the zones notice the loss on time.
+func (r *Refresher) pollOrphans(now time.Time) {
+	for _, e := range r.zones {
+		if e.at == asking || !r.isMonitored(e) || slices.ContainsFunc(e.primaries, func(p fetch.Primary) bool { return !r.peer(p.Addr).dead() }) {
+			continue
+		}
+		if e.link == decision.Connected {
+			// Count from the last response for any zone, not from this zone's turn.
+			last := e.lastContact
+			for _, p := range e.primaries {
+				last = later(last, r.peer(p.Addr).alive)
+			}
+			if lost := last.Add(lostAfter); e.lost.IsZero() || lost.Before(e.lost) {
+				e.lost = lost
+			}
+		}
+		r.pollNow(e, now)
+	}
+}
+
+// retryOrphans restarts the monitored zones that wait for a dead primary although p, another of
+// their primaries, has returned.
+func (r *Refresher) retryOrphans(p *primary, now time.Time) {
+	for _, e := range r.zones {
+		if e.parked != nil && e.parked != p && e.parked.dead() && r.isMonitored(e) && slices.ContainsFunc(e.primaries, func(o fetch.Primary) bool { return o.Addr == p.addr }) {
+			e.cancelRound()
+			r.pollNow(e, now)
+		}
+	}
+}
