@@ -166,6 +166,20 @@ func (k *Keeper) ApplyVerdicts() {
 	})
 }
 
+// ApplyLinks publishes the result of Options.Link for the given zones.
+func (k *Keeper) ApplyLinks(apexes ...[]byte) {
+	k.replace(func(n *change) bool {
+		var zones []*steered
+		for _, apex := range apexes {
+			if z := k.zones[string(apex)]; z != nil {
+				zones = append(zones, z)
+			}
+		}
+		n.applyVerdicts(slices.Values(zones))
+		return true
+	})
+}
+
 // known returns the state of a zone, whether or not it is served. k.mu is held.
 func (k *Keeper) known(apex []byte) zoneState {
 	x := k.away[wire.NameString(apex)]
