@@ -56,6 +56,9 @@ zone:
 			t.Errorf("%s: the key sees stored records: %t, steering: %t", name, stored, steering)
 		}
 	}
+	if name := r.all.Updates["all."][0].Names[0].Name; string(name) != "\x03www" {
+		t.Errorf("the granted name is %q, want it relative to any zone", name)
+	}
 	if list := unservedZones(cfg, func(string) bool { return false }); len(list) != 2 {
 		t.Errorf("reported as not served: %v", list)
 	}
