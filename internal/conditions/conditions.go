@@ -39,6 +39,8 @@ type Options struct {
 	// Link, if not nil, reports whether a secondary zone's primary is reachable. Changes take
 	// effect at the next ApplyVerdicts.
 	Link func(apex []byte) decision.Link
+	// Unsettled, if not nil, is called when a failover in a secondary zone starts to depend on Link.
+	Unsettled func(apex []byte)
 	// Name identifies this server in the decisions that it shares.
 	Name string
 	// Gathering freezes the shared failovers in primary zones until Gathered is called.
@@ -160,6 +162,20 @@ func (k *Keeper) Serve(c world.Change) {
 func (k *Keeper) ApplyVerdicts() {
 	k.replace(func(n *change) bool {
 		n.applyVerdicts(maps.Keys(k.copies))
+		return true
+	})
+}
+
+// ApplyLinks publishes the result of Options.Link for the given zones.
+func (k *Keeper) ApplyLinks(apexes ...[]byte) {
+	k.replace(func(n *change) bool {
+		var zones []*steered
+		for _, apex := range apexes {
+			if z := k.zones[string(apex)]; z != nil {
+				zones = append(zones, z)
+			}
+		}
+		n.applyVerdicts(slices.Values(zones))
 		return true
 	})
 }
