@@ -1,0 +1,33 @@
+package paged
+
+import (
+	"math/rand/v2"
+	"slices"
+	"testing"
+)
+
+// Every version must keep its items, whatever happens to its clones.
+func TestClones(t *testing.T) {
+	r := rand.New(rand.NewPCG(1, 1))
+	lists, want := []List[int]{Of(make([]int, 3*pageSize))}, [][]int{make([]int, 3*pageSize)}
+	for range 500 {
+		from, n := r.IntN(len(lists)), max(0, r.IntN(4)*pageSize+r.IntN(5)-2)
+		l, items := lists[from].Clone(n), make([]int, n)
+		copy(items, want[from])
+		for range min(n, 3) {
+			i := [...]int{r.IntN(n), n - 1}[r.IntN(2)]
+			items[i] = r.Int()
+			l.Set(i, items[i])
+		}
+		lists, want = append(lists, l), append(want, items)
+	}
+	for i, l := range lists {
+		var all []int
+		for _, item := range l.All {
+			all = append(all, item)
+		}
+		if !slices.Equal(l.Slice(), want[i]) || !slices.Equal(all, want[i]) {
+			t.Fatalf("version %d has wrong items", i)
+		}
+	}
+}
