@@ -1,7 +1,6 @@
 package conditions
 
 import (
-	"iter"
 	"maps"
 	"runtime/debug"
 	"slices"
@@ -13,13 +12,15 @@ import (
 	"geodns/internal/world"
 )
 
-// steered is one version of a zone that is served with steering.
+// steered is a served zone with steering: one compiled version and its revisions.
 type steered struct {
 	apex []byte
 	// due holds the rules with a scheduled update, by rule number.
 	due     map[int]*due.Item
 	ramping int  // number of rules with a ramp in progress
 	ended   bool // this version is no longer served
+	// replaced counts how often revisions have replaced each rule, by rule number.
+	replaced map[int]int
 }
 
 // ruleRef is a rule whose state depends on a verdict.
@@ -28,22 +29,49 @@ type ruleRef struct {
 	rule int
 }
 
-// use records that a rule depends on a verdict slot. Rules from replaced zone versions are pruned
+// user is an entry in Keeper.users.
+type user struct {
+	ruleRef
+	replaced int // see steered.replaced
+}
+
+func (u user) stale() bool { return u.zone.ended || u.zone.replaced[u.rule] != u.replaced }
+
+// watch starts tracking a new rule and the state that it has inherited. k.mu is held.
+func (k *Keeper) watch(z *steered, b *steer.Bound, r *steer.Rule) {
+	if r.Remembers() {
+		u := user{ruleRef{z, r.Number}, z.replaced[r.Number]}
+		r.EachTarget(func(local uint32) { k.use(b, local, u) })
+		k.noteState(z.apex, b.Past.At(r.Number))
+	}
+}
+
+// noteState marks a zone if one of its rules has state to store or report. k.mu is held.
+func (k *Keeper) noteState(apex []byte, past *steer.RuleState) {
+	if past.Stored() {
+		k.markUnsaved(apex)
+	}
+	if past != nil && unreported(&past.Side) {
+		k.toReport[string(apex)] = true
+	}
+}
+
+// use records that a rule depends on a verdict slot. Rules that have been replaced are pruned
 // when the list is full. k.mu is held.
-func (k *Keeper) use(b *steer.Bound, local uint32, u ruleRef) {
+func (k *Keeper) use(b *steer.Bound, local uint32, u user) {
 	if b.Slots == nil {
 		return
 	}
 	slot := int(b.Slots[local])
 	if slot >= len(k.users) {
-		k.users = append(k.users, make([][]ruleRef, slot+1-len(k.users))...)
+		k.users = append(k.users, make([][]user, slot+1-len(k.users))...)
 	}
 	list := k.users[slot]
 	if n := len(list); n > 0 && list[n-1] == u {
 		return
 	}
 	if len(list) == cap(list) {
-		list = slices.DeleteFunc(list, func(u ruleRef) bool { return u.zone.ended })
+		list = slices.DeleteFunc(list, user.stale)
 		list = slices.Grow(list, len(list)/4+1) // amortise the pruning
 	}
 	k.users[slot] = append(list, u)
@@ -126,6 +154,7 @@ func (k *Keeper) replaceWorld(do func(n *change) bool) (done bool, turns map[rul
 func (k *Keeper) enforce(n *change) {
 	for it := k.due.Take(n.now); it != nil; it = k.due.Take(n.now) {
 		u := it.Value.(ruleRef)
+		n.refreshLink(u.zone)
 		n.update(u.zone, u.rule)
 	}
 	k.ask(n)
@@ -136,11 +165,19 @@ func (k *Keeper) enforce(n *change) {
 		z.ramping += by
 		k.ramping += by
 	}
-	changed := len(n.turns) > 0 || !k.drains.at.Equal(n.drains.at) // setDrains was called
-	commands := !slices.Equal(k.local, n.local)                    // secondaries already have transferred drains
-	k.drains = n.drains
+	changed := !k.drains.at.Equal(n.drains.at)  // setDrains was called
+	commands := !slices.Equal(k.local, n.local) // secondaries already have transferred drains
+	k.drains, k.publishAll = n.drains, k.publishAll || commands
 	for _, t := range n.turns {
-		commands = k.noteTurn(t) || commands
+		k.noteState(t.apex, t.is)
+		stored := t.was.Stored() || t.is.Stored()
+		if stored {
+			changed = true
+			k.markUnsaved(t.apex)
+		}
+		if k.noteTurn(t) && stored {
+			commands, k.toPublish[string(t.apex)] = true, true
+		}
 	}
 	was, w := k.served.Load(), n.world()
 	if w.Clock = 0; k.ramping > 0 || !k.next.IsZero() {
@@ -175,7 +212,7 @@ func (k *Keeper) ask(n *change) {
 		}
 		b := n.served(u.zone).Steering
 		if !k.waiting[u] && k.o.Ask != nil && b.Slots != nil {
-			b.Rules()[u.rule].EachTarget(func(local uint32) { slots = append(slots, b.Slots[local]) })
+			b.Rule(u.rule).EachTarget(func(local uint32) { slots = append(slots, b.Slots[local]) })
 		}
 		k.waiting[u] = true
 	}
@@ -223,13 +260,13 @@ func (k *Keeper) wake(now time.Time) {
 }
 
 // applyVerdicts stores the current verdicts in the World and updates the rules affected by changes.
-// It first checks whether the primaries of the given zones are reachable.
-func (n *change) applyVerdicts(zones iter.Seq[*steered]) {
+// It first checks whether the primaries of their zones, and of the given zones, are reachable.
+func (n *change) applyVerdicts(zones ...*steered) {
 	k, was := n.k, n.w.Verdicts
 	if k.o.Verdicts != nil {
 		n.w.Verdicts = k.o.Verdicts()
 	}
-	for z := range zones {
+	for _, z := range zones {
 		n.refreshLink(z)
 	}
 	maps.DeleteFunc(k.waiting, func(u ruleRef, _ bool) bool { return u.zone.ended })
@@ -237,11 +274,14 @@ func (n *change) applyVerdicts(zones iter.Seq[*steered]) {
 	n.w.Verdicts.EachChanged(was, func(slot uint32) {
 		if int(slot) < len(k.users) {
 			for _, u := range k.users[slot] {
-				changed[u] = true
+				if !u.stale() {
+					changed[u.ruleRef] = true
+				}
 			}
 		}
 	})
 	for u := range changed {
+		n.refreshLink(u.zone)
 		n.update(u.zone, u.rule)
 	}
 }
@@ -267,14 +307,14 @@ func (n *change) writablePasts(z *steered) *steer.Bound {
 	b := n.writable(z)
 	if !n.own[z] {
 		n.own[z] = true
-		b.Past = slices.Clone(b.Past)
-		b.Now = slices.Clone(b.Now)
+		b.Past = b.Past.Clone(b.Past.Len())
+		b.Now = b.Now.Clone(b.Now.Len())
 	}
 	return b
 }
 
 func (n *change) updateAll(z *steered) {
-	for i := range n.served(z).Steering.Past {
+	for i := range n.served(z).Steering.Past.Len() {
 		n.update(z, i)
 	}
 }
@@ -285,9 +325,9 @@ func (n *change) update(z *steered, rule int) {
 		return
 	}
 	b := n.served(z).Steering
-	was, before := b.Past[rule], (*steer.QueryState)(nil)
-	if b.Now != nil {
-		before = b.Now[rule]
+	was, before := b.Past.At(rule), (*steer.QueryState)(nil)
+	if b.Now.Len() > 0 {
+		before = b.Now.At(rule)
 	}
 	past, now, again := n.nextOf(z, b, rule, before)
 	if past != was {
@@ -297,10 +337,10 @@ func (n *change) update(z *steered, rule int) {
 		n.waits[ruleRef{z, rule}] = waits
 	}
 	if !now.Equal(before) {
-		if b = n.writablePasts(z); b.Now == nil {
-			b.Now = make([]*steer.QueryState, len(b.Past))
+		if b = n.writablePasts(z); b.Now.Len() == 0 {
+			b.Now = b.Now.Clone(b.Past.Len())
 		}
-		b.Now[rule] = now
+		b.Now.Set(rule, now)
 		n.ramps[z] += ramps(now) - ramps(before)
 	}
 	if !again.IsZero() {
@@ -313,19 +353,19 @@ func (n *change) update(z *steered, rule int) {
 func (n *change) nextOf(z *steered, b *steer.Bound, rule int, before *steer.QueryState) (past *steer.RuleState, now *steer.QueryState, again time.Time) {
 	defer func() {
 		if r := recover(); r != nil {
-			n.k.o.Log.Error("panic in a steering policy: keeping its previous state; please report this bug", "event", "policy-panicked", "name", ownerOf(z.apex, b.Rules()[rule]),
+			n.k.o.Log.Error("panic in a steering policy: keeping its previous state; please report this bug", "event", "policy-panicked", "name", ownerOf(z.apex, b.Rule(rule)),
 				"zone", wire.NameString(z.apex), "panic", r, "stack", string(debug.Stack()))
-			past, now = b.Past[rule], before
+			past, now = b.Past.At(rule), before
 		}
 	}()
-	return b.Rules()[rule].Next(&steer.Moment{Bound: b, Verdicts: n.w.Verdicts, Senses: n.k.senses()}, b.Past[rule], n.now)
+	return b.Rule(rule).Next(&steer.Moment{Bound: b, Verdicts: n.w.Verdicts, Senses: n.k.senses()}, b.Past.At(rule), n.now)
 }
 
 // remember replaces a rule's state and records the change.
 func (n *change) remember(z *steered, rule int, past *steer.RuleState) {
 	b := n.writablePasts(z)
-	n.turns = append(n.turns, turn{z.apex, b.Past[rule], past})
-	b.Past[rule] = past
+	n.turns = append(n.turns, turn{z.apex, b.Past.At(rule), past})
+	b.Past.Set(rule, past)
 }
 
 // ramps returns 1 if a ramp is in progress, and otherwise 0.

@@ -20,6 +20,7 @@ import (
 	"geodns/internal/decision"
 	"geodns/internal/due"
 	"geodns/internal/health"
+	"geodns/internal/paged"
 	"geodns/internal/steer"
 	"geodns/internal/wire"
 	"geodns/internal/world"
@@ -37,14 +38,14 @@ type Options struct {
 	// Isolated, if not nil, reports whether this server is cut off from others.
 	Isolated func() bool
 	// Link, if not nil, reports whether a secondary zone's primary is reachable. Changes take
-	// effect at the next ApplyVerdicts.
+	// effect at the next ApplyLinks, or when a rule of the zone is updated.
 	Link func(apex []byte) decision.Link
 	// Name identifies this server in the decisions that it shares.
 	Name string
 	// Gathering freezes the shared failovers in primary zones until Gathered is called.
 	Gathering bool
-	// Changed, if not nil, is called when the state changes. commands is true if secondaries need
-	// the change too, because it affects drains or an active failover step.
+	// Changed, if not nil, is called when drains or stored state change. commands is true if
+	// secondaries need the change too, because it affects drains or an active failover step.
 	Changed func(commands bool)
 	// Store, if not nil, persists the state.
 	Store Store
@@ -66,7 +67,12 @@ type Keeper struct {
 	// copies is the set of secondary zones whose answers depend on the link to their primary.
 	copies map[*steered]struct{}
 	// users lists the rules whose state depends on each verdict slot.
-	users [][]ruleRef
+	users [][]user
+	// toSave and toReport hold the apexes of zones that may have unsaved state or unreported decisions.
+	toSave, toReport map[string]bool
+	// toPublish and publishAll are the next results of TakeUnpublished.
+	toPublish  map[string]bool
+	publishAll bool
 	// waiting is the set of rules that are waiting for probe results.
 	waiting map[ruleRef]bool
 	due     due.Queue   // scheduled rule updates; Item.Value identifies the rule
@@ -83,8 +89,9 @@ type Keeper struct {
 	started  bool
 	stopped  bool
 
-	storing  sync.Mutex // serialises saves to the store
-	unstored string     // why the state is not stored, or "" if it is
+	storing  sync.Mutex                // serialises saves to the store
+	saved    map[string][]steer.Memory // stored state of served zones, by name; guarded by storing
+	unstored string                    // why the state is not stored, or "" if it is
 }
 
 // zoneState is the state of a zone that is not served.
@@ -102,7 +109,8 @@ func New(h *world.Holder, o Options) *Keeper {
 		o: o, served: h,
 		zones: map[string]*steered{}, away: map[string]zoneState{}, copies: map[*steered]struct{}{},
 		meters: steer.NewMeters(lanesEach * runtime.GOMAXPROCS(0)), unlogged: map[ruleID]turn{}, waiting: map[ruleRef]bool{},
-		loads: loads{places: map[steer.Unit]*load{}},
+		toSave: map[string]bool{}, toReport: map[string]bool{}, toPublish: map[string]bool{},
+		saved: map[string][]steer.Memory{}, loads: loads{places: map[steer.Unit]*load{}},
 	}
 }
 
@@ -140,38 +148,71 @@ func (k *Keeper) Serve(c world.Change) {
 			kept := steer.Remember(map[string][]*steer.RuleState{"": x.pasts}) // keep only stored state, to free the zone data
 			k.setAway(apex, zoneState{pasts: kept.Recall()[""]})
 		}
-		for _, s := range c.Put {
-			if z := n.follow(s); z != nil {
-				n.put[z] = s
-			} else {
-				n.plain.Put = append(n.plain.Put, s)
-			}
-		}
-		fresh := maps.Clone(n.put)
-		n.applyVerdicts(maps.Keys(fresh))
-		for z := range fresh {
-			n.updateAll(z)
-		}
+		n.putAll(c.Put)
 		return true
 	})
+}
+
+// putAll adds new versions of zones to the change and evaluates their new rules.
+func (n *change) putAll(list []*world.Served) {
+	fresh := map[*steered]*steer.Revision{} // nil if all rules are new
+	for _, s := range list {
+		z, v := n.revise(s)
+		if z == nil {
+			z = n.follow(s)
+		}
+		if z == nil {
+			n.plain.Put = append(n.plain.Put, s)
+			continue
+		}
+		n.put[z], fresh[z], n.k.toPublish[string(z.apex)] = s, v, true
+	}
+	n.applyVerdicts(slices.Collect(maps.Keys(fresh))...)
+	for z, v := range fresh {
+		if v == nil {
+			n.updateAll(z)
+			continue
+		}
+		for _, r := range v.New {
+			n.update(z, r.Number)
+		}
+	}
 }
 
 // ApplyVerdicts publishes the current verdicts and runs any updates that are due.
 func (k *Keeper) ApplyVerdicts() {
 	k.replace(func(n *change) bool {
-		n.applyVerdicts(maps.Keys(k.copies))
+		n.applyVerdicts()
+		return true
+	})
+}
+
+// ApplyLinks is like ApplyVerdicts, but first checks which primaries are reachable.
+func (k *Keeper) ApplyLinks() {
+	k.replace(func(n *change) bool {
+		n.applyVerdicts(slices.Collect(maps.Keys(k.copies))...)
 		return true
 	})
 }
 
 // known returns the state of a zone, whether or not it is served. k.mu is held.
 func (k *Keeper) known(apex []byte) zoneState {
-	x := k.away[wire.NameString(apex)]
-	x.pasts = slices.DeleteFunc(slices.Clone(x.pasts), func(p *steer.RuleState) bool { return p.Expired(time.Now()) })
+	x := k.awayState(apex)
 	if s := k.served.Load().Zones.Get(apex); s != nil && s.Steering != nil {
-		return zoneState{append(slices.Clip(s.Steering.Past), x.pasts...), s.Steering.Program}
+		return zoneState{append(s.Steering.Past.Slice(), x.pasts...), s.Steering.Program}
 	}
 	return x
+}
+
+// awayState returns a zone's entry in k.away without its expired decisions. k.mu is held.
+func (k *Keeper) awayState(apex []byte) zoneState {
+	x := k.away[wire.NameString(apex)]
+	x.pasts = unexpired(x.pasts)
+	return x
+}
+
+func unexpired(pasts []*steer.RuleState) []*steer.RuleState {
+	return slices.DeleteFunc(slices.Clone(pasts), func(p *steer.RuleState) bool { return p.Expired(time.Now()) })
 }
 
 // setAway keeps the state of a zone that is not served.
@@ -192,6 +233,8 @@ func (n *change) unfollow(apex []byte) zoneState {
 		z.ended = true // k.users still refers to z
 		delete(n.k.copies, z)
 		delete(n.k.zones, string(apex))
+		n.k.markUnsaved(apex)
+		delete(n.k.toPublish, string(apex))
 	}
 	delete(n.k.away, wire.NameString(apex))
 	return x
@@ -210,6 +253,12 @@ func (n *change) noteEnded(apex []byte, pasts, next []*steer.RuleState) {
 	}
 }
 
+// carryOver ends the state in pasts that next has not inherited, but keeps its decisions dormant.
+func (n *change) carryOver(apex []byte, pasts, next []*steer.RuleState) {
+	n.noteEnded(apex, pasts, next)
+	n.k.setAway(apex, zoneState{pasts: steer.Dormant(pasts, next, n.clock)})
+}
+
 // follow starts tracking a new version of a zone. It returns nil if the zone has no steering.
 func (n *change) follow(s *world.Served) *steered {
 	k, b, apex := n.k, s.Steering, s.Apex()
@@ -220,20 +269,20 @@ func (n *change) follow(s *world.Served) *steered {
 	}
 	var next []*steer.RuleState
 	if b != nil && b.Remembers() {
-		b.Past = b.Inherit(x.pasts)
-		next = b.Past
+		next = b.Inherit(x.pasts)
+		b.Past = paged.Of(next)
 	}
-	n.noteEnded(apex, x.pasts, next)
-	k.setAway(apex, zoneState{pasts: steer.Dormant(x.pasts, next, n.clock)})
+	n.carryOver(apex, x.pasts, next)
 	if b == nil {
 		return nil
 	}
 	z := &steered{apex: apex}
 	k.zones[string(apex)], n.own[z] = z, true
-	b.Drained, b.Until = b.DrainedBy(k.index)
+	drained, until := b.DrainedBy(k.index)
+	b.Drained, b.Until = drained, paged.Of(until)
 	b.Cells = k.meters.Cells(b.Program)
 	b.Spill = b.Spilled(k.shares)
-	if b.Past == nil {
+	if b.Past.Len() == 0 {
 		return z
 	}
 	if b.Copy && b.HasDecisions() {
@@ -241,10 +290,8 @@ func (n *change) follow(s *world.Served) *steered {
 	} else if k.o.Gathering {
 		b.Link = decision.Connecting
 	}
-	for i, r := range b.Rules() {
-		if r.Remembers() {
-			r.EachTarget(func(local uint32) { k.use(b, local, ruleRef{z, i}) })
-		}
+	for _, r := range b.Rules() {
+		k.watch(z, b, r)
 	}
 	return z
 }

@@ -77,6 +77,16 @@ func (k *Keeper) ToPublish(program *steer.Program) (records []wire.RR) {
 	return records
 }
 
+// TakeUnpublished returns the apexes of the steered zones whose records or decisions have changed
+// since the last call. all is true if local drains have changed, which can affect any zone.
+func (k *Keeper) TakeUnpublished() (apexes map[string]bool, all bool) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	apexes, all = k.toPublish, k.publishAll
+	k.toPublish, k.publishAll = map[string]bool{}, false
+	return apexes, all
+}
+
 // Decisions returns a zone's current failover decisions, even if the zone has expired.
 func (k *Keeper) Decisions(apex []byte) []wire.RR {
 	k.mu.Lock()
@@ -91,9 +101,16 @@ func (k *Keeper) Unreported() map[string][]wire.RR {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	all := map[string][]wire.RR{}
-	for z := range k.copies {
-		if list := k.records(z.apex, k.served.Load().Zones.Get(z.apex).Steering.Past, unreported); len(list) > 0 {
-			all[string(z.apex)] = list
+	for apex := range k.toReport {
+		var list []wire.RR
+		z := k.zones[apex]
+		if _, follows := k.copies[z]; follows {
+			list = k.records(z.apex, k.served.Load().Zones.Get(z.apex).Steering.Past.Slice(), unreported)
+		}
+		if len(list) > 0 {
+			all[apex] = list
+		} else {
+			delete(k.toReport, apex)
 		}
 	}
 	return all
@@ -137,7 +154,7 @@ func (k *Keeper) Adopt(apex []byte, records []wire.RR, from string) error {
 }
 
 func (n *change) adopt(z *steered, r *steer.Rule, reported steer.Side) error {
-	was := n.served(z).Steering.Past[r.Number]
+	was := n.served(z).Steering.Past.At(r.Number)
 	past, err := r.Merged(was, reported, n.now)
 	if err != nil {
 		return fmt.Errorf("%s: %w", ownerOf(z.apex, r), err)

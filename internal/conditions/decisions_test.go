@@ -43,7 +43,7 @@ func TestAdoptedStepWithStaleVerdict(t *testing.T) {
 		w := wait(t)
 		pass := func(d time.Duration) { time.Sleep(d); synctest.Wait() }
 		w.states[1] = health.Down
-		w.ApplyVerdicts()
+		w.ApplyLinks()
 		pass(time.Second)
 		if err := w.report("active=192.0.2.2; turns=2"); err != nil {
 			t.Fatal(err)
@@ -73,7 +73,7 @@ func TestLossyStandbyTakesOver(t *testing.T) {
 			synctest.Wait()
 			w.silent[1] = i%4 == 0
 			w.answer()
-			w.ApplyVerdicts()
+			w.ApplyLinks()
 		}
 		w.serves(t, "after ten seconds", "192.0.2.2")
 	})

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"geodns/internal/health"
+	"geodns/internal/paged"
 	"geodns/internal/steer"
 )
 
@@ -52,9 +53,9 @@ func (n *change) setDrains(local health.Drains) {
 	for _, z := range n.k.zones {
 		b := n.served(z).Steering
 		bits, until := b.DrainedBy(n.index)
-		if !slices.Equal(bits, b.Drained) || !slices.Equal(until, b.Until) {
+		if !slices.Equal(bits, b.Drained) || !slices.Equal(until, b.Until.Slice()) {
 			b = n.writable(z)
-			b.Drained, b.Until = bits, until
+			b.Drained, b.Until = bits, paged.Of(until)
 			n.updateAll(z)
 		}
 	}

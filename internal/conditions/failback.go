@@ -107,7 +107,7 @@ func (n *change) failback(f failover, o *FailbackOrder) (*Failback, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", ownerOf(z.apex, r), err)
 	}
-	past := before.Past[r.Number]
+	past := before.Past.At(r.Number)
 	was := past.Serves()
 	same := was.Step == next.Step && (next.By != steer.ByForce || was.By == next.By)
 	// Record the command even if the target is already active, so that it overrides switches on

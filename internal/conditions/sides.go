@@ -28,9 +28,9 @@ func (k *Keeper) ActiveSides() (list []ActiveSide) {
 		if s.Steering == nil {
 			return true
 		}
-		for i, past := range s.Steering.Past {
+		for i, past := range s.Steering.Past.All {
 			if past.Serves() != (steer.Side{}) {
-				list = append(list, activeSide(s.Apex(), s.Steering, s.Steering.Rules()[i]))
+				list = append(list, activeSide(s.Apex(), s.Steering, s.Steering.Rule(i)))
 			}
 		}
 		return true

@@ -2,6 +2,8 @@ package conditions
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 
 	"geodns/internal/health"
 	"geodns/internal/steer"
@@ -20,6 +22,7 @@ type SavedState struct {
 // Store persists the runtime state across restarts.
 type Store interface {
 	Load() (SavedState, error)
+	// Save must not modify the state. Most unchanged zones have the same slice as in the last call.
 	Save(SavedState) error
 }
 
@@ -52,7 +55,8 @@ func (k *Keeper) Start() error {
 	return err
 }
 
-// toStore returns the state to persist.
+// toStore returns the state to persist. It converts only the served zones whose state has changed
+// since the last call. k.storing is held.
 func (k *Keeper) toStore() (all SavedState) {
 	k.mu.Lock()
 	all.Spill = k.spilling()
@@ -61,18 +65,45 @@ func (k *Keeper) toStore() (all SavedState) {
 			all.Drains = append(all.Drains, d)
 		}
 	}
-	pasts := map[string][]*steer.RuleState{}
-	for name, x := range k.away {
-		pasts[name] = x.pasts
-	}
-	for _, z := range k.zones {
-		if x := k.known(z.apex); x.pasts != nil {
-			pasts[wire.NameString(z.apex)] = x.pasts
+	changed, uncached := map[string][]*steer.RuleState{}, map[string][]*steer.RuleState{}
+	apexes := k.toSave
+	k.toSave = map[string]bool{}
+	for apex := range apexes {
+		name := wire.NameString([]byte(apex))
+		if delete(k.saved, name); k.zones[apex] == nil {
+			continue
+		}
+		if pasts := k.served.Load().Zones.Get([]byte(apex)).Steering.Past.Slice(); slices.ContainsFunc(pasts, borrows) {
+			uncached[name], k.toSave[apex] = pasts, true
+		} else {
+			changed[name] = pasts
 		}
 	}
+	for name, x := range k.away {
+		uncached[name] = append(uncached[name], unexpired(x.pasts)...)
+	}
 	k.mu.Unlock()
-	all.Remembered = steer.Remember(pasts)
+	maps.Copy(k.saved, steer.Remember(changed).Zones)
+	rest := steer.Remember(uncached)
+	all.Zones, all.Lent = maps.Clone(k.saved), rest.Lent
+	for name, list := range rest.Zones {
+		all.Zones[name] = slices.Concat(all.Zones[name], list)
+	}
 	return all
+}
+
+// borrows reports whether the stored form of a state refers to Remembered.Lent, which is renumbered
+// by each save.
+func borrows(past *steer.RuleState) bool {
+	_, f := past.Former()
+	return f.With != nil
+}
+
+// markUnsaved records that the stored state of a zone may have changed. k.mu is held.
+func (k *Keeper) markUnsaved(apex []byte) {
+	if k.o.Store != nil {
+		k.toSave[string(apex)] = true
+	}
 }
 
 // stored saves the state if a command was applied. It returns the reason the state is not saved, or

@@ -61,6 +61,7 @@ func acts() []act {
 		{"rollback", (*stage).rollback},
 		{"export", (*stage).export},
 		{"update", (*stage).update},
+		{"address", (*stage).updateSteered},
 		{"drain", func(x *stage, z *actedZone, n int) {
 			_, _ = x.control().Drain(x.ctx, control.DrainRequest{Name: siteNamed(n), Zone: z.name, Force: true})
 		}},
@@ -153,6 +154,15 @@ func (x *stage) update(z *actedZone, n int) {
 		host = hostRecord(z.name, hostName(n%4), n%4)
 	}
 	x.updated(z, host, n < 2, x.sendUpdate(z.name, host, n < 2))
+}
+
+// updateSteered removes or adds an address of a steered name. Another update comes first, because the
+// first update of a small zone compiles all of its steering.
+func (x *stage) updateSteered(z *actedZone, n int) {
+	x.update(z, n%4)
+	rr := parsed([...]string{"www 0 A 127.1.0.9", "db 0 A 127.2.0.1"}[n%2], z.name)[0]
+	add := !z.served[textOf(rr)]
+	x.updated(z, rr, add, x.sendUpdate(z.name, rr, add))
 }
 
 // updated records the effect of an update.

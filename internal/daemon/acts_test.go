@@ -65,6 +65,8 @@ func failedOnce() []string {
 		"many@plain.1; many@plain.1; many@plain.1",          // the file was refused after a restart
 		"promote@copied.0; mount@plain.0",                   // the zone was removed
 		"delete@seeded.3; delete@plain.6; promote@copied.3", // a restart removed zones that were still being served
+		// Revised steering must match a fresh start.
+		"address@seeded.0; node@seeded.0; address@seeded.1; address@seeded.2",
 		// The corrected file was refused.
 		"update@seeded.0; steering@seeded.2; rollback@seeded.0; restart@seeded.0; check@seeded.0",
 		"steering@plain.2; rollback@plain.0; updates@plain.0; check@plain.0",

@@ -82,7 +82,7 @@ func (d *instance) newConditions(holder *world.Holder) *conditions.Keeper {
 // decisions changed, which must also reach other servers.
 func (d *instance) conditionsChanged(commands bool) {
 	if commands {
-		d.commandsChanged()
+		wake(d.sync.conditionsDirty)
 		wake(d.commanded)
 		wake(d.sync.reportsDirty)
 	}

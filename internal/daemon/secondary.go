@@ -36,7 +36,7 @@ func (d *instance) refreshOptions() refresh.Options {
 		Install:       d.installCopy,
 		Expire:        func(apex []byte) { d.publisher.Vacate(apex) }, // RFC 1034 4.3.5
 		Monitored:     d.needsPrimary,
-		OnLinkChange:  d.conditions.ApplyVerdicts,
+		OnLinkChange:  d.conditions.ApplyLinks,
 		MaxConcurrent: d.startConfig.Transfer.Max,
 		Log:           d.log,
 	}

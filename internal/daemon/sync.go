@@ -40,8 +40,9 @@ type replicationState struct {
 
 	keys  atomic.Pointer[tsig.Keyring]
 	rules atomic.Pointer[rules]
-	// stateDirty signals that drains or failover decisions may have changed.
-	stateDirty chan struct{}
+	// stateDirty signals that the _state records of any zone may be out of date. conditionsDirty
+	// signals that drains or failover decisions have changed.
+	stateDirty, conditionsDirty chan struct{}
 	// reportsDirty signals that there may be decisions to report to a primary.
 	reportsDirty chan struct{}
 	// catalogDirty signals that catalogs need updating. following is held while secondary zones are
@@ -220,7 +221,7 @@ func (d *instance) prepareSync() error {
 	s.owners = map[string]catalog.Owner{}
 	s.held, s.forced = map[string]error{}, map[string]bool{}
 	s.stateDirty, s.catalogDirty = make(chan struct{}, 1), make(chan struct{}, 1)
-	s.reportsDirty = make(chan struct{}, 1)
+	s.reportsDirty, s.conditionsDirty = make(chan struct{}, 1), make(chan struct{}, 1)
 	r, err := rulesOf(d.startConfig, d.wantedSecondaries(d.startConfig, nil))
 	if err != nil {
 		return err
@@ -374,6 +375,8 @@ func (d *instance) runSync(ctx context.Context) {
 			select {
 			case <-ctx.Done():
 				return
+			case <-s.conditionsDirty:
+				d.publisher.SyncChangedState()
 			case <-s.stateDirty:
 				d.publisher.SyncState()
 				strips = d.applyStripChanges(strips)

@@ -66,7 +66,7 @@ func (d *instance) undrained(site string, from []string) (notes []string) {
 				return true // the drain covers this zone, directly or through with=
 			}
 			var addrs []netip.Addr
-			for _, t := range s.Steering.Program.Targets {
+			for _, t := range s.Steering.UsedTargets {
 				if t.Own && slices.ContainsFunc(sites[at].Nets, func(n netip.Prefix) bool { return n.Contains(t.Addr) }) {
 					addrs = append(addrs, t.Addr)
 				}

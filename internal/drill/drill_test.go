@@ -13,6 +13,7 @@ import (
 	"geodns/internal/geo"
 	"geodns/internal/geo/place"
 	"geodns/internal/health"
+	"geodns/internal/paged"
 	"geodns/internal/steer"
 	"geodns/internal/wire"
 	"geodns/internal/world"
@@ -279,7 +280,7 @@ func TestPlanSituations(t *testing.T) {
 			w := serve(t, table, []string{text}, tt.down...)
 			s := w.Zones.Get([]byte("\x01c\x07example\x00"))
 			if tt.active > 0 {
-				s = s.With(func(b *steer.Bound) { b.Now = []*steer.QueryState{{Active: tt.active}} })
+				s = s.With(func(b *steer.Bound) { b.Now = paged.Of([]*steer.QueryState{{Active: tt.active}}) })
 			}
 			if tt.drained {
 				s = s.With(func(b *steer.Bound) {

@@ -119,9 +119,8 @@ func (s *scene) lose(how FailureMode) *lost {
 		if !st.loss.Any() {
 			continue
 		}
-		for i, away := range st.loss.Targets {
-			a := st.before.Targets[i].Addr
-			x.addrs[a] = x.addrs[a] || away
+		for i, t := range st.before.UsedTargets {
+			x.addrs[t.Addr] = x.addrs[t.Addr] || st.loss.Targets[i]
 		}
 		for i := range st.before.Sites {
 			for _, n := range st.before.Sites[i].Nets {

@@ -122,6 +122,9 @@ func (v *Verdicts) slot(slot uint32) uint64 {
 
 // EachChanged calls f for each slot whose state or agent drain differs between was and v.
 func (v *Verdicts) EachChanged(was *Verdicts, f func(slot uint32)) {
+	if v == was {
+		return
+	}
 	word := func(v *Verdicts, i int) uint64 {
 		if v == nil || i >= len(v.words) {
 			return 0

@@ -35,17 +35,6 @@ func (m *Monitor) applyAgent(t *target, r *probe.Result) {
 	m.sharesChanged = m.sharesChanged || next.less != was.less
 }
 
-// withAgentRequests adds the agents' requests to v. m.mu must be held.
-func (m *Monitor) withAgentRequests(v *health.Verdicts) *health.Verdicts {
-	var list []health.AgentRequest
-	for slot, t := range m.targets {
-		if t != nil && t.request != (agentRequest{}) {
-			list = append(list, health.AgentRequest{Slot: uint32(slot), Drain: t.request.drain, Share: health.WholeShare - t.request.less})
-		}
-	}
-	return v.WithAgentRequests(list)
-}
-
 // publishShares publishes changed agent weights, once per sweep. m.mu must be held.
 func (m *Monitor) publishShares() {
 	if m.sharesChanged {

@@ -18,10 +18,10 @@ import (
 // as requests.
 func TestAgent(t *testing.T) {
 	m := New(Options{Log: slog.New(slog.DiscardHandler)})
-	agent := &target{key: Key{Addr: netip.MustParseAddr("192.0.2.1")}, check: record.Check{Type: record.CheckAgent}}
-	other := &target{key: Key{Addr: netip.MustParseAddr("192.0.2.2")}, check: record.Check{Type: record.CheckTCP}}
+	agent := &target{slot: 1, key: Key{Addr: netip.MustParseAddr("192.0.2.1")}, check: record.Check{Type: record.CheckAgent}}
+	other := &target{slot: 2, key: Key{Addr: netip.MustParseAddr("192.0.2.2")}, check: record.Check{Type: record.CheckTCP}}
 	m.targets = []*target{nil, agent, other}
-	say := func(to *target, r probe.Result) { m.applyAgent(to, &r) }
+	say := func(to *target, r probe.Result) { m.applyAgent(to, &r); m.record(to, time.Now()) }
 	wants := func(what string, drained bool, share uint8) {
 		t.Helper()
 		v := m.Verdicts()

@@ -186,6 +186,7 @@ func (m *Monitor) resolve(now time.Time) {
 				m.change()
 			}
 		}
+		m.record(t, now)
 	}
 	if since, _ := m.isolation.Since(); fell > 0 && !since.IsZero() && !m.expired {
 		m.expired = true
@@ -203,6 +204,7 @@ func (m *Monitor) endIsolation(by string, now time.Time) {
 		if t != nil && !t.key.Near {
 			before := t.judged.Troubled(now)
 			t.judged, t.deferredSince = health.ResetFailures(t.judged), time.Time{}
+			m.record(t, now)
 			if before != t.judged.Troubled(now) {
 				m.change()
 			}

@@ -466,26 +466,22 @@ func TestVicinity(t *testing.T) {
 	check("two", neighbours(two, "lon"), "192.0.2.7", "198.51.100.9", "172.16.0.1")
 	check("a server at no site", neighbours(one, ""))
 
-	v := vicinity{map[netip.Prefix]int{}, map[*uint32][]netip.Prefix{}}
-	bind := func(p *steer.Program) (slots []uint32) {
-		var keys []Key
-		for _, a := range all {
-			keys = append(keys, Key{Addr: a, Near: neighbours(p, "lon")(a)})
-		}
-		slots = []uint32{1}
-		v.bind(slots, p, "lon", keys)
-		return slots
+	m := New(Options{Site: "lon", Allowed: func(netip.Addr, bool) string { return "" }})
+	v := &m.vicinity
+	bind := func(p *steer.Program) []uint32 {
+		probing := program(t, "v=check1; type=tcp; port=80", all...)
+		probing.Sites, probing.Nodes = p.Sites, p.Nodes
+		return m.Bind(probing, nil)
 	}
 	check("nothing is bound", v.holds)
 	first, again, second := bind(one), bind(one), bind(two)
 	both := []string{"10.1.0.1", "10.1.0.2", "10.2.0.1", "2001:db8::1", "192.0.2.7", "198.51.100.9", "172.16.0.1"}
 	check("all", v.holds, both...)
-	v.unbind(first)
+	m.Unbind(first)
 	check("one of the same", v.holds, both...)
-	v.unbind(again)
+	m.Unbind(again)
 	check("two alone", v.holds, "192.0.2.7", "198.51.100.9", "172.16.0.1")
-	v.unbind(second)
-	if v.unbind(second); len(v.nets)+len(v.bound) != 0 {
+	if m.Unbind(second); len(v.nets)+len(m.bindings) != 0 {
 		t.Errorf("left: %+v", v)
 	}
 }

@@ -16,7 +16,6 @@ import (
 
 	"geodns/internal/health"
 	"geodns/internal/probe"
-	"geodns/internal/steer"
 	"geodns/internal/steer/record"
 )
 
@@ -77,11 +76,13 @@ type Monitor struct {
 
 	mu       sync.Mutex
 	registry *health.Registry[Key]
-	targets  []*target     // indexed by slot; nil if unused
-	serving  bool          // startup is over, so new targets may start in state health.Joining
-	unseen   int           // probed targets without a result yet
-	first    chan struct{} // closed and replaced when unseen reaches zero
-	swept    time.Time     // time of the last sweep
+	targets  []*target           // indexed by slot; nil if unused
+	verdicts health.Table        // see record
+	bindings map[*uint32]binding // by the address of their first slot
+	serving  bool                // startup is over, so new targets may start in state health.Joining
+	unseen   int                 // probed targets without a result yet
+	first    chan struct{}       // closed and replaced when unseen reaches zero
+	swept    time.Time           // time of the last sweep
 	stats    stats
 	kept     map[Key]health.Target // restored verdicts and those of removed targets
 	leaving  map[Key]time.Time     // when the verdicts of removed targets expire
@@ -103,6 +104,7 @@ type Monitor struct {
 // target is the state of a target used by at least one zone.
 type target struct {
 	key     Key
+	slot    uint32
 	check   record.Check
 	name    string // label of the first check that used the target
 	zone    string // zone that declares that check
@@ -139,151 +141,11 @@ func New(o Options) *Monitor {
 		registry: health.NewRegistry[Key](), first: make(chan struct{}), stats: newStats(), named: map[nameKey]uint32{},
 		kept: map[Key]health.Target{}, leaving: map[Key]time.Time{},
 		commands: probe.NewSchedule(probe.MaxRunning), anchorSchedule: probe.NewSchedule(maxAnchorProbes), waiting: map[*target]bool{}, site: o.Site,
-		vicinity: vicinity{map[netip.Prefix]int{}, map[*uint32][]netip.Prefix{}},
+		vicinity: vicinity{map[netip.Prefix]int{}}, bindings: map[*uint32]binding{},
 	}
 	m.schedule.Primary, m.commands.Primary = o.Primary, o.Primary
 	m.watchAnchors(o.Anchors)
 	return m
-}
-
-// Bind starts probing a program's targets and returns their verdict slots. Probing continues until
-// Unbind. arrivals reports whether each target was already being served; it is called only if there
-// are new targets. If arrivals is nil, all targets get the zero Arrival.
-func (m *Monitor) Bind(p *steer.Program, arrivals func() []steer.Arrival) []uint32 {
-	if len(p.Targets) == 0 {
-		return nil
-	}
-	keys := make([]Key, len(p.Targets))
-	texts := make([]string, len(p.Checks))
-	for i := range p.Checks {
-		texts[i] = p.Checks[i].Check.String()
-	}
-	why := make([]string, len(p.Targets))
-	for i, t := range p.Targets {
-		why[i] = m.o.Allowed(t.Addr, t.Own)
-	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	near := neighbours(p, m.site)
-	for i, t := range p.Targets {
-		keys[i] = Key{t.Addr, texts[t.Check], why[i] != "", near(t.Addr)}
-	}
-	slots, added := m.registry.Acquire(keys)
-	for len(m.targets) < m.registry.Len() {
-		m.targets = append(m.targets, nil)
-	}
-	m.vicinity.bind(slots, p, m.site, keys)
-	zone := ""
-	if z := p.Zone(); z != nil {
-		zone = string(z.Apex())
-	}
-	if len(added) > 0 {
-		arrival := make([]steer.Arrival, len(keys))
-		if arrivals != nil {
-			arrival = arrivals()
-		}
-		m.beginAll(p, zone, keys, why, arrival, slots, added)
-	}
-	for _, slot := range slots {
-		if t := m.targets[slot]; t.task != nil {
-			m.scheduleOf(t).Share(t.task, zone)
-		}
-	}
-	m.name(p, slots)
-	return slots
-}
-
-// beginAll starts probing a program's new targets.
-func (m *Monitor) beginAll(p *steer.Program, zone string, keys []Key, why []string, arrival []steer.Arrival, slots, added []uint32) {
-	local := make(map[uint32]int, len(slots))
-	for i, s := range slots {
-		if same, ok := local[s]; ok { // an identical check with a different name
-			arrival[i] = max(arrival[i], arrival[same])
-		}
-		local[s] = i
-	}
-	refused, reason := 0, ""
-	for _, s := range added {
-		at := local[s]
-		m.begin(s, zone, keys[at], &p.Checks[p.Targets[at].Check], arrival[at], why[at])
-		if why[at] != "" {
-			refused, reason = refused+1, why[at]
-		}
-	}
-	if refused > 0 {
-		m.o.Log.Warn("some targets are not probed and are assumed to be up: run geodns status to list them", "event", "targets-not-probed",
-			"targets", refused, "last", reason)
-	}
-}
-
-// begin starts probing a new target for a zone.
-func (m *Monitor) begin(slot uint32, zone string, key Key, check *steer.Check, arrival steer.Arrival, refused string) {
-	t := &target{
-		key: key, check: check.Check, name: check.Name, zone: check.Zone, refused: refused,
-		rule: health.Rule{Fall: check.Fall, Rise: check.Rise, Every: check.Every, Timeout: check.Timeout},
-	}
-	m.targets[slot] = t
-	if refused != "" {
-		return
-	}
-	now := time.Now()
-	known, met := m.recall(t, now)
-	if t.met = met || !known && m.inherit(t); !t.met {
-		m.unseen++
-	}
-	if !t.met && !known {
-		t.judged.Served = arrival == steer.Served
-		if m.serving && arrival == steer.Joins {
-			t.joining = now.Add(t.rule.Timeout + joinGrace)
-		}
-	}
-	t.task = &probe.Task{
-		Every: t.rule.Every, Timeout: t.rule.Timeout,
-		Probe: func(ctx context.Context) probe.Result {
-			m.stats.inFlight.Add(1)
-			defer m.stats.inFlight.Add(-1)
-			m.probeAnchorsEarly(t)
-			return m.attempt(ctx, t)
-		},
-		Report: func(r probe.Result, began time.Time) { m.report(slot, t, r, began) },
-		Zone:   zone,
-	}
-	if m.o.Allowlisted != nil && !m.o.Allowlisted(key.Addr) {
-		t.task.Addr = key.Addr
-	}
-	m.scheduleOf(t).Add(t.task)
-}
-
-func (m *Monitor) scheduleOf(t *target) *probe.Schedule {
-	if t.check.Type == record.CheckExec {
-		return m.commands
-	}
-	return m.schedule
-}
-
-// Unbind releases the slots returned by Bind and stops probing targets that are no longer used.
-func (m *Monitor) Unbind(slots []uint32) {
-	m.mu.Lock()
-	var gone []*target
-	m.vicinity.unbind(slots)
-	for _, s := range m.registry.Release(slots) {
-		t := m.targets[s]
-		m.targets[s] = nil
-		gone = append(gone, t)
-		m.leave(t)
-		m.forget(s, t)
-		if t.task != nil && !t.met {
-			m.seen()
-		}
-	}
-	m.mu.Unlock()
-	// Run without the lock, which a pending Report callback may need.
-	for _, t := range gone {
-		if t.task != nil {
-			m.scheduleOf(t).Remove(t.task)
-			m.closeHeld(t)
-		}
-	}
 }
 
 // seen decrements the count of targets awaiting a first result. m.mu must be held.
@@ -303,6 +165,7 @@ func (m *Monitor) report(slot uint32, t *target, r probe.Result, began time.Time
 		return
 	}
 	now := time.Now()
+	defer m.record(t, now)
 	m.stats.probed(t.check.Type, &r, now.Sub(began))
 	t.last, t.lastAt = r, now
 	if m.updateRefusal(t, &r); r.Refused {
@@ -416,17 +279,15 @@ func (m *Monitor) change() {
 func (m *Monitor) Verdicts() *health.Verdicts {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	now := time.Now()
-	states := make([]health.State, len(m.targets))
-	troubled := make([]bool, len(m.targets))
-	for i, t := range m.targets {
-		if t == nil {
-			continue
-		}
-		states[i], troubled[i] = t.judged.State, t.judged.Troubled(now)
-		if t.joining.After(now) {
-			states[i] = health.Joining
-		}
+	return m.verdicts.Verdicts()
+}
+
+// record copies a target's state to m.verdicts. It must follow every change to that state, before
+// m.mu is released.
+func (m *Monitor) record(t *target, now time.Time) {
+	state := t.judged.State
+	if t.joining.After(now) {
+		state = health.Joining
 	}
-	return m.withAgentRequests(health.NewVerdicts(states, troubled))
+	m.verdicts.Set(state, t.judged.Troubled(now), health.AgentRequest{Slot: t.slot, Drain: t.request.drain, Share: health.WholeShare - t.request.less})
 }

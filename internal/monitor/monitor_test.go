@@ -78,6 +78,7 @@ func (b *bench) probe(ctx context.Context, k Key, _ *record.Check) probe.Result 
 }
 
 func (b *bench) publish() {
+	b.checkTable()
 	v := b.m.Verdicts()
 	b.mu.Lock()
 	defer b.mu.Unlock()

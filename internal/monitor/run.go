@@ -53,6 +53,7 @@ func (m *Monitor) sweep() {
 	for _, t := range m.targets {
 		if t != nil {
 			m.age(t, before, now)
+			m.record(t, now)
 		}
 	}
 	if since, _ := m.isolation.Since(); len(m.waiting) > 0 || !since.IsZero() {

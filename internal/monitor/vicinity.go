@@ -10,6 +10,9 @@ import (
 // neighbours returns a function that reports whether p assigns an address to site. The site in a
 // node's record takes precedence over the sites' networks.
 func neighbours(p *steer.Program, site string) func(netip.Addr) bool {
+	if site == "" {
+		return func(netip.Addr) bool { return false }
+	}
 	hosts := map[netip.Addr]bool{}
 	for i := range p.Nodes {
 		node := &p.Nodes[i]
@@ -26,7 +29,7 @@ func neighbours(p *steer.Program, site string) func(netip.Addr) bool {
 	}
 	return func(a netip.Addr) bool {
 		near, named := hosts[a]
-		return site != "" && (near || !named && siteOf(p, a) == site)
+		return near || !named && siteOf(p, a) == site
 	}
 }
 
@@ -47,41 +50,32 @@ func siteOf(p *steer.Program, a netip.Addr) (label string) {
 // reply from such a network doesn't prove connectivity, even if other zones assign the network to
 // another site.
 type vicinity struct {
-	nets  map[netip.Prefix]int
-	bound map[*uint32][]netip.Prefix // each program's networks, keyed by its first slot
+	nets map[netip.Prefix]int
 }
 
-// bind adds a program's local networks and targets. unbind removes them.
-func (v *vicinity) bind(slots []uint32, p *steer.Program, site string, keys []Key) {
-	var own []netip.Prefix
+// netsOf returns the networks that a program assigns to a site.
+func netsOf(p *steer.Program, site string) (nets []netip.Prefix) {
 	for i := range p.Sites {
 		if p.Sites[i].Name == site {
-			own = append(own, p.Sites[i].Nets...)
+			nets = append(nets, p.Sites[i].Nets...)
 		}
 	}
-	for _, k := range keys {
-		if k.Near {
-			own = append(own, netip.PrefixFrom(k.Addr, k.Addr.BitLen()))
-		}
-	}
-	for _, net := range own {
-		v.nets[net.Masked()]++
-	}
-	v.bound[&slots[0]] = own
+	return nets
 }
 
-func (v *vicinity) unbind(slots []uint32) {
-	if len(slots) == 0 {
-		return
-	}
-	for _, net := range v.bound[&slots[0]] {
-		if net = net.Masked(); v.nets[net] > 1 {
-			v.nets[net]--
-		} else {
+func (v *vicinity) count(by int, nets ...netip.Prefix) {
+	for _, net := range nets {
+		net = net.Masked()
+		if v.nets[net] += by; v.nets[net] == 0 {
 			delete(v.nets, net)
 		}
 	}
-	delete(v.bound, &slots[0])
+}
+
+func (v *vicinity) countTarget(k Key, by int) {
+	if k.Near {
+		v.count(by, netip.PrefixFrom(k.Addr, k.Addr.BitLen()))
+	}
 }
 
 // holds reports whether any program places an address at this server's site.

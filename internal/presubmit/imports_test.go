@@ -18,8 +18,9 @@ var mayImport = map[string][]string{
 	"internal/zone":      {"wire"},
 	"internal/geo/place": nil,
 	"internal/health":    nil,
+	"internal/paged":     nil,
 	"internal/decision":  nil,
-	"internal/steer":     {"decision", "geo/country", "geo/place", "geo/route", "geo/towns", "health", "steer/record", "wire", "zone"},
+	"internal/steer":     {"decision", "geo/country", "geo/place", "geo/route", "geo/towns", "health", "paged", "steer/record", "wire", "zone"},
 	"internal/world":     {"wire", "zone", "steer", "health"},
 	"internal/resolver":  {"wire", "zone", "world", "steer", "health"},
 	"internal/server":    {"config", "wire", "geo", "world", "resolver", "steer", "tsig", "cookie", "rrl", "verified"},
@@ -60,7 +61,7 @@ var mayImport = map[string][]string{
 	"internal/explain":   {"wire", "zone", "zonefile", "world", "steer", "steer/record", "geo", "geo/anycast", "geo/place", "geo/towns", "health", "resolver", "plain"},
 	// It knows nothing of how zones change: publish hands new versions in, and carries out
 	// what follows for them.
-	"internal/conditions": {"decision", "due", "plain", "wire", "world", "steer", "health", "spill"},
+	"internal/conditions": {"decision", "due", "paged", "plain", "wire", "world", "steer", "health", "spill"},
 	"internal/publish":    {"conditions", "wire", "zone", "zonemd", "zonestore", "world", "steer", "steer/record", "health"},
 	"internal/transfer":   {"wire", "world", "server", "steer", "transfer/report", "transfer/send", "update"},
 

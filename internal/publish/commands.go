@@ -1,9 +1,9 @@
 package publish
 
 import (
-	"bytes"
 	"cmp"
 	"fmt"
+	"iter"
 	"slices"
 
 	"geodns/internal/steer"
@@ -24,13 +24,31 @@ func IsStateName(z *zone.Zone, name []byte) bool { return wire.HasSuffix(name, s
 // SyncState updates the _state records of all local zones to match the current drains and failover
 // decisions, so that secondaries apply them. Each changed zone gets a new serial.
 func (p *Publisher) SyncState() {
+	p.syncState(p.conditions.World().Zones.Each)
+}
+
+// SyncChangedState is like SyncState, but visits only the zones that may be affected by changes to
+// records, drains and decisions since its last call.
+func (p *Publisher) SyncChangedState() {
+	apexes, all := p.conditions.TakeUnpublished()
+	if all {
+		p.SyncState()
+		return
+	}
+	var list []*world.Served
+	for apex := range apexes {
+		list = append(list, p.conditions.World().Zones.Get([]byte(apex)))
+	}
+	p.syncState(slices.Values(list))
+}
+
+func (p *Publisher) syncState(zones iter.Seq[*world.Served]) {
 	var list [][]byte
-	p.conditions.World().Zones.Each(func(s *world.Served) bool {
+	for s := range zones {
 		if !p.outdated(s).Empty() {
 			list = append(list, s.Apex())
 		}
-		return true
-	})
+	}
 	for _, apex := range list {
 		var failed error
 		err := p.Edit(apex, zonestore.FromCommand, func(cur *zone.Zone) []Edition {
@@ -97,14 +115,18 @@ func CommandsOf(z *zone.Zone, program *steer.Program) (list []wire.RR) {
 
 // without returns the records in list that are not in other.
 func without(list, other []wire.RR) (rest []wire.RR) {
-next:
-	for i := range list {
-		for j := range other {
-			if a, b := &list[i], &other[j]; bytes.Equal(a.Owner, b.Owner) && a.TTL == b.TTL && bytes.Equal(a.Data, b.Data) {
-				continue next
-			}
+	type key struct {
+		owner, data string
+		ttl         uint32
+	}
+	known := make(map[key]bool, len(other))
+	for _, rr := range other {
+		known[key{string(rr.Owner), string(rr.Data), rr.TTL}] = true
+	}
+	for _, rr := range list {
+		if !known[key{string(rr.Owner), string(rr.Data), rr.TTL}] {
+			rest = append(rest, rr)
 		}
-		rest = append(rest, list[i])
 	}
 	return rest
 }

@@ -51,6 +51,9 @@ func (p *Publisher) Edit(apex []byte, origin zonestore.Origin, edit func(cur *zo
 		return err
 	}
 	d.zone = last.Zone
+	for _, e := range editions {
+		d.addChanged(e.Changes)
+	}
 	if err := p.compileEdited(d); err != nil {
 		return err
 	}

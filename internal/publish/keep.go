@@ -3,7 +3,6 @@ package publish
 import (
 	"encoding/binary"
 	"errors"
-	"hash/fnv"
 
 	"geodns/internal/wire"
 	"geodns/internal/zone"
@@ -258,14 +257,7 @@ type Source struct {
 
 // sourceOf returns the inputs of a draft. file is the hash of the zone file.
 func (p *Publisher) sourceOf(d *draft, file uint64, apart bool) Source {
-	s := Source{File: file, Sealed: p.seals(d.zone), Modified: apart}
-	for _, rr := range CommandsOf(d.zone, d.program) {
-		sum := fnv.New64a()
-		sum.Write(rr.Owner)
-		sum.Write(rr.Data)
-		s.Commands ^= sum.Sum64()
-	}
-	return s
+	return Source{File: file, Commands: d.program.CommandsHash(), Sealed: p.seals(d.zone), Modified: apart}
 }
 
 // On-disk markers for a version that came from its file alone, or also has other changes. Earlier

@@ -68,6 +68,9 @@ type Health interface {
 	// Unbind releases the slots. arrivals returns the targets' previous state.
 	Bind(p *steer.Program, arrivals func() []steer.Arrival) (slots []uint32)
 	Unbind(slots []uint32)
+	// Extend and Retire do the same for the targets that a steer.Revision appends and retires.
+	Extend(bound []uint32, p *steer.Program, arrivals func() []steer.Arrival) (slots []uint32)
+	Retire(slots, locals []uint32)
 }
 
 // Options configures a Publisher. A nil field disables its feature.
@@ -116,11 +119,12 @@ type Publisher struct {
 
 	mu       sync.Mutex // held while steering is compiled and put into a World
 	rankings *steer.Rankings
-	// dependents holds the apexes of zones that use with=, or once did, so that a change need not
-	// scan every zone.
-	dependents map[string]struct{}
-	charges    map[string]charge        // by apex
-	charged    map[netip.AddrPort]int64 // totals by primary
+	// dependents maps each zone named in with= to the served zones that name it, all by apex.
+	dependents map[string]map[string]bool
+	// lent holds earlier versions of such zones whose declarations are still current: see lend.
+	lent    map[string]*zone.Zone
+	charges map[string]charge        // by apex
+	charged map[netip.AddrPort]int64 // totals by primary
 }
 
 // New returns a Publisher.
@@ -146,7 +150,8 @@ func New(k *conditions.Keeper, o Options) *Publisher {
 	if o.Failed == nil {
 		o.Failed = func([]byte, Trouble, error) {}
 	}
-	p := &Publisher{conditions: k, o: o, rankings: o.Rankings, locks: newLocks(), dependents: map[string]struct{}{}}
+	p := &Publisher{conditions: k, o: o, rankings: o.Rankings, locks: newLocks()}
+	p.dependents, p.lent = map[string]map[string]bool{}, map[string]*zone.Zone{}
 	p.charges, p.charged = map[string]charge{}, map[netip.AddrPort]int64{}
 	p.behind = newWriteQueue(p)
 	return p
@@ -168,6 +173,8 @@ type draft struct {
 	fresh   bool
 	version zonestore.Version
 	steps   []*zonestore.Change
+	// changed lists the records that were removed from or added to cur, or is nil if they are unknown.
+	changed []wire.RR
 	// edited is true if the version comes from a file, update or rollback.
 	edited bool
 	// seed holds the file's records, to be stored with a zone that updates have changed. It is nil
@@ -182,6 +189,10 @@ type draft struct {
 
 	mode      storeMode
 	announced bool
+}
+
+func (d *draft) addChanged(c *zone.Changeset) {
+	d.changed = append(append(d.changed, c.Del...), c.Add...)
 }
 
 // Publish applies changes from zone files atomically, assigning serials and adding _state records.
@@ -291,6 +302,9 @@ func (p *Publisher) Install(z *zone.Zone, changes []*zone.Changeset, origin zone
 	for _, c := range changes {
 		v.Serial = serialIn(c.Add)
 		d.steps = append(d.steps, &zonestore.Change{From: serialIn(c.Del), Version: v, Del: c.Del, Add: c.Add})
+		if d.cur != nil && d.cur.Serial() == d.steps[0].From {
+			d.addChanged(c)
+		}
 	}
 	p.serveLeniently(d, report)
 }
@@ -309,7 +323,7 @@ func (p *Publisher) Restore(z *zone.Zone, report func([]steer.Problem)) {
 func (p *Publisher) serveLeniently(d *draft, report func([]steer.Problem)) {
 	var problems []steer.Problem
 	p.mu.Lock()
-	d.program, problems = p.steer(d.zone, nil, nil)
+	d.program, problems = p.revise(d)
 	p.mu.Unlock()
 	if len(problems) > 0 && report != nil {
 		report(problems)

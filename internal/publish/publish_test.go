@@ -57,6 +57,8 @@ func zoneOf(t fataler, origin, text string) *zone.Zone {
 // watch is a Health that tracks each slot's target and checks that no slot is released while the
 // World uses it.
 type watch struct {
+	probed   map[target]steer.Arrival
+	retired  map[*uint32][]uint32 // by the address of the first slot
 	t        fataler
 	registry *health.Registry[target]
 	live     *world.Holder
@@ -69,12 +71,33 @@ type target struct {
 }
 
 func newWatch(t fataler, h *world.Holder) *watch {
-	return &watch{t: t, registry: health.NewRegistry[target](), live: h, down: map[target]bool{}}
+	return &watch{t: t, registry: health.NewRegistry[target](), live: h, down: map[target]bool{}, probed: map[target]steer.Arrival{}, retired: map[*uint32][]uint32{}}
 }
 
-func (w *watch) Bind(p *steer.Program, _ func() []steer.Arrival) []uint32 {
-	slots, _ := w.registry.Acquire(keysOf(p))
+func (w *watch) Bind(p *steer.Program, arrivals func() []steer.Arrival) []uint32 {
+	return w.Extend(nil, p, arrivals)
+}
+
+func (w *watch) Extend(bound []uint32, p *steer.Program, arrivals func() []steer.Arrival) []uint32 {
+	keys, list := keysOf(p)[len(bound):], arrivals()
+	slots, added := w.registry.Acquire(keys)
+	for _, slot := range added {
+		i := slices.Index(slots, slot)
+		w.probed[keys[i]] = list[i]
+	}
+	if slots = append(bound, slots...); len(bound) > 0 {
+		w.retired[&slots[0]] = w.retired[&bound[0]]
+	}
 	return slots
+}
+
+func (w *watch) Retire(slots, locals []uint32) {
+	w.retired[&slots[0]] = append(w.retired[&slots[0]], locals...)
+	for _, local := range locals {
+		for _, slot := range w.registry.Release(slots[local : local+1]) {
+			delete(w.probed, w.registry.Key(slot))
+		}
+	}
 }
 
 func keysOf(p *steer.Program) (keys []target) {
@@ -91,7 +114,11 @@ func (w *watch) Unbind(slots []uint32) {
 		}
 		return true
 	})
-	w.registry.Release(slots)
+	for local := range slots {
+		if !slices.Contains(w.retired[&slots[0]], uint32(local)) {
+			w.Retire(slots, []uint32{uint32(local)})
+		}
+	}
 }
 
 func (w *watch) Verdicts() *health.Verdicts {

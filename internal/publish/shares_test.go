@@ -81,7 +81,7 @@ func TestRampIsKept(t *testing.T) {
 				t.Errorf("%s: %q, want %q", what, got, want)
 			}
 			b := s.served("a.example.").Steering
-			if ramped := len(b.Now) > 0 && b.Now[0] != nil && b.Now[0].Ramp != nil; ramped != (want != "") {
+			if ramped := b.Now.Len() > 0 && b.Now.At(0) != nil && b.Now.At(0).Ramp != nil; ramped != (want != "") {
 				t.Errorf("%s: answered by %v", what, b.Now)
 			}
 			if w := s.live.Load(); (w.Clock != 0) != (want != "") {

@@ -1,11 +1,9 @@
 package publish
 
 import (
-	"bytes"
 	"slices"
 
 	"geodns/internal/steer"
-	"geodns/internal/wire"
 	"geodns/internal/world"
 	"geodns/internal/zone"
 )
@@ -52,13 +50,38 @@ func (p *Publisher) steer(z *zone.Zone, others map[string]*zone.Zone, old *steer
 	return program, problems
 }
 
+// revise is like steer, but recompiles only the policies that a draft's changes affect, if possible.
+func (p *Publisher) revise(d *draft) (*steer.Program, []steer.Problem) {
+	old := programOf(p.conditions.World().Zones.Get(d.Apex))
+	if old == nil || d.changed == nil {
+		return p.steer(d.zone, nil, nil)
+	}
+	o := p.options(d.zone, nil, nil, p.o.Treatment(d.Apex).Copy)
+	program, problems := old.Revise(d.zone, d.changed, o)
+	if o.Revisable = true; program == nil {
+		program, problems = steer.Compile(d.zone, o)
+	}
+	if Failure(problems) != nil {
+		program, _ = p.compile(d.zone, nil, nil, true)
+	}
+	return program, problems
+}
+
+// programOf returns the steering of s, or nil. s may be nil.
+func programOf(s *world.Served) *steer.Program {
+	if s == nil || s.Steering == nil {
+		return nil
+	}
+	return s.Steering.Program
+}
+
 // compileEdited compiles the steering of an edited version. It tolerates existing errors, such as a
 // site that was removed from the zone in with=.
 func (p *Publisher) compileEdited(d *draft) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	var problems []steer.Problem
-	if d.program, problems = p.steer(d.zone, nil, nil); Failure(problems) == nil {
+	if d.program, problems = p.revise(d); Failure(problems) == nil {
 		return nil
 	}
 	_, known := p.compile(d.cur, nil, nil, false)
@@ -80,6 +103,11 @@ func (p *Publisher) recompile(z *zone.Zone, old *steer.Program, fresh map[string
 // compile compiles a zone's steering. If lenient is set, invalid policies fall back to old (if not
 // nil), the served program or the state from before a restart. The caller must hold p.mu.
 func (p *Publisher) compile(z *zone.Zone, others map[string]*zone.Zone, old *steer.Program, lenient bool) (*steer.Program, []steer.Problem) {
+	return steer.Compile(z, p.options(z, others, old, lenient))
+}
+
+// options returns the options for compile.
+func (p *Publisher) options(z *zone.Zone, others map[string]*zone.Zone, old *steer.Program, lenient bool) steer.Options {
 	o := steer.Options{Rankings: p.rankings, Lenient: lenient, Charged: p.chargedByOthers(z.Apex()), With: func(apex []byte) *zone.Zone {
 		if !p.o.Lends(apex, z.Apex()) {
 			return nil
@@ -87,7 +115,7 @@ func (p *Publisher) compile(z *zone.Zone, others map[string]*zone.Zone, old *ste
 		if z := others[string(apex)]; z != nil {
 			return z
 		}
-		if z := p.Serving(apex); z != nil {
+		if z := p.lender(apex); z != nil {
 			return z
 		}
 		// A removed zone stays available as long as other zones refer to it.
@@ -96,7 +124,7 @@ func (p *Publisher) compile(z *zone.Zone, others map[string]*zone.Zone, old *ste
 	if lenient {
 		o.Last = p.formers(z.Apex(), old)
 	}
-	return steer.Compile(z, o)
+	return o
 }
 
 // formers returns a function that looks up an owner's previous policies in old and p.conditions,
@@ -123,39 +151,13 @@ func (p *Publisher) needsRecompile(program *steer.Program, fresh map[string]*zon
 	for i, apex := range program.With() {
 		z := fresh[string(apex)]
 		if z == nil {
-			z = p.Serving(apex)
+			z = p.lender(apex)
 		}
 		if z != program.CompiledWith(i) && p.o.Lends(apex, program.Zone().Apex()) {
 			return true
 		}
 	}
 	return program.Rankings() != p.rankings || program.Charge() > max(0, steer.SharedBudget-p.chargedByOthers(program.Zone().Apex()))
-}
-
-// dependentsOf returns the served zones whose with= refers to a zone selected by wanted. The caller
-// must hold p.mu.
-func (p *Publisher) dependentsOf(wanted func(apex []byte) bool) (list []*world.Served) {
-	zones := p.conditions.World().Zones
-	for apex := range p.dependents {
-		s := zones.Get([]byte(apex))
-		if s == nil || s.Zone == nil || s.Steering == nil || len(s.Steering.With()) == 0 {
-			delete(p.dependents, apex)
-		} else if slices.ContainsFunc(s.Steering.With(), wanted) {
-			list = append(list, s)
-		}
-	}
-	return list
-}
-
-// Dependents returns the names of the zones that refer to apex in with=.
-func (p *Publisher) Dependents(apex []byte) (names []string) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	for _, s := range p.dependentsOf(func(with []byte) bool { return bytes.Equal(with, apex) }) {
-		names = append(names, wire.NameString(s.Apex()))
-	}
-	slices.Sort(names)
-	return names
 }
 
 // SetRankings recompiles all steering with new geolocation data and publishes the result

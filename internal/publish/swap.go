@@ -1,6 +1,8 @@
 package publish
 
 import (
+	"maps"
+
 	"geodns/internal/steer"
 	"geodns/internal/world"
 	"geodns/internal/zone"
@@ -16,18 +18,23 @@ func (p *Publisher) swap(list []*draft) {
 	defer p.mu.Unlock()
 	var c world.Change
 	fresh := map[string]*zone.Zone{} // nil for a removed zone
+	zones, dependents := p.conditions.World().Zones, map[string]bool{}
 	for _, d := range list {
-		fresh[string(d.Apex)] = d.zone
+		fresh[string(d.Apex)] = p.lend(d)
 		switch {
 		case d.zone != nil:
+			if p.lent[string(d.Apex)] == nil {
+				maps.Copy(dependents, p.dependents[string(d.Apex)])
+			}
 		case d.Vacant:
 			c.Put = append(c.Put, world.Unavailable(d.Apex))
 		default:
 			c.Remove = append(c.Remove, d.Apex)
 		}
 	}
-	for _, s := range p.dependentsOf(func(with []byte) bool { return fresh[string(with)] != nil }) {
-		if _, changed := fresh[string(s.Apex())]; !changed {
+	for apex := range dependents {
+		if _, changed := fresh[apex]; !changed {
+			s := zones.Get([]byte(apex))
 			c.Put = append(c.Put, p.bound(s.Zone, p.recompile(s.Zone, s.Steering.Program, fresh)))
 		}
 	}
@@ -35,7 +42,7 @@ func (p *Publisher) swap(list []*draft) {
 		if d.zone == nil {
 			continue
 		}
-		if d.program != nil && (d.program.Zone() != d.zone || p.needsRecompile(d.program, fresh)) {
+		if d.program != nil && (d.program.Zone() != d.zone || p.needsRecompile(d.program, fresh) || p.lostBase(d)) {
 			d.program = p.recompile(d.zone, d.program, fresh)
 		}
 		c.Put = append(c.Put, p.bound(d.zone, d.program))
@@ -49,25 +56,35 @@ func (p *Publisher) swap(list []*draft) {
 	}
 }
 
+// lostBase reports whether a draft's program is a revision that no longer fits the served zone, which
+// was recompiled or changed roles while the draft was being stored.
+func (p *Publisher) lostBase(d *draft) bool {
+	s := p.conditions.World().Zones.Get(d.Apex)
+	return d.program.Revised() && (d.program.RevisionOf(programOf(s)) == nil || s.Steering.Copy != p.o.Treatment(d.Apex).Copy)
+}
+
 // bound prepares a zone for serving and starts monitoring its targets.
 func (p *Publisher) bound(z *zone.Zone, program *steer.Program) *world.Served {
 	p.setCharge(z.Apex(), program)
 	if program == nil {
 		return world.Serve(z)
 	}
-	if len(program.With()) > 0 {
-		p.dependents[string(z.Apex())] = struct{}{}
-	}
 	s := world.Steered(program)
 	s.Steering.Copy = p.o.Treatment(z.Apex()).Copy
-	if p.o.Health != nil {
-		s.Steering.Slots = p.o.Health.Bind(program, func() []steer.Arrival {
-			w := p.conditions.World()
-			if before := w.Zones.Get(z.Apex()); before != nil {
-				return program.Arrivals(before.Zone, &steer.Moment{Bound: before.Steering, Verdicts: w.Verdicts})
-			}
+	w := p.conditions.World()
+	before := w.Zones.Get(z.Apex())
+	arrivals := func() []steer.Arrival {
+		if before == nil {
 			return program.Arrivals(nil, nil)
-		})
+		}
+		return program.Arrivals(before.Zone, &steer.Moment{Bound: before.Steering, Verdicts: w.Verdicts})
+	}
+	switch {
+	case p.o.Health == nil:
+	case program.Revised():
+		s.Steering.Slots = p.o.Health.Extend(before.Steering.Slots, program, arrivals)
+	default:
+		s.Steering.Slots = p.o.Health.Bind(program, arrivals)
 	}
 	return s
 }
@@ -78,15 +95,24 @@ func (p *Publisher) serve(c world.Change) {
 	before := p.conditions.World().Zones
 	p.conditions.Serve(c)
 	for _, s := range c.Put {
-		p.unbind(before.Get(s.Apex()))
+		p.release(s.Apex(), before.Get(s.Apex()), s)
 	}
 	for _, apex := range c.Remove {
-		p.unbind(before.Get(apex))
+		p.release(apex, before.Get(apex), nil)
 	}
 }
 
-func (p *Publisher) unbind(s *world.Served) {
-	if s != nil && s.Steering != nil && s.Steering.Slots != nil {
-		p.o.Health.Unbind(s.Steering.Slots)
+// release drops the health slots and with= references that a zone no longer needs. Either version
+// may be nil.
+func (p *Publisher) release(apex []byte, old, next *world.Served) {
+	was, is := programOf(old), programOf(next)
+	if v := is.RevisionOf(was); v != nil {
+		if len(v.Retired) > 0 && next.Steering.Slots != nil {
+			p.o.Health.Retire(next.Steering.Slots, v.Retired)
+		}
+		return
+	}
+	if p.relink(apex, was, is); was != nil && old.Steering.Slots != nil {
+		p.o.Health.Unbind(old.Steering.Slots)
 	}
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/miekg/dns"
 
+	"geodns/internal/paged"
 	"geodns/internal/resolver"
 	"geodns/internal/steer"
 	"geodns/internal/world"
@@ -36,7 +37,7 @@ cdn._steer TXT "v=steer1; policy=nearest; default=l; cname=l:other.example.net."
 			for i := range list {
 				list[i] = clock + after
 			}
-			w.Zones = w.Zones.With(world.Change{Put: []*world.Served{s.With(func(b *steer.Bound) { b.Until = list })}})
+			w.Zones = w.Zones.With(world.Change{Put: []*world.Served{s.With(func(b *steer.Bound) { b.Until = paged.Of(list) })}})
 			return false
 		})
 		p.world = &w

@@ -209,7 +209,7 @@ func (c *compiler) adviseUnused() {
 // adviseCapacities warns about capacities that no policy enforces.
 func (c *compiler) adviseCapacities() {
 	counted := map[uint32]bool{}
-	for _, r := range c.p.rules {
+	for _, r := range c.rules {
 		if r.spread != nil {
 			for _, unit := range r.spread.units {
 				counted[unit] = true

@@ -23,12 +23,17 @@ const (
 )
 
 // Arrivals returns the Arrival of each target. before is the previous version of the zone, or nil.
-// m is its steering state, and has no Bound if that version was not steered.
+// m is its steering state, and has no Bound if that version was not steered. For a revised
+// program, only the appended targets are listed.
 func (p *Program) Arrivals(before *zone.Zone, m *Moment) []Arrival {
-	arrivals := make([]Arrival, len(p.Targets))
+	first := 0
+	if p.Revised() {
+		p, first = p.newPart(), len(m.Targets)
+	}
+	arrivals := make([]Arrival, len(p.Targets)-first)
 	// Bound the work: if the old records were not steered, no budget limited their number.
 	left := 4 * MaxTargets
-	for _, r := range p.rules {
+	for _, r := range p.rules.All {
 		had := map[netip.Addr]bool{}
 		if left += r.Cost(); before != nil && left > 0 {
 			for _, a := range r.answered(before) {
@@ -48,8 +53,8 @@ func (p *Program) Arrivals(before *zone.Zone, m *Moment) []Arrival {
 				arrival = Joins
 			}
 			for _, local := range x.targets {
-				if !x.tied || p.Targets[local].Addr == x.addr { // skip the node's other addresses
-					arrivals[local] = max(arrivals[local], arrival)
+				if i := int(local) - first; i >= 0 && (!x.tied || p.Targets[local].Addr == x.addr) { // skip the node's other addresses
+					arrivals[i] = max(arrivals[i], arrival)
 				}
 			}
 		})

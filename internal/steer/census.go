@@ -143,7 +143,7 @@ func (m *Moment) aliasCensus(r *Rule) Census {
 func (b *Bound) UnitCount(v *health.Verdicts) []Count {
 	m := &Moment{Bound: b, Verdicts: v}
 	units := make([]Count, len(b.Nodes)+len(b.Sites))
-	for _, r := range b.rules {
+	for _, r := range b.rules.All {
 		r.each(func(x *member) {
 			w, drained := r.eligible(m, x, Normal), r.eligible(m, x, AsIfLive)
 			for _, unit := range [...]uint32{x.unit, x.siteUnit} {
@@ -162,7 +162,7 @@ func (b *Bound) AddressCount(a netip.Addr, v *health.Verdicts) (c Count, declare
 	units := map[uint32]bool{}
 	b.Covered(&health.Drain{Name: a.String()}, func(unit uint32) { units[unit] = true })
 	m := &Moment{Bound: b, Verdicts: v}
-	for _, r := range b.rules {
+	for _, r := range b.rules.All {
 		r.each(func(x *member) {
 			if units[x.unit] {
 				c.add(r.eligible(m, x, Normal), r.eligible(m, x, AsIfLive))
@@ -191,7 +191,7 @@ func (r *Rule) each(f func(*member)) {
 // rule's answers. clock is the latest time at which the answer may be sent, in Unix milliseconds.
 func (b *Bound) TTL(r *Rule, zone uint32, unsteady bool, clock int64) uint32 {
 	ttl := r.TTL(zone, unsteady)
-	if b.Until != nil || b.Now != nil {
+	if b.Until.Len() > 0 || b.Now.Len() > 0 {
 		ttl = b.capped(r, ttl, clock)
 	}
 	return ttl
@@ -199,8 +199,8 @@ func (b *Bound) TTL(r *Rule, zone uint32, unsteady bool, clock int64) uint32 {
 
 func (b *Bound) capped(r *Rule, ttl uint32, clock int64) uint32 {
 	until := int64(0)
-	if b.Until != nil {
-		until = b.Until[r.Number]
+	if b.Until.Len() > 0 {
+		until = b.Until.At(r.Number)
 	}
 	if ramp := b.ramp(r); ramp != nil && (until == 0 || ramp.end < until) {
 		until = ramp.end

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"geodns/internal/health"
+	"geodns/internal/paged"
 	"geodns/internal/steer"
 	"geodns/internal/wire"
 )
@@ -129,12 +130,13 @@ func TestUntil(t *testing.T) {
 	b, _ := bound(t, counted+"lone A 203.0.113.7\nlone._steer TXT v=steer1\n")
 	at := time.UnixMilli(1_800_000_000_000)
 	drains := health.Drains{{Name: "lon", From: at.Add(time.Hour)}, {Name: "n1", From: at.Add(time.Minute)}, {Name: "nyc", From: at.Add(time.Second)}}
-	_, b.Until = b.DrainedBy(steer.IndexDrains(drains, at))
+	_, until := b.DrainedBy(steer.IndexDrains(drains, at))
+	b.Until = paged.Of(until)
 	// The zone itself drains nyc, so commands have no effect on it.
 	want := map[string]time.Duration{"www": time.Minute, "order": time.Minute, "": time.Hour, "alias": time.Hour, "lone": 0}
 	for _, r := range b.Rules() {
 		left := want[ownerOf(r)]
-		if got := b.Until[r.Number]; got != 0 && time.UnixMilli(got).Sub(at) != left || got == 0 && left != 0 {
+		if got := until[r.Number]; got != 0 && time.UnixMilli(got).Sub(at) != left || got == 0 && left != 0 {
 			t.Errorf("%q changes at %d, want after %v", ownerOf(r), got, left)
 		}
 		for _, clock := range []time.Duration{0, 30*time.Second + time.Millisecond, 2 * time.Hour} {

@@ -2,6 +2,7 @@ package steer
 
 import (
 	"fmt"
+	"hash/fnv"
 
 	"geodns/internal/steer/record"
 	"geodns/internal/wire"
@@ -32,6 +33,15 @@ func (c *Command) Label() string {
 	return string(c.Name[1:])
 }
 
+// CommandsHash returns a hash of the _state records that ignores their order. It is stored, so it
+// must stay the same across releases. p may be nil.
+func (p *Program) CommandsHash() uint64 {
+	if p == nil {
+		return 0
+	}
+	return p.commandsHash
+}
+
 // CarryOver returns a copy of p for a new version of its zone. The new version must be derived with
 // Apply and differ only in its SOA and digest. p may be nil.
 func (p *Program) CarryOver(to *zone.Zone) *Program {
@@ -49,7 +59,7 @@ func (p *Program) WithCommands(to *zone.Zone, records []wire.RR) *Program {
 		return nil
 	}
 	n := *p
-	n.zone, n.Commands, n.active = to, nil, nil
+	n.zone, n.Commands, n.active, n.commandsHash = to, nil, nil, 0
 	c := compiler{p: &n}
 	apex := to.Apex()
 	for i := range records {
@@ -80,6 +90,10 @@ func (c *compiler) command(apex []byte, r *raw, head []byte) {
 			c.p.active[string(head)] = append(c.p.active[string(head)], s)
 		}
 		c.p.Commands = append(c.p.Commands, Command{append([]byte(nil), head...), r.ttl, data, s})
+		sum := fnv.New64a()
+		sum.Write(r.owner)
+		sum.Write(data)
+		c.p.commandsHash ^= sum.Sum64()
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"geodns/internal/paged"
 	"geodns/internal/steer/record"
 	"geodns/internal/wire"
 	"geodns/internal/zone"
@@ -49,6 +50,8 @@ type Options struct {
 	// Advise adds warnings about valid but suspicious steering. The resulting Program ranks no
 	// sites, so it must not serve queries.
 	Advise bool
+	// Revisable keeps the data for Program.Revise even if the zone has few policies.
+	Revisable bool
 }
 
 // subtrees lists the labels below the apex that hold steering records.
@@ -95,7 +98,7 @@ func Compile(z *zone.Zone, o Options) (*Program, []Problem) {
 	if !Declared(z) {
 		return nil, nil
 	}
-	c := &compiler{z: z, o: o, p: &Program{zone: z, origin: strings.ToLower(wire.NameString(z.Apex())), rankings: o.Rankings}, with: map[*zone.Zone]*declared{}, owned: map[string][]*Rule{}, targets: map[Target]uint32{}, advised: map[string]bool{}, specs: map[string]*parsedPolicy{}}
+	c := &compiler{ledger: ledger{sign: 1}, z: z, o: o, p: &Program{zone: z, origin: strings.ToLower(wire.NameString(z.Apex())), rankings: o.Rankings}, with: map[*zone.Zone]*declared{}, owned: map[string][]*Rule{}, targets: map[Target]uint32{}, advised: map[string]bool{}, specs: map[string]*parsedPolicy{}}
 	if z.Signed() {
 		c.problem(RuleSigned, z.Apex(), nil, 0, "cannot steer a signed zone: steering would invalidate its signatures", "remove the steering records or the signatures", false)
 		return nil, c.problems
@@ -119,20 +122,25 @@ func Compile(z *zone.Zone, o Options) (*Program, []Problem) {
 		c.adviseUnused()
 		c.adviseCapacities()
 	}
-	return c.p, c.problems
+	p, problems := c.p, c.problems
+	c.retain()
+	return p, problems
 }
 
 // compiler compiles one zone.
 type compiler struct {
+	ledger
 	z              *zone.Zone
 	o              Options
 	p              *Program
 	own            *declared
 	with           map[*zone.Zone]*declared
+	withIndex      map[string]int // index in Program.with, by apex
+	rules          []*Rule
 	owned          map[string][]*Rule       // by owner
 	specs          map[string]*parsedPolicy // by RDATA
 	targets        map[Target]uint32
-	ranked         map[string]*Ranking // see ruleBuilder.ranking
+	ranked         map[string]*usedRanking // see ruleBuilder.ranking
 	steers         []steering
 	advised        map[string]bool // advice already given for this zone
 	onePoint       map[string]bool // see undivided
@@ -160,6 +168,7 @@ type steering struct {
 // problem records a problem. It suppresses "not found" problems once a declaration has failed to
 // parse, since that may be the missing one.
 func (c *compiler) problem(rule string, owner, data []byte, at int, text, remedy string, warning bool) {
+	c.irregular = c.irregular || !warning
 	if c.badDeclaration && missing(rule) {
 		c.failed = true
 		return
@@ -181,29 +190,38 @@ func (c *compiler) found(owner, data []byte, ps []record.Problem) (ok bool) {
 
 // finish indexes the rules and numbers the units.
 func (c *compiler) finish() {
-	c.p.index = newIndex(len(c.p.rules))
-	for i, r := range c.p.rules {
-		r.Number = i
-		c.p.index.add(c.z.Hash(r.Owner), r)
-	}
+	c.p.index, c.p.rules = newIndex(len(c.rules)), paged.Of(c.rules)
 	// Units are numbered nodes first, then sites, then addresses without a node. The number of
 	// nodes is only known now.
 	c.p.units = uint32(len(c.p.Nodes) + len(c.p.Sites))
-	for _, r := range c.p.rules {
-		for f := range r.family {
-			c.settle(r.family[f].members)
-		}
-		for i := range r.hosts {
-			c.settle(r.hosts[i].members)
-		}
-		c.spread(r)
+	c.meterUses = make([]int, c.p.units)
+	for i, r := range c.rules {
+		c.install(r, i)
 	}
 }
+
+// install completes a rule and enters it in the program. All targets must be known.
+func (c *compiler) install(r *Rule, number int) {
+	r.Number = number
+	c.p.rules.Set(number, r)
+	c.p.index.add(c.z.Hash(r.Owner), r)
+	for f := range r.family {
+		c.settle(r.family[f].members)
+	}
+	for i := range r.hosts {
+		c.settle(r.hosts[i].members)
+	}
+	c.spread(r)
+	c.countRule(r)
+}
+
+// ties reports whether the node has several addresses that are probed individually.
+func (n *Node) ties() bool { return len(n.Probes) == 0 && len(n.Addrs) > 1 }
 
 // tie makes a node's addresses go up, go down and drain together. Each address depends on the
 // node's other addresses that appear in the zone and are probed by the same check.
 func (c *compiler) tie(m *member) {
-	if m.unit == noUnit || m.checks == 0 || len(c.p.Nodes[m.unit].Probes) > 0 || len(c.p.Nodes[m.unit].Addrs) < 2 {
+	if m.unit == noUnit || m.checks == 0 || !c.p.Nodes[m.unit].ties() {
 		return
 	}
 	var all []uint32
@@ -230,10 +248,18 @@ func (c *compiler) settle(members []member) {
 			m.siteUnit = c.p.SiteUnit(int(m.siteUnit))
 		}
 		if c.tie(m); m.unit == noUnit {
-			m.unit = c.p.units
-			c.p.units++
+			m.unit = c.newUnit()
 		}
 	}
+}
+
+func (c *compiler) newUnit() (unit uint32) {
+	if n := len(c.freeUnits); n > 0 {
+		unit, c.freeUnits = c.freeUnits[n-1], c.freeUnits[:n-1]
+		return unit
+	}
+	c.p.units++
+	return c.p.units - 1
 }
 
 // steer compiles one _steer record into rules.
@@ -241,6 +267,7 @@ func (c *compiler) steer(s *steering) {
 	if c.spend(pricePolicy + priceText*len(s.data)); c.exhausted() {
 		return
 	}
+	c.irregular = c.irregular || Hidden(s.owner)
 	p := c.parse(s.data)
 	if !c.found(s.name, s.data, p.problems) {
 		return
@@ -401,7 +428,7 @@ func (b *ruleBuilder) add() {
 			return
 		}
 	}
-	b.p.rules = append(b.p.rules, r)
+	b.rules = append(b.rules, r)
 	b.owned[string(r.Owner)] = append(b.owned[string(r.Owner)], r)
 	reported := b.problems[b.firstProblem:]
 	if b.o.Advise && !slices.ContainsFunc(reported, func(p Problem) bool { return !p.Warning }) {

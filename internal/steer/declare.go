@@ -30,6 +30,7 @@ type item[T any] struct {
 	data  []byte
 	spec  T
 	at    int // index in Program.Sites, Nodes or Checks, or -1 if unused
+	uses  int
 }
 
 // declarations reads a zone's steering subtrees. own is set for the zone being compiled; only then
@@ -67,11 +68,8 @@ type raw struct {
 
 // subtree splits the relative name into its leading labels and the subtree's label.
 func (r *raw) subtree() (head []byte, label string) {
-	at := 0
-	for i := 0; i < r.rel; i += 1 + int(r.owner[i]) {
-		at = i
-	}
-	return r.owner[:at], string(r.owner[at+1 : r.rel])
+	head, top := splitTop(r.owner[:r.rel])
+	return head, top[1:]
 }
 
 func (c *compiler) declare(z *zone.Zone, d *declared, r *raw, own bool) {
@@ -120,17 +118,17 @@ func (c *compiler) declare(z *zone.Zone, d *declared, r *raw, own bool) {
 	case "_site":
 		spec, ps := record.ParseSite(text, o)
 		if c.parsed(r, data, ps, own) {
-			d.sites[label] = &item[record.Site]{label, apex, r.owner, data, spec, -1}
+			d.sites[label] = &item[record.Site]{label, apex, r.owner, data, spec, -1, 0}
 		}
 	case "_node":
 		spec, ps := record.ParseNode(text, o)
 		if c.parsed(r, data, ps, own) {
-			d.nodes[label] = &item[record.Node]{label, apex, r.owner, data, spec, -1}
+			d.nodes[label] = &item[record.Node]{label, apex, r.owner, data, spec, -1, 0}
 		}
 	case "_check":
 		spec, ps := record.ParseCheck(text, o)
 		if c.parsed(r, data, ps, own) {
-			d.checks[label] = &item[record.Check]{label, apex, r.owner, data, spec, -1}
+			d.checks[label] = &item[record.Check]{label, apex, r.owner, data, spec, -1, 0}
 		}
 	}
 }
@@ -188,6 +186,8 @@ func (c *compiler) shared(z *zone.Zone, r *raw) ([]byte, bool) {
 	} else if _, subtree := to.subtree(); subtree != "_steer" {
 		return nil, false
 	}
+	owner, _ := r.subtree()
+	c.read(owner, input{name: string(relative(z, lower))})
 	n, ok := z.Find(lower)
 	if !ok {
 		return nil, false
@@ -335,13 +335,17 @@ func (b *ruleBuilder) scope() bool {
 
 // withZone returns the current version of a with= zone, or nil if it is not served.
 func (c *compiler) withZone(apex []byte) (z *zone.Zone) {
-	c.spend(len(c.p.with))
-	if i := slices.IndexFunc(c.p.with, func(known []byte) bool { return string(known) == string(apex) }); i >= 0 {
-		return c.p.withs[i]
+	i, known := c.withIndex[string(apex)]
+	if !known {
+		if c.o.With != nil {
+			z = c.o.With(apex)
+		}
+		if i = len(c.p.with); i == 0 {
+			c.withIndex = map[string]int{}
+		}
+		c.withIndex[string(apex)] = i
+		c.p.with, c.p.withs, c.withUses = append(c.p.with, apex), append(c.p.withs, z), append(c.withUses, 0)
 	}
-	if c.o.With != nil {
-		z = c.o.With(apex)
-	}
-	c.p.with, c.p.withs = append(c.p.with, apex), append(c.p.withs, z)
-	return z
+	c.countShared(&c.withUses[i])
+	return c.p.withs[i]
 }

@@ -106,7 +106,7 @@ func (p *Program) eachDrained(x DrainIndex, f func(unit uint32, d drained)) {
 	if len(all.addrs)+len(own.addrs) == 0 {
 		return
 	}
-	for _, r := range p.rules {
+	for _, r := range p.rules.All {
 		r.each(func(m *member) {
 			if p.node(m) == nil {
 				call(m.unit, all.addrs[m.addr].and(own.addrs[m.addr]))
@@ -144,8 +144,8 @@ func (p *Program) untils(turns map[uint32]int64) (list []int64) {
 		return nil
 	}
 	some := false
-	list = make([]int64, len(p.rules))
-	for i, r := range p.rules {
+	list = make([]int64, p.rules.Len())
+	for i, r := range p.rules.All {
 		list[i] = p.until(r, turns)
 		some = some || list[i] != 0
 	}

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"geodns/internal/health"
+	"geodns/internal/paged"
 	"geodns/internal/steer"
 	"geodns/internal/steer/record"
 	"geodns/internal/wire"
@@ -73,7 +74,7 @@ func (m *model) bring(c *cluster) {
 	if len(m.drained) == 0 {
 		b.Drained = nil
 	}
-	b.Now = []*steer.QueryState{{Active: uint8(m.active + 1), Forced: m.forced, Kept: m.keptBits()}} // 0 means no active step
+	b.Now = paged.Of([]*steer.QueryState{{Active: uint8(m.active + 1), Forced: m.forced, Kept: m.keptBits()}}) // 0 means no active step
 	c.moment.Bound = &b
 	m.press(c)
 }

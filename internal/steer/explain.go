@@ -204,10 +204,10 @@ func (m *Moment) ActiveStep(r *Rule) int { return r.active(m) }
 
 // SideOf returns a failover's active step, or the zero Side if the failover has no state.
 func (b *Bound) SideOf(r *Rule) Side {
-	if r.Number >= len(b.Past) {
+	if r.Number >= b.Past.Len() {
 		return Side{}
 	}
-	return b.Past[r.Number].Serves()
+	return b.Past.At(r.Number).Serves()
 }
 
 // Ranks reports whether sites are ordered by client location.

@@ -19,4 +19,4 @@ func (p *Program) NumberedSites(r *Rule) (names []string) {
 var RampShare = rampShare
 
 // Ramped reports whether ramp= is in effect for any rule.
-func (p *Program) Ramped() bool { return slices.ContainsFunc(p.rules, (*Rule).ramped) }
+func (p *Program) Ramped() bool { return slices.ContainsFunc(p.Rules(), (*Rule).ramped) }

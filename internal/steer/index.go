@@ -1,9 +1,11 @@
 package steer
 
+import "geodns/internal/paged"
+
 // index maps owners to rules, reusing the name hash that the zone has already computed. It uses
 // open addressing and is at most half full.
 type index struct {
-	slots []slot
+	slots paged.List[slot]
 }
 
 type slot struct {
@@ -16,38 +18,66 @@ func newIndex(n int) index {
 	for size < 2*n {
 		size *= 2
 	}
-	return index{slots: make([]slot, size)}
+	return index{paged.Of(make([]slot, size))}
+}
+
+// clone returns a modifiable copy with room for n owners.
+func (x *index) clone(n int) index {
+	if 2*n <= x.slots.Len() {
+		return index{x.slots.Clone(x.slots.Len())}
+	}
+	larger := newIndex(n)
+	for _, s := range x.slots.All {
+		if s.rule != nil {
+			larger.add(s.hash, s.rule)
+		}
+	}
+	return larger
 }
 
 func (x *index) find(hash uint64, rel []byte) *Rule {
-	if len(x.slots) == 0 {
-		return nil
+	r, _ := x.search(hash, rel)
+	return r
+}
+
+// search returns an owner's first rule and its slot, or nil and the free slot for that owner.
+func (x *index) search(hash uint64, rel []byte) (*Rule, int) {
+	mask := x.slots.Len() - 1
+	if mask < 0 {
+		return nil, 0
 	}
-	mask := uint64(len(x.slots) - 1)
-	for i := hash & mask; ; i = (i + 1) & mask {
-		s := &x.slots[i]
-		if s.rule == nil {
-			return nil
-		}
-		if s.hash == hash && string(s.rule.Owner) == string(rel) {
-			return s.rule
+	for i := int(hash) & mask; ; i = (i + 1) & mask {
+		if s := x.slots.At(i); s.rule == nil || s.hash == hash && string(s.rule.Owner) == string(rel) {
+			return s.rule, i
 		}
 	}
 }
 
 // add inserts a rule after any others with the same owner.
 func (x *index) add(hash uint64, r *Rule) {
-	if first := x.find(hash, r.Owner); first != nil {
-		for first.next != nil {
-			first = first.next
-		}
-		first.next = r
+	last, i := x.search(hash, r.Owner)
+	if last == nil {
+		x.slots.Set(i, slot{hash, r})
 		return
 	}
-	mask := uint64(len(x.slots) - 1)
-	i := hash & mask
-	for x.slots[i].rule != nil {
-		i = (i + 1) & mask
+	for last.next != nil {
+		last = last.next
 	}
-	x.slots[i] = slot{hash, r}
+	last.next = r
+}
+
+// remove deletes an owner's rules, and moves later entries back so that they are still found.
+func (x *index) remove(hash uint64, rel []byte) {
+	r, gap := x.search(hash, rel)
+	if r == nil {
+		return
+	}
+	mask := x.slots.Len() - 1
+	for i := (gap + 1) & mask; x.slots.At(i).rule != nil; i = (i + 1) & mask {
+		if s := x.slots.At(i); (i-int(s.hash))&mask >= (i-gap)&mask {
+			x.slots.Set(gap, s)
+			gap = i
+		}
+	}
+	x.slots.Set(gap, slot{})
 }

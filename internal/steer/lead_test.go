@@ -11,6 +11,7 @@ import (
 	"pgregory.net/rapid"
 
 	"geodns/internal/decision"
+	"geodns/internal/paged"
 	"geodns/internal/steer"
 	"geodns/internal/steer/record"
 )
@@ -219,7 +220,7 @@ func (c *cluster) with(r *steer.Rule, f steer.Family, now []*steer.QueryState) s
 // choose sets the state that the cluster selects records with.
 func (c *cluster) choose(now []*steer.QueryState) {
 	b := *c.moment.Bound
-	b.Now = now
+	b.Now = paged.Of(now)
 	c.moment.Bound = &b
 }
 
@@ -227,7 +228,7 @@ func (c *cluster) choose(now []*steer.QueryState) {
 func (c *cluster) follow(was []*steer.RuleState, at time.Time) (pasts []*steer.RuleState, again time.Time) {
 	pasts, now, again := c.next(was, at)
 	c.choose(now)
-	c.moment.Past = pasts
+	c.moment.Past = paged.Of(pasts)
 	return pasts, again
 }
 

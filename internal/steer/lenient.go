@@ -21,7 +21,7 @@ type FallbackPolicy struct {
 
 // lenient compiles one record, falling back to its last good version.
 func (c *compiler) lenient(s *steering) {
-	problems, rules := len(c.problems), len(c.p.rules)
+	problems, rules := len(c.problems), len(c.rules)
 	if c.steer(s); !c.failed {
 		return
 	}
@@ -83,11 +83,11 @@ func (c *compiler) instead(s *steering, text string) {
 // withdraw undoes a failed policy. It removes the rules from the given index on, and downgrades the
 // new problems to warnings.
 func (c *compiler) withdraw(problems, rules int) {
-	for _, r := range c.p.rules[rules:] {
+	for _, r := range c.rules[rules:] {
 		key := string(r.Owner)
 		c.owned[key] = slices.DeleteFunc(c.owned[key], func(o *Rule) bool { return o == r })
 	}
-	c.p.rules = c.p.rules[:rules]
+	c.rules = c.rules[:rules]
 	c.downgradeErrors(problems)
 }
 
@@ -119,7 +119,7 @@ func (c *compiler) block(s *steering, p record.Policy) bool {
 	if !r.family[V4].present && !r.family[V6].present {
 		return false
 	}
-	c.p.rules = append(c.p.rules, r)
+	c.rules = append(c.rules, r)
 	c.owned[string(r.Owner)] = append(c.owned[string(r.Owner)], r)
 	return true
 }

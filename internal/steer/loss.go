@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"geodns/internal/health"
+	"geodns/internal/paged"
 	"geodns/internal/wire"
 )
 
@@ -38,7 +39,7 @@ func (p *Program) CutOff(lost func(zone, name string) bool, refused func(*Target
 	if !l.Any() {
 		return l
 	}
-	for _, r := range p.rules {
+	for _, r := range p.rules.All {
 		r.each(func(x *member) {
 			if x.siteUnit == noUnit || !l.Sites[x.siteUnit-uint32(len(p.Nodes))] {
 				return
@@ -49,7 +50,7 @@ func (p *Program) CutOff(lost func(zone, name string) bool, refused func(*Target
 			}
 		})
 	}
-	for i := range p.Targets {
+	for i := range p.UsedTargets {
 		t := &p.Targets[i]
 		if !t.Own && p.within(t.Addr, l.Sites) {
 			l.Targets[i] = true
@@ -162,8 +163,8 @@ func (p *Program) hostFate(h *host, l *Loss) Fate {
 // Lose updates b as if the verdicts had changed from v to lost. Ramps are left unchanged.
 func (b *Bound) Lose(v, lost *health.Verdicts, at time.Time) {
 	m, after := &Moment{Bound: b, Verdicts: v}, &Moment{Bound: b, Verdicts: lost}
-	next := make([]*QueryState, len(b.rules))
-	for i, r := range b.rules {
+	next := make([]*QueryState, b.rules.Len())
+	for i, r := range b.rules.All {
 		past := &RuleState{}
 		if step := r.active(m); r.failsOver() {
 			if step < 0 {
@@ -187,5 +188,5 @@ func (b *Bound) Lose(v, lost *health.Verdicts, at time.Time) {
 		}
 		next[i] = now
 	}
-	b.Now = next
+	b.Now = paged.Of(next)
 }

@@ -42,13 +42,28 @@ type Memory struct {
 	Lent   int            `json:",omitempty"`
 }
 
+// Stored reports whether any part of x must survive a restart.
+func (x *RuleState) Stored() bool {
+	if x == nil {
+		return false
+	}
+	for _, c := range x.away {
+		if c.away || c.fresh || !c.since.IsZero() {
+			return true
+		}
+	}
+	return x.held || x.storesSide() || x.former.Text != ""
+}
+
+func (x *RuleState) storesSide() bool { return x.Step != "" && !x.Plain || x.moved() }
+
 // memory returns the stored form of x, and whether there is anything to store.
 func (x *RuleState) memory() (m Memory, some bool) {
-	if x == nil {
+	if !x.Stored() {
 		return m, false
 	}
 	m = Memory{Rule: x.key(), Former: x.former, Removed: x.removed}
-	if x.Step != "" && !x.Plain || x.moved() {
+	if x.storesSide() {
 		m.Side = Side{Step: x.Step, Since: x.Since, Back: x.Back, By: x.By, Reason: x.Reason, Server: x.Server, Commands: x.Commands, Turns: x.Turns, Copy: x.Copy, First: x.First}
 		m.At, m.Up, m.Gone, m.Found = []byte(x.at), x.up, x.gone, x.found
 	}
@@ -70,7 +85,7 @@ func (x *RuleState) memory() (m Memory, some bool) {
 			m.Back[name] = c.since
 		}
 	}
-	return m, x.held || m.Side != Side{} || m.Former.Text != "" || m.Away != nil || m.Back != nil || m.Fresh != nil
+	return m, true
 }
 
 // past is the inverse of memory.

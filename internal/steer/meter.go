@@ -78,7 +78,7 @@ func NewMeters(lanes int) *Meters {
 // Cells returns Bound.Cells for a program, or nil if no rule is metered.
 func (m *Meters) Cells(p *Program) []Cell {
 	var out []Cell
-	for _, r := range p.rules {
+	for _, r := range p.rules.All {
 		if !r.Metered() {
 			continue
 		}

@@ -48,13 +48,25 @@ func (b *ruleBuilder) ranking() *Ranking {
 	}
 	k := b.ranked[string(key)]
 	if k == nil {
-		k = b.o.Rankings.get(b.rankedSites())
-		if b.ranked == nil {
-			b.ranked = map[string]*Ranking{}
+		if k = new(usedRanking); b.ranked == nil {
+			b.ranked = map[string]*usedRanking{}
 		}
 		b.ranked[string(key)] = k
 	}
-	return k
+	if b.count(&k.uses) {
+		sites, overrides := b.rankedSites() // charges the first use and refunds the last
+		if k.uses == 0 {
+			delete(b.ranked, string(key))
+		} else {
+			k.ranking = b.o.Rankings.get(sites, overrides)
+		}
+	}
+	return k.ranking
+}
+
+type usedRanking struct {
+	ranking *Ranking
+	uses    int
 }
 
 // rankedSites returns the rule's sites and country overrides as input for a Ranking.

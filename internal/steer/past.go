@@ -90,8 +90,8 @@ func (n *QueryState) Equal(o *QueryState) bool {
 }
 
 func (b *Bound) now(r *Rule) *QueryState {
-	if r.Number < len(b.Now) {
-		return b.Now[r.Number]
+	if r.Number < b.Now.Len() {
+		return b.Now.At(r.Number)
 	}
 	return nil
 }
@@ -102,7 +102,7 @@ func (r *Rule) Remembers() bool {
 }
 
 // Remembers reports whether any rule is stateful.
-func (p *Program) Remembers() bool { return slices.ContainsFunc(p.rules, (*Rule).Remembers) }
+func (p *Program) Remembers() bool { return slices.ContainsFunc(p.Rules(), (*Rule).Remembers) }
 
 // Next advances a rule's state from was, using the current verdicts and drains. It returns the new
 // state (was itself if unchanged), the part that queries need, and when to call it again even if
@@ -167,8 +167,11 @@ func sooner(a, b time.Time) time.Time {
 
 // Inherit maps the state from another version of the zone to this program's rules. A rule keeps its
 // state when its address families change, so adding a first AAAA record does not cause a failback.
-func (p *Program) Inherit(was []*RuleState) []*RuleState {
-	pasts, met := make([]*RuleState, len(p.rules)), false
+func (p *Program) Inherit(was []*RuleState) []*RuleState { return p.inherit(was, false) }
+
+// inherit implements Inherit. met is set if ramps are known to have been tracked in the zone.
+func (p *Program) inherit(was []*RuleState, met bool) []*RuleState {
+	pasts := make([]*RuleState, p.rules.Len())
 	of := map[string][]*RuleState{} // by owner
 	for _, x := range was {
 		if x != nil {
@@ -176,7 +179,7 @@ func (p *Program) Inherit(was []*RuleState) []*RuleState {
 			met = met || x.met
 		}
 	}
-	for i, r := range p.rules {
+	for i, r := range p.rules.All {
 		if !r.Remembers() {
 			continue
 		}

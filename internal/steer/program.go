@@ -4,6 +4,7 @@ import (
 	"net/netip"
 
 	"geodns/internal/decision"
+	"geodns/internal/paged"
 	"geodns/internal/steer/record"
 	"geodns/internal/wire"
 	"geodns/internal/zone"
@@ -26,12 +27,14 @@ type Program struct {
 	Sites  []Site
 	Nodes  []Node
 	Checks []Check
-	// Targets lists the probe targets by local slot. A Bound maps them to verdicts.
+	// Targets lists the probe targets by local slot. A Bound maps them to verdicts. It includes
+	// those that Revise has retired: see UsedTargets.
 	Targets []Target
 	// Commands lists the zone's _state records.
 	Commands []Command
 	// active holds the commands that name an active failover step, by Command.Name.
-	active Decisions
+	active       Decisions
+	commandsHash uint64
 
 	// zone is the version that the program was compiled for. Rules depend on its hashes and record
 	// order.
@@ -39,11 +42,17 @@ type Program struct {
 	origin   string // zone name in lower case
 	units    uint32 // number of units: see Bound.Drained
 	charge   int64
-	rules    []*Rule
+	rules    paged.List[*Rule]
 	index    index
 	rankings *Rankings
 	with     [][]byte
 	withs    []*zone.Zone // parallel to with; nil for a zone that was not served
+
+	// compiler is kept for Revise, or is nil. It is shared with all revisions, and queries never use it.
+	compiler   *compiler
+	generation int
+	revision   *Revision
+	retired    []uint32 // local slots that no rule uses any more
 }
 
 // Zone returns the only version of the zone that the program is valid for.
@@ -91,7 +100,7 @@ type Target struct {
 // AddressesByUse returns the addresses probed by checks with use=, keyed by the value of use=.
 func (p *Program) AddressesByUse() map[string][]netip.Addr {
 	cited := map[string][]netip.Addr{}
-	for _, t := range p.Targets {
+	for _, t := range p.UsedTargets {
 		if use := p.Checks[t.Check].Use; use != "" {
 			cited[use] = append(cited[use], t.Addr)
 		}
@@ -99,8 +108,11 @@ func (p *Program) AddressesByUse() map[string][]netip.Addr {
 	return cited
 }
 
-// Rules returns the zone's policies in no particular order.
-func (p *Program) Rules() []*Rule { return p.rules }
+// Rules returns the zone's policies in no particular order. It may have to copy the list.
+func (p *Program) Rules() []*Rule { return p.rules.Slice() }
+
+// Rule returns the rule with the given Number.
+func (p *Program) Rule(number int) *Rule { return p.rules.At(number) }
 
 // Rule is the compiled policy for one owner name and set of record types.
 type Rule struct {
@@ -216,11 +228,11 @@ type Bound struct {
 	// nodes, then its sites, then the addresses without a node.
 	Drained []uint64
 	// Until is the time at which a scheduled command next changes each rule's answers, in Unix
-	// milliseconds, or 0. It is nil if nothing is scheduled. See TTL.
-	Until []int64
-	// Past holds each rule's state, and Now the part that queries need. Both may be nil.
-	Past []*RuleState
-	Now  []*QueryState
+	// milliseconds, or 0. It may be empty if nothing is scheduled. See TTL.
+	Until paged.List[int64]
+	// Past holds each rule's state, and Now the part that queries need. Both may be empty.
+	Past paged.List[*RuleState]
+	Now  paged.List[*QueryState]
 	// Spill is the share of clients (0 to Whole) that each unit has capacity for. It is nil if
 	// nothing spills.
 	Spill []uint32

@@ -202,14 +202,14 @@ type Ramping struct {
 
 // Ramping returns the ramps in progress, for display.
 func (b *Bound) Ramping() (list []Ramping) {
-	for number, now := range b.Now {
+	for number, now := range b.Now.All {
 		if now == nil || now.Ramp == nil {
 			continue
 		}
-		r := b.rules[number]
+		r := b.rules.At(number)
 		add := func(share uint32, site, address, name string) {
 			if share < Whole {
-				list = append(list, Ramping{r, site, address, float64(share) / Whole, b.Past[number].away[name].since.Add(r.Spec.Ramp)})
+				list = append(list, Ramping{r, site, address, float64(share) / Whole, b.Past.At(number).away[name].since.Add(r.Spec.Ramp)})
 			}
 		}
 		for s, share := range now.Ramp.sites {

@@ -12,7 +12,7 @@ import (
 
 // useSite returns a site's index in the Program, adding it if necessary.
 func (c *compiler) useSite(s *item[record.Site]) int {
-	if s.at < 0 {
+	if c.countShared(&s.uses); s.at < 0 {
 		s.at = len(c.p.Sites)
 		c.p.Sites = append(c.p.Sites, Site{s.label, s.zone, s.spec})
 	}
@@ -20,7 +20,7 @@ func (c *compiler) useSite(s *item[record.Site]) int {
 }
 
 func (c *compiler) useNode(n *item[record.Node]) int {
-	if n.at < 0 {
+	if c.countShared(&n.uses); n.at < 0 {
 		n.at = len(c.p.Nodes)
 		c.p.Nodes = append(c.p.Nodes, Node{n.label, n.zone, n.spec})
 	}
@@ -28,7 +28,7 @@ func (c *compiler) useNode(n *item[record.Node]) int {
 }
 
 func (c *compiler) useCheck(k *item[record.Check]) int {
-	if k.at < 0 {
+	if c.countShared(&k.uses); k.at < 0 {
 		k.at = len(c.p.Checks)
 		c.p.Checks = append(c.p.Checks, Check{k.label, k.zone, k.spec})
 		c.checkSizes = append(c.checkSizes, len(k.data))
@@ -36,14 +36,23 @@ func (c *compiler) useCheck(k *item[record.Check]) int {
 	return k.at
 }
 
-// target returns a target's local slot, adding it if necessary.
+// target returns a target's local slot. It adds the target on its first use, and retires it when
+// the last use is retracted.
 func (c *compiler) target(t Target) uint32 {
 	slot, ok := c.targets[t]
 	if !ok {
-		c.spend(priceTarget + c.checkSizes[t.Check])
 		slot = uint32(len(c.p.Targets))
 		c.targets[t] = slot
-		c.p.Targets = append(c.p.Targets, t)
+		c.p.Targets, c.targetUses = append(c.p.Targets, t), append(c.targetUses, 0)
+	}
+	if c.count(&c.targetUses[slot]) {
+		c.spend(priceTarget + c.checkSizes[t.Check])
+		c.countShared(&c.probed)
+		c.reshaped = c.reshaped || c.tied[t.Addr]
+	}
+	if c.targetUses[slot] == 0 {
+		delete(c.targets, t)
+		c.p.retired = append(c.p.retired, slot)
 	}
 	return slot
 }
@@ -331,6 +340,7 @@ func (b *ruleBuilder) last() {
 	}
 	if b.spec.Empty == record.EmptyHost {
 		r.lastHost = []byte(b.spec.EmptyHost)
+		b.readHost(r.lastHost)
 		if !b.z.Contains(r.lastHost) {
 			b.problem(RuleLastResort, "empty", "the last-resort host is not in this zone", "use a host in this zone, or an address", false)
 		} else if !b.hasAddress(r.lastHost) {

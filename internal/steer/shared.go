@@ -171,7 +171,7 @@ func (r *Rule) Merged(was *RuleState, reported Side, at time.Time) (*RuleState, 
 // Yielded returns a failover's state after a secondary has dropped its decision in favour of the
 // primary's.
 func (b *Bound) Yielded(r *Rule, at time.Time) *RuleState {
-	x := *b.Past[r.Number]
+	x := *b.Past.At(r.Number)
 	if published, _ := r.published(&Moment{Bound: b}); published.Step != "" {
 		x.keep(published.decision(), &published, at)
 	}

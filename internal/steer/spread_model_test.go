@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"geodns/internal/health"
+	"geodns/internal/paged"
 	"geodns/internal/steer"
 	"geodns/internal/steer/record"
 
@@ -117,8 +118,8 @@ func (m *model) press(c *cluster) {
 	}
 	if len(m.pressure.ramp) > 0 {
 		all := make([]*steer.QueryState, len(p.Rules()))
-		copy(all, b.Now)
-		b.Now = all
+		copy(all, b.Now.Slice())
+		b.Now = paged.Of(all)
 		for _, r := range p.Rules() {
 			var sites []uint32
 			var members [2][]uint32
@@ -131,10 +132,10 @@ func (m *model) press(c *cluster) {
 				}
 			}
 			var now steer.QueryState
-			if was := b.Now[r.Number]; was != nil {
+			if was := all[r.Number]; was != nil {
 				now = *was
 			}
-			now.Ramp, b.Now[r.Number] = steer.RampOf(sites, members, 0), &now
+			now.Ramp, all[r.Number] = steer.RampOf(sites, members, 0), &now
 		}
 	}
 	var asked []health.AgentRequest

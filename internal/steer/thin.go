@@ -144,6 +144,7 @@ func (b *ruleBuilder) thin(t wire.Type) {
 
 // host compiles the target of an MX or SRV record.
 func (b *ruleBuilder) host(target []byte, checks []int) host {
+	b.readHost(target)
 	h := host{name: slices.Clone(target)}
 	for _, a := range addressesOf(hostNode(b.z, target)) {
 		h.members = append(h.members, b.member(a, checks))

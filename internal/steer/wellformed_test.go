@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"geodns/internal/health"
+	"geodns/internal/paged"
 	"geodns/internal/steer"
 	"geodns/internal/wire"
 	"geodns/internal/zone"
@@ -138,7 +139,7 @@ func whatCompiles(t *rapid.T, k *steer.Rankings) (rules int) {
 		c.judge(func(netip.Addr, string) health.State { return health.State(rapid.IntRange(0, 2).Draw(t, "verdict")) })
 		c.drain(func(string, bool) bool { return chance(t, 3) })
 		b := *c.moment.Bound
-		b.Now = []*steer.QueryState{{Active: rapid.Byte().Draw(t, "active")}}
+		b.Now = paged.Of([]*steer.QueryState{{Active: rapid.Byte().Draw(t, "active")}})
 		c.moment.Bound = &b
 	}
 	return len(p.Rules())

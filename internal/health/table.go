@@ -1,0 +1,60 @@
+package health
+
+import "slices"
+
+// Table holds the current verdicts, and makes snapshots without visiting each target. It is not
+// safe for concurrent use.
+type Table struct {
+	now     Verdicts
+	reduced int       // slots with less than WholeShare
+	last    *Verdicts // the last snapshot, or nil if the table has changed since
+}
+
+// Set records the verdict and the agent's request for a.Slot.
+func (t *Table) Set(s State, troubled bool, a AgentRequest) {
+	v, is := &t.now, uint64(s)
+	if troubled {
+		is |= trouble
+	}
+	if a.Drain {
+		is |= drained
+	}
+	was, share := v.slot(a.Slot)&(1<<slotBits-1), v.Share(a.Slot)
+	if is == was && share == a.Share {
+		return
+	}
+	for len(v.words) <= int(a.Slot/perWord) {
+		v.words, v.shares = append(v.words, 0), append(v.shares, slices.Repeat([]uint8{WholeShare}, perWord)...)
+	}
+	v.words[a.Slot/perWord] ^= (was ^ is) << (a.Slot % perWord * slotBits)
+	v.shares[a.Slot], t.last = a.Share, nil
+	t.count(was, share, -1)
+	t.count(is, a.Share, 1)
+}
+
+func (t *Table) count(slot uint64, share uint8, by int) {
+	if s := State(slot & stateMask); s == Down || s == Joining {
+		t.now.down += by
+	}
+	if slot&trouble != 0 {
+		t.now.troubled += by
+	}
+	if slot&drained != 0 {
+		t.now.drained += by
+	}
+	if share < WholeShare {
+		t.reduced += by
+	}
+}
+
+// Verdicts returns a snapshot, which is the previous one if nothing has changed.
+func (t *Table) Verdicts() *Verdicts {
+	if t.last == nil {
+		v := t.now
+		if v.words, v.shares = slices.Clone(v.words), nil; t.reduced > 0 {
+			v.shares = slices.Clone(t.now.shares)
+		}
+		t.last = &v
+	}
+	return t.last
+}

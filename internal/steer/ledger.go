@@ -1,0 +1,166 @@
+package steer
+
+import (
+	"net/netip"
+	"slices"
+
+	"geodns/internal/wire"
+	"geodns/internal/zone"
+)
+
+// ledger counts what the policies use, so that Revise can replace some without visiting the others.
+// Compiling a policy adds to the counts. Compiling it again from the same records, with sign set to
+// -1, subtracts the same amounts.
+type ledger struct {
+	sign int
+	// generation identifies the only program that the counts describe.
+	generation int
+	// reshaped is set when something that all rules share gains its first user or loses its last.
+	reshaped bool
+	// irregular is set if the counts are incomplete, as they are after a policy has failed.
+	irregular bool
+
+	targetUses               []int // by local slot
+	withUses                 []int // parallel to Program.with
+	meterUses                []int // by unit
+	stateful, ramped, probed int   // numbers of rules, rules and targets
+	freeUnits                []uint32
+	// tied holds the addresses whose targets can affect the rules of other names: see tie.
+	tied map[netip.Addr]bool
+	// readers counts, by owner, the policies that depend on the records of another name.
+	readers map[input]map[string]int
+}
+
+// input identifies the records at and below a relative name: all of them, or only NS and DNAME.
+type input struct {
+	name string
+	cuts bool
+}
+
+// count updates a reference count, and reports whether that was the first or the last reference.
+func (l *ledger) count(n *int) bool {
+	*n += l.sign
+	return *n == 0 || *n == l.sign
+}
+
+// countShared is like count, for something that affects the layout of the Program or its Bound.
+func (l *ledger) countShared(n *int) { l.reshaped = l.count(n) || l.reshaped }
+
+// countRule counts the runtime state that a finished rule needs.
+func (l *ledger) countRule(r *Rule) {
+	if r.Remembers() {
+		l.countShared(&l.stateful)
+	}
+	if r.ramped() {
+		l.countShared(&l.ramped)
+	}
+	if r.Metered() {
+		for _, unit := range r.spread.units {
+			l.countShared(&l.meterUses[unit])
+		}
+	}
+}
+
+// read records that an owner's policy depends on an input.
+func (l *ledger) read(owner []byte, in input) {
+	if l.readers == nil {
+		l.readers = map[input]map[string]int{}
+	}
+	owners := l.readers[in]
+	if owners == nil {
+		owners = map[string]int{}
+		l.readers[in] = owners
+	}
+	if owners[string(owner)] += l.sign; owners[string(owner)] == 0 {
+		delete(owners, string(owner))
+	}
+	if len(owners) == 0 {
+		delete(l.readers, in)
+	}
+}
+
+// readHost records that the policy depends on the addresses of a host.
+func (b *ruleBuilder) readHost(host []byte) {
+	var name wire.Name
+	if !name.Set(host) || !b.z.Contains(name.Bytes()) {
+		return
+	}
+	rel := relative(b.z, name.Bytes())
+	b.irregular = b.irregular || Hidden(rel)
+	_, top := splitTop(rel)
+	if b.z.Lookup(&name).Kind == zone.Exact {
+		b.read(b.s.owner, input{name: string(rel)})
+		b.read(b.s.owner, input{name: top, cuts: true})
+		return
+	}
+	// Any name in the same branch can change which wildcard applies.
+	b.read(b.s.owner, input{name: top})
+	b.read(b.s.owner, input{name: "\x01*"})
+}
+
+func relative(z *zone.Zone, name []byte) []byte { return name[:len(name)-len(z.Apex())] }
+
+// splitTop splits a relative name before the label that is directly below the apex.
+func splitTop(rel []byte) (head []byte, top string) {
+	at := 0
+	for i := 0; i < len(rel); i += 1 + int(rel[i]) {
+		at = i
+	}
+	return rel[:at], string(rel[at:])
+}
+
+const steerLabel = "\x06_steer"
+
+// policyNode looks up the _steer name of an owner.
+func policyNode(z *zone.Zone, owner []byte) (name []byte, n zone.Node, ok bool) {
+	if name = slices.Concat(owner, []byte(steerLabel), z.Apex()); len(name) <= wire.MaxName {
+		n, ok = z.Find(name)
+	}
+	return name, n, ok
+}
+
+// Declares reports whether any of the records belongs to a site, node or check of z. Other zones
+// use nothing else through with=.
+func Declares(z *zone.Zone, records []wire.RR) bool {
+	return slices.ContainsFunc(records, func(rr wire.RR) bool {
+		rel := relative(z, rr.Owner)
+		_, top := splitTop(rel)
+		return Hidden(rel) && top != steerLabel && top != StateLabel
+	})
+}
+
+// affected adds the owners whose rules may depend on a changed record of z. It returns false if
+// they cannot be listed.
+func (l *ledger) affected(z *zone.Zone, rr *wire.RR, owners map[string]bool, seen map[input]bool) bool {
+	changed := func(in input) {
+		if !seen[in] {
+			seen[in] = true
+			for owner := range l.readers[in] {
+				owners[owner] = true
+			}
+		}
+	}
+	rel := relative(z, rr.Owner)
+	head, top := splitTop(rel)
+	switch {
+	case Hidden(rel):
+		owners[string(head)] = true
+		changed(input{name: string(rel)})
+		return top == steerLabel
+	case rr.Type == wire.TypeSOA, rr.Type == wire.TypeNS && len(rel) == 0:
+		return true
+	case rr.Type == wire.TypeNS, rr.Type == wire.TypeDNAME:
+		if _, _, steeredBelow := policyNode(z, rel); steeredBelow {
+			return false
+		}
+		changed(input{name: top, cuts: true})
+	}
+	for { // the record may also have created or removed its ancestors
+		owners[string(rel)] = true
+		changed(input{name: string(rel)})
+		if len(rel) == len(top) {
+			return true
+		}
+		rel = rel[1+int(rel[0]):]
+	}
+}

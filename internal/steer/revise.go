@@ -1,0 +1,276 @@
+package steer
+
+import (
+	"maps"
+	"net/netip"
+	"slices"
+
+	"geodns/internal/paged"
+	"geodns/internal/wire"
+	"geodns/internal/zone"
+)
+
+const (
+	// manyPolicies is the number of policies from which a program is always revisable. For fewer, the
+	// ledger costs more memory than it is worth, unless the zone is known to change.
+	manyPolicies = 32
+	// spareTargets is the number of retired targets that a program may have in addition to one for
+	// each target in use.
+	spareTargets = 1024
+	// keptSpecs limits the parsed policies that are cached between revisions.
+	keptSpecs = 64
+)
+
+// Revision is the difference between a program and its predecessor. All other rules and targets,
+// and all sites, nodes and checks, keep their numbers.
+type Revision struct {
+	// Old lists the predecessor's rules for the recompiled names, and New their replacements.
+	Old, New []*Rule
+	// Retired lists the local slots that are no longer used. New targets are appended.
+	Retired []uint32
+}
+
+// RevisionOf returns the difference from old, or nil if p did not come from old.Revise.
+func (p *Program) RevisionOf(old *Program) *Revision {
+	if p == nil || old == nil || p.compiler != old.compiler || p.generation != old.generation+1 {
+		return nil
+	}
+	return p.revision
+}
+
+// Revised reports whether the program came from Revise. p may be nil.
+func (p *Program) Revised() bool { return p != nil && p.revision != nil }
+
+// Revise compiles only the policies that depend on the changed records, and returns their warnings.
+// z must result from applying those changes to p.Zone. Apart from its numbering, the new program is
+// the one that Compile would return.
+//
+// The program is nil if Compile is needed: after an error, a change to declarations or _state
+// records, or a change in which sites, nodes, checks and with= zones are used. Each program can be
+// revised only once, and calls must not be concurrent. p may be nil.
+func (p *Program) Revise(z *zone.Zone, changed []wire.RR, o Options) (*Program, []Problem) {
+	if !p.revisable(z, &o) {
+		return nil, nil
+	}
+	c, owners, seen := p.compiler, map[string]bool{}, map[input]bool{}
+	for i := range changed {
+		if !c.affected(z, &changed[i], owners, seen) {
+			return nil, nil
+		}
+	}
+	n := *p
+	c.generation++
+	n.zone, n.generation, n.revision = z, c.generation, &Revision{}
+	c.p, c.o, c.reshaped = &n, o, false
+	defer c.rest()
+	warnings := c.replace(p, owners)
+	if c.exhausted() || c.failed || c.irregular || c.reshaped {
+		return nil, nil
+	}
+	n.revision.Retired = n.retired[len(p.retired):]
+	if c.splice(); c.reshaped {
+		return nil, nil
+	}
+	c.account()
+	return &n, warnings
+}
+
+// revisable reports whether the ledger describes p, and all inputs but the zone are unchanged.
+func (p *Program) revisable(z *zone.Zone, o *Options) bool {
+	if p == nil || p.compiler == nil {
+		return false
+	}
+	for i, apex := range p.with {
+		if o.With == nil || o.With(apex) != p.withs[i] {
+			return false
+		}
+	}
+	c := p.compiler
+	return c.generation == p.generation && o.Lenient == c.o.Lenient && o.Rankings == c.o.Rankings &&
+		len(p.retired) <= c.probed+spareTargets && z.Hash(nil) == p.zone.Hash(nil) && !z.Signed() && Declared(z)
+}
+
+// retain attaches the compiler to its program if that is likely to be revised.
+func (c *compiler) retain() {
+	if c.irregular || c.cutShort || c.o.Advise || !c.o.Revisable && len(c.steers) < manyPolicies {
+		return
+	}
+	c.tied = map[netip.Addr]bool{}
+	for i := range c.p.Nodes {
+		if n := &c.p.Nodes[i]; n.ties() {
+			for _, a := range n.Addrs {
+				c.tied[a] = true
+			}
+		}
+	}
+	c.p.compiler = c
+	c.rest()
+}
+
+// rest releases the memory that the next revision does not need.
+func (c *compiler) rest() {
+	c.z, c.p, c.steers, c.rules, c.owned, c.problems = nil, nil, nil, nil, nil, nil
+	c.o.With, c.o.Last = nil, nil
+	if len(c.specs) > keptSpecs {
+		c.specs = map[string]*parsedPolicy{}
+	}
+}
+
+// replace compiles the owners' new policies and retracts their old ones. In that order, a count
+// reaches zero only if the new version really has no use for the item.
+func (c *compiler) replace(old *Program, owners map[string]bool) (warnings []Problem) {
+	v := c.p.revision
+	add := func(owner []byte) {
+		owners[string(owner)] = true
+		for r := old.index.find(old.zone.Hash(owner), owner); r != nil; r = r.next {
+			v.Old = append(v.Old, r)
+		}
+		c.compileOwner(owner)
+	}
+	c.z, c.owned = c.p.zone, map[string][]*Rule{}
+	for _, owner := range slices.Sorted(maps.Keys(owners)) {
+		add([]byte(owner))
+	}
+	warnings, c.problems = c.problems, nil
+	// If there are fewer rules now, the last ones are recompiled to fill the gaps in the numbering.
+	for i := old.rules.Len() - len(v.Old) + len(c.rules); i < old.rules.Len(); i++ {
+		if owner := old.Rule(i).Owner; !owners[string(owner)] {
+			add(owner)
+		}
+	}
+	v.New, c.rules = c.rules, nil
+	c.z, c.sign = old.zone, -1
+	clear(c.owned)
+	for owner := range owners {
+		c.compileOwner([]byte(owner))
+	}
+	c.z, c.sign = c.p.zone, 1
+	return warnings
+}
+
+// compileOwner compiles the policies of one name.
+func (c *compiler) compileOwner(owner []byte) {
+	name, node, ok := policyNode(c.z, owner)
+	if !ok || c.failed {
+		return
+	}
+	c.steers = c.steers[:0]
+	for it := node.All(); it.Next(); {
+		c.declare(c.z, c.own, &raw{name, len(name) - len(c.z.Apex()), it.Set.Type, it.Set.TTL, it.Set.Records}, true)
+	}
+	for i := range c.steers {
+		c.steer(&c.steers[i])
+	}
+}
+
+// splice puts the revision's new rules in place of the old ones.
+func (c *compiler) splice() {
+	p, v := c.p, c.p.revision
+	if len(v.Old)+len(v.New) == 0 {
+		return
+	}
+	size := p.rules.Len() - len(v.Old) + len(v.New)
+	var numbers []int
+	p.index = p.index.clone(size)
+	for _, r := range v.Old {
+		p.index.remove(c.z.Hash(r.Owner), r.Owner)
+		p.eachOwnUnit(r, func(unit uint32) { c.freeUnits = append(c.freeUnits, unit) })
+		if r.Number < size {
+			numbers = append(numbers, r.Number)
+		}
+	}
+	for i := p.rules.Len(); i < size; i++ {
+		numbers = append(numbers, i)
+	}
+	p.rules = p.rules.Clone(size)
+	for i, r := range v.New {
+		c.install(r, numbers[i])
+	}
+	c.sign = -1
+	for _, r := range v.Old {
+		c.countRule(r)
+	}
+	c.sign = 1
+}
+
+// eachOwnUnit calls f for the units that belong to the rule alone: its addresses without a node.
+func (p *Program) eachOwnUnit(r *Rule, f func(unit uint32)) {
+	r.each(func(m *member) {
+		if p.node(m) == nil {
+			f(m.unit)
+		}
+	})
+}
+
+// UsedTargets iterates over the local slots and targets that have not been retired by Revise.
+func (p *Program) UsedTargets(yield func(int, Target) bool) {
+	retired := slices.Sorted(slices.Values(p.retired))
+	for i, t := range p.Targets {
+		if len(retired) > 0 && int(retired[0]) == i {
+			retired = retired[1:]
+		} else if !yield(i, t) {
+			return
+		}
+	}
+}
+
+// newPart returns a view of a revised program that lists only its new rules.
+func (p *Program) newPart() *Program {
+	part := *p
+	part.rules = paged.Of(p.revision.New)
+	return &part
+}
+
+// Continue gives a revised program the runtime state of its predecessor. The new rules inherit
+// their state from pasts, and must be evaluated with Rule.Next. It returns what they inherited.
+func (b *Bound) Continue(old *Bound, pasts []*RuleState, drains DrainIndex) (inherited []*RuleState) {
+	next, v := *old, b.revision
+	next.Program, next.Slots = b.Program, b.Slots
+	if *b = next; len(v.Old)+len(v.New) == 0 {
+		return nil
+	}
+	b.continueDrains(drains)
+	if b.Past.Len() == 0 {
+		return nil
+	}
+	// A revision never adds the zone's first ramp, so the previously served records are known.
+	inherited = b.newPart().inherit(pasts, true)
+	b.Past = b.Past.Clone(b.rules.Len())
+	for i, r := range v.New {
+		b.Past.Set(r.Number, inherited[i])
+	}
+	if b.Now.Len() > 0 {
+		b.Now = b.Now.Clone(b.rules.Len())
+		for _, r := range v.New {
+			b.Now.Set(r.Number, nil)
+		}
+	}
+	return inherited
+}
+
+// continueDrains updates Drained and Until for the revision's rules.
+func (b *Bound) continueDrains(drains DrainIndex) {
+	set, until := b.newPart().DrainedBy(drains)
+	if b.Drained != nil {
+		merged := make([]uint64, (b.units+63)/64)
+		copy(merged, b.Drained)
+		for _, r := range b.revision.Old {
+			b.eachOwnUnit(r, func(unit uint32) { merged[unit/64] &^= 1 << (unit % 64) })
+		}
+		for i := range set {
+			merged[i] |= set[i]
+		}
+		if slices.Max(merged) != 0 {
+			set = merged
+		}
+	}
+	if b.Drained = set; until == nil && b.Until.Len() == 0 {
+		return
+	}
+	b.Until = b.Until.Clone(b.rules.Len())
+	for i, r := range b.revision.New {
+		if b.Until.Set(r.Number, 0); until != nil {
+			b.Until.Set(r.Number, until[i])
+		}
+	}
+}
