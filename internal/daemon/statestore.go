@@ -23,7 +23,8 @@ import (
 type stateStore struct {
 	*instance
 	commands []zonestore.State // the entries written by the last save
-	leftOut  bool              // true if the last save omitted the health of some nodes
+	zones    encodedZones
+	leftOut  bool // true if the last save omitted the health of some nodes
 }
 
 const (
@@ -116,6 +117,7 @@ func withCounters(side, memory steer.Side) steer.Side {
 
 // Save stores drains, failover decisions, steering state and node health.
 func (s *stateStore) Save(all conditions.SavedState) error {
+	s.zones.update(all.Zones)
 	if err := s.saveCommands(&all); err != nil {
 		s.storeErrors.Add(1)
 		return err // stop here: stored rule state must never be newer than the commands
@@ -128,7 +130,7 @@ func (s *stateStore) Save(all conditions.SavedState) error {
 
 // saveCommands replaces the stored drains and active failover targets.
 func (s *stateStore) saveCommands(all *conditions.SavedState) error {
-	list := failoverStates(all.Zones)
+	list := failoverStates(s.zones)
 	for i, d := range all.Drains {
 		list = append(list, zonestore.State{Key: drainKey(all.Drains, i), From: d.From, Until: d.Until, Reason: d.Reason})
 	}
@@ -169,14 +171,13 @@ func drainKey(list []health.Drain, i int) zonestore.Key {
 
 // failoverStates returns the active failover targets of all zones as commands, in a deterministic order.
 // It picks up to maxStoredFailovers round-robin, so that a large zone can't crowd out the others.
-func failoverStates(zones map[string][]steer.Memory) (list []zonestore.State) {
+func failoverStates(zones encodedZones) (list []zonestore.State) {
 	var waiting [][]zonestore.State // one list per zone
-	for zone, memories := range zones {
-		if sides := zoneFailoverStates(zone, memories); len(sides) > 0 {
-			waiting = append(waiting, sides)
+	for _, z := range zones {
+		if len(z.failovers) > 0 && len(waiting) < maxStoredFailovers {
+			waiting = append(waiting, z.failovers)
 		}
 	}
-	slices.SortFunc(waiting, func(a, b []zonestore.State) int { return compareStates(a[0], b[0]) })
 	for len(waiting) > 0 {
 		for i, sides := range waiting {
 			if len(list) == maxStoredFailovers {
@@ -206,7 +207,7 @@ func zoneFailoverStates(zone string, memories []steer.Memory) (list []zonestore.
 // saveVerdicts stores node health together with the rule state derived from it, so that health is
 // never the older of the two.
 func (s *stateStore) saveVerdicts(all *conditions.SavedState) {
-	data, err := json.Marshal(all)
+	data, err := s.zones.marshal(*all)
 	kept := s.monitor.Export()
 	verdicts := make([]zonestore.Verdict, 0, len(kept))
 	for _, k := range kept {

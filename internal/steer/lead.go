@@ -21,28 +21,28 @@ type Side struct {
 	// Since is when the step became active. By is ByCommand, ByForce or "". Reason is the
 	// operator's reason or the cause of an automatic move. Server is the name server that decided,
 	// or "" for this one.
-	Since              time.Time
-	By, Reason, Server string
+	Since              time.Time `json:",omitzero"`
+	By, Reason, Server string    `json:",omitzero"`
 
 	// First is set for the first step in order=. Held is set if the step stays active although it
 	// is not up.
-	First, Held bool
+	First, Held bool `json:",omitzero"`
 	// Back is when an earlier step is due to take over, or zero if none is.
-	Back time.Time
+	Back time.Time `json:",omitzero"`
 	// Plain is set if a server without stored state would choose the same step.
-	Plain bool
+	Plain bool `json:",omitzero"`
 	// Role is set if a check has role=writable. Writers lists the writable steps, separated by
 	// commas. Alarm is the time since which there has been no writer or more than one; it is zero
 	// if there is exactly one or nothing is known yet.
-	Role    bool
-	Writers string
-	Alarm   time.Time
+	Role    bool      `json:",omitzero"`
+	Writers string    `json:",omitzero"`
+	Alarm   time.Time `json:",omitzero"`
 	// Commands and Turns determine the precedence of a shared decision: see decision.Decision.
-	Commands, Turns uint64
+	Commands, Turns uint64 `json:",omitzero"`
 	// Copy is set on a secondary, and Link is the state of its connection to the primary. Follows
 	// is set if this server does not move the failover automatically. Ahead is set if the primary
 	// has not published the decision yet.
-	Copy           bool
+	Copy           bool          `json:",omitzero"`
 	Link           decision.Link `json:"-"`
 	Follows, Ahead bool          `json:"-"`
 }

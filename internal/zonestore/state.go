@@ -68,17 +68,17 @@ func (s *Store) ReplaceStates(keep []State, forget []Key) error {
 			return err
 		}
 	}
+	forgotten := make(map[Key]bool, len(forget))
+	for _, k := range forget {
+		forgotten[k] = true
+	}
 	var note []byte
 	err := s.update(func(tx *bolt.Tx) error {
 		all, err := readStates(tx)
 		if err != nil {
 			return err
 		}
-		for _, k := range forget {
-			if i, found := find(all, k); found {
-				all = slices.Delete(all, i, i+1)
-			}
-		}
+		all = slices.DeleteFunc(all, func(s State) bool { return forgotten[s.Key] })
 		for _, state := range keep {
 			state.newer = nil // only readStates may set fields from newer releases
 			i, found := find(all, state.Key)

@@ -1,0 +1,75 @@
+package daemon
+
+import (
+	"bytes"
+	"encoding/json"
+	"slices"
+	"strings"
+
+	"geodns/internal/conditions"
+	"geodns/internal/steer"
+	"geodns/internal/zonestore"
+)
+
+// encodedZones caches the stored forms of each zone's rule state, sorted by name, so that a save
+// encodes only the zones that have changed.
+type encodedZones []encodedZone
+
+type encodedZone struct {
+	name      string
+	from      []steer.Memory
+	json      []byte // an object with this zone as its only member
+	err       error
+	failovers []zonestore.State
+}
+
+func encodeZone(name string, from []steer.Memory) encodedZone {
+	data, err := json.Marshal(map[string][]steer.Memory{name: from})
+	return encodedZone{name, from, data, err, zoneFailoverStates(name, from)}
+}
+
+// update replaces the cached state. It recognises an unchanged zone by the identity of its slice.
+func (e *encodedZones) update(zones map[string][]steer.Memory) {
+	list := (*e)[:0]
+	for _, z := range *e {
+		now := zones[z.name]
+		if len(now) == 0 {
+			continue
+		}
+		if len(now) != len(z.from) || &now[0] != &z.from[0] {
+			z = encodeZone(z.name, now)
+		}
+		list = append(list, z)
+	}
+	clear((*e)[len(list):])
+	if *e = list; len(list) == len(zones) {
+		return
+	}
+	byName := func(a, b encodedZone) int { return strings.Compare(a.name, b.name) }
+	for name, now := range zones {
+		if _, known := slices.BinarySearchFunc(list, encodedZone{name: name}, byName); !known {
+			*e = append(*e, encodeZone(name, now))
+		}
+	}
+	slices.SortFunc(*e, byName)
+}
+
+// marshal returns the same as json.Marshal(all), provided that e was updated with all.Zones.
+func (e encodedZones) marshal(all conditions.SavedState) ([]byte, error) {
+	const start = `{"Zones":{`
+	all.Zones = map[string][]steer.Memory{}
+	rest, err := json.Marshal(all)
+	if err != nil || len(e) == 0 {
+		return rest, err
+	}
+	members := make([][]byte, len(e))
+	for i, z := range e {
+		if z.err != nil {
+			return nil, z.err
+		}
+		members[i] = z.json[1 : len(z.json)-1]
+	}
+	members[0] = slices.Concat([]byte(start), members[0])
+	members[len(e)-1] = slices.Concat(members[len(e)-1], rest[len(start):])
+	return bytes.Join(members, []byte(",")), nil
+}
