@@ -22,7 +22,7 @@ type SavedState struct {
 // Store persists the runtime state across restarts.
 type Store interface {
 	Load() (SavedState, error)
-	// Save must not modify the state. Most unchanged zones have the same slice as in the last call.
+	// Save may retain the slices in Zones. They are immutable: a changed zone gets a new one.
 	Save(SavedState) error
 }
 
