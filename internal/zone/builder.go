@@ -33,11 +33,14 @@ type Builder struct {
 	early []wire.RR
 	aside []byte // deferred records; see deferRecord
 	late  map[string]*deferredRecords
+	// lateOrder lists the values of late in input order, so that equal inputs give equal arenas.
+	lateOrder []*deferredRecords
 }
 
 // deferredRecords tracks the records added to a name after its node was written.
 type deferredRecords struct {
-	head         int // offset of the name's last entry in Builder.aside, plus one
+	pos          uint32 // the position of the name's node
+	head         int    // offset of the name's last entry in Builder.aside, plus one
 	cname, other bool
 	only         map[wire.Type][]byte // RDATA of singleton types such as CNAME
 }
@@ -69,7 +72,7 @@ func (b *Builder) Reset(names int) {
 	}
 	b.apex, b.records, b.size = nil, 0, 0
 	b.cur.rel, b.cur.sets = b.cur.rel[:0], b.cur.sets[:0]
-	b.early, b.aside, b.late = nil, nil, nil
+	b.early, b.aside, b.late, b.lateOrder = nil, nil, nil, nil
 	if cap(b.places) > maxKeptPositions {
 		b.places = nil
 	}
@@ -181,13 +184,13 @@ func (b *Builder) deferRecord(pos uint32, rel []byte, rr *wire.RR) *Problem {
 	}
 	l := b.late[string(rel)]
 	if l == nil {
-		l = &deferredRecords{}
+		l = &deferredRecords{pos: pos}
 		for it := (Node{b.arena.at(pos)}).All(); it.Next(); {
 			data, _, _ := wire.NextRecord(it.Set.Records)
 			l.note(it.Set.Type)
 			l.keep(it.Set.Type, data)
 		}
-		b.late[string(rel)] = l
+		b.late[string(rel)], b.lateOrder = l, append(b.lateOrder, l)
 	}
 	if have, ok := l.only[rr.Type]; ok {
 		if wire.SameData(rr.Type, have, rr.Data) {
@@ -302,9 +305,8 @@ var noNS = &Problem{Rule: "no-ns", Message: "the apex has no NS record", Remedy:
 func (b *Builder) merge() (problems []*Problem) {
 	var d draft
 	var chain []int
-	for rel, l := range b.late {
-		pos, _ := b.place([]byte(rel))
-		d.load(Node{b.arena.at(pos)})
+	for _, l := range b.lateOrder {
+		d.load(Node{b.arena.at(l.pos)})
 		chain = chain[:0]
 		for at := l.head; at != 0; at = int(binary.BigEndian.Uint64(b.aside[at-1:])) {
 			chain = append(chain, at-1)
@@ -314,12 +316,12 @@ func (b *Builder) merge() (problems []*Problem) {
 			data, _, _ := wire.NextRecord(e[14:])
 			rr := wire.RR{Type: binary.BigEndian.Uint16(e[8:]), TTL: binary.BigEndian.Uint32(e[10:]), Data: data}
 			if p := d.add(&rr, true); p != nil {
-				problems = append(problems, at(rel, b.apex, p))
+				problems = append(problems, at(string(d.rel), b.apex, p))
 			}
 		}
 		b.write(&d, b.index.hashRel(d.rel))
 	}
-	b.late, b.aside = nil, nil
+	b.late, b.lateOrder, b.aside = nil, nil, nil
 	return problems
 }
 
@@ -419,18 +421,17 @@ func (z *Zone) settle(places []uint32) {
 // wasteful reports whether over a quarter of the arena is unreachable.
 func (z *Zone) wasteful() bool { return z.live < z.total/4*3 }
 
-// compact copies the reachable nodes into new memory.
+// compact copies the reachable nodes into new memory. It keeps their order, which makes Diff fast.
 func (z *Zone) compact() {
 	to := newArena(min(reserved+z.live, chunkSize))
 	places := make([]uint32, 0, z.index.names)
-	z.index.each(func(pos uint32) bool {
+	for pos := range z.positions().each {
 		n := Node{z.at(pos)}
 		size := n.size()
 		mem, place := to.alloc(size)
 		copy(mem, n.b[:size])
 		places = append(places, place)
-		return true
-	})
+	}
 	z.index = indexOf(places, &to, z.index.seed, len(places))
 	z.arena = to
 	z.refresh()

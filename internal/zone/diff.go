@@ -10,7 +10,9 @@ import (
 // Diff returns the changes that turn old into new, two versions of one zone. It runs in time linear
 // in the zone size. An RRset whose TTL changed is removed and added in full.
 func Diff(old, new *Zone) *Changeset {
-	return &Changeset{Del: old.recordsNotIn(new), Add: new.recordsNotIn(old)}
+	d := differ{old: old, new: new}
+	d.run()
+	return &d.Changeset
 }
 
 // SOAFirst moves the SOAs to the front, as in IXFR (RFC 1995 4).
@@ -24,30 +26,56 @@ func (c *Changeset) SOAFirst() {
 	}
 }
 
-// recordsNotIn returns the records that are in z but not in other.
-func (z *Zone) recordsNotIn(other *Zone) (list []wire.RR) {
+// differ compares two versions in arena order. Versions of a file list most names in the same
+// order, so it reads both arenas sequentially and needs the index only where the orders diverge.
+type differ struct {
+	Changeset
+	old, new *Zone
+	lookups  int // index look-ups, each of which misses the CPU cache in a large zone
+}
+
+func (d *differ) run() {
 	empty := Node{[]byte{0, 0, 0, 0}}
-	z.index.each(func(pos uint32) bool {
-		a := Node{z.at(pos)}
-		rel := a.Rel()
-		b, _, _, ok := other.index.find(&other.arena, other.index.hashRel(rel), nil, rel)
-		if !ok {
-			b = empty
-		}
-		var owner []byte // allocated only for names that differ
-		for it := a.All(); it.Next(); {
-			s := &it.Set
-			o := matching(b, s)
-			if o.TTL == s.TTL && bytes.Equal(o.Records, s.Records) {
+	unpaired := d.old.positions()
+	var next uint32 // the position after the last paired node of old
+	for pos := range d.new.positions().each {
+		is := Node{d.new.at(pos)}
+		if rel := is.Rel(); !unpaired.has(next) || !bytes.Equal(Node{d.old.at(next)}.Rel(), rel) {
+			d.lookups++
+			_, _, found, ok := d.old.index.find(&d.old.arena, d.old.index.hashRel(rel), nil, rel)
+			if !ok {
+				d.Add = d.new.recordsNotIn(d.Add, is, empty)
 				continue
 			}
-			if owner == nil {
-				owner = append(append(make([]byte, 0, len(rel)+len(z.apex)), rel...), z.apex...)
-			}
-			list = missing(list, owner, s, &o)
+			next = found
 		}
-		return true
-	})
+		was := Node{d.old.at(next)}
+		size := was.length()
+		if !bytes.HasPrefix(is.b, was.b[:size]) {
+			d.Del, d.Add = d.old.recordsNotIn(d.Del, was, is), d.new.recordsNotIn(d.Add, is, was)
+		}
+		unpaired.remove(next)
+		next += uint32(size+unit-1) / unit
+	}
+	for pos := range unpaired.each {
+		d.Del = d.old.recordsNotIn(d.Del, Node{d.old.at(pos)}, empty)
+	}
+}
+
+// recordsNotIn appends the records that are in n, a node of z, but not in other.
+func (z *Zone) recordsNotIn(list []wire.RR, n, other Node) []wire.RR {
+	var owner []byte // allocated only for names that differ
+	for it := n.All(); it.Next(); {
+		s := &it.Set
+		o := matching(other, s)
+		if o.TTL == s.TTL && bytes.Equal(o.Records, s.Records) {
+			continue
+		}
+		if owner == nil {
+			owner = slices.Concat(n.Rel(), z.apex)
+		}
+		list = missing(list, owner, s, &o)
+	}
 	return list
 }
 

@@ -144,11 +144,14 @@ func (s *Sets) Next() bool {
 }
 
 // size returns the node's size in octets, including padding.
-func (n Node) size() int {
+func (n Node) size() int { return (n.length() + unit - 1) &^ (unit - 1) }
+
+// length returns the node's size in octets without the padding, whose content is arbitrary.
+func (n Node) length() int {
 	at := len(n.b) - len(n.sets())
 	for {
 		if binary.BigEndian.Uint16(n.b[at:]) == 0 {
-			return (at + 2 + 3) &^ 3
+			return at + 2
 		}
 		at += setHeader + int(binary.BigEndian.Uint16(n.b[at+6:]))
 	}

@@ -1,0 +1,44 @@
+package zone
+
+import "math/bits"
+
+// positionSet is a set of arena positions, with one bitmap per chunk.
+type positionSet [][]uint64
+
+// positions returns the positions of the nodes in this version. The arena alone can't tell them
+// from the nodes of other versions.
+func (z *Zone) positions() positionSet {
+	s := make(positionSet, len(z.chunks))
+	for i, c := range z.chunks {
+		if i == len(s)-1 {
+			c = c[:z.used]
+		}
+		s[i] = make([]uint64, len(c)/unit/64+1)
+	}
+	z.index.each(func(pos uint32) bool {
+		s[pos>>chunkShift][pos&chunkMask/64] |= 1 << (pos % 64)
+		return true
+	})
+	return s
+}
+
+// has reports whether the set contains pos, which may be outside the arena.
+func (s positionSet) has(pos uint32) bool {
+	chunk, word := int(pos>>chunkShift), int(pos&chunkMask/64)
+	return chunk < len(s) && word < len(s[chunk]) && s[chunk][word]>>(pos%64)&1 != 0
+}
+
+func (s positionSet) remove(pos uint32) { s[pos>>chunkShift][pos&chunkMask/64] &^= 1 << (pos % 64) }
+
+// each yields the positions in ascending order.
+func (s positionSet) each(yield func(pos uint32) bool) {
+	for chunk, words := range s {
+		for i, w := range words {
+			for ; w != 0; w &= w - 1 {
+				if !yield(uint32(chunk)<<chunkShift | uint32(i*64+bits.TrailingZeros64(w))) {
+					return
+				}
+			}
+		}
+	}
+}
