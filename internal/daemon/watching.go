@@ -27,7 +27,7 @@ func (d *instance) follow(ctx context.Context) {
 			case <-ctx.Done():
 				return
 			case b := <-d.watcher.Batches():
-				if r := d.reloadZones(loadOptions{ScanOptions: zonedir.ScanOptions{Names: b.Names}}); r.Error != "" {
+				if r := d.reloadZones(loadOptions{ScanOptions: b.ScanOptions}); r.Error != "" {
 					d.log.Error("cannot read zone files: still serving the previous versions", "event", "zone-files-read-failed", "error", r.Error)
 				}
 			}

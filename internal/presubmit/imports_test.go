@@ -49,7 +49,7 @@ var mayImport = map[string][]string{
 
 	// What changes the snapshot.
 	"internal/zonefile":  {"wire"},
-	"internal/zonedir":   {"wire", "zone", "zonefile", "steer", "steer/positions"},
+	"internal/zonedir":   {"background", "wire", "zone", "zonefile", "steer", "steer/positions"},
 	"internal/zonestore": {"zone", "wire"},
 	"internal/guard":     nil,
 	"internal/probe":     {"guard", "health", "steer/record", "wire"},
@@ -90,6 +90,7 @@ var mayImport = map[string][]string{
 	"internal/page/mkland": {"page"},
 
 	"internal/atomicfile": nil,
+	"internal/background": nil,
 
 	// For new users.
 	"internal/demo":    {"config", "control"},

@@ -25,6 +25,9 @@ func (s *scan) compare(f *file, r *reading) {
 // is an unmounted file system or a partial checkout, so their zones are kept until the files
 // return. Each kept zone is reported once in results.
 func (t *reconciler) limit(away []string, readings []reading) (gone []string, results []Result) {
+	if len(away) == 0 {
+		return nil, nil
+	}
 	made := map[string]bool{}
 	for i := range readings {
 		made[string(readings[i].Apex)] = true

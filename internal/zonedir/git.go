@@ -13,8 +13,9 @@ import (
 //
 // It is read-only while a scan's loaders run.
 type gitTree struct {
-	dir   string // the directory of the index; "" outside a work tree
-	stale stamp  // a lock that timed out, probably left by a crashed git
+	dir     string // the directory of the index; "" outside a work tree
+	stale   stamp  // a lock that timed out, probably left by a crashed git
+	scanned stamp  // the index of the last checkout that was scanned completely
 }
 
 // gitState is a snapshot of git's lock and index.
@@ -85,25 +86,39 @@ func (s *scan) waitsForGit() bool {
 	return time.Since(s.start) <= gitPatience*s.Patience && !s.ended.Load()
 }
 
-// awaitGit waits for git to finish and returns the last observed state. A lock that is unchanged
-// for Patience is considered stale and ignored from then on.
+// checkoutPatience is how long one checkout may keep replacing files, as a multiple of Patience.
+const checkoutPatience = 12
+
+// awaitGit waits for git to finish and returns the last observed state. If neither the lock nor the
+// directory changes for Patience, the lock is considered stale and ignored from then on.
 func (s *scan) awaitGit() gitState {
-	var lock stamp
-	var since time.Time
+	var lock, dir stamp
+	var since, progress time.Time
 	for ; ; time.Sleep(retryEvery) {
 		now := s.git.state()
 		if !s.git.locked(now) {
 			return now
+		}
+		if st := stampWithin(s.root, "."); st != dir || now.lock != lock {
+			dir, progress = st, time.Now()
 		}
 		switch {
 		case s.ended.Load(), now.lock != lock && !since.IsZero() && !s.waitsForGit():
 			return now
 		case now.lock != lock:
 			lock, since = now.lock, time.Now()
-		case time.Since(since) > s.Patience:
+		case time.Since(progress) > s.Patience, time.Since(since) > checkoutPatience*s.Patience:
 			s.git.stale = lock
 			return now
 		}
+	}
+}
+
+// coverCheckout extends the scan to all files if its names may be only part of a checkout.
+func (s *scan) coverCheckout(now gitState) {
+	s.listed = now
+	if !s.o.All && now.index != s.git.scanned && now.index != s.o.index {
+		s.names = nil
 	}
 }
 

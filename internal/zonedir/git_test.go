@@ -1,6 +1,7 @@
 package zonedir
 
 import (
+	"os"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -61,5 +62,61 @@ func TestCheckoutDuringSlowScan(t *testing.T) {
 		if z := got[1].Zone; z == nil || z.Serial() != 2 {
 			t.Errorf("the replaced file was not read: %v", got[1].Findings)
 		}
+	})
+}
+
+// Regression: a batch that closed in the middle of a checkout was served without the other files.
+func TestPartialBatchCoversCheckout(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := inGit(t)
+		f.checkout()
+		f.write("a.test.zone", text(2, 1))
+		only := ScanOptions{Names: []string{"a.test.zone"}}
+		f.expect(only, "a.test.zone a.test. 2", "b.test.zone b.test. 2")
+		f.write("c.test.zone", text(2, 1))
+		f.expect(only)
+	})
+}
+
+// Regression: the lock of a checkout that took longer than Patience was treated as stale.
+func TestLongCheckout(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := inGit(t)
+		f.dir.Patience = time.Second / 2
+		f.checkout()
+		for i := range time.Duration(3) {
+			time.AfterFunc((i+1)*time.Second/4, func() { f.must(os.Chtimes(f.at, time.Now(), time.Now())) })
+		}
+		f.changed("b.test.zone b.test. 2")
+	})
+}
+
+// Regression: files read before a checkout were served with files read after it.
+func TestCheckoutWhileReading(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := inGit(t)
+		f.write("a.test.zone", text(2, 1))
+		f.write("b.test.zone", text(7, 1))
+		f.write("c.test.zone", text(2, 1)+"; the scan waits for the end of this line")
+		time.AfterFunc(time.Second/2, func() {
+			f.checkout()
+			f.write("c.test.zone", text(2, 1))
+			f.write("d.test.zone", text(2, 1))
+		})
+		f.changed("a.test.zone a.test. 2", "b.test.zone b.test. 2", "c.test.zone c.test. 2", "d.test.zone d.test. 2")
+	})
+}
+
+// The watcher waits for a short checkout, so that the scan need not examine the other files.
+func TestShortCheckoutScansOnlyItsFiles(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := inGit(t)
+		w := &Watcher{dir: f.dir, o: WatchOptions{Most: time.Minute}.withDefaults(), settled: time.NewTimer(time.Hour), names: []string{"b.test.zone"}}
+		f.write("c.test.zone", text(2, 1)) // only a full scan finds this
+		f.checkout()
+		for w.touch(); !w.due(); w.checkGit() {
+			<-w.settled.C
+		}
+		f.expect(w.batch().ScanOptions, "b.test.zone b.test. 2")
 	})
 }

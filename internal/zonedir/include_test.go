@@ -119,3 +119,23 @@ func TestConfigMap(t *testing.T) {
 	f.changed("a.test.zone a.test. 2", "b.test.zone b.test. gone", "c.test.zone c.test. 2")
 	f.changed()
 }
+
+// Regression: a file that was read just after it was written was parsed again by the next scan.
+func TestRecentFileIsParsedOnce(t *testing.T) {
+	f, parsed := newFolder(t), 0
+	f.dir.Accept = func(list []*Result) { parsed += len(list) }
+	f.write("hosts", "x A 192.0.2.1\n")
+	f.write("a.test.zone", text(1, 1, "$INCLUDE hosts"))
+	f.changed("a.test.zone a.test. 1")
+	if f.changed(); parsed != 1 {
+		t.Errorf("parsed %d times", parsed)
+	}
+	// Simulate a write that leaves the timestamps unchanged.
+	f.write("hosts", "x A 192.0.2.2\n")
+	info, err := os.Stat(f.path("hosts"))
+	f.must(err)
+	stamps, now := f.dir.files["a.test.zone"].stamps, stampOf("hosts", info)
+	now.young, now.sum = true, stamps[1].sum
+	stamps[1] = now
+	f.changed("a.test.zone a.test. 1")
+}

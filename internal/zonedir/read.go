@@ -139,7 +139,7 @@ func (a *attempt) open(name string) {
 		return
 	}
 	if a.note(f, name, info); !a.writer {
-		a.compile(f, origin, info.Size())
+		a.compile(a.hashing(f), origin, info.Size())
 	}
 }
 
@@ -177,7 +177,11 @@ func (a *attempt) compile(f io.Reader, origin []byte, size int64) {
 	const lineLength = 24 // rough average in octets, only a sizing hint
 	r, b := &a.r, a.builder
 	r.Places = positions.In(r.File)
-	b.Reset(int(min(size/lineLength, 1<<20)))
+	names := min(size/lineLength, 1<<20)
+	if last := a.files[r.name()]; last != nil && last.names > 0 {
+		names = int64(last.names) // avoids resizing the index
+	}
+	b.Reset(int(names))
 	options := zonefile.Options{File: r.File, Origin: origin, Open: a.include, MaxSize: a.MaxSize, Strings: r.Places.Strings()}
 	broken := false
 	var soa zonefile.Pos
@@ -185,7 +189,7 @@ func (a *attempt) compile(f io.Reader, origin []byte, size int64) {
 		broken = broken || found.Severity == zonefile.Error
 		r.Findings = append(r.Findings, found)
 	}
-	stats, err := zonefile.Parse(io.TeeReader(f, a.hash), options, func(rr *wire.RR, pos zonefile.Pos) error {
+	stats, err := zonefile.Parse(f, options, func(rr *wire.RR, pos zonefile.Pos) error {
 		if a.ended.Load() {
 			return zonefile.ErrStop
 		}
@@ -237,10 +241,27 @@ func (a *attempt) sumOf(r *reading) uint64 {
 	return a.hash.Sum64()
 }
 
-// hashed is an included file whose contents are hashed as they are read.
+// hashed is a file whose contents are hashed as they are read, both for its own stamp and together
+// with the zone's other files.
 type hashed struct {
-	io.Reader
-	io.Closer
+	io.ReadCloser
+	attempt *attempt
+	stamp   int // index in the reading's stamps
+	own     xxhash.Digest
+}
+
+// hashing wraps the file that was last passed to note.
+func (a *attempt) hashing(f *os.File) *hashed {
+	return &hashed{f, a, len(a.r.stamps) - 1, *xxhash.New()}
+}
+
+// Read implements io.Reader.
+func (h *hashed) Read(p []byte) (int, error) {
+	n, err := h.ReadCloser.Read(p)
+	_, _ = h.attempt.hash.Write(p[:n])
+	_, _ = h.own.Write(p[:n])
+	h.attempt.r.stamps[h.stamp].sum = h.own.Sum64()
+	return n, err
 }
 
 // include opens a file for $INCLUDE. It must be inside the directory, so that zone authors can't
@@ -262,7 +283,7 @@ func (a *attempt) include(name string) (io.ReadCloser, error) {
 		return nil, err
 	}
 	a.note(f, rel, info)
-	return hashed{io.TeeReader(f, a.hash), f}, nil
+	return a.hashing(f), nil
 }
 
 // OpenWithin opens a file for $INCLUDE. The file must be inside root.
@@ -304,4 +325,24 @@ func message(err error) string {
 		return p.Err.Error()
 	}
 	return err.Error()
+}
+
+// takesLong reports whether reading the files is likely to take more than a few milliseconds.
+// Shorter reads run at normal priority, because on a busy machine a starved thread can stall the
+// garbage collector and therefore all queries.
+func (d *Dir) takesLong(names []string) bool {
+	const limit, perFile, perRecord = 256 << 10, 4 << 10, 32 // in octets of zone text
+	var work int64
+	for _, name := range names {
+		if info, err := os.Stat(filepath.Join(d.path, name)); err == nil {
+			work += info.Size()
+		}
+		if f := d.files[name]; f != nil {
+			work += perRecord * int64(f.records) // covers $INCLUDE and $GENERATE
+		}
+		if work += perFile; work > limit {
+			return true
+		}
+	}
+	return false
 }

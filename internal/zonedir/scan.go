@@ -3,17 +3,26 @@ package zonedir
 import (
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"runtime"
 	"slices"
+	"strings"
 	"sync"
 	"time"
+
+	"github.com/cespare/xxhash/v2"
+
+	"geodns/internal/background"
 )
 
 // retryEvery is how often a scan checks whether a writer has finished.
 const retryEvery = 2 * time.Millisecond
+
+// maxIdleTime is how long a slow read uses only idle CPU time.
+const maxIdleTime = 5 * time.Second
 
 // scan is one pass over the directory.
 type scan struct {
@@ -27,6 +36,7 @@ type scan struct {
 	names    map[string]bool // o.Names as a set; nil for all files
 	done     map[string]bool // files that were read in this pass
 	gitBusy  bool            // git was busy while the files were listed
+	listed   gitState        // git's state when the files were listed
 }
 
 // begin opens the directory and starts a scan.
@@ -54,6 +64,28 @@ func (d *Dir) begin(o ScanOptions) (*scan, error) {
 	return s, nil
 }
 
+// readChanged lists the files and reads those that changed. If git changes the work tree meanwhile,
+// it catches up, so that all readings belong to one commit.
+func (s *scan) readChanged() (there []string, readings []reading, err error) {
+	for {
+		if there, err = s.list(); err != nil {
+			return nil, nil, err
+		}
+		readings = slices.DeleteFunc(readings, func(r reading) bool { return !s.unchanged(r.stamps) })
+		clear(s.done)
+		for i := range readings {
+			s.done[readings[i].name()] = true
+		}
+		kept := readings
+		if readings = append(s.read(s.todo(there)), kept...); len(kept) > 0 {
+			slices.SortFunc(readings, func(a, b reading) int { return strings.Compare(a.File, b.File) })
+		}
+		if s.git.state() == s.listed || !s.waitsForGit() {
+			return there, readings, nil
+		}
+	}
+}
+
 // list returns the existing zone files that the scan covers, sorted.
 func (s *scan) list() ([]string, error) {
 	names, err := s.listBetweenCheckouts()
@@ -68,6 +100,7 @@ func (s *scan) list() ([]string, error) {
 func (s *scan) listBetweenCheckouts() ([]string, error) {
 	for {
 		before := s.awaitGit()
+		s.coverCheckout(before)
 		names, err := s.listOnce()
 		if err != nil || !s.git.locked(before) && s.git.state() == before {
 			return names, err
@@ -137,6 +170,9 @@ func (s *scan) missingFiles(there []string) (names []string) {
 // todo returns the files that must be read.
 func (s *scan) todo(there []string) (names []string) {
 	for _, name := range there {
+		if s.done[name] {
+			continue
+		}
 		f := s.files[name]
 		if s.o.All || f == nil || s.o.Force && f.reported.what == shrunk || f.reported.what == broken && s.size != s.MaxSize || s.free(name) || s.changed(f) {
 			names = append(names, name)
@@ -153,12 +189,45 @@ func (s *scan) free(name string) bool {
 	return waits && !owned
 }
 
-// changed reports whether a file or one of its includes may have changed.
+// changed reports whether a file must be read again. A refused file is retried for as long as its
+// timestamps are inconclusive.
 func (s *scan) changed(f *file) bool {
-	if len(f.stamps) == 0 {
-		return true
+	return f.reported.what != good && slices.ContainsFunc(f.stamps, func(st stamp) bool { return st.young }) || !s.unchanged(f.stamps)
+}
+
+// unchanged reports whether a file and its includes are as they were read. Where timestamps are
+// inconclusive, it compares hashes, which is far cheaper than parsing, and updates the stamps.
+func (s *scan) unchanged(stamps []stamp) bool {
+	now := time.Now()
+	if len(stamps) == 0 || !s.steady(stamps) {
+		return false
 	}
-	return slices.ContainsFunc(f.stamps, func(st stamp) bool { return st.young }) || !s.steady(f.stamps)
+	for i, st := range stamps {
+		if st.young && !s.sameContent(st, i > 0) {
+			return false
+		}
+		stamps[i].young = st.young && st.readAt(now).young
+	}
+	return true
+}
+
+// sameContent reports whether a file still has the hash in its stamp.
+func (s *scan) sameContent(st stamp, included bool) bool {
+	open, name := os.OpenFile, filepath.Join(s.path, st.name)
+	if included {
+		open, name = s.root.OpenFile, st.name
+	}
+	f, err := open(name, OpenFlags, 0)
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	if _, err := Regular(f); err != nil {
+		return false
+	}
+	hash := xxhash.New()
+	_, err = io.CopyN(hash, f, st.size)
+	return err == nil && hash.Sum64() == st.sum
 }
 
 // steady reports whether files still match their stamps. The first stamp is for the zone file,
@@ -206,19 +275,19 @@ func (s *scan) read(names []string) []reading {
 // priority.
 func (s *scan) each(n int, yield bool, f func(l *loader, i int)) {
 	next := make(chan int)
-	var threads readers
-	defer time.AfterFunc(maxIdleTime, threads.raise).Stop()
+	work := func() {
+		l := newLoader(s)
+		for i := range next {
+			f(l, i)
+		}
+	}
 	var wg sync.WaitGroup
 	for range min(runtime.NumCPU(), n) {
-		wg.Go(func() {
-			if yield {
-				defer threads.leave(threads.yield())
-			}
-			l := newLoader(s)
-			for i := range next {
-				f(l, i)
-			}
-		})
+		if yield {
+			wg.Go(func() { background.Run(maxIdleTime, work) })
+		} else {
+			wg.Go(work)
+		}
 	}
 	for i := range n {
 		next <- i

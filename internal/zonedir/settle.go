@@ -162,7 +162,7 @@ func (t *reconciler) take(r *reading) bool {
 	}
 	f.reported = now
 	if r.Zone != nil {
-		f.loaded, f.records = true, r.Stats.Records
+		f.loaded, f.records, f.names = true, r.Stats.Records, r.Zone.Names()
 	}
 	t.states.note(name, &r.Result)
 	return true

@@ -17,6 +17,7 @@ type stamp struct {
 	// young means that the file was read so soon after a write that another write could have the
 	// same timestamp.
 	young bool
+	sum   uint64 // hash of the content that was read
 }
 
 // mtimeResolution is the gap between two writes that guarantees different timestamps. Some file systems
@@ -55,8 +56,8 @@ func (s stamp) readAt(now time.Time) stamp {
 	return s
 }
 
-// same reports whether two stamps are equal, ignoring young.
+// same reports whether two stamps are equal, ignoring young and sum.
 func (s stamp) same(other stamp) bool {
-	s.young, other.young = false, false
+	s.young, s.sum = other.young, other.sum
 	return s == other
 }

@@ -55,10 +55,10 @@ type WatchOptions struct {
 	open func() (notifier, error)
 }
 
-// Batch is a set of files to scan with d.Scan(ScanOptions{Names: batch.Names}).
+// Batch is a set of files to scan with d.Scan(batch.ScanOptions).
 type Batch struct {
-	// Names lists the zone files that may have changed. Nil means all files.
-	Names []string
+	// ScanOptions names the zone files that may have changed.
+	ScanOptions
 	// Since is when the first of the changes was noticed.
 	Since time.Time
 }
@@ -80,7 +80,8 @@ type Watcher struct {
 	names     []string        // pending as a list
 	all       bool            // the next batch covers all files
 	first     time.Time       // time of the first pending event
-	last      time.Time
+	quiet     time.Time       // when the quiet period ends; zero until git is seen idle after the last event
+	index     stamp           // git's index when it was seen idle
 	settled   *time.Timer
 	pollTimer *time.Timer
 }
@@ -184,6 +185,7 @@ func (w *Watcher) run() {
 			w.first = time.Now().Add(-w.o.Most) // Make the batch due immediately.
 			w.schedule()
 		case <-w.settled.C:
+			w.checkGit()
 		case out <- w.batch():
 			w.pending, w.names, w.all, w.first = map[string]bool{}, nil, false, time.Time{}
 		}
@@ -228,19 +230,41 @@ func (w *Watcher) everything() {
 
 // touch postpones the next batch.
 func (w *Watcher) touch() {
-	w.last = time.Now()
+	w.quiet = time.Time{}
 	if w.first.IsZero() {
-		w.first = w.last
+		w.first = time.Now()
 	}
-	w.settled.Reset(time.Until(w.dueAt()))
+	w.wake()
+}
+
+// checkGit starts the second half of the quiet period once git is idle. By its end, all events of
+// the checkout have arrived, so the scan need not examine the other files.
+func (w *Watcher) checkGit() {
+	if w.first.IsZero() || !w.quiet.IsZero() {
+		return
+	}
+	var git gitTree
+	git.find(w.dir.places.real())
+	if now := git.state(); !git.locked(now) || w.dir.Stale() != "" {
+		w.quiet, w.index = time.Now().Add(w.o.Settle/2), now.index
+	}
+	w.wake()
+}
+
+// wake sets the timer for the next half of the quiet period, or for when the batch is due.
+func (w *Watcher) wake() {
+	wait := w.o.Settle / 2
+	if left := time.Until(w.dueAt()); left > 0 {
+		wait = min(wait, left)
+	}
+	w.settled.Reset(wait)
 }
 
 func (w *Watcher) dueAt() time.Time {
-	quiet, most := w.last.Add(w.o.Settle), w.first.Add(w.o.Most)
-	if most.Before(quiet) {
+	if most := w.first.Add(w.o.Most); w.quiet.IsZero() || most.Before(w.quiet) {
 		return most
 	}
-	return quiet
+	return w.quiet
 }
 
 // due reports whether a batch is ready to send.
@@ -253,7 +277,11 @@ func (w *Watcher) batch() Batch {
 	if w.all {
 		return Batch{Since: w.first}
 	}
-	return Batch{Names: w.names, Since: w.first}
+	b := Batch{ScanOptions{Names: w.names}, w.first}
+	if !w.quiet.IsZero() && !time.Now().Before(w.quiet) {
+		b.index = w.index
+	}
+	return b
 }
 
 // failed schedules a full scan after a notifier error, because events may have been lost.

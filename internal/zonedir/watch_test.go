@@ -48,7 +48,7 @@ func (f *watched) next() Batch {
 	select {
 	case b := <-f.w.Batches():
 		f.batches = append(f.batches, b)
-		results, err := f.dir.Scan(ScanOptions{Names: b.Names})
+		results, err := f.dir.Scan(b.ScanOptions)
 		if err != nil {
 			f.Log(err) // The directory may be missing briefly.
 		}
@@ -88,7 +88,7 @@ func (f *watched) calm() {
 	for {
 		select {
 		case b := <-f.w.Batches():
-			results, err := f.dir.Scan(ScanOptions{Names: b.Names})
+			results, err := f.dir.Scan(b.ScanOptions)
 			f.must(err)
 			f.publish(results)
 		case <-time.After(100 * time.Millisecond):

@@ -57,7 +57,7 @@ type Dir struct {
 	// changed between scans.
 	MaxSize int64
 	// Patience limits the total time that a scan waits for files that are open for writing. It is
-	// also the timeout for a single git lock.
+	// also the timeout for a git lock while the directory does not change.
 	Patience time.Duration
 	// Quiet is how long a file must be unchanged when writers can't be detected, and how long it
 	// must be missing to count as deleted. The first scan doesn't wait.
@@ -84,6 +84,7 @@ type file struct {
 	stamps      []stamp // for the file and its includes; nil forces a read
 	apex        []byte  // the zone that it owns, or nil
 	records     int     // records in the accepted version
+	names       int     // names in the accepted version, or 0 if unknown
 	reported    verdict // the last outcome reported
 	loaded      bool    // a valid version has been loaded
 	nameDiffers bool    // the file is not named after its zone
@@ -165,10 +166,14 @@ type ScanOptions struct {
 	// All reads and reports every file, changed or not.
 	All bool
 	// Names restricts the scan to these files, ignoring any that are not zone files. Nil means all
-	// current and previously known files.
+	// current and previously known files. Unless All is set, the scan also covers the rest of a git
+	// checkout.
 	Names []string
 	// Force accepts changes that the shrink limit would refuse or has refused.
 	Force bool
+
+	// index is the version of git's index for which Names is complete, if known.
+	index stamp
 }
 
 // Scan reads changed files in parallel and returns a Result for each modified or deleted file,
@@ -180,15 +185,17 @@ func (d *Dir) Scan(o ScanOptions) ([]Result, error) {
 		return nil, err
 	}
 	defer s.root.Close()
-	there, err := s.list()
+	there, readings, err := s.readChanged()
 	if err != nil {
 		return nil, err
 	}
-	readings := s.read(s.todo(there))
 	if d.ended.Load() {
 		return nil, nil
 	}
 	d.size = d.MaxSize
+	if s.names == nil || !o.All {
+		d.git.scanned = s.listed.index
+	}
 	t := &reconciler{s, map[string]string{}, map[string]file{}}
 	away, results := t.limit(s.missingFiles(there), readings)
 	for _, name := range away {

@@ -105,8 +105,8 @@ func TestWatch(t *testing.T) {
 	}
 	holder := world.NewHolder()
 	p := publish.New(conditions.New(holder, conditions.Options{}), publish.Options{})
-	follow := func(names []string) {
-		results, err := dir.Scan(zonedir.ScanOptions{Names: names})
+	follow := func(o zonedir.ScanOptions) {
+		results, err := dir.Scan(o)
 		if err != nil {
 			t.Error(err)
 		}
@@ -124,7 +124,7 @@ func TestWatch(t *testing.T) {
 		}
 		p.Publish(changes)
 	}
-	follow(nil)
+	follow(zonedir.ScanOptions{})
 	a := newAsker(t, r.history)
 	a.wg.Go(func() {
 		for {
@@ -132,7 +132,7 @@ func TestWatch(t *testing.T) {
 			case <-a.stop:
 				return
 			case b := <-w.Batches():
-				follow(b.Names)
+				follow(b.ScanOptions)
 			}
 		}
 	})

@@ -1,0 +1,44 @@
+package background
+
+import (
+	"testing"
+
+	"golang.org/x/sys/unix"
+)
+
+// TestYield checks a worker's scheduling class in the kernel. yield lowers it and raise lifts it
+// again, if permitted. Threads that start after raise or have already left are unaffected.
+func TestYield(t *testing.T) {
+	var w workers
+	done := make(chan struct{})
+	go func() { // the thread exits with the goroutine
+		defer close(done)
+		thread := w.yield()
+		low := schedBatch
+		if mayRaise() {
+			low = schedIdle
+		}
+		expectClass(t, thread, low)
+		if low == schedIdle {
+			w.raise()
+			expectClass(t, thread, schedBatch)
+		}
+		w.leave(thread)
+		if len(w.threads) != 0 {
+			t.Errorf("%v are kept of threads that left", w.threads)
+		}
+	}()
+	<-done
+}
+
+func expectClass(t *testing.T, thread, want int) {
+	t.Helper()
+	attr, err := unix.SchedGetAttr(thread, 0)
+	if err != nil {
+		t.Error(err)
+		return
+	}
+	if int(attr.Policy) != want {
+		t.Errorf("the thread is of the scheduler's class %d, want %d", attr.Policy, want)
+	}
+}
