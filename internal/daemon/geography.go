@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"time"
 
+	"geodns/internal/background"
 	"geodns/internal/config"
 	"geodns/internal/geo"
 	"geodns/internal/geo/builtin"
@@ -104,12 +105,18 @@ func (g *geography) watch(ctx context.Context, changed func()) {
 	}
 }
 
-// reloadGeography reloads the geolocation files and recompiles steering if they changed.
+// reloadGeography reloads the geolocation files and ranks the sites again if they changed.
 func (d *instance) reloadGeography() {
 	d.reloading.Lock()
 	defer d.reloading.Unlock()
-	if t, changed := d.geography.reload(); changed {
+	defer d.tuneGC()()
+	var t *geo.Table
+	var changed bool
+	// Zone reloads wait meanwhile, so a busy machine must not starve this work for long.
+	run := func(f func()) { background.Run(time.Second, f) }
+	run(func() { t, changed = d.geography.reload() })
+	if changed {
 		d.geography.logSources(t)
-		d.publisher.SetRankings(steer.NewRankings(func() *geo.Table { return t }))
+		d.publisher.Rankings().SetTable(t, run)
 	}
 }

@@ -51,8 +51,9 @@ func (c *Chooser) Alias(m *Moment, r *Rule, t *Trace) (records []byte, res Resul
 	t.begin(r, V4)
 	var order []SiteID
 	if r.ranking != nil {
-		if order, res.Scope = r.ranking.order(&m.Client, &c.scratch); len(order) < len(r.sites) && order != nil {
-			order, res.Scope = r.ranking.rest(&m.Client, &c.scratch)
+		k := r.ranking.Load()
+		if order, res.Scope = k.order(&m.Client, &c.scratch); len(order) < len(r.sites) && order != nil {
+			order, res.Scope = k.rest(&m.Client, &c.scratch)
 		}
 		t.ranked(order, res.Scope)
 		if order == nil && r.def != NoSite && c.aliasAt(m, r, r.def, &res, t) {

@@ -67,6 +67,7 @@ type Chooser struct {
 	// nearest sites have all been tried.
 	beyond      []SiteID
 	beyondScope uint8
+	ranking     *Ranking // the one used by the choice in progress
 	scores      [MaxMembers]uint64
 	sums        [MaxSites]uint64 // weight per site: see family.weigh
 	// passed[:passing] lists the sites that were skipped for this client (see passes). seen marks
@@ -89,11 +90,20 @@ func (c *Chooser) Address(m *Moment, r *Rule, f Family, t *Trace) Result {
 	res := Result{Site: NoSite, Unsteady: r.unsteady(m)}
 	fam := &r.family[f]
 	t.begin(r, f)
-	order := c.siteOrder(m, r, &res, t)
+	order, ranking := c.siteOrder(m, r, &res, t)
 	spread := r.spread != nil && m.passing(r, &res)
 	if !t.on() && !spread && c.quick(m, r, fam, order, &res) {
 		return res
 	}
+	c.ranking = ranking
+	res = c.fullChain(m, r, f, spread, order, res, t)
+	c.ranking = nil // an idle worker must not keep old geolocation data in memory
+	return res
+}
+
+// fullChain completes a choice that quick cannot make.
+func (c *Chooser) fullChain(m *Moment, r *Rule, f Family, spread bool, order []SiteID, res Result, t *Trace) Result {
+	fam := &r.family[f]
 	// Try live records first, then fall back according to empty=.
 	if c.collect(m, r, f, pass{Normal, true, spread}, order, &res, t) || c.collect(m, r, f, pass{BelowFloor, false, spread}, order, &res, t) {
 		c.pick(m, r, fam, &res, t)

@@ -132,7 +132,7 @@ type compiler struct {
 	owned          map[string][]*Rule       // by owner
 	specs          map[string]*parsedPolicy // by RDATA
 	targets        map[Target]uint32
-	ranked         map[string]*Ranking // see ruleBuilder.ranking
+	ranked         map[string]*siteSet // see ruleBuilder.ranking
 	steers         []steering
 	advised        map[string]bool // advice already given for this zone
 	onePoint       map[string]bool // see undivided

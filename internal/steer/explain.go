@@ -146,7 +146,7 @@ func (r *Rule) Rank(c *Client) []Ranked {
 	if r.ranking == nil {
 		return nil
 	}
-	k := r.ranking
+	k := r.ranking.Load()
 	var s scratch
 	order, _ := k.rest(c, &s)
 	out := make([]Ranked, len(order))

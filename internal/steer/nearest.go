@@ -37,7 +37,7 @@ func (b *ruleBuilder) rank() {
 
 // ranking returns the ranking of the rule's sites. Many names share the same sites, so it is cached
 // by site indexes, which are cheaper to compare than full definitions.
-func (b *ruleBuilder) ranking() *Ranking {
+func (b *ruleBuilder) ranking() *siteSet {
 	var key []byte
 	for _, at := range b.rule.sites {
 		key = binary.BigEndian.AppendUint32(key, uint32(at))
@@ -50,7 +50,7 @@ func (b *ruleBuilder) ranking() *Ranking {
 	if k == nil {
 		k = b.o.Rankings.get(b.rankedSites())
 		if b.ranked == nil {
-			b.ranked = map[string]*Ranking{}
+			b.ranked = map[string]*siteSet{}
 		}
 		b.ranked[string(key)] = k
 	}
@@ -76,16 +76,16 @@ func (b *ruleBuilder) rankedSites() (sites []rankedSite, overrides []override) {
 	return sites, overrides
 }
 
-// siteOrder returns the site order for the client's location and sets the scope. It returns nil if no
-// order applies.
-func (c *Chooser) siteOrder(m *Moment, r *Rule, res *Result, t *Trace) (order []SiteID) {
+// siteOrder returns the site order for the client's location, and its source, and sets the scope. It
+// returns nil if no order applies.
+func (c *Chooser) siteOrder(m *Moment, r *Rule, res *Result, t *Trace) (order []SiteID, k *Ranking) {
 	if r.ranking == nil || m.NoClient {
-		return nil
+		return nil, nil
 	}
-	c.beyond = nil
-	order, res.Scope = r.ranking.order(&m.Client, &c.scratch)
+	c.beyond, k = nil, r.ranking.Load()
+	order, res.Scope = k.order(&m.Client, &c.scratch)
 	t.ranked(order, res.Scope)
-	return order
+	return order, k
 }
 
 // byPlace selects the first site in the client's ranking that is up.
@@ -98,7 +98,7 @@ func (c *Chooser) byPlace(m *Moment, r *Rule, f Family, p pass, order []SiteID, 
 	if near := len(order); near < len(r.sites) {
 		// None of the nearest sites is available, so rank the rest for this client.
 		if c.beyond == nil {
-			c.beyond, c.beyondScope = r.ranking.rest(&m.Client, &c.scratch)
+			c.beyond, c.beyondScope = c.ranking.rest(&m.Client, &c.scratch)
 		}
 		res.Scope = c.beyondScope
 		t.ranked(c.beyond, res.Scope)

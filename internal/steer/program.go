@@ -49,7 +49,7 @@ type Program struct {
 // Zone returns the only version of the zone that the program is valid for.
 func (p *Program) Zone() *zone.Zone { return p.zone }
 
-// Rankings returns the location data that the program was compiled with.
+// Rankings returns the source of the program's location data.
 func (p *Program) Rankings() *Rankings { return p.rankings }
 
 // With returns the apexes (wire form) of the zones named in with=, whether or not they are served.
@@ -120,7 +120,7 @@ type Rule struct {
 	answers     int
 	sites       []int // rule-local site -> Program.Sites
 	def         SiteID
-	ranking     *Ranking
+	ranking     *siteSet
 	family      [families]family
 	steps       []step // for policy=failover
 	// orderPerFamily is set if order= lists IPv4 and IPv6 addresses individually, so that each family has

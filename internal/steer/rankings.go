@@ -20,7 +20,7 @@ const maxViews = 256
 // any zone may have many sets.
 const viewMemory = 256 << 20
 
-// Rankings builds and caches the rankings for one place.Table, one per set of sites.
+// Rankings builds and caches the rankings for the current place.Table, one per set of sites.
 type Rankings struct {
 	load  func() *place.Table
 	table *place.Table
@@ -29,7 +29,7 @@ type Rankings struct {
 
 	most int // see viewMemory
 	mu   sync.Mutex
-	made map[string]weak.Pointer[Ranking]
+	made map[string]weak.Pointer[siteSet]
 	// routes caches the country lookup for sites that are in several sets.
 	routes map[towns.Point]*route.Site
 }
@@ -37,7 +37,7 @@ type Rankings struct {
 // NewRankings returns a Rankings that loads its table on first use, so servers without steering
 // never load it.
 func NewRankings(load func() *place.Table) *Rankings {
-	return &Rankings{load: load, most: viewMemory, made: map[string]weak.Pointer[Ranking]{}}
+	return &Rankings{load: load, most: viewMemory, made: map[string]weak.Pointer[siteSet]{}}
 }
 
 // Table returns the location table, loading it if necessary.
@@ -50,16 +50,17 @@ func (k *Rankings) Table() *place.Table {
 
 // ready loads the table. k.mu is held.
 func (k *Rankings) ready() {
-	if k.table != nil {
-		return
+	if k.table == nil {
+		k.table = k.load()
+		k.base = k.table.ByPlace()
 	}
-	k.table = k.load()
-	k.base = k.table.ByPlace()
-	k.net, k.routes = route.New(), map[towns.Point]*route.Site{}
+	if k.net == nil {
+		k.net, k.routes = route.New(), map[towns.Point]*route.Site{}
+	}
 }
 
 // get returns the ranking for a set of sites, reusing an existing one if possible.
-func (k *Rankings) get(sites []rankedSite, overrides []override) *Ranking {
+func (k *Rankings) get(sites []rankedSite, overrides []override) *siteSet {
 	key := rankingKey(sites, overrides)
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -73,16 +74,18 @@ func (k *Rankings) get(sites []rankedSite, overrides []override) *Ranking {
 			delete(k.made, old)
 		} else if live++; live == maxViews {
 			break // the view limit is reached, and a full scan would be quadratic
-		} else if r.view != nil {
-			octets += r.view.Size() + 2*len(r.orders)
+		} else {
+			octets += r.Load().viewSize()
 		}
 	}
 	r := k.newRanking(sites, overrides)
 	if len(k.made) < maxViews && octets < k.most {
 		r.compute()
 	}
-	k.made[key] = weak.Make(r)
-	return r
+	set := new(siteSet)
+	set.Store(r)
+	k.made[key] = weak.Make(set)
+	return set
 }
 
 // lazy returns an uncached ranking with no precomputed orders.

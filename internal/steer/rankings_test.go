@@ -21,12 +21,15 @@ func TestRankingsBounded(t *testing.T) {
 		return table
 	})
 	k.most = 1
-	var list []*Ranking
+	var list []*siteSet
 	for _, country := range []string{"GB", "FR"} {
 		list = append(list, k.get([]rankedSite{{countries: []string{country}}}, nil))
 	}
-	if list[0].view == nil || list[1].view != nil {
-		t.Error("the second set has orders computed in advance, or the first has not")
+	for range 2 {
+		if list[0].Load().view == nil || list[1].Load().view != nil {
+			t.Error("the second set has orders computed in advance, or the first has not")
+		}
+		k.SetTable(k.Table(), func(f func()) { f() })
 	}
 }
 
@@ -35,11 +38,12 @@ func TestRankingsBounded(t *testing.T) {
 func TestNewRankingVisitsFewOthers(t *testing.T) {
 	k := NewRankings(func() *geo.Table { return place.NewBuilder().Table() })
 	const each = 20 * maxViews
-	live := &Ranking{}
+	live := new(siteSet)
+	live.Store(&Ranking{})
 	for i := range each {
-		k.made[fmt.Sprint("live", i)], k.made[fmt.Sprint("dead", i)] = weak.Make(live), weak.Pointer[Ranking]{}
+		k.made[fmt.Sprint("live", i)], k.made[fmt.Sprint("dead", i)] = weak.Make(live), weak.Pointer[siteSet]{}
 	}
-	r := k.get([]rankedSite{{}}, nil)
+	r := k.get([]rankedSite{{}}, nil).Load()
 	if swept := 2*each + 1 - len(k.made); swept == 0 || swept == each || r.view != nil {
 		t.Errorf("swept %d of %d unused rankings, want only some; has a view: %t", swept, each, r.view != nil)
 	}

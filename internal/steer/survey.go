@@ -91,7 +91,7 @@ func (r *Rule) orderAt(p *place.Place) (order []SiteID) {
 	if r.ranking == nil || p == nil {
 		return nil
 	}
-	ranks, known := r.ranking.rate(nil, p)
+	ranks, known := r.ranking.Load().rate(nil, p)
 	if !known {
 		return nil
 	}

@@ -1,0 +1,81 @@
+package steer
+
+import (
+	"slices"
+	"sync/atomic"
+
+	"geodns/internal/geo/place"
+)
+
+// siteSet holds the current Ranking of a set of sites for all rules that use the set. It is the
+// only part of a Program that depends on geolocation data, so new data needs no recompilation. A
+// choice must load it only once, so that its order and scope come from the same data.
+type siteSet struct{ atomic.Pointer[Ranking] }
+
+// SetTable switches all programs compiled with k to a new location table. Its cost depends on the
+// number of distinct site sets, not on the number of zones or rules.
+//
+// run must call its argument, which does the slow work, and wait for it. No lock is held meanwhile,
+// so it may run at low priority. Calls to SetTable must not overlap.
+func (k *Rankings) SetTable(t *place.Table, run func(func())) {
+	next := relocation{table: t, views: maxViews, octets: k.most, made: map[*siteSet]*Ranking{}}
+	k.mu.Lock()
+	sets := k.sets()
+	k.mu.Unlock()
+	run(func() { next.rank(sets) })
+
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	next.rank(k.sets()) // those compiled in the meantime
+	k.table, k.base = t, t.ByPlace()
+	for s, r := range next.made {
+		s.Store(r)
+	}
+}
+
+// sets returns the site sets in use. Those with a view come first, so that they keep one. k.mu is
+// held.
+func (k *Rankings) sets() []*siteSet {
+	var with, without []*siteSet
+	for _, p := range k.made {
+		switch s := p.Value(); {
+		case s == nil:
+		case s.Load().view != nil:
+			with = append(with, s)
+		default:
+			without = append(without, s)
+		}
+	}
+	return slices.Concat(with, without)
+}
+
+// relocation collects the rankings for a new table.
+type relocation struct {
+	table         *place.Table
+	views, octets int // what is left of maxViews and viewMemory
+	made          map[*siteSet]*Ranking
+}
+
+// rank adds the sets that have no new ranking yet.
+func (n *relocation) rank(sets []*siteSet) {
+	for _, s := range sets {
+		if n.made[s] != nil {
+			continue
+		}
+		r := *s.Load()
+		r.table, r.base, r.view, r.orders = n.table, n.table.ByPlace(), nil, nil
+		if n.views > 0 && n.octets > 0 {
+			r.compute()
+			n.views, n.octets = n.views-1, n.octets-r.viewSize()
+		}
+		n.made[s] = &r
+	}
+}
+
+// viewSize returns the memory used by the precomputed orders, in bytes.
+func (r *Ranking) viewSize() int {
+	if r.view == nil {
+		return 0
+	}
+	return r.view.Size() + 2*len(r.orders)
+}
