@@ -176,6 +176,9 @@ type Ramping struct {
 func (k *Keeper) Ramping() (list []Ramping) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
+	if k.ramping == 0 {
+		return nil
+	}
 	for _, z := range k.zones {
 		if z.ramping == 0 {
 			continue

@@ -210,6 +210,7 @@ func play(t *testing.T, start func(dir string) actor, list []step) (problem, log
 	}
 	for _, s := range list {
 		actNamed(s.act).do(x, x.zones[s.zone], s.n)
+		x.scrape()
 		if x.truths(s.String()); x.problem != "" {
 			return x.problem, x.server.said()
 		}

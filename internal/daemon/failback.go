@@ -9,7 +9,6 @@ import (
 	"geodns/internal/conditions"
 	"geodns/internal/control"
 	"geodns/internal/decision"
-	"geodns/internal/metrics"
 	"geodns/internal/wire"
 )
 
@@ -102,29 +101,4 @@ func (d *instance) addFailovers(n *control.Nodes, limit int) {
 	for i := range list[:min(len(list), limit)] {
 		n.Sides = append(n.Sides, sideOf(&list[i]))
 	}
-}
-
-// failoverMetrics counts the failovers, and the writers of each role-based failover.
-func (d *instance) failoverMetrics(n *metrics.Nodes) {
-	list := d.conditions.ActiveSides()
-	var first, other, held uint64
-	for i := range list {
-		s := &list[i]
-		switch {
-		case s.Held:
-			held++
-		case s.First:
-			first++
-		default:
-			other++
-		}
-		if s.Role {
-			writers := 0
-			if s.Writers != "" {
-				writers = 1 + strings.Count(s.Writers, ",")
-			}
-			n.Writers = append(n.Writers, metrics.Writers{Zone: s.Zone, Name: s.Owner, Type: s.Types, N: writers})
-		}
-	}
-	n.Failovers = []metrics.Count{{Label: "first", N: first}, {Label: "other", N: other}, {Label: "held", N: held}}
 }

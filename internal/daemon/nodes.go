@@ -193,8 +193,8 @@ func (d *instance) nodeMetrics(limit int) metrics.Nodes {
 			Durations: metrics.Histogram{Label: t.Type, Bounds: monitor.DurationBounds(), Counts: t.Durations, Sum: t.Sum},
 		})
 	}
-	d.failoverMetrics(&n)
-	n.Drains, n.Names, n.StoreErrors = d.drainCounts(), d.nameCounts(), d.storeErrors.Load()
+	d.totals.fill(&n, d.holder.Load())
+	n.Drains, n.StoreErrors = d.drainCounts(), d.storeErrors.Load()
 	n.Drill = d.drillActive()
 	n.Loads, n.Ramps = d.loadMetrics(limit)
 	if c.Targets-c.Refused <= limit {
@@ -213,32 +213,6 @@ func (d *instance) drainCounts() []metrics.Count {
 		}
 	}
 	return []metrics.Count{{Label: "active", N: active}, {Label: "scheduled", N: uint64(len(list)) - active}}
-}
-
-// maxCounted limits the policies examined per scrape.
-const maxCounted = 20_000
-
-// nameCounts counts the steered RRsets with all, some or none of their records live. It returns nil
-// if there are too many names.
-func (d *instance) nameCounts() []metrics.Count {
-	var whole, reduced, none uint64
-	policies := 0
-	for p := range d.conditions.EachNamed {
-		if policies++; policies > maxCounted {
-			return nil
-		}
-		for i := range p.Types {
-			switch one := nameOf(&p, &p.Types[i]); {
-			case one.Healthy():
-				whole++
-			case one.Records.Live == 0 && (!one.Writer || p.Types[i].Stage != steer.AsIfUndrained):
-				none++
-			default:
-				reduced++
-			}
-		}
-	}
-	return []metrics.Count{{Label: "whole", N: whole}, {Label: "reduced", N: reduced}, {Label: "nothing-live", N: none}}
 }
 
 // targetMetrics lists the probed targets.

@@ -107,6 +107,7 @@ type instance struct {
 	certificates certificates
 	meter        overview.Meter
 	journal      overview.Journal
+	totals       totals
 	http         endpoint
 	serving      atomic.Bool // set once queries are served
 	stopping     atomic.Bool // set when shutdown begins

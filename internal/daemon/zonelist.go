@@ -168,27 +168,20 @@ func (d *instance) notes() []string {
 
 // copyMetrics adds the secondary zones to z.
 func (d *instance) copyMetrics(z *metrics.Zones, limit int) {
-	list := d.copies(func([]byte) bool { return true })
-	states := map[string]uint64{}
-	for i := range list {
-		c := &list[i]
-		state := c.State
-		if state == control.StateServing {
-			z.Serving++
-			z.Records += c.Records
-			if c.Copy.Error != "" {
-				state = "failing"
-			}
-		}
-		states[state]++
-	}
-	for _, state := range []string{control.StateServing, "failing", control.StateExpired, control.StateWaiting} {
-		z.Copies = append(z.Copies, metrics.Count{Label: state, N: states[state]})
+	n := d.sync.refresher.Counts()
+	z.Serving += int(n.Serving + n.Failing)
+	z.Records += d.totals.copiedRecords(d.holder.Load(), d.sync.rules.Load(), &d.counted)
+	z.Copies = []metrics.Count{
+		{Label: control.StateServing, N: n.Serving},
+		{Label: "failing", N: n.Failing},
+		{Label: control.StateExpired, N: n.Expired},
+		{Label: control.StateWaiting, N: n.Waiting},
 	}
 	if z.Serving > limit {
 		z.List = nil
 		return
 	}
+	list := d.copies(func([]byte) bool { return true })
 	for i := range list {
 		if c := &list[i]; !c.Copy.Expires.IsZero() {
 			z.List = append(z.List, *c)

@@ -1,0 +1,137 @@
+package daemon
+
+import (
+	"slices"
+	"strings"
+	"sync"
+	"weak"
+
+	"geodns/internal/control"
+	"geodns/internal/health"
+	"geodns/internal/metrics"
+	"geodns/internal/steer"
+	"geodns/internal/wire"
+	"geodns/internal/world"
+)
+
+// maxCounted is the largest number of policies for which steered names are counted, because every
+// change of health requires a full recount.
+const maxCounted = 20_000
+
+// totals computes the metrics that cover all zones. It caches subtotals between scrapes.
+type totals struct {
+	mu       sync.Mutex
+	policies world.Summaries[policyCounts]
+	names    world.Summaries[nameCounts]
+	verdicts *health.Verdicts // those that names is valid for
+	records  world.Summaries[int]
+	rules    weak.Pointer[rules] // those that records is valid for
+}
+
+// copiedRecords counts the records of the served secondary zones.
+func (t *totals) copiedRecords(w *world.World, r *rules, counted *recordCounts) (sum int) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.rules.Value() != r {
+		t.rules, t.records = weak.Make(r), world.Summaries[int]{}
+	}
+	add := func(n *int, s *world.Served) {
+		if s.Zone != nil && r.secondary(s.Apex()) {
+			*n += counted.records(s.Zone)
+		}
+	}
+	for n := range t.records.Each(w.Zones, add) {
+		sum += *n
+	}
+	return sum
+}
+
+// fill sets the metrics for failovers, writers and steered names.
+func (t *totals) fill(n *metrics.Nodes, w *world.World) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	var sum policyCounts
+	for c := range t.policies.Each(w.Zones, (*policyCounts).add) {
+		sum.all, sum.first, sum.other, sum.held = sum.all+c.all, sum.first+c.first, sum.other+c.other, sum.held+c.held
+		// Collect just enough for metrics to detect that its limit is exceeded.
+		if n.Writers = append(n.Writers, c.alarming...); len(n.Writers) <= metrics.MaxWriters {
+			n.Writers = append(n.Writers, c.single...)
+		}
+	}
+	n.Failovers = []metrics.Count{{Label: "first", N: sum.first}, {Label: "other", N: sum.other}, {Label: "held", N: sum.held}}
+	if sum.all <= maxCounted {
+		n.Names = t.countNames(w)
+	}
+}
+
+func (t *totals) countNames(w *world.World) []metrics.Count {
+	if t.verdicts != w.Verdicts {
+		t.verdicts, t.names = w.Verdicts, world.Summaries[nameCounts]{}
+	}
+	var sum nameCounts
+	chooser := steer.NewChooser()
+	for c := range t.names.Each(w.Zones, func(c *nameCounts, s *world.Served) { c.add(s, w.Verdicts, chooser) }) {
+		sum = nameCounts{sum.whole + c.whole, sum.reduced + c.reduced, sum.none + c.none}
+	}
+	return []metrics.Count{{Label: "whole", N: sum.whole}, {Label: "reduced", N: sum.reduced}, {Label: "nothing-live", N: sum.none}}
+}
+
+// policyCounts counts policies, and failovers by their active step.
+type policyCounts struct {
+	all, first, other, held uint64
+	// single lists the role-based failovers with exactly one writer, and alarming the others.
+	single, alarming []metrics.Writers
+}
+
+func (c *policyCounts) add(s *world.Served) {
+	if s.Steering == nil {
+		return
+	}
+	for _, r := range s.Steering.Rules() {
+		c.all++
+		side := s.Steering.SideOf(r)
+		switch {
+		case side == steer.Side{}:
+		case side.Held:
+			c.held++
+		case side.First:
+			c.first++
+		default:
+			c.other++
+		}
+		if !side.Role {
+			continue
+		}
+		w := metrics.Writers{Zone: wire.NameString(s.Apex()), Name: wire.NameString(slices.Concat(r.Owner, s.Apex())), Type: r.Types().String()}
+		if side.Writers != "" {
+			w.N = 1 + strings.Count(side.Writers, ",")
+		}
+		if w.N == 1 {
+			c.single = append(c.single, w)
+		} else {
+			c.alarming = append(c.alarming, w)
+		}
+	}
+}
+
+// nameCounts counts the steered RRsets with all, some or none of their records live.
+type nameCounts struct{ whole, reduced, none uint64 }
+
+func (c *nameCounts) add(s *world.Served, v *health.Verdicts, chooser *steer.Chooser) {
+	if s.Steering == nil {
+		return
+	}
+	for _, r := range s.Steering.Rules() {
+		for _, x := range s.Steering.Census(r, v, chooser) {
+			name := control.Name{Stage: x.Stage.String(), Writer: x.Writer, Records: recordsOf(x.Count)}
+			switch {
+			case name.Healthy():
+				c.whole++
+			case x.Live == 0 && (!x.Writer || x.Stage != steer.AsIfUndrained):
+				c.none++
+			default:
+				c.reduced++
+			}
+		}
+	}
+}
