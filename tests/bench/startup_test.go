@@ -83,14 +83,16 @@ www IN A 192.0.2.2
 ftp IN CNAME www
 `
 
-func writeLargeZone(b *testing.B, path string) {
+func writeLargeZone(b *testing.B, path string) { writeHosts(b, path, manyRecords) }
+
+func writeHosts(b *testing.B, path string, hosts int) {
 	f, err := os.Create(path)
 	if err != nil {
 		b.Fatal(err)
 	}
 	w := bufio.NewWriterSize(f, 1<<20)
 	fmt.Fprint(w, "$ORIGIN example.com.\n$TTL 300\n@ IN SOA ns1 hostmaster 1 3600 600 604800 300\n@ IN NS ns1\nns1 IN A 192.0.2.53\n")
-	for i := range manyRecords {
+	for i := range hosts {
 		fmt.Fprintf(w, "h%d IN A 10.%d.%d.%d\n", i, i>>16&255, i>>8&255, i&255)
 	}
 	if err := w.Flush(); err != nil {
