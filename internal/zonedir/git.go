@@ -86,29 +86,51 @@ func (s *scan) waitsForGit() bool {
 	return time.Since(s.start) <= gitPatience*s.Patience && !s.ended.Load()
 }
 
-// checkoutPatience is how long one checkout may keep replacing files, as a multiple of Patience.
-const checkoutPatience = 12
+// These multiples of Patience limit the wait for one lock, while the directory keeps changing and
+// while git is known to be running.
+const (
+	checkoutPatience = 12
+	runningPatience  = 120
+)
 
-// awaitGit waits for git to finish and returns the last observed state. If neither the lock nor the
-// directory changes for Patience, the lock is considered stale and ignored from then on.
+// running reports whether a process is known to have the lock open, as git does during a checkout.
+func (g *gitTree) running() bool {
+	f, err := os.OpenFile(filepath.Join(g.dir, "index.lock"), OpenFlags, 0)
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	open, _ := writing(f)
+	return open
+}
+
+// awaitGit waits for git to finish and returns the last observed state. If git shows no sign of
+// activity for Patience, the lock is considered stale and ignored from then on.
 func (s *scan) awaitGit() gitState {
-	var lock, dir stamp
+	var last gitState
+	var dir stamp
 	var since, progress time.Time
 	for ; ; time.Sleep(retryEvery) {
 		now := s.git.state()
 		if !s.git.locked(now) {
 			return now
 		}
-		if st := stampWithin(s.root, "."); st != dir || now.lock != lock {
+		if st := stampWithin(s.root, "."); st != dir || now != last {
 			dir, progress = st, time.Now()
 		}
-		switch {
-		case s.ended.Load(), now.lock != lock && !since.IsZero() && !s.waitsForGit():
+		// Git ends by writing the new index into its lock file, which does not make it a new lock.
+		another := now.lock.inode != last.lock.inode || now.index != last.index || since.IsZero()
+		switch last = now; {
+		case s.ended.Load(), another && !since.IsZero() && !s.waitsForGit():
 			return now
-		case now.lock != lock:
-			lock, since = now.lock, time.Now()
+		case another:
+			since = time.Now()
 		case time.Since(progress) > s.Patience, time.Since(since) > checkoutPatience*s.Patience:
-			s.git.stale = lock
+			if time.Since(since) < runningPatience*s.Patience && s.git.running() {
+				progress = time.Now()
+				continue
+			}
+			s.git.stale = now.lock
 			return now
 		}
 	}

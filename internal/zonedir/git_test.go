@@ -120,3 +120,22 @@ func TestShortCheckoutScansOnlyItsFiles(t *testing.T) {
 		f.expect(w.batch().ScanOptions, "b.test.zone b.test. 2")
 	})
 }
+
+// Regression: on an overloaded machine, the lock of a running git was treated as stale, and
+// its final write as the start of another checkout.
+func TestStalledCheckout(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := inGit(t)
+		f.dir.Patience = time.Second / 20
+		f.checkout()
+		lock, err := os.Create(f.path("../.git/index.lock"))
+		f.must(err)
+		defer lock.Close()
+		if _, known := writing(lock); !known {
+			t.Skip("the file system has no leases")
+		}
+		time.AfterFunc(time.Second/2, func() { _, _ = lock.WriteString("the new index") })
+		f.write("a.test.zone", text(2, 1))
+		f.expect(ScanOptions{Names: []string{"a.test.zone"}}, "a.test.zone a.test. 2", "b.test.zone b.test. 2")
+	})
+}

@@ -67,7 +67,7 @@ func (d *Dir) begin(o ScanOptions) (*scan, error) {
 // readChanged lists the files and reads those that changed. If git changes the work tree meanwhile,
 // it catches up, so that all readings belong to one commit.
 func (s *scan) readChanged() (there []string, readings []reading, err error) {
-	for {
+	for again := false; ; again = true {
 		if there, err = s.list(); err != nil {
 			return nil, nil, err
 		}
@@ -80,7 +80,7 @@ func (s *scan) readChanged() (there []string, readings []reading, err error) {
 		if readings = append(s.read(s.todo(there)), kept...); len(kept) > 0 {
 			slices.SortFunc(readings, func(a, b reading) int { return strings.Compare(a.File, b.File) })
 		}
-		if s.git.state() == s.listed || !s.waitsForGit() {
+		if s.git.state() == s.listed || again && !s.waitsForGit() {
 			return there, readings, nil
 		}
 	}

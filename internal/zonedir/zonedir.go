@@ -57,7 +57,7 @@ type Dir struct {
 	// changed between scans.
 	MaxSize int64
 	// Patience limits the total time that a scan waits for files that are open for writing. It is
-	// also the timeout for a git lock while the directory does not change.
+	// also the timeout for a git lock without any sign of activity.
 	Patience time.Duration
 	// Quiet is how long a file must be unchanged when writers can't be detected, and how long it
 	// must be missing to count as deleted. The first scan doesn't wait.
