@@ -50,7 +50,7 @@ var mayImport = map[string][]string{
 
 	// What changes the snapshot.
 	"internal/zonefile":  {"wire"},
-	"internal/zonedir":   {"wire", "zone", "zonefile", "steer", "steer/positions"},
+	"internal/zonedir":   {"background", "wire", "zone", "zonefile", "steer", "steer/positions"},
 	"internal/zonestore": {"zone", "wire"},
 	"internal/guard":     nil,
 	"internal/probe":     {"guard", "health", "steer/record", "wire"},
@@ -91,6 +91,7 @@ var mayImport = map[string][]string{
 	"internal/page/mkland": {"page"},
 
 	"internal/atomicfile": nil,
+	"internal/background": nil,
 
 	// For new users.
 	"internal/demo":    {"config", "control"},

@@ -13,8 +13,9 @@ import (
 //
 // It is read-only while a scan's loaders run.
 type gitTree struct {
-	dir   string // the directory of the index; "" outside a work tree
-	stale stamp  // a lock that timed out, probably left by a crashed git
+	dir     string // the directory of the index; "" outside a work tree
+	stale   stamp  // a lock that timed out, probably left by a crashed git
+	scanned stamp  // the index of the last checkout that was scanned completely
 }
 
 // gitState is a snapshot of git's lock and index.
@@ -85,25 +86,61 @@ func (s *scan) waitsForGit() bool {
 	return time.Since(s.start) <= gitPatience*s.Patience && !s.ended.Load()
 }
 
-// awaitGit waits for git to finish and returns the last observed state. A lock that is unchanged
-// for Patience is considered stale and ignored from then on.
+// These multiples of Patience limit the wait for one lock, while the directory keeps changing and
+// while git is known to be running.
+const (
+	checkoutPatience = 12
+	runningPatience  = 120
+)
+
+// running reports whether a process is known to have the lock open, as git does during a checkout.
+func (g *gitTree) running() bool {
+	f, err := os.OpenFile(filepath.Join(g.dir, "index.lock"), OpenFlags, 0)
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	open, _ := writing(f)
+	return open
+}
+
+// awaitGit waits for git to finish and returns the last observed state. If git shows no sign of
+// activity for Patience, the lock is considered stale and ignored from then on.
 func (s *scan) awaitGit() gitState {
-	var lock stamp
-	var since time.Time
+	var last gitState
+	var dir stamp
+	var since, progress time.Time
 	for ; ; time.Sleep(retryEvery) {
 		now := s.git.state()
 		if !s.git.locked(now) {
 			return now
 		}
-		switch {
-		case s.ended.Load(), now.lock != lock && !since.IsZero() && !s.waitsForGit():
+		if st := stampWithin(s.root, "."); st != dir || now != last {
+			dir, progress = st, time.Now()
+		}
+		// Git ends by writing the new index into its lock file, which does not make it a new lock.
+		another := now.lock.inode != last.lock.inode || now.index != last.index || since.IsZero()
+		switch last = now; {
+		case s.ended.Load(), another && !since.IsZero() && !s.waitsForGit():
 			return now
-		case now.lock != lock:
-			lock, since = now.lock, time.Now()
-		case time.Since(since) > s.Patience:
-			s.git.stale = lock
+		case another:
+			since = time.Now()
+		case time.Since(progress) > s.Patience, time.Since(since) > checkoutPatience*s.Patience:
+			if time.Since(since) < runningPatience*s.Patience && s.git.running() {
+				progress = time.Now()
+				continue
+			}
+			s.git.stale = now.lock
 			return now
 		}
+	}
+}
+
+// coverCheckout extends the scan to all files if its names may be only part of a checkout.
+func (s *scan) coverCheckout(now gitState) {
+	s.listed = now
+	if !s.o.All && now.index != s.git.scanned && now.index != s.o.index {
+		s.names = nil
 	}
 }
 
