@@ -7,13 +7,13 @@ import (
 	"unicode/utf8"
 )
 
-// Error is a problem in a file.
+// Error describes a problem in a geolocation file.
 type Error struct {
 	File string
 	// Line and Column start at 1, and columns count characters. Line is 0 if the error concerns the
 	// whole file.
 	Line, Column int
-	// Message describes the problem and its remedy.
+	// Message explains what is wrong and how to fix it.
 	Message string
 }
 
@@ -40,7 +40,7 @@ func (e Errors) Error() string {
 	return strings.Join(lines, "\n")
 }
 
-// maxQuote limits how much of a value is quoted in messages, in octets.
+// maxQuote is the maximum length in bytes of a value quoted in a message.
 const maxQuote = 64
 
 // clip shortens and sanitises a value for display.

@@ -34,12 +34,14 @@ const maxCover = 8
 // memory.
 const maxFeedLine = 1024
 
-// admits reports whether Within allows p.
+// admits reports whether p is inside one of the networks in f.Within. An empty list allows any
+// prefix.
 func (f *Feed) admits(p netip.Prefix) bool {
 	return len(f.Within) == 0 || slices.ContainsFunc(f.Within, func(w netip.Prefix) bool { return w.Bits() <= p.Bits() && w.Contains(p.Addr()) })
 }
 
-// rejectReason returns the reason to reject a prefix that passed admits, or "" if it is acceptable.
+// rejectReason returns why the feed may not contain p, or "" if p is acceptable. The caller must
+// have checked f.admits(p).
 func (f *Feed) rejectReason(p netip.Prefix) string {
 	widest, block := widestInFeed4, place.BlockBits4
 	if p.Addr().Is6() {
@@ -47,11 +49,11 @@ func (f *Feed) rejectReason(p netip.Prefix) string {
 	}
 	switch {
 	case p.Bits() < widest:
-		return "is too wide for one operator's feed; if it is correct, add it to geo.networks"
+		return "is too wide for a geofeed; if the prefix is correct, add it to geo.networks"
 	case !f.admits(netip.PrefixFrom(p.Addr(), min(p.Bits(), block))):
 		return fmt.Sprintf("could change the location of its whole /%d; add that block to the feed's \"within\" list, or use geo.networks", block)
 	case len(f.Within) == 0 && hasPrivate(p):
-		return "contains private addresses; if it is correct, add it to the feed's \"within\" list"
+		return "contains private addresses; to allow them, add the prefix to the feed's \"within\" list"
 	}
 	return ""
 }
@@ -62,8 +64,8 @@ func hasPrivate(p netip.Prefix) bool {
 	}, func(s string) bool { return netip.MustParsePrefix(s).Overlaps(p) })
 }
 
-// cover returns the address space covered by the sorted networks, in units of one prefix of length
-// bits.
+// cover returns the total size of the sorted networks, as a multiple of the size of a prefix with
+// the given length.
 func cover(list []place.Network, four bool, bits int) (sum float64) {
 	var outer netip.Prefix
 	for _, n := range list {
@@ -84,7 +86,7 @@ type layer struct {
 	err    error
 }
 
-// layersOf returns the layers between the database and the operator's networks, lowest first.
+// layersOf returns the whois and feed layers, lowest priority first.
 func layersOf(o Options) (list []*layer) {
 	if o.Whois != "" {
 		list = append(list, &layer{Feed: Feed{File: o.Whois}, source: place.Whois})
@@ -113,8 +115,8 @@ func (l *layer) reload(o Options) (changed bool) {
 	return err == nil
 }
 
-// handleReadError handles a read error. A missing whois file is not an error, because it is only a
-// cache.
+// handleReadError adjusts l.err if the file is missing. A missing whois file is not an error,
+// because it is only a cache.
 func (l *layer) handleReadError() (changed bool) {
 	switch _, err := os.Stat(l.File); {
 	case !errors.Is(err, fs.ErrNotExist):
@@ -154,8 +156,8 @@ func (f *networksFile) info(source Source, name string, s stamp) Info {
 }
 
 // withLayers merges layers into base. It combines the small layers first, so that the large base is
-// processed only once. Blocks are assigned last, so that a few addresses cannot relocate a whole
-// block.
+// processed only once. Ranges are rounded to /24 or /56 blocks last, so that a few addresses cannot
+// change the location of a whole block.
 func (o Options) withLayers(base *Table, layers []*layer) *Table {
 	var all *Table
 	for _, l := range layers {

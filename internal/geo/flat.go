@@ -45,7 +45,8 @@ func text(v mmdbdata.Cursor) string {
 	return s
 }
 
-// readCode accepts a code, but ignores the full name that some layouts store under the same key.
+// readCode stores the value at v if it is a two-letter code. Some layouts use the same key for the
+// full name, which is ignored.
 func readCode(v mmdbdata.Cursor, to *string) {
 	if s := text(v); len(s) == 2 {
 		*to = s

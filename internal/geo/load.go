@@ -37,7 +37,7 @@ type Keeper struct {
 	mu             sync.Mutex
 	table          *Table
 	base           *Table // the database or the built-in data
-	database       stamp  // the state of the files at the last attempt
+	database       stamp  // file metadata at the last load attempt
 	networks       stamp
 	layers         []*layer
 	networksErr    error
@@ -46,7 +46,6 @@ type Keeper struct {
 	err            error // the error from the last Reload
 }
 
-// outcome is the result of a Reload.
 type outcome struct {
 	table *Table
 	err   error
@@ -61,8 +60,8 @@ func NewKeeper(o Options) *Keeper {
 
 // Reload reads the files that have changed. It returns the current Table and whether it changed. An
 // error means that a file was rejected and its last good content is still in use; another file may
-// still have changed the Table. A file that has never loaded is omitted, and in the case of the
-// database the built-in data is used instead.
+// still have changed the Table. A file that has never loaded is omitted. If the database has never
+// loaded, the built-in data replaces it.
 func (k *Keeper) Reload() (t *Table, changed bool, err error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -166,7 +165,7 @@ func readBuiltIn(o Options) (*Table, error) {
 	return readWorld(world, o)
 }
 
-// overlayNetworks overlays the operator's networks on the lower sources.
+// overlayNetworks reads the custom networks file and applies it on top of lower.
 func (k *Keeper) overlayNetworks(lower *Table) (*Table, stamp, error) {
 	if k.o.Networks == "" {
 		return lower, stamp{}, nil
@@ -187,7 +186,7 @@ func (k *Keeper) overlayNetworks(lower *Table) (*Table, stamp, error) {
 // configured.
 type stamp struct {
 	size         int64
-	mtime, ctime int64 // nanoseconds since 1970
+	mtime, ctime int64 // Unix time in nanoseconds
 	dev, inode   uint64
 }
 
@@ -230,7 +229,7 @@ func readFile(name string) (content []byte, s stamp, err error) {
 	case !info.Mode().IsRegular():
 		return fail("not a regular file; correct the path")
 	case s.size > maxFile:
-		return fail(fmt.Sprintf("file is larger than %d bytes; use a smaller file", maxFile))
+		return fail(fmt.Sprintf("file size exceeds %d bytes; use a smaller file", maxFile))
 	}
 	var b bytes.Buffer
 	b.Grow(int(s.size) + bytes.MinRead)
@@ -238,7 +237,7 @@ func readFile(name string) (content []byte, s stamp, err error) {
 		return fail("cannot read file: " + reason(err))
 	}
 	if info, err = f.Stat(); err != nil || stampOfInfo(info) != s || int64(b.Len()) != s.size {
-		return fail("file changed while being read and will be reloaded; replace it with an atomic rename to avoid this")
+		return fail("file changed while being read and will be reloaded; to avoid this, write a temporary file and rename it")
 	}
 	return b.Bytes(), s, nil
 }

@@ -95,7 +95,7 @@ func TestKeeper(t *testing.T) {
 	// are fixed.
 	f.replace("nets", []byte("x"))
 	f.replace("db", asn)
-	f.expect(false, `"x" is not a prefix`, "FR", "FR")
+	f.expect(false, `"x" is not a valid prefix`, "FR", "FR")
 	f.replace("nets", nil)
 	f.expect(true, "", "", "")
 }

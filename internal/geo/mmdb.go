@@ -13,7 +13,7 @@ import (
 	"geodns/internal/geo/place"
 )
 
-// Remedies for an unusable database.
+// Advice appended to database errors.
 const (
 	remedyDownload = "; download it again, or restore the previous file"
 	remedyLayout   = "; use a database with the City, Country, ASN, ISP or Enterprise layout, or one with a top-level country_code field"
@@ -39,7 +39,7 @@ func readDatabase(name string, content []byte, o Options) (t *Table, err error) 
 		return nil, fmt.Errorf("the database is corrupt (%w)%s", err, remedyDownload)
 	}
 	nodes, size := reader.Metadata.NodeCount, reader.Metadata.RecordSize
-	// The data section begins 16 octets after the search tree.
+	// The data section begins 16 bytes after the search tree.
 	data := mmdbdata.NewDecoder(content[nodes*size/4+16:], 0, mmdbdata.WithStringCache())
 	d := decoder{Options: o, data: data, Builder: o.builder(), places: map[uint32]uint32{}}
 	tree := tree{content: content, nodes: uint32(nodes), record: size, leaf: d.leaf}
@@ -81,7 +81,7 @@ func buildTime(epoch uint) time.Time {
 	return time.Unix(int64(epoch), 0).UTC()
 }
 
-// decoder turns the leaves of a database's tree into bounds.
+// decoder converts search tree leaves to Table ranges.
 type decoder struct {
 	Options
 	*place.Builder
@@ -91,10 +91,10 @@ type decoder struct {
 	networks int
 }
 
-// noRecord is the offset of a leaf without a record.
+// noRecord is the sentinel offset for a leaf that has no data.
 const noRecord = math.MaxUint32
 
-// leaf adds a network whose record is at an offset of the data section.
+// leaf adds a network to the Table. offset locates its record in the data section.
 func (d *decoder) leaf(four bool, first place.Key, offset uint32) error {
 	at := uint32(0)
 	if offset != noRecord {

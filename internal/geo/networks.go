@@ -25,9 +25,9 @@ type networksReader struct {
 	*place.Overlay
 	name    string
 	source  Source
-	feed    *Feed // nil for the operator's networks
+	feed    *Feed // nil when parsing geo.networks
 	out     networksFile
-	columns []column // the meaning of each field
+	columns []column // column type of each field
 	// lenient ignores extra fields (RFC 8805 section 2.1.4).
 	lenient bool
 	line    int
@@ -39,7 +39,7 @@ type networksReader struct {
 	errs    Errors
 }
 
-// column identifies the meaning of a field.
+// column identifies a CSV column.
 type column uint8
 
 const (
@@ -59,7 +59,7 @@ func header() []string {
 	return []string{"prefix", "country", "subdivision", "city", "lat", "lon", "asn", "continent"}
 }
 
-// readNetworks parses the operator's networks. Any error has type Errors.
+// readNetworks parses the custom networks file. A non-nil error is always of type Errors.
 func readNetworks(name, text string, over *place.Overlay, o Options) (networksFile, error) {
 	r := networksReader{Options: o, Overlay: over, name: name, source: Networks}
 	return r.readAll(text)
@@ -80,7 +80,7 @@ func (r *networksReader) readAll(text string) (networksFile, error) {
 	r.out.four, r.out.six = r.distinct(r.out.four), r.distinct(r.out.six)
 	if bad, good := r.out.skipped, len(r.out.four)+len(r.out.six); bad.Count > good {
 		r.errs = append(r.errs, Error{File: r.name, Line: bad.Line, Column: bad.Column, Message: fmt.Sprintf(
-			"too many bad lines to skip (%d of %d), including this one: %s", bad.Count, bad.Count+good, bad.Reason)})
+			"too many bad lines to skip (%d of %d); example: %s", bad.Count, bad.Count+good, bad.Reason)})
 	}
 	if len(r.errs) > 0 {
 		slices.SortStableFunc(r.errs, func(a, b Error) int {
@@ -100,7 +100,7 @@ func (r *networksReader) fail(at int, format string, args ...any) {
 func (r *networksReader) readLine() {
 	before := len(r.errs)
 	if r.feed != nil && len(r.text) > maxFeedLine && r.text[0] != '#' {
-		r.fail(0, "the line is longer than %d bytes; shorten it", maxFeedLine)
+		r.fail(0, "the line exceeds %d bytes; shorten it", maxFeedLine)
 		r.skip(before)
 		return
 	}
@@ -110,7 +110,7 @@ func (r *networksReader) readLine() {
 	case quote >= 0 && after < 0:
 		r.fail(quote, "unterminated quoted value; add a closing quote")
 	case quote >= 0:
-		r.fail(quote, "expected a comma after this quoted value; double any quotes inside it")
+		r.fail(quote, "expected a comma after the closing quote; escape embedded quotes by doubling them")
 	case len(r.fields) == 0: // blank, or only a comment
 	case r.columns == nil && r.readHeader():
 		return // A bad header can't be skipped.
@@ -168,7 +168,7 @@ func (r *networksReader) readHeader() bool {
 			r.fail(f.At, "unknown column %q; valid columns are %s", clip(f.Text), strings.Join(names, ", "))
 			n = int(colIgnored)
 		case slices.Contains(r.columns[:i], column(n)):
-			r.fail(f.At, "duplicate column %q; remove one of them", names[n])
+			r.fail(f.At, "duplicate column %q; list each column only once", names[n])
 			n = int(colIgnored)
 		}
 		r.columns = append(r.columns, column(n))
@@ -176,7 +176,6 @@ func (r *networksReader) readHeader() bool {
 	return true
 }
 
-// readRow reads a prefix and its place.
 func (r *networksReader) readRow() {
 	if extra := len(r.columns); len(r.fields) > extra && !r.lenient {
 		r.fail(r.fields[extra].At, "the line has %d fields, but the header has %d columns; quote values that contain commas", len(r.fields), extra)
@@ -220,7 +219,7 @@ func (r *networksReader) readPrefix(f Field) (n place.Network, six, ok bool) {
 	}
 	switch {
 	case err != nil || !p.IsValid():
-		r.fail(f.At, "%q is not a prefix; expected something like 192.0.2.0/24 or 2001:db8::/32%s", clip(f.Text), r.headerHint())
+		r.fail(f.At, "%q is not a valid prefix; use CIDR notation, such as 192.0.2.0/24 or 2001:db8::/32%s", clip(f.Text), r.headerHint())
 		return n, false, false
 	case p != p.Masked():
 		r.fail(f.At, "%s has host bits set; use %v", clip(f.Text), p.Masked())
@@ -261,7 +260,7 @@ func (r *networksReader) distinct(list []place.Network) []place.Network {
 			continue
 		}
 		r.errs = append(r.errs, Error{File: r.name, Line: int(b.Line), Column: int(b.Column), Message: fmt.Sprintf(
-			"this prefix is already on line %d with a different location; remove one of them", a.Line)})
+			"this prefix is already on line %d with a different location; remove one of the two lines", a.Line)})
 		r.skip(len(r.errs) - 1)
 	}
 	return kept

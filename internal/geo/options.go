@@ -11,8 +11,8 @@ type Options struct {
 	// Database is the path of an .mmdb file in MaxMind's City, Country, ASN, ISP or Enterprise
 	// layout. If it is empty, the built-in data is used.
 	Database string
-	// Networks is the optional path of the operator's networks, as CSV or an RFC 8805 geofeed. They
-	// override the database.
+	// Networks is the optional path of the custom networks file, in CSV or RFC 8805 geofeed format.
+	// Its entries override the database.
 	Networks string
 	// SkipBad skips bad lines in Networks, unless most lines are bad.
 	SkipBad bool
@@ -24,12 +24,12 @@ type Options struct {
 	// verbatim disables merging ranges into blocks, so that tests can compare a Table with its
 	// source. See place.NewBlockBuilder.
 	verbatim bool
-	// BuiltIn returns the data to use if Database is empty. A nil BuiltIn provides no data.
+	// BuiltIn returns the data to use if Database is empty. It may be nil.
 	BuiltIn func() (World, error)
 	// Centre returns a country's centre in degrees, as a fallback for places without coordinates.
 	// It may be nil. A country in Networks that Centre does not recognise is an error.
 	Centre func(country string) (lat, lon float64, ok bool)
-	// Locate, if not nil, refines a position obtained from Centre.
+	// Locate, if not nil, refines the coordinates returned by Centre.
 	Locate func(Place) Place
 	// Continent returns a country's continent, or "" if unknown. If it is nil, continents come only
 	// from the sources.
@@ -39,7 +39,7 @@ type Options struct {
 // World is a list of address ranges with their countries, such as the built-in data.
 type World struct {
 	Type   string    // a description for display
-	Built  time.Time // when it was generated
+	Built  time.Time // when the data was generated
 	Ranges iter.Seq[Range]
 }
 

@@ -22,10 +22,10 @@ func (r *record) read(c mmdbdata.Cursor) error {
 	return err
 }
 
-// visitor reads a value of a map and returns the cursor after it.
+// visitor decodes one map entry and returns a cursor positioned after its value.
 type visitor func(key []byte, value mmdbdata.Cursor) (mmdbdata.Cursor, error)
 
-// each visits the entries of a map and returns the cursor after it.
+// each calls visit for every map entry and returns a cursor positioned after the map.
 func each(c mmdbdata.Cursor, visit visitor) (mmdbdata.Cursor, error) {
 	m, err := c.Map()
 	if err != nil {
@@ -82,7 +82,7 @@ func stringField(name string, to *string) visitor {
 	}
 }
 
-// firstSubdivision reads the first subdivision, which contains any later ones.
+// firstSubdivision reads only the top-level subdivision, which is listed first.
 func (r *record) firstSubdivision(v mmdbdata.Cursor) (mmdbdata.Cursor, error) {
 	list, err := v.Slice()
 	if err != nil {
@@ -130,11 +130,10 @@ func (r *record) place() Place {
 	if r.asn <= math.MaxUint32 {
 		p.ASN = uint32(r.asn)
 	}
-	// Databases omit an unknown position or write 0,0, which is in the ocean.
+	// Databases either omit unknown coordinates or store them as 0,0.
 	p.Located = !math.IsNaN(p.Lat) && !math.IsNaN(p.Lon) && (p.Lat != 0 || p.Lon != 0)
 	if p.Country == "" {
-		// The country in which the network is registered is a better guess than
-		// none.
+		// Fall back to the country in which the network is registered.
 		p.Country = r.registered
 	}
 	return p

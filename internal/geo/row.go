@@ -9,7 +9,7 @@ import (
 	"geodns/internal/geo/country"
 )
 
-// Field is a value and its offset in the line, in octets.
+// Field is a CSV value and its byte offset in the line.
 type Field struct {
 	Text string
 	At   int
@@ -68,18 +68,19 @@ func quoted(line string, at int) (text string, end int) {
 	return "", -1
 }
 
-// maxSeen limits the cache of places. Files with more places rarely repeat one, so caching would
-// cost more than it saves.
+// maxSeen is the maximum number of cached places. Files with more distinct places have few repeats,
+// so a larger cache would not pay off.
 const maxSeen = 1 << 15
 
-// readPlace returns the number of the line's place. Identical places are parsed only once.
+// readPlace parses the location fields in the current line and returns the place number. Results
+// are cached.
 func (r *networksReader) readPlace() (n uint32, ok bool) {
 	r.scratch = r.scratch[:0]
 	for i, f := range r.fields {
 		if i < len(r.columns) && r.columns[i] != colPrefix && r.columns[i] != colIgnored {
 			r.scratch = append(r.scratch, f.Text...)
 		}
-		r.scratch = append(r.scratch, '\n') // cannot occur in a field
+		r.scratch = append(r.scratch, '\n') // a safe separator, since fields cannot contain newlines
 	}
 	if n, ok = r.seen[string(r.scratch)]; ok {
 		return n, true
@@ -95,7 +96,7 @@ func (r *networksReader) readPlace() (n uint32, ok bool) {
 	}
 	row.position()
 	if r.feed != nil && row.place.Country != "" {
-		r.errs = r.errs[:before] // The other fields are optional.
+		r.errs = r.errs[:before] // In a feed, a valid country is enough; ignore errors in other fields.
 	}
 	if len(r.errs) > before {
 		return 0, false
@@ -107,7 +108,7 @@ func (r *networksReader) readPlace() (n uint32, ok bool) {
 	return n, true
 }
 
-// row is the state for parsing one line's place.
+// row holds the location fields parsed from one line.
 type row struct {
 	*networksReader
 	place    Place
@@ -133,7 +134,7 @@ func (r *row) salvage(c column, f *Field) {
 	}
 }
 
-// read stores a value in the place, or records an error.
+// read parses one field into r.place, or records an error.
 func (r *row) read(c column, f Field) {
 	p := &r.place
 	switch c {
@@ -155,7 +156,7 @@ func (r *row) read(c column, f Field) {
 	case colContinent:
 		p.Continent = strings.ToUpper(f.Text)
 		if !isContinent(p.Continent) {
-			r.fail(f.At, "%q is not a continent; expected AF, AN, AS, EU, NA, OC or SA", clip(f.Text))
+			r.fail(f.At, "%q is not a continent code; expected AF, AN, AS, EU, NA, OC or SA", clip(f.Text))
 		}
 	}
 }
@@ -164,7 +165,7 @@ func (r *row) read(c column, f Field) {
 func (r *row) country(f Field, text string) string {
 	code := strings.ToUpper(text)
 	if !isCountry(code) {
-		r.fail(f.At, "%q is not a country; expected a two-letter ISO 3166-1 code, such as DE", clip(text))
+		r.fail(f.At, "%q is not a country code; expected a two-letter ISO 3166-1 code, such as DE", clip(text))
 		return ""
 	}
 	if r.Centre != nil {
@@ -194,13 +195,13 @@ func (r *row) subdivision(f Field) {
 	case territory && own == c.Code: // a territory listed as both country and subdivision, as in "HK,CN-HK"
 		return
 	case !isSubdivision(part) || full && !isCountry(of):
-		r.fail(f.At, "%q is not a subdivision; expected an ISO 3166-2 code, such as US-CA", clip(f.Text))
+		r.fail(f.At, "%q is not a subdivision code; expected an ISO 3166-2 code, such as US-CA", clip(f.Text))
 	case full && own == "":
 		r.place.Country = r.country(f, of)
 	case full && own != of:
-		r.fail(f.At, "%s is not in country %s; correct one of them", clip(f.Text), clip(own))
+		r.fail(f.At, "%s is not in country %s; correct the subdivision or the country", clip(f.Text), clip(own))
 	case own == "":
-		r.fail(f.At, "%q is a subdivision without a country; add the country, as in US-CA", clip(f.Text))
+		r.fail(f.At, "subdivision %q has no country; add the country, as in US-CA", clip(f.Text))
 	}
 	r.place.Subdivision = part
 }
@@ -219,7 +220,7 @@ func (r *row) indexOf(c column) int {
 func (r *row) degrees(f Field, limit float64, what string) float64 {
 	d, err := strconv.ParseFloat(f.Text, 64)
 	if err != nil || !(math.Abs(d) <= limit) {
-		r.fail(f.At, "%q is not a %s; expected degrees between -%g and %g, such as 51.51", clip(f.Text), what, limit, limit)
+		r.fail(f.At, "%q is not a valid %s; expected degrees between -%g and %g, such as 51.51", clip(f.Text), what, limit, limit)
 	}
 	return d
 }
@@ -244,7 +245,7 @@ func (r *row) asn(f Field) {
 	}
 	n, err := strconv.ParseUint(text, 10, 32)
 	if err != nil || n == 0 {
-		r.fail(f.At, "%q is not an AS number; expected something like 64500 or AS64500", clip(f.Text))
+		r.fail(f.At, "%q is not an AS number; expected a value such as 64500 or AS64500", clip(f.Text))
 	}
 	r.place.ASN = uint32(n)
 }

@@ -9,7 +9,7 @@ import (
 	"geodns/internal/geo/country"
 )
 
-// maxCity is the maximum length of a city name, in octets. Longer names are dropped.
+// maxCity is the maximum length of a city name, in bytes. Longer names are dropped.
 const maxCity = 128
 
 // normalise upper-cases a place's codes, drops invalid values, and fills in the fields that can be

@@ -20,7 +20,6 @@ type tree struct {
 	left int // remaining budget of node visits
 }
 
-// errShared means that the tree has too many shared branches to walk.
 var errShared = errors.New("the search tree has too many shared branches")
 
 // maxVisitsPerNode is the maximum average number of visits per node. A true tree needs one; the margin allows
@@ -43,7 +42,7 @@ func (t *tree) walk6() error {
 		return err
 	}
 	if depth < 96 {
-		// A single wider leaf covers all of IPv4, so it applies to IPv6 as well.
+		// The leaf is wider than ::/96, so it covers IPv6 addresses too and must not be skipped.
 		t.four = t.nodes
 	}
 	return t.descend(0, 0, place.Key{}, 128)
@@ -78,8 +77,8 @@ func (t *tree) descend(node uint32, depth uint8, first place.Key, width uint8) e
 	return t.descend(right, depth+1, first, width)
 }
 
-// visitLeaf handles a leaf record. A value equal to nodes means no data; a greater value is a data offset
-// that includes the 16-octet separator.
+// visitLeaf handles a leaf record. A value equal to t.nodes means no data; a greater value encodes
+// a data offset that includes the 16-byte separator.
 func (t *tree) visitLeaf(node uint32, first place.Key, width uint8) error {
 	offset := uint32(noRecord)
 	if node > t.nodes {

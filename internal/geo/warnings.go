@@ -19,7 +19,7 @@ func Warnings(sources []Info, now time.Time) (list []Error) {
 		}
 		if bad := s.Skipped; bad.Count > 0 {
 			list = append(list, Error{File: s.File, Line: bad.Line, Column: bad.Column, Message: fmt.Sprintf(
-				"%s skipped, such as this one: %s", plain.Count(bad.Count, "bad line"), bad.Reason)})
+				"%s skipped; example: %s", plain.Count(bad.Count, "bad line"), bad.Reason)})
 		}
 	}
 	return list

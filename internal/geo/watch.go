@@ -15,7 +15,7 @@ import (
 
 // WatchOptions configures Watch. Zero values select the defaults.
 type WatchOptions struct {
-	// Settle is the quiet period required after a change (default 100 ms).
+	// Settle is the debounce delay after a file event (default 100 ms).
 	Settle time.Duration
 	// Sweep is how often to poll for changes that file events missed (default 1 min). Interval is
 	// used instead if events are unavailable (default 5 s).
@@ -77,7 +77,6 @@ func (k *Keeper) Watch(ctx context.Context, o WatchOptions, onChange func()) {
 	}
 }
 
-// files returns the configured paths.
 func (k *Keeper) files() []string {
 	names := []string{k.o.Database, k.o.Networks}
 	for _, l := range k.layers {
@@ -111,7 +110,6 @@ func (w *watcher) close() {
 	}
 }
 
-// fallBackToPolling stops using file events and logs the reason.
 func (w *watcher) fallBackToPolling(err error) {
 	w.close()
 	w.Log.Warn("file events unavailable; polling geolocation files for changes", "event", "geo-polling-started", "error", err, "interval", w.Interval)
@@ -124,7 +122,7 @@ func (w *watcher) channels() (<-chan fsnotify.Event, <-chan error) {
 	return w.events.Events, w.events.Errors
 }
 
-// updateWatches updates the watches to match the files' current directories.
+// updateWatches adds and removes directory watches, since symbolic links may have changed.
 func (w *watcher) updateWatches() {
 	if w.events == nil {
 		return

@@ -57,7 +57,7 @@ func (w *worldReader) add(r Range) error {
 	return nil
 }
 
-// country returns the number of a country's place.
+// country returns the place number for a country code and caches it.
 func (w *worldReader) country(code string) (n uint32) {
 	if p := w.normalise(Place{Country: code, Source: BuiltIn}); hasData(&p) {
 		n = w.Place(p)

@@ -11,10 +11,10 @@ import (
 	"slices"
 )
 
-// Registered is the country in which all these networks are registered.
+// Registered is the country of registration of every listed network.
 const Registered = "US"
 
-// Network is a prefix that an operator uses worldwide.
+// Network is a prefix that a public resolver operator uses worldwide.
 type Network struct {
 	Prefix   netip.Prefix
 	Operator string
@@ -34,10 +34,11 @@ var networks = [...]Network{
 	{netip.MustParsePrefix("2620:171::/40"), "Quad9"},
 }
 
-// All lists the networks in order.
+// All yields the networks in address order.
 func All() iter.Seq[Network] { return slices.Values(networks[:]) }
 
-// Note explains why an address has no place. It returns "" if the address is not on the list.
+// Note explains why a public resolver's address has no location. It returns "" for addresses
+// outside the listed networks.
 func Note(a netip.Addr) string {
 	for n := range All() {
 		if n.Prefix.Contains(a) {

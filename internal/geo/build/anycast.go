@@ -5,8 +5,8 @@ import (
 	"geodns/internal/geo/place"
 )
 
-// addRegistered adds a range located only by its registration. It omits the networks of public
-// resolvers, which are used worldwide.
+// addRegistered adds a range whose location is its country of registration. It excludes public
+// resolver networks, which are used worldwide.
 func (r *reader) addRegistered(first, last place.Key, four bool, p Place) {
 	for n := range anycast.All() {
 		if p.Country != anycast.Registered {

@@ -13,8 +13,8 @@ import (
 	"time"
 )
 
-// MaxRanges is the maximum number of ranges across all sources. Each uses about 100 octets during
-// reading. The whole Internet has about 700,000.
+// MaxRanges is the maximum number of ranges across all sources. Each uses about 100 bytes during
+// parsing. The whole Internet has about 700,000 ranges.
 const MaxRanges = 1 << 22
 
 // Kind is the format of a source.
@@ -43,7 +43,7 @@ func (k Kind) String() string {
 	return fmt.Sprintf("kind %d", uint8(k))
 }
 
-// Source is a file to read.
+// Source is an input file and its format.
 type Source struct {
 	Kind Kind
 	Path string
@@ -51,9 +51,9 @@ type Source struct {
 
 // Options configures Read.
 type Options struct {
-	Sources  []Source                // later ones override earlier ones
+	Sources  []Source                // later sources override earlier ones
 	SkipBad  bool                    // skip bad lines instead of failing
-	Progress func(done, total int64) // if not nil, called with the number of octets read
+	Progress func(done, total int64) // if not nil, called with the number of bytes read
 }
 
 // Place is the location data for a range. Unknown fields are empty.
@@ -62,7 +62,7 @@ type Place struct {
 	Continent   string  // AF, AN, AS, EU, NA, OC or SA
 	Subdivision string  // ISO 3166-2 without the country
 	City        string  // for display
-	Lat, Lon    float64 // degrees, if Located
+	Lat, Lon    float64 // in degrees; valid only if Located is set
 	ASN         uint32  // 0 if unknown
 	Located     bool
 }
@@ -88,14 +88,14 @@ type Data struct {
 type FileStats struct {
 	Source Source
 	Date   time.Time // the date stated in the file, if any
-	Ranges int       // the number of ranges with a place
+	Ranges int       // number of ranges with location data
 }
 
-// Problem is an error in one line.
+// Problem is a parse error in an input line.
 type Problem struct {
 	File         string
 	Line, Column int
-	Message      string // the problem and its remedy
+	Message      string // what is wrong and how to fix it
 }
 
 // Error returns "file:line:column: message".
@@ -147,7 +147,8 @@ func Read(o Options) (*Data, error) {
 	if r.data.Problems.Total > 0 && !o.SkipBad {
 		return nil, r.data.Problems
 	}
-	// Prefer stated dates, so that a freshly edited CSV file does not make old statistics look new.
+	// Use the modification time only as a fallback, so that a freshly edited CSV file does not make
+	// stale data look new.
 	if r.data.Date.IsZero() {
 		r.data.Date = r.changed
 	}
@@ -155,8 +156,8 @@ func Read(o Options) (*Data, error) {
 	return r.data, nil
 }
 
-// Ranges yields all ranges that have a place. They are disjoint and sorted, IPv4 first, with equal
-// neighbours merged.
+// Ranges yields all ranges that have location data. They are disjoint and sorted, IPv4 first.
+// Adjacent ranges with the same place are merged.
 func (d *Data) Ranges() iter.Seq[Range] {
 	return func(yield func(Range) bool) {
 		for _, s := range d.v4 {

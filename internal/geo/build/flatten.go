@@ -8,7 +8,7 @@ import (
 	"geodns/internal/geo/place"
 )
 
-// span is an input or output range.
+// span is an inclusive address range with its location and origin.
 type span struct {
 	first, last place.Key
 	place       uint32 // index into Data.places, or 0 if unknown
@@ -38,8 +38,8 @@ func (t *spanHeap) Pop() any {
 	return last
 }
 
-// flatten resolves overlaps. It sorts all in place and returns disjoint, sorted spans with equal
-// neighbours merged.
+// flatten resolves overlaps. It sorts its argument in place and returns disjoint, sorted spans,
+// merging adjacent spans that have the same place.
 func flatten(all []span) []span {
 	slices.SortFunc(all, func(a, b span) int { return a.first.Compare(b.first) })
 	f := flattener{}
@@ -59,7 +59,6 @@ type flattener struct {
 	out  []span
 }
 
-// emitUntil emits all addresses before end.
 func (f *flattener) emitUntil(end place.Key) {
 	for len(f.open) > 0 && f.at.Less(end) {
 		s := f.open[0]

@@ -11,10 +11,10 @@ import (
 	"geodns/internal/geo"
 )
 
-// maxLine is the maximum line length in octets.
+// maxLine is the maximum line length in bytes.
 const maxLine = 64 << 10
 
-var errLong = errors.New("the line is longer than 65,536 bytes; is this the right file?")
+var errLong = errors.New("the line exceeds 65,536 bytes; is this the right file?")
 
 // lines reads a file line by line in constant memory.
 type lines struct {

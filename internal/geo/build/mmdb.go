@@ -63,21 +63,20 @@ func (d *Data) WriteMMDB(w io.Writer, description string) error {
 	return err
 }
 
-// record is a place with its number, which the writer uses for deduplication. Comparing the fields
-// would dominate the run time.
+// record is an .mmdb record tagged with its place number. The writer deduplicates by this number,
+// because comparing fields would dominate the run time.
 type record struct {
 	mmdbtype.Map
 	number uint32
 }
 
-// keyGenerator generates the writer's deduplication keys.
 type keyGenerator struct{}
 
 // Key returns the record's number as text.
 func (keyGenerator) Key(v mmdbtype.DataType) ([]byte, error) {
 	r, ok := v.(record)
 	if !ok {
-		return nil, fmt.Errorf("unexpected record type %T", v)
+		return nil, fmt.Errorf("internal error: unexpected record type %T", v)
 	}
 	return strconv.AppendUint(nil, uint64(r.number), 10), nil
 }

@@ -200,26 +200,26 @@ func TestBadLines(t *testing.T) {
 		{Tor, "::1,::2,DE", `1: "::1" is not a valid IPv6 host address`},
 		{Tor, "1,2,D-", `5: "D-" is not a country code; expected a two-letter ISO 3166-1 code, such as DE`},
 		{Tor, "1,2," + strings.Repeat("é", 99), `5: "` + strings.Repeat("é", 32) + `..." is not a country code; expected a two-letter ISO 3166-1 code, such as DE`},
-		{Geofeed, "192.0.2.0/33,DE", `1: "192.0.2.0/33" is not a prefix; expected something like 192.0.2.0/24 or 2001:db8::/32`},
-		{Geofeed, ",DE", `1: "" is not a prefix; expected something like 192.0.2.0/24 or 2001:db8::/32`},
-		{Geofeed, "fe80::1%eth0,DE", `1: "fe80::1%eth0" is not a prefix; expected something like 192.0.2.0/24 or 2001:db8::/32`},
+		{Geofeed, "192.0.2.0/33,DE", `1: "192.0.2.0/33" is not a valid prefix; use CIDR notation, such as 192.0.2.0/24 or 2001:db8::/32`},
+		{Geofeed, ",DE", `1: "" is not a valid prefix; use CIDR notation, such as 192.0.2.0/24 or 2001:db8::/32`},
+		{Geofeed, "fe80::1%eth0,DE", `1: "fe80::1%eth0" is not a valid prefix; use CIDR notation, such as 192.0.2.0/24 or 2001:db8::/32`},
 		{Geofeed, "192.0.2.1/24,DE", "1: 192.0.2.1/24 has host bits set; use 192.0.2.0/24"},
 		{Geofeed, "::1,DE", "1: ::1/128 is in the reserved range ::/96; remove the line"},
-		{Geofeed, "192.0.2.0/24,UK", `14: "UK" is not a country (the United Kingdom is GB); expected a two-letter ISO 3166-1 code, such as DE`},
-		{Geofeed, "192.0.2.0/24,,XX-1", `15: "XX" is not a country; expected a two-letter ISO 3166-1 code, such as DE`},
-		{Geofeed, "192.0.2.0/24,DE,FR-75", `17: the subdivision "FR-75" is not in country DE; correct one of them`},
-		{Geofeed, "192.0.2.0/24,,BE", `15: the subdivision "BE" has no country; add the country, as in US-CA`},
-		{Geofeed, "192.0.2.0/24,DE,DE-BERLIN", `17: "DE-BERLIN" is not a subdivision; expected an ISO 3166-2 code, such as US-CA`},
+		{Geofeed, "192.0.2.0/24,UK", `14: "UK" is not a country code (the United Kingdom is GB); expected a two-letter ISO 3166-1 code, such as DE`},
+		{Geofeed, "192.0.2.0/24,,XX-1", `15: "XX" is not a country code; expected a two-letter ISO 3166-1 code, such as DE`},
+		{Geofeed, "192.0.2.0/24,DE,FR-75", `17: subdivision "FR-75" is not in country DE; correct the subdivision or the country`},
+		{Geofeed, "192.0.2.0/24,,BE", `15: subdivision "BE" has no country; add the country, as in US-CA`},
+		{Geofeed, "192.0.2.0/24,DE,DE-BERLIN", `17: "DE-BERLIN" is not a subdivision code; expected an ISO 3166-2 code, such as US-CA`},
 		{Geofeed, "192.0.2.0/24,DE,,a\x01b", "18: invalid city name: it must be UTF-8 without control characters, and at most 255 bytes"},
 		{Geofeed, "192.0.2.0/24,DE,,\xff", "18: invalid city name: it must be UTF-8 without control characters, and at most 255 bytes"},
-		{Geofeed, `192.0.2.0/24,DE,,"Berlin`, "18: malformed quoted value; close the quote before the next comma, and double any quotes inside it"},
-		{Geofeed, `192.0.2.0/24,DE,,"é" x`, "22: malformed quoted value; close the quote before the next comma, and double any quotes inside it"},
-		{Geofeed, long, "1: the line is longer than 65,536 bytes; is this the right file?"},
+		{Geofeed, `192.0.2.0/24,DE,,"Berlin`, "18: malformed quoted value; close the quote before the next comma, and escape embedded quotes by doubling them"},
+		{Geofeed, `192.0.2.0/24,DE,,"é" x`, "22: malformed quoted value; close the quote before the next comma, and escape embedded quotes by doubling them"},
+		{Geofeed, long, "1: the line exceeds 65,536 bytes; is this the right file?"},
 		{CSV, "192.0.2.0/24,DE,,,91,0", `19: "91" is not a valid coordinate; expected degrees from -90 to 90, such as 51.51`},
 		{CSV, "192.0.2.0/24,DE,,,1,NaN", `21: "NaN" is not a valid coordinate; expected degrees from -180 to 180, such as 51.51`},
 		{CSV, "192.0.2.0/24,DE,,,1,", "19: lat or lon is missing; specify both, or omit both to use the city, subdivision or country"},
-		{CSV, "192.0.2.0/24,DE,,,,,AS", `21: "AS" is not an AS number; expected something like 64500`},
-		{CSV, "192.0.2.0/24,DE,,,,,,XX", `22: "XX" is not a continent; expected AF, AN, AS, EU, NA, OC or SA`},
+		{CSV, "192.0.2.0/24,DE,,,,,AS", `21: "AS" is not an AS number; expected a value such as 64500`},
+		{CSV, "192.0.2.0/24,DE,,,,,,XX", `22: "XX" is not a continent code; expected AF, AN, AS, EU, NA, OC or SA`},
 		{CSV, "192.0.2.0/24,DE,,,,,,,x", "23: the line has 9 fields, but the header has 8 columns; quote values that contain commas"},
 	}
 	good := map[Kind]string{
@@ -247,7 +247,7 @@ func TestRefused(t *testing.T) {
 	dir := t.TempDir()
 	tests := []struct{ path, want string }{
 		{write(t, "a", "prefix,land\n"), `:1:8: unknown column "land"; valid columns are prefix, country, subdivision, city, lat, lon, asn and continent`},
-		{write(t, "b", "\nprefix,country,COUNTRY\n"), ":2:16: duplicate column country; remove one of them"},
+		{write(t, "b", "\nprefix,country,COUNTRY\n"), ":2:16: duplicate column country; list each column only once"},
 		{write(t, "c", "country,city\n"), ":1:1: the prefix column is missing; add it to the header"},
 		{dir, ": is a directory; specify a file"},
 		{filepath.Join(dir, "none"), ": cannot read file: no such file or directory"},
@@ -263,8 +263,8 @@ func TestRefused(t *testing.T) {
 // A duplicate prefix is allowed only if it has the same location.
 func TestDuplicates(t *testing.T) {
 	path := write(t, "feed", "2001:db8::/32,DE\n192.0.2.0/24,DE\n192.0.2.0/24,FR\n192.0.2.0/25,FR\n192.0.2.0/24,DE\n2001:db8::/32,SE\n")
-	want := path + ":3:1: 192.0.2.0/24 is already on line 2 with a different location; remove one of them\n" +
-		path + ":6:1: 2001:db8::/32 is already on line 1 with a different location; remove one of them"
+	want := path + ":3:1: 192.0.2.0/24 is already on line 2 with a different location; remove one of the two lines\n" +
+		path + ":6:1: 2001:db8::/32 is already on line 1 with a different location; remove one of the two lines"
 	_, err := Read(Options{Sources: []Source{{Geofeed, path}}})
 	if err == nil || err.Error() != want {
 		t.Errorf("got %v", err)

@@ -15,11 +15,11 @@ import (
 	"geodns/internal/geo/place"
 )
 
-// reader reads all sources into spans.
+// reader parses the source files and collects their address ranges.
 type reader struct {
 	data     *Data
 	known    map[Place]uint32 // place numbers, starting at 1
-	v4, v6   []span           // from all sources
+	v4, v6   []span           // ranges from all sources
 	progress *progress
 	changed  time.Time // the latest modification time of any file
 
@@ -29,11 +29,10 @@ type reader struct {
 	line       int
 	text       string    // the current line
 	date       time.Time // the date stated in the file
-	rangeCount int       // the number of ranges with a place
+	rangeCount int       // number of ranges with location data
 	fatal      error     // an error that stops parsing
 }
 
-// file reads one source.
 func (r *reader) file(s Source) error {
 	f, err := os.Open(s.Path)
 	if err != nil {
@@ -66,7 +65,6 @@ func (r *reader) file(s Source) error {
 	return nil
 }
 
-// parser returns the line parser for a format.
 func (r *reader) parser(k Kind) func(line string) {
 	switch k {
 	case Delegated:
@@ -99,7 +97,7 @@ func (r *reader) lines(f io.Reader, parse func(line string)) error {
 			return r.fatal
 		}
 		if len(r.v4)+len(r.v6) > MaxRanges {
-			return fmt.Errorf("%s:%d:1: more than %d ranges; remove a source or merge adjacent prefixes", r.name, r.line, MaxRanges)
+			return fmt.Errorf("%s:%d:1: too many ranges (the limit is %d); remove a source or merge adjacent prefixes", r.name, r.line, MaxRanges)
 		}
 	}
 }
@@ -161,8 +159,8 @@ func inCountry(c country.Country) Place {
 	return Place{Country: c.Code, Continent: c.Continent, Lat: c.Lat, Lon: c.Lon, Located: true}
 }
 
-// registered returns the place for a country code in a registry or Tor file. It returns false for
-// codes that are not countries, counting unknown codes and reporting malformed ones.
+// registered returns the place for a country code in a registry or Tor file. ok is false if the
+// code is not a country. Unknown codes are counted, and malformed ones are reported as errors.
 func (r *reader) registered(code geo.Field) (p Place, ok bool) {
 	cc := strings.ToUpper(code.Text)
 	if cc == "UK" { // reserved in ISO 3166-1 as an alias of GB
@@ -195,11 +193,11 @@ func (r *reader) prefix(f geo.Field) (p netip.Prefix, ok bool) {
 	} else {
 		var a netip.Addr
 		a, err = netip.ParseAddr(f.Text)
-		p = netip.PrefixFrom(a, a.BitLen()) // without a zone
+		p = netip.PrefixFrom(a, a.BitLen()) // PrefixFrom drops the IPv6 zone
 		zone = a.Zone()
 	}
 	if err != nil || zone != "" {
-		r.bad(f.At, "%q is not a prefix; expected something like 192.0.2.0/24 or 2001:db8::/32", clip(f.Text))
+		r.bad(f.At, "%q is not a valid prefix; use CIDR notation, such as 192.0.2.0/24 or 2001:db8::/32", clip(f.Text))
 		return p, false
 	}
 	if p.Addr().Is4In6() && p.Bits() >= 96 {
@@ -218,7 +216,7 @@ func (r *reader) prefix(f geo.Field) (p netip.Prefix, ok bool) {
 	return p, false
 }
 
-// lowest6 is the address after ::/96.
+// lowest6 is the first IPv6 address after ::/96.
 var lowest6 = place.Key{Lo: 1 << 32}
 
 func (r *reader) addPrefix(p netip.Prefix, at Place) {
@@ -256,7 +254,7 @@ func (p *progress) reader(f io.Reader) io.Reader {
 	return io.TeeReader(f, p)
 }
 
-// Write counts the octets read.
+// Write adds len(b) to the byte count and reports progress.
 func (p *progress) Write(b []byte) (int, error) {
 	p.done += int64(len(b))
 	p.report(p.done, max(p.total, p.done))

@@ -14,13 +14,13 @@ import (
 	"geodns/internal/geo/towns"
 )
 
-// maxCity is the maximum length of a city name, in octets.
+// maxCity is the maximum length of a city name, in bytes.
 const maxCity = 255
 
 // column identifies a CSV column.
 type column int
 
-// The columns, in the order that docs/geo.md gives them.
+// CSV columns, in the order documented in docs/geo.md.
 const (
 	colPrefix column = iota
 	colCountry
@@ -42,7 +42,7 @@ func (c column) String() string {
 type table struct {
 	*reader
 	order   []column // the column of each field; nil before the first line
-	lenient bool     // fields beyond the columns are ignored
+	lenient bool     // ignore extra fields
 }
 
 func (t *table) row(line string) {
@@ -50,7 +50,7 @@ func (t *table) row(line string) {
 	f, quote, after := geo.SplitCSV(line, buf[:0])
 	switch {
 	case quote >= 0:
-		t.bad(max(quote, after), "malformed quoted value; close the quote before the next comma, and double any quotes inside it")
+		t.bad(max(quote, after), "malformed quoted value; close the quote before the next comma, and escape embedded quotes by doubling them")
 		return
 	case len(f) == 0:
 		return
@@ -99,7 +99,7 @@ func (t *table) head(f []geo.Field) bool {
 		case c == colIgnored:
 			t.lenient = true
 		case slices.Contains(t.order, c):
-			t.refuse(name.At, "duplicate column %s; remove one of them", c)
+			t.refuse(name.At, "duplicate column %s; list each column only once", c)
 		}
 		t.order = append(t.order, c)
 	}
@@ -115,7 +115,7 @@ type row struct {
 	fields [columns]geo.Field
 }
 
-// row builds a place from the fields and adds it.
+// row validates a line's location fields and records its prefix.
 func (r *reader) row(row *row) {
 	var p Place
 	if code := row.fields[colCountry]; code.Text != "" {
@@ -138,7 +138,7 @@ func (r *reader) noCountry(f geo.Field, code string) {
 	if strings.EqualFold(code, "UK") {
 		hint = " (the United Kingdom is GB)"
 	}
-	r.bad(f.At, "%q is not a country%s; expected a two-letter ISO 3166-1 code, such as DE", clip(code), hint)
+	r.bad(f.At, "%q is not a country code%s; expected a two-letter ISO 3166-1 code, such as DE", clip(code), hint)
 }
 
 // subdivision accepts US-CA, or just CA if the country is given.
@@ -163,12 +163,12 @@ func (r *reader) subdivision(p *Place, f geo.Field) bool {
 		*p = inCountry(c)
 		return true
 	case of == "":
-		r.bad(f.At, "the subdivision %q has no country; add the country, as in US-CA", clip(f.Text))
+		r.bad(f.At, "subdivision %q has no country; add the country, as in US-CA", clip(f.Text))
 	case of != p.Country:
 		// RFC 8805 section 2.1.1.3: the region must be in the country.
-		r.bad(f.At, "the subdivision %q is not in country %s; correct one of them", clip(f.Text), p.Country)
+		r.bad(f.At, "subdivision %q is not in country %s; correct the subdivision or the country", clip(f.Text), p.Country)
 	case code == "" || len(code) > 3 || !alphanumeric(code):
-		r.bad(f.At, "%q is not a subdivision; expected an ISO 3166-2 code, such as US-CA", clip(f.Text))
+		r.bad(f.At, "%q is not a subdivision code; expected an ISO 3166-2 code, such as US-CA", clip(f.Text))
 	default:
 		p.Subdivision = code
 		return true
@@ -188,7 +188,8 @@ func (r *reader) city(p *Place, f geo.Field) bool {
 	return true
 }
 
-// position requires both latitude and longitude, or neither.
+// position parses the coordinates into p. Latitude and longitude must both be present or both
+// absent.
 func (r *reader) position(p *Place, lat, lon geo.Field) bool {
 	if lat.Text == "" && lon.Text == "" {
 		return true
@@ -232,7 +233,7 @@ func (r *reader) parseASN(p *Place, f geo.Field) bool {
 	}
 	n, err := strconv.ParseUint(digits, 10, 32)
 	if err != nil || n == 0 {
-		r.bad(f.At, "%q is not an AS number; expected something like 64500", clip(f.Text))
+		r.bad(f.At, "%q is not an AS number; expected a value such as 64500", clip(f.Text))
 		return false
 	}
 	p.ASN = uint32(n)
@@ -245,7 +246,7 @@ func (r *reader) continent(p *Place, f geo.Field) bool {
 	}
 	code := strings.ToUpper(f.Text)
 	if country.ContinentName(code) == "" {
-		r.bad(f.At, "%q is not a continent; expected AF, AN, AS, EU, NA, OC or SA", clip(f.Text))
+		r.bad(f.At, "%q is not a continent code; expected AF, AN, AS, EU, NA, OC or SA", clip(f.Text))
 		return false
 	}
 	p.Continent = code
@@ -274,7 +275,7 @@ func (r *reader) unique(all []span, begun int, four bool) []span {
 	slices.SortFunc(twice, func(a, b [2]span) int { return cmp.Compare(a[0].line, b[0].line) })
 	for _, s := range twice {
 		r.text = ""
-		r.badAt(int(s[0].line), 0, "%s is already on line %d with a different location; remove one of them", prefixOf(s[0], four), s[1].line)
+		r.badAt(int(s[0].line), 0, "%s is already on line %d with a different location; remove one of the two lines", prefixOf(s[0], four), s[1].line)
 	}
 	return all[:begun+len(kept)]
 }

@@ -17,11 +17,11 @@ import (
 //go:embed world.bin
 var world string
 
-// Info is the metadata of the built-in data.
+// Info describes the origin of the built-in data.
 type Info struct {
-	Date    time.Time `json:"date"`    // when the data was generated
-	Source  string    `json:"source"`  // the name of the original database
-	Licence string    `json:"licence"` // the name of the licence
+	Date    time.Time `json:"date"`   // when the data was generated
+	Source  string    `json:"source"` // the name of the original database
+	Licence string    `json:"licence"`
 }
 
 // staleAfter is the age at which the data becomes stale. A few percent of networks change country

@@ -172,7 +172,7 @@ func TestEncodeErrors(t *testing.T) {
 		a := netip.AddrFrom4([4]byte{1, 0, 0, byte(i)})
 		many = append(many, geo.Range{First: a, Last: a, Country: string([]byte{'A' + byte(i/16), 'A' + byte(i%16)})})
 	}
-	if err := Encode(&bytes.Buffer{}, testInfo(), slices.Values(many)); err == nil || err.Error() != "more than 255 countries" {
+	if err := Encode(&bytes.Buffer{}, testInfo(), slices.Values(many)); err == nil || err.Error() != "too many countries; the limit is 255" {
 		t.Error(err)
 	}
 }

@@ -18,11 +18,11 @@ import (
 // The file layout is:
 //
 //	magic
-//	length of the head, uvarint; the head, an Info as JSON
+//	header length, uvarint; header, a JSON-encoded Info
 //	the rest, deflated (RFC 1951):
-//	    number of countries, a byte; their codes, two octets each
+//	    number of countries, a byte; their codes, two bytes each
 //	    for IPv4, then IPv6: number of segments, uvarint, and three columns:
-//	        the country of each segment, a byte: 0 for none, else its number from 1
+//	        the country of each segment, a byte: 0 for none, else a 1-based index
 //	        the trailing zero bits of its length, a byte
 //	        the length without these and the 1 that follows them, uvarint of 128 bits
 //
@@ -31,8 +31,8 @@ import (
 // column holds similar values, so it compresses better than whole segments.
 const magic = "geodns world 1\n"
 
-// maxBody limits the size of the inflated body. It allows twice as many segments as the Internet
-// has today, at 12 octets each.
+// maxBody limits the decompressed size of the body. It allows twice as many segments as the
+// Internet has today, at 12 bytes each.
 const maxBody = 16 << 20
 
 // zeros returns the number of trailing zero bits in a 128-bit segment length.
@@ -84,7 +84,7 @@ func uvarint(b []byte) (a place.Key, n int) {
 	return place.Key{}, 0
 }
 
-// columns holds the segments of one address family.
+// columns stores one address family's segments in columnar form.
 type columns struct {
 	countries, zeros, lengths []byte
 	segments                  uint64
@@ -115,7 +115,7 @@ func Encode(w io.Writer, info Info, ranges iter.Seq[geo.Range]) error {
 		c, ok := known[r.Country]
 		if !ok {
 			if len(known) == 255 {
-				return errors.New("more than 255 countries")
+				return errors.New("too many countries; the limit is 255")
 			}
 			codes = append(codes, r.Country...)
 			c = byte(len(known) + 1)
@@ -132,7 +132,7 @@ func Encode(w io.Writer, info Info, ranges iter.Seq[geo.Range]) error {
 	return write(w, info, append([]byte{byte(len(known))}, codes...), families[:])
 }
 
-// put adds a range, and the gap before it.
+// put appends a range, preceded by a segment with no country if there is a gap.
 func (c *columns) put(r geo.Range, country byte) error {
 	first, last := place.KeyOf(r.First), place.KeyOf(r.Last)
 	if first.Less(c.at) || last.Less(first) || r.First.Is4() != r.Last.Is4() {
@@ -188,7 +188,6 @@ func readHead(file []byte) (info Info, rest []byte, err error) {
 	return info, rest[length:], nil
 }
 
-// decode parses and validates a whole file.
 func decode(file []byte) (geo.World, error) {
 	info, rest, err := readHead(file)
 	if err != nil {
@@ -249,7 +248,7 @@ func (c *columns) read(body []byte, four bool, countries int) (rest []byte, err 
 		read++
 		return ok
 	})
-	// The count alone does not show whether the last segment was rejected.
+	// Check used as well, because read also equals n if only the last segment is invalid.
 	if read != n || used < 0 {
 		return nil, errCorrupt
 	}
@@ -257,14 +256,14 @@ func (c *columns) read(body []byte, four bool, countries int) (rest []byte, err 
 	return body[2*n+uint64(used):], nil
 }
 
-// each yields all segments and returns the number of octets consumed from lengths, or -1 if it was
-// stopped or a length is malformed.
+// each yields all segments and returns the number of bytes consumed from c.lengths. It returns -1
+// if yield returns false or a length is malformed.
 func (c *columns) each(yield func(first, last place.Key, country byte) bool) int {
 	at, used := place.Key{}, 0
 	for i := range c.segments {
 		var m place.Key
 		var n int
-		if b := c.lengths[used:]; len(b) > 0 && b[0] < 0x80 { // the common case
+		if b := c.lengths[used:]; len(b) > 0 && b[0] < 0x80 { // fast path for a one-byte length
 			m, n = place.Key{Lo: uint64(b[0])}, 1
 		} else {
 			m, n = uvarint(b)

@@ -15,7 +15,7 @@ type Country struct {
 	Code      string  // ISO 3166-1 alpha-2 in upper case, or EU or XK
 	Continent string  // AF, AN, AS, EU, NA, OC or SA
 	Name      string  // in English
-	Lat, Lon  float64 // the position of its label on a map, in degrees
+	Lat, Lon  float64 // coordinates of the country's map label, in degrees
 	Users     float64 // estimated Internet users in millions; 0 if few or unknown
 }
 
@@ -30,7 +30,7 @@ func Lookup(code string) (Country, bool) {
 	return countries[i], true
 }
 
-// Territory finds a subdivision that also has a country code, such as US-PR.
+// Territory returns the Country for a subdivision that also has a country code, such as US-PR.
 func Territory(code, subdivision string) (Country, bool) {
 	switch code + "-" + subdivision {
 	case "US-AS", "US-GU", "US-MP", "US-PR", "US-UM", "US-VI", "CN-HK", "CN-MO", "CN-TW",
@@ -48,8 +48,8 @@ func Territory(code, subdivision string) (Country, bool) {
 	return Country{}, false
 }
 
-// Centre returns the centre of a country in degrees. It is a placeholder for places without a
-// position, which towns.Locate refines.
+// Centre returns the coordinates of a country's centre. They serve as a placeholder until
+// towns.Locate finds more precise ones.
 func Centre(code string) (lat, lon float64, ok bool) {
 	c, ok := Lookup(code)
 	return c.Lat, c.Lon, ok

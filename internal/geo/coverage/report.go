@@ -18,7 +18,7 @@ import (
 // Report is the output of geo report. For compatibility, existing fields must not change.
 type Report struct {
 	Sites     []Site    `json:"sites"`
-	Countries []Country `json:"countries"` // most users first
+	Countries []Country `json:"countries"` // sorted by user count, descending
 }
 
 // Site summarises the clients assigned to a site.
@@ -45,7 +45,7 @@ type Country struct {
 	Why     string  `json:"why"`
 }
 
-// New builds a report for one or more sites. Each site needs a unique name and a position.
+// New builds a report for one or more sites. Each site needs a unique name and coordinates.
 func New(sites []Site) *Report {
 	r, net := &Report{Sites: slices.Clone(sites)}, route.New()
 	targets := make([]*route.Site, len(sites))
@@ -96,8 +96,8 @@ func (r *Report) add(net *route.Network, targets []*route.Site, c country.Countr
 	r.Countries = append(r.Countries, row)
 }
 
-// doubt explains why the choice of site is uncertain, if it depends on the estimates in the cable
-// tables.
+// doubt explains why the top-ranked site may be the wrong choice. It returns empty strings unless
+// the ranking depends on the estimated cable latencies.
 func doubt(order []option) (kind, why string) {
 	best := order[0]
 	at := towns.Point{Lat: best.Lat, Lon: best.Lon}.Vector()

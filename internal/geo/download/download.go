@@ -48,7 +48,7 @@ type receipt struct {
 
 func sum(data []byte) string { return fmt.Sprintf("%x", sha256.Sum256(data)) }
 
-// Run updates the file and describes the new content. It returns nil if the file was up to date.
+// Run updates the file and returns its new metadata, or nil if the file was already up to date.
 func (j *Job) Run(ctx context.Context, c *remote.Client, now time.Time) (*geo.Info, error) {
 	old, err := os.ReadFile(j.File)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -69,7 +69,8 @@ func (j *Job) Run(ctx context.Context, c *remote.Client, now time.Time) (*geo.In
 	return info, err
 }
 
-// lastReceipt returns the stored receipt, or an empty one if Force is set or the file was modified.
+// lastReceipt returns the metadata saved by the previous download. The result is empty if Force is
+// set or the file has since been modified.
 func (j *Job) lastReceipt(content []byte) (r receipt) {
 	text, err := os.ReadFile(j.File + ".receipt")
 	if j.Force || err != nil || json.Unmarshal(text, &r) != nil || r.Content != sum(content) {
@@ -86,7 +87,7 @@ func (j *Job) install(old, content []byte, now time.Time) (*geo.Info, error) {
 		return nil, errors.New("the download is not usable: " + text)
 	}
 	if info.Networks == 0 {
-		return nil, errors.New("the download has no networks with a location; check the URL (and the \"within\" list, if it is a feed)")
+		return nil, errors.New("the download contains no location data; check the URL (and the \"within\" list, if it is a feed)")
 	}
 	was, _ := j.Check(old) // An invalid old file is neither compared nor backed up.
 	if why := suspicious(was, info, now); why != "" && !j.Force {

@@ -197,7 +197,7 @@ func TestForceKeepsPreviousLinkAndMode(t *testing.T) {
 }
 
 func TestUnusableFeeds(t *testing.T) {
-	for text, want := range map[string]string{`<p>bad "token" SECRET`: "too many bad lines", "# nothing": "no networks", "": "no networks"} {
+	for text, want := range map[string]string{`<p>bad "token" SECRET`: "too many bad lines", "# nothing": "no location data", "": "no location data"} {
 		j := newJob(t, anyURL(), body(text))
 		j.Check = func(content []byte) (geo.Info, error) { return geo.Options{}.CheckFeed(geo.Feed{}, content) }
 		expect(t, j, want, "")

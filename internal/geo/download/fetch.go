@@ -62,7 +62,8 @@ func (j *Job) checksum(ctx context.Context, c *remote.Client) (string, error) {
 	return found[0], nil
 }
 
-// get downloads a URL, using last to make the request conditional.
+// get downloads a URL. The request is conditional if last has an ETag or modification time for that
+// URL.
 func get(ctx context.Context, c *remote.Client, address string, last receipt, limit int64) ([]byte, receipt, error) {
 	u, err := url.Parse(address)
 	if err != nil {
@@ -98,7 +99,7 @@ func get(ctx context.Context, c *remote.Client, address string, last receipt, li
 func remedy(status int) string {
 	switch status {
 	case http.StatusUnauthorized, http.StatusForbidden:
-		return "check the account and the key"
+		return "check the account ID and licence key"
 	case http.StatusBadRequest, http.StatusNotFound, http.StatusGone:
 		return "check the edition or the URL"
 	}

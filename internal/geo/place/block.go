@@ -2,25 +2,25 @@ package place
 
 import "slices"
 
-// A block is the longest client subnet that resolvers send (RFC 7871 section 11.1). These are its
-// prefix lengths. Locating smaller ranges would only fragment the scopes.
+// Prefix lengths of a block, the most specific client subnet that resolvers send (RFC 7871 section
+// 11.1). Finer location data would only fragment the ECS scopes.
 const (
 	BlockBits4 = 24
 	BlockBits6 = 56
 )
 
-// maxCandidates limits the places counted in one block. A /24 cannot have more.
+// maxCandidates limits the number of distinct places tallied per block. It is enough for any /24.
 const maxCandidates = 256
 
-// blocks filters a stream of bounds so that each block has one place: the known place with the most
-// addresses. The first one wins a tie.
+// blocks rounds a stream of ranges to block (/24 or /56) boundaries. Each block gets the known
+// place that covers most of its addresses; the first such place wins a tie.
 type blocks struct {
 	family
 	mask  Key // the bits that vary within a block
 	out   func(start Key, place uint32)
-	start Key // the last bound
+	start Key // start of the current range
 	place uint32
-	split bool // the block containing start has an inner bound
+	split bool // the current block contains more than one range
 	votes []vote
 }
 
@@ -64,7 +64,7 @@ func (b *blocks) count(addresses Key) {
 	}
 }
 
-// flush chooses the place of the current block, if it is split.
+// flush emits the current block with its dominant place, if the block contains several ranges.
 func (b *blocks) flush() {
 	if !b.split {
 		return
@@ -85,7 +85,7 @@ func (b *blocks) flush() {
 	b.split, b.votes = false, b.votes[:0]
 }
 
-// ByBlock returns the Table with one place for each block.
+// ByBlock returns a copy of t in which each block (/24 or /56) has a single place.
 func (t *Table) ByBlock() *Table {
 	b := NewBlockBuilder()
 	for c := t.all.walk(false); c.more; c.next() {

@@ -6,15 +6,16 @@ import (
 	"slices"
 )
 
-// builder builds a View from bounds, which must be in address order within each family. Addresses
-// before the first bound have class 0.
+// builder builds a View from range start addresses (bounds), which must be added in ascending order
+// within each family. Addresses before the first bound have class 0.
 type builder struct {
 	v View
-	// The most recent bounds. A later bound at the same address replaces them.
+	// The latest bound in each family is buffered, because another bound at the same address may
+	// replace it.
 	pending4 bound4
 	pending6 pending6
 	last     uint32 // class of the last IPv6 bound appended
-	open     bool   // the last range of v.six is a /64 whose list isn't finished
+	open     bool   // subranges are still being added to the last /64
 }
 
 type pending6 struct {
@@ -30,7 +31,7 @@ func (b *builder) add4(start, class uint32) {
 	b.pending4 = bound4{start, class}
 }
 
-// put appends a bound, which must be greater than the previous one.
+// put appends a range unless the class is unchanged. Ranges must be added in address order.
 func (f *four) put(b bound4) {
 	if n := len(f.bounds); n == 0 || f.bounds[n-1].class != b.class {
 		f.bounds = append(grow(f.bounds), b)
@@ -45,7 +46,7 @@ func (b *builder) add6(start Key, class uint32) {
 	b.pending6 = pending6{start, class}
 }
 
-// put6 appends a bound, which must be greater than the previous one.
+// put6 appends an IPv6 range unless the class is unchanged. Ranges must be added in address order.
 func (b *builder) put6(hi, lo uint64, class uint32) {
 	s := &b.v.six
 	n := len(s.starts)
@@ -76,8 +77,8 @@ func (b *builder) put6(hi, lo uint64, class uint32) {
 	b.last = class
 }
 
-// close ends the list of a divided /64. It starts a new range right after the /64, unless the next
-// bound is already at that address.
+// close finishes the current /64's list of subranges. It starts a new range right after the /64,
+// unless next is that address.
 func (b *builder) close(next Key) {
 	s := &b.v.six
 	b.open = false
@@ -86,14 +87,13 @@ func (b *builder) close(next Key) {
 	}
 }
 
-// finish flushes the pending bounds and returns the View.
 func (b *builder) finish() *View {
 	b.v.four.put(b.pending4)
 	b.put6(b.pending6.Hi, b.pending6.Lo, b.pending6.class)
 	return b.seal()
 }
 
-// seal trims and indexes the appended bounds and returns the View.
+// seal releases excess capacity, builds the search indexes and returns the View.
 func (b *builder) seal() *View {
 	if s := b.v.six.starts; b.open && s[len(s)-1] != math.MaxUint64 {
 		b.close(Key{})
@@ -157,21 +157,21 @@ func (s *six) makeIndex() {
 	}
 }
 
-// Builder builds a Table from bounds between places, which must be in address order within each
-// family. Addresses before the first bound have place 0, the unknown place.
+// Builder builds a Table from address ranges, which must be added in ascending order within each
+// family. Addresses before the first range have place 0, the unknown place.
 type Builder struct {
 	*gazetteer
 	bounds    builder
 	four, six blocks
-	edges     []Key  // the remaining edges of the embedded ranges
-	below     uint32 // the place of the last IPv6 bound
+	edges     []Key  // boundaries of IPv4-embedding prefixes not yet added
+	below     uint32 // place number of the last IPv6 range added
 }
 
 // NewBuilder returns an empty Builder.
 func NewBuilder() *Builder { return newBuilder(32, 128, nil) }
 
 // NewBlockBuilder returns a Builder for a Table used to answer queries. The Table has one place per
-// block, and looks up 6to4, Teredo and NAT64 addresses by their embedded IPv4 address.
+// block (/24 or /56), and looks up 6to4, Teredo and NAT64 addresses by their embedded IPv4 address.
 func NewBlockBuilder() *Builder { return newBuilder(BlockBits4, BlockBits6, embeddedEdges()) }
 
 func newBuilder(bits4, bits6 int, edges []Key) *Builder {
@@ -190,7 +190,7 @@ func (b *Builder) AddIPv4(start, place uint32) { b.four.add(Key{Lo: uint64(start
 // AddIPv6 assigns a place to the IPv6 addresses from start onwards.
 func (b *Builder) AddIPv6(start Key, place uint32) { b.six.add(start, place) }
 
-// Table finishes building and returns the Table. The infos describe its sources.
+// Table returns the finished Table, with infos as its source metadata.
 func (b *Builder) Table(infos ...Info) *Table {
 	b.four.flush()
 	b.six.flush()

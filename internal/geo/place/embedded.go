@@ -19,8 +19,8 @@ func embeddedEdges() []Key {
 	return []Key{{nat64, 0}, {nat64, 1 << 32}, {teredo, 0}, {teredo + 1<<32, 0}, {sixToFour, 0}, {sixToFour + 1<<48, 0}}
 }
 
-// embeddedIPv4 returns the IPv4 address in an IPv6 address and its offset in bits, which
-// is 0 if there is none.
+// embeddedIPv4 extracts the IPv4 address embedded in an IPv6 address. offset is its bit position,
+// or 0 if no address is embedded.
 func embeddedIPv4(hi, lo uint64) (a uint32, offset uint8) {
 	switch {
 	case hi>>48 == sixToFour>>48:
@@ -43,7 +43,8 @@ func Unwrap(a netip.Addr) netip.Addr {
 	return a.Unmap()
 }
 
-// findInner looks up an address of class embedded. outer is the scope of its IPv6 range.
+// findInner looks up an IPv6 address by its embedded IPv4 address. outer is the scope of the
+// enclosing IPv6 range.
 func (v *View) findInner(hi, lo uint64, outer uint8) (class uint32, scope uint8) {
 	a, offset := embeddedIPv4(hi, lo)
 	if class, scope = v.Find4(a); scope == 0 {
@@ -52,7 +53,8 @@ func (v *View) findInner(hi, lo uint64, outer uint8) (class uint32, scope uint8)
 	return class, max(outer, offset+scope)
 }
 
-// mark adds an IPv6 bound, first adding any edges of embedded ranges at or before it.
+// mark starts a new IPv6 range. It first adds the boundaries of any IPv4-embedding prefixes up to
+// and including start.
 func (b *Builder) mark(start Key, place uint32) {
 	for len(b.edges) > 0 && !start.Less(b.edges[0]) {
 		b.passEdge()

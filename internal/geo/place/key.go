@@ -32,7 +32,7 @@ func (k Key) last(bits int) Key {
 
 // Addr converts k to an IPv4 address if four is set, and to an IPv6 address otherwise.
 func (k Key) Addr(four bool) netip.Addr {
-	var b [16]byte // used when counting queries, so it must not allocate
+	var b [16]byte // Addr runs on the query path and must not allocate.
 	binary.BigEndian.PutUint64(b[:], k.Hi)
 	binary.BigEndian.PutUint64(b[8:], k.Lo)
 	if four {
@@ -41,7 +41,7 @@ func (k Key) Addr(four bool) netip.Addr {
 	return netip.AddrFrom16(b)
 }
 
-// Compare orders keys as addresses: it returns -1, 0 or 1.
+// Compare returns -1, 0 or 1 if k is less than, equal to or greater than o.
 func (k Key) Compare(o Key) int {
 	switch {
 	case k.Hi < o.Hi, k.Hi == o.Hi && k.Lo < o.Lo:

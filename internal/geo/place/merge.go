@@ -10,8 +10,8 @@ func (p *Place) Placed() bool { return p.Country != "" || p.Continent != "" || p
 
 // Merge returns a Table that uses the location and AS number from upper where known, and from t
 // elsewhere. A more precise place in t is kept if upper only confirms its country or subdivision.
-// ownPoint reports whether a position was given explicitly rather than derived from the place's
-// names.
+// ownPoint reports whether a place has explicit coordinates rather than ones derived from its city,
+// subdivision or country.
 func (t *Table) Merge(upper *Table, ownPoint func(Place) bool) *Table {
 	g := extend(t.places, t.cities, t.codes)
 	numbers := map[[2]uint32]uint32{}
@@ -45,7 +45,8 @@ func merged(below, above Place, ownPoint func(Place) bool) Place {
 	return p
 }
 
-// zip visits the bounds of both cursors in order, passing each cursor's class at that address.
+// zip advances both cursors in address order. At each range boundary it calls visit with the
+// current class of each cursor.
 func zip(a, b cursor, visit func(start Key, a, b uint32)) {
 	var inA, inB uint32
 	for a.more || b.more {

@@ -6,17 +6,17 @@ import (
 	"slices"
 )
 
-// Network is a prefix with the number of its place.
+// Network associates a prefix with a place number.
 type Network struct {
-	First Key    // its first address
+	First Key    // network address
 	Place uint32 // as returned by Overlay.Place
-	// Line and Column are its position in the file, for error messages.
+	// Line and Column locate the prefix in the source file, for error messages.
 	Line   uint32
 	Column uint16
-	Bits   uint8 // its length
+	Bits   uint8 // prefix length
 }
 
-// family describes the key space of IPv4 or IPv6.
+// family describes the IPv4 or IPv6 address space.
 type family struct {
 	width uint8 // address length in bits
 	end   Key   // the last address
@@ -36,7 +36,8 @@ func SortNetworks(list []Network) {
 	})
 }
 
-// overlay lays sorted networks over the ranges of a lower layer.
+// overlay merges sorted networks into existing ranges (the lower layer). The networks take
+// precedence.
 type overlay struct {
 	family
 	lower cursor
@@ -52,8 +53,8 @@ type cover struct {
 	place uint32
 }
 
-// run adds the bounds of both layers. The longest prefix wins: the networks are sorted, so those
-// containing an address are nested, with the innermost last.
+// run emits the merged ranges. The longest prefix wins: because networks is sorted, the most
+// specific match is always on top of the stack.
 func (o *overlay) run(networks []Network) {
 	var stack []cover
 	for i := range networks {
@@ -66,7 +67,8 @@ func (o *overlay) run(networks []Network) {
 	o.advance(nil)
 }
 
-// leave pops the networks that end before an address, or all of them if before is nil.
+// leave pops the networks that end before the given address. If before is nil, it empties the
+// stack.
 func (o *overlay) leave(stack []cover, before *Key) []cover {
 	for len(stack) > 0 {
 		last := stack[len(stack)-1].last
@@ -81,7 +83,8 @@ func (o *overlay) leave(stack []cover, before *Key) []cover {
 	return stack
 }
 
-// bound adds a bound where the innermost network changes.
+// bound starts a new range, using the network on top of the stack, or the lower layer if the stack
+// is empty.
 func (o *overlay) bound(at Key, stack []cover) {
 	o.advance(&at)
 	o.covered = len(stack) > 0
@@ -103,18 +106,18 @@ func (o *overlay) advance(to *Key) {
 	}
 }
 
-// cursor iterates over a View's bounds for one address family.
+// cursor iterates over a View's ranges for one address family.
 type cursor struct {
 	v     *View
 	six   bool
 	start Key
 	class uint32
 	more  bool
-	i     int // the next range
-	sub   int // the next bound in that range's list
+	i     int // index of the next range
+	sub   int // index of the next subrange within a /64
 }
 
-// walk returns a cursor at the first bound.
+// walk returns a cursor positioned at the first range.
 func (v *View) walk(six bool) cursor {
 	c := cursor{v: v, six: six}
 	c.next()
@@ -147,7 +150,7 @@ func (c *cursor) next() {
 	}
 }
 
-// over returns the View with networks laid over it.
+// over returns a copy of v in which the given networks override the existing ranges.
 func (v *View) over(four, six []Network) *View {
 	var b builder
 	b.v.four.bounds = make([]bound4, 0, len(v.four.bounds)+len(four))

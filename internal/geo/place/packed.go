@@ -19,16 +19,17 @@ type packed struct {
 
 const located = 1 << 7
 
-// gazetteer collects places and numbers them. Number 0 is the unknown place.
+// gazetteer interns places, assigning each a number. Number 0 is the unknown place.
 type gazetteer struct {
 	places     []packed
-	cities     []string // the first is ""
+	cities     []string // cities[0] is "" (no city)
 	codes      codes
 	numbers    map[packed]uint32
 	cityNumber map[string]uint32
 }
 
-// codes interns every code in use, so that unpacking a place does not allocate.
+// codes interns country, continent and subdivision codes, so that unpacking a place does not
+// allocate.
 type codes map[[3]byte]string
 
 func newGazetteer() *gazetteer {
@@ -37,7 +38,7 @@ func newGazetteer() *gazetteer {
 	return g
 }
 
-// extend returns a gazetteer in which the given places keep their numbers.
+// extend returns a gazetteer that appends to an existing list of places without renumbering them.
 func extend(places []packed, cities []string, c codes) *gazetteer {
 	g := &gazetteer{codes: maps.Clone(c), places: places[:len(places):len(places)], cities: cities[:len(cities):len(cities)], numbers: map[packed]uint32{}, cityNumber: map[string]uint32{}}
 	for i, name := range cities {
@@ -46,7 +47,7 @@ func extend(places []packed, cities []string, c codes) *gazetteer {
 	return g
 }
 
-// Place returns the number of a place. Its codes must have the documented lengths, and its
+// Place interns p and returns its number. The codes in p must have the documented lengths, and its
 // coordinates must be valid.
 func (g *gazetteer) Place(p Place) uint32 {
 	q := packed{asn: p.ASN, flags: uint8(p.Source)}
@@ -88,7 +89,6 @@ func (q packed) codes() [3][3]byte {
 	return [...][3]byte{{q.country[0], q.country[1]}, {q.continent[0], q.continent[1]}, q.sub}
 }
 
-// unpack is the reverse of gazetteer.Place.
 func (q packed) unpack(cities []string, c codes) Place {
 	code := q.codes()
 	p := Place{

@@ -19,7 +19,7 @@ type Source uint8
 // BuiltIn is used if no database is configured.
 const (
 	Nowhere   Source = iota // the address is not in any source
-	Networks                // the operator's own networks
+	Networks                // custom networks (geo.networks)
 	Database                // a database in MaxMind's format
 	BuiltIn                 // the database embedded in the program
 	Whois                   // the results of geodns geo whois
@@ -59,8 +59,8 @@ type Place struct {
 	Continent   string  // AF, AN, AS, EU, NA, OC or SA
 	Subdivision string  // ISO 3166-2 without the country prefix, such as "CA" for US-CA
 	City        string  // English name, for display only
-	Lat, Lon    float64 // degrees, if Located
+	Lat, Lon    float64 // in degrees; valid only if Located is set
 	ASN         uint32  // autonomous system number, or 0 if unknown
 	Located     bool
-	Source      Source // where the data came from
+	Source      Source
 }

@@ -10,14 +10,14 @@ import (
 
 // Table maps every address to a place. It is immutable.
 type Table struct {
-	all    *View // its classes are place numbers
+	all    *View // maps addresses to place numbers
 	places []packed
 	cities []string
 	codes  codes
 	infos  []Info
 }
 
-// Info describes a source of a Table.
+// Info describes one of a Table's data sources.
 type Info struct {
 	Source Source
 	File   string // "" for the built-in data
@@ -57,7 +57,7 @@ func (t *Table) Places() []Place {
 	return list
 }
 
-// Each yields all places by number, in order.
+// Each yields every place and its number, in ascending order.
 func (t *Table) Each() iter.Seq2[uint32, Place] {
 	return func(yield func(uint32, Place) bool) {
 		for i, q := range t.places {
@@ -90,7 +90,8 @@ func (v *View) Find(a netip.Addr) (class uint32, scope int) {
 	return class, int(bits)
 }
 
-// ByPlace returns the View whose classes are the place numbers. It shares the Table's memory.
+// ByPlace returns a View that maps addresses directly to place numbers. It shares the Table's
+// memory.
 func (t *Table) ByPlace() *View { return t.all }
 
 // Ranges returns the number of IPv4 and IPv6 ranges.
@@ -103,7 +104,7 @@ func (t *Table) Size() int { return t.all.Size() + 24*len(t.places) }
 // must be below 1<<31-1; len(class) must equal Len.
 func (t *Table) View(class []uint32) *View {
 	if len(class) != len(t.places) {
-		panic("place: a View needs a class for each place")
+		panic("internal error: Table.View requires one class per place")
 	}
 	var b builder
 	b.v.four.bounds = mergeFour(t.all.four.bounds, class)
@@ -118,7 +119,7 @@ func (t *Table) View(class []uint32) *View {
 		return class[place]
 	}
 	s := &t.all.six
-	// Most places share their neighbours' class, so half is a good estimate. Excess capacity is
+	// Most ranges merge with a neighbour, so preallocate for half of them. Excess capacity is
 	// trimmed later.
 	b.v.six.starts, b.v.six.classes = make([]uint64, 0, len(s.starts)/2+1), make([]uint32, 0, len(s.starts)/2+1)
 	for i, c := range s.classes {

@@ -9,41 +9,43 @@ type View struct {
 	six  six
 }
 
-// bound4 is the start of an IPv4 range, which extends to the next bound.
+// bound4 is the lower bound of an IPv4 range. The range ends where the next one starts.
 type bound4 struct{ start, class uint32 }
 
 // four holds the IPv4 ranges. The first bound is at 0, and adjacent ranges differ in class.
 type four struct {
 	bounds []bound4
-	// index maps an address's leading bits to the last bound at or before the first address with
-	// those bits. An extra entry marks the end.
+	// index narrows the binary search: index[h] is the range that contains the first address with
+	// leading bits h. A sentinel entry marks the end.
 	index []uint32
 	// shift is the right shift that turns an address into a position in index.
 	shift uint8
 }
 
-// six holds the IPv6 ranges. Nearly all bounds are aligned to a /64, so the upper half of an
-// address is enough. A divided /64 is a separate range with a list of its inner bounds, and has at
-// least two classes; its first and last class may continue outside it. All other ranges differ in
-// class from their neighbours.
+// six holds the IPv6 ranges. Nearly all ranges are aligned to a /64, so only the upper 64 bits are
+// stored. Adjacent ranges differ in class.
+//
+// The exception is a "divided" /64, which contains at least two classes. It is stored as one range
+// with a list of subranges, and its first and last subrange may have the same class as the
+// neighbouring range.
 type six struct {
 	starts  []uint64 // upper 64 bits of each range's first address; the first is 0
 	classes []uint32 // class of each range, or a list number with the divided flag set
 	index   []uint32 // like four.index, but covers only 2000::/3
-	shift   uint8    // extracts the leading bits that follow 2000::/3
+	shift   uint8    // right shift that yields the slot in index
 	// lists holds the offset in subs of each divided /64's list, followed by the end of the last
 	// list.
 	lists []uint32
 	subs  []bound6
 }
 
-// bound6 is the start of a range within a /64. Each list starts at 0.
+// bound6 is the lower bound of a subrange within a /64. The first subrange starts at 0.
 type bound6 struct {
 	start uint64 // the lower half of the address
 	class uint32
 }
 
-// divided flags an entry of six.classes as a list number.
+// divided marks an entry in six.classes as an index into six.lists rather than a class.
 const divided = 1 << 31
 
 // The maximum index widths in bits, not counting the common prefix. Wider indexes overflow the CPU
@@ -120,7 +122,8 @@ func (s *six) search(hi uint64) uint32 {
 	return i
 }
 
-// within looks up the lower half of an address in a divided /64.
+// within returns the class and scope of an address in a /64 that has subranges. lo is the low 64
+// bits of the address.
 func (s *six) within(list uint32, lo uint64) (class uint32, scope uint8) {
 	i, end := s.lists[list], s.lists[list+1]
 	for n := end - i; n > 1; {

@@ -41,7 +41,8 @@ func (c *Client) dialer(named bool) *net.Dialer {
 	return d
 }
 
-// Dial connects over TCP. Set named if the operator configured the server.
+// Dial opens a TCP connection. Set named for servers configured by the operator, which bypass the
+// address guard.
 func (c *Client) Dial(ctx context.Context, address string, named bool) (net.Conn, error) {
 	return c.dialer(named).DialContext(ctx, "tcp", address)
 }
@@ -78,7 +79,8 @@ func Follow(u *url.URL, send func(*url.URL) (*http.Response, error)) (*http.Resp
 	return nil, fmt.Errorf("%s: too many redirects", u.Host)
 }
 
-// Send makes one GET request. Set named if the operator configured the server.
+// Send makes one GET request. Set named for servers configured by the operator, which bypass the
+// address guard.
 func (c *Client) Send(ctx context.Context, u *url.URL, header http.Header, named bool) (*http.Response, error) {
 	req := (&http.Request{Method: http.MethodGet, URL: u, Header: http.Header{"User-Agent": {"geodns"}}}).WithContext(ctx)
 	maps.Copy(req.Header, header)
@@ -124,8 +126,8 @@ func (c *Client) proxyFor(req *http.Request, named bool) (*url.URL, error) {
 	return proxy, nil
 }
 
-// Failure describes a connection error. The text of unknown error types is dropped, since it may
-// quote a reply that repeats the URL.
+// Failure converts a connection error to one that is safe to display. The text of unknown error
+// types is dropped, since it may contain the URL and any token in it.
 func Failure(host string, err error) error {
 	if r, ok := errors.AsType[*guard.Refusal](err); ok {
 		return fmt.Errorf("%s: not contacted, because %w", host, r)
@@ -148,7 +150,7 @@ type Status struct {
 	Code int
 }
 
-// StatusOf returns the status of a reply.
+// StatusOf returns the host and status code of an HTTP response.
 func StatusOf(r *http.Response) Status { return Status{r.Request.URL.Host, r.StatusCode} }
 
 func (s Status) Error() string {

@@ -132,15 +132,15 @@ const (
 	centralAsia    = "KG KZ TJ TM UZ"
 )
 
-// regions are groups of countries that reach each other directly. Every other country is a separate
-// region.
+// regions lists groups of countries whose networks interconnect directly. Each unlisted country
+// forms a separate region.
 var regions = [...]string{
 	europe, southernCone, southernAfrica, eastAfrica, centralAsia,
 	"BM CA PM US", "AE BH KW OM PK QA SA", "AM GE", "IL PS", "BD BT IN NP", "KH LA MM MY SG TH", "CN KP", "AU NZ",
 }
 
-// exit is a hub through which a country reaches other regions, with the extra delay compared with a
-// straight line.
+// exit is a hub that connects a country to other regions. ms is the latency added to the
+// straight-line estimate.
 type exit struct {
 	hub hub
 	ms  float64

@@ -24,7 +24,7 @@ const (
 	// ms.
 	MuchFarther = 30 * kmPerMs
 
-	// borderMargin is how far, in km, a country may extend beyond its outermost cluster.
+	// borderMargin is how far, in km, a country may extend beyond its outermost population cluster.
 	borderMargin = 2500
 
 	maxExits = 6
@@ -34,10 +34,10 @@ const (
 type Network struct {
 	lands   [26 * 26]*land
 	hubs    [hubCount]towns.Vector
-	between [hubCount][hubCount]float64 // the shortest route, in km
+	between [hubCount][hubCount]float64 // shortest distance between each pair of hubs, in km
 }
 
-// land is a country in the Network.
+// land holds the routing data for one country.
 type land struct {
 	code   string
 	region int
@@ -45,7 +45,7 @@ type land struct {
 	toExit [maxExits]float64 // population-weighted mean distance in km
 	centre towns.Point
 	people []cluster
-	// Positions more than reach km from middle are treated as outside the country.
+	// Points outside this circle (radius in km) are treated as outside the country.
 	middle towns.Vector
 	reach  float64
 }
@@ -135,11 +135,11 @@ func (n *Network) joinHubs() {
 type Site struct {
 	at      towns.Vector
 	land    *land
-	fromHub [hubCount]float64 // km
+	fromHub [hubCount]float64 // route length from each hub, in km
 }
 
-// Site returns the Site at a position. Finding its country is slow, so callers should cache the
-// result.
+// Site returns a Site with the given coordinates. Finding its country is slow, so callers should
+// cache the result.
 func (n *Network) Site(at towns.Point) *Site {
 	s := &Site{at: at.Vector(), land: n.land(towns.CountryAt(at))}
 	f := n.fromPoint(s.land, s.at)
@@ -188,7 +188,8 @@ func (n *Network) fromPoint(l *land, at towns.Vector) From {
 	return f
 }
 
-// shortest returns the best route, given the distance onward from each hub.
+// shortest returns the length and exit hub of the shortest route. onward holds the distance from
+// each hub to the destination.
 func (f *From) shortest(onward *[hubCount]float64) (km float64, via hub) {
 	km = math.MaxFloat64
 	for i, e := range f.land.exits {

@@ -14,10 +14,10 @@ import (
 	"golang.org/x/text/unicode/norm"
 )
 
-// The file has a head, a directory sorted by code, and the sections' bodies.
+// The file has a header, a directory sorted by code, and the sections' bodies.
 // Numbers are big-endian, and a point is two int16 in hundredths of a degree.
 //
-//	head     the source, padded with blanks (62), number of sections (2)
+//	header   the source, padded with spaces (62), number of sections (2)
 //	entry    country and subdivision, padded (5), the corners of a box around the
 //	         towns (8), centre (4), offset of the body (4), towns (2), clusters (1)
 //	body     towns, sorted by key, then clusters
@@ -78,7 +78,7 @@ func (f file) section(country, subdivision string) (section, bool) {
 	return s, s.code() == code && s.country() == country
 }
 
-// section is an encoded Section.
+// section is the encoded data for one country or subdivision.
 type section struct{ entry, body string }
 
 func (s section) code() string           { return strings.TrimRight(s.entry[:5], " ") }
@@ -118,9 +118,9 @@ func (s section) find(key uint32) (at Point, largest, found bool) {
 // Section is a country or subdivision to be encoded. A country's Towns excludes towns listed under
 // a subdivision.
 type Section struct {
-	Code     string // "US", or "USCA"
+	Code     string // country and optional subdivision, such as "US" or "USCA"
 	Centre   Point
-	Towns    []Town // with distinct keys
+	Towns    []Town // keys must be unique
 	Clusters []Cluster
 }
 

@@ -19,13 +19,13 @@ import (
 //go:embed towns.bin
 var embedded string
 
-// Licence is the licence of the data.
+// Licence is the licence that covers the GeoNames data.
 const Licence = "CC BY 4.0"
 
 // Source returns the name of the original data set.
 func Source() string { return file(embedded).source() }
 
-// Point is a position in degrees.
+// Point is a latitude and longitude in degrees.
 type Point struct{ Lat, Lon float64 }
 
 // Cluster is a point that represents part of a country's population.
@@ -44,9 +44,9 @@ func Population(c country.Country) (Point, []Cluster) {
 	return at, []Cluster{{at, 1}}
 }
 
-// Find returns the position of a town, ignoring case, accents and punctuation.
-// If the file has the subdivision, the town must be in it. Otherwise the
-// country's largest town of that name is returned.
+// Find returns a town's coordinates, ignoring case, accents and punctuation in its name. If the
+// subdivision is in the data, only that subdivision is searched. Otherwise Find returns the
+// country's largest town of that name.
 func Find(code, subdivision, name string) (Point, bool) {
 	if name == "" {
 		return Point{}, false
@@ -64,9 +64,9 @@ func Find(code, subdivision, name string) (Point, bool) {
 	return Point{}, false
 }
 
-// Locate refines a place whose coordinates are the country.Centre placeholder. It uses the city's
-// position if known, and otherwise the population centre of the subdivision or country. Coordinates
-// provided by the source are unchanged.
+// Locate replaces the placeholder coordinates from country.Centre with those of the city if known,
+// or else the population centre of the subdivision or country. Coordinates provided by the source
+// are unchanged.
 func Locate(p place.Place) place.Place {
 	if lat, lon, ok := country.Centre(p.Country); ok && p.Located && (Point{lat, lon}).Is(p.Lat, p.Lon) {
 		at, _ := derive(&p)
@@ -80,7 +80,7 @@ func (p Point) Is(lat, lon float64) bool {
 	return math.Abs(p.Lat-lat) < 1e-6 && math.Abs(p.Lon-lon) < 1e-6
 }
 
-// Basis identifies how a position was determined. It is "" if there is no position.
+// Basis identifies where a place's coordinates came from. It is "" if the place has no coordinates.
 type Basis string
 
 // Basis values, from most to least precise.
@@ -91,7 +91,7 @@ const (
 	FromCountry     Basis = "country"
 )
 
-// BasisOf returns the Basis of a place returned by Locate.
+// BasisOf returns the origin of p's coordinates. p must have been returned by Locate.
 func BasisOf(p *place.Place) Basis {
 	if !p.Located {
 		return ""
@@ -106,7 +106,7 @@ func BasisOf(p *place.Place) Basis {
 func (b Basis) Describe() string {
 	switch b {
 	case FromCity:
-		return "the city's position in GeoNames"
+		return "city coordinates from GeoNames"
 	case FromSubdivision:
 		return "the subdivision's population centre"
 	case FromCountry:
@@ -115,7 +115,7 @@ func (b Basis) Describe() string {
 	return "as given by the source"
 }
 
-// derive returns the most precise position known for p's city, subdivision or country.
+// derive returns the most precise coordinates known for p's city, subdivision or country.
 func derive(p *place.Place) (Point, Basis) {
 	if at, ok := Find(p.Country, p.Subdivision, p.City); ok {
 		return at, FromCity
@@ -132,10 +132,11 @@ func derive(p *place.Place) (Point, Basis) {
 	return Point{p.Lat, p.Lon}, FromSource
 }
 
-// CountryAt returns the country of the town that is nearest to a position.
+// CountryAt returns the country code of the town nearest to p.
 func CountryAt(p Point) (code string) {
 	f, narrow := file(embedded), math.Cos(p.Lat*math.Pi/180)
-	// gap is the squared distance to a box, on a map that is true to scale at p.
+	// gap returns the squared distance from p to a bounding box, using an equirectangular
+	// projection centred on p.
 	gap := func(low, high Point) float64 {
 		y := math.Abs(p.Lat-(low.Lat+high.Lat)/2) - (high.Lat-low.Lat)/2
 		x := 180 - math.Abs(180-math.Abs(p.Lon-(low.Lon+high.Lon)/2)) - (high.Lon-low.Lon)/2

@@ -5,7 +5,7 @@ import "math"
 // earthRadius is the mean radius in km (IUGG).
 const earthRadius = 6371.0088
 
-// Vector is a position as a unit vector from the centre of the Earth.
+// Vector represents a point on the Earth's surface as a unit vector.
 type Vector struct{ X, Y, Z float64 }
 
 // Vector converts p to a unit vector for distance calculations.
@@ -15,7 +15,8 @@ func (p Point) Vector() Vector {
 	return Vector{cosLat * cosLon, cosLat * sinLon, sinLat}
 }
 
-// Cos returns the cosine of the angle between a and b. Larger values mean closer positions.
+// Cos returns the cosine of the angle between a and b. The closer the points, the larger the
+// result.
 func (a Vector) Cos(b Vector) float64 { return a.X*b.X + a.Y*b.Y + a.Z*b.Z }
 
 // Km returns the great-circle distance.

@@ -32,7 +32,8 @@ const (
 
 var errRateLimit = errors.New("rate limit reached; try again later, with a longer --interval")
 
-// Client queries registries. Use it from one goroutine and for one run only.
+// Client queries Internet registries. It is not safe for concurrent use and must not be reused
+// across runs.
 type Client struct {
 	Remote *remote.Client
 	// Bootstrap is the base URL for ipv4.json and ipv6.json. If it is nil, RDAP is disabled.
@@ -43,7 +44,7 @@ type Client struct {
 	Interval, Timeout time.Duration
 
 	requests int
-	services map[string][]service // by bootstrap file
+	services map[string][]service // keyed by bootstrap file name
 	servers  map[string]health
 	sleep    func(context.Context, time.Duration) // if nil, the real clock is used
 }

@@ -28,12 +28,13 @@ type Entry struct {
 	Source                     string // protocol and server
 	Date                       time.Time
 	Asked                      netip.Addr
-	// Doubt is the country previously assigned to a client found in a query log, or "unknown". It
-	// is empty if the user specified the address.
+	// Doubt is the imprecise location that prompted the look-up for a query log client: a country
+	// code or "unknown". It is empty if the user specified the address.
 	Doubt string
 }
 
-// File stores and caches the results. The zero value is an in-memory File that is never saved.
+// File is the persistent cache of whois results. The zero value is an in-memory cache that is never
+// saved.
 type File struct {
 	name    string
 	lock    *os.File

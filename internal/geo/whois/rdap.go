@@ -17,7 +17,8 @@ import (
 	"geodns/internal/geo/remote"
 )
 
-// service is an entry of a bootstrap file: prefixes, and base URLs (RFC 9224 section 3).
+// service is an RDAP bootstrap entry: a list of prefixes and a list of base URLs (RFC 9224 section
+// 3).
 type service [2][]string
 
 // network holds the relevant fields of an RDAP IP network object (RFC 9083 section 5.4).
@@ -44,7 +45,7 @@ func (c *Client) rdap(ctx context.Context, a netip.Addr) (record, error) {
 	}
 	var ok bool
 	if r.bits, ok = bitsAround(a, n.StartAddress+"-"+n.EndAddress); !ok {
-		return r, fmt.Errorf("%s: the reply does not cover this address", status.Host)
+		return r, fmt.Errorf("%s: the reply does not cover the queried address", status.Host)
 	}
 	if r.country, r.geofeed = n.Country, n.geofeed(); r.country == "" {
 		// ARIN lists no country for networks, and gives rwhois referrals only over whois.
@@ -184,7 +185,7 @@ func (n *network) holderCountry() string {
 	return ""
 }
 
-// countryOfAddress reads the last line or component of an address.
+// countryOfAddress extracts the country code from the last line or component of a postal address.
 func countryOfAddress(address any) string {
 	if parts, _ := address.([]any); len(parts) > 0 {
 		address = parts[len(parts)-1]

@@ -18,8 +18,8 @@ type record struct {
 	country, subdivision, city string
 	source                     string
 	geofeed                    string   // URL of the network's geofeed (RFC 9632)
-	next                       referral // a server with more detail
-	incomplete                 error    // error from querying next
+	next                       referral // server to query for more detail
+	incomplete                 error    // error from following the referral
 }
 
 // refine merges the result of a referral into r.
@@ -36,7 +36,6 @@ func (r record) refine(detail record, err error) (record, error) {
 	return detail, nil
 }
 
-// byFamily returns four if a is an IPv4 address, and six otherwise.
 func byFamily(a netip.Addr, four, six int) int {
 	if a.Is4() {
 		return four
@@ -44,8 +43,9 @@ func byFamily(a netip.Addr, four, six int) int {
 	return six
 }
 
-// bitsAround returns the length of the widest prefix around a that lies in a range
-// such as "192.0.2.0 - 192.0.2.99" or "192.0.2/24", and whether there is one.
+// bitsAround parses a range such as "192.0.2.0 - 192.0.2.99" or "192.0.2/24" and returns the length
+// of the widest prefix within it that contains a. ok is false if the range is invalid or does not
+// contain a.
 func bitsAround(a netip.Addr, text string) (bits int, ok bool) {
 	text = strings.ReplaceAll(text, " ", "")
 	if addr, length, isPrefix := strings.Cut(text, "/"); isPrefix {
@@ -82,8 +82,8 @@ func countryCode(text string) string {
 	return ""
 }
 
-// tidy drops unusable values. Registries have placeholders for whole regions of the address space,
-// and a large network's city is only the location of its head office.
+// tidy clears unreliable fields. Registries use placeholder records for very large blocks, and the
+// city listed for a large network is just its owner's head office.
 func (r record) tidy(a netip.Addr) record {
 	if r.country = countryCode(r.country); r.bits < byFamily(a, 8, 16) {
 		r.country = ""

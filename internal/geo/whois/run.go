@@ -108,7 +108,7 @@ func (r *Run) Do(ctx context.Context, named, clients []netip.Addr, refresh bool)
 		old = slices.DeleteFunc(r.File.sorted(), r.fresh)
 		slices.SortStableFunc(old, func(a, b Entry) int { return a.Date.Compare(b.Date) })
 	}
-	// Alternate between new clients and old entries, so that neither uses up the limit.
+	// Alternate between new clients and stale entries, so that neither group starves the other.
 	for len(clients)+len(old) > 0 {
 		if clients = r.askFirstNew(ctx, clients); len(old) > 0 {
 			if e, ok := r.File.entries[old[0].Prefix]; ok && !r.fresh(e) {
@@ -140,7 +140,8 @@ func (r *Run) cached(a netip.Addr) (e Entry, fresh bool) {
 	return e, ok && r.fresh(e)
 }
 
-// ask looks up a block at most once per run. A failure leaves the file unchanged.
+// ask looks up an address, at most once per /24 or /56 in each run. A failure leaves the file
+// unchanged.
 func (r *Run) ask(ctx context.Context, a netip.Addr, doubt string) {
 	block := netip.PrefixFrom(a, byFamily(a, place.BlockBits4, place.BlockBits6)).Masked()
 	if r.tried[block] {
@@ -153,7 +154,7 @@ func (r *Run) ask(ctx context.Context, a netip.Addr, doubt string) {
 	before := r.Client.requests
 	found, err := r.Client.lookup(ctx, a)
 	if ctx.Err() != nil || r.Client.requests == before && r.failed[fmt.Sprint(err)] {
-		r.left++ // Skipped servers must not count towards the limit or repeat their error.
+		r.left++ // No request was made or completed, so do not count or report it.
 		return
 	}
 	if r.asked++; err != nil {
@@ -166,8 +167,8 @@ func (r *Run) ask(ctx context.Context, a netip.Addr, doubt string) {
 	r.Report(Result{Entry: e, Geofeed: found.geofeed, Incomplete: found.incomplete})
 }
 
-// extent returns the prefix that an answer applies to. A registration may contain smaller ones, so
-// the prefix is kept narrow and excludes addresses with a different place in the Table.
+// extent returns the prefix to store a result under. A registered network may contain smaller
+// assignments, so the prefix is kept narrow and excludes addresses that r.Table locates elsewhere.
 func (r *Run) extent(block netip.Prefix, found record) netip.Prefix {
 	a := block.Addr()
 	widest := byFamily(a, 16, 32)

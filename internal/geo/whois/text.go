@@ -18,7 +18,7 @@ import (
 	"geodns/internal/geo/remote"
 )
 
-// referral is a server for whois (RFC 3912) or rwhois (RFC 2167).
+// referral identifies a whois (RFC 3912) or rwhois (RFC 2167) server to query.
 type referral struct {
 	address string // HOST or HOST:PORT; empty if there is no referral
 	rwhois  bool
@@ -36,7 +36,7 @@ func parseReferral(text string) referral {
 	return referral{address: strings.ToLower(u.Host), rwhois: u.Scheme == "rwhois"}
 }
 
-// endpoint returns the name of the protocol, and HOST:PORT.
+// endpoint returns the protocol name and the server's HOST:PORT.
 func (r referral) endpoint() (protocol, address string) {
 	protocol, port := "whois", "43"
 	if r.rwhois {
@@ -66,7 +66,7 @@ func (c *Client) follow(ctx context.Context, a netip.Addr, to referral, seen ...
 		return found, err
 	}
 	if !found.next.rwhois && !to.rwhois {
-		found.country, found.subdivision, found.city = "", "", "" // This location is the other registry's office.
+		found.country, found.subdivision, found.city = "", "", "" // A referral record gives a registry's office address.
 	}
 	return found.refine(c.follow(ctx, a, found.next, append(seen, address)...))
 }
@@ -141,10 +141,10 @@ func parseText(a netip.Addr, text string) (record, error) {
 	case regexp.MustCompile(`(?i)%error:201|rate limit|limit exceeded|too many|access denied`).MatchString(text):
 		return record{}, errRateLimit
 	case !regexp.MustCompile(`(?i)%error 230|no match|no entries found|unallocated|returned 0 objects`).MatchString(text):
-		return record{}, errors.New("the reply does not cover this address")
+		return record{}, errors.New("the reply does not cover the queried address")
 	}
 	best = best.tidy(a)
-	best.bits = max(best.bits, nextBits) // Trust the next server only for the referring network.
+	best.bits = max(best.bits, nextBits) // Limit the next server's result to the referred network.
 	return best, nil
 }
 

@@ -14,7 +14,7 @@ const (
 	rounds      = 20
 )
 
-// mass is a position weighted by population.
+// mass is a point weighted by population.
 type mass struct {
 	at     towns.Vector
 	people float64
@@ -42,7 +42,7 @@ func median(list []mass) towns.Vector {
 	return at
 }
 
-// assign groups masses by nearest centre and drops empty groups.
+// assign groups points by nearest centre and drops empty groups.
 func assign(list []mass, centres []towns.Vector) [][]mass {
 	groups := make([][]mass, len(centres))
 	for _, m := range list {

@@ -55,13 +55,13 @@ type town struct {
 	district                   bool // population is already included in the parent city
 }
 
-// The fields of a message in cities.pbf.
+// Protobuf field numbers in cities.pbf.
 const (
 	fieldName, fieldCountry, fieldFeature, fieldAdmin = 2, 3, 7, 8
 	fieldPeople, fieldLon, fieldLat                   = 9, 10, 11
 )
 
-// decode reads length-prefixed messages. Each position is relative to the one before.
+// decode parses length-prefixed protobuf messages. Coordinates are delta-encoded.
 func decode(data []byte) (list []town, err error) {
 	var lat, lon int64
 	for len(data) > 0 || list == nil {
