@@ -44,7 +44,7 @@ invalid.`,
 	}
 	flags := cmd.Flags()
 	flags.StringVar(&f.config, "config", defaultConfig, "the configuration file")
-	flags.StringVarP(&f.output, "output", "o", "text", "text or json")
+	flags.StringVarP(&f.output, "output", "o", "text", "output format: text or json")
 	flags.StringVar(&f.origin, "origin", "", "zone `NAME`; default: derived from the file name")
 	flags.StringSliceVar(&f.ignore, "ignore", nil, "ignore warnings from these comma-separated `RULES`")
 	flags.BoolVar(&f.warnings, "warnings", true, "show warnings as well as errors")
@@ -85,9 +85,9 @@ func (f *checkFlags) run(cmd *cobra.Command, files []string) error {
 func (f *checkFlags) options(cmd *cobra.Command, files []string) (o check.Options, err error) {
 	switch {
 	case len(files) > 0 && cmd.Flags().Changed("config"):
-		return o, usageError{errors.New("--config checks the zones of a configuration and cannot be combined with zone files")}
+		return o, usageError{errors.New("--config cannot be combined with zone file arguments")}
 	case f.strict && !f.warnings:
-		return o, usageError{errors.New("--strict fails on warnings, but --warnings=false hides them: choose one")}
+		return o, usageError{errors.New("--strict and --warnings=false cannot be combined")}
 	case f.origin != "" && len(files) != 1:
 		return o, usageError{errors.New("--origin requires exactly one zone file")}
 	}
@@ -109,7 +109,7 @@ func checkIgnoredRules(ids []string) error {
 		i := slices.IndexFunc(rules, func(r check.Rule) bool { return r.ID == id })
 		switch {
 		case i < 0:
-			return usageError{fmt.Errorf("--ignore %q is not a known rule; --rules lists them", id)}
+			return usageError{fmt.Errorf("--ignore %q is not a known rule; use --rules to list the rules", id)}
 		case rules[i].Severity == zonefile.Error:
 			return usageError{fmt.Errorf("--ignore %s: only warnings can be ignored", id)}
 		}
@@ -140,7 +140,6 @@ func printText(out io.Writer, r *check.Report, quiet, colour bool) error {
 	return w.err
 }
 
-// zoneSummary returns a zone's summary line.
 func zoneSummary(w *page, z *check.Summary) string {
 	var s strings.Builder
 	if z.Zone != "" {

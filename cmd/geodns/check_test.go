@@ -72,9 +72,9 @@ func TestCheckCommand(t *testing.T) {
 		{"--config DIR/good.yaml -q", exitFailure, missing + address + "DIR/good.zone:1:1: the zone example.org. is already defined by DIR/bad.zone; remove one of the two files [zone-twice]\n" +
 			"DIR/warned.zone:1:1: the zone example.org. is already defined by DIR/bad.zone; remove one of the two files [zone-twice]\n" + dangling + twice, ""},
 		{"--config DIR/invalid.yaml", exitConfig, "", "invalid.yaml:1:1: "},
-		{"--config DIR/good.yaml DIR/good.zone", exitUsage, "", "cannot be combined with zone files"},
+		{"--config DIR/good.yaml DIR/good.zone", exitUsage, "", "cannot be combined with zone file arguments"},
 		{"-o xml DIR/good.zone", exitUsage, "", "expected text or json"},
-		{"--strict --warnings=false DIR/good.zone", exitUsage, "", "choose one"},
+		{"--strict --warnings=false DIR/good.zone", exitUsage, "", "--strict and --warnings=false cannot be combined"},
 		{"--origin a DIR/good.zone DIR/bad.zone", exitUsage, "", "one zone file"},
 		{"--origin a..b DIR/good.zone", exitUsage, "", "not a domain name"},
 		{"--ignore nothing DIR/good.zone", exitUsage, "", "not a known rule"},

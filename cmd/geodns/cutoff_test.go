@@ -35,7 +35,7 @@ func TestFailbackWhileCutOff(t *testing.T) {
 	if err := primary.end(); err != nil {
 		t.Fatal(err)
 	}
-	if out := s.must("failback", "db.d.example", "--to", "fra"); !strings.Contains(out, "fra is now active on this server; the primary is lost") {
+	if out := s.must("failback", "db.d.example", "--to", "fra"); !strings.Contains(out, "fra is now active on this server; the primary is unreachable") {
 		t.Error(out)
 	}
 	if !answers(fra)() {
@@ -58,8 +58,8 @@ func TestDrainOfFailover(t *testing.T) {
 	for _, step := range [][2]string{
 		{"drain fra", "ams (192.0.2.1) stays active"},
 		{"undrain fra", "ams (192.0.2.1) stays active"},
-		{"drain ams", "ams (192.0.2.1) -> fra (198.51.100.1); stays there until geodns failback"},
-		{"undrain ams", "fra (198.51.100.1) stays active until geodns failback"},
+		{"drain ams", "ams (192.0.2.1) -> fra (198.51.100.1); stays there until you run geodns failback"},
+		{"undrain ams", "fra (198.51.100.1) stays active until you run geodns failback"},
 	} {
 		if out := s.must(strings.Fields(step[0])...); !strings.HasPrefix(out, "db.d.example. A: "+step[1]+"\n") {
 			t.Errorf("%s: %s", step[0], out)

@@ -32,13 +32,14 @@ starts from the same state. Its files are in ~/.cache/geodns-demo.`,
 	}
 	flags := cmd.Flags()
 	flags.Uint16Var(&o.Port, "port", 5353, "the DNS `PORT`; the status page uses PORT+2700, and the web nodes PORT+2701")
-	flags.BoolVar(&o.Samples, "samples", false, "also serve the source tree's ./zones, and keep files in ./run, as make run does")
-	flags.BoolVar(&o.Traffic, "traffic", true, "send sample queries over loopback, to fill the status page")
+	flags.BoolVar(&o.Samples, "samples", false, "also serve the sample zones in ./zones and store files in ./run (used by make run)")
+	flags.BoolVar(&o.Traffic, "traffic", true, "send sample queries over loopback to populate the status page")
 	cmd.AddCommand(newDemoSwitch("stop", "Stop", false), newDemoSwitch("start", "Start", true))
 	return cmd
 }
 
-// serveDemo runs the demo's name server. Unlike a real one, it ends when its terminal is closed.
+// serveDemo runs the demo's name server. Unlike "geodns serve", it exits on SIGHUP, so closing the
+// terminal stops it.
 func serveDemo(ctx context.Context, s demo.Server) error {
 	if !signal.Ignored(syscall.SIGHUP) {
 		var stop func()
@@ -51,7 +52,7 @@ func serveDemo(ctx context.Context, s demo.Server) error {
 func newDemoSwitch(name, verb string, up bool) *cobra.Command {
 	return &cobra.Command{
 		Use:   name + " NODE|SITE",
-		Short: verb + " web nodes of the demo, and wait until geodns notices",
+		Short: verb + " demo web nodes and wait for geodns to detect the change",
 		Args:  exactly(1, "specify one node or site, such as tyo1 or tyo"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return demo.Switch(cmd.Context(), args[0], up, cmd.OutOrStdout())

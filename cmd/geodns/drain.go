@@ -28,7 +28,7 @@ func newDrain() *cobra.Command {
 	var x drainCommand
 	cmd := &cobra.Command{
 		Use:   "drain SITE|NODE|ADDRESS",
-		Short: "Take a site or node out of the answers",
+		Short: "Remove a site or node from DNS answers",
 		Long: `Drain removes a site or node from DNS answers, regardless of its health, so that it gets
 no new clients. It first shows how each steered name is affected. The drain ends
 automatically after an hour, or after the duration given with --for.
@@ -117,7 +117,7 @@ func newUndrain() *cobra.Command {
 		Use:   "undrain SITE|NODE|ADDRESS",
 		Short: "Cancel a drain",
 		Long: `Undrain cancels the active drain of a site or node. If there is none, it
-cancels those that are scheduled for later.`,
+cancels any scheduled drains.`,
 		Args: exactly(1, siteOrNodeUsage),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			o.Name = args[0]
@@ -142,7 +142,7 @@ func (r *remote) showDrain(cmd *cobra.Command, res *control.DrainResult, err err
 func drainText(out, stderr io.Writer, res *control.DrainResult, what string, now time.Time) error {
 	w := newPage(out)
 	if len(res.Primaries) > 0 {
-		w.printf("this drain applies to this server only, which is a secondary of %s; other servers still answer with %s; to drain it everywhere, run geodns drain on the primary\n",
+		w.printf("this drain is local because this server is a secondary of %s; other servers still answer with %s; to drain it everywhere, run geodns drain on the primary\n",
 			plain.Text(strings.Join(res.Primaries, ", ")), plain.Text(res.Drains[0].Name))
 	}
 	for i := range res.Changed {
@@ -241,7 +241,7 @@ func movedText(f *control.Failback) string {
 	manual := f.Policy == "manual" && !f.After.Role && f.After.By != control.ByPrimary
 	switch {
 	case !f.Same && manual:
-		return activeTargetText(&f.Before, &f.Answers[0].Before) + " -> " + serves + "; stays there until geodns failback"
+		return activeTargetText(&f.Before, &f.Answers[0].Before) + " -> " + serves + "; stays there until you run geodns failback"
 	case !f.Same:
 		return activeTargetText(&f.Before, &f.Answers[0].Before) + " -> " + serves + nextText(f)
 	case f.After.Role:
@@ -249,7 +249,7 @@ func movedText(f *control.Failback) string {
 	case f.After.PrimaryLost && f.After.Held:
 		return serves + " stays active: the primary is unreachable; to switch, run geodns failback --to STEP on this server"
 	case manual && !f.After.First:
-		return serves + " stays active until geodns failback"
+		return serves + " stays active until you run geodns failback"
 	}
 	return serves + " stays active" + nextText(f)
 }

@@ -315,9 +315,9 @@ lon    site  s.    1/2   no
 web1   node  s.    0/1   by command
 
 TARGET     CHECK       TOOK      LAST   NEXT   VERDICT
-192.0.2.1  web (http)  1.2ms     3s     2s     down for 1m30s: refused; no recent result; 1 of 8 successful probes, damped
+192.0.2.1  web (http)  1.2ms     3s     2s     down for 1m30s: refused; no recent probe result; 1 of 8 successful probes, damped
 192.0.2.2  web (http)  -         never  never  unknown: not probed: not allowed
-192.0.2.3  web (http)  -         never  now    unknown: excluded from answers until its first result
+192.0.2.3  web (http)  -         never  now    unknown: excluded from answers until its first probe completes
 192.0.2.4  web (http)  2000.0ms  0s     now    up for 1h0m: slow; 1 of 3 failures
 and 68 more targets; --all lists them
 `

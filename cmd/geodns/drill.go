@@ -15,14 +15,14 @@ import (
 )
 
 func newDrill() *cobra.Command {
-	return newGroup("drill", "Rehearse the loss of a site",
+	return newGroup("drill", "Plan or simulate a site outage",
 		newDrillPlan(), newDrillRun(), newDrillStop())
 }
 
 type drillPlan struct {
 	remote
 	question control.DrillPlanRequest
-	queries  string // file name
+	queries  string // path of the query log
 	log      *drill.Log
 }
 
@@ -30,7 +30,7 @@ func newDrillPlan() *cobra.Command {
 	var x drillPlan
 	cmd := &cobra.Command{
 		Use:   "plan --lose SITE [NAME...]",
-		Short: "Show how the loss of a site would change the answers",
+		Short: "Show how a site outage would affect DNS answers",
 		Long: `Plan predicts the effects of a site outage without changing anything. It shows where
 clients would be sent (by country, or from a query log), the load on the remaining
 sites, and the worst-case failover time.

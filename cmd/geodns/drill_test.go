@@ -26,9 +26,9 @@ func TestDrillUsage(t *testing.T) {
 		{[]string{"drill", "run", "lon"}, `unexpected argument "lon"`},
 		{[]string{"drill", "plan", "--lose", "lon", "--config", "a", "--socket", "b"}, "--config and --socket cannot be combined"},
 		{[]string{"drill", "plan", "--lose", "lon", "-o", "xml"}, "expected text or json"},
-		{[]string{"drill", "run", "--lose", "lon", "--for", "soon"}, `--for "soon" is not a duration`},
-		{[]string{"drill", "run", "--lose", "lon", "--for", "2h"}, `--for "2h" is not a duration between 1s and 1h`},
-		{[]string{"drill", "run", "--lose", "lon", "--for", "1ms"}, "is not a duration"},
+		{[]string{"drill", "run", "--lose", "lon", "--for", "soon"}, `--for "soon" is invalid: expected a duration`},
+		{[]string{"drill", "run", "--lose", "lon", "--for", "2h"}, `--for "2h" is invalid: expected a duration between 1s and 1h`},
+		{[]string{"drill", "run", "--lose", "lon", "--for", "1ms"}, "is invalid: expected a duration"},
 		{[]string{"drill", "run", "--lose", "lon", "--how", "slowly"}, "expected timeout or refused"},
 	}
 	for _, tt := range tests {

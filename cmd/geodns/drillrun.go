@@ -39,8 +39,8 @@ drill stop, or when this command or the server exits. Press Ctrl-C twice to skip
 report. Probing then resumes and nodes recover as usual. Nothing is stored.
 
 The drill is refused if a name would lose its last live node, unless you use --force.
-The exit code is 0 if all names failed over in time and all nodes recovered, otherwise
-1.`,
+The exit code is 0 if all names failed over in time and all nodes recovered, and 1
+otherwise.`,
 		Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return x.run(cmd) },
 	}
@@ -49,19 +49,18 @@ The exit code is 0 if all names failed over in time and all nodes recovered, oth
 	flags.StringVar(&x.order.Site, "lose", "", "simulate an outage of this `SITE`")
 	flags.StringVar(&x.order.Zone, "zone", "", "restrict to the site declared in this `ZONE`; default: all zones")
 	flags.StringVar(&x.length, "for", "5m", "`DURATION`, such as 90s or 5m; at most an hour")
-	flags.StringVar(&x.order.How, "how", string(drill.HowTimeout), "how probes fail: timeout (like a cut link) or refused (immediately)")
+	flags.StringVar(&x.order.How, "how", string(drill.HowTimeout), "failure to simulate: timeout (no response) or refused (connection refused)")
 	flags.BoolVar(&x.order.Force, "force", false, "run even if a steered name loses its last live node")
 	return cmd
 }
 
-// check parses and validates the flags.
 func (x *drillRun) check() error {
 	if _, err := drill.NewSite(x.order.Site, x.order.Zone); err != nil {
 		return err
 	}
 	lasts, err := time.ParseDuration(x.length)
 	if err != nil || lasts < drill.MinFor || lasts > drill.MaxFor {
-		return fmt.Errorf("--for %q is not a duration between 1s and 1h: use a value such as 90s or 5m", x.length)
+		return fmt.Errorf("--for %q is invalid: expected a duration between 1s and 1h, such as 90s or 5m", x.length)
 	}
 	x.order.Seconds = lasts.Seconds()
 	if how := drill.FailureMode(x.order.How); how != drill.HowTimeout && how != drill.HowRefused {
@@ -97,14 +96,13 @@ func (x *drillRun) run(cmd *cobra.Command) error {
 	err := x.server.Drill(ctx, x.order, v.line)
 	switch {
 	case errors.Is(err, context.Canceled) || err == nil && v.report == nil && !v.refused:
-		return errors.New("the drill was stopped before its report arrived; geodns status shows which nodes are back")
+		return errors.New("the drill was stopped before its report arrived; run geodns status to check that the nodes have recovered")
 	case err != nil:
 		return err
 	}
 	return v.end()
 }
 
-// drillView displays a drill's events.
 type drillView struct {
 	out, errs io.Writer
 	json      bool
@@ -121,7 +119,7 @@ type drillView struct {
 func (v *drillView) line(text json.RawMessage) error {
 	var e drill.Event
 	if err := json.Unmarshal(text, &e); err != nil {
-		return fmt.Errorf("cannot parse the response; is the server a different version? %w", err)
+		return fmt.Errorf("cannot parse the response: %w; check that the server runs the same geodns version", err)
 	}
 	switch {
 	case e.Plan != nil:

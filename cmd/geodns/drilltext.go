@@ -14,7 +14,7 @@ import (
 // maxCountries is the maximum number of countries listed on one line.
 const maxCountries = 6
 
-// planText prints a plan, worst effects first.
+// planText prints the predicted effects of an outage, most severe first.
 func planText(out io.Writer, p *drill.Plan) error {
 	w := newPage(out)
 	w.printf("if %s%s were lost: %s would stop answering%s\n", plain.Text(p.Site), zonesSuffix(p.Zones), plain.Count(p.Targets, "probed target"), within(p.Nets))
@@ -52,7 +52,8 @@ func atSite(p *drill.Plan) (n int) {
 // maxWarned is the maximum number of names that get an individual warning.
 const maxWarned = 10
 
-// unprobedText lists the names whose clients would still be sent to the site.
+// unprobedText warns about names with unprobed records, which would still send clients to the
+// failed site.
 func unprobedText(w *page, p *drill.Plan) {
 	n := 0
 	for i := range p.Names {
@@ -69,7 +70,7 @@ func unprobedText(w *page, p *drill.Plan) {
 		}
 		w.printf("%s %s %s: %s\n", w.paint(yellow, "!"), plain.Text(x.Name), x.Type, what)
 	}
-	w.more(max(n, p.Unnoticed)-min(n, maxWarned), "such names")
+	w.more(max(n, p.Unnoticed)-min(n, maxWarned), "names with unprobed records")
 }
 
 func zonesSuffix(zones []string) string {
@@ -91,7 +92,7 @@ func logText(l *drill.Summary) (text string) {
 		text += fmt.Sprintf("; %s skipped as invalid, first error: %s", plain.Count(int(l.Skipped), "line"), plain.Text(l.Why))
 	}
 	if l.LeftOut > 0 {
-		text += fmt.Sprintf("; %d were skipped: the limit is %d distinct queries", l.LeftOut, drill.MaxQueries)
+		text += fmt.Sprintf("; %d queries skipped: the limit is %d distinct queries", l.LeftOut, drill.MaxQueries)
 	}
 	return text
 }
@@ -146,7 +147,7 @@ func planColour(n *drill.Name) string {
 	return green
 }
 
-// clientsText formats a group's size and countries.
+// clientsText formats the size of a client group and the countries it covers.
 func clientsText(m *drill.Move) string {
 	text := fmt.Sprintf("%.1f%%", m.Percent)
 	if m.Questions > 0 {
@@ -180,7 +181,7 @@ func lostText(w *page, p *drill.Plan) {
 	}
 }
 
-// loadTable prints each site's load before and after the loss.
+// loadTable prints each site's load before and during the simulated outage.
 func loadTable(w *page, p *drill.Plan) {
 	if len(p.Sites) == 0 {
 		return
@@ -268,7 +269,7 @@ func reportText(out io.Writer, r *drill.Report) error {
 	w.printf("\n")
 	switch {
 	case r.OK():
-		w.printf("%s\n", w.paint(green, "all names failed over in time, and all nodes are back"))
+		w.printf("%s\n", w.paint(green, "all names failed over in time and all nodes recovered"))
 	case !r.Held:
 		w.printf("%s\n", w.paint(red, "some names did not fail over in time"))
 	}

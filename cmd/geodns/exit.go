@@ -15,7 +15,7 @@ const (
 	exitOK      = 0
 	exitFailure = 1
 	exitUsage   = 2
-	exitConfig  = 78 // EX_CONFIG of sysexits.h
+	exitConfig  = 78 // EX_CONFIG in sysexits.h
 )
 
 // usageError marks an invalid command line.

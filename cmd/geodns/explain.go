@@ -64,7 +64,8 @@ func (x *explanation) run(cmd *cobra.Command) error {
 	return cmp.Or(x.show(cmd, r, err, func(out io.Writer) error { return r.Text(out, colours(out)) }), why)
 }
 
-// online queries the running server. If the name is not served, why gives the reason and remedy.
+// online queries the running server. If the name is not served, the "why" result explains the cause
+// and what to do.
 func (x *explanation) online(cmd *cobra.Command) (r *explain.Report, why, err error) {
 	client, err := x.client(cmd, readTimeout)
 	if err != nil {
@@ -79,7 +80,7 @@ func (x *explanation) online(cmd *cobra.Command) (r *explain.Report, why, err er
 	case r.Zone == nil:
 		why = fmt.Errorf("no served zone contains %s; geodns zone status lists the zones", r.Question.Name)
 	default:
-		why = fmt.Errorf("the zone %s is unavailable; geodns zone status %s shows why", r.Zone.Name, r.Zone.Name)
+		why = fmt.Errorf("zone %s is unavailable; run geodns zone status %s for details", r.Zone.Name, r.Zone.Name)
 	}
 	return r, why, nil
 }
@@ -99,12 +100,12 @@ func (x *explanation) offline(stderr io.Writer, asked *explain.Query, draw uint6
 		why = fmt.Errorf("no zone in %s contains %s", files.Dir(), r.Question.Name)
 	default:
 		printBroken(stderr, files.Results, r.Zone.Name)
-		why = fmt.Errorf("the zone %s failed to load; geodns check --config %s lists all errors", r.Zone.Name, x.config)
+		why = fmt.Errorf("zone %s failed to load; run geodns check --config %s for details", r.Zone.Name, x.config)
 	}
 	return r, why, nil
 }
 
-// printBroken prints the findings for a zone's files.
+// printBroken prints the errors and warnings for a zone that failed to load.
 func printBroken(stderr io.Writer, results []zonedir.Result, zone string) {
 	for i := range results {
 		if wire.NameString(results[i].Apex) != zone {

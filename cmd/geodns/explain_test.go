@@ -259,7 +259,7 @@ func TestExplainErrors(t *testing.T) {
 		{"www.s.example A --socket /none/s" + client, exitFailure, "", "--config FILE"},
 		{"example.org A" + client + socket, exitFailure, "REFUSED", "no served zone contains example.org.; geodns zone status lists"},
 		{"example.org A" + client + " --config " + s.config, exitFailure, "REFUSED", "contains example.org."},
-		{"a.broken.example A" + client + socket, exitFailure, "SERVFAIL", "geodns zone status broken.example. shows why"},
+		{"a.broken.example A" + client + socket, exitFailure, "SERVFAIL", "geodns zone status broken.example. for details"},
 		{"a.broken.example A" + client + " --config " + s.config, exitFailure, "SERVFAIL", "broken.example.zone:1:"},
 	}
 	for _, tt := range tests {

@@ -19,8 +19,8 @@ func newFailback() *cobra.Command {
 	var o control.FailbackRequest
 	cmd := &cobra.Command{
 		Use:   "failback NAME",
-		Short: "Switch a failover to its preferred target, or to a given one",
-		Long: `Failback switches a failover to the first healthy target in its "order=" list, or to the
+		Short: "Switch a name to its preferred or a specified failover target",
+		Long: `Failback switches a name to the first healthy target in its "order=" list, or to the
 target given with --to. It prints the answers before and after the switch. The zone's
 policy takes over again when the target goes down or the "failback=" duration elapses.
 
@@ -28,7 +28,7 @@ Switching to a target that is down or drained requires --force. A forced target 
 active while it is down; the policy applies again once it has recovered. If the health
 check uses "role=writable", the command cannot override a database that reports itself
 as writable.`,
-		Args: exactly(1, "specify one failover, such as www.example.org; geodns status lists them"),
+		Args: exactly(1, "specify one name with a failover policy, such as www.example.org; see geodns status"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			o.Name = args[0]
 			res, err := r.server.Failback(cmd.Context(), o)
@@ -64,7 +64,7 @@ func failbackText(out, stderr io.Writer, res *control.FailbackResult) error {
 			if x := &res.Failovers[i]; x.Refused != "" {
 				text := fmt.Sprintf("refused (no changes made): %s: %s", x.After.Name, x.Refused)
 				if x.Forcible {
-					text += "; use --force to do it anyway"
+					text += "; use --force to switch anyway"
 				}
 				fmt.Fprintln(stderr, plain.Text(text))
 			}
@@ -109,7 +109,7 @@ func nextText(x *control.Failback) string {
 	case x.After.By == steer.ByForce:
 		return " (forced until it recovers)"
 	case x.After.By == control.ByCutOff:
-		return " on this server; the primary is lost, so repeat this on the other secondaries. When the primary returns, it will adopt this decision if its transfer.decisions setting lists this server's key"
+		return " on this server; the primary is unreachable, so repeat the command on the other secondaries. When the primary returns, it will adopt this decision if its transfer.decisions setting lists this server's key"
 	case !x.After.Back.IsZero():
 		return fmt.Sprintf("; a preferred target takes over after %s (failback=)", x.Policy)
 	}

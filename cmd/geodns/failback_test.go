@@ -17,7 +17,7 @@ import (
 func TestFailbackUsage(t *testing.T) {
 	for _, args := range [][]string{{"failback"}, {"failback", "a", "b"}} {
 		var stdout, stderr bytes.Buffer
-		if code := run(args, &stdout, &stderr); code != exitUsage || !strings.Contains(stderr.String(), "specify one failover, such as www.example.org") {
+		if code := run(args, &stdout, &stderr); code != exitUsage || !strings.Contains(stderr.String(), "specify one name with a failover policy, such as www.example.org") {
 			t.Errorf("geodns %q: code %d, %q", args, code, &stderr)
 		}
 	}
@@ -64,7 +64,7 @@ func TestFailback(t *testing.T) {
 	serves("lon", "")
 	do(exitOK, "drain", "lon", "--for", "forever")
 	serves("nyc", "")
-	if _, errs := do(exitFailure, "failback", "www.s.example", "--to", "lon"); errs != "refused (no changes made): www.s.example.: lon is drained; use --force to do it anyway\n" {
+	if _, errs := do(exitFailure, "failback", "www.s.example", "--to", "lon"); errs != "refused (no changes made): www.s.example.: lon is drained; use --force to switch anyway\n" {
 		t.Errorf("drained: %s", errs)
 	}
 	do(exitOK, "undrain", "lon")

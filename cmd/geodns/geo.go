@@ -29,7 +29,7 @@ func newGeo() *cobra.Command {
 		newGeoLookup(), newGeoReport(), newGeoBuild(), newGeoUpdate(), newGeoWhois())
 }
 
-// lookup holds the flags of geo lookup.
+// lookup holds the flags for "geodns geo lookup".
 type lookup struct {
 	config   string
 	named    bool // --config was given
@@ -57,7 +57,7 @@ to the built-in data.`,
 	flags.StringVar(&l.config, "config", defaultConfig, "the configuration `FILE` that lists the geolocation sources")
 	flags.StringVar(&l.database, "database", "", "use this .mmdb `FILE` instead of the configuration's geo.database")
 	flags.StringVar(&l.networks, "networks", "", "use this CSV or geofeed `FILE` instead of the configuration's geo.networks")
-	flags.StringVarP(&l.output, "output", "o", "text", "text or json")
+	flags.StringVarP(&l.output, "output", "o", "text", "output format: text or json")
 	return cmd
 }
 
@@ -112,7 +112,7 @@ func (l *lookup) sources() (*config.Config, error) {
 	switch {
 	case errors.Is(err, fs.ErrNotExist) && !l.named:
 	case err != nil:
-		return nil, config.Errors{{File: l.config, Message: fmt.Sprintf("cannot read the file: %v; specify another with --config", withoutPath(err))}}
+		return nil, config.Errors{{File: l.config, Message: fmt.Sprintf("cannot read the file: %v; specify a different file with --config", withoutPath(err))}}
 	default:
 		if cfg, err = config.Parse(l.config, data); err != nil {
 			return nil, err
@@ -138,8 +138,8 @@ func printFileError(stderr io.Writer, err error) error {
 	return errReported
 }
 
-// foundJSON is one result of lookup -o json, as documented in docs/geo.md. Fields may be added but
-// never changed.
+// foundJSON is one result of "geodns geo lookup -o json", as documented in docs/geo.md. Fields may
+// be added but never changed.
 type foundJSON struct {
 	Address     string      `json:"address"`
 	Known       bool        `json:"known"`
@@ -158,7 +158,7 @@ type foundJSON struct {
 }
 
 type sourceJSON struct {
-	Kind     string     `json:"kind"` // own networks, database, built-in world
+	Kind     string     `json:"kind"` // see place.Source.String
 	File     string     `json:"file"`
 	Type     string     `json:"type"`
 	Date     *time.Time `json:"date"` // null if unknown
@@ -225,7 +225,6 @@ func printFound(out io.Writer, found []foundJSON) error {
 	return w.err
 }
 
-// place formats the location for display.
 func (f *foundJSON) place() string {
 	var parts []string
 	if f.City != "" {

@@ -83,7 +83,7 @@ source    database, DIR/a.mmdb, geodns-City of 24 June 2026
 address     192.0.2.130
 place       London, United Kingdom (GB), Europe (EU)
 position    51.510 N 0.130 W
-point       the city's position in GeoNames
+point       city coordinates from GeoNames
 network of  AS64500
 scope       192.0.2.128/26
 source      own networks, DIR/own.csv, CSV of 4 March 2026
@@ -113,7 +113,7 @@ source   none: address not found in any source
 	// The later source overrides the earlier one: the feed's Paris is gone.
 	code, out, errs = runGeo(dir, "geo build --out DIR/b.mmdb --geofeed DIR/feed --tor DIR/geoip")
 	want = "DIR/feed: 1 range, undated\nDIR/geoip: 1 range, dated 25 June 2026\nwrote DIR/b.mmdb: 1 range in 1 country, dated 25 June 2026\n" +
-		"Tor's files are the IPFire Location Database: if you redistribute the result, credit that database and name its licence, CC BY-SA 4.0\n"
+		"Tor's files contain the IPFire Location Database: if you redistribute the result, credit that database and name its licence, CC BY-SA 4.0\n"
 	if code != exitOK || out != want || errs != "" {
 		t.Errorf("build: %d\n%s%s", code, out, errs)
 	}
@@ -227,7 +227,7 @@ func TestGeoErrors(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(dir, "old.mmdb"), []byte("old"), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	bad := "DIR/bad:2:1: 192.0.2.1/24 has host bits set; use 192.0.2.0/24\nDIR/bad:3:1: \"x\" is not a prefix; expected something like 192.0.2.0/24 or 2001:db8::/32\n"
+	bad := "DIR/bad:2:1: 192.0.2.1/24 has host bits set; use 192.0.2.0/24\nDIR/bad:3:1: \"x\" is not a valid prefix; use CIDR notation, such as 192.0.2.0/24 or 2001:db8::/32\n"
 	tests := []struct {
 		line   string
 		code   int
@@ -240,7 +240,7 @@ func TestGeoErrors(t *testing.T) {
 		{"geo lookup fe80::1%eth0", exitUsage, "geodns geo lookup: \"fe80::1%eth0\" is not an IP address"},
 		{"geo lookup -o yaml ::1", exitUsage, "geodns geo lookup: --output \"yaml\" is invalid: expected text or json; see"},
 		{"geo lookup --config DIR/b.yaml ::1", exitConfig, "DIR/b.yaml:"},
-		{"geo lookup --config DIR/none.yaml ::1", exitConfig, "DIR/none.yaml: cannot read the file: no such file or directory; specify another with --config\n"},
+		{"geo lookup --config DIR/none.yaml ::1", exitConfig, "DIR/none.yaml: cannot read the file: no such file or directory; specify a different file with --config\n"},
 		{"geo lookup --config DIR/c.yaml ::1", exitFailure, "DIR/none.mmdb: cannot read file: file not found"},
 		{"geo lookup --config DIR/d.yaml ::1", exitFailure, "DIR/bad:2:1: "},
 		{"geo lookup --database DIR/old.mmdb ::1", exitFailure, "DIR/old.mmdb: "},
@@ -249,7 +249,7 @@ func TestGeoErrors(t *testing.T) {
 		{"geo build --out DIR/x.mmdb DIR/feed", exitUsage, "geodns geo build: no format given for \"DIR/feed\"; put --delegated, --geofeed, --tor or --csv before it; see"},
 		{"geo build --out DIR/x.mmdb --csv DIR/feed --tor DIR/geoip DIR/ripe", exitUsage, "geodns geo build: no format given for \"DIR/ripe\";"},
 		{"geo build --out DIR/feed --csv DIR/./feed", exitUsage, "geodns geo build: --out DIR/feed is also an input file; choose another path; see"},
-		{"geo build --out DIR/no/x.mmdb --csv DIR/feed", exitFailure, "geodns geo build: cannot write DIR/no/x.mmdb: directory DIR/no does not exist; create it, or choose another\n"},
+		{"geo build --out DIR/no/x.mmdb --csv DIR/feed", exitFailure, "geodns geo build: cannot write DIR/no/x.mmdb: directory DIR/no does not exist; create it or choose another path\n"},
 		{"geo build --out DIR/x.mmdb --csv DIR/none", exitFailure, "DIR/none: cannot read file: no such file or directory\n"},
 		{"geo build --out DIR/x.mmdb --csv=", exitUsage, "geodns geo build: invalid argument \"\" for \"--csv\" flag: missing file name"},
 		{"geo build --out DIR/old.mmdb --geofeed DIR/bad", exitFailure, bad + "nothing was written: correct 2 bad lines, or use --skip-bad\n"},

@@ -50,7 +50,7 @@ func TestGeoFetchErrors(t *testing.T) {
 		"feeds: [{url: 'http://a/SECRET'}]":                                       `"file" is missing`,
 		"networks: a, feeds: [{file: ./a}]":                                       "already used by geo.networks",
 		"feeds: [" + strings.Repeat("{file: a}, ", place.MaxFeeds) + "{file: a}]": "the limit is",
-		"": "nothing to download",
+		"": "no downloads are configured",
 		"database: a, update: {maxmind: GeoLite2-City, account: 1, key-file: key}": "only the licence key",
 	} {
 		dir := geoFiles(t, map[string]string{"a.yaml": "geo: {" + text + "}", "key": "LicenseKey SECRET"})

@@ -24,7 +24,7 @@ func newGeoReport() *cobra.Command {
 		Use:   "report SITE...",
 		Short: "Show which site would serve each country",
 		Long: `Report shows which site "policy=nearest" would choose for each country when only the
-client's country is known. It lists user counts and route lengths, and flags doubtful
+client's country is known. It lists user counts and route lengths, and flags uncertain
 choices. All figures are estimates. No zones are read, so overrides such as "country="
 are not applied.
 
@@ -48,8 +48,8 @@ A SITE is NAME=LAT,LON or [NAME=]CITY,COUNTRY. The country may include a subdivi
 			return usageError{fmt.Errorf("unknown output format %q; use text, json or svg", output)}
 		},
 	}
-	cmd.Flags().StringVarP(&output, "output", "o", "text", "text, json, or svg for a map")
-	cmd.Flags().BoolVar(&all, "all", false, "list small countries too")
+	cmd.Flags().StringVarP(&output, "output", "o", "text", "output format: text, json or svg (a map)")
+	cmd.Flags().BoolVar(&all, "all", false, "include countries with few users")
 	return cmd
 }
 
@@ -77,13 +77,13 @@ func parseSite(arg string) (coverage.Site, error) {
 	}
 	comma := strings.LastIndexByte(where, ',')
 	if comma < 0 {
-		return coverage.Site{}, errors.New("missing position; use NAME=LAT,LON or CITY,COUNTRY, such as fra=50.11,8.68 or Singapore,SG")
+		return coverage.Site{}, errors.New("missing location; use NAME=LAT,LON or CITY,COUNTRY, such as fra=50.11,8.68 or Singapore,SG")
 	}
 	first, second := strings.TrimSpace(where[:comma]), strings.TrimSpace(where[comma+1:])
 	if lat, err := strconv.ParseFloat(first, 64); err == nil {
 		lon, err := strconv.ParseFloat(second, 64)
 		if err != nil || !(math.Abs(lat) <= 90 && math.Abs(lon) <= 180) {
-			return coverage.Site{}, errors.New("invalid position; expected the latitude (-90 to 90), then the longitude (-180 to 180)")
+			return coverage.Site{}, errors.New("invalid coordinates; expected the latitude (-90 to 90), then the longitude (-180 to 180)")
 		}
 		return coverage.Site{Name: cmp.Or(name, where), Lat: lat, Lon: lon}, nil
 	}
@@ -113,7 +113,7 @@ func printGeoReport(out io.Writer, r *coverage.Report, all bool) error {
 		}
 		w.printf("%s %s\t%6.1f M\t%s\t%5d km\t%s\t%s\t%s\n", c.Country, c.Name, c.Users, c.Site, c.Km, cmp.Or(c.Via, "-"), cmp.Or(c.Next, "-"), doubt)
 	})
-	w.printf("\nUsers and routes are estimates. To override a choice, add country=CC:SITE to the policy.\n")
+	w.printf("\nUser counts and routes are estimates. To override a choice, add country=CC:SITE to the policy.\n")
 	w.printf("Clients with no known location, such as some public resolvers, get all sites unless you set default=SITE.\n")
 	return w.err
 }

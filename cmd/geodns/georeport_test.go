@@ -20,14 +20,14 @@ func TestGeoReportAndPoints(t *testing.T) {
 		{"geo report --all 1.35,103.82", exitOK, `(?s)SG +251 .* 100.0 %.*Andorra`},
 		{"geo report -o json" + sites, exitOK, `"name": "Iran",\s+"users-millions": 72,\s+"site": "fra"`},
 		{"geo report", exitUsage, "no site given"},
-		{"geo report fra", exitUsage, "missing position"},
-		{"geo report a=103.8,1.3", exitUsage, "invalid position"},
-		{"geo report a=NaN,1", exitUsage, "invalid position"},
+		{"geo report fra", exitUsage, "missing location"},
+		{"geo report a=103.8,1.3", exitUsage, "invalid coordinates"},
+		{"geo report a=NaN,1", exitUsage, "invalid coordinates"},
 		{"geo report Atlantis,GR", exitUsage, "city not found"},
 		{"geo report Paris,", exitUsage, "city not found"},
 		{"geo report London,GB London,CA", exitUsage, `two sites are named "London"`},
 		{"geo report -o png" + sites, exitUsage, "use text, json or svg"},
-		{"geo lookup --config DIR/a.yaml 192.0.2.1 162.158.0.1", exitOK, `(?s)47.610 N 122.330 W\npoint +the city's position.*unknown\nnote +Cloudflare.*geofeed`},
+		{"geo lookup --config DIR/a.yaml 192.0.2.1 162.158.0.1", exitOK, `(?s)47.610 N 122.330 W\npoint +city coordinates.*unknown\nnote +Cloudflare.*geofeed`},
 		{"version", exitOK, `data: IPFire.*CC BY-SA 4.0.*\ndata: GeoNames.*CC BY 4.0`},
 	} {
 		if code, out, errs := runGeo(dir, tt.line); code != tt.code || !regexp.MustCompile(tt.want).MatchString(out+errs) {

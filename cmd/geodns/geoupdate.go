@@ -21,7 +21,6 @@ import (
 	"geodns/internal/plain"
 )
 
-// geoUpdate holds the flags of geo update.
 type geoUpdate struct {
 	config  string
 	force   bool
@@ -33,17 +32,17 @@ func newGeoUpdate() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "update",
 		Short: "Download the configured database and geofeeds",
-		Long: `Update downloads the database in geo.update and the geofeeds in geo.feeds, if they changed.
+		Long: `Update downloads new versions of the database (geo.update) and the geofeeds (geo.feeds).
 
 Each download is verified before it replaces the old file, which is kept as FILE.previous.
-A running server loads the new file automatically. If one download fails, its file stays as
-it is, the others are still updated, and the exit code is 1.`,
+A running server loads the new file automatically. If a download fails, the existing file
+is kept, the remaining downloads continue, and the exit code is 1.`,
 		Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return u.run(cmd) },
 	}
 	flags := cmd.Flags()
 	flags.StringVar(&u.config, "config", defaultConfig, "the configuration `FILE` that lists the geolocation sources")
-	flags.BoolVar(&u.force, "force", false, "download again, and accept a file that is older or much smaller")
+	flags.BoolVar(&u.force, "force", false, "download even if unchanged, and accept an older or much smaller file")
 	flags.DurationVar(&u.timeout, "timeout", 10*time.Minute, "time limit for each download")
 	return cmd
 }
@@ -60,7 +59,7 @@ func (u *geoUpdate) run(cmd *cobra.Command) (result error) {
 	if err != nil {
 		result = printFileError(cmd.ErrOrStderr(), err)
 	} else if len(jobs) == 0 {
-		return fmt.Errorf("%s has nothing to download; set geo.update, or a url in geo.feeds", u.config)
+		return fmt.Errorf("no downloads are configured in %s; set geo.update or add a URL to geo.feeds", u.config)
 	}
 	ctx, stop := signal.NotifyContext(cmd.Context(), syscall.SIGINT, syscall.SIGTERM)
 	defer stop()

@@ -23,7 +23,6 @@ import (
 	"geodns/internal/plain"
 )
 
-// geoWhois holds the flags and state of geo whois.
 type geoWhois struct {
 	config, out, queries, bootstrap string
 	doubt, allow                    []string
@@ -39,23 +38,23 @@ func newGeoWhois() *cobra.Command {
 		Use:   "whois [ADDRESS...] [--queries FILE]",
 		Short: "Look up network locations in the registries",
 		Long: `Whois looks up network locations in the registries (RDAP, whois, rwhois) and saves them
-in the file geo.whois, which a running server loads automatically.
+to the file set in geo.whois. A running server loads that file automatically.
 
-With --queries it looks up the clients in a query log whose location is unknown or
-doubtful, the busiest first. Unless addresses are given, it also refreshes old answers.`,
+With --queries it looks up logged clients whose location is unknown or imprecise, busiest
+first. Unless you specify addresses, it also refreshes stale results.`,
 		RunE: w.run,
 	}
 	flags := cmd.Flags()
 	flags.StringVar(&w.config, "config", defaultConfig, "the configuration `FILE` that lists the geolocation sources")
 	flags.StringVar(&w.out, "out", "", "use this `FILE` instead of the configuration's geo.whois")
-	flags.StringVar(&w.queries, "queries", "", "a query log `FILE`, as for drill plan; - for standard input")
-	flags.StringSliceVar(&w.doubt, "doubt", nil, "also look up clients with an unknown region in these `COUNTRIES`, such as US,CA")
+	flags.StringVar(&w.queries, "queries", "", "query log `FILE` (see geodns drill plan --help for the format); - for standard input")
+	flags.StringSliceVar(&w.doubt, "doubt", nil, "also look up clients in these `COUNTRIES` (such as US,CA) if their region is unknown")
 	flags.IntVar(&w.pass.Limit, "limit", 100, "maximum number of networks to look up")
-	flags.DurationVar(&w.pass.MaxAge, "max-age", 30*24*time.Hour, "refresh cached results older than this")
-	flags.DurationVar(&w.client.Interval, "interval", 2*time.Second, "pause between requests")
+	flags.DurationVar(&w.pass.MaxAge, "max-age", 30*24*time.Hour, "refresh cached results older than this duration")
+	flags.DurationVar(&w.client.Interval, "interval", 2*time.Second, "delay between requests")
 	flags.DurationVar(&w.client.Timeout, "timeout", 15*time.Second, "time limit for each request")
-	flags.StringVar(&w.bootstrap, "bootstrap", whois.DefaultBootstrap, "`URL` of the directory of RDAP bootstrap files; \"\" for whois only")
-	flags.StringVar(&w.client.Server, "server", whois.DefaultServer, "whois `HOST[:PORT]` to ask if RDAP fails; \"\" for none")
+	flags.StringVar(&w.bootstrap, "bootstrap", whois.DefaultBootstrap, "base `URL` for the RDAP bootstrap files; \"\" for whois only")
+	flags.StringVar(&w.client.Server, "server", whois.DefaultServer, "whois `HOST[:PORT]` to query if RDAP fails; \"\" for none")
 	flags.StringSliceVar(&w.allow, "allow", nil, "internal `PREFIXES` that referrals may point to")
 	return cmd
 }
@@ -137,7 +136,7 @@ func (w *geoWhois) clients(cmd *cobra.Command) ([]netip.Addr, error) {
 		return nil, err
 	}
 	if n := log.Skipped + log.LeftOut; n > 0 {
-		fmt.Fprintf(cmd.ErrOrStderr(), "warning: %s of the log skipped: %s\n", plain.Count(int(n), "line"), plain.Text(cmp.Or(log.Why, "too many distinct queries")))
+		fmt.Fprintf(cmd.ErrOrStderr(), "warning: skipped %s in the query log: %s\n", plain.Count(int(n), "line"), plain.Text(cmp.Or(log.Why, "too many distinct queries")))
 	}
 	counts := map[netip.Addr]uint64{}
 	for _, q := range log.Queries {
@@ -182,9 +181,9 @@ func whoisText(out *page, r *whois.Result) {
 	}
 	out.printf("%s: %s %s (%s)\n", r.Asked, r.Prefix, plain.Text(where), plain.Text(source))
 	if r.Incomplete != nil {
-		out.printf("  no further detail: %s\n", plain.Text(r.Incomplete.Error()))
+		out.printf("  referral failed: %s\n", plain.Text(r.Incomplete.Error()))
 	}
 	if r.Geofeed != "" {
-		out.printf("  its holder publishes a geofeed, which you can add to geo.feeds: %s\n", plain.Text(r.Geofeed))
+		out.printf("  the network owner publishes a geofeed, which you can add to geo.feeds: %s\n", plain.Text(r.Geofeed))
 	}
 }

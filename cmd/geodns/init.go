@@ -21,13 +21,14 @@ func newInit() *cobra.Command {
 	var listen string
 	cmd := &cobra.Command{
 		Use:   "init [ZONE [ADDRESS...]]",
-		Short: "Write a first configuration and zone",
-		Long: `Init writes a commented configuration and a zone (default: example.org) in which www leads
+		Short: "Create a starter configuration and zone",
+		Long: `Init writes a commented configuration and a zone (default: example.org) in which www points
 to the healthy web servers among the given addresses (default: this machine). It never
 overwrites a file.
 
-As root and without --dir, it sets up /etc/geodns, for port 53 of this machine's address.
-Otherwise everything stays in one directory, and the server listens on 127.0.0.1:5301.`,
+When run as root without --dir, it writes to /etc/geodns and configures the server to
+listen on this machine's address, port 53. Otherwise all files go in one directory, and
+the server listens on 127.0.0.1:5301.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := parseSetup(&s, args, listen); err != nil {
 				return usageError{err}
@@ -54,15 +55,16 @@ func parseSetup(s *starter.Setup, args []string, listen string) (err error) {
 	if len(args) > 0 {
 		s.Zone, args = strings.ToLower(strings.TrimSuffix(args[0], ".")), args[1:]
 	}
-	// The length limit leaves room for the names in the zone, and for the name of a temporary file.
+	// Zone names are limited to 200 characters to leave room for subdomains and temporary file
+	// names.
 	const rest = `([a-z0-9-]{0,61}[a-z0-9])?`
 	if len(s.Zone) > 200 || !regexp.MustCompile(`^([a-z0-9]`+rest+`\.)*[a-z]`+rest+`$`).MatchString(s.Zone) {
-		return fmt.Errorf("%q is not a valid zone name: expected one such as example.org, of at most 200 characters", s.Zone)
+		return fmt.Errorf("%q is not a valid zone name: expected a domain name such as example.org (at most 200 characters)", s.Zone)
 	}
 	for _, text := range args {
 		a, _ := netip.ParseAddr(text)
 		if !isHost(a) {
-			return fmt.Errorf("%q is not a valid address for a web server: expected one such as 192.0.2.10", text)
+			return fmt.Errorf("%q is not a valid web server address: expected a unicast IP address, such as 192.0.2.10", text)
 		}
 		if !slices.Contains(s.Web, a) {
 			s.Web = append(s.Web, a)

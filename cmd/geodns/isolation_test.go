@@ -56,7 +56,7 @@ func TestVerdictStates(t *testing.T) {
 		want   string
 	}{
 		{control.Target{Verdict: "up", Since: now.Add(-time.Minute), Held: true, Reason: "timeout", Fails: 20, Fall: 3}, "up for 1m0s: timeout; health change deferred: this server may be isolated"},
-		{control.Target{Verdict: "joining", Joining: true}, "joining: excluded from answers until its first result"},
+		{control.Target{Verdict: "joining", Joining: true}, "joining: excluded from answers until its first probe completes"},
 		{control.Target{Verdict: "up", Reason: "timeout", Fails: 1, Fall: 3}, "up: timeout; 1 of 3 failures"},
 	} {
 		if got := verdictText(&page{}, &tt.target, now); got != tt.want {

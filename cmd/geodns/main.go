@@ -77,7 +77,7 @@ func unknownCommand(cmd *cobra.Command, args []string) error {
 	return usageError{err}
 }
 
-// exactly requires n arguments, and uses wanted as the error message.
+// exactly returns a validator that requires n arguments. wanted is the error message.
 func exactly(n int, wanted string) cobra.PositionalArgs {
 	return func(_ *cobra.Command, args []string) error {
 		if len(args) != n {
@@ -87,7 +87,6 @@ func exactly(n int, wanted string) cobra.PositionalArgs {
 	}
 }
 
-// noArgs rejects positional arguments.
 func noArgs(_ *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		return nil

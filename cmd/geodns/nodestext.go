@@ -168,7 +168,7 @@ func verdictText(w *page, t *control.Target, now time.Time) string {
 	case t.Refused != "":
 		notes = append(notes, "not probed: "+t.Refused)
 	case t.Joining:
-		notes = append(notes, "excluded from answers until its first result")
+		notes = append(notes, "excluded from answers until its first probe completes")
 	case t.Reason != "":
 		notes = append(notes, t.Reason)
 	}
@@ -176,7 +176,7 @@ func verdictText(w *page, t *control.Target, now time.Time) string {
 		notes = append(notes, "health change deferred: this server may be isolated")
 	}
 	if t.Stale {
-		notes = append(notes, "no recent result")
+		notes = append(notes, "no recent probe result")
 	}
 	if t.Verdict != "up" && t.Verdict != "ineligible" && t.Successes > 0 || t.Damped && t.Verdict != "up" {
 		note := fmt.Sprintf("%d of %d successful probes", t.Successes, t.Rise)
@@ -205,7 +205,8 @@ func anchorsText(i *control.Isolation) string {
 	return text
 }
 
-// isolationNote returns the isolation suffix for the one-line output of --watch.
+// isolationNote returns a suffix for the --watch summary line if the server has lost connectivity,
+// and "" otherwise.
 func isolationNote(i *control.Isolation) string {
 	if i == nil || !i.Isolated {
 		return ""

@@ -23,7 +23,8 @@ func (r *remote) peers(cmd *cobra.Command, all bool) error {
 	return failedIf(peersLate(&p, time.Now()), r.show(cmd, p, err, func(out io.Writer) error { return peersText(out, &p, time.Now(), colours(out)) }))
 }
 
-// peersLate reports whether a secondary has been behind, silent or ahead for too long.
+// peersLate reports whether any secondary has been out of sync or unresponsive for longer than the
+// grace period.
 func peersLate(p *control.Peers, now time.Time) bool {
 	for i := range p.Peers {
 		one := &p.Peers[i]
@@ -90,7 +91,7 @@ func lagText(s float64) string {
 func peerText(w *page, p *control.Peer, now time.Time) string {
 	silent := ""
 	if !p.Silent.IsZero() {
-		silent = "silent for " + plain.Age(now.Sub(p.Silent))
+		silent = "unresponsive for " + plain.Age(now.Sub(p.Silent))
 	}
 	switch {
 	case silent != "":
@@ -109,7 +110,7 @@ func peerText(w *page, p *control.Peer, now time.Time) string {
 	return w.paint(green, "in sync")
 }
 
-// peerList prints the zones of a secondary that are not in sync.
+// peerList prints the zones that are out of sync on a secondary.
 func peerList(w *page, p *control.Peer, now time.Time) {
 	if p.ListAll == 0 && p.Silent.IsZero() {
 		return
@@ -133,9 +134,9 @@ func peerList(w *page, p *control.Peer, now time.Time) {
 
 // peerZoneText describes a zone's state on a secondary.
 func peerZoneText(z *control.PeerZone, now time.Time) string {
-	has := "its serial is unknown"
+	has := "serial unknown"
 	if z.Serial != nil {
-		has = fmt.Sprintf("it has serial %d", *z.Serial)
+		has = fmt.Sprintf("secondary has serial %d", *z.Serial)
 	}
 	text := z.Zone + ": "
 	switch z.State {
@@ -144,7 +145,7 @@ func peerZoneText(z *control.PeerZone, now time.Time) string {
 	case control.PeerBehind:
 		text += fmt.Sprintf("%s, ours is %d; behind for %s", has, z.Ours, plain.Age(now.Sub(z.Since)))
 	case control.PeerAhead:
-		text += fmt.Sprintf("%s, ours is %d; ahead for %s. It will not transfer the zone until our serial is higher. Unless it was promoted to primary, raise the serial here or run geodns zone retransfer --full on the secondary", has, z.Ours, plain.Age(now.Sub(z.Since)))
+		text += fmt.Sprintf("%s, ours is %d; ahead for %s. The secondary will not transfer the zone until our serial is higher. Unless it was promoted to primary, raise the serial here or run geodns zone retransfer --full on the secondary", has, z.Ours, plain.Age(now.Sub(z.Since)))
 	default:
 		text += has
 	}

@@ -38,13 +38,13 @@ func TestPeersText(t *testing.T) {
 	}
 	want := `SECONDARY     ZONES  IN SYNC  BEHIND  LAG    LAST TOOK        P50   P99   STATE
 192.0.2.1:53  3      1        2       1m30s  0.3s, 1h0m ago   0.1s  2m0s  behind
-192.0.2.2:53  3      3        0       -      -                -     -     silent for 2m0s
+192.0.2.2:53  3      3        0       -      -                -     -     unresponsive for 2m0s
 192.0.2.3:53  3      2        0       -      -                -     -     1 ahead
 192.0.2.4:53  3      3        0       -      0.1s, 1m0s ago   0.0s  0.0s  in sync
 192.0.2.5:53  1      0        0       -      -                -     -     1 not known yet
 
 192.0.2.1:53:
-! a.example.: it has serial 4294967295, ours is 5; behind for 1m30s
+! a.example.: secondary has serial 4294967295, ours is 5; behind for 1m30s
 ! b.example.: missing for 3s; it answers ?SERVFAIL
 and 2 more zones; --all lists them
 
@@ -52,10 +52,10 @@ and 2 more zones; --all lists them
 ! no answer from 192.0.2.2:53
 
 192.0.2.3:53:
-! a.example.: it has serial 9, ours is 5; ahead for 1m0s. It will not transfer the zone until our serial is higher. Unless it was promoted to primary, raise the serial here or run geodns zone retransfer --full on the secondary
+! a.example.: secondary has serial 9, ours is 5; ahead for 1m0s. The secondary will not transfer the zone until our serial is higher. Unless it was promoted to primary, raise the serial here or run geodns zone retransfer --full on the secondary
 
 192.0.2.5:53:
-! a.example.: its serial is unknown
+! a.example.: serial unknown
 
 12 copies are monitored; each is polled at least every 5m0s
 `
@@ -132,7 +132,7 @@ func TestPeersCommand(t *testing.T) {
 		t.Errorf("printed\n%s", out)
 	}
 	state.Peers = append(state.Peers, watched(t).Peers[0])
-	if out := do(exitFailure, "--peers", "--all"); !strings.Contains(out, "it has serial 4294967295, ours is 5") {
+	if out := do(exitFailure, "--peers", "--all"); !strings.Contains(out, "secondary has serial 4294967295, ours is 5") {
 		t.Errorf("printed\n%s", out)
 	}
 	var got control.Peers

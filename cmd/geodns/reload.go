@@ -17,9 +17,9 @@ func newReload() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "reload",
 		Short: "Reload the configuration and the zones",
-		Long: `Reload makes the running server read its configuration and the changed zone files, waits
-until that is done, and prints the result. If a file is broken, the last good version of
-its zone stays in service.
+		Long: `Reload makes the running server reread its configuration and any changed zone files. It
+waits for the reload to finish and prints the result. If a zone file has errors, the last
+good version of the zone stays in service.
 
 The exit code is 1 if the configuration is invalid, a zone file is broken, or a changed
 configuration key needs a restart.`,
@@ -30,7 +30,7 @@ configuration key needs a restart.`,
 		},
 	}
 	r.flags(cmd, reloadTimeout)
-	cmd.Flags().BoolVar(&force, "force", false, "accept zone files and catalogs that shrank by more than shrink-limit")
+	cmd.Flags().BoolVar(&force, "force", false, "accept zone files and catalogs that shrank by more than \"shrink-limit\"")
 	return cmd
 }
 

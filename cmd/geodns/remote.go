@@ -38,18 +38,17 @@ func (r *remote) flags(cmd *cobra.Command, timeout time.Duration) {
 		return err
 	}
 	cmd.Flags().StringVar(&r.config, "config", defaultConfig, "the server's configuration `FILE`, used to find the control socket")
-	cmd.Flags().StringVar(&r.socket, "socket", "", "the control socket's `PATH`, instead of the configured one")
-	cmd.Flags().StringVarP(&r.output, "output", "o", "text", "text or json")
+	cmd.Flags().StringVar(&r.socket, "socket", "", "control socket `PATH`; overrides the configuration")
+	cmd.Flags().StringVarP(&r.output, "output", "o", "text", "output format: text or json")
 }
 
 // offlineFlags adds the flags for commands that can also work offline.
 func (r *remote) offlineFlags(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&r.config, "config", "", "work offline from this configuration `FILE` instead of querying the server")
-	cmd.Flags().StringVar(&r.socket, "socket", "", "the control socket's `PATH`, instead of the one in "+defaultConfig)
-	cmd.Flags().StringVarP(&r.output, "output", "o", "text", "text or json")
+	cmd.Flags().StringVar(&r.socket, "socket", "", "control socket `PATH`; default: read from "+defaultConfig)
+	cmd.Flags().StringVarP(&r.output, "output", "o", "text", "output format: text or json")
 }
 
-// offlineMode reports whether the flags select offline mode.
 func (r *remote) offlineMode() (bool, error) {
 	if r.config == "" {
 		r.config = defaultConfig
@@ -88,7 +87,6 @@ func (r *remote) client(cmd *cobra.Command, timeout time.Duration) (*control.Cli
 	return c, nil
 }
 
-// checkOutput refuses an unknown --output.
 func checkOutput(format string) error {
 	if format != "text" && format != "json" {
 		return usageError{fmt.Errorf("--output %q is invalid: expected text or json", format)}

@@ -196,7 +196,7 @@ b.example.  12      4        2027-01-15T07:59:00Z  192.0.2.53:53  serving
 b.example.: confirmed by 192.0.2.53:53 1m0s ago, transferred by IXFR; serial 13 is available; next refresh in 59m0s; expires in 7d0h
 198.51.100.53:53: acknowledged serial 12 at 2027-01-15T07:59:30Z
 198.51.100.54:53: notified of serial 12, no response after 2 attempts
-198.51.100.55:53: did not acknowledge serial 12 in 5 attempts: REFUSED
+198.51.100.55:53: did not acknowledge serial 12 after 5 attempts: REFUSED
 `
 	if out.String() != want {
 		t.Errorf("got\n%swant\n%s", &out, want)

@@ -28,12 +28,12 @@ func newServe() *cobra.Command {
 		},
 	}
 	cmd.Flags().StringVar(&o.Config, "config", defaultConfig, "the configuration file")
-	cmd.Flags().StringArrayVar(&listen, "listen", nil, "listen on this ADDRESS:PORT instead of the configured ones; may be repeated")
-	cmd.Flags().StringVar(&http, "http", "", "serve metrics and health checks on this ADDRESS:PORT instead of the configured one")
+	cmd.Flags().StringArrayVar(&listen, "listen", nil, "listen on this ADDRESS:PORT instead of the configured addresses; may be repeated")
+	cmd.Flags().StringVar(&http, "http", "", "serve metrics and health checks on this ADDRESS:PORT instead of the configured address")
 	return cmd
 }
 
-// parseListen parses the addresses that override the configured ones.
+// parseListen parses the --listen and --http flags into o.
 func parseListen(o *daemon.Options, listen []string, http string) (err error) {
 	if http != "" {
 		if o.HTTP, err = netip.ParseAddrPort(http); err != nil {

@@ -49,7 +49,7 @@ it prints one summary line per update.
 	}
 	r.flags(cmd, readTimeout)
 	cmd.Flags().BoolVar(&all, "all", false, "do not truncate long lists")
-	cmd.Flags().BoolVar(&peers, "peers", false, "show the secondaries instead")
+	cmd.Flags().BoolVar(&peers, "peers", false, "show the sync status of the secondaries")
 	cmd.Flags().BoolVarP(&watch, "watch", "w", false, "update every second")
 	return cmd
 }
@@ -63,7 +63,7 @@ func (r *remote) watch(cmd *cobra.Command, all bool) error {
 	return v.watch(ctx, func(ctx context.Context) (control.Status, error) { return r.server.Status(ctx, all) }, time.Second)
 }
 
-// view is the output of status --watch.
+// view renders the output of "geodns status --watch".
 type view struct {
 	out                 io.Writer
 	terminal, json, all bool
@@ -125,7 +125,6 @@ func (v *view) show(s *control.Status, now time.Time) error {
 	return err
 }
 
-// statusText prints a status, with ages relative to now.
 func statusText(out io.Writer, s *control.Status, now time.Time) error {
 	return statusPage(out, s, now, colours(out))
 }
@@ -149,7 +148,7 @@ func statusPage(out io.Writer, s *control.Status, now time.Time, colour bool) er
 		w.printf("%s restart required for: %s\n", w.paint(yellow, "!"), plain.Text(strings.Join(s.Restart, ", ")))
 	}
 	for _, z := range s.Removed[:min(len(s.Removed), maxRemoved)] {
-		w.printf("%s %s removed %s ago; geodns zone restore %s brings it back\n",
+		w.printf("%s %s removed %s ago; to recover it, run geodns zone restore %s\n",
 			w.paint(yellow, "!"), plain.Text(z.Name), plain.Age(now.Sub(z.At)), plain.Text(z.Name))
 	}
 	w.more(len(s.Removed)-maxRemoved, "removed zones")
@@ -160,7 +159,7 @@ func statusPage(out io.Writer, s *control.Status, now time.Time, colour bool) er
 	return w.err
 }
 
-// incidentText prints the summary that the status page begins with. The details follow in the tables.
+// incidentText prints the incident summary at the top of the status output.
 func incidentText(w *page, x *control.Incident) {
 	code := map[control.Level]string{control.LevelOK: green, control.LevelCritical: red}[x.Level]
 	w.printf("%s\n", w.paint(cmp.Or(code, yellow), plain.Text(x.Headline)))

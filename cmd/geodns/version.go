@@ -16,12 +16,12 @@ import (
 // linker writes it.
 var version string
 
-// features lists the features in this build.
 func features() []string {
 	return []string{"udp", "tcp", "edns"}
 }
 
-// credits names the embedded data, as their licences require. NOTICE has the details.
+// credits returns the attributions required by the licences of the embedded data. See NOTICE for
+// details.
 func credits(world builtin.Info) []string {
 	return []string{
 		fmt.Sprintf("%s of %s (%s), https://location.ipfire.org/", world.Source, day(world.Date), world.Licence),
@@ -58,7 +58,7 @@ func newVersion() *cobra.Command {
 			return err
 		},
 	}
-	cmd.Flags().StringVarP(&output, "output", "o", "text", "text or json")
+	cmd.Flags().StringVarP(&output, "output", "o", "text", "output format: text or json")
 	return cmd
 }
 

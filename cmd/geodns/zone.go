@@ -41,12 +41,12 @@ func newZoneStatus() *cobra.Command {
 	return cmd
 }
 
-// zonesText prints a table of zones, then their problems, or everything if detail is set. Ages are
-// relative to now.
+// zonesText prints a table of zones, followed by any problems. If detail is set, it also prints
+// each zone's transfer and NOTIFY status.
 func zonesText(out io.Writer, zones []control.Zone, detail bool, now time.Time) error {
 	w := newPage(out)
 	w.columns(func() {
-		w.printf("ZONE\tSERIAL\tRECORDS\tREAD\tFROM\tSTATE\n") // colour only the last column; see columns
+		w.printf("ZONE\tSERIAL\tRECORDS\tREAD\tFROM\tSTATE\n") // colour codes are safe only in the last column
 		for i := range zones {
 			z := &zones[i]
 			name := z.Name
@@ -90,7 +90,7 @@ func zoneRead(z *control.Zone) string {
 	return at.UTC().Format(time.RFC3339)
 }
 
-// zoneSource returns a zone's file or primary.
+// zoneSource returns the file or primary server that a zone was loaded from.
 func zoneSource(z *control.Zone) string {
 	switch {
 	case z.File != "":
@@ -109,13 +109,13 @@ func newZoneReload() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "reload NAME",
 		Short: "Reload one zone file, even if it is unchanged",
-		Args:  exactly(1, "specify one zone; geodns reload reads all changed zones"),
+		Args:  exactly(1, "specify one zone, or run geodns reload to reload all changed zones"),
 		RunE: func(cmd *cobra.Command, names []string) error {
 			res, err := r.server.ReloadZone(cmd.Context(), names[0], force)
 			return r.showReload(cmd, &res, err)
 		},
 	}
 	r.flags(cmd, reloadTimeout)
-	cmd.Flags().BoolVar(&force, "force", false, "accept the file even if it shrank by more than shrink-limit")
+	cmd.Flags().BoolVar(&force, "force", false, "accept the file even if it shrank by more than \"shrink-limit\"")
 	return cmd
 }

@@ -22,7 +22,7 @@ func newZoneExport() *cobra.Command {
 	var x exportCommand
 	cmd := &cobra.Command{
 		Use:   "export NAME",
-		Short: "Print a zone as it is served, or write it to its file",
+		Short: "Print a served zone or save it to its zone file",
 		Long: `Export prints a zone in zone file format, including dynamic updates. Use --serial to
 export an older version listed by geodns zone history.
 
@@ -47,7 +47,7 @@ change.`,
 func (x *exportCommand) run(cmd *cobra.Command, name string) error {
 	switch {
 	case x.write && (x.serial != "" || x.order.Stripped || x.order.All):
-		return usageError{errors.New("--write writes the zone as it is served, and cannot be combined with --serial, --stripped or --all; use geodns zone rollback to return to an older version")}
+		return usageError{errors.New("--write cannot be combined with --serial, --stripped or --all; use geodns zone rollback to return to an older version")}
 	case x.order.Stripped && x.order.All:
 		return usageError{errors.New("--stripped and --all cannot be combined")}
 	case x.output == "json" && !x.write:

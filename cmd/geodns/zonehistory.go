@@ -18,7 +18,7 @@ const zoneUsage = "specify one zone, such as example.org; geodns zone status lis
 func parseSerial(what, text string) (uint32, error) {
 	n, err := strconv.ParseUint(text, 10, 32)
 	if err != nil {
-		return 0, usageError{fmt.Errorf("%s %q is not a valid serial: expected a number, such as 2026112001; geodns zone history lists them", what, text)}
+		return 0, usageError{fmt.Errorf("%s %q is not a valid serial: expected a number, such as 2026112001; geodns zone history lists the serials", what, text)}
 	}
 	return uint32(n), nil
 }
@@ -30,8 +30,8 @@ func newZoneHistory() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "history NAME",
 		Short: "List the versions of a zone and their changes",
-		Long: `History lists the known versions of a zone, the newest first: time, origin (a file, a
-transfer, an update or a command), author, and the numbers of records added (+) and
+		Long: `History lists the known versions of a zone, newest first: time, origin (a file, a
+transfer, an update or a command), author, and the number of records added (+) and
 removed (-), not counting the SOA.
 
 With --diff it prints the changes made in one version.`,
@@ -48,12 +48,11 @@ With --diff it prints the changes made in one version.`,
 		},
 	}
 	r.flags(cmd, readTimeout)
-	cmd.Flags().IntVarP(&n, "number", "n", 20, "the maximum number of versions")
-	cmd.Flags().StringVar(&diff, "diff", "", "print the changes made in this `SERIAL`")
+	cmd.Flags().IntVarP(&n, "number", "n", 20, "maximum number of versions to list")
+	cmd.Flags().StringVar(&diff, "diff", "", "print the changes in the version with this `SERIAL`")
 	return cmd
 }
 
-// zoneDiff prints the changes in one version.
 func (r *remote) zoneDiff(cmd *cobra.Command, name, text string) error {
 	serial, err := parseSerial("--diff", text)
 	if err != nil {
@@ -71,7 +70,7 @@ func diffText(out io.Writer, c *control.ZoneChange) error {
 	return w.err
 }
 
-// linesText prints records, then the number omitted.
+// linesText prints diff lines prefixed with sign, followed by a count of any omitted records.
 func linesText(w *page, sign string, lines []string, all int) {
 	for _, l := range lines {
 		w.printf("%s %s\n", sign, plain.Text(l))

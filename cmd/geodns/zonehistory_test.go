@@ -163,7 +163,7 @@ func TestZoneHistory(t *testing.T) {
 	if z := s.zone("a.example"); z.Serial != 12 {
 		t.Errorf("a dry run made %d", z.Serial)
 	}
-	s.has(`.*a\.example\.: rolled back to serial 10 \(published as 13\): 2 records removed, 1 added\n\S+ differs from this version .*`, "zone", "rollback", "a.example", "10")
+	s.has(`.*a\.example\.: rolled back to serial 10 \(published as 13\): 2 records removed, 1 added\n\S+ differs from the served zone, .*`, "zone", "rollback", "a.example", "10")
 	s.has(`a\.example\.: nothing to do: serial 13 has the same records as serial 13\n`, "zone", "rollback", "a.example", "13")
 	sameContent(t, "rolled back", s.exportedZone("a.example"), old)
 	if text := s.must("zone", "export", "a.example", "--all"); !strings.Contains(text, "lon._state") {

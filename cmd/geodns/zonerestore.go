@@ -16,8 +16,8 @@ func newZoneRestore() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "restore NAME",
 		Short: "Restore a zone that was removed or has lost updates",
-		Long: `Restore recovers a zone that was removed in the last 30 days, either by deleting its
-file or by dropping it from the "secondary" or "catalog.consume" setting. The last
+		Long: `Restore recovers a zone that was removed in the last 30 days. A zone is removed when its
+file is deleted or it is dropped from "secondary" or catalog.consume. The last
 version served is written to NAME.zone in the zones directory. Comments are not
 preserved.
 
@@ -34,7 +34,7 @@ have the lost version: run geodns zone export there to check.`,
 		},
 	}
 	r.flags(cmd, reloadTimeout)
-	cmd.Flags().BoolVar(&o.FromFile, "from-file", false, "restore the zone from its file, without any updates")
+	cmd.Flags().BoolVar(&o.FromFile, "from-file", false, "restore the zone from its file, discarding dynamic updates")
 	cmd.Flags().BoolVar(&o.DryRun, "dry-run", false, "only show what would be served")
 	return cmd
 }
@@ -53,7 +53,7 @@ func restoreText(out io.Writer, res *control.RestoreResult) error {
 		from = "its file"
 	}
 	if res.DryRun {
-		what = "not changed; it would be restored"
+		what = "not changed; would be restored"
 	}
 	_, err := fmt.Fprintf(out, "%s: %s from %s with %s, as serial %d (serial %d is lost)\n", plain.Text(res.Zone), what, from, plain.Count(res.Records, "record"), res.Serial, res.Lost)
 	return err

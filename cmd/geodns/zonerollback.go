@@ -56,9 +56,9 @@ func rollbackText(out io.Writer, res *control.RollbackResult) error {
 	w.printf("%s: rolled back to serial %d (published as %d): %s removed, %d added%s\n", name, res.To, res.After, plain.Count(res.DelAll, "record"), res.AddAll, soa)
 	file := plain.Text(res.File)
 	if res.Merged {
-		w.printf("%s was not changed; the rolled-back edits will return the next time it is edited; correct the file or run geodns zone export --write %s\n", file, name)
+		w.printf("%s was not changed; the rolled-back edits will return the next time the file changes; correct the file or run geodns zone export --write %s\n", file, name)
 		return w.err
 	}
-	w.printf("%s differs from this version and will replace it when next edited; correct the file or run geodns zone export --write %s\n", file, name)
+	w.printf("%s differs from the served zone, so editing it will undo the rollback; correct the file or run geodns zone export --write %s\n", file, name)
 	return w.err
 }

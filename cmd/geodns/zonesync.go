@@ -23,7 +23,7 @@ func newZoneRetransfer() *cobra.Command {
 		Short: "Refresh a secondary zone from its primaries now",
 		Long: `Retransfer asks the primaries of a secondary zone for a newer version now, without
 waiting for the zone's refresh time. With --full it transfers the whole zone (AXFR),
-whatever its serial. It waits for the result.`,
+regardless of its serial. It waits for the result.`,
 		Args: exactly(1, zoneUsage),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			before, err := r.server.Zone(cmd.Context(), args[0])
@@ -49,11 +49,10 @@ whatever its serial. It waits for the result.`,
 	}
 	r.flags(cmd, readTimeout)
 	cmd.Flags().BoolVar(&full, "full", false, "transfer the whole zone regardless of its serial")
-	cmd.Flags().DurationVar(&wait, "wait", 30*time.Second, "how long to wait for the result; 0s does not wait")
+	cmd.Flags().DurationVar(&wait, "wait", 30*time.Second, "how long to wait for the result; use 0s to return immediately")
 	return cmd
 }
 
-// watchEvery is the polling interval of watchZone.
 const watchEvery = 50 * time.Millisecond
 
 // watchZone polls a zone until done returns true. It returns nil if wait elapses first.
@@ -78,11 +77,11 @@ func watchZone(ctx context.Context, client *control.Client, name string, wait ti
 	return nil, nil
 }
 
-// unansweredText reports a retransfer that has no result yet.
+// unansweredText prints the status of a retransfer that has not finished yet.
 func unansweredText(out io.Writer, z *control.Zone, wait time.Duration) error {
 	name := plain.Text(z.Name)
 	if wait > 0 {
-		_, err := fmt.Fprintf(out, "%s: no result from its primaries after %v; see geodns zone status %s\n", name, wait, name)
+		_, err := fmt.Fprintf(out, "%s: refresh still pending after %v; see geodns zone status %s\n", name, wait, name)
 		return err
 	}
 	_, err := fmt.Fprintf(out, "%s: refresh requested\n", name)
@@ -95,7 +94,7 @@ func retransferText(out io.Writer, before, now *control.Zone) error {
 	case c.Error != "":
 		text = "not transferred: " + plain.Text(c.Error)
 	case now.Serial != before.Serial || before.State == control.StateWaiting:
-		text = fmt.Sprintf("serial %d, by %s from %s", now.Serial, plain.Text(c.Kind), plain.Text(c.Primary))
+		text = fmt.Sprintf("serial %d, transferred by %s from %s", now.Serial, plain.Text(c.Kind), plain.Text(c.Primary))
 	}
 	_, err := fmt.Fprintf(out, "%s: %s\n", plain.Text(before.Name), text)
 	return err
@@ -106,10 +105,9 @@ func newZoneNotify() *cobra.Command {
 	var wait time.Duration
 	cmd := &cobra.Command{
 		Use:   "notify NAME",
-		Short: "Send NOTIFY to the secondaries of a zone",
+		Short: "Send NOTIFY to a zone's secondaries",
 		Long: `Notify sends a NOTIFY for a zone to all its secondaries, as the server also does after
-each change. It waits until they have acknowledged it, not until they have transferred
-the zone.`,
+each change. It waits for their acknowledgements, but not for the zone transfers.`,
 		Args: exactly(1, zoneUsage),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			list, err := r.server.Notify(cmd.Context(), args[0])
@@ -125,7 +123,7 @@ the zone.`,
 		},
 	}
 	r.flags(cmd, readTimeout)
-	cmd.Flags().DurationVar(&wait, "wait", 10*time.Second, "how long to wait for acknowledgements; 0s does not wait")
+	cmd.Flags().DurationVar(&wait, "wait", 10*time.Second, "how long to wait for acknowledgements; use 0s to return immediately")
 	return cmd
 }
 
@@ -140,7 +138,7 @@ func notifiedText(w *page, list []control.NotifyStatus) error {
 		case t.Pending && t.Attempts > 0:
 			what = fmt.Sprintf("notified of serial %d, no response after %s", t.Serial, plain.Count(t.Attempts, "attempt"))
 		case !t.Pending:
-			what = fmt.Sprintf("did not acknowledge serial %d in %s", t.Serial, plain.Count(t.Attempts, "attempt"))
+			what = fmt.Sprintf("did not acknowledge serial %d after %s", t.Serial, plain.Count(t.Attempts, "attempt"))
 		}
 		if t.Error != "" {
 			what += ": " + plain.Text(t.Error)
