@@ -138,7 +138,7 @@ x._steer TXT "v=steer1; type=SRV"`,
 		{
 			pair + `x MX 10 www
 x._steer TXT "v=steer1; type=MX; policy=nearest"`,
-			`warning steer-no-effect at 19: x._steer.example.: policy= has no effect on MX records, which are only filtered by health; remove it
+			`warning steer-no-effect at 19: x._steer.example.: policy= has no effect on MX records, which are only filtered by health; remove the tag
 error steer-tags at 26: x._steer.example.: MX records can only be filtered by health, not chosen by site; omit policy=`,
 		},
 		{

@@ -36,7 +36,7 @@ func ParseCheck(text []byte, o Origin) (Check, []Problem) {
 	return c, p.done()
 }
 
-// checkType finds type=, on which all other tags depend.
+// checkType parses type=, which determines the other tags that are allowed.
 func (p *parser) checkType(c *Check) bool {
 	t := p.tag("type")
 	if t == nil {
@@ -64,7 +64,7 @@ func (p *parser) dropInapplicableTags(ct CheckType) {
 		if types == nil || slices.Contains(types, ct) {
 			return false
 		}
-		p.clash(t.At, t.Key, t.Key+"= does not apply to type="+string(ct), "remove it; it applies to "+joinTypes(types))
+		p.clash(t.At, t.Key, t.Key+"= does not apply to type="+string(ct), "remove the tag, which is valid only for "+joinTypes(types))
 		return true
 	})
 }
@@ -167,7 +167,7 @@ func (c *Check) fields() []field {
 }
 
 func (c *Check) answer(p *parser, t *Tag) {
-	if a, ok := p.text255(t); ok && p.once(t, a, "answer="+quote(a)+" appears twice", "keep one of them") {
+	if a, ok := p.text255(t); ok && p.once(t, a, "answer="+quote(a)+" appears twice", "remove the duplicate") {
 		c.Answers = append(c.Answers, a)
 	}
 }
@@ -178,9 +178,9 @@ func (p *parser) path(t *Tag) string {
 	case t.Value[0] != '/':
 		p.bad(t, "path="+quote(t.Value)+" does not begin with /", "specify only the path, without a scheme or host")
 	case strings.ContainsFunc(t.Value, func(r rune) bool { return r <= ' ' || r >= 0x7f || r == '#' }):
-		p.bad(t, "path="+quote(t.Value)+" has a character that is not allowed in a request", "percent-encode spaces and non-ASCII characters (such as %20), and remove any # fragment")
+		p.bad(t, "path="+quote(t.Value)+" contains a character that is not allowed in a URL path", "percent-encode spaces and non-ASCII characters (such as %20), and remove any # fragment")
 	case len(t.Value) > 1024:
-		p.bad(t, fmt.Sprintf("path= has %d octets", len(t.Value)), "shorten it to at most 1024 octets")
+		p.bad(t, fmt.Sprintf("path= is too long (%d bytes)", len(t.Value)), "shorten it to at most 1024 bytes")
 	}
 	return t.Value
 }
@@ -303,7 +303,7 @@ func (c *Check) rcodeText() []string {
 	return valueIf(i > 0, rcodes[max(i, 0)].name)
 }
 
-// use reads the name of an entry in geodns.yaml.
+// use parses use=, which names an entry in the "checks" section of geodns.yaml.
 func (p *parser) use(t *Tag) string {
 	ok := len(t.Value) <= 63
 	for _, c := range []byte(t.Value) {

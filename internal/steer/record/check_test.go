@@ -25,19 +25,19 @@ func TestCheckProblems(t *testing.T) {
 		},
 		{
 			`v=check1; type=icmp; port=80`,
-			`21 port: port= does not apply to type=icmp; remove it; it applies to tcp, http, https, smtp, imap, pop3, dns, mysql, postgres, grpc, agent`,
+			`21 port: port= does not apply to type=icmp; remove the tag, which is valid only for tcp, http, https, smtp, imap, pop3, dns, mysql, postgres, grpc, agent`,
 		},
 		{
 			`v=check1; type=tcp`,
-			`10 port: type=tcp has no port=; add the port to probe: this type has no default`,
+			`10 port: type=tcp requires port=; add the port to probe`,
 		},
 		{
 			`v=check1; type=grpc`,
-			`10 port: type=grpc has no port=; add the port to probe: this type has no default`,
+			`10 port: type=grpc requires port=; add the port to probe`,
 		},
 		{
 			`v=check1; type=agent`,
-			`10 port: type=agent has no port=; add the port to probe: this type has no default`,
+			`10 port: type=agent requires port=; add the port to probe`,
 		},
 		{
 			`v=check1; type=tcp; port=0`,
@@ -73,11 +73,11 @@ func TestCheckProblems(t *testing.T) {
 		},
 		{
 			`v=check1; type=http; every=1s; timeout=2s`,
-			`39 timeout: timeout=2s is longer than every=1s; lower timeout=, or raise every=`,
+			`39 timeout: timeout=2s exceeds every=1s; lower timeout=, or raise every=`,
 		},
 		{
 			`v=check1; type=http; timeout=11s`,
-			`29 timeout: timeout=11s is longer than every=10s; lower timeout=, or raise every=`,
+			`29 timeout: timeout=11s exceeds every=10s; lower timeout=, or raise every=`,
 		},
 		{
 			`v=check1; type=http; fall=0`,
@@ -89,7 +89,7 @@ func TestCheckProblems(t *testing.T) {
 		},
 		{
 			`v=check1; type=dns; hold=yes`,
-			`20 hold: hold= does not apply to type=dns; remove it; it applies to tcp, http, https, smtp, imap, pop3, mysql, postgres, grpc`,
+			`20 hold: hold= does not apply to type=dns; remove the tag, which is valid only for tcp, http, https, smtp, imap, pop3, mysql, postgres, grpc`,
 		},
 		{
 			`v=check1; type=http; path=healthz`,
@@ -97,19 +97,19 @@ func TestCheckProblems(t *testing.T) {
 		},
 		{
 			`v=check1; type=http; path=/a b`,
-			`26 path: path="/a b" has a character that is not allowed in a request; percent-encode spaces and non-ASCII characters (such as %20), and remove any # fragment`,
+			`26 path: path="/a b" contains a character that is not allowed in a URL path; percent-encode spaces and non-ASCII characters (such as %20), and remove any # fragment`,
 		},
 		{
 			`v=check1; type=http; path=/a;b=c`,
-			`29 b: unknown tag b= in _check records; remove it (a ";" in a value must be escaped as %3B); valid tags are v, type, port, every, timeout, fall, rise, hold, path, host, method, status, body, http2, tls, sni, verify, cert-days, expect, helo, name, qtype, rcode, answer, transport, use, role, lag, service, must`,
+			`29 b: unknown tag b= in _check records; remove the tag (a ";" in a value must be escaped as %3B); valid tags are v, type, port, every, timeout, fall, rise, hold, path, host, method, status, body, http2, tls, sni, verify, cert-days, expect, helo, name, qtype, rcode, answer, transport, use, role, lag, service, must`,
 		},
 		{
 			`v=check1; type=http; path=/a#b`,
-			`26 path: path="/a#b" has a character that is not allowed in a request; percent-encode spaces and non-ASCII characters (such as %20), and remove any # fragment`,
+			`26 path: path="/a#b" contains a character that is not allowed in a URL path; percent-encode spaces and non-ASCII characters (such as %20), and remove any # fragment`,
 		},
 		{
 			`v=check1; type=http; path=/` + strings.Repeat("x", 1024),
-			`26 path: path= has 1025 octets; shorten it to at most 1024 octets`,
+			`26 path: path= is too long (1025 bytes); shorten it to at most 1024 bytes`,
 		},
 		{
 			`v=check1; type=http; host=www.cluster.example`,
@@ -153,15 +153,15 @@ func TestCheckProblems(t *testing.T) {
 		},
 		{
 			`v=check1; type=http; body=ok; method=HEAD`,
-			`26 body: body= cannot be combined with method=HEAD, whose responses have no body; remove one of them`,
+			`26 body: body= cannot be combined with method=HEAD, whose responses have no body; remove body=, or use method=GET`,
 		},
 		{
 			`v=check1; type=http; http2=yes`,
-			`21 http2: http2= does not apply to type=http; remove it; it applies to https`,
+			`21 http2: http2= does not apply to type=http; remove the tag, which is valid only for https`,
 		},
 		{
 			`v=check1; type=http; tls=yes`,
-			`21 tls: tls= does not apply to type=http; remove it; it applies to tcp, smtp, imap, pop3, grpc`,
+			`21 tls: tls= does not apply to type=http; remove the tag, which is valid only for tcp, smtp, imap, pop3, grpc`,
 		},
 		{
 			`v=check1; type=tcp; port=1; tls=starttls`,
@@ -169,11 +169,11 @@ func TestCheckProblems(t *testing.T) {
 		},
 		{
 			`v=check1; type=smtp; sni=mx1`,
-			`21 sni: sni= requires TLS; add tls=yes, or remove this tag`,
+			`21 sni: sni= requires TLS; add tls=yes, or remove sni=`,
 		},
 		{
 			`v=check1; type=smtp; tls=no; verify=yes`,
-			`29 verify: verify= requires TLS; add tls=yes, or remove this tag`,
+			`29 verify: verify= requires TLS; add tls=yes, or remove verify=`,
 		},
 		{
 			`v=check1; type=https; verify=yes`,
@@ -213,11 +213,11 @@ func TestCheckProblems(t *testing.T) {
 		},
 		{
 			`v=check1; type=dns; rcode=NXDOMAIN; answer=x`,
-			`36 answer: answer= requires rcode=NOERROR; remove one of them`,
+			`36 answer: answer= requires rcode=NOERROR; remove either answer= or rcode=`,
 		},
 		{
 			`v=check1; type=dns; answer=x; answer=x`,
-			`37 answer: answer="x" appears twice; keep one of them`,
+			`37 answer: answer="x" appears twice; remove the duplicate`,
 		},
 		{
 			`v=check1; type=dns; transport=tls`,
@@ -225,7 +225,7 @@ func TestCheckProblems(t *testing.T) {
 		},
 		{
 			`v=check1; type=mysql`,
-			`10 use: type=mysql has no use=; set it to the entry in the checks section of geodns.yaml that defines the command, file or credentials`,
+			`10 use: type=mysql requires use=; set use= to the entry in the checks section of geodns.yaml that defines the command, file or credentials`,
 		},
 		{
 			`v=check1; type=exec; use=/bin/sh`,
@@ -253,7 +253,7 @@ func TestCheckProblems(t *testing.T) {
 		},
 		{
 			`v=check1; type=http; every=5s; timeout=1s; fall=1`,
-			`warning 27 every: at 1% packet loss, every=5s with fall=1 would mark a healthy node down about 681 times a day; set fall=4, or a timeout= over 1s, so that TCP can retransmit a lost packet`,
+			`warning 27 every: at 1% packet loss, every=5s with fall=1 would mark a healthy node down about 681 times a day; set fall=4, or raise timeout= above 1s so that TCP can retransmit a lost packet`,
 		},
 	})
 }

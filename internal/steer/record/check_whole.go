@@ -15,14 +15,14 @@ func (p *parser) checkWhole(c *Check) {
 	if c.Port == 0 && p.tag("port") == nil {
 		c.Port = defaultPort(c)
 		if c.Port == 0 && c.Type.Knows("port") {
-			p.missingTag(p.tag("type").At, "port", "type="+string(c.Type)+" has no port=", "add the port to probe: this type has no default")
+			p.missingTag(p.tag("type").At, "port", "type="+string(c.Type)+" requires port=", "add the port to probe")
 		}
 	}
 	if c.Use == "" && p.tag("use") == nil && c.Type.Knows("use") {
-		p.missingTag(p.tag("type").At, "use", "type="+string(c.Type)+" has no use=", "set it to the entry in the checks section of geodns.yaml that defines the command, file or credentials")
+		p.missingTag(p.tag("type").At, "use", "type="+string(c.Type)+" requires use=", "set use= to the entry in the checks section of geodns.yaml that defines the command, file or credentials")
 	}
 	if t := p.tag("body"); t != nil && c.Method == "HEAD" {
-		p.clash(t.ValueAt, t.Key, "body= cannot be combined with method=HEAD, whose responses have no body", "remove one of them")
+		p.clash(t.ValueAt, t.Key, "body= cannot be combined with method=HEAD, whose responses have no body", "remove body=, or use method=GET")
 	}
 	if t := p.tag("lag"); t != nil && c.Role == RoleWritable {
 		p.clash(t.ValueAt, t.Key, "lag= cannot be combined with role=writable", "remove lag=, which applies only to replicas")
@@ -36,7 +36,7 @@ func (p *parser) validateTLS(c *Check) {
 	if c.TLS == TLSNone {
 		for _, key := range []string{"sni", "verify", "cert-days"} {
 			if t := p.tag(key); t != nil {
-				p.clash(t.At, key, key+"= requires TLS", "add tls=yes, or remove this tag")
+				p.clash(t.At, key, key+"= requires TLS", "add tls=yes, or remove "+key+"=")
 			}
 		}
 		return
@@ -62,7 +62,7 @@ func (p *parser) validateDNS(c *Check) {
 		a, err := netip.ParseAddr(t.Value)
 		switch {
 		case c.Rcode != wire.RcodeNoError:
-			p.clash(t.At, t.Key, "answer= requires rcode=NOERROR", "remove one of them")
+			p.clash(t.At, t.Key, "answer= requires rcode=NOERROR", "remove either answer= or rcode=")
 		case c.QType == wire.TypeA && (err != nil || !a.Is4()):
 			p.clash(t.ValueAt, t.Key, "answer="+quote(t.Value)+" is not an IPv4 address, which qtype=A requires", "correct the address or qtype=")
 		case c.QType == wire.TypeAAAA && (err != nil || !a.Is6() || a.Zone() != ""):
@@ -78,9 +78,9 @@ func (p *parser) validateTiming(c *Check) {
 		c.Timeout = min(defaultTimeout, c.Every)
 	case c.Timeout > c.Every:
 		// Probes of one node must not overlap.
-		p.clash(t.ValueAt, t.Key, fmt.Sprintf("timeout=%s is longer than every=%s", t.Value, durationText(c.Every)), "lower timeout=, or raise every=")
+		p.clash(t.ValueAt, t.Key, fmt.Sprintf("timeout=%s exceeds every=%s", t.Value, durationText(c.Every)), "lower timeout=, or raise every=")
 	}
-	// A loss warning about an invalid check would be misleading.
+	// Skip the packet loss warning for an invalid check, where it would be misleading.
 	if p.errors == 0 {
 		p.warnLoss(c)
 	}
@@ -106,7 +106,7 @@ func (p *parser) warnLoss(c *Check) {
 	}
 	remedy := fmt.Sprintf("set fall=%d", fall)
 	if overTCP(c) && c.Timeout <= retransmitAfter && c.Every > retransmitAfter {
-		remedy += ", or a timeout= over 1s, so that TCP can retransmit a lost packet"
+		remedy += ", or raise timeout= above 1s so that TCP can retransmit a lost packet"
 	}
 	at := &p.tags[0]
 	for _, key := range []string{"timeout", "fall", "every"} {
@@ -123,8 +123,8 @@ func falseAlarms(every time.Duration, failed float64, fall int) float64 {
 	return float64(day) / float64(every) * math.Pow(failed, float64(fall))
 }
 
-// probeFails returns the probability that a probe of a healthy node fails. That takes one lost
-// packet, or the same packet lost twice if TCP has time to retransmit.
+// probeFails returns the probability that packet loss fails a probe of a healthy node. One lost
+// packet is enough, unless TCP has time to retransmit it, in which case it must be lost twice.
 func probeFails(c *Check) float64 {
 	loss := lossRate
 	if overTCP(c) && c.Timeout > retransmitAfter {

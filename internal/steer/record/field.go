@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// field binds a tag to a record: read parses it and values formats it. values returns nothing for
-// the default. A record lists its fields in the order of Tags.
+// field maps a tag to a struct field. read parses the tag. values formats it, returning nothing for
+// the default value. Each record kind lists its fields in the same order as Tags.
 type field struct {
 	key    string
 	read   func(p *parser, t *Tag) // nil if the tag is parsed separately
@@ -72,7 +72,7 @@ func durationField(key string, v *time.Duration, low, high, standard time.Durati
 	}, func() []string { return valueIf(*v != standard, durationText(*v)) }}
 }
 
-// wordField declares an enumeration. The first word is the default.
+// wordField declares a tag whose value is one of words. The first word is the default.
 func wordField[T ~uint8](key string, v *T, words ...string) field {
 	return field{key, func(p *parser, t *Tag) {
 		w, _ := p.word(t, words...)
@@ -89,7 +89,7 @@ func textField(key string, v *string) field {
 	return field{key, func(p *parser, t *Tag) { *v, _ = p.text255(t) }, func() []string { return valueIf(*v != "", *v) }}
 }
 
-// hostField declares a hostname, which is stored without its trailing dot.
+// hostField declares a tag whose value is a hostname, stored without its trailing dot.
 func hostField(key string, v *string, standard string) field {
 	return field{key, func(p *parser, t *Tag) { *v, _ = p.hostname(t) }, func() []string { return valueIf(*v != "" && *v != standard, *v+".") }}
 }
@@ -108,7 +108,7 @@ func labelsField(key string, v *[]string, read reader) field {
 // eachField declares a repeatable tag with one value per occurrence.
 func eachField[V any](key string, v *[]V, read func(*parser, *Tag) (V, bool), text func(V) string) field {
 	return field{key, func(p *parser, t *Tag) {
-		if one, ok := read(p, t); ok && p.once(t, text(one), t.Key+"="+t.Value+" appears twice", "keep one of them") {
+		if one, ok := read(p, t); ok && p.once(t, text(one), t.Key+"="+t.Value+" appears twice", "remove the duplicate") {
 			*v = append(*v, one)
 		}
 	}, func() (values []string) {

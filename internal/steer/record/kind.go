@@ -18,7 +18,8 @@ func KindOf(text []byte) string {
 	return ""
 }
 
-// Begins reports whether text that lacks a version begins with a tag of the given record kind.
+// Begins reports whether text, which has no v= tag, begins with a tag that is valid for the given
+// record kind.
 func Begins(kind string, text []byte) bool {
 	key, _, ok := firstTag(text)
 	return ok && find(docsOf(kind), strings.ToLower(key)) != nil

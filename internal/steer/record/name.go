@@ -11,7 +11,7 @@ func (n Name) String() string { return wire.NameString([]byte(n)) }
 
 func (n Name) value() []string { return valueIf(n != "", n.String()) }
 
-// name reads a domain name; without a trailing dot it is relative to the apex.
+// name parses a domain name. A name without a trailing dot is relative to the apex.
 func (p *parser) name(key string, it item) (Name, bool) {
 	n, wrong := readName(it.text, p.origin.Apex)
 	if wrong != "" {
@@ -85,7 +85,7 @@ func (n Name) isHost() bool {
 func readName(text string, apex []byte) (n Name, wrong string) {
 	switch text {
 	case "":
-		return "", "it is empty"
+		return "", "the name is empty"
 	case ".":
 		return "\x00", ""
 	case "@":
@@ -114,10 +114,10 @@ func readName(text string, apex []byte) (n Name, wrong string) {
 		}
 		buf = append(buf, c)
 		if buf[label]++; buf[label] > wire.MaxLabel {
-			return "", "a label is longer than 63 octets"
+			return "", "a label exceeds 63 bytes"
 		}
 		if len(buf) > wire.MaxName {
-			return "", "it is longer than 255 octets"
+			return "", "the name exceeds 255 bytes"
 		}
 	}
 	if len(buf) == label+1 { // a trailing dot
@@ -151,7 +151,7 @@ func finish(labels, apex []byte) (Name, string) {
 	}
 	full := append(labels, apex...)
 	if wire.NameLen(full) != len(full) {
-		return "", "it is longer than 255 octets"
+		return "", "the name exceeds 255 bytes"
 	}
 	return Name(wire.AppendLower(nil, full)), ""
 }

@@ -17,7 +17,7 @@ func TestReadName(t *testing.T) {
 		{`a\.b`, `a\.b.cluster.example.`, ""},
 		{`\065\000.`, `a\000.`, ""},
 		{long + ".", long + ".", ""},
-		{"", "", "it is empty"},
+		{"", "", "the name is empty"},
 		{"..", "", "a label is empty"},
 		{"a..b", "", "a label is empty"},
 		{".a", "", "a label is empty"},
@@ -26,10 +26,10 @@ func TestReadName(t *testing.T) {
 		{`a\`, "", `a \ must be followed by a character or three digits`},
 		{`a\25`, "", `a \ must be followed by a character or three digits`},
 		{`a\256`, "", `a \ must be followed by a character or three digits`},
-		{long + "a", "", "a label is longer than 63 octets"},
-		{strings.Repeat(long+".", 4), "", "it is longer than 255 octets"},
-		{long + "." + long + "." + long + "." + long[:50], "", "it is longer than 255 octets"},
-		{strings.Repeat("a.", 5000), "", "it is longer than 255 octets"},
+		{long + "a", "", "a label exceeds 63 bytes"},
+		{strings.Repeat(long+".", 4), "", "the name exceeds 255 bytes"},
+		{long + "." + long + "." + long + "." + long[:50], "", "the name exceeds 255 bytes"},
+		{strings.Repeat("a.", 5000), "", "the name exceeds 255 bytes"},
 	} {
 		n, wrong := readName(c.text, apex)
 		if wrong != c.wrong || wrong == "" && n.String() != c.want {

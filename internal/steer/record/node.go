@@ -29,7 +29,7 @@ func (n *Node) fields() []field {
 
 func (p *parser) addrTag(t *Tag) (netip.Addr, bool) { return p.addr(t.Key, item{t.Value, t.ValueAt}) }
 
-// maxWeight is the greatest weight, as in SRV records (RFC 2782).
+// maxWeight matches the limit for SRV weights (RFC 2782).
 const maxWeight = 65535
 
 // need parses need= and validates it against the number of probe= tags.
@@ -46,7 +46,7 @@ func (p *parser) need(n *Node, t *Tag) {
 	case len(n.Probes) == 0:
 		p.clash(t.ValueAt, t.Key, "need= requires probe=", "add probe= addresses, or remove need=")
 	case need > uint64(len(n.Probes)):
-		p.clash(t.ValueAt, t.Key, fmt.Sprintf("need=%d exceeds the number of probe= addresses (%d)", need, len(n.Probes)), "lower it, or add addresses")
+		p.clash(t.ValueAt, t.Key, fmt.Sprintf("need=%d exceeds the number of probe= addresses (%d)", need, len(n.Probes)), "lower need=, or add probe= addresses")
 	default:
 		n.Need = int(need)
 	}

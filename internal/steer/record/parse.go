@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// maxProblems limits the errors and, separately, the warnings of one record.
+// maxProblems limits the problems reported per record. Errors and warnings are counted separately.
 const maxProblems = 16
 
 // Find returns the offset of item in the first tag with this key that contains it. It also matches
@@ -54,7 +54,7 @@ func sameAddr(text, canonical string) bool {
 	return err == nil && a.String() == canonical
 }
 
-// cutAny cuts text at the first octet that is one of chars.
+// cutAny is like strings.Cut, but splits at any byte in chars.
 func cutAny(text, chars string) (left, right string, ok bool) {
 	i := strings.IndexAny(text, chars)
 	if i < 0 {
@@ -91,7 +91,7 @@ func Failed(problems []Problem) bool {
 	return slices.ContainsFunc(problems, func(p Problem) bool { return !p.Warning })
 }
 
-// parser reads one record.
+// parser holds the state for parsing one record.
 type parser struct {
 	text   string
 	origin Origin
@@ -127,7 +127,7 @@ func newParser(record string, text []byte, o Origin) *parser {
 		seen[at]++
 		switch {
 		case seen[at] > 1 && !doc.Repeats:
-			p.twice(t.At, t.Key, t.Key+"= appears twice", "keep one of them")
+			p.twice(t.At, t.Key, t.Key+"= appears twice", "remove the duplicate")
 		case t.Value == "" && !doc.Bare:
 			p.missingTag(t.At, t.Key, t.Key+"= has no value", "use "+doc.Example+" (values: "+doc.Values+"), or remove the tag")
 		case listed(doc) && strings.Contains(t.Value, ","):
@@ -178,7 +178,6 @@ func (p *parser) twice(at int, tag, text, remedy string) {
 	p.add(false, RuleTwice, at, tag, text, remedy)
 }
 
-// missingTag reports a missing tag or value.
 func (p *parser) missingTag(at int, tag, text, remedy string) {
 	p.add(false, RuleMissing, at, tag, text, remedy)
 }
@@ -256,8 +255,8 @@ func encode(value string) string {
 	return strings.NewReplacer(";", "%3B", "%3B", "%253B", "%3b", "%253b", "%25", "%2525").Replace(value)
 }
 
-// version reports whether the record is of the expected kind. If not, that is the only problem
-// reported.
+// version reports whether v= matches the expected record kind. A mismatch suppresses all other
+// problems.
 func (p *parser) version() bool {
 	want := "v=" + p.record + "1"
 	if len(p.all) > 0 && p.all[0].Key == "v" && p.all[0].Value == p.record+"1" {
@@ -267,7 +266,7 @@ func (p *parser) version() bool {
 	i := slices.IndexFunc(p.all, func(t Tag) bool { return t.Key == "v" })
 	switch {
 	case i < 0:
-		p.add(false, RuleVersion, indent(p.text), "v", "the record does not begin with "+want, "begin it with "+want+", or move it out of the _"+p.record+" subtree")
+		p.add(false, RuleVersion, indent(p.text), "v", "the record does not begin with "+want, "add "+want+" as the first tag, or move the record out of the _"+p.record+" subtree")
 	case i > 0:
 		p.add(false, RuleVersion, p.all[i].At, "v", "v= is not the first tag", "begin the record with "+want)
 	default:
@@ -286,7 +285,7 @@ func (p *parser) wrongVersion(v *Tag, want string) {
 	case name == p.record && name != v.Value:
 		bad("version "+quote(v.Value[len(name):])+" of _"+p.record+" records is not supported", "use "+want+", or upgrade geodns")
 	case name != p.record && len(docsOf(name)) > 0:
-		bad("this is a _"+name+" record in the _"+p.record+" subtree", "move it to the _"+name+" subtree, or begin it with "+want)
+		bad("this is a _"+name+" record in the _"+p.record+" subtree", "move the record to the _"+name+" subtree, or change its first tag to "+want)
 	default:
 		bad(quote(v.Value)+" is not a valid version for a _"+p.record+" record", "begin the record with "+want)
 	}
@@ -294,7 +293,7 @@ func (p *parser) wrongVersion(v *Tag, want string) {
 
 // readMust parses must=. It runs first because must= determines whether an unknown tag is an error.
 func (p *parser) readMust() {
-	const most = 64 // bounds the work below
+	const most = 64 // limits the cost of the loop below
 	i := slices.IndexFunc(p.all, func(t Tag) bool { return t.Key == "must" && t.Value != "" })
 	if i < 0 {
 		return
@@ -313,12 +312,12 @@ func (p *parser) readMust() {
 			p.fail(it.at, "must", quote(it.text)+" is not a valid tag name", "list tag names separated by commas")
 			continue
 		case slices.Contains(p.must, key):
-			p.twice(it.at, "must", key+" is listed twice", "keep one of them")
+			p.twice(it.at, "must", key+" is listed twice", "remove the duplicate")
 			continue
 		case find(docs, key) == nil && !has:
 			p.add(p.origin.Lenient, RuleUnknownTag, it.at, "must", "unknown tag "+key+"= in _"+p.record+" records", suggest(key, docs))
 		case !has:
-			p.add(true, RuleNoEffect, it.at, "must", "must= lists "+key+"=, which the record does not have", "remove it from must=, or add the tag")
+			p.add(true, RuleNoEffect, it.at, "must", "must= lists "+key+"=, which the record does not have", "add the tag, or remove it from must=")
 		}
 		p.must = append(p.must, key)
 	}
@@ -349,7 +348,6 @@ func docsOf(record string) []TagDoc {
 	return tagDocs[from:to]
 }
 
-// index returns the index of a tag in docs, or -1.
 func index(docs []TagDoc, key string) int {
 	for i := range docs {
 		if docs[i].Tag == key {
@@ -380,7 +378,7 @@ func suggest(key string, docs []TagDoc) string {
 			return key + "= belongs in a _" + tagDocs[i].Record + " record"
 		}
 	}
-	return `remove it (a ";" in a value must be escaped as %3B); valid tags are ` + strings.Join(keys, ", ")
+	return `remove the tag (a ";" in a value must be escaped as %3B); valid tags are ` + strings.Join(keys, ", ")
 }
 
 // quote truncates and quotes a value for a message.

@@ -155,18 +155,18 @@ func TestParse(t *testing.T) {
 
 func TestVersion(t *testing.T) {
 	cases := []struct{ record, text, want string }{
-		{site, "", "0 v: the record does not begin with v=site1; begin it with v=site1, or move it out of the _site subtree"},
-		{site, "  hello world", "2 v: the record does not begin with v=site1; begin it with v=site1, or move it out of the _site subtree"},
-		{site, "net=192.0.2.0/24; !; colour=red", "0 v: the record does not begin with v=site1; begin it with v=site1, or move it out of the _site subtree"},
+		{site, "", "0 v: the record does not begin with v=site1; add v=site1 as the first tag, or move the record out of the _site subtree"},
+		{site, "  hello world", "2 v: the record does not begin with v=site1; add v=site1 as the first tag, or move the record out of the _site subtree"},
+		{site, "net=192.0.2.0/24; !; colour=red", "0 v: the record does not begin with v=site1; add v=site1 as the first tag, or move the record out of the _site subtree"},
 		{site, "net=192.0.2.0/24; v=site1", "18 v: v= is not the first tag; begin the record with v=site1"},
 		{steer, "v=spf1 -all", `2 v: "spf1 -all" is not a valid version for a _steer record; begin the record with v=steer1`},
 		{steer, "v=", `2 v: "" is not a valid version for a _steer record; begin the record with v=steer1`},
 		{steer, "v=steer", `2 v: "steer" is not a valid version for a _steer record; begin the record with v=steer1`},
 		{steer, "v=steer2; policy=x", `2 v: version "2" of _steer records is not supported; use v=steer1, or upgrade geodns`},
-		{check, "v=site1; net=192.0.2.0/24", "2 v: this is a _site record in the _check subtree; move it to the _site subtree, or begin it with v=check1"},
+		{check, "v=site1; net=192.0.2.0/24", "2 v: this is a _site record in the _check subtree; move the record to the _site subtree, or change its first tag to v=check1"},
 		{node, "v=node1 addr=192.0.2.1", `2 v: missing ";" after v=node1; separate tags with ";"`},
-		{state, "v=state1; v=state1; drain", "10 v: v= appears twice; keep one of them"},
-		{state, "drain", "0 v: the record does not begin with v=state1; begin it with v=state1, or move it out of the _state subtree"},
+		{state, "v=state1; v=state1; drain", "10 v: v= appears twice; remove the duplicate"},
+		{state, "drain", "0 v: the record does not begin with v=state1; add v=state1 as the first tag, or move the record out of the _state subtree"},
 	}
 	for _, c := range cases {
 		if got := show(problemsOf(c.record, c.text, Origin{Apex: apex})); got != c.want {

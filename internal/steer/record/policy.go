@@ -9,7 +9,7 @@ import (
 // data in this file; code that compiles or applies a policy uses its Sequence.
 type Policy uint8
 
-// The policies; PolicyAll is the default.
+// Values of Policy. PolicyAll is the default.
 const (
 	PolicyAll Policy = iota
 	PolicyNearest
@@ -23,7 +23,7 @@ type Sequence uint8
 const (
 	Together Sequence = iota // all sites at once
 	ByPlace                  // site by site, starting with the best for the client's location
-	InSteps                  // in a fixed order for all clients, with one active step
+	InSteps                  // in a fixed order for all clients, with one active failover target
 )
 
 // policies holds the properties of each Policy.
@@ -54,11 +54,10 @@ func (p Policy) Sequence() Sequence { return policies[p].sequence }
 
 func (p Policy) has(tag string) bool { return slices.Contains(policies[p].tags, tag) }
 
-// validatePolicy reports tags that the policy requires but are missing, and tags that belong to
-// other policies.
+// validatePolicy reports missing required tags and tags that belong to other policies.
 func (p *parser) validatePolicy(s *Steer) {
 	if s.Policy.has("order") && p.tag("order") == nil {
-		p.missingTag(p.tag("policy").ValueAt, "policy", "policy="+s.Policy.String()+" has no order=", "list the sites, nodes or addresses in order of preference, as in order=lon,nyc")
+		p.missingTag(p.tag("policy").ValueAt, "policy", "policy="+s.Policy.String()+" requires order=", "list the sites, nodes or addresses in order of preference, as in order=lon,nyc")
 	}
 	for i := range p.tags {
 		t := &p.tags[i]
@@ -72,7 +71,7 @@ func (p *parser) validatePolicy(s *Steer) {
 			}
 		}
 		if with != nil {
-			p.clash(t.At, t.Key, t.Key+"= applies only to "+strings.Join(with, " and ")+", but the policy is "+s.Policy.String(), "set "+with[0]+", or remove this tag")
+			p.clash(t.At, t.Key, t.Key+"= applies only to "+strings.Join(with, " and ")+", but the policy is "+s.Policy.String(), "set "+with[0]+", or remove "+t.Key+"=")
 		}
 	}
 	if t := p.tag("lead"); t != nil && s.LeadSelf && s.Policy.has("lead") && s.Failback.Mode != FailbackManual {

@@ -64,7 +64,7 @@ func TestSiteProblems(t *testing.T) {
 		},
 		{
 			`v=site1; colour=red`,
-			`9 colour: unknown tag colour= in _site records; remove it (a ";" in a value must be escaped as %3B); valid tags are v, net, at, subdivision, country, asn, continent, drain, capacity, name, must`,
+			`9 colour: unknown tag colour= in _site records; remove the tag (a ";" in a value must be escaped as %3B); valid tags are v, net, at, subdivision, country, asn, continent, drain, capacity, name, must`,
 		},
 		{
 			`v=site1; net`,
@@ -76,7 +76,7 @@ func TestSiteProblems(t *testing.T) {
 		},
 		{
 			`v=site1; at=1,2; at=3,4`,
-			`17 at: at= appears twice; keep one of them`,
+			`17 at: at= appears twice; remove the duplicate`,
 		},
 		{
 			`v=site1; net=192.0.2.1/24`,
@@ -104,7 +104,7 @@ func TestSiteProblems(t *testing.T) {
 		},
 		{
 			`v=site1; net=192.0.2.0/24; net=192.0.2.0/24`,
-			`31 net: net=192.0.2.0/24 appears twice; keep one of them`,
+			`31 net: net=192.0.2.0/24 appears twice; remove the duplicate`,
 		},
 		{
 			`v=site1; at=51.51`,
@@ -145,11 +145,11 @@ func TestSiteProblems(t *testing.T) {
 		},
 		{
 			`v=site1; country=QQ`,
-			`warning 17 country: unknown country code QQ; correct it unless your database uses this code`,
+			`warning 17 country: unknown country code QQ; correct the code, unless your geolocation database uses it`,
 		},
 		{
 			`v=site1; country=us; country=US`,
-			`29 country: country=US appears twice; keep one of them`,
+			`29 country: country=US appears twice; remove the duplicate`,
 		},
 		{
 			`v=site1; subdivision=CA`,
@@ -165,7 +165,7 @@ func TestSiteProblems(t *testing.T) {
 		},
 		{
 			`v=site1; subdivision=US-CA; subdivision=us-ca`,
-			`40 subdivision: subdivision=us-ca appears twice; keep one of them`,
+			`40 subdivision: subdivision=us-ca appears twice; remove the duplicate`,
 		},
 		{
 			`v=site1; continent=EUROPE`,
@@ -173,7 +173,7 @@ func TestSiteProblems(t *testing.T) {
 		},
 		{
 			`v=site1; continent=EU; continent=eu`,
-			`33 continent: continent=eu appears twice; keep one of them`,
+			`33 continent: continent=eu appears twice; remove the duplicate`,
 		},
 		{
 			`v=site1; asn=0`,
@@ -189,7 +189,7 @@ func TestSiteProblems(t *testing.T) {
 		},
 		{
 			`v=site1; asn=64500; asn=AS64500`,
-			`24 asn: asn=AS64500 appears twice; keep one of them`,
+			`24 asn: asn=AS64500 appears twice; remove the duplicate`,
 		},
 		{
 			`v=site1; drain=maybe`,
@@ -213,20 +213,20 @@ func TestSiteProblems(t *testing.T) {
 		},
 		{
 			`v=site1; must=country`,
-			`warning 14 must: must= lists country=, which the record does not have; remove it from must=, or add the tag`,
+			`warning 14 must: must= lists country=, which the record does not have; add the tag, or remove it from must=`,
 		},
 		{
 			`v=site1; must=net,colour; net=192.0.2.0/24`,
-			`18 must: unknown tag colour= in _site records; remove it (a ";" in a value must be escaped as %3B); valid tags are v, net, at, subdivision, country, asn, continent, drain, capacity, name, must`,
+			`18 must: unknown tag colour= in _site records; remove the tag (a ";" in a value must be escaped as %3B); valid tags are v, net, at, subdivision, country, asn, continent, drain, capacity, name, must`,
 		},
 		{
 			`v=site1; must=at,,at; at=1,2`,
 			`17 must: "" is not a valid tag name; list tag names separated by commas
-18 must: at is listed twice; keep one of them`,
+18 must: at is listed twice; remove the duplicate`,
 		},
 		{
 			`v=site1; must=at,at; at=1,2`,
-			`17 must: at is listed twice; keep one of them`,
+			`17 must: at is listed twice; remove the duplicate`,
 		},
 	})
 }
@@ -239,11 +239,11 @@ func TestLenientProblems(t *testing.T) {
 		},
 		{
 			`v=site1; colour=red; must=colour`,
-			`9 colour: unknown tag colour= in _site records is required by must=; remove it (a ";" in a value must be escaped as %3B); valid tags are v, net, at, subdivision, country, asn, continent, drain, capacity, name, must`,
+			`9 colour: unknown tag colour= in _site records is required by must=; remove the tag (a ";" in a value must be escaped as %3B); valid tags are v, net, at, subdivision, country, asn, continent, drain, capacity, name, must`,
 		},
 		{
 			`v=site1; must=colour`,
-			`warning 14 must: unknown tag colour= in _site records; remove it (a ";" in a value must be escaped as %3B); valid tags are v, net, at, subdivision, country, asn, continent, drain, capacity, name, must`,
+			`warning 14 must: unknown tag colour= in _site records; remove the tag (a ";" in a value must be escaped as %3B); valid tags are v, net, at, subdivision, country, asn, continent, drain, capacity, name, must`,
 		},
 		{
 			`v=site1; net=1`,
@@ -284,11 +284,11 @@ func TestNodeProblems(t *testing.T) {
 		},
 		{
 			`v=node1; addr=192.0.2.1; addr=192.0.2.1`,
-			`30 addr: addr=192.0.2.1 appears twice; keep one of them`,
+			`30 addr: addr=192.0.2.1 appears twice; remove the duplicate`,
 		},
 		{
 			`v=node1; addr=192.0.2.1; probe=10.0.0.1; probe=10.0.0.1`,
-			`47 probe: probe=10.0.0.1 appears twice; keep one of them`,
+			`47 probe: probe=10.0.0.1 appears twice; remove the duplicate`,
 		},
 		{
 			`v=node1; addr=192.0.2.1; need=1`,
@@ -296,7 +296,7 @@ func TestNodeProblems(t *testing.T) {
 		},
 		{
 			`v=node1; need=2; addr=192.0.2.1; probe=10.0.0.1`,
-			`14 need: need=2 exceeds the number of probe= addresses (1); lower it, or add addresses`,
+			`14 need: need=2 exceeds the number of probe= addresses (1); lower need=, or add probe= addresses`,
 		},
 		{
 			`v=node1; addr=192.0.2.1; probe=10.0.0.1; need=0`,

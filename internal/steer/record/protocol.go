@@ -26,8 +26,8 @@ const (
 	CheckFile     CheckType = "file"
 )
 
-// Prober implements the protocols; internal/probe has a file for each. Each method returns a
-// description of the success, or an error.
+// Prober has one method per probe protocol and is implemented in internal/probe. Each method
+// returns a description of the result on success, or an error.
 type Prober interface {
 	TCP() (string, error)
 	HTTP() (string, error) // also used for https
@@ -51,7 +51,7 @@ type protocol struct {
 	// port is the default port, and securePort is the default with implicit TLS. Zero means that
 	// port= is required if the type accepts it.
 	port, securePort uint16
-	packets          int    // approximate count for a successful probe, without TLS
+	packets          int    // approximate packets per successful probe, excluding TLS
 	datagrams        bool   // uses datagrams, unless transport=tcp is set
 	tags             string // type-specific tags
 }
@@ -74,7 +74,7 @@ var protocols = []protocol{
 	{CheckFile, Prober.File, 0, 0, 0, false, "use"},
 }
 
-// textPorts documents the default ports of protocols.
+// textPorts lists the default ports for the documentation of port=.
 const textPorts = "http 80, https 443, smtp 25 (tls=yes: 465), imap 143 (993), pop3 110 (995), dns 53, mysql 3306, postgres 5432; required for tcp, grpc and agent"
 
 // protocol returns the properties of t, or the zero value for an unknown type.

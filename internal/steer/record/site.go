@@ -36,7 +36,7 @@ func (s *Site) fields() []field {
 
 func (p *parser) countryTag(t *Tag) (string, bool) { return p.country(t.Key, item{t.Value, t.ValueAt}) }
 
-// place reads latitude and longitude in degrees.
+// place parses coordinates: latitude and longitude in degrees.
 func (p *parser) place(t *Tag) (lat, lon float64, ok bool) {
 	items := t.items()
 	if len(items) != 2 {

@@ -58,12 +58,12 @@ func (p *parser) stateWhole(s *State) {
 	}
 	for _, key := range []string{"from", "until"} {
 		if t := p.tag(key); t != nil && !s.Drain {
-			p.clash(t.At, key, key+"= requires drain", "add the drain tag, or remove this tag")
+			p.clash(t.At, key, key+"= requires drain", "add the drain tag, or remove "+key+"=")
 		}
 	}
 	for _, key := range []string{"type", "commands", "turns", "force", "by", "since"} {
 		if t := p.tag(key); t != nil && s.Active == "" {
-			p.clash(t.At, key, key+"= requires active=", "add active=, or remove this tag")
+			p.clash(t.At, key, key+"= requires active=", "add active=, or remove "+key+"=")
 		}
 	}
 	if t := p.tag("until"); t != nil && !s.From.IsZero() && !s.Until.After(s.From) {

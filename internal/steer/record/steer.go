@@ -78,7 +78,7 @@ func (p *parser) types(t *Tag) (out []wire.Type) {
 		case i < 0:
 			p.fail(it.at, t.Key, quote(it.text)+" is not a type that can be steered", "use A, AAAA, MX or SRV, separated by commas")
 		case slices.Contains(out, steered[i].t):
-			p.twice(it.at, t.Key, steered[i].name+" appears twice in type=", "keep one of them")
+			p.twice(it.at, t.Key, steered[i].name+" appears twice in type=", "remove the duplicate")
 		default:
 			out = append(out, steered[i].t)
 		}
@@ -104,7 +104,7 @@ func (p *parser) failback(t *Tag) Failback {
 	return Failback{Mode: FailbackAfter, After: d}
 }
 
-// pair reads LEFT:RIGHT.
+// pair parses a value of the form LEFT:RIGHT.
 func (p *parser) pair(t *Tag, form string) (left, right item, ok bool) {
 	i := strings.IndexByte(t.Value, ':')
 	if i <= 0 || trim(t.Value[i+1:]) == "" {
@@ -126,7 +126,7 @@ func (p *parser) countryOverride(t *Tag) (c CountryOverride, ok bool) {
 	}
 	code, okCountry := p.country(t.Key, country)
 	to, okSite := p.label(t.Key, site)
-	ok = okCountry && okSite && p.once(t, code, "the country "+code+" is assigned to a site more than once", "keep one of them")
+	ok = okCountry && okSite && p.once(t, code, "country "+code+" is assigned to a site more than once", "keep only one assignment")
 	return CountryOverride{code, to}, ok
 }
 
@@ -139,7 +139,7 @@ func (p *parser) floor(t *Tag) (f Floor) {
 	case n == 0:
 		p.bad(t, "floor="+t.Value+" has no effect", "remove floor=, or use 1 or more")
 	case percent && n > 100:
-		p.bad(t, "floor="+t.Value+" is more than 100%", "use 1% to 100%")
+		p.bad(t, "floor="+t.Value+" exceeds 100%", "use 1% to 100%")
 	case percent:
 		f.Percent = int(n)
 	case n > 65535:
@@ -161,14 +161,14 @@ func (p *parser) zone(t *Tag) Name {
 		p.bad(t, quote(t.Value)+" is not a valid zone name: "+wrong, "use the full name of a zone that is served here")
 		return ""
 	case wire.EqualFold([]byte(n), p.origin.Apex):
-		p.bad(t, "with= refers to the current zone", "remove it: a zone's own sites, checks and nodes are always looked up first")
+		p.bad(t, "with= refers to the current zone", "remove with=, because a zone's own sites, checks and nodes are always looked up first")
 		return ""
 	}
 	return n
 }
 
-// empty parses the answer to give when nothing is live. A hostname that equals a keyword must be
-// written with its trailing dot.
+// empty parses empty=, which sets the answer when no record is live. A hostname that equals a
+// keyword needs a trailing dot.
 func (p *parser) empty(s *Steer, t *Tag) {
 	words := emptyWords[:]
 	if i := slices.Index(words, strings.ToLower(t.Value)); i >= 0 {
@@ -196,7 +196,7 @@ func (p *parser) empty(s *Steer, t *Tag) {
 		switch {
 		case !ok:
 		case seen[a]:
-			p.twice(it.at, t.Key, a.String()+" appears twice in empty=", "keep one of them")
+			p.twice(it.at, t.Key, a.String()+" appears twice in empty=", "remove the duplicate")
 		default:
 			seen[a] = true
 			s.Empty, s.EmptyAddrs = EmptyAddress, append(s.EmptyAddrs, a)
@@ -212,7 +212,7 @@ func (p *parser) weight(t *Tag) (w Weight, ok bool) {
 		return w, false
 	}
 	label, ok := p.step(t.Key, item{trim(what), t.ValueAt + len(number) + 1 + indent(what)})
-	return Weight{label, int(n)}, ok && p.once(t, label, label+" has two weights", "keep one of them")
+	return Weight{label, int(n)}, ok && p.once(t, label, label+" has two weights", "keep only one")
 }
 
 func (p *parser) cname(t *Tag) (c CNAME, ok bool) {
@@ -222,7 +222,7 @@ func (p *parser) cname(t *Tag) (c CNAME, ok bool) {
 	}
 	site, okSite := p.label(t.Key, left)
 	target, okTarget := p.name(t.Key, right)
-	ok = okSite && okTarget && p.once(t, site, "the site "+site+" has more than one cname= tag", "keep one of them: a name can have only one CNAME (RFC 2181 10.1)")
+	ok = okSite && okTarget && p.once(t, site, "site "+site+" has more than one cname= tag", "keep only one tag: a name can have only one CNAME (RFC 2181 10.1)")
 	return CNAME{site, target}, ok
 }
 
@@ -239,7 +239,7 @@ func (p *parser) ttl(t *Tag) (low, high uint32) {
 	case b == 0:
 		p.bad(t, "ttl="+t.Value+" would disable caching", "use 1 or more")
 	case a > b:
-		p.bad(t, fmt.Sprintf("ttl=%s: %d is more than %d", t.Value, a, b), fmt.Sprintf("put the lower value first: ttl=%d-%d", b, a))
+		p.bad(t, fmt.Sprintf("ttl=%s: the minimum (%d) exceeds the maximum (%d)", t.Value, a, b), fmt.Sprintf("put the lower value first: ttl=%d-%d", b, a))
 	default:
 		return uint32(a), uint32(b)
 	}

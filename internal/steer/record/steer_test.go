@@ -25,7 +25,7 @@ func TestSteerProblems(t *testing.T) {
 		},
 		{
 			`v=steer1; type=A,a`,
-			`17 type: A appears twice in type=; keep one of them`,
+			`17 type: A appears twice in type=; remove the duplicate`,
 		},
 		{
 			`v=steer1; type=A,`,
@@ -33,21 +33,21 @@ func TestSteerProblems(t *testing.T) {
 		},
 		{
 			`v=steer1; policy=failover`,
-			`17 policy: policy=failover has no order=; list the sites, nodes or addresses in order of preference, as in order=lon,nyc`,
+			`17 policy: policy=failover requires order=; list the sites, nodes or addresses in order of preference, as in order=lon,nyc`,
 		},
 		{
 			`v=steer1; order=lon`,
-			`10 order: order= applies only to policy=failover, but the policy is all; set policy=failover, or remove this tag`,
+			`10 order: order= applies only to policy=failover, but the policy is all; set policy=failover, or remove order=`,
 		},
 		{
 			`v=steer1; policy=nearest; order=lon; failback=manual; lead=self`,
-			`26 order: order= applies only to policy=failover, but the policy is nearest; set policy=failover, or remove this tag
-37 failback: failback= applies only to policy=failover, but the policy is nearest; set policy=failover, or remove this tag
-54 lead: lead= applies only to policy=failover, but the policy is nearest; set policy=failover, or remove this tag`,
+			`26 order: order= applies only to policy=failover, but the policy is nearest; set policy=failover, or remove order=
+37 failback: failback= applies only to policy=failover, but the policy is nearest; set policy=failover, or remove failback=
+54 lead: lead= applies only to policy=failover, but the policy is nearest; set policy=failover, or remove lead=`,
 		},
 		{
 			`v=steer1; policy=failover; order=lon,nyc,LON`,
-			`41 order: lon appears twice in order=; keep one of them`,
+			`41 order: lon appears twice in order=; remove the duplicate`,
 		},
 		{
 			`v=steer1; policy=failover; order=lon,,nyc`,
@@ -79,15 +79,15 @@ func TestSteerProblems(t *testing.T) {
 		},
 		{
 			`v=steer1; policy=failover; order=lon; default=lon`,
-			`38 default: default= applies only to policy=nearest, but the policy is failover; set policy=nearest, or remove this tag`,
+			`38 default: default= applies only to policy=nearest, but the policy is failover; set policy=nearest, or remove default=`,
 		},
 		{
 			`v=steer1; policy=failover; order=lon; country=CN:tarpit`,
-			`38 country: country= applies only to policy=nearest and policy=all, but the policy is failover; set policy=nearest, or remove this tag`,
+			`38 country: country= applies only to policy=nearest and policy=all, but the policy is failover; set policy=nearest, or remove country=`,
 		},
 		{
 			`v=steer1; default=lon`,
-			`10 default: default= applies only to policy=nearest, but the policy is all; set policy=nearest, or remove this tag`,
+			`10 default: default= applies only to policy=nearest, but the policy is all; set policy=nearest, or remove default=`,
 		},
 		{
 			`v=steer1; policy=nearest; country=CN`,
@@ -107,11 +107,11 @@ func TestSteerProblems(t *testing.T) {
 		},
 		{
 			`v=steer1; policy=nearest; country=CN:a; country=cn:b`,
-			`48 country: the country CN is assigned to a site more than once; keep one of them`,
+			`48 country: country CN is assigned to a site more than once; keep only one assignment`,
 		},
 		{
 			`v=steer1; check=web,web`,
-			`20 check: web appears twice in check=; keep one of them`,
+			`20 check: web appears twice in check=; remove the duplicate`,
 		},
 		{
 			`v=steer1; check=web mail`,
@@ -127,7 +127,7 @@ func TestSteerProblems(t *testing.T) {
 		},
 		{
 			`v=steer1; floor=101%`,
-			`16 floor: floor=101% is more than 100%; use 1% to 100%`,
+			`16 floor: floor=101% exceeds 100%; use 1% to 100%`,
 		},
 		{
 			`v=steer1; floor=65536`,
@@ -151,7 +151,7 @@ func TestSteerProblems(t *testing.T) {
 		},
 		{
 			`v=steer1; empty=192.0.2.1,192.0.2.1`,
-			`26 empty: 192.0.2.1 appears twice in empty=; keep one of them`,
+			`26 empty: 192.0.2.1 appears twice in empty=; remove the duplicate`,
 		},
 		{
 			`v=steer1; empty=a/b`,
@@ -179,7 +179,7 @@ func TestSteerProblems(t *testing.T) {
 		},
 		{
 			`v=steer1; pick=weighted; weight=1@lon; weight=2@LON`,
-			`46 weight: lon has two weights; keep one of them`,
+			`46 weight: lon has two weights; keep only one`,
 		},
 		{
 			`v=steer1; pick=weighted; weight=3@lon,1@nyc`,
@@ -203,15 +203,15 @@ func TestSteerProblems(t *testing.T) {
 		},
 		{
 			`v=steer1; cname=lon:a; cname=lon:b`,
-			`29 cname: the site lon has more than one cname= tag; keep one of them: a name can have only one CNAME (RFC 2181 10.1)`,
+			`29 cname: site lon has more than one cname= tag; keep only one tag: a name can have only one CNAME (RFC 2181 10.1)`,
 		},
 		{
 			`v=steer1; cname=lon:a; type=A`,
-			`23 type: type= cannot be combined with cname=; remove it: a CNAME applies to all query types`,
+			`23 type: type= cannot be combined with cname=; remove type=, because a CNAME applies to all query types`,
 		},
 		{
 			`v=steer1; cname=lon:a; answers=2`,
-			`31 answers: answers= cannot be combined with cname=; remove it: a name can have only one CNAME (RFC 2181 10.1)`,
+			`31 answers: answers= cannot be combined with cname=; remove answers=, because a name can have only one CNAME (RFC 2181 10.1)`,
 		},
 		{
 			`v=steer1; cname=lon:a; empty=192.0.2.1`,
@@ -227,7 +227,7 @@ func TestSteerProblems(t *testing.T) {
 		},
 		{
 			`v=steer1; ttl=300-30`,
-			`14 ttl: ttl=300-30: 300 is more than 30; put the lower value first: ttl=30-300`,
+			`14 ttl: ttl=300-30: the minimum (300) exceeds the maximum (30); put the lower value first: ttl=30-300`,
 		},
 		{
 			`v=steer1; ttl=0`,
@@ -243,7 +243,7 @@ func TestSteerProblems(t *testing.T) {
 		},
 		{
 			`v=steer1; with=cluster.example`,
-			`15 with: with= refers to the current zone; remove it: a zone's own sites, checks and nodes are always looked up first`,
+			`15 with: with= refers to the current zone; remove with=, because a zone's own sites, checks and nodes are always looked up first`,
 		},
 		{
 			`v=steer1; with=@`,
@@ -255,11 +255,11 @@ func TestSteerProblems(t *testing.T) {
 		},
 		{
 			`v=steer1; type=MX; policy=failover; order=lon`,
-			`26 policy: policy=failover does not apply to MX records; remove it and use record priorities instead; check= still removes unhealthy targets`,
+			`26 policy: policy=failover does not apply to MX records; remove policy= and use record priorities instead; check= still removes unhealthy targets`,
 		},
 		{
 			`v=steer1; type=A,SRV; policy=failover; order=lon`,
-			`29 policy: policy=failover does not apply to SRV records; remove it and use record priorities instead; check= still removes unhealthy targets`,
+			`29 policy: policy=failover does not apply to SRV records; remove policy= and use record priorities instead; check= still removes unhealthy targets`,
 		},
 		{
 			`v=steer1; type=MX; empty=192.0.2.1`,
@@ -267,9 +267,9 @@ func TestSteerProblems(t *testing.T) {
 		},
 		{
 			`v=steer1; type=MX; policy=nearest; pick=sticky; floor=2`,
-			`warning 19 policy: policy= has no effect on MX records, which are only filtered by health; remove it
-warning 35 pick: pick= has no effect on MX records, which are only filtered by health; remove it
-warning 48 floor: floor= has no effect on MX records, which are only filtered by health; remove it`,
+			`warning 19 policy: policy= has no effect on MX records, which are only filtered by health; remove the tag
+warning 35 pick: pick= has no effect on MX records, which are only filtered by health; remove the tag
+warning 48 floor: floor= has no effect on MX records, which are only filtered by health; remove the tag`,
 		},
 	})
 }
@@ -290,7 +290,7 @@ func TestStateProblems(t *testing.T) {
 		},
 		{
 			`v=state1; until=2026-11-20T14:00:00Z; active=lon`,
-			`10 until: until= requires drain; add the drain tag, or remove this tag`,
+			`10 until: until= requires drain; add the drain tag, or remove until=`,
 		},
 		{
 			`v=state1; drain; from=2026-11-20T14:00:00Z; until=2026-11-20T14:00:00Z`,
@@ -298,7 +298,7 @@ func TestStateProblems(t *testing.T) {
 		},
 		{
 			`v=state1; drain; drain`,
-			`17 drain: drain= appears twice; keep one of them`,
+			`17 drain: drain= appears twice; remove the duplicate`,
 		},
 		{
 			`v=state1; active=192.0.2`,
@@ -314,7 +314,7 @@ func TestStateProblems(t *testing.T) {
 		},
 		{
 			`v=state1; drain; reason=` + strings.Repeat("x", 256),
-			`24 reason: reason= has 256 octets; shorten it to at most 255 octets`,
+			`24 reason: reason= is too long (256 bytes); shorten it to at most 255 bytes`,
 		},
 	})
 }

@@ -26,7 +26,7 @@ func (p *parser) readable(key, zero string) bool {
 	return t == nil || strings.EqualFold(t.Value, zero)
 }
 
-// validateFiltered validates policies for types that are only filtered: their sole effect is to omit
+// validateFiltered validates a policy for types such as MX and SRV, where steering only removes
 // records whose target has no live address.
 func (p *parser) validateFiltered(s *Steer) {
 	thin, thick := "", false
@@ -45,7 +45,7 @@ func (p *parser) validateFiltered(s *Steer) {
 		return
 	}
 	if s.Policy.Sequence() == InSteps {
-		p.clash(p.tag("policy").ValueAt, "policy", "policy="+s.Policy.String()+" does not apply to "+thin+" records", "remove it and use record priorities instead; check= still removes unhealthy targets")
+		p.clash(p.tag("policy").ValueAt, "policy", "policy="+s.Policy.String()+" does not apply to "+thin+" records", "remove policy= and use record priorities instead; check= still removes unhealthy targets")
 		return // avoid reporting order= as well
 	}
 	if s.Empty == EmptyAddress || s.Empty == EmptyHost {
@@ -56,7 +56,7 @@ func (p *parser) validateFiltered(s *Steer) {
 	}
 	for _, key := range []string{"policy", "default", "country", "floor", "pick", "weight", "ramp"} {
 		if t := p.tag(key); t != nil && (key != "policy" || s.Policy != PolicyAll) && (key != "pick" || s.Pick != PickRotate) {
-			p.add(true, RuleNoEffect, t.At, key, key+"= has no effect on "+thin+" records, which are only filtered by health", "remove it")
+			p.add(true, RuleNoEffect, t.At, key, key+"= has no effect on "+thin+" records, which are only filtered by health", "remove the tag")
 		}
 	}
 }
@@ -68,10 +68,10 @@ func (p *parser) validateCNAME(s *Steer) {
 		return
 	}
 	if t := p.tag("type"); t != nil {
-		p.clash(t.At, t.Key, "type= cannot be combined with cname=", "remove it: a CNAME applies to all query types")
+		p.clash(t.At, t.Key, "type= cannot be combined with cname=", "remove type=, because a CNAME applies to all query types")
 	}
 	if t := p.tag("answers"); t != nil && s.Answers > 1 {
-		p.clash(t.ValueAt, t.Key, "answers= cannot be combined with cname=", "remove it: a name can have only one CNAME (RFC 2181 10.1)")
+		p.clash(t.ValueAt, t.Key, "answers= cannot be combined with cname=", "remove answers=, because a name can have only one CNAME (RFC 2181 10.1)")
 	}
 	if s.Empty == EmptyAddress {
 		p.clash(p.tag("empty").ValueAt, "empty", "empty= with an address cannot be combined with cname=", "use a hostname instead")

@@ -32,8 +32,8 @@ type Problem struct {
 	Warning bool
 }
 
-// The kinds of problems, with warnings last. The IDs are stable because users suppress warnings by
-// ID.
+// Values of Problem.Rule, with warnings last. They must not change, because users suppress warnings
+// by these IDs.
 const (
 	RuleVersion    = "steer-version"     // v= is missing or of the wrong kind
 	RuleUnknownTag = "steer-unknown-tag" // a warning in lenient mode
@@ -49,7 +49,7 @@ const (
 	RuleLoss     = "steer-check-loss" // a check that is sensitive to packet loss
 )
 
-// Tag is one key=value of a record as it was written.
+// Tag is a key=value pair in a record's text.
 type Tag struct {
 	Key   string // in lower case
 	Value string // trimmed, with %3B and %25 decoded
@@ -68,7 +68,7 @@ type Name string
 type Site struct {
 	DisplayName  string
 	Nets         []netip.Prefix
-	Lat, Lon     float64 // degrees, north and east positive; only if Placed
+	Lat, Lon     float64 // degrees, north and east positive; valid only if Placed is set
 	Placed       bool
 	Countries    []string // ISO 3166-1 alpha-2, upper case
 	Continents   []string // AF AN AS EU NA OC SA
@@ -142,7 +142,7 @@ type Check struct {
 	// For types that support TLS.
 	TLS      TLSMode // TLSYes for https
 	SNI      string  // defaults to Host
-	Verify   bool    // the chain and the name must be valid
+	Verify   bool    // verify the certificate chain and hostname
 	CertDays int     // minimum remaining validity in days; 0 disables the test
 
 	Expect string // tcp, smtp, imap, pop3: required substring of the banner
@@ -155,7 +155,7 @@ type Check struct {
 	Answers []string // RDATA in text form; all must be in the answer
 	TCP     bool     // query over TCP
 
-	Use     string        // exec, file, mysql, postgres: the entry under checks: in geodns.yaml
+	Use     string        // exec, file, mysql, postgres: an entry in the "checks" section of geodns.yaml
 	Role    Role          // mysql, postgres
 	Lag     time.Duration // mysql, postgres: maximum replication lag; 0 means unlimited
 	Service string        // grpc: the service to check; "" means the whole server
@@ -177,27 +177,26 @@ const (
 // Empty selects the answer to give when nothing is live.
 type Empty uint8
 
-// The answers when nothing is live. The default is EmptyHold for PolicyFailover and EmptyAll
-// otherwise.
+// Values of Empty. The default is EmptyHold for PolicyFailover and EmptyAll otherwise.
 const (
 	EmptyAll Empty = iota
 	EmptyNone
 	EmptyHold
-	EmptyAddress // Steer.EmptyAddrs
-	EmptyHost    // Steer.EmptyHost
+	EmptyAddress // answer with Steer.EmptyAddrs
+	EmptyHost    // answer with the addresses of Steer.EmptyHost
 )
 
-// FailbackMode determines when a failover returns to an earlier step.
+// FailbackMode determines when a failover switches back to a preferred target.
 type FailbackMode uint8
 
 // Values of FailbackMode. FailbackAuto is the default.
 const (
 	FailbackAuto FailbackMode = iota
 	FailbackManual
-	FailbackAfter // once the earlier step has been up for Failback.After
+	FailbackAfter // once the preferred target has been up for Failback.After
 )
 
-// Failback is the rule for returning to an earlier step.
+// Failback is the rule for switching back to a preferred failover target.
 type Failback struct {
 	Mode  FailbackMode
 	After time.Duration // positive; set only for FailbackAfter
@@ -229,7 +228,8 @@ type CNAME struct {
 	Target Name
 }
 
-// Steer is a _steer record: the policy of an owner, or of some of its types.
+// Steer is a _steer record: the steering policy for a name, optionally limited to certain record
+// types.
 type Steer struct {
 	// Types lists the steered types: TypeA and TypeAAAA, plus TypeMX, TypeSRV, TypeHTTPS and
 	// TypeSVCB, which are only filtered by health. Nil means A and AAAA, or the CNAME if CNAMEs is
@@ -248,34 +248,34 @@ type Steer struct {
 	// Default is the site that PolicyNearest uses for clients of unknown location, or "" for all
 	// sites.
 	Default string
-	// Order lists the steps of PolicyFailover (at least one): lower-case site or node labels, or
+	// Order lists the targets for PolicyFailover (at least one): lower-case site or node labels, or
 	// addresses in canonical form.
 	Order            []string
 	Failback         Failback
-	LeadSelf         bool // lead=self: a secondary that loses its primary fails over independently
+	LeadSelf         bool // lead=self: a secondary that cannot reach its primary fails over independently
 	Weights          []Weight
 	CountryOverrides []CountryOverride
 	CNAMEs           []CNAME
 	// TTLLow and TTLHigh are in seconds. If TTLHigh is 0, the zone's TTLs apply.
 	TTLLow, TTLHigh uint32
-	Ramp            time.Duration // 0 disables the ramp
+	Ramp            time.Duration // ramp-up time for a recovered site; 0 disables it
 	With            Name          // fallback zone for sites, nodes and checks
 	Must            []string
 	Tags            TagList
 }
 
-// State is a _state record: a command that is in force.
+// State is a _state record, which holds a drain or a failover decision.
 type State struct {
 	Drain bool
-	// From and Until bound the drain, to the second. A zero value leaves that end open.
+	// From and Until are the drain's start and end, in whole seconds. Zero means unbounded.
 	From, Until time.Time
-	// Active is the active step of a failover: a lower-case site or node label, or an address in
+	// Active is the active failover target: a lower-case site or node label, or an address in
 	// canonical form.
 	Active string
 	// Types selects the failover if a name has separate ones for A and AAAA. Nil selects all.
 	Types []wire.Type
-	// Commands, Turns and Force describe the decision for the Active step: see package decision. By
-	// is the name server that made it, and Since is its time.
+	// Commands, Turns and Force describe the decision that selected Active; see package decision.
+	// By and Since record which name server made the decision, and when.
 	Commands, Turns uint64
 	Force           bool
 	By              string

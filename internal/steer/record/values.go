@@ -16,7 +16,7 @@ import (
 
 const day = 24 * time.Hour
 
-// number reads a decimal number from low to high.
+// number parses a decimal number in the range [low, high].
 func (p *parser) number(t *Tag, low, high uint64) (uint64, bool) {
 	n, err := strconv.ParseUint(t.Value, 10, 64)
 	if err == nil && digit(t.Value[0]) && n >= low && n <= high {
@@ -56,7 +56,7 @@ var units = []struct {
 	d    time.Duration
 }{{"ms", time.Millisecond}, {"s", time.Second}, {"m", time.Minute}, {"h", time.Hour}, {"d", day}}
 
-// readDuration reads a whole number and a unit.
+// readDuration parses an integer followed by a unit.
 func readDuration(s string) (time.Duration, bool) {
 	for _, u := range units {
 		head, ok := strings.CutSuffix(s, u.name)
@@ -83,7 +83,7 @@ func durationText(d time.Duration) string {
 	return strconv.FormatInt(d.Milliseconds(), 10) + "ms"
 }
 
-// duration reads a duration from low to high.
+// duration parses a duration in the range [low, high].
 func (p *parser) duration(t *Tag, low, high time.Duration) (time.Duration, bool) {
 	d, ok := readDuration(strings.ToLower(t.Value))
 	if ok && d >= low && d <= high {
@@ -125,7 +125,7 @@ func (p *parser) addr(key string, it item) (netip.Addr, bool) {
 	return a, text == ""
 }
 
-// prefix reads a network whose host bits are zero.
+// prefix parses a CIDR prefix and rejects it if host bits are set.
 func (p *parser) prefix(t *Tag) (netip.Prefix, bool) {
 	n, err := netip.ParsePrefix(t.Value)
 	if err == nil && n == n.Masked() && !n.Addr().Is4In6() {
@@ -163,7 +163,7 @@ func (p *parser) label(key string, it item) (string, bool) {
 	return "", false
 }
 
-// step reads the label of a site or node, or an address.
+// step parses a failover target: a site label, a node label or an address.
 func (p *parser) step(key string, it item) (string, bool) {
 	if !looksLikeAddr(it.text) {
 		return p.label(key, it)
@@ -187,7 +187,7 @@ func (p *parser) labels(t *Tag, read reader) []string {
 		switch {
 		case !ok:
 		case seen[s]:
-			p.twice(it.at, t.Key, s+" appears twice in "+t.Key+"=", "keep one of them")
+			p.twice(it.at, t.Key, s+" appears twice in "+t.Key+"=", "remove the duplicate")
 		default:
 			seen[s] = true
 			out = append(out, s)
@@ -196,12 +196,12 @@ func (p *parser) labels(t *Tag, read reader) []string {
 	return out
 }
 
-// text255 reads literal text of at most 255 octets.
+// text255 parses literal text of at most 255 bytes.
 func (p *parser) text255(t *Tag) (string, bool) {
 	if len(t.Value) <= 255 {
 		return t.Value, true
 	}
-	p.bad(t, fmt.Sprintf("%s= has %d octets", t.Key, len(t.Value)), "shorten it to at most 255 octets")
+	p.bad(t, fmt.Sprintf("%s= is too long (%d bytes)", t.Key, len(t.Value)), "shorten it to at most 255 bytes")
 	return "", false
 }
 
@@ -214,7 +214,7 @@ func (p *parser) country(key string, it item) (string, bool) {
 		return "", false
 	}
 	if !isCountry(c) {
-		remedy := "correct it unless your database uses this code"
+		remedy := "correct the code, unless your geolocation database uses it"
 		if c == "UK" {
 			remedy = "use GB for the United Kingdom"
 		}
@@ -238,8 +238,8 @@ func isCountry(c string) bool {
 	return false
 }
 
-// nearest returns the word closest to key, or "" if none is within two edits and half the length of
-// either.
+// nearest returns the word closest to key, or "" if none is close enough. The edit distance must be
+// within 2 and within half the length of either string.
 func nearest(key string, words []string) string {
 	best, edits := "", 3
 	for _, w := range words {
