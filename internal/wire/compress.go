@@ -2,8 +2,8 @@ package wire
 
 import "encoding/binary"
 
-// Encoder appends replies to buffers. It holds the name compression table (RFC 1035 4.1.4), which
-// is cleared between messages by incrementing gen.
+// Encoder encodes replies in wire format. It holds the name compression table (RFC 1035 4.1.4),
+// which is cleared between messages by incrementing gen.
 //
 // The names in a message form a tree. Each entry is a label, keyed by its text and the offset of
 // its parent (the rest of the name).
@@ -14,7 +14,7 @@ type Encoder struct {
 
 	msg []byte // the message so far; its capacity is never exceeded
 	max int    // size limit in octets, minus the space reserved for OPT and TSIG
-	req []byte // the request, for its question
+	req []byte // the request, from which the question is copied
 	q   *Query
 	// seeded means that the query name is in the table.
 	seeded bool

@@ -35,7 +35,7 @@ type ECS struct {
 // EDNS is a request's parsed OPT record.
 type EDNS struct {
 	Present   bool
-	DO        bool // RFC 3225: DNSSEC records are wanted
+	DO        bool // DNSSEC OK bit (RFC 3225)
 	NSID      bool
 	Keepalive bool // only over TCP
 	Expire    bool
@@ -43,7 +43,7 @@ type EDNS struct {
 	Version   bool   // ZONEVERSION was requested
 	Size      uint16 // the client's UDP payload size, at least MinUDPSize
 	ECS       ECS
-	Cookie    []byte // the COOKIE option, which points into the request
+	Cookie    []byte // the COOKIE option; aliases the request buffer
 }
 
 // parse reads the OPT record whose type field is at msg[at:]. parseRecords has checked its bounds.
@@ -94,7 +94,7 @@ func (e *EDNS) option(code uint16, data []byte, tcp bool) bool {
 		if len(data) != 8 && (len(data) < 16 || len(data) > 40) {
 			return false
 		}
-		if e.Cookie == nil { // RFC 7873 5.2: only the first one counts
+		if e.Cookie == nil { // RFC 7873 5.2: ignore all but the first COOKIE option
 			e.Cookie = data
 		}
 	case optKeepalive:
@@ -125,13 +125,13 @@ func (c *ECS) parse(data []byte) bool {
 	var most uint8
 	switch family {
 	case FamilyNone:
-		most = 0 // RFC 7871 7.2.1: allowed with a source of 0 only.
+		most = 0 // RFC 7871 7.2.1: this family is valid only with a source prefix length of 0.
 	case FamilyIPv4:
 		most = 32
 	case FamilyIPv6:
 		most = 128
 	default:
-		return false // RFC 7871 7.2.1, even with a source of 0
+		return false // unknown family: invalid even with a prefix length of 0 (RFC 7871 7.2.1)
 	}
 	if source > most || scope != 0 || len(addr) != int(source+7)/8 {
 		return false

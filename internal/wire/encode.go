@@ -54,7 +54,7 @@ func (e *Encoder) Append(out, req []byte, q *Query, r *Reply, x *Response) []byt
 		}
 		s := &r.Additional[i]
 		if lost && s.Type == TypeRRSIG {
-			continue // The RRset that it signs was omitted.
+			continue // Skip signatures for an RRset that was omitted.
 		}
 		n := e.set(s, r.Class)
 		if lost = n < 0; lost {
@@ -175,8 +175,8 @@ func (e *Encoder) set(s *Set, class uint16) int {
 	return n
 }
 
-// undo truncates the message to start. It clears the compression table, which may point past the
-// end. That costs a few octets in a message that is full anyway.
+// undo truncates the message to length start. It also clears the compression table, whose entries
+// may point past the new end. Little compression is lost, because the message is nearly full.
 func (e *Encoder) undo(start int) int {
 	e.msg = e.msg[:start]
 	e.forget()
@@ -293,7 +293,7 @@ func optLen(q *Query, r *Reply, x *Response) int {
 	return n
 }
 
-// opt appends the OPT record of n octets (RFC 6891 6.1.2).
+// opt appends the OPT record, which is n bytes long (RFC 6891 6.1.2).
 func (e *Encoder) opt(q *Query, r *Reply, x *Response, n int) {
 	do := byte(0)
 	if q.EDNS.DO {

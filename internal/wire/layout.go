@@ -95,7 +95,7 @@ func TypeNamed(text []byte) (t Type, ok bool) {
 		up[i] = c
 	}
 	name := up[:len(text)]
-	for _, t := range [...]Type{TypeA, TypeAAAA, TypeNS, TypeCNAME, TypeTXT, TypeMX} { // the most common types
+	for _, t := range [...]Type{TypeA, TypeAAAA, TypeNS, TypeCNAME, TypeTXT, TypeMX} { // fast path for the most common types
 		if string(name) == layouts[t].mnemonic {
 			return t, true
 		}
@@ -286,7 +286,7 @@ func FieldLen(kind byte, data []byte, at int) (n int, bad string) {
 	return n, ""
 }
 
-// checkStrings checks one or more character-strings.
+// checkStrings validates a sequence of one or more character-strings.
 func checkStrings(b []byte) string {
 	if len(b) == 0 {
 		return tooShort

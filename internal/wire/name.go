@@ -45,8 +45,8 @@ func copyLower(dst, src []byte) {
 	}
 }
 
-// AppendLower appends name in lower case to dst. Length octets are below 64,
-// so folding the whole slice leaves them alone.
+// AppendLower appends name in lower case to dst. Length octets are below 64, so case folding does
+// not affect them.
 func AppendLower(dst, name []byte) []byte {
 	at := len(dst)
 	dst = append(dst, name...)
@@ -160,7 +160,7 @@ func AppendNameText(dst, name []byte) []byte {
 	return dst
 }
 
-// NameString returns the presentation form of a name, for messages.
+// NameString returns the presentation form of a name, for logs and error messages.
 func NameString(name []byte) string { return string(AppendNameText(nil, name)) }
 
 // CompareNames orders two valid names canonically (RFC 4034 6.1): label by label from the right,

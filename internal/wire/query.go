@@ -17,7 +17,8 @@ type Verdict uint8
 const (
 	// Drop means that no response is sent.
 	Drop Verdict = iota
-	// Reject means responding with Query.Rcode, echoing any question and EDNS, without a look-up.
+	// Reject means that the response carries Query.Rcode and echoes any question and EDNS. The name
+	// is not looked up.
 	Reject
 	// Accept means that the request is well formed.
 	Accept
@@ -56,8 +57,8 @@ func (q *Query) SetQuestion(name []byte, t Type, class uint16) bool {
 	return q.Name.Set(name)
 }
 
-// Parse parses a request. It needs tcp because some options are ignored over UDP. It returns Accept
-// only if the whole message could be parsed.
+// Parse parses a request. tcp specifies the transport, because some EDNS options are ignored over
+// UDP. Parse returns Accept only if the whole message is well formed.
 func (q *Query) Parse(msg []byte, tcp bool) Verdict {
 	if len(msg) < HeaderLen {
 		return Drop
@@ -163,13 +164,14 @@ func (q *Query) parseRecords(msg []byte, at int, tcp bool) Rcode {
 		}
 		switch typ {
 		case TypeOPT:
-			// RFC 6891 6.1.1: one OPT, in the additional section, at the root.
+			// RFC 6891 6.1.1: only one OPT is allowed. It must be in the additional section and
+			// owned by the root.
 			if opt != 0 || i < other || msg[start] != 0 {
 				return RcodeFormErr
 			}
 			opt = at
 		case TypeTSIG:
-			// RFC 8945 5.1: the last record of the additional section.
+			// RFC 8945 5.1: TSIG must be the last record in the additional section.
 			if i < other || i != total-1 || be16(msg, at+2) != ClassANY {
 				return RcodeFormErr
 			}

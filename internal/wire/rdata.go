@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// soaNumbers is the size, in octets, of the five numbers that end an SOA's RDATA. The serial comes
-// first (RFC 1035 3.3.13).
+// soaNumbers is the size in bytes of the five 32-bit fields at the end of SOA RDATA. The first is
+// the serial (RFC 1035 3.3.13).
 const soaNumbers = 20
 
 // SOA is the parsed RDATA of an SOA record (RFC 1035 3.3.13). Times are in seconds.
@@ -112,7 +112,8 @@ func Service(data []byte) (target, keys []byte) {
 	return nil, nil
 }
 
-// ServiceKey returns the value of a key in well-formed parameters, or nil if it is absent.
+// ServiceKey returns the value for key in a well-formed SVCB parameter list, or nil if the key is
+// absent.
 func ServiceKey(keys []byte, key uint16) []byte {
 	for one, rest := NextServiceKey(keys); one != nil; one, rest = NextServiceKey(rest) {
 		if be16(one, 0) == key {
@@ -122,8 +123,8 @@ func ServiceKey(keys []byte, key uint16) []byte {
 	return nil
 }
 
-// NextServiceKey returns the first parameter of a well-formed list, and the remaining ones. The
-// parameter includes its 16-bit key and 16-bit length. It is nil at the end of the list.
+// NextServiceKey splits the first parameter off a well-formed SVCB parameter list. The parameter
+// includes its 16-bit key and 16-bit length, and is nil if the list is empty.
 func NextServiceKey(keys []byte) (one, rest []byte) {
 	if len(keys) < 4 {
 		return nil, nil

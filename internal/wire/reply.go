@@ -19,7 +19,7 @@ type Set struct {
 func (s *Set) Exceeds(room int) bool { return len(s.Records) > MinUDPSize && s.exceeds(room) }
 
 func (s *Set) exceeds(room int) bool {
-	const fixed = 11 // the root as owner, type, class, TTL and length
+	const fixed = 11 // minimum overhead per record: root owner, type, class, TTL and RDLENGTH
 	if s.Pick != nil {
 		return len(s.Pick)*fixed > room
 	}
@@ -66,8 +66,8 @@ type Reply struct {
 	scratch []byte
 }
 
-// scratchSize limits the space for a reply's synthesised records and names. Each alias in a chain
-// may need one.
+// scratchSize is the buffer size for a reply's synthesised records and names. Each alias in a chain
+// may need a synthesised record.
 const scratchSize = 16 << 10
 
 // NewReply returns a Reply with enough capacity for realistic answers, so that its worker need not
