@@ -12,7 +12,6 @@ const (
 	maxExtraTCP = 512
 )
 
-// extraLimitReached reports whether the limit on additional look-ups has been reached.
 func (v *Resolver) extraLimitReached() bool {
 	return v.extra >= maxExtraTCP || v.extra >= maxExtraUDP && !v.in.TCP
 }
@@ -32,7 +31,7 @@ func (v *Resolver) additional() {
 			v.service(*s)
 		}
 	}
-	// SVCB and HTTPS records that were added for an alias target have targets too.
+	// Also follow the targets of any SVCB and HTTPS records added to the additional section.
 	for i := 0; i < len(v.r.Additional); i++ {
 		if s := &v.r.Additional[i]; s.Type == wire.TypeSVCB || s.Type == wire.TypeHTTPS {
 			v.service(*s)
@@ -40,7 +39,8 @@ func (v *Resolver) additional() {
 	}
 }
 
-// truncates reports whether a set is certain not to fit, which makes additional data pointless.
+// truncates reports whether s is certain to exceed the response size limit, in which case
+// additional data can be skipped.
 func (v *Resolver) truncates(s *wire.Set) bool { return v.in.Limit > 0 && s.Exceeds(v.in.Limit) }
 
 // targets adds the addresses of the hosts that the records of s point to.
@@ -72,7 +72,8 @@ func (v *Resolver) addresses(target []byte) {
 	v.extraSet(target, n, wire.TypeAAAA)
 }
 
-// lookup returns a target's node or the matching wildcard. Below a cut it returns glue.
+// lookup returns the node for target, or the matching wildcard. Below a delegation it returns the
+// glue node.
 func (v *Resolver) lookup(target []byte) (zone.Node, bool) {
 	if v.extraLimitReached() || !v.other.Set(target) || !v.z.Contains(v.other.Bytes()) {
 		return zone.Node{}, false
@@ -139,8 +140,9 @@ func (v *Resolver) same(a *wire.Set, owner []byte, s *zone.RRset) bool {
 	return wire.EqualFold(have, owner)
 }
 
-// service adds the additional data for an SVCB or HTTPS set (RFC 9460 4.1): its targets' addresses
-// and, in alias mode, their own records. An alias loop ends at a set that is already present.
+// service adds the additional data for an SVCB or HTTPS RRset (RFC 9460 4.1): the targets'
+// addresses and, in alias mode, the targets' SVCB or HTTPS records. Alias loops terminate because
+// no RRset is added twice.
 func (v *Resolver) service(s wire.Set) {
 	owner := s.Owner
 	if owner == nil {
@@ -171,7 +173,7 @@ func (v *Resolver) service(s wire.Set) {
 	}
 }
 
-// glue adds the addresses of a cut's name servers: first the required ones at or below the cut (RFC
+// glue adds the addresses of a delegation's name servers: first the required in-domain glue (RFC
 // 9471 3.1), then sibling glue. Names outside the zone are skipped.
 func (v *Resolver) glue(cut []byte, s *zone.RRset) {
 	for pass := 0; pass < 2; pass++ {

@@ -74,7 +74,7 @@ func (v *Resolver) synthesised(owner []byte) bool {
 	return false
 }
 
-// dnameOnce adds a DNAME that is not yet in the answer.
+// dnameOnce adds a DNAME to the answer unless it is already present.
 func (v *Resolver) dnameOnce(owner []byte, n zone.Node, s *zone.RRset) {
 	if !holds(v.r.Answer, s) {
 		v.answer(owner, n, s)

@@ -8,7 +8,7 @@ import (
 // This file builds proofs of nonexistence from a signed zone's NSEC (RFC 4035 3.1.3) or NSEC3 (RFC
 // 5155 7.2) records.
 
-// needsProofs reports whether the client wants proofs and the zone is signed.
+// needsProofs reports whether the client set the DO bit and the zone is signed.
 func (v *Resolver) needsProofs() bool { return v.q.EDNS.DO && v.z.Signed() }
 
 // relative returns name without the apex.
@@ -79,7 +79,7 @@ func (v *Resolver) denyExpansion(name *wire.Name, m *zone.Match) {
 // 7.2.7).
 func (v *Resolver) denyDS(n zone.Node, cut []byte) {
 	if !v.z.Signed() {
-		return // Unsigned records prove nothing.
+		return // An unsigned zone cannot provide a proof.
 	}
 	if s, ok := n.Set(wire.TypeDS); ok {
 		v.r.Authority = put(v.r.Authority, cut, &s, s.TTL)

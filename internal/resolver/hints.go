@@ -55,7 +55,7 @@ func (v *Resolver) hints(owner []byte, n zone.Node, s *zone.RRset) {
 	v.r.Answer[len(v.r.Answer)-1].Records = out
 }
 
-// maxHintRoom limits how many octets new hints may add to a set.
+// maxHintRoom limits how many bytes an RRset may grow when its address hints are rewritten.
 const maxHintRoom = 4096
 
 // serviceNode returns the node that a record's hints refer to: the owner for ".", otherwise the
@@ -78,7 +78,7 @@ func (v *Resolver) serviceNode(n zone.Node, data []byte) (zone.Node, []byte, boo
 // hintInfo records whether an RRset's hints are steered, client-specific or over the cost limit.
 type hintInfo struct{ steered, depends, costly bool }
 
-// hintRoom returns the number of octets by which a record can grow.
+// hintRoom returns how many bytes a record may grow when its address hints are rewritten.
 func (v *Resolver) hintRoom(n zone.Node, data []byte, found *hintInfo) (room int) {
 	n, params, ok := v.serviceNode(n, data)
 	if !ok {
@@ -113,7 +113,7 @@ func hintType(one []byte) wire.Type {
 	return 0
 }
 
-// appendWithHints appends a record's data with the chosen hints.
+// appendWithHints appends a record's RDATA, replacing its hints with the steered addresses.
 func (v *Resolver) appendWithHints(out []byte, n zone.Node, data []byte) []byte {
 	n, params, ok := v.serviceNode(n, data)
 	if !ok {
@@ -146,8 +146,9 @@ func isMandatory(keys, one []byte) bool {
 	return false
 }
 
-// hint appends the parameter with the chosen addresses. If there are none, it omits the parameter
-// to avoid naming dead nodes, but keeps a mandatory one unchanged (RFC 9460 8).
+// hint appends an address hint parameter containing the steered addresses. If there are none, it
+// omits the parameter to avoid advertising dead nodes, unless the parameter is mandatory, in which
+// case the original is kept (RFC 9460 8).
 func (v *Resolver) hint(out, was []byte, n zone.Node, rule *steer.Rule, s *zone.RRset, mandatory bool) []byte {
 	m := v.moment(false)
 	t := v.traceHint(n, s.Type)

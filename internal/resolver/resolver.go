@@ -1,8 +1,9 @@
-// Package resolver owns the answer. It runs the algorithm of RFC 1034 4.3.2, as updated by later
-// RFCs, over the zones of a World and fills a Reply. It uses no clock, I/O or sockets.
+// Package resolver owns query resolution. It runs the algorithm of RFC 1034 4.3.2, as updated by
+// later RFCs, over the zones of a World and fills a Reply. It uses no clock, I/O or sockets.
 //
-// Invariant: the Reply is a function of the World, the question, the client's details and the draw.
-// Resolving allocates nothing and takes a bounded number of steps for any zone data.
+// Invariant: the Reply depends only on the World, the question, the client's details and the random
+// number in Request.Draw. Resolving does not allocate and takes a bounded number of steps for any
+// zone data.
 package resolver
 
 import (
@@ -30,14 +31,14 @@ const (
 	NotReady                  // the zone is known, but can't be served now
 	BadClass                  // the query class is not supported
 	NoTransfer                // an AXFR or IXFR request was rejected
-	NotAllowed                // NOTIFY, UPDATE, or a steering record of a signed zone
+	NotAllowed                // NOTIFY, UPDATE, or a query for a steering record in a signed zone
 	BadKey                    // signed with an unknown key
 	Chaos                     // a query for the server's identity (RFC 4892)
 	NoWriter                  // no writable node is known (role=writable)
 	Outcomes   = iota         // the number of outcomes
 )
 
-// String returns the outcome's name in metrics and explanations.
+// String returns the name used for the outcome in metrics and geodns explain.
 func (o Outcome) String() string {
 	return [...]string{
 		"answer", "nodata", "nxdomain", "referral", "outside", "loop", "too-long", "not-ours",
@@ -93,16 +94,17 @@ type Resolver struct {
 	hash  hasher
 	// effort is the cost so far of choosing hints and additional data. See maxEffort.
 	effort int
-	// matched is the label at which the owner that the query name matched begins.
+	// matched is the label index in the query name where the matching owner name starts.
 	matched int
-	// added holds the current stamp for the hash of each RRset in the additional section. Stale
-	// stamps only cause a needless scan, so it is never cleared.
+	// added is a filter for duplicates in the additional section, indexed by RRset hash. A slot
+	// equals stamp if it was used for this query. It is never cleared, because a false positive
+	// only costs a scan.
 	added [1 << 13]uint8
 	stamp uint8
 
-	steering     *steer.Bound // the steering of z, or nil
-	stored       bool         // the client sees the stored records of z
-	showSteering bool         // the client sees the steering records of z
+	steering     *steer.Bound // steering rules for z, or nil
+	stored       bool         // the client gets unsteered answers
+	showSteering bool         // the client may read steering records
 	at           uint64       // hash of the current node, if z has steering
 	chooser      *steer.Chooser
 	now          steer.Moment // reused for each steering decision; see moment
@@ -232,14 +234,14 @@ func (v *Resolver) step(name *wire.Name, owner []byte) (target []byte, o Outcome
 		v.traceStep(name, &m)
 	}
 	if v.z.Signed() && v.withheld(name) {
-		if len(v.r.Answer) == 0 { // after an alias, return the alias instead of REFUSED
+		if len(v.r.Answer) == 0 { // if an alias led here, return the alias instead of REFUSED
 			v.r.AA, v.r.Rcode = false, wire.RcodeRefused
 		}
 		return nil, NotAllowed
 	}
 	switch m.Kind {
 	case zone.Cut:
-		// The parent is authoritative for the DS of the cut itself.
+		// The parent zone is authoritative for DS at the delegation point.
 		if v.q.Type != wire.TypeDS || m.Label != 0 {
 			return nil, v.referral(&m, suffix(name, owner, m.Label))
 		}
@@ -276,8 +278,8 @@ func suffix(name *wire.Name, owner []byte, label int) []byte {
 	return owner[name.Labels[label]:]
 }
 
-// node answers from the name's own node or from a wildcard. For a wildcard, encloser is the closest
-// encloser.
+// node builds the answer from n, which is an exact match or a wildcard. For a wildcard, encloser is
+// the closest encloser.
 func (v *Resolver) node(name *wire.Name, owner []byte, n zone.Node, encloser *zone.Match) (target []byte, o Outcome) {
 	t := v.q.Type
 	if t == wire.TypeANY {

@@ -22,8 +22,8 @@ func (v *Resolver) hide(name *wire.Name, m *zone.Match) {
 	}
 }
 
-// withheld reports whether name is in a steering subtree that the client may not see. Signed zones
-// use it instead of hide, because they can't deny a name that exists.
+// withheld reports whether name is in a steering subtree that the client may not read. It replaces
+// hide for signed zones, which cannot prove that an existing name does not exist.
 func (v *Resolver) withheld(name *wire.Name) bool {
 	at := name.NLabels - v.z.Labels() - 1
 	if at < 0 {
@@ -40,8 +40,8 @@ func (v *Resolver) withheld(name *wire.Name) bool {
 	return exists && !v.showSteering
 }
 
-// resetChooser resets the chooser. It is allocated on first use, because servers without steering
-// never need it.
+// resetChooser allocates the chooser on first use, so that servers without steering don't pay for
+// it, and resets it.
 func (v *Resolver) resetChooser() {
 	if v.chooser == nil {
 		v.chooser = steer.NewChooser()
@@ -106,7 +106,6 @@ func familyOf(t wire.Type) steer.Family {
 	return f
 }
 
-// answerByRule answers with the records that a rule selects.
 func (v *Resolver) answerByRule(owner []byte, n zone.Node, s *zone.RRset, rule *steer.Rule) Outcome {
 	m := v.moment(false)
 	t := v.trace(owner, s.Type)
@@ -158,7 +157,7 @@ func (v *Resolver) Steered() bool {
 	return v.rule != nil && (v.q.Type == wire.TypeA || v.q.Type == wire.TypeAAAA)
 }
 
-// Sample describes the last answer, which must be Steered.
+// Sample returns a traffic sample for the last answer. Call it only if Steered returns true.
 func (v *Resolver) Sample() steer.Sample {
 	a := &v.r.Answer[len(v.r.Answer)-1]
 	s := steer.Sample{Program: v.steering.Program, Rule: v.rule, Client: v.client(), Family: familyOf(v.q.Type), First: a.First}
@@ -185,7 +184,6 @@ func (v *Resolver) count(rule *steer.Rule, t wire.Type, res *steer.Result) {
 	v.chooser.Count(v.steering, v.Lane, &v.in.Source, rule, familyOf(t), res)
 }
 
-// ttl returns the TTL of a steered answer, in seconds.
 func (v *Resolver) ttl(rule *steer.Rule, s *zone.RRset, res *steer.Result) uint32 {
 	return v.steering.TTL(rule, s.TTL, res.Unsteady, v.w.Clock)
 }
@@ -284,7 +282,8 @@ func (v *Resolver) extraSteered(owner []byte, n zone.Node, s *zone.RRset) (done 
 // enough to evaluate a hundred small rules, or one rule of the maximum size.
 const maxEffort = steer.MaxTargets
 
-// chargeEffort reports whether maxEffort allows another choice, and if so charges its cost.
+// chargeEffort adds the rule's cost to v.effort. It returns false if the maxEffort budget does not
+// allow evaluating the rule.
 func (v *Resolver) chargeEffort(rule *steer.Rule) bool {
 	if v.effort > maxEffort {
 		return false

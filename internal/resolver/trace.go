@@ -29,7 +29,7 @@ type Found uint8
 
 // Possible values of Found.
 const (
-	FoundName     Found = iota // the name itself
+	FoundName     Found = iota // an exact match
 	FoundWildcard              // a matching wildcard
 	FoundCut                   // a delegation, at the name or above it
 	FoundDNAME                 // a DNAME above the name
@@ -44,7 +44,7 @@ type Step struct {
 	Node  zone.Node
 }
 
-// Choice is the selection made by one rule.
+// Choice records how one steering rule selected its records.
 type Choice struct {
 	Owner []byte // wire form
 	Type  wire.Type
@@ -81,7 +81,7 @@ func (v *Resolver) traceOmitted(owner []byte, t wire.Type) {
 	}
 }
 
-// trace starts the trace of one choice. It returns nil if tracing is off.
+// trace starts recording a steering decision. It returns nil if tracing is off.
 func (v *Resolver) trace(owner []byte, t wire.Type) *Choice {
 	if v.in.Trace == nil {
 		return nil
@@ -93,7 +93,7 @@ func (v *Resolver) trace(owner []byte, t wire.Type) *Choice {
 	return &v.in.Trace.Choices[len(v.in.Trace.Choices)-1]
 }
 
-// traceHint is like trace, for hints taken from a node's addresses.
+// traceHint is like trace, but for SVCB and HTTPS address hints.
 func (v *Resolver) traceHint(n zone.Node, t wire.Type) *Choice {
 	if v.in.Trace == nil {
 		return nil
