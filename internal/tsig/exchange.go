@@ -26,14 +26,14 @@ type Exchange struct {
 	mac []byte
 	// first is true until a signed message is accepted.
 	first bool
-	// between digests the unsigned messages since the last signed one.
+	// between is the running MAC over the unsigned messages since the last signed one.
 	between  *stream
 	unsigned int
 	broken   error
 }
 
 // AnswerError is the reason a response was rejected. It unwraps to a Fault, either detected locally
-// or reported by the peer. A missing signature is Malformed.
+// or reported by the peer. A missing signature is reported as Malformed.
 type AnswerError struct {
 	Fault Fault
 	text  string
@@ -57,7 +57,7 @@ func (r *Keyring) SignRequest(msg []byte, name string, now time.Time) (signed []
 		return nil, nil, fmt.Errorf("key %q not found; add it to the \"keys\" section of geodns.yaml", name)
 	}
 	if len(msg) < wire.HeaderLen {
-		return nil, nil, fmt.Errorf("cannot sign a message of %d octets", len(msg))
+		return nil, nil, fmt.Errorf("cannot sign the message: invalid size (%d bytes)", len(msg))
 	}
 	s := &Session{key: k, id: binary.BigEndian.Uint16(msg[atID:])}
 	if signed, err = s.sign(msg, now, s.request); err != nil {
@@ -107,7 +107,7 @@ func (x *Exchange) Verify(msg []byte, now time.Time) (plain []byte, signed bool,
 
 func (x *Exchange) verify(msg []byte, now time.Time) (plain []byte, signed bool, err error) {
 	if len(msg) < wire.HeaderLen {
-		return nil, false, refuse(Malformed, "the response (%d octets) is too short to be a DNS message", len(msg))
+		return nil, false, refuse(Malformed, "the response (%d bytes) is too short to be a DNS message", len(msg))
 	}
 	if id := binary.BigEndian.Uint16(msg[atID:]); id != x.id {
 		return nil, false, refuse(Malformed, "the response has ID %d, expected %d", id, x.id)
@@ -164,7 +164,7 @@ func (x *Exchange) check(msg []byte, rec *record, now time.Time) error {
 		return x.reported(rec, now)
 	}
 	if len(rec.mac) > x.key.alg.size || len(rec.mac) < max(10, x.key.alg.size/2) {
-		return refuse(Malformed, "the response's signature has %d octets, but %s produces %d", len(rec.mac), x.key.alg.text, x.key.alg.size)
+		return refuse(Malformed, "the response's signature is %d bytes long, but %s produces %d", len(rec.mac), x.key.alg.text, x.key.alg.size)
 	}
 	if want := x.digest(msg, rec); !hmac.Equal(rec.mac, want[:len(rec.mac)]) {
 		return refuse(BadSig, "TSIG BADSIG: the response's signature with key %s is invalid: the secrets differ or the message was modified in transit", x.key.text)
@@ -177,7 +177,7 @@ func (x *Exchange) check(msg []byte, rec *record, now time.Time) error {
 		return refuse(BadTime, "TSIG BADTIME: the peer signed the response at %s, but the local time is %s; synchronise the clocks on both sides", stamp(at), stamp(t))
 	}
 	if len(rec.mac) < x.key.alg.size {
-		return refuse(BadTrunc, "TSIG BADTRUNC: the response's signature is truncated to %d octets; configure the peer to use %s at its full length", len(rec.mac), x.key.alg.text)
+		return refuse(BadTrunc, "TSIG BADTRUNC: the response's signature is truncated to %d bytes; configure the peer to send full-length %s signatures", len(rec.mac), x.key.alg.text)
 	}
 	return nil
 }

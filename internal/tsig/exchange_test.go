@@ -271,18 +271,18 @@ func TestExchangeErrors(t *testing.T) {
 		{"an error without a name", answered(99, true, ""), 99, "TSIG error 99"},
 		{"truncated", func(s *Session, req []byte) []byte {
 			return resign(t, sign(t, s, envelope(t, 1), now), func(rr *dns.TSIG) { rr.MAC, rr.MACSize = rr.MAC[:40], 20 })
-		}, BadTrunc, "truncated to 20 octets"},
+		}, BadTrunc, "truncated to 20 bytes"},
 		{"truncated too far", func(s *Session, req []byte) []byte {
 			return resign(t, sign(t, s, envelope(t, 1), now), func(rr *dns.TSIG) { rr.MAC, rr.MACSize = rr.MAC[:20], 10 })
-		}, Malformed, "has 10 octets"},
-		{"no MAC and no error", answered(0, false, ""), Malformed, "has 0 octets"},
+		}, Malformed, "is 10 bytes long"},
+		{"no MAC and no error", answered(0, false, ""), Malformed, "is 0 bytes long"},
 		{"another ID", func(s *Session, req []byte) []byte {
 			out := sign(t, s, envelope(t, 1), now)
 			out[0]++
 			return out
 		}, Malformed, "has ID"},
 		{"cut short", func(s *Session, req []byte) []byte { o := sign(t, s, envelope(t, 1), now); return o[:len(o)-1] }, Malformed, "cannot parse"},
-		{"header cut", func(s *Session, req []byte) []byte { return []byte{0x12} }, Malformed, "1 octets"},
+		{"header cut", func(s *Session, req []byte) []byte { return []byte{0x12} }, Malformed, "1 bytes"},
 		{"TSIG not last", func(s *Session, req []byte) []byte {
 			out := sign(t, s, envelope(t, 1), now)
 			at, _ := find(out)
@@ -342,7 +342,7 @@ func TestAskErrors(t *testing.T) {
 		{keys, plain, "", `key "" not found`},
 		{keys, plain, "a..b", `key "a..b" not found`},
 		{none, plain, "other", `key "other" not found`},
-		{keys, plain[:11], "other", "11 octets"},
+		{keys, plain[:11], "other", "11 bytes"},
 		{keys, make([]byte, maxMessage-10), "other", "cannot sign"},
 	}
 	for _, tt := range tests {

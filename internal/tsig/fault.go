@@ -32,7 +32,7 @@ func (f Fault) Error() string {
 	case BadTime:
 		return "TSIG BADTIME: the signing time is outside the allowed window; compare the clocks on both sides"
 	case BadTrunc:
-		return "TSIG BADTRUNC: the signature is truncated; use the algorithm at its full length"
+		return "TSIG BADTRUNC: the signature is truncated; configure the sender to use full-length signatures"
 	}
 	return "TSIG error"
 }

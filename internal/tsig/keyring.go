@@ -37,7 +37,7 @@ type Key struct {
 	Sees func(apex []byte) (stored, steering bool)
 }
 
-// hidden returns the redacted form used in all output.
+// hidden describes the key without its secret. All formatting methods use it.
 func (k Key) hidden() string { return fmt.Sprintf("key %q (%s)", k.Name, k.Algorithm) }
 
 // String returns the key's name and algorithm, without its secret.
@@ -52,15 +52,13 @@ func (k Key) LogValue() slog.Value { return slog.StringValue(k.hidden()) }
 // MarshalText returns the redacted form for JSON and other text encoders.
 func (k Key) MarshalText() ([]byte, error) { return []byte(k.hidden()), nil }
 
-// algorithm is an HMAC algorithm.
 type algorithm struct {
-	text string // as in Key
+	text string // same format as Key.Algorithm
 	name []byte // in wire form, lower case (RFC 8945 6)
 	size int    // MAC length in octets
 	hash func() hash.Hash
 }
 
-// algorithmOf finds an algorithm by its name.
 func algorithmOf(text string) (algorithm, bool) {
 	a := algorithm{text: text}
 	name := text
@@ -108,7 +106,7 @@ type key struct {
 	stream func(parts ...[]byte) *stream
 }
 
-// stream is an incremental MAC. Like key, it hides its state in closures.
+// stream is an incremental MAC. Its state is held in closures so that it cannot be printed.
 type stream struct {
 	write func(part []byte)
 	sum   func() []byte
@@ -160,7 +158,7 @@ func prepare(from *Key) (*key, error) {
 	case err != nil || from.Name == "":
 		return nil, errors.New("invalid key name; use a domain name such as xfer.example")
 	case len(name) > MaxName:
-		return nil, fmt.Errorf("the name is %d octets long; use at most %d to leave room for a response", len(name), MaxName)
+		return nil, fmt.Errorf("the key name is %d bytes long; use at most %d so that signed responses fit in a UDP message", len(name), MaxName)
 	case !known:
 		return nil, errors.New("unknown algorithm; use hmac-sha256")
 	case len(from.Secret) == 0:

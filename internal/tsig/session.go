@@ -28,7 +28,7 @@ type Session struct {
 	messages int
 
 	fault Fault // 0 if the request was valid
-	// requestMAC, signed and fudge are the request's MAC, signing time and fudge.
+	// These fields hold the request's MAC, signing time and permitted clock skew.
 	requestMAC []byte
 	signed     uint64
 	fudge      uint16
@@ -71,7 +71,7 @@ func (s *Session) Sign(msg []byte, now time.Time) ([]byte, error) {
 // sign implements Sign with either the request or the response digest.
 func (s *Session) sign(msg []byte, now time.Time, digest func(msg []byte, rr *dns.TSIG) []byte) ([]byte, error) {
 	if len(msg) < wire.HeaderLen || len(msg)+s.Size() > maxMessage {
-		return nil, fmt.Errorf("cannot sign a message of %d octets", len(msg))
+		return nil, fmt.Errorf("cannot sign the message: invalid size (%d bytes)", len(msg))
 	}
 	count := binary.BigEndian.Uint16(msg[atARCount:])
 	if count == 0xffff {

@@ -350,7 +350,7 @@ func TestNewKeyringErrors(t *testing.T) {
 		{[]Key{good, {Name: "A.", Algorithm: "hmac-sha1", Secret: []byte(theSecret)}}, `key "A." (hmac-sha1): duplicate key name`},
 		{[]Key{{Name: "", Algorithm: "hmac-sha256", Secret: []byte(theSecret)}}, "invalid key name"},
 		{[]Key{{Name: "a..b", Algorithm: "hmac-sha256", Secret: []byte(theSecret)}}, "invalid key name"},
-		{[]Key{{Name: long + "." + long, Algorithm: "hmac-sha256", Secret: []byte(theSecret)}}, "is 123 octets"},
+		{[]Key{{Name: long + "." + long, Algorithm: "hmac-sha256", Secret: []byte(theSecret)}}, "is 123 bytes"},
 		{[]Key{{Name: "a", Algorithm: "hmac-sha3", Secret: []byte(theSecret)}}, "unknown algorithm"},
 		{[]Key{{Name: "a", Algorithm: "hmac-sha256"}}, "secret is empty"},
 	}

@@ -71,11 +71,11 @@ func ClaimedKey(msg []byte) string {
 // seconds returns t as a 48-bit Unix time.
 func seconds(t time.Time) uint64 { return uint64(max(0, t.Unix())) & (1<<48 - 1) }
 
-// record is the TSIG of a message.
+// record is a parsed TSIG record.
 type record struct {
 	at        int // offset in the message
 	rr        *dns.TSIG
-	name, alg []byte // canonical
+	name, alg []byte // in canonical wire form
 	mac       []byte
 	other     []byte
 	// header is the message header before signing, with the original ID and without the TSIG in
