@@ -10,8 +10,8 @@ import (
 	"geodns/internal/zone"
 )
 
-// digester feeds the records of a zone to hashes, in canonical form and order
-// (RFC 8976 3.3.1, RFC 4034 6). It is used once.
+// digester hashes a zone's records in canonical form and order (RFC 8976 3.3.1, RFC 4034 6). It
+// cannot be reused.
 type digester struct {
 	hashes  []hash.Hash
 	buf     []byte // records not hashed yet
@@ -42,7 +42,7 @@ func (d *digester) zone(z *zone.Zone) {
 	d.flush()
 }
 
-// node digests the RRsets of a name in the order of their types.
+// node hashes a name's RRsets in type order.
 func (d *digester) node(owner []byte, n zone.Node, apex bool) {
 	d.sets = d.sets[:0]
 	for it := n.All(); it.Next(); {

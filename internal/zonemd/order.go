@@ -13,7 +13,7 @@ import (
 // names holds a zone's names for canonical sorting (RFC 4034 6.1). Each is stored as a key that
 // sorts bytewise: the labels below the apex from right to left, each terminated by endLabel.
 type names struct {
-	keys    []byte // each has a 2-octet length prefix
+	keys    []byte // concatenated sort keys, each with a 2-byte length prefix
 	entries []entry
 }
 
@@ -78,7 +78,7 @@ func (ns *names) key(at uint64) []byte {
 	return ns.keys[at+2 : at+2+n]
 }
 
-// sortedNames collects the names of all RRsets and sorts them.
+// sortedNames returns the zone's owner names in canonical order.
 func sortedNames(z *zone.Zone) *names {
 	ns := &names{entries: make([]entry, 0, z.Names()), keys: make([]byte, 0, 16*z.Names())}
 	apex := len(z.Apex())

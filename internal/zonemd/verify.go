@@ -96,7 +96,7 @@ type verification struct {
 	serial uint32
 	usable []*digest // digests that passed the preliminary checks
 	worst  Result
-	// matched is the algorithm of the digest that matched.
+	// matched is the hash algorithm of the matching digest.
 	matched uint8
 }
 
@@ -109,7 +109,7 @@ func (v *verification) note(s Status, format string, args ...any) {
 // precheck checks whether a record is usable before any digest is computed.
 func (v *verification) precheck(d *digest, all []digest) {
 	if d.sum == nil {
-		v.note(Mismatch, "a ZONEMD record is shorter than %d octets; republish the zone (RFC 8976 2.2.4)", header+minDigest)
+		v.note(Mismatch, "a ZONEMD record is shorter than %d bytes; republish the zone (RFC 8976 2.2.4)", header+minDigest)
 		return
 	}
 	// RFC 8976 2 and 4: records with a duplicate scheme and hash are ignored.
@@ -128,7 +128,7 @@ func (v *verification) precheck(d *digest, all []digest) {
 		return
 	}
 	if want := newHash(d.algorithm).Size(); len(d.sum) != want {
-		v.note(Mismatch, "the %s digest has %d octets instead of %d; republish the zone", algorithmName(d.algorithm), len(d.sum), want)
+		v.note(Mismatch, "the %s digest is %d bytes instead of %d; republish the zone", algorithmName(d.algorithm), len(d.sum), want)
 		return
 	}
 	v.usable = append(v.usable, d)

@@ -10,7 +10,7 @@ import (
 	"geodns/internal/zone"
 )
 
-// Type is the RR type ZONEMD (RFC 8976 2.1).
+// Type is the RR type code for ZONEMD (RFC 8976 2.1).
 const Type = wire.TypeZONEMD
 
 // Supported schemes and hash algorithms (RFC 8976 5.2 and 5.3).
@@ -24,8 +24,7 @@ const (
 const (
 	// header is the size of the serial, scheme and hash algorithm fields (RFC 8976 2.2).
 	header = 4 + 1 + 1
-	// minDigest is the shortest digest that a record may have, in octets
-	// (RFC 8976 2.2.4).
+	// minDigest is the minimum digest length in bytes (RFC 8976 2.2.4).
 	minDigest = 12
 )
 
