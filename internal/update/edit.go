@@ -15,7 +15,7 @@ type edit struct {
 	soa   bool    // the update supplied an SOA
 }
 
-// name is an owner and its RRsets, including deleted ones.
+// name holds the RRsets of one owner name, including those that the update deleted.
 type name struct {
 	owner []byte
 	apex  bool
@@ -55,7 +55,7 @@ func (e *edit) do(rr *Record) {
 	}
 }
 
-// add adds a record (RFC 2136 3.4.2.2).
+// add applies an addition (RFC 2136 3.4.2.2).
 func (e *edit) add(n *name, rr *Record) {
 	switch {
 	case rr.Type == wire.TypeSOA:

@@ -50,7 +50,7 @@ func ParsePattern(text string, apex []byte, parse func(text string, origin []byt
 	}
 	name, err := parse(rest, apex)
 	if err == nil && !wire.HasSuffix(name, apex) {
-		err = refuse(wire.RcodeNotZone, name, "the name is not in the zone %s", wire.NameString(apex))
+		err = refuse(wire.RcodeNotZone, name, "the name is not in zone %s", wire.NameString(apex))
 	}
 	return Pattern{name, below}, err
 }
@@ -63,7 +63,7 @@ func (g Grants) allow(z *zone.Zone, list []Record) error {
 	for i := range list {
 		rr := &list[i]
 		if !z.Contains(rr.Name) {
-			continue // prescan reports this
+			continue // prescan reports out-of-zone names
 		}
 		if publish.IsStateName(z, rr.Name) {
 			return refuse(wire.RcodeRefused, rr.Name, "records below _state cannot be changed by dynamic update; use the geodns drain, undrain or failback command")
@@ -87,13 +87,13 @@ func (g Grants) allowPrerequisites(z *zone.Zone, list []Record) error {
 	steers := slices.ContainsFunc(g, func(x Grant) bool { return x.Steering })
 	for i := range list {
 		if name := list[i].Name; !steers && z.Contains(name) && steer.Hidden(name[:len(name)-len(z.Apex())]) {
-			return refuse(wire.RcodeRefused, name, "the key may not read steering records")
+			return refuse(wire.RcodeRefused, name, "the key is not authorised to read steering records")
 		}
 	}
 	return nil
 }
 
-// With returns the zones that the update's policies refer to in with=.
+// With returns the zones named by with= tags in the update's steering records.
 func (r *Request) With() (apexes [][]byte) {
 	for i := range r.Updates {
 		rr := &r.Updates[i]
@@ -108,15 +108,15 @@ func (r *Request) With() (apexes [][]byte) {
 }
 
 func notGranted(name []byte, t wire.Type) error {
-	return refuse(wire.RcodeRefused, name, "the key may not change records of type %d at this name", t)
+	return refuse(wire.RcodeRefused, name, "the key is not authorised to change %s records at this name", wire.TypeString(t))
 }
 
 // allowAll checks permission to delete all RRsets at a name. Every existing type must be granted,
-// and a grant must cover the name even if it is empty.
+// and a grant must cover the name even if the name has no records.
 func (g Grants) allowAll(z *zone.Zone, name []byte) error {
 	apex := slices.Equal(name, z.Apex())
 	if !slices.ContainsFunc(g, func(x Grant) bool { return x.coversName(z, name) }) {
-		return refuse(wire.RcodeRefused, name, "the key may not change this name")
+		return refuse(wire.RcodeRefused, name, "the key is not authorised to change this name")
 	}
 	n, ok := z.Find(name)
 	if !ok {

@@ -54,7 +54,7 @@ func readZone(r *message.Reader) ([]byte, error) {
 		return nil, malformed(err)
 	}
 	if q.Type != wire.TypeSOA {
-		return nil, refuse(wire.RcodeFormErr, q.Name, "the zone section must have type SOA, not %d", q.Type)
+		return nil, refuse(wire.RcodeFormErr, q.Name, "the zone section must have type SOA, not %s", wire.TypeString(q.Type))
 	}
 	// RFC 2136 3.1.2: a zone is identified by name and class.
 	if q.Class != wire.ClassIN {

@@ -31,7 +31,7 @@ func prerequisites(z *zone.Zone, list []Record) error {
 	}
 	for _, s := range w.order {
 		if !s.is(z) {
-			return refuse(wire.RcodeNXRRSet, s.name, "the RRset of type %d does not match the prerequisites", s.typ)
+			return refuse(wire.RcodeNXRRSet, s.name, "prerequisite failed: the %s RRset does not match", wire.TypeString(s.typ))
 		}
 	}
 	return nil
@@ -53,9 +53,9 @@ func exists(z *zone.Zone, rr *Record) error {
 	case rr.Type == wire.TypeANY:
 		return refuse(wire.RcodeNXDomain, rr.Name, "prerequisite failed: the name is not in use")
 	case there:
-		return refuse(wire.RcodeYXRRSet, rr.Name, "prerequisite failed: an RRset of type %d exists", rr.Type)
+		return refuse(wire.RcodeYXRRSet, rr.Name, "prerequisite failed: the %s RRset already exists", wire.TypeString(rr.Type))
 	}
-	return refuse(wire.RcodeNXRRSet, rr.Name, "prerequisite failed: no RRset of type %d exists", rr.Type)
+	return refuse(wire.RcodeNXRRSet, rr.Name, "prerequisite failed: the %s RRset does not exist", wire.TypeString(rr.Type))
 }
 
 // inUse reports whether a name has an RRset of type t, which may be ANY. An empty non-terminal is
@@ -82,10 +82,10 @@ type requiredSets struct {
 type want struct {
 	name []byte
 	typ  wire.Type
-	data map[string]struct{} // RDATA keys
+	data map[string]struct{} // set of canonical RDATA values
 }
 
-// want adds a record to the RRset that it belongs to.
+// want adds a prerequisite record to the expected RRset for its name and type.
 func (w *requiredSets) want(rr *Record) {
 	if w.byKey == nil {
 		w.byKey = map[string]*want{}

@@ -21,11 +21,12 @@ const maxBatchRecords = 1 << 16
 // ErrBusy means that the zone's update queue is full.
 var ErrBusy = fmt.Errorf("more than %d updates are queued for the zone; reduce the update rate, or batch changes into one message", MaxWaiting)
 
-// Edit changes a zone, like publish.Publisher.Edit. It calls edit at most once.
+// Edit is a function that changes a zone, such as publish.Publisher.Edit. It calls edit at most
+// once.
 type Edit func(apex []byte, edit func(cur *zone.Zone) []publish.Edition) error
 
-// Failed is called once for each group of updates that failed with SERVFAIL, with their number and
-// the cause.
+// Failed is called when updates fail with SERVFAIL. It is called once per group, with the number of
+// updates and the cause.
 type Failed func(apex []byte, updates int, err error)
 
 // Updater applies each zone's updates in arrival order. Updates that arrive during a write are
@@ -54,7 +55,7 @@ type job struct {
 	done   func(wire.Rcode, error)
 
 	refusal error
-	// depends is true if the result is valid only when the batch's edit succeeds.
+	// depends is true if the job's result is valid only once the batch has been stored.
 	depends bool
 }
 
@@ -183,7 +184,7 @@ func (u *Updater) applyBatch(apex []byte, batch []*job) (err error) {
 	// Answer every job even after a panic, or the zone would accept no more updates.
 	defer func() {
 		if cause := recover(); cause != nil {
-			err = fmt.Errorf("panic in an update: %v\n%s", cause, debug.Stack())
+			err = fmt.Errorf("internal error: panic in an update: %v\n%s", cause, debug.Stack())
 		}
 	}()
 	return u.edit(apex, func(cur *zone.Zone) []publish.Edition {
@@ -204,7 +205,8 @@ func (u *Updater) applyBatch(apex []byte, batch []*job) (err error) {
 	})
 }
 
-// fits refuses an update that grows a zone beyond the limit. An oversized zone may still shrink.
+// fits returns an error if an update would grow a zone beyond the size limit. An oversized zone may
+// still shrink.
 func (u *Updater) fits(cur, next *zone.Zone) error {
 	if most := u.most(); next.Size() > cur.Size() && int64(next.Size()) > most {
 		return refuse(wire.RcodeRefused, next.Apex(), "the zone would exceed %d MiB; delete records, or raise limits.zone-file", most>>20)

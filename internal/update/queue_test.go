@@ -244,7 +244,7 @@ func TestPanic(t *testing.T) {
 		s.crash = nameOf(t, "bad.example.")
 		a.submit(t, u, "bad", all, "+ bad.example. 60 A 192.0.2.1")
 		a.check(t, "bad 2")
-		a.checkFailed(t, "example. 1 panic in an update: ")
+		a.checkFailed(t, "example. 1 internal error: panic in an update: ")
 		a.submit(t, u, "good", all, "+ good.example. 60 A 192.0.2.1")
 		a.check(t, "good 0")
 	})

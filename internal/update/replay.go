@@ -18,7 +18,7 @@ const (
 // Replays prevents an eavesdropper from replaying signed updates. Each key has its own cache, so
 // one key cannot evict another's entries.
 type Replays struct {
-	keys  sync.Map // *replays by the key's name
+	keys  sync.Map // key name to *replays
 	start time.Time
 }
 
@@ -44,8 +44,8 @@ func (r *Replays) of(key string) *replays {
 	return k.(*replays)
 }
 
-// replays is the cache for one key. Several senders may share a key, so signing times need not
-// increase, although RFC 8945 5.2.3 allows requiring that.
+// replays is the replay cache for one key. It does not require increasing signing times, as RFC
+// 8945 5.2.3 would allow, because several senders may share a key.
 type replays struct {
 	mu    sync.Mutex
 	seen  map[string]*outcome // by MAC

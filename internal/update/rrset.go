@@ -44,10 +44,10 @@ func load(from *zone.RRset) rrset {
 	return s
 }
 
-// key returns a map key that is equal for RDATA that wire.SameData considers equal.
+// key returns a map key for RDATA. Two keys are equal if wire.SameData is true for their RDATA.
 func key(t wire.Type, data []byte) string { return string(wire.AppendDataKey(nil, t, data)) }
 
-// find returns the index of a present or deleted record, or -1.
+// find returns the index of the record with this RDATA, even if it was deleted, or -1.
 func (s *rrset) find(data []byte) int {
 	if len(s.records) > longSet && s.scans >= maxScans {
 		if s.byKey == nil {

@@ -7,8 +7,9 @@ import (
 	"geodns/internal/zone"
 )
 
-// Record is a prerequisite or update record. Class IN requires or adds data; ANY and NONE test for
-// existence or delete (RFC 2136 2.4 and 2.5).
+// Record is a prerequisite or update record. With class IN, it specifies data that must exist or is
+// to be added. With class ANY or NONE, it is an existence test or a deletion (RFC 2136 2.4 and
+// 2.5).
 type Record struct {
 	Name  []byte // wire form, lower case
 	Type  wire.Type
@@ -30,7 +31,7 @@ type Refusal struct {
 	Why   string
 }
 
-// Error returns the reason.
+// Error returns the reason for the refusal.
 func (r *Refusal) Error() string { return r.Why }
 
 func refuse(rcode wire.Rcode, name []byte, format string, args ...any) error {
@@ -45,7 +46,7 @@ func refuse(rcode wire.Rcode, name []byte, format string, args ...any) error {
 // the SOA with the new serial. Errors have type *Refusal.
 func Do(z *zone.Zone, req *Request, grants Grants) (next *zone.Zone, changes *zone.Changeset, err error) {
 	if z.Signed() {
-		return nil, nil, refuse(wire.RcodeRefused, z.Apex(), "the zone is pre-signed, and a change would invalidate its signatures")
+		return nil, nil, refuse(wire.RcodeRefused, z.Apex(), "cannot update a pre-signed zone: a change would invalidate its signatures")
 	}
 	if err := grants.allowPrerequisites(z, req.Prerequisites); err != nil {
 		return nil, nil, err
@@ -79,7 +80,7 @@ func Do(z *zone.Zone, req *Request, grants Grants) (next *zone.Zone, changes *zo
 }
 
 func outside(z *zone.Zone, rr *Record) error {
-	return refuse(wire.RcodeNotZone, rr.Name, "the name is not in the zone %s", wire.NameString(z.Apex()))
+	return refuse(wire.RcodeNotZone, rr.Name, "the name is not in zone %s", wire.NameString(z.Apex()))
 }
 
 // prescan checks that all records are well formed before any is applied (RFC 2136 3.4.1).
@@ -92,10 +93,10 @@ func prescan(z *zone.Zone, list []Record) error {
 		switch rr.Class {
 		case wire.ClassIN:
 			if wire.MetaType(rr.Type) {
-				return refuse(wire.RcodeFormErr, rr.Name, "cannot add a record of type %d", rr.Type)
+				return refuse(wire.RcodeFormErr, rr.Name, "cannot add a record of type %s", wire.TypeString(rr.Type))
 			}
 			if len(rr.Data) > wire.MaxData {
-				return refuse(wire.RcodeRefused, rr.Name, "a record of %d octets is too large for a zone transfer; the limit is %d", len(rr.Data), wire.MaxData)
+				return refuse(wire.RcodeRefused, rr.Name, "the record is too large for a zone transfer (%d bytes, limit %d)", len(rr.Data), wire.MaxData)
 			}
 		case wire.ClassANY:
 			if rr.TTL != 0 || len(rr.Data) > 0 || rr.Type != wire.TypeANY && wire.MetaType(rr.Type) {
