@@ -197,7 +197,7 @@ func TestOperate(t *testing.T) {
 	if code, out, _ = s.geodns("zone", "status"); code != exitOK || !strings.HasPrefix(out, "ZONE ") || !strings.Contains(out, "a.example.") || strings.Contains(out, "b.example.") {
 		t.Errorf("zone status: %d\n%s", code, out)
 	}
-	if code, _, errs := s.geodns("zone", "status", "b.example"); code != exitFailure || !strings.Contains(errs, "the zone b.example. is not served here") {
+	if code, _, errs := s.geodns("zone", "status", "b.example"); code != exitFailure || !strings.Contains(errs, "zone b.example. is not served here") {
 		t.Errorf("zone status of what is gone: %d %s", code, errs)
 	}
 	if err := s.end(); err != nil {

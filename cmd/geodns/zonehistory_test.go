@@ -141,7 +141,7 @@ func TestZoneHistory(t *testing.T) {
 `, "zone", "history", "a.example", "--diff", "11")
 	s.refused("it is the start of the history", "zone", "history", "a.example", "--diff", "10")
 	s.refused("serial 9 of a.example. is not stored", "zone", "history", "a.example", "--diff", "9")
-	s.refused("the zone b.example. is not served here", "zone", "history", "b.example")
+	s.refused("zone b.example. is not served here", "zone", "history", "b.example")
 
 	// Export the old and current versions; neither includes the drain.
 	old := s.exportedZone("a.example", "--serial", "10")

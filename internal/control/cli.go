@@ -7,10 +7,10 @@ import (
 	"geodns/internal/plain"
 )
 
-// CLI describes how to run a command against this server.
+// CLI holds the settings needed to build a geodns command line for this server.
 type CLI struct {
 	Program string `json:"program"`
-	Socket  string `json:"socket"` // empty if commands find the socket by default
+	Socket  string `json:"socket"` // empty if the --socket flag is not needed
 }
 
 // Command returns a command line for a POSIX shell. It quotes the arguments, because operators

@@ -46,7 +46,7 @@ func NewClient(path string) *Client {
 func (c *Client) do(ctx context.Context, method, path string, body, into any) error {
 	return c.requestJSON(ctx, method, path, body, func(d *json.Decoder) error {
 		if err := d.Decode(into); err != nil {
-			return fmt.Errorf("cannot parse the response from %s; is the server a different version? %w", c.path, err)
+			return fmt.Errorf("cannot parse the response from %s (the server may be running a different version): %w", c.path, err)
 		}
 		return nil
 	})
@@ -106,7 +106,7 @@ func (c *Client) explain(err error) error {
 	return fmt.Errorf("cannot reach the server over the control socket %s: %w", c.path, cause(err))
 }
 
-// cause strips the wrappers that would repeat the caller's message.
+// cause unwraps a network error so that the caller's message does not repeat its details.
 func cause(err error) error {
 	var u *url.Error
 	if errors.As(err, &u) {

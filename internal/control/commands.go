@@ -17,7 +17,7 @@ type Commands interface {
 	Peers(all bool) Peers
 	// Explain returns a JSON-encodable report of how a query is answered.
 	Explain(Question) (any, error)
-	// Reload reads the configuration and the changed zones.
+	// Reload reloads the configuration and any changed zones.
 	Reload(force bool) Reload
 
 	// DrillPlan returns a JSON-encodable forecast for the loss of a site.
@@ -39,18 +39,18 @@ type Commands interface {
 
 	// Zones returns the named zones, or all zones if names is empty.
 	Zones(names []string) ([]Zone, error)
-	// ReloadZone reads one zone's file, whether it changed or not.
+	// ReloadZone reloads a zone file, even if it has not changed.
 	ReloadZone(zone string, force bool) (Reload, error)
 	// History returns the newest n versions of a zone. Change returns the diff for one version.
 	History(zone string, n int) (History, error)
 	Change(zone string, serial uint32) (ZoneChange, error)
 	// Export looks up the requested version and returns a function that writes it.
 	Export(zone string, o ExportRequest) (func(io.Writer) error, error)
-	// WriteZone exports a zone to its own file.
+	// WriteZone writes the served version of a zone to its zone file.
 	WriteZone(zone string) (WriteResult, error)
 	// Rollback republishes the content of an older version.
 	Rollback(zone string, o RollbackRequest, by string) (RollbackResult, error)
-	// Restore brings back a zone whose newest version was lost.
+	// Restore recovers a zone whose newest version was lost.
 	Restore(zone string, o RestoreRequest, by string) (RestoreResult, error)
 	// Retransfer triggers a refresh of a secondary zone, by AXFR if full is set.
 	Retransfer(zone string, full bool) error
@@ -189,7 +189,7 @@ func (c *Client) Failback(ctx context.Context, o FailbackRequest) (r FailbackRes
 	return r, c.do(ctx, http.MethodPost, "/v1/failback", o, &r)
 }
 
-// WriteZone exports a zone to its own file.
+// WriteZone writes the served version of a zone to its zone file.
 func (c *Client) WriteZone(ctx context.Context, name string) (r WriteResult, err error) {
 	return r, c.do(ctx, http.MethodPost, zonePath(name, "write"), struct{}{}, &r)
 }
@@ -199,7 +199,7 @@ func (c *Client) Rollback(ctx context.Context, name string, o RollbackRequest) (
 	return r, c.do(ctx, http.MethodPost, zonePath(name, "rollback"), o, &r)
 }
 
-// Restore brings back a zone whose newest version was lost.
+// Restore recovers a zone whose newest version was lost.
 func (c *Client) Restore(ctx context.Context, name string, o RestoreRequest) (r RestoreResult, err error) {
 	return r, c.do(ctx, http.MethodPost, zonePath(name, "restore"), o, &r)
 }

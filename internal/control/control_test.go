@@ -186,7 +186,7 @@ func TestBadRequests(t *testing.T) {
 		{"POST", "/v1/reload", "application/json", `{"farce": true}`, 400, `{"error":"invalid request body, expected JSON such as`},
 		{"POST", "/v1/reload", "application/json", `[`, 400, `{"error":"invalid request body, expected JSON such as`},
 		{"POST", "/v1/reload", "application/json", `{"force":"` + strings.Repeat("x", maxBody) + `"}`, 400, `{"error":"invalid request body, expected JSON such as`},
-		{"POST", "/v1/reload", "text/plain", `{}`, 415, `{"error":"the body must be application/json"}`},
+		{"POST", "/v1/reload", "text/plain", `{}`, 415, `{"error":"the Content-Type must be application/json"}`},
 		{"POST", "/v1/reload", "", "", 200, `{"at":`},
 		{"GET", "/v1/explain", "", "", 400, `{"error":"a name is wanted"}`},
 		{"POST", "/v1/explain", "", "", 405, `{"error":"/v1/explain does not support method POST"}`},

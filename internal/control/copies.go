@@ -10,7 +10,7 @@ const (
 
 // TransferStatus is the transfer status of a secondary zone.
 type TransferStatus struct {
-	// Primary is the server that last sent or confirmed the copy, if any.
+	// Primary is the server used for the last successful refresh, if any.
 	Primary string `json:"primary"`
 	// Kind is AXFR or IXFR, or empty if the transfer predates this process.
 	Kind string `json:"kind"`
@@ -20,12 +20,13 @@ type TransferStatus struct {
 	LastAttempt time.Time `json:"asked"`
 	// Next is the time of the next refresh, or zero if one is running or queued.
 	Next time.Time `json:"next"`
-	// Expires is the expiry time, or zero if there is no copy.
+	// Expires is when the zone expires, or zero if it has not been transferred.
 	Expires time.Time `json:"expires"`
 	// Behind is set if a primary has reported a newer serial. Seen is that serial.
 	Behind bool   `json:"behind"`
 	Seen   uint32 `json:"seen"`
-	// Lost is set if the zone's primaries are considered lost, so failovers no longer follow them.
+	// Lost is set if the zone's primaries are considered unreachable, so this server no longer
+	// follows their failover decisions.
 	Lost bool `json:"lost"`
 	// Error is set if the refresh failed on all primaries. Warning describes a bad response from
 	// one of them.

@@ -16,7 +16,7 @@ type DrillRequest struct {
 	Zone string `json:"zone"` // empty for all zones that declare the site
 	// Seconds is the maximum duration. Zero means five minutes.
 	Seconds float64 `json:"seconds"`
-	// How is the failure mode of probes: "timeout" (the default) or "refused".
+	// How is the simulated probe failure: "timeout" (the default) or "refused".
 	How   string `json:"how"`
 	Force bool   `json:"force"`
 }

@@ -6,8 +6,8 @@ import "time"
 const (
 	// ByPrimary means that the server follows the decision that its primary published.
 	ByPrimary = "primary"
-	// ByCutOff marks a failback issued on a secondary that had lost its primary. The primary has
-	// not adopted it yet.
+	// ByCutOff marks a failback issued on a secondary that could not reach its primary. The primary
+	// has not adopted the decision yet.
 	ByCutOff = "cut-off"
 )
 
@@ -27,11 +27,11 @@ type FailoverState struct {
 	By     string `json:"by"`
 	Reason string `json:"reason"`
 	Server string `json:"server"`
-	// Why explains why the target was chosen. Next describes what would cause a switch.
+	// Why is the reason the target was chosen. Next describes what would cause a switch.
 	Why  string `json:"why"`
 	Next string `json:"next"`
-	// Commands and Turns are counters that determine which decision wins when name servers
-	// disagree.
+	// Commands counts operator commands, and Turns counts automatic switches since the last
+	// command. The higher counts win when name servers disagree.
 	Commands    uint64 `json:"commands"`
 	Turns       uint64 `json:"turns"`
 	PrimaryLost bool   `json:"primary-lost"`

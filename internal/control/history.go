@@ -16,7 +16,7 @@ type NotServedError struct{ Zone string }
 
 // Error implements the error interface.
 func (e *NotServedError) Error() string {
-	return "the zone " + e.Zone + " is not served here; geodns zone status lists the zones"
+	return "zone " + e.Zone + " is not served here; run geodns zone status to list the zones"
 }
 
 // History lists the known versions of a zone.
@@ -44,7 +44,7 @@ type Version struct {
 	Initial bool `json:"whole"`
 	// DiffOmitted is set if the diff is not stored.
 	DiffOmitted bool `json:"cut"`
-	// Reachable is set if the version is available for export and rollback.
+	// Reachable is set if the version can be exported or rolled back to.
 	Reachable bool `json:"reachable"`
 }
 
@@ -71,7 +71,7 @@ type ExportRequest struct {
 	Stripped, All bool
 }
 
-// WriteResult is the result of exporting a zone to its own file.
+// WriteResult is the result of writing a zone to its zone file.
 type WriteResult struct {
 	Zone    string `json:"zone"`
 	File    string `json:"file"`
@@ -93,8 +93,8 @@ type RollbackResult struct {
 	To     uint32 `json:"to"`     // serial rolled back to
 	Before uint32 `json:"before"` // serial before the rollback
 	After  uint32 `json:"after"`  // serial after the rollback
-	// Del and Add list the first records removed and added, excluding the SOA. DelAll and AddAll
-	// are the totals.
+	// Del and Add are truncated lists of the records removed and added, excluding the SOA. DelAll
+	// and AddAll are the totals.
 	Del    []string `json:"del"`
 	Add    []string `json:"add"`
 	DelAll int      `json:"del-all"`
@@ -103,7 +103,8 @@ type RollbackResult struct {
 	// Same is set if the current version has the same content, so nothing was done.
 	Same   bool `json:"same"`
 	DryRun bool `json:"dry-run"`
-	// File is the zone's file, if any. It now differs from the served zone.
+	// File is the path of the zone file, if any. After the rollback, the file differs from the
+	// served zone.
 	File string `json:"file"`
 	// Merged is set if the zone accepts updates, so file edits are merged into it. Otherwise the
 	// file replaces the zone when it is next read.
@@ -148,7 +149,7 @@ func (c *Client) Export(ctx context.Context, name string, o ExportRequest, w io.
 	return c.exchange(ctx, http.MethodGet, zonePath(name, "export")+"?"+v.Encode(), nil, func(body io.Reader) error {
 		n, err := io.Copy(w, body)
 		if err == nil && n >= maxResponse {
-			err = errors.New("it exceeds 1 GiB")
+			err = errors.New("the zone exceeds the 1 GiB response limit")
 		}
 		if err != nil {
 			return fmt.Errorf("the export is incomplete: %w", err)

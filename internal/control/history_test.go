@@ -111,7 +111,7 @@ func TestVersions(t *testing.T) {
 	if err := c.Export(ctx, "example.org.", ExportRequest{Stripped: true}, io.Discard); err == nil || !strings.Contains(err.Error(), "the export is incomplete") {
 		t.Errorf("an export that fails: %v", err)
 	}
-	if err := c.Export(ctx, "b.", ExportRequest{}, io.Discard); err == nil || !strings.Contains(err.Error(), "the zone b. is not served here") {
+	if err := c.Export(ctx, "b.", ExportRequest{}, io.Discard); err == nil || !strings.Contains(err.Error(), "zone b. is not served here") {
 		t.Errorf("an export of nothing: %v", err)
 	}
 	if _, err := c.Change(ctx, "example.org.", 1); err == nil || err.Error() != "serial 1 is not kept" {

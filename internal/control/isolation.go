@@ -7,14 +7,14 @@ import (
 	"geodns/internal/plain"
 )
 
-// Isolation describes the server's own connectivity.
+// Isolation describes whether this server has lost network connectivity.
 type Isolation struct {
 	Isolated bool `json:"isolated"`
 	// Since is when isolation was detected, and Until is when deferred health changes take effect.
 	// Both are zero if the server is not isolated.
 	Since time.Time `json:"since"`
 	Until time.Time `json:"until"`
-	Held  int       `json:"held"` // number of targets whose change to down is deferred
+	Held  int       `json:"held"` // number of targets that would otherwise be marked down
 	// Site is the server's own site, if configured.
 	Site    string   `json:"site"`
 	Anchors []Anchor `json:"anchors"`
@@ -29,7 +29,7 @@ type Anchor struct {
 	At      time.Time `json:"at"` // end of the last probe, or zero if none
 }
 
-// Answering returns the number of anchors that respond.
+// Answering returns the number of connectivity checks that pass.
 func (i *Isolation) Answering() (n int) {
 	for k := range i.Anchors {
 		if i.Anchors[k].OK {

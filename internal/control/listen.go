@@ -20,7 +20,8 @@ const (
 	maxPath = 107
 )
 
-// socket is a Unix listener and the identity of its file.
+// socket is a Unix listener that remembers which file it created, so that Close removes only that
+// file.
 type socket struct {
 	net.Listener
 	path string
@@ -70,7 +71,7 @@ func clear(path string) error {
 	case err != nil:
 		return err
 	case info.Mode().Type() != fs.ModeSocket:
-		return fmt.Errorf("%s is not a socket: remove it, or choose another path", path)
+		return fmt.Errorf("%s is not a socket: remove the file, or choose another path", path)
 	}
 	conn, err := net.Dial("unix", path)
 	if errors.Is(err, unix.ECONNREFUSED) {

@@ -13,13 +13,14 @@ type Nodes struct {
 	Counts Counts `json:"counts"`
 	// Unprobed is null unless nodes are skipped for having private or local addresses.
 	Unprobed *Unprobed `json:"own"`
-	// Isolation is null if no anchors are configured.
+	// Isolation is null if no connectivity checks (anchors) are configured.
 	Isolation *Isolation `json:"isolation"`
 	Drains    []Drain    `json:"drains"`
-	// Unstored is the reason drains cannot be stored across restarts, if any.
+	// Unstored is the error that prevents drains from being saved, if any.
 	Unstored string `json:"drains-unstored"`
-	// Sides lists the failovers: first those with a writer alarm, then those not on their preferred
-	// target. SidesUnstored is the reason their state cannot be stored, if any.
+	// Sides lists the failovers: first those with no writer or several, then those not on their
+	// preferred target. SidesUnstored is the error that prevents their state from being saved, if
+	// any.
 	Sides         []FailoverState `json:"sides"`
 	SidesAll      int             `json:"sides-all"`
 	SidesUnstored string          `json:"sides-unstored"`
@@ -30,8 +31,8 @@ type Nodes struct {
 	TargetsAll int      `json:"targets-all"`
 	Names      []Name   `json:"names"`
 	NamesAll   int      `json:"names-all"`
-	// Loads lists sites and nodes with a capacity, fullest first. Ramps lists those ramping up
-	// after recovery.
+	// Loads lists the sites and nodes that have a capacity limit, highest utilisation first. Ramps
+	// lists those ramping up after recovery.
 	Loads    []Load `json:"loads"`
 	LoadsAll int    `json:"loads-all"`
 	Ramps    []Ramp `json:"ramps"`
@@ -40,17 +41,17 @@ type Nodes struct {
 	NamesDegraded int `json:"names-troubled"`
 }
 
-// UnprobedText is the message that introduces Unprobed.ProbeAllow.
+// UnprobedText is the message printed before Unprobed.ProbeAllow.
 const UnprobedText = "nodes at private addresses or on this machine are not probed and count as live; to probe them, set"
 
 // Unprobed lists nodes that are probed only if the configuration allows it.
 type Unprobed struct {
 	Addresses []netip.Addr `json:"addresses"`
-	// ProbeAllow is the geodns.yaml line that allows probing them.
+	// ProbeAllow is the line to add to geodns.yaml to allow probing these nodes.
 	ProbeAllow string `json:"probe-allow"`
 }
 
-// Counts is the number of targets in each state.
+// Counts holds the number of probe targets in each state.
 type Counts struct {
 	Up   int `json:"up"`
 	Down int `json:"down"`
@@ -61,13 +62,13 @@ type Counts struct {
 	Stale      int `json:"stale"`   // down, with no recent result
 	Joining    int `json:"joining"` // new and awaiting a result; not counted in Unknown
 	Damped     int `json:"damped"`  // flapping targets that need extra successful probes
-	Probes     int `json:"probes"`  // in flight
+	Probes     int `json:"probes"`  // probes in flight
 }
 
 // Drain is a command that takes a site or node out of the answers.
 type Drain struct {
 	Name string `json:"name"`
-	Zone string `json:"zone"` // declaring zone, or empty for all
+	Zone string `json:"zone"` // zone that the drain applies to, or empty for all zones
 	// Active is set once the drain has started. It runs from From to Until, or until cancelled if
 	// Until is zero.
 	Active bool `json:"active"`
@@ -76,8 +77,8 @@ type Drain struct {
 	From    time.Time `json:"from"`
 	Until   time.Time `json:"until"`
 	Reason  string    `json:"reason"`
-	// Isolated marks a drain issued during isolation. It applies only to this server and ends with
-	// the isolation.
+	// Isolated marks a drain issued while this server was isolated. The drain is local and ends
+	// when connectivity returns.
 	Isolated bool `json:"while-isolated"`
 	// Unmatched is set if no zone declares the name any more, so the drain has no effect.
 	Unmatched bool `json:"unmatched,omitempty"`
@@ -99,7 +100,7 @@ const (
 	KindNode = "node"
 )
 
-// Place is a site or a node that a zone declares and policies use.
+// Place is a site or node that is declared in a zone and used by a steering policy.
 type Place struct {
 	Kind string `json:"kind"`
 	Name string `json:"name"`
@@ -109,7 +110,7 @@ type Place struct {
 	Records Records `json:"records"`
 }
 
-// Load is this server's view of the load on a site or node with a capacity.
+// Load is the load that this server sends to a site or node with a capacity limit.
 type Load struct {
 	Kind string `json:"kind"`
 	Name string `json:"name"`
@@ -119,11 +120,11 @@ type Load struct {
 	Measured bool    `json:"measured"`
 	Rate     float64 `json:"answers-per-second"`
 	Capacity uint64  `json:"capacity"`
-	// Spill is the percentage of its clients sent elsewhere.
+	// Spill is the percentage of clients sent elsewhere because of the capacity limit.
 	Spill float64 `json:"spill-percent"`
 }
 
-// Ramp is a recovered site or address that gets a growing share of its clients.
+// Ramp describes a recovered site or address whose traffic is being restored gradually.
 type Ramp struct {
 	Name string `json:"name"` // steered name
 	Zone string `json:"zone"`
@@ -148,7 +149,7 @@ type Target struct {
 	Since   time.Time `json:"since"`
 	Stale   bool      `json:"stale"`
 	Joining bool      `json:"joining"`
-	// Held is set if the target would be down but the server is isolated.
+	// Held is set if marking the target down is deferred because this server is isolated.
 	Held    bool   `json:"held"`
 	Refused string `json:"refused"` // reason for not probing, if any
 	// OK, Reason and Seconds describe the last probe. At is its end time, or zero if there was
@@ -226,8 +227,8 @@ type DrainResult struct {
 	Others  []Drain      `json:"others"` // other active or scheduled drains of the same name
 	Places  []Place      `json:"places"` // affected sites and nodes
 	Changed []NameChange `json:"changed"`
-	// ChangedAll counts the changed names, and Lost those that lose their last live node. Changed
-	// holds at most MaxChanged, lost names first.
+	// ChangedAll counts the affected names, and Lost counts those left without a live node. Changed
+	// lists at most MaxChanged names, starting with those counted in Lost.
 	ChangedAll int `json:"changed-all"`
 	Lost       int `json:"lost"`
 	// Primaries lists the primaries of any secondary zones in Places. For those zones the drain
@@ -235,7 +236,7 @@ type DrainResult struct {
 	Primaries []string `json:"primaries,omitempty"`
 	// Undrained lists the addresses at the site that stay in the answers, with reasons.
 	Undrained []string `json:"undrained,omitempty"`
-	// Withheld lists the secondaries that the command does not reach, with reasons.
+	// Withheld lists the secondaries that the command is not replicated to, with reasons.
 	Withheld []string `json:"withheld,omitempty"`
 	// Refused is set if the command was rejected because a name would lose its last live node.
 	Refused  bool   `json:"refused"`

@@ -2,8 +2,8 @@ package control
 
 import "time"
 
-// Overview is the response to GET /api/v1/overview, and everything that the status page shows.
-// Times in sentences are in UTC. Rates are per second and count only this name server.
+// Overview is the response to GET /api/v1/overview and holds all the data for the status page.
+// Times in text fields are in UTC. Rates are per second and cover only this name server.
 type Overview struct {
 	Server  string    `json:"server"`
 	Version string    `json:"version"`
@@ -15,7 +15,7 @@ type Overview struct {
 	Next        []Event     `json:"next"`    // soonest first
 	NameServers NameServers `json:"name-servers"`
 
-	// The lists are truncated, with problems first. Each has its total beside it.
+	// The lists are truncated, with problems first. Each has a separate field for its total count.
 	Sites    []SiteView `json:"sites"`
 	SitesAll int        `json:"sites-all"`
 	Names    []NameView `json:"names"`
@@ -33,27 +33,27 @@ type Level string
 
 // Levels, worst first.
 const (
-	LevelCritical Level = "critical" // some users get errors now
+	LevelCritical Level = "critical" // some users are getting errors
 	LevelWarning  Level = "warning"  // something is broken, but users are served or the effect is unknown
 	LevelPlanned  Level = "planned"  // a drain or a drill
-	LevelNotice   Level = "notice"   // worth a look, such as single nodes that are down
+	LevelNotice   Level = "notice"   // a minor problem, such as individual nodes being down
 	LevelOK       Level = "ok"
 )
 
-// Incident describes one problem in words.
+// Incident is a human-readable description of a problem.
 type Incident struct {
 	Kind     string    `json:"kind"` // a stable identifier, such as site-down
 	Level    Level     `json:"level"`
 	Headline string    `json:"headline"`
 	Detail   string    `json:"detail"`
 	Since    time.Time `json:"since,omitzero"`
-	// Until is when the incident or its effect on users ends by itself.
+	// Until is when the incident or its effect on users will end without intervention.
 	Until time.Time `json:"until,omitzero"`
 	// Advice answers up to three questions, such as "Are users affected?".
 	Advice []Advice `json:"advice,omitempty"`
 }
 
-// Advice answers one question about an incident. Short can be read on its own.
+// Advice answers one question about an incident. Short is a self-contained summary.
 type Advice struct {
 	Question string   `json:"question"`
 	Short    string   `json:"short"`
@@ -93,10 +93,10 @@ const (
 
 // SiteView is a site with its nodes. Nodes outside all sites are listed under an empty ID.
 type SiteView struct {
-	// ID is the label, followed by a zone if different sites have that label.
+	// ID is the site's label, followed by its zone if the label is ambiguous.
 	ID     string      `json:"id"`
 	Label  string      `json:"label"`
-	Name   string      `json:"name"` // name=, or else the ID
+	Name   string      `json:"name"` // the value of name=; defaults to the ID
 	At     *[2]float64 `json:"at"`   // latitude and longitude, or null
 	Health Health      `json:"health"`
 	Since  time.Time   `json:"since,omitzero"` // when it went down or was drained
@@ -113,7 +113,7 @@ type SiteView struct {
 
 // NodeView is the state of a node across all names that use it.
 type NodeView struct {
-	Name      string    `json:"name"` // the label, or else the address
+	Name      string    `json:"name"` // the node's label, or its address if it has no label
 	Addresses []string  `json:"addresses"`
 	Health    Health    `json:"health"`
 	Reason    string    `json:"reason"` // empty if the node is up
@@ -129,27 +129,28 @@ type Region struct {
 
 // NameView shows where a steered RRset sends clients.
 type NameView struct {
-	Name    string  `json:"name"` // without the final dot
+	Name    string  `json:"name"` // without the trailing dot
 	Type    string  `json:"type"`
 	Policy  string  `json:"policy"`
 	Level   Level   `json:"level"`
 	Records Records `json:"records"`
-	TTL     uint32  `json:"ttl"` // of current answers
+	TTL     uint32  `json:"ttl"` // TTL of the current answers
 	// Routes has one entry per Region, or a single entry if the location doesn't matter.
 	Routes []Route `json:"routes"`
 }
 
-// Route lists the destinations of some clients: site labels, or else nodes or hostnames.
+// Route lists where a group of clients is sent. Destinations are site labels where possible,
+// otherwise nodes or hostnames.
 type Route struct {
 	To []string `json:"to"` // empty if nothing is live
-	// Usual is the destination when nothing is down or drained, if that differs.
+	// Usual is the destination when nothing is down or drained. It is omitted if equal to To.
 	Usual []string `json:"usual,omitempty"`
 }
 
 // Flow is the estimated rate of answers that send clients from one area to one site.
 type Flow struct {
 	From  [2]float64 `json:"from"` // latitude and longitude
-	Site  string     `json:"site"` // its ID
+	Site  string     `json:"site"` // site ID
 	Rate  float64    `json:"answers-per-second"`
 	Moved bool       `json:"moved"` // these clients would normally go elsewhere
 }
@@ -168,14 +169,14 @@ type TrafficPoint struct {
 	Queries float64            `json:"queries-per-second"`
 	Rcodes  map[string]float64 `json:"rcodes"`
 	Sites   map[string]float64 `json:"sites"` // by site ID; estimated from a sample
-	// P50 and P99 are the latency inside the server, or 0 without responses.
+	// P50 and P99 are percentiles of the server's processing time, or 0 if no responses were sent.
 	P50 float64 `json:"p50-seconds"`
 	P99 float64 `json:"p99-seconds"`
 }
 
 // ZoneView is a zone's version and replication state.
 type ZoneView struct {
-	Name    string    `json:"name"` // without the final dot
+	Name    string    `json:"name"` // without the trailing dot
 	Level   Level     `json:"level"`
 	Serial  uint32    `json:"serial"`
 	Records int       `json:"records"`

@@ -2,7 +2,8 @@ package control
 
 import "time"
 
-// PeerGracePeriod is how long a secondary may be behind or silent before that counts as a failure.
+// PeerGracePeriod is how long a secondary may lag or be unresponsive before it is reported as
+// failing.
 const PeerGracePeriod = time.Minute
 
 // Peers is the response to GET /v1/peers: the sync status of the secondaries.
@@ -15,7 +16,7 @@ type Peers struct {
 
 // Peer is the sync status of one secondary.
 type Peer struct {
-	Address string `json:"address"` // with the port
+	Address string `json:"address"` // includes the port
 	// Zones is the number of zones the secondary should have: the sum of the next four fields.
 	Zones   int `json:"zones"`
 	InSync  int `json:"in-sync"`
@@ -39,7 +40,7 @@ type Peer struct {
 	ListAll int        `json:"list-all"`
 }
 
-// Convergence is how long versions took to reach a secondary.
+// Convergence holds statistics on how long new zone versions take to reach a secondary.
 type Convergence struct {
 	Seconds float64   `json:"seconds"` // latest sample
 	At      time.Time `json:"at"`      // time of the latest sample, or zero
@@ -63,6 +64,6 @@ type PeerZone struct {
 	State  string    `json:"state"`
 	Serial *uint32   `json:"serial"` // the secondary's serial, or null if unknown
 	Ours   uint32    `json:"ours"`
-	Since  time.Time `json:"since"` // when it entered this state
-	Error  string    `json:"error"` // error in its last response
+	Since  time.Time `json:"since"` // when the zone entered this state
+	Error  string    `json:"error"` // error in the secondary's last response
 }

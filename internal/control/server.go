@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	maxBody      = 64 << 10 // octets per request
+	maxBody      = 64 << 10 // maximum request size in bytes
 	maxHeader    = 16 << 10
 	readTimeout  = 5 * time.Second
 	writeTimeout = 30 * time.Second
@@ -63,7 +63,6 @@ func Listen(path string, h Handlers) (*Server, error) {
 	}, nil
 }
 
-// peerKey is the context key for the peer.
 type peerKey struct{}
 
 // Serve handles requests in the background until Shutdown.
@@ -150,7 +149,7 @@ func (h *Handlers) command(w http.ResponseWriter, r *http.Request, o any, like s
 	// Browsers cannot reach a Unix socket directly, but could through a proxy. They cannot send
 	// this content type across origins without a preflight request.
 	if t := r.Header.Get("Content-Type"); t != "" && !strings.HasPrefix(t, "application/json") {
-		fail(w, http.StatusUnsupportedMediaType, "the body must be application/json")
+		fail(w, http.StatusUnsupportedMediaType, "the Content-Type must be application/json")
 		return false
 	}
 	d := json.NewDecoder(r.Body)
@@ -163,13 +162,11 @@ func (h *Handlers) command(w http.ResponseWriter, r *http.Request, o any, like s
 	return true
 }
 
-// logCommand logs a command and its sender.
 func (h *Handlers) logCommand(r *http.Request, what string, attrs ...any) {
 	who, _ := r.Context().Value(peerKey{}).(peer)
 	h.Log.With("event", "command-received").Info("control command", append(append([]any{"command", what}, attrs...), "uid", who.UID, "pid", who.PID)...)
 }
 
-// statusError is an error with an HTTP status.
 type statusError struct {
 	error
 	status int

@@ -26,10 +26,10 @@ type Status struct {
 	// Reasons lists why the server is degraded, as in /readyz.
 	Reasons    []string `json:"reasons"`
 	LastReload *Reload  `json:"last-reload"` // null before the first reload
-	// Warnings lists problems that do not stop any zone being served: changes that do not reach
-	// secondaries, and errors in geolocation files.
+	// Warnings lists non-fatal problems: changes that are not replicated to secondaries, and errors
+	// in geolocation files.
 	Warnings []string `json:"warnings"`
-	// Removed are the zones that were removed within the last day.
+	// Removed lists the zones removed in the last 24 hours.
 	Removed []Removed `json:"removed"`
 	// Restart lists the changed configuration keys that require a restart.
 	Restart []string `json:"restart"`
@@ -52,7 +52,7 @@ type Queries struct {
 	PerSecond float64 `json:"per-second"`
 	// Seconds is the window over which PerSecond is averaged.
 	Seconds        float64 `json:"seconds"`
-	TCPConnections int     `json:"tcp-connections"` // open now
+	TCPConnections int     `json:"tcp-connections"` // currently open
 }
 
 // The states of a zone.
@@ -76,7 +76,7 @@ type Zone struct {
 	Loaded time.Time `json:"loaded"`
 	// Since is when the file was found to be broken.
 	Since    time.Time `json:"since"`
-	Findings []Finding `json:"findings"` // the first 20
+	Findings []Finding `json:"findings"` // truncated to 20 entries
 	// FindingsAll is the total number of findings.
 	FindingsAll int `json:"findings-all"`
 	// Differs is a notice that a rolled-back zone no longer matches its file.
@@ -141,7 +141,7 @@ type Question struct {
 	Name, Type string
 	Client     string // source address
 	ECS        string // optional client subnet
-	Draw       string // random number; generated if empty
+	Draw       string // random input for the selection; generated if empty
 }
 
 // options is the body of a reload request.
