@@ -51,13 +51,14 @@ func (s *Sender) changes(t *stream) error {
 	return t.whole()
 }
 
-// collect reads and condenses the changes from the client's version to ours (RFC 1995 5). all is
-// nil if they exceed maxHeld. why is set if they are unavailable or not worth sending.
+// collect reads and condenses the changes from the client's version to the current one (RFC 1995
+// 5). It returns a nil changeset if they exceed maxHeld, and a reason if they are unavailable or
+// larger than the zone.
 func (s *Sender) collect(t *stream) (all *zone.Changeset, why string) {
 	if s.journal == nil {
 		return nil, "no journal available"
 	}
-	net, octets := new(zone.Net), 0 // once net is nil, changes are only counted
+	net, octets := new(zone.Net), 0 // net is set to nil when buffering stops
 	most := max(t.req.Zone.Bytes(), smallDelta)
 	tooMuch := fmt.Errorf("the changes since serial %d are larger than the zone", t.req.Serial)
 	err := s.walk(t, func(c *Change) error {
@@ -112,7 +113,7 @@ func (s *Sender) walk(t *stream, f func(c *Change) error) error {
 	at, to := t.req.Serial, t.req.Zone.Serial()
 	err := s.journal.Changes(t.req.Zone.Apex(), at, func(c *Change) error {
 		if c.From != at {
-			return fmt.Errorf("the journal has a change from serial %d, expected one from %d", c.From, at)
+			return fmt.Errorf("the next journal entry starts at serial %d, expected %d", c.From, at)
 		}
 		if err := f(c); err != nil {
 			return err

@@ -32,7 +32,7 @@ func (m *message) begin(question []byte, most, reserve int) {
 	m.limit, m.most, m.records = min(most, targetSize)-reserve, most-reserve, 0
 	m.buf = append(m.buf[:0], make([]byte, wire.HeaderLen)...)
 	if len(question) > 4 {
-		// Names that match exactly can point into the question.
+		// Add the query name to the compression table.
 		m.buf, _ = m.names.appendName(m.buf, question[:len(question)-4])
 		m.buf = append(m.buf, question[len(question)-4:]...)
 	}
@@ -43,8 +43,8 @@ func (m *message) begin(question []byte, most, reserve int) {
 func (m *message) add(owner []byte, t wire.Type, ttl uint32, data []byte) bool {
 	start, limit := len(m.buf), m.limit
 	if m.records < 2 {
-		// A large record gets its own message, but may share it with the opening SOA, because a
-		// lone SOA in the first message has a different meaning.
+		// A large record is sent in a separate message. It may share the first message with the
+		// opening SOA, because a client could mistake a lone SOA for the complete response.
 		limit = m.most
 	}
 	// Fail early so that a huge record does not grow the buffer. Compression saves at most the
@@ -69,8 +69,8 @@ func (m *message) add(owner []byte, t wire.Type, ttl uint32, data []byte) bool {
 	return true
 }
 
-// appendData appends RDATA and updates RDLENGTH. It compresses the consecutive names that start at
-// data[at]; named is their number.
+// appendData appends RDATA and updates RDLENGTH. named is the number of consecutive compressible
+// names, which start at data[at].
 func (n *names) appendData(b, data []byte, named, at int) []byte {
 	length := len(b) - 2
 	b = append(b, data[:min(at, len(data))]...)

@@ -19,7 +19,7 @@ type names struct {
 	apex  []byte
 	// apexAt is the offset of the apex, the most common suffix, or 0 if it is not written yet.
 	apexAt       uint16
-	apexPointers uint16 // pointers between the apex and the root
+	apexPointers uint16 // length of the pointer chain from the apex to the root
 	// The previous owner and its offset, which is 0 if out of pointer range.
 	owner    [wire.MaxName]byte
 	ownerLen int
@@ -40,7 +40,7 @@ const (
 type label struct {
 	parent   uint16 // offset of the parent name, or 0 for the root
 	at       uint16
-	pointers uint16 // pointers between this label and the root
+	pointers uint16 // length of the pointer chain from this label to the root
 }
 
 func (n *names) forget() {

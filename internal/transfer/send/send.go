@@ -21,8 +21,9 @@ type Change struct {
 
 // Journal provides the change history of zones.
 type Journal interface {
-	// Changes calls f for each change in order, starting at serial from. It stops at and returns
-	// the first error from f. It fails if no change starts at from.
+	// Changes calls f for each change in order, starting at the given serial. If f returns an
+	// error, Changes stops and returns it. Changes fails if the journal has no change from that
+	// serial.
 	Changes(apex []byte, from uint32, f func(*Change) error) error
 }
 
@@ -68,7 +69,7 @@ type Request struct {
 	Strip bool
 }
 
-// Kind is how a request was answered.
+// Kind is the type of response to a transfer request.
 type Kind string
 
 // Values of Kind.
@@ -84,7 +85,7 @@ type Outcome struct {
 	Kind Kind
 	// From is the client's serial, if given. To is the zone's serial.
 	From, To uint32
-	Records  int // including the framing SOAs
+	Records  int // including the opening and closing SOA
 	Messages int
 	Octets   int // including signatures
 	// Why is the reason an IXFR request was not answered incrementally, if any.
@@ -94,7 +95,6 @@ type Outcome struct {
 // maxMessage is the longest DNS message, in octets (RFC 1035 4.2.2).
 const maxMessage = 65535
 
-// errNoRoom means that a UDP response does not fit in one message.
 var errNoRoom = errors.New("the response does not fit into one message")
 
 // Serve answers a request by passing each message to write. A message is valid only during that
@@ -116,7 +116,7 @@ func (s *Sender) Serve(req *Request, write func(msg []byte) error) (Outcome, err
 	case req.Query.Type == wire.TypeAXFR:
 		err = errors.New("AXFR is not defined over UDP (RFC 5936 4.2)")
 	default:
-		err = fmt.Errorf("query type %d is not AXFR or IXFR", req.Query.Type)
+		err = fmt.Errorf("internal error: query type %s is not AXFR or IXFR", wire.TypeString(req.Query.Type))
 	}
 	return t.out, err
 }

@@ -123,7 +123,7 @@ func TestIncrementalFallsBack(t *testing.T) {
 		{"no journal", nil, maxHeld, "no journal available"},
 		{"begins later", &journal{changes: []Change{change(t, 4, 5, nil, nil)}}, maxHeld, "the journal begins later"},
 		{"ends before", &journal{changes: []Change{fine}}, maxHeld, "covers serials 1 to 2 but does not reach 5"},
-		{"has a gap", &journal{changes: []Change{fine, change(t, 3, 5, nil, nil)}}, maxHeld, "a change from serial 3, expected one from 2"},
+		{"has a gap", &journal{changes: []Change{fine, change(t, 3, 5, nil, nil)}}, maxHeld, "starts at serial 3, expected 2"},
 		{"breaks", &journal{changes: []Change{fine}, broken: errors.New("page 7 is damaged")}, maxHeld, "page 7 is damaged"},
 		{"has no SOA to go", &journal{changes: []Change{{From: 1, To: 5, Add: fine.Add}}}, maxHeld, "missing an SOA"},
 		{"has no SOA to come", &journal{changes: []Change{{From: 1, To: 5, Del: fine.Del}}}, maxHeld, "missing an SOA"},
@@ -322,7 +322,7 @@ func TestLargeRecords(t *testing.T) {
 			if fits := n <= room; fits != (err == nil) || fits && largest != 65535-(room-n) {
 				t.Fatalf("%d octets of RDATA in %d, the largest message has %d: %v", n, room, largest, err)
 			}
-			if err != nil && !strings.Contains(err.Error(), "large.example.: a type 65280 record") {
+			if err != nil && !strings.Contains(err.Error(), "large.example.: the TYPE65280 record") {
 				t.Fatal(err)
 			}
 		}

@@ -82,7 +82,7 @@ func (t *stream) add(owner []byte, typ wire.Type, ttl uint32, data []byte) error
 			return nil
 		}
 	}
-	return fmt.Errorf("%s: a type %d record (%d octets) is too large for a DNS message; make it smaller", wire.NameString(owner), typ, len(data))
+	return fmt.Errorf("%s: the %s record (%d bytes) is too large for a DNS message; shorten the record", wire.NameString(owner), wire.TypeString(typ), len(data))
 }
 
 func (t *stream) record(rr *wire.RR) error { return t.add(rr.Owner, rr.Type, rr.TTL, rr.Data) }
@@ -165,8 +165,8 @@ func (t *stream) contents() (err error) {
 	return err
 }
 
-// hides reports whether a record is stripped. That applies to hidden names and to ZONEMD, whose
-// digest covers them.
+// hides reports whether a record is omitted from the transfer. Hidden names are omitted, and so is
+// ZONEMD, because its digest would no longer match.
 func (t *stream) hides(owner []byte, typ wire.Type) bool {
 	return t.hidden != nil && (typ == wire.TypeZONEMD || t.hidden(owner[:len(owner)-len(t.soa.Owner)]))
 }
