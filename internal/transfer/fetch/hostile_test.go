@@ -118,8 +118,8 @@ func malformed() []hostile {
 		return raw(append(recordHead(ns, t, length), octets...))
 	}
 	return []hostile{
-		{"shorter than a header", Broken, "shorter than a header", func(c *conversation) { _ = c.send([]byte{0, 1, 2}) }},
-		{"empty message", Broken, "shorter than a header", func(c *conversation) { _ = c.send(nil) }},
+		{"shorter than a header", Broken, "shorter than a DNS header", func(c *conversation) { _ = c.send([]byte{0, 1, 2}) }},
+		{"empty message", Broken, "shorter than a DNS header", func(c *conversation) { _ = c.send(nil) }},
 		{"cut in the length", Broken, "closed the connection", func(c *conversation) { _, _ = c.Write([]byte{1}) }},
 		{"cut in a message", Broken, "closed the connection", func(c *conversation) {
 			b := c.rawMessage(2, packed(base(7)[:2]...))
@@ -143,7 +143,7 @@ func malformed() []hostile {
 		{"name leaves its data", Broken, "a truncated name", data(dns.TypeNS, 3, "\x05ab")},
 		{"TXT overruns", Broken, "is truncated", data(dns.TypeTXT, 3, "\x09ab")},
 		{"TXT of nothing", Broken, "is truncated", data(dns.TypeTXT, 0, "")},
-		{"SRV compressed wrongly", Broken, "points to octet", data(dns.TypeSRV, 8, "\x00\x01\x00\x01\x00\x01\xff\xff")},
+		{"SRV compressed wrongly", Broken, "points to offset", data(dns.TypeSRV, 8, "\x00\x01\x00\x01\x00\x01\xff\xff")},
 		{"RRSIG compressed", Broken, "must not be compressed", data(dns.TypeRRSIG, 21, "\x00\x01\x08\x02\x00\x00\x00\x3c\x00\x00\x00\x00\x00\x00\x00\x00\x00\x01\xc0\x0c\x01")},
 		{"NSEC with a broken bitmap", Broken, "bitmap", data(dns.TypeNSEC, 4, "\x00\x00\x21\x01")},
 		{"SVCB keys fall", Broken, "ascending", data(dns.TypeSVCB, 11, "\x00\x01\x00\x00\x03\x00\x00\x00\x01\x00\x00")},

@@ -48,7 +48,7 @@ func (r *Reader) u16(at int) int { return int(binary.BigEndian.Uint16(r.msg[at:]
 func (r *Reader) Open(msg []byte) error {
 	r.msg, r.at = msg, wire.HeaderLen
 	if len(msg) < wire.HeaderLen {
-		return fmt.Errorf("the message (%d octets) is shorter than a header", len(msg))
+		return fmt.Errorf("the message (%d bytes) is shorter than a DNS header", len(msg))
 	}
 	r.questions = r.u16(4)
 	for i := range r.counts {
@@ -82,7 +82,7 @@ type Question struct {
 	Class uint16
 }
 
-// Question reads the next question, which must exist.
+// Question reads the next question. Call it only if Questions is greater than 0.
 func (r *Reader) Question() (Question, error) {
 	name, next, bad := expand(r.name[:0], r.msg, r.at, true)
 	if bad != "" {
@@ -108,8 +108,8 @@ type Record struct {
 
 func (rec *Record) end() int { return rec.at + rec.Len }
 
-// Next reads the next record of a section; more is false at its end. Earlier sections must have
-// been read completely.
+// Next reads the next record in a section; more is false if there are none left. Earlier sections
+// must have been read completely.
 func (r *Reader) Next(section int, rec *Record) (more bool, err error) {
 	if r.counts[section] == 0 {
 		return false, nil
@@ -126,8 +126,8 @@ func (r *Reader) Next(section int, rec *Record) (more bool, err error) {
 	rec.TTL = binary.BigEndian.Uint32(r.msg[next+4:])
 	rec.at, rec.Len = next+10, r.u16(next+8)
 	if rec.end() > len(r.msg) {
-		return false, fmt.Errorf("the RDATA for type %d at %s has a declared length of %d octets, but the message ends after %d",
-			rec.Type, wire.NameString(rec.Owner), rec.Len, len(r.msg)-rec.at)
+		return false, fmt.Errorf("the RDATA of the %s record at %s has a declared length of %d bytes, but only %d remain in the message",
+			wire.TypeString(rec.Type), wire.NameString(rec.Owner), rec.Len, len(r.msg)-rec.at)
 	}
 	r.counts[section]--
 	r.at = rec.end()
@@ -139,7 +139,7 @@ func (r *Reader) Next(section int, rec *Record) (more bool, err error) {
 func (r *Reader) Data(rec *Record) ([]byte, error) {
 	data, bad := r.rdata(rec)
 	if bad != "" {
-		return nil, fmt.Errorf("the RDATA for type %d at %s %s", rec.Type, wire.NameString(rec.Owner), bad)
+		return nil, fmt.Errorf("the RDATA of the %s record at %s %s", wire.TypeString(rec.Type), wire.NameString(rec.Owner), bad)
 	}
 	return data, nil
 }
@@ -163,7 +163,7 @@ func (r *Reader) End() (options []byte, err error) {
 		}
 	}
 	if r.at != len(r.msg) {
-		return nil, fmt.Errorf("%d trailing octets after the last record", len(r.msg)-r.at)
+		return nil, fmt.Errorf("%d trailing bytes after the last record", len(r.msg)-r.at)
 	}
 	return options, nil
 }
@@ -198,7 +198,7 @@ func expand(dst, msg []byte, at int, pointers bool) (name []byte, next int, bad 
 			}
 			to := (n&0x3f)<<8 | int(msg[at+1])
 			if to >= first || to < wire.HeaderLen {
-				return dst, 0, fmt.Sprintf("a compression pointer at octet %d that points to octet %d, not to an earlier name", at, to)
+				return dst, 0, fmt.Sprintf("a compression pointer at offset %d that points to offset %d, not to an earlier name", at, to)
 			}
 			at, first = to, to
 		case n > wire.MaxLabel:
@@ -206,7 +206,7 @@ func expand(dst, msg []byte, at int, pointers bool) (name []byte, next int, bad 
 		case at+1+n > len(msg):
 			return dst, 0, "a truncated name"
 		case len(dst)-begin+n+2 > wire.MaxName:
-			return dst, 0, "a name of more than 255 octets"
+			return dst, 0, "a name of more than 255 bytes"
 		default:
 			dst = append(dst, msg[at:at+1+n]...)
 			at += 1 + n

@@ -35,7 +35,7 @@ func (r *Reader) rdata(rec *Record) (data []byte, bad string) {
 		return nil, "has trailing data"
 	}
 	if len(r.data) > 0xffff {
-		return nil, "is longer than 65535 octets after decompression"
+		return nil, "is longer than 65535 bytes after decompression"
 	}
 	return r.data, ""
 }
