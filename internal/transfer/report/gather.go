@@ -14,18 +14,18 @@ import (
 	"geodns/internal/zone"
 )
 
-// A server offers its decisions for a zone by AXFR, as a zone named _state.ZONE. A starting
-// primary can therefore fetch them before it answers any query.
+// A server offers its failover decisions for a zone by AXFR, as a zone named _state.ZONE, so that a
+// primary can fetch them at startup before it answers any query.
 
 // maxOctets limits the size of the decisions fetched for one zone.
 const maxOctets = 32 << 20
 
 func nameOf(apex []byte) []byte { return slices.Concat([]byte(steer.StateLabel), apex) }
 
-// Zone wraps a zone's decisions in a separate _state zone. serial is the real zone's serial, or 0
-// if it is not served.
+// Zone builds the _state zone that holds a zone's failover decisions. serial is the parent zone's
+// serial, or 0 if that zone is not served.
 func Zone(apex []byte, serial uint32, records []wire.RR) *zone.Zone {
-	soa := make([]byte, 2+5*4) // two root names and five numbers
+	soa := make([]byte, 2+5*4) // minimal SOA RDATA: two root names and five 32-bit fields
 	binary.BigEndian.PutUint32(soa[2:], serial)
 	b := zone.NewBuilder()
 	b.Add(&wire.RR{Owner: nameOf(apex), Type: wire.TypeSOA, Data: soa})
@@ -37,12 +37,12 @@ func Zone(apex []byte, serial uint32, records []wire.RR) *zone.Zone {
 	return z
 }
 
-// Secondary is a server to ask for its decisions.
+// Secondary is a server to fetch failover decisions from.
 type Secondary struct {
 	Server fetch.Primary
 	// Keys names the keys to try, in order.
 	Keys  []string
-	Zones [][]byte // apexes
+	Zones [][]byte // zone names in wire form
 	// Err is set by Gather to the first error for any zone.
 	Err error
 }

@@ -23,8 +23,9 @@ const (
 	// retry is the interval between reports for a zone, and timeout is the time limit for each.
 	retry   = 500 * time.Millisecond
 	timeout = 2 * time.Second
-	// publishTimeout is how long a primary has to publish a decision. It exceeds the time needed to
-	// detect a lost primary, so a decision is not abandoned if the primary recovers only briefly.
+	// publishTimeout is how long a primary has to publish a failover decision. It exceeds the time
+	// needed to detect an unreachable primary, so a decision is not abandoned if the primary
+	// recovers only briefly.
 	publishTimeout = 10 * time.Second
 	// parallel is the maximum number of concurrent requests per server.
 	parallel = 8
@@ -39,7 +40,7 @@ type Sender struct {
 	Primaries  func(apex []byte) []fetch.Primary
 	// Update sends records to a primary; see fetch.Update.
 	Update func(ctx context.Context, p fetch.Primary, apex []byte, records []wire.RR) error
-	// Abandon abandons decisions and returns the commands that would restore them.
+	// Abandon discards local failover decisions and returns the commands that would restore them.
 	Abandon func(apex []byte, records []wire.RR) []string
 	Log     *slog.Logger
 }
