@@ -28,7 +28,7 @@ type answerer struct {
 
 	samples *sampleRing
 	second  int64
-	steered uint32 // answers within second: see sample
+	steered uint32 // steered answers in the current second; see sample
 }
 
 func newAnswerer(s *Server) *answerer {
@@ -55,7 +55,7 @@ func (w *worker) answer(req []byte, from addr, udp bool, out []byte) []byte {
 		return nil
 	}
 	w.countQuestion(q)
-	a.outcome = resolver.NotAllowed // an error, unless the query gets resolved
+	a.outcome = resolver.NotAllowed // overwritten if the query is resolved
 	x := w.responseOptions(udp)
 	var session *tsig.Session
 	var err error
@@ -94,14 +94,14 @@ func (w *worker) encode(req []byte, from *addr, udp bool, session *tsig.Session,
 	}
 	validCookie := w.checkCookie(from)
 	res := a.encoder.Append(out, req, q, a.reply, x)
-	// A signed query can be replayed from a forged address, so it is limited too.
+	// Signed queries are rate limited too, because they can be replayed from a spoofed address.
 	if udp && w.limited(from, len(res)+signature, validCookie) {
 		a.reply.TC, a.reply.HasEDE, q.EDNS.NSID = true, false, false
 		res = a.encoder.Append(out, req, q, a.reply, x)
 	}
 	if session != nil {
 		if len(res) > x.Limit {
-			return nil // unreachable because of tsig.MaxName
+			return nil // unreachable: tsig.MaxName guarantees that the signature fits
 		}
 		var err error
 		if res, err = session.Sign(res, time.Unix(0, w.now)); err != nil {
@@ -112,7 +112,7 @@ func (w *worker) encode(req []byte, from *addr, udp bool, session *tsig.Session,
 	return res
 }
 
-// resolved counts a query's outcome.
+// resolved updates the counters for a resolved query.
 func (w *worker) resolved(outcome resolver.Outcome) {
 	w.answers.outcome = outcome
 	w.count(firstOutcome + Counter(outcome))
@@ -143,7 +143,7 @@ func (w *worker) responseOptions(udp bool) *wire.Response {
 // flagTC is TC in the third octet of the header (RFC 1035 4.1.1).
 const flagTC = 1 << 1
 
-// countQuestion counts a request's type and EDNS features.
+// countQuestion updates the query type and EDNS counters.
 func (w *worker) countQuestion(q *wire.Query) {
 	if q.QuestionLen > 0 {
 		w.count(typeCounter(q.Type))

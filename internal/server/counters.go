@@ -32,16 +32,16 @@ const (
 
 	Dropped        // unusable messages: truncated, too short, from port 0 or without a destination address
 	Unanswered     // messages deliberately left unanswered
-	Panics         // messages that made the answerer panic; not answered
+	Panics         // messages dropped because handling them panicked
 	ReceiveErrors  // failed recvmmsg calls
 	SendErrors     // replies that the kernel refused, and TCP connections that broke while writing
 	SendDropped    // UDP replies dropped because the send buffer stayed full
 	ReceiveDropped // UDP queries that the kernel dropped, usually because the receive buffer was full
 
-	RateLimited    // responses over the rate limit, also in log-only mode
+	RateLimited    // responses over the rate limit, counted even in log-only mode
 	CookiesNew     // requests with only a client cookie
 	CookiesValid   // requests with a valid server cookie
-	CookiesInvalid // requests with a wrong or expired one
+	CookiesInvalid // requests with an invalid or expired server cookie
 
 	TCPAccepted     // connections admitted
 	TCPRefused      // connections closed immediately because of a limit

@@ -47,7 +47,7 @@ var errTooLong = errors.New("the message is too long for the transport")
 // message can be sent over UDP.
 func (x *Exchange) Send(msg []byte) error {
 	if !x.TCP && x.sent {
-		return errors.New("cannot send a second message over UDP")
+		return errors.New("internal error: cannot send a second message over UDP")
 	}
 	x.sent = true
 	return x.send(msg)
@@ -94,7 +94,7 @@ func isExchange(q *wire.Query) bool {
 	return q.Opcode != wire.OpcodeQuery || q.Type-wire.TypeIXFR <= wire.TypeAXFR-wire.TypeIXFR && q.Class == wire.ClassIN
 }
 
-// deferExchange sets a request aside for the Exchanges handler. The socket's loop collects it with
+// deferExchange saves a request for the Exchanges handler. The socket's read loop retrieves it with
 // takeDeferred.
 func (w *worker) deferExchange(req []byte, from addr, session *tsig.Session) {
 	w.count(Exchanged)

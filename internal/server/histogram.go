@@ -9,7 +9,6 @@ import (
 // Types is the number of query types counted separately, including one slot for all others.
 const Types = 18
 
-// typeNames maps slots to type names.
 var typeNames = [Types]string{
 	"other", "A", "AAAA", "MX", "SRV", "NS", "SOA", "TXT", "PTR", "CNAME", "DS", "HTTPS", "SVCB", "ANY", "AXFR", "IXFR", "DNSKEY", "CAA",
 }
@@ -21,7 +20,8 @@ var typeSlots = [258]uint8{
 	wire.TypeANY: 13, wire.TypeAXFR: 14, wire.TypeIXFR: 15, wire.TypeDNSKEY: 16, wire.TypeCAA: 17,
 }
 
-// TypeName returns the type name for a slot below Types, or "other" for the catch-all slot.
+// TypeName returns the query type that a slot counts, or "other" for the catch-all slot. slot must
+// be less than Types.
 func TypeName(slot int) string { return typeNames[slot] }
 
 // Type returns the number of parsable queries for a slot's type, regardless of outcome.

@@ -16,7 +16,7 @@ const (
 	// receiveBuffer is the socket buffer size in octets. It queues about 5,000 queries, including
 	// kernel overhead, while a worker is busy.
 	receiveBuffer = 4 << 20
-	// sendBuffer holds several batches of typical replies.
+	// sendBuffer is large enough for several batches of typical replies.
 	sendBuffer = 1 << 20
 	// ipv6MinMTU is the minimum IPv6 link MTU in octets (RFC 8200 5).
 	ipv6MinMTU = 1280
@@ -77,7 +77,7 @@ func bind(at netip.AddrPort, workers int, log *slog.Logger) (*binding, error) {
 		if err == nil {
 			return b, nil
 		}
-		// A port that is free for TCP may be taken for UDP.
+		// Retry if the port that the kernel picked for TCP is already in use for UDP.
 		if at.Port() != 0 || try == portTries || !errors.Is(err, unix.EADDRINUSE) {
 			return nil, err
 		}

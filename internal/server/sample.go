@@ -8,10 +8,11 @@ import (
 )
 
 const (
-	// exactBits sets how many steered answers a worker samples in full each second. After that,
-	// the sampling rate halves whenever the count doubles, so a flood costs few extra samples.
+	// exactBits is log2 of the number of steered answers that a worker records each second before
+	// it starts skipping some. The sampling rate then halves whenever the count doubles, so a flood
+	// adds few samples.
 	exactBits = 7
-	// samplesPerWorker is enough for one second at a million queries.
+	// samplesPerWorker holds one second of samples at a million queries per second.
 	samplesPerWorker = 1024
 )
 
@@ -38,7 +39,7 @@ type sampleRing struct {
 // sample records the last steered answer with a probability that falls as the load rises.
 func (w *worker) sample(draw uint64) {
 	a := w.answers
-	if second := w.now >> 30; second != a.second { // close enough to a second
+	if second := w.now >> 30; second != a.second { // 2^30 ns is about one second
 		a.second, a.steered = second, 0
 	}
 	weight := uint32(1) << bits.Len32(a.steered>>exactBits)
@@ -62,7 +63,7 @@ func (s *Server) Samples(yield func(steer.Sample, int) bool) {
 			continue
 		}
 		sample, weight := slot.sample, slot.weight
-		slot.sample = steer.Sample{} // release the zone
+		slot.sample = steer.Sample{} // let the zone be garbage collected
 		slot.state.Store(slotFree)
 		if !yield(sample, int(weight)) {
 			return

@@ -39,10 +39,11 @@ type Config struct {
 	// combined. Zero selects the default.
 	Limits   config.Limits
 	Identity Identity
-	// RRL and Cookies apply until SetFloodPolicy replaces them. Their zero values disable them.
+	// RRL and Cookies are the initial settings; see SetFloodPolicy. A zero value disables the
+	// feature.
 	RRL     config.RRL
 	Cookies config.Cookies
-	// PreferVerified gives verified clients UDP sockets of their own, if the kernel allows it.
+	// PreferVerified serves verified clients from dedicated UDP sockets, if the kernel supports it.
 	PreferVerified bool
 	// Live holds the data being served.
 	Live *world.Holder
@@ -65,7 +66,7 @@ type Identity struct {
 }
 
 const (
-	defaultUDPPayload = 1232 // fits every IPv6 path without fragments
+	defaultUDPPayload = 1232 // avoids fragmentation on any IPv6 path
 	minUDPPayload     = 512  // RFC 1035 4.2.1
 	maxUDPPayload     = 4096
 	// minPooled is the minimum capacity of the pool of idle TCP workers.
@@ -108,7 +109,8 @@ type Server struct {
 	serving sync.WaitGroup
 }
 
-// Listen binds all addresses in cfg, or none. It returns an *AddrError if one can't be bound.
+// Listen binds all addresses in cfg. If one cannot be bound, it closes the others and returns an
+// *AddrError.
 func Listen(cfg Config) (*Server, error) {
 	if err := cfg.complete(); err != nil {
 		return nil, err
@@ -162,7 +164,7 @@ func (c *Config) complete() error {
 	l.UDPPayload = cmp.Or(l.UDPPayload, defaultUDPPayload)
 	l.TCPIdle = cmp.Or(l.TCPIdle, defaults.TCPIdle)
 	if l.UDPPayload < minUDPPayload || l.UDPPayload > maxUDPPayload {
-		return fmt.Errorf("invalid UDP payload size %d: must be between %d and %d octets", l.UDPPayload, minUDPPayload, maxUDPPayload)
+		return fmt.Errorf("invalid UDP payload size %d: must be between %d and %d bytes", l.UDPPayload, minUDPPayload, maxUDPPayload)
 	}
 	return nil
 }
@@ -213,7 +215,7 @@ func (s *Server) serveAt(b *binding) {
 	s.loop(func() { s.accept(b.tcp, admit) })
 }
 
-// loop runs f in a goroutine that should last as long as the server.
+// loop runs f in a goroutine that is expected to run until shutdown.
 func (s *Server) loop(f func()) {
 	s.loops++
 	s.running.Add(1)

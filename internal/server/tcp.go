@@ -93,11 +93,11 @@ type tcpConn struct {
 	raw  syscall.RawConn
 	tls  *tlsState // nil for plain TCP
 	from addr
-	flow Counter // first of this address family's four counters
+	flow Counter // index of the first traffic counter for this address family
 	rest []byte  // partial query, including its length prefix
 
 	queries int
-	turn    *sync.Mutex // held during a turn: see turns
+	turn    *sync.Mutex // held while the connection is scheduled to run; see turns
 
 	// The remaining fields are managed by tcpTable, under its lock.
 	prev, next *tcpConn
@@ -232,7 +232,7 @@ func (c *tcpConn) answerAll(w *worker, fd uintptr, n int) (used int, ok bool) {
 			ok = false
 		}
 	}
-	w.publish() // a busy connection may never return its worker to the pool
+	w.publish() // publish now, because a busy connection may hold its worker indefinitely
 	return used, ok
 }
 
@@ -263,7 +263,8 @@ func (c *tcpConn) answerOne(w *worker, req, out []byte) int {
 	return lenPrefix + len(res)
 }
 
-// write writes out to the connection. A client that stops reading is subject to the idle timeout.
+// write sends out to the client. A client that stops reading is disconnected after the idle
+// timeout.
 func (c *tcpConn) write(w *worker, fd uintptr, out []byte) bool {
 	c.endTurn()
 	if c.tls != nil {

@@ -182,8 +182,8 @@ func (t *tcpTable) timedOut(c *tcpConn) bool {
 	return true
 }
 
-// end refuses new connections and wakes the idle ones, which answer pending queries and close. Busy
-// connections close when they next try to park.
+// end starts shutdown. It refuses new connections and wakes the idle ones, which answer pending
+// queries and close. Busy connections close when they become idle.
 func (t *tcpTable) end() {
 	t.mu.Lock()
 	defer t.mu.Unlock()

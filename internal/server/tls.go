@@ -17,8 +17,7 @@ import (
 
 const (
 	// alpnDoT is the ALPN identifier for DNS over TLS (RFC 7858 7.4, RFC 9103 7.1).
-	alpnDoT = "dot"
-	// handshakeWait is the handshake timeout.
+	alpnDoT       = "dot"
 	handshakeWait = 10 * time.Second
 	// padBlock is the block size for padding replies, in octets (RFC 8467 4.1).
 	padBlock = 468
@@ -133,7 +132,8 @@ func (s *Server) tlsConfig() *tls.Config {
 			return nil, errNoDoT
 		},
 		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return s.cert.Load(), nil },
-		// Small records help browsers render early, but a partial DNS message is useless.
+		// Dynamic record sizing only helps clients that can use partial data, which DNS clients
+		// cannot.
 		DynamicRecordSizingDisabled: true,
 	}
 }
@@ -154,8 +154,8 @@ func (s *Server) admitTLS(conn *net.TCPConn) {
 type tlsState struct {
 	conn         *tls.Conn
 	below        *tlsTransport
-	writeTimeout time.Duration // write timeout
-	broken       bool          // a record was partly written, so no more can be sent
+	writeTimeout time.Duration
+	broken       bool // a record was partly written, so no more can be sent
 }
 
 // handshake performs the TLS handshake within the deadline set by tcpTable. It returns false if the
@@ -204,7 +204,7 @@ func (t *tlsState) read(fd uintptr, b []byte) (int, syscall.Errno) {
 	n, err := t.conn.Read(b)
 	switch {
 	case n > 0 || err == nil, errors.Is(err, io.EOF):
-		return n, 0 // the next read returns any error again
+		return n, 0 // any error will recur on the next read
 	case errors.Is(err, wouldBlock{}):
 		return 0, unix.EAGAIN
 	}
@@ -245,7 +245,8 @@ type tlsTransport struct {
 // Read implements net.Conn.
 func (r *tlsTransport) Read(b []byte) (int, error) {
 	if !r.polled {
-		// The handshake computes between its reads and writes.
+		// The handshake is CPU-intensive, so it holds a scheduling turn except while waiting for
+		// the network.
 		r.owner.endTurn()
 		n, err := r.TCPConn.Read(b)
 		if err == nil {

@@ -34,7 +34,7 @@ const (
 	controlSize  = 64 // room for a cmsghdr with an in6_pktinfo, 40 octets
 )
 
-// mmsghdr is struct mmsghdr of recvmmsg(2).
+// mmsghdr mirrors struct mmsghdr; see recvmmsg(2).
 type mmsghdr struct {
 	hdr unix.Msghdr
 	n   uint32
@@ -60,7 +60,7 @@ type udpSocket struct {
 
 	v4       bool
 	wildcard bool
-	flow     Counter // first of this address family's four counters
+	flow     Counter // index of the first traffic counter for this address family
 
 	rx, tx         [batchSize]mmsghdr
 	rxVec, txVec   [batchSize]unix.Iovec
@@ -166,13 +166,13 @@ func (u *udpSocket) finish(fd uintptr) {
 	}
 }
 
-// end is the reason batches returned.
+// end is the reason that udpSocket.batches returned.
 type end int
 
 const (
 	endEmpty   end = iota // nothing to read
 	endStopped            // the server is stopping, or the batch limit was reached
-	endPanic              // a datagram caused a panic; call again
+	endPanic              // a datagram caused a panic; the caller should resume
 )
 
 // batches serves up to limit batches, or runs until the server stops if limit is 0. It recovers

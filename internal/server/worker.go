@@ -85,7 +85,7 @@ type worker struct {
 	// now is the Unix time in nanoseconds at which the batch was read.
 	now      int64
 	defences *defences
-	policy   *floodPolicy // as of now
+	policy   *floodPolicy // loaded at the start of each batch
 	// idle is the TCP idle timeout for the RFC 7828 keepalive option. It is 0 during shutdown,
 	// which asks the client to close.
 	idle time.Duration
@@ -95,13 +95,13 @@ type worker struct {
 	// in and out are used only for TCP. in fits a maximum-size message and its length prefix, and
 	// out holds unwritten responses.
 	in, out []byte
-	// exchanges is true if Config.Exchanges is set. deferred is the exchange set aside for the last
-	// message.
+	// exchanges is true if Config.Exchanges is set. deferred holds the last message if it must be
+	// passed to that handler.
 	exchanges bool
 	deferred  *Exchange
 	// current is the TCP message being answered, for logging after a panic.
 	current          []byte
-	signatureRefused func(from netip.AddrPort, key string, why error) // see Config
+	signatureRefused func(from netip.AddrPort, key string, why error) // see Config.SignatureRefused
 	// hook replaces answer in tests.
 	hook answerFunc
 }
@@ -115,7 +115,7 @@ func newWorker(s *Server) *worker {
 	return w
 }
 
-// beginBatch reads what stays the same for a batch of queries.
+// beginBatch caches the time and the flood policy for a batch of queries.
 func (w *worker) beginBatch(now time.Time) {
 	w.now, w.policy = now.UnixNano(), w.defences.policy.Load()
 }
