@@ -48,7 +48,7 @@ func TestCheckCommand(t *testing.T) {
 	const (
 		dangling = "DIR/warned.zone:8:1: warning: the CNAME points to nowhere.example.org., which does not exist; add that name, or remove the CNAME [cname-dangling]\n"
 		twice    = "DIR/warned.zone:9:1: warning: duplicate record; the duplicate is ignored [duplicate]\n"
-		missing  = "DIR/bad.zone:8:1: the mail exchanger nowhere.example.org. does not exist; add its A or AAAA record, or correct the name [mx-no-address]\n"
+		missing  = "DIR/bad.zone:8:1: the mail exchanger nowhere.example.org. does not exist; add an A or AAAA record for the host, or correct the name [mx-no-address]\n"
 		address  = "DIR/bad.zone:9:6: \"192.0.2.300\" is not a valid IPv4 address; use four numbers up to 255, without leading zeros, such as 192.0.2.1 [address]\n"
 		good     = "DIR/good.zone: zone example.org., serial 7, 5 records: ok\n"
 	)
@@ -69,8 +69,8 @@ func TestCheckCommand(t *testing.T) {
 		{"--warnings=false DIR/warned.zone", exitOK, "DIR/warned.zone: zone example.org., serial 7, 7 records: ok\n", ""},
 		{"DIR/bad.zone", exitFailure, missing + address + "DIR/bad.zone: zone example.org., 6 records: 2 errors; the server would reject this file\n", ""},
 		{"-q DIR/none.zone", exitFailure, "DIR/none.zone:1:1: no such file or directory; check the path and permissions [unreadable]\n", ""},
-		{"--config DIR/good.yaml -q", exitFailure, missing + address + "DIR/good.zone:1:1: the zone example.org. is already defined by DIR/bad.zone; remove one of the two files [zone-twice]\n" +
-			"DIR/warned.zone:1:1: the zone example.org. is already defined by DIR/bad.zone; remove one of the two files [zone-twice]\n" + dangling + twice, ""},
+		{"--config DIR/good.yaml -q", exitFailure, missing + address + "DIR/good.zone:1:1: zone example.org. is already defined by DIR/bad.zone; remove one of the two files [zone-twice]\n" +
+			"DIR/warned.zone:1:1: zone example.org. is already defined by DIR/bad.zone; remove one of the two files [zone-twice]\n" + dangling + twice, ""},
 		{"--config DIR/invalid.yaml", exitConfig, "", "invalid.yaml:1:1: "},
 		{"--config DIR/good.yaml DIR/good.zone", exitUsage, "", "cannot be combined with zone file arguments"},
 		{"-o xml DIR/good.zone", exitUsage, "", "expected text or json"},
@@ -128,7 +128,7 @@ func TestCheckJSON(t *testing.T) {
 			},
 			{
 				"file": file, "line": 9.0, "column": 1.0, "severity": "error", "rule": "mx-no-address",
-				"message": "the mail exchanger nowhere.example.org. does not exist", "remedy": "add its A or AAAA record, or correct the name",
+				"message": "the mail exchanger nowhere.example.org. does not exist", "remedy": "add an A or AAAA record for the host, or correct the name",
 			},
 		},
 		"zones": {{

@@ -18,15 +18,14 @@ import (
 	"geodns/internal/zonedir"
 )
 
-// zoneSet holds the zones of one run, indexed by name.
+// zoneSet holds all zones that are checked together, indexed by name.
 type zoneSet struct {
 	zones       map[string]*checker
-	reverse     bool // the run includes a reverse zone
+	reverse     bool // at least one of the zones is a reverse zone
 	blank       *zone.Zone
 	mailChecked map[netip.Addr]bool // mail exchanger addresses already checked
 }
 
-// checkAcrossZones applies the rules that span zones.
 func checkAcrossZones(checks []*checker, o *Options) {
 	t := zoneSet{zones: map[string]*checker{}, blank: blankZone(), mailChecked: map[netip.Addr]bool{}}
 	for _, c := range matchingFilesFirst(checks, o.Names) {
@@ -34,7 +33,7 @@ func checkAcrossZones(checks []*checker, o *Options) {
 			continue
 		}
 		if other, taken := t.zones[string(c.z.apex)]; taken {
-			c.atPos("zone-twice", c.z.start(), "the zone "+text(c.z.apex)+" is already defined by "+other.z.file, "remove one of the two files")
+			c.atPos("zone-twice", c.z.start(), "zone "+text(c.z.apex)+" is already defined by "+other.z.file, "remove one of the two files")
 			c.refused = true
 			continue
 		}
@@ -73,7 +72,7 @@ func matchingFilesFirst(checks []*checker, names zonedir.Names) []*checker {
 	return append(own, odd...)
 }
 
-// zoneOf returns the zone of this run that contains name, or nil.
+// zoneOf returns the checker for the closest zone that contains name, or nil if there is none.
 func (t *zoneSet) zoneOf(name []byte) *checker {
 	for name = lowered(name); name != nil; name = wire.Parent(name) {
 		if c := t.zones[string(name)]; c != nil {
@@ -83,7 +82,7 @@ func (t *zoneSet) zoneOf(name []byte) *checker {
 	return nil
 }
 
-// resolve looks up a name in its zone, if that zone is part of the run.
+// resolve looks up a name in whichever of the checked zones contains it.
 func (t *zoneSet) resolve(name []byte) (c *checker, k kind, n zone.Node) {
 	if c = t.zoneOf(name); c != nil {
 		k, n = c.z.resolve(name)
@@ -103,7 +102,7 @@ func (t *zoneSet) parent(child *checker) {
 	}
 	k, at := p.z.resolve(child.z.apex)
 	if k != delegated {
-		child.at("not-delegated", child.z.soa, "the zone "+text(child.z.apex)+" is not delegated in "+text(p.z.apex)+" ("+p.z.file+"), so resolvers cannot find it", "add NS records to the parent zone, plus DS records if this zone is signed")
+		child.at("not-delegated", child.z.soa, "zone "+text(child.z.apex)+" is not delegated in "+text(p.z.apex)+" ("+p.z.file+"), so resolvers cannot find it", "add NS records to the parent zone, plus DS records if this zone is signed")
 		return
 	}
 	cut := p.z.find(child.z.apex)
@@ -122,7 +121,7 @@ func (t *zoneSet) sameServers(p, child *checker, cut nameID) {
 	if len(below) == 0 || slices.Equal(above, below) {
 		return
 	}
-	p.at("delegation-differs", first, "the delegation of "+text(child.z.apex)+" lists "+strings.Join(above, " ")+", but the child zone ("+child.z.file+") lists "+strings.Join(below, " "), "use the same NS records in both")
+	p.at("delegation-differs", first, "the delegation of "+text(child.z.apex)+" lists "+strings.Join(above, " ")+", but the child zone ("+child.z.file+") lists "+strings.Join(below, " "), "use the same NS records in the parent and child zones")
 }
 
 // hostsOf returns the sorted NS targets of a name.
@@ -144,7 +143,7 @@ func (t *zoneSet) sameGlue(p, child *checker, cut nameID) {
 		}
 		glue := p.z.lookup(host)
 		at := cmp.Or(p.z.set(glue, wire.TypeA), p.z.set(glue, wire.TypeAAAA))
-		p.at("glue-differs", at, "the glue for "+text(p.z.owner(glue))+" is "+list(above)+", but the child zone ("+child.z.file+") has "+list(below), "use the same addresses in both")
+		p.at("glue-differs", at, "the glue for "+text(p.z.owner(glue))+" is "+list(above)+", but the child zone ("+child.z.file+") has "+list(below), "use the same addresses in the parent and child zones")
 	}
 }
 
@@ -159,7 +158,8 @@ func list(addrs []netip.Addr) string {
 	return strings.Join(out, " ")
 }
 
-// sameKeys checks that at least one DS of a delegation matches a key of the child (RFC 4035 5.2).
+// sameKeys checks that at least one of a delegation's DS records matches a DNSKEY in the child zone
+// (RFC 4035 5.2).
 func (t *zoneSet) sameKeys(p, child *checker, cut nameID) {
 	first := p.z.set(cut, wire.TypeDS)
 	if first == 0 {
@@ -194,7 +194,7 @@ func dnskey(owner, data []byte) *dns.DNSKEY {
 	}
 }
 
-// targets checks NS, MX and SRV targets in other zones of the run.
+// targets checks the NS, MX and SRV targets that point into another checked zone.
 func (t *zoneSet) targets(c *checker) {
 	for r := range c.z.all(wire.TypeNS, wire.TypeMX, wire.TypeSRV) {
 		typ := c.z.rec(r).typ
@@ -207,16 +207,17 @@ func (t *zoneSet) targets(c *checker) {
 		what = "the " + what + " " + text(target) + " in zone " + text(other.z.apex) + " (" + other.z.file + ") "
 		switch {
 		case k == missing:
-			c.at("target-elsewhere", r, what+"does not exist", "add its address there, or correct the name")
+			c.at("target-elsewhere", r, what+"does not exist", "add an A or AAAA record to that zone, or correct the name")
 		case k == redirected, k.found() && n.HasCNAME():
 			c.at("target-elsewhere", r, what+"is an alias", "use the canonical hostname (RFC 2181 10.3)")
 		case k.found() && !hasAddress(n):
-			c.at("target-elsewhere", r, what+"has no address", "add its A or AAAA record there")
+			c.at("target-elsewhere", r, what+"has no address", "add an A or AAAA record to that zone")
 		}
 	}
 }
 
-// addresses cross-checks address records against the reverse zones of the run.
+// addresses checks that a zone's A, AAAA and PTR records agree with the corresponding forward and
+// reverse zones.
 func (t *zoneSet) addresses(c *checker) {
 	if !t.reverse {
 		return
@@ -249,9 +250,9 @@ func (t *zoneSet) forward(c *checker, r recID) {
 	}
 	switch {
 	case k == missing:
-		c.at("ptr-no-address", r, text(target)+" does not exist in "+other.z.file, "add it there with the address "+want.String()+", or correct the PTR")
+		c.at("ptr-no-address", r, text(target)+" does not exist in "+other.z.file, "add the name to that file with the address "+want.String()+", or correct the PTR")
 	case k.found() && !slices.Contains(other.z.addressesOf(other.z.nameOf(n)), want):
-		c.at("ptr-no-address", r, text(target)+" does not have the address "+want.String()+" in "+other.z.file+", so forward and reverse DNS do not match", "add the address there, or correct the PTR")
+		c.at("ptr-no-address", r, text(target)+" does not have the address "+want.String()+" in "+other.z.file+", so forward and reverse DNS do not match", "add the address to that file, or correct the PTR")
 	}
 }
 

@@ -18,7 +18,7 @@ import (
 	"geodns/internal/zonefile"
 )
 
-// Options configures a run.
+// Options configures how zone files are checked.
 type Options struct {
 	// Now is the reference time for dates and signatures. Zero means the current time.
 	Now time.Time
@@ -42,7 +42,7 @@ type Options struct {
 	Rankings *steer.Rankings
 }
 
-// Report is the result of a run.
+// Report holds the findings and per-file summaries for a set of zone files.
 type Report struct {
 	// Findings are sorted by file, line and column.
 	Findings []zonefile.Finding
@@ -73,9 +73,9 @@ type Summary struct {
 	Names    int // including empty non-terminals
 	Errors   int
 	Warnings int
-	// Omitted is the number of omitted findings. Only the first 1,000 per rule and zone are reported.
+	// Omitted counts the findings dropped because a rule exceeded its limit of 1,000 per zone.
 	Omitted int
-	// Refused is set if serve would refuse the file.
+	// Refused is true if the server would refuse to load the file.
 	Refused bool
 	// Took is the time spent reading the file and applying the single-zone rules.
 	Took time.Duration
@@ -113,7 +113,7 @@ func Dir(path string, o Options) (Report, error) {
 	return Files(files, o), nil
 }
 
-// List returns the zone files that serve would read from a directory.
+// List returns the zone files that the server would load from a directory.
 func List(path string, names zonedir.Names) ([]string, error) {
 	files, _, err := names.Files(path)
 	for i := range files {
@@ -158,7 +158,7 @@ type checker struct {
 	names    int
 	serial   uint32
 	refused  bool           // the server would refuse the file
-	broken   bool           // refused for syntax or zone errors, regardless of steering
+	broken   bool           // the file has errors other than steering errors
 	counts   map[string]int // findings per rule
 	found    []zonefile.Finding
 	left     int
@@ -182,7 +182,6 @@ func (rd *reader) check(path string, o *Options) *checker {
 	return c
 }
 
-// checkZone applies the single-zone rules.
 func (c *checker) checkZone(b *zone.Builder) {
 	z := c.z
 	if !c.compile(b) {
@@ -303,7 +302,6 @@ func reportOf(checks []*checker) Report {
 // same reports whether two names are equal, ignoring case.
 func same(a, b []byte) bool { return wire.EqualFold(a, b) }
 
-// text formats a name for a message.
 func text(name []byte) string { return wire.NameString(name) }
 
 // in reports whether name is at or below apex, ignoring the case of name.

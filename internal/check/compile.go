@@ -8,10 +8,10 @@ import (
 	"geodns/internal/zone"
 )
 
-// compile builds the same zone as serve. It adds the SOA first and then one name at a time, so that
-// each problem is attributed to its record. Rejected and dropped records are unlinked from their
-// names. Missing SOA and NS records get placeholders so that the rest can be checked. It returns
-// false if no further checks are possible.
+// compile builds the zone as the server would, and reports whether checking can continue. It adds
+// the SOA first and then one name at a time, so that each problem is attributed to the right
+// record. Rejected and dropped records are unlinked from their names. Placeholders stand in for
+// missing SOA and NS records so that the rest of the zone can still be checked.
 func (c *checker) compile(b *zone.Builder) bool {
 	z := c.z
 	soa, ns := placeholders(z.apex)
@@ -62,7 +62,7 @@ func (c *checker) compile(b *zone.Builder) bool {
 	return true
 }
 
-// placeholders returns placeholders for the records that every zone needs.
+// placeholders returns dummy SOA and NS records, the minimum needed to build a zone.
 func placeholders(apex []byte) (soa, ns wire.RR) {
 	return wire.RR{Owner: apex, Type: wire.TypeSOA, TTL: 60, Data: make([]byte, 22)}, wire.RR{Owner: apex, Type: wire.TypeNS, TTL: 60, Data: []byte{0}}
 }
@@ -90,9 +90,8 @@ func (c *checker) addRecords(b *zone.Builder, n nameID) {
 	}
 }
 
-// withoutDNAME returns a replacement for b.Add at a delegated name that also has a DNAME, a
-// conflict that would invalidate the whole zone. Every record is validated in a separate builder,
-// and only records other than the DNAME are added to b.
+// withoutDNAME wraps b.Add so that DNAME records are validated but not added. It is used for
+// delegated names, where adding a DNAME would invalidate the whole zone.
 func withoutDNAME(b *zone.Builder) func(*wire.RR) *zone.Problem {
 	validator := zone.NewBuilder()
 	soa, _ := placeholders(b.Apex())
@@ -106,8 +105,8 @@ func withoutDNAME(b *zone.Builder) func(*wire.RR) *zone.Problem {
 	}
 }
 
-// tryAdd reports whether the zone accepts a record alongside the earlier records of its name. cut is
-// set if the name is delegated.
+// tryAdd passes record r to add, records any problem as a finding, and reports whether r was
+// accepted. cut is true if the owner is delegated.
 func (c *checker) tryAdd(add func(*wire.RR) *zone.Problem, r recID, cut bool) bool {
 	rr := c.z.rr(r)
 	if cut && (rr.Type == wire.TypeNS || rr.Type == wire.TypeDNAME) {

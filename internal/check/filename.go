@@ -7,8 +7,8 @@ import (
 	"geodns/internal/zonedir"
 )
 
-// fileName compares the zone with the one implied by the file name or the configuration. A
-// single-label name such as customers.zone implies no zone.
+// fileName warns if a file defines a different zone from the one that its name or the configuration
+// implies. A single-label name such as customers.zone implies no particular zone.
 func (c *checker) fileName() {
 	name, apex := filepath.Base(c.z.file), c.z.apex
 	wanted, err := c.o.Names.Origin(name)

@@ -11,8 +11,8 @@ import (
 	"geodns/internal/wire"
 )
 
-// mailNodes checks the addresses of a zone's mail exchangers in any zone of the run. Mail receivers
-// reject clients without forward-confirmed reverse DNS (RFC 1912 2.1, RFC 8601 3).
+// mailNodes checks the reverse DNS of a zone's mail exchangers, which may be in any checked zone.
+// Mail servers reject senders without forward-confirmed reverse DNS (RFC 1912 2.1, RFC 8601 3).
 func (t *zoneSet) mailNodes(c *checker) {
 	if !t.reverse {
 		return
@@ -36,7 +36,7 @@ func (t *zoneSet) confirm(c *checker, r recID, a netip.Addr, name []byte) {
 	reverse := reverseOf(a)
 	other, k, n := t.resolve(reverse)
 	if other == nil || !inReverse(other.z.apex) || k != missing && (!k.found() || n.HasCNAME()) {
-		return // the reverse zone is not in this run, or the name is delegated (RFC 2317)
+		return // the reverse zone is not being checked, or the name is delegated (RFC 2317)
 	}
 	t.mailChecked[a] = true
 	what := "mail from " + text(name) + " will often be rejected: its address " + a.String()
@@ -46,7 +46,7 @@ func (t *zoneSet) confirm(c *checker, r recID, a netip.Addr, name []byte) {
 		for p := range other.z.of(other.z.find(other.z.nameOf(n)), wire.TypePTR) {
 			target := other.z.data(p)
 			if looksDynamic(target, a) {
-				other.at("mail-dynamic", p, "the PTR for the mail server "+text(name)+" points to "+text(target)+", which embeds the address and looks like a dynamic hostname; many servers reject mail from such hosts", "point it to "+text(name))
+				other.at("mail-dynamic", p, "the PTR for the mail server "+text(name)+" points to "+text(target)+", which embeds the address and looks like a dynamic hostname; many servers reject mail from such hosts", "point the PTR to "+text(name))
 			}
 			if first == nil {
 				first = target
@@ -58,7 +58,7 @@ func (t *zoneSet) confirm(c *checker, r recID, a netip.Addr, name []byte) {
 	case first == nil:
 		c.at("mail-reverse", r, what+" has no PTR in "+other.z.file, "add one: "+text(reverse)+" PTR "+text(name))
 	case !confirmed:
-		c.at("mail-reverse", r, what+" has a PTR to "+text(first)+" in "+other.z.file+", which does not have this address", "point the PTR to "+text(name)+", or add the address to its current target")
+		c.at("mail-reverse", r, what+" has a PTR to "+text(first)+" in "+other.z.file+", but that name does not resolve back to the address", "point the PTR to "+text(name)+", or add the address to the current PTR target")
 	}
 }
 

@@ -17,7 +17,7 @@ type (
 	recID  uint32
 )
 
-// record is one record of a file.
+// record is the compact form of a resource record and its source position.
 type record struct {
 	data         uint32 // offset of the RDATA in the arena
 	length       uint16 // RDATA length in octets
@@ -29,10 +29,10 @@ type record struct {
 	file         uint16 // index into zoneData.files
 }
 
-// name is an owner name.
+// name holds an owner name and the linked list of its records.
 type name struct {
 	text        uint32 // offset in the arena
-	length      uint8  // octets
+	length      uint8  // in bytes
 	cut         bool   // the name is delegated
 	hidden      bool   // below a zone cut or DNAME (RFC 1034 4.2.1, RFC 6672 2.4)
 	nsTarget    bool   // target of an NS record in the zone
@@ -42,7 +42,7 @@ type name struct {
 // zoneData holds the records of one zone file in file order, indexed by name.
 type zoneData struct {
 	file  string
-	files []string // file and its includes
+	files []string // the zone file and any $INCLUDE files
 	apex  []byte   // owner of the first SOA, or else the initial origin
 	soa   recID    // first SOA, or 0
 	// zone is compiled from the accepted records: see checker.compile.

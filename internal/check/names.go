@@ -70,7 +70,7 @@ func exemptOwner(owner []byte) bool {
 // (RFC 4592 2.1.1).
 func isWildcard(name []byte) bool { return bytes.HasPrefix(name, []byte{1, '*'}) }
 
-// hostNames checks owners that must be hostnames.
+// hostNames checks that the owners of A, AAAA and MX records are valid hostnames.
 func (c *checker) hostNames(n *node) {
 	owner := n.owner
 	if isWildcard(owner) {
@@ -91,7 +91,7 @@ func (c *checker) hostNames(n *node) {
 func (c *checker) ownerName(n *node) {
 	rel := n.owner[:len(n.owner)-len(c.z.apex)]
 	if c.repeatsApex(n.owner) {
-		c.at("final-dot", n.recs[0], "the owner "+text(n.owner)+" contains the zone name twice", "add a trailing dot, or omit the zone name")
+		c.at("final-dot", n.recs[0], "the owner name "+text(n.owner)+" contains the zone name twice", "add a trailing dot, or omit the zone name")
 		return
 	}
 	if n.get(wire.TypeNSEC3) != nil {
@@ -99,7 +99,7 @@ func (c *checker) ownerName(n *node) {
 	}
 	for i, l := range labels(rel) {
 		if bytes.IndexByte(l, '*') >= 0 && (i > 0 || len(l) > 1) {
-			c.at("wildcard-shape", n.recs[0], "the asterisk in "+text(n.owner)+" is treated as a literal character, not a wildcard", "use a single asterisk as the first label (RFC 4592 2.1.1)")
+			c.at("wildcard-shape", n.recs[0], "the asterisk in "+text(n.owner)+" is treated as a literal character, not a wildcard", "for a wildcard, use a single asterisk as the first label (RFC 4592 2.1.1)")
 			break
 		}
 	}
@@ -124,8 +124,8 @@ func (c *checker) repeatsApex(name []byte) bool {
 	return in(append(bytes.Clone(name[:len(name)-len(apex)]), 0), apex)
 }
 
-// intendedName returns the intended name if target appears to be missing its trailing dot. k is the
-// result of looking up target.
+// intendedName returns target without the appended zone name if it appears to be missing its
+// trailing dot. k is the result of looking up target.
 func (c *checker) intendedName(target []byte, k kind) (meant []byte, ok bool) {
 	apex := c.z.apex
 	if len(apex) == 1 || len(target) <= len(apex) || !in(target, apex) {

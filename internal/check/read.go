@@ -51,7 +51,7 @@ func (c *checker) read(path string) {
 	}, c.addParserFinding)
 	switch {
 	case full != nil:
-		c.fail("zone-too-large", full.Error(), "split it into delegated subzones")
+		c.fail("zone-too-large", full.Error(), "split the zone into delegated subzones")
 	case err != nil:
 		c.fail("unreadable", reason(err), "make sure the file is readable and try again")
 	}
@@ -85,9 +85,9 @@ func include(root *os.Root, dir, name string) (io.ReadCloser, error) {
 	return f, nil
 }
 
-// addParserFinding adds a finding from the parser. Misplaced or truncated steering records are
-// promoted to errors: serve only warns because it can still serve the zone, but the steering will
-// not work as intended.
+// addParserFinding records a parser finding, promoting warnings about misplaced or truncated
+// steering records to errors. The server would still load such a zone, but its steering would not
+// work as intended.
 func (c *checker) addParserFinding(f zonefile.Finding) {
 	last := len(c.z.records)
 	if f.Rule == steer.RuleMisplaced || f.Rule == zonefile.RuleCut && c.places.Knows(c.z.owner(c.z.rec(recID(last)).owner)) {
@@ -96,13 +96,13 @@ func (c *checker) addParserFinding(f zonefile.Finding) {
 	c.add(f)
 }
 
-// fail reports that the file cannot be read.
+// fail records an error that applies to the whole file.
 func (c *checker) fail(rule, message, remedy string) {
 	c.problem(c.z.start(), &zone.Problem{Rule: rule, Message: message, Remedy: remedy})
 }
 
-// refuse reports an error at a record. It is used for errors that the zone builder reports without
-// a position.
+// refuse records an error at the position of r, for problems that the zone builder cannot locate
+// itself.
 func (c *checker) refuse(rule string, r recID, message, remedy string) {
 	c.problem(c.z.pos(r), &zone.Problem{Rule: rule, Message: message, Remedy: remedy})
 }

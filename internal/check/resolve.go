@@ -16,17 +16,17 @@ type kind uint8
 const (
 	outside    kind = iota // not in the zone
 	missing                // NXDOMAIN
-	exists                 // a name, or an empty non-terminal
-	wildcard               // matched by the returned wildcard
-	delegated              // at or below the returned cut
-	redirected             // below the returned DNAME
+	exists                 // the name exists, possibly as an empty non-terminal
+	wildcard               // the name matches a wildcard
+	delegated              // the name is at or below a zone cut
+	redirected             // the name is below a DNAME
 )
 
 // found reports whether the name exists or matches a wildcard.
 func (k kind) found() bool { return k == exists || k == wildcard }
 
-// resolve looks up a name, ignoring case, and returns the result and the node that determines it
-// (RFC 1034 4.3.2).
+// resolve looks up a name, ignoring case (RFC 1034 4.3.2). The returned node is the exact match,
+// wildcard, zone cut or DNAME at which the lookup ended.
 func (z *zoneData) resolve(text []byte) (kind, zone.Node) {
 	var name wire.Name
 	if !in(text, z.apex) || !name.Set(text) {
@@ -117,7 +117,7 @@ func (z *zoneData) all(types ...wire.Type) iter.Seq[recID] {
 	}
 }
 
-// set returns the first record of a type at a name, or 0.
+// set returns the first record of type t owned by n, or 0 if there is none.
 func (z *zoneData) set(n nameID, t wire.Type) recID {
 	for r := range z.of(n, t) {
 		return r
@@ -137,10 +137,9 @@ type node struct {
 	id    nameID
 	owner []byte
 	sets  []set
-	recs  []recID // records of all sets
+	recs  []recID // backing array for the records in sets
 }
 
-// get returns the records of a type.
 func (n *node) get(t wire.Type) []recID {
 	for i := range n.sets {
 		if n.sets[i].typ == t {

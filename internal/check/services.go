@@ -26,8 +26,8 @@ func (c *checker) services(n *node) {
 	}
 }
 
-// underscored reports whether owner has the form _x._y.*, where the function first accepts x. A
-// wildcard may take the place of _x.
+// underscored reports whether owner starts with two underscore labels, as in _25._tcp. The first
+// label must either be a wildcard or, without its underscore, satisfy first.
 func underscored(owner []byte, first func(label []byte) bool) bool {
 	a, b := labelAt(owner, 0), labelAt(owner, 1)
 	return len(b) > 1 && b[0] == '_' && (string(a) == "*" || len(a) > 1 && a[0] == '_' && first(a[1:]))
@@ -84,7 +84,7 @@ func (c *checker) svcb(n *node, t wire.Type, recs []recID) {
 		case data[0]|data[1] == 0: // RFC 9460 2.4.2: AliasMode
 			alias = r
 			if same(target, n.owner) {
-				c.at("svcb-loop", r, "the "+name+" alias points to itself", "point it elsewhere (RFC 9460 2.4.2)")
+				c.at("svcb-loop", r, "the "+name+" alias points to itself", "point the alias to a different name (RFC 9460 2.4.2)")
 			} else if !isRoot(target) && !c.hasType(target, t) {
 				c.follow(r, target, svcbPointer)
 			}
@@ -100,11 +100,10 @@ func (c *checker) svcb(n *node, t wire.Type, recs []recID) {
 		}
 	}
 	if alias != 0 && service != 0 {
-		c.at("svcb-mixed", max(alias, service), name+" aliases (priority 0) and services are mixed at "+text(n.owner)+": clients may ignore either kind", "remove either the alias or the service records (RFC 9460 2.4.1)")
+		c.at("svcb-mixed", max(alias, service), name+" alias records (priority 0) and service records are mixed at "+text(n.owner)+": clients may ignore either kind", "remove either the alias or the service records (RFC 9460 2.4.1)")
 	}
 }
 
-// hasType reports whether name has records of type t.
 func (c *checker) hasType(name []byte, t wire.Type) bool {
 	k, n := c.z.resolve(name)
 	return k.found() && has(n, t)
@@ -121,6 +120,6 @@ func (c *checker) checkServiceTarget(n *node, r recID, target []byte) {
 		return
 	}
 	if k, at := c.z.resolve(target); k == exists && !hasAddress(at) && !at.HasCNAME() && !hasUnderscore(target) {
-		c.at("svcb-no-address", r, "the HTTPS record points to its own name, "+text(target)+", which has no address", "add its A or AAAA record, or set the target to the host that provides the service")
+		c.at("svcb-no-address", r, "the HTTPS record points to its own name, "+text(target)+", which has no address", "add an A or AAAA record, or set the target to the host that provides the service")
 	}
 }

@@ -28,7 +28,7 @@ func (t *tally) add(r recID) {
 	}
 }
 
-// reportTally adds the finding at the first affected record.
+// reportTally adds one finding for the whole tally, positioned at the first affected record.
 func (c *checker) reportTally(t *tally, format string, remedy string) {
 	if t.count > 0 {
 		c.at(t.rule, t.first, fmt.Sprintf(format, t.count, plural(t.count)), remedy)
@@ -60,8 +60,8 @@ func (c *checker) signatures() {
 	const remedy = "re-sign the zone"
 	c.reportTally(&s.expired, "%d signature%s expired, the earliest on "+stamp(s.expired.when)+": validating resolvers reject the covered records", remedy)
 	c.reportTally(&s.expires, "%d signature%s will expire within three days, the earliest on "+stamp(s.expires.when), remedy+" before then")
-	c.reportTally(&s.future, "%d signature%s not valid yet, the earliest starting on "+stamp(s.future.when), "check the clock on the signing machine")
-	c.reportTally(&s.foreign, "%d signature%s made by a key that has no DNSKEY at the apex", remedy+", or add the DNSKEY")
+	c.reportTally(&s.future, "%d signature%s not valid yet; the earliest becomes valid on "+stamp(s.future.when), "check the clock on the signing machine")
+	c.reportTally(&s.foreign, "%d signature%s generated with a key that has no DNSKEY at the apex", remedy+", or add the DNSKEY")
 	c.reportTally(&s.bare, "%d unsigned RRset%s in a signed zone: records were added after signing", remedy)
 	c.reportTally(&s.orphan, "%d signature%s for RRsets that do not exist: records were removed after signing", remedy)
 	c.nsecs()
@@ -77,7 +77,7 @@ type signing struct {
 	expired, expires, future, foreign, bare, orphan tally
 }
 
-// name checks the signatures of one name.
+// name checks the RRSIG records at n and counts its unsigned RRsets.
 func (s *signing) name(n *node) {
 	z := s.z
 	signed := map[wire.Type]bool{}
@@ -112,7 +112,7 @@ func (s *signing) name(n *node) {
 func (s *signing) signature(r recID, data []byte) {
 	expiration, inception := binary.BigEndian.Uint32(data[8:]), binary.BigEndian.Uint32(data[12:])
 	now := uint32(s.o.Now.Unix())
-	// RFC 4034 3.1.5: times are serial numbers (RFC 1982).
+	// RFC 4034 3.1.5: timestamps are compared using serial number arithmetic (RFC 1982).
 	switch left := int32(expiration - now); {
 	case left < 0:
 		s.expired.timed(r, s.o.Now.Add(time.Duration(left)*time.Second))
@@ -134,7 +134,6 @@ func (t *tally) timed(r recID, when time.Time) {
 	}
 }
 
-// keyTags returns the tags of the keys at the apex.
 func (c *checker) keyTags() map[uint16]bool {
 	tags := map[uint16]bool{}
 	for _, r := range c.apexNode.get(wire.TypeDNSKEY) {
@@ -211,7 +210,7 @@ func nextHash(data []byte) []byte {
 	return base32Hex(rest[1 : 1+int(rest[0])])
 }
 
-// walk checks that a chain returns to its start after exactly total records.
+// walk checks that an NSEC or NSEC3 chain visits all of its records before returning to the start.
 func (c *checker) walk(t wire.Type, from nameID, total int, next func(recID) nameID) {
 	z := c.z
 	const remedy = "re-sign the zone"
@@ -225,7 +224,7 @@ func (c *checker) walk(t wire.Type, from nameID, total int, next func(recID) nam
 		to := next(r)
 		switch {
 		case z.set(to, t) == 0:
-			c.at("nsec-chain", r, "the "+wire.TypeString(t)+" chain is broken: the next name has no record of this type", remedy)
+			c.at("nsec-chain", r, "the "+wire.TypeString(t)+" chain is broken: the next name has no "+wire.TypeString(t)+" record", remedy)
 			return
 		case to == from && steps == total:
 			return
@@ -253,7 +252,7 @@ func (c *checker) bitmap(n nameID, r recID) {
 	}
 }
 
-// typesOf reads a type bitmap.
+// typesOf decodes an NSEC type bitmap.
 func typesOf(b []byte) map[wire.Type]bool {
 	out := map[wire.Type]bool{}
 	for len(b) >= 2 && len(b) >= 2+int(b[1]) {

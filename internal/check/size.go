@@ -6,15 +6,15 @@ import (
 	"geodns/internal/wire"
 )
 
-// Sizes in octets.
+// DNS message sizes, in bytes.
 const (
-	udpSize     = 1232 // safe on any path; the EDNS size of most resolvers
+	udpSize     = 1232 // avoids fragmentation; most resolvers advertise this size
 	messageSize = 65535
-	headerSize  = 12 + 4 + 11 // header, type and class of the question, OPT
-	recordSize  = 2 + 10      // a pointer to the owner, type, class, TTL, length
+	headerSize  = 12 + 4 + 11 // header + QTYPE and QCLASS + OPT record
+	recordSize  = 2 + 10      // compressed owner + TYPE, CLASS, TTL and RDLENGTH
 )
 
-// sizes checks that a name's RRsets fit in responses.
+// sizes warns about RRsets that are too large for a UDP response or for any DNS message.
 func (c *checker) sizes(n *node) {
 	if n.cut {
 		c.referral(n)
@@ -35,11 +35,11 @@ func (c *checker) sizes(n *node) {
 		if size <= udpSize {
 			continue
 		}
-		what := fmt.Sprintf("a response with all %d %s records for %s is %d octets", len(s.recs), wire.TypeString(s.typ), text(n.owner), size)
+		what := fmt.Sprintf("a response with all %d %s records for %s is %d bytes", len(s.recs), wire.TypeString(s.typ), text(n.owner), size)
 		if size > messageSize {
 			c.at("answer-impossible", s.recs[0], what+", which exceeds the maximum message size (65535)", "spread the records over several names")
 		} else {
-			c.at("answer-large", s.recs[0], what+", which exceeds the UDP limit (1232) and forces a retry over TCP", "remove unneeded records, or make sure TCP works")
+			c.at("answer-large", s.recs[0], what+", which exceeds the UDP limit (1232) and forces a retry over TCP", "remove unneeded records, or make sure the server is reachable over TCP")
 		}
 	}
 }
@@ -94,6 +94,6 @@ func (c *checker) referral(n *node) {
 		}
 	}
 	if size > udpSize && len(recs) > 0 {
-		c.at("referral-large", recs[0], fmt.Sprintf("a referral to %s is %d octets including required glue, which exceeds the UDP limit (1232) and forces a retry over TCP", text(n.owner), size), "use fewer name servers, or ones outside the delegated zone")
+		c.at("referral-large", recs[0], fmt.Sprintf("a referral to %s is %d bytes including required glue, which exceeds the UDP limit (1232) and forces a retry over TCP", text(n.owner), size), "use fewer name servers, or ones outside the delegated zone")
 	}
 }

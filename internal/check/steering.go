@@ -15,7 +15,8 @@ import (
 
 // steering is the result of compiling a zone's steering records.
 type steering struct {
-	// incomplete is set if some input is unreadable, so names that appear to be missing may exist.
+	// incomplete is true if this zone or an imported one could not be fully read, in which case
+	// references cannot be checked.
 	incomplete bool
 	// hasPolicies is set if the zone has policies. with lists the apexes of the zones they import
 	// from, and imports lists the absolute imported names.
@@ -29,7 +30,7 @@ type steering struct {
 	nodes  []netip.Addr // see Report.Nodes
 }
 
-// steer compiles the steering of all zones as serve does, on all CPUs.
+// steer compiles the steering records of all zones in parallel, as the server would.
 func (t *zoneSet) steer(checks []*checker, o *Options) {
 	next := make(chan *checker)
 	var wg sync.WaitGroup
@@ -50,7 +51,6 @@ func (t *zoneSet) steer(checks []*checker, o *Options) {
 	t.unused(checks)
 }
 
-// compileSteering compiles one zone's steering records.
 func (c *checker) compileSteering(t *zoneSet, o *Options) {
 	s := steering{incomplete: c.broken}
 	program, problems := steer.Compile(c.zone, steer.Options{
@@ -124,7 +124,6 @@ func isTextRule(id string) bool {
 	return r.Subject == steeringText
 }
 
-// ruleOf finds a rule by its ID.
 func ruleOf(id string) (r Rule, ok bool) {
 	i := slices.IndexFunc(rules, func(r Rule) bool { return r.ID == id })
 	if i < 0 {
@@ -188,8 +187,9 @@ func (s *steering) note(p *steer.Program) {
 	}
 }
 
-// unused reports declarations that no zone uses. A zone without policies is skipped unless a
-// checked zone imports from it, because its users may not be part of this run.
+// unused warns about sites, nodes and checks that no zone uses. A zone without policies is skipped
+// unless a checked zone imports from it, because it may be imported by zones that are not being
+// checked.
 func (t *zoneSet) unused(checks []*checker) {
 	imported, importedFrom := map[string]bool{}, map[string]bool{}
 	for _, c := range checks {
@@ -242,5 +242,5 @@ func (c *checker) dropSizeWarnings(p *steer.Program) {
 	})
 }
 
-// steeringText is the subject of the rules that check the text of a single record.
+// steeringText is the Rule.Subject of the syntax rules for steering records.
 const steeringText = "steering text"

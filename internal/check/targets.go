@@ -7,12 +7,11 @@ import (
 	"geodns/internal/zone"
 )
 
-// pointer describes a record type that points to hosts.
+// pointer holds the wording and rule IDs for findings about an NS, MX, SRV or SVCB target.
 type pointer struct {
 	what        string
 	alias, none string
-	// mayAlias is set if the target may be an alias.
-	mayAlias bool
+	mayAlias    bool
 }
 
 var (
@@ -32,10 +31,10 @@ func (c *checker) targets(n *node) {
 		switch s.typ {
 		case wire.TypeMX:
 			c.pointers(s, mxPointer)
-			c.nullAlone(s, "mx-null", "a null MX declares that the name accepts no mail, but there is another MX", "remove one of the two (RFC 7505 3)")
+			c.nullAlone(s, "mx-null", "a null MX declares that the name accepts no mail, but there is another MX", "remove either the null MX or the other MX records (RFC 7505 3)")
 		case wire.TypeSRV:
 			c.pointers(s, srvPointer)
-			c.nullAlone(s, "srv-null", "an SRV with the target \".\" declares the service unavailable, but there is another SRV", "remove one of the two (RFC 2782)")
+			c.nullAlone(s, "srv-null", "an SRV with the target \".\" declares the service unavailable, but there is another SRV", "remove either this record or the other SRV records (RFC 2782)")
 		case wire.TypePTR:
 			for _, r := range s.recs {
 				c.checkTargetSyntax(r, "PTR target")
@@ -53,7 +52,7 @@ func (c *checker) pointers(s *set, p pointer) {
 	}
 }
 
-// nullAlone reports a null target that shares its RRset with other records.
+// nullAlone adds a finding if a record with the null target "." is not the only one in its RRset.
 func (c *checker) nullAlone(s *set, r string, message, remedy string) {
 	for _, rec := range s.recs {
 		if len(s.recs) > 1 && isRoot(wire.Target(s.typ, c.z.data(rec))) {
@@ -62,7 +61,8 @@ func (c *checker) nullAlone(s *set, r string, message, remedy string) {
 	}
 }
 
-// follow checks that a target resolves to a host.
+// follow checks that an in-zone target exists and has an address, and that it is not a forbidden
+// alias.
 func (c *checker) follow(r recID, target []byte, p pointer) {
 	if c.rejectAddress(r, target, p.what) {
 		return
@@ -73,20 +73,19 @@ func (c *checker) follow(r recID, target []byte, p pointer) {
 	case k == redirected && !p.mayAlias:
 		c.at(p.alias, r, name+" is below the DNAME "+text(z.nameOf(n))+", so it is an alias", "use the canonical hostname")
 	case k == missing:
-		c.at(p.none, r, name+" does not exist", c.suggestDotOr(target, k, "add its A or AAAA record, or correct the name"))
+		c.at(p.none, r, name+" does not exist", c.suggestDotOr(target, k, "add an A or AAAA record for the host, or correct the name"))
 	case !k.found():
 		c.hostTarget(r, target, p.what)
 	case n.HasCNAME() && p.mayAlias:
 	case n.HasCNAME():
 		c.at(p.alias, r, name+" is an alias", "use the name that the CNAME at "+text(z.nameOf(n))+" points to")
 	case !hasAddress(n):
-		c.at(p.none, r, name+" has no address", c.suggestDotOr(target, k, "add its A or AAAA record"))
+		c.at(p.none, r, name+" has no address", c.suggestDotOr(target, k, "add an A or AAAA record for the host"))
 	default:
 		c.checkTargetSyntax(r, p.what)
 	}
 }
 
-// checkTargetSyntax checks the syntax of a target name.
 func (c *checker) checkTargetSyntax(r recID, what string) {
 	target := wire.Target(c.z.rec(r).typ, c.z.data(r))
 	if c.rejectAddress(r, target, what) {
@@ -100,12 +99,12 @@ func (c *checker) checkTargetSyntax(r recID, what string) {
 	c.hostTarget(r, target, what)
 }
 
-// rejectAddress reports an address written in place of a name.
+// rejectAddress adds a finding and returns true if target is an IP address rather than a name.
 func (c *checker) rejectAddress(r recID, target []byte, what string) bool {
 	if !looksLikeAddress(target, c.z.apex) {
 		return false
 	}
-	c.at("ip-as-name", r, "the "+what+" "+text(target)+" looks like an address, but a name is required", "use a hostname that has an A or AAAA record")
+	c.at("ip-as-name", r, "the "+what+" "+text(target)+" looks like an IP address, but a hostname is required", "use a hostname that has an A or AAAA record")
 	return true
 }
 
@@ -118,7 +117,7 @@ func (c *checker) hostTarget(r recID, target []byte, what string) {
 	case wire.TypePTR:
 		good = good || !inReverse(c.z.owner(p.owner))
 	default:
-		return // RFC 9460 2.3: a service may have any name
+		return // RFC 9460 2.3: an SVCB target need not be a hostname
 	}
 	if good {
 		return
@@ -143,7 +142,7 @@ func (c *checker) aliases(n *node) {
 		case c.rejectAddress(recs[0], target, "DNAME target"):
 		case in(target, n.owner) && len(n.owner) > 1:
 			// RFC 6672 2.2: each substitution would make the name longer.
-			c.at("dname-loop", recs[0], "the DNAME points to "+text(target)+", which is at or below "+text(n.owner)+" itself", "point it elsewhere")
+			c.at("dname-loop", recs[0], "the DNAME points to "+text(target)+", which is at or below "+text(n.owner)+" itself", "point the DNAME to a name outside its own subtree")
 		case c.repeatsApex(target):
 			c.checkTargetSyntax(recs[0], "DNAME target")
 		}
@@ -166,17 +165,17 @@ func (c *checker) alias(n *node, r recID) {
 			break
 		}
 		if same(z.nameOf(next), n.owner) {
-			c.at("cname-loop", r, "the CNAME points back to itself"+after(steps), "point it to a name outside the loop")
+			c.at("cname-loop", r, "the CNAME points back to itself"+after(steps), "point the CNAME to a name outside the loop")
 			return
 		}
 		if steps == maxChainWalk {
-			c.at("cname-chain", r, fmt.Sprintf("the CNAME chain loops or is at least %d records long", steps), "point it directly to the final name")
+			c.at("cname-chain", r, fmt.Sprintf("the CNAME chain loops or is at least %d records long", steps), "point the CNAME directly to the final target")
 			return
 		}
 		at = alias(next)
 	}
 	if steps > maxAliases {
-		c.at("cname-chain", r, fmt.Sprintf("the CNAME chain is %d records long, so resolvers may give up", steps), "point it directly to the final name")
+		c.at("cname-chain", r, fmt.Sprintf("the CNAME chain is %d records long, so resolvers may give up", steps), "point the CNAME directly to the final target")
 		return
 	}
 	if c.repeatsApex(target) {
@@ -191,7 +190,7 @@ func after(steps int) string {
 	return fmt.Sprintf(" after %d hops", steps)
 }
 
-// dangling reports a CNAME whose target is in this zone but has no data.
+// dangling adds a finding and returns true if a CNAME's target is in this zone but has no records.
 func (c *checker) dangling(r recID, target []byte, k kind, n zone.Node) bool {
 	switch {
 	case k == missing:

@@ -14,7 +14,7 @@ import (
 // texts checks SPF, DMARC and DKIM records.
 func (c *checker) texts(n *node) {
 	if recs := n.get(wire.TypeSPF); recs != nil {
-		c.at("spf-type", recs[0], "mail servers no longer query the SPF record type", "replace it with a TXT record (RFC 7208 3.1)")
+		c.at("spf-type", recs[0], "mail servers no longer query the SPF record type", "use a TXT record instead (RFC 7208 3.1)")
 	}
 	recs := n.get(wire.TypeTXT)
 	if recs == nil {
@@ -28,12 +28,12 @@ func (c *checker) texts(n *node) {
 		// RFC 7208 4.5: the version is followed by a space or the end of the text.
 		if v := lowered(t); bytes.Equal(v, []byte("v=spf1")) || bytes.HasPrefix(v, []byte("v=spf1 ")) {
 			if spf++; spf == 2 {
-				c.at("spf-twice", r, text(n.owner)+" has a second SPF record, so every SPF check fails", "merge them into one record that begins with v=spf1 (RFC 7208 4.5)")
+				c.at("spf-twice", r, text(n.owner)+" has a second SPF record, so every SPF check fails", "merge the SPF records into one that begins with v=spf1 (RFC 7208 4.5)")
 			}
 		}
 		if isDMARC && bytes.HasPrefix(t, []byte("v=DMARC1")) {
 			if dmarc++; dmarc == 2 {
-				c.at("dmarc-twice", r, text(n.owner)+" has a second DMARC policy, so both are ignored", "remove one of them (RFC 7489 6.6.3)")
+				c.at("dmarc-twice", r, text(n.owner)+" has a second DMARC policy, so both are ignored", "keep only one DMARC record (RFC 7489 6.6.3)")
 			}
 		}
 		if isDKIM {
@@ -58,7 +58,7 @@ func (c *checker) dkim(r recID, record string) {
 	if defect == "" {
 		return
 	}
-	c.at("dkim-key", r, "the DKIM key is malformed: "+defect, "publish the whole key again; split a long value into strings of at most 255 octets, in order")
+	c.at("dkim-key", r, "the DKIM key is malformed: "+defect, "republish the complete key, split into consecutive strings of at most 255 bytes")
 }
 
 // keyDefect describes the defect in a public key. It returns "" if the key is valid or of an
@@ -83,7 +83,7 @@ func keyDefect(kind, key string) string {
 		}
 	case "ed25519": // RFC 8463
 		if len(raw) != ed25519.PublicKeySize {
-			return fmt.Sprintf("the p= value is %d octets long, but an Ed25519 key must be %d", len(raw), ed25519.PublicKeySize)
+			return fmt.Sprintf("the p= value is %d bytes long, but an Ed25519 key must be %d bytes", len(raw), ed25519.PublicKeySize)
 		}
 	}
 	return ""
