@@ -249,7 +249,7 @@ func TestExplainErrors(t *testing.T) {
 		{"www.s.example" + client, exitUsage, "", "specify a name and a type"},
 		{"www.s.example A", exitUsage, "", "--client is missing"},
 		{"www.s.example BAD" + client, exitUsage, "", "not a record type"},
-		{"www.s.example A --ecs x" + client, exitUsage, "", "not a prefix"},
+		{"www.s.example A --ecs x" + client, exitUsage, "", "not a valid prefix"},
 		{"www.s.example A --draw x" + client, exitUsage, "", "not a 64-bit number"},
 		{"www.s.example A -o yaml" + client + socket, exitUsage, "", "text or json"},
 		{"www.s.example A -o yaml --config x" + client, exitUsage, "", "text or json"},

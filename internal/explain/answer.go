@@ -13,7 +13,7 @@ import (
 func decode(msg []byte) (Answer, error) {
 	m := new(dns.Msg)
 	if err := m.Unpack(msg); err != nil {
-		return Answer{}, fmt.Errorf("cannot parse the generated response (this is a bug in geodns): %w", err)
+		return Answer{}, fmt.Errorf("internal error: cannot parse the generated response: %w", err)
 	}
 	a := Answer{
 		AA: m.Authoritative, Truncated: m.Truncated, Octets: len(msg),

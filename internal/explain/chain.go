@@ -31,7 +31,7 @@ func newStep(name, note string) Step {
 
 func itemOf(m *steer.Member) Item { return Item{Name: m.Name, Node: m.Node, Site: m.Site} }
 
-// addresses returns the steps for A or AAAA records.
+// addresses explains the selection of A or AAAA records.
 func (ch *chain) addresses() []Step {
 	ch.members = ch.m.Members(ch.r, ch.f)
 	steps, live := ch.eligible("all " + ch.typ() + " records at this name")
@@ -40,13 +40,13 @@ func (ch *chain) addresses() []Step {
 	return append(steps, ch.picked()...)
 }
 
-// spread returns the step that shows clients being diverted from sites that are over capacity or
-// ramping up. It returns nil if neither can apply.
+// spread explains how clients are diverted from sites that are over capacity or recovering. It
+// returns nil if diversion does not apply.
 func (ch *chain) spread() []Step {
 	if !ch.r.Spreads() || ch.stage() > steer.BelowFloor {
 		return nil
 	}
-	s := newStep("spread", "no clients are diverted: nothing is over capacity or recovering")
+	s := newStep("spread", "no clients are diverted: no site or node is over capacity or recovering")
 	if ch.m.Spreads(ch.r) {
 		s.Note = "chosen by hashing the client network " + prefixOf(ch.m.Client.Addr(), int(steer.StickyScope(&ch.m.Client)))
 	}
@@ -76,15 +76,15 @@ func takes(x *steer.TraceStep) *float64 {
 	return &share
 }
 
-// targets returns the steps for MX or SRV records.
+// targets explains the selection of MX or SRV records.
 func (ch *chain) targets() []Step {
 	ch.members = ch.m.Hosts(ch.r)
 	steps, _ := ch.eligible("all target hosts; a host is live if it has a live address")
 	return append(steps, ch.picked()...)
 }
 
-// eligible returns the steps that filter by drains and health, and the number of live, undrained
-// records.
+// eligible explains which records were excluded as drained or down. It also returns the number of
+// live, undrained records.
 func (ch *chain) eligible(what string) (steps []Step, live int) {
 	members, undrained, alive := newStep("members", what), newStep("not-drained", ""), newStep("live", ch.healthNote())
 	for i := range ch.members {
@@ -108,12 +108,12 @@ func (ch *chain) eligible(what string) (steps []Step, live int) {
 	}
 	switch ch.stage() {
 	case steer.Held:
-		alive.Note = "nothing is live, so empty=hold keeps the most recently live records"
+		alive.Note = "no record is live, so the last live records are still served (empty=hold)"
 	case steer.AsIfUndrained:
-		undrained.Note = "nothing else is left, so drained records are included"
+		undrained.Note = "no other records remain, so drained records are included"
 		fallthrough
 	case steer.AsIfLive:
-		alive.Note = "no eligible record is live, so empty=" + emptyName(ch.r.Spec) + " treats them as live"
+		alive.Note = "no eligible record is live, so empty=" + emptyName(ch.r.Spec) + " treats all eligible records as live"
 	}
 	return []Step{members, undrained, alive}, live
 }
@@ -124,7 +124,7 @@ func (ch *chain) healthNote() string {
 	})
 	switch {
 	case !probed:
-		return "no health checks: all count as live"
+		return "no health checks: all records count as live"
 	case ch.m.Slots == nil:
 		return "no health data: assuming all nodes are up"
 	}
@@ -141,7 +141,7 @@ func drainedWhy(m *steer.Member) string {
 // liveWhy explains a record's health, or returns "" for an ordinary live record.
 func liveWhy(m *steer.Member) string {
 	if m.Foreign {
-		return "served elsewhere: counts as live"
+		return "external host: assumed to be live"
 	}
 	if m.Why == "" {
 		return ""
@@ -186,7 +186,7 @@ func emptyName(s *record.Steer) string {
 func (ch *chain) picked() []Step {
 	switch ch.stage() {
 	case steer.LastResort:
-		return []Step{newStep("answers", "nothing is live, so the answer is the fallback set by empty="+emptyName(ch.r.Spec))}
+		return []Step{newStep("answers", "no record is live, so the answer is the fallback set by empty="+emptyName(ch.r.Spec))}
 	case steer.Nothing:
 		return []Step{newStep("answers", ch.nothingWhy())}
 	case steer.NoWriter:
@@ -233,7 +233,7 @@ const noWriterWhy = "returning SERVFAIL because no current or previous writer is
 
 func (ch *chain) nothingWhy() string {
 	if ch.r.Spec.Empty == record.EmptyNone {
-		return "nothing is live, so the answer is empty (empty=none)"
+		return "no record is live, so the answer is empty (empty=none)"
 	}
 	return "no failover target has a record, so the answer is empty"
 }
@@ -248,7 +248,7 @@ func (ch *chain) pick(candidates, taken []uint16) Step {
 		s.Note = "only one candidate"
 	case ch.r.Kind() == steer.Targets:
 		ch.drawn = len(taken) < n
-		s.Note = "targets are only filtered; the client chooses"
+		s.Note = "all eligible targets are returned; the client chooses among them"
 		if ch.drawn {
 			s.Note = "chosen at random within each priority (by weight for SRV records)"
 		}
@@ -269,9 +269,9 @@ func (ch *chain) pick(candidates, taken []uint16) Step {
 
 // chances fills in each candidate's probability of coming first.
 func (ch *chain) chances(candidates []uint16, shares []*float64) string {
-	note, chances := "in rotation: each is equally likely to come first", []float64(nil)
+	note, chances := "in rotation: each record is equally likely to come first", []float64(nil)
 	if ch.r.Spec.Pick == record.PickWeighted {
-		note = "weighted, but all weights are 0: each is equally likely"
+		note = "weighted, but all weights are 0: each record is equally likely"
 		if chances = ch.r.Chances(ch.f, candidates); chances != nil {
 			note = "weighted: the percentage is each record's chance of coming first"
 		}

@@ -55,7 +55,7 @@ func (e *explainer) rank(c *resolver.Choice, out *Choice) {
 		s := c.Moment.Sites[c.Moment.SiteOf(r, k.Site)]
 		one := Ranked{Site: s.Name, Zone: s.Zone, By: k.Word}
 		if k.Measured {
-			km := math.Round(10*k.Route.Straight) / 10 // locations are no more precise than this
+			km := math.Round(10*k.Route.Straight) / 10 // round to 0.1 km; coordinates are no more precise
 			one.Km, one.RouteKm = &km, new(math.Round(10*k.Route.Km)/10)
 			one.Via, one.Home = k.Route.Via, k.Route.Home
 		}
@@ -97,7 +97,7 @@ func (e *explainer) ttl(c *resolver.Choice) TTL {
 	case spec.TTLHigh == 0:
 		t.Why = "the TTL from the zone, since the policy does not set one"
 	case c.Result.Unsteady:
-		t.Why = fmt.Sprintf("the low end of ttl=%d-%d: the state changed recently", spec.TTLLow, spec.TTLHigh)
+		t.Why = fmt.Sprintf("the low end of ttl=%d-%d: node state changed recently", spec.TTLLow, spec.TTLHigh)
 	case spec.TTLLow == spec.TTLHigh:
 		t.Why = fmt.Sprintf("ttl=%d", spec.TTLHigh)
 	default:
@@ -109,7 +109,7 @@ func (e *explainer) ttl(c *resolver.Choice) TTL {
 	return t
 }
 
-// answered returns the RRset that a choice produced, or nil.
+// answered returns the RRset in the response that corresponds to steering choice c, or nil.
 func (e *explainer) answered(c *resolver.Choice) *wire.Set {
 	i := slices.IndexFunc(e.reply.Answer, func(s wire.Set) bool {
 		owner := s.Owner

@@ -33,7 +33,6 @@ func Explain(w *world.World, table func() *geo.Table, asked *Query, draw uint64)
 	return e.report()
 }
 
-// explainer holds the state of one explanation.
 type explainer struct {
 	w       *world.World
 	asked   *Query
@@ -52,7 +51,7 @@ type explainer struct {
 func (e *explainer) ask() error {
 	var err error
 	if e.msg, err = e.asked.message(); err != nil {
-		return fmt.Errorf("cannot encode the query: %w", err)
+		return fmt.Errorf("internal error: cannot encode the query: %w", err)
 	}
 	if err := e.resolve(false); err != nil {
 		return err
@@ -113,12 +112,12 @@ func (e *explainer) report() (*Report, error) {
 	return r, nil
 }
 
-// health describes the health data that was used.
+// health returns the text for Report.Health.
 func (e *explainer) health() string {
 	s := e.trace.Zone
 	switch {
 	case s == nil || s.Steering == nil:
-		return "not used: there is no steering"
+		return "not used: no steering policy applies"
 	case len(s.Steering.Targets) == 0:
 		return "the zone's policies have no health checks: all nodes count as live"
 	case s.Steering.Slots == nil || e.w.Verdicts == nil:
@@ -191,7 +190,7 @@ func placeOf(t *geo.Table, at netip.Addr) *Place {
 	return out
 }
 
-// prefixOf formats the prefix of the given length that contains a.
+// prefixOf masks an address to the given prefix length and formats it in CIDR notation.
 func prefixOf(a netip.Addr, length int) string {
 	p, err := a.Prefix(min(length, a.BitLen()))
 	if err != nil {

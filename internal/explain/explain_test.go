@@ -360,17 +360,17 @@ func TestColour(t *testing.T) {
 
 func TestParse(t *testing.T) {
 	bad := []struct{ name, typ, client, ecs, want string }{
-		{"a..b", "A", "192.0.2.1", "", "not a domain name"},
-		{"a b", "A", "192.0.2.1", "", "not a domain name"},
-		{strings.Repeat("a.", 128), "A", "192.0.2.1", "", "not a domain name"},
+		{"a..b", "A", "192.0.2.1", "", "not a valid domain name"},
+		{"a b", "A", "192.0.2.1", "", "not a valid domain name"},
+		{strings.Repeat("a.", 128), "A", "192.0.2.1", "", "not a valid domain name"},
 		{"a", "NOTHING", "192.0.2.1", "", "not a record type"},
 		{"a", "AXFR", "192.0.2.1", "", "transfer"},
 		{"a", "OPT", "192.0.2.1", "", "not a valid query type"},
 		{"a", "A", "", "", "--client is missing"},
-		{"a", "A", "192.0.2.0/24", "", "not an IP address"},
-		{"a", "A", "fe80::1%eth0", "", "not an IP address"},
-		{"a", "A", "192.0.2.1", "192.0.2.0/33", "not a prefix"},
-		{"a", "A", "192.0.2.1", "here", "not a prefix"},
+		{"a", "A", "192.0.2.0/24", "", "not a valid IP address"},
+		{"a", "A", "fe80::1%eth0", "", "not a valid IP address"},
+		{"a", "A", "192.0.2.1", "192.0.2.0/33", "not a valid prefix"},
+		{"a", "A", "192.0.2.1", "here", "not a valid prefix"},
 	}
 	for _, tt := range bad {
 		if _, err := Parse(tt.name, tt.typ, tt.client, tt.ecs); err == nil || !strings.Contains(err.Error(), tt.want) {

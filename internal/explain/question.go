@@ -21,11 +21,11 @@ type Query struct {
 	ECS    netip.Prefix // zero if absent
 }
 
-// Parse parses a query. ecs is a prefix, an address or empty. Errors name the invalid part and how
-// to fix it.
+// Parse builds a Query from user input. ecs may be a prefix, an address or empty. Errors identify
+// the invalid argument and suggest a fix.
 func Parse(name, typ, client, ecs string) (a Query, err error) {
 	if a.Name, err = zonefile.ParseName(name, []byte{0}); err != nil {
-		return a, fmt.Errorf("%q is not a domain name: %w", name, err)
+		return a, fmt.Errorf("%q is not a valid domain name: %w", name, err)
 	}
 	if a.Type, err = zonefile.ParseType(typ); err != nil {
 		return a, err
@@ -40,7 +40,7 @@ func Parse(name, typ, client, ecs string) (a Query, err error) {
 		return a, errors.New("--client is missing: specify the address of the querying resolver")
 	}
 	if a.Client, err = netip.ParseAddr(client); err != nil || a.Client.Zone() != "" {
-		return a, fmt.Errorf("the client %q is not an IP address (examples: 192.0.2.1, 2001:db8::1); use --ecs for a prefix", client)
+		return a, fmt.Errorf("client %q is not a valid IP address (examples: 192.0.2.1, 2001:db8::1); use --ecs for a prefix", client)
 	}
 	a.Client = a.Client.Unmap()
 	if ecs == "" {
@@ -50,7 +50,7 @@ func Parse(name, typ, client, ecs string) (a Query, err error) {
 	return a, err
 }
 
-// parsePrefix also accepts a bare address, like dig +subnet.
+// parsePrefix parses a client subnet. Like dig +subnet, it accepts a bare address.
 func parsePrefix(text string) (netip.Prefix, error) {
 	if p, err := netip.ParsePrefix(text); err == nil && !p.Addr().Is4In6() {
 		return p.Masked(), nil
@@ -59,7 +59,7 @@ func parsePrefix(text string) (netip.Prefix, error) {
 		a = a.Unmap()
 		return netip.PrefixFrom(a, a.BitLen()), nil
 	}
-	return netip.Prefix{}, fmt.Errorf("the client subnet %q is not a prefix; use CIDR notation, such as 192.0.2.0/24 or 2001:db8::/56", text)
+	return netip.Prefix{}, fmt.Errorf("client subnet %q is not a valid prefix; use CIDR notation, such as 192.0.2.0/24 or 2001:db8::/56", text)
 }
 
 // ParseDraw parses a random seed in hexadecimal, as shown in a Report, or in decimal.

@@ -16,7 +16,7 @@ type Report struct {
 	Question Question `json:"question"`
 	// Source is "server" for the running server or "files" for offline mode.
 	Source string `json:"source"`
-	// Draw is the random number used, as 0x and 16 digits. Reusing it reproduces the answer.
+	// Draw is the random seed in hexadecimal. Reusing it reproduces the answer.
 	Draw string `json:"draw"`
 	// Zone is null if no zone contains the name.
 	Zone   *Zone  `json:"zone"`
@@ -35,7 +35,7 @@ type Report struct {
 
 // Question identifies the query and its client.
 type Question struct {
-	Name   string `json:"name"`   // with its trailing dot
+	Name   string `json:"name"`   // fully qualified
 	Type   string `json:"type"`   // mnemonic or TYPEnnn
 	Client string `json:"client"` // source address
 	ECS    string `json:"ecs"`    // EDNS Client Subnet prefix, if any
@@ -45,7 +45,7 @@ type Question struct {
 type Zone struct {
 	Name   string `json:"name"`
 	Serial uint32 `json:"serial"`
-	// State is "serving", or "not-ready" if there is nothing to serve.
+	// State is "serving", or "not-ready" if the zone is not loaded.
 	State   string `json:"state"`
 	Signed  bool   `json:"signed"`
 	Steered bool   `json:"steered"` // the zone has steering records
@@ -54,7 +54,8 @@ type Zone struct {
 // Client describes the address used for steering.
 type Client struct {
 	Address string `json:"address"`
-	// Origin is the origin of the address: "source" or "ecs". Why explains it.
+	// Origin is "source" if Address is the query's source address, or "ecs" if it comes from the
+	// client subnet. Why gives the reason.
 	Origin string `json:"whence"`
 	Why    string `json:"why"`
 	// Place is the client's location, or null without geolocation data.
@@ -66,7 +67,7 @@ type Place struct {
 	Known       bool   `json:"known"`
 	Country     string `json:"country"`     // ISO 3166-1
 	Continent   string `json:"continent"`   // AF, AN, AS, EU, NA, OC or SA
-	Subdivision string `json:"subdivision"` // ISO 3166-2, "US-CA"
+	Subdivision string `json:"subdivision"` // ISO 3166-2, such as "US-CA"
 	City        string `json:"city"`
 	// At is latitude and longitude in degrees, or null.
 	At  *[2]float64 `json:"at"`
@@ -78,20 +79,21 @@ type Place struct {
 	Date     string `json:"date"` // empty if unknown
 	// Network is the widest prefix around the address that has the same location.
 	Network string `json:"network"`
-	// Point is where At comes from: "source", "city", "subdivision", "country" or "".
+	// Point indicates how the coordinates in At were derived: "source", "city", "subdivision",
+	// "country" or "".
 	Point towns.Basis `json:"point"`
 	// Note explains why a public resolver has no location.
 	Note string `json:"note"`
 }
 
-// Lookup is a name that was looked up.
+// Lookup is the result of looking up one name while resolving the query.
 type Lookup struct {
 	Name string `json:"name"`
 	// Found is "name", "wildcard", "delegation", "dname" or "nothing". At is the matching name, or
 	// the closest encloser if nothing matched (RFC 4592 3.3.1).
 	Found string `json:"found"`
 	At    string `json:"at"`
-	// Types lists the record types at that name.
+	// Types lists the record types present at the matching name.
 	Types []string `json:"types"`
 }
 
@@ -113,12 +115,14 @@ type Choice struct {
 	// Active is the active failover target. It is null for other policies, or if none has been
 	// chosen yet.
 	Active *Active `json:"active"`
-	// Ranking is the order of the sites for this client, if any.
+	// Ranking lists the sites in order of preference for this client. It is empty if the sites were
+	// not ranked.
 	Ranking []Ranked `json:"ranking"`
-	// RankingWhy explains the ranking or its absence.
+	// RankingWhy explains how the sites were ranked, or why they were not.
 	RankingWhy string `json:"ranking-why"`
 	Steps      []Step `json:"steps"`
-	// Drawn is set if the pick was random. Otherwise the same client gets the same answer.
+	// Drawn is true if the records were chosen at random. Otherwise a given client always gets the
+	// same answer.
 	Drawn bool  `json:"drawn"`
 	TTL   TTL   `json:"ttl"`
 	Scope Scope `json:"scope"`
@@ -133,21 +137,22 @@ type Active struct {
 	Next  string    `json:"next"`
 }
 
-// Ranked is a site in the ranking.
+// Ranked describes one site in Choice.Ranking.
 type Ranked struct {
 	Site string `json:"site"`
-	Zone string `json:"zone"` // declaring zone
-	// By is the deciding tag, such as "country=US", or else "distance" or "nothing".
+	Zone string `json:"zone"` // zone that declares the site
+	// By is the reason for the site's rank: a matching tag such as "country=US", "distance" or
+	// "nothing".
 	By string   `json:"by"`
 	Km *float64 `json:"km"` // straight-line distance, or null if unknown
-	// RouteKm is the estimated length of the route, by which sites are ranked.
+	// RouteKm is the estimated network route length, which is used to rank sites.
 	RouteKm *float64 `json:"route-km"`
 	Via     string   `json:"via"` // the route's first hub, or empty if direct
 	// Home is set if only the client's country is known and the site is in it.
 	Home bool `json:"home"`
 }
 
-// Step is one stage of the selection.
+// Step is one stage of record selection, with the items that it kept and removed.
 type Step struct {
 	// Step is "members", "not-drained", "live", "sites", "spread", "pick",
 	// "answers" or "order".
@@ -167,8 +172,8 @@ type Item struct {
 	Floor *Floor `json:"floor"`
 	// Share is the percentage chance of coming first, or null if the pick is not random.
 	Share *float64 `json:"share"`
-	// Takes is the percentage of its clients that the item accepts. It is null unless this client
-	// was diverted because the item is over capacity or ramping up.
+	// Takes is the percentage of its usual clients that the site or node currently accepts. It is
+	// null unless this client was diverted because the site or node is over capacity or recovering.
 	Takes *float64 `json:"takes"`
 }
 

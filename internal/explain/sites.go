@@ -31,7 +31,7 @@ func (ch *chain) pass(st steer.Stage) Step {
 		if ch.r.Shared() && ch.m.ActiveStep(ch.r) >= 0 {
 			what = "the active target is not up"
 		}
-		s.Note += "; " + what + "; retrying without the live node minimum (floor=)"
+		s.Note += "; " + what + "; retrying without a minimum number of live nodes (floor=)"
 	}
 	switch {
 	case len(ch.r.Order()) > 0:
@@ -44,7 +44,7 @@ func (ch *chain) pass(st steer.Stage) Step {
 	return s
 }
 
-// considered returns the last matching trace entry of a stage, or nil.
+// considered returns the last trace entry in stage st that satisfies match, or nil.
 func (ch *chain) considered(st steer.Stage, match func(*steer.TraceStep) bool) *steer.TraceStep {
 	for i := len(ch.choice.Steps) - 1; i >= 0; i-- {
 		if x := &ch.choice.Steps[i]; x.Stage == st && match(x) {
@@ -77,7 +77,7 @@ func (ch *chain) inOrder(s *Step, st steer.Stage) {
 		list = append(list, tried{ch.siteItem(k.Site), ch.site(st, k.Site)})
 	}
 	if !s.addCandidates(list, false) && len(ch.choice.Candidates) > 0 && st == ch.stage() {
-		s.Note += "; none of them is up: using records without a site"
+		s.Note += "; no site is up: using records that belong to no site"
 	}
 }
 
@@ -137,7 +137,8 @@ func (ch *chain) failover(s *Step, st steer.Stage) {
 	s.addCandidates(list, true)
 }
 
-// unranked lists the sites when they are not ranked, so several can serve at once.
+// unranked adds the sites to s when there is no ranking, in which case the answer may include
+// several sites.
 func (ch *chain) unranked(s *Step, st steer.Stage) {
 	if ch.r.Ranks() {
 		s.Note += ", client location unknown"
@@ -166,7 +167,6 @@ func (ch *chain) unranked(s *Step, st steer.Stage) {
 	}
 }
 
-// hasCandidate reports whether a site has a candidate.
 func (ch *chain) hasCandidate(id steer.SiteID) bool {
 	name := ch.m.SiteName(ch.r, id)
 	return slices.ContainsFunc(ch.choice.Candidates, func(i uint16) bool { return ch.members[i].Site == name })
@@ -179,7 +179,7 @@ func (ch *chain) emptySiteReason(id steer.SiteID) string {
 	return "has no live record"
 }
 
-// aliases returns the steps for a policy with cname=.
+// aliases explains the selection of a CNAME by a policy with cname=.
 func (ch *chain) aliases() []Step {
 	s := ch.pass(steer.Normal)
 	a := newStep("answers", "the default CNAME: no site was chosen")

@@ -45,7 +45,7 @@ www._steer TXT "v=steer1"
 		return c.Steps[i], c.Scope
 	}
 	s, scope := spread()
-	if len(s.In) != 2 || len(s.Out) != 0 || !strings.Contains(s.Note, "nothing is over capacity") {
+	if len(s.In) != 2 || len(s.Out) != 0 || !strings.Contains(s.Note, "no site or node is over capacity") {
 		t.Errorf("nothing is full: %+v", s)
 	}
 	if scope.Length != 24 || !strings.Contains(scope.Why, "one network at a time") {

@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// maxListed limits each list in the tree. JSON output is not truncated.
+// maxListed is the maximum number of items per list in text output. JSON output is not truncated.
 const maxListed = 20
 
 // Text writes the report as a human-readable tree, optionally in colour.
@@ -249,7 +249,7 @@ func (a *Answer) branch() branch {
 	if a.AA {
 		b.text += ", authoritative"
 	}
-	b.text += fmt.Sprintf(", %d octets", a.Octets)
+	b.text += fmt.Sprintf(", %d bytes", a.Octets)
 	if a.Truncated {
 		b.text += ", over TCP (the UDP response was truncated)"
 	}

@@ -7,12 +7,12 @@ import (
 	"geodns/internal/plain"
 )
 
-// branch is a line of the tree and its children.
+// branch is a node in the output tree, printed as one line.
 type branch struct {
 	mark, markStyle string // "+" or "-"
 	key             string // aligned with the keys of its siblings
 	text            string
-	style           string // applies to text
+	style           string // colour code for the text field
 	children        []branch
 }
 
@@ -27,7 +27,7 @@ const (
 	yellow = "33"
 )
 
-// painter writes a tree.
+// painter renders the output tree, optionally in colour.
 type painter struct {
 	on  bool
 	out strings.Builder

@@ -42,7 +42,7 @@ func (e *explainer) indirection(i int) string {
 	case s.Found == resolver.FoundDNAME && more:
 		return fmt.Sprintf("the DNAME at %s redirects %s to %s", wire.NameString(s.At), name, e.next(i))
 	case more:
-		return fmt.Sprintf("the CNAME of %s points to %s", name, e.next(i))
+		return fmt.Sprintf("the CNAME at %s points to %s", name, e.next(i))
 	}
 	return ""
 }
@@ -57,27 +57,27 @@ func (e *explainer) end() string {
 	case resolver.NotOurs:
 		return "no zone served here contains the name"
 	case resolver.NotReady:
-		return "the zone is configured but unavailable: its file is broken, or has not been loaded yet"
+		return "the zone is configured but unavailable: its file has errors or has not been loaded yet"
 	case resolver.NXDomain:
 		text := wire.NameString(s.Name) + " doesn't exist; its closest existing ancestor, " + wire.NameString(s.At) + ", has no wildcard"
 		if e.hidden(s.Name) {
-			text = wire.NameString(s.Name) + " is below a steering name, visible only to queries signed with a key that may transfer the zone"
+			text = wire.NameString(s.Name) + " is in a steering subtree, which is visible only to queries signed with a key authorised for zone transfers"
 		}
 		return text
 	case resolver.NotAllowed:
-		return "steering records are shown only to queries signed with a key that may transfer the zone"
+		return "steering records are shown only to queries signed with a key authorised for zone transfers"
 	case resolver.Referral:
 		return wire.NameString(s.At) + " is delegated: the response is a referral"
 	case resolver.Outside:
 		text := "the alias points outside the zone, so the answer ends there"
 		if e.steered(s.Name) {
-			text = "the CNAME of " + wire.NameString(s.Name) + " is steered; " + text
+			text = "the CNAME at " + wire.NameString(s.Name) + " is steered; " + text
 		}
 		return text
 	case resolver.Loop:
 		return "the alias chain loops or is too long"
 	case resolver.TooLong:
-		return "the DNAME produces a name longer than 255 octets (RFC 6672 2.2)"
+		return "the DNAME produces a name longer than 255 bytes (RFC 6672 2.2)"
 	case resolver.NoWriter:
 		return noWriterWhy
 	case resolver.NoData:
@@ -101,22 +101,22 @@ func (e *explainer) noData(s *resolver.Step, typ string) string {
 	if len(types) == 0 {
 		return wire.NameString(s.Name) + " has no records: it exists because there are names below it (an empty non-terminal)"
 	}
-	return fmt.Sprintf("%s has %s, but no %s", wire.NameString(s.At), strings.Join(types, ", "), typ)
+	return fmt.Sprintf("%s has %s, but no %s records", wire.NameString(s.At), strings.Join(types, ", "), typ)
 }
 
 func (e *explainer) answeredWhy(s *resolver.Step, typ string) string {
 	name := wire.NameString(s.Name)
 	if e.trace.Omitted != nil {
-		return fmt.Sprintf("the %s records of %s depend on the client, so only the alias is returned; the resolver queries its target separately (RFC 7871 7.2.1)",
+		return fmt.Sprintf("the %s records for %s depend on the client, so only the alias is returned; the resolver queries its target separately (RFC 7871 7.2.1)",
 			wire.TypeString(e.trace.OmittedType), wire.NameString(e.trace.Omitted))
 	}
 	switch {
 	case e.steered(s.Name):
-		return "the " + typ + " records of " + name + " are steered"
+		return "the " + typ + " records for " + name + " are steered"
 	case e.asked.Type == wire.TypeANY && len(e.answer.Answer) > 0 && e.answer.Answer[0].Type == "HINFO" && !slices.Contains(lookupOf(s).Types, "HINFO"):
 		return "the name is steered, and ANY would return client-specific records: a HINFO is returned instead (RFC 8482 4.2)"
 	case s.Found == resolver.FoundDNAME:
-		return fmt.Sprintf("the DNAME at %s synthesises the CNAME of %s", wire.NameString(s.At), name)
+		return fmt.Sprintf("the DNAME at %s synthesises a CNAME for %s", wire.NameString(s.At), name)
 	case e.trace.Zone.Steering == nil:
 		return "the records come from the zone, which has no steering"
 	}
@@ -141,9 +141,9 @@ func (e *explainer) scope() Scope {
 	last := len(e.trace.Choices) - 1
 	switch {
 	case !s.Sent:
-		s.Why = "the query has no client subnet, so none is returned"
+		s.Why = "the query has no client subnet, so no scope is returned"
 	case !byECS:
-		s.Why = "the client subnet is /0, and so is the scope"
+		s.Why = "the client subnet is /0, so the scope is also /0"
 	case e.trace.Omitted != nil && last < 0:
 		s.Why = "the alias is the same for all clients"
 	case last < 0:
@@ -154,7 +154,7 @@ func (e *explainer) scope() Scope {
 	return s
 }
 
-// choiceScope returns the scope of one choice, even if it is not sent.
+// choiceScope returns the ECS scope of one steering choice, even if the query has no client subnet.
 func (e *explainer) choiceScope(c *resolver.Choice) Scope {
 	s := Scope{Sent: c.ByECS, Length: int(c.Result.Scope)}
 	r := c.Rule
@@ -177,7 +177,7 @@ func (e *explainer) choiceScope(c *resolver.Choice) Scope {
 		s.Why = fmt.Sprintf("policy=%s, pick=%s doesn't depend on the client", r.PolicyName(), r.PickName())
 	}
 	if source := e.asked.ECS.Bits(); c.ByECS && s.Length > source {
-		s.Why += fmt.Sprintf("; the client subnet /%d is wider than that, so its first address was used", source)
+		s.Why += fmt.Sprintf("; the client subnet /%d is wider than the scope, so its first address was used", source)
 	}
 	return s
 }
