@@ -20,7 +20,7 @@ type Client struct {
 	// Weight is the client's fraction of all IPv4 addresses with a known country, or of the logged
 	// queries. Weights add up to 1.
 	Weight float64 `json:"weight"`
-	// Questions is the client's number of logged queries.
+	// Questions is the number of logged queries from this client.
 	Questions uint64 `json:"questions,omitempty"`
 
 	at steer.Client
@@ -29,7 +29,7 @@ type Client struct {
 // Limits on the locations in a forecast.
 const (
 	placesPerCountry = 4
-	maxOwn           = 256 // operator-defined networks
+	maxOwn           = 256 // maximum number of custom networks per country
 	minPrefix        = 24  // shortest prefix used to represent a location
 )
 
@@ -37,7 +37,7 @@ const (
 type area struct {
 	number    uint32
 	addresses uint64
-	first     uint32 // first address of its widest prefix
+	first     uint32 // first address of the location's largest prefix
 	bits      uint8
 }
 

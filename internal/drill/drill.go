@@ -1,10 +1,9 @@
-// Package drill owns rehearsals of a site outage: the forecast of where answers would go (Plan),
-// the simulated loss, which only makes the site's probes fail (Loss), and the measurements taken
-// during it (Runner).
+// Package drill owns simulated site outages. Plan forecasts where clients would be sent, Loss makes
+// the site's probes fail, and Runner measures the effect.
 //
-// Invariant: a drill changes only probe results. The normal serving code derives verdicts, answers
-// and TTLs from them, as if the site's link were cut. A Plan changes nothing. Only one drill runs
-// at a time, it ends automatically, and none of its effects survive a restart.
+// Invariant: a drill changes only probe results. The normal serving code derives health states,
+// answers and TTLs from them, as if the site had lost connectivity. A Plan changes nothing. Only
+// one drill runs at a time, it ends automatically, and none of its effects survive a restart.
 package drill
 
 import (
@@ -20,7 +19,7 @@ import (
 	"geodns/internal/world"
 )
 
-// Site selects the site whose outage is simulated, by label, in one zone or in all zones.
+// Site identifies the site whose outage is simulated.
 type Site struct {
 	Name string // in lower case
 	Zone string // declaring zone with a trailing dot, or "" for all zones
@@ -42,11 +41,11 @@ func (s *Site) covers(zone, name string) bool {
 	return name == s.Name && (s.Zone == "" || strings.EqualFold(zone, s.Zone))
 }
 
-// Input is the input shared by forecasts and drills.
+// Input is the server state that forecasts and drills start from.
 type Input struct {
 	World *world.World
-	// Refused reports whether an address in a zone may not be probed. own is true if the zone has a
-	// record with that address.
+	// Refused reports whether probing an address is forbidden. own is true if the zone has a record
+	// with that address.
 	Refused func(a netip.Addr, own bool) bool
 	Now     time.Time
 }

@@ -18,8 +18,7 @@ type Outcome struct {
 	Sites []SiteShare `json:"sites"`
 	// Stage is the stage of the fallback chain that produced the answer. See geodns explain.
 	Stage string `json:"stage"`
-	// Records lists the records that may be returned, sorted. If they vary between the group's
-	// clients, they are those for the first client.
+	// Records is the sorted list of records that may be returned to the group's first client.
 	Records []string `json:"records"`
 
 	shares map[int]float64 // keyed by index in Program.Sites, or -1 for no site

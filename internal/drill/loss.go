@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 )
 
-// FailureMode is the failure mode that a drill simulates.
+// FailureMode selects how probes fail during a drill.
 type FailureMode string
 
 // HowTimeout simulates a cut link, which drops packets. HowRefused simulates an orderly shutdown,
@@ -34,7 +34,6 @@ type lost struct {
 	kept  atomic.Uint64 // number of intercepted probes
 }
 
-// siteNet is one of a site's networks.
 type siteNet struct {
 	prefix netip.Prefix
 	lost   bool
@@ -59,8 +58,8 @@ func (l *Loss) Lost(a netip.Addr) bool {
 	return now != nil && now.holds(a)
 }
 
-// Touched reports whether an address's verdict may still be affected by a drill, even a finished
-// one. Such verdicts must not be saved.
+// Touched reports whether an address's health state may still reflect a current or past drill. Such
+// states must not be persisted.
 func (l *Loss) Touched(a netip.Addr) bool {
 	x := l.before.Load()
 	return x != nil && x.holds(a)
@@ -73,8 +72,9 @@ type Result struct {
 	Over bool
 }
 
-// Intercept intercepts a probe. If lost is true, the caller must send nothing to the address and use r
-// instead. Intercept blocks as long as the failing probe would, so ctx must carry the probe's timeout.
+// Intercept simulates a failed probe if the address is part of the outage. In that case lost is
+// true, and the caller must use r instead of probing. Intercept blocks as long as the failing probe
+// would, so ctx must carry the probe's timeout.
 func (l *Loss) Intercept(ctx context.Context, a netip.Addr) (r Result, lost bool) {
 	now := l.now.Load()
 	if now == nil || !now.holds(a) {
@@ -86,7 +86,7 @@ func (l *Loss) Intercept(ctx context.Context, a netip.Addr) (r Result, lost bool
 		select {
 		case <-ctx.Done():
 		case <-now.over:
-			return Result{Reason: "drill: " + now.site + " is no longer lost", Over: true}, true
+			return Result{Reason: "drill: " + now.site + " has been restored", Over: true}, true
 		}
 	}
 	return r, true
@@ -102,10 +102,9 @@ func (l *Loss) begin(x *lost) bool {
 	return true
 }
 
-// forget records that all verdicts reflect real probes again.
+// forget clears the last outage once all health states reflect real probes again.
 func (l *Loss) forget() { l.before.Store(nil) }
 
-// finish ends the outage.
 func (l *Loss) finish(x *lost) {
 	if l.now.CompareAndSwap(x, nil) {
 		close(x.over)

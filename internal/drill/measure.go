@@ -16,7 +16,7 @@ import (
 const (
 	// MaxWatched is the maximum number of names sampled.
 	MaxWatched = 200
-	maxClients = 8 // per name
+	maxClients = 8 // sample clients per name
 	fewDraws   = 4
 	manyDraws  = 16
 	// lookEvery is how often to poll for a new World. sampleEvery is how often to sample an
@@ -39,7 +39,7 @@ type watch struct {
 	plan    *Name
 	x       *subject
 	clients []steer.Client
-	// known maps record data to its origin.
+	// known maps each record's RDATA to its site.
 	known  map[string]origin
 	leaves bool // the plan predicts that the site drops out of all answers
 	counts [phases]map[string]uint64
@@ -55,7 +55,7 @@ type watch struct {
 // origin is the site a record belongs to.
 type origin struct {
 	site string
-	lost bool // the outage affects the record and a check will detect that
+	lost bool // the record is part of the outage and has a health check
 }
 
 func newWatch(n *Name) *watch {
@@ -143,7 +143,8 @@ func (s *sampler) sample(w *world.World, now time.Time, since time.Duration, ph 
 	}
 }
 
-// note records whether any client was sent to the site.
+// note updates the times at which the site left the answers and returned to them. leads is true if
+// the current sample included the site.
 func (x *watch) note(leads bool, since time.Duration, ph phase) {
 	switch {
 	case ph == during && leads:
@@ -216,7 +217,7 @@ func (s *sampler) ask(w *world.World, x *watch, c *steer.Client, ph phase) (lead
 	return leads
 }
 
-// noData replaces the site name for empty answers.
+// noData is the placeholder site name under which empty answers are counted.
 const noData = "no data"
 
 // each calls f with each record's data, in answer order.
@@ -236,7 +237,7 @@ func each(set *wire.Set, f func(data []byte)) {
 	}
 }
 
-// recent returns the answers since the last call, summed over all names.
+// recent returns the answer counts per site since the last call, summed over all names.
 func (s *sampler) recent() []Answers {
 	sum := map[string]uint64{}
 	for _, x := range s.watches {
@@ -248,7 +249,8 @@ func (s *sampler) recent() []Answers {
 	return answersOf(sum)
 }
 
-// progress counts the evaluated names, those that have failed over and those that have recovered.
+// progress returns how many names are expected to fail over, how many have done so and how many
+// have recovered.
 func (s *sampler) progress() (names, gone, back int) {
 	for _, x := range s.watches {
 		if !x.judged() {
@@ -273,7 +275,8 @@ func (s *sampler) allRecovered() bool {
 	return !slices.ContainsFunc(s.watches, func(x *watch) bool { return x.back < 0 })
 }
 
-// result evaluates one name. lasted is the duration of the outage.
+// result summarises the measurements for one name and decides whether it failed over in time.
+// lasted is the duration of the outage.
 func (x *watch) result(lasted time.Duration) Measured {
 	n := x.plan
 	promise := time.Duration(n.Converge.Server * float64(time.Second))
@@ -284,7 +287,7 @@ func (x *watch) result(lasted time.Duration) Measured {
 	}
 	switch {
 	case n.Converge.Server == 0:
-		m.Verdict, m.Why = NotJudged, "no check covers this name's records at the site"
+		m.Verdict, m.Why = NotJudged, "no health check covers this name's records at the site"
 	case !x.leaves:
 		m.Verdict, m.Why = NotJudged, "no other node is live: "+n.Then
 	case x.gone >= 0 && x.gone <= promise:

@@ -23,7 +23,8 @@ type Plan struct {
 	// Zones lists the zones that declare the site, and Nets lists its prefixes.
 	Zones []string `json:"zones"`
 	Nets  []string `json:"nets"`
-	// Source is the forecast's input: "server" or "files".
+	// Source is "server" if the forecast comes from a running server, or "files" if it comes from
+	// zone files.
 	Source string    `json:"source"`
 	At     time.Time `json:"at"`
 	// Targets counts the probed targets that would become unreachable.
@@ -76,8 +77,8 @@ type Name struct {
 	// answers.
 	At        int `json:"at-site"`
 	Unnoticed int `json:"unnoticed"`
-	// Lost is true if the name loses its last live node. Then describes the fallback, and is empty
-	// if a node stays live.
+	// Lost is true if the name loses its last live node. The Then field describes the fallback
+	// answer, and is empty if a node stays live.
 	Lost bool   `json:"lost"`
 	Then string `json:"then"`
 	// Moves describes the effect on clients, for address records only.
@@ -130,7 +131,8 @@ type Options struct {
 	Table *place.Table
 	// PerSecond is the measured total query rate, or 0 if unknown.
 	PerSecond float64
-	// Log supplies the clients. If it is nil, each country is sampled instead.
+	// Log is a query log to take the clients from. If it is nil, sample clients from every country
+	// are used.
 	Log *Log
 }
 
@@ -189,7 +191,7 @@ type planner struct {
 	loads loads
 }
 
-// declared fills in the site's zones and networks.
+// declared adds the site's networks, and the zones that declare it, to the plan.
 func (p *planner) declared() {
 	for _, st := range p.s.zones {
 		for i, lost := range st.loss.Sites {
@@ -223,7 +225,7 @@ func (p *planner) names(subjects []*subject, clients []Client, logged map[asked]
 		order[i] = i
 	}
 	slices.SortStableFunc(order, func(a, b int) int { return cmp.Compare(list[a].rank(), list[b].rank()) })
-	asks := 0 // names that contribute to the loads
+	asks := 0 // number of names that count towards site load
 	for _, i := range order[:min(len(order), MaxNames)] {
 		if subjects[i].rule.Kind() == steer.Addresses {
 			asks++
@@ -257,7 +259,7 @@ func (p *planner) names(subjects []*subject, clients []Client, logged map[asked]
 	}
 }
 
-// others adds the logged queries for unaffected names to the loads.
+// others adds the logged queries for unaffected names to each site's load.
 func (p *planner) others(subjects []*subject, logged map[asked][]Client) {
 	for _, x := range subjects {
 		delete(logged, asked{x.rule, x.typ})
@@ -279,7 +281,7 @@ func (p *planner) others(subjects []*subject, logged map[asked][]Client) {
 	}
 }
 
-// rank orders names by severity, worst first.
+// rank returns a sort key that puts the worst-affected names first.
 func (n *Name) rank() int {
 	switch {
 	case n.Lost:
@@ -306,7 +308,7 @@ func (p *planner) count(n *Name) {
 	}
 }
 
-// name returns the part of a forecast that doesn't depend on clients.
+// name builds the forecast for one steered name, except for the per-client results in Moves.
 func (p *planner) name(x *subject) Name {
 	before, after := x.census(p.s, p.f.chooser)
 	n := Name{
@@ -314,7 +316,7 @@ func (p *planner) name(x *subject) Name {
 		Before: countOf(&before), After: countOf(&after), Moves: []Move{},
 	}
 	n.At, n.Unnoticed = x.at()
-	// An alias is never lost, because it falls back to its static CNAME.
+	// A steered CNAME always has an answer, because it falls back to the static record.
 	n.Lost = before.Live > 0 && after.Live == 0 && x.rule.Kind() != steer.Aliases
 	if after.Live == 0 && x.rule.Kind() != steer.Aliases {
 		n.Then = describeFallback(x.rule.Spec, &after)
@@ -342,7 +344,8 @@ func describeFallback(spec *record.Steer, c *steer.Census) string {
 	return "all records are served as if they were live (empty=all)"
 }
 
-// converge returns the worst-case time until no cache points to the lost site.
+// converge returns the worst-case time until all cached answers that point to the failed site have
+// expired.
 func (x *subject) converge(name string) Converge {
 	c := Converge{Name: name}
 	within := time.Duration(0)
@@ -360,7 +363,7 @@ func (x *subject) converge(name string) Converge {
 	return c
 }
 
-// asked identifies the rule and type that answer a query.
+// asked is a map key that groups logged queries by steering rule and record type.
 type asked struct {
 	rule *steer.Rule
 	typ  wire.Type

@@ -93,7 +93,7 @@ func ReadLog(in io.Reader, file string) (*Log, error) {
 		l.Queries[i].Count++
 	}
 	if err := lines.Err(); err != nil {
-		return nil, fmt.Errorf("cannot read %s after %d lines: %w", file, l.Lines+l.Skipped, err)
+		return nil, fmt.Errorf("reading %s failed after %d lines: %w", file, l.Lines+l.Skipped, err)
 	}
 	if l.Lines == 0 {
 		if l.Skipped == 0 {
@@ -160,7 +160,8 @@ func readBIND(before, after string) (x logged, err error) {
 	}
 	if _, ecs, ok := strings.Cut(after, "[ECS "); ok {
 		ecs, _, _ = strings.Cut(ecs, "]")
-		// The format is address/source/scope. A source length of 0 identifies no client.
+		// The format is address/source/scope. A source length of 0 means that the client opted out
+		// of ECS.
 		if i := strings.LastIndexByte(ecs, '/'); i > 0 && !strings.HasSuffix(ecs[:i], "/0") {
 			client = ecs[:i]
 		}
@@ -172,7 +173,7 @@ func readBIND(before, after string) (x logged, err error) {
 	return x, x.set(client, f[0], f[2])
 }
 
-// Clients are merged at these prefix lengths.
+// Logged clients are grouped into networks with these prefix lengths.
 const (
 	clientBits4 = 24
 	clientBits6 = 56

@@ -58,7 +58,7 @@ func TestReadLogWhole(t *testing.T) {
 	if _, err := ReadLog(strings.NewReader("# nothing\n"), "q"); err == nil || err.Error() != "q contains no queries" {
 		t.Errorf("an empty log: %v", err)
 	}
-	if _, err := ReadLog(strings.NewReader(strings.Repeat("x", maxLine+1)), "q"); err == nil || !strings.Contains(err.Error(), "cannot read") {
+	if _, err := ReadLog(strings.NewReader(strings.Repeat("x", maxLine+1)), "q"); err == nil || !strings.Contains(err.Error(), "failed after") {
 		t.Errorf("an endless line: %v", err)
 	}
 	text.Reset()

@@ -4,8 +4,8 @@ import "time"
 
 // Event is one progress message from a running drill. One of its fields is set.
 type Event struct {
-	// Plan is sent first. Refused accompanies it if the drill won't start because names would lose
-	// their last live node.
+	// Plan is set in the first event. Refused is also set if the drill cannot start because a name
+	// would lose its last live node.
 	Plan    *Plan   `json:"plan,omitempty"`
 	Refused bool    `json:"refused,omitempty"`
 	Begun   *State  `json:"begun,omitempty"`
@@ -43,7 +43,7 @@ type Tick struct {
 	PerSecond float64 `json:"per-second"`
 }
 
-// Answers counts the answers that listed a site first.
+// Answers is the number of sampled answers whose first record belongs to Site.
 type Answers struct {
 	Site string `json:"site"` // site label, "no data", or empty for a record without a site
 	N    uint64 `json:"n"`
@@ -70,7 +70,7 @@ type Report struct {
 // OK reports whether both failover and recovery succeeded.
 func (r *Report) OK() bool { return r.Held && r.Back }
 
-// The possible verdicts for a name.
+// Values of Measured.Verdict.
 const (
 	Held      = "held"       // the site was removed from answers in time
 	Broken    = "broken"     // the site was not removed in time

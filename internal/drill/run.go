@@ -58,14 +58,14 @@ type Runner struct {
 
 	mu     sync.Mutex
 	now    *drill // the running drill, or nil
-	closed string // if set, why new drills are refused
+	closed string // reason for refusing new drills; empty until Close
 }
 
 type drill struct {
 	state State
 	plan  *Plan
 	sampler
-	stop   chan string // reasons to stop; the first one wins
+	stop   chan string // receives the reason for each stop request
 	events chan Event
 }
 
@@ -87,7 +87,7 @@ func (r *Runner) input() Input {
 	return Input{World: r.server.World(), Refused: r.server.Refused, Now: time.Now()}
 }
 
-// Now returns the running drill and whether there is one.
+// Now returns the state of the running drill, or false if none is running.
 func (r *Runner) Now() (State, bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -97,8 +97,8 @@ func (r *Runner) Now() (State, bool) {
 	return r.now.state, true
 }
 
-// Stop ends the running drill and returns it, or false if there is none. The report goes to the
-// caller of Run.
+// Stop ends the running drill and returns its state, or false if none is running. The final report
+// is delivered to the caller of Run.
 func (r *Runner) Stop(why string) (State, bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -117,7 +117,7 @@ func (r *Runner) Close(why string) {
 	r.mu.Lock()
 	r.closed = why
 	r.mu.Unlock()
-	// The second call ends the wait for recovery.
+	// The first Stop ends the outage, and the second ends the wait for recovery.
 	r.Stop(why)
 	r.Stop(why)
 }
@@ -228,7 +228,7 @@ func (r *Runner) execute(ctx context.Context, d *drill, x *lost) {
 	d.events <- Event{Report: report}
 }
 
-// phase samples until the deadline or an earlier stop, and returns why it ended.
+// phase samples answers until the outage or recovery phase ends, and returns the reason it ended.
 func (r *Runner) phase(ctx context.Context, d *drill, ph phase, until time.Time) string {
 	begin := time.Now()
 	if ph == during {
@@ -261,7 +261,7 @@ func (r *Runner) phase(ctx context.Context, d *drill, ph phase, until time.Time)
 	}
 }
 
-// emit queues a tick, or drops it if the reader is behind.
+// emit queues a progress event, or drops it if the reader has fallen behind.
 func (d *drill) emit(since, left time.Duration, ph phase, perSecond float64) {
 	t := Tick{Seconds: since.Seconds(), Left: left.Seconds(), Over: ph == after, Answers: d.recent(), PerSecond: perSecond}
 	t.Names, t.Gone, t.Back = d.progress()
@@ -270,7 +270,7 @@ func (d *drill) emit(since, left time.Duration, ph phase, perSecond float64) {
 	}
 }
 
-// recoveryTimeout returns how long recovery can take with maximum damping.
+// recoveryTimeout returns the worst-case recovery time, assuming maximum flap damping.
 func (d *drill) recoveryTimeout() (most time.Duration) {
 	for _, w := range d.watches {
 		for i, away := range w.x.loss.Targets {

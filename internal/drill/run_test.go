@@ -222,7 +222,7 @@ func TestRun(t *testing.T) {
 				t.Errorf("%s was answered: %+v", name, m)
 			}
 		}
-		if m := of(t, r, "blind"); m.Verdict != NotJudged || !strings.Contains(m.Why, "no check covers") {
+		if m := of(t, r, "blind"); m.Verdict != NotJudged || !strings.Contains(m.Why, "no health check covers") {
 			t.Errorf("blind: %+v", m)
 		}
 		if _, on := th.runner.Now(); on || th.loss.Touched(netip.MustParseAddr("192.0.2.10")) {

@@ -10,8 +10,8 @@ import (
 	"geodns/internal/world"
 )
 
-// scene models the served zones before and after a site outage. It binds copies of the zones to
-// private verdicts in which the site's targets are down, so live answers are unaffected.
+// scene models the served zones before and after a site outage. It works on copies of the steering
+// and health state, so real answers are unaffected.
 type scene struct {
 	site          Site
 	zones         []*stage
@@ -97,7 +97,7 @@ func typesOf(r *steer.Rule) []wire.Type {
 	return slices.DeleteFunc(steerable(), func(t wire.Type) bool { return !r.Steers(t) })
 }
 
-// subject is a steered name and type.
+// subject is a steered RRset for which a forecast is made.
 type subject struct {
 	*stage
 	rule  *steer.Rule
@@ -115,7 +115,8 @@ func (st *stage) subject(r *steer.Rule, t wire.Type) *subject {
 
 func (x *subject) name() string { return wire.NameString(x.owner) }
 
-// at counts the records at the lost sites, and those among them whose failure would go undetected.
+// at returns the number of records at the failed site, and how many of them no health check would
+// mark down.
 func (x *subject) at() (away, unnoticed int) {
 	if x.rule.Kind() == steer.Aliases {
 		// Alias targets are not probed.
@@ -143,7 +144,6 @@ func (x *subject) touched() bool {
 	return away > 0 || slices.ContainsFunc(x.fates, func(f steer.Fate) bool { return f.Noticed })
 }
 
-// records returns the subject's RRset.
 func (x *subject) records() (records []byte, ttl uint32) {
 	n, ok := x.served.Zone.Find(x.owner)
 	if !ok {
@@ -177,7 +177,7 @@ func (x *subject) census(s *scene, c *steer.Chooser) (before, after steer.Census
 	return pick(x.before, s.before), pick(x.after, s.after)
 }
 
-// subjects returns every name and type that is affected or matches wanted.
+// subjects returns the steered RRsets that are affected by the outage or selected by wanted.
 func (s *scene) subjects(wanted func(*subject) bool) (list []*subject) {
 	for _, st := range s.zones {
 		for _, r := range st.before.Rules() {
