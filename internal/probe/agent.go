@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	// maxAgent limits an agent's reply, in octets. HAProxy's limit is lower.
+	// maxAgent is the maximum size of an agent's reply, in bytes. HAProxy's limit is lower.
 	maxAgent = 1024
 	// maxWeight is the highest percentage an agent may request.
 	maxWeight = 1000
@@ -82,7 +82,7 @@ func (r *attempt) applyAgentLine(line string) (string, error) {
 	return "reported " + said, nil
 }
 
-// setWeight records a percentage and reports whether it is valid.
+// setWeight parses a weight such as "50%" into the result and reports whether it is valid.
 func (r *attempt) setWeight(w string) bool {
 	n, err := strconv.ParseUint(strings.TrimSuffix(w, "%"), 10, 16)
 	if err != nil || n > maxWeight {

@@ -63,7 +63,7 @@ func TestFile(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "state")
 	to := target(t, netip.AddrPortFrom(loopback4, 0), "type=file; use=state")
 	to.Entry = &Entry{Name: "state", File: name}
-	wantFail(t, ask(t, to, plenty), "the file does not exist")
+	wantFail(t, ask(t, to, plenty), "the status file does not exist")
 	for _, tt := range agentTests {
 		if err := os.WriteFile(name, []byte(tt.line), 0o600); err != nil {
 			t.Fatal(err)
@@ -109,7 +109,7 @@ func TestFileOdd(t *testing.T) {
 	to := target(t, netip.AddrPortFrom(loopback4, 0), "type=file; use=state")
 	to.Entry = &Entry{Name: "state", File: pipe}
 	to.Entry.reading = &fileRead{done: make(chan struct{})}
-	if res := ask(t, to, little); !res.Local || !strings.Contains(res.Reason, "timed out reading the file") {
+	if res := ask(t, to, little); !res.Local || !strings.Contains(res.Reason, "timed out reading the status file") {
 		t.Errorf("%+v", res)
 	}
 }

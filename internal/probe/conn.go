@@ -13,7 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Limits on the octets a target may send in one probe.
+// Limits on the number of bytes a target may send in one probe.
 const (
 	budgetDialog = 64 << 10 // line-based protocols
 	budgetLogin  = 1 << 20  // databases, gRPC
@@ -35,7 +35,8 @@ type conn struct {
 	failure error      // first read or write error
 }
 
-// maxLogout limits the buffered logout message. It fits any form of QUIT inside TLS.
+// maxLogout is the maximum size of the buffered logout message, enough for any protocol's QUIT
+// command plus TLS overhead.
 const maxLogout = 512
 
 // dial connects to the target, once per probe. A library that tries a second connection (to cancel
@@ -218,7 +219,7 @@ func (c *conn) SetDeadline(t time.Time) error      { return c.limit(c.tcp.SetDea
 func (c *conn) SetReadDeadline(t time.Time) error  { return c.limit(c.tcp.SetReadDeadline, t) }
 func (c *conn) SetWriteDeadline(t time.Time) error { return c.limit(c.tcp.SetWriteDeadline, t) }
 
-// limit sets a deadline no later than the context's.
+// limit calls set with t or the context's deadline, whichever is earlier.
 func (c *conn) limit(set func(time.Time) error, t time.Time) error {
 	if at, ok := c.ctx.Deadline(); ok && (t.IsZero() || t.After(at)) {
 		t = at

@@ -188,11 +188,11 @@ func TestMySQLMethodsWithoutNonce(t *testing.T) {
 		{"\xfemysql_clear_password\x00", verified, true, ""},
 		{"\xfemysql_clear_password\x00", &Entry{}, false, "the server requested a cleartext password (mysql_clear_password): add \"tls: verify\" to entry"},
 		{"\xfemysql_clear_password\x00", &Entry{ServerKey: &key.PublicKey}, false, "(mysql_clear_password): add \"tls: verify\" to entry"},
-		{"\xfedialog\x00\x04Password: ", verified, false, `login method "dialog", which is not supported`},
-		{"\xfeauth_gssapi_client\x00", verified, false, `login method "auth_gssapi_client", which is not supported`},
+		{"\xfedialog\x00\x04Password: ", verified, false, `unsupported authentication method "dialog"`},
+		{"\xfeauth_gssapi_client\x00", verified, false, `unsupported authentication method "auth_gssapi_client"`},
 		{"\xfemysql_native_password\x00short", verified, false, "not a MySQL server"},
 		{"\xfesha256_password\x00short", &Entry{ServerKey: &key.PublicKey}, false, "not a MySQL server"},
-		{"\xfe", verified, false, `login method "mysql_old_password", which is not supported`},
+		{"\xfe", verified, false, `unsupported authentication method "mysql_old_password"`},
 		{"garbage", verified, false, "not a MySQL server"},
 	} {
 		s := &hostileMySQL{method: "mysql_native_password", asks: [][]byte{[]byte(tt.ask)}, key: key, tls: a.config(t, time.Hour), got: make(chan []byte, 9)}

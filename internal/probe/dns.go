@@ -13,7 +13,8 @@ import (
 )
 
 const (
-	// udpSize fits in one packet on nearly all networks.
+	// udpSize is the advertised EDNS payload size, which avoids fragmentation on nearly all
+	// networks.
 	udpSize = 1232
 	// maxStray is how many unrelated datagrams a probe tolerates.
 	maxStray = 1000
@@ -54,7 +55,7 @@ func (r *attempt) question() (*dns.Msg, []byte, error) {
 	q.SetEdns0(udpSize, false)
 	wire, err := q.Pack()
 	if err != nil {
-		return nil, nil, local("cannot build the query: %v", err)
+		return nil, nil, local("internal error: cannot build the query: %v", err)
 	}
 	return q, wire, nil
 }
@@ -130,7 +131,7 @@ func (r *attempt) compare(in *dns.Msg) (string, error) {
 	switch {
 	case in.Rcode != int(r.c.Rcode):
 		return "", fmt.Errorf("answered %s", got)
-	// A referral or an empty answer fails: a check of an existing name expects records.
+	// Treat a referral or an empty answer as a failure, since the name is expected to have records.
 	case in.Rcode == dns.RcodeSuccess && len(in.Answer) == 0 && !in.Truncated:
 		return "", errors.New("answered NOERROR with no records")
 	}

@@ -16,13 +16,14 @@ import (
 )
 
 const (
-	// maxOutput limits a program's output, in octets.
+	// maxOutput is the maximum number of bytes a program may write.
 	maxOutput = 64 << 10
-	// maxRead is the number of octets of output that are parsed.
+	// maxRead is how many bytes of output are parsed; the rest is discarded.
 	maxRead = 1024
 )
 
-// MaxRunning limits the concurrent processes per entry, including hung ones.
+// MaxRunning limits the number of concurrent processes, including hung ones, for each configured
+// command.
 const MaxRunning = 256
 
 // The exit codes of Nagios plugins.
@@ -147,7 +148,8 @@ func (r *attempt) await(pid int) (late error) {
 	return late
 }
 
-// output reads the program's output. At the limit it closes the pipe, and the program gets SIGPIPE.
+// output returns the start of the program's output. After maxOutput bytes it closes the pipe, so
+// that further writes raise SIGPIPE.
 func output(out *os.File) string {
 	buf := make([]byte, maxRead)
 	have, total := 0, 0

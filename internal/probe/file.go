@@ -10,11 +10,11 @@ import (
 	"syscall"
 )
 
-// maxFile is the maximum number of octets read from a status file.
+// maxFile is the maximum number of bytes read from a status file.
 const maxFile = 4096
 
-// File reads the entry's file, which must exist. Its first line has the format of an agent's reply.
-// An empty file means up.
+// File reads the configured status file, which must exist. The first line is parsed like an agent's
+// reply, and an empty file means that the target is up.
 func (r *attempt) File() (string, error) {
 	e, err := r.entry()
 	if err != nil {
@@ -26,7 +26,7 @@ func (r *attempt) File() (string, error) {
 	f := e.read()
 	select {
 	case <-r.ctx.Done():
-		return "", local("timed out reading the file for %q; check for an unresponsive network file system", r.c.Use)
+		return "", local("timed out reading the status file for %q; check for an unresponsive network file system", r.c.Use)
 	case <-f.done:
 		if f.err != nil {
 			return "", f.err
@@ -35,15 +35,15 @@ func (r *attempt) File() (string, error) {
 	}
 }
 
-// fileRead is one read of an entry's file.
+// fileRead is a read of a status file, shared by concurrent probes.
 type fileRead struct {
 	done chan struct{}
 	text string
 	err  error
 }
 
-// read returns the read in progress, or starts one. A read from a hung file system can't be
-// interrupted, so sharing it leaks at most one goroutine.
+// read starts reading the status file, or joins a read already in progress. Reads from a hung file
+// system cannot be interrupted, so this limits the leak to one goroutine.
 func (e *Entry) read() *fileRead {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -66,7 +66,7 @@ func readFile(name string) (string, error) {
 	f, err := os.OpenFile(name, os.O_RDONLY|syscall.O_NONBLOCK, 0)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return "", errors.New("the file does not exist")
+		return "", errors.New("the status file does not exist")
 	case err != nil:
 		return "", local("%v", err)
 	}
@@ -88,7 +88,7 @@ func readFile(name string) (string, error) {
 func (r *attempt) parseFile(text string) (string, error) {
 	line, _, _ := strings.Cut(strings.TrimLeft(text, " \t\r\n"), "\n")
 	if strings.TrimSpace(line) == "" {
-		return "the file exists", nil
+		return "the status file exists", nil
 	}
 	reason, err := r.applyAgentLine(strings.TrimRight(line, "\r"))
 	if err != nil {

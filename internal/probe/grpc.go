@@ -15,7 +15,8 @@ import (
 	"geodns/internal/steer/record"
 )
 
-// grpcWindow is the flow-control window in octets, the smallest the library accepts.
+// grpcWindow is the flow-control window size in bytes. It is the smallest that the gRPC library
+// accepts.
 const grpcWindow = 64 << 10
 
 // GRPC calls the health service (grpc.health.v1) of a gRPC server.

@@ -12,11 +12,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// maxUnsolicited limits unsolicited data on a held connection, in octets. It allows for a warning
-// before a disconnect, or HTTP/2 housekeeping.
+// maxUnsolicited is how many unsolicited bytes a persistent connection may receive. It allows for a
+// disconnect warning or HTTP/2 control frames.
 const maxUnsolicited = 64 << 10
 
-// holdShare limits held connections to a quarter of the open file limit.
+// holdShare limits persistent connections to a quarter of the open file limit.
 const holdShare = 4
 
 // Holder watches the connections held open between probes, using a single goroutine and epoll
@@ -24,7 +24,7 @@ const holdShare = 4
 type Holder struct {
 	epoll, wake int
 	done        chan struct{}
-	buf         [4096]byte // unsolicited data; used only by watch
+	buf         [4096]byte // scratch buffer; used only by the watch goroutine
 
 	mu     sync.Mutex
 	held   map[heldKey]*Held
@@ -37,7 +37,7 @@ type Holder struct {
 // being attributed to a new connection that reuses the descriptor.
 type heldKey struct{ fd, generation int32 }
 
-// Held is one connection that is held open.
+// Held is a persistent connection that stays open between probes.
 type Held struct {
 	h           *Holder
 	key         heldKey
@@ -92,13 +92,13 @@ func (h *Holder) Hold(ctx context.Context, t Target, died func(reason string)) (
 	return held, res
 }
 
-// take starts watching the connection of a successful attempt.
+// take takes over the connection of a successful probe and starts watching it.
 func (h *Holder) take(r *attempt, died func(string)) (*Held, error) {
 	c := r.connection()
 	if r.noHoldReason != "" || c == nil {
 		return nil, errors.New(r.noHoldReason)
 	}
-	// Detach the library first: it may be reading in a goroutine.
+	// Close the original descriptor first, because a protocol library may still be reading from it.
 	c.Close()
 	fd, logout := c.take()
 	if fd < 0 {
@@ -175,7 +175,7 @@ func (h *Holder) Close() {
 		h.drop(c)
 	}
 	h.mu.Unlock()
-	// An eventfd requires an eight-octet write.
+	// An eventfd requires an 8-byte write.
 	_, _ = unix.Write(h.wake, []byte{1, 0, 0, 0, 0, 0, 0, 0})
 	<-h.done
 	unix.Close(h.epoll)
@@ -239,7 +239,7 @@ func (h *Holder) dead(c *Held, events uint32) string {
 		return "the persistent connection was closed"
 	}
 	if c.unsolicited += n; c.unsolicited > maxUnsolicited {
-		return fmt.Sprintf("more than %d KiB of unsolicited data on the persistent connection", maxUnsolicited>>10)
+		return fmt.Sprintf("received more than %d KiB of unsolicited data on the persistent connection", maxUnsolicited>>10)
 	}
 	return ""
 }

@@ -194,7 +194,7 @@ func TestHoldUnasked(t *testing.T) {
 	case <-time.After(50 * time.Millisecond):
 	}
 	more <- true
-	if reason := await(t, died); reason != "more than 64 KiB of unsolicited data on the persistent connection" {
+	if reason := await(t, died); reason != "received more than 64 KiB of unsolicited data on the persistent connection" {
 		t.Error(reason)
 	}
 }

@@ -15,11 +15,11 @@ import (
 )
 
 const (
-	// maxHeader limits the status line and headers, in octets.
+	// maxHeader is the maximum size of the status line and headers, in bytes.
 	maxHeader = 64 << 10
-	// maxBody limits how far the response body is searched, in octets.
+	// maxBody is how many bytes of the response body are searched.
 	maxBody = 256 << 10
-	// maxInterim bounds the interim responses before the final one.
+	// maxInterim limits the number of 1xx responses before the final response.
 	maxInterim = 8
 
 	userAgent = "geodns-probe"
@@ -100,7 +100,6 @@ func (r *attempt) response(br *bufio.Reader) (*http.Response, error) {
 	return nil, errors.New("too many interim responses (1xx)")
 }
 
-// checkResponse verifies that a response meets the check's expectations.
 func (r *attempt) checkResponse(resp *http.Response) error {
 	in := func(s record.StatusRange) bool { return s.Low <= resp.StatusCode && resp.StatusCode <= s.High }
 	if !slices.ContainsFunc(r.c.Status, in) {
@@ -122,8 +121,8 @@ func (r *attempt) checkResponse(resp *http.Response) error {
 	return nil
 }
 
-// discardBody consumes the rest of the response if the connection will be held, so that any later
-// data is unsolicited.
+// discardBody reads the rest of the response on a persistent connection, so that it is not mistaken
+// for unsolicited data later.
 func (r *attempt) discardBody(resp *http.Response) {
 	if !r.hold {
 		return

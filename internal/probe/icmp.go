@@ -16,7 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// The types of echo messages (RFC 792, RFC 4443 4).
+// ICMP echo message types (RFC 792, RFC 4443 4).
 const (
 	echoRequest4 = 8
 	echoReply4   = 0
@@ -56,8 +56,8 @@ func (r *attempt) ICMP() (string, error) {
 	return "", fmt.Errorf("received %d ICMP messages but no matching echo reply", maxStray)
 }
 
-// icmpSocket opens whichever socket the system allows: one for pings only
-// (net.ipv4.ping_group_range), or a raw one (CAP_NET_RAW).
+// icmpSocket opens an unprivileged ping socket (net.ipv4.ping_group_range), falling back to a raw
+// socket (CAP_NET_RAW).
 func (r *attempt) icmpSocket() (f *os.File, raw bool, err error) {
 	family, proto := unix.AF_INET, unix.IPPROTO_ICMP
 	if r.t.Addr.Is6() {
@@ -104,7 +104,7 @@ func (r *attempt) echo() []byte {
 	rand.Read(b[4:])
 	b[0] = echoRequest4
 	if r.t.Addr.Is6() {
-		// The kernel computes the checksum, which covers addresses (RFC 4443 2.3).
+		// The kernel computes the ICMPv6 checksum, which includes the IP addresses (RFC 4443 2.3).
 		b[0] = echoRequest6
 		return b
 	}
@@ -124,12 +124,11 @@ func checksum(b []byte) uint16 {
 	return ^uint16(sum)
 }
 
-// isReply reports whether a message is the reply to a request.
 func (r *attempt) isReply(msg, req []byte, raw bool) bool {
 	want := byte(echoReply6)
 	if r.t.Addr.Is4() {
 		want = echoReply4
-		// A raw socket for IPv4 gets the IP header too (raw(7)).
+		// Raw IPv4 sockets also return the IP header; see raw(7).
 		if raw {
 			if len(msg) == 0 || len(msg) < int(msg[0]&0xf)*4 {
 				return false

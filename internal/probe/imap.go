@@ -53,7 +53,8 @@ func (d *dialog) imapStartTLS() error {
 	}
 }
 
-// hasWord reports whether line begins with words, ignoring case.
+// hasWord reports whether line starts with the given words, followed by a space or the end of the
+// line. It ignores case.
 func hasWord(line, words string) bool {
 	n := len(words)
 	return len(line) >= n && strings.EqualFold(line[:n], words) && (len(line) == n || line[n] == ' ')

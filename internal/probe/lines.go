@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	// maxLine limits a line from the server. RFC 5321 4.5.3.1.5 and RFC 1939 3 allow 512 octets,
-	// but IMAP capability lists are longer.
+	// maxLine is the maximum length of a reply line. RFC 5321 4.5.3.1.5 and RFC 1939 3 allow 512
+	// bytes, but IMAP capability lists are longer.
 	maxLine = 4096
 	// closeGrace is how long to wait for the reply to a logout. It doesn't affect the result.
 	closeGrace = 50 * time.Millisecond
@@ -61,7 +61,6 @@ func (d *dialog) say(line, doing string) error {
 	return nil
 }
 
-// expect verifies that the banner contains the expected text.
 func (d *dialog) expect(banner string) error {
 	if want := d.r.c.Expect; !strings.Contains(banner, want) {
 		return fmt.Errorf("the banner %q does not contain the expected text %q", banner, want)

@@ -69,7 +69,8 @@ func (r *attempt) mysqlRole(c *mysqlConn) (string, error) {
 	}
 	role := record.RoleWritable
 	for _, row := range vars {
-		// MariaDB has values other than ON and OFF. All of them restrict writes.
+		// MariaDB allows values other than ON and OFF for read_only. All except OFF restrict
+		// writes.
 		switch v := strings.ToUpper(row["Value"]); {
 		case v == "OFF" || v == "0" || v == "":
 		case strings.EqualFold(row["Variable_name"], "wsrep_on"):
@@ -104,7 +105,7 @@ func (r *attempt) mysqlLag(c *mysqlConn) (string, error) {
 	rows, err := c.query("SHOW REPLICA STATUS")
 	var serverErr *mysqlError
 	if errors.As(err, &serverErr) && serverErr.code == mysqlSyntax {
-		// Before MySQL 8.0.22 and MariaDB 10.5.1.
+		// Fall back to the syntax used before MySQL 8.0.22 and MariaDB 10.5.1.
 		rows, err = c.query("SHOW SLAVE STATUS")
 	}
 	if err != nil {

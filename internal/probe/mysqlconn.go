@@ -9,7 +9,7 @@ import (
 	"net"
 )
 
-// maxPacket limits a MySQL packet, in octets. The header could announce up to 16 MiB.
+// maxPacket is the largest MySQL packet accepted, in bytes. The protocol allows up to 16 MiB.
 const maxPacket = 64 << 10
 
 // mysqlUTF8 is the ID of utf8mb4_general_ci, supported since MySQL 5.5.3.
@@ -27,12 +27,12 @@ const (
 	mysqlConnAttributes = 1 << 20
 )
 
-// Server packet types, identified by the first octet.
+// Server packet types, identified by the first byte.
 const (
 	mysqlOK       = 0x00
 	mysqlMoreAuth = 0x01
-	mysqlNull     = 0xfb // in a column value
-	mysqlEOF      = 0xfe // during login, a request to switch methods
+	mysqlNull     = 0xfb // marks a NULL column value
+	mysqlEOF      = 0xfe // also an authentication switch request during login
 	mysqlErr      = 0xff
 )
 
@@ -85,7 +85,7 @@ func (c *mysqlConn) read() ([]byte, error) {
 	}
 	e := &mysqlError{code: binary.LittleEndian.Uint16(p[1:])}
 	if p = p[3:]; len(p) >= 6 && p[0] == '#' {
-		p = p[6:] // the SQL state
+		p = p[6:] // skip the SQLSTATE
 	}
 	e.message = string(p)
 	return nil, e
@@ -108,7 +108,7 @@ func (c *mysqlConn) command(code byte, text string) error {
 type mysqlGreet struct {
 	capabilities uint32
 	nonce        []byte
-	method       string // the server's preferred login method
+	method       string // the server's default authentication plugin
 }
 
 func (c *mysqlConn) greeting() (g mysqlGreet, err error) {
@@ -116,7 +116,7 @@ func (c *mysqlConn) greeting() (g mysqlGreet, err error) {
 	if err != nil {
 		return g, err
 	}
-	// Layout: protocol version, server version, thread ID, first 8 octets of the nonce, NUL.
+	// Layout: protocol version, server version, thread ID, first 8 bytes of the nonce, NUL.
 	_, rest, ok := bytes.Cut(p[1:], []byte{0})
 	if p[0] != 10 || !ok || len(rest) < 4+8+1+2+1+2+2+1+10 {
 		return g, errMalformed
@@ -134,10 +134,12 @@ func (c *mysqlConn) greeting() (g mysqlGreet, err error) {
 	return g, nil
 }
 
-// maxRows limits the rows in a result. A replica returns one per channel.
+// maxRows limits the size of a result set. SHOW REPLICA STATUS returns one row per replication
+// channel.
 const maxRows = 100
 
-// query returns the result's rows, keyed by column name. The connection's budget limits their size.
+// query runs a statement and returns its rows, keyed by column name. The connection's read limit
+// bounds their total size.
 func (c *mysqlConn) query(text string) (rows []map[string]string, err error) {
 	if err := c.command(mysqlQuery, text); err != nil {
 		return nil, err
@@ -146,7 +148,7 @@ func (c *mysqlConn) query(text string) (rows []map[string]string, err error) {
 	if err != nil {
 		return nil, err
 	}
-	// Reject an OK without a result set, and a request for a local file.
+	// Expect a column count; reject OK packets and LOCAL INFILE requests.
 	if len(p) != 1 || p[0] == mysqlOK || p[0] >= mysqlNull {
 		return nil, errMalformed
 	}

@@ -16,8 +16,8 @@ import (
 	"filippo.io/edwards25519"
 )
 
-// Login methods. The first three use challenge-response; the others reveal the password to the
-// server.
+// Authentication methods. The first three use challenge-response; the others reveal the password to
+// the server.
 const (
 	mysqlNative      = "mysql_native_password"
 	mysqlCachingSHA2 = "caching_sha2_password"
@@ -26,7 +26,7 @@ const (
 	mysqlClear       = "mysql_clear_password"
 )
 
-// Server replies to a caching_sha2_password proof.
+// Results of caching_sha2_password fast authentication.
 const (
 	sha2Proven   = 3
 	sha2Password = 4
@@ -35,8 +35,9 @@ const (
 // maxLoginSteps limits the round trips in a login.
 const maxLoginSteps = 6
 
-// loginMySQL logs in. It sends only a proof of the password unless the server's certificate is
-// verified or its key is configured, because a zone's record can point to any host.
+// loginMySQL authenticates with the entry's credentials. A zone can point a check at any host, so
+// the password itself is sent only if the server's certificate is verified or its public key is
+// configured.
 func (r *attempt) loginMySQL(conn *conn, e *Entry) (*mysqlConn, error) {
 	c := &mysqlConn{Conn: conn}
 	g, err := c.greeting()
@@ -179,7 +180,7 @@ func (r *attempt) mysqlProof(e *Entry, method string, nonce []byte) ([]byte, err
 }
 
 func (r *attempt) unsupported(method string) error {
-	return local("the server requires login method %q, which is not supported: switch the user in entry %q to %s, or ed25519 on MariaDB", clean(method), r.c.Use, mysqlCachingSHA2)
+	return local("the server requires unsupported authentication method %q: switch the user in entry %q to %s, or ed25519 on MariaDB", clean(method), r.c.Use, mysqlCachingSHA2)
 }
 
 // mysqlPassword encodes the password for sending. It refuses to reveal a password to an
@@ -222,7 +223,7 @@ func ed25519Proof(password string, nonce []byte) ([]byte, error) {
 		for _, p := range parts {
 			d.Write(p)
 		}
-		// This can't fail for input the length of a SHA-512 digest.
+		// SetUniformBytes cannot fail on a 64-byte digest.
 		s, _ := edwards25519.NewScalar().SetUniformBytes(d.Sum(nil))
 		return s
 	}

@@ -22,11 +22,11 @@ const maxZones = 8
 // pace rate-limits probes for an address, a network or the whole server. Above the limit, zones are
 // served round-robin, regardless of how many probes each has queued.
 type pace struct {
-	at      netip.Prefix       // zero for the whole server
+	at      netip.Prefix       // prefix being limited; zero for the server-wide limiter
 	tasks   int                // reference count
 	gap     time.Duration      // interval between probes
 	next    time.Time          // earliest start of the next probe; allows a one-second burst
-	waiting map[string][]*Task // by zone
+	waiting map[string][]*Task // queued tasks, by zone
 	turns   []string           // zones with waiting tasks, in round-robin order
 	gate    *Task              // timer that releases the next waiting task
 }
@@ -107,7 +107,7 @@ func (s *Schedule) open(p *pace, now time.Time) {
 	}
 }
 
-// take consumes the allowance for one probe.
+// take charges one probe against the rate limit.
 func (p *pace) take(now time.Time) {
 	if least := now.Add(-time.Second); p.next.Before(least) {
 		p.next = least
@@ -153,7 +153,8 @@ func (s *Schedule) Share(t *Task, zone string) {
 	t.zones = append(t.zones, a)
 }
 
-// lightest returns the task's zone with the fewest probes.
+// lightest returns the least busy of the zones that share the task, as measured by the probes
+// function.
 func (t *Task) lightest(probes func(account) int) account {
 	return slices.MinFunc(t.zones, func(a, b account) int { return cmp.Compare(probes(a), probes(b)) })
 }
@@ -189,9 +190,10 @@ func (s *Schedule) count(t *Task, n int) {
 	}
 }
 
-// crowded reports whether a task must wait so that hung targets cannot take up every slot. A zone
-// must leave as many slots free as it occupies, and so must a primary's slow probes. Each primary
-// must also leave one slot free for every three it occupies.
+// crowded reports whether a task must wait because its zone or primary has too many probes in
+// flight. This stops hung targets from using up every slot. A zone must leave as many slots free as
+// it occupies, and so must a primary's slow probes. Each primary must also leave one slot free for
+// every three it occupies.
 func (s *Schedule) crowded(t *Task) bool {
 	reserve := func(a account) int {
 		n := s.inFlight[a]

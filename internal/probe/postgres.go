@@ -74,7 +74,7 @@ const maxRounds = 100_000
 // rounds is a reader that fails if the server's iteration count exceeds maxRounds.
 type rounds struct {
 	io.Reader
-	at, n int // position within ",i=", and the number that follows
+	at, n int // bytes of ",i=" matched so far, and the iteration count parsed so far
 }
 
 func (r *rounds) Read(p []byte) (int, error) {
@@ -86,7 +86,7 @@ func (r *rounds) Read(p []byte) (int, error) {
 			if r.n = 10*r.n + int(c-'0'); r.n > maxRounds {
 				return 0, fmt.Errorf("the server requested more than %d SCRAM iterations", maxRounds)
 			}
-		case r.at == len(mark) && c == '+': // the library accepts a sign
+		case r.at == len(mark) && c == '+': // pgconn accepts a leading plus sign
 		case r.at < len(mark) && c == mark[r.at]:
 			r.at, r.n = r.at+1, 0
 		case c == mark[0]:
@@ -140,7 +140,7 @@ func (r *attempt) postgresFailed(doing string, err error) error {
 		return r.libraryError(doing, c.broken())
 	}
 	out := r.libraryError(doing, err)
-	// Strip the library's prefix of user, database and address.
+	// Strip the user, database and address that pgconn prepends to its errors.
 	if _, text, ok := strings.Cut(out.Error(), "("+r.t.Addr.String()+"): "); ok {
 		return errors.New(text)
 	}

@@ -44,8 +44,8 @@ type Entry struct {
 	Database       string // defaults to none (mysql) or User (postgres)
 	TLS            TLS
 	TLSName        string // name for SNI and verification; defaults to the address
-	// ServerKey is the optional RSA key of a MySQL server that requires the password itself without
-	// TLS.
+	// ServerKey is a MySQL server's optional RSA public key, used to encrypt the password when TLS
+	// is off.
 	ServerKey *rsa.PublicKey
 	// Networks lists where the password may be sent; if empty, it is never sent. Zones choose the
 	// addresses to probe, and their authors may not be trusted with the password. For exec, a
@@ -54,7 +54,7 @@ type Entry struct {
 
 	mu      sync.Mutex
 	reading *fileRead // read of File in progress
-	// running counts the running instances of Command.
+	// running counts the Command processes that have not exited yet.
 	running atomic.Int32
 }
 
@@ -63,7 +63,7 @@ func (e *Entry) holds(a netip.Addr) bool {
 	return slices.ContainsFunc(e.Networks, func(p netip.Prefix) bool { return p.Contains(a.WithZone("")) })
 }
 
-// TLS is the level of protection for a login.
+// TLS is the TLS mode for a database connection.
 type TLS uint8
 
 // The TLS modes: plain text, encrypted, and encrypted with a verified certificate. Only TLSVerified
@@ -77,10 +77,10 @@ const (
 // Result is the outcome of one probe.
 type Result struct {
 	OK bool
-	// Reason explains the result in one line of at most maxReason printable octets. It is never
+	// Reason explains the result in one printable line of at most maxReason bytes. It is never
 	// empty.
 	Reason string
-	// RTT is the time from the start of the probe to the deciding reply, excluding the logout.
+	// RTT is the time from the start of the probe until its result was known, excluding the logout.
 	RTT time.Duration
 	// Local is true if this machine caused the failure (no free sockets, no IPv6, no ICMP
 	// permission, a missing entry), so the target's health is unknown.
@@ -120,7 +120,7 @@ type attempt struct {
 	// routed reports whether this machine has a route for an address's family.
 	routed func(netip.Addr) bool
 
-	// noHoldReason, if set, is the reason the connection can't be held.
+	// noHoldReason, if set, explains why the connection cannot be kept open.
 	noHoldReason string
 
 	mu    sync.Mutex // libraries connect from their own goroutines
@@ -146,7 +146,7 @@ func (r *attempt) do() (res Result) {
 	defer func() {
 		// Several libraries parse the target's data. A panic in one must not crash the server.
 		if p := recover(); p != nil {
-			res = r.result(fmt.Sprintf("the probe panicked: %v", p), false)
+			res = r.result(fmt.Sprintf("internal error: the probe panicked: %v", p), false)
 		}
 	}()
 	reason, err := r.runProtocol()
@@ -170,7 +170,8 @@ func (r *attempt) result(reason string, ok bool) Result {
 	return res
 }
 
-// runProtocol runs the check's protocol and returns a description of the success, or an error.
+// runProtocol performs the protocol-specific part of the probe. On success it returns the text for
+// Result.Reason.
 func (r *attempt) runProtocol() (string, error) {
 	if r.ctx.Err() != nil {
 		return "", r.failed("starting the probe", r.ctx.Err())
@@ -178,7 +179,7 @@ func (r *attempt) runProtocol() (string, error) {
 	return r.c.Type.Probe(r)
 }
 
-// recordRTT records the RTT on its first call.
+// recordRTT sets the result's RTT unless it is already set.
 func (r *attempt) recordRTT() {
 	if r.res.RTT == 0 {
 		r.res.RTT = max(time.Since(r.start), 1)
@@ -231,7 +232,8 @@ func (r *attempt) entry() (*Entry, error) {
 	return r.t.Entry, nil
 }
 
-// login returns the check's entry, provided its password may be sent to the target.
+// login returns the check's credentials, or an error if the password must not be sent to the
+// target.
 func (r *attempt) login() (*Entry, error) {
 	e, err := r.entry()
 	if err != nil {

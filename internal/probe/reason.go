@@ -17,7 +17,7 @@ import (
 	"geodns/internal/guard"
 )
 
-// maxReason bounds Result.Reason, in octets.
+// maxReason is the maximum length of Result.Reason, in bytes.
 const maxReason = 200
 
 // clean reduces untrusted text to one printable line of bounded length, because reasons appear in
@@ -56,7 +56,7 @@ func clean(s string) string {
 	return out
 }
 
-// sizeLimitError is the error for a target that exceeds a size limit.
+// sizeLimitError is returned when a target sends too much data. Its value is the limit in bytes.
 type sizeLimitError int64
 
 func (n sizeLimitError) Error() string { return fmt.Sprintf("received more than %d KiB", int64(n)>>10) }

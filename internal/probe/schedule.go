@@ -32,7 +32,7 @@ type Task struct {
 	charged account   // account charged for the probe in flight
 	paces   [3]*pace  // rate limiters for the address, network and server
 	passed  int       // number of rate limiters passed so far
-	opens   *pace     // if set, this task is not a probe but the timer of this rate limiter
+	opens   *pace     // set only on pseudo-tasks that act as a rate limiter's timer
 	running bool      // a probe is in flight
 	again   bool      // probe again as soon as the current probe finishes
 	gone    bool
@@ -58,7 +58,7 @@ type Schedule struct {
 const (
 	// jitter shortens each interval by a random fraction of up to 1/jitter.
 	jitter = 10
-	// restart is the retry delay when no slot is free.
+	// restart is the retry delay when the limit on concurrent probes has been reached.
 	restart = 10 * time.Millisecond
 	// crowdedFor is the minimum retry delay when a zone has too many probes in flight.
 	crowdedFor = 100 * time.Millisecond
@@ -234,7 +234,8 @@ func newClock(limited context.Context) *stallDetector {
 	return c
 }
 
-// late returns how late the deadline was noticed. Call it before cancelling the context.
+// late returns the delay between the deadline and the moment this process noticed it. Call it
+// before cancelling the context.
 func (c *stallDetector) late() time.Duration {
 	at := time.Now()
 	if !c.stop() {

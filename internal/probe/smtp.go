@@ -80,7 +80,6 @@ func (d *dialog) command(line, code, doing string) (string, error) {
 	return first, nil
 }
 
-// heloName returns the name to send with EHLO.
 func (r *attempt) heloName(c net.Conn) string {
 	if r.c.Helo != "" {
 		return r.c.Helo
@@ -91,7 +90,8 @@ func (r *attempt) heloName(c net.Conn) string {
 	return literal(c)
 }
 
-// literal returns the local address literal, for a client without a name (RFC 5321 4.1.3).
+// literal formats the local address as an SMTP address literal, for use in EHLO when there is no
+// hostname (RFC 5321 4.1.3).
 func literal(c net.Conn) string {
 	ap, err := netip.ParseAddrPort(c.LocalAddr().String())
 	if err != nil {
