@@ -14,14 +14,15 @@ import (
 	"syscall"
 )
 
-// Guard checks addresses. It is safe for concurrent use. A nil Guard refuses nothing; use it for
-// addresses from the configuration.
+// Guard decides whether an address may be contacted. It is safe for concurrent use. A nil Guard
+// allows everything, and is meant for addresses from the configuration.
 type Guard struct {
 	allowed atomic.Pointer[[]netip.Prefix]
 	own     func(netip.Addr) bool
 }
 
-// New returns a Guard that refuses special-purpose and local addresses outside allowed.
+// New returns a Guard that refuses special-purpose and local addresses unless they are in the
+// allowed prefixes.
 func New(allowed []netip.Prefix) *Guard {
 	g := &Guard{own: isOwn}
 	g.Allow(allowed)

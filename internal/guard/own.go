@@ -15,8 +15,8 @@ import (
 func isOwn(a netip.Addr) bool {
 	kind, err := routeType(a)
 	if err != nil {
-		// Fallback without netlink: for a local destination, the kernel picks the same address as
-		// the source.
+		// Netlink is unavailable, so connect a UDP socket instead. If the destination is local, the
+		// kernel also uses it as the source address.
 		c, err := net.DialUDP("udp", nil, net.UDPAddrFromAddrPort(netip.AddrPortFrom(a, 9)))
 		if err != nil {
 			return false
@@ -45,7 +45,7 @@ func routeType(a netip.Addr) (byte, error) {
 	msg := order.AppendUint32(nil, uint32(size))
 	msg = order.AppendUint16(msg, unix.RTM_GETROUTE)
 	msg = order.AppendUint16(msg, unix.NLM_F_REQUEST)
-	msg = append(msg, make([]byte, 8)...) // sequence and port
+	msg = append(msg, make([]byte, 8)...) // netlink sequence number and port ID
 	msg = append(msg, family, byte(8*len(to)), 0, 0, 0, 0, 0, 0, 0, 0, 0, 0)
 	msg = order.AppendUint16(msg, uint16(unix.SizeofRtAttr+len(to)))
 	msg = order.AppendUint16(msg, unix.RTA_DST)

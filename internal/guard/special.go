@@ -2,7 +2,7 @@ package guard
 
 import "net/netip"
 
-// block is a range of addresses that are not public hosts.
+// block is a special-purpose address range and its description.
 type block struct {
 	netip.Prefix
 	what string
@@ -70,7 +70,7 @@ func special(a netip.Addr) string {
 	return ""
 }
 
-// embedded returns the IPv4 address that translators or tunnels map an IPv6 address to.
+// embedded extracts the IPv4 address from a NAT64, ISATAP or 6to4 address.
 func embedded(a netip.Addr) (netip.Addr, bool) {
 	b := a.As16()
 	switch {
