@@ -7,15 +7,15 @@ import (
 	"time"
 )
 
-// Drain is an operator's instruction to send no new clients to a site or node. It overrides
-// verdicts without changing them.
+// Drain is an operator's instruction to send no new clients to a site or node. It applies
+// regardless of health and does not change the health state.
 type Drain struct {
 	// Zone is the zone that declares the site or node, with a trailing dot, or "" for all zones.
 	Zone string `json:"zone,omitempty"`
 	// Name is the lower-case label of the site or node, or a node's address.
 	Name string `json:"name"`
-	// From and Until are the start and end. If Until is zero, the drain lasts until it is
-	// cancelled.
+	// From and Until are the drain's start and end times. If Until is zero, the drain lasts until
+	// it is cancelled.
 	From   time.Time `json:"from"`
 	Until  time.Time `json:"until,omitzero"`
 	Reason string    `json:"reason,omitempty"`
@@ -56,7 +56,7 @@ func (l Drains) With(d Drain, now time.Time) Drains {
 	return out
 }
 
-// Of returns the drains for a name, limited to zone unless that is empty.
+// Of returns the drains for the named site or node. An empty zone matches all zones.
 func (l Drains) Of(zone, name string) (of Drains) {
 	for _, d := range l {
 		if d.Name == name && (zone == "" || strings.EqualFold(d.Zone, zone)) {

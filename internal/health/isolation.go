@@ -3,20 +3,20 @@ package health
 import "time"
 
 const (
-	// HoldFor is the maximum time an isolated server withholds down verdicts.
+	// HoldFor is the maximum time for which an isolated server defers marking targets down.
 	HoldFor = 10 * time.Minute
-	// settling is how long down verdicts stay pending after isolation ends, because a network
-	// rarely recovers all at once.
+	// settling is the grace period after isolation ends during which targets are not marked down,
+	// because a network rarely recovers all at once.
 	settling = 5 * time.Second
-	// minAnchors is the number of usable anchors needed to detect isolation. With only one, a dead
-	// anchor would look the same as isolation.
+	// minAnchors is the number of usable connectivity checks needed to detect isolation. With only
+	// one, an outage of that host would look the same as isolation.
 	minAnchors = 2
 )
 
 // IsolationDecision determines whether probe failures may mark a target down.
 type IsolationDecision uint8
 
-// The possible rulings.
+// IsolationDecision values.
 const (
 	// Counts means that the target is marked down: the server is connected, or isolation can't be
 	// detected.
@@ -39,7 +39,7 @@ const (
 type Isolation struct {
 	anchors []anchor
 	proof   time.Time // start of the latest probe that a remote host answered
-	from    time.Time // a response to a probe started since this time ends isolation
+	from    time.Time // only probes started at or after this time can end isolation
 	since   time.Time // when isolation was detected; zero if not isolated
 	ended   time.Time // when isolation last ended
 }
@@ -53,13 +53,13 @@ type anchor struct {
 	answered bool // has responded at least once
 }
 
-// NewIsolation returns an Isolation with the given number of anchors, numbered from 0. With fewer
-// than two, the server is never isolated.
+// NewIsolation returns an Isolation with the given number of connectivity checks (anchors),
+// numbered from 0. With fewer than two, isolation is never detected.
 func NewIsolation(anchors int) *Isolation { return &Isolation{anchors: make([]anchor, anchors)} }
 
-// RecordAnchor records an anchor probe and reports whether it ended isolation. local marks a failure
-// caused by this machine, such as a missing permission, which indicates isolation only if the
-// anchor has responded before.
+// RecordAnchor records the result of connectivity check n and reports whether it ended isolation.
+// local is true if this machine caused the failure, for example through a missing permission. Such
+// a failure suggests isolation only if the check has passed before.
 func (s *Isolation) RecordAnchor(n int, ok, local bool, began, at time.Time) (ended bool) {
 	a := &s.anchors[n]
 	a.began, a.ok = began, ok
@@ -80,8 +80,8 @@ func (s *Isolation) Answered(began, at time.Time) (ended bool) {
 	return true
 }
 
-// Rule decides whether failures may mark a remote target down. began is the start of the deciding
-// probe, or of the first such probe if the verdict is already pending.
+// Rule decides whether probe failures may mark a remote target down. began is the start time of the
+// first probe that would have marked it down.
 func (s *Isolation) Rule(began, at time.Time) IsolationDecision {
 	usable, allFailed := s.allFailed(began)
 	switch {
@@ -103,7 +103,8 @@ func (s *Isolation) Rule(began, at time.Time) IsolationDecision {
 	return Withheld
 }
 
-// allFailed returns the number of usable anchors and whether all have failed since the given time.
+// allFailed returns the number of usable connectivity checks and whether all have failed since the
+// given time.
 func (s *Isolation) allFailed(since time.Time) (usable int, allFailed bool) {
 	allFailed = true
 	for i := range s.anchors {
@@ -123,8 +124,8 @@ func (s *Isolation) allFailed(since time.Time) (usable int, allFailed bool) {
 // should be ignored.
 func (s *Isolation) Outdated(began time.Time) bool { return began.Before(s.ended) }
 
-// Since returns when isolation was detected and when withheld verdicts take effect. Both are zero
-// if the server is not isolated.
+// Since returns when isolation was detected and when deferred health changes will be applied. Both
+// are zero if the server is not isolated.
 func (s *Isolation) Since() (since, until time.Time) {
 	if s.since.IsZero() {
 		return s.since, s.since

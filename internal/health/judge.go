@@ -4,8 +4,8 @@ import "time"
 
 // Rule holds the thresholds and timing used to derive a health state from probe results.
 type Rule struct {
-	// Fall consecutive failures mark a target down, and Rise successes mark it up. Both are at
-	// least 1.
+	// Fall is the number of consecutive failures that mark a target down, and Rise is the number of
+	// successes that mark it up. Both are at least 1.
 	Fall, Rise int
 	// Every is the interval between probes. Timeout limits each probe.
 	Every, Timeout time.Duration
@@ -16,11 +16,11 @@ const (
 	DampingWindow = 10 * time.Minute
 	// maxDamping limits flap damping to four doublings, or 16 times Rise.
 	maxDamping = 4
-	// staleAfter is the number of intervals without a result after which an up verdict expires.
+	// staleAfter is how many probe intervals a target stays up without a new result.
 	staleAfter = 3
 )
 
-// Lifetime returns how long an up verdict stays valid without a new result.
+// Lifetime returns how long a target stays up without a new probe result.
 func (r *Rule) Lifetime() time.Duration { return staleAfter*r.Every + r.Timeout }
 
 // Target is the health state of one target. The zero Target has never been probed.
@@ -28,15 +28,15 @@ type Target struct {
 	State State
 	// Fails and Successes count consecutive results.
 	Fails, Successes int
-	// Damping is the number of times the rule's Rise is currently doubled.
+	// Damping is the flap penalty: recovery takes Rule.Rise << Damping consecutive successes.
 	Damping int
 	// Since is when the state began, Turned is the last change between up and down, and Seen is the
 	// time of the last result. Zero means never.
 	Since, Turned, Seen time.Time
-	// Stale is true if the state has been kept without a recent result.
+	// Stale is true if no recent probe result confirms the state.
 	Stale bool
 	// Served is true if the target had clients before it was first probed, so one failure is not
-	// enough to mark it down. It matters only until the first verdict.
+	// enough to mark it down. It is ignored once the target has been marked up or down.
 	Served bool
 	// Demoted is true if the target responds reliably and is down only because it doesn't have the
 	// required role.
@@ -76,8 +76,8 @@ func Judge(t Target, ok bool, r Rule, at time.Time) (next Target, turned bool) {
 	return t, false
 }
 
-// Demote applies a result in which the target responded in the wrong role. It takes effect
-// immediately, as does a return to the required role: damping is only for unreliable targets.
+// Demote marks a target down because it responded in the wrong database role. Role changes take
+// effect immediately in both directions, since flap damping is only meant for unreliable targets.
 func Demote(t Target, r Rule, at time.Time) (next Target, turned bool) {
 	t = t.count(true, at)
 	if turned = t.State != Down; turned {
@@ -92,7 +92,7 @@ func Demote(t Target, r Rule, at time.Time) (next Target, turned bool) {
 // Withhold counts a failure like Judge, but leaves the state unchanged.
 func Withhold(t Target, at time.Time) Target { return t.count(false, at) }
 
-// Fall applies a deferred down verdict; see Withhold.
+// Fall marks a target down after Withhold has deferred the change.
 func Fall(t Target, at time.Time) Target {
 	if t.unjudged() {
 		return t.take(Down, at)
@@ -173,8 +173,8 @@ func (t *Target) SuccessesNeeded(r Rule, at time.Time) int {
 	return t.rise(r, at)
 }
 
-// Expire ages a target without recent results: an up verdict becomes unknown, and a down verdict is
-// marked stale.
+// Expire handles a target that has no recent probe results. If it was up, it becomes unknown; if it
+// was down, it is marked stale.
 func Expire(t Target, r Rule, at time.Time) (next Target, turned bool) {
 	if t.Seen.IsZero() || at.Sub(t.Seen) <= r.Lifetime() {
 		return t, false
@@ -198,7 +198,7 @@ func (t *Target) Troubled(at time.Time) bool {
 // Outcome classifies the result of a single probe.
 type Outcome uint8
 
-// The possible outcomes.
+// Outcome values.
 const (
 	Failed Outcome = iota
 	// OtherRole means that a database responded, but not in the required role.

@@ -2,11 +2,11 @@ package health
 
 import "slices"
 
-// Registry assigns each target a slot for as long as it is referenced. It is not safe for
-// concurrent use.
+// Registry assigns each probe target a reference-counted slot, which is its index in Verdicts. It
+// is not safe for concurrent use.
 //
-// A released slot may be reused for another target. The caller must publish the new assignment
-// atomically with verdicts that reset the slot to unknown.
+// A released slot may be reused for another target. The caller must then publish the new assignment
+// and reset the slot's state to Unknown in one atomic update.
 type Registry[Key comparable] struct {
 	slots map[Key]uint32
 	used  []use[Key]
@@ -66,7 +66,7 @@ func (r *Registry[Key]) Release(slots []uint32) (gone []uint32) {
 	return slices.Clip(gone)
 }
 
-// Len returns the number of slots that verdicts must cover, including free ones.
+// Len returns the total number of slots, including free ones.
 func (r *Registry[Key]) Len() int { return len(r.used) }
 
 // Key returns the target of a slot that is in use.

@@ -1,7 +1,8 @@
-// Package health owns the verdicts: the node states derived from checks and used to choose answers.
+// Package health owns the node health states (verdicts) that are derived from probe results and
+// used to choose answers.
 //
-// Invariant: Verdicts are immutable. A change creates new ones, which are swapped in with a World.
-// This package does no I/O and never reads the clock.
+// Invariant: a Verdicts value is immutable. Every change creates a new one, which is published as
+// part of a new World. This package does no I/O and never reads the clock.
 package health
 
 import (
@@ -12,9 +13,9 @@ import (
 // State is the health of one target.
 type State uint8
 
-// The possible states. Unknown counts as live unless the check requires a confirmed result. Joining
-// marks a target that was added to a name already being served and has no verdict yet. Joining does
-// not count as live, and Judge never returns it.
+// State values. Unknown counts as live unless the check requires a confirmed result. Joining marks
+// a target that was added to a name already being served and has not yet been found up or down.
+// Joining does not count as live, and Judge never returns it.
 const (
 	Unknown State = iota
 	Up
@@ -25,7 +26,8 @@ const (
 // String returns the state's display name.
 func (s State) String() string { return [...]string{"unknown", "up", "down", "joining"}[s&3] }
 
-// Each slot uses four bits: two for the state, a troubled flag and an agent drain flag.
+// Each target takes four bits: two for its state, one for Target.Troubled and one for a drain
+// requested by its agent.
 const (
 	slotBits  = 4
 	perWord   = 64 / slotBits
@@ -34,14 +36,15 @@ const (
 	drained   = 8
 )
 
-// judged masks the bits that determine whether a slot may appear in answers.
+// judged masks the state and drain bits, which determine whether a target may appear in answers.
 const judged = 0xbbbb_bbbb_bbbb_bbbb
 
-// WholeShare is a target's default share of its clients, in percent. An agent can reduce it.
+// WholeShare is the percentage of its usual traffic that a target gets unless its agent requests
+// less.
 const WholeShare = 100
 
-// Verdicts holds the state of each slot, which is an address paired with a check. In a nil Verdicts
-// every slot is Unknown.
+// Verdicts is a snapshot of the health of all probe targets, indexed by Registry slot. A nil
+// Verdicts reports every target as Unknown.
 type Verdicts struct {
 	words    []uint64
 	down     int
@@ -78,7 +81,8 @@ type AgentRequest struct {
 	Share uint8
 }
 
-// WithAgentRequests returns the verdicts with the agents' requests applied.
+// WithAgentRequests returns v with the drains and traffic shares requested by agents applied. It
+// does not modify v.
 func (v *Verdicts) WithAgentRequests(list []AgentRequest) *Verdicts {
 	if len(list) == 0 {
 		return v
@@ -101,7 +105,7 @@ func (v *Verdicts) WithAgentRequests(list []AgentRequest) *Verdicts {
 	return &n
 }
 
-// shared returns a writable slice of shares.
+// shared returns v.shares, or a new slice filled with WholeShare if v.shares is nil.
 func (v *Verdicts) shared() []uint8 {
 	if v.shares != nil {
 		return v.shares
@@ -146,25 +150,26 @@ func (v *Verdicts) EachChanged(was *Verdicts, f func(slot uint32)) {
 // State returns a slot's state, or Unknown if the slot doesn't exist.
 func (v *Verdicts) State(slot uint32) State { return State(v.slot(slot) & stateMask) }
 
-// Troubled reports whether answers involving a slot should have a short TTL.
+// Troubled reports whether answers involving the target in slot should have a short TTL.
 func (v *Verdicts) Troubled(slot uint32) bool { return v.slot(slot)&trouble != 0 }
 
-// Calm reports whether no slot is troubled.
+// Calm reports whether all targets are stable, so that no answer needs a short TTL.
 func (v *Verdicts) Calm() bool { return v == nil || v.troubled == 0 }
 
-// Quiet reports whether no slot is down, joining or drained by its agent.
+// Quiet reports whether no target is down, joining or drained by its agent.
 func (v *Verdicts) Quiet() bool { return v == nil || v.down == 0 && v.drained == 0 }
 
-// Drained reports whether a slot's agent has requested a drain.
+// Drained reports whether the target in slot has been drained by its agent.
 func (v *Verdicts) Drained(slot uint32) bool { return v.slot(slot)&drained != 0 }
 
 // Drains reports whether any agent has requested a drain.
 func (v *Verdicts) Drains() bool { return v != nil && v.drained > 0 }
 
-// Shared reports whether any agent has requested a reduced share.
+// Shared reports whether any agent has asked for less traffic.
 func (v *Verdicts) Shared() bool { return v != nil && v.shares != nil }
 
-// Share returns the percentage of its usual clients that a slot should get, up to WholeShare.
+// Share returns the percentage of its usual clients that the target in slot should get, up to
+// WholeShare.
 func (v *Verdicts) Share(slot uint32) uint8 {
 	if v == nil || int(slot) >= len(v.shares) {
 		return WholeShare
