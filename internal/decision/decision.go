@@ -1,30 +1,33 @@
-// Package decision owns the rules by which name servers agree on the active step of a
-// failover with failback=manual or role=writable; docs/failover.md explains them.
+// Package decision owns the rules by which name servers agree on the active failover target (called
+// a step in the code) when a policy has failback=manual or role=writable. See docs/failover.md.
 //
-// Invariant: given two decisions, every server keeps the same one. There is no clock and no I/O.
+// Invariant: given two decisions, every server keeps the same one. The package does no I/O and
+// never reads the clock.
 package decision
 
 import "cmp"
 
-// Decision names the active step. The zero value means that none has been chosen yet.
+// Decision records which failover target is active. The zero value means that none has been chosen
+// yet.
 type Decision struct {
-	// Commands is the number of operator commands so far. Turns is the number of automatic moves
-	// since the last command.
+	// Commands counts the operator commands so far. Turns counts the automatic failovers since the
+	// last command.
 	Commands, Turns uint64
 	Step            string
-	// Forced is set if a command chose a step that was not up. The step cannot fail over until it
-	// has come up.
+	// Forced is true if an operator chose a target that was not up. Automatic failover is suspended
+	// until that target has come up.
 	Forced bool
 }
 
-// Outranks reports whether d outranks o, comparing Commands and then Turns. A tie means that two
-// servers decided independently during a partition; it is broken by step name, so that all servers
-// agree.
+// Outranks reports whether d takes precedence over o, comparing Commands and then Turns. Ties occur
+// when two servers decide independently during a partition, and are broken by target name so that
+// all servers agree.
 func (d Decision) Outranks(o Decision) bool {
 	return cmp.Or(cmp.Compare(d.Commands, o.Commands), cmp.Compare(d.Turns, o.Turns), cmp.Compare(d.Step, o.Step)) > 0
 }
 
-// Counted reports whether Commands or Turns is set. A hand-written record has neither.
+// Counted reports whether Commands or Turns is non-zero. Both are zero in a decision that was added
+// to the zone by hand.
 func (d Decision) Counted() bool { return d.Commands > 0 || d.Turns > 0 }
 
 // Command returns the decision that results from an operator's command.
@@ -38,7 +41,7 @@ func (d Decision) Merge(o Decision) Decision {
 	case o.Outranks(d):
 		return o
 	case !d.Outranks(o):
-		d.Forced = d.Forced && o.Forced // cleared once either server has seen the step up
+		d.Forced = d.Forced && o.Forced // cleared once either server has seen the target come up
 	}
 	return d
 }
@@ -70,19 +73,20 @@ const (
 // AcceptsCommands reports whether a server in this link state accepts operator commands.
 func (l Link) AcceptsCommands() bool { return l != Connected && l != Connecting }
 
-// StepHealth is a server's view of a step's health.
+// StepHealth is the health of a failover target as seen by this server.
 type StepHealth uint8
 
-// Sight values.
+// StepHealth values.
 const (
 	// Unprobed means that no probe result has arrived yet.
 	Unprobed StepHealth = iota
 	Down
 	// Idle means that the database responds but is not writable.
 	Idle
-	// Stale means that the verdict may be stale. It applies to a standby that is up but has not
-	// been probed since the active step went down. It also applies to an active step that is marked
-	// down but is passing probes again, or has not been probed since another server chose it.
+	// Stale means that the health state may be out of date. It applies to a standby that is up but
+	// has not been probed since the active target went down. It also applies to an active target
+	// that is marked down but is passing probes again, or has not been probed since another server
+	// chose it.
 	Stale
 	// Failing means that a standby is still marked up but failed its latest probe.
 	Failing
@@ -95,16 +99,16 @@ type Step struct {
 	Sight StepHealth
 }
 
-// Inputs holds all inputs to a server's decision.
+// Inputs holds the state from which a server chooses the active failover target.
 type Inputs struct {
-	Steps []Step // as in order=
+	Steps []Step // failover targets in order of preference
 	Link  Link
-	// LeadSelf is lead=self, and Writer is role=writable.
+	// LeadSelf is true if the policy has lead=self, and Writer is true if it uses role=writable.
 	LeadSelf, Writer bool
 	// Waited means that the wait for the first probe results has timed out.
 	Waited bool
-	// Returning is set shortly after all steps were down. It prevents a move to a standby that
-	// merely recovered a little sooner than the active step.
+	// Returning is true for a short time after all targets were down. It prevents failover to a
+	// standby that merely recovered a little sooner than the active target.
 	Returning bool
 }
 
@@ -113,7 +117,7 @@ func (o *Inputs) Leads() bool {
 	return o.Link == Primary || o.Link == Unpublished || o.Link == Lost && (o.LeadSelf || o.Writer)
 }
 
-// Gone reports whether all steps are known to be down or failing.
+// Gone reports whether all failover targets are known to be down or failing.
 func (o *Inputs) Gone() bool {
 	for i := range o.Steps {
 		if s := o.Steps[i].Sight; s != Down && s != Failing {
@@ -123,8 +127,8 @@ func (o *Inputs) Gone() bool {
 	return true
 }
 
-// Next returns the decision to use given o. It keeps the active step unless there is a reason to
-// switch.
+// Next re-evaluates d against the current inputs. It keeps the active target unless there is a
+// reason to switch.
 func (d Decision) Next(o *Inputs) Decision {
 	serves := o.sight(d.Step)
 	if serves == Up {
@@ -142,9 +146,9 @@ func (d Decision) Next(o *Inputs) Decision {
 	return d.Move(cmp.Or(step, d.Step), o.Link)
 }
 
-// Move returns the decision for an automatic move to step. A secondary with no decision from its
-// primary does not increment Turns, so that the primary's first decision wins. Once d is Counted,
-// every move increments Turns, because other servers may still hold d.
+// Move returns the decision for an automatic failover to step. A secondary whose primary has
+// published no decision leaves Turns at zero, so that the primary's first decision wins. Once
+// either counter is non-zero, Turns is always incremented, because other servers may still hold d.
 func (d Decision) Move(step string, l Link) Decision {
 	if step == d.Step {
 		return d
@@ -155,7 +159,7 @@ func (d Decision) Move(step string, l Link) Decision {
 	return Decision{Commands: d.Commands, Turns: d.Turns, Step: step}
 }
 
-// sight returns the state of a step, or Down if it was removed from the zone.
+// sight returns the health of a failover target, or Down if the target was removed from the zone.
 func (o *Inputs) sight(step string) StepHealth {
 	for i := range o.Steps {
 		if o.Steps[i].Name == step {
@@ -165,8 +169,8 @@ func (o *Inputs) sight(step string) StepHealth {
 	return Down
 }
 
-// first returns the first step that is up. It returns "" if none is, or if an earlier step is still
-// undetermined.
+// first returns the first failover target that is up. It returns "" if there is none, or if the
+// health of a preferred target is still unknown.
 func (o *Inputs) first() string {
 	for i := range o.Steps {
 		switch o.Steps[i].Sight {
@@ -183,8 +187,8 @@ func (o *Inputs) first() string {
 	return ""
 }
 
-// writer returns the only writable step. It returns "" if there are none or several, or if results
-// are pending.
+// writer returns the only writable failover target. It returns "" if there is not exactly one, or
+// if probe results are pending.
 func (o *Inputs) writer() string {
 	one := ""
 	for i := range o.Steps {
