@@ -1,17 +1,17 @@
 package spill
 
-// Tuning constants. An overloaded site or node is kept at a utilisation between low and 1. Within
-// that band its share is constant, so noise does not move clients.
+// Tuning constants. The utilisation of an overloaded site or node is kept between 90% and 100%.
+// Within that band its share stays constant, so that noise does not move clients.
 const (
 	low = 0.9
 	aim = 0.95 // target utilisation when a share changes
 	// growth limits how fast a share grows, because returning clients hit cold caches.
 	growth = 1.5
-	// least is the minimum share, which leaves a base to grow from. Any remaining overload comes
-	// from clients that no site admits.
+	// least is the minimum share. It is non-zero because shares grow by multiplication. Any
+	// remaining overload comes from clients that have no other site to go to.
 	least = 1.0 / 64
-	// smooth is the number of answers to average over. slowest is the minimum weight of the latest
-	// interval.
+	// smooth is the number of answers that the moving average of demand covers. slowest is the
+	// minimum weight of the latest interval in that average.
 	smooth  = 400
 	slowest = 1.0 / 6
 	// patience is the maximum number of intervals to back off after an increase overshoots. A
@@ -21,9 +21,10 @@ const (
 
 // State is the load state of one site or node. The zero value has not been evaluated yet.
 type State struct {
-	// Share is the fraction of its clients that the site or node gets, from least to 1.
+	// Share is the fraction of its usual clients that the site or node gets. It ranges from 1/64 to
+	// 1.
 	Share float64
-	// Rate is the answers per second in the last interval.
+	// Rate is the number of answers per second in the last interval.
 	Rate float64
 	// Demand is the estimated answer rate if no clients were sent elsewhere. It is smoothed for
 	// small capacities, where noise would dominate.
@@ -63,5 +64,5 @@ func Judge(s State, capacity, rate, seconds float64) State {
 	return s
 }
 
-// Spills reports whether the site or node sends some of its clients elsewhere.
+// Spills reports whether some clients are being diverted from the site or node.
 func (s State) Spills() bool { return s.Share > 0 && s.Share < 1 }
