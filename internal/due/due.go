@@ -1,8 +1,7 @@
 // Package due owns scheduling: it orders items by due time and waits for the next one. It suits
 // callers that revisit many items on separate schedules.
 //
-// Invariant: an Item is in at most one Queue, and appears there once. Neither type has a lock; the
-// owner must hold its own.
+// Invariant: an Item appears at most once, in at most one Queue. Callers must do their own locking.
 package due
 
 import (
@@ -11,7 +10,7 @@ import (
 	"time"
 )
 
-// Item is a scheduled entry: Of is the caller's value and At is its due time.
+// Item is an entry in a Queue. At is its due time, and Value is arbitrary caller data.
 type Item struct {
 	At    time.Time
 	Value any
@@ -21,7 +20,7 @@ type Item struct {
 // Scheduled reports whether the item is in a Queue.
 func (it *Item) Scheduled() bool { return it.place > 0 }
 
-// Queue is a queue of items ordered by due time. The zero value is empty.
+// Queue is a priority queue ordered by due time. The zero value is an empty queue.
 type Queue struct{ order order }
 
 // Set schedules or reschedules an item. The zero time removes it.
@@ -92,7 +91,7 @@ type Loop chan struct{}
 // NewLoop returns a Loop. Call Run to start it.
 func NewLoop() Loop { return make(Loop, 1) }
 
-// Wake makes Run call step soon. It does not block.
+// Wake interrupts Run's wait so that it checks for work again. It does not block.
 func (l Loop) Wake() {
 	select {
 	case l <- struct{}{}:
