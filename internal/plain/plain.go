@@ -43,7 +43,7 @@ func Age(d time.Duration) string {
 }
 
 // Text replaces control characters and invalid UTF-8 so that s is safe to print on a terminal.
-// Zones and file names can contain any octets.
+// Zones and file names can contain arbitrary bytes.
 func Text(s string) string {
 	return strings.Map(func(r rune) rune {
 		if unicode.IsControl(r) || r == utf8.RuneError {
