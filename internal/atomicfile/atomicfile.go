@@ -19,7 +19,8 @@ import (
 // ErrOwner is returned if the file's owner or group cannot be preserved.
 var ErrOwner = errors.New("ownership cannot be preserved")
 
-// Create writes a file that must not exist yet.
+// Create atomically creates a file whose content is written by fill. It fails if the file already
+// exists.
 func Create(path string, fill func(*os.File) error) error { return write(path, 0o644, fill, renameNew) }
 
 // Replace atomically writes a file, copying its owner and mode from the like argument. If like is
@@ -65,7 +66,7 @@ func copyAccess(f *os.File, like fs.FileInfo) error {
 	uid, gid := os.Geteuid(), os.Getegid()
 	if s, ok := like.Sys().(*syscall.Stat_t); ok && (int(s.Uid) != uid || int(s.Gid) != gid) {
 		if err := f.Chown(int(s.Uid), int(s.Gid)); err != nil {
-			return fmt.Errorf("the file belongs to %d:%d and %w (%w); chown it to %d:%d", s.Uid, s.Gid, ErrOwner, errors.Unwrap(err), uid, gid)
+			return fmt.Errorf("the file is owned by %d:%d and %w (%w); chown it to %d:%d", s.Uid, s.Gid, ErrOwner, errors.Unwrap(err), uid, gid)
 		}
 	}
 	return f.Chmod(like.Mode().Perm())
