@@ -141,7 +141,7 @@ func TestZoneHistory(t *testing.T) {
 `, "zone", "history", "a.example", "--diff", "11")
 	s.refused("it is the start of the history", "zone", "history", "a.example", "--diff", "10")
 	s.refused("serial 9 of a.example. is not stored", "zone", "history", "a.example", "--diff", "9")
-	s.refused("the zone b.example. is not served here", "zone", "history", "b.example")
+	s.refused("zone b.example. is not served here", "zone", "history", "b.example")
 
 	// Export the old and current versions; neither includes the drain.
 	old := s.exportedZone("a.example", "--serial", "10")
@@ -163,7 +163,7 @@ func TestZoneHistory(t *testing.T) {
 	if z := s.zone("a.example"); z.Serial != 12 {
 		t.Errorf("a dry run made %d", z.Serial)
 	}
-	s.has(`.*a\.example\.: rolled back to serial 10 \(published as 13\): 2 records removed, 1 added\n\S+ differs from this version .*`, "zone", "rollback", "a.example", "10")
+	s.has(`.*a\.example\.: rolled back to serial 10 \(published as 13\): 2 records removed, 1 added\n\S+ differs from the served zone, .*`, "zone", "rollback", "a.example", "10")
 	s.has(`a\.example\.: nothing to do: serial 13 has the same records as serial 13\n`, "zone", "rollback", "a.example", "13")
 	sameContent(t, "rolled back", s.exportedZone("a.example"), old)
 	if text := s.must("zone", "export", "a.example", "--all"); !strings.Contains(text, "lon._state") {

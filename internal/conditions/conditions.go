@@ -189,14 +189,6 @@ func (k *Keeper) ApplyVerdicts() {
 	})
 }
 
-// ApplyLinks is like ApplyVerdicts, but first checks which primaries are reachable.
-func (k *Keeper) ApplyLinks() {
-	k.replace(func(n *change) bool {
-		n.applyVerdicts(slices.Collect(maps.Keys(k.copies))...)
-		return true
-	})
-}
-
 // ApplyLinks publishes the result of Options.Link for the given zones.
 func (k *Keeper) ApplyLinks(apexes ...[]byte) {
 	k.replace(func(n *change) bool {
@@ -206,7 +198,7 @@ func (k *Keeper) ApplyLinks(apexes ...[]byte) {
 				zones = append(zones, z)
 			}
 		}
-		n.applyVerdicts(slices.Values(zones))
+		n.applyVerdicts(zones...)
 		return true
 	})
 }
