@@ -40,9 +40,9 @@ bench: ## benchmarks, BENCH=pattern
 fuzz: ## every fuzz target, FUZZTIME=30s each
 	GO='$(GO)' scripts/fuzz $(FUZZTIME)
 
-conformance: ## all tests again, each property on CHECKS=5000 random cases
+conformance: ## all tests again, each property on CHECKS=5000 random cases; 2,000,000 queries against NSD, Knot and BIND
 	scripts/deps
-	RAPID_CHECKS=$(CHECKS) GEODNS_TEST_EDITS=2000 GEODNS_TEST_SEQUENCES=34 GEODNS_TEST_FULL_MODEL=1 $(GO) test -count=1 -timeout 60m ./...
+	RAPID_CHECKS=$(CHECKS) GEODNS_TEST_EDITS=2000 GEODNS_TEST_SEQUENCES=34 GEODNS_TEST_FULL_MODEL=1 GEODNS_TEST_QUERIES=2000000 $(GO) test -count=1 -timeout 60m ./...
 
 # The compiler inlines what the profile shows to be hot: 6 % less CPU per response.
 pgo: ## regenerate the profile for profile-guided optimisation

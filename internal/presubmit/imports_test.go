@@ -102,6 +102,10 @@ var mayImport = map[string][]string{
 	"tests/sync":      {"tests/harness"},
 	"tests/steering":  {"tests/harness"},
 	"tests/updates":   {"tests/harness"},
+
+	"tests/zonegen":      nil,
+	"tests/differential": {"tests/harness", "tests/zonegen"},
+
 	// It also watches a directory in its own process, for the race detector.
 	"tests/git": {"wire", "zone", "zonefile", "zonedir", "world", "conditions", "publish", "resolver", "tests/harness"},
 }

@@ -1,6 +1,8 @@
 package resolver
 
 import (
+	"slices"
+
 	"geodns/internal/wire"
 	"geodns/internal/zone"
 )
@@ -78,5 +80,22 @@ func (v *Resolver) synthesised(owner []byte) bool {
 func (v *Resolver) dnameOnce(owner []byte, n zone.Node, s *zone.RRset) {
 	if !holds(v.r.Answer, s) {
 		v.answer(owner, n, s)
+	}
+}
+
+// dropRepeats removes the sets from index first on that the answer already has (RFC 2181 5.5). They
+// occur when a chain ends at the owner of a DNAME that it used.
+func (v *Resolver) dropRepeats(first int) {
+	for i := len(v.r.Answer) - 1; i >= first; i-- {
+		s := &v.r.Answer[i]
+		if s.Type != wire.TypeDNAME && s.Type != wire.TypeRRSIG {
+			continue
+		}
+		for j := range first {
+			if v.same(&v.r.Answer[j], s.Owner, &zone.RRset{Type: s.Type, Records: s.Records}) {
+				v.r.Answer = slices.Delete(v.r.Answer, i, i+1)
+				break
+			}
+		}
 	}
 }

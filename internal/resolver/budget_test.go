@@ -9,6 +9,7 @@ import (
 	"github.com/miekg/dns"
 
 	"geodns/internal/resolver"
+	"geodns/tests/zonegen"
 )
 
 // hosts returns a zone with n dual-stack hosts and one example of every other feature.
@@ -51,13 +52,13 @@ func pretend(t fataler, z *plainZone, nsec3 bool) *plainZone {
 		if err != nil {
 			t.Fatalf("%v", err)
 		}
-		z.rrs = append(z.rrs, normal(t, rr))
+		z.RRs = append(z.RRs, zonegen.Normal(rr))
 	}
 	if nsec3 {
-		add("%s 0 NSEC3PARAM 1 0 0 -", z.apex)
+		add("%s 0 NSEC3PARAM 1 0 0 -", z.Apex)
 	}
 	types := map[string][]uint16{}
-	for _, rr := range z.rrs {
+	for _, rr := range z.RRs {
 		if h := rr.Header(); !slices.Contains(types[h.Name], h.Rrtype) {
 			types[h.Name] = append(types[h.Name], h.Rrtype)
 		}
@@ -66,7 +67,7 @@ func pretend(t fataler, z *plainZone, nsec3 bool) *plainZone {
 	for name, have := range types {
 		if nsec3 {
 			hash := dns.HashName(name, dns.SHA1, 0, "")
-			owner := strings.ToLower(hash) + "." + z.apex
+			owner := strings.ToLower(hash) + "." + z.Apex
 			if !hashes[hash] {
 				add("%s 60 NSEC3 1 0 0 - %s A RRSIG", owner, hash)
 				types[owner], hashes[hash] = []uint16{dns.TypeNSEC3}, true
@@ -78,7 +79,7 @@ func pretend(t fataler, z *plainZone, nsec3 bool) *plainZone {
 	}
 	for name, have := range types {
 		for _, typ := range have {
-			add("%s 300 RRSIG %s 13 2 300 20370101000000 20200101000000 4711 %s %s", name, dns.Type(typ), z.apex, strings.Repeat("A", 86)+"==")
+			add("%s 300 RRSIG %s 13 2 300 20370101000000 20200101000000 4711 %s %s", name, dns.Type(typ), z.Apex, strings.Repeat("A", 86)+"==")
 		}
 	}
 	return z
@@ -184,7 +185,7 @@ func TestNoAllocations(t *testing.T) {
 			if got := summary(r); got != l.want && l.want != "" || l.outcome != p.outcome && r.Rcode != dns.RcodeFormatError {
 				t.Errorf("%s, %s; want %s, %s", got, p.outcome, l.want, l.outcome)
 			}
-			if l.zone == "nsec3" && len(only(r.Ns, dns.TypeNSEC3)) == 0 {
+			if l.zone == "nsec3" && len(zonegen.Only(r.Ns, dns.TypeNSEC3)) == 0 {
 				t.Errorf("no NSEC3: %v", r)
 			}
 			n := 0

@@ -11,15 +11,16 @@ import (
 	"geodns/internal/resolver"
 	"geodns/internal/wire"
 	"geodns/internal/world"
+	"geodns/tests/zonegen"
 )
 
 // parsed builds a zone from zone file text.
 func parsed(t fataler, apex, text string) *plainZone {
 	t.Helper()
-	z := &plainZone{apex: apex}
+	z := &plainZone{Apex: apex}
 	p := dns.NewZoneParser(strings.NewReader("$TTL 300\n@ SOA ns.test. h.test. 1 2 3 4 60\n@ NS ns1\n"+text), apex, "")
 	for rr, ok := p.Next(); ok; rr, ok = p.Next() {
-		z.rrs = append(z.rrs, normal(t, rr))
+		z.RRs = append(z.RRs, zonegen.Normal(rr))
 	}
 	if p.Err() != nil {
 		t.Fatalf("%v", p.Err())
@@ -158,7 +159,7 @@ func TestLongChain(t *testing.T) {
 		outcome       resolver.Outcome
 	}{{40 - 16, 16, resolver.Answered}, {40 - 17, 17, resolver.Loop}, {0, 17, resolver.Loop}} {
 		r, _ := p.ask(t, question(fmt.Sprintf("c%d.example.", tt.from), dns.TypeA, dns.ClassINET, 4096, false), resolver.Request{TCP: true})
-		if got := len(only(r.Answer, dns.TypeCNAME)); got != tt.aliases || p.outcome != tt.outcome {
+		if got := len(zonegen.Only(r.Answer, dns.TypeCNAME)); got != tt.aliases || p.outcome != tt.outcome {
 			t.Errorf("from c%d: %d aliases, %s; want %d, %s", tt.from, got, p.outcome, tt.aliases, tt.outcome)
 		}
 	}
@@ -246,7 +247,7 @@ func TestIterations(t *testing.T) {
 			"%s NSEC3 1 0 %d - 00000000000000000000000000000000 A\n", tt.iterations, strings.Repeat("0", 32), tt.iterations))
 		p := newPath(t, z)
 		r, _ := p.ask(t, question("x.example.", dns.TypeA, dns.ClassINET, 1232, true), resolver.Request{})
-		if got := len(only(r.Ns, dns.TypeNSEC3)) > 0; got != tt.proofs || r.Rcode != dns.RcodeNameError {
+		if got := len(zonegen.Only(r.Ns, dns.TypeNSEC3)) > 0; got != tt.proofs || r.Rcode != dns.RcodeNameError {
 			t.Errorf("%d iterations: a proof: %t, want %t\n%v", tt.iterations, got, tt.proofs, r)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/miekg/dns"
 
 	"geodns/internal/resolver"
+	"geodns/tests/zonegen"
 )
 
 // Regression: a name with 100 labels needed 100 hashes of 500 iterations, taking tens of
@@ -19,7 +20,7 @@ func TestProofOfDeepName(t *testing.T) {
 		p := newPath(t, parsed(t, "example.", fmt.Sprintf("%s TXT deep\n@ NSEC3PARAM 1 0 %d -\n@ RRSIG SOA 13 1 300 20370101000000 20200101000000 1 example. AAAA\n"+
 			"%s NSEC3 1 0 %d - 00000000000000000000000000000000 A\n", deep, iterations, hash, iterations)))
 		r, _ := p.ask(t, question(deep+".example.", dns.TypeA, dns.ClassINET, 1232, true), resolver.Request{})
-		if got := len(only(r.Ns, dns.TypeNSEC3)) > 0; got != proofs || r.Rcode != dns.RcodeSuccess {
+		if got := len(zonegen.Only(r.Ns, dns.TypeNSEC3)) > 0; got != proofs || r.Rcode != dns.RcodeSuccess {
 			t.Errorf("%d iterations: a proof: %t, want %t\n%v", iterations, got, proofs, r)
 		}
 	}

@@ -5,105 +5,17 @@ import (
 	"strings"
 
 	"github.com/miekg/dns"
+
+	"geodns/tests/zonegen"
 )
 
 // The oracle is a literal implementation of RFC 1034 4.3.2 that uses linear searches over lists of
 // records. Names are in the text form that miekg/dns produces.
 
-// plainZone is a zone as a list of records.
-type plainZone struct {
-	apex string
-	rrs  []dns.RR
-	// signed means that referrals may include DS records. The oracle ignores signatures and denial
-	// records unless they are queried explicitly.
-	signed bool
-}
+type plainZone = zonegen.Zone
 
-// at returns the records of a type at a name.
-func (z *plainZone) at(name string, t uint16) (found []dns.RR) {
-	for _, rr := range z.all(name) {
-		if rr.Header().Rrtype == t {
-			found = append(found, rr)
-		}
-	}
-	return found
-}
-
-// all returns all records at a name.
-func (z *plainZone) all(name string) (found []dns.RR) {
-	for _, rr := range z.rrs {
-		if strings.EqualFold(rr.Header().Name, name) {
-			found = append(found, rr)
-		}
-	}
-	return found
-}
-
-// exists reports whether name or any of its descendants owns a record (RFC 4592 2.2.2).
-func (z *plainZone) exists(name string) bool {
-	for _, rr := range z.rrs {
-		if dns.IsSubDomain(name, rr.Header().Name) {
-			return true
-		}
-	}
-	return false
-}
-
-// up returns name without its first n labels.
-func up(name string, n int) string {
-	l := dns.SplitDomainName(name)
-	if n >= len(l) {
-		return "."
-	}
-	return strings.Join(l[n:], ".") + "."
-}
-
-// path lists the names from the apex down to name.
-func (z *plainZone) path(name string) (names []string) {
-	for n := dns.CountLabel(name) - dns.CountLabel(z.apex); n >= 0; n-- {
-		names = append(names, up(name, n))
-	}
-	return names
-}
-
-// place is the outcome of a walk down to a name.
-type place int
-
-const (
-	found place = iota
-	missing
-	delegated
-	redirected
-)
-
-// walk descends to name and returns where it stopped (RFC 1034 4.3.2 step 3). For a missing name,
-// that is the closest encloser (RFC 4592 3.3.1).
-func (z *plainZone) walk(name string) (place, string) {
-	encloser := z.apex
-	for _, n := range z.path(name) {
-		if !strings.EqualFold(n, z.apex) && len(z.at(n, dns.TypeNS)) > 0 {
-			return delegated, n
-		}
-		if !strings.EqualFold(n, name) && len(z.at(n, dns.TypeDNAME)) > 0 {
-			return redirected, n
-		}
-		if z.exists(n) {
-			encloser = n
-		}
-	}
-	if z.exists(name) {
-		return found, name
-	}
-	return missing, encloser
-}
-
-// wildcardOf returns the wildcard name directly below encloser.
-func wildcardOf(encloser string) string {
-	if encloser == "." {
-		return "*."
-	}
-	return "*." + encloser
-}
+// oracleZone answers from one zone.
+type oracleZone struct{ *plainZone }
 
 // owned returns copies of rrs with the owner set to name.
 func owned(rrs []dns.RR, name string) (copies []dns.RR) {
@@ -147,18 +59,18 @@ type asked struct {
 func (o *oracle) zoneFor(name string, t uint16) (best *plainZone) {
 	var above *plainZone
 	for _, z := range o.zones {
-		if !dns.IsSubDomain(z.apex, name) {
+		if !dns.IsSubDomain(z.Apex, name) {
 			continue
 		}
-		if best == nil || dns.CountLabel(z.apex) > dns.CountLabel(best.apex) {
+		if best == nil || dns.CountLabel(z.Apex) > dns.CountLabel(best.Apex) {
 			best = z
 		}
-		if !strings.EqualFold(z.apex, name) && (above == nil || dns.CountLabel(z.apex) > dns.CountLabel(above.apex)) {
+		if !strings.EqualFold(z.Apex, name) && (above == nil || dns.CountLabel(z.Apex) > dns.CountLabel(above.Apex)) {
 			above = z
 		}
 	}
 	if t == dns.TypeDS && above != nil {
-		if where, cut := above.walk(name); where == delegated && strings.EqualFold(cut, name) {
+		if where, cut := above.Walk(name); where == zonegen.Delegated && strings.EqualFold(cut, name) {
 			return above
 		}
 	}
@@ -166,14 +78,14 @@ func (o *oracle) zoneFor(name string, t uint16) (best *plainZone) {
 }
 
 func (o *oracle) ask(q asked) *expected {
-	z := o.zoneFor(q.name, q.typ)
-	if z == nil {
+	z := oracleZone{o.zoneFor(q.name, q.typ)}
+	if z.plainZone == nil {
 		return &expected{rcode: dns.RcodeRefused}
 	}
 	// RFC 1034 6.2.2: an answer of class ANY is never authoritative.
 	e := &expected{aa: q.class == dns.ClassINET}
 	name, been := q.name, map[string]bool{}
-	for n := 0; n < o.most && dns.IsSubDomain(z.apex, name) && !been[strings.ToLower(name)]; n++ {
+	for n := 0; n < o.most && dns.IsSubDomain(z.Apex, name) && !been[strings.ToLower(name)]; n++ {
 		been[strings.ToLower(name)] = true
 		next := z.step(e, q, name)
 		if next == "" {
@@ -186,57 +98,51 @@ func (o *oracle) ask(q asked) *expected {
 }
 
 // step resolves one name and returns the next name to follow, if any.
-func (z *plainZone) step(e *expected, q asked, name string) (next string) {
-	where, node := z.walk(name)
+func (z oracleZone) step(e *expected, q asked, name string) (next string) {
+	where, node := z.Walk(name)
 	switch where {
-	case delegated:
+	case zonegen.Delegated:
 		if q.typ != dns.TypeDS || !strings.EqualFold(node, name) {
-			z.refer(e, q, node, z.all(node))
+			z.refer(e, q, node, z.All(node))
 			return ""
 		}
-		return z.match(e, q, name, z.all(name))
-	case redirected:
+		return z.match(e, q, name, z.All(name))
+	case zonegen.Redirected:
 		return z.redirect(e, q, name, node)
-	case missing:
-		source := wildcardOf(node)
-		if !z.exists(source) {
+	case zonegen.Missing:
+		source := zonegen.WildcardOf(node)
+		if !z.Exists(source) {
 			e.rcode = dns.RcodeNameError
 			z.negative(e)
 			return ""
 		}
-		rrs := owned(z.all(source), name)
-		if len(z.at(source, dns.TypeNS)) > 0 && q.typ != dns.TypeDS {
+		rrs := owned(z.All(source), name)
+		if len(z.At(source, dns.TypeNS)) > 0 && q.typ != dns.TypeDS {
 			// RFC 4592 4.2 leaves this undefined. We treat each matching name as delegated.
 			z.refer(e, q, name, rrs)
 			return ""
 		}
 		return z.match(e, q, name, rrs)
 	}
-	return z.match(e, q, name, z.all(name))
-}
-
-// only returns the records of a type.
-func only(rrs []dns.RR, t uint16) (some []dns.RR) {
-	for _, rr := range rrs {
-		if rr.Header().Rrtype == t {
-			some = append(some, rr)
-		}
-	}
-	return some
+	return z.match(e, q, name, z.All(name))
 }
 
 // match implements step 3a for the records of one node.
-func (z *plainZone) match(e *expected, q asked, name string, rrs []dns.RR) (next string) {
-	of := func(t uint16) []dns.RR { return only(rrs, t) }
+func (z oracleZone) match(e *expected, q asked, name string, rrs []dns.RR) (next string) {
+	of := func(t uint16) []dns.RR { return zonegen.Only(rrs, t) }
 	hit := of(q.typ)
 	if q.typ == dns.TypeANY {
 		hit = rrs
-		if q.partial {
+		if q.partial && len(of(dns.TypeCNAME)) == 0 {
 			hit = of(q.choice)
 		}
 	}
 	if len(hit) > 0 {
-		e.answer = append(e.answer, hit...)
+		for _, rr := range hit {
+			if lacks(e.answer, []dns.RR{rr}) { // RFC 2181 5.5
+				e.answer = append(e.answer, rr)
+			}
+		}
 		return ""
 	}
 	if alias := of(dns.TypeCNAME); len(alias) > 0 {
@@ -248,8 +154,8 @@ func (z *plainZone) match(e *expected, q asked, name string, rrs []dns.RR) (next
 }
 
 // redirect implements RFC 6672 3.2, step 3C.
-func (z *plainZone) redirect(e *expected, q asked, name, at string) (next string) {
-	d := z.at(at, dns.TypeDNAME)[0].(*dns.DNAME)
+func (z oracleZone) redirect(e *expected, q asked, name, at string) (next string) {
+	d := z.At(at, dns.TypeDNAME)[0].(*dns.DNAME)
 	if !slices.ContainsFunc(e.answer, func(rr dns.RR) bool { return dns.IsDuplicate(rr, d) }) {
 		e.answer = append(e.answer, d)
 	}
@@ -259,7 +165,7 @@ func (z *plainZone) redirect(e *expected, q asked, name, at string) (next string
 	if d.Target != "." {
 		to += d.Target
 	}
-	if !fits(to) {
+	if !zonegen.Fits(to) {
 		e.rcode = dns.RcodeYXDomain
 		return ""
 	}
@@ -274,22 +180,22 @@ func (z *plainZone) redirect(e *expected, q asked, name, at string) (next string
 }
 
 // negative adds the SOA with the negative caching TTL (RFC 2308 3 and 5).
-func (z *plainZone) negative(e *expected) {
-	soa := dns.Copy(z.at(z.apex, dns.TypeSOA)[0]).(*dns.SOA)
+func (z oracleZone) negative(e *expected) {
+	soa := dns.Copy(z.At(z.Apex, dns.TypeSOA)[0]).(*dns.SOA)
 	soa.Hdr.Ttl = min(soa.Hdr.Ttl, soa.Minttl)
 	e.authority = append(e.authority, soa)
 }
 
 // refer implements step 3b and adds the DS (RFC 4035 3.1.4). In an unsigned zone a DS proves
 // nothing, so it is returned only for DS queries.
-func (z *plainZone) refer(e *expected, q asked, cut string, rrs []dns.RR) {
+func (z oracleZone) refer(e *expected, q asked, cut string, rrs []dns.RR) {
 	if len(e.answer) == 0 {
 		e.aa = false
 	}
-	ns := only(rrs, dns.TypeNS)
+	ns := zonegen.Only(rrs, dns.TypeNS)
 	e.authority = append(e.authority, ns...)
-	if q.do && z.signed {
-		e.authority = append(e.authority, only(rrs, dns.TypeDS)...)
+	if q.do && z.Signed {
+		e.authority = append(e.authority, zonegen.Only(rrs, dns.TypeDS)...)
 	}
 	for _, rr := range ns {
 		target := rr.(*dns.NS).Ns
@@ -314,28 +220,28 @@ func add(e *expected, rr dns.RR) bool {
 }
 
 // available returns the records for a name, including wildcard matches and glue.
-func (z *plainZone) available(name string) []dns.RR {
-	if !dns.IsSubDomain(z.apex, name) {
+func (z oracleZone) available(name string) []dns.RR {
+	if !dns.IsSubDomain(z.Apex, name) {
 		return nil
 	}
-	switch where, node := z.walk(name); where {
-	case found, delegated:
-		return z.all(name)
-	case missing:
-		if source := wildcardOf(node); len(z.at(source, dns.TypeNS)) == 0 {
-			return owned(z.all(source), name)
+	switch where, node := z.Walk(name); where {
+	case zonegen.Found, zonegen.Delegated:
+		return z.All(name)
+	case zonegen.Missing:
+		if source := zonegen.WildcardOf(node); len(z.At(source, dns.TypeNS)) == 0 {
+			return owned(z.All(source), name)
 		}
 	}
 	return nil
 }
 
-func (z *plainZone) addresses(name string) []dns.RR {
+func (z oracleZone) addresses(name string) []dns.RR {
 	rrs := z.available(name)
-	return append(only(rrs, dns.TypeA), only(rrs, dns.TypeAAAA)...)
+	return append(zonegen.Only(rrs, dns.TypeA), zonegen.Only(rrs, dns.TypeAAAA)...)
 }
 
 // extras fills the additional section (step 6; RFC 1035 3.3.9 and 3.3.11, RFC 2782, RFC 9460 4.1).
-func (z *plainZone) extras(e *expected) {
+func (z oracleZone) extras(e *expected) {
 	for i := 0; i < len(e.answer)+len(e.additional); i++ {
 		rr := append(slices.Clone(e.answer), e.additional...)[i]
 		if i >= len(e.answer) && rr.Header().Rrtype != dns.TypeSVCB && rr.Header().Rrtype != dns.TypeHTTPS {
@@ -365,7 +271,7 @@ func (z *plainZone) extras(e *expected) {
 
 // service returns the name whose addresses accompany an SVCB record. In alias mode it also adds the
 // target's records.
-func (z *plainZone) service(e *expected, rr *dns.SVCB) (target string) {
+func (z oracleZone) service(e *expected, rr *dns.SVCB) (target string) {
 	switch {
 	case rr.Target != ".":
 		target = rr.Target
@@ -375,7 +281,7 @@ func (z *plainZone) service(e *expected, rr *dns.SVCB) (target string) {
 		return "" // RFC 9460 2.5.1: there is no such service
 	}
 	if rr.Priority == 0 {
-		for _, s := range only(z.available(target), rr.Hdr.Rrtype) {
+		for _, s := range zonegen.Only(z.available(target), rr.Hdr.Rrtype) {
 			add(e, s)
 		}
 	}

@@ -38,14 +38,14 @@ func wireRR(t fataler, rr dns.RR) *wire.RR {
 func compiled(t fataler, z *plainZone) *zone.Zone {
 	t.Helper()
 	b := zone.NewBuilder()
-	for _, rr := range z.rrs {
+	for _, rr := range z.RRs {
 		if p := b.Add(wireRR(t, rr)); p != nil {
 			t.Fatalf("%v: %v", rr, p)
 		}
 	}
 	c, problems := b.Finish()
 	if c == nil || len(problems) > 0 {
-		t.Fatalf("%s: %v", z.apex, problems)
+		t.Fatalf("%s: %v", z.Apex, problems)
 	}
 	return c
 }
@@ -169,13 +169,4 @@ func partOf(part, whole []dns.RR) string {
 func lacks(section, of []dns.RR) bool {
 	have := lines(section)
 	return slices.ContainsFunc(lines(of), func(l string) bool { return !slices.Contains(have, l) })
-}
-
-// text returns z as a zone file. The class is written as a mnemonic, which Knot requires.
-func (z *plainZone) text() string {
-	var b strings.Builder
-	for _, rr := range z.rrs {
-		b.WriteString(strings.Replace(rr.String(), "\tCLASS1\t", "\tIN\t", 1) + "\n")
-	}
-	return b.String()
 }

@@ -204,8 +204,12 @@ func (v *Resolver) follow() Outcome {
 	name := &v.q.Name
 	var owner []byte // name as written in the reply; nil for the query name
 	for steps := 0; ; steps++ {
+		before := len(v.r.Answer)
 		target, o := v.step(name, owner)
 		if target == nil {
+			if steps > 0 {
+				v.dropRepeats(before)
+			}
 			return o
 		}
 		if steps == maxSteps {
@@ -348,6 +352,16 @@ func signatures(to []wire.Set, owner []byte, n zone.Node, t wire.Type, ttl uint3
 	return to
 }
 
+// servedTTL returns the TTL of a set or, for signatures, that of the RRset that they cover.
+func servedTTL(n zone.Node, s *zone.RRset) uint32 {
+	if data, _, _ := wire.NextRecord(s.Records); s.Type == wire.TypeRRSIG && len(data) >= 2 {
+		if covered, ok := n.Set(binary.BigEndian.Uint16(data)); ok {
+			return covered.TTL
+		}
+	}
+	return s.TTL
+}
+
 // first returns the index of the address to send first. Rotating it spreads the load from clients
 // that always use the first address.
 func (v *Resolver) first(s *zone.RRset) int {
@@ -374,7 +388,7 @@ func (v *Resolver) any(owner []byte, n zone.Node) Outcome {
 	for it := n.All(); it.Next(); {
 		s := it.Set
 		if v.in.TCP {
-			v.r.Answer = put(v.r.Answer, owner, &s, s.TTL)
+			v.r.Answer = put(v.r.Answer, owner, &s, servedTTL(n, &s))
 			continue
 		}
 		if s.Type != wire.TypeRRSIG {
@@ -394,7 +408,7 @@ func (v *Resolver) signaturesOnly(owner []byte, n zone.Node) bool {
 	before := len(v.r.Answer)
 	for it := n.All(); it.Next(); {
 		if s := it.Set; s.Type == v.q.Type {
-			v.r.Answer = put(v.r.Answer, owner, &s, s.TTL)
+			v.r.Answer = put(v.r.Answer, owner, &s, servedTTL(n, &s))
 		}
 	}
 	return len(v.r.Answer) > before

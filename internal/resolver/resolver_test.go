@@ -8,10 +8,11 @@ import (
 	"pgregory.net/rapid"
 
 	"geodns/internal/resolver"
+	"geodns/tests/zonegen"
 )
 
 // mostAliases is the maximum length of an alias chain in an answer.
-const mostAliases = 17
+const mostAliases = zonegen.MostAliases
 
 // Responses must match the oracle. A UDP response that does not fit may be a subset, but must set
 // TC if it omits required records.
@@ -20,12 +21,13 @@ func TestEqualsOracle(t *testing.T) { rapid.Check(t, equalsOracle) }
 func FuzzEqualsOracle(f *testing.F) { f.Fuzz(rapid.MakeFuzz(equalsOracle)) }
 
 func equalsOracle(t *rapid.T) {
-	zones := drawZones(t)
+	src := zonegen.Source(func(n int) int { return rapid.IntRange(0, n-1).Draw(t, "choice") })
+	zones := src.Zones()
 	p := newPath(t, zones...)
 	o := &oracle{zones: zones, most: mostAliases}
 	for range 12 {
 		class := rapid.SampledFrom([]uint16{dns.ClassINET, dns.ClassINET, dns.ClassINET, dns.ClassANY}).Draw(t, "class")
-		q := asked{name: drawQname(t, zones), typ: someQtype.Draw(t, "qtype"), class: class}
+		q := asked{name: src.Qname(zonegen.Pick(src, zones...).Names()), typ: src.Qtype(), class: class}
 		do := rapid.Bool().Draw(t, "do")
 		draw := rapid.Uint64().Draw(t, "draw")
 		size := rapid.SampledFrom([]uint16{0, 0, 100, 512, 700, 900, 1232, 4096}).Draw(t, "size")
@@ -99,5 +101,9 @@ func chosen(r *dns.Msg) uint16 {
 	if len(r.Answer) == 0 {
 		return dns.TypeNone
 	}
-	return r.Answer[len(r.Answer)-1].Header().Rrtype
+	last := r.Answer[len(r.Answer)-1]
+	if c, ok := last.(*dns.CNAME); ok && len((&plainZone{RRs: r.Answer}).At(c.Target, dns.TypeDNAME)) > 0 {
+		return dns.TypeDNAME // it is not repeated
+	}
+	return last.Header().Rrtype
 }

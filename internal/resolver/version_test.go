@@ -42,7 +42,7 @@ func version(t *testing.T, m *dns.Msg) (found string) {
 
 // atSerial sets a zone's serial.
 func atSerial(serial uint32, z *plainZone) *plainZone {
-	for _, rr := range z.rrs {
+	for _, rr := range z.RRs {
 		if soa, ok := rr.(*dns.SOA); ok {
 			soa.Serial = serial
 		}

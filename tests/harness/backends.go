@@ -22,6 +22,8 @@ type Spec struct {
 	Idle int
 	// Probes is the number of outgoing sockets allowed for contacting nodes and secondaries.
 	Probes int
+	// Additional makes NSD send additional data other than glue, and with it the NS records of the apex.
+	Additional bool
 }
 
 // has reports whether a scenario has a file.
@@ -117,7 +119,10 @@ func nsdConfig(s Spec, port int, state string, zs []zone) string {
 	fmt.Fprintf(&b, "server:\n  ip-address: 127.0.0.1@%d\n  username: \"\"\n  chroot: \"\"\n", port)
 	fmt.Fprintf(&b, "  pidfile: %[1]s/nsd.pid\n  xfrdfile: %[1]s/xfrd\n  xfrdir: %[1]s\n  zonelistfile: %[1]s/zones\n  zonesdir: %[2]s\n", state, s.Dir)
 	// Disable the database, which all NSD instances on the machine would share.
-	b.WriteString("  database: \"\"\n  server-count: 1\n  minimal-responses: yes\n  refuse-any: no\n  round-robin: yes\n  rrl-ratelimit: 0\n  log-only-syslog: no\n")
+	b.WriteString("  database: \"\"\n  server-count: 1\n  refuse-any: no\n  round-robin: yes\n  rrl-ratelimit: 0\n  log-only-syslog: no\n")
+	if !s.Additional {
+		b.WriteString("  minimal-responses: yes\n")
+	}
 	if s.NSID != "" {
 		fmt.Fprintf(&b, "  nsid: \"ascii_%s\"\n", s.NSID)
 	}
@@ -146,7 +151,7 @@ func bindConfig(s Spec, port int, state string, zs []zone) string {
 	fmt.Fprintf(&b, "options {\n directory %q;\n listen-on port %d { 127.0.0.1; };\n listen-on-v6 { none; };\n", state, port)
 	fmt.Fprintf(&b, " pid-file none;\n session-keyfile %q;\n lock-file none;\n", filepath.Join(state, "session.key"))
 	b.WriteString(" recursion no;\n minimal-responses no-auth;\n minimal-any yes;\n notify no;\n dnssec-validation no;\n empty-zones-enable no;\n")
-	b.WriteString(" max-udp-size 1232;\n max-records-per-type 0;\n check-names primary ignore;\n check-mx ignore;\n check-sibling no;\n check-integrity no;\n allow-transfer { none; };\n")
+	b.WriteString(" max-udp-size 1232;\n max-records-per-type 0;\n check-names primary ignore;\n check-mx ignore;\n check-wildcard no;\n check-sibling no;\n check-integrity no;\n allow-transfer { none; };\n")
 	for key, value := range map[string]string{"version": s.Version, "server-id": firstOf(s.NSID, s.ID)} {
 		if value == "" {
 			fmt.Fprintf(&b, " %s none;\n", key)

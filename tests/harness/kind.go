@@ -43,10 +43,16 @@ type Target struct {
 // include a remedy.
 func NewTarget(dir string) (Target, error) {
 	kind := Kind(os.Getenv(EnvServer))
-	switch kind {
-	case "", Geodns:
+	if kind == "" || kind == Geodns {
 		bin, err := build(dir)
 		return Target{Kind: Geodns, Binary: bin, ports: new(sync.Map)}, err
+	}
+	return Peer(kind)
+}
+
+// Peer finds an installed Knot, NSD or BIND.
+func Peer(kind Kind) (Target, error) {
+	switch kind {
 	case Knot:
 		return find(kind, "knotd")
 	case NSD:
@@ -63,7 +69,7 @@ func find(kind Kind, program string) (Target, error) {
 			return Target{Kind: kind, Binary: path, ports: new(sync.Map)}, nil
 		}
 	}
-	return Target{}, fmt.Errorf("%s is not installed: it is needed for %s=%s", program, EnvServer, kind)
+	return Target{}, fmt.Errorf("%s is not installed: run scripts/deps", program)
 }
 
 func build(dir string) (string, error) {

@@ -119,7 +119,8 @@ func (m *message) echo(words []string) error {
 	if len(words) < 2 {
 		return errors.New("a question takes NAME TYPE [CLASS]")
 	}
-	q := dns.Question{Name: words[0], Qclass: dns.ClassINET}
+	// A space must be written as \032 here, but replies have it as "\ ".
+	q := dns.Question{Name: strings.ReplaceAll(words[0], `\032`, `\ `), Qclass: dns.ClassINET}
 	var err error
 	if q.Qtype, err = typeNumber(words[1]); err != nil {
 		return err
@@ -293,7 +294,7 @@ func (m *message) exchange(addr string) (*Reply, error) {
 	if err := sane(raw, m.id, m.flags); err != nil {
 		return nil, err
 	}
-	return replyOf(raw)
+	return ReplyOf(raw)
 }
 
 // exchangeRaw sends a request and returns the reply, or nil if there is none.

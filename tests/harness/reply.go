@@ -127,8 +127,8 @@ func fields(text string) []string {
 	return out
 }
 
-// replyOf parses a raw message strictly and normalises it.
-func replyOf(raw []byte) (*Reply, error) {
+// ReplyOf parses a raw message strictly and normalises it.
+func ReplyOf(raw []byte) (*Reply, error) {
 	m := new(dns.Msg)
 	if err := m.Unpack(raw); err != nil {
 		return nil, fmt.Errorf("the reply is malformed: %w: % x", err, raw)

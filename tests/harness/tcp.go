@@ -214,7 +214,7 @@ func (t *tcpScript) read() error {
 	if err := sane(raw, id, 0); err != nil {
 		return err
 	}
-	r, err := replyOf(raw)
+	r, err := ReplyOf(raw)
 	if err != nil {
 		return err
 	}

@@ -1,4 +1,4 @@
-package resolver_test
+package zonegen
 
 import (
 	"errors"
@@ -12,7 +12,7 @@ import (
 // validator checks a response as a validating resolver would (RFC 4035 5, RFC 5155 8), using only
 // the zone's key and the records in the response.
 type validator struct {
-	zone   *plainZone
+	zone   *Zone
 	key    *dns.DNSKEY
 	r      *dns.Msg
 	proofs map[string]int // which proofs were needed
@@ -21,7 +21,12 @@ type validator struct {
 	nsec3 []*dns.NSEC3
 }
 
-func (v *validator) validate() error {
+// MostAliases is the maximum length of an alias chain in an answer from geodns.
+const MostAliases = 17
+
+// Validate validates a response from the zone, and counts the kinds of proof that it needed.
+func (s *SignedZone) Validate(r *dns.Msg, proofs map[string]int) error {
+	v := &validator{zone: s.Plain, key: s.key, r: r, proofs: proofs}
 	for _, rr := range v.r.Ns {
 		switch rr := rr.(type) {
 		case *dns.NSEC:
@@ -31,13 +36,11 @@ func (v *validator) validate() error {
 		}
 	}
 	q := v.r.Question[0]
-	if !dns.IsSubDomain(v.zone.apex, q.Name) {
+	if !dns.IsSubDomain(v.zone.Apex, q.Name) {
 		return nil
 	}
-	if q.Qtype != dns.TypeRRSIG && q.Qtype != dns.TypeANY {
-		if err := v.signatures(v.r.Answer, true); err != nil {
-			return fmt.Errorf("answer: %w", err)
-		}
+	if err := errors.Join(v.signatures(v.r.Answer, true), v.expansions()); err != nil {
+		return fmt.Errorf("answer: %w", err)
 	}
 	if err := v.signatures(v.r.Ns, true); err != nil {
 		return fmt.Errorf("authority: %w", err)
@@ -54,11 +57,11 @@ func (v *validator) validate() error {
 func (v *validator) signatures(section []dns.RR, must bool) error {
 	for _, rr := range section {
 		h := rr.Header()
-		if h.Rrtype == dns.TypeRRSIG || h.Rrtype == dns.TypeOPT || !dns.IsSubDomain(v.zone.apex, h.Name) {
+		if h.Rrtype == dns.TypeRRSIG || h.Rrtype == dns.TypeOPT || !dns.IsSubDomain(v.zone.Apex, h.Name) {
 			continue
 		}
 		var set []dns.RR
-		for _, other := range only(section, h.Rrtype) {
+		for _, other := range Only(section, h.Rrtype) {
 			if strings.EqualFold(other.Header().Name, h.Name) {
 				set = append(set, other)
 			}
@@ -68,7 +71,7 @@ func (v *validator) signatures(section []dns.RR, must bool) error {
 		case err != nil:
 			return err
 		case verified:
-		case h.Rrtype == dns.TypeNS && !strings.EqualFold(h.Name, v.zone.apex):
+		case h.Rrtype == dns.TypeNS && !strings.EqualFold(h.Name, v.zone.Apex):
 		case h.Rrtype == dns.TypeCNAME && v.synthesised(section, rr.(*dns.CNAME)):
 		case must:
 			return fmt.Errorf("%v is not signed", rr)
@@ -77,8 +80,7 @@ func (v *validator) signatures(section []dns.RR, must bool) error {
 	return nil
 }
 
-// verified reports whether a section has a valid signature for an RRset. A wildcard expansion also
-// needs a proof.
+// verified reports whether a section has a valid signature for an RRset.
 func (v *validator) verified(section, set []dns.RR) (bool, error) {
 	h := set[0].Header()
 	for _, rr := range section {
@@ -92,22 +94,30 @@ func (v *validator) verified(section, set []dns.RR) (bool, error) {
 		if err := sig.Verify(v.key, set); err != nil {
 			return false, fmt.Errorf("%v: %w", sig, err)
 		}
-		labels := dns.CountLabel(h.Name)
-		if int(sig.Labels) < labels && !strings.HasPrefix(h.Name, "*.") {
-			next := up(h.Name, labels-int(sig.Labels)-1)
-			if !v.covered(h.Name, next) {
-				return false, fmt.Errorf("%s was expanded from a wildcard, and nothing proves that it may", h.Name)
-			}
-			v.proofs["expansion"]++
-		}
 		return true, nil
 	}
 	return false, nil
 }
 
+// expansions checks that no closer match exists for answers from a wildcard (RFC 4035 5.3.4).
+func (v *validator) expansions() error {
+	for _, rr := range Only(v.r.Answer, dns.TypeRRSIG) {
+		name := rr.Header().Name
+		replaced := dns.CountLabel(name) - int(rr.(*dns.RRSIG).Labels)
+		if replaced < 1 || replaced == 1 && strings.HasPrefix(name, "*.") {
+			continue
+		}
+		if !v.covered(name, Up(name, replaced-1)) {
+			return fmt.Errorf("%s was expanded from a wildcard without a proof", name)
+		}
+		v.proofs["expansion"]++
+	}
+	return nil
+}
+
 // synthesised reports whether a CNAME was derived from a DNAME in the section.
 func (v *validator) synthesised(section []dns.RR, c *dns.CNAME) bool {
-	for _, rr := range only(section, dns.TypeDNAME) {
+	for _, rr := range Only(section, dns.TypeDNAME) {
 		d := rr.(*dns.DNAME)
 		if !dns.IsSubDomain(d.Hdr.Name, c.Hdr.Name) {
 			continue
@@ -128,18 +138,19 @@ func (v *validator) synthesised(section []dns.RR, c *dns.CNAME) bool {
 // answered from this zone.
 func (v *validator) target(name string, t uint16) string {
 	been := map[string]bool{}
-	for !been[strings.ToLower(name)] && dns.IsSubDomain(v.zone.apex, name) {
+	for !been[strings.ToLower(name)] && dns.IsSubDomain(v.zone.Apex, name) {
 		been[strings.ToLower(name)] = true
 		next := ""
 		for _, rr := range v.r.Answer {
 			if !strings.EqualFold(rr.Header().Name, name) {
 				continue
 			}
-			if rr.Header().Rrtype == t || t == dns.TypeANY {
+			c, alias := rr.(*dns.CNAME)
+			if rr.Header().Rrtype == t || t == dns.TypeANY && !(alias && v.synthesised(v.r.Answer, c)) {
 				v.proofs["answer"]++
 				return ""
 			}
-			if c, ok := rr.(*dns.CNAME); ok {
+			if alias {
 				next = c.Target
 			}
 		}
@@ -158,13 +169,13 @@ func (v *validator) end(name string, t uint16) error {
 		return nil
 	case v.r.Rcode == dns.RcodeNameError:
 		return v.nameError(name)
-	case len(only(v.r.Ns, dns.TypeSOA)) > 0:
+	case len(Only(v.r.Ns, dns.TypeSOA)) > 0:
 		return v.noData(name, t)
 	}
-	for _, rr := range only(v.r.Ns, dns.TypeNS) {
+	for _, rr := range Only(v.r.Ns, dns.TypeNS) {
 		return v.referral(rr.Header().Name)
 	}
-	if len(v.r.Answer) > mostAliases {
+	if len(v.r.Answer) > MostAliases {
 		return nil
 	}
 	return errors.New("neither an answer, nor a denial, nor a referral")
@@ -227,7 +238,7 @@ func (v *validator) nameError(name string) error {
 		// With opt-out, an empty non-terminal that has only insecure delegations below it has no
 		// NSEC3. It is then impossible to prove that a sibling wildcard does not match its
 		// subdomains.
-		if star := wildcardOf(encloser); !v.covered("", star) && !(optOut && v.zone.exists(star)) {
+		if star := WildcardOf(encloser); !v.covered("", star) && !(optOut && v.signedAtOrBelow(star)) {
 			return fmt.Errorf("nothing denies %s", star)
 		}
 		return nil
@@ -236,10 +247,15 @@ func (v *validator) nameError(name string) error {
 	if !ok {
 		return fmt.Errorf("nothing denies %s", name)
 	}
-	if star := wildcardOf(encloser); !v.covered(star, "") {
+	if star := WildcardOf(encloser); !v.covered(star, "") {
 		return fmt.Errorf("nothing denies %s", star)
 	}
 	return nil
+}
+
+// signedAtOrBelow reports whether a name must have an NSEC3 despite opt-out (RFC 5155 7.1).
+func (v *validator) signedAtOrBelow(name string) bool {
+	return (&Zone{RRs: Only(v.zone.RRs, dns.TypeRRSIG)}).Exists(name)
 }
 
 // enclosed derives the closest encloser from the NSEC that covers name.
@@ -247,7 +263,7 @@ func (v *validator) enclosed(name string) (encloser string, ok bool) {
 	for _, n := range v.nsec {
 		if covers(n, name) {
 			common := max(dns.CompareDomainName(name, n.Hdr.Name), dns.CompareDomainName(name, n.NextDomain))
-			return up(name, dns.CountLabel(name)-common), true
+			return Up(name, dns.CountLabel(name)-common), true
 		}
 	}
 	return "", false
@@ -255,18 +271,18 @@ func (v *validator) enclosed(name string) (encloser string, ok bool) {
 
 // encloser validates the closest encloser proof (RFC 5155 8.3).
 func (v *validator) encloser(name string) (encloser string, optOut bool, err error) {
-	for i := 1; i <= dns.CountLabel(name)-dns.CountLabel(v.zone.apex); i++ {
-		m := v.match(up(name, i))
+	for i := 1; i <= dns.CountLabel(name)-dns.CountLabel(v.zone.Apex); i++ {
+		m := v.match(Up(name, i))
 		if m == nil {
 			continue
 		}
 		if cutBits(m.TypeBitMap) || slices.Contains(m.TypeBitMap, dns.TypeDNAME) {
-			return "", false, fmt.Errorf("%s is no encloser: %v", up(name, i), m)
+			return "", false, fmt.Errorf("%s is no encloser: %v", Up(name, i), m)
 		}
-		next := up(name, i-1)
+		next := Up(name, i-1)
 		for _, n := range v.nsec3 {
 			if n.Cover(next) {
-				return up(name, i), n.Flags&1 != 0, nil
+				return Up(name, i), n.Flags&1 != 0, nil
 			}
 		}
 		return "", false, fmt.Errorf("nothing covers the next closer name %s", next)
@@ -313,7 +329,7 @@ func (v *validator) noData(name string, t uint16) error {
 	if !ok {
 		return fmt.Errorf("nothing denies %s", name)
 	}
-	star := wildcardOf(encloser)
+	star := WildcardOf(encloser)
 	for _, n := range v.nsec {
 		if strings.EqualFold(n.Hdr.Name, star) {
 			v.proofs["wildcard no data"]++
@@ -336,7 +352,7 @@ func (v *validator) noData3(name string, t uint16) error {
 	if err != nil {
 		return err
 	}
-	if m := v.match(wildcardOf(encloser)); m != nil {
+	if m := v.match(WildcardOf(encloser)); m != nil {
 		v.proofs["wildcard no data"]++
 		return lacking(m.TypeBitMap, t)
 	}
@@ -349,7 +365,7 @@ func (v *validator) noData3(name string, t uint16) error {
 
 // referral checks that a referral has a DS or a proof of its absence (RFC 4035 5.2, RFC 5155 8.9).
 func (v *validator) referral(cut string) error {
-	if len(only(v.r.Ns, dns.TypeDS)) > 0 {
+	if len(Only(v.r.Ns, dns.TypeDS)) > 0 {
 		v.proofs["secure referral"]++
 		return nil
 	}

@@ -1,0 +1,140 @@
+// Package differential owns the comparison of geodns with NSD, Knot and BIND on random zones and
+// queries. See docs/conformance.md.
+//
+// Invariant: every difference is either removed by a named rule or fails the test.
+package differential
+
+import (
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"os"
+	"runtime/debug"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+
+	"geodns/tests/harness"
+)
+
+const (
+	queriesPerZone = 400
+	zonesPerStart  = 250
+	// clients is the number of zones that are queried at once.
+	clients = 6
+	// mostShrunk limits the differences to shrink, because each step restarts two servers.
+	mostShrunk = 3
+	// longRun is the number of queries in which every rule must be needed.
+	longRun = 2_000_000
+)
+
+var target harness.Target
+
+func TestMain(m *testing.M) {
+	debug.SetGCPercent(400)
+	os.Exit(harness.Main(m, &target))
+}
+
+func needGeodns(t *testing.T) {
+	if err := harness.NoteSources("../.."); err != nil {
+		t.Fatal(err)
+	}
+	if target.Kind != harness.Geodns {
+		t.Skip("the rules describe differences from geodns")
+	}
+}
+
+func setting(t *testing.T, name string, fallback int) int {
+	if os.Getenv(name) == "" {
+		return fallback
+	}
+	n, err := strconv.Atoi(os.Getenv(name))
+	if err != nil {
+		t.Fatalf("%s must be a number: %v", name, err)
+	}
+	return n
+}
+
+// survey serves the zones first to end-1 of a seed on all servers, and visits one exchange at a time.
+func survey(t *testing.T, seed, first, end int, visit func(*exchange)) {
+	var samples []*sample
+	for n := first; n < end; n++ {
+		samples = append(samples, drawSample(t, seed, n))
+	}
+	var servers []*harness.Server
+	for _, kind := range []harness.Kind{harness.Geodns, harness.Knot, harness.NSD, harness.BIND} {
+		server, stop := start(t, kind, samples...)
+		defer stop()
+		servers = append(servers, server)
+	}
+	var running sync.WaitGroup
+	var visiting sync.Mutex
+	for part := range slices.Chunk(samples, len(samples)/clients+1) {
+		running.Go(func() {
+			for _, s := range part {
+				all, err := s.exchanges(servers[0], servers[1:]...)
+				if err != nil {
+					t.Errorf("%v\n%s", err, s.source.Text())
+					return
+				}
+				visiting.Lock()
+				for i := range all {
+					visit(&all[i])
+				}
+				visiting.Unlock()
+			}
+		})
+	}
+	running.Wait()
+}
+
+func TestDifferential(t *testing.T) {
+	needGeodns(t)
+	seed := setting(t, "GEODNS_TEST_SEED", rand.IntN(1e9))
+	zones := (setting(t, "GEODNS_TEST_QUERIES", 16000) + queriesPerZone - 1) / queriesPerZone
+	t.Logf("GEODNS_TEST_SEED=%d", seed)
+	counts, examples := map[string]int{}, map[finding]exchange{}
+	for first := 0; first < zones; first += zonesPerStart {
+		t.Run(fmt.Sprint("from-z", first), func(t *testing.T) {
+			survey(t, seed, first, min(first+zonesPerStart, zones), func(x *exchange) {
+				counts["queries"]++
+				for _, f := range x.findings(counts) {
+					counts["unexplained"]++
+					if len(examples) < mostShrunk {
+						examples[f] = *x
+					}
+				}
+			})
+		})
+	}
+	for _, name := range slices.Sorted(maps.Keys(counts)) {
+		t.Logf("%9d %s", counts[name], name)
+	}
+	for f, x := range examples {
+		report(t, f, x)
+	}
+	for _, r := range rules {
+		for peer := range strings.FieldsSeq(r.peers) {
+			if counts["queries"] >= longRun && counts[r.name+" "+peer] == 0 {
+				t.Errorf("%s never needed the rule %s: remove it", peer, r.name)
+			}
+		}
+	}
+}
+
+func TestRulesAreDocumented(t *testing.T) {
+	page, err := os.ReadFile("../../docs/conformance.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, r := range rules {
+		if row := fmt.Sprintf("\n| `%s` | %s | %s |", r.name, r.peers, r.clause); !strings.Contains(string(page), row) {
+			t.Errorf("docs/conformance.md lacks the row:%s", row)
+		}
+	}
+	if n := strings.Count(string(page), "\n| `"); n != len(rules) {
+		t.Errorf("docs/conformance.md lists %d rules, want %d", n, len(rules))
+	}
+}
