@@ -113,7 +113,7 @@ func TestDemoErrors(t *testing.T) {
 	term.refuses("bin/geodns demo stop paris", "the sites are lon, nyc and tyo")
 	term.refuses("bin/geodns demo --port 65000", "--port must be between")
 	term.refuses(demo+" --samples", "cannot find the samples")
-	term.refuses("chmod 777 geodns-demo; "+demo, "writable by everyone")
+	term.refuses("chmod 770 geodns-demo; "+demo, "writable by others")
 }
 
 func TestInit(t *testing.T) {

@@ -1,6 +1,7 @@
 package control
 
 import (
+	"slices"
 	"strings"
 	"unicode"
 
@@ -11,6 +12,14 @@ import (
 type CLI struct {
 	Program string `json:"program"`
 	Socket  string `json:"socket"` // empty if the --socket flag is not needed
+}
+
+// CommandOn is like Command, but makes sure that an untrusted subject is not taken for a flag.
+func (c CLI) CommandOn(verb, subject string, flags ...string) string {
+	if strings.HasPrefix(subject, "-") {
+		return c.Command(append(strings.Fields(verb), flags...)...) + " -- " + CLI{Program: subject}.Command()
+	}
+	return c.Command(slices.Concat(strings.Fields(verb), []string{subject}, flags)...)
 }
 
 // Command returns a command line for a POSIX shell. It quotes the arguments, because operators

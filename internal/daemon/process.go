@@ -29,6 +29,7 @@ const neededCapabilities = 1<<unix.CAP_NET_BIND_SERVICE | // new HTTP and TLS ad
 	1<<unix.CAP_DAC_OVERRIDE | 1<<unix.CAP_DAC_READ_SEARCH | 1<<unix.CAP_CHOWN | 1<<unix.CAP_FOWNER // other users' zone files
 
 // dropCapabilities gives up CAP_BPF and all other capabilities that are not needed, in every thread.
+// It empties the inheritable and ambient sets, so that exec checks get none.
 func dropCapabilities() error {
 	header := unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}
 	var have [2]unix.CapUserData
@@ -36,7 +37,7 @@ func dropCapabilities() error {
 		return err
 	}
 	keep := [2]unix.CapUserData{{
-		Effective: have[0].Effective & neededCapabilities, Permitted: have[0].Permitted & neededCapabilities, Inheritable: have[0].Inheritable & neededCapabilities,
+		Effective: have[0].Effective & neededCapabilities, Permitted: have[0].Permitted & neededCapabilities,
 	}}
 	if keep == have {
 		return nil

@@ -53,8 +53,8 @@ func userDir() (string, error) {
 // checkPrivate refuses a directory that another user could have prepared.
 func checkPrivate(dir string) error {
 	info, err := os.Lstat(dir)
-	if err == nil && (int(info.Sys().(*syscall.Stat_t).Uid) != os.Geteuid() || info.IsDir() && info.Mode()&0o002 != 0) {
-		return fmt.Errorf("%s belongs to another user or is writable by everyone; remove it and try again", dir)
+	if err == nil && (int(info.Sys().(*syscall.Stat_t).Uid) != os.Geteuid() || info.IsDir() && info.Mode()&0o022 != 0) {
+		return fmt.Errorf("%s belongs to another user or is writable by others; remove it and try again", dir)
 	}
 	return err
 }

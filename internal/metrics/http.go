@@ -137,6 +137,11 @@ func (e *Endpoints) handler(open *connections) http.Handler {
 		})
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.ContentLength != 0 {
+			// No endpoint takes a body, and waiting for one would hold the connection's slot.
+			_ = http.NewResponseController(w).SetReadDeadline(time.Now())
+			w.Header().Set("Connection", "close")
+		}
 		w.Header().Set("X-Content-Type-Options", "nosniff")
 		w.Header().Set("Cache-Control", "no-store")
 		if host := hostOf(r.Host); !e.hostAllowed(host) {

@@ -40,3 +40,20 @@ func TestPageHasItsOwnLimit(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// Regression test: requests that announced a body and never sent it locked out monitoring.
+func TestMissingBodiesHoldNoSlots(t *testing.T) {
+	s := start(t, Endpoints{})
+	for range 2 * maxConnections {
+		c, err := net.Dial("tcp", s.Addr().String())
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer c.Close()
+		io.WriteString(c, "GET /healthz HTTP/1.1\r\nHost: localhost\r\nContent-Length: 9\r\n\r\n")
+		c.SetDeadline(time.Now().Add(readTimeout - time.Second))
+		if _, err := io.ReadAll(c); err != nil {
+			t.Fatalf("the server waits for the body: %v", err)
+		}
+	}
+}

@@ -120,7 +120,7 @@ func (s *survey) deadNames() []control.Incident {
 	case n.Records.Live > 0 && n.rule.FailsOver():
 		x.Headline = n.Name + " points to a target that is down."
 		did = done("It did not switch.", "Failover: "+n.rule.SwitchCondition(new(n.moment.SideOf(n.rule)))+".")
-		fix = todo("Switch to a live target:", "", s.CLI.Command("failback", n.Name))
+		fix = todo("Switch to a live target:", "", s.CLI.CommandOn("failback", n.Name))
 	case n.Records.Drained > 0:
 		fix.Short, fix.Long = "Cancel a drain, or bring back a node.", clause(where(n.nodes, func(x *node) bool { return x.drained }), "is", "are")+" drained."
 	case len(n.failed) == 0:
@@ -254,7 +254,7 @@ func (s *survey) failbacks() []control.Incident {
 	}
 	fix := todo("Switch back when you are ready.", "Run this on the primary:")
 	for _, n := range first(distinct(names), 3) {
-		fix.Commands = append(fix.Commands, s.CLI.Command("failback", n))
+		fix.Commands = append(fix.Commands, s.CLI.CommandOn("failback", n))
 	}
 	return []control.Incident{{
 		Kind: "failback", Level: control.LevelNotice, Headline: clause(names, "is", "are") + " still failed over.", Detail: "The preferred target is up again.",

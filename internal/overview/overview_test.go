@@ -122,6 +122,8 @@ func scenes(t *testing.T) []scene {
 		{name: "site down with a name's only node", records: shop, down: "10.0.1.", after: time.Hour},
 		{name: "site down, name without a check", records: blind, down: "10.0.1.", after: time.Hour},
 		{name: "site down, another site has its label", down: "10.0.1.", after: time.Hour, edit: other("10.0.", "10.9.")},
+		{name: "site down, a node has its label", down: "10.0.1.", after: time.Hour, edit: other("10.0.", "10.9.", "lon._site", "x._site", "web1", "lon")},
+		{name: "site down, hostile label and name", down: "10.9.", after: time.Hour, edit: other("10.0.", "10.9.", "lon._site", "--reason._site", "www", "a`id`")},
 		{name: "drain begins", drained: "lon", after: time.Minute},
 		{name: "drained and switched off", drained: "lon", down: "10.0.1.", after: time.Hour},
 		{name: "drained with a name's only node", records: shop, drained: "lon", after: time.Hour},

@@ -39,7 +39,7 @@ func (s *survey) command(verb, label, zone string, more ...string) string {
 	if zone != "" {
 		more = append([]string{"--zone", short(zone)}, more...)
 	}
-	return s.CLI.Command(append([]string{verb, label}, more...)...)
+	return s.CLI.CommandOn(verb, label, more...)
 }
 
 // drainCommands returns the commands that drain a site, but no other site with the same label.

@@ -63,7 +63,7 @@ func (s *survey) unavailableZones() []control.Incident {
 		Advice: []control.Advice{
 			users("Yes, unless another name server answers.", "Resolvers try the zone's other name servers."),
 			done("It returns SERVFAIL.", "It has no usable version."),
-			todo("Fix the zone's file or transfer.", "This shows the cause:", s.CLI.Command("zone", "status", names[0])),
+			todo("Fix the zone's file or transfer.", "This shows the cause:", s.CLI.CommandOn("zone status", names[0])),
 		},
 	}}
 }

@@ -13,7 +13,7 @@ import (
 // identify gives a site its unique ID and its display name.
 func (s *survey) identify(x *site) {
 	x.Label, x.ID = x.key.label, x.key.label
-	if len(s.byLabel[x.Label]) > 1 {
+	if len(s.byLabel[x.Label]) > 1 || s.nodeLabels[x.Label] {
 		for _, zone := range first(slices.Sorted(maps.Keys(x.zones)), 20) {
 			x.Zones = append(x.Zones, short(zone))
 		}

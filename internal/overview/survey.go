@@ -23,18 +23,22 @@ type survey struct {
 	// unavailable lists the zones that return SERVFAIL.
 	unavailable []string
 
-	declared map[*steer.Site]*site
-	byKey    map[siteKey]*site
-	byLabel  map[string][]*site
-	byAddr   map[netip.Addr]*node
-	targets  map[uint32]*control.Target
-	chooser  *steer.Chooser
+	declared   map[*steer.Site]*site
+	byKey      map[siteKey]*site
+	byLabel    map[string][]*site
+	nodeLabels map[string]bool
+	byAddr     map[netip.Addr]*node
+	targets    map[uint32]*control.Target
+	chooser    *steer.Chooser
 	// ordered holds the drains, without the copies that a secondary gets for each further zone.
 	ordered []control.Drain
 }
 
-// siteKey identifies a data centre. Zones that declare the same label and networks mean the same one.
-type siteKey struct{ label, networks string }
+// siteKey identifies a data centre. Zones that declare it alike mean the same one.
+type siteKey struct {
+	label, name, networks string
+	lat, lon              float64
+}
 
 func keyOf(s *steer.Site) siteKey {
 	if s == nil {
@@ -44,7 +48,7 @@ func keyOf(s *steer.Site) siteKey {
 	for _, n := range slices.SortedFunc(slices.Values(s.Nets), netip.Prefix.Compare) {
 		networks = append(n.AppendTo(networks), ' ')
 	}
-	return siteKey{s.Name, string(networks)}
+	return siteKey{s.Name, s.DisplayName, string(networks), s.Lat, s.Lon}
 }
 
 type site struct {
@@ -107,6 +111,7 @@ func newSurvey(in *Input) *survey {
 	s := &survey{
 		Input: in, chooser: steer.NewChooser(), declared: map[*steer.Site]*site{}, byKey: map[siteKey]*site{},
 		byLabel: map[string][]*site{}, byAddr: map[netip.Addr]*node{}, targets: map[uint32]*control.Target{},
+		nodeLabels: map[string]bool{},
 	}
 	for z := range in.World.Zones.Each {
 		if z.Zone == nil {
@@ -152,6 +157,9 @@ func (s *survey) addNames(z *world.Served) {
 	m := &steer.Moment{Bound: z.Steering, Verdicts: s.World.Verdicts}
 	for i := range m.Sites {
 		s.site(&m.Sites[i]) // a site with only CNAMEs has no nodes
+	}
+	for i := range m.Nodes {
+		s.nodeLabels[m.Nodes[i].Name] = true
 	}
 	zone := wire.NameString(z.Apex())
 	for _, r := range m.Rules() {
@@ -206,7 +214,12 @@ func (s *survey) site(d *steer.Site) *site {
 		s.sites, s.byKey[key], s.byLabel[key.label] = append(s.sites, x), x, append(s.byLabel[key.label], x)
 	}
 	if s.declared[d] = x; d != nil {
-		x.zones[d.Zone], x.Name, x.Capacity = true, max(x.Name, d.DisplayName), max(x.Capacity, d.Capacity)
+		if len(x.zones) == 0 {
+			x.Name, x.Capacity = d.DisplayName, d.Capacity
+		} else if x.Capacity != d.Capacity {
+			x.Capacity = 0 // the zones disagree
+		}
+		x.zones[d.Zone] = true
 		if d.Placed {
 			x.At = &[2]float64{d.Lat, d.Lon}
 		}

@@ -137,7 +137,7 @@ func (e *explanation) Command() string {
 	if q.ECS != "" {
 		args = append(args, "--ecs", q.ECS)
 	}
-	return e.View.CLI.Command(args...)
+	return e.View.CLI.CommandOn(args[0], args[1], args[2:]...)
 }
 
 // Trace returns the output of geodns explain.

@@ -152,15 +152,15 @@ func (s site) History() []control.Event {
 
 // Command returns the command that drains the site, or cancels its drain.
 func (s site) Command() string {
-	args := []string{"drain", s.Label, "--for", "1h"}
+	verb, args := "drain", []string{"--for", "1h"}
 	if s.Health == control.HealthDrained {
-		args = []string{"undrain", s.Label}
+		verb, args = "undrain", nil
 	}
 	var commands []string
 	for _, zone := range s.Zones {
-		commands = append(commands, s.View.CLI.Command(append(args, "--zone", zone)...))
+		commands = append(commands, s.View.CLI.CommandOn(verb, s.Label, append(args, "--zone", zone)...))
 	}
-	return cmp.Or(strings.Join(commands, "; "), s.View.CLI.Command(args...))
+	return cmp.Or(strings.Join(commands, "; "), s.View.CLI.CommandOn(verb, s.Label, args...))
 }
 
 // zone returns the zone that distinguishes the site from others with its label, if any.

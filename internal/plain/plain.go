@@ -46,7 +46,7 @@ func Age(d time.Duration) string {
 // Zones and file names can contain arbitrary bytes.
 func Text(s string) string {
 	return strings.Map(func(r rune) rune {
-		if unicode.IsControl(r) || r == utf8.RuneError {
+		if unicode.In(r, unicode.Cc, unicode.Bidi_Control) || r == utf8.RuneError {
 			return '?'
 		}
 		return r

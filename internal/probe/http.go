@@ -8,6 +8,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/url"
 	"slices"
 	"strconv"
 
@@ -105,6 +106,12 @@ func (r *attempt) checkResponse(resp *http.Response) error {
 	in := func(s record.StatusRange) bool { return s.Low <= resp.StatusCode && resp.StatusCode <= s.High }
 	if !slices.ContainsFunc(r.c.Status, in) {
 		if to := resp.Header.Get("Location"); to != "" && resp.StatusCode/100 == 3 {
+			// The path may repeat a secret from path=, and reasons appear on the status page.
+			if u, err := url.Parse(to); err == nil && u.Host != "" {
+				to = u.Scheme + "://" + u.Host + "/.."
+			} else if to != "/" {
+				to = "/.."
+			}
 			return fmt.Errorf("status %s (Location: %s): redirects are not followed", resp.Status, to)
 		}
 		return fmt.Errorf("status %s", resp.Status)

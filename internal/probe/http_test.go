@@ -23,7 +23,9 @@ func site(seen func(*http.Request)) http.Handler {
 		}
 		io.WriteString(w, "all is ready here")
 	})
-	mux.HandleFunc("/moved", func(w http.ResponseWriter, r *http.Request) { http.Redirect(w, r, "/", http.StatusFound) })
+	mux.HandleFunc("/moved", func(w http.ResponseWriter, r *http.Request) {
+		http.Redirect(w, r, "https://a.test/?token=secret", http.StatusFound)
+	})
 	mux.HandleFunc("/broken", func(w http.ResponseWriter, r *http.Request) { w.WriteHeader(503) })
 	mux.HandleFunc("/late", func(w http.ResponseWriter, r *http.Request) { pad(w, maxBody-5); io.WriteString(w, "ready") })
 	mux.HandleFunc("/across", func(w http.ResponseWriter, r *http.Request) { pad(w, 8190); io.WriteString(w, "ready") })
@@ -78,7 +80,7 @@ func TestHTTP(t *testing.T) {
 		{"; method=HEAD", true, "200 OK"},
 		{"; body=ready", true, "200 OK"},
 		{"; body=steady", false, `200 OK, but the body does not contain "steady"`},
-		{"; path=/moved", false, "status 302 Found (Location: /): redirects are not followed"},
+		{"; path=/moved", false, "status 302 Found (Location: https://a.test/..): redirects are not followed"},
 		{"; path=/moved; status=200,300-302", true, "302"},
 		{"; path=/broken", false, "status 503 Service Unavailable"},
 		{"; path=/broken; status=503", true, "503"},

@@ -3,6 +3,7 @@ package wire
 import (
 	"bytes"
 	"encoding/binary"
+	"slices"
 )
 
 // Size limits from RFC 1035 2.3.4, in octets.
@@ -160,8 +161,21 @@ func AppendNameText(dst, name []byte) []byte {
 	return dst
 }
 
-// NameString returns the presentation form of a name, for logs and error messages.
-func NameString(name []byte) string { return string(AppendNameText(nil, name)) }
+// NameString returns the presentation form of a name, for logs and error messages. Messages suggest
+// commands, and names can come from other servers, so it also escapes what a shell would act on.
+func NameString(name []byte) string {
+	var buf [64]byte
+	text := AppendNameText(buf[:0], name)
+	for i := 0; i < len(text); i++ {
+		switch c := text[i]; c {
+		case '\\':
+			i++ // already escaped
+		case '`', '\'', '|', '&', '<', '>', '!', '{':
+			text = slices.Replace(text, i, i+1, '\\', '0'+c/100, '0'+c/10%10, '0'+c%10)
+		}
+	}
+	return string(text)
+}
 
 // CompareNames orders two valid names canonically (RFC 4034 6.1): label by label from the right,
 // ignoring case, with parents first.

@@ -78,7 +78,7 @@ func BenchmarkScaleSilentNotify(b *testing.B) {
 				}
 			}
 		}()
-		servers := replicaVersions(replicaKey + fmt.Sprintf("transfer: {notify: [{to: %q, key: k.}]}\n", silent.LocalAddr()))
+		servers := withBaseline(replicaKey + fmt.Sprintf("transfer: {notify: [{to: %q, key: k.}]}\n", silent.LocalAddr()))
 		replicaEach(b, append(servers, server{"no-target", allowing("").start}), func(b *testing.B, s server) {
 			r := startReplica(b, s, zones, replicaPort(b))
 			r.await(n)
@@ -97,7 +97,7 @@ func BenchmarkScaleFailoverPolls(b *testing.B) {
 	replicaSizes(b, smallZone+failover, []int{100, 5000, 50_000}, func(b *testing.B, zones string, n int) {
 		primary := startReplica(b, allowing(replicaProducer), zones, replicaPort(b))
 		primary.await(n)
-		replicaEach(b, replicaVersions(fmt.Sprintf(replicaConsumer, primary.port)), func(b *testing.B, s server) {
+		replicaEach(b, withBaseline(fmt.Sprintf(replicaConsumer, primary.port)), func(b *testing.B, s server) {
 			r := startReplica(b, s, b.TempDir(), replicaPort(b))
 			b.ReportMetric(float64(r.await(n)), "zones")
 			b.ReportMetric(time.Since(r.begin).Seconds(), "transfer-s")
@@ -117,7 +117,7 @@ func BenchmarkScalePeerLag(b *testing.B) {
 		for i := range n {
 			conf += "  " + replicaZone(i) + ": {updates: [{key: k.}]}\n"
 		}
-		replicaEach(b, replicaVersions(conf), func(b *testing.B, s server) {
+		replicaEach(b, withBaseline(conf), func(b *testing.B, s server) {
 			primary := startReplica(b, s, zones, replicaPort(b))
 			primary.await(n)
 			secondary := startReplica(b, allowing(fmt.Sprintf(replicaConsumer, primary.port)), b.TempDir(), port)
@@ -177,17 +177,6 @@ func replicaEach(b *testing.B, servers []server, f func(*testing.B, server)) {
 			}
 		})
 	}
-}
-
-// replicaVersions returns geodns and, if set, the binary in GEODNS_BENCH_BASELINE.
-func replicaVersions(config string) []server {
-	s, old := allowing(config), os.Getenv("GEODNS_BENCH_BASELINE")
-	if old == "" {
-		return []server{s}
-	}
-	return []server{s, {"baseline", func(b *testing.B, dir, zones string, port int) *exec.Cmd {
-		return exec.Command(old, s.start(b, dir, zones, port).Args[1:]...)
-	}}}
 }
 
 // replicaKnot returns Knot with conf, followed by a list of n zones.

@@ -54,14 +54,7 @@ func changeServers(n int) []server {
 	for i := range n {
 		config += fmt.Sprintf(" z%d.example: {updates: [{key: farm., steering: true}]}\n", i)
 	}
-	list := []server{allowing(config)}
-	if old := os.Getenv("GEODNS_BENCH_BASELINE"); old != "" {
-		list = append(list, server{"baseline", func(b *testing.B, dir, zones string, port int) *exec.Cmd {
-			b.Setenv("GEODNS_TEST_BINARY", old)
-			return allowing(config).start(b, dir, zones, port)
-		}})
-	}
-	return list
+	return withBaseline(config)
 }
 
 var changeKnot = server{"knot", func(b *testing.B, dir, zones string, port int) *exec.Cmd {

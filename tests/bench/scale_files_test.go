@@ -16,8 +16,8 @@ import (
 	"github.com/miekg/dns"
 )
 
-// fileServers returns geodns with extra configuration, and likewise GEODNS_BENCH_BASELINE if set.
-func fileServers(config string) []server {
+// withBaseline returns geodns with extra configuration, and likewise GEODNS_BENCH_BASELINE if set.
+func withBaseline(config string) []server {
 	own, old := allowing(config), os.Getenv("GEODNS_BENCH_BASELINE")
 	if old == "" {
 		return []server{own}
@@ -105,7 +105,7 @@ func (f fileServer) idle() {
 // the change to its journal, and has to raise the serial itself, which is its slower case.
 func BenchmarkScaleFileEdit(b *testing.B) {
 	for _, records := range []int{100_000, 1_000_000, 5_000_000} {
-		for _, s := range append(fileServers("store: geodns.db\n"), knot, nsd) {
+		for _, s := range append(withBaseline("store: geodns.db\n"), knot, nsd) {
 			b.Run(fmt.Sprintf("%d/%s", records, s.name), func(b *testing.B) { s.editFile(b, records) })
 		}
 	}
@@ -156,7 +156,7 @@ func reportFileCost(b *testing.B, cpu, wall float64) {
 // from the end of git to the last new answer, and for how long both commits were being served.
 func BenchmarkScaleCheckout(b *testing.B) {
 	for _, files := range []int{1000, 20_000} {
-		for _, s := range fileServers("store: geodns.db\n") {
+		for _, s := range withBaseline("store: geodns.db\n") {
 			b.Run(fmt.Sprintf("%d/%s", files, s.name), func(b *testing.B) { s.checkOut(b, files) })
 		}
 	}

@@ -32,7 +32,7 @@ db._steer TXT "v=steer1; policy=failover; order=lon,nyc"
 // BenchmarkScaleScrape measures the first scrape of many steered zones, and the mean of later ones.
 func BenchmarkScaleScrape(b *testing.B) {
 	for _, n := range []int{1000, 10_000, 50_000} {
-		for _, s := range fileServers("") {
+		for _, s := range withBaseline("") {
 			b.Run(fmt.Sprintf("%d/%s", n, s.name), func(b *testing.B) { s.scrapeHosted(b, n) })
 		}
 	}
@@ -74,7 +74,7 @@ func (s server) scrapeHosted(b *testing.B, n int) {
 func BenchmarkScaleGeography(b *testing.B) {
 	networks := filepath.Join(b.TempDir(), "own.csv")
 	for _, n := range []int{10, 50_000} {
-		for _, s := range fileServers(fmt.Sprintf("geo: {networks: %q, database: %q}\n", networks, os.Getenv("GEODNS_TEST_CITY"))) {
+		for _, s := range withBaseline(fmt.Sprintf("geo: {networks: %q, database: %q}\n", networks, os.Getenv("GEODNS_TEST_CITY"))) {
 			b.Run(fmt.Sprintf("%d/%s", n, s.name), func(b *testing.B) { s.reloadGeography(b, n, networks) })
 		}
 	}
