@@ -139,7 +139,7 @@ func (s *scan) awaitGit() gitState {
 // coverCheckout extends the scan to all files if its names may be only part of a checkout.
 func (s *scan) coverCheckout(now gitState) {
 	s.listed = now
-	if !s.o.All && now.index != s.git.scanned && now.index != s.o.index {
+	if s.o.extends() && now.index != s.git.scanned && now.index != s.o.index {
 		s.names = nil
 	}
 }

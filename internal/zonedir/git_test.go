@@ -139,3 +139,18 @@ func TestStalledCheckout(t *testing.T) {
 		f.expect(ScanOptions{Names: []string{"a.test.zone"}}, "a.test.zone a.test. 2", "b.test.zone b.test. 2")
 	})
 }
+
+// Regression: if git's index had changed, forcing one file lifted the shrink limit for all files.
+func TestForceCoversOnlyItsFiles(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := inGit(t)
+		f.dir.ShrinkLimit = DefaultShrinkLimit
+		f.write("c.test.zone", text(2, 20))
+		f.changed("c.test.zone c.test. 2")
+		f.write("c.test.zone", text(3, 0))
+		f.changed("c.test.zone c.test. kept shrink-limit")
+		f.checkout()
+		f.expect(ScanOptions{Names: []string{"a.test.zone"}, Force: true})
+		f.expect(ScanOptions{Names: []string{"a.test.zone"}}, "b.test.zone b.test. 2")
+	})
+}

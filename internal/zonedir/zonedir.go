@@ -166,8 +166,8 @@ type ScanOptions struct {
 	// All reads and reports every file, changed or not.
 	All bool
 	// Names restricts the scan to these files, ignoring any that are not zone files. Nil means all
-	// current and previously known files. Unless All is set, the scan also covers the rest of a git
-	// checkout.
+	// current and previously known files. Unless All or Force is set, the scan also covers the rest
+	// of a git checkout.
 	Names []string
 	// Force accepts changes that the shrink limit would refuse or has refused.
 	Force bool
@@ -175,6 +175,9 @@ type ScanOptions struct {
 	// index is the version of git's index for which Names is complete, if known.
 	index stamp
 }
+
+// extends reports whether a scan may go beyond Names. All and Force are meant for those files only.
+func (o *ScanOptions) extends() bool { return !o.All && !o.Force }
 
 // Scan reads changed files in parallel and returns a Result for each modified or deleted file,
 // sorted by name. It may wait for writers (see Patience). It fails only if the directory is
@@ -193,7 +196,7 @@ func (d *Dir) Scan(o ScanOptions) ([]Result, error) {
 		return nil, nil
 	}
 	d.size = d.MaxSize
-	if s.names == nil || !o.All {
+	if s.names == nil || o.extends() {
 		d.git.scanned = s.listed.index
 	}
 	t := &reconciler{s, map[string]string{}, map[string]file{}}
