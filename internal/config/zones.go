@@ -150,6 +150,8 @@ func (r *reader) checkUniqueFiles(key string, zones []Zone) {
 }
 
 func (r *reader) zone(key string, n ast.Node, z *Zone) {
+	inherited := z.Updates
+	z.Updates = nil
 	r.mapping(key, n, []field{
 		choice("serial", &z.Serial, "auto, strict", SerialAuto, SerialStrict),
 		{name: "file", read: func(r *reader, key string, n ast.Node) {
@@ -167,7 +169,6 @@ func (r *reader) zone(key string, n ast.Node, z *Zone) {
 		choice("zonemd", &z.ZONEMD, "off, make", false, true),
 		boolean("shared", &z.Shared),
 		{name: "updates", read: func(r *reader, key string, n ast.Node) {
-			z.Updates = nil // replace the inherited list
 			r.each(key, n, "[{key: farm., names: [\"*.farm\"], types: [A, AAAA]}]", func(key string, n ast.Node) {
 				if u, ok := r.updates(key, n, z.Name); ok {
 					z.Updates = append(z.Updates, u)
@@ -175,6 +176,15 @@ func (r *reader) zone(key string, n ast.Node, z *Zone) {
 			})
 		}},
 	})
+	// A key without a value counts too, or removing a zone's last grant would open it to other keys.
+	if !hasKey(n, "updates") {
+		z.Updates = inherited
+	}
+}
+
+func hasKey(n ast.Node, key string) bool {
+	m, ok := n.(*ast.MappingNode)
+	return ok && slices.ContainsFunc(m.Values, func(kv *ast.MappingValueNode) bool { return kv.Key.GetToken().Value == key })
 }
 
 func (r *reader) updates(key string, n ast.Node, zone string) (u Updates, ok bool) {

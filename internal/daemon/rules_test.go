@@ -22,6 +22,9 @@ secondary: [{zone: copy.test, primaries: ["127.0.0.1:53"]}, {zone: copy.shop.tes
 zone:
   own.shop.test: {serial: auto}
   closed.test: {updates: []}
+  revoked.test:
+    updates:
+    # - {key: shop.}
   "*.shop.test": {updates: [{key: shop.}], shared: true}
   "*": {updates: [{key: all., names: [www]}], serial: strict}
 `))
@@ -43,6 +46,7 @@ zone:
 		"a.own.shop.test": "[shop.] true true",
 		"own.shop.test":   "[shop.] false true",
 		"closed.test":     "[] true false",
+		"revoked.test":    "[] true false",
 		"catalog.test":    "[] false false",
 		"copy.test":       "[] false false",
 		"copy.shop.test":  "[] false true",
@@ -59,7 +63,7 @@ zone:
 	if name := r.all.Updates["all."][0].Names[0].Name; string(name) != "\x03www" {
 		t.Errorf("the granted name is %q, want it relative to any zone", name)
 	}
-	if list := unservedZones(cfg, func(string) bool { return false }); len(list) != 2 {
+	if list := unservedZones(cfg, func(string) bool { return false }); len(list) != 3 {
 		t.Errorf("reported as not served: %v", list)
 	}
 }
