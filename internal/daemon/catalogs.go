@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"geodns/internal/catalog"
@@ -253,6 +254,7 @@ func (d *instance) followCatalogs(cfg *config.Config) error {
 		return err
 	}
 	old := d.secondaries
+	d.noteUnwanted(r)
 	d.config.Store(cfg)
 	s.rules.Store(r)
 	s.mu.Lock()
@@ -294,6 +296,20 @@ func (d *instance) followCatalogs(cfg *config.Config) error {
 	return nil
 }
 
+// noteUnwanted marks the secondary zones that next omits and no file provides. They are served until
+// dropLeaving runs, and must not be treated as local zones meanwhile.
+func (d *instance) noteUnwanted(next *rules) {
+	local := sync.OnceValue(func() []string { return slices.Sorted(slices.Values(d.localZoneNames())) })
+	for apex := range d.sync.rules.Load().primaries {
+		if next.secondary([]byte(apex)) {
+			continue
+		}
+		if _, found := slices.BinarySearch(local(), wire.NameString([]byte(apex))); !found {
+			d.sync.unwanted.Store(apex, nil)
+		}
+	}
+}
+
 // dropLeaving stops serving secondary zones that are no longer wanted. It runs after the zone files
 // are read, because a file may now provide the zone. The caller holds d.reloading.
 //
@@ -306,6 +322,11 @@ func (d *instance) dropLeaving(edited bool) (kept [][]byte) {
 		return edited || len(d.publisher.Dependents(apex)) > 0
 	})
 	d.sync.leaving = nil
+	for apex := range d.sync.unwanted.Range {
+		if d.sync.unwanted.Delete(apex); d.publisher.Serving([]byte(apex.(string))) != nil {
+			d.commandsChanged() // a file has taken over
+		}
+	}
 	return kept
 }
 

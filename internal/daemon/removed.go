@@ -107,11 +107,14 @@ func (d *instance) restoreDrains(apex []byte) {
 	}
 }
 
-// leavingCopy reports whether a served zone still has its former primary's drains, which happens
-// during a reload. The drain records must be preserved for inheritDrains.
+// leavingCopy reports whether a served zone is an unwanted copy or still has its former primary's
+// drains, which happens during a reload. Its _state records must be preserved for inheritDrains.
 func (d *instance) leavingCopy(z *zone.Zone) bool {
 	if z != d.publisher.Serving(z.Apex()) {
 		return false
+	}
+	if _, unwanted := d.sync.unwanted.Load(string(z.Apex())); unwanted {
+		return true
 	}
 	_, foreign := d.conditions.Drains()
 	name := wire.NameString(z.Apex())

@@ -58,6 +58,8 @@ type replicationState struct {
 	// unnotified is the list that logUnnotified last logged.
 	unnotified []netip.Addr
 	leaving    []config.Secondary // secondary zones that dropLeaving may have to remove
+	// unwanted holds the apexes of those that are neither secondary zones nor in a file any more.
+	unwanted sync.Map
 	// rolledBack holds the apexes of rolled-back zones that may still differ from their files.
 	rolledBack sync.Map
 	// skippedMembers holds warnings about skipped catalog members.
@@ -184,7 +186,7 @@ func (d *instance) startSync() {
 		if _, err := d.divergenceError(apex); err != nil {
 			return err
 		}
-		return d.publisher.Edit(apex, zonestore.FromUpdate, edit)
+		return d.applyUpdates(apex, edit)
 	}, func(apex []byte, updates int, err error) {
 		d.storeErrors.Add(1)
 		d.log.Error("dynamic updates failed with SERVFAIL", "event", "updates-failed", "zone", wire.NameString(apex), "updates", updates, "error", err)
@@ -195,7 +197,7 @@ func (d *instance) startSync() {
 		Zone:       func(apex []byte) *transfer.Zone { return &s.rules.Load().zone(apex).Zone },
 		WaitStored: d.beforeTransfer,
 		Notified:   func(apex []byte, from netip.Addr, serial *uint32) { s.refresher.Notified(apex, from, serial) },
-		Update:     s.updater.Submit,
+		Update:     d.submitUpdate,
 		Decisions:  d.conditions.Decisions,
 		Adopt:      d.conditions.Adopt,
 		Log:        d.log,
@@ -231,14 +233,13 @@ func (d *instance) runSync(ctx context.Context) {
 		d.announceAll(func(*zone.Zone) bool { return true })
 		s.watcher.Run(ctx)
 	})
+	d.goroutines.Go(func() { d.publishConditions(ctx) })
 	d.goroutines.Go(func() {
 		strips := d.applyStripChanges("")
 		for {
 			select {
 			case <-ctx.Done():
 				return
-			case <-s.conditionsDirty:
-				d.publisher.SyncChangedState()
 			case <-s.stateDirty:
 				d.publisher.SyncState()
 				strips = d.applyStripChanges(strips)
@@ -253,6 +254,19 @@ func (d *instance) runSync(ctx context.Context) {
 			}
 		}
 	})
+}
+
+// publishConditions passes drains and decisions on to secondaries. It has its own goroutine, because
+// work on catalogs waits for reloads, and those can wait minutes for git.
+func (d *instance) publishConditions(ctx context.Context) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-d.sync.conditionsDirty:
+			d.publisher.SyncChangedState()
+		}
+	}
 }
 
 // commandsChanged schedules an update of the _state records.

@@ -24,15 +24,19 @@ func IsStateName(z *zone.Zone, name []byte) bool { return wire.HasSuffix(name, s
 // SyncState updates the _state records of all local zones to match the current drains and failover
 // decisions, so that secondaries apply them. Each changed zone gets a new serial.
 func (p *Publisher) SyncState() {
+	p.syncing.Lock()
+	defer p.syncing.Unlock()
 	p.syncState(p.conditions.World().Zones.Each)
 }
 
 // SyncChangedState is like SyncState, but visits only the zones that may be affected by changes to
 // records, drains and decisions since its last call.
 func (p *Publisher) SyncChangedState() {
+	p.syncing.Lock()
+	defer p.syncing.Unlock()
 	apexes, all := p.conditions.TakeUnpublished()
 	if all {
-		p.SyncState()
+		p.syncState(p.conditions.World().Zones.Each)
 		return
 	}
 	var list []*world.Served

@@ -114,6 +114,7 @@ type Publisher struct {
 	o          Options
 	behind     *writeQueue
 	locks      *locks
+	syncing    sync.Mutex // held while _state records are compared and updated
 	compacting sync.WaitGroup
 	compacted  sync.Map // the zones that are being compacted, by apex
 
