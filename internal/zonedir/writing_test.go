@@ -134,6 +134,7 @@ func TestNeverStill(t *testing.T) {
 	f.write("a.test.zone", text(1, 30_000))
 	f.changed("a.test.zone a.test. 1")
 	w := f.held("a.test.zone")
+	f.must(w.Truncate(1 << 20)) // the scan may start before the goroutine
 	stop, done := make(chan struct{}), make(chan struct{})
 	go func() {
 		defer close(done)
