@@ -14,6 +14,7 @@ import (
 	"geodns/internal/control"
 	"geodns/internal/publish"
 	"geodns/internal/server"
+	"geodns/internal/steer"
 	"geodns/internal/wire"
 	"geodns/internal/zonedir"
 )
@@ -186,7 +187,7 @@ func (d *instance) reload(force bool) control.Reload {
 		if err != nil {
 			return again, err
 		}
-		more, err := d.load(loadOptions{ScanOptions: zonedir.ScanOptions{Force: force}})
+		more, err := d.loadChanged(force)
 		r.Warnings = append(r.Warnings, d.updatesEnded(before)...)
 		r.Warnings = append(r.Warnings, d.unservedWarnings()...)
 		if force && err == nil {
@@ -194,6 +195,37 @@ func (d *instance) reload(force bool) control.Reload {
 		}
 		return append(again, more...), err
 	})
+}
+
+// loadChanged reads the changed files, and then those whose policies are broken or repaired by a
+// change to their with= zone, so that a reload reports the same errors as a restart.
+func (d *instance) loadChanged(force bool) ([]zonedir.Result, error) {
+	zones := map[string]bool{}
+	noteOutdated := func() {
+		for s := range d.holder.Load().Zones.Each {
+			if b := s.Steering; b != nil && len(b.With()) > 0 && slices.ContainsFunc(b.Rules(), (*steer.Rule).Outdated) {
+				zones[wire.NameString(s.Apex())] = true
+			}
+		}
+	}
+	noteOutdated()
+	results, err := d.load(loadOptions{ScanOptions: zonedir.ScanOptions{Force: force}})
+	if noteOutdated(); err != nil || len(zones) == 0 {
+		return results, err
+	}
+	for i := range results {
+		if apex := results[i].Apex; apex != nil {
+			delete(zones, wire.NameString(apex))
+		}
+	}
+	files := []string{} // nil would mean all files
+	for _, s := range d.zones.States() {
+		if zones[s.Zone] {
+			files = append(files, filepath.Base(s.File))
+		}
+	}
+	more, err := d.load(loadOptions{ScanOptions: zonedir.ScanOptions{All: true, Names: files}})
+	return append(results, more...), err
 }
 
 // reread reads the files of zones whose configuration changed or that conflicted with updates, so
