@@ -15,10 +15,11 @@ type Changes struct {
 	// Removed lists the zones to remove, along with their stored state, provided that this catalog
 	// added them (RFC 9432 5.3).
 	Removed []Member
-	// Reset lists the new entries of zones whose label changed. Their state is discarded and they
-	// are treated as new zones (RFC 9432 5.4).
+	// Reset lists the zones whose label changed, as they appear in the new version. Their state is
+	// discarded and they are treated as new zones (RFC 9432 5.4).
 	Reset []Member
-	// Changed lists the new entries of zones whose group or coo property changed.
+	// Changed lists the zones whose group or coo (change of ownership) property changed, as they
+	// appear in the new version.
 	Changed []Member
 }
 

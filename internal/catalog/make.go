@@ -76,7 +76,8 @@ func makeBy(label func(name []byte, attempt int) string, old *zone.Zone, apex []
 	return z, &m.c, nil
 }
 
-// hashLabel returns the label for name. Attempts after the first resolve collisions.
+// hashLabel derives a member label from a zone name. After a collision, increment attempt to get a
+// different label.
 func hashLabel(name []byte, attempt int) string {
 	if attempt > 0 {
 		name = binary.BigEndian.AppendUint32(bytes.Clone(name), uint32(attempt))
@@ -97,9 +98,9 @@ type maker struct {
 	old         *zone.Zone
 	apex, zones []byte
 	label       func(name []byte, attempt int) string
-	wanted      []Member // sorted, with IDs
+	wanted      []Member // members of the new version, sorted by name, with IDs assigned
 	byID        map[string]int
-	// kept marks the entries of wanted that old already has under the same ID.
+	// kept[i] is true if the previous version already lists wanted[i] under the same ID.
 	kept []bool
 	c    zone.Changeset
 }
@@ -110,10 +111,10 @@ func (m *maker) prepare(members []Member) error {
 		return errors.New("invalid catalog name")
 	}
 	if room := wire.MaxName - len(group) - 1 - labelLen - len(zones); len(m.apex) > room {
-		return fmt.Errorf("the name (%d octets) is too long to leave room for member labels; use at most %d", len(m.apex), room)
+		return fmt.Errorf("catalog name is too long (%d bytes); the limit is %d bytes, to leave room for member labels", len(m.apex), room)
 	}
 	if m.old != nil && !bytes.Equal(m.old.Apex(), m.apex) {
-		return fmt.Errorf("the previous version belongs to zone %s", wire.NameString(m.old.Apex()))
+		return fmt.Errorf("internal error: the previous version belongs to zone %s", wire.NameString(m.old.Apex()))
 	}
 	m.zones = append([]byte(zones), m.apex...)
 	m.wanted = make([]Member, 0, len(members))
@@ -133,7 +134,7 @@ func (m *maker) prepare(members []Member) error {
 	}
 	for i := range m.wanted {
 		if w := &m.wanted[i]; len(group)+1+len(w.ID)+len(m.zones) > wire.MaxName {
-			return fmt.Errorf("the label %q for %s makes its property names too long; use a shorter one", w.ID, wire.NameString(w.Name))
+			return fmt.Errorf("member label %q for zone %s makes its property names too long; use a shorter label", w.ID, wire.NameString(w.Name))
 		}
 	}
 	return nil
@@ -147,7 +148,7 @@ func normalise(in *Member) (Member, error) {
 		}
 	}
 	if len(in.ID) > wire.MaxLabel {
-		return Member{}, fmt.Errorf("the label %q of %s is longer than %d octets", in.ID, wire.NameString(in.Name), wire.MaxLabel)
+		return Member{}, fmt.Errorf("member label %q for zone %s exceeds %d bytes", in.ID, wire.NameString(in.Name), wire.MaxLabel)
 	}
 	out := Member{Name: wire.AppendLower(nil, in.Name), ID: string(wire.AppendLower(nil, []byte(in.ID))), Groups: slices.Clone(in.Groups)}
 	if len(in.Coo) > 0 {
@@ -158,7 +159,8 @@ func normalise(in *Member) (Member, error) {
 	return out, nil
 }
 
-// assign gives each member a label: the requested one, else its existing one, else a generated one.
+// assign gives each member a label. It prefers the requested label, then the existing one, and
+// otherwise generates one.
 func (m *maker) assign() error {
 	m.byID = make(map[string]int, len(m.wanted))
 	for i := range m.wanted {

@@ -72,8 +72,8 @@ func successor(old Owner, list []Owner) Owner {
 	return list[0]
 }
 
-// allowsMigration reports whether o allows the zone to migrate to another catalog. It uses o's current
-// entry, or its last one if o no longer lists the zone.
+// allowsMigration reports whether the zone's coo property in catalog o names the catalog to. If o
+// no longer lists the zone, its last known entry is used.
 func (o Owner) allowsMigration(to *Owner, list []Owner) bool {
 	if i := slices.IndexFunc(list, func(l Owner) bool { return l.Catalog == o.Catalog }); i >= 0 {
 		o = list[i]

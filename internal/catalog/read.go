@@ -83,7 +83,7 @@ type reader struct {
 // fail records a problem that invalidates the catalog.
 func (r *reader) fail(owner []byte, format string, args ...any) {
 	if !r.broken {
-		r.problems = nil // skipped members no longer matter
+		r.problems = nil // drop earlier warnings, since the whole catalog is rejected
 	}
 	r.broken = true
 	r.addProblem(owner, format, args...)
@@ -114,7 +114,7 @@ func (r *reader) version() bool {
 	return !r.broken
 }
 
-// setOf looks up an RRset. It tolerates an over-long owner name.
+// setOf looks up an RRset. An owner name that is too long is treated as not found.
 func setOf(z *zone.Zone, owner []byte, t wire.Type) (s zone.RRset, ok bool) {
 	if len(owner) <= wire.MaxName {
 		if n, found := z.Find(owner); found {
@@ -145,7 +145,7 @@ func (r *reader) collect() {
 	})
 }
 
-// isMemberNode reports whether owner is exactly one label below the name in zones.
+// isMemberNode reports whether owner is a direct child of zones.<catalog>.
 func isMemberNode(owner, zones []byte) bool {
 	at := len(owner) - len(zones)
 	return at > 0 && at == 1+int(owner[0]) && bytes.Equal(owner[at:], zones)
@@ -198,7 +198,6 @@ func groups(s *zone.RRset) (list []string) {
 	return slices.Compact(list)
 }
 
-// checkDuplicates sorts the members and detects duplicates.
 func (r *reader) checkDuplicates() {
 	slices.SortFunc(r.members, func(a, b Member) int {
 		if c := wire.CompareNames(a.Name, b.Name); c != 0 {

@@ -54,7 +54,7 @@ func (m *maker) remove() {
 	})
 }
 
-// memberLabel returns the label of owner that is directly below zones.
+// memberLabel extracts the member ID from a name at or below <ID>.zones.<catalog>.
 func memberLabel(owner, zones []byte) (id []byte, ok bool) {
 	if len(owner) <= len(zones) || !bytes.HasSuffix(owner, zones) {
 		return nil, false
