@@ -46,7 +46,7 @@ func usable(host string, addr netip.Addr) error {
 	case addr.Zone() != "":
 		return fmt.Errorf("%q has a scope (%%%s), which is not supported; use an unscoped address", host, addr.Zone())
 	case addr.IsMulticast():
-		return fmt.Errorf("%q is a multicast address, which cannot be used here", host)
+		return fmt.Errorf("%q is a multicast address; use a unicast address", host)
 	}
 	return nil
 }

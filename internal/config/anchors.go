@@ -20,7 +20,7 @@ type Anchor struct {
 // AnchorKind is the protocol used to probe an anchor.
 type AnchorKind string
 
-// The anchor protocols.
+// Supported protocols for connectivity checks.
 const (
 	AnchorDNS  AnchorKind = "dns"  // UDP query; any response counts
 	AnchorTCP  AnchorKind = "tcp"  // TCP connection
@@ -43,12 +43,13 @@ const (
 	maxAnchors = 16
 )
 
-// anchors declares a list of anchors, which must be empty or have at least two entries.
+// anchors returns a field for the connectivity check hosts. The list must be empty or have at least
+// two entries.
 func anchors(name string, dst *[]Anchor) field {
 	return listOf(name, dst, `["192.0.2.1:53", "tcp://198.51.100.1:443", "icmp://203.0.113.7"]`, (*reader).anchor).then(func(r *reader, key string, n ast.Node) {
 		switch {
 		case len(*dst) > 0 && len(*dst) < minAnchors:
-			r.fail(key, n, "the connectivity check needs at least two hosts, since one may be down; add a host in another network, or leave the list empty")
+			r.fail(key, n, "the connectivity check needs at least two hosts, in case one is down; add a host in another network, or leave the list empty")
 		case len(*dst) > maxAnchors:
 			r.fail(key, n, "lists %d connectivity check hosts, but the limit is %d", len(*dst), maxAnchors)
 		case len(*dst) > 0:
@@ -124,7 +125,7 @@ func (r *reader) warnAnchors(key string, all []Anchor) {
 	}
 }
 
-// prefixes declares a list of networks. A non-empty result from warn is reported as a warning.
+// prefixes returns a field for a list of networks. warn returns the warning for a network, or "".
 func prefixes(name string, dst *[]netip.Prefix, warn func(netip.Prefix) string) field {
 	return field{name: name, value: dst, read: func(r *reader, key string, n ast.Node) {
 		seen := firstSeen{}
@@ -169,7 +170,7 @@ func warnProbes(p netip.Prefix) string {
 	return ""
 }
 
-// label declares a site name: the label before _site in a zone.
+// label returns a field for a site name, which is the NAME in a NAME._site record.
 func label(name string, dst *string) field {
 	return field{name: name, value: dst, read: func(r *reader, key string, n ast.Node) {
 		s, ok := r.str(key, n)

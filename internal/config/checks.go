@@ -18,7 +18,7 @@ import (
 // but not define, because they run a local program, read a local file or are secret. Exactly one of
 // Command, File and User is set.
 type Check struct {
-	// Name has 1 to 63 letters, digits, hyphens, underscores and dots.
+	// Name consists of 1 to 63 letters, digits, hyphens, underscores or dots.
 	Name string
 
 	// Command is the absolute path and arguments of the program that an exec check runs. Env is its
@@ -42,8 +42,8 @@ type Check struct {
 	// ServerKey is the RSA key of a MySQL server that requires the full password without TLS. It is
 	// nil if not configured, or until Load has read it.
 	ServerKey *rsa.PublicKey
-	// Networks restricts the target addresses for the password or command. If Networks is empty,
-	// the password is never sent, but a command may run for any address.
+	// Networks lists the networks that the password may be sent to or the command may probe. If it
+	// is empty, the password is never sent, but a command may probe any address.
 	Networks []netip.Prefix
 }
 
@@ -63,7 +63,7 @@ type Variable struct {
 // CheckTLS is the TLS mode of a database login.
 type CheckTLS string
 
-// The TLS modes.
+// Values of CheckTLS.
 const (
 	TLSOff    CheckTLS = "off"
 	TLSOn     CheckTLS = "on"     // encrypted, certificate not verified
@@ -97,8 +97,8 @@ type checkEntry struct {
 	password, passwordFile, serverKey string
 }
 
-// checks declares a mapping from names to entries. They become Config.Checks once the whole file
-// has been read.
+// checks returns the field for the "checks" section. resolveChecks converts its entries to
+// Config.Checks once the whole file has been read.
 func checks(name string, dst *[]Check) field {
 	return field{name: name, value: dst, read: func(r *reader, key string, n ast.Node) {
 		m, ok := n.(*ast.MappingNode)
@@ -206,7 +206,7 @@ func (r *reader) validateCheck(e *checkEntry, m *ast.MappingNode) bool {
 	for _, kv := range m.Values {
 		k := kv.Key.(*ast.StringNode).Value
 		if k != kind && r.hasValue(m, k) && !slices.Contains(allowedWith[kind], k) {
-			r.fail(e.prefix, kv.Key, "%s cannot be combined with %s; remove one of them, or use separate entries", k, kind)
+			r.fail(e.prefix, kv.Key, "%q cannot be combined with %q; remove one of them, or use separate entries", k, kind)
 		}
 	}
 	switch {
@@ -214,7 +214,7 @@ func (r *reader) validateCheck(e *checkEntry, m *ast.MappingNode) bool {
 	case e.User == "":
 		r.failKey(join(e.prefix, "user"), "is empty; specify the user to log in as")
 	case e.password != "" && e.passwordFile != "":
-		r.fail(e.prefix, m, "password and password-file are both set; remove one of them")
+		r.fail(e.prefix, m, "\"password\" and \"password-file\" are both set; remove one of them")
 	case e.TLSName != "" && (e.TLS == "" || e.TLS == TLSOff):
 		r.failKey(join(e.prefix, "tls-name"), "has no effect without TLS; remove it, or set \"tls: verify\"")
 	case e.serverKey != "" && e.TLS != "" && e.TLS != TLSOff:
@@ -233,7 +233,7 @@ func (r *reader) hasValue(m *ast.MappingNode, key string) bool {
 	})
 }
 
-// command declares a program's absolute path and its arguments. No shell is involved.
+// command returns a field for a program's absolute path and arguments. No shell is involved.
 func command(name string, dst *[]string) field {
 	return field{name: name, value: dst, read: func(r *reader, key string, n ast.Node) {
 		list, ok := n.(*ast.SequenceNode)
@@ -256,7 +256,6 @@ func command(name string, dst *[]string) field {
 	}}
 }
 
-// environment declares a mapping of environment variables.
 func environment(name string, dst *[]Variable) field {
 	return field{name: name, value: dst, read: func(r *reader, key string, n ast.Node) {
 		m, ok := n.(*ast.MappingNode)
@@ -268,7 +267,7 @@ func environment(name string, dst *[]Variable) field {
 			name, ok := kv.Key.(*ast.StringNode)
 			switch {
 			case !ok || !isVariable(name.Value):
-				r.fail(key, kv.Key, "variable name (not shown, it may be a secret) must consist of letters, digits and _, and must not begin with a digit")
+				r.fail(key, kv.Key, "invalid variable name (not shown, it may be a secret); use letters, digits and underscores, and do not start with a digit")
 				continue
 			case strings.HasPrefix(name.Value, reservedEnvPrefix):
 				r.fail(key, kv.Key, "variables that begin with %s are reserved; choose another name", reservedEnvPrefix)
@@ -279,7 +278,7 @@ func environment(name string, dst *[]Variable) field {
 			}
 			s, ok := kv.Value.(*ast.StringNode)
 			if !ok || len(s.Value) > maxText || strings.ContainsRune(s.Value, 0) {
-				r.fail(join(key, shorten(name.Value)), kv.Value, "must be a quoted string of at most %d bytes with no NUL (value not shown)", maxText)
+				r.fail(join(key, shorten(name.Value)), kv.Value, "must be a quoted string of at most %d bytes with no NUL bytes (value not shown)", maxText)
 				continue
 			}
 			*dst = append(*dst, Variable{name.Value, newSecret([]byte(s.Value))})
@@ -309,7 +308,7 @@ func (r *reader) resolveChecks(c *Config, withFiles bool) {
 		}
 		c.Checks = append(c.Checks, e.Check)
 		if len(e.Env) > 0 && len(e.Networks) == 0 {
-			r.warnKey(join(e.prefix, "env"), "these variables are passed to the command for any target address in a zone; if they contain a secret, restrict the targets, for example with \"networks: [10.0.0.0/8]\"")
+			r.warnKey(join(e.prefix, "env"), "any zone author can run the command against any address with these variables; if they contain a secret, restrict the targets, for example with \"networks: [10.0.0.0/8]\"")
 		}
 		if len(e.Password.Reveal()) > 0 && len(e.Networks) == 0 {
 			at := r.places[e.prefix]
@@ -331,7 +330,7 @@ func (r *reader) checkProgram(e *checkEntry) {
 	info, err := os.Stat(file)
 	switch {
 	case err != nil:
-		r.failKey(key, "%s: %v", file, fileError(err, "file not found; install it, or correct the path"))
+		r.failKey(key, "%s: %v", file, fileError(err, "file not found; install the program, or correct the path"))
 	case !info.Mode().IsRegular() || info.Mode().Perm()&0o111 == 0:
 		r.failKey(key, "%s: not an executable file; correct the path, or make it executable with chmod +x", file)
 	case info.Mode().Perm()&0o002 != 0:
@@ -351,7 +350,6 @@ func (r *reader) checkDirectory(e *checkEntry) {
 	}
 }
 
-// readPassword loads the entry's password-file, if any.
 func (r *reader) readPassword(e *checkEntry) {
 	if e.passwordFile == "" {
 		return
@@ -364,7 +362,7 @@ func (r *reader) readPassword(e *checkEntry) {
 	s := strings.TrimRight(string(data), "\r\n")
 	switch {
 	case s == "":
-		r.failKey(key, "%s is empty; add the password, or omit password-file if there is no password", file)
+		r.failKey(key, "%s is empty; add the password, or omit \"password-file\" if there is no password", file)
 	case strings.ContainsAny(s, "\r\n\x00"):
 		r.failKey(key, "%s has more than one line; it must contain only the password", file)
 	default:

@@ -82,7 +82,7 @@ func parse(name string, data []byte) (*Config, *reader) {
 	return c, r
 }
 
-// readFile reads at most maxSize+1 octets, so that a device or an endless pipe cannot exhaust
+// readFile reads at most maxSize+1 bytes, so that a device or an endless pipe cannot exhaust
 // memory.
 func readFile(path string) ([]byte, error) {
 	f, err := os.Open(path)
@@ -103,15 +103,15 @@ func (r *reader) checkFiles(c *Config) {
 		info, err := os.Stat(c.Zones)
 		switch {
 		case err != nil:
-			r.failKey("zones", "%s: %v", c.Zones, fileError(err, "directory not found; create it or specify the directory with the zone files"))
+			r.failKey("zones", "%s: %v", c.Zones, fileError(err, "directory not found; create it or specify the directory that contains the zone files"))
 		case !info.IsDir():
-			r.failKey("zones", "%s: not a directory; specify the directory with the zone files", c.Zones)
+			r.failKey("zones", "%s: not a directory; specify the directory that contains the zone files", c.Zones)
 		}
 	}
 	for i := range c.ZoneList {
 		z := &c.ZoneList[i]
 		if _, err := os.Stat(filepath.Join(c.Zones, z.File)); err != nil {
-			r.warnKey("zone."+z.Name, "file: %s: %v", z.File, fileError(err, "file not found in "+c.Zones+", so the zone is not served; correct the name"))
+			r.warnKey("zone."+z.Name, "file: %s: %v", z.File, fileError(err, "file not found in "+c.Zones+", so the zone is not served; correct the file name"))
 		}
 	}
 	for _, f := range leaves("", schema(c)) {
@@ -122,7 +122,7 @@ func (r *reader) checkFiles(c *Config) {
 	r.checkStore(c.Store)
 }
 
-// checkFile reports a missing file together with the remedy.
+// checkFile reports an error, with remedy as the hint, unless file is a regular file.
 func (r *reader) checkFile(key, file, remedy string) {
 	if file == "" || r.failed[key] {
 		return

@@ -307,7 +307,7 @@ func TestLoadUnreadable(t *testing.T) {
 	}
 	tests := []struct{ path, want string }{
 		{missing, missing + ": file not found; create it (docs/geodns.yaml lists all keys) or specify another with --config"},
-		{empty, empty + ": zones: " + zones + ": directory not found; create it or specify the directory with the zone files (using the default because zones is not set)"},
+		{empty, empty + ": zones: " + zones + ": directory not found; create it or specify the directory that contains the zone files (using the default because zones is not set)"},
 		{dir, dir + ": cannot read it: is a directory"},
 		{"/dev/zero", "/dev/zero: configuration file exceeds the limit of 1048576 bytes"},
 	}

@@ -102,7 +102,7 @@ func (r *reader) checkTokens(tokens token.Tokens) bool {
 		case token.AnchorType, token.AliasType, token.MergeKeyType:
 			r.failAt(at, "YAML anchors, aliases and merge keys (& * <<) are not supported; write the value out (in quotes, if it begins with & or *)")
 		case token.TagType:
-			r.failAt(at, "tags (!) are not supported; remove the tag, or quote the value")
+			r.failAt(at, "YAML tags (!) are not supported; remove the tag, or quote the value")
 		case token.MappingKeyType, token.DirectiveType:
 			r.failAt(at, "%q is not supported; use plain \"key: value\" lines", t.Value)
 		}
@@ -111,7 +111,7 @@ func (r *reader) checkTokens(tokens token.Tokens) bool {
 			return false
 		}
 		if keys > maxKeys {
-			r.failAt(at, "configuration file has more than %d keys; for many zones, use wildcards under \"zone\" and a catalog instead of \"secondary\"", maxKeys)
+			r.failAt(at, "configuration file has more than %d keys; to shorten it, use wildcards in the \"zone\" section and replace \"secondary\" entries with a catalog zone", maxKeys)
 			return false
 		}
 	}
@@ -141,7 +141,8 @@ func (r *reader) syntaxError(data []byte, err error) {
 	r.failAt(place{p.Line, p.Column}, "invalid YAML: %s; check quotes, brackets and indentation from this line on", yamlErr.GetMessage())
 }
 
-// onlyBody returns the body of the only document.
+// onlyBody returns the root node of the YAML document. It reports an error if the file has more
+// than one document.
 func (r *reader) onlyBody(file *ast.File) ast.Node {
 	var body ast.Node
 	for _, d := range file.Docs {

@@ -10,7 +10,7 @@ import (
 	"github.com/goccy/go-yaml/ast"
 )
 
-// listOf declares a list without duplicates whose items are parsed by read.
+// listOf returns a field for a list that must not contain duplicates. read parses each item.
 func listOf[T any](name string, dst *[]T, example string, read func(r *reader, key string, n ast.Node) (T, bool)) field {
 	return field{name: name, value: dst, read: func(r *reader, key string, n ast.Node) {
 		*dst = nil
@@ -39,7 +39,8 @@ func (o firstSeen) duplicate(r *reader, key string, n ast.Node, what any) bool {
 	return false
 }
 
-// then adds a check that runs if the value was read without errors.
+// then returns f with an extra validation step, which runs only if the value was parsed without
+// errors.
 func (f field) then(check func(r *reader, key string, n ast.Node)) field {
 	read := f.read
 	f.read = func(r *reader, key string, n ast.Node) {
@@ -51,14 +52,14 @@ func (f field) then(check func(r *reader, key string, n ast.Node)) field {
 	return f
 }
 
-// listen declares a list of listen addresses. key is the full key path.
+// listen returns a field for a list of listen addresses. key is the full key path.
 func listen(key string, dst *[]netip.AddrPort, example string) field {
 	return listOf(key[strings.LastIndexByte(key, '.')+1:], dst, example, func(r *reader, _ string, n ast.Node) (netip.AddrPort, bool) {
 		return r.address(key, n, 53)
 	})
 }
 
-// httpAddress declares a single address, or "" to disable HTTP.
+// httpAddress returns a field for the HTTP listen address. An empty string disables HTTP.
 func httpAddress(name string, dst *netip.AddrPort) field {
 	return field{name: name, value: dst, read: func(r *reader, key string, n ast.Node) {
 		if s, ok := n.(*ast.StringNode); ok && s.Value == "" {
@@ -85,7 +86,7 @@ func (r *reader) address(key string, n ast.Node, examplePort uint16) (netip.Addr
 	return a, err == nil
 }
 
-// percent declares a whole percentage from 0% to 100%.
+// percent returns a field for an integer percentage from 0% to 100%.
 func percent(name string, dst *int) field {
 	return field{name: name, value: dst, read: func(r *reader, key string, n ast.Node) {
 		if i, ok := n.(*ast.IntegerNode); ok && i.Token.Value == "0" {
@@ -107,7 +108,8 @@ func percent(name string, dst *int) field {
 	}}
 }
 
-// choice declares an enumeration. The comma-separated words map to values in order.
+// choice returns a field for an enumeration. words is a comma-separated list with one name for each
+// of values.
 func choice[T any](name string, dst *T, words string, values ...T) field {
 	return field{name: name, value: dst, read: func(r *reader, key string, n ast.Node) {
 		s, ok := r.str(key, n)
@@ -123,8 +125,8 @@ func choice[T any](name string, dst *T, words string, values ...T) field {
 	}}
 }
 
-// reserved declares a key reserved for a future version. The key is accepted only if it is empty,
-// so that a configuration can list every key. keys lists the allowed subkeys.
+// reserved returns a field for a setting that is not implemented yet. An empty value is accepted,
+// so that a configuration can list every setting. keys lists the allowed subkeys.
 func reserved(name string, keys ...string) field {
 	f := field{name: name}
 	for _, k := range keys {

@@ -9,16 +9,16 @@ import (
 // RRLMode is the action taken on responses that exceed the rate limit.
 type RRLMode uint8
 
-// The modes of response rate limiting.
+// Response rate limiting modes.
 const (
 	RRLOff     RRLMode = iota
 	RRLLogOnly         // count and log, but respond in full
-	RRLOn              // truncate
+	RRLOn              // send a truncated response
 )
 
 // RRL holds the "rrl" section, which limits similar UDP responses to one client network.
 type RRL struct {
-	Mode RRLMode // (mode: on)
+	Mode RRLMode // defaults to RRLOn
 	// Rate is the limit for responses of more than 300 octets (responses-per-second: 200), and
 	// SmallRate for the others (small-responses-per-second: 2000).
 	Rate, SmallRate int
@@ -28,8 +28,8 @@ type RRL struct {
 
 // Cookies holds the "cookies" section (RFC 7873).
 type Cookies struct {
-	Enabled    bool   // (enabled: true)
-	SecretFile string // (secret-file: "")
+	Enabled    bool   // defaults to true
+	SecretFile string // optional path to the file that holds Secrets
 	// Secrets holds the secrets from SecretFile, 16 octets each.
 	Secrets []Secret
 }
@@ -49,12 +49,12 @@ func rrlSection(c *RRL) field {
 
 func cookiesSection(c *Cookies) field {
 	secrets := path("secret-file", &c.SecretFile, true)
-	secrets.value = &c.Secrets // so that a reload reports new contents
+	secrets.value = &c.Secrets // compare the secrets, not the path, so that a reload detects an edited file
 	return section("cookies", boolean("enabled", &c.Enabled), secrets)
 }
 
-// readCookieSecrets reads the secret file. Each secret costs a hash for every forged cookie, and a
-// rollover needs only two.
+// readCookieSecrets reads the secret file. It allows at most two secrets, enough for a rollover,
+// because every forged cookie costs one hash per secret.
 func (r *reader) readCookieSecrets(c *Cookies) {
 	const key, remedy = "cookies.secret-file", `generate a secret with "openssl rand -hex 16"`
 	if c.SecretFile == "" {

@@ -2,7 +2,7 @@ package config
 
 import "reflect"
 
-// atStart marks a key that is read only when the server starts.
+// atStart marks a field as requiring a restart to change.
 func atStart(f field) field {
 	f.atStart = true
 	return f
@@ -55,7 +55,7 @@ func same(a, b reflect.Value) bool {
 	return reflect.DeepEqual(a.Interface(), b.Interface())
 }
 
-// RestartKeys lists the keys that are read only when the server starts.
+// RestartKeys returns the keys that require a restart to change.
 func RestartKeys() (keys []string) {
 	for _, f := range leaves("", schema(Default())) {
 		if f.atStart {
@@ -65,7 +65,7 @@ func RestartKeys() (keys []string) {
 	return keys
 }
 
-// leaves returns the fields that have values, named by their full key paths.
+// leaves flattens the schema into the fields that store a value, each renamed to its full key path.
 func leaves(prefix string, fields []field) (out []field) {
 	for _, f := range fields {
 		f.name = join(prefix, f.name)

@@ -19,8 +19,8 @@ type Geo struct {
 	// Database is the path to an .mmdb file; "" selects the built-in geolocation data (database:
 	// "").
 	Database string
-	// Networks is an optional CSV file or RFC 8805 geofeed of the operator's own prefixes, which
-	// override all other sources (networks: "").
+	// Networks is an optional CSV file or RFC 8805 geofeed with custom prefixes, which override all
+	// other sources (networks: "").
 	Networks string
 	// SkipBad skips bad lines in Networks instead of refusing the file (skip-bad: false).
 	SkipBad bool
@@ -75,8 +75,8 @@ func (u *GeoUpdate) Key() (key Secret, warnings Errors, err error) {
 
 func geoSection(g *Geo) field {
 	return section("geo",
-		atStart(file("database", &g.Database, `specify an .mmdb file, download one with "geodns geo update", or leave it empty ("") to use the built-in geolocation data`)),
-		atStart(file("networks", &g.Networks, `specify a CSV file or a geofeed, or leave it empty ("")`)),
+		atStart(file("database", &g.Database, `specify an .mmdb file, download one with "geodns geo update", or leave the setting empty ("") to use the built-in geolocation data`)),
+		atStart(file("networks", &g.Networks, `specify a CSV file or a geofeed, or leave the setting empty ("")`)),
 		atStart(boolean("skip-bad", &g.SkipBad)),
 		atStart(feeds("feeds", &g.Feeds)),
 		atStart(path("whois", &g.Whois, true)),
@@ -112,7 +112,8 @@ func feeds(name string, dst *[]Feed) field {
 	}}
 }
 
-// download declares a URL. Messages never show it, because it may contain a token.
+// download returns a field for a download URL. Errors never show the URL, because it may contain a
+// token.
 func download(name string, dst *Secret) field {
 	return field{name: name, value: dst, read: func(r *reader, key string, n ast.Node) {
 		s, ok := r.str(key, n)
@@ -133,13 +134,13 @@ func (r *reader) checkGeoUpdate(g *Geo) {
 	sources := min(len(u.MaxMind), 1) + min(len(u.DBIP), 1) + min(len(u.URL.Reveal()), 1)
 	switch {
 	case sources > 1:
-		r.failKey("geo.update", "more than one source is set; keep only one of maxmind, db-ip and url")
+		r.failKey("geo.update", "more than one source is set; keep only one of \"maxmind\", \"db-ip\" and \"url\"")
 	case sources == 1 && g.Database == "":
 		r.failKey("geo.update", "requires geo.database; set it to the path for the downloaded file")
 	case u.MaxMind != "" && !regexp.MustCompile(`^Geo[A-Za-z0-9-]+$`).MatchString(u.MaxMind):
 		r.failKey("geo.update.maxmind", "is not a MaxMind edition; expected something like GeoLite2-City")
 	case (u.MaxMind != "") != (u.Account != 0) || (u.MaxMind != "") != (u.KeyFile != ""):
-		r.failKey("geo.update", "maxmind, account and key-file are required together; set all three or none")
+		r.failKey("geo.update", "\"maxmind\", \"account\" and \"key-file\" are required together; set all three or none")
 	case u.DBIP != "" && u.DBIP != "city" && u.DBIP != "country" && u.DBIP != "asn":
 		r.failKey("geo.update.db-ip", "%s is not a valid value; expected one of city, country, asn", quote(u.DBIP))
 	case u.ChecksumURL.Reveal() != nil && u.URL.Reveal() == nil:

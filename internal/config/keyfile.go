@@ -12,7 +12,6 @@ import (
 // maxKeyFile is the maximum size of a key file, in bytes.
 const maxKeyFile = 64 << 10
 
-// missingKeyHint is the remedy for a missing key file.
 const missingKeyHint = "generate one with tsig-keygen and make it readable only by the server"
 
 // secretFile reads a file that holds secrets. remedy is shown if the file is missing.
@@ -90,7 +89,7 @@ type fileKey struct{ name, algorithm, secret string }
 // keyFile is a parser for BIND key statements.
 type keyFile struct {
 	rest         string
-	line, column int // position of rest
+	line, column int // position of the next unread byte
 	tokenAt      place
 }
 

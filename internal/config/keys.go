@@ -11,8 +11,8 @@ import (
 
 // Key is a TSIG key (RFC 8945) from the "keys" section.
 type Key struct {
-	// Name is a domain name in lower case with the trailing dot, of at most 96
-	// octets on the wire.
+	// Name is the key's domain name, in lower case with the trailing dot. Its wire form is at most
+	// 96 bytes long.
 	Name string
 	// Algorithm is hmac-sha1, hmac-sha224, hmac-sha256, hmac-sha384 or hmac-sha512. hmac-md5 is
 	// accepted only with allow-md5: true.
@@ -48,7 +48,8 @@ type keyEntry struct {
 	allowMD5                                  bool
 }
 
-// keys declares the list of TSIG keys. They become Config.Keys once the whole file has been read.
+// keys returns the field for the "keys" section. resolveKeys converts its entries to Config.Keys
+// once the whole file has been read.
 func keys(name string, dst *[]Key) field {
 	return field{name: name, value: dst, read: func(r *reader, key string, n ast.Node) {
 		list, ok := n.(*ast.SequenceNode)
@@ -122,19 +123,19 @@ func (r *reader) validateKeyEntry(e *keyEntry) bool {
 	}
 	switch {
 	case e.name == "":
-		return fail("name is missing; use the same name as the peer, such as \"name: xfer.\"")
+		return fail("\"name\" is missing; use the same key name as the peer, such as \"name: xfer.\"")
 	case e.algorithm == "":
-		return fail("algorithm is missing; set \"algorithm: hmac-sha256\" unless the peer uses another")
+		return fail("\"algorithm\" is missing; set \"algorithm: hmac-sha256\" unless the peer uses a different one")
 	case e.secret == "" && e.secretFile == "":
 		return fail("secret is missing; set either \"secret\" (base64) or \"secret-file\"")
 	case e.secret != "" && e.secretFile != "":
-		return fail("secret and secret-file are both set; remove one of them")
+		return fail("\"secret\" and \"secret-file\" are both set; remove one of them")
 	}
 	return true
 }
 
-// hiddenText declares a string that never appears in messages. remedy is shown if the string is
-// empty.
+// hiddenText returns a field for a secret string, which errors never show. remedy is the hint for
+// an empty value.
 func hiddenText(name string, dst *string, remedy string) field {
 	return field{name: name, value: dst, read: func(r *reader, key string, n ast.Node) {
 		s, ok := n.(*ast.StringNode)
@@ -144,7 +145,7 @@ func hiddenText(name string, dst *string, remedy string) field {
 		case s.Value == "":
 			r.fail(key, n, "is empty; %s", remedy)
 		case strings.ContainsAny(s.Value, "\x00\r\n"):
-			r.fail(key, n, "must not contain line breaks or NUL (value not shown)")
+			r.fail(key, n, "must not contain line breaks or NUL bytes (value not shown)")
 		default:
 			*dst = s.Value
 		}
@@ -199,7 +200,7 @@ func (r *reader) resolveKeys(c *Config, withFiles bool) {
 	}
 }
 
-// inlineKey appends the key that an entry defines inline.
+// inlineKey appends the key defined by an entry's name, algorithm and secret settings to all.
 func (r *reader) inlineKey(all []keyAt, e *keyEntry, withFiles bool) []keyAt {
 	name, err := keyName(e.name)
 	if err != nil {
@@ -233,7 +234,8 @@ func keyName(s string) (string, error) {
 	return name, err
 }
 
-// secret decodes a base64 secret. key and the optional file locate it in error messages.
+// secret decodes a base64 secret. key and file, which may be empty, are used only in error
+// messages.
 func (r *reader) secret(key, file, s string) Secret {
 	if file != "" {
 		file += ": "

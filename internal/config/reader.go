@@ -39,7 +39,7 @@ func (r *reader) failAt(p place, format string, args ...any) {
 	r.errs = append(r.errs, Error{File: r.name, Line: p.line, Column: p.column, Message: fmt.Sprintf(format, args...)})
 }
 
-// fail reports an error in the value n of key.
+// fail records an error for key at the position of node n.
 func (r *reader) fail(key string, n ast.Node, format string, args ...any) {
 	if r.failed == nil {
 		r.failed = map[string]bool{}
@@ -194,7 +194,7 @@ func find(fields []field, name string) *field {
 	return nil
 }
 
-// section declares a nested mapping.
+// section returns a field for a nested mapping.
 func section(name string, fields ...field) field {
 	return field{name: name, keys: fields, read: func(r *reader, key string, n ast.Node) {
 		r.mapping(key, n, fields)
@@ -214,7 +214,8 @@ func (r *reader) str(key string, n ast.Node) (s string, ok bool) {
 	return "", false
 }
 
-// text declares a string without control characters. most is its maximum length in octets.
+// text returns a field for a string without control characters. most is the maximum length in
+// bytes.
 func text(name string, dst *string, most int) field {
 	return field{name: name, value: dst, read: func(r *reader, key string, n ast.Node) {
 		s, ok := r.str(key, n)
@@ -230,7 +231,8 @@ func text(name string, dst *string, most int) field {
 	}}
 }
 
-// path declares a file or directory path, relative to the configuration's directory.
+// path returns a field for a file or directory path. Relative paths are resolved against the
+// configuration file's directory.
 func path(name string, dst *string, mayBeEmpty bool) field {
 	return field{name: name, value: dst, read: func(r *reader, key string, n ast.Node) {
 		s, ok := r.str(key, n)
@@ -246,14 +248,15 @@ func path(name string, dst *string, mayBeEmpty bool) field {
 	}}
 }
 
-// file declares an optional path to a file that must exist. remedy is shown if it is missing.
+// file returns a field for an optional path. If the path is set, the file must exist; remedy is the
+// hint shown otherwise.
 func file(name string, dst *string, remedy string) field {
 	f := path(name, dst, true)
 	f.missing = remedy
 	return f
 }
 
-// integer declares a whole number from low to high.
+// integer returns a field for an integer in the range [low, high].
 func integer(name string, dst *int, low, high int) field {
 	return field{name: name, value: dst, read: func(r *reader, key string, n ast.Node) {
 		i, ok := n.(*ast.IntegerNode)
@@ -280,7 +283,7 @@ func wholeNumber(v any) (int, bool) {
 	return 0, false
 }
 
-// duration declares a duration with a unit, from low to high.
+// duration returns a field for a duration in the range [low, high]. The unit is required.
 func duration(name string, dst *time.Duration, low, high time.Duration) field {
 	return field{name: name, value: dst, read: func(r *reader, key string, n ast.Node) {
 		if i, ok := n.(*ast.IntegerNode); ok {

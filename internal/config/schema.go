@@ -31,8 +31,8 @@ type Config struct {
 	Zones string
 	// Watch is the method for detecting zone file changes (watch: auto).
 	Watch Watch
-	// ShrinkLimit is the percentage of records, 0 to 100, that a zone file may lose before an
-	// unforced reload refuses it; 0 disables the limit (shrink-limit: 50%).
+	// ShrinkLimit is the maximum percentage of a zone's records that a reload may remove unless it
+	// is forced; 0 disables the limit (shrink-limit: 50%).
 	ShrinkLimit int
 	// Store is the database file; "" disables persistence (store: /var/lib/geodns/geodns.db).
 	Store   string
@@ -59,10 +59,11 @@ type Config struct {
 	Secondary []Secondary
 	Catalog   Catalog
 	TLS       TLS
-	// Checks are the entries that checks in zones may reference, sorted by name and without
-	// duplicates (checks: {}).
+	// Checks holds the entries that a zone's health checks may reference with use=, sorted by name
+	// and without duplicates (checks: {}).
 	Checks []Check
-	// Unsent lists the entries of Checks whose password is never sent.
+	// Unsent lists the entries of Checks that are disabled because they have a password but no
+	// "networks" setting.
 	Unsent []Unsent
 	// ProbeAllow lists the networks that may be probed in addition to the zones' own public
 	// addresses (probe-allow: []).
@@ -96,7 +97,7 @@ type Journal struct {
 // Watch is the method for watching the zones directory.
 type Watch string
 
-// The watch methods.
+// Values of Watch.
 const (
 	WatchAuto Watch = "auto" // file system events, falling back to polling
 	WatchPoll Watch = "poll" // poll every few seconds
@@ -106,7 +107,7 @@ const (
 // LogFormat is the format of log lines.
 type LogFormat string
 
-// The formats of log lines.
+// Supported log formats.
 const (
 	FormatAuto LogFormat = "auto" // text on a terminal, JSON otherwise
 	FormatText LogFormat = "text"
@@ -139,16 +140,16 @@ type Limits struct {
 	// TCPQueries is the number of queries after which a TCP connection is closed, 0 to 1,000,000; 0
 	// means unlimited (tcp-queries: 0).
 	TCPQueries int
-	// TransferMemory limits the memory of all incoming transfers together (at least 16 MiB), and
-	// TransferZone limits a single one (at least 1 MiB). Both are in octets (transfer-memory: 1GiB,
-	// transfer-zone: 512MiB).
+	// TransferMemory limits the total memory used by incoming transfers (at least 16 MiB), and
+	// TransferZone is the limit per transfer (at least 1 MiB). Both are in bytes (transfer-memory:
+	// 1GiB, transfer-zone: 512MiB).
 	TransferMemory, TransferZone int64
-	// ZoneFile limits the expanded size of a zone file, counting included and generated records,
-	// and the size that a zone may reach through updates. It is in octets and at least 1 MiB
-	// (zone-file: 1GiB).
+	// ZoneFile is the maximum size of a zone file in bytes, counting included and generated
+	// records. It also limits growth through dynamic updates. The minimum is 1 MiB (zone-file:
+	// 1GiB).
 	ZoneFile int64
-	// Memory is a soft limit for the whole process, in octets; 0 means 90 % of the machine or
-	// cgroup (memory: 0).
+	// Memory is the soft memory limit for the process, in bytes; 0 means 90% of the machine's or
+	// cgroup's memory (memory: 0).
 	Memory int64
 }
 

@@ -7,7 +7,7 @@ import (
 	"log/slog"
 )
 
-// hiddenSecret replaces every secret in output.
+// hiddenSecret is the placeholder printed instead of a secret.
 const hiddenSecret = "(secret)"
 
 // Secret holds a confidential value that fmt, loggers and encoders never print. The value is kept
@@ -29,13 +29,13 @@ func (s Secret) Reveal() []byte {
 // Equal reports whether two secrets are the same.
 func (s Secret) Equal(t Secret) bool { return bytes.Equal(s.Reveal(), t.Reveal()) }
 
-// String hides the secret.
+// String returns a placeholder instead of the secret.
 func (Secret) String() string { return hiddenSecret }
 
-// GoString hides the secret.
+// GoString returns a placeholder instead of the secret.
 func (Secret) GoString() string { return hiddenSecret }
 
-// Format hides the secret from all verbs.
+// Format prints a placeholder instead of the secret, regardless of the verb.
 func (Secret) Format(s fmt.State, _ rune) { _, _ = io.WriteString(s, hiddenSecret) }
 
 // LogValue hides the secret from slog.

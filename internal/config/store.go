@@ -18,7 +18,7 @@ func (r *reader) checkStore(file string) {
 	info, err := os.Stat(file)
 	switch {
 	case err == nil && !info.Mode().IsRegular():
-		r.failKey("store", "%s: not a regular file; specify the database file, or leave it empty (\"\") to disable the store", file)
+		r.failKey("store", "%s: not a regular file; specify the database file, or leave the setting empty (\"\") to disable the store", file)
 	case err == nil, errors.Is(err, fs.ErrPermission):
 	case errors.Is(err, fs.ErrNotExist), errors.Is(err, unix.ENOTDIR):
 		r.checkCreatable(filepath.Dir(file))

@@ -70,7 +70,7 @@ func zoneName(s string) (string, error) {
 	return name, err
 }
 
-// domain declares a zone name.
+// domain returns a field for a zone name.
 func domain(name string, dst *string, mayBeEmpty bool) field {
 	return field{name: name, value: dst, read: func(r *reader, key string, n ast.Node) {
 		s, ok := r.str(key, n)
@@ -99,7 +99,7 @@ func (r *reader) each(key string, n ast.Node, example string, read func(key stri
 	}
 }
 
-// words declares a list of strings, each validated by check.
+// words returns a field for a list of strings, each validated by check.
 func words(name string, dst *[]string, example string, check func(string) error) field {
 	return field{name: name, value: dst, read: func(r *reader, key string, n ast.Node) {
 		r.each(key, n, example, func(key string, n ast.Node) {
@@ -116,7 +116,7 @@ func words(name string, dst *[]string, example string, check func(string) error)
 	}}
 }
 
-// citedKey declares a reference to a TSIG key, which must exist.
+// citedKey returns a field for the name of a TSIG key, which must be defined in the "keys" section.
 func (r *reader) citedKey(name string, dst *string) field {
 	return field{name: name, value: dst, read: func(r *reader, key string, n ast.Node) {
 		s, ok := r.str(key, n)
@@ -135,7 +135,6 @@ func (r *reader) citedKey(name string, dst *string) field {
 
 const secondaryExample = "[{zone: example.org, primaries: [\"192.0.2.53:53\"], key: xfer.}]"
 
-// secondaryZones declares a list of secondary zones.
 func secondaryZones(name string, dst *[]Secondary) field {
 	return field{name: name, value: dst, read: func(r *reader, key string, n ast.Node) {
 		r.each(key, n, secondaryExample, func(key string, n ast.Node) {
@@ -192,7 +191,7 @@ func (r *reader) secondary(key string, n ast.Node) (s Secondary, ok bool) {
 	return s, len(r.errs) == before
 }
 
-// connectionFields declares the key and TLS settings for a primary.
+// connectionFields returns the fields for a primary's TSIG key and TLS settings.
 func (r *reader) connectionFields(p *Primary) []field {
 	return []field{
 		r.citedKey("key", &p.Key),
@@ -213,7 +212,7 @@ func (r *reader) primary(key string, n ast.Node) (p Primary) {
 	return p
 }
 
-// size declares a size in bytes with an optional unit.
+// size returns a field for a size in bytes with an optional unit.
 func size(name string, dst *int64, low, high int64) field {
 	units := map[string]int64{"": 1, "KiB": 1 << 10, "MiB": 1 << 20, "GiB": 1 << 30, "TiB": 1 << 40}
 	return field{name: name, value: dst, read: func(r *reader, key string, n ast.Node) {
@@ -259,7 +258,7 @@ func oneAddress(name string, dst *netip.AddrPort) field {
 	}}
 }
 
-// notifyTargets declares the list of servers to notify of changes.
+// notifyTargets returns the field for transfer.notify. The special entry "ns" sets *ns.
 func notifyTargets(name string, dst *[]Target, ns *bool) field {
 	return field{name: name, value: []any{dst, ns}, read: func(r *reader, key string, n ast.Node) {
 		r.each(key, n, "[\"192.0.2.1:53\", {to: \"192.0.2.2:53\", key: xfer.}]", func(key string, n ast.Node) {
@@ -294,16 +293,16 @@ func (r *reader) checkSync(c *Config) {
 	for i := range c.Catalog.Consume {
 		name := c.Catalog.Consume[i].Zone
 		if name == c.Catalog.Produce || slices.ContainsFunc(c.Secondary, func(s Secondary) bool { return s.Zone == name }) {
-			r.failKey(item("catalog.consume", i), "%s is also listed in \"secondary\" or \"catalog.produce\"; rename or remove one of them", name)
+			r.failKey(item("catalog.consume", i), "%s is also listed in \"secondary\" or catalog.produce; rename or remove one of the entries", name)
 		}
 	}
 	if slices.ContainsFunc(c.Secondary, func(s Secondary) bool { return s.Zone == c.Catalog.Produce }) {
-		r.failKey("catalog.produce", "%s is also configured as a secondary zone; rename or remove one of them", c.Catalog.Produce)
+		r.failKey("catalog.produce", "%s is also configured as a secondary zone; rename the catalog, or remove the secondary zone", c.Catalog.Produce)
 	}
 	for i := range c.ZoneList {
 		z := &c.ZoneList[i]
 		if len(z.Updates) > 0 && c.Store == "" {
-			r.failKey("store", "%s accepts dynamic updates, which must be stored; specify a database file", z.Name)
+			r.failKey("store", "zone %s accepts dynamic updates, which require a store; specify a database file", z.Name)
 		}
 	}
 	if l := &c.Limits; l.TransferZone > l.TransferMemory/2 {
@@ -311,10 +310,10 @@ func (r *reader) checkSync(c *Config) {
 		if _, given := r.places[key]; !given {
 			key = "limits.transfer-memory"
 		}
-		r.warnKey(key, "a single transfer may use %s, more than half of the total transfer memory (%s), which could block transfers from other primaries; raise transfer-memory, or lower transfer-zone",
+		r.warnKey(key, "a single transfer may use %s, more than half of the total transfer memory (%s), which could block transfers from other primaries; raise limits.transfer-memory or lower limits.transfer-zone",
 			sizeText(l.TransferZone), sizeText(l.TransferMemory))
 	}
 	if len(c.TLS.Listen) > 0 && (c.TLS.Certificate == "" || c.TLS.Key == "") {
-		r.failKey("tls.listen", "requires a certificate and a key; set \"tls.certificate\" and \"tls.key\"")
+		r.failKey("tls.listen", "requires a certificate and a key; set tls.certificate and tls.key")
 	}
 }

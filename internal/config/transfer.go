@@ -30,7 +30,7 @@ type Transfer struct {
 // when Prefix is zero, if its request is signed with Key.
 type Peer struct {
 	Prefix netip.Prefix
-	// Key is the Name of one of Config.Keys.
+	// Key names a TSIG key in Config.Keys.
 	Key string
 	// Strip removes steering records from transfers to this peer (strip: false).
 	Strip bool
@@ -44,12 +44,12 @@ func (t *Transfer) AllowsKey(name string) bool {
 // keyPrefix marks a peer entry as a key name.
 const keyPrefix = "key:"
 
-// peers declares the list of peers that may transfer zones.
+// peers returns the field for transfer.allow.
 func peers(name string, dst *[]Peer) field {
 	return listOf(name, dst, `[192.0.2.1, 192.0.2.0/24, "key:xfer."]`, (*reader).peer)
 }
 
-// citedKeys declares a list of references to TSIG keys, which must exist.
+// citedKeys is like citedKey, but for a list of key names.
 func citedKeys(name string, dst *[]string) field {
 	return listOf(name, dst, "[xfer.]", func(r *reader, key string, n ast.Node) (k string, ok bool) {
 		r.citedKey(name, &k).read(r, key, n)
@@ -81,7 +81,7 @@ func (r *reader) peer(key string, n ast.Node) (p Peer, ok bool) {
 		p.Prefix, err = parsePrefix(s.Value)
 	case strings.Contains(name, ":"):
 		// This looks like dig -y syntax, which includes the secret.
-		err = errors.New("contains more than a key name (not shown, it may be a secret); expected \"key:NAME\"")
+		err = errors.New("unexpected colon in the key name (not shown, it may be a secret); expected \"key:NAME\"")
 	default:
 		if p.Key, err = keyName(name); err == nil {
 			r.cited = append(r.cited, keyRef{"transfer.allow", p.Key, placeOf(n)})
@@ -100,7 +100,7 @@ func (r *reader) peer(key string, n ast.Node) (p Peer, ok bool) {
 	return p, true
 }
 
-// peerMapping reads {peer: 192.0.2.1, strip: true}.
+// peerMapping parses the long form of a peer, such as {peer: 192.0.2.1, strip: true}.
 func (r *reader) peerMapping(key string, m *ast.MappingNode) (p Peer, ok bool) {
 	var strip bool
 	fields := []field{
@@ -114,13 +114,12 @@ func (r *reader) peerMapping(key string, m *ast.MappingNode) (p Peer, ok bool) {
 	before := len(r.errs)
 	r.mapping(key, m, fields)
 	if !ok && len(r.errs) == before {
-		r.fail(key, m, "peer is missing; add it, as in {peer: 192.0.2.1, strip: true}")
+		r.fail(key, m, "\"peer\" is missing; add it, as in {peer: 192.0.2.1, strip: true}")
 	}
 	p.Strip = strip
 	return p, ok
 }
 
-// errNoPrefix means that the input is neither an address nor a prefix.
 var errNoPrefix = errors.New("not an address or prefix")
 
 // parsePrefix parses a prefix or a single address.
@@ -141,14 +140,14 @@ func parsePrefix(s string) (netip.Prefix, error) {
 	case p.Addr().Is4In6():
 		return p, fmt.Errorf("%q is an IPv4 prefix in IPv6 form; use IPv4 notation", s)
 	case p != p.Masked():
-		return p, fmt.Errorf("%q has host bits set; use %s, or the address alone", s, p.Masked())
+		return p, fmt.Errorf("%q has host bits set; use %s, or omit the prefix length", s, p.Masked())
 	}
 	return p, nil
 }
 
 // keyRef is a reference to a TSIG key.
 type keyRef struct {
-	by   string // the referring entry
+	by   string // path of the setting that names the key
 	name string
 	at   place
 }

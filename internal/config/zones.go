@@ -38,18 +38,18 @@ func (z *Zone) Wildcard() (parent string, ok bool) {
 	return cmp.Or(parent, "."), ok
 }
 
-// Serial is the policy for numbering versions loaded from files.
+// Serial is the policy for the SOA serial of a zone loaded from a file.
 type Serial string
 
-// The serial policies.
+// Values of Serial.
 const (
-	SerialAuto   Serial = "auto"   // increase the serial if the file does not
+	SerialAuto   Serial = "auto"   // increase the serial automatically if a changed file has no higher serial
 	SerialStrict Serial = "strict" // refuse a changed file without a higher serial
 )
 
 // Updates grants a TSIG key permission to make dynamic updates (RFC 2136).
 type Updates struct {
-	// Key is the Name of one of Config.Keys.
+	// Key names a TSIG key in Config.Keys.
 	Key string
 	// Names lists the names that may be changed, relative to the zone or absolute. A leading "*"
 	// matches all names below. An empty list allows every name.
@@ -71,7 +71,7 @@ func (c *Config) ZoneOf(name string) *Zone {
 	return &c.ZoneList[i]
 }
 
-// zones declares a mapping from zone names to their settings.
+// zones returns the field for the "zone" section, which maps zone names to their settings.
 func zones(name string, dst *[]Zone) field {
 	return field{name: name, value: dst, read: func(r *reader, key string, n ast.Node) {
 		m, ok := n.(*ast.MappingNode)
@@ -101,7 +101,8 @@ func zones(name string, dst *[]Zone) field {
 	}}
 }
 
-// zoneEntries reads the entries, by name. Each starts with the settings of the closest wildcard.
+// zoneEntries parses the entries and returns them sorted by name. Each inherits the settings of the
+// closest matching wildcard.
 func (r *reader) zoneEntries(key string, entries map[string]*ast.MappingValueNode) (list []Zone) {
 	read := map[string]Zone{}
 	var settings func(name string) Zone
@@ -157,7 +158,7 @@ func (r *reader) zone(key string, n ast.Node, z *Zone) {
 			switch _, wildcard := z.Wildcard(); {
 			case !ok:
 			case wildcard:
-				r.fail(key, n, "a wildcard cannot have a file; set it in an entry for the zone itself")
+				r.fail(key, n, "not allowed in a wildcard entry; set \"file\" in a separate entry for the zone")
 			case strings.ContainsAny(s, "/\x00") || strings.HasPrefix(s, "."):
 				r.fail(key, n, "%s must be a plain file name in the zones directory, such as db.example.org", quote(s))
 			default:
@@ -194,7 +195,7 @@ func (r *reader) updates(key string, n ast.Node, zone string) (u Updates, ok boo
 			case !valid || name == "":
 				return fmt.Errorf("%s is not a valid domain name; expected something like www, \"*.farm\" or \"@\"", quote(s))
 			case dns.IsFqdn(name) && strings.HasPrefix(zone, "*."):
-				return fmt.Errorf("%s is absolute, but a wildcard covers many zones; use a relative name such as www", quote(s))
+				return fmt.Errorf("%s is an absolute name, which is not allowed in a wildcard entry; use a relative name such as www", quote(s))
 			case !dns.IsSubDomain(zone, whole):
 				return fmt.Errorf("%s is outside zone %s; use a name in the zone (relative names have no trailing dot)", quote(s), zone)
 			}

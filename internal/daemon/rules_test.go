@@ -68,7 +68,7 @@ func TestWildcardErrors(t *testing.T) {
 	for entry, want := range map[string]string{
 		`"shop*.test": {}`:     "not a valid wildcard",
 		`"*.*.test": {}`:       "not a valid wildcard",
-		`"*.test": {file: db}`: "cannot have a file",
+		`"*.test": {file: db}`: "not allowed in a wildcard entry",
 		`"*": {updates: [{key: all., names: [a.test.]}]}`: "use a relative name",
 	} {
 		if _, err := config.Parse("geodns.yaml", []byte(wildcardKeys+"zone: {"+entry+"}")); err == nil || !strings.Contains(err.Error(), want) {
