@@ -7,8 +7,8 @@ import (
 	"geodns/internal/update"
 )
 
-// Peer identifies clients that may transfer a zone: by an address in Prefix or, if Prefix is zero,
-// by a signature with Key.
+// Peer identifies clients that may transfer a zone. A client matches if its address is in Prefix
+// or, when Prefix is zero, if its request is signed with Key.
 type Peer struct {
 	Prefix netip.Prefix
 	Key    string // in lower case with the trailing dot
@@ -36,7 +36,8 @@ type Zone struct {
 	Deciders []string
 	// Updates maps key names to their grants. If nil, all updates are refused.
 	Updates map[string]update.Grants
-	// Shared lets keys refer to the zone in with= even if they may not read its steering records.
+	// Shared lets dynamic updates reference this zone through with=, even if their TSIG key may not
+	// read its steering records.
 	Shared bool
 }
 

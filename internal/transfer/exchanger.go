@@ -20,7 +20,7 @@ import (
 // Options configures an Exchanger.
 type Options struct {
 	Live *world.Holder
-	// Sender answers transfers.
+	// Sender serves outgoing zone transfers.
 	Sender *send.Sender
 	// Zone returns the immutable rules for an apex in lower-case wire form. A nil result denies all
 	// access.
@@ -39,7 +39,7 @@ type Options struct {
 	Log       *slog.Logger
 }
 
-// Exchanger implements server.Exchanges.
+// Exchanger handles zone transfer, NOTIFY and UPDATE requests. It implements server.Exchanges.
 type Exchanger struct {
 	o      Options
 	counts [kinds]atomic.Uint64
@@ -48,7 +48,7 @@ type Exchanger struct {
 	lines   sync.Map // log rate limiters: maps source to *logLimiter
 }
 
-// Kind is the outcome of an exchange.
+// Kind classifies the outcome of a transfer, NOTIFY or UPDATE request.
 type Kind int
 
 // Values of Kind.
@@ -77,7 +77,7 @@ func (k Kind) String() string {
 // Count returns the number of exchanges of kind k.
 func (e *Exchanger) Count(k Kind) uint64 { return e.counts[k].Load() }
 
-// Kinds is the number of kinds.
+// Kinds is the number of Kind values.
 const Kinds = int(kinds)
 
 // New returns an Exchanger.
@@ -108,7 +108,8 @@ func signer(x *server.Exchange) string {
 
 func (e *Exchanger) count(k Kind) { e.counts[k].Add(1) }
 
-// reply responds with rcode. A disconnected client is logged only at debug level.
+// reply responds with rcode. Send errors, such as a disconnected client, are logged only at debug
+// level.
 func (e *Exchanger) reply(x *server.Exchange, rcode wire.Rcode) {
 	if err := x.Reply(rcode); err != nil {
 		e.o.Log.Debug("cannot send response", "event", "response-failed", "peer", x.From.String(), "error", err)
@@ -134,7 +135,7 @@ func (e *Exchanger) transfer(x *server.Exchange, apex []byte) {
 		e.deny(x, apex, wire.RcodeNotAuth, "the zone is not served here")
 		return
 	case !allowed:
-		e.deny(x, apex, wire.RcodeRefused, "transfer.allow does not list the peer")
+		e.deny(x, apex, wire.RcodeRefused, "the peer is not listed in transfer.allow")
 		return
 	case s.Zone == nil:
 		e.deny(x, apex, wire.RcodeServFail, "the zone is currently unavailable")
@@ -232,7 +233,6 @@ func notifySerial(x *server.Exchange) *uint32 {
 	return &serial
 }
 
-// errDuplicate marks a duplicate of an update that was already answered.
 var errDuplicate = errors.New("duplicate update ignored; resending the original response")
 
 // update handles a dynamic update (RFC 2136).
@@ -287,7 +287,7 @@ func (e *Exchanger) update(x *server.Exchange, apex []byte) {
 	// waits for the response.
 	switch {
 	case !ok:
-		e.refuseUpdate(x, apex, wire.RcodeNotAuth, errors.New("possible replay: the update was signed before this server started or is too old; check the clocks on both sides, then resend it with a new signature"))
+		e.refuseUpdate(x, apex, wire.RcodeNotAuth, errors.New("possible replay: the update was signed before this server started or is too old; check the clocks on both sides, then resend the update with a new signature"))
 	case r.err == nil:
 		e.count(UpdateDone)
 		e.reply(x, rcode)
@@ -305,7 +305,7 @@ func (e *Exchanger) checkZoneReferences(x *server.Exchange, req *update.Request)
 	for _, apex := range req.With() {
 		_, sees := x.Session.Sees(apex)
 		if rules := e.o.Zone(apex); !sees && (rules == nil || !rules.Shared) {
-			return fmt.Errorf("with=%s: the key may not read steering records in that zone; to allow it, set \"shared: true\" for that zone in geodns.yaml", wire.NameString(apex))
+			return fmt.Errorf("with=%s: the key may not read steering records in that zone; to allow the reference, set \"shared: true\" for that zone in geodns.yaml", wire.NameString(apex))
 		}
 	}
 	return nil

@@ -14,8 +14,8 @@ import (
 const (
 	// logWindow is the rate-limit window for log lines of one kind and key.
 	logWindow = 10 * time.Second
-	// linesUnsigned and linesSigned are the limits per window. Anyone can send unsigned requests,
-	// and an eavesdropper can replay signed ones.
+	// linesUnsigned and linesSigned limit the log lines per logWindow. Both need a limit: anyone
+	// can send unsigned requests, and an eavesdropper can replay signed ones.
 	linesUnsigned, linesSigned = 1, 10
 )
 
@@ -25,7 +25,6 @@ type source struct {
 	key  string // signing key, or empty
 }
 
-// logLimiter is the log rate limiter for one source.
 type logLimiter struct {
 	mu         sync.Mutex
 	until      time.Time // the end of the window
