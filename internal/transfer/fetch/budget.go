@@ -22,7 +22,7 @@ type Budget struct {
 	waiting []*share
 }
 
-// NewBudget returns a Budget of size octets.
+// NewBudget returns a Budget of the given size in bytes.
 func NewBudget(size int64) *Budget { return &Budget{size: size, by: map[netip.Addr]int64{}} }
 
 // SetSize changes the budget without affecting existing reservations.
@@ -110,10 +110,10 @@ func (r *Budget) release(s *share) {
 	}
 }
 
-// firstShare is a transfer's initial reservation, in octets.
+// firstShare is a transfer's initial memory reservation, in bytes.
 const firstShare = 1 << 20
 
-// errNoRoom means that a reservation could not grow.
+// errNoRoom means that a running transfer needs more memory than the Budget has available.
 var errNoRoom = errors.New("transfer memory limit reached")
 
 // reservation is the memory that one transfer holds. A nil reservation is unlimited.
@@ -124,7 +124,7 @@ type reservation struct {
 	shares []*share
 }
 
-// wait blocks until size octets are reserved or ctx is done.
+// wait blocks until size bytes are reserved or ctx is done.
 func (p *reservation) wait(ctx context.Context, size int64) error {
 	s := p.room.ask(p.from, size)
 	select {
@@ -138,7 +138,7 @@ func (p *reservation) wait(ctx context.Context, size int64) error {
 	}
 }
 
-// need grows the reservation to at least octets, or fails without blocking.
+// need grows the reservation to at least the given size, or fails without blocking.
 func (p *reservation) need(octets int64) error {
 	for octets > p.size {
 		s := p.room.more(p.from, p.size)
@@ -151,7 +151,6 @@ func (p *reservation) need(octets int64) error {
 	return nil
 }
 
-// free releases the whole reservation.
 func (p *reservation) free() {
 	if p == nil {
 		return

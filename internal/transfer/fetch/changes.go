@@ -14,12 +14,12 @@ type changelog struct {
 	list []*zone.Changeset
 	// last is the zone's SOA RDATA after applying the changes so far.
 	last []byte
-	size int64 // octets of memory
+	size int64 // memory used, in bytes
 	// owner is the last owner copied; consecutive records usually share it.
 	owner []byte
 	ttl   uint32 // TTL of the first SOA
 	free  []byte
-	chunk int // size of the last allocated chunk, in octets
+	chunk int // size of the last allocated chunk, in bytes
 }
 
 const (
@@ -52,8 +52,8 @@ func (l *changelog) record(rr *wire.RR) wire.RR {
 	return wire.RR{Owner: l.owner, Type: rr.Type, TTL: rr.TTL, Data: l.keep(rr.Data)}
 }
 
-// delta starts a change. Its opening SOA must match the local copy or the result of the previous
-// change (RFC 1995 4).
+// delta starts a new IXFR changeset. Its opening SOA must match the local copy or the result of the
+// previous changeset (RFC 1995 4).
 func (in *intake) delta(rr *wire.RR) error {
 	if in.log.last == nil {
 		in.log.last = in.have.SOA().Data
@@ -61,9 +61,10 @@ func (in *intake) delta(rr *wire.RR) error {
 	if !wire.SameData(wire.TypeSOA, rr.Data, in.log.last) {
 		from, _ := wire.SOASerial(rr.Data)
 		at, _ := wire.SOASerial(in.log.last)
-		return fault(OutOfSync, "", "received a change from serial %d, expected one from %d", from, at)
+		return fault(OutOfSync, "", "changeset starts at serial %d, expected %d", from, at)
 	}
-	// Compression may have changed the case of names in the SOA, so delete the stored form.
+	// Name compression may have changed the case of names in the received SOA, so use the local SOA
+	// for the deletion.
 	c := &zone.Changeset{Del: []wire.RR{in.log.record(&wire.RR{Owner: rr.Owner, Type: rr.Type, TTL: rr.TTL, Data: in.log.last})}}
 	in.log.list = append(in.log.list, c)
 	in.log.size += changesetSize
@@ -71,10 +72,9 @@ func (in *intake) delta(rr *wire.RR) error {
 	return in.checkSize()
 }
 
-// checkSize enforces MaxChanges.
 func (in *intake) checkSize() error {
 	if in.log.size > in.o.MaxChanges {
-		return fault(TooLarge, seeLimits, "the changes need more than %d octets of memory", in.o.MaxChanges)
+		return fault(TooLarge, seeLimits, "the changesets exceed the memory limit of %d bytes", in.o.MaxChanges)
 	}
 	return nil
 }
@@ -95,13 +95,13 @@ func (in *intake) change(rr *wire.RR) error {
 	return in.checkSize()
 }
 
-// added starts a change's additions with its new SOA. Serials must increase without passing the
-// final one, or the response could loop indefinitely.
+// added handles the SOA that starts a changeset's additions. Serials must increase but not exceed
+// the final serial; otherwise the response could loop indefinitely.
 func (in *intake) added(c *zone.Changeset, rr *wire.RR) error {
 	from, _ := wire.SOASerial(in.log.last)
 	to, _ := wire.SOASerial(rr.Data)
 	if !wire.NewerSerial(to, from) || wire.NewerSerial(to, in.serial) {
-		return broken("invalid change from serial %d to %d in a transfer of serial %d", from, to, in.serial)
+		return broken("invalid changeset from serial %d to %d (the final serial is %d)", from, to, in.serial)
 	}
 	kept := in.log.record(rr)
 	c.Add = append(c.Add, kept)
@@ -110,7 +110,8 @@ func (in *intake) added(c *zone.Changeset, rr *wire.RR) error {
 	return in.checkSize()
 }
 
-// nextDelta processes the SOA after a change, which ends the transfer or starts the next change.
+// nextDelta handles the SOA that follows a changeset. That SOA either ends the transfer or starts
+// the next changeset.
 func (in *intake) nextDelta(rr *wire.RR) error {
 	if at, _ := wire.SOASerial(in.log.last); at != in.serial {
 		return in.delta(rr)
@@ -134,7 +135,7 @@ func (in *intake) apply(ctx context.Context) (*Result, error) {
 		dropExisting(z, c)
 		next, err := z.Apply(c)
 		if err != nil {
-			e := fault(OutOfSync, "", "the change from serial %d does not apply to the local copy: %v", from, err)
+			e := fault(OutOfSync, "", "the changeset starting at serial %d does not apply to the local copy: %v", from, err)
 			e.err = err
 			return nil, e
 		}
@@ -146,7 +147,7 @@ func (in *intake) apply(ctx context.Context) (*Result, error) {
 		}
 	}
 	if z.Serial() != in.serial {
-		return nil, fault(OutOfSync, "", "the changes end at serial %d, expected %d", z.Serial(), in.serial)
+		return nil, fault(OutOfSync, "", "the last changeset ends at serial %d, expected %d", z.Serial(), in.serial)
 	}
 	return &Result{Serial: in.serial, Zone: z, Changes: in.log.list, Kind: KindIXFR, Records: in.records}, nil
 }

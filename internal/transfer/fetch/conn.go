@@ -24,7 +24,7 @@ type stream struct {
 	in     *bufio.Reader
 	buf    []byte // current message
 	stop   func() bool
-	expiry *time.Timer // runs while the connection is in a Pool
+	expiry *time.Timer // idle timer; runs while the connection is in a Pool
 }
 
 // meter wraps a connection to count received octets and enforce a minimum transfer rate.
@@ -34,17 +34,18 @@ type meter struct {
 	minOctets int64
 	octets    int64 // total received
 
-	opened int64     // octets when the window began
-	until  time.Time // end of the window, or zero before the first
+	opened int64     // bytes received before the current window
+	until  time.Time // end of the current window, or zero if none has started
 	// waiting is true if nothing has arrived since the last send. The first octet starts a new
 	// window, so the primary's preparation time does not count against the rate.
 	waiting bool
 }
 
-// errStalled is returned by Read if too few octets arrive in a window.
+// errStalled is returned by Read if the transfer rate falls below the minimum.
 var errStalled = errors.New("too slow")
 
-// Read reads from the connection, extending the deadline as long as each window meets the minimum.
+// Read reads from the connection. It extends the deadline as long as data arrives at the minimum
+// rate or faster.
 func (m *meter) Read(b []byte) (int, error) {
 	for {
 		if m.until.IsZero() {
@@ -139,7 +140,7 @@ func (s *stream) secure(ctx context.Context, p *Primary) error {
 		return withCause(err, fault(Unreachable, "check that the primary offers transfers over TLS on this port and presents the expected certificate", "TLS handshake failed: %v", err))
 	}
 	if got := t.ConnectionState().NegotiatedProtocol; got != "dot" {
-		return fault(Unreachable, "check that this is the primary's port for DNS over TLS (853)", "the primary did not negotiate DNS over TLS (ALPN %q, not \"dot\")", got)
+		return fault(Unreachable, "check that the configured port is the primary's DNS over TLS port (usually 853)", "the primary did not negotiate DNS over TLS (ALPN %q, not \"dot\")", got)
 	}
 	s.conn = t
 	return nil
@@ -191,18 +192,18 @@ func (s *stream) fault(ctx context.Context, err error) *Error {
 	case ctx.Err() != nil:
 		return ended(ctx)
 	case errors.Is(err, errStalled), errors.Is(err, os.ErrDeadlineExceeded):
-		return withCause(err, fault(cause, seeSpeed, "stalled after %d octets: received fewer than %d octets in %v", s.meter.opened, s.meter.minOctets, s.meter.window))
+		return withCause(err, fault(cause, seeSpeed, "stalled after %d bytes: received fewer than %d bytes in %v", s.meter.opened, s.meter.minOctets, s.meter.window))
 	}
 	if cause == Stalled {
 		cause = Broken
 	}
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-		return withCause(err, fault(cause, seeLog, "the primary closed the connection after %d octets, before the response was complete", s.meter.octets))
+		return withCause(err, fault(cause, seeLog, "the primary closed the connection after %d bytes, before the response was complete", s.meter.octets))
 	}
-	return withCause(err, fault(cause, seeNetwork, "connection lost after %d octets: %v", s.meter.octets, err))
+	return withCause(err, fault(cause, seeNetwork, "connection lost after %d bytes: %v", s.meter.octets, err))
 }
 
-// ended returns the Error for a context that is done.
+// ended returns the Error for a context that was cancelled or timed out.
 func ended(ctx context.Context) *Error {
 	err := context.Cause(ctx)
 	if errors.Is(err, context.DeadlineExceeded) {
@@ -216,7 +217,6 @@ func withCause(err error, e *Error) *Error {
 	return e
 }
 
-// messageNumber prefixes an error with the message number.
 func messageNumber(n int, err error) error {
 	e := asError(err)
 	e.Problem = fmt.Sprintf("message %d: %s", n, e.Problem)

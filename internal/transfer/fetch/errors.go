@@ -43,7 +43,7 @@ type Error struct {
 	Apex  []byte
 	// Request is the request type, such as SOA, IXFR or AXFR.
 	Request string
-	// Problem describes the problem, and Remedy how to fix it.
+	// Problem describes what went wrong, and Remedy suggests a fix.
 	Problem, Remedy string
 	// Rcode is the primary's response code if Cause is Denied.
 	Rcode wire.Rcode
@@ -82,7 +82,7 @@ const (
 	seeLog     = "check the primary's log and try the same query with dig"
 	seeSource  = "correct the zone on the primary"
 	seeNetwork = "check that the primary is running and not blocked by a firewall"
-	seeLimits  = "if this size is expected, raise limits.transfer-zone in geodns.yaml"
+	seeLimits  = "to allow larger zones, raise limits.transfer-zone in geodns.yaml"
 	seeSpeed   = "check whether the primary or the network is overloaded"
 )
 
@@ -109,7 +109,7 @@ func denied(code wire.Rcode) *Error {
 	case wire.RcodeNotImp:
 		e.Problem = "the primary returned NOTIMP: it does not support this request"
 	case wire.RcodeRefused:
-		e.Problem, e.Remedy = "the primary returned REFUSED", "check that it serves the zone and allows transfers for this server's address or key"
+		e.Problem, e.Remedy = "the primary returned REFUSED", "check that the primary serves the zone and allows transfers for this server's address or key"
 	case wire.RcodeNotAuth:
 		e.Problem, e.Remedy = "the primary returned NOTAUTH: it is not authoritative for the zone, or does not accept the signature", "check that the zone name and the key match on both sides"
 	default:

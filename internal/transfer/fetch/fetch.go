@@ -66,7 +66,7 @@ func fetch(ctx context.Context, p Primary, apex []byte, have *zone.Zone, o Optio
 	return got, nil
 }
 
-// attempt is one attempt to get a zone.
+// attempt holds the state of a single AXFR or IXFR request.
 type attempt struct {
 	p    *Primary
 	apex []byte
@@ -127,7 +127,7 @@ func (f *attempt) exchange(ctx context.Context) (_ *Result, err error) {
 	}
 	defer func() {
 		f.octets = s.meter.octets
-		f.p.release(s, err == nil && !f.in.current) // more messages may follow an SOA that is not newer
+		f.p.release(s, err == nil && !f.in.current) // if the copy is current, the rest of the response is unread, so the connection cannot be reused
 	}()
 	f.id, f.x, f.sent = id, x, true
 	f.in = intake{apex: f.apex, have: f.have, o: f.o, pool: f.p.Pool, incremental: f.kind == wire.TypeIXFR}

@@ -86,7 +86,7 @@ func wrongAnswers() []hostile {
 		{"a question", Broken, "received a query", with(func(m *dns.Msg) { m.Response = false })},
 		{"other opcode", Broken, "opcode 4", with(func(m *dns.Msg) { m.Opcode = dns.OpcodeNotify })},
 		{"other name", Broken, "wrong name: other.", with(func(m *dns.Msg) { m.Question[0].Name = "other." })},
-		{"other type", Broken, "type 251", with(func(m *dns.Msg) { m.Question[0].Qtype = dns.TypeIXFR })},
+		{"other type", Broken, "type IXFR", with(func(m *dns.Msg) { m.Question[0].Qtype = dns.TypeIXFR })},
 		{"other class", Broken, "class 3", with(func(m *dns.Msg) { m.Question[0].Qclass = dns.ClassCHAOS })},
 		{"two questions", Broken, "2 questions", with(func(m *dns.Msg) { m.Question = append(m.Question, m.Question[0]) })},
 		{"truncated by TC", Broken, "truncated", with(func(m *dns.Msg) { m.Truncated = true })},
@@ -328,7 +328,7 @@ func TestSlow(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			p := listen(t, test.serve)
 			_, err := fetchFrom(p, nil, Options{Stall: 200 * time.Millisecond, MinRate: 1000})
-			checkError(t, err, p.Addr, test.cause, "fewer than 200 octets in 200ms")
+			checkError(t, err, p.Addr, test.cause, "fewer than 200 bytes in 200ms")
 		})
 	}
 	t.Run("over all", func(t *testing.T) {

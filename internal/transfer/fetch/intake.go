@@ -9,7 +9,7 @@ import (
 	"geodns/internal/zone"
 )
 
-// phase is the parser state of an intake.
+// phase is the parser's position in a transfer response.
 type phase uint8
 
 const (
@@ -45,13 +45,13 @@ type intake struct {
 	log     changelog
 }
 
-// take processes the next record without retaining its memory.
+// take processes the next record. It does not retain rr or its slices.
 func (in *intake) take(rr *wire.RR) error {
 	in.records++
 	in.octets += int64(len(rr.Owner) + len(rr.Data) + rrSize + in.parentsSize(rr.Owner))
 	switch {
 	case in.records > in.o.MaxRecords:
-		return fault(TooLarge, seeLimits, "received more than %d records", in.o.MaxRecords)
+		return fault(TooLarge, seeLimits, "the transfer exceeds the limit of %d records", in.o.MaxRecords)
 	case in.octets > in.o.MaxOctets:
 		return tooManyOctets(in.o.MaxOctets)
 	case in.o.reservation != nil && in.octets > in.o.reservation.size:
@@ -61,7 +61,7 @@ func (in *intake) take(rr *wire.RR) error {
 	}
 	switch {
 	case wire.MetaType(rr.Type):
-		return broken("record type %d at %s is valid only in queries", rr.Type, wire.NameString(rr.Owner))
+		return broken("record type %s at %s is valid only in queries", wire.TypeString(rr.Type), wire.NameString(rr.Owner))
 	case !wire.HasSuffix(rr.Owner, in.apex):
 		return fault(BadZone, seeSource, "the record at %s is not in the zone", wire.NameString(rr.Owner))
 	case rr.Type == wire.TypeSOA && len(rr.Owner) != len(in.apex):
@@ -77,11 +77,11 @@ func (in *intake) take(rr *wire.RR) error {
 	case inDeleted, inAdded:
 		return in.change(rr)
 	}
-	return broken("unexpected record after the final SOA: type %d at %s", rr.Type, wire.NameString(rr.Owner))
+	return broken("unexpected record after the final SOA: type %s at %s", wire.TypeString(rr.Type), wire.NameString(rr.Owner))
 }
 
-// parentsSize returns the memory for the names between an owner and the apex that were not
-// counted yet. The zone stores each of them, even without records (RFC 4592 2.2.2).
+// parentsSize estimates the memory for any ancestors of owner below the apex that have not been
+// counted yet. The zone stores them even if they are empty non-terminals (RFC 4592 2.2.2).
 func (in *intake) parentsSize(owner []byte) (size int) {
 	const nodeSize = 32
 	if in.parents == nil {
@@ -105,7 +105,7 @@ func tooManyOctets(most int64) *Error {
 // start processes the first record.
 func (in *intake) start(rr *wire.RR) error {
 	if rr.Type != wire.TypeSOA {
-		return broken("the first record is type %d at %s, expected the zone's SOA", rr.Type, wire.NameString(rr.Owner))
+		return broken("the first record is type %s at %s, expected the zone's SOA", wire.TypeString(rr.Type), wire.NameString(rr.Owner))
 	}
 	in.soa = bytes.Clone(rr.Data)
 	in.serial, _ = wire.SOASerial(rr.Data)
@@ -151,7 +151,7 @@ func (in *intake) whole(rr *wire.RR) error {
 	if rr.Type != wire.TypeSOA {
 		return in.add(rr)
 	}
-	// RFC 5936 2.2: the transfer ends with the same SOA.
+	// RFC 5936 2.2: the final SOA must match the first.
 	if !wire.SameData(wire.TypeSOA, rr.Data, in.soa) {
 		serial, _ := wire.SOASerial(rr.Data)
 		return broken("the second SOA (serial %d) differs from the first (serial %d): the zone may have changed during the transfer", serial, in.serial)

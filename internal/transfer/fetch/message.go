@@ -7,7 +7,7 @@ import (
 	"geodns/internal/wire"
 )
 
-// optExpire is the EDNS option of RFC 7314.
+// optExpire is the code of the EDNS EXPIRE option (RFC 7314).
 const optExpire = 9
 
 // reader parses a primary's response messages.
@@ -36,7 +36,7 @@ func (r *reader) question(apex []byte, t wire.Type) error {
 	case n == 0:
 		return nil
 	case n > 1:
-		return broken("the response has %d questions", n)
+		return broken("the response has %d questions, expected 1", n)
 	}
 	q, err := r.Question()
 	switch {
@@ -45,7 +45,7 @@ func (r *reader) question(apex []byte, t wire.Type) error {
 	case string(q.Name) != string(apex):
 		return broken("the response is for the wrong name: %s", wire.NameString(q.Name))
 	case q.Type != t:
-		return broken("the response is for type %d, expected %d", q.Type, t)
+		return broken("the response is for type %s, expected %s", wire.TypeString(q.Type), wire.TypeString(t))
 	case q.Class != wire.ClassIN:
 		return broken("the response is for class %d, expected IN", q.Class)
 	}
@@ -63,7 +63,7 @@ func (r *reader) next(rr *wire.RR) (more bool, err error) {
 	}
 	rr.Owner, rr.Type, rr.TTL = rec.Owner, rec.Type, rec.TTL
 	if rr.TTL > wire.MaxTTL {
-		rr.TTL = 0 // RFC 2181 8
+		rr.TTL = 0 // RFC 2181 8: treat a TTL with the top bit set as zero
 	}
 	rr.Data, err = r.Data(&rec)
 	return err == nil, err
@@ -76,7 +76,7 @@ func expireOption(o []byte) (seconds uint32, ok bool) {
 		if n > len(o) {
 			break
 		}
-		// RFC 7314 3.1: four octets.
+		// RFC 7314 3.1: the option value is four bytes long.
 		if binary.BigEndian.Uint16(o) == optExpire && n == 8 {
 			return binary.BigEndian.Uint32(o[4:]), true
 		}

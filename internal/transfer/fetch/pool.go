@@ -19,12 +19,12 @@ const (
 	reuseTimeout = time.Second
 )
 
-// Pool keeps connections open between requests (RFC 5936 4.1, RFC 9103 6.3). It closes idle ones by
-// itself. The zero value is ready for concurrent use.
+// Pool keeps connections open between requests (RFC 5936 4.1, RFC 9103 6.3) and closes them after
+// an idle timeout. The zero value is ready for concurrent use.
 type Pool struct {
 	mu   sync.Mutex
 	idle map[route][]*stream
-	// builders are reused too, because their buffers are much larger than a typical zone.
+	// builders caches zone builders, because their buffers are much larger than a typical zone.
 	builders sync.Pool
 }
 
@@ -37,7 +37,7 @@ func (l *Pool) builder() *zone.Builder {
 	return zone.NewBuilder()
 }
 
-// recycle takes back a builder that has finished its zone.
+// recycle returns a finished builder to the pool.
 func (l *Pool) recycle(b *zone.Builder) {
 	if l != nil {
 		b.Reset(0)
@@ -45,7 +45,8 @@ func (l *Pool) recycle(b *zone.Builder) {
 	}
 }
 
-// route identifies interchangeable connections. It omits the key, since each request is signed.
+// route identifies interchangeable connections. It omits the TSIG key, since requests are signed
+// individually.
 type route struct {
 	to   netip.AddrPort
 	from netip.Addr
@@ -76,7 +77,8 @@ func (l *Pool) remove(r route, s *stream) {
 	}
 }
 
-// release ends a request. It keeps the connection only if the response was read to its end.
+// release returns the connection to the pool if the response was fully read, and closes it
+// otherwise.
 func (p *Primary) release(s *stream, complete bool) {
 	l, r := p.Pool, p.route()
 	if l == nil || !complete || s.in.Buffered() > 0 || !s.stop() {
@@ -97,8 +99,9 @@ func (p *Primary) release(s *stream, complete bool) {
 	})
 }
 
-// request sends msg and returns the connection that has the response. The caller must release it.
-// A reused connection that fails is replaced, since a primary may close it at any time.
+// request sends msg and returns the connection to read the response from. The caller must release
+// it. If a pooled connection fails, request dials a new one, since a primary may close idle
+// connections at any time.
 func (p *Primary) request(ctx context.Context, o *Options, msg []byte) (*stream, error) {
 	if s := p.Pool.take(p.route()); s != nil {
 		s.begin(ctx, o)

@@ -14,7 +14,8 @@ import (
 // Primary is a server that a zone is fetched from.
 type Primary struct {
 	Addr netip.AddrPort
-	// Key names the key that signs requests (see tsig.Key.Name). If empty, they are unsigned.
+	// Key names the TSIG key that signs requests (see tsig.Key.Name), or is empty for unsigned
+	// requests.
 	Key string
 	// TLS, if not nil, enables TLS for transfers and SOA queries (RFC 9103). It is not modified.
 	// Its ServerName, RootCAs or VerifyConnection authenticate the primary.
@@ -23,7 +24,8 @@ type Primary struct {
 	Source netip.Addr
 	// Control is passed to net.Dialer and can reject the address. It may be nil.
 	Control func(network, address string, c syscall.RawConn) error
-	// Pool, if not nil, provides open connections. Its users must agree on Control.
+	// Pool, if not nil, enables connection reuse. All primaries that share a Pool must have the
+	// same Control function.
 	Pool *Pool
 }
 
@@ -39,15 +41,15 @@ const (
 
 // Options holds the limits for a transfer. Zero values select the defaults.
 type Options struct {
-	Keys *tsig.Keyring // resolves Primary.Key
+	Keys *tsig.Keyring // keyring in which Primary.Key is looked up
 
 	// MaxRecords limits the records received, including those of intermediate versions in an IXFR.
 	MaxRecords int
-	// MaxOctets limits both the octets received and the memory used for them.
+	// MaxOctets limits both the size of the response and the memory used for its records, in bytes.
 	MaxOctets int64
 	// Budget, if not nil, is the memory budget shared by all transfers.
 	Budget      *Budget
-	reservation *reservation // reservation in Budget
+	reservation *reservation // this transfer's share of Budget
 	// MaxChanges limits the memory for IXFR changes, in octets. Exceeding it causes a fallback to
 	// AXFR.
 	MaxChanges int64
@@ -77,11 +79,12 @@ func (o Options) withDefaults() Options {
 const (
 	KindAXFR = "AXFR"
 	KindIXFR = "IXFR"
-	// KindSOA means that only the SOA was read, because it was not newer.
+	// KindSOA means that the transfer stopped after the SOA, because the primary has no newer
+	// version.
 	KindSOA = "SOA"
 )
 
-// Result is the result of a transfer.
+// Result holds a transferred zone and statistics about the transfer.
 type Result struct {
 	// UpToDate is true if the primary has nothing newer (RFC 1982). Serial is then the primary's
 	// serial, Zone is the existing copy, and Changes is empty.
@@ -89,7 +92,7 @@ type Result struct {
 	Serial   uint32
 	// Zone is the complete new version, for both AXFR and IXFR.
 	Zone *zone.Zone
-	// Changes lists the steps from the previous version to Zone. It is set only for IXFR.
+	// Changes lists the changesets from the previous version to Zone. It is set only for IXFR.
 	Changes []*zone.Changeset
 	// Octets counts received octets, including TLS overhead but not TCP or IP headers. Messages
 	// counts DNS messages. Both include a failed IXFR attempt.

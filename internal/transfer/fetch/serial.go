@@ -17,7 +17,7 @@ import (
 	"geodns/internal/wire"
 )
 
-// SOAResult is the result of an SOA query.
+// SOAResult holds the serial and expiry time that a primary reported.
 type SOAResult struct {
 	Serial uint32
 	// Expire is the number of seconds until the primary's own copy expires, if HasExpire is set. It
@@ -53,7 +53,6 @@ func Serial(ctx context.Context, p Primary, apex []byte, keys *tsig.Keyring) (SO
 	return seen, nil
 }
 
-// soaQuery holds the state of one SOA query.
 type soaQuery struct {
 	p    *Primary
 	apex []byte
@@ -71,7 +70,7 @@ func (a *soaQuery) query() ([]byte, error) {
 	if a.edns {
 		binary.BigEndian.PutUint16(msg[10:], 1)
 		msg = append(msg, 0, 0, byte(wire.TypeOPT), udpSize>>8, udpSize&0xff, 0, 0, 0, 0,
-			0, 4, 0, optExpire, 0, 0) // RFC 7314 2: empty in a query
+			0, 4, 0, optExpire, 0, 0) // RFC 7314 2: the EXPIRE option is empty in a query
 	}
 	msg, x, err := sign(a.keys, a.p, msg)
 	a.x = x
@@ -227,7 +226,6 @@ func (a *soaQuery) read(r *reader) (SOAResult, error) {
 	return seen, err
 }
 
-// isClosedByPeer reports whether a connection was closed by the other side.
 func isClosedByPeer(err error) bool {
 	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
 }
