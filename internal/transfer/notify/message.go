@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	// notifyFlags are opcode NOTIFY and AA (RFC 1996 3.7 and 4).
+	// notifyFlags is the header flags word: opcode NOTIFY with the AA bit set (RFC 1996 3.7 and 4).
 	notifyFlags = uint16(wire.OpcodeNotify)<<11 | 0x0400
 	// maxDatagram is the UDP size that every peer accepts, in octets (RFC 1035 4.2.1).
 	maxDatagram = 512
@@ -64,7 +64,7 @@ func (n *Notifier) receive(msg []byte, from netip.AddrPort, now time.Time) {
 	if t.exchange != nil {
 		plain, _, err := t.exchange.Verify(msg, now)
 		if err != nil {
-			// It may be forged, so keep waiting for a valid response.
+			// The response may be forged, so keep waiting for a valid one.
 			t.state.Error = err.Error()
 			return
 		}
@@ -101,9 +101,9 @@ func rcode(code int) string {
 	}
 	switch wire.Rcode(code) {
 	case wire.RcodeRefused, wire.RcodeNotAuth:
-		return fmt.Sprintf("%s: configure it as a secondary for the zone and allow NOTIFY from this server", name)
+		return fmt.Sprintf("%s; configure the peer as a secondary for the zone and allow NOTIFY from this server", name)
 	case wire.RcodeNotImp:
-		return fmt.Sprintf("%s: it does not support NOTIFY; remove it from the \"notify\" list", name)
+		return fmt.Sprintf("%s: it does not support NOTIFY; remove the peer from transfer.notify", name)
 	}
 	return name
 }

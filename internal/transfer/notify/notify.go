@@ -19,7 +19,8 @@ import (
 // Peer is a server to notify.
 type Peer struct {
 	Addr netip.AddrPort
-	// Key, if not empty, names the key that signs the NOTIFY and must sign the response.
+	// Key, if not empty, names the TSIG key that signs the NOTIFY. The response must be signed with
+	// the same key.
 	Key string
 }
 
@@ -70,8 +71,8 @@ const (
 	warnInterval = time.Minute
 )
 
-// backoff returns the timeout for an attempt. RFC 1996 3.6 leaves this open but suggests 60 s and 5
-// attempts.
+// backoff returns the timeout for an attempt. RFC 1996 3.6 leaves the timing to the implementation,
+// but suggests 60 s and 5 attempts.
 func backoff(attempt int) time.Duration { return time.Second << (attempt - 1) }
 
 // attempts is the maximum number of transmissions; their timeouts total 31 s.
@@ -87,7 +88,7 @@ type Notifier struct {
 	queue    due.Queue // pending targets
 	rest     time.Time // earliest start of the next burst
 	asked    map[question]*target
-	windows  map[netip.AddrPort]*window // only those in use
+	windows  map[netip.AddrPort]*window // only for peers with a slot in use
 	warned   map[netip.AddrPort]time.Time
 	failures []failure
 
@@ -104,26 +105,27 @@ type zoneState struct {
 
 // target is the NOTIFY state of one zone on one peer.
 type target struct {
-	due.Item // the next attempt
+	due.Item // timer for the next attempt
 	zone     *zoneState
 	peer     Peer
 
 	id       uint16
 	hasID    bool
 	hasSlot  bool
-	waiting  *list.Element  // in window.waiting
+	waiting  *list.Element  // element in window.waiting, or nil if not queued
 	exchange *tsig.Exchange // nil if unsigned
 	signed   time.Time
 	state    Status // Notifier.Status fills in Peer and Pending
 }
 
-// question matches a response to its NOTIFY by ID and source address (RFC 1996 3.6).
+// question is the key that matches a response to its NOTIFY: the peer's address and the message ID
+// (RFC 1996 3.6).
 type question struct {
 	addr netip.AddrPort
 	id   uint16
 }
 
-// New returns a Notifier. It sends nothing until Run.
+// New returns a Notifier. It sends nothing until Run is called.
 func New(o Options) *Notifier {
 	if o.Keys == nil {
 		o.Keys = func() *tsig.Keyring { return nil }
@@ -168,7 +170,7 @@ func (n *Notifier) Notify(apex []byte, soa wire.RR, peers []Peer) {
 			t = &target{peer: p}
 			t.Value = t
 		case t.zone == z:
-			continue // listed twice
+			continue // duplicate peer
 		default:
 			n.release(t)
 		}
@@ -264,7 +266,6 @@ func (n *Notifier) Run(ctx context.Context) {
 	})
 }
 
-// outgoing is an outgoing message.
 type outgoing struct {
 	to  question
 	msg []byte
@@ -274,7 +275,7 @@ type outgoing struct {
 func (n *Notifier) compose(now time.Time) (batch []outgoing, wait time.Duration) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	// Keep bursts apart, however often new versions arrive.
+	// Enforce the minimum interval between bursts, however often new versions arrive.
 	if wait := n.rest.Sub(now); wait > 0 {
 		return nil, wait
 	}
@@ -291,7 +292,7 @@ func (n *Notifier) compose(now time.Time) (batch []outgoing, wait time.Duration)
 	return batch, pause
 }
 
-// step makes a target's next attempt, or gives up.
+// step builds the next NOTIFY for a target, or gives up after the last attempt.
 func (n *Notifier) step(t *target, now time.Time) (outgoing, bool) {
 	s := &t.state
 	if s.Attempts == attempts {
@@ -324,8 +325,8 @@ func (n *Notifier) step(t *target, now time.Time) (outgoing, bool) {
 	return outgoing{to: question{t.peer.Addr, t.id}, msg: msg}, true
 }
 
-// assignID assigns a message ID that is unique for the target's peer. It returns false if too many IDs
-// are in use to find one.
+// assignID picks a random message ID that is not in use for the target's peer. It returns false if
+// it cannot find one.
 func (n *Notifier) assignID(t *target) bool {
 	for range 64 {
 		q := question{t.peer.Addr, uint16(rand.Uint32())}
@@ -370,7 +371,7 @@ func (n *Notifier) fail(t *target, now time.Time, what, last string) {
 	n.failures = append(n.failures, failure{t.peer.Addr, t.zone.apex, t.zone.serial, what})
 }
 
-// failure is a queued warning.
+// failure is a failed NOTIFY that has not been logged yet.
 type failure struct {
 	peer   netip.AddrPort
 	apex   []byte

@@ -358,7 +358,7 @@ func TestForeignAnswers(t *testing.T) {
 
 // Any RCODE stops the retries, but only NOERROR is an acknowledgement.
 func TestRefused(t *testing.T) {
-	for code, want := range map[int]string{dns.RcodeRefused: "REFUSED: configure it as a secondary", dns.RcodeNotAuth: "NOTAUTH", dns.RcodeNotImplemented: "NOTIMP: it does not support NOTIFY", 15: "RCODE 15"} {
+	for code, want := range map[int]string{dns.RcodeRefused: "REFUSED; configure the peer as a secondary", dns.RcodeNotAuth: "NOTAUTH", dns.RcodeNotImplemented: "NOTIMP: it does not support NOTIFY", 15: "RCODE 15"} {
 		run(t, Options{}, func(t *testing.T, w *world, n *Notifier) {
 			w.answer = func(s *sent) ([]byte, netip.AddrPort) { return reply(s, code), one }
 			n.Notify(apex, soa(1), []Peer{{Addr: one}})

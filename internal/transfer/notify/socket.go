@@ -46,8 +46,8 @@ func (n *Notifier) post(l *outgoing) {
 	}
 }
 
-// conn returns the socket for a destination. Sockets are opened on demand, so IPv6 support is not
-// required.
+// conn returns the socket for a destination. Sockets are opened on demand, so that hosts without
+// IPv6 work too.
 func (n *Notifier) conn(to netip.Addr) (Conn, error) {
 	network, source := "udp4", n.o.Source(to)
 	if !to.Is4() {
@@ -84,7 +84,7 @@ func (n *Notifier) read(c Conn) {
 		case errors.Is(err, net.ErrClosed):
 			return
 		case err != nil:
-			// A transient failure, such as an ICMP error.
+			// Retry after a transient failure, such as an ICMP error.
 			time.Sleep(pause)
 		case size <= maxAnswer:
 			from = netip.AddrPortFrom(from.Addr().Unmap(), from.Port())

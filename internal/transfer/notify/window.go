@@ -6,8 +6,8 @@ import (
 )
 
 const (
-	// windowSize is the number of slots per peer. After that many first attempts in a row have timed
-	// out, the peer has only silentWindowSize until it responds.
+	// windowSize limits the concurrent first attempts per peer. After that many consecutive
+	// timeouts, the limit drops to silentWindowSize until the peer responds.
 	windowSize       = 256
 	silentWindowSize = 4
 )
@@ -17,8 +17,9 @@ const (
 // the others for long.
 type window struct {
 	used     int
-	timeouts int // since the last response
-	// waiting is served newest first, so that a change overtakes the backlog from startup.
+	timeouts int // first attempts that timed out since the peer's last response
+	// waiting holds the targets that need a slot, newest first, so that new changes are not delayed
+	// by the startup backlog.
 	waiting list.List
 }
 
@@ -26,7 +27,8 @@ func (w *window) full() bool {
 	return w.used >= windowSize || w.timeouts >= windowSize && w.used >= silentWindowSize
 }
 
-// takeSlot reports whether a target may start. If not, it is scheduled again when it gets a slot.
+// takeSlot tries to reserve a slot in the peer's window and reports whether it succeeded. If the
+// window is full, the target is queued until a slot is free.
 func (n *Notifier) takeSlot(t *target) bool {
 	w := n.windows[t.peer.Addr]
 	if w == nil {
@@ -44,7 +46,8 @@ func (n *Notifier) takeSlot(t *target) bool {
 	return t.hasSlot
 }
 
-// leaveWindow gives up a target's slot or its place in the queue, and fills the free slots.
+// leaveWindow releases a target's slot or removes it from the queue, then hands any free slots to
+// waiting targets.
 func (n *Notifier) leaveWindow(t *target) {
 	w := n.windows[t.peer.Addr]
 	switch {
