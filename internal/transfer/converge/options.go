@@ -11,7 +11,7 @@ import (
 // Peer is a secondary to monitor.
 type Peer struct {
 	Addr netip.AddrPort
-	// Key names the key that signs queries. If empty, they are unsigned.
+	// Key names the TSIG key that signs queries, or is empty for unsigned queries.
 	Key string
 }
 

@@ -11,20 +11,20 @@ import (
 
 // peerState is the state of a peer across all its zones.
 type peerState struct {
-	due.Item  // end of the backoff
+	due.Item  // timer for the end of the backoff
 	addr      netip.AddrPort
 	pairs     int
 	needsPoll int // number of pairs that need polling
-	// ready holds the pairs that are due for a query.
+	// ready holds the peer's zones (*pair) that are due to be polled.
 	ready   list.List
-	listed  bool // in Watcher.turn
+	listed  bool // whether the peer is queued in Watcher.turn
 	running int
 
 	// fails counts consecutive unanswered attempts. until is the end of the backoff, and silent is
 	// when the peer stopped responding.
 	fails         int
 	until, silent time.Time
-	silence       string // reason for the failure
+	silence       string // error message for the current outage
 	answered      time.Time
 	// back is when the peer last recovered, or zero if it never failed.
 	back time.Time
@@ -32,7 +32,7 @@ type peerState struct {
 	errors    uint64
 	lastError string
 	lastAt    time.Time
-	warned    time.Time // last warning about a missing zone
+	warned    time.Time // when a missing zone was last logged
 
 	convergence
 }
@@ -45,10 +45,10 @@ func (p *peerState) free(now time.Time, share int) bool {
 	return p.running < share
 }
 
-// inBackoff reports whether the peer is in backoff.
 func (p *peerState) inBackoff() bool { return p.fails > 0 }
 
-// take dequeues the next pair, or returns nil.
+// take dequeues the next zone to poll, skipping removed zones. It returns nil if the queue is
+// empty.
 func (p *peerState) take() *pair {
 	for e := p.ready.Front(); e != nil; e = p.ready.Front() {
 		pair := p.ready.Remove(e).(*pair)
@@ -89,7 +89,8 @@ func (p *peerState) failed(why string, now time.Time) {
 	p.lastError, p.lastAt = why, now
 }
 
-// maxInterval returns the maximum poll interval for the peer's pairs.
+// maxInterval returns the maximum poll interval, which grows with the number of zones that need
+// polling.
 func (p *peerState) maxInterval() time.Duration {
 	return max(maxPause, time.Duration(p.needsPoll)*time.Second/slowRate)
 }
@@ -97,9 +98,9 @@ func (p *peerState) maxInterval() time.Duration {
 // convergence records how long versions took to reach a peer.
 type convergence struct {
 	took    time.Duration
-	seen    time.Time // when the latest arrival was observed, or zero
+	seen    time.Time // when a new version was last seen on the peer, or zero
 	samples []time.Duration
-	next    int // the oldest sample, once there are maxSamples
+	next    int // index of the sample to overwrite once samples is full
 	counts  []uint64
 	sum     time.Duration
 }

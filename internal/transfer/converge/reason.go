@@ -8,7 +8,6 @@ import (
 	"geodns/internal/wire"
 )
 
-// queryResult is the outcome of a query.
 type queryResult uint8
 
 const (
@@ -18,7 +17,7 @@ const (
 	silence
 	// missing means that the peer does not have the zone or refused the query.
 	missing
-	// unusable means that the response was unusable.
+	// unusable means that the response was malformed or incorrectly signed.
 	unusable
 	// notSent means that a local error prevented the query.
 	notSent
@@ -58,7 +57,7 @@ func refusal(code wire.Rcode) string {
 	case wire.RcodeRefused:
 		return "the secondary returned REFUSED: it does not have the zone, or does not accept queries from this server; check its zone list and access rules"
 	case wire.RcodeNotAuth:
-		return "the secondary returned NOTAUTH: it is missing the zone or the key; compare the configuration on both sides"
+		return "the secondary returned NOTAUTH: it does not have the zone or the TSIG key; compare the configuration on both sides"
 	}
 	return fmt.Sprintf("the secondary returned error code %d; check its log", code)
 }

@@ -118,7 +118,7 @@ func (w *Watcher) Status(limit int) Status {
 	return s
 }
 
-// rank sorts unhealthy peers first.
+// rank returns a sort key that puts unhealthy peers first.
 func (p *PeerStatus) rank() int {
 	if p.Behind > 0 || p.Ahead > 0 || p.Error != "" {
 		return 0
@@ -143,7 +143,7 @@ func (w *Watcher) status(limit int) (Status, map[netip.AddrPort][]time.Duration)
 	s := Status{Pairs: len(w.ring), Sweep: w.every() * time.Duration(len(w.ring)), Peers: make([]PeerStatus, 0, len(w.peers))}
 	for _, p := range w.peers {
 		if p.pairs == 0 {
-			continue // its last query is still in flight
+			continue // the peer was removed, but still has a query in flight
 		}
 		s.Peers = append(s.Peers, p.status())
 		index[p] = &s.Peers[len(s.Peers)-1]
@@ -162,7 +162,7 @@ func (w *Watcher) status(limit int) (Status, map[netip.AddrPort][]time.Duration)
 	return s, samples
 }
 
-// status returns the fields that do not depend on a zone.
+// status returns a PeerStatus without the per-zone fields.
 func (p *peerState) status() PeerStatus {
 	return PeerStatus{
 		Addr: p.addr, Answered: p.answered, Silent: p.silent, Error: p.silence,
@@ -189,7 +189,8 @@ func (s *PeerStatus) count(p *pair, now time.Time) bool {
 	return p.needsPoll() || !p.ahead.IsZero()
 }
 
-// fillList fills List and, unless Error is set, sets it to the first error among pairs.
+// fillList sorts pairs and adds up to limit of them to s.List. If s.Error is empty, it is set to
+// the first error found.
 func (s *PeerStatus) fillList(pairs []*pair, limit int, now time.Time) {
 	slices.SortFunc(pairs, func(a, b *pair) int {
 		return cmp.Or(cmp.Compare(a.order(now), b.order(now)), a.shownSince(now).Compare(b.shownSince(now)), bytes.Compare(a.zone.apex, b.zone.apex))
@@ -209,7 +210,7 @@ func (s *PeerStatus) fillList(pairs []*pair, limit int, now time.Time) {
 	}
 }
 
-// order returns the pair's sort rank.
+// order returns a sort key that puts missing and stale zones first, then zones that are ahead.
 func (p *pair) order(now time.Time) int {
 	switch p.state(now) {
 	case Missing, Behind:

@@ -19,12 +19,12 @@ type Watcher struct {
 	mu     sync.Mutex
 	zones  map[string]*zoneState
 	peers  map[netip.AddrPort]*peerState
-	agenda due.Queue    // pairs, and peers in backoff
-	turn   []*peerState // round-robin queue of free peers with pairs due
+	agenda due.Queue    // timers for polls and peer backoffs
+	turn   []*peerState // round-robin queue of peers that are ready for their next query
 	ring   []*pair      // all pairs, in sweep order
 	cursor int
-	sweep  time.Time // when the next pair in ring is due
-	fresh  time.Time // latest scheduled query for a new pair
+	sweep  time.Time // when the next routine poll is due
+	fresh  time.Time // time of the last initial poll that plan scheduled
 	tokens bucket
 	active int // queries in flight
 	// running is set by Run. Versions published earlier count as present at startup.
@@ -166,7 +166,7 @@ func (w *Watcher) add(z *zoneState, addr netip.AddrPort, key string) *pair {
 	return p
 }
 
-// plan schedules the first query for new pairs, paced by SweepRate.
+// plan schedules the initial poll for each of the zone's new peers, paced by SweepRate.
 func (w *Watcher) plan(z *zoneState, now time.Time) {
 	for _, p := range z.pairs {
 		if p.known || p.reason != "" || p.Scheduled() || p.queued || p.running {
@@ -180,7 +180,7 @@ func (w *Watcher) plan(z *zoneState, now time.Time) {
 	}
 }
 
-// remove drops a pair. A query in flight is left to finish.
+// remove stops monitoring a zone on a peer. A query in flight is left to finish.
 func (w *Watcher) remove(p *pair) {
 	p.gone = true
 	w.agenda.Set(&p.Item, time.Time{})
@@ -248,21 +248,22 @@ func (w *Watcher) step(ctx context.Context, jobs *sync.WaitGroup) time.Duration 
 	return max(min(sleep, w.agenda.Wait(now)), w.commonBackoff(now))
 }
 
-// commonBackoff returns how long no query can start because all peers are unresponsive.
+// commonBackoff returns the time until the first backoff ends if all peers are in backoff, and 0
+// otherwise.
 func (w *Watcher) commonBackoff(now time.Time) time.Duration {
 	wait := maxBackoff
 	for _, p := range w.peers {
 		if !p.inBackoff() {
 			return 0
 		}
-		if p.running == 0 { // otherwise the result wakes the loop
+		if p.running == 0 { // a query in flight wakes the loop when it finishes
 			wait = min(wait, p.until.Sub(now))
 		}
 	}
 	return wait
 }
 
-// every returns the interval between sweep queries.
+// every returns the interval between routine polls.
 func (w *Watcher) every() time.Duration {
 	return max(time.Second/time.Duration(w.o.SweepRate), w.o.Period/time.Duration(max(1, len(w.ring))))
 }
@@ -293,14 +294,14 @@ func (w *Watcher) advanceSweep(now time.Time) time.Duration {
 	return w.sweep.Sub(now)
 }
 
-// enqueue queues a pair to be polled as soon as its peer is free.
+// enqueue queues a zone to be polled as soon as its peer can accept another query.
 func (w *Watcher) enqueue(p *pair, now time.Time) {
 	p.queued, p.At = true, now
 	p.peer.ready.PushBack(p)
 	w.list(p.peer, now)
 }
 
-// list adds a peer to the round-robin queue if it is free and has pairs due.
+// list adds a peer to the round-robin queue if it has polls due and can accept another query.
 func (w *Watcher) list(p *peerState, now time.Time) {
 	if !p.listed && p.ready.Len() > 0 && p.free(now, w.share()) {
 		p.listed = true
@@ -425,7 +426,8 @@ func (w *Watcher) outcome(p *pair, serial uint32, err error, now time.Time) (new
 	return news
 }
 
-// unanswered backs off from an unresponsive peer. The pair is retried first.
+// unanswered puts an unresponsive peer into backoff and returns the failed poll to the front of its
+// queue.
 func (w *Watcher) unanswered(p *pair, why string, now time.Time) (news []func()) {
 	peer := p.peer
 	if peer.markDown(why, now) {
@@ -442,7 +444,8 @@ func (w *Watcher) unanswered(p *pair, why string, now time.Time) (news []func())
 	return news
 }
 
-// reschedule schedules a pair's next poll. Healthy pairs are left to the sweep.
+// reschedule schedules the next poll of a zone on a peer. Zones that are in sync are polled only by
+// the periodic sweep.
 func (w *Watcher) reschedule(p *pair, progress bool, now time.Time) {
 	if p.Scheduled() || p.queued {
 		return

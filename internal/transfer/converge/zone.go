@@ -23,7 +23,7 @@ type zoneState struct {
 // newest serial and the oldest time.
 type version struct {
 	serial uint32
-	at     time.Time // when it was served here
+	at     time.Time // when this server started serving the version
 }
 
 func (z *zoneState) serial() uint32 { return z.versions[len(z.versions)-1].serial }
@@ -43,8 +43,9 @@ func (z *zoneState) append(serial uint32, now time.Time) {
 	z.versions = append(z.versions, version{serial: serial, at: now})
 }
 
-// merge joins the two adjacent entries that span the least time relative to their age. The error in
-// a lag thus stays a fraction of that lag, however long the zone has been changing.
+// merge shortens the history by joining the two adjacent entries that span the least time relative
+// to their age. This keeps the relative error of a reported lag small, however long the zone has
+// been changing.
 func (z *zoneState) merge(now time.Time) {
 	best, least := 0, math.Inf(1)
 	for i, next := range z.versions[2:] {
@@ -81,7 +82,7 @@ func (z *zoneState) prune() {
 
 // pair is the state of one zone on one peer.
 type pair struct {
-	due.Item // next poll
+	due.Item // timer for the next poll
 	zone     *zoneState
 	peer     *peerState
 	key      string
@@ -98,7 +99,7 @@ type pair struct {
 	reason   string // error from the last query, if any
 	pause    time.Duration
 	polled   time.Time // when the last query ended
-	returned time.Time // last recovery handled for Options.OnRecovered
+	returned time.Time // time of the last peer recovery that was considered for Options.OnRecovered
 
 	ringAt  int // index in Watcher.ring
 	queued  bool
@@ -106,7 +107,8 @@ type pair struct {
 	gone    bool
 }
 
-// needsPoll reports whether the pair needs polling ahead of the sweep.
+// needsPoll reports whether the peer's copy is unknown, stale, missing or failing, and so cannot
+// wait for the periodic sweep.
 func (p *pair) needsPoll() bool {
 	return !p.known || !p.behindSince.IsZero() || !p.missing.IsZero() || p.reason != ""
 }
@@ -128,7 +130,8 @@ func (p *pair) lag(now time.Time) time.Duration {
 	return max(0, now.Sub(p.behind()))
 }
 
-// pollDelayed reports whether the pair's poll is overdue although the peer responds.
+// pollDelayed reports whether the poll is overdue because of a local backlog rather than an
+// unresponsive peer.
 func (p *pair) pollDelayed(now time.Time) bool {
 	return (p.queued || p.running) && now.Sub(p.At) > firstPause && !p.peer.inBackoff() && p.peer.answered.After(p.At)
 }
@@ -155,14 +158,14 @@ func (p *pair) recordSerial(serial uint32, now time.Time) (took time.Duration, p
 	p.known, p.serial, p.missing, p.reason = true, serial, time.Time{}, ""
 	p.behindSince = p.zone.since(serial)
 	if continues && !p.behindSince.IsZero() && p.behindSince.Before(was) {
-		p.behindSince = was // merging versions must not add to a known lag
+		p.behindSince = was // merged history entries have older timestamps, which would inflate the lag
 	}
 	progress = !was.IsZero() && (p.behindSince.IsZero() || p.behindSince.After(was))
 	if progress && p.measured {
 		took = now.Sub(was)
 	}
 	if was.IsZero() && !p.behindSince.IsZero() {
-		p.measured = false // the sweep found this lag, so its start time is unknown
+		p.measured = false // a routine poll found the lag, so its start time is unknown
 	} else if progress {
 		p.measured = true // any outstanding version has a known publication time
 	}
@@ -179,7 +182,7 @@ func (p *pair) lost(why string, now time.Time) {
 	p.known, p.ahead, p.reason = false, time.Time{}, why
 }
 
-// compare updates whether the peer is ahead of us.
+// compare sets or clears p.ahead by comparing the peer's serial with the local one.
 func (p *pair) compare(now time.Time) {
 	switch {
 	case !wire.NewerSerial(p.serial, p.zone.serial()):
