@@ -204,7 +204,7 @@ func TestPrimaryNotFollowed(t *testing.T) {
 		{"refuses the transfer", 1, conduct{serial: 6, denies: dns.RcodeRefused}, "AXFR of cluster.example. from PRIMARY: message 1: the primary returned REFUSED"},
 		{"refuses the SOA", 1, conduct{serial: 5, rcode: dns.RcodeRefused}, "SOA of cluster.example. from PRIMARY: the primary returned REFUSED"},
 		{"has another time", 1, conduct{serial: 5, clock: -400 * time.Second}, "the peer returned BADTIME"},
-		{"was restored with an older serial", 1, conduct{serial: 4}, "PRIMARY has serial 4 of cluster.example., which is not newer than the local serial 5"},
+		{"was restored with an older serial", 1, conduct{serial: 4}, "primary PRIMARY has serial 4 for zone cluster.example., which is not newer than the local serial 5"},
 		{"is dead", 1, conduct{serial: 5, dead: true}, "no response within 4s"},
 		{"is quiet", 1, conduct{serial: 5}, ""},
 		{"sends a large zone", 1, conduct{serial: 6, slow: 9 * time.Second}, ""},

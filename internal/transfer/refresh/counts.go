@@ -4,7 +4,7 @@ package refresh
 // failed.
 type Counts struct{ Serving, Failing, Expired, Waiting uint64 }
 
-// Counts summarises Status without allocating.
+// Counts returns the number of zones in each state. Unlike Status, it does not allocate.
 func (r *Refresher) Counts() (c Counts) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

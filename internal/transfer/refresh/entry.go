@@ -15,7 +15,6 @@ import (
 	"geodns/internal/wire"
 )
 
-// schedState is a zone's scheduling state.
 type schedState uint8
 
 const (
@@ -26,7 +25,7 @@ const (
 
 // entry is the state of a zone. Refresher.mu guards all fields except serving.
 type entry struct {
-	due.Item  // scheduled for the time returned by next
+	due.Item  // timer for the zone's next event; see entry.next
 	apex      []byte
 	primaries []fetch.Primary
 
@@ -35,7 +34,7 @@ type entry struct {
 	serving sync.Mutex
 
 	at      schedState
-	in      *queue // the queue that holds element
+	in      *queue // queue that the zone is waiting in, or nil
 	element *list.Element
 	due     time.Time
 	round   *round
@@ -62,9 +61,9 @@ type entry struct {
 	lost        time.Time // when the primaries will count as lost unless one responds, or zero
 	waiters     int       // callers waiting in CheckPrimaries
 
-	// poll is when a monitored zone joins a pollQueue, or zero.
+	// poll is when the zone's next liveness poll is due to be queued, or zero.
 	poll        time.Time
-	pollQueue   *pollQueue // the queue that holds pollElement
+	pollQueue   *pollQueue // poll queue that the zone is waiting in, or nil
 	pollElement *list.Element
 }
 
@@ -88,7 +87,6 @@ type seenSerial struct {
 	serial uint32
 }
 
-// recordSerial records a primary's serial.
 func (e *entry) recordSerial(of netip.AddrPort, serial uint32) {
 	e.ahead = slices.DeleteFunc(e.ahead, func(s seenSerial) bool { return s.of == of })
 	e.ahead = append(e.ahead, seenSerial{of, serial})
@@ -111,7 +109,7 @@ func (e *entry) compare() {
 // behind reports whether any primary has a newer version.
 func (e *entry) behind() bool { return len(e.ahead) > 0 }
 
-// request is a request to refresh a zone early.
+// request describes a refresh ahead of schedule, such as one triggered by NOTIFY.
 type request struct {
 	set   bool
 	full  bool           // force an AXFR
@@ -121,7 +119,6 @@ type request struct {
 	known  bool
 }
 
-// merge merges two requests.
 func (w request) merge(v request) request {
 	if !w.set {
 		return v
@@ -143,9 +140,9 @@ type round struct {
 	next   int // index in plan
 	full   bool
 	urgent bool
-	// skipped lists the primaries skipped as dead.
+	// skipped lists the primaries that were not queried because they are marked dead.
 	skipped []fetch.Primary
-	waited  bool // waited for a dead primary
+	waited  bool // whether the round has waited for a dead primary's backoff
 	ok      bool // a primary confirmed or replaced the copy
 	errs    []error
 }
@@ -170,7 +167,8 @@ func (e *entry) next() time.Time {
 	return at
 }
 
-// satisfies reports whether the local copy already satisfies w.
+// satisfies reports whether the requested refresh is unnecessary because the local copy already has
+// that serial or a newer one.
 func (e *entry) satisfies(w *request) bool {
 	return w.known && !w.full && e.state.Held && !wire.NewerSerial(w.serial, e.state.Serial)
 }

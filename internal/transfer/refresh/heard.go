@@ -23,7 +23,7 @@ func (r *Refresher) Link(apex []byte) decision.Link {
 	}
 	if soon := time.Now().Add(pulse); e.at == idle && e.state.Held && e.due.After(soon) {
 		if e.planPoll(soon); e.began.IsZero() {
-			e.due = soon // the first query does not wait for a turn
+			e.due = soon // the first query bypasses the poll queue
 		}
 		r.agenda.Set(&e.Item, e.next())
 		r.loop.Wake()
@@ -76,8 +76,8 @@ func (r *Refresher) setLink(e *entry, heard bool) {
 	r.agenda.Set(&e.Item, e.next())
 }
 
-// setLossDeadline sets the time after which the zone's primaries count as lost, unless one is
-// already set. The until argument is a lower bound.
+// setLossDeadline sets the time after which the zone's primaries count as lost, which is no earlier
+// than until. An existing deadline is left unchanged.
 func (r *Refresher) setLossDeadline(e *entry, until time.Time) {
 	if e.link != decision.Lost && e.lost.IsZero() {
 		e.lost = until
@@ -85,7 +85,7 @@ func (r *Refresher) setLossDeadline(e *entry, until time.Time) {
 	}
 }
 
-// extendLossDeadline extends the deadline set by setLossDeadline, if any.
+// extendLossDeadline postpones a pending deadline. It never sets a new one.
 func (r *Refresher) extendLossDeadline(e *entry, until time.Time) {
 	if !e.lost.IsZero() && until.After(e.lost) {
 		e.lost = until
@@ -93,7 +93,8 @@ func (r *Refresher) extendLossDeadline(e *entry, until time.Time) {
 	r.agenda.Set(&e.Item, e.next())
 }
 
-// markLost marks the zone's primaries as lost.
+// markLost marks the zone's primaries as lost, unless the zone is only waiting in a responsive
+// primary's queue.
 func (r *Refresher) markLost(e *entry, now time.Time) {
 	if r.queued(e, now) {
 		r.extendLossDeadline(e, now.Add(pulse))

@@ -54,17 +54,18 @@ type Options struct {
 
 	// Have returns the copy being served, or nil.
 	Have func(apex []byte) *zone.Zone
-	// Accept validates a transfer. On error, the current copy stays in service and the next primary
-	// is tried. Install serves an accepted transfer.
+	// Accept validates a transferred zone. On error, the current copy stays in service and the next
+	// primary is tried. Install starts serving an accepted zone.
 	Accept  func(apex []byte, got *fetch.Result) error
 	Install func(apex []byte, got *fetch.Result)
 	// Expire stops serving a copy, so that queries get SERVFAIL.
 	Expire func(apex []byte)
-	// Monitored, if not nil, reports whether a loaded zone's primaries need liveness monitoring, which
-	// polls them (see pollQueue). It is called with a Refresher lock held.
+	// Monitored, if not nil, reports whether a loaded zone's primaries must be polled for liveness
+	// (see pollQueue). It is called with a Refresher lock held.
 	Monitored func(apex []byte) bool
-	// Unsettled, if not nil, reports whether a monitored zone's answers currently depend on its link.
-	// Its polls then have priority. It is called with a Refresher lock held.
+	// Unsettled, if not nil, reports whether a monitored zone's answers currently depend on whether
+	// its primaries are reachable. Such zones are polled with priority. It is called with a
+	// Refresher lock held.
 	Unsettled func(apex []byte) bool
 	// OnLinkChange, if not nil, is called with the monitored zones whose Link has changed.
 	OnLinkChange func(apexes ...[]byte)
@@ -104,7 +105,8 @@ type State struct {
 	Lost bool
 	// Primary is the server that last confirmed or supplied the copy.
 	Primary netip.AddrPort
-	// Kind is AXFR or IXFR, or empty if the copy predates this process.
+	// Kind is the type of the last transfer, AXFR or IXFR. It is empty if there has been none since
+	// startup.
 	Kind string
 	// LastOK and LastTry are the times of the last successful refresh and the last attempt, or
 	// zero.

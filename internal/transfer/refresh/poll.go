@@ -10,8 +10,9 @@ import (
 	"geodns/internal/transfer/fetch"
 )
 
-// Monitored zones are polled every pulse, or take turns if there are too many. A zone skips the queue
-// when its link starts to matter (see Verify), and when its primaries stop responding.
+// Each monitored zone is polled once per pulse interval; polls that exceed the rate limit are
+// queued. A zone bypasses the queue when its answers start to depend on a reachable primary (see
+// Verify), or when its primaries stop responding.
 
 const (
 	// A pollQueue starts one poll per pollGap on average, and at most pollBurst at once.
@@ -33,7 +34,6 @@ func (e *entry) planPoll(at time.Time) {
 	}
 }
 
-// cancelPoll cancels a zone's pending poll, if any.
 func (e *entry) cancelPoll() {
 	if e.pollQueue != nil {
 		e.pollQueue.waiting.Remove(e.pollElement)
@@ -41,7 +41,7 @@ func (e *entry) cancelPoll() {
 	e.poll, e.pollQueue, e.pollElement = time.Time{}, nil, nil
 }
 
-// queuePoll queues a poll that is due at the zone's first primary.
+// queuePoll adds the zone to the poll queue of its first primary.
 func (r *Refresher) queuePoll(e *entry, now time.Time) {
 	if e.cancelPoll(); len(e.primaries) == 0 {
 		return
@@ -62,15 +62,16 @@ func (r *Refresher) queuePoll(e *entry, now time.Time) {
 func (r *Refresher) startPolls(q *pollQueue, now time.Time) {
 	for q.full = later(q.full, now); q.waiting.Len() > 0; q.full = q.full.Add(pollGap) {
 		if q.full.Sub(now) >= pollBurst*pollGap {
-			r.agenda.Set(&q.Item, now.Add(10*pollGap)) // several polls share a wake-up
+			r.agenda.Set(&q.Item, now.Add(10*pollGap)) // batch several polls per wake-up
 			return
 		}
 		r.pollNow(q.waiting.Front().Value.(*entry), now)
 	}
 }
 
-// pollAlike starts a burst of polls because a zone's link is about to change. The cause, such as a
-// wrong clock, may affect other zones in the same state, and each of them starts another burst.
+// pollAlike polls a batch of zones that have the same primary and link state as e, whose state is
+// about to change. The cause, such as clock skew, may affect them too. Each zone that changes state
+// triggers another batch.
 func (r *Refresher) pollAlike(e *entry) {
 	if len(e.primaries) == 0 || e.gone || e.link == decision.Connecting {
 		return
@@ -86,14 +87,14 @@ func (r *Refresher) pollAlike(e *entry) {
 
 func (r *Refresher) pollNow(e *entry, now time.Time) {
 	e.cancelPoll()
-	if e.parked == nil || e.parked.dead() { // otherwise it is queued at a primary that has returned
+	if e.parked == nil || e.parked.dead() { // a zone waiting for a recovered primary is already queued
 		e.due = now
 	}
 	r.agenda.Set(&e.Item, e.next())
 }
 
-// Verify polls a zone at once if it is waiting for its turn. Call it when Options.Unsettled becomes
-// true. It does not block.
+// Verify polls a zone immediately if it is waiting in a poll queue. Call it when Options.Unsettled
+// becomes true. It does not block.
 func (r *Refresher) Verify(apex []byte) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -103,15 +104,16 @@ func (r *Refresher) Verify(apex []byte) {
 	}
 }
 
-// pollOrphans starts a round for each monitored zone whose primaries are all dead. These
-// rounds send nothing until a primary returns, but the zones notice the loss on time.
+// pollOrphans starts a refresh round for each monitored zone whose primaries are all dead, so that
+// the loss is detected on time. These rounds send nothing until a primary recovers.
 func (r *Refresher) pollOrphans(now time.Time) {
 	for _, e := range r.zones {
 		if e.at == asking || !r.isMonitored(e) || slices.ContainsFunc(e.primaries, func(p fetch.Primary) bool { return !r.peer(p.Addr).dead() }) {
 			continue
 		}
 		if e.link == decision.Connected {
-			// Count from the last response for any zone, not from this zone's turn.
+			// Measure from the primaries' last response for any zone, not from this zone's last
+			// poll.
 			last := e.lastContact
 			for _, p := range e.primaries {
 				last = later(last, r.peer(p.Addr).alive)
@@ -124,8 +126,8 @@ func (r *Refresher) pollOrphans(now time.Time) {
 	}
 }
 
-// retryOrphans restarts the monitored zones that wait for a dead primary although p, another of
-// their primaries, has returned.
+// retryOrphans is called when p recovers. It retries the monitored zones that can use p but are
+// waiting for another primary that is still dead.
 func (r *Refresher) retryOrphans(p *primary, now time.Time) {
 	for _, e := range r.zones {
 		if e.parked != nil && e.parked != p && e.parked.dead() && r.isMonitored(e) && slices.ContainsFunc(e.primaries, func(o fetch.Primary) bool { return o.Addr == p.addr }) {

@@ -9,29 +9,29 @@ import (
 
 // primary is the state of a primary server, shared by all its zones and keys.
 type primary struct {
-	due.Item // end of the backoff
+	due.Item // timer for the end of the backoff
 	addr     netip.AddrPort
-	zones    int // number of zones that use it
+	zones    int // number of zones that use this primary
 	running  int
-	// The urgent queue is served first in three turns out of four, so routine is never starved.
+	// The urgent queue has priority three times out of four, so the routine queue is never starved.
 	urgent, routine queue
 	turn            int
-	listed          bool // in Refresher.ready
-	// Zones with a problem have their own queue of polls, so that healthy zones never delay them.
+	listed          bool // whether the primary is queued in Refresher.ready
+	// Zones with a problem use the separate unsettled queue, so that healthy zones never delay
+	// their polls.
 	settled, unsettled pollQueue
 
 	// fails counts consecutive zones that got no response, and failed is the latest of them. The
 	// primary is dead once fails reaches deadThreshold.
 	fails  int
 	failed *entry
-	alive  time.Time // when it last answered
+	alive  time.Time // time of the last response
 	steps  int       // unanswered retries since it was marked dead
 	until  time.Time // end of the backoff
 }
 
 func (p *primary) dead() bool { return p.fails >= deadThreshold }
 
-// inBackoff reports whether the primary is in backoff.
 func (p *primary) inBackoff(now time.Time) bool { return p.dead() && now.Before(p.until) }
 
 // shouldSkip reports whether a zone should skip this primary. Only one zone at a time retries a dead

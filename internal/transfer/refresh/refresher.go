@@ -21,16 +21,16 @@ type Refresher struct {
 	o    Options
 	loop due.Loop
 
-	setting sync.Mutex // held by SetZones
+	setting sync.Mutex // serialises calls to SetZones
 
 	mu           sync.Mutex
 	zones        map[string]*entry
 	peers        map[netip.AddrPort]*primary
-	agenda       due.Queue  // zones, and primaries in backoff
-	ready        []*primary // round-robin queue of free primaries with zones waiting
+	agenda       due.Queue  // timers for zones, poll queues and primary backoffs
+	ready        []*primary // round-robin queue of primaries with spare capacity and waiting zones
 	running      int
-	installing   int      // attempts that have given up their slot
-	changedLinks [][]byte // for the next call to Options.OnLinkChange
+	installing   int      // zones being installed that no longer count towards MaxConcurrent
+	changedLinks [][]byte // zones to pass to the next Options.OnLinkChange call
 }
 
 // New returns a Refresher with no zones. It is idle until Run is called.
@@ -66,7 +66,7 @@ func (r *Refresher) SetZones(zones []Zone) {
 			e.expire()
 			expired = append(expired, e)
 		}
-		e.due = now.Add(time.Duration(i - len(zones))) // keep the order: neighbours share pages in the store
+		e.due = now.Add(time.Duration(i - len(zones))) // preserve the order, because adjacent zones share database pages
 		if !e.urgent() {
 			e.due = now.Add(rand.N(spread*time.Duration(len(fresh)) + 1))
 		}
@@ -80,7 +80,7 @@ func (r *Refresher) SetZones(zones []Zone) {
 	}
 	r.mu.Unlock()
 	for _, e := range removed {
-		e.waitForCallbacks() // otherwise a concurrent install would be served indefinitely
+		e.waitForCallbacks() // otherwise a zone installed concurrently would never be removed
 	}
 	for _, e := range expired {
 		r.endExpired(e)
@@ -248,7 +248,7 @@ func (r *Refresher) Retransfer(apex []byte, full bool) error {
 	defer r.mu.Unlock()
 	e := r.zones[string(apex)]
 	if e == nil {
-		return fmt.Errorf("%s is not a secondary zone; add it to the \"secondary\" section of geodns.yaml", wire.NameString(apex))
+		return fmt.Errorf("cannot retransfer %s: it is not a secondary zone; add it to the \"secondary\" section of geodns.yaml", wire.NameString(apex))
 	}
 	r.requestRefresh(e, request{set: true, full: full}, time.Now())
 	r.loop.Wake()
@@ -270,14 +270,13 @@ func (r *Refresher) RetryFailed() {
 	r.loop.Wake()
 }
 
-// requestRefresh schedules an early refresh.
 func (r *Refresher) requestRefresh(e *entry, w request, now time.Time) {
 	e.request = e.request.merge(w)
 	if w.full {
 		r.save(e) // the request must survive a restart
 	}
 	if e.at == asking {
-		return // handled after the current round
+		return // finishRound will pick up the request
 	}
 	// Restart a queued round so that it reflects the new request.
 	if e.at == waiting {

@@ -80,7 +80,7 @@ func (r *Refresher) enqueue(e *entry, p *primary, now time.Time) {
 	r.agenda.Set(&e.Item, e.next())
 }
 
-// list adds a primary to the ready queue if it is free and has zones waiting.
+// list adds a primary to the ready queue if it has waiting zones and can accept another attempt.
 func (r *Refresher) list(p *primary, now time.Time) {
 	if p.waiting() == 0 || p.listed {
 		return
@@ -123,7 +123,7 @@ func (r *Refresher) dispatch(ctx context.Context, jobs *sync.WaitGroup, now time
 		e.cancelPoll()
 		e.state.LastTry = now
 		r.agenda.Set(&e.Item, e.next())
-		if e.fails == 0 && e.round.next == 0 && p.fails == 0 { // time spent queued does not count
+		if e.fails == 0 && e.round.next == 0 && p.fails == 0 { // queueing time does not count towards the loss deadline
 			r.extendLossDeadline(e, now.Add(pulseWait))
 		}
 		a := attempt{r: r, e: e, peer: p, primary: e.round.plan[e.round.next], full: e.round.full}
@@ -141,11 +141,12 @@ type attempt struct {
 	peer    *primary
 	primary fetch.Primary
 	full    bool
-	// installing is true if the attempt gave up its slot early.
+	// installing is true if the attempt released its concurrency slot before installing the zone.
 	installing bool
 }
 
-// freeSlot lets the next attempt start. err is the result of this one. The caller holds r.mu.
+// freeSlot releases the attempt's concurrency slot and updates the primary's liveness from err. The
+// caller holds r.mu.
 func (a *attempt) freeSlot(err error, now time.Time) {
 	r := a.r
 	r.running--
@@ -155,7 +156,6 @@ func (a *attempt) freeSlot(err error, now time.Time) {
 	r.forget(a.peer)
 }
 
-// run makes the attempt and continues the round.
 func (a *attempt) run() {
 	ok, done, err := a.try()
 	r, e := a.r, a.e
@@ -190,7 +190,6 @@ func (a *attempt) run() {
 	r.advance(e, now)
 }
 
-// updateLiveness updates a primary's liveness from the result of an attempt.
 func (r *Refresher) updateLiveness(p *primary, e *entry, err error, now time.Time) {
 	var f *fetch.Error
 	cause := fetch.Denied // any result other than a fetch.Error counts as a response
@@ -227,8 +226,8 @@ func (r *Refresher) redistribute(p *primary, now time.Time) {
 	}
 }
 
-// try queries the primary. ok means that the copy is fresh, and done that the other primaries can
-// be skipped.
+// try refreshes the zone from the primary. ok is true if the copy is now fresh; done is true if the
+// other primaries can be skipped.
 func (a *attempt) try() (ok, done bool, err error) {
 	// A panic in one zone's callback must not stop the other zones.
 	defer func() {
@@ -308,7 +307,6 @@ func (a *attempt) checkOther(ctx context.Context, p fetch.Primary, have *zone.Zo
 	}
 }
 
-// recordSerial records the primary's serial.
 func (a *attempt) recordSerial(serial uint32) {
 	a.r.mu.Lock()
 	defer a.r.mu.Unlock()
@@ -335,7 +333,7 @@ func (a *attempt) confirm(have *zone.Zone, seen *fetch.SOAResult) (there bool) {
 }
 
 func older(p fetch.Primary, apex []byte, there, here uint32) error {
-	return fmt.Errorf("%s has serial %d of %s, which is not newer than the local serial %d; keeping the local copy. If that server has the correct data, raise its serial above %d, or force a transfer with 'geodns zone retransfer --full %s'",
+	return fmt.Errorf("primary %s has serial %d for zone %s, which is not newer than the local serial %d; keeping the local copy. If the primary has the correct data, raise its serial above %d, or force a transfer with 'geodns zone retransfer --full %s'",
 		p.Addr, there, wire.NameString(apex), here, here, wire.NameString(apex))
 }
 
@@ -353,10 +351,11 @@ func (a *attempt) install(got *fetch.Result, seen *fetch.SOAResult) (ok, done bo
 	if err := r.o.Accept(e.apex, got); err != nil {
 		return false, false, fmt.Errorf("%s of %s from %s (serial %d) was rejected: %w", got.Kind, wire.NameString(e.apex), a.primary.Addr, got.Serial, err)
 	}
-	// Update the link first, because installing the zone depends on its state.
+	// Mark the primary as reachable first, because Install depends on the link state.
 	r.mu.Lock()
 	r.setLink(e, true)
-	// Transfers continue while this zone waits for the disk, so that many zones share one sync.
+	// Let other transfers run while this zone is written to disk, so that many zones share one
+	// fsync.
 	if a.installing = r.installing < maxInstalling; a.installing {
 		r.installing++
 		a.freeSlot(nil, time.Now())
@@ -448,7 +447,7 @@ func (r *Refresher) finishRound(e *entry, now time.Time) {
 	r.agenda.Set(&e.Item, e.next())
 }
 
-// failed ends an unsuccessful round.
+// failed logs an unsuccessful refresh round and schedules a retry.
 func (r *Refresher) failed(e *entry, rd *round, now time.Time) {
 	r.planRetry(e, now)
 	if e.behind() && e.fails < quickRetries {
@@ -465,7 +464,7 @@ func (r *Refresher) failed(e *entry, rd *round, now time.Time) {
 		log = r.o.Log.Debug // already logged
 	}
 	e.state.LastError, e.state.Warning = text, ""
-	log("zone not refreshed", "event", "refresh-failed", "zone", wire.NameString(e.apex), "error", text, "next", e.due, "expires", e.expires)
+	log("zone refresh failed", "event", "refresh-failed", "zone", wire.NameString(e.apex), "error", text, "next", e.due, "expires", e.expires)
 }
 
 // planRetry schedules the next round after a failure.

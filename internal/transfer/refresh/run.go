@@ -61,7 +61,6 @@ func (r *Refresher) endExpired(e *entry) {
 	}
 }
 
-// expire marks the copy as expired.
 func (e *entry) expire() {
 	e.expired, e.state.Held, e.ahead = true, false, nil
 }
@@ -71,10 +70,10 @@ func (e *entry) expire() {
 func (r *Refresher) due(e *entry, now time.Time) (expired bool) {
 	next := time.Time{}
 	if !e.expires.IsZero() && !e.expired && !now.Before(e.expires) {
-		// An install in progress takes precedence.
+		// Postpone the expiry if a new version is being installed.
 		if expired = e.serving.TryLock(); expired {
 			e.expire()
-			e.due = now // a primary may be serving the same serial again by now
+			e.due = now // retry immediately, since a primary may have recovered
 			r.o.Log.Error("zone expired: answering SERVFAIL until it is transferred again", "event", "zone-expired", "zone", wire.NameString(e.apex), "refreshed", e.state.LastOK, "error", e.state.LastError)
 		} else {
 			next = now.Add(busy)

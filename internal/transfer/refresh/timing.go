@@ -20,8 +20,9 @@ const (
 	// firstRetry is the initial retry delay for a zone without a copy. It doubles up to maxRetry.
 	firstRetry = 2 * time.Second
 	maxRetry   = 10 * time.Minute
-	// quickRetries is how often a zone is retried at those delays if a newer version is known to
-	// exist. The primary does not repeat a NOTIFY that was acknowledged.
+	// quickRetries is the number of early retries, backing off from firstRetry, when a newer
+	// version is known to exist. They are needed because the primary does not repeat an
+	// acknowledged NOTIFY.
 	quickRetries = 8
 	// deadThreshold is the number of zones in a row whose queries must go unanswered before a primary is
 	// marked dead.
@@ -70,7 +71,7 @@ func jittered(d time.Duration) time.Duration {
 	return d - time.Duration(rand.Float64()*jitter*float64(d))
 }
 
-// doubled returns first doubled n times, but no more than limit.
+// doubled returns the exponential backoff first * 2^n, capped at limit.
 func doubled(first, limit time.Duration, n int) time.Duration {
 	for ; n > 0 && first < limit; n-- {
 		first *= 2
