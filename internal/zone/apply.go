@@ -13,7 +13,7 @@ type Changeset struct {
 	Del, Add []wire.RR
 }
 
-// Empty reports whether nothing changes.
+// Empty reports whether the changeset has no records.
 func (c *Changeset) Empty() bool { return len(c.Del) == 0 && len(c.Add) == 0 }
 
 // Apply returns a new version with the changes applied, leaving z unchanged. It fails if a record
@@ -49,7 +49,7 @@ func (z *Zone) Apply(c *Changeset) (*Zone, error) {
 type edit struct {
 	z      *Zone // the new version
 	drafts map[string]*edited
-	order  []*edited // in the order first touched
+	order  []*edited // the drafts, in order of creation
 }
 
 type edited struct {
@@ -77,10 +77,10 @@ func (e *edit) touch(rel []byte) *edited {
 
 func (e *edit) owner(rr *wire.RR) (*edited, error) {
 	if !wire.HasSuffix(rr.Owner, e.z.apex) {
-		return nil, fmt.Errorf("%s is not in the zone %s", wire.NameString(rr.Owner), wire.NameString(e.z.apex))
+		return nil, fmt.Errorf("%s is not in zone %s", wire.NameString(rr.Owner), wire.NameString(e.z.apex))
 	}
 	if wire.MetaType(rr.Type) {
-		return nil, fmt.Errorf("%s: type %d is only valid in queries", wire.NameString(rr.Owner), rr.Type)
+		return nil, fmt.Errorf("%s: type %s is only valid in queries", wire.NameString(rr.Owner), wire.TypeString(rr.Type))
 	}
 	if rr.Type == wire.TypeSOA && len(rr.Owner) != len(e.z.apex) {
 		return nil, fmt.Errorf("%s: SOA below the apex", wire.NameString(rr.Owner))
@@ -94,7 +94,7 @@ func (e *edit) del(rr *wire.RR) error {
 		return err
 	}
 	if !d.draft.del(rr) {
-		return fmt.Errorf("%s: cannot remove a record of type %d: not found", wire.NameString(rr.Owner), rr.Type)
+		return fmt.Errorf("%s: cannot remove %s record: not found", wire.NameString(rr.Owner), wire.TypeString(rr.Type))
 	}
 	return nil
 }
@@ -108,7 +108,7 @@ func (e *edit) add(rr *wire.RR) error {
 	case nil:
 		return nil
 	case duplicate:
-		return fmt.Errorf("%s: cannot add a record of type %d: it already exists", wire.NameString(rr.Owner), rr.Type)
+		return fmt.Errorf("%s: cannot add %s record: it already exists", wire.NameString(rr.Owner), wire.TypeString(rr.Type))
 	default:
 		return fmt.Errorf("%s: %w", wire.NameString(rr.Owner), p)
 	}
@@ -158,7 +158,7 @@ func (e *edit) link() {
 	}
 }
 
-// write appends the changed nodes and points the index at them.
+// write appends the changed nodes to the arena and updates the index.
 func (e *edit) write() error {
 	z := e.z
 	places := make([]uint32, len(e.order))
@@ -194,7 +194,7 @@ func (e *edit) write() error {
 	return nil
 }
 
-// reorder applies the change to the order of NSEC or NSEC3 names.
+// reorder updates the sorted list of NSEC or NSEC3 owners for the changed names.
 func (e *edit) reorder(places []uint32) {
 	z := e.z
 	nsec3, signed := chainOf(z.node)

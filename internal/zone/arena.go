@@ -2,8 +2,9 @@ package zone
 
 import "sync/atomic"
 
-// Arena positions count units of four octets. An index entry has 26 bits for the position (256 MiB
-// of nodes) and 6 for a hash tag. Larger zones drop the tag and can reach 16 GiB.
+// Arena positions are measured in 4-byte units. An index entry has 26 bits for the position (256
+// MiB of nodes) and 6 for a hash tag. Larger zones use all 32 bits for the position and can reach
+// 16 GiB.
 const (
 	unit       = 4
 	chunkShift = 18 // log2 of the units per chunk
@@ -22,12 +23,12 @@ const (
 // index.
 type arena struct {
 	chunks [][]byte
-	// tail is the number of octets written to the last chunk by all versions that share it. If it
-	// exceeds used, another version has appended, and this one must start a new chunk.
+	// tail is the number of bytes written to the last chunk by all versions that share the chunk.
+	// If tail > used, another version has appended to it, so this version must start a new chunk.
 	tail  *atomic.Int64
-	used  int // octets in use in the last chunk, as seen by this version
-	live  int // octets of nodes that this version can reach
-	total int // octets of all nodes in the chunks
+	used  int // bytes used in the last chunk, as seen by this version
+	live  int // size in bytes of the nodes reachable from this version
+	total int // size in bytes of all nodes, reachable or not
 }
 
 func (a *arena) at(pos uint32) []byte {
@@ -37,7 +38,7 @@ func (a *arena) at(pos uint32) []byte {
 // newArena returns an arena whose first chunk has the given size in octets.
 func newArena(size int) arena {
 	first := make([]byte, max(size, reserved))
-	// Tombstones point here. No node has a name of length 0xff, so they never match a look-up.
+	// Tombstones point here. No name is 0xff octets long, so a tombstone never matches a look-up.
 	first[tombstone*unit] = 0xff
 	a := arena{chunks: [][]byte{first}, tail: new(atomic.Int64), used: reserved}
 	a.tail.Store(reserved)

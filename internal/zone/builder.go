@@ -12,9 +12,9 @@ import (
 // Builder compiles a zone from records in any order. It can be reused, and keeps its buffers
 // between zones.
 //
-// A name's records are usually adjacent and go straight into a node. If the name appears again
-// later, those records are put aside and merged once by Finish, so no input order causes quadratic
-// work.
+// A name's records are usually adjacent and are written directly to a node. If the name appears
+// again later, the additional records are buffered and merged once by Finish, so no input order
+// causes quadratic work.
 type Builder struct {
 	arena   arena
 	scratch []byte   // the first chunk, reused between zones
@@ -33,7 +33,8 @@ type Builder struct {
 	early []wire.RR
 	aside []byte // deferred records; see deferRecord
 	late  map[string]*deferredRecords
-	// lateOrder lists the values of late in input order, so that equal inputs give equal arenas.
+	// lateOrder lists the values of the late map in input order, so that the arena layout is
+	// deterministic.
 	lateOrder []*deferredRecords
 }
 
@@ -46,8 +47,8 @@ type deferredRecords struct {
 }
 
 const (
-	firstChunk = 64 << 10 // octets
-	// maxKeptPositions is the largest capacity of places that is kept between zones.
+	firstChunk = 64 << 10 // bytes
+	// maxKeptPositions is the largest Builder.places buffer that is reused for the next zone.
 	maxKeptPositions = 64 << 10
 )
 
@@ -85,11 +86,11 @@ func (b *Builder) Apex() []byte { return b.apex }
 // MaxEarly is the maximum number of records before the SOA.
 const MaxEarly = 10000
 
-// Add adds a record. A Problem other than a warning means that the record was skipped. The Builder
-// remains usable.
+// Add adds a record to the zone. If it returns a Problem that is not a warning, the record was
+// skipped, but the Builder remains usable.
 func (b *Builder) Add(rr *wire.RR) *Problem {
 	if wire.MetaType(rr.Type) {
-		return &Problem{Rule: "meta-type", Message: "this type is only valid in queries", Remedy: "remove the record (RFC 6895 3.1)"}
+		return &Problem{Rule: "meta-type", Message: "type " + wire.TypeString(rr.Type) + " is only valid in queries", Remedy: "remove the record (RFC 6895 3.1)"}
 	}
 	if b.apex == nil {
 		return b.addEarly(rr)
@@ -97,8 +98,8 @@ func (b *Builder) Add(rr *wire.RR) *Problem {
 	return b.add(rr)
 }
 
-// addEarly buffers records until the SOA determines the apex. Their problems are reported when the
-// SOA is added.
+// addEarly buffers records until the SOA determines the apex. Problems with buffered records are
+// reported when the SOA is added.
 func (b *Builder) addEarly(rr *wire.RR) *Problem {
 	if rr.Type != wire.TypeSOA {
 		if len(b.early) >= MaxEarly {
@@ -126,11 +127,11 @@ func (b *Builder) add(rr *wire.RR) *Problem {
 		return setTooLong
 	}
 	if !wire.HasSuffix(rr.Owner, b.apex) {
-		return &Problem{Rule: "out-of-zone", Message: wire.NameString(rr.Owner) + " is not in the zone " + wire.NameString(b.apex), Remedy: "move it to its own zone, or check the trailing dot"}
+		return &Problem{Rule: "out-of-zone", Message: wire.NameString(rr.Owner) + " is not in zone " + wire.NameString(b.apex), Remedy: "move the record to the correct zone, or check the trailing dot"}
 	}
 	rel := rr.Owner[:len(rr.Owner)-len(b.apex)]
 	if rr.Type == wire.TypeSOA && len(rel) > 0 {
-		return &Problem{Rule: "soa-below-apex", Message: "SOA below the apex " + wire.NameString(b.apex), Remedy: "remove it, or move the other zone to a separate file (RFC 1035 5.2)"}
+		return &Problem{Rule: "soa-below-apex", Message: "SOA below the apex " + wire.NameString(b.apex), Remedy: "remove the record, or move the other zone to a separate file (RFC 1035 5.2)"}
 	}
 	if !bytes.Equal(rel, b.cur.rel) || b.records == 0 {
 		b.flush()
@@ -234,7 +235,7 @@ func (l *deferredRecords) note(t wire.Type) {
 	}
 }
 
-// flush writes the node of the current name.
+// flush writes the current name's records to a node.
 func (b *Builder) flush() {
 	if len(b.cur.sets) == 0 {
 		return
@@ -256,7 +257,7 @@ func (b *Builder) append(d *draft) uint32 {
 	return pos
 }
 
-// write appends a draft's node and points the index at it. h is the hash of its name.
+// write appends a draft to the arena and indexes the new node. h is the hash of the draft's name.
 func (b *Builder) write(d *draft, h uint64) {
 	pos := b.append(d)
 	old, slot, _, ok := b.index.find(&b.arena, h, nil, d.rel)
@@ -297,11 +298,11 @@ func (b *Builder) Finish() (*Zone, []*Problem) {
 	return z, problems
 }
 
-var zoneTooLarge = &Problem{Rule: "zone-too-large", Message: "the zone is larger than 16 GiB", Remedy: "split it into delegated subzones"}
+var zoneTooLarge = &Problem{Rule: "zone-too-large", Message: "the zone exceeds 16 GiB", Remedy: "split it into delegated subzones"}
 
 var noNS = &Problem{Rule: "no-ns", Message: "the apex has no NS record", Remedy: "add one for each name server: `@ NS ns1`"}
 
-// merge adds the records from deferRecord to their nodes.
+// merge adds the records buffered by deferRecord to their nodes.
 func (b *Builder) merge() (problems []*Problem) {
 	var d draft
 	var chain []int
@@ -379,8 +380,9 @@ func (b *Builder) link() (problems []*Problem) {
 	return problems
 }
 
-// adopt adds a child to the name with hash h, and reports whether the name existed. An existing
-// child count is updated in place, which is safe because the node is not shared yet.
+// adopt increments the child count of the name rel, whose hash is h, and reports whether the name
+// already existed. An existing count is updated in place, which is safe because the node is not
+// shared yet.
 func (b *Builder) adopt(rel []byte, h uint64, star bool, d *draft) (existed bool) {
 	n, _, _, ok := b.index.find(&b.arena, h, nil, rel)
 	if !ok {

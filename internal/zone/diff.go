@@ -7,8 +7,8 @@ import (
 	"geodns/internal/wire"
 )
 
-// Diff returns the changes that turn old into new, two versions of one zone. It runs in time linear
-// in the zone size. An RRset whose TTL changed is removed and added in full.
+// Diff returns the changes between two versions of a zone, in time linear in the zone size. An
+// RRset whose TTL changed is removed and added in full.
 func Diff(old, new *Zone) *Changeset {
 	d := differ{old: old, new: new}
 	d.run()
@@ -37,7 +37,7 @@ type differ struct {
 func (d *differ) run() {
 	empty := Node{[]byte{0, 0, 0, 0}}
 	unpaired := d.old.positions()
-	var next uint32 // the position after the last paired node of old
+	var next uint32 // position in old after the last node that was matched
 	for pos := range d.new.positions().each {
 		is := Node{d.new.at(pos)}
 		if rel := is.Rel(); !unpaired.has(next) || !bytes.Equal(Node{d.old.at(next)}.Rel(), rel) {
@@ -62,7 +62,7 @@ func (d *differ) run() {
 	}
 }
 
-// recordsNotIn appends the records that are in n, a node of z, but not in other.
+// recordsNotIn appends to list the records that are in n but not in other. n must belong to z.
 func (z *Zone) recordsNotIn(list []wire.RR, n, other Node) []wire.RR {
 	var owner []byte // allocated only for names that differ
 	for it := n.All(); it.Next(); {

@@ -16,7 +16,7 @@ type Problem struct {
 	Warning bool // the record is still accepted, as described in Remedy
 }
 
-// Error joins message and remedy.
+// Error returns the message followed by the remedy.
 func (p *Problem) Error() string {
 	if p.Remedy == "" {
 		return p.Message
@@ -24,10 +24,11 @@ func (p *Problem) Error() string {
 	return p.Message + "; " + p.Remedy
 }
 
-// Limits per name. More types, or a set too large for any message, indicate a mistake or an attack.
+// Limits for a single name. Exceeding them indicates a mistake or an attack; a larger RRset would
+// not fit in any message.
 const (
 	MaxSets    = 512
-	MaxRecords = 65535 // octets of a packed RRset
+	MaxRecords = 65535 // maximum size of a packed RRset, in bytes
 )
 
 // draft is the mutable form of a node.
@@ -45,16 +46,16 @@ type draftSet struct {
 	ttl          uint32
 	records      []byte
 	count        int
-	// own means that records belongs to the draft, not to a node.
+	// own is set if the records slice is a private copy rather than shared with a node.
 	own bool
-	// scans counts linear searches of a long set. After maxScans, seen indexes its records, to
-	// avoid quadratic cost.
+	// scans counts the linear searches of a large RRset. After maxScans searches, the records are
+	// indexed in the seen map to avoid quadratic cost.
 	scans int
 	seen  map[string]struct{}
 }
 
 const (
-	// longSet is the largest set that is always searched linearly.
+	// RRsets with up to longSet records are always searched linearly.
 	longSet = 16
 	// maxScans is how many times a large RRset is scanned before it is indexed.
 	maxScans = 8
@@ -110,12 +111,12 @@ func SingletonReason(t wire.Type) string {
 }
 
 func second(t wire.Type) *Problem {
-	return &Problem{Rule: "single", Message: "conflicting record: " + SingletonReason(t), Remedy: "keep one of them"}
+	return &Problem{Rule: "single", Message: "conflicting record: " + SingletonReason(t), Remedy: "keep only one of the records"}
 }
 
-// add adds a record to the draft. A duplicate is ignored with a warning. If the TTL differs from
-// the set's and lowest is true, the lower one wins, with a warning (RFC 2181 5.2). Otherwise the
-// record's TTL wins.
+// add adds a record to the draft. A duplicate is ignored with a warning. If the record and its
+// RRset have different TTLs, the RRset takes the record's TTL, unless lowest is set: in that case
+// it takes the lower TTL, with a warning (RFC 2181 5.2).
 func (d *draft) add(rr *wire.RR, lowest bool) *Problem {
 	if 2+len(rr.Data) > MaxRecords {
 		return setTooLong
@@ -124,7 +125,7 @@ func (d *draft) add(rr *wire.RR, lowest bool) *Problem {
 	i := d.find(rr.Type, covered)
 	if i < 0 {
 		if len(d.sets) >= MaxSets {
-			return &Problem{Rule: "too-many-types", Message: fmt.Sprintf("the name has more than %d record types", MaxSets), Remedy: "spread them over several names"}
+			return &Problem{Rule: "too-many-types", Message: fmt.Sprintf("the name has more than %d record types", MaxSets), Remedy: "split the records across several names"}
 		}
 		if n := len(d.sets); n < cap(d.sets) {
 			d.sets = d.sets[:n+1]
@@ -163,17 +164,16 @@ func (d *draft) add(rr *wire.RR, lowest bool) *Problem {
 		s.ttl = rr.TTL
 		return nil
 	}
-	p := &Problem{Rule: "ttl-differs", Warning: true, Message: fmt.Sprintf("TTL %d differs from the TTL %d of earlier records in this RRset", rr.TTL, s.ttl), Remedy: "the lower one is used for all of them (RFC 2181 5.2)"}
+	p := &Problem{Rule: "ttl-differs", Warning: true, Message: fmt.Sprintf("TTL %d differs from earlier records in this RRset (TTL %d)", rr.TTL, s.ttl), Remedy: "the lower TTL is used for the whole RRset (RFC 2181 5.2)"}
 	s.ttl = min(s.ttl, rr.TTL)
 	return p
 }
 
 var (
 	duplicate  = &Problem{Rule: "duplicate", Warning: true, Message: "duplicate record", Remedy: "the duplicate is ignored"}
-	setTooLong = &Problem{Rule: "set-too-long", Message: "the RRset exceeds the maximum message size (64 KiB)", Remedy: "spread its records over several names"}
+	setTooLong = &Problem{Rule: "set-too-long", Message: "the RRset exceeds the maximum message size (64 KiB)", Remedy: "split the records across several names"}
 )
 
-// has reports whether a record is in the set.
 func (s *draftSet) has(data []byte) bool {
 	if s.count > longSet && s.seen == nil {
 		if s.scans++; s.scans > maxScans {
@@ -193,7 +193,6 @@ func (s *draftSet) has(data []byte) bool {
 	return false
 }
 
-// buildIndex adds all records to seen.
 func (s *draftSet) buildIndex() {
 	s.seen = make(map[string]struct{}, s.count+1)
 	for data := range wire.Records(s.records) {
@@ -264,7 +263,7 @@ func (d *draft) conflict() *Problem {
 	if cname && other {
 		return cnameConflict
 	}
-	// RFC 6672 2.3.
+	// DNAME and NS may coexist only at the apex (RFC 6672 2.3).
 	if dname && ns && len(d.rel) > 0 {
 		return &Problem{Rule: "dname-ns", Message: "DNAME and NS at the same name below the apex", Remedy: "remove either the DNAME or the NS records (RFC 6672 2.3)"}
 	}

@@ -20,16 +20,17 @@ type index struct {
 	slots uint32
 	used  uint32 // occupied slots, including tombstones
 	names uint32 // slots that point to a node
-	// place is the mask for an entry's position. The higher bits are a hash tag, which rules out
-	// most other names without reading the arena.
+	// place masks the bits of an entry that hold the arena position. The higher bits are a hash
+	// tag, which rejects most mismatches without reading the arena.
 	place uint32
-	flat  []uint32 // nil if there are pages
+	flat  []uint32 // nil if the index is paged
 	pages []*page
 }
 
 const taggedPosMask = 1<<26 - 1
 
-// newIndex returns an empty index for n names in an arena of the given size in units.
+// newIndex returns an empty index with room for n names. units is the number of positions in the
+// arena.
 func newIndex(seed uint64, n, units int) index {
 	x := index{seed: seed, place: ^uint32(0)}
 	if units <= taggedPosMask {
@@ -54,8 +55,8 @@ func newIndex(seed uint64, n, units int) index {
 // probes and a miss under five.
 func newIndexSlots(n int) uint32 { return uint32(max(n+n/2+1, 4)) }
 
-// indexOf builds an index of the live nodes in places, sized for the given number of names. It
-// follows the order of places to read memory sequentially.
+// indexOf builds an index of the live nodes at the given positions, sized for the given number of
+// names. It visits the positions in order, so that memory is read sequentially.
 func indexOf(places []uint32, a *arena, seed uint64, names int) index {
 	x := newIndex(seed, names, a.units())
 	w := writer{x: &x, a: a}
@@ -158,7 +159,7 @@ type suffixes struct {
 	hash [wire.MaxLabels + 1]uint64
 }
 
-// hashes fills in s and returns the number of labels.
+// hashes stores the offset and hash of each suffix of rel in s, and returns the number of labels.
 func (x *index) hashes(rel []byte, s *suffixes) int {
 	n := 0
 	for i := 0; i < len(rel); i += 1 + int(rel[i]) {
@@ -193,7 +194,7 @@ type writer struct {
 	owned []bool // pages already copied; nil if nothing is shared
 }
 
-// change returns a writer for a copy of x that shares its pages.
+// change returns a writer for a copy-on-write clone of x.
 func (x *index) change(a *arena) writer {
 	if x.pages == nil {
 		x.flat = cloneSlots(x.flat)
@@ -262,7 +263,7 @@ func (x *index) each(f func(pos uint32) bool) {
 	}
 }
 
-// compareRel orders two names below one apex canonically (RFC 4034 6.1).
+// compareRel compares two relative names in canonical order (RFC 4034 6.1).
 func compareRel(a, b []byte) int {
 	if bytes.Equal(a, b) {
 		return 0

@@ -12,7 +12,7 @@ const (
 	Missing
 	// Cut means that the name is at or below a delegation. Node is the topmost cut.
 	Cut
-	// Redirected means that the name is below a DNAME, which Node holds.
+	// Redirected means that the name is below a DNAME. Node is the DNAME's owner.
 	Redirected
 )
 
@@ -20,15 +20,15 @@ const (
 type Match struct {
 	Kind Kind
 	Node Node
-	// Label is the index of the label in the query name where Node's name starts. It can be passed
-	// to Suffix.
+	// Label is the index of the first label of Node's name within the query name. It can be passed
+	// to wire.Name.Suffix.
 	Label int
 
 	hash uint64 // hash of Node's name
 }
 
-// Lookup walks down from the apex one label at a time (RFC 1034 4.3.2 step 3). The first miss gives
-// the closest encloser. name must be at or below the apex.
+// Lookup searches for name, which must be at or below the apex, descending one label at a time (RFC
+// 1034 4.3.2 step 3). If the name does not exist, the last node found is the closest encloser.
 func (z *Zone) Lookup(name *wire.Name) Match {
 	m := Match{Kind: Exact, Node: z.node, Label: name.NLabels - z.labels, hash: z.index.seed}
 	end := int(name.Labels[m.Label])

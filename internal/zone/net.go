@@ -11,7 +11,7 @@ import (
 // number of distinct records touched.
 type Net struct {
 	index map[string]int // index into list, by RecordKey
-	list  []netEntry     // in the order in which records were first touched
+	list  []netEntry     // in order of first appearance
 	mem   []byte         // buffer for record copies; replaced when full
 	held  int
 }

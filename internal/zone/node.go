@@ -146,7 +146,7 @@ func (s *Sets) Next() bool {
 // size returns the node's size in octets, including padding.
 func (n Node) size() int { return (n.length() + unit - 1) &^ (unit - 1) }
 
-// length returns the node's size in octets without the padding, whose content is arbitrary.
+// length returns the node's size in octets, excluding the padding, which may contain garbage.
 func (n Node) length() int {
 	at := len(n.b) - len(n.sets())
 	for {

@@ -26,9 +26,9 @@ func (o *order) denialType() wire.Type {
 	return wire.TypeNSEC
 }
 
-// chainOf selects a zone's chain from its apex. Each NSEC3PARAM identifies a complete chain (RFC
-// 5155 4), and the lowest wins; without one, NSEC is used. Only SHA-1 is supported, and records
-// with flags are ignored (RFC 5155 4.1.2).
+// chainOf determines which NSEC or NSEC3 chain a zone uses. Each NSEC3PARAM at the apex identifies
+// a complete chain (RFC 5155 4), and the one that sorts first is chosen. A zone without NSEC3PARAM
+// uses NSEC. Only SHA-1 is supported, and records with non-zero flags are ignored (RFC 5155 4.1.2).
 func chainOf(apex Node) (nsec3 []byte, signed bool) {
 	params, signed := apex.Set(wire.TypeNSEC3PARAM)
 	for p := range wire.Records(params.Records) {
@@ -68,8 +68,8 @@ func (o *order) holds(n Node) bool {
 	if !ok || o.nsec3 == nil {
 		return ok
 	}
-	// Two chains coexist while a signer changes the salt. The leading fields match NSEC3PARAM,
-	// except for the flags (RFC 5155 3.2, 4.2).
+	// Two chains coexist while a signer changes the salt. An NSEC3 record belongs to this chain if
+	// its leading fields, other than the flags, match the NSEC3PARAM (RFC 5155 3.2, 4.2).
 	for data := range wire.Records(s.Records) {
 		if len(data) >= len(o.nsec3) && data[0] == o.nsec3[0] && bytes.Equal(data[2:len(o.nsec3)], o.nsec3[2:]) {
 			return true
@@ -117,13 +117,13 @@ func (z *Zone) NSEC3() []byte {
 	return z.order.nsec3
 }
 
-// reordering is a copy-on-write update to a zone's order.
+// reordering is a copy-on-write update to a zone's sorted list of NSEC or NSEC3 owners.
 type reordering struct {
 	z     *Zone
 	owned map[*uint32]bool // chunks already copied, by the address of their first element
 }
 
-// changeOrder gives z a shallow copy of its order to modify.
+// changeOrder replaces z.order with a shallow copy that can be modified.
 func (z *Zone) changeOrder() reordering {
 	o := *z.order
 	o.chunks = append([][]uint32(nil), o.chunks...)
@@ -142,7 +142,7 @@ func (r *reordering) own(chunk int) []uint32 {
 	return c
 }
 
-// put inserts a node's position, replacing any for the same name.
+// put inserts a node's position, replacing any existing entry for the same name.
 func (r *reordering) put(rel []byte, pos uint32) {
 	o := r.z.order
 	if len(o.chunks) == 0 {

@@ -5,8 +5,8 @@ import "math/bits"
 // positionSet is a set of arena positions, with one bitmap per chunk.
 type positionSet [][]uint64
 
-// positions returns the positions of the nodes in this version. The arena alone can't tell them
-// from the nodes of other versions.
+// positions returns the positions of this version's nodes. They come from the index, because the
+// arena also holds nodes of other versions.
 func (z *Zone) positions() positionSet {
 	s := make(positionSet, len(z.chunks))
 	for i, c := range z.chunks {

@@ -36,11 +36,12 @@ func (z *Zone) Bytes() int {
 	return n
 }
 
-// recordSize is the overhead charged per record, in octets, by both Size and the file limits.
+// recordSize is the per-record overhead in bytes that Size and the zone file size limit assume.
 const recordSize = 100
 
-// Size returns the zone's size for limits, in octets: its RDATA plus recordSize per record, or the
-// memory of its nodes if that is larger, as with very deep names.
+// Size returns the number of bytes that count towards the zone's size limits: the RDATA plus
+// recordSize per record. If the nodes use more memory than that, as with very deep names, Size
+// returns their memory use instead.
 func (z *Zone) Size() int { return max(z.size, z.live) }
 
 // SOA returns the zone's SOA record.
