@@ -56,7 +56,7 @@ func (p *parser) originDirective() {
 	}
 }
 
-// originName reads a name that becomes the origin.
+// originName parses the origin argument of $ORIGIN or $INCLUDE.
 func (p *parser) originName(t *token) ([]byte, bool) {
 	if t.quoted {
 		return nil, p.fail(t, 0, "syntax", "the name "+quote(p.text(t))+" must not be quoted", "remove the quotes")
@@ -113,7 +113,7 @@ func (p *parser) include() {
 // mayInclude rejects includes that are disabled, circular or nested too deeply.
 func (p *parser) mayInclude(t *token, name string) bool {
 	if p.o.Open == nil {
-		return p.fail(t, 0, "include", "$INCLUDE is not allowed here", "put the records into this file")
+		return p.fail(t, 0, "include", "$INCLUDE is not allowed here", "copy the included records into this file")
 	}
 	if slices.Contains(p.files, path.Clean(name)) {
 		return p.fail(t, 0, "include-loop", quote([]byte(name))+" includes itself", "remove the line")
@@ -124,7 +124,7 @@ func (p *parser) mayInclude(t *token, name string) bool {
 	return true
 }
 
-// open opens and parses an included file.
+// open parses an included file.
 func (p *parser) open(t *token, name string, origin []byte) {
 	f, err := p.o.Open(name)
 	if err != nil {
@@ -134,13 +134,13 @@ func (p *parser) open(t *token, name string, origin []byte) {
 	outer := p.source
 	p.files = append(p.files, path.Clean(name))
 	p.stats.Files = append(p.stats.Files, name)
-	// Lines that begin with a blank inherit the previous owner, as in BIND and NSD.
+	// Indented lines inherit the previous owner from the including file, as in BIND and NSD.
 	p.source = source{lx: newLexer(f, nil), file: name, origin: outer.origin, owner: bytes.Clone(outer.owner), ownerState: outer.ownerState}
 	p.setOrigin(origin)
 	p.run()
 	read := p.lx.read
 	p.source = outer
-	p.charge(t, read) // count comments too, since they take time to read
+	p.charge(t, read) // comments count towards the size limit, since they take time to read
 	p.files = p.files[:len(p.files)-1]
 	if err := f.Close(); err != nil && p.err == nil {
 		p.done, p.err = true, err

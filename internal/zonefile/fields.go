@@ -16,7 +16,7 @@ func (p *parser) stringsField(t wire.Type, k, at int) bool {
 			return false
 		}
 		if len(p.data) > wire.MaxData {
-			return p.fail(&p.lx.toks[at], 0, "rdata-length", "the strings in this "+wire.TypeString(t)+" record exceed "+itoa(wire.MaxData)+" octets", "shorten them so that the record fits in a zone transfer")
+			return p.fail(&p.lx.toks[at], 0, "rdata-length", "the strings in this "+wire.TypeString(t)+" record exceed "+itoa(wire.MaxData)+" bytes", "shorten them so that the record fits in a zone transfer")
 		}
 	}
 	return true
@@ -41,7 +41,7 @@ func (p *parser) stringField(t wire.Type, kind byte, k, at int) bool {
 	n := len(p.data) - start - 1
 	if n > 255 {
 		// RFC 1035 3.3: the length must fit in one octet.
-		return p.fail(tok, 0, "string-length", fieldText(t, k)+" is "+itoa(n)+" octets long, but the limit per string is 255", `split it into several quoted strings: "..." "..." (SPF and DKIM clients concatenate them)`)
+		return p.fail(tok, 0, "string-length", fieldText(t, k)+" is "+itoa(n)+" bytes long, but the limit per string is 255", `split it into several quoted strings: "..." "..." (SPF and DKIM clients concatenate them)`)
 	}
 	p.data[start] = byte(n)
 	if kind == 't' {
@@ -84,8 +84,8 @@ func appendString(dst, text []byte, escaped bool) (out []byte, at int) {
 	return dst, -1
 }
 
-// hexField reads the remaining tokens as hexadecimal digits, ignoring blanks between them. The
-// field must not be empty.
+// hexField parses the remaining tokens as hexadecimal digits, ignoring whitespace. The field must
+// not be empty.
 func (p *parser) hexField(t wire.Type, k, at int) bool {
 	high := -1
 	for ; at < len(p.lx.toks); at++ {
@@ -97,7 +97,7 @@ func (p *parser) hexField(t wire.Type, k, at int) bool {
 			d := hexDigit(c)
 			switch {
 			case d < 0:
-				return p.fail(tok, i, "hex", fieldText(t, k)+" contains "+quote([]byte{c})+", which is not a hexadecimal digit", "check the value against its source")
+				return p.fail(tok, i, "hex", fieldText(t, k)+" contains "+quote([]byte{c})+", which is not a hexadecimal digit", "check that the value was copied correctly")
 			case high < 0:
 				high = d
 			default:
@@ -113,7 +113,7 @@ func (p *parser) hexField(t wire.Type, k, at int) bool {
 	return true
 }
 
-// saltField reads an NSEC3 salt and prefixes its length (RFC 5155 3.3).
+// saltField parses an NSEC3 salt and appends it with a length prefix (RFC 5155 3.3).
 func (p *parser) saltField(t wire.Type, k, at int) bool {
 	tok := &p.lx.toks[at]
 	text := p.text(tok)
@@ -123,13 +123,13 @@ func (p *parser) saltField(t wire.Type, k, at int) bool {
 	}
 	salt, err := hex.AppendDecode(p.scratch[:0], text)
 	if err != nil || tok.quoted || len(salt) > 255 {
-		return p.fail(tok, 0, "hex", fieldValue(t, k, text)+" must be a hex string of at most 255 octets", "check the value against its source, or use - for no salt")
+		return p.fail(tok, 0, "hex", fieldValue(t, k, text)+" must be a hex string of at most 255 bytes", "check that the value was copied correctly, or use - for no salt")
 	}
 	p.data = append(append(p.data, byte(len(salt))), salt...)
 	return true
 }
 
-// hashField reads an NSEC3 hash and prefixes its length (RFC 5155 3.3).
+// hashField parses an NSEC3 hash and appends it with a length prefix (RFC 5155 3.3).
 func (p *parser) hashField(t wire.Type, k, at int) bool {
 	tok := &p.lx.toks[at]
 	text := p.text(tok)
@@ -145,7 +145,7 @@ func (p *parser) hashField(t wire.Type, k, at int) bool {
 	p.data = data
 	n := len(p.data) - start - 1
 	if err != nil || tok.quoted || n == 0 || n > 255 {
-		return p.fail(tok, 0, "base32", fieldValue(t, k, text)+" is not valid base32hex (RFC 4648 7)", "check the value against its source")
+		return p.fail(tok, 0, "base32", fieldValue(t, k, text)+" is not valid base32hex (RFC 4648 7)", "check that the value was copied correctly")
 	}
 	p.data[start] = byte(n)
 	return true
@@ -187,8 +187,8 @@ func (p *parser) base64Fault(t wire.Type, k, at int, err error) {
 	p.fail(tok, min(offset, int(tok.end-tok.start)), "base64", fieldText(t, k)+" has invalid base64 at this position", "copy the whole value, including any trailing = signs")
 }
 
-// bitmapField packs the remaining tokens, in any order, into a type bitmap: RFC 4034 4.1.2, or RFC
-// 2535 5.2 for NXT (kind M).
+// bitmapField encodes the remaining tokens as a type bitmap (RFC 4034 4.1.2). The types may be in
+// any order. Field kind M selects the NXT format (RFC 2535 5.2).
 func (p *parser) bitmapField(kind byte, at int) bool {
 	var room [64]wire.Type
 	types := room[:0]
@@ -199,7 +199,7 @@ func (p *parser) bitmapField(kind byte, at int) bool {
 			return p.fail(tok, 0, "type", quote(p.text(tok))+" is not a record type", "use a type name such as AAAA, or TYPE followed by the type number (RFC 3597)")
 		}
 		if kind == 'M' && typ > 127 {
-			return p.fail(tok, 0, "type", "NXT cannot list "+quote(p.text(tok)), "list types up to 127 (RFC 2535 5.2)")
+			return p.fail(tok, 0, "type", "an NXT record cannot list type "+quote(p.text(tok)), "use only type numbers up to 127 (RFC 2535 5.2)")
 		}
 		types = append(types, typ)
 	}
@@ -211,7 +211,7 @@ func (p *parser) bitmapField(kind byte, at int) bool {
 	return true
 }
 
-// appendBitmap packs sorted types.
+// appendBitmap appends the type bitmap for types, which must be sorted.
 func appendBitmap(dst []byte, types []wire.Type) []byte {
 	window, length := -1, 0 // the current window and the offset of its length octet
 	for _, t := range types {

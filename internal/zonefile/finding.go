@@ -65,7 +65,7 @@ func (f Finding) String() string {
 // Error returns the same text as String, so that a Finding can be used as an error.
 func (f Finding) Error() string { return f.String() }
 
-// ErrStop is returned by the callback to stop Parse, which then returns it too.
+// ErrStop can be returned by the record callback to stop parsing. Parse then returns ErrStop.
 var ErrStop = errors.New("zonefile: stopped by the callback")
 
 // Options configures Parse.
@@ -73,8 +73,8 @@ type Options struct {
 	// File is the name shown in messages; relative names in $INCLUDE are
 	// resolved against its directory.
 	File string
-	// Origin is the initial origin, in wire form and lower case. Without one
-	// the first relative name before a $ORIGIN is an error.
+	// Origin is the initial origin, in lower-case wire form. If it is nil, a relative name before
+	// the first $ORIGIN is an error.
 	Origin []byte
 	// Open opens the file of an $INCLUDE. A relative name has already been resolved against the
 	// directory of the including file. The caller is responsible for confining access (os.Root). If
@@ -84,16 +84,16 @@ type Options struct {
 	// counts as recordSize plus its data. Exceeding the limit stops parsing with a finding. Zero
 	// means no limit.
 	MaxSize int64
-	// Strings, if not nil, gives the callback the positions of the current record's text.
+	// Strings, if not nil, lets the callback map the current TXT record's text to file positions.
 	Strings *Strings
 }
 
 // Stats summarises a call to Parse.
 type Stats struct {
-	Records  int      // passed to the callback
+	Records  int      // records passed to the callback
 	Errors   int      // findings of severity Error
 	Warnings int      // findings of severity Warning, including unreported ones
-	Bytes    int64    // total of all files
+	Bytes    int64    // bytes read from all files
 	Files    []string // included files, in the order opened, as passed to Options.Open
 	Stopped  bool     // parsing stopped before the end of the file
 }
@@ -101,11 +101,11 @@ type Stats struct {
 const (
 	// recordSize is the approximate memory overhead of a record in a zone, in octets.
 	recordSize = 100
-	// includeSize is the size charged per $INCLUDE. It bounds repeated includes of files without
-	// records.
+	// includeSize is how many bytes each $INCLUDE counts towards MaxSize, so that even an empty
+	// file can't be included without limit.
 	includeSize = 64 << 10
 )
 
-// maxFindings is the number of errors that stops parsing, and the limit on reported warnings. A
-// file with more is either not a master file or repeats one mistake.
+// maxFindings is the number of errors after which parsing stops, and the maximum number of warnings
+// reported. A file that reaches it is either not a master file or repeats one mistake.
 const maxFindings = 1000

@@ -76,7 +76,7 @@ func (p *parser) generateRange(t *token) (first, last, step int, ok bool) {
 	return 0, 0, 0, false
 }
 
-// template is the text of a $GENERATE, split at each iterator.
+// template is the text of a $GENERATE directive, split at each $ substitution.
 type template []piece
 
 // piece is literal text, followed by the iterator if base is set.
@@ -90,8 +90,8 @@ type piece struct {
 // template parses the fields after the range.
 func (p *parser) template(toks []token) (template, bool) {
 	var out template
-	// BIND expects the data as one field, so multi-field data is quoted there. Data given as
-	// several fields is used unchanged.
+	// BIND expects the RDATA as a single token, so RDATA with several fields is quoted and must be
+	// unquoted here. RDATA given as several tokens is used unchanged.
 	bare := -1
 	if last := len(toks) - 1; toks[last].quoted && p.dataAt(toks) == last {
 		bare = last
@@ -134,12 +134,11 @@ func (p *parser) dataAt(toks []token) int {
 	return len(toks)
 }
 
-// unescapeQuotes unescapes the quotes inside a quoted field.
 func unescapeQuotes(b []byte) []byte {
 	return bytes.ReplaceAll(b, []byte(`\"`), []byte(`"`))
 }
 
-// pieces splits one field at its iterators.
+// pieces splits one field at its $ substitutions.
 func (p *parser) pieces(out template, t *token, text []byte) (template, bool) {
 	from := 0
 	for i := 0; i < len(text); i++ {
@@ -154,7 +153,7 @@ func (p *parser) pieces(out template, t *token, text []byte) (template, bool) {
 		default:
 			q, n, ok := iterator(text[i:])
 			if !ok {
-				return nil, p.fail(t, i, "generate", quote(text[i:])+" is not a valid iterator", "use $, or ${offset,width,base} with a base of d, o, x, X, n or N and a width of at most 255")
+				return nil, p.fail(t, i, "generate", quote(text[i:])+" is not a valid $ substitution", "use $, or ${offset,width,base} with a base of d, o, x, X, n or N and a width of at most 255")
 			}
 			q.text = bytes.Clone(text[from:i])
 			out = append(out, q)

@@ -15,7 +15,7 @@ func (p *parser) isGeneric(t *token) bool {
 // RDATA must be valid for it.
 func (p *parser) generic(t wire.Type, first int) bool {
 	toks := p.lx.toks
-	const remedy = `expected \# <length in octets> <hex data> (RFC 3597 5)`
+	const remedy = `expected \# <length in bytes> <hex data> (RFC 3597 5)`
 	if first+1 == len(toks) {
 		return p.fail(&toks[first], 0, "generic", `missing length after \#`, remedy)
 	}
@@ -34,7 +34,7 @@ func (p *parser) generic(t wire.Type, first int) bool {
 		}
 	}
 	if len(p.scratch) != int(length)*2 {
-		return p.fail(&toks[first+1], 0, "generic", "the data is declared as "+itoa(int(length))+" octets, but has "+itoa(len(p.scratch))+" hexadecimal digits", remedy)
+		return p.fail(&toks[first+1], 0, "generic", "the declared length is "+itoa(int(length))+" bytes, but the data has "+itoa(len(p.scratch))+" hexadecimal digits", remedy)
 	}
 	// The digits were validated above.
 	p.data, _ = hex.AppendDecode(p.data, p.scratch)
@@ -42,7 +42,8 @@ func (p *parser) generic(t wire.Type, first int) bool {
 		return p.fail(&toks[first], 0, "generic", "the data is not valid for type "+wire.TypeString(t), "correct it, or use the standard syntax for this type")
 	}
 	if t == wire.TypeSVCB || t == wire.TypeHTTPS {
-		// Only warn: transferred records are exported in this form and must load again.
+		// This is only a warning, because transferred records are exported in generic form and the
+		// export must be loadable.
 		if message, remedy := checkService(p.data); message != "" {
 			p.warn(&toks[first], "service", message, remedy)
 		}

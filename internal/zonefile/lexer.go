@@ -10,10 +10,10 @@ import (
 const (
 	firstBuffer = 8 << 10
 	usualBuffer = 256 << 10
-	maxEntry    = 1 << 20 // the longest entry, and so the largest buffer
+	maxEntry    = 1 << 20 // maximum entry size, and therefore maximum buffer size
 )
 
-// Classes of octets outside quotes.
+// Character classes for unquoted text.
 const (
 	plainByte = iota
 	spaceByte
@@ -27,8 +27,8 @@ const (
 	controlByte
 )
 
-// classes maps each octet to its class (RFC 1035 5.1). Octets over 127 are plain, so UTF-8 passes
-// through unchanged. The table is read-only.
+// classes maps each octet to its character class (RFC 1035 5.1). Octets above 127 have no special
+// meaning, so UTF-8 passes through unchanged. The table is read-only.
 var classes = func() (t [256]uint8) {
 	for i := range 0x20 {
 		t[i] = controlByte
@@ -47,14 +47,14 @@ var classes = func() (t [256]uint8) {
 type token struct {
 	start, end int32 // the text, without its quotes
 	line       int32 // line offset within the entry
-	column     int32 // 1-based column of start or of the opening quote
+	column     int32 // 1-based column of the first character or the opening quote
 	quoted     bool
 	glued      bool // directly follows the previous token
 	escaped    bool // has a backslash
 }
 
-// lexError is a lexical error. Only the first in an entry is kept, except that an unclosed
-// parenthesis takes priority because it explains the others.
+// lexError is a lexical error. Only the first error in an entry is kept, except that an unclosed
+// parenthesis takes priority as the likely cause of the others.
 type lexError struct {
 	rule         string // empty if there is no error
 	line, column int
@@ -75,7 +75,7 @@ type lexer struct {
 	toks  []token
 	entry int  // line number where the entry starts
 	blank bool // the entry is indented, so it inherits the owner
-	cut   int  // number of tokens before a comment that looks like truncated text, or 0
+	cut   int  // number of tokens before a ";" that seems to truncate the text, or 0
 	bad   lexError
 }
 
@@ -145,14 +145,14 @@ func (l *lexer) fill() {
 	}
 }
 
-// Results of scan.
+// Return values of lexer.scan.
 const (
 	scanDone = iota
 	scanMore // the buffer ends within the entry
 	scanEnd  // end of file
 )
 
-// scanner is the state of scan within an entry.
+// scanner tracks the lexer's progress within one entry.
 type scanner struct {
 	at        int // offset into the buffer
 	line      int // line offset from l.line
@@ -222,7 +222,7 @@ func (l *lexer) finish(s *scanner) {
 	l.pos, l.line = s.at, l.line+s.line
 }
 
-// special handles the less common octets. It returns false if it needs more input.
+// special handles the less common character classes. It returns false if it needs more input.
 func (l *lexer) special(s *scanner, buf []byte) bool {
 	c := buf[s.at]
 	switch classes[c] {
@@ -264,9 +264,9 @@ func (l *lexer) special(s *scanner, buf []byte) bool {
 	return true
 }
 
-// truncatesText reports whether a comment looks like an accidentally cut-off part of the record, as in an
-// unquoted "v=DMARC1; p=none". Such a comment starts with "key=", and either directly follows the
-// last token or follows an unquoted key=value token.
+// truncatesText reports whether a comment was probably meant as record data, as in an unquoted
+// "v=DMARC1; p=none". Such a comment starts with "key=", and either directly follows the last token
+// or follows an unquoted key=value token.
 func (l *lexer) truncatesText(s *scanner, comment []byte) bool {
 	key, _, tag := bytes.Cut(bytes.TrimLeft(comment, " \t"), []byte("="))
 	last := &l.toks[len(l.toks)-1]
@@ -318,8 +318,8 @@ func escapable(c byte) bool {
 	return true
 }
 
-// quoted scans a quoted token. As in BIND, the quote must be closed on the same line, so that a
-// forgotten one cannot swallow the rest of the file.
+// quoted scans a quoted token. As in BIND, the string must end on the same line, so that a missing
+// quote cannot swallow the rest of the file.
 func (l *lexer) quoted(s *scanner, buf []byte) bool {
 	open := s.at
 	escaped := false

@@ -17,8 +17,7 @@ const (
 
 const locForm = `expected latitude (degrees, minutes, seconds, N or S), longitude (likewise, E or W), altitude, and optional size and precisions, such as: 51 30 26 N 0 7 39 W 15m 20m 10m 10m`
 
-// location reads a LOC record (RFC 1876 3). Minutes, seconds, size and
-// precisions can be left out.
+// location parses a LOC record (RFC 1876 3). Minutes, seconds, size and precisions are optional.
 func (p *parser) location(at int) bool {
 	latitude, at, ok := p.angle(at, 90, 'N', 'S')
 	if !ok {
@@ -43,7 +42,8 @@ func (p *parser) location(at int) bool {
 		altitude = locAltitude - cm
 	}
 	at++
-	// RFC 1876 3: 1 m, 10000 m and 10 m are the defaults.
+	// The defaults are 1 m for size, 10000 m for horizontal and 10 m for vertical precision (RFC
+	// 1876 3).
 	sizes := [3]byte{0x12, 0x16, 0x13}
 	for i := 0; i < 3 && at < len(p.lx.toks); i, at = i+1, at+1 {
 		tok := &p.lx.toks[at]

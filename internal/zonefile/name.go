@@ -29,7 +29,7 @@ const (
 	faultEmptyName
 )
 
-// rule returns the stable ID of a fault.
+// rule returns the Finding.Rule for this error.
 func (f nameFault) rule() string {
 	return [...]string{"", "label-empty", "label-length", "name-length", "escape", "origin-missing", "name-empty"}[f]
 }
@@ -39,9 +39,9 @@ func (f nameFault) text() (message, remedy string) {
 	case faultEmptyLabel:
 		return "has an empty label (two dots in a row, or a leading dot)", "remove a dot"
 	case faultLongLabel:
-		return "has a label longer than 63 octets", "shorten it (RFC 1035 2.3.4)"
+		return "has a label longer than 63 bytes", "shorten it (RFC 1035 2.3.4)"
 	case faultLongName:
-		return "is longer than 255 octets, including the origin", "shorten it (RFC 1035 2.3.4)"
+		return "is longer than 255 bytes, including the origin", "shorten it (RFC 1035 2.3.4)"
 	case faultEscape:
 		return "has an invalid escape sequence", `use \DDD with three digits from 000 to 255, or \X for a character that is not a digit`
 	case faultNoOrigin:
@@ -50,9 +50,9 @@ func (f nameFault) text() (message, remedy string) {
 	return "is empty", "use a name, or @ for the origin"
 }
 
-// appendName converts a name from presentation form (RFC 1035 5.1) to wire form and appends it,
-// adding origin if it is relative. fold is applied to text but not to origin. On failure, at is the
-// offset of the fault in text.
+// appendName converts a name from presentation form (RFC 1035 5.1) to wire form and appends it to
+// dst, followed by origin if the name is relative. The case-folding table is applied to text but
+// not to origin. On failure, at is the offset of the error in text.
 func appendName(dst, text, origin []byte, fold *[256]byte) (out []byte, f nameFault, at int) {
 	start := len(dst)
 	switch {
@@ -100,7 +100,7 @@ func appendName(dst, text, origin []byte, fold *[256]byte) (out []byte, f nameFa
 	return endName(dst, start, label, labelAt, origin)
 }
 
-// endName closes the last label of a name, or completes the name with origin.
+// endName finishes the last label of a name and appends origin if the name is relative.
 func endName(dst []byte, start, label, labelAt int, origin []byte) (out []byte, f nameFault, at int) {
 	n := len(dst) - label - 1
 	if n == 0 { // text ended with a dot, so the root label is already in place
@@ -156,7 +156,7 @@ func ParseNameLower(text string, origin []byte) ([]byte, error) {
 
 func parseName(text string, origin []byte, fold *[256]byte) ([]byte, error) {
 	for i := 0; i < len(text); i++ {
-		// These octets would end the name in a file, so reject them here too.
+		// These characters are delimiters in a zone file, so they must be escaped here too.
 		switch classes[text[i]] {
 		case plainByte:
 		case escapeByte:

@@ -74,18 +74,18 @@ func TestLimits(t *testing.T) {
 		t.Error(len(out), stats, err)
 	}
 	out, stats, err = read(t, strings.NewReader("a. 1 A 192.0.2.1\nb. 1 A 192.0.2.1\nc. 1 A 192.0.2.1\n"), Options{MaxSize: 250})
-	if stats.Records != 2 || err != nil || len(out) != 3 || out[2] != "z:3:1: the file expands to more than 0 MiB, counting included and generated records, so parsing stopped; raise \"limits.zone-file\" in the configuration, or split the zone" {
+	if stats.Records != 2 || err != nil || len(out) != 3 || out[2] != "z:3:1: parsing stopped: the file exceeds 0 MiB after expanding $INCLUDE and $GENERATE; raise \"limits.zone-file\" in the configuration, or split the zone" {
 		t.Error(stats, err, out)
 	}
 	// A record too large for a transfer would stop secondaries from receiving the zone.
 	txt := strings.Repeat(` "`+strings.Repeat("x", 255)+`"`, 256)
 	out, _, _ = read(t, strings.NewReader("a. 1 TXT "+txt+"\nb. 1 A 192.0.2.1\n"), Options{})
-	if len(out) != 2 || !strings.Contains(out[0], "exceed 64000 octets") {
+	if len(out) != 2 || !strings.Contains(out[0], "exceed 64000 bytes") {
 		t.Error(out)
 	}
 	key := strings.Repeat("AAAA", 22000)
 	out, _, _ = read(t, strings.NewReader("a. 1 DNSKEY 256 3 8 "+key+"\n"), Options{})
-	if len(out) != 1 || !strings.HasPrefix(out[0], "z:1:13: the DNSKEY record data is too long (66004 octets)") {
+	if len(out) != 1 || !strings.HasPrefix(out[0], "z:1:13: the DNSKEY record data is too long (66004 bytes)") {
 		t.Error(out)
 	}
 }
@@ -96,7 +96,7 @@ func TestLongEntries(t *testing.T) {
 	for name, c := range map[string]struct{ text, want string }{
 		"line":        {"a. 1 TXT " + strings.Repeat("x", 2*maxEntry) + "\n" + next, "z:1:1: the entry is longer than 1 MiB; split it into smaller records"},
 		"quote":       {"a. 1 TXT \"" + strings.Repeat("x", 2*maxEntry) + "\"\n" + next, "z:1:1: the entry is longer than 1 MiB; split it into smaller records"},
-		"parenthesis": {"\na. 1 TXT (\n" + fill + next, "z:2:10: this parenthesis is not closed; add ) at the end of the record"},
+		"parenthesis": {"\na. 1 TXT (\n" + fill + next, "z:2:10: unclosed parenthesis; add ) at the end of the record"},
 		"comment":     {";" + strings.Repeat("x", 2*maxEntry) + "\n" + next, "z:1:1: the entry is longer than 1 MiB; split it into smaller records"},
 	} {
 		out, stats, err := read(t, strings.NewReader(c.text), Options{})
@@ -210,7 +210,7 @@ func (badCloser) Close() error { return fs.ErrClosed }
 
 func TestInclude(t *testing.T) {
 	out, _, err := read(t, strings.NewReader("$INCLUDE x\na. 1 A 192.0.2.1\n"), Options{})
-	if err != nil || len(out) != 2 || out[0] != "z:1:10: $INCLUDE is not allowed here; put the records into this file" {
+	if err != nil || len(out) != 2 || out[0] != "z:1:10: $INCLUDE is not allowed here; copy the included records into this file" {
 		t.Error(out, err)
 	}
 	files := fstest.MapFS{}

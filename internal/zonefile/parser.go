@@ -38,7 +38,7 @@ type parser struct {
 type source struct {
 	lx          *lexer
 	file        string
-	origin      []byte // as written
+	origin      []byte // with its original case
 	originLower []byte
 	owner       []byte // owner of the previous record, in lower case
 	ownerState  ownerState
@@ -99,7 +99,6 @@ func (p *parser) run() {
 	}
 }
 
-// handleBOM handles a byte order mark at the start of the file.
 func (p *parser) handleBOM() {
 	l := p.lx
 	l.fill()
@@ -108,13 +107,13 @@ func (p *parser) handleBOM() {
 	case bytes.HasPrefix(head, []byte("\xef\xbb\xbf")):
 		p.addFinding(Finding{
 			Pos: Pos{p.file, 1, 1}, Severity: Warning, Rule: "byte-order-mark",
-			Message: "the file begins with a byte order mark, which is skipped", Remedy: "save it as UTF-8 without a BOM",
+			Message: "the file begins with a byte order mark, which is skipped", Remedy: "save the file as UTF-8 without a BOM",
 		})
 		l.pos = 3
 	case bytes.HasPrefix(head, []byte("\xff\xfe")), bytes.HasPrefix(head, []byte("\xfe\xff")):
 		p.addFinding(Finding{
 			Pos: Pos{p.file, 1, 1}, Rule: "byte-order-mark",
-			Message: "the file is in UTF-16, which is not supported", Remedy: "save it as UTF-8 or ASCII",
+			Message: "the file is in UTF-16, which is not supported", Remedy: "save the file as UTF-8 or ASCII",
 		})
 		l.pos, l.end, l.eof = 0, 0, true
 	}
@@ -140,13 +139,13 @@ func (p *parser) badEntry() {
 func (b lexError) describe() (message, remedy string) {
 	switch b.rule {
 	case "parenthesis-open":
-		return "this parenthesis is not closed", "add ) at the end of the record"
+		return "unclosed parenthesis", "add ) at the end of the record"
 	case "parenthesis-extra":
 		return "unmatched closing parenthesis", "remove it, or add the opening parenthesis"
 	case "quote-open":
 		return "unterminated quoted string", `add the closing quote on the same line, or use one quoted string per line (RFC 1035 5.1)`
 	case "escape":
-		return "this backslash has no character to escape", `remove it, or use \092 for a backslash`
+		return "incomplete escape sequence", `remove the backslash, or use \092 for a literal one`
 	case "bare-cr":
 		return "unexpected carriage return within the line", "use LF or CRLF line endings"
 	case "entry-length":
@@ -155,8 +154,8 @@ func (b lexError) describe() (message, remedy string) {
 	return "unexpected control character with code " + itoa(int(b.octet)), "remove it, or escape it as \\DDD; check that this is a text file"
 }
 
-// entry reads a record: [owner] [TTL] [class] type RDATA, TTL and class in
-// either order (RFC 1035 5.1).
+// entry parses a record: [owner] [TTL] [class] type RDATA. The TTL and class may appear in either
+// order (RFC 1035 5.1).
 func (p *parser) entry() {
 	toks := p.lx.toks
 	i := 0
@@ -200,7 +199,7 @@ func (p *parser) entry() {
 	p.fail(last, int(last.end-last.start), "type-missing", "the entry has no record type", "expected owner, TTL, class, type and data, such as: www 300 IN A 192.0.2.1")
 }
 
-// setOwner reads an owner and keeps it for the records that inherit it.
+// setOwner parses an owner name and saves it for subsequent records to inherit.
 func (p *parser) setOwner(t *token) bool {
 	p.ownerState, p.newOrigin = invalidOwner, false
 	if t.quoted {
@@ -236,14 +235,15 @@ type ttlField struct {
 	value uint32 // seconds
 }
 
-// readTTL reads a TTL before the type, where any word that starts with a digit must be a TTL.
+// readTTL parses a record's TTL field. Before the type, any token that starts with a digit must be
+// a TTL.
 func (p *parser) readTTL(t *token, ttl *ttlField) bool {
 	v, ok := p.ttl(t)
 	*ttl = ttlField{ok, v}
 	return ok
 }
 
-// ttl reads a TTL, in seconds.
+// ttl parses a TTL and returns it in seconds.
 func (p *parser) ttl(t *token) (uint32, bool) {
 	text := p.text(t)
 	v, ok, tooLarge := parseDuration(text)
@@ -279,9 +279,9 @@ func (p *parser) recordType(t *token) (wire.Type, bool) {
 	case !ok && text[0] == '$':
 		p.fail(t, 0, "type", quote(text)+" is not a record type", "if this is a directive, remove the indentation")
 	case !ok && isDigit(text[0]):
-		p.fail(t, 0, "type", "found a second TTL, "+quote(text)+", where a record type is expected", "remove one of the two")
+		p.fail(t, 0, "type", "found a second TTL, "+quote(text)+", where a record type is expected", "remove one of the TTLs")
 	case !ok:
-		p.fail(t, 0, "type", quote(text)+" is not a record type", "correct it, or use TYPE followed by the type number (RFC 3597)")
+		p.fail(t, 0, "type", quote(text)+" is not a record type", "check the spelling, or use TYPE followed by the type number (RFC 3597)")
 	case wire.MetaType(typ):
 		// RFC 6895 3.1: QTYPEs and meta-TYPEs are only valid in messages.
 		p.fail(t, 0, "type-meta", "the type "+quote(text)+" is only valid in DNS messages, not in zones", "remove the record")
@@ -300,7 +300,7 @@ func (p *parser) record(typ wire.Type, ttl ttlField, first int) {
 		return
 	}
 	if len(p.data) > wire.MaxData {
-		p.fail(&p.lx.toks[first], 0, "rdata-length", "the "+wire.TypeString(typ)+" record data is too long ("+itoa(len(p.data))+" octets)", "shorten it to at most "+itoa(wire.MaxData)+" octets so that it fits in a zone transfer")
+		p.fail(&p.lx.toks[first], 0, "rdata-length", "the "+wire.TypeString(typ)+" record data is too long ("+itoa(len(p.data))+" bytes)", "shorten it to at most "+itoa(wire.MaxData)+" bytes so that it fits in a zone transfer")
 		return
 	}
 	seconds, ok := p.effectiveTTL(typ, ttl, first-1)
@@ -334,7 +334,7 @@ func (p *parser) effectiveTTL(typ wire.Type, ttl ttlField, at int) (uint32, bool
 		// RFC 2308 4: $TTL takes precedence over the last explicit TTL.
 		return p.defaultTTL, true
 	case p.haveLastTTL:
-		// RFC 1035 5.1: an omitted TTL is the last one stated.
+		// RFC 1035 5.1: an omitted TTL defaults to the last explicit TTL.
 		return p.lastTTL, true
 	}
 	t := &p.lx.toks[at]
@@ -373,13 +373,13 @@ func (p *parser) emit(typ wire.Type, ttl uint32) {
 	p.addFinding(asFinding(err, pos))
 }
 
-// charge adds to the expanded size and stops parsing if it exceeds MaxSize.
+// charge counts octets towards MaxSize and stops parsing if the limit is exceeded.
 func (p *parser) charge(t *token, octets int64) bool {
 	p.size += octets
 	if p.o.MaxSize == 0 || p.size <= p.o.MaxSize {
 		return true
 	}
-	p.fail(t, 0, "size-limit", "the file expands to more than "+itoa(int(p.o.MaxSize>>20))+" MiB, counting included and generated records, so parsing stopped",
+	p.fail(t, 0, "size-limit", "parsing stopped: the file exceeds "+itoa(int(p.o.MaxSize>>20))+" MiB after expanding $INCLUDE and $GENERATE",
 		"raise \"limits.zone-file\" in the configuration, or split the zone")
 	p.done = true
 	return false
@@ -429,7 +429,8 @@ func (p *parser) warn(t *token, rule, message, remedy string) {
 	p.addFinding(Finding{Pos: p.place(t, 0), Severity: Warning, Rule: rule, Message: message, Remedy: remedy})
 }
 
-// nameFault reports an invalid name. The what argument is the subject of the message.
+// nameFault reports an invalid name. The message starts with the what argument, which describes the
+// name.
 func (p *parser) nameFault(t *token, f nameFault, at int, what string) bool {
 	message, remedy := f.text()
 	return p.fail(t, at, f.rule(), what+" "+message, remedy)
@@ -450,6 +451,6 @@ func (p *parser) addFinding(f Finding) {
 	p.report(f)
 	if p.stats.Errors >= maxFindings {
 		p.done = true
-		p.report(Finding{Pos: f.Pos, Rule: "too-many", Message: "parsing stopped after " + itoa(maxFindings) + " errors", Remedy: "fix these first"})
+		p.report(Finding{Pos: f.Pos, Rule: "too-many", Message: "parsing stopped after " + itoa(maxFindings) + " errors", Remedy: "fix the reported errors and try again"})
 	}
 }

@@ -29,7 +29,7 @@ func mnemonic(text []byte, list string) (uint64, bool) {
 	return 0, false
 }
 
-// upTo returns a parser that accepts numbers up to limit and the mnemonics in words.
+// upTo returns a parser that accepts a number up to limit, or a mnemonic from the given list.
 func upTo(limit uint64, words string) func(text []byte) (uint64, bool) {
 	return func(text []byte) (uint64, bool) {
 		if v, ok := number(text, limit); ok {
@@ -154,8 +154,8 @@ func (p *parser) rareField(t wire.Type, kind byte, k, at int) (next int, ok bool
 	return at, true
 }
 
-// appendPrefix appends an item of APL: [!]family:address/prefix (RFC 3123 5). Zero
-// octets at the end of the address are left out (RFC 3123 4).
+// appendPrefix parses and appends an APL item: [!]family:address/prefix (RFC 3123 5). Trailing zero
+// octets of the address are omitted (RFC 3123 4).
 func (p *parser) appendPrefix(text []byte) bool {
 	text, negated := bytes.CutPrefix(text, []byte("!"))
 	family, rest, _ := bytes.Cut(text, []byte(":"))

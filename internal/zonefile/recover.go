@@ -12,15 +12,14 @@ import (
 // the start of an entry.
 func (l *lexer) unclosed(s *scanner) {
 	l.entry = l.line
-	l.toks = l.toks[:0] // skipping invalidates their offsets
+	l.toks = l.toks[:0] // skipping input invalidates the tokens' offsets
 	l.bad = lexError{rule: "parenthesis-open", line: l.line + int(s.opened.line), column: int(s.opened.column), octet: '('}
 	l.pos, l.line = s.openEnd, l.line+int(s.opened.line)
 	l.skipLine()
 	l.recover()
 }
 
-// tooLong ends an entry that exceeds the largest buffer, possibly because of an unclosed
-// parenthesis.
+// tooLong abandons an entry that exceeds maxEntry. The cause may be an unclosed parenthesis.
 func (l *lexer) tooLong(s *scanner) {
 	if s.depth > 0 {
 		l.unclosed(s)
@@ -101,7 +100,7 @@ func looksLikeEntry(line []byte) bool {
 	return false
 }
 
-// field cuts the first word from line.
+// field splits line into its first word and the rest.
 func field(line []byte) (f, rest []byte) {
 	i := 0
 	for i < len(line) && classes[line[i]] == spaceByte {

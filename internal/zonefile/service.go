@@ -10,7 +10,7 @@ import (
 	"geodns/internal/wire"
 )
 
-// The keys of SVCB and HTTPS (RFC 9460 14.3.2, RFC 9461 5, RFC 9540 3).
+// SVCB and HTTPS parameter keys (RFC 9460 14.3.2, RFC 9461 5, RFC 9540 3).
 const (
 	keyMandatory = iota
 	keyALPN
@@ -49,10 +49,10 @@ func (p *parser) serviceField(t wire.Type, at int) bool {
 		if plain {
 			param = append(param, value...)
 		} else if param, ok = appendValue(param, key, value); !ok {
-			return p.fail(tok, 0, "service", quote(text)+" is not a valid value for the key "+string(name), "see RFC 9460 7 for the format")
+			return p.fail(tok, 0, "service", quote(text)+" is not a valid value for key "+string(name), "see RFC 9460 7 for the format")
 		}
 		if len(param) > wire.MaxData {
-			return p.fail(tok, 0, "rdata-length", "the value of the key "+string(name)+" exceeds "+itoa(wire.MaxData)+" octets", "shorten it")
+			return p.fail(tok, 0, "rdata-length", "the value of key "+string(name)+" exceeds "+itoa(wire.MaxData)+" bytes", "shorten it")
 		}
 		binary.BigEndian.PutUint16(param[2:], uint16(len(param)-4))
 		params = append(params, param)
@@ -62,14 +62,15 @@ func (p *parser) serviceField(t wire.Type, at int) bool {
 	if message, remedy := checkService(p.data); message != "" {
 		return p.fail(&toks[first], 0, "service", message, remedy)
 	}
-	// RFC 9461 5: the template must use the variable dns. BIND cannot parse the response otherwise.
+	// RFC 9461 5: the dohpath template must contain the "dns" variable. Otherwise BIND cannot parse
+	// the response.
 	_, keys := wire.Service(p.data)
 	path := wire.ServiceKey(keys, keyDoHPath)
 	if _, variables, _ := bytes.Cut(path, []byte("{")); path != nil && !bytes.Contains(variables, []byte("dns")) {
 		p.warn(&toks[first], "service", "the dohpath template has no \"dns\" variable, so many clients cannot parse this record", "use a template such as /dns-query{?dns}")
 	}
 	if p.data[0] == 0 && p.data[1] == 0 && len(params) > 0 {
-		p.warn(&toks[first], "service", "keys are ignored in an alias record (priority 0)", "remove the keys, or use a priority from 1 to 65535 (RFC 9460 2.4.2)")
+		p.warn(&toks[first], "service", "service parameters are ignored in an alias record (priority 0)", "remove the parameters, or use a priority from 1 to 65535 (RFC 9460 2.4.2)")
 	}
 	return true
 }
@@ -114,7 +115,7 @@ func appendValue(dst []byte, key uint16, value []byte) ([]byte, bool) {
 				}
 				dst = append(dst, a[:]...)
 			default:
-				// RFC 9460 8: in increasing order on the wire.
+				// RFC 9460 8: mandatory keys must be in ascending order on the wire.
 				k, _, ok := serviceKey(item)
 				if !ok {
 					return dst, false
@@ -131,7 +132,7 @@ func appendValue(dst []byte, key uint16, value []byte) ([]byte, bool) {
 	return append(dst, value...), true
 }
 
-// appendProtocols appends a list whose items may contain escaped commas (RFC 9460 A.1).
+// appendProtocols appends an ALPN list, whose items may contain escaped commas (RFC 9460 A.1).
 func appendProtocols(dst, value []byte) ([]byte, bool) {
 	for i := 0; ; i++ {
 		start := len(dst)
@@ -165,12 +166,12 @@ func checkService(data []byte) (message, remedy string) {
 		case key == last:
 			return "a service parameter key appears twice", "remove the duplicate"
 		case key == keyReserved:
-			return "the key 65535 is reserved", "use another key"
+			return "key 65535 is reserved", "use another key"
 		case key == keyNoDefaultALPN && wire.ServiceKey(params, keyALPN) == nil:
 			return "no-default-alpn requires alpn", "add alpn, or remove no-default-alpn (RFC 9460 7.1.1)"
 		case !validValue(key, value):
 			name, _, _ := strings.Cut(strings.Fields(serviceKeys)[key], "=")
-			return "the key " + name + " has an invalid or missing value", "see RFC 9460 7 for the format"
+			return "key " + name + " has an invalid or missing value", "see RFC 9460 7 for the format"
 		}
 		last = key
 	}
@@ -217,7 +218,7 @@ func checkMandatory(list, params []byte) (message, remedy string) {
 		case key == keyMandatory:
 			return `the "mandatory" list must not include itself`, `remove "mandatory" from the list`
 		case key == keyReserved:
-			return `the "mandatory" list contains an invalid key`, "correct its name"
+			return `the "mandatory" list contains an invalid key`, "correct the key name"
 		case key <= last:
 			return `the "mandatory" list contains a duplicate key`, "list each key once"
 		case wire.ServiceKey(params, uint16(key)) == nil:

@@ -9,7 +9,7 @@ import (
 	"github.com/miekg/dns"
 )
 
-// rdata reads the RDATA into p.data, starting at token first.
+// rdata parses the RDATA into p.data. first is the index of its first token.
 func (p *parser) rdata(t wire.Type, first int) bool {
 	toks := p.lx.toks
 	// RFC 3123 4: APL is the only type whose text form may be empty.
@@ -51,7 +51,7 @@ func expected(t wire.Type) string {
 	return "see the type's RFC for the required fields"
 }
 
-// fields reads the fields of a record. kinds comes from wire.Layout.
+// fields parses a record's RDATA fields according to kinds, the type's wire.Layout.
 func (p *parser) fields(t wire.Type, kinds string, at int) bool {
 	toks := p.lx.toks
 	for k := range len(kinds) {
@@ -151,7 +151,7 @@ func (p *parser) unquoted(t wire.Type, k, at int) bool {
 	return true
 }
 
-// nameField reads a name; its case is kept (RFC 4343 4.1, RFC 6840 5.1).
+// nameField parses a domain name, preserving its case (RFC 4343 4.1, RFC 6840 5.1).
 func (p *parser) nameField(t wire.Type, k, at int) bool {
 	tok := &p.lx.toks[at]
 	if tok.quoted {
@@ -165,8 +165,8 @@ func (p *parser) nameField(t wire.Type, k, at int) bool {
 	return true
 }
 
-// numbers describes the field kinds that are one word in text and a number of wire.FixedLen octets
-// on the wire. Each has a parser and a description for error messages.
+// numbers describes the numeric field kinds, each of which is a single token encoded in
+// wire.FixedLen octets. An entry has a parser and a description for error messages.
 var numbers = [...]struct {
 	read func(text []byte) (uint64, bool)
 	want string
@@ -187,7 +187,7 @@ var numbers = [...]struct {
 	'Y': {upTo(255, "notify=1"), "a number from 0 to 255, or NOTIFY"},
 }
 
-// numberField reads a field of a kind listed in numbers.
+// numberField parses a numeric field using the numbers table.
 func (p *parser) numberField(t wire.Type, kind byte, k, at int) bool {
 	if !p.unquoted(t, k, at) {
 		return false
@@ -203,7 +203,7 @@ func (p *parser) numberField(t wire.Type, kind byte, k, at int) bool {
 	return true
 }
 
-// algorithm reads a DNSSEC algorithm.
+// algorithm parses a DNSSEC algorithm number or mnemonic.
 func algorithm(text []byte) (uint64, bool) {
 	if isDigit(text[0]) {
 		return number(text, 255)
@@ -232,7 +232,7 @@ func (p *parser) digestLength(t wire.Type, at int) bool {
 	if kind == 0 || kind > len(octets) || got == octets[kind-1] {
 		return true
 	}
-	message := fieldText(t, len(wire.Layout(t))-1) + " has " + itoa(got) + " octets, but type " + itoa(kind) + " requires " + itoa(octets[kind-1])
+	message := fieldText(t, len(wire.Layout(t))-1) + " is " + itoa(got) + " bytes long, but type " + itoa(kind) + " requires " + itoa(octets[kind-1])
 	if from == 3 {
 		return p.fail(&p.lx.toks[at], 0, "digest-length", message, "copy the whole value")
 	}

@@ -12,8 +12,8 @@ import (
 )
 
 // AppendRR appends a record as one master file line without the newline: owner, TTL in seconds, IN,
-// type and data, with absolute names. Parsing the line yields the same record. Data without a text
-// form that round-trips is written in generic form (RFC 3597 5).
+// type and data, with absolute names. Parsing the line yields the same record. If the type-specific
+// form would not round-trip, the data is written in generic form (RFC 3597 5).
 func AppendRR(dst []byte, rr *wire.RR) []byte {
 	dst = wire.AppendNameText(dst, rr.Owner)
 	dst = append(dst, '\t')
@@ -58,7 +58,7 @@ func presentationForm(rr *wire.RR) (text string, ok bool) {
 	return text, readsAs(rr, text)
 }
 
-// readsAs reports whether Parse reads text as the data of rr.
+// readsAs reports whether parsing text yields rr's RDATA.
 func readsAs(rr *wire.RR, text string) bool {
 	line := ". 0 IN " + wire.TypeString(rr.Type) + " " + text
 	same := false

@@ -118,7 +118,7 @@ func ipv4(b []byte) (a [4]byte, ok bool) {
 	return a, true
 }
 
-// ipv6 parses an address without a zone (RFC 4291 2.2).
+// ipv6 parses an IPv6 address (RFC 4291 2.2). Zone identifiers such as %eth0 are not accepted.
 func ipv6(b []byte) (a [16]byte, ok bool) {
 	gap, n := -1, 0 // offset of "::" and number of octets parsed
 	if len(b) >= 2 && b[0] == ':' && b[1] == ':' {

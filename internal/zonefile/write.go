@@ -18,8 +18,8 @@ type Writer struct {
 	line   []byte
 }
 
-// NewWriter starts a file with an origin in wire form and a default TTL in seconds. A non-empty
-// comment becomes the first line.
+// NewWriter returns a Writer for a file with the given origin (in wire form) and default TTL (in
+// seconds). A non-empty comment becomes the first line.
 func NewWriter(w io.Writer, origin []byte, ttl uint32, comment string) *Writer {
 	f := &Writer{out: bufio.NewWriterSize(w, 64<<10), origin: origin, ttl: ttl}
 	if comment != "" {
@@ -63,5 +63,5 @@ func (f *Writer) appendOwner(dst, name []byte) []byte {
 		return wire.AppendNameText(dst, name)
 	}
 	dst = wire.AppendNameText(dst, append(append(make([]byte, 0, rel+1), name[:rel]...), 0))
-	return dst[:len(dst)-1] // without the dot that would make it absolute
+	return dst[:len(dst)-1] // drop the trailing dot to keep the name relative
 }
