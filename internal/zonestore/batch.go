@@ -10,8 +10,8 @@ import (
 	bolterrors "go.etcd.io/bbolt/errors"
 )
 
-// Requests that arrive during a transaction share the next one, because syncing many changes to
-// disk takes as long as syncing one.
+// Requests that arrive during a transaction are batched into the next transaction, because syncing
+// many changes to disk takes no longer than syncing one.
 
 // maxBatch limits the total size of the requests in one transaction, in octets.
 const maxBatch = 8 << 20
@@ -21,7 +21,7 @@ type request struct {
 	// do may be called more than once. It must finish all reads and checks before its first write,
 	// so that an error leaves the transaction unchanged.
 	do   func(*batch) error
-	size int // approximate, in octets
+	size int // approximate size in bytes
 	err  error
 	// wake receives true if this request must run the next transaction, or false once it is done.
 	wake chan bool
@@ -57,8 +57,8 @@ func (c *commits) pass() {
 	}
 }
 
-// commit runs do in a transaction shared with other requests, and returns once that transaction is
-// on disk.
+// commit runs the given function in a transaction shared with other requests, and returns once that
+// transaction is on disk.
 func (s *Store) commit(size int, do func(*batch) error) error {
 	r := &request{do: do, size: size, wake: make(chan bool, 1)}
 	c := &s.commits
@@ -128,14 +128,14 @@ func (s *Store) transact(list []*request) (dead []uint64, err error) {
 type batch struct {
 	s         *Store
 	tx        *bolt.Tx
-	heads     map[string]*head // modified heads
+	heads     map[string]*head // modified zone heads, by apex
 	dead      []uint64
 	zoneDelta int    // change in the number of zones
 	notes     []byte // lines for the serials file
-	err       error  // the first error of the transaction itself
+	err       error  // the first database error, which fails the whole transaction
 }
 
-// head returns a copy of a zone's head.
+// head returns a copy of a zone's root entry.
 func (b *batch) head(apex []byte) (head, error) {
 	if h := b.heads[string(apex)]; h != nil {
 		return *h, nil
@@ -161,8 +161,8 @@ func (b *batch) headOrNew(apex []byte) (head, error) {
 
 func (b *batch) setHead(apex []byte, h *head) { b.heads[string(apex)] = h }
 
-// put writes a blob after filling in its checksum, for which the first sealSize octets must be
-// reserved.
+// put fills in a blob's checksum and writes the blob. The caller must reserve the first sealSize
+// bytes for the checksum.
 func (b *batch) put(bucket string, key, blob []byte) {
 	if b.err != nil {
 		return
@@ -214,8 +214,8 @@ func (b *batch) hasZone(apex []byte) bool {
 	return in != nil && in.Get(apex) != nil
 }
 
-// A zone's contents and changes are stored under generations, which are numbers that are never
-// reused. Keys are big-endian: (generation, blob number) for contents, and (generation, change
+// A zone's snapshots and journal are each stored under a generation: a unique ID that is never
+// reused. Keys are big-endian: (generation, blob number) for snapshots, and (generation, change
 // number, blob number) for changes.
 
 func contentKey(gen uint64, blob uint32) []byte {
@@ -232,7 +232,7 @@ func changeKey(gen, n uint64, blob uint32) []byte {
 type generations struct {
 	mu   sync.Mutex
 	last uint64         // most recently assigned generation
-	held map[uint64]int // number of readers
+	held map[uint64]int // number of readers, by generation
 	dead map[uint64]bool
 }
 
@@ -244,9 +244,11 @@ func (s *Store) newGeneration() uint64 {
 	return g.last
 }
 
-// hold reads a zone's head and protects its generations from being dropped until release.
+// hold reads a zone's head and keeps the data that it references from being deleted until release
+// is called.
 func (s *Store) hold(apex []byte) (*head, error) {
-	// The lock stops retire from dropping a generation between reading the head and holding it.
+	// Without the lock, retire could delete a generation after the head is read but before the
+	// reader is counted.
 	s.gens.mu.Lock()
 	defer s.gens.mu.Unlock()
 	var h *head
@@ -285,8 +287,8 @@ func (s *Store) isHeld(gen uint64) bool {
 	return s.gens.held[gen] > 0
 }
 
-// retire drops generations, deferring those that are being read. A failed drop is retried later, at
-// the latest when the store is reopened.
+// retire deletes obsolete generations, deferring those that are still being read. A failed deletion
+// is retried, at the latest when the store is reopened.
 func (s *Store) retire(dead []uint64) {
 	g := &s.gens
 	g.mu.Lock()
@@ -313,7 +315,8 @@ func (s *Store) retire(dead []uint64) {
 	}
 }
 
-// dropBatch limits the blobs dropped in one transaction, so that other writers don't wait long.
+// dropBatch is the maximum number of blobs deleted per transaction, so that other writers are not
+// blocked for long.
 const dropBatch = 2048
 
 // drop deletes all blobs of a generation.

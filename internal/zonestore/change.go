@@ -27,8 +27,8 @@ type Summary struct {
 	Version
 	Source   Hash
 	Del, Add int // number of records removed and added, including SOAs
-	// Whole marks the start of history, where the zone was stored in full or read from its file.
-	// From then equals Serial.
+	// Whole marks the first version in the history, which was stored in full or read from the zone
+	// file. For this version, From equals Serial.
 	Whole bool
 	// Cut means that the records were discarded, so IXFR is only possible from later versions.
 	Cut bool
@@ -38,7 +38,7 @@ type Summary struct {
 type entry struct {
 	Summary
 	parts uint32 // number of blobs
-	size  int64  // approximate, in octets
+	size  int64  // approximate size in bytes
 }
 
 const (
@@ -48,13 +48,13 @@ const (
 	entryCut = 1
 )
 
-// packed is a change in its stored form.
+// packed is a change encoded for storage.
 type packed struct {
 	entry
 	blobs [][]byte // packed records
 }
 
-// pack validates and packs a change.
+// pack validates a change and encodes it for storage.
 func pack(apex []byte, c *Change) (*packed, error) {
 	p := &packed{entry: entry{Summary: Summary{From: c.From, Version: c.Version, Source: c.Source, Del: len(c.Del), Add: len(c.Add)}}}
 	if wire.NameLen(apex) != len(apex) {
@@ -141,7 +141,7 @@ func decodeEntry(payload []byte) (e entry, rest []byte, err error) {
 	e.From, e.Version, e.Source = in.number32(), in.version(), in.hash()
 	e.Del, e.Add, e.parts, e.size = int(in.size()), int(in.size()), in.number32(), in.size()
 	if in.err == nil && (e.parts == 0 || !wire.NewerSerial(e.Serial, e.From)) {
-		return e, nil, damagef("invalid change from serial %d to %d", e.From, e.Serial)
+		return e, nil, damagef("invalid journal entry from serial %d to %d", e.From, e.Serial)
 	}
 	return e, d.rest, in.err
 }
@@ -156,7 +156,7 @@ func readEntry(tx *bolt.Tx, journal, n uint64) (entry, error) {
 	return e, err
 }
 
-// unpack decodes the records of a change. Their RDATA aliases blobs.
+// unpack decodes the records of a change. Their RDATA shares memory with blobs.
 func unpack(apex []byte, e *entry, blobs [][]byte) (*Change, error) {
 	total := 0
 	for _, b := range blobs {
@@ -164,7 +164,7 @@ func unpack(apex []byte, e *entry, blobs [][]byte) (*Change, error) {
 	}
 	// Every record takes at least two octets.
 	if e.Del > total/2 || e.Add > total/2-e.Del {
-		return nil, damagef("a change of %d octets is too short for %d records", total, e.Del+e.Add)
+		return nil, damagef("journal entry of %d bytes is too short to hold %d records", total, e.Del+e.Add)
 	}
 	all := make([]wire.RR, 0, e.Del+e.Add)
 	u := &unpacker{apex: apex, keep: true}
@@ -176,13 +176,13 @@ func unpack(apex []byte, e *entry, blobs [][]byte) (*Change, error) {
 				return nil, err
 			}
 			if len(all) == cap(all) || (flags&isAdded != 0) != (len(all) >= e.Del) {
-				return nil, damagef("the records of a change do not match its header")
+				return nil, damagef("journal entry records do not match the entry header")
 			}
 			all = append(all, rr)
 		}
 	}
 	if len(all) != cap(all) {
-		return nil, damagef("incomplete change: found %d of %d records", len(all), cap(all))
+		return nil, damagef("incomplete journal entry: found %d of %d records", len(all), cap(all))
 	}
 	return &Change{From: e.From, Version: e.Version, Source: e.Source, Del: slices.Clip(all[:e.Del]), Add: all[e.Del:]}, nil
 }

@@ -23,15 +23,16 @@ const (
 // from yield, and returns it.
 type Records func(yield func(*wire.RR) error) error
 
-// PutContent stores a whole zone, replacing its contents of the same kind. Records are streamed, so
-// they need not fit in memory. The SOA's serial must match v. source is the hash of the input.
+// PutContent stores a snapshot of a zone, replacing any snapshot of the same kind. Records are
+// streamed, so they need not fit in memory. The SOA's serial must match v. source is the hash of
+// the input.
 //
-// For Current, history restarts at this version and earlier changes are dropped; if the zone
-// changes during the write, the error is ErrChanged. An error or a crash leaves the old contents
+// If kind is Current, history restarts at this version, earlier changes are dropped, and a
+// concurrent change to the zone causes ErrChanged. An error or a crash leaves the old snapshot
 // intact.
 func (s *Store) PutContent(apex []byte, kind Kind, v Version, source Hash, each Records) error {
 	if kind >= kinds {
-		return fmt.Errorf("unknown kind of zone contents: %d", kind)
+		return fmt.Errorf("internal error: unknown snapshot kind %d", kind)
 	}
 	before, err := s.lookup(apex)
 	if err != nil {
@@ -47,7 +48,8 @@ func (s *Store) PutContent(apex []byte, kind Kind, v Version, source Hash, each 
 			h, err := b.headOrNew(apex)
 			switch {
 			case isDamage(err):
-				// Replace the corrupt head. Its generations are dropped when the store is reopened.
+				// Replace the corrupt head. The data that it referenced is deleted when the store
+				// is reopened.
 				h = head{}
 			case err != nil:
 				return err
@@ -68,7 +70,7 @@ func (s *Store) PutContent(apex []byte, kind Kind, v Version, source Hash, each 
 	return w.end(err)
 }
 
-// replace sets a zone's contents and marks the old ones as obsolete.
+// replace installs a new snapshot and marks the old one as obsolete.
 func (b *batch) replace(h *head, kind Kind, c stored) {
 	if h.has(kind) {
 		b.dead = append(b.dead, h.contents[kind].gen)
@@ -91,7 +93,8 @@ func (s *Store) lookup(apex []byte) (h head, err error) {
 	return h, err
 }
 
-// snapshotWriter writes a zone's records under a generation that no head references yet.
+// snapshotWriter writes a zone's records under a new generation, which stays invisible to readers
+// until the zone's head is updated.
 type snapshotWriter struct {
 	s      *Store
 	packer packer
@@ -101,15 +104,16 @@ type snapshotWriter struct {
 	full    [][]byte
 	written uint32
 	blob    []byte
-	size    int // size of full, in octets
+	size    int // bytes waiting to be written
 
 	records int
-	octets  int64 // total written so far
+	octets  int64 // bytes written so far
 	serial  uint32
 	hasSOA  bool
 }
 
-// gather consumes all records. The caller must call end on the result, even after an error.
+// gather feeds all records to a new snapshotWriter. The caller must call its end method, even after
+// an error.
 func (s *Store) gather(apex []byte, each Records) (*snapshotWriter, error) {
 	w := &snapshotWriter{s: s, gen: s.newGeneration(), packer: packer{apex: apex}}
 	if wire.NameLen(apex) != len(apex) {
@@ -134,7 +138,7 @@ func (w *snapshotWriter) add(rr *wire.RR) error {
 	}
 	if rr.Type == wire.TypeSOA && bytes.Equal(rr.Owner, w.packer.apex) {
 		if w.serial, w.hasSOA = wire.SOASerial(rr.Data); !w.hasSOA {
-			return fmt.Errorf("the SOA of %s is malformed", wire.NameString(rr.Owner))
+			return fmt.Errorf("zone %s has a malformed SOA record", wire.NameString(rr.Owner))
 		}
 	}
 	var err error
@@ -158,7 +162,7 @@ func (w *snapshotWriter) close() {
 	}
 }
 
-// stage writes the finished blobs.
+// stage writes the completed blobs to the database.
 func (w *snapshotWriter) stage() error {
 	err := w.s.commit(w.size, func(b *batch) error {
 		w.put(b)
@@ -200,9 +204,9 @@ func (w *snapshotWriter) end(err error) error {
 	return err
 }
 
-// Content calls rec for each record of a zone's stored contents. The record is valid only during
-// the call. After an error the caller must discard the records, because those before a corrupt blob
-// have already been delivered. The error is ErrNotFound if the contents don't exist.
+// Content calls rec for each record in a zone's snapshot. The record is valid only during the call.
+// After an error the caller must discard the records received, because they may be incomplete. The
+// error is ErrNotFound if the snapshot doesn't exist.
 func (s *Store) Content(apex []byte, kind Kind, rec func(*wire.RR) error) (Content, error) {
 	h, err := s.hold(apex)
 	if err != nil {
@@ -238,7 +242,7 @@ func (s *Store) read(apex []byte, c *stored, rec func(*wire.RR) error) (Content,
 		}
 	}
 	if records != c.Records {
-		return Content{}, s.cannotRead(apex, damagef("found %d of %d records", records, c.Records))
+		return Content{}, s.cannotRead(apex, damagef("incomplete zone snapshot: found %d of %d records", records, c.Records))
 	}
 	return c.Content, nil
 }
@@ -256,7 +260,7 @@ func (s *Store) blob(apex []byte, bucket string, key, to []byte) ([]byte, error)
 	return to, nil
 }
 
-// cannotRead adds the zone and the file to a read error.
+// cannotRead wraps a read error with the zone name and the store's path.
 func (s *Store) cannotRead(apex []byte, err error) error {
 	switch {
 	case isDamage(err):
@@ -264,7 +268,7 @@ func (s *Store) cannotRead(apex []byte, err error) error {
 	case errors.Is(err, ErrNotFound):
 		return faultf(ErrNotFound, "%s: requested version of zone %s not found", s.path, wire.NameString(apex))
 	}
-	return fmt.Errorf("cannot read %s from %s: %w", wire.NameString(apex), s.path, err)
+	return fmt.Errorf("cannot read zone %s from %s: %w", wire.NameString(apex), s.path, err)
 }
 
 // corruptZone returns the error for a corrupt zone, and logs it once per zone.

@@ -129,7 +129,7 @@ func (in *sample) open(t *testing.T, file []byte, what string) (lost int) {
 	states, err := s.States()
 	must(t, err)
 	told := log.String()
-	if cmp.Diff(sampleStates(), states, compare) != "" && !strings.Contains(told, "lost: run them again") {
+	if cmp.Diff(sampleStates(), states, compare) != "" && !strings.Contains(told, "lost: reissue the commands") {
 		t.Fatalf("%s: the commands are %v, and nothing is logged: %s", what, states, told)
 	}
 	aside, err := filepath.Glob(path + ".corrupt-*")
@@ -422,7 +422,7 @@ func TestDecodeDamage(t *testing.T) {
 		{"an entry that is too long", []byte{0, 1, 9, 4}, verdictsError, "is truncated"},
 		{"an empty entry", verdict(), verdictsError, "is truncated"},
 		{"a short address", verdict(4, 192, 0), verdictsError, "is truncated"},
-		{"a strange address", verdict(5, 192, 0, 2, 1, 0, 0, 1, 0, 0, 0, 0), verdictsError, "has 5 octets"},
+		{"a strange address", verdict(5, 192, 0, 2, 1, 0, 0, 1, 0, 0, 0, 0), verdictsError, "is 5 bytes long"},
 		{"no times", verdict(good[:7]...), verdictsError, "is truncated"},
 		{"no such check", verdict(4, 192, 0, 2, 1, 1, 1, 0, 0, 0, 0), verdictsError, "missing check"},
 		{"more behind verdicts", append(verdict(good...), 0), verdictsError, "unexpected data after"},

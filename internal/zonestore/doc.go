@@ -24,7 +24,7 @@
 // its file (see verify), by verifying checksums, and by comparing serials with a separate file
 // (see serialFile). A corrupt file is kept as NAME.corrupt-TIME and replaced by a new one with
 // every intact blob (see salvageIndex). A zone whose newest version is lost keeps its serial and returns
-// ErrDamaged until it is stored again or forgotten. A failed write leaves the file unchanged.
+// ErrCorrupt until it is stored again or forgotten. A failed write leaves the file unchanged.
 //
 // # Layouts
 //

@@ -11,16 +11,16 @@ import (
 
 // Sentinel errors for errors.Is. The errors actually returned have more detail.
 var (
-	// ErrNotFound means that the zone, its contents or the requested changes are not stored.
+	// ErrNotFound means that the requested zone, snapshot or changes are not in the store.
 	ErrNotFound = errors.New("not found in the store")
-	// ErrOutOfSequence means that a change does not follow the stored version.
+	// ErrOutOfSequence means that a change does not start at the stored serial.
 	ErrOutOfSequence = errors.New("the change does not follow the stored version of the zone")
 	// ErrChanged means that the zone was changed concurrently.
 	ErrChanged = errors.New("the zone was changed concurrently")
 	// ErrFull means that the disk is full or a limit was reached.
 	ErrFull = errors.New("out of space")
-	// ErrJournalFull means that a zone's changes exceed their limit. It wraps ErrFull. Storing the whole
-	// zone resolves it.
+	// ErrJournalFull means that a zone's journal has reached its limit. It wraps ErrFull. To
+	// recover, store a full snapshot of the zone.
 	ErrJournalFull = fmt.Errorf("%w in the zone's journal", ErrFull)
 	// ErrCorrupt means that stored data is corrupt.
 	ErrCorrupt = errors.New("the store is corrupt")
@@ -29,7 +29,7 @@ var (
 // Is reports whether target is ErrCorrupt.
 func (d damage) Is(target error) bool { return target == ErrCorrupt }
 
-// fault is a sentinel error with a specific message.
+// fault wraps a sentinel error with a more specific message.
 type fault struct {
 	kind error
 	text string
@@ -55,8 +55,8 @@ func (s *Store) cannotWrite(err error) error {
 	return fmt.Errorf("cannot write %s: %w", s.path, err)
 }
 
-// noSpace reports whether err means that the disk is full. bbolt passes on some errors only as
-// text.
+// noSpace reports whether err means that the disk is full. It also matches the error text, because
+// bbolt does not wrap all errors.
 func noSpace(err error) bool {
 	for _, no := range []unix.Errno{unix.ENOSPC, unix.EDQUOT, unix.EFBIG} {
 		if errors.Is(err, no) || strings.Contains(err.Error(), no.Error()) {

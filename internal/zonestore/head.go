@@ -24,7 +24,7 @@ type Version struct {
 	Serial uint32
 	At     time.Time // creation time, stored to the microsecond
 	Origin Origin
-	// By is the author: a key, a peer or a file. Note is a short description.
+	// By identifies the key, peer or file that created the version. Note is a short description.
 	By, Note string
 }
 
@@ -32,11 +32,12 @@ type Version struct {
 // to compare.
 type Hash [32]byte
 
-// Kind selects one of a zone's stored contents.
+// Kind selects one of a zone's snapshots.
 type Kind uint8
 
 const (
-	// Current is the snapshot that, with the later changes applied, gives the served zone.
+	// Current is the base snapshot. Replaying the later changes on top of it yields the served
+	// zone.
 	Current Kind = iota
 	// Seed is the zone file as last read, for zones that also accept updates.
 	Seed
@@ -49,30 +50,30 @@ type Content struct {
 	Version
 	Source  Hash
 	Records int
-	Octets  int64 // packed size
+	Octets  int64 // encoded size
 }
 
-// stored is a Content and its location.
+// stored describes a snapshot and where its blobs are stored.
 type stored struct {
 	Content
-	gen   uint64 // 0 if there are no contents
+	gen   uint64 // 0 if there is no snapshot
 	blobs uint32
 }
 
-// head is a zone's root entry, which references its contents and changes.
+// head is a zone's root entry, which references its snapshots and journal.
 type head struct {
-	// tail is the newest version, valid if known is set. source is the hash of its input.
+	// known reports whether tail is valid. tail is the newest version, and source is the hash of
+	// the input that produced it.
 	known  bool
 	tail   Version
 	source Hash
-	// begin is the version at which history started. If its serial differs from oldest, changes
-	// have been trimmed.
+	// begin is the version at which history started. If begin.Serial != oldest, the journal has
+	// been trimmed.
 	begin    Version
 	contents [kinds]stored
 
-	// journal is the generation of the changes. first is the number of the oldest change, and next
-	// is the next number to assign. replay is the first change after the current contents, or next
-	// if there is no such change.
+	// journal is the generation under which the changes are stored. They are numbered [first,
+	// next). Those in [replay, next) are newer than the Current snapshot.
 	journal             uint64
 	first, next, replay uint64
 	// oldest is the serial that the oldest change starts from.
@@ -81,13 +82,13 @@ type head struct {
 	// load the zone.
 	octets, behind int64
 
-	// lost means that corruption may have destroyed versions newer than the current contents. In
+	// lost means that corruption may have destroyed versions newer than the Current snapshot. In
 	// that case tail holds the highest known serial.
 	lost bool
 	// removed is when the zone stopped being served, or zero if it is still served.
 	removed time.Time
 
-	newer []byte // fields that a newer release wrote
+	newer []byte // unknown fields from a newer release, preserved on write
 }
 
 func (h *head) has(k Kind) bool { return h.contents[k].gen != 0 }
@@ -131,7 +132,7 @@ func (d *decoder) number32() uint32 {
 	return uint32(n)
 }
 
-// size reads a number of octets or entries.
+// size decodes a byte count or an entry count.
 func (d *decoder) size() int64 {
 	n := d.uvarint()
 	if n > 1<<62 {
@@ -150,7 +151,7 @@ func (d *decoder) hash() (h Hash) {
 
 const (
 	headKnown   = 1
-	headCurrent = 2 // the next bit is for Seed
+	headCurrent = 2 // the next higher bit marks a Seed snapshot
 	headLost    = 8
 )
 
@@ -214,7 +215,7 @@ func decodeHead(payload []byte) (*head, error) {
 	return h, nil
 }
 
-// zoneCount returns the expected number of heads, which is needed to detect a missing one.
+// zoneCount returns the recorded number of zones, which is used to detect a missing zone.
 func zoneCount(tx *bolt.Tx) (int, error) {
 	payload, err := get(tx, bucketMeta, keyZones)
 	if err != nil {

@@ -55,11 +55,11 @@ func (b *batch) append(apex []byte, list []*packed) error {
 		size += p.size
 	}
 	if h.has(Current) && (h.behind+size > maxBehind*l.octets && h.behind > 0 || list[len(list)-1].Serial-h.contents[Current].Serial >= 1<<31) {
-		return faultf(ErrJournalFull, "zone %s has too many uncompacted changes; compact it first", wire.NameString(apex))
+		return faultf(ErrJournalFull, "the journal for zone %s is full and needs compaction", wire.NameString(apex))
 	}
 	for _, p := range list {
 		if !h.has(Current) && p.size > l.octets {
-			// The change is too large to keep. IXFR can't cross the gap, so drop all earlier
+			// The change is too large to keep. IXFR needs an unbroken sequence, so drop all earlier
 			// changes too.
 			p.cut()
 			b.dead = append(b.dead, h.journal)
@@ -134,7 +134,7 @@ func (s *Store) Compact(apex []byte, each Records) error {
 	return w.end(err)
 }
 
-// compact makes the gathered records the zone's current contents. It fails if the journal was
+// compact installs the records in w as the zone's Current snapshot. It fails if the journal was
 // replaced, because the same serial may then identify different records.
 func (b *batch) compact(apex []byte, w *snapshotWriter, journal uint64) error {
 	h, err := b.head(apex)
@@ -142,7 +142,7 @@ func (b *batch) compact(apex []byte, w *snapshotWriter, journal uint64) error {
 	case err != nil:
 		return err
 	case h.journal != journal:
-		return faultf(ErrChanged, "the history of %s was reset during compaction; the stored zone is unchanged", wire.NameString(apex))
+		return faultf(ErrChanged, "the history of zone %s was reset during compaction; the stored zone is unchanged", wire.NameString(apex))
 	}
 	n, err := findChange(b.tx, &h, w.serial)
 	if err != nil {
@@ -181,7 +181,7 @@ func (b *batch) compact(apex []byte, w *snapshotWriter, journal uint64) error {
 	return nil
 }
 
-// findChange returns the number of the change that starts at serial from, or h.next if that is the
+// findChange returns the number of the change that starts at the given serial, or h.next for the
 // newest serial. Binary search works because the serials ascend and span less than half of the
 // serial space (RFC 1982 3.2; see trim).
 func findChange(tx *bolt.Tx, h *head, from uint32) (uint64, error) {
@@ -235,8 +235,8 @@ func (s *Store) Journal(apex []byte, from uint32, f func(*Change) error) error {
 	return s.changes(apex, h, n, from, f)
 }
 
-// Load reads a zone's current contents and then the later changes, like Content and Journal. The
-// result describes only the contents.
+// Load reads a zone's Current snapshot and then the later changes, like Content followed by
+// Journal. The result describes only the snapshot.
 func (s *Store) Load(apex []byte, rec func(*wire.RR) error, change func(*Change) error) (Content, error) {
 	h, err := s.hold(apex)
 	if err != nil {
@@ -256,7 +256,7 @@ func (s *Store) Load(apex []byte, rec func(*wire.RR) error, change func(*Change)
 	return c, err
 }
 
-// changes calls f for change n, which must start at serial from, and for all later ones.
+// changes calls f for change n and all later changes. Change n must start at the given serial.
 func (s *Store) changes(apex []byte, h *head, n uint64, from uint32, f func(*Change) error) error {
 	r := changeReader{s: s, apex: apex, h: h, n: n}
 	if h.octets >= largeRead {
@@ -289,7 +289,7 @@ func (s *Store) changes(apex []byte, h *head, n uint64, from uint32, f func(*Cha
 	return nil
 }
 
-// readAhead is how many octets of changes are read at once.
+// readAhead is the number of journal bytes read per transaction.
 const readAhead = blobSize
 
 // changeReader reads changes in order, using short transactions.
@@ -313,7 +313,7 @@ func (r *changeReader) next() (*packed, error) {
 	return f, nil
 }
 
-// fill buffers about readAhead octets of changes in one transaction.
+// fill reads the next changes, about readAhead bytes, in one transaction.
 func (r *changeReader) fill() error {
 	err := r.s.look(func(tx *bolt.Tx) error {
 		if gone, err := r.gone(tx); gone || err != nil {
@@ -321,7 +321,7 @@ func (r *changeReader) fill() error {
 		}
 		size := int64(0)
 		for n := r.n; n < r.h.next && size < readAhead; n++ {
-			// Copy, so that slow readers don't block writers.
+			// Copy the blobs out of the transaction, so that slow readers don't block writers.
 			p, err := assemble(r.h.journal, n, func(key string) ([]byte, error) {
 				payload, err := get(tx, bucketChanges, key)
 				return bytes.Clone(payload), err
@@ -375,7 +375,7 @@ func (s *Store) History(apex []byte, n int) (list []Summary, err error) {
 		for i := h.next; i > h.first && len(list) < n; i-- {
 			e, err := readEntry(tx, h.journal, i-1)
 			if err != nil {
-				// History ends at a change that was trimmed concurrently.
+				// Stop here if the change was trimmed concurrently.
 				if gone, _ := (&changeReader{s: s, apex: apex, h: h, n: i - 1}).gone(tx); gone {
 					return nil
 				}

@@ -11,11 +11,12 @@ import (
 
 // Limits holds the store's size limits. Zero fields select the defaults.
 type Limits struct {
-	// ZoneJournal limits the size of a zone's changes, in octets. The default is 64 MiB or the size
+	// ZoneJournal limits the size of a zone's journal, in bytes. The default is 64 MiB or the size
 	// of the zone, whichever is larger.
 	ZoneJournal int64
-	// Total limits the file size, in octets (default 8 GiB). At the limit, changes needed only for
-	// history are dropped, largest journal first. After that, writes are refused.
+	// Total limits the file size, in bytes (default 8 GiB). At the limit, changes needed only for
+	// history are dropped, largest journal first. If that does not free enough space, writes are
+	// refused.
 	Total int64
 	// Changes limits the number of changes per zone (default 200,000).
 	Changes int
@@ -89,8 +90,8 @@ func (s *Store) due(h *head, l bounds) bool {
 		h.next-h.replay > max(20_000, l.changes/2) || h.tail.Serial-h.contents[Current].Serial >= 1<<30)
 }
 
-// trim drops the oldest changes to meet the limits, except those needed to load the zone. The
-// limits are doubled while the journal is being read.
+// trim drops the oldest changes until the journal is within its limits, but keeps the changes
+// needed to load the zone. The limits are doubled while the journal is being read.
 func (b *batch) trim(h *head, l bounds) {
 	most := l
 	if b.s.isHeld(h.journal) {
@@ -106,7 +107,6 @@ func (b *batch) trim(h *head, l bounds) {
 	}
 }
 
-// cutOldest drops the oldest change.
 func (b *batch) cutOldest(h *head) bool {
 	e, err := readEntry(b.tx, h.journal, h.first)
 	if err != nil {
@@ -130,8 +130,8 @@ func (b *batch) cutOldest(h *head) bool {
 	return b.err == nil
 }
 
-// shed tries to free need octets by dropping changes that are kept only for history, starting with
-// the largest journal. It reports whether any space was freed.
+// shed tries to free the given number of bytes by dropping changes that are kept only for history,
+// starting with the largest journal. It reports whether any space was freed.
 func (s *Store) shed(need int64) bool {
 	type candidate struct {
 		apex []byte

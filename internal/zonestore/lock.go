@@ -16,7 +16,7 @@ import (
 // openLocked opens a file like os.OpenFile and waits for the same lock that bbolt uses. It returns
 // errReopen if the file was replaced in the meantime.
 func openLocked(path string, flag int, wait time.Duration) (*os.File, error) {
-	// Check first, because opening a device can have side effects.
+	// Check the file type first, because opening a device can have side effects.
 	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
 		return nil, errors.New("not a regular file; set \"store\" to another path in geodns.yaml")
 	}
@@ -48,13 +48,14 @@ func lock(f *os.File, how int, wait time.Duration) error {
 		case !errors.Is(err, unix.EWOULDBLOCK):
 			return fmt.Errorf("cannot lock file: %w", err)
 		case time.Since(began) >= wait, isRunning(f):
-			return fmt.Errorf("it is in use by %s; stop that process, or set \"store\" to another path in geodns.yaml", holder(f))
+			return fmt.Errorf("the file is in use by %s; stop that process, or set \"store\" to another path in geodns.yaml", holder(f))
 		}
 	}
 }
 
-// running is a lock offset far past the end of the file. The owner holds this extra lock until it
-// starts to shut down, so other processes know whether the file is worth waiting for.
+// running is the offset of a byte-range lock far past the end of the file. The process that has the
+// store open holds this lock until shutdown begins, so other processes can tell whether the file
+// will be released soon.
 const running = 1 << 50
 
 // markRunning takes or releases the lock that marks this process as running. If locking fails,
@@ -96,7 +97,7 @@ func holder(f *os.File) string {
 	if pid == 0 {
 		return unknown
 	}
-	// The name is escaped, so that it stays on one line.
+	// Escape the process name, so that the message stays on one line.
 	name, err := readSome(fmt.Sprintf("/proc/%d/comm", pid), 64)
 	if err != nil {
 		return fmt.Sprintf("pid %d", pid)

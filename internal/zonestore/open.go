@@ -16,8 +16,7 @@ import (
 
 const (
 	// lockWait is how long to wait for another process to release the file, as during a restart.
-	lockWait = 5 * time.Second
-	// lockRetry is the interval between attempts to lock.
+	lockWait  = 5 * time.Second
 	lockRetry = 50 * time.Millisecond
 	// attempts limits the retries when the file appears, vanishes or is found corrupt while
 	// opening.
@@ -66,7 +65,8 @@ func isUnwritable(err error) bool {
 	return errors.Is(err, fs.ErrPermission) || errors.Is(err, unix.EROFS)
 }
 
-// openReadOnly opens a file read-only. why is the error that prevented writing.
+// openReadOnly is the fallback for an unwritable file. The why argument is the error that prevented
+// writing.
 func openReadOnly(path string, log *slog.Logger, wait time.Duration, why error) (*Store, error) {
 	s := newStore(path, log)
 	s.readOnly = why
@@ -89,8 +89,8 @@ func newStore(path string, log *slog.Logger) *Store {
 // errReopen means that the file was just replaced and must be opened again.
 var errReopen = errors.New("store file was replaced")
 
-// existing opens an existing file. If it is corrupt, existing salvages it into a new file and
-// returns errReopen.
+// existing opens a store file that is already on disk. If the file is corrupt, it rebuilds the
+// store from the recoverable data and returns errReopen.
 func existing(path string, log *slog.Logger, wait time.Duration) (*Store, error) {
 	s := newStore(path, log)
 	err := s.load(wait)
@@ -98,14 +98,14 @@ func existing(path string, log *slog.Logger, wait time.Duration) (*Store, error)
 		return s, nil
 	}
 	if isDamage(err) || errors.Is(err, errEmpty) {
-		err = replace(path, log, wait, err) // while the lock is still held
+		err = replace(path, log, wait, err) // must happen while the file is still locked
 	}
 	s.abandon()
 	return nil, err
 }
 
-// load opens an existing file and verifies all of it. After an error the file stays locked until
-// abandon.
+// load opens and fully verifies an existing file. After an error, the file stays locked until
+// abandon is called.
 func (s *Store) load(wait time.Duration) error {
 	all, err := readSerials(s.path + serialsSuffix)
 	if err != nil {
@@ -143,16 +143,16 @@ func inspect(f *os.File) error {
 	return verify(f, info.Size())
 }
 
-// open opens the database, calling file to open and lock it. bbolt locks the same descriptor, so
-// the locks don't conflict.
+// open opens the database, using the file callback to open and lock the file. bbolt locks the same
+// descriptor, so the locks don't conflict.
 func (s *Store) open(path string, file func() (*os.File, error)) error {
 	err := s.guard(func() (err error) {
 		s.db, err = bolt.Open(path, fileMode, &bolt.Options{
 			FreelistType: bolt.FreelistMapType,
 			MaxSize:      maxFile,
 			NoStatistics: true,
-			// Otherwise every transaction would write the freelist, which grows as data is deleted.
-			// Close writes it once instead.
+			// Write the freelist only in Close, not in every transaction, because it grows as data
+			// is deleted.
 			NoFreelistSync: true,
 			ReadOnly:       s.readOnly != nil,
 			OpenFile: func(string, int, os.FileMode) (*os.File, error) {
@@ -184,9 +184,9 @@ func (s *Store) abandon() {
 }
 
 // replace builds a new file next to path and moves it into place once it is complete, so that a
-// crash leaves nothing that looks corrupt. why indicates whether the old file is corrupt, empty or
-// missing. A corrupt file is salvaged and kept under another name. On success replace returns
-// errReopen.
+// crash never leaves a partial store. The why argument indicates whether the old file is corrupt,
+// empty or missing. A corrupt file is salvaged and kept under another name. On success replace
+// returns errReopen.
 func replace(path string, log *slog.Logger, wait time.Duration, why error) error {
 	w, end, err := searchFile(path)
 	if err != nil {
@@ -259,7 +259,7 @@ func install(draft, path, aside string, missing bool) error {
 
 func recoveryStatus(payload []byte) string {
 	if payload == nil {
-		return "lost: run them again"
+		return "lost: reissue the commands"
 	}
 	return "recovered"
 }

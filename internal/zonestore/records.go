@@ -26,7 +26,7 @@ const (
 	knownFlags = sharesOwner | sharesType | sharesTTL | isAdded
 )
 
-// packer packs records of one zone.
+// packer encodes the records of one zone, omitting fields that repeat.
 type packer struct {
 	apex  []byte
 	owner []byte // the previous owner, without the apex
@@ -40,10 +40,10 @@ func (p *packer) reset() { p.owner, p.typ, p.ttl = p.owner[:0], 0, 0 }
 // append packs a record; flags is isAdded or 0.
 func (p *packer) append(to []byte, rr *wire.RR, flags byte) ([]byte, error) {
 	if wire.NameLen(rr.Owner) != len(rr.Owner) || !wire.HasSuffix(rr.Owner, p.apex) {
-		return to, fmt.Errorf("cannot store the record at %q: it is not in the zone %s", rr.Owner, wire.NameString(p.apex))
+		return to, fmt.Errorf("cannot store the record at %q: its owner is not in zone %s", rr.Owner, wire.NameString(p.apex))
 	}
 	if len(rr.Data) > 0xFFFF {
-		return to, fmt.Errorf("cannot store the record of type %d at %s: RDATA is too long (%d octets)", rr.Type, wire.NameString(rr.Owner), len(rr.Data))
+		return to, fmt.Errorf("cannot store the %s record at %s: RDATA is too long (%d bytes)", wire.TypeString(rr.Type), wire.NameString(rr.Owner), len(rr.Data))
 	}
 	owner := rr.Owner[:len(rr.Owner)-len(p.apex)]
 	at := len(to)
@@ -88,13 +88,13 @@ func appendOwner(to, before, owner []byte) []byte {
 type unpacker struct {
 	decoder
 	apex []byte
-	// owner is the previous owner, including the apex. It alternates between the two buffers.
+	// owner is the previous record's owner, including the apex. Two buffers take turns backing it.
 	owner   []byte
 	buffers [2][wire.MaxName + 1]byte
 	which   int
 	typ     wire.Type
 	ttl     uint32
-	// keep allocates each owner separately, so that the caller can retain it.
+	// If keep is set, each owner is allocated separately, so that the caller can retain it.
 	keep bool
 }
 
@@ -113,7 +113,7 @@ func (u *unpacker) reset(packed []byte) {
 func (u *unpacker) next(rr *wire.RR) (flags byte, err error) {
 	flags = u.octet()
 	if flags&^knownFlags != 0 {
-		return 0, damagef("a record has invalid flags %#x", flags)
+		return 0, damagef("stored record has invalid flags %#x", flags)
 	}
 	if flags&sharesOwner == 0 {
 		if err := u.nextOwner(); err != nil {
@@ -126,13 +126,13 @@ func (u *unpacker) next(rr *wire.RR) (flags byte, err error) {
 	if flags&sharesTTL == 0 {
 		ttl := u.uvarint()
 		if ttl > 1<<32-1 {
-			return 0, damagef("a record has invalid TTL %d", ttl)
+			return 0, damagef("stored record has invalid TTL %d", ttl)
 		}
 		u.ttl = uint32(ttl)
 	}
 	data := u.octets()
 	if u.err == nil && len(data) > 0xFFFF {
-		return 0, damagef("a record is too long (%d octets)", len(data))
+		return 0, damagef("stored record is too long (%d bytes)", len(data))
 	}
 	*rr = wire.RR{Owner: u.owner, Type: u.typ, TTL: u.ttl, Data: data}
 	return flags, u.err
@@ -147,7 +147,7 @@ func (u *unpacker) nextOwner() error {
 	}
 	n := head + len(middle) + tail
 	if head+tail > len(before) || n+len(u.apex) > wire.MaxName {
-		return damagef("a record has an invalid owner")
+		return damagef("stored record has an invalid owner")
 	}
 	var next []byte
 	if u.keep {
@@ -159,7 +159,7 @@ func (u *unpacker) nextOwner() error {
 	next = append(append(next, before[:head]...), middle...)
 	next = append(append(next, before[len(before)-tail:]...), u.apex...)
 	if wire.NameLen(next) != len(next) || !wire.HasSuffix(next, u.apex) {
-		return damagef("a record has an invalid owner")
+		return damagef("stored record has an invalid owner")
 	}
 	u.owner = next
 	return nil

@@ -20,7 +20,7 @@ type salvageIndex struct {
 	v verifier
 	// blobs holds the distinct blobs for each bucket and key.
 	blobs map[string][]piece
-	// noted is the content of the serials file.
+	// noted holds the entries from the serials file.
 	noted map[string]serialEntry
 }
 
@@ -30,13 +30,13 @@ type piece struct {
 	sum      uint32
 }
 
-// maxPiece limits the size of a blob. The verdicts blob is the largest.
+// maxPiece is the maximum size of a blob. The largest blob is the one that holds the health states.
 const maxPiece = maxVerdictsSize + 1<<20
 
 func blobKey(bucket string, key []byte) string { return bucket + "\x00" + string(key) }
 
-// searchFile runs search on the file at path, which may be missing. The file stays open until end
-// is called.
+// searchFile indexes the intact blobs in the file at path, which need not exist. The file stays
+// open until end is called.
 func searchFile(path string) (w *salvageIndex, end func() error, err error) {
 	all, err := readSerials(path + serialsSuffix)
 	if err != nil {
@@ -144,7 +144,7 @@ func (w *salvageIndex) commands() []byte {
 	return nil
 }
 
-// zones returns the apexes found in the corrupt file or the serials file.
+// zones returns the names of the zones found in the corrupt store or the serials file.
 func (w *salvageIndex) zones() []string {
 	names := map[string]bool{}
 	for name := range w.noted {
@@ -159,8 +159,8 @@ func (w *salvageIndex) zones() []string {
 	return slices.Sorted(maps.Keys(names))
 }
 
-// head returns a zone's newest head, extended by any later changes, or nil if none was found. sure
-// reports whether it is known to be the newest version.
+// head returns a zone's newest surviving head, updated with any later changes found, or nil if no
+// head survives. sure is true if no newer version can have been lost.
 func (w *salvageIndex) head(apex string) (newest *head, sure bool) {
 	n, known := w.noted[apex]
 	for _, p := range w.blobs[blobKey(bucketZones, []byte(apex))] {
@@ -227,7 +227,7 @@ func (s *Store) salvage(w *salvageIndex) (whole, lost int, err error) {
 		if !w.holds(&h.contents[Seed]) {
 			h.contents[Seed] = stored{}
 		}
-		// Changes older than a gap are unusable.
+		// Changes that precede a gap in the journal are unusable.
 		for n := h.next; n > h.first; n-- {
 			if w.change(h, n-1) == nil {
 				h.first, h.begin = n, Version{}
@@ -261,8 +261,8 @@ func (s *Store) salvage(w *salvageIndex) (whole, lost int, err error) {
 	return whole, lost, nil
 }
 
-// salvageRecords rebuilds a corrupt zone's current contents from its surviving contents and
-// changes.
+// salvageRecords rebuilds a corrupt zone's Current snapshot from the surviving snapshot and journal
+// blobs.
 func (s *Store) salvageRecords(w *salvageIndex, apex []byte, h *head) error {
 	records := map[string]wire.RR{}
 	key := func(rr *wire.RR) string {

@@ -18,8 +18,8 @@ func seal(bucket, key string, payload []byte) []byte {
 	return append(blob, payload...)
 }
 
-// unseal verifies a blob and returns its payload without copying. A nil blob counts as missing.
-// Errors have type damage.
+// unseal verifies a blob's checksum and returns its payload without copying. A nil blob is reported
+// as missing. All errors match ErrCorrupt.
 func unseal(bucket, key string, blob []byte) ([]byte, error) {
 	switch {
 	case blob == nil:
@@ -89,7 +89,7 @@ type decoder struct {
 func (d *decoder) fail() {
 	d.rest = nil
 	if d.err == nil {
-		d.err = damagef("an entry is truncated")
+		d.err = damagef("stored entry is truncated")
 	}
 }
 
@@ -135,7 +135,7 @@ func (d *decoder) octets() []byte {
 	return b
 }
 
-// octets8 is like octets, but with a one-octet length.
+// octets8 reads a slice with a one-byte length prefix.
 func (d *decoder) octets8() []byte {
 	n := int(d.octet())
 	if n > len(d.rest) {

@@ -18,17 +18,17 @@ import (
 // serialsSuffix is appended to the store's path to name the serials file.
 const serialsSuffix = ".serials"
 
-// serialFile records the newest version of each zone next to the store, so that damage to the store
-// can't lower a serial or silently lose a version. Each line holds, in hexadecimal, a checksum of
-// the rest, the serial, the checksum of the zone's head and the apex in wire form. The last line
-// for a zone wins.
+// serialFile is a sidecar file that records the newest version of each zone, so that store
+// corruption can't lower a serial or silently lose a version. Each line has four hexadecimal
+// fields: the line's checksum, the serial, the checksum of the zone's head and the apex in wire
+// form. The last line for a zone wins.
 type serialFile struct {
 	mu     sync.Mutex
 	file   *os.File // nil if the file is not writable
 	size   int64
 	limit  int64 // file size that triggers a rewrite
 	logged bool  // a write error has been logged
-	// unstored are the serials that were served but could not be stored, by apex.
+	// unstored holds the serials of versions that were served but could not be stored, by apex.
 	unstored   map[string]serialEntry
 	incomplete bool // some lines could not be written
 }
@@ -36,10 +36,11 @@ type serialFile struct {
 // serialEntry is a zone's entry in the serials file. The zero value means that the zone is not stored.
 type serialEntry struct{ serial, sum uint32 }
 
-// notedCommands is the pseudo-apex under which the checksum of the active commands is recorded.
+// notedCommands is the key, used in place of a zone name, for the checksum of the active operator
+// commands.
 const notedCommands = "commands"
 
-// maxSerials limits how many octets of the file are read.
+// maxSerials is the maximum number of bytes read from the serials file.
 const maxSerials = 1 << 30
 
 func line(name string, n serialEntry) []byte {
@@ -157,7 +158,7 @@ func (f *serialFile) sync() {
 	}
 }
 
-// renewSerials rewrites the file from the store, with one line per zone.
+// renewSerials regenerates the serials file from the store, with one line per zone.
 func (s *Store) renewSerials() error {
 	var text []byte
 	err := s.view(func(tx *bolt.Tx) error {

@@ -7,11 +7,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// finishOpen prepares a newly opened store for use. On a full disk its writes are postponed.
+// finishOpen prepares a newly opened store for use. If the disk is full, any necessary writes are
+// postponed.
 func (s *Store) finishOpen() {
 	s.inUse = true
 	s.opened, _ = s.file.Stat()                                            // used to detect deletion of the file
-	s.serials.unstored, _ = readMarked(s.path+serialsSuffix, unstoredMark) // load has already checked that it is readable
+	s.serials.unstored, _ = readMarked(s.path+serialsSuffix, unstoredMark) // load has already checked that the file is readable
 	older := false
 	var orphans []uint64
 	err := s.view(func(tx *bolt.Tx) error {
@@ -39,8 +40,8 @@ func (s *Store) finishOpen() {
 	s.releasePages()
 }
 
-// findOrphans returns the unreferenced generations, which a crash or a replacement left behind.
-// last is the highest generation in the file.
+// findOrphans returns the generations that no zone references, left over from a crash or from
+// replaced data. last is the highest generation in the file.
 func findOrphans(tx *bolt.Tx) (orphans []uint64, last uint64) {
 	used := map[uint64]bool{}
 	_ = eachHead(tx, func(_ []byte, h *head, err error) error {
@@ -72,8 +73,8 @@ func findOrphans(tx *bolt.Tx) (orphans []uint64, last uint64) {
 	return orphans, last
 }
 
-// releasePages releases the mapped pages. They stay in the page cache, but no longer count towards this
-// process's memory.
+// releasePages removes the memory-mapped pages from this process's resident set. They stay in the
+// page cache.
 func (s *Store) releasePages() {
 	_ = s.look(func(tx *bolt.Tx) error {
 		// The mapping can't change during a transaction.

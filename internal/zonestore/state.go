@@ -10,7 +10,7 @@ import (
 	bolt "go.etcd.io/bbolt"
 )
 
-// Key identifies a command. Each subject has at most one command of each kind.
+// Key identifies an operator command. A site, node or rule has at most one command of each kind.
 type Key struct {
 	// Zone is the zone's name in presentation form, or "" for all zones.
 	Zone string
@@ -32,8 +32,8 @@ type State struct {
 	Key
 	// Value is the command's argument, such as the failover target to activate.
 	Value string
-	// From and Until are the start and end, stored to the microsecond. A zero From means
-	// immediately, and a zero Until means never.
+	// From and Until are when the command takes effect and expires, with microsecond precision. A
+	// zero From means immediately, and a zero Until means never.
 	From, Until time.Time
 	// Reason is the operator's explanation, and By identifies the operator.
 	Reason, By string
@@ -43,7 +43,8 @@ type State struct {
 }
 
 const (
-	// maxStates limits the number of commands, and maxField the octets per field.
+	// maxStates is the maximum number of commands, and maxField is the maximum field length in
+	// bytes.
 	maxStates = 10_000
 	maxField  = 1024
 )
@@ -107,11 +108,11 @@ func find(all []State, k Key) (int, bool) {
 
 func (s *State) check() error {
 	if s.Name == "" || s.Kind == "" || s.Subject == "" {
-		return fmt.Errorf("a command needs a name, a subject and a kind: %+v", s.Key)
+		return fmt.Errorf("internal error: command is missing a name, subject or kind: %+v", s.Key)
 	}
 	for _, text := range s.texts() {
 		if len(*text) > maxField {
-			return fmt.Errorf("command field is too long (%d octets); shorten it to %d", len(*text), maxField)
+			return fmt.Errorf("command field is too long (%d bytes); the limit is %d bytes", len(*text), maxField)
 		}
 	}
 	return nil

@@ -41,10 +41,10 @@ const (
 // unchanged, so the caller can keep serving.
 type Store struct {
 	db   *bolt.DB
-	file *os.File // the file behind db, which holds the lock
+	file *os.File // the underlying database file, which holds the lock
 	path string
-	// opened identifies the file that was opened. missed is set once its disappearance from path
-	// has been logged.
+	// opened identifies the file that was opened. missed is set once the file has been logged as
+	// deleted or replaced.
 	opened os.FileInfo
 	missed atomic.Bool
 	log    *slog.Logger
@@ -89,7 +89,7 @@ func (s *Store) unlinked() error {
 	return errUnlinked
 }
 
-// access returns the flag for opening the file.
+// access returns the access mode to pass to os.OpenFile.
 func (s *Store) access() int {
 	if s.readOnly != nil {
 		return os.O_RDONLY
@@ -97,7 +97,8 @@ func (s *Store) access() int {
 	return os.O_RDWR
 }
 
-// BeginShutdown signals that this process is shutting down, so that other processes wait for the file.
+// BeginShutdown signals that this process is shutting down, so that another process opening the
+// store waits for the lock instead of failing.
 func (s *Store) BeginShutdown() { markRunning(s.file, unix.F_UNLCK) }
 
 // Close waits for transactions in flight and closes the file.
@@ -124,18 +125,18 @@ func (s *Store) Close() error {
 	return errors.Join(err, s.guard(s.db.Close))
 }
 
-// unlock unlocks and closes the file of a database that can't be closed. Otherwise its memory map
-// would hold the lock until the process exits.
+// unlock releases and closes the underlying file when bbolt itself can't be closed. Otherwise
+// bbolt's memory map would hold the lock until the process exits.
 func (s *Store) unlock() error {
 	return errors.Join(unix.Flock(int(s.file.Fd()), unix.LOCK_UN), s.file.Close())
 }
 
-// look runs a read transaction and returns its error unwrapped.
+// look runs a read transaction and returns its error as is.
 func (s *Store) look(f func(*bolt.Tx) error) error {
 	return s.guard(func() error { return s.db.View(f) })
 }
 
-// view is like look, but adds the path to errors.
+// view runs a read transaction and wraps any error with the store's path.
 func (s *Store) view(f func(*bolt.Tx) error) error {
 	if err := s.look(f); err != nil {
 		return fmt.Errorf("cannot read %s: %w", s.path, err)
@@ -143,8 +144,8 @@ func (s *Store) view(f func(*bolt.Tx) error) error {
 	return nil
 }
 
-// update runs a write transaction, which is on disk if the error is nil. If the store is full, it
-// trims history and calls f again.
+// update runs a write transaction and syncs it to disk. If the store is full, it trims history and
+// calls f again.
 func (s *Store) update(f func(*bolt.Tx) error) error {
 	err := s.write(f)
 	if errors.Is(err, bolterrors.ErrMaxSizeReached) && s.shed(0) {
@@ -167,7 +168,7 @@ func (s *Store) write(f func(*bolt.Tx) error) error {
 		ended := false
 		defer func() {
 			if !ended {
-				// Set this before the rollback releases the lock to the next writer.
+				// Mark the store as broken before the rollback lets the next writer in.
 				s.broken.Store(true)
 				_ = tx.Rollback()
 			}
@@ -211,7 +212,7 @@ func (s *Store) guard(f func() error) (err error) {
 func get(tx *bolt.Tx, bucket, key string) ([]byte, error) {
 	b := tx.Bucket([]byte(bucket))
 	if b == nil {
-		return nil, damagef("the bucket %s is missing", bucket)
+		return nil, damagef("bucket %s is missing", bucket)
 	}
 	return unseal(bucket, key, b.Get([]byte(key)))
 }
@@ -265,11 +266,11 @@ func checkZones(tx *bolt.Tx, all map[string]serialEntry) error {
 		return err
 	}
 	for apex := range newest {
-		return damagef("the zone %s is missing", wire.NameString([]byte(apex)))
+		return damagef("zone %s is missing", wire.NameString([]byte(apex)))
 	}
 	want, err := zoneCount(tx)
 	if err == nil && n != want {
-		return damagef("found %d of %d zones", n, want)
+		return damagef("zone count mismatch: found %d, expected %d", n, want)
 	}
 	return err
 }
@@ -309,7 +310,7 @@ func checkLayout(tx *bolt.Tx) error {
 	}
 	for _, name := range zoneBuckets() {
 		if minor >= 1 && tx.Bucket([]byte(name)) == nil {
-			return damagef("the bucket %s is missing", name)
+			return damagef("bucket %s is missing", name)
 		}
 	}
 	return nil
@@ -350,7 +351,7 @@ func layoutOf(tx *bolt.Tx) (major, minor int, err error) {
 func layout() string { return fmt.Sprintf("%d.%d", layoutMajor, layoutMinor) }
 
 // initialise writes the first transaction of a new file. It creates all required buckets and keys,
-// so that a missing one indicates damage. commands holds the encoded active commands, or nil.
+// so that a missing one indicates corruption. commands holds the encoded active commands, or nil.
 func initialise(tx *bolt.Tx, commands []byte) error {
 	verdicts, err := encodeVerdicts(nil)
 	if commands == nil {

@@ -266,10 +266,10 @@ func TestBounds(t *testing.T) {
 		{"no address", s.SetVerdicts([]Verdict{{}}, nil), "expected a valid address"},
 		{"zone", s.SetVerdicts([]Verdict{{Addr: netip.MustParseAddr("fe80::1%eth0")}}, nil), "cannot store the health state for fe80::1%eth0"},
 		{"many verdicts", s.SetVerdicts(many, nil), "cannot store 262145 health states"},
-		{"large verdicts", s.SetVerdicts(large, nil), "more than 33554432 octets"},
-		{"no name", s.PutState(State{Key: Key{"", "site", "", "drain"}}), "needs a name"},
-		{"no kind", s.PutState(State{Key: Key{"", "site", "lon", ""}}), "needs a name"},
-		{"no subject", s.PutState(State{Key: Key{"", "", "lon", "drain"}}), "needs a name"},
+		{"large verdicts", s.SetVerdicts(large, nil), "exceeds 33554432 bytes"},
+		{"no name", s.PutState(State{Key: Key{"", "site", "", "drain"}}), "is missing a name"},
+		{"no kind", s.PutState(State{Key: Key{"", "site", "lon", ""}}), "is missing a name"},
+		{"no subject", s.PutState(State{Key: Key{"", "", "lon", "drain"}}), "is missing a name"},
 		{"long reason", s.PutState(State{Key: Key{"", "site", "lon", "drain"}, Reason: strings.Repeat("x", maxField+1)}), "shorten it to 1024"},
 	}
 	for _, tt := range tests {
@@ -519,7 +519,7 @@ func TestLocked(t *testing.T) {
 	// Opening fails immediately if the owner is still running. Previously, a second server hung for
 	// 5 s.
 	_, err := open(path, log.logger(), time.Hour)
-	if err == nil || !strings.Contains(err.Error(), "it is in use by ") {
+	if err == nil || !strings.Contains(err.Error(), "the file is in use by ") {
 		t.Errorf("opened twice: %v", err)
 	}
 	if who := holder(s.file); strings.Contains(who, "pid") && !strings.Contains(who, fmt.Sprintf("pid %d", os.Getpid())) {

@@ -14,14 +14,14 @@ import (
 	"geodns/internal/wire"
 )
 
-// Timers is the refresh state of a secondary zone (RFC 1034 4.3.5). Times are stored to the
-// microsecond.
+// Timers is the refresh state of a secondary zone (RFC 1034 4.3.5). Times are stored with
+// microsecond precision.
 type Timers struct {
 	Serial uint32
 	// Refreshed is when the copy was last confirmed as current, Refresh is when to check again, and
 	// Expire is when to stop serving the zone.
 	Refreshed, Refresh, Expire time.Time
-	Primary                    string // the server that the zone came from
+	Primary                    string // the server that the zone was transferred from
 	Key                        string // the TSIG key used; "-" for no key, "" if unknown
 	// NeedsAXFR means that a full transfer is due, regardless of the serial.
 	NeedsAXFR bool
@@ -43,7 +43,7 @@ type waitingTimers struct {
 // Losing them in a crash costs only one query to the primary.
 func (s *Store) PutTimers(apex []byte, t Timers) error {
 	if len(t.Primary) > maxField {
-		return fmt.Errorf("primary server name for %s is too long (%d octets); the limit is %d", wire.NameString(apex), len(t.Primary), maxField)
+		return fmt.Errorf("primary server name for %s is too long (%d bytes); the limit is %d", wire.NameString(apex), len(t.Primary), maxField)
 	}
 	w := &s.timers
 	w.mu.Lock()

@@ -14,7 +14,7 @@ import (
 	bolt "go.etcd.io/bbolt"
 )
 
-// Verdict is the stored health of a target, which is one address with one check.
+// Verdict is the stored health state of a probe target (an address and a check).
 type Verdict struct {
 	Addr netip.Addr
 	// Check is the check in canonical form.
@@ -24,20 +24,22 @@ type Verdict struct {
 	// Since is when the state was entered, Seen is when the last result arrived, and Turned is the
 	// last change between up and down. Zero means never. They are stored to the microsecond.
 	Since, Seen, Turned time.Time
-	// Damping is the flap damping level. Each level doubles the successes needed to recover.
+	// Damping is the flap damping level. Each level doubles the number of successful probes needed
+	// to recover.
 	Damping uint8
-	// Fails and Successes count consecutive results.
+	// Fails and Successes count consecutive failed and successful probes.
 	Fails, Successes int
 }
 
-// keyMemory is the key of the steering memory, since layout 1.2. The value starts with the checksum
-// of the verdicts stored with it, so it becomes stale if an older release rewrites them.
+// keyMemory is the key of the saved steering state, added in layout 1.2. The value starts with the
+// checksum of the verdicts saved with it, so it is recognised as stale if an older release rewrites
+// the verdicts.
 const keyMemory = "memory"
 
 const (
 	// maxVerdicts and maxVerdictsSize allow for ten times as many targets as one server can probe.
 	maxVerdicts     = 1 << 18
-	maxVerdictsSize = 32 << 20 // octets
+	maxVerdictsSize = 32 << 20 // bytes
 	// Upper bounds, in octets, for an encoded verdict (excluding its check) and for a check's
 	// length prefix.
 	maxVerdictSize, maxCheckPrefix = 80, 5
@@ -55,9 +57,10 @@ func (s *Store) Verdicts() (all []Verdict, err error) {
 	return all, err
 }
 
-// FitVerdicts splits all into the verdicts that fit within the limits of SetVerdicts and the rest.
-// Verdicts with the longest checks are left out first, so a zone with huge checks can't displace
-// other zones. left is ordered by increasing check length. FitVerdicts may reorder all.
+// FitVerdicts separates the verdicts that fit within the limits of SetVerdicts from those that
+// don't. Verdicts with the longest Check strings are excluded first, so a zone with huge checks
+// can't displace other zones. left is sorted by increasing Check length. The input slice may be
+// reordered.
 func FitVerdicts(all []Verdict) (fit, left []Verdict) {
 	size := 0
 	for i := range all {
@@ -82,7 +85,8 @@ func FitVerdicts(all []Verdict) (fit, left []Verdict) {
 	return all, nil
 }
 
-// SetVerdicts replaces the stored verdicts and the steering memory, which is opaque to the store.
+// SetVerdicts replaces the stored verdicts and the saved steering state (memory), which is opaque
+// to the store.
 func (s *Store) SetVerdicts(all []Verdict, memory []byte) error {
 	payload, err := encodeVerdicts(all)
 	if err != nil {
@@ -94,7 +98,7 @@ func (s *Store) SetVerdicts(all []Verdict, memory []byte) error {
 	})
 }
 
-// Memory returns the steering memory stored with the verdicts, or nil.
+// Memory returns the steering state saved by SetVerdicts, or nil.
 func (s *Store) Memory() (memory []byte, err error) {
 	err = s.view(func(tx *bolt.Tx) error {
 		memory, err = readMemory(tx)
@@ -120,7 +124,7 @@ func sealOf(verdicts []byte) []byte {
 	return binary.LittleEndian.AppendUint32(nil, checksum(bucketVerdicts, keyAll, verdicts))
 }
 
-// encodeVerdicts packs verdicts. The few distinct checks are stored once, at the start.
+// encodeVerdicts writes each distinct check once, followed by the verdicts that refer to them.
 func encodeVerdicts(all []Verdict) ([]byte, error) {
 	if len(all) > maxVerdicts {
 		return nil, fmt.Errorf("cannot store %d health states: the limit is %d", len(all), maxVerdicts)
@@ -147,7 +151,7 @@ func encodeVerdicts(all []Verdict) ([]byte, error) {
 		entry = binary.AppendUvarint(binary.AppendUvarint(entry, uint64(v.Fails)), uint64(v.Successes))
 		verdicts = append(binary.AppendUvarint(verdicts, uint64(len(entry))), entry...)
 		if len(checks)+len(verdicts) > maxVerdictsSize {
-			return nil, fmt.Errorf("cannot store health states: total size is more than %d octets", maxVerdictsSize)
+			return nil, fmt.Errorf("cannot store health states: total size exceeds %d bytes", maxVerdictsSize)
 		}
 	}
 	out := append(binary.AppendUvarint(nil, uint64(len(index))), checks...)
@@ -182,7 +186,7 @@ func decodeVerdict(e *decoder, checks []string) (v Verdict, err error) {
 	}
 	addr, ok := netip.AddrFromSlice(e.rest[:n])
 	if e.err == nil && !ok {
-		return v, damagef("invalid health state: address has %d octets", n)
+		return v, damagef("invalid health state: address is %d bytes long", n)
 	}
 	e.rest = e.rest[n:]
 	check := e.uvarint()

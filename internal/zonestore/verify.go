@@ -14,10 +14,10 @@ const (
 	boltMagic   = 0xED0CDAED
 	boltVersion = 2
 
-	pageHeader  = 16 // id 8, flags 2, count 2, overflow 4
+	pageHeader  = 16 // bytes: id (8), flags (2), count (2), overflow (4)
 	metaSize    = 64 // the last 8 octets are the FNV-1a hash of the rest
 	elementSize = 16
-	bucketSize  = 16 // root 8, sequence 8
+	bucketSize  = 16 // bytes: root (8), sequence (8)
 
 	pageBranch   = 0x01
 	pageLeaf     = 0x02
@@ -33,9 +33,9 @@ const (
 	maxNesting = 64
 )
 
-// verify checks the page structure of a database, but not its values, and returns a damage error if
-// it is invalid. bbolt trusts its mapped file, so a wrong length or page number could cause an
-// unrecoverable fault or endless recursion.
+// verify checks a database's page structure, but not the stored values. An invalid structure gives
+// an error that matches ErrCorrupt. bbolt does not validate its mapped file, so a wrong length or
+// page number could cause an unrecoverable fault or endless recursion.
 func verify(f io.ReaderAt, size int64) error {
 	v := &verifier{f: f, size: size}
 	if err := v.findMeta(); err != nil {
@@ -83,13 +83,13 @@ func (v *verifier) findMeta() error {
 	}
 	v.root, v.freelist, v.pages = number64(best[16:]), number64(best[32:]), number64(best[40:])
 	if v.pages < 4 || v.pages > uint64(v.size/v.pageSize) {
-		return damagef("expected %d pages of %d octets, but the file size is %d octets", v.pages, v.pageSize, v.size)
+		return damagef("expected %d pages of %d bytes, but the file size is %d bytes", v.pages, v.pageSize, v.size)
 	}
 	return nil
 }
 
-// findPageSize finds the page size as bbolt does: in the first page, or else at each possible
-// offset of the second.
+// findPageSize determines the page size as bbolt does: it reads the first metadata page, and if
+// that is invalid, tries each possible offset of the second.
 func (v *verifier) findPageSize() error {
 	at := []int64{0}
 	for p := int64(minPageSize); p <= maxPageSize && p < v.size; p *= 2 {
@@ -172,7 +172,7 @@ func (p *page) read() error {
 	return nil
 }
 
-// octets returns n octets from an offset in the page.
+// octets returns n bytes starting at the given offset in the page.
 func (p *page) octets(at, n int64) ([]byte, error) {
 	if at < 0 || n < 0 || at > p.size || n > p.size-at {
 		return nil, damagef("data in the page at offset %d is out of bounds", p.at)
@@ -199,7 +199,7 @@ func readError(err error) error {
 type element struct {
 	flags uint32
 	key   []byte
-	child uint64 // the child page, in a branch
+	child uint64 // child page ID (branch pages only)
 	// value and valueSize locate the value within a leaf page.
 	value, valueSize int64
 }
@@ -229,7 +229,8 @@ func (p *page) element(i int) (e element, err error) {
 	return e, nil
 }
 
-// elements reads all elements and checks that their keys ascend within the range.
+// elements reads all of a page's elements and checks that their keys are sorted and within the
+// given range.
 func (p *page) elements(keys keyRange) ([]element, error) {
 	var all []element
 	for i := range p.count {
@@ -247,7 +248,7 @@ func (p *page) elements(keys keyRange) ([]element, error) {
 	return all, nil
 }
 
-// tree walks from a page down to its leaves, and into the buckets in them.
+// tree recursively verifies the B+tree rooted at page id, including nested buckets.
 func (v *verifier) tree(id uint64, keys keyRange, depth int) error {
 	if depth > maxNesting {
 		return damagef("pages are nested more than %d deep", maxNesting)

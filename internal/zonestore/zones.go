@@ -15,11 +15,11 @@ import (
 // ZoneInfo describes a stored zone.
 type ZoneInfo struct {
 	Apex []byte // wire form
-	// Newest is the newest version, or zero if only a seed is stored. Source is the hash of its
-	// input.
+	// Newest is the newest version, or zero if only a Seed snapshot is stored. Source is the hash
+	// of the input that produced it.
 	Newest Version
 	Source Hash
-	// Current and Seed are nil if they are not stored.
+	// Current and Seed describe the zone's snapshots. Each is nil if that snapshot is not stored.
 	Current, Seed *Content
 	// Changes is the number of stored changes, Octets is their size, and Oldest is the serial that
 	// they start from.
@@ -131,11 +131,12 @@ func (s *Store) SetRemoved(at time.Time, apexes ...[]byte) error {
 	})
 }
 
-// Forget deletes all of a zone's data except its commands. An unknown zone is not an error.
+// Forget deletes all of a zone's data except operator commands such as drains. An unknown zone is
+// not an error.
 func (s *Store) Forget(apex []byte) error {
 	s.timers.forget(apex)
 	forgotten := line(string(apex), serialEntry{})
-	s.appendSerials(forgotten) // in case of a crash; written again below, after any writes in flight
+	s.appendSerials(forgotten) // record the removal first in case of a crash; repeated below to follow any writes in flight
 	s.serials.sync()
 	return s.commit(perChange, func(b *batch) error {
 		b.notes = append(b.notes, forgotten...)
@@ -171,7 +172,7 @@ func RecordsOf(z *zone.Zone) Records {
 	}
 }
 
-// LoadZone builds a zone's newest version from its contents and the later changes.
+// LoadZone builds a zone's newest version from its snapshot and journal.
 func (s *Store) LoadZone(apex []byte) (*zone.Zone, error) {
 	b := zone.NewBuilder()
 	var z *zone.Zone
@@ -190,7 +191,7 @@ func (s *Store) LoadZone(apex []byte) (*zone.Zone, error) {
 	return s.loaded(apex, z, err)
 }
 
-// ContentZone builds a zone from its contents, without applying changes.
+// ContentZone builds a zone from a snapshot, without replaying the journal.
 func (s *Store) ContentZone(apex []byte, kind Kind) (*zone.Zone, Content, error) {
 	b := zone.NewBuilder()
 	c, err := s.Content(apex, kind, adder(b))
@@ -202,7 +203,7 @@ func (s *Store) ContentZone(apex []byte, kind Kind) (*zone.Zone, Content, error)
 	return z, c, err
 }
 
-// loaded adds the zone and the file to an error from building a zone.
+// loaded wraps an error from building a zone with the zone name and the store's path.
 func (s *Store) loaded(apex []byte, z *zone.Zone, err error) (*zone.Zone, error) {
 	if err == nil {
 		return z, nil
@@ -210,7 +211,7 @@ func (s *Store) loaded(apex []byte, z *zone.Zone, err error) (*zone.Zone, error)
 	if errors.Is(err, ErrNotFound) || errors.Is(err, ErrCorrupt) {
 		return nil, err
 	}
-	return nil, fmt.Errorf("%s: the stored zone %s is invalid: %w", s.path, wire.NameString(apex), err)
+	return nil, fmt.Errorf("%s: stored zone %s is invalid: %w", s.path, wire.NameString(apex), err)
 }
 
 func adder(b *zone.Builder) func(*wire.RR) error {

@@ -67,12 +67,12 @@ func TestContentRefused(t *testing.T) {
 	}{
 		{"no SOA", apex, Current, listed(nil), "it has no SOA"},
 		{"SOA of another serial", apex, Current, small(apex, 3), "SOA serial is 3, expected 2"},
-		{"no SOA at all", apex, Current, listed([]wire.RR{{Owner: apex, Type: wire.TypeSOA, Data: []byte{0, 0}}}), "is malformed"},
-		{"another zone's record", apex, Current, listed([]wire.RR{soa, hostOf(name("example.com."), 1)}), "it is not in the zone example.org."},
-		{"no name", apex, Current, listed([]wire.RR{{Owner: []byte{9}}}), "it is not in the zone"},
-		{"large RDATA", apex, Current, listed([]wire.RR{{Owner: apex, Data: make([]byte, 1<<16)}}), "RDATA is too long (65536 octets)"},
+		{"no SOA at all", apex, Current, listed([]wire.RR{{Owner: apex, Type: wire.TypeSOA, Data: []byte{0, 0}}}), "malformed SOA"},
+		{"another zone's record", apex, Current, listed([]wire.RR{soa, hostOf(name("example.com."), 1)}), "its owner is not in zone example.org."},
+		{"no name", apex, Current, listed([]wire.RR{{Owner: []byte{9}}}), "its owner is not in zone"},
+		{"large RDATA", apex, Current, listed([]wire.RR{{Owner: apex, Data: make([]byte, 1<<16)}}), "RDATA is too long (65536 bytes)"},
 		{"no zone's name", []byte{3, 'a'}, Current, small(apex, 2), "is not a valid zone name"},
-		{"no such kind", apex, kinds, small(apex, 2), "unknown kind of zone contents: 2"},
+		{"no such kind", apex, kinds, small(apex, 2), "internal error: unknown snapshot kind 2"},
 		{"broken off", apex, Current, func(yield func(*wire.RR) error) error {
 			return errors.Join(largeZone(apex, 2, 700_000)(yield), broken)
 		}, broken.Error()},
@@ -110,7 +110,7 @@ func TestAppendRefused(t *testing.T) {
 		{"nothing new", []*Change{step(apex, 5, 0)}, ErrOutOfSequence, "serial 5 is not newer than 5"},
 		{"backwards", []*Change{step(apex, 5, 1<<31)}, ErrOutOfSequence, "is not newer than 5"},
 		{"no SOA", []*Change{bare}, nil, "must remove the SOA with serial 5"},
-		{"another zone's record", []*Change{foreign}, nil, "not in the zone example.org."},
+		{"another zone's record", []*Change{foreign}, nil, "not in zone example.org."},
 	} {
 		expect(t, tt.name, s.Append(apex, tt.changes...), tt.kind, tt.want)
 	}
@@ -119,7 +119,7 @@ func TestAppendRefused(t *testing.T) {
 	}
 	must(t, s.Append(apex))
 	must(t, s.Append(apex, step(apex, 5, 1), step(apex, 6, half-2)))
-	expect(t, "too far", s.Append(apex, step(apex, 4+half, 1)), ErrFull, "compact it first")
+	expect(t, "too far", s.Append(apex, step(apex, 4+half, 1)), ErrFull, "needs compaction")
 	due, err := s.NeedsCompaction(apex)
 	if err != nil || !due {
 		t.Errorf("due: %v, %v", due, err)
@@ -243,7 +243,7 @@ func TestMustCompact(t *testing.T) {
 		must(t, err)
 		err = s.Append(apex, step(apex, n, 1))
 	}
-	expect(t, "too many", err, ErrFull, "compact it first")
+	expect(t, "too many", err, ErrFull, "needs compaction")
 	if !due {
 		t.Error("not due before it was refused")
 	}
