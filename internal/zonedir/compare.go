@@ -9,14 +9,14 @@ import (
 	"geodns/internal/zonefile"
 )
 
-// compare applies the shrink limit to a new version. It ignores serials, which are assigned when a
-// version is published.
+// compare rejects a new version that would remove more records than ShrinkLimit allows. It ignores
+// serials, which are assigned when a version is published.
 func (s *scan) compare(f *file, r *reading) {
 	had := max(f.records, r.Replaces)
 	if lost := had - r.Stats.Records; !s.o.Force && s.ShrinkLimit > 0 && had >= ShrinkFrom && lost*100 > s.ShrinkLimit*had {
 		r.problem("shrink-limit",
 			fmt.Sprintf("the new version would remove %d of %d records (more than %d percent)", lost, had, s.ShrinkLimit),
-			"if this is intended, run geodns reload --force or raise shrink-limit")
+			"if this is intended, run geodns reload --force or raise \"shrink-limit\" in the configuration")
 		r.Zone, r.Shrunk = nil, true
 	}
 }
@@ -60,7 +60,7 @@ func (t *reconciler) limit(away []string, readings []reading) (gone []string, re
 			gone = append(gone, name)
 			continue
 		}
-		f.stamps = nil // read it as soon as it reappears
+		f.stamps = nil // force a read as soon as the file reappears
 		if f.reported.what == missing {
 			continue
 		}

@@ -8,14 +8,14 @@ import (
 )
 
 // gitTree tracks the git work tree that contains the directory, if any. Git holds index.lock while
-// it changes the work tree, then renames it to index. So files read while there is no lock and the
-// index is unchanged belong to one commit.
+// it changes the work tree, then renames the lock to index. If there is no lock and the index does
+// not change, all files read come from the same commit.
 //
-// It is read-only while a scan's loaders run.
+// A gitTree must not be modified while a scan's loaders are running.
 type gitTree struct {
-	dir     string // the directory of the index; "" outside a work tree
+	dir     string // the directory that contains git's index; "" outside a work tree
 	stale   stamp  // a lock that timed out, probably left by a crashed git
-	scanned stamp  // the index of the last checkout that was scanned completely
+	scanned stamp  // git's index file as of the last fully scanned checkout
 }
 
 // gitState is a snapshot of git's lock and index.
@@ -86,8 +86,8 @@ func (s *scan) waitsForGit() bool {
 	return time.Since(s.start) <= gitPatience*s.Patience && !s.ended.Load()
 }
 
-// These multiples of Patience limit the wait for one lock, while the directory keeps changing and
-// while git is known to be running.
+// Maximum waits for one git lock, as multiples of Patience. checkoutPatience applies while the
+// directory keeps changing, and runningPatience while git is known to be running.
 const (
 	checkoutPatience = 12
 	runningPatience  = 120
@@ -118,7 +118,8 @@ func (s *scan) awaitGit() gitState {
 		if st := stampWithin(s.root, "."); st != dir || now != last {
 			dir, progress = st, time.Now()
 		}
-		// Git ends by writing the new index into its lock file, which does not make it a new lock.
+		// Git finishes by writing the new index into the lock file, so a modified lock file is
+		// still the same lock.
 		another := now.lock.inode != last.lock.inode || now.index != last.index || since.IsZero()
 		switch last = now; {
 		case s.ended.Load(), another && !since.IsZero() && !s.waitsForGit():
@@ -136,7 +137,8 @@ func (s *scan) awaitGit() gitState {
 	}
 }
 
-// coverCheckout extends the scan to all files if its names may be only part of a checkout.
+// coverCheckout extends the scan to all files if a git checkout may have changed more than the
+// requested ones.
 func (s *scan) coverCheckout(now gitState) {
 	s.listed = now
 	if !s.o.All && now.index != s.git.scanned && now.index != s.o.index {

@@ -21,7 +21,8 @@ func (n Names) ZoneFile(name string) bool {
 	return n[name] != "" || strings.HasSuffix(name, Suffix) && name[0] != '.' && !strings.ContainsRune(name, '/')
 }
 
-// Files returns the names of a directory's zone files, and the entries of its other files.
+// Files lists dir, returning the names of the zone files and the directory entries of all other
+// files.
 func (n Names) Files(dir string) (zones []string, others []os.DirEntry, err error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
@@ -105,7 +106,8 @@ func NoZonesHint(dir string, n Names) string {
 		dir, found, Suffix, zone, Suffix, zone, first)
 }
 
-// zoneOf guesses a file's zone from other servers' naming conventions, or returns "".
+// zoneOf guesses the zone name from a file name that follows another server's conventions. It
+// returns "" if none of them applies.
 func zoneOf(file string) string {
 	name := strings.TrimPrefix(file, "db.")
 	for _, suffix := range [...]string{".db", ".hosts", ".txt", ".signed"} {
@@ -117,7 +119,8 @@ func zoneOf(file string) string {
 	return name
 }
 
-// Within returns the path of an included file relative to dir. Either may be absolute or relative.
+// Within returns the path of an included file relative to dir. Both arguments may be absolute or
+// relative.
 func Within(dir, file string) string {
 	rel, err := filepath.Rel(dir, file)
 	if err == nil && filepath.IsLocal(rel) || !filepath.IsAbs(file) {
@@ -136,8 +139,8 @@ func Within(dir, file string) string {
 	return file
 }
 
-// IgnoredFileWarnings returns a warning for each file that has an SOA and is named like another server's zone
-// file, but is ignored because no zone is configured for it.
+// IgnoredFileWarnings returns a warning for each ignored file that looks like a zone file: it
+// contains an SOA and follows another server's naming convention, but no zone is configured for it.
 func IgnoredFileWarnings(dir string, n Names) (list []string) {
 	zones, others, _ := n.Files(dir)
 	made := map[string]bool{}

@@ -13,8 +13,8 @@ import (
 const RuleOtherZone = "other-zone"
 
 // displacedZone returns a file's previous zone if the file now appears to define a different zone
-// by mistake, and nil otherwise. Switching to origin, the zone implied by the file name or
-// configuration, is always allowed. Files that are not named after their zones may also swap zones.
+// by mistake, and nil otherwise. A file may always switch to the zone implied by its name or the
+// configuration (origin). Files that are not named after their zones may also swap zones.
 func (s *scan) displacedZone(name string, origin, apex []byte) []byte {
 	f := s.files[name]
 	if f == nil || !f.loaded || bytes.Equal(apex, f.apex) || bytes.Equal(apex, origin) {
@@ -32,7 +32,7 @@ func (s *scan) displacedZone(name string, origin, apex []byte) []byte {
 func otherZone(soa zonefile.Pos, name string, had, now []byte) zonefile.Finding {
 	return zonefile.Finding{
 		Pos: soa, Severity: zonefile.Error, Rule: RuleOtherZone,
-		Message: fmt.Sprintf("the file previously defined the zone %s, but now defines %s", wire.NameString(had), wire.NameString(now)),
+		Message: fmt.Sprintf("the file previously defined zone %s, but now defines %s", wire.NameString(had), wire.NameString(now)),
 		Remedy:  OtherZoneRemedy(name, had, now),
 	}
 }

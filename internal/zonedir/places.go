@@ -13,14 +13,14 @@ import (
 // reads it.
 type places struct {
 	mu    sync.Mutex
-	root  string   // the directory, without symbolic links
+	root  string   // the zones directory, with symbolic links resolved
 	links []string // symbolic links followed to reach root
 
 	// uses maps a path to the zone files that depend on it. The path is an included file, or a
 	// symbolic link followed to reach an included file or a zone file.
 	uses map[string][]string
-	deps map[string][]string // the inverse of uses
-	dirs map[string]int      // number of paths in uses, by directory
+	deps map[string][]string // the paths that each zone file depends on
+	dirs map[string]int      // how many tracked paths each directory contains
 
 	names Names // for files that are not named after their zones
 
@@ -28,14 +28,14 @@ type places struct {
 	follow []chan struct{} // notified after each scan
 }
 
-// real returns the directory with symbolic links resolved.
+// real returns the zones directory with symbolic links resolved.
 func (p *places) real() string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.root
 }
 
-// setRoot resolves and records the directory's current location.
+// setRoot resolves the symbolic links in the zones directory's path and records the result.
 func (p *places) setRoot(path string) {
 	abs, err := filepath.Abs(path)
 	if err != nil {
@@ -117,8 +117,8 @@ func (p *places) subscribe(c chan struct{}) (stop func()) {
 	}
 }
 
-// affected returns the zone files that depend on path. any is true if a change there could affect
-// every file.
+// affected returns the zone files that depend on path. The second result is true if a change to
+// path could affect every file.
 func (p *places) affected(path string) (names []string, any bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -135,8 +135,8 @@ func (p *places) affected(path string) (names []string, any bool) {
 	if names != nil || !inside && p.dirs[dir] == 0 {
 		return names, false
 	}
-	// An unknown link or directory may lead to a file that could not be opened. Unknown regular
-	// files are assumed to be temporary.
+	// An untracked link or directory may provide a file that previously could not be opened.
+	// Untracked regular files are assumed to be temporary.
 	info, err := os.Lstat(path)
 	return nil, err == nil && !info.Mode().IsRegular()
 }
@@ -192,8 +192,8 @@ func hops(from, path string) (links []string, end string) {
 	return links, end
 }
 
-// depsOf returns the other paths that a zone file in root depends on, sorted. The file may be a
-// symbolic link. includes are relative to root.
+// depsOf returns the sorted paths that a zone file in root depends on, through symbolic links or
+// $INCLUDE. The paths in includes are relative to root.
 func depsOf(root, name string, includes []string) (deps []string) {
 	if links, end := hops(root, name); len(links) > 0 {
 		deps = append(append(deps, links...), end)

@@ -42,8 +42,9 @@ func newLoader(s *scan) *loader { return &loader{s, zone.NewBuilder(), xxhash.Ne
 // errShuttingDown aborts a read. See Dir.End.
 var errShuttingDown = errors.New("the server is shutting down")
 
-// While an older version is served, a file that is open for writing is not read until it has been
-// unchanged for openFileWait. A file that ends mid-line must be unchanged for partialLineWait.
+// While an older version of the zone is being served, a file that may be incomplete is read only
+// after it has stopped changing: for openFileWait if it is open for writing, or for partialLineWait
+// if it ends mid-line.
 const (
 	openFileWait    = time.Minute
 	partialLineWait = 2 * time.Second
@@ -52,7 +53,7 @@ const (
 // OpenFlags are the flags for opening zone files. O_NONBLOCK avoids hanging on a named pipe.
 const OpenFlags = os.O_RDONLY | unix.O_NONBLOCK
 
-// attempt is one try at reading a file.
+// attempt holds the state of a single attempt to read a file.
 type attempt struct {
 	*loader
 	r            reading
@@ -62,8 +63,8 @@ type attempt struct {
 }
 
 // load reads a file and compiles its zone, retrying until no write overlaps the read. After the
-// deadline it accepts the file unless it is still being written. It waits longer for git: see
-// gitPatience.
+// deadline, the file is accepted unless it is still being written. A git checkout can extend the
+// wait (see gitPatience).
 func (l *loader) load(name string, deadline time.Time) reading {
 	for begin := time.Now(); ; {
 		a := &attempt{loader: l, began: time.Now()}
@@ -94,7 +95,7 @@ func (l *loader) load(name string, deadline time.Time) reading {
 func (a *attempt) unsteady(name string) reading {
 	r := reading{Result: Result{File: filepath.Join(a.path, name), Apex: a.r.Apex, Took: a.r.Took}}
 	a.hash.Reset()
-	r.problem("being-written", "the file is still being written", "wait until it is complete; to avoid this, write to a temporary file and rename it")
+	r.problem("being-written", "the file is still being written", "wait for the write to finish; to update a file atomically, write to a temporary file and rename it")
 	r.sum = a.sumOf(&r)
 	return r
 }
@@ -152,7 +153,7 @@ func (a *attempt) fits(info fs.FileInfo) error {
 	return nil
 }
 
-// note records a file's stamp and checks for writers.
+// note records a file's metadata and checks whether it is being written.
 func (a *attempt) note(f *os.File, name string, info fs.FileInfo) {
 	s := stampOf(name, info).readAt(a.began)
 	a.r.stamps = append(a.r.stamps, s)
@@ -209,7 +210,7 @@ func (a *attempt) compile(f io.Reader, origin []byte, size int64) {
 		r.Apex = apex
 	}
 	if broken && (stats.Records == 0 || stats.Stopped) {
-		return // Further errors would only be noise.
+		return // Skip the remaining checks, which would only report follow-on errors.
 	}
 	z, problems := b.Finish()
 	for _, p := range problems {
@@ -241,16 +242,16 @@ func (a *attempt) sumOf(r *reading) uint64 {
 	return a.hash.Sum64()
 }
 
-// hashed is a file whose contents are hashed as they are read, both for its own stamp and together
-// with the zone's other files.
+// hashed wraps a file and hashes it as it is read, updating both a per-file hash and a combined
+// hash of all the zone's files.
 type hashed struct {
 	io.ReadCloser
 	attempt *attempt
-	stamp   int // index in the reading's stamps
+	stamp   int // index into reading.stamps
 	own     xxhash.Digest
 }
 
-// hashing wraps the file that was last passed to note.
+// hashing returns a reader that hashes f, which must be the file last passed to a.note.
 func (a *attempt) hashing(f *os.File) *hashed {
 	return &hashed{f, a, len(a.r.stamps) - 1, *xxhash.New()}
 }
@@ -300,9 +301,9 @@ func OpenWithin(root *os.Root, rel string) (*os.File, fs.FileInfo, error) {
 	return f, info, nil
 }
 
-// Regular returns f's FileInfo, or an error if f is not a regular file, since reads could block
-// forever. It also rejects files in /proc and /sys, which appear regular and can be reached through
-// a symbolic link.
+// Regular returns f's FileInfo. It fails if f is not a regular file, because reading a pipe or
+// device could block forever. It also rejects files in /proc and /sys, which appear regular and can
+// be reached through a symbolic link.
 func Regular(f *os.File) (fs.FileInfo, error) {
 	info, err := f.Stat()
 	if err != nil {
@@ -318,7 +319,7 @@ func Regular(f *os.File) (fs.FileInfo, error) {
 	return info, nil
 }
 
-// message returns an error's text without the path, which the finding already has.
+// message returns an error's text without the file path, which is reported separately.
 func message(err error) string {
 	var p *fs.PathError
 	if errors.As(err, &p) {
@@ -331,14 +332,14 @@ func message(err error) string {
 // Shorter reads run at normal priority, because on a busy machine a starved thread can stall the
 // garbage collector and therefore all queries.
 func (d *Dir) takesLong(names []string) bool {
-	const limit, perFile, perRecord = 256 << 10, 4 << 10, 32 // in octets of zone text
+	const limit, perFile, perRecord = 256 << 10, 4 << 10, 32 // measured in bytes of zone file text
 	var work int64
 	for _, name := range names {
 		if info, err := os.Stat(filepath.Join(d.path, name)); err == nil {
 			work += info.Size()
 		}
 		if f := d.files[name]; f != nil {
-			work += perRecord * int64(f.records) // covers $INCLUDE and $GENERATE
+			work += perRecord * int64(f.records) // accounts for $INCLUDE and $GENERATE
 		}
 		if work += perFile; work > limit {
 			return true

@@ -21,7 +21,7 @@ import (
 // retryEvery is how often a scan checks whether a writer has finished.
 const retryEvery = 2 * time.Millisecond
 
-// maxIdleTime is how long a slow read uses only idle CPU time.
+// maxIdleTime limits how long a large read runs at idle CPU priority.
 const maxIdleTime = 5 * time.Second
 
 // scan is one pass over the directory.
@@ -64,8 +64,8 @@ func (d *Dir) begin(o ScanOptions) (*scan, error) {
 	return s, nil
 }
 
-// readChanged lists the files and reads those that changed. If git changes the work tree meanwhile,
-// it catches up, so that all readings belong to one commit.
+// readChanged lists the files and reads those that changed. If git modifies the work tree
+// meanwhile, the affected files are read again, so that all results come from one commit.
 func (s *scan) readChanged() (there []string, readings []reading, err error) {
 	for again := false; ; again = true {
 		if there, err = s.list(); err != nil {
@@ -167,7 +167,6 @@ func (s *scan) missingFiles(there []string) (names []string) {
 	return names
 }
 
-// todo returns the files that must be read.
 func (s *scan) todo(there []string) (names []string) {
 	for _, name := range there {
 		if s.done[name] {
@@ -181,22 +180,23 @@ func (s *scan) todo(there []string) (names []string) {
 	return names
 }
 
-// free reports whether a file was rejected as a duplicate, but no other file defines its zone any
-// more.
+// free reports whether a file that was rejected as a duplicate no longer conflicts with another
+// file.
 func (s *scan) free(name string) bool {
 	apex, waits := s.waiting[name]
 	_, owned := s.owners[apex]
 	return waits && !owned
 }
 
-// changed reports whether a file must be read again. A refused file is retried for as long as its
-// timestamps are inconclusive.
+// changed reports whether a file must be read again. A refused file is retried while its timestamps
+// are too recent to rule out another write.
 func (s *scan) changed(f *file) bool {
 	return f.reported.what != good && slices.ContainsFunc(f.stamps, func(st stamp) bool { return st.young }) || !s.unchanged(f.stamps)
 }
 
-// unchanged reports whether a file and its includes are as they were read. Where timestamps are
-// inconclusive, it compares hashes, which is far cheaper than parsing, and updates the stamps.
+// unchanged reports whether a file and its includes are unmodified since they were read. If the
+// timestamps are inconclusive, it compares content hashes, which is far cheaper than parsing, and
+// updates the stamps.
 func (s *scan) unchanged(stamps []stamp) bool {
 	now := time.Now()
 	if len(stamps) == 0 || !s.steady(stamps) {
@@ -211,7 +211,7 @@ func (s *scan) unchanged(stamps []stamp) bool {
 	return true
 }
 
-// sameContent reports whether a file still has the hash in its stamp.
+// sameContent reports whether a file's content still matches the hash recorded in st.
 func (s *scan) sameContent(st stamp, included bool) bool {
 	open, name := os.OpenFile, filepath.Join(s.path, st.name)
 	if included {
@@ -230,8 +230,8 @@ func (s *scan) sameContent(st stamp, included bool) bool {
 	return err == nil && hash.Sum64() == st.sum
 }
 
-// steady reports whether files still match their stamps. The first stamp is for the zone file,
-// which may be a symbolic link to anywhere. The rest are for its includes.
+// steady reports whether the files' metadata still matches stamps. stamps[0] describes the zone
+// file, which may be a symbolic link to any path; the rest describe its includes.
 func (s *scan) steady(stamps []stamp) bool {
 	for i, old := range stamps {
 		var now stamp
@@ -251,8 +251,8 @@ func (s *scan) steady(stamps []stamp) bool {
 	return true
 }
 
-// read reads files in parallel. Files that are being written are retried at the end, waiting for
-// their writers.
+// read loads the named files in parallel. Files that are being written are retried in a second
+// pass, which waits for the writers.
 func (s *scan) read(names []string) []reading {
 	readings := make([]reading, len(names))
 	yield := s.serving && s.takesLong(names)

@@ -12,12 +12,12 @@ import (
 // reconciler is the phase of a scan that assigns zones to the files just read.
 type reconciler struct {
 	*scan
-	freed map[string]string // former file of each released zone, by apex
-	held  map[string]file   // state of each file before its zone was released
+	freed map[string]string // the file that each detached zone belonged to, by apex
+	held  map[string]file   // state of each file before its zone was detached
 }
 
-// settle compares the readings with the previous state and returns the results to report. Each zone
-// has one file. If the file is refused, the zone keeps its last good version.
+// settle compares the files just read with their previous state and returns the results to report.
+// Each zone belongs to one file. If that file is refused, the zone keeps its last good version.
 func (t *reconciler) settle(readings []reading) (results []Result) {
 	t.accept(readings)
 	order := make([]*reading, 0, len(readings))
@@ -66,8 +66,9 @@ func (t *reconciler) gone() (results []Result) {
 	return results
 }
 
-// rank orders files that compete for a zone. The file named after the zone comes first, so that
-// write access to another file is not enough to hijack it.
+// rank returns a file's precedence among files that define the same zone; lower wins. The file
+// named after the zone is preferred, so that write access to another file is not enough to hijack
+// the zone.
 func (s *scan) rank(r *reading) int {
 	f := s.files[r.name()]
 	rank := 3
@@ -94,7 +95,7 @@ func (t *reconciler) release(name string) {
 	f.apex, f.loaded, f.records = nil, false, 0
 }
 
-// forget drops a deleted file.
+// forget discards the state of a deleted file.
 func (t *reconciler) forget(name string) {
 	f := t.files[name]
 	if f == nil {
@@ -135,7 +136,8 @@ func (t *reconciler) validate(r *reading) {
 	}
 }
 
-// take assigns a zone to the file that defines it, and reports whether the result is new.
+// take assigns a zone to the file that defines it. It returns false if the outcome need not be
+// reported again.
 func (t *reconciler) take(r *reading) bool {
 	name := r.name()
 	f := t.files[name]
@@ -185,7 +187,7 @@ func (t *reconciler) takeOver(owner string, r *reading) bool {
 // zone that it previously defined is still served.
 func (t *reconciler) refuse(f *file, r *reading, other string) {
 	r.problem("zone-twice",
-		"the zone "+wire.NameString(r.Apex)+" is already defined by "+filepath.Join(t.path, other),
+		"zone "+wire.NameString(r.Apex)+" is already defined by "+filepath.Join(t.path, other),
 		"remove one of the two files")
 	r.Zone, r.Apex, r.Shrunk, r.Kept = nil, nil, false, false
 	had, ok := t.held[r.name()]

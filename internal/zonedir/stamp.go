@@ -20,8 +20,8 @@ type stamp struct {
 	sum   uint64 // hash of the content that was read
 }
 
-// mtimeResolution is the gap between two writes that guarantees different timestamps. Some file systems
-// have a resolution of two seconds.
+// mtimeResolution is the minimum interval between two writes that guarantees different timestamps.
+// Some file systems have a resolution of two seconds.
 const mtimeResolution = 2 * time.Second
 
 func stampOf(name string, info fs.FileInfo) stamp {
@@ -43,20 +43,19 @@ func stampWithin(root *os.Root, name string) stamp {
 	return stampOf(name, info)
 }
 
-// age returns the time since the file was written, or 0 for a future timestamp, as from a file
-// server with clock skew.
+// age returns the time since the file was written. It returns 0 if the timestamp is in the future,
+// which clock skew on a file server can cause.
 func (s *stamp) age(now time.Time) time.Duration {
 	return max(0, time.Duration(now.UnixNano()-max(s.mtime, s.ctime)))
 }
 
-// readAt returns a copy of s that records whether the file had only just been written when it was
-// read.
+// readAt returns a copy of s with s.young set if the file was written shortly before now.
 func (s stamp) readAt(now time.Time) stamp {
 	s.young = !s.missing && s.age(now) < mtimeResolution
 	return s
 }
 
-// same reports whether two stamps are equal, ignoring young and sum.
+// same reports whether two stamps have the same file metadata. It ignores the young and sum fields.
 func (s stamp) same(other stamp) bool {
 	s.young, s.sum = other.young, other.sum
 	return s == other

@@ -21,8 +21,8 @@ type State struct {
 	Loaded  time.Time // when the served version was read, or zero
 	// Broken is when the file was first refused, or zero if it is accepted.
 	Broken   time.Time
-	Shrunk   bool             // Force would accept the file
-	Missing  bool             // see Result
+	Shrunk   bool             // refused by the shrink limit, which Force overrides
+	Missing  bool             // the file is missing, but its zone is kept
 	Findings int              // number of errors and warnings
 	First    zonefile.Finding // the first error, or else the first warning
 }
@@ -30,10 +30,10 @@ type State struct {
 // Counts summarises the status of all files.
 type Counts struct {
 	Zones   int // zones with a served version
-	Records int // records in those versions
+	Records int // total records in the served versions
 	Broken  int // refused files, with or without an older version
-	Shrunk  int // refused files that Force would accept
-	Missing int // refused files that are missing
+	Shrunk  int // files refused by the shrink limit
+	Missing int // missing files whose zones are kept
 	// Totals since startup.
 	Loads    uint64 // versions accepted
 	Failures uint64 // versions refused
@@ -44,7 +44,7 @@ type states struct {
 	mu     sync.RWMutex
 	byFile map[string]*State // each State is immutable
 	counts Counts
-	stale  string // see Stale
+	stale  string // path of a stale git lock, or ""
 }
 
 // States returns the status of all files, sorted by file.
@@ -94,7 +94,7 @@ func (s *states) setStale(lock string) {
 	s.stale = lock
 }
 
-// note records the result for a file.
+// note updates a file's status from a scan result.
 func (s *states) note(name string, r *Result) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -32,8 +32,8 @@ const (
 	DefaultSweep    = time.Minute
 )
 
-// pollShare limits the cost of polling: the gap between scans is at least this multiple of a scan's
-// duration.
+// pollShare limits the cost of polling: the interval between scans is at least pollShare times the
+// duration of a scan.
 const pollShare = 20
 
 // WatchOptions configures a Watcher. Zero values select the defaults.
@@ -42,8 +42,8 @@ type WatchOptions struct {
 	// Interval is the polling interval when file events are unavailable. Large directories are
 	// polled less often, to use at most 5% of one CPU.
 	Interval time.Duration
-	// Settle is the quiet period required before a Batch is sent. Most is the longest that a Batch
-	// is delayed.
+	// Settle is the quiet period required before a Batch is sent. Most is the maximum delay if
+	// changes keep arriving.
 	Settle, Most time.Duration
 	// Sweep is the polling interval when file events are available. Polling catches changes that
 	// produce no event, such as a mount over the directory.
@@ -59,7 +59,7 @@ type WatchOptions struct {
 type Batch struct {
 	// ScanOptions names the zone files that may have changed.
 	ScanOptions
-	// Since is when the first of the changes was noticed.
+	// Since is when the earliest change was detected.
 	Since time.Time
 }
 
@@ -77,18 +77,19 @@ type Watcher struct {
 	// The remaining fields belong to the run goroutine.
 	set       *watchSet       // nil when only polling
 	pending   map[string]bool // files in the next batch
-	names     []string        // pending as a list
+	names     []string        // the keys of the pending map
 	all       bool            // the next batch covers all files
 	first     time.Time       // time of the first pending event
 	quiet     time.Time       // when the quiet period ends; zero until git is seen idle after the last event
-	index     stamp           // git's index when it was seen idle
+	index     stamp           // git's index file when git was last seen idle
 	settled   *time.Timer
 	pollTimer *time.Timer
 }
 
-// Watch starts watching the directory. It sends a Batch after changes, until Close, and the
-// receiver should call Scan. Call Watch before the first Scan, so that no change is missed. If
-// events are unavailable, it logs that and polls. It fails only for invalid options.
+// Watch starts watching the directory until the Watcher is closed. Changes produce a Batch, for
+// which the receiver should call Scan. Call Watch before the first Scan, so that no change is
+// missed. If file events are unavailable, the Watcher logs a warning and polls instead. Watch fails
+// only for invalid options.
 func (d *Dir) Watch(o WatchOptions) (*Watcher, error) {
 	if o.Interval < 0 || o.Settle < 0 || o.Most < 0 || o.Sweep < 0 {
 		return nil, errors.New("watch intervals must not be negative")
@@ -141,7 +142,7 @@ func (w *Watcher) Close() {
 	w.closed.Wait()
 }
 
-// start subscribes to events, if possible.
+// start subscribes to file system events if they are available.
 func (w *Watcher) start() {
 	w.settled, w.pollTimer = time.NewTimer(time.Hour), time.NewTimer(time.Hour)
 	w.settled.Stop()
@@ -222,13 +223,13 @@ func (w *Watcher) event(ev fsnotify.Event) {
 	}
 }
 
-// everything makes the next batch cover all files.
+// everything turns the next batch into a full scan.
 func (w *Watcher) everything() {
 	w.all = true
 	w.touch()
 }
 
-// touch postpones the next batch.
+// touch restarts the quiet period, postponing the next batch.
 func (w *Watcher) touch() {
 	w.quiet = time.Time{}
 	if w.first.IsZero() {
@@ -237,8 +238,8 @@ func (w *Watcher) touch() {
 	w.wake()
 }
 
-// checkGit starts the second half of the quiet period once git is idle. By its end, all events of
-// the checkout have arrived, so the scan need not examine the other files.
+// checkGit starts the second half of the quiet period once git is idle. That leaves time for all of
+// the checkout's events to arrive, so the scan can skip files without an event.
 func (w *Watcher) checkGit() {
 	if w.first.IsZero() || !w.quiet.IsZero() {
 		return

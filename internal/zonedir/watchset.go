@@ -39,12 +39,13 @@ func openNotifier() (notifier, error) {
 	return inotify{w}, nil
 }
 
-// watchSet is the set of watched directories. Their paths must be free of symbolic links, so that
-// event names match the paths in places.
+// watchSet is the set of watched directories. Symbolic links in their paths must be resolved, so
+// that event names match the paths tracked in Dir.places.
 type watchSet struct {
 	notifier
 	dirs map[string]identity
-	// blind is the type of a watched file system whose events are incomplete, such as NFS, or "".
+	// blind names a watched file system that does not report all changes, such as NFS. It is "" if
+	// there is none.
 	blind string
 	// unsure means that a renamed directory could not be watched because it is still watched under
 	// its old name. The event that ends the old watch is about to arrive.
@@ -56,8 +57,8 @@ type identity struct{ dev, inode uint64 }
 
 func newWatchSet(n notifier) *watchSet { return &watchSet{notifier: n, dirs: map[string]identity{}} }
 
-// sync watches exactly the given directories, skipping missing ones, and reports whether it added a
-// watch.
+// sync updates the watches to match dirs, skipping directories that don't exist, and reports
+// whether it added a watch.
 func (s *watchSet) sync(dirs []string) (news bool, err error) {
 	watching := map[string]bool{}
 	for _, path := range s.WatchList() {
@@ -150,5 +151,5 @@ func remedyFor(err error) string {
 	case errors.Is(err, unix.EMFILE):
 		return "raise sysctl fs.inotify.max_user_instances or the open file limit, then restart the server"
 	}
-	return "no action needed unless the polling delay is too long"
+	return "no action needed unless zone file changes take too long to be detected"
 }

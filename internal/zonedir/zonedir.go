@@ -39,9 +39,9 @@ const ShrinkFrom = 10
 // Dir is a directory of zone files. It is not safe for concurrent use, except for States, Counts
 // and Stale.
 type Dir struct {
-	// ShrinkLimit is the largest percentage of records that a zone may lose, if it had at least
-	// ShrinkFrom. It also limits the percentage of zones removed at once. 0 disables it. It may be
-	// changed between scans.
+	// ShrinkLimit is the maximum percentage of records that a new version may remove from a zone
+	// with at least ShrinkFrom records. It also limits the percentage of zones removed at once.
+	// Zero disables the limit. It may be changed between scans.
 	ShrinkLimit int
 	// KeepMissing means that the previous run kept zones because too many files were missing. If it is
 	// set, the first scan keeps the zones of all missing files, regardless of ShrinkLimit's
@@ -59,8 +59,8 @@ type Dir struct {
 	// Patience limits the total time that a scan waits for files that are open for writing. It is
 	// also the timeout for a git lock without any sign of activity.
 	Patience time.Duration
-	// Quiet is how long a file must be unchanged when writers can't be detected, and how long it
-	// must be missing to count as deleted. The first scan doesn't wait.
+	// Quiet is how long a file must stay unchanged before it is read, if writers can't be detected.
+	// It is also how long a file must be missing to count as deleted. The first scan doesn't wait.
 	Quiet time.Duration
 
 	// Accept, if not nil, is called to validate the zone versions that a scan has read. It may set
@@ -68,11 +68,11 @@ type Dir struct {
 	Accept func([]*Result)
 
 	path    string
-	files   map[string]*file  // by name
+	files   map[string]*file  // by file name
 	owners  map[string]string // the file that defines each zone, by apex
 	waiting map[string]string // the apex of each file that was rejected as a duplicate, by file name
 	scanned bool              // a scan has completed
-	size    int64             // MaxSize in the last scan
+	size    int64             // the value of MaxSize during the last scan
 	ended   atomic.Bool
 	git     gitTree
 	states  states
@@ -81,8 +81,8 @@ type Dir struct {
 
 // file is the tracked state of one zone file.
 type file struct {
-	stamps      []stamp // for the file and its includes; nil forces a read
-	apex        []byte  // the zone that it owns, or nil
+	stamps      []stamp // metadata of the file and its includes; nil forces a read
+	apex        []byte  // the zone assigned to this file, or nil
 	records     int     // records in the accepted version
 	names       int     // names in the accepted version, or 0 if unknown
 	reported    verdict // the last outcome reported
@@ -116,9 +116,9 @@ func New(path string) *Dir {
 	}
 }
 
-// Expect records a file's zone and record count (0 if unknown) from the previous run. This lets the
-// first scan detect that the file is gone, or identify its zone if it is broken. Call it before the
-// first scan.
+// Expect records a file's zone and record count (0 if unknown) from the previous run, so that the
+// first scan can detect a deleted file or identify a broken file's zone. Call it before the first
+// scan.
 func (d *Dir) Expect(name string, apex []byte, records int) {
 	if d.files[name] == nil && d.owners[string(apex)] == "" {
 		d.files[name] = &file{apex: apex, loaded: true, records: records}
@@ -129,13 +129,13 @@ func (d *Dir) Expect(name string, apex []byte, records int) {
 // Result is the outcome of scanning one zone file.
 type Result struct {
 	File string // the path used in findings
-	// Apex is the owner of the file's SOA or, without one, the zone implied by the file name and
-	// $ORIGIN. It is nil if the file owns no zone.
+	// Apex is the owner of the file's SOA record. If there is no SOA, it is the zone implied by the
+	// file name and $ORIGIN. It is nil if no zone is assigned to the file.
 	Apex []byte
 	// Zone is the version loaded from the file, or nil.
 	Zone *zone.Zone
-	// Steering is the program that Accept compiled from the steering records. Places holds their
-	// positions.
+	// Steering is the program that Accept compiled from the steering records. Places holds the file
+	// positions of those records.
 	Steering *steer.Program
 	Places   *positions.Places
 	// Source is a hash of the file and its includes. It is stable across processes.
@@ -156,7 +156,7 @@ type Result struct {
 	Took     time.Duration
 }
 
-// Broken reports whether the file produced no zone and does not count as deleted.
+// Broken reports whether the file failed to load. A deleted file (Gone) is not broken.
 func (r *Result) Broken() bool { return r.Zone == nil && !r.Gone }
 
 func (r *Result) name() string { return filepath.Base(r.File) }
@@ -166,13 +166,13 @@ type ScanOptions struct {
 	// All reads and reports every file, changed or not.
 	All bool
 	// Names restricts the scan to these files, ignoring any that are not zone files. Nil means all
-	// current and previously known files. Unless All is set, the scan also covers the rest of a git
-	// checkout.
+	// current and previously known files. Unless All is set, the scan also covers any other files
+	// that a git checkout changed.
 	Names []string
 	// Force accepts changes that the shrink limit would refuse or has refused.
 	Force bool
 
-	// index is the version of git's index for which Names is complete, if known.
+	// index, if set, identifies a git checkout whose changed files are all listed in Names.
 	index stamp
 }
 
