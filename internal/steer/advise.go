@@ -25,7 +25,7 @@ func (b *ruleBuilder) advise() {
 	}
 	b.adviseSites()
 	if b.spec.Ramp > 0 && (b.rule.cnames != nil || b.rule.steps != nil) {
-		b.problem(record.RuleNoEffect, "ramp", "ramp= has no effect here: failover and CNAME policies cannot shift traffic gradually", "remove it", true)
+		b.problem(record.RuleNoEffect, "ramp", "ramp= has no effect here: failover and CNAME policies cannot shift traffic gradually", "remove the tag", true)
 	}
 	if b.rule.cnames == nil {
 		b.adviseFloor()
@@ -83,23 +83,21 @@ func (b *ruleBuilder) adviseSites() {
 		s := &b.p.Sites[at]
 		words := len(s.Subdivisions) + len(s.Countries) + len(s.ASNs) + len(s.Continents)
 		if b.rule.holds(SiteID(id)) && !s.Placed && words == 0 && !named[s.Name] {
-			b.problem(RuleSiteNowhere, "policy", fmt.Sprintf("the site %q has no location or country, so it is never the nearest", s.Name), "add coordinates (at=) or a region (such as country=) to "+s.Name+"._site", true)
+			b.problem(RuleSiteNowhere, "policy", fmt.Sprintf("site %q has no location or country, so it is never the nearest", s.Name), "add coordinates (at=) or a region (such as country=) to "+s.Name+"._site", true)
 		}
 	}
 }
 
-// adviseEmpty warns about a site without records.
 func (b *ruleBuilder) adviseEmpty(tag, label string) {
 	s := b.names.site(label)
 	if s == nil {
 		return
 	}
 	if id, ok := b.local[s.at]; ok && !b.rule.holds(id) {
-		b.problemAtValue(RuleSiteEmpty, tag, label, fmt.Sprintf("the name has no record at the site %q", label), "add one, or use another site", true)
+		b.problemAtValue(RuleSiteEmpty, tag, label, fmt.Sprintf("the name has no record at site %q", label), "add a record at that site, or use another site", true)
 	}
 }
 
-// familyNames holds the record type of each address family.
 var familyNames = [families]string{"A", "AAAA"}
 
 // adviseFloor warns about sites with fewer records than the floor requires.
@@ -112,7 +110,7 @@ func (b *ruleBuilder) adviseFloor() {
 		for f := range b.rule.family {
 			n := len(b.rule.family[f].bySite[id].members)
 			if n > 0 && n < floor {
-				b.problem(RuleFloor, "floor", fmt.Sprintf("the site %q can never be up: floor=%d exceeds its %d %s records", b.p.Sites[at].Name, floor, n, familyNames[f]), "lower this minimum, use a percentage such as floor=50%, or add records", true)
+				b.problem(RuleFloor, "floor", fmt.Sprintf("site %q can never be up: floor=%d requires more than its %d %s records", b.p.Sites[at].Name, floor, n, familyNames[f]), "lower floor=, use a percentage such as floor=50%, or add records", true)
 			}
 		}
 	}
@@ -155,7 +153,7 @@ func (b *ruleBuilder) adviseWeight() {
 			write = append(write, fmt.Sprintf("weight=%d%s", rest, at))
 		}
 		b.problemAtValue(RuleShare, "weight", w.What, fmt.Sprintf("%s gets %.0f %% of the answers: a weight is not a percentage, and every other node has weight 1", w.What, 100*share),
-			fmt.Sprintf("for %d %%, add %s", w.Weight, strings.Join(write, "; ")), true)
+			fmt.Sprintf("to give it %d %%, add %s", w.Weight, strings.Join(write, "; ")), true)
 		return
 	}
 }
@@ -170,14 +168,14 @@ func (b *ruleBuilder) adviseFamilies() {
 		has := func(s step) bool { return r.holdsFamily(&s, Family(f)) }
 		for _, s := range r.steps {
 			if !has(s) && r.holdsFamily(&s, Family(1-f)) && slices.ContainsFunc(r.steps, has) {
-				b.problemAtValue(RuleOneFamily, "order", s.name, fmt.Sprintf("the failover target %q has no %s record, but other targets do: while it is active, %s queries return no data", s.name, name, name),
-					"add one, use a dual-stack node, or steer A and AAAA separately with type=", true)
+				b.problemAtValue(RuleOneFamily, "order", s.name, fmt.Sprintf("failover target %q has no %s record, but other targets do: while it is active, %s queries return no data", s.name, name, name),
+					"add the missing record, use a dual-stack node, or steer A and AAAA separately with type=", true)
 			}
 		}
 		elsewhere := slices.ContainsFunc(r.family[f].members, func(m member) bool { return m.site != NoSite })
 		for id, at := range r.sites {
 			if r.steps == nil && elsewhere && len(r.family[f].bySite[id].members) == 0 && len(r.family[1-f].bySite[id].members) > 0 {
-				b.problem(RuleOneFamily, "policy", fmt.Sprintf("the site %q has no %s records, but other sites do: %s queries from its clients are answered with another site", b.p.Sites[at].Name, name, name), "add one", true)
+				b.problem(RuleOneFamily, "policy", fmt.Sprintf("site %q has no %s records, but other sites do: %s queries from its clients return another site's addresses", b.p.Sites[at].Name, name, name), "add an "+name+" record at this site", true)
 			}
 		}
 	}
@@ -187,7 +185,7 @@ func (b *ruleBuilder) adviseFamilies() {
 // use them through with=.
 func (c *compiler) adviseUnused() {
 	unused := func(owner, data []byte, text string) {
-		c.problem(RuleUnused, owner, data, 0, text, "remove it, or fix the record that should use it", true)
+		c.problem(RuleUnused, owner, data, 0, text, "remove the declaration, or fix the record that should refer to it", true)
 	}
 	for _, s := range sorted(c.own.sites) {
 		if s.at < 0 {
@@ -201,7 +199,7 @@ func (c *compiler) adviseUnused() {
 	}
 	for _, k := range sorted(c.own.checks) {
 		if k.at < 0 {
-			unused(k.owner, k.data, "no policy uses this check")
+			unused(k.owner, k.data, "unused check: no policy refers to it")
 		}
 	}
 }
@@ -217,7 +215,7 @@ func (c *compiler) adviseCapacities() {
 		}
 	}
 	warn := func(owner, data []byte, at int) {
-		c.problem(record.RuleNoEffect, owner, data, at, "capacity= has no effect here: this site or node has no addresses steered by policy=nearest or policy=all", "remove it", true)
+		c.problem(record.RuleNoEffect, owner, data, at, "capacity= has no effect here: this site or node has no addresses steered by policy=nearest or policy=all", "remove the tag", true)
 	}
 	for _, s := range sorted(c.own.sites) {
 		if s.at >= 0 && s.spec.Capacity > 0 && !counted[c.p.SiteUnit(s.at)] {

@@ -11,15 +11,15 @@ import (
 	"geodns/internal/steer/record"
 )
 
-// manyUsers is how many million users in a country must be sent to a distant site to trigger a
-// warning.
+// manyUsers is the warning threshold for users of one country who are sent to a distant site, in
+// millions.
 const manyUsers = 30
 
 // survey works out which of a rule's sites each country is sent to.
 type survey struct {
 	*ruleBuilder
 	order  *Ranking
-	routes []*route.Site // nil for a site without a position or records
+	routes []*route.Site // nil for a site that has no coordinates or no records
 	names  []string
 }
 
@@ -31,7 +31,8 @@ type detour struct {
 	byContinent    bool
 }
 
-// adviseCountries warns of countries that policy=nearest serves badly, once for each set of sites.
+// adviseCountries warns about countries whose users policy=nearest sends to a distant site. Each
+// set of sites is checked once.
 func (b *ruleBuilder) adviseCountries() {
 	if b.spec.Policy.Sequence() != record.ByPlace || len(b.rule.sites) < 2 || b.o.Rankings == nil ||
 		!b.firstTime(fmt.Sprint(b.rule.sites, b.spec.CountryOverrides)) {
@@ -64,8 +65,8 @@ func (c *compiler) firstTime(key string) bool {
 	return !seen
 }
 
-// examine returns the detour that a country's users take, if any. If the location data cannot
-// distinguish between the country's sites, it warns about that instead.
+// examine estimates how many of a country's users are sent to a distant site. If the geolocation
+// data cannot distinguish between the country's sites, it warns about that instead.
 func (s *survey) examine(c country.Country) detour {
 	p := s.order.net.PlaceOf(c)
 	ranks, _ := s.order.rate(nil, &p)
@@ -103,7 +104,7 @@ func (s *survey) adviseShared(code, chosen string) bool {
 		return false
 	}
 	if list := strings.Join(names, ", "); s.firstTime(code + " " + list) {
-		s.problem(RuleOneCountry, "policy", fmt.Sprintf("the sites %s are all in %s, but the geolocation data is only country-level: all clients there go to %q", list, code, chosen),
+		s.problem(RuleOneCountry, "policy", fmt.Sprintf("sites %s are all in %s, but the geolocation data is only country-level: all clients there go to %q", list, code, chosen),
 			s.confirm(code, chosen), true)
 	}
 	return true
@@ -121,7 +122,7 @@ func (b *ruleBuilder) adviseDetour(d *detour) {
 	}
 }
 
-// confirm returns the remedy for a country that the location data does not subdivide.
+// confirm returns the suggested fix for a country that has only country-level geolocation data.
 func (b *ruleBuilder) confirm(code, chosen string) string {
 	remedy := fmt.Sprintf("set geo.database to a city database, or confirm the choice with country=%s:%s", code, chosen)
 	if b.spec.Default == "" {
@@ -130,8 +131,8 @@ func (b *ruleBuilder) confirm(code, chosen string) string {
 	return remedy
 }
 
-// undivided returns the countries whose clients all share one location. The operator's own networks
-// are ignored because they cover few clients.
+// undivided returns the countries whose clients all map to one location. Custom prefixes are
+// ignored because they cover few clients.
 func (c *compiler) undivided() map[string]bool {
 	if c.onePoint != nil {
 		return c.onePoint

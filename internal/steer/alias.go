@@ -10,11 +10,11 @@ import (
 // alias builds the rule for a CNAME that differs by site.
 func (b *ruleBuilder) alias() {
 	if _, ok := b.node.Set(wire.TypeCNAME); !ok {
-		b.problem(RuleNoRecords, "cname", "the name has no CNAME to fall back on when no site is available", "add one", b.o.Lenient)
+		b.problem(RuleNoRecords, "cname", "the name has no CNAME to fall back on when no site is available", "add a default CNAME record", b.o.Lenient)
 		return
 	}
 	if b.spec.Policy.Sequence() == record.Together {
-		b.problem(record.RuleTogether, "policy", "cname= needs a policy that chooses one site", "set policy=nearest, or policy=failover with order=", false)
+		b.problem(record.RuleTogether, "policy", "cname= requires a policy that selects a single site", "set policy=nearest, or policy=failover with order=", false)
 		return
 	}
 	r := b.begin()

@@ -13,8 +13,8 @@ type Arrival uint8
 
 // Arrival values. If several apply to a target, the highest wins.
 const (
-	// Joins means that the address was added next to existing ones, so it can wait for its first
-	// verdict.
+	// Joins means that the address was added to a name with existing addresses, so it can be left
+	// out of answers until its health is known.
 	Joins Arrival = iota + 1
 	// New means that none of the name's addresses was served before.
 	New
@@ -81,7 +81,7 @@ func (r *Rule) answered(z *zone.Zone) (list []netip.Addr) {
 	return list
 }
 
-// withoutDown removes addresses that were down from had, so that changing the check does not put
+// withoutDown deletes from had the addresses that were down, so that editing a check does not put
 // them back into answers.
 func (m *Moment) withoutDown(z *zone.Zone, r *Rule, had map[netip.Addr]bool) {
 	if m.Bound == nil || m.Slots == nil {

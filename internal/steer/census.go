@@ -13,7 +13,7 @@ import (
 // Count is a tally of records by availability.
 type Count struct {
 	Live    int // live and not drained
-	Drained int // by the zone or by command, whatever their verdict
+	Drained int // drained by the zone or by command, regardless of health
 	All     int
 }
 
@@ -27,7 +27,7 @@ func (c *Count) add(w, drained eligibility) {
 	}
 }
 
-// SiteCount is the Count of one site of a rule.
+// SiteCount counts a rule's records at one site.
 type SiteCount struct {
 	Site SiteID
 	Count
@@ -138,8 +138,8 @@ func (m *Moment) aliasCensus(r *Rule) Census {
 	return out
 }
 
-// UnitCount counts, for each unit (see Bound.Drained), the records of all rules
-// that belong to it.
+// UnitCount returns the record counts of each node and site across all rules, indexed like
+// Bound.Drained.
 func (b *Bound) UnitCount(v *health.Verdicts) []Count {
 	m := &Moment{Bound: b, Verdicts: v}
 	units := make([]Count, len(b.Nodes)+len(b.Sites))

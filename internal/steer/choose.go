@@ -20,7 +20,7 @@ const (
 	LastResort                 // the addresses or host in empty=
 	Nothing                    // empty=none: no data
 	NoWriter                   // role=writable: no possible writer is known
-	OtherFamily                // the active step has only the other family: no data
+	OtherFamily                // the active failover target has only the other address family: no data
 )
 
 // String returns the stage's name as shown in explanations.
@@ -28,7 +28,7 @@ func (s Stage) String() string {
 	return [...]string{"normal", "below-floor", "held", "as-if-live", "as-if-undrained", "last-resort", "nothing", "no-writer", "other-family"}[s]
 }
 
-// Result is the outcome of a choice.
+// Result describes the records selected for an answer.
 type Result struct {
 	Stage Stage
 	// Pick lists record indexes in answer order. If it is nil, all records are returned, starting
@@ -67,11 +67,11 @@ type Chooser struct {
 	// nearest sites have all been tried.
 	beyond      []SiteID
 	beyondScope uint8
-	ranking     *Ranking // the one used by the choice in progress
+	ranking     *Ranking // the ranking used for the current query
 	scores      [MaxMembers]uint64
 	sums        [MaxSites]uint64 // weight per site: see family.weigh
-	// passed[:passing] lists the sites that were skipped for this client (see passes). seen marks
-	// the units already counted for an answer (see Count).
+	// passed[:passing] lists the sites that were skipped for this client (see shedsClient). seen
+	// marks the sites and nodes already counted for an answer (see Count).
 	passed  [MaxSites]SiteID
 	passing int
 	seen    [seenWords]uint64
@@ -82,7 +82,7 @@ func NewChooser() *Chooser {
 	return &Chooser{candidates: make([]uint16, 0, MaxMembers), picks: make([]uint16, 0, 4*MaxMembers)}
 }
 
-// Reset releases the picks of the previous query.
+// Reset reclaims the buffer used by earlier results, invalidating their Pick slices.
 func (c *Chooser) Reset() { c.picks = c.picks[:0] }
 
 // Address chooses among a rule's A or AAAA records. t is nil on the query path.
@@ -101,7 +101,7 @@ func (c *Chooser) Address(m *Moment, r *Rule, f Family, t *Trace) Result {
 	return res
 }
 
-// fullChain completes a choice that quick cannot make.
+// fullChain is the slow path of record selection. It applies every filter and fallback.
 func (c *Chooser) fullChain(m *Moment, r *Rule, f Family, spread bool, order []SiteID, res Result, t *Trace) Result {
 	fam := &r.family[f]
 	// Try live records first, then fall back according to empty=.
@@ -165,7 +165,7 @@ func (c *Chooser) together(m *Moment, r *Rule, f Family, p pass, res *Result, t 
 	}
 	fam := &r.family[f]
 	spread := p.spread
-	p.spread = false // applied below, across all sites
+	p.spread = false // load shedding is applied below, across all sites
 	if p.floors && r.hasFloor() {
 		for s := range r.sites {
 			c.take(m, r, f, SiteID(s), p, res, t)
@@ -232,8 +232,8 @@ func (c *Chooser) candidate(m *Moment, r *Rule, f Family, i int, stage Stage, t 
 	}
 }
 
-// up reports whether a site meets its floor in every family it has, so that A and AAAA point to the
-// same site. It checks the queried family first.
+// up reports whether a site has enough live records (floor=) in each of its address families, so
+// that A and AAAA point to the same site. It checks the queried family first.
 func (r *Rule) up(m *Moment, s SiteID, asked Family, stage Stage, t *Trace) bool {
 	for _, f := range [families]Family{asked, 1 - asked} {
 		fam := &r.family[f]
@@ -281,8 +281,8 @@ func (r *Rule) TTL(zone uint32, unsteady bool) uint32 {
 	return r.Spec.TTLHigh
 }
 
-// Last returns the last resort for when nothing is live: either packed records or the name (wire
-// form) of a host whose records to use.
+// Last returns the fallback that empty= specifies for when nothing is live: either packed records
+// or a hostname in wire form.
 func (r *Rule) Last(f Family) (records, host []byte) { return r.lastResort[f], r.lastHost }
 
 // SiteName returns the label of a rule's site, or "" for NoSite.

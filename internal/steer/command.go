@@ -16,8 +16,8 @@ const MaxDrains = 1000
 // Command is a _state record, which carries an operator's command from the primary to its
 // secondaries. An unparsable record has a zero State and no effect.
 type Command struct {
-	// Name is the command's subject: the labels before _state, in lower case and without the root
-	// octet.
+	// Name identifies what the command applies to: the labels before _state, in lower case and
+	// without the root label.
 	Name []byte
 	// TTL and Data are copied from the record.
 	TTL  uint32
@@ -100,7 +100,7 @@ func (c *compiler) command(apex []byte, r *raw, head []byte) {
 // tooManyDrains counts a drain and reports whether it exceeds MaxDrains.
 func (c *compiler) tooManyDrains(owner, data []byte) bool {
 	if c.drains++; c.drains == MaxDrains+1 {
-		c.problem(record.RuleNoEffect, owner, data, 0, fmt.Sprintf("the zone has more than %d drains: this drain and all later ones are ignored", MaxDrains), "cancel some, or drain whole sites", true)
+		c.problem(record.RuleNoEffect, owner, data, 0, fmt.Sprintf("the zone has more than %d drains: this drain and all later ones are ignored", MaxDrains), "cancel some drains, or drain whole sites", true)
 	}
 	return c.drains > MaxDrains
 }

@@ -40,12 +40,13 @@ type Options struct {
 	With func(apex []byte) *zone.Zone
 	// Rankings provides the location data.
 	Rankings *Rankings
-	// Lenient is for zones that came by transfer or update: see record.Origin.
+	// Lenient tolerates steering errors in zones received by transfer or dynamic update: see
+	// record.Origin.
 	Lenient bool
 	// Last returns the previous policies of an owner (relative to the apex). It is only used with
 	// Lenient.
 	Last func(owner []byte) []FallbackPolicy
-	// Charged is the Charge of all other zones from the same primary.
+	// Charged is how much of SharedBudget the other zones from the same primary already use.
 	Charged int64
 	// Advise adds warnings about valid but suspicious steering. The resulting Program ranks no
 	// sites, so it must not serve queries.
@@ -140,18 +141,18 @@ type compiler struct {
 	owned          map[string][]*Rule       // by owner
 	specs          map[string]*parsedPolicy // by RDATA
 	targets        map[Target]uint32
-	ranked         map[string]*usedRanking // see ruleBuilder.ranking
+	ranked         map[string]*usedRanking // cached rankings, by site set
 	steers         []steering
-	advised        map[string]bool // advice already given for this zone
-	onePoint       map[string]bool // see undivided
+	advised        map[string]bool // warnings already reported for this zone
+	onePoint       map[string]bool // countries that map to a single location; see undivided
 	problems       []Problem
 	failed         bool
-	drains         int  // see MaxDrains
+	drains         int  // drains seen so far; see MaxDrains
 	badDeclaration bool // a site, node or check failed to parse
 
 	spent      int64 // budget used so far
 	cutShort   bool  // a policy exceeded the budget
-	checkSizes []int // record size of each of Program.Checks
+	checkSizes []int // RDATA length of each check in Program.Checks
 }
 
 // steering is one _steer record.
@@ -159,7 +160,7 @@ type steering struct {
 	name   []byte // the record's owner, in wire form
 	owner  []byte // the steered name, relative to the apex
 	data   []byte
-	all    [][]byte // the data of all records of the owner
+	all    [][]byte // RDATA of all _steer records for this name
 	former bool     // set for a fallback policy (see FallbackPolicy)
 	// with is the version of the with= zone to resolve names in, or nil for the current one.
 	with *zone.Zone
@@ -188,7 +189,7 @@ func (c *compiler) found(owner, data []byte, ps []record.Problem) (ok bool) {
 	return ok
 }
 
-// finish indexes the rules and numbers the units.
+// finish builds the rule index and assigns each node, site and address its bit in Bound.Drained.
 func (c *compiler) finish() {
 	c.p.index, c.p.rules = newIndex(len(c.rules)), paged.Of(c.rules)
 	// Units are numbered nodes first, then sites, then addresses without a node. The number of
@@ -200,7 +201,7 @@ func (c *compiler) finish() {
 	}
 }
 
-// install completes a rule and enters it in the program. All targets must be known.
+// install finalises a rule and adds it to the program. All probe targets must already be compiled.
 func (c *compiler) install(r *Rule, number int) {
 	r.Number = number
 	c.p.rules.Set(number, r)
@@ -320,7 +321,7 @@ func (c *compiler) steered(s *steering) (zone.Node, bool) {
 		c.problem(RuleDelegated, s.name, s.data, 0, wire.NameString(owner)+" is delegated to other name servers", "steer it in the delegated zone", false)
 		return zone.Node{}, false
 	case zone.Redirected:
-		c.problem(RuleDelegated, s.name, s.data, 0, wire.NameString(owner)+" is below a DNAME, which redirects it", "steer the target of the DNAME", false)
+		c.problem(RuleDelegated, s.name, s.data, 0, wire.NameString(owner)+" is redirected by a DNAME", "steer the target of the DNAME", false)
 		return zone.Node{}, false
 	case zone.Missing:
 		c.problem(RuleNoRecords, s.name, s.data, 0, "cannot steer "+wire.NameString(owner)+": the name does not exist", "add A or AAAA records, or remove this record", c.o.Lenient)
@@ -338,14 +339,14 @@ type ruleBuilder struct {
 	names *scopeOf
 	// lender is the version of the with= zone that names are resolved in, or nil.
 	lender       *zone.Zone
-	local        map[int]SiteID // Program.Sites -> rule-local
+	local        map[int]SiteID // maps an index in Program.Sites to the rule's SiteID
 	rule         *Rule
 	firstProblem int // number of problems before this record
 	// errors and warnings count this record's problems: see maxProblems.
 	errors, warnings int
 	// answered maps each site, node and address to its first record in each family, or -1.
 	answered map[string][families]int
-	weights  map[string]uint64 // see weightOf
+	weights  map[string]uint64 // weight= values by name, built on first use
 }
 
 // maxProblems limits the errors, and separately the warnings, of one policy. Parse problems do not
@@ -378,7 +379,7 @@ func (b *ruleBuilder) problemAtValue(rule, tag, value, text, remedy string, warn
 	}
 }
 
-// build makes a rule for the addresses or the alias, and one for each other
+// build compiles the policy into one rule for A and AAAA (or CNAME), plus one for each other record
 // type.
 func (b *ruleBuilder) build() {
 	types := b.spec.Types
@@ -388,7 +389,7 @@ func (b *ruleBuilder) build() {
 	}
 	if types == nil {
 		if b.node.HasCNAME() {
-			b.problem(RuleCNAMEOwner, "", "the name is a CNAME, so there is nothing to choose from", "steer the target of the CNAME, or set cname=SITE:TARGET", false)
+			b.problem(RuleCNAMEOwner, "", "the name is a CNAME and has no addresses to steer", "steer the target of the CNAME, or set cname=SITE:TARGET", false)
 			return
 		}
 		types = []wire.Type{wire.TypeA, wire.TypeAAAA}
@@ -400,7 +401,7 @@ func (b *ruleBuilder) build() {
 		case wire.TypeMX, wire.TypeSRV:
 			b.thin(t)
 		default:
-			b.problem(RuleType, "type", "records of that type cannot be steered directly", "steer A and AAAA instead: HTTPS and SVCB hints follow automatically", false)
+			b.problem(RuleType, "type", "type= lists a record type that cannot be steered directly", "steer A and AAAA instead: HTTPS and SVCB hints follow automatically", false)
 		}
 	}
 }
@@ -424,7 +425,7 @@ func (b *ruleBuilder) add() {
 	r := b.rule
 	for _, o := range b.owned[string(r.Owner)] {
 		if o.overlaps(r) {
-			b.problem(RuleOverlap, "type", "these record types are already steered by "+o.SteerName, "use a different type= in each policy, or remove one of them", false)
+			b.problem(RuleOverlap, "type", "these record types are already steered by "+o.SteerName, "use a different type= in each policy, or remove one of the policies", false)
 			return
 		}
 	}

@@ -16,7 +16,8 @@ const (
 	recheck = 100 * time.Millisecond
 )
 
-// ProbeResults provides probe details beyond verdicts. If it is nil, all probes are assumed to pass.
+// ProbeResults gives access to the latest individual probe results. If it is nil, all probes are
+// assumed to pass.
 type ProbeResults struct {
 	// Heard returns the start time and outcome of a slot's last finished probe. The time is zero if
 	// none has finished.
@@ -40,7 +41,7 @@ func (r *Rule) decide(m *Moment, x *known, at time.Time) (again time.Time) {
 	since := x.open
 	drained := old >= 0 && r.healthyButDrained(m, &r.steps[old])
 	if old < 0 || drained || m.Senses != nil && m.Senses.Starting {
-		since = time.Time{} // trust up verdicts without a fresh probe
+		since = time.Time{} // accept a standby that is up without probing it again
 	}
 	o := decision.Inputs{Steps: r.sights(m, since), Link: x.Link, LeadSelf: r.Spec.LeadSelf, Writer: x.Role, Waited: true}
 	stale := old >= 0 && !x.open.IsZero() && o.Leads() && r.recovering(m, &r.steps[old], x.adopted)
@@ -54,7 +55,7 @@ func (r *Rule) decide(m *Moment, x *known, at time.Time) (again time.Time) {
 
 	next := x.decision().Next(&o)
 	if next.Step == "" && !x.Role && o.Leads() && o.Gone() {
-		next = next.Move(r.steps[max(r.firstAt(m, -1, AsIfLive), 0)].name, x.Link) // hold the step that is already being returned
+		next = next.Move(r.steps[max(r.firstAt(m, -1, AsIfLive), 0)].name, x.Link) // stay on the failover target that answers already point to
 	}
 	if next.Step != x.Step {
 		r.rank(m, x, next)
@@ -71,7 +72,7 @@ func (r *Rule) decide(m *Moment, x *known, at time.Time) (again time.Time) {
 	return again
 }
 
-// sights returns the state of each step. It ignores floors if no step meets them.
+// sights returns the health of each failover step. It ignores floor= if no step satisfies it.
 func (r *Rule) sights(m *Moment, since time.Time) []decision.Step {
 	steps := make([]decision.Step, len(r.steps))
 	for _, floors := range [...]bool{r.needsWriter == nil, false} {
@@ -111,8 +112,8 @@ func (r *Rule) await(m *Moment, x *known, o *decision.Inputs, at time.Time) (aga
 	return again
 }
 
-// recovering reports whether a member of a step is down only because of possibly stale verdicts:
-// its targets pass their probes again, or have not been probed since the given time.
+// recovering reports whether a failover step has a record whose down state may be stale, because
+// its probes are passing again or have not run since the given time.
 func (r *Rule) recovering(m *Moment, s *step, since time.Time) (some bool) {
 	r.eachOf(s, func(x *member) {
 		if some || m.Senses == nil || r.eligible(m, x, Normal) != isDown {
@@ -135,7 +136,6 @@ func (r *Rule) recovering(m *Moment, s *step, since time.Time) (some bool) {
 	return some
 }
 
-// healthyButDrained reports whether a step has a member that is healthy but drained.
 func (r *Rule) healthyButDrained(m *Moment, s *step) (some bool) {
 	r.eachOf(s, func(x *member) {
 		some = some || r.eligible(m, x, Normal) == isDrained && (m.Slots == nil || r.live(m, x) == eligible)
@@ -143,7 +143,7 @@ func (r *Rule) healthyButDrained(m *Moment, s *step) (some bool) {
 	return some
 }
 
-// sight returns the state of a step. since is when the active step went down.
+// sight returns the health of a failover step. since is when the active step went down.
 func (r *Rule) sight(m *Moment, s *step, floors bool, since time.Time) decision.StepHealth {
 	up := r.stepUp(m, s, floors)
 	var seen [decision.Up + 1]bool
@@ -165,7 +165,7 @@ func (r *Rule) sight(m *Moment, s *step, floors bool, since time.Time) decision.
 	return decision.Down
 }
 
-// heard classifies a live member by its probe results since the given time.
+// heard returns the health of a live record, based on its probes since the given time.
 func (m *Moment) heard(x *member, since time.Time) decision.StepHealth {
 	if m.Senses == nil || m.Slots == nil {
 		return decision.Up

@@ -163,7 +163,7 @@ func (c *compiler) declareSteer(z *zone.Zone, r *raw, head []byte, report func(r
 	var all [][]byte
 	for data := range wire.Records(records) {
 		if len(all) == maxPolicies {
-			report(RuleTooMany, first, fmt.Sprintf("the name has more than %d policies", maxPolicies), "keep one for each record type", false)
+			report(RuleTooMany, first, fmt.Sprintf("the name has more than %d policies", maxPolicies), "use at most one policy per record type", false)
 			break
 		}
 		all = append(all, data)
@@ -203,7 +203,7 @@ func (d *declared) index(c *compiler, own bool) {
 	for _, s := range sorted(d.sites) {
 		for _, net := range s.spec.Nets {
 			if o := d.nets[net]; o != nil && own {
-				c.problem(RuleNetTwice, s.owner, s.data, s.spec.Tags.Find("net", net.String()), fmt.Sprintf("the site %q already has the network %s", o.label, net), "remove it from one of them", false)
+				c.problem(RuleNetTwice, s.owner, s.data, s.spec.Tags.Find("net", net.String()), fmt.Sprintf("network %s is already assigned to site %q", net, o.label), "remove the network from one of the sites", false)
 			}
 			d.nets[net] = s
 			lengths[netLength(net)] = true
@@ -217,7 +217,7 @@ func (d *declared) index(c *compiler, own bool) {
 	for _, n := range sorted(d.nodes) {
 		for _, a := range n.spec.Addrs {
 			if o := d.addrs[a]; o != nil && own {
-				c.problem(RuleAddressTwice, n.owner, n.data, n.spec.Tags.Find("addr", a.String()), fmt.Sprintf("the node %q already has the address %s", o.label, a), "remove it from one of them", false)
+				c.problem(RuleAddressTwice, n.owner, n.data, n.spec.Tags.Find("addr", a.String()), fmt.Sprintf("address %s is already assigned to node %q", a, o.label), "remove the address from one of the nodes", false)
 			}
 			d.addrs[a] = n
 		}
@@ -252,7 +252,6 @@ func (d *declared) siteOf(a netip.Addr) *item[record.Site] {
 	return nil
 }
 
-// sorted returns the items sorted by label.
 func sorted[T any](m map[string]*item[T]) []*item[T] {
 	labels := make([]string, 0, len(m))
 	for l := range m {
@@ -319,7 +318,7 @@ func (b *ruleBuilder) scope() bool {
 		z = now
 	}
 	if z == nil {
-		text := "the zone " + wire.NameString(apex) + " is not served here"
+		text := "zone " + wire.NameString(apex) + " is not served here"
 		if b.o.Lenient {
 			text += ", or is not shared with this zone"
 		}

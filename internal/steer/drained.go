@@ -49,8 +49,8 @@ func IndexDrains(list health.Drains, at time.Time) DrainIndex {
 	return x
 }
 
-// and combines two sets of drains on one unit. If they overlap, the computed time of the next
-// change may be too early, but never too late.
+// and merges two drain states for the same site or node. If the drains overlap, the computed time
+// of the next change may be too early, but never too late.
 func (d drained) and(o drained) drained {
 	turn := sooner(d.turn, o.turn)
 	switch {
@@ -64,7 +64,7 @@ func (d drained) and(o drained) drained {
 	return drained{d.named || o.named, d.now || o.now, turn}
 }
 
-// concerns reports whether any drain might affect a program's units.
+// concerns reports whether any drain might apply to a program's sites, nodes or addresses.
 func (x DrainIndex) concerns(p *Program) bool {
 	has := func(zone string) bool { _, ok := x[zone]; return ok }
 	if len(x) == 0 || has("") || has(p.origin) {
@@ -115,7 +115,8 @@ func (p *Program) eachDrained(x DrainIndex, f func(unit uint32, d drained)) {
 	}
 }
 
-// Covered calls f for each unit that a drain applies to, whether or not it is in force.
+// Covered calls f for each site, node or address that a drain applies to, whether or not the drain
+// is active.
 func (p *Program) Covered(d *health.Drain, f func(unit uint32)) {
 	p.eachDrained(IndexDrains(health.Drains{*d}, time.Time{}), func(unit uint32, _ drained) { f(unit) })
 }
@@ -138,7 +139,7 @@ func (p *Program) DrainedBy(x DrainIndex) (set []uint64, until []int64) {
 	return set, p.untils(turns)
 }
 
-// untils returns each rule's next drain change, or nil if no rule has one.
+// untils returns the time of each rule's next scheduled drain change, or nil if none is scheduled.
 func (p *Program) untils(turns map[uint32]int64) (list []int64) {
 	if len(turns) == 0 {
 		return nil
@@ -155,7 +156,7 @@ func (p *Program) untils(turns map[uint32]int64) (list []int64) {
 	return list
 }
 
-// until returns the earliest drain change among a rule's units.
+// until returns the time of the next drain change that affects a rule, or 0.
 func (p *Program) until(r *Rule, units map[uint32]int64) (first int64) {
 	sooner := func(unit uint32) {
 		if t := units[unit]; t != 0 && (first == 0 || t < first) {
@@ -164,7 +165,7 @@ func (p *Program) until(r *Rule, units map[uint32]int64) (first int64) {
 	}
 	r.each(func(x *member) {
 		if x.drained {
-			return // drained by the zone, so commands change nothing
+			return // already drained by drain=yes, so drain commands have no effect
 		}
 		sooner(x.unit)
 		sooner(x.siteUnit)

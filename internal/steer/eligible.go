@@ -2,14 +2,14 @@ package steer
 
 import "geodns/internal/health"
 
-// eligibility is the reason why a member is or is not a candidate.
+// eligibility describes whether a record may be returned and, if not, why.
 type eligibility uint8
 
 const (
 	eligible eligibility = iota
 	isDown
-	isUncertain // unknown, but the check requires an up verdict
-	isAwaited   // added next to existing members, with no verdict yet
+	isUncertain // health is unknown, but the check requires the node to be confirmed up
+	isAwaited   // newly added and awaiting its first health check
 	isDrained
 	wasNotLive // not among the last live members (empty=hold)
 )
@@ -22,7 +22,7 @@ func (w eligibility) String() string {
 // their first verdict, so adding one cannot take the site down.
 func (w eligibility) counts() bool { return w == eligible || w == isAwaited }
 
-// eligible returns a member's eligibility at a stage.
+// eligible determines whether a record may be returned at the given fallback stage.
 func (r *Rule) eligible(m *Moment, x *member, stage Stage) eligibility {
 	if stage < AsIfUndrained && (x.drained || m.Drained != nil && (bit(m.Drained, x.unit) || bit(m.Drained, x.siteUnit))) {
 		return isDrained
@@ -82,8 +82,8 @@ func (r *Rule) live(m *Moment, x *member) eligibility {
 	return eligible
 }
 
-// drainedByAgent reports whether agents have drained so many of a member's targets that one of its
-// checks has too few left.
+// drainedByAgent reports whether agent drains leave any of a record's checks with fewer targets
+// than it needs.
 func (m *Moment) drainedByAgent(x *member) bool {
 	if x.checks == 0 {
 		return false

@@ -35,7 +35,7 @@ type Member struct {
 	Addresses []Member
 }
 
-// Probe is one target of a member's checks.
+// Probe is the health of one address under one check.
 type Probe struct {
 	Check string
 	Addr  netip.Addr
@@ -79,7 +79,6 @@ func (m *Moment) drainedBy(members []member) string {
 	return who
 }
 
-// drainedByAgentAlone reports whether a member is drained only by its agent.
 func (m *Moment) drainedByAgentAlone(x *member) bool {
 	return !x.drained && !bit(m.Drained, x.unit) && !bit(m.Drained, x.siteUnit) &&
 		m.Slots != nil && m.Verdicts.Drains() && m.drainedByAgent(x)
@@ -116,7 +115,8 @@ func (m *Moment) describe(r *Rule, members []member) []Member {
 	return out
 }
 
-// Floor returns a site's live, total and required number of records in a family.
+// Floor returns how many of a site's records in family f are live, how many exist, and how many
+// floor= requires.
 func (m *Moment) Floor(r *Rule, f Family, s SiteID) (live, of, floor int) {
 	if !r.family[f].present || int(s) >= len(r.family[f].bySite) {
 		return 0, 0, 0
@@ -224,7 +224,7 @@ func (r *Rule) CNAME(s SiteID) []byte {
 	return r.cnames[s]
 }
 
-// Kind is the kind of record that a rule chooses between.
+// Kind classifies rules by the record types that they steer.
 type Kind uint8
 
 // Kinds of rule.
@@ -248,7 +248,7 @@ func (r *Rule) Kind() Kind {
 // PolicyName returns the policy as written in a zone.
 func (r *Rule) PolicyName() string { return r.Spec.Policy.String() }
 
-// PickName returns the pick as written in a zone.
+// PickName returns the value of pick= as written in a zone.
 func (r *Rule) PickName() string { return r.pick.String() }
 
 // SiteOf returns the index in Program.Sites of a rule's site.

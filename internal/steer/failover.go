@@ -7,7 +7,8 @@ import (
 	"geodns/internal/steer/record"
 )
 
-// step is a failover step: a site, or one record per family.
+// step is a failover target, that is, one entry of order=. It is either a site or one record per
+// address family.
 type step struct {
 	name   string
 	site   SiteID // NoSite if the step is a node or an address
@@ -27,13 +28,13 @@ func (b *ruleBuilder) order() {
 		case site != nil:
 			s.site = b.localSite(site)
 			if r.cnames == nil && !answered {
-				b.problemAtValue(RuleSiteEmpty, "order", what, fmt.Sprintf("the name has no record at the site %q", what), "add one, or remove the site from order=", true)
+				b.problemAtValue(RuleSiteEmpty, "order", what, fmt.Sprintf("the name has no record at site %q", what), "add a record at that site, or remove the site from order=", true)
 			}
 		case r.cnames != nil:
-			b.problemAtValue(RuleStepUnknown, "order", what, fmt.Sprintf("site %q not found", what), "declare it, or correct the name", false)
+			b.problemAtValue(RuleStepUnknown, "order", what, fmt.Sprintf("site %q not found", what), "declare the site, or correct the name", false)
 			continue
 		case !answered:
-			b.problemAtValue(RuleStepUnknown, "order", what, fmt.Sprintf("site, node or address %q not found in the records of this name", what), "correct the name, or declare it", false)
+			b.problemAtValue(RuleStepUnknown, "order", what, fmt.Sprintf("site, node or address %q not found in the records of this name", what), "correct the entry in order=, or declare the site or node", false)
 			continue
 		default:
 			s.record = first // a node or an address
@@ -70,8 +71,8 @@ func (c *Chooser) inSteps(m *Moment, r *Rule, f Family, p pass, res *Result, t *
 	return false
 }
 
-// step collects a step's records of family f. The step is selected even if only its other family is
-// available, because A and AAAA must not point to different nodes.
+// step collects a failover target's records of family f. The target is selected even if only the
+// other address family is available, because A and AAAA must not point to different nodes.
 func (c *Chooser) step(m *Moment, r *Rule, f Family, s *step, p pass, res *Result, t *Trace) bool {
 	if c.stepRecords(m, r, f, s, p, res, t) {
 		return true
@@ -85,7 +86,7 @@ func (c *Chooser) step(m *Moment, r *Rule, f Family, s *step, p pass, res *Resul
 		t.note(s.name, Serves)
 	}
 	if r.needsWriter == nil && m.revives(r) && r.holdsFamily(s, f) {
-		// The addresses of this family may be unreachable from this server only, so return them
+		// This address family may be unreachable only from this server, so return the records
 		// anyway.
 		t.stage(AsIfLive)
 		res.Stage = AsIfLive
@@ -94,7 +95,6 @@ func (c *Chooser) step(m *Moment, r *Rule, f Family, s *step, p pass, res *Resul
 	return true
 }
 
-// stepRecords collects the step's site or single record.
 func (c *Chooser) stepRecords(m *Moment, r *Rule, f Family, s *step, p pass, res *Result, t *Trace) bool {
 	if s.site != NoSite {
 		return c.take(m, r, f, s.site, p, res, t)
@@ -143,7 +143,6 @@ func (r *Rule) neverHadWriter(m *Moment) bool {
 	return r.needsWriter != nil && r.steps != nil && r.active(m) < 0
 }
 
-// holdsFamily reports whether a step has a record of a family.
 func (r *Rule) holdsFamily(s *step, f Family) bool {
 	if s.site != NoSite {
 		return len(r.family[f].bySite[s.site].members) > 0

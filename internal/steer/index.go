@@ -66,7 +66,7 @@ func (x *index) add(hash uint64, r *Rule) {
 	last.next = r
 }
 
-// remove deletes an owner's rules, and moves later entries back so that they are still found.
+// remove deletes an owner's rules, using backward-shift deletion to keep probe sequences intact.
 func (x *index) remove(hash uint64, rel []byte) {
 	r, gap := x.search(hash, rel)
 	if r == nil {

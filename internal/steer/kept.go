@@ -17,7 +17,7 @@ import (
 // or SRV.
 type LastLiveSet [3][]uint64
 
-// ofTargets is the index of the MX or SRV bitset in a Kept.
+// ofTargets is the index of the MX or SRV bitset in a LastLiveSet.
 const ofTargets = int(families)
 
 func (k LastLiveSet) equal(o LastLiveSet) bool {
@@ -29,11 +29,11 @@ func (k LastLiveSet) equal(o LastLiveSet) bool {
 	return true
 }
 
-// keptSet is a comparable form of Kept that stays valid across zone versions. Each string
+// keptSet is a comparable form of LastLiveSet that stays valid across zone versions. Each string
 // concatenates fixed-length addresses or target names in wire form.
 type keptSet [3]string
 
-// losses records when each entry of a keptSet stopped being live.
+// losses holds the time at which each recently live record became unavailable.
 type losses [3]map[string]time.Time
 
 func (l *losses) equal(o *losses) bool {
@@ -45,8 +45,8 @@ func (l *losses) equal(o *losses) bool {
 	return true
 }
 
-// keeps reports whether the rule holds its last answers when nothing is live. Records that are not
-// probed never go down.
+// keeps reports whether the rule must track its last live records for empty=hold. Rules without
+// checks need not, because their records never go down.
 func (r *Rule) keeps() bool {
 	if r.Spec.Empty != record.EmptyHold || r.steps != nil || r.cnames != nil {
 		return false

@@ -7,15 +7,15 @@ import (
 	"geodns/internal/steer/record"
 )
 
-// Values of Side.By, which is empty after an automatic move.
+// Values of Side.By, which is empty after an automatic switch.
 const (
 	ByCommand = "command"
-	// ByForce marks a step that was activated with --force while not up. The step cannot fail over
-	// until it has come up.
+	// ByForce marks a step that was activated with --force while not up. Automatic failover is
+	// suspended until that step has come up.
 	ByForce = "force"
 )
 
-// Side is the active step of a failover. Sides are compared with ==.
+// Side describes the active step of a failover. It must remain comparable with ==.
 type Side struct {
 	Step string // name as in order=, or "" if none is active yet
 	// Since is when the step became active. By is ByCommand, ByForce or "". Reason is the
@@ -27,7 +27,7 @@ type Side struct {
 	// First is set for the first step in order=. Held is set if the step stays active although it
 	// is not up.
 	First, Held bool `json:",omitzero"`
-	// Back is when an earlier step is due to take over, or zero if none is.
+	// Back is the time of the scheduled failback to a preferred step, or zero if there is none.
 	Back time.Time `json:",omitzero"`
 	// Plain is set if a server without stored state would choose the same step.
 	Plain bool `json:",omitzero"`
@@ -51,7 +51,8 @@ type Side struct {
 // Chooser.Alias simply uses the first undrained one.
 func (r *Rule) failsOver() bool { return len(r.steps) > 0 && r.cnames == nil }
 
-// FailsOver reports whether the rule has an active step, described by a Side.
+// FailsOver reports whether the rule is a failover between nodes, and therefore tracks an active
+// step.
 func (r *Rule) FailsOver() bool { return r.failsOver() }
 
 // put copies the state that queries need from x to n.
@@ -101,8 +102,8 @@ func (r *Rule) nextFailoverState(m *Moment, before *RuleState, at time.Time) (x 
 	return x, up, sooner(again, x.Back)
 }
 
-// upSince returns when each step before the active one came up. Older releases stored one time for
-// all of them.
+// upSince returns the recovery time of each step that is preferred over the active one. It also
+// accepts state from older releases, which stored a single time for all steps.
 func (r *Rule) upSince(x *RuleState) map[string]time.Time {
 	if x.up != nil || x.Back.IsZero() {
 		return x.up
@@ -140,7 +141,7 @@ func (r *Rule) decideLocally(m *Moment, s *Side, was map[string]time.Time, at ti
 	return up
 }
 
-// move records an automatic move to another step, with its reason.
+// move records an automatic switch to another failover step, and the reason.
 func (r *Rule) move(m *Moment, s *Side, to string, at time.Time) {
 	switch old := r.stepNamed(s.Step); {
 	case old < 0 && s.Since.IsZero():
@@ -163,7 +164,7 @@ func (r *Rule) selectStep(m *Moment, old int, was map[string]time.Time, at time.
 	first := r.firstUp(m, -1)
 	switch {
 	case first < 0 && old < 0:
-		return max(r.firstAt(m, -1, AsIfLive), 0), nil // hold the step that is already being returned
+		return max(r.firstAt(m, -1, AsIfLive), 0), nil // stay on the failover target that answers already point to
 	case first < 0:
 		return old, nil
 	case old < 0:
@@ -192,11 +193,12 @@ func (r *Rule) selectStep(m *Moment, old int, was map[string]time.Time, at time.
 	return stay, up
 }
 
-// firstUp returns the first step that is up, or -1. It tries begin first, unless that is -1.
+// firstUp returns the index of the first failover step that is up, or -1. If begin is not -1, that
+// step is tried first.
 func (r *Rule) firstUp(m *Moment, begin int) int { return r.firstAt(m, begin, Normal) }
 
-// firstAt is like firstUp, but for any stage. It tries the steps in the same order as
-// Chooser.inSteps, first with floors and then without.
+// firstAt returns the first step that is eligible at a fallback stage, or -1. Like Chooser.inSteps,
+// it tries all steps with floor= applied and then without.
 func (r *Rule) firstAt(m *Moment, begin int, stage Stage) int {
 	for _, floors := range [...]bool{true, false} {
 		p := pass{stage: stage, floors: floors}

@@ -8,14 +8,15 @@ import (
 	"geodns/internal/zone"
 )
 
-// ledger counts what the policies use, so that Revise can replace some without visiting the others.
-// Compiling a policy adds to the counts. Compiling it again from the same records, with sign set to
-// -1, subtracts the same amounts.
+// ledger holds reference counts for the resources that policies use, so that Revise can replace
+// individual policies. Compiling a policy increments the counts; recompiling the same records with
+// sign set to -1 decrements them.
 type ledger struct {
 	sign int
-	// generation identifies the only program that the counts describe.
+	// generation identifies the program revision that the counts are valid for.
 	generation int
-	// reshaped is set when something that all rules share gains its first user or loses its last.
+	// reshaped is set when a shared resource gains its first reference or loses its last, which
+	// requires a full compilation.
 	reshaped bool
 	// irregular is set if the counts are incomplete, as they are after a policy has failed.
 	irregular bool
@@ -23,15 +24,17 @@ type ledger struct {
 	targetUses               []int // by local slot
 	withUses                 []int // parallel to Program.with
 	meterUses                []int // by unit
-	stateful, ramped, probed int   // numbers of rules, rules and targets
+	stateful, ramped, probed int   // counts of stateful rules, rules with ramp=, and probe targets
 	freeUnits                []uint32
-	// tied holds the addresses whose targets can affect the rules of other names: see tie.
+	// tied holds the addresses of multi-address nodes, whose probes can affect the rules of other
+	// names: see tie.
 	tied map[netip.Addr]bool
 	// readers counts, by owner, the policies that depend on the records of another name.
 	readers map[input]map[string]int
 }
 
-// input identifies the records at and below a relative name: all of them, or only NS and DNAME.
+// input is a dependency of a policy: the records at and below a relative name. If cuts is set, only
+// NS and DNAME records count.
 type input struct {
 	name string
 	cuts bool
@@ -43,10 +46,11 @@ func (l *ledger) count(n *int) bool {
 	return *n == 0 || *n == l.sign
 }
 
-// countShared is like count, for something that affects the layout of the Program or its Bound.
+// countShared updates the reference count of a resource that affects the Program's or Bound's
+// layout. The first or last reference forces a full compilation.
 func (l *ledger) countShared(n *int) { l.reshaped = l.count(n) || l.reshaped }
 
-// countRule counts the runtime state that a finished rule needs.
+// countRule updates the reference counts for the runtime state that a compiled rule needs.
 func (l *ledger) countRule(r *Rule) {
 	if r.Remembers() {
 		l.countShared(&l.stateful)
@@ -119,8 +123,8 @@ func policyNode(z *zone.Zone, owner []byte) (name []byte, n zone.Node, ok bool) 
 	return name, n, ok
 }
 
-// Declares reports whether any of the records belongs to a site, node or check of z. Other zones
-// use nothing else through with=.
+// Declares reports whether any of the records declares a site, node or check in z. Only these
+// records can affect other zones through with=.
 func Declares(z *zone.Zone, records []wire.RR) bool {
 	return slices.ContainsFunc(records, func(rr wire.RR) bool {
 		rel := relative(z, rr.Owner)
@@ -129,8 +133,8 @@ func Declares(z *zone.Zone, records []wire.RR) bool {
 	})
 }
 
-// affected adds the owners whose rules may depend on a changed record of z. It returns false if
-// they cannot be listed.
+// affected adds to owners the names whose rules may depend on the changed record rr. It returns
+// false if those names cannot be determined.
 func (l *ledger) affected(z *zone.Zone, rr *wire.RR, owners map[string]bool, seen map[input]bool) bool {
 	changed := func(in input) {
 		if !seen[in] {
@@ -155,7 +159,7 @@ func (l *ledger) affected(z *zone.Zone, rr *wire.RR, owners map[string]bool, see
 		}
 		changed(input{name: top, cuts: true})
 	}
-	for { // the record may also have created or removed its ancestors
+	for { // the change may also have created or removed empty non-terminals
 		owners[string(rel)] = true
 		changed(input{name: string(rel)})
 		if len(rel) == len(top) {

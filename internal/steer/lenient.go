@@ -53,7 +53,8 @@ func (c *compiler) lenient(s *steering) {
 	c.instead(s, "returning all records unsteered")
 }
 
-// claimed reports whether another record of the same owner now steers a previous policy's types.
+// claimed reports whether another _steer record for the same name now steers any record type of the
+// previous policy.
 func (c *compiler) claimed(s *steering, last []byte) bool {
 	types := c.typesOf(last)
 	return slices.ContainsFunc(s.all, func(other []byte) bool {
@@ -75,7 +76,7 @@ const RuleInstead = "policy-instead"
 
 func (c *compiler) instead(s *steering, text string) {
 	if c.cutShort {
-		return // reported once for the zone
+		return // an exceeded budget is reported once for the whole zone
 	}
 	c.problem(RuleInstead, s.name, s.data, 0, "cannot use the policy: "+text, "fix it on the primary", true)
 }

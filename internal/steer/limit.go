@@ -13,7 +13,7 @@ const (
 	priceText    = 8 // per byte of policy text, per use
 	priceProblem = 512
 	priceMember  = 128
-	priceLook    = 16   // see Rule.targetCount
+	priceLook    = 16   // per probe target that a query may examine; see Rule.targetCount
 	priceWord    = 64   // per ranked site and per location tag
 	priceTarget  = 2048 // mostly allocated by the health monitor
 )
@@ -22,8 +22,9 @@ const (
 	// A zone's budget is baseBudget plus growth times the zone's size.
 	baseBudget = 64 << 20
 	growth     = 64
-	// SharedBudget limits one zone, and all zones from one primary together. The first
-	// freeBudget of each zone is not counted, so large zones can't crowd out small ones.
+	// SharedBudget is the estimated memory limit for one zone, and for all zones from one primary
+	// combined. The first freeBudget bytes of each zone are exempt, so large zones can't crowd out
+	// small ones.
 	SharedBudget = 1 << 30
 	freeBudget   = 64 << 10
 	// maxPolicies limits the _steer records of one name. At most four can be in use.
@@ -51,14 +52,14 @@ func (c *compiler) exhausted() bool {
 	return over
 }
 
-// account records the program's charge. An exceeded budget is reported first, because the
-// log shows only a few problems.
+// account records how much of the shared budget the program uses. If the budget was exceeded, that
+// problem is listed first, because the log shows only a few.
 func (c *compiler) account() {
 	c.p.charge = max(0, min(c.spent, c.budget())-freeBudget)
 	if !c.cutShort {
 		return
 	}
-	text := fmt.Sprintf("steering needs more than the %d KiB available to this zone", c.budget()>>10)
+	text := fmt.Sprintf("steering exceeds this zone's memory limit of %d KiB", c.budget()>>10)
 	if c.o.Charged > 0 {
 		text += fmt.Sprintf(" (other zones from its primary use %d KiB)", c.o.Charged>>10)
 	}

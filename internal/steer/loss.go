@@ -11,7 +11,7 @@ import (
 
 // This file simulates the loss of a site for drills. It is not on the query path.
 
-// Loss describes the effect on a program of losing some sites.
+// Loss describes a simulated outage of some of a program's sites.
 type Loss struct {
 	// Sites marks the lost sites, indexed like Program.Sites.
 	Sites []bool
@@ -19,7 +19,7 @@ type Loss struct {
 	Targets []bool
 }
 
-// Any reports whether anything is lost.
+// Any reports whether the outage affects any of the program's sites.
 func (l *Loss) Any() bool {
 	for _, lost := range l.Sites {
 		if lost {
@@ -29,8 +29,8 @@ func (l *Loss) Any() bool {
 	return false
 }
 
-// CutOff returns the effect of losing the sites for which lost returns true, given their declaring
-// zone and label. refused identifies unprobed targets, whose loss goes undetected.
+// CutOff simulates an outage of the sites that lost selects by declaring zone and label. refused
+// identifies unprobed targets, whose failure goes undetected.
 func (p *Program) CutOff(lost func(zone, name string) bool, refused func(*Target) bool) *Loss {
 	l := &Loss{Sites: make([]bool, len(p.Sites)), Targets: make([]bool, len(p.Targets))}
 	for i := range p.Sites {
@@ -60,7 +60,7 @@ func (p *Program) CutOff(lost func(zone, name string) bool, refused func(*Target
 	return l
 }
 
-// within reports whether the site with the longest prefix containing a is marked in some.
+// within reports whether address a belongs to one of the selected sites, by longest prefix match.
 func (p *Program) within(a netip.Addr, some []bool) bool {
 	best, in := -1, false
 	for i := range p.Sites {
@@ -73,7 +73,7 @@ func (p *Program) within(a netip.Addr, some []bool) bool {
 	return in
 }
 
-// Fate is the effect of a Loss on one record.
+// Fate describes how a simulated outage affects one record.
 type Fate struct {
 	Site int // index in Program.Sites, or -1
 	// Away is set if the record becomes unreachable. Noticed is set if its checks detect that,
@@ -91,8 +91,8 @@ func (c *Check) Within() time.Duration {
 	return time.Duration(c.Fall)*c.Every + c.Timeout + ProbeGrace
 }
 
-// Fates returns the Fate of each record of a type, in RRset order. The result is empty for types
-// that the rule does not steer and for aliases, which are not probed.
+// Fates returns the effect of an outage on each record of type t, in RRset order. The result is
+// empty for types that the rule does not steer and for CNAMEs, which are not probed.
 func (p *Program) Fates(r *Rule, t wire.Type, l *Loss) []Fate {
 	if r.hosts != nil && r.filteredType == t {
 		out := make([]Fate, len(r.hosts))
@@ -141,8 +141,8 @@ func (p *Program) fate(x *member, l *Loss) Fate {
 	return f
 }
 
-// hostFate returns the Fate of an MX or SRV record, which is removed once all its target's
-// addresses are down.
+// hostFate returns the effect of an outage on an MX or SRV record, which is omitted once all its
+// target's addresses are down.
 func (p *Program) hostFate(h *host, l *Loss) Fate {
 	out := Fate{Site: -1, Noticed: len(h.members) > 0 && !h.foreign}
 	for i := range h.members {

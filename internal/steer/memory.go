@@ -17,9 +17,9 @@ type Memory struct {
 	// Side is the active step, if it differs from the default. Fields that are recomputed after a
 	// restart are omitted.
 	Side Side `json:",omitzero"`
-	// At holds the step's addresses, which identify it if it is renamed.
+	// At holds the active step's addresses, so that the step can be recognised after a rename.
 	At []byte `json:",omitempty"`
-	// Up records when each earlier step came up: see RuleState.
+	// Up holds the recovery time of each preferred failover step, for failback=DURATION.
 	Up map[string]time.Time `json:",omitempty"`
 	// Gone is set if all failover steps were down. Found is when the first of them recovered (see
 	// Rule.await).
@@ -88,7 +88,7 @@ func (x *RuleState) memory() (m Memory, some bool) {
 	return m, true
 }
 
-// past is the inverse of memory.
+// past converts a saved Memory back to a RuleState.
 func (m *Memory) past() *RuleState {
 	if len(m.Rule) == 0 {
 		return nil
@@ -140,7 +140,7 @@ func Remember(zones map[string][]*RuleState) Remembered {
 	return all
 }
 
-// Recall is the inverse of Remember.
+// Recall converts the stored state back to rule states, by zone name.
 func (all *Remembered) Recall() map[string][]*RuleState {
 	lent := make([]*zone.Zone, 1+len(all.Lent))
 	for i, records := range all.Lent {
@@ -178,7 +178,7 @@ func steeringOf(z *zone.Zone) (list []wire.RR) {
 	return list
 }
 
-// How long the decisions of removed failovers are kept, and how many per zone.
+// Retention time and per-zone limit for the decisions of removed failovers.
 const (
 	dormantFor = 30 * 24 * time.Hour
 	maxDormant = 1000
@@ -206,13 +206,13 @@ func (x *RuleState) lasts() bool {
 	return x != nil && (x.moved() || x.decision().Counted() && !x.First)
 }
 
-// key returns the value for Memory.Rule.
+// key identifies the rule across zone versions; see Memory.Rule.
 func (x *RuleState) key() []byte { return append([]byte{byte(x.types)}, x.owner...) }
 
 // IsDormant reports whether x belongs to a failover that was removed from the zone.
 func (x *RuleState) IsDormant() bool { return !x.removed.IsZero() }
 
-// Expired reports whether x has been dormant for too long to be reused.
+// Expired reports whether x belongs to a removed failover whose retention time has passed.
 func (x *RuleState) Expired(at time.Time) bool {
 	return x != nil && x.IsDormant() && at.Sub(x.removed) >= dormantFor
 }

@@ -9,30 +9,31 @@ type Unit struct {
 	Node bool
 }
 
-// Meters counts answers for each site and node with a capacity. A unit's count is shared by all
-// zones and versions that use it. Cells is not safe for concurrent use.
+// Meters counts answers for each site and node with a capacity. Each counter is shared by all zones
+// and versions that use the site or node. The Cells method is not safe for concurrent use.
 type Meters struct {
 	lanes int
 	units map[Unit]Cell
 	last  *cells
-	used  int // cells allocated from last
+	used  int // number of counters allocated from the last block
 }
 
 const (
-	// cellsEach is the number of cells per block, chosen so that a lane fills about one page.
+	// cellsEach is the number of counters per block, chosen so that each worker's part fills about
+	// one memory page.
 	cellsEach = 32
 	// watched is the number of source networks that a worker tracks individually.
 	watched = 8
 )
 
-// cells is a block of counters with one lane per worker, to avoid false sharing.
+// cells is a block of counters, sharded into one lane per worker to avoid false sharing.
 type cells struct{ lanes [][cellsEach]count }
 
-// count is one worker's counter for a unit.
+// count is one worker's answer counter for a site or node.
 type count struct {
 	answers atomic.Uint64
-	// askers tracks the busiest networks in constant space (Misra and Gries 1982). Each count is
-	// too low by at most a ninth of the total.
+	// askers tracks the busiest source networks in constant space (Misra and Gries 1982). Counts
+	// are underestimated by at most one ninth of the total.
 	askers [watched]struct{ network, answers atomic.Uint64 }
 }
 
@@ -64,18 +65,19 @@ func (x *count) add(network uint64) {
 	}
 }
 
-// Cell is one unit's answer counter. The zero Cell discards all counts.
+// Cell counts the answers for one site or node. The zero Cell discards all counts.
 type Cell struct {
 	cells *cells
 	at    int
 }
 
-// NewMeters returns Meters with one lane per worker. Any extra workers share lanes.
+// NewMeters returns Meters with the given number of shards (lanes), ideally one per worker. Extra
+// workers share lanes.
 func NewMeters(lanes int) *Meters {
 	return &Meters{lanes: max(1, lanes), units: map[Unit]Cell{}}
 }
 
-// Cells returns Bound.Cells for a program, or nil if no rule is metered.
+// Cells returns a program's answer counters for Bound.Cells, or nil if no rule uses a capacity.
 func (m *Meters) Cells(p *Program) []Cell {
 	var out []Cell
 	for _, r := range p.rules.All {
@@ -105,7 +107,7 @@ func (m *Meters) cell(u Unit) Cell {
 	return c
 }
 
-// Forget drops the counters of units that are no longer used.
+// Forget drops the counters of sites and nodes that are no longer used.
 func (m *Meters) Forget(used func(Unit) bool) {
 	for u := range m.units {
 		if !used(u) {
@@ -134,8 +136,8 @@ func asker(source *Client) uint64 {
 	return source.Hi>>16 | 1<<63
 }
 
-// TopNetworks returns approximate answer counts since the last call for a unit's busiest public
-// networks.
+// TopNetworks returns the busiest public source networks of a site or node, with approximate answer
+// counts since the last call.
 func (m *Meters) TopNetworks(u Unit) map[uint64]uint64 {
 	askers := map[uint64]uint64{}
 	c := m.units[u]
@@ -164,7 +166,7 @@ func (c Cell) Total() (sum uint64) {
 	return sum
 }
 
-// UnitAt returns the unit for a bit of Bound.Drained.
+// UnitAt returns the site or node with the given index in Bound.Drained.
 func (p *Program) UnitAt(unit uint32) Unit {
 	if int(unit) < len(p.Nodes) {
 		n := &p.Nodes[unit]
@@ -174,8 +176,8 @@ func (p *Program) UnitAt(unit uint32) Unit {
 	return Unit{s.Zone, s.Name, false}
 }
 
-// Metered calls f for each metered unit, with its capacity in answers per second and its total
-// count.
+// Metered calls f for each site or node whose answers are counted, passing its capacity in answers
+// per second and its total count.
 func (b *Bound) Metered(f func(u Unit, capacity, answers uint64)) {
 	for unit, c := range b.Cells {
 		if c.cells == nil {
@@ -191,8 +193,8 @@ func (b *Bound) Metered(f func(u Unit, capacity, answers uint64)) {
 	}
 }
 
-// Spilled returns Bound.Spill for the given shares (0 to Whole), or nil if none of the program's
-// units spills.
+// Spilled returns Bound.Spill for the given client shares (0 to Whole), or nil if none of the
+// program's sites and nodes is shedding load.
 func (b *Bound) Spilled(shares map[Unit]uint32) (spill []uint32) {
 	if len(shares) == 0 {
 		return nil

@@ -9,8 +9,8 @@ import (
 	"geodns/internal/wire"
 )
 
-// Misplaced reports whether a TXT record looks like a steering record but has a name where it is
-// ignored. If so, it returns the correct relative name. owner must be in lower case.
+// Misplaced reports whether a TXT record looks like a steering record but is ignored because it is
+// misnamed. If so, it returns the correct relative name. owner must be in lower case.
 func Misplaced(owner, apex, rdata []byte) (name string, ok bool) {
 	if !wire.HasSuffix(owner, apex) || len(rdata) == 0 {
 		return "", false

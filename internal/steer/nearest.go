@@ -14,7 +14,7 @@ func (b *ruleBuilder) rank() {
 		return
 	}
 	if len(r.sites) == 0 {
-		b.problem(RuleNoSite, "policy", "policy=nearest needs sites, but none of the records belongs to one", "declare NAME._site with net= and at=", false)
+		b.problem(RuleNoSite, "policy", "policy=nearest requires sites, but none of the addresses belongs to a site", "declare NAME._site with net= and at=", false)
 		return
 	}
 	var stray []string
@@ -54,7 +54,7 @@ func (b *ruleBuilder) ranking() *siteSet {
 		b.ranked[string(key)] = k
 	}
 	if b.count(&k.uses) {
-		sites, overrides := b.rankedSites() // charges the first use and refunds the last
+		sites, overrides := b.rankedSites() // also charges the budget on first use and refunds it on last release
 		if k.uses == 0 {
 			delete(b.ranked, string(key))
 		} else {
@@ -88,8 +88,8 @@ func (b *ruleBuilder) rankedSites() (sites []rankedSite, overrides []override) {
 	return sites, overrides
 }
 
-// siteOrder returns the site order for the client's location, and its source, and sets the scope. It
-// returns nil if no order applies.
+// siteOrder returns the sites in order of preference for the client, and the Ranking used. It also
+// sets res.Scope. The order is nil if location does not apply or is unknown.
 func (c *Chooser) siteOrder(m *Moment, r *Rule, res *Result, t *Trace) (order []SiteID, k *Ranking) {
 	if r.ranking == nil || m.NoClient {
 		return nil, nil
@@ -100,7 +100,7 @@ func (c *Chooser) siteOrder(m *Moment, r *Rule, res *Result, t *Trace) (order []
 	return order, k
 }
 
-// byPlace selects the first site in the client's ranking that is up.
+// byPlace selects the highest-ranked site that is up.
 func (c *Chooser) byPlace(m *Moment, r *Rule, f Family, p pass, order []SiteID, res *Result, t *Trace) bool {
 	for _, s := range order {
 		if c.take(m, r, f, s, p, res, t) {

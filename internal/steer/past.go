@@ -14,7 +14,8 @@ type RuleState struct {
 	types TypeSet
 	owner []byte
 	known
-	// up records when each step before the active one came up, by name, for failback=DURATION.
+	// up holds the recovery time of each step that is preferred over the active one, by name. It is
+	// used for failback=DURATION.
 	up map[string]time.Time
 	// away is the ramp state of sites and records. lost records when each entry in kept stopped
 	// being live.
@@ -29,7 +30,7 @@ type known struct {
 	Side
 	// at holds the addresses of the active step: see stepOf.
 	at string
-	// open is when a shared failover's active step came into doubt. gone is set if all steps were
+	// open is when a shared failover's active step stopped being up. gone is set if all steps were
 	// down, and found is when the first of them recovered. See decide.
 	open  time.Time
 	gone  bool
@@ -61,7 +62,7 @@ func (x *RuleState) Serves() Side {
 // Of returns the relative owner name and the types of the rule that x belongs to.
 func (x *RuleState) Of() (owner []byte, types TypeSet) { return x.owner, x.types }
 
-// Former returns the rule's owner and the policy that served it, if one is remembered.
+// Former returns the rule's owner name and its fallback policy, if any.
 func (x *RuleState) Former() (owner string, f FallbackPolicy) {
 	if x == nil {
 		return "", f
@@ -81,7 +82,7 @@ type QueryState struct {
 	Ramp *Ramp
 }
 
-// Equal reports whether n and o lead to the same choices.
+// Equal reports whether n and o select the same records.
 func (n *QueryState) Equal(o *QueryState) bool {
 	if n == nil || o == nil {
 		return n == o
@@ -169,7 +170,8 @@ func sooner(a, b time.Time) time.Time {
 // state when its address families change, so adding a first AAAA record does not cause a failback.
 func (p *Program) Inherit(was []*RuleState) []*RuleState { return p.inherit(was, false) }
 
-// inherit implements Inherit. met is set if ramps are known to have been tracked in the zone.
+// inherit implements Inherit. met is set if the previous zone version is known to have tracked ramp
+// state.
 func (p *Program) inherit(was []*RuleState, met bool) []*RuleState {
 	pasts := make([]*RuleState, p.rules.Len())
 	of := map[string][]*RuleState{} // by owner
@@ -198,7 +200,8 @@ func (p *Program) inherit(was []*RuleState, met bool) []*RuleState {
 // findState finds the rule's state in list, which holds the states for one owner name.
 func (r *Rule) findState(list []*RuleState) *RuleState {
 	const addresses = HasA | HasAAAA
-	// Only a failover inherits a decision. Under other policies, the decision stays dormant.
+	// Only a failover inherits a failover decision. Under other policies, the decision is retained
+	// but unused (see Dormant).
 	failover := r.failsOver() || r.blocked
 	if slices.ContainsFunc(list, (*RuleState).lasts) {
 		list = slices.DeleteFunc(slices.Clone(list), func(x *RuleState) bool {

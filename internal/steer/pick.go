@@ -36,7 +36,7 @@ func (c *Chooser) pick(m *Moment, r *Rule, fam *family, res *Result, t *Trace) {
 	t.candidates(c.candidates)
 	n := len(c.candidates)
 	if n == 0 {
-		res.Stage, res.Scope = OtherFamily, 0 // see Chooser.step
+		res.Stage, res.Scope = OtherFamily, 0 // the failover target has only the other address family; see Chooser.step
 		return
 	}
 	k := n
@@ -94,7 +94,6 @@ func (c *Chooser) reservePicks(n int) []uint16 {
 	return c.picks[at : at+n : at+n]
 }
 
-// copyPicks copies list into the pick buffer.
 func (c *Chooser) copyPicks(list []uint16) []uint16 {
 	picks := c.reservePicks(len(list))
 	copy(picks, list)

@@ -71,8 +71,8 @@ func TestProblems(t *testing.T) {
 		},
 		{
 			pair + `www._steer TXT "v=steer1; policy=failover; order=lon,192.0.2.9,two"`,
-			`error steer-step-unknown at 37: www._steer.example.: site, node or address "192.0.2.9" not found in the records of this name; correct the name, or declare it
-error steer-step-unknown at 47: www._steer.example.: site, node or address "two" not found in the records of this name; correct the name, or declare it`,
+			`error steer-step-unknown at 37: www._steer.example.: site, node or address "192.0.2.9" not found in the records of this name; correct the entry in order=, or declare the site or node
+error steer-step-unknown at 47: www._steer.example.: site, node or address "two" not found in the records of this name; correct the entry in order=, or declare the site or node`,
 		},
 		{
 			pair + `www._steer TXT "v=steer1; policy=failover; order=one,198.51.100.1,nyc"`,
@@ -80,20 +80,20 @@ error steer-step-unknown at 47: www._steer.example.: site, node or address "two"
 		},
 		{
 			pair + `www._steer TXT "v=steer1; pick=weighted; weight=3@lon; weight=2@par; weight=1@one"`,
-			`warning steer-weight at 46: www._steer.example.: this name has no site, node or address called "par"; check the spelling, or remove the weight`,
+			`warning steer-weight at 46: www._steer.example.: weight= refers to "par", which is not a site, node or address of this name; check the spelling, or remove the weight`,
 		},
 		{
 			pair + `par._site TXT "v=site1; net=203.0.113.0/24"
 www._steer TXT "v=steer1; policy=failover; order=lon,par"`,
-			`warning steer-site-empty at 37: www._steer.example.: the name has no record at the site "par"; add one, or remove the site from order=`,
+			`warning steer-site-empty at 37: www._steer.example.: the name has no record at site "par"; add a record at that site, or remove the site from order=`,
 		},
 		{
 			pair + `par._site TXT "v=site1; net=192.0.2.0/24"`,
-			`error steer-net-twice at 13: par._site.example.: the site "lon" already has the network 192.0.2.0/24; remove it from one of them`,
+			`error steer-net-twice at 13: par._site.example.: network 192.0.2.0/24 is already assigned to site "lon"; remove the network from one of the sites`,
 		},
 		{
 			pair + `two._node TXT "v=node1; addr=192.0.2.1; site=par"`,
-			`error steer-address-twice at 14: two._node.example.: the node "one" already has the address 192.0.2.1; remove it from one of them
+			`error steer-address-twice at 14: two._node.example.: address 192.0.2.1 is already assigned to node "one"; remove the address from one of the nodes
 error steer-site-unknown at 30: two._node.example.: site "par" not found in this zone; declare par._site, or remove site=`,
 		},
 		{
@@ -113,7 +113,7 @@ error steer-name at 0: _node.example.: the name must be a single label followed 
 		{
 			pair + `www._steer TXT "v=steer1"
 www._steer TXT "v=steer1; type=AAAA,A"`,
-			`error steer-overlap at 15: www._steer.example.: these record types are already steered by www._steer.example.; use a different type= in each policy, or remove one of them`,
+			`error steer-overlap at 15: www._steer.example.: these record types are already steered by www._steer.example.; use a different type= in each policy, or remove one of the policies`,
 		},
 		{
 			pair + `www AAAA 2001:db8::1
@@ -128,12 +128,12 @@ www._steer TXT "v=steer1; type=AAAA"`,
 		{
 			pair + `x MX 10 www
 x._steer TXT "v=steer1"`,
-			`error steer-no-records at 0: x._steer.example.: the name has no A or AAAA records to choose from; add some, set type= to steer other types, or remove this record`,
+			`error steer-no-records at 0: x._steer.example.: the name has no A or AAAA records to choose from; add address records, set type= to steer other types, or remove this record`,
 		},
 		{
 			pair + `x MX 10 www
 x._steer TXT "v=steer1; type=SRV"`,
-			`error steer-no-records at 15: x._steer.example.: the name has no SRV records; add some, or remove the type`,
+			`error steer-no-records at 15: x._steer.example.: the name has no SRV records; add the records, or remove SRV from type=`,
 		},
 		{
 			pair + `x MX 10 www
@@ -144,32 +144,32 @@ error steer-tags at 26: x._steer.example.: MX records can only be filtered by he
 		{
 			pair + `x MX 10 www
 x._steer TXT "v=steer1; type=MX,HTTPS"`,
-			`error steer-type at 15: x._steer.example.: records of that type cannot be steered directly; steer A and AAAA instead: HTTPS and SVCB hints follow automatically`,
+			`error steer-type at 15: x._steer.example.: type= lists a record type that cannot be steered directly; steer A and AAAA instead: HTTPS and SVCB hints follow automatically`,
 		},
 		{
 			pair + `x CNAME www
 x._steer TXT "v=steer1"`,
-			`error steer-cname-owner at 0: x._steer.example.: the name is a CNAME, so there is nothing to choose from; steer the target of the CNAME, or set cname=SITE:TARGET`,
+			`error steer-cname-owner at 0: x._steer.example.: the name is a CNAME and has no addresses to steer; steer the target of the CNAME, or set cname=SITE:TARGET`,
 		},
 		{
 			pair + `x CNAME www
 x._steer TXT "v=steer1; cname=lon:a.test."`,
-			`error steer-tags at 0: x._steer.example.: cname= needs a policy that chooses one site; set policy=nearest, or policy=failover with order=`,
+			`error steer-tags at 0: x._steer.example.: cname= requires a policy that selects a single site; set policy=nearest, or policy=failover with order=`,
 		},
 		{
 			pair + `x CNAME www
 x._steer TXT "v=steer1; policy=nearest; cname=par:a.test."`,
 			`error steer-site-unknown at 32: x._steer.example.: site "par" not found; declare par._site, or correct the name
-error steer-no-site at 17: x._steer.example.: policy=nearest needs sites, but none of the records belongs to one; declare NAME._site with net= and at=`,
+error steer-no-site at 17: x._steer.example.: policy=nearest requires sites, but none of the addresses belongs to a site; declare NAME._site with net= and at=`,
 		},
 		{
 			pair + `x CNAME www
 x._steer TXT "v=steer1; policy=failover; order=par; cname=lon:a.test."`,
-			`error steer-step-unknown at 33: x._steer.example.: site "par" not found; declare it, or correct the name`,
+			`error steer-step-unknown at 33: x._steer.example.: site "par" not found; declare the site, or correct the name`,
 		},
 		{
 			pair + `www._steer TXT "v=steer1; policy=nearest; cname=lon:a.test."`,
-			`error steer-no-records at 32: www._steer.example.: the name has no CNAME to fall back on when no site is available; add one`,
+			`error steer-no-records at 32: www._steer.example.: the name has no CNAME to fall back on when no site is available; add a default CNAME record`,
 		},
 		{
 			pair + `sub NS ns1
@@ -182,7 +182,7 @@ error steer-delegated at 0: sub._steer.example.: sub.example. is delegated to ot
 		{
 			pair + `d DNAME www
 x.d._steer TXT "v=steer1"`,
-			`error steer-delegated at 0: x.d._steer.example.: x.d.example. is below a DNAME, which redirects it; steer the target of the DNAME`,
+			`error steer-delegated at 0: x.d._steer.example.: x.d.example. is redirected by a DNAME; steer the target of the DNAME`,
 		},
 		{
 			pair + `shop A 192.0.2.1
@@ -201,11 +201,11 @@ shop._steer A 192.0.2.1`,
 		},
 		{
 			pair + `www._steer TXT "v=steer1; empty=last.elsewhere.test."`,
-			`error steer-last-resort at 16: www._steer.example.: the last-resort host is not in this zone; use a host in this zone, or an address`,
+			`error steer-last-resort at 16: www._steer.example.: the last-resort host is not in this zone; set empty= to an IP address or a hostname in this zone`,
 		},
 		{
 			pair + `www._steer TXT "v=steer1; with=nowhere.test."`,
-			`error steer-with at 15: www._steer.example.: the zone nowhere.test. is not served here; add that zone to this server, or declare its sites, nodes and checks in this zone`,
+			`error steer-with at 15: www._steer.example.: zone nowhere.test. is not served here; add that zone to this server, or declare its sites, nodes and checks in this zone`,
 		},
 		{
 			pair + `www._steer TXT "v=steer1; policy=nearest; with=other.; default=far"`,
@@ -218,7 +218,7 @@ shop._steer A 192.0.2.1`,
 		{
 			`www A 192.0.2.1
 www._steer TXT "v=steer1; policy=nearest"`,
-			`error steer-no-site at 17: www._steer.example.: policy=nearest needs sites, but none of the records belongs to one; declare NAME._site with net= and at=`,
+			`error steer-no-site at 17: www._steer.example.: policy=nearest requires sites, but none of the addresses belongs to a site; declare NAME._site with net= and at=`,
 		},
 		{
 			pair + `www A 203.0.113.1
@@ -232,7 +232,7 @@ www._steer TXT "v=steer1; policy=nearest"`,
 		},
 		{
 			pair + `_steer TXT "v=steer1"`,
-			`error steer-no-records at 0: _steer.example.: the name has no A or AAAA records to choose from; add some, set type= to steer other types, or remove this record`,
+			`error steer-no-records at 0: _steer.example.: the name has no A or AAAA records to choose from; add address records, set type= to steer other types, or remove this record`,
 		},
 		{
 			pair + `@ A 192.0.2.1
@@ -247,7 +247,7 @@ _steer TXT "v=steer1; check=web"`,
 		{
 			pair + `x.w A 192.0.2.1
 w._steer TXT "v=steer1"`,
-			`error steer-no-records at 0: w._steer.example.: the name has no A or AAAA records to choose from; add some, set type= to steer other types, or remove this record`,
+			`error steer-no-records at 0: w._steer.example.: the name has no A or AAAA records to choose from; add address records, set type= to steer other types, or remove this record`,
 		},
 		{
 			pair + `a A 192.0.2.1

@@ -10,7 +10,7 @@ import (
 	"geodns/internal/zone"
 )
 
-// Limits per owner.
+// Limits for each steered name.
 const (
 	// MaxMembers is the maximum number of records in a steered RRset.
 	MaxMembers = 1024
@@ -27,8 +27,8 @@ type Program struct {
 	Sites  []Site
 	Nodes  []Node
 	Checks []Check
-	// Targets lists the probe targets by local slot. A Bound maps them to verdicts. It includes
-	// those that Revise has retired: see UsedTargets.
+	// Targets lists the probe targets by local slot; Bound.Slots maps them to verdicts. The list
+	// includes targets that Revise has retired: see UsedTargets.
 	Targets []Target
 	// Commands lists the zone's _state records.
 	Commands []Command
@@ -40,7 +40,7 @@ type Program struct {
 	// order.
 	zone     *zone.Zone
 	origin   string // zone name in lower case
-	units    uint32 // number of units: see Bound.Drained
+	units    uint32 // number of drainable nodes, sites and addresses: see Bound.Drained
 	charge   int64
 	rules    paged.List[*Rule]
 	index    index
@@ -48,14 +48,16 @@ type Program struct {
 	with     [][]byte
 	withs    []*zone.Zone // parallel to with; nil for a zone that was not served
 
-	// compiler is kept for Revise, or is nil. It is shared with all revisions, and queries never use it.
+	// compiler holds the state that Revise needs, or is nil. All revisions share it, and queries
+	// never use it.
 	compiler   *compiler
 	generation int
 	revision   *Revision
 	retired    []uint32 // local slots that no rule uses any more
 }
 
-// Zone returns the only version of the zone that the program is valid for.
+// Zone returns the zone version that the program was compiled for. The program is not valid for any
+// other version.
 func (p *Program) Zone() *zone.Zone { return p.zone }
 
 // Rankings returns the source of the program's location data.
@@ -88,7 +90,7 @@ type Check struct {
 	record.Check
 }
 
-// Target is one address with one check.
+// Target is an address and the check used to probe it.
 type Target struct {
 	Addr  netip.Addr
 	Check int // index in Program.Checks
@@ -130,7 +132,7 @@ type Rule struct {
 	// needsWriter marks the checks that require an up verdict (role=writable). It is nil if none does.
 	needsWriter []bool
 	answers     int
-	sites       []int // rule-local site -> Program.Sites
+	sites       []int // maps a SiteID to its index in Program.Sites
 	def         SiteID
 	ranking     *siteSet
 	family      [families]family
@@ -143,7 +145,7 @@ type Rule struct {
 	filteredType wire.Type // MX or SRV, if hosts is not nil
 	// hosts holds the target of each MX or SRV record.
 	hosts []host
-	// lastResort (packed records per family) or lastHost is the value of empty=.
+	// lastResort (packed records per family) and lastHost hold the fallback from empty=.
 	lastResort [families][]byte
 	lastHost   []byte // wire form
 
@@ -154,22 +156,22 @@ type Rule struct {
 	// targetCount is the number of targets, counting at least one per record: see MaxTargets.
 	targetCount int
 
-	next *Rule // the same owner's rule for other types
+	next *Rule // next rule for the same name, covering other record types
 }
 
 // Cost estimates the work per query: the number of targets to examine, plus 128 for the choice
 // itself.
 func (r *Rule) Cost() int { return 128 + r.targetCount }
 
-// family is an owner's records of one address family.
+// family holds a name's A records or its AAAA records.
 type family struct {
 	members []member // by the record's index in the RRset
 	bySite  []group
-	twice   []uint16 // all indexes repeated twice, so that any rotation is a subslice
+	twice   []uint16 // two copies of the member indexes, so that any rotation is a subslice
 	sums    []uint64 // cumulative weights: see Chooser.draw
 	weights []uint64 // per member, in weightUnits; nil unless pick=weighted
 	keys    []uint64 // the members' hashes, stored contiguously for fast sticky picks
-	shared  bool     // the policy gives a site a weight
+	shared  bool     // weight= lists at least one site
 	present bool     // the RRset exists
 	// probed is set if any member has targets, and drained if the zone drains any member.
 	probed, drained bool
@@ -192,23 +194,23 @@ type group struct {
 type member struct {
 	addr netip.Addr // for display
 	key  uint64     // hash of the address, for sticky picks
-	site SiteID     // rule-local, or NoSite
+	site SiteID     // index in Rule.sites, or NoSite
 	// unit and siteUnit are the member's bits in Bound.Drained.
 	unit     uint32
 	siteUnit uint32
-	shares   SiteID // site whose weight it shares, or NoSite
+	shares   SiteID // the site whose weight this record shares, or NoSite
 	drained  bool   // drained by the zone
-	// A member is live if each check has at least need live targets.
+	// A member is live if, for each check, the number of live targets is at least member.need.
 	targets []uint32 // local slots, grouped by check
 	checks  uint16
 	need    uint8
-	tied    bool // all but the first target of each check are its node's other addresses
+	tied    bool // targets also lists the node's other addresses, after this one for each check
 }
 
 // host is the target of an MX or SRV record.
 type host struct {
 	name    []byte // wire form
-	foreign bool   // not served here: counts as live
+	foreign bool   // has no addresses in this zone, and is assumed to be live
 	members []member
 	// priority and weight come from the record.
 	priority uint16
@@ -218,7 +220,8 @@ type host struct {
 // Bound is a Program bound to the server's verdict slots and runtime state.
 type Bound struct {
 	*Program
-	// Slots maps local slots to Verdicts slots. It is nil if nothing is probed.
+	// Slots maps indexes in Program.Targets (local slots) to slots in health.Verdicts. It is nil if
+	// nothing is probed.
 	Slots []uint32
 	// Copy is set if this server is a secondary for the zone. Link is the state of the connection
 	// to the primary.
@@ -233,10 +236,10 @@ type Bound struct {
 	// Past holds each rule's state, and Now the part that queries need. Both may be empty.
 	Past paged.List[*RuleState]
 	Now  paged.List[*QueryState]
-	// Spill is the share of clients (0 to Whole) that each unit has capacity for. It is nil if
-	// nothing spills.
+	// Spill is the share of clients (0 to Whole) that each site or node has capacity for. It is nil
+	// if none is overloaded.
 	Spill []uint32
-	// Cells counts the answers for each unit. It is nil if nothing is metered.
+	// Cells counts the answers for each site and node. It is nil if no rule uses a capacity.
 	Cells []Cell
 }
 
@@ -281,7 +284,7 @@ func (r *Rule) Steers(t wire.Type) bool {
 	return false
 }
 
-// Commanded reports whether a unit is drained by command.
+// Commanded reports whether a site, node or address is drained by an operator command.
 func (b *Bound) Commanded(unit uint32) bool { return bit(b.Drained, unit) }
 
 // node returns a member's declared node, or nil.

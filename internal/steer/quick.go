@@ -54,8 +54,8 @@ func (c *Chooser) quick(m *Moment, r *Rule, fam *family, order []SiteID, res *Re
 	return true
 }
 
-// firstWhole returns the first site with enough records of a family to meet its floor. It returns
-// NoSite if there is none or the full chain must decide.
+// firstWhole returns the first site with enough records in fam to satisfy floor=. It returns NoSite
+// if there is none or the slow path is needed.
 func (r *Rule) firstWhole(m *Moment, fam *family, order []SiteID) SiteID {
 	for _, s := range order {
 		if g := &fam.bySite[s]; len(g.members) > 0 && g.whole {
@@ -71,7 +71,7 @@ func (r *Rule) firstWhole(m *Moment, fam *family, order []SiteID) SiteID {
 			continue
 		}
 		if s == NoSite || len(fam.bySite[s].members) == 0 || !fam.bySite[s].whole {
-			return NoSite // the step may serve only the other family
+			return NoSite // the failover target may have only the other address family
 		}
 		return s
 	}

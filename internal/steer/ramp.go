@@ -28,7 +28,6 @@ func (b *Bound) ramp(r *Rule) *Ramp {
 	return nil
 }
 
-// rampState is the ramp state of a site or record.
 type rampState struct {
 	away bool
 	// fresh is set for a new site or record that has never been live.
@@ -58,7 +57,7 @@ type rampBuilder struct {
 	at        time.Time
 	known     bool // the zone was served before
 	was, next map[string]rampState
-	again     time.Time // when a share next grows
+	again     time.Time // time of the next traffic increase
 }
 
 // ramp returns the ramps in progress, or nil.
@@ -103,8 +102,8 @@ func (p *Ramp) note(share uint32, end time.Time) bool {
 	return true
 }
 
-// advance updates the ramp of a site or record. joins means that it is new and awaits its first
-// verdict; ramps means that a ramp may start.
+// advance updates the ramp of a site or record. joins is true if it is new and awaiting its first
+// health check; ramps is true if a ramp may start.
 func (k *rampBuilder) advance(name string, live, joins, ramps bool) (share uint32, end time.Time) {
 	x, seen := k.was[name]
 	switch {
@@ -194,7 +193,7 @@ func (r *Rule) siteUp(m *Moment, s SiteID) bool {
 // Ramping is a site or record that is being ramped up.
 type Ramping struct {
 	Rule *Rule
-	// Site is the site's label, or Address the record's address.
+	// Either Site (a label) or Address is set.
 	Site, Address string
 	Share         float64 // share of its clients, from 0 to 1
 	End           time.Time

@@ -46,21 +46,21 @@ type SiteID = uint16
 // NoSite is the SiteID used when no site applies.
 const NoSite SiteID = math.MaxUint16
 
-// nearSites is the number of sites precomputed for each class of clients. Further sites are ranked
-// on demand.
+// nearSites is how many of the best sites are precomputed for each client location. The rest are
+// ranked on demand.
 const nearSites = 8
 
 // rankedSite holds the site attributes that affect ranking.
 type rankedSite struct {
 	placed       bool
 	at           towns.Point
-	subdivisions []string // "US-CA"
+	subdivisions []string // such as "US-CA"
 	countries    []string
 	asns         []uint32
 	continents   []string
 }
 
-// override sends a country to a site regardless of the sites' tags.
+// override sends a country's clients to a given site, regardless of site tags.
 type override struct {
 	country string
 	site    SiteID
@@ -107,7 +107,7 @@ const (
 )
 
 const (
-	siteBits = 10 // for MaxSites
+	siteBits = 10 // enough bits for MaxSites
 	farBits  = 51
 )
 
@@ -179,11 +179,12 @@ func (r *Ranking) rate(dst []rank, p *place.Place) (ranks []rank, known bool) {
 	return dst, known
 }
 
-// compute builds the view. Locations with the same site order share a class.
+// compute precomputes the site order for every location. Locations with the same order share a
+// class in r.view.
 func (r *Ranking) compute() {
 	classes := make([]uint32, r.table.Len())
 	known := map[string]uint32{}
-	r.orders = make([]SiteID, r.stride) // class 0
+	r.orders = make([]SiteID, r.stride) // reserve class 0 for unknown locations
 	for i := range r.orders {
 		r.orders[i] = NoSite
 	}
@@ -192,7 +193,7 @@ func (r *Ranking) compute() {
 	for i, place := range r.table.Each() {
 		var ok bool
 		if ranks, ok = r.rate(ranks[:0], &place); !ok {
-			continue // class 0
+			continue // unknown location: leave it in class 0
 		}
 		least(ranks, r.stride)
 		key = key[:0]
@@ -231,8 +232,8 @@ func least[T rank | uint64](list []T, n int) {
 	}
 }
 
-// order returns a client's sites, best first, and the scope of that order. It returns nil if the
-// location is unknown. The list may be truncated: see rest.
+// order returns a client's sites, best first, and the ECS scope of that order. It returns nil if
+// the location is unknown. The list may be truncated; Ranking.rest returns all sites.
 func (r *Ranking) order(c *Client, scratch *scratch) (order []SiteID, scope uint8) {
 	if r.view == nil {
 		return r.rest(c, scratch)
@@ -244,7 +245,8 @@ func (r *Ranking) order(c *Client, scratch *scratch) (order []SiteID, scope uint
 	return r.orders[int(class)*r.stride:][:r.stride], scope
 }
 
-// rest is like order, but returns all sites and the scope of the client's location.
+// rest ranks all sites for a client on demand. It also returns the ECS scope of the client's
+// location.
 func (r *Ranking) rest(c *Client, scratch *scratch) (order []SiteID, scope uint8) {
 	place, scope := find(r.base, c)
 	scratch.place = r.table.Place(place)

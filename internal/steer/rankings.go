@@ -11,13 +11,13 @@ import (
 	"geodns/internal/geo/towns"
 )
 
-// maxViews limits the site sets with precomputed orders; further sets are ranked per query. That
-// adds tens of nanoseconds to a query, whereas a view uses memory and must be rebuilt when the
-// database changes.
+// maxViews limits how many site sets get a precomputed ranking (a view), which uses memory and must
+// be rebuilt when the database changes. Other sets are ranked per query, at a cost of tens of
+// nanoseconds.
 const maxViews = 256
 
-// viewMemory limits the total size of the views, in bytes. Large site sets have large views, and
-// any zone may have many sets.
+// viewMemory limits the total size of precomputed rankings, in bytes. Their size grows with the
+// number of sites, and any zone may have many site sets.
 const viewMemory = 256 << 20
 
 // Rankings builds and caches the rankings for the current place.Table, one per set of sites.
@@ -27,7 +27,7 @@ type Rankings struct {
 	base  *place.View
 	net   *route.Network
 
-	most int // see viewMemory
+	most int // memory limit in bytes; see viewMemory
 	mu   sync.Mutex
 	made map[string]weak.Pointer[siteSet]
 	// routes caches the country lookup for sites that are in several sets.
@@ -48,7 +48,7 @@ func (k *Rankings) Table() *place.Table {
 	return k.table
 }
 
-// ready loads the table. k.mu is held.
+// ready loads the location table on first use. k.mu is held.
 func (k *Rankings) ready() {
 	if k.table == nil {
 		k.table = k.load()
@@ -96,7 +96,7 @@ func (k *Rankings) lazy(sites []rankedSite, overrides []override) *Ranking {
 	return k.newRanking(sites, overrides)
 }
 
-// newRanking returns a ranking without a view. k.mu is held.
+// newRanking returns a ranking with no precomputed orders. k.mu is held.
 func (k *Rankings) newRanking(sites []rankedSite, overrides []override) *Ranking {
 	r := &Ranking{sites: sites, net: k.net, routes: make([]*route.Site, len(sites)), table: k.table, base: k.base, stride: min(len(sites), nearSites)}
 	r.name(overrides)

@@ -7,9 +7,9 @@ import (
 	"geodns/internal/geo/place"
 )
 
-// siteSet holds the current Ranking of a set of sites for all rules that use the set. It is the
-// only part of a Program that depends on geolocation data, so new data needs no recompilation. A
-// choice must load it only once, so that its order and scope come from the same data.
+// siteSet holds the current Ranking of a set of sites, shared by all rules that use the set. It is
+// the only part of a Program that depends on geolocation data, so new data needs no recompilation.
+// Load it only once per selection, so that the site order and scope come from the same data.
 type siteSet struct{ atomic.Pointer[Ranking] }
 
 // SetTable switches all programs compiled with k to a new location table. Its cost depends on the
@@ -26,15 +26,15 @@ func (k *Rankings) SetTable(t *place.Table, run func(func())) {
 
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	next.rank(k.sets()) // those compiled in the meantime
+	next.rank(k.sets()) // include sets compiled while the lock was released
 	k.table, k.base = t, t.ByPlace()
 	for s, r := range next.made {
 		s.Store(r)
 	}
 }
 
-// sets returns the site sets in use. Those with a view come first, so that they keep one. k.mu is
-// held.
+// sets returns the site sets in use. Precomputed sets come first, so that they stay precomputed
+// after a reload. k.mu is held.
 func (k *Rankings) sets() []*siteSet {
 	var with, without []*siteSet
 	for _, p := range k.made {
@@ -49,14 +49,14 @@ func (k *Rankings) sets() []*siteSet {
 	return slices.Concat(with, without)
 }
 
-// relocation collects the rankings for a new table.
+// relocation holds the rankings being rebuilt for new geolocation data.
 type relocation struct {
 	table         *place.Table
-	views, octets int // what is left of maxViews and viewMemory
+	views, octets int // remaining budget from maxViews and viewMemory
 	made          map[*siteSet]*Ranking
 }
 
-// rank adds the sets that have no new ranking yet.
+// rank rebuilds each set's ranking, skipping those already rebuilt.
 func (n *relocation) rank(sets []*siteSet) {
 	for _, s := range sets {
 		if n.made[s] != nil {

@@ -11,18 +11,18 @@ import (
 )
 
 const (
-	// manyPolicies is the number of policies from which a program is always revisable. For fewer, the
-	// ledger costs more memory than it is worth, unless the zone is known to change.
+	// manyPolicies is the policy count at which incremental compilation is always enabled. Below
+	// it, the bookkeeping is only worth its memory if the zone is known to change.
 	manyPolicies = 32
-	// spareTargets is the number of retired targets that a program may have in addition to one for
-	// each target in use.
+	// spareTargets is the margin by which retired targets may outnumber those in use before a full
+	// compilation is required.
 	spareTargets = 1024
 	// keptSpecs limits the parsed policies that are cached between revisions.
 	keptSpecs = 64
 )
 
-// Revision is the difference between a program and its predecessor. All other rules and targets,
-// and all sites, nodes and checks, keep their numbers.
+// Revision is the difference between a program and its predecessor. Unchanged rules and targets
+// keep their indexes, as do all sites, nodes and checks.
 type Revision struct {
 	// Old lists the predecessor's rules for the recompiled names, and New their replacements.
 	Old, New []*Rule
@@ -75,7 +75,8 @@ func (p *Program) Revise(z *zone.Zone, changed []wire.RR, o Options) (*Program, 
 	return &n, warnings
 }
 
-// revisable reports whether the ledger describes p, and all inputs but the zone are unchanged.
+// revisable reports whether p can be compiled incrementally: it must be the latest revision, and
+// only the zone's records may have changed.
 func (p *Program) revisable(z *zone.Zone, o *Options) bool {
 	if p == nil || p.compiler == nil {
 		return false
@@ -90,7 +91,7 @@ func (p *Program) revisable(z *zone.Zone, o *Options) bool {
 		len(p.retired) <= c.probed+spareTargets && z.Hash(nil) == p.zone.Hash(nil) && !z.Signed() && Declared(z)
 }
 
-// retain attaches the compiler to its program if that is likely to be revised.
+// retain keeps the compiler state if the program is likely to be revised.
 func (c *compiler) retain() {
 	if c.irregular || c.cutShort || c.o.Advise || !c.o.Revisable && len(c.steers) < manyPolicies {
 		return
@@ -116,8 +117,8 @@ func (c *compiler) rest() {
 	}
 }
 
-// replace compiles the owners' new policies and retracts their old ones. In that order, a count
-// reaches zero only if the new version really has no use for the item.
+// replace compiles the owners' new policies before releasing the old ones, so that a reference
+// count reaches zero only if the new version no longer uses the resource.
 func (c *compiler) replace(old *Program, owners map[string]bool) (warnings []Problem) {
 	v := c.p.revision
 	add := func(owner []byte) {
@@ -163,7 +164,7 @@ func (c *compiler) compileOwner(owner []byte) {
 	}
 }
 
-// splice puts the revision's new rules in place of the old ones.
+// splice replaces the old rules with the recompiled ones.
 func (c *compiler) splice() {
 	p, v := c.p, c.p.revision
 	if len(v.Old)+len(v.New) == 0 {
@@ -193,7 +194,8 @@ func (c *compiler) splice() {
 	c.sign = 1
 }
 
-// eachOwnUnit calls f for the units that belong to the rule alone: its addresses without a node.
+// eachOwnUnit calls f with the Bound.Drained index of each address that has no declared node. These
+// indexes are not shared with other rules.
 func (p *Program) eachOwnUnit(r *Rule, f func(unit uint32)) {
 	r.each(func(m *member) {
 		if p.node(m) == nil {
@@ -221,8 +223,8 @@ func (p *Program) newPart() *Program {
 	return &part
 }
 
-// Continue gives a revised program the runtime state of its predecessor. The new rules inherit
-// their state from pasts, and must be evaluated with Rule.Next. It returns what they inherited.
+// Continue carries runtime state over from old to a revised program. New rules inherit their state
+// from pasts and must then be evaluated with Rule.Next. It returns the inherited states.
 func (b *Bound) Continue(old *Bound, pasts []*RuleState, drains DrainIndex) (inherited []*RuleState) {
 	next, v := *old, b.revision
 	next.Program, next.Slots = b.Program, b.Slots

@@ -36,8 +36,8 @@ func (c *compiler) useCheck(k *item[record.Check]) int {
 	return k.at
 }
 
-// target returns a target's local slot. It adds the target on its first use, and retires it when
-// the last use is retracted.
+// target returns a probe target's local slot. It adds the target on first use and retires it when
+// the last reference is released.
 func (c *compiler) target(t Target) uint32 {
 	slot, ok := c.targets[t]
 	if !ok {
@@ -57,8 +57,8 @@ func (c *compiler) target(t Target) uint32 {
 	return slot
 }
 
-// writerChecks returns a flag for each of the policy's checks that is set for role=writable. It returns
-// nil if no check has that role.
+// writerChecks reports, for each of the policy's checks, whether it has role=writable. It returns
+// nil if none does.
 func (b *ruleBuilder) writerChecks() (list []bool) {
 	some := false
 	for _, label := range b.spec.Check {
@@ -72,7 +72,7 @@ func (b *ruleBuilder) writerChecks() (list []bool) {
 	return list
 }
 
-// localSite returns a site's rule-local ID.
+// localSite returns a site's ID within the rule, adding the site if necessary.
 func (b *ruleBuilder) localSite(s *item[record.Site]) SiteID {
 	at := b.useSite(s)
 	id, ok := b.local[at]
@@ -120,7 +120,7 @@ func (b *ruleBuilder) member(a netip.Addr, checks []int) member {
 	}
 	each := len(probes)
 	if node != nil && len(node.spec.Probes) == 0 {
-		each = max(1, len(node.spec.Addrs)) // see tie
+		each = max(1, len(node.spec.Addrs)) // each address also depends on the node's other addresses; see tie
 	}
 	b.spend(priceMember)
 	if b.rule.targetCount += max(1, each*len(checks)); b.rule.targetCount > MaxTargets {
@@ -139,7 +139,7 @@ func (b *ruleBuilder) member(a netip.Addr, checks []int) member {
 	return m
 }
 
-// tooManySites reports whether the rule chooses between too many sites.
+// tooManySites records an error and returns true if the rule exceeds MaxSites.
 func (b *ruleBuilder) tooManySites() bool {
 	if len(b.rule.sites) <= MaxSites {
 		return false
@@ -173,7 +173,7 @@ func (b *ruleBuilder) addresses(v4, v6 bool) {
 		}
 	}
 	if !r.family[V4].present && !r.family[V6].present {
-		b.problem(RuleNoRecords, "type", "the name has no A or AAAA records to choose from", "add some, set type= to steer other types, or remove this record", b.o.Lenient)
+		b.problem(RuleNoRecords, "type", "the name has no A or AAAA records to choose from", "add address records, set type= to steer other types, or remove this record", b.o.Lenient)
 		return
 	}
 	if !b.affordable() {
@@ -205,13 +205,13 @@ func (b *ruleBuilder) family(f *family, t wire.Type, checks []int) bool {
 		f.drained = f.drained || m.drained
 	}
 	if len(f.members) > MaxMembers {
-		b.problem(RuleTooMany, "", fmt.Sprintf("the name has %d addresses of one family (limit %d)", len(f.members), MaxMembers), "split the records across several names", false)
+		b.problem(RuleTooMany, "", fmt.Sprintf("the name has %d %s records (limit %d)", len(f.members), wire.TypeString(t), MaxMembers), "split the records across several names", false)
 		return false
 	}
 	return true
 }
 
-// group groups the members by site and computes the floors.
+// group partitions the records by site and computes each site's minimum of live records (floor=).
 func (b *ruleBuilder) group() {
 	r := b.rule
 	for f := range r.family {
@@ -255,7 +255,7 @@ func (f *family) sumsOf(members []uint16) (sums []uint64) {
 	return sums
 }
 
-// floorOf returns how many of n members must be live, which is at least one.
+// floorOf returns how many of n records must be live. The result is at least 1.
 func floorOf(f record.Floor, n int) int {
 	if f.Percent > 0 {
 		return max(1, (n*f.Percent+99)/100)
@@ -263,7 +263,7 @@ func floorOf(f record.Floor, n int) int {
 	return max(1, f.Count)
 }
 
-// named validates the sites that the policy names and adds them to the rule.
+// named validates the sites that the policy refers to and adds them to the rule.
 func (b *ruleBuilder) named() {
 	r := b.rule
 	if label := b.spec.Default; label != "" {
@@ -286,7 +286,7 @@ func (b *ruleBuilder) named() {
 	}
 	for _, w := range b.spec.Weights {
 		if _, ok := b.find(w.What); !ok {
-			b.problemAtValue(RuleWeight, "weight", w.What, fmt.Sprintf("this name has no site, node or address called %q", w.What), "check the spelling, or remove the weight", true)
+			b.problemAtValue(RuleWeight, "weight", w.What, fmt.Sprintf("weight= refers to %q, which is not a site, node or address of this name", w.What), "check the spelling, or remove the weight", true)
 		}
 	}
 }
@@ -342,7 +342,7 @@ func (b *ruleBuilder) last() {
 		r.lastHost = []byte(b.spec.EmptyHost)
 		b.readHost(r.lastHost)
 		if !b.z.Contains(r.lastHost) {
-			b.problem(RuleLastResort, "empty", "the last-resort host is not in this zone", "use a host in this zone, or an address", false)
+			b.problem(RuleLastResort, "empty", "the last-resort host is not in this zone", "set empty= to an IP address or a hostname in this zone", false)
 		} else if !b.hasAddress(r.lastHost) {
 			b.problem(RuleLastResort, "empty", "the last-resort host "+wire.NameString(r.lastHost)+" has no A or AAAA record", "correct the hostname, or add an address record", b.o.Lenient)
 		}

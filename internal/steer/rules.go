@@ -2,8 +2,8 @@ package steer
 
 import "fmt"
 
-// Kinds of problem that depend on more than one record's text; package record has the others. The
-// names are stable because users cite them to suppress warnings.
+// Identifiers of problems that involve more than one record; package record defines the rest. They
+// must not change, because users specify them to suppress warnings.
 const (
 	RuleSigned       = "steer-signed"
 	RuleName         = "steer-name"
@@ -24,7 +24,7 @@ const (
 	RuleNoSite       = "steer-no-site"
 	RuleLastResort   = "steer-last-resort"
 
-	// RuleMisplaced identifies records found by Misplaced.
+	// RuleMisplaced is the warning for a misnamed steering record; see Misplaced.
 	RuleMisplaced = "steer-misplaced"
 
 	// Warnings that Compile always reports.

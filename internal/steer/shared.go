@@ -41,15 +41,15 @@ func (s *Side) decision() decision.Decision {
 // moved reports whether the shared decision has changed since the initial one.
 func (s *Side) moved() bool { return s.Commands > 0 || s.Turns > 1 }
 
-// SameDecision reports whether two sides come from the same decision.
+// SameDecision reports whether s and o represent the same failover decision.
 func (s *Side) SameDecision(o *Side) bool { return s.decision() == o.decision() }
 
 // Record returns the decision as a _state record for owner, or false if there is none to share.
 // self is this server's name. types may be 0 if the owner has only one failover.
 func (s *Side) Record(apex, owner []byte, types TypeSet, self string) (wire.RR, bool) {
 	st := record.State{Active: s.Step, Types: types.Addresses(), Commands: s.Commands, Turns: s.Turns, Force: s.By == ByForce}
-	// Omit the details of the initial decision: a server without a store makes it again on every
-	// start, under the same serial.
+	// Omit the details of the initial decision. A server without a store repeats it on every start,
+	// and the record must not change under the same serial.
 	if s.moved() {
 		st.By, st.Since, st.Reason = cmp.Or(s.Server, self), s.Since, strings.TrimSpace(s.Reason)
 	}
@@ -94,8 +94,8 @@ func (d Decisions) For(r *Rule, from string) Side {
 	return Side{}
 }
 
-// published returns the primary's decision in a secondary's copy of the zone, and the link that
-// applies to the rule.
+// published returns the primary's failover decision as found in the transferred zone, and the state
+// of the link to the primary for this rule.
 func (r *Rule) published(m *Moment) (Side, decision.Link) {
 	if !m.Copy {
 		return Side{}, m.Link
@@ -119,22 +119,24 @@ func (r *Rule) follow(m *Moment, x *known, at time.Time) {
 		x.Commands, x.Turns = d.Commands, d.Turns
 		x.By, x.Reason, x.Server = cmp.Or(x.By, ByCommand), "promoted to primary", ""
 	case !d.Counted():
-		// The failover has just become shared. Any step but the first counts as one extra move.
+		// The failover has just become shared. If the active step is not the first, count one extra
+		// switch.
 		x.Turns = uint64(1 + min(r.stepNamed(x.Step), 1))
 	}
 	x.Copy, x.Link = m.Copy, link
 	x.Ahead = published.Step != "" && x.decision().Outranks(published.decision())
 }
 
-// rank sets Commands and Turns for the move that this server is about to make.
+// rank sets the precedence counters (Commands and Turns) for the switch that this server is about
+// to make.
 func (r *Rule) rank(m *Moment, x *known, next decision.Decision) {
 	switch {
 	case x.Link == decision.Unpublished && len(m.active[string(r.Owner)]) > 0:
-		// The primary published a step that is unknown here. Reset the rank so that the primary's
-		// next decision wins.
+		// The primary published a step that is unknown here. Reset the counters so that the
+		// primary's next decision wins.
 		next = decision.Decision{}
 	case x.Link == decision.Lost && !x.decision().Counted():
-		next.Turns += 2 // outrank the Turns that follow assigns on a newly upgraded primary
+		next.Turns += 2 // take precedence over a newly upgraded primary's initial decision; see Rule.follow
 	}
 	x.Commands, x.Turns, x.Ahead = next.Commands, next.Turns, x.Link == decision.Lost
 }
@@ -212,7 +214,7 @@ func (r *Rule) SwitchCondition(s *Side) string {
 	return r.trigger(s)
 }
 
-// trigger describes when this server moves the failover automatically.
+// trigger describes when this server switches the failover target automatically.
 func (r *Rule) trigger(s *Side) string {
 	switch {
 	case s.Role:
@@ -231,8 +233,8 @@ func (r *Rule) trigger(s *Side) string {
 	return "switches when " + s.Step + " fails or a preferred target is up"
 }
 
-// Unsettled reports whether a shared failover's step depends on the link to the primary: the active
-// step is in doubt, or a local decision has yet to be reported.
+// Unsettled reports whether a shared failover on a secondary needs to contact the primary, because
+// the active step is not up or a local decision has yet to be reported.
 func (x *RuleState) Unsettled() bool {
 	return x != nil && x.Copy && (!x.open.IsZero() || x.Ahead)
 }

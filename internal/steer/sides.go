@@ -38,7 +38,8 @@ func (t TypeSet) String() string {
 	return strings.Join(names, ",")
 }
 
-// ParseTypes is the inverse of String.
+// ParseTypes parses a comma-separated list of record types, such as "A,AAAA". It ignores unknown
+// types.
 func ParseTypes(text string) (t TypeSet) {
 	for i, name := range typeNames {
 		if slices.Contains(strings.Split(text, ","), name) {
@@ -122,7 +123,7 @@ func (r *Rule) refuseStep(m *Moment, step int) *Refusal {
 		return &Refusal{Text: name + " is " + r.why(m, &r.steps[step]), Forcible: true}
 	}
 	if first := r.firstUp(m, -1); first != step && r.Spec.Failback.Mode == record.FailbackAuto {
-		return &Refusal{Text: fmt.Sprintf("%s is up and comes before %s, so failback=auto would switch back immediately; drain it, or set failback=manual in the zone", r.steps[first].name, name)}
+		return &Refusal{Text: fmt.Sprintf("%s is up and is preferred over %s, so failback=auto would switch back immediately; drain the preferred target, or set failback=manual in the zone", r.steps[first].name, name)}
 	}
 	return nil
 }
@@ -156,17 +157,17 @@ func (r *Rule) refuseWriter(m *Moment, step int) *Refusal {
 	case open == 1 && found == step:
 		return nil
 	case open == 1:
-		return &Refusal{Text: fmt.Sprintf("%s is the writable node, not %s; promote %s in the database; DNS answers will follow automatically", r.steps[found].name, name, name)}
+		return &Refusal{Text: fmt.Sprintf("%s is the writable node, not %s; promote %s in the database and DNS answers will follow automatically", r.steps[found].name, name, name)}
 	case len(names) > 1:
-		return &Refusal{Text: fmt.Sprintf("%s are writable at the same time, which DNS cannot prevent; make all but one read-only", strings.Join(names, " and ")), Forcible: true}
+		return &Refusal{Text: fmt.Sprintf("%s are writable at the same time (split brain); make all but one read-only", strings.Join(names, " and ")), Forcible: true}
 	case len(names) == 1:
 		return &Refusal{Text: names[0] + " is writable but drained; undrain it, or promote another node", Forcible: true}
 	}
 	return &Refusal{Text: "no node is writable; promote one in the database", Forcible: true}
 }
 
-// Answers returns the stage and the candidate addresses of a family, given b's state. c may be any
-// idle Chooser.
+// Answers returns the current fallback stage and candidate addresses for an address family. c may
+// be any idle Chooser.
 func (b *Bound) Answers(r *Rule, f Family, v *health.Verdicts, c *Chooser) (Stage, []netip.Addr) {
 	m := &Moment{Bound: b, Verdicts: v, NoClient: true}
 	var t Trace

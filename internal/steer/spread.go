@@ -13,7 +13,7 @@ import (
 // selection is therefore stable for a given share, keeps existing clients when the share grows, and
 // is independent for each site and node.
 
-// Whole is the share that means all clients. Shares range from 0 to Whole.
+// Whole represents 100% of clients. Shares range from 0 to Whole.
 const Whole = 1 << 16
 
 // The salts keep admission, overflow and sticky picks independent of each other.
@@ -24,9 +24,9 @@ const (
 
 // spread holds the data that a rule needs to shed clients.
 type spread struct {
-	sites   []spreadSite             // by rule-local site
+	sites   []spreadSite             // indexed by SiteID
 	members [families][]spreadMember // by the record's index
-	// units lists the rule's units that have a capacity, as indexes into Bound.Spill and
+	// units lists the rule's sites and nodes that have a capacity, as indexes into Bound.Spill and
 	// Bound.Cells.
 	units []uint32
 	// agents is set if any check is an agent check.
@@ -53,10 +53,11 @@ type spreadMember struct {
 	own        bool   // capacity comes from the node
 }
 
-// spread sets r.spread if the rule can shed clients. All units must already be numbered.
+// spread sets r.spread if the rule can shed load. Sites and nodes must already have their unit
+// numbers.
 func (c *compiler) spread(r *Rule) {
 	if r.steps != nil || r.Kind() != Addresses {
-		// A failover sends all clients to one step, so it never sheds any.
+		// A failover sends all clients to one target, so it never sheds load.
 		return
 	}
 	s := &spread{agents: c.agents(r)}
@@ -90,7 +91,7 @@ func (c *compiler) spread(r *Rule) {
 
 func (c *compiler) spreadMembers(r *Rule, fam *family, s *spread, cell func(uint32, uint64) uint16) []spreadMember {
 	out := make([]spreadMember, len(fam.members))
-	records := map[uint32]float64{} // count per node
+	records := map[uint32]float64{} // number of records per node
 	for i := range fam.members {
 		records[fam.members[i].unit]++
 	}
@@ -131,14 +132,14 @@ func placeKey(kind, zone, name string) uint64 {
 	return mix(h.Sum64())
 }
 
-// spreads reports whether a spill, ramp or agent limit may currently apply.
+// spreads reports whether overload, a ramp or an agent's weight may currently limit a site or node.
 func (m *Moment) spreads(r *Rule) bool {
 	return m.Spill != nil || m.ramp(r) != nil ||
 		r.spread.agents && m.Slots != nil && m.Verdicts.Shared()
 }
 
-// passing is like spreads, but returns false if there is no client. It also narrows the scope to
-// the client's network even if nothing spills, because the scope must not depend on load.
+// passing reports whether load shedding may apply to this client. It narrows the scope to the
+// client's network even if no load is being shed, because the scope must not depend on load.
 func (m *Moment) passing(r *Rule, res *Result) bool {
 	if m.NoClient {
 		return false
@@ -207,11 +208,11 @@ func takes(share uint32, network, key uint64) bool {
 	return share >= Whole || uint32(mix(network^key)>>48) < share
 }
 
-// admitNetwork returns the hash of the client's network used for admission.
+// admitNetwork hashes the client's network for load-shedding decisions.
 func (m *Moment) admitNetwork() uint64 { return mix(stickyNetwork(&m.Client) ^ admitSalt) }
 
-// shedsClient reports whether a site sheds the client. If not, it filters c.candidates[had:] to the
-// records that admit the client.
+// shedsClient reports whether a site diverts this client elsewhere. If not, it filters
+// c.candidates[had:] to the records that accept the client.
 func (c *Chooser) shedsClient(m *Moment, r *Rule, f Family, s SiteID, had int, t *Trace) bool {
 	network := m.admitNetwork()
 	p := m.sitePart(r, s)
@@ -239,14 +240,14 @@ func (c *Chooser) shedsClient(m *Moment, r *Rule, f Family, s SiteID, had int, t
 	return false
 }
 
-// pass records that an available site shed the client.
+// pass records that a live site was skipped for this client, and drops its candidates.
 func (c *Chooser) pass(s SiteID, had int) {
 	c.candidates = c.candidates[:had]
 	c.passed[c.passing] = s
 	c.passing++
 }
 
-// overflow serves a client that no available site admits. It chooses a site by hashing the client's
+// overflow chooses a site when every live site has diverted the client. It hashes the client's
 // network, weighted by capacity. Sites that are ramping up are a last resort.
 func (c *Chooser) overflow(m *Moment, r *Rule, f Family, p pass, res *Result, t *Trace) bool {
 	if c.passing == 0 {
@@ -274,7 +275,8 @@ func (c *Chooser) overflow(m *Moment, r *Rule, f Family, p pass, res *Result, t 
 	return true
 }
 
-// room returns a site's own capacity, or else the total of its live nodes. 0 means unlimited.
+// room returns a site's configured capacity, or else the total capacity of its live nodes. 0 means
+// unlimited.
 func (m *Moment) room(r *Rule, s SiteID) (sum float64) {
 	if own := r.spread.sites[s].capacity; own > 0 {
 		return own
@@ -364,8 +366,8 @@ func (c *Chooser) filterAdmitted(m *Moment, r *Rule, f Family, t *Trace) {
 	c.chooseOverflow(m, r, f, mix(stickyNetwork(&m.Client)^overflowSalt))
 }
 
-// Count counts an answer once for each site and node in it, using the worker's lane (see Meters).
-// source is the query's source address.
+// Count increments the load counter of each site and node in an answer, once each. lane is the
+// worker's shard (see Meters), and source is the query's source address.
 func (c *Chooser) Count(b *Bound, lane int, source *Client, r *Rule, f Family, res *Result) {
 	if b.Cells == nil || res.Stage >= LastResort || len(r.spread.units) == 0 {
 		return
@@ -393,13 +395,14 @@ func (c *Chooser) counted(b *Bound, lane int, from uint64, r *Rule, x *spreadMem
 	}
 }
 
-// maxCells is the maximum number of units in a rule: one node per record, plus the sites.
+// maxCells is the maximum number of load counters in a rule: one per record's node, plus one per
+// site.
 const maxCells = families*MaxMembers + MaxSites
 
 // seenWords is the length of a bitset with maxCells bits.
 const seenWords = (maxCells + 63) / 64
 
-// Metered reports whether the rule's answers are counted.
+// Metered reports whether the rule's answers count towards a site's or node's capacity.
 func (r *Rule) Metered() bool { return r.spread != nil && len(r.spread.units) > 0 }
 
 // Spreads reports whether the rule can shed clients because of a capacity, ramp= or an agent check.

@@ -6,7 +6,7 @@ import (
 	"geodns/internal/wire"
 )
 
-// Summary returns a one-line description of a choice and its reason.
+// Summary describes in one line which records were selected and why.
 func (p *Program) Summary(r *Rule, t wire.Type, res *Result) string {
 	var b strings.Builder
 	b.WriteString("policy ")

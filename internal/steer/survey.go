@@ -11,11 +11,11 @@ import (
 
 // This file supports the status page and is not on the query path.
 
-// Use is one address in the records of a rule.
+// Use describes an address that a rule steers, and its current state.
 type Use struct {
 	Addr netip.Addr
 	Node *Node // nil if not declared
-	Site *Site // nil outside all sites
+	Site *Site // nil if the address is not in any site
 	// Down is set if the address fails its checks, whether or not it is Drained.
 	Down, Drained bool
 	// Targets holds indexes into Program.Targets and Bound.Slots.
@@ -86,7 +86,8 @@ func (c *Chooser) Destinations(m *Moment, r *Rule, t wire.Type, p *place.Place) 
 	return list
 }
 
-// orderAt ranks all sites for a location. It returns nil if the location doesn't decide.
+// orderAt ranks all sites for a location. It returns nil if the rule is not location-based or the
+// location is unknown.
 func (r *Rule) orderAt(p *place.Place) (order []SiteID) {
 	if r.ranking == nil || p == nil {
 		return nil
@@ -102,7 +103,8 @@ func (r *Rule) orderAt(p *place.Place) (order []SiteID) {
 	return order
 }
 
-// CurrentTTL returns the TTL of a rule's answers now. The arguments are those of Bound.TTL.
+// CurrentTTL returns the TTL of a rule's answers, given current health. See Bound.TTL for the
+// arguments.
 func (m *Moment) CurrentTTL(r *Rule, zone uint32, clock int64) uint32 {
 	return m.TTL(r, zone, r.unsteady(m), clock)
 }

@@ -71,7 +71,8 @@ func (r *Rule) reachable(m *Moment, h *host, stage Stage) eligibility {
 	return why
 }
 
-// byPriority keeps answers= records of each priority, drawn by their weights.
+// byPriority limits each priority to the number of records in answers=, using weighted random
+// selection.
 func (c *Chooser) byPriority(m *Moment, r *Rule) {
 	if r.answers == 0 {
 		return
@@ -110,7 +111,7 @@ func (c *Chooser) byPriority(m *Moment, r *Rule) {
 func (b *ruleBuilder) thin(t wire.Type) {
 	s, ok := b.node.Set(t)
 	if !ok {
-		b.problem(RuleNoRecords, "type", "the name has no "+typeName(t)+" records", "add some, or remove the type", b.o.Lenient)
+		b.problem(RuleNoRecords, "type", "the name has no "+typeName(t)+" records", "add the records, or remove "+typeName(t)+" from type=", b.o.Lenient)
 		return
 	}
 	if b.spec.Policy.Sequence() != record.Together {
@@ -127,7 +128,7 @@ func (b *ruleBuilder) thin(t wire.Type) {
 		h := b.host(wire.Target(t, data), checks)
 		h.priority, h.weight = binary.BigEndian.Uint16(data), 1
 		if t == wire.TypeSRV {
-			// A record of weight 0 still has a very small chance (RFC 2782).
+			// A record of weight 0 still has a very small chance of being selected (RFC 2782).
 			h.weight = max(1, uint64(binary.BigEndian.Uint16(data[2:]))<<16)
 		}
 		r.hosts = append(r.hosts, h)

@@ -5,17 +5,18 @@ import (
 	"strings"
 )
 
-// Trace records how a choice was made, for explanations. The query path passes a nil Trace, which
-// records nothing.
+// Trace records how an answer was selected, for geodns explain. The query path passes a nil Trace,
+// which records nothing.
 type Trace struct {
 	Rule   *Rule
 	Family Family
-	// Ranked lists the client's sites in order, as far as they were needed. It is nil if the policy
-	// has no ranking or the client's location is unknown. Scope is the ranking's scope.
+	// Ranked lists the client's sites, best first, and may omit distant ones that were not needed.
+	// It is nil if the policy has no ranking or the client's location is unknown. Scope is the
+	// ranking's ECS scope.
 	Ranked []SiteID
 	Scope  uint8
 	Steps  []TraceStep
-	// Candidates holds the indexes of the records available to the pick.
+	// Candidates holds the indexes of the records left after filtering.
 	Candidates []uint16
 	// Picked holds the indexes of the chosen records, in order.
 	Picked []uint16
@@ -23,7 +24,7 @@ type Trace struct {
 	now Stage
 }
 
-// TraceStep is one option that was considered.
+// TraceStep is one option, such as a site or record, that was considered for the answer.
 type TraceStep struct {
 	Stage Stage
 	// Site (a rule-local ID) or Member (a record index) identifies the option. If neither is set,
@@ -40,10 +41,11 @@ type TraceStep struct {
 	Share  int
 }
 
-// Overflow is the TraceStep.What for a client that no site or node admits.
+// Overflow is the value of TraceStep.What when every live site and node has diverted the client.
 const Overflow = "overflow"
 
-// Serves is the TraceStep.Why for an active step with no live record of the queried family.
+// Serves is the value of TraceStep.Why when the active failover target has no live record of the
+// queried address family.
 const Serves = "is active but has no live record of this address family"
 
 const (

@@ -170,8 +170,8 @@ const redrawRatio = 4
 // maxRedraws limits retries, which are frequent when one weight dominates.
 const maxRedraws = 8
 
-// draw is like weighted, but uses precomputed cumulative weights. It retries duplicates, which
-// preserves the proportions of the other entries.
+// draw selects up to k entries by weight, using precomputed cumulative weights. It redraws
+// duplicates, which preserves the proportions of the other entries.
 func (c *Chooser) draw(m *Moment, fam *family, list []uint16, sums []uint64, k int) []uint16 {
 	sum, state := sums[len(sums)-1], m.Draw
 	var picks []uint16

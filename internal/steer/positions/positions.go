@@ -1,7 +1,7 @@
 // Package positions owns the file positions of a zone's steering records, so that problems can be
 // reported with line and column.
 //
-// Invariant: memory use is bounded by the steering records. A position points at the exact octet if
+// Invariant: memory use is bounded by the steering records. A position points at the exact byte if
 // the text appears literally in the file, and otherwise at the record.
 package positions
 
@@ -30,7 +30,8 @@ type place struct {
 // In returns an empty Places for a file.
 func In(file string) *Places { return &Places{file: file, at: map[string]place{}} }
 
-// Strings returns the value to set in zonefile.Options when reading the file.
+// Strings returns the recorder of TXT string positions. Pass it in zonefile.Options when parsing
+// the file.
 func (p *Places) Strings() *zonefile.Strings { return &p.text }
 
 // Note stores the position of a possible steering record. It returns a warning if the record is
@@ -43,7 +44,7 @@ func (p *Places) Note(rr *wire.RR, pos zonefile.Pos) error {
 		if name, ok := steer.Misplaced(rr.Owner, p.apex, rr.Data); ok {
 			return zonefile.Finding{
 				Pos: pos, Severity: zonefile.Warning, Rule: steer.RuleMisplaced,
-				Message: wire.NameString(rr.Owner) + ": this steering record has no effect under that name", Remedy: "rename it to " + name,
+				Message: wire.NameString(rr.Owner) + ": this steering record is misnamed and has no effect", Remedy: "rename it to " + name,
 			}
 		}
 	}
@@ -100,7 +101,7 @@ func (p *Places) Finding(pr *steer.Problem) zonefile.Finding {
 	return f
 }
 
-// octet returns the position of octet n of the text.
+// octet returns the file position of byte n of the record's text.
 func (at *place) octet(n int) zonefile.Pos {
 	pos := at.record
 	for _, s := range at.text {
