@@ -12,7 +12,8 @@ import (
 	"geodns/internal/world"
 )
 
-// steered is a served zone with steering: one compiled version and its revisions.
+// steered tracks a served zone that has steering, from one full compilation through its incremental
+// revisions.
 type steered struct {
 	apex []byte
 	// due holds the rules with a scheduled update, by rule number.
@@ -23,16 +24,16 @@ type steered struct {
 	replaced map[int]int
 }
 
-// ruleRef is a rule whose state depends on a verdict.
+// ruleRef identifies a rule by zone and rule number.
 type ruleRef struct {
 	zone *steered
 	rule int
 }
 
-// user is an entry in Keeper.users.
+// user is a rule that depends on a probe target's health; see Keeper.users.
 type user struct {
 	ruleRef
-	replaced int // see steered.replaced
+	replaced int // the rule's count in steered.replaced when this entry was added
 }
 
 func (u user) stale() bool { return u.zone.ended || u.zone.replaced[u.rule] != u.replaced }
@@ -46,7 +47,8 @@ func (k *Keeper) watch(z *steered, b *steer.Bound, r *steer.Rule) {
 	}
 }
 
-// noteState marks a zone if one of its rules has state to store or report. k.mu is held.
+// noteState queues a zone for saving, or for reporting to its primary, if a rule's state requires
+// it. k.mu is held.
 func (k *Keeper) noteState(apex []byte, past *steer.RuleState) {
 	if past.Stored() {
 		k.markUnsaved(apex)
@@ -132,7 +134,8 @@ func (k *Keeper) replace(do func(n *change) bool) bool {
 	return done
 }
 
-// replaceWorld is the locked part of replace. It also returns the changes to log.
+// replaceWorld runs do and applies the change under k.mu. It returns the failover changes, so that
+// they can be logged without the lock.
 func (k *Keeper) replaceWorld(do func(n *change) bool) (done bool, turns map[ruleID]turn) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -166,7 +169,7 @@ func (k *Keeper) enforce(n *change) {
 		k.ramping += by
 	}
 	changed := !k.drains.at.Equal(n.drains.at)  // setDrains was called
-	commands := !slices.Equal(k.local, n.local) // secondaries already have transferred drains
+	commands := !slices.Equal(k.local, n.local) // only local drains need to be sent to secondaries
 	k.drains, k.publishAll = n.drains, k.publishAll || commands
 	for _, t := range n.turns {
 		k.noteState(t.apex, t.is)
@@ -234,8 +237,8 @@ func (n *change) world() *world.World {
 	return &w
 }
 
-// TTLs count down to a scheduled drain change or the end of a ramp. Meanwhile the World is
-// refreshed every tickEvery, up to tickSlack late.
+// While TTLs count down to a scheduled drain change or the end of a ramp, the World is refreshed
+// every tickEvery. tickSlack allows for timer delay.
 const (
 	tickEvery = time.Second
 	tickSlack = 100 * time.Millisecond
@@ -260,8 +263,8 @@ func (k *Keeper) wake(now time.Time) {
 	}
 }
 
-// applyVerdicts stores the current verdicts in the World and updates the rules affected by changes.
-// It first checks whether the primaries of their zones, and of the given zones, are reachable.
+// applyVerdicts stores the current health verdicts in the World and updates the affected rules. It
+// first refreshes the primary's reachability for both the affected and the given zones.
 func (n *change) applyVerdicts(zones ...*steered) {
 	k, was := n.k, n.w.Verdicts
 	if k.o.Verdicts != nil {
@@ -303,7 +306,7 @@ func (n *change) writable(z *steered) *steer.Bound {
 	return n.put[z].Steering
 }
 
-// writablePasts is like writable, but also copies the rule state.
+// writablePasts returns a copy of a zone's steering whose rule state is also safe to modify.
 func (n *change) writablePasts(z *steered) *steer.Bound {
 	b := n.writable(z)
 	if !n.own[z] {
@@ -354,7 +357,7 @@ func (n *change) update(z *steered, rule int) {
 func (n *change) nextOf(z *steered, b *steer.Bound, rule int, before *steer.QueryState) (past *steer.RuleState, now *steer.QueryState, again time.Time) {
 	defer func() {
 		if r := recover(); r != nil {
-			n.k.o.Log.Error("panic in a steering policy: keeping its previous state; please report this bug", "event", "policy-panicked", "name", ownerOf(z.apex, b.Rule(rule)),
+			n.k.o.Log.Error("internal error: panic in a steering policy; keeping its previous state; please report this bug", "event", "policy-panicked", "name", ownerOf(z.apex, b.Rule(rule)),
 				"zone", wire.NameString(z.apex), "panic", r, "stack", string(debug.Stack()))
 			past, now = b.Past.At(rule), before
 		}
@@ -369,7 +372,6 @@ func (n *change) remember(z *steered, rule int, past *steer.RuleState) {
 	b.Past.Set(rule, past)
 }
 
-// ramps returns 1 if a ramp is in progress, and otherwise 0.
 func ramps(now *steer.QueryState) int {
 	if now == nil || now.Ramp == nil {
 		return 0
@@ -377,7 +379,7 @@ func ramps(now *steer.QueryState) int {
 	return 1
 }
 
-// stop cancels the timer, which would keep the Keeper and its server in memory.
+// stop cancels the timer, so that the Keeper and its server can be garbage collected.
 func (k *Keeper) stop() {
 	k.mu.Lock()
 	defer k.mu.Unlock()

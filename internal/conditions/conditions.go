@@ -4,7 +4,7 @@
 // Invariant: only a Keeper replaces the served World, one change at a time. The state that queries
 // and rules use is stored and replaced together with the zone's steering, so every answer sees one
 // consistent snapshot. A change has no effect until it is applied; a dry run builds the same change
-// and discards it. Known is the state that survives a restart.
+// and discards it. SavedState is the state that survives a restart.
 package conditions
 
 import (
@@ -31,7 +31,7 @@ import (
 type Options struct {
 	// Verdicts, if not nil, returns the current verdicts of all bound slots.
 	Verdicts func() *health.Verdicts
-	// Senses, if not nil, provides probe details beyond verdicts. Ask requests immediate probes;
+	// Senses, if not nil, provides the latest probe results. Ask requests immediate probes;
 	// ApplyVerdicts is called when they finish.
 	Senses *steer.ProbeResults
 	Ask    func(slots []uint32)
@@ -40,7 +40,8 @@ type Options struct {
 	// Link, if not nil, reports whether a secondary zone's primary is reachable. Changes take
 	// effect at the next ApplyLinks, or when a rule of the zone is updated.
 	Link func(apex []byte) decision.Link
-	// Unsettled, if not nil, is called when a failover in a secondary zone starts to depend on Link.
+	// Unsettled, if not nil, is called when a failover in a secondary zone needs to know whether
+	// the primary is reachable.
 	Unsettled func(apex []byte)
 	// Name identifies this server in the decisions that it shares.
 	Name string
@@ -72,7 +73,7 @@ type Keeper struct {
 	users [][]user
 	// toSave and toReport hold the apexes of zones that may have unsaved state or unreported decisions.
 	toSave, toReport map[string]bool
-	// toPublish and publishAll are the next results of TakeUnpublished.
+	// toPublish and publishAll accumulate changes until TakeUnpublished is called.
 	toPublish  map[string]bool
 	publishAll bool
 	// waiting is the set of rules that are waiting for probe results.
@@ -157,7 +158,7 @@ func (k *Keeper) Serve(c world.Change) {
 
 // putAll adds new versions of zones to the change and evaluates their new rules.
 func (n *change) putAll(list []*world.Served) {
-	fresh := map[*steered]*steer.Revision{} // nil if all rules are new
+	fresh := map[*steered]*steer.Revision{} // a nil Revision means that all of the zone's rules are new
 	for _, s := range list {
 		z, v := n.revise(s)
 		if z == nil {
@@ -189,7 +190,8 @@ func (k *Keeper) ApplyVerdicts() {
 	})
 }
 
-// ApplyLinks publishes the result of Options.Link for the given zones.
+// ApplyLinks re-evaluates the given secondary zones after their primary's reachability
+// (Options.Link) has changed.
 func (k *Keeper) ApplyLinks(apexes ...[]byte) {
 	k.replace(func(n *change) bool {
 		var zones []*steered
@@ -212,7 +214,8 @@ func (k *Keeper) known(apex []byte) zoneState {
 	return x
 }
 
-// awayState returns a zone's entry in k.away without its expired decisions. k.mu is held.
+// awayState returns the state retained for a zone in k.away, excluding expired failover decisions.
+// k.mu is held.
 func (k *Keeper) awayState(apex []byte) zoneState {
 	x := k.away[wire.NameString(apex)]
 	x.pasts = unexpired(x.pasts)
@@ -238,7 +241,7 @@ func (n *change) unfollow(apex []byte) zoneState {
 		for _, it := range z.due {
 			n.k.due.Set(it, time.Time{})
 		}
-		z.ended = true // k.users still refers to z
+		z.ended = true // invalidates the remaining references in k.users
 		delete(n.k.copies, z)
 		delete(n.k.zones, string(apex))
 		n.k.markUnsaved(apex)
@@ -261,7 +264,8 @@ func (n *change) noteEnded(apex []byte, pasts, next []*steer.RuleState) {
 	}
 }
 
-// carryOver ends the state in pasts that next has not inherited, but keeps its decisions dormant.
+// carryOver drops the rule states that the new zone version did not inherit. Their failover
+// decisions are retained in case the edit is reverted.
 func (n *change) carryOver(apex []byte, pasts, next []*steer.RuleState) {
 	n.noteEnded(apex, pasts, next)
 	n.k.setAway(apex, zoneState{pasts: steer.Dormant(pasts, next, n.clock)})
@@ -271,7 +275,7 @@ func (n *change) carryOver(apex []byte, pasts, next []*steer.RuleState) {
 func (n *change) follow(s *world.Served) *steered {
 	k, b, apex := n.k, s.Steering, s.Apex()
 	x := n.unfollow(apex)
-	if s.Zone == nil { // temporarily unavailable, so keep its state
+	if s.Zone == nil { // the zone is only temporarily unavailable, so keep its state
 		k.setAway(apex, x)
 		return nil
 	}

@@ -29,7 +29,8 @@ func (n *change) setLink(z *steered, link decision.Link) {
 	}
 }
 
-// reportUnsettled calls Options.Unsettled. k.mu is held.
+// reportUnsettled calls Options.Unsettled for each failover that has just come to depend on the
+// primary's reachability. k.mu is held.
 func (k *Keeper) reportUnsettled(turns []turn) {
 	for _, t := range turns {
 		if k.o.Unsettled != nil && t.is.Unsettled() && !t.was.Unsettled() {
@@ -76,7 +77,7 @@ func (k *Keeper) ToPublish(program *steer.Program) (records []wire.RR) {
 			continue
 		}
 		side, types := r.Side(x.pasts[r.Number]), steer.TypeSet(0)
-		if failovers[string(r.Owner)] > 1 { // one for A, and one for AAAA
+		if failovers[string(r.Owner)] > 1 { // A and AAAA have separate failovers
 			types = r.Types()
 		}
 		if rr, ok := side.Record(apex, r.Owner, types, k.o.Name); ok {
@@ -197,7 +198,6 @@ func (k *Keeper) Yield(apex []byte, records []wire.RR) (commands []string) {
 	return commands
 }
 
-// logOverruled logs that another server's decision replaced the local one.
 func (k *Keeper) logOverruled(zone, name string, lost, won *steer.Side) {
 	text := func(s *steer.Side) string {
 		return fmt.Sprintf("%s (after %d operator commands, then %d automatic switches), %s", s.Step, s.Commands, s.Turns, s.Why())

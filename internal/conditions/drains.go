@@ -23,15 +23,15 @@ type drains struct {
 	local health.Drains // set on this server
 	// transferred holds the drains transferred with secondary zones, by zone name.
 	transferred map[string]health.Drains
-	// all holds the local and transferred drains that had not ended at the last update (at).
+	// all holds the local and transferred drains that were active or scheduled at the last update;
+	// at is the time of that update.
 	all health.Drains
 	at  time.Time
-	// index is a lookup table for the same drains.
+	// index looks up the entries of all by zone and name.
 	index steer.DrainIndex
 	next  time.Time // next start or end of a drain, or zero
 }
 
-// setWhileIsolated returns the drains set while this server was isolated.
 func (d *drains) setWhileIsolated() health.Drains {
 	return slices.DeleteFunc(slices.Clone(d.local), func(x health.Drain) bool { return !x.Isolated })
 }
@@ -132,7 +132,6 @@ func (k *Keeper) Drains() (local, foreign health.Drains) {
 	return slices.Clone(k.local), k.foreign(time.Now())
 }
 
-// drainAttrs returns a drain's log attributes.
 func drainAttrs(d *health.Drain) []any {
 	attrs := []any{"name", d.Name}
 	if d.Zone != "" {
@@ -148,7 +147,7 @@ func drainAttrs(d *health.Drain) []any {
 	return attrs
 }
 
-// MaxReason is the maximum length of a command's reason, in octets.
+// MaxReason is the maximum length of a command's reason, in bytes.
 const MaxReason = 200
 
 func checkReason(reason string) error {

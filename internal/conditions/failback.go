@@ -39,7 +39,7 @@ type Failback struct {
 	Same bool
 }
 
-// Turn is the change in the answers of one type.
+// Turn holds the answers for one record type before and after a command.
 type Turn struct {
 	Type          wire.Type
 	Before, After Answered
@@ -153,7 +153,6 @@ func (k *Keeper) CopiesWith(zone, name string) (list [][]byte) {
 	return list
 }
 
-// failover pairs a failover rule with its zone.
 type failover struct {
 	served *world.Served
 	rule   *steer.Rule
@@ -179,7 +178,7 @@ func failovers(w *world.World, zoneName, name string) (found []failover, o sugge
 			case is && r.FailsOver():
 				found = append(found, failover{s, r})
 			case is && r.Kind() == steer.Aliases && len(r.Order()) > 0:
-				o.policy = "a failover between aliases, which are not probed: drain one of its sites instead"
+				o.policy = "a CNAME failover, which does not support failback: drain one of its sites instead"
 			case is && o.policy == "":
 				o.policy = "policy=" + r.PolicyName() + ", which is not a failover policy"
 			case r.FailsOver():

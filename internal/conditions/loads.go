@@ -17,8 +17,9 @@ const (
 	lanesEach = 2
 	// loadsEvery is the interval between load evaluations.
 	loadsEvery = 10 * time.Second
-	// maxNetworkShare is the fraction of a capacity that one public network can fill. An attacker can send
-	// any number of queries for any client subnet, whereas real load comes from many networks.
+	// maxNetworkShare caps the load counted from one public source network, as a fraction of
+	// capacity. An attacker can send any number of queries for any client subnet, whereas real load
+	// comes from many networks.
 	maxNetworkShare = 0.25
 )
 
@@ -26,7 +27,7 @@ const (
 type loads struct {
 	judged time.Time // time of the last evaluation
 	places map[steer.Unit]*load
-	shares map[steer.Unit]uint32 // 0 to steer.Whole; missing units get all their clients
+	shares map[steer.Unit]uint32 // share of clients accepted, 0 to steer.Whole; no entry means all
 }
 
 type load struct {
@@ -52,7 +53,7 @@ func (l *loads) spilling() (list []Spilling) {
 	return list
 }
 
-// recall restores the state returned by spilling.
+// recall restores the saved state of overloaded sites and nodes.
 func (l *loads) recall(list []Spilling) {
 	for _, x := range list {
 		l.places[x.Unit] = &load{capacity: x.Capacity, State: x.State}
@@ -112,7 +113,7 @@ func (k *Keeper) count(u steer.Unit, capacity, answers uint64, seconds float64) 
 		k.places[u] = &load{capacity: capacity, answers: answers, fresh: true}
 		return
 	case answers < p.answers || seconds <= 0:
-		p.answers = answers // new baseline, as for a unit that was removed and re-added
+		p.answers = answers // reset the baseline, e.g. after a site or node was removed and re-added
 		return
 	}
 	rate := float64(answers-p.answers) / seconds
@@ -145,7 +146,7 @@ type Load struct {
 	Spill  float64 // fraction of its clients sent elsewhere, from 0 to 1
 }
 
-// Loads returns all known loads, sorted by zone and name.
+// Loads returns the load of each site and node with a capacity, sorted by zone and name.
 func (k *Keeper) Loads() []Load {
 	k.mu.Lock()
 	defer k.mu.Unlock()

@@ -63,8 +63,8 @@ func effects(before, after *world.World) (list []Effect) {
 					e.Failover = failbackOf(is.Apex(), r, was.Steering, is.Steering, after.Verdicts, b.Type)
 					e.Failover.Same = e.Failover.Before.Step == e.Failover.After.Step
 				}
-				// Exceptions: an alias falls back to its static CNAME, and a writable database
-				// stays active until another takes over.
+				// Two cases do not count as lost: a CNAME policy falls back to its static CNAME,
+				// and a writable database stays active until another takes over.
 				e.Lost = b.Live > 0 && a.Live == 0 && r.Kind() != steer.Aliases && !(a.Writer && e.Failover.stays())
 				list = append(list, e)
 			}
@@ -127,7 +127,8 @@ type Place struct {
 	steer.Count
 }
 
-// NodesOf returns one node for each zone that steers address a. Each is named after the address.
+// NodesOf returns a Place for address a in each zone that steers it, using the address as the node
+// name.
 func (k *Keeper) NodesOf(a netip.Addr) (list []Place) {
 	w := k.served.Load()
 	w.Zones.Each(func(s *world.Served) bool {

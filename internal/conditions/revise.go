@@ -8,8 +8,8 @@ import (
 	"geodns/internal/world"
 )
 
-// revise is like follow, for a program that is a revision of the served one: it visits only the
-// rules that were replaced. It returns nil for any other version.
+// revise starts tracking an incrementally compiled zone version, visiting only the replaced rules.
+// It returns nil if s is not a revision of the served version.
 func (n *change) revise(s *world.Served) (*steered, *steer.Revision) {
 	k, b, z := n.k, s.Steering, n.k.zones[string(s.Apex())]
 	if b == nil || z == nil {

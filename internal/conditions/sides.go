@@ -38,7 +38,6 @@ func (k *Keeper) ActiveSides() (list []ActiveSide) {
 	return list
 }
 
-// fullName returns the full name of a relative owner in presentation form.
 func fullName(apex, owner []byte) string { return wire.NameString(slices.Concat(owner, apex)) }
 
 func ownerOf(apex []byte, r *steer.Rule) string { return fullName(apex, r.Owner) }
@@ -102,7 +101,6 @@ func (k *Keeper) noteTurn(t turn) bool {
 	return !was.SameDecision(&is) || unreported(&is) && !unreported(&was)
 }
 
-// logTurn logs a change in a failover.
 func (k *Keeper) logTurn(id ruleID, t turn) {
 	was, s, log := t.was.Serves(), t.is.Serves(), k.o.Log
 	name, types := fullName(t.apex, []byte(id.owner)), id.types.String()

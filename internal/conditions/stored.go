@@ -22,7 +22,7 @@ type SavedState struct {
 // Store persists the runtime state across restarts.
 type Store interface {
 	Load() (SavedState, error)
-	// Save may retain the slices in Zones. They are immutable: a changed zone gets a new one.
+	// Save may retain the slices in Zones, because they are never modified in place.
 	Save(SavedState) error
 }
 
@@ -92,8 +92,8 @@ func (k *Keeper) toStore() (all SavedState) {
 	return all
 }
 
-// borrows reports whether the stored form of a state refers to Remembered.Lent, which is renumbered
-// by each save.
+// borrows reports whether a rule state refers to a version of a with= zone. Its stored form cannot
+// be cached, because each save renumbers Remembered.Lent.
 func borrows(past *steer.RuleState) bool {
 	_, f := past.Former()
 	return f.With != nil
@@ -115,7 +115,7 @@ func (k *Keeper) stored(applied bool) string {
 	return k.Unstored()
 }
 
-// Save saves the current state.
+// Save writes the current state to the store, if there is one. Failures are reported by Unstored.
 func (k *Keeper) Save() {
 	if k.o.Store == nil {
 		return
@@ -129,7 +129,7 @@ func (k *Keeper) Save() {
 	case err == nil:
 		k.unstored = ""
 	case k.unstored == "":
-		k.o.Log.Error("cannot save drain and failover state: it is in effect, but will be lost on restart", "event", "conditions-store-failed", "error", err)
+		k.o.Log.Error("cannot save drain and failover state: changes are in effect but will be lost on restart", "event", "conditions-store-failed", "error", err)
 		fallthrough
 	default:
 		k.unstored = err.Error()

@@ -94,7 +94,7 @@ func (n *change) notDrained(zone, name string) error {
 	return fmt.Errorf("%s is not drained", name)
 }
 
-// suggestions holds suggestions for when a failover is not found.
+// suggestions collects the hints for a "failover not found" error.
 type suggestions struct {
 	failovers []string
 	// policy describes the name's actual policy, if it has one.
@@ -109,7 +109,7 @@ func (o *suggestions) unknown(zoneName, name string) error {
 		what = fmt.Sprintf("%s uses %s", name, o.policy)
 	}
 	if zoneName != "" && !o.served {
-		return fmt.Errorf("the zone %s is not served here", absolute(zoneName))
+		return fmt.Errorf("zone %s is not served here", absolute(zoneName))
 	}
 	if len(o.failovers) == 0 {
 		return fmt.Errorf("%s; no failovers are configured on this server", what)

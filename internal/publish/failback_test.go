@@ -178,7 +178,7 @@ func TestFailback(t *testing.T) {
 		{conditions.FailbackOrder{Name: "db.a.example", To: "lon"}, nil, "db.a.example.: lon is not a failover target in order=192.0.2.1,192.0.2.2", "192.0.2.1"},
 		{conditions.FailbackOrder{Name: "www.a.example"}, nil, "www.a.example uses policy=all, which is not a failover policy; known failovers: db.a.example.", "192.0.2.1"},
 		{conditions.FailbackOrder{Name: "dbs.a.example"}, nil, "dbs.a.example has no failover policy; known failovers: db.a.example.", "192.0.2.1"},
-		{conditions.FailbackOrder{Name: "db", Zone: "b.example"}, nil, "the zone b.example. is not served here", "192.0.2.1"},
+		{conditions.FailbackOrder{Name: "db", Zone: "b.example"}, nil, "zone b.example. is not served here", "192.0.2.1"},
 	}
 	for i, tt := range tests {
 		s.turn(tt.down...)
