@@ -6,8 +6,8 @@ import (
 	"geodns/internal/steer/record"
 )
 
-// agentRequest holds the drain and weight from an agent's last successful reply. The zero value
-// requests nothing.
+// agentRequest holds the drain state and weight from an agent's last successful reply. The zero
+// value means undrained, at full weight.
 type agentRequest struct {
 	drain bool
 	less  uint8 // reduction from the full share, in percent

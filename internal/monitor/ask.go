@@ -6,8 +6,8 @@ import (
 	"geodns/internal/health"
 )
 
-// Ask probes targets immediately. Options.Changed is then called for every result, even if no
-// verdict changes, until a probe started after the call is answered or finds the target down.
+// Ask probes the given targets immediately. Until a newly started probe gets a reply or confirms
+// that the target is down, every result triggers Options.Changed, even if health is unchanged.
 func (m *Monitor) Ask(slots []uint32) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -19,14 +19,14 @@ func (m *Monitor) Bind(p *steer.Program, arrivals func() []steer.Arrival) []uint
 	return m.Extend(nil, p, arrivals)
 }
 
-// binding is the state that Unbind needs in addition to a program's slots.
+// binding records what Unbind needs to release a program, apart from its slots.
 type binding struct {
 	nets    []netip.Prefix // networks of this server's site
 	retired []uint32       // local slots that have already been released
 }
 
-// Extend is like Bind for a revision of a bound program. It binds only the appended targets, which
-// arrivals describes. The result replaces bound in later calls.
+// Extend starts probing the targets that a revision added to an already bound program; arrivals
+// covers only those targets. Use the returned slots instead of bound from then on.
 func (m *Monitor) Extend(bound []uint32, p *steer.Program, arrivals func() []steer.Arrival) []uint32 {
 	if len(p.Targets) == len(bound) {
 		return bound
@@ -181,7 +181,7 @@ func (m *Monitor) Unbind(slots []uint32) {
 	m.release(used)
 }
 
-// Retire is like Unbind, but releases only the given indexes of slots.
+// Retire releases slots[i] for each i in locals, leaving the rest of the program bound.
 func (m *Monitor) Retire(slots, locals []uint32) {
 	m.mu.Lock()
 	b := m.bindings[&slots[0]]
@@ -209,7 +209,7 @@ func (m *Monitor) release(slots []uint32) {
 		}
 	}
 	m.mu.Unlock()
-	// Run without the lock, which a pending Report callback may need.
+	// Remove the tasks without holding m.mu, which a pending Report callback may need.
 	for _, t := range gone {
 		if t.task != nil {
 			m.scheduleOf(t).Remove(t.task)

@@ -44,7 +44,8 @@ func (m *Monitor) died(t *target) {
 	m.scheduleOf(t).Soon(t.task)
 }
 
-// confirmed schedules the next back-to-back probe, until one succeeds or t.confirm reaches zero.
+// confirmed schedules an immediate retry after a failed probe while t.confirm has retries left. A
+// success cancels the remaining retries.
 func (m *Monitor) confirmed(t *target, ok bool) {
 	if left := t.confirm.Load(); left > 0 {
 		if ok {

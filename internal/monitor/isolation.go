@@ -11,8 +11,8 @@ import (
 const (
 	// anchorEvery is the interval between routine probes of an anchor.
 	anchorEvery = 5 * time.Second
-	// anchorTimeout limits an anchor probe, and therefore how long unresponsive anchors can delay a
-	// verdict.
+	// anchorTimeout is the timeout of a connectivity check. It bounds how long unresponsive anchors
+	// can delay marking a node down.
 	anchorTimeout = time.Second
 	// askGap is the minimum interval between early anchor probes; see probeAnchorsEarly.
 	askGap = 50 * time.Millisecond
@@ -67,7 +67,6 @@ func (m *Monitor) watchAnchors(list []Anchor) {
 	}
 }
 
-// reportAnchor records the result of an anchor probe.
 func (m *Monitor) reportAnchor(i int, w *watch, r probe.Result, began time.Time) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -86,7 +85,7 @@ func (m *Monitor) reportAnchor(i int, w *watch, r probe.Result, began time.Time)
 	m.resolve(now)
 }
 
-// answered records a reply from a remote target.
+// answered records a reply from a remote target as evidence that this server is not isolated.
 func (m *Monitor) answered(t *target, began, now time.Time) {
 	if len(m.anchors) == 0 || m.vicinity.holds(t.key.Addr) {
 		return
@@ -121,7 +120,8 @@ func (m *Monitor) ask(since time.Time) {
 	}
 }
 
-// rule decides whether failures may mark a remote target down.
+// rule decides whether a remote target may be marked down, or whether its failures could be caused
+// by this server being isolated.
 func (m *Monitor) rule(t *target, began, now time.Time) health.IsolationDecision {
 	was, _ := m.isolation.Since()
 	ruling := m.isolation.Rule(began, now)
@@ -171,7 +171,8 @@ func (m *Monitor) clearPending(t *target) {
 	delete(m.waiting, t)
 }
 
-// resolve re-evaluates deferred verdicts and marks targets down once their failures count.
+// resolve re-evaluates deferred health changes. It marks targets down once isolation is ruled out
+// or has lasted too long.
 func (m *Monitor) resolve(now time.Time) {
 	fell := 0
 	for t := range m.waiting {
@@ -226,7 +227,7 @@ type Isolation struct {
 type AnchorState struct {
 	Name string
 	Last probe.Result
-	At   time.Time // when the probe finished; zero before the first
+	At   time.Time // when the probe finished, or zero if none has
 }
 
 // Isolation returns this server's current connectivity.

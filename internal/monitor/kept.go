@@ -9,8 +9,8 @@ import (
 	"geodns/internal/steer/record"
 )
 
-// keptFor is the maximum age, in probe intervals, at which a restored verdict can replace the first
-// probe. Older verdicts are restored too, but startup waits for a fresh result.
+// keptFor is how many probe intervals a saved verdict stays fresh. Stale verdicts are restored too,
+// but startup then waits for a new result.
 const keptFor = 3
 
 // SavedVerdict is a verdict that is saved across restarts.
@@ -45,7 +45,7 @@ func (m *Monitor) recall(t *target, now time.Time) (known, met bool) {
 	// An agent's drain and weight aren't saved, so wait for its next reply.
 	met = gap <= keptFor*t.rule.Every && t.check.Type != record.CheckAgent
 	if !met && m.serving {
-		return false, false // the target has been unused for too long
+		return false, false // the saved verdict is stale
 	}
 	// The store doesn't save Demoted. Infer it from a target that is down without failures.
 	old.Demoted = t.check.Role != record.RoleAny && old.State == health.Down && old.Fails+old.Successes == 0
@@ -120,7 +120,6 @@ func (m *Monitor) name(p *steer.Program, slots []uint32) {
 	}
 }
 
-// forget drops a removed target from the index.
 func (m *Monitor) forget(slot uint32, t *target) {
 	for _, k := range t.names {
 		if m.named[k] == slot {

@@ -20,7 +20,7 @@ import (
 )
 
 const (
-	// quiet is the minimum interval between publications of verdicts.
+	// quiet is the minimum interval between calls to Options.Changed.
 	quiet = 20 * time.Millisecond
 	// sweep is the interval between checks for expired verdicts.
 	sweep = time.Second
@@ -58,9 +58,10 @@ type Options struct {
 	Changed func()
 	// MaxInFlight is the maximum number of probes in flight.
 	MaxInFlight int
-	// Primary is passed to probe.Schedule. Zones are identified by their apex.
+	// Primary returns the address of a zone's primary, given the apex; see probe.Schedule.
 	Primary func(zone string) netip.AddrPort
-	// Anchors are used to detect isolation, which requires at least two.
+	// Anchors are the hosts probed to detect that this server is isolated. At least two are
+	// required.
 	Anchors []Anchor
 	// Site is the lower-case label of this server's site, or "" if it has none.
 	Site string
@@ -77,24 +78,24 @@ type Monitor struct {
 	mu       sync.Mutex
 	registry *health.Registry[Key]
 	targets  []*target           // indexed by slot; nil if unused
-	verdicts health.Table        // see record
-	bindings map[*uint32]binding // by the address of their first slot
+	verdicts health.Table        // kept in sync with targets by Monitor.record
+	bindings map[*uint32]binding // keyed by a pointer to the program's first slot
 	serving  bool                // startup is over, so new targets may start in state health.Joining
 	unseen   int                 // probed targets without a result yet
 	first    chan struct{}       // closed and replaced when unseen reaches zero
 	swept    time.Time           // time of the last sweep
 	stats    stats
-	kept     map[Key]health.Target // restored verdicts and those of removed targets
+	kept     map[Key]health.Target // verdicts restored at startup or cached from removed targets
 	leaving  map[Key]time.Time     // when the verdicts of removed targets expire
 	named    map[nameKey]uint32    // slots by check name
 	resumed  time.Time             // when this process last resumed after a pause
 
 	anchors        []*watch
-	anchorSchedule *probe.Schedule // anchor probes
+	anchorSchedule *probe.Schedule
 	isolation      *health.Isolation
 	waiting        map[*target]bool // targets with a deferred down verdict
 	asked          time.Time        // time of the last early anchor probe
-	expired        bool             // isolation has outlasted health.HoldFor
+	expired        bool             // isolation has lasted longer than health.HoldFor
 	site           string           // see Options.Site
 	vicinity       vicinity
 
@@ -111,7 +112,7 @@ type target struct {
 	rule    health.Rule
 	judged  health.Target
 	last    probe.Result
-	joining time.Time // left out of answers until this time or the first verdict
+	joining time.Time // a new target is excluded from answers until this deadline or its first verdict
 	refused string    // if set, why the target is not probed
 	lastAt  time.Time // when the last result arrived
 	request agentRequest
@@ -119,7 +120,7 @@ type target struct {
 	names   []nameKey      // this target's keys in Monitor.named
 	heard   time.Time      // start of the last finished probe
 	outcome health.Outcome // outcome of that probe
-	wanted  time.Time      // time of the pending call to Ask
+	wanted  time.Time      // when Ask requested a probe, or zero if no request is pending
 	met     bool           // the wait for the first verdict is over
 	missed  int            // probes missed while the server was stopped; see catchUp
 
@@ -130,7 +131,7 @@ type target struct {
 	held    Held         // connection kept open between probes
 	gone    bool         // no zone uses the target any more
 	confirm atomic.Int32 // remaining back-to-back probes
-	// lastDrop is when the held connection last died, in Unix nanoseconds.
+	// lastDrop is when the persistent connection last dropped, in Unix nanoseconds.
 	lastDrop atomic.Int64
 }
 
@@ -157,7 +158,6 @@ func (m *Monitor) seen() {
 	}
 }
 
-// report processes one probe result.
 func (m *Monitor) report(slot uint32, t *target, r probe.Result, began time.Time) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -218,7 +218,8 @@ func (m *Monitor) updateRefusal(t *target, r *probe.Result) {
 	m.change()
 }
 
-// takeResult applies a result, but withholds a down verdict that isolation could explain.
+// takeResult applies a probe result, but defers marking the target down if this server may be
+// isolated.
 func (m *Monitor) takeResult(t *target, ok bool, began, now time.Time) {
 	next, turned := health.Judge(t.judged, ok, t.rule, now)
 	if turned && next.State == health.Down && !t.key.Near {
@@ -256,7 +257,8 @@ func (m *Monitor) turned(t *target, was, reason string) {
 		"from", was, "to", t.judged.Verdict(), "reason", reason)
 }
 
-// endWait ends the wait for a target's first verdict and reports whether it was joining.
+// endWait stops waiting for a target's first verdict and reports whether the target was in state
+// health.Joining.
 func (m *Monitor) endWait(t *target) (joined bool) {
 	joined = !t.joining.IsZero()
 	t.joining = time.Time{}
@@ -267,7 +269,7 @@ func (m *Monitor) endWait(t *target) (joined bool) {
 	return joined
 }
 
-// change schedules a publication of the verdicts.
+// change signals Run to publish the verdicts. It never blocks.
 func (m *Monitor) change() {
 	select {
 	case m.dirty <- struct{}{}:
@@ -282,8 +284,8 @@ func (m *Monitor) Verdicts() *health.Verdicts {
 	return m.verdicts.Verdicts()
 }
 
-// record copies a target's state to m.verdicts. It must follow every change to that state, before
-// m.mu is released.
+// record copies a target's state to m.verdicts. Call it after every state change, before releasing
+// m.mu.
 func (m *Monitor) record(t *target, now time.Time) {
 	state := t.judged.State
 	if t.joining.After(now) {

@@ -34,7 +34,8 @@ type Target struct {
 	Next time.Time
 	// Joining is true if the target is new and awaiting its first verdict.
 	Joining bool
-	// Held is true if a down verdict is withheld because this server is, or may be, isolated.
+	// Held is true if marking the target down is deferred because this server is, or may be,
+	// isolated.
 	Held bool
 	// Why is the reason the target is not probed, if any.
 	Why string
@@ -166,7 +167,7 @@ type Stats struct {
 	Up, Down, Unknown uint64
 	// Publications counts how often verdicts were published.
 	Publications uint64
-	InFlight     int // probes in flight
+	InFlight     int
 }
 
 // TypeStats holds the counters for one check type.

@@ -38,7 +38,7 @@ func (m *Monitor) Run(ctx context.Context) {
 	}
 }
 
-// sweep applies state changes caused by the passage of time.
+// sweep runs periodically to expire stale verdicts, publish agent weights and recheck isolation.
 func (m *Monitor) sweep() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
