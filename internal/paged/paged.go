@@ -1,8 +1,7 @@
-// Package paged owns List, an array whose copies share memory, so that a new version of a large
-// snapshot costs a few pages.
+// Package paged owns List, a copy-on-write array. Updating a large snapshot copies only the
+// modified pages.
 //
-// Invariant: changing a clone never changes the list that it was cloned from. Reading does not
-// allocate.
+// Invariant: modifying a clone never affects the original. Reading does not allocate.
 package paged
 
 import "slices"
