@@ -5,9 +5,9 @@ import (
 	"weak"
 )
 
-// Summaries caches a summary of each part of a Table, so that totals over all zones can be updated
-// without visiting the parts that did not change. It does not keep old zones in memory. The zero
-// value is an empty cache. It is not safe for concurrent use.
+// Summaries caches a summary of each bucket of a Table, so that updating totals over all zones
+// visits only the changed buckets. It does not keep old zones in memory. The zero value is an empty
+// cache. It is not safe for concurrent use.
 type Summaries[T any] struct {
 	of      [buckets]weak.Pointer[bucket]
 	summary [buckets]*T

@@ -40,18 +40,18 @@ type Served struct {
 	Steering *steer.Bound
 }
 
-// Serve returns a Served for a zone without steering.
+// Serve returns the table entry for a zone without steering.
 func Serve(z *zone.Zone) *Served { return &Served{apex: z.Apex(), Zone: z} }
 
-// Steered returns a Served for the zone that p was compiled from, so that a zone is never paired
-// with the steering program of another version.
+// Steered returns the table entry for the zone that p was compiled from, so that a zone is never
+// paired with another version's steering.
 func Steered(p *steer.Program) *Served {
 	s := Serve(p.Zone())
 	s.Steering = &steer.Bound{Program: p}
 	return s
 }
 
-// With returns a copy of s with its steering changed.
+// With returns a copy of s with change applied to a copy of its steering.
 func (s *Served) With(change func(*steer.Bound)) *Served {
 	n := *s
 	steering := *s.Steering
@@ -60,8 +60,8 @@ func (s *Served) With(change func(*steer.Bound)) *Served {
 	return &n
 }
 
-// Unavailable returns a Served for an apex (wire form, lower case) whose zone cannot
-// be served now.
+// Unavailable returns the table entry for a zone that cannot currently be served. apex is in
+// lower-case wire form.
 func Unavailable(apex []byte) *Served { return &Served{apex: apex} }
 
 // Apex returns the zone's name in lower-case wire form.
@@ -166,7 +166,8 @@ func (t *Table) With(c Change) *Table {
 	return &n
 }
 
-// own returns a writable bucket for h with room for one more entry.
+// own returns a writable bucket for hash h with room for one more entry, copying the bucket if
+// necessary.
 func (t *Table) own(h uint64, owned map[uint64]bool) *bucket {
 	i := h % buckets
 	old := t.buckets[i]
