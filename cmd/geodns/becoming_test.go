@@ -155,7 +155,7 @@ func TestOldPrimaryReturns(t *testing.T) {
 	old.begin()
 	await(t, "the newer version is reported", func() bool {
 		return slices.ContainsFunc(old.status().Warnings, func(w string) bool {
-			return strings.Contains(w, "has a newer version of 1 zone than this server, such as serial 11 of a.example. (local serial 10)")
+			return strings.Contains(w, "has a newer version of 1 zone than this server (for example, serial 11 of a.example.; local serial 10)")
 		})
 	})
 	if !strings.Contains(old.log.String(), "check whether it was promoted to primary") {

@@ -99,7 +99,7 @@ func TestCatalogShrinks(t *testing.T) {
 	primary.remove("zones/a.example.zone", "zones/b.example.zone")
 	primary.must("reload", "--force")
 	held := func() bool {
-		return strings.Contains(strings.Join(secondary.status().Reasons, "\n"), "the catalog cat.example. was not updated: 2 of the 3 zones in the catalog would be removed")
+		return strings.Contains(strings.Join(secondary.status().Reasons, "\n"), "catalog cat.example. was not updated: 2 of the 3 zones in the catalog would be removed")
 	}
 	await(t, "the secondary reports what it refused", held)
 	if got := secondary.copied(); got != "a b c cat" {

@@ -132,7 +132,7 @@ func TestTLSRenewal(t *testing.T) {
 		{goodKey, goodKey, 2, `cert.pem: file contains only a block of type "PRIVATE KEY"`, "keeping the previous one"},
 		{good, "-----BEGIN ENCRYPTED PRIVATE KEY-----\nAAAA\n-----END ENCRYPTED PRIVATE KEY-----\n", 2, "key.pem: file contains only an encrypted key", "cannot reload"},
 		{"-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n", goodKey, 2, "cert.pem: cannot parse the first certificate: ", "cannot reload"},
-		{strings.Repeat("x", 1<<20+1), goodKey, 2, "cert.pem: file is larger than 1048576 bytes", "cannot reload"},
+		{strings.Repeat("x", 1<<20+1), goodKey, 2, "cert.pem: file exceeds 1048576 bytes", "cannot reload"},
 		{gone, goneKey, 4, "cert.pem: the certificate expired at ", "TLS: the certificate expired at "},
 		{good, goodKey, 5, "", ""},
 	} {

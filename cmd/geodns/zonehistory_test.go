@@ -234,7 +234,7 @@ func TestZoneCommandsRefused(t *testing.T) {
 		[2]string{"zones/more.example.zone", harness.ZoneText(1, 4) + "$INCLUDE more.txt\n"},
 		[2]string{"zones/more.txt", "x 60 A 192.0.2.1\n"},
 	)
-	s.refused("strict.example. gets its serial from its file", "zone", "rollback", "strict.example", "1")
+	s.refused("requires the serial to come from the zone file", "zone", "rollback", "strict.example", "1")
 	s.refused("serial 7 of a.example. is not stored", "zone", "rollback", "a.example", "7")
 	s.refused("has $INCLUDE directives that would be lost", "zone", "export", "more.example", "--write")
 	s.refused("not a secondary zone", "zone", "retransfer", "a.example")

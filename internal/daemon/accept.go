@@ -12,13 +12,13 @@ import (
 	"geodns/internal/zonefile"
 )
 
-// notUsed is the finding for a zone file whose zone has another source in the configuration.
+// The message and remedy for a zone file that the configuration overrides.
 const (
 	notUsed       = "the zone is configured as a secondary or catalog zone, so this file is not used"
 	notUsedRemedy = "remove either the file or the zone's entry in the configuration"
 )
 
-// Rule names for findings about a zone file and dynamic updates.
+// Rule names for problems with merging a zone file and dynamic updates.
 const (
 	ruleConflict = "update-conflict"
 	ruleMerged   = "steering"
@@ -40,7 +40,7 @@ func (d *instance) acceptZones(list []*zonedir.Result) {
 			continue
 		}
 		if !d.serving.Load() && d.publisher.DiffersFromFile(r.Apex) {
-			d.restoreLocal(r.Apex) // other zones may need it, and no queries are served yet
+			d.restoreLocal(r.Apex) // other zones may depend on this one; safe because no queries are served yet
 		}
 		d.checkLost(r.Apex)
 		own = append(own, r)
@@ -72,7 +72,7 @@ func accept(r *zonedir.Result, c *publish.Checked) {
 	case errors.As(c.Err, &serial):
 		refuse(r, "serial", serial.Error(), serial.Remedy())
 	case errors.As(c.Err, &steering):
-		refuse(r, ruleMerged, "the zone has a steering error after merging dynamic updates: "+steering.Problem.Error(), "if you correct it with an update, run geodns reload afterwards")
+		refuse(r, ruleMerged, "the zone has a steering error after merging dynamic updates: "+steering.Problem.Error(), "fix the zone file, or fix the error with a dynamic update and then run geodns reload")
 	case c.Err != nil:
 		refuse(r, "version", c.Err.Error(), "")
 	default:
@@ -96,14 +96,14 @@ func droppedFinding(r *zonedir.Result, c *publish.Checked) zonefile.Finding {
 	name := wire.NameString(r.Apex)
 	return zonefile.Finding{
 		Pos: zonefile.Pos{File: r.File, Line: 1, Column: 1}, Severity: zonefile.Warning, Rule: ruleDropped,
-		Message: fmt.Sprintf("this version of the file deletes %s (present in serial %d) that came from dynamic updates or the former primary, such as %s",
+		Message: fmt.Sprintf("this version of the file deletes %s (present in serial %d) that came from dynamic updates or the former primary; first record: %s",
 			plain.Count(len(c.Dropped), "record"), c.Before.Serial(), recordLines(c.Dropped, 1)[0]),
 		Remedy: fmt.Sprintf("to keep them, run geodns zone rollback %s %d and geodns zone export --write %[1]s, then commit the file", name, c.Before.Serial()),
 	}
 }
 
-// noteMerge records a file's first ruleConflict and ruleDropped findings, which status shows until
-// the file is read again.
+// noteMerge records a file's first ruleConflict and ruleDropped findings. They appear in geodns
+// status until the file is reloaded.
 func (d *instance) noteMerge(r *zonedir.Result) {
 	for _, rule := range []string{ruleConflict, ruleDropped} {
 		if i := slices.IndexFunc(r.Findings, func(f zonefile.Finding) bool { return f.Rule == rule }); i >= 0 && r.Zone != nil {

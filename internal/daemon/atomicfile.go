@@ -10,8 +10,8 @@ import (
 	"geodns/internal/atomicfile"
 )
 
-// writeAtomically writes a file atomically. old describes the file to replace, whose owner and mode
-// are preserved. If old is nil, the file must not exist.
+// writeAtomically replaces the file described by old, preserving its owner and mode. If old is nil,
+// it creates the file, which must not exist.
 func writeAtomically(path string, text []byte, old fs.FileInfo) (err error) {
 	if old == nil {
 		err = atomicfile.Create(path, atomicfile.Bytes(text))

@@ -15,7 +15,7 @@ import (
 	"geodns/internal/zonestore"
 )
 
-// byCatalog is the author recorded for versions of the produced catalog.
+// byCatalog is the author name in the history of the generated catalog zone.
 const byCatalog = "catalog"
 
 // catalogs holds the latest version of each consumed catalog.
@@ -50,7 +50,7 @@ func (d *instance) overwrites(old, new *catalog.Catalog) error {
 	}
 	for _, m := range catalog.Compare(old, new).Added {
 		if d.wasRemoved(m.Name) && !d.storedCopy(m.Name) && d.publisher.DiffersFromFile(m.Name) {
-			return fmt.Errorf("the catalog adds %s, which would overwrite the stored updates of the removed local zone; if that is intended, run geodns reload --force", wire.NameString(m.Name))
+			return fmt.Errorf("the catalog adds %s, which would overwrite the stored dynamic updates of a removed local zone with the same name; if that is intended, run geodns reload --force", wire.NameString(m.Name))
 		}
 	}
 	return nil
@@ -64,12 +64,12 @@ func shrunk(old, new *catalog.Catalog, limit int) error {
 		return nil
 	}
 	changes := catalog.Compare(old, new)
-	// A member with a new label loses its data, too (RFC 9432 5.4).
+	// Changing a member's label also discards its data (RFC 9432 5.4).
 	lost, had := len(changes.Removed)+len(changes.Reset), len(old.Members)
 	if lost*100 <= limit*had {
 		return nil
 	}
-	return fmt.Errorf("%d of the %d zones in the catalog would be removed or reset, more than shrink-limit allows (%d%%); if that is intended, run geodns reload --force", lost, had, limit)
+	return fmt.Errorf("%d of the %d zones in the catalog would be removed or reset, which exceeds \"shrink-limit\" (%d%%); if that is intended, run geodns reload --force", lost, had, limit)
 }
 
 // forceCatalogs overrides the safety limits for catalogs that acceptCatalog rejected, and returns a
@@ -85,7 +85,7 @@ func (d *instance) forceCatalogs() (fetched []string) {
 	s.mu.Unlock()
 	for _, apex := range held {
 		if err := s.refresher.Retransfer([]byte(apex), false); err == nil {
-			fetched = append(fetched, "the catalog "+wire.NameString([]byte(apex))+" is being fetched again: zones that it no longer lists will be removed")
+			fetched = append(fetched, "catalog "+wire.NameString([]byte(apex))+" is being fetched again: zones that it no longer lists will be removed")
 		}
 	}
 	return fetched
@@ -97,7 +97,7 @@ func (d *instance) rejectedCatalogReasons() (reasons []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for apex, err := range s.held {
-		reasons = append(reasons, "the catalog "+wire.NameString([]byte(apex))+" was not updated: "+err.Error())
+		reasons = append(reasons, "catalog "+wire.NameString([]byte(apex))+" was not updated: "+err.Error())
 	}
 	slices.Sort(reasons)
 	return reasons
@@ -145,7 +145,6 @@ func (d *instance) readServed(cfg *config.Config) {
 	}
 }
 
-// followsCatalog reports whether name is a consumed catalog.
 func followsCatalog(cfg *config.Config, name string) bool {
 	return slices.ContainsFunc(cfg.Catalog.Consume, func(s config.Secondary) bool { return s.Zone == name })
 }
@@ -172,8 +171,8 @@ func (d *instance) catalogued(apex string) bool {
 	return ok
 }
 
-// restoreOwners runs at startup. It assigns each zone that several catalogs list to the catalog
-// whose primary supplied the stored copy.
+// restoreOwners resolves conflicts between catalogs at startup: a zone goes to the catalog whose
+// primary supplied the stored copy.
 func (d *instance) restoreOwners(cfg *config.Config) {
 	s := &d.sync
 	for _, name := range d.ownership(cfg).Clashes {
@@ -258,7 +257,7 @@ func (d *instance) followCatalogs(cfg *config.Config) error {
 	s.mu.Lock()
 	for apex := range s.catalogs {
 		if !followsCatalog(cfg, wire.NameString([]byte(apex))) {
-			// If the catalog is consumed again, it starts from scratch.
+			// Discard the catalog's state, so that it starts clean if it is added back.
 			delete(s.catalogs, apex)
 			delete(s.held, apex)
 			delete(s.forced, apex)
@@ -309,7 +308,7 @@ func (d *instance) dropLeaving(edited bool) (kept [][]byte) {
 	return kept
 }
 
-// logClashes logs each zone that several catalogs list, once.
+// logClashes logs each zone that appears in multiple catalogs, unless it was already logged.
 func (d *instance) logClashes(now catalog.Ownership) {
 	for i, name := range now.Clashes {
 		if slices.Contains(d.clashes, name) {
@@ -318,7 +317,7 @@ func (d *instance) logClashes(now catalog.Ownership) {
 		if i == maxLogged {
 			break
 		}
-		d.log.Error("zone is listed in multiple catalogs, keeping its current catalog: to move it, remove it from that catalog or add a change-of-ownership (coo) record that points to the new catalog (RFC 9432 4.4.1)", "event", "catalog-member-duplicated",
+		d.log.Error("zone is listed in multiple catalogs and stays in its current one: to move the zone, remove it from the current catalog or add a change-of-ownership (coo) record that points to the new catalog (RFC 9432 4.4.1)", "event", "catalog-member-duplicated",
 			"zone", wire.NameString([]byte(name)), "catalog", wire.NameString([]byte(now.Owners[name].Catalog)))
 	}
 	d.clashes = now.Clashes

@@ -58,11 +58,11 @@ func noZones(dir string, names zonedir.Names) []zonefile.Finding {
 }
 
 type configCheck struct {
-	config string             // path
+	config string             // path to the configuration file
 	found  []zonefile.Finding // findings outside zone files
 }
 
-// warn reports a setting that is valid but unwise.
+// warn adds a warning about the configuration file.
 func (f *configCheck) warn(line, column int, text string) {
 	f.found = append(f.found, fileFinding(f.config, line, column, zonefile.Warning, "configuration", text))
 }

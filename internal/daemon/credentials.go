@@ -24,7 +24,7 @@ func unsentPasswords(cfg *config.Config, cited map[string][]netip.Addr) (found [
 				}
 				list = append(list, text)
 			}
-			remedy = "if these are your databases, add this line to the entry: networks: [" + strings.Join(list, ", ") + "]"
+			remedy = "if the following addresses are your database servers, add this line to the entry: networks: [" + strings.Join(list, ", ") + "]"
 		}
 		found = append(found, fileFinding(c.File, c.Line, c.Column, zonefile.Error, "configuration", c.Message))
 		found[len(found)-1].Remedy = remedy

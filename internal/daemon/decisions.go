@@ -41,8 +41,8 @@ func (d *instance) reportDecisions(ctx context.Context) {
 	s.Run(ctx, d.sync.reportsDirty)
 }
 
-// gatherDecisions fetches the failover decisions that notified secondaries made while this server
-// was down. It times out after start-wait.
+// gatherDecisions asks the secondaries on the NOTIFY list for failover decisions made while this
+// server was down. It times out after start-wait.
 func (d *instance) gatherDecisions(ctx context.Context) {
 	if len(d.startConfig.Transfer.Decisions) == 0 {
 		return
@@ -67,7 +67,7 @@ func (d *instance) gatherDecisions(ctx context.Context) {
 	report.Gather(ctx, slices.Collect(maps.Values(peers)), d.sync.keys.Load(), d.adoptGathered)
 	for p, s := range peers {
 		if s.Err != nil {
-			reason, _, _ := strings.Cut(s.Err.Error(), "; ") // the remedy only applies to zone transfers
+			reason, _, _ := strings.Cut(s.Err.Error(), "; ") // drop the error's advice, which is about zone transfers
 			d.log.Info("cannot fetch failover decisions from a secondary at startup: it will report any newer ones when it reconnects", "event", "decisions-unavailable",
 				"secondary", p.Addr, "reason", reason)
 		}
@@ -120,6 +120,6 @@ func (d *instance) ungrantedDecisions() []string {
 	if len(zones) == 0 {
 		return nil
 	}
-	return []string{fmt.Sprintf("%s has a failover with lead=self, but secondaries are not allowed to report their decisions: a failover made while this server is down will be undone when it returns; add their key to transfer.decisions",
+	return []string{fmt.Sprintf("%s has a failover with lead=self, but secondaries are not allowed to report their decisions: a failover made while this server is down will be undone when it returns; add the secondaries' key to transfer.decisions",
 		wire.NameString(zones[0].Apex()))}
 }

@@ -23,7 +23,6 @@ const (
 	noteDiverged = "a secondary had this serial from elsewhere"
 )
 
-// loadDiverged loads the list of diverged zones from the store.
 func (d *instance) loadDiverged() {
 	states, _ := d.store.States() // any error was reported when drains were loaded
 	for _, s := range states {
@@ -63,7 +62,7 @@ func (d *instance) storesUpdates(apex []byte) bool {
 	return d.store != nil && d.sync.rules.Load().zone(apex).Updates != nil
 }
 
-// diverge records that a secondary has a version which this server has never had.
+// diverge records that a secondary has a zone version unknown to this server.
 func (d *instance) diverge(apex []byte, peer netip.AddrPort, serial uint32) {
 	if theirs, ok := d.sync.diverged.Load(string(apex)); ok && !wire.NewerSerial(serial, theirs.(uint32)) {
 		return
@@ -85,8 +84,8 @@ func divergedRemedy(name string, serial uint32) string {
 	return fmt.Sprintf("run geodns zone export %s on the secondary, copy the records that you need into the zone file here, and raise its serial to %d or more", name, serial+1)
 }
 
-// divergenceError returns an error while a secondary is ahead with what may be the only copy of a zone's
-// dynamic records. Any new version would replace it.
+// divergenceError returns an error if a secondary's newer version may hold the only copy of a
+// zone's dynamic records. Publishing a new version would destroy those records.
 func (d *instance) divergenceError(apex []byte) (theirs uint32, err error) {
 	value, ok := d.sync.diverged.Load(string(apex))
 	if !ok || !d.storesUpdates(apex) {
@@ -100,8 +99,8 @@ func (d *instance) divergenceError(apex []byte) (theirs uint32, err error) {
 	return theirs, fmt.Errorf("updates and edits to %s are refused: this server lost its store, and serial %d on a secondary may be the only copy of the dynamic records; %s", name, theirs, divergedRemedy(name, theirs))
 }
 
-// refuseDiverged refuses an edited file of a diverged zone, unless its serial is newer than the
-// secondary's.
+// refuseDiverged rejects edits to a diverged zone's file, unless the file's serial is newer than
+// the secondary's.
 func (d *instance) refuseDiverged(r *zonedir.Result) bool {
 	theirs, why := d.divergenceError(r.Apex)
 	if why == nil || wire.NewerSerial(r.Zone.Serial(), theirs) {

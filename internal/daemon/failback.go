@@ -79,8 +79,8 @@ func sideOf(s *conditions.ActiveSide) control.FailoverState {
 	return out
 }
 
-// addFailovers adds the failovers to a status: first those with an alarm, then those not on their
-// preferred target, then the rest.
+// addFailovers adds the failovers to n, most urgent first: those with an alarm, then those whose
+// target is not up, then those not on their preferred target.
 func (d *instance) addFailovers(n *control.Nodes, limit int) {
 	list := d.conditions.ActiveSides()
 	n.Sides, n.SidesAll, n.SidesUnstored = []control.FailoverState{}, len(list), d.conditions.Unstored()

@@ -22,7 +22,7 @@ type Files struct {
 	Results []zonedir.Result
 }
 
-// ReadFiles reads the zones of a configuration.
+// ReadFiles loads the configuration at path and its zone files.
 func ReadFiles(path string) (*Files, error) {
 	d := &instance{o: Options{Config: path}, log: slog.New(slog.DiscardHandler), holder: world.NewHolder()}
 	var err error

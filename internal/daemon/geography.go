@@ -112,7 +112,7 @@ func (d *instance) reloadGeography() {
 	defer d.tuneGC()()
 	var t *geo.Table
 	var changed bool
-	// Zone reloads wait meanwhile, so a busy machine must not starve this work for long.
+	// This work blocks zone reloads, so limit how long it can be starved of CPU.
 	run := func(f func()) { background.Run(time.Second, f) }
 	run(func() { t, changed = d.geography.reload() })
 	if changed {

@@ -32,7 +32,7 @@ const maxProbesInFlight = 4096
 type probes struct {
 	monitor *monitor.Monitor
 	guard   *guard.Guard                            // restricts the addresses that zones can make us contact
-	entries atomic.Pointer[map[string]*probe.Entry] // configured entries that checks can refer to
+	entries atomic.Pointer[map[string]*probe.Entry] // the "checks" section, by entry name
 	held    *probe.Holder                           // keeps connections open between probes; may be nil
 	loss    drill.Loss                              // intercepts probes during a drill
 }
@@ -105,7 +105,8 @@ func (p *probes) newHoldFunc(log *slog.Logger) func(context.Context, monitor.Key
 			return nil, r
 		}
 		held, r := p.held.Hold(ctx, p.target(k, check), func(reason string) {
-			// Ignore the close during a drill: over a broken link, we would never have seen it.
+			// Ignore closed connections during a drill, because a real link failure would hide them
+			// too.
 			if !p.loss.Lost(k.Addr) {
 				died(reason)
 			}
@@ -123,7 +124,7 @@ func (p *probes) drilled(ctx context.Context, a netip.Addr) (r probe.Result, los
 	return probe.Result{Reason: x.Reason, Local: x.Over}, lost
 }
 
-// apply applies the configuration keys that changed.
+// apply updates the probe settings. has reports whether a configuration key changed.
 func (p *probes) apply(cfg *config.Config, has func(key string) bool) {
 	if has("anchors") {
 		p.monitor.SetAnchors(anchors(cfg))
@@ -145,7 +146,6 @@ func (p *probes) close() {
 	}
 }
 
-// checkEntries returns the configured check entries by name.
 func checkEntries(cfg *config.Config) *map[string]*probe.Entry {
 	modes := map[config.CheckTLS]probe.TLS{config.TLSOff: probe.TLSOff, config.TLSOn: probe.TLSOn, config.TLSVerify: probe.TLSVerified}
 	entries := map[string]*probe.Entry{}
@@ -180,8 +180,8 @@ func mayProbe(g *guard.Guard, a netip.Addr, own bool) string {
 	return ""
 }
 
-// probeAllow returns a geodns.yaml line that adds addresses to those already allowed. In a long
-// list, private addresses are grouped into IPv4 /24 or IPv6 /64 networks.
+// probeAllow returns a suggested "probe-allow" line for geodns.yaml that covers both allowed and
+// more. In a long list, private addresses are grouped into IPv4 /24 or IPv6 /64 networks.
 func probeAllow(allowed []netip.Prefix, more []netip.Addr) string {
 	const many, most = 8, 50
 	var list []string

@@ -19,7 +19,7 @@ type history struct {
 	restart []string
 }
 
-// note records a reload. asked is true if it included the configuration.
+// note records the result of a reload. asked is true if the configuration was also reloaded.
 func (h *history) note(r control.Reload, asked bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

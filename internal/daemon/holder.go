@@ -51,7 +51,7 @@ func holdersIn(procfs, proto string, addr netip.AddrPort) string {
 		users = append(users, uid)
 	}
 	slices.Sort(users)
-	return "a process owned by user " + strings.Join(users, ", ") + " (run as root to see which)"
+	return "a process owned by user " + strings.Join(users, ", ") + " (run as root to identify the process)"
 }
 
 // socket is a line of /proc/net/{udp,udp6,tcp,tcp6} (proc_pid_net(5)).
@@ -62,8 +62,8 @@ type socket struct {
 }
 
 // holds reports whether s prevents binding addr: the ports match, and the addresses match or one is
-// a wildcard. A socket on [::] may hold IPv4 too. The tables don't show IPV6_V6ONLY, which the
-// server sets on its own sockets.
+// a wildcard. A socket on [::] is assumed to cover IPv4 too, because /proc/net does not show
+// IPV6_V6ONLY.
 func (s socket) holds(addr netip.AddrPort) bool {
 	if s.local.Port() != addr.Port() {
 		return false

@@ -135,7 +135,7 @@ func TestWhoHoldsUnreadable(t *testing.T) {
 		t.Fatal(err)
 	}
 	got := holdersIn(dir, "udp", netip.MustParseAddrPort("127.0.0.1:5353"))
-	if want := "a process owned by user 101 (run as root to see which)"; got != want {
+	if want := "a process owned by user 101 (run as root to identify the process)"; got != want {
 		t.Errorf("holder is %q, want %q", got, want)
 	}
 	if got := holdersIn(filepath.Join(dir, "none"), "udp", netip.MustParseAddrPort("127.0.0.1:5353")); got != "" {

@@ -10,7 +10,6 @@ import (
 	"geodns/internal/steer/record"
 )
 
-// anchors converts the configured connectivity checks (anchors) to the monitor's type.
 func anchors(cfg *config.Config) (list []monitor.Anchor) {
 	how := map[config.AnchorKind]record.CheckType{
 		config.AnchorDNS: record.CheckDNS, config.AnchorTCP: record.CheckTCP, config.AnchorICMP: record.CheckICMP,
@@ -27,7 +26,7 @@ func anchors(cfg *config.Config) (list []monitor.Anchor) {
 func (d *instance) warnUnusedSite() {
 	if cfg := d.config.Load(); cfg.Site != "" && len(cfg.Anchors) > 0 && !d.monitor.SiteDeclared() {
 		d.log.Warn("no steered name uses the site configured for this server: treating all nodes as remote", "event", "site-unused",
-			"site", cfg.Site, "remedy", "correct the site setting, or add a "+cfg.Site+"._site record to a zone")
+			"site", cfg.Site, "remedy", "correct \"site\" in the configuration, or add a "+cfg.Site+"._site record to a zone")
 	}
 }
 

@@ -150,7 +150,7 @@ func nameOf(p *conditions.Named, c *conditions.Chosen) control.Name {
 	return out
 }
 
-// names keeps the first limit names, sorted by zone, name and type.
+// names collects steered names sorted by zone, name and type, and discards those beyond limit.
 type names struct {
 	limit int
 	list  []control.Name
@@ -218,8 +218,8 @@ func (d *instance) drainCounts() []metrics.Count {
 // targetMetrics lists the probed targets.
 func (d *instance) targetMetrics() (list []control.Target) {
 	targets, _ := d.monitor.Targets(0)
-	// An edited check briefly exists twice, and a duplicate series fails the scrape. Unhealthy
-	// targets sort first, so they are the ones kept.
+	// Deduplicate: the old and new versions of an edited check briefly coexist, and a duplicate
+	// series would fail the scrape. Unhealthy targets sort first, so they take precedence.
 	type series struct{ address, check, zone string }
 	listed := map[series]bool{}
 	for i := range targets {

@@ -85,8 +85,8 @@ func (d *instance) peersChanged(z *zone.Zone) bool {
 	}) || slices.ContainsFunc(last, func(s notify.Status) bool { return !slices.Contains(now, s.Peer) })
 }
 
-// unnotified returns the name servers of transferable zones that are not notified. They only see
-// changes at their next refresh.
+// unnotified returns the name servers that receive no NOTIFY, and so only see changes at their next
+// refresh. It returns nil if transfers are disabled.
 func (d *instance) unnotified() (servers []netip.Addr) {
 	r := d.sync.rules.Load()
 	if !r.shares {
@@ -146,11 +146,10 @@ func (d *instance) notifyRemedy(servers []netip.Addr) string {
 	return "set transfer.notify to [" + strings.Join(list, ", ") + "]"
 }
 
-// maxUnnotified limits how many unnotified name servers are listed.
 const maxUnnotified = 20
 
-// guardFor returns the guard to use when contacting a server. For a configured peer it returns nil,
-// which allows everything.
+// guardFor returns the address filter for contacting a server. It returns nil (unrestricted) for a
+// configured peer.
 func (d *instance) guardFor(to netip.AddrPort) *guard.Guard {
 	if slices.ContainsFunc(d.sync.rules.Load().notify, func(p notify.Peer) bool { return p.Addr == to }) {
 		return nil

@@ -17,7 +17,7 @@ type overlaps struct {
 	d      *instance
 	taken  map[string]bool // local and configured zones, by name
 	owners map[string]catalog.Owner
-	order  map[string]int // position in the configuration, by apex; the first catalog wins
+	order  map[string]int // each catalog's index in the configuration; the lowest wins
 	// found lists members that would override other zones, and hidden lists those with a local
 	// file. Both are keyed by catalog.
 	found, hidden map[string][]string
@@ -82,7 +82,7 @@ func (o *overlaps) logChanged() {
 	}{
 		{
 			o.found, "catalog-members-refused", "catalog members are not served: they would override names in zones from another source",
-			"configure them as secondary zones, or delegate them in the parent zone to one of its own name servers and run geodns reload",
+			"configure them as secondary zones, or delegate them to one of the parent zone's name servers and run geodns reload",
 		},
 		{
 			o.hidden, "catalog-members-shadowed", "catalog members are served from local files, not from their primaries",

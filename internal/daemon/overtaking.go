@@ -17,11 +17,13 @@ import (
 	"geodns/internal/zonestore"
 )
 
-// overtake handles a secondary that has a newer serial and therefore ignores our changes. A server
-// rebuilt from zone files without its store raises its serial past the secondary's, once per
-// secondary. If the store is intact or the secondary followed us before, another server has become
-// the primary, and raising the serial would discard its changes. Dynamic records would also be
-// lost: see diverge.
+// overtake handles a secondary that has a newer serial and therefore ignores our changes. If this
+// server lost its store, it raises its serial past the secondary's, once per secondary. Dynamic
+// zones are marked as diverged instead, to protect their records.
+//
+// If the store is intact or the secondary was previously in sync, another server has become the
+// primary. The serial is then left unchanged, because raising it would discard that server's
+// changes.
 func (d *instance) overtake(apex []byte, peer netip.AddrPort, serial uint32, followed bool) {
 	s, name := &d.sync, wire.NameString(apex)
 	r := s.rules.Load()
@@ -65,12 +67,12 @@ func (d *instance) raiseSerial(apex []byte, peer netip.AddrPort, serial uint32, 
 		d.log.Error("cannot raise the zone serial above the secondary's", "event", "serial-raise-failed", "zone", name, "secondary", peer, "serial", serial, "error", err)
 	case raised != 0:
 		d.log.Warn("serial raised because a secondary was ignoring local changes: the local store may have been lost", "event", "serial-raised", "zone", name, "secondary", peer, "had", serial, "serial", raised,
-			"remedy", "if the store was lost, its drains were cancelled on all servers: run geodns drain again")
+			"remedy", "if the store was lost, drains have been cancelled on all servers: run geodns drain again")
 	}
 }
 
-// newerPeerSerial returns the newest serial seen on a secondary, if it is newer than ours. Only
-// configured secondaries count: zone data must not decide whose serials we follow.
+// newerPeerSerial returns the newest serial seen on a secondary, if it is newer than ours. It only
+// trusts configured secondaries, not those found in NS records.
 func (d *instance) newerPeerSerial(apex []byte) (serial uint32, newer bool) {
 	if d.sync.watcher == nil || wire.NameString(apex) == d.config.Load().Catalog.Produce {
 		return 0, false
@@ -78,7 +80,7 @@ func (d *instance) newerPeerSerial(apex []byte) (serial uint32, newer bool) {
 	return d.sync.watcher.Newest(apex, func(peer netip.AddrPort) bool { return d.guardFor(peer) == nil })
 }
 
-// replacedShown is how long status warns that a secondary's version was overwritten.
+// replacedShown is how long geodns status warns that a secondary's version was overwritten.
 const replacedShown = 24 * time.Hour
 
 const replacedRemedy = `if another server is the primary now, see "When the old primary returns" in docs/replication.md; otherwise, reapply the lost changes here`
@@ -148,13 +150,13 @@ func (d *instance) syncWarnings(now time.Time) []string {
 	for i := range s.Peers {
 		p := &s.Peers[i]
 		ahead := slices.IndexFunc(p.List, func(z converge.ZoneStatus) bool {
-			return z.State == converge.Ahead && (!d.newStore || now.Sub(z.Since) > control.PeerGracePeriod) // give overtake time to fix it
+			return z.State == converge.Ahead && (!d.newStore || now.Sub(z.Since) > control.PeerGracePeriod) // give overtake time to raise the serial
 		})
 		if ahead < 0 || len(list) >= maxReasons {
 			continue
 		}
 		z := &p.List[ahead]
-		list = append(list, fmt.Sprintf("%s has a newer version of %s than this server, such as serial %d of %s (local serial %d), and is ignoring local changes: drains and failovers are not replicated. A file edit, update or rollback here would overwrite its version. If it was promoted to primary, make this server its secondary (see \"When the old primary returns\" in docs/replication.md); if not, raise the serials in the zone files here",
+		list = append(list, fmt.Sprintf("%s has a newer version of %s than this server (for example, serial %d of %s; local serial %d) and is ignoring local changes: drains and failovers are not replicated. A file edit, update or rollback here would overwrite the newer version. If that server was promoted to primary, make this server its secondary (see \"When the old primary returns\" in docs/replication.md); if not, raise the serials in the zone files here",
 			p.Addr, plain.Count(p.Ahead, "zone"), z.Serial, wire.NameString(z.Apex), z.Ours))
 	}
 	return append(list, d.replacedWarnings(now)...)

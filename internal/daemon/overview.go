@@ -12,7 +12,7 @@ import (
 	"geodns/internal/zonedir"
 )
 
-// versionsShown is how many versions of each zone can appear among the last changes.
+// versionsShown limits the versions per zone in the status page's list of recent changes.
 const versionsShown = 3
 
 // Status returns the server status.
@@ -22,7 +22,7 @@ func (d *instance) Status(all bool) control.Status {
 	return s
 }
 
-// Overview returns the model of the status page.
+// Overview returns the data for the status page.
 func (d *instance) Overview() control.Overview {
 	return overview.Build(d.overviewInput(new(d.status(false))))
 }
@@ -60,20 +60,20 @@ func (d *instance) newestVersions(name string) (list []control.Version) {
 	if d.store == nil || name == "" {
 		return nil
 	}
-	stored, _ := d.store.History([]byte(apexOf(name)), versionsShown) // store errors have their own incident
+	stored, _ := d.store.History([]byte(apexOf(name)), versionsShown) // store errors are reported separately
 	for i := range stored {
 		list = append(list, versionInfo(&stored[i], false))
 	}
 	return list
 }
 
-// measureTraffic feeds the meter every second until ctx is cancelled.
+// measureTraffic samples the traffic counters every second until ctx is cancelled.
 func (d *instance) measureTraffic(ctx context.Context) {
 	for tick := time.Tick(time.Second); ; {
 		t := d.traffic()
 		r := overview.Reading{At: time.Now(), Rcodes: map[string]uint64{}, Durations: t.Durations[0].Counts, Bounds: t.Durations[0].Bounds}
 		for i, n := range t.Durations[1].Counts {
-			r.Durations[i] += n // UDP and TCP together
+			r.Durations[i] += n // add the TCP counts to the UDP counts
 		}
 		for _, f := range t.Flows {
 			r.Queries += f.Requests

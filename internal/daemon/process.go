@@ -10,25 +10,26 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// limitMemory makes the garbage collector work harder before the kernel would kill the process.
+// limitMemory sets the runtime's soft memory limit, to avoid being killed for running out of
+// memory.
 func limitMemory(configured int64) {
 	if configured > 0 {
 		debug.SetMemoryLimit(configured)
 		return
 	}
-	// This respects GOMEMLIMIT. If the available memory is unknown, there is no limit.
+	// GOMEMLIMIT takes precedence. No limit is set if the available memory is unknown.
 	_, _ = memlimit.SetGoMemLimitWithOpts(memlimit.WithRatio(0.9), memlimit.WithProvider(memlimit.ApplyFallback(memlimit.FromCgroup, memlimit.FromSystem)))
 }
 
-// neededCapabilities are those that a running server can still use.
-const neededCapabilities = 1<<unix.CAP_NET_BIND_SERVICE | // new HTTP and TLS addresses
+// neededCapabilities is the set of Linux capabilities retained after startup.
+const neededCapabilities = 1<<unix.CAP_NET_BIND_SERVICE | // binding HTTP and TLS addresses on reload
 	1<<unix.CAP_NET_RAW | // ICMP probes
 	1<<unix.CAP_NET_ADMIN | // restoring the receive buffer after an overload
 	1<<unix.CAP_SYS_NICE | // loading zones at idle priority
-	1<<unix.CAP_KILL | // ending exec checks
-	1<<unix.CAP_DAC_OVERRIDE | 1<<unix.CAP_DAC_READ_SEARCH | 1<<unix.CAP_CHOWN | 1<<unix.CAP_FOWNER // other users' zone files
+	1<<unix.CAP_KILL | // killing exec checks
+	1<<unix.CAP_DAC_OVERRIDE | 1<<unix.CAP_DAC_READ_SEARCH | 1<<unix.CAP_CHOWN | 1<<unix.CAP_FOWNER // accessing other users' zone files
 
-// dropCapabilities gives up CAP_BPF and all other capabilities that are not needed, in every thread.
+// dropCapabilities drops everything but neededCapabilities, notably CAP_BPF, on all threads.
 func dropCapabilities() error {
 	header := unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}
 	var have [2]unix.CapUserData
@@ -45,7 +46,7 @@ func dropCapabilities() error {
 	case 0:
 		return nil
 	case unix.ENOTSUP:
-		return errors.New("this binary was built with cgo; build it with make")
+		return errors.New("not supported in a cgo build; rebuild with make or CGO_ENABLED=0")
 	default:
 		return errno
 	}

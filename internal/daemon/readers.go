@@ -21,7 +21,7 @@ const (
 	maxBroken  = 100 // broken zones listed by status
 )
 
-// rcodeNames maps RCODEs to names (RFC 6895 2.3). The gaps are counted as "other".
+// rcodeNames maps RCODEs to names (RFC 6895 2.3). RCODEs without a name are counted as "other".
 var rcodeNames = [server.Rcodes]string{
 	"NOERROR", "FORMERR", "SERVFAIL", "NXDOMAIN", "NOTIMP", "REFUSED", "YXDOMAIN", "YXRRSET", "NXRRSET", "NOTAUTH", "NOTZONE",
 	16: "BADVERS", 17: "BADKEY", 18: "BADTIME", 22: "BADTRUNC", 23: "BADCOOKIE",
@@ -33,7 +33,7 @@ func (d *instance) health() error {
 		return errors.New("shutting down")
 	}
 	if running, started := d.server.Loops(); running < started {
-		return fmt.Errorf("%d of %d socket loops have stopped", started-running, started)
+		return fmt.Errorf("%d of %d socket read loops have stopped", started-running, started)
 	}
 	return nil
 }
@@ -74,8 +74,8 @@ func (d *instance) reasons() []string {
 	return reasons
 }
 
-// withReasons lists the zones referenced by with= that are missing or not permitted. Failovers in
-// secondary zones that need them get SERVFAIL.
+// withReasons lists the zones referenced by with= that are missing or not permitted. Failover names
+// that depend on such a zone return SERVFAIL.
 func (d *instance) withReasons() (reasons []string) {
 	missing := map[string]string{} // maps each missing zone to the first zone that needs it
 	for s := range d.holder.Load().Zones.Each {

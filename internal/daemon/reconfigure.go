@@ -33,7 +33,7 @@ func (d *instance) reloadConfig(r *control.Reload) error {
 	renewed := d.certificates.reload(d.server, r, cfg, running)
 	if cfg.HTTP != running.HTTP {
 		if err := d.http.serve(cfg.HTTP); err != nil {
-			r.Warnings = append(r.Warnings, fmt.Sprintf("http: %v; the old address stays in use", err))
+			r.Warnings = append(r.Warnings, fmt.Sprintf("http: %v; keeping the previous address", err))
 			cfg.HTTP = running.HTTP
 		}
 	}
@@ -61,12 +61,11 @@ func (d *instance) reloadConfig(r *control.Reload) error {
 	return nil
 }
 
-// applyProbing applies changes to the probe settings.
 func (d *instance) applyProbing(cfg *config.Config, changed []string) {
 	has := func(key string) bool { return slices.Contains(changed, key) }
 	d.probes.apply(cfg, has)
 	if has("probe-allow") {
-		d.sync.watcher.ReloadPeers() // probe-allow also restricts the name servers from notify: [ns]
+		d.sync.watcher.ReloadPeers() // probe-allow also limits which servers in NS records are notified
 	}
 	if slices.ContainsFunc([]string{"probe-allow", "site", "zone", "transfer.allow", "secondary"}, has) {
 		// Targets and with= permissions are resolved when steering is compiled, so recompile it.

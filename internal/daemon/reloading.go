@@ -18,8 +18,8 @@ import (
 	"geodns/internal/zonedir"
 )
 
-// manyRecords is the number of records loaded at startup that justifies a full garbage collection
-// to return memory to the system.
+// manyRecords is the record count at which startup forces a garbage collection to return memory to
+// the OS.
 const manyRecords = 50_000
 
 // maxReported limits each list of zones in a reload result.
@@ -42,7 +42,7 @@ func (d *instance) load(o loadOptions) (results []zonedir.Result, err error) {
 	}
 	d.logStaleLock()
 	if len(results) == 0 {
-		d.cacheBroken(nil) // A broken file that had no zone may have been deleted.
+		d.cacheBroken(nil) // deleting a broken file may produce no result
 		return nil, nil
 	}
 	if err := d.takeOver(results); err != nil {
@@ -77,7 +77,7 @@ func (d *instance) load(o loadOptions) (results []zonedir.Result, err error) {
 	if records >= manyRecords && !d.serving.Load() {
 		d.goroutines.Go(func() {
 			d.publisher.Flush() // wait for the writes, which also allocate
-			runtime.GC()        // pooled buffers survive one collection
+			runtime.GC()        // sync.Pool buffers take two collections to free
 			debug.FreeOSMemory()
 		})
 	}
@@ -138,7 +138,8 @@ func (d *instance) tuneGC() (end func()) {
 	}
 }
 
-// memoryInUse returns the number of bytes that the runtime holds from the system.
+// memoryInUse returns the number of bytes that the runtime has obtained from the OS and not
+// released.
 func memoryInUse() int64 {
 	samples := []metrics.Sample{{Name: "/memory/classes/total:bytes"}, {Name: "/memory/classes/heap/released:bytes"}}
 	metrics.Read(samples)
@@ -159,7 +160,7 @@ func (d *instance) logStaleLock() {
 	lock := d.zones.Stale()
 	if lock != "" && lock != d.stale {
 		d.log.Warn("stale git lock ignored: zones may be read in the middle of a checkout", "event", "git-lock-ignored",
-			"lock", lock, "remedy", "remove it if git is not running")
+			"lock", lock, "remedy", "delete the lock file if git is not running")
 	}
 	d.stale = lock
 }
@@ -330,7 +331,6 @@ func (d *instance) ReloadZone(name string, force bool) (control.Reload, error) {
 	return r, nil
 }
 
-// fileFindings returns the findings for a broken file.
 func (d *instance) fileFindings(file string) []control.Finding {
 	for _, z := range d.allBroken() {
 		if z.File == file {

@@ -18,14 +18,14 @@ import (
 )
 
 const (
-	// removedShown is how long status lists a removed zone.
+	// removedShown is how long geodns status lists a removed zone.
 	removedShown = 24 * time.Hour
 	// removedRetention is how long the store retains a removed zone's last version and history.
 	removedRetention = 30 * 24 * time.Hour
 )
 
-// removals records, by apex, when zones were removed by deleting their file or their secondary
-// configuration. The store keeps their last version for geodns zone restore.
+// removals records when each zone's file or "secondary" entry was deleted, by apex. The store keeps
+// the zone's last version for geodns zone restore.
 type removals struct {
 	mu   sync.Mutex
 	list map[string]time.Time
@@ -172,7 +172,7 @@ func (d *instance) guessFileName(z *zonestore.ZoneInfo) string {
 	list, _ := d.store.History(z.Apex, allVersions) // on error, use the default name
 	for i := range list {
 		if v := &list[i]; v.Origin == zonestore.FromFile && v.By != "" {
-			// The file may have been renamed since.
+			// The file may have been renamed since that version.
 			if d.hasFile(v.By) || !d.hasFile(name) {
 				return v.By
 			}
@@ -210,7 +210,7 @@ func (d *instance) zonesRemoved(apexes [][]byte, why, back string) {
 	}
 	cfg := d.config.Load()
 	for _, text := range zonedir.IgnoredFileWarnings(cfg.Zones, fileNames(cfg)) {
-		d.log.Warn(text, "event", "zone-file-ignored", "remedy", "if the configuration now lists it, run geodns reload")
+		d.log.Warn(text, "event", "zone-file-ignored", "remedy", "if you have added the file to the configuration, run geodns reload")
 	}
 	d.noteRemoved(time.Now(), apexes...)
 	d.forgetRemoved()
@@ -236,7 +236,7 @@ func (d *instance) noteRemoved(at time.Time, apexes ...[]byte) {
 	}
 }
 
-// zoneServed clears the removed mark of a zone that is served again, from any source.
+// zoneServed takes a zone off the removed list once it is served again.
 func (d *instance) zoneServed(apex []byte) {
 	if d.wasRemoved(apex) && d.publisher.Serving(apex) != nil {
 		d.noteRemoved(time.Time{}, apex)

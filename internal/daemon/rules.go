@@ -16,7 +16,7 @@ import (
 
 // rules holds the configured permissions and zone settings.
 type rules struct {
-	all   *zoneRules            // for zones that no entry in zones or below covers
+	all   *zoneRules            // default for zones without a matching entry
 	zones map[string]*zoneRules // by apex
 	below map[string]*zoneRules // wildcards, by their parent name
 	// primaries lists the primaries of each secondary zone, by apex.
@@ -36,10 +36,11 @@ type rules struct {
 type zoneRules struct {
 	transfer.Zone
 	strict bool // the serial comes from the file
-	sealed bool // the zone gets a digest
+	sealed bool // generate a ZONEMD record
 }
 
-// zone returns a zone's own settings, or else those of the closest wildcard. It does not allocate.
+// zone returns the settings for apex, falling back to the closest wildcard entry. It does not
+// allocate.
 func (r *rules) zone(apex []byte) *zoneRules {
 	z := r.zones[string(apex)]
 	for z == nil && len(apex) > 1 {
@@ -97,7 +98,7 @@ func rulesOf(cfg *config.Config, secondaries []config.Secondary) (*rules, error)
 	}
 	if cfg.Catalog.Produce != "" {
 		r.listed[apexOf(cfg.Catalog.Produce)] = true
-		r.zones[apexOf(cfg.Catalog.Produce)] = r.all // wildcards do not cover it
+		r.zones[apexOf(cfg.Catalog.Produce)] = r.all // exempt the generated catalog from wildcard entries
 	}
 	for i := range cfg.ZoneList {
 		if err := r.addEntry(&cfg.ZoneList[i]); err != nil {
@@ -126,7 +127,8 @@ func (r *rules) addEntry(z *config.Zone) (err error) {
 }
 
 // addSecondaries overrides the settings of secondary zones, which accept neither updates nor
-// failover decisions. A run of zones with equal settings, as in a catalog, shares one value.
+// failover decisions. Consecutive zones with the same settings, such as catalog members, share one
+// zoneRules.
 func (r *rules) addSecondaries(list []config.Secondary) {
 	var z *zoneRules
 	for i, s := range list {

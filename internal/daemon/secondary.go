@@ -28,7 +28,7 @@ func (d *instance) refreshOptions() refresh.Options {
 		},
 		Have: func(apex []byte) *zone.Zone {
 			if !d.storedCopy(apex) {
-				return nil // return nil so that any transfer replaces a file's version, whatever its serial
+				return nil // force a transfer to replace the version from a file, regardless of serial
 			}
 			return d.publisher.Serving(apex)
 		},
@@ -70,8 +70,9 @@ func (d *instance) storedCopy(apex []byte) bool {
 	return err != nil || wasTransferred(&z)
 }
 
-// wasTransferred reports whether a zone's newest version was transferred and no file has taken over
-// since. A file with identical records takes over without creating a version.
+// wasTransferred reports whether a zone's newest version came from a transfer and has not been
+// replaced by a file. The origin alone is not enough, because loading a file with identical records
+// creates no version.
 func wasTransferred(z *zonestore.ZoneInfo) bool {
 	return z.Newest.Origin == zonestore.FromTransfer && publish.SourceOf(z).File == 0
 }
@@ -136,7 +137,7 @@ func (d *instance) restore() {
 	}
 }
 
-// followRestored restores the members of the catalogs.
+// followRestored loads the catalogs' member zones from the store.
 func (d *instance) followRestored() error {
 	d.restoreOwners(d.startConfig)
 	all := d.wantedSecondaries(d.startConfig, d.sync.owners)
@@ -163,7 +164,7 @@ func (d *instance) restoreCopy(s *config.Secondary) {
 // does nothing if the zone is already served, and reports whether it is served afterwards.
 func (d *instance) restoreLocal(apex []byte) bool {
 	if d.store != nil && d.publisher.Serving(apex) == nil {
-		d.restoreZone(apex, nil) // problems in its file were already reported
+		d.restoreZone(apex, nil) // the file's problems were already logged
 	}
 	return d.publisher.Serving(apex) != nil
 }
@@ -195,7 +196,7 @@ func (d *instance) setSecondaries(list []config.Secondary) {
 		apex := []byte(apexOf(list[i].Zone))
 		zones = append(zones, refresh.Zone{Apex: apex, Primaries: d.primariesOf(list[i].Primaries, known)})
 		if d.wasRemoved(apex) {
-			d.restoreCopy(&list[i]) // its primary may be unreachable
+			d.restoreCopy(&list[i]) // don't wait for the primary, which may be unreachable
 			back = append(back, apex)
 		}
 		if d.publisher.Serving(apex) == nil && d.holder.Load().Zones.Get(apex) == nil {

@@ -37,12 +37,12 @@ type Options struct {
 	// Stderr receives the log. Terminal is true if Stderr is a terminal.
 	Stderr   io.Writer
 	Terminal bool
-	// Embedded is set if the server shares its process with others, as in tests. It then leaves the
-	// memory limit and capabilities alone, and loads no kernel program.
+	// Embedded is true if the server does not own its process, as in tests. An embedded server does
+	// not set a memory limit, drop capabilities or load a BPF program.
 	Embedded bool
 	// Adjust, if set, changes the configuration each time it is read.
 	Adjust func(*config.Config)
-	// Ready, if set, is called once queries are answered.
+	// Ready, if set, is called when the server starts answering queries.
 	Ready func()
 }
 
@@ -66,7 +66,7 @@ type instance struct {
 	warned  warned
 
 	// The data used to answer queries, and the components that update it.
-	holder     *world.Holder // holds the published World
+	holder     *world.Holder
 	conditions *conditions.Keeper
 	publisher  *publish.Publisher
 	geography  geography
@@ -109,10 +109,10 @@ type instance struct {
 	journal      overview.Journal
 	totals       totals
 	http         endpoint
-	serving      atomic.Bool // set once queries are served
+	serving      atomic.Bool // set when the server starts answering queries
 	stopping     atomic.Bool // set when shutdown begins
 
-	goroutines sync.WaitGroup // background goroutines
+	goroutines sync.WaitGroup
 	ending     shutdownHooks
 }
 
@@ -185,7 +185,7 @@ func (d *instance) run(ctx context.Context) error {
 	})
 	d.watchNodes(ctx, alive)
 
-	// Start the status endpoints before DNS, so that they are available by the first response.
+	// Start the status endpoints first, so that they are up before any query is answered.
 	if err := d.bind(); err != nil {
 		return err
 	}
@@ -202,7 +202,8 @@ func (d *instance) run(ctx context.Context) error {
 	d.server.Serve()
 	d.ending.registerContext(d.server.Shutdown)
 	d.serving.Store(true)
-	// Send NOTIFY only now, because secondaries respond with a transfer request at once.
+	// Delay NOTIFY until the server is listening, because secondaries request a transfer
+	// immediately.
 	d.goroutines.Go(func() { d.sync.notifier.Run(alive) })
 	for s := range d.holder.Load().Zones.Each {
 		if was := first.Get(s.Apex()); was == nil || was.Zone != s.Zone {
@@ -221,7 +222,6 @@ type shutdownHooks struct {
 	parts []func(context.Context) error
 }
 
-// register registers f to run at shutdown.
 func (e *shutdownHooks) register(f func()) {
 	e.registerContext(func(context.Context) error {
 		f()
@@ -262,7 +262,6 @@ func (d *instance) configure() (*config.Config, error) {
 	return cfg, nil
 }
 
-// loadInitialZones loads the initial zones from the store, files and catalogs.
 func (d *instance) loadInitialZones() error {
 	d.restore()
 	copies := d.expectZones()
@@ -328,13 +327,13 @@ func explainBind(err error) error {
 	return err
 }
 
-// explainMissing returns the error for an address that this machine does not have. six is true if
-// the machine has IPv6.
+// explainMissing adds a remedy to the error from binding a non-local address. six is true if the
+// machine has IPv6.
 func explainMissing(where string, errno syscall.Errno, at netip.AddrPort, six bool) error {
 	if at.Addr().Is6() && !at.Addr().Is4In6() && !six {
-		return fmt.Errorf("%s: %w; this machine has no IPv6: remove the address from the listen setting, or use --listen 127.0.0.1:%d", where, errno, at.Port())
+		return fmt.Errorf("%s: %w; this machine has no IPv6 address: remove the address from \"listen\", or use --listen 127.0.0.1:%d", where, errno, at.Port())
 	}
-	return fmt.Errorf("%s: %w; this machine does not have that address: assign it to an interface, or remove the address from the listen setting", where, errno)
+	return fmt.Errorf("%s: %w; this machine does not have that address: assign it to an interface, or remove the address from \"listen\"", where, errno)
 }
 
 // hasIPv6 reports whether any interface has an IPv6 address.

@@ -52,7 +52,7 @@ func TestExplainBind(t *testing.T) {
 	for _, tt := range []struct {
 		six  bool
 		want string
-	}{{false, "this machine has no IPv6: remove the address from the listen setting, or use --listen 127.0.0.1:53"}, {true, "this machine does not have that address"}} {
+	}{{false, "this machine has no IPv6 address: remove the address from \"listen\", or use --listen 127.0.0.1:53"}, {true, "this machine does not have that address"}} {
 		if got := explainMissing("cannot listen", unix.EAFNOSUPPORT, six, tt.six); !strings.Contains(got.Error(), tt.want) {
 			t.Errorf("IPv6 %v: %v, want %s", tt.six, got, tt.want)
 		}

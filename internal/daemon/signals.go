@@ -14,7 +14,6 @@ import (
 // grace is the shutdown timeout.
 const grace = 5 * time.Second
 
-// errSecondSignal is returned when a second signal interrupts shutdown.
 var errSecondSignal = errors.New("second signal received: stopped immediately and dropped open connections")
 
 // catchSignals buffers signals for runUntilSignal until release is called.

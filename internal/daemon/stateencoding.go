@@ -11,14 +11,14 @@ import (
 	"geodns/internal/zonestore"
 )
 
-// encodedZones caches the stored forms of each zone's rule state, sorted by name, so that a save
-// encodes only the zones that have changed.
+// encodedZones caches each zone's serialised rule state, so that a save only encodes the zones that
+// changed. It is sorted by zone name.
 type encodedZones []encodedZone
 
 type encodedZone struct {
 	name      string
 	from      []steer.Memory
-	json      []byte // an object with this zone as its only member
+	json      []byte // a JSON object with the zone name as its only key
 	err       error
 	failovers []zonestore.State
 }
@@ -28,7 +28,8 @@ func encodeZone(name string, from []steer.Memory) encodedZone {
 	return encodedZone{name, from, data, err, zoneFailoverStates(name, from)}
 }
 
-// update replaces the cached state. It recognises an unchanged zone by the identity of its slice.
+// update refreshes the cache. It skips zones whose slice has the same length and backing array as
+// before.
 func (e *encodedZones) update(zones map[string][]steer.Memory) {
 	list := (*e)[:0]
 	for _, z := range *e {

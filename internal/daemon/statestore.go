@@ -30,7 +30,7 @@ type stateStore struct {
 const (
 	kindDrain   = "drain"
 	kindActive  = "active"
-	subjectRule = "rule " // followed by the record types
+	subjectRule = "rule " // prefix; the rule's record types are appended
 	// maxStoredFailovers limits how many active failover targets are stored as commands, to leave room for
 	// drains.
 	maxStoredFailovers = 5000
@@ -88,7 +88,7 @@ func isKnown(st *zonestore.State) bool { return isDrain(st) || st.Kind == kindAc
 // restoreFailover adds a rule's active failover target to its restored state.
 func restoreFailover(zones map[string][]steer.Memory, zone string, rule []byte, side steer.Side) {
 	list := zones[zone]
-	i := len(list) - 1 // search backwards: a dormant decision is listed after the rule that replaced it
+	i := len(list) - 1 // search backwards: if a rule was replaced, its saved decision follows the new rule's entry
 	for i >= 0 && !bytes.Equal(list[i].Rule, rule) {
 		i--
 	}
@@ -104,7 +104,7 @@ func restoreFailover(zones map[string][]steer.Memory, zone string, rule []byte, 
 func withCounters(side, memory steer.Side) steer.Side {
 	side.Commands, side.Turns, side.Copy = memory.Commands, memory.Turns, memory.Copy
 	switch {
-	case side.By == "primary": // only older releases write this value and the next
+	case side.By == "primary": // only older releases write "primary" and "cut-off"
 		side.By, side.Commands, side.Turns, side.Copy = "", 0, 0, true
 	case side.By == "cut-off":
 		side.By, side.Commands, side.Turns, side.Copy = steer.ByCommand, side.Commands+1, 0, true
@@ -164,8 +164,8 @@ func (s *stateStore) saveCommands(all *conditions.SavedState) error {
 	return nil
 }
 
-// drainKey returns the store key of list[i]. The first drain of a name uses the same key as
-// releases that allow only one drain per name. Later keys include the start time.
+// drainKey returns the store key of list[i]. The key includes the start time, except for a name's
+// first drain, which must stay readable by older releases.
 func drainKey(list []health.Drain, i int) zonestore.Key {
 	d := &list[i]
 	k := zonestore.Key{Zone: d.Zone, Subject: "site or node", Name: d.Name, Kind: kindDrain}
@@ -210,8 +210,8 @@ func zoneFailoverStates(zone string, memories []steer.Memory) (list []zonestore.
 	return list
 }
 
-// saveVerdicts stores node health together with the rule state derived from it, so that health is
-// never the older of the two.
+// saveVerdicts stores node health and the rule state derived from it in one write, so that the
+// stored rule state is never newer than the stored health.
 func (s *stateStore) saveVerdicts(all *conditions.SavedState) {
 	data, err := s.zones.marshal(*all)
 	kept := s.monitor.Export()

@@ -49,7 +49,7 @@ func (d *instance) openStore() {
 	if err := d.store.ReadOnly(); err != nil {
 		d.storeErrors.Add(1)
 		d.log.Error("the store is read-only: serving stored zones but refusing updates; drains and changes will be lost on restart", "event", "store-read-only", "file", d.startConfig.Store, "error", err,
-			"remedy", "make it writable and restart the server")
+			"remedy", "make the store file writable and restart the server")
 	}
 	d.limitStore(d.startConfig)
 	verdicts, err := d.store.Verdicts()
@@ -81,7 +81,7 @@ func (d *instance) limitStore(cfg *config.Config) {
 // scheduleSave schedules a write of node health and steering state.
 func (d *instance) scheduleSave() { wake(d.storeDirty) }
 
-// wake signals the loop that receives from c without blocking. c has a buffer of one.
+// wake does a non-blocking send on c, which must have a buffer of one.
 func wake(c chan<- struct{}) {
 	select {
 	case c <- struct{}{}:
@@ -108,7 +108,7 @@ func (d *instance) persistHealth(ctx context.Context) {
 			case <-d.storeDirty:
 			}
 			select {
-			case <-d.commanded: // the write below includes the pending command
+			case <-d.commanded: // clear the signal: the save below covers this command
 			default:
 			}
 			begin := time.Now()

@@ -24,8 +24,8 @@ const noteStrip = "strip: in transfer.allow has changed"
 // maxKeptSerials limits the logged list of zones whose serial can't be raised.
 const maxKeptSerials = 20
 
-// stripFingerprint returns a fingerprint of the peers that may get zones without steering. It ignores other
-// peers, so that adding or removing one does not republish every zone.
+// stripFingerprint hashes the peers that may receive zones with the steering records stripped. It
+// ignores other peers, so that adding or removing one does not republish every zone.
 func stripFingerprint(allow []transfer.Peer) string {
 	var strips []transfer.Peer
 	for _, p := range allow {
@@ -56,7 +56,7 @@ func (d *instance) applyStripChanges(before string) (now string) {
 	if before == "" && d.store != nil {
 		states, err := d.store.States()
 		if err != nil {
-			return now // already reported at startup
+			return now // the error was logged at startup
 		}
 		if i := slices.IndexFunc(states, func(s zonestore.State) bool { return s.Key == key }); i >= 0 {
 			before = states[i].Value
@@ -90,7 +90,7 @@ func (d *instance) renewZones() {
 		}
 	}
 	if len(others) > 0 {
-		d.log.Warn("the strip option in transfer.allow changed, but signed and transferred zones keep their serials: run geodns zone retransfer --full for them on the secondaries", "event", "strip-serials-unchanged", "zones", others)
+		d.log.Warn("the \"strip\" option in transfer.allow changed, but signed and transferred zones keep their serials: run geodns zone retransfer --full for these zones on each secondary", "event", "strip-serials-unchanged", "zones", others)
 	}
 	for _, apex := range list {
 		err := d.publisher.Edit(apex, zonestore.FromCommand, func(cur *zone.Zone) []publish.Edition {
@@ -101,7 +101,7 @@ func (d *instance) renewZones() {
 			return []publish.Edition{{Zone: next, Changes: changes, Note: noteStrip, Same: true}}
 		})
 		if err != nil {
-			d.log.Error("cannot raise the zone serial after the strip option in transfer.allow changed: run geodns zone retransfer --full on its secondaries", "event", "strip-renewal-failed",
+			d.log.Error("cannot raise the zone serial after the \"strip\" option in transfer.allow changed: run geodns zone retransfer --full on its secondaries", "event", "strip-renewal-failed",
 				"zone", wire.NameString(apex), "error", err)
 		}
 	}

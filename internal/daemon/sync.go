@@ -26,7 +26,6 @@ import (
 	"geodns/internal/zonestore"
 )
 
-// replicationState holds the state of zone replication.
 type replicationState struct {
 	exchanger *transfer.Exchanger
 	notifier  *notify.Notifier
@@ -35,7 +34,7 @@ type replicationState struct {
 	updater   *update.Updater
 	watcher   *converge.Watcher
 
-	connections fetch.Pool // to primaries
+	connections fetch.Pool // connections to primaries
 
 	keys  atomic.Pointer[tsig.Keyring]
 	rules atomic.Pointer[rules]
@@ -50,8 +49,8 @@ type replicationState struct {
 	following    sync.Mutex
 	producing    sync.Mutex // held while building the produced catalog
 	produced     string     // name of the last produced catalog
-	overtaken    sync.Map   // secondaries that were found to be ahead and already handled
-	replaced     sync.Map   // overwritten secondary versions (replacement), by apex
+	overtaken    sync.Map   // secondaries already handled by overtake
+	replaced     sync.Map   // maps an apex to its latest replacement
 	// unsent holds serials that have not been transferred yet, and diverged holds secondaries'
 	// serials that this server never sent. Both are keyed by apex.
 	unsent, diverged sync.Map
@@ -146,7 +145,7 @@ func (d *instance) publishFailed(apex []byte, what publish.Trouble, err error) {
 	d.log.Log(context.Background(), level, string(what), "event", what.Event(), "zone", wire.NameString(apex), key, err)
 }
 
-// applySync makes a reloaded configuration the current one.
+// applySync applies the replication settings in cfg and makes it the current configuration.
 func (d *instance) applySync(cfg *config.Config) error {
 	if err := d.setKeys(cfg); err != nil {
 		return err
@@ -154,7 +153,7 @@ func (d *instance) applySync(cfg *config.Config) error {
 	if err := d.followCatalogs(cfg); err != nil {
 		return err
 	}
-	d.sync.refresher.RetryFailed() // a key, an address or TLS may have been corrected
+	d.sync.refresher.RetryFailed() // the reload may have fixed a key, address or TLS setting
 	d.sync.room.SetSize(cfg.Limits.TransferMemory)
 	d.limitStore(cfg)
 	d.sync.watcher.ReloadPeers()
@@ -264,7 +263,7 @@ func (d *instance) stateRecords(z *zone.Zone, program *steer.Program) []wire.RR 
 	return append(publish.StateRecords(z, program, list), d.conditions.ToPublish(program)...)
 }
 
-// served is called for every version that is served, after an attempt to store it.
+// served implements publish.Options.Served. It runs after each attempt to store a served version.
 func (d *instance) served(z *zone.Zone) {
 	d.journal.ZoneChanged(z.Apex())
 	d.zoneServed(z.Apex())
@@ -318,7 +317,7 @@ func (d *instance) watchedPeers(apex []byte) (list []converge.Peer) {
 	return list
 }
 
-// announce notifies a zone's peers of a version, and forgets its former peers.
+// announce sends NOTIFY to a zone's current peers, and stops notifying any that were removed.
 func (d *instance) announce(z *zone.Zone) {
 	if peers := d.peersToNotify(z); len(peers) > 0 {
 		d.sync.notifier.Notify(z.Apex(), z.SOA(), peers)

@@ -28,7 +28,7 @@ const maxPEM = 1 << 20
 // replaced the certificate by then.
 const renewal = 7 * 24 * time.Hour
 
-// certificates holds the current TLS certificate and any error from replacing it.
+// certificates holds the current TLS certificate and the last reload error.
 type certificates struct {
 	log     *slog.Logger
 	current atomic.Pointer[tls.Certificate] // nil if TLS is off
@@ -55,7 +55,7 @@ func loadCertificate(c config.TLS) (*tls.Certificate, error) {
 	}
 	cert, err := tls.X509KeyPair(chain, key)
 	if err != nil {
-		return nil, config.Errors{{File: c.Key, Message: fmt.Sprintf("private key does not match the certificate in %s: %s; use the key that the certificate was issued for, and replace both together",
+		return nil, config.Errors{{File: c.Key, Message: fmt.Sprintf("private key does not match the certificate in %s: %s; use the key that the certificate was issued for, and update both files at the same time",
 			c.Certificate, strings.TrimPrefix(err.Error(), "tls: "))}}
 	}
 	return &cert, nil
@@ -77,7 +77,7 @@ func readPEM(file, kind, what string) ([]byte, error) {
 	case err != nil:
 		return fail("cannot read file: %v", err)
 	case len(rest) > maxPEM:
-		return fail("file is larger than %d bytes", maxPEM)
+		return fail("file exceeds %d bytes", maxPEM)
 	}
 	var out []byte
 	seen := ""
@@ -100,7 +100,6 @@ func readPEM(file, kind, what string) ([]byte, error) {
 	return fail("file contains no PEM data")
 }
 
-// quoteShort truncates and quotes text from a file.
 func quoteShort(s string) string { return fmt.Sprintf("%.40q", s) }
 
 // certificateWarnings checks the validity period of a certificate and the permissions of its key.

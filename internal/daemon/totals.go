@@ -14,8 +14,8 @@ import (
 	"geodns/internal/world"
 )
 
-// maxCounted is the largest number of policies for which steered names are counted, because every
-// change of health requires a full recount.
+// maxCounted is the policy count above which the steered-name metrics are omitted, because every
+// health change requires a full recount.
 const maxCounted = 20_000
 
 // totals computes the metrics that cover all zones. It caches subtotals between scrapes.
@@ -23,9 +23,9 @@ type totals struct {
 	mu       sync.Mutex
 	policies world.Summaries[policyCounts]
 	names    world.Summaries[nameCounts]
-	verdicts *health.Verdicts // those that names is valid for
+	verdicts *health.Verdicts // cache key for names
 	records  world.Summaries[int]
-	rules    weak.Pointer[rules] // those that records is valid for
+	rules    weak.Pointer[rules] // cache key for records
 }
 
 // copiedRecords counts the records of the served secondary zones.
@@ -53,7 +53,8 @@ func (t *totals) fill(n *metrics.Nodes, w *world.World) {
 	var sum policyCounts
 	for c := range t.policies.Each(w.Zones, (*policyCounts).add) {
 		sum.all, sum.first, sum.other, sum.held = sum.all+c.all, sum.first+c.first, sum.other+c.other, sum.held+c.held
-		// Collect just enough for metrics to detect that its limit is exceeded.
+		// Stop adding healthy failovers once MaxWriters is exceeded, because the collector will
+		// drop them.
 		if n.Writers = append(n.Writers, c.alarming...); len(n.Writers) <= metrics.MaxWriters {
 			n.Writers = append(n.Writers, c.single...)
 		}
@@ -76,10 +77,11 @@ func (t *totals) countNames(w *world.World) []metrics.Count {
 	return []metrics.Count{{Label: "whole", N: sum.whole}, {Label: "reduced", N: sum.reduced}, {Label: "nothing-live", N: sum.none}}
 }
 
-// policyCounts counts policies, and failovers by their active step.
+// policyCounts holds the number of policies, and the number of failovers by active target.
 type policyCounts struct {
 	all, first, other, held uint64
-	// single lists the role-based failovers with exactly one writer, and alarming the others.
+	// single lists the role-based failovers with exactly one writer. alarming lists those with none
+	// or several.
 	single, alarming []metrics.Writers
 }
 

@@ -26,8 +26,8 @@ func (d *instance) unavailable(apex []byte) error {
 	return nil
 }
 
-// checkLost detects lost updates before a zone is first served from its file. That version would
-// replace the secondaries' copies, which may be the only ones left.
+// checkLost detects lost dynamic updates before a zone is first served. Serving the file alone
+// would overwrite the secondaries' copies, which may be the only ones left.
 func (d *instance) checkLost(apex []byte) {
 	if !d.storesUpdates(apex) || d.publisher.Serving(apex) != nil {
 		return
@@ -84,7 +84,7 @@ func (d *instance) storeReasons() []string {
 	return reasons
 }
 
-// describeUnavailable marks z as unavailable and adds the reason, if there is one.
+// describeUnavailable sets the state and error of z if its dynamic updates can't be loaded.
 func (d *instance) describeUnavailable(z *control.Zone) {
 	if err := d.unavailable([]byte(apexOf(z.Name))); err != nil && z.State == control.StateServing {
 		z.State = control.StateUnavailable

@@ -12,8 +12,8 @@ import (
 	"geodns/internal/zonefile"
 )
 
-// findUndrained warns about drained sites and nodes that are no longer in the file, because a drain
-// does not follow a rename.
+// findUndrained warns about drained sites and nodes that are no longer in the file. Drains match by
+// name, so a rename puts the addresses back in service.
 func (d *instance) findUndrained(r *zonedir.Result) {
 	if r.Zone == nil {
 		return
@@ -26,7 +26,7 @@ func (d *instance) findUndrained(r *zonedir.Result) {
 	warn := func(kind, name string) {
 		r.Findings = append(r.Findings, zonefile.Finding{
 			Pos: zonefile.Pos{File: r.File, Line: 1, Column: 1}, Severity: zonefile.Warning, Rule: "drained",
-			Message: fmt.Sprintf("the %s %s has an active drain, but no policy uses that name any more: if it was renamed, its addresses are back in service", kind, name),
+			Message: fmt.Sprintf("%s %s has an active drain, but no policy uses that name any more: if it was renamed, its addresses are back in service", kind, name),
 			Remedy:  "run geodns drain with the new name",
 		})
 	}

@@ -30,7 +30,7 @@ func (d *instance) lends(apex, to []byte) bool {
 	if info, err := d.store.Zone(apex); err != nil || info.Removed.IsZero() || !wasTransferred(&info) {
 		return false
 	}
-	t, _, _ := d.store.Timers(apex) // after an error, no primary matches
+	t, _, _ := d.store.Timers(apex) // on error, t is empty and matches no primary
 	return slices.ContainsFunc(r.primaries[string(to)], func(p config.Primary) bool { return p.Addr.String() == t.Primary })
 }
 
@@ -45,7 +45,7 @@ func (d *instance) withWarnings() (list []string) {
 			list = append(list, fmt.Sprintf("%s uses the removed zone %s (with=): drains are not replicated and steering will fail on new secondaries; restore that zone or remove the with= tag", name, wire.NameString(with[i])))
 		}
 		if i := slices.IndexFunc(rules, (*steer.Rule).Outdated); i >= 0 {
-			list = append(list, fmt.Sprintf("%s is no longer valid, so its last good version stays in use: edits to %s are rejected until it is fixed; run geodns check on the primary", rules[i].SteerName, name))
+			list = append(list, fmt.Sprintf("%s is no longer valid, so its last good version stays in use: edits to %s are rejected until the policy is fixed; run geodns check on the primary", rules[i].SteerName, name))
 		}
 	}
 	slices.Sort(list)

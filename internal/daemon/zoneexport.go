@@ -65,7 +65,7 @@ func (d *instance) Export(name string, o control.ExportRequest) (func(io.Writer)
 // It returns the number of records written.
 func export(w io.Writer, z *zone.Zone, which exportFilter) (records int, err error) {
 	owners, ttl := ownersOf(z, which)
-	f := zonefile.NewWriter(w, z.Apex(), ttl, fmt.Sprintf("%s serial %d, as geodns serves it", wire.NameString(z.Apex()), z.Serial()))
+	f := zonefile.NewWriter(w, z.Apex(), ttl, fmt.Sprintf("%s serial %d, exported by geodns", wire.NameString(z.Apex()), z.Serial()))
 	var sets []zone.RRset
 	for _, owner := range owners {
 		n, _ := z.Find(owner)
@@ -103,7 +103,7 @@ func rank(t wire.Type) int {
 // ownersOf returns the sorted owner names and the most common RRset TTL.
 func ownersOf(z *zone.Zone, which exportFilter) (owners [][]byte, ttl uint32) {
 	ttls := map[uint32]int{}
-	var names []byte // one shared buffer, because there may be many names
+	var names []byte // one shared buffer avoids an allocation per name
 	var ends []int
 	var last []byte
 	z.Each(func(owner []byte, s *zone.RRset) bool {
@@ -165,7 +165,7 @@ func (d *instance) WriteZone(name string) (out control.WriteResult, err error) {
 		if refused != nil || out.Same {
 			return results, nil
 		}
-		// The deletions were already served, so bypass the shrink limit.
+		// Bypass the shrink limit, because any deletions are already in effect.
 		more, err := d.load(loadOptions{ScanOptions: zonedir.ScanOptions{Names: []string{filepath.Base(path)}, Force: true}})
 		return append(results, more...), err
 	})
@@ -185,7 +185,7 @@ func (d *instance) fileOf(name string) (string, error) {
 	case s.File == "":
 		return "", fmt.Errorf("%s has no zone file: run geodns zone export without --write to print it", name)
 	case !s.Broken.IsZero():
-		return "", fmt.Errorf("file %s for zone %s has errors, and overwriting it would lose your edits: fix or remove it first", s.File, name)
+		return "", fmt.Errorf("file %s for zone %s has errors, and overwriting it would lose your edits: fix or remove the file first", s.File, name)
 	}
 	return s.File, nil
 }
@@ -238,7 +238,7 @@ func (d *instance) asFile(cur *zone.Zone) (*zone.Zone, error) {
 }
 
 // errEdited means that the file was modified after it was read.
-var errEdited = errors.New("the file is being edited: try again once it is saved")
+var errEdited = errors.New("the zone file changed during the export: finish editing and try again")
 
 // maxWriteAttempts limits the attempts to write a file that keeps changing.
 const maxWriteAttempts = 5

@@ -35,7 +35,6 @@ func (d *instance) zoneNamed(name string) (apex []byte, z *zone.Zone, err error)
 	return apex, z, nil
 }
 
-// errNoVersion returns the error for a zone with no version to serve.
 func errNoVersion(apex []byte) error {
 	return fmt.Errorf("%s has no records yet: its file has errors or it has not been transferred; see geodns zone status", wire.NameString(apex))
 }

@@ -120,7 +120,7 @@ func (d *instance) secondaryReasons() (reasons []string) {
 		reasons = append(reasons, text)
 	}
 	if more > 0 {
-		reasons = append(reasons, fmt.Sprintf("cannot transfer %d more zones from their primaries", more))
+		reasons = append(reasons, fmt.Sprintf("%d more secondary zones have expired or have not been transferred yet", more))
 	}
 	return reasons
 }
@@ -157,8 +157,8 @@ func (d *instance) refreshWarning(now time.Time, lost bool) string {
 		plain.Count(n, "zone"), plain.Age(now.Sub(since)), means, wire.NameString(first.Apex), plain.Age(first.Expires.Sub(now)), first.LastError)
 }
 
-// notes returns warnings that don't fail the readiness check. A lost primary affects all its
-// secondaries, and they must not all be taken out of service.
+// notes returns warnings that don't fail the readiness check. Otherwise, losing a primary would
+// take all of its secondaries out of service at once.
 func (d *instance) notes() []string {
 	if text := d.refreshWarning(time.Now(), true); text != "" {
 		return []string{text}
@@ -166,7 +166,7 @@ func (d *instance) notes() []string {
 	return nil
 }
 
-// copyMetrics adds the secondary zones to z.
+// copyMetrics adds the metrics for secondary zones to z.
 func (d *instance) copyMetrics(z *metrics.Zones, limit int) {
 	n := d.sync.refresher.Counts()
 	z.Serving += int(n.Serving + n.Failing)

@@ -78,7 +78,7 @@ func (d *instance) Restore(name string, o control.RestoreRequest, by string) (co
 func (d *instance) restoreRemoved(z *zone.Zone, res control.RestoreResult) (control.RestoreResult, error) {
 	switch {
 	case z == nil:
-		return res, fmt.Errorf("%s was removed, and no version of it is stored", res.Zone)
+		return res, fmt.Errorf("cannot restore %s: the zone was removed and has no stored version", res.Zone)
 	case res.FromFile:
 		return res, fmt.Errorf("%s was removed and has no zone file: omit --from-file", res.Zone)
 	}
@@ -107,7 +107,7 @@ func (d *instance) restoreRemoved(z *zone.Zone, res control.RestoreResult) (cont
 		res.Serial = served.Serial()
 		return res, nil
 	}
-	return res, fmt.Errorf("%s was written, but %s is not served: see geodns zone status", res.File, res.Zone)
+	return res, fmt.Errorf("wrote %s, but zone %s is still not served: see geodns zone status", res.File, res.Zone)
 }
 
 // zoneFileName returns a zone's default file name.
@@ -123,7 +123,7 @@ func zoneFileName(zone string) string {
 func (d *instance) zoneFile(name string) (*zone.Zone, error) {
 	file := d.zones.StateOf(name).File
 	if file == "" {
-		return nil, fmt.Errorf("%s has no file", name)
+		return nil, fmt.Errorf("%s has no zone file", name)
 	}
 	results, err := d.zones.Scan(zonedir.ScanOptions{All: true, Names: []string{filepath.Base(file)}, Force: true})
 	for i := range results {

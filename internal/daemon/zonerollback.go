@@ -42,7 +42,7 @@ func (d *instance) Rollback(name string, o control.RollbackRequest, by string) (
 	case err != nil:
 		return res, err
 	case errors.As(edited, &steering):
-		return res, fmt.Errorf("cannot roll back to serial %d of %s because it now has a steering error: %w", o.Serial, res.Zone, edited)
+		return res, fmt.Errorf("cannot roll back to serial %d of %s because that version now has a steering error: %w", o.Serial, res.Zone, edited)
 	case edited != nil:
 		return res, edited
 	}
@@ -68,13 +68,13 @@ func (d *instance) rollbackWarning(apex string) string {
 	}
 	name := wire.NameString([]byte(apex))
 	if merged {
-		return name + " was rolled back: its file still has the reverted edits, which will be reapplied when it next changes; fix the file or run geodns zone export --write " + name
+		return name + " was rolled back: its file still has the reverted edits, which will be reapplied the next time the file changes; fix the file or run geodns zone export --write " + name
 	}
 	return name + " was changed by a rollback or dynamic updates: its file differs and will replace the served version when next edited; fix the file or run geodns zone export --write " + name
 }
 
-// updatesEnded records the zones for which a reload disabled dynamic updates, and warns about those
-// with updates missing from their files.
+// updatesEnded handles a reload that disables dynamic updates. It returns a warning for each
+// affected zone whose updates are not in its file.
 func (d *instance) updatesEnded(before *rules) (list []string) {
 	now := d.sync.rules.Load()
 	for s := range d.holder.Load().Zones.Each {
@@ -109,23 +109,23 @@ func (d *instance) rollbackWarnings() (list []string) {
 func (d *instance) mayRollBack(apex []byte, z *zone.Zone, res *control.RollbackResult) error {
 	rules := d.sync.rules.Load()
 	if rules.secondary(apex) {
-		return fmt.Errorf("%s is a secondary zone, and the next transfer would undo the rollback: roll it back on the primary", res.Zone)
+		return fmt.Errorf("cannot roll back %s: it is a secondary zone, so the next transfer would undo the rollback; roll it back on the primary", res.Zone)
 	}
 	res.File = d.zones.StateOf(res.Zone).File
 	res.Merged = rules.zone(apex).Updates != nil
 	switch {
 	case d.wasRemoved(apex):
-		return fmt.Errorf("%s was removed: run geodns zone restore %s first", res.Zone, res.Zone)
+		return fmt.Errorf("cannot roll back %s: the zone was removed; run geodns zone restore %s first", res.Zone, res.Zone)
 	case z == nil:
 		return errNoVersion(apex)
 	case res.File == "":
 		return fmt.Errorf("cannot roll back %s: it is a generated catalog zone (catalog.produce)", res.Zone)
 	case z.Signed():
-		return fmt.Errorf("%s is signed: a new serial would invalidate the SOA signature; export the older version, sign it, and save it as %s", res.Zone, res.File)
+		return fmt.Errorf("cannot roll back %s: the zone is signed, so a new serial would invalidate the SOA signature; export the older version, sign it, and save it as %s", res.Zone, res.File)
 	case hasDigest(z) && !rules.zone(apex).sealed:
-		return fmt.Errorf("%s has its own digest (ZONEMD), which would not match a new serial: set \"zonemd: make\" for it in the configuration, or export the older version and save it as %s", res.Zone, res.File)
+		return fmt.Errorf("cannot roll back %s: a new serial would invalidate its ZONEMD record; set \"zonemd: make\" for the zone in the configuration, or export the older version and save it as %s", res.Zone, res.File)
 	case !res.Merged && rules.zone(apex).strict:
-		return fmt.Errorf("%s gets its serial from its file (serial: strict): export the older version, raise its serial, and save it as %s", res.Zone, res.File)
+		return fmt.Errorf("cannot roll back %s: \"serial: strict\" requires the serial to come from the zone file; export the older version, raise its serial, and save it as %s", res.Zone, res.File)
 	}
 	return nil
 }
@@ -167,7 +167,7 @@ func (d *instance) rolledBack(apex []byte, cur *zone.Zone, res *control.Rollback
 	}
 	_, problems := d.publisher.Compile(next, nil)
 	if err := publish.Failure(problems); err != nil {
-		return nil, nil, fmt.Errorf("cannot roll back to serial %d of %s because it now has a steering error: %w", res.To, res.Zone, err)
+		return nil, nil, fmt.Errorf("cannot roll back to serial %d of %s because that version now has a steering error: %w", res.To, res.Zone, err)
 	}
 	return next, changes, nil
 }

@@ -27,11 +27,10 @@ func fileNames(cfg *config.Config) zonedir.Names {
 	return names
 }
 
-// hasSecondaries reports whether cfg has any secondary zones.
 func hasSecondaries(cfg *config.Config) bool { return len(cfg.Secondary)+len(cfg.Catalog.Consume) > 0 }
 
 // unserved is the warning for an entry in the "zone" section that matches no zone.
-const unserved = "no such zone is served, so the entry has no effect; correct its name"
+const unserved = "no such zone is served, so the entry has no effect; check the zone name"
 
 // unservedZones returns the entries in the "zone" section that have no effect. It returns none if
 // catalogs are consumed, because they may add any zone.
@@ -70,7 +69,7 @@ type warned struct {
 	last map[string][]string
 }
 
-// replace records the warnings for a subject and returns the previous ones.
+// replace records the warnings for a file or zone, and returns the previous ones.
 func (w *warned) replace(about string, now []string) (before []string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -16,7 +16,7 @@ import (
 // maxFindings limits the findings per file in control socket responses.
 const maxFindings = 20
 
-// zoneOf converts a file's state for the control socket.
+// zoneOf converts a zone file's state to a control.Zone.
 func (d *instance) zoneOf(s *zonedir.State) control.Zone {
 	z := control.Zone{
 		Name: s.Zone, File: s.File, State: control.StateServing,
@@ -24,7 +24,7 @@ func (d *instance) zoneOf(s *zonedir.State) control.Zone {
 		Findings: []control.Finding{}, FindingsAll: s.Findings, Notified: []control.NotifyStatus{},
 	}
 	if d.sync.rules.Load().lists(apexOf(z.Name)) {
-		z.Name, z.Serial, z.Records, z.Loaded = "", 0, 0, time.Time{} // the file is not used
+		z.Name, z.Serial, z.Records, z.Loaded = "", 0, 0, time.Time{} // the configuration overrides this file
 	}
 	served := d.fillFromServed(&z)
 	z.Differs = d.rollbackWarning(apexOf(z.Name))
@@ -75,7 +75,7 @@ func (d *instance) rollbackRecordDelta() (n int) {
 	return n
 }
 
-// changedZone describes the served version of a zone that a scan changed.
+// changedZone returns the status of a zone whose file was just reloaded.
 func (d *instance) changedZone(r *zonedir.Result) control.Zone {
 	z := control.Zone{
 		Name: wire.NameString(r.Apex), File: r.File, State: control.StateServing,

@@ -40,7 +40,6 @@ func (d *instance) Notify(name string) ([]control.NotifyStatus, error) {
 	return d.notifyStatus(apex), nil
 }
 
-// notifyStatus returns the notification status of a zone's peers.
 func (d *instance) notifyStatus(apex []byte) []control.NotifyStatus {
 	list := []control.NotifyStatus{}
 	for _, s := range d.sync.notifier.Status(apex) {
@@ -119,7 +118,6 @@ func isZone(apex []byte) func([]byte) bool {
 	return func(other []byte) bool { return bytes.Equal(apex, other) }
 }
 
-// errSecondaryHasNoFile returns the error for using a file command on a secondary zone.
 func errSecondaryHasNoFile(name string) error {
 	return errors.New(name + " has no file here because it is a secondary zone: run geodns zone retransfer to fetch it again")
 }
