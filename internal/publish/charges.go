@@ -6,7 +6,7 @@ import (
 	"geodns/internal/steer"
 )
 
-// charge is a secondary zone's share of its primary's steer.SharedBudget.
+// charge records how much of its primary's steer.SharedBudget a secondary zone uses.
 type charge struct {
 	primary netip.AddrPort
 	amount  int64

@@ -13,7 +13,7 @@ import (
 	"geodns/internal/zonestore"
 )
 
-// stateOwner returns the owner of the _state record for labels.
+// stateOwner returns the name <labels>._state.<apex> in wire format.
 func stateOwner(z *zone.Zone, labels []byte) []byte {
 	return slices.Concat(labels, []byte(steer.StateLabel), z.Apex())
 }
@@ -95,7 +95,7 @@ func (p *Publisher) addStateRecords(d *draft) error {
 	}
 	next, err := d.zone.Apply(c)
 	if err != nil {
-		return fmt.Errorf("cannot add drain and failover records to the zone: %w; remove the records below _state from its file", err)
+		return fmt.Errorf("cannot add drain and failover records to the zone: %w; remove the records under _state from the zone file", err)
 	}
 	d.zone, d.program = next, d.program.WithCommands(next, state)
 	return nil

@@ -15,9 +15,9 @@ func (p *Publisher) lender(apex []byte) *zone.Zone {
 	return cmp.Or(p.lent[string(apex)], p.Serving(apex))
 }
 
-// lend returns the version that with= resolves to once a draft is served. If its sites, nodes and
-// checks are unchanged, that remains the old version, so that no dependent zone is recompiled. The
-// caller must hold p.mu.
+// lend returns the zone version that with= will resolve to once d is served. If d changes no sites,
+// nodes or checks, it returns the old version to avoid recompiling dependent zones. The caller must
+// hold p.mu.
 func (p *Publisher) lend(d *draft) *zone.Zone {
 	apex := string(d.Apex)
 	if len(p.dependents[apex]) == 0 || d.changed == nil || steer.Declares(d.zone, d.changed) {

@@ -11,7 +11,7 @@ import (
 // ErrNotServed means that there is no zone to edit.
 var ErrNotServed = errors.New("the zone is not served")
 
-// Edition is a version produced by an edit.
+// Edition is a zone version returned by the callback of Edit.
 type Edition struct {
 	Zone *zone.Zone
 	// Changes is the difference from the previous version, including the SOA.

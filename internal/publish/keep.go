@@ -57,8 +57,8 @@ func (p *Publisher) queueWrite(d *draft) bool {
 	return true
 }
 
-// storedState waits for pending writes and returns a zone's stored state. If an earlier write failed, it
-// is retried and err is the result.
+// storedState waits for pending writes and returns a zone's stored state. It retries any failed
+// write, and returns an error if the retry fails.
 func (p *Publisher) storedState(apex []byte) (k storedZone, err error) {
 	if p.o.Store == nil {
 		return k, nil
@@ -132,7 +132,8 @@ func (p *Publisher) write(d *draft) (err error) {
 	return err
 }
 
-// maxDiff is the largest difference, in records, for which a full transfer is stored as a change.
+// maxDiff is the number of changed records above which a full transfer is stored as a snapshot
+// instead of a diff.
 const maxDiff = 100_000
 
 // record appends a version's changes to the journal. If they don't follow on from the stored
@@ -191,8 +192,8 @@ func (p *Publisher) compact(apex []byte) {
 	})
 }
 
-// loadNewest returns the newest version of a zone that isn't served, from a failed write or the store.
-// It returns nil if none is available.
+// loadNewest returns a zone's newest version from the retry queue or the store, or nil. It is for
+// zones that are not currently served.
 func (p *Publisher) loadNewest(apex []byte) *zone.Zone {
 	if p.o.Store == nil {
 		return nil
@@ -204,8 +205,8 @@ func (p *Publisher) loadNewest(apex []byte) *zone.Zone {
 	return z
 }
 
-// StoreSeed marks a file as merged into its dynamic zone. Only later edits of the file are applied
-// to the zone.
+// StoreSeed stores file as the merge baseline of a dynamic zone, so that only later edits to the
+// file are applied.
 func (p *Publisher) StoreSeed(file *zone.Zone) error { return p.keepSeed(file, zonestore.Hash{}) }
 
 func (p *Publisher) keepSeed(file *zone.Zone, rewound zonestore.Hash) error {
@@ -251,7 +252,8 @@ type Source struct {
 	Commands uint64
 	// Sealed is true if the version has a generated digest.
 	Sealed bool
-	// Modified is true if the version has other changes, from updates or a rollback.
+	// Modified is true if the version has changes that are not in the file, such as dynamic updates
+	// or a rollback.
 	Modified bool
 }
 
@@ -260,8 +262,8 @@ func (p *Publisher) sourceOf(d *draft, file uint64, apart bool) Source {
 	return Source{File: file, Commands: d.program.CommandsHash(), Sealed: p.seals(d.zone), Modified: apart}
 }
 
-// On-disk markers for a version that came from its file alone, or also has other changes. Earlier
-// releases wrote neither, and stored a zone's contents only in the second case.
+// On-disk encodings of Source.Modified. Earlier releases wrote no marker, and stored a zone's
+// contents only if it was modified.
 const (
 	markerFileOnly = 1
 	markerModified = 2

@@ -8,7 +8,7 @@ import (
 // stripes is the maximum number of zones that can change concurrently.
 const stripes = 256
 
-// locks serialises changes to each zone. Occasionally, unrelated zones share a lock.
+// locks is a striped lock that serialises changes to each zone.
 type locks struct {
 	seed maphash.Seed
 	list [stripes]sync.Mutex
@@ -18,8 +18,7 @@ func newLocks() *locks { return &locks{seed: maphash.MakeSeed()} }
 
 func (l *locks) stripe(apex []byte) uint64 { return maphash.Bytes(l.seed, apex) % stripes }
 
-// lock locks the zones and returns the unlock function. Locks are taken in a fixed order, so there
-// is no deadlock.
+// lock acquires the zones' locks in a fixed order to avoid deadlock.
 func (l *locks) lock(apexes ...[]byte) (unlock func()) {
 	var wanted [stripes]bool
 	for _, a := range apexes {

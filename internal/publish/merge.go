@@ -20,7 +20,7 @@ func (p *Publisher) merge(cur, file *zone.Zone) (next, seed *zone.Zone, conflict
 	if err != nil {
 		return nil, nil, nil, err
 	}
-	// Ignore serials when merging, because ours may have been raised.
+	// Ignore serials when merging, because the served serial may have been raised automatically.
 	if before, _, err = WithSerial(before, file.Serial()); err != nil {
 		return nil, nil, nil, err
 	}
@@ -105,7 +105,7 @@ func remaining(cur *zone.Zone, edit *zone.Changeset) *zone.Changeset {
 	return c
 }
 
-// find returns the zone's version of a record, ignoring TTL and case.
+// find looks up rr in z, ignoring TTL and case.
 func find(z *zone.Zone, rr *wire.RR) (have wire.RR, ok bool) {
 	n, ok := z.Find(rr.Owner)
 	if !ok {

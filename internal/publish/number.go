@@ -44,8 +44,7 @@ func (p *Publisher) chooseContent(d *draft) (err error) {
 		d.source.Modified = true
 		d.zone, d.seed, d.conflicts, err = p.merge(d.cur, d.Zone)
 	case same && !d.fileIsCurrent():
-		// A rollback, or updates made before they were disabled, stay in effect until the file
-		// changes.
+		// Keep any rollback or earlier dynamic updates until the file changes.
 		d.source.Modified, d.zone = true, d.cur
 		if t.Updates && !d.kept.seeded {
 			d.seed = d.Zone // the baseline for future merges
@@ -97,8 +96,8 @@ func (p *Publisher) unstoredSerial(d *draft) (serial uint32, ok bool) {
 	return serial, ok && (!d.kept.known || wire.NewerSerial(serial, d.kept.serial))
 }
 
-// numberNext assigns a serial to the successor of d.cur, or detects that nothing changed. back is
-// true if the zone was removed in between.
+// numberNext assigns a serial to the version after d.cur, or detects that nothing changed. back is
+// true if the zone was removed and is being added again.
 func (p *Publisher) numberNext(d *draft, back bool) (err error) {
 	cur, next := d.cur, p.nextSerial(d)
 	if own := d.zone.Serial(); wire.NewerSerial(own, cur.Serial()) {
@@ -150,9 +149,8 @@ func (p *Publisher) NewestSerial(cur *zone.Zone) uint32 {
 	return cur.Serial()
 }
 
-// renumber raises the editions' serials above those of all secondaries, in place. Intermediate
-// editions are renumbered too, because IXFR must not start from a serial that identifies two
-// different versions.
+// renumber raises the serials in editions above those of all secondaries, in place. Intermediate
+// versions are renumbered too, because IXFR must not start from an ambiguous serial.
 func (p *Publisher) renumber(d *draft, editions []Edition) (err error) {
 	cur, used := d.cur, d.cur.Serial()
 	if d.edited {
@@ -193,8 +191,8 @@ func (p *Publisher) reportOvertaking(d *draft) {
 	}
 }
 
-// onlyGenerated reports whether a change affects only generated records: _state and, if sealed, the
-// digest.
+// onlyGenerated reports whether a change affects only _state records and, if sealed is true, ZONEMD
+// records.
 func onlyGenerated(z *zone.Zone, c *zone.Changeset, sealed bool) bool {
 	for _, rr := range slices.Concat(c.Del, c.Add) {
 		if !IsStateName(z, rr.Owner) && !(sealed && rr.Type == zonemd.Type) {

@@ -31,7 +31,7 @@ import (
 
 // Change describes the new state of one zone.
 type Change struct {
-	// Apex is the zone's name in wire form, lower case.
+	// Apex is the lower-case zone name in wire format.
 	Apex []byte
 	// Zone is the new version, or nil if the zone was removed or has no data (see Vacant).
 	Zone *zone.Zone
@@ -47,7 +47,7 @@ type Change struct {
 	Vacant bool
 }
 
-// Treatment specifies how a zone's versions are produced.
+// Treatment holds a zone's publishing settings.
 type Treatment struct {
 	// Copy is true for a secondary zone.
 	Copy bool
@@ -58,7 +58,7 @@ type Treatment struct {
 	// Strict requires a changed file to have a newer serial. Otherwise the serial is raised
 	// automatically.
 	Strict bool
-	// Sealed adds a generated digest (RFC 8976) unless the zone is signed.
+	// Sealed enables ZONEMD generation (RFC 8976). It has no effect on signed zones.
 	Sealed bool
 }
 
@@ -68,7 +68,8 @@ type Health interface {
 	// Unbind releases the slots. arrivals returns the targets' previous state.
 	Bind(p *steer.Program, arrivals func() []steer.Arrival) (slots []uint32)
 	Unbind(slots []uint32)
-	// Extend and Retire do the same for the targets that a steer.Revision appends and retires.
+	// Extend and Retire are the incremental forms of Bind and Unbind, for the targets that a
+	// steer.Revision adds and removes.
 	Extend(bound []uint32, p *steer.Program, arrivals func() []steer.Arrival) (slots []uint32)
 	Retire(slots, locals []uint32)
 }
@@ -83,7 +84,8 @@ type Options struct {
 	// the store is unavailable.
 	Store   *zonestore.Store
 	Serials map[string]uint32
-	// Treatment returns a zone's settings. If it is nil, all zones come from files alone.
+	// Treatment returns a zone's settings. If it is nil, every zone is treated as a static zone
+	// file.
 	Treatment func(apex []byte) Treatment
 	// Seen returns the newest serial seen on a secondary, if it is newer than ours.
 	Seen func(apex []byte) (serial uint32, newer bool)
@@ -117,11 +119,12 @@ type Publisher struct {
 	compacting sync.WaitGroup
 	compacted  sync.Map // the zones that are being compacted, by apex
 
-	mu       sync.Mutex // held while steering is compiled and put into a World
+	mu       sync.Mutex // held while compiling and publishing steering policies
 	rankings *steer.Rankings
-	// dependents maps each zone named in with= to the served zones that name it, all by apex.
+	// dependents maps a zone's apex to the apexes of the served zones that reference it in with=.
 	dependents map[string]map[string]bool
-	// lent holds earlier versions of such zones whose declarations are still current: see lend.
+	// lent holds older zone versions that with= still resolves to, because their sites, nodes and
+	// checks are unchanged.
 	lent    map[string]*zone.Zone
 	charges map[string]charge        // by apex
 	charged map[netip.AddrPort]int64 // totals by primary
@@ -157,14 +160,14 @@ func New(k *conditions.Keeper, o Options) *Publisher {
 	return p
 }
 
-// draft is a version being prepared. Each stage adds to it.
+// draft is a zone version in the publishing pipeline. Each stage fills in more fields.
 type draft struct {
 	Change
 	// cur is the previous version, served or stored, or nil if unknown. kept is the zone's stored
 	// state.
 	cur  *zone.Zone
 	kept storedZone
-	// zone is the result of the stages so far, and program is its steering.
+	// zone holds the records built so far, and program holds their compiled steering policies.
 	zone    *zone.Zone
 	program *steer.Program
 	source  Source
@@ -220,7 +223,7 @@ func (p *Publisher) Publish(changes []Change) {
 		}
 		list = append(list, d)
 	}
-	_ = p.finish(list...) // versions from files are stored in the background
+	_ = p.finish(list...) // can't fail: versions from files are stored in the background
 }
 
 // settle compiles a version from a file and adds its _state records, serial and digest. Apart from
@@ -280,7 +283,7 @@ func (p *Publisher) Check(changes []Change) []Checked {
 		c := &list[i]
 		c.Dropped, c.Before = p.dropped(d), d.cur
 		c.Steering, c.Problems = p.Compile(d.Zone, contents)
-		if t := p.o.Treatment(d.Apex); t.Strict || t.Updates || d.Zone.Signed() { // numbering can't fail for other zones
+		if t := p.o.Treatment(d.Apex); t.Strict || t.Updates || d.Zone.Signed() { // only these zones can have serial errors
 			d.program = c.Steering
 			c.Err = p.settle(d, contents)
 			c.Conflicts = d.conflicts
@@ -309,8 +312,8 @@ func (p *Publisher) Install(z *zone.Zone, changes []*zone.Changeset, origin zone
 	p.serveLeniently(d, report)
 }
 
-// Restore serves a stored version unchanged, or a newer one that could not be stored. See Install
-// for report.
+// Restore serves the stored version z unchanged, unless a newer version is waiting to be stored.
+// Steering problems are passed to report.
 func (p *Publisher) Restore(z *zone.Zone, report func([]steer.Problem)) {
 	defer p.locks.lock(z.Apex())()
 	if failedWrite := p.behind.failedWrite(z.Apex()); failedWrite != nil {
@@ -355,7 +358,8 @@ func (p *Publisher) finish(list ...*draft) error {
 	return nil
 }
 
-// swapAndQueue serves versions and queues them for the store. It returns those that need no write.
+// swapAndQueue serves the drafts and queues them for writing. It returns the zones that were not
+// queued.
 func (p *Publisher) swapAndQueue(list []*draft) (unqueued []*zone.Zone) {
 	defer p.behind.expect(list)()
 	p.swap(list)

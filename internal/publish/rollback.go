@@ -8,10 +8,9 @@ import (
 	"geodns/internal/zonemd"
 )
 
-// Rollback returns a version with the records of an older one and the next serial, or nil if
-// nothing would change. undo reverts cur to the older version (zone.Net.Undo). It leaves _state
-// records alone, because only commands change them, and also the digest, which is valid for one
-// serial only (RFC 8976 3.3.1).
+// Rollback applies undo (from zone.Net.Undo) to cur and increments the serial. It returns nil if
+// nothing would change. It skips _state records, which only commands may change, and ZONEMD
+// records, which are tied to one serial (RFC 8976 3.3.1).
 func Rollback(cur *zone.Zone, undo *zone.Changeset) (*zone.Zone, *zone.Changeset, error) {
 	soa := cur.SOA()
 	again := soa

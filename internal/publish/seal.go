@@ -9,11 +9,11 @@ import (
 	"geodns/internal/zonemd"
 )
 
-// seals reports whether z needs a generated digest (RFC 8976).
+// seals reports whether to generate a ZONEMD record for z (RFC 8976).
 func (p *Publisher) seals(z *zone.Zone) bool { return p.o.Treatment(z.Apex()).Sealed && !z.Signed() }
 
-// seal removes stale digests and generates a new one if configured. It adds these edits to changes,
-// unless that is nil.
+// seal removes stale ZONEMD records and generates a new one if configured. If changes is not nil,
+// these edits are added to it.
 func (p *Publisher) seal(d *draft, changes *zone.Changeset) error {
 	c := &zone.Changeset{Del: p.staleDigests(d.zone)}
 	if p.seals(d.zone) {
@@ -36,8 +36,8 @@ func (p *Publisher) seal(d *draft, changes *zone.Changeset) error {
 	return nil
 }
 
-// combineChanges combines two consecutive changes into their net effect. An update may have added the digest
-// that seal removes, and the stored change must still apply cleanly.
+// combineChanges returns the net effect of two consecutive changesets. Concatenating them would
+// fail to apply if second deletes a record that first adds, such as a ZONEMD record.
 func combineChanges(first, second *zone.Changeset) *zone.Changeset {
 	var net zone.Net
 	net.Add(first)
@@ -47,7 +47,7 @@ func combineChanges(first, second *zone.Changeset) *zone.Changeset {
 	return c
 }
 
-// unsealed returns z without the digests that seal removes.
+// unsealed returns z without its stale or generated ZONEMD records.
 func (p *Publisher) unsealed(z *zone.Zone) (*zone.Zone, error) {
 	list := p.staleDigests(z)
 	if len(list) == 0 {

@@ -70,7 +70,7 @@ func (p *Publisher) dropped(d *draft) []wire.RR {
 		return nil
 	}
 	gone := slices.DeleteFunc(content(d.cur, zone.Diff(d.cur, d.zone).Del, nil), func(rr wire.RR) bool {
-		_, stays := find(d.zone, &rr) // only its TTL changed
+		_, stays := find(d.zone, &rr) // still present if only the TTL changed
 		return stays
 	})
 	if p.o.Store == nil || len(gone) == 0 {
@@ -83,7 +83,7 @@ func (p *Publisher) dropped(d *draft) []wire.RR {
 	if err != nil {
 		seed = d.cur
 	}
-	origins, _ := p.origins(d.Apex, gone) // after an export, the seed also contains updated records
+	origins, _ := p.origins(d.Apex, gone) // after an export, the merge baseline also contains dynamic records
 	return slices.DeleteFunc(gone, func(rr wire.RR) bool {
 		_, inFile := find(seed, &rr)
 		return inFile && origins[zone.RecordKey(&rr)] != zonestore.FromUpdate

@@ -47,8 +47,8 @@ func drainsIn(zone string, list health.Drains) (in health.Drains) {
 	return in
 }
 
-// covered reports whether another drain of the same name spans all of list[i]. If two are equal,
-// the first wins.
+// covered reports whether another drain with the same name spans the whole period of list[i]. Of
+// two identical drains, only the later one counts as covered.
 func covered(list health.Drains, i int) bool {
 	d := &list[i]
 	for j := range list {
@@ -64,7 +64,7 @@ func covered(list health.Drains, i int) bool {
 
 func label(s string) []byte { return append([]byte{byte(len(s))}, s...) }
 
-// declares reports whether a zone declares a site or node.
+// declares reports whether z has a _site or _node record for name.
 func declares(z *zone.Zone, name string) bool {
 	for _, subtree := range [...]string{"\x05_site", "\x05_node"} {
 		if n, ok := z.Find(append(append(label(name), subtree...), z.Apex()...)); ok {
@@ -76,7 +76,7 @@ func declares(z *zone.Zone, name string) bool {
 	return false
 }
 
-// answers reports whether a drain names an address that the program steers.
+// answers reports whether d drains an IP address that program can answer with.
 func answers(program *steer.Program, d *health.Drain) (found bool) {
 	if _, err := netip.ParseAddr(d.Name); err == nil && program != nil {
 		program.Covered(d, func(uint32) { found = true })

@@ -14,7 +14,8 @@ type SteeringError struct{ Problem steer.Problem }
 // Error implements error.
 func (e *SteeringError) Error() string { return e.Problem.Error() }
 
-// Failure returns the first problem that is not a warning as a *SteeringError, or nil.
+// Failure returns a *SteeringError for the first error in problems, or nil if there are only
+// warnings.
 func Failure(problems []steer.Problem) error {
 	for i := range problems {
 		if !problems[i].Warning {
@@ -24,8 +25,8 @@ func Failure(problems []steer.Problem) error {
 	return nil
 }
 
-// Compile compiles a zone's steering. others holds the zones to be published with it, by apex. The
-// program is nil if there is a Failure.
+// Compile compiles a zone's steering policies. others holds the zones to be published with it, by
+// apex. The program is nil if compilation fails.
 func (p *Publisher) Compile(z *zone.Zone, others map[string]*zone.Zone) (*steer.Program, []steer.Problem) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -40,8 +41,7 @@ func (p *Publisher) compileStrict(d *draft, others map[string]*zone.Zone) error 
 	return Failure(problems)
 }
 
-// steer compiles the steering of a zone that must be served regardless of errors. On a Failure, it
-// falls back to the previous policies.
+// steer compiles a zone's steering policies, falling back to the previous ones on error.
 func (p *Publisher) steer(z *zone.Zone, others map[string]*zone.Zone, old *steer.Program) (*steer.Program, []steer.Problem) {
 	program, problems := p.compile(z, others, old, p.o.Treatment(z.Apex()).Copy)
 	if Failure(problems) != nil {
@@ -67,7 +67,6 @@ func (p *Publisher) revise(d *draft) (*steer.Program, []steer.Problem) {
 	return program, problems
 }
 
-// programOf returns the steering of s, or nil. s may be nil.
 func programOf(s *world.Served) *steer.Program {
 	if s == nil || s.Steering == nil {
 		return nil
@@ -75,8 +74,8 @@ func programOf(s *world.Served) *steer.Program {
 	return s.Steering.Program
 }
 
-// compileEdited compiles the steering of an edited version. It tolerates existing errors, such as a
-// site that was removed from the zone in with=.
+// compileEdited compiles the steering policies after an edit, and fails only on new errors. An
+// error may already exist if, for example, a site was removed from a zone referenced by with=.
 func (p *Publisher) compileEdited(d *draft) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -106,7 +105,6 @@ func (p *Publisher) compile(z *zone.Zone, others map[string]*zone.Zone, old *ste
 	return steer.Compile(z, p.options(z, others, old, lenient))
 }
 
-// options returns the options for compile.
 func (p *Publisher) options(z *zone.Zone, others map[string]*zone.Zone, old *steer.Program, lenient bool) steer.Options {
 	o := steer.Options{Rankings: p.rankings, Lenient: lenient, Charged: p.chargedByOthers(z.Apex()), With: func(apex []byte) *zone.Zone {
 		if !p.o.Lends(apex, z.Apex()) {

@@ -56,14 +56,15 @@ func (p *Publisher) swap(list []*draft) {
 	}
 }
 
-// lostBase reports whether a draft's program is a revision that no longer fits the served zone, which
-// was recompiled or changed roles while the draft was being stored.
+// lostBase reports whether d.program was compiled incrementally from a base that is now stale. This
+// happens if the served zone is recompiled, or switches between primary and secondary, while d is
+// being stored.
 func (p *Publisher) lostBase(d *draft) bool {
 	s := p.conditions.World().Zones.Get(d.Apex)
 	return d.program.Revised() && (d.program.RevisionOf(programOf(s)) == nil || s.Steering.Copy != p.o.Treatment(d.Apex).Copy)
 }
 
-// bound prepares a zone for serving and starts monitoring its targets.
+// bound prepares a zone for serving and starts monitoring its probe targets.
 func (p *Publisher) bound(z *zone.Zone, program *steer.Program) *world.Served {
 	p.setCharge(z.Apex(), program)
 	if program == nil {

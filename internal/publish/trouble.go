@@ -3,7 +3,7 @@ package publish
 // Trouble is the log message for a publishing failure.
 type Trouble string
 
-// Kinds of Trouble.
+// Publishing failures passed to Options.Failed.
 const (
 	// Refused means that a version from a file can't be served.
 	Refused Trouble = "new zone version rejected: still serving the previous version"
@@ -13,7 +13,7 @@ const (
 	HistoryReadFailed Trouble = "cannot read zone history from the store: starting a new history"
 	// RewindFailed means that the merge baseline could not be reverted after a rollback.
 	RewindFailed Trouble = "the zone was rolled back, but future file edits may merge incorrectly: run geodns zone export --write before editing the file"
-	// CompactionFailed means that compaction failed, so the journal keeps growing.
+	// CompactionFailed means that the journal could not be compacted and will keep growing.
 	CompactionFailed Trouble = "cannot compact the zone journal"
 )
 

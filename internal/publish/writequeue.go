@@ -19,12 +19,13 @@ type writeQueue struct {
 	running int
 	// failedWrites holds each zone's newest version that could not be stored, by apex.
 	failedWrites map[string]*draft
-	// expected holds the apexes whose new version may be served already, but is not queued yet.
+	// expected holds the apexes of zones with a write about to be queued. Their new version may
+	// already be live.
 	expected map[string]bool
 }
 
-// maxWriters is the number of zones stored concurrently, which lets them share the cost of a disk
-// sync.
+// maxWriters limits how many zones are stored concurrently. Concurrent writes share the cost of an
+// fsync.
 const maxWriters = 32
 
 func newWriteQueue(p *Publisher) *writeQueue {
@@ -51,7 +52,6 @@ func (b *writeQueue) expect(list []*draft) (done func()) {
 	}
 }
 
-// add queues a version for storing.
 func (b *writeQueue) add(d *draft) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -139,7 +139,7 @@ func (p *Publisher) UnstoredCount() int {
 	return len(p.behind.failedWrites)
 }
 
-// RetryWrites retries the failed writes.
+// RetryWrites requeues the zone versions that could not be stored.
 func (p *Publisher) RetryWrites() {
 	p.behind.mu.Lock()
 	apexes := slices.Collect(maps.Keys(p.behind.failedWrites))
