@@ -55,10 +55,10 @@ func newCollector(from Sources) *collector {
 		rcodes:    desc("responses_total", "Responses generated, by RCODE.", "rcode"),
 		outcomes:  desc("outcomes_total", "Queries by outcome.", "outcome"),
 		dropped:   desc("dropped_total", "Requests dropped without a response, by reason.", "reason"),
-		errors:    desc("socket_errors_total", "Failed socket system calls, by call.", "call"),
-		limited:   desc("responses_limited_total", "Responses over the rate limit, also in log-only mode."),
-		cookies:   desc("request_cookies_total", "Requests with a DNS cookie, by its state.", "state"),
-		truncated: desc("responses_truncated_total", "Responses with TC set."),
+		errors:    desc("socket_errors_total", "Socket errors, by system call.", "call"),
+		limited:   desc("responses_limited_total", "Responses that exceeded the rate limit; also counted in log-only mode."),
+		cookies:   desc("request_cookies_total", "Requests with a DNS cookie, by cookie state.", "state"),
+		truncated: desc("responses_truncated_total", "Truncated responses (TC bit set)."),
 		sizes:     desc("response_size_bytes", "Response size in bytes.", "proto"),
 		durations: desc("request_duration_seconds", "Time from reading a request to sending its response; measured per batch for UDP.", "proto"),
 
@@ -67,7 +67,7 @@ func newCollector(from Sources) *collector {
 		tcpEvents:     desc("tcp_connection_events_total", "TCP connection events.", "event"),
 		tlsRequests:   desc("tls_requests_total", "Requests received over TLS; also counted as TCP. All TLS metrics are omitted if TLS is disabled."),
 		tlsHandshakes: desc("tls_handshakes_total", "TLS handshakes, by result: ok, failed.", "result"),
-		tlsNotAfter:   desc("tls_certificate_expiry_timestamp_seconds", "When the TLS certificate expires, in Unix time."),
+		tlsNotAfter:   desc("tls_certificate_expiry_timestamp_seconds", "Expiry time of the TLS certificate, in Unix seconds."),
 		listeners:     desc("listeners_running", "Socket read loops that are running."),
 		listenersWant: desc("listeners_started", "Socket read loops that should be running."),
 
@@ -78,21 +78,21 @@ func newCollector(from Sources) *collector {
 		records:     desc("records", "Records in all zones."),
 		serial:      desc("zone_serial", "Current SOA serial; omitted if there are too many zones.", "zone"),
 		zoneRecords: desc("zone_records", "Records in a zone.", "zone"),
-		loaded:      desc("zone_loaded_timestamp_seconds", "When the current version of a zone was loaded, in Unix time.", "zone"),
+		loaded:      desc("zone_loaded_timestamp_seconds", "Load time of the current zone version, in Unix seconds.", "zone"),
 
 		copies:    desc("secondary_zones", "Secondary zones, by state: serving, failing (served, but refreshes fail), expired, waiting (not transferred yet).", "state"),
 		exchanges: desc("transfers_total", "Outgoing transfers, incoming NOTIFYs and updates, by outcome.", "kind"),
 		expires:   desc("zone_expires_seconds", "Time until a secondary zone expires unless it is refreshed; negative once expired; omitted if there are too many zones.", "zone"),
 
 		reloads:       desc("reloads_total", "Reloads by result: ok, broken (at least one zone is broken), failed (nothing was reloaded).", "result"),
-		lastReload:    desc("last_reload_timestamp_seconds", "When the last reload ended, in Unix time; 0 if there has been none."),
+		lastReload:    desc("last_reload_timestamp_seconds", "Time of the last reload, in Unix seconds; 0 if never reloaded."),
 		targets:       desc("targets", "Probe targets, by state: up, down, ineligible (healthy, but not in the required role), unknown, joining, refused (probing not allowed).", "state"),
 		turns:         desc("verdict_turns_total", "Health state changes, by new state.", "state"),
 		drill:         desc("drill", "Whether a drill is simulating the loss of a site by suppressing its probes."),
 		damped:        desc("targets_damped", "Targets that flapped and need extra successful probes to come back up."),
 		drains:        desc("drains", "Drains set by command, by state: active, scheduled.", "state"),
 		names:         desc("steered_names", "Steered RRsets, by state: whole (all live), reduced (partly live), nothing-live; omitted if there are too many.", "state"),
-		failovers:     desc("failovers", "Failovers, by active target: first (the preferred one), other, held (still active although not up).", "step"),
+		failovers:     desc("failovers", "Failovers, by active target: first (the preferred one), other, held (not up, but still in use).", "step"),
 		writers:       desc("writers", "Writable nodes in a failover; alert on any value other than 1; omitted if there are too many failovers.", "zone", "name", "type"),
 		storeErrors:   desc("store_errors_total", "Failed store reads and writes."),
 		isolated:      desc("isolated", "Whether the server is isolated: all connectivity checks (anchors) fail and no node outside its site responds."),
@@ -108,7 +108,7 @@ func newCollector(from Sources) *collector {
 		inFlight:      desc("probes_running", "Probes in flight."),
 		targetUp:      desc("target_up", "Target health: 1 up (or ineligible), 0 down, NaN unknown; omitted if there are too many targets.", "address", "check", "zone"),
 		targetSeconds: desc("target_probe_seconds", "Duration of the last probe of a target.", "address", "check", "zone"),
-		targetAt:      desc("target_probe_timestamp_seconds", "When the last probe of a target ended, in Unix time; 0 if there has been none.", "address", "check", "zone"),
+		targetAt:      desc("target_probe_timestamp_seconds", "Time of a target's last completed probe, in Unix seconds; 0 if never probed.", "address", "check", "zone"),
 
 		lastReloadOK: desc("last_reload_success", "Whether the last reload completed without errors."),
 		build:        desc("build_info", "Build information; always 1.", "version", "goversion"),
@@ -116,7 +116,7 @@ func newCollector(from Sources) *collector {
 		peers:       desc("peers", "Secondaries, by state: in-sync, behind (behind or ahead on any zone), silent (not responding), unknown (not fully polled yet).", "state"),
 		behind:      desc("peer_zones_behind", "Zones that are outdated or missing on a secondary; omitted if there are too many secondaries.", "peer"),
 		lag:         desc("peer_lag_seconds", "Age of the oldest version that a secondary does not have yet; 0 if it is up to date.", "peer"),
-		convergence: desc("peer_convergence_seconds", "Time from publishing a version here to seeing it on a secondary.", "peer"),
+		convergence: desc("peer_convergence_seconds", "Time from publishing a zone version until it is seen on a secondary.", "peer"),
 		peerErrors:  desc("peer_errors_total", "SOA queries to a secondary that got no response or no serial.", "peer"),
 	}
 	return c
@@ -277,7 +277,7 @@ func (c *collector) nodes(s sink) {
 	}
 }
 
-// unix converts t to Unix seconds, and the zero time to 0.
+// unix converts t to Unix seconds. It returns 0 for the zero time.
 func unix(t time.Time) float64 {
 	if t.IsZero() {
 		return 0
@@ -292,8 +292,8 @@ func boolValue(b bool) float64 {
 	return 0
 }
 
-// sink turns values into metrics. An invalid one, such as a label that is not UTF-8, becomes a
-// scrape error without affecting the others.
+// sink converts values to Prometheus metrics. An invalid metric, such as one with a non-UTF-8
+// label, causes a scrape error but does not affect the others.
 type sink struct{ out chan<- prometheus.Metric }
 
 func (s sink) value(desc *prometheus.Desc, kind prometheus.ValueType, v float64, labels ...string) {

@@ -24,7 +24,7 @@ import (
 const (
 	maxConnections  = 64
 	maxPageRequests = 256 // in addition to maxConnections
-	maxScrapes      = 4   // concurrent scrapes
+	maxScrapes      = 4
 	maxHeader       = 16 << 10
 	readTimeout     = 5 * time.Second
 	writeTimeout    = 30 * time.Second
@@ -48,7 +48,7 @@ type Endpoints struct {
 	Log  *slog.Logger
 }
 
-// Server is the HTTP server.
+// Server serves metrics, health checks and the status page over HTTP.
 type Server struct {
 	http     *http.Server
 	listener net.Listener
@@ -142,10 +142,10 @@ func (e *Endpoints) handler(open *connections) http.Handler {
 		if host := hostOf(r.Host); !e.hostAllowed(host) {
 			refused.Do(func() {
 				e.Log.Warn("HTTP request refused: hostname not allowed (logged only once)",
-					"event", "http-host-refused", "host", host, "peer", r.RemoteAddr, "remedy", "if the name belongs to this server, add it to http-hosts:")
+					"event", "http-host-refused", "host", host, "peer", r.RemoteAddr, "remedy", "if the name belongs to this server, add it to \"http-hosts\" in geodns.yaml")
 			})
-			w.Header().Set("Connection", "close") // free the slot for allowed clients
-			http.Error(w, "hostname not allowed; use an IP address or localhost, or add the name to http-hosts: in geodns.yaml", http.StatusMisdirectedRequest)
+			w.Header().Set("Connection", "close") // free the connection slot for allowed clients
+			http.Error(w, "hostname not allowed; use an IP address or localhost, or add the name to \"http-hosts\" in geodns.yaml", http.StatusMisdirectedRequest)
 			return
 		}
 		mux.ServeHTTP(w, r)
@@ -231,7 +231,8 @@ func (s scrapeErrors) Println(v ...any) {
 type connections struct {
 	mu    sync.Mutex
 	since map[net.Conn]time.Time
-	// page holds the connections with a page request in flight. They are not in since.
+	// page holds the connections with a status page request in flight. They are excluded from the
+	// since map.
 	page    map[net.Conn]bool
 	closing bool
 }
@@ -239,8 +240,9 @@ type connections struct {
 // connKey is the context key for a request's connection.
 type connKey struct{}
 
-// admitToPage counts c against the page's limit until its response is sent, so that viewers cannot
-// lock out monitoring. Over the limit it closes c, because even an error response could block.
+// admitToPage counts c against maxPageRequests until its response is sent, so that status page
+// viewers cannot lock out monitoring. If the limit is reached, it closes c, because even writing an
+// error could block.
 func (o *connections) admitToPage(c net.Conn) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -253,8 +255,8 @@ func (o *connections) admitToPage(c net.Conn) bool {
 	return true
 }
 
-// shutdown closes the page's connections and the unused ones. Browsers open spare connections,
-// which http.Server.Shutdown would wait for.
+// shutdown closes status page connections and idle connections. Otherwise http.Server.Shutdown
+// would wait for the connections that browsers open speculatively.
 func (o *connections) shutdown() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -269,8 +271,8 @@ func (o *connections) shutdown() {
 	}
 }
 
-// changed is the http.Server ConnState hook. Over the limit it closes the connection that has been
-// idle longest, so silent clients cannot lock others out.
+// changed is the http.Server ConnState hook. When maxConnections is exceeded, it closes the
+// connection that has been idle longest, so that idle clients cannot lock others out.
 func (o *connections) changed(c net.Conn, state http.ConnState) {
 	o.mu.Lock()
 	defer o.mu.Unlock()

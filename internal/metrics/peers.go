@@ -15,9 +15,10 @@ type Peers struct {
 type Peer struct {
 	Address string
 	Behind  int     // number of outdated or missing zones
-	Lag     float64 // seconds
-	Errors  uint64  // since startup
-	// Convergence is the propagation time of versions in seconds, labelled with Address.
+	Lag     float64 // replication lag in seconds
+	Errors  uint64  // failed SOA queries since startup
+	// Convergence is the time in seconds for new zone versions to reach the secondary. Its label is
+	// Address.
 	Convergence Histogram
 }
 

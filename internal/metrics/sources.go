@@ -39,14 +39,14 @@ type Traffic struct {
 	Rcodes    []Count // responses by RCODE
 	Outcomes  []Count // queries by outcome
 	Dropped   []Count // unanswered requests by reason
-	Errors    []Count // system calls that failed, by call
-	TCPEvents []Count // TCP connection events
+	Errors    []Count // failures by system call
+	TCPEvents []Count
 	Truncated uint64  // responses with TC set
 	Limited   uint64  // responses over the rate limit
-	Cookies   []Count // requests by the state of their cookie
+	Cookies   []Count // requests by DNS cookie state
 
-	Sizes     []Histogram // response sizes in octets
-	Durations []Histogram // in seconds
+	Sizes     []Histogram // response sizes in bytes
+	Durations []Histogram // response times in seconds
 
 	TCPOpen, TCPLimit int // current and maximum connections
 
@@ -64,7 +64,7 @@ type TLS struct {
 	NotAfter   time.Time // when the certificate expires
 }
 
-// Count is a value with its label.
+// Count is a labelled metric value.
 type Count struct {
 	Label string
 	N     uint64
@@ -92,7 +92,7 @@ type Zones struct {
 	Serving int // zones being served
 	Broken  int // broken zone files, even if an older version is served
 	Records int // total across all zones, as counted at load time
-	Shrunk  int // broken files that lost too many records
+	Shrunk  int // zone files rejected by shrink-limit
 	// Loads and Failures count the versions accepted and refused since startup.
 	Loads, Failures uint64
 	// List holds the status of individual zones.
@@ -116,13 +116,13 @@ type Nodes struct {
 	Targets       []Count // targets by state
 	HealthChanges []Count // health changes by new state
 	Drill         bool    // a drill is simulating the loss of a site
-	Damped        int     // targets that flapped and need extra successes
+	Damped        int     // flapping targets that need extra successful probes
 	Probes        []Probes
 	// InFlight is the number of probes in flight.
 	InFlight     int
 	Publications uint64 // health snapshots published
 	Drains       []Count
-	Isolation    *control.Isolation // nil without anchors
+	Isolation    *control.Isolation // nil if no connectivity checks (anchors) are configured
 	// Names counts steered RRsets by state, or is nil if there are too many to scan.
 	Names []Count
 	// Failovers counts failovers by active target. Writers lists those with role=writable.
@@ -130,14 +130,14 @@ type Nodes struct {
 	Writers   []Writers
 	// StoreErrors counts failed store operations.
 	StoreErrors uint64
-	// Loads lists sites and nodes with a capacity; it is not exported above MaxTargets. Ramps
-	// counts the sites and records that are ramping up.
+	// Loads lists the capacity-limited sites and nodes; it is not exported if it exceeds
+	// MaxTargets. Ramps counts the sites and records whose traffic is being restored gradually.
 	Loads []Load
 	Ramps int
 	List  []control.Target // individual probed targets
 }
 
-// Load is the load on a site or node with a capacity.
+// Load holds the metrics for a capacity-limited site or node.
 type Load struct {
 	Kind, Name, Zone string
 	Rate, Capacity   float64 // answers per second
