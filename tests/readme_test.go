@@ -107,13 +107,13 @@ func TestDemoErrors(t *testing.T) {
 	for _, busy := range strings.Fields(ports.Replace("127.0.0.1:5353 127.0.202.2:8054 127.0.0.1:8053")) {
 		l, err := net.Listen("tcp", busy)
 		must(t, err)
-		term.refuses(demo, busy+".*already in use.*move the demo with --port")
+		term.refuses(demo, busy+".*already in use.*choose another port with --port")
 		must(t, l.Close())
 	}
 	term.refuses("bin/geodns demo stop paris", "the sites are lon, nyc and tyo")
 	term.refuses("bin/geodns demo --port 65000", "--port must be between")
 	term.refuses(demo+" --samples", "cannot find the samples")
-	term.refuses("chmod 777 geodns-demo; "+demo, "writable by everyone")
+	term.refuses("chmod 777 geodns-demo; "+demo, "world-writable")
 }
 
 func TestInit(t *testing.T) {

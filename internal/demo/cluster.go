@@ -1,7 +1,7 @@
-// Package demo owns the demo cluster: its zone, its web nodes, its sample traffic and its tour.
+// Package demo owns the demo cluster: its zone, web nodes, sample traffic and printed walkthrough.
 //
-// The name server is an ordinary one, which learns of stopped nodes only by probing them. All
-// traffic stays on loopback, and every run starts from the same state, however the last one ended.
+// The demo runs a normal name server, which detects stopped nodes only by probing them. All traffic
+// stays on loopback, and every run starts from a clean state, even after a crash.
 package demo
 
 import (
@@ -17,7 +17,7 @@ const apex = "demo.example."
 //go:embed *.tmpl
 var templates embed.FS
 
-// node is one web server. No sample zone uses its address.
+// node is a demo web server. Its address does not appear in any sample zone.
 type node struct {
 	Name, Site, City string
 	Addr             netip.Addr
@@ -32,7 +32,7 @@ func nodes() (all []node) {
 	return all
 }
 
-// nodesOf returns the nodes that a node's name, its address or a site's name refers to.
+// nodesOf looks up nodes by name, address, site or city.
 func nodesOf(name string) (found []node, err error) {
 	for _, n := range nodes() {
 		if name == n.Name || name == n.Site || name == n.Addr.String() || strings.EqualFold(name, n.City) {
@@ -40,12 +40,12 @@ func nodesOf(name string) (found []node, err error) {
 		}
 	}
 	if found == nil {
-		err = fmt.Errorf("unknown node or site %q; the sites are lon, nyc and tyo, each with two nodes such as tyo1 and tyo2", name)
+		err = fmt.Errorf("unknown node or site %q; the sites are lon, nyc and tyo, and the nodes are lon1, lon2, nyc1, nyc2, tyo1 and tyo2", name)
 	}
 	return found, err
 }
 
-// render fills in an embedded template, and panics if the template has an error.
+// render executes an embedded template, and panics on error.
 func render(name string, data any) string {
 	var text strings.Builder
 	if err := template.Must(template.ParseFS(templates, name+".tmpl")).Execute(&text, data); err != nil {

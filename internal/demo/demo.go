@@ -19,29 +19,29 @@ import (
 	"geodns/internal/control"
 )
 
-// The page and the web nodes listen at fixed offsets from the DNS port.
+// The status page and the web nodes listen at fixed offsets from the DNS port.
 const (
 	pageOffset = 2700
 	webOffset  = 2701
-	// MaxPort is the highest DNS port that leaves room for the others.
+	// MaxPort is the highest DNS port for which the derived ports are valid.
 	MaxPort = 65535 - webOffset
 )
 
 // Options configures a demo.
 type Options struct {
-	Port    uint16 // for DNS
+	Port    uint16 // DNS port
 	Samples bool   // also serve the source tree's zones directory
 	Traffic bool
-	Program string // how the user runs geodns
-	// Stdout receives the tour, and Stderr the errors in the server's log.
+	Program string // the geodns command to show in examples
+	// Stdout receives the walkthrough. Stderr receives errors from the server log.
 	Stdout, Stderr io.Writer
 }
 
 // Server describes the name server that a demo needs.
 type Server struct {
 	Config string
-	Adjust func(*config.Config) // to be applied whenever Config is read
-	Ready  func()               // to be called once queries are answered
+	Adjust func(*config.Config) // must be applied each time Config is loaded
+	Ready  func()               // must be called when the server starts answering queries
 	Log    io.Writer
 }
 
@@ -49,9 +49,9 @@ type Server struct {
 func Run(o Options, serve func(Server) error) error {
 	err := run(o, serve)
 	if errors.Is(err, syscall.EADDRINUSE) {
-		// The server's own remedy names a flag that the demo does not have.
+		// Replace the server's advice, which mentions a flag that the demo does not have.
 		what, _, _ := strings.Cut(err.Error(), "; ")
-		return fmt.Errorf("%s; stop the program that uses the port, or move the demo with %s%d", what, o.spell("--port ", "make run PORT="), min(o.Port, MaxPort-200)+100)
+		return fmt.Errorf("%s; stop the program that is using the port, or choose another port with %s%d", what, o.spell("--port ", "make run PORT="), min(o.Port, MaxPort-200)+100)
 	}
 	return err
 }
@@ -62,7 +62,7 @@ func run(o Options, serve func(Server) error) error {
 		return err
 	}
 	defer w.close()
-	// The server would carry on without its page, but the tour needs it.
+	// The walkthrough needs the status page, and the server would only log a failure to open it.
 	if err := tryListen(o.page()); err != nil {
 		return fmt.Errorf("cannot open the status page: %w", err)
 	}
@@ -88,7 +88,7 @@ func run(o Options, serve func(Server) error) error {
 	})
 }
 
-// adjust returns the function that adds the demo to a configuration.
+// adjust returns a function that applies the demo's settings to a configuration.
 func (o *Options) adjust(w *workspace) func(*config.Config) {
 	listen := []netip.AddrPort{loopback(o.Port)}
 	if tryListen(netip.AddrPortFrom(netip.IPv6Loopback(), 0)) == nil {
@@ -117,7 +117,7 @@ func (o *Options) tour(w *workspace) string {
 	})
 }
 
-// spell chooses between a flag and its equivalent for make run.
+// spell returns variable if the demo was started by "make run", and flag otherwise.
 func (o *Options) spell(flag, variable string) string {
 	if o.Samples && os.Getenv("MAKELEVEL") != "" {
 		return variable
@@ -139,12 +139,12 @@ func tryListen(at netip.AddrPort) error {
 	return l.Close()
 }
 
-// errorsOnly filters a text log, so that it does not push the tour off the screen.
+// errorsOnly forwards only ERROR log lines, so that the walkthrough does not scroll off the screen.
 type errorsOnly struct{ to io.Writer }
 
 func (e errorsOnly) Write(record []byte) (int, error) {
 	if bytes.Contains(record, []byte(" level=ERROR ")) {
-		_, _ = e.to.Write(record) // the log file has it too
+		_, _ = e.to.Write(record) // best effort: the line is also written to the log file
 	}
 	return len(record), nil
 }

@@ -16,14 +16,14 @@ type farm struct {
 	stopCommands func()
 
 	mu      sync.Mutex
-	running map[node]func() // how to stop each running node
+	running map[node]func() // the stop function of each running node
 }
 
 // openFarm starts all nodes, and opens the Unix socket for commands.
 func openFarm(port uint16, socket string) (*farm, error) {
 	l, err := net.Listen("unix", socket)
 	if err != nil {
-		return nil, fmt.Errorf("cannot open the demo's socket: %w; if the path is too long, set XDG_CACHE_HOME to a shorter one", err)
+		return nil, fmt.Errorf("cannot open the demo socket: %w; if the path is too long, set XDG_CACHE_HOME to a shorter path", err)
 	}
 	f := &farm{port: port, commands: l, stopCommands: func() { _ = l.Close() }, running: map[node]func(){}}
 	if err := f.set(nodes(), true); err != nil {
@@ -33,12 +33,13 @@ func openFarm(port uint16, socket string) (*farm, error) {
 	return f, nil
 }
 
-// acceptCommands is called once the name server is ready. Earlier commands wait until then.
+// acceptCommands starts handling commands. Call it once the name server is ready; clients that
+// connect earlier block until then.
 func (f *farm) acceptCommands() { f.stopCommands = serveHTTP(f.commands, f.command) }
 
 func (f *farm) close() {
 	f.stopCommands()
-	_ = f.set(nodes(), false) // only starting can fail
+	_ = f.set(nodes(), false) // stopping nodes can't fail
 }
 
 func (f *farm) command(w http.ResponseWriter, r *http.Request) {
@@ -51,7 +52,7 @@ func (f *farm) command(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// set starts or stops nodes, unless they are already in that state.
+// set starts or stops the listed nodes. It is idempotent.
 func (f *farm) set(list []node, up bool) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -73,7 +74,7 @@ func (f *farm) set(list []node, up bool) error {
 	return nil
 }
 
-// serveHTTP serves l until stop closes it and all its connections.
+// serveHTTP serves HTTP on l in the background. stop closes the listener and all connections.
 func serveHTTP(l net.Listener, h http.HandlerFunc) (stop func()) {
 	s := &http.Server{Handler: h, ReadTimeout: 10 * time.Second}
 	var serving sync.WaitGroup

@@ -16,7 +16,8 @@ import (
 	"geodns/internal/control"
 )
 
-// patience is well above the eight seconds that a fully damped node needs to recover.
+// patience is the timeout for a node to change state. Recovery takes eight seconds with maximum
+// flap damping.
 const patience = 30 * time.Second
 
 // Switch starts or stops a node or site of the running demo. It returns once the name server's
@@ -44,9 +45,10 @@ func Switch(ctx context.Context, name string, up bool, out io.Writer) error {
 	return nil
 }
 
-// connect finds the demo of make run in the current directory, or else the user's own.
+// connect connects to a running demo. It tries the one started by "make run" in the current
+// directory first, then the one in the user's cache directory.
 func connect() (dir string, conn net.Conn, err error) {
-	own, _ := userDir() // make run does not need it
+	own, _ := userDir() // on error, a demo started by "make run" can still be found
 	for _, dir := range []string{samplesState, own} {
 		if checkPrivate(dir) != nil {
 			continue
@@ -55,7 +57,7 @@ func connect() (dir string, conn net.Conn, err error) {
 			return dir, conn, nil
 		}
 	}
-	return "", nil, errors.New("no running demo found; start one with geodns demo, or change to the directory where make run is running")
+	return "", nil, errors.New("no running demo found; start one with geodns demo, or change to the directory where you ran \"make run\"")
 }
 
 func request(conn net.Conn, name string, up bool) error {
@@ -64,7 +66,7 @@ func request(conn net.Conn, name string, up bool) error {
 	}}
 	res, err := client.PostForm("http://demo/", url.Values{"name": {name}, "up": {fmt.Sprint(up)}})
 	if err != nil {
-		return fmt.Errorf("the demo does not respond: %w; restart it", errors.Unwrap(err))
+		return fmt.Errorf("the demo is not responding: %w; restart it", errors.Unwrap(err))
 	}
 	defer res.Body.Close()
 	if res.StatusCode == http.StatusOK {
@@ -103,7 +105,8 @@ func await(ctx context.Context, server *control.Client, n node, up bool, out io.
 	return fmt.Errorf("%s, but geodns has not marked it %s; check for a running drill or an edit to %s", subject, verdict, zoneFile)
 }
 
-// published reports whether a node's verdict has reached the answers, which lag slightly behind it.
+// published reports whether DNS answers reflect a node's health yet. They lag slightly behind the
+// probes.
 func published(places []control.Place, n node, up bool) bool {
 	return !slices.ContainsFunc(places, func(p control.Place) bool {
 		return p.Zone == apex && p.Name == n.Name && p.Records.Drained == 0 && (p.Records.Live > 0) != up

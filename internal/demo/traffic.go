@@ -10,7 +10,8 @@ import (
 	"github.com/miekg/dns"
 )
 
-// queriesPerSecond is below the capacity of a single site, so the tour's clients never spill.
+// queriesPerSecond is below the capacity of a single site, so that load never changes the answers
+// shown in the walkthrough.
 const queriesPerSecond = 25
 
 // sendTraffic queries the server until ctx is done.
@@ -23,13 +24,13 @@ func sendTraffic(ctx context.Context, server netip.AddrPort) {
 		case <-ctx.Done():
 			return
 		case <-tick.C:
-			_, _, _ = client.ExchangeContext(ctx, randomQuery(), server.String()) // only the server's counters matter
+			_, _, _ = client.ExchangeContext(ctx, randomQuery(), server.String()) // the query only exists to generate statistics
 		}
 	}
 }
 
-// randomQuery returns a query on behalf of a random IPv4 network, which the built-in geography
-// locates. Nothing is sent to that network.
+// randomQuery returns a query with a random public IPv4 client subnet (ECS). Nothing is sent to
+// that subnet.
 func randomQuery() *dns.Msg {
 	name := "www."
 	if rand.N(10) == 0 {

@@ -9,18 +9,18 @@ import (
 )
 
 const (
-	// The directories of make run, relative to the source tree.
+	// Directories used by "make run", relative to the root of the source tree.
 	samplesDir   = "zones"
 	samplesState = "run"
 
-	// zoneFile does not end in .zone, so that only the demo takes it for one of the samples.
+	// zoneFile has no .zone suffix, so that it is ignored outside the demo.
 	zoneFile      = "db.demo.example"
 	storeFile     = "demo.db"
 	controlSocket = "control.sock"
 	demoSocket    = "demo.sock"
 )
 
-// Without the samples, the demo needs its own configuration and client locations.
+// The configuration and client locations for a demo run without --samples.
 const (
 	ownConfig   = "zones: .\ncontrol: ../" + controlSocket + "\nstore: ../" + storeFile + "\ngeo: {networks: networks.csv}\n"
 	ownNetworks = `prefix,country,city,lat,lon
@@ -40,26 +40,26 @@ func (w *workspace) path(name string) string { return filepath.Join(w.dir, name)
 func (w *workspace) config() string          { return filepath.Join(w.zones, "geodns.yaml") }
 func (w *workspace) zone() string            { return filepath.Join(w.zones, zoneFile) }
 
-// userDir returns the directory of a demo without samples. It is the same in all of a user's
-// terminals.
+// userDir returns the per-user directory for a demo run without --samples. The path is fixed so
+// that other terminals can find the demo.
 func userDir() (string, error) {
 	cache, err := os.UserCacheDir()
 	if err != nil {
-		return "", fmt.Errorf("cannot find a directory for the demo: %w; set one of them", err)
+		return "", fmt.Errorf("cannot find a directory for the demo: %w; set XDG_CACHE_HOME or HOME", err)
 	}
 	return filepath.Join(cache, "geodns-demo"), nil
 }
 
-// checkPrivate refuses a directory that another user could have prepared.
+// checkPrivate returns an error if dir is world-writable or owned by another user.
 func checkPrivate(dir string) error {
 	info, err := os.Lstat(dir)
 	if err == nil && (int(info.Sys().(*syscall.Stat_t).Uid) != os.Geteuid() || info.IsDir() && info.Mode()&0o002 != 0) {
-		return fmt.Errorf("%s belongs to another user or is writable by everyone; remove it and try again", dir)
+		return fmt.Errorf("%s belongs to another user or is world-writable; remove it and try again", dir)
 	}
 	return err
 }
 
-// openWorkspace locks the demo's directory and replaces whatever an earlier run left there.
+// openWorkspace locks the demo directory and replaces any files from an earlier run.
 func openWorkspace(samples bool, zone string) (w *workspace, err error) {
 	w = &workspace{dir: samplesState, zones: samplesDir}
 	if !samples {
@@ -68,7 +68,7 @@ func openWorkspace(samples bool, zone string) (w *workspace, err error) {
 		}
 		w.zones = w.path("zones")
 	} else if _, err := os.Stat(w.config()); err != nil {
-		return nil, fmt.Errorf("cannot find the samples: %w; run this at the top of the source tree, or omit --samples", err)
+		return nil, fmt.Errorf("cannot find the samples: %w; run the demo from the root of the source tree, or omit --samples", err)
 	}
 	if err := w.acquire(); err != nil {
 		return nil, err
@@ -88,10 +88,10 @@ func openWorkspace(samples bool, zone string) (w *workspace, err error) {
 	return w, nil
 }
 
-// acquire takes a lock that the kernel releases when the process ends.
+// acquire locks the workspace. The kernel releases the lock when the process exits.
 func (w *workspace) acquire() (err error) {
 	if err := os.MkdirAll(w.dir, 0o700); err != nil {
-		return fmt.Errorf("cannot create the demo's directory: %w", err)
+		return fmt.Errorf("cannot create the demo directory: %w", err)
 	}
 	if err := checkPrivate(w.dir); err != nil {
 		return err
@@ -105,15 +105,16 @@ func (w *workspace) acquire() (err error) {
 	}
 	defer w.lock.Close()
 	if syscall.FcntlFlock(w.lock.Fd(), syscall.F_GETLK, &lock) == nil && lock.Pid > 0 {
-		return fmt.Errorf("a demo is already running; end it with Ctrl-C in its terminal, or with kill %d", lock.Pid)
+		return fmt.Errorf("a demo is already running; stop it with Ctrl-C in its terminal, or with kill %d", lock.Pid)
 	}
-	return fmt.Errorf("cannot lock %s: %w; end any other demo and try again", w.lock.Name(), err)
+	return fmt.Errorf("cannot lock %s: %w; stop any other demo and try again", w.lock.Name(), err)
 }
 
-// clear removes the state of a run. Old drains and verdicts would contradict the tour.
+// clear deletes the demo's state, because stale drains and node health would make answers differ
+// from the walkthrough.
 func (w *workspace) clear() {
 	for _, file := range []string{w.zone(), w.path(storeFile), w.path(storeFile + ".serials"), w.path(demoSocket)} {
-		_ = os.Remove(file) // usually there is none
+		_ = os.Remove(file) // the file may not exist
 	}
 }
 
