@@ -12,18 +12,18 @@ import (
 const (
 	// refresh is the minimum time for which a value is cached.
 	refresh = 500 * time.Millisecond
-	// burst is the period over which an unused budget accumulates.
+	// burst limits how long unused CPU budget can accumulate.
 	burst = 30 * time.Second
 )
 
-// budget limits work to a share of one core. It counts CPU time, so that waiting for a lock or a
-// busy machine does not delay later updates. It is safe for concurrent use.
+// budget limits CPU use to a percentage of one core. It measures CPU time rather than wall time, so
+// that lock contention or system load does not delay later updates. It is safe for concurrent use.
 type budget struct {
 	percent float64
 	cpu     func() time.Duration // the CPU time of the current thread
 
 	mu   sync.Mutex
-	paid time.Time // when the work so far is paid for
+	paid time.Time // the earliest time at which more work is allowed
 }
 
 func threadTime() time.Duration {
@@ -39,7 +39,7 @@ func (b *budget) wait() time.Duration {
 	return max(0, time.Until(b.paid))
 }
 
-// charged runs work and charges it to b.
+// charged runs work and deducts its CPU time from b.
 func charged[T any](b *budget, work func() T) T {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
@@ -61,7 +61,7 @@ func lazy[T any](b *budget, work func() T) func() T {
 	return sync.OnceValue(func() T { return charged(b, work) })
 }
 
-// turn is a mutex that a request stops waiting for when its client disconnects.
+// turn is a mutex that supports cancellation while waiting.
 type turn chan struct{}
 
 // do runs f under the mutex and reports whether it ran.
@@ -90,7 +90,7 @@ func newCache[T any](b *budget, build func() T) *cache[T] {
 	return &cache[T]{budget: b, build: build, turn: make(turn, 1)}
 }
 
-// get returns the value and the time it was built. ok is false if ctx ended first.
+// get returns the value and the time it was built. ok is false if ctx is cancelled while waiting.
 func (c *cache[T]) get(ctx context.Context) (value T, at time.Time, ok bool) {
 	ok = c.turn.do(ctx, func() {
 		if c.at.IsZero() || time.Since(c.at) >= refresh && c.budget.wait() == 0 {

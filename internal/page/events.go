@@ -10,9 +10,9 @@ import (
 
 const (
 	maxViewers = 200
-	// heartbeat is the longest pause between events.
+	// heartbeat is the maximum interval between server-sent events.
 	heartbeat = 2 * time.Second
-	// sendTimeout disconnects viewers that stop reading.
+	// sendTimeout is the write deadline, which disconnects clients that stop reading.
 	sendTimeout = 10 * time.Second
 )
 
@@ -21,11 +21,11 @@ func (h *Handler) events(w http.ResponseWriter, r *http.Request) {
 	defer h.viewers.Add(-1)
 	if h.viewers.Add(1) > maxViewers {
 		w.Header().Set("Retry-After", "5")
-		http.Error(w, fmt.Sprintf("the status page already has %d viewers; try again later", maxViewers), http.StatusServiceUnavailable)
+		http.Error(w, fmt.Sprintf("the status page has reached its limit of %d viewers; try again later", maxViewers), http.StatusServiceUnavailable)
 		return
 	}
 	w.Header().Set("Content-Type", "text/event-stream")
-	w.Header().Set("X-Accel-Buffering", "no") // for nginx
+	w.Header().Set("X-Accel-Buffering", "no") // disable proxy buffering in nginx
 	stream, wall := http.NewResponseController(w), r.FormValue("view") == "wall"
 	var sent map[string]template.HTML
 	for r.Method == http.MethodGet && h.refusal(r) == "" { // a reload can revoke access

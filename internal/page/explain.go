@@ -14,7 +14,7 @@ import (
 	"geodns/internal/explain"
 )
 
-// explained returns a handler that builds one explanation at a time, within the budget.
+// explained returns a handler that serves one explain request at a time, subject to the CPU budget.
 func (h *Handler) explained(build func(control.Question, *view) *response) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		s, _, ok := h.snapshots.get(r.Context())
@@ -60,7 +60,7 @@ func (h *Handler) explainJSON(q control.Question, _ *view) *response {
 // form is the state of the explain form.
 type form struct {
 	control.Question
-	Names []control.NameView // suggestions
+	Names []control.NameView // autocomplete suggestions
 }
 
 func (f form) Types() []string {
@@ -71,9 +71,9 @@ func (f form) Types() []string {
 	return types
 }
 
-// explanation arranges a Report for the template.
+// explanation wraps a Report for use in templates.
 type explanation struct {
-	*explain.Report  // nil without a valid question
+	*explain.Report  // nil if the query is missing or invalid
 	View             *view
 	Form             form
 	At               time.Time
@@ -84,9 +84,9 @@ type explanation struct {
 func (h *Handler) explainPage(q control.Question, v *view) *response {
 	e, status := &explanation{View: v, Form: form{q, v.Names}, At: time.Now()}, http.StatusOK
 	if q.Name == "" {
-		e.Headline, e.Detail = "What does one client get, and why?", "Enter a name and the address of a client or its resolver."
+		e.Headline, e.Detail = "Which answer does a client get, and why?", "Enter a name and the address of a client or its resolver."
 	} else if r, err := h.src.Explain(q); err != nil {
-		// The form has no flags: its client field also accepts a prefix.
+		// Drop the hint about --ecs, because the form's client field accepts a prefix.
 		e.Headline, e.Detail = "This query is not valid.", sentence(strings.TrimSuffix(err.Error(), "; use --ecs for a prefix"))
 		status = http.StatusBadRequest
 	} else {
@@ -147,7 +147,8 @@ func (e *explanation) Trace() (string, error) {
 	return b.String(), err
 }
 
-// Map draws the client and the sites of the first choice. It returns nil if no site has a location.
+// Map draws the client and the sites in the first steering decision. It returns nil if no site has
+// a location.
 func (e *explanation) Map() *worldMap {
 	if len(e.Diagrams) == 0 {
 		return nil
@@ -165,7 +166,7 @@ func (e *explanation) Map() *worldMap {
 		client := pin{Point: Project(*p.At), Name: "client", Class: "client"}
 		for _, site := range m.Pins {
 			if d := client.Sub(site.Point); max(d.X, -d.X, d.Y, -d.Y) < pinRadius {
-				client.X = site.X - 2*pinRadius // beside the site, which would hide it
+				client.X = site.X - 2*pinRadius // offset the pin so that the site does not hide it
 			}
 		}
 		for _, to := range m.Pins {

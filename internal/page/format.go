@@ -20,7 +20,8 @@ func number(n any) string {
 	return s
 }
 
-// rate keeps a decimal for small values, so that a single query is visible.
+// rate formats a rate, with one decimal place below 10 so that light traffic does not round to
+// zero.
 func rate(x float64) string {
 	switch {
 	case x > 0 && x < 0.05:
@@ -77,7 +78,7 @@ func enumerate(names []string) string {
 	return strings.Join(names, "")
 }
 
-// shorten truncates a label for a drawing, where text cannot wrap.
+// shorten truncates a label, because SVG text does not wrap.
 func shorten(s string, limit int) string {
 	if r := []rune(s); len(r) > limit {
 		return string(r[:limit-1]) + "…"
@@ -85,7 +86,7 @@ func shorten(s string, limit int) string {
 	return s
 }
 
-// folded is a list whose tail is hidden until the reader opens it.
+// folded splits a list into visible and collapsed items.
 type folded[T any] struct{ Shown, More []T }
 
 func fold[T any](list []T, shown int) folded[T] {
@@ -93,7 +94,7 @@ func fold[T any](list []T, shown int) folded[T] {
 	return folded[T]{list[:shown], list[shown:]}
 }
 
-// groupBy groups the items that have equal keys, in order of first appearance.
+// groupBy groups items by key, in order of first appearance.
 func groupBy[T any](list []T, key func(T) string) [][]T {
 	var groups [][]T
 	index := map[string]int{}

@@ -23,7 +23,8 @@ type graph struct {
 	Value, Caption string
 	Span           string
 	Lines          []line
-	// Event names the worst site's change at EventX, if it is within the span.
+	// Event labels the marker at EventX, which shows when the least healthy site changed state. It
+	// is empty if no such change is in the time range.
 	Event  string
 	EventX int
 }
@@ -32,14 +33,15 @@ type line struct {
 	Label, Class string
 	value        func(*control.TrafficPoint) float64
 	Points       string
-	Y, LabelY    int // of the line's end and of its label
+	Y, LabelY    int // y coordinates of the last point and the label
 }
 
-// Graphs draws the rate, the response codes and the latency.
+// Graphs returns the graphs of query rate, response codes and latency.
 func (v *view) Graphs() []*graph {
 	now := v.Traffic.Now
 	now.At = v.At
-	// The newest point overlaps with now, and would draw a hook.
+	// Replace the last sample with the current one. They overlap, so plotting both would put a kink
+	// in the line.
 	points := append(slices.Clone(v.Traffic.History[:max(0, len(v.Traffic.History)-1)]), now)
 	graphs := []*graph{v.rateGraph(&now), rcodeGraph(points, &now), latencyGraph(&now)}
 	start := points[0].At
@@ -57,7 +59,7 @@ func (v *view) Graphs() []*graph {
 }
 
 func (v *view) rateGraph(now *control.TrafficPoint) *graph {
-	g := &graph{Title: "Queries", Unit: "per second, by site", Value: rate(now.Queries), Caption: "in all"}
+	g := &graph{Title: "Queries", Unit: "per second, by site", Value: rate(now.Queries), Caption: "total"}
 	g.Lines = []line{{Label: "all " + g.Value, Class: "total", value: func(p *control.TrafficPoint) float64 { return p.Queries }}}
 	for _, s := range v.Main {
 		if s.ID != "" {
@@ -85,7 +87,7 @@ func rcodeGraph(points []control.TrafficPoint, now *control.TrafficPoint) *graph
 		maps.Copy(seen, points[i].Rcodes)
 	}
 	if len(seen) > 1 {
-		delete(seen, "NOERROR") // it would flatten the other lines
+		delete(seen, "NOERROR") // NOERROR would dominate the scale
 	}
 	for _, rcode := range slices.Backward(slices.Sorted(maps.Keys(seen))) {
 		g.Lines = append(g.Lines, line{
@@ -97,7 +99,7 @@ func rcodeGraph(points []control.TrafficPoint, now *control.TrafficPoint) *graph
 }
 
 func latencyGraph(now *control.TrafficPoint) *graph {
-	g := &graph{Title: "Time to answer", Unit: "inside geodns", Value: "–", Caption: "no recent responses", Lines: []line{
+	g := &graph{Title: "Response time", Unit: "inside geodns", Value: "–", Caption: "no recent responses", Lines: []line{
 		{Label: "99 %", value: func(p *control.TrafficPoint) float64 { return p.P99 }},
 		{Label: "median", value: func(p *control.TrafficPoint) float64 { return p.P50 }},
 	}}
@@ -108,7 +110,7 @@ func latencyGraph(now *control.TrafficPoint) *graph {
 	return g
 }
 
-// plot scales the lines from zero to their peak, and moves their labels apart.
+// plot scales the lines to fit the plot area, and spaces their labels so that they don't overlap.
 func (g *graph) plot(points []control.TrafficPoint, x func(time.Time) int) {
 	g.Lines = fold(g.Lines, maxLines).Shown
 	var peak float64

@@ -12,12 +12,12 @@ import (
 
 const (
 	maxLanes = 12
-	// A lane ends with one of these, or with a state that has an icon.
+	// Values of lane.End, in addition to the states that iconOf accepts.
 	chosen, skipped = "chosen", "skipped"
 )
 
-// diagram draws a Choice with one lane per site and one gate per step. Records without a site, and
-// those that a failover names, have their own lanes.
+// diagram shows a steering decision as a grid, with one lane per site and one gate per selection
+// step. A record gets its own lane if it has no site or is a failover target.
 type diagram struct {
 	*explain.Choice
 	Gates []string
@@ -29,20 +29,21 @@ type lane struct {
 	Name, Note string
 	Cells      []cell
 	End        string
-	cause      string // why it dropped out, such as "is down"; empty if another was just preferred
+	cause      string // why the lane was eliminated, such as "is down"; empty if it only ranked lower
 	key        string
 	at         *[2]float64
-	in, out    map[string][]explain.Item // by step
+	in, out    map[string][]explain.Item // items kept and eliminated, by selection step
 }
 
-// cell is a lane at a gate. End is set if the lane ends there, and Text is empty after that.
+// cell is one lane's result at one selection step. End is set if the step eliminates the lane,
+// whose later cells are then empty.
 type cell struct{ Text, End, cause string }
 
 func newDiagram(c *explain.Choice, v *view, zone string) *diagram {
 	d := &diagram{Choice: c, byKey: map[string]*lane{}}
 	steps := map[string]explain.Step{}
 	for _, s := range c.Steps {
-		steps[s.Step] = s // the last pass over the sites decides
+		steps[s.Step] = s // if a step was repeated, keep its last result
 	}
 	d.assign(steps)
 	for _, l := range d.lanes {
@@ -59,7 +60,7 @@ func newDiagram(c *explain.Choice, v *view, zone string) *diagram {
 		d.gate("Live?", d.liveGate)
 	}
 	if len(steps["spread"].Out) > 0 {
-		d.gate("Has room?", roomGate)
+		d.gate("Has capacity?", roomGate)
 	}
 	d.gate(cmp.Or(map[string]string{"nearest": "Best remaining?", "failover": "Active?"}[c.Policy], "Picked?"), d.pickGate)
 	for _, l := range d.lanes {
@@ -68,14 +69,15 @@ func newDiagram(c *explain.Choice, v *view, zone string) *diagram {
 	return d
 }
 
-// assign creates the lanes in order of preference and distributes the steps' items among them.
+// assign creates the lanes in order of preference, and adds each step's sites and records to the
+// matching lane.
 func (d *diagram) assign(steps map[string]explain.Step) {
 	laneOf := func(it explain.Item) *lane {
 		key := cmp.Or(it.Site, it.Name)
 		l := cmp.Or(d.byKey[it.Name], d.byKey[it.Node], d.byKey[key])
 		if l == nil {
 			l = &lane{key: key, in: map[string][]explain.Item{}, out: map[string][]explain.Item{}}
-			if key != "" { // "" summarises the records without a site
+			if key != "" { // the empty key is a summary of the records without a site
 				d.byKey[key], d.lanes = l, append(d.lanes, l)
 			}
 		}
@@ -96,7 +98,8 @@ func (d *diagram) assign(steps map[string]explain.Step) {
 	slices.SortStableFunc(d.lanes, func(a, b *lane) int { return cmp.Compare(rank(a), rank(b)) })
 }
 
-// preference returns the client's ranking or the failover order, if there is one.
+// preference returns the sites ranked for the client, or the failover order. It returns nil if the
+// policy has neither.
 func (d *diagram) preference() (order []string) {
 	for _, k := range d.Ranking {
 		order = append(order, k.Site)
@@ -211,10 +214,10 @@ func (d *diagram) Lanes() folded[*lane] {
 	return fold(lanes, maxLanes)
 }
 
-// Answer returns the lane's records in the answer.
+// Answer returns the records that the lane contributes to the DNS answer.
 func (l *lane) Answer() folded[explain.Item] { return fold(l.in["answers"], 4) }
 
-// headline says in one sentence what the client gets, and why.
+// headline returns a one-sentence summary of the answer and the reason for it.
 func (d *diagram) headline() string {
 	var names []string
 	for _, l := range d.lanes {
@@ -232,11 +235,11 @@ func (d *diagram) headline() string {
 	case "nothing", "other-family":
 		return "This client gets an empty answer, because no eligible " + d.Type + " record is live."
 	case "no-writer":
-		return "This client gets SERVFAIL, because no writer is known."
+		return "This client gets SERVFAIL, because no writable node was found."
 	case "held", "as-if-live":
 		return gets + ", although no eligible node is live."
 	case "as-if-undrained":
-		return gets + " despite a drain, because nothing else is left."
+		return gets + " despite a drain, because no alternative is available."
 	}
 	if len(names) == 0 {
 		return "This client gets the default " + d.Type + ", because no site was chosen."

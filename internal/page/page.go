@@ -1,8 +1,8 @@
-// Package page owns the status page and the read-only JSON API: access, rendering and live updates.
-// It presents a control.Overview or an explain.Report, and never judges health itself.
+// Package page owns the status page and the read-only JSON API: access control, rendering and live
+// updates. It presents a control.Overview or an explain.Report, and never evaluates health itself.
 //
-// Invariant: all work is done on request, shared between clients and limited to about 5 % of a
-// core. The package starts no goroutines.
+// Invariant: all work is done on demand, shared between clients and limited to about 5% of a core.
+// The package starts no goroutines.
 package page
 
 import (
@@ -30,7 +30,8 @@ const (
 	typeJSON = "application/json"
 )
 
-// Sources supplies the data. The functions may be called concurrently.
+// Sources supplies the data for the status page and the API. Its functions may be called
+// concurrently.
 type Sources struct {
 	Overview func() control.Overview
 	Status   func() control.Status
@@ -38,7 +39,7 @@ type Sources struct {
 	Explain  func(control.Question) (*explain.Report, error)
 	// Allow returns the networks that may use the page and the API.
 	Allow func() []netip.Prefix
-	// ProbeAgent is the User-Agent of health checks, which are refused.
+	// ProbeAgent is the User-Agent that health checks send. Requests with this prefix are refused.
 	ProbeAgent string
 }
 
@@ -96,12 +97,14 @@ func (h *Handler) refusal(r *http.Request) string {
 	peer, site := peerOf(r), r.Header.Get("Sec-Fetch-Site")
 	switch {
 	case strings.HasPrefix(r.UserAgent(), h.src.ProbeAgent):
-		// A zone's author could otherwise read the page, one body= at a time.
-		return "health checks may not read the status page; use path=/healthz"
+		// Otherwise a zone's author could extract the page's contents using checks with body=
+		// patterns.
+		return "health checks are not allowed to access the status page; use path=/healthz"
 	case !slices.ContainsFunc(h.src.Allow(), func(p netip.Prefix) bool { return p.Contains(peer) }):
-		return fmt.Sprintf("%s may not read the status page; add it to page-allow: in geodns.yaml and run geodns reload", peer)
+		return fmt.Sprintf("%s is not allowed to access the status page; add the address to \"page-allow\" in geodns.yaml and run geodns reload", peer)
 	case (site == "cross-site" || site == "same-site") && r.Header.Get("Sec-Fetch-Dest") != "document",
-		// Browsers omit Sec-Fetch-Site over plain HTTP, and send Origin with a GET only across origins.
+		// Browsers omit Sec-Fetch-Site over plain HTTP. Fall back to Origin, which is only set on a
+		// GET if it is cross-origin.
 		site == "" && r.Header.Get("Origin") != "":
 		return "other websites may link to the status page, but may not load or embed it"
 	}
@@ -109,7 +112,7 @@ func (h *Handler) refusal(r *http.Request) string {
 }
 
 func peerOf(r *http.Request) netip.Addr {
-	peer, _ := netip.ParseAddrPort(r.RemoteAddr) // no prefix contains the zero address
+	peer, _ := netip.ParseAddrPort(r.RemoteAddr) // on error, the zero address is denied access
 	return peer.Addr().Unmap().WithZone("")
 }
 
@@ -122,7 +125,7 @@ func withoutSecrets(s control.Status) control.Status {
 	return s
 }
 
-// cached returns a handler that responds with a part of a cached value.
+// cached returns a handler that serves the response that part selects from the cached value.
 func cached[T any](c *cache[T], part func(T) *response) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if value, at, ok := c.get(r.Context()); ok {
@@ -144,7 +147,7 @@ func (h *Handler) asset(w http.ResponseWriter, r *http.Request) {
 	asset.write(w, r)
 }
 
-// response is a body that is compressed once and sent to any number of clients.
+// response is a reusable HTTP response with a precompressed body.
 type response struct {
 	status        int
 	contentType   string
@@ -153,7 +156,7 @@ type response struct {
 
 func newResponse(status int, contentType string, body []byte) *response {
 	var b bytes.Buffer
-	z, _ := gzip.NewWriterLevel(&b, gzip.BestSpeed) // the level is valid, and a buffer cannot fail
+	z, _ := gzip.NewWriterLevel(&b, gzip.BestSpeed) // the level is valid, and writes to a bytes.Buffer cannot fail
 	_, _ = z.Write(body)
 	_ = z.Close()
 	return &response{status, contentType, body, b.Bytes()}

@@ -155,7 +155,7 @@ func TestHostileText(t *testing.T) {
 				if !strings.Contains(body, "&lt;evil&gt;") {
 					t.Errorf("%s lacks the text", path)
 				}
-				for _, bad := range []string{"<evil", "\nevil", "\r", "this is a bug", "NaN"} {
+				for _, bad := range []string{"<evil", "\nevil", "\r", "cannot render this section", "NaN"} {
 					if _, after, found := strings.Cut(body, bad); found {
 						t.Errorf("%s contains %q%.200s", path, bad, after)
 					}

@@ -22,7 +22,7 @@ var files embed.FS
 type renderer struct {
 	templates *template.Template
 	assets    map[string]*response
-	// revision is a hash of all files. Open pages reload when it changes.
+	// revision is a hash of the embedded files. Browsers reload the page when it changes.
 	revision string
 }
 
@@ -48,25 +48,25 @@ func newRenderer() *renderer {
 	return r
 }
 
-// render executes a template. The result is a single line, so data cannot forge an event.
+// render executes a template. It escapes newlines, so that data cannot inject a server-sent event.
 func (r *renderer) render(name string, data any) template.HTML {
 	var b strings.Builder
 	if err := r.templates.ExecuteTemplate(&b, name, data); err != nil {
-		return template.HTML(fmt.Sprintf(`<p id="%s">Cannot show this section (this is a bug in geodns): %s</p>`,
+		return template.HTML(fmt.Sprintf(`<p id="%s">Internal error: cannot render this section: %s</p>`,
 			name, template.HTMLEscapeString(plain.Text(err.Error()))))
 	}
 	return template.HTML(strings.ReplaceAll(strings.ReplaceAll(b.String(), "\r", ""), "\n", "&#10;"))
 }
 
-// snapshot is an Overview with its representations, each rendered at most once.
+// snapshot holds an Overview and its HTML and JSON forms, each rendered at most once.
 type snapshot struct {
 	view        *view
 	index, wall layout
 	json        func() *response
 }
 
-// layout is a document with sections that are updated live. The root element of each section has
-// its template's name as its id.
+// layout is an HTML page with sections that are updated live. The id of each section's root element
+// must match its template name.
 type layout struct {
 	sections func() map[string]template.HTML
 	document func() *response
@@ -101,7 +101,7 @@ func (h *Handler) layout(v *view, name string, sectionNames ...string) layout {
 		return newResponse(http.StatusOK, typeHTML, []byte(h.renderer().render(name, data)))
 	})
 	return layout{sections, func() *response {
-		sections() // first, so that they are not charged twice
+		sections() // render outside document, or the CPU time would be counted twice
 		return document()
 	}}
 }

@@ -12,18 +12,18 @@ import (
 )
 
 const (
-	shownRows   = 8  // of a table, before it folds
-	shownEvents = 4  // of a list of events or incidents
-	namedNodes  = 12 // larger sites show their nodes as squares
+	shownRows   = 8  // table rows shown before the rest are collapsed
+	shownEvents = 4  // events or incidents shown before the rest are collapsed
+	namedNodes  = 12 // sites with more nodes show squares instead of names
 	wallSites   = 4
 )
 
-// view arranges an Overview for the templates. It is immutable.
+// view wraps an Overview for use in templates. It is immutable.
 type view struct {
 	control.Overview
 	// Main holds the probed sites, or all sites if none is probed. Unprobed holds the rest.
 	Main, Unprobed []site
-	// Tone is the colour of traffic that has moved.
+	// Tone selects the colour for rerouted traffic.
 	Tone control.Level
 }
 
@@ -44,7 +44,7 @@ func newView(o control.Overview) *view {
 	return v
 }
 
-// Clock formats a time, with its date unless it is near.
+// Clock formats t in UTC. It omits the date if t is within 12 hours of v.At.
 func (v *view) Clock(t time.Time) string {
 	if v.At.Sub(t).Abs() < day/2 {
 		return t.UTC().Format("15:04")
@@ -75,10 +75,10 @@ type incident struct {
 	view *view
 }
 
-// Verdict returns the worst incident.
+// Verdict returns the most severe incident.
 func (v *view) Verdict() incident { return incident{v.Incidents[0], v} }
 
-// Others returns the remaining incidents.
+// Others returns all incidents except the most severe.
 func (v *view) Others() folded[incident] {
 	var list []incident
 	for _, in := range v.Incidents[1:] {
@@ -95,7 +95,7 @@ type countdown struct {
 	Percent        int
 }
 
-// Countdown returns nil unless the incident ends by itself.
+// Countdown returns the progress towards the incident's scheduled end, or nil if it has none.
 func (in incident) Countdown() *countdown {
 	v := in.view
 	left, total := in.Until.Sub(v.At), in.Until.Sub(in.Since)
@@ -115,7 +115,7 @@ func (in incident) Countdown() *countdown {
 type site struct {
 	control.SiteView
 	View *view
-	// Squares is unset for folded sites, which bounds the size of the page.
+	// Squares enables one square per node. It is false for collapsed sites, to limit the page size.
 	Squares bool
 }
 
@@ -133,7 +133,8 @@ func stateOf(h control.Health) string {
 	return string(h)
 }
 
-// Bar returns the widths of the site's own and its moved load, in percent.
+// Bar returns the widths of the load bar's segments, in percent: the site's normal traffic, and
+// traffic rerouted to it.
 func (s site) Bar() (bar struct{ Own, Moved int }) {
 	whole, moved := max(s.Rate, float64(s.Capacity)), min(s.Moved, s.Rate)
 	bar.Own, bar.Moved = int(share(s.Rate-moved, whole)+0.5), int(share(moved, whole)+0.5)
@@ -163,10 +164,11 @@ func (s site) Command() string {
 	return cmp.Or(strings.Join(commands, "; "), s.View.CLI.Command(args...))
 }
 
-// zone returns the zone that distinguishes the site from others with its label, if any.
+// zone returns the zone suffix of the site's ID, which disambiguates sites with the same label. It
+// may be empty.
 func (s site) zone() string { return strings.TrimPrefix(strings.TrimPrefix(s.ID, s.Label), ".") }
 
-// problem describes nodes that are out for the same reason.
+// problem groups nodes that are out of service for the same reason.
 type problem struct {
 	Health             control.Health
 	Nodes, Reason, Age string
@@ -195,7 +197,7 @@ func (s site) Problems() folded[problem] {
 	return fold(list, shownEvents)
 }
 
-// nameRow is one name, or a group of names whose cells are equal.
+// nameRow is a row in the table of steered names. Names with identical values may share a row.
 type nameRow struct {
 	control.NameView
 	View  *view

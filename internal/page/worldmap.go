@@ -15,8 +15,8 @@ const (
 	pinRadius                = 15
 )
 
-// Project returns the position of a latitude and longitude on the map. The map is cut at the Bering
-// Strait and omits Antarctica. Run make land after changing it.
+// Project converts latitude and longitude to map coordinates. The map is split at the Bering Strait
+// and omits Antarctica. Run "make land" after changing the projection.
 func Project(at [2]float64) image.Point {
 	lat, lon := max(-56, min(84, at[0])), math.Mod(at[1]+169+360, 360)-180
 	x := mapWidth/2 - 20 + 3.1*lon*(1-0.36*lat*lat/(90*90))
@@ -40,7 +40,7 @@ type arc struct {
 type pin struct {
 	image.Point
 	Name, Note, Class string
-	Plate             image.Rectangle // empty if there is no room for the label
+	Plate             image.Rectangle // the label's bounding box; empty if the label does not fit
 }
 
 func (p pin) Icon() string      { return iconOf(p.Class) }
@@ -55,7 +55,7 @@ func newArc(from, to image.Point, class string, width int) arc {
 	return arc{from, fmt.Sprintf("M%d %dQ%d %d %d %d", from.X, from.Y, via.X, via.Y, to.X, to.Y), class, width}
 }
 
-// Map draws the sites and the answers of the last minute.
+// Map draws the sites and the traffic steered to them in the last minute.
 func (v *view) Map() *worldMap {
 	m := &worldMap{}
 	var total, busiest float64
@@ -74,7 +74,7 @@ func (v *view) Map() *worldMap {
 			p.Note = percent(math.Round(share(s.Rate, total)))
 		}
 		m.Pins = append(m.Pins, p)
-		if !s.Troubled() || s.Rate > 0 { // older lines would suggest that a lost site still gets clients
+		if !s.Troubled() || s.Rate > 0 { // stale arcs would suggest that a failed site still gets traffic
 			places[s.ID] = p.Point
 		}
 	}
@@ -96,8 +96,8 @@ func (v *view) Map() *worldMap {
 	return m
 }
 
-// placeLabels puts each label on a free side of its pin. Earlier pins have priority, and end up
-// last so that they are drawn on top.
+// placeLabels positions each label next to its pin, avoiding overlaps. Earlier pins have priority.
+// It then reverses the list so that those pins are drawn on top.
 func (m *worldMap) placeLabels() {
 	var taken []image.Rectangle
 	for _, p := range m.Pins {
@@ -109,7 +109,7 @@ func (m *worldMap) placeLabels() {
 		centre := min(max(-w/2, -p.X), mapWidth-p.X-w)
 		above, below := image.Pt(centre, -gap-h), image.Pt(centre, gap)
 		sides := []image.Point{below, above, image.Pt(gap, -h/2), image.Pt(-gap-w, -h/2)}
-		if p.Y < mapHeight/4 { // few lines arrive from the far north
+		if p.Y < mapHeight/4 { // in the far north, a label above the pin hides fewer arcs
 			sides[0], sides[1] = above, below
 		}
 		for _, side := range sides {

@@ -27,7 +27,7 @@ const inspect = `axe.run({resultTypes: ["violations"], preload: false}).then(res
 	...result.violations.map(v => v.id + ": " + v.nodes[0].html + ": " + v.nodes[0].failureSummary),
 	...document.documentElement.scrollWidth > innerWidth ? ["the page scrolls sideways"] : [],
 	...[...document.querySelectorAll(".wall, .board")].filter(e => e.scrollHeight > e.clientHeight + 1).map(() => "the wall does not fit"),
-	...document.body.innerHTML.match(/this is a bug.{200}|ZgotmplZ|NaN/) ?? [],
+	...document.body.innerHTML.match(/cannot render this section.{200}|ZgotmplZ|NaN/) ?? [],
 ])`
 
 type screen struct {

@@ -57,7 +57,7 @@ spy._check TXT "v=check1; type=http; port=%d; host=localhost.; path=/api/v1/stat
 		ended = c.watch()
 		c.reload("page-allow: " + list)
 		ended()
-		c.expect("", http.StatusForbidden, "127.0.0.1 .* page-allow:")
+		c.expect("", http.StatusForbidden, `127.0.0.1 .* "page-allow"`)
 		c.expect("metrics", http.StatusOK, "geodns_")
 		c.reload("page-allow: [127.0.0.1]")
 	}

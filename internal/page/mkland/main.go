@@ -1,7 +1,7 @@
-// Command mkland owns the conversion of land-110m.json, from the npm package world-atlas, to the
-// status page's outline of the world. Run it with make land.
+// Command mkland owns the generation of the status page's world map from land-110m.json (npm
+// package world-atlas). Run it with "make land".
 //
-// Invariant: the outline uses the same projection as the sites.
+// Invariant: the outline uses the same projection as the site markers.
 package main
 
 import (
@@ -70,7 +70,8 @@ func (t *topology) places(ring []int) (all [][2]float64) {
 	return all
 }
 
-// outline returns a ring as an SVG path. It omits Antarctica and islands across the map's edge.
+// outline converts a polygon ring to an SVG path. It omits Antarctica and islands that cross the
+// edge of the map.
 func outline(places [][2]float64) string {
 	last := page.Project(places[0])
 	path := fmt.Sprintf("M%d %dl0 0", last.X, last.Y)
