@@ -51,7 +51,7 @@ func TestExportToForeignFile(t *testing.T) {
 	if err := os.Chown(path, owner, owner); err != nil {
 		t.Skip("only root can create a file of another user")
 	}
-	for mode, want := range map[os.FileMode]string{0o777: "belongs to 1234:1234", 0o755: "write access to " + dir} {
+	for mode, want := range map[os.FileMode]string{0o777: "is owned by 1234:1234", 0o755: "write access to " + dir} {
 		if err := os.Chmod(dir, mode); err != nil {
 			t.Fatal(err)
 		}
