@@ -26,7 +26,7 @@ anchors:
 # want 8:5: anchors[5]: "[192.0.2.1]" is not an IP address; expected something like icmp://192.0.2.1 or icmp://2001:db8::1
 # want 9:5: anchors[6]: "anchor.example" is not an IP address; expected something like icmp://192.0.2.1 or icmp://2001:db8::1
 # want 10:5: anchors[7]: "" is not an IP address; expected something like icmp://192.0.2.1 or icmp://2001:db8::1
-# want 11:5: anchors[8]: "224.0.0.1" is a multicast address, which cannot be used here
+# want 11:5: anchors[8]: "224.0.0.1" is a multicast address; use a unicast address
 # want 12:5: anchors[9]: "fe80::1%eth0" has a scope (%eth0), which is not supported; use an unscoped address
 # want 13:5: anchors[10]: "::ffff:192.0.2.1" is an IPv4 address in IPv6 form; use icmp://192.0.2.1
 # want 14:5: anchors[11]: :: is the unspecified address; use the address of a remote host

@@ -1,3 +1,3 @@
 zones: ../valid/zones
 geo: {networks: networks.csv}
-# want 2:17: geo.networks: testdata/invalid/networks.csv: file not found; specify a CSV file or a geofeed, or leave it empty ("")
+# want 2:17: geo.networks: testdata/invalid/networks.csv: file not found; specify a CSV file or a geofeed, or leave the setting empty ("")

@@ -31,7 +31,7 @@ listen:
 # want 13:5: listen: "[127.0.0.1]:53": brackets are only for IPv6; use 127.0.0.1:53
 # want 14:5: listen: "fe80::1%eth0" has a scope (%eth0), which is not supported; use an unscoped address
 # want 15:5: listen: "::ffff:192.0.2.1" is an IPv4 address in IPv6 form; use 192.0.2.1:53
-# want 16:5: listen: "224.0.0.251" is a multicast address, which cannot be used here
+# want 16:5: listen: "224.0.0.251" is a multicast address; use a unicast address
 # want 17:5: listen: is empty; expected IP:PORT, such as 127.0.0.1:53
 # want 18:5: listen: must be IP:PORT, such as "127.0.0.1:53", not the number 53
 # want 19:5: listen: "127.0.0.256" is not an IP address; expected something like 127.0.0.1:53 or [::1]:53

@@ -8,7 +8,7 @@ probe-allow:
   - fe80::1%eth0
   - 10
   - {fd00::/8}
-# want 3:5: probe-allow[0]: "10.0.0.1/8" has host bits set; use 10.0.0.0/8, or the address alone
+# want 3:5: probe-allow[0]: "10.0.0.1/8" has host bits set; use 10.0.0.0/8, or omit the prefix length
 # want 4:5: probe-allow[1]: "inside" is not an address or prefix; expected something like 192.0.2.1, 192.0.2.0/24 or "2001:db8::/32"
 # want 5:5: probe-allow[2]: "" is not an address or prefix; expected something like 192.0.2.1, 192.0.2.0/24 or "2001:db8::/32"
 # want 6:5: probe-allow[3]: "10.0.0.0/33" is not an address or prefix; expected something like 192.0.2.1, 192.0.2.0/24 or "2001:db8::/32"

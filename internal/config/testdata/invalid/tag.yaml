@@ -1,2 +1,2 @@
 workers: !!int "4"
-# want 1:10: tags (!) are not supported; remove the tag, or quote the value
+# want 1:10: YAML tags (!) are not supported; remove the tag, or quote the value

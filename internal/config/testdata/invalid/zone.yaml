@@ -8,8 +8,8 @@ zone:
   example.net: {updates: [{key: farm.}]}
   example.com: {updates: {key: farm.}}
   a.test: {updates: [{key: farm., names: [www.A.test., "*.b", "x.b.test."]}]}
-# want 2:8: store: example.net. accepts dynamic updates, which must be stored; specify a database file
-# want 2:8: store: example.org. accepts dynamic updates, which must be stored; specify a database file
+# want 2:8: store: zone example.net. accepts dynamic updates, which require a store; specify a database file
+# want 2:8: store: zone example.org. accepts dynamic updates, which require a store; specify a database file
 # want 5:25: zone.example.org.serial: "manual" is not a valid value; expected one of auto, strict
 # want 5:41: zone.example.org.zonemd: "yes" is not a valid value; expected one of off, make
 # want 5:56: zone.example.org.updates[0]: "key" is missing; set it to the TSIG key that signs these updates

@@ -1,2 +1,2 @@
 zones: no-such-directory
-# want 1:8: zones: testdata/invalid/no-such-directory: directory not found; create it or specify the directory with the zone files
+# want 1:8: zones: testdata/invalid/no-such-directory: directory not found; create it or specify the directory that contains the zone files
