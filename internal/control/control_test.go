@@ -216,7 +216,7 @@ func TestMode(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "s")
 	s := start(t, path, handlers(silent()))
 	info, err := os.Lstat(path)
-	if err != nil || info.Mode().Perm() != socketMode {
+	if err != nil || info.Mode().Perm() != 0o660 {
 		t.Errorf("mode %v, %v; want %v", info.Mode(), err, os.FileMode(socketMode))
 	}
 	shutdown(t, s)

@@ -81,7 +81,7 @@ func (d *instance) measureTraffic(ctx context.Context) {
 		for _, c := range t.Rcodes {
 			r.Rcodes[c.Label] = c.N
 		}
-		r.Dropped = d.server.Counters()[server.ReceiveDropped]
+		r.Limited, r.Dropped = t.Limited, d.server.Counters()[server.ReceiveDropped]
 		d.meter.Record(r, d.server.Samples)
 		select {
 		case <-ctx.Done():

@@ -15,7 +15,7 @@ import (
 // incidents lists everything that needs attention, worst first.
 func (s *survey) incidents() []control.Incident {
 	list := slices.Concat(s.writers(), s.deadNames(), s.overload(), s.unavailableZones(), s.sitesDown(), s.secondaries(),
-		s.spills(), s.degraded(), s.drill(), s.drains(), s.nodesDown(), s.failbacks(), s.warnings())
+		s.spills(), s.degraded(), s.unprobed(), s.drill(), s.drains(), s.nodesDown(), s.failbacks(), s.warnings())
 	slices.SortStableFunc(list, func(a, b control.Incident) int { return worstFirst(a.Level, b.Level) })
 	// Isolation comes first, because it puts every probe result in doubt.
 	for i, x := range list {
@@ -64,6 +64,26 @@ func (s *survey) healthy() control.Incident {
 	return x
 }
 
+// unprobed reports a forgotten probe-allow: checks that don't run at all, or run for only some of a
+// name's nodes.
+func (s *survey) unprobed() []control.Incident {
+	nodes := where(s.nodes, func(n *node) bool { return n.refused })
+	if slices.ContainsFunc(s.nodes, func(n *node) bool { return n.probed }) {
+		nodes = where(nodes, func(n *node) bool { return slices.ContainsFunc(n.names, func(of *name) bool { return of.probed }) })
+	}
+	if len(nodes) == 0 {
+		return nil
+	}
+	return []control.Incident{{
+		Kind: "unprobed", Level: control.LevelWarning, Headline: clause(nodes, "is", "are") + " not being probed.",
+		Advice: []control.Advice{
+			users("Unknown.", "A failure there would go unnoticed."),
+			done("It treats unprobed nodes as up.", "Private and local addresses are probed only with permission."),
+			todo("Add the addresses to probe-allow.", "It is a list in geodns.yaml. Then run:", s.CLI.Command("reload")),
+		},
+	}}
+}
+
 // failures summarises nodes that are down: when the last one failed, when the last cached answer
 // with one of them expires, and why they failed.
 func failures(nodes []*node) (since, cached time.Time, why string) {
@@ -106,7 +126,7 @@ func (s *survey) deadNames() []control.Incident {
 	x.Since, _, x.Detail = failures(failed)
 	affected := users("Yes.", "Unless the health check is wrong, users get errors.")
 	did := done("It has nowhere to send them.", "It still returns nodes that are down, in case some of them work.")
-	fix := todo("Bring back a node.", "One is enough: "+n.Name+" uses "+join(n.failed)+".", s.CLI.Command("status"))
+	fix := todo("Bring back a node.", "One is enough: "+n.Name+" uses "+join(n.failed)+".")
 	switch n.census.Stage {
 	case steer.LastResort:
 		affected.Long, did = "They get the last resort instead of your nodes.", done("Switched to the last resort.", "It is set by empty= in the policy.")
@@ -123,6 +143,12 @@ func (s *survey) deadNames() []control.Incident {
 		fix = todo("Switch to a live target:", "", s.CLI.CommandOn("failback", n.Name))
 	case n.Records.Drained > 0:
 		fix.Short, fix.Long = "Cancel a drain, or bring back a node.", clause(where(n.nodes, func(x *node) bool { return x.drained }), "is", "are")+" drained."
+		for _, d := range s.ordered {
+			if d.Active && !d.Primary && slices.ContainsFunc(n.nodes, func(x *node) bool { return x.failure == nil && x.coveredBy(&d) }) {
+				fix = todo("Cancel a drain, if that is safe.", s.displayName(d.Name, d.Zone)+" is drained, but not down:", s.command("undrain", d.Name, d.Zone))
+				break
+			}
+		}
 	case len(n.failed) == 0:
 		fix.Short, fix.Long = "Check the policy and its probes.", ""
 	}
@@ -142,13 +168,16 @@ func (s *survey) impact(nodes []*node, blind []*name, cached time.Time) (a contr
 	if len(blind) > 0 {
 		return users("Possibly.", clause(blind, "has", "have")+" no health check and can still send users there."), true
 	}
+	unsure := namesOf(nodes, func(n *node) []*name { return where(n.names, func(of *name) bool { return of.refused }) })
 	switch {
+	case len(unsure) > 0:
+		return users("Unknown.", clause(unsure, "now relies", "now rely")+" on nodes that are not probed."), false
 	case cached.After(s.Now):
 		return users("Some, until "+s.clock(cached)+".", "Resolvers may still have the old addresses cached. New answers are good."), false
 	case cached.IsZero():
 		return users("No.", "No recent answer pointed there."), false
 	}
-	return users("Not since "+s.clock(cached)+".", "By then, the old answers had expired."), false
+	return users("Not any more.", "The last old answers expired at "+s.clock(cached)+"."), false
 }
 
 func (s *survey) sitesDown() (list []control.Incident) {
@@ -164,12 +193,12 @@ func (s *survey) sitesDown() (list []control.Incident) {
 		if len(at.movedTo) > 0 {
 			did = done("Moved its traffic to "+join(at.movedTo)+".", loads(at.movedTo))
 		}
-		fix := todo("Repair the site. DNS needs no action.", "To keep it out of service until you are done, drain it:", s.drainCommands(at)...)
+		fix := todo("Repair the site.", "It returns by itself. To keep it out until you are done, drain it:", s.drainCommands(at)...)
 		switch {
 		case ongoing:
-			x.Level, fix = control.LevelCritical, todo("Repair or drain the site.", "A drain also moves names without a health check:", fix.Commands...)
+			x.Level, fix = control.LevelCritical, todo("Repair or drain the site.", "Draining also moves the traffic of names that have no health check:", fix.Commands...)
 			if len(namesOf(nodes, (*node).deadNames)) > 0 {
-				did.Short, fix = "Moved the names that have other live nodes.", todo("Bring back a node.", "")
+				did.Short, fix = "It cannot move names without other live nodes.", todo("Bring back a node.", "")
 			}
 		case cached.After(s.Now):
 			x.Level, x.Until = control.LevelCritical, cached

@@ -40,7 +40,8 @@ const (
 type Reading struct {
 	At      time.Time
 	Queries uint64
-	Dropped uint64 // by the kernel, and not included in Queries
+	Dropped uint64 // queries dropped by the kernel; not counted in Queries
+	Limited uint64 // responses over the rate limit
 	Rcodes  map[string]uint64
 	// Durations is a latency histogram. Bounds holds the upper bound of each bucket but the last,
 	// in seconds.
@@ -53,6 +54,7 @@ type interval struct {
 	from, to  time.Time
 	queries   float64
 	dropped   float64
+	limited   float64
 	rcodes    map[string]float64
 	durations map[int]float64
 	sites     map[siteKey]answers
@@ -86,7 +88,7 @@ func (m *Meter) Record(r Reading, samples iter.Seq2[steer.Sample, int]) {
 	}
 	x := newInterval()
 	x.from, x.to, x.queries = before.At, r.At, float64(r.Queries-before.Queries)
-	x.dropped = float64(r.Dropped - before.Dropped)
+	x.dropped, x.limited = float64(r.Dropped-before.Dropped), float64(r.Limited-before.Limited)
 	for code, n := range r.Rcodes {
 		if n > before.Rcodes[code] {
 			x.rcodes[code] = float64(n - before.Rcodes[code])
@@ -144,7 +146,7 @@ func extend(series []*interval, x *interval, step time.Duration) []*interval {
 // add extends x by the interval that follows it.
 func (x *interval) add(next *interval) {
 	x.from, x.to, x.queries = cmp.Or(x.from, next.from), next.to, x.queries+next.queries
-	x.dropped += next.dropped
+	x.dropped, x.limited = x.dropped+next.dropped, x.limited+next.limited
 	for code, n := range next.rcodes {
 		x.rcodes[code] += n
 	}

@@ -123,8 +123,14 @@ func scenes(t *testing.T) []scene {
 		{name: "site down, name without a check", records: blind, down: "10.0.1.", after: time.Hour},
 		{name: "site down, another site has its label", down: "10.0.1.", after: time.Hour, edit: other("10.0.", "10.9.")},
 		{name: "site down, a node has its label", down: "10.0.1.", after: time.Hour, edit: other("10.0.", "10.9.", "lon._site", "x._site", "web1", "lon")},
-		{name: "site down, hostile label", down: "10.9.1.", after: time.Hour, edit: other("10.0.", "10.9.", "lon._site", "--reason._site")},
-		{name: "hostile name", down: "10.9.", after: time.Hour, edit: other("10.0.", "10.9.", "www", "a`id`")},
+		{name: "site down, hostile label", records: "--reason._site TXT \"v=site1; net=10.0.1.2/32\"\n", down: "10.0.1.2", after: time.Hour},
+		{name: "hostile name", records: strings.ReplaceAll(shop, "shop", "a`id`"), down: "10.0.1.1", after: time.Hour},
+		{name: "drained, and the other site fails", drained: "lon", down: "10.0.2.", after: time.Hour},
+		{name: "site down, the other is not probed", down: "10.0.1.", after: time.Hour, edit: func(in *Input) {
+			in.World.Verdicts = health.NewVerdicts([]health.State{health.Down, health.Down, health.Unknown, health.Unknown}, nil)
+			down := in.Target(0)
+			in.Target = func(slot uint32) control.Target { return []control.Target{down, {Refused: "private"}}[slot/2] }
+		}},
 		{name: "drain begins", drained: "lon", after: time.Minute},
 		{name: "drained and switched off", drained: "lon", down: "10.0.1.", after: time.Hour},
 		{name: "drained with a name's only node", records: shop, drained: "lon", after: time.Hour},

@@ -58,7 +58,7 @@ func (s *survey) drains() (list []control.Incident) {
 	for _, d := range first(where(s.ordered, func(d control.Drain) bool { return d.Active }), maxIncidents) {
 		x := control.Incident{
 			Kind: "drain", Level: control.LevelPlanned, Since: d.From, Until: d.Until,
-			Headline: s.displayName(d.Name, d.Zone) + " is drained" + s.until(&d) + ".", Detail: because("By command", d.Reason) + ".",
+			Headline: s.displayName(d.Name, d.Zone) + " is drained" + s.until(&d) + ".", Detail: "Reason: " + cmp.Or(d.Reason, "none given") + ".",
 		}
 		if d.Unmatched {
 			x.Level, x.Headline = control.LevelWarning, "The drain of "+d.Name+" has no effect."
@@ -74,7 +74,11 @@ func (s *survey) drains() (list []control.Incident) {
 func (s *survey) adviseOnDrain(x *control.Incident, d *control.Drain) {
 	nodes := where(s.nodes, func(n *node) bool { return n.coveredBy(d) })
 	var cached time.Time // when the last answer with a node that is also down expires
-	for _, n := range where(nodes, func(n *node) bool { return n.failure != nil }) {
+	failed := where(nodes, func(n *node) bool { return n.failure != nil })
+	if len(failed) > 0 {
+		x.Headline += " " + clause(failed, "is", "are") + " also down."
+	}
+	for _, n := range failed {
 		left := slices.MinFunc([]time.Time{d.From, n.failure.Since}, time.Time.Compare)
 		for _, of := range n.names {
 			cached = later(cached, left.Add(of.maxTTL))
@@ -84,7 +88,7 @@ func (s *survey) adviseOnDrain(x *control.Incident, d *control.Drain) {
 	if dead := namesOf(nodes, (*node).deadNames); len(dead) > 0 {
 		affected = users("Yes.", clause(dead, "has", "have")+" no other live node.")
 	} else if cached.After(s.Now) {
-		x.Level, x.Headline = control.LevelWarning, x.Headline+" Some users may still get errors."
+		x.Level = control.LevelWarning
 		affected = users("Some, until "+s.clock(cached)+".", "Drained nodes are down, and resolvers may still have their addresses cached.")
 	} else if at := s.siteNamed(d.Name, d.Zone); at != nil && len(at.movedTo) > 0 {
 		affected.Long = strings.TrimSpace("They are served from " + join(at.movedTo) + ". " + loads(at.movedTo))
@@ -193,8 +197,9 @@ func (s *survey) next() (list []control.Event) {
 			if x.down() {
 				subject = x.Name
 			}
-			_, cached, _ := failures(nodes)
-			add(cached, "Old answers", "with "+subject+" expire")
+			if _, cached, _ := failures(nodes); len(namesOf(nodes, (*node).deadNames)) == 0 {
+				add(cached, "Old answers", "with "+subject+" expire")
+			}
 			list = append(list, control.Event{When: "once up", Subject: subject, Text: "will be live after " + plain.Count(nodes[0].failure.Rise, "good probe")})
 		}
 	}

@@ -37,7 +37,14 @@ func (s *survey) isolation() []control.Incident {
 
 func (s *survey) overload() []control.Incident {
 	x := s.Meter.recent()
-	if x.dropped <= max(100, x.queries/100) {
+	switch many := max(100, x.queries/100); {
+	case x.dropped > many:
+	case x.limited > many:
+		return []control.Incident{{
+			Kind: "rate-limited", Level: control.LevelNotice, Headline: "Some clients exceed the rate limit.",
+			Detail: fmt.Sprintf("%.0f responses per second are over the limit. The log names a source; if it is legitimate, add it to rrl.exempt.", x.rate(x.limited)),
+		}}
+	default:
 		return nil
 	}
 	return []control.Incident{{
@@ -139,7 +146,7 @@ func (s *survey) secondaries() (list []control.Incident) {
 				Kind: "secondary", Level: control.LevelWarning, Since: since, Headline: "The secondary " + p.Address + " " + text + ".", Detail: p.Error,
 				Advice: []control.Advice{
 					users("Some may be.", "Resolvers that ask it may get other answers than here, or none."),
-					done("It keeps checking.", "A secondary must fetch changes and drains itself."),
+					done("It keeps checking.", "A primary can announce changes, but cannot force a transfer."),
 					todo("Read that server's log.", "Check its network, its TSIG key and transfer.allow here. For details:", s.CLI.Command("status", "--peers")),
 				},
 			})

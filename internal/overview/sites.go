@@ -70,7 +70,7 @@ func (s *survey) judgeNode(n *node) {
 		n.Health = control.HealthUnknown
 	case n.probed:
 		n.Health, n.Reason = control.HealthUp, ""
-	case n.Reason != "":
+	case n.refused:
 		n.Health, n.Reason = control.HealthUnprobed, "not probed: its address is not in probe-allow"
 	default:
 		n.Health, n.Reason = control.HealthUnprobed, "no health check"

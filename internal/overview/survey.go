@@ -71,6 +71,7 @@ type node struct {
 	// failure is the probe target that failed last, or nil if the node isn't down.
 	failure         *control.Target
 	probed, unknown bool
+	refused         bool // it has a check, but probing it is not allowed
 	drained         bool // for at least one name
 	// serving lists the names for which the node is neither down nor drained.
 	serving []*name
@@ -90,7 +91,9 @@ type name struct {
 	rule   *steer.Rule
 	maxTTL time.Duration
 	nodes  []*node
-	failed []*node // the nodes that fail this name's checks
+	// probed and refused are set if that is true of any of its nodes.
+	probed, refused bool
+	failed          []*node // the nodes that fail this name's checks
 }
 
 func (n *name) String() string { return n.Name }
@@ -101,7 +104,7 @@ func (n *name) dead() bool {
 	if c.Writer && c.Stage == steer.AsIfUndrained {
 		return false // a drained writer serves until another takes over
 	}
-	if c.Writer && c.Stage == steer.AsIfLive && !slices.ContainsFunc(n.nodes, func(x *node) bool { return x.probed }) {
+	if c.Writer && c.Stage == steer.AsIfLive && !n.probed {
 		return false // without probes the writer is unknown, not down
 	}
 	return c.Stage > steer.BelowFloor && c.Stage != steer.OtherFamily
@@ -143,9 +146,8 @@ func newSurvey(in *Input) *survey {
 	for _, x := range s.sites {
 		s.nodes = append(s.nodes, x.nodes...)
 	}
-	probed := func(n *name) bool { return len(n.nodes) > 0 && n.nodes[0].probed }
 	slices.SortFunc(s.names, func(a, b *name) int {
-		return cmp.Or(worstFirst(a.Level, b.Level), trueFirst(probed(a), probed(b)), cmp.Compare(a.Name, b.Name), cmp.Compare(a.Type, b.Type))
+		return cmp.Or(worstFirst(a.Level, b.Level), trueFirst(a.probed, b.probed), cmp.Compare(a.Name, b.Name), cmp.Compare(a.Type, b.Type))
 	})
 	for _, n := range first(s.names, maxNames) {
 		s.route(n)
@@ -258,7 +260,7 @@ func (s *survey) addUse(of *name, n *node, u *steer.Use) {
 		switch {
 		case t == nil:
 		case t.Refused != "":
-			n.Reason = t.Refused
+			n.refused, of.refused = true, true
 			continue
 		case t.Verdict == "down" && u.Down:
 			n.fail(of, t, u.Drained)
@@ -267,7 +269,7 @@ func (s *survey) addUse(of *name, n *node, u *steer.Use) {
 		case t.Held, t.Joining, t.Verdict == "unknown":
 			n.unknown, n.Reason = true, cmp.Or(t.Reason, "no probe result yet")
 		}
-		n.probed = true
+		n.probed, of.probed = true, true
 	}
 }
 

@@ -188,8 +188,8 @@ func (d *diagram) label(l *lane, v *view, zone string) {
 		if zone = k.Zone; strings.Contains(k.By, "=") {
 			notes = append(notes, k.By)
 		}
-		if k.Km != nil {
-			notes = append(notes, number(int(*k.Km+0.5))+"\u00a0km")
+		if k.RouteKm != nil {
+			notes = append(notes, "route ≈\u00a0"+number(int(*k.RouteKm/10+0.5)*10)+"\u00a0km")
 		}
 	}
 	for _, sites := range [][]site{v.Main, v.Unprobed} {

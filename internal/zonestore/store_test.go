@@ -139,7 +139,7 @@ func TestRestart(t *testing.T) {
 	if err != nil || len(names) != 2 { // the second file is the serials file
 		t.Errorf("there are %v, %v", names, err)
 	}
-	if info, err := os.Stat(path); err != nil || info.Mode().Perm() != fileMode {
+	if info, err := os.Stat(path); err != nil || info.Mode().Perm() != 0o600 {
 		t.Errorf("the file is %v, %v", info, err)
 	}
 }
