@@ -234,7 +234,7 @@ func (s *survey) nodesDown() []control.Incident {
 	}
 	affected, ongoing := s.impact(nodes, namesOf(nodes, (*node).uncheckedNames), cached)
 	did := done("Stopped sending users there.", "The remaining nodes take the traffic.")
-	fix := todo("Repair "+join(nodes)+".", "DNS needs no action: a node is live again once it passes its health check.")
+	fix := todo("Repair "+join(nodes)+".", "A node is live again once it passes its health check.")
 	if i := slices.IndexFunc(nodes, func(n *node) bool { return len(n.site.movedTo) > 0 }); i >= 0 {
 		at := nodes[i].site
 		x.Level, did.Long = control.LevelWarning, fmt.Sprintf("Some traffic of %s now goes to %s. %s", at, join(at.movedTo), loads(at.movedTo))

@@ -131,6 +131,8 @@ func (s *survey) canSwitchOff(d *control.Drain, nodes []*node) (short, long stri
 	switch lagging := where(s.Peers.Peers, func(p control.Peer) bool { return p.InSync < p.Zones || !p.Silent.IsZero() }); {
 	case len(using) > 0:
 		return "No.", clause(using, "still points", "still point") + " to it."
+	case len(namesOf(nodes, (*node).deadNames)) > 0:
+		return "No.", "It may be needed to end the outage."
 	case local:
 		return "No.", "This drain applies only to this name server."
 	case slices.ContainsFunc(s.names, func(n *name) bool { return n.census.Stage == steer.LastResort }):

@@ -12,8 +12,8 @@ import (
 const (
 	// refresh is the minimum time for which a value is cached.
 	refresh = 500 * time.Millisecond
-	// burst limits how long unused CPU budget can accumulate.
-	burst = 30 * time.Second
+	// burst is the CPU time that an unused budget accumulates.
+	burst = time.Second
 )
 
 // budget limits CPU use to a percentage of one core. It measures CPU time rather than wall time, so
@@ -49,8 +49,8 @@ func charged[T any](b *budget, work func() T) T {
 
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if time.Since(b.paid) > burst {
-		b.paid = time.Now().Add(-burst)
+	if saved := time.Duration(float64(burst) * 100 / b.percent); time.Since(b.paid) > saved {
+		b.paid = time.Now().Add(-saved)
 	}
 	b.paid = b.paid.Add(time.Duration(float64(cost) * 100 / b.percent))
 	return value

@@ -95,7 +95,7 @@ func TestExplain(t *testing.T) {
 	c := newCluster(t, 2, policies)
 	c.geodns("drain", "tyo")
 	for query, want := range map[string]string{
-		"www.example.org":                      `gets London, the nearest site\..* New York nyc, 5,5\d\d.km 2 no 2 of 2 no: London comes first`,
+		"www.example.org":                      `gets London, the nearest site\..* New York nyc, route ≈.[5-7],\d\d0.km 2 no 2 of 2 no: London comes first`,
 		"www.example.org&client=198.18.1.0/24": "because Tokyo is drained.*--ecs 198.18.1.0/24",
 		"www.example.org&client=10.0.0.1":      "gets London and New York, because its location is unknown",
 		"www.example.org&example=200.160.0.1":  "gets New York.* is in BR",
