@@ -73,6 +73,7 @@ func (d *instance) load(o loadOptions) (results []zonedir.Result, err error) {
 		d.catalogsChanged()
 	}
 	d.cacheBroken(results)
+	d.noteIneffective(results)
 	d.noteHeld()
 	d.log.With("event", "zone-files-read").Info("zone files read", summary(results)...)
 	if records >= manyRecords && !d.serving.Load() {

@@ -80,7 +80,8 @@ type instance struct {
 	broken      atomic.Pointer[[]control.Zone] // cached list of broken zone files
 	removed     removals
 	merges      sync.Map // merge warnings (zonefile.Finding), by mergeKey
-	stale       string   // the stale git lock that was last logged
+	ineffective ineffectiveSteering
+	stale       string // the stale git lock that was last logged
 	counted     recordCounts
 	history     history // reload outcomes
 	sync        replicationState
@@ -264,6 +265,7 @@ func (d *instance) configure() (*config.Config, error) {
 
 func (d *instance) loadInitialZones() error {
 	d.restore()
+	d.restoreIneffective()
 	copies := d.expectZones()
 	if _, err := d.load(loadOptions{ScanOptions: zonedir.ScanOptions{All: true}}); err != nil {
 		return err

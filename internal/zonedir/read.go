@@ -12,6 +12,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 	"golang.org/x/sys/unix"
 
+	"geodns/internal/steer"
 	"geodns/internal/steer/positions"
 	"geodns/internal/wire"
 	"geodns/internal/zone"
@@ -185,10 +186,14 @@ func (a *attempt) compile(f io.Reader, origin []byte, size int64) {
 	b.Reset(int(names))
 	options := zonefile.Options{File: r.File, Origin: origin, Open: a.include, MaxSize: a.MaxSize, Strings: r.Places.Strings()}
 	broken := false
+	steering := false // whether the last record was a steering record
 	var soa zonefile.Pos
 	report := func(found zonefile.Finding) {
 		broken = broken || found.Severity == zonefile.Error
 		r.Findings = append(r.Findings, found)
+		if found.Rule == steer.RuleMisplaced || found.Rule == zonefile.RuleCut && steering {
+			r.Ineffective = append(r.Ineffective, found)
+		}
 	}
 	stats, err := zonefile.Parse(f, options, func(rr *wire.RR, pos zonefile.Pos) error {
 		if a.ended.Load() {
@@ -200,7 +205,9 @@ func (a *attempt) compile(f io.Reader, origin []byte, size int64) {
 		if p := b.Add(rr); p != nil {
 			report(finding(pos, p))
 		}
-		return r.Places.Note(rr, pos)
+		err := r.Places.Note(rr, pos)
+		steering = rr.Type == wire.TypeTXT && r.Places.Knows(rr.Owner)
+		return err
 	}, report)
 	r.Stats = stats
 	if err != nil {

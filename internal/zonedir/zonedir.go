@@ -138,6 +138,8 @@ type Result struct {
 	// positions of those records.
 	Steering *steer.Program
 	Places   *positions.Places
+	// Ineffective repeats the warnings about truncated or misnamed steering records.
+	Ineffective []zonefile.Finding
 	// Source is a hash of the file and its includes. It is stable across processes.
 	Source uint64
 	// Replaces is the number of served records that the file would replace. Accept may set it, so

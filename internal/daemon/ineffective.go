@@ -1,0 +1,114 @@
+package daemon
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"sync/atomic"
+
+	"geodns/internal/wire"
+	"geodns/internal/zonedir"
+	"geodns/internal/zonestore"
+)
+
+const (
+	kindIneffective = "ineffective"
+	maxIneffective  = 1024 // bytes in a warning; the store refuses longer values
+)
+
+// ineffectiveSteering tracks the served zone files that have truncated or misnamed steering
+// records. The warnings that status shows are also stored, because a restart may serve the stored
+// version of a file that has since become unreadable.
+type ineffectiveSteering struct {
+	byZone map[string]string // warnings by zone name; guarded by d.reloading
+	stored []zonestore.Key   // guarded by d.reloading
+	shown  atomic.Pointer[[]zonestore.State]
+}
+
+// restoreIneffective loads the previous run's warnings, before any file is read.
+func (d *instance) restoreIneffective() {
+	x := &d.ineffective
+	x.byZone = map[string]string{}
+	if d.store == nil {
+		return
+	}
+	states, _ := d.store.States() // any error was reported when drains were loaded
+	states = slices.DeleteFunc(states, func(s zonestore.State) bool { return s.Kind != kindIneffective })
+	for _, s := range states {
+		x.byZone[s.Zone] = s.Value
+		x.stored = append(x.stored, s.Key)
+	}
+	x.shown.Store(&states)
+}
+
+// noteIneffective updates the warnings after a scan. A refused file changes nothing, because the
+// previous version is still served.
+func (d *instance) noteIneffective(results []zonedir.Result) {
+	x, changed := &d.ineffective, false
+	if x.byZone == nil {
+		return // reading files without a server
+	}
+	for i := range results {
+		r := &results[i]
+		if r.Broken() {
+			continue
+		}
+		name, text := wire.NameString(r.Apex), ineffectiveText(r)
+		changed = changed || x.byZone[name] != text
+		if x.byZone[name] = text; text == "" {
+			delete(x.byZone, name)
+		}
+	}
+	if changed {
+		d.publishIneffective()
+	}
+}
+
+// ineffectiveText returns the warning for a file, or "".
+func ineffectiveText(r *zonedir.Result) string {
+	if len(r.Ineffective) == 0 {
+		return ""
+	}
+	f := r.Ineffective[0]
+	text := fmt.Sprintf("%s: steering does not work as written: %s; %s", f.Pos, f.Message, f.Remedy)
+	if more := len(r.Ineffective) - 1; more > 0 {
+		text += fmt.Sprintf("; run geodns check to see %d more", more)
+	}
+	return text[:min(len(text), maxIneffective)]
+}
+
+// publishIneffective shows and stores the first maxReasons warnings.
+func (d *instance) publishIneffective() {
+	x := &d.ineffective
+	var shown []zonestore.State
+	var keys []zonestore.Key
+	names := slices.Sorted(maps.Keys(x.byZone))
+	for _, name := range names[:min(len(names), maxReasons)] {
+		key := zonestore.Key{Zone: name, Subject: "file", Name: "steering", Kind: kindIneffective}
+		shown, keys = append(shown, zonestore.State{Key: key, Value: x.byZone[name]}), append(keys, key)
+	}
+	x.shown.Store(&shown)
+	if d.store == nil {
+		return
+	}
+	if err := d.store.ReplaceStates(shown, x.stored); err != nil {
+		d.storeErrors.Add(1)
+		d.log.Warn("cannot store steering warnings: geodns status may omit them after a restart", "event", "steering-warnings-store-failed", "error", err)
+		return
+	}
+	x.stored = keys
+}
+
+// ineffectiveWarnings lists the warnings for zones that are still served from a file.
+func (d *instance) ineffectiveWarnings() (list []string) {
+	shown := d.ineffective.shown.Load()
+	if shown == nil {
+		return nil
+	}
+	for _, s := range *shown {
+		if apex := []byte(apexOf(s.Zone)); d.holder.Load().Zones.Get(apex) != nil && !d.sync.rules.Load().secondary(apex) {
+			list = append(list, s.Value)
+		}
+	}
+	return list
+}
