@@ -222,5 +222,18 @@ func (r *reader) updates(key string, n ast.Node, zone string) (u Updates, ok boo
 	if len(r.errs) == before && u.Key == "" {
 		r.fail(key, n, "\"key\" is missing; set it to the TSIG key that signs these updates")
 	}
-	return u, len(r.errs) == before
+	if len(r.errs) > before {
+		return u, false
+	}
+	r.warnLiteralStars(key+".names", u.Names)
+	return u, true
+}
+
+// warnLiteralStars warns about granted names with a "*" that is not a wildcard.
+func (r *reader) warnLiteralStars(key string, names []string) {
+	for i, name := range names {
+		if name != "*" && strings.Contains(strings.TrimPrefix(name, "*."), "*") {
+			r.warnKey(item(key, i), "%s matches only names with a literal \"*\"; a wildcard must be the whole first label, as in \"*.farm\", so list each name instead", quote(name))
+		}
+	}
 }

@@ -103,8 +103,12 @@ func (f *configCheck) run(o check.Options) (check.Report, error) {
 	for _, text := range zonedir.IgnoredFileWarnings(cfg.Zones, o.Names) {
 		f.warn(1, 1, text)
 	}
-	served := func(name string) bool {
-		return slices.ContainsFunc(report.Zones, func(z check.Summary) bool { return z.Zone == name })
+	served := func(yield func([]byte) bool) {
+		for i := range report.Zones {
+			if name := report.Zones[i].Zone; name != "" && !yield([]byte(apexOf(name))) {
+				return
+			}
+		}
 	}
 	for _, z := range unservedZones(cfg, served) {
 		line, column := config.ZonePosition(f.config, z.Name)

@@ -63,7 +63,7 @@ zone:
 	if name := r.all.Updates["all."][0].Names[0].Name; string(name) != "\x03www" {
 		t.Errorf("the granted name is %q, want it relative to any zone", name)
 	}
-	if list := unservedZones(cfg, func(string) bool { return false }); len(list) != 3 {
+	if list := unservedZones(cfg, func(func([]byte) bool) {}); len(list) != 3 {
 		t.Errorf("reported as not served: %v", list)
 	}
 }

@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"context"
+	"iter"
 	"log/slog"
 	"slices"
 	"sync"
@@ -34,13 +35,32 @@ const unserved = "no such zone is served, so the entry has no effect; check the 
 
 // unservedZones returns the entries in the "zone" section that have no effect. It returns none if
 // catalogs are consumed, because they may add any zone.
-func unservedZones(cfg *config.Config, served func(name string) bool) (list []config.Zone) {
-	if len(cfg.Catalog.Consume) > 0 {
+func unservedZones(cfg *config.Config, served iter.Seq[[]byte]) (list []config.Zone) {
+	if len(cfg.Catalog.Consume) > 0 || len(cfg.ZoneList) == 0 {
 		return nil
 	}
+	unmatched := map[string]bool{} // by name in wire form
 	for _, z := range cfg.ZoneList {
-		copied := slices.ContainsFunc(cfg.Secondary, func(s config.Secondary) bool { return s.Zone == z.Name })
-		if _, wildcard := z.Wildcard(); !wildcard && !copied && !served(z.Name) {
+		unmatched[apexOf(z.Name)] = true
+	}
+	match := func(apex []byte) {
+		delete(unmatched, string(apex))
+		delete(unmatched, "\x01*\x00") // "*" covers the root zone, too
+		for len(apex) > 1 {
+			apex = apex[1+apex[0]:]
+			delete(unmatched, "\x01*"+string(apex))
+		}
+	}
+	for i := range cfg.Secondary {
+		match([]byte(apexOf(cfg.Secondary[i].Zone)))
+	}
+	for apex := range served {
+		if match(apex); len(unmatched) == 0 {
+			break
+		}
+	}
+	for _, z := range cfg.ZoneList {
+		if unmatched[apexOf(z.Name)] {
 			list = append(list, z)
 		}
 	}
@@ -51,7 +71,14 @@ func unservedZones(cfg *config.Config, served func(name string) bool) (list []co
 // zones.
 func (d *instance) unservedWarnings() (list []string) {
 	cfg, zones := d.config.Load(), d.holder.Load().Zones
-	for _, z := range unservedZones(cfg, func(name string) bool { return zones.Get([]byte(apexOf(name))) != nil }) {
+	served := func(yield func([]byte) bool) {
+		for s := range zones.Each {
+			if !yield(s.Apex()) {
+				return
+			}
+		}
+	}
+	for _, z := range unservedZones(cfg, served) {
 		list = append(list, "zone."+z.Name+": "+unserved)
 	}
 	if text := zonedir.NoZonesHint(cfg.Zones, fileNames(cfg)); text != "" && !hasSecondaries(cfg) {
