@@ -114,6 +114,20 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} dropped queries after a panic; please report this, with the details from its log'
           runbook: runbooks/README.md
+      - alert: GeodnsRateLimited
+        expr: rate(geodns_responses_limited_total[5m]) > 1
+        for: 15m
+        labels: {severity: ticket}
+        annotations:
+          summary: '{{ $labels.instance }} has {{ $value | humanize }} responses per second over the rate limit; find the network in the rate-limited log lines, and add it to rrl.exempt if it is your own proxy or NAT'
+          runbook: floods.md
+      - alert: GeodnsOverloaded
+        expr: rate(geodns_dropped_total{reason="overload"}[5m]) > 1
+        for: 15m
+        labels: {severity: page}
+        annotations:
+          summary: '{{ $labels.instance }} is overloaded and drops {{ $value | humanize }} queries per second; check for a flood or a lack of CPU'
+          runbook: floods.md
       - alert: GeodnsServfail
         expr: rate(geodns_responses_total{rcode="SERVFAIL"}[5m]) > 1
         for: 5m

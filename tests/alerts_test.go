@@ -170,6 +170,8 @@ var sick = []struct {
 	{alert: "GeodnsGone", metric: `up{job="geodns", instance="one"}`, values: "0x3000", minute: 3},
 	{alert: "GeodnsDeaf", metric: `geodns_listeners_running{job="geodns", instance="one"}`, values: "3x3000", minute: 2},
 	{alert: "GeodnsPanics", metric: `geodns_dropped_total{job="geodns", instance="one", reason="panic"}`, values: "0x10 1x3000", minute: 20},
+	{alert: "GeodnsRateLimited", metric: `geodns_responses_limited_total{job="geodns", instance="one"}`, values: "0+600x3000", minute: 21},
+	{alert: "GeodnsOverloaded", metric: `geodns_dropped_total{job="geodns", instance="one", reason="overload"}`, values: "0+600x3000", minute: 21},
 	{alert: "GeodnsServfail", metric: `geodns_responses_total{job="geodns", instance="one", rcode="SERVFAIL"}`, values: "0+600x3000", minute: 11},
 	{alert: "GeodnsZoneBroken", metric: `geodns_zone_failures{job="geodns", instance="one"}`, values: "1x3000", minute: 6},
 	{alert: "GeodnsZoneExpired", metric: `geodns_secondary_zones{job="geodns", instance="one", state="expired"}`, values: "1x3000", minute: 2},
@@ -199,6 +201,11 @@ func TestAlerts(t *testing.T) {
 		all[s.metric] = s.values
 		trial(&b, all, s.minute, append([]string{s.alert}, s.with...))
 	}
+	// A short flood raises no alert.
+	burst := well()
+	burst[`geodns_responses_limited_total{job="geodns", instance="one"}`] = "0x15 90000x3000"
+	burst[`geodns_dropped_total{job="geodns", instance="one", reason="overload"}`] = "0x15 90000x3000"
+	trial(&b, burst, 18, nil)
 	// Cover store failures at startup.
 	late := well()
 	late[`process_start_time_seconds{job="geodns", instance="one"}`] = "0x3000"
