@@ -198,7 +198,11 @@ func serverText(w *page, s *control.Status, now time.Time) {
 	if q.Seconds > 0 {
 		w.printf("queries\t%.1f per second over the last %.0f s\n", q.PerSecond, q.Seconds)
 	}
-	w.printf("total\t%d queries (UDP %d, TCP %d), %d responses, %d dropped\n", q.Total, q.UDP, q.TCP, q.Responses, q.Dropped)
+	queries := "queries"
+	if q.Total == 1 {
+		queries = "query"
+	}
+	w.printf("total\t%d %s (UDP %d, TCP %d), %s, %d dropped\n", q.Total, queries, q.UDP, q.TCP, plain.Count(int(q.Responses), "response"), q.Dropped)
 	w.printf("TCP\t%s open\n", plain.Count(q.TCPConnections, "connection"))
 	if l := s.LastReload; l == nil {
 		w.printf("last reload\tnone\n")

@@ -146,9 +146,9 @@ func alarmText(s *steer.Side) string {
 	}
 	switch {
 	case s.Step != "":
-		return what + ": keeping the last answer"
+		return what + ": queries still get the previous writer; make exactly one node writable"
 	case s.Writers == "":
-		return what + " and no previous writer is known: returning SERVFAIL unless the first failover target might be writable"
+		return what + " and no previous writer is known: queries get SERVFAIL, or the first failover target while its role is unknown; make exactly one node writable"
 	}
-	return what + " and no previous writer is known: returning the first failover target if it is writable, otherwise SERVFAIL"
+	return what + " and no previous writer is known: queries get the first failover target if it is writable, otherwise SERVFAIL; make exactly one node writable"
 }

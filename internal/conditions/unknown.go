@@ -75,7 +75,7 @@ func find(places []Place, zone, name string) (found []Place, err error) {
 // notDrained returns an error that explains why there is no drain to cancel.
 func (n *change) notDrained(zone, name string) error {
 	if theirs := n.foreign(n.clock).Of(zone, name); len(theirs) > 0 {
-		return fmt.Errorf("%s is drained by the primary of %s; cancel that drain there", name, theirs[0].Zone)
+		return fmt.Errorf("%s was drained on the primary name server of zone %s, so this secondary cannot cancel the drain; run geodns undrain %[1]s on the primary", name, theirs[0].Zone)
 	}
 	for _, d := range n.local {
 		if d.Name == name && d.Zone == "" {

@@ -96,7 +96,7 @@ func droppedFinding(r *zonedir.Result, c *publish.Checked) zonefile.Finding {
 	name := wire.NameString(r.Apex)
 	return zonefile.Finding{
 		Pos: zonefile.Pos{File: r.File, Line: 1, Column: 1}, Severity: zonefile.Warning, Rule: ruleDropped,
-		Message: fmt.Sprintf("this version of the file deletes %s (present in serial %d) that came from dynamic updates or the former primary; first record: %s",
+		Message: fmt.Sprintf("loading this file deletes %s added by dynamic updates or a former primary (served in serial %d, but missing from the file), starting with: %s",
 			plain.Count(len(c.Dropped), "record"), c.Before.Serial(), recordLines(c.Dropped, 1)[0]),
 		Remedy: fmt.Sprintf("to keep them, run geodns zone rollback %s %d and geodns zone export --write %[1]s, then commit the file", name, c.Before.Serial()),
 	}

@@ -57,7 +57,8 @@ func (d *instance) noteHeld() {
 	}
 	if err != nil {
 		d.storeErrors.Add(1)
-		d.log.Warn("cannot record missing zone files in the store: a restart may remove their zones", "event", "missing-files-store-failed", "error", err)
+		d.log.Warn("cannot save to the store whether zone files are missing: after a restart, zones without a file may no longer be served", "event", "missing-files-store-failed", "error", err,
+			"remedy", "fix the store error and restore any missing zone files before restarting")
 		return
 	}
 	d.removed.held = held

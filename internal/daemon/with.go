@@ -45,7 +45,7 @@ func (d *instance) withWarnings() (list []string) {
 			list = append(list, fmt.Sprintf("%s uses the removed zone %s (with=): drains are not replicated and steering will fail on new secondaries; restore that zone or remove the with= tag", name, wire.NameString(with[i])))
 		}
 		if i := slices.IndexFunc(rules, (*steer.Rule).Outdated); i >= 0 {
-			list = append(list, fmt.Sprintf("%s is no longer valid, so its last good version stays in use: edits to %s are rejected until the policy is fixed; run geodns check on the primary", rules[i].SteerName, name))
+			list = append(list, fmt.Sprintf("the steering policy %s no longer matches the zone that it takes sites, nodes or checks from (with=): answers follow its last valid version, and edits to %s are rejected until it is fixed; run geodns check on the primary to see the error", rules[i].SteerName, name))
 		}
 	}
 	slices.Sort(list)

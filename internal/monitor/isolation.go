@@ -191,8 +191,8 @@ func (m *Monitor) resolve(now time.Time) {
 	}
 	if since, _ := m.isolation.Since(); fell > 0 && !since.IsZero() && !m.expired {
 		m.expired = true
-		m.o.Log.Warn("this server is still isolated: applying deferred health changes", "event", "isolation-hold-expired",
-			"down", fell, "since", since.UTC().Format(time.RFC3339))
+		m.o.Log.Warn("this server is still cut off from the network and has stopped waiting: marking the nodes that it cannot reach as down, although they may be healthy", "event", "isolation-hold-expired",
+			"down", fell, "since", since.UTC().Format(time.RFC3339), "remedy", "check this server's network")
 	}
 }
 

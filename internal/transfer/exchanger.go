@@ -305,7 +305,7 @@ func (e *Exchanger) checkZoneReferences(x *server.Exchange, req *update.Request)
 	for _, apex := range req.With() {
 		_, sees := x.Session.Sees(apex)
 		if rules := e.o.Zone(apex); !sees && (rules == nil || !rules.Shared) {
-			return fmt.Errorf("with=%s: the key may not read steering records in that zone; to allow the reference, set \"shared: true\" for that zone in geodns.yaml", wire.NameString(apex))
+			return fmt.Errorf("the update uses sites, nodes or checks from another zone (with=%s), but its key has no permission to read them; to let all zones use them, set \"shared: true\" for that zone in geodns.yaml", wire.NameString(apex))
 		}
 	}
 	return nil

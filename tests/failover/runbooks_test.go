@@ -369,6 +369,8 @@ var differing = []struct {
 	{regexp.MustCompile(`\bpid \d+`), "pid N"},
 	{regexp.MustCompile(`\bid: \d+`), "id: N"},
 	{regexp.MustCompile(`\b\d+ of \d+ (successful probes|failures)`), "N $1"},
+	{regexp.MustCompile(`\b1 query\b`), "N queries"},
+	{regexp.MustCompile(`\b1 response\b`), "N responses"},
 	{regexp.MustCompile(`\d+(\.\d+)? (queries|connections?|responses|per second)`), "N $2"},
 	{regexp.MustCompile(`\b(UDP|TCP) \d+`), "$1 N"},
 	{regexp.MustCompile(`\s(now|never)\s`), " SPAN "}, // time of the next probe

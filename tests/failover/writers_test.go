@@ -152,8 +152,8 @@ db._steer TXT "v=steer1; policy=failover; order=one,two; failback=manual; check=
 	two.thaw()
 
 	for _, alarm := range []string{
-		"no node is writable: keeping the last answer",
-		"several nodes are writable: keeping the last answer",
+		"no node is writable: queries still get the previous writer; make exactly one node writable",
+		"several nodes are writable: queries still get the previous writer; make exactly one node writable",
 		"writer alarm cleared: exactly one node is writable again",
 	} {
 		if !strings.Contains(c.server.Log(), alarm) {
@@ -238,7 +238,7 @@ db._steer TXT "v=steer1; policy=failover; order=one,two; failback=manual; check=
 		}
 		return ""
 	})
-	if !strings.Contains(c.server.Log(), "no node is writable: keeping the last answer") {
+	if !strings.Contains(c.server.Log(), "no node is writable: queries still get the previous writer; make exactly one node writable") {
 		t.Error("the log has no alarm")
 	}
 	at = one.readOnly(false)

@@ -114,7 +114,7 @@ func (r *Budget) release(s *share) {
 const firstShare = 1 << 20
 
 // errNoRoom means that a running transfer needs more memory than the Budget has available.
-var errNoRoom = errors.New("transfer memory limit reached")
+var errNoRoom = errors.New("incoming zone transfers reached limits.transfer-memory (one primary can use half of it)")
 
 // reservation is the memory that one transfer holds. A nil reservation is unlimited.
 type reservation struct {
