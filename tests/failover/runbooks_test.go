@@ -290,6 +290,8 @@ func (d *desk) typed(command string) string {
 	cmd.Env = append(os.Environ(), "PATH="+d.dir+"/bin:"+os.Getenv("PATH")+":/usr/sbin", "LC_ALL=C", "TZ=UTC")
 	out, _ := cmd.CombinedOutput() // some commands are expected to fail; their output shows it
 	text := strings.ReplaceAll(string(out), d.dir, "/etc/geodns")
+	host, _ := os.Hostname()
+	text = strings.NewReplacer(d.server.Target.Binary, "geodns", " --socket /etc/geodns/control.sock", "", "network of "+host, "network of ns1").Replace(text)
 	return strings.ReplaceAll(text, fmt.Sprintf("127.0.0.1:%d ", d.server.Port), "")
 }
 
