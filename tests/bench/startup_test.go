@@ -43,11 +43,11 @@ var geodns = server{"geodns", func(b *testing.B, dir, zones string, port int) *e
 }}
 
 var knot = server{"knot", func(b *testing.B, dir, zones string, port int) *exec.Cmd {
-	conf := fmt.Sprintf("server:\n listen: 127.0.0.1@%d\n rundir: %s\ndatabase:\n storage: %s\nlog:\n - target: stderr\n   any: warning\ntemplate:\n - id: default\n   storage: %s\n   file: \"%%s.zone\"\n   zonefile-sync: -1\n   zonefile-load: whole\n   journal-content: none\nzone:\n", port, dir, dir, zones)
+	conf := fmt.Appendf(nil, "server:\n listen: 127.0.0.1@%d\n rundir: %s\ndatabase:\n storage: %s\nlog:\n - target: stderr\n   any: warning\ntemplate:\n - id: default\n   storage: %s\n   file: \"%%s.zone\"\n   zonefile-sync: -1\n   zonefile-load: whole\n   journal-content: none\nzone:\n", port, dir, dir, zones)
 	for _, f := range zoneFiles(b, zones) {
-		conf += " - domain: " + strings.TrimSuffix(f, ".zone") + "\n"
+		conf = fmt.Appendf(conf, " - domain: %s\n", strings.TrimSuffix(f, ".zone"))
 	}
-	write(b, filepath.Join(dir, "knot.conf"), conf)
+	write(b, filepath.Join(dir, "knot.conf"), string(conf))
 	return exec.Command("knotd", "-c", filepath.Join(dir, "knot.conf"))
 }}
 
