@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"strings"
 
+	"geodns/internal/wire"
+
 	"github.com/goccy/go-yaml/ast"
 	"github.com/miekg/dns"
 )
@@ -55,12 +57,10 @@ type Target struct {
 
 // canonicalName returns the form of a domain name used for comparison, and its wire length.
 func canonicalName(s, example string) (name string, octets int, err error) {
-	var wire [256]byte
-	octets, err = dns.PackDomainName(dns.Fqdn(s), wire[:], 0, nil, false)
-	if err == nil && s != "" {
-		if name, _, err = dns.UnpackDomainName(wire[:octets], 0); err == nil {
-			return dns.CanonicalName(name), octets, nil
-		}
+	var packed [256]byte
+	octets, err = dns.PackDomainName(dns.Fqdn(s), packed[:], 0, nil, false)
+	if err == nil && s != "" && wire.NameLen(packed[:octets]) == octets {
+		return strings.ToLower(wire.NameString(packed[:octets])), octets, nil
 	}
 	return "", 0, errors.New(quote(s) + " is not a valid domain name; expected something like " + example)
 }

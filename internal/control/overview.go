@@ -100,7 +100,7 @@ type SiteView struct {
 	At     *[2]float64 `json:"at"`   // latitude and longitude, or null
 	Health Health      `json:"health"`
 	Since  time.Time   `json:"since,omitzero"` // when it went down or was drained
-	// Zones lists up to 20 zones that declare the site, if the label alone is ambiguous.
+	// Zones lists the zones that declare the site, if the label alone is ambiguous.
 	Zones []string `json:"zones,omitempty"`
 	// Nodes is sorted by name. If it is truncated, healthy nodes are omitted first.
 	Nodes    []NodeView `json:"nodes"`

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"sync/atomic"
 
 	"geodns/internal/wire"
@@ -74,7 +75,7 @@ func ineffectiveText(r *zonedir.Result) string {
 	if more := len(r.Ineffective) - 1; more > 0 {
 		text += fmt.Sprintf("; run geodns check to see %d more", more)
 	}
-	return text[:min(len(text), maxIneffective)]
+	return strings.ToValidUTF8(text[:min(len(text), maxIneffective)], "")
 }
 
 // publishIneffective shows and stores the first maxReasons warnings.

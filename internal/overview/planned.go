@@ -51,7 +51,7 @@ func (s *survey) drainCommands(x *site) (list []string) {
 	for _, zone := range zones {
 		list = append(list, s.command("drain", x.Label, zone, "--for", "6h", "--reason", "repair"))
 	}
-	return list
+	return []string{strings.Join(list, "; ")}
 }
 
 func (s *survey) drains() (list []control.Incident) {

@@ -14,7 +14,7 @@ import (
 func (s *survey) identify(x *site) {
 	x.Label, x.ID = x.key.label, x.key.label
 	if len(s.byLabel[x.Label]) > 1 || s.nodeLabels[x.Label] {
-		for _, zone := range first(slices.Sorted(maps.Keys(x.zones)), 20) {
+		for _, zone := range slices.Sorted(maps.Keys(x.zones)) {
 			x.Zones = append(x.Zones, short(zone))
 		}
 		x.ID += "." + x.Zones[0]

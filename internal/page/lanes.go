@@ -194,7 +194,7 @@ func (d *diagram) label(l *lane, v *view, zone string) {
 	}
 	for _, sites := range [][]site{v.Main, v.Unprobed} {
 		for _, s := range sites {
-			if s.Label == l.key && (s.zone() == "" || s.zone()+"." == zone) {
+			if s.Label == l.key && (s.Zones == nil || slices.Contains(s.Zones, strings.TrimSuffix(zone, "."))) {
 				l.at = s.At
 				if s.Name != s.ID {
 					l.Name, notes = s.Name, slices.Insert(notes, 0, l.key)

@@ -164,10 +164,6 @@ func (s site) Command() string {
 	return cmp.Or(strings.Join(commands, "; "), s.View.CLI.CommandOn(verb, s.Label, args...))
 }
 
-// zone returns the zone suffix of the site's ID, which disambiguates sites with the same label. It
-// may be empty.
-func (s site) zone() string { return strings.TrimPrefix(strings.TrimPrefix(s.ID, s.Label), ".") }
-
 // problem groups nodes that are out of service for the same reason.
 type problem struct {
 	Health             control.Health

@@ -26,16 +26,16 @@ const (
 type backlog struct {
 	since    time.Time // the start of the window
 	received int
-	emptied  bool   // the socket caught up, so any drops were due to bursts
-	drops    uint32 // the kernel's counter at the start of the window
-	windows  int    // consecutive windows with drops
+	busy     time.Duration // time spent answering; a mostly idle socket only loses bursts
+	drops    uint32        // the kernel's counter at the start of the window
+	windows  int           // consecutive windows with drops
 }
 
 // endWindow returns the number of queries that the kernel dropped in the window, and the new buffer
 // size or 0 for no change.
 func (b *backlog) endWindow(now time.Time, drops uint32) (dropped uint32, size int) {
 	dropped, elapsed, windows := drops-b.drops, now.Sub(b.since), 0
-	if int(dropped) > b.received/dropShare && !b.emptied && elapsed < 2*backlogWindow {
+	if int(dropped) > b.received/dropShare && b.busy > elapsed/2 && elapsed < 2*backlogWindow {
 		windows = b.windows + 1
 	}
 	switch {
@@ -50,7 +50,6 @@ func (b *backlog) endWindow(now time.Time, drops uint32) (dropped uint32, size i
 
 // adjustBacklog accounts for a batch of n queries.
 func (u *udpSocket) adjustBacklog(fd uintptr, n int) {
-	u.backlog.emptied = u.backlog.emptied || n < batchSize
 	if u.backlog.received += n; u.began.Sub(u.backlog.since) < backlogWindow {
 		return
 	}

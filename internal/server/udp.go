@@ -311,7 +311,9 @@ func (u *udpSocket) flush(fd uintptr) {
 	}
 	taken := u.send(fd, u.ready)
 	u.ready = 0
-	u.w.recordLatency(firstUDPDuration, udpNanoseconds, taken, int64(time.Since(u.began)))
+	took := time.Since(u.began)
+	u.backlog.busy += took
+	u.w.recordLatency(firstUDPDuration, udpNanoseconds, taken, int64(took))
 }
 
 // send sends the first n replies and returns how many the kernel accepted. An error applies to the

@@ -22,6 +22,8 @@ type Spec struct {
 	Idle int
 	// Probes is the number of outgoing sockets allowed for contacting nodes and secondaries.
 	Probes int
+	// Relative passes the configuration file by its name, so that geodns shows no temporary paths.
+	Relative bool
 	// Additional makes NSD send additional data other than glue, and with it the NS records of the apex.
 	Additional bool
 }
@@ -66,6 +68,9 @@ func (t Target) command(s Spec, port int, state string) ([]string, error) {
 	case Geodns:
 		file = filepath.Join(s.Dir, "geodns.yaml")
 		conf, args = geodnsConfig(s, port, state), []string{"serve", "--config", file}
+		if s.Relative {
+			args[2] = filepath.Base(file)
+		}
 	case Knot:
 		conf, args = knotConfig(s, port, state, zs), []string{"-c", file}
 	case NSD:

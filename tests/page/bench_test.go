@@ -31,18 +31,20 @@ func BenchmarkKilledNode(b *testing.B) {
 
 func BenchmarkFirstPaint(b *testing.B) {
 	c, browser := newCluster(b, 3, ""), newBrowser(b)
-	paint := func() float64 {
-		browser.open(c.url(""))
+	paint := func(path string) float64 {
+		browser.open(c.url(path))
 		return eval[float64](browser, `new Promise(done => new PerformanceObserver(list => done(list.getEntries()[0].startTime)).observe({type: "paint", buffered: true}))`)
 	}
 	browser.open(c.url("healthz"))
 	time.Sleep(3 * time.Second) // the browser is still starting
-	cold, sum := paint(), 0.0
+	cold, sum, text := paint(""), 0.0, 0.0
 	for b.Loop() {
-		sum += paint()
+		text += paint("healthz") // one word, to show what the browser itself needs
+		sum += paint("")
 	}
 	b.ReportMetric(cold, "cold-ms")
 	b.ReportMetric(sum/float64(b.N), "warm-ms")
+	b.ReportMetric(text/float64(b.N), "plain-text-ms")
 }
 
 // BenchmarkViewers reports the whole server's CPU use under load. Subtract the result for 0 viewers.

@@ -14,8 +14,10 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -26,7 +28,18 @@ import (
 
 var target harness.Target
 
-func TestMain(m *testing.M) { os.Exit(harness.Main(onPath{m}, &target)) }
+func TestMain(m *testing.M) {
+	if code, done := harness.Isolate(0); done {
+		os.Exit(code)
+	}
+	// Undo Isolate's raised priority, or the browsers would starve other tests.
+	threads, _ := os.ReadDir("/proc/self/task")
+	for _, thread := range threads {
+		id, _ := strconv.Atoi(thread.Name())
+		_ = syscall.Setpriority(syscall.PRIO_PROCESS, id, 0)
+	}
+	os.Exit(harness.Main(onPath{m}, &target))
+}
 
 // onPath runs geodns from PATH, so that the page shows commands as on an installed server.
 type onPath struct{ *testing.M }
@@ -64,7 +77,7 @@ nyc._site TXT "v=site1; name=New York; net=127.77.2.0/24; at=40.71,-74.01; capac
 tyo._site TXT "v=site1; name=Tokyo; net=127.77.3.0/24; at=35.68,139.69; capacity=1200"
 web._check TXT "v=check1; type=http; port=%d; %s"
 www._steer TXT "v=steer1; policy=nearest; check=web; answers=2; ttl=2"
-shop._steer TXT "v=steer1; policy=failover; order=lon,nyc; failback=10m; check=web; ttl=2"
+shop._steer TXT "v=steer1; policy=failover; order=lon,nyc; failback=1s; check=web; ttl=2"
 shop A 127.77.1.1
 shop A 127.77.2.1
 cdn._steer TXT "v=steer1; check=web; ttl=2"
@@ -141,7 +154,7 @@ identity: {id-server: ns1.example.org}
 
 func (c *cluster) start() {
 	var err error
-	c.server, err = target.Start(harness.Spec{Dir: c.dir, Config: c.config("@PORT@"), Probes: 500})
+	c.server, err = target.Start(harness.Spec{Dir: c.dir, Config: c.config("@PORT@"), Probes: 500, Relative: true})
 	check(c.t, err)
 	eventually(c.t, func() string {
 		if status, body := c.get("healthz"); status != http.StatusOK {

@@ -119,7 +119,7 @@ func TestExplain(t *testing.T) {
 	} {
 		c.expect("explain?name="+query+"&client="+inLondon, http.StatusOK, want)
 	}
-	c.expect("explain?name=a..b", http.StatusBadRequest, "not a domain name")
-	c.expect("explain?name=a&client=<b>", http.StatusBadRequest, `"<b>" is not an IP address`)
+	c.expect("explain?name=a..b", http.StatusBadRequest, "not a valid domain name")
+	c.expect("explain?name=a&client=<b>", http.StatusBadRequest, `"<b>" is not a valid IP address`)
 	c.expect("api/v1/explain?name=a&type=AXFR", http.StatusBadRequest, `^{"error":"AXFR`)
 }

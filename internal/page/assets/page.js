@@ -9,6 +9,7 @@ const { events, revision } = document.body.dataset;
 let stream, opened;
 let contact = Date.now();
 let built = contact;
+let confirmed = false; // the server has reported the age of the data
 
 const keyOf = (node) => `${node.nodeName} ${node.dataset?.key}`;
 
@@ -74,6 +75,7 @@ function connect() {
     }
     contact = Date.now();
     built = contact - age;
+    confirmed = true;
     root.classList.remove("lost");
     showAge();
   });
@@ -84,7 +86,7 @@ function showAge() {
   const s = Math.floor(age / 1000);
   const text = s < 120 ? `${s} s` : s < 7200 ? `${Math.floor(s / 60)} min` : `${Math.floor(s / 3600)} h`;
   root.classList.toggle("stale", age > STALE);
-  document.getElementById("age").textContent = age > STALE ? `Data is ${text} old` : s < 2 ? " · live" : ` · ${text} ago`;
+  document.getElementById("age").textContent = age > STALE ? `Data is ${text} old` : !confirmed ? "" : s < 2 ? " · live" : ` · ${text} ago`;
 }
 
 function watch() {
