@@ -270,7 +270,7 @@ func TestBounds(t *testing.T) {
 		{"no name", s.PutState(State{Key: Key{"", "site", "", "drain"}}), "is missing a name"},
 		{"no kind", s.PutState(State{Key: Key{"", "site", "lon", ""}}), "is missing a name"},
 		{"no subject", s.PutState(State{Key: Key{"", "", "lon", "drain"}}), "is missing a name"},
-		{"long reason", s.PutState(State{Key: Key{"", "site", "lon", "drain"}, Reason: strings.Repeat("x", maxField+1)}), "shorten it to 1024"},
+		{"long reason", s.PutState(State{Key: Key{"", "site", "lon", "drain"}, Reason: strings.Repeat("x", maxField+1)}), "the limit is 1024"},
 	}
 	for _, tt := range tests {
 		if tt.err == nil || !strings.Contains(tt.err.Error(), tt.want) {

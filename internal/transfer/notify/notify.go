@@ -313,6 +313,10 @@ func (n *Notifier) step(t *target, now time.Time) (outgoing, bool) {
 		n.windows[t.peer.Addr].timeouts++
 		n.leaveWindow(t)
 	}
+	// If the clock was stepped, the peer would refuse the old time. Round drops the monotonic reading.
+	if now.Round(0).Sub(t.signed).Abs() > time.Minute {
+		t.signed = now
+	}
 	msg, exchange, err := n.message(t)
 	if err != nil {
 		n.fail(t, now, err.Error(), "")

@@ -73,3 +73,21 @@ func TestWindowLosesNothing(t *testing.T) {
 		}
 	})
 }
+
+// Regression test: after a clock was corrected, retries kept the old time and all got BADTIME.
+func TestRetryAfterClockStep(t *testing.T) {
+	run(t, Options{Keys: keys}, func(t *testing.T, w *world, n *Notifier) {
+		n.Notify(apex, soa(9), []Peer{{Addr: one, Key: "xfer."}})
+		synctest.Wait()
+		n.mu.Lock()
+		for _, target := range n.asked {
+			target.signed = target.signed.Add(-48 * time.Hour)
+		}
+		n.mu.Unlock()
+		time.Sleep(time.Minute)
+		synctest.Wait()
+		if _, err := keys().Verify(w.sent[1].raw, time.Now()); err != nil {
+			t.Error(err)
+		}
+	})
+}
