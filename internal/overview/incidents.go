@@ -193,7 +193,7 @@ func (s *survey) sitesDown() (list []control.Incident) {
 		if len(at.movedTo) > 0 {
 			did = done("Moved its traffic to "+join(at.movedTo)+".", loads(at.movedTo))
 		}
-		fix := todo("Repair the site.", "It returns by itself. To keep it out until you are done, drain it:", s.drainCommands(at)...)
+		fix := todo("Repair the site.", "It returns by itself. To keep it out until you are done, drain it:", s.drainCommand(at))
 		switch {
 		case ongoing:
 			x.Level, fix = control.LevelCritical, todo("Repair or drain the site.", "Draining also moves the traffic of names that have no health check:", fix.Commands...)

@@ -42,16 +42,16 @@ func (s *survey) command(verb, label, zone string, more ...string) string {
 	return s.CLI.CommandOn(verb, label, more...)
 }
 
-// drainCommands returns the commands that drain a site, but no other site with the same label.
-func (s *survey) drainCommands(x *site) (list []string) {
-	zones := x.Zones
-	if zones == nil {
-		zones = []string{""}
+// drainCommand returns a command line that drains a site, but nothing else with the same label.
+func (s *survey) drainCommand(x *site) string {
+	in := func(zone string) string {
+		return s.command("drain", x.Label, zone, "--for", "6h", "--reason", "repair")
 	}
-	for _, zone := range zones {
-		list = append(list, s.command("drain", x.Label, zone, "--for", "6h", "--reason", "repair"))
+	var commands []string
+	for _, zone := range x.Zones {
+		commands = append(commands, in(zone))
 	}
-	return []string{strings.Join(list, "; ")}
+	return cmp.Or(strings.Join(commands, "; "), in(""))
 }
 
 func (s *survey) drains() (list []control.Incident) {

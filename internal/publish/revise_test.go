@@ -47,7 +47,7 @@ func toggled(t testing.TB, z *zone.Zone, text string) []Edition {
 	return []Edition{{Zone: next, Changes: changes}}
 }
 
-// twins are two servers that get the same changes. Only the first is told which records changed.
+// twins are two servers that get the same changes. Only the first knows which records changed.
 type twins struct {
 	*testing.T
 	*rand.Rand

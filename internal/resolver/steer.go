@@ -51,10 +51,10 @@ func (v *Resolver) resetChooser() {
 
 // moment returns the inputs for a steering decision. It fills v.now in place to avoid a struct copy
 // (see put).
-func (v *Resolver) moment(nobody bool) *steer.Moment {
+func (v *Resolver) moment(noClient bool) *steer.Moment {
 	m := &v.now
-	m.Bound, m.Verdicts, m.NoClient, m.Draw = v.steering, v.w.Verdicts, nobody, v.in.Draw
-	if !nobody {
+	m.Bound, m.Verdicts, m.NoClient, m.Draw = v.steering, v.w.Verdicts, noClient, v.in.Draw
+	if !noClient {
 		m.Client = v.client()
 	}
 	return m

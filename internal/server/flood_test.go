@@ -142,8 +142,8 @@ func TestLargeResolverIsNotLimited(t *testing.T) {
 }
 
 func TestVerifiedClientsGetTheirOwnSockets(t *testing.T) {
-	if err := verified.New().Share(); err != nil {
-		t.Skipf("cannot load kernel programs: %v", err)
+	if err := verified.New().Share(); err != nil && strings.Contains(err.Error(), "CAP_BPF") {
+		t.Skip(err) // any other error makes the test fail below
 	}
 	s := start(t, Config{Listen: listen("127.0.0.1:0", "[::1]:0"), Workers: 2, PreferVerified: true}, nil)
 	var sent uint64
