@@ -137,6 +137,7 @@ func (e *Endpoints) handler(open *connections) http.Handler {
 		})
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		open.handling(r.Context().Value(connKey{}).(net.Conn))
 		if r.ContentLength != 0 {
 			// No endpoint takes a body, and waiting for one would hold the connection's slot.
 			_ = http.NewResponseController(w).SetReadDeadline(time.Now())
@@ -245,6 +246,16 @@ type connections struct {
 // connKey is the context key for a request's connection.
 type connKey struct{}
 
+// handling protects c from eviction until its response is sent. Requests that net/http answers
+// itself never get this protection, because it may wait for their bodies.
+func (o *connections) handling(c net.Conn) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if _, open := o.since[c]; open {
+		o.since[c] = time.Time{}
+	}
+}
+
 // admitToPage counts c against maxPageRequests until its response is sent, so that status page
 // viewers cannot lock out monitoring. If the limit is reached, it closes c, because even writing an
 // error could block.
@@ -283,10 +294,8 @@ func (o *connections) changed(c net.Conn, state http.ConnState) {
 	defer o.mu.Unlock()
 	delete(o.page, c)
 	switch state {
-	case http.StateNew, http.StateIdle:
+	case http.StateNew, http.StateIdle, http.StateActive:
 		o.since[c] = time.Now()
-	case http.StateActive: // the header has been read
-		o.since[c] = time.Time{}
 	default:
 		delete(o.since, c)
 	}

@@ -57,3 +57,22 @@ func TestMissingBodiesHoldNoSlots(t *testing.T) {
 		}
 	}
 }
+
+// Regression test: net/http handles these requests itself, and waits for their bodies.
+func TestUnhandledRequestsAreEvicted(t *testing.T) {
+	for _, request := range []string{"OPTIONS * HTTP/1.1", "GET /healthz HTTP/1.1\r\nExpect: x"} {
+		s := start(t, Endpoints{})
+		for range 2 * maxConnections {
+			c, err := net.Dial("tcp", s.Addr().String())
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer c.Close()
+			io.WriteString(c, request+"\r\nHost: localhost\r\nContent-Length: 9\r\n\r\n")
+			time.Sleep(time.Millisecond) // a connection whose header is unread was always evictable
+		}
+		if status, _, _ := get(t, s, "/healthz"); status != http.StatusOK {
+			t.Errorf("%q: status %d", request, status)
+		}
+	}
+}
