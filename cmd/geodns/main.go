@@ -44,7 +44,7 @@ func newRoot() *cobra.Command {
 	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return usageError{err} })
 	root.CompletionOptions.HiddenDefaultCmd = true
 	root.SuggestionsMinimumDistance = 2
-	root.AddCommand(newServe(), newDemo(), newInit(), newCheck(), newExplain(), newGeo(), newStatus(), newDrain(), newUndrain(), newFailback(), newDrill(), newReload(), newZone(), newVersion())
+	root.AddCommand(newServe(), newDemo(), newInit(), newCheck(), newExplain(), newGeo(), newStatus(), newDrain(), newUndrain(), newFailback(), newDrill(), newReload(), newUpgrade(), newZone(), newVersion())
 	return root
 }
 

@@ -114,7 +114,7 @@ func TestPeersCommand(t *testing.T) {
 	s, err := control.Listen(path, control.Handlers{
 		Commands: fakePeers{peers: func(all bool) control.Peers { asked = append(asked, all); return state }},
 		Log:      slog.New(slog.DiscardHandler),
-	})
+	}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -3,6 +3,9 @@ package main
 import (
 	"fmt"
 	"net/netip"
+	"os"
+	"os/exec"
+	"path/filepath"
 
 	"geodns/internal/daemon"
 
@@ -24,6 +27,7 @@ func newServe() *cobra.Command {
 				return usageError{err}
 			}
 			o.Stderr, o.Terminal = cmd.ErrOrStderr(), isTerminal(cmd.ErrOrStderr())
+			o.Command = append([]string{binaryPath()}, os.Args[1:]...)
 			return daemon.Run(cmd.Context(), o)
 		},
 	}
@@ -48,4 +52,16 @@ func parseListen(o *daemon.Options, listen []string, http string) (err error) {
 		o.Listen = append(o.Listen, at)
 	}
 	return nil
+}
+
+// binaryPath returns the path that this program was started from. It keeps symbolic links, so that
+// changing one selects the binary for the next upgrade.
+func binaryPath() string {
+	if path, err := exec.LookPath(os.Args[0]); err == nil {
+		if path, err = filepath.Abs(path); err == nil {
+			return path
+		}
+	}
+	resolved, _ := os.Executable()
+	return resolved
 }

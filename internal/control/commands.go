@@ -19,6 +19,8 @@ type Commands interface {
 	Explain(Question) (any, error)
 	// Reload reloads the configuration and any changed zones.
 	Reload(force bool) Reload
+	// Upgrade starts replacing the process, and calls reply before the old one exits.
+	Upgrade(o UpgradeRequest, reply func(UpgradeResult, error))
 
 	// DrillPlan returns a JSON-encodable forecast for the loss of a site.
 	DrillPlan(DrillPlanRequest) (any, error)
@@ -91,6 +93,7 @@ func (h *Handlers) routes() map[string]route {
 			return []any{"name", o.Name, "zone", o.Zone, "to", o.To, "force", o.Force, "dry-run", o.DryRun}
 		}),
 
+		pathUpgrade:   {http.MethodPost, h.upgrade},
 		pathDrill:     {http.MethodPost, h.drill},
 		pathDrillPlan: {http.MethodPost, h.drillPlan},
 		pathDrillStop: post(h, "drill stop", func(c Commands, _ struct{}) (DrillState, error) {

@@ -88,7 +88,7 @@ func handlers(log *slog.Logger) Handlers { return Handlers{fixed{}, log} }
 
 func start(t *testing.T, path string, h Handlers) *Server {
 	t.Helper()
-	s, err := Listen(path, h)
+	s, err := Listen(path, h, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -229,7 +229,7 @@ func TestPathInUse(t *testing.T) {
 	dir := t.TempDir()
 	path := filepath.Join(dir, "s")
 	start(t, path, handlers(silent()))
-	_, err := Listen(path, handlers(silent()))
+	_, err := Listen(path, handlers(silent()), nil)
 	want := fmt.Sprintf("another geodns (pid %d) is already listening there", os.Getpid())
 	if err == nil || !strings.Contains(err.Error(), want) {
 		t.Errorf("a live socket: error %v, want %s", err, want)
@@ -257,17 +257,17 @@ func TestPathInUse(t *testing.T) {
 	if err := os.WriteFile(file, []byte("precious"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := Listen(file, handlers(silent())); err == nil || !strings.Contains(err.Error(), "is not a socket") {
+	if _, err := Listen(file, handlers(silent()), nil); err == nil || !strings.Contains(err.Error(), "is not a socket") {
 		t.Errorf("a file: error %v", err)
 	}
 	if data, _ := os.ReadFile(file); string(data) != "precious" {
 		t.Error("a file was taken for a dead socket")
 	}
 	long := filepath.Join(dir, strings.Repeat("x", maxPath))
-	if _, err := Listen(long, handlers(silent())); err == nil || !strings.Contains(err.Error(), "choose a shorter one") {
+	if _, err := Listen(long, handlers(silent()), nil); err == nil || !strings.Contains(err.Error(), "choose a shorter one") {
 		t.Errorf("a long path: error %v", err)
 	}
-	if _, err := Listen(filepath.Join(file, "s"), handlers(silent())); !errors.Is(err, syscall.ENOTDIR) {
+	if _, err := Listen(filepath.Join(file, "s"), handlers(silent()), nil); !errors.Is(err, syscall.ENOTDIR) {
 		t.Errorf("a directory that cannot be made: error %v", err)
 	}
 }

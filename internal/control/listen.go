@@ -8,7 +8,10 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"sync/atomic"
 	"syscall"
+
+	"geodns/internal/handover"
 
 	"golang.org/x/sys/unix"
 )
@@ -24,12 +27,26 @@ const (
 // file.
 type socket struct {
 	net.Listener
-	path string
-	info fs.FileInfo
+	path     string
+	info     fs.FileInfo
+	detached atomic.Bool // the file now belongs to the next process
+}
+
+func openSocket(path string, inherited *handover.Sockets) (*socket, error) {
+	l, err := inherited.Listener(SocketName(path), func() (net.Listener, error) { return listen(path) })
+	if err != nil {
+		return nil, err
+	}
+	info, err := os.Lstat(path)
+	if err != nil {
+		_ = l.Close()
+		return nil, err
+	}
+	return &socket{Listener: l, path: path, info: info}, nil
 }
 
 // listen binds to path, replacing a stale socket.
-func listen(path string) (*socket, error) {
+func listen(path string) (net.Listener, error) {
 	if len(path) > maxPath {
 		return nil, fmt.Errorf("path too long (%d bytes, maximum %d): choose a shorter one", len(path), maxPath)
 	}
@@ -51,15 +68,11 @@ func listen(path string) (*socket, error) {
 		return nil, err
 	}
 	l.(*net.UnixListener).SetUnlinkOnClose(false)
-	s := &socket{Listener: l, path: path}
-	if err = os.Chmod(path, socketMode); err == nil { // override the umask
-		s.info, err = os.Lstat(path)
-	}
-	if err != nil {
+	if err := os.Chmod(path, socketMode); err != nil { // override the umask
 		_ = l.Close()
 		return nil, err
 	}
-	return s, nil
+	return l, nil
 }
 
 // clear removes a stale socket. It fails if the socket is in use or path is another kind of file.
@@ -90,7 +103,7 @@ func clear(path string) error {
 
 // Close stops listening and removes the file, unless it has been replaced.
 func (s *socket) Close() error {
-	if now, err := os.Lstat(s.path); err == nil && os.SameFile(now, s.info) {
+	if now, err := os.Lstat(s.path); err == nil && os.SameFile(now, s.info) && !s.detached.Load() {
 		_ = os.Remove(s.path)
 	}
 	return s.Listener.Close()

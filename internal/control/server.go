@@ -11,7 +11,10 @@ import (
 	"net/http"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
+
+	"geodns/internal/handover"
 )
 
 const (
@@ -35,16 +38,20 @@ type Server struct {
 	socket  *socket
 	http    *http.Server
 	serving sync.WaitGroup
+	open    *atomic.Int64 // the number of connections
 	log     *slog.Logger
 }
 
-// Listen creates the socket at path, and its directory if needed. Call Serve to handle requests.
-func Listen(path string, h Handlers) (*Server, error) {
-	s, err := listen(path)
+// Listen creates the socket at path, and its directory if needed, unless it is inherited. Call Serve
+// to handle requests.
+func Listen(path string, h Handlers, inherited *handover.Sockets) (*Server, error) {
+	s, err := openSocket(path, inherited)
 	if err != nil {
 		return nil, fmt.Errorf("cannot open the control socket %s: %w", path, cause(err))
 	}
+	open := new(atomic.Int64)
 	return &Server{
+		open:   open,
 		socket: s,
 		log:    h.Log,
 		http: &http.Server{
@@ -55,6 +62,14 @@ func Listen(path string, h Handlers) (*Server, error) {
 			IdleTimeout:       idleTimeout,
 			MaxHeaderBytes:    maxHeader,
 			ErrorLog:          slog.NewLogLogger(h.Log.With("event", "http-error").Handler(), slog.LevelDebug),
+			ConnState: func(_ net.Conn, state http.ConnState) {
+				switch state {
+				case http.StateNew:
+					open.Add(1)
+				case http.StateClosed, http.StateHijacked:
+					open.Add(-1)
+				}
+			},
 			ConnContext: func(ctx context.Context, c net.Conn) context.Context {
 				who, _ := peerOf(c)
 				return context.WithValue(ctx, peerKey{}, who)
@@ -68,7 +83,7 @@ type peerKey struct{}
 // Serve handles requests in the background until Shutdown.
 func (s *Server) Serve() {
 	s.serving.Go(func() {
-		if err := s.http.Serve(s.socket); !errors.Is(err, http.ErrServerClosed) {
+		if err := s.http.Serve(s.socket); !errors.Is(err, http.ErrServerClosed) && !s.socket.detached.Load() {
 			s.log.Error("control socket failed", "event", "control-socket-failed", "error", err)
 		}
 	})

@@ -3,6 +3,7 @@ package daemon
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -23,10 +24,11 @@ import (
 // actor is a server under test that runs from a directory.
 type actor interface {
 	start() error
-	stop()      // like SIGTERM
-	kill()      // like kill -9
-	settle()    // publishes and stores pending commands now, if possible
-	geography() // reloads the geolocation data now, if possible
+	stop()          // like SIGTERM
+	kill()          // like kill -9
+	upgrade() error // hands over to a new instance
+	settle()        // publishes and stores pending commands now, if possible
+	geography()     // reloads the geolocation data now, if possible
 	// full starts or stops simulating a full disk. A restart also stops it.
 	full(on bool) error
 	said() string // returns the log
@@ -94,6 +96,18 @@ func (p *inProcess) kill() {
 	_ = os.Rename(store+".killed", store)
 }
 
+// upgrade takes the path of a failed upgrade, which includes a complete handover.
+func (p *inProcess) upgrade() error {
+	d, done := p.d, make(chan error, 1)
+	started := strings.Count(p.log.String(), `"serving"`)
+	d.upgrade.requests <- func(ctx context.Context) int { return d.resume(ctx, d.pause(), func(err error) { done <- err }) }
+	err := <-done
+	for p.d = d.process.current.Load(); err == nil && strings.Count(p.log.String(), `"serving"`) == started; {
+		time.Sleep(200 * time.Microsecond)
+	}
+	return err
+}
+
 func (p *inProcess) settle() {
 	if s := &p.d.sync; s.rules.Load() != nil {
 		p.d.publisher.SyncState()
@@ -150,6 +164,7 @@ func (p *inProcess) full(on bool) error {
 type built struct {
 	binary, dir string
 	cmd         *exec.Cmd
+	pid         int // changes with each upgrade
 	log         *harness.Output
 }
 
@@ -161,6 +176,7 @@ func (b *built) start() error {
 	if err := b.cmd.Start(); err != nil {
 		return err
 	}
+	b.pid = b.cmd.Process.Pid
 	for end := time.Now().Add(harness.Patience); !strings.Contains(log.String(), `"serving"`); time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
 			return fmt.Errorf("its log:\n%s", log)
@@ -169,13 +185,21 @@ func (b *built) start() error {
 	return nil
 }
 
+func (b *built) upgrade() error {
+	out, err := exec.Command(b.binary, "upgrade", "-o", "json", "--config", filepath.Join(b.dir, "geodns.yaml")).CombinedOutput()
+	if err != nil {
+		return fmt.Errorf("%w: %s", err, out)
+	}
+	return json.Unmarshal(out, &struct{ PID *int }{&b.pid})
+}
+
 func (b *built) stop() { b.end(syscall.SIGTERM) }
 func (b *built) kill() { b.end(syscall.SIGKILL) }
 
-func (b *built) end(s os.Signal) {
+func (b *built) end(s syscall.Signal) {
 	if b.cmd != nil {
-		_ = b.cmd.Process.Signal(s)
-		_ = b.cmd.Wait()
+		_ = syscall.Kill(b.pid, s)
+		_ = b.cmd.Wait() // also waits for the successors, which share the log
 	}
 	b.cmd = nil
 }
@@ -190,5 +214,5 @@ func (b *built) full(on bool) error {
 	if on {
 		limit.Cur = 0
 	}
-	return unix.Prlimit(b.cmd.Process.Pid, unix.RLIMIT_FSIZE, &limit, nil)
+	return unix.Prlimit(b.pid, unix.RLIMIT_FSIZE, &limit, nil)
 }

@@ -184,8 +184,10 @@ func (x *stage) control() *control.Client {
 	return control.NewClient(filepath.Join(x.dir, "control.sock"))
 }
 
-func (x *stage) start() {
-	if err := x.server.start(); err != nil {
+func (x *stage) start() { x.started(x.server.start()) }
+
+func (x *stage) started(err error) {
+	if err != nil {
 		x.fail("the server does not start: %v", err)
 		return
 	}

@@ -52,6 +52,7 @@ func acts() []act {
 
 		{"reload", func(x *stage, _ *actedZone, _ int) { x.reload() }},
 		{"restart", func(x *stage, _ *actedZone, _ int) { x.server.stop(); x.start() }},
+		{"upgrade", func(x *stage, _ *actedZone, _ int) { x.started(x.server.upgrade()) }},
 		{"kill", func(x *stage, _ *actedZone, _ int) { x.server.kill(); x.start() }},
 		{"geography", (*stage).geography},
 		{"mount", (*stage).mountLate},

@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"time"
 
+	"geodns/internal/handover"
 	"geodns/internal/metrics"
 )
 
@@ -22,17 +23,17 @@ type endpoint struct {
 
 // serve moves the endpoint to a new address, or disables it if the address is zero. On error, the
 // old address stays in use.
-func (e *endpoint) serve(at netip.AddrPort) error {
+func (e *endpoint) serve(at netip.AddrPort, inherited *handover.Sockets) error {
 	if !at.IsValid() {
 		e.replace(nil)
 		return nil
 	}
-	s, err := metrics.Listen(at, e.what)
+	s, err := metrics.Listen(at, e.what, inherited)
 	if old := e.now.Load(); errors.Is(err, syscall.EADDRINUSE) && old != nil && old.Addr().Port() == at.Port() {
 		// Close the old listener first: 127.0.0.1 and 0.0.0.0 can't be bound to the same port.
 		e.replace(nil)
-		if s, err = metrics.Listen(at, e.what); err != nil {
-			if back, err := metrics.Listen(old.Addr(), e.what); err == nil {
+		if s, err = metrics.Listen(at, e.what, inherited); err != nil {
+			if back, err := metrics.Listen(old.Addr(), e.what, inherited); err == nil {
 				e.replace(back)
 			}
 		}
@@ -69,4 +70,16 @@ func (e *endpoint) end(ctx context.Context) error {
 		return s.Shutdown(ctx)
 	}
 	return nil
+}
+
+func (e *endpoint) export(to *handover.Sockets) {
+	if s := e.now.Load(); s != nil {
+		s.Export(to)
+	}
+}
+
+func (e *endpoint) stopAccepting() {
+	if s := e.now.Load(); s != nil {
+		s.StopAccepting()
+	}
 }

@@ -32,7 +32,7 @@ func (d *instance) health() error {
 	if d.stopping.Load() {
 		return errors.New("shutting down")
 	}
-	if running, started := d.server.Loops(); running < started {
+	if running, started := d.server.Loops(); running < started && !d.upgrade.paused.Load() {
 		return fmt.Errorf("%d of %d socket read loops have stopped", started-running, started)
 	}
 	return nil
@@ -43,6 +43,9 @@ func (d *instance) reasons() []string {
 	reasons := []string{}
 	if err := d.health(); err != nil {
 		reasons = append(reasons, err.Error())
+	}
+	if d.upgrade.stuck.Load() {
+		reasons = append(reasons, "cannot resume after a failed upgrade; see the log")
 	}
 	if text := d.isolated(); text != "" {
 		reasons = append(reasons, text)

@@ -32,7 +32,7 @@ func (d *instance) reloadConfig(r *control.Reload) error {
 	}
 	renewed := d.certificates.reload(d.server, r, cfg, running)
 	if cfg.HTTP != running.HTTP {
-		if err := d.http.serve(cfg.HTTP); err != nil {
+		if err := d.http.serve(cfg.HTTP, nil); err != nil {
 			r.Warnings = append(r.Warnings, fmt.Sprintf("http: %v; keeping the previous address", err))
 			cfg.HTTP = running.HTTP
 		}

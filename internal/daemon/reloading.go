@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -173,6 +174,9 @@ func (d *instance) reload(force bool) control.Reload {
 	d.manager.reloading()
 	defer func() { d.manager.ready(fmt.Sprintf("serving %d zones", d.zones.Counts().Zones)) }()
 	return d.serially(true, func(r *control.Reload) ([]zonedir.Result, error) {
+		if d.upgrade.paused.Load() {
+			return nil, errors.New("the server is being upgraded; try again")
+		}
 		before := d.sync.rules.Load()
 		defer func() {
 			for _, apex := range d.dropLeaving(true) {
@@ -261,7 +265,7 @@ func (d *instance) rereadDependents(apex []byte) {
 			files = append(files, filepath.Base(z.File))
 		}
 	}
-	if len(files) > 0 && d.serving.Load() && !d.stopping.Load() {
+	if len(files) > 0 && d.serving.Load() && !d.stopping.Load() && !d.upgrade.paused.Load() {
 		d.goroutines.Go(func() {
 			d.reloadZones(loadOptions{ScanOptions: zonedir.ScanOptions{All: true, Names: files}})
 		})

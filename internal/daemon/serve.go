@@ -19,9 +19,11 @@ import (
 	"geodns/internal/config"
 	"geodns/internal/control"
 	"geodns/internal/drill"
+	"geodns/internal/handover"
 	"geodns/internal/overview"
 	"geodns/internal/publish"
 	"geodns/internal/server"
+	"geodns/internal/update"
 	"geodns/internal/world"
 	"geodns/internal/zonedir"
 	"geodns/internal/zonestore"
@@ -34,6 +36,8 @@ type Options struct {
 	Listen  []netip.AddrPort
 	HTTP    netip.AddrPort
 	Version string // build version
+	// Command is the command line that an upgrade runs. If it is empty, upgrades are refused.
+	Command []string
 	// Stderr receives the log. Terminal is true if Stderr is a terminal.
 	Stderr   io.Writer
 	Terminal bool
@@ -48,7 +52,11 @@ type Options struct {
 
 // Run starts a server and blocks until it stops.
 func Run(ctx context.Context, o Options) error {
-	d := &instance{o: o}
+	predecessor, err := handover.Inherit()
+	if err != nil {
+		return err
+	}
+	d := &instance{o: o, predecessor: predecessor}
 	return d.run(ctx)
 }
 
@@ -110,25 +118,32 @@ type instance struct {
 	journal      overview.Journal
 	totals       totals
 	http         endpoint
-	serving      atomic.Bool // set when the server starts answering queries
-	stopping     atomic.Bool // set when shutdown begins
+	control      *control.Server // nil if disabled
+	serving      atomic.Bool     // set when the server starts answering queries
+	stopping     atomic.Bool     // set when shutdown begins
 
-	goroutines sync.WaitGroup
-	ending     shutdownHooks
+	// Upgrades and restarts.
+	process     *process
+	predecessor *handover.Predecessor // nil unless an upgrade started this instance
+	resumed     bool                  // the predecessor is in this process
+	inherited   *handover.Sockets
+	carried     carriedState
+	gate        *gate
+	upgrade     upgradeState
+
+	goroutines  sync.WaitGroup
+	stopWork    func() // stops the goroutines and waits for them
+	storeClosed sync.Once
+	ending      shutdownHooks
 }
 
-// run starts the components in dependency order and stops them in reverse. It returns when all have
-// stopped.
-func (d *instance) run(ctx context.Context) error {
-	if ctx == nil {
-		ctx = context.Background()
-	}
-	d.started = time.Now()
-
-	// Load the configuration and set up logging.
-	var err error
-	if d.startConfig, err = d.configure(); err != nil {
-		return err
+// prepare loads what does not depend on the store.
+func (d *instance) prepare() (err error) {
+	if !d.resumed {
+		d.started = time.Now()
+		if d.startConfig, err = d.configure(); err != nil {
+			return err
+		}
 	}
 	d.config.Store(d.startConfig)
 	if !d.o.Embedded {
@@ -136,28 +151,52 @@ func (d *instance) run(ctx context.Context) error {
 	}
 	d.log = newLogger(d.o.Stderr, d.o.Terminal, d.startConfig.Log, &d.level)
 	d.log = slog.New(d.journal.Tap(d.log.Handler()))
-	d.manager = serviceManager{d.log}
+	d.manager, d.certificates.log = serviceManager{d.log}, d.log
 	for _, w := range d.startConfig.Warnings {
 		d.log.Warn("configuration warning", "event", "config-warning", "warning", w.Error())
 	}
-
-	// Zones can't be compiled until the geolocation data, monitor and stored state are ready.
-	d.holder = world.NewHolder()
-	if err := d.openGeography(); err != nil {
+	d.holder, d.gate, d.upgrade.requests = world.NewHolder(), newGate(), make(chan upgradeFunc, 1)
+	d.carried.Replays = update.NewReplays()
+	d.openZones()
+	if err := d.inheritSockets(); err != nil {
+		return err
+	}
+	if d.resumed {
+		d.geography.files, d.geography.log = d.startConfig.Geo, d.log
+		return nil
+	}
+	if err := d.certificates.open(d.startConfig.TLS); err != nil {
+		return err
+	}
+	if err = d.openGeography(); err != nil && d.failUpgrade(err) == nil {
 		d.log.Error("cannot load geolocation file: ignoring it until it is fixed", "event", "geography-load-failed", "error", err)
 	}
+	return d.failUpgrade(err)
+}
+
+// serve starts the components in dependency order and stops them in reverse. It returns when all
+// have stopped.
+func (d *instance) serve(ctx context.Context) error {
+	defer func() { d.inherited.Close() }()
+	if err := d.prepare(); err != nil {
+		return err
+	}
+
+	// Zones can't be compiled until the geolocation data, monitor and stored state are ready.
 	primary := func(apex string) netip.AddrPort { return d.sync.rules.Load().primary(apex) }
 	d.probes.open(d.startConfig, d.log, primary, func() { d.conditions.ApplyVerdicts(); d.scheduleSave() })
 	defer d.probes.close()
-	d.openStore()
+	// Closing the store may be slow, so it is exempt from the shutdown timeout.
+	defer d.closeStore()
+	if err := d.takeStore(); err != nil {
+		return err
+	}
 	if err := d.prepareSync(); err != nil {
 		return err
 	}
 	d.storeDirty, d.commanded = make(chan struct{}, 1), make(chan struct{}, 1)
 	d.conditions = d.newConditions(d.holder)
 	d.publisher = publish.New(d.conditions, d.syncOptions(publish.Options{Rankings: d.geography.rankings(), Health: d.monitor}))
-	// Closing the store may be slow, so it is exempt from the shutdown timeout.
-	defer d.closeStore()
 	defer func() { _ = d.ending.runAll(context.Background()) }() // errors were already reported
 	d.startSync()
 	if err := d.conditions.Start(); err != nil {
@@ -177,32 +216,24 @@ func (d *instance) run(ctx context.Context) error {
 
 	// Wait for the initial health checks, so that early answers don't include dead nodes.
 	alive, end := context.WithCancel(context.Background())
-	d.ending.register(func() {
+	d.stopWork = func() {
 		end()
 		d.goroutines.Wait()
-		if d.serving.Load() {
+	}
+	d.ending.register(func() {
+		if d.stopWork(); d.stopping.Load() {
 			d.log.Info("server stopped", "event", "server-stopped")
 		}
 	})
 	d.watchNodes(ctx, alive)
 
-	// Start the status endpoints first, so that they are up before any query is answered.
 	if err := d.bind(); err != nil {
 		return err
 	}
-	d.startServices(alive)
-	setMaxProcs(d.server.Sockets())
-	if !d.o.Embedded {
-		if err := dropCapabilities(); err != nil {
-			d.log.Warn("cannot drop unneeded capabilities", "event", "capabilities-kept", "error", err)
-		}
+	if !d.resumed {
+		d.setUpProcess()
 	}
-	// Catch signals before answering the first query.
-	signals, release := catchSignals()
-	defer release()
-	d.server.Serve()
-	d.ending.registerContext(d.server.Shutdown)
-	d.serving.Store(true)
+	d.startServing(alive)
 	// Delay NOTIFY until the server is listening, because secondaries request a transfer
 	// immediately.
 	d.goroutines.Go(func() { d.sync.notifier.Run(alive) })
@@ -214,7 +245,22 @@ func (d *instance) run(ctx context.Context) error {
 	d.follow(alive)
 	d.announceServing()
 	d.ending.register(d.announceShutdown)
-	return runUntilSignal(ctx, signals, d.hangup, d.zones.End, d.ending.runAll, d.log)
+	loop := &signalLoop{
+		signals: d.process.signals, upgrades: d.upgrade.requests, grace: grace, log: d.log,
+		reload: d.hangup, interrupt: d.zones.End, shutdown: d.ending.runAll, retire: d.retire,
+	}
+	return loop.run(ctx)
+}
+
+// setUpProcess changes the process-wide settings, between binding and answering the first query.
+func (d *instance) setUpProcess() {
+	setMaxProcs(d.server.Sockets())
+	if !d.o.Embedded {
+		if err := dropCapabilities(); err != nil {
+			d.log.Warn("cannot drop unneeded capabilities", "event", "capabilities-kept", "error", err)
+		}
+	}
+	d.process.signals, d.process.releaseSignals = catchSignals()
 }
 
 // shutdownHooks stops components in reverse order of registration.
@@ -282,14 +328,11 @@ func (d *instance) loadInitialZones() error {
 
 // bind opens the DNS sockets without serving queries yet.
 func (d *instance) bind() error {
-	d.certificates.log = d.log
-	if err := d.certificates.open(d.startConfig.TLS); err != nil {
-		return err
-	}
 	var err error
 	d.server, err = server.Listen(server.Config{
-		Listen:  d.startConfig.Listen,
-		Workers: d.startConfig.Workers,
+		Listen:    d.startConfig.Listen,
+		Workers:   d.startConfig.Workers,
+		Inherited: d.inherited,
 
 		RRL: d.startConfig.RRL, Cookies: d.startConfig.Cookies, PreferVerified: !d.o.Embedded,
 
@@ -300,9 +343,12 @@ func (d *instance) bind() error {
 		Keys:     d.sync.keys.Load(),
 		Log:      d.log,
 
-		Exchanges:        d.sync.exchanger,
+		Exchanges:        d.gate,
 		SignatureRefused: d.sync.exchanger.SignatureRefused,
 	})
+	if d.predecessor != nil && errors.Is(err, syscall.EADDRINUSE) {
+		return fmt.Errorf("%w; if it overlaps an address of the old process, restart instead", err)
+	}
 	return explainBind(err)
 }
 
@@ -368,8 +414,12 @@ func (d *instance) announceServing() {
 
 // announceShutdown notifies systemd and the components that shutdown has begun.
 func (d *instance) announceShutdown() {
+	if d.upgrade.successor != nil {
+		return // the service continues
+	}
 	d.stopping.Store(true)
-	if d.store != nil {
+	d.storeSockets()
+	if d.store != nil && !d.upgrade.paused.Load() {
 		d.store.BeginShutdown()
 	}
 	d.manager.stopping()

@@ -15,12 +15,12 @@ import (
 
 // startServices starts the HTTP server, the control socket and rate sampling. A failure is logged
 // with a remedy and never prevents serving DNS.
-
 func (d *instance) startServices(ctx context.Context) {
 	d.goroutines.Go(func() { d.measureTraffic(ctx) })
 	d.goroutines.Go(func() { d.geography.watch(ctx, d.reloadGeography) })
+	d.inherited.Keep(metrics.SocketName(d.startConfig.HTTP), control.SocketName(d.startConfig.Control))
 	d.http = endpoint{log: d.log, what: d.endpoints()}
-	_ = d.http.serve(d.startConfig.HTTP) // serve logs its errors
+	_ = d.http.serve(d.startConfig.HTTP, d.inherited) // serve logs its errors
 	d.ending.registerContext(d.http.end)
 	d.startControl()
 }
@@ -51,7 +51,7 @@ func (d *instance) startControl() {
 	if d.startConfig.Control == "" {
 		return
 	}
-	s, err := control.Listen(d.startConfig.Control, control.Handlers{Commands: d, Log: d.log})
+	s, err := control.Listen(d.startConfig.Control, control.Handlers{Commands: d, Log: d.log}, d.inherited)
 	if err != nil {
 		remedy := `set "control" in the configuration to another path, or to "" to disable it`
 		if errors.Is(err, fs.ErrPermission) {
@@ -60,6 +60,7 @@ func (d *instance) startControl() {
 		d.log.Error("cannot open control socket: geodns status and geodns reload are unavailable; use SIGHUP to reload", "event", "control-listen-failed", "error", err, "remedy", remedy)
 		return
 	}
+	d.control = s
 	s.Serve()
 	d.ending.registerContext(s.Shutdown)
 }

@@ -16,28 +16,29 @@ const grace = 5 * time.Second
 
 var errSecondSignal = errors.New("second signal received: stopped immediately and dropped open connections")
 
-// catchSignals buffers signals for runUntilSignal until release is called.
+// catchSignals buffers signals for signalLoop until release is called.
 func catchSignals() (signals <-chan os.Signal, release func()) {
 	c := make(chan os.Signal, 8)
 	signal.Notify(c, syscall.SIGHUP, syscall.SIGTERM, syscall.SIGINT)
 	return c, func() { signal.Stop(c) }
 }
 
-// runUntilSignal handles signals until the server stops. SIGHUP calls reload, which must keep the
+// notifyShutdown returns a context that ends on SIGTERM or SIGINT.
+func notifyShutdown(ctx context.Context) (context.Context, func()) {
+	return signal.NotifyContext(ctx, syscall.SIGTERM, syscall.SIGINT)
+}
+
+// signalLoop handles signals until the server stops. SIGHUP calls reload, which must keep the
 // old state on failure; the error is logged. SIGTERM and SIGINT call shutdown with a 5 s timeout,
 // and a second one returns immediately. Cancelling ctx also shuts down, and returns the cause.
 // reload and shutdown never run concurrently; interrupt aborts a running reload.
-func runUntilSignal(ctx context.Context, signals <-chan os.Signal, reload func() error, interrupt func(), shutdown func(context.Context) error, log *slog.Logger) error {
-	l := &signalLoop{signals: signals, reload: reload, interrupt: interrupt, shutdown: shutdown, grace: grace, log: log}
-	return l.run(ctx)
-}
-
-// signalLoop implements runUntilSignal, with signals and a timeout that tests can set.
 type signalLoop struct {
 	signals   <-chan os.Signal
 	reload    func() error
 	interrupt func()
 	shutdown  func(context.Context) error
+	upgrades  <-chan upgradeFunc
+	retire    func(context.Context) // replaces shutdown after an upgrade
 	grace     time.Duration
 	log       *slog.Logger
 
@@ -47,6 +48,7 @@ type signalLoop struct {
 
 func (l *signalLoop) run(ctx context.Context) error {
 	for {
+		var s os.Signal
 		select {
 		case <-ctx.Done():
 			return errors.Join(context.Cause(ctx), l.end(ctx))
@@ -55,16 +57,50 @@ func (l *signalLoop) run(ctx context.Context) error {
 			if l.again {
 				l.startReload()
 			}
-		case s := <-l.signals:
-			if s == syscall.SIGHUP {
-				l.again = true
-				if l.reloaded == nil {
-					l.startReload()
-				}
-				continue
+		case s = <-l.signals:
+		case upgrade := <-l.upgrades:
+			var pid int
+			if pid, s = l.upgrade(ctx, upgrade); pid != 0 {
+				l.retire(ctx)
+				return nil
 			}
+		}
+		if s == syscall.SIGHUP {
+			l.again = true
+			if l.reloaded == nil {
+				l.startReload()
+			}
+		} else if s != nil {
 			l.log.Info("shutting down", "event", "shutdown-started", "signal", s.String())
 			return l.end(ctx)
+		}
+	}
+}
+
+// upgrade runs an upgrade, which SIGTERM or SIGINT cancels. It returns the signal that arrived in
+// the meantime, if any, after forwarding it to the process that took over.
+func (l *signalLoop) upgrade(ctx context.Context, run upgradeFunc) (pid int, pending os.Signal) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	if l.reloaded != nil {
+		pending = syscall.SIGHUP // the upgrade may interrupt this reload
+	}
+	done := make(chan int)
+	go func() { done <- run(ctx) }()
+	for {
+		select {
+		case pid = <-done:
+			if pid != 0 && pending != nil {
+				_ = syscall.Kill(pid, pending.(syscall.Signal))
+			}
+			return pid, pending
+		case s := <-l.signals:
+			if ctx.Err() == nil {
+				pending = s
+			}
+			if s != syscall.SIGHUP {
+				cancel(errors.New("the server is shutting down"))
+			}
 		}
 	}
 }

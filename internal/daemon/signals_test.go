@@ -218,8 +218,11 @@ func TestRunUntilSignal(t *testing.T) {
 	signals, release := catchSignals()
 	defer release()
 	go func() {
-		result <- runUntilSignal(t.Context(), signals, func() error { reloaded <- struct{}{}; return nil },
-			func() {}, func(context.Context) error { return nil }, log)
+		l := &signalLoop{
+			signals: signals, reload: func() error { reloaded <- struct{}{}; return nil },
+			interrupt: func() {}, shutdown: func(context.Context) error { return nil }, grace: grace, log: log,
+		}
+		result <- l.run(t.Context())
 	}()
 	for done := false; !done; {
 		if err := syscall.Kill(os.Getpid(), syscall.SIGHUP); err != nil {

@@ -128,8 +128,12 @@ func (d *instance) closeStore() {
 	if d.store == nil {
 		return
 	}
-	d.publisher.Close()
-	if err := d.store.Close(); err != nil {
-		d.log.Warn("cannot close the store cleanly", "event", "store-close-failed", "error", err)
-	}
+	d.storeClosed.Do(func() {
+		if d.publisher != nil {
+			d.publisher.Close()
+		}
+		if err := d.store.Close(); err != nil {
+			d.log.Warn("cannot close the store cleanly", "event", "store-close-failed", "error", err)
+		}
+	})
 }

@@ -192,6 +192,7 @@ func (d *instance) startSync() {
 	}, func() int64 { return d.config.Load().Limits.ZoneFile })
 	s.exchanger = transfer.New(transfer.Options{
 		Live:       d.holder,
+		Replays:    d.carried.Replays,
 		Sender:     send.New(changes, steer.Hidden),
 		Zone:       func(apex []byte) *transfer.Zone { return &s.rules.Load().zone(apex).Zone },
 		WaitStored: d.beforeTransfer,

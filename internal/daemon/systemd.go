@@ -2,7 +2,9 @@ package daemon
 
 import (
 	"log/slog"
+	"strconv"
 	"strings"
+	"time"
 
 	"github.com/coreos/go-systemd/v22/daemon"
 )
@@ -24,6 +26,11 @@ func (m serviceManager) reloading() {
 	m.send(daemon.SdNotifyReloading, strings.TrimSuffix(daemon.SdNotifyMonotonicUsec(), "\n"))
 }
 
+// replacedBy makes pid the main process, and gives it a full watchdog interval.
+func (m serviceManager) replacedBy(pid int) {
+	m.send(daemon.SdNotifyWatchdog, "MAINPID="+strconv.Itoa(pid))
+}
+
 func (m serviceManager) stopping() {
 	m.send(daemon.SdNotifyStopping)
 }
@@ -32,4 +39,23 @@ func (m serviceManager) send(assignments ...string) {
 	if _, err := daemon.SdNotify(false, strings.Join(assignments, "\n")); err != nil {
 		m.log.Warn("cannot notify the service manager", "event", "systemd-notify-failed", "error", err)
 	}
+}
+
+// feedWatchdog pings systemd's watchdog while the server is healthy, until stop is called.
+func (p *process) feedWatchdog() (stop func()) {
+	timeout, _ := daemon.SdWatchdogEnabled(false)
+	done := make(chan struct{})
+	go func() {
+		for tick := time.Tick(timeout / 3); ; { // never ticks without a watchdog
+			select {
+			case <-done:
+				return
+			case <-tick:
+				if d := p.current.Load(); d != nil && d.serving.Load() && d.health() == nil {
+					d.manager.send(daemon.SdNotifyWatchdog)
+				}
+			}
+		}
+	}()
+	return func() { close(done) }
 }

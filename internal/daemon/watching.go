@@ -7,14 +7,17 @@ import (
 	"geodns/internal/zonedir"
 )
 
-// watch opens the zones directory and begins to watch it.
-func (d *instance) watch() error {
+// openZones sets up the zones directory without reading it.
+func (d *instance) openZones() {
 	d.zones = zonedir.New(d.startConfig.Zones)
 	d.zones.Accept = d.acceptZones
 	d.zones.ServedElsewhere = func(apex string) bool { return d.sync.rules.Load().lists(apex) || d.catalogued(apex) }
 	d.zones.Dependants = d.replicatedDependents
 	d.applyConfig(d.startConfig)
-	var err error
+}
+
+// watch begins to watch the zones directory.
+func (d *instance) watch() (err error) {
 	d.watcher, err = d.zones.Watch(zonedir.WatchOptions{Mode: zonedir.Mode(d.startConfig.Watch), Log: d.log})
 	return err
 }

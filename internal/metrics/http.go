@@ -15,6 +15,8 @@ import (
 	"sync"
 	"time"
 
+	"geodns/internal/handover"
+
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 )
@@ -52,15 +54,17 @@ type Endpoints struct {
 type Server struct {
 	http     *http.Server
 	listener net.Listener
+	name     string // see SocketName
 	open     *connections
 	addr     netip.AddrPort
 	serving  sync.WaitGroup
 	log      *slog.Logger
 }
 
-// Listen binds to the address; call Serve to handle requests. Errors wrap the system call's error.
-func Listen(at netip.AddrPort, e Endpoints) (*Server, error) {
-	l, err := net.Listen("tcp", at.String())
+// Listen binds to the address, unless its socket is inherited; call Serve to handle requests. Errors
+// wrap the system call's error.
+func Listen(at netip.AddrPort, e Endpoints, inherited *handover.Sockets) (*Server, error) {
+	l, err := inherited.Listener(SocketName(at), func() (net.Listener, error) { return net.Listen("tcp", at.String()) })
 	if err != nil {
 		return nil, fmt.Errorf("cannot listen for HTTP on %s: %w", at, cause(err))
 	}
@@ -78,6 +82,7 @@ func Listen(at netip.AddrPort, e Endpoints) (*Server, error) {
 			ErrorLog:          slog.NewLogLogger(e.Log.With("event", "http-error").Handler(), slog.LevelDebug),
 		},
 		listener: l,
+		name:     SocketName(at),
 		open:     open,
 		addr:     l.Addr().(*net.TCPAddr).AddrPort(),
 		log:      e.Log,
@@ -99,10 +104,22 @@ func (s *Server) Addr() netip.AddrPort { return s.addr }
 // Serve handles requests in the background until Shutdown.
 func (s *Server) Serve() {
 	s.serving.Go(func() {
-		if err := s.http.Serve(s.listener); !errors.Is(err, http.ErrServerClosed) {
+		if err := s.http.Serve(s.listener); !errors.Is(err, http.ErrServerClosed) && !errors.Is(err, net.ErrClosed) {
 			s.log.Error("HTTP server failed", "event", "http-server-failed", "error", err)
 		}
 	})
+}
+
+// SocketName returns the name under which the listener is passed to the next process.
+func SocketName(at netip.AddrPort) string { return handover.Name("http", at) }
+
+// Export adds the listener to a list for the next process.
+func (s *Server) Export(to *handover.Sockets) { to.AddListener(s.name, s.listener) }
+
+// StopAccepting leaves new connections to the next process.
+func (s *Server) StopAccepting() {
+	_ = s.listener.Close()
+	s.serving.Wait()
 }
 
 // Shutdown stops the server, waiting for requests in flight until ctx is done.

@@ -110,7 +110,7 @@ func start(t testing.TB, e Endpoints) *Server {
 	if e.Log == nil {
 		e.Log = slog.New(slog.DiscardHandler)
 	}
-	s, err := Listen(netip.MustParseAddrPort("127.0.0.1:0"), e)
+	s, err := Listen(netip.MustParseAddrPort("127.0.0.1:0"), e, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -383,7 +383,7 @@ func TestHealth(t *testing.T) {
 
 func TestAddressTaken(t *testing.T) {
 	s := start(t, Endpoints{})
-	_, err := Listen(s.Addr(), Endpoints{Log: slog.New(slog.DiscardHandler)})
+	_, err := Listen(s.Addr(), Endpoints{Log: slog.New(slog.DiscardHandler)}, nil)
 	if !errors.Is(err, syscall.EADDRINUSE) || !strings.Contains(err.Error(), s.Addr().String()) {
 		t.Errorf("error %v", err)
 	}
@@ -391,14 +391,14 @@ func TestAddressTaken(t *testing.T) {
 
 // A server that never served can be shut down.
 func TestShutdownUnserved(t *testing.T) {
-	s, err := Listen(netip.MustParseAddrPort("127.0.0.1:0"), Endpoints{Log: slog.New(slog.DiscardHandler)})
+	s, err := Listen(netip.MustParseAddrPort("127.0.0.1:0"), Endpoints{Log: slog.New(slog.DiscardHandler)}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if err := s.Shutdown(context.Background()); err != nil {
 		t.Error(err)
 	}
-	again, err := Listen(s.Addr(), Endpoints{Log: slog.New(slog.DiscardHandler)})
+	again, err := Listen(s.Addr(), Endpoints{Log: slog.New(slog.DiscardHandler)}, nil)
 	if err != nil {
 		t.Fatalf("the port is not free again: %v", err)
 	}

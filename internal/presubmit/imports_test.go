@@ -23,7 +23,8 @@ var mayImport = map[string][]string{
 	"internal/steer":     {"decision", "geo/country", "geo/place", "geo/route", "geo/towns", "health", "paged", "steer/record", "wire", "zone"},
 	"internal/world":     {"wire", "zone", "steer", "health"},
 	"internal/resolver":  {"wire", "zone", "world", "steer", "health"},
-	"internal/server":    {"config", "wire", "geo", "world", "resolver", "steer", "tsig", "cookie", "rrl", "verified"},
+	"internal/server":    {"config", "wire", "geo", "world", "resolver", "steer", "tsig", "cookie", "rrl", "verified", "handover"},
+	"internal/handover":  nil,
 	"internal/cookie":    nil,
 	"internal/rrl":       nil,
 	"internal/verified":  nil,
@@ -80,11 +81,11 @@ var mayImport = map[string][]string{
 	"internal/update": {"transfer/message", "wire", "zone", "steer", "publish"},
 
 	// What is handed readers by daemon.
-	"internal/control":  {"plain"},
+	"internal/control":  {"handover", "plain"},
 	"internal/overview": {"control", "geo/place", "health", "plain", "steer", "wire", "world"},
 	"internal/plain":    nil,
 	"internal/due":      nil,
-	"internal/metrics":  {"control"},
+	"internal/metrics":  {"control", "handover"},
 	"internal/config":   {"plain", "wire"},
 
 	"internal/page":        {"control", "explain", "plain"},
@@ -105,6 +106,7 @@ var mayImport = map[string][]string{
 	"tests/bench":     nil,
 	"tests/failover":  {"tests/harness"},
 	"tests/page":      {"tests/harness"},
+	"tests/upgrade":   nil,
 	"tests/chaos":     {"tests/harness"},
 	"tests/sync":      {"tests/harness"},
 	"tests/steering":  {"tests/harness"},

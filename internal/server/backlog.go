@@ -53,12 +53,17 @@ func (u *udpSocket) adjustBacklog(fd uintptr, n int) {
 	if u.backlog.received += n; u.began.Sub(u.backlog.since) < backlogWindow {
 		return
 	}
-	var info [unix.SK_MEMINFO_VARS]uint32 // stays zero if the kernel doesn't support the option
-	length := uint32(unsafe.Sizeof(info))
-	_, _, _ = syscall.RawSyscall6(unix.SYS_GETSOCKOPT, fd, unix.SOL_SOCKET, unix.SO_MEMINFO, uintptr(unsafe.Pointer(&info)), uintptr(unsafe.Pointer(&length)), 0)
-	dropped, size := u.backlog.endWindow(u.began, info[unix.SK_MEMINFO_DROPS])
+	dropped, size := u.backlog.endWindow(u.began, kernelDrops(fd))
 	u.w.add(ReceiveDropped, uint64(dropped))
 	if size != 0 {
 		setBuffer(int(fd), unix.SO_RCVBUFFORCE, unix.SO_RCVBUF, size)
 	}
+}
+
+// kernelDrops returns the number of datagrams that the kernel has dropped since the socket was opened.
+func kernelDrops(fd uintptr) uint32 {
+	var info [unix.SK_MEMINFO_VARS]uint32 // stays zero if the kernel doesn't support the option
+	length := uint32(unsafe.Sizeof(info))
+	_, _, _ = syscall.RawSyscall6(unix.SYS_GETSOCKOPT, fd, unix.SOL_SOCKET, unix.SO_MEMINFO, uintptr(unsafe.Pointer(&info)), uintptr(unsafe.Pointer(&length)), 0)
+	return info[unix.SK_MEMINFO_DROPS]
 }

@@ -169,11 +169,6 @@ func (u *udpSocket) replyLater(i, limit int) func(msg []byte) error {
 		if u.wildcard {
 			m.hdr.Control = (*byte)(unsafe.Pointer(&control))
 		}
-		u.mu.Lock()
-		defer u.mu.Unlock()
-		if u.fd < 0 {
-			return errors.New("the server has stopped")
-		}
 		if _, errno := sendmmsg(uintptr(u.fd), &m, 1); errno != 0 {
 			return errno
 		}

@@ -1,7 +1,6 @@
 package server
 
 import (
-	"cmp"
 	"encoding/binary"
 	"net/netip"
 	"sync/atomic"
@@ -174,31 +173,4 @@ func (s *Server) tendDefences() {
 			}
 		}
 	}
-}
-
-// bindAll binds the listen addresses. With Config.PreferVerified, each gets a second set of UDP
-// sockets for verified clients, so that a flood from forged addresses fills only the first set.
-func (s *Server) bindAll() error {
-	var unavailable error
-	sets := 1
-	if s.cfg.PreferVerified {
-		if unavailable = s.defences.verified.Share(); unavailable == nil {
-			sets = 2
-		}
-	}
-	for _, at := range s.cfg.Listen {
-		b, err := bind(at, sets*s.cfg.Workers, s.log)
-		if err != nil {
-			return err
-		}
-		s.sockets, s.addrs, s.udpSockets = append(s.sockets, b), append(s.addrs, b.addr), s.udpSockets+len(b.udp)
-		if sets == 2 {
-			// Without the program, the kernel spreads all clients over both sets.
-			unavailable = cmp.Or(unavailable, s.defences.verified.Attach(b.udp[0], b.v4(), s.cfg.Workers))
-		}
-	}
-	if unavailable != nil {
-		s.log.Info("verified clients will not get priority during a flood", "event", "priority-unavailable", "error", unavailable)
-	}
-	return nil
 }

@@ -9,6 +9,8 @@ import (
 	"net/netip"
 	"syscall"
 
+	"geodns/internal/handover"
+
 	"golang.org/x/sys/unix"
 )
 
@@ -49,10 +51,11 @@ func (e *AddrError) Unwrap() error { return e.Err }
 
 // binding holds the sockets for one listen address.
 type binding struct {
-	addr netip.AddrPort // includes the assigned port
-	tcp  *net.TCPListener
-	tls  bool  // accepted connections use TLS
-	udp  []int // blocking file descriptors
+	addr  netip.AddrPort // includes the assigned port
+	tcp   *net.TCPListener
+	tls   bool  // accepted connections use TLS
+	udp   []int // blocking file descriptors
+	inUse bool  // the previous process was still reading the UDP sockets
 }
 
 func (b *binding) close() {
@@ -66,14 +69,16 @@ func (b *binding) close() {
 
 func (b *binding) v4() bool { return b.addr.Addr().Is4() }
 
-// bind opens a TCP listener and one UDP socket per worker. On error it leaves nothing open.
-func bind(at netip.AddrPort, workers int, log *slog.Logger) (*binding, error) {
+func unmap(at netip.AddrPort) netip.AddrPort { return netip.AddrPortFrom(at.Addr().Unmap(), at.Port()) }
+
+// bind opens or inherits a TCP listener and one UDP socket per worker. On error it leaves nothing
+// open.
+func (s *Server) bind(at netip.AddrPort, workers int) (*binding, error) {
 	if !at.IsValid() {
 		return nil, errors.New("cannot listen on an empty address")
 	}
-	at = netip.AddrPortFrom(at.Addr().Unmap(), at.Port())
 	for try := 1; ; try++ {
-		b, err := bindOnce(at, workers, log)
+		b, err := s.bindOnce(unmap(at), workers)
 		if err == nil {
 			return b, nil
 		}
@@ -86,7 +91,7 @@ func bind(at netip.AddrPort, workers int, log *slog.Logger) (*binding, error) {
 
 // bindOnce binds TCP first because that port is exclusive. With UDP, SO_REUSEPORT would let a
 // second server run by the same user silently take half of the queries.
-func bindOnce(at netip.AddrPort, workers int, log *slog.Logger) (_ *binding, err error) {
+func (s *Server) bindOnce(at netip.AddrPort, workers int) (_ *binding, err error) {
 	b := &binding{addr: at}
 	defer func() {
 		if err != nil {
@@ -95,16 +100,21 @@ func bindOnce(at netip.AddrPort, workers int, log *slog.Logger) (_ *binding, err
 	}()
 	lc := net.ListenConfig{Control: controlTCP, KeepAlive: -1} // idle connections close long before a keepalive is due
 	lc.SetMultipathTCP(false)
-	l, err := lc.Listen(context.Background(), network("tcp", at), at.String())
+	l, err := s.cfg.Inherited.Listener(handover.Name("tcp", at), func() (net.Listener, error) {
+		return lc.Listen(context.Background(), network("tcp", at), at.String())
+	})
 	if err != nil {
 		return nil, &AddrError{"tcp", at, err}
 	}
 	b.tcp = l.(*net.TCPListener)
 	b.addr = netip.AddrPortFrom(at.Addr(), uint16(b.tcp.Addr().(*net.TCPAddr).Port))
 	lc = net.ListenConfig{Control: func(_, _ string, c syscall.RawConn) error {
-		return controlUDP(c, at.Addr(), log)
+		return controlUDP(c, at.Addr(), s.log)
 	}}
-	for range workers {
+	if workers > 0 {
+		b.inherit(s.cfg.Inherited, workers)
+	}
+	for len(b.udp) < workers && !b.inUse {
 		c, err := lc.ListenPacket(context.Background(), network("udp", at), b.addr.String())
 		if err != nil {
 			return nil, &AddrError{"udp", b.addr, err}
@@ -116,6 +126,21 @@ func bindOnce(at netip.AddrPort, workers int, log *slog.Logger) (_ *binding, err
 		b.udp = append(b.udp, fd)
 	}
 	return b, nil
+}
+
+// inherit takes up to n UDP sockets from the previous process. During an upgrade it takes all of
+// them: the kernel would lose the queries in a closed one, and its program expects a fixed number.
+func (b *binding) inherit(from *handover.Sockets, n int) {
+	for len(b.udp) < n || from.InUse() {
+		fd, ok := from.Take(handover.Name("udp", b.addr))
+		if !ok {
+			return
+		}
+		if b.udp, b.inUse = append(b.udp, fd), from.InUse(); !b.inUse {
+			_ = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_DETACH_REUSEPORT_BPF, 0) // fails if there is no program
+			setBuffer(fd, unix.SO_RCVBUFFORCE, unix.SO_RCVBUF, receiveBuffer)            // rmem_max may have been raised
+		}
+	}
 }
 
 // detachFD removes the socket from the runtime's poller. It closes conn and returns a blocking
@@ -163,6 +188,10 @@ func controlUDP(c syscall.RawConn, ip netip.Addr, log *slog.Logger) error {
 	return withFD(c, func(fd int) error {
 		if err := unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_REUSEPORT, 1); err != nil {
 			return fmt.Errorf("SO_REUSEPORT: %w", err)
+		}
+		// A signal only interrupts a read that has a timeout (signal(7)); see udpSocket.stopReading.
+		if err := unix.SetsockoptTimeval(fd, unix.SOL_SOCKET, unix.SO_RCVTIMEO, &unix.Timeval{Sec: 3600}); err != nil {
+			return fmt.Errorf("SO_RCVTIMEO: %w", err)
 		}
 		setBuffer(fd, unix.SO_RCVBUFFORCE, unix.SO_RCVBUF, receiveBuffer)
 		setBuffer(fd, unix.SO_SNDBUFFORCE, unix.SO_SNDBUF, sendBuffer)

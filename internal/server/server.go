@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"geodns/internal/config"
+	"geodns/internal/handover"
 	"geodns/internal/resolver"
 	"geodns/internal/rrl"
 	"geodns/internal/tsig"
@@ -32,6 +33,8 @@ type Config struct {
 	// Server.TLSAddrs. Certificate is used until SetCertificate replaces it.
 	ListenTLS   []netip.AddrPort
 	Certificate *tls.Certificate
+	// Inherited holds the sockets of the previous process, if any. Listen takes those that it needs.
+	Inherited *handover.Sockets
 	// Workers is the number of UDP sockets per listen address, each served by one goroutine. It
 	// defaults to CPUs().
 	Workers int
@@ -98,15 +101,18 @@ type Server struct {
 	turns      turns
 	udpSockets int
 
-	stop atomic.Bool   // read by workers once per batch
-	done chan struct{} // closed when stop is set
+	stop    atomic.Bool   // set when shutdown begins
+	stopUDP atomic.Bool   // read by UDP workers once per batch
+	done    chan struct{} // closed when stop is set
 
-	mu      sync.Mutex
-	started bool
-	udp     []*udpSocket
-	loops   int // expected number of read and accept goroutines
-	running atomic.Int32
-	serving sync.WaitGroup
+	mu          sync.Mutex
+	started     bool
+	udp         []*udpSocket
+	loops       int // expected number of read and accept goroutines
+	running     atomic.Int32
+	serving     sync.WaitGroup
+	accepting   sync.WaitGroup
+	connections sync.WaitGroup
 }
 
 // Listen binds all addresses in cfg. If one cannot be bound, it closes the others and returns an
@@ -136,6 +142,7 @@ func Listen(cfg Config) (*Server, error) {
 		s.closeSockets()
 		return nil, err
 	}
+	s.cfg.Inherited = nil
 	return s, nil
 }
 
@@ -212,7 +219,11 @@ func (s *Server) serveAt(b *binding) {
 	if b.tls {
 		admit = s.admitTLS
 	}
-	s.loop(func() { s.accept(b.tcp, admit) })
+	s.accepting.Add(1)
+	s.loop(func() {
+		defer s.accepting.Done()
+		s.accept(b.tcp, admit)
+	})
 }
 
 // loop runs f in a goroutine that is expected to run until shutdown.
@@ -242,6 +253,8 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	}
 	ended := make(chan struct{})
 	go func() {
+		s.connections.Wait() // UDP is served until then, to keep the gap in a restart short
+		s.StopReceiving()
 		s.serving.Wait()
 		close(ended)
 	}()
@@ -255,7 +268,17 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// beginStop signals all goroutines to stop and reports whether there are any to wait for.
+// StopReceiving is the first part of Shutdown. When it returns, new datagrams and connections are
+// left to the next process.
+func (s *Server) StopReceiving() {
+	s.beginStop()
+	s.stopUDP.Store(true)
+	for _, u := range s.udp {
+		u.stopReading()
+	}
+}
+
+// beginStop stops accepting connections and reports whether there are goroutines to wait for.
 func (s *Server) beginStop() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -270,9 +293,7 @@ func (s *Server) beginStop() bool {
 	for _, b := range s.sockets {
 		_ = b.tcp.Close()
 	}
-	for _, u := range s.udp {
-		u.wake()
-	}
+	s.accepting.Wait() // a connection that was just accepted must not be refused
 	s.tcp.end()
 	return true
 }

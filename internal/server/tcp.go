@@ -82,7 +82,7 @@ func (s *Server) begin(c *tcpConn) {
 		_ = c.conn.Close()
 		return
 	}
-	s.serving.Go(c.serve)
+	s.connections.Go(c.serve)
 }
 
 // tcpConn is a client connection. When idle it costs only a goroutine, a table entry and any
@@ -96,13 +96,15 @@ type tcpConn struct {
 	flow Counter // index of the first traffic counter for this address family
 	rest []byte  // partial query, including its length prefix
 
-	queries int
-	turn    *sync.Mutex // held while the connection is scheduled to run; see turns
+	queries   int
+	lastReads int         // reads since shutdown began
+	turn      *sync.Mutex // held while the connection is scheduled to run; see turns
 
 	// The remaining fields are managed by tcpTable, under its lock.
 	prev, next *tcpConn
 	idle       bool      // on the idle list
 	since      time.Time // when the connection last became idle
+	awaited    bool      // idle, but the client is expected to send a query or the rest of one
 	gone       bool      // removed from the table
 }
 
@@ -122,7 +124,11 @@ func (c *tcpConn) serve() {
 	}
 	// The deadline signalled eviction or shutdown. On shutdown, answer the queries already
 	// received; after eviction this does nothing.
-	_ = c.raw.Control(func(fd uintptr) { c.onReady(fd) })
+	closing := true
+	_ = c.raw.Control(func(fd uintptr) { closing = c.onReady(fd) })
+	if !closing && len(c.rest) > 0 && c.s.tcp.begin(c) && c.s.tcp.park(c) {
+		_ = c.raw.Read(c.onReady) // wait briefly for the rest of the query
+	}
 }
 
 // onReady reads and answers all available queries. It reports whether the connection should be
@@ -157,7 +163,10 @@ func (c *tcpConn) onReady(fd uintptr) (closing bool) {
 			}
 		}
 		used, ok := c.answerAll(w, fd, n)
-		if !ok || c.s.stop.Load() {
+		if c.s.stop.Load() {
+			c.lastReads++
+		}
+		if !ok || c.lastReads == lastBatches {
 			return true
 		}
 		n = copy(w.in, w.in[used:n])
@@ -315,7 +324,22 @@ func (c *tcpConn) close() {
 	if c.tls != nil {
 		c.tls.closeNotify()
 	}
+	if c.s.stop.Load() {
+		c.awaitAcknowledged()
+	}
 	_ = c.conn.Close()
+}
+
+// awaitAcknowledged waits briefly until the client has all responses. If another query arrived
+// after the close, the kernel would reset the connection and discard them.
+func (c *tcpConn) awaitAcknowledged() {
+	for began := time.Now(); time.Since(began) < lastQueryWait; time.Sleep(5 * time.Millisecond) {
+		unacknowledged := 0
+		_ = c.raw.Control(func(fd uintptr) { unacknowledged, _ = unix.IoctlGetInt(int(fd), unix.SIOCOUTQ) })
+		if unacknowledged == 0 {
+			return
+		}
+	}
 }
 
 // read and write wrap the system calls. The socket is non-blocking.

@@ -31,6 +31,7 @@ type tcpTable struct {
 	oldest  *tcpConn // head of the idle list
 	newest  *tcpConn
 	ending  bool
+	endBy   time.Time // the read deadline once ending is set
 	n       Counters
 }
 
@@ -70,7 +71,7 @@ func (t *tcpTable) handshakeDone(c *tcpConn, ok bool) bool {
 		return false
 	}
 	t.n[TLSHandshakes]++
-	if t.ending || c.gone {
+	if c.gone {
 		return false
 	}
 	t.popIdle(c)
@@ -93,7 +94,7 @@ func (t *tcpTable) begin(c *tcpConn) bool {
 func (t *tcpTable) park(c *tcpConn) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.ending || c.gone {
+	if t.ending && len(c.rest) == 0 || c.gone {
 		return false
 	}
 	t.pushIdle(c)
@@ -182,14 +183,21 @@ func (t *tcpTable) timedOut(c *tcpConn) bool {
 	return true
 }
 
+// lastQueryWait is how long shutdown waits for the first query of a connection, or the rest of one.
+const lastQueryWait = time.Second
+
 // end starts shutdown. It refuses new connections and wakes the idle ones, which answer pending
 // queries and close. Busy connections close when they become idle.
 func (t *tcpTable) end() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.ending = true
+	t.ending, t.endBy = true, time.Now().Add(lastQueryWait)
 	for c := t.oldest; c != nil; c = c.next {
-		_ = c.conn.SetReadDeadline(longAgo)
+		deadline := longAgo
+		if c.awaited {
+			deadline = t.endBy
+		}
+		_ = c.conn.SetReadDeadline(deadline)
 	}
 }
 
@@ -216,8 +224,12 @@ func (t *tcpTable) read(sum *Counters) {
 // pushIdle appends c to the idle list and starts its idle timer. The deadline is set under the lock
 // so that it can't overwrite the one set by end.
 func (t *tcpTable) pushIdle(c *tcpConn) {
-	_ = c.conn.SetReadDeadline(time.Now().Add(t.limits.Load().TCPIdle))
-	c.idle, c.since = true, time.Now()
+	c.idle, c.since, c.awaited = true, time.Now(), c.queries == 0 || len(c.rest) > 0
+	deadline := c.since.Add(t.limits.Load().TCPIdle)
+	if t.ending {
+		deadline = t.endBy
+	}
+	_ = c.conn.SetReadDeadline(deadline)
 	c.prev, c.next = t.newest, nil
 	if t.newest != nil {
 		t.newest.next = c

@@ -95,7 +95,7 @@ func (s *Server) bindTLS(list []netip.AddrPort) error {
 			next = append(next, s.sockets[i])
 			continue
 		}
-		b, err := bind(at, 0, s.log)
+		b, err := s.bind(at, 0)
 		if err != nil {
 			for _, b := range fresh {
 				b.close()

@@ -53,10 +53,11 @@ type udpSocket struct {
 	// transfers, NOTIFY and UPDATE, which are handled outside the batch.
 	exchanges  Exchanges
 	exchanging chan struct{}
-	exchangeWG *sync.WaitGroup
+	exchangeWG sync.WaitGroup
 
-	mu sync.Mutex // guards fd against being closed while wake uses it
-	fd int        // blocking; -1 once closed
+	fd      int           // blocking
+	thread  atomic.Int64  // ID of the thread that reads fd
+	stopped chan struct{} // closed when it no longer does
 
 	v4       bool
 	wildcard bool
@@ -82,7 +83,7 @@ type udpSocket struct {
 
 func newUDPSocket(s *Server, b *binding, fd int) *udpSocket {
 	u := &udpSocket{
-		w: newWorker(s), stop: &s.stop, fd: fd, exchanges: s.cfg.Exchanges, exchanging: s.exchanging, exchangeWG: &s.serving,
+		w: newWorker(s), stop: &s.stopUDP, fd: fd, exchanges: s.cfg.Exchanges, exchanging: s.exchanging, stopped: make(chan struct{}),
 		v4: b.v4(), wildcard: b.addr.Addr().IsUnspecified(), flow: UDP6Queries,
 	}
 	if u.v4 {
@@ -93,6 +94,7 @@ func newUDPSocket(s *Server, b *binding, fd int) *udpSocket {
 	u.inGap, u.outGap = u.inMax+bufferGap, (u.outMax+63)&^63+bufferGap
 	u.in = make([]byte, batchSize*u.inGap)
 	u.out = make([]byte, batchSize*u.outGap)
+	u.backlog.drops = kernelDrops(uintptr(fd)) // the socket may be inherited
 	u.setHeaders()
 	return u
 }
@@ -131,30 +133,33 @@ func (u *udpSocket) setHeaders() {
 func (u *udpSocket) serve() {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
-	defer u.close()
+	u.thread.Store(int64(unix.Gettid()))
 	fd := uintptr(u.fd)
 	for u.batches(fd, 0) != endStopped {
 		// After a panic, resume with the rest of the batch.
 	}
 	u.finish(fd)
 	u.w.publish()
-}
-
-// wake unblocks serve. The caller must have set stop. shutdown(2) returns ENOTCONN but still wakes
-// the reader (see inet_shutdown), and queued datagrams remain readable.
-func (u *udpSocket) wake() {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	if u.fd >= 0 {
-		_ = unix.Shutdown(u.fd, unix.SHUT_RD)
+	if u.backlog.windows >= overloadWindows {
+		setBuffer(u.fd, unix.SO_RCVBUFFORCE, unix.SO_RCVBUF, receiveBuffer) // for the next process
 	}
+	close(u.stopped)
+	u.exchangeWG.Wait()
+	_ = unix.Close(u.fd)
 }
 
-func (u *udpSocket) close() {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	_ = unix.Close(u.fd)
-	u.fd = -1
+// stopReading interrupts serve and waits until it has read its last batch. The caller must have set
+// stop. It sends a signal that the runtime ignores, because shutdown(2) would make the socket
+// unusable for the next process.
+func (u *udpSocket) stopReading() {
+	for {
+		_ = unix.Tgkill(unix.Getpid(), int(u.thread.Load()), unix.SIGURG)
+		select {
+		case <-u.stopped:
+			return
+		case <-time.After(time.Millisecond): // the signal may have arrived just before the read
+		}
+	}
 }
 
 // finish answers the queued datagrams at shutdown, so that a restart loses as few as possible.
@@ -195,9 +200,6 @@ func (u *udpSocket) batches(fd uintptr, limit int) (why end) {
 			return endStopped
 		}
 		n, errno := recvmmsg(fd, &u.rx, limit == 0)
-		if n == 1 && u.rx[0].n == 0 && u.stop.Load() {
-			return endStopped // a wake-up, not a real datagram
-		}
 		if errno != 0 {
 			if errno == unix.EAGAIN {
 				return endEmpty

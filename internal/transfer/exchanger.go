@@ -20,6 +20,8 @@ import (
 // Options configures an Exchanger.
 type Options struct {
 	Live *world.Holder
+	// Replays detects duplicate and replayed updates.
+	Replays *update.Replays
 	// Sender serves outgoing zone transfers.
 	Sender *send.Sender
 	// Zone returns the immutable rules for an apex in lower-case wire form. A nil result denies all
@@ -43,9 +45,7 @@ type Options struct {
 type Exchanger struct {
 	o      Options
 	counts [kinds]atomic.Uint64
-	// replays detects duplicate and replayed updates.
-	replays *update.Replays
-	lines   sync.Map // log rate limiters: maps source to *logLimiter
+	lines  sync.Map // log rate limiters: maps source to *logLimiter
 }
 
 // Kind classifies the outcome of a transfer, NOTIFY or UPDATE request.
@@ -81,7 +81,7 @@ func (e *Exchanger) Count(k Kind) uint64 { return e.counts[k].Load() }
 const Kinds = int(kinds)
 
 // New returns an Exchanger.
-func New(o Options) *Exchanger { return &Exchanger{o: o, replays: update.NewReplays()} }
+func New(o Options) *Exchanger { return &Exchanger{o: o} }
 
 // Answer implements server.Exchanges.
 func (e *Exchanger) Answer(x *server.Exchange) {
@@ -277,7 +277,7 @@ func (e *Exchanger) update(x *server.Exchange, apex []byte) {
 	}
 	r := result{err: errDuplicate}
 	mac, signed := x.Session.Request()
-	rcode, ok := e.replays.Once(signer(x), mac, signed, time.Now(), func() wire.Rcode {
+	rcode, ok := e.o.Replays.Once(signer(x), mac, signed, time.Now(), func() wire.Rcode {
 		done := make(chan result, 1)
 		e.o.Update(apex, req, signer(x), grants, func(rcode wire.Rcode, err error) { done <- result{rcode, err} })
 		r = <-done

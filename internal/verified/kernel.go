@@ -2,6 +2,7 @@ package verified
 
 import (
 	"errors"
+	"runtime"
 	"slices"
 	"sync/atomic"
 	"unsafe"
@@ -11,31 +12,60 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+var errNoCapability = errors.New("the process does not have CAP_BPF")
+
+// shared is the layout of the kernel's map. It includes the seeds for the next process's sake.
+type shared struct {
+	slots [1 << slotBits]atomic.Uint64
+	seeds [3]uint64
+}
+
 // Share moves an unused Set into memory that the kernel can read. It needs CAP_BPF and Linux 5.5.
 // After an error the Set still works, but cannot be attached.
 func (s *Set) Share() error {
 	m, err := ebpf.NewMap(&ebpf.MapSpec{
-		Name: "geodns_verified", Type: ebpf.Array, KeySize: 4, ValueSize: 8, MaxEntries: 1 << slotBits, Flags: unix.BPF_F_MMAPABLE,
+		Name: "geodns_verified", Type: ebpf.Array, KeySize: 4, ValueSize: 8, MaxEntries: uint32(unsafe.Sizeof(shared{}) / 8), Flags: unix.BPF_F_MMAPABLE,
 	})
 	if errors.Is(err, unix.EPERM) {
-		return errors.New("the process does not have CAP_BPF")
+		return errNoCapability
 	} else if err != nil {
 		return err
 	}
-	memory, err := unix.Mmap(m.FD(), 0, 8<<slotBits, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_SHARED)
+	defer m.Close()
+	fd, err := unix.FcntlInt(uintptr(m.FD()), unix.F_DUPFD_CLOEXEC, 0)
 	if err != nil {
-		return errors.Join(err, m.Close())
+		return err
 	}
-	// The mapping lasts as long as the process, since workers use it without synchronisation.
-	s.kernel, s.slots = m, (*[1 << slotBits]atomic.Uint64)(unsafe.Pointer(&memory[0]))
+	return s.Adopt(fd)
+}
+
+// Adopt replaces an unused Set's contents with the map from another Set's FD. It takes ownership of
+// fd, and needs no capability.
+func (s *Set) Adopt(fd int) error {
+	memory, err := unix.Mmap(fd, 0, int(unsafe.Sizeof(shared{})), unix.PROT_READ|unix.PROT_WRITE, unix.MAP_SHARED)
+	if err != nil {
+		return errors.Join(err, unix.Close(fd))
+	}
+	m := (*shared)(unsafe.Pointer(&memory[0]))
+	if m.seeds == [3]uint64{} {
+		m.seeds = s.seeds
+	}
+	s.kernel, s.slots, s.seeds = fd, &m.slots, m.seeds
+	// Workers use the mapping without synchronisation, but only while their server holds the Set.
+	runtime.AddCleanup(s, func(fd int) { _, _ = unix.Munmap(memory), unix.Close(fd) }, fd)
 	return nil
 }
+
+// FD returns the descriptor of the kernel's map, if there is one.
+func (s *Set) FD() (fd int, ok bool) { return s.kernel, s.kernel >= 0 }
 
 // Attach divides the SO_REUSEPORT group of a UDP socket. The group must have 2*n sockets: the n that
 // were bound last get the datagrams of verified clients, and the others get the rest.
 func (s *Set) Attach(fd int, v4 bool, n int) error {
 	p, err := ebpf.NewProgram(&ebpf.ProgramSpec{Name: "geodns_verified", Type: ebpf.SocketFilter, License: "Apache-2.0", Instructions: s.program(v4, int32(n))})
-	if err != nil {
+	if errors.Is(err, unix.EPERM) {
+		return errNoCapability
+	} else if err != nil {
 		return err
 	}
 	defer p.Close() // the group holds its own reference
@@ -60,6 +90,9 @@ func (s *Set) program(v4 bool, n int32) asm.Instructions {
 	seed := func(i int) asm.Instruction { return asm.LoadImm(asm.R1, int64(s.seeds[i]), asm.DWord) }
 	return slices.Concat(asm.Instructions{
 		asm.Mov.Reg(packet, asm.R1),
+		// Without CAP_PERFMON, the verifier rejects passing uninitialised memory to a helper.
+		asm.StoreImm(asm.RFP, port, 0, asm.Half),
+		asm.StoreImm(asm.RFP, client, 0, asm.Word),
 		asm.StoreImm(asm.RFP, client+4, 0, asm.Word),
 		asm.StoreImm(asm.RFP, client+7, int64(family), asm.Byte),
 	}, load(client, sourceAt, sourceLen), load(port, portAt, 2), asm.Instructions{
@@ -76,7 +109,7 @@ func (s *Set) program(v4 bool, n int32) asm.Instructions {
 
 		// Add n if the client's slot holds its hash.
 		asm.Mov.Reg(asm.R1, hash), asm.RSh.Imm(asm.R1, 64-slotBits), asm.StoreMem(asm.RFP, slot, asm.R1, asm.Word),
-		asm.LoadMapPtr(asm.R1, s.kernel.FD()), asm.Mov.Reg(asm.R2, asm.RFP), asm.Add.Imm(asm.R2, slot), asm.FnMapLookupElem.Call(),
+		asm.LoadMapPtr(asm.R1, s.kernel), asm.Mov.Reg(asm.R2, asm.RFP), asm.Add.Imm(asm.R2, slot), asm.FnMapLookupElem.Call(),
 		asm.JEq.Imm(asm.R0, 0, "done"),
 		asm.LoadMem(asm.R1, asm.R0, 0, asm.DWord), asm.Xor.Reg(asm.R1, hash), asm.JGT.Imm(asm.R1, lifeMask, "done"),
 		asm.Add.Imm(index, n),

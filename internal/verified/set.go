@@ -10,8 +10,6 @@ import (
 	"math/rand/v2"
 	"sync/atomic"
 	"time"
-
-	"github.com/cilium/ebpf"
 )
 
 const (
@@ -30,12 +28,12 @@ const AgeEvery = time.Minute
 type Set struct {
 	seeds  [3]uint64
 	slots  *[1 << slotBits]atomic.Uint64
-	kernel *ebpf.Map // set if the slots are shared with the kernel
+	kernel int // descriptor of the map that holds the slots, or -1
 }
 
 // New returns an empty Set.
 func New() *Set {
-	return &Set{seeds: [3]uint64{rand.Uint64(), rand.Uint64() | 1, rand.Uint64() | 1}, slots: new([1 << slotBits]atomic.Uint64)}
+	return &Set{kernel: -1, seeds: [3]uint64{rand.Uint64(), rand.Uint64() | 1, rand.Uint64() | 1}, slots: new([1 << slotBits]atomic.Uint64)}
 }
 
 // Client returns the key for an IPv4 address (4 octets) or for the /56 of an IPv6 address (16).

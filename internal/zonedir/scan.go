@@ -1,6 +1,7 @@
 package zonedir
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -67,6 +68,11 @@ func (d *Dir) begin(o ScanOptions) (*scan, error) {
 // readChanged lists the files and reads those that changed. If git modifies the work tree
 // meanwhile, the affected files are read again, so that all results come from one commit.
 func (s *scan) readChanged() (there []string, readings []reading, err error) {
+	// Expect may have been called since Preload.
+	readings, s.preloaded = slices.DeleteFunc(s.preloaded, func(r reading) bool {
+		f := s.files[r.name()]
+		return r.Zone == nil || f != nil && !bytes.Equal(f.apex, r.Apex)
+	}), nil
 	for again := false; ; again = true {
 		if there, err = s.list(); err != nil {
 			return nil, nil, err

@@ -67,16 +67,17 @@ type Dir struct {
 	// Steering, add findings, or refuse a version by setting Zone to nil.
 	Accept func([]*Result)
 
-	path    string
-	files   map[string]*file  // by file name
-	owners  map[string]string // the file that defines each zone, by apex
-	waiting map[string]string // the apex of each file that was rejected as a duplicate, by file name
-	scanned bool              // a scan has completed
-	size    int64             // the value of MaxSize during the last scan
-	ended   atomic.Bool
-	git     gitTree
-	states  states
-	places  places
+	path      string
+	files     map[string]*file  // by file name
+	owners    map[string]string // the file that defines each zone, by apex
+	waiting   map[string]string // the apex of each file that was rejected as a duplicate, by file name
+	scanned   bool              // a scan has completed
+	size      int64             // the value of MaxSize during the last scan
+	preloaded []reading         // see Preload
+	ended     atomic.Bool
+	git       gitTree
+	states    states
+	places    places
 }
 
 // file is the tracked state of one zone file.
@@ -216,6 +217,18 @@ func (d *Dir) Scan(o ScanOptions) ([]Result, error) {
 	d.places.scanned(time.Since(s.start))
 	slices.SortStableFunc(results, func(a, b Result) int { return strings.Compare(a.File, b.File) })
 	return results, nil
+}
+
+// Preload parses the files ahead of the first scan, which must cover all files. That scan has the
+// same results, but only reads the files that are broken or have changed since.
+func (d *Dir) Preload() error {
+	s, err := d.begin(ScanOptions{All: true})
+	if err != nil {
+		return err
+	}
+	defer s.root.Close()
+	_, d.preloaded, err = s.readChanged()
+	return err
 }
 
 // End cancels the current scan and all later ones, which then return no results. It is safe for

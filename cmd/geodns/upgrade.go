@@ -1,0 +1,45 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"geodns/internal/control"
+	"geodns/internal/plain"
+)
+
+func newUpgrade() *cobra.Command {
+	var r remote
+	var force bool
+	var timeout time.Duration
+	cmd := &cobra.Command{
+		Use:   "upgrade",
+		Short: "Switch to a newly installed binary without losing a query",
+		Long: `Upgrade makes the running server start the binary that is now at its own path, and pass it
+the open sockets. It downloads nothing: install the new binary first. The new process rereads
+the configuration, so this also applies most keys that otherwise need a restart.
+
+Queries are answered throughout. Updates, transfers and commands wait while the new process
+opens the store. If it fails or hangs, the old process carries on and the exit code is 1.`,
+		Args: noArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if timeout <= 0 {
+				return usageError{errors.New("--timeout must be positive")}
+			}
+			res, err := r.server.Upgrade(cmd.Context(), control.UpgradeRequest{Timeout: timeout.Seconds(), Force: force})
+			return r.show(cmd, &res, err, func(out io.Writer) error {
+				_, err := fmt.Fprintf(out, "now running geodns %s (was %s), pid %d; took %.2f s, changes waited %.2f s\n",
+					plain.Text(res.To), plain.Text(res.From), res.PID, res.Seconds, res.Held)
+				return err
+			})
+		},
+	}
+	r.flags(cmd, reloadTimeout)
+	cmd.Flags().DurationVar(&timeout, "timeout", control.UpgradeTimeout, "time for the new process to read its files, and again to open the store")
+	cmd.Flags().BoolVar(&force, "force", false, "upgrade even without a usable store or geolocation file; data held only in memory is lost")
+	return cmd
+}

@@ -1,0 +1,262 @@
+package daemon
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"strconv"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"geodns/internal/control"
+	"geodns/internal/handover"
+	"geodns/internal/plain"
+	"geodns/internal/server"
+)
+
+// This file has the old server's part of an upgrade; takeover.go has the new one's.
+
+const (
+	// retireWait is how long a replaced server lets transfers and other connections finish.
+	retireWait = 30 * time.Second
+	// resumeRetry is the interval between attempts to resume after a failed upgrade.
+	resumeRetry = 2 * time.Second
+	// httpWait lets HTTP connections that were just accepted send their request.
+	httpWait = 100 * time.Millisecond
+)
+
+// upgradeFunc performs an upgrade. It returns the ID of the process that took over, or 0.
+type upgradeFunc func(context.Context) (pid int)
+
+type upgradeState struct {
+	requests chan upgradeFunc // received by the signal loop
+	running  atomic.Bool
+	// paused is set once the server only answers from memory. It never makes another change.
+	paused    atomic.Bool
+	stuck     atomic.Bool         // set if the server is paused and has failed to resume
+	successor *handover.Successor // set once it has taken over
+}
+
+// Upgrade handles geodns upgrade.
+func (d *instance) Upgrade(o control.UpgradeRequest, reply func(control.UpgradeResult, error)) {
+	if err := d.canUpgrade(o.Force); err != nil {
+		reply(control.UpgradeResult{}, fmt.Errorf("cannot upgrade: %w", err))
+	} else if d.upgrade.running.Swap(true) {
+		reply(control.UpgradeResult{}, errors.New("another upgrade is in progress; wait for it to finish"))
+	} else {
+		d.upgrade.requests <- func(ctx context.Context) int { return d.runUpgrade(ctx, o, reply) }
+	}
+}
+
+// canUpgrade returns an error if an upgrade would stop the service or lose data.
+func (d *instance) canUpgrade(force bool) error {
+	switch {
+	case len(d.o.Command) == 0:
+		return errors.New("this server was not started with geodns serve")
+	case os.Getpid() == 1:
+		return errors.New("geodns is process 1, so the container would stop; replace the container instead")
+	case os.Getenv("SYSTEMD_EXEC_PID") == strconv.Itoa(os.Getpid()) && !handover.UnderSystemd():
+		return errors.New("systemd would stop the service when the old process exits; set Type=notify in the unit and restart")
+	case force:
+		return nil
+	}
+	d.publisher.Flush() // retries failed writes
+	err := d.storeProblem()
+	if n := d.publisher.UnstoredCount(); err == nil && n > 0 {
+		err = fmt.Errorf("%s could not be stored", plain.Count(n, "zone"))
+	}
+	if err != nil {
+		return fmt.Errorf("%w; drains, node health and transferred zones may be lost; use --force to upgrade anyway", err)
+	}
+	return nil
+}
+
+// storeProblem returns an error unless the store is open and writable.
+func (d *instance) storeProblem() error {
+	if d.store == nil {
+		return cmp.Or(d.storeError, errors.New("the server has no store"))
+	}
+	return d.store.ReadOnly()
+}
+
+// runUpgrade hands over to a new process, or resumes if that fails. See upgradeFunc for the result.
+func (d *instance) runUpgrade(ctx context.Context, o control.UpgradeRequest, reply func(control.UpgradeResult, error)) int {
+	d.log.Info("upgrading", "event", "upgrade-started", "binary", d.o.Command[0])
+	began, cfg := time.Now(), d.config.Load()
+	timeout := cmp.Or(time.Duration(o.Timeout*float64(time.Second)), control.UpgradeTimeout)
+	next, err := d.startSuccessor(ctx, timeout, o.Force)
+	if err != nil {
+		d.upgrade.running.Store(false)
+		reply(control.UpgradeResult{}, d.upgradeFailed(err))
+		return 0
+	}
+	paused := time.Now()
+	sockets := d.pause()
+	err = within(ctx, timeout, "open the store and start serving", func(ctx context.Context) error { return next.Proceed(ctx, d.carried) })
+	if err != nil {
+		next.Close()
+		err = d.upgradeFailed(err)
+		return d.resume(ctx, sockets, func(stuck error) { reply(control.UpgradeResult{}, errors.Join(err, stuck)) })
+	}
+	d.process.current.Store(nil)
+	d.manager.replacedBy(next.PID)
+	d.release(next, sockets)
+	if d.config.Load() != cfg {
+		_ = syscall.Kill(next.PID, syscall.SIGHUP) // it may have read the configuration before that reload
+	}
+	d.log.Info("upgraded", "event", "upgrade-finished", "from", d.o.Version, "to", next.Version, "pid", next.PID)
+	reply(control.UpgradeResult{From: d.o.Version, To: next.Version, PID: next.PID, Seconds: time.Since(began).Seconds(), Held: time.Since(paused).Seconds()}, nil)
+	return next.PID
+}
+
+func (d *instance) upgradeFailed(why error) error {
+	d.log.Error("upgrade failed: the old process keeps serving", "event", "upgrade-failed", "error", why)
+	return fmt.Errorf("upgrade failed, still running geodns %s: %w", d.o.Version, why)
+}
+
+// within runs a step of the new process with a timeout.
+func within(ctx context.Context, timeout time.Duration, what string, step func(context.Context) error) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("the new process did not %s within %v; see the server's log, or raise --timeout", what, timeout))
+	defer cancel()
+	return step(ctx)
+}
+
+// startSuccessor starts the new process and waits until it needs the store.
+func (d *instance) startSuccessor(ctx context.Context, timeout time.Duration, force bool) (*handover.Successor, error) {
+	var sockets handover.Sockets
+	defer sockets.Close()
+	d.control.Export(&sockets)
+	d.server.Export(&sockets)
+	d.http.export(&sockets)
+	next, err := handover.Start(d.o.Command)
+	if err != nil {
+		return nil, err
+	}
+	err = within(ctx, timeout, "read its files", func(ctx context.Context) error { return next.Load(ctx, &sockets, force) })
+	if err == nil {
+		err = d.canUpgrade(force) // the disk may have filled up in the meantime
+	}
+	if err != nil {
+		next.Close()
+		return nil, err
+	}
+	return next, nil
+}
+
+// pause stops everything that changes data, and closes the store. Queries are still answered. It
+// returns the sockets, for resume.
+func (d *instance) pause() *handover.Sockets {
+	ctx, cancel := context.WithTimeout(context.Background(), grace)
+	defer cancel()
+	sockets := &handover.Sockets{}
+	d.control.Export(sockets)
+	d.drills.Close("the server is being upgraded")
+	d.control.Detach(ctx)
+	ctx, cancel = context.WithTimeout(context.Background(), grace)
+	defer cancel()
+	d.gate.close(ctx)
+	d.zones.End()
+	d.reloading.Lock()
+	d.upgrade.paused.Store(true)
+	d.reloading.Unlock()
+	d.stopWork()
+	d.closeStore()
+	d.server.Export(sockets)
+	d.http.export(sockets)
+	return sockets
+}
+
+// release leaves the sockets to a successor that is already serving, and relays the requests that
+// were held back.
+func (d *instance) release(next *handover.Successor, sockets *handover.Sockets) {
+	d.upgrade.successor = next
+	sockets.Close()
+	d.http.stopAccepting()
+	d.server.StopReceiving()
+	next.Release()
+	d.gate.open(func(x *server.Exchange) {
+		if err := next.Relay(handover.Request{Msg: x.Msg, From: x.From, TCP: x.TCP}, x.Send); err != nil {
+			d.log.Debug("cannot relay a request to the new process", "event", "relay-failed", "peer", x.From, "error", err)
+		}
+	})
+}
+
+// resume replaces a paused server with a new instance in this process. The failed process may have
+// written to the store, so only a fresh start is correct. resume retries until ctx is done, and
+// reports the outcome of the first attempt. See upgradeFunc for the result.
+func (d *instance) resume(ctx context.Context, sockets *handover.Sockets, report func(error)) int {
+	for ctx.Err() == nil {
+		err := d.restartInProcess(sockets)
+		if err == nil {
+			report(nil)
+			return os.Getpid()
+		}
+		const text = "cannot resume after the failed upgrade: answering from memory, without probes, updates or commands; retrying"
+		d.log.Error(text, "event", "resume-failed", "error", err)
+		d.upgrade.stuck.Store(true)
+		report(fmt.Errorf("%s: %w", text, err))
+		report = func(error) {}
+		select {
+		case <-ctx.Done():
+		case <-time.After(resumeRetry):
+		}
+	}
+	report(nil)
+	sockets.Close()
+	d.gate.open(func(*server.Exchange) {}) // shutting down: clients will retry
+	return 0
+}
+
+// restartInProcess keeps the configuration, certificate and geolocation data, whose files may be
+// the reason why the upgrade failed.
+func (d *instance) restartInProcess(sockets *handover.Sockets) error {
+	next, predecessor, err := handover.InProcess()
+	if err != nil {
+		return err
+	}
+	fresh := &instance{o: d.o, predecessor: predecessor, resumed: true, startConfig: d.config.Load(), started: d.started}
+	fresh.geography.Keeper = d.geography.Keeper
+	fresh.certificates.current.Store(d.certificates.current.Load())
+	d.process.start(fresh)
+	// An instance can't be killed, so there is no timeout. It must get the store if this one had it.
+	err = next.Load(context.Background(), sockets, d.storeProblem() != nil)
+	if err == nil {
+		err = next.Proceed(context.Background(), d.carried)
+	}
+	if err != nil {
+		next.Close()
+		return err
+	}
+	d.process.current.Store(fresh)
+	d.release(next, sockets)
+	return nil
+}
+
+// retire finishes the requests in flight after another server has taken over.
+func (d *instance) retire(ctx context.Context) {
+	defer d.upgrade.successor.Close()
+	ctx, stop := notifyShutdown(ctx)
+	defer stop()
+	ctx, cancel := context.WithTimeout(ctx, retireWait)
+	defer cancel()
+	time.Sleep(httpWait)
+	if err := d.ending.runAll(ctx); err != nil {
+		d.log.Warn("closed connections that were still open after the upgrade", "event", "upgrade-connections-closed", "error", err)
+	}
+}
+
+// storeSockets gives the DNS sockets to systemd, so that queries wait in them during a restart.
+func (d *instance) storeSockets() {
+	if d.o.Embedded || !handover.UnderSystemd() {
+		return
+	}
+	var sockets handover.Sockets
+	defer sockets.Close()
+	d.server.Export(&sockets)
+	if err := sockets.Store(); err != nil {
+		d.log.Warn("cannot give the sockets to systemd: a restart will lose queries", "event", "systemd-notify-failed", "error", err)
+	}
+}

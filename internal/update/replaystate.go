@@ -1,0 +1,73 @@
+package update
+
+import (
+	"encoding/json"
+	"time"
+
+	"geodns/internal/wire"
+)
+
+// savedReplays is the form in which an upgrade passes Replays to another release.
+type savedReplays struct {
+	Start time.Time           `json:"start"`
+	Keys  map[string]savedKey `json:"keys"`
+}
+
+type savedKey struct {
+	Floor uint64         `json:"floor"`
+	Seen  []savedOutcome `json:"seen"`
+}
+
+type savedOutcome struct {
+	MAC    []byte     `json:"mac"`
+	Signed uint64     `json:"signed"`
+	Until  int64      `json:"until"`
+	Rcode  wire.Rcode `json:"rcode"`
+}
+
+// MarshalJSON saves the cache for the next process, which can then accept updates that were signed
+// before it started.
+func (r *Replays) MarshalJSON() ([]byte, error) {
+	saved := savedReplays{time.Now().Add(-time.Since(r.start)), map[string]savedKey{}}
+	for name, k := range r.keys.Range {
+		saved.Keys[name.(string)] = k.(*replays).save()
+	}
+	return json.Marshal(saved)
+}
+
+func (r *replays) save() savedKey {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	saved := savedKey{Floor: r.floor}
+	for _, o := range r.order {
+		select {
+		case <-o.done:
+			if r.seen[o.mac] == o {
+				saved.Seen = append(saved.Seen, savedOutcome{[]byte(o.mac), o.signed, o.until.Unix() + 1, o.rcode})
+			}
+		default:
+			saved.Floor = max(saved.Floor, o.signed+1) // it may have been applied
+		}
+	}
+	return saved
+}
+
+// UnmarshalJSON loads a saved cache into an unused Replays.
+func (r *Replays) UnmarshalJSON(data []byte) error {
+	saved := savedReplays{Start: r.start}
+	if err := json.Unmarshal(data, &saved); err != nil {
+		return err
+	}
+	now, done := time.Now(), make(chan struct{})
+	close(done)
+	monotonic := func(t time.Time) time.Time { return now.Add(t.Sub(now)) }
+	r.start = monotonic(saved.Start)
+	for name, key := range saved.Keys {
+		k := r.of(name)
+		k.floor = key.Floor
+		for _, o := range key.Seen {
+			k.remember(&outcome{string(o.MAC), o.Signed, monotonic(time.Unix(o.Until, 0)), done, o.Rcode}, now)
+		}
+	}
+	return nil
+}

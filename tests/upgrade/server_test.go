@@ -1,0 +1,264 @@
+// Package upgrade tests geodns upgrade on real processes, without a service manager.
+package upgrade
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"log/slog"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/miekg/dns"
+	"golang.org/x/sys/unix"
+
+	"geodns/internal/control"
+	"geodns/internal/handover"
+	"geodns/internal/zonestore"
+	"geodns/tests/harness"
+)
+
+var target harness.Target
+
+func TestMain(m *testing.M) {
+	if len(os.Args) == 3 && os.Args[1] == "faulty" {
+		faulty(os.Args[2])
+	}
+	if code, done := harness.Isolate(0); done {
+		os.Exit(code)
+	}
+	// Adopt the new processes, to see their exit codes.
+	_ = unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0)
+	os.Exit(harness.Main(m, &target))
+}
+
+// faulty acts as a release that crashes or hangs while it holds the sockets and the store.
+func faulty(how string) {
+	old, err := handover.Inherit()
+	if err == nil {
+		_, err = old.Sockets("faulty")
+	}
+	if err == nil {
+		err = old.AwaitStore(new(any))
+	}
+	if err == nil {
+		_, err = zonestore.Open("geodns.db", slog.Default())
+	}
+	if err != nil {
+		os.Exit(1)
+	}
+	if how == "hang" {
+		fmt.Fprintln(os.Stderr, "hanging as", os.Getpid())
+		time.Sleep(time.Minute)
+	}
+	os.Exit(7)
+}
+
+const (
+	secret   = "c2VjcmV0c2VjcmV0c2VjcmV0c2VjcmV0c2VjcmV0MTI="
+	zoneText = `@ 60 SOA ns1 hostmaster 1 60 60 600 60
+@ 60 NS ns1
+ns1 60 A 127.0.0.1
+www 60 A 127.1.0.1
+www 60 A 127.2.0.1
+lon._site 60 TXT "v=site1; net=127.1.0.0/16"
+nyc._site 60 TXT "v=site1; net=127.2.0.0/16"
+www._steer 60 TXT "v=steer1; policy=failover; order=lon,nyc"
+`
+)
+
+// server is a geodns started through a symbolic link, which selects the next binary.
+type server struct {
+	testing.TB
+	dir, addr, http string
+	config          string
+	pid             int
+}
+
+func start(t testing.TB, adjust ...func(*server, *exec.Cmd)) *server {
+	dir, err := os.MkdirTemp("", "gd") // t.TempDir is too long for a Unix socket
+	s := &server{TB: t, dir: dir, addr: harness.FreePort(t).String(), http: harness.FreePort(t).String()}
+	s.must(err)
+	s.must(os.Mkdir(s.path("zones"), 0o755))
+	s.config = fmt.Sprintf(`listen: [%s]
+http: %s
+zones: zones
+store: geodns.db
+control: control.sock
+keys: [{name: key., algorithm: hmac-sha256, secret: "%s"}]
+transfer: {allow: ["key:key."]}
+zone: {a.example: {updates: [{key: key.}]}}
+`, s.addr, s.http, secret)
+	s.write("geodns.yaml", s.config)
+	s.write("zones/a.example.zone", zoneText)
+	s.install(target.Binary)
+	log, err := os.Create(s.path("log"))
+	s.must(err)
+	defer log.Close()
+	cmd := exec.Command("./geodns", "serve", "--config", "geodns.yaml")
+	cmd.Dir, cmd.Stderr, cmd.SysProcAttr = dir, log, &syscall.SysProcAttr{Setpgid: true}
+	for _, f := range adjust {
+		f(s, cmd)
+	}
+	s.must(cmd.Start())
+	s.pid = cmd.Process.Pid
+	t.Cleanup(func() {
+		_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL)
+		if log := s.log(); t.Failed() || strings.Contains(log, "panic") || strings.Contains(log, "DATA RACE") {
+			t.Errorf("the server's log:\n%s", log)
+		}
+		_ = os.RemoveAll(dir)
+	})
+	s.awaitLog("server-started")
+	return s
+}
+
+func (s *server) must(err error) {
+	s.Helper()
+	if err != nil {
+		s.Fatal(err)
+	}
+}
+
+func (s *server) path(name string) string { return filepath.Join(s.dir, name) }
+
+func (s *server) write(name, text string) {
+	// A concurrent fork would inherit the descriptor, and running the file would fail with ETXTBSY.
+	syscall.ForkLock.RLock()
+	defer syscall.ForkLock.RUnlock()
+	s.must(os.WriteFile(s.path(name), []byte(text), 0o700))
+}
+
+// configure writes the initial configuration with replacements.
+func (s *server) configure(oldNew ...string) {
+	s.write("geodns.yaml", strings.NewReplacer(oldNew...).Replace(s.config))
+}
+
+func (s *server) install(binary string) {
+	binary, _ = filepath.Abs(binary)
+	_ = os.Remove(s.path("geodns"))
+	s.must(os.Symlink(binary, s.path("geodns")))
+}
+
+func (s *server) installScript(text string) {
+	s.write("script", "#!/bin/sh\n"+text+"\n")
+	s.install(s.path("script"))
+}
+
+func (s *server) installFaulty(how string) {
+	self, _ := os.Executable()
+	s.installScript("exec " + self + " faulty " + how)
+}
+
+func (s *server) log() string {
+	text, _ := os.ReadFile(s.path("log"))
+	return string(text)
+}
+
+func (s *server) await(what string, done func() bool) {
+	s.Helper()
+	for end := time.Now().Add(harness.Patience); !done(); time.Sleep(2 * time.Millisecond) {
+		if time.Now().After(end) {
+			s.Fatal("timed out waiting for " + what)
+		}
+	}
+}
+
+func (s *server) awaitLog(text string) {
+	s.Helper()
+	s.await(text, func() bool { return strings.Contains(s.log(), text) })
+}
+
+// awaitExit waits for a process to exit with code 0.
+func (s *server) awaitExit(pid int) {
+	s.Helper()
+	var status syscall.WaitStatus
+	s.await("the process to exit", func() bool {
+		exited, _ := syscall.Wait4(pid, &status, syscall.WNOHANG, nil)
+		return exited == pid
+	})
+	if status != 0 {
+		s.Errorf("process %d ended with status %#x", pid, status)
+	}
+}
+
+// run runs a command against the server. An error includes its output.
+func (s *server) run(args ...string) ([]byte, error) {
+	out, err := exec.Command(target.Binary, append(args, "--socket", s.path("control.sock"))...).CombinedOutput()
+	if err != nil {
+		err = fmt.Errorf("geodns %s: %w: %s", args[0], err, out)
+	}
+	return out, err
+}
+
+// beginUpgrade upgrades without waiting for the old process, whose ID it returns.
+func (s *server) beginUpgrade(flags ...string) (old int) {
+	s.Helper()
+	out, err := s.run(append([]string{"upgrade", "-o", "json"}, flags...)...)
+	s.must(err)
+	var result control.UpgradeResult
+	s.must(json.Unmarshal(out, &result))
+	old, s.pid = s.pid, result.PID
+	return old
+}
+
+func (s *server) upgrade(flags ...string) {
+	s.Helper()
+	s.awaitExit(s.beginUpgrade(flags...))
+}
+
+func (s *server) failUpgrade(reason string, flags ...string) {
+	s.Helper()
+	if out, err := s.run(append([]string{"upgrade"}, flags...)...); err == nil || !bytes.Contains(out, []byte(reason)) {
+		s.Errorf("upgrade should fail with %q, but printed: %s", reason, out)
+	}
+}
+
+// exchange sends a message once, and fails unless the response is NOERROR.
+func (s *server) exchange(network string, m *dns.Msg) (*dns.Msg, error) {
+	c := dns.Client{Net: network, Timeout: harness.Patience, TsigSecret: map[string]string{"key.": secret}}
+	r, _, err := c.Exchange(m, s.addr)
+	if err == nil && r.Rcode != dns.RcodeSuccess {
+		err = fmt.Errorf("got %s for %s", dns.RcodeToString[r.Rcode], m.Question[0].Name)
+	}
+	return r, err
+}
+
+func question(host string) *dns.Msg { return new(dns.Msg).SetQuestion(host+".a.example.", dns.TypeA) }
+
+func signed(m *dns.Msg) *dns.Msg { return m.SetTsig("key.", dns.HmacSHA256, 300, time.Now().Unix()) }
+
+func (s *server) expect(network, host, address string) error {
+	r, err := s.exchange(network, question(host))
+	if err == nil && (len(r.Answer) != 1 || dns.Field(r.Answer[0], 1) != address) {
+		err = fmt.Errorf("got %v, want %s", r.Answer, address)
+	}
+	return err
+}
+
+// add adds a host by a dynamic update, and expects the very next query to find it.
+func (s *server) add(network, host string) error {
+	rr, _ := dns.NewRR(host + ".a.example. 60 A 127.0.0.9")
+	m := new(dns.Msg).SetUpdate("a.example.")
+	m.Insert([]dns.RR{rr})
+	if _, err := s.exchange(network, signed(m)); err != nil {
+		return err
+	}
+	return s.expect("udp", host, "127.0.0.9")
+}
+
+// descriptors counts the open files whose description contains kind.
+func (s *server) descriptors(kind string) (n int) {
+	links, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", s.pid))
+	for _, link := range links {
+		if to, _ := os.Readlink(link); strings.Contains(to, kind) {
+			n++
+		}
+	}
+	return n
+}

@@ -1,0 +1,308 @@
+package upgrade
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"os"
+	"os/exec"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/miekg/dns"
+	"golang.org/x/sys/unix"
+
+	"geodns/internal/control"
+	"geodns/tests/harness"
+)
+
+// load runs every kind of client, without retries. stop checks that nothing was lost.
+func (s *server) load(perSecond int) (stop func() (udp harness.SteadyResult, others int64)) {
+	_, err := s.run("drain", "lon")
+	s.must(err)
+	stopUDP := harness.Steady(s, s.addr, "www.a.example.", perSecond)
+	var added sync.Map
+	var done atomic.Int64
+	update := func(network string) func() error {
+		return func() error {
+			host := fmt.Sprint(network, done.Load())
+			added.Store(host, true)
+			return s.add(network, host)
+		}
+	}
+	var stopped atomic.Bool
+	var clients sync.WaitGroup
+	for name, do := range map[string]func() error{
+		"UDP update": update("udp"),
+		"TCP update": update("tcp"),
+		"TCP query":  func() error { return s.expect("tcp", "www", "127.2.0.1") },
+		"transfer":   s.transfer,
+		"HTTP":       s.healthy,
+		"command": func() error {
+			_, err := s.client().Status(s.Context(), false)
+			return err
+		},
+	} {
+		clients.Go(func() {
+			for ; !stopped.Load(); time.Sleep(20 * time.Millisecond) {
+				if err := do(); err != nil {
+					s.Errorf("%s: %s: %v", time.Now().Format(time.StampMilli), name, err)
+					return
+				}
+				done.Add(1)
+			}
+		})
+	}
+	end := func() { stopped.Store(true); clients.Wait() }
+	s.Cleanup(end)
+	return func() (harness.SteadyResult, int64) {
+		end()
+		udp := stopUDP()
+		if udp.Lost > 0 || udp.Sent == 0 {
+			s.Errorf("lost %d of %d queries", udp.Lost, udp.Sent)
+		}
+		for host := range added.Range {
+			s.must(s.expect("udp", host.(string), "127.0.0.9"))
+		}
+		return udp, done.Load()
+	}
+}
+
+func (s *server) client() *control.Client { return control.NewClient(s.path("control.sock")) }
+
+func (s *server) transfer() error {
+	t := dns.Transfer{ReadTimeout: harness.Patience, TsigSecret: map[string]string{"key.": secret}}
+	messages, err := t.In(signed(new(dns.Msg).SetAxfr("a.example.")), s.addr)
+	if err == nil {
+		for m := range messages {
+			err = errors.Join(err, m.Error)
+		}
+	}
+	return err
+}
+
+func (s *server) healthy() error {
+	c := http.Client{Timeout: harness.Patience, Transport: &http.Transport{DisableKeepAlives: true}}
+	res, err := c.Get("http://" + s.http + "/healthz")
+	if err != nil {
+		return err
+	}
+	if res.StatusCode != http.StatusOK {
+		err = errors.New(res.Status)
+	}
+	return errors.Join(err, res.Body.Close())
+}
+
+// attempts returns upgrades to working and broken binaries.
+func (s *server) attempts() []func() {
+	good := func() { s.install(target.Binary); s.upgrade() }
+	return []func(){
+		good, good,
+		func() { s.installScript("exit 3"); s.failUpgrade("exit status 3") },
+		func() {
+			s.installScript("exec sleep 60")
+			s.failUpgrade("did not read its files", "--timeout", "300ms")
+		},
+		good,
+		func() { s.installFaulty("crash"); s.failUpgrade("exit status 7") },
+		func() { s.installFaulty("hang"); s.failUpgrade("within 500ms", "--timeout", "500ms") },
+		good,
+	}
+}
+
+func TestNothingIsLost(t *testing.T) {
+	s := start(t)
+	sockets := s.descriptors("socket")
+	stop := s.load(500)
+	for _, attempt := range s.attempts() {
+		attempt()
+	}
+	s.installFaulty("crash")
+	s.failUpgrade("exit status 7")
+	stop()
+	s.await("all extra sockets to be closed", func() bool { return s.descriptors("socket") <= sockets })
+	s.must(syscall.Kill(s.pid, syscall.SIGTERM))
+	s.awaitExit(s.pid)
+	if _, err := os.Stat(s.path("control.sock")); err == nil {
+		t.Error("the control socket was left behind")
+	}
+}
+
+// BenchmarkUpgrade upgrades once a second for a minute, under 50,000 queries a second.
+func BenchmarkUpgrade(b *testing.B) {
+	for _, kind := range []string{"working", "mixed"} {
+		b.Run(kind, func(b *testing.B) {
+			s := start(b)
+			stop, attempts, tick := s.load(50_000), s.attempts(), time.Tick(time.Second)
+			if kind == "working" {
+				attempts = attempts[:1]
+			}
+			for i := range 60 {
+				attempts[i%len(attempts)]()
+				<-tick
+			}
+			udp, others := stop()
+			b.ReportMetric(float64(udp.Sent), "queries")
+			b.ReportMetric(float64(udp.Lost), "lost")
+			b.ReportMetric(udp.Longest.Seconds()*1000, "longest-ms")
+			b.ReportMetric(float64(others), "other-requests")
+		})
+	}
+}
+
+func TestBadFilesKeepTheOldProcess(t *testing.T) {
+	t.Parallel()
+	s := start(t)
+	stop := s.load(200)
+	busy, err := net.Listen("tcp", "127.0.0.1:0")
+	s.must(err)
+	defer busy.Close()
+	s.write("junk.mmdb", "junk")
+	for _, c := range []struct{ old, new, reason string }{
+		{"zones:", "zonez:", "geodns.yaml:3:1"},
+		{"zones: zones", "zones: missing", "missing"},
+		{"zones:", "geo: {database: junk.mmdb}\nzones:", "junk.mmdb"},
+		{"geodns.db", "/proc/geodns.db", "--force"},
+		{s.addr, s.addr + ", " + busy.Addr().String(), "already in use"},
+	} {
+		s.configure(c.old, c.new)
+		s.failUpgrade(c.reason)
+	}
+	s.install("missing")
+	s.failUpgrade("no such file")
+	stop()
+}
+
+func TestChangedAddresses(t *testing.T) {
+	t.Parallel()
+	s := start(t)
+	old, next := s.addr, harness.FreePort(t).String()
+	s.configure(old, next, s.http, strings.Replace(s.http, "127.0.0.1", "0.0.0.0", 1))
+	s.upgrade()
+	if err := s.expect("udp", "www", "127.1.0.1"); !errors.Is(err, syscall.ECONNREFUSED) {
+		t.Errorf("the old address is still open: %v", err)
+	}
+	s.addr = next
+	s.must(errors.Join(s.add("tcp", "new"), s.healthy()))
+}
+
+func TestWithoutStore(t *testing.T) {
+	t.Parallel()
+	s := start(t, func(s *server, _ *exec.Cmd) { s.configure("geodns.db", `""`, "zone: {", "# {") })
+	s.failUpgrade("no store")
+	s.upgrade("--force")
+	s.must(s.expect("udp", "www", "127.1.0.1"))
+}
+
+// A connection that the old process accepted is served, even if its request arrives later.
+func TestLateRequests(t *testing.T) {
+	s := start(t)
+	conn, err := dns.Dial("tcp", s.addr)
+	s.must(err)
+	defer conn.Close()
+	query, _ := question("www").Pack()
+	query = append(binary.BigEndian.AppendUint16(nil, uint16(len(query))), query...)
+	exchange := func(data []byte) {
+		_, err := conn.Conn.Write(data)
+		s.must(err)
+		_, err = conn.ReadMsg()
+		s.must(err)
+	}
+	exchange(append(query, query[:5]...))
+	old := s.beginUpgrade()
+	exchange(query[5:])
+	s.awaitExit(old)
+}
+
+// The new process accepts updates that were signed before it started, but applies none twice.
+func TestReplays(t *testing.T) {
+	t.Parallel()
+	s := start(t)
+	at := time.Now().Unix()
+	set := func(address string) {
+		rr, _ := dns.NewRR("host.a.example. 60 A " + address)
+		m := new(dns.Msg).SetUpdate("a.example.")
+		m.Id = 1
+		m.RemoveRRset([]dns.RR{rr})
+		m.Insert([]dns.RR{rr})
+		_, err := s.exchange("udp", m.SetTsig("key.", dns.HmacSHA256, 300, at))
+		s.must(err)
+	}
+	set("127.0.0.1")
+	s.await("the next second", func() bool { return time.Now().Unix() > at })
+	s.upgrade()
+	set("127.0.0.2")
+	set("127.0.0.1")
+	s.must(s.expect("udp", "host", "127.0.0.2"))
+}
+
+// hang starts an upgrade that hangs with the store open. crash kills the new process.
+func (s *server) hang(reason string) (crash, wait func()) {
+	s.installFaulty("hang")
+	var command sync.WaitGroup
+	command.Go(func() { s.failUpgrade(reason) })
+	s.awaitLog("hanging as")
+	_, rest, _ := strings.Cut(s.log(), "hanging as")
+	var pid int
+	_, err := fmt.Sscan(rest, &pid)
+	s.must(err)
+	return func() { s.must(syscall.Kill(pid, syscall.SIGKILL)) }, command.Wait
+}
+
+func TestStopDuringUpgrade(t *testing.T) {
+	t.Parallel()
+	s := start(t)
+	_, wait := s.hang("shutting down")
+	s.must(syscall.Kill(s.pid, syscall.SIGTERM))
+	wait()
+	s.awaitExit(s.pid)
+	if syscall.Kill(-s.pid, 0) == nil {
+		t.Error("the new process is still running")
+	}
+}
+
+// The old process answers until it can resume, and then catches up with what it missed.
+func TestResumeIsRetried(t *testing.T) {
+	t.Parallel()
+	s := start(t)
+	stop := s.load(200)
+	crash, wait := s.hang("cannot resume")
+	s.write("zones/a.example.zone", zoneText+"edited 60 A 127.0.0.2\n")
+	s.configure("zones:", "shrink-limit: 70%\nzones:")
+	s.must(syscall.Kill(s.pid, syscall.SIGHUP))
+	s.must(os.Rename(s.path("zones"), s.path("away")))
+	crash()
+	wait()
+	s.must(os.Rename(s.path("away"), s.path("zones")))
+	s.awaitLog(`"keys":"shrink-limit"`)
+	s.must(s.expect("udp", "edited", "127.0.0.2"))
+	stop()
+}
+
+// An unprivileged server keeps what its capabilities gave it, although it has dropped CAP_BPF.
+func TestCapabilities(t *testing.T) {
+	harness.NeedsNamespaces(t)
+	if ids, _ := os.ReadFile("/proc/self/uid_map"); !strings.Contains(string(ids), "4294967295") {
+		t.Skip("needs root")
+	}
+	t.Parallel()
+	s := start(t, func(s *server, cmd *exec.Cmd) {
+		harness.MustRun(t, "cp", "--remove-destination", target.Binary, s.path("geodns"))
+		harness.MustRun(t, "chown", "-R", "65534", s.dir)
+		cmd.SysProcAttr.Credential = &syscall.Credential{Uid: 65534, Gid: 65534}
+		cmd.SysProcAttr.AmbientCaps = []uintptr{unix.CAP_NET_BIND_SERVICE, unix.CAP_BPF}
+	})
+	s.upgrade()
+	s.upgrade()
+	if s.descriptors("bpf-map") != 1 || strings.Contains(s.log(), "priority-unavailable") {
+		t.Error("verified clients have lost their priority")
+	}
+	s.configure(s.addr, "127.0.0.1:53")
+	s.upgrade()
+}
