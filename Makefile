@@ -41,9 +41,10 @@ bench: ## benchmarks, BENCH=pattern
 fuzz: ## every fuzz target, FUZZTIME=30s each
 	GO='$(GO)' scripts/fuzz $(FUZZTIME)
 
-conformance: ## all tests again, each property on CHECKS=5000 random cases; 2,000,000 queries against NSD, Knot and BIND
+conformance: ## all tests again, each property on CHECKS=5000 random cases; 2,000,000 queries against NSD, Knot and BIND; 100,000,000 mutated packets
 	scripts/deps
 	RAPID_CHECKS=$(CHECKS) GEODNS_TEST_EDITS=2000 GEODNS_TEST_SEQUENCES=34 GEODNS_TEST_FULL_MODEL=1 GEODNS_TEST_QUERIES=2000000 $(GO) test -count=1 -timeout 60m ./...
+	GEODNS_TEST_PACKETS=100000000 $(GO) test -count=1 -timeout 3h -run TestMutatedPackets ./internal/server
 
 # Every wait in the test has its own deadline.
 chaos: ## random faults on three name servers, for DURATION=1h

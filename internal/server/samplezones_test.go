@@ -1,0 +1,100 @@
+package server_test
+
+import (
+	"log/slog"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/miekg/dns"
+
+	"geodns/internal/conditions"
+	"geodns/internal/config"
+	"geodns/internal/geo"
+	"geodns/internal/publish"
+	"geodns/internal/server"
+	"geodns/internal/steer"
+	"geodns/internal/transfer"
+	"geodns/internal/transfer/send"
+	"geodns/internal/tsig"
+	"geodns/internal/update"
+	"geodns/internal/wire"
+	"geodns/internal/world"
+	"geodns/internal/zonedir"
+)
+
+func must[T any](v T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return v
+}
+
+// samples is a server for the sample zones. The key k. may transfer and update them.
+type samples struct {
+	*server.Server
+	respond   server.Responder
+	exchanger *transfer.Exchanger
+	keys      *tsig.Keyring
+	zones     [][]dns.RR // each starts with its SOA
+}
+
+func serveSamples(t *testing.T, limits config.RRL, moreFiles ...string) *samples {
+	s, live := &samples{}, world.NewHolder()
+	table := sync.OnceValue(func() *geo.Table { return must(geo.Load(geo.Options{Networks: "../../zones/networks.csv"})) })
+	p := publish.New(conditions.New(live, conditions.Options{}), publish.Options{Rankings: steer.NewRankings(table)})
+	var changes []publish.Change
+	for _, file := range append(must(filepath.Glob("../../zones/*.zone")), moreFiles...) {
+		var records []dns.RR
+		parser := dns.NewZoneParser(strings.NewReader(string(must(os.ReadFile(file)))), "", file)
+		for rr, ok := parser.Next(); ok; rr, ok = parser.Next() {
+			records = append(records, rr)
+		}
+		r := zonedir.ReadFile(file)
+		s.zones, changes = append(s.zones, must(records, parser.Err())), append(changes, publish.Change{Apex: r.Apex, Zone: r.Zone})
+	}
+	for i, c := range p.Check(changes) {
+		if changes[i].Steering = c.Steering; c.Err != nil || publish.Failure(c.Problems) != nil {
+			t.Fatal(c.Err, c.Problems)
+		}
+	}
+	p.Publish(changes)
+	s.keys = must(tsig.NewKeyring([]tsig.Key{{Name: "k.", Algorithm: "hmac-sha256", Secret: []byte("a secret"), Sees: func([]byte) (bool, bool) { return true, true }}}))
+	s.exchanger = newExchanger(live, p)
+	s.Server = must(server.Listen(server.Config{
+		Listen: []netip.AddrPort{netip.MustParseAddrPort("127.0.0.1:0")}, Live: live, Keys: s.keys, RRL: limits, Cookies: config.Default().Cookies,
+		Identity: server.Identity{NSID: []byte("ns1"), Version: "geodns"}, Exchanges: s.exchanger, SignatureRefused: s.exchanger.SignatureRefused,
+	}))
+	t.Cleanup(func() { _ = s.Shutdown(t.Context()) })
+	s.respond = server.NewResponder(s.Server)
+	return s
+}
+
+// newExchanger applies and compiles updates, but does not publish them. It accepts NOTIFY for
+// vip.example.
+func newExchanger(live *world.Holder, p *publish.Publisher) *transfer.Exchanger {
+	return transfer.New(transfer.Options{
+		Live: live, Sender: send.New(nil, steer.Hidden), Log: slog.New(slog.DiscardHandler),
+		Zone: func(apex []byte) *transfer.Zone {
+			z := &transfer.Zone{Allow: []transfer.Peer{{Key: "k."}}, Updates: map[string]update.Grants{"k.": {{Steering: true}}}}
+			if wire.NameString(apex) == "vip.example." {
+				z.Primaries = []netip.Addr{netip.MustParseAddr("192.0.2.1")}
+			}
+			return z
+		},
+		Notified:  func([]byte, netip.Addr, *uint32) {},
+		Decisions: func([]byte) []wire.RR { return nil },
+		Update: func(apex []byte, req *update.Request, _ string, grants update.Grants, done func(wire.Rcode, error)) {
+			next, _, err := update.Do(p.Serving(apex), req, grants)
+			if err != nil {
+				done(wire.RcodeRefused, err)
+				return
+			}
+			p.Compile(next, nil)
+			done(wire.RcodeNoError, nil)
+		},
+	})
+}
