@@ -40,6 +40,11 @@ func open(path string, log *slog.Logger, wait time.Duration) (*Store, error) {
 	}
 	for range attempts {
 		s, err := existing(path, log, wait)
+		if (isDamage(err) || errors.Is(err, errEmpty)) && noSpace(err) {
+			if s, failed := openInMemory(path, log, wait, err); failed == nil {
+				return s, nil
+			}
+		}
 		if errors.Is(err, fs.ErrNotExist) {
 			err = replace(path, log, wait, err)
 		}
@@ -203,23 +208,18 @@ func replace(path string, log *slog.Logger, wait time.Duration, why error) error
 		s.file = f
 		return f, f.Truncate(0)
 	})
-	commands, whole, lost := w.commands(), 0, 0
+	whole, lost := 0, 0
 	if err == nil {
-		err = s.update(func(tx *bolt.Tx) error { return initialise(tx, commands) })
-	}
-	if err == nil {
-		s.db.NoSync = true // one sync at the end is enough
-		whole, lost, err = s.salvage(w)
-	}
-	if err == nil {
-		err = s.guard(s.db.Sync)
+		whole, lost, err = s.fillFrom(w)
 	}
 	aside := ""
 	if err == nil {
 		if isDamage(why) {
-			aside = fmt.Sprintf("%s.corrupt-%s", path, time.Now().UTC().Format("20060102T150405.000000Z"))
+			aside = asideName(path)
 		}
 		err = install(draft, path, aside, errors.Is(why, fs.ErrNotExist))
+	} else if s.file != nil {
+		_ = os.Remove(draft) // it may have taken the last free space
 	}
 	s.abandon()
 	switch {
@@ -232,9 +232,26 @@ func replace(path string, log *slog.Logger, wait time.Duration, why error) error
 		log.Warn("store file was empty; created a new store", "event", "empty-store-replaced", "file", path)
 	case !errors.Is(why, fs.ErrNotExist) || lost > 0:
 		log.Error("store corruption detected; rebuilt the store from the recoverable data", "event", "store-corrupted", "file", path, "damage", why.Error(), "kept-as", aside,
-			"zones-intact", whole, "zones-damaged", lost, "drains-and-other-commands", recoveryStatus(commands))
+			"zones-intact", whole, "zones-damaged", lost, "drains-and-other-commands", recoveryStatus(w.commands()))
 	}
 	return errReopen
+}
+
+// fillFrom initialises a new store with the recoverable data.
+func (s *Store) fillFrom(w *salvageIndex) (whole, lost int, err error) {
+	if err := s.update(func(tx *bolt.Tx) error { return initialise(tx, w.commands()) }); err != nil {
+		return 0, 0, err
+	}
+	s.db.NoSync = true // one sync at the end is enough
+	if whole, lost, err = s.salvage(w); err == nil {
+		err = s.guard(s.db.Sync)
+	}
+	return whole, lost, err
+}
+
+// asideName returns the name under which a corrupt file is kept.
+func asideName(path string) string {
+	return fmt.Sprintf("%s.corrupt-%s", path, time.Now().UTC().Format("20060102T150405.000000Z"))
 }
 
 // install moves draft to path. If aside is not empty, the old file is kept under that name. If path

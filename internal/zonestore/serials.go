@@ -86,7 +86,7 @@ func Serials(path string) (map[string]uint32, error) {
 
 // appendSerials appends lines to the serials file, rebuilding it from the store if necessary.
 func (s *Store) appendSerials(lines []byte) {
-	if !s.inUse {
+	if !s.inUse || s.memory.Load() != nil {
 		return // the store is still being created
 	}
 	f := &s.serials

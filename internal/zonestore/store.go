@@ -53,6 +53,10 @@ type Store struct {
 	inUse  bool // the file was verified and has a known layout
 	// readOnly is the reason why the file is read-only, or nil.
 	readOnly error
+	// memory serves reads while there is no space to rebuild a corrupt file. Until it is nil, db and
+	// opened are unset, and moving guards file.
+	memory atomic.Pointer[Store]
+	moving sync.Mutex
 
 	limit   atomic.Pointer[Limits] // nil for the defaults
 	commits commits
@@ -76,7 +80,7 @@ var errUnlinked = errors.New("the file was deleted, moved or replaced while the 
 // unlinked returns an error if the file is no longer at its path. Writes to such a file would be
 // lost on restart.
 func (s *Store) unlinked() error {
-	if s.opened == nil {
+	if s.memory.Load() != nil || s.opened == nil {
 		return nil
 	}
 	now, err := os.Stat(s.path)
@@ -99,7 +103,11 @@ func (s *Store) access() int {
 
 // BeginShutdown signals that this process is shutting down, so that another process opening the
 // store waits for the lock instead of failing.
-func (s *Store) BeginShutdown() { markRunning(s.file, unix.F_UNLCK) }
+func (s *Store) BeginShutdown() {
+	s.moving.Lock()
+	defer s.moving.Unlock()
+	markRunning(s.file, unix.F_UNLCK)
+}
 
 // Close waits for transactions in flight and closes the file.
 func (s *Store) Close() error {
@@ -107,6 +115,9 @@ func (s *Store) Close() error {
 	var err error
 	if s.readOnly == nil {
 		err = s.FlushTimers()
+	}
+	if m := s.memory.Load(); m != nil {
+		return errors.Join(err, m.Close(), s.unlock())
 	}
 	if s.serials.file != nil {
 		err = errors.Join(err, s.serials.file.Sync(), s.serials.file.Close())
@@ -133,6 +144,12 @@ func (s *Store) unlock() error {
 
 // look runs a read transaction and returns its error as is.
 func (s *Store) look(f func(*bolt.Tx) error) error {
+	if m := s.memory.Load(); m != nil {
+		// moveToDisk may close m before the transaction begins.
+		if err := m.look(f); !errors.Is(err, bolterrors.ErrDatabaseNotOpen) || s.memory.Load() != nil {
+			return err
+		}
+	}
 	return s.guard(func() error { return s.db.View(f) })
 }
 
@@ -160,6 +177,9 @@ func (s *Store) update(f func(*bolt.Tx) error) error {
 // write runs a write transaction. It avoids bbolt's Update, which after a panic scans the whole
 // file in another goroutine, where a second panic can't be recovered.
 func (s *Store) write(f func(*bolt.Tx) error) error {
+	if err := s.moveToDisk(); err != nil {
+		return err
+	}
 	return s.guard(func() error {
 		tx, err := s.db.Begin(true)
 		if err != nil {

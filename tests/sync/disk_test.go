@@ -157,3 +157,35 @@ func TestDamagedCopy(t *testing.T) {
 		t.Errorf("kept aside: %v, %v\n%s", aside, err, second.log())
 	}
 }
+
+// Regression: a damaged store that could not be rebuilt on a full disk stayed closed until a restart.
+func TestDamagedStoreOnFullDisk(t *testing.T) {
+	t.Parallel()
+	n, m := newNetwork(t), newModel(random(t), "farm.example.")
+	store := filepath.Join(n.home(1), "store")
+	config := setup{zones: map[string]string{"farm.example": m.text(1)}, more: takesUpdates}
+	s := n.geodns(1, config)
+	sent(t, s, update(m.zone, m.change()))
+	s.stop()
+	// Copy the store to a small disk, overwrite its two header pages, and fill the disk.
+	config.within = mounted(t, fmt.Sprintf("(cd %[1]s && mount -t tmpfs -o size=4m none %[1]s && cp * %[1]s && cd %[1]s && "+
+		"dd if=/dev/zero of=$(ls *.db) bs=%d count=2 conv=notrunc && ! cp /dev/zero filler)", store, os.Getpagesize()))
+	s = n.geodns(1, config)
+	has(t, s, m.zone, m.content())
+	if rcode, err := send(s.at(), "tcp", update(m.zone, []step{{add, m.record("full 300 TXT x")}})); err != nil || rcode != dns.RcodeServerFailure {
+		t.Errorf("an update on the full disk got %s, %v", dns.RcodeToString[rcode], err)
+	}
+	small := fmt.Sprintf("/proc/%d/root%s", s.pid(), store)
+	if err := os.Remove(small + "/filler"); err != nil {
+		t.Fatal(err)
+	}
+	sent(t, s, update(m.zone, []step{{add, m.record("later 300 TXT x")}}))
+	m.do(step{add, m.record("later 300 TXT x")})
+	harness.MustRun(t, "sh", "-c", fmt.Sprintf("cp %[1]s/*.db %[1]s/*.serials %[1]s/*.corrupt-* %s", small, store))
+	s.stop()
+	config.within = nil
+	s = n.geodns(1, config)
+	if has(t, s, m.zone, m.content()); strings.Count(s.log(), "store-corrupted") > 1 {
+		t.Errorf("the rebuilt store is damaged:\n%s", s.log())
+	}
+}
