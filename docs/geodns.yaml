@@ -74,7 +74,8 @@ http: 127.0.0.1:8053
 http-hosts: []
 
 # Addresses and prefixes that may read the status page and its JSON API, which reveal
-# nodes and steering; [] disables both. /metrics, /healthz and /readyz are not restricted.
+# nodes and steering; [] disables both. /metrics, /healthz and /readyz are not restricted,
+# but /readyz gives its reasons only to these clients.
 page-allow: [127.0.0.0/8, "::1"]
 
 # Client locations.
@@ -225,7 +226,7 @@ limits:
 rrl:
   # on, log-only or off.
   mode: on
-  # Similar responses to one /24 or /56. Verified clients get five times as many.
+  # Similar responses to one /24 or /56. Verified clients get up to five times as many.
   responses-per-second: 200
   # The same for responses of up to 300 octets.
   small-responses-per-second: 2000

@@ -2,12 +2,18 @@ package daemon
 
 import (
 	"context"
+	"net/http"
+	"net/netip"
 	"os"
+	"runtime/debug"
+	"sync"
 	"time"
 
 	"geodns/internal/config"
 	"geodns/internal/control"
 	"geodns/internal/overview"
+	"geodns/internal/page"
+	"geodns/internal/probe"
 	"geodns/internal/server"
 	"geodns/internal/zonedir"
 )
@@ -67,26 +73,44 @@ func (d *instance) newestVersions(name string) (list []control.Version) {
 	return list
 }
 
+func (d *instance) mayReadPage(r *http.Request) bool {
+	access := page.Sources{Allow: func() []netip.Prefix { return d.config.Load().PageAllow }, ProbeAgent: probe.UserAgent}
+	return access.Refusal(r) == ""
+}
+
 // measureTraffic samples the traffic counters every second until ctx is cancelled.
 func (d *instance) measureTraffic(ctx context.Context) {
+	var logged sync.Once
 	for tick := time.Tick(time.Second); ; {
-		t := d.traffic()
-		r := overview.Reading{At: time.Now(), Rcodes: map[string]uint64{}, Durations: t.Durations[0].Counts, Bounds: t.Durations[0].Bounds}
-		for i, n := range t.Durations[1].Counts {
-			r.Durations[i] += n // add the TCP counts to the UDP counts
-		}
-		for _, f := range t.Flows {
-			r.Queries += f.Requests
-		}
-		for _, c := range t.Rcodes {
-			r.Rcodes[c.Label] = c.N
-		}
-		r.Limited, r.Dropped = t.Limited, d.server.Counters()[server.ReceiveDropped]
-		d.meter.Record(r, d.server.Samples)
+		d.sampleTraffic(&logged)
 		select {
 		case <-ctx.Done():
 			return
 		case <-tick:
 		}
 	}
+}
+
+// sampleTraffic records one reading. A panic only leaves a gap in the graphs.
+func (d *instance) sampleTraffic(logged *sync.Once) {
+	defer func() {
+		if cause := recover(); cause != nil {
+			logged.Do(func() {
+				d.log.Error("panic while sampling traffic; the status page may have gaps (logged only once)", "event", "sampler-panicked", "cause", cause, "stack", string(debug.Stack()))
+			})
+		}
+	}()
+	t := d.traffic()
+	r := overview.Reading{At: time.Now(), Rcodes: map[string]uint64{}, Durations: t.Durations[0].Counts, Bounds: t.Durations[0].Bounds}
+	for i, n := range t.Durations[1].Counts {
+		r.Durations[i] += n // add the TCP counts to the UDP counts
+	}
+	for _, f := range t.Flows {
+		r.Queries += f.Requests
+	}
+	for _, c := range t.Rcodes {
+		r.Rcodes[c.Label] = c.N
+	}
+	r.Limited, r.Dropped = t.Limited, d.server.Counters()[server.ReceiveDropped]
+	d.meter.Record(r, d.server.Samples)
 }

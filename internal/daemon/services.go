@@ -35,7 +35,7 @@ func (d *instance) endpoints() metrics.Endpoints {
 			},
 			Build: metrics.Build{Version: d.o.Version, GoVersion: runtime.Version()},
 		}),
-		Health: d.health, Ready: d.reasons, Notes: d.notes, Hosts: func() []string { return d.config.Load().HTTPHosts }, Log: d.log,
+		Health: d.health, Ready: d.reasons, Notes: d.notes, Trusted: d.mayReadPage, Hosts: func() []string { return d.config.Load().HTTPHosts }, Log: d.log,
 		Page: page.New(page.Sources{
 			Overview:   d.Overview,
 			Status:     func() control.Status { return d.Status(false) },

@@ -24,13 +24,14 @@ import (
 // The HTTP server has only a few monitoring clients, and must not starve DNS of file descriptors or
 // memory.
 const (
-	maxConnections  = 64
-	maxPageRequests = 256 // in addition to maxConnections
-	maxScrapes      = 4
-	maxHeader       = 16 << 10
-	readTimeout     = 5 * time.Second
-	writeTimeout    = 30 * time.Second
-	idleTimeout     = 10 * time.Second
+	maxConnections   = 64
+	maxPageRequests  = 256 // in addition to maxConnections
+	maxPagePerClient = 64  // per IPv4 address or IPv6 /64
+	maxScrapes       = 4
+	maxHeader        = 16 << 10
+	readTimeout      = 5 * time.Second
+	writeTimeout     = 30 * time.Second
+	idleTimeout      = 10 * time.Second
 )
 
 // Endpoints supplies the data that the HTTP server exposes.
@@ -42,6 +43,8 @@ type Endpoints struct {
 	Ready func() []string
 	// Notes optionally returns extra lines for /readyz that do not affect its status.
 	Notes func() []string
+	// Trusted optionally limits who sees the text from Ready and Notes, which can quote zone files.
+	Trusted func(*http.Request) bool
 	// Hosts optionally returns the hostnames to accept besides localhost and IP addresses.
 	Hosts func() []string
 	// Page optionally serves all other paths. Its requests may last indefinitely: they have their own
@@ -68,7 +71,7 @@ func Listen(at netip.AddrPort, e Endpoints, inherited *handover.Sockets) (*Serve
 	if err != nil {
 		return nil, fmt.Errorf("cannot listen for HTTP on %s: %w", at, cause(err))
 	}
-	open := &connections{since: map[net.Conn]time.Time{}, page: map[net.Conn]bool{}}
+	open := &connections{since: map[net.Conn]time.Time{}, page: map[net.Conn]netip.Prefix{}}
 	return &Server{
 		http: &http.Server{
 			Handler:           e.handler(open),
@@ -207,7 +210,13 @@ func (e *Endpoints) readyz(w http.ResponseWriter, r *http.Request) {
 	if e.Notes != nil {
 		notes = e.Notes()
 	}
-	writeHealth(w, r, e.Ready(), notes)
+	reasons := e.Ready()
+	if e.Trusted != nil && !e.Trusted(r) {
+		if notes = nil; len(reasons) > 0 {
+			reasons = []string{`degraded; for the reasons, run geodns status or add this client to "page-allow"`}
+		}
+	}
+	writeHealth(w, r, reasons, notes)
 }
 
 func writeHealth(w http.ResponseWriter, r *http.Request, reasons, notes []string) {
@@ -254,9 +263,9 @@ func (s scrapeErrors) Println(v ...any) {
 type connections struct {
 	mu    sync.Mutex
 	since map[net.Conn]time.Time
-	// page holds the connections with a status page request in flight. They are excluded from the
-	// since map.
-	page    map[net.Conn]bool
+	// page maps the connections with a status page request in flight to their clients. They are
+	// excluded from the since map.
+	page    map[net.Conn]netip.Prefix
 	closing bool
 }
 
@@ -280,11 +289,19 @@ func (o *connections) admitToPage(c net.Conn) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	delete(o.since, c)
-	if o.closing || len(o.page) >= maxPageRequests {
+	peer := c.RemoteAddr().(*net.TCPAddr).AddrPort().Addr().Unmap()
+	client, _ := peer.Prefix(min(64, peer.BitLen()))
+	held := 0
+	for _, other := range o.page {
+		if other == client && !peer.IsLoopback() { // a local proxy stands for many clients
+			held++
+		}
+	}
+	if o.closing || len(o.page) >= maxPageRequests || held >= maxPagePerClient {
 		_ = c.Close()
 		return false
 	}
-	o.page[c] = true
+	o.page[c] = client
 	return true
 }
 

@@ -5,6 +5,8 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"strconv"
+	"strings"
 	"testing"
 	"time"
 )
@@ -73,6 +75,30 @@ func TestUnhandledRequestsAreEvicted(t *testing.T) {
 		}
 		if status, _, _ := get(t, s, "/healthz"); status != http.StatusOK {
 			t.Errorf("%q: status %d", request, status)
+		}
+	}
+}
+
+type peerConn struct {
+	net.Conn
+	ip string
+}
+
+func (c *peerConn) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.ParseIP(c.ip)} }
+func (c *peerConn) Close() error         { return nil }
+
+// Regression: one client could take all of the page's connections.
+func TestPageLimitPerClient(t *testing.T) {
+	open := start(t, Endpoints{}).open
+	for _, ip := range []string{"192.0.2.1", "192.0.2.2", "2001:db8::#"} {
+		admitted := 0
+		for i := range maxPageRequests {
+			if open.admitToPage(&peerConn{ip: strings.ReplaceAll(ip, "#", strconv.Itoa(i))}) {
+				admitted++
+			}
+		}
+		if admitted != 64 {
+			t.Errorf("%s got %d connections, want 64", ip, admitted)
 		}
 	}
 }

@@ -28,7 +28,7 @@ func (h *Handler) events(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("X-Accel-Buffering", "no") // disable proxy buffering in nginx
 	stream, wall := http.NewResponseController(w), r.FormValue("view") == "wall"
 	var sent map[string]template.HTML
-	for r.Method == http.MethodGet && h.refusal(r) == "" { // a reload can revoke access
+	for r.Method == http.MethodGet && h.src.Refusal(r) == "" { // a reload can revoke access
 		s, at, ok := h.snapshots.get(r.Context())
 		if !ok {
 			return

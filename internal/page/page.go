@@ -84,7 +84,7 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Security-Policy", contentPolicy)
 	w.Header().Set("Cross-Origin-Resource-Policy", "same-origin")
 	w.Header().Set("Referrer-Policy", "no-referrer")
-	if why := h.refusal(r); why != "" {
+	if why := h.src.Refusal(r); why != "" {
 		w.Header().Set("Connection", "close")
 		http.Error(w, why+"\n/metrics, /healthz and /readyz are not restricted", http.StatusForbidden)
 		return
@@ -92,15 +92,15 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h.mux.ServeHTTP(w, r)
 }
 
-// refusal returns the reason to refuse a request, or "".
-func (h *Handler) refusal(r *http.Request) string {
+// Refusal returns the reason to refuse a request, or "".
+func (s *Sources) Refusal(r *http.Request) string {
 	peer, site := peerOf(r), r.Header.Get("Sec-Fetch-Site")
 	switch {
-	case strings.HasPrefix(r.UserAgent(), h.src.ProbeAgent):
+	case strings.HasPrefix(r.UserAgent(), s.ProbeAgent):
 		// Otherwise a zone's author could extract the page's contents using checks with body=
 		// patterns.
 		return "health checks are not allowed to access the status page; use path=/healthz"
-	case !slices.ContainsFunc(h.src.Allow(), func(p netip.Prefix) bool { return p.Contains(peer) }):
+	case !slices.ContainsFunc(s.Allow(), func(p netip.Prefix) bool { return p.Contains(peer) }):
 		return fmt.Sprintf("%s is not allowed to access the status page; add the address to \"page-allow\" in geodns.yaml and run geodns reload", peer)
 	case (site == "cross-site" || site == "same-site") && r.Header.Get("Sec-Fetch-Dest") != "document",
 		// Browsers omit Sec-Fetch-Site over plain HTTP. Fall back to Origin, which is only set on a

@@ -8,9 +8,9 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"net/url"
 	"slices"
 	"strconv"
+	"strings"
 
 	"geodns/internal/steer/record"
 )
@@ -46,6 +46,7 @@ func (r *attempt) HTTP() (string, error) {
 	if _, err := nc.Write(r.request()); err != nil {
 		return "", r.failed("sending the request", err)
 	}
+	r.sentPath.Store(true)
 	in := &limited{r: nc, max: maxHeader, left: maxHeader}
 	resp, err := r.response(bufio.NewReaderSize(in, 4096))
 	if err != nil {
@@ -57,7 +58,7 @@ func (r *attempt) HTTP() (string, error) {
 		return "", err
 	}
 	r.discardBody(resp)
-	return resp.Status, nil
+	return statusOf(resp), nil
 }
 
 // request builds the HTTP/1.1 request (RFC 9112 3).
@@ -102,19 +103,21 @@ func (r *attempt) response(br *bufio.Reader) (*http.Response, error) {
 	return nil, errors.New("too many interim responses (1xx)")
 }
 
+// statusOf returns the status with its standard text instead of the node's; see attempt.sentPath.
+func statusOf(resp *http.Response) string {
+	return strings.TrimSpace(strconv.Itoa(resp.StatusCode) + " " + http.StatusText(resp.StatusCode))
+}
+
 func (r *attempt) checkResponse(resp *http.Response) error {
 	in := func(s record.StatusRange) bool { return s.Low <= resp.StatusCode && resp.StatusCode <= s.High }
 	if !slices.ContainsFunc(r.c.Status, in) {
 		if to := resp.Header.Get("Location"); to != "" && resp.StatusCode/100 == 3 {
-			// The path may repeat a secret from path=, and reasons appear on the status page.
-			if u, err := url.Parse(to); err == nil && u.Host != "" {
-				to = u.Scheme + "://" + u.Host + "/.."
-			} else if to != "/" {
-				to = "/.."
+			if strings.HasPrefix(to, "https:") && r.c.Type == record.CheckHTTP {
+				return fmt.Errorf("status %s (to HTTPS): redirects are not followed", statusOf(resp))
 			}
-			return fmt.Errorf("status %s (Location: %s): redirects are not followed", resp.Status, to)
+			return fmt.Errorf("status %s: redirects are not followed", statusOf(resp))
 		}
-		return fmt.Errorf("status %s", resp.Status)
+		return fmt.Errorf("status %s", statusOf(resp))
 	}
 	if r.c.Body == "" {
 		return nil
@@ -124,7 +127,7 @@ func (r *attempt) checkResponse(resp *http.Response) error {
 	case err != nil:
 		return r.failed("reading the body", err)
 	case !found:
-		return fmt.Errorf("status %s, but the body does not contain %q", resp.Status, r.c.Body)
+		return fmt.Errorf("status %s, but the body does not contain the text in body=", statusOf(resp))
 	}
 	return nil
 }

@@ -36,8 +36,9 @@ func (r *attempt) http2() (string, error) {
 		Header: http.Header{"User-Agent": {UserAgent}, "Accept": {"*/*"}},
 	}
 	if req.URL, err = req.URL.Parse(r.c.Path); err != nil {
-		return "", local("path=%s is not a valid URL path: %v", r.c.Path, err)
+		return "", local("path= is not a valid URL path; check its percent-encoding")
 	}
+	r.sentPath.Store(true)
 	resp, err := cc.RoundTrip(req.WithContext(r.ctx))
 	if err != nil {
 		return "", r.failed("waiting for the response", err)
@@ -48,7 +49,7 @@ func (r *attempt) http2() (string, error) {
 	}
 	r.discardBody(resp)
 	r.settle()
-	return "HTTP/2 " + resp.Status, nil
+	return "HTTP/2 " + statusOf(resp), nil
 }
 
 func (r *attempt) dialH2() (net.Conn, error) {

@@ -79,8 +79,8 @@ func TestHTTP(t *testing.T) {
 		{"", true, "200 OK"},
 		{"; method=HEAD", true, "200 OK"},
 		{"; body=ready", true, "200 OK"},
-		{"; body=steady", false, `200 OK, but the body does not contain "steady"`},
-		{"; path=/moved", false, "status 302 Found (Location: https://a.test/..): redirects are not followed"},
+		{"; body=steady", false, `200 OK, but the body does not contain the text in body=`},
+		{"; path=/moved", false, "redirects are not followed"},
 		{"; path=/moved; status=200,300-302", true, "302"},
 		{"; path=/broken", false, "status 503 Service Unavailable"},
 		{"; path=/broken; status=503", true, "503"},
@@ -238,6 +238,28 @@ func TestHTTPResponses(t *testing.T) {
 		res := ask(t, target(t, ap, "type=http"+tt.check), plenty)
 		if res.OK != tt.ok || !strings.Contains(res.Reason, tt.says) {
 			t.Errorf("%q: %+v", tt.response, res)
+		}
+	}
+}
+
+// Regression: reasons appear on the status page, and quoted tokens from path= and body=.
+func TestReasonsHideTokens(t *testing.T) {
+	for _, tt := range [][2]string{
+		{"", "HTTP/1.1 200 hunter2\r\n\r\n"},
+		{"", "HTTP/1.1 404 /hunter2 not found\r\n\r\n"},
+		{"", "GET /hunter2 HTTP/1.1\r\n\r\n"},
+		{"", "HTTP/1.1 200 OK\r\nhunter2\r\n\r\n"},
+		{"", "HTTP/1.1 200 OK\r\nContent-Length: hunter2\r\n\r\n"},
+		{"", "HTTP/1.1 302 Found\r\nLocation: https://a.testhunter2\r\n\r\n"},
+		{"; body=x", "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n0\r\nhunter2\r\n\r\n"},
+		{"; body=hunter2", "HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n"},
+	} {
+		at := serve(t, loopbacks(t)[0], func(c net.Conn) {
+			c.Read(make([]byte, 1024))
+			io.WriteString(c, tt[1])
+		})
+		if res := ask(t, target(t, at, "type=http; path=/hunter2"+tt[0]), plenty); strings.Contains(res.Reason, "hunter2") {
+			t.Errorf("%q: %s", tt, res.Reason)
 		}
 	}
 }

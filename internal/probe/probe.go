@@ -120,6 +120,10 @@ type attempt struct {
 	// routed reports whether this machine has a route for an address's family.
 	routed func(netip.Addr) bool
 
+	// sentPath is set once the node may know path=, which can hold a token. Reasons appear on the
+	// status page, so from then on they must not quote the node.
+	sentPath atomic.Bool
+
 	// noHoldReason, if set, explains why the connection cannot be kept open.
 	noHoldReason string
 

@@ -90,6 +90,8 @@ func (r *attempt) failed(doing string, err error) error {
 		text = "network is unreachable"
 	case isLocalErrno(err):
 		return &describedError{fmt.Sprintf("%v on this machine while %s", bare(err), doing), err}
+	case r.sentPath.Load() && !errors.As(err, new(*net.OpError)):
+		text = "malformed HTTP or a protocol error while " + doing
 	default:
 		text = fmt.Sprintf("%v while %s", bare(err), doing)
 	}

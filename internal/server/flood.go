@@ -99,7 +99,8 @@ func (w *worker) limited(from *addr, size int, validCookie bool) bool {
 	if validCookie {
 		kind |= withCookie // a separate account, which forged queries cannot exhaust
 	}
-	if validCookie || d.verified.Has(verified.Client(from.octets())) {
+	// An IPv6 client is verified as a whole /56, which proves nothing about this address.
+	if validCookie || from.v4 && d.verified.Has(verified.Client(from.octets())) {
 		kind, cost = kind|known, cost/verifiedFactor
 	}
 	if d.accounts.Charge(d.accounts.Key(from.network(), kind, name), cost, w.now) {

@@ -114,6 +114,8 @@ func TestRateLimitClients(t *testing.T) {
 	w.defences.verified.Add(verified.Client([]byte{10, 0, 3, 1}))
 	check("a forged neighbour", pack(big()), "10.0.3.2", true, 200)
 	check("verified earlier", pack(big()), "10.0.3.1", true, 1000)
+	w.defences.verified.Add(verified.Client(net.ParseIP("2001:db8:0:1::1")))
+	check("a forged neighbour in a verified /56", pack(big()), "2001:db8:0:2::1", true, 200)
 	signed, _ := signedQuery(t, big(), "hmac-sha256", time.Now())
 	check("replayed signature", signed, "10.0.4.1", true, 200)
 	if from := source("10.0.1.1"); testing.AllocsPerRun(100, func() { w.answer(valid, from, true, out) }) != 0 {
@@ -230,4 +232,26 @@ func TestBusyConnectionIsEvicted(t *testing.T) {
 	}
 	close(proceed)
 	c.expectClosed()
+}
+
+// Regression: records that completed no query were decrypted outside a turn, on any number of CPUs.
+func TestTLSReadsTakeTurns(t *testing.T) {
+	s := startTLS(t, config.Limits{}, echo, "127.0.0.1:0")
+	c := dialTLS(t, s.TLSAddrs()[0])
+	c.write(framed(query(1)))
+	c.expect(query(1))
+	for range cap(s.turns.running) {
+		s.turns.running <- struct{}{}
+		defer func() { <-s.turns.running }()
+	}
+	c.write([]byte{0})
+	eventually(t, s, "the connection waits for a turn", func(Counters) bool {
+		for i := range s.turns.clients {
+			if !s.turns.clients[i].TryLock() {
+				return true
+			}
+			s.turns.clients[i].Unlock()
+		}
+		return false
+	})
 }

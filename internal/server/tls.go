@@ -199,6 +199,8 @@ func (c *tcpConn) padding() int {
 // read decrypts the available data. It returns EAGAIN if a record is incomplete.
 func (t *tlsState) read(fd uintptr, b []byte) (int, syscall.Errno) {
 	t.below.fd = fd
+	t.below.owner.takeTurn()
+	defer t.below.owner.endTurn()
 	// A read can trigger a TLS write (RFC 8446 4.6.3), which blocks if the client doesn't read.
 	_ = t.below.SetWriteDeadline(time.Now().Add(t.writeTimeout))
 	n, err := t.conn.Read(b)
@@ -266,13 +268,19 @@ func (r *tlsTransport) Read(b []byte) (int, error) {
 		case n == 0:
 			return 0, io.EOF
 		}
+		// One TLS read can consume many records that carry no data, so let others go first.
+		r.owner.endTurn()
+		r.owner.takeTurn()
 		return n, nil
 	}
 }
 
 // Write implements net.Conn. It doesn't block when sending the closing alert.
 func (r *tlsTransport) Write(b []byte) (int, error) {
-	r.owner.endTurn()
+	if r.owner.turn != nil {
+		r.owner.endTurn()
+		defer r.owner.takeTurn() // the handshake or read continues
+	}
 	if r.ending {
 		return len(b), r.raw.Control(func(fd uintptr) { _, _ = write(fd, b) })
 	}

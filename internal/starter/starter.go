@@ -78,6 +78,9 @@ func (s *Setup) Write() error {
 }
 
 func (s *Setup) create(path, name string) error {
+	if to, err := os.Readlink(filepath.Dir(path)); err == nil {
+		return fmt.Errorf("%s is a symbolic link to %q, so nothing was written; remove the link, or choose another directory with --dir", filepath.Dir(path), to)
+	}
 	err := os.MkdirAll(filepath.Dir(path), 0o755)
 	if err == nil {
 		err = atomicfile.Create(path, func(f *os.File) error { return template.Must(template.ParseFS(templates, name)).Execute(f, s) })

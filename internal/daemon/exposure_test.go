@@ -1,0 +1,79 @@
+package daemon
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"log/slog"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"geodns/internal/probe"
+	"geodns/tests/harness"
+)
+
+const (
+	testSecret = "c2VjcmV0IHNlY3JldCBzZWNyZXQ="
+	testKeys   = "keys: [{name: k., algorithm: hmac-sha256, secret: " + testSecret + "}, {name: l., algorithm: hmac-sha256, secret: " + testSecret + "}]\n"
+)
+
+// serveZone starts a server with extra settings, and extra records in a.example.
+func serveZone(t *testing.T, settings, records string) *inProcess {
+	t.Helper()
+	p := &inProcess{dir: t.TempDir()}
+	p.put(t, "geodns.yaml", fmt.Sprintf("listen: [%q]\nhttp: %q\ncontrol: \"\"\nstore: db\nzones: .\nwatch: off\nstart-wait: 0s\n%s\n", harness.FreePort(t), harness.FreePort(t), settings))
+	p.put(t, "a.example.zone", pairText(1, records))
+	t.Cleanup(p.stop)
+	if err := p.start(); err != nil {
+		t.Fatal(err)
+	}
+	return p
+}
+
+func (p *inProcess) put(t *testing.T, name, text string) {
+	t.Helper()
+	if err := os.WriteFile(filepath.Join(p.dir, name), []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// get returns the status and body of an HTTP response.
+func (p *inProcess) get(t *testing.T, path, agent string) string {
+	t.Helper()
+	req, _ := http.NewRequest(http.MethodGet, "http://"+p.d.startConfig.HTTP.String()+path, nil)
+	req.Close, req.Header = true, http.Header{"User-Agent": {agent}}
+	res, err := http.DefaultClient.Do(req)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer res.Body.Close()
+	body, _ := io.ReadAll(res.Body)
+	return res.Status + "\n" + string(body)
+}
+
+// Regression: /readyz quoted broken zone files to every client.
+func TestReadinessHidesReasons(t *testing.T) {
+	for _, tt := range []struct {
+		allow, agent string
+		shown        bool
+	}{{"127.0.0.1", "curl", true}, {"192.0.2.1", "curl", false}, {"127.0.0.1", probe.UserAgent, false}} {
+		got := serveZone(t, "page-allow: ["+tt.allow+"]", "x A hunter2\n").get(t, "/readyz", tt.agent)
+		if !strings.HasPrefix(got, "503") || strings.Contains(got, "hunter2") != tt.shown {
+			t.Errorf("%+v: %s", tt, got)
+		}
+	}
+}
+
+// Regression: a panic while preparing the page's graphs stopped the name server.
+func TestSamplerSurvivesPanic(t *testing.T) {
+	var log harness.Output
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	(&instance{log: slog.New(slog.NewTextHandler(&log, nil))}).measureTraffic(ctx) // it has no server
+	if !strings.Contains(log.String(), "sampler-panicked") {
+		t.Errorf("the log is %q", &log)
+	}
+}
