@@ -168,7 +168,7 @@ func TestTLSRenewal(t *testing.T) {
 	if err := os.Chmod(filepath.Join(s.dir, "key.pem"), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	if _, _, errs := s.geodns("reload"); !strings.Contains(errs, "the key is world-readable; run chmod o= ") {
+	if _, _, errs := s.geodns("reload"); !strings.Contains(errs, `key.pem is accessible to all local users; run "chmod o= `) {
 		t.Errorf("reload says %q of a key that all can read", errs)
 	}
 	text, err := os.ReadFile(s.config)

@@ -7,7 +7,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 )
 
 // Load reads and validates the configuration at path, and checks that the referenced files and
@@ -21,7 +20,7 @@ func Load(path string) (*Config, error) {
 	if !r.unreadable {
 		r.checkFiles(c)
 		r.checkAddresses(c)
-		r.checkPermissions(path)
+		r.checkPermissions(c)
 		r.checkSync(c)
 		r.resolveKeys(c, true)
 		r.resolveChecks(c, true)
@@ -133,23 +132,6 @@ func (r *reader) checkFile(key, file, remedy string) {
 		r.failKey(key, "%s: %v", file, fileError(err, "file not found; "+remedy))
 	case !info.Mode().IsRegular():
 		r.failKey(key, "%s: not a regular file; %s", file, remedy)
-	}
-}
-
-// checkPermissions warns if a configuration with inline secrets is accessible to all users.
-func (r *reader) checkPermissions(path string) {
-	info, err := os.Stat(path)
-	if err != nil || info.Mode().Perm()&0o007 == 0 {
-		return
-	}
-	warn := func(key, remedy string) {
-		r.warnKey(key, "is accessible to all local users; run \"chmod o= %s\", or use %s", path, remedy)
-	}
-	if i := slices.IndexFunc(r.keys, func(e keyEntry) bool { return e.secret != "" }); i >= 0 {
-		warn(r.keys[i].prefix+".secret", "secret-file")
-	}
-	if i := slices.IndexFunc(r.checks, func(e checkEntry) bool { return e.password != "" }); i >= 0 {
-		warn(r.checks[i].prefix+".password", "password-file")
 	}
 }
 

@@ -44,9 +44,7 @@ func (r *reader) readSecret(key, file, remedy string) ([]byte, error) {
 	case len(data) > maxKeyFile:
 		return nil, fmt.Errorf("secret file exceeds the limit of %d bytes", maxKeyFile)
 	}
-	if open := info.Mode().Perm() & 0o007; open != 0 {
-		r.warnKey(key, "%s is accessible to all local users; run \"chmod o= %s\"", file, file)
-	}
+	r.checkSecretFile(key, file)
 	return data, nil
 }
 

@@ -75,7 +75,7 @@ func (f *configCheck) run(o check.Options) (check.Report, error) {
 	}
 	for _, w := range cfg.Warnings {
 		severity := zonefile.Warning
-		if w.Unusable {
+		if w.Unusable || w.Exposed {
 			severity = zonefile.Error
 		}
 		f.found = append(f.found, fileFinding(w.File, w.Line, w.Column, severity, "configuration", w.Message))

@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -11,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"geodns/internal/check"
 	"geodns/internal/probe"
 	"geodns/tests/harness"
 )
@@ -75,5 +77,32 @@ func TestSamplerSurvivesPanic(t *testing.T) {
 	(&instance{log: slog.New(slog.NewTextHandler(&log, nil))}).measureTraffic(ctx) // it has no server
 	if !strings.Contains(log.String(), "sampler-panicked") {
 		t.Errorf("the log is %q", &log)
+	}
+}
+
+func TestExposedSecretIsRefused(t *testing.T) {
+	dir, err := os.MkdirTemp("/tmp", "geodns") // other users cannot enter t.TempDir
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer os.RemoveAll(dir)
+	file := filepath.Join(dir, "secret")
+	if err := os.WriteFile(file, []byte(testSecret), 0o640); err != nil {
+		t.Fatal(err)
+	}
+	p := serveZone(t, "keys: [{name: k., algorithm: hmac-sha256, secret-file: "+file+"}]", "")
+	if err := errors.Join(os.Chmod(dir, 0o755), os.Chmod(file, 0o644)); err != nil {
+		t.Fatal(err)
+	}
+	before, remedy := p.d.config.Load(), "chmod o= "+file
+	if r := p.d.Reload(false); !strings.Contains(r.Error, remedy) || p.d.config.Load() != before {
+		t.Errorf("reload: %+v", r)
+	}
+	if r, err := Check(p.d.o.Config, nil, check.Options{NoWarnings: true}); err != nil || len(r.Zones) != 1 || !strings.Contains(fmt.Sprint(r), remedy) {
+		t.Errorf("check: %+v, %v", r, err)
+	}
+	p.stop()
+	if err := p.start(); !strings.Contains(fmt.Sprint(err), remedy) {
+		t.Errorf("start: %v", err)
 	}
 }

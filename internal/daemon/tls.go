@@ -102,16 +102,13 @@ func readPEM(file, kind, what string) ([]byte, error) {
 
 func quoteShort(s string) string { return fmt.Sprintf("%.40q", s) }
 
-// certificateWarnings checks the validity period of a certificate and the permissions of its key.
+// certificateWarnings checks the validity period of a certificate.
 func certificateWarnings(c config.TLS, cert *tls.Certificate, now time.Time) (list []config.Error) {
 	if cert == nil {
 		return nil
 	}
 	if text := validity(cert, now); text != "" {
 		list = append(list, config.Error{File: c.Certificate, Message: text})
-	}
-	if info, err := os.Stat(c.Key); err == nil && info.Mode().Perm()&0o007 != 0 {
-		list = append(list, config.Error{File: c.Key, Message: "the key is world-readable; run chmod o= " + c.Key})
 	}
 	return list
 }

@@ -1,0 +1,67 @@
+package config
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+)
+
+// LoadToServe is like Load, but refuses secrets that other users can access. Load only warns, so
+// that offline commands work in a git checkout, which does not preserve modes.
+func LoadToServe(path string) (*Config, error) {
+	c, err := Load(path)
+	if err != nil {
+		return nil, err
+	}
+	if exposed := slices.DeleteFunc(slices.Clone(c.Warnings), func(w Error) bool { return !w.Exposed }); len(exposed) > 0 {
+		return nil, exposed
+	}
+	return c, nil
+}
+
+// checkPermissions checks the TLS key, and the configuration itself if it has inline secrets.
+func (r *reader) checkPermissions(c *Config) {
+	if len(c.TLS.Listen) > 0 {
+		r.checkSecretFile("tls.key", c.TLS.Key)
+	}
+	const text = "is accessible to all local users; run \"chmod o= %s\", or use %s"
+	if i := slices.IndexFunc(r.keys, func(e keyEntry) bool { return confidential(e.secret) }); i >= 0 {
+		r.checkMode(r.keys[i].prefix+".secret", r.name, text, r.name, "secret-file")
+	}
+	if i := slices.IndexFunc(r.checks, func(e checkEntry) bool { return confidential(e.password) }); i >= 0 {
+		r.checkMode(r.checks[i].prefix+".password", r.name, text, r.name, "password-file")
+	}
+}
+
+// confidential reports whether a secret is set, and is not one of those published in
+// zones/geodns.yaml, which no file mode can protect.
+func confidential(secret string) bool {
+	return !slices.Contains([]string{"", "sample", "d2ViIG1hY2hpbmVzIG9mIGZhcm0uZXhhbXBsZSwgMzI=", "YXBpIG1hY2hpbmVzIG9mIGZhcm0uZXhhbXBsZSwgMzI="}, secret)
+}
+
+func (r *reader) checkSecretFile(key, file string) {
+	r.checkMode(key, file, "%s is accessible to all local users; run \"chmod o= %[1]s\"", file)
+}
+
+// checkMode warns if a file's mode lets other users read or write it. It follows symbolic links.
+func (r *reader) checkMode(key, file, format string, args ...any) {
+	if info, err := os.Stat(file); err == nil && info.Mode().Perm()&0o006 != 0 {
+		r.warnKey(key, format, args...)
+		r.warnings[len(r.warnings)-1].Exposed = !inPrivateDir(file)
+	}
+}
+
+// inPrivateDir reports whether a directory above the file's real path keeps other users out.
+func inPrivateDir(file string) bool {
+	path, err := filepath.Abs(file)
+	if err == nil {
+		path, err = filepath.EvalSymlinks(path)
+	}
+	for err == nil && path != filepath.Dir(path) {
+		path = filepath.Dir(path)
+		if info, err := os.Stat(path); err == nil && info.Mode().Perm()&0o001 == 0 {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,44 @@
+package config
+
+import (
+	"errors"
+	"os"
+	"strings"
+	"testing"
+)
+
+func TestExposedSecrets(t *testing.T) {
+	dir, err := os.MkdirTemp("/tmp", "geodns") // other users cannot enter t.TempDir
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer os.RemoveAll(dir)
+	t.Chdir(dir)
+	// Kubernetes mounts secrets with this layout.
+	if err := errors.Join(os.Chmod(".", 0o755), os.Mkdir("..data", 0o755), os.Symlink("..data/s", "s"), os.Mkdir("zones", 0o755)); err != nil {
+		t.Fatal(err)
+	}
+	for _, tt := range []struct{ config, secret string }{
+		{"keys: [{name: a, algorithm: hmac-sha256, secret-file: s}]", secretBase64},
+		{"keys: [{file: s}]", `key b { algorithm hmac-sha256; secret "` + secretBase64 + `"; };`},
+		{"cookies: {secret-file: s}", strings.Repeat("0f", 16)},
+		{"checks: {db: {user: u, password-file: s}}", "hunter2"},
+		{`tls: {listen: ["127.0.0.1:853"], certificate: c, key: s}`, "a key"},
+		{"", "keys: [{name: a, algorithm: hmac-sha256, secret: " + secretBase64 + "}]"},
+		{"", "checks: {a: {user: u, password: sample}, db: {user: u, password: hunter2}}"},
+	} {
+		for modes, refused := range map[[2]os.FileMode]bool{{0o755, 0o644}: true, {0o711, 0o602}: true, {0o755, 0o640}: false, {0o755, 0o440}: false, {0o750, 0o644}: false} {
+			if err := errors.Join(os.RemoveAll("..data/s"), os.WriteFile("c", []byte(tt.config), 0o644), os.WriteFile("s", []byte(tt.secret), 0o600),
+				os.Chmod("..data", modes[0]), os.Chmod("s", modes[1])); err != nil {
+				t.Fatal(err)
+			}
+			file := "c"
+			if tt.config == "" {
+				file = "s"
+			}
+			if _, err := LoadToServe(file); (err != nil) != refused || refused && !strings.Contains(err.Error(), `"chmod o= s"`) {
+				t.Errorf("%v with modes %o: %v", tt, modes, err)
+			}
+		}
+	}
+}
