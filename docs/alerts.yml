@@ -191,3 +191,13 @@ groups:
         annotations:
           summary: 'The name servers have different versions of {{ $labels.zone }}'
           runbook: runbooks/README.md
+  - name: geodns-limits
+    rules:
+      - alert: GeodnsLimitReached
+        # The excluded limits are also reached in normal operation.
+        expr: increase(geodns_limit_reached_total{limit!~"udp-payload|tcp-idle|tcp-queries|tls-handshake|transfers-in"}[15m]) > 0
+        for: 20m
+        labels: {severity: ticket}
+        annotations:
+          summary: '{{ $labels.instance }} keeps reaching the limit {{ $labels.limit }}'
+          runbook: limits.md

@@ -171,6 +171,7 @@ var sick = []struct {
 	{alert: "GeodnsDeaf", metric: `geodns_listeners_running{job="geodns", instance="one"}`, values: "3x3000", minute: 2},
 	{alert: "GeodnsPanics", metric: `geodns_dropped_total{job="geodns", instance="one", reason="panic"}`, values: "0x10 1x3000", minute: 20},
 	{alert: "GeodnsRateLimited", metric: `geodns_responses_limited_total{job="geodns", instance="one"}`, values: "0+600x3000", minute: 21},
+	{alert: "GeodnsLimitReached", metric: `geodns_limit_reached_total{job="geodns", instance="one", limit="catalog-zones"}`, values: "0+1x3000", minute: 23},
 	{alert: "GeodnsOverloaded", metric: `geodns_dropped_total{job="geodns", instance="one", reason="overload"}`, values: "0+600x3000", minute: 21},
 	{alert: "GeodnsServfail", metric: `geodns_responses_total{job="geodns", instance="one", rcode="SERVFAIL"}`, values: "0+600x3000", minute: 11},
 	{alert: "GeodnsZoneBroken", metric: `geodns_zone_failures{job="geodns", instance="one"}`, values: "1x3000", minute: 6},
@@ -205,7 +206,10 @@ func TestAlerts(t *testing.T) {
 	burst := well()
 	burst[`geodns_responses_limited_total{job="geodns", instance="one"}`] = "0x15 90000x3000"
 	burst[`geodns_dropped_total{job="geodns", instance="one", reason="overload"}`] = "0x15 90000x3000"
+	burst[`geodns_limit_reached_total{job="geodns", instance="one", limit="tcp-idle"}`] = "0+9x3000"
+	burst[`geodns_limit_reached_total{job="geodns", instance="one", limit="tcp-clients"}`] = "0x15 900x3000"
 	trial(&b, burst, 18, nil)
+	trial(&b, burst, 38, nil)
 	// Cover store failures at startup.
 	late := well()
 	late[`process_start_time_seconds{job="geodns", instance="one"}`] = "0x3000"

@@ -43,3 +43,22 @@ func TestCapabilitiesAreDropped(t *testing.T) {
 		t.Errorf("found %d threads", checked)
 	}
 }
+
+// limits.memory reaches the Go runtime. Without it, the limit comes from the machine.
+func TestMemoryLimit(t *testing.T) {
+	if target.Kind != harness.Geodns {
+		t.Skip("needs geodns")
+	}
+	for setting, want := range map[string]string{"256MiB": `2\.68435456e\+08`, "0": `[\d.]+e\+(0[89]|1[0-3])`} {
+		dir, at := t.TempDir(), harness.FreePort(t)
+		must(t, os.CopyFS(dir, fstest.MapFS{"zones/a.example.zone": {Data: []byte(harness.ZoneText(1, 1))}}))
+		s, err := target.Start(harness.Spec{Dir: dir, Config: fmt.Sprintf(
+			`{listen: ["127.0.0.1:@PORT@"], zones: %q, http: %q, store: "", control: "", limits: {memory: %s}}`, dir+"/zones", at, setting)})
+		must(t, err)
+		defer s.Stop()
+		metrics := harness.MustRun(t, "curl", "-sS", "--noproxy", "*", fmt.Sprint(at, "/metrics"))
+		if got := regexp.MustCompile(`\ngo_gc_gomemlimit_bytes .*`).FindString(metrics); !regexp.MustCompile(want).MatchString(got) {
+			t.Errorf("memory: %s gives %q", setting, got)
+		}
+	}
+}

@@ -148,6 +148,12 @@ type Limits struct {
 	// records. It also limits growth through dynamic updates. The minimum is 1 MiB (zone-file:
 	// 1GiB).
 	ZoneFile int64
+	// CatalogZones limits the members of each consumed catalog (catalog-zones: 500000).
+	CatalogZones int
+	// UpdateRate limits each key's update messages (updates-per-second: 20000).
+	UpdateRate int
+	// TransfersOut limits concurrent outgoing transfers (transfers-out: 256).
+	TransfersOut int
 	// Memory is the soft memory limit for the process, in bytes; 0 means 90% of the machine's or
 	// cgroup's memory (memory: 0).
 	Memory int64
@@ -195,6 +201,9 @@ func Default() *Config {
 			TransferMemory: 1 << 30,
 			TransferZone:   512 << 20,
 			ZoneFile:       1 << 30,
+			CatalogZones:   500_000,
+			UpdateRate:     20_000,
+			TransfersOut:   256,
 		},
 	}
 }
@@ -259,6 +268,9 @@ func schema(c *Config) []field {
 			size("transfer-memory", &c.Limits.TransferMemory, 16<<20, 1<<44),
 			size("transfer-zone", &c.Limits.TransferZone, 1<<20, 1<<44),
 			size("zone-file", &c.Limits.ZoneFile, 1<<20, 1<<44),
+			integer("catalog-zones", &c.Limits.CatalogZones, 1, 100_000_000),
+			integer("updates-per-second", &c.Limits.UpdateRate, 1, 100_000_000),
+			atStart(integer("transfers-out", &c.Limits.TransfersOut, 1, 1_000_000)),
 			atStart(size("memory", &c.Limits.Memory, 0, 1<<44).then(func(r *reader, key string, n ast.Node) {
 				if m := c.Limits.Memory; m > 0 && m < 64<<20 {
 					r.fail(key, n, "is too small; use at least 64MiB, or 0 for the default")

@@ -10,6 +10,7 @@ import (
 
 	"geodns/internal/catalog"
 	"geodns/internal/config"
+	"geodns/internal/limit"
 	"geodns/internal/publish"
 	"geodns/internal/wire"
 	"geodns/internal/zone"
@@ -33,10 +34,17 @@ func (d *instance) acceptCatalog(z *zone.Zone) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	apex := string(z.Apex())
+	// A catalog that is already over the limit may still change, but not grow.
+	if most, old := d.config.Load().Limits.CatalogZones, s.catalogs[apex]; len(c.Members) > most && (old == nil || len(c.Members) > len(old.Members)) {
+		d.reached.Add(limit.CatalogZones)
+		delete(s.forced, apex)
+		s.held[apex] = fmt.Errorf("the catalog lists %d zones, but the limit is %d; if that is intended, raise limits.catalog-zones and run geodns reload", len(c.Members), most)
+		return s.held[apex]
+	}
 	if s.forced[apex] {
 		return nil
 	}
-	err := cmp.Or(shrunk(s.catalogs[apex], c, d.config.Load().ShrinkLimit), d.overwrites(s.catalogs[apex], c))
+	err := cmp.Or(d.shrunk(s.catalogs[apex], c), d.overwrites(s.catalogs[apex], c))
 	if err != nil {
 		s.held[apex] = err
 	}
@@ -57,20 +65,22 @@ func (d *instance) overwrites(old, new *catalog.Catalog) error {
 	return nil
 }
 
-// shrunk returns an error if a catalog lost more than limit percent of its members. A limit of 0
+// shrunk returns an error if a catalog lost more than shrink-limit of its members. A limit of 0
 // disables the check. A primary that starts before its zones directory is mounted must not remove
 // every zone from its secondaries.
-func shrunk(old, new *catalog.Catalog, limit int) error {
-	if old == nil || limit == 0 {
+func (d *instance) shrunk(old, new *catalog.Catalog) error {
+	percent := d.config.Load().ShrinkLimit
+	if old == nil || percent == 0 {
 		return nil
 	}
 	changes := catalog.Compare(old, new)
 	// Changing a member's label also discards its data (RFC 9432 5.4).
 	lost, had := len(changes.Removed)+len(changes.Reset), len(old.Members)
-	if lost*100 <= limit*had {
+	if lost*100 <= percent*had {
 		return nil
 	}
-	return fmt.Errorf("%d of the %d zones in the catalog would be removed or reset, which exceeds \"shrink-limit\" (%d%%); if that is intended, run geodns reload --force", lost, had, limit)
+	d.reached.Add(limit.ZonesLost)
+	return fmt.Errorf("%d of the %d zones in the catalog would be removed or reset, which exceeds \"shrink-limit\" (%d%%); if that is intended, run geodns reload --force", lost, had, percent)
 }
 
 // forceCatalogs overrides the safety limits for catalogs that acceptCatalog rejected, and returns a
@@ -426,7 +436,7 @@ func (d *instance) mayPublish(old, new *zone.Zone) error {
 	if was == nil || is == nil {
 		return nil
 	}
-	return shrunk(was, is, d.config.Load().ShrinkLimit)
+	return d.shrunk(was, is)
 }
 
 // catalogsChanged schedules an update of the produced and consumed catalogs.

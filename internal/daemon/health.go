@@ -16,6 +16,7 @@ import (
 	"geodns/internal/decision"
 	"geodns/internal/drill"
 	"geodns/internal/guard"
+	"geodns/internal/limit"
 	"geodns/internal/monitor"
 	"geodns/internal/probe"
 	"geodns/internal/steer"
@@ -31,6 +32,7 @@ const maxProbesInFlight = 4096
 // answers.
 type probes struct {
 	monitor *monitor.Monitor
+	reached *limit.Counts
 	guard   *guard.Guard                            // restricts the addresses that zones can make us contact
 	entries atomic.Pointer[map[string]*probe.Entry] // the "checks" section, by entry name
 	held    *probe.Holder                           // keeps connections open between probes; may be nil
@@ -38,8 +40,8 @@ type probes struct {
 }
 
 // open creates the monitor without starting it. changed is called when node health changes.
-func (p *probes) open(cfg *config.Config, log *slog.Logger, primary func(apex string) netip.AddrPort, changed func()) {
-	p.guard = guard.New(cfg.ProbeAllow)
+func (p *probes) open(cfg *config.Config, log *slog.Logger, reached *limit.Counts, primary func(apex string) netip.AddrPort, changed func()) {
+	p.guard, p.reached = guard.New(cfg.ProbeAllow), reached
 	p.entries.Store(checkEntries(cfg))
 	p.monitor = monitor.New(monitor.Options{
 		Probe: func(ctx context.Context, k monitor.Key, check *record.Check) probe.Result {
@@ -53,6 +55,7 @@ func (p *probes) open(cfg *config.Config, log *slog.Logger, primary func(apex st
 		Allowlisted: p.guard.Allowed,
 		Changed:     changed,
 		MaxInFlight: maxProbesInFlight,
+		Reached:     reached,
 		Primary:     primary,
 		Anchors:     anchors(cfg),
 		Site:        cfg.Site,
@@ -61,7 +64,7 @@ func (p *probes) open(cfg *config.Config, log *slog.Logger, primary func(apex st
 }
 
 func (p *probes) target(k monitor.Key, check *record.Check) probe.Target {
-	return probe.Target{Addr: k.Addr, Check: check, Entry: (*p.entries.Load())[check.Use], Guard: p.guard}
+	return probe.Target{Addr: k.Addr, Check: check, Entry: (*p.entries.Load())[check.Use], Guard: p.guard, Reached: p.reached}
 }
 
 func (d *instance) newConditions(holder *world.Holder) *conditions.Keeper {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"geodns/internal/control"
+	"geodns/internal/limit"
 	"geodns/internal/metrics"
 	"geodns/internal/resolver"
 	"geodns/internal/server"
@@ -216,6 +217,10 @@ func (d *instance) traffic() metrics.Traffic {
 	for slot := range server.Types {
 		t.Types = append(t.Types, metrics.Count{Label: server.TypeName(slot), N: c.Type(slot)})
 	}
+	for l := range limit.Number {
+		t.Reached = append(t.Reached, metrics.Count{Label: l.String(), N: d.reached[l].Load()})
+	}
+	t.Reached[limit.UDPPayload].N = c[server.Oversized] // the query path shares no counters
 	t.Rcodes = rcodes(&c)
 	addHistograms(&t, &c)
 	return t

@@ -24,7 +24,7 @@ func (d *instance) refreshOptions() refresh.Options {
 			return fetch.Serial(ctx, p, apex, s.keys.Load())
 		},
 		Fetch: func(ctx context.Context, p fetch.Primary, apex []byte, have *zone.Zone, came func()) (*fetch.Result, error) {
-			return fetch.Fetch(ctx, p, apex, have, fetch.Options{Keys: s.keys.Load(), Budget: s.room, MaxOctets: d.config.Load().Limits.TransferZone, OnProgress: came})
+			return fetch.Fetch(ctx, p, apex, have, fetch.Options{Keys: s.keys.Load(), Budget: s.room, MaxOctets: d.config.Load().Limits.TransferZone, OnProgress: came, Reached: &d.reached})
 		},
 		Have: func(apex []byte) *zone.Zone {
 			if !d.storedCopy(apex) {
@@ -38,6 +38,7 @@ func (d *instance) refreshOptions() refresh.Options {
 		Monitored:     d.needsPrimary,
 		OnLinkChange:  d.conditions.ApplyLinks,
 		Unsettled:     d.unsettled,
+		Reached:       &d.reached,
 		MaxConcurrent: d.startConfig.Transfer.Max,
 		Log:           d.log,
 	}

@@ -20,6 +20,7 @@ import (
 	"geodns/internal/control"
 	"geodns/internal/drill"
 	"geodns/internal/handover"
+	"geodns/internal/limit"
 	"geodns/internal/overview"
 	"geodns/internal/publish"
 	"geodns/internal/server"
@@ -72,6 +73,7 @@ type instance struct {
 	level   slog.LevelVar
 	manager serviceManager
 	warned  warned
+	reached limit.Counts
 
 	// The data used to answer queries, and the components that update it.
 	holder     *world.Holder
@@ -184,7 +186,7 @@ func (d *instance) serve(ctx context.Context) error {
 
 	// Zones can't be compiled until the geolocation data, monitor and stored state are ready.
 	primary := func(apex string) netip.AddrPort { return d.sync.rules.Load().primary(apex) }
-	d.probes.open(d.startConfig, d.log, primary, func() { d.conditions.ApplyVerdicts(); d.scheduleSave() })
+	d.probes.open(d.startConfig, d.log, &d.reached, primary, func() { d.conditions.ApplyVerdicts(); d.scheduleSave() })
 	defer d.probes.close()
 	// Closing the store may be slow, so it is exempt from the shutdown timeout.
 	defer d.closeStore()
@@ -340,6 +342,7 @@ func (d *instance) bind() error {
 		Limits:   d.startConfig.Limits,
 		Identity: server.Identity{NSID: []byte(d.startConfig.Identity.NSID), Version: d.startConfig.Identity.Version, ID: d.startConfig.Identity.IDServer},
 		Live:     d.holder,
+		Reached:  &d.reached,
 		Keys:     d.sync.keys.Load(),
 		Log:      d.log,
 

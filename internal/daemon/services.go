@@ -35,13 +35,14 @@ func (d *instance) endpoints() metrics.Endpoints {
 			},
 			Build: metrics.Build{Version: d.o.Version, GoVersion: runtime.Version()},
 		}),
-		Health: d.health, Ready: d.reasons, Notes: d.notes, Trusted: d.mayReadPage, Hosts: func() []string { return d.config.Load().HTTPHosts }, Log: d.log,
+		Health: d.health, Ready: d.reasons, Notes: d.notes, Reached: &d.reached, Trusted: d.mayReadPage, Hosts: func() []string { return d.config.Load().HTTPHosts }, Log: d.log,
 		Page: page.New(page.Sources{
 			Overview:   d.Overview,
 			Status:     func() control.Status { return d.Status(false) },
 			Peers:      func() control.Peers { return d.Peers(false) },
 			Explain:    d.explainQuestion,
 			Allow:      func() []netip.Prefix { return d.config.Load().PageAllow },
+			Reached:    &d.reached,
 			ProbeAgent: probe.UserAgent,
 		}),
 	}

@@ -190,6 +190,10 @@ func (d *instance) startSync() {
 		d.storeErrors.Add(1)
 		d.log.Error("dynamic updates failed with SERVFAIL", "event", "updates-failed", "zone", wire.NameString(apex), "updates", updates, "error", err)
 	}, func() int64 { return d.config.Load().Limits.ZoneFile })
+	s.updater.Reached = &d.reached
+	if r := d.carried.Replays; r != nil {
+		r.Reached = &d.reached
+	}
 	s.exchanger = transfer.New(transfer.Options{
 		Live:       d.holder,
 		Replays:    d.carried.Replays,
@@ -201,6 +205,10 @@ func (d *instance) startSync() {
 		Decisions:  d.conditions.Decisions,
 		Adopt:      d.conditions.Adopt,
 		Log:        d.log,
+
+		MaxTransfers: d.startConfig.Limits.TransfersOut,
+		UpdateRate:   func() int { return d.config.Load().Limits.UpdateRate },
+		Reached:      &d.reached,
 	})
 	s.room = fetch.NewBudget(d.startConfig.Limits.TransferMemory)
 	s.refresher = refresh.New(d.refreshOptions())

@@ -18,7 +18,7 @@ func (d *instance) openZones() {
 
 // watch begins to watch the zones directory.
 func (d *instance) watch() (err error) {
-	d.watcher, err = d.zones.Watch(zonedir.WatchOptions{Mode: zonedir.Mode(d.startConfig.Watch), Log: d.log})
+	d.watcher, err = d.zones.Watch(zonedir.WatchOptions{Mode: zonedir.Mode(d.startConfig.Watch), Log: d.log, Reached: &d.reached})
 	return err
 }
 

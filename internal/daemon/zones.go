@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"geodns/internal/config"
+	"geodns/internal/limit"
 	"geodns/internal/wire"
 	"geodns/internal/zonedir"
 	"geodns/internal/zonefile"
@@ -127,6 +128,12 @@ func (w *warned) fresh(r *zonedir.Result) (list []zonefile.Finding) {
 // report logs the outcome of reading a zone file.
 func (d *instance) report(r *zonedir.Result) {
 	findings := d.warned.fresh(r)
+	if slices.ContainsFunc(findings, func(f zonefile.Finding) bool { return f.Rule == "size-limit" }) {
+		d.reached.Add(limit.ZoneFile)
+	}
+	if r.Shrunk && r.Missing {
+		d.reached.Add(limit.ZonesLost)
+	}
 	for i, f := range findings {
 		if i == maxLogged {
 			d.log.Error("further zone file problems omitted: run geodns check to see them all", "event", "more-findings-omitted", "file", r.File, "findings", len(findings)-i)

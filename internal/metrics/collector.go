@@ -21,7 +21,7 @@ type collector struct {
 type descs struct {
 	requests, requestBytes, responsesSent, responseBytes   *prometheus.Desc
 	types, features, rcodes, outcomes, dropped, errors     *prometheus.Desc
-	truncated, limited, cookies, sizes, durations          *prometheus.Desc
+	truncated, limited, reached, cookies, sizes, durations *prometheus.Desc
 	tcpOpen, tcpLimit, tcpEvents, listeners, listenersWant *prometheus.Desc
 	tlsRequests, tlsHandshakes, tlsNotAfter                *prometheus.Desc
 	zones, broken, records, serial, zoneRecords, loaded    *prometheus.Desc
@@ -57,6 +57,7 @@ func newCollector(from Sources) *collector {
 		dropped:   desc("dropped_total", "Requests dropped without a response, by reason.", "reason"),
 		errors:    desc("socket_errors_total", "Socket errors, by system call.", "call"),
 		limited:   desc("responses_limited_total", "Responses that exceeded the rate limit; also counted in log-only mode."),
+		reached:   desc("limit_reached_total", "Times that a limit was reached.", "limit"),
 		cookies:   desc("request_cookies_total", "Requests with a DNS cookie, by cookie state.", "state"),
 		truncated: desc("responses_truncated_total", "Truncated responses (TC bit set)."),
 		sizes:     desc("response_size_bytes", "Response size in bytes.", "proto"),
@@ -168,6 +169,7 @@ func (c *collector) traffic(s sink) {
 	s.counts(d.tcpEvents, t.TCPEvents)
 	s.counter(d.truncated, t.Truncated)
 	s.counter(d.limited, t.Limited)
+	s.counts(d.reached, t.Reached)
 	s.counts(d.cookies, t.Cookies)
 	for _, h := range t.Sizes {
 		s.histogram(d.sizes, h)

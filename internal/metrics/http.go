@@ -19,6 +19,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
+
+	"geodns/internal/limit"
 )
 
 // The HTTP server has only a few monitoring clients, and must not starve DNS of file descriptors or
@@ -51,6 +53,8 @@ type Endpoints struct {
 	// connection limit, and Shutdown does not wait for them to complete.
 	Page http.Handler
 	Log  *slog.Logger
+	// Reached, if not nil, counts the limits that are reached.
+	Reached *limit.Counts
 }
 
 // Server serves metrics, health checks and the status page over HTTP.
@@ -71,7 +75,7 @@ func Listen(at netip.AddrPort, e Endpoints, inherited *handover.Sockets) (*Serve
 	if err != nil {
 		return nil, fmt.Errorf("cannot listen for HTTP on %s: %w", at, cause(err))
 	}
-	open := &connections{since: map[net.Conn]time.Time{}, page: map[net.Conn]netip.Prefix{}}
+	open := &connections{reached: e.Reached, since: map[net.Conn]time.Time{}, page: map[net.Conn]netip.Prefix{}}
 	return &Server{
 		http: &http.Server{
 			Handler:           e.handler(open),
@@ -267,6 +271,7 @@ type connections struct {
 	// excluded from the since map.
 	page    map[net.Conn]netip.Prefix
 	closing bool
+	reached *limit.Counts
 }
 
 // connKey is the context key for a request's connection.
@@ -298,6 +303,7 @@ func (o *connections) admitToPage(c net.Conn) bool {
 		}
 	}
 	if o.closing || len(o.page) >= maxPageRequests || held >= maxPagePerClient {
+		o.reached.Add(limit.PageRequests)
 		_ = c.Close()
 		return false
 	}
@@ -336,6 +342,7 @@ func (o *connections) changed(c net.Conn, state http.ConnState) {
 	if len(o.since) <= maxConnections {
 		return
 	}
+	o.reached.Add(limit.HTTPConnections)
 	longest := c
 	for other, since := range o.since {
 		if !since.IsZero() && since.Before(o.since[longest]) {

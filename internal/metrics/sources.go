@@ -43,6 +43,7 @@ type Traffic struct {
 	TCPEvents []Count
 	Truncated uint64  // responses with TC set
 	Limited   uint64  // responses over the rate limit
+	Reached   []Count // by limit
 	Cookies   []Count // requests by DNS cookie state
 
 	Sizes     []Histogram // response sizes in bytes

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"geodns/internal/health"
+	"geodns/internal/limit"
 	"geodns/internal/probe"
 	"geodns/internal/steer/record"
 )
@@ -58,6 +59,8 @@ type Options struct {
 	Changed func()
 	// MaxInFlight is the maximum number of probes in flight.
 	MaxInFlight int
+	// Reached, if not nil, counts the limits that are reached.
+	Reached *limit.Counts
 	// Primary returns the address of a zone's primary, given the apex; see probe.Schedule.
 	Primary func(zone string) netip.AddrPort
 	// Anchors are the hosts probed to detect that this server is isolated. At least two are
@@ -145,6 +148,7 @@ func New(o Options) *Monitor {
 		vicinity: vicinity{map[netip.Prefix]int{}}, bindings: map[*uint32]binding{},
 	}
 	m.schedule.Primary, m.commands.Primary = o.Primary, o.Primary
+	m.schedule.Reached, m.commands.Reached = o.Reached, o.Reached
 	m.watchAnchors(o.Anchors)
 	return m
 }

@@ -6,6 +6,8 @@ import (
 	"io"
 	"net/http"
 	"time"
+
+	"geodns/internal/limit"
 )
 
 const (
@@ -20,6 +22,7 @@ const (
 func (h *Handler) events(w http.ResponseWriter, r *http.Request) {
 	defer h.viewers.Add(-1)
 	if h.viewers.Add(1) > maxViewers {
+		h.src.Reached.Add(limit.PageViewers)
 		w.Header().Set("Retry-After", "5")
 		http.Error(w, fmt.Sprintf("the status page has reached its limit of %d viewers; try again later", maxViewers), http.StatusServiceUnavailable)
 		return

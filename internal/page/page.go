@@ -21,6 +21,7 @@ import (
 
 	"geodns/internal/control"
 	"geodns/internal/explain"
+	"geodns/internal/limit"
 )
 
 const (
@@ -41,6 +42,8 @@ type Sources struct {
 	Allow func() []netip.Prefix
 	// ProbeAgent is the User-Agent that health checks send. Requests with this prefix are refused.
 	ProbeAgent string
+	// Reached, if not nil, counts the limits that are reached.
+	Reached *limit.Counts
 }
 
 // Handler serves the page and the API.

@@ -23,7 +23,7 @@ var mayImport = map[string][]string{
 	"internal/steer":     {"decision", "geo/country", "geo/place", "geo/route", "geo/towns", "health", "paged", "steer/record", "wire", "zone"},
 	"internal/world":     {"wire", "zone", "steer", "health"},
 	"internal/resolver":  {"wire", "zone", "world", "steer", "health"},
-	"internal/server":    {"config", "wire", "geo", "world", "resolver", "steer", "tsig", "cookie", "rrl", "verified", "handover"},
+	"internal/server":    {"limit", "config", "wire", "geo", "world", "resolver", "steer", "tsig", "cookie", "rrl", "verified", "handover"},
 	"internal/handover":  nil,
 	"internal/cookie":    nil,
 	"internal/rrl":       nil,
@@ -51,44 +51,45 @@ var mayImport = map[string][]string{
 
 	// What changes the snapshot.
 	"internal/zonefile":  {"wire"},
-	"internal/zonedir":   {"background", "wire", "zone", "zonefile", "steer", "steer/positions"},
+	"internal/zonedir":   {"limit", "background", "wire", "zone", "zonefile", "steer", "steer/positions"},
 	"internal/zonestore": {"zone", "wire"},
 	"internal/guard":     nil,
-	"internal/probe":     {"guard", "health", "steer/record", "wire"},
+	"internal/probe":     {"limit", "guard", "health", "steer/record", "wire"},
 	"internal/drill":     {"plain", "wire", "zonefile", "world", "steer", "steer/record", "geo/place", "health", "resolver"},
 	"internal/spill":     nil,
-	"internal/monitor":   {"health", "probe", "steer", "steer/record"},
+	"internal/monitor":   {"limit", "health", "probe", "steer", "steer/record"},
 	"internal/check":     {"wire", "zone", "zonefile", "zonedir", "steer", "steer/record", "steer/positions", "geo", "geo/place", "geo/builtin", "geo/country"},
 	"internal/explain":   {"wire", "zone", "zonefile", "world", "steer", "steer/record", "geo", "geo/anycast", "geo/place", "geo/towns", "health", "resolver", "plain"},
 	// It knows nothing of how zones change: publish hands new versions in, and carries out
 	// what follows for them.
 	"internal/conditions": {"decision", "due", "paged", "plain", "wire", "world", "steer", "health", "spill"},
 	"internal/publish":    {"conditions", "wire", "zone", "zonemd", "zonestore", "world", "steer", "steer/record", "health"},
-	"internal/transfer":   {"wire", "world", "server", "steer", "transfer/report", "transfer/send", "update"},
+	"internal/transfer":   {"limit", "wire", "world", "server", "steer", "transfer/report", "transfer/send", "update"},
 
 	// What goes to secondaries, and what comes from primaries.
 	"internal/transfer/send":     {"tsig", "wire", "zone"},
 	"internal/transfer/notify":   {"due", "tsig", "wire"},
-	"internal/transfer/fetch":    {"transfer/message", "tsig", "wire", "zone"},
+	"internal/transfer/fetch":    {"limit", "transfer/message", "tsig", "wire", "zone"},
 	"internal/transfer/message":  {"wire"},
 	"internal/transfer/report":   {"plain", "steer", "transfer/fetch", "tsig", "wire", "zone"},
-	"internal/transfer/refresh":  {"decision", "due", "transfer/fetch", "wire", "zone"},
+	"internal/transfer/refresh":  {"limit", "decision", "due", "transfer/fetch", "wire", "zone"},
 	"internal/transfer/converge": {"due", "transfer/fetch", "wire"},
 	"internal/catalog":           {"wire", "zone"},
 	"internal/zonemd":            {"wire", "zone"},
 
 	// What changes zones by message.
-	"internal/update": {"transfer/message", "wire", "zone", "steer", "publish"},
+	"internal/update": {"limit", "transfer/message", "wire", "zone", "steer", "publish"},
 
 	// What is handed readers by daemon.
 	"internal/control":  {"handover", "plain"},
 	"internal/overview": {"control", "geo/place", "health", "plain", "steer", "wire", "world"},
 	"internal/plain":    nil,
+	"internal/limit":    nil,
 	"internal/due":      nil,
-	"internal/metrics":  {"control", "handover"},
+	"internal/metrics":  {"limit", "control", "handover"},
 	"internal/config":   {"plain", "wire"},
 
-	"internal/page":        {"control", "explain", "plain"},
+	"internal/page":        {"limit", "control", "explain", "plain"},
 	"internal/page/mkland": {"page"},
 
 	"internal/atomicfile": nil,

@@ -7,6 +7,8 @@ import (
 	"io"
 	"strconv"
 	"strings"
+
+	"geodns/internal/limit"
 )
 
 const (
@@ -26,6 +28,7 @@ func (r *attempt) Agent() (string, error) {
 	var tooLarge sizeLimitError
 	switch {
 	case errors.As(err, &tooLarge):
+		r.t.Reached.Add(limit.ProbeData)
 		return "", fmt.Errorf("the agent sent more than %d bytes", maxAgent)
 	case err != nil:
 		return "", r.failed("waiting for the agent's reply", err)

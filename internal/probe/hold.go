@@ -10,6 +10,8 @@ import (
 	"syscall"
 
 	"golang.org/x/sys/unix"
+
+	"geodns/internal/limit"
 )
 
 // maxUnsolicited is how many unsolicited bytes a persistent connection may receive. It allows for a
@@ -111,6 +113,7 @@ func (h *Holder) take(r *attempt, died func(string)) (*Held, error) {
 		return nil, errors.New("the server is stopping")
 	}
 	if len(h.held) >= h.most {
+		r.t.Reached.Add(limit.ProbesHeld)
 		unix.Close(fd)
 		return nil, fmt.Errorf("reached the limit of %d persistent connections (a quarter of the open file limit)", h.most)
 	}

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"geodns/internal/guard"
+	"geodns/internal/limit"
 	"geodns/internal/steer/record"
 )
 
@@ -28,6 +29,8 @@ type Target struct {
 	Roots *x509.CertPool
 	// Guard validates Addr before every connection. It is nil if Addr comes from the configuration.
 	Guard *guard.Guard
+	// Reached, if not nil, counts the limits that are reached.
+	Reached *limit.Counts
 }
 
 // Entry is an entry in the "checks" section of the configuration. It holds commands, local files

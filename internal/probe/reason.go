@@ -15,6 +15,7 @@ import (
 	"unicode/utf8"
 
 	"geodns/internal/guard"
+	"geodns/internal/limit"
 )
 
 // maxReason is the maximum length of Result.Reason, in bytes.
@@ -71,6 +72,7 @@ func (r *attempt) failed(doing string, err error) error {
 	case errors.As(err, &refusal):
 		return refusal
 	case errors.As(err, &tooLarge):
+		r.t.Reached.Add(limit.ProbeData)
 		return fmt.Errorf("%w while %s", tooLarge, doing)
 	case errors.As(err, &invalid):
 		text = fmt.Sprintf("the certificate is not valid: %v", invalid.Err)

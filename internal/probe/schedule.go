@@ -8,6 +8,8 @@ import (
 	"net/netip"
 	"sync"
 	"time"
+
+	"geodns/internal/limit"
 )
 
 // Task is a target that is probed periodically.
@@ -44,6 +46,8 @@ type Schedule struct {
 	// Primary, if set before the first Add, returns the server that a zone is transferred
 	// from, or zero for a local zone.
 	Primary func(zone string) netip.AddrPort
+	// Reached, if not nil, counts the limits that are reached.
+	Reached *limit.Counts
 
 	slots chan struct{} // semaphore for probes in flight
 
@@ -161,9 +165,11 @@ func (s *Schedule) start(ctx context.Context) time.Duration {
 			continue
 		}
 		if !s.pass(t, now) {
+			s.Reached.Add(limit.ProbeRate)
 			continue
 		}
 		if s.crowded(t) {
+			s.Reached.Add(limit.ProbesInFlight)
 			t.next = now.Add(max(crowdedFor, t.Timeout/10))
 			heap.Fix(&s.tasks, 0)
 			continue
@@ -171,6 +177,7 @@ func (s *Schedule) start(ctx context.Context) time.Duration {
 		select {
 		case s.slots <- struct{}{}:
 		default:
+			s.Reached.Add(limit.ProbesInFlight)
 			return restart
 		}
 		heap.Pop(&s.tasks)

@@ -94,6 +94,9 @@ func (w *worker) encode(req []byte, from *addr, udp bool, session *tsig.Session,
 	}
 	validCookie := w.checkCookie(from)
 	res := a.encoder.Append(out, req, q, a.reply, x)
+	if udp && len(res) >= headerLen && res[2]&flagTC != 0 {
+		w.count(Oversized)
+	}
 	// Signed queries are rate limited too, because they can be replayed from a spoofed address.
 	if udp && w.limited(from, len(res)+signature, validCookie) {
 		a.reply.TC, a.reply.HasEDE, q.EDNS.NSID = true, false, false

@@ -59,6 +59,7 @@ const (
 	Exchanged // transfers, NOTIFY and UPDATE passed to Exchanges
 
 	Truncated // replies with TC set (RFC 2181 9)
+	Oversized // responses that were truncated because of their size
 	EDNS      // messages with a valid OPT (RFC 6891)
 	DNSSEC    // EDNS messages with DO set (RFC 3225)
 	Subnet    // EDNS messages with a client subnet (RFC 7871)

@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"geodns/internal/limit"
 	"geodns/internal/tsig"
 	"geodns/internal/wire"
 )
@@ -138,6 +139,7 @@ func (u *udpSocket) exchange(i int, x *Exchange) {
 	case u.exchanging <- struct{}{}:
 	default:
 		u.w.count(Dropped)
+		u.w.reached.Add(limit.UDPExchanges)
 		return
 	}
 	q := *x.Query

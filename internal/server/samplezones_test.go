@@ -78,6 +78,7 @@ func serveSamples(t *testing.T, limits config.RRL, moreFiles ...string) *samples
 func newExchanger(live *world.Holder, p *publish.Publisher) *transfer.Exchanger {
 	return transfer.New(transfer.Options{
 		Live: live, Sender: send.New(nil, steer.Hidden), Log: slog.New(slog.DiscardHandler),
+		Replays: update.NewReplays(), MaxTransfers: 1, UpdateRate: func() int { return 1 << 30 },
 		Zone: func(apex []byte) *transfer.Zone {
 			z := &transfer.Zone{Allow: []transfer.Peer{{Key: "k."}}, Updates: map[string]update.Grants{"k.": {{Steering: true}}}}
 			if wire.NameString(apex) == "vip.example." {

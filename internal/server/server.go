@@ -17,6 +17,7 @@ import (
 
 	"geodns/internal/config"
 	"geodns/internal/handover"
+	"geodns/internal/limit"
 	"geodns/internal/resolver"
 	"geodns/internal/rrl"
 	"geodns/internal/tsig"
@@ -57,6 +58,8 @@ type Config struct {
 	// SignatureRefused, if set, is called with the claimed key name whenever a request's signature
 	// is rejected.
 	SignatureRefused func(from netip.AddrPort, key string, why error)
+	// Reached, if not nil, counts the limits that are reached.
+	Reached *limit.Counts
 	// Log receives errors and warnings. If it is nil, they are discarded.
 	Log *slog.Logger
 }

@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"geodns/internal/config"
+	"geodns/internal/limit"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -55,6 +56,7 @@ func echo(req []byte, _ addr, _ bool, out []byte) []byte {
 // start serves with hook as the answerer (echo if nil) until the test ends.
 func start(tb testing.TB, cfg Config, hook answerFunc) *Server {
 	tb.Helper()
+	cfg.Reached = new(limit.Counts)
 	s, err := Listen(cfg)
 	if err != nil {
 		tb.Fatal(err)
@@ -71,6 +73,11 @@ func start(tb testing.TB, cfg Config, hook answerFunc) *Server {
 		}
 	})
 	return s
+}
+
+func expectReached(t *testing.T, s *Server, l limit.Limit) {
+	t.Helper()
+	eventually(t, s, "the limit "+l.String()+" is counted", func(Counters) bool { return s.cfg.Reached[l].Load() > 0 })
 }
 
 // query returns a query for example. A with the given ID.

@@ -8,6 +8,7 @@ import (
 	"syscall"
 	"time"
 
+	"geodns/internal/limit"
 	"geodns/internal/verified"
 
 	"golang.org/x/sys/unix"
@@ -199,7 +200,6 @@ func (c *tcpConn) answerAll(w *worker, fd uintptr, n int) (used int, ok bool) {
 	if c.s.stop.Load() {
 		w.idle = 0
 	}
-	limit := limits.TCPQueries
 	pending, replies := 0, 0
 	for ok = true; ok; {
 		size := messageLen(w.in[used:n])
@@ -222,7 +222,7 @@ func (c *tcpConn) answerAll(w *worker, fd uintptr, n int) (used int, ok bool) {
 			c.endTurn()
 		}
 		// Close if the message is not a query: the peer has lost framing or is not a DNS client.
-		ok = (reply > 0 || x != nil) && (limit == 0 || c.queries < limit)
+		ok = (reply > 0 || x != nil) && c.mayQuery(limits.TCPQueries)
 		if pending > flushAt || x != nil && pending > 0 {
 			if !c.write(w, fd, w.out[:pending]) {
 				return used, false
@@ -243,6 +243,15 @@ func (c *tcpConn) answerAll(w *worker, fd uintptr, n int) (used int, ok bool) {
 	}
 	w.publish() // publish now, because a busy connection may hold its worker indefinitely
 	return used, ok
+}
+
+// mayQuery reports whether c has sent fewer than most queries. 0 means unlimited.
+func (c *tcpConn) mayQuery(most int) bool {
+	if most == 0 || c.queries < most {
+		return true
+	}
+	c.s.cfg.Reached.Add(limit.TCPQueries)
+	return false
 }
 
 // answerOne writes the length-prefixed response to out and returns its total size, or 0 if there is
@@ -289,7 +298,7 @@ func (c *tcpConn) write(w *worker, fd uintptr, out []byte) bool {
 			_ = c.conn.SetWriteDeadline(time.Now().Add(c.s.limits.Load().TCPIdle))
 			_, err := c.conn.Write(out)
 			if err != nil {
-				w.count(SendErrors)
+				c.s.tcp.writeFailed(c, w, err)
 			}
 			return err == nil
 		default:

@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"geodns/internal/config"
+	"geodns/internal/limit"
 )
 
 func serveTCP(t *testing.T, l config.Limits) *Server {
@@ -187,6 +188,7 @@ func TestTCPTimeouts(t *testing.T) {
 	close(stop)
 	<-trickled
 	eventually(t, s, "timeouts are counted", func(c Counters) bool { return c[TCPTimeouts] == 3 && c[TCPOpen] == 0 })
+	expectReached(t, s, limit.TCPIdle)
 }
 
 // A client that does not read its responses is disconnected. It ties up only the kernel's and the
@@ -205,6 +207,7 @@ func TestTCPSlowReader(t *testing.T) {
 		}
 	}
 	eventually(t, s, "it is counted", func(c Counters) bool { return c[SendErrors] == 1 && c[TCPOpen] == 0 })
+	expectReached(t, s, limit.TCPSlowReader)
 }
 
 func TestTCPQueriesLimit(t *testing.T) {
@@ -266,6 +269,7 @@ func TestTCPPerClient(t *testing.T) {
 	eventually(t, s, "it is counted", func(c Counters) bool {
 		return c[TCPAccepted] == 5 && c[TCPRefused] == 1 && c[TCPOpen] == 4 && c[TCPEvicted] == 0
 	})
+	expectReached(t, s, limit.TCPPerClient)
 }
 
 // At the total limit, a new connection evicts the one idle longest, or is refused if none is idle.
@@ -345,6 +349,7 @@ func TestTCPBusyGivesWay(t *testing.T) {
 	eventually(t, s, "it has the place of a busy one", func(c Counters) bool { return c[TCPAccepted] == 4 && c[TCPEvicted] == 1 })
 	release() // the only worker
 	other.expect(query(1))
+	expectReached(t, s, limit.TCPClients)
 }
 
 func idleCount(s *Server) (n int) {

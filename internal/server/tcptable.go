@@ -1,11 +1,14 @@
 package server
 
 import (
+	"errors"
+	"os"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"geodns/internal/config"
+	"geodns/internal/limit"
 )
 
 // client is the key for per-client limits: an IPv4 address or an IPv6 /64, the usual allocation for
@@ -44,6 +47,11 @@ func (t *tcpTable) add(c *tcpConn) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	who, limits := c.from.client(), t.limits.Load()
+	if t.clients[who] >= limits.TCPPerClient {
+		c.s.cfg.Reached.Add(limit.TCPPerClient)
+	} else if len(t.all) >= limits.TCPClients {
+		c.s.cfg.Reached.Add(limit.TCPClients)
+	}
 	switch {
 	case t.ending,
 		t.clients[who] >= limits.TCPPerClient,
@@ -161,6 +169,16 @@ func (t *tcpTable) evict() bool {
 	return true
 }
 
+// writeFailed counts a failed write. An expired deadline means a slow reader, unless c was evicted.
+func (t *tcpTable) writeFailed(c *tcpConn, w *worker, err error) {
+	w.count(SendErrors)
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if !c.gone && errors.Is(err, os.ErrDeadlineExceeded) {
+		w.reached.Add(limit.TCPSlowReader)
+	}
+}
+
 // acceptFailed counts a failed accept and evicts a connection if resources are exhausted.
 func (t *tcpTable) acceptFailed(exhausted bool) {
 	t.mu.Lock()
@@ -180,6 +198,11 @@ func (t *tcpTable) timedOut(c *tcpConn) bool {
 		return false
 	}
 	t.n[TCPTimeouts]++
+	if c.tls != nil && !c.tls.below.polled {
+		c.s.cfg.Reached.Add(limit.TLSHandshake)
+	} else {
+		c.s.cfg.Reached.Add(limit.TCPIdle)
+	}
 	return true
 }
 

@@ -217,7 +217,7 @@ func (t *tlsState) read(fd uintptr, b []byte) (int, syscall.Errno) {
 func (c *tcpConn) writeTLS(w *worker, out []byte) bool {
 	_ = c.conn.SetWriteDeadline(time.Now().Add(c.tls.writeTimeout))
 	if _, err := c.tls.conn.Write(out); err != nil {
-		w.count(SendErrors)
+		c.s.tcp.writeFailed(c, w, err)
 		c.tls.broken = true
 		return false
 	}

@@ -27,6 +27,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"geodns/internal/config"
+	"geodns/internal/limit"
 )
 
 // certificate generates a certificate that can be identified by its serial.
@@ -335,6 +336,7 @@ func TestTLSTimeouts(t *testing.T) {
 	eventually(t, s, "all are counted", func(c Counters) bool {
 		return c[TCPTimeouts] == 5 && c[TLSFailed] == 2 && c[TLSHandshakes] == 3 && c[TCPOpen] == 0
 	})
+	expectReached(t, s, limit.TLSHandshake)
 }
 
 // A client that does not read its responses is disconnected.
@@ -353,6 +355,7 @@ func TestTLSSlowReader(t *testing.T) {
 		}
 	}
 	eventually(t, s, "it is counted", func(c Counters) bool { return c[SendErrors] == 1 && c[TCPOpen] == 0 })
+	expectReached(t, s, limit.TCPSlowReader)
 }
 
 // TCP and TLS share the same limits.

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"geodns/internal/limit"
 	"geodns/internal/steer"
 )
 
@@ -102,6 +103,7 @@ type worker struct {
 	// current is the TCP message being answered, for logging after a panic.
 	current          []byte
 	signatureRefused func(from netip.AddrPort, key string, why error) // see Config.SignatureRefused
+	reached          *limit.Counts
 	// hook replaces answer in tests.
 	hook answerFunc
 }
@@ -110,7 +112,7 @@ func newWorker(s *Server) *worker {
 	var seed [16]byte
 	_, _ = crand.Read(seed[:]) // crypto/rand.Read never fails: it ends the process instead
 	w := &worker{answers: newAnswerer(s), log: s.log, hook: s.hook, exchanges: s.cfg.Exchanges != nil, signatureRefused: s.cfg.SignatureRefused}
-	w.defences, w.policy = &s.defences, &floodPolicy{}
+	w.defences, w.policy, w.reached = &s.defences, &floodPolicy{}, s.cfg.Reached
 	w.rng.Seed(binary.LittleEndian.Uint64(seed[:8]), binary.LittleEndian.Uint64(seed[8:]))
 	return w
 }

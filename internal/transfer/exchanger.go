@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"geodns/internal/limit"
 	"geodns/internal/server"
 	"geodns/internal/transfer/send"
 	"geodns/internal/update"
@@ -39,13 +40,21 @@ type Options struct {
 	Decisions func(apex []byte) []wire.RR
 	Adopt     func(apex []byte, records []wire.RR, from string) error
 	Log       *slog.Logger
+	// MaxTransfers limits concurrent transfers over TCP. UpdateRate returns the limit on each key's
+	// updates per second.
+	MaxTransfers int
+	UpdateRate   func() int
+	// Reached, if not nil, counts the limits that are reached.
+	Reached *limit.Counts
 }
 
 // Exchanger handles zone transfer, NOTIFY and UPDATE requests. It implements server.Exchanges.
 type Exchanger struct {
-	o      Options
-	counts [kinds]atomic.Uint64
-	lines  sync.Map // log rate limiters: maps source to *logLimiter
+	o       Options
+	counts  [kinds]atomic.Uint64
+	lines   sync.Map      // log rate limiters: maps source to *limiter
+	updates sync.Map      // update rate limiters: maps key name to *limiter
+	sending chan struct{} // semaphore for transfers
 }
 
 // Kind classifies the outcome of a transfer, NOTIFY or UPDATE request.
@@ -81,7 +90,7 @@ func (e *Exchanger) Count(k Kind) uint64 { return e.counts[k].Load() }
 const Kinds = int(kinds)
 
 // New returns an Exchanger.
-func New(o Options) *Exchanger { return &Exchanger{o: o} }
+func New(o Options) *Exchanger { return &Exchanger{o: o, sending: make(chan struct{}, o.MaxTransfers)} }
 
 // Answer implements server.Exchanges.
 func (e *Exchanger) Answer(x *server.Exchange) {
@@ -152,10 +161,49 @@ func (e *Exchanger) transfer(x *server.Exchange, apex []byte) {
 			return
 		}
 	}
-	if e.o.WaitStored != nil && (x.Query.Type == wire.TypeAXFR || req.Serial != s.Zone.Serial()) {
+	behind := x.Query.Type == wire.TypeAXFR || req.Serial != s.Zone.Serial()
+	if behind && e.o.WaitStored != nil {
 		e.o.WaitStored(apex)
 	}
+	if behind && x.TCP {
+		if !e.takeSlot() {
+			e.deny(x, apex, wire.RcodeServFail, "too many outgoing transfers; look for a slow secondary, or raise limits.transfers-out")
+			return
+		}
+		defer func() { <-e.sending }()
+	}
 	e.send(x, apex, req)
+}
+
+// slotWait is how long a transfer waits for a slot. A refused secondary may not retry for hours.
+const slotWait = 5 * time.Second
+
+// takeSlot waits until a transfer may start. It returns false after slotWait.
+func (e *Exchanger) takeSlot() bool {
+	select {
+	case e.sending <- struct{}{}:
+		return true
+	default:
+		e.o.Reached.Add(limit.TransfersOut)
+	}
+	select {
+	case e.sending <- struct{}{}:
+		return true
+	case <-time.After(slotWait):
+		return false
+	}
+}
+
+// withinRate counts an update against its key's rate limit. Duplicates must not be counted, or an
+// eavesdropper could use up the limit.
+func (e *Exchanger) withinRate(x *server.Exchange) bool {
+	_, ok := limiterFor(&e.updates, signer(x)).pass(time.Now(), time.Second, e.o.UpdateRate())
+	if !ok {
+		e.o.Reached.Add(limit.UpdateRate)
+		e.log(slog.LevelWarn, UpdateFailed, x, "update failed: the key exceeded its rate limit", "update-rate-limited", "peer", x.From.String(), "key", signer(x),
+			"remedy", "batch changes into one message, or raise limits.updates-per-second")
+	}
+	return ok
 }
 
 // maxUDP is the maximum size of a UDP response, in octets.
@@ -278,6 +326,9 @@ func (e *Exchanger) update(x *server.Exchange, apex []byte) {
 	r := result{err: errDuplicate}
 	mac, signed := x.Session.Request()
 	rcode, ok := e.o.Replays.Once(signer(x), mac, signed, time.Now(), func() wire.Rcode {
+		if !e.withinRate(x) {
+			return wire.RcodeServFail
+		}
 		done := make(chan result, 1)
 		e.o.Update(apex, req, signer(x), grants, func(rcode wire.Rcode, err error) { done <- result{rcode, err} })
 		r = <-done

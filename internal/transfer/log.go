@@ -25,25 +25,34 @@ type source struct {
 	key  string // signing key, or empty
 }
 
-type logLimiter struct {
+// limiter allows a number of events per window.
+type limiter struct {
 	mu         sync.Mutex
 	until      time.Time // the end of the window
-	written    int
-	suppressed int // lines suppressed since the last one written
+	passed     int
+	suppressed int // events suppressed since the last one passed
 }
 
-// pass reports whether another line may be written, and how many were suppressed before it.
-func (l *logLimiter) pass(now time.Time, most int) (suppressed int, ok bool) {
+func limiterFor(all *sync.Map, key any) *limiter {
+	l, ok := all.Load(key)
+	if !ok {
+		l, _ = all.LoadOrStore(key, new(limiter))
+	}
+	return l.(*limiter)
+}
+
+// pass reports whether another event is allowed, and how many were suppressed before it.
+func (l *limiter) pass(now time.Time, window time.Duration, most int) (suppressed int, ok bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if !now.Before(l.until) {
-		l.until, l.written = now.Add(logWindow), 0
+		l.until, l.passed = now.Add(window), 0
 	}
-	if l.written >= most {
+	if l.passed >= most {
 		l.suppressed++
 		return 0, false
 	}
-	l.written++
+	l.passed++
 	suppressed, l.suppressed = l.suppressed, 0
 	return suppressed, true
 }
@@ -70,11 +79,7 @@ func (e *Exchanger) log(level slog.Level, k Kind, x *server.Exchange, message, e
 	if s.key == "" {
 		most = linesUnsigned
 	}
-	l, ok := e.lines.Load(s)
-	if !ok {
-		l, _ = e.lines.LoadOrStore(s, new(logLimiter))
-	}
-	suppressed, ok := l.(*logLimiter).pass(time.Now(), most)
+	suppressed, ok := limiterFor(&e.lines, s).pass(time.Now(), logWindow, most)
 	if !ok {
 		return
 	}

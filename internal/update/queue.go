@@ -6,6 +6,7 @@ import (
 	"runtime/debug"
 	"sync"
 
+	"geodns/internal/limit"
 	"geodns/internal/publish"
 	"geodns/internal/wire"
 	"geodns/internal/zone"
@@ -32,6 +33,9 @@ type Failed func(apex []byte, updates int, err error)
 // Updater applies each zone's updates in arrival order. Updates that arrive during a write are
 // batched, because storing a batch takes no longer than storing one. Zones do not block each other.
 type Updater struct {
+	// Reached, if not nil, counts the limits that are reached.
+	Reached *limit.Counts
+
 	edit   Edit
 	failed Failed       // may be nil
 	most   func() int64 // zone size limit (see zone.Zone.Size)
@@ -72,6 +76,7 @@ func (u *Updater) Submit(apex []byte, req *Request, by string, grants Grants, do
 	if ok {
 		return
 	}
+	u.Reached.Add(limit.UpdateQueue)
 	if first {
 		u.reportFailure(apex, 1, ErrBusy)
 	}
@@ -209,6 +214,7 @@ func (u *Updater) applyBatch(apex []byte, batch []*job) (err error) {
 // still shrink.
 func (u *Updater) fits(cur, next *zone.Zone) error {
 	if most := u.most(); next.Size() > cur.Size() && int64(next.Size()) > most {
+		u.Reached.Add(limit.ZoneFile)
 		return refuse(wire.RcodeRefused, next.Apex(), "the zone would exceed %d MiB; delete records, or raise limits.zone-file", most>>20)
 	}
 	return nil

@@ -4,6 +4,7 @@ import (
 	"sync"
 	"time"
 
+	"geodns/internal/limit"
 	"geodns/internal/wire"
 )
 
@@ -18,6 +19,9 @@ const (
 // Replays prevents an eavesdropper from replaying signed updates. Each key has its own cache, so
 // one key cannot evict another's entries.
 type Replays struct {
+	// Reached, if not nil, counts the limits that are reached.
+	Reached *limit.Counts
+
 	keys  sync.Map // key name to *replays
 	start time.Time
 }
@@ -33,7 +37,11 @@ func NewReplays() *Replays { return &Replays{start: time.Now()} }
 func (r *Replays) Once(key string, mac []byte, signed uint64, now time.Time, do func() wire.Rcode) (rcode wire.Rcode, ok bool) {
 	// Use elapsed time, because the wall clock may have been adjusted since startup.
 	start := now.Add(-time.Since(r.start))
-	return r.of(key).once(mac, signed, uint64(start.Unix()), now, do)
+	rcode, ok = r.of(key).once(mac, signed, uint64(start.Unix()), now, do)
+	if !ok && signed >= uint64(start.Unix()) {
+		r.Reached.Add(limit.UpdateSignatures)
+	}
+	return rcode, ok
 }
 
 func (r *Replays) of(key string) *replays {

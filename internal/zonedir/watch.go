@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/fsnotify/fsnotify"
+
+	"geodns/internal/limit"
 )
 
 // Mode selects how a directory is watched.
@@ -50,6 +52,8 @@ type WatchOptions struct {
 	Sweep time.Duration
 	// Log, if not nil, receives a warning when events are unavailable.
 	Log *slog.Logger
+	// Reached, if not nil, counts the limits that are reached.
+	Reached *limit.Counts
 
 	// open lets tests substitute the notifier.
 	open func() (notifier, error)
@@ -207,6 +211,9 @@ func (w *Watcher) event(ev fsnotify.Event) {
 		return
 	}
 	names, all := w.dir.places.affected(ev.Name)
+	if (all || len(names) > 0) && !w.first.IsZero() && time.Since(w.first) > w.o.Most-w.o.Settle {
+		w.o.Reached.Add(limit.FileEvents) // the batch is due before another quiet period can end
+	}
 	if all {
 		w.everything()
 		w.follow()
@@ -290,6 +297,7 @@ func (w *Watcher) failed(err error) {
 	if err == nil {
 		return
 	}
+	w.o.Reached.Add(limit.FileEvents)
 	w.o.Log.Debug("file events were missed; scanning all zone files", "event", "file-events-missed", "error", err)
 	w.everything()
 	w.follow()

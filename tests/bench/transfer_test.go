@@ -90,7 +90,7 @@ func BenchmarkUpdates(b *testing.B) {
 	zones := b.TempDir()
 	write(b, filepath.Join(zones, "example.com.zone"), "$TTL 60\n@ SOA ns1 hostmaster 1 3600 600 604800 60\n@ NS ns1\nns1 A 192.0.2.53\n")
 	port := freePort(b)
-	stop := allowing("store: geodns.db\nkeys: [{name: farm., algorithm: hmac-sha256, secret: \""+secret+"\"}]\nzone: {example.com: {updates: [{key: farm.}]}}\n").serve(b, zones, port, "ns1.example.com.")
+	stop := allowing("store: geodns.db\nlimits: {updates-per-second: 1000000}\nkeys: [{name: farm., algorithm: hmac-sha256, secret: \""+secret+"\"}]\nzone: {example.com: {updates: [{key: farm.}]}}\n").serve(b, zones, port, "ns1.example.com.")
 	defer stop()
 	for b.Loop() {
 		var wait sync.WaitGroup

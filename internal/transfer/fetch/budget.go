@@ -6,6 +6,8 @@ import (
 	"net/netip"
 	"slices"
 	"sync"
+
+	"geodns/internal/limit"
 )
 
 // Budget is the memory budget shared by all transfers. If a transfer cannot grow its reservation, it
@@ -118,15 +120,21 @@ var errNoRoom = errors.New("incoming zone transfers reached limits.transfer-memo
 
 // reservation is the memory that one transfer holds. A nil reservation is unlimited.
 type reservation struct {
-	room   *Budget
-	from   netip.Addr
-	size   int64
-	shares []*share
+	room    *Budget
+	reached *limit.Counts
+	from    netip.Addr
+	size    int64
+	shares  []*share
 }
 
 // wait blocks until size bytes are reserved or ctx is done.
 func (p *reservation) wait(ctx context.Context, size int64) error {
 	s := p.room.ask(p.from, size)
+	select {
+	case <-s.granted:
+	default:
+		p.reached.Add(limit.TransferMemory)
+	}
 	select {
 	case <-s.granted:
 		p.size += size
@@ -143,6 +151,7 @@ func (p *reservation) need(octets int64) error {
 	for octets > p.size {
 		s := p.room.more(p.from, p.size)
 		if s == nil {
+			p.reached.Add(limit.TransferMemory)
 			return withCause(errNoRoom, fault(Local, "", "%v", errNoRoom))
 		}
 		p.size += s.size

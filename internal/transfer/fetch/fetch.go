@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"geodns/internal/limit"
 	"geodns/internal/transfer/message"
 	"geodns/internal/tsig"
 	"geodns/internal/wire"
@@ -23,7 +24,7 @@ func Fetch(ctx context.Context, p Primary, apex []byte, have *zone.Zone, o Optio
 	if o.Budget == nil {
 		return fetch(ctx, p, apex, have, o)
 	}
-	o.reservation = &reservation{room: o.Budget, from: p.Addr.Addr()}
+	o.reservation = &reservation{room: o.Budget, reached: o.Reached, from: p.Addr.Addr()}
 	for size := int64(firstShare); ; size = o.MaxOctets {
 		if err := o.reservation.wait(ctx, size); err != nil {
 			return nil, withRequest(err, &p, apex, "the zone")
@@ -108,6 +109,14 @@ func (f *attempt) asked() string {
 func (f *attempt) run(ctx context.Context) (*Result, error) {
 	got, err := f.exchange(ctx)
 	if err != nil {
+		switch cause := CauseOf(err); {
+		case cause == Stalled:
+			f.o.Reached.Add(limit.TransferTime)
+		case cause == TooLarge && f.kind == wire.TypeIXFR:
+			f.o.Reached.Add(limit.IXFRMemory)
+		case cause == TooLarge:
+			f.o.Reached.Add(limit.TransferZone)
+		}
 		return nil, withRequest(err, f.p, f.apex, f.asked())
 	}
 	got.Octets, got.Messages = f.octets, f.messages

@@ -7,6 +7,7 @@ import (
 	"syscall"
 	"time"
 
+	"geodns/internal/limit"
 	"geodns/internal/tsig"
 	"geodns/internal/zone"
 )
@@ -41,7 +42,9 @@ const (
 
 // Options holds the limits for a transfer. Zero values select the defaults.
 type Options struct {
-	Keys *tsig.Keyring // keyring in which Primary.Key is looked up
+	// Reached, if not nil, counts the limits that are reached.
+	Reached *limit.Counts
+	Keys    *tsig.Keyring // keyring in which Primary.Key is looked up
 
 	// MaxRecords limits the records received, including those of intermediate versions in an IXFR.
 	MaxRecords int

@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"time"
 
+	"geodns/internal/limit"
 	"geodns/internal/transfer/fetch"
 	"geodns/internal/zone"
 )
@@ -72,6 +73,8 @@ type Options struct {
 	// Timers, if not nil, persists state across restarts.
 	Timers Store
 
+	// Reached, if not nil, counts the limits that are reached.
+	Reached *limit.Counts
 	// MaxConcurrent limits concurrent attempts. The default is DefaultMaxConcurrent.
 	MaxConcurrent int
 	// PerPrimary limits concurrent attempts per primary. The default is a quarter of MaxConcurrent.

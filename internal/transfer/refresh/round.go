@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"geodns/internal/limit"
 	"geodns/internal/transfer/fetch"
 	"geodns/internal/wire"
 	"geodns/internal/zone"
@@ -119,6 +120,9 @@ func (r *Refresher) dispatch(ctx context.Context, jobs *sync.WaitGroup, now time
 		}
 		p.running++
 		r.running++
+		if r.running == r.o.MaxConcurrent || p.running == r.o.PerPrimary {
+			r.o.Reached.Add(limit.TransfersIn)
+		}
 		e.at, e.parked = asking, nil
 		e.cancelPoll()
 		e.state.LastTry = now

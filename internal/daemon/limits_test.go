@@ -1,0 +1,125 @@
+package daemon
+
+import (
+	"fmt"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/miekg/dns"
+
+	"geodns/internal/limit"
+	"geodns/tests/harness"
+)
+
+func TestLimitsAreDocumented(t *testing.T) {
+	labels := func(text string) []string {
+		return slices.Sorted(slices.Values(regexp.MustCompile(`limit="[a-z-]*"`).FindAllString(text, -1)))
+	}
+	table, err := os.ReadFile("../../docs/limits.md")
+	if got, want := labels(serveZone(t, "", "").get(t, "/metrics", "")), labels(string(table)); err != nil || !slices.Equal(got, want) {
+		t.Errorf("/metrics has %s\ndocs/limits.md has %s (%v)", got, want, err)
+	}
+}
+
+// send sends m on a new connection.
+func (p *inProcess) send(t *testing.T, network string, m *dns.Msg) *dns.Conn {
+	t.Helper()
+	c, err := dns.Dial(network, p.d.server.Addrs()[0].String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { c.Close() })
+	c.TsigSecret = map[string]string{"k.": testSecret, "l.": testSecret}
+	c.SetDeadline(time.Now().Add(harness.Patience))
+	c.WriteMsg(m)
+	return c
+}
+
+func readRcode(t *testing.T, c *dns.Conn) int {
+	t.Helper()
+	m, err := c.ReadMsg()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return m.Rcode
+}
+
+func (p *inProcess) awaitLimits(t *testing.T, list ...limit.Limit) {
+	t.Helper()
+	for _, l := range list {
+		for start := time.Now(); p.d.traffic().Reached[l].N == 0; time.Sleep(time.Millisecond) {
+			if time.Since(start) > harness.Patience {
+				t.Fatalf("the limit %s was not counted\n%s", l, p.said())
+			}
+		}
+	}
+}
+
+// texts returns n TXT records of about 1,000 octets.
+func texts(n int) string {
+	return fmt.Sprintf("$GENERATE 1-%d n$ TXT%s\n", n, strings.Repeat(" "+strings.Repeat("x", 250), 4))
+}
+
+func TestLimitsAreCounted(t *testing.T) {
+	p := serveZone(t, "transfer: {allow: [127.0.0.1]}\nlimits: {tcp-queries: 1}", texts(2000))
+	p.send(t, "udp", new(dns.Msg).SetQuestion("n1.a.example.", dns.TypeTXT))
+	s := serveZone(t, fmt.Sprintf("secondary: [{zone: a.example, primaries: [%q]}]\ntransfer: {max: 1}\nlimits: {transfer-zone: 1MiB, zone-file: 1MiB}", p.d.server.Addrs()[0]), texts(2000))
+	s.awaitLimits(t, limit.TransfersIn, limit.TransferZone, limit.ZoneFile)
+	p.awaitLimits(t, limit.UDPPayload, limit.TCPQueries)
+}
+
+func TestUpdateRate(t *testing.T) {
+	p := serveZone(t, testKeys+"zone: {a.example: {updates: [{key: k.}, {key: l.}]}}\nlimits: {updates-per-second: 1}", "")
+	now := time.Now().Unix()
+	update := func(key string, id uint16) int {
+		m := new(dns.Msg).SetUpdate("a.example.")
+		m.Id = id
+		return readRcode(t, p.send(t, "udp", m.SetTsig(key, dns.HmacSHA256, 300, now)))
+	}
+	for id := uint16(0); update("k.", id) != dns.RcodeServerFailure; id++ {
+		if id == 50 {
+			t.Fatal("no update was limited")
+		}
+	}
+	p.awaitLimits(t, limit.UpdateRate)
+	if other, duplicate := update("l.", 0), update("k.", 0); other != 0 || duplicate != 0 {
+		t.Errorf("another key got RCODE %d, and a duplicate %d", other, duplicate)
+	}
+}
+
+func TestOutgoingTransfers(t *testing.T) {
+	p := serveZone(t, "transfer: {allow: [127.0.0.1]}\nlimits: {transfers-out: 1}", texts(12_000)) // more than the sockets buffer
+	axfr := new(dns.Msg).SetAxfr("a.example.")
+	stalled := p.send(t, "tcp", axfr)
+	readRcode(t, stalled)
+	if readRcode(t, p.send(t, "tcp", new(dns.Msg).SetIxfr("a.example.", 1, ".", "."))) != 0 || p.d.reached[limit.TransfersOut].Load() != 0 {
+		t.Error("a secondary that is up to date had to wait")
+	}
+	waiting := p.send(t, "tcp", axfr)
+	p.awaitLimits(t, limit.TransfersOut)
+	stalled.Close()
+	if rcode := readRcode(t, waiting); rcode != 0 {
+		t.Errorf("the waiting transfer got RCODE %d", rcode)
+	}
+}
+
+func TestCatalogZoneLimit(t *testing.T) {
+	withCatalog(t, func(f *follower, relist func(string, ...string)) {
+		for _, most := range []int{2, 3} {
+			cfg := *f.config.Load()
+			cfg.Limits.CatalogZones = most
+			f.config.Store(&cfg)
+			relist("x", "a.", "b.", "c.")
+			f.forceCatalogs()
+			time.Sleep(time.Hour)
+			served := func(name string) bool { return f.publisher.Serving([]byte(apexOf(name))) != nil }
+			if reasons := f.rejectedCatalogReasons(); !served("a.") || served("c.") != (most == 3) || len(reasons) != 3-most || f.reached[limit.CatalogZones].Load() == 0 {
+				f.t.Errorf("limit %d: a. served: %v, c. served: %v, reasons: %q", most, served("a."), served("c."), reasons)
+			}
+		}
+	})
+}

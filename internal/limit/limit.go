@@ -1,0 +1,89 @@
+// Package limit owns the names of the limits in docs/limits.md, and counts how often each is reached.
+// Other packages enforce them.
+//
+// Invariant: counting never blocks or allocates.
+package limit
+
+import "sync/atomic"
+
+// Limit identifies a limit.
+type Limit int
+
+// The limits. Number is how many there are.
+const (
+	UDPPayload Limit = iota
+	UDPExchanges
+	TCPClients
+	TCPPerClient
+	TCPIdle
+	TCPSlowReader
+	TLSHandshake
+	TCPQueries
+	UpdateRate
+	UpdateQueue
+	UpdateSignatures
+	ZoneFile
+	CatalogZones
+	ZonesLost
+	FileEvents
+	TransfersOut
+	TransfersIn
+	TransferMemory
+	TransferZone
+	TransferTime
+	IXFRMemory
+	ProbeRate
+	ProbesInFlight
+	ProbeProcesses
+	ProbeData
+	ProbesHeld
+	HTTPConnections
+	PageRequests
+	PageViewers
+	Number
+)
+
+// String returns the limit's metric label.
+func (l Limit) String() string {
+	return [Number]string{
+		UDPPayload:       "udp-payload",
+		UDPExchanges:     "udp-exchanges",
+		TCPClients:       "tcp-clients",
+		TCPPerClient:     "tcp-per-client",
+		TCPIdle:          "tcp-idle",
+		TCPSlowReader:    "tcp-slow-reader",
+		TLSHandshake:     "tls-handshake",
+		TCPQueries:       "tcp-queries",
+		UpdateRate:       "updates-per-second",
+		UpdateQueue:      "update-queue",
+		UpdateSignatures: "update-signatures",
+		ZoneFile:         "zone-file",
+		CatalogZones:     "catalog-zones",
+		ZonesLost:        "zones-lost",
+		FileEvents:       "file-events",
+		TransfersOut:     "transfers-out",
+		TransfersIn:      "transfers-in",
+		TransferMemory:   "transfer-memory",
+		TransferZone:     "transfer-zone",
+		TransferTime:     "transfer-time",
+		IXFRMemory:       "ixfr-memory",
+		ProbeRate:        "probe-rate",
+		ProbesInFlight:   "probes-in-flight",
+		ProbeProcesses:   "probe-processes",
+		ProbeData:        "probe-data",
+		ProbesHeld:       "probes-held",
+		HTTPConnections:  "http-connections",
+		PageRequests:     "page-requests",
+		PageViewers:      "page-viewers",
+	}[l]
+}
+
+// Counts holds how often each limit was reached. It is safe for concurrent use.
+type Counts [Number]atomic.Uint64
+
+// Add records that l was reached. It does nothing if c is nil.
+func (c *Counts) Add(l Limit) {
+	if c != nil {
+		c[l].Add(1)
+	}
+}
