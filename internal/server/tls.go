@@ -155,6 +155,7 @@ type tlsState struct {
 	conn         *tls.Conn
 	below        *tlsTransport
 	writeTimeout time.Duration
+	unread       bool // conn may have buffered records
 	broken       bool // a record was partly written, so no more can be sent
 }
 
@@ -199,11 +200,19 @@ func (c *tcpConn) padding() int {
 // read decrypts the available data. It returns EAGAIN if a record is incomplete.
 func (t *tlsState) read(fd uintptr, b []byte) (int, syscall.Errno) {
 	t.below.fd = fd
-	t.below.owner.takeTurn()
+	if t.unread {
+		t.below.owner.takeTurn() // otherwise the transport takes it when data arrives
+	}
 	defer t.below.owner.endTurn()
 	// A read can trigger a TLS write (RFC 8446 4.6.3), which blocks if the client doesn't read.
 	_ = t.below.SetWriteDeadline(time.Now().Add(t.writeTimeout))
 	n, err := t.conn.Read(b)
+	for err == nil && n < len(b) {
+		var more int
+		more, err = t.conn.Read(b[n:])
+		n += more
+	}
+	t.unread = err == nil
 	switch {
 	case n > 0 || err == nil, errors.Is(err, io.EOF):
 		return n, 0 // any error will recur on the next read
