@@ -30,6 +30,12 @@ func (d *instance) explainQuestion(q control.Question) (*explain.Report, error) 
 	if err != nil {
 		return nil, err
 	}
+	asked.Failure = func(slot uint32) string {
+		if last := d.monitor.Target(slot).Last; !last.OK {
+			return last.Reason
+		}
+		return ""
+	}
 	r, err := d.explain(&asked, draw)
 	if err != nil {
 		return nil, err

@@ -123,7 +123,7 @@ func brokenReason(z *control.Zone) string {
 
 // status returns the server status without its incidents.
 func (d *instance) status(all bool) control.Status {
-	zones, broken := d.zones.Counts(), d.allBroken()
+	zones, broken := d.fileCounts(), d.allBroken()
 	c := d.server.Counters()
 	s := control.Status{
 		Version:   d.o.Version,

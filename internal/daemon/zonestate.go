@@ -146,8 +146,20 @@ func (d *instance) zoneList(want func(*zonedir.State) bool) []control.Zone {
 	return out
 }
 
-func (d *instance) zoneMetrics(limit int) metrics.Zones {
+// fileCounts returns the totals for zone files, including zones that are served from the store
+// because their files have been broken since startup.
+func (d *instance) fileCounts() zonedir.Counts {
 	c := d.zones.Counts()
+	for _, z := range d.allBroken() {
+		if z.Loaded.IsZero() && d.fillFromServed(&z) {
+			c.Zones, c.Records = c.Zones+1, c.Records+z.Records
+		}
+	}
+	return c
+}
+
+func (d *instance) zoneMetrics(limit int) metrics.Zones {
+	c := d.fileCounts()
 	z := metrics.Zones{
 		Serving: c.Zones, Records: c.Records, Broken: c.Broken, Shrunk: c.Shrunk,
 		Loads: c.Loads, Failures: c.Failures,

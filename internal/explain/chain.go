@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"geodns/internal/health"
 	"geodns/internal/resolver"
 	"geodns/internal/steer"
 	"geodns/internal/steer/record"
@@ -19,6 +20,7 @@ type chain struct {
 	f       steer.Family
 	members []steer.Member // indexed by record
 	drawn   bool
+	failure func(slot uint32) string // see Query.Failure
 }
 
 func (ch *chain) stage() steer.Stage { return ch.choice.Result.Stage }
@@ -99,7 +101,7 @@ func (ch *chain) eligible(what string) (steps []Step, live int) {
 		if m.Drained == "" && m.Why == "" {
 			live++
 		}
-		it.Why = liveWhy(m)
+		it.Why = ch.liveWhy(m)
 		if m.Why != "" && ch.stage() != steer.AsIfLive && ch.stage() != steer.AsIfUndrained && (ch.stage() != steer.Held || !m.Kept) {
 			alive.Out = append(alive.Out, it)
 			continue
@@ -139,7 +141,7 @@ func drainedWhy(m *steer.Member) string {
 }
 
 // liveWhy explains a record's health, or returns "" for an ordinary live record.
-func liveWhy(m *steer.Member) string {
+func (ch *chain) liveWhy(m *steer.Member) string {
 	if m.Foreign {
 		return "external host: assumed to be live"
 	}
@@ -160,6 +162,11 @@ func liveWhy(m *steer.Member) string {
 			sep = ": "
 		}
 		why += fmt.Sprintf("%scheck %s of %s is %s", sep, p.Check, p.Addr, p.State)
+		if p.State == health.Down && ch.failure != nil {
+			if reason := ch.failure(p.Slot); reason != "" {
+				why += " (" + reason + ")"
+			}
+		}
 	}
 	return why
 }

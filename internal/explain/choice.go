@@ -19,7 +19,7 @@ func (e *explainer) choice(c *resolver.Choice) Choice {
 		Stage: c.Result.Stage.String(), Site: c.Moment.SiteName(r, c.Result.Site), Ranking: []Ranked{},
 	}
 	e.rank(c, &out)
-	ch := chain{choice: c, m: &c.Moment, r: r}
+	ch := chain{choice: c, m: &c.Moment, r: r, failure: e.asked.Failure}
 	ch.f, _ = steer.FamilyOf(c.Type)
 	switch r.Kind() {
 	case steer.Addresses:
@@ -96,7 +96,7 @@ func (e *explainer) ttl(c *resolver.Choice) TTL {
 	switch {
 	case spec.TTLHigh == 0:
 		t.Why = "the TTL from the zone, since the policy does not set one"
-	case c.Result.Unsteady:
+	case c.Result.Unsteady && spec.TTLLow != spec.TTLHigh:
 		t.Why = fmt.Sprintf("the low end of ttl=%d-%d: node state changed recently", spec.TTLLow, spec.TTLHigh)
 	case spec.TTLLow == spec.TTLHigh:
 		t.Why = fmt.Sprintf("ttl=%d", spec.TTLHigh)

@@ -19,6 +19,8 @@ type Query struct {
 	Type   wire.Type
 	Client netip.Addr
 	ECS    netip.Prefix // zero if absent
+	// Failure, if set, returns why the last probe of a verdict slot failed, or "".
+	Failure func(slot uint32) string
 }
 
 // Parse builds a Query from user input. ecs may be a prefix, an address or empty. Errors identify

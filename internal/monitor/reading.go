@@ -138,7 +138,7 @@ func (t *target) rank(now time.Time) int {
 	case t.judged.State == health.Down:
 		return 0
 	case t.refused != "":
-		return 1
+		return 5 // these never change, and must not push probed targets off the list
 	case t.judged.State == health.Unknown:
 		return 2
 	case t.judged.Troubled(now):

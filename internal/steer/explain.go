@@ -40,6 +40,7 @@ type Probe struct {
 	Check string
 	Addr  netip.Addr
 	State health.State
+	Slot  uint32 // valid if State is known
 }
 
 // Members returns the rule's records of a family, in RRset order.
@@ -104,7 +105,7 @@ func (m *Moment) describe(r *Rule, members []member) []Member {
 			t := m.Targets[local]
 			p := Probe{Check: m.Checks[t.Check].Name, Addr: t.Addr}
 			if m.Slots != nil {
-				p.State = m.Verdicts.State(m.Slots[local])
+				p.Slot, p.State = m.Slots[local], m.Verdicts.State(m.Slots[local])
 			}
 			if !slices.Contains(w.Probes, p) {
 				w.Probes = append(w.Probes, p)

@@ -1,0 +1,52 @@
+package daemon
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"geodns/internal/control"
+	"geodns/tests/harness"
+)
+
+// Regression: explain did not say why a probe failed, and showed ttl=2 as a range.
+func TestExplainFailedProbe(t *testing.T) {
+	p := serveZone(t, "probe-allow: [127.0.0.1]", fmt.Sprintf(`x A 127.0.0.1
+c._check TXT "v=check1; type=tcp; port=%d; every=1s; fall=1"
+x._steer TXT "v=steer1; check=c; ttl=2"
+`, harness.FreePort(t).Port()))
+	var text string
+	for start := time.Now(); !strings.Contains(text, "is down") && time.Since(start) < harness.Patience; time.Sleep(time.Millisecond) {
+		text = fmt.Sprint(p.d.Explain(control.Question{Name: "x.a.example", Type: "A", Client: "192.0.2.1"}))
+	}
+	if !strings.Contains(text, "is down (connection refused)") || strings.Contains(text, "ttl=2-2") {
+		t.Error(text)
+	}
+}
+
+// Regression: a zone served from the store, because its file was broken at startup, was not counted.
+func TestRestoredZoneIsCounted(t *testing.T) {
+	p := serveZone(t, "", "")
+	p.put(t, "a.example.zone", pairText(2, "x A broken\n"))
+	for _, when := range []string{"before", "after"} {
+		p.d.Reload(false)
+		if s, m := p.d.Status(false), p.d.zoneMetrics(0); s.Zones != 1 || s.Records != 3 || m.Serving != 1 || m.Records != 3 {
+			t.Errorf("%s a restart: %d zones and %d records; in the metrics, %d and %d", when, s.Zones, s.Records, m.Serving, m.Records)
+		}
+		p.stop()
+		if err := p.start(); err != nil {
+			t.Fatal(err)
+		}
+		p.put(t, "duplicate.zone", "$ORIGIN a.example.\n"+pairText(3, "x A broken\n"))
+	}
+}
+
+// Regression: targets that are not probed pushed the healthy ones out of geodns status.
+func TestUnprobedTargetsComeLast(t *testing.T) {
+	node := serveZone(t, "", "").d.server.Addrs()[0]
+	p := serveZone(t, "probe-allow: [127.0.0.1]", fmt.Sprintf("x A 127.0.0.1\nx A 10.0.0.1\nc._check TXT \"v=check1; type=tcp; port=%d\"\nx._steer TXT \"v=steer1; check=c\"\n", node.Port()))
+	if list := p.d.Status(false).Nodes.Targets; len(list) != 2 || list[1].Refused == "" {
+		t.Errorf("%+v", list)
+	}
+}
