@@ -221,9 +221,12 @@ cookies: {enabled: false}
 			{AnchorICMP, netip.MustParseAddrPort("[2001:db8::7]:0")},
 			{AnchorICMP, netip.MustParseAddrPort("[2001:db8::8]:0")},
 		},
-		Site:     "lon-1",
-		Log:      Log{Level: slog.LevelDebug, Format: FormatJSON},
-		Limits:   Limits{UDPPayload: 4096, TCPClients: 10, TCPPerClient: 2, TCPIdle: 90 * time.Second, TCPQueries: 7, TransferMemory: 2 << 30, TransferZone: 64 << 20, ZoneFile: 3 << 30},
+		Site: "lon-1",
+		Log:  Log{Level: slog.LevelDebug, Format: FormatJSON},
+		Limits: Limits{
+			UDPPayload: 4096, TCPClients: 10, TCPPerClient: 2, TCPIdle: 90 * time.Second, TCPQueries: 7, TransferMemory: 2 << 30, TransferZone: 64 << 20, ZoneFile: 3 << 30,
+			CatalogZones: 500_000, UpdateRate: 20_000, TransfersOut: 256,
+		},
 		Identity: Identity{NSID: "ns 1", Version: `geodns "x"`, IDServer: "ns1.example"},
 		RRL:      RRL{RRLLogOnly, 5, 50, []netip.Prefix{netip.MustParsePrefix("10.0.0.0/8")}},
 	}

@@ -471,26 +471,6 @@ func (r *Refresher) failed(e *entry, rd *round, now time.Time) {
 	log("zone refresh failed", "event", "refresh-failed", "zone", wire.NameString(e.apex), "error", text, "next", e.due, "expires", e.expires)
 }
 
-// planRetry schedules the next round after a failure.
-func (r *Refresher) planRetry(e *entry, now time.Time) {
-	e.due = now.Add(r.retry(e))
-	if r.isMonitored(e) {
-		e.planPoll(now.Add(jittered(pulseRetry)))
-	}
-}
-
-// retry returns the delay after a failed round.
-func (r *Refresher) retry(e *entry) time.Duration {
-	if e.state.Held || e.expired {
-		retry := jittered(e.times.retry)
-		if e.expired {
-			retry = min(retry, jittered(maxRetry))
-		}
-		return retry
-	}
-	return jittered(r.o.bounded(doubled(firstRetry, maxRetry, e.fails)))
-}
-
 // joined formats errs as one line.
 func joined(errs []error) string {
 	texts := make([]string, len(errs))

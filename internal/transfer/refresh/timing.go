@@ -109,3 +109,23 @@ func later(a, b time.Time) time.Time {
 	}
 	return b
 }
+
+// planRetry schedules the next round after a failure.
+func (r *Refresher) planRetry(e *entry, now time.Time) {
+	e.due = now.Add(r.retry(e))
+	if r.isMonitored(e) {
+		e.planPoll(now.Add(jittered(pulseRetry)))
+	}
+}
+
+// retry returns the delay after a failed round.
+func (r *Refresher) retry(e *entry) time.Duration {
+	if e.state.Held || e.expired {
+		retry := jittered(e.times.retry)
+		if e.expired {
+			retry = min(retry, jittered(maxRetry))
+		}
+		return retry
+	}
+	return jittered(r.o.bounded(doubled(firstRetry, maxRetry, e.fails)))
+}
