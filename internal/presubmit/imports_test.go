@@ -26,8 +26,9 @@ var mayImport = map[string][]string{
 	"internal/server":    {"limit", "config", "wire", "geo", "world", "resolver", "steer", "tsig", "cookie", "rrl", "verified", "handover"},
 	"internal/handover":  nil,
 	"internal/cookie":    nil,
-	"internal/rrl":       nil,
-	"internal/verified":  nil,
+	"internal/rrl":       {"prefetch"},
+	"internal/verified":  {"prefetch"},
+	"internal/prefetch":  nil,
 	"internal/tsig":      {"wire"},
 
 	// What is read of steering and of geography.

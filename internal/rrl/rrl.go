@@ -11,6 +11,8 @@ import (
 	"math/bits"
 	"math/rand/v2"
 	"sync/atomic"
+
+	"geodns/internal/prefetch"
 )
 
 const (
@@ -30,9 +32,9 @@ const (
 
 // Table holds the accounts.
 type Table struct {
+	slots [buckets][2]atomic.Uint64 // first, to be aligned with cache lines
 	seed  maphash.Seed
 	salt  uint64
-	slots [buckets][2]atomic.Uint64
 }
 
 // New returns an empty Table with a random seed, so that attackers cannot predict collisions.
@@ -44,6 +46,10 @@ func (t *Table) Key(network, kind uint64, name []byte) uint64 {
 	hi, lo = bits.Mul64(hi^lo, 0x9e3779b97f4a7c15)
 	return hi ^ lo
 }
+
+// Prefetch speeds up a later Charge for key. This extends to the three other accounts whose keys
+// differ from it only in the two lowest bits.
+func (t *Table) Prefetch(key uint64) { prefetch.Line(&t.slots[key%buckets][0]) }
 
 // Cost returns the charge for one response at a limit of perSecond, which is at most a million.
 func Cost(perSecond int) uint64 { return allowance / uint64(perSecond) }

@@ -4,6 +4,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"geodns/internal/config"
 	"geodns/internal/cookie"
 	"geodns/internal/resolver"
 	"geodns/internal/tsig"
@@ -67,7 +68,7 @@ func (w *worker) answer(req []byte, from addr, udp bool, out []byte) []byte {
 		w.refuseSignature(req, from, err)
 	case verdict == wire.Reject:
 		w.rejected()
-	case w.exchanges && isExchange(q):
+	case w.exchanges && (isExchange(q) || w.replaced):
 		w.deferExchange(req, from, session)
 		return nil
 	default:
@@ -93,12 +94,16 @@ func (w *worker) encode(req []byte, from *addr, udp bool, session *tsig.Session,
 		x.Limit -= signature // RFC 8945 5.3: truncate the response if there is no room for the TSIG
 	}
 	validCookie := w.checkCookie(from)
+	limiting, account := udp && w.policy.mode != config.RRLOff, uint64(0)
+	if limiting {
+		account = w.findAccount(from, validCookie)
+	}
 	res := a.encoder.Append(out, req, q, a.reply, x)
 	if udp && len(res) >= headerLen && res[2]&flagTC != 0 {
 		w.count(Oversized)
 	}
 	// Signed queries are rate limited too, because they can be replayed from a spoofed address.
-	if udp && w.limited(from, len(res)+signature, validCookie) {
+	if limiting && w.limited(from, account, len(res)+signature, validCookie) {
 		a.reply.TC, a.reply.HasEDE, q.EDNS.NSID = true, false, false
 		res = a.encoder.Append(out, req, q, a.reply, x)
 	}

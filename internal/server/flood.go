@@ -84,26 +84,33 @@ func (w *worker) checkCookie(from *addr) (valid bool) {
 	return valid
 }
 
-// limited counts a UDP response of the given size, and reports whether it must be truncated.
-func (w *worker) limited(from *addr, size int, validCookie bool) bool {
-	p, d := w.policy, w.defences
-	if p.mode == config.RRLOff {
-		return false
-	}
-	const small, withCookie, known = 1 << 32, 1 << 33, 1 << 34
+// findAccount returns the rate limiting key for the reply. The tables are too large for the CPU
+// cache, so it starts loading the entries that limited will need once the reply is encoded.
+func (w *worker) findAccount(from *addr, validCookie bool) uint64 {
+	d := w.defences
+	d.verified.Prefetch(verified.Client(from.octets()))
 	kind, name := w.answers.category()
+	if validCookie {
+		kind |= 1 << 32 // a separate account, which forged queries cannot exhaust
+	}
+	key := d.accounts.Key(from.network(), kind, name)
+	d.accounts.Prefetch(key)
+	return key
+}
+
+// limited counts a UDP response of the given size, and reports whether it must be truncated.
+func (w *worker) limited(from *addr, key uint64, size int, validCookie bool) bool {
+	p, d := w.policy, w.defences
+	const small, known = 1, 2 // these select separate accounts; see rrl.Table.Prefetch
 	cost := p.cost
 	if size <= smallResponse {
-		kind, cost = kind|small, p.smallCost
-	}
-	if validCookie {
-		kind |= withCookie // a separate account, which forged queries cannot exhaust
+		key, cost = key^small, p.smallCost
 	}
 	// An IPv6 client is verified as a whole /56, which proves nothing about this address.
 	if validCookie || from.v4 && d.verified.Has(verified.Client(from.octets())) {
-		kind, cost = kind|known, cost/verifiedFactor
+		key, cost = key^known, cost/verifiedFactor
 	}
-	if d.accounts.Charge(d.accounts.Key(from.network(), kind, name), cost, w.now) {
+	if d.accounts.Charge(key, cost, w.now) {
 		return false
 	}
 	ip := from.addrPort().Addr()

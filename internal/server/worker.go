@@ -99,6 +99,7 @@ type worker struct {
 	// exchanges is true if Config.Exchanges is set. deferred holds the last message if it must be
 	// passed to that handler.
 	exchanges bool
+	replaced  bool // another process has newer data, so even queries go to the handler
 	deferred  *Exchange
 	// current is the TCP message being answered, for logging after a panic.
 	current          []byte

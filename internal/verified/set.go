@@ -10,6 +10,8 @@ import (
 	"math/rand/v2"
 	"sync/atomic"
 	"time"
+
+	"geodns/internal/prefetch"
 )
 
 const (
@@ -56,6 +58,12 @@ func (s *Set) Add(client uint64) {
 	if slot, hash := s.find(client); slot.Load() != hash|lifetime {
 		slot.Store(hash | lifetime)
 	}
+}
+
+// Prefetch speeds up a later Has for the client.
+func (s *Set) Prefetch(client uint64) {
+	slot, _ := s.find(client)
+	prefetch.Line(slot)
 }
 
 // Has reports whether a client is in the set.

@@ -1,0 +1,6 @@
+package prefetch
+
+import "sync/atomic"
+
+//go:noescape
+func line(p *atomic.Uint64)

@@ -1,0 +1,7 @@
+//go:build !amd64
+
+package prefetch
+
+import "sync/atomic"
+
+func line(*atomic.Uint64) {}
