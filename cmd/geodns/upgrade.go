@@ -40,6 +40,6 @@ opens the store. If it fails or hangs, the old process carries on and the exit c
 	}
 	r.flags(cmd, reloadTimeout)
 	cmd.Flags().DurationVar(&timeout, "timeout", control.UpgradeTimeout, "time for the new process to read its files, and again to open the store")
-	cmd.Flags().BoolVar(&force, "force", false, "upgrade even without a usable store or geolocation file; data held only in memory is lost")
+	cmd.Flags().BoolVar(&force, "force", false, "upgrade even if data that is only in memory would be lost")
 	return cmd
 }

@@ -33,7 +33,7 @@ type socket struct {
 }
 
 func openSocket(path string, inherited *handover.Sockets) (*socket, error) {
-	l, err := inherited.Listener(SocketName(path), func() (net.Listener, error) { return listen(path) })
+	l, err := inherited.Listener(socketName(path), func() (net.Listener, error) { return listen(path) })
 	if err != nil {
 		return nil, err
 	}

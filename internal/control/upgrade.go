@@ -67,12 +67,12 @@ func (h *Handlers) upgrade(w http.ResponseWriter, r *http.Request) {
 	})
 }
 
-// SocketName returns the name under which the socket at path is passed to the next process.
-func SocketName(path string) string { return handover.Name("control", path) }
+// socketName returns the name under which the socket at path is passed to the next process.
+func socketName(path string) string { return handover.Name("control", path) }
 
 // Export adds the socket to a list for the next process.
 func (s *Server) Export(to *handover.Sockets) {
-	to.AddListener(SocketName(s.socket.path), s.socket.Listener)
+	to.AddListener(socketName(s.socket.path), s.socket.Listener)
 }
 
 // Detach stops accepting commands, and waits for those in flight until ctx is done. New ones queue

@@ -9,7 +9,11 @@ import (
 
 // history records the outcome of reloads.
 type history struct {
-	mu                 sync.Mutex
+	mu sync.Mutex
+	reloads
+}
+
+type reloads struct {
 	ok, broken, failed uint64
 	latest             *control.Reload // immutable
 	// configuration and files are the errors from the last attempt to read each. They are separate
@@ -37,18 +41,16 @@ func (h *history) note(r control.Reload, asked bool) {
 	}
 }
 
-func (h *history) restarts() []string {
+func (h *history) snapshot() reloads {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return append([]string{}, h.restart...)
+	return h.reloads
 }
 
+func (h *history) restarts() []string { return append([]string{}, h.snapshot().restart...) }
+
 // last returns the latest reload, or nil before the first.
-func (h *history) last() *control.Reload {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return h.latest
-}
+func (h *history) last() *control.Reload { return h.snapshot().latest }
 
 // configured records the result of reloading the configuration.
 func (h *history) configured(err error) {

@@ -141,6 +141,9 @@ type instance struct {
 
 // prepare loads what does not depend on the store.
 func (d *instance) prepare() (err error) {
+	if err := d.inheritSockets(); err != nil {
+		return err
+	}
 	if !d.resumed {
 		d.started = time.Now()
 		if d.startConfig, err = d.configure(); err != nil {
@@ -160,9 +163,6 @@ func (d *instance) prepare() (err error) {
 	d.holder, d.gate, d.upgrade.requests = world.NewHolder(), newGate(), make(chan upgradeFunc, 1)
 	d.carried.Replays = update.NewReplays()
 	d.openZones()
-	if err := d.inheritSockets(); err != nil {
-		return err
-	}
 	if d.resumed {
 		d.geography.files, d.geography.log = d.startConfig.Geo, d.log
 		return nil
@@ -179,7 +179,7 @@ func (d *instance) prepare() (err error) {
 // serve starts the components in dependency order and stops them in reverse. It returns when all
 // have stopped.
 func (d *instance) serve(ctx context.Context) error {
-	defer func() { d.inherited.Close() }()
+	defer d.closeSockets()
 	if err := d.prepare(); err != nil {
 		return err
 	}
@@ -232,10 +232,14 @@ func (d *instance) serve(ctx context.Context) error {
 	if err := d.bind(); err != nil {
 		return err
 	}
+	// Open the status endpoints before any query is answered.
+	if err := d.startServices(alive); err != nil {
+		return err
+	}
 	if !d.resumed {
 		d.setUpProcess()
 	}
-	d.startServing(alive)
+	d.startServing()
 	// Delay NOTIFY until the server is listening, because secondaries request a transfer
 	// immediately.
 	d.goroutines.Go(func() { d.sync.notifier.Run(alive) })
@@ -252,6 +256,13 @@ func (d *instance) serve(ctx context.Context) error {
 		reload: d.hangup, interrupt: d.zones.End, shutdown: d.ending.runAll, retire: d.retire,
 	}
 	return loop.run(ctx)
+}
+
+// closeSockets frees the sockets if startup has failed.
+func (d *instance) closeSockets() {
+	if d.inherited.Close(); d.server != nil && !d.serving.Load() {
+		_ = d.server.Shutdown(context.Background())
+	}
 }
 
 // setUpProcess changes the process-wide settings, between binding and answering the first query.
@@ -328,8 +339,11 @@ func (d *instance) loadInitialZones() error {
 	return nil
 }
 
-// bind opens the DNS sockets without serving queries yet.
+// bind opens the DNS sockets without serving queries yet, unless they are already open.
 func (d *instance) bind() error {
+	if d.server != nil {
+		return nil
+	}
 	var err error
 	d.server, err = server.Listen(server.Config{
 		Listen:    d.startConfig.Listen,
@@ -343,11 +357,10 @@ func (d *instance) bind() error {
 		Identity: server.Identity{NSID: []byte(d.startConfig.Identity.NSID), Version: d.startConfig.Identity.Version, ID: d.startConfig.Identity.IDServer},
 		Live:     d.holder,
 		Reached:  &d.reached,
-		Keys:     d.sync.keys.Load(),
 		Log:      d.log,
 
 		Exchanges:        d.gate,
-		SignatureRefused: d.sync.exchanger.SignatureRefused,
+		SignatureRefused: func(from netip.AddrPort, key string, why error) { d.sync.exchanger.SignatureRefused(from, key, why) },
 	})
 	if d.predecessor != nil && errors.Is(err, syscall.EADDRINUSE) {
 		return fmt.Errorf("%w; if it overlaps an address of the old process, restart instead", err)

@@ -14,15 +14,21 @@ import (
 )
 
 // startServices starts the HTTP server, the control socket and rate sampling. A failure is logged
-// with a remedy and never prevents serving DNS.
-func (d *instance) startServices(ctx context.Context) {
+// with a remedy and only prevents serving DNS during an upgrade.
+func (d *instance) startServices(ctx context.Context) error {
+	defer d.inherited.Close()
 	d.goroutines.Go(func() { d.measureTraffic(ctx) })
 	d.goroutines.Go(func() { d.geography.watch(ctx, d.reloadGeography) })
-	d.inherited.Keep(metrics.SocketName(d.startConfig.HTTP), control.SocketName(d.startConfig.Control))
 	d.http = endpoint{log: d.log, what: d.endpoints()}
-	_ = d.http.serve(d.startConfig.HTTP, d.inherited) // serve logs its errors
+	strict := d.predecessor != nil && !d.predecessor.Force && !d.resumed
+	if err := d.http.serve(d.startConfig.HTTP, d.inherited); err != nil && strict && d.predecessor.HTTP {
+		return suggestForce(err)
+	}
 	d.ending.registerContext(d.http.end)
-	d.startControl()
+	if err := d.openControl(); err != nil && strict {
+		return suggestForce(err)
+	}
+	return nil
 }
 
 func (d *instance) endpoints() metrics.Endpoints {
@@ -48,9 +54,9 @@ func (d *instance) endpoints() metrics.Endpoints {
 	}
 }
 
-func (d *instance) startControl() {
+func (d *instance) openControl() error {
 	if d.startConfig.Control == "" {
-		return
+		return nil
 	}
 	s, err := control.Listen(d.startConfig.Control, control.Handlers{Commands: d, Log: d.log}, d.inherited)
 	if err != nil {
@@ -59,9 +65,9 @@ func (d *instance) startControl() {
 			remedy = `run as root, or set "control" in the configuration to a path that this user can write to, or to "" to disable it`
 		}
 		d.log.Error("cannot open control socket: geodns status and geodns reload are unavailable; use SIGHUP to reload", "event", "control-listen-failed", "error", err, "remedy", remedy)
-		return
+		return err
 	}
 	d.control = s
-	s.Serve()
 	d.ending.registerContext(s.Shutdown)
+	return nil
 }

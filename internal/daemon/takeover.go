@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"geodns/internal/handover"
+	"geodns/internal/monitor"
 	"geodns/internal/update"
 )
 
@@ -26,7 +27,8 @@ type process struct {
 // carriedState is the state that is not in the store, but must survive an upgrade. Different releases
 // exchange it as JSON.
 type carriedState struct {
-	Replays *update.Replays `json:"replays"`
+	Replays *update.Replays      `json:"replays"`
+	Agents  []monitor.SavedAgent `json:"agents"`
 }
 
 // run serves until the server stops or another process takes over.
@@ -63,53 +65,69 @@ func (d *instance) inheritSockets() (err error) {
 		d.inherited, err = d.predecessor.Sockets(d.o.Version)
 		return err
 	}
-	if d.inherited, err = handover.Stored(); err != nil {
-		d.log.Warn("cannot notify the service manager", "event", "systemd-notify-failed", "error", err)
-	}
+	d.inherited = handover.Stored()
 	return nil
 }
 
-// takeStore opens the store. During an upgrade it reads the zone files first, to shorten the time
-// in which neither process can make changes.
+// takeStore opens the store. During an upgrade it first does everything else that is slow or may
+// fail, to shorten the time in which neither process can make changes.
 func (d *instance) takeStore() error {
-	if d.predecessor != nil {
-		if err := d.zones.Preload(); err != nil {
-			return err
-		}
-		if err := d.predecessor.AwaitStore(&d.carried); err != nil {
+	old := d.predecessor
+	if old == nil {
+		d.openStore()
+		return nil
+	}
+	await := func() error { return old.AwaitStore(&d.carried) }
+	for _, step := range []func() error{d.checkSameStore, d.zones.Preload, d.bind, await, d.checkSameStore} {
+		if err := step(); err != nil {
 			return err
 		}
 	}
 	d.openStore()
+	d.monitor.RestoreAgents(d.carried.Agents)
+	if old.Store == "" {
+		return nil
+	}
 	return d.failUpgrade(d.storeProblem())
 }
 
+// checkSameStore returns an error if an upgrade would start with a different or empty store.
+func (d *instance) checkSameStore() error {
+	if d.predecessor.Store == "" {
+		return nil
+	}
+	old, err := os.Stat(d.predecessor.Store)
+	if configured, _ := os.Stat(d.startConfig.Store); err == nil && !os.SameFile(old, configured) {
+		err = fmt.Errorf("\"store\" has changed from %q to %q, so drains, updates and transferred zones would be lost", d.predecessor.Store, d.startConfig.Store)
+	}
+	return d.failUpgrade(err)
+}
+
 // failUpgrade turns a problem that an ordinary start tolerates into an error during an upgrade,
-// since the old process may still have the data.
+// since the old process is better off.
 func (d *instance) failUpgrade(problem error) error {
 	switch {
-	case problem == nil || d.predecessor == nil || d.predecessor.Force:
+	case d.predecessor == nil || d.predecessor.Force:
 		return nil
 	case d.resumed:
 		return problem
 	}
-	return fmt.Errorf("%w\nfix this, or use --force to upgrade anyway", problem)
+	return suggestForce(problem)
 }
 
 // startServing starts answering queries, updates and commands.
-func (d *instance) startServing(ctx context.Context) {
-	defer d.inherited.Close()
-	if d.predecessor == nil {
-		d.startServices(ctx) // first, so that they are up before any query is answered
-	}
+func (d *instance) startServing() {
+	d.server.SetKeys(d.sync.keys.Load())
 	d.server.Serve()
 	d.serving.Store(true)
 	if d.predecessor != nil {
 		// A change must not be acknowledged while the old process still answers without it.
 		d.predecessor.Serving(d.server.AnswerRelayed)
 		d.ending.registerContext(d.predecessor.Shutdown)
-		d.startServices(ctx)
 	}
 	d.ending.registerContext(d.server.Shutdown)
 	d.gate.open(d.sync.exchanger.Answer)
+	if d.control != nil {
+		d.control.Serve()
+	}
 }

@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"os"
 	"strconv"
+	"strings"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"geodns/internal/control"
@@ -37,6 +37,7 @@ type upgradeState struct {
 	// paused is set once the server only answers from memory. It never makes another change.
 	paused    atomic.Bool
 	stuck     atomic.Bool         // set if the server is paused and has failed to resume
+	terms     handover.Terms      // set by pause, for resume
 	successor *handover.Successor // set once it has taken over
 }
 
@@ -51,7 +52,7 @@ func (d *instance) Upgrade(o control.UpgradeRequest, reply func(control.UpgradeR
 	}
 }
 
-// canUpgrade returns an error if an upgrade would stop the service or lose data.
+// canUpgrade returns an error if an upgrade would stop the service.
 func (d *instance) canUpgrade(force bool) error {
 	switch {
 	case len(d.o.Command) == 0:
@@ -63,13 +64,46 @@ func (d *instance) canUpgrade(force bool) error {
 	case force:
 		return nil
 	}
-	d.publisher.Flush() // retries failed writes
+	return suggestForce(supervised())
+}
+
+func suggestForce(err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("%w; use --force to upgrade anyway", err)
+}
+
+// supervised returns an error if the parent process would take this one's exit for the end of the
+// service.
+func supervised() error {
+	comm, _ := os.ReadFile(fmt.Sprintf("/proc/%d/comm", os.Getppid()))
+	switch parent := strings.TrimSpace(string(comm)); parent {
+	case "docker-init", "tini", "dumb-init", "catatonit", "runsv", "s6-supervise", "supervisord":
+		return fmt.Errorf("%s would not follow the new process, so restart the server instead", parent)
+	}
+	return nil
+}
+
+// unsavedState stores what it can, and returns an error if some state is still only in memory.
+func (d *instance) unsavedState() error {
+	if d.isolated() != "" {
+		return errors.New("the server is isolated, and a new process would not know that")
+	}
+	d.publisher.Flush()
+	d.conditions.Save()
 	err := d.storeProblem()
-	if n := d.publisher.UnstoredCount(); err == nil && n > 0 {
-		err = fmt.Errorf("%s could not be stored", plain.Count(n, "zone"))
+	switch zones, state := d.publisher.UnstoredCount(), d.conditions.Unstored(); {
+	case err != nil:
+	case zones > 0:
+		err = fmt.Errorf("%s could not be stored", plain.Count(zones, "zone"))
+	case state != "":
+		err = errors.New(state)
+	default:
+		err = d.store.Verify()
 	}
 	if err != nil {
-		return fmt.Errorf("%w; drains, node health and transferred zones may be lost; use --force to upgrade anyway", err)
+		return fmt.Errorf("drains, updates or transferred zones could be lost: %w", err)
 	}
 	return nil
 }
@@ -95,18 +129,19 @@ func (d *instance) runUpgrade(ctx context.Context, o control.UpgradeRequest, rep
 	}
 	paused := time.Now()
 	sockets := d.pause()
-	err = within(ctx, timeout, "open the store and start serving", func(ctx context.Context) error { return next.Proceed(ctx, d.carried) })
+	if d.config.Load() == cfg {
+		err = within(ctx, timeout, "open the store and start serving", func(ctx context.Context) error { return next.Proceed(ctx, d.carried) })
+	} else {
+		next.Kill() // it may have read a key that has since been revoked
+		err = errors.New("the configuration was reloaded during the upgrade; try again")
+	}
 	if err != nil {
-		next.Close()
 		err = d.upgradeFailed(err)
 		return d.resume(ctx, sockets, func(stuck error) { reply(control.UpgradeResult{}, errors.Join(err, stuck)) })
 	}
 	d.process.current.Store(nil)
 	d.manager.replacedBy(next.PID)
 	d.release(next, sockets)
-	if d.config.Load() != cfg {
-		_ = syscall.Kill(next.PID, syscall.SIGHUP) // it may have read the configuration before that reload
-	}
 	d.log.Info("upgraded", "event", "upgrade-finished", "from", d.o.Version, "to", next.Version, "pid", next.PID)
 	reply(control.UpgradeResult{From: d.o.Version, To: next.Version, PID: next.PID, Seconds: time.Since(began).Seconds(), Held: time.Since(paused).Seconds()}, nil)
 	return next.PID
@@ -135,15 +170,23 @@ func (d *instance) startSuccessor(ctx context.Context, timeout time.Duration, fo
 	if err != nil {
 		return nil, err
 	}
-	err = within(ctx, timeout, "read its files", func(ctx context.Context) error { return next.Load(ctx, &sockets, force) })
-	if err == nil {
-		err = d.canUpgrade(force) // the disk may have filled up in the meantime
+	err = within(ctx, timeout, "read its files", func(ctx context.Context) error { return next.Load(ctx, &sockets, d.terms(force)) })
+	if err != nil || force {
+		return next, err
 	}
-	if err != nil {
-		next.Close()
-		return nil, err
+	if err = d.unsavedState(); err != nil {
+		next.Kill()
 	}
-	return next, nil
+	return next, suggestForce(err)
+}
+
+// terms returns what a successor must preserve.
+func (d *instance) terms(force bool) handover.Terms {
+	t := handover.Terms{HTTP: d.http.now.Load() != nil, Force: force}
+	if d.storeProblem() == nil {
+		t.Store = d.startConfig.Store
+	}
+	return t
 }
 
 // pause stops everything that changes data, and closes the store. Queries are still answered. It
@@ -163,6 +206,7 @@ func (d *instance) pause() *handover.Sockets {
 	d.upgrade.paused.Store(true)
 	d.reloading.Unlock()
 	d.stopWork()
+	d.upgrade.terms, d.carried.Agents = d.terms(false), d.monitor.Agents()
 	d.closeStore()
 	d.server.Export(sockets)
 	d.http.export(sockets)
@@ -175,7 +219,7 @@ func (d *instance) release(next *handover.Successor, sockets *handover.Sockets) 
 	d.upgrade.successor = next
 	sockets.Close()
 	d.http.stopAccepting()
-	d.server.StopReceiving()
+	d.server.Release()
 	next.Release()
 	d.gate.open(func(x *server.Exchange) {
 		if err := next.Relay(handover.Request{Msg: x.Msg, From: x.From, TCP: x.TCP}, x.Send); err != nil {
@@ -220,14 +264,15 @@ func (d *instance) restartInProcess(sockets *handover.Sockets) error {
 	fresh := &instance{o: d.o, predecessor: predecessor, resumed: true, startConfig: d.config.Load(), started: d.started}
 	fresh.geography.Keeper = d.geography.Keeper
 	fresh.certificates.current.Store(d.certificates.current.Load())
+	fresh.certificates.refused.Store(d.certificates.refused.Load())
+	fresh.history.reloads = d.history.snapshot()
 	d.process.start(fresh)
-	// An instance can't be killed, so there is no timeout. It must get the store if this one had it.
-	err = next.Load(context.Background(), sockets, d.storeProblem() != nil)
+	// An instance can't be killed, so there is no timeout.
+	err = next.Load(context.Background(), sockets, d.upgrade.terms)
 	if err == nil {
 		err = next.Proceed(context.Background(), d.carried)
 	}
 	if err != nil {
-		next.Close()
 		return err
 	}
 	d.process.current.Store(fresh)
@@ -243,6 +288,9 @@ func (d *instance) retire(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, retireWait)
 	defer cancel()
 	time.Sleep(httpWait)
+	if d.predecessor != nil {
+		_ = d.predecessor.Wait(ctx)
+	}
 	if err := d.ending.runAll(ctx); err != nil {
 		d.log.Warn("closed connections that were still open after the upgrade", "event", "upgrade-connections-closed", "error", err)
 	}

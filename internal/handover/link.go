@@ -14,9 +14,9 @@ import (
 // The steps of an upgrade, in order. Different releases exchange these messages, so fields may be
 // added but nothing may change.
 const (
-	stepStarted  = "started"  // new process: has Version
+	stepStarted  = "started"  // new process: has Version and PID
 	stepSocket   = "socket"   // old: has Name and a descriptor; repeated
-	stepLoad     = "load"     // old: has Force
+	stepLoad     = "load"     // old: has Terms
 	stepLoaded   = "loaded"   // new: needs the store
 	stepProceed  = "proceed"  // old: has closed the store; the descriptor is a file with its state
 	stepServing  = "serving"  // new: answers queries
@@ -33,15 +33,23 @@ type message struct {
 	Step    string  `json:"step"`
 	Version string  `json:"version,omitzero"`
 	Name    string  `json:"name,omitzero"`
-	Force   bool    `json:"force,omitzero"`
+	PID     int     `json:"pid,omitzero"`
+	Terms   Terms   `json:"terms,omitzero"`
 	Error   string  `json:"error,omitzero"`
 	Request Request `json:"request,omitzero"`
 
 	fd int // the descriptor received with the message, or -1
 }
 
-// Request is an update, NOTIFY or transfer request that reached the old process after it stopped
-// handling them.
+// Terms states what the new process needs in order to take over.
+type Terms struct {
+	Store string `json:"store"` // the path of the old process's store
+	HTTP  bool   `json:"http"`  // the old process has an HTTP endpoint
+	// Force allows taking over without these, or with broken geolocation files.
+	Force bool `json:"force"`
+}
+
+// Request is a DNS message that the old process received but may no longer handle.
 type Request struct {
 	Msg  []byte         `json:"msg"`
 	From netip.AddrPort `json:"from"`

@@ -16,8 +16,7 @@ const releaseWait = 10 * time.Second
 
 // Predecessor is the old server, as seen by the new one.
 type Predecessor struct {
-	// Force is set by Sockets if the upgrade should continue even though data is unavailable.
-	Force bool
+	Terms // set by Sockets
 
 	link     link
 	relaying sync.WaitGroup
@@ -39,12 +38,12 @@ func Inherit() (*Predecessor, error) {
 // Sockets receives the sockets. They must not be read until the server is ready.
 func (p *Predecessor) Sockets(version string) (*Sockets, error) {
 	s := &Sockets{inUse: true}
-	err := p.link.send(message{Step: stepStarted, Version: version})
+	err := p.link.send(message{Step: stepStarted, Version: version, PID: os.Getpid()})
 	for err == nil {
 		var m message
 		switch m, err = p.link.expect(stepSocket); {
 		case m.Step == stepLoad:
-			p.Force = m.Force
+			p.Terms = m.Terms
 			return s, nil
 		case err == nil && m.fd < 0:
 			err = fmt.Errorf("%s: too many open files", m.Name)
@@ -110,6 +109,11 @@ func (p *Predecessor) Fail(why error) {
 // Shutdown accepts no more relayed requests, and waits for those in flight until ctx is done.
 func (p *Predecessor) Shutdown(ctx context.Context) error {
 	_ = p.link.CloseRead()
+	return p.Wait(ctx)
+}
+
+// Wait waits until the predecessor has finished relaying requests, or ctx is done.
+func (p *Predecessor) Wait(ctx context.Context) error {
 	done := make(chan struct{})
 	go func() {
 		p.relaying.Wait()

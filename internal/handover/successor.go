@@ -85,22 +85,22 @@ func InProcess() (*Successor, *Predecessor, error) {
 }
 
 // Load sends the sockets, and waits until the successor has loaded everything but the store.
-func (s *Successor) Load(ctx context.Context, sockets *Sockets, force bool) error {
-	if sockets.err != nil {
-		return sockets.err
-	}
-	m, err := s.await(ctx, stepStarted, func() error { return nil })
+func (s *Successor) Load(ctx context.Context, sockets *Sockets, terms Terms) error {
+	m, err := s.await(ctx, stepStarted, func() error { return sockets.err })
 	if err != nil {
 		return err
 	}
 	s.Version = m.Version
 	_, err = s.await(ctx, stepLoaded, func() error {
+		if m.PID != s.PID { // it could not be killed if it hung
+			return errors.New("the new binary started the server as a child process; a wrapper script must use exec")
+		}
 		for _, c := range sockets.list {
 			if err := s.link.send(message{Step: stepSocket, Name: c.name}, c.fd); err != nil {
 				return err
 			}
 		}
-		return s.link.send(message{Step: stepLoad, Force: force})
+		return s.link.send(message{Step: stepLoad, Terms: terms})
 	})
 	return err
 }
@@ -135,16 +135,17 @@ func (s *Successor) await(ctx context.Context, step string, send func() error) (
 	if err == nil {
 		return m, nil
 	}
-	status := s.kill()
+	status := s.Kill()
 	if errors.Is(err, io.EOF) || errors.Is(err, unix.ECONNRESET) || errors.Is(err, unix.EPIPE) {
 		return m, fmt.Errorf("the new process exited%s; see the server's log", status)
 	}
 	return m, err
 }
 
-// kill ends the process and waits for it, which frees the store. It returns the exit status in
+// Kill ends the process and waits for it, which frees the store. It returns the exit status in
 // parentheses, if known.
-func (s *Successor) kill() (status string) {
+func (s *Successor) Kill() (status string) {
+	defer s.Close()
 	if s.process == nil {
 		return ""
 	}

@@ -35,10 +35,10 @@ func (s *Sockets) Store() error {
 }
 
 // Stored returns the sockets that the previous process stored (sd_listen_fds(3)). It removes them
-// from the store, so that closing one frees its address. The sockets are usable even after an error.
-func Stored() (*Sockets, error) {
+// from the store, so that closing one frees its address.
+func Stored() *Sockets {
 	if os.Getenv("LISTEN_PID") != strconv.Itoa(os.Getpid()) {
-		return nil, nil
+		return nil
 	}
 	s := &Sockets{}
 	var err error
@@ -53,9 +53,9 @@ func Stored() (*Sockets, error) {
 		}
 	}
 	if err == nil {
-		err = barrier()
+		_ = barrier() // the readiness notification logs any problem with systemd
 	}
-	return s, err
+	return s
 }
 
 // barrier waits until systemd has handled all earlier messages (sd_notify_barrier(3)).

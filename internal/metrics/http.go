@@ -61,7 +61,7 @@ type Endpoints struct {
 type Server struct {
 	http     *http.Server
 	listener net.Listener
-	name     string // see SocketName
+	name     string // for the next process
 	open     *connections
 	addr     netip.AddrPort
 	serving  sync.WaitGroup
@@ -71,7 +71,8 @@ type Server struct {
 // Listen binds to the address, unless its socket is inherited; call Serve to handle requests. Errors
 // wrap the system call's error.
 func Listen(at netip.AddrPort, e Endpoints, inherited *handover.Sockets) (*Server, error) {
-	l, err := inherited.Listener(SocketName(at), func() (net.Listener, error) { return net.Listen("tcp", at.String()) })
+	name := handover.Name("http", at)
+	l, err := inherited.Listener(name, func() (net.Listener, error) { return net.Listen("tcp", at.String()) })
 	if err != nil {
 		return nil, fmt.Errorf("cannot listen for HTTP on %s: %w", at, cause(err))
 	}
@@ -89,7 +90,7 @@ func Listen(at netip.AddrPort, e Endpoints, inherited *handover.Sockets) (*Serve
 			ErrorLog:          slog.NewLogLogger(e.Log.With("event", "http-error").Handler(), slog.LevelDebug),
 		},
 		listener: l,
-		name:     SocketName(at),
+		name:     name,
 		open:     open,
 		addr:     l.Addr().(*net.TCPAddr).AddrPort(),
 		log:      e.Log,
@@ -116,9 +117,6 @@ func (s *Server) Serve() {
 		}
 	})
 }
-
-// SocketName returns the name under which the listener is passed to the next process.
-func SocketName(at netip.AddrPort) string { return handover.Name("http", at) }
 
 // Export adds the listener to a list for the next process.
 func (s *Server) Export(to *handover.Sockets) { to.AddListener(s.name, s.listener) }

@@ -1,6 +1,8 @@
 package monitor
 
 import (
+	"net/netip"
+
 	"geodns/internal/health"
 	"geodns/internal/probe"
 	"geodns/internal/steer/record"
@@ -40,5 +42,35 @@ func (m *Monitor) publishShares() {
 	if m.sharesChanged {
 		m.sharesChanged = false
 		m.change()
+	}
+}
+
+// SavedAgent is an agent's last request, in the form that an upgrade passes to another release.
+type SavedAgent struct {
+	Addr  netip.Addr `json:"addr"`
+	Check string     `json:"check"`
+	Drain bool       `json:"drain"`
+	Less  uint8      `json:"less"`
+}
+
+// Agents returns the requests of all agents.
+func (m *Monitor) Agents() (list []SavedAgent) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, t := range m.targets {
+		if t != nil && !t.key.Refused && t.check.Type == record.CheckAgent {
+			list = append(list, SavedAgent{t.key.Addr, t.key.Check, t.request.drain, t.request.less})
+		}
+	}
+	return list
+}
+
+// RestoreAgents adds requests to the verdicts from Restore, for the targets that are bound at startup.
+func (m *Monitor) RestoreAgents(list []SavedAgent) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.keptAgents = map[Key]agentRequest{}
+	for _, a := range list {
+		m.keptAgents[Key{Addr: a.Addr, Check: a.Check}] = agentRequest{a.Drain, a.Less}
 	}
 }

@@ -42,8 +42,9 @@ func (m *Monitor) recall(t *target, now time.Time) (known, met bool) {
 		return false, false
 	}
 	gap := now.Sub(old.Seen)
-	// An agent's drain and weight aren't saved, so wait for its next reply.
-	met = gap <= keptFor*t.rule.Every && t.check.Type != record.CheckAgent
+	// An agent's drain and weight only survive an upgrade. Otherwise, wait for its next reply.
+	t.request, ok = m.keptAgents[Key{Addr: t.key.Addr, Check: t.key.Check}]
+	met = gap <= keptFor*t.rule.Every && (ok || t.check.Type != record.CheckAgent)
 	if !met && m.serving {
 		return false, false // the saved verdict is stale
 	}

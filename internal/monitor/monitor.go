@@ -102,7 +102,8 @@ type Monitor struct {
 	site           string           // see Options.Site
 	vicinity       vicinity
 
-	sharesChanged bool // an agent has changed its weight since the last publication
+	keptAgents    map[Key]agentRequest // see RestoreAgents
+	sharesChanged bool                 // an agent has changed its weight since the last publication
 }
 
 // target is the state of a target used by at least one zone.

@@ -100,6 +100,6 @@ func (m *Monitor) AwaitFirstResults(ctx context.Context, most time.Duration) (la
 		}
 		m.mu.Lock()
 	}
-	m.serving = true
+	m.serving, m.keptAgents = true, nil
 	return m.unseen
 }

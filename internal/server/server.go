@@ -104,9 +104,10 @@ type Server struct {
 	turns      turns
 	udpSockets int
 
-	stop    atomic.Bool   // set when shutdown begins
-	stopUDP atomic.Bool   // read by UDP workers once per batch
-	done    chan struct{} // closed when stop is set
+	stop     atomic.Bool   // set when shutdown begins
+	replaced atomic.Bool   // see Release
+	stopUDP  atomic.Bool   // read by UDP workers once per batch
+	done     chan struct{} // closed when stop is set
 
 	mu          sync.Mutex
 	started     bool
@@ -257,7 +258,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	ended := make(chan struct{})
 	go func() {
 		s.connections.Wait() // UDP is served until then, to keep the gap in a restart short
-		s.StopReceiving()
+		s.stopReading()
 		s.serving.Wait()
 		close(ended)
 	}()
@@ -271,10 +272,15 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// StopReceiving is the first part of Shutdown. When it returns, new datagrams and connections are
-// left to the next process.
-func (s *Server) StopReceiving() {
+// Release leaves new datagrams and connections to the next process. Queries on open connections then
+// go to Config.Exchanges. Shutdown must follow.
+func (s *Server) Release() {
+	s.replaced.Store(true)
 	s.beginStop()
+	s.stopReading()
+}
+
+func (s *Server) stopReading() {
 	s.stopUDP.Store(true)
 	for _, u := range s.udp {
 		u.stopReading()

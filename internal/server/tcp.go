@@ -266,7 +266,7 @@ func (c *tcpConn) answerOne(w *worker, req, out []byte) int {
 		w.count(Dropped)
 		return 0
 	}
-	w.current = req
+	w.current, w.replaced = req, c.s.replaced.Load()
 	res := w.respond(req, c.from, false, out[lenPrefix:lenPrefix:lenPrefix+maxMessage])
 	if len(res) == 0 || len(res) > maxMessage {
 		if w.deferred == nil {

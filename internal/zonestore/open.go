@@ -133,6 +133,19 @@ func (s *Store) load(wait time.Duration) error {
 	return err
 }
 
+// Verify returns an error if the open file has become corrupt. Writers wait until it returns.
+func (s *Store) Verify() error {
+	if err := s.write(func(tx *bolt.Tx) error {
+		if err := inspect(s.file); err != nil {
+			return err
+		}
+		return check(tx, nil)
+	}); err != nil {
+		return fmt.Errorf("%s is corrupt or unwritable (save zones that accept updates with geodns zone export): %w", s.path, err)
+	}
+	return nil
+}
+
 // errEmpty means that the file is empty. This package never leaves an empty store behind.
 var errEmpty = errors.New("the file is empty")
 

@@ -241,12 +241,16 @@ func (s *server) expect(network, host, address string) error {
 	return err
 }
 
-// add adds a host by a dynamic update, and expects the very next query to find it.
-func (s *server) add(network, host string) error {
+func addition(host string) *dns.Msg {
 	rr, _ := dns.NewRR(host + ".a.example. 60 A 127.0.0.9")
 	m := new(dns.Msg).SetUpdate("a.example.")
 	m.Insert([]dns.RR{rr})
-	if _, err := s.exchange(network, signed(m)); err != nil {
+	return signed(m)
+}
+
+// add adds a host by a dynamic update, and expects the very next query to find it.
+func (s *server) add(network, host string) error {
+	if _, err := s.exchange(network, addition(host)); err != nil {
 		return err
 	}
 	return s.expect("udp", host, "127.0.0.9")

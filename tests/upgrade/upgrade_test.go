@@ -168,12 +168,16 @@ func TestBadFilesKeepTheOldProcess(t *testing.T) {
 		{"zones:", "zonez:", "geodns.yaml:3:1"},
 		{"zones: zones", "zones: missing", "missing"},
 		{"zones:", "geo: {database: junk.mmdb}\nzones:", "junk.mmdb"},
-		{"geodns.db", "/proc/geodns.db", "--force"},
+		{s.http, busy.Addr().String(), "cannot listen for HTTP"},
+		{"control.sock", "/proc/control.sock", "control socket"},
 		{s.addr, s.addr + ", " + busy.Addr().String(), "already in use"},
 	} {
 		s.configure(c.old, c.new)
 		s.failUpgrade(c.reason)
 	}
+	s.configure()
+	s.installScript(target.Binary + ` "$@"; true`)
+	s.failUpgrade("exec")
 	s.install("missing")
 	s.failUpgrade("no such file")
 	stop()
@@ -183,7 +187,9 @@ func TestChangedAddresses(t *testing.T) {
 	t.Parallel()
 	s := start(t)
 	old, next := s.addr, harness.FreePort(t).String()
-	s.configure(old, next, s.http, strings.Replace(s.http, "127.0.0.1", "0.0.0.0", 1))
+	oldHTTP := s.http
+	s.http = harness.FreePort(t).String()
+	s.configure(old, next, oldHTTP, s.http)
 	s.upgrade()
 	if err := s.expect("udp", "www", "127.1.0.1"); !errors.Is(err, syscall.ECONNREFUSED) {
 		t.Errorf("the old address is still open: %v", err)
@@ -200,24 +206,28 @@ func TestWithoutStore(t *testing.T) {
 	s.must(s.expect("udp", "www", "127.1.0.1"))
 }
 
-// A connection that the old process accepted is served, even if its request arrives later.
+// The old process waits for the rest of a query, and never answers it from outdated data.
 func TestLateRequests(t *testing.T) {
 	s := start(t)
 	conn, err := dns.Dial("tcp", s.addr)
 	s.must(err)
 	defer conn.Close()
-	query, _ := question("www").Pack()
-	query = append(binary.BigEndian.AppendUint16(nil, uint16(len(query))), query...)
-	exchange := func(data []byte) {
-		_, err := conn.Conn.Write(data)
-		s.must(err)
-		_, err = conn.ReadMsg()
-		s.must(err)
+	frame := func(msg []byte) []byte { return append(binary.BigEndian.AppendUint16(nil, uint16(len(msg))), msg...) }
+	expect := func(rcode int) {
+		if msg, err := conn.ReadMsgHeader(nil); err != nil || int(msg[3]&15) != rcode {
+			t.Fatalf("got %x, %v; want RCODE %d", msg, err, rcode)
+		}
 	}
-	exchange(append(query, query[:5]...))
-	old := s.beginUpgrade()
-	exchange(query[5:])
-	s.awaitExit(old)
+	query, _ := question("late").Pack()
+	update, _, _ := dns.TsigGenerate(addition("late"), secret, "", false)
+	_, _ = conn.Conn.Write(append(frame(query), frame(update)[:5]...))
+	expect(dns.RcodeNameError)
+	_, err = s.client().Upgrade(t.Context(), control.UpgradeRequest{})
+	s.must(err)
+	_, _ = conn.Conn.Write(append(frame(update)[5:], frame(query)...))
+	expect(dns.RcodeSuccess)
+	expect(dns.RcodeSuccess)
+	s.awaitExit(s.pid)
 }
 
 // The new process accepts updates that were signed before it started, but applies none twice.
