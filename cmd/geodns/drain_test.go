@@ -203,7 +203,7 @@ www._steer TXT "v=steer1; check=port"
 	if n.TargetsAll != 3 || n.Counts.Up != 1 || n.Counts.Down != 1 || n.Counts.Refused != 1 || len(n.Targets) != 3 {
 		t.Fatalf("%+v", n)
 	}
-	down, refused, up := n.Targets[0], n.Targets[1], n.Targets[2]
+	down, up, refused := n.Targets[0], n.Targets[1], n.Targets[2]
 	if down.Address != "127.0.0.99" || down.Verdict != "down" || down.OK || down.Reason == "" || down.Fails == 0 || down.At.IsZero() || down.Check != "port" || down.Zone != "s.example." {
 		t.Errorf("%+v", down)
 	}

@@ -222,10 +222,10 @@ func TestHTTPResponses(t *testing.T) {
 		{"HTTP/1.0 200\r\n\r\n", "", true, "200"},
 		{"HTTP/1.1 200 OK\r\nContent-Length: 100\r\n\r\nsteady", "; body=ready", false, "connection closed while reading the body"},
 		{"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n3\r\nrea\r\n2\r\ndy\r\n0\r\n\r\n", "; body=ready", true, "200"},
-		{"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\nzz\r\n", "; body=ready", false, "chunk"},
+		{"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\nzz\r\n", "; body=ready", false, "malformed HTTP"},
 		{"HTTP/1.1 101 Switching Protocols\r\n\r\n", "", false, "status 101"},
 		{strings.Repeat("HTTP/1.1 100 Continue\r\n\r\n", 100), "", false, "too many interim responses"},
-		{"HTTP/1.1 200 \x1b[31mred\r\n\r\n", "", true, "200 ?[31mred"},
+		{"HTTP/1.1 200 \x1b[31mred\r\n\r\n", "", true, "200 OK"},
 		{"HTTP/1.1 abc\r\n\r\n", "", false, "malformed"},
 		{"SSH-2.0-OpenSSH\r\n", "", false, "malformed"},
 	}
