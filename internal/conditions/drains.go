@@ -235,6 +235,8 @@ func (o *DrainOrder) drain(now time.Time) (d health.Drain, err error) {
 	switch {
 	case d.From.IsZero():
 		d.From, d.Immediate = now, true
+	case d.From.After(now.AddDate(100, 0, 0)):
+		return d, errors.New("--at is more than 100 years in the future; check the year")
 	case d.From.Before(now):
 		return d, fmt.Errorf("--at %s is in the past; omit it to start now", d.From.UTC().Format(time.RFC3339))
 	}

@@ -18,7 +18,7 @@ func (d *instance) Drain(o control.DrainRequest) (control.DrainResult, error) {
 		return control.DrainResult{}, errors.New("the maximum drain duration is ten years; to drain indefinitely, use --for forever")
 	}
 	out, err := d.conditions.Drain(conditions.DrainOrder{
-		Zone: o.Zone, Name: o.Name, At: o.At, For: time.Duration(o.Seconds * float64(time.Second)),
+		Zone: o.Zone, Name: o.Name, At: o.At.UTC(), For: time.Duration(o.Seconds * float64(time.Second)),
 		Reason: o.Reason, Force: o.Force, DryRun: o.DryRun,
 	})
 	r := d.drainResult(&out, o.DryRun)
