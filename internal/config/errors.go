@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"geodns/internal/plain"
 )
 
 // Error is a single problem in a configuration.
@@ -24,9 +26,9 @@ type Error struct {
 // Error returns "file:line:column: message".
 func (e Error) Error() string {
 	if e.Line == 0 {
-		return e.File + ": " + e.Message
+		return plain.Text(e.File + ": " + e.Message)
 	}
-	return fmt.Sprintf("%s:%d:%d: %s", e.File, e.Line, e.Column, e.Message)
+	return plain.Text(fmt.Sprintf("%s:%d:%d: %s", e.File, e.Line, e.Column, e.Message))
 }
 
 // Errors is the list of problems in a configuration, in file order.
