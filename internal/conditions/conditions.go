@@ -92,9 +92,8 @@ type Keeper struct {
 	started  bool
 	stopped  bool
 
-	storing  sync.Mutex                // serialises saves to the store
-	saved    map[string][]steer.Memory // stored state of served zones, by name; guarded by storing
-	unstored string                    // why the state is not stored, or "" if it is
+	storing  sync.Mutex // serialises saves to the store
+	unstored string     // why the state is not stored, or "" if it is
 }
 
 // zoneState is the state of a zone that is not served.
@@ -113,7 +112,7 @@ func New(h *world.Holder, o Options) *Keeper {
 		zones: map[string]*steered{}, away: map[string]zoneState{}, copies: map[*steered]struct{}{},
 		meters: steer.NewMeters(lanesEach * runtime.GOMAXPROCS(0)), unlogged: map[ruleID]turn{}, waiting: map[ruleRef]bool{},
 		toSave: map[string]bool{}, toReport: map[string]bool{}, toPublish: map[string]bool{},
-		saved: map[string][]steer.Memory{}, loads: loads{places: map[steer.Unit]*load{}},
+		loads: loads{places: map[steer.Unit]*load{}},
 	}
 }
 
@@ -230,6 +229,16 @@ func unexpired(pasts []*steer.RuleState) []*steer.RuleState {
 func (k *Keeper) setAway(apex []byte, x zoneState) {
 	if x.pasts != nil || x.program != nil {
 		k.away[wire.NameString(apex)] = x
+		k.markUnsaved(apex)
+	}
+}
+
+// dropAway discards the state kept by setAway.
+func (k *Keeper) dropAway(apex []byte) {
+	name := wire.NameString(apex)
+	if _, ok := k.away[name]; ok {
+		delete(k.away, name)
+		k.markUnsaved(apex)
 	}
 }
 
@@ -247,7 +256,7 @@ func (n *change) unfollow(apex []byte) zoneState {
 		n.k.markUnsaved(apex)
 		delete(n.k.toPublish, string(apex))
 	}
-	delete(n.k.away, wire.NameString(apex))
+	n.k.dropAway(apex)
 	return x
 }
 

@@ -24,6 +24,8 @@ type store struct {
 
 func (s *store) Load() (SavedState, error) { return s.known, s.fails }
 
+func (s *store) Amend(SavedState) bool { return false }
+
 func (s *store) Save(known SavedState) error {
 	if s.fails == nil {
 		s.known = known

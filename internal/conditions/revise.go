@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"geodns/internal/steer"
-	"geodns/internal/wire"
 	"geodns/internal/world"
 )
 
@@ -30,7 +29,7 @@ func (n *change) revise(s *world.Served) (*steered, *steer.Revision) {
 		n.dropRule(z, old, r.Number)
 	}
 	pasts = append(pasts, k.awayState(z.apex).pasts...)
-	delete(k.away, wire.NameString(z.apex))
+	k.dropAway(z.apex)
 	n.carryOver(z.apex, pasts, b.Continue(old, pasts, k.index))
 	n.own[z] = true
 	for _, r := range v.New {

@@ -62,7 +62,7 @@ func (k *Keeper) PreviousPolicies(apex []byte) func(owner []byte) []steer.Fallba
 // ForgetSides drops the state of a zone that was permanently removed.
 func (k *Keeper) ForgetSides(apex []byte) {
 	k.replace(func(n *change) bool {
-		delete(k.away, wire.NameString(apex))
+		k.dropAway(apex)
 		if k.o.Changed != nil {
 			k.o.Changed(true)
 		}

@@ -2,8 +2,6 @@ package conditions
 
 import (
 	"fmt"
-	"maps"
-	"slices"
 
 	"geodns/internal/health"
 	"geodns/internal/steer"
@@ -22,8 +20,29 @@ type SavedState struct {
 // Store persists the runtime state across restarts.
 type Store interface {
 	Load() (SavedState, error)
-	// Save may retain the slices in Zones, because they are never modified in place.
-	Save(SavedState) error
+	// Save replaces the stored state.
+	Save(all SavedState) error
+	// Amend stores the state of the zones that have changed since the last write; see
+	// SavedState.Apply. If it returns false, Save is called instead.
+	Amend(changed SavedState) bool
+}
+
+// Apply replaces the drains, the spill and the state of the zones that are listed in changed.
+func (all *SavedState) Apply(changed SavedState) {
+	all.Drains, all.Spill = changed.Drains, changed.Spill
+	if all.Zones == nil {
+		all.Zones = map[string][]steer.Memory{}
+	}
+	for name, list := range changed.Zones {
+		delete(all.Zones, name)
+		for _, m := range list {
+			if m.Lent > 0 {
+				m.Lent += len(all.Lent)
+			}
+			all.Zones[name] = append(all.Zones[name], m)
+		}
+	}
+	all.Lent = append(all.Lent, changed.Lent...)
 }
 
 // Start restores as much stored state as it can read. Call it before serving any zone.
@@ -55,48 +74,61 @@ func (k *Keeper) Start() error {
 	return err
 }
 
-// toStore returns the state to persist. It converts only the served zones whose state has changed
-// since the last call. k.storing is held.
-func (k *Keeper) toStore() (all SavedState) {
-	k.mu.Lock()
-	all.Spill = k.spilling()
+// takeUnsaved returns the drains, the spill, and the apexes of the zones that have changed since
+// the last call. k.mu is held.
+func (k *Keeper) takeUnsaved() (s SavedState, apexes map[string]bool) {
+	s.Spill = k.spilling()
 	for _, d := range k.local {
 		if !d.Isolated {
-			all.Drains = append(all.Drains, d)
+			s.Drains = append(s.Drains, d)
 		}
 	}
-	changed, uncached := map[string][]*steer.RuleState{}, map[string][]*steer.RuleState{}
-	apexes := k.toSave
-	k.toSave = map[string]bool{}
-	for apex := range apexes {
-		name := wire.NameString([]byte(apex))
-		if delete(k.saved, name); k.zones[apex] == nil {
-			continue
-		}
-		if pasts := k.served.Load().Zones.Get([]byte(apex)).Steering.Past.Slice(); slices.ContainsFunc(pasts, borrows) {
-			uncached[name], k.toSave[apex] = pasts, true
-		} else {
-			changed[name] = pasts
-		}
-	}
-	for name, x := range k.away {
-		uncached[name] = append(uncached[name], unexpired(x.pasts)...)
-	}
-	k.mu.Unlock()
-	maps.Copy(k.saved, steer.Remember(changed).Zones)
-	rest := steer.Remember(uncached)
-	all.Zones, all.Lent = maps.Clone(k.saved), rest.Lent
-	for name, list := range rest.Zones {
-		all.Zones[name] = slices.Concat(all.Zones[name], list)
-	}
-	return all
+	apexes, k.toSave = k.toSave, map[string]bool{}
+	return s, apexes
 }
 
-// borrows reports whether a rule state refers to a version of a with= zone. Its stored form cannot
-// be cached, because each save renumbers Remembered.Lent.
-func borrows(past *steer.RuleState) bool {
-	_, f := past.Former()
-	return f.With != nil
+// changedState returns the argument for Store.Amend.
+func (k *Keeper) changedState() SavedState {
+	zones := map[string][]*steer.RuleState{}
+	k.mu.Lock()
+	s, apexes := k.takeUnsaved()
+	for apex := range apexes {
+		zones[wire.NameString([]byte(apex))] = k.known([]byte(apex)).pasts
+	}
+	k.mu.Unlock()
+	s.Remembered = steer.Remember(zones)
+	for name := range zones {
+		if _, some := s.Zones[name]; !some {
+			s.Zones[name] = nil
+		}
+	}
+	return s
+}
+
+// wholeState returns the argument for Store.Save.
+func (k *Keeper) wholeState() SavedState {
+	zones := map[string][]*steer.RuleState{}
+	k.mu.Lock()
+	s, _ := k.takeUnsaved()
+	w := k.served.Load()
+	for name, x := range k.away {
+		zones[name] = unexpired(x.pasts)
+	}
+	k.mu.Unlock()
+	for z := range w.Zones.Each {
+		if z.Steering == nil {
+			continue
+		}
+		for _, past := range z.Steering.Past.All {
+			if past.Stored() {
+				name := wire.NameString(z.Apex())
+				zones[name] = append(z.Steering.Past.Slice(), zones[name]...)
+				break
+			}
+		}
+	}
+	s.Remembered = steer.Remember(zones)
+	return s
 }
 
 // markUnsaved records that the stored state of a zone may have changed. k.mu is held.
@@ -115,14 +147,22 @@ func (k *Keeper) stored(applied bool) string {
 	return k.Unstored()
 }
 
-// Save writes the current state to the store, if there is one. Failures are reported by Unstored.
-func (k *Keeper) Save() {
+// Save writes what has changed to the store, if there is one. Failures are reported by Unstored.
+func (k *Keeper) Save() { k.save(false) }
+
+// SaveAll is like Save, but rewrites the whole state.
+func (k *Keeper) SaveAll() { k.save(true) }
+
+func (k *Keeper) save(all bool) {
 	if k.o.Store == nil {
 		return
 	}
 	k.storing.Lock() // older state must never overwrite newer state
 	defer k.storing.Unlock()
-	err := k.o.Store.Save(k.toStore())
+	var err error
+	if all || !k.o.Store.Amend(k.changedState()) {
+		err = k.o.Store.Save(k.wholeState())
+	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	switch {

@@ -31,9 +31,9 @@ func TestSidesTakeTurns(t *testing.T) {
 	add("b.example.", 3)
 	add("c.example.", 40)
 	got := map[string]int{}
-	var encoded encodedZones
-	encoded.update(zones)
-	for _, st := range failoverStates(encoded) {
+	commands := newFailoverCommands()
+	commands.update(zones)
+	for _, st := range commands.trim() {
 		got[st.Zone]++
 	}
 	if want := map[string]int{"a.example.": maxStoredFailovers - 43, "b.example.": 3, "c.example.": 40}; fmt.Sprint(got) != fmt.Sprint(want) {

@@ -56,7 +56,7 @@ func TestKnownOfOtherReleases(t *testing.T) {
 	if err != nil || fmt.Sprint(states) != fmt.Sprint([]zonestore.State{other, drain, side}) {
 		t.Errorf("stored as commands: %v, %v", states, err)
 	}
-	list := []steer.Memory{all.Zones["a.example."][0]} // saved slices are immutable
+	list := []steer.Memory{all.Zones["a.example."][0]}
 	all.Zones["a.example."] = list
 	list[0].Side.Commands, list[0].Side.Turns = 2, 1
 	if err := s.Save(all); err != nil {

@@ -1,7 +1,6 @@
 package daemon
 
 import (
-	"encoding/json"
 	"fmt"
 	"maps"
 	"net"
@@ -14,7 +13,6 @@ import (
 
 	"github.com/miekg/dns"
 
-	"geodns/internal/conditions"
 	"geodns/internal/control"
 	"geodns/internal/steer"
 	"geodns/internal/zonestore"
@@ -165,9 +163,7 @@ func TestRestartChangesNoAnswer(t *testing.T) {
 		t.Errorf("before the restart: %v", before)
 	}
 	await("all is stored", func() bool {
-		var known conditions.SavedState
-		data, err := p.d.store.Memory()
-		_ = json.Unmarshal(data, &known)
+		known, err := readSteeringState(p.d.store)
 		states, _ := p.d.store.States()
 		return err == nil && len(known.Spill) == 1 && slices.ContainsFunc(known.Zones["s.example."], func(m steer.Memory) bool { return m.Back != nil }) &&
 			slices.ContainsFunc(states, func(s zonestore.State) bool { return !s.Until.IsZero() })

@@ -12,37 +12,33 @@ import (
 	"geodns/internal/health"
 	"geodns/internal/monitor"
 	"geodns/internal/steer"
-	"geodns/internal/wire"
 	"geodns/internal/zonestore"
 )
 
 // stateStore persists drains, failover decisions and steering state. Each drain is stored as a command
 // entry (zonestore.State), and rule state is stored as JSON with the node health it was derived
-// from. Active failover targets are also stored as command entries, as in earlier releases, so that
-// an upgrade or downgrade never sends clients to the wrong database.
+// from. Active failover targets are also stored as command entries, which earlier releases read and
+// which are recovered from a corrupt store, so that clients are not sent to the wrong database.
 type stateStore struct {
 	*instance
-	commands []zonestore.State // the entries written by the last save
-	zones    encodedZones
-	leftOut  bool // true if the last save omitted the health of some nodes
+	commands  []zonestore.State // the entries written by the last save
+	failovers failoverCommands
+	drains    []health.Drain // as last stored
+	spill     bool           // true if the last write included spill
+	current   bool           // true if the last write succeeded, so that it can be amended
+	leftOut   bool           // true if the last save omitted the health of some nodes
 }
 
 const (
 	kindDrain   = "drain"
 	kindActive  = "active"
 	subjectRule = "rule " // prefix; the rule's record types are appended
-	// maxStoredFailovers limits how many active failover targets are stored as commands, to leave room for
-	// drains.
-	maxStoredFailovers = 5000
 )
 
 // Load returns the stored state. If drains and active failover targets can't be read, it returns
 // partial state and the error.
 func (s *stateStore) Load() (all conditions.SavedState, err error) {
-	data, err := s.store.Memory()
-	if err == nil && len(data) > 0 {
-		err = json.Unmarshal(data, &all) // unknown fields are ignored
-	}
+	all, err = readSteeringState(s.store)
 	if err != nil {
 		s.storeErrors.Add(1)
 		s.log.Warn("cannot read stored steering state: resetting traffic ramp-ups, capacity tracking and last live answers (empty=hold)", "event", "state-read-failed", "error", err)
@@ -71,6 +67,19 @@ func (s *stateStore) Load() (all conditions.SavedState, err error) {
 		}
 	}
 	return all, nil
+}
+
+// readSteeringState reads the snapshot of the steering state and applies its amendments.
+func readSteeringState(store *zonestore.Store) (all conditions.SavedState, err error) {
+	parts, err := store.Memory()
+	for _, data := range parts {
+		var part conditions.SavedState
+		if err := json.Unmarshal(data, &part); err != nil { // unknown fields are ignored
+			return all, err
+		}
+		all.Apply(part)
+	}
+	return all, err
 }
 
 // valueImmediate marks a stored drain that was not scheduled.
@@ -120,7 +129,8 @@ func withCounters(side, memory steer.Side) steer.Side {
 
 // Save stores drains, failover decisions, steering state and node health.
 func (s *stateStore) Save(all conditions.SavedState) error {
-	s.zones.update(all.Zones)
+	s.current, s.failovers = false, newFailoverCommands()
+	s.failovers.update(all.Zones)
 	if err := s.saveCommands(&all); err != nil {
 		s.storeErrors.Add(1)
 		return err // stop here: stored rule state must never be newer than the commands
@@ -131,9 +141,28 @@ func (s *stateStore) Save(all conditions.SavedState) error {
 	return nil
 }
 
+// Amend is like Save, but writes only the zones and probe targets that have changed. It leaves
+// errors for Save to report.
+func (s *stateStore) Amend(changed conditions.SavedState) bool {
+	if !s.current {
+		return false
+	}
+	if (s.failovers.update(changed.Zones) || !slices.Equal(s.drains, changed.Drains)) && s.saveCommands(&changed) != nil {
+		return false
+	}
+	verdicts := s.storable(s.monitor.ExportChanged())
+	if len(verdicts)+len(changed.Zones)+len(changed.Spill) == 0 && !s.spill {
+		return true
+	}
+	s.spill = len(changed.Spill) > 0
+	data, err := json.Marshal(changed)
+	return err == nil && s.store.AmendVerdicts(verdicts, data) == nil
+}
+
 // saveCommands replaces the stored drains and active failover targets.
 func (s *stateStore) saveCommands(all *conditions.SavedState) error {
-	list := failoverStates(s.zones)
+	list := s.failovers.trim()
+	s.drains = all.Drains
 	for i, d := range all.Drains {
 		list = append(list, zonestore.State{Key: drainKey(all.Drains, i), From: d.From, Until: d.Until, Reason: d.Reason})
 		if d.Immediate {
@@ -175,63 +204,35 @@ func drainKey(list []health.Drain, i int) zonestore.Key {
 	return k
 }
 
-// failoverStates returns the active failover targets of all zones as commands, in a deterministic order.
-// It picks up to maxStoredFailovers round-robin, so that a large zone can't crowd out the others.
-func failoverStates(zones encodedZones) (list []zonestore.State) {
-	var waiting [][]zonestore.State // one list per zone
-	for _, z := range zones {
-		if len(z.failovers) > 0 && len(waiting) < maxStoredFailovers {
-			waiting = append(waiting, z.failovers)
+// storable converts verdicts to their stored form.
+func (s *stateStore) storable(kept []monitor.SavedVerdict) []zonestore.Verdict {
+	verdicts := make([]zonestore.Verdict, len(kept))
+	for i, k := range kept {
+		t := k.Target
+		if s.loss.Touched(k.Addr) {
+			t = health.Target{} // simulated failures must not survive a restart
+		}
+		verdicts[i] = zonestore.Verdict{
+			Addr: k.Addr, Check: k.Check, State: uint8(t.State),
+			Since: t.Since, Seen: t.Seen, Turned: t.Turned, Damping: uint8(t.Damping),
+			Fails: t.Fails, Successes: t.Successes,
 		}
 	}
-	for len(waiting) > 0 {
-		for i, sides := range waiting {
-			if len(list) == maxStoredFailovers {
-				return list
-			}
-			list, waiting[i] = append(list, sides[0]), sides[1:]
-		}
-		waiting = slices.DeleteFunc(waiting, func(sides []zonestore.State) bool { return len(sides) == 0 })
-	}
-	return list
-}
-
-func zoneFailoverStates(zone string, memories []steer.Memory) (list []zonestore.State) {
-	for _, m := range memories {
-		if side := &m.Side; side.Step != "" {
-			owner := wire.NameString(append(slices.Clone(m.Rule[1:]), apexOf(zone)...))
-			list = append(list, zonestore.State{
-				Key:   zonestore.Key{Zone: zone, Subject: subjectRule + steer.TypeSet(m.Rule[0]).String(), Name: owner, Kind: kindActive},
-				Value: side.Step, From: side.Since, Until: side.Back, By: side.By, Reason: side.Reason,
-			})
-		}
-	}
-	slices.SortFunc(list, compareStates)
-	return list
+	return verdicts
 }
 
 // saveVerdicts stores node health and the rule state derived from it in one write, so that the
 // stored rule state is never newer than the stored health.
 func (s *stateStore) saveVerdicts(all *conditions.SavedState) {
-	data, err := s.zones.marshal(*all)
+	data, err := json.Marshal(all)
 	kept := s.monitor.Export()
-	verdicts := make([]zonestore.Verdict, 0, len(kept))
-	for _, k := range kept {
-		if s.loss.Touched(k.Addr) {
-			continue // simulated failures must not survive a restart
-		}
-		t := &k.Target
-		verdicts = append(verdicts, zonestore.Verdict{
-			Addr: k.Addr, Check: k.Check, State: uint8(t.State),
-			Since: t.Since, Seen: t.Seen, Turned: t.Turned, Damping: uint8(t.Damping),
-			Fails: t.Fails, Successes: t.Successes,
-		})
-	}
+	verdicts := slices.DeleteFunc(s.storable(kept), func(v zonestore.Verdict) bool { return health.State(v.State) == health.Unknown })
 	verdicts, left := zonestore.FitVerdicts(verdicts)
 	s.warnLeftOut(left, kept)
 	if err == nil {
 		err = s.store.SetVerdicts(verdicts, data)
 	}
+	s.current, s.spill = err == nil, len(all.Spill) > 0
 	if err != nil {
 		s.storeErrors.Add(1)
 		s.log.Warn("cannot store node health", "event", "verdicts-store-failed", "error", err)

@@ -97,10 +97,11 @@ func (d *instance) persistHealth(ctx context.Context) {
 	d.goroutines.Go(func() {
 		tick := time.NewTicker(storeInterval)
 		defer tick.Stop()
-		for ended := false; !ended; {
+		for {
 			select {
 			case <-ctx.Done():
-				ended = true
+				d.conditions.SaveAll() // older releases can't read amendments
+				return
 			case <-tick.C:
 				if d.store.ReadOnly() == nil {
 					d.publisher.RetryWrites()

@@ -202,6 +202,7 @@ func (m *Monitor) release(slots []uint32) {
 		m.verdicts.Set(health.Unknown, false, health.AgentRequest{Slot: s, Share: health.WholeShare})
 		m.vicinity.countTarget(t.key, -1)
 		gone = append(gone, t)
+		m.noteUnsaved(t, health.Target{})
 		m.leave(t)
 		m.forget(s, t)
 		if t.task != nil && !t.met {

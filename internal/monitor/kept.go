@@ -94,12 +94,41 @@ func (t *target) catchUp(ok bool) {
 func (m *Monitor) Export() (list []SavedVerdict) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	m.unsaved = map[Key]bool{}
 	for _, t := range m.targets {
 		if t != nil && t.judged.State != health.Unknown {
 			list = append(list, SavedVerdict{Key: t.key, Target: t.judged, Zone: t.zone})
 		}
 	}
 	return list
+}
+
+// ExportChanged returns the verdicts that have changed since the last export. A target that was
+// removed is unknown. Export must be called first.
+func (m *Monitor) ExportChanged() (list []SavedVerdict) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for k := range m.unsaved {
+		before := len(list)
+		for _, k.Near = range []bool{false, true} { // they share a key in the store
+			if slot, ok := m.registry.Slot(k); ok {
+				list = append(list, SavedVerdict{Key: k, Target: m.targets[slot].judged})
+			}
+		}
+		if len(list) == before {
+			list = append(list, SavedVerdict{Key: k})
+		}
+	}
+	m.unsaved = map[Key]bool{}
+	return list
+}
+
+// noteUnsaved queues a target for ExportChanged if its verdict has changed. m.mu must be held.
+func (m *Monitor) noteUnsaved(t *target, now health.Target) {
+	if t.noted != now && m.unsaved != nil {
+		m.unsaved[Key{Addr: t.key.Addr, Check: t.key.Check}] = true
+	}
+	t.noted = now
 }
 
 // nameKey identifies a target by address and check name, so it survives edits to the check.

@@ -90,6 +90,7 @@ type Monitor struct {
 	stats    stats
 	kept     map[Key]health.Target // verdicts restored at startup or cached from removed targets
 	leaving  map[Key]time.Time     // when the verdicts of removed targets expire
+	unsaved  map[Key]bool          // changed since the last export; nil before the first
 	named    map[nameKey]uint32    // slots by check name
 	resumed  time.Time             // when this process last resumed after a pause
 
@@ -115,6 +116,7 @@ type target struct {
 	zone    string // zone that declares that check
 	rule    health.Rule
 	judged  health.Target
+	noted   health.Target // judged, as last seen by noteUnsaved
 	last    probe.Result
 	joining time.Time // a new target is excluded from answers until this deadline or its first verdict
 	refused string    // if set, why the target is not probed
@@ -292,6 +294,7 @@ func (m *Monitor) Verdicts() *health.Verdicts {
 // record copies a target's state to m.verdicts. Call it after every state change, before releasing
 // m.mu.
 func (m *Monitor) record(t *target, now time.Time) {
+	m.noteUnsaved(t, t.judged)
 	state := t.judged.State
 	if t.joining.After(now) {
 		state = health.Joining

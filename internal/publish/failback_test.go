@@ -21,6 +21,8 @@ type stored struct {
 
 func (f *stored) Load() (conditions.SavedState, error) { return f.known, nil }
 
+func (f *stored) Amend(conditions.SavedState) bool { return false }
+
 func (f *stored) Save(known conditions.SavedState) error {
 	if f.full {
 		return errors.New("no space left on device")

@@ -66,6 +66,11 @@ func (s *lastSaved) Save(all conditions.SavedState) error {
 	return nil
 }
 
+func (s *lastSaved) Amend(changed conditions.SavedState) bool {
+	s.Apply(changed)
+	return true
+}
+
 func (x *twins) oneOf(list ...string) string { return list[x.IntN(len(list))] }
 
 func (x *twins) address() string { return fmt.Sprintf("10.%d.0.%d", 1+x.IntN(2), 1+x.IntN(5)) }
@@ -179,7 +184,9 @@ func (x *twins) describe(i int) (lines []string) {
 	}
 	b.Metered(func(u steer.Unit, capacity, _ uint64) { add(u, capacity) })
 	add(b.Charge(), b.Drained == nil, w.Clock == 0, s.Places(), s.Ramping(), s.Dependents(s.served("l.example.").Apex()))
-	s.Save()
+	if s.Save(); i == 1 {
+		s.SaveAll()
+	}
 	text := func(m steer.Memory) string {
 		return fmt.Sprint(m.Rule, m.Side, m.At, m.Removed, m.Held, len(m.Away), m.Back, len(m.Fresh))
 	}

@@ -7,6 +7,7 @@
 //	meta      layout, zones        the layout version; the number of zones
 //	verdicts  all                  every verdict
 //	verdicts  memory               steering memory, such as the active failover targets
+//	amendments snapshot, offset    changes to the two entries above (see AmendVerdicts)
 //	state     all                  every active command
 //	zones     apex                 references to the zone's data (see head)
 //	contents  generation, number   256 KiB of records each (see packer)
@@ -28,7 +29,7 @@
 //
 // # Layouts
 //
-// The version is MAJOR.MINOR, currently 1.2. A release opens any file whose major version it
+// The version is MAJOR.MINOR, currently 1.3. A release opens any file whose major version it
 // knows. These rules make it always possible to downgrade by one release:
 //
 //   - Additions that can be ignored raise the minor version: a new bucket, a new key, or fields at
@@ -38,5 +39,7 @@
 //   - Any other change raises the major version. A release that reads it must ship before one
 //     that writes it. Newer files are refused and left untouched.
 //   - 1.1 added zones. 1.2 added their removal times and the steering memory.
+//   - 1.3 added amendments, and is set by the first one. The server replaces them with a snapshot
+//     at shutdown, so older releases miss them only after a crash.
 //   - The meta bucket, its layout key and that key's checksum format never change.
 package zonestore

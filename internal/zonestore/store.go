@@ -34,7 +34,7 @@ const (
 	keyAll    = "all"
 
 	layoutMajor = 1
-	layoutMinor = 2
+	layoutMinor = 2 // of a file that was just opened; see amendedMinor
 )
 
 // Store is an open store file. It is safe for concurrent use. A method that fails leaves the file
@@ -259,6 +259,9 @@ func check(tx *bolt.Tx, all map[string]serialEntry) error {
 		_, err = readMemory(tx)
 	}
 	if err == nil {
+		_, _, err = readAmendments(tx)
+	}
+	if err == nil {
 		_, err = readStates(tx)
 	}
 	if err != nil {
@@ -354,6 +357,14 @@ func upgrade(tx *bolt.Tx) error {
 		}
 	}
 	return put(tx, bucketMeta, keyLayout, []byte(layout()))
+}
+
+// raiseLayout sets the file's minor version, unless it is already as high.
+func raiseLayout(tx *bolt.Tx, to int) error {
+	if _, minor, err := layoutOf(tx); err != nil || minor >= to {
+		return err
+	}
+	return errors.Join(upgrade(tx), put(tx, bucketMeta, keyLayout, fmt.Appendf(nil, "%d.%d", layoutMajor, to)))
 }
 
 // layoutOf returns the file's layout version.

@@ -123,7 +123,7 @@ func TestRestart(t *testing.T) {
 	mustClose(t, s)
 	for _, want := range []string{"ramps", ""} {
 		s = mustOpen(t, path, &log)
-		if got, err := s.Memory(); string(got) != want || err != nil {
+		if got, err := s.Memory(); string(bytes.Join(got, nil)) != want || err != nil {
 			t.Errorf("the memory is %q, %v, want %q", got, err, want)
 		}
 		payload, err := encodeVerdicts(nil)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	bolt "go.etcd.io/bbolt"
+	bolterrors "go.etcd.io/bbolt/errors"
 )
 
 // Verdict is the stored health state of a probe target (an address and a check).
@@ -45,13 +46,18 @@ const (
 	maxVerdictSize, maxCheckPrefix = 80, 5
 )
 
-// Verdicts returns the verdicts last passed to SetVerdicts, if any, in the same order.
+// Verdicts returns the verdicts last passed to SetVerdicts, as changed by AmendVerdicts.
 func (s *Store) Verdicts() (all []Verdict, err error) {
 	err = s.view(func(tx *bolt.Tx) error {
 		payload, err := get(tx, bucketVerdicts, keyAll)
 		if err == nil {
 			all, err = decodeVerdicts(payload)
 		}
+		if err != nil {
+			return err
+		}
+		later, _, err := readAmendments(tx)
+		all = amended(all, later)
 		return err
 	})
 	return all, err
@@ -86,7 +92,7 @@ func FitVerdicts(all []Verdict) (fit, left []Verdict) {
 }
 
 // SetVerdicts replaces the stored verdicts and the saved steering state (memory), which is opaque
-// to the store.
+// to the store, with a new snapshot.
 func (s *Store) SetVerdicts(all []Verdict, memory []byte) error {
 	payload, err := encodeVerdicts(all)
 	if err != nil {
@@ -94,17 +100,24 @@ func (s *Store) SetVerdicts(all []Verdict, memory []byte) error {
 	}
 	memory = append(sealOf(payload), memory...)
 	return s.update(func(tx *bolt.Tx) error {
+		if err := tx.DeleteBucket([]byte(bucketAmendments)); err != nil && !errors.Is(err, bolterrors.ErrBucketNotFound) {
+			return err
+		}
 		return errors.Join(put(tx, bucketVerdicts, keyAll, payload), put(tx, bucketVerdicts, keyMemory, memory))
 	})
 }
 
-// Memory returns the steering state saved by SetVerdicts, or nil.
-func (s *Store) Memory() (memory []byte, err error) {
+// Memory returns the steering state saved by SetVerdicts, if any, followed by its amendments.
+func (s *Store) Memory() (parts [][]byte, err error) {
 	err = s.view(func(tx *bolt.Tx) error {
-		memory, err = readMemory(tx)
+		snapshot, err := readMemory(tx)
+		if len(snapshot) > 0 {
+			_, parts, err = readAmendments(tx)
+			parts = slices.Insert(parts, 0, snapshot)
+		}
 		return err
 	})
-	return memory, err
+	return parts, err
 }
 
 func readMemory(tx *bolt.Tx) ([]byte, error) {

@@ -1,0 +1,132 @@
+package daemon
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"log/slog"
+	"math/rand/v2"
+	"net/netip"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"geodns/internal/conditions"
+	"geodns/internal/monitor"
+	"geodns/internal/probe"
+	"geodns/internal/publish"
+	"geodns/internal/steer"
+	"geodns/internal/steer/record"
+	"geodns/internal/wire"
+	"geodns/internal/world"
+	"geodns/internal/zone"
+	"geodns/internal/zonefile"
+	"geodns/internal/zonestore"
+)
+
+// restored lists everything that a restart would read from the store.
+func restored(t *testing.T, d *instance) (lines []string) {
+	add := func(values ...any) {
+		text, _ := json.Marshal(values)
+		lines = append(lines, string(text))
+	}
+	all, err := (&stateStore{instance: d}).Load()
+	verdicts, _ := d.store.Verdicts()
+	commands, _ := d.store.States()
+	if err != nil || d.storeErrors.Load() > 0 {
+		t.Fatal("the store failed: ", err)
+	}
+	add(commands)
+	for _, v := range verdicts {
+		add(v)
+	}
+	for name, pasts := range all.Recall() {
+		add(steer.Remember(map[string][]*steer.RuleState{name: pasts}))
+	}
+	slices.Sort(lines)
+	return lines
+}
+
+func serveText(t *testing.T, d *instance, name, text string) {
+	b := zone.NewBuilder()
+	text = "$ORIGIN " + name + "\n$TTL 60\n@ SOA ns h 1 1 1 1 1\n@ NS ns\n" + text + "\n"
+	_, _ = zonefile.Parse(strings.NewReader(text), zonefile.Options{}, func(rr *wire.RR, _ zonefile.Pos) error {
+		b.Add(rr)
+		return nil
+	}, func(f zonefile.Finding) {})
+	z, problems := b.Finish()
+	if z == nil {
+		t.Fatal(problems)
+	}
+	d.publisher.Restore(z, nil)
+}
+
+// changeState changes or removes one of several zones, the zone that they refer to, or a drain.
+func changeState(t *testing.T, d *instance, r *rand.Rand, act int) {
+	name := fmt.Sprintf("z%d.", r.IntN(8))
+	switch apex := []byte(apexOf(name)); act {
+	case 0:
+		serveText(t, d, "sites.", fmt.Sprintf(`c%d._check TXT "v=check1; type=tcp; port=%d; fall=1; rise=1"`, r.IntN(3)/2, 80+r.IntN(3)))
+	case 1:
+		d.publisher.Publish([]publish.Change{{Apex: apex, Vacant: r.IntN(2) == 0}})
+	case 2:
+		d.conditions.ForgetSides(apex)
+	case 3:
+		serveText(t, d, name, "")
+	case 4:
+		_, _ = d.conditions.Drain(conditions.DrainOrder{Name: fmt.Sprint("10.0.0.", r.IntN(16)), For: 20 * time.Second})
+	default:
+		serveText(t, d, name, fmt.Sprintf("db A 10.0.0.%d\ndb A 10.0.0.%d\n"+
+			`db._steer TXT "v=steer1; policy=failover; order=10.0.0.%[1]d,10.0.0.%[2]d; failback=manual; with=sites.; check=c0"`, r.IntN(8), 8+r.IntN(8)))
+	}
+}
+
+// A snapshot and its amendments must restore the same state as a new snapshot.
+func TestAmendmentsMatchSnapshot(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := &instance{log: slog.New(slog.DiscardHandler)}
+		var err error
+		if d.store, err = zonestore.Open(filepath.Join(t.TempDir(), "geodns.db"), d.log); err != nil {
+			t.Fatal(err)
+		}
+		defer d.store.Close()
+		var up atomic.Uint32
+		d.monitor = monitor.New(monitor.Options{
+			Log: d.log, MaxInFlight: 64, Allowed: func(netip.Addr, bool) string { return "" }, Changed: func() { d.conditions.ApplyVerdicts() },
+			Probe: func(_ context.Context, k monitor.Key, _ *record.Check) probe.Result {
+				return probe.Result{OK: up.Load()>>k.Addr.As4()[3]&1 == 1}
+			},
+		})
+		d.conditions = conditions.New(world.NewHolder(), conditions.Options{Verdicts: d.monitor.Verdicts, Store: &stateStore{instance: d}})
+		d.publisher = publish.New(d.conditions, publish.Options{Health: d.monitor})
+		go d.monitor.Run(t.Context())
+		go d.conditions.Run(t.Context())
+		r, amendments := rand.New(rand.NewPCG(1, 1)), 0
+		for round := range 60 {
+			for range 3 {
+				if changeState(t, d, r, r.IntN(9)); r.IntN(5) == 0 {
+					up.Store(r.Uint32() | r.Uint32())
+					time.Sleep(8 * time.Second)
+				}
+				synctest.Wait()
+				d.conditions.Save()
+			}
+			parts, _ := d.store.Memory()
+			amendments += len(parts) - 1
+			got := restored(t, d)
+			d.conditions.SaveAll()
+			if diff := cmp.Diff(restored(t, d), got); diff != "" {
+				t.Fatalf("round %d (-snapshot +amended):\n%s", round, diff)
+			}
+		}
+		if amendments < 40 {
+			t.Errorf("only %d writes were amendments", amendments)
+		}
+	})
+}
