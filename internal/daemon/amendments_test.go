@@ -47,7 +47,11 @@ func restored(t *testing.T, d *instance) (lines []string) {
 		add(v)
 	}
 	for name, pasts := range all.Recall() {
-		add(steer.Remember(map[string][]*steer.RuleState{name: pasts}))
+		one := steer.Remember(map[string][]*steer.RuleState{name: pasts})
+		add(one.Zones)
+		for _, rr := range slices.Concat(one.Lent...) {
+			add(name, rr)
+		}
 	}
 	slices.Sort(lines)
 	return lines

@@ -31,9 +31,7 @@ func TestSidesTakeTurns(t *testing.T) {
 	add("b.example.", 3)
 	add("c.example.", 40)
 	got := map[string]int{}
-	commands := newFailoverCommands()
-	commands.update(zones)
-	for _, st := range commands.trim() {
+	for _, st := range failoverStates(zones, 0) {
 		got[st.Zone]++
 	}
 	if want := map[string]int{"a.example.": maxStoredFailovers - 43, "b.example.": 3, "c.example.": 40}; fmt.Sprint(got) != fmt.Sprint(want) {

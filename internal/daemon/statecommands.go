@@ -2,8 +2,11 @@ package daemon
 
 import (
 	"maps"
+	"reflect"
 	"slices"
 
+	"geodns/internal/conditions"
+	"geodns/internal/health"
 	"geodns/internal/steer"
 	"geodns/internal/wire"
 	"geodns/internal/zonestore"
@@ -16,31 +19,74 @@ const (
 	// maxStoredDefaults is the separate limit for failovers that have never left their first target.
 	// It is low because commands are written as a whole, and that target is the default anyway.
 	maxStoredDefaults = 100
+	// maxAmendedCommands is the number of commands at which the quota is shared out anew.
+	maxAmendedCommands = maxStoredFailovers + 500
 )
 
-// failoverCommands holds the active failover targets that are stored as commands, by zone.
-type failoverCommands struct{ moved, defaults map[string][]zonestore.State }
-
-func newFailoverCommands() failoverCommands {
-	return failoverCommands{map[string][]zonestore.State{}, map[string][]zonestore.State{}}
+// saveCommands replaces the stored drains, and the active failover targets of all zones or of only
+// those in state.
+func (s *stateStore) saveCommands(state *conditions.SavedState, allZones bool) error {
+	if s.commands == nil {
+		all, err := s.store.States()
+		if err != nil {
+			return err
+		}
+		s.commands = slices.DeleteFunc(all, func(st zonestore.State) bool { return !isKnown(&st) })
+	}
+	replaced := func(st zonestore.State) bool {
+		_, listed := state.Zones[st.Zone]
+		return allZones || listed || isDrain(&st)
+	}
+	var old []zonestore.State
+	var forget []zonestore.Key
+	for _, st := range s.commands {
+		if replaced(st) {
+			old, forget = append(old, st), append(forget, st.Key)
+		}
+	}
+	others := len(s.commands) - len(old)
+	list := failoverStates(state.Zones, maxStoredDefaults-others)
+	if others+len(list) > maxAmendedCommands {
+		return zonestore.ErrSnapshotDue
+	}
+	list = append(list, drainStates(state.Drains)...)
+	slices.SortFunc(old, compareStates)
+	slices.SortFunc(list, compareStates)
+	if reflect.DeepEqual(old, list) {
+		return nil
+	}
+	if err := s.store.ReplaceStates(list, forget); err != nil {
+		s.commands = nil
+		return err
+	}
+	s.commands = append(slices.DeleteFunc(s.commands, replaced), list...)
+	return nil
 }
 
-// update replaces the targets of the given zones, and reports whether any of them has or had one.
-func (c failoverCommands) update(zones map[string][]steer.Memory) (touched bool) {
+func drainStates(drains []health.Drain) (list []zonestore.State) {
+	for i, d := range drains {
+		list = append(list, zonestore.State{Key: drainKey(drains, i), From: d.From, Until: d.Until, Reason: d.Reason})
+		if d.Immediate {
+			list[i].Value = valueImmediate
+		}
+	}
+	return list
+}
+
+// failoverStates returns the zones' active failover targets as commands, within the limits.
+func failoverStates(zones map[string][]steer.Memory, maxDefaults int) []zonestore.State {
+	moved, defaults := map[string][]zonestore.State{}, map[string][]zonestore.State{}
 	for zone, memories := range zones {
-		touched = touched || len(c.moved[zone])+len(c.defaults[zone]) > 0
-		delete(c.moved, zone)
-		delete(c.defaults, zone)
 		seen := map[string]bool{}
 		for _, m := range slices.Backward(memories) { // in the order of restoreFailover
-			side, to := &m.Side, c.moved
+			side, to := &m.Side, moved
 			if side.Step == "" || seen[string(m.Rule)] {
 				continue
 			}
-			if side.First && side.By == "" && side.Commands == 0 && side.Turns == 0 {
-				to = c.defaults
+			if side.First && side.By == "" && side.Commands == 0 && side.Turns <= 1 { // the initial choice counts as a turn
+				to = defaults
 			}
-			seen[string(m.Rule)], touched = true, true
+			seen[string(m.Rule)] = true
 			owner := wire.NameString(append(slices.Clone(m.Rule[1:]), apexOf(zone)...))
 			to[zone] = append(to[zone], zonestore.State{
 				Key:   zonestore.Key{Zone: zone, Subject: subjectRule + steer.TypeSet(m.Rule[0]).String(), Name: owner, Kind: kindActive},
@@ -48,29 +94,17 @@ func (c failoverCommands) update(zones map[string][]steer.Memory) (touched bool)
 			})
 		}
 	}
-	return touched
-}
-
-// trim drops the targets that exceed the limits and returns the others.
-func (c *failoverCommands) trim() (list []zonestore.State) {
-	c.moved, c.defaults = fairShare(c.moved, maxStoredFailovers), fairShare(c.defaults, maxStoredDefaults)
-	for _, zones := range []map[string][]zonestore.State{c.moved, c.defaults} {
-		for _, states := range zones {
-			list = append(list, states...)
-		}
-	}
-	return list
+	return append(fairShare(moved, maxStoredFailovers), fairShare(defaults, maxDefaults)...)
 }
 
 // fairShare picks up to limit entries round-robin, so that a large zone can't crowd out the others.
-func fairShare(zones map[string][]zonestore.State, limit int) map[string][]zonestore.State {
-	picked := map[string][]zonestore.State{}
+func fairShare(zones map[string][]zonestore.State, limit int) (picked []zonestore.State) {
 	for round, waiting := 0, slices.Sorted(maps.Keys(zones)); len(waiting) > 0; round++ {
 		for _, zone := range waiting {
-			if limit--; limit < 0 {
+			if len(picked) >= limit {
 				return picked
 			}
-			picked[zone] = append(picked[zone], zones[zone][round])
+			picked = append(picked, zones[zone][round])
 		}
 		waiting = slices.DeleteFunc(waiting, func(zone string) bool { return len(zones[zone]) == round+1 })
 	}

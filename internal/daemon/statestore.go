@@ -3,7 +3,6 @@ package daemon
 import (
 	"bytes"
 	"encoding/json"
-	"reflect"
 	"slices"
 	"strings"
 	"time"
@@ -21,12 +20,10 @@ import (
 // which are recovered from a corrupt store, so that clients are not sent to the wrong database.
 type stateStore struct {
 	*instance
-	commands  []zonestore.State // the entries written by the last save
-	failovers failoverCommands
-	drains    []health.Drain // as last stored
-	spill     bool           // true if the last write included spill
-	current   bool           // true if the last write succeeded, so that it can be amended
-	leftOut   bool           // true if the last save omitted the health of some nodes
+	commands []zonestore.State // the stored drains and targets, or nil if they must be read
+	spill    bool              // true if the last write included spill
+	current  bool              // true if the last write succeeded, so that it can be amended
+	leftOut  bool              // true if the last save omitted the health of some nodes
 }
 
 const (
@@ -129,9 +126,8 @@ func withCounters(side, memory steer.Side) steer.Side {
 
 // Save stores drains, failover decisions, steering state and node health.
 func (s *stateStore) Save(all conditions.SavedState) error {
-	s.current, s.failovers = false, newFailoverCommands()
-	s.failovers.update(all.Zones)
-	if err := s.saveCommands(&all); err != nil {
+	s.current = false
+	if err := s.saveCommands(&all, true); err != nil {
 		s.storeErrors.Add(1)
 		return err // stop here: stored rule state must never be newer than the commands
 	}
@@ -144,10 +140,7 @@ func (s *stateStore) Save(all conditions.SavedState) error {
 // Amend is like Save, but writes only the zones and probe targets that have changed. It leaves
 // errors for Save to report.
 func (s *stateStore) Amend(changed conditions.SavedState) bool {
-	if !s.current {
-		return false
-	}
-	if (s.failovers.update(changed.Zones) || !slices.Equal(s.drains, changed.Drains)) && s.saveCommands(&changed) != nil {
+	if !s.current || s.saveCommands(&changed, false) != nil {
 		return false
 	}
 	verdicts := s.storable(s.monitor.ExportChanged())
@@ -157,40 +150,6 @@ func (s *stateStore) Amend(changed conditions.SavedState) bool {
 	s.spill = len(changed.Spill) > 0
 	data, err := json.Marshal(changed)
 	return err == nil && s.store.AmendVerdicts(verdicts, data) == nil
-}
-
-// saveCommands replaces the stored drains and active failover targets.
-func (s *stateStore) saveCommands(all *conditions.SavedState) error {
-	list := s.failovers.trim()
-	s.drains = all.Drains
-	for i, d := range all.Drains {
-		list = append(list, zonestore.State{Key: drainKey(all.Drains, i), From: d.From, Until: d.Until, Reason: d.Reason})
-		if d.Immediate {
-			list[len(list)-1].Value = valueImmediate
-		}
-	}
-	slices.SortFunc(list, compareStates)
-	if s.commands != nil && reflect.DeepEqual(s.commands, list) {
-		return nil
-	}
-	s.commands = nil
-	old, err := s.store.States()
-	if err != nil {
-		return err
-	}
-	var forget []zonestore.Key
-	for i := range old {
-		if isKnown(&old[i]) {
-			forget = append(forget, old[i].Key)
-		}
-	}
-	if len(list)+len(forget) > 0 {
-		if err := s.store.ReplaceStates(list, forget); err != nil {
-			return err
-		}
-	}
-	s.commands = list
-	return nil
 }
 
 // drainKey returns the store key of list[i]. The key includes the start time, except for a name's
