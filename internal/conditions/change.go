@@ -113,6 +113,8 @@ type change struct {
 	waits map[ruleRef]bool
 	// ramps is the change in each zone's number of ramping rules.
 	ramps map[*steered]int
+	// publishes is true for new zone versions. Rules that wait for probes are then left to ApplyVerdicts.
+	publishes bool
 }
 
 // begin starts a change. k.mu is held.
@@ -273,8 +275,12 @@ func (n *change) applyVerdicts(zones ...*steered) {
 	for _, z := range zones {
 		n.refreshLink(z)
 	}
-	maps.DeleteFunc(k.waiting, func(u ruleRef, _ bool) bool { return u.zone.ended })
-	changed := maps.Clone(k.waiting) // a set, so that each rule is updated only once
+	changed := map[ruleRef]bool{} // a set, so that each rule is updated only once
+	if !n.publishes {
+		maps.DeleteFunc(k.waiting, func(u ruleRef, _ bool) bool { return u.zone.ended })
+		maps.Copy(changed, k.waiting)
+		k.waiting = maps.Clone(changed) // maps never shrink, and at startup every rule may be waiting
+	}
 	n.w.Verdicts.EachChanged(was, func(slot uint32) {
 		if int(slot) < len(k.users) {
 			for _, u := range k.users[slot] {

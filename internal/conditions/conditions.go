@@ -143,7 +143,7 @@ func (k *Keeper) World() *world.World { return k.served.Load() }
 // Serve applies zone changes and carries each zone's state over to its new version.
 func (k *Keeper) Serve(c world.Change) {
 	k.replace(func(n *change) bool {
-		n.plain.Remove = c.Remove
+		n.publishes, n.plain.Remove = true, c.Remove
 		for _, apex := range c.Remove {
 			x := n.unfollow(apex)
 			n.noteEnded(apex, x.pasts, nil)
