@@ -33,21 +33,21 @@ func (n *Notifier) message(t *target) ([]byte, *tsig.Exchange, error) {
 func (n *Notifier) signed(t *target, hint bool) ([]byte, *tsig.Exchange, error) {
 	z := t.zone
 	msg := make([]byte, 0, maxDatagram)
-	msg = binary.BigEndian.AppendUint16(msg, t.id)
+	msg = binary.BigEndian.AppendUint16(msg, t.flight.id)
 	msg = binary.BigEndian.AppendUint16(msg, notifyFlags)
 	msg = append(msg, 0, 1, 0, 0, 0, 0, 0, 0)
 	msg = append(append(msg, z.apex...), 0, byte(wire.TypeSOA), 0, byte(wire.ClassIN))
 	if hint {
 		msg[7] = 1
 		msg = append(msg, 0xc0, wire.HeaderLen, 0, byte(wire.TypeSOA), 0, byte(wire.ClassIN))
-		msg = binary.BigEndian.AppendUint32(msg, z.soa.TTL)
-		msg = binary.BigEndian.AppendUint16(msg, uint16(len(z.soa.Data)))
-		msg = append(msg, z.soa.Data...)
+		msg = binary.BigEndian.AppendUint32(msg, z.ttl)
+		msg = binary.BigEndian.AppendUint16(msg, uint16(len(z.soa)))
+		msg = append(msg, z.soa...)
 	}
-	if t.peer.Key == "" {
+	if t.peer.Value().Key == "" {
 		return msg, nil, nil
 	}
-	return n.o.Keys().SignRequest(msg, t.peer.Key, t.signed)
+	return n.o.Keys().SignRequest(msg, t.peer.Value().Key, t.flight.signed)
 }
 
 // receive handles a datagram from an untrusted source.
@@ -61,16 +61,16 @@ func (n *Notifier) receive(msg []byte, from netip.AddrPort, now time.Time) {
 	if t == nil || !t.matches(msg) {
 		return
 	}
-	if t.exchange != nil {
-		plain, _, err := t.exchange.Verify(msg, now)
+	if t.flight.exchange != nil {
+		plain, _, err := t.flight.exchange.Verify(msg, now)
 		if err != nil {
 			// The response may be forged, so keep waiting for a valid one.
-			t.state.Error = err.Error()
+			t.err = err.Error()
 			return
 		}
 		msg = plain
 	}
-	t.state.Error = ""
+	t.err = ""
 	if w := n.windows[from]; w != nil {
 		w.timeouts = 0
 	}
@@ -79,7 +79,7 @@ func (n *Notifier) receive(msg []byte, from netip.AddrPort, now time.Time) {
 		n.fail(t, now, "the peer returned "+rcode(code), "")
 		return
 	}
-	t.state.Known, t.state.Acked, t.state.AckedAt = true, t.zone.serial, now
+	t.acked, t.ackedAt = t.zone.serial, stamp(now.UnixNano())
 	n.drop(t)
 }
 
@@ -90,7 +90,7 @@ func (t *target) matches(msg []byte) bool {
 	}
 	name := len(t.zone.apex)
 	body := msg[wire.HeaderLen:]
-	return len(body) >= name+4 && wire.EqualFold(body[:name], t.zone.apex) && binary.BigEndian.Uint32(body[name:]) == uint32(wire.TypeSOA)<<16|uint32(wire.ClassIN)
+	return len(body) >= name+4 && wire.EqualFold(body[:name], []byte(t.zone.apex)) && binary.BigEndian.Uint32(body[name:]) == uint32(wire.TypeSOA)<<16|uint32(wire.ClassIN)
 }
 
 // rcode returns an RCODE's name, with a remedy for common ones.

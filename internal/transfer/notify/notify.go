@@ -7,9 +7,9 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"net/netip"
-	"slices"
 	"sync"
 	"time"
+	"unique"
 
 	"geodns/internal/due"
 	"geodns/internal/tsig"
@@ -95,27 +95,54 @@ type Notifier struct {
 	socks sockets
 }
 
-// zoneState is a zone whose peers are notified. apex and soa are immutable.
+// zoneState is a version of a zone whose peers are notified.
 type zoneState struct {
-	apex    []byte
-	soa     wire.RR
-	serial  uint32
-	targets []*target
+	apex, soa   string // soa is the RDATA
+	ttl, serial uint32
+	targets     []*target
 }
 
-// target is the NOTIFY state of one zone on one peer.
+// target is the NOTIFY state of one zone on one peer. It is compact, since there may be millions.
 type target struct {
 	due.Item // timer for the next attempt
 	zone     *zoneState
-	peer     Peer
+	peer     unique.Handle[Peer]
+	waiting  *list.Element // element in window.waiting, or nil if not queued
+	flight   *flight       // nil unless a response is awaited
 
+	// See Status.
+	since, sent, ackedAt stamp
+	err                  string
+	acked                uint32
+	attempts             uint8
+
+	hasSlot bool
+}
+
+func (t *target) addr() netip.AddrPort { return t.peer.Value().Addr }
+
+// flight is a NOTIFY that has been sent.
+type flight struct {
 	id       uint16
-	hasID    bool
-	hasSlot  bool
-	waiting  *list.Element  // element in window.waiting, or nil if not queued
 	exchange *tsig.Exchange // nil if unsigned
 	signed   time.Time
-	state    Status // Notifier.Status fills in Peer and Pending
+}
+
+// stamp is a time in Unix nanoseconds, or 0 for never.
+type stamp int64
+
+func (s stamp) time() time.Time {
+	if s == 0 {
+		return time.Time{}
+	}
+	return time.Unix(0, int64(s))
+}
+
+// restart schedules a first attempt, at least minInterval after the previous NOTIFY.
+func (n *Notifier) restart(t *target, now time.Time) {
+	t.since, t.attempts, t.err = stamp(now.UnixNano()), 0, ""
+	elapsed := max(0, time.Duration(t.since-t.sent)) // the clock may have been set back
+	n.queue.Set(&t.Item, now.Add(max(0, minInterval-elapsed)))
 }
 
 // question is the key that matches a response to its NOTIFY: the peer's address and the message ID
@@ -152,14 +179,14 @@ func New(o Options) *Notifier {
 // and forgets peers that are no longer listed. It does not block.
 func (n *Notifier) Notify(apex []byte, soa wire.RR, peers []Peer) {
 	now := time.Now()
-	z := &zoneState{apex: slices.Clone(apex), soa: wire.RR{Type: wire.TypeSOA, TTL: soa.TTL, Data: slices.Clone(soa.Data)}}
+	z := &zoneState{apex: string(apex), soa: string(soa.Data), ttl: soa.TTL}
 	z.serial, _ = wire.SOASerial(soa.Data)
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	old := map[Peer]*target{}
 	if was := n.zones[string(apex)]; was != nil {
 		for _, t := range was.targets {
-			old[t.peer] = t
+			old[t.peer.Value()] = t
 		}
 	}
 	for _, p := range peers {
@@ -167,7 +194,7 @@ func (n *Notifier) Notify(apex []byte, soa wire.RR, peers []Peer) {
 		t := old[p]
 		switch {
 		case t == nil:
-			t = &target{peer: p}
+			t = &target{peer: unique.Make(p)}
 			t.Value = t
 		case t.zone == z:
 			continue // duplicate peer
@@ -176,16 +203,15 @@ func (n *Notifier) Notify(apex []byte, soa wire.RR, peers []Peer) {
 		}
 		t.zone = z
 		old[p] = t
-		t.state.Serial, t.state.Since, t.state.Attempts, t.state.Error = z.serial, now, 0, ""
 		z.targets = append(z.targets, t)
-		n.queue.Set(&t.Item, latest(now, t.state.Sent.Add(minInterval)))
+		n.restart(t, now)
 	}
 	for _, t := range old {
 		if t.zone != z {
 			n.drop(t)
 		}
 	}
-	n.zones[string(apex)] = z
+	n.zones[z.apex] = z
 	n.loop.Wake()
 }
 
@@ -200,13 +226,12 @@ func (n *Notifier) Resend(apex []byte, peer netip.AddrPort) {
 	}
 	now := time.Now()
 	for _, t := range z.targets {
-		if t.peer.Addr != peer {
+		if t.addr() != peer {
 			continue
 		}
 		if !t.Scheduled() || t.At.After(now.Add(minInterval)) {
 			n.release(t)
-			t.state.Since, t.state.Attempts, t.state.Error = now, 0, ""
-			n.queue.Set(&t.Item, latest(now, t.state.Sent.Add(minInterval)))
+			n.restart(t, now)
 			n.loop.Wake()
 		}
 	}
@@ -235,9 +260,10 @@ func (n *Notifier) Status(apex []byte) []Status {
 	}
 	list := make([]Status, 0, len(z.targets))
 	for _, t := range z.targets {
-		s := t.state
-		s.Peer, s.Pending = t.peer, t.Scheduled() || t.waiting != nil
-		list = append(list, s)
+		list = append(list, Status{
+			Peer: t.peer.Value(), Serial: z.serial, Since: t.since.time(), Attempts: int(t.attempts), Sent: t.sent.time(),
+			Pending: t.Scheduled() || t.waiting != nil, Known: t.ackedAt != 0, Acked: t.acked, AckedAt: t.ackedAt.time(), Error: t.err,
+		})
 	}
 	return list
 }
@@ -294,12 +320,11 @@ func (n *Notifier) compose(now time.Time) (batch []outgoing, wait time.Duration)
 
 // step builds the next NOTIFY for a target, or gives up after the last attempt.
 func (n *Notifier) step(t *target, now time.Time) (outgoing, bool) {
-	s := &t.state
-	if s.Attempts == attempts {
-		n.fail(t, now, "no answer after "+fmt.Sprint(attempts)+" attempts", s.Error)
+	if t.attempts == attempts {
+		n.fail(t, now, "no answer after "+fmt.Sprint(attempts)+" attempts", t.err)
 		return outgoing{}, false
 	}
-	switch s.Attempts {
+	switch t.attempts {
 	case 0:
 		if !n.takeSlot(t) {
 			return outgoing{}, false
@@ -308,34 +333,34 @@ func (n *Notifier) step(t *target, now time.Time) (outgoing, bool) {
 			n.queue.Set(&t.Item, now.Add(time.Second))
 			return outgoing{}, false
 		}
-		t.signed = now
+		t.flight.signed = now
 	case 1:
-		n.windows[t.peer.Addr].timeouts++
+		n.windows[t.addr()].timeouts++
 		n.leaveWindow(t)
 	}
 	// If the clock was stepped, the peer would refuse the old time. Round drops the monotonic reading.
-	if now.Round(0).Sub(t.signed).Abs() > time.Minute {
-		t.signed = now
+	if now.Round(0).Sub(t.flight.signed).Abs() > time.Minute {
+		t.flight.signed = now
 	}
 	msg, exchange, err := n.message(t)
 	if err != nil {
 		n.fail(t, now, err.Error(), "")
 		return outgoing{}, false
 	}
-	t.exchange = exchange
-	s.Attempts++
-	s.Sent = now
-	n.queue.Set(&t.Item, now.Add(backoff(s.Attempts)))
-	return outgoing{to: question{t.peer.Addr, t.id}, msg: msg}, true
+	t.flight.exchange = exchange
+	t.attempts++
+	t.sent = stamp(now.UnixNano())
+	n.queue.Set(&t.Item, now.Add(backoff(int(t.attempts))))
+	return outgoing{to: question{t.addr(), t.flight.id}, msg: msg}, true
 }
 
 // assignID picks a random message ID that is not in use for the target's peer. It returns false if
 // it cannot find one.
 func (n *Notifier) assignID(t *target) bool {
 	for range 64 {
-		q := question{t.peer.Addr, uint16(rand.Uint32())}
+		q := question{t.addr(), uint16(rand.Uint32())}
 		if n.asked[q] == nil {
-			t.id, t.hasID = q.id, true
+			t.flight = &flight{id: q.id}
 			n.asked[q] = t
 			return true
 		}
@@ -346,10 +371,10 @@ func (n *Notifier) assignID(t *target) bool {
 // release frees a target's slot and ID, so that late responses are ignored.
 func (n *Notifier) release(t *target) {
 	n.leaveWindow(t)
-	if t.hasID {
-		delete(n.asked, question{t.peer.Addr, t.id})
+	if t.flight != nil {
+		delete(n.asked, question{t.addr(), t.flight.id})
 	}
-	t.id, t.hasID, t.exchange = 0, false, nil
+	t.flight = nil
 }
 
 // drop cancels a target's pending NOTIFY.
@@ -363,16 +388,16 @@ func (n *Notifier) fail(t *target, now time.Time, what, last string) {
 	if last != "" {
 		what += "; last error: " + last
 	}
-	t.state.Error = what
+	t.err = what
 	n.drop(t)
-	if last, ok := n.warned[t.peer.Addr]; ok && now.Sub(last) < warnInterval {
+	if last, ok := n.warned[t.addr()]; ok && now.Sub(last) < warnInterval {
 		return
 	}
 	if len(n.warned) > 4096 {
 		clear(n.warned) // bound memory under peer churn
 	}
-	n.warned[t.peer.Addr] = now
-	n.failures = append(n.failures, failure{t.peer.Addr, t.zone.apex, t.zone.serial, what})
+	n.warned[t.addr()] = now
+	n.failures = append(n.failures, failure{t.addr(), []byte(t.zone.apex), t.zone.serial, what})
 }
 
 // failure is a failed NOTIFY that has not been logged yet.
@@ -394,11 +419,4 @@ func (n *Notifier) logFailures() {
 		n.o.Log.Warn("cannot notify secondary; it will catch up at its next refresh (logged at most once a minute per peer)", "event", "notify-failed",
 			"peer", f.peer, "zone", wire.NameString(f.apex), "serial", f.serial, "cause", f.cause)
 	}
-}
-
-func latest(a, b time.Time) time.Time {
-	if a.After(b) {
-		return a
-	}
-	return b
 }

@@ -42,7 +42,7 @@ func (n *Notifier) post(l *outgoing) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if t := n.asked[l.to]; t != nil {
-		t.state.Error = "cannot send NOTIFY: " + err.Error()
+		t.err = "cannot send NOTIFY: " + err.Error()
 	}
 }
 

@@ -30,10 +30,10 @@ func (w *window) full() bool {
 // takeSlot tries to reserve a slot in the peer's window and reports whether it succeeded. If the
 // window is full, the target is queued until a slot is free.
 func (n *Notifier) takeSlot(t *target) bool {
-	w := n.windows[t.peer.Addr]
+	w := n.windows[t.addr()]
 	if w == nil {
 		w = &window{}
-		n.windows[t.peer.Addr] = w
+		n.windows[t.addr()] = w
 	}
 	switch {
 	case t.hasSlot:
@@ -49,7 +49,7 @@ func (n *Notifier) takeSlot(t *target) bool {
 // leaveWindow releases a target's slot or removes it from the queue, then hands any free slots to
 // waiting targets.
 func (n *Notifier) leaveWindow(t *target) {
-	w := n.windows[t.peer.Addr]
+	w := n.windows[t.addr()]
 	switch {
 	case w == nil:
 		return
@@ -67,6 +67,6 @@ func (n *Notifier) leaveWindow(t *target) {
 		n.loop.Wake()
 	}
 	if w.used == 0 {
-		delete(n.windows, t.peer.Addr)
+		delete(n.windows, t.addr())
 	}
 }

@@ -81,7 +81,7 @@ func TestRetryAfterClockStep(t *testing.T) {
 		synctest.Wait()
 		n.mu.Lock()
 		for _, target := range n.asked {
-			target.signed = target.signed.Add(-48 * time.Hour)
+			target.flight.signed = target.flight.signed.Add(-48 * time.Hour)
 		}
 		n.mu.Unlock()
 		time.Sleep(time.Minute)
