@@ -106,6 +106,7 @@ func (s *Store) run(list []*request) []uint64 {
 // transact executes requests in one transaction.
 func (s *Store) transact(list []*request) (dead []uint64, err error) {
 	var notes []byte
+	var zoneDelta int
 	err = s.write(func(tx *bolt.Tx) error {
 		b := &batch{s: s, tx: tx, heads: map[string]*head{}}
 		for _, r := range list {
@@ -115,10 +116,11 @@ func (s *Store) transact(list []*request) (dead []uint64, err error) {
 		}
 		dead = b.dead
 		err := b.finish()
-		notes = b.notes
+		notes, zoneDelta = b.notes, b.zoneDelta
 		return err
 	})
 	if err == nil {
+		s.serials.makeRoom(zoneDelta)
 		s.appendSerials(notes)
 	}
 	return dead, err

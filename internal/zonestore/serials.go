@@ -84,6 +84,15 @@ func Serials(path string) (map[string]uint32, error) {
 	return newest, err
 }
 
+// makeRoom adjusts the size limit to a change in the number of zones. A rewrite delays all writes,
+// and gains nothing if the file has only grown by new zones.
+func (f *serialFile) makeRoom(zones int) {
+	const twoLines = 128 // octets, for a typical name
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.limit += int64(zones) * twoLines
+}
+
 // appendSerials appends lines to the serials file, rebuilding it from the store if necessary.
 func (s *Store) appendSerials(lines []byte) {
 	if !s.inUse || s.memory.Load() != nil {
