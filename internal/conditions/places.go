@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"geodns/internal/health"
 	"geodns/internal/steer"
 	"geodns/internal/wire"
 	"geodns/internal/world"
@@ -52,7 +51,7 @@ func effects(before, after *world.World) (list []Effect) {
 			return true
 		}
 		for _, r := range is.Steering.Rules() {
-			old, fresh := census(was, r, before.Verdicts, c), census(is, r, after.Verdicts, c)
+			old, fresh := NamedOf(was, r, was.Steering.Census(r, before.Verdicts, c)), NamedOf(is, r, is.Steering.Census(r, after.Verdicts, c))
 			for t := range old.Types {
 				b, a := old.Types[t], fresh.Types[t]
 				if b.Count == a.Count && b.Stage == a.Stage {
@@ -82,30 +81,13 @@ func comparePairs(zone, name, otherZone, otherName string) int {
 	return cmp.Or(strings.Compare(zone, otherZone), strings.Compare(name, otherName))
 }
 
-// EachNamed calls f with the current state of each steered name, in no particular order, until f
-// returns false.
-func (k *Keeper) EachNamed(f func(Named) bool) {
-	w := k.served.Load()
-	c := steer.NewChooser()
-	w.Zones.Each(func(s *world.Served) bool {
-		if s.Steering == nil {
-			return true
-		}
-		for _, r := range s.Steering.Rules() {
-			if !f(census(s, r, w.Verdicts, c)) {
-				return false
-			}
-		}
-		return true
-	})
-}
-
-func census(s *world.Served, r *steer.Rule, v *health.Verdicts, c *steer.Chooser) Named {
+// NamedOf describes a steered name, given its census.
+func NamedOf(s *world.Served, r *steer.Rule, census []steer.Census) Named {
 	n := Named{
 		Zone: wire.NameString(s.Apex()), Name: ownerOf(s.Apex(), r),
 		Policy: r.PolicyName(),
 	}
-	for _, one := range s.Steering.Census(r, v, c) {
+	for _, one := range census {
 		chosen := Chosen{Census: one}
 		for _, at := range one.Sites {
 			chosen.Sites = append(chosen.Sites, Site{s.Steering.SiteName(r, at.Site), at.Count})

@@ -14,14 +14,20 @@ import (
 	"geodns/internal/monitor"
 	"geodns/internal/steer"
 	"geodns/internal/wire"
+	"geodns/internal/world"
 )
 
-// nodes returns the node status. Lists are truncated unless all is set.
-func (d *instance) nodes(all bool) control.Nodes {
-	limit := control.MaxListed
+// listLimit returns the maximum length of the lists in the status.
+func listLimit(all bool) int {
 	if all {
-		limit = math.MaxInt
+		return math.MaxInt
 	}
+	return control.MaxListed
+}
+
+// nodes returns the node status, without the names. Lists are truncated unless all is set.
+func (d *instance) nodes(all bool) control.Nodes {
+	limit := listLimit(all)
 	now := time.Now()
 	list, foreign := d.conditions.Drains()
 	places := d.conditions.Places()
@@ -54,7 +60,6 @@ func (d *instance) nodes(all bool) control.Nodes {
 	n.Isolation = d.isolation()
 	d.addFailovers(&n, limit)
 	addPlaces(&n, places, list, now, limit)
-	d.addNames(&n, limit)
 	d.addLoads(&n, limit)
 	return n
 }
@@ -119,24 +124,28 @@ func addPlaces(n *control.Nodes, places []conditions.Place, list health.Drains, 
 	}
 }
 
-// addNames adds the steered names, degraded ones first. To bound memory, it keeps only those that
-// will be listed.
-func (d *instance) addNames(n *control.Nodes, limit int) {
-	well, ill := names{limit: limit}, names{limit: limit}
-	for p := range d.conditions.EachNamed {
-		for i := range p.Types {
-			one := nameOf(&p, &p.Types[i])
-			n.NamesAll++
-			if one.Healthy() {
-				well.add(one)
-			} else {
-				n.NamesDegraded++
-				ill.add(one)
-			}
+// nameList collects the steered names for the status. It formats only those that may be listed.
+type nameList struct{ well, ill names }
+
+// visit implements overview.Input.Visit.
+func (l *nameList) visit(zone string, z *world.Served, r *steer.Rule, census []steer.Census) {
+	for i, c := range census {
+		to := &l.ill
+		if (&control.Name{Stage: c.Stage.String(), Writer: c.Writer, Records: recordsOf(c.Count)}).Healthy() {
+			to = &l.well
+		}
+		if to.count++; to.lastZone == "" || zone <= to.lastZone {
+			p := conditions.NamedOf(z, r, census[i:i+1])
+			to.add(nameOf(&p, &p.Types[0]))
 		}
 	}
-	n.Names = append(ill.first(), well.first()...)
-	n.Names = n.Names[:min(len(n.Names), limit)]
+}
+
+// addTo adds the names to n, degraded ones first.
+func (l *nameList) addTo(n *control.Nodes) {
+	n.NamesAll, n.NamesDegraded = l.well.count+l.ill.count, l.ill.count
+	n.Names = append(l.ill.first(), l.well.first()...)
+	n.Names = n.Names[:min(len(n.Names), l.ill.limit)]
 }
 
 func nameOf(p *conditions.Named, c *conditions.Chosen) control.Name {
@@ -152,14 +161,15 @@ func nameOf(p *conditions.Named, c *conditions.Chosen) control.Name {
 
 // names collects steered names sorted by zone, name and type, and discards those beyond limit.
 type names struct {
-	limit int
-	list  []control.Name
+	limit, count int
+	lastZone     string // once the list is full, names in later zones are not wanted
+	list         []control.Name
 }
 
 func (n *names) add(one control.Name) {
 	n.list = append(n.list, one)
 	if len(n.list)/2 >= n.limit {
-		n.first()
+		n.lastZone = n.first()[n.limit-1].Zone
 	}
 }
 

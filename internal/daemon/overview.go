@@ -24,7 +24,10 @@ const versionsShown = 3
 // Status returns the server status.
 func (d *instance) Status(all bool) control.Status {
 	s := d.status(all)
-	s.Incidents = overview.Incidents(d.overviewInput(&s))
+	in, list := d.overviewInput(&s), nameList{names{limit: listLimit(all)}, names{limit: listLimit(all)}}
+	in.Visit = list.visit
+	s.Incidents = overview.Incidents(in)
+	list.addTo(&s.Nodes)
 	return s
 }
 

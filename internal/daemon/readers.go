@@ -121,7 +121,7 @@ func brokenReason(z *control.Zone) string {
 	return text
 }
 
-// status returns the server status without its incidents.
+// status returns the server status without its incidents and steered names.
 func (d *instance) status(all bool) control.Status {
 	zones, broken := d.fileCounts(), d.allBroken()
 	c := d.server.Counters()

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"geodns/internal/control"
+	"geodns/internal/steer"
 	"geodns/internal/world"
 )
 
@@ -41,6 +42,8 @@ type Input struct {
 	Versions func(zone string) []control.Version
 	Journal  *Journal
 	Meter    *Meter
+	// Visit, if not nil, receives the census of each rule, so that the caller need not repeat it.
+	Visit func(zone string, z *world.Served, r *steer.Rule, census []steer.Census)
 }
 
 // Incidents returns only Overview.Incidents.

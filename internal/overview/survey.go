@@ -165,12 +165,16 @@ func (s *survey) addNames(z *world.Served) {
 	}
 	zone := wire.NameString(z.Apex())
 	for _, r := range m.Rules() {
+		census := m.Census(r, m.Verdicts, s.chooser)
+		if s.Visit != nil {
+			s.Visit(zone, z, r, census)
+		}
 		owner := slices.Concat(r.Owner, z.Apex())
 		records, found := z.Zone.Find(owner)
 		if !found {
 			continue
 		}
-		for _, c := range m.Census(r, m.Verdicts, s.chooser) {
+		for _, c := range census {
 			set, _ := records.Set(c.Type)
 			n := &name{census: c, moment: m, rule: r, maxTTL: time.Duration(r.TTL(set.TTL, false)) * time.Second}
 			n.NameView = control.NameView{

@@ -232,3 +232,11 @@ func TestManyActiveSides(t *testing.T) {
 		s.want("a.example.", fmt.Sprintf("n%d", i), "192.0.2.2")
 	}
 }
+
+func (s *server) eachNamed(f func(conditions.Named) bool) {
+	for z := range s.World().Zones.Each {
+		for _, r := range z.Steering.Rules() {
+			f(conditions.NamedOf(z, r, z.Steering.Census(r, s.World().Verdicts, steer.NewChooser())))
+		}
+	}
+}

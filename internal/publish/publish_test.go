@@ -488,7 +488,7 @@ func TestPlaces(t *testing.T) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 	n := 0
-	s.EachNamed(func(p conditions.Named) bool {
+	s.eachNamed(func(p conditions.Named) bool {
 		n++
 		if p.Name != "www.example." || p.Policy != "failover" || len(p.Types) != 1 || p.Types[0].Live != 1 || len(p.Types[0].Sites) != 2 || p.Types[0].Sites[0].Name != "lon" {
 			t.Errorf("%+v", p)
