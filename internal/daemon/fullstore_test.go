@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"geodns/internal/health"
 	"geodns/internal/publish"
 	"geodns/internal/wire"
 	"geodns/internal/zone"
@@ -140,5 +141,23 @@ func TestSerialAfterRestartOnFullDisk(t *testing.T) {
 		if err := l.chain(first); err != nil {
 			t.Error(err)
 		}
+	}
+}
+
+// A drain is published even if the store is full, and stored once there is room.
+func TestDrainOnFullDisk(t *testing.T) {
+	l := openLibrary(t)
+	l.fill()
+	l.file(manyNames(60, 5000) + "lon._site TXT \"v=site1; net=192.0.2.0/24\"\n")
+	l.drains = health.Drains{{Name: "lon"}}
+	l.SyncState()
+	l.Flush()
+	if _, ok := l.served().Find([]byte("\x03lon\x06_state" + libraryApex)); !ok || l.UnstoredCount() != 1 {
+		t.Fatalf("drain published: %t; unstored zones: %d", ok, l.UnstoredCount())
+	}
+	l.free()
+	l.Flush()
+	if kept, err := l.store.LoadZone([]byte(libraryApex)); err != nil || !zone.Diff(kept, l.served()).Empty() {
+		t.Errorf("the drain was not stored: %v", err)
 	}
 }

@@ -26,6 +26,7 @@ func IsStateName(z *zone.Zone, name []byte) bool { return wire.HasSuffix(name, s
 func (p *Publisher) SyncState() {
 	p.syncing.Lock()
 	defer p.syncing.Unlock()
+	p.syncs.Add(1)
 	p.syncState(p.conditions.World().Zones.Each)
 }
 
@@ -34,6 +35,7 @@ func (p *Publisher) SyncState() {
 func (p *Publisher) SyncChangedState() {
 	p.syncing.Lock()
 	defer p.syncing.Unlock()
+	p.syncs.Add(1)
 	apexes, all := p.conditions.TakeUnpublished()
 	if all {
 		p.syncState(p.conditions.World().Zones.Each)
@@ -42,6 +44,19 @@ func (p *Publisher) SyncChangedState() {
 	var list []*world.Served
 	for apex := range apexes {
 		list = append(list, p.conditions.World().Zones.Get([]byte(apex)))
+	}
+	p.syncState(slices.Values(list))
+}
+
+// syncMissed updates the _state records of newly published zones if p.syncs has changed meanwhile,
+// because that pass could not see them yet.
+func (p *Publisher) syncMissed(changes []Change, syncs uint64) {
+	if p.syncs.Load() == syncs {
+		return
+	}
+	list := make([]*world.Served, len(changes))
+	for i := range changes {
+		list[i] = p.conditions.World().Zones.Get(changes[i].Apex)
 	}
 	p.syncState(slices.Values(list))
 }

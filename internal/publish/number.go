@@ -126,6 +126,9 @@ func (p *Publisher) numberNext(d *draft, back bool) (err error) {
 	if signed || p.o.Treatment(d.Apex).Strict && !onlyGenerated(cur, changes, d.kept.source.Sealed) {
 		return &SerialError{Apex: d.Apex, File: d.zone.Serial(), Served: cur.Serial(), Signed: signed}
 	}
+	if len(digests(cur))+len(digests(d.zone)) == 0 {
+		d.diff = changes
+	}
 	d.zone, _, err = WithSerial(d.zone, next)
 	return err
 }

@@ -20,6 +20,7 @@ import (
 	"cmp"
 	"net/netip"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"geodns/internal/conditions"
@@ -116,12 +117,14 @@ type Publisher struct {
 	o          Options
 	behind     *writeQueue
 	locks      *locks
-	syncing    sync.Mutex // held while _state records are compared and updated
+	syncing    sync.Mutex    // held while _state records are compared and updated
+	syncs      atomic.Uint64 // counts the calls of SyncState and SyncChangedState
 	compacting sync.WaitGroup
 	compacted  sync.Map // the zones that are being compacted, by apex
 
 	mu       sync.Mutex // held while compiling and publishing steering policies
 	rankings *steer.Rankings
+	lenders  steer.Lenders
 	// dependents maps a zone's apex to the apexes of the served zones that reference it in with=.
 	dependents map[string]map[string]bool
 	// lent holds older zone versions that with= still resolves to, because their sites, nodes and
@@ -177,6 +180,8 @@ type draft struct {
 	fresh   bool
 	version zonestore.Version
 	steps   []*zonestore.Change
+	// diff holds the changes from cur apart from the serial, if numbering has computed them.
+	diff *zone.Changeset
 	// changed lists the records that were removed from or added to cur, or is nil if they are unknown.
 	changed []wire.RR
 	// edited is true if the version comes from a file, update or rollback.
@@ -204,6 +209,7 @@ func (p *Publisher) Publish(changes []Change) {
 	if len(changes) == 0 {
 		return
 	}
+	defer p.syncMissed(changes, p.syncs.Load())
 	defer p.locks.lock(apexesOf(changes)...)()
 	drafts, contents := p.begin(changes)
 	list := make([]*draft, 0, len(drafts))
@@ -221,6 +227,9 @@ func (p *Publisher) Publish(changes []Change) {
 			}
 			d.edited = true
 			d.version = zonestore.Version{Serial: d.zone.Serial(), At: time.Now(), Origin: zonestore.FromFile, By: d.By}
+			if c := d.diff; c != nil && len(digests(d.zone)) == 0 && wire.NewerSerial(d.zone.Serial(), d.cur.Serial()) {
+				d.steps = []*zonestore.Change{{From: d.cur.Serial(), Version: d.version, Del: withSOA(c.Del, d.cur), Add: withSOA(c.Add, d.zone)}}
+			}
 		}
 		list = append(list, d)
 	}

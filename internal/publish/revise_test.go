@@ -116,6 +116,7 @@ func (x *twins) edit(origin, text string, secondary bool) {
 	default:
 		a.Install(z, []*zone.Changeset{list[0].Changes}, zonestore.FromTransfer, "", nil)
 	}
+	b.lenders = steer.Lenders{}
 	b.Install(z, nil, zonestore.FromTransfer, "", nil)
 	if origin == "z.example." {
 		if x.history = append(x.history, text); a.served(origin).Steering.Revised() {

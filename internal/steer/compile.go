@@ -38,6 +38,8 @@ type Options struct {
 	// With resolves with=. It returns the served zone with the given apex (wire form, lower case),
 	// or nil.
 	With func(apex []byte) *zone.Zone
+	// Lenders, if not nil, caches what is read from those zones.
+	Lenders *Lenders
 	// Rankings provides the location data.
 	Rankings *Rankings
 	// Lenient tolerates steering errors in zones received by transfer or dynamic update: see

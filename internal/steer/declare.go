@@ -39,7 +39,6 @@ func (c *compiler) declarations(z *zone.Zone, own bool) *declared {
 	d := &declared{
 		apex:  z.Apex(),
 		sites: map[string]*item[record.Site]{}, nodes: map[string]*item[record.Node]{}, checks: map[string]*item[record.Check]{},
-		nets: map[netip.Prefix]*item[record.Site]{}, addrs: map[netip.Addr]*item[record.Node]{},
 	}
 	var found []raw
 	z.Each(func(owner []byte, s *zone.RRset) bool {
@@ -199,6 +198,7 @@ func (c *compiler) shared(z *zone.Zone, r *raw) ([]byte, bool) {
 // index builds the lookup tables for networks and addresses, and reports duplicates and unknown
 // sites.
 func (d *declared) index(c *compiler, own bool) {
+	d.nets, d.addrs = map[netip.Prefix]*item[record.Site]{}, map[netip.Addr]*item[record.Node]{}
 	lengths := map[int]bool{}
 	for _, s := range sorted(d.sites) {
 		for _, net := range s.spec.Nets {
@@ -326,7 +326,7 @@ func (b *ruleBuilder) scope() bool {
 		return b.o.Lenient
 	}
 	if b.with[z] == nil {
-		b.with[z] = b.declarations(z, false)
+		b.with[z] = b.borrowed(z)
 	}
 	b.lender, b.names.with = z, b.with[z]
 	return true
