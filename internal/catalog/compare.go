@@ -63,5 +63,8 @@ func order(a, b []Member) int {
 	if len(a) == 0 || len(b) == 0 {
 		return cmp.Compare(len(b), len(a))
 	}
+	if bytes.Equal(a[0].Name, b[0].Name) {
+		return 0 // the common case, and much faster
+	}
 	return wire.CompareNames(a[0].Name, b[0].Name)
 }

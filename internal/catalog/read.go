@@ -18,6 +18,8 @@ type Catalog struct {
 	Serial uint32
 	// Members is sorted by Name and has no duplicates.
 	Members []Member
+
+	zone *zone.Zone // the version that was parsed
 }
 
 // Member is one zone of a catalog.
@@ -67,7 +69,7 @@ func Members(z *zone.Zone) (*Catalog, []Problem) {
 	if r.broken {
 		return nil, r.problems
 	}
-	return &Catalog{Apex: bytes.Clone(r.apex), Serial: z.Serial(), Members: r.members}, r.problems
+	return &Catalog{Apex: bytes.Clone(r.apex), Serial: z.Serial(), Members: r.members, zone: z}, r.problems
 }
 
 // reader holds the state of one Members call.
@@ -225,9 +227,13 @@ func (r *reader) checkDuplicates() {
 
 // Find returns the member with the given lower-case name.
 func (c *Catalog) Find(name []byte) (*Member, bool) {
-	i, ok := slices.BinarySearchFunc(c.Members, name, func(m Member, name []byte) int { return wire.CompareNames(m.Name, name) })
+	i, ok := search(c.Members, name)
 	if !ok {
 		return nil, false
 	}
 	return &c.Members[i], true
+}
+
+func search(list []Member, name []byte) (int, bool) {
+	return slices.BinarySearchFunc(list, name, func(m Member, name []byte) int { return wire.CompareNames(m.Name, name) })
 }

@@ -8,6 +8,29 @@ import (
 	"geodns/internal/zone"
 )
 
+// Add is like Make with old's members plus some new ones, but does not read all of old. The new
+// members must be distinct, in lower case and without IDs. Add returns nil if Make is needed to
+// resolve a conflict.
+func Add(old *zone.Zone, members []Member) (*zone.Zone, *zone.Changeset) {
+	m := maker{old: old, zones: append([]byte(zones), old.Apex()...)}
+	if len(members) == 0 {
+		return old, &m.c
+	}
+	for _, w := range members {
+		w.ID = hashLabel(w.Name, 0)
+		if _, taken := old.Find(m.node("", &w)); taken {
+			return nil, nil
+		}
+		m.addMember(&w)
+	}
+	m.bumpSerial(0)
+	z, err := old.Apply(&m.c)
+	if err != nil {
+		return nil, nil
+	}
+	return z, &m.c
+}
+
 // changes computes the difference from the previous version.
 func (m *maker) changes() {
 	m.kept = make([]bool, len(m.wanted))

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"sync"
 	"time"
 
 	"geodns/internal/catalog"
@@ -23,10 +22,18 @@ const byCatalog = "catalog"
 // catalogs holds the latest version of each consumed catalog.
 type catalogs map[string]*catalog.Catalog // by apex
 
+// parseCatalog reads a new version of a consumed catalog.
+func (d *instance) parseCatalog(z *zone.Zone) (*catalog.Catalog, []catalog.Problem) {
+	d.sync.mu.Lock()
+	last := d.sync.catalogs[string(z.Apex())]
+	d.sync.mu.Unlock()
+	return last.Next(z)
+}
+
 // acceptCatalog validates a new version of a consumed catalog. On error, the last good version
 // stays in use (RFC 9432 5.1), and stays in the store so that it survives a restart.
 func (d *instance) acceptCatalog(z *zone.Zone) error {
-	c, problems := catalog.Members(z)
+	c, problems := d.parseCatalog(z)
 	if c == nil {
 		return fmt.Errorf("invalid catalog: %w; fix it on the primary", problems[0])
 	}
@@ -114,9 +121,9 @@ func (d *instance) rejectedCatalogReasons() (reasons []string) {
 	return reasons
 }
 
-// readCatalog records a version of a consumed catalog and reports whether its members changed.
-func (d *instance) readCatalog(z *zone.Zone) (changed bool) {
-	c, problems := catalog.Members(z)
+// readCatalog records a version of a consumed catalog and returns the changes to its members.
+func (d *instance) readCatalog(z *zone.Zone) (changes catalog.Changes) {
+	c, problems := d.parseCatalog(z)
 	for i, p := range problems {
 		if i == maxLogged {
 			break
@@ -124,7 +131,7 @@ func (d *instance) readCatalog(z *zone.Zone) (changed bool) {
 		d.log.Error("catalog zone has errors: fix it on the primary", "event", "catalog-invalid", "catalog", wire.NameString(z.Apex()), "problem", p.Error())
 	}
 	if c == nil {
-		return false
+		return changes
 	}
 	s := &d.sync
 	s.mu.Lock()
@@ -132,9 +139,9 @@ func (d *instance) readCatalog(z *zone.Zone) (changed bool) {
 	apex := string(z.Apex())
 	delete(s.held, apex)
 	delete(s.forced, apex)
-	changes := catalog.Compare(s.catalogs[apex], c)
+	changes = catalog.Compare(s.catalogs[apex], c)
 	s.catalogs[apex] = c
-	return !changes.Empty()
+	return changes
 }
 
 // readServed reads newly consumed catalogs that were already served as ordinary secondary zones.
@@ -211,10 +218,6 @@ func (d *instance) wantedSecondaries(cfg *config.Config, owners map[string]catal
 	for i := range list {
 		taken[list[i].Zone] = true
 	}
-	made := map[string]bool{}
-	for _, name := range d.localZoneNames() {
-		taken[name], made[name] = true, true
-	}
 	primaries := map[string][]config.Primary{}
 	for _, from := range cfg.Catalog.Consume {
 		primaries[apexOf(from.Zone)] = from.Primaries
@@ -223,27 +226,13 @@ func (d *instance) wantedSecondaries(cfg *config.Config, owners map[string]catal
 	defer o.logChanged()
 	for _, name := range slices.Sorted(maps.Keys(owners)) {
 		by, text := owners[name].Catalog, wire.NameString([]byte(name))
-		if made[text] {
+		if d.zones.HasZone(text) {
 			o.hidden[by] = append(o.hidden[by], text)
-		}
-		if !taken[text] && !o.refuses(name) {
+		} else if !taken[text] && !o.refuses(name) {
 			list = append(list, config.Secondary{Zone: text, Primaries: primaries[by]})
 		}
 	}
 	return list
-}
-
-// localZoneNames returns the names of all zones with a file, even a broken one.
-func (d *instance) localZoneNames() (names []string) {
-	if d.zones == nil {
-		return nil
-	}
-	for _, s := range d.zones.States() {
-		if s.Zone != "" {
-			names = append(names, s.Zone)
-		}
-	}
-	return names
 }
 
 // followCatalogs updates the set of secondary zones from the catalogs and cfg. A non-nil cfg is
@@ -299,24 +288,32 @@ func (d *instance) followCatalogs(cfg *config.Config) error {
 		// Serials from different providers can't be compared.
 		_ = s.refresher.Retransfer([]byte(name), true) // fails if the zone is served from a file
 	}
-	if came := len(list) - len(old); came != 0 {
-		d.log.Info("number of secondary zones changed", "event", "secondary-zones-changed", "before", len(old), "now", len(list))
-	}
+	d.logSecondaries(len(old))
 	return nil
 }
 
 // noteUnwanted marks the secondary zones that next omits and no file provides. They are served until
 // dropLeaving runs, and must not be treated as local zones meanwhile.
 func (d *instance) noteUnwanted(next *rules) {
-	local := sync.OnceValue(func() []string { return slices.Sorted(slices.Values(d.localZoneNames())) })
+	all := map[string]bool{}
+	if old := d.sync.unwanted.Load(); old != nil {
+		maps.Copy(all, *old)
+	}
 	for apex := range d.sync.rules.Load().primaries {
 		if next.secondary([]byte(apex)) {
 			continue
 		}
-		if _, found := slices.BinarySearch(local(), wire.NameString([]byte(apex))); !found {
-			d.sync.unwanted.Store(apex, nil)
+		if !d.zones.HasZone(wire.NameString([]byte(apex))) {
+			all[apex] = true
 		}
 	}
+	d.sync.unwanted.Store(&all)
+}
+
+// isUnwanted reports whether noteUnwanted has marked a zone. It does not lock or allocate.
+func (d *instance) isUnwanted(apex []byte) bool {
+	all := d.sync.unwanted.Load()
+	return all != nil && (*all)[string(apex)]
 }
 
 // dropLeaving stops serving secondary zones that are no longer wanted. It runs after the zone files
@@ -331,9 +328,11 @@ func (d *instance) dropLeaving(edited bool) (kept [][]byte) {
 		return edited || len(d.publisher.Dependents(apex)) > 0
 	})
 	d.sync.leaving = nil
-	for apex := range d.sync.unwanted.Range {
-		if d.sync.unwanted.Delete(apex); d.publisher.Serving([]byte(apex.(string))) != nil {
-			d.commandsChanged() // a file has taken over
+	if all := d.sync.unwanted.Swap(nil); all != nil {
+		for apex := range *all {
+			if d.publisher.Serving([]byte(apex)) != nil {
+				d.commandsChanged() // a file has taken over
+			}
 		}
 	}
 	return kept
@@ -368,16 +367,16 @@ func (d *instance) produceCatalog(force bool) {
 	}
 	apex := []byte(apexOf(name))
 	served := d.publisher.Serving(apex)
+	r := s.rules.Load()
+	if d.extendCatalog(served, r) {
+		return
+	}
+	s.complete = nil
 	old := served
 	if old == nil && d.store != nil {
 		old, _ = d.store.LoadZone(apex) // on error, start a new catalog
 	}
-	var members []catalog.Member
-	for _, n := range d.localZoneNames() {
-		if apex := apexOf(n); !s.rules.Load().lists(apex) {
-			members = append(members, catalog.Member{Name: []byte(apex)})
-		}
-	}
+	members := r.members(d.zones.TakeZones())
 	var serial uint32
 	if old == nil {
 		if len(members) == 0 {
@@ -400,6 +399,8 @@ func (d *instance) produceCatalog(force bool) {
 	if err != nil {
 		d.log.Error("cannot update the generated catalog zone", "event", "catalog-update-failed", "catalog", name, "error", err)
 		z = old
+	} else {
+		s.complete, s.excluded = z, r.listed
 	}
 	switch {
 	case z == served:
@@ -414,6 +415,31 @@ func (d *instance) produceCatalog(force bool) {
 	}
 }
 
+// extendCatalog adds new zones to the produced catalog without visiting the others. It returns false
+// if anything else has changed.
+func (d *instance) extendCatalog(served *zone.Zone, r *rules) bool {
+	s := &d.sync
+	added, ok := d.zones.TakeNewZones()
+	if !ok || served == nil || served != s.complete || !maps.Equal(s.excluded, r.listed) {
+		return false
+	}
+	z, changes := catalog.Add(served, r.members(added))
+	if s.complete = z; z != nil && z != served {
+		d.publisher.Install(z, []*zone.Changeset{changes}, zonestore.FromCommand, byCatalog, nil)
+	}
+	return z != nil
+}
+
+// members returns the catalog entries for those of the zones that are served from their files.
+func (r *rules) members(names []string) (list []catalog.Member) {
+	for _, name := range names {
+		if apex := apexOf(name); !r.lists(apex) {
+			list = append(list, catalog.Member{Name: []byte(apex)})
+		}
+	}
+	return list
+}
+
 // endCatalog stops serving a produced catalog that was renamed or disabled. It stays in the store
 // so that members keep their labels if it is enabled again.
 func (d *instance) endCatalog(name string) {
@@ -421,7 +447,7 @@ func (d *instance) endCatalog(name string) {
 	d.sync.mu.Lock()
 	delete(d.sync.held, string(apex))
 	d.sync.mu.Unlock()
-	if !d.sync.rules.Load().secondary(apex) && !slices.Contains(d.localZoneNames(), name) {
+	if !d.sync.rules.Load().secondary(apex) && !d.zones.HasZone(name) {
 		d.publisher.Publish([]publish.Change{{Apex: apex}})
 	}
 }

@@ -29,6 +29,9 @@ func (d *instance) keyVisibility(cfg *config.Config, name string) func(apex []by
 	}
 	return func(apex []byte) (stored, steering bool) {
 		grants := d.sync.rules.Load().zone(apex).Updates[name]
+		if d.isUnwanted(apex) {
+			return false, false // wildcard grants don't extend to a former secondary zone
+		}
 		return len(grants) > 0, slices.ContainsFunc(grants, func(g update.Grant) bool { return g.Steering })
 	}
 }

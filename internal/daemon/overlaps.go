@@ -15,7 +15,7 @@ import (
 // override names in a parent zone from another source.
 type overlaps struct {
 	d      *instance
-	taken  map[string]bool // local and configured zones, by name
+	taken  map[string]bool // configured zones, by name
 	owners map[string]catalog.Owner
 	order  map[string]int // each catalog's index in the configuration; the lowest wins
 	// found lists members that would override other zones, and hidden lists those with a local
@@ -38,7 +38,7 @@ func (o *overlaps) refuses(name string) bool {
 	for above := name; len(above) > 1; {
 		above = above[1+int(above[0]):]
 		other, member := o.owners[above]
-		if !o.taken[wire.NameString([]byte(above))] && (!member || o.order[other.Catalog] >= o.order[by]) {
+		if text := wire.NameString([]byte(above)); !o.taken[text] && !o.d.zones.HasZone(text) && (!member || o.order[other.Catalog] >= o.order[by]) {
 			continue
 		}
 		if o.d.delegatesHere([]byte(above), []byte(name)) {

@@ -17,6 +17,7 @@ import (
 	"geodns/internal/server"
 	"geodns/internal/steer"
 	"geodns/internal/wire"
+	"geodns/internal/world"
 	"geodns/internal/zonedir"
 )
 
@@ -52,10 +53,8 @@ func (d *instance) load(o loadOptions) (results []zonedir.Result, err error) {
 	}
 	var changes []publish.Change
 	var removed [][]byte
-	records := 0
 	for i := range results {
 		r := &results[i]
-		records += r.Stats.Records
 		d.findUndrained(r)
 		d.report(r)
 		d.noteMerge(r)
@@ -77,14 +76,13 @@ func (d *instance) load(o loadOptions) (results []zonedir.Result, err error) {
 	d.noteIneffective(results)
 	d.noteHeld()
 	d.log.With("event", "zone-files-read").Info("zone files read", summary(results)...)
-	if records >= manyRecords && !d.serving.Load() {
-		d.goroutines.Go(func() {
-			d.publisher.Flush() // wait for the writes, which also allocate
-			runtime.GC()        // sync.Pool buffers take two collections to free
-			debug.FreeOSMemory()
-		})
-	}
 	return results, nil
+}
+
+// releaseStartupMemory returns garbage to the OS once the zones are stored and announced.
+func releaseStartupMemory() {
+	runtime.GC() // sync.Pool buffers take two collections to free
+	debug.FreeOSMemory()
 }
 
 // takeOver stops transferring catalog members that now have a file, so that they are published as
@@ -206,18 +204,43 @@ func (d *instance) reload(force bool) control.Reload {
 // loadChanged reads the changed files, and then those whose policies are broken or repaired by a
 // change to their with= zone, so that a reload reports the same errors as a restart.
 func (d *instance) loadChanged(force bool) ([]zonedir.Result, error) {
-	zones := map[string]bool{}
-	noteOutdated := func() {
-		for s := range d.holder.Load().Zones.Each {
-			if b := s.Steering; b != nil && len(b.With()) > 0 && slices.ContainsFunc(b.Rules(), (*steer.Rule).Outdated) {
-				zones[wire.NameString(s.Apex())] = true
-			}
+	before := d.holder.Load().Zones
+	results, err := d.load(loadOptions{ScanOptions: zonedir.ScanOptions{Force: force}})
+	if err != nil {
+		return results, err
+	}
+	return d.loadOutdated(results, slices.AppendSeq(slices.Collect(before.Each), d.holder.Load().Zones.Each))
+}
+
+// loadWatched is like loadChanged for the files that the watcher reports. It examines only the zones
+// that depend on them.
+func (d *instance) loadWatched(o zonedir.ScanOptions) ([]zonedir.Result, error) {
+	before := d.holder.Load().Zones
+	results, err := d.load(loadOptions{ScanOptions: o})
+	if err != nil {
+		return results, err
+	}
+	var dependents []*world.Served
+	for i := range results {
+		for _, name := range d.publisher.Dependents(results[i].Apex) {
+			apex := []byte(apexOf(name))
+			dependents = append(dependents, before.Get(apex), d.holder.Load().Zones.Get(apex))
 		}
 	}
-	noteOutdated()
-	results, err := d.load(loadOptions{ScanOptions: zonedir.ScanOptions{Force: force}})
-	if noteOutdated(); err != nil || len(zones) == 0 {
-		return results, err
+	return d.loadOutdated(results, dependents)
+}
+
+// loadOutdated reads the files of the versions that have outdated policies, unless they are in
+// results already, and appends them to results.
+func (d *instance) loadOutdated(results []zonedir.Result, versions []*world.Served) ([]zonedir.Result, error) {
+	zones := map[string]bool{}
+	for _, s := range versions {
+		if s != nil && s.Steering != nil && len(s.Steering.With()) > 0 && slices.ContainsFunc(s.Steering.Rules(), (*steer.Rule).Outdated) {
+			zones[wire.NameString(s.Apex())] = true
+		}
+	}
+	if len(zones) == 0 {
+		return results, nil
 	}
 	for i := range results {
 		if apex := results[i].Apex; apex != nil {
@@ -281,7 +304,7 @@ func (d *instance) Reload(force bool) control.Reload {
 	return r
 }
 
-// reloadZones reads the zone files selected by o, for the watcher and geodns zone reload.
+// reloadZones reads the zone files selected by o.
 func (d *instance) reloadZones(o loadOptions) control.Reload {
 	return d.serially(false, func(*control.Reload) ([]zonedir.Result, error) { return d.load(o) })
 }

@@ -114,7 +114,7 @@ func (d *instance) leavingCopy(z *zone.Zone) bool {
 	if z != d.publisher.Serving(z.Apex()) {
 		return false
 	}
-	if _, unwanted := d.sync.unwanted.Load(string(z.Apex())); unwanted {
+	if d.isUnwanted(z.Apex()) {
 		return true
 	}
 	_, foreign := d.conditions.Drains()

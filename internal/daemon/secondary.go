@@ -192,10 +192,10 @@ func (d *instance) setSecondaries(list []config.Secondary) {
 	}
 	var zones []refresh.Zone
 	var back, vacant [][]byte
-	known := map[config.Primary]fetch.Primary{}
+	d.sync.primaries = map[config.Primary]fetch.Primary{}
 	for i := range list {
 		apex := []byte(apexOf(list[i].Zone))
-		zones = append(zones, refresh.Zone{Apex: apex, Primaries: d.primariesOf(list[i].Primaries, known)})
+		zones = append(zones, refresh.Zone{Apex: apex, Primaries: d.primariesOf(list[i].Primaries, d.sync.primaries)})
 		if d.wasRemoved(apex) {
 			d.restoreCopy(&list[i]) // don't wait for the primary, which may be unreachable
 			back = append(back, apex)
@@ -218,8 +218,6 @@ func (d *instance) setSecondaries(list []config.Secondary) {
 // dropSecondaries stops serving secondary zones that are no longer wanted. Zones selected by keep
 // stay in the store as removed zones, and are returned.
 func (d *instance) dropSecondaries(old, now []config.Secondary, keep func(apex []byte) bool) (removed [][]byte) {
-	own := d.localZoneNames()
-	slices.Sort(own)
 	wanted := make(map[string]bool, len(now))
 	for _, s := range now {
 		wanted[s.Zone] = true
@@ -228,7 +226,7 @@ func (d *instance) dropSecondaries(old, now []config.Secondary, keep func(apex [
 		if wanted[s.Zone] {
 			continue
 		}
-		if _, local := slices.BinarySearch(own, s.Zone); local {
+		if d.zones.HasZone(s.Zone) {
 			d.conditions.TakeOver(s.Zone)
 			continue // the zone stays in service, now from its file
 		}

@@ -34,7 +34,8 @@ type replicationState struct {
 	updater   *update.Updater
 	watcher   *converge.Watcher
 
-	connections fetch.Pool // connections to primaries
+	connections fetch.Pool                       // connections to primaries
+	primaries   map[config.Primary]fetch.Primary // those in use; guarded by following
 
 	keys  atomic.Pointer[tsig.Keyring]
 	rules atomic.Pointer[rules]
@@ -47,10 +48,13 @@ type replicationState struct {
 	// added or removed.
 	catalogDirty chan struct{}
 	following    sync.Mutex
-	producing    sync.Mutex // held while building the produced catalog
-	produced     string     // name of the last produced catalog
-	overtaken    sync.Map   // secondaries already handled by overtake
-	replaced     sync.Map   // maps an apex to its latest replacement
+	joining      chan []catalog.Member // new members of consumed catalogs
+	producing    sync.Mutex            // held while building the produced catalog
+	produced     string                // name of the last produced catalog
+	complete     *zone.Zone            // its last version, if that lists all zones taken from zonedir
+	excluded     map[string]bool       // rules.listed when that version was made
+	overtaken    sync.Map              // secondaries already handled by overtake
+	replaced     sync.Map              // maps an apex to its latest replacement
 	// unsent holds serials that have not been transferred yet, and diverged holds secondaries'
 	// serials that this server never sent. Both are keyed by apex.
 	unsent, diverged sync.Map
@@ -58,7 +62,7 @@ type replicationState struct {
 	unnotified []netip.Addr
 	leaving    []config.Secondary // secondary zones that dropLeaving may have to remove
 	// unwanted holds the apexes of those that are neither secondary zones nor in a file any more.
-	unwanted sync.Map
+	unwanted atomic.Pointer[map[string]bool]
 	// rolledBack holds the apexes of rolled-back zones that may still differ from their files.
 	rolledBack sync.Map
 	// skippedMembers holds warnings about skipped catalog members.
@@ -81,7 +85,7 @@ type replicationState struct {
 // published.
 func (d *instance) prepareSync() error {
 	s := &d.sync
-	s.catalogs = catalogs{}
+	s.catalogs, s.joining = catalogs{}, make(chan []catalog.Member, maxJoining)
 	s.owners = map[string]catalog.Owner{}
 	s.held, s.forced = map[string]error{}, map[string]bool{}
 	s.stateDirty, s.catalogDirty = make(chan struct{}, 1), make(chan struct{}, 1)
@@ -236,9 +240,13 @@ func (d *instance) runSync(ctx context.Context) {
 	}
 	d.goroutines.Go(func() { s.refresher.Run(ctx) })
 	d.goroutines.Go(func() { d.reportDecisions(ctx) })
+	large := d.zones.Counts().Records >= manyRecords
 	d.goroutines.Go(func() {
 		d.publisher.Flush() // measure convergence only for versions published after startup
 		d.announceAll(func(*zone.Zone) bool { return true })
+		if large {
+			d.goroutines.Go(releaseStartupMemory)
+		}
 		s.watcher.Run(ctx)
 	})
 	d.goroutines.Go(func() { d.publishConditions(ctx) })
@@ -251,6 +259,10 @@ func (d *instance) runSync(ctx context.Context) {
 			case <-s.stateDirty:
 				d.publisher.SyncState()
 				strips = d.applyStripChanges(strips)
+			case added := <-s.joining:
+				if !d.joinMembers(added) {
+					d.catalogsChanged()
+				}
 			case <-s.catalogDirty:
 				d.produceCatalog(false)
 				if err := d.followCatalogs(nil); err != nil {
@@ -312,8 +324,8 @@ func (d *instance) served(z *zone.Zone) {
 		program = served.Steering.Program
 	}
 	name := wire.NameString(z.Apex())
-	if followsCatalog(d.config.Load(), name) && d.readCatalog(z) {
-		d.catalogsChanged()
+	if followsCatalog(d.config.Load(), name) {
+		d.membersChanged(d.readCatalog(z))
 	}
 	d.conditions.SetForeign(name, publish.DrainsOf(program, name))
 }

@@ -15,7 +15,7 @@ import (
 
 // submitUpdate queues a dynamic update, unless its zone is about to be removed.
 func (d *instance) submitUpdate(apex []byte, req *update.Request, key string, grants update.Grants, done func(wire.Rcode, error)) {
-	if _, unwanted := d.sync.unwanted.Load(string(apex)); unwanted {
+	if d.isUnwanted(apex) {
 		done(wire.RcodeRefused, errors.New("this secondary zone is being removed; send updates to its primary"))
 		return
 	}

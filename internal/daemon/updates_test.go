@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"geodns/internal/config"
 	"geodns/internal/control"
 )
 
@@ -93,6 +94,9 @@ func TestMemberLeavesDuringReload(t *testing.T) {
 	})
 	if x.sendUpdate(member, hostRecord(member, "new", 1), true) {
 		t.Error("the former member accepted an update")
+	}
+	if stored, steering := d.keyVisibility(config.Default(), "acts.")([]byte(apexOf(member))); stored || steering {
+		t.Error("an update key may read the former member")
 	}
 	before := wholeOf(x.transfer(member))
 	x.mustDrain("lon")

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"geodns/internal/config"
+	"geodns/internal/control"
 	"geodns/internal/zonedir"
 )
 
@@ -30,7 +31,8 @@ func (d *instance) follow(ctx context.Context) {
 			case <-ctx.Done():
 				return
 			case b := <-d.watcher.Batches():
-				if r := d.reloadZones(loadOptions{ScanOptions: b.ScanOptions}); r.Error != "" {
+				r := d.serially(false, func(*control.Reload) ([]zonedir.Result, error) { return d.loadWatched(b.ScanOptions) })
+				if r.Error != "" {
 					d.log.Error("cannot read zone files: still serving the previous versions", "event", "zone-files-read-failed", "error", r.Error)
 				}
 			}

@@ -44,6 +44,7 @@ type states struct {
 	mu     sync.RWMutex
 	byFile map[string]*State // each State is immutable
 	counts Counts
+	zones  zoneNames
 	stale  string // path of a stale git lock, or ""
 }
 
@@ -99,7 +100,7 @@ func (s *states) note(name string, r *Result) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.byFile == nil {
-		s.byFile = map[string]*State{}
+		s.byFile, s.zones.files = map[string]*State{}, map[string]int{}
 	}
 	now := time.Now()
 	st := &State{File: r.File, Source: r.Source, Findings: len(r.Findings), First: first(r.Findings)}
@@ -122,6 +123,7 @@ func (s *states) note(name string, r *Result) {
 	}
 	s.counts.add(old, -1)
 	s.counts.add(st, 1)
+	s.zones.replace(old, st)
 	s.byFile[name] = st
 }
 
@@ -129,6 +131,7 @@ func (s *states) remove(name string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.counts.add(s.byFile[name], -1)
+	s.zones.replace(s.byFile[name], nil)
 	delete(s.byFile, name)
 }
 

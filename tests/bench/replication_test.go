@@ -271,3 +271,26 @@ func (r *replica) report() {
 	r.b.ReportMetric(0, "ns/op")
 	r.stop()
 }
+
+// BenchmarkScaleAddMember adds zone files one at a time, and waits until a secondary serves each.
+func BenchmarkScaleAddMember(b *testing.B) {
+	replicaSizes(b, smallZone, []int{1000, 10_000, 120_000}, func(b *testing.B, zones string, n int) {
+		const added = 10
+		port := replicaPort(b)
+		conf := "store: geodns.db\n" + strings.Replace(replicaProducer, "transfer: {", fmt.Sprintf(`transfer: {notify: ["127.0.0.1:%d"], `, port), 1)
+		primary := startReplica(b, allowing(conf), zones, replicaPort(b))
+		primary.await(n)
+		secondary := startReplica(b, allowing(fmt.Sprintf(replicaConsumer, primary.port)), b.TempDir(), port)
+		secondary.await(n)
+		secondary.restartClock()
+		primary.cpu = cpuTime(b, primary.cmd.Process.Pid)
+		for i := n; i < n+added; i++ {
+			replaceFile(b, filepath.Join(zones, replicaZone(i)+"zone"), smallZone)
+			fileServer{b: b}.await(func() bool { return secondary.serial(i) > 0 })
+		}
+		for unit, r := range map[string]*replica{"primary-cpu-s": primary, "secondary-cpu-s": secondary} {
+			b.ReportMetric((cpuTime(b, r.cmd.Process.Pid)-r.cpu).Seconds()/added, unit)
+		}
+		b.ReportMetric(0, "ns/op")
+	})
+}

@@ -146,7 +146,7 @@ func (x changeTarget) measure(clients, changes int, change func(i int)) {
 
 // BenchmarkScaleUpdateRate sends 1,000 updates a second to 1,000 of many zones.
 func BenchmarkScaleUpdateRate(b *testing.B) {
-	for _, n := range []int{1000, 120_000} {
+	for _, n := range []int{1000, 10_000, 120_000} {
 		for _, kind := range [][2]string{{"plain", ""}, {"with", "check=up"}} {
 			b.Run(fmt.Sprintf("%d/%s", n, kind[0]), func(b *testing.B) {
 				zones, servers := changeZones(b, n, kind[1]), changeServers(1000)
@@ -193,7 +193,7 @@ func BenchmarkScaleSteeredUpdate(b *testing.B) {
 // BenchmarkScaleVerdict kills one node at a time, each used by one failover, beside many zones whose
 // failovers stay where they are. Held connections report each failure at once.
 func BenchmarkScaleVerdict(b *testing.B) {
-	for _, n := range []int{1000, 50_000} {
+	for _, n := range []int{1000, 10_000, 50_000} {
 		for _, failback := range []string{"auto", "manual"} {
 			for _, s := range changeServers(1) {
 				b.Run(fmt.Sprintf("%d/%s/%s", n, failback, s.name), func(b *testing.B) { s.changeVerdicts(b, n, "; failback="+failback) })

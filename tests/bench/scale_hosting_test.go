@@ -12,6 +12,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"geodns/internal/control"
 )
 
 // writeHosted writes zones that each have a name steered by location and a failover.
@@ -126,4 +128,29 @@ func (s server) reloadGeography(b *testing.B, n int, networks string) {
 	b.ReportMetric(lost, "lost-reload")
 	b.ReportMetric(float64(resting)/1024, "MiB")
 	b.ReportMetric(float64(statusKiB(b, f.pid, "VmHWM:"))/1024, "MiB-peak")
+}
+
+// BenchmarkScaleStatus measures startup and "geodns status" with many zones that use with=.
+func BenchmarkScaleStatus(b *testing.B) {
+	for _, n := range []int{1000, 10_000, 50_000} {
+		b.Run(fmt.Sprint(n), func(b *testing.B) {
+			zones := changeZones(b, n, "check=up")
+			time.Sleep(3 * time.Second) // very recent files are read twice
+			replicaEach(b, changeServers(1), func(b *testing.B, s server) {
+				const calls = 10
+				r := startReplica(b, s, zones, replicaPort(b))
+				defer r.stop()
+				r.await(n)
+				r.restartClock()
+				for range calls {
+					if _, err := control.NewClient(r.control).Status(b.Context(), false); err != nil {
+						b.Fatal(err)
+					}
+				}
+				b.ReportMetric(r.cpu.Seconds(), "startup-cpu-s")
+				b.ReportMetric((cpuTime(b, r.cmd.Process.Pid)-r.cpu).Seconds()/calls, "status-cpu-s")
+				b.ReportMetric(0, "ns/op")
+			})
+		})
+	}
 }

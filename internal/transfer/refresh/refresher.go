@@ -44,7 +44,12 @@ func New(o Options) *Refresher {
 // SetZones replaces the set of zones. Existing zones keep their state and get the new primaries.
 // Before returning, SetZones calls Expire for new zones that expired while the server was stopped.
 // No callback runs for a removed zone after it returns.
-func (r *Refresher) SetZones(zones []Zone) {
+func (r *Refresher) SetZones(zones []Zone) { r.setZones(zones, true) }
+
+// AddZones is like SetZones, but keeps the zones that are not listed.
+func (r *Refresher) AddZones(zones []Zone) { r.setZones(zones, false) }
+
+func (r *Refresher) setZones(zones []Zone, removeOthers bool) {
 	r.setting.Lock()
 	defer r.setting.Unlock()
 	fresh := r.newEntries(zones)
@@ -73,6 +78,9 @@ func (r *Refresher) SetZones(zones []Zone) {
 		r.agenda.Set(&e.Item, e.next())
 	}
 	for apex, e := range r.zones {
+		if !removeOthers {
+			break
+		}
 		if !named[apex] {
 			r.remove(e)
 			removed = append(removed, e)
