@@ -235,6 +235,9 @@ func TestManyActiveSides(t *testing.T) {
 
 func (s *server) eachNamed(f func(conditions.Named) bool) {
 	for z := range s.World().Zones.Each {
+		if z.Steering == nil {
+			continue
+		}
 		for _, r := range z.Steering.Rules() {
 			f(conditions.NamedOf(z, r, z.Steering.Census(r, s.World().Verdicts, steer.NewChooser())))
 		}
