@@ -85,7 +85,7 @@ func (s server) changeServe(b *testing.B, zones string) changeTarget {
 	b.Cleanup(func() { _, _ = cmd.Process.Kill(), cmd.Wait() })
 	x := changeTarget{b, cmd.Process.Pid, fmt.Sprintf("127.0.0.1:%d", port)}
 	x.await("ns1.z0.example.", "192.0.2.53")
-	for end, last := time.Now().Add(startLimit), -time.Hour; cpuTime(b, x.pid)-last > 20*time.Millisecond; time.Sleep(time.Second) {
+	for end, last := time.Now().Add(3*startLimit), -time.Hour; cpuTime(b, x.pid)-last > 20*time.Millisecond; time.Sleep(time.Second) {
 		if last = cpuTime(b, x.pid); time.Now().After(end) {
 			b.Log("the server is still busy; its background work is included")
 			break
