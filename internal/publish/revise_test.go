@@ -157,6 +157,15 @@ func (x *twins) act(secondary bool) {
 	}
 }
 
+func clearSlots(members []steer.Member) {
+	for _, m := range members {
+		for i := range m.Probes {
+			m.Probes[i].Slot = 0
+		}
+		clearSlots(m.Addresses)
+	}
+}
+
 // describe lists a server's steering and its state, independently of any numbering.
 func (x *twins) describe(i int) (lines []string) {
 	add := func(values ...any) { lines = append(lines, fmt.Sprintln(values...)) }
@@ -171,6 +180,7 @@ func (x *twins) describe(i int) (lines []string) {
 		for i := range members {
 			members[i].Kept = false // expires whenever the rule is evaluated, but only affects answers once all are down
 		}
+		clearSlots(members)
 		_, answers := b.Answers(r, steer.V4, w.Verdicts, c)
 		add(r.SteerName, r.Number == number, r.Spec.String(), members, answers, b.SideOf(r), b.TTL(r, 300, false, time.Now().UnixMilli()))
 	}
