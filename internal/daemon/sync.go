@@ -285,6 +285,9 @@ func (d *instance) publishConditions(ctx context.Context) {
 			return
 		case <-d.sync.conditionsDirty:
 			d.publisher.SyncChangedState()
+			// The new versions are marked as changed too. Don't leave them for the next failover to check.
+			d.publisher.SyncChangedState()
+			d.scheduleSave()
 		}
 	}
 }
