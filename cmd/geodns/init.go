@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"geodns/internal/config"
 	"geodns/internal/control"
 	"geodns/internal/starter"
 )
@@ -27,14 +28,16 @@ to the healthy web servers among the given addresses (default: this machine). It
 overwrites a file.
 
 When run as root without --dir, it writes to /etc/geodns and configures the server to
-listen on this machine's address, port 53. Otherwise all files go in one directory, and
-the server listens on 127.0.0.1:5301.`,
+listen on this machine's address, port 53. If a configuration is already there, such as the
+package's, it only adds the zone. With --dir or as another user, all files go in one
+directory, and the server listens on 127.0.0.1:5301.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := parseSetup(&s, args, listen); err != nil {
 				return usageError{err}
 			}
 			if s.System = s.Dir == "" && os.Geteuid() == 0; s.System {
 				s.Dir = filepath.Dir(defaultConfig)
+				s.ZoneOnly = servesDirectory(defaultConfig, filepath.Dir(s.ZoneFile()))
 			} else if s.Dir == "" {
 				s.Dir = "ns1"
 			}
@@ -49,6 +52,16 @@ the server listens on 127.0.0.1:5301.`,
 	flags.StringVar(&listen, "listen", "", "the name server's `ADDRESS:PORT`")
 	flags.Uint16Var(&s.WebPort, "web-port", 80, "the `PORT` on which the web servers are probed")
 	return cmd
+}
+
+// servesDirectory reports whether file is a valid configuration whose zones are in dir.
+func servesDirectory(file, dir string) bool {
+	data, err := os.ReadFile(file)
+	if err != nil {
+		return false
+	}
+	c, err := config.Parse(file, data)
+	return err == nil && c.Zones == dir
 }
 
 func parseSetup(s *starter.Setup, args []string, listen string) (err error) {
@@ -91,6 +104,12 @@ func printNextSteps(out io.Writer, s *starter.Setup) error {
 		serve = append(serve, "--config", s.ConfigFile())
 	}
 	w := newPage(out)
+	if s.ZoneOnly {
+		w.printf("wrote %s, and left %s unchanged\n", s.ZoneFile(), s.ConfigFile())
+		w.printf("make sure that \"listen\" there has your public addresses, and \"probe-allow\" any private web servers\n")
+		w.printf("then run: geodns check && systemctl restart geodns && geodns status\n")
+		return w.err
+	}
 	w.printf("wrote %s and %s\n", s.ConfigFile(), s.ZoneFile())
 	w.printf("start the server:  %s\n", control.CLI{Program: os.Args[0]}.Command(serve...))
 	w.printf("query it:          dig @%s -p %d www.%s\n", s.Address(), s.Listen.Port(), s.Zone)

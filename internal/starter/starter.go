@@ -1,6 +1,6 @@
 // Package starter owns the first configuration and zone that geodns init writes.
 //
-// It writes both files or neither, and never replaces a file.
+// It writes all its files or none, and never replaces a file.
 package starter
 
 import (
@@ -26,6 +26,8 @@ type Setup struct {
 	Zone string // a host name, without the final dot
 	// System selects port 53 and the system's directories, rather than loopback and Dir.
 	System bool
+	// ZoneOnly adds the zone to an existing configuration.
+	ZoneOnly bool
 	// Listen and Web default to this machine.
 	Listen  netip.AddrPort
 	Web     []netip.Addr
@@ -67,6 +69,9 @@ func (s *Setup) Write() error {
 	}
 	if len(s.Web) == 0 {
 		s.Web = []netip.Addr{s.Address()}
+	}
+	if s.ZoneOnly {
+		return s.create(s.ZoneFile(), "zone.tmpl")
 	}
 	if err := s.create(s.ConfigFile(), "config.tmpl"); err != nil {
 		return err
