@@ -9,28 +9,41 @@ BENCH    ?= .
 DURATION ?= 1h
 VERSION  ?= $(shell git describe --tags --always --dirty 2>/dev/null)
 
+BIN     := bin/geodns
+DIST    := dist
 GO      ?= go
 LDFLAGS := -s -w -X main.version=$(VERSION)
 
 .DEFAULT_GOAL := build
-.PHONY: build run test lint bench fuzz conformance chaos pgo world land pictures clean help
+.PHONY: build run package test test-packages bench-restart lint bench fuzz conformance chaos pgo world land pictures clean help
 
 build: ## build bin/geodns (the default target)
-	CGO_ENABLED=0 $(GO) build -trimpath -buildvcs=false -ldflags '$(LDFLAGS)' -o bin/geodns ./cmd/geodns
+	CGO_ENABLED=0 $(GO) build -trimpath -buildvcs=false -ldflags '$(LDFLAGS)' -o '$(BIN)' ./cmd/geodns
 
 run: build ## run the demo cluster and serve zones/ on PORT=5353; status page on PORT + 2700
 	@bin/geodns demo --samples --port $(PORT) --traffic=$(TRAFFIC)
 
+package: ## build a deb and an rpm in dist/; GOARCH=arm64 for another architecture
+	GO='$(GO)' packaging/build '$(VERSION)' '$(DIST)'
+
 # Tests, linters and the servers that tests build share one set of compiled packages. Each other
 # combination of flags compiles all dependencies again. make conformance tests with the profile.
-test lint chaos: export CGO_ENABLED = 0
-test lint chaos: export GOFLAGS += -trimpath -pgo=off
+test test-packages lint chaos: export CGO_ENABLED = 0
+test test-packages lint chaos: export GOFLAGS += -trimpath -pgo=off
 
 # Random tests use a fixed seed, so that a failure points to the change under test.
 # make conformance uses a new seed.
 test: ## install what the tests need (scripts/deps), and run them
 	scripts/deps
 	RAPID_SEED=$(SEED) GEODNS_TEST_SEED=$(SEED) $(GO) test -timeout 20m ./...
+
+test-packages: ## as root: test the packages and the container under a booted systemd
+	scripts/deps tests/packages/needs
+	$(GO) test -tags packages -count=1 -timeout 30m ./tests/packages
+
+bench-restart: ## as root: count the queries that systemctl restart loses under load
+	scripts/deps tests/packages/needs
+	$(GO) test -tags packages -run '^$$' -bench Restart -benchtime 20x ./tests/packages
 
 lint: ## check formatting, and run vet, staticcheck and the project's own checks
 	scripts/lint
@@ -72,7 +85,7 @@ pictures: ## regenerate docs/pictures from a running server
 	GEODNS_TEST_PICTURES='$(CURDIR)/docs/pictures' $(GO) test -count=1 -run 'TestStates' ./tests/page
 
 clean: ## remove build output
-	rm -rf bin run
+	rm -rf bin dist run
 
 help: ## show this list
-	@awk -F ':.*## ' '/^[a-z]+:.*## / { printf "make %-12s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "make %-14s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)

@@ -8,15 +8,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"strings"
 
 	"github.com/spf13/cobra"
 )
-
-func main() {
-	os.Exit(run(os.Args[1:], os.Stdout, os.Stderr))
-}
 
 // run executes a command line and returns its exit code.
 func run(args []string, stdout, stderr io.Writer) int {
@@ -42,7 +37,7 @@ func newRoot() *cobra.Command {
 	}
 	root.SetVersionTemplate("geodns {{.Version}}\n")
 	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return usageError{err} })
-	root.CompletionOptions.HiddenDefaultCmd = true
+	root.AddCommand(newCompletion())
 	root.SuggestionsMinimumDistance = 2
 	root.AddCommand(newServe(), newDemo(), newInit(), newCheck(), newExplain(), newGeo(), newStatus(), newDrain(), newUndrain(), newFailback(), newDrill(), newReload(), newUpgrade(), newZone(), newVersion())
 	return root

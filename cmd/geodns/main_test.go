@@ -33,6 +33,8 @@ func TestRun(t *testing.T) {
 		{"geo lookup -o json --config x 1.2.3", exitUsage, "", "{\n  \"error\": \"geodns geo lookup: "},
 		{"--help", exitOK, "Authoritative DNS server", ""},
 		{"help version", exitOK, "Print the version", ""},
+		{"completion fish", exitOK, "# fish completion for geodns", ""},
+		{"completion csh", exitUsage, "", "geodns completion: unknown shell \"csh\": expected bash, zsh or fish; see geodns completion --help\n"},
 	}
 	for _, tt := range tests {
 		var stdout, stderr bytes.Buffer

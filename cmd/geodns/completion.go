@@ -1,0 +1,33 @@
+package main
+
+import (
+	"fmt"
+
+	"github.com/spf13/cobra"
+)
+
+func newCompletion() *cobra.Command {
+	return &cobra.Command{
+		Use:   "completion bash|zsh|fish",
+		Short: "Print a shell completion script",
+		Long: `Completion prints a script that completes commands and flags. The deb and rpm packages
+install these scripts. Without a package, add one line to your shell's startup file:
+
+  source <(geodns completion bash)    # needs bash-completion
+  source <(geodns completion zsh)     # after compinit
+  geodns completion fish | source`,
+		Args:      exactly(1, "expected one shell: bash, zsh or fish"),
+		ValidArgs: []string{"bash", "zsh", "fish"},
+		RunE: func(cmd *cobra.Command, args []string) error {
+			switch root, out := cmd.Root(), cmd.OutOrStdout(); args[0] {
+			case "bash":
+				return root.GenBashCompletionV2(out, true)
+			case "zsh":
+				return root.GenZshCompletion(out)
+			case "fish":
+				return root.GenFishCompletion(out, true)
+			}
+			return usageError{fmt.Errorf("unknown shell %q: expected bash, zsh or fish", args[0])}
+		},
+	}
+}
