@@ -107,6 +107,7 @@ var mayImport = map[string][]string{
 	"tests/edgeprobe": {"tests/harness"},
 	"tests/bench":     nil,
 	"tests/failover":  {"tests/harness"},
+	"tests/packages":  {"tests/harness"},
 	"tests/page":      {"tests/harness"},
 	"tests/upgrade":   nil,
 	"tests/chaos":     {"tests/harness"},
