@@ -106,7 +106,7 @@ func printNextSteps(out io.Writer, s *starter.Setup) error {
 	w := newPage(out)
 	if s.ZoneOnly {
 		w.printf("wrote %s, and left %s unchanged\n", s.ZoneFile(), s.ConfigFile())
-		w.printf("make sure that \"listen\" there has your public addresses, and \"probe-allow\" any private web servers\n")
+		w.printf("in that file, add your public addresses to \"listen\", and any private web servers to \"probe-allow\"\n")
 		w.printf("then run: geodns check && systemctl restart geodns && geodns status\n")
 		return w.err
 	}

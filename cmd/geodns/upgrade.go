@@ -19,7 +19,7 @@ func newUpgrade() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "upgrade",
 		Short: "Switch to a newly installed binary without losing a query",
-		Long: `Upgrade makes the running server start the binary that is now at its own path, and pass it
+		Long: `Upgrade replaces the running server with the binary now installed at the same path, and hands over
 the open sockets. It downloads nothing: install the new binary first. The new process rereads
 the configuration, so this also applies most keys that otherwise need a restart.
 
@@ -40,6 +40,6 @@ opens the store. If it fails or hangs, the old process carries on and the exit c
 	}
 	r.flags(cmd, reloadTimeout)
 	cmd.Flags().DurationVar(&timeout, "timeout", control.UpgradeTimeout, "time for the new process to read its files, and again to open the store")
-	cmd.Flags().BoolVar(&force, "force", false, "upgrade even if data that is only in memory would be lost")
+	cmd.Flags().BoolVar(&force, "force", false, "skip the safety checks; this can lose unsaved data, or stop a supervised service")
 	return cmd
 }

@@ -15,12 +15,15 @@ const pathUpgrade = "/v1/upgrade"
 // UpgradeTimeout is the default for UpgradeRequest.Timeout.
 const UpgradeTimeout = time.Minute
 
+// maxUpgradeTimeout lets both steps and a resumption finish before the client gives up.
+const maxUpgradeTimeout = reloadTimeout / 3
+
 // UpgradeRequest asks the server to replace itself. It cannot name a binary, because access to the
 // control socket must not allow running programs.
 type UpgradeRequest struct {
 	// Timeout is how many seconds the new process gets to read its files, and again to open the store.
 	Timeout float64 `json:"timeout,omitzero"`
-	// Force upgrades even if data that is only in memory would be lost.
+	// Force skips the checks that protect unsaved data and supervised services.
 	Force bool `json:"force,omitzero"`
 }
 
@@ -45,8 +48,8 @@ func (h *Handlers) upgrade(w http.ResponseWriter, r *http.Request) {
 	if !h.command(w, r, &o, `{"timeout": 60, "force": false}, or empty`) {
 		return
 	}
-	if o.Timeout < 0 || o.Timeout > reloadTimeout.Seconds() {
-		fail(w, http.StatusBadRequest, fmt.Sprintf("the timeout must be positive and at most %.0f minutes", reloadTimeout.Minutes()))
+	if o.Timeout < 0 || o.Timeout > maxUpgradeTimeout.Seconds() {
+		fail(w, http.StatusBadRequest, fmt.Sprintf("the timeout must be positive and at most %.0f minutes", maxUpgradeTimeout.Minutes()))
 		return
 	}
 	h.logCommand(r, "upgrade", "force", o.Force)

@@ -114,7 +114,11 @@ func TestCatalogZoneLimit(t *testing.T) {
 			cfg.Limits.CatalogZones = most
 			f.config.Store(&cfg)
 			relist("x", "a.", "b.", "c.")
-			f.forceCatalogs()
+			if most == 2 {
+				f.forceCatalogs()
+			} else {
+				f.sync.refresher.RetryFailed() // as a plain reload does
+			}
 			time.Sleep(time.Hour)
 			served := func(name string) bool { return f.publisher.Serving([]byte(apexOf(name))) != nil }
 			if reasons := f.rejectedCatalogReasons(); !served("a.") || served("c.") != (most == 3) || len(reasons) != 3-most || f.reached[limit.CatalogZones].Load() == 0 {

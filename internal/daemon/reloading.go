@@ -230,8 +230,8 @@ func (d *instance) loadWatched(o zonedir.ScanOptions) ([]zonedir.Result, error) 
 	return d.loadOutdated(results, dependents)
 }
 
-// loadOutdated reads the files of the versions that have outdated policies, unless they are in
-// results already, and appends them to results.
+// loadOutdated rereads the zones whose policies are outdated and appends them to results, skipping
+// those already there.
 func (d *instance) loadOutdated(results []zonedir.Result, versions []*world.Served) ([]zonedir.Result, error) {
 	zones := map[string]bool{}
 	for _, s := range versions {

@@ -170,10 +170,10 @@ func (d *instance) prepare() (err error) {
 	if err := d.certificates.open(d.startConfig.TLS); err != nil {
 		return err
 	}
-	if err = d.openGeography(); err != nil && d.failUpgrade(err) == nil {
+	if err = d.openGeography(); err != nil && d.fatalDuringUpgrade(err) == nil {
 		d.log.Error("cannot load geolocation file: ignoring it until it is fixed", "event", "geography-load-failed", "error", err)
 	}
-	return d.failUpgrade(err)
+	return d.fatalDuringUpgrade(err)
 }
 
 // serve starts the components in dependency order and stops them in reverse. It returns when all

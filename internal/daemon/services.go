@@ -14,7 +14,7 @@ import (
 )
 
 // startServices starts the HTTP server, the control socket and rate sampling. A failure is logged
-// with a remedy and only prevents serving DNS during an upgrade.
+// with a remedy. It cancels an upgrade, but not a normal start.
 func (d *instance) startServices(ctx context.Context) error {
 	defer d.inherited.Close()
 	d.goroutines.Go(func() { d.measureTraffic(ctx) })

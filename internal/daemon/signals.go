@@ -38,7 +38,7 @@ type signalLoop struct {
 	interrupt func()
 	shutdown  func(context.Context) error
 	upgrades  <-chan upgradeFunc
-	retire    func(context.Context) // replaces shutdown after an upgrade
+	retire    func(ctx context.Context, stopping bool) // replaces shutdown after an upgrade
 	grace     time.Duration
 	log       *slog.Logger
 
@@ -61,7 +61,7 @@ func (l *signalLoop) run(ctx context.Context) error {
 		case upgrade := <-l.upgrades:
 			var pid int
 			if pid, s = l.upgrade(ctx, upgrade); pid != 0 {
-				l.retire(ctx)
+				l.retire(ctx, s != nil && s != syscall.SIGHUP)
 				return nil
 			}
 		}
@@ -97,6 +97,10 @@ func (l *signalLoop) upgrade(ctx context.Context, run upgradeFunc) (pid int, pen
 		case s := <-l.signals:
 			if ctx.Err() == nil {
 				pending = s
+			} else if s != syscall.SIGHUP {
+				// Resuming cannot be interrupted, so let the second signal kill the process.
+				signal.Reset(s)
+				_ = syscall.Kill(os.Getpid(), s.(syscall.Signal))
 			}
 			if s != syscall.SIGHUP {
 				cancel(errors.New("the server is shutting down"))

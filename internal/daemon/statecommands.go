@@ -19,7 +19,7 @@ const (
 	// maxStoredDefaults is the separate limit for failovers that have never left their first target.
 	// It is low because commands are written as a whole, and that target is the default anyway.
 	maxStoredDefaults = 100
-	// maxAmendedCommands is the number of commands at which the quota is shared out again.
+	// maxAmendedCommands is the number of stored commands above which a full save is required.
 	maxAmendedCommands = maxStoredFailovers + 500
 )
 

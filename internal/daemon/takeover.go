@@ -88,7 +88,7 @@ func (d *instance) takeStore() error {
 	if old.Store == "" {
 		return nil
 	}
-	return d.failUpgrade(d.storeProblem())
+	return d.fatalDuringUpgrade(d.storeProblem())
 }
 
 // checkSameStore returns an error if an upgrade would start with a different or empty store.
@@ -100,12 +100,12 @@ func (d *instance) checkSameStore() error {
 	if configured, _ := os.Stat(d.startConfig.Store); err == nil && !os.SameFile(old, configured) {
 		err = fmt.Errorf("\"store\" has changed from %q to %q, so drains, updates and transferred zones would be lost", d.predecessor.Store, d.startConfig.Store)
 	}
-	return d.failUpgrade(err)
+	return d.fatalDuringUpgrade(err)
 }
 
-// failUpgrade turns a problem that an ordinary start tolerates into an error during an upgrade,
+// fatalDuringUpgrade turns a problem that an ordinary start tolerates into an error during an upgrade,
 // since the old process is better off.
-func (d *instance) failUpgrade(problem error) error {
+func (d *instance) fatalDuringUpgrade(problem error) error {
 	switch {
 	case d.predecessor == nil || d.predecessor.Force:
 		return nil

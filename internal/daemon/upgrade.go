@@ -43,7 +43,7 @@ type upgradeState struct {
 
 // Upgrade handles geodns upgrade.
 func (d *instance) Upgrade(o control.UpgradeRequest, reply func(control.UpgradeResult, error)) {
-	if err := d.canUpgrade(o.Force); err != nil {
+	if err := d.checkUpgradable(o.Force); err != nil {
 		reply(control.UpgradeResult{}, fmt.Errorf("cannot upgrade: %w", err))
 	} else if d.upgrade.running.Swap(true) {
 		reply(control.UpgradeResult{}, errors.New("another upgrade is in progress; wait for it to finish"))
@@ -52,8 +52,8 @@ func (d *instance) Upgrade(o control.UpgradeRequest, reply func(control.UpgradeR
 	}
 }
 
-// canUpgrade returns an error if an upgrade would stop the service.
-func (d *instance) canUpgrade(force bool) error {
+// checkUpgradable returns an error if an upgrade would stop the service.
+func (d *instance) checkUpgradable(force bool) error {
 	switch {
 	case len(d.o.Command) == 0:
 		return errors.New("this server was not started with geodns serve")
@@ -64,31 +64,31 @@ func (d *instance) canUpgrade(force bool) error {
 	case force:
 		return nil
 	}
-	return suggestForce(supervised())
+	return checkSupervisor()
 }
 
 func suggestForce(err error) error {
 	if err == nil {
 		return nil
 	}
-	return fmt.Errorf("%w; use --force to upgrade anyway", err)
+	return fmt.Errorf("%w (--force upgrades anyway)", err)
 }
 
-// supervised returns an error if the parent process would take this one's exit for the end of the
-// service.
-func supervised() error {
+// checkSupervisor returns an error if the parent would treat this process's exit as the service
+// stopping.
+func checkSupervisor() error {
 	comm, _ := os.ReadFile(fmt.Sprintf("/proc/%d/comm", os.Getppid()))
 	switch parent := strings.TrimSpace(string(comm)); parent {
 	case "docker-init", "tini", "dumb-init", "catatonit", "runsv", "s6-supervise", "supervisord":
-		return fmt.Errorf("%s would not follow the new process, so restart the server instead", parent)
+		return fmt.Errorf("%s would stop or restart the service when the old process exits; restart the server instead", parent)
 	}
 	return nil
 }
 
-// unsavedState stores what it can, and returns an error if some state is still only in memory.
-func (d *instance) unsavedState() error {
+// saveAndVerify stores what it can, and returns an error if some state is still only in memory.
+func (d *instance) saveAndVerify() error {
 	if d.isolated() != "" {
-		return errors.New("the server is isolated, and a new process would not know that")
+		return errors.New("the server is isolated, and a new process would wrongly report itself ready; wait until the network is back")
 	}
 	d.publisher.Flush()
 	d.conditions.Save()
@@ -174,7 +174,7 @@ func (d *instance) startSuccessor(ctx context.Context, timeout time.Duration, fo
 	if err != nil || force {
 		return next, err
 	}
-	if err = d.unsavedState(); err != nil {
+	if err = d.saveAndVerify(); err != nil {
 		next.Kill()
 	}
 	return next, suggestForce(err)
@@ -281,11 +281,15 @@ func (d *instance) restartInProcess(sockets *handover.Sockets) error {
 }
 
 // retire finishes the requests in flight after another server has taken over.
-func (d *instance) retire(ctx context.Context) {
+func (d *instance) retire(ctx context.Context, stopping bool) {
 	defer d.upgrade.successor.Close()
 	ctx, stop := notifyShutdown(ctx)
 	defer stop()
-	ctx, cancel := context.WithTimeout(ctx, retireWait)
+	timeout := retireWait
+	if stopping {
+		timeout = grace
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	time.Sleep(httpWait)
 	if d.predecessor != nil {

@@ -72,7 +72,7 @@ func newPair() (link, int, error) {
 	return l, fds[1], err
 }
 
-// newLink takes ownership of fd.
+// newLink takes ownership of fd if it is a SOCK_SEQPACKET socket.
 func newLink(fd int) (link, error) {
 	if kind, _ := unix.GetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_TYPE); kind != unix.SOCK_SEQPACKET {
 		return link{}, fmt.Errorf("descriptor %d is not connected to another geodns", fd)

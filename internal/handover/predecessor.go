@@ -9,6 +9,8 @@ import (
 	"os"
 	"sync"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 // releaseWait limits the wait for a predecessor that hangs at the last step.
@@ -84,6 +86,10 @@ func (p *Predecessor) Serving(answer func(r Request, send func([]byte) error)) {
 	p.relaying.Go(func() {
 		defer p.link.Close()
 		for m, err := p.link.receive(); err == nil; m, err = p.link.receive() {
+			if m.Step != stepRelay {
+				_ = unix.Close(m.fd)
+				continue
+			}
 			responses, err := newLink(m.fd)
 			if err != nil {
 				continue

@@ -79,8 +79,8 @@ func (s *Sockets) Listener(name string, listen func() (net.Listener, error)) (ne
 	return net.FileListener(f)
 }
 
-// Keep closes all sockets but the named ones, because they could prevent binding a new address.
-func (s *Sockets) Keep(names ...string) {
+// CloseExcept closes all sockets but the named ones, because they could prevent binding a new address.
+func (s *Sockets) CloseExcept(names ...string) {
 	if s == nil {
 		return
 	}
@@ -94,4 +94,4 @@ func (s *Sockets) Keep(names ...string) {
 }
 
 // Close closes the sockets that were not taken.
-func (s *Sockets) Close() { s.Keep() }
+func (s *Sockets) Close() { s.CloseExcept() }

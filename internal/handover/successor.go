@@ -92,7 +92,7 @@ func (s *Successor) Load(ctx context.Context, sockets *Sockets, terms Terms) err
 	}
 	s.Version = m.Version
 	_, err = s.await(ctx, stepLoaded, func() error {
-		if m.PID != s.PID { // it could not be killed if it hung
+		if m.PID != s.PID { // Kill would only reach the wrapper
 			return errors.New("the new binary started the server as a child process; a wrapper script must use exec")
 		}
 		for _, c := range sockets.list {

@@ -47,10 +47,10 @@ func (m *Monitor) publishShares() {
 
 // SavedAgent is an agent's last request, in the form that an upgrade passes to another release.
 type SavedAgent struct {
-	Addr  netip.Addr `json:"addr"`
-	Check string     `json:"check"`
-	Drain bool       `json:"drain"`
-	Less  uint8      `json:"less"`
+	Addr      netip.Addr `json:"addr"`
+	Check     string     `json:"check"`
+	Drain     bool       `json:"drain"`
+	Reduction uint8      `json:"reduction"` // percent below the full share
 }
 
 // Agents returns the requests of all agents.
@@ -71,6 +71,6 @@ func (m *Monitor) RestoreAgents(list []SavedAgent) {
 	defer m.mu.Unlock()
 	m.keptAgents = map[Key]agentRequest{}
 	for _, a := range list {
-		m.keptAgents[Key{Addr: a.Addr, Check: a.Check}] = agentRequest{a.Drain, a.Less}
+		m.keptAgents[Key{Addr: a.Addr, Check: a.Check}] = agentRequest{a.Drain, a.Reduction}
 	}
 }

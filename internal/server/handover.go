@@ -23,7 +23,7 @@ func (s *Server) bindAll() error {
 		for _, at := range slices.Concat(s.cfg.Listen, s.cfg.ListenTLS) {
 			wanted = append(wanted, handover.Name("tcp", unmap(at)), handover.Name("udp", unmap(at)))
 		}
-		inherited.Keep(wanted...)
+		inherited.CloseExcept(wanted...)
 	}
 	var unavailable error
 	sets := 1
@@ -43,7 +43,7 @@ func (s *Server) bindAll() error {
 			unavailable = cmp.Or(unavailable, s.defences.verified.Attach(b.udp[0], b.v4(), s.cfg.Workers))
 		}
 		if len(b.udp) != sets*s.cfg.Workers {
-			s.log.Warn("restart required: an upgrade keeps the number of workers", "event", "restart-required", "keys", "workers", "address", b.addr)
+			s.log.Warn("restart required: an upgrade cannot change the number of workers", "event", "restart-required", "keys", "workers", "address", b.addr)
 		}
 	}
 	if unavailable != nil {
@@ -61,7 +61,7 @@ func (s *Server) shareVerified() error {
 	if fd, ok := s.cfg.Inherited.Take(verifiedName); ok {
 		return s.defences.verified.Adopt(fd)
 	}
-	return errors.New("it was unavailable before the upgrade")
+	return errors.New("the old process had no BPF map; restart with CAP_BPF")
 }
 
 // Export adds the sockets to a list for the next process. The server must still be running.

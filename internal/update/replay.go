@@ -1,6 +1,7 @@
 package update
 
 import (
+	"slices"
 	"sync"
 	"time"
 
@@ -89,6 +90,13 @@ func (r *replays) once(mac []byte, signed, start uint64, now time.Time, do func(
 		if o.rcode == wire.RcodeServFail {
 			r.mu.Lock()
 			r.forget(o)
+			// Failed updates must not evict others. This one is near the end.
+			for i, other := range slices.Backward(r.order) {
+				if other == o {
+					r.order = slices.Delete(r.order, i, i+1)
+					break
+				}
+			}
 			r.mu.Unlock()
 		}
 		close(o.done)

@@ -90,3 +90,14 @@ func TestReplaysOfLastProcess(t *testing.T) {
 		}
 	})
 }
+
+// Regression: resending one failed update filled the cache, and valid updates were then refused.
+func TestFailedUpdatesEvictNothing(t *testing.T) {
+	r := NewReplays()
+	now := time.Now().Add(time.Second)
+	for i := range maxSeen + 2 {
+		if _, ok := r.Once("k.", []byte("mac"), uint64(now.Unix())+1, now, func() wire.Rcode { return wire.RcodeServFail }); !ok {
+			t.Fatalf("attempt %d was refused", i)
+		}
+	}
+}

@@ -43,6 +43,7 @@ func Steady(t testing.TB, server, name string, perSecond int) (stop func() Stead
 		if err != nil {
 			t.Fatal(err)
 		}
+		_ = conn.(*net.UDPConn).SetReadBuffer(8 << 20) // only root can force the size
 		raw, _ := conn.(*net.UDPConn).SyscallConn()
 		_ = raw.Control(func(fd uintptr) { _ = unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_RCVBUFFORCE, 8<<20) })
 		c := &clients[i]

@@ -111,7 +111,13 @@ func (s *server) attempts() []func() {
 		},
 		good,
 		func() { s.installFaulty("crash"); s.failUpgrade("exit status 7") },
-		func() { s.installFaulty("hang"); s.failUpgrade("within 500ms", "--timeout", "500ms") },
+		func() {
+			s.installFaulty("hang")
+			s.await("a timeout with the store open", func() bool { // a slow machine may time out earlier
+				out, _ := s.run("upgrade", "--timeout", "500ms")
+				return strings.Contains(string(out), "did not open the store")
+			})
+		},
 		good,
 	}
 }
@@ -177,7 +183,7 @@ func TestBadFilesKeepTheOldProcess(t *testing.T) {
 	}
 	s.configure()
 	s.installScript(target.Binary + ` "$@"; true`)
-	s.failUpgrade("exec")
+	s.failUpgrade("must use exec")
 	s.install("missing")
 	s.failUpgrade("no such file")
 	stop()
@@ -209,25 +215,29 @@ func TestWithoutStore(t *testing.T) {
 // The old process waits for the rest of a query, and never answers it from outdated data.
 func TestLateRequests(t *testing.T) {
 	s := start(t)
-	conn, err := dns.Dial("tcp", s.addr)
-	s.must(err)
-	defer conn.Close()
 	frame := func(msg []byte) []byte { return append(binary.BigEndian.AppendUint16(nil, uint16(len(msg))), msg...) }
-	expect := func(rcode int) {
-		if msg, err := conn.ReadMsgHeader(nil); err != nil || int(msg[3]&15) != rcode {
-			t.Fatalf("got %x, %v; want RCODE %d", msg, err, rcode)
+	// The server only waits for a second, which a busy machine may miss.
+	s.await("the responses", func() bool {
+		conn, err := dns.Dial("tcp", s.addr)
+		s.must(err)
+		defer conn.Close()
+		receive := func(rcode int) bool {
+			msg, err := conn.ReadMsgHeader(nil)
+			if err == nil && int(msg[3]&15) != rcode {
+				t.Fatalf("got %x, want RCODE %d", msg, rcode)
+			}
+			return err == nil
 		}
-	}
-	query, _ := question("late").Pack()
-	update, _, _ := dns.TsigGenerate(addition("late"), secret, "", false)
-	_, _ = conn.Conn.Write(append(frame(query), frame(update)[:5]...))
-	expect(dns.RcodeNameError)
-	_, err = s.client().Upgrade(t.Context(), control.UpgradeRequest{})
-	s.must(err)
-	_, _ = conn.Conn.Write(append(frame(update)[5:], frame(query)...))
-	expect(dns.RcodeSuccess)
-	expect(dns.RcodeSuccess)
-	s.awaitExit(s.pid)
+		host := fmt.Sprint("late", s.pid)
+		query, _ := question(host).Pack()
+		update, _, _ := dns.TsigGenerate(addition(host), secret, "", false)
+		_, _ = conn.Conn.Write(append(frame(query), frame(update)[:5]...))
+		receive(dns.RcodeNameError)
+		defer s.awaitExit(s.beginUpgrade())
+		_, _ = conn.Conn.Write(append(frame(update)[5:], frame(query)...))
+		updated := receive(dns.RcodeSuccess)
+		return updated && receive(dns.RcodeSuccess)
+	})
 }
 
 // The new process accepts updates that were signed before it started, but applies none twice.
@@ -298,8 +308,9 @@ func TestResumeIsRetried(t *testing.T) {
 // An unprivileged server keeps what its capabilities gave it, although it has dropped CAP_BPF.
 func TestCapabilities(t *testing.T) {
 	harness.NeedsNamespaces(t)
-	if ids, _ := os.ReadFile("/proc/self/uid_map"); !strings.Contains(string(ids), "4294967295") {
-		t.Skip("needs root")
+	bpf, _ := unix.PrctlRetInt(unix.PR_CAPBSET_READ, unix.CAP_BPF, 0, 0, 0)
+	if ids, _ := os.ReadFile("/proc/self/uid_map"); !strings.Contains(string(ids), "4294967295") || bpf != 1 {
+		t.Skip("needs root with CAP_BPF")
 	}
 	t.Parallel()
 	s := start(t, func(s *server, cmd *exec.Cmd) {

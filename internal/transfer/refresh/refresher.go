@@ -77,13 +77,12 @@ func (r *Refresher) setZones(zones []Zone, removeOthers bool) {
 		}
 		r.agenda.Set(&e.Item, e.next())
 	}
-	for apex, e := range r.zones {
-		if !removeOthers {
-			break
-		}
-		if !named[apex] {
-			r.remove(e)
-			removed = append(removed, e)
+	if removeOthers {
+		for apex, e := range r.zones {
+			if !named[apex] {
+				r.remove(e)
+				removed = append(removed, e)
+			}
 		}
 	}
 	r.mu.Unlock()
