@@ -80,7 +80,7 @@ func (s *Store) releasePages() {
 		// The mapping can't change during a transaction.
 		page := int64(unix.Getpagesize())
 		size := uintptr(tx.Size() / page * page)
-		_, _, _ = unix.Syscall(unix.SYS_MADVISE, s.db.Info().Data, size, unix.MADV_DONTNEED)
+		_, _, _ = unix.Syscall(unix.SYS_MADVISE, tx.DB().Info().Data, size, unix.MADV_DONTNEED)
 		return nil
 	})
 }
