@@ -97,7 +97,7 @@ func (c *Client) exchange(ctx context.Context, method, path string, body any, re
 func (c *Client) explain(err error) error {
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return fmt.Errorf("cannot find the control socket %s; start the server with geodns serve, or specify --socket or --config", c.path)
+		return fmt.Errorf("cannot find the control socket %s; start the server with geodns serve (packages: systemctl start geodns), or specify --socket or --config", c.path)
 	case errors.Is(err, unix.ECONNREFUSED):
 		return fmt.Errorf("the server that opened the control socket %s is no longer running; restart it with geodns serve", c.path)
 	case errors.Is(err, fs.ErrPermission):

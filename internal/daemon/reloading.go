@@ -2,7 +2,6 @@ package daemon
 
 import (
 	"errors"
-	"fmt"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -13,6 +12,7 @@ import (
 	"time"
 
 	"geodns/internal/control"
+	"geodns/internal/plain"
 	"geodns/internal/publish"
 	"geodns/internal/server"
 	"geodns/internal/steer"
@@ -170,7 +170,7 @@ func (d *instance) logStaleLock() {
 // overrides the shrink limit.
 func (d *instance) reload(force bool) control.Reload {
 	d.manager.reloading()
-	defer func() { d.manager.ready(fmt.Sprintf("serving %d zones", d.zones.Counts().Zones)) }()
+	defer func() { d.manager.ready("serving " + plain.Count(d.holder.Load().Zones.Len(), "zone")) }()
 	return d.serially(true, func(r *control.Reload) ([]zonedir.Result, error) {
 		if d.upgrade.paused.Load() {
 			return nil, errors.New("the server is being upgraded; try again")

@@ -22,6 +22,7 @@ import (
 	"geodns/internal/handover"
 	"geodns/internal/limit"
 	"geodns/internal/overview"
+	"geodns/internal/plain"
 	"geodns/internal/publish"
 	"geodns/internal/server"
 	"geodns/internal/update"
@@ -382,6 +383,9 @@ func explainBind(err error) error {
 		if who == "held by " {
 			who = "by an unknown process"
 		}
+		if at.Addr.Port() == 53 && at.Addr.Addr().IsUnspecified() {
+			return fmt.Errorf("%s: %w, %s; if that is a local resolver such as systemd-resolved, list specific addresses in \"listen\"", where, errno, who)
+		}
 		return fmt.Errorf("%s: %w, %s; stop it, or listen on another port (make run PORT=5300, or --listen 127.0.0.1:5300)", where, errno, who)
 	case syscall.EACCES:
 		return fmt.Errorf("%s: %w; ports below 1024 need root or CAP_NET_BIND_SERVICE: use another port, such as 5353", where, errno)
@@ -422,7 +426,7 @@ func (d *instance) announceServing() {
 	}
 	zones := d.holder.Load().Zones.Len()
 	d.log.Info("serving", "event", "server-started", "version", d.o.Version, "zones", zones, "listen", addresses(d.server.Addrs()), "tls", addresses(d.server.TLSAddrs()))
-	d.manager.ready(fmt.Sprintf("serving %d zones", zones))
+	d.manager.ready("serving " + plain.Count(zones, "zone"))
 	if d.o.Ready != nil {
 		d.o.Ready()
 	}

@@ -110,8 +110,11 @@ func (d *instance) saveAndVerify() error {
 
 // storeProblem returns an error unless the store is open and writable.
 func (d *instance) storeProblem() error {
+	if d.storeError != nil {
+		return fmt.Errorf("at startup: %w", d.storeError)
+	}
 	if d.store == nil {
-		return cmp.Or(d.storeError, errors.New("the server has no store"))
+		return errors.New("the server has no store")
 	}
 	return d.store.ReadOnly()
 }

@@ -137,7 +137,7 @@ func (s *Successor) await(ctx context.Context, step string, send func() error) (
 	}
 	status := s.Kill()
 	if errors.Is(err, io.EOF) || errors.Is(err, unix.ECONNRESET) || errors.Is(err, unix.EPIPE) {
-		return m, fmt.Errorf("the new process exited%s; see the server's log", status)
+		return m, fmt.Errorf("the new process exited%s; see the server's log, and check that the new binary runs (geodns version)", status)
 	}
 	return m, err
 }

@@ -102,3 +102,16 @@ func TestBackUpRestoreMove(t *testing.T) {
 	other.expect(state, saved)
 	other.update("moved")
 }
+
+// Regression: running the server by hand left a file that the service could not read.
+func TestRunOnceAsRoot(t *testing.T) {
+	m := serving(t)
+	m.run("systemctl stop geodns; geodns serve & until geodns status; do sleep .1; done; kill $!; wait")
+	m.expect("stat -c %U /var/lib/geodns/* | sort -u", `\Ageodns\z`)
+}
+
+func TestJournalPriorities(t *testing.T) {
+	m := serving(t)
+	m.run("echo nonsense: 1 >>/etc/geodns/geodns.yaml; fails systemctl reload geodns")
+	m.await("journalctl -u geodns -p err", "reload-failed")
+}

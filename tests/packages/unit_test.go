@@ -18,7 +18,9 @@ systemd-run python3 -m http.server -b 127.0.0.1 -d /srv
 git config --global user.name a; git config --global user.email a@example.org
 git init -q -b main /srv/repository; git init -q -b main /etc/geodns/zones
 echo '$GENERATE 1-10000 host$ A 192.0.2.1' >>/etc/geodns/zones/example.org.zone # enough for low priority
-chown geodns: /etc/geodns/zones/example.org.zone
+fails runuser -u geodns touch /etc/geodns/zones/planted
+chmod g+w /etc/geodns/zones
+chown -h geodns: /etc/geodns/zones/example.org.zone
 systemctl restart geodns`
 
 const newCertificate = `
