@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime/debug"
 	"strings"
 	"syscall"
 	"testing"
@@ -39,6 +40,7 @@ func TestMain(m *testing.M) {
 
 // faulty acts as a release that crashes or hangs while it holds the sockets and the store.
 func faulty(how string) {
+	debug.SetGCPercent(-1) // the collector would close the link and the store
 	old, err := handover.Inherit()
 	if err == nil {
 		_, err = old.Sockets("faulty")
