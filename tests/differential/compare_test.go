@@ -89,7 +89,39 @@ func (x *exchange) room() int {
 func (x *exchange) fitsAt(p *answers) bool {
 	return p.udp.raw != nil && p.udp.needed <= x.room() &&
 		p.udp.answer.equal(x.tcp.answer) && p.udp.authority.equal(x.tcp.authority) &&
-		p.udp.additional.where(x.tcp.requiredGlue).equal(x.tcp.additional.where(x.tcp.requiredGlue))
+		p.udp.additional.where(x.tcp.requiredGlue).equal(x.tcp.additional.where(x.tcp.requiredGlue)) &&
+		(p.kind != harness.BIND || p.udp.shortest() <= x.room())
+}
+
+// shortest returns the length of a response's required part with the best compression that points
+// only to the question, to owners and to compressible RDATA (RFC 3597 4).
+func (m *response) shortest() int {
+	size, seen := 12+4, map[string]bool{}
+	addName := func(at int) int {
+		name, end, _ := dns.UnpackDomainName(m.raw, at) // parse has checked the message
+		buf := make([]byte, 256)
+		n, _ := dns.PackDomainName(strings.ToLower(name), buf, 0, nil, false)
+		rest := string(buf[:n])
+		for len(rest) > 1 && !seen[rest] {
+			seen[rest] = true
+			rest = rest[1+rest[0]:]
+		}
+		size += n - len(rest) + min(len(rest), 2)
+		return end
+	}
+	for i, at := 0, addName(12)+4; at < m.needed; i++ {
+		r, end, _ := parseRecord(m.raw, at)
+		if i < len(m.answer)+len(m.authority) || m.requiredGlue(r) {
+			offset, names := namesIn(r.typ)
+			at = addName(at) + 10 + offset
+			for ; names > 0 && r.typ <= dns.TypeMX; names-- {
+				at = addName(at)
+			}
+			size += 10 + offset + end - at
+		}
+		at = end
+	}
+	return size
 }
 
 // checkUDP compares geodns's UDP response with its TCP response (RFC 2181 9, RFC 9471 3).

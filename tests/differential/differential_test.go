@@ -26,8 +26,12 @@ const (
 	clients = 6
 	// mostShrunk limits the differences to shrink, because each step restarts two servers.
 	mostShrunk = 3
+	// mostListed limits the differences to log.
+	mostListed = 200
 	// longRun is the number of queries in which every rule must be needed.
 	longRun = 2_000_000
+	// rareRule applies to so few zones that even a long run may not need it.
+	rareRule = "occluded-glue"
 )
 
 var target harness.Target
@@ -102,6 +106,9 @@ func TestDifferential(t *testing.T) {
 				counts["queries"]++
 				for _, f := range x.findings(counts) {
 					counts["unexplained"]++
+					if counts["unexplained"] <= mostListed {
+						t.Logf("%s differs from %s in %s for %+v", f.what, f.peer, x.zone.Apex, x.q)
+					}
 					if len(examples) < mostShrunk {
 						examples[f] = *x
 					}
@@ -117,7 +124,7 @@ func TestDifferential(t *testing.T) {
 	}
 	for _, r := range rules {
 		for peer := range strings.FieldsSeq(r.peers) {
-			if counts["queries"] >= longRun && counts[r.name+" "+peer] == 0 {
+			if counts["queries"] >= longRun && r.name != rareRule && counts[r.name+" "+peer] == 0 {
 				t.Errorf("%s never needed the rule %s: remove it", peer, r.name)
 			}
 		}

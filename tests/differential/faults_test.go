@@ -98,6 +98,9 @@ func TestPlantedFaults(t *testing.T) {
 		if found := x.findings(counts); len(found) > 0 {
 			t.Errorf("%+v differs without a fault: %+v", x.q, found)
 		}
+		if x.tcp.needed > 0 && x.tcp.shortest() > x.tcp.needed {
+			t.Errorf("%+v: shortest is %d, which would excuse a needless TC: %d octets suffice", x.q, x.tcp.shortest(), x.tcp.needed)
+		}
 		turn[x.zone]++
 		for i := turn[x.zone] % 5; i < len(faults); i += 5 {
 			f, faulty := faults[i], *x

@@ -25,8 +25,8 @@ var rules = []rule{
 	{"wildcard-dname", "knot", "RFC 4592 4.4", wildcardDNAME},
 	{"duplicates", "nsd knot", "RFC 2181 5.5", duplicates},
 	{"wildcard-dname-stops", "knot", "RFC 4592 4.4", wildcardDNAMEStops},
+	{"dnssec-type-at-alias", "knot bind", "RFC 4035 2.5", dnssecTypeAtAlias}, // needs the SOA that the next rule drops
 	{"dname-overflow", "knot", "RFC 6672 2.2", dnameOverflow},
-	{"dnssec-type-at-alias", "knot bind", "RFC 4035 2.5", dnssecTypeAtAlias},
 	{"chain-length", "nsd knot bind", "RFC 1034 3.6.2", chainLength},
 	{"loop-servfail", "bind", "RFC 1034 3.6.2", loopServfail},
 	{"dname-once", "nsd", "RFC 6672 2.2", dnameOnce},
@@ -44,6 +44,7 @@ var rules = []rule{
 	{"glue-only", "bind", "RFC 9471 3", glueOnly},
 	{"glue-in-answers", "nsd bind", "RFC 2181 5.4.1", glueInAnswers},
 	{"occluded-wildcard", "nsd knot", "RFC 4592 3.3.1", occludedWildcard},
+	{"occluded-glue", "bind", "RFC 6672 2.4", occludedGlue},
 	{"tlsa-additional", "bind", "RFC 1034 4.3.2", tlsaAdditional},
 	{"many-targets", "bind", "RFC 1034 4.3.2", manyTargets},
 	{"any-additional", "bind", "RFC 1034 4.3.2", anyAdditional},
@@ -306,6 +307,14 @@ func tlsaAdditional(d *difference) bool {
 func occludedWildcard(d *difference) bool {
 	return d.theirs.additional.drop(func(r record) bool {
 		return d.ours.additional.lacks(r) && !d.zone.Exists(r.name) && d.place(d.source(r.name)) == zonegen.Delegated
+	})
+}
+
+// occludedGlue removes the name server addresses that BIND finds below a DNAME.
+func occludedGlue(d *difference) bool {
+	servers := d.ours.authority.of(dns.TypeNS)
+	return d.theirs.additional.drop(func(r record) bool {
+		return r.is(dns.TypeA, dns.TypeAAAA) && servers.pointsTo(r.name) && d.place(r.name) == zonegen.Redirected
 	})
 }
 
