@@ -90,7 +90,7 @@ func (r *replays) once(mac []byte, signed, start uint64, now time.Time, do func(
 		if o.rcode == wire.RcodeServFail {
 			r.mu.Lock()
 			r.forget(o)
-			// Failed updates must not evict others. This one is near the end.
+			// Failed updates must not pile up. This one is near the end.
 			for i, other := range slices.Backward(r.order) {
 				if other == o {
 					r.order = slices.Delete(r.order, i, i+1)

@@ -137,7 +137,7 @@ func (s *Store) NoteUnstored(apex []byte, serial uint32) error {
 		return nil
 	}
 	// Open the file again, because f.file is nil if the disk was full at startup.
-	file, err := os.OpenFile(s.path+serialsSuffix, os.O_WRONLY|os.O_APPEND, 0)
+	file, err := os.OpenFile(s.path+serialsSuffix, os.O_WRONLY|os.O_APPEND|unix.O_NOFOLLOW, 0)
 	if err != nil {
 		return err
 	}
@@ -195,7 +195,7 @@ func (s *Store) renewSerials() error {
 	if err != nil {
 		return err
 	}
-	// Running the server once as root must not lock the service's user out.
+	// Running the server once as root must not lock the service's user out of its existing store.
 	var store unix.Stat_t
 	if unix.Stat(s.path, &store) == nil {
 		_ = f.Chown(int(store.Uid), int(store.Gid))

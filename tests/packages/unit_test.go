@@ -20,6 +20,9 @@ git init -q -b main /srv/repository; git init -q -b main /etc/geodns/zones
 echo '$GENERATE 1-10000 host$ A 192.0.2.1' >>/etc/geodns/zones/example.org.zone # enough for low priority
 fails runuser -u geodns touch /etc/geodns/zones/planted
 chmod g+w /etc/geodns/zones
+fails nsenter -m -t $(pid) runuser -u geodns touch /etc/geodns/zones/planted
+printf '[Service]\nReadWritePaths=/etc/geodns\n' | install -Dm644 /dev/stdin /etc/systemd/system/geodns.service.d/write.conf
+systemctl daemon-reload
 chown -h geodns: /etc/geodns/zones/example.org.zone
 systemctl restart geodns`
 
