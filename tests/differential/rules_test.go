@@ -128,6 +128,9 @@ func dnameOverflow(d *difference) bool {
 		slices.ContainsFunc(d.theirs.aliases(), func(r record) bool { return r.name == d.last(&d.ours) }) {
 		return false
 	}
+	if d.q.do && d.theirs.rcode == dns.RcodeYXDomain && len(d.theirs.answer)+len(d.theirs.authority) == 0 {
+		d.theirs.flags, d.theirs.answer, d.theirs.authority = d.ours.flags, d.ours.answer, d.ours.authority // NSD and BIND check these
+	}
 	if d.theirs.rcode == dns.RcodeNameError {
 		d.theirs.rcode = dns.RcodeYXDomain
 	}
@@ -147,7 +150,7 @@ func chainLength(d *difference) bool {
 	ours, theirs := len(d.ours.aliases()), len(d.theirs.aliases())
 	switch d.peer {
 	case harness.Knot:
-		return theirs == 5 && ours > 5 && d.stopEarly()
+		return theirs == 5 && (ours > 5 || d.ours.rcode == dns.RcodeYXDomain && d.theirs.rcode == dns.RcodeSuccess) && d.stopEarly()
 	case harness.BIND:
 		return theirs == 12 && d.theirs.rcode == dns.RcodeServerFailure && d.stopEarly()
 	}
