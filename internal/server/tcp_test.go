@@ -194,12 +194,17 @@ func TestTCPTimeouts(t *testing.T) {
 // A client that does not read its responses is disconnected. It ties up only the kernel's and the
 // worker's buffers.
 func TestTCPSlowReader(t *testing.T) {
-	s := serveTCP(t, config.Limits{TCPIdle: 150 * time.Millisecond})
-	c := dial(t, s.Addrs()[0])
-	_ = c.conn.SetReadBuffer(4 << 10)
+	s := serveTCP(t, config.Limits{TCPIdle: time.Second})
+	expectSlowReaderClosed(t, s, dial(t, s.Addrs()[0]).conn)
+}
+
+// expectSlowReaderClosed fills the buffers at their default size. Shrinking the receive buffer of
+// an open connection makes the kernel drop segments, and then ignore the server's reset.
+func expectSlowReaderClosed(t *testing.T, s *Server, conn net.Conn) {
+	t.Helper()
 	long := framed(make([]byte, maxMessage))
 	for {
-		if _, err := c.conn.Write(long); err != nil {
+		if _, err := conn.Write(long); err != nil {
 			if errors.Is(err, os.ErrDeadlineExceeded) {
 				t.Fatal("the connection stayed open")
 			}
@@ -434,7 +439,6 @@ func TestTCPShutdownAnswers(t *testing.T) {
 func TestTCPShutdownTimeIsUp(t *testing.T) {
 	s := serveTCP(t, config.Limits{TCPIdle: time.Hour})
 	c := dial(t, s.Addrs()[0])
-	_ = c.conn.SetReadBuffer(4 << 10)
 	for {
 		_ = c.conn.SetWriteDeadline(time.Now().Add(500 * time.Millisecond))
 		if _, err := c.conn.Write(framed(make([]byte, maxMessage))); err != nil {

@@ -341,21 +341,8 @@ func TestTLSTimeouts(t *testing.T) {
 
 // A client that does not read its responses is disconnected.
 func TestTLSSlowReader(t *testing.T) {
-	// Longer than a TCP retransmission, so that the write times out rather than a read.
 	s := startTLS(t, config.Limits{TCPIdle: time.Second}, nil, loopback4)
-	c := dialTLS(t, s.TLSAddrs()[0])
-	_ = c.tcp.SetReadBuffer(4 << 10)
-	long := framed(make([]byte, maxMessage))
-	for {
-		if _, err := c.conn.Write(long); err != nil {
-			if errors.Is(err, os.ErrDeadlineExceeded) {
-				t.Fatal("the connection stayed open")
-			}
-			break
-		}
-	}
-	eventually(t, s, "it is counted", func(c Counters) bool { return c[SendErrors] == 1 && c[TCPOpen] == 0 })
-	expectReached(t, s, limit.TCPSlowReader)
+	expectSlowReaderClosed(t, s, dialTLS(t, s.TLSAddrs()[0]).conn)
 }
 
 // TCP and TLS share the same limits.
