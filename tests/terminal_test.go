@@ -14,6 +14,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"geodns/tests/harness"
 )
 
 func must(t *testing.T, err error) {
@@ -65,10 +67,14 @@ func openTerminal(t *testing.T, dir string, env ...string) *terminal {
 	return term
 }
 
-// end signals all the terminal's processes, and waits until they have closed their output.
+// end signals all the terminal's processes, and waits until they have exited. The end of their
+// output is not enough: a dying process may close it before its sockets and locks.
 func (term *terminal) end(signal syscall.Signal) {
 	_ = syscall.Kill(-term.group, signal)
 	_, _ = io.Copy(io.Discard, term.out)
+	if err := harness.AwaitGroup(term.group); err != nil {
+		term.t.Error(err)
+	}
 }
 
 const exitMark = "exit code of the command: "

@@ -1,0 +1,28 @@
+package harness
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// AwaitGroup waits until every thread of a process group has exited, and so released its files.
+// Zombies count as exited, since process 1 of a container may never reap them.
+func AwaitGroup(group int) error {
+	running := func(path string) bool {
+		stat, _ := os.ReadFile(path)
+		fields := strings.Fields(string(stat[bytes.LastIndexByte(stat, ')')+1:])) // state, parent, group
+		return len(fields) > 2 && fields[0] != "Z" && fields[2] == strconv.Itoa(group)
+	}
+	for end := time.Now().Add(time.Minute); time.Now().Before(end); time.Sleep(10 * time.Millisecond) {
+		if threads, err := filepath.Glob("/proc/[0-9]*/task/*/stat"); !slices.ContainsFunc(threads, running) {
+			return err
+		}
+	}
+	return fmt.Errorf("process group %d is still running", group)
+}
