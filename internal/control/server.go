@@ -35,47 +35,51 @@ type Handlers struct {
 
 // Server serves commands on a control socket.
 type Server struct {
-	socket  *socket
-	http    *http.Server
-	serving sync.WaitGroup
-	open    *atomic.Int64 // the number of connections
-	log     *slog.Logger
+	socket   *socket
+	http     *http.Server
+	serving  sync.WaitGroup
+	handlers Handlers
+	open     atomic.Int64 // the number of connections
 }
 
 // Listen creates the socket at path, and its directory if needed, unless it is inherited. Call Serve
 // to handle requests.
 func Listen(path string, h Handlers, inherited *handover.Sockets) (*Server, error) {
-	s, err := openSocket(path, inherited)
-	if err != nil {
-		return nil, fmt.Errorf("cannot open the control socket %s: %w", path, cause(err))
+	s := &Server{handlers: h}
+	if err := s.listen(path, inherited); err != nil {
+		return nil, err
 	}
-	open := new(atomic.Int64)
-	return &Server{
-		open:   open,
-		socket: s,
-		log:    h.Log,
-		http: &http.Server{
-			Handler:           h.mux(),
-			ReadHeaderTimeout: readTimeout,
-			ReadTimeout:       readTimeout,
-			WriteTimeout:      writeTimeout,
-			IdleTimeout:       idleTimeout,
-			MaxHeaderBytes:    maxHeader,
-			ErrorLog:          slog.NewLogLogger(h.Log.With("event", "http-error").Handler(), slog.LevelDebug),
-			ConnState: func(_ net.Conn, state http.ConnState) {
-				switch state {
-				case http.StateNew:
-					open.Add(1)
-				case http.StateClosed, http.StateHijacked:
-					open.Add(-1)
-				}
-			},
-			ConnContext: func(ctx context.Context, c net.Conn) context.Context {
-				who, _ := peerOf(c)
-				return context.WithValue(ctx, peerKey{}, who)
-			},
+	return s, nil
+}
+
+func (s *Server) listen(path string, inherited *handover.Sockets) error {
+	socket, err := openSocket(path, inherited)
+	if err != nil {
+		return fmt.Errorf("cannot open the control socket %s: %w", path, cause(err))
+	}
+	s.socket = socket
+	s.http = &http.Server{
+		Handler:           s.handlers.mux(),
+		ReadHeaderTimeout: readTimeout,
+		ReadTimeout:       readTimeout,
+		WriteTimeout:      writeTimeout,
+		IdleTimeout:       idleTimeout,
+		MaxHeaderBytes:    maxHeader,
+		ErrorLog:          slog.NewLogLogger(s.handlers.Log.With("event", "http-error").Handler(), slog.LevelDebug),
+		ConnState: func(_ net.Conn, state http.ConnState) {
+			switch state {
+			case http.StateNew:
+				s.open.Add(1)
+			case http.StateClosed, http.StateHijacked:
+				s.open.Add(-1)
+			}
 		},
-	}, nil
+		ConnContext: func(ctx context.Context, c net.Conn) context.Context {
+			who, _ := peerOf(c)
+			return context.WithValue(ctx, peerKey{}, who)
+		},
+	}
+	return nil
 }
 
 type peerKey struct{}
@@ -84,7 +88,7 @@ type peerKey struct{}
 func (s *Server) Serve() {
 	s.serving.Go(func() {
 		if err := s.http.Serve(s.socket); !errors.Is(err, http.ErrServerClosed) && !s.socket.detached.Load() {
-			s.log.Error("control socket failed", "event", "control-socket-failed", "error", err)
+			s.handlers.Log.Error("control socket failed", "event", "control-socket-failed", "error", err)
 		}
 	})
 }

@@ -90,3 +90,12 @@ func (s *Server) Detach(ctx context.Context) {
 	}
 	_ = s.http.Close()
 }
+
+// Reattach undoes Detach, using the exported socket.
+func (s *Server) Reattach(exported *handover.Sockets) error {
+	err := s.listen(s.socket.path, exported)
+	if err == nil {
+		s.Serve()
+	}
+	return err
+}

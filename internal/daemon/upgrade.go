@@ -85,8 +85,9 @@ func checkSupervisor() error {
 	return nil
 }
 
-// saveAndVerify stores what it can, and returns an error if some state is still only in memory.
-func (d *instance) saveAndVerify() error {
+// saveAll stores what it can, and returns an error if some state is still only in memory. With
+// verify, it also reads the whole store back.
+func (d *instance) saveAll(verify bool) error {
 	if d.isolated() != "" {
 		return errors.New("the server is isolated, and a new process would wrongly report itself ready; wait until the network is back")
 	}
@@ -99,7 +100,7 @@ func (d *instance) saveAndVerify() error {
 		err = fmt.Errorf("%s could not be stored", plain.Count(zones, "zone"))
 	case state != "":
 		err = errors.New(state)
-	default:
+	case verify:
 		err = d.store.Verify()
 	}
 	if err != nil {
@@ -125,13 +126,18 @@ func (d *instance) runUpgrade(ctx context.Context, o control.UpgradeRequest, rep
 	began, cfg := time.Now(), d.config.Load()
 	timeout := cmp.Or(time.Duration(o.Timeout*float64(time.Second)), control.UpgradeTimeout)
 	next, err := d.startSuccessor(ctx, timeout, o.Force)
+	paused, sockets := time.Now(), &handover.Sockets{}
+	if err == nil {
+		if err = d.hold(sockets, o.Force); err != nil {
+			next.Kill()
+		}
+	}
 	if err != nil {
 		d.upgrade.running.Store(false)
 		reply(control.UpgradeResult{}, d.upgradeFailed(err))
 		return 0
 	}
-	paused := time.Now()
-	sockets := d.pause()
+	d.pause(sockets)
 	if d.config.Load() == cfg {
 		err = within(ctx, timeout, "open the store and start serving", func(ctx context.Context) error { return next.Proceed(ctx, d.carried) })
 	} else {
@@ -177,7 +183,7 @@ func (d *instance) startSuccessor(ctx context.Context, timeout time.Duration, fo
 	if err != nil || force {
 		return next, err
 	}
-	if err = d.saveAndVerify(); err != nil {
+	if err = d.saveAll(true); err != nil {
 		next.Kill()
 	}
 	return next, suggestForce(err)
@@ -192,18 +198,33 @@ func (d *instance) terms(force bool) handover.Terms {
 	return t
 }
 
-// pause stops everything that changes data, and closes the store. Queries are still answered. It
-// returns the sockets, for resume.
-func (d *instance) pause() *handover.Sockets {
+// hold holds back commands and updates, and adds the control socket to sockets. If the last commands
+// could not be stored, it undoes both and returns an error.
+func (d *instance) hold(sockets *handover.Sockets, force bool) error {
 	ctx, cancel := context.WithTimeout(context.Background(), grace)
 	defer cancel()
-	sockets := &handover.Sockets{}
 	d.control.Export(sockets)
 	d.drills.Close("the server is being upgraded")
 	d.control.Detach(ctx)
 	ctx, cancel = context.WithTimeout(context.Background(), grace)
 	defer cancel()
 	d.gate.close(ctx)
+	if force {
+		return nil
+	}
+	err := d.saveAll(false)
+	if err == nil {
+		return nil
+	}
+	defer sockets.Close()
+	d.drills.Reopen()
+	d.gate.open(d.sync.exchanger.Answer)
+	return errors.Join(suggestForce(err), d.control.Reattach(sockets))
+}
+
+// pause permanently stops everything else that changes data, and closes the store. Queries are still
+// answered. It adds the remaining sockets, for resume.
+func (d *instance) pause(sockets *handover.Sockets) {
 	d.zones.End()
 	d.reloading.Lock()
 	d.upgrade.paused.Store(true)
@@ -213,7 +234,6 @@ func (d *instance) pause() *handover.Sockets {
 	d.closeStore()
 	d.server.Export(sockets)
 	d.http.export(sockets)
-	return sockets
 }
 
 // release leaves the sockets to a successor that is already serving, and relays the requests that

@@ -122,6 +122,13 @@ func (r *Runner) Close(why string) {
 	r.Stop(why)
 }
 
+// Reopen undoes Close.
+func (r *Runner) Reopen() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.closed = ""
+}
+
 // Run simulates the loss of a site and reports progress through emit. It ends when the time is up,
 // Stop is called, ctx is cancelled or emit fails. The site is always restored before Run returns.
 func (r *Runner) Run(ctx context.Context, o Order, emit func(Event) error) error {

@@ -164,7 +164,7 @@ func (s *server) log() string {
 
 func (s *server) await(what string, done func() bool) {
 	s.Helper()
-	for end := time.Now().Add(harness.Patience); !done(); time.Sleep(2 * time.Millisecond) {
+	for end := time.Now().Add(2 * time.Minute); !done(); time.Sleep(2 * time.Millisecond) {
 		if time.Now().After(end) {
 			s.Fatal("timed out waiting for " + what)
 		}

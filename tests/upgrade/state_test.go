@@ -43,7 +43,7 @@ func TestMemoryIsNotDiscarded(t *testing.T) {
 			s.failUpgrade("corrupt")
 		},
 		"full disk": func(s *server) {
-			s.must(unix.Prlimit(s.pid, unix.RLIMIT_FSIZE, &unix.Rlimit{Cur: 8192, Max: unix.RLIM_INFINITY}, nil))
+			s.limitFileSize(8192)
 			drain(s)
 			s.failUpgrade("--force")
 		},

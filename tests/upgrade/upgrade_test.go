@@ -162,6 +162,31 @@ func BenchmarkUpgrade(b *testing.B) {
 	}
 }
 
+// BenchmarkManyZones upgrades a large server under 10,000 queries a second.
+func BenchmarkManyZones(b *testing.B) {
+	plain, _, _ := strings.Cut(zoneText, "lon._site")
+	for _, zones := range []int{10_000, 120_000} {
+		b.Run(fmt.Sprint(zones), func(b *testing.B) {
+			s := start(b, func(s *server, _ *exec.Cmd) {
+				for i := range zones {
+					s.write(fmt.Sprintf("zones/z%d.example.zone", i), plain)
+				}
+			})
+			s.upgrade() // waits until the zones are stored
+			stop := harness.Steady(s, s.addr, "www.a.example.", 10_000)
+			r, err := s.client().Upgrade(b.Context(), control.UpgradeRequest{})
+			s.must(err)
+			s.awaitExit(s.pid)
+			udp := stop()
+			b.ReportMetric(r.Seconds, "total-s")
+			b.ReportMetric(r.Held, "held-s")
+			b.ReportMetric(float64(udp.Sent), "queries")
+			b.ReportMetric(float64(udp.Lost), "lost")
+			b.ReportMetric(udp.Longest.Seconds()*1000, "longest-ms")
+		})
+	}
+}
+
 func TestBadFilesKeepTheOldProcess(t *testing.T) {
 	t.Parallel()
 	s := start(t)
@@ -212,10 +237,14 @@ func TestWithoutStore(t *testing.T) {
 	s.must(s.expect("udp", "www", "127.1.0.1"))
 }
 
+// frame adds the length prefix of TCP.
+func frame(msg []byte) []byte {
+	return append(binary.BigEndian.AppendUint16(nil, uint16(len(msg))), msg...)
+}
+
 // The old process waits for the rest of a query, and never answers it from outdated data.
 func TestLateRequests(t *testing.T) {
 	s := start(t)
-	frame := func(msg []byte) []byte { return append(binary.BigEndian.AppendUint16(nil, uint16(len(msg))), msg...) }
 	// The server only waits for a second, which a busy machine may miss.
 	s.await("the responses", func() bool {
 		conn, err := dns.Dial("tcp", s.addr)
