@@ -22,6 +22,7 @@ import (
 	"time"
 
 	"github.com/miekg/dns"
+	"golang.org/x/sys/unix"
 
 	"geodns/tests/harness"
 )
@@ -36,6 +37,8 @@ func TestMain(m *testing.M) {
 	if code, done := harness.Isolate(syscall.CLONE_NEWNS); done {
 		os.Exit(code)
 	}
+	// Adopt the processes that upgrades start, to see their exit codes.
+	_ = unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0)
 	os.Exit(harness.Main(m, &target))
 }
 

@@ -15,6 +15,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -63,8 +64,9 @@ type server struct {
 	dir     string
 	control *http.Client
 	log     harness.Output
+	logging sync.WaitGroup
 
-	cmd          *exec.Cmd
+	process      *os.Process
 	exited       chan error // nil while it is stopped
 	frozen, full bool
 	samples      map[string][]float64 // metrics of the current process
@@ -133,18 +135,42 @@ func (s *server) write(name, text string) error {
 
 func (s *server) start() {
 	words := append(s.site.Enter(), target.Binary, "serve", "--config", s.path("geodns.yaml"))
-	cmd, exited := exec.Command(words[0], words[1:]...), make(chan error, 1)
-	cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = &s.log, &s.log, &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	r, w, err := os.Pipe()
+	must(s.t, err)
+	defer w.Close()
+	cmd := exec.Command(words[0], words[1:]...)
+	cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = w, w, &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	must(s.t, cmd.Start())
-	s.cmd, s.exited, s.samples = cmd, exited, map[string][]float64{}
-	go func() { exited <- cmd.Wait() }()
+	s.logging.Go(func() { // upgrades pass the pipe on
+		defer r.Close()
+		_, _ = io.Copy(&s.log, r)
+	})
+	s.follow(cmd.Process)
+}
+
+// follow makes p the server's current process.
+func (s *server) follow(p *os.Process) {
+	exited := make(chan error, 1)
+	s.process, s.exited, s.samples = p, exited, map[string][]float64{}
+	go func() {
+		state, err := p.Wait()
+		if err == nil {
+			err = unless(state.Success(), state)
+		}
+		exited <- err
+	}()
 }
 
 func (s *server) stop(signal syscall.Signal) {
-	must(s.t, s.cmd.Process.Signal(signal))
+	must(s.t, s.process.Signal(signal))
+	s.awaitExit(signal == syscall.SIGKILL)
+	s.logging.Wait()
+}
+
+func (s *server) awaitExit(killed bool) {
 	select {
 	case err := <-s.exited:
-		if s.exited = nil; err != nil && signal != syscall.SIGKILL {
+		if s.exited = nil; err != nil && !killed {
 			s.t.Fatalf("%s exited with %v", s, err)
 		}
 	case <-time.After(patience):
@@ -155,7 +181,7 @@ func (s *server) stop(signal syscall.Signal) {
 // remove cleans up. After a failure, it prints the log of the last round.
 func (s *server) remove() {
 	if s.exited != nil {
-		_ = s.cmd.Process.Kill()
+		_ = s.process.Kill()
 		<-s.exited
 	}
 	if s.t.Failed() {

@@ -1,6 +1,7 @@
 package chaos
 
 import (
+	"encoding/json"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -22,7 +23,7 @@ var (
 	// surroundings leave the process running.
 	surroundings = []fault{(*run).losePackets, (*run).partition, (*run).failNode, (*run).fillDisk, (*run).stepClock, (*run).deleteFile, (*run).damageFile}
 	// outages interrupt it.
-	outages = []fault{(*run).kill, (*run).terminate, (*run).freeze, (*run).deleteCopy, (*run).damageCopy}
+	outages = []fault{(*run).kill, (*run).terminate, (*run).upgrade, (*run).freeze, (*run).deleteCopy, (*run).damageCopy}
 )
 
 func pick[T any](r *run, list ...T) T { return list[r.random.IntN(len(list))] }
@@ -186,13 +187,34 @@ func (r *run) terminate(s *server) func() {
 	return r.halt(r.mortal(s), syscall.SIGTERM)
 }
 
+// upgrade replaces a server's process. Unlike a restart, it may lose nothing even on a full disk, so
+// nothing is excused.
+func (r *run) upgrade(s *server) func() {
+	s = r.mortal(s)
+	text, err := body(s.control.Post("http://geodns/v1/upgrade", "", nil))
+	r.locked(func() { r.views[s.id].streaks = [sites]streak{} })
+	if err != nil && (s.full || strings.Contains(text, "isolated")) {
+		r.note("refused upgrade", s, text)
+		return func() {}
+	}
+	must(r.t, err)
+	r.note("upgrade", s)
+	var result struct{ PID int }
+	must(r.t, json.Unmarshal([]byte(text), &result))
+	next, err := os.FindProcess(result.PID)
+	must(r.t, err)
+	defer s.follow(next) // the test becomes its parent when the old process exits
+	s.awaitExit(false)
+	return func() {}
+}
+
 func (r *run) freeze(s *server) func() {
 	r.note("freeze", s)
 	s.frozen = true
-	must(r.t, s.cmd.Process.Signal(syscall.SIGSTOP))
+	must(r.t, s.process.Signal(syscall.SIGSTOP))
 	return func() {
 		s.frozen = false
-		must(r.t, s.cmd.Process.Signal(syscall.SIGCONT))
+		must(r.t, s.process.Signal(syscall.SIGCONT))
 	}
 }
 
