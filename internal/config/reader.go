@@ -91,6 +91,13 @@ func placeOf(n ast.Node) place {
 func kindOf(n ast.Node) string {
 	switch n := n.(type) {
 	case *ast.MappingNode:
+		// The YAML library reads {to: [192.0.2.1:53]} as if a space followed the last colon.
+		if len(n.Values) == 1 {
+			colon, value := n.Values[0].Start.Position, placeOf(n.Values[0].Value)
+			if value == (place{colon.Line, colon.Column + 1}) && n.Values[0].Value.Type() != ast.NullType {
+				return "a mapping (inside braces, quote values that contain a colon)"
+			}
+		}
 		return "a mapping"
 	case *ast.SequenceNode:
 		return "a list"
