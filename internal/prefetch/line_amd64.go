@@ -1,6 +1,6 @@
 package prefetch
 
-import "sync/atomic"
+import "unsafe"
 
 //go:noescape
-func line(p *atomic.Uint64)
+func line(p unsafe.Pointer)

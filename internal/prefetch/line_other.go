@@ -2,6 +2,6 @@
 
 package prefetch
 
-import "sync/atomic"
+import "unsafe"
 
-func line(*atomic.Uint64) {}
+func line(unsafe.Pointer) {}
