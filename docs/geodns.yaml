@@ -221,8 +221,8 @@ limits:
   catalog-zones: 500000
   # Update messages per key, across all zones. Further ones get SERVFAIL.
   updates-per-second: 20000
-  # Concurrent outgoing transfers. Further ones wait for up to 5 seconds. Keep it above
-  # tcp-per-client, so that one secondary cannot use them all. A change needs a restart.
+  # Concurrent outgoing transfers. Further ones wait for up to 5 seconds. The last quarter is
+  # reserved for secondaries that have no transfer running. A change needs a restart.
   transfers-out: 256
   # Soft limit for the whole process: near it, the garbage collector works harder. 0 means
   # GOMEMLIMIT, or else 90 % of the cgroup's or the machine's memory.

@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"fmt"
+	"net"
 	"os"
 	"regexp"
 	"slices"
@@ -104,6 +105,18 @@ func TestOutgoingTransfers(t *testing.T) {
 	stalled.Close()
 	if rcode := readRcode(t, waiting); rcode != 0 {
 		t.Errorf("the waiting transfer got RCODE %d", rcode)
+	}
+}
+
+func TestSlowSecondaryLeavesSlots(t *testing.T) {
+	p := serveZone(t, "transfer: {allow: [127.0.0.0/8]}\nlimits: {transfers-out: 2, tcp-idle: 5m}", texts(12_000))
+	axfr := new(dns.Msg).SetAxfr("a.example.")
+	readRcode(t, p.send(t, "tcp", axfr))
+	p.send(t, "tcp", axfr)
+	p.awaitLimits(t, limit.TransfersOut)
+	other := dns.Client{Net: "tcp", Timeout: harness.Patience, Dialer: &net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 2)}}}
+	if m, _, err := other.Exchange(axfr, p.d.server.Addrs()[0].String()); err != nil || m.Rcode != 0 {
+		t.Errorf("another secondary got %v, %v", m, err)
 	}
 }
 

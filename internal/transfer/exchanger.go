@@ -52,9 +52,9 @@ type Options struct {
 type Exchanger struct {
 	o       Options
 	counts  [kinds]atomic.Uint64
-	lines   sync.Map      // log rate limiters: maps source to *limiter
-	updates sync.Map      // update rate limiters: maps key name to *limiter
-	sending chan struct{} // semaphore for transfers
+	lines   sync.Map // log rate limiters: maps source to *limiter
+	updates sync.Map // update rate limiters: maps key name to *limiter
+	sending *slots
 }
 
 // Kind classifies the outcome of a transfer, NOTIFY or UPDATE request.
@@ -90,7 +90,7 @@ func (e *Exchanger) Count(k Kind) uint64 { return e.counts[k].Load() }
 const Kinds = int(kinds)
 
 // New returns an Exchanger.
-func New(o Options) *Exchanger { return &Exchanger{o: o, sending: make(chan struct{}, o.MaxTransfers)} }
+func New(o Options) *Exchanger { return &Exchanger{o: o, sending: newSlots(o.MaxTransfers, o.Reached)} }
 
 // Answer implements server.Exchanges.
 func (e *Exchanger) Answer(x *server.Exchange) {
@@ -166,32 +166,13 @@ func (e *Exchanger) transfer(x *server.Exchange, apex []byte) {
 		e.o.WaitStored(apex)
 	}
 	if behind && x.TCP {
-		if !e.takeSlot() {
+		if !e.sending.take(x.From.Addr()) {
 			e.deny(x, apex, wire.RcodeServFail, "too many outgoing transfers; look for a slow secondary, or raise limits.transfers-out")
 			return
 		}
-		defer func() { <-e.sending }()
+		defer e.sending.release(x.From.Addr())
 	}
 	e.send(x, apex, req)
-}
-
-// slotWait is how long a transfer waits for a slot. A refused secondary may not retry for hours.
-const slotWait = 5 * time.Second
-
-// takeSlot waits until a transfer may start. It returns false after slotWait.
-func (e *Exchanger) takeSlot() bool {
-	select {
-	case e.sending <- struct{}{}:
-		return true
-	default:
-		e.o.Reached.Add(limit.TransfersOut)
-	}
-	select {
-	case e.sending <- struct{}{}:
-		return true
-	case <-time.After(slotWait):
-		return false
-	}
 }
 
 // withinRate counts an update against its key's rate limit. Duplicates must not be counted, or an
