@@ -278,26 +278,26 @@ func (e *Exchanger) update(x *server.Exchange, apex []byte) {
 	}
 	switch decisions := reportedDecisions(req); {
 	case s == nil:
-		e.refuseUpdate(x, apex, wire.RcodeNotAuth, errors.New("the zone is not served here"))
+		e.refuseAndRemember(x, apex, wire.RcodeNotAuth, errors.New("the zone is not served here"))
 		return
 	case len(decisions) > 0:
 		e.handleReport(x, apex, rules, decisions)
 		return
 	case rules != nil && len(rules.Primaries) > 0:
-		e.refuseUpdate(x, apex, wire.RcodeRefused, errors.New("this server is a secondary for the zone; send updates to the primary"))
+		e.refuseAndRemember(x, apex, wire.RcodeRefused, errors.New("this server is a secondary for the zone; send updates to the primary"))
 		return
 	case len(grants) == 0:
-		e.refuseUpdate(x, apex, wire.RcodeRefused, errors.New("the key is not listed in the zone's \"updates\" setting"))
+		e.refuseAndRemember(x, apex, wire.RcodeRefused, errors.New("the key is not listed in the zone's \"updates\" setting"))
 		return
 	case s.Zone == nil:
-		e.refuseUpdate(x, apex, wire.RcodeServFail, errors.New("the zone is currently unavailable"))
+		e.refuseAndRemember(x, apex, wire.RcodeServFail, errors.New("the zone is currently unavailable"))
 		return
 	case err != nil:
-		e.refuseUpdate(x, apex, rcodeOf(err), err)
+		e.refuseAndRemember(x, apex, rcodeOf(err), err)
 		return
 	}
 	if err := e.checkZoneReferences(x, req); err != nil {
-		e.refuseUpdate(x, apex, wire.RcodeRefused, err)
+		e.refuseAndRemember(x, apex, wire.RcodeRefused, err)
 		return
 	}
 	type result struct {
@@ -349,6 +349,15 @@ func rcodeOf(err error) wire.Rcode {
 		return r.Rcode
 	}
 	return wire.RcodeServFail
+}
+
+// refuseAndRemember refuses an update so that it cannot be replayed once the cause has gone.
+func (e *Exchanger) refuseAndRemember(x *server.Exchange, apex []byte, rcode wire.Rcode, err error) {
+	if x.Session != nil {
+		mac, signed := x.Session.Request()
+		e.o.Replays.Once(signer(x), mac, signed, time.Now(), func() wire.Rcode { return rcode })
+	}
+	e.refuseUpdate(x, apex, rcode, err)
 }
 
 func (e *Exchanger) refuseUpdate(x *server.Exchange, apex []byte, rcode wire.Rcode, err error) {

@@ -1,7 +1,6 @@
 package update
 
 import (
-	"slices"
 	"sync"
 	"time"
 
@@ -31,10 +30,11 @@ type Replays struct {
 // process may have applied them.
 func NewReplays() *Replays { return &Replays{start: time.Now()} }
 
-// Once calls do for a new update and returns the cached result for a duplicate. An update that
-// failed with SERVFAIL was not applied and may be retried. If a key exceeds maxSeen updates in the
-// window, the oldest are evicted. ok is false for an uncached update that was signed before startup
-// or no later than an evicted one, since it could be a replay.
+// Once calls do for a new update and returns the cached result for a duplicate. Failures are
+// cached too: a retransmission only needs the lost response, and a new attempt has a new signature.
+//
+// If a key exceeds maxSeen updates in the window, the oldest are evicted. ok is false for an uncached
+// update that was signed before startup or no later than an evicted one, since it could be a replay.
 func (r *Replays) Once(key string, mac []byte, signed uint64, now time.Time, do func() wire.Rcode) (rcode wire.Rcode, ok bool) {
 	// Use elapsed time, because the wall clock may have been adjusted since startup.
 	start := now.Add(-time.Since(r.start))
@@ -86,21 +86,7 @@ func (r *replays) once(mac []byte, signed, start uint64, now time.Time, do func(
 	o = &outcome{mac: string(mac), signed: signed, until: now.Add(replayWindow), done: make(chan struct{}), rcode: wire.RcodeServFail}
 	r.remember(o, now)
 	r.mu.Unlock()
-	defer func() {
-		if o.rcode == wire.RcodeServFail {
-			r.mu.Lock()
-			r.forget(o)
-			// Failed updates must not pile up. This one is near the end.
-			for i, other := range slices.Backward(r.order) {
-				if other == o {
-					r.order = slices.Delete(r.order, i, i+1)
-					break
-				}
-			}
-			r.mu.Unlock()
-		}
-		close(o.done)
-	}()
+	defer close(o.done)
 	o.rcode = do()
 	return o.rcode, true
 }
@@ -112,7 +98,7 @@ func (r *replays) remember(o *outcome, now time.Time) {
 		if !now.After(old.until) {
 			r.floor = max(r.floor, old.signed+1)
 		}
-		r.forget(old)
+		delete(r.seen, old.mac)
 		r.order[0] = nil
 		r.order = r.order[1:]
 	}
@@ -121,10 +107,4 @@ func (r *replays) remember(o *outcome, now time.Time) {
 	}
 	r.seen[o.mac] = o
 	r.order = append(r.order, o)
-}
-
-func (r *replays) forget(o *outcome) {
-	if r.seen[o.mac] == o {
-		delete(r.seen, o.mac)
-	}
 }

@@ -39,8 +39,8 @@ func testReplays(t *testing.T) {
 		t.Errorf("done %d times", n)
 	}
 	once("b", now, wire.RcodeServFail)
-	if got, _ := once("b", now, wire.RcodeNoError); got != wire.RcodeNoError {
-		t.Errorf("after a failure: %v", got)
+	if got, _ := once("b", now, wire.RcodeNoError); got != wire.RcodeServFail {
+		t.Errorf("a failed update was replayed: %v", got)
 	}
 	time.Sleep(replayWindow + time.Second)
 	once("c", time.Now(), wire.RcodeNoError)

@@ -42,9 +42,7 @@ func (r *replays) save() savedKey {
 	for _, o := range r.order {
 		select {
 		case <-o.done:
-			if r.seen[o.mac] == o {
-				saved.Seen = append(saved.Seen, savedOutcome{[]byte(o.mac), o.signed, o.until.Unix() + 1, o.rcode})
-			}
+			saved.Seen = append(saved.Seen, savedOutcome{[]byte(o.mac), o.signed, o.until.Unix() + 1, o.rcode})
 		default:
 			saved.Floor = max(saved.Floor, o.signed+1) // it may have been applied
 		}
