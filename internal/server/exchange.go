@@ -24,8 +24,11 @@ type Exchanges interface {
 	Answer(x *Exchange)
 }
 
-// maxExchanges limits the UDP exchanges in flight. Further requests are dropped.
+// maxExchanges limits the UDP exchanges of each kind in flight. Further requests are dropped.
 const maxExchanges = 1024
+
+// exchangeSlots holds separate semaphores, so that unsigned requests cannot crowd out signed ones.
+type exchangeSlots struct{ signed, unsigned chan struct{} }
 
 // Exchange is a well-formed request whose opcode or type the resolver doesn't handle. Its
 // signature, if any, has been verified.
@@ -135,8 +138,12 @@ func (c *tcpConn) exchange(w *worker, fd uintptr, x *Exchange) (ok bool) {
 
 // exchange answers datagram i in a separate goroutine, because the handler may block on disk I/O.
 func (u *udpSocket) exchange(i int, x *Exchange) {
+	slots := u.exchanging.unsigned
+	if x.Session != nil {
+		slots = u.exchanging.signed
+	}
 	select {
-	case u.exchanging <- struct{}{}:
+	case slots <- struct{}{}:
 	default:
 		u.w.count(Dropped)
 		u.w.reached.Add(limit.UDPExchanges)
@@ -151,7 +158,7 @@ func (u *udpSocket) exchange(i int, x *Exchange) {
 				u.w.log.Error("panic while handling a transfer, NOTIFY or UPDATE; no response sent", "event", "exchange-panicked",
 					"cause", cause, "stack", string(debug.Stack()))
 			}
-			<-u.exchanging
+			<-slots
 		}()
 		u.exchanges.Answer(x)
 	})

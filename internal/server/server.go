@@ -96,8 +96,8 @@ type Server struct {
 	cert    atomic.Pointer[tls.Certificate]
 	limits  atomic.Pointer[config.Limits] // current limits; cfg holds the initial ones
 	tls     *tls.Config
-	// exchanging is a semaphore for UDP exchanges in flight.
-	exchanging chan struct{}
+	// exchanging limits the UDP exchanges in flight.
+	exchanging exchangeSlots
 	lanes      atomic.Int64 // assigns each worker its resolver.Resolver.Lane
 	samples    sampleRing
 	defences   defences
@@ -125,7 +125,8 @@ func Listen(cfg Config) (*Server, error) {
 	if err := cfg.complete(); err != nil {
 		return nil, err
 	}
-	s := &Server{cfg: cfg, log: cfg.Log, done: make(chan struct{}), exchanging: make(chan struct{}, maxExchanges)}
+	s := &Server{cfg: cfg, log: cfg.Log, done: make(chan struct{})}
+	s.exchanging = exchangeSlots{make(chan struct{}, maxExchanges), make(chan struct{}, maxExchanges)}
 	s.SetKeys(cfg.Keys)
 	s.SetCertificate(cfg.Certificate)
 	s.tls = s.tlsConfig()

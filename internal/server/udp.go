@@ -52,7 +52,7 @@ type udpSocket struct {
 	// These fields are the handler, the server-wide semaphore and the shutdown wait group for
 	// transfers, NOTIFY and UPDATE, which are handled outside the batch.
 	exchanges  Exchanges
-	exchanging chan struct{}
+	exchanging exchangeSlots
 	exchangeWG sync.WaitGroup
 
 	fd      int           // blocking
