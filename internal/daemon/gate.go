@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"geodns/internal/server"
+	"geodns/internal/transfer/send"
 )
 
 // gate passes updates, NOTIFY and transfers to a handler, or holds them back while the store moves
@@ -15,7 +16,7 @@ type gate struct {
 	mu       sync.Mutex
 	opened   sync.Cond
 	handler  func(*server.Exchange) // nil while requests are held back
-	inFlight atomic.Int64
+	inFlight atomic.Int64           // requests and journal reads that may need the store
 }
 
 // newGate returns a closed gate.
@@ -34,7 +35,9 @@ func (g *gate) Answer(x *server.Exchange) {
 	handle := g.handler
 	g.inFlight.Add(1)
 	g.mu.Unlock()
-	defer g.inFlight.Add(-1)
+	// Once the response begins, the request has made its changes and only waits for the client.
+	x.BeforeSend = sync.OnceFunc(func() { g.inFlight.Add(-1) })
+	defer x.BeforeSend()
 	handle(x)
 }
 
@@ -46,10 +49,23 @@ func (g *gate) open(handler func(*server.Exchange)) {
 	g.opened.Broadcast()
 }
 
-// close holds back new requests, and waits for those in flight until ctx is done.
+// close holds back new requests, and waits for those that need the store until ctx is done.
 func (g *gate) close(ctx context.Context) {
 	g.open(nil)
 	for g.inFlight.Load() > 0 && ctx.Err() == nil {
 		time.Sleep(time.Millisecond)
 	}
+}
+
+// gatedJournal makes the gate wait for journal reads, which a large IXFR continues while it sends.
+type gatedJournal struct {
+	send.Journal
+	gate *gate
+}
+
+// Changes implements send.Journal.
+func (j gatedJournal) Changes(apex []byte, from uint32, f func(*send.Change) error) error {
+	j.gate.inFlight.Add(1)
+	defer j.gate.inFlight.Add(-1)
+	return j.Journal.Changes(apex, from, f)
 }

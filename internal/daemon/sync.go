@@ -176,7 +176,7 @@ func (d *instance) startSync() {
 	var changes send.Journal
 	if d.store != nil {
 		d.loadDiverged()
-		changes = journal{d.store, &s.diverged}
+		changes = gatedJournal{journal{d.store, &s.diverged}, d.gate}
 	}
 	s.notifier = notify.New(notify.Options{
 		Keys: s.keys.Load, Log: d.log, Source: d.sourceFor,

@@ -40,6 +40,8 @@ type Exchange struct {
 	TCP   bool
 	// Session identifies the signer. It is nil for unsigned requests.
 	Session *tsig.Session
+	// BeforeSend, if set, is called before each message is sent.
+	BeforeSend func()
 
 	send func(msg []byte) error
 	sent bool
@@ -52,6 +54,9 @@ var errTooLong = errors.New("the message is too long for the transport")
 func (x *Exchange) Send(msg []byte) error {
 	if !x.TCP && x.sent {
 		return errors.New("internal error: cannot send a second message over UDP")
+	}
+	if x.BeforeSend != nil {
+		x.BeforeSend()
 	}
 	x.sent = true
 	return x.send(msg)
