@@ -29,6 +29,8 @@ type process struct {
 type carriedState struct {
 	Replays *update.Replays      `json:"replays"`
 	Agents  []monitor.SavedAgent `json:"agents"`
+	// CookieSecret is nil if the old release did not send it.
+	CookieSecret *[16]byte `json:"cookie_secret"`
 }
 
 // run serves until the server stops or another process takes over.
@@ -85,6 +87,9 @@ func (d *instance) takeStore() error {
 	}
 	d.openStore()
 	d.monitor.RestoreAgents(d.carried.Agents)
+	if secret := d.carried.CookieSecret; secret != nil {
+		d.server.SetCookieSecret(*secret)
+	}
 	if old.Store == "" {
 		return nil
 	}
@@ -117,6 +122,8 @@ func (d *instance) fatalDuringUpgrade(problem error) error {
 
 // startServing starts answering queries, updates and commands.
 func (d *instance) startServing() {
+	secret := d.server.CookieSecret()
+	d.carried.CookieSecret = &secret
 	d.server.SetKeys(d.sync.keys.Load())
 	d.server.Serve()
 	d.serving.Store(true)

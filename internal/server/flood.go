@@ -60,6 +60,15 @@ func (s *Server) SetFloodPolicy(limits config.RRL, cookies config.Cookies) {
 	s.defences.policy.Store(p)
 }
 
+// CookieSecret returns the random secret that signs cookies if none is configured.
+func (s *Server) CookieSecret() [16]byte { return s.defences.secret }
+
+// SetCookieSecret replaces the random secret. It must be called before Serve and SetFloodPolicy.
+func (s *Server) SetCookieSecret(secret [16]byte) {
+	s.defences.secret = secret
+	s.SetFloodPolicy(s.cfg.RRL, s.cfg.Cookies)
+}
+
 // checkCookie prepares the response's cookie, and reports whether the request had a valid one.
 func (w *worker) checkCookie(from *addr) (valid bool) {
 	a := w.answers

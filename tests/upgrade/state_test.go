@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/miekg/dns"
 	"golang.org/x/sys/unix"
 
 	"geodns/tests/harness"
@@ -131,4 +132,29 @@ func TestReloadCancelsUpgrade(t *testing.T) {
 	s := start(t)
 	s.installScript(fmt.Sprintf(`%[1]s reload --socket control.sock; exec %[1]s "$@"`, target.Binary))
 	s.failUpgrade("reloaded")
+}
+
+func TestCookiesStayValid(t *testing.T) {
+	t.Parallel()
+	s := start(t)
+	// RFC 7873 5.4: without a question, an invalid server cookie gets BADCOOKIE.
+	ask := func(s *server, cookie string, want int) string {
+		t.Helper()
+		m := new(dns.Msg).SetEdns0(1232, false)
+		m.IsEdns0().Option = []dns.EDNS0{&dns.EDNS0_COOKIE{Code: dns.EDNS0COOKIE, Cookie: cookie}}
+		r, _, err := (&dns.Client{Timeout: harness.Patience}).Exchange(m, s.addr)
+		if err != nil || r.Rcode != want {
+			t.Fatalf("got %v, %v, want RCODE %d", r, err, want)
+		}
+		return r.IsEdns0().Option[0].String()
+	}
+	cookie := ask(s, "0123456789abcdef", dns.RcodeSuccess)
+	ask(start(t), cookie, dns.RcodeBadCookie)
+	s.upgrade()
+	ask(s, cookie, dns.RcodeSuccess)
+	s.installFaulty("crash")
+	s.failUpgrade("exit status 7")
+	_, err := s.run("reload")
+	s.must(err)
+	ask(s, cookie, dns.RcodeSuccess)
 }
