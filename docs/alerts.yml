@@ -195,7 +195,7 @@ groups:
     rules:
       - alert: GeodnsLimitReached
         # The excluded limits are also reached in normal operation.
-        expr: increase(geodns_limit_reached_total{limit!~"udp-payload|tcp-idle|tcp-queries|tls-handshake|transfers-in"}[15m]) > 0
+        expr: increase(geodns_limit_reached_total{limit!~"udp-payload|tcp-idle|tcp-queries|tls-handshake|transfers-in|additional-lookups|tcp-cpus|history|log-lines"}[15m]) > 0
         for: 20m
         labels: {severity: ticket}
         annotations:

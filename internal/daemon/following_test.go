@@ -38,6 +38,7 @@ type supplier struct {
 	serial  uint32 // shared by all its zones
 	catalog *zone.Zone
 	members map[string]catalog.Member
+	extra   []wire.RR // added to member zones
 }
 
 func (p *supplier) from() []config.Primary { return []config.Primary{{Addr: p.at}} }
@@ -66,6 +67,11 @@ func (p *supplier) zone(t *testing.T, apex []byte) *zone.Zone {
 	soa := []byte{0, 0, 0, 0, byte(p.serial >> 8), byte(p.serial), 0, 0, 14, 16, 0, 0, 2, 88, 0, 9, 58, 128, 0, 0, 0, 60}
 	for _, rr := range []wire.RR{{Type: wire.TypeSOA, Data: soa}, {Type: wire.TypeNS, Data: []byte{0}}, {Type: wire.TypeTXT, Data: wire.AppendText(nil, p.name)}} {
 		rr.Owner, rr.TTL = apex, 60
+		if p := b.Add(&rr); p != nil {
+			t.Error(p)
+		}
+	}
+	for _, rr := range p.extra {
 		if p := b.Add(&rr); p != nil {
 			t.Error(p)
 		}

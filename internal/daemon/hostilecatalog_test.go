@@ -9,6 +9,7 @@ import (
 
 	"geodns/internal/catalog"
 	"geodns/internal/config"
+	"geodns/internal/limit"
 	"geodns/internal/publish"
 	"geodns/internal/zonestore"
 )
@@ -42,8 +43,8 @@ func withCatalog(t *testing.T, test func(f *follower, relist func(label string, 
 // Regression: changing the member labels reset all zones in a catalog, bypassing shrink-limit.
 func TestCatalogResetsAll(t *testing.T) {
 	withCatalog(t, func(f *follower, relist func(string, ...string)) {
-		if relist("y", "a."); len(f.rejectedCatalogReasons()) != 1 {
-			f.t.Error("the catalog was accepted")
+		if relist("y", "a."); len(f.rejectedCatalogReasons()) != 1 || f.reached[limit.ZonesLost].Load() == 0 {
+			f.t.Error("the catalog was accepted, or the limit was not counted")
 		}
 	})
 }

@@ -35,4 +35,5 @@ func TestJunkLeavesRoomForSignedUpdates(t *testing.T) {
 	if rcode := readRcode(t, signed); rcode != 0 {
 		t.Errorf("the signed update got RCODE %d", rcode)
 	}
+	p.awaitLimits(t, limit.LogLines)
 }

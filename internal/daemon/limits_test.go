@@ -8,11 +8,14 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/miekg/dns"
 
 	"geodns/internal/limit"
+	"geodns/internal/steer"
+	"geodns/internal/wire"
 	"geodns/tests/harness"
 )
 
@@ -71,6 +74,17 @@ func TestLimitsAreCounted(t *testing.T) {
 	s := serveZone(t, fmt.Sprintf("secondary: [{zone: a.example, primaries: [%q]}]\ntransfer: {max: 1}\nlimits: {transfer-zone: 1MiB, zone-file: 1MiB}", p.d.server.Addrs()[0]), texts(2000))
 	s.awaitLimits(t, limit.TransfersIn, limit.TransferZone, limit.ZoneFile)
 	p.awaitLimits(t, limit.UDPPayload, limit.TCPQueries)
+}
+
+func TestResolverLimitsAreCounted(t *testing.T) {
+	p := serveZone(t, "", `$GENERATE 1-600 mail MX 1 m$
+@ NSEC3PARAM 1 0 501 -
+@ RRSIG SOA 13 2 300 20370101000000 20200101000000 1 a.example. AAAA
+00000000000000000000000000000000 NSEC3 1 0 501 - 00000000000000000000000000000000 A
+`)
+	p.send(t, "tcp", new(dns.Msg).SetQuestion("mail.a.example.", dns.TypeMX))
+	p.send(t, "udp", new(dns.Msg).SetQuestion("missing.a.example.", dns.TypeA).SetEdns0(1232, true))
+	p.awaitLimits(t, limit.AdditionalLookups, limit.NSEC3Iterations)
 }
 
 func TestUpdateRate(t *testing.T) {
@@ -137,6 +151,20 @@ func TestCatalogZoneLimit(t *testing.T) {
 			if reasons := f.rejectedCatalogReasons(); !served("a.") || served("c.") != (most == 3) || len(reasons) != 3-most || f.reached[limit.CatalogZones].Load() == 0 {
 				f.t.Errorf("limit %d: a. served: %v, c. served: %v, reasons: %q", most, served("a."), served("c."), reasons)
 			}
+		}
+	})
+}
+
+func TestDrainLimit(t *testing.T) {
+	withCatalog(t, func(f *follower, relist func(string, ...string)) {
+		synctest.Wait()
+		p, drain := f.suppliers[0], wire.AppendText(nil, "v=state1; drain; from=2026-01-01T00:00:00Z")
+		for i := range steer.MaxDrains + 1 {
+			p.extra = append(p.extra, wire.RR{Owner: []byte(apexOf(fmt.Sprintf("d%d._state.a.", i))), Type: wire.TypeTXT, Data: drain})
+		}
+		p.serial++
+		if relist("x", "a."); f.reached[limit.Drains].Load() == 0 {
+			f.t.Error("the limit was not counted")
 		}
 	})
 }

@@ -74,7 +74,7 @@ func (d *instance) openStore() {
 func (d *instance) limitStore(cfg *config.Config) {
 	if d.store != nil {
 		j := &cfg.Journal
-		d.store.SetLimits(zonestore.Limits{ZoneJournal: j.Zone, Total: j.Total, Changes: j.Changes})
+		d.store.SetLimits(zonestore.Limits{ZoneJournal: j.Zone, Total: j.Total, Changes: j.Changes, Reached: &d.reached})
 	}
 }
 

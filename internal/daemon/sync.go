@@ -11,6 +11,7 @@ import (
 
 	"geodns/internal/catalog"
 	"geodns/internal/config"
+	"geodns/internal/limit"
 	"geodns/internal/publish"
 	"geodns/internal/steer"
 	"geodns/internal/transfer"
@@ -330,7 +331,11 @@ func (d *instance) served(z *zone.Zone) {
 	if followsCatalog(d.config.Load(), name) {
 		d.membersChanged(d.readCatalog(z))
 	}
-	d.conditions.SetForeign(name, publish.DrainsOf(program, name))
+	drains := publish.DrainsOf(program, name)
+	if len(drains) >= steer.MaxDrains {
+		d.reached.Add(limit.Drains)
+	}
+	d.conditions.SetForeign(name, drains)
 }
 
 // gone stops notifying and watching secondaries for a zone that is no longer served.

@@ -40,41 +40,57 @@ const (
 	HTTPConnections
 	PageRequests
 	PageViewers
+	AdditionalLookups
+	NSEC3Iterations
+	TCPCPUs
+	Drains
+	History
+	Scrapes
+	PageCPU
+	LogLines
 	Number
 )
 
 // String returns the limit's metric label.
 func (l Limit) String() string {
 	return [Number]string{
-		UDPPayload:       "udp-payload",
-		UDPExchanges:     "udp-exchanges",
-		TCPClients:       "tcp-clients",
-		TCPPerClient:     "tcp-per-client",
-		TCPIdle:          "tcp-idle",
-		TCPSlowReader:    "tcp-slow-reader",
-		TLSHandshake:     "tls-handshake",
-		TCPQueries:       "tcp-queries",
-		UpdateRate:       "updates-per-second",
-		UpdateQueue:      "update-queue",
-		UpdateSignatures: "update-signatures",
-		ZoneFile:         "zone-file",
-		CatalogZones:     "catalog-zones",
-		ZonesLost:        "zones-lost",
-		FileEvents:       "file-events",
-		TransfersOut:     "transfers-out",
-		TransfersIn:      "transfers-in",
-		TransferMemory:   "transfer-memory",
-		TransferZone:     "transfer-zone",
-		TransferTime:     "transfer-time",
-		IXFRMemory:       "ixfr-memory",
-		ProbeRate:        "probe-rate",
-		ProbesInFlight:   "probes-in-flight",
-		ProbeProcesses:   "probe-processes",
-		ProbeData:        "probe-data",
-		ProbesHeld:       "probes-held",
-		HTTPConnections:  "http-connections",
-		PageRequests:     "page-requests",
-		PageViewers:      "page-viewers",
+		UDPPayload:        "udp-payload",
+		UDPExchanges:      "udp-exchanges",
+		TCPClients:        "tcp-clients",
+		TCPPerClient:      "tcp-per-client",
+		TCPIdle:           "tcp-idle",
+		TCPSlowReader:     "tcp-slow-reader",
+		TLSHandshake:      "tls-handshake",
+		TCPQueries:        "tcp-queries",
+		UpdateRate:        "updates-per-second",
+		UpdateQueue:       "update-queue",
+		UpdateSignatures:  "update-signatures",
+		ZoneFile:          "zone-file",
+		CatalogZones:      "catalog-zones",
+		ZonesLost:         "zones-lost",
+		FileEvents:        "file-events",
+		TransfersOut:      "transfers-out",
+		TransfersIn:       "transfers-in",
+		TransferMemory:    "transfer-memory",
+		TransferZone:      "transfer-zone",
+		TransferTime:      "transfer-time",
+		IXFRMemory:        "ixfr-memory",
+		ProbeRate:         "probe-rate",
+		ProbesInFlight:    "probes-in-flight",
+		ProbeProcesses:    "probe-processes",
+		ProbeData:         "probe-data",
+		ProbesHeld:        "probes-held",
+		HTTPConnections:   "http-connections",
+		PageRequests:      "page-requests",
+		PageViewers:       "page-viewers",
+		AdditionalLookups: "additional-lookups",
+		NSEC3Iterations:   "nsec3-iterations",
+		TCPCPUs:           "tcp-cpus",
+		Drains:            "drains",
+		History:           "history",
+		Scrapes:           "scrapes",
+		PageCPU:           "page-cpu",
+		LogLines:          "log-lines",
 	}[l]
 }
 

@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"geodns/internal/handover"
@@ -142,13 +143,12 @@ func (s *Server) Shutdown(ctx context.Context) error {
 func (e *Endpoints) handler(open *connections) http.Handler {
 	var refused sync.Once
 	mux := http.NewServeMux()
-	mux.Handle("GET /metrics", promhttp.HandlerFor(e.Metrics, promhttp.HandlerOpts{
+	mux.Handle("GET /metrics", e.limitScrapes(promhttp.HandlerFor(e.Metrics, promhttp.HandlerOpts{
 		ErrorLog:            scrapeErrors{e.Log},
 		ErrorHandling:       promhttp.ContinueOnError,
 		EnableOpenMetrics:   true,
-		MaxRequestsInFlight: maxScrapes,
 		OfferedCompressions: []promhttp.Compression{promhttp.Identity, promhttp.Gzip},
-	}))
+	})))
 	mux.HandleFunc("GET /healthz", e.healthz)
 	mux.HandleFunc("GET /readyz", e.readyz)
 	if e.Page != nil {
@@ -178,6 +178,20 @@ func (e *Endpoints) handler(open *connections) http.Handler {
 		}
 		mux.ServeHTTP(w, r)
 	})
+}
+
+// limitScrapes enforces maxScrapes. The limit in promhttp does not report when it is reached.
+func (e *Endpoints) limitScrapes(scrape http.Handler) http.HandlerFunc {
+	var running atomic.Int32
+	return func(w http.ResponseWriter, r *http.Request) {
+		defer running.Add(-1)
+		if running.Add(1) > maxScrapes {
+			e.Reached.Add(limit.Scrapes)
+			http.Error(w, "too many concurrent scrapes; try again later", http.StatusServiceUnavailable)
+			return
+		}
+		scrape.ServeHTTP(w, r)
+	}
 }
 
 // hostOf strips the port from a Host header.

@@ -20,6 +20,8 @@ import (
 	"go.uber.org/goleak"
 
 	"geodns/internal/control"
+	"geodns/internal/limit"
+	"geodns/internal/limit/limittest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -419,7 +421,7 @@ func TestSilentConnections(t *testing.T) {
 		}
 	}
 	var s *Server
-	s = start(t, Endpoints{Health: func() error { flood(s); return nil }})
+	s = start(t, Endpoints{Reached: limittest.Expect(t, limit.HTTPConnections), Health: func() error { flood(s); return nil }})
 	flood(s)
 	client := http.Client{Timeout: 2 * time.Second, Transport: &http.Transport{}} // less than readTimeout
 	defer client.CloseIdleConnections()

@@ -5,15 +5,19 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"strconv"
 	"strings"
 	"testing"
 	"time"
+
+	"geodns/internal/limit"
+	"geodns/internal/limit/limittest"
 )
 
 // Page requests that never end neither lock out monitoring nor hold up shutdown.
 func TestPageHasItsOwnLimit(t *testing.T) {
-	s := start(t, Endpoints{Page: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	s := start(t, Endpoints{Reached: limittest.Expect(t, limit.PageRequests), Page: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.(http.Flusher).Flush()
 		<-r.Context().Done()
 	})})
@@ -99,6 +103,22 @@ func TestPageLimitPerClient(t *testing.T) {
 		}
 		if admitted != 64 {
 			t.Errorf("%s got %d connections, want 64", ip, admitted)
+		}
+	}
+}
+
+func TestScrapeLimit(t *testing.T) {
+	e := Endpoints{Reached: limittest.Expect(t, limit.Scrapes)}
+	var scrape http.HandlerFunc
+	served := 0
+	scrape = e.limitScrapes(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		served++
+		scrape(w, r) // another scrape begins before this one ends
+	}))
+	for round := 1; round <= 2; round++ {
+		w := httptest.NewRecorder()
+		if scrape(w, nil); w.Code != http.StatusServiceUnavailable || served != round*maxScrapes {
+			t.Errorf("round %d: status %d after %d scrapes", round, w.Code, served)
 		}
 	}
 }

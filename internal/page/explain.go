@@ -12,6 +12,7 @@ import (
 
 	"geodns/internal/control"
 	"geodns/internal/explain"
+	"geodns/internal/limit"
 )
 
 // explained returns a handler that serves one explain request at a time, subject to the CPU budget.
@@ -28,6 +29,7 @@ func (h *Handler) explained(build func(control.Question, *view) *response) http.
 			}
 		})
 		if res == nil {
+			h.src.Reached.Add(limit.PageCPU)
 			seconds := strconv.Itoa(int(h.explainBudget.wait().Seconds()) + 1)
 			w.Header().Set("Retry-After", seconds)
 			http.Error(w, "too many explain requests; try again in "+seconds+" s, or run geodns explain", http.StatusTooManyRequests)

@@ -17,6 +17,8 @@ import (
 
 	"geodns/internal/control"
 	"geodns/internal/explain"
+	"geodns/internal/limit"
+	"geodns/internal/limit/limittest"
 )
 
 // fixture is a Handler with a simulated CPU clock, which each call of a source advances by cost.
@@ -80,6 +82,7 @@ func TestHeaders(t *testing.T) {
 func TestViewersShareWork(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFixture(0)
+		f.src.Reached = limittest.Expect(t, limit.PageViewers)
 		var viewers sync.WaitGroup
 		for range maxViewers {
 			viewers.Go(func() {
@@ -108,6 +111,7 @@ func TestBudget(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const cost = 500 * time.Millisecond
 		f, start := newFixture(cost), time.Now()
+		f.src.Reached = limittest.Expect(t, limit.PageCPU)
 		for range 1800 {
 			for _, path := range []string{"overview", "status", "peers", "explain"} {
 				f.get("/api/v1/" + path)

@@ -53,7 +53,7 @@ var mayImport = map[string][]string{
 	// What changes the snapshot.
 	"internal/zonefile":  {"wire"},
 	"internal/zonedir":   {"limit", "background", "wire", "zone", "zonefile", "steer", "steer/positions"},
-	"internal/zonestore": {"zone", "wire"},
+	"internal/zonestore": {"limit", "zone", "wire"},
 	"internal/guard":     nil,
 	"internal/probe":     {"limit", "guard", "health", "steer/record", "wire"},
 	"internal/drill":     {"plain", "wire", "zonefile", "world", "steer", "steer/record", "geo/place", "health", "resolver"},
@@ -82,13 +82,14 @@ var mayImport = map[string][]string{
 	"internal/update": {"limit", "transfer/message", "wire", "zone", "steer", "publish"},
 
 	// What is handed readers by daemon.
-	"internal/control":  {"handover", "plain"},
-	"internal/overview": {"control", "geo/place", "health", "plain", "steer", "wire", "world"},
-	"internal/plain":    nil,
-	"internal/limit":    nil,
-	"internal/due":      nil,
-	"internal/metrics":  {"limit", "control", "handover"},
-	"internal/config":   {"plain", "wire"},
+	"internal/control":         {"handover", "plain"},
+	"internal/overview":        {"control", "geo/place", "health", "plain", "steer", "wire", "world"},
+	"internal/plain":           nil,
+	"internal/limit/limittest": {"limit"},
+	"internal/limit":           nil,
+	"internal/due":             nil,
+	"internal/metrics":         {"limit", "control", "handover"},
+	"internal/config":          {"plain", "wire"},
 
 	"internal/page":        {"limit", "control", "explain", "plain"},
 	"internal/page/mkland": {"page"},

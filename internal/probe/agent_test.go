@@ -10,6 +10,9 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"geodns/internal/limit"
+	"geodns/internal/limit/limittest"
 )
 
 var agentTests = []struct {
@@ -41,6 +44,14 @@ var agentTests = []struct {
 	{"99999%\n", false, -1, false, "unrecognised status"},
 	{"\x1b[2Jhello\n", false, -1, false, `unrecognised status "\x1b[2Jhello"`},
 	{"# up\n", false, -1, false, "unrecognised status"},
+}
+
+func TestAgentLineIsLimited(t *testing.T) {
+	to := target(t, serve(t, loopback4, func(c net.Conn) { c.Write(make([]byte, 4096)) }), "type=agent")
+	to.Reached = limittest.Expect(t, limit.ProbeData)
+	if res := ask(t, to, plenty); res.OK {
+		t.Errorf("%+v", res)
+	}
 }
 
 func TestAgent(t *testing.T) {

@@ -11,6 +11,9 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"geodns/internal/limit"
+	"geodns/internal/limit/limittest"
 )
 
 // plugin is the entry point when the test binary runs as a plugin.
@@ -184,6 +187,7 @@ func TestExecWrong(t *testing.T) {
 		}
 	}
 	to := command(t, "exit", "0", "")
+	to.Reached = limittest.Expect(t, limit.ProbeProcesses)
 	to.Entry.running.Store(MaxRunning)
 	wantFail(t, ask(t, to, plenty), "still running")
 }

@@ -13,6 +13,9 @@ import (
 	"time"
 
 	"google.golang.org/grpc/health"
+
+	"geodns/internal/limit"
+	"geodns/internal/limit/limittest"
 )
 
 func newHolder(t testing.TB) *Holder {
@@ -227,6 +230,10 @@ func TestHoldNot(t *testing.T) {
 	if held != nil || h.Len() != 0 {
 		t.Errorf("%d connections of failures are held", h.Len())
 	}
+	full := target(t, endless, "type=http")
+	h.most, full.Reached = 0, limittest.Expect(t, limit.ProbesHeld)
+	_, res, _ = hold(t, h, full)
+	wantOK(t, res, "reached the limit of 0")
 	h.Close()
 	held, res, _ = hold(t, h, target(t, endless, "type=http"))
 	wantOK(t, res, "connection not kept open: the server is stopping")

@@ -7,6 +7,9 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"geodns/internal/limit"
+	"geodns/internal/limit/limittest"
 )
 
 // Regression: one zone's unresponsive targets occupied every slot, which starved other zones'
@@ -109,6 +112,7 @@ func TestAddressIsNotFlooded(t *testing.T) {
 	var s *Schedule
 	run(t, 64, time.Minute, func(schedule *Schedule) {
 		s = schedule
+		s.Reached = limittest.Expect(t, limit.ProbeRate)
 		for range 2000 {
 			tasks = append(tasks, &Task{
 				Every: 200 * time.Millisecond, Timeout: 100 * time.Millisecond, Addr: netip.MustParseAddr("192.0.2.1"),

@@ -7,6 +7,9 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"geodns/internal/limit"
+	"geodns/internal/limit/limittest"
 )
 
 // run runs a schedule for the given duration with a fake clock.
@@ -69,6 +72,7 @@ func TestScheduleBound(t *testing.T) {
 	seen := map[int]int{}
 	mu := make(chan struct{}, 1)
 	run(t, most, 30*time.Second, func(s *Schedule) {
+		s.Reached = limittest.Expect(t, limit.ProbesInFlight)
 		for i := range tasks {
 			s.Add(&Task{
 				Every: 10 * time.Second, Timeout: 5 * time.Second,

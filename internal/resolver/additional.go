@@ -12,7 +12,8 @@ const (
 	maxExtraTCP = 512
 )
 
-func (v *Resolver) extraLimitReached() bool {
+// LookupsLimited reports whether the answer has used up its lookups for additional data.
+func (v *Resolver) LookupsLimited() bool {
 	return v.extra >= maxExtraTCP || v.extra >= maxExtraUDP && !v.in.TCP
 }
 
@@ -50,7 +51,7 @@ func (v *Resolver) targets(s *wire.Set) {
 		picked[i/64] |= 1 << (i % 64)
 	}
 	records := s.Records
-	for i := 0; !v.extraLimitReached(); i++ {
+	for i := 0; !v.LookupsLimited(); i++ {
 		data, rest, ok := wire.NextRecord(records)
 		if !ok {
 			return
@@ -75,7 +76,7 @@ func (v *Resolver) addresses(target []byte) {
 // lookup returns the node for target, or the matching wildcard. Below a delegation it returns the
 // glue node.
 func (v *Resolver) lookup(target []byte) (zone.Node, bool) {
-	if v.extraLimitReached() || !v.other.Set(target) || !v.z.Contains(v.other.Bytes()) {
+	if v.LookupsLimited() || !v.other.Set(target) || !v.z.Contains(v.other.Bytes()) {
 		return zone.Node{}, false
 	}
 	v.extra++
@@ -178,7 +179,7 @@ func (v *Resolver) service(s wire.Set) {
 func (v *Resolver) glue(cut []byte, s *zone.RRset) {
 	for pass := 0; pass < 2; pass++ {
 		for target, rest, ok := wire.NextRecord(s.Records); ok; target, rest, ok = wire.NextRecord(rest) {
-			if v.extraLimitReached() {
+			if v.LookupsLimited() {
 				v.r.TC = v.r.TC || pass == 0 && !v.in.TCP
 				break
 			}

@@ -45,6 +45,7 @@ func (h *hasher) label(z *zone.Zone, t target) ([]byte, bool) {
 	p := z.NSEC3()
 	iterations, salt := int(p[2])<<8|int(p[3]), p[5:]
 	if iterations > MaxIterations {
+		h.blocks = maxBlocks + 1
 		return nil, false
 	}
 	h.blocks += blocksOf(len(t.name)+len(salt)) + iterations*blocksOf(sha1.Size+len(salt))
@@ -71,3 +72,6 @@ func (h *hasher) label(z *zone.Zone, t target) ([]byte, bool) {
 	}
 	return h.out[:], true
 }
+
+// ProofsLimited reports whether the last answer lacks NSEC3 proofs because they were too expensive.
+func (v *Resolver) ProofsLimited() bool { return v.hash.blocks > maxBlocks }

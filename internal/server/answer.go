@@ -77,6 +77,12 @@ func (w *worker) answer(req []byte, from addr, udp bool, out []byte) []byte {
 			in.Signed, in.Sees = true, session.Sees
 		}
 		w.resolved(a.resolver.Resolve(a.live.Load(), q, in, a.reply))
+		if a.resolver.LookupsLimited() {
+			w.count(LookupsLimited)
+		}
+		if a.resolver.ProofsLimited() {
+			w.count(ProofsLimited)
+		}
 		if a.resolver.Steered() {
 			w.sample(in.Draw)
 		}

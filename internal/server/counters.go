@@ -58,6 +58,9 @@ const (
 
 	Exchanged // transfers, NOTIFY and UPDATE passed to Exchanges
 
+	LookupsLimited // see resolver.Resolver.LookupsLimited
+	ProofsLimited  // see resolver.Resolver.ProofsLimited
+
 	Truncated // replies with TC set (RFC 2181 9)
 	Oversized // responses that were truncated because of their size
 	EDNS      // messages with a valid OPT (RFC 6891)

@@ -16,6 +16,7 @@ import (
 	"github.com/miekg/dns"
 
 	"geodns/internal/config"
+	"geodns/internal/limit"
 	"geodns/internal/rrl"
 	"geodns/internal/verified"
 )
@@ -254,4 +255,14 @@ func TestTLSReadsTakeTurns(t *testing.T) {
 		}
 		return false
 	})
+}
+
+func TestWaitingForTurnIsCounted(t *testing.T) {
+	s := start(t, Config{Listen: listen("127.0.0.1:0")}, nil)
+	for range cap(s.turns.running) {
+		s.turns.running <- struct{}{}
+	}
+	defer func() { <-s.turns.running }()
+	dial(t, s.Addrs()[0]).write(framed(query(1)))
+	expectReached(t, s, limit.TCPCPUs)
 }

@@ -4,6 +4,7 @@ import (
 	"hash/maphash"
 	"sync"
 
+	"geodns/internal/limit"
 	"geodns/internal/verified"
 )
 
@@ -24,6 +25,9 @@ func (c *tcpConn) takeTurn() {
 	if t := &c.s.turns; c.turn == nil {
 		c.turn = &t.clients[maphash.Comparable(t.seed, verified.Client(c.from.octets()))%uint64(len(t.clients))]
 		c.turn.Lock()
+		if len(t.running) == cap(t.running) {
+			c.s.cfg.Reached.Add(limit.TCPCPUs)
+		}
 		t.running <- struct{}{}
 	}
 }

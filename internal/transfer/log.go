@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"geodns/internal/limit"
 	"geodns/internal/server"
 	"geodns/internal/wire"
 )
@@ -81,6 +82,7 @@ func (e *Exchanger) log(level slog.Level, k Kind, x *server.Exchange, message, e
 	}
 	suppressed, ok := limiterFor(&e.lines, s).pass(time.Now(), logWindow, most)
 	if !ok {
+		e.o.Reached.Add(limit.LogLines)
 		return
 	}
 	if suppressed > 0 {

@@ -11,6 +11,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"geodns/internal/limit"
+	"geodns/internal/limit/limittest"
 	"geodns/internal/publish"
 	"geodns/internal/steer"
 	"geodns/internal/wire"
@@ -253,6 +255,7 @@ func TestPanic(t *testing.T) {
 // Updates beyond the queue limit are rejected immediately, and the failure is reported once.
 func TestBusy(t *testing.T) {
 	bubble(t, func(t *testing.T, s *store, u *Updater, a *answers) {
+		u.Reached = limittest.Expect(t, limit.UpdateQueue)
 		waited := 0
 		results := func() []string {
 			list := a.results()

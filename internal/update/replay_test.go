@@ -8,6 +8,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"geodns/internal/limit"
+	"geodns/internal/limit/limittest"
 	"geodns/internal/wire"
 )
 
@@ -53,6 +55,7 @@ func testReplays(t *testing.T) {
 // used to be able to lock out all the others.
 func TestReplaysBounded(t *testing.T) {
 	r, now := NewReplays(), time.Now()
+	r.Reached = limittest.Expect(t, limit.UpdateSignatures)
 	take := func(key string, i int) bool {
 		mac := binary.BigEndian.AppendUint32(nil, uint32(i))
 		_, ok := r.Once(key, mac, uint64(now.Unix())+uint64(i/1000), now, func() wire.Rcode { return wire.RcodeNoError })

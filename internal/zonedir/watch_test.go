@@ -15,6 +15,9 @@ import (
 
 	"github.com/fsnotify/fsnotify"
 	"golang.org/x/sys/unix"
+
+	"geodns/internal/limit"
+	"geodns/internal/limit/limittest"
 )
 
 // patience is the timeout for expected events.
@@ -378,6 +381,7 @@ func TestWatchOverflow(t *testing.T) {
 	fake := &fakeNotifier{}
 	o := quick()
 	o.open = fake.open
+	o.Reached = limittest.Expect(t, limit.FileEvents)
 	w := f.watch(o)
 	w.calm()
 	f.write("a.test.zone", text(1, 1))

@@ -7,6 +7,8 @@ import (
 	"slices"
 
 	bolt "go.etcd.io/bbolt"
+
+	"geodns/internal/limit"
 )
 
 // Limits holds the store's size limits. Zero fields select the defaults.
@@ -20,6 +22,8 @@ type Limits struct {
 	Total int64
 	// Changes limits the number of changes per zone (default 200,000).
 	Changes int
+	// Reached, if not nil, counts the changes that are dropped to fit ZoneJournal or Changes.
+	Reached *limit.Counts
 }
 
 const (
@@ -59,11 +63,13 @@ func (s *Store) total() int {
 type bounds struct {
 	octets  int64
 	changes uint64
+	reached *limit.Counts
 }
 
 func (s *Store) limits(h *head) bounds {
-	b := bounds{max(defaultJournal, h.contents[Current].Octets), defaultChanges}
+	b := bounds{max(defaultJournal, h.contents[Current].Octets), defaultChanges, nil}
 	if l := s.limit.Load(); l != nil {
+		b.reached = l.Reached
 		if l.ZoneJournal > 0 {
 			b.octets = l.ZoneJournal
 		}
@@ -104,6 +110,7 @@ func (b *batch) trim(h *head, l bounds) {
 		if !far && (!tooMuch || i == trimBatch) || !b.cutOldest(h) {
 			return
 		}
+		l.reached.Add(limit.History)
 	}
 }
 

@@ -13,6 +13,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 	bolt "go.etcd.io/bbolt"
 
+	"geodns/internal/limit"
+	"geodns/internal/limit/limittest"
 	"geodns/internal/wire"
 	"geodns/internal/zone"
 )
@@ -187,7 +189,7 @@ func TestLimits(t *testing.T) {
 	if list, err := s.History(apex, 1000); err != nil || len(list) != 101 || !list[100].Whole || list[0].Serial != 101 || list[0].Add != 2 {
 		t.Fatalf("%d in history, %v", len(list), err)
 	}
-	s.SetLimits(Limits{Changes: 60})
+	s.SetLimits(Limits{Changes: 60, Reached: limittest.Expect(t, limit.History)})
 	must(t, s.Append(apex, step(apex, 101, 1)))
 	if z, err := s.Zone(apex); err != nil || z.Changes != 101 || z.Oldest != 1 {
 		t.Errorf("cut off what loading needs: %+v, %v", z, err)

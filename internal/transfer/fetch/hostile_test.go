@@ -16,6 +16,9 @@ import (
 	"time"
 
 	"github.com/miekg/dns"
+
+	"geodns/internal/limit"
+	"geodns/internal/limit/limittest"
 )
 
 // rawMessage builds an AXFR response for example. from raw records, with count as its answer count.
@@ -242,7 +245,7 @@ func TestTooLarge(t *testing.T) {
 		{"octets", base(7), false, Options{MaxOctets: bound}, "memory"},
 		{"records", base(7), false, Options{MaxRecords: 5000}, "5000 records"},
 		{"records of an IXFR", []dns.RR{soa(7), soa(5), soa(7)}, true, Options{MaxRecords: 5000}, "5000 records"},
-		{"changes", []dns.RR{soa(7), soa(5), soa(7)}, true, Options{MaxChanges: bound}, "records came at"},
+		{"changes", []dns.RR{soa(7), soa(5), soa(7)}, true, Options{MaxChanges: bound, Reached: limittest.Expect(t, limit.IXFRMemory)}, "records came at"},
 		{"deletions", []dns.RR{soa(7), soa(5)}, true, Options{MaxOctets: bound}, "memory"},
 	}
 	for _, test := range tests {
@@ -333,7 +336,7 @@ func TestSlow(t *testing.T) {
 	}
 	t.Run("over all", func(t *testing.T) {
 		p := listen(t, drip)
-		_, err := fetchFrom(p, nil, Options{Timeout: 100 * time.Millisecond, MinRate: 1})
+		_, err := fetchFrom(p, nil, Options{Timeout: 100 * time.Millisecond, MinRate: 1, Reached: limittest.Expect(t, limit.TransferTime)})
 		checkError(t, err, p.Addr, Stalled, "timed out")
 	})
 }

@@ -1,10 +1,16 @@
 package fetch
 
 import (
+	"context"
 	"fmt"
 	"net/netip"
 	"sync"
 	"testing"
+	"testing/synctest"
+	"time"
+
+	"geodns/internal/limit"
+	"geodns/internal/limit/limittest"
 )
 
 func (s *share) has() bool {
@@ -107,4 +113,15 @@ func TestNoRoom(t *testing.T) {
 	if r.used != 0 || len(r.waiting) != 0 {
 		t.Errorf("%d octets are still in use, %d wait", r.used, len(r.waiting))
 	}
+}
+
+func TestWaitingForRoomIsCounted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := reservation{room: NewBudget(2 << 20), reached: limittest.Expect(t, limit.TransferMemory)}
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		if first, second := p.wait(ctx, 1<<20), p.wait(ctx, 1<<20); first != nil || second == nil {
+			t.Errorf("the first reservation: %v; the second: %v", first, second)
+		}
+	})
 }
