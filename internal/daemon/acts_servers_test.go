@@ -18,6 +18,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"geodns/internal/handover"
 	"geodns/tests/harness"
 )
 
@@ -100,7 +101,12 @@ func (p *inProcess) kill() {
 func (p *inProcess) upgrade() error {
 	d, done := p.d, make(chan error, 1)
 	started := strings.Count(p.log.String(), `"serving"`)
-	d.upgrade.requests <- func(ctx context.Context) int { return d.resume(ctx, d.pause(), func(err error) { done <- err }) }
+	d.upgrade.requests <- func(ctx context.Context) int {
+		sockets := &handover.Sockets{}
+		_ = d.hold(sockets, true) // cannot fail when forced
+		d.pause(sockets)
+		return d.resume(ctx, sockets, func(err error) { done <- err })
+	}
 	err := <-done
 	for p.d = d.process.current.Load(); err == nil && strings.Count(p.log.String(), `"serving"`) == started; {
 		time.Sleep(200 * time.Microsecond)
