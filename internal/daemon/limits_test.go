@@ -2,16 +2,20 @@ package daemon
 
 import (
 	"fmt"
+	"net"
 	"os"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/miekg/dns"
 
 	"geodns/internal/limit"
+	"geodns/internal/steer"
+	"geodns/internal/wire"
 	"geodns/tests/harness"
 )
 
@@ -72,6 +76,17 @@ func TestLimitsAreCounted(t *testing.T) {
 	p.awaitLimits(t, limit.UDPPayload, limit.TCPQueries)
 }
 
+func TestResolverLimitsAreCounted(t *testing.T) {
+	p := serveZone(t, "", `$GENERATE 1-600 mail MX 1 m$
+@ NSEC3PARAM 1 0 501 -
+@ RRSIG SOA 13 2 300 20370101000000 20200101000000 1 a.example. AAAA
+00000000000000000000000000000000 NSEC3 1 0 501 - 00000000000000000000000000000000 A
+`)
+	p.send(t, "tcp", new(dns.Msg).SetQuestion("mail.a.example.", dns.TypeMX))
+	p.send(t, "udp", new(dns.Msg).SetQuestion("missing.a.example.", dns.TypeA).SetEdns0(1232, true))
+	p.awaitLimits(t, limit.AdditionalLookups, limit.NSEC3Iterations)
+}
+
 func TestUpdateRate(t *testing.T) {
 	p := serveZone(t, testKeys+"zone: {a.example: {updates: [{key: k.}, {key: l.}]}}\nlimits: {updates-per-second: 1}", "")
 	now := time.Now().Unix()
@@ -107,6 +122,18 @@ func TestOutgoingTransfers(t *testing.T) {
 	}
 }
 
+func TestSlowSecondaryLeavesSlots(t *testing.T) {
+	p := serveZone(t, "transfer: {allow: [127.0.0.0/8]}\nlimits: {transfers-out: 2, tcp-idle: 5m}", texts(12_000))
+	axfr := new(dns.Msg).SetAxfr("a.example.")
+	readRcode(t, p.send(t, "tcp", axfr))
+	p.send(t, "tcp", axfr)
+	p.awaitLimits(t, limit.TransfersOut)
+	other := dns.Client{Net: "tcp", Timeout: harness.Patience, Dialer: &net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 2)}}}
+	if m, _, err := other.Exchange(axfr, p.d.server.Addrs()[0].String()); err != nil || m.Rcode != 0 {
+		t.Errorf("another secondary got %v, %v", m, err)
+	}
+}
+
 func TestCatalogZoneLimit(t *testing.T) {
 	withCatalog(t, func(f *follower, relist func(string, ...string)) {
 		for _, most := range []int{2, 3} {
@@ -124,6 +151,20 @@ func TestCatalogZoneLimit(t *testing.T) {
 			if reasons := f.rejectedCatalogReasons(); !served("a.") || served("c.") != (most == 3) || len(reasons) != 3-most || f.reached[limit.CatalogZones].Load() == 0 {
 				f.t.Errorf("limit %d: a. served: %v, c. served: %v, reasons: %q", most, served("a."), served("c."), reasons)
 			}
+		}
+	})
+}
+
+func TestDrainLimit(t *testing.T) {
+	withCatalog(t, func(f *follower, relist func(string, ...string)) {
+		synctest.Wait()
+		p, drain := f.suppliers[0], wire.AppendText(nil, "v=state1; drain; from=2026-01-01T00:00:00Z")
+		for i := range steer.MaxDrains + 1 {
+			p.extra = append(p.extra, wire.RR{Owner: []byte(apexOf(fmt.Sprintf("d%d._state.a.", i))), Type: wire.TypeTXT, Data: drain})
+		}
+		p.serial++
+		if relist("x", "a."); f.reached[limit.Drains].Load() == 0 {
+			f.t.Error("the limit was not counted")
 		}
 	})
 }

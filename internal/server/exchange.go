@@ -24,8 +24,11 @@ type Exchanges interface {
 	Answer(x *Exchange)
 }
 
-// maxExchanges limits the UDP exchanges in flight. Further requests are dropped.
+// maxExchanges limits the UDP exchanges of each kind in flight. Further requests are dropped.
 const maxExchanges = 1024
+
+// exchangeSlots holds separate semaphores, so that unsigned requests cannot crowd out signed ones.
+type exchangeSlots struct{ signed, unsigned chan struct{} }
 
 // Exchange is a well-formed request whose opcode or type the resolver doesn't handle. Its
 // signature, if any, has been verified.
@@ -37,6 +40,8 @@ type Exchange struct {
 	TCP   bool
 	// Session identifies the signer. It is nil for unsigned requests.
 	Session *tsig.Session
+	// BeforeSend, if set, is called before each message is sent.
+	BeforeSend func()
 
 	send func(msg []byte) error
 	sent bool
@@ -49,6 +54,9 @@ var errTooLong = errors.New("the message is too long for the transport")
 func (x *Exchange) Send(msg []byte) error {
 	if !x.TCP && x.sent {
 		return errors.New("internal error: cannot send a second message over UDP")
+	}
+	if x.BeforeSend != nil {
+		x.BeforeSend()
 	}
 	x.sent = true
 	return x.send(msg)
@@ -135,8 +143,12 @@ func (c *tcpConn) exchange(w *worker, fd uintptr, x *Exchange) (ok bool) {
 
 // exchange answers datagram i in a separate goroutine, because the handler may block on disk I/O.
 func (u *udpSocket) exchange(i int, x *Exchange) {
+	slots := u.exchanging.unsigned
+	if x.Session != nil {
+		slots = u.exchanging.signed
+	}
 	select {
-	case u.exchanging <- struct{}{}:
+	case slots <- struct{}{}:
 	default:
 		u.w.count(Dropped)
 		u.w.reached.Add(limit.UDPExchanges)
@@ -151,7 +163,7 @@ func (u *udpSocket) exchange(i int, x *Exchange) {
 				u.w.log.Error("panic while handling a transfer, NOTIFY or UPDATE; no response sent", "event", "exchange-panicked",
 					"cause", cause, "stack", string(debug.Stack()))
 			}
-			<-u.exchanging
+			<-slots
 		}()
 		u.exchanges.Answer(x)
 	})

@@ -52,9 +52,9 @@ type Options struct {
 type Exchanger struct {
 	o       Options
 	counts  [kinds]atomic.Uint64
-	lines   sync.Map      // log rate limiters: maps source to *limiter
-	updates sync.Map      // update rate limiters: maps key name to *limiter
-	sending chan struct{} // semaphore for transfers
+	lines   sync.Map // log rate limiters: maps source to *limiter
+	updates sync.Map // update rate limiters: maps key name to *limiter
+	sending *slots
 }
 
 // Kind classifies the outcome of a transfer, NOTIFY or UPDATE request.
@@ -90,7 +90,7 @@ func (e *Exchanger) Count(k Kind) uint64 { return e.counts[k].Load() }
 const Kinds = int(kinds)
 
 // New returns an Exchanger.
-func New(o Options) *Exchanger { return &Exchanger{o: o, sending: make(chan struct{}, o.MaxTransfers)} }
+func New(o Options) *Exchanger { return &Exchanger{o: o, sending: newSlots(o.MaxTransfers, o.Reached)} }
 
 // Answer implements server.Exchanges.
 func (e *Exchanger) Answer(x *server.Exchange) {
@@ -166,32 +166,13 @@ func (e *Exchanger) transfer(x *server.Exchange, apex []byte) {
 		e.o.WaitStored(apex)
 	}
 	if behind && x.TCP {
-		if !e.takeSlot() {
+		if !e.sending.take(x.From.Addr()) {
 			e.deny(x, apex, wire.RcodeServFail, "too many outgoing transfers; look for a slow secondary, or raise limits.transfers-out")
 			return
 		}
-		defer func() { <-e.sending }()
+		defer e.sending.release(x.From.Addr())
 	}
 	e.send(x, apex, req)
-}
-
-// slotWait is how long a transfer waits for a slot. A refused secondary may not retry for hours.
-const slotWait = 5 * time.Second
-
-// takeSlot waits until a transfer may start. It returns false after slotWait.
-func (e *Exchanger) takeSlot() bool {
-	select {
-	case e.sending <- struct{}{}:
-		return true
-	default:
-		e.o.Reached.Add(limit.TransfersOut)
-	}
-	select {
-	case e.sending <- struct{}{}:
-		return true
-	case <-time.After(slotWait):
-		return false
-	}
 }
 
 // withinRate counts an update against its key's rate limit. Duplicates must not be counted, or an
@@ -297,26 +278,26 @@ func (e *Exchanger) update(x *server.Exchange, apex []byte) {
 	}
 	switch decisions := reportedDecisions(req); {
 	case s == nil:
-		e.refuseUpdate(x, apex, wire.RcodeNotAuth, errors.New("the zone is not served here"))
+		e.refuseAndRemember(x, apex, wire.RcodeNotAuth, errors.New("the zone is not served here"))
 		return
 	case len(decisions) > 0:
 		e.handleReport(x, apex, rules, decisions)
 		return
 	case rules != nil && len(rules.Primaries) > 0:
-		e.refuseUpdate(x, apex, wire.RcodeRefused, errors.New("this server is a secondary for the zone; send updates to the primary"))
+		e.refuseAndRemember(x, apex, wire.RcodeRefused, errors.New("this server is a secondary for the zone; send updates to the primary"))
 		return
 	case len(grants) == 0:
-		e.refuseUpdate(x, apex, wire.RcodeRefused, errors.New("the key is not listed in the zone's \"updates\" setting"))
+		e.refuseAndRemember(x, apex, wire.RcodeRefused, errors.New("the key is not listed in the zone's \"updates\" setting"))
 		return
 	case s.Zone == nil:
-		e.refuseUpdate(x, apex, wire.RcodeServFail, errors.New("the zone is currently unavailable"))
+		e.refuseAndRemember(x, apex, wire.RcodeServFail, errors.New("the zone is currently unavailable"))
 		return
 	case err != nil:
-		e.refuseUpdate(x, apex, rcodeOf(err), err)
+		e.refuseAndRemember(x, apex, rcodeOf(err), err)
 		return
 	}
 	if err := e.checkZoneReferences(x, req); err != nil {
-		e.refuseUpdate(x, apex, wire.RcodeRefused, err)
+		e.refuseAndRemember(x, apex, wire.RcodeRefused, err)
 		return
 	}
 	type result struct {
@@ -368,6 +349,15 @@ func rcodeOf(err error) wire.Rcode {
 		return r.Rcode
 	}
 	return wire.RcodeServFail
+}
+
+// refuseAndRemember refuses an update so that it cannot be replayed once the cause has gone.
+func (e *Exchanger) refuseAndRemember(x *server.Exchange, apex []byte, rcode wire.Rcode, err error) {
+	if x.Session != nil {
+		mac, signed := x.Session.Request()
+		e.o.Replays.Once(signer(x), mac, signed, time.Now(), func() wire.Rcode { return rcode })
+	}
+	e.refuseUpdate(x, apex, rcode, err)
 }
 
 func (e *Exchanger) refuseUpdate(x *server.Exchange, apex []byte, rcode wire.Rcode, err error) {
