@@ -9,6 +9,8 @@ import (
 
 // savedReplays is the form in which an upgrade passes Replays to another release.
 type savedReplays struct {
+	// Now is the sender's time. Start and Until are relative to it, in case the clock is stepped.
+	Now   time.Time           `json:"now"`
 	Start time.Time           `json:"start"`
 	Keys  map[string]savedKey `json:"keys"`
 }
@@ -28,21 +30,22 @@ type savedOutcome struct {
 // MarshalJSON saves the cache for the next process, which can then accept updates that were signed
 // before it started.
 func (r *Replays) MarshalJSON() ([]byte, error) {
-	saved := savedReplays{time.Now().Add(-time.Since(r.start)), map[string]savedKey{}}
+	now := time.Now()
+	saved := savedReplays{now, now.Add(r.start.Sub(now)), map[string]savedKey{}}
 	for name, k := range r.keys.Range {
-		saved.Keys[name.(string)] = k.(*replays).save()
+		saved.Keys[name.(string)] = k.(*replays).save(now)
 	}
 	return json.Marshal(saved)
 }
 
-func (r *replays) save() savedKey {
+func (r *replays) save(now time.Time) savedKey {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	saved := savedKey{Floor: r.floor}
 	for _, o := range r.order {
 		select {
 		case <-o.done:
-			saved.Seen = append(saved.Seen, savedOutcome{[]byte(o.mac), o.signed, o.until.Unix() + 1, o.rcode})
+			saved.Seen = append(saved.Seen, savedOutcome{[]byte(o.mac), o.signed, now.Add(o.until.Sub(now)).Unix() + 1, o.rcode})
 		default:
 			saved.Floor = max(saved.Floor, o.signed+1) // it may have been applied
 		}
@@ -52,13 +55,14 @@ func (r *replays) save() savedKey {
 
 // UnmarshalJSON loads a saved cache into an unused Replays.
 func (r *Replays) UnmarshalJSON(data []byte) error {
-	saved := savedReplays{Start: r.start}
+	now := time.Now()
+	saved := savedReplays{Now: now, Start: r.start}
 	if err := json.Unmarshal(data, &saved); err != nil {
 		return err
 	}
-	now, done := time.Now(), make(chan struct{})
+	done := make(chan struct{})
 	close(done)
-	monotonic := func(t time.Time) time.Time { return now.Add(t.Sub(now)) }
+	monotonic := func(t time.Time) time.Time { return now.Add(t.Sub(saved.Now)) }
 	r.start = monotonic(saved.Start)
 	for name, key := range saved.Keys {
 		k := r.of(name)
