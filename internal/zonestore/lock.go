@@ -28,8 +28,13 @@ func openLocked(path string, flag int, wait time.Duration) (*os.File, error) {
 	if flag == os.O_RDONLY {
 		how = unix.LOCK_SH
 	}
-	if err = lock(f, how, wait); err == nil {
-		err = sameFile(f, path)
+	return lockOrClose(f, how, wait)
+}
+
+func lockOrClose(f *os.File, how int, wait time.Duration) (*os.File, error) {
+	err := lock(f, how, wait)
+	if err == nil {
+		err = sameFile(f, f.Name())
 	}
 	if err != nil {
 		f.Close()

@@ -72,7 +72,7 @@ func (s *Store) moveToDisk() error {
 	}
 	disk, draft, aside := newStore(s.path, s.log), s.path+".new", asideName(s.path)
 	err := disk.open(s.path, func() (_ *os.File, err error) {
-		if disk.file, err = openLocked(draft, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0); err != nil {
+		if disk.file, err = createDraft(s.path, 0); err != nil {
 			return nil, err
 		}
 		return disk.file, m.copyTo(disk.file)

@@ -213,13 +213,9 @@ func replace(path string, log *slog.Logger, wait time.Duration, why error) error
 	defer func() { _ = end() }()
 	draft := path + ".new"
 	s := newStore(path, log)
-	err = s.open(path, func() (*os.File, error) {
-		f, err := openLocked(draft, os.O_RDWR|os.O_CREATE, wait)
-		if err != nil {
-			return nil, err
-		}
-		s.file = f
-		return f, f.Truncate(0)
+	err = s.open(path, func() (_ *os.File, err error) {
+		s.file, err = createDraft(path, wait)
+		return s.file, err
 	})
 	whole, lost := 0, 0
 	if err == nil {

@@ -191,14 +191,10 @@ func (s *Store) renewSerials() error {
 		text = append(append(text, unstoredMark...), line(apex, n)...)
 	}
 	path := s.path + serialsSuffix
-	f, err := os.OpenFile(path+".new", os.O_CREATE|os.O_TRUNC|os.O_WRONLY|os.O_APPEND|unix.O_NOFOLLOW, fileMode)
+	_ = unix.Unlink(path + ".new") // left by a crash, if it exists
+	f, err := createBeside(s.path, serialsSuffix+".new", os.O_WRONLY|os.O_APPEND)
 	if err != nil {
 		return err
-	}
-	// Running the server once as root must not lock the service's user out of its existing store.
-	var store unix.Stat_t
-	if unix.Stat(s.path, &store) == nil {
-		_ = f.Chown(int(store.Uid), int(store.Gid))
 	}
 	if _, err = f.Write(text); err == nil {
 		err = errors.Join(f.Sync(), os.Rename(path+".new", path))

@@ -498,7 +498,7 @@ func TestNotAStore(t *testing.T) {
 		{dir, "not a regular file"},
 		{"/dev/null", "not a regular file"},
 		{filepath.Join(dir, "file", "geodns.db"), "cannot create its directory"},
-		{"/proc/geodns.db", "cannot open store /proc/geodns.db: open /proc/geodns.db.new: "},
+		{"/proc/geodns.db", "cannot open store /proc/geodns.db: openat geodns.db.new: "},
 	}
 	for _, tt := range tests {
 		var log logged

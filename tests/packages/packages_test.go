@@ -106,8 +106,10 @@ func TestBackUpRestoreMove(t *testing.T) {
 // Regression: running the server by hand left a file that the service could not read.
 func TestRunOnceAsRoot(t *testing.T) {
 	m := serving(t)
-	m.run("systemctl stop geodns; geodns serve & until geodns status; do sleep .1; done; kill $!; wait")
-	m.expect("stat -c %U /var/lib/geodns/* | sort -u", `\Ageodns\z`)
+	for _, before := range []string{"true", "rm /var/lib/geodns/*", "rm -r /var/lib/geodns"} {
+		m.run("systemctl stop geodns; " + before + "; geodns serve & until geodns status; do sleep .1; done; kill -9 $!; wait")
+		m.expect("systemctl start geodns; stat -c %U /var/lib/geodns/* /run/geodns/* | sort -u", `\Ageodns\z`)
+	}
 }
 
 func TestJournalPriorities(t *testing.T) {

@@ -1,0 +1,54 @@
+package zonestore
+
+import (
+	"errors"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"golang.org/x/sys/unix"
+)
+
+// Regression: the service could not open a store that root had created or rebuilt.
+func TestRootCreatesFilesForTheService(t *testing.T) {
+	const service = 65534
+	dir := t.TempDir()
+	if os.Geteuid() != 0 || os.Chown(dir, service, service) != nil {
+		t.Skip("needs root")
+	}
+	path := filepath.Join(dir, "db")
+	for _, how := range []string{"created", "rebuilt in root's directory"} {
+		s, err := Open(path, slog.New(slog.DiscardHandler))
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, file := range []string{path, path + serialsSuffix} {
+			var st unix.Stat_t
+			if err := unix.Stat(file, &st); err != nil || st.Uid != service || st.Gid != service {
+				t.Errorf("%s: %s belongs to %d:%d (%v)", how, file, st.Uid, st.Gid, err)
+			}
+		}
+		if err := errors.Join(s.Close(), os.Truncate(path, 0), os.Chown(dir, 0, 0)); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// Regression: a link with the name of a temporary file made the store overwrite the link's target.
+func TestPlantedLinks(t *testing.T) {
+	for kind, link := range map[string]func(string, string) error{"hard": os.Link, "symbolic": os.Symlink} {
+		for _, suffix := range []string{".new", serialsSuffix + ".new"} {
+			path, victim := filepath.Join(t.TempDir(), "db"), filepath.Join(t.TempDir(), "victim")
+			if err := errors.Join(os.WriteFile(victim, []byte("intact"), 0o600), link(victim, path+suffix)); err != nil {
+				t.Fatal(err)
+			}
+			if s, err := Open(path, slog.New(slog.DiscardHandler)); err == nil {
+				_ = s.Close()
+			}
+			if text, _ := os.ReadFile(victim); string(text) != "intact" {
+				t.Errorf("wrote through a %s link at db%s", kind, suffix)
+			}
+		}
+	}
+}
