@@ -75,7 +75,7 @@ func (d *instance) load(o loadOptions) (results []zonedir.Result, err error) {
 	d.cacheBroken(results)
 	d.noteIneffective(results)
 	d.noteHeld()
-	d.log.With("event", "zone-files-read").Info("zone files read", summary(results)...)
+	d.log.With("event", "zone-files-read").Info("zone files read", d.summary(results)...)
 	return results, nil
 }
 

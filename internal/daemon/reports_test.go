@@ -50,3 +50,21 @@ func TestUnprobedTargetsComeLast(t *testing.T) {
 		t.Errorf("%+v", list)
 	}
 }
+
+// Regression: the log did not say which zone was edited, or which serial it was given.
+func TestEditsAreLogged(t *testing.T) {
+	p := serveZone(t, "", "")
+	edit := func(zones, want string) {
+		p.d.reloading.Lock() // the watcher must not split the batch
+		defer p.d.reloading.Unlock()
+		for _, c := range zones {
+			p.put(t, string(c)+".example.zone", pairText(1, "x A 192.0.2.1\n"))
+		}
+		_, err := p.d.load(loadOptions{})
+		if log := p.log.String(); err != nil || !strings.Contains(log, want) {
+			t.Errorf("the log lacks %s (%v):\n%s", want, err, log)
+		}
+	}
+	edit("a", `"a.example. 2"`)
+	edit("bcdefghijklm", `.example. 1, and 2 more"`)
+}

@@ -2,9 +2,11 @@ package daemon
 
 import (
 	"context"
+	"fmt"
 	"iter"
 	"log/slog"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -160,9 +162,13 @@ func (d *instance) report(r *zonedir.Result) {
 	}
 }
 
-// summary returns the totals of a scan as log attributes.
-func summary(results []zonedir.Result) []any {
+// maxSerials limits the zones that are named in the log for one scan.
+const maxSerials = 10
+
+// summary returns the totals of a published scan, and the serials now served, as log attributes.
+func (d *instance) summary(results []zonedir.Result) []any {
 	var zones, broken, gone, records int
+	var serials []string
 	for i := range results {
 		switch r := &results[i]; {
 		case r.Gone:
@@ -172,9 +178,18 @@ func summary(results []zonedir.Result) []any {
 		default:
 			zones++
 			records += r.Stats.Records
+			if z := d.publisher.Serving(r.Apex); z != nil && zones <= maxSerials {
+				serials = append(serials, fmt.Sprint(wire.NameString(r.Apex), " ", z.Serial()))
+			}
 		}
 	}
 	attrs := []any{"zones", zones, "records", records}
+	if zones > maxSerials {
+		serials = append(serials, fmt.Sprintf("and %d more", zones-maxSerials))
+	}
+	if serials != nil && d.serving.Load() {
+		attrs = append(attrs, "serials", strings.Join(serials, ", "))
+	}
 	if broken > 0 {
 		attrs = append(attrs, "broken", broken)
 	}
