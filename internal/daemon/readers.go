@@ -134,8 +134,8 @@ func (d *instance) status(all bool) control.Status {
 		TLS:       []string{},
 		Watch:     d.watcher.How(),
 		Draining:  d.stopping.Load(),
-		Zones:     zones.Zones,
-		Records:   zones.Records,
+		Zones:     zones.Zones + d.countSecondaries(),
+		Records:   d.servedRecords(),
 		Broken:    slices.Clone(broken[:min(len(broken), maxBroken)]),
 		BrokenAll: len(broken),
 		Queries: control.Queries{
@@ -153,8 +153,6 @@ func (d *instance) status(all bool) control.Status {
 		Nodes:      d.nodes(all),
 		Drill:      d.drillState(),
 	}
-	beside, records := d.countSecondaries()
-	s.Zones, s.Records = s.Zones+beside, s.Records+records+d.rollbackRecordDelta()
 	for i := range s.Broken {
 		d.fillFromServed(&s.Broken[i]) // dynamic updates still apply while the file is broken
 	}

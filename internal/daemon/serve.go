@@ -92,8 +92,7 @@ type instance struct {
 	removed     removals
 	merges      sync.Map // merge warnings (zonefile.Finding), by mergeKey
 	ineffective ineffectiveSteering
-	stale       string // the stale git lock that was last logged
-	counted     recordCounts
+	stale       string  // the stale git lock that was last logged
 	history     history // reload outcomes
 	sync        replicationState
 	secondaries []config.Secondary // current secondary zones

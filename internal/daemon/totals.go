@@ -4,7 +4,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"weak"
 
 	"geodns/internal/control"
 	"geodns/internal/health"
@@ -25,25 +24,25 @@ type totals struct {
 	names    world.Summaries[nameCounts]
 	verdicts *health.Verdicts // cache key for names
 	records  world.Summaries[int]
-	rules    weak.Pointer[rules] // cache key for records
 }
 
-// copiedRecords counts the records of the served secondary zones.
-func (t *totals) copiedRecords(w *world.World, r *rules, counted *recordCounts) (sum int) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.rules.Value() != r {
-		t.rules, t.records = weak.Make(r), world.Summaries[int]{}
-	}
+// servedRecords counts the records of the served zones, except for the produced catalog.
+func (d *instance) servedRecords() (sum int) {
+	d.totals.mu.Lock()
+	defer d.totals.mu.Unlock()
 	add := func(n *int, s *world.Served) {
-		if s.Zone != nil && r.secondary(s.Apex()) {
-			*n += counted.records(s.Zone)
+		if s != nil && s.Zone != nil {
+			*n += s.Zone.Records()
 		}
 	}
-	for n := range t.records.Each(w.Zones, add) {
+	zones, catalog := d.holder.Load().Zones, 0
+	for n := range d.totals.records.Each(zones, add) {
 		sum += *n
 	}
-	return sum
+	if name := d.config.Load().Catalog.Produce; name != "" {
+		add(&catalog, zones.Get([]byte(apexOf(name))))
+	}
+	return sum - catalog
 }
 
 // fill sets the metrics for failovers, writers and steered names.

@@ -26,8 +26,7 @@ func (x *stage) scrape() {
 	x.await("metrics and status agree on the secondary zones", func() bool {
 		var z metrics.Zones
 		p.d.copyMetrics(&z, 0)
-		zones, records := p.d.countSecondaries()
-		return z.Serving == zones && z.Records == records
+		return z.Serving == p.d.countSecondaries()
 	})
 }
 

@@ -2,46 +2,16 @@ package daemon
 
 import (
 	"fmt"
-	"sync"
 	"time"
-	"weak"
 
 	"geodns/internal/control"
 	"geodns/internal/metrics"
 	"geodns/internal/plain"
 	"geodns/internal/transfer/refresh"
 	"geodns/internal/wire"
-	"geodns/internal/zone"
 	"geodns/internal/zonedir"
 	"geodns/internal/zonefile"
 )
-
-// recordCounts caches record counts. Counting walks the whole zone, and status and metrics need the
-// result often.
-type recordCounts struct {
-	mu   sync.Mutex
-	last map[string]counted // by apex
-}
-
-// counted caches a version's record count. The weak pointer lets the version be garbage collected.
-type counted struct {
-	of weak.Pointer[zone.Zone]
-	n  int
-}
-
-func (c *recordCounts) records(z *zone.Zone) int {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if known, ok := c.last[string(z.Apex())]; ok && known.of.Value() == z {
-		return known.n
-	}
-	if c.last == nil {
-		c.last = map[string]counted{}
-	}
-	n := z.Records()
-	c.last[string(z.Apex())] = counted{weak.Make(z), n}
-	return n
-}
 
 // Zones returns the named zones, or all zones if names is empty. Zones with files come first.
 func (d *instance) Zones(names []string) ([]control.Zone, error) {
@@ -84,15 +54,14 @@ func (d *instance) zonesNamed(apex []byte) []control.Zone {
 	return list
 }
 
-// countSecondaries counts the served secondary zones and their records.
-func (d *instance) countSecondaries() (zones, records int) {
+// countSecondaries counts the served secondary zones.
+func (d *instance) countSecondaries() (zones int) {
 	for _, z := range d.copies(func([]byte) bool { return true }) {
 		if z.State == control.StateServing {
 			zones++
-			records += z.Records
 		}
 	}
-	return zones, records
+	return zones
 }
 
 // secondaryReasons lists the secondary zones that can't be served.
@@ -170,7 +139,6 @@ func (d *instance) notes() []string {
 func (d *instance) copyMetrics(z *metrics.Zones, limit int) {
 	n := d.sync.refresher.Counts()
 	z.Serving += int(n.Serving + n.Failing)
-	z.Records += d.totals.copiedRecords(d.holder.Load(), d.sync.rules.Load(), &d.counted)
 	z.Copies = []metrics.Count{
 		{Label: control.StateServing, N: n.Serving},
 		{Label: "failing", N: n.Failing},

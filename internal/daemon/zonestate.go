@@ -55,24 +55,8 @@ func (d *instance) fillFromServed(z *control.Zone) bool {
 	if have == nil {
 		return false
 	}
-	z.Serial = have.Serial()
-	if d.sync.rules.Load().zone([]byte(apex)).Updates != nil || !z.Since.IsZero() || d.rollbackWarning(apex) != "" {
-		z.Records = d.counted.records(have)
-	}
+	z.Serial, z.Records = have.Serial(), have.Records()
 	return true
-}
-
-// rollbackRecordDelta returns the difference between the number of records served for rolled-back
-// zones and the number in their files.
-func (d *instance) rollbackRecordDelta() (n int) {
-	for apex := range d.sync.rolledBack.Range {
-		if z := d.publisher.Serving([]byte(apex.(string))); z != nil && d.rollbackWarning(apex.(string)) != "" {
-			if s := d.zones.StateOf(wire.NameString(z.Apex())); !s.Loaded.IsZero() {
-				n += d.counted.records(z) - s.Records
-			}
-		}
-	}
-	return n
 }
 
 // changedZone returns the status of a zone whose file was just reloaded.
@@ -152,7 +136,7 @@ func (d *instance) fileCounts() zonedir.Counts {
 	c := d.zones.Counts()
 	for _, z := range d.allBroken() {
 		if z.Loaded.IsZero() && d.fillFromServed(&z) {
-			c.Zones, c.Records = c.Zones+1, c.Records+z.Records
+			c.Zones++
 		}
 	}
 	return c
@@ -161,7 +145,7 @@ func (d *instance) fileCounts() zonedir.Counts {
 func (d *instance) zoneMetrics(limit int) metrics.Zones {
 	c := d.fileCounts()
 	z := metrics.Zones{
-		Serving: c.Zones, Records: c.Records, Broken: c.Broken, Shrunk: c.Shrunk,
+		Serving: c.Zones, Records: d.servedRecords(), Broken: c.Broken, Shrunk: c.Shrunk,
 		Loads: c.Loads, Failures: c.Failures,
 	}
 	if c.Zones <= limit {

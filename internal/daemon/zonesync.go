@@ -64,7 +64,7 @@ func (d *instance) copies(want func(apex []byte) bool) []control.Zone {
 		}
 		z := control.Zone{Name: wire.NameString(s.Apex), State: copyState(&s), Findings: []control.Finding{}, Serial: s.Serial, Copy: copyInfo(&s), Notified: d.notifyStatus(s.Apex)}
 		if have := d.publisher.Serving(s.Apex); have != nil {
-			z.Serial, z.Records = have.Serial(), d.counted.records(have)
+			z.Serial, z.Records = have.Serial(), have.Records()
 		}
 		out = append(out, z)
 	}
@@ -107,7 +107,7 @@ func (d *instance) generatedZones(known []control.Zone, want func(apex []byte) b
 		}
 		z := control.Zone{Name: name, State: control.StateServing, Findings: []control.Finding{}, Notified: d.notifyStatus(apex)}
 		if have := d.publisher.Serving(apex); have != nil {
-			z.Serial, z.Records = have.Serial(), d.counted.records(have)
+			z.Serial, z.Records = have.Serial(), have.Records()
 			out = append(out, z)
 		}
 	}

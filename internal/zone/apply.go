@@ -21,6 +21,7 @@ func (c *Changeset) Empty() bool { return len(c.Del) == 0 && len(c.Add) == 0 }
 // memory are proportional to the change, not to the zone.
 func (z *Zone) Apply(c *Changeset) (*Zone, error) {
 	n := *z
+	n.records += len(c.Add) - len(c.Del)
 	e := edit{z: &n, drafts: map[string]*edited{}}
 	for i := range c.Del {
 		if err := e.del(&c.Del[i]); err != nil {

@@ -25,6 +25,7 @@ type Builder struct {
 	hash    uint64 // hash of cur's name
 	records int
 	size    int // see Zone.Size
+	kept    int // see Zone.Records
 	// places lists node positions in write order, including dead nodes, so that a full walk reads
 	// memory sequentially.
 	places []uint32
@@ -71,7 +72,7 @@ func (b *Builder) Reset(names int) {
 		clear(b.slots)
 		b.index = index{seed: rand.Uint64(), slots: pageSize, place: taggedPosMask, flat: b.slots}
 	}
-	b.apex, b.records, b.size = nil, 0, 0
+	b.apex, b.records, b.size, b.kept = nil, 0, 0, 0
 	b.cur.rel, b.cur.sets = b.cur.rel[:0], b.cur.sets[:0]
 	b.early, b.aside, b.late, b.lateOrder = nil, nil, nil, nil
 	if cap(b.places) > maxKeptPositions {
@@ -282,7 +283,7 @@ func (b *Builder) Finish() (*Zone, []*Problem) {
 	}
 	problems := b.merge()
 	problems = append(problems, b.link()...)
-	z := &Zone{arena: b.arena, index: b.index, apex: b.apex, labels: wire.Labels(b.apex), size: b.size}
+	z := &Zone{arena: b.arena, index: b.index, apex: b.apex, labels: wire.Labels(b.apex), size: b.size, records: b.kept}
 	if p := z.refresh(); p != nil {
 		return nil, append(problems, p)
 	}
@@ -347,8 +348,10 @@ func (b *Builder) link() (problems []*Problem) {
 		n := Node{b.arena.at(pos)}
 		it := n.All() // as a loop variable, it would be copied in each iteration
 		for it.Next() {
+			count := it.Set.Count()
+			b.kept += count
 			// Each record has a two-octet length prefix.
-			b.size += len(it.Set.Records) + it.Set.Count()*(recordSize-2)
+			b.size += len(it.Set.Records) + count*(recordSize-2)
 		}
 		if f := n.flags(); f&flagDNAME != 0 || f&flagCNAME != 0 {
 			d.load(n)

@@ -416,6 +416,13 @@ func compareDenial(t rapid.TB, z *Zone, chain []string, name string) {
 // audit checks the invariants of a zone's memory layout.
 func audit(t rapid.TB, z *Zone) {
 	t.Helper()
+	counted := 0
+	for _, s := range z.Each {
+		counted += s.Count()
+	}
+	if z.Records() != counted {
+		t.Fatalf("Records returns %d, want %d", z.Records(), counted)
+	}
 	names, live := 0, 0
 	z.index.each(func(pos uint32) bool {
 		n := Node{z.at(pos)}

@@ -5,13 +5,14 @@ import "geodns/internal/wire"
 // Zone is an immutable version of a zone. It is safe for concurrent use.
 type Zone struct {
 	arena
-	index  index
-	apex   []byte
-	labels int // labels in the apex
-	node   Node
-	serial uint32
-	signed bool // the SOA has an RRSIG
-	size   int  // see Size
+	index   index
+	apex    []byte
+	labels  int // labels in the apex
+	node    Node
+	serial  uint32
+	signed  bool // the SOA has an RRSIG
+	size    int  // see Size
+	records int
 	// order is the canonical order of the names with NSEC, or of the NSEC3
 	// owners; nil for unsigned zones.
 	order *order
@@ -99,15 +100,8 @@ func (w *walk) visit() bool {
 	return !w.ended
 }
 
-// Records counts the zone's records by walking the whole zone.
-func (z *Zone) Records() int {
-	n := 0
-	z.Each(func(_ []byte, s *RRset) bool {
-		n += s.Count()
-		return true
-	})
-	return n
-}
+// Records returns the number of records in the zone.
+func (z *Zone) Records() int { return z.records }
 
 // refresh reloads the fields that are cached from the apex node.
 func (z *Zone) refresh() *Problem {
