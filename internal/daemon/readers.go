@@ -153,6 +153,9 @@ func (d *instance) status(all bool) control.Status {
 		Nodes:      d.nodes(all),
 		Drill:      d.drillState(),
 	}
+	if text := d.process.upgradeFailure.Load(); text != nil {
+		s.Warnings = slices.Insert(s.Warnings, 0, *text)
+	}
 	for i := range s.Broken {
 		d.fillFromServed(&s.Broken[i]) // dynamic updates still apply while the file is broken
 	}
@@ -168,6 +171,12 @@ func (d *instance) status(all bool) control.Status {
 		s.HTTP = h.Addr().String()
 	}
 	return s
+}
+
+func (d *instance) reloadMetrics() metrics.Reloads {
+	r := d.history.metrics()
+	r.UpgradeFailed = d.process.upgradeFailure.Load() != nil
+	return r
 }
 
 func (d *instance) traffic() metrics.Traffic {

@@ -34,7 +34,7 @@ func (d *instance) startServices(ctx context.Context) error {
 func (d *instance) endpoints() metrics.Endpoints {
 	return metrics.Endpoints{
 		Metrics: metrics.NewRegistry(metrics.Sources{
-			Traffic: d.traffic, Zones: d.zoneMetrics, Reloads: d.history.metrics, Nodes: d.nodeMetrics,
+			Traffic: d.traffic, Zones: d.zoneMetrics, Reloads: d.reloadMetrics, Nodes: d.nodeMetrics,
 			Peers: func(limit int) metrics.Peers {
 				s := d.sync.watcher.Status(0)
 				return peerMetrics(&s, limit)

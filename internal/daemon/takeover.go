@@ -20,6 +20,8 @@ type process struct {
 	current   atomic.Pointer[instance] // nil after an upgrade
 	err       error                    // the result of the current instance
 
+	upgradeFailure atomic.Pointer[string] // a warning about the last upgrade, if it failed
+
 	signals        <-chan os.Signal
 	releaseSignals func()
 }

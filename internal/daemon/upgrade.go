@@ -158,6 +158,8 @@ func (d *instance) runUpgrade(ctx context.Context, o control.UpgradeRequest, rep
 
 func (d *instance) upgradeFailed(why error) error {
 	d.log.Error("upgrade failed: the old process keeps serving", "event", "upgrade-failed", "error", why)
+	d.process.upgradeFailure.Store(new(fmt.Sprintf("the last upgrade failed at %s, so geodns %s is still running; correct the error and run geodns upgrade: %s",
+		time.Now().UTC().Format(time.RFC3339), d.o.Version, strings.ReplaceAll(why.Error(), "\n", " "))))
 	return fmt.Errorf("upgrade failed, still running geodns %s: %w", d.o.Version, why)
 }
 

@@ -26,7 +26,7 @@ type descs struct {
 	tlsRequests, tlsHandshakes, tlsNotAfter                *prometheus.Desc
 	zones, broken, records, serial, zoneRecords, loaded    *prometheus.Desc
 	shrunk, loads, copies, exchanges, expires              *prometheus.Desc
-	reloads, lastReload, lastReloadOK, build               *prometheus.Desc
+	reloads, lastReload, lastReloadOK, upgradeOK, build    *prometheus.Desc
 	targets, turns, damped, drains, drill, publications    *prometheus.Desc
 	names, storeErrors, failovers, writers                 *prometheus.Desc
 	rate, capacity, spill, ramps                           *prometheus.Desc
@@ -111,6 +111,7 @@ func newCollector(from Sources) *collector {
 		targetSeconds: desc("target_probe_seconds", "Duration of the last probe of a target.", "address", "check", "zone"),
 		targetAt:      desc("target_probe_timestamp_seconds", "Time of a target's last completed probe, in Unix seconds; 0 if never probed.", "address", "check", "zone"),
 
+		upgradeOK:    desc("last_upgrade_success", "0 if the last upgrade failed and the old process is still running, otherwise 1."),
 		lastReloadOK: desc("last_reload_success", "Whether the last reload completed without errors."),
 		build:        desc("build_info", "Build information; always 1.", "version", "goversion"),
 
@@ -218,6 +219,7 @@ func (c *collector) reloads(s sink) {
 	s.counts(d.reloads, r.Results)
 	s.gauge(d.lastReload, unix(r.Last))
 	s.gauge(d.lastReloadOK, boolValue(r.OK))
+	s.gauge(d.upgradeOK, boolValue(!r.UpgradeFailed))
 }
 
 func (c *collector) nodes(s sink) {

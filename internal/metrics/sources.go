@@ -110,6 +110,8 @@ type Reloads struct {
 	Last    time.Time // end of the last reload; startup does not count
 	// OK is true unless the last reload found an invalid configuration or a broken zone.
 	OK bool
+	// UpgradeFailed is true if an attempt to replace this process failed.
+	UpgradeFailed bool
 }
 
 // Nodes holds the health and steering metrics.
