@@ -159,13 +159,29 @@ func (s *Successor) Kill() (status string) {
 		for s.process.Signal(syscall.Signal(0)) == nil { // systemd is the parent
 			time.Sleep(5 * time.Millisecond)
 		}
-		exited <- ""
+		exited <- reapedStatus(s.process)
 	}()
 	select {
 	case status = <-exited:
 	case <-time.After(exitWait):
 	}
 	return status
+}
+
+// reapedStatus is the result of Kill for another process's child. It is empty before Linux 6.15.
+func reapedStatus(p *os.Process) string {
+	info, known := unix.PidfdInfo{Mask: unix.PIDFD_INFO_EXIT}, false
+	_ = p.WithHandle(func(fd uintptr) {
+		known = unix.IoctlPidfdInfo(int(fd), &info) == nil && info.Mask&unix.PIDFD_INFO_EXIT != 0
+	})
+	switch status := syscall.WaitStatus(info.Exit_code); {
+	case !known:
+		return ""
+	case status.Signaled():
+		return fmt.Sprintf(" (signal: %v)", status.Signal())
+	default:
+		return fmt.Sprintf(" (exit status %d)", status.ExitStatus())
+	}
 }
 
 // Release reports that this server has stopped reading from the sockets.
