@@ -1,12 +1,13 @@
 package conditions
 
 import (
+	"cmp"
+	"math"
 	"slices"
 	"strings"
 
 	"geodns/internal/steer"
 	"geodns/internal/wire"
-	"geodns/internal/world"
 )
 
 // ActiveSide is a failover and its active step.
@@ -22,19 +23,47 @@ func activeSide(apex []byte, b *steer.Bound, r *steer.Rule) ActiveSide {
 	return ActiveSide{wire.NameString(apex), ownerOf(apex, r), r.Types().String(), b.SideOf(r), r}
 }
 
-// ActiveSides returns the active steps of all served failovers, in no particular order.
-func (k *Keeper) ActiveSides() (list []ActiveSide) {
-	k.served.Load().Zones.Each(func(s *world.Served) bool {
+// urgency orders failovers: those with an alarm, then those whose target is not up, then those not
+// on their preferred target.
+func urgency(s *steer.Side) int {
+	return slices.Index([]bool{!s.Alarm.IsZero(), s.Held, !s.First, true}, true)
+}
+
+// UrgentSides returns the active steps of up to limit failovers, most urgent first, and the number
+// of all served failovers. It describes only those that may be listed.
+func (k *Keeper) UrgentSides(limit int) (list []ActiveSide, all int) {
+	var last ActiveSide // once the list is full, failovers that sort after this one are not wanted
+	trim := func() {
+		slices.SortFunc(list, func(a, b ActiveSide) int {
+			return cmp.Or(urgency(&a.Side)-urgency(&b.Side), comparePairs(a.Zone, a.Owner, b.Zone, b.Owner), strings.Compare(a.Types, b.Types))
+		})
+		if len(list) > limit {
+			list, last = list[:limit], list[limit]
+		}
+	}
+	for s := range k.served.Load().Zones.Each {
 		if s.Steering == nil {
-			return true
+			continue
 		}
 		for i, past := range s.Steering.Past.All {
-			if past.Serves() != (steer.Side{}) {
-				list = append(list, activeSide(s.Apex(), s.Steering, s.Steering.Rule(i)))
+			if past.Serves() == (steer.Side{}) {
+				continue
+			}
+			if all++; last.Rule != nil && cmp.Or(urgency(&past.Side)-urgency(&last.Side), strings.Compare(wire.NameString(s.Apex()), last.Zone)) > 0 {
+				continue
+			}
+			if list = append(list, activeSide(s.Apex(), s.Steering, s.Steering.Rule(i))); len(list)/2 >= limit {
+				trim()
 			}
 		}
-		return true
-	})
+	}
+	trim()
+	return list, all
+}
+
+// ActiveSides returns the active steps of all served failovers.
+func (k *Keeper) ActiveSides() []ActiveSide {
+	list, _ := k.UrgentSides(math.MaxInt)
 	return list
 }
 

@@ -1,9 +1,7 @@
 package daemon
 
 import (
-	"cmp"
 	"net/netip"
-	"slices"
 	"strings"
 
 	"geodns/internal/conditions"
@@ -79,26 +77,11 @@ func sideOf(s *conditions.ActiveSide) control.FailoverState {
 	return out
 }
 
-// addFailovers adds the failovers to n, most urgent first: those with an alarm, then those whose
-// target is not up, then those not on their preferred target.
+// addFailovers adds the failovers to n, most urgent first.
 func (d *instance) addFailovers(n *control.Nodes, limit int) {
-	list := d.conditions.ActiveSides()
-	n.Sides, n.SidesAll, n.SidesUnstored = []control.FailoverState{}, len(list), d.conditions.Unstored()
-	rank := func(s *conditions.ActiveSide) int {
-		switch {
-		case !s.Alarm.IsZero():
-			return 0
-		case s.Held:
-			return 1
-		case !s.First:
-			return 2
-		}
-		return 3
-	}
-	slices.SortFunc(list, func(a, b conditions.ActiveSide) int {
-		return cmp.Or(cmp.Compare(rank(&a), rank(&b)), cmp.Compare(a.Zone, b.Zone), cmp.Compare(a.Owner, b.Owner), cmp.Compare(a.Types, b.Types))
-	})
-	for i := range list[:min(len(list), limit)] {
+	list, all := d.conditions.UrgentSides(limit)
+	n.Sides, n.SidesAll, n.SidesUnstored = []control.FailoverState{}, all, d.conditions.Unstored()
+	for i := range list {
 		n.Sides = append(n.Sides, sideOf(&list[i]))
 	}
 }

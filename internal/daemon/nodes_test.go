@@ -1,12 +1,17 @@
 package daemon
 
 import (
+	"fmt"
 	"reflect"
 	"slices"
 	"testing"
 
+	"geodns/internal/conditions"
 	"geodns/internal/control"
+	"geodns/internal/overview"
+	"geodns/internal/publish"
 	"geodns/internal/steer"
+	"geodns/internal/world"
 )
 
 // A truncated list of names must be the start of the full one, in whatever order they are visited.
@@ -24,5 +29,26 @@ func TestTruncatedNames(t *testing.T) {
 	}
 	if got, all := listed(2), listed(100); got.NamesAll != 9 || !reflect.DeepEqual(got.Names, all.Names[:2]) {
 		t.Errorf("got %v of %d, want the first two of %v", got.Names, got.NamesAll, all.Names)
+	}
+}
+
+// The status lists the most urgent failovers, and allocates little for the other zones.
+func TestStatusOfManyZones(t *testing.T) {
+	const zones, budget = 1000, 22
+	k := conditions.New(world.NewHolder(), conditions.Options{})
+	d := &instance{publisher: publish.New(k, publish.Options{})}
+	for i := range zones {
+		serveText(t, d, fmt.Sprintf("z%d.example.", i), `db A 192.0.2.1
+db A 192.0.2.2
+lon._site TXT "v=site1; net=192.0.2.1/32`+map[int]string{499: "; drain=yes"}[i]+`"
+nyc._site TXT "v=site1; net=192.0.2.2/32"
+db._steer TXT "v=steer1; policy=failover; order=lon,nyc"`)
+	}
+	if got, all := k.UrgentSides(3); all != zones || got[0].Zone != "z499.example." || !slices.Equal(got, k.ActiveSides()[:3]) {
+		t.Errorf("got %v of %d", got, all)
+	}
+	in := overview.Input{World: k.World(), Status: &control.Status{}, Meter: &overview.Meter{}}
+	if n := testing.AllocsPerRun(5, func() { k.UrgentSides(3); overview.Incidents(&in) }) / zones; n > budget {
+		t.Errorf("%v allocations per zone, want at most %d", n, budget)
 	}
 }

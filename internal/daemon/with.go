@@ -40,12 +40,12 @@ func (d *instance) withWarnings() (list []string) {
 		if s.Steering == nil || len(s.Steering.With()) == 0 {
 			continue
 		}
-		name, with, rules := wire.NameString(s.Apex()), s.Steering.With(), s.Steering.Rules()
+		with, rules := s.Steering.With(), s.Steering.Rules()
 		if i := slices.IndexFunc(with, d.wasRemoved); i >= 0 {
-			list = append(list, fmt.Sprintf("%s uses the removed zone %s (with=): drains are not replicated and steering will fail on new secondaries; restore that zone or remove the with= tag", name, wire.NameString(with[i])))
+			list = append(list, fmt.Sprintf("%s uses the removed zone %s (with=): drains are not replicated and steering will fail on new secondaries; restore that zone or remove the with= tag", wire.NameString(s.Apex()), wire.NameString(with[i])))
 		}
 		if i := slices.IndexFunc(rules, (*steer.Rule).Outdated); i >= 0 {
-			list = append(list, fmt.Sprintf("the steering policy %s no longer matches the zone that it takes sites, nodes or checks from (with=): answers follow its last valid version, and edits to %s are rejected until it is fixed; run geodns check on the primary to see the error", rules[i].SteerName, name))
+			list = append(list, fmt.Sprintf("the steering policy %s no longer matches the zone that it takes sites, nodes or checks from (with=): answers follow its last valid version, and edits to %s are rejected until it is fixed; run geodns check on the primary to see the error", rules[i].SteerName, wire.NameString(s.Apex())))
 		}
 	}
 	slices.Sort(list)

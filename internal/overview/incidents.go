@@ -274,8 +274,11 @@ func (s *survey) writers() (list []control.Incident) {
 // failbacks reports failovers that could return to their first target but wait for a command.
 func (s *survey) failbacks() []control.Incident {
 	names := where(s.names, func(n *name) bool {
+		if !n.rule.Shared() {
+			return false
+		}
 		side := n.moment.SideOf(n.rule)
-		return n.rule.Shared() && !n.census.Writer && n.Level == control.LevelOK && side.Step != "" && !side.First && side.By == "" &&
+		return !n.census.Writer && n.Level == control.LevelOK && side.Step != "" && !side.First && side.By == "" &&
 			!slices.ContainsFunc(n.nodes, func(x *node) bool { return x.Health != control.HealthUp })
 	})
 	if len(names) == 0 {

@@ -81,7 +81,7 @@ func (s *survey) adviseOnDrain(x *control.Incident, d *control.Drain) {
 	for _, n := range failed {
 		left := slices.MinFunc([]time.Time{d.From, n.failure.Since}, time.Time.Compare)
 		for _, of := range n.names {
-			cached = later(cached, left.Add(of.maxTTL))
+			cached = later(cached, left.Add(of.maxTTL()))
 		}
 	}
 	affected := users("No.", "Other nodes serve them.")
@@ -160,7 +160,7 @@ func (s *survey) lastAnswerExpires(drained time.Time, names []*name) (expires ti
 		if others := where(n.nodes, func(x *node) bool { return !x.drained && !x.down() }); len(others) > 0 {
 			left = later(left, slices.MinFunc(others, func(a, b *node) int { return a.recovered.Compare(b.recovered) }).recovered)
 		}
-		expires = later(expires, left.Add(n.maxTTL))
+		expires = later(expires, left.Add(n.maxTTL()))
 	}
 	return expires
 }

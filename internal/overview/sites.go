@@ -90,7 +90,8 @@ func (x *site) coveredBy(d *control.Drain) bool {
 }
 
 func (n *node) coveredBy(d *control.Drain) bool {
-	return n.site.coveredBy(d) || (d.Name == n.Name || slices.Contains(n.Addresses, d.Name)) && (d.Zone == "" || n.zones[d.Zone])
+	return n.site.coveredBy(d) || (d.Name == n.Name || slices.Contains(n.Addresses, d.Name)) &&
+		(d.Zone == "" || slices.Contains(n.zones, d.Zone) || slices.ContainsFunc(n.names, func(of *name) bool { return of.zone == d.Zone }))
 }
 
 func (n *node) down() bool { return n.Health == control.HealthDown }

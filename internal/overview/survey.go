@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"net/netip"
 	"slices"
+	"strings"
 	"time"
 
 	"geodns/internal/control"
@@ -23,7 +24,7 @@ type survey struct {
 	// unavailable lists the zones that return SERVFAIL.
 	unavailable []string
 
-	declared   map[*steer.Site]*site
+	declared   map[string]declaration // the last one seen with each label
 	byKey      map[siteKey]*site
 	byLabel    map[string][]*site
 	nodeLabels map[string]bool
@@ -51,12 +52,17 @@ func keyOf(s *steer.Site) siteKey {
 	return siteKey{s.Name, s.DisplayName, string(networks), s.Lat, s.Lon}
 }
 
+type declaration struct {
+	*steer.Site
+	entry *site
+}
+
 type site struct {
 	control.SiteView
 	key     siteKey
 	zones   map[string]bool // the zones that declare it
 	nodes   []*node
-	byName  map[string]*node
+	byAddr  map[netip.Addr]*node
 	aliases []*name // the names with a cname= for it
 	movedTo []*site // the sites that took over its clients
 }
@@ -66,7 +72,8 @@ func (x *site) String() string { return x.Name }
 type node struct {
 	control.NodeView
 	site  *site
-	zones map[string]bool // the zones in which a drain can name it
+	addrs []netip.Addr
+	zones []string // the zones that declare it, possibly with duplicates
 	names []*name
 	// failure is the probe target that failed last, or nil if the node isn't down.
 	failure         *control.Target
@@ -86,10 +93,11 @@ func (n *node) String() string { return n.Name }
 // name is one steered RRset.
 type name struct {
 	control.NameView
+	zone   string
 	census steer.Census
 	moment *steer.Moment
 	rule   *steer.Rule
-	maxTTL time.Duration
+	served *world.Served
 	nodes  []*node
 	// probed and refused are set if that is true of any of its nodes.
 	probed, refused bool
@@ -97,6 +105,20 @@ type name struct {
 }
 
 func (n *name) String() string { return n.Name }
+
+// zoneTTL looks up the TTL in the zone, which only a few names need.
+func (n *name) zoneTTL() uint32 {
+	records, found := n.served.Zone.Find(slices.Concat(n.rule.Owner, n.served.Apex()))
+	if !found {
+		return 0
+	}
+	set, _ := records.Set(n.census.Type)
+	return set.TTL
+}
+
+func (n *name) maxTTL() time.Duration {
+	return time.Duration(n.rule.TTL(n.zoneTTL(), false)) * time.Second
+}
 
 // dead reports whether the name has no usable record.
 func (n *name) dead() bool {
@@ -112,7 +134,7 @@ func (n *name) dead() bool {
 
 func newSurvey(in *Input) *survey {
 	s := &survey{
-		Input: in, chooser: steer.NewChooser(), declared: map[*steer.Site]*site{}, byKey: map[siteKey]*site{},
+		Input: in, chooser: steer.NewChooser(), declared: map[string]declaration{}, byKey: map[siteKey]*site{},
 		byLabel: map[string][]*site{}, byAddr: map[netip.Addr]*node{}, targets: map[uint32]*control.Target{},
 		nodeLabels: map[string]bool{},
 	}
@@ -147,7 +169,10 @@ func newSurvey(in *Input) *survey {
 		s.nodes = append(s.nodes, x.nodes...)
 	}
 	slices.SortFunc(s.names, func(a, b *name) int {
-		return cmp.Or(worstFirst(a.Level, b.Level), trueFirst(a.probed, b.probed), cmp.Compare(a.Name, b.Name), cmp.Compare(a.Type, b.Type))
+		if a.Level != b.Level {
+			return worstFirst(a.Level, b.Level)
+		}
+		return cmp.Or(trueFirst(a.probed, b.probed), strings.Compare(a.Name, b.Name), strings.Compare(a.Type, b.Type))
 	})
 	for _, n := range first(s.names, maxNames) {
 		s.route(n)
@@ -170,19 +195,14 @@ func (s *survey) addNames(z *world.Served) {
 			s.Visit(zone, z, r, census)
 		}
 		owner := slices.Concat(r.Owner, z.Apex())
-		records, found := z.Zone.Find(owner)
-		if !found {
-			continue
-		}
 		for _, c := range census {
-			set, _ := records.Set(c.Type)
-			n := &name{census: c, moment: m, rule: r, maxTTL: time.Duration(r.TTL(set.TTL, false)) * time.Second}
+			n := &name{zone: zone, census: c, moment: m, rule: r, served: z}
 			n.NameView = control.NameView{
 				Name: short(wire.NameString(owner)), Type: wire.TypeString(c.Type), Policy: r.PolicyName(),
-				Records: control.Records(c.Count), TTL: m.CurrentTTL(r, set.TTL, s.World.Clock),
+				Records: control.Records(c.Count),
 			}
 			for u := range m.Uses(r, c.Type) {
-				s.addUse(n, s.node(&u, zone), &u)
+				s.addUse(n, s.node(&u), &u)
 			}
 			if r.Kind() == steer.Aliases {
 				for _, at := range c.Sites {
@@ -210,46 +230,56 @@ func (n *name) level() control.Level {
 
 // site returns the entry for a declaration, or the one for nodes without a site if d is nil.
 func (s *survey) site(d *steer.Site) *site {
-	if x := s.declared[d]; x != nil {
-		return x
+	if d != nil {
+		// Every zone that uses with= has its own copy of the declaration.
+		if was := s.declared[d.Name]; was.Site != nil && was.DisplayName == d.DisplayName && was.Lat == d.Lat && was.Lon == d.Lon && slices.Equal(was.Nets, d.Nets) {
+			was.entry.declare(d)
+			return was.entry
+		}
 	}
 	key := keyOf(d)
 	x := s.byKey[key]
 	if x == nil {
-		x = &site{key: key, zones: map[string]bool{}, byName: map[string]*node{}}
+		x = &site{key: key, zones: map[string]bool{}, byAddr: map[netip.Addr]*node{}}
 		s.sites, s.byKey[key], s.byLabel[key.label] = append(s.sites, x), x, append(s.byLabel[key.label], x)
 	}
-	if s.declared[d] = x; d != nil {
-		if len(x.zones) == 0 {
-			x.Name, x.Capacity = d.DisplayName, d.Capacity
-		} else if x.Capacity != d.Capacity {
-			x.Capacity = 0 // the zones disagree
-		}
-		x.zones[d.Zone] = true
-		if d.Placed {
-			x.At = &[2]float64{d.Lat, d.Lon}
-		}
+	if d != nil {
+		s.declared[d.Name] = declaration{d, x}
+		x.declare(d)
 	}
 	return x
 }
 
+func (x *site) declare(d *steer.Site) {
+	if len(x.zones) == 0 {
+		x.Name, x.Capacity = d.DisplayName, d.Capacity
+	} else if x.Capacity != d.Capacity {
+		x.Capacity = 0 // the zones disagree
+	}
+	x.zones[d.Zone] = true
+	if d.Placed && x.At == nil {
+		x.At = &[2]float64{d.Lat, d.Lon}
+	}
+}
+
 // node returns the entry for an address that a zone uses.
-func (s *survey) node(u *steer.Use, zone string) *node {
-	x, address := s.site(u.Site), u.Addr.String()
-	label, key := address, address
+func (s *survey) node(u *steer.Use) *node {
+	x, key := s.site(u.Site), u.Addr
 	if u.Node != nil {
 		// Labels are unique only within a zone, so a node is identified by its first address.
-		label, key = u.Node.Name, u.Node.Addrs[0].String()
+		key = u.Node.Addrs[0]
 	}
-	n := x.byName[key]
+	n := x.byAddr[key]
 	if n == nil {
-		n = &node{NodeView: control.NodeView{Name: label}, site: x, zones: map[string]bool{}}
-		x.nodes, x.byName[key] = append(x.nodes, n), n
+		n = &node{NodeView: control.NodeView{Name: key.String()}, site: x}
+		x.nodes, x.byAddr[key] = append(x.nodes, n), n
 	}
-	if n.zones[zone] = true; u.Node != nil {
-		n.Name, n.zones[u.Node.Zone] = label, true
+	if u.Node != nil {
+		n.Name, n.zones = u.Node.Name, append(n.zones, u.Node.Zone)
 	}
-	n.Addresses, s.byAddr[u.Addr] = addOnce(n.Addresses, address), n
+	if !slices.Contains(n.addrs, u.Addr) {
+		n.addrs, n.Addresses, s.byAddr[u.Addr] = append(n.addrs, u.Addr), append(n.Addresses, u.Addr.String()), n
+	}
 	return n
 }
 
@@ -299,8 +329,8 @@ func (n *node) fail(of *name, t *control.Target, drained bool) {
 	of.failed = append(of.failed, n)
 	// If a failover has not switched lately, the node was a standby and is in no cached answer.
 	side := of.moment.SideOf(of.rule)
-	standby := side.Step != "" && side.Step != n.site.key.label && !of.dead() && side.Since.Add(of.maxTTL).Before(t.Since)
+	standby := side.Step != "" && side.Step != n.site.key.label && !of.dead() && side.Since.Add(of.maxTTL()).Before(t.Since)
 	if !standby && !t.Since.IsZero() {
-		n.cached = later(n.cached, t.Since.Add(of.maxTTL))
+		n.cached = later(n.cached, t.Since.Add(of.maxTTL()))
 	}
 }
