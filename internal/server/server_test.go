@@ -80,6 +80,14 @@ func expectReached(t *testing.T, s *Server, l limit.Limit) {
 	eventually(t, s, "the limit "+l.String()+" is counted", func(Counters) bool { return s.cfg.Reached[l].Load() > 0 })
 }
 
+// shortenIdle applies to the timers that start from now on, so a test can first prepare its
+// connections at any speed.
+func shortenIdle(s *Server) {
+	l := *s.limits.Load()
+	l.TCPIdle = 400 * time.Millisecond
+	s.SetLimits(l)
+}
+
 // query returns a query for example. A with the given ID.
 func query(id uint16) []byte {
 	q := []byte{0, 0, 1, 0, 0, 1, 0, 0, 0, 0, 0, 0, 7, 'e', 'x', 'a', 'm', 'p', 'l', 'e', 0, 0, 1, 0, 1}

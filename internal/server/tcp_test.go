@@ -162,8 +162,11 @@ func TestTCPClientCloses(t *testing.T) {
 
 // Idle and trickling connections time out, because only a complete query extends the deadline.
 func TestTCPTimeouts(t *testing.T) {
-	s := serveTCP(t, config.Limits{TCPIdle: 500 * time.Millisecond})
-	silent, asked, slow := dial(t, s.Addrs()[0]), dial(t, s.Addrs()[0]), dial(t, s.Addrs()[0])
+	s := serveTCP(t, config.Limits{TCPIdle: time.Hour})
+	asked := dial(t, s.Addrs()[0])
+	eventually(t, s, "it is accepted", func(c Counters) bool { return c[TCPOpen] == 1 })
+	shortenIdle(s)
+	silent, slow := dial(t, s.Addrs()[0]), dial(t, s.Addrs()[0])
 	asked.write(framed(query(1)))
 	asked.expect(query(1))
 	stop := make(chan struct{})
@@ -195,20 +198,22 @@ func TestTCPTimeouts(t *testing.T) {
 // worker's buffers.
 func TestTCPSlowReader(t *testing.T) {
 	s := serveTCP(t, config.Limits{TCPIdle: time.Second})
-	expectSlowReaderClosed(t, s, dial(t, s.Addrs()[0]).conn)
+	expectSlowReaderClosed(t, s, func() net.Conn { return dial(t, s.Addrs()[0]).conn })
 }
 
 // expectSlowReaderClosed fills the buffers at their default size. Shrinking the receive buffer of
 // an open connection makes the kernel drop segments, and then ignore the server's reset.
-func expectSlowReaderClosed(t *testing.T, s *Server, conn net.Conn) {
+func expectSlowReaderClosed(t *testing.T, s *Server, connect func() net.Conn) {
 	t.Helper()
 	long := framed(make([]byte, maxMessage))
-	for {
-		if _, err := conn.Write(long); err != nil {
-			if errors.Is(err, os.ErrDeadlineExceeded) {
-				t.Fatal("the connection stayed open")
-			}
-			break
+	// On a busy machine, a connection may time out as idle before the buffers are full.
+	for tries := uint64(0); tries < 10 && s.Counters()[TCPTimeouts] == tries; tries++ {
+		var err error
+		for conn := connect(); err == nil; {
+			_, err = conn.Write(long)
+		}
+		if errors.Is(err, os.ErrDeadlineExceeded) {
+			t.Fatal("the connection stayed open")
 		}
 	}
 	eventually(t, s, "it is counted", func(c Counters) bool { return c[SendErrors] == 1 && c[TCPOpen] == 0 })
@@ -437,14 +442,11 @@ func TestTCPShutdownAnswers(t *testing.T) {
 
 // At its deadline, Shutdown disconnects clients that are not reading.
 func TestTCPShutdownTimeIsUp(t *testing.T) {
-	s := serveTCP(t, config.Limits{TCPIdle: time.Hour})
+	s := start(t, Config{Listen: listen("127.0.0.1:0"), Workers: 1, Limits: config.Limits{TCPIdle: time.Hour}},
+		func(_ []byte, _ addr, _ bool, out []byte) []byte { return out[:maxMessage] })
 	c := dial(t, s.Addrs()[0])
-	for {
-		_ = c.conn.SetWriteDeadline(time.Now().Add(500 * time.Millisecond))
-		if _, err := c.conn.Write(framed(make([]byte, maxMessage))); err != nil {
-			break // the server is stuck writing
-		}
-	}
+	c.write(bytes.Repeat(framed(query(1)), 1000)) // the responses far exceed the kernel's buffers
+	c.readFull(make([]byte, 1))
 	ctx, cancel := context.WithTimeout(context.Background(), 50*time.Millisecond)
 	defer cancel()
 	if err := s.Shutdown(ctx); !errors.Is(err, context.DeadlineExceeded) {

@@ -321,13 +321,18 @@ func TestTLSGarbage(t *testing.T) {
 
 // Clients that never handshake, send no query or send too slowly time out.
 func TestTLSTimeouts(t *testing.T) {
-	s := startTLS(t, config.Limits{TCPIdle: 400 * time.Millisecond}, nil, loopback4)
+	s := startTLS(t, config.Limits{TCPIdle: time.Hour}, nil, loopback4)
+	slow, asked, tcp := dialTLS(t, s.TLSAddrs()[0]), dialTLS(t, s.TLSAddrs()[0]), dial(t, s.TLSAddrs()[0]).conn
+	eventually(t, s, "they are accepted", func(c Counters) bool { return c[TCPOpen] == 3 && c[TLSHandshakes] == 2 })
+	shortenIdle(s)
+	idle := &tlsClient{t, tcp, tls.Client(tcp, clientConfig())}
+	idle.write(nil) // only the handshake
 	silent, half := dial(t, s.TLSAddrs()[0]), dial(t, s.TLSAddrs()[0])
 	half.write([]byte("\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03"))
-	idle, slow, asked := dialTLS(t, s.TLSAddrs()[0]), dialTLS(t, s.TLSAddrs()[0]), dialTLS(t, s.TLSAddrs()[0])
 	asked.write(framed(query(1)))
 	asked.expect(query(1))
-	slow.write(framed(query(1))[:5])
+	slow.write(append(framed(query(1)), framed(query(2))[:5]...))
+	slow.expect(query(1))
 	silent.expectClosed()
 	half.expectClosed()
 	idle.expectEnd()
@@ -342,7 +347,7 @@ func TestTLSTimeouts(t *testing.T) {
 // A client that does not read its responses is disconnected.
 func TestTLSSlowReader(t *testing.T) {
 	s := startTLS(t, config.Limits{TCPIdle: time.Second}, nil, loopback4)
-	expectSlowReaderClosed(t, s, dialTLS(t, s.TLSAddrs()[0]).conn)
+	expectSlowReaderClosed(t, s, func() net.Conn { return tls.Client(dial(t, s.TLSAddrs()[0]).conn, clientConfig()) })
 }
 
 // TCP and TLS share the same limits.
