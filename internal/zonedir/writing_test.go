@@ -8,6 +8,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -295,14 +296,16 @@ func TestNotRegular(t *testing.T) {
 
 // A file that disappears briefly does not count as deleted.
 func TestGoneForAMoment(t *testing.T) {
-	f := newFolder(t)
-	f.dir.Quiet = 300 * time.Millisecond
-	f.write("a.test.zone", text(1, 1))
-	f.write("b.test.zone", text(1, 1))
-	f.changed("a.test.zone a.test. 1", "b.test.zone b.test. 1")
-	f.rename("a.test.zone", "a.test.zone~")
-	f.remove("b.test.zone")
-	wait := f.soon(func() { f.write("a.test.zone", text(2, 1)) })
-	f.changed("a.test.zone a.test. 2", "b.test.zone b.test. gone")
-	wait()
+	synctest.Test(t, func(t *testing.T) {
+		f := newFolder(t)
+		f.dir.Quiet = 300 * time.Millisecond
+		f.write("a.test.zone", text(1, 1))
+		f.write("b.test.zone", text(1, 1))
+		f.changed("a.test.zone a.test. 1", "b.test.zone b.test. 1")
+		f.rename("a.test.zone", "a.test.zone~")
+		f.remove("b.test.zone")
+		wait := f.soon(func() { f.write("a.test.zone", text(2, 1)) })
+		f.changed("a.test.zone a.test. 2", "b.test.zone b.test. gone")
+		wait()
+	})
 }

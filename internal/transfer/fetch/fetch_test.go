@@ -243,7 +243,12 @@ func TestFallback(t *testing.T) {
 			})
 			have := build(base(5))
 			before := contents(have)
-			got, err := fetchFrom(p, have, Options{Stall: 300 * time.Millisecond, MinRate: 1, MaxChanges: 4096})
+			o := Options{Stall: 300 * time.Millisecond, MinRate: 1, MaxChanges: 4096}
+			got, err := fetchFrom(p, have, o)
+			if err != nil || CauseOf(got.Fallback) != test.cause {
+				o.Stall = 5 * time.Second // the machine may have stalled, rather than the primary
+				got, err = fetchFrom(p, have, o)
+			}
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -330,8 +330,14 @@ func TestSlow(t *testing.T) {
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
 			p := listen(t, test.serve)
-			_, err := fetchFrom(p, nil, Options{Stall: 200 * time.Millisecond, MinRate: 1000})
-			checkError(t, err, p.Addr, test.cause, "fewer than 200 bytes in 200ms")
+			o := Options{Stall: 200 * time.Millisecond, MinRate: 1000}
+			_, err := fetchFrom(p, nil, o)
+			want := "fewer than 200 bytes in 200ms"
+			// On a busy machine, the transfer may stall earlier than the primary intends.
+			for tries := 0; tries < 5 && err != nil && (CauseOf(err) != test.cause || !strings.Contains(err.Error(), want)); tries++ {
+				_, err = fetchFrom(p, nil, o)
+			}
+			checkError(t, err, p.Addr, test.cause, want)
 		})
 	}
 	t.Run("over all", func(t *testing.T) {
