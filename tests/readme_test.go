@@ -171,11 +171,12 @@ func transcriptOf(tour string) (transcript string) {
 	return transcript
 }
 
-// freePorts maps the ports in the documents to free ones below the ephemeral range.
+// freePorts maps the ports in the documents to free ones. They are below the range of
+// harness.FreePort, which could otherwise hand one out before its server has started.
 func freePorts(t *testing.T) *strings.Replacer {
 	for {
 		// Holding the first port of a block reserves the block against parallel tests.
-		base := 20_000 + 4*rand.IntN(600)
+		base := 6000 + 4*rand.IntN(300)
 		l, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", base))
 		if err != nil {
 			continue
