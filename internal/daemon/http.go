@@ -19,6 +19,9 @@ type endpoint struct {
 	log  *slog.Logger
 	what metrics.Endpoints
 	now  atomic.Pointer[metrics.Server] // nil if disabled
+	// started is set once startup can no longer fail. A process that fails to take over would
+	// drop the connections that it had accepted.
+	started bool
 }
 
 // serve moves the endpoint to a new address, or disables it if the address is zero. On error, the
@@ -52,9 +55,17 @@ func (e *endpoint) serve(at netip.AddrPort, inherited *handover.Sockets) error {
 	return nil
 }
 
+// start begins to accept connections.
+func (e *endpoint) start() {
+	e.started = true
+	if s := e.now.Load(); s != nil {
+		s.Serve()
+	}
+}
+
 // replace starts s and stops the previous server after finishing requests in flight.
 func (e *endpoint) replace(s *metrics.Server) {
-	if s != nil {
+	if s != nil && e.started {
 		s.Serve()
 	}
 	if old := e.now.Swap(s); old != nil {
@@ -75,6 +86,15 @@ func (e *endpoint) end(ctx context.Context) error {
 func (e *endpoint) export(to *handover.Sockets) {
 	if s := e.now.Load(); s != nil {
 		s.Export(to)
+	}
+}
+
+// awaitNew lets the connections that were just accepted complete a request.
+func (e *endpoint) awaitNew(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, firstRequestWait)
+	defer cancel()
+	for s := e.now.Load(); s != nil && s.HasNew() && ctx.Err() == nil; {
+		time.Sleep(5 * time.Millisecond)
 	}
 }
 

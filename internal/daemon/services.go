@@ -28,6 +28,7 @@ func (d *instance) startServices(ctx context.Context) error {
 	if err := d.openControl(); err != nil && strict {
 		return suggestForce(err)
 	}
+	d.http.start()
 	return nil
 }
 

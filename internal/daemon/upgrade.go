@@ -24,8 +24,10 @@ const (
 	retireWait = 30 * time.Second
 	// resumeRetry is the interval between attempts to resume after a failed upgrade.
 	resumeRetry = 2 * time.Second
-	// httpWait lets HTTP connections that were just accepted send their request.
+	// httpWait lets HTTP requests that are on their way arrive.
 	httpWait = 100 * time.Millisecond
+	// firstRequestWait is the additional time for a connection that has yet to send its first.
+	firstRequestWait = 2 * time.Second
 )
 
 // upgradeFunc performs an upgrade. It returns the ID of the process that took over, or 0.
@@ -317,6 +319,7 @@ func (d *instance) retire(ctx context.Context, stopping bool) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	time.Sleep(httpWait)
+	d.http.awaitNew(ctx)
 	if d.predecessor != nil {
 		_ = d.predecessor.Wait(ctx)
 	}

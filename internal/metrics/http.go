@@ -77,7 +77,7 @@ func Listen(at netip.AddrPort, e Endpoints, inherited *handover.Sockets) (*Serve
 	if err != nil {
 		return nil, fmt.Errorf("cannot listen for HTTP on %s: %w", at, cause(err))
 	}
-	open := &connections{reached: e.Reached, since: map[net.Conn]time.Time{}, page: map[net.Conn]netip.Prefix{}}
+	open := &connections{reached: e.Reached, fresh: map[net.Conn]bool{}, since: map[net.Conn]time.Time{}, page: map[net.Conn]netip.Prefix{}}
 	return &Server{
 		http: &http.Server{
 			Handler:           e.handler(open),
@@ -126,6 +126,14 @@ func (s *Server) Export(to *handover.Sockets) { to.AddListener(s.name, s.listene
 func (s *Server) StopAccepting() {
 	_ = s.listener.Close()
 	s.serving.Wait()
+}
+
+// HasNew reports whether a connection has yet to get its first response, other than from the status
+// page. Shutdown may close it, and clients only retry on connections that they have used before.
+func (s *Server) HasNew() bool {
+	s.open.mu.Lock()
+	defer s.open.mu.Unlock()
+	return len(s.open.fresh) > 0
 }
 
 // Shutdown stops the server, waiting for requests in flight until ctx is done.
@@ -279,6 +287,7 @@ func (s scrapeErrors) Println(v ...any) {
 type connections struct {
 	mu    sync.Mutex
 	since map[net.Conn]time.Time
+	fresh map[net.Conn]bool // see HasNew
 	// page maps the connections with a status page request in flight to their clients. They are
 	// excluded from the since map.
 	page    map[net.Conn]netip.Prefix
@@ -306,6 +315,7 @@ func (o *connections) admitToPage(c net.Conn) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	delete(o.since, c)
+	delete(o.fresh, c)
 	peer := c.RemoteAddr().(*net.TCPAddr).AddrPort().Addr().Unmap()
 	client, _ := peer.Prefix(min(64, peer.BitLen()))
 	held := 0
@@ -345,6 +355,11 @@ func (o *connections) changed(c net.Conn, state http.ConnState) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	delete(o.page, c)
+	if state == http.StateNew {
+		o.fresh[c] = true
+	} else if state != http.StateActive {
+		delete(o.fresh, c)
+	}
 	switch state {
 	case http.StateNew, http.StateIdle, http.StateActive:
 		o.since[c] = time.Now()
