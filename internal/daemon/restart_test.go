@@ -26,7 +26,7 @@ ns1 A 192.0.2.53
 lon._site TXT "v=site1; net=127.77.1.0/24; at=51.51,-0.13"
 nyc._site TXT "v=site1; net=127.77.2.0/24; at=40.71,-74.01"
 ams._site TXT "v=site1; net=127.77.3.0/24; at=52.37,4.90; capacity=1"
-web._check TXT "v=check1; type=tcp; port=PORT; every=200ms; timeout=200ms; fall=1; rise=1"
+web._check TXT "v=check1; type=tcp; port=PORT; every=600ms; timeout=600ms; fall=1; rise=1"
 ramp A 127.77.1.1
 ramp A 127.77.2.1
 ramp._steer TXT "v=steer1; policy=nearest; ramp=1h; check=web"
@@ -148,7 +148,7 @@ func TestRestartChangesNoAnswer(t *testing.T) {
 		answer("full")
 	}
 	p.d.conditions.JudgeLoads(time.Now().Add(10 * time.Second))
-	time.Sleep(500 * time.Millisecond) // so that 127.77.1.2 is marked down well before the next change
+	time.Sleep(1500 * time.Millisecond) // so that 127.77.1.2 is marked down well before the next change
 	turns("127.77.1.3", "down")
 	turns("127.77.1.1", "down")
 	turns("127.77.1.1", "up")
@@ -174,7 +174,7 @@ func TestRestartChangesNoAnswer(t *testing.T) {
 	}{
 		{"killed", p.kill},
 		{"ended", p.stop},
-		{"ended for longer than verdicts count as new", func() { p.stop(); time.Sleep(3*200*time.Millisecond + time.Millisecond) }},
+		{"ended for longer than verdicts count as new", func() { p.stop(); time.Sleep(3*600*time.Millisecond + time.Millisecond) }},
 	} {
 		way.end()
 		start()

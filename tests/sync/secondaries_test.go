@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"regexp"
 	"strconv"
 	"strings"
 	"testing"
@@ -128,11 +129,23 @@ func TestSecondaries(t *testing.T) {
 		for _, s := range secondaries {
 			whole, steps := sentTo(t, main, s, m.zone)
 			t.Logf("%s to %s: %d times whole, %d times as changes", m.zone, s.kind, whole, steps)
-			if whole != 1 || steps < 5 {
-				t.Errorf("%s went to %s %d times whole, %d times as changes", m.zone, s.kind, whole, steps)
+			if whole < 1 || whole > 1+needlessRetries(s.log(), m.zone) || steps < 5 {
+				t.Errorf("%s went to %s %d times whole, %d times as changes\n%s\n%s", m.zone, s.kind, whole, steps, s.log(), main.log())
 			}
 		}
 	}
+}
+
+// needlessRetries counts the transfers that NSD applied, but then reported as failed. NSD 4.6 does
+// so when one reload applies two of them, and requests the whole zone again.
+func needlessRetries(log, zone string) (n int) {
+	failed := regexp.MustCompile("zone " + strings.TrimSuffix(zone, ".") + `: soa serial (\d+) update failed`)
+	for _, m := range failed.FindAllStringSubmatch(log, -1) {
+		if strings.Contains(log, "zone "+zone+" received update to serial "+m[1]+" at") {
+			n++
+		}
+	}
+	return n
 }
 
 // sentTo counts the transfers to a secondary in a geodns log.
