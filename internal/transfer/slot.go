@@ -2,6 +2,7 @@ package transfer
 
 import (
 	"net/netip"
+	"slices"
 	"sync"
 	"time"
 
@@ -17,14 +18,19 @@ type slots struct {
 	size    int
 	reached *limit.Counts
 
-	mu    sync.Mutex
-	used  int
-	held  map[netip.Prefix]int // by client
-	freed chan struct{}        // closed and replaced by each release
+	mu      sync.Mutex
+	used    int
+	held    map[netip.Prefix]int // by client
+	waiting []*waiter            // in order of arrival
+}
+
+type waiter struct {
+	client  netip.Prefix
+	granted chan struct{}
 }
 
 func newSlots(size int, reached *limit.Counts) *slots {
-	return &slots{size: size, reached: reached, held: map[netip.Prefix]int{}, freed: make(chan struct{})}
+	return &slots{size: size, reached: reached, held: map[netip.Prefix]int{}}
 }
 
 // clientOf returns the IPv4 address or IPv6 /64.
@@ -35,31 +41,36 @@ func clientOf(a netip.Addr) netip.Prefix {
 
 // take waits until a transfer may start. It returns false after slotWait.
 func (s *slots) take(from netip.Addr) bool {
-	retry := s.try(from)
-	if retry != nil {
-		s.reached.Add(limit.TransfersOut)
-	}
-	for timeout := time.After(slotWait); retry != nil; retry = s.try(from) {
-		select {
-		case <-retry:
-		case <-timeout:
-			return false
-		}
-	}
-	return true
-}
-
-// try takes a slot and returns nil, or returns a channel that signals when to try again.
-func (s *slots) try(from netip.Addr) <-chan struct{} {
+	w := &waiter{clientOf(from), make(chan struct{})}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	client := clientOf(from)
-	if s.used >= s.size || s.used >= s.size*3/4 && s.held[client] > 0 {
-		return s.freed
+	if s.grant(w) {
+		return true
+	}
+	s.reached.Add(limit.TransfersOut)
+	s.waiting = append(s.waiting, w)
+	s.mu.Unlock()
+	select {
+	case <-w.granted:
+	case <-time.After(slotWait):
+	}
+	s.mu.Lock()
+	i := slices.Index(s.waiting, w)
+	if i >= 0 {
+		s.waiting = slices.Delete(s.waiting, i, i+1)
+	}
+	return i < 0
+}
+
+// grant gives w a slot if its client may have one. The caller holds s.mu.
+func (s *slots) grant(w *waiter) bool {
+	if s.used >= s.size || s.used >= s.size*3/4 && s.held[w.client] > 0 {
+		return false
 	}
 	s.used++
-	s.held[client]++
-	return nil
+	s.held[w.client]++
+	close(w.granted)
+	return true
 }
 
 func (s *slots) release(from netip.Addr) {
@@ -70,6 +81,5 @@ func (s *slots) release(from netip.Addr) {
 	if s.held[client]--; s.held[client] == 0 {
 		delete(s.held, client)
 	}
-	close(s.freed)
-	s.freed = make(chan struct{})
+	s.waiting = slices.DeleteFunc(s.waiting, s.grant)
 }

@@ -2,6 +2,7 @@ package transfer
 
 import (
 	"net/netip"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -30,5 +31,27 @@ func TestSlots(t *testing.T) {
 		if len(s.held) != 3 {
 			t.Errorf("clients with slots: %v", s.held)
 		}
+	})
+}
+
+// In order of arrival, none of 30 secondaries waits much longer than 2 s for one of 4 slots.
+func TestSlotsAreFair(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSlots(4, nil)
+		var secondaries sync.WaitGroup
+		for i := range byte(30) {
+			secondaries.Go(func() {
+				from := netip.AddrFrom4([4]byte{192, 0, 2, i})
+				for range 20 {
+					if !s.take(from) {
+						t.Errorf("%s was refused", from)
+						return
+					}
+					time.Sleep(300 * time.Millisecond)
+					s.release(from)
+				}
+			})
+		}
+		secondaries.Wait()
 	})
 }
