@@ -65,7 +65,7 @@ func (u *GeoUpdate) Key() (key Secret, warnings Errors, err error) {
 	r := reader{name: u.KeyFile}
 	data, err := r.readSecret("geo.update.key-file", u.KeyFile, "save your MaxMind licence key in this file")
 	if err != nil {
-		return Secret{}, nil, fmt.Errorf("geo.update.key-file: %s: %w", u.KeyFile, err)
+		return Secret{}, nil, fmt.Errorf("geo.update.key-file: %w", err)
 	}
 	if len(bytes.Fields(data)) != 1 {
 		return Secret{}, nil, fmt.Errorf("geo.update.key-file: %s must contain only the licence key", u.KeyFile)

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"slices"
 	"strings"
@@ -18,33 +19,42 @@ const missingKeyHint = "generate one with tsig-keygen and make it readable only 
 func (r *reader) secretFile(key, file, remedy string) ([]byte, bool) {
 	data, err := r.readSecret(key, file, remedy)
 	if err != nil {
-		r.failKey(key, "%s: %v", file, err)
+		r.failKey(key, "%v", err)
 	}
 	return data, err == nil
 }
 
+// readSecret does not name a missing file, because the name may be a secret pasted in by mistake.
 func (r *reader) readSecret(key, file, remedy string) ([]byte, error) {
+	data, err := readSmallFile(file)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return nil, errors.New("file not found; " + remedy)
+	case err != nil:
+		return nil, fmt.Errorf("%s: %w", file, fileError(err, ""))
+	}
+	r.checkSecretFile(key, file)
+	return data, nil
+}
+
+func readSmallFile(file string) ([]byte, error) {
 	// Stat first, because opening a pipe would block.
 	info, err := os.Stat(file)
 	if err == nil && !info.Mode().IsRegular() {
 		return nil, errors.New("not a regular file; specify the file that contains the secret")
 	}
-	if err != nil {
-		return nil, fileError(err, "file not found; "+remedy)
-	}
 	f, err := os.Open(file)
 	if err != nil {
-		return nil, fileError(err, "")
+		return nil, err
 	}
 	defer f.Close()
 	data, err := io.ReadAll(io.LimitReader(f, maxKeyFile+1))
 	switch {
 	case err != nil:
-		return nil, fileError(err, "")
+		return nil, err
 	case len(data) > maxKeyFile:
 		return nil, fmt.Errorf("secret file exceeds the limit of %d bytes", maxKeyFile)
 	}
-	r.checkSecretFile(key, file)
 	return data, nil
 }
 

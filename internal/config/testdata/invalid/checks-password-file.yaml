@@ -5,7 +5,7 @@ checks:
   c: {user: geodns, password-file: key-files/blank.password}
   d: {user: geodns, password-file: key-files/two-lines.password}
   e: {user: geodns, password-file: ""}
-# want 3:36: checks.a.password-file: testdata/invalid/missing.password: file not found; save the password in this file and make it readable only by the server
+# want 3:36: checks.a.password-file: file not found; save the password in this file and make it readable only by the server
 # want 4:36: checks.b.password-file: testdata/valid: not a regular file; specify the file that contains the secret
 # want 5:36: checks.c.password-file: testdata/invalid/key-files/blank.password is empty; add the password, or omit "password-file" if there is no password
 # want 6:36: checks.d.password-file: testdata/invalid/key-files/two-lines.password has more than one line; it must contain only the password

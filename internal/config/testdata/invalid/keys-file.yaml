@@ -15,7 +15,7 @@ keys:
   - {file: key-files/md5.key}
   - {file: key-files/name.key}
   - {file: key-files/noise.key}
-# want 3:12: keys[0].file: testdata/invalid/key-files/missing.key: file not found; generate one with tsig-keygen and make it readable only by the server
+# want 3:12: keys[0].file: file not found; generate one with tsig-keygen and make it readable only by the server
 # want 4:12: keys[1].file: testdata/invalid/key-files/empty.secret: contains no key; generate one with tsig-keygen
 # want 5:12: keys[2].file: testdata/invalid/key-files/unclosed-quote.key:2:10: the closing quote is missing
 # want 6:12: keys[3].file: testdata/invalid/key-files/unclosed-comment.key:2:3: unterminated comment
