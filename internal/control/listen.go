@@ -68,11 +68,29 @@ func listen(path string) (net.Listener, error) {
 		return nil, err
 	}
 	l.(*net.UnixListener).SetUnlinkOnClose(false)
-	if err := os.Chmod(path, socketMode); err != nil { // override the umask
+	if err := chmodSocket(path); err != nil {
 		_ = l.Close()
 		return nil, err
 	}
 	return l, nil
+}
+
+// chmodSocket overrides the umask. The directory's owner may have replaced the socket with a link,
+// so the file is checked and changed through one descriptor.
+func chmodSocket(path string) error {
+	f, err := os.OpenFile(path, unix.O_PATH|unix.O_NOFOLLOW, 0)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	if info, err := f.Stat(); err != nil || info.Mode().Type() != fs.ModeSocket {
+		return errors.New("another program has replaced it")
+	}
+	err = os.Chmod(fmt.Sprint("/proc/self/fd/", f.Fd()), socketMode)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil // without /proc, the socket keeps the stricter mode
+	}
+	return err
 }
 
 // clear removes a stale socket. It fails if the socket is in use or path is another kind of file.

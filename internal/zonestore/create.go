@@ -2,6 +2,7 @@ package zonestore
 
 import (
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -9,9 +10,27 @@ import (
 	"time"
 )
 
-// createBeside creates the file store+suffix, which must not exist. Root gives it to the owner of
-// the store, or else of the directory, so that running the server by hand does not lock the service
-// out. That user may plant links, so the file and its owner come from the same open directory.
+// openFile opens an existing regular file. Root does not follow a link in another user's directory,
+// because it may lead to a file that this user must not read or change.
+func openFile(path string, flag int) (*os.File, error) {
+	// Check the file type first, because opening a device or pipe can block or have side effects.
+	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
+		return nil, fmt.Errorf("%s is not a regular file; set \"store\" to another path in geodns.yaml", filepath.Base(path))
+	}
+	var dir syscall.Stat_t
+	if os.Geteuid() == 0 && (syscall.Stat(filepath.Dir(path), &dir) != nil || dir.Uid != 0) {
+		flag |= syscall.O_NOFOLLOW
+	}
+	f, err := os.OpenFile(path, flag, fileMode)
+	if errors.Is(err, syscall.ELOOP) {
+		err = fmt.Errorf("refusing to follow the symbolic link %s; remove it, or set \"store\" to the real path", path)
+	}
+	return f, err
+}
+
+// createBeside creates the file store+suffix, which must not exist. When run as root, it sets the
+// owner to that of the store, or else of the directory, so that the service is not locked out. That
+// user may plant links, so the file and its owner come from the same open directory.
 func createBeside(store, suffix string, flag int) (*os.File, error) {
 	dir, err := os.OpenRoot(filepath.Dir(store))
 	if err != nil {
@@ -36,6 +55,12 @@ func createBeside(store, suffix string, flag int) (*os.File, error) {
 // process was faster.
 func createDraft(store string, wait time.Duration) (*os.File, error) {
 	// A leftover is never reused, because it may be a link to another file.
+	if left, err := os.Lstat(store + ".new"); err == nil {
+		// Neither a symbolic link nor a second name of the open store can be locked.
+		if db, _ := os.Stat(store); !left.Mode().IsRegular() || os.SameFile(left, db) {
+			_ = os.Remove(store + ".new")
+		}
+	}
 	old, err := openLocked(store+".new", os.O_RDWR|syscall.O_NOFOLLOW, wait)
 	if err == nil {
 		err = errors.Join(os.Remove(old.Name()), old.Close())

@@ -16,11 +16,7 @@ import (
 // openLocked opens a file like os.OpenFile and waits for the same lock that bbolt uses. It returns
 // errReopen if the file was replaced in the meantime.
 func openLocked(path string, flag int, wait time.Duration) (*os.File, error) {
-	// Check the file type first, because opening a device can have side effects.
-	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
-		return nil, errors.New("not a regular file; set \"store\" to another path in geodns.yaml")
-	}
-	f, err := os.OpenFile(path, flag, fileMode)
+	f, err := openFile(path, flag)
 	if err != nil {
 		return nil, err
 	}
@@ -111,7 +107,7 @@ func holder(f *os.File) string {
 }
 
 func readSome(path string, most int64) (string, error) {
-	f, err := os.Open(path)
+	f, err := openFile(path, os.O_RDONLY)
 	if err != nil {
 		return "", err
 	}

@@ -146,6 +146,21 @@ func (s *Store) Verify() error {
 	return nil
 }
 
+// CanReopen returns an error if the permissions of the files would stop another process from
+// opening the store.
+func (s *Store) CanReopen() error {
+	for path, flag := range map[string]int{s.path: os.O_RDWR, s.path + serialsSuffix: os.O_RDONLY} {
+		f, err := openFile(path, flag)
+		if err == nil {
+			err = f.Close()
+		}
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return fmt.Errorf("%w; check the file's owner and mode", err)
+		}
+	}
+	return nil
+}
+
 // errEmpty means that the file is empty. This package never leaves an empty store behind.
 var errEmpty = errors.New("the file is empty")
 

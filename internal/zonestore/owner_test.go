@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"golang.org/x/sys/unix"
@@ -43,12 +44,51 @@ func TestPlantedLinks(t *testing.T) {
 			if err := errors.Join(os.WriteFile(victim, []byte("intact"), 0o600), link(victim, path+suffix)); err != nil {
 				t.Fatal(err)
 			}
-			if s, err := Open(path, slog.New(slog.DiscardHandler)); err == nil {
-				_ = s.Close()
-			}
+			s, err := Open(path, slog.New(slog.DiscardHandler))
+			must(t, err)
+			must(t, s.Close())
 			if text, _ := os.ReadFile(victim); string(text) != "intact" {
 				t.Errorf("wrote through a %s link at db%s", kind, suffix)
 			}
 		}
 	}
+}
+
+// Regression: root followed the service user's link to another store, and gave that user a copy.
+func TestRootFollowsOnlyItsOwnLinks(t *testing.T) {
+	dir, victim, log := t.TempDir(), filepath.Join(t.TempDir(), "db"), slog.New(slog.DiscardHandler)
+	if os.Geteuid() != 0 || os.Chown(dir, 65534, 65534) != nil {
+		t.Skip("needs root")
+	}
+	open := func(path string) error {
+		s, err := Open(path, log)
+		if err != nil {
+			return err
+		}
+		return s.Close()
+	}
+	link := filepath.Join(dir, "db")
+	must(t, errors.Join(open(victim), os.Symlink(victim, link)))
+	if open(link) == nil {
+		t.Error("followed a link in another user's directory")
+	}
+	must(t, errors.Join(os.Chown(dir, 0, 0), open(link)))
+}
+
+// Regression: opening the pipe blocked the start.
+func TestPipeAsSerials(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "db")
+	must(t, unix.Mkfifo(path+serialsSuffix, 0o600))
+	if _, err := Open(path, slog.New(slog.DiscardHandler)); err == nil || !strings.Contains(err.Error(), "db.serials is not a regular file") {
+		t.Errorf("error %v", err)
+	}
+}
+
+// Regression: a crash while creating the store left a second name, which blocked every rebuild.
+func TestLeftoverDraft(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "db")
+	must(t, errors.Join(os.WriteFile(path, nil, 0o600), os.Link(path, path+".new")))
+	s, err := Open(path, slog.New(slog.DiscardHandler))
+	must(t, err)
+	must(t, s.Close())
 }

@@ -42,7 +42,7 @@ func searchFile(path string) (w *salvageIndex, end func() error, err error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	f, err := os.Open(path)
+	f, err := openFile(path, os.O_RDONLY)
 	if errors.Is(err, fs.ErrNotExist) {
 		w, err = search(bytes.NewReader(nil), 0, all)
 		return w, func() error { return nil }, err

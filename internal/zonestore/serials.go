@@ -137,7 +137,7 @@ func (s *Store) NoteUnstored(apex []byte, serial uint32) error {
 		return nil
 	}
 	// Open the file again, because f.file is nil if the disk was full at startup.
-	file, err := os.OpenFile(s.path+serialsSuffix, os.O_WRONLY|os.O_APPEND|unix.O_NOFOLLOW, 0)
+	file, err := openFile(s.path+serialsSuffix, os.O_WRONLY|os.O_APPEND|unix.O_NOFOLLOW)
 	if err != nil {
 		return err
 	}
