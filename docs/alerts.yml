@@ -163,6 +163,13 @@ groups:
         annotations:
           summary: '{{ $labels.instance }}: the last reload had errors; run geodns reload to see them'
           runbook: runbooks/README.md
+      - alert: GeodnsUpgradeFailed
+        expr: geodns_last_upgrade_success == 0
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: '{{ $labels.instance }}: the last upgrade failed and the old version is still running; see geodns status'
+          runbook: upgrade.md
       - alert: GeodnsStoreFails
         # increase() misses errors that occur at startup.
         expr: increase(geodns_store_errors_total[15m]) > 0 or (geodns_store_errors_total > 0 and time() - process_start_time_seconds < 900)
@@ -194,8 +201,8 @@ groups:
   - name: geodns-limits
     rules:
       - alert: GeodnsLimitReached
-        # The excluded limits are also reached in normal operation.
-        expr: increase(geodns_limit_reached_total{limit!~"udp-payload|tcp-idle|tcp-queries|tls-handshake|transfers-in|additional-lookups|tcp-cpus|history|log-lines"}[15m]) > 0
+        # The excluded limits are also reached in normal operation, or by one misbehaving client.
+        expr: increase(geodns_limit_reached_total{limit!~"udp-payload|tcp-idle|tcp-per-client|tcp-slow-reader|tcp-queries|tls-handshake|transfers-in|additional-lookups|tcp-cpus|history|log-lines"}[15m]) > 0
         for: 20m
         labels: {severity: ticket}
         annotations:

@@ -178,6 +178,7 @@ var sick = []struct {
 	{alert: "GeodnsZoneExpired", metric: `geodns_secondary_zones{job="geodns", instance="one", state="expired"}`, values: "1x3000", minute: 2},
 	{alert: "GeodnsPrimariesFail", metric: `geodns_secondary_zones{job="geodns", instance="one", state="failing"}`, values: "3x3000", minute: 31},
 	{alert: "GeodnsReloadBroken", metric: `geodns_last_reload_success{job="geodns", instance="one"}`, values: "0x3000", minute: 6},
+	{alert: "GeodnsUpgradeFailed", metric: `geodns_last_upgrade_success{job="geodns", instance="one"}`, values: "0x3000", minute: 6},
 	{alert: "GeodnsStoreFails", metric: `geodns_store_errors_total{job="geodns", instance="one"}`, values: "0x10 1x3000", minute: 20},
 	{alert: "GeodnsSecondaryBehind", metric: `geodns_peer_lag_seconds{job="geodns", instance="one", peer="192.0.2.53:53"}`, values: "0+60x3000", minute: 8},
 	{alert: "GeodnsSecondarySilent", metric: `geodns_peers{job="geodns", instance="one", state="silent"}`, values: "1x3000", minute: 11},

@@ -26,11 +26,19 @@ func activeSide(apex []byte, b *steer.Bound, r *steer.Rule) ActiveSide {
 // urgency orders failovers: those with an alarm, then those whose target is not up, then those not
 // on their preferred target.
 func urgency(s *steer.Side) int {
-	return slices.Index([]bool{!s.Alarm.IsZero(), s.Held, !s.First, true}, true)
+	switch {
+	case !s.Alarm.IsZero():
+		return 0
+	case s.Held:
+		return 1
+	case !s.First:
+		return 2
+	}
+	return 3
 }
 
 // UrgentSides returns the active steps of up to limit failovers, most urgent first, and the number
-// of all served failovers. It describes only those that may be listed.
+// of all served failovers.
 func (k *Keeper) UrgentSides(limit int) (list []ActiveSide, all int) {
 	var last ActiveSide // once the list is full, failovers that sort after this one are not wanted
 	trim := func() {

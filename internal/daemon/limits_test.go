@@ -21,7 +21,7 @@ import (
 
 func TestLimitsAreDocumented(t *testing.T) {
 	labels := func(text string) []string {
-		return slices.Sorted(slices.Values(regexp.MustCompile(`limit="[a-z-]*"`).FindAllString(text, -1)))
+		return slices.Sorted(slices.Values(regexp.MustCompile(`limit="[a-z0-9-]*"`).FindAllString(text, -1)))
 	}
 	table, err := os.ReadFile("../../docs/limits.md")
 	if got, want := labels(serveZone(t, "", "").get(t, "/metrics", "")), labels(string(table)); err != nil || !slices.Equal(got, want) {

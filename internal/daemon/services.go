@@ -63,7 +63,7 @@ func (d *instance) openControl() error {
 	if err != nil {
 		remedy := `set "control" in the configuration to another path, or to "" to disable it`
 		if errors.Is(err, fs.ErrPermission) {
-			remedy = `run as root, or set "control" in the configuration to a path that this user can write to, or to "" to disable it`
+			remedy = `give this user access to the directory and remove any socket that another user left there, or ` + remedy
 		}
 		d.log.Error("cannot open control socket: geodns status and geodns reload are unavailable; use SIGHUP to reload", "event", "control-listen-failed", "error", err, "remedy", remedy)
 		return err

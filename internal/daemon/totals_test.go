@@ -23,6 +23,11 @@ func (x *stage) scrape() {
 	if new(totals).fill(&fresh, w); !reflect.DeepEqual(cached, fresh) {
 		x.fail("the metrics are %v, want %v", cached, fresh)
 	}
+	x.await("the cached record count is current", func() bool {
+		uncached := &instance{holder: p.d.holder}
+		uncached.config.Store(p.d.config.Load())
+		return p.d.servedRecords() == uncached.servedRecords()
+	})
 	x.await("metrics and status agree on the secondary zones", func() bool {
 		var z metrics.Zones
 		p.d.copyMetrics(&z, 0)

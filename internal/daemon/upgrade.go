@@ -46,7 +46,7 @@ type upgradeState struct {
 // Upgrade handles geodns upgrade.
 func (d *instance) Upgrade(o control.UpgradeRequest, reply func(control.UpgradeResult, error)) {
 	if err := d.checkUpgradable(o.Force); err != nil {
-		reply(control.UpgradeResult{}, fmt.Errorf("cannot upgrade: %w", err))
+		reply(control.UpgradeResult{}, d.upgradeFailed(err))
 	} else if d.upgrade.running.Swap(true) {
 		reply(control.UpgradeResult{}, errors.New("another upgrade is in progress; wait for it to finish"))
 	} else {
@@ -88,7 +88,7 @@ func checkSupervisor() error {
 }
 
 // saveAll stores what it can, and returns an error if some state is still only in memory. With
-// verify, it also reads the whole store back.
+// verify, it reads the whole store back; without, it only checks the permissions.
 func (d *instance) saveAll(verify bool) error {
 	if d.isolated() != "" {
 		return errors.New("the server is isolated, and a new process would wrongly report itself ready; wait until the network is back")
@@ -104,6 +104,8 @@ func (d *instance) saveAll(verify bool) error {
 		err = errors.New(state)
 	case verify:
 		err = d.store.Verify()
+	default:
+		err = d.store.CanReopen()
 	}
 	if err != nil {
 		return fmt.Errorf("drains, updates or transferred zones could be lost: %w", err)
@@ -160,8 +162,8 @@ func (d *instance) runUpgrade(ctx context.Context, o control.UpgradeRequest, rep
 
 func (d *instance) upgradeFailed(why error) error {
 	d.log.Error("upgrade failed: the old process keeps serving", "event", "upgrade-failed", "error", why)
-	d.process.upgradeFailure.Store(new(fmt.Sprintf("the last upgrade failed at %s, so geodns %s is still running; correct the error and run geodns upgrade: %s",
-		time.Now().UTC().Format(time.RFC3339), d.o.Version, strings.ReplaceAll(why.Error(), "\n", " "))))
+	d.process.upgradeFailure.Store(new(fmt.Sprintf("the last upgrade failed at %s: %s; geodns %s is still running; correct the error and run geodns upgrade",
+		time.Now().UTC().Format(time.RFC3339), strings.ReplaceAll(why.Error(), "\n", "; "), d.o.Version)))
 	return fmt.Errorf("upgrade failed, still running geodns %s: %w", d.o.Version, why)
 }
 

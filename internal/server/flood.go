@@ -63,7 +63,8 @@ func (s *Server) SetFloodPolicy(limits config.RRL, cookies config.Cookies) {
 // CookieSecret returns the random secret that signs cookies if none is configured.
 func (s *Server) CookieSecret() [16]byte { return s.defences.secret }
 
-// SetCookieSecret replaces the random secret. It must be called before Serve and SetFloodPolicy.
+// SetCookieSecret replaces the random secret and restores the initial flood policy. Call it before
+// Serve.
 func (s *Server) SetCookieSecret(secret [16]byte) {
 	s.defences.secret = secret
 	s.SetFloodPolicy(s.cfg.RRL, s.cfg.Cookies)

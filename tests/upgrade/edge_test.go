@@ -64,7 +64,7 @@ func TestLastMomentDrainIsKept(t *testing.T) {
 	}
 	s.must(s.expect("udp", "www", "127.2.0.1"))
 
-	// Everything that the upgrade held back works again.
+	// Updates and commands work again.
 	s.limitFileSize(unix.RLIM_INFINITY)
 	s.must(s.add("tcp", "new"))
 	s.upgrade()
@@ -78,6 +78,9 @@ func TestSupervisedServerRefuses(t *testing.T) {
 		cmd.Path, cmd.Args = "./runsv", append([]string{"runsv", "-c", `"$@"; exit`, "-"}, cmd.Args...)
 	})
 	s.failUpgrade("runsv would stop or restart the service")
+	if out, _ := s.run("status"); !strings.Contains(string(out), "the last upgrade failed") {
+		t.Errorf("status:\n%s", out)
+	}
 	s.beginUpgrade("--force")
 	s.must(s.add("udp", "new"))
 }
@@ -106,4 +109,22 @@ func TestTLS(t *testing.T) {
 			return err == nil && len(r.Answer) == 1
 		})
 	}
+}
+
+// Regression: the old process closed a store that neither process could open again.
+func TestStorePermissions(t *testing.T) {
+	t.Parallel()
+	s := start(t, func(s *server, cmd *exec.Cmd) {
+		if os.Geteuid() == 0 { // root ignores permissions
+			cmd.Path, cmd.Err = exec.LookPath("setpriv")
+			cmd.Args = append([]string{"setpriv", "--inh-caps=-all", "--bounding-set=-all"}, cmd.Args...)
+		}
+	})
+	for i, file := range []string{"geodns.db", "geodns.db.serials"} {
+		s.must(os.Chmod(s.path(file), 0))
+		s.failUpgrade("owner and mode")
+		s.must(s.add("tcp", fmt.Sprint("new", i)))
+		s.must(os.Chmod(s.path(file), 0o600))
+	}
+	s.upgrade()
 }
