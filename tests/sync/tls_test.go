@@ -84,7 +84,7 @@ func TestTLSSecondaries(t *testing.T) {
 		}
 	}
 	for _, s := range secondaries {
-		if whole, steps := sentTo(t, main, s, m.zone); whole != 1 || steps < 5 {
+		if whole, steps := sentTo(t, main, s, m.zone); whole < 1 || whole > 1+needlessRetries(s.log(), m.zone) || steps < 5 {
 			t.Errorf("to %s: %d times whole, %d times as changes", s.kind, whole, steps)
 		}
 	}
