@@ -1,6 +1,6 @@
 package prefetch
 
-import "unsafe"
+import "sync/atomic"
 
 //go:noescape
-func line(p unsafe.Pointer)
+func line(p *atomic.Uint64)

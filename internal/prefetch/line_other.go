@@ -2,6 +2,6 @@
 
 package prefetch
 
-import "unsafe"
+import "sync/atomic"
 
-func line(unsafe.Pointer) {}
+func line(*atomic.Uint64) {}

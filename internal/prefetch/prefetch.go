@@ -3,7 +3,7 @@
 // Invariant: a hint only affects speed.
 package prefetch
 
-import "unsafe"
+import "sync/atomic"
 
 // Line starts loading the cache line of p, without waiting for it.
-func Line[T any](p *T) { line(unsafe.Pointer(p)) }
+func Line(p *atomic.Uint64) { line(p) }

@@ -15,7 +15,7 @@ var mayImport = map[string][]string{
 
 	// The query path, from the message to the snapshot.
 	"internal/wire":      nil,
-	"internal/zone":      {"prefetch", "wire"},
+	"internal/zone":      {"wire"},
 	"internal/geo/place": nil,
 	"internal/health":    nil,
 	"internal/paged":     nil,

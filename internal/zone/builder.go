@@ -135,15 +135,13 @@ func (b *Builder) add(rr *wire.RR) *Problem {
 		return &Problem{Rule: "soa-below-apex", Message: "SOA below the apex " + wire.NameString(b.apex), Remedy: "remove the record, or move the other zone to a separate file (RFC 1035 5.2)"}
 	}
 	if !bytes.Equal(rel, b.cur.rel) || b.records == 0 {
-		// A large index misses the CPU cache. Writing the previous name hides part of the wait.
-		h := b.index.hashRel(rel)
-		b.index.prefetch(h)
 		b.flush()
-		b.cur.rel, b.hash = append(b.cur.rel[:0], rel...), h
+		b.cur.rel = append(b.cur.rel[:0], rel...)
 	}
 	b.records++
 	// If the name already has a node, defer the record until Finish.
 	if len(b.cur.sets) == 0 {
+		b.hash = b.index.hashRel(rel)
 		if _, _, pos, ok := b.index.find(&b.arena, b.hash, nil, rel); ok {
 			return b.deferRecord(pos, rel, rr)
 		}
@@ -346,8 +344,7 @@ func (b *Builder) link() (problems []*Problem) {
 	})
 	for _, pos := range b.places { // excludes nodes appended during the loop
 		n := Node{b.arena.at(pos)}
-		it := n.All() // as a loop variable, it would be copied in each iteration
-		for it.Next() {
+		for it := n.All(); it.Next(); {
 			count := it.Set.Count()
 			b.kept += count
 			// Each record has a two-octet length prefix.

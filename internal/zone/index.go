@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 	"math/bits"
 
-	"geodns/internal/prefetch"
 	"geodns/internal/wire"
 )
 
@@ -85,13 +84,6 @@ func (x *index) slot(i uint32) uint32 {
 		return x.flat[i]
 	}
 	return x.pages[i/pageSize][i%pageSize]
-}
-
-// prefetch starts loading the first slot to probe for a hash.
-func (x *index) prefetch(h uint64) {
-	if i := x.start(h); x.pages != nil {
-		prefetch.Line(&x.pages[i/pageSize][i%pageSize])
-	}
 }
 
 // start returns the first slot to probe for a hash.

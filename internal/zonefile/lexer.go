@@ -301,11 +301,10 @@ func (l *lexer) word(s *scanner, buf []byte) bool {
 	if i == len(buf) && !l.eof {
 		return false
 	}
-	// Fill the token in place: copying fields that were just written stalls the CPU.
-	l.toks = append(l.toks, token{})
-	t := &l.toks[len(l.toks)-1]
-	t.start, t.end, t.line, t.column = int32(start), int32(i), int32(s.line), int32(start-s.lineStart+1)
-	t.glued, t.escaped = start == s.lastEnd, escaped
+	l.toks = append(l.toks, token{
+		start: int32(start), end: int32(i), line: int32(s.line), column: int32(start - s.lineStart + 1),
+		glued: start == s.lastEnd, escaped: escaped,
+	})
 	s.at, s.lastEnd = i, i
 	return true
 }
