@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 	"fmt"
 	"math/rand/v2"
-	"net"
 	"runtime"
 	"slices"
 	"testing"
@@ -165,12 +164,3 @@ func (l load) questions() [][]byte {
 
 // anyHost returns a random hostname in the large zone.
 func anyHost() string { return fmt.Sprintf("h%d.example.com.", rand.IntN(manyRecords)) }
-
-func freePort(b *testing.B) int {
-	c, err := net.ListenPacket("udp", "127.0.0.1:0")
-	if err != nil {
-		b.Fatal(err)
-	}
-	defer c.Close()
-	return c.LocalAddr().(*net.UDPAddr).Port
-}

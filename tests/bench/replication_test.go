@@ -33,13 +33,13 @@ const (
 // servers store their copies, and transfer them from the same geodns.
 func BenchmarkScaleCatalog(b *testing.B) {
 	replicaSizes(b, smallZone, []int{1000, 10_000, 120_000}, func(b *testing.B, zones string, n int) {
-		primary := startReplica(b, allowing(replicaProducer), zones, replicaPort(b))
+		primary := startReplica(b, allowing(replicaProducer), zones, freePort(b))
 		primary.await(n)
 		conf := replicaKnotKey + fmt.Sprintf("remote:\n - id: p\n   address: 127.0.0.1@%d\n   key: k\n", primary.port) +
 			"template:\n - id: default\n   storage: ZONES\n - id: member\n   storage: ZONES\n   master: p\n" +
 			"zone:\n - domain: catalog.test\n   master: p\n   catalog-role: interpret\n   catalog-template: member\n"
 		replicaEach(b, []server{allowing(fmt.Sprintf(replicaConsumer, primary.port)), replicaKnot(conf, 0)}, func(b *testing.B, s server) {
-			r := startReplica(b, s, b.TempDir(), replicaPort(b))
+			r := startReplica(b, s, b.TempDir(), freePort(b))
 			b.ReportMetric(float64(r.await(n)), "zones")
 			r.report()
 		})
@@ -52,7 +52,7 @@ func BenchmarkScaleUpdateGrants(b *testing.B) {
 	replicaSizes(b, smallZone, []int{1000, 10_000}, func(b *testing.B, zones string, n int) {
 		conf := replicaKnotKey + "acl:\n - id: k\n   key: k\n   action: update\ntemplate:\n - id: default\n   storage: ZONES\n   zonefile-sync: -1\n   acl: k\nzone:\n"
 		replicaEach(b, []server{allowing(replicaStore + `zone: {"*": {updates: [{key: k.}]}}`), replicaKnot(conf, n)}, func(b *testing.B, s server) {
-			r := startReplica(b, s, zones, replicaPort(b))
+			r := startReplica(b, s, zones, freePort(b))
 			r.await(n)
 			for i := range 100 {
 				r.update(i*n/100, i)
@@ -80,7 +80,7 @@ func BenchmarkScaleSilentNotify(b *testing.B) {
 		}()
 		servers := withBaseline(replicaKey + fmt.Sprintf("transfer: {notify: [{to: %q, key: k.}]}\n", silent.LocalAddr()))
 		replicaEach(b, append(servers, server{"no-target", allowing("").start}), func(b *testing.B, s server) {
-			r := startReplica(b, s, zones, replicaPort(b))
+			r := startReplica(b, s, zones, freePort(b))
 			r.await(n)
 			r.restartClock()
 			packets.Store(0)
@@ -95,10 +95,10 @@ func BenchmarkScaleSilentNotify(b *testing.B) {
 func BenchmarkScaleFailoverPolls(b *testing.B) {
 	const failover = "www._steer TXT \"v=steer1; policy=failover; order=192.0.2.1,192.0.2.2; failback=manual\"\n"
 	replicaSizes(b, smallZone+failover, []int{100, 5000, 50_000}, func(b *testing.B, zones string, n int) {
-		primary := startReplica(b, allowing(replicaProducer), zones, replicaPort(b))
+		primary := startReplica(b, allowing(replicaProducer), zones, freePort(b))
 		primary.await(n)
 		replicaEach(b, withBaseline(fmt.Sprintf(replicaConsumer, primary.port)), func(b *testing.B, s server) {
-			r := startReplica(b, s, b.TempDir(), replicaPort(b))
+			r := startReplica(b, s, b.TempDir(), freePort(b))
 			b.ReportMetric(float64(r.await(n)), "zones")
 			b.ReportMetric(time.Since(r.begin).Seconds(), "transfer-s")
 			r.restartClock()
@@ -112,13 +112,13 @@ func BenchmarkScaleFailoverPolls(b *testing.B) {
 // querying the secondary, under up to 500 updates per second.
 func BenchmarkScalePeerLag(b *testing.B) {
 	replicaSizes(b, smallZone, []int{1, 100}, func(b *testing.B, zones string, n int) {
-		port := replicaPort(b)
+		port := freePort(b)
 		conf := replicaStore + fmt.Sprintf("transfer: {allow: [\"key:k.\"], notify: [\"127.0.0.1:%d\"]}\ncatalog: {produce: catalog.test}\nzone:\n", port)
 		for i := range n {
 			conf += "  " + replicaZone(i) + ": {updates: [{key: k.}]}\n"
 		}
 		replicaEach(b, withBaseline(conf), func(b *testing.B, s server) {
-			primary := startReplica(b, s, zones, replicaPort(b))
+			primary := startReplica(b, s, zones, freePort(b))
 			primary.await(n)
 			secondary := startReplica(b, allowing(fmt.Sprintf(replicaConsumer, primary.port)), b.TempDir(), port)
 			defer secondary.stop()
@@ -151,8 +151,8 @@ func BenchmarkScalePeerLag(b *testing.B) {
 
 func replicaZone(i int) string { return fmt.Sprintf("z%d.example.", i) }
 
-// replicaPort avoids ephemeral ports, which earlier transfers leave in TIME_WAIT.
-func replicaPort(b *testing.B) int { return int(harness.FreePort(b).Port()) }
+// freePort avoids ephemeral ports, which earlier transfers and probes leave in TIME_WAIT.
+func freePort(b *testing.B) int { return int(harness.FreePort(b).Port()) }
 
 // replicaSizes runs a sub-benchmark for each number of zones.
 func replicaSizes(b *testing.B, text string, sizes []int, f func(b *testing.B, zones string, n int)) {
@@ -276,9 +276,9 @@ func (r *replica) report() {
 func BenchmarkScaleAddMember(b *testing.B) {
 	replicaSizes(b, smallZone, []int{1000, 10_000, 120_000}, func(b *testing.B, zones string, n int) {
 		const added = 10
-		port := replicaPort(b)
+		port := freePort(b)
 		conf := "store: geodns.db\n" + strings.Replace(replicaProducer, "transfer: {", fmt.Sprintf(`transfer: {notify: ["127.0.0.1:%d"], `, port), 1)
-		primary := startReplica(b, allowing(conf), zones, replicaPort(b))
+		primary := startReplica(b, allowing(conf), zones, freePort(b))
 		primary.await(n)
 		secondary := startReplica(b, allowing(fmt.Sprintf(replicaConsumer, primary.port)), b.TempDir(), port)
 		secondary.await(n)

@@ -138,7 +138,7 @@ func BenchmarkScaleStatus(b *testing.B) {
 			time.Sleep(3 * time.Second) // very recent files are read twice
 			replicaEach(b, changeServers(1), func(b *testing.B, s server) {
 				const calls = 10
-				r := startReplica(b, s, zones, replicaPort(b))
+				r := startReplica(b, s, zones, freePort(b))
 				defer r.stop()
 				r.await(n)
 				r.restartClock()
