@@ -128,6 +128,8 @@ func (r *reader) checkFile(key, file, remedy string) {
 	}
 	info, err := os.Stat(file)
 	switch {
+	case key == "tls.key" && isMissing(err): // see readSecret
+		r.failKey(key, "file not found; %s", remedy)
 	case err != nil:
 		r.failKey(key, "%s: %v", file, fileError(err, "file not found; "+remedy))
 	case !info.Mode().IsRegular():

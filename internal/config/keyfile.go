@@ -8,6 +8,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"syscall"
 )
 
 // maxKeyFile is the maximum size of a key file, in bytes.
@@ -28,13 +29,17 @@ func (r *reader) secretFile(key, file, remedy string) ([]byte, bool) {
 func (r *reader) readSecret(key, file, remedy string) ([]byte, error) {
 	data, err := readSmallFile(file)
 	switch {
-	case errors.Is(err, fs.ErrNotExist):
+	case isMissing(err):
 		return nil, errors.New("file not found; " + remedy)
 	case err != nil:
 		return nil, fmt.Errorf("%s: %w", file, fileError(err, ""))
 	}
 	r.checkSecretFile(key, file)
 	return data, nil
+}
+
+func isMissing(err error) bool {
+	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENAMETOOLONG)
 }
 
 func readSmallFile(file string) ([]byte, error) {

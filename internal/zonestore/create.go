@@ -10,15 +10,15 @@ import (
 	"time"
 )
 
-// openFile opens an existing regular file. Root does not follow a link in another user's directory,
-// because it may lead to a file that this user must not read or change.
+// openFile opens an existing regular file. Root does not follow a link in a directory that others can
+// write to, because it may lead to a file that they must not read or change.
 func openFile(path string, flag int) (*os.File, error) {
 	// Check the file type first, because opening a device or pipe can block or have side effects.
 	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
 		return nil, fmt.Errorf("%s is not a regular file; set \"store\" to another path in geodns.yaml", filepath.Base(path))
 	}
 	var dir syscall.Stat_t
-	if os.Geteuid() == 0 && (syscall.Stat(filepath.Dir(path), &dir) != nil || dir.Uid != 0) {
+	if os.Geteuid() == 0 && (syscall.Stat(filepath.Dir(path), &dir) != nil || dir.Uid != 0 || dir.Mode&0o022 != 0) {
 		flag |= syscall.O_NOFOLLOW
 	}
 	f, err := os.OpenFile(path, flag, fileMode)
@@ -56,7 +56,7 @@ func createBeside(store, suffix string, flag int) (*os.File, error) {
 func createDraft(store string, wait time.Duration) (*os.File, error) {
 	// A leftover is never reused, because it may be a link to another file.
 	if left, err := os.Lstat(store + ".new"); err == nil {
-		// Neither a symbolic link nor a second name of the open store can be locked.
+		// Neither a symbolic link nor a hard link to the open store can be locked.
 		if db, _ := os.Stat(store); !left.Mode().IsRegular() || os.SameFile(left, db) {
 			_ = os.Remove(store + ".new")
 		}

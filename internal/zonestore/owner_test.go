@@ -72,7 +72,11 @@ func TestRootFollowsOnlyItsOwnLinks(t *testing.T) {
 	if open(link) == nil {
 		t.Error("followed a link in another user's directory")
 	}
-	must(t, errors.Join(os.Chown(dir, 0, 0), open(link)))
+	must(t, errors.Join(os.Chown(dir, 0, 65534), os.Chmod(dir, 0o770)))
+	if open(link) == nil {
+		t.Error("followed a link in a group-writable directory")
+	}
+	must(t, errors.Join(os.Chmod(dir, 0o750), open(link)))
 }
 
 // Regression: opening the pipe blocked the start.
