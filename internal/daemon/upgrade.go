@@ -26,7 +26,7 @@ const (
 	resumeRetry = 2 * time.Second
 	// httpWait lets HTTP requests that are on their way arrive.
 	httpWait = 100 * time.Millisecond
-	// firstRequestWait is the additional time for a connection that has yet to send its first.
+	// firstRequestWait is the additional time for a connection that has not sent its first request.
 	firstRequestWait = 2 * time.Second
 )
 
@@ -73,7 +73,7 @@ func suggestForce(err error) error {
 	if err == nil {
 		return nil
 	}
-	return fmt.Errorf("%w (--force upgrades anyway)", err)
+	return fmt.Errorf("%w (--force upgrades anyway, but may lose data or take zones down)", err)
 }
 
 // checkSupervisor returns an error if the parent would treat this process's exit as the service
@@ -87,8 +87,8 @@ func checkSupervisor() error {
 	return nil
 }
 
-// saveAll stores what it can, and returns an error if some state is still only in memory. With
-// verify, it reads the whole store back; without, it only checks the permissions.
+// saveAll stores what it can, and returns an error if some state is still only in memory. If verify
+// is set, it reads the whole store back; otherwise it only checks the permissions.
 func (d *instance) saveAll(verify bool) error {
 	if d.isolated() != "" {
 		return errors.New("the server is isolated, and a new process would wrongly report itself ready; wait until the network is back")
@@ -116,7 +116,7 @@ func (d *instance) saveAll(verify bool) error {
 // storeProblem returns an error unless the store is open and writable.
 func (d *instance) storeProblem() error {
 	if d.storeError != nil {
-		return fmt.Errorf("at startup: %w", d.storeError)
+		return fmt.Errorf("at startup: %w; once that is corrected, restart the server", d.storeError)
 	}
 	if d.store == nil {
 		return errors.New("the server has no store")
@@ -162,7 +162,7 @@ func (d *instance) runUpgrade(ctx context.Context, o control.UpgradeRequest, rep
 
 func (d *instance) upgradeFailed(why error) error {
 	d.log.Error("upgrade failed: the old process keeps serving", "event", "upgrade-failed", "error", why)
-	d.process.upgradeFailure.Store(new(fmt.Sprintf("the last upgrade failed at %s: %s; geodns %s is still running; correct the error and run geodns upgrade",
+	d.process.upgradeFailure.Store(new(fmt.Sprintf("the last upgrade failed at %s: %s; geodns %s is still running",
 		time.Now().UTC().Format(time.RFC3339), strings.ReplaceAll(why.Error(), "\n", "; "), d.o.Version)))
 	return fmt.Errorf("upgrade failed, still running geodns %s: %w", d.o.Version, why)
 }

@@ -120,6 +120,9 @@ func TestStorePermissions(t *testing.T) {
 			cmd.Args = append([]string{"setpriv", "--inh-caps=-all", "--bounding-set=-all"}, cmd.Args...)
 		}
 	})
+	if status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", s.pid)); !strings.Contains(string(status), "CapEff:\t0000000000000000") {
+		t.Skip("root needs CAP_SETPCAP to give up its capabilities")
+	}
 	for i, file := range []string{"geodns.db", "geodns.db.serials"} {
 		s.must(os.Chmod(s.path(file), 0))
 		s.failUpgrade("owner and mode")
