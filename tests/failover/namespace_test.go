@@ -2,6 +2,7 @@ package failover
 
 import (
 	"fmt"
+	"net"
 	"os"
 	"strings"
 	"testing"
@@ -62,4 +63,26 @@ func (s *site) filter(address, rule string) {
 	if rule != "" {
 		s.Run("nft", "add chain inet failover in { type filter hook input priority 0; }; add rule inet failover in ip daddr "+address+" tcp dport != 0 "+rule)
 	}
+}
+
+// A socket that is still closing keeps the namespace of a finished scenario alive. Its route must
+// not capture the traffic of the next scenario that draws the same addresses.
+func TestSiteAddressesCanBeReused(t *testing.T) {
+	t.Parallel()
+	needsNamespaces(t)
+	c := newCluster(t)
+	listen := func(s *site, port int) (l net.Listener) {
+		s.Within(func() (err error) {
+			l, err = net.Listen("tcp", fmt.Sprint(s.at(10), ":", port))
+			return err
+		})
+		t.Cleanup(func() { _ = l.Close() })
+		return l
+	}
+	t.Run("earlier scenario", func(t *testing.T) { listen(newSite(t, c, 1), c.port+1) })
+	conn, err := net.DialTimeout("tcp", listen(newSite(t, c, 1), c.port).Addr().String(), patience)
+	if err != nil {
+		t.Fatal(err)
+	}
+	_ = conn.Close()
 }

@@ -157,6 +157,8 @@ func NewSite(t *testing.T, prefix, outside, inside string) *Site {
 	t.Cleanup(func() { _, _ = holder.Process.Kill(), holder.Wait() })
 	s := &Site{t: t, PID: holder.Process.Pid}
 	MustRun(t, "ip", "link", "add", outside, "type", "veth", "peer", "name", inside, "netns", strconv.Itoa(s.PID))
+	// The namespace outlives its processes while it has sockets, and would keep the link and its route.
+	t.Cleanup(func() { MustRun(t, "ip", "link", "delete", outside) })
 	MustRun(t, "ip", "address", "add", prefix+".1/24", "dev", outside)
 	MustRun(t, "ip", "link", "set", outside, "up")
 	commands := []string{"link set lo up", "link set " + inside + " up"}
