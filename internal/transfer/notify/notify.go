@@ -87,6 +87,7 @@ type Notifier struct {
 	zones    map[string]*zoneState
 	queue    due.Queue // pending targets
 	rest     time.Time // earliest start of the next burst
+	unpaused int       // messages since the last pause
 	asked    map[question]*target
 	windows  map[netip.AddrPort]*window // only for peers with a slot in use
 	warned   map[netip.AddrPort]time.Time
@@ -305,16 +306,17 @@ func (n *Notifier) compose(now time.Time) (batch []outgoing, wait time.Duration)
 	if wait := n.rest.Sub(now); wait > 0 {
 		return nil, wait
 	}
-	for len(batch) < burst {
+	for n.unpaused < burst {
 		it := n.queue.Take(now)
 		if it == nil {
 			return batch, n.queue.Wait(now)
 		}
 		if l, ok := n.step(it.Value.(*target), now); ok {
 			batch = append(batch, l)
+			n.unpaused++
 		}
 	}
-	n.rest = now.Add(pause)
+	n.rest, n.unpaused = now.Add(pause), 0
 	return batch, pause
 }
 

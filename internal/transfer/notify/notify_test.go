@@ -553,6 +553,19 @@ func TestMany(t *testing.T) {
 	}
 }
 
+// NOTIFYs that are queued one by one count towards the same burst.
+func TestBurstSpansCalls(t *testing.T) {
+	n, now, total := New(Options{}), time.Now().Add(time.Hour), 0
+	for i := range 2 * burst {
+		n.Notify(fmt.Appendf(nil, "\x03%03d\x00", i), soa(1), []Peer{{Addr: netip.AddrPortFrom(one.Addr(), uint16(1+i))}})
+		batch, _ := n.compose(now)
+		total += len(batch)
+	}
+	if total != burst {
+		t.Errorf("%d messages without a pause, want %d", total, burst)
+	}
+}
+
 // If a peer has more zones than there are message IDs, the excess NOTIFYs wait instead of being
 // dropped.
 func TestIDsRunOut(t *testing.T) {
