@@ -161,11 +161,10 @@ func (e *Exchanger) transfer(x *server.Exchange, apex []byte) {
 			return
 		}
 	}
-	behind := x.Query.Type == wire.TypeAXFR || req.Serial != s.Zone.Serial()
-	if behind && e.o.WaitStored != nil {
-		e.o.WaitStored(apex)
-	}
-	if behind && x.TCP {
+	if x.TCP && (x.Query.Type == wire.TypeAXFR || req.Serial != s.Zone.Serial()) {
+		if e.o.WaitStored != nil {
+			e.o.WaitStored(apex)
+		}
 		if !e.sending.take(x.From.Addr()) {
 			e.deny(x, apex, wire.RcodeServFail, "too many outgoing transfers; look for a slow secondary, or raise limits.transfers-out")
 			return
@@ -219,14 +218,10 @@ func (e *Exchanger) send(x *server.Exchange, apex []byte, req *send.Request) {
 	case send.Changes:
 	default:
 		e.count(SentCurrent)
-		e.o.Log.With("event", "transfer-skipped").Debug("peer is up to date", attrs...)
+		e.o.Log.With("event", "transfer-skipped").Debug("sent only the SOA", attrs...)
 		return
 	}
 	e.count(kind)
-	if !x.TCP {
-		e.log(slog.LevelInfo, kind, x, "zone transferred to secondary", "transfer-sent", attrs...)
-		return
-	}
 	e.o.Log.With("event", "transfer-sent").Info("zone transferred to secondary", attrs...)
 }
 

@@ -24,6 +24,11 @@ func (s *Sender) changes(t *stream) error {
 	if int32(req.Serial-req.Zone.Serial()) >= 0 {
 		return t.onlySOA(Current)
 	}
+	// RFC 1995 2: a lone SOA makes the client retry over TCP. The source of a datagram may be forged,
+	// so it gets neither a walk of the journal nor a large response.
+	if req.UDP {
+		return t.onlySOA(UseTCP)
+	}
 	c, why := s.collect(t)
 	var err error
 	switch {
@@ -43,10 +48,6 @@ func (s *Sender) changes(t *stream) error {
 		why = err.Error()
 	}
 	t.out.Why = why
-	// RFC 1995 2: over UDP, a lone SOA makes the client retry over TCP.
-	if req.UDP {
-		return t.onlySOA(UseTCP)
-	}
 	t.restart()
 	return t.whole()
 }
@@ -143,9 +144,6 @@ func (t *stream) delta(c *zone.Changeset) error {
 // streamJournal streams changes straight from the journal when there are too many to condense.
 func (s *Sender) streamJournal(t *stream) error {
 	t.out.Kind = Changes
-	if t.req.UDP {
-		return errNoRoom
-	}
 	return t.framed(func() error {
 		return s.walk(t, func(c *Change) error { return t.change(t.visible(c.Del), t.visible(c.Add)) })
 	})

@@ -60,7 +60,7 @@ type Request struct {
 	Serial uint32
 	// Session, if not nil, signs every message (RFC 8945 5.3.1).
 	Session *tsig.Session
-	// UDP limits the response to one message.
+	// UDP limits the response to the SOA.
 	UDP bool
 	// MaxSize is the maximum message size in octets, including the signature. The default is 65535
 	// for TCP and 512 for UDP.
@@ -77,7 +77,7 @@ const (
 	Whole   Kind = "AXFR"    // the whole zone, in response to AXFR or IXFR
 	Changes Kind = "IXFR"    // an incremental transfer
 	Current Kind = "current" // only the SOA, because the client is up to date
-	UseTCP  Kind = "use-tcp" // only the SOA, because the response needs TCP (RFC 1995 2)
+	UseTCP  Kind = "use-tcp" // only the SOA, because changes are sent over TCP (RFC 1995 2)
 )
 
 // Outcome summarises a response.
@@ -94,8 +94,6 @@ type Outcome struct {
 
 // maxMessage is the longest DNS message, in octets (RFC 1035 4.2.2).
 const maxMessage = 65535
-
-var errNoRoom = errors.New("the response does not fit into one message")
 
 // Serve answers a request by passing each message to write. A message is valid only during that
 // call. After an error, close the connection so that the client discards any partial transfer. The

@@ -69,9 +69,6 @@ func (t *stream) add(owner []byte, typ wire.Type, ttl uint32, data []byte) error
 		t.out.Records++
 		return nil
 	}
-	if t.req.UDP {
-		return errNoRoom
-	}
 	if t.m.records > 0 {
 		if err := t.flush(); err != nil {
 			return err
@@ -171,9 +168,8 @@ func (t *stream) hides(owner []byte, typ wire.Type) bool {
 	return t.hidden != nil && (typ == wire.TypeZONEMD || t.hidden(owner[:len(owner)-len(t.soa.Owner)]))
 }
 
-// onlySOA discards any partial response and answers with just the zone's SOA.
+// onlySOA answers with just the zone's SOA.
 func (t *stream) onlySOA(kind Kind) error {
-	t.restart()
 	t.out.Kind = kind
 	if err := t.record(&t.soa); err != nil {
 		return err
