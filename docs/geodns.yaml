@@ -41,8 +41,8 @@ shrink-limit: 50%
 # refuses the file.
 # updates grants dynamic updates (RFC 2136) to a key. Its names are relative to the zone,
 # with "*." for everything below a name and "@" for the apex; the default is all. Its types
-# default to all except SOA, NS, DNSKEY and DS at the apex. steering: true adds the records
-# below _site, _node, _check and _steer.
+# default to all except those that control other names, such as NS at the apex (see update.md).
+# steering: true adds the records below _site, _node, _check and _steer.
 # zonemd: make adds a digest to the zone (RFC 8976).
 # shared: true lets any zone's policies use this zone's sites, nodes and checks (with=),
 # regardless of their author.

@@ -55,7 +55,7 @@ type Updates struct {
 	// matches all names below. An empty list allows every name.
 	Names []string
 	// Types lists the mnemonics of the types that may be changed. An empty list allows every type
-	// except SOA, NS, DNSKEY and DS at the apex.
+	// except those that control other names.
 	Types []string
 	// Steering also allows changes below _site, _node, _check and _steer.
 	Steering bool

@@ -19,8 +19,8 @@ type Grant struct {
 	// Names lists the allowed names; if empty, all are allowed. Patterns are relative to the apex
 	// unless they end in a dot. A leading "*" matches one or more labels, and "@" is the apex.
 	Names []Pattern
-	// Types lists the allowed types. If empty, all are allowed except SOA, NS, DNSKEY and DS at the
-	// apex.
+	// Types lists the allowed types. If empty, all are allowed except those that control other
+	// names; see coversType.
 	Types []wire.Type
 	// Steering also allows updates to the steering subtrees, except _state, which only geodns
 	// commands may change.
@@ -58,8 +58,11 @@ func ParsePattern(text string, apex []byte, parse func(text string, origin []byt
 	return Pattern{bytes.TrimSuffix(name, apex), below}, err
 }
 
-// explicitTypes lists the apex types that must be granted explicitly.
-var explicitTypes = [...]wire.Type{wire.TypeSOA, wire.TypeNS, wire.TypeDNSKEY, wire.TypeDS}
+// explicitTypes lists the apex types that must be granted explicitly, because they control the whole
+// zone or its delegation (RFC 7344, RFC 7477).
+var explicitTypes = [...]wire.Type{
+	wire.TypeSOA, wire.TypeNS, wire.TypeDNAME, wire.TypeDNSKEY, wire.TypeDS, wire.TypeCDS, wire.TypeCDNSKEY, wire.TypeCSYNC,
+}
 
 // allow checks that every update record is permitted (RFC 2136 3.3).
 func (g Grants) allow(z *zone.Zone, list []Record) error {
@@ -139,8 +142,8 @@ func (g Grants) allowAll(z *zone.Zone, name []byte) error {
 
 // cover reports whether any grant covers type t at name.
 func (g Grants) cover(z *zone.Zone, name []byte, t wire.Type) bool {
-	apex := slices.Equal(name, z.Apex())
-	return slices.ContainsFunc(g, func(x Grant) bool { return x.coversType(t, apex) && x.coversName(z, name) })
+	rel := name[:len(name)-len(z.Apex())]
+	return slices.ContainsFunc(g, func(x Grant) bool { return x.coversType(t, rel) && x.coversName(z, name) })
 }
 
 func (g *Grant) coversName(z *zone.Zone, name []byte) bool {
@@ -151,9 +154,17 @@ func (g *Grant) coversName(z *zone.Zone, name []byte) bool {
 	return len(g.Names) == 0 || slices.ContainsFunc(g.Names, func(p Pattern) bool { return p.matches(name) })
 }
 
-func (g *Grant) coversType(t wire.Type, apex bool) bool {
-	if len(g.Types) > 0 {
+// coversType reports whether g covers type t at a name, which is given without the apex.
+func (g *Grant) coversType(t wire.Type, name []byte) bool {
+	switch {
+	case len(g.Types) > 0:
 		return slices.Contains(g.Types, t)
+	case len(name) == 0:
+		return !slices.Contains(explicitTypes[:], t)
+	case (t == wire.TypeNS || t == wire.TypeDNAME) && len(g.Names) > 0:
+		// These redirect all names below, so the grant must cover those too.
+		child := slices.Concat([]byte("\x01*"), name)
+		return slices.ContainsFunc(g.Names, func(p Pattern) bool { return p.Below && p.matches(child) })
 	}
-	return !apex || !slices.Contains(explicitTypes[:], t)
+	return true
 }

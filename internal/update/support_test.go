@@ -168,7 +168,7 @@ func requestOf(t fataler, ops ...string) *Request {
 // all grants every permission.
 var all = Grants{
 	{Steering: true},
-	{Types: []wire.Type{wire.TypeSOA, wire.TypeNS, wire.TypeDNSKEY, wire.TypeDS}},
+	{Types: explicitTypes[:]},
 }
 
 // rcodeOf returns the RCODE for an error from Parse or Do.

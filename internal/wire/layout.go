@@ -166,7 +166,7 @@ var layouts = [...]layout{
 	TypeCDS:        {"CDS", "2a1h", "key tag,algorithm,digest type,digest"},
 	TypeCDNSKEY:    {"CDNSKEY", "21ab", "flags,protocol,algorithm,public key"},
 	61:             {"OPENPGPKEY", "b", "key"},
-	62:             {"CSYNC", "42m", "serial,flags,types"},
+	TypeCSYNC:      {"CSYNC", "42m", "serial,flags,types"},
 	TypeZONEMD:     {"ZONEMD", "411h", "serial,scheme,hash algorithm,digest"},
 	TypeSVCB:       {"SVCB", "2nv", "priority,target,keys"},
 	TypeHTTPS:      {"HTTPS", "2nv", "priority,target,keys"},

@@ -38,6 +38,7 @@ const (
 	TypeTLSA       Type = 52
 	TypeCDS        Type = 59
 	TypeCDNSKEY    Type = 60
+	TypeCSYNC      Type = 62
 	TypeZONEMD     Type = 63
 	TypeSVCB       Type = 64
 	TypeHTTPS      Type = 65
