@@ -120,8 +120,10 @@ func (w *worker) takeDeferred() *Exchange {
 // exchange answers x, blocking the connection until it is done.
 func (c *tcpConn) exchange(w *worker, fd uintptr, x *Exchange) (ok bool) {
 	x.TCP, ok = true, true
+	defer c.transferring.Store(false)
 	var prefixed []byte
 	x.send = func(msg []byte) error {
+		c.transferring.Store(len(msg) > flushAt || prefixed != nil) // other exchanges have one short response
 		if len(msg) > maxMessage {
 			return errTooLong
 		}
@@ -186,6 +188,17 @@ func (u *udpSocket) replyLater(i, limit int) func(msg []byte) error {
 		if _, errno := sendmmsg(uintptr(u.fd), &m, 1); errno != 0 {
 			return errno
 		}
+		u.countLate(len(msg))
 		return nil
 	}
+}
+
+// countLate counts a response that was sent outside a batch.
+func (u *udpSocket) countLate(octets int) {
+	u.lateMu.Lock()
+	defer u.lateMu.Unlock()
+	u.late.count(u.flow + offReplies)
+	u.late.add(u.flow+offReplyBytes, uint64(octets))
+	u.late.count(firstUDPSize + sizeBucket(uint32(octets)))
+	u.late.publish()
 }

@@ -146,7 +146,7 @@ func TestExchangeOverUDP(t *testing.T) {
 	c := dial(t, s.Addrs()[0])
 	c.write(framed(packed(t, m)))
 	c.expectClosed()
-	eventually(t, s, "both are counted", func(c Counters) bool { return c[Exchanged] == 2 && c[Unanswered] == 1 })
+	eventually(t, s, "both are counted", func(c Counters) bool { return c[Exchanged] == 2 && c[Unanswered] == 1 && c[UDP4Replies] == 1 })
 }
 
 // An Exchanges handler adds no allocations to ordinary queries.

@@ -320,6 +320,7 @@ func (s *Server) Counters() Counters {
 	s.mu.Lock()
 	for _, u := range s.udp {
 		u.w.read(&sum)
+		u.late.read(&sum)
 	}
 	s.mu.Unlock()
 	s.pool.read(&sum)

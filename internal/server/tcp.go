@@ -5,6 +5,7 @@ import (
 	"net"
 	"os"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -100,11 +101,13 @@ type tcpConn struct {
 	queries   int
 	lastReads int         // reads since shutdown began
 	turn      *sync.Mutex // held while the connection is scheduled to run; see turns
+	// transferring is set while a zone transfer is being sent.
+	transferring atomic.Bool
 
 	// The remaining fields are managed by tcpTable, under its lock.
 	prev, next *tcpConn
 	idle       bool      // on the idle list
-	since      time.Time // when the connection last became idle
+	since      time.Time // when the connection last became idle or busy
 	awaited    bool      // idle, but the client is expected to send a query or the rest of one
 	gone       bool      // removed from the table
 }

@@ -94,7 +94,10 @@ func (t *tcpTable) begin(c *tcpConn) bool {
 	if c.gone {
 		return false
 	}
-	t.popIdle(c)
+	if c.idle {
+		t.popIdle(c)
+		c.since = time.Now()
+	}
 	return true
 }
 
@@ -134,8 +137,8 @@ func (t *tcpTable) drop(c *tcpConn) {
 const evictAfter = time.Second
 
 // evictFor evicts a connection so that a client can be admitted. If none has been idle long enough,
-// the client with the most connections loses one, even a busy one. This stops a few clients that
-// never read from locking out the rest.
+// the client with the most connections loses one, even a busy one; among equals, the one that has
+// been busy longest. This stops clients that never read from locking out the rest.
 func (t *tcpTable) evictFor(who client) bool {
 	if t.oldest != nil && time.Since(t.oldest.since) >= evictAfter {
 		return t.evict()
@@ -148,12 +151,26 @@ func (t *tcpTable) evictFor(who client) bool {
 		}
 	}
 	if c == nil {
-		return t.evict()
+		if c = t.longestBusy(); c == nil {
+			return t.evict()
+		}
 	}
 	t.drop(c)
 	t.n[TCPEvicted]++
 	_ = c.conn.SetDeadline(longAgo)
 	return true
+}
+
+// longestBusy returns the connection that has been busy longest, or nil if none has been for
+// evictAfter. It spares transfers, which are expensive to repeat.
+func (t *tcpTable) longestBusy() (c *tcpConn) {
+	before := time.Now().Add(-evictAfter)
+	for other := range t.all {
+		if !other.idle && other.since.Before(before) && !other.transferring.Load() {
+			c, before = other, other.since
+		}
+	}
+	return c
 }
 
 // evict removes the oldest idle connection, if any, and wakes it by expiring its deadline. Closing

@@ -79,6 +79,10 @@ type udpSocket struct {
 
 	poll    [1]unix.PollFd
 	backlog backlog
+
+	// late counts the responses to exchanges, which must not touch w.
+	lateMu sync.Mutex
+	late   tally
 }
 
 func newUDPSocket(s *Server, b *binding, fd int) *udpSocket {
