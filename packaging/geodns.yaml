@@ -1,5 +1,5 @@
 # "man geodns.yaml" lists every key. Paths are relative to this file.
-# After a change, run "geodns check" and "systemctl reload geodns".
+# After a change, run "geodns check --user geodns" and "systemctl reload geodns".
 
 # Where to answer queries. Add this machine's public addresses, such as "192.0.2.53:53" and
 # "[2001:db8::53]:53", then run "systemctl restart geodns". "0.0.0.0:53" works only if no local

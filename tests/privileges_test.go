@@ -3,11 +3,15 @@ package tests
 import (
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strconv"
+	"strings"
+	"syscall"
 	"testing"
 	"testing/fstest"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -60,5 +64,35 @@ func TestMemoryLimit(t *testing.T) {
 		if got := regexp.MustCompile(`\ngo_gc_gomemlimit_bytes .*`).FindString(metrics); !regexp.MustCompile(want).MatchString(got) {
 			t.Errorf("memory: %s gives %q", setting, got)
 		}
+	}
+}
+
+// After --user, the command has that user's rights, but the user cannot take it over.
+func TestUserFlag(t *testing.T) {
+	if target.Kind != harness.Geodns || os.Geteuid() != 0 {
+		t.Skip("needs root and geodns")
+	}
+	check := exec.CommandContext(t.Context(), target.Binary, "check", "--user", "nobody", "--config", "/dev/fd/3")
+	config, w, err := os.Pipe()
+	must(t, err)
+	defer config.Close()
+	defer w.Close()
+	must(t, config.Chmod(0o666))
+	check.ExtraFiles = []*os.File{config} // blocks the command
+	must(t, check.Start())
+	t.Cleanup(func() { _ = check.Wait() })
+	proc := fmt.Sprint("/proc/", check.Process.Pid)
+	for end := time.Now().Add(time.Minute); ; time.Sleep(10 * time.Millisecond) {
+		status, _ := os.ReadFile(proc + "/status")
+		if regexp.MustCompile(`Uid:(\t65534){4}\nGid:(\t65534){4}\n`).Match(status) {
+			break
+		} else if time.Now().After(end) {
+			t.Fatalf("the user did not change:\n%s", status)
+		}
+	}
+	spy := exec.Command("cat", proc+"/maps")
+	spy.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: 65534, Gid: 65534}}
+	if out, _ := spy.CombinedOutput(); !strings.Contains(string(out), "Permission denied") {
+		t.Errorf("the user can inspect the process: %.200s", out)
 	}
 }

@@ -51,6 +51,7 @@ invalid.`,
 	flags.BoolVar(&f.strict, "strict", false, "treat warnings as errors")
 	flags.BoolVarP(&f.quiet, "quiet", "q", false, "omit the summary line for each zone")
 	flags.BoolVar(&f.rules, "rules", false, "list the rules and exit")
+	addUserFlag(cmd)
 	return cmd
 }
 

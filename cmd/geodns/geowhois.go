@@ -44,6 +44,7 @@ With --queries it looks up logged clients whose location is unknown or imprecise
 first. Unless you specify addresses, it also refreshes stale results.`,
 		RunE: w.run,
 	}
+	addUserFlag(cmd)
 	flags := cmd.Flags()
 	flags.StringVar(&w.config, "config", defaultConfig, "the configuration `FILE` that lists the geolocation sources")
 	flags.StringVar(&w.out, "out", "", "use this `FILE` instead of the configuration's geo.whois")

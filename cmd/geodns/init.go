@@ -107,7 +107,7 @@ func printNextSteps(out io.Writer, s *starter.Setup) error {
 	if s.ZoneOnly {
 		w.printf("wrote %s, and left %s unchanged\n", s.ZoneFile(), s.ConfigFile())
 		w.printf("in that file, add your public addresses to \"listen\", and any private web servers to \"probe-allow\"\n")
-		w.printf("then run: geodns check && systemctl restart geodns && geodns status\n")
+		w.printf("then run: geodns check --user geodns && systemctl restart geodns && geodns status\n")
 		return w.err
 	}
 	w.printf("wrote %s and %s\n", s.ConfigFile(), s.ZoneFile())

@@ -35,7 +35,9 @@ type Client struct {
 // NewClient returns a client for the socket at path. It does not connect until a request is made.
 func NewClient(path string) *Client {
 	dialer := net.Dialer{Timeout: dialTimeout}
-	return &Client{path: path, http: http.Client{Transport: &http.Transport{
+	// A compromised server could replace its socket with a link, and redirect root's request.
+	noRedirect := func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
+	return &Client{path: path, http: http.Client{CheckRedirect: noRedirect, Transport: &http.Transport{
 		DisableKeepAlives: true,
 		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 			return dialer.DialContext(ctx, "unix", path)

@@ -326,3 +326,17 @@ func TestClientErrors(t *testing.T) {
 		<-done
 	}
 }
+
+func TestRedirectIsNotFollowed(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "s")
+	l, err := net.Listen("unix", path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := &http.Server{Handler: http.RedirectHandler("/other", http.StatusTemporaryRedirect)}
+	go func() { _ = s.Serve(l) }()
+	defer s.Close()
+	if _, err := NewClient(path).Upgrade(t.Context(), UpgradeRequest{}); err == nil || !strings.Contains(err.Error(), "is not geodns: it returned 307") {
+		t.Errorf("got %v", err)
+	}
+}

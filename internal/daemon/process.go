@@ -29,17 +29,19 @@ const neededCapabilities = 1<<unix.CAP_NET_BIND_SERVICE | // binding HTTP and TL
 	1<<unix.CAP_KILL | // killing exec checks
 	1<<unix.CAP_DAC_OVERRIDE | 1<<unix.CAP_DAC_READ_SEARCH | 1<<unix.CAP_CHOWN | 1<<unix.CAP_FOWNER // accessing other users' zone files
 
-// dropCapabilities gives up CAP_BPF and all other capabilities that are not needed, in every thread.
-// It empties the inheritable and ambient sets, so that exec checks get none.
-func dropCapabilities() error {
+// keepCapabilities gives up all capabilities that are not in mask, in every thread. It empties the
+// inheritable and ambient sets, so that exec checks get none.
+func keepCapabilities(mask uint64) error {
 	header := unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}
 	var have [2]unix.CapUserData
 	if err := unix.Capget(&header, &have[0]); err != nil {
 		return err
 	}
-	keep := [2]unix.CapUserData{{
-		Effective: have[0].Effective & neededCapabilities, Permitted: have[0].Permitted & neededCapabilities,
-	}}
+	var keep [2]unix.CapUserData
+	for i, h := range have {
+		m := uint32(mask >> (32 * i))
+		keep[i] = unix.CapUserData{Effective: h.Effective & m, Permitted: h.Permitted & m}
+	}
 	if keep == have {
 		return nil
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"math"
 	"net/netip"
 	"os"
 	"slices"
@@ -153,6 +154,8 @@ func (d *instance) prepare() (err error) {
 	d.config.Store(d.startConfig)
 	if !d.o.Embedded {
 		limitMemory(d.startConfig.Limits.Memory)
+		// The first exec checks run before setUpProcess, which also reports any error.
+		_ = keepCapabilities(math.MaxUint64)
 	}
 	d.log = newLogger(d.o.Stderr, d.o.Terminal, d.startConfig.Log, &d.level)
 	d.log = slog.New(d.journal.Tap(d.log.Handler()))
@@ -269,7 +272,7 @@ func (d *instance) closeSockets() {
 func (d *instance) setUpProcess() {
 	setMaxProcs(d.server.Sockets())
 	if !d.o.Embedded {
-		if err := dropCapabilities(); err != nil {
+		if err := keepCapabilities(neededCapabilities); err != nil {
 			d.log.Warn("cannot drop unneeded capabilities", "event", "capabilities-kept", "error", err)
 		}
 	}
@@ -385,7 +388,7 @@ func explainBind(err error) error {
 		if at.Addr.Port() == 53 && at.Addr.Addr().IsUnspecified() {
 			return fmt.Errorf("%s: %w, %s; if that is a local resolver such as systemd-resolved, list specific addresses in \"listen\"", where, errno, who)
 		}
-		return fmt.Errorf("%s: %w, %s; stop it, or listen on another port (make run PORT=5300, or --listen 127.0.0.1:5300)", where, errno, who)
+		return fmt.Errorf("%s: %w, %s; stop it, or listen on another port (--listen 127.0.0.1:5300)", where, errno, who)
 	case syscall.EACCES:
 		return fmt.Errorf("%s: %w; ports below 1024 need root or CAP_NET_BIND_SERVICE: use another port, such as 5353", where, errno)
 	case syscall.EADDRNOTAVAIL, syscall.EAFNOSUPPORT:

@@ -28,6 +28,7 @@ func TestInstallRemovePurge(t *testing.T) {
 	m.expect("fails geodns check", "no zone files found in /etc/geodns/zones")
 	m.expect(documented(t, "Serve a zone"), "^192.0.2.10$")
 	m.expect("fails geodns init example.org", "already exists")
+	m.expect("chmod 600 /etc/geodns/zones/*; geodns check; fails geodns check --user geodns; chmod 644 /etc/geodns/zones/*", "permission denied")
 	m.run("useradd -G geodns operator2; runuser -u operator2 geodns status; fails runuser -u nobody geodns status")
 
 	for _, file := range []string{"/etc/geodns/geodns.yaml", "/etc/geodns/zones/example.org.zone"} {

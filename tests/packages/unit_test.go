@@ -7,7 +7,7 @@ import "testing"
 const featuresSetup = `
 cat >>/etc/geodns/geodns.yaml <<END
 tls: {listen: ["127.0.0.1:853"], certificate: cert.pem, key: key.pem}
-checks: {app: {command: [/bin/sh, -ec, 'grep -q "CapPrm:.0*$" /proc/self/status; mktemp; test ! -w /srv/open']}}
+checks: {app: {command: [/bin/sh, -ec, 'grep -q "CapPrm:.0*$" /proc/self/status || touch /var/lib/geodns/privileged; mktemp; test ! -w /srv/open']}}
 geo: {feeds: [{file: /var/lib/geodns/feed.csv, url: "http://127.0.0.1:8000/feed.csv"}]}
 END
 sed -i 's|^probe-allow:.*|probe-allow: [127.0.0.0/8]|' /etc/geodns/geodns.yaml
@@ -40,6 +40,7 @@ func TestFeaturesInTheSandbox(t *testing.T) {
 	m.features("2", "BR")
 	m.run("systemctl restart geodns")
 	m.features("3", "ZA")
+	m.run("test ! -e /var/lib/geodns/privileged") // not even the checks that run during startup
 }
 
 // features tries everything that the sandbox could break. Each round n has its own zone and nodes.
@@ -74,7 +75,7 @@ END
 	m.run(newCertificate + `systemctl reload geodns
 		openssl s_client -connect 127.0.0.1:853 -alpn dot -CAfile cert.pem -verify_return_error`)
 
-	m.await("echo 81.2.69.0/24,"+country+",, >/srv/feed.csv; runuser -u geodns -- geodns geo update --force", "")
+	m.await("echo 81.2.69.0/24,"+country+",, >/srv/feed.csv; geodns geo update --user geodns --force", "")
 	m.await("geodns explain www.example.org A --client 81.2.69.1", `\b`+country+`\b`)
 
 	// The server silently does without leases and priorities, so watch its system calls.

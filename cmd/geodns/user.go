@@ -1,0 +1,47 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"os/user"
+	"strconv"
+	"syscall"
+
+	"github.com/spf13/cobra"
+)
+
+// addUserFlag lets root run cmd as the service's user. Unlike runuser, it runs no program after the
+// switch, so the kernel keeps that user's other processes from taking this one over, along with
+// root's terminal.
+func addUserFlag(cmd *cobra.Command) {
+	name := cmd.Flags().String("user", "", "as root: run as the server's `USER` (packages: geodns)")
+	cmd.PreRunE = func(*cobra.Command, []string) error {
+		if *name == "" {
+			return nil
+		}
+		if err := switchUser(*name); err != nil {
+			return fmt.Errorf("cannot switch to user %s: %w; check the name, and run the command as root", *name, err)
+		}
+		return nil
+	}
+}
+
+func switchUser(name string) error {
+	u, err := user.Lookup(name)
+	if err != nil {
+		return err
+	}
+	groups, err := u.GroupIds()
+	if err != nil {
+		return err
+	}
+	var ids []int
+	for _, text := range append([]string{u.Uid, u.Gid}, groups...) {
+		id, err := strconv.Atoi(text)
+		if err != nil {
+			return err
+		}
+		ids = append(ids, id)
+	}
+	return cmp.Or(syscall.Setgroups(ids[1:]), syscall.Setgid(ids[1]), syscall.Setuid(ids[0]))
+}
