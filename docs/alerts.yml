@@ -154,7 +154,7 @@ groups:
         for: 30m
         labels: {severity: ticket}
         annotations:
-          summary: '{{ $labels.instance }} cannot refresh {{ $value }} zones from any primary; see geodns zone status for the cause and geodns_zone_expires_seconds for the time left'
+          summary: '{{ $labels.instance }} cannot refresh {{ $value }} zones from any primary; see geodns zone status for the cause and the time left'
           runbook: runbooks/README.md
       - alert: GeodnsReloadBroken
         expr: geodns_last_reload_success == 0

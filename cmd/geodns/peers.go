@@ -145,7 +145,7 @@ func peerZoneText(z *control.PeerZone, now time.Time) string {
 	case control.PeerBehind:
 		text += fmt.Sprintf("%s, ours is %d; behind for %s", has, z.Ours, plain.Age(now.Sub(z.Since)))
 	case control.PeerAhead:
-		text += fmt.Sprintf("%s, ours is %d; ahead for %s. The secondary will not transfer the zone until our serial is higher. Unless it was promoted to primary, raise the serial here or run geodns zone retransfer --full on the secondary", has, z.Ours, plain.Age(now.Sub(z.Since)))
+		text += fmt.Sprintf("%s, ours is %d; ahead for %s. The secondary will not transfer the zone until our serial is higher. Unless it was promoted to primary, save its version (geodns zone export there), then raise the serial here or run geodns zone retransfer --full on the secondary", has, z.Ours, plain.Age(now.Sub(z.Since)))
 	default:
 		text += has
 	}

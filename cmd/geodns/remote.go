@@ -111,7 +111,7 @@ func (r *remote) path(stderr io.Writer) (string, error) {
 	socket, ok := config.ControlSocket(r.config, data)
 	_, err = config.Parse(r.config, data)
 	if !ok {
-		fmt.Fprintln(stderr, "cannot find the control socket in the configuration; specify it with --socket")
+		fmt.Fprintln(stderr, "cannot find the control socket in the configuration; if the server uses the default one, add --socket", config.Default().Control)
 		return "", err
 	}
 	if socket == "" {

@@ -83,7 +83,7 @@ func (d *instance) newerPeerSerial(apex []byte) (serial uint32, newer bool) {
 // replacedShown is how long geodns status warns that a secondary's version was overwritten.
 const replacedShown = 24 * time.Hour
 
-const replacedRemedy = `if another server is the primary now, see "When the old primary returns" in docs/replication.md; otherwise, reapply the lost changes here`
+const replacedRemedy = `if another server is the primary now, see "When the old primary returns" in docs/replication.md; otherwise, reapply the lost changes here: geodns zone export --serial on a geodns secondary prints its version`
 
 // replacement records that a local change replaced a secondary's newer version of a zone.
 type replacement struct {
@@ -156,7 +156,7 @@ func (d *instance) syncWarnings(now time.Time) []string {
 			continue
 		}
 		z := &p.List[ahead]
-		list = append(list, fmt.Sprintf("%s has a newer version of %s than this server (for example, serial %d of %s; local serial %d) and is ignoring local changes: drains and failovers are not replicated. A file edit, update or rollback here would overwrite the newer version. If that server was promoted to primary, make this server its secondary (see \"When the old primary returns\" in docs/replication.md); if not, raise the serials in the zone files here",
+		list = append(list, fmt.Sprintf("%s has a newer version of %s than this server (for example, serial %d of %s; local serial %d) and is ignoring local changes: drains and failovers are not replicated. A file edit, update or rollback here would overwrite the newer version. If that server was promoted to primary, make this server its secondary (see \"When the old primary returns\" in docs/replication.md); if not, save its version with geodns zone export there, then raise the serials in the zone files here",
 			p.Addr, plain.Count(p.Ahead, "zone"), z.Serial, wire.NameString(z.Apex), z.Ours))
 	}
 	return append(list, d.replacedWarnings(now)...)

@@ -46,6 +46,9 @@ func (d *instance) openStore() {
 			"remedy", `make the file readable and writable, or set "store" to another path, then restart the server`)
 		return
 	}
+	if d.store.Rebuilt() {
+		d.storeErrors.Add(1) // the store has logged the details
+	}
 	if err := d.store.ReadOnly(); err != nil {
 		d.storeErrors.Add(1)
 		d.log.Error("the store is read-only: serving stored zones but refusing updates; drains and changes will be lost on restart", "event", "store-read-only", "file", d.startConfig.Store, "error", err,
@@ -68,6 +71,15 @@ func (d *instance) openStore() {
 		}
 	}
 	d.monitor.Restore(list)
+}
+
+// storeWarnings reports a rebuilt store for a day, since even a complete recovery suggests a
+// failing disk.
+func (d *instance) storeWarnings() []string {
+	if d.store == nil || !d.store.Rebuilt() || time.Since(d.started) > 24*time.Hour {
+		return nil
+	}
+	return []string{"the store was corrupt at startup and has been rebuilt; check the disk, and see the store-corrupted event in the log"}
 }
 
 // limitStore applies the configured journal limits.

@@ -142,12 +142,16 @@ func (s *survey) peerProblem(p *control.Peer) (text string, since time.Time) {
 func (s *survey) secondaries() (list []control.Incident) {
 	for _, p := range s.Peers.Peers {
 		if text, since := s.peerProblem(&p); text != "" {
+			next := todo("Read that server's log.", "Check its network, its TSIG key and transfer.allow here. For details:", s.CLI.Command("status", "--peers"))
+			if p.Ahead > 0 && p.Silent.IsZero() {
+				next = todo("Stop edits and updates here.", "They would replace the newer version. Was this server restored, or another promoted? For details:", s.CLI.Command("status", "--peers"))
+			}
 			list = append(list, control.Incident{
 				Kind: "secondary", Level: control.LevelWarning, Since: since, Headline: "The secondary " + p.Address + " " + text + ".", Detail: p.Error,
 				Advice: []control.Advice{
 					users("Some may be.", "Resolvers that ask it may get other answers than here, or none."),
 					done("It keeps checking.", "A primary can announce changes, but cannot force a transfer."),
-					todo("Read that server's log.", "Check its network, its TSIG key and transfer.allow here. For details:", s.CLI.Command("status", "--peers")),
+					next,
 				},
 			})
 		}

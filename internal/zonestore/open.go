@@ -38,6 +38,7 @@ func open(path string, log *slog.Logger, wait time.Duration) (*Store, error) {
 	if err := os.MkdirAll(filepath.Dir(path), dirMode); err != nil {
 		return nil, fmt.Errorf("cannot open store %s: cannot create its directory: %w", path, err)
 	}
+	rebuilt := false
 	for range attempts {
 		s, err := existing(path, log, wait)
 		if (isDamage(err) || errors.Is(err, errEmpty)) && noSpace(err) {
@@ -49,6 +50,7 @@ func open(path string, log *slog.Logger, wait time.Duration) (*Store, error) {
 			err = replace(path, log, wait, err)
 		}
 		if errors.Is(err, errReopen) {
+			rebuilt = rebuilt || errors.Is(err, errRebuilt)
 			continue
 		}
 		if isUnwritable(err) {
@@ -59,11 +61,15 @@ func open(path string, log *slog.Logger, wait time.Duration) (*Store, error) {
 		if err != nil {
 			return nil, fmt.Errorf("cannot open store %s: %w", path, err)
 		}
+		s.rebuilt = rebuilt
 		s.finishOpen()
 		return s, nil
 	}
 	return nil, fmt.Errorf("cannot open store %s: the file keeps changing; check whether another program is writing to it", path)
 }
+
+// Rebuilt reports whether Open found the file corrupt, and replaced it.
+func (s *Store) Rebuilt() bool { return s.rebuilt }
 
 // isUnwritable reports whether err means that a file or directory is not writable.
 func isUnwritable(err error) bool {
@@ -93,6 +99,9 @@ func newStore(path string, log *slog.Logger) *Store {
 
 // errReopen means that the file was just replaced and must be opened again.
 var errReopen = errors.New("store file was replaced")
+
+// errRebuilt is the errReopen for a file that was corrupt.
+var errRebuilt = fmt.Errorf("%w by a rebuilt one", errReopen)
 
 // existing opens a store file that is already on disk. If the file is corrupt, it rebuilds the
 // store from the recoverable data and returns errReopen.
@@ -257,6 +266,7 @@ func replace(path string, log *slog.Logger, wait time.Duration, why error) error
 	case !errors.Is(why, fs.ErrNotExist) || lost > 0:
 		log.Error("store corruption detected; rebuilt the store from the recoverable data", "event", "store-corrupted", "file", path, "damage", why.Error(), "kept-as", aside,
 			"zones-intact", whole, "zones-damaged", lost, "drains-and-other-commands", recoveryStatus(w.commands()))
+		return errRebuilt
 	}
 	return errReopen
 }

@@ -53,6 +53,7 @@ type Store struct {
 	inUse  bool // the file was verified and has a known layout
 	// readOnly is the reason why the file is read-only, or nil.
 	readOnly error
+	rebuilt  bool // see Rebuilt
 	// memory serves reads while there is no space to rebuild a corrupt file. Until it is nil, db and
 	// opened are unset, and moving guards file.
 	memory atomic.Pointer[Store]
