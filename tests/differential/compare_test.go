@@ -166,8 +166,12 @@ func reduceANY(all, one *response, do bool) bool {
 		return false
 	}
 	chosen, complete := records[len(records)-1], all.answer
+	// ANY follows a synthesised CNAME, but matches any other (RFC 1034 4.3.2, step 3a).
+	synthesised := slices.ContainsFunc(records.of(dns.TypeDNAME), func(r record) bool {
+		return r.name != chosen.name && dns.IsSubDomain(r.name, chosen.name)
+	})
 	for _, r := range records.of(dns.TypeDNAME) {
-		if chosen.typ == dns.TypeCNAME && chosen.target == r.name {
+		if chosen.typ == dns.TypeCNAME && synthesised && chosen.target == r.name {
 			chosen = r // it is not repeated
 		}
 	}
