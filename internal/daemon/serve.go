@@ -105,10 +105,12 @@ type instance struct {
 	newStore bool
 	// storeErrors counts failed store operations.
 	storeErrors atomic.Uint64
-	storeDirty  chan struct{} // signals that node health or steering state needs saving
-	commanded   chan struct{} // signals a change to drains or active failover targets
-	storeError  error         // set if the configured store is unusable
-	lost        sync.Map      // load errors by apex, for zones whose newest version is corrupt
+	// healthUnstored is set while the last write of node health and steering state has failed.
+	healthUnstored atomic.Bool
+	storeDirty     chan struct{} // signals that node health or steering state needs saving
+	commanded      chan struct{} // signals a change to drains or active failover targets
+	storeError     error         // set if the configured store is unusable
+	lost           sync.Map      // load errors by apex, for zones whose newest version is corrupt
 
 	// Probes and drills.
 	probes

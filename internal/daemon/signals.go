@@ -103,7 +103,7 @@ func (l *signalLoop) upgrade(ctx context.Context, run upgradeFunc) (pid int, pen
 				_ = syscall.Kill(os.Getpid(), s.(syscall.Signal))
 			}
 			if s != syscall.SIGHUP {
-				cancel(errors.New("the server is shutting down"))
+				cancel(errUpgradeCancelled)
 			}
 		}
 	}
@@ -161,3 +161,5 @@ func (l *signalLoop) late(done <-chan error) error {
 		return fmt.Errorf("shutdown timed out after %v: dropped open connections", l.grace)
 	}
 }
+
+var errUpgradeCancelled = errors.New("upgrade cancelled: the server is shutting down")

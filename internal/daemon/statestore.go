@@ -192,6 +192,7 @@ func (s *stateStore) saveVerdicts(all *conditions.SavedState) {
 		err = s.store.SetVerdicts(verdicts, data)
 	}
 	s.current, s.spill = err == nil, len(all.Spill) > 0
+	s.healthUnstored.Store(err != nil)
 	if err != nil {
 		s.storeErrors.Add(1)
 		s.log.Warn("cannot store node health", "event", "verdicts-store-failed", "error", err)

@@ -2,11 +2,16 @@ package daemon
 
 import (
 	"context"
+	"crypto/sha256"
+	"errors"
 	"fmt"
 	"os"
+	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 
+	"geodns/internal/config"
 	"geodns/internal/handover"
 	"geodns/internal/monitor"
 	"geodns/internal/update"
@@ -82,7 +87,7 @@ func (d *instance) takeStore() error {
 		return nil
 	}
 	await := func() error { return old.AwaitStore(&d.carried) }
-	for _, step := range []func() error{d.checkSameStore, d.zones.Preload, d.bind, await, d.checkSameStore} {
+	for _, step := range []func() error{d.checkSameStore, d.checkSameSources, d.zones.Preload, d.bind, await, d.checkSameStore} {
 		if err := step(); err != nil {
 			return err
 		}
@@ -110,8 +115,32 @@ func (d *instance) checkSameStore() error {
 	return d.fatalDuringUpgrade(err)
 }
 
+// checkSameSources returns an error if this process would replace stored zones that the old one needs
+// in order to resume, such as a copy or dynamic updates.
+func (d *instance) checkSameSources() error {
+	if old := d.predecessor.Sources; old == "" || old == sourcesDigest(d.startConfig) {
+		return nil
+	}
+	return d.fatalDuringUpgrade(errors.New("the secondary zones, catalogs or zones with updates have changed, which a failed upgrade could not undo; run geodns reload first"))
+}
+
+// sourcesDigest returns Terms.Sources. Different releases compare it, so its form must not change.
+func sourcesDigest(cfg *config.Config) string {
+	var list []string
+	for _, z := range slices.Concat(cfg.Secondary, cfg.Catalog.Consume) {
+		list = append(list, "secondary "+z.Zone)
+	}
+	for _, z := range cfg.ZoneList {
+		if len(z.Updates) > 0 {
+			list = append(list, "updates "+z.Name)
+		}
+	}
+	slices.Sort(list)
+	return fmt.Sprintf("%x", sha256.Sum256([]byte(strings.Join(list, "\n"))))
+}
+
 // fatalDuringUpgrade turns a problem that an ordinary start tolerates into an error during an upgrade,
-// since the old process is better off.
+// because the old process does not have that problem.
 func (d *instance) fatalDuringUpgrade(problem error) error {
 	switch {
 	case d.predecessor == nil || d.predecessor.Force:

@@ -102,10 +102,12 @@ func (d *instance) saveAll(verify bool) error {
 		err = fmt.Errorf("%s could not be stored", plain.Count(zones, "zone"))
 	case state != "":
 		err = errors.New(state)
+	case d.healthUnstored.Load():
+		err = errors.New("node health and steering state could not be stored")
 	case verify:
-		err = d.store.Verify()
+		err = cmp.Or(d.store.FlushTimers(), d.store.Verify())
 	default:
-		err = d.store.CanReopen()
+		err = cmp.Or(d.store.FlushTimers(), d.store.CanReopen())
 	}
 	if err != nil {
 		return fmt.Errorf("drains, updates or transferred zones could be lost: %w", err)
@@ -161,6 +163,9 @@ func (d *instance) runUpgrade(ctx context.Context, o control.UpgradeRequest, rep
 }
 
 func (d *instance) upgradeFailed(why error) error {
+	if errors.Is(why, errUpgradeCancelled) {
+		return why
+	}
 	d.log.Error("upgrade failed: the old process keeps serving", "event", "upgrade-failed", "error", why)
 	d.process.upgradeFailure.Store(new(fmt.Sprintf("the last upgrade failed at %s: %s; geodns %s is still running",
 		time.Now().UTC().Format(time.RFC3339), strings.ReplaceAll(why.Error(), "\n", "; "), d.o.Version)))
@@ -197,7 +202,7 @@ func (d *instance) startSuccessor(ctx context.Context, timeout time.Duration, fo
 
 // terms returns what a successor must preserve.
 func (d *instance) terms(force bool) handover.Terms {
-	t := handover.Terms{HTTP: d.http.now.Load() != nil, Force: force}
+	t := handover.Terms{HTTP: d.http.now.Load() != nil, Sources: sourcesDigest(d.config.Load()), Force: force}
 	if d.storeProblem() == nil {
 		t.Store = d.startConfig.Store
 	}

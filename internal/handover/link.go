@@ -45,6 +45,8 @@ type message struct {
 type Terms struct {
 	Store string `json:"store"` // the path of the old process's store
 	HTTP  bool   `json:"http"`  // the old process has an HTTP endpoint
+	// Sources is a digest of the settings that decide where each zone's contents come from.
+	Sources string `json:"sources"`
 	// Force allows taking over without these, or with broken geolocation files.
 	Force bool `json:"force"`
 }
