@@ -202,7 +202,7 @@ groups:
     rules:
       - alert: GeodnsLimitReached
         # The excluded limits are also reached in normal operation, or by one misbehaving client.
-        expr: increase(geodns_limit_reached_total{limit!~"udp-payload|tcp-idle|tcp-per-client|tcp-slow-reader|tcp-queries|tls-handshake|transfers-in|additional-lookups|tcp-cpus|history|log-lines"}[15m]) > 0
+        expr: increase(geodns_limit_reached_total{limit!~"udp-payload|tcp-idle|tcp-per-client|tcp-slow-reader|tcp-queries|tls-handshake|transfers-in|additional-lookups|tcp-cpus|file-events|history|log-lines"}[15m]) > 0
         for: 20m
         labels: {severity: ticket}
         annotations:

@@ -40,7 +40,7 @@ func urgency(s *steer.Side) int {
 // UrgentSides returns the active steps of up to limit failovers, most urgent first, and the number
 // of all served failovers.
 func (k *Keeper) UrgentSides(limit int) (list []ActiveSide, all int) {
-	var last ActiveSide // once the list is full, failovers that sort after this one are not wanted
+	var last ActiveSide // once the list is full, failovers that sort after this one are skipped
 	trim := func() {
 		slices.SortFunc(list, func(a, b ActiveSide) int {
 			return cmp.Or(urgency(&a.Side)-urgency(&b.Side), comparePairs(a.Zone, a.Owner, b.Zone, b.Owner), strings.Compare(a.Types, b.Types))

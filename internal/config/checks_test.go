@@ -88,11 +88,11 @@ anchors: ["192.0.2.1:53", "192.0.2.2:53"]
 			"geodns.yaml:1:10: anchors: all connectivity checks use the same address; add hosts in other networks",
 		}},
 		{"open configuration", `checks: {db: {user: geodns, password: hunter2}}`, []string{"geodns.yaml"}, []string{
-			"geodns.yaml:1:39: checks.db.password: is accessible to all local users; run \"chmod o= geodns.yaml\" and give it the server's group (chgrp), or use password-file",
+			"geodns.yaml:1:39: checks.db.password: is accessible to all local users; run \"chmod o= geodns.yaml\" and chgrp it to the server's group, or use password-file",
 		}},
 		{"open configuration without secrets", `checks: {db: {user: geodns, password-file: db.password}}`, []string{"geodns.yaml"}, nil},
 		{"open file", `checks: {db: {user: geodns, password-file: db.password}}`, []string{"db.password"}, []string{
-			"geodns.yaml:1:44: checks.db.password-file: db.password is accessible to all local users; run \"chmod o= db.password\" and give it the server's group (chgrp)",
+			"geodns.yaml:1:44: checks.db.password-file: db.password is accessible to all local users; run \"chmod o= db.password\" and chgrp it to the server's group",
 		}},
 		{"no directory", `checks: {a.b: {file: missing/app.state}}`, nil, []string{
 			`geodns.yaml:1:22: checks["a.b"].file: missing/app.state: directory missing does not exist`,

@@ -103,12 +103,12 @@ func TestWarnings(t *testing.T) {
 			"geodns.yaml:1:120: keys[1].secret-file: short.secret: secret is weak (15 bytes); generate a 32-byte secret with tsig-keygen",
 		}},
 		{"open configuration", `{name: a, algorithm: hmac-sha256, secret: "` + secretBase64 + `"}`, []string{"geodns.yaml"}, []string{
-			"geodns.yaml:1:50: keys[0].secret: is accessible to all local users; run \"chmod o= geodns.yaml\" and give it the server's group (chgrp), or use secret-file",
+			"geodns.yaml:1:50: keys[0].secret: is accessible to all local users; run \"chmod o= geodns.yaml\" and chgrp it to the server's group, or use secret-file",
 		}},
 		{"open configuration without secrets", `{name: a, algorithm: hmac-sha256, secret-file: a.secret}`, []string{"geodns.yaml"}, nil},
 		{"open files", `{name: a, algorithm: hmac-sha256, secret-file: a.secret}, {file: b.key}`, []string{"a.secret", "b.key"}, []string{
-			"geodns.yaml:1:55: keys[0].secret-file: a.secret is accessible to all local users; run \"chmod o= a.secret\" and give it the server's group (chgrp)",
-			"geodns.yaml:1:73: keys[1].file: b.key is accessible to all local users; run \"chmod o= b.key\" and give it the server's group (chgrp)",
+			"geodns.yaml:1:55: keys[0].secret-file: a.secret is accessible to all local users; run \"chmod o= a.secret\" and chgrp it to the server's group",
+			"geodns.yaml:1:73: keys[1].file: b.key is accessible to all local users; run \"chmod o= b.key\" and chgrp it to the server's group",
 		}},
 	}
 	for _, tt := range tests {

@@ -24,7 +24,7 @@ func (r *reader) checkPermissions(c *Config) {
 	if len(c.TLS.Listen) > 0 {
 		r.checkSecretFile("tls.key", c.TLS.Key)
 	}
-	const text = "is accessible to all local users; run \"chmod o= %s\" and give it the server's group (chgrp), or use %s"
+	const text = "is accessible to all local users; run \"chmod o= %s\" and chgrp it to the server's group, or use %s"
 	if i := slices.IndexFunc(r.keys, func(e keyEntry) bool { return confidential(e.secret) }); i >= 0 {
 		r.checkMode(r.keys[i].prefix+".secret", r.name, text, r.name, "secret-file")
 	}
@@ -40,7 +40,7 @@ func confidential(secret string) bool {
 }
 
 func (r *reader) checkSecretFile(key, file string) {
-	r.checkMode(key, file, "%s is accessible to all local users; run \"chmod o= %[1]s\" and give it the server's group (chgrp)", file)
+	r.checkMode(key, file, "%s is accessible to all local users; run \"chmod o= %[1]s\" and chgrp it to the server's group", file)
 }
 
 // checkMode warns if a file's mode lets other users read or write it. It follows symbolic links.

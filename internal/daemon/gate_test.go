@@ -1,11 +1,15 @@
 package daemon
 
 import (
+	"fmt"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/miekg/dns"
 
+	"geodns/internal/handover"
+	"geodns/internal/server"
 	"geodns/tests/harness"
 )
 
@@ -34,5 +38,28 @@ func TestGateWaitsOnlyForTheJournal(t *testing.T) {
 			t.Fatal(err)
 		}
 		_, done = m.Answer[len(m.Answer)-1].(*dns.SOA)
+	}
+}
+
+// An update that is being applied must be stored before the store is closed.
+func TestHoldWaitsForRequests(t *testing.T) {
+	p := serveZone(t, "", "")
+	p.stop()
+	p.put(t, "geodns.yaml", fmt.Sprintf("{listen: [%q], http: '', control: socket, store: db, zones: .}", harness.FreePort(t)))
+	if err := p.start(); err != nil {
+		t.Fatal(err)
+	}
+	entered, finished := make(chan struct{}), atomic.Bool{}
+	p.d.gate.open(func(*server.Exchange) {
+		close(entered)
+		time.Sleep(200 * time.Millisecond)
+		finished.Store(true)
+	})
+	go p.d.gate.Answer(&server.Exchange{})
+	<-entered
+	var sockets handover.Sockets
+	defer sockets.Close()
+	if err := p.d.hold(&sockets, true); err != nil || !finished.Load() {
+		t.Errorf("hold returned %v; the request had finished: %v", err, finished.Load())
 	}
 }

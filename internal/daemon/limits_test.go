@@ -107,7 +107,7 @@ func TestUpdateRate(t *testing.T) {
 }
 
 func TestOutgoingTransfers(t *testing.T) {
-	p := serveZone(t, "transfer: {allow: [127.0.0.1]}\nlimits: {transfers-out: 1}", texts(12_000)) // more than the sockets buffer
+	p := serveZone(t, "transfer: {allow: [127.0.0.1]}\nlimits: {transfers-out: 1, tcp-idle: 5m}", texts(12_000)) // more than the sockets buffer
 	axfr := new(dns.Msg).SetAxfr("a.example.")
 	stalled := p.send(t, "tcp", axfr)
 	readRcode(t, stalled)

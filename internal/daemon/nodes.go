@@ -162,7 +162,7 @@ func nameOf(p *conditions.Named, c *conditions.Chosen) control.Name {
 // names collects steered names sorted by zone, name and type, and discards those beyond limit.
 type names struct {
 	limit, count int
-	lastZone     string // once the list is full, names in later zones are not wanted
+	lastZone     string // once the list is full, names in later zones are skipped
 	list         []control.Name
 }
 

@@ -227,7 +227,7 @@ func (d *instance) traffic() metrics.Traffic {
 	for l := range limit.Number {
 		t.Reached = append(t.Reached, metrics.Count{Label: l.String(), N: d.reached[l].Load()})
 	}
-	t.Reached[limit.UDPPayload].N = c[server.Oversized] // the query path shares no counters
+	t.Reached[limit.UDPPayload].N = c[server.Oversized] // workers count these separately, to avoid contention
 	t.Reached[limit.AdditionalLookups].N = c[server.LookupsLimited]
 	t.Reached[limit.NSEC3Iterations].N = c[server.ProofsLimited]
 	t.Rcodes = rcodes(&c)

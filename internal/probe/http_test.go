@@ -254,11 +254,13 @@ func TestReasonsHideTokens(t *testing.T) {
 		{"; body=x", "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n0\r\nhunter2\r\n\r\n"},
 		{"; body=hunter2", "HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n"},
 	} {
+		asked := make(chan bool, 8)
 		at := serve(t, loopbacks(t)[0], func(c net.Conn) {
 			c.Read(make([]byte, 1024))
+			asked <- true
 			io.WriteString(c, tt[1])
 		})
-		if res := ask(t, target(t, at, "type=http; path=/hunter2"+tt[0]), plenty); strings.Contains(res.Reason, "hunter2") {
+		if res := ask(t, target(t, at, "type=http; path=/hunter2"+tt[0]), plenty); len(asked) == 0 || strings.Contains(res.Reason, "hunter2") {
 			t.Errorf("%q: %s", tt, res.Reason)
 		}
 	}

@@ -14,7 +14,7 @@ import (
 
 var errNoCapability = errors.New("the process does not have CAP_BPF")
 
-// shared is the layout of the kernel's map. It includes the seeds for the next process's sake.
+// shared is the layout of the kernel's map. It includes the seeds, so that the next process computes the same hashes.
 type shared struct {
 	slots [1 << slotBits]atomic.Uint64
 	seeds [3]uint64

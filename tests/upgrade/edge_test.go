@@ -96,10 +96,11 @@ func TestTLS(t *testing.T) {
 	query, _ := question("www").Pack()
 	for range 2 {
 		// The server only waits for a second, which a busy machine may miss.
-		s.await("the response", func() bool {
+		s.retry(func() bool {
 			conn, err := dns.DialWithTLS("tcp", addr, &tls.Config{InsecureSkipVerify: true, NextProtos: []string{"dot"}})
 			s.must(err)
 			defer conn.Close()
+			_ = conn.SetDeadline(time.Now().Add(harness.Patience))
 			_, _ = conn.Conn.Write(append(frame(query), frame(query)[:5]...))
 			_, err = conn.ReadMsg()
 			s.must(err)

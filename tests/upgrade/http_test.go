@@ -8,6 +8,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"geodns/tests/harness"
 )
 
 // Regression: the new process accepted HTTP connections, and dropped them when it failed to start.
@@ -20,7 +22,7 @@ func TestFailedProcessAcceptsNoHTTP(t *testing.T) {
 	defer stop()
 	for range 8 {
 		clients.Go(func() {
-			for ctx.Err() == nil {
+			for ; ctx.Err() == nil; time.Sleep(time.Millisecond) { // leave CPU time for other tests
 				if err := s.healthy(); err != nil {
 					t.Error(err)
 					return
@@ -39,10 +41,11 @@ func TestLateHTTPRequest(t *testing.T) {
 	t.Parallel()
 	s := start(t)
 	// The server only waits for two seconds, which a busy machine may miss.
-	s.await("the response", func() bool {
+	s.retry(func() bool {
 		conn, err := net.Dial("tcp", s.http)
 		s.must(err)
 		defer conn.Close()
+		_ = conn.SetDeadline(time.Now().Add(harness.Patience))
 		s.must(s.healthy()) // connections are accepted in order
 		defer s.awaitExit(s.beginUpgrade())
 		time.Sleep(400 * time.Millisecond) // a slow client

@@ -221,6 +221,17 @@ func (s *server) failUpgrade(reason string, flags ...string) {
 	}
 }
 
+// retry fails the test unless one of a few attempts succeeds.
+func (s *server) retry(attempt func() bool) {
+	s.Helper()
+	for range 5 {
+		if attempt() {
+			return
+		}
+	}
+	s.Error("five attempts got no response")
+}
+
 // exchange sends a message once, and fails unless the response is NOERROR.
 func (s *server) exchange(network string, m *dns.Msg) (*dns.Msg, error) {
 	c := dns.Client{Net: network, Timeout: harness.Patience, TsigSecret: map[string]string{"key.": secret}}

@@ -110,7 +110,10 @@ func TestIsolatedServerRefuses(t *testing.T) {
 	_ = raw.Control(func(fd uintptr) { // drop every packet
 		s.must(unix.SetsockoptSockFprog(int(fd), unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, &unix.SockFprog{Len: 1, Filter: &unix.SockFilter{Code: unix.BPF_RET}}))
 	})
-	s.awaitLog("isolation-started")
+	s.await("the isolation", func() bool {
+		status, err := s.client().Status(t.Context(), false)
+		return err == nil && status.Nodes.Isolation.Isolated
+	})
 	s.failUpgrade("isolated")
 }
 

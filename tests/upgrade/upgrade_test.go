@@ -246,10 +246,11 @@ func frame(msg []byte) []byte {
 func TestLateRequests(t *testing.T) {
 	s := start(t)
 	// The server only waits for a second, which a busy machine may miss.
-	s.await("the responses", func() bool {
+	s.retry(func() bool {
 		conn, err := dns.Dial("tcp", s.addr)
 		s.must(err)
 		defer conn.Close()
+		_ = conn.SetDeadline(time.Now().Add(harness.Patience))
 		receive := func(rcode int) bool {
 			msg, err := conn.ReadMsgHeader(nil)
 			if err == nil && int(msg[3]&15) != rcode {
