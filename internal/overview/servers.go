@@ -75,6 +75,9 @@ func (s *survey) unavailableZones() []control.Incident {
 	}}
 }
 
+// maxFileIncidents is how many broken files get an incident each. More usually have a common cause.
+const maxFileIncidents = 3
+
 // degraded reports the reasons for which /readyz fails.
 func (s *survey) degraded() (list []control.Incident) {
 	reasons := s.Status.Reasons
@@ -89,6 +92,12 @@ func (s *survey) degraded() (list []control.Incident) {
 				todo("Correct the file.", finding),
 			},
 		})
+	}
+	if len(list) > maxFileIncidents {
+		list = list[:1]
+		list[0].Headline = plain.Count(s.Status.BrokenAll, "zone file") + " are missing or have errors."
+		list[0].Advice[1] = done("Kept the last good versions.", "")
+		list[0].Advice[2].Short = "Restore or correct the files. The first problem:"
 	}
 	if s.isolation() != nil {
 		text := s.Status.Nodes.Isolation.Text()
