@@ -20,21 +20,45 @@ func (c *Changeset) Empty() bool { return len(c.Del) == 0 && len(c.Add) == 0 }
 // to remove is missing, a record to add already exists, or the result is not a valid zone. Time and
 // memory are proportional to the change, not to the zone.
 func (z *Zone) Apply(c *Changeset) (*Zone, error) {
+	b := z.Batch()
+	if err := b.Add(c); err != nil {
+		return nil, err
+	}
+	return b.Finish()
+}
+
+// Batch applies consecutive changesets like Apply, but writes each name once, and validates only the
+// last version. It must not be used after an error or Finish.
+type Batch struct{ e edit }
+
+// Batch starts a new version, leaving z unchanged.
+func (z *Zone) Batch() *Batch {
 	n := *z
-	n.records += len(c.Add) - len(c.Del)
-	e := edit{z: &n, drafts: map[string]*edited{}}
+	return &Batch{edit{z: &n, drafts: map[string]*edited{}}}
+}
+
+// Add applies the next changeset. It keeps no reference to c.
+func (b *Batch) Add(c *Changeset) error {
+	e := &b.e
+	e.z.records += len(c.Add) - len(c.Del)
 	for i := range c.Del {
 		if err := e.del(&c.Del[i]); err != nil {
-			return nil, err
+			return err
 		}
-		n.size -= recordSize + len(c.Del[i].Data)
+		e.z.size -= recordSize + len(c.Del[i].Data)
 	}
 	for i := range c.Add {
 		if err := e.add(&c.Add[i]); err != nil {
-			return nil, err
+			return err
 		}
-		n.size += recordSize + len(c.Add[i].Data)
+		e.z.size += recordSize + len(c.Add[i].Data)
 	}
+	return nil
+}
+
+// Finish returns the new version.
+func (b *Batch) Finish() (*Zone, error) {
+	e := &b.e
 	if err := e.check(); err != nil {
 		return nil, err
 	}
@@ -42,8 +66,8 @@ func (z *Zone) Apply(c *Changeset) (*Zone, error) {
 	if err := e.write(); err != nil {
 		return nil, err
 	}
-	n.tidy()
-	return &n, nil
+	e.z.tidy()
+	return e.z, nil
 }
 
 // edit is a change in progress, with a draft for each name that it touches.

@@ -2,6 +2,7 @@ package zone
 
 import (
 	"bytes"
+	"errors"
 	"flag"
 	"os"
 	"strings"
@@ -304,6 +305,30 @@ func TestApplyEqualsCompile(t *testing.T) {
 				t.Fatalf("version %d became\n%s\nit was\n%s", i, now, v.whole)
 			}
 			audit(t, v.z)
+		}
+	})
+}
+
+func TestBatchEqualsApply(t *testing.T) {
+	b := NewBuilder()
+	rapid.Check(t, func(t *rapid.T) {
+		m := drawModel(t)
+		first := compile(t, b, m.records())
+		z, batch, before := first, first.Batch(), dump(first)
+		for range rapid.IntRange(1, 20).Draw(t, "steps") {
+			c := drawChange(t, m)
+			if next, refused := m.apply(c); refused == nil {
+				applied, err := z.Apply(c)
+				must(t, errors.Join(err, batch.Add(c)))
+				z, m = applied, next
+			}
+		}
+		got, err := batch.Finish()
+		must(t, err)
+		compare(t, got, m, drawNames(t, m.apex, m))
+		audit(t, got)
+		if !Diff(z, got).Empty() || got.Size() != z.Size() || dump(first) != before {
+			t.Fatalf("got\n%s\nwant\n%s", dump(got), dump(z))
 		}
 	})
 }

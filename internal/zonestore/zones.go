@@ -175,18 +175,24 @@ func RecordsOf(z *zone.Zone) Records {
 // LoadZone builds a zone's newest version from its snapshot and journal.
 func (s *Store) LoadZone(apex []byte) (*zone.Zone, error) {
 	b := zone.NewBuilder()
-	var z *zone.Zone
-	_, err := s.Load(apex, adder(b), func(c *Change) (err error) {
-		if z == nil {
-			z, err = finish(b)
+	var journal *zone.Batch // one Apply per change would copy a large name each time
+	_, err := s.Load(apex, adder(b), func(c *Change) error {
+		if journal == nil {
+			snapshot, err := finish(b)
+			if err != nil {
+				return err
+			}
+			journal = snapshot.Batch()
 		}
-		if err == nil {
-			z, err = z.Apply(&zone.Changeset{Del: c.Del, Add: c.Add})
-		}
-		return err
+		return journal.Add(&zone.Changeset{Del: c.Del, Add: c.Add})
 	})
-	if err == nil && z == nil {
+	var z *zone.Zone
+	switch {
+	case err != nil:
+	case journal == nil:
 		z, err = finish(b)
+	default:
+		z, err = journal.Finish()
 	}
 	return s.loaded(apex, z, err)
 }
