@@ -199,7 +199,7 @@ limits:
   udp-payload: 1232
   # Maximum open TCP connections in total. At the limit, a new connection replaces the one
   # that has been idle longest or, if none has been idle for a second, one from the client
-  # with the most connections.
+  # with the most connections, or else the one that has been busy longest. Transfers are spared.
   tcp-clients: 1024
   # Maximum open TCP connections per client (an IPv4 address or IPv6 /64).
   tcp-per-client: 64

@@ -120,10 +120,12 @@ func (w *worker) takeDeferred() *Exchange {
 // exchange answers x, blocking the connection until it is done.
 func (c *tcpConn) exchange(w *worker, fd uintptr, x *Exchange) (ok bool) {
 	x.TCP, ok = true, true
-	defer c.transferring.Store(false)
+	c.spared.Store(true)
+	defer c.spared.Store(false)
 	var prefixed []byte
 	x.send = func(msg []byte) error {
-		c.transferring.Store(len(msg) > flushAt || prefixed != nil) // other exchanges have one short response
+		// Anyone can get a short refusal, and block by not reading it.
+		c.spared.Store(len(msg) > flushAt || prefixed != nil)
 		if len(msg) > maxMessage {
 			return errTooLong
 		}

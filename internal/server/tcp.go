@@ -101,8 +101,8 @@ type tcpConn struct {
 	queries   int
 	lastReads int         // reads since shutdown began
 	turn      *sync.Mutex // held while the connection is scheduled to run; see turns
-	// transferring is set while a zone transfer is being sent.
-	transferring atomic.Bool
+	// spared protects the connection from eviction during a transfer, update or NOTIFY.
+	spared atomic.Bool
 
 	// The remaining fields are managed by tcpTable, under its lock.
 	prev, next *tcpConn
@@ -298,7 +298,7 @@ func (c *tcpConn) write(w *worker, fd uintptr, out []byte) bool {
 			out = out[n:]
 		case unix.EINTR:
 		case unix.EAGAIN:
-			_ = c.conn.SetWriteDeadline(time.Now().Add(c.s.limits.Load().TCPIdle))
+			c.s.tcp.renewWrite(c, c.s.limits.Load().TCPIdle)
 			_, err := c.conn.Write(out)
 			if err != nil {
 				c.s.tcp.writeFailed(c, w, err)

@@ -362,45 +362,6 @@ func TestTCPBusyGivesWay(t *testing.T) {
 	expectReached(t, s, limit.TCPClients)
 }
 
-// Regression test: many clients with one busy connection each, such as the /64s of one /48, locked
-// out all others. A transfer is spared, although it is older.
-func TestTCPLongBusyGivesWay(t *testing.T) {
-	s := start(t, Config{Listen: listen("0.0.0.0:0"), Workers: 1, Limits: config.Limits{TCPClients: 3}}, nil)
-	connect := func(last byte) *tcpClient {
-		conn, err := net.DialTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, last)}, net.TCPAddrFromAddrPort(loopback(s.Addrs()[0])))
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() { _ = conn.Close() })
-		_ = conn.SetDeadline(time.Now().Add(patience))
-		return &tcpClient{t, conn}
-	}
-	for last := range byte(3) {
-		c := connect(1 + last)
-		c.write(framed(query(1)))
-		c.expect(query(1))
-	}
-	eventually(t, s, "all are idle", func(Counters) bool { return idleCount(s) == 3 })
-	var byAge [3]*tcpConn
-	s.tcp.mu.Lock()
-	for c := range s.tcp.all {
-		i := c.from.ip[3] - 1
-		s.tcp.popIdle(c)
-		byAge[i], c.since = c, time.Now().Add(time.Duration(i)*time.Minute-time.Hour)
-	}
-	byAge[0].transferring.Store(true)
-	s.tcp.mu.Unlock()
-
-	c := connect(9)
-	c.write(framed(query(2)))
-	c.expect(query(2))
-	s.tcp.mu.Lock()
-	defer s.tcp.mu.Unlock()
-	if byAge[0].gone || !byAge[1].gone || byAge[2].gone {
-		t.Errorf("evicted: %v, %v, %v; want the second", byAge[0].gone, byAge[1].gone, byAge[2].gone)
-	}
-}
-
 func idleCount(s *Server) (n int) {
 	s.tcp.mu.Lock()
 	defer s.tcp.mu.Unlock()

@@ -137,8 +137,9 @@ func (t *tcpTable) drop(c *tcpConn) {
 const evictAfter = time.Second
 
 // evictFor evicts a connection so that a client can be admitted. If none has been idle long enough,
-// the client with the most connections loses one, even a busy one; among equals, the one that has
-// been busy longest. This stops clients that never read from locking out the rest.
+// a client with at least two more connections loses one, even a busy one. Otherwise a client's first
+// connection replaces the one that has been busy longest. This stops clients that never read from
+// locking out the rest. Exchanges are spared, because they are expensive to repeat.
 func (t *tcpTable) evictFor(who client) bool {
 	if t.oldest != nil && time.Since(t.oldest.since) >= evictAfter {
 		return t.evict()
@@ -146,14 +147,18 @@ func (t *tcpTable) evictFor(who client) bool {
 	most := t.clients[who] + 1
 	var c *tcpConn
 	for other := range t.all {
+		if other.spared.Load() {
+			continue
+		}
 		if n := t.clients[other.from.client()]; n > most || n == most && c != nil && other.idle && !c.idle {
 			c, most = other, n
 		}
 	}
+	if c == nil && t.clients[who] == 0 {
+		c = t.longestBusy()
+	}
 	if c == nil {
-		if c = t.longestBusy(); c == nil {
-			return t.evict()
-		}
+		return t.evict()
 	}
 	t.drop(c)
 	t.n[TCPEvicted]++
@@ -162,11 +167,11 @@ func (t *tcpTable) evictFor(who client) bool {
 }
 
 // longestBusy returns the connection that has been busy longest, or nil if none has been for
-// evictAfter. It spares transfers, which are expensive to repeat.
+// evictAfter.
 func (t *tcpTable) longestBusy() (c *tcpConn) {
 	before := time.Now().Add(-evictAfter)
 	for other := range t.all {
-		if !other.idle && other.since.Before(before) && !other.transferring.Load() {
+		if !other.idle && other.since.Before(before) && !other.spared.Load() {
 			c, before = other, other.since
 		}
 	}
@@ -184,6 +189,23 @@ func (t *tcpTable) evict() bool {
 	t.n[TCPEvicted]++
 	_ = c.conn.SetReadDeadline(longAgo)
 	return true
+}
+
+// renewWrite sets c's write deadline, unless that would undo an eviction.
+func (t *tcpTable) renewWrite(c *tcpConn, timeout time.Duration) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if !c.gone {
+		_ = c.conn.SetWriteDeadline(time.Now().Add(timeout))
+	}
+}
+
+// expired reports whether c was evicted or has been idle too long. Deadlines do not end a connection
+// that always has data to read.
+func (t *tcpTable) expired(c *tcpConn) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return c.gone || c.idle && time.Since(c.since) > t.limits.Load().TCPIdle
 }
 
 // writeFailed counts a failed write. An expired deadline means a slow reader, unless c was evicted.

@@ -224,7 +224,7 @@ func (t *tlsState) read(fd uintptr, b []byte) (int, syscall.Errno) {
 
 // writeTLS is the TLS counterpart of write.
 func (c *tcpConn) writeTLS(w *worker, out []byte) bool {
-	_ = c.conn.SetWriteDeadline(time.Now().Add(c.tls.writeTimeout))
+	c.s.tcp.renewWrite(c, c.tls.writeTimeout)
 	if _, err := c.tls.conn.Write(out); err != nil {
 		c.s.tcp.writeFailed(c, w, err)
 		c.tls.broken = true
@@ -279,6 +279,9 @@ func (r *tlsTransport) Read(b []byte) (int, error) {
 		}
 		// One TLS read can consume many records that carry no data, so let others go first.
 		r.owner.endTurn()
+		if r.owner.s.tcp.expired(r.owner) {
+			return 0, net.ErrClosed
+		}
 		r.owner.takeTurn()
 		return n, nil
 	}
