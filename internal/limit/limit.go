@@ -4,7 +4,10 @@
 // Invariant: counting never blocks or allocates.
 package limit
 
-import "sync/atomic"
+import (
+	"net/netip"
+	"sync/atomic"
+)
 
 // Limit identifies a limit.
 type Limit int
@@ -102,4 +105,10 @@ func (c *Counts) Add(l Limit) {
 	if c != nil {
 		c[l].Add(1)
 	}
+}
+
+// Client returns the key for per-client limits: an IPv4 address or an IPv6 /64.
+func Client(a netip.Addr) netip.Prefix {
+	a = a.Unmap()
+	return netip.PrefixFrom(a, min(64, a.BitLen())).Masked()
 }

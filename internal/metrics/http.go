@@ -192,14 +192,27 @@ func (e *Endpoints) handler(open *connections) http.Handler {
 func (e *Endpoints) limitScrapes(scrape http.Handler) http.HandlerFunc {
 	var running atomic.Int32
 	return func(w http.ResponseWriter, r *http.Request) {
-		defer running.Add(-1)
+		release := sync.OnceFunc(func() { running.Add(-1) })
+		defer release()
 		if running.Add(1) > maxScrapes {
+			release()
 			e.Reached.Add(limit.Scrapes)
 			http.Error(w, "too many concurrent scrapes; try again later", http.StatusServiceUnavailable)
 			return
 		}
-		scrape.ServeHTTP(w, r)
+		scrape.ServeHTTP(gatheredWriter{w, release}, r)
 	}
+}
+
+// gatheredWriter frees a scrape's slot once the response begins, so that a slow reader holds none.
+type gatheredWriter struct {
+	http.ResponseWriter
+	release func()
+}
+
+func (w gatheredWriter) Write(b []byte) (int, error) {
+	w.release()
+	return w.ResponseWriter.Write(b)
 }
 
 // hostOf strips the port from a Host header.
@@ -316,11 +329,9 @@ func (o *connections) admitToPage(c net.Conn) bool {
 	defer o.mu.Unlock()
 	delete(o.since, c)
 	delete(o.fresh, c)
-	peer := c.RemoteAddr().(*net.TCPAddr).AddrPort().Addr().Unmap()
-	client, _ := peer.Prefix(min(64, peer.BitLen()))
-	held := 0
+	client, held := clientOf(c), 0
 	for _, other := range o.page {
-		if other == client && !peer.IsLoopback() { // a local proxy stands for many clients
+		if other == client && !peerOf(c).IsLoopback() { // a local proxy stands for many clients
 			held++
 		}
 	}
@@ -350,7 +361,8 @@ func (o *connections) shutdown() {
 }
 
 // changed is the http.Server ConnState hook. When maxConnections is exceeded, it closes the
-// connection that has been idle longest, so that idle clients cannot lock others out.
+// connection that has been idle longest, so that idle clients cannot lock others out. If all
+// are active, the client with the most connections loses one.
 func (o *connections) changed(c net.Conn, state http.ConnState) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -376,6 +388,27 @@ func (o *connections) changed(c net.Conn, state http.ConnState) {
 			longest = other
 		}
 	}
+	if longest == c {
+		longest = o.ofBusiestClient(c)
+	}
 	delete(o.since, longest)
 	_ = longest.Close()
 }
+
+// ofBusiestClient returns a connection of the client that has the most, or c if that is its own.
+func (o *connections) ofBusiestClient(c net.Conn) net.Conn {
+	held := map[netip.Prefix]int{}
+	for other := range o.since {
+		held[clientOf(other)]++
+	}
+	for other := range o.since {
+		if held[clientOf(other)] > held[clientOf(c)] {
+			c = other
+		}
+	}
+	return c
+}
+
+func peerOf(c net.Conn) netip.Addr { return c.RemoteAddr().(*net.TCPAddr).AddrPort().Addr().Unmap() }
+
+func clientOf(c net.Conn) netip.Prefix { return limit.Client(peerOf(c)) }

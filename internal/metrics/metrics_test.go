@@ -17,6 +17,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/goleak"
 
 	"geodns/internal/control"
@@ -436,6 +437,29 @@ func TestSilentConnections(t *testing.T) {
 }
 
 // BenchmarkScrape measures collection and encoding, without HTTP.
+// Regression: one client that never read its responses blocked /metrics and /healthz.
+func TestUnreadResponses(t *testing.T) {
+	big := prometheus.NewRegistry() // more than the sockets buffer
+	big.MustRegister(prometheus.NewGauge(prometheus.GaugeOpts{Name: "big", Help: strings.Repeat("x", 8<<20)}))
+	s := start(t, Endpoints{Metrics: big, Health: func() error { return nil }})
+	d := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 9)}}
+	for range maxConnections {
+		c, err := d.Dial("tcp", s.Addr().String())
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer c.Close()
+		_, _ = io.WriteString(c, "GET /metrics HTTP/1.0\r\n\r\n")
+		status := make([]byte, len("HTTP/1.0 200"))
+		if _, err := io.ReadFull(c, status); err != nil || string(status) != "HTTP/1.0 200" {
+			t.Fatalf("%q, %v", status, err)
+		}
+	}
+	if status, _, _ := get(t, s, "/healthz"); status != http.StatusOK {
+		t.Errorf("status %d", status)
+	}
+}
+
 func BenchmarkScrape(b *testing.B) {
 	for _, n := range []int{0, MaxZones, 100_000} {
 		b.Run(fmt.Sprintf("zones=%d", n), func(b *testing.B) {

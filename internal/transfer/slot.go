@@ -33,15 +33,9 @@ func newSlots(size int, reached *limit.Counts) *slots {
 	return &slots{size: size, reached: reached, held: map[netip.Prefix]int{}}
 }
 
-// clientOf returns the IPv4 address or IPv6 /64.
-func clientOf(a netip.Addr) netip.Prefix {
-	a = a.Unmap()
-	return netip.PrefixFrom(a, min(64, a.BitLen())).Masked()
-}
-
 // take waits until a transfer may start. It returns false after slotWait.
 func (s *slots) take(from netip.Addr) bool {
-	w := &waiter{clientOf(from), make(chan struct{})}
+	w := &waiter{limit.Client(from), make(chan struct{})}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.grant(w) {
@@ -76,7 +70,7 @@ func (s *slots) grant(w *waiter) bool {
 func (s *slots) release(from netip.Addr) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	client := clientOf(from)
+	client := limit.Client(from)
 	s.used--
 	if s.held[client]--; s.held[client] == 0 {
 		delete(s.held, client)
