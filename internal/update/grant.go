@@ -59,9 +59,10 @@ func ParsePattern(text string, apex []byte, parse func(text string, origin []byt
 }
 
 // explicitTypes lists the apex types that must be granted explicitly, because they control the whole
-// zone or its delegation (RFC 7344, RFC 7477).
+// zone, its transfers or its delegation (RFC 7344, RFC 7477).
 var explicitTypes = [...]wire.Type{
 	wire.TypeSOA, wire.TypeNS, wire.TypeDNAME, wire.TypeDNSKEY, wire.TypeDS, wire.TypeCDS, wire.TypeCDNSKEY, wire.TypeCSYNC,
+	wire.TypeZONEMD,
 }
 
 // allow checks that every update record is permitted (RFC 2136 3.3).
@@ -143,7 +144,7 @@ func (g Grants) allowAll(z *zone.Zone, name []byte) error {
 // cover reports whether any grant covers type t at name.
 func (g Grants) cover(z *zone.Zone, name []byte, t wire.Type) bool {
 	rel := name[:len(name)-len(z.Apex())]
-	return slices.ContainsFunc(g, func(x Grant) bool { return x.coversType(t, rel) && x.coversName(z, name) })
+	return slices.ContainsFunc(g, func(x Grant) bool { return x.coversType(t, rel, g) && x.coversName(z, name) })
 }
 
 func (g *Grant) coversName(z *zone.Zone, name []byte) bool {
@@ -154,17 +155,20 @@ func (g *Grant) coversName(z *zone.Zone, name []byte) bool {
 	return len(g.Names) == 0 || slices.ContainsFunc(g.Names, func(p Pattern) bool { return p.matches(name) })
 }
 
-// coversType reports whether g covers type t at a name, which is given without the apex.
-func (g *Grant) coversType(t wire.Type, name []byte) bool {
+// coversType reports whether g covers type t at a name, which is given without the apex. all
+// holds the key's grants.
+func (g *Grant) coversType(t wire.Type, name []byte, all Grants) bool {
 	switch {
 	case len(g.Types) > 0:
 		return slices.Contains(g.Types, t)
 	case len(name) == 0:
 		return !slices.Contains(explicitTypes[:], t)
 	case (t == wire.TypeNS || t == wire.TypeDNAME) && len(g.Names) > 0:
-		// These redirect all names below, so the grant must cover those too.
+		// These redirect all names below, so those must be granted too.
 		child := slices.Concat([]byte("\x01*"), name)
-		return slices.ContainsFunc(g.Names, func(p Pattern) bool { return p.Below && p.matches(child) })
+		return slices.ContainsFunc(all, func(x Grant) bool {
+			return len(x.Types) == 0 && slices.ContainsFunc(x.Names, func(p Pattern) bool { return p.Below && p.matches(child) })
+		})
 	}
 	return true
 }

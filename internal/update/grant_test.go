@@ -117,6 +117,8 @@ func TestGrants(t *testing.T) {
 		{"a delegation", Grants{{}}, "+ sub.example. 300 NS a.", ok},
 		{"a delegation of one name", Grants{{Names: names("sub")}}, "+ sub.example. 300 NS a.", no},
 		{"with the names below it", Grants{{Names: names("sub", "*.sub")}}, "+ sub.example. 300 NS a.", ok},
+		{"in another grant", Grants{{Names: names("sub")}, {Names: names("*.sub")}}, "+ sub.example. 300 NS a.", ok},
+		{"ZONEMD", Grants{{}}, "+ example. 300 ZONEMD 9 1 240 000000000000000000000000", no},
 		{"with the type", Grants{{Names: names("sub"), Types: []wire.Type{wire.TypeNS}}}, "+ sub.example. 300 NS a.", ok},
 		{"DNAME at one name", Grants{{Names: names("sub", "*.other")}}, "+ sub.example. 300 DNAME a.", no},
 		{"DNAME at the apex", Grants{{}}, "+ example. 300 DNAME a.", no},
