@@ -33,8 +33,6 @@ func (d *instance) membersChanged(c catalog.Changes) {
 // returns false if they could compete with another catalog or zone.
 func (d *instance) joinMembers(added []catalog.Member) bool {
 	s := &d.sync
-	d.reloading.Lock() // a file that is loaded meanwhile would be replaced by the member
-	defer d.reloading.Unlock()
 	s.following.Lock()
 	defer s.following.Unlock()
 	consumed := d.config.Load().Catalog.Consume

@@ -88,7 +88,10 @@ func releaseStartupMemory() {
 // takeOver stops transferring catalog members that now have a file, so that they are published as
 // local zones.
 func (d *instance) takeOver(results []zonedir.Result) error {
+	// Wait for members that are being added, which did not see these files.
+	d.sync.following.Lock()
 	rules := d.sync.rules.Load()
+	d.sync.following.Unlock()
 	if rules == nil || !slices.ContainsFunc(results, func(r zonedir.Result) bool {
 		return r.Zone != nil && rules.secondary(r.Apex) && !rules.lists(string(r.Apex))
 	}) {

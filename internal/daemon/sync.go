@@ -266,10 +266,10 @@ func (d *instance) runSync(ctx context.Context) {
 				}
 			case <-s.catalogDirty:
 				d.produceCatalog(false)
-				d.reloading.Lock() // as in joinMembers
 				if err := d.followCatalogs(nil); err != nil {
 					d.log.Error("cannot apply catalog zones", "event", "catalog-apply-failed", "error", err)
 				}
+				d.reloading.Lock()
 				d.dropLeaving(false)
 				d.reloading.Unlock()
 			}
