@@ -43,5 +43,8 @@ func switchUser(name string) error {
 		}
 		ids = append(ids, id)
 	}
+	if syscall.Geteuid() == ids[0] {
+		return nil
+	}
 	return cmp.Or(syscall.Setgroups(ids[1:]), syscall.Setgid(ids[1]), syscall.Setuid(ids[0]))
 }

@@ -83,7 +83,7 @@ func (d *instance) newerPeerSerial(apex []byte) (serial uint32, newer bool) {
 // replacedShown is how long geodns status warns that a secondary's version was overwritten.
 const replacedShown = 24 * time.Hour
 
-const replacedRemedy = `if another server is the primary now, see "When the old primary returns" in docs/replication.md; otherwise, reapply the lost changes here: geodns zone export --serial on a geodns secondary prints its version`
+const replacedRemedy = `if another server is the primary now, see "When the old primary returns" in docs/replication.md; otherwise, reapply the lost changes here (to see them, run geodns zone export --serial on the secondary)`
 
 // replacement records that a local change replaced a secondary's newer version of a zone.
 type replacement struct {

@@ -121,7 +121,7 @@ func (d *instance) checkSameSources() error {
 	if old := d.predecessor.Sources; old == "" || old == sourcesDigest(d.startConfig) {
 		return nil
 	}
-	return d.fatalDuringUpgrade(errors.New("the secondary zones, catalogs or zones with updates have changed, which a failed upgrade could not undo; run geodns reload first"))
+	return d.fatalDuringUpgrade(errors.New("the secondary zones, catalogs or zones with updates have changed; run geodns reload first, or a failed upgrade could lose zone data"))
 }
 
 // sourcesDigest returns Terms.Sources. Different releases compare it, so its form must not change.

@@ -94,8 +94,12 @@ func (s *survey) degraded() (list []control.Incident) {
 		})
 	}
 	if len(list) > maxFileIncidents {
+		count := plain.Count(len(list), "zone file")
+		if s.Status.BrokenAll > len(s.Status.Broken) {
+			count = "At least " + count
+		}
 		list = list[:1]
-		list[0].Headline = plain.Count(s.Status.BrokenAll, "zone file") + " are missing or have errors."
+		list[0].Headline = count + " are missing or have errors."
 		list[0].Advice[1] = done("Kept the last good versions.", "")
 		list[0].Advice[2].Short = "Restore or correct the files. The first problem:"
 	}
@@ -153,7 +157,7 @@ func (s *survey) secondaries() (list []control.Incident) {
 		if text, since := s.peerProblem(&p); text != "" {
 			next := todo("Read that server's log.", "Check its network, its TSIG key and transfer.allow here. For details:", s.CLI.Command("status", "--peers"))
 			if p.Ahead > 0 && p.Silent.IsZero() {
-				next = todo("Stop edits and updates here.", "They would replace the newer version. Was this server restored, or another promoted? For details:", s.CLI.Command("status", "--peers"))
+				next = todo("Stop edits and updates here.", "They would replace the newer version. Was this server restored, or was the secondary promoted? For details:", s.CLI.Command("status", "--peers"))
 			}
 			list = append(list, control.Incident{
 				Kind: "secondary", Level: control.LevelWarning, Since: since, Headline: "The secondary " + p.Address + " " + text + ".", Detail: p.Error,

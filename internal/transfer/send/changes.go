@@ -25,7 +25,7 @@ func (s *Sender) changes(t *stream) error {
 		return t.onlySOA(Current)
 	}
 	// RFC 1995 2: a lone SOA makes the client retry over TCP. The source of a datagram may be forged,
-	// so it gets neither a walk of the journal nor a large response.
+	// so don't read the journal or send a large response.
 	if req.UDP {
 		return t.onlySOA(UseTCP)
 	}
