@@ -218,7 +218,8 @@ func (d *instance) startSync() {
 	s.room = fetch.NewBudget(d.startConfig.Limits.TransferMemory)
 	s.refresher = refresh.New(d.refreshOptions())
 	s.watcher = converge.New(converge.Options{
-		Peers: d.watchedPeers, OnRecovered: s.notifier.Resend, Ahead: d.overtake, OnNoLongerAhead: d.commandsChanged, Log: d.log,
+		Peers: d.watchedPeers, OnRecovered: s.notifier.Resend, OnStale: s.notifier.RetryUnanswered,
+		Ahead: d.overtake, OnNoLongerAhead: d.commandsChanged, Log: d.log,
 		Serial: func(ctx context.Context, p converge.Peer, apex []byte) (uint32, error) {
 			peer := fetch.Primary{Addr: p.Addr, Key: p.Key, Source: d.sourceFor(p.Addr.Addr()), Control: d.guardFor(p.Addr).Control}
 			seen, err := fetch.Serial(ctx, peer, apex, s.keys.Load())

@@ -66,6 +66,9 @@ func TestChaos(t *testing.T) {
 	}
 	r.drainWithSlowClocks()
 	r.losePrimaryStore("older")
+	if r.duration > 0 {
+		r.missEveryNotify()
+	}
 	for time.Since(began) < r.duration*2/3 {
 		if r.random.IntN(8) == 0 {
 			r.losePrimaryStore(pick(r, "older", "deleted", "damaged"))

@@ -119,6 +119,16 @@ func (r *run) drainWithSlowClocks() {
 	r.settle()
 }
 
+// missEveryNotify makes a secondary refuse a NOTIFY until the primary has given up. It must catch up
+// without another change.
+func (r *run) missEveryNotify() {
+	repair := r.stepClockBy(r.servers[2], -time.Hour)
+	r.change(updated)
+	time.Sleep(20 * time.Second) // the last attempt is sent after 15 s
+	repair()
+	r.settle()
+}
+
 func (r *run) stepClockBy(s *server, offset time.Duration) func() {
 	ret, err := r.clock()
 	if err == nil {

@@ -35,6 +35,8 @@ type Options struct {
 	// OnRecovered, if not nil, is called when an unresponsive peer recovers, once for each zone that
 	// is stale or missing there.
 	OnRecovered func(apex []byte, peer netip.AddrPort)
+	// OnStale, if not nil, is called whenever a peer answers with an outdated serial.
+	OnStale func(apex []byte, peer netip.AddrPort)
 	// Ahead, if not nil, is called when a peer serves a newer serial than ours. followed is true if
 	// the peer has served our serial or an older one since startup.
 	Ahead func(apex []byte, peer netip.AddrPort, serial uint32, followed bool)

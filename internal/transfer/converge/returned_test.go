@@ -4,6 +4,7 @@ import (
 	"maps"
 	"net/netip"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -59,6 +60,27 @@ func TestReturned(t *testing.T) {
 		h.sleep(DefaultTimeout + maxBackoff)
 		if got := take(); got["a. 192.0.2.1"] != 1 {
 			t.Errorf("back without the zone: %v", got)
+		}
+	})
+}
+
+// A peer that responds but stays behind is reported until it catches up.
+func TestStale(t *testing.T) {
+	var reports atomic.Int64
+	run(t, 1, Options{OnStale: func([]byte, netip.AddrPort) { reports.Add(1) }}, func(h *house, s []*server) {
+		s[0].serial = 1
+		h.Served(zoneA, 1)
+		h.sleep(time.Minute)
+		h.Published(zoneA, 2)
+		h.sleep(time.Minute)
+		reports.Store(0)
+		if h.sleep(maxPause + time.Second); reports.Load() == 0 {
+			t.Error("not reported after the NOTIFY has timed out")
+		}
+		h.change(func() { s[0].serial = 2 })
+		reports.Store(0)
+		if h.sleep(time.Hour); reports.Load() != 0 {
+			t.Error("reported although it has caught up")
 		}
 	})
 }

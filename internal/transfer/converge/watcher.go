@@ -420,6 +420,9 @@ func (w *Watcher) outcome(p *pair, serial uint32, err error, now time.Time) (new
 			news = append(news, func() { w.o.OnRecovered(p.zone.apex, p.peer.addr) })
 		}
 	}
+	if w.o.OnStale != nil && kind == answer && !p.behindSince.IsZero() {
+		news = append(news, func() { w.o.OnStale(p.zone.apex, p.peer.addr) })
+	}
 	if followed := p.followed; w.o.Ahead != nil && kind == answer && p.ahead.Equal(now) {
 		news = append(news, func() { w.o.Ahead(p.zone.apex, p.peer.addr, serial, followed) })
 	}

@@ -219,6 +219,15 @@ func (n *Notifier) Notify(apex []byte, soa wire.RR, peers []Peer) {
 // Resend resends a zone's latest NOTIFY to a peer that missed or lost it, unless an attempt is
 // imminent.
 func (n *Notifier) Resend(apex []byte, peer netip.AddrPort) {
+	n.resendIf(apex, peer, func(t *target, now time.Time) bool { return !t.Scheduled() || t.At.After(now.Add(minInterval)) })
+}
+
+// RetryUnanswered resends a zone's latest NOTIFY to a peer if all attempts have timed out.
+func (n *Notifier) RetryUnanswered(apex []byte, peer netip.AddrPort) {
+	n.resendIf(apex, peer, func(t *target, _ time.Time) bool { return t.attempts == attempts && !t.Scheduled() && t.err != "" })
+}
+
+func (n *Notifier) resendIf(apex []byte, peer netip.AddrPort, needed func(*target, time.Time) bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	z := n.zones[string(apex)]
@@ -227,10 +236,7 @@ func (n *Notifier) Resend(apex []byte, peer netip.AddrPort) {
 	}
 	now := time.Now()
 	for _, t := range z.targets {
-		if t.addr() != peer {
-			continue
-		}
-		if !t.Scheduled() || t.At.After(now.Add(minInterval)) {
+		if t.addr() == peer && needed(t, now) {
 			n.release(t)
 			n.restart(t, now)
 			n.loop.Wake()

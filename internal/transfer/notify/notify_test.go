@@ -553,6 +553,26 @@ func TestMany(t *testing.T) {
 	}
 }
 
+// Regression: a peer whose clock was wrong during all attempts stayed behind until its next refresh.
+func TestRetryUnanswered(t *testing.T) {
+	run(t, Options{}, func(t *testing.T, w *world, n *Notifier) {
+		n.Notify(apex, soa(7), []Peer{{Addr: one}})
+		expect := func(when string, want int) {
+			n.RetryUnanswered(apex, one)
+			time.Sleep(500 * time.Millisecond)
+			if got := len(w.times(one)); got != want {
+				t.Errorf("%s: %d messages, want %d", when, got, want)
+			}
+		}
+		time.Sleep(20 * time.Second)
+		expect("during the last attempt", attempts)
+		time.Sleep(time.Minute)
+		w.answer = accept
+		expect("after it", attempts+1)
+		expect("once acknowledged", attempts+1)
+	})
+}
+
 // NOTIFYs that are queued one by one count towards the same burst.
 func TestBurstSpansCalls(t *testing.T) {
 	n, now, total := New(Options{}), time.Now().Add(time.Hour), 0
