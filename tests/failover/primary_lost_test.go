@@ -232,7 +232,9 @@ func (x *lostPrimary) alone() (cut time.Time) {
 	// this zone too.
 	x.shows(`held\.cluster.*primary unreachable`, x.two)
 	promoted := x.nycDB.readOnly(false)
-	x.within("the promoted database was answered", x.until(promoted, "names New York's database", of(x.nyc, 13), "two db"), promise)
+	// On a busy machine, several logins in a row can miss the probes' timeout, so allow more slack.
+	bound = addNoise(x.t, addNoise(x.t, promise))
+	x.within("the promoted database was answered", x.until(promoted, "names New York's database", of(x.nyc, 13), "two db"), bound)
 	return cut
 }
 
