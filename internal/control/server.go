@@ -211,7 +211,10 @@ func respond(w http.ResponseWriter, res any, err error) {
 		fail(w, http.StatusBadRequest, err.Error())
 	default:
 		w.Header().Set("Content-Type", "application/json")
-		_ = json.NewEncoder(w).Encode(res)
+		// Encode writes nothing unless the whole value is valid.
+		if err := json.NewEncoder(w).Encode(res); errors.As(err, new(*json.UnsupportedValueError)) || errors.As(err, new(*json.MarshalerError)) {
+			fail(w, http.StatusInternalServerError, "internal error: cannot encode the response: "+err.Error())
+		}
 	}
 }
 

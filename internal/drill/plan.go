@@ -400,7 +400,7 @@ func (p *planner) readLog() map[asked][]Client {
 	}
 	for _, list := range out {
 		for i := range list {
-			list[i].Weight = float64(list[i].Questions) / float64(sum.Steered)
+			list[i].Weight = float64(list[i].Questions) / float64(max(sum.Steered, 1))
 		}
 	}
 	part := float64(sum.Steered) / float64(max(l.Lines, 1))
