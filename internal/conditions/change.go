@@ -198,7 +198,7 @@ func (k *Keeper) enforce(n *change) {
 	k.wake(n.now)
 }
 
-// senses returns Options.Senses, with Starting set until Run is called. k.mu is held.
+// senses returns Options.Senses, with Starting set until EndStartup is called. k.mu is held.
 func (k *Keeper) senses() *steer.ProbeResults {
 	if k.o.Senses == nil || k.started {
 		return k.o.Senses

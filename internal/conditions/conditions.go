@@ -116,15 +116,19 @@ func New(h *world.Holder, o Options) *Keeper {
 	}
 }
 
-// Run enables logging of failover changes and evaluates site and node load until ctx is done. Call
-// it once the first verdicts are available.
-func (k *Keeper) Run(ctx context.Context) {
+// EndStartup enables logging of failover changes and starts measuring load. Call it once the first
+// verdicts are available, before any query is answered.
+func (k *Keeper) EndStartup() {
 	k.replace(func(*change) bool {
 		k.started = true
 		return true
 	})
-	defer k.stop()
 	k.JudgeLoads(time.Now())
+}
+
+// Run evaluates site and node load until ctx is done. Call it after EndStartup.
+func (k *Keeper) Run(ctx context.Context) {
+	defer k.stop()
 	tick := time.NewTicker(loadsEvery)
 	defer tick.Stop()
 	for {

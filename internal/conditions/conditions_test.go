@@ -56,6 +56,7 @@ func TestTimerStopsWithRun(t *testing.T) {
 	k := New(world.NewHolder(), Options{})
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
+	k.EndStartup()
 	k.Run(ctx)
 	if k.ApplyVerdicts(); k.timer.Stop() {
 		t.Error("the timer still runs")

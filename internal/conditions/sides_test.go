@@ -40,6 +40,7 @@ func TestTold(t *testing.T) {
 		lon, nyc := side("lon", false, ""), side("nyc", false, "")
 		are(side("two", false, ""), nyc)
 		are(side("one", false, ""), lon)
+		k.EndStartup()
 		go k.Run(t.Context())
 		synctest.Wait()
 		for i, step := range []struct {

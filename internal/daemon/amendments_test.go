@@ -110,6 +110,7 @@ func TestAmendmentsMatchSnapshot(t *testing.T) {
 		d.conditions = conditions.New(world.NewHolder(), conditions.Options{Verdicts: d.monitor.Verdicts, Store: &stateStore{instance: d}})
 		d.publisher = publish.New(d.conditions, publish.Options{Health: d.monitor})
 		go d.monitor.Run(t.Context())
+		d.conditions.EndStartup()
 		go d.conditions.Run(t.Context())
 		r, amendments := rand.New(rand.NewPCG(1, 1)), 0
 		for round := range 60 {

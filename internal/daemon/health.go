@@ -237,5 +237,6 @@ func (d *instance) watchNodes(ctx, alive context.Context) {
 		d.log.Error("checks disabled by a configuration error", "event", "checks-disabled", "error", f.String())
 	}
 	d.conditions.ApplyVerdicts()
-	d.goroutines.Go(func() { d.conditions.Run(alive) }) // starts measuring query load
+	d.conditions.EndStartup()
+	d.goroutines.Go(func() { d.conditions.Run(alive) })
 }
