@@ -3,6 +3,7 @@ package refresh
 import (
 	"context"
 	"fmt"
+	"maps"
 	"runtime"
 	"strings"
 	"testing"
@@ -80,6 +81,41 @@ func TestStartSpreads(t *testing.T) {
 			t.Errorf("%d questions in the first second, %d later", first, rest)
 		}
 		h.wantEvents()
+	})
+}
+
+// Regression: a restart or upgrade forgot a NOTIFY that had been acknowledged. The zone then waited
+// for its first refresh, up to 20 minutes among 120,000 zones.
+func TestNotifySurvivesRestart(t *testing.T) {
+	run(t, func(t *testing.T) {
+		zones := many(1000, newHouse(t, Options{}).server(1, 5))
+		start := func(timers map[string]Timers) (*house, *server) {
+			h := newHouse(t, Options{MaxConcurrent: 100})
+			s := h.server(1, 5)
+			for _, z := range zones {
+				h.copies[string(z.Apex)] = version(z.Apex, 5)
+			}
+			maps.Copy(h.timers, timers)
+			h.SetZones(zones)
+			return h, s
+		}
+		old, s := start(nil)
+		for _, z := range zones[:3] {
+			old.Notified(z.Apex, s.addr.Addr(), new(uint32(6)))
+		}
+		h, _ := start(old.timers)
+		h.start()
+		h.sleep(time.Millisecond)
+		for _, z := range zones[:3] {
+			if h.state(z.Apex).LastTry.IsZero() {
+				t.Errorf("%q was not refreshed at once", z.Apex)
+			}
+		}
+		h.sleep(time.Minute)
+		h, s = start(h.timers)
+		h.start()
+		h.sleep(time.Microsecond)
+		h.wantQuestions(s, 0, 0, 0)
 	})
 }
 

@@ -24,7 +24,7 @@ type Zone struct {
 type Timers struct {
 	Serial    uint32
 	Refreshed time.Time // when a primary last confirmed or supplied the copy
-	Refresh   time.Time // when the next refresh is due
+	Refresh   time.Time // when the next refresh is due; equal to Refreshed if one is pending
 	Expire    time.Time // when the copy expires
 	Primary   string    // primary that supplied the copy
 	Key       string    // key used for the transfer; "-" if unsigned, empty if unknown

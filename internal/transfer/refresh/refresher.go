@@ -141,6 +141,7 @@ func (r *Refresher) restore(e *entry, now time.Time) {
 	}
 	e.key = cmp.Or(t.Key, e.configuredKey())
 	e.fullPending = t.NeedsAXFR
+	e.request.set = t.Refresh.Equal(t.Refreshed)
 }
 
 // setPrimaries updates the primaries of an existing zone.
@@ -243,6 +244,7 @@ func (r *Refresher) Notified(apex []byte, from netip.Addr, serial *uint32) bool 
 	r.list(p, now)
 	if !e.satisfies(&w) {
 		r.requestRefresh(e, w, now)
+		r.save(e) // the primary does not repeat a NOTIFY that was acknowledged
 	}
 	r.loop.Wake()
 	return true

@@ -409,9 +409,12 @@ func (r *Refresher) markFresh(a *attempt, z *zone.Zone, seen *fetch.SOAResult, k
 // save persists the zone's timers if there is a copy. The caller holds r.mu.
 func (r *Refresher) save(e *entry) {
 	if r.o.Timers != nil && e.state.Held {
-		ok := e.state.LastOK
+		ok, wait := e.state.LastOK, e.times.refresh
+		if e.request.set || e.behind() {
+			wait = 0
+		}
 		r.o.Timers.Save(e.apex, Timers{
-			Serial: e.state.Serial, Refreshed: ok, Refresh: ok.Add(e.times.refresh), Expire: e.expires,
+			Serial: e.state.Serial, Refreshed: ok, Refresh: ok.Add(wait), Expire: e.expires,
 			Primary: e.supplier.String(), Key: e.key, NeedsAXFR: e.fullPending || e.request.full,
 		})
 	}
