@@ -138,6 +138,9 @@ func printText(out io.Writer, r *check.Report, quiet, colour bool) error {
 		z := &r.Zones[i]
 		w.printf("%s: %s\n", plain.Text(z.File), zoneSummary(w, z))
 	}
+	if n := r.NonZoneErrors(); n > 0 && len(r.Zones) > 0 { // the output must not end with "ok"
+		w.printf("%s\n", w.paint(red, plain.Count(n, "error")+" outside the zone files; see above"))
+	}
 	return w.err
 }
 

@@ -84,6 +84,9 @@ type Summary struct {
 // maxPerRule is the maximum number of findings reported per rule and zone.
 const maxPerRule = 1000
 
+// NonZoneErrors returns the number of errors outside zone files.
+func (r *Report) NonZoneErrors() int { return r.nonZone[zonefile.Error] }
+
 // Errors returns the total number of errors, including those outside zone files.
 func (r *Report) Errors() (n int) {
 	n = r.nonZone[zonefile.Error]

@@ -281,6 +281,9 @@ func (e *Exchanger) update(x *server.Exchange, apex []byte) {
 	case rules != nil && len(rules.Primaries) > 0:
 		e.refuseAndRemember(x, apex, wire.RcodeRefused, errors.New("this server is a secondary for the zone; send updates to the primary"))
 		return
+	case x.Session == nil:
+		e.refuseAndRemember(x, apex, wire.RcodeRefused, errors.New("the update is not signed; sign it with a key from the zone's \"updates\" setting"))
+		return
 	case len(grants) == 0:
 		e.refuseAndRemember(x, apex, wire.RcodeRefused, errors.New("the key is not listed in the zone's \"updates\" setting"))
 		return
