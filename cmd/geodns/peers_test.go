@@ -109,7 +109,7 @@ func (p fakePeers) Peers(all bool) control.Peers { return p.peers(all) }
 func TestPeersCommand(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "s")
 	state := watched(t)
-	state.Peers = state.Peers[2:]
+	state.Peers = state.Peers[3:] // whether the others are late depends on the date
 	var asked []bool
 	s, err := control.Listen(path, control.Handlers{
 		Commands: fakePeers{peers: func(all bool) control.Peers { asked = append(asked, all); return state }},
@@ -136,7 +136,7 @@ func TestPeersCommand(t *testing.T) {
 		t.Errorf("printed\n%s", out)
 	}
 	var got control.Peers
-	if err := json.Unmarshal([]byte(do(exitFailure, "--peers", "-o", "json")), &got); err != nil || len(got.Peers) != 4 || *got.Peers[3].List[0].Serial != 1<<32-1 {
+	if err := json.Unmarshal([]byte(do(exitFailure, "--peers", "-o", "json")), &got); err != nil || len(got.Peers) != 3 || *got.Peers[2].List[0].Serial != 1<<32-1 {
 		t.Errorf("%v %+v", err, got)
 	}
 	if want := []bool{false, true, false}; !slices.Equal(asked, want) {
