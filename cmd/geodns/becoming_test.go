@@ -94,12 +94,7 @@ func TestCatalogRenamed(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	exists := func(name string) bool {
-		q := new(dns.Msg)
-		q.SetQuestion(name, dns.TypeSOA)
-		r, err := dns.Exchange(q, s.addr())
-		return err == nil && r.Rcode == dns.RcodeSuccess
-	}
+	exists := func(name string) bool { return s.ask(name, dns.TypeSOA).Rcode == dns.RcodeSuccess }
 	await(t, "there is a catalog", func() bool { return exists("cat.example.") })
 	s.write("geodns.yaml", strings.Replace(string(text), "cat.example", "other.example", 1))
 	s.must("reload")
@@ -158,9 +153,7 @@ func TestOldPrimaryReturns(t *testing.T) {
 			return strings.Contains(w, "has a newer version of 1 zone than this server (for example, serial 11 of a.example.; local serial 10)")
 		})
 	})
-	if !strings.Contains(old.log.String(), "check whether it was promoted to primary") {
-		t.Errorf("not logged:\n%s", old.log)
-	}
+	old.awaitLog("check whether it was promoted to primary")
 	if z := old.zone("a.example"); z.Serial != 10 {
 		t.Errorf("the old primary has serial %d", z.Serial)
 	}

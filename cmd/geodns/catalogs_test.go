@@ -56,6 +56,12 @@ func await(t *testing.T, what string, ok func() bool) {
 	}
 }
 
+// awaitLog waits until the log contains text.
+func (s *site) awaitLog(text string) {
+	s.t.Helper()
+	await(s.t, "the log says "+text, func() bool { return strings.Contains(s.log.String(), text) })
+}
+
 // copied lists the secondary zones that the server is serving.
 func (s *site) copied() string {
 	s.t.Helper()

@@ -11,13 +11,21 @@ import (
 	"geodns/tests/harness"
 )
 
-// address returns the server's answer to an A query, or the RCODE.
-func (s *site) address(name string) string {
+// ask sends a query over UDP.
+func (s *site) ask(name string, typ uint16) *dns.Msg {
 	s.t.Helper()
-	r, err := dns.Exchange(new(dns.Msg).SetQuestion(name, dns.TypeA), s.addr())
+	c := dns.Client{Timeout: harness.Patience}
+	r, _, err := c.Exchange(new(dns.Msg).SetQuestion(name, typ), s.addr())
 	if err != nil {
 		s.t.Fatal(err)
 	}
+	return r
+}
+
+// address returns the server's answer to an A query, or the RCODE.
+func (s *site) address(name string) string {
+	s.t.Helper()
+	r := s.ask(name, dns.TypeA)
 	if len(r.Answer) != 1 {
 		return dns.RcodeToString[r.Rcode]
 	}

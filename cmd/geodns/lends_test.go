@@ -32,9 +32,8 @@ guess._steer TXT "v=steer1; policy=failover; order=secret; with=victim.example"
 	s.awaitSerial("tenant.example", 10)
 	want := func(name string, rcode int) {
 		t.Helper()
-		r, err := dns.Exchange(new(dns.Msg).SetQuestion(name+".tenant.example.", dns.TypeA), s.addr())
-		if err != nil || r.Rcode != rcode {
-			t.Errorf("%s: %v %v, want %s", name, r, err, dns.RcodeToString[rcode])
+		if r := s.ask(name+".tenant.example.", dns.TypeA); r.Rcode != rcode {
+			t.Errorf("%s: %v, want %s", name, r, dns.RcodeToString[rcode])
 		}
 	}
 	want("own", dns.RcodeSuccess)

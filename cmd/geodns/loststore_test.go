@@ -17,7 +17,7 @@ func (s *site) failsUpdate() {
 	m := new(dns.Msg).SetUpdate("a.example.")
 	m.RemoveName([]dns.RR{&dns.A{Hdr: dns.RR_Header{Name: "www.a.example."}}})
 	m.SetTsig("farm.", dns.HmacSHA256, 300, time.Now().Unix())
-	c := dns.Client{TsigSecret: map[string]string{"farm.": farmSecret}}
+	c := dns.Client{Timeout: harness.Patience, TsigSecret: map[string]string{"farm.": farmSecret}}
 	if r, _, err := c.Exchange(m, s.addr()); err != nil || r.Rcode != dns.RcodeServerFailure {
 		s.t.Errorf("update: %v %v", r, err)
 	}

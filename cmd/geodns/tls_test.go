@@ -84,8 +84,8 @@ func TestTLS(t *testing.T) {
 	host, port, _ := net.SplitHostPort(at)
 	ca := filepath.Join(s.dir, "cert.pem")
 	for _, args := range [][]string{
-		{"kdig", "@" + host, "-p", port, "+tls-ca=" + ca, "+tls-host=ns1.a.example", "+short"},
-		{"dig", "@" + host, "-p", port, "+tls-ca=" + ca, "+tls-hostname=ns1.a.example", "+short"},
+		{"kdig", "@" + host, "-p", port, "+tls-ca=" + ca, "+tls-host=ns1.a.example", "+short", "+timeout=20"},
+		{"dig", "@" + host, "-p", port, "+tls-ca=" + ca, "+tls-hostname=ns1.a.example", "+short", "+timeout=20"},
 	} {
 		for query, want := range map[string]string{"ns1.a.example A": "192.0.2.53\n", "n1.a.example A": "192.0.2.1\n"} {
 			if out, err := exec.Command(args[0], append(args[1:], strings.Fields(query)...)...).CombinedOutput(); err != nil || string(out) != want {
@@ -274,6 +274,7 @@ zone a.example { type secondary; primaries { %s port %s tls geo; }; file "a.db";
 		}
 		awaitSerial(t, bind.String(), "a.example.", uint32(serial))
 	}
+	await(t, "all transfers are logged", func() bool { return strings.Count(s.log.String(), `"kind":`) >= 5 })
 	if log := s.log.String(); strings.Count(log, `"zone":"a.example.","peer":"127.0.0.1:`) != 4 || strings.Count(log, `"kind":"AXFR"`) != 2 || strings.Count(log, `"kind":"IXFR"`) != 3 {
 		t.Errorf("BIND did not get the first version whole and the others by what changed; the log:\n%s", log)
 	}

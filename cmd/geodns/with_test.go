@@ -27,7 +27,7 @@ func TestWithoutTheZoneOfWith(t *testing.T) {
 		for z := range strings.FieldsSeq(zones) {
 			s.awaitSerial(z, 10)
 		}
-		for deadline := time.Now().Add(5 * time.Second); time.Now().Before(deadline); time.Sleep(10 * time.Millisecond) {
+		for deadline := time.Now().Add(harness.Patience); time.Now().Before(deadline); time.Sleep(10 * time.Millisecond) {
 			if _, body = s.get("/readyz"); (body == "ok\n") == (len(list) == 2) {
 				break
 			}

@@ -191,14 +191,12 @@ func TestZoneHistory(t *testing.T) {
 	}
 }
 
-// awaitSerial waits until a version is served.
+// awaitSerial waits until a version is served. A secondary updates its status only after that.
 func (s *site) awaitSerial(name string, serial uint32) {
 	s.t.Helper()
-	for end := time.Now().Add(harness.Patience); s.zone(name).Serial != serial; time.Sleep(time.Millisecond) {
-		if time.Now().After(end) {
-			s.t.Fatalf("serial %d of %s, want %d", s.zone(name).Serial, name, serial)
-		}
-	}
+	s.awaitZone(name, fmt.Sprint("at serial ", serial), func(z *control.Zone) bool {
+		return z.Serial == serial && (z.Copy == nil || z.State == control.StateServing && !z.Copy.Next.IsZero())
+	})
 }
 
 // Writing the served zone to its file makes a rollback permanent.
@@ -274,7 +272,7 @@ func (s *site) update(change func(*dns.Msg, func(string) dns.RR)) {
 		return r
 	})
 	m.SetTsig("farm.", dns.HmacSHA256, 300, time.Now().Unix())
-	c := dns.Client{TsigSecret: map[string]string{"farm.": farmSecret}}
+	c := dns.Client{Timeout: harness.Patience, TsigSecret: map[string]string{"farm.": farmSecret}}
 	r, _, err := c.Exchange(m, s.addr())
 	if err != nil || r.Rcode != dns.RcodeSuccess {
 		s.t.Fatalf("update: %v %v\n%s", r, err, s.log)

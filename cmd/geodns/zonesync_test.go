@@ -189,11 +189,8 @@ func TestFileBesideCopy(t *testing.T) {
 	s.awaitSerial("a.example", 10)
 	serves := func(what string, serial uint32) {
 		t.Helper()
-		q := new(dns.Msg)
-		q.SetQuestion("a.example.", dns.TypeSOA)
-		r, err := dns.Exchange(q, s.addr())
-		if err != nil || len(r.Answer) != 1 || r.Answer[0].(*dns.SOA).Serial != serial {
-			t.Fatalf("%s: serial %d is not served: %v %v\n%s", what, serial, r.Answer, err, s.log)
+		if r := s.ask("a.example.", dns.TypeSOA); len(r.Answer) != 1 || r.Answer[0].(*dns.SOA).Serial != serial {
+			t.Fatalf("%s: serial %d is not served: %v\n%s", what, serial, r.Answer, s.log)
 		}
 	}
 	s.write("zones/a.example.zone", pairText(5, ""))
