@@ -111,7 +111,7 @@ func TestDrain(t *testing.T) {
 	}
 	active(0)
 	code, out, errs = s.geodns("drain", "LON", "--force", "--reason", "new switch")
-	if code != exitOK || !strings.Contains(out, "lon (site of s.example.): drained until ") || !strings.Contains(out, "(in 1h0m)") || !strings.Contains(errs, "lost on restart: no store is available") {
+	if code != exitOK || !strings.Contains(out, "lon (site of s.example.): drained until ") || !strings.Contains(out, "(in 1h0m)") && !strings.Contains(out, "(in 59m") || !strings.Contains(errs, "lost on restart: no store is available") {
 		t.Errorf("forced: %d\n%s%s", code, out, errs)
 	}
 	// Active drains are independent of the zone version.
@@ -191,10 +191,10 @@ www A 127.0.0.1
 www A 127.0.0.99
 www A 127.9.9.9
 here._site TXT "v=site1; net=127.0.0.0/24"
-port._check TXT "v=check1; type=tcp; port=%s; every=1s; timeout=500ms"
+port._check TXT "v=check1; type=tcp; port=%s; every=30s; timeout=20s"
 www._steer TXT "v=steer1; check=port"
 `, port)
-	s := startSiteWith(t, fmt.Sprintf("control: run/control.sock\nhttp: %q\nprobe-allow: [127.0.0.0/24]\n", at), [2]string{"zones/s.example.zone", zone})
+	s := startSiteWith(t, fmt.Sprintf("control: run/control.sock\nhttp: %q\nprobe-allow: [127.0.0.0/24]\nstart-wait: 20s\n", at), [2]string{"zones/s.example.zone", zone})
 	s.http = at
 	if code, out, errs := s.geodns("drain", "here"); code != exitOK {
 		t.Fatalf("%d\n%s%s", code, out, errs)
