@@ -12,7 +12,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"time"
 )
 
 // TestActs applies random actions (acts_table_test.go) to a server. After any sequence, it must
@@ -117,6 +116,14 @@ func randomSequence(r *rand.Rand) []step {
 	return list
 }
 
+// testSeed returns GEODNS_TEST_SEED, or a random seed if that is not set.
+func testSeed() uint64 {
+	if seed, err := strconv.ParseUint(os.Getenv("GEODNS_TEST_SEED"), 10, 64); err == nil {
+		return seed
+	}
+	return rand.Uint64()
+}
+
 // sequences runs n random sequences, or those specified in the environment.
 func sequences(t *testing.T, n int, start func(dir string) actor) {
 	if text := os.Getenv("GEODNS_TEST_ACTS"); text != "" {
@@ -129,10 +136,7 @@ func sequences(t *testing.T, n int, start func(dir string) actor) {
 		times, _ := strconv.Atoi(text)
 		n *= times
 	}
-	seed := uint64(time.Now().UnixNano())
-	if text := os.Getenv("GEODNS_TEST_SEED"); text != "" {
-		seed, _ = strconv.ParseUint(text, 10, 64)
-	}
+	seed := testSeed()
 	found := &findings{most: 3, seen: map[string]bool{}}
 	if text := os.Getenv("GEODNS_TEST_FAILURES"); text != "" {
 		found.most, _ = strconv.Atoi(text)

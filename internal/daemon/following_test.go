@@ -161,8 +161,9 @@ func TestFollowingInAnyOrder(t *testing.T) {
 			"follow one", "follow both", "by hand", "a second", "an hour", "ten days", "restart",
 		}).Draw(t, "what"), rapid.IntRange(0, 3).Draw(t, "which")}
 	}), 5, 25)
+	r := rand.New(rand.NewPCG(testSeed(), 0))
 	for range runs {
-		list := all.Example(rand.Int())
+		list := all.Example(r.Int())
 		var acts []string
 		var which []int
 		for _, a := range list {
