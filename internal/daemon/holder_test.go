@@ -10,11 +10,17 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"geodns/tests/harness"
 )
 
-// hold opens a socket and returns its address.
+// hold opens a socket and returns its address. Port 0 stands for a port that no other test uses on
+// any address.
 func hold(t *testing.T, network, address string) netip.AddrPort {
 	t.Helper()
+	if host, ok := strings.CutSuffix(address, ":0"); ok {
+		address = fmt.Sprint(host, ":", harness.FreePort(t).Port())
+	}
 	if strings.HasPrefix(network, "udp") {
 		c, err := net.ListenPacket(network, address)
 		if err != nil {

@@ -3,7 +3,6 @@ package daemon
 import (
 	"errors"
 	"fmt"
-	"net"
 	"net/netip"
 	"os"
 	"strings"
@@ -17,13 +16,8 @@ import (
 
 // Bind errors include the cause and a remedy.
 func TestExplainBind(t *testing.T) {
-	taken, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer taken.Close()
-	at := taken.Addr().(*net.TCPAddr).AddrPort()
-	_, err = server.Listen(server.Config{Listen: []netip.AddrPort{at}})
+	at := hold(t, "tcp", "127.0.0.1:0")
+	_, err := server.Listen(server.Config{Listen: []netip.AddrPort{at}})
 	want := fmt.Sprintf("cannot listen on %s over TCP: address already in use, held by ", at)
 	if got := explainBind(err); got == nil || !strings.HasPrefix(got.Error(), want) || !strings.Contains(got.Error(), fmt.Sprintf("(pid %d); stop it", os.Getpid())) || !errors.Is(got, syscall.EADDRINUSE) {
 		t.Errorf("a port that is taken: %v; want %s", got, want)
