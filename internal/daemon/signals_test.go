@@ -224,27 +224,14 @@ func TestRunUntilSignal(t *testing.T) {
 		}
 		result <- l.run(t.Context())
 	}()
-	for done := false; !done; {
-		if err := syscall.Kill(os.Getpid(), syscall.SIGHUP); err != nil {
-			t.Fatal(err)
-		}
-		select {
-		case <-reloaded:
-			done = true
-		case <-time.After(10 * time.Millisecond):
-		}
+	if err := syscall.Kill(os.Getpid(), syscall.SIGHUP); err != nil {
+		t.Fatal(err)
 	}
+	<-reloaded
 	if err := syscall.Kill(os.Getpid(), syscall.SIGTERM); err != nil {
 		t.Fatal(err)
 	}
-	for {
-		select {
-		case <-reloaded: // from an earlier SIGHUP
-		case err := <-result:
-			if err != nil {
-				t.Errorf("%v, want no error", err)
-			}
-			return
-		}
+	if err := <-result; err != nil {
+		t.Errorf("%v, want no error", err)
 	}
 }
