@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"geodns/internal/zone"
@@ -107,16 +108,16 @@ func TestLeadIsDrained(t *testing.T) {
 
 // A delayed failback happens on time, without needing another health change.
 func TestLeadReturnsInTime(t *testing.T) {
-	s := newServer(t)
-	s.put(zoneOf(t, "a.example.", dbRecords+dbPolicy+"; failback=1s\"\n"))
-	s.turn("192.0.2.1")
-	s.turn()
-	s.want("a.example.", "db", "192.0.2.2")
-	for deadline := time.Now().Add(10 * time.Second); s.answer("a.example.", "db")[0] != "192.0.2.1"; time.Sleep(10 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatal("the first step has been up for long, and does not serve")
-		}
-	}
+	synctest.Test(t, func(t *testing.T) {
+		s := newServer(t)
+		s.put(zoneOf(t, "a.example.", dbRecords+dbPolicy+"; failback=1s\"\n"))
+		s.turn("192.0.2.1")
+		s.turn()
+		s.want("a.example.", "db", "192.0.2.2")
+		time.Sleep(time.Second)
+		synctest.Wait()
+		s.want("a.example.", "db", "192.0.2.1")
+	})
 }
 
 // Publishing node health leaves unaffected failovers alone.
