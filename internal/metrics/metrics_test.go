@@ -117,6 +117,7 @@ func start(t testing.TB, e Endpoints) *Server {
 	if err != nil {
 		t.Fatal(err)
 	}
+	s.http.ReadHeaderTimeout, s.http.ReadTimeout = time.Hour, time.Hour // a timeout must not be what frees a slot
 	s.Serve()
 	t.Cleanup(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
@@ -424,7 +425,7 @@ func TestSilentConnections(t *testing.T) {
 	var s *Server
 	s = start(t, Endpoints{Reached: limittest.Expect(t, limit.HTTPConnections), Health: func() error { flood(s); return nil }})
 	flood(s)
-	client := http.Client{Timeout: 2 * time.Second, Transport: &http.Transport{}} // less than readTimeout
+	client := http.Client{Timeout: time.Minute, Transport: &http.Transport{}}
 	defer client.CloseIdleConnections()
 	res, err := client.Get("http://" + s.Addr().String() + "/healthz")
 	if err != nil {
