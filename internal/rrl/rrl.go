@@ -74,9 +74,10 @@ func (t *Table) Charge(key, cost uint64, now int64) bool {
 }
 
 // debtOf returns a slot's debt. A time in the past wraps around to an impossible debt, and so does
-// a clock that was set back. The margin allows for workers whose clock readings differ.
+// a clock that was set back. The margin allows for workers whose clock readings differ. An unused
+// slot is 0, which looks like a time in the near future just before the clock wraps.
 func debtOf(slot, now uint64) uint64 {
-	if debt := (slot - now) & timeMask; debt <= 2*maxDebt {
+	if debt := (slot - now) & timeMask; debt <= 2*maxDebt && slot != 0 {
 		return debt
 	}
 	return 0

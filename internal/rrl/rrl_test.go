@@ -60,3 +60,14 @@ func TestWorkersShareAnAccount(t *testing.T) {
 		t.Errorf("%d responses passed", passed.Load())
 	}
 }
+
+// Regression: just before the clock wrapped, an unused slot seemed to be in debt, so a new account
+// displaced its neighbour.
+func TestUnusedSlotIsTakenFirst(t *testing.T) {
+	table, now := New(), int64(timeMask-3*allowance)*1000
+	table.Charge(1<<63, allowance, now)
+	table.Charge(1<<62, 1, now) // in the same bucket
+	if table.Charge(1<<63, 1, now) {
+		t.Error("the first account was forgotten")
+	}
+}
