@@ -321,8 +321,8 @@ func TestTenMinutes(t *testing.T) {
 // longer than usual.
 func TestIsolatedStart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := run(t, nil, anchored(""))
-		b.silence(true, append(anchorAddrs, addr(1))...)
+		// The anchors are probed as soon as the Monitor runs.
+		b := run(t, nil, anchored(""), func(b *bench, _ *Options) { b.silence(true, append(anchorAddrs, addr(1))...) })
 		slot := b.m.Bind(program(t, webCheck, addr(1)), nil)[0]
 		began := time.Now()
 		if late := b.serve(); late != 0 || time.Since(began) > anchorTimeout+500*time.Millisecond {
