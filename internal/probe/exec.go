@@ -162,10 +162,10 @@ func output(out *os.File) string {
 		if len(into) == 0 {
 			into = spill[:]
 		}
-		n, err := out.Read(into)
+		n, err := read(out, into)
 		have = min(have+n, maxRead)
 		total += n
-		if err != nil {
+		if err != nil || n == 0 {
 			return string(buf[:have])
 		}
 	}

@@ -86,6 +86,20 @@ func serve(t testing.TB, at netip.Addr, handle func(net.Conn)) netip.AddrPort {
 	return l.Addr().(*net.TCPAddr).AddrPort()
 }
 
+// serveWithUDP is like serve, and also opens a UDP socket on the same port.
+func serveWithUDP(t testing.TB, handle func(net.Conn)) (netip.AddrPort, *net.UDPConn) {
+	for { // another process may be using the UDP port
+		at := serve(t, loopback4, handle)
+		if udp, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(at)); err == nil {
+			t.Cleanup(func() { udp.Close() })
+			return at, udp
+		}
+	}
+}
+
+// closedPort is below the ephemeral range, so no other test can get it.
+const closedPort = 1
+
 // target builds a Target from the text of a _check record, adding the port if the type uses one.
 func target(t testing.TB, ap netip.AddrPort, check string) Target {
 	t.Helper()
@@ -188,4 +202,14 @@ func await[T any](t testing.TB, c <-chan T) (v T) {
 		t.Fatal("nothing came")
 	}
 	return v
+}
+
+// eventually reports whether ok becomes true before the timeout.
+func eventually(ok func() bool) bool {
+	for end := time.Now().Add(plenty); time.Now().Before(end); time.Sleep(time.Millisecond) {
+		if ok() {
+			return true
+		}
+	}
+	return false
 }
