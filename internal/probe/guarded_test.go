@@ -15,13 +15,7 @@ import (
 // No probe, whatever its type, contacts an address that its guard refuses.
 func TestGuarded(t *testing.T) {
 	reached := make(chan string, 100)
-	at := serve(t, loopback4, func(c net.Conn) { reached <- "TCP" })
-	udp, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(at))
-	for err != nil { // another process is using the port
-		at = serve(t, loopback4, func(net.Conn) { reached <- "TCP" })
-		udp, err = net.ListenUDP("udp", net.UDPAddrFromAddrPort(at))
-	}
-	defer udp.Close()
+	at, udp := serveWithUDP(t, func(net.Conn) { reached <- "TCP" })
 	entry := &Entry{Name: "x", User: "u", Networks: home, Command: []string{"/bin/true"}}
 	for _, text := range []string{
 		"type=tcp", "type=http; path=/", "type=https; path=/", "type=https; path=/; http2=yes", "type=smtp", "type=imap", "type=pop3",
@@ -38,7 +32,7 @@ func TestGuarded(t *testing.T) {
 				t.Fatalf("%s: %v", full, p)
 			}
 		}
-		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		ctx, cancel := context.WithTimeout(t.Context(), plenty)
 		r := Probe(ctx, Target{Addr: at.Addr(), Check: &c, Entry: entry, Guard: guard.New(nil)})
 		cancel()
 		if !r.Refused || !r.Local || r.OK || !strings.HasPrefix(r.Reason, "127.0.0.1 is a loopback address") {

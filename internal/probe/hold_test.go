@@ -41,8 +41,8 @@ func hold(t testing.TB, h *Holder, to Target) (*Held, Result, <-chan string) {
 // relay is a proxy that records what clients send and cuts connections on demand.
 type relay struct {
 	to    netip.AddrPort
+	conns chan *net.TCPConn
 	mu    sync.Mutex
-	conns []*net.TCPConn
 	said  []byte
 	ended chan struct{} // receives a value whenever a client disconnects
 }
@@ -53,9 +53,7 @@ func (y *relay) handle(c net.Conn) {
 		return
 	}
 	defer up.Close()
-	y.mu.Lock()
-	y.conns = append(y.conns, c.(*net.TCPConn))
-	y.mu.Unlock()
+	y.conns <- c.(*net.TCPConn)
 	go func() {
 		io.Copy(c, up)
 		c.(*net.TCPConn).CloseWrite()
@@ -74,16 +72,13 @@ func (y *relay) handle(c net.Conn) {
 	}
 }
 
-func (y *relay) cut(reset bool) {
-	y.mu.Lock()
-	defer y.mu.Unlock()
-	for _, c := range y.conns {
-		if reset {
-			c.SetLinger(0)
-		}
-		c.Close()
+// cut closes the next connection. A TCP probe can end before the relay has accepted it.
+func (y *relay) cut(t *testing.T, reset bool) {
+	c := await(t, y.conns)
+	if reset {
+		c.SetLinger(0)
 	}
-	y.conns = nil
+	c.Close()
 }
 
 func (y *relay) heard() string {
@@ -133,7 +128,7 @@ func holdables(t *testing.T) []struct {
 func TestHold(t *testing.T) {
 	h := newHolder(t)
 	for _, tt := range holdables(t) {
-		y := &relay{to: tt.at, ended: make(chan struct{}, 9)}
+		y := &relay{to: tt.at, conns: make(chan *net.TCPConn, 9), ended: make(chan struct{}, 9)}
 		to := target(t, serve(t, loopback4, y.handle), tt.check)
 		to.Entry = &Entry{Name: "db", User: "u", Password: mysqlPassword, Networks: home}
 		for _, reset := range []bool{false, true} {
@@ -150,7 +145,7 @@ func TestHold(t *testing.T) {
 				t.Errorf("%s: %s", tt.check, reason)
 			case <-time.After(20 * time.Millisecond):
 			}
-			y.cut(reset)
+			y.cut(t, reset)
 			if reason := await(t, died); !strings.HasPrefix(reason, "the persistent connection was ") {
 				t.Errorf("%s: %s", tt.check, reason)
 			}

@@ -108,7 +108,7 @@ func TestServerIsNotBusyWithProbes(t *testing.T) {
 
 // Regression: thousands of checks on one address flooded it.
 func TestAddressIsNotFlooded(t *testing.T) {
-	probes, tasks := 0, []*Task{}
+	probes, tasks := new(atomic.Int64), []*Task{}
 	var s *Schedule
 	run(t, 64, time.Minute, func(schedule *Schedule) {
 		s = schedule
@@ -117,13 +117,13 @@ func TestAddressIsNotFlooded(t *testing.T) {
 			tasks = append(tasks, &Task{
 				Every: 200 * time.Millisecond, Timeout: 100 * time.Millisecond, Addr: netip.MustParseAddr("192.0.2.1"),
 				Probe:  func(context.Context) Result { return Result{OK: true} },
-				Report: func(Result, time.Time) { probes++ },
+				Report: func(Result, time.Time) { probes.Add(1) },
 			})
 			s.Add(tasks[len(tasks)-1])
 		}
 	})
-	if probes < 59*perAddress || probes > 62*perAddress {
-		t.Errorf("%d probes in a minute", probes)
+	if n := probes.Load(); n < 59*perAddress || n > 62*perAddress {
+		t.Errorf("%d probes in a minute", n)
 	}
 	for _, t := range tasks {
 		s.Remove(t)

@@ -171,12 +171,7 @@ func TestFloodMemory(t *testing.T) {
 // Every check type reports a refused connection and blames the target.
 func TestRefused(t *testing.T) {
 	for _, at := range loopbacks(t) {
-		l, err := net.Listen("tcp", netip.AddrPortFrom(at, 0).String())
-		if err != nil {
-			t.Fatal(err)
-		}
-		ap := l.Addr().(*net.TCPAddr).AddrPort()
-		l.Close()
+		ap := netip.AddrPortFrom(at, closedPort)
 		for _, check := range append(slices.Clone(overTCP), "type=dns") {
 			to := target(t, ap, check)
 			to.Entry = &Entry{Name: "db", User: "u", Password: "p", Networks: home}
@@ -191,12 +186,7 @@ func TestRefused(t *testing.T) {
 
 // Cancelling a context that has no deadline ends every probe.
 func TestCancelled(t *testing.T) {
-	ap := serve(t, loopback4, block)
-	udp, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(ap))
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { udp.Close() })
+	ap, _ := serveWithUDP(t, block)
 	for _, check := range append(slices.Clone(overTCP), "type=dns", "type=exec; use=db") {
 		t.Run(check, func(t *testing.T) {
 			t.Parallel()

@@ -51,13 +51,8 @@ func TestReachNobody(t *testing.T) {
 	defer cancel()
 	wantFail(t, Reach(ctx, record.CheckDNS, silent.LocalAddr().(*net.UDPAddr).AddrPort()), "timeout")
 
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	at := l.Addr().(*net.TCPAddr).AddrPort()
-	wantOK(t, reach(t, record.CheckTCP, at), "connected")
-	l.Close()
+	wantOK(t, reach(t, record.CheckTCP, serve(t, loopback4, block)), "connected")
+	at := netip.AddrPortFrom(loopback4, closedPort)
 	wantFail(t, reach(t, record.CheckTCP, at), "connection refused")
 	wantFail(t, reach(t, record.CheckDNS, at), "connection refused")
 }

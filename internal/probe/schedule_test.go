@@ -207,7 +207,7 @@ func TestExcuse(t *testing.T) {
 func TestReadLate(t *testing.T) {
 	for _, said := range []string{"503", ""} {
 		at := serve(t, loopback4, func(c net.Conn) {
-			_, _ = io.WriteString(c, said)
+			_, _ = io.WriteString(c, "x"+said)
 			_, _ = c.Read(make([]byte, 1)) // until the other end closes
 		})
 		c, err := net.Dial("tcp", at.String())
@@ -215,7 +215,7 @@ func TestReadLate(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer c.Close()
-		time.Sleep(50 * time.Millisecond)
+		_, _ = c.Read(make([]byte, 1)) // the rest arrives in the same segment
 		_ = c.SetDeadline(time.Unix(1, 0))
 		buf := make([]byte, 10)
 		n, err := read(c.(*net.TCPConn), buf)
