@@ -75,12 +75,7 @@ func begin(t testing.TB, w *Watcher) {
 func TestLoopback(t *testing.T) {
 	var follows, refuses atomic.Uint32
 	follows.Store(1)
-	closed, err := net.ListenPacket("udp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	nobody := closed.LocalAddr().(*net.UDPAddr).AddrPort()
-	_ = closed.Close()
+	nobody := netip.MustParseAddrPort("127.0.0.1:1") // below the ephemeral range, so no other test can get it
 	one, two := secondary(t, &follows), secondary(t, &refuses)
 	w := New(overUDP(one, two, nobody))
 	begin(t, w)

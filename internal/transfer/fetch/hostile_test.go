@@ -405,8 +405,7 @@ func TestCancelled(t *testing.T) {
 
 // Nothing is listening on the primary's port.
 func TestNobody(t *testing.T) {
-	p := listen(t, func(*conversation) {})
-	p.Addr = closedPort(t)
+	p := &peer{Primary: Primary{Addr: closedPort}}
 	_, err := fetchFrom(p, build(base(1)), Options{})
 	checkError(t, err, p.Addr, Unreachable, "TCP connection failed")
 }

@@ -14,24 +14,16 @@ import (
 	"geodns/internal/tsig"
 )
 
-// closedPort returns an address with no UDP or TCP listener.
-func closedPort(t *testing.T) netip.AddrPort {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = l.Close() }()
-	return l.Addr().(*net.TCPAddr).AddrPort()
-}
+// closedPort has no UDP or TCP listener. It is below the ephemeral range, so no other test can get it.
+var closedPort = netip.MustParseAddrPort("127.0.0.1:1")
 
 // both listens for UDP and TCP on the same port. udp returns the replies to each datagram.
 func both(t *testing.T, udp func(req *dns.Msg, raw []byte) [][]byte, tcp func(*conversation)) *peer {
 	t.Helper()
 	p := listen(t, tcp)
 	conn, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(p.Addr))
-	if err != nil {
-		t.Fatal(err)
+	if err != nil { // another process is using the UDP port
+		return both(t, udp, tcp)
 	}
 	done := make(chan struct{})
 	go func() {
@@ -184,7 +176,7 @@ func TestSerialErrors(t *testing.T) {
 		})
 	}
 	t.Run("nobody", func(t *testing.T) {
-		p := &peer{Primary: Primary{Addr: closedPort(t)}}
+		p := &peer{Primary: Primary{Addr: closedPort}}
 		_, err := askSerial(p, nil)
 		checkError(t, err, p.Addr, Unreachable, "TCP connection failed")
 	})
