@@ -25,6 +25,9 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 // patience is the timeout for events that a test expects.
 const patience = 20 * time.Second
 
+// unshared is an address on which no other package's test can take over a closed port.
+const unshared = "127.0.53.1:0"
+
 func listen(at ...string) (all []netip.AddrPort) {
 	for _, a := range at {
 		all = append(all, netip.MustParseAddrPort(a))
@@ -83,6 +86,11 @@ func expectReached(t *testing.T, s *Server, l limit.Limit) {
 // shortenIdle applies to the timers that start from now on, so a test can first prepare its
 // connections at any speed.
 func shortenIdle(s *Server) {
+	s.tcp.mu.Lock()
+	defer s.tcp.mu.Unlock()
+	for c := range s.tcp.all {
+		c.since = c.since.Add(time.Hour) // a TLS read compares this with the current limit
+	}
 	l := *s.limits.Load()
 	l.TCPIdle = 400 * time.Millisecond
 	s.SetLimits(l)

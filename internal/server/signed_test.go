@@ -149,10 +149,11 @@ func unpacked(tb testing.TB, msg []byte) *dns.Msg {
 	return m
 }
 
-// tool runs dig or kdig against a server, with a key.
+// tool runs dig or kdig against a server, with a key. It sends from another address, because dig sets
+// SO_REUSEPORT and may get the server's own port.
 func tool(t *testing.T, name string, to netip.AddrPort, key string, args ...string) string {
 	t.Helper()
-	args = append([]string{"@" + to.Addr().String(), "-p", strconv.Itoa(int(to.Port())), "-y", key}, args...)
+	args = append([]string{"-b", "127.0.0.2", "@" + to.Addr().String(), "-p", strconv.Itoa(int(to.Port())), "-y", key}, args...)
 	out, err := exec.CommandContext(t.Context(), name, args...).CombinedOutput()
 	if err != nil && len(out) == 0 {
 		t.Fatalf("%s %v: %v", name, args, err)
@@ -199,10 +200,7 @@ func TestBadSignaturesByDig(t *testing.T) {
 			}
 		}
 	}
-	counters := s.Counters()
-	if n := counters.Outcome(resolver.BadKey); n != uint64(2*len(tests)) {
-		t.Errorf("%d queries were counted as refused, want %d", n, 2*len(tests))
-	}
+	eventually(t, s, "all are counted as refused", func(c Counters) bool { return c.Outcome(resolver.BadKey) == uint64(2*len(tests)) })
 }
 
 // BADTIME responses are signed and carry both the client's and the server's time (RFC 8945 5.2.3).

@@ -207,7 +207,7 @@ func expectSlowReaderClosed(t *testing.T, s *Server, connect func() net.Conn) {
 	t.Helper()
 	long := framed(make([]byte, maxMessage))
 	// On a busy machine, a connection may time out as idle before the buffers are full.
-	for tries := uint64(0); tries < 10 && s.Counters()[TCPTimeouts] == tries; tries++ {
+	for tries := 0; tries < 10 && s.Counters()[SendErrors] == 0; tries++ {
 		var err error
 		for conn := connect(); err == nil; {
 			_, err = conn.Write(long)
@@ -404,7 +404,7 @@ func TestTCPEvictionUnderLoad(t *testing.T) {
 func TestTCPShutdownAnswers(t *testing.T) {
 	entered, busy := make(chan struct{}), make(chan struct{})
 	release := sync.OnceFunc(func() { close(busy) })
-	s := start(t, Config{Listen: listen("127.0.0.1:0"), Workers: 1}, func(req []byte, from addr, udp bool, out []byte) []byte {
+	s := start(t, Config{Listen: listen(unshared), Workers: 1}, func(req []byte, from addr, udp bool, out []byte) []byte {
 		if req[0] == 0xff {
 			close(entered)
 			<-busy

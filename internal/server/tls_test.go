@@ -399,7 +399,7 @@ func TestTLSShutdown(t *testing.T) {
 			<-busy
 		}
 		return echo(req, from, udp, out)
-	}, loopback4)
+	}, unshared)
 	t.Cleanup(release)
 	shaking, idle, asked := dial(t, s.TLSAddrs()[0]), dialTLS(t, s.TLSAddrs()[0]), dialTLS(t, s.TLSAddrs()[0])
 	// A client finishes its handshake before the server does; an answer proves that both have.
