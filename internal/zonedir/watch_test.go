@@ -106,7 +106,7 @@ func TestWatchFiles(t *testing.T) {
 	f.write("b.test.zone", text(1, 1))
 	w := f.watch(quick())
 	w.until("a.test. 1", "b.test. 1")
-	w.calm()
+	w.next() // the initial batch
 	if how := w.w.How(); !strings.HasPrefix(how, "events") {
 		t.Errorf("watched by %s", how)
 	}
@@ -125,8 +125,9 @@ func TestWatchFiles(t *testing.T) {
 	f.remove("a.test.zone")
 	w.until("b.test. 3", "c.test. 1")
 	for _, b := range w.batches {
-		if len(b.Names) != 1 || b.Since.IsZero() {
-			t.Errorf("batch is %+v, want one name", b)
+		// The last event of one change may arrive late, and join the batch of the next.
+		if len(b.Names) == 0 || len(b.Names) > 2 || b.Since.IsZero() {
+			t.Errorf("batch is %+v, want only the changed files", b)
 		}
 	}
 }
@@ -136,7 +137,7 @@ func TestWatchIgnores(t *testing.T) {
 	f := newFolder(t)
 	f.write("a.test.zone", text(1, 1))
 	w := f.watch(quick())
-	w.calm()
+	w.next() // the initial batch
 	f.write("4913", "")
 	f.write(".a.test.zone.swp", "x")
 	f.write("a.test.zone~", "x")
