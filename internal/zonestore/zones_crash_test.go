@@ -1,6 +1,7 @@
 package zonestore
 
 import (
+	"bufio"
 	"bytes"
 	"errors"
 	"fmt"
@@ -119,10 +120,15 @@ func changeZone(s *Store, i int) error {
 	}
 }
 
-// killAtRandom kills a child at a random moment and returns each zone's last acknowledged serial.
-func killAtRandom(t *testing.T, path string) map[int]uint32 {
+// killAtRandom kills a child at a random moment, which is after its first change if working is set.
+// It returns each zone's last acknowledged serial.
+func killAtRandom(t *testing.T, path string, working bool) map[int]uint32 {
 	t.Helper()
-	c, out, errs := startChild(t, "zones", path)
+	c, pipe, errs := startChild(t, "zones", path)
+	out := bufio.NewReader(pipe)
+	if working {
+		_, _ = out.Peek(1)
+	}
 	wait := time.Duration(rand.Int64N(int64(120 * time.Millisecond)))
 	kill := time.AfterFunc(wait, func() { _ = c.Process.Kill() })
 	defer kill.Stop()
@@ -163,8 +169,9 @@ func TestKilledWhileChangingZones(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "geodns.db")
 	kept := map[int]uint32{}
 	staged, seen := 0, 0
-	for range crashes(t) {
-		maps.Copy(kept, killAtRandom(t, path))
+	for n := range crashes(t) {
+		// On a slow disk, a child may need longer than the random wait for its first change.
+		maps.Copy(kept, killAtRandom(t, path, n%4 == 3))
 		if n := strandedIn(t, path); n > 0 {
 			staged++
 		}
