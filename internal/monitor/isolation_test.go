@@ -206,9 +206,9 @@ func TestAskedAhead(t *testing.T) {
 		b.serve()
 		anchor := Key{Addr: anchorAddrs[0]}
 		before := b.count(anchor)
-		sleep(20 * time.Second)
-		if n := b.count(anchor) - before; n < 4 || n > 5 {
-			t.Errorf("an anchor was asked %d times in 20 s, want each %v", n, anchorEvery)
+		sleep(10 * time.Second) // later, jitter could move a routine probe into the steps below
+		if n := b.count(anchor) - before; n < 2 || n > 3 {
+			t.Errorf("an anchor was asked %d times in 10 s, want each %v", n, anchorEvery)
 		}
 		b.silence(true, addr(1))
 		one := func() Target {

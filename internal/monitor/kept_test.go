@@ -63,10 +63,12 @@ func TestReturn(t *testing.T) {
 		}{{time.Second, health.Down}, {time.Minute, health.Unknown}} {
 			b.m.Unbind(slots)
 			sleep(tt.away)
+			b.silence(true, addr(2)) // otherwise the first result could arrive before the check
 			slots = b.m.Bind(p, nil)
 			if got := b.m.Verdicts().State(slots[1]); got != tt.want {
 				t.Errorf("a dead node that was away for %v is %v, want %v", tt.away, got, tt.want)
 			}
+			b.silence(false, addr(2))
 			sleep(10 * time.Second)
 		}
 		b.m.Unbind(slots)
