@@ -12,25 +12,27 @@ import (
 	"geodns/internal/wire"
 )
 
-// quickest returns the fastest of many answer times, to filter out noise from other processes.
-func (c *cluster) quickest(t *testing.T) time.Duration {
+// quickest returns the fastest of many answer times for each cluster. They take turns, so that noise
+// from other processes affects both alike.
+func quickest(t *testing.T, a, b *cluster) (time.Duration, time.Duration) {
 	t.Helper()
-	r := c.rule(t, "www", wire.TypeA)
-	least := time.Hour
-	for i := range uint64(60) {
-		c.ask(netip.MustParseAddr("11.0.0.1"), i)
+	least := [2]time.Duration{time.Hour, time.Hour}
+	for i := range uint64(400) {
+		c := [2]*cluster{a, b}[i%2]
+		r := c.rule(t, "www", wire.TypeA)
+		c.ask(netip.MustParseAddr("11.0.0.1"), i/2)
 		start := time.Now()
 		c.chooser.Address(&c.moment, r, steer.V4, nil)
-		least = min(least, time.Since(start))
+		least[i%2] = min(least[i%2], time.Since(start))
 	}
-	return least
+	return least[0], least[1]
 }
 
 // Regression test: with 200 sites of 500 tags each, a query took thousands of comparisons, so a few
 // queries could starve the server.
 func TestCostOfWords(t *testing.T) {
 	k := rankings(tableOf(t, t.TempDir(), "prefix,country,subdivision,lat,lon\n11.0.0.0/24,US,CA,37,-122\n"))
-	serving := func(words string) time.Duration {
+	serving := func(words string) *cluster {
 		var b strings.Builder
 		b.WriteString(top + "c._check TXT \"v=check1; type=tcp; port=80\"\nwww._steer TXT \"v=steer1; policy=nearest; check=c\"\n")
 		for i := range 200 {
@@ -38,13 +40,13 @@ func TestCostOfWords(t *testing.T) {
 		}
 		c := serve(t, b.String(), k)
 		c.judge(func(netip.Addr, string) health.State { return health.Down })
-		return c.quickest(t)
+		return c
 	}
 	var words strings.Builder
 	for i := range 500 {
 		fmt.Fprintf(&words, " \"; subdivision=US-%c%c%d\"", 'D'+i/100, 'A'+i/10%10, i%10)
 	}
-	if without, with := serving(""), serving(words.String()); with > 4*without {
+	if without, with := quickest(t, serving(""), serving(words.String())); with > 4*without {
 		t.Errorf("an answer takes %v, and %v if the sites have many words", without, with)
 	}
 }
@@ -55,7 +57,7 @@ func TestCostOfMany(t *testing.T) {
 	for _, pick := range []string{"sticky", "weighted"} {
 		few := workload{policy: "pick=" + pick, sites: 50, each: 4}
 		many := workload{policy: "pick=" + pick, sites: 200, each: 5}
-		if x, y := few.serve(t, k).quickest(t), many.serve(t, k).quickest(t); y > 12*x {
+		if x, y := quickest(t, few.serve(t, k), many.serve(t, k)); y > 12*x {
 			t.Errorf("pick=%s takes %v with 200 records, and %v with 1000", pick, x, y)
 		}
 	}
