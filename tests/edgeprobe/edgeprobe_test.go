@@ -5,6 +5,7 @@ package edgeprobe
 
 import (
 	"bufio"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -157,7 +158,7 @@ func TestEdges(t *testing.T) {
 			if want == nil {
 				t.Fatalf("%s does not know this probe", referenceFile)
 			}
-			got, err := p.Send(server)
+			got, err := p.Send(server, slices.Contains(slices.Collect(maps.Values(want)), "drop"))
 			if err != nil {
 				t.Fatal(err)
 			}

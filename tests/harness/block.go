@@ -239,7 +239,7 @@ func ask(s *Server, who asker, path, name string) ([]string, error) {
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", b, err)
 		}
-		got, err := m.exchange(s.Addr())
+		got, err := m.exchange(s.Addr(), slices.ContainsFunc(b.accept, func(e *Expect) bool { return e.Drop }))
 		if err != nil {
 			wrong = append(wrong, fmt.Sprintf("%s\n  %v", b, err))
 			continue

@@ -17,10 +17,8 @@ import (
 )
 
 const (
-	// udpWait bounds how long a reply may take.
-	udpWait = 5 * time.Second
 	// afterWait is how long to keep waiting for a reply after the sentinel query was answered. The
-	// server reads both queries in order from one socket.
+	// server reads both in order, but answers updates, NOTIFY and transfers in the background.
 	afterWait = 50 * time.Millisecond
 	// sentinelWait is how long to wait for a reply before sending the sentinel query.
 	sentinelWait = 20 * time.Millisecond
@@ -282,9 +280,9 @@ func (m *message) bytes() []byte {
 }
 
 // exchange sends the message and returns the normalised reply, after checking its ID, opcode and QR
-// bit.
-func (m *message) exchange(addr string) (*Reply, error) {
-	raw, err := exchangeRaw(addr, m.bytes(), m.tcp)
+// bit. Unless mayDrop is set, a late reply is never mistaken for a dropped request.
+func (m *message) exchange(addr string, mayDrop bool) (*Reply, error) {
+	raw, err := exchangeRaw(addr, m.bytes(), m.tcp, mayDrop)
 	if err != nil {
 		return nil, err
 	}
@@ -298,7 +296,7 @@ func (m *message) exchange(addr string) (*Reply, error) {
 }
 
 // exchangeRaw sends a request and returns the reply, or nil if there is none.
-func exchangeRaw(addr string, request []byte, tcp bool) ([]byte, error) {
+func exchangeRaw(addr string, request []byte, tcp, mayDrop bool) ([]byte, error) {
 	if tcp {
 		return exchangeTCP(addr, request)
 	}
@@ -314,12 +312,12 @@ func exchangeRaw(addr string, request []byte, tcp bool) ([]byte, error) {
 	if len(request) > 1 {
 		id = binary.BigEndian.Uint16(request)
 	}
-	return awaitUDP(c, id)
+	return awaitUDP(c, id, mayDrop)
 }
 
 // awaitUDP returns the reply to a request, or nil if the request was dropped. A drop is detected
 // when a later sentinel query is answered instead.
-func awaitUDP(c net.Conn, id uint16) ([]byte, error) {
+func awaitUDP(c net.Conn, id uint16, mayDrop bool) ([]byte, error) {
 	buf := make([]byte, dns.MaxMsgSize)
 	sent, answered := false, false
 	wait := sentinelWait
@@ -330,7 +328,9 @@ func awaitUDP(c net.Conn, id uint16) ([]byte, error) {
 		n, err := c.Read(buf)
 		switch {
 		case err == nil && sent && n > 1 && binary.BigEndian.Uint16(buf) == ^id:
-			answered, wait = true, afterWait
+			if answered = true; mayDrop {
+				wait = afterWait
+			}
 		case err == nil:
 			return buf[:n], nil
 		case !errors.Is(err, os.ErrDeadlineExceeded):
@@ -338,12 +338,12 @@ func awaitUDP(c net.Conn, id uint16) ([]byte, error) {
 		case answered:
 			return nil, nil
 		case sent:
-			return nil, fmt.Errorf("no reply within %v, not even to a plain question", udpWait)
+			return nil, fmt.Errorf("no reply within %v, not even to a plain question", Patience)
 		default:
 			if err := sendSentinel(c, ^id); err != nil {
 				return nil, err
 			}
-			sent, wait = true, udpWait
+			sent, wait = true, Patience
 		}
 	}
 }
@@ -367,7 +367,7 @@ func exchangeTCP(addr string, request []byte) ([]byte, error) {
 		return nil, err
 	}
 	defer func() { _ = c.Close() }()
-	if err := c.SetDeadline(time.Now().Add(5 * time.Second)); err != nil {
+	if err := c.SetDeadline(time.Now().Add(Patience)); err != nil {
 		return nil, err
 	}
 	framed := append(binary.BigEndian.AppendUint16(nil, uint16(len(request))), request...)

@@ -9,13 +9,13 @@ type Probe struct {
 	Lines []string
 }
 
-// Send sends the probe over UDP and returns the reply's header, or nil if there is no reply.
-func (p Probe) Send(s *Server) (*Reply, error) {
+// Send sends the probe over UDP and returns the reply. If mayDrop is set, it waits only briefly.
+func (p Probe) Send(s *Server, mayDrop bool) (*Reply, error) {
 	m, err := assemble(p.Lines)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", p.Name, err)
 	}
-	r, err := m.exchange(s.Addr())
+	r, err := m.exchange(s.Addr(), mayDrop)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", p.Name, err)
 	}
