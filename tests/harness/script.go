@@ -15,9 +15,6 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 )
 
-// awaitWait is the timeout for a change to become visible.
-const awaitWait = 10 * time.Second
-
 // sessionKey is the testscript value key for a script's session.
 type sessionKey struct{}
 
@@ -192,14 +189,14 @@ func cmdAsk(ts *testscript.TestScript, neg bool, args []string) {
 func cmdAwait(ts *testscript.TestScript, neg bool, args []string) {
 	server := running(ts, neg)
 	for _, f := range args {
-		for deadline := time.Now().Add(awaitWait); ; time.Sleep(pollEvery) {
+		for deadline := time.Now().Add(Patience); ; time.Sleep(pollEvery) {
 			wrong, err := Ask(server, ts.MkAbs(f), f)
 			ts.Check(err)
 			if len(wrong) == 0 {
 				break
 			}
 			if time.Now().After(deadline) {
-				ts.Fatalf("after %v, %d of the replies are still wrong:\n%s", awaitWait, len(wrong), strings.Join(wrong, "\n"))
+				ts.Fatalf("after %v, %d of the replies are still wrong:\n%s", Patience, len(wrong), strings.Join(wrong, "\n"))
 			}
 		}
 	}

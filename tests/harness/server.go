@@ -17,14 +17,8 @@ import (
 	"github.com/miekg/dns"
 )
 
-const (
-	// startWait is the timeout for a server to start answering.
-	startWait = 15 * time.Second
-	// stopWait is the timeout for a server to exit after SIGTERM.
-	stopWait = 10 * time.Second
-	// pollEvery is the polling interval when waiting for a condition.
-	pollEvery = 10 * time.Millisecond
-)
+// pollEvery is the polling interval when waiting for a condition.
+const pollEvery = 10 * time.Millisecond
 
 // crash matches the output of a crashing Go program, and geodns's log line for a recovered panic.
 var crash = regexp.MustCompile(`(?i)\bpanic\b|^fatal error:|DATA RACE|(?m)^goroutine \d+ \[`)
@@ -131,7 +125,7 @@ func (s *Server) await(spec Spec) error {
 	if err != nil {
 		return err
 	}
-	deadline := time.Now().Add(startWait)
+	deadline := time.Now().Add(Patience)
 	client := &dns.Client{Timeout: time.Second}
 	for _, z := range zs {
 		wanted := true
@@ -145,11 +139,11 @@ func (s *Server) await(spec Spec) error {
 			case <-time.After(pollEvery):
 			}
 			if time.Now().After(deadline) {
-				return fmt.Errorf("did not answer for %s within %v", z.name, startWait)
+				return fmt.Errorf("did not answer for %s within %v", z.name, Patience)
 			}
 		}
 	}
-	c, err := net.DialTimeout("tcp", s.Addr(), time.Second)
+	c, err := net.DialTimeout("tcp", s.Addr(), Patience)
 	if err != nil {
 		return err
 	}
@@ -197,8 +191,8 @@ func (s *Server) Stop() error {
 		if s.Target.Kind == Geodns && s.exited != nil {
 			errs = append(errs, fmt.Errorf("geodns did not exit with 0 after SIGTERM: %w", s.exited))
 		}
-	case <-time.After(stopWait):
-		errs = append(errs, fmt.Errorf("%s still ran %v after SIGTERM", s.Target.Kind, stopWait))
+	case <-time.After(Patience):
+		errs = append(errs, fmt.Errorf("%s still ran %v after SIGTERM", s.Target.Kind, Patience))
 	}
 	if s.Target.Kind == Geodns && crash.MatchString(s.Log()) {
 		errs = append(errs, errors.New("geodns printed a panic"))

@@ -106,7 +106,7 @@ func (a asker) firsts(n int, name string, typ uint16) (map[string]int, error) {
 	if a.from != "" {
 		dialer.LocalAddr = &net.UDPAddr{IP: net.ParseIP(a.from)}
 	}
-	client := &dns.Client{Dialer: dialer}
+	client := &dns.Client{Dialer: dialer, Timeout: Patience}
 	conn, err := client.Dial(fmt.Sprintf("127.0.0.1:%d", a.port))
 	if err != nil {
 		return nil, err

@@ -16,9 +16,6 @@ import (
 	"github.com/miekg/dns"
 )
 
-// tcpWait is the default timeout in TCP scripts.
-const tcpWait = 10 * time.Second
-
 // tcpScript is a conversation over one TCP connection at a time.
 type tcpScript struct {
 	addr string
@@ -69,7 +66,7 @@ func (t *tcpScript) step(word string, args []string) error {
 		clear(t.open)
 		t.out = t.out[:0]
 		var err error
-		t.conn, err = net.DialTimeout("tcp", t.addr, tcpWait)
+		t.conn, err = net.DialTimeout("tcp", t.addr, Patience)
 		return err
 	case "put":
 		return t.put(args)
@@ -139,7 +136,7 @@ func (t *tcpScript) put(args []string) error {
 
 // flush sends the queued queries, optionally in chunks of a given size.
 func (t *tcpScript) flush(args []string) error {
-	if err := t.conn.SetWriteDeadline(time.Now().Add(tcpWait)); err != nil {
+	if err := t.conn.SetWriteDeadline(time.Now().Add(Patience)); err != nil {
 		return err
 	}
 	size := len(t.out)
@@ -176,7 +173,7 @@ func (t *tcpScript) expect(args []string) error {
 		want[args[i+1]] = n
 	}
 	t.got = map[string]int{}
-	if err := t.conn.SetReadDeadline(time.Now().Add(tcpWait)); err != nil {
+	if err := t.conn.SetReadDeadline(time.Now().Add(Patience)); err != nil {
 		return err
 	}
 	total := 0
@@ -228,7 +225,7 @@ func (t *tcpScript) read() error {
 // closed expects the server to close the connection without sending more data. The syntax is
 // "closed [DURATION]", with an optional timeout.
 func (t *tcpScript) closed(args []string) error {
-	within := tcpWait
+	within := Patience
 	if len(args) > 0 {
 		d, err := time.ParseDuration(args[0])
 		if err != nil {
