@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -147,6 +148,17 @@ func cmdServe(ts *testscript.TestScript, neg bool, args []string) {
 	ts.Check(err)
 	s.server = server
 	ts.Setenv("PORT", strconv.Itoa(server.Port))
+	awaitEvent(ts, 0, "server-started") // some warnings are logged after the first answers
+}
+
+// awaitEvent waits until geodns logs a matching event after the given offset in its log.
+func awaitEvent(ts *testscript.TestScript, offset int, pattern string) {
+	s, event := of(ts).server, regexp.MustCompile(`event\W+(`+pattern+`)`)
+	for end := time.Now().Add(Patience); s.Target.Kind == Geodns && !event.MatchString(s.Log()[offset:]); time.Sleep(pollEvery) {
+		if time.Now().After(end) {
+			ts.Fatalf("no %s in the log within %v:\n%s", pattern, Patience, s.Log())
+		}
+	}
 }
 
 func cmdStop(ts *testscript.TestScript, neg bool, _ []string) {
@@ -251,7 +263,10 @@ func cmdCheck(ts *testscript.TestScript, neg bool, args []string) {
 
 // cmdReload makes the server read its files again.
 func cmdReload(ts *testscript.TestScript, neg bool, _ []string) {
-	ts.Check(running(ts, neg).cmd.Process.Signal(syscall.SIGHUP))
+	server := running(ts, neg)
+	offset := len(server.Log())
+	ts.Check(server.cmd.Process.Signal(syscall.SIGHUP))
+	awaitEvent(ts, offset, "reload-finished|reload-failed")
 }
 
 // cmdGeodns runs a command against the server and sends its combined output to stdout. With "!",
