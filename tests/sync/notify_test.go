@@ -30,7 +30,7 @@ web._check 60 TXT "v=check1; type=http; port=%d; path=/; timeout=500ms"
 www._steer 60 TXT "v=steer1; check=web"
 `, n.addr(3), n.port), n.home(1), "zones", "example.zone")
 	n.configure(1, setup{notify: []int{2}, more: "probe-allow: [127.0.0.0/8]\n"})
-	p := start(t, n.home(1), new(output), target.Binary, "serve", "--config", "geodns.yaml")
+	p := start(t, n.home(1), n.newOutput(), target.Binary, "serve", "--config", "geodns.yaml")
 	_ = secondary.SetDeadline(time.Now().Add(patience))
 	const opcodeNotify = 4
 	for m := make([]byte, 512); m[2]>>3 != opcodeNotify; {

@@ -1,13 +1,11 @@
 package syncing
 
 import (
-	"bytes"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -31,29 +29,19 @@ func until(t *testing.T, what string, is func() bool, more ...func() string) {
 	}
 }
 
-// output collects a process's output. It can be read while the process runs.
-type output struct {
-	mu sync.Mutex
-	b  bytes.Buffer
-}
+// output is a file that processes write directly, so that reading it never lags behind them.
+type output string
 
-func (o *output) Write(p []byte) (int, error) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	return o.b.Write(p)
-}
-
-func (o *output) String() string {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	return o.b.String()
+func (o output) String() string {
+	text, _ := os.ReadFile(string(o))
+	return string(text)
 }
 
 // process is a child process started by a test.
 type process struct {
 	t      *testing.T
 	cmd    *exec.Cmd
-	out    *output
+	out    output
 	done   chan struct{} // closed when the process exits
 	exited error         // valid after done
 }
@@ -71,13 +59,17 @@ func program(t *testing.T, name string) string {
 }
 
 // start starts a program and kills it when the test ends. Its output is appended to out.
-func start(t *testing.T, dir string, out *output, path string, args ...string) *process {
+func start(t *testing.T, dir string, out output, path string, args ...string) *process {
 	t.Helper()
 	p := &process{t: t, cmd: exec.Command(path, args...), out: out, done: make(chan struct{})}
-	p.cmd.Dir, p.cmd.Stdout, p.cmd.Stderr = dir, out, out
+	file, err := os.OpenFile(string(out), os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer file.Close()
+	p.cmd.Dir, p.cmd.Stdout, p.cmd.Stderr = dir, file, file
 	// Use a process group because NSD forks. Pdeathsig cleans up even if the test is killed.
 	p.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
-	p.cmd.WaitDelay = time.Second
 	if err := p.cmd.Start(); err != nil {
 		t.Fatal(err)
 	}

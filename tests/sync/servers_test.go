@@ -128,9 +128,14 @@ type server struct {
 func (n *network) serve(kind harness.Kind, host int, path string, args ...string) *server {
 	n.t.Helper()
 	s := &server{n: n, kind: kind, host: host, dir: n.home(host), path: path, args: args}
-	s.process = &process{out: new(output)}
+	s.process = &process{out: n.newOutput()}
 	s.boot()
 	return s
+}
+
+// newOutput returns an empty log. A server keeps it when it restarts.
+func (n *network) newOutput() output {
+	return output(filepath.Join(n.t.TempDir(), "log"))
 }
 
 // home returns a server's directory.
@@ -189,7 +194,7 @@ func (s *server) stopped() error {
 	s.signal(syscall.SIGTERM)
 	select {
 	case <-s.done:
-	case <-time.After(10 * time.Second):
+	case <-time.After(patience):
 		return errors.New("it does not end")
 	}
 	if s.exited != nil {
