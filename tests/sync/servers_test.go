@@ -10,7 +10,6 @@ import (
 	"flag"
 	"fmt"
 	"math/rand/v2"
-	"net"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -48,10 +47,11 @@ const (
 
 // network is a range of loopback addresses and a port, reserved for one test's servers.
 type network struct {
-	t      *testing.T
-	prefix string // the first three octets
-	port   int
-	dir    string
+	t       *testing.T
+	prefix  string // the first three octets
+	port    int
+	tlsPort int
+	dir     string
 }
 
 var taken sync.Map // prefixes in use
@@ -67,10 +67,7 @@ func newNetwork(t *testing.T) *network {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
-	n := &network{t: t, dir: dir}
-	for !n.free() {
-		n.port = 10_000 + rand.IntN(20_000)
-	}
+	n := &network{t: t, dir: dir, port: int(harness.FreePort(t).Port()), tlsPort: int(harness.FreePort(t).Port())}
 	for n.prefix == "" {
 		p := fmt.Sprintf("127.%d.%d", 2+rand.IntN(120), 1+rand.IntN(250))
 		if _, held := taken.LoadOrStore(p, true); !held {
@@ -78,23 +75,6 @@ func newNetwork(t *testing.T) *network {
 		}
 	}
 	return n
-}
-
-// free reports whether the port is available for BIND.
-func (n *network) free() bool {
-	if n.port == 0 {
-		return false
-	}
-	l, err := net.Listen("tcp", n.at(bindHost))
-	if err != nil {
-		return false
-	}
-	defer l.Close()
-	u, err := net.ListenPacket("udp", n.at(bindHost))
-	if err != nil {
-		return false
-	}
-	return u.Close() == nil
 }
 
 // bindHost is BIND's host number. BIND only listens on addresses assigned to an interface, so it

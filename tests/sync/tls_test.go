@@ -46,9 +46,6 @@ func (n *network) certificate(dir string, host int) (cert, key string) {
 	return cert, key
 }
 
-// secure returns the TLS port.
-func (n *network) secure() int { return n.port + 1 }
-
 // BIND, NSD and another geodns verify a geodns primary's certificate and transfer zones over TLS
 // (RFC 9103). They are configured with no other transport for transfers.
 func TestTLSSecondaries(t *testing.T) {
@@ -58,15 +55,15 @@ func TestTLSSecondaries(t *testing.T) {
 	cert, key := n.certificate(n.home(1), 1)
 	main := n.geodns(1, setup{
 		zones: map[string]string{"farm.example": m.text(1)}, notify: []int{bindHost, 3, 5},
-		more: takesUpdates + fmt.Sprintf("tls: {listen: [\"%s:%d\"], certificate: %q, key: %q}\n", n.addr(1), n.secure(), cert, key),
+		more: takesUpdates + fmt.Sprintf("tls: {listen: [\"%s:%d\"], certificate: %q, key: %q}\n", n.addr(1), n.tlsPort, cert, key),
 	})
 	copies := &role{zones: map[string]string{"farm.example": ""}, primary: 1}
 	bind := strings.Replace(n.bind(bindHost, copies), fmt.Sprintf("primaries port %d { %s key %s; }", n.port, n.addr(1), keyName),
-		fmt.Sprintf("primaries port %d { %s key %s tls safe; }", n.secure(), n.addr(1), keyName), 1)
+		fmt.Sprintf("primaries port %d { %s key %s tls safe; }", n.tlsPort, n.addr(1), keyName), 1)
 	bind += fmt.Sprintf("tls safe { ca-file %q; remote-hostname %q; };\n", cert, tlsName)
 	write(t, bind, n.home(bindHost), "bind.conf")
 	nsd := strings.Replace(n.nsd(3, copies), fmt.Sprintf("request-xfr: %s@%d %s", n.addr(1), n.port, keyName),
-		fmt.Sprintf("request-xfr: %s@%d %s safe", n.addr(1), n.secure(), keyName), 1)
+		fmt.Sprintf("request-xfr: %s@%d %s safe", n.addr(1), n.tlsPort, keyName), 1)
 	nsd = strings.Replace(nsd, "server:\n", fmt.Sprintf("server:\n  tls-cert-bundle: %q\n", cert), 1)
 	nsd += fmt.Sprintf("tls-auth:\n  name: safe\n  auth-domain-name: %q\n", tlsName)
 	write(t, nsd, n.home(3), "nsd.conf")
@@ -97,16 +94,16 @@ func TestTLSPrimary(t *testing.T) {
 	m := newModel(r, "example.org.")
 	cert, key := n.certificate(n.home(bindHost), bindHost)
 	bind := n.bind(bindHost, &role{zones: map[string]string{"example.org": ""}})
-	bind = strings.Replace(bind, "options {\n", fmt.Sprintf("tls own { cert-file %q; key-file %q; };\noptions {\n listen-on port %d tls own { 127.0.0.1; };\n", cert, key, n.secure()), 1)
+	bind = strings.Replace(bind, "options {\n", fmt.Sprintf("tls own { cert-file %q; key-file %q; };\noptions {\n listen-on port %d tls own { 127.0.0.1; };\n", cert, key, n.tlsPort), 1)
 	// Allow transfers over TLS only.
-	bind = strings.Replace(bind, "allow-transfer {", fmt.Sprintf("allow-transfer port %d transport tls {", n.secure()), 1)
+	bind = strings.Replace(bind, "allow-transfer {", fmt.Sprintf("allow-transfer port %d transport tls {", n.tlsPort), 1)
 	at := strings.Index(bind, "zone \"example.org\"")
 	bind = bind[:at] + fmt.Sprintf("zone \"example.org\" { type primary; file \"example.org.zone\"; allow-update { key %s; }; also-notify port %d { %s key %s; }; };\n", updName, n.port, n.addr(5), keyName)
 	write(t, m.text(1), n.home(bindHost), "example.org.zone")
 	write(t, bind, n.home(bindHost), "bind.conf")
 	main := n.serve(harness.BIND, bindHost, program(t, "named"), "-g", "-n", "1", "-c", filepath.Join(n.home(bindHost), "bind.conf"))
 	from := func(name string) string {
-		return fmt.Sprintf("  - {zone: example.org, primaries: [{at: \"%s:%d\", key: %s, tls: verify, tls-name: %s}]}\n", n.addr(bindHost), n.secure(), keyName, name)
+		return fmt.Sprintf("  - {zone: example.org, primaries: [{at: \"%s:%d\", key: %s, tls: verify, tls-name: %s}]}\n", n.addr(bindHost), n.tlsPort, keyName, name)
 	}
 	reaches(t, main, m.zone, 1)
 	g := n.geodns(5, setup{more: from("elsewhere.test"), within: []string{"env", "SSL_CERT_FILE=" + cert}})

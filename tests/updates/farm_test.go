@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"math/rand/v2"
 	"net"
 	"net/http"
 	"os"
@@ -16,6 +15,8 @@ import (
 	"time"
 
 	"github.com/miekg/dns"
+
+	"geodns/tests/harness"
 )
 
 // Cluster 9 uses the sample zone farm.example and the sample configuration. Only the checks are
@@ -52,7 +53,7 @@ var sites = []site{{"127.0.91.", "127.44.0.1"}, {"127.0.92.", "127.1.0.1"}} // L
 
 func newFarm(t *testing.T) *farm {
 	t.Helper()
-	f := &farm{t: t, port: freePort(t), live: map[string]bool{}}
+	f := &farm{t: t, port: int(harness.FreePort(t).Port()), live: map[string]bool{}}
 	zone, config := sample(t, "farm.example.zone"), sample(t, "geodns.yaml")
 	zone = replace(t, zone, `type=http; path=/healthz; every=2s; timeout=1s; fall=4`,
 		fmt.Sprintf("type=http; port=%d; path=/healthz; every=500ms; timeout=400ms; fall=2", f.port))
@@ -84,20 +85,6 @@ func replace(t *testing.T, text, old, young string) string {
 		t.Fatalf("the sample has %d times %q", strings.Count(text, old), old)
 	}
 	return strings.Replace(text, old, young, 1)
-}
-
-// freePort returns a port that is free on every machine's address.
-func freePort(t *testing.T) int {
-	t.Helper()
-	for range 100 {
-		port := 10_000 + rand.IntN(20_000)
-		if l, err := net.Listen("tcp", fmt.Sprintf(":%d", port)); err == nil {
-			_ = l.Close()
-			return port
-		}
-	}
-	t.Fatal("found no free port")
-	return 0
 }
 
 // start starts a machine, which does not register yet.
