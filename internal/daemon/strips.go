@@ -50,8 +50,8 @@ func peersOverlap(a, b transfer.Peer) bool {
 
 // applyStripChanges republishes zones if the strip settings changed, even across a restart. before is
 // the result of the previous call, or "" on the first.
-func (d *instance) applyStripChanges(before string) (now string) {
-	now = stripFingerprint(d.sync.rules.Load().all.Allow)
+func (d *instance) applyStripChanges(before string, r *rules) (now string) {
+	now = stripFingerprint(r.all.Allow)
 	key := zonestore.Key{Subject: "peers", Name: "transfer.allow", Kind: "strip"}
 	if before == "" && d.store != nil {
 		states, err := d.store.States()

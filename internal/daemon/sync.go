@@ -252,15 +252,16 @@ func (d *instance) runSync(ctx context.Context) {
 		s.watcher.Run(ctx)
 	})
 	d.goroutines.Go(func() { d.publishConditions(ctx) })
+	first := s.rules.Load() // a reload may replace them before the goroutine runs
 	d.goroutines.Go(func() {
-		strips := d.applyStripChanges("")
+		strips := d.applyStripChanges("", first)
 		for {
 			select {
 			case <-ctx.Done():
 				return
 			case <-s.stateDirty:
 				d.publisher.SyncState()
-				strips = d.applyStripChanges(strips)
+				strips = d.applyStripChanges(strips, s.rules.Load())
 			case added := <-s.joining:
 				if !d.joinMembers(added) {
 					d.catalogsChanged()
