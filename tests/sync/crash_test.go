@@ -38,7 +38,7 @@ func (p *pairs) record(half string, i int) string {
 }
 
 // one sends an update and records the outcome.
-func (p *pairs) one(at string, r *rand.Rand) {
+func (p *pairs) one(at string, r *rand.Rand, timeout time.Duration) {
 	p.mu.Lock()
 	i, then := p.next, there
 	if r.IntN(3) == 0 && p.next > 0 {
@@ -64,7 +64,7 @@ func (p *pairs) one(at string, r *rand.Rand) {
 			u.Remove([]dns.RR{rr})
 		}
 	}
-	rcode, err := sendWithin(time.Second, at, []string{"tcp", "udp"}[r.IntN(2)], u)
+	rcode, err := sendWithin(timeout, at, []string{"tcp", "udp"}[r.IntN(2)], u)
 	if err != nil {
 		time.Sleep(5 * time.Millisecond) // the server may be down
 	}
@@ -150,11 +150,12 @@ func TestCrashes(t *testing.T) {
 	}
 	changes := 0 // incremental transfers received by the follower
 	for round := range number(t, "GEODNS_TEST_CRASHES", 10) {
-		victim := main
+		victim, timeout := main, time.Second
 		if r.IntN(4) == 0 {
-			victim = second
+			// The primary survives, and would apply an abandoned update while its zone is compared.
+			victim, timeout = second, patience
 		}
-		disturb(t, r, p, e, main, follow, func() {
+		disturb(t, r, p, e, main, timeout, follow, func() {
 			time.Sleep(time.Duration(r.IntN(250)) * time.Millisecond)
 			victim.kill()
 			// Sometimes kill it again during startup.
@@ -207,7 +208,7 @@ func TestCrashes(t *testing.T) {
 }
 
 // disturb runs updates, edits, reloads and transfers until crash returns.
-func disturb(t *testing.T, r *rand.Rand, p *pairs, e *editor, main *server, follow map[string]*content, crash func()) {
+func disturb(t *testing.T, r *rand.Rand, p *pairs, e *editor, main *server, timeout time.Duration, follow map[string]*content, crash func()) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
 	var wg sync.WaitGroup
@@ -220,7 +221,7 @@ func disturb(t *testing.T, r *rand.Rand, p *pairs, e *editor, main *server, foll
 		})
 	}
 	for range 3 {
-		loop(func(r *rand.Rand) { p.one(main.at(), r) })
+		loop(func(r *rand.Rand) { p.one(main.at(), r, timeout) })
 	}
 	process := main.cmd.Process
 	loop(func(r *rand.Rand) {
