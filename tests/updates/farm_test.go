@@ -55,8 +55,9 @@ func newFarm(t *testing.T) *farm {
 	t.Helper()
 	f := &farm{t: t, port: int(harness.FreePort(t).Port()), live: map[string]bool{}}
 	zone, config := sample(t, "farm.example.zone"), sample(t, "geodns.yaml")
+	// The machines run in this process, so a stall must not last for all of fall= probes.
 	zone = replace(t, zone, `type=http; path=/healthz; every=2s; timeout=1s; fall=4`,
-		fmt.Sprintf("type=http; port=%d; path=/healthz; every=500ms; timeout=400ms; fall=2", f.port))
+		fmt.Sprintf("type=http; port=%d; path=/healthz; every=500ms; fall=7", f.port))
 	for _, line := range []string{"listen: [\"127.0.0.1:@PORT@\"]", "zones: zones", "store: geodns.db", `control: ""`, `http: ""`} {
 		word, _, _ := strings.Cut(line, ":")
 		config = replace(t, config, regexp.MustCompile("(?m)^"+word+":.*$").FindString(config), line)
