@@ -102,7 +102,7 @@ func TestRestartChangesNoAnswer(t *testing.T) {
 	}
 	answer := func(name string) string {
 		t.Helper()
-		reply, err := dns.Exchange(new(dns.Msg).SetQuestion(name+".s.example.", dns.TypeA), at.String())
+		reply, _, err := (&dns.Client{Timeout: harness.Patience}).Exchange(new(dns.Msg).SetQuestion(name+".s.example.", dns.TypeA), at.String())
 		if err != nil {
 			t.Fatal(err)
 		}
