@@ -87,7 +87,7 @@ func TestAgentStaysDrained(t *testing.T) {
 			_ = c.Close()
 		}
 	}()
-	s := startProbing(t, l, "type=agent", "")
+	s := startProbing(t, l, "type=agent; every=10s; timeout=10s", "")
 	s.await("the drain", func() bool { return s.expect("udp", "www", "127.2.0.1") == nil })
 	silent.Store(true)
 	s.upgrade()

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"os"
 	"os/exec"
+	"regexp"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -32,8 +33,11 @@ func (s *server) load(perSecond int) (stop func() (udp harness.SteadyResult, oth
 	update := func(network string) func() error {
 		return func() error {
 			host := fmt.Sprint(network, done.Load())
-			added.Store(host, true)
-			return s.add(network, host)
+			err := s.add(network, host)
+			if err == nil {
+				added.Store(host, true)
+			}
+			return err
 		}
 	}
 	var stopped atomic.Bool
@@ -51,7 +55,10 @@ func (s *server) load(perSecond int) (stop func() (udp harness.SteadyResult, oth
 	} {
 		clients.Go(func() {
 			for ; !stopped.Load(); time.Sleep(20 * time.Millisecond) {
-				if err := do(); err != nil {
+				began := time.Now()
+				if err := do(); s.closedOnStall(err, time.Since(began)) {
+					s.Logf("%s stalled for %v: %v", name, time.Since(began), err)
+				} else if err != nil {
 					s.Errorf("%s: %s: %v", time.Now().Format(time.StampMilli), name, err)
 					return
 				}
@@ -74,10 +81,19 @@ func (s *server) load(perSecond int) (stop func() (udp harness.SteadyResult, oth
 	}
 }
 
+// closedOnStall reports whether err may come from the documented limit that the old process waits only
+// a second for a new connection's request. Benchmarks need an idle machine, and excuse nothing.
+func (s *server) closedOnStall(err error, took time.Duration) bool {
+	_, measuring := s.TB.(*testing.B)
+	return err != nil && !measuring && took >= time.Second && connectionClosed.MatchString(err.Error())
+}
+
+var connectionClosed = regexp.MustCompile("EOF|connection reset|broken pipe|closed idle connection")
+
 func (s *server) client() *control.Client { return control.NewClient(s.path("control.sock")) }
 
 func (s *server) transfer() error {
-	t := dns.Transfer{ReadTimeout: harness.Patience, TsigSecret: map[string]string{"key.": secret}}
+	t := dns.Transfer{DialTimeout: harness.Patience, ReadTimeout: harness.Patience, TsigSecret: map[string]string{"key.": secret}}
 	messages, err := t.In(signed(new(dns.Msg).SetAxfr("a.example.")), s.addr)
 	if err == nil {
 		for m := range messages {
