@@ -36,13 +36,10 @@ www._steer TXT "v=steer1; check=web"
 	c.serve()
 	w := c.watch("www", dns.TypeA, "")
 	w.until("names both", time.Now(), func(s *sighting) bool { return len(s.addrs) == 2 })
-	time.Sleep(time.Second)
+	c.finds("up", bad, good)
 	ill.Store(true)
 	died := time.Now()
 	left := w.until("no longer names the node", died, func(s *sighting) bool { return !s.has(bad) }).asked.Sub(died)
-	t.Logf("a node that answers 503 was in answers for %v", left.Round(time.Millisecond))
-	if most := addNoise(t, promise); left > most {
-		t.Errorf("a node that answers 503 was in answers for %v, want %v at most", left, most)
-	}
+	figure(t, "a node that answers 503 in answers", left, promise)
 	ill.Store(false)
 }

@@ -23,16 +23,14 @@ www._steer TXT "v=steer1; check=web; answers=2"
 `)
 	c.serve()
 	w := c.watch("www", dns.TypeA, "")
+	c.finds("up", addrs(nodes)...)
 	begin := time.Now()
-	time.Sleep(time.Second)
 	w.shares(begin, addrs(nodes))
 
 	died := nodes[1].kill()
-	time.Sleep(addNoise(t, killed))
-	calm := time.Now()
-	time.Sleep(time.Second)
+	calm := w.rests(nodes[1].addr)
 	w.shares(calm, addrs([]*node{nodes[0], nodes[2], nodes[3]}))
-	w.judge([]outage{{node: nodes[1].addr, from: died}}, addNoise(t, killed))
+	w.judge([]outage{{node: nodes[1].addr, from: either(died, calm)}}, killed)
 	w.always(begin, func(s *sighting) string {
 		if len(s.addrs) != 2 || s.addrs[0] == s.addrs[1] {
 			return "there are not two addresses"
@@ -45,6 +43,8 @@ www._steer TXT "v=steer1; check=web; answers=2"
 // include other addresses.
 func (w *watcher) shares(since time.Time, nodes []netip.Addr) {
 	w.t.Helper()
+	seen := 0
+	w.until("is answered 400 times", since, func(*sighting) bool { seen++; return seen == 400 })
 	first, total := map[netip.Addr]int{}, 0
 	for _, s := range w.sightings() {
 		if s.asked.Before(since) || len(s.addrs) == 0 {
@@ -56,7 +56,7 @@ func (w *watcher) shares(since time.Time, nodes []netip.Addr) {
 	even := float64(total) / float64(len(nodes))
 	for a, n := range first {
 		// Even a random pick would exceed these limits only once in a million runs.
-		if share := float64(n) / even; !slices.Contains(nodes, a) || total < 50 || share < .4 || share > 1.8 {
+		if share := float64(n) / even; !slices.Contains(nodes, a) || share < .4 || share > 1.8 {
 			w.t.Errorf("%s is first in %d of %d answers, and %d nodes are there", a, n, total, len(nodes))
 		}
 	}
@@ -96,6 +96,7 @@ dumb._steer TXT "v=steer1; check=web"
 	fromLondon.until("names London's nodes", begin, only(lon))
 	fromNewYork.until("names New York's nodes", begin, only(nyc))
 	dumb.until("names all", begin, only(nodes))
+	begin = time.Now()
 
 	// One of the two nodes fails, so the site stays up.
 	outages := []outage{{node: lon[0].addr, from: lon[0].kill()}}
@@ -113,7 +114,7 @@ dumb._steer TXT "v=steer1; check=web"
 	dumb.until("names all again", outages[1].to, only(nodes))
 
 	for _, w := range []*watcher{dumb, fromLondon, fromNewYork} {
-		w.judge(outages, addNoise(t, promise))
+		w.judge(outages, promise)
 		w.always(begin, func(s *sighting) string {
 			if len(s.addrs) == 0 {
 				return "nobody is named"
@@ -173,9 +174,10 @@ www._steer TXT "v=steer1; check=web"
 	// Rebooting the drained node does not affect the answers.
 	drained := time.Now()
 	nodes[0].kill()
-	time.Sleep(promise)
+	c.finds("down", nodes[0].addr)
 	nodes[0].boot()
-	w.stays(promise, func(s *sighting) string { return "" })
+	c.finds("up", nodes[0].addr)
+	w.keeps("the drained node has returned", nodes[1].addr)
 	w.always(drained, func(s *sighting) string {
 		if !sameAddrs(s.addrs, addrs(nodes[1:])) {
 			return "something else than the other one is named while the first is drained"
@@ -183,9 +185,9 @@ www._steer TXT "v=steer1; check=web"
 		return ""
 	})
 	// If the other node fails too, empty=all treats it as live. The drain still applies.
-	o := outage{node: nodes[1].addr, from: nodes[1].kill()}
-	w.until("names a node", o.from, func(s *sighting) bool { return len(s.addrs) > 0 })
-	time.Sleep(addNoise(t, killed))
+	nodes[1].kill()
+	c.finds("down", nodes[1].addr)
+	w.until("names a node", time.Now(), func(s *sighting) bool { return len(s.addrs) > 0 })
 	nodes[1].boot()
 	w.until("names the other one", time.Now(), func(s *sighting) bool { return s.has(nodes[1].addr) })
 
@@ -224,18 +226,14 @@ www._steer TXT "v=steer1; policy=failover; order=vip1,vip2; check=web"
 	w.until("names the first address", begin, first)
 
 	real[0].kill()
-	w.stays(promise+noise/3, func(s *sighting) string {
-		if !first(s) {
-			return "two of three are enough"
-		}
-		return ""
-	})
+	c.finds("down", real[0].addr)
+	w.keeps("two of three are enough", c.addr(10))
 	died := real[1].kill()
 	w.until("names the second address", died, second)
-	real[1].boot()
 	lives := time.Now()
+	real[1].boot()
 	w.until("names the first address again", lives, first)
-	w.judge([]outage{{node: c.addr(10), from: died, to: lives}}, addNoise(t, killed))
+	w.judge([]outage{{node: c.addr(10), from: died, to: lives}}, killed)
 	w.always(begin, func(s *sighting) string {
 		if !first(s) && !second(s) {
 			return "not one of the two addresses, alone"

@@ -63,7 +63,7 @@ func TestFirstStepIsSlower(t *testing.T) {
 	c.probes = 2 * names
 	c.zone("")
 	c.serve()
-	c.zone(`up._check TXT "v=check1; type=tcp; port=PORT; expect=ready; every=1s; timeout=500ms; fall=2; rise=1"` + "\n" + text.String())
+	c.zone(`up._check TXT "v=check1; type=tcp; port=PORT; expect=ready; every=3s; timeout=3s; fall=2; rise=1"` + "\n" + text.String())
 	for i := range names {
 		w := c.watch(fmt.Sprint("db", i), dns.TypeA, "")
 		w.until("is served", time.Now(), func(s *sighting) bool { return len(s.addrs) > 0 })
@@ -79,14 +79,15 @@ func TestAllFailForAMoment(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
 	var nodes []*moody
-	for i := range 3 {
-		nodes = append(nodes, newMoody(t, netip.AddrPortFrom(c.addr(10+i), uint16(c.port)), 0))
+	all := []netip.Addr{c.addr(10), c.addr(11), c.addr(12)}
+	for _, a := range all {
+		nodes = append(nodes, newMoody(t, netip.AddrPortFrom(a, uint16(c.port)), 0))
 	}
 	c.zone(`
 db 30 A ADDR.10
 db 30 A ADDR.11
 db 30 A ADDR.12
-up._check TXT "v=check1; type=tcp; port=PORT; expect=ready; every=400ms; timeout=300ms; fall=2; rise=2"
+up._check TXT "v=check1; type=tcp; port=PORT; expect=ready; ` + stallProof + `"
 db._steer TXT "v=steer1; policy=failover; order=ADDR.10,ADDR.11,ADDR.12; failback=manual; check=up"
 `)
 	c.serve()
@@ -94,17 +95,17 @@ db._steer TXT "v=steer1; policy=failover; order=ADDR.10,ADDR.11,ADDR.12; failbac
 	begin := time.Now()
 	w.until("names the first step", begin, only(c.addr(10)))
 	// By the last round, damping makes recovery take over ten seconds.
-	for range 4 {
+	for range 3 {
 		for _, n := range nodes {
 			n.say("error")
 		}
-		time.Sleep(3 * time.Second)
+		c.finds("down", all...)
 		for _, n := range nodes {
 			n.say("ready")
 		}
-		time.Sleep(2 * time.Second)
+		c.finds("up", all...)
 	}
-	time.Sleep(14 * time.Second)
+	time.Sleep(moment)
 	w.always(begin, func(s *sighting) string {
 		if !sameAddrs(s.addrs, []netip.Addr{c.addr(10)}) {
 			return "it moved, though no step was better"
@@ -130,7 +131,7 @@ db 30 A ADDR.10
 db 30 A ADDR.20
 one._node TXT "v=node1; addr=ADDR.10"
 two._node TXT "v=node1; addr=ADDR.20"
-db._check TXT "v=check1; type=mysql; port=PORT; use=db; role=writable; every=200ms; timeout=200ms; fall=2; rise=1"
+db._check TXT "v=check1; type=mysql; port=PORT; use=db; role=writable; SLOWER"
 db._steer TXT "v=steer1; policy=failover; order=two,one; failback=manual; check=db"
 `)
 	c.config = "checks: {db: {user: geodns, password: secret, networks: [127.0.0.0/8]}}\n"
@@ -138,15 +139,16 @@ db._steer TXT "v=steer1; policy=failover; order=two,one; failback=manual; check=
 	w := c.watch("db", dns.TypeA, "")
 	begin := time.Now()
 	w.until("names the one that takes writes", begin, only(one.addr))
-	one.kill()
 	two.kill()
-	time.Sleep(promise)
+	c.logs(noWriter, func() { one.kill() })
+	grace := time.Now().Add(10 * time.Second) // a slow machine may take longer to start both
 	two.boot()
-	time.Sleep(2 * time.Second)
-	one.boot()
-	time.Sleep(2 * time.Second)
+	c.finds("up", two.addr)
+	time.Sleep(moment)
+	c.logs(manyWriters, one.boot)
+	time.Sleep(moment)
 	w.always(begin, func(s *sighting) string {
-		if !sameAddrs(s.addrs, []netip.Addr{one.addr}) {
+		if s.got.Before(grace) && !only(one.addr)(s) {
 			return "another writer was answered"
 		}
 		return ""

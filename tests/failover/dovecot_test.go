@@ -167,8 +167,6 @@ func TestConnector(t *testing.T) {
 	needsUsers(t)
 	c := newCluster(t)
 	one, two := c.mailbox(c.addr(28)), c.mailbox(c.addr(29))
-	const slower = "every=200ms; timeout=200ms; fall=2; rise=1"
-	within := addNoise(t, fall*every+200*time.Millisecond+100*time.Millisecond)
 	var zone strings.Builder
 	for _, name := range []string{"imap", "pop3", "both", "port"} {
 		fmt.Fprintf(&zone, "%[1]s 30 A ADDR.28\n%[1]s 30 A ADDR.29\n", name)
@@ -181,7 +179,7 @@ imap._steer TXT "v=steer1; check=imap"
 pop3._steer TXT "v=steer1; check=pop3"
 both._steer TXT "v=steer1; check=imap,pop3"
 port._steer TXT "v=steer1; check=port"
-`, slower, c.pop3()))
+`, slowerTiming, c.pop3()))
 	c.serve()
 	imap, pop3 := c.watch("imap", dns.TypeA, ""), c.watch("pop3", dns.TypeA, "")
 	both, port := c.watch("both", dns.TypeA, ""), c.watch("port", dns.TypeA, "")
@@ -197,12 +195,7 @@ port._steer TXT "v=steer1; check=port"
 	hung := outage{node: one.addr, from: one.tell(login, syscall.SIGSTOP)}
 	left := []time.Duration{imap.leaves(one.node, hung.from), both.leaves(one.node, hung.from)}
 	for _, w := range []*watcher{pop3, port} {
-		w.stays(promise, func(s *sighting) string {
-			if !sameAddrs(s.addrs, pair) {
-				return "neither POP3 nor the port of IMAP has failed"
-			}
-			return ""
-		})
+		w.keeps("neither POP3 nor the port of IMAP has failed", pair...)
 	}
 	hung.to = one.tell(login, syscall.SIGCONT)
 	for _, w := range all {
@@ -211,7 +204,7 @@ port._steer TXT "v=steer1; check=port"
 
 	// A killed login process is restarted, so no answer changes.
 	died := two.tell(two.login("pop3"), syscall.SIGKILL)
-	time.Sleep(promise)
+	time.Sleep(moment)
 	for _, w := range all {
 		w.always(died, func(s *sighting) string {
 			if !sameAddrs(s.addrs, pair) {
@@ -240,11 +233,11 @@ port._steer TXT "v=steer1; check=port"
 		w.until("names both again", dead.to, only(pair...))
 	}
 
-	distribution(t, "a mailbox that hangs or is dead, in answers", left, fall*every+200*time.Millisecond+100*time.Millisecond)
-	imap.judge([]outage{hung, frozen, dead}, within)
-	both.judge([]outage{hung, frozen, dead}, within)
-	pop3.judge([]outage{frozen, dead}, within)
-	port.judge([]outage{dead}, within)
+	distribution(t, "a mailbox that hangs or is dead, in answers", left, slowerPromise)
+	imap.judge([]outage{hung, frozen, dead}, slowerPromise)
+	both.judge([]outage{hung, frozen, dead}, slowerPromise)
+	pop3.judge([]outage{frozen, dead}, slowerPromise)
+	port.judge([]outage{dead}, slowerPromise)
 	for _, w := range all {
 		w.always(begin, func(s *sighting) string {
 			if len(s.addrs) == 0 {

@@ -1,7 +1,6 @@
 package failover
 
 import (
-	"net/netip"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -25,7 +24,7 @@ db 30 A ADDR.10
 db 30 A ADDR.20
 lon._site TXT "v=site1; net=ADDR.10/32; at=51.5,-0.1"
 nyc._site TXT "v=site1; net=ADDR.20/32; at=40.7,-74"
-db._check TXT "v=check1; type=mysql; port=PORT; use=db; role=writable; every=200ms; timeout=200ms; fall=2; rise=1"
+db._check TXT "v=check1; type=mysql; port=PORT; use=db; role=writable; SLOWER"
 db._steer TXT "v=steer1; policy=failover; order=lon,nyc; failback=manual; check=db"
 `)
 	c.config = "checks: {db: {user: geodns, password: secret, networks: [127.0.0.0/8]}}\n"
@@ -43,14 +42,7 @@ db._steer TXT "v=steer1; policy=failover; order=lon,nyc; failback=manual; check=
 	w.until("names the one that takes writes", begin, only(one.addr))
 	says("1 up, 0 down, 0 unknown, 1 ineligible", "status")
 	says("lon ("+one.addr.String()+") stays active until another node is writable", "drain", "lon")
-	since := time.Now()
-	time.Sleep(promise)
-	w.always(since, func(s *sighting) string {
-		if !sameAddrs(s.addrs, []netip.Addr{one.addr}) {
-			return "the writer left, and there was no other"
-		}
-		return ""
-	})
+	w.keeps("the writer left, and there was no other", one.addr)
 	one.readOnly(true)
 	two.readOnly(false)
 	w.until("names the one that was promoted", time.Now(), only(two.addr))

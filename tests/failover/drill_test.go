@@ -25,15 +25,17 @@ import (
 // and New York's the high ones.
 type rehearsal struct {
 	*cluster
+	promise  time.Duration
 	socket   string
 	lon, nyc []netip.Addr
 	logs     []string // access logs of London's nodes
 }
 
-func newRehearsal(t *testing.T) *rehearsal {
+// newRehearsal starts the server. promise is the failover deadline that follows from timing.
+func newRehearsal(t *testing.T, timing string, promise time.Duration) *rehearsal {
 	c := newCluster(t)
 	r := &rehearsal{
-		cluster: c, socket: filepath.Join(c.dir, "control.sock"),
+		cluster: c, promise: promise, socket: filepath.Join(c.dir, "control.sock"),
 		lon: []netip.Addr{c.addr(10), c.addr(11)}, nyc: []netip.Addr{c.addr(140), c.addr(141)},
 	}
 	for _, a := range r.lon {
@@ -51,10 +53,10 @@ solo  30 A ADDR.10
 far   30 A ADDR.140
 blind 30 A ADDR.11
 blind 30 A ADDR.141
-lon._site  TXT "v=site1; net=ADDR.0/25; at=51.51,-0.13; capacity=500"
-nyc._site  TXT "v=site1; net=ADDR.128/25; at=40.71,-74.01; capacity=1"
-web._check TXT "v=check1; type=http; port=PORT; path=/healthz; every=200ms; timeout=150ms; fall=2; rise=1"
-held._check TXT "v=check1; type=tcp; port=PORT; hold=yes; every=200ms; timeout=150ms; fall=2; rise=1"
+lon._site  TXT "v=site1; net=ADDR.0/25; at=51.51,-0.13"
+nyc._site  TXT "v=site1; net=ADDR.128/25; at=40.71,-74.01"
+web._check TXT "v=check1; type=http; port=PORT; path=/healthz; ` + timing + `"
+held._check TXT "v=check1; type=tcp; port=PORT; hold=yes; ` + timing + `"
 www._steer   TXT "v=steer1; policy=nearest; check=web; ttl=5-60"
 order._steer TXT "v=steer1; policy=failover; order=lon,nyc; check=held"
 solo._steer  TXT "v=steer1; check=web"
@@ -168,10 +170,6 @@ type forecast struct {
 			Clients  []string
 		}
 	}
-	Sites []struct {
-		Site string
-		Over bool
-	}
 }
 
 // measured holds the relevant fields of a drill report.
@@ -197,7 +195,7 @@ func (r *rehearsal) asSubnet(name, prefix string) (addrs []string) {
 	m.IsEdns0().Option = append(m.IsEdns0().Option, &dns.EDNS0_SUBNET{
 		Code: dns.EDNS0SUBNET, Family: 1, SourceNetmask: uint8(p.Bits()), Address: net.IP(p.Masked().Addr().AsSlice()),
 	})
-	reply, _, err := new(dns.Client).Exchange(m, r.server.Addr())
+	reply, _, err := (&dns.Client{Timeout: patience}).Exchange(m, r.server.Addr())
 	if err != nil {
 		r.t.Fatal(err)
 	}
@@ -235,7 +233,7 @@ func (r *rehearsal) compare(f *forecast, lost bool) (checked int) {
 // probes, and everything is restored however the drill ends.
 func TestDrill(t *testing.T) {
 	t.Parallel()
-	r := newRehearsal(t)
+	r := newRehearsal(t, timing, promise)
 	w := r.watch("www", dns.TypeA, london)
 	order := r.watch("order", dns.TypeA, newYork)
 	solo := r.watch("solo", dns.TypeA, london)
@@ -261,7 +259,7 @@ func TestDrill(t *testing.T) {
 	}
 
 	began := time.Now()
-	run := r.start("run", "--lose", "lon", "--for", "6s", "--force", "-o", "json")
+	run := r.start("run", "--lose", "lon", "--for", either("6s", "10s"), "--force", "-o", "json")
 	w.until("names New York's nodes", began, away)
 	order.until("names New York's node", began, func(x *sighting) bool { return sameAddrs(x.addrs, r.nyc[:1]) })
 	solo.until("is answered although nothing lives", time.Now(), func(x *sighting) bool { return sameAddrs(x.addrs, r.lon[:1]) })
@@ -274,12 +272,7 @@ func TestDrill(t *testing.T) {
 	if now := r.requests(); now != before {
 		t.Errorf("London's nodes got %d probes while they were lost", now-before)
 	}
-	w.stays(time.Second, func(x *sighting) string {
-		if !away(x) {
-			return "the site is still lost"
-		}
-		return ""
-	})
+	w.keeps("the site is still lost", r.nyc...)
 	code, out, errs = run.wait()
 	ended := time.Now()
 	r.judgeReport(code, out, errs, "the drill ended on schedule")
@@ -315,9 +308,8 @@ func (r *rehearsal) judgeReport(code int, out, errs, end string) {
 			continue
 		}
 		r.t.Logf("%s: %s; gone after %.0f ms of %.0f, back %.0f ms after the end", n.Name, n.Verdict, *n.Gone, n.Promise, *n.BackMs)
-		// The reported deadline must be exact, but the measured time gets slack for a busy machine.
-		if most := float64(addNoise(r.t, promise).Milliseconds()); n.Promise != float64(promise.Milliseconds()) || *n.Gone > most {
-			r.t.Errorf("%s was gone after %.0f ms, promised %.0f", n.Name, *n.Gone, n.Promise)
+		if n.Promise != float64(r.promise.Milliseconds()) || measuring && *n.Gone > n.Promise {
+			r.t.Errorf("%s was gone after %.0f ms, promised %.0f, want %v", n.Name, *n.Gone, n.Promise, r.promise)
 		}
 	}
 }
@@ -325,7 +317,8 @@ func (r *rehearsal) judgeReport(code int, out, errs, end string) {
 // A drill is rolled back even if the command running it is interrupted or killed.
 func TestDrillInterrupted(t *testing.T) {
 	t.Parallel()
-	r := newRehearsal(t)
+	// No answer has to stay the same here, so a stall may mark a node down.
+	r := newRehearsal(t, "every=200ms; timeout=150ms; fall=2; rise=1", 650*time.Millisecond)
 	w, order := r.watch("www", dns.TypeA, london), r.watch("order", dns.TypeA, london)
 	both := func(x *sighting) bool { return sameAddrs(x.addrs, r.lon) }
 	away := func(x *sighting) bool { return sameAddrs(x.addrs, r.nyc) }
@@ -342,6 +335,7 @@ func TestDrillInterrupted(t *testing.T) {
 		}},
 	} {
 		w.until("names London's nodes", time.Now(), both)
+		order.until("names London's node", time.Now(), only(r.lon[0]))
 		began := time.Now()
 		p := r.start("run", "--lose", "lon", "--for", "1h", "--force", "-o", "json", "--how", "refused")
 		w.until("names New York's nodes", began, away)
@@ -351,15 +345,14 @@ func TestDrillInterrupted(t *testing.T) {
 		w.until(how.name+": names London's nodes again", ended, both)
 		code, out, errs := p.wait()
 		if how.name == "killed" {
-			if !strings.Contains(r.server.Log(), how.log) {
-				t.Errorf("%s: the log doesn't say %q", how.name, how.log)
-			}
+			r.eventually("the log says "+how.log, func() bool { return strings.Contains(r.server.Log(), how.log) })
 		} else {
 			r.judgeReport(code, out, errs, how.log)
 		}
 		// The server must also consider the drill finished, so that another can start.
-		if code, _, errs := r.drill("stop"); code != 1 || !strings.Contains(errs, "no drill is running") {
-			t.Errorf("%s: a drill is still on: code %d, %s", how.name, code, errs)
-		}
+		r.eventually("no drill is running", func() bool {
+			code, _, errs := r.drill("stop")
+			return code == 1 && strings.Contains(errs, "no drill is running")
+		})
 	}
 }

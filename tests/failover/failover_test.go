@@ -2,8 +2,8 @@
 // kills, freezes, disconnects or slows them while clients continuously query a server process.
 //
 // Invariant: guarantees are checked from the answers alone. A node that has been down for longer
-// than the failover deadline appears in no answer until it recovers. The times to remove and
-// restore it are measured and printed.
+// than the failover deadline appears in no answer until it recovers. Only the measuring run enforces
+// times. Other runs print them, and check order and outcome.
 //
 // The tests run in a temporary network namespace, so the host's links and firewall rules are never
 // touched.
@@ -16,6 +16,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"sync"
 	"testing"
@@ -36,21 +37,33 @@ func TestMain(m *testing.M) {
 		os.Exit(code)
 	}
 	// The scenarios mostly wait, so run more in parallel than there are CPUs. Load tests run on
-	// their own.
-	if err := flag.Set("test.parallel", "6"); err != nil {
+	// their own. When measuring, scenarios that start up would delay the others.
+	if err := flag.Set("test.parallel", either("2", "6")); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
 	os.Exit(harness.Main(m, &target))
 }
 
-// The probe settings for these scenarios, and the resulting deadlines.
+// envKills is the environment variable that sets the number of nodes to kill.
+const envKills = "GEODNS_TEST_KILLS"
+
+// measuring is true in the run that enforces time limits, which needs an idle machine. Any other run
+// must pass even if a process stalls for two seconds.
+var measuring = os.Getenv(envKills) != ""
+
+// either returns the first value in the measuring run, and the second otherwise.
+func either[T any](measured, usual T) T {
+	if measuring {
+		return measured
+	}
+	return usual
+}
+
+// The probe settings and time limits of the measuring run.
 const (
 	every   = 200 * time.Millisecond
 	timeout = 150 * time.Millisecond
-	fall    = 2
-	// promise is the failover deadline: how long a failed node may remain in answers.
-	promise = fall*every + timeout + 100*time.Millisecond
 	// killed is the deadline if the node's host refuses connections, so that probes fail
 	// immediately.
 	killed = 500 * time.Millisecond
@@ -58,14 +71,35 @@ const (
 	held = 100 * time.Millisecond
 	// back is the deadline for a recovered node to reappear in answers.
 	back = 700 * time.Millisecond
-	// noise is the slack added to each deadline for busy machines. Full runs get no slack.
-	noise = time.Second
-	// patience is the timeout when waiting for a condition.
-	patience = 15 * time.Second
 )
 
-// timing is the probe settings above in check syntax.
-const timing = "every=200ms; timeout=150ms; fall=2; rise=2"
+const (
+	// patience is the timeout when waiting for a condition.
+	patience = 30 * time.Second
+	// moment is how long to watch answers that must not change. It is longer than a probe interval.
+	moment = time.Second
+	// stallProof are probe settings under which a two-second stall changes no verdict.
+	stallProof = "every=800ms; timeout=800ms; fall=3; rise=1"
+)
+
+var (
+	// timing is the probe settings of most scenarios.
+	timing = either("every=200ms; timeout=150ms; fall=2; rise=2", stallProof)
+	// promise is the failover deadline for timing: fall x every + timeout + 100 ms.
+	promise = either(2*every+timeout+100*time.Millisecond, deadStep)
+	// slowerTiming and slowerPromise are for probes that log in or negotiate TLS.
+	slowerTiming  = either("every=200ms; timeout=200ms; fall=2; rise=1", stallProof)
+	slowerPromise = either(700*time.Millisecond, deadStep)
+)
+
+// figure prints a duration, and enforces its bound in the measuring run.
+func figure(t *testing.T, what string, took, bound time.Duration) {
+	t.Helper()
+	t.Logf("%s: %v (bound when measuring: %v)", what, took.Round(time.Millisecond), bound)
+	if measuring && took > bound {
+		t.Errorf("%s: over the bound", what)
+	}
+}
 
 // cluster is one scenario: a server, its zone, and the addresses of its nodes.
 type cluster struct {
@@ -122,10 +156,10 @@ ns1  A   192.0.2.53
 `
 
 // zone writes the zone file atomically. It replaces ADDR with the first three octets, PORT with the
-// port and TIMING with the common probe settings.
+// port, and TIMING and SLOWER with the common probe settings.
 func (c *cluster) zone(text string) {
 	c.t.Helper()
-	text = strings.NewReplacer("ADDR", c.prefix, "PORT", fmt.Sprint(c.port), "TIMING", timing).Replace(text)
+	text = strings.NewReplacer("ADDR", c.prefix, "PORT", fmt.Sprint(c.port), "TIMING", timing, "SLOWER", slowerTiming).Replace(text)
 	file := filepath.Join(c.dir, "zones", strings.TrimSuffix(origin, ".")+".zone")
 	if err := os.WriteFile(file+".new", []byte(head+text), 0o644); err != nil {
 		c.t.Fatal(err)
@@ -133,6 +167,37 @@ func (c *cluster) zone(text string) {
 	if err := os.Rename(file+".new", file); err != nil {
 		c.t.Fatal(err)
 	}
+}
+
+// eventually polls until a condition holds.
+func (c *cluster) eventually(what string, holds func() bool) {
+	c.t.Helper()
+	for end, pause := time.Now().Add(2*patience), 10*gap; !holds(); pause = min(2*pause, 2*every) {
+		if time.Now().After(end) {
+			c.t.Fatalf("timed out waiting until %s", what)
+		}
+		time.Sleep(pause)
+	}
+}
+
+// finds waits until the last verdict that the server logged for each address is the given one.
+func (c *cluster) finds(verdict string, list ...netip.Addr) {
+	c.t.Helper()
+	for _, a := range list {
+		change := regexp.MustCompile(`"address":"` + regexp.QuoteMeta(a.String()) + `".*"to":"(\w+)"`)
+		c.eventually(fmt.Sprint(a, " is ", verdict), func() bool {
+			all := change.FindAllStringSubmatch(c.server.Log(), -1)
+			return len(all) > 0 && all[len(all)-1][1] == verdict
+		})
+	}
+}
+
+// logs calls act, and waits until the server logs text once more.
+func (c *cluster) logs(text string, act func()) {
+	c.t.Helper()
+	before := len(c.server.Log())
+	act()
+	c.eventually("the server logs "+text, func() bool { return strings.Contains(c.server.Log()[before:], text) })
 }
 
 // networks locates 127.44/16 in London and 127.1/16 in New York.

@@ -61,7 +61,7 @@ near._steer TXT "v=steer1; policy=nearest; check=web"
 
 	distribution(t, "a killed IPv6 address in answers", left, killed)
 	// The two failures are a few hundred milliseconds apart.
-	within := addNoise(t, 2*killed)
+	within := 2 * killed
 	tied4.judge([]outage{{tied[0].four, from, to}}, within)
 	tied6.judge([]outage{{tied[0].six, from, to}}, within)
 	near4.judge([]outage{{near[0].four, from, to}}, within)

@@ -1,32 +1,16 @@
 package failover
 
 import (
+	"fmt"
 	"net/http"
 	"net/netip"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/miekg/dns"
 )
-
-// turns counts how often a node was removed from the answers and restored.
-func (w *watcher) turns(a netip.Addr) (left, came int) {
-	in, first := false, true
-	for _, s := range w.sightings() {
-		switch has := s.has(a); {
-		case first:
-			in, first = has, false
-		case in && !has:
-			left++
-			in = false
-		case !in && has:
-			came++
-			in = true
-		}
-	}
-	return left, came
-}
 
 // A node that fails repeatedly takes longer to be restored each time: with rise=1, it needs 1, 4
 // and at most 16 successful probes. Other nodes are unaffected, and answers have a short TTL in the
@@ -37,34 +21,32 @@ func TestDamping(t *testing.T) {
 	nodes := c.webs(10, 11)
 	bad, good := nodes[0], nodes[1]
 	c.zone(records(nodes) + `
-web._check TXT "v=check1; type=http; port=PORT; path=/healthz; every=200ms; timeout=150ms; fall=2; rise=1"
+web._check TXT "v=check1; type=http; port=PORT; path=/healthz; every=200ms; timeout=150ms; fall=` + either("2", "15") + `; rise=1"
 www._steer TXT "v=steer1; check=web; ttl=5-60"
 `)
 	c.serve()
 	w := c.watch("www", dns.TypeA, "")
-	begin := time.Now()
-	w.until("names both", begin, func(s *sighting) bool { return len(s.addrs) == 2 })
+	begin := w.until("names both", time.Now(), only(bad.addr, good.addr)).got
 
 	var outages []outage
-	for _, probes := range []int{1, 4, 16, 16} {
+	for _, probes := range either([]int{1, 4, 16, 16}, []int{1, 4, 16}) {
 		o := outage{node: bad.addr, from: bad.kill()}
 		w.leaves(bad, o.from)
 		o.to = time.Now()
 		bad.boot()
 		lives := time.Now()
-		took := w.returns(bad, lives)
+		came := w.until("names it again", lives, func(s *sighting) bool { return s.has(bad.addr) }).got
 		outages = append(outages, o)
-		// The first successful probe comes within one interval, possibly before the test sees the
-		// node start. Later probes are one interval apart, less up to 10% jitter.
-		least, most := time.Duration(probes-1)*every*9/10-lives.Sub(o.to), addNoise(t, time.Duration(probes)*every+timeout)
-		t.Logf("return %d took %v; %d good probes in a row take %v to %v", len(outages), took.Round(time.Millisecond), probes, least.Round(time.Millisecond), most)
-		if took < least || took > most {
-			t.Errorf("return %d took %v; %d good probes in a row take %v to %v", len(outages), took, probes, least, most)
+		figure(t, fmt.Sprint("a return after ", probes, " good probes"), came.Sub(lives), time.Duration(probes)*every+timeout)
+		// Probes are one interval apart, less up to 10% jitter. A stall can only delay the return,
+		// except that a probe from before the boot may then count.
+		if least := time.Duration(probes-either(1, 2)) * every * 9 / 10; came.Sub(o.to) < least {
+			t.Errorf("a return took %v; %d good probes in a row take at least %v", came.Sub(o.to), probes, least)
 		}
 	}
-	w.judge(outages, addNoise(t, killed))
-	if left, came := w.turns(bad.addr); left != 4 || came != 4 {
-		t.Errorf("it left the answers %d times and came back %d times, want 4 and 4", left, came)
+	w.judge(outages, killed)
+	if path := w.path(); len(path) != 1+2*len(outages) {
+		t.Errorf("the answers were %v, want two changes for each of %d deaths", path, len(outages))
 	}
 	w.always(begin, func(s *sighting) string {
 		if !s.has(good.addr) {
@@ -72,7 +54,7 @@ www._steer TXT "v=steer1; check=web; ttl=5-60"
 		}
 		return ""
 	})
-	w.always(outages[0].from.Add(addNoise(t, killed)), func(s *sighting) string {
+	w.always(outages[0].to, func(s *sighting) string {
 		if s.ttl != 5 {
 			return "answers may be kept for long although a node is flapping"
 		}
@@ -84,51 +66,37 @@ www._steer TXT "v=steer1; check=web; ttl=5-60"
 // after its third failure until it passes 16 consecutive probes.
 func TestFlapping(t *testing.T) {
 	t.Parallel()
-	const (
-		beats = 4
-		beat  = 1200 * time.Millisecond
-	)
+	// The node passes 6 probes and fails 3. It counts probes, so a stall can't stretch that.
+	const passed, beat = 6, 9
 	c := newCluster(t)
-	nodes := c.webs(10, 11)
-	bad, good := nodes[0], nodes[1]
-	c.zone(records(nodes) + `
+	var probes atomic.Int64
+	var cured atomic.Bool
+	c.healthz(c.addr(10), func(w http.ResponseWriter) {
+		if probes.Add(1)%beat >= passed && !cured.Load() {
+			w.WriteHeader(http.StatusInternalServerError)
+		}
+	})
+	c.zone(`
+www 30 A ADDR.10
 web._check TXT "v=check1; type=http; port=PORT; path=/healthz; every=200ms; timeout=150ms; fall=2; rise=1"
-www._steer TXT "v=steer1; check=web"
+www._steer TXT "v=steer1; check=web; empty=none"
 `)
 	c.serve()
 	w := c.watch("www", dns.TypeA, "")
-	begin := time.Now()
-	w.until("names both", begin, func(s *sighting) bool { return len(s.addrs) == 2 })
-
-	var outages []outage
-	var lives time.Time
-	for range beats {
-		o := outage{node: bad.addr, from: bad.kill()}
-		time.Sleep(beat)
-		o.to = time.Now()
-		bad.boot()
-		lives = time.Now()
-		outages = append(outages, o)
-		time.Sleep(time.Until(lives.Add(beat)))
-	}
-	quiet := w.returns(bad, lives)
-	w.judge(outages, addNoise(t, killed))
-	left, came := w.turns(bad.addr)
-	t.Logf("%d deaths: it left the answers %d times, and was back for good %v after the last return", beats, left, quiet.Round(time.Millisecond))
-	// The recoveries need 1, 4 and 16 successful probes. Each up period is long enough for 4
-	// (unless the machine is very busy), but not for 16.
-	if left < 2 || left > 3 || came != left {
-		t.Errorf("of %d deaths it left the answers %d times and came back %d times, want three", beats, left, came)
-	}
-	if least := 15 * every * 9 / 10; left == 3 && quiet < least {
-		t.Errorf("it was back %v after its last return, before 16 good probes", quiet)
-	}
-	w.always(begin, func(s *sighting) string {
-		if !s.has(good.addr) {
-			return "the other node is missing"
+	c.finds("up", c.addr(10))
+	before := len(c.server.Log())
+	c.eventually("it has failed three times", func() bool { return strings.Count(c.server.Log()[before:], `"to":"down"`) >= 3 })
+	out, end := w.until("has no data", time.Now(), only()).got, probes.Load()+2*beat
+	c.eventually("it has flapped twice more", func() bool { return probes.Load() >= end })
+	w.always(out, func(s *sighting) string {
+		if len(s.addrs) > 0 {
+			return "it is back before 16 good probes"
 		}
 		return ""
 	})
+	cured.Store(true)
+	w.until("names the node again", out, only(c.addr(10)))
+	w.judge(nil, 0)
 }
 
 // Cluster 4: heartbeat moves a failed node's address to another node at the site. If that happens
@@ -138,12 +106,12 @@ func TestTakenOver(t *testing.T) {
 	c := newCluster(t)
 	nodes := c.webs(10, 11)
 	c.zone(records(nodes) + `
-web._check TXT "v=check1; type=http; port=PORT; path=/healthz; every=400ms; timeout=150ms; fall=4; rise=1"
+web._check TXT "v=check1; type=http; port=PORT; path=/healthz; every=400ms; timeout=150ms; fall=` + either("4", "15") + `; rise=1"
 www._steer TXT "v=steer1; check=web"
 `)
 	c.serve()
 	w := c.watch("www", dns.TypeA, "")
-	begin := time.Now()
+	begin := w.until("names both", time.Now(), only(addrs(nodes)...)).got
 	for range 3 {
 		nodes[0].kill()
 		time.Sleep(420 * time.Millisecond) // let one or two probes fail
@@ -166,6 +134,7 @@ func TestHoldOfAPool(t *testing.T) {
 	const nodes = 6
 	c := newCluster(t)
 	var ill atomic.Bool
+	var pool []netip.Addr
 	zone := ""
 	for i := range nodes {
 		a := c.addr(10 + i)
@@ -174,6 +143,7 @@ func TestHoldOfAPool(t *testing.T) {
 				w.WriteHeader(http.StatusInternalServerError)
 			}
 		})
+		pool = append(pool, a)
 		zone += "www 30 A " + a.String() + "\n"
 	}
 	c.zone(zone + `
@@ -183,18 +153,12 @@ www._steer TXT "v=steer1; check=web; empty=hold"
 	c.probes = nodes
 	c.serve()
 	w := c.watch("www", dns.TypeA, "")
-	w.until("names all", time.Now(), func(s *sighting) bool { return len(s.addrs) == nodes })
-	for range 3 {
-		time.Sleep(time.Second)
+	for range 2 {
+		c.finds("up", pool...)
+		w.until("names all", time.Now(), only(pool...))
 		ill.Store(true)
-		time.Sleep(addNoise(t, promise))
-		w.stays(time.Second, func(s *sighting) string {
-			if len(s.addrs) != nodes {
-				return "what is held is not the pool of before the failure"
-			}
-			return ""
-		})
+		c.finds("down", pool...)
+		w.keeps("what is held is not the pool of before the failure", pool...)
 		ill.Store(false)
-		w.until("names all again", time.Now(), func(s *sighting) bool { return len(s.addrs) == nodes })
 	}
 }

@@ -142,25 +142,25 @@ func TestHostile(t *testing.T) {
 	c.zone(records(good) + text.String() + `
 web._check TXT "v=check1; type=http; port=PORT; path=/healthz; TIMING"
 www._steer TXT "v=steer1; check=web"
-odd._steer TXT "v=steer1; check=web"
+odd._check TXT "v=check1; type=http; port=PORT; path=/healthz; every=200ms; timeout=150ms; fall=2; rise=2"
+odd._steer TXT "v=steer1; check=odd; empty=none"
 `)
 	c.probes = each * len(hostile)
 	c.serve()
 	www, odd := c.watch("www", dns.TypeA, ""), c.watch("odd", dns.TypeA, "")
-	begin := time.Now()
 	// Probes do not read the whole body.
-	odd.until("names those whose header is fine", begin, func(s *sighting) bool { return sameAddrs(s.addrs, live) })
+	begin := odd.until("names those whose header is fine", time.Now(), only(live...)).got
 	time.Sleep(time.Second)
 	before := c.memory()
 	o := outage{node: good[0].addr, from: good[0].kill()}
 	took := www.leaves(good[0], o.from)
-	time.Sleep(2 * time.Second)
+	time.Sleep(max(moment, 2*time.Second-took))
 	after := c.memory()
-	t.Logf("a node that was killed among %d hostile targets was in answers for %v; memory %d MiB, 2 s later %d MiB", each*len(hostile), took.Round(time.Millisecond), before>>20, after>>20)
+	t.Logf("a node that was killed among %d hostile targets was in answers for %v; memory %d MiB, later %d MiB", each*len(hostile), took.Round(time.Millisecond), before>>20, after>>20)
 	if most := before + 32<<20; after > most {
 		t.Errorf("memory grew from %d to %d MiB", before>>20, after>>20)
 	}
-	www.judge([]outage{o}, addNoise(t, killed))
+	www.judge([]outage{o}, killed)
 	odd.judge(nil, 0)
 	odd.always(begin, func(s *sighting) string {
 		if slices.ContainsFunc(dead, s.has) {

@@ -4,13 +4,13 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"net/netip"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -70,8 +70,9 @@ anchors: ["tcp://%s.10:%d", "icmp://%s.10"]
 	})
 }
 
-// sites returns every site except lon.
-func (x *islands) sites() []*site { return []*site{x.nyc, x.one, x.two} }
+// sites returns every site except lon. The anchors come first: while they respond, a lost nyc is
+// a real failure.
+func (x *islands) sites() []*site { return []*site{x.one, x.two, x.nyc} }
 
 // ready returns the readyz response.
 func (x *islands) ready() (status int, text string) {
@@ -180,12 +181,7 @@ far._steer  TXT "v=steer1; check=web; empty=none"
 			// Health changes of local nodes still apply.
 			died := lon.kill()
 			near.until("names New York's node", died, only(x.nycAddr))
-			near.stays(3*time.Second, func(s *sighting) string {
-				if !sameAddrs(s.addrs, []netip.Addr{x.nycAddr}) {
-					return "not New York's node"
-				}
-				return ""
-			})
+			near.keeps("not New York's node", x.nycAddr)
 			for _, target := range x.status().Nodes.Targets {
 				if target.Address == x.nycAddr.String() && target.Verdict != "up" {
 					t.Errorf("isolated, the server takes %s for %s", target.Address, target.Verdict)
@@ -197,7 +193,7 @@ far._steer  TXT "v=steer1; check=web; empty=none"
 			how.mend(x.one)
 			how.mend(x.two)
 			s = x.awaitIsolation(false)
-			time.Sleep(2 * promise)
+			time.Sleep(either(2*promise, 0)) // with a stall, this would outlast the grace period
 			how.mend(x.nyc)
 			t.Logf("%v after the cut it was over", time.Since(mended).Round(time.Millisecond))
 			if s.Nodes.Isolation.Held != 0 {
@@ -212,7 +208,7 @@ far._steer  TXT "v=steer1; check=web; empty=none"
 					return ""
 				})
 			}
-			near.judge([]outage{{node: lon.addr, from: died}}, addNoise(t, killed))
+			near.judge([]outage{{node: lon.addr, from: died}}, killed)
 
 			// Now cause a real failure, with the anchors reachable.
 			lost := outage{node: x.nycAddr, from: time.Now()}
@@ -220,7 +216,7 @@ far._steer  TXT "v=steer1; check=web; empty=none"
 			far.until("has no data", lost.from, func(s *sighting) bool { return len(s.addrs) == 0 })
 			www.until("names London's node", lost.from, only(x.lonAddr))
 			for _, w := range []*watcher{www, far} {
-				w.judge([]outage{lost}, addNoise(t, promise))
+				w.judge([]outage{lost}, promise)
 			}
 			if strings.Contains(x.server.Log(), "this server is no longer isolated") != true {
 				t.Error("the end is not in the log")
@@ -247,52 +243,33 @@ www._steer TXT "v=steer1; policy=failover; order=nyc,lon; check=web; empty=none"
 	x.nyc.cut()
 	first := w.until("names London's node", lost.from, only(x.lonAddr))
 	took := first.asked.Sub(lost.from)
-	t.Logf("the lost site was in answers for %v; promised are %v", took.Round(time.Millisecond), promise)
-	w.judge([]outage{lost}, addNoise(t, promise))
-	s := x.status()
-	if s.Nodes.Isolation.Isolated || !s.Nodes.Isolation.Anchors[0].OK || !s.Nodes.Isolation.Anchors[1].OK {
-		t.Errorf("status says %+v", s.Nodes.Isolation)
-	}
-}
-
-// slowGreeter accepts connections and sends a greeting after a delay.
-func slowGreeter(t *testing.T, at netip.AddrPort, after time.Duration) {
-	t.Helper()
-	l, err := net.Listen("tcp", at.String())
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = l.Close() })
-	go func() {
-		for {
-			conn, err := l.Accept()
-			if err != nil {
-				return
-			}
-			go func() {
-				time.Sleep(after)
-				_, _ = io.WriteString(conn, "ready\r\n")
-				_ = conn.Close()
-			}()
-		}
-	}()
+	figure(t, "the lost site in answers", took, promise)
+	w.judge([]outage{lost}, promise)
+	x.eventually("status says that both anchors respond", func() bool {
+		i := x.status().Nodes.Isolation
+		return !i.Isolated && i.Anchors[0].OK && i.Anchors[1].OK
+	})
 }
 
 // The server is suspended for a while, as on an overloaded machine. No node may be marked down
-// because of missing results or responses read late. The nodes take half an interval to respond, so
-// some probes are always in flight.
+// because of missing results or responses read late. It is stopped with probes in flight, until
+// well after their timeout.
 func TestStopped(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
 	var nodes []netip.Addr
 	var text strings.Builder
+	var probes atomic.Int64
 	for last := 10; last < 26; last++ {
 		nodes = append(nodes, c.addr(last))
-		slowGreeter(t, netip.AddrPortFrom(c.addr(last), uint16(c.port)), 500*time.Millisecond)
+		c.healthz(c.addr(last), func(http.ResponseWriter) {
+			probes.Add(1)
+			time.Sleep(500 * time.Millisecond)
+		})
 		fmt.Fprintf(&text, "www 30 A %s\n", c.addr(last))
 	}
 	c.zone(text.String() + `
-web._check TXT "v=check1; type=tcp; port=PORT; expect=ready; every=1s; timeout=950ms; fall=1; rise=1"
+web._check TXT "v=check1; type=http; port=PORT; path=/healthz; every=3s; timeout=3s; fall=1; rise=1"
 www._steer TXT "v=steer1; check=web; empty=none"
 `)
 	c.probes = len(nodes)
@@ -300,14 +277,21 @@ www._steer TXT "v=steer1; check=web; empty=none"
 	w := c.watch("www", dns.TypeA, "")
 	begin := time.Now()
 	w.until("names all", begin, func(s *sighting) bool { return len(s.addrs) == len(nodes) })
-	for range 2 {
-		for _, s := range []syscall.Signal{syscall.SIGSTOP, syscall.SIGCONT} {
-			if err := syscall.Kill(c.server.Pid(), s); err != nil {
-				t.Fatal(err)
-			}
-			time.Sleep(3 * time.Second)
+	send := func(s syscall.Signal) {
+		if err := syscall.Kill(c.server.Pid(), s); err != nil {
+			t.Fatal(err)
 		}
 	}
+	probed := func() {
+		before := probes.Load()
+		c.eventually("a probe arrives", func() bool { return probes.Load() > before })
+	}
+	probed()
+	send(syscall.SIGSTOP)
+	time.Sleep(5 * time.Second)
+	send(syscall.SIGCONT)
+	probed()
+	w.keeps("a node is missing because the server stood still", nodes...)
 	w.stop()
 	w.always(begin, func(s *sighting) string {
 		if !sameAddrs(s.addrs, nodes) {

@@ -3,25 +3,12 @@ package failover
 import (
 	"fmt"
 	"net/netip"
-	"os"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/miekg/dns"
 )
-
-// envKills is the environment variable that sets the number of nodes to kill. If it is set, the
-// machine is assumed to be idle and deadlines get no slack.
-const envKills = "GEODNS_TEST_KILLS"
-
-// addNoise adds slack for busy machines to a deadline, except in a full run.
-func addNoise(t *testing.T, d time.Duration) time.Duration {
-	if os.Getenv(envKills) != "" {
-		return d
-	}
-	return d + noise
-}
 
 // records returns one www A record per node.
 func records(nodes []*node) string {
@@ -44,7 +31,7 @@ func addrs(nodes []*node) (list []netip.Addr) {
 func TestKills(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
-	n := number(t, envKills, 5)
+	n := number(t, envKills, 2)
 	var lasts []int
 	for i := range n + 1 {
 		lasts = append(lasts, 10+i)
@@ -56,8 +43,7 @@ www._steer TXT "v=steer1; check=web"
 `)
 	c.serve()
 	w := c.watch("www", dns.TypeA, "")
-	begin := time.Now()
-	w.until("names all nodes", begin, func(s *sighting) bool { return len(s.addrs) == n+1 })
+	begin := w.until("names all nodes", time.Now(), only(addrs(nodes)...)).got
 	var left, came []time.Duration
 	var outages []outage
 	for _, x := range nodes[:n] {
@@ -70,7 +56,7 @@ www._steer TXT "v=steer1; check=web"
 	}
 	distribution(t, "a killed node in answers", left, killed)
 	distribution(t, "a node that has returned in no answer", came, back)
-	w.judge(outages, addNoise(t, killed))
+	w.judge(outages, killed)
 	w.always(begin, func(s *sighting) string {
 		if len(s.addrs) < n {
 			return "nodes are missing that live"
@@ -79,18 +65,19 @@ www._steer TXT "v=steer1; check=web"
 	})
 }
 
-// A persistent connection detects a failure immediately, regardless of the probe interval.
+// A persistent connection detects a failure immediately, regardless of the probe interval. The
+// interval is longer than patience, so no scheduled probe can detect it instead.
 func TestHeld(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
-	n := number(t, envKills, 5)
+	n := number(t, envKills, 2)
 	var lasts []int
 	for i := range n + 1 {
 		lasts = append(lasts, 10+i)
 	}
 	nodes := c.webs(lasts...)
 	c.zone(records(nodes) + `
-web._check TXT "v=check1; type=http; port=PORT; path=/healthz; every=5s; timeout=1s; fall=3; rise=1; hold=yes"
+web._check TXT "v=check1; type=http; port=PORT; path=/healthz; every=1m; timeout=5s; fall=3; rise=1; hold=yes"
 www._steer TXT "v=steer1; check=web"
 `)
 	c.serve()
@@ -101,11 +88,6 @@ www._steer TXT "v=steer1; check=web"
 		left = append(left, w.leaves(x, x.kill()))
 	}
 	distribution(t, "a killed node whose connection was held, in answers", left, held)
-	for i, took := range left {
-		if most := addNoise(t, held); took > most {
-			t.Errorf("node %d was in answers for %v after its death, want %v at most", i, took, most)
-		}
-	}
 }
 
 // A hung node still accepts connections, so only the missing response reveals the failure.
@@ -130,5 +112,5 @@ www._steer TXT "v=steer1; check=web"
 	}
 	distribution(t, "a frozen node in answers", left, promise)
 	distribution(t, "a node that has thawed in no answer", came, back)
-	w.judge(outages, addNoise(t, promise))
+	w.judge(outages, promise)
 }

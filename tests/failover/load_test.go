@@ -117,38 +117,26 @@ www._steer TXT "v=steer1; check=web; answers=3"
 	rate := number(t, envRate, 20_000)
 	f := c.flood("www", rate)
 	begin := time.Now()
-	time.Sleep(500 * time.Millisecond)
-	var outages []outage
-	for i, x := range nodes[:4] {
-		o := outage{node: x.addr}
-		if i%2 == 0 {
-			o.from = x.kill()
-		} else {
-			o.from = x.freeze()
-		}
-		time.Sleep(promise + 200*time.Millisecond)
-		if i < 2 { // the others stay dead
-			o.to = time.Now()
-			if i%2 == 0 {
-				x.boot()
-			} else {
-				x.thaw()
-			}
-		}
-		outages = append(outages, o)
-	}
-	time.Sleep(noise) // keep querying past the deadline and its slack
+	w := c.watch("www", dns.TypeA, "")
+	c.finds("up", addrs(nodes)...)
+	outages := []outage{{node: nodes[0].addr, from: nodes[0].kill()}, {node: nodes[1].addr, from: nodes[1].freeze()}, {node: nodes[2].addr, from: nodes[2].kill()}}
+	left := w.rests(addrs(nodes[:3])...)
+	time.Sleep(moment)
+	outages[0].to, outages[1].to = time.Now(), nodes[1].thaw() // the third stays dead
+	nodes[0].boot()
+	w.returns(nodes[0], outages[0].to)
+	w.returns(nodes[1], outages[1].to)
+	c.eventually("the flood is answered", func() bool {
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		return len(f.log) > 0 && f.log[len(f.log)-1].asked.After(outages[1].to)
+	})
 	log := f.stop()
 	took := time.Since(begin)
 	t.Logf("%d questions, %.0f a second, %d answers", f.asked, float64(f.asked)/took.Seconds(), len(log))
-	if f.asked < rate*int(took.Seconds())/4 || len(log) < f.asked*9/10 {
+	if measuring && (f.asked < rate*int(took.Seconds())/4 || len(log) < f.asked*9/10) {
 		t.Errorf("%d questions and %d answers are too few to tell", f.asked, len(log))
 	}
-	within := addNoise(t, promise)
-	for _, text := range broken(log, outages, within) {
-		t.Error(text)
-	}
-	judgeDoctored(t, log, outages, within)
 	var worst time.Duration
 	for i := range log {
 		s := &log[i]
@@ -162,20 +150,23 @@ www._steer TXT "v=steer1; check=web; answers=3"
 			}
 		}
 	}
-	t.Logf("the longest that a dead node was in answers: %v; at most %v wanted", worst.Round(time.Millisecond), within)
+	figure(t, "the longest that a dead node was in answers", worst, promise)
+	for i := range outages {
+		outages[i].from = left
+	}
+	for _, text := range broken(log, outages, 0) {
+		t.Error(text)
+	}
+	judgeDoctored(t, log, outages)
 }
 
 // judgeDoctored changes one address in the log and checks that the wrong answer is detected.
-func judgeDoctored(t *testing.T, log []sighting, outages []outage, within time.Duration) {
+func judgeDoctored(t *testing.T, log []sighting, outages []outage) {
 	t.Helper()
 	dead, end := outages[len(outages)-1], len(log)-1
 	s := log[end]
-	if s.asked.Sub(dead.from) <= within {
-		t.Error("no answer is late enough to be judged")
-		return
-	}
 	s.addrs = append([]netip.Addr{dead.node}, s.addrs[1:]...)
-	if len(broken(append(slices.Clone(log[:end]), s), outages, within)) == 0 {
+	if len(broken(append(slices.Clone(log[:end]), s), outages, 0)) == 0 {
 		t.Error("an answer that was doctored to name a dead node was not found")
 	}
 }

@@ -133,8 +133,9 @@ func (n *node) freeze() time.Time {
 
 func (n *node) thaw() time.Time {
 	n.t.Helper()
+	at := time.Now()
 	n.signal(syscall.SIGCONT)
-	return time.Now()
+	return at
 }
 
 // web starts nginx at an address.

@@ -47,7 +47,7 @@ www._steer TXT "v=steer1; policy=all; check=tcp"
 		t.Fatal(err)
 	}
 	defer os.RemoveAll(dir)
-	s, err := target.Start(harness.Spec{Dir: c.dir, Config: `listen: ["127.0.0.1:@PORT@"]
+	s, err := target.Start(harness.Spec{Dir: c.dir, Probes: 1, Config: `listen: ["127.0.0.1:@PORT@"]
 zones: zones
 store: ""
 control: ` + filepath.Join(dir, "socket") + `

@@ -3,7 +3,6 @@ package failover
 import (
 	"os"
 	"path/filepath"
-	"slices"
 	"testing"
 	"time"
 
@@ -43,68 +42,37 @@ db 30 A ADDR.10
 db 30 A ADDR.20
 one._node TXT "v=node1; addr=ADDR.10"
 two._node TXT "v=node1; addr=ADDR.20"
-db._check TXT "v=check1; type=mysql; port=PORT; use=db; role=writable; every=200ms; timeout=200ms; fall=2; rise=1"
+db._check TXT "v=check1; type=mysql; port=PORT; use=db; role=writable; SLOWER"
 db._steer TXT "v=steer1; policy=failover; order=one,two; failback=manual; check=db"
 `)
 	c.config = "checks: {db: {user: geodns, password: secret, networks: [127.0.0.0/8]}}\n"
 	c.serve()
 	servers := []*watcher{c.watch("db", dns.TypeA, ""), c.twin().watch("db", dns.TypeA, "")}
-	begin := time.Now()
-	within := addNoise(t, fall*every+200*time.Millisecond+100*time.Millisecond)
 	// agree waits until both servers give the expected answer, then checks that it is stable.
-	agree := func(why string, is func(*sighting) bool) {
+	agree := func(why string, writer *database) {
 		t.Helper()
 		since := time.Now()
 		for _, w := range servers {
-			w.until("follows: "+why, since, is)
+			w.until("follows: "+why, since, only(writer.addr))
 		}
-		if took := time.Since(since); took > within {
-			t.Errorf("%s: that took both %v, more than %v", why, took, within)
-		}
-		since = time.Now()
-		time.Sleep(promise)
-		for _, w := range servers {
-			w.always(since, func(s *sighting) string {
-				if !is(s) {
-					return why
-				}
-				return ""
-			})
-		}
+		figure(t, why, time.Since(since), slowerPromise)
+		servers[0].keeps(why, writer.addr) // both are judged at the end
 	}
-	isOne, isTwo := only(one.addr), only(two.addr)
-	agree("the first one alone takes writes", isOne)
+	agree("the first one alone takes writes", one)
 	one.readOnly(true)
-	agree("nobody takes writes: what was answered is held", isOne)
+	agree("nobody takes writes: what was answered is held", one)
 	two.readOnly(false)
-	agree("the second one has been promoted", isTwo)
+	agree("the second one has been promoted", two)
 	one.readOnly(false)
-	agree("both take writes: what was answered is held", isTwo)
+	agree("both take writes: what was answered is held", two)
 	two.kill()
-	agree("the second one is dead, the first one takes writes", isOne)
+	agree("the second one is dead, the first one takes writes", one)
 	two.boot()
 	two.readOnly(true)
-	agree("the second one is back as a reader", isOne)
+	agree("the second one is back as a reader", one)
 
 	for _, w := range servers {
 		w.judge(nil, 0)
-		w.always(begin, func(s *sighting) string {
-			if len(s.addrs) != 1 {
-				return "there is not exactly one address"
-			}
-			return ""
-		})
-		var path []string
-		for _, s := range w.sightings() {
-			if len(s.addrs) == 0 {
-				continue // already reported above
-			}
-			if who := s.addrs[0].String(); len(path) == 0 || path[len(path)-1] != who {
-				path = append(path, who)
-			}
-		}
-		if want := []string{one.addr.String(), two.addr.String(), one.addr.String()}; !slices.Equal(path, want) {
-			t.Errorf("it named %v one after the other, want %v", path, want)
-		}
+		w.named(one.addr, two.addr, one.addr)
 	}
 }

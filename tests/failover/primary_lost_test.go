@@ -17,7 +17,7 @@ import (
 const settled = 5 * time.Second
 
 // alone is the deadline for a secondary to detect that its primary is lost.
-const alone = 6*time.Second + promise
+var alone = 6*time.Second + promise
 
 // commanded is the deadline for a command to reach a secondary.
 const commanded = time.Second
@@ -106,7 +106,7 @@ lon2._node TXT "v=node1; addr=LON.11"
 nyc2._node TXT "v=node1; addr=NYC.11"
 nyc3._node TXT "v=node1; addr=NYC.12"
 web._check TXT "v=check1; type=http; port=PORT; path=/healthz; TIMING"
-db._check  TXT "v=check1; type=mysql; port=PORT; use=db; role=writable; every=200ms; timeout=200ms; fall=2; rise=1"
+db._check  TXT "v=check1; type=mysql; port=PORT; use=db; role=writable; SLOWER"
 www._steer   TXT "v=steer1; policy=nearest; check=web"
 order._steer TXT "v=steer1; policy=failover; order=lon,nyc; check=web"
 moved._steer TXT "v=steer1; policy=failover; order=lon,nyc; failback=manual; check=web"
@@ -147,15 +147,6 @@ func (x *lostPrimary) until(since time.Time, what string, is func(*sighting) boo
 		took = max(took, x.at[name].until(what, since, is).got.Sub(since))
 	}
 	return took.Round(time.Millisecond)
-}
-
-// within prints a duration and fails the test if it exceeds bound.
-func (x *lostPrimary) within(what string, took, bound time.Duration) {
-	x.t.Helper()
-	x.t.Logf("%s: %v, of %v", what, took, bound)
-	if took > addNoise(x.t, bound) {
-		x.t.Errorf("%s took %v, more than %v", what, took, bound)
-	}
 }
 
 // tells waits until a server's status lists these drains.
@@ -208,13 +199,13 @@ func (x *lostPrimary) reached() {
 
 	since := time.Now()
 	x.one.command("drain", "nyc3", "--for", "10m")
-	x.within("a drain reached the secondary", x.until(since, "names all but the drained one", of(x.nyc, 10, 11, 15), "two www"), commanded)
+	figure(x.t, "a drain reached the secondary", x.until(since, "names all but the drained one", of(x.nyc, 10, 11, 15), "two www"), commanded)
 	since = time.Now()
 	x.one.command("failback", "moved."+origin, "--to", "nyc")
-	x.within("a failover reached the secondary", x.until(since, "names New York's node", of(x.nyc, 10), "one moved", "two moved"), commanded)
+	figure(x.t, "a failover reached the secondary", x.until(since, "names New York's node", of(x.nyc, 10), "one moved", "two moved"), commanded)
 	since = time.Now()
-	x.one.command("drain", "nyc2", "--for", "6s")
-	x.within("another drain reached the secondary", x.until(since, "names those that are not drained", of(x.nyc, 10, 15), "two www"), commanded)
+	x.one.command("drain", "nyc2", "--for", "10s")
+	figure(x.t, "another drain reached the secondary", x.until(since, "names those that are not drained", of(x.nyc, 10, 15), "two www"), commanded)
 	x.tells(x.two, map[string]bool{"nyc2": true, "nyc3": true})
 }
 
@@ -223,18 +214,15 @@ func (x *lostPrimary) reached() {
 func (x *lostPrimary) alone() (cut time.Time) {
 	x.t.Helper()
 	cut = x.cut()
-	bound := promise
-	x.within("the secondary dropped London's nodes", x.until(cut, "names New York's nodes", of(x.nyc, 10, 15), "two far"), bound)
-	x.within("the secondary failed over", x.until(cut, "names New York's node", of(x.nyc, 10), "two order"), bound)
-	x.within("the primary's failover that an operator had turned", x.until(cut, "names London's node", of(x.lon, 10), "one moved"), bound)
-	x.within("the failover with lead=self acted alone", x.until(cut, "names New York's node", of(x.nyc, 10), "two self"), alone)
+	figure(x.t, "the secondary dropped London's nodes", x.until(cut, "names New York's nodes", func(s *sighting) bool { return s.has(x.nyc.at(10)) }, "two far"), promise)
+	figure(x.t, "the secondary failed over", x.until(cut, "names New York's node", of(x.nyc, 10), "two order"), promise)
+	figure(x.t, "the primary's failover that an operator had turned", x.until(cut, "names London's node", of(x.lon, 10), "one moved"), promise)
+	figure(x.t, "the failover with lead=self acted alone", x.until(cut, "names New York's node", of(x.nyc, 10), "two self"), alone)
 	// The secondary keeps the primary's choice of writer until it considers the primary lost for
 	// this zone too.
 	x.shows(`held\.cluster.*primary unreachable`, x.two)
 	promoted := x.nycDB.readOnly(false)
-	// On a busy machine, several logins in a row can miss the probes' timeout, so allow more slack.
-	bound = addNoise(x.t, addNoise(x.t, promise))
-	x.within("the promoted database was answered", x.until(promoted, "names New York's database", of(x.nyc, 13), "two db"), bound)
+	figure(x.t, "the promoted database was answered", x.until(promoted, "names New York's database", of(x.nyc, 13), "two db"), slowerPromise)
 	return cut
 }
 
@@ -246,7 +234,7 @@ func (x *lostPrimary) apart(cut time.Time) {
 	x.tells(x.two, map[string]bool{"nyc3": true})
 	since := time.Now()
 	x.two.command("drain", "nyc2", "--for", "10m", "--reason", "a command to the secondary")
-	x.within("a drain of the secondary's own", x.until(since, "names who is not drained", of(x.nyc, 10, 15), "two www"), commanded)
+	figure(x.t, "a drain of the secondary's own", x.until(since, "names who is not drained", of(x.nyc, 10, 15), "two www"), commanded)
 	x.tells(x.two, map[string]bool{"nyc2": false, "nyc3": true})
 }
 
@@ -268,7 +256,7 @@ func (x *lostPrimary) crashed(cut time.Time) {
 	x.t.Helper()
 	expired := x.at["two short"].until("has expired", cut, func(s *sighting) bool { return s.rcode == dns.RcodeServerFailure })
 	x.t.Logf("a copy with an expiry of 5s was served for %v after the cut", expired.got.Sub(cut).Round(time.Millisecond))
-	x.judgeSecondary(cut)
+	x.judgeSecondary(cut, expired.got)
 	killed := time.Now()
 	x.two.kill()
 	x.observe(x.two)
@@ -278,7 +266,7 @@ func (x *lostPrimary) crashed(cut time.Time) {
 	first := x.until(began, "is answered", func(*sighting) bool { return true }, "two www")
 	x.t.Logf("the secondary answered %v after its start", first)
 	// Exclude answers from before the crash.
-	time.Sleep(2 * promise)
+	time.Sleep(moment)
 	for name, is := range map[string]func(*sighting) bool{
 		"www": of(x.nyc, 10, 15), "far": of(x.nyc, 10, 15), "order": of(x.nyc, 10), "moved": of(x.nyc, 10),
 		"held": of(x.lon, 10), "self": of(x.nyc, 10), "db": of(x.nyc, 13),
@@ -294,11 +282,11 @@ func (x *lostPrimary) crashed(cut time.Time) {
 	}
 	x.tells(x.two, map[string]bool{"nyc2": false, "nyc3": true})
 	died := x.fourth.kill()
-	x.within("after its crash the secondary steers", x.until(died, "names who lives", of(x.nyc, 10), "two www"), promise)
+	figure(x.t, "after its crash the secondary steers", x.until(died, "names who lives", of(x.nyc, 10), "two www"), promise)
 }
 
 // judgeSecondary checks all of the secondary's answers since the partition began.
-func (x *lostPrimary) judgeSecondary(cut time.Time) {
+func (x *lostPrimary) judgeSecondary(cut, expired time.Time) {
 	x.t.Helper()
 	var lost []outage
 	for _, last := range []int{10, 11} {
@@ -310,7 +298,7 @@ func (x *lostPrimary) judgeSecondary(cut time.Time) {
 		}
 		switch strings.TrimPrefix(name, "two ") {
 		case "www", "far", "order":
-			w.judge(lost, addNoise(x.t, promise))
+			w.judge(lost, promise)
 		case "held", "moved":
 			w.stop()
 			w.always(cut, func(s *sighting) string {
@@ -323,10 +311,10 @@ func (x *lostPrimary) judgeSecondary(cut time.Time) {
 			w.stop()
 			// Allow for the last refresh being up to a second earlier, and for one retry.
 			w.always(x.begin, func(s *sighting) string {
-				if s.got.Before(cut.Add(3*time.Second)) && !serving(s) {
+				if s.got.Before(cut.Add(either(3*time.Second, 0))) && !serving(s) {
 					return "a copy that has not expired is not served"
 				}
-				if s.asked.After(cut.Add(addNoise(x.t, 6*time.Second))) && s.rcode != dns.RcodeServerFailure {
+				if s.asked.After(either(cut.Add(6*time.Second), expired)) && s.rcode != dns.RcodeServerFailure {
 					return "a copy that has expired is served"
 				}
 				return ""
@@ -347,7 +335,8 @@ func (x *lostPrimary) judgeSecondary(cut time.Time) {
 // secondary.
 func (x *lostPrimary) returned(cut time.Time) {
 	x.t.Helper()
-	x.at["one moved"].always(cut.Add(addNoise(x.t, promise)), func(s *sighting) string {
+	moved := x.at["one moved"]
+	moved.always(moved.until("names London's node", cut, of(x.lon, 10)).got, func(s *sighting) string {
 		if !of(x.lon, 10)(s) {
 			return "cut off, the primary answers what it can't see"
 		}
@@ -358,9 +347,9 @@ func (x *lostPrimary) returned(cut time.Time) {
 	time.Sleep(time.Until(x.restarted.Add(9500 * time.Millisecond)))
 	mended := x.mend()
 	x.t.Logf("London was away for %v", mended.Sub(cut).Round(time.Millisecond))
-	x.within("the expired copy is served", x.until(mended, "is served again", serving, "two short"), settled)
+	figure(x.t, "the expired copy is served", x.until(mended, "is served again", serving, "two short"), settled)
 	serials := x.until(mended, "has what came meanwhile", only(netip.MustParseAddr("192.0.2.77")), "two late")
-	x.within("the secondary had what came meanwhile", serials, settled)
+	figure(x.t, "the secondary had what came meanwhile", serials, settled)
 	x.agree(mended, "all but the local drain and the writers are the same", func(name string) bool { return name != "www from nyc" && !isDB(name) })
 	x.tells(x.two, map[string]bool{"nyc2": false, "lon2": true})
 
@@ -373,7 +362,7 @@ func (x *lostPrimary) returned(cut time.Time) {
 	x.until(time.Now(), "names the promoted database", of(x.nyc, 13), "one db", "two db")
 	for _, who := range []string{"one db", "two db"} {
 		x.at[who].stop()
-		x.at[who].always(x.begin.Add(promise), func(s *sighting) string {
+		x.at[who].always(x.begin, func(s *sighting) string {
 			if len(s.addrs) > 1 {
 				return "two writers"
 			}
@@ -399,7 +388,7 @@ func (x *lostPrimary) agree(since time.Time, what string, wanted func(name strin
 			}
 		}
 		if len(differ) == 0 {
-			x.within(what, took, settled)
+			figure(x.t, what, took, settled)
 			return
 		}
 	}

@@ -76,16 +76,6 @@ func (r *region) mend() time.Time {
 
 func (r *region) id(n *nameServer) string { return fmt.Sprint("ns", slices.Index(r.servers, n)+1) }
 
-// eventually polls until a condition holds.
-func (r *region) eventually(what string, holds func() bool) {
-	r.t.Helper()
-	for end := time.Now().Add(3 * patience); !holds(); time.Sleep(400 * time.Millisecond) {
-		if time.Now().After(end) {
-			r.t.Fatalf("timed out waiting until %s", what)
-		}
-	}
-}
-
 // shows waits until the status of each server matches a regular expression.
 func (r *region) shows(pattern string, servers ...*nameServer) {
 	r.t.Helper()

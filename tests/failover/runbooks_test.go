@@ -148,7 +148,7 @@ func newDesk(t *testing.T) *desk {
 		t.Fatal(err)
 	}
 	// The sample's probe intervals are too long for a test.
-	faster := regexp.MustCompile(`every=\d+s(; timeout=\d+s)?`).ReplaceAllString(string(sample), "every=200ms; timeout=150ms; fall=3")
+	faster := regexp.MustCompile(`every=\d+s(; timeout=\d+s)?`).ReplaceAllString(string(sample), either("every=200ms; timeout=150ms; fall=3", stallProof))
 	write(t, d.dir, "zones/cluster.example.zone", faster)
 	for _, text := range []string{"127.0.1.10", "127.0.2.10"} {
 		a := netip.MustParseAddr(text)
@@ -253,7 +253,7 @@ func (d *desk) follow(p *part) int {
 		return 0
 	case os.Getenv(envUpdate) != "":
 		if d.fresh {
-			time.Sleep(4 * time.Second) // let all checks detect the event
+			time.Sleep(8 * time.Second) // let all checks detect the event
 		}
 		d.fresh = false
 		p.output = d.typed(p.command)
@@ -314,12 +314,9 @@ func (d *desk) happen(event string) {
 		d.restart()
 	case "edit": // edit the zone with a sed script
 		run(d.t, "sed", append([]string{"-i", "-e", strings.Join(args, " ")}, filepath.Join(d.dir, "zones/cluster.example.zone"))...)
-	case "wait":
-		pause, err := time.ParseDuration(args[0])
-		if err != nil {
-			d.t.Fatal(err)
-		}
-		time.Sleep(pause)
+	case "until": // geodns status matches a regular expression
+		pattern := regexp.MustCompile(strings.Join(args, " "))
+		d.eventually(event, func() bool { return pattern.MatchString(d.typed("geodns status")) })
 	default:
 		d.t.Fatalf("what is %q?", event)
 	}

@@ -90,11 +90,11 @@ order._steer TXT "v=steer1; policy=failover; order=lon,nyc; check=web; empty=non
 		w.until("names London's node again", lost.to, only(s.lonAddr))
 	}
 	for _, w := range []*watcher{none, resort, order} {
-		w.judge([]outage{lost, lostToo}, addNoise(t, promise))
+		w.judge([]outage{lost, lostToo}, promise)
 	}
 	// With empty=all, failed nodes are returned while no node is up.
-	www.judge([]outage{{node: s.lonAddr, from: lost.from, to: both}, lostToo}, addNoise(t, promise))
-	far.judge([]outage{lost}, addNoise(t, promise))
+	www.judge([]outage{{node: s.lonAddr, from: lost.from, to: both}, lostToo}, promise)
+	far.judge([]outage{lost}, promise)
 	for _, w := range []*watcher{www, far} {
 		w.always(begin, func(x *sighting) string {
 			if len(x.addrs) != 1 {
@@ -111,7 +111,8 @@ func TestBadLinks(t *testing.T) {
 	t.Parallel()
 	needsNamespaces(t)
 	s := newTwoSites(t)
-	s.zone(s.both("www") + s.text("every=200ms; timeout=150ms; fall=5; rise=1") + `
+	fall := either(5, 15) // a two-second stall fails up to 12 probes
+	s.zone(s.both("www") + s.text(fmt.Sprintf("every=200ms; timeout=150ms; fall=%d; rise=1", fall)) + `
 www._steer TXT "v=steer1; policy=failover; order=lon,nyc; check=web; empty=none"
 `)
 	s.serve()
@@ -146,8 +147,8 @@ www._steer TXT "v=steer1; policy=failover; order=lon,nyc; check=web; empty=none"
 		w.until("names London's node again", o.to, only(s.lonAddr))
 		outages = append(outages, o)
 	}
-	within := 5*every + timeout + 100*time.Millisecond
-	w.judge(outages, addNoise(t, within))
+	within := time.Duration(fall)*every + timeout + 100*time.Millisecond
+	w.judge(outages, within)
 	w.always(begin, func(x *sighting) string {
 		if len(x.addrs) != 1 {
 			return "not one node"

@@ -26,21 +26,22 @@ www._steer TXT "v=steer1; policy=failover; order=ADDR.10,ADDR.11,ADDR.12; failba
 	c.serve()
 	w := c.watch("www", dns.TypeA, "")
 	w.until("names the third", time.Now(), only(third.addr))
-	second.boot()
 	secondUp := time.Now()
+	second.boot()
+	c.finds("up", second.addr)
 	time.Sleep(apart)
-	first.boot()
 	firstUp := time.Now()
+	first.boot()
 	two := w.until("names another one", firstUp, func(s *sighting) bool { return !s.has(third.addr) })
 	t.Logf("%v after the return of the second step, %v after that of the first, %s is answered", two.asked.Sub(secondUp), two.asked.Sub(firstUp), two.String())
 	if !two.has(second.addr) {
 		t.Errorf("%v after its return the first step took over; %v are to pass", two.asked.Sub(firstUp), after)
 	}
 	one := w.until("names the first", firstUp, only(first.addr))
-	if took := one.asked.Sub(firstUp); took < after {
+	if took := one.got.Sub(firstUp); took < after {
 		t.Errorf("the first step took over after %v, less than %v", took, after)
 	} else {
 		t.Logf("the first step took over after %v", took)
 	}
-	w.judge(nil, addNoise(t, promise))
+	w.judge(nil, promise)
 }

@@ -61,9 +61,9 @@ db._steer TXT "v=steer1; policy=failover; order=lon,nyc; failback=manual; check=
 func (x *trio) moves(name, to string, failed time.Time) {
 	x.t.Helper()
 	decided, followed := x.reaches(name, to, failed, x.one), x.reaches(name, to, failed, x.servers...)
-	x.figure("dead step on the primary", decided, deadStep)
-	x.figure("dead step on the secondaries", followed, deadStepFollowing)
-	x.figure("agreement after a move", followed-decided, afterDecision)
+	figure(x.t, "dead step on the primary", decided, deadStep)
+	figure(x.t, "dead step on the secondaries", followed, deadStepFollowing)
+	figure(x.t, "agreement after a move", followed-decided, afterDecision)
 }
 
 // London's nodes respond more slowly than the others. New failovers must still start in London,
@@ -132,7 +132,7 @@ func TestTrioAllDown(t *testing.T) {
 	x.went("held", "lon", x.servers...)
 	x.went("self", "lon", x.servers...)
 	x.went("sorry", "lon "+sorry+" lon", x.servers...)
-	x.figure("dead step, empty=ADDRESS", x.reaches("sorry", sorry, failed, x.servers...), deadStepFollowing)
+	figure(x.t, "dead step, empty=ADDRESS", x.reaches("sorry", sorry, failed, x.servers...), deadStepFollowing)
 	x.finish()
 }
 
@@ -157,7 +157,7 @@ func TestTrioOverload(t *testing.T) {
 
 	x.shows("primary unreachable", x.secondaries...)
 	failed := x.fail(x.nyc.all(11, 12)...)
-	x.figure("step below its floor, primary already lost", x.reaches("self", "tyo", failed, x.secondaries...), deadStep)
+	figure(x.t, "step below its floor, primary already lost", x.reaches("self", "tyo", failed, x.secondaries...), deadStep)
 	x.crowdGoes("leave New York, which is below its floor", x.secondaries, x.tyo.all(10, 11, 12))
 	x.went("self", "lon nyc tyo", x.secondaries...)
 	x.finish()

@@ -18,7 +18,7 @@ func TestTrioCommand(t *testing.T) {
 	x := newTrio(t)
 	x.writeZone(threeSites, steered("held", manual, 10), steered("auto", automatic, 10))
 	x.start("held", "auto")
-	x.figure("dead step, failback=auto", x.reaches("auto", "nyc", x.blackout(), x.secondaries...), deadStep)
+	figure(x.t, "dead step, failback=auto", x.reaches("auto", "nyc", x.blackout(), x.secondaries...), deadStep)
 	x.went("held", "lon", x.servers...)
 	x.t.Logf("ns2 obeyed after %v", x.failback("held", "nyc", x.two).Round(time.Millisecond))
 	x.shows(`held\.\S+ A: nyc serves.*by command.*primary unreachable`, x.two)
@@ -26,7 +26,7 @@ func TestTrioCommand(t *testing.T) {
 	x.went("held", "lon", x.three)
 
 	returned := x.powerOn("held", "nyc")
-	x.figure("agreement after the primary's start", x.reaches("held", "nyc", returned, x.servers...), afterPartition)
+	figure(x.t, "agreement after the primary's start", x.reaches("held", "nyc", returned, x.servers...), afterPartition)
 	x.settle(x.servers...)
 	x.shows(`held\.\S+ A: nyc serves.*by command on ns2`, x.one, x.three)
 	if _, err := x.two.try("failback", "held."+origin, "--to", "tyo"); err == nil || !strings.Contains(err.Error(), x.one.addr.Addr().String()) {
@@ -79,7 +79,7 @@ func TestTrioPowerLoss(t *testing.T) {
 				x.failback("held", to, x.servers...)
 				held += " " + to
 			}
-			x.figure("dead step, lead=self without the primary", x.reaches("self", "nyc", x.blackout(), x.secondaries...), deadStepAlone)
+			figure(x.t, "dead step, lead=self without the primary", x.reaches("self", "nyc", x.blackout(), x.secondaries...), deadStepAlone)
 			if test.loseStore {
 				x.one.loseStore()
 			}
@@ -89,7 +89,7 @@ func TestTrioPowerLoss(t *testing.T) {
 			x.lon.Run("nft", "delete table inet soa")
 			x.settle(x.servers...)
 			x.went("self", "lon nyc", x.servers...)
-			x.figure("agreement after a command", x.failback("self", "lon", x.servers...), afterDecision)
+			figure(x.t, "agreement after a command", x.failback("self", "lon", x.servers...), afterDecision)
 			x.went("held", held, x.servers...)
 			x.finish()
 		})
@@ -103,14 +103,14 @@ func TestTrioPartition(t *testing.T) {
 	x := newTrio(t)
 	x.writeZone(threeSites, steered("self", leadSelf, 10), steered("held", manual, 10))
 	x.start("self", "held")
-	x.figure("dead step, lead=self without the primary", x.reaches("self", "nyc", x.cut(), x.secondaries...), deadStepAlone)
+	figure(x.t, "dead step, lead=self without the primary", x.reaches("self", "nyc", x.cut(), x.secondaries...), deadStepAlone)
 	x.three.command("failback", "held."+origin, "--to", "tyo")
 	x.went("self", "lon", x.one)
 	mended := x.mend()
 	x.settle(x.servers...)
 	x.went("self", "lon nyc", x.servers...)
 	x.went("held", "lon tyo", x.servers...)
-	x.figure("agreement after a partition", max(x.reaches("self", "nyc", mended, x.servers...), x.reaches("held", "tyo", mended, x.servers...)), afterPartition)
+	figure(x.t, "agreement after a partition", max(x.reaches("self", "nyc", mended, x.servers...), x.reaches("held", "tyo", mended, x.servers...)), afterPartition)
 	x.finish()
 }
 
@@ -123,7 +123,7 @@ func TestTrioWithoutGrant(t *testing.T) {
 	x.start("self")
 	x.shows(`transfer\.decisions`, x.one)
 	x.reaches("self", "nyc", x.cut(), x.secondaries...)
-	x.figure("agreement after a partition", x.reaches("self", "lon", x.mend(), x.servers...), afterPartition)
+	figure(x.t, "agreement after a partition", x.reaches("self", "lon", x.mend(), x.servers...), afterPartition)
 	x.settle(x.servers...)
 	x.went("self", "lon", x.one)
 	x.went("self", "lon nyc lon", x.secondaries...)
@@ -169,6 +169,6 @@ func TestTrioPromotion(t *testing.T) {
 	for name, path := range map[string]string{"self": "lon nyc", "moved": "lon tyo", "drained": "lon tyo"} {
 		x.went(name, path, x.secondaries...)
 	}
-	x.figure("agreement after a command", x.failback("self", "tyo", x.secondaries...), afterDecision)
+	figure(x.t, "agreement after a command", x.failback("self", "tyo", x.secondaries...), afterDecision)
 	x.finish()
 }

@@ -248,16 +248,6 @@ func (x *trio) went(name, pattern string, servers ...*nameServer) {
 	}
 }
 
-// figure prints a duration and its limit. The limit is only enforced in a full run on an idle
-// machine.
-func (x *trio) figure(what string, took, bound time.Duration) {
-	x.t.Helper()
-	x.t.Logf("%s: %v (bound %v)", what, took.Round(time.Millisecond), bound)
-	if took > bound && os.Getenv(envKills) != "" {
-		x.t.Errorf("%s: over the bound", what)
-	}
-}
-
 // failback runs the failback command on the first server, and waits until all servers have applied
 // it.
 func (x *trio) failback(name, to string, servers ...*nameServer) time.Duration {

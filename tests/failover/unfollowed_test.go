@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -218,7 +219,7 @@ func TestPrimaryNotFollowed(t *testing.T) {
 			w := f.watch("www", dns.TypeA, "")
 			begin := time.Now()
 			w.until("names London's node", begin, only(lon.addr))
-			time.Sleep(2 * promise) // wait for the New York node to come up too
+			f.finds("up", lon.addr, nyc.addr)
 
 			first := f.primaries[0]
 			began := first.set(test.happens)
@@ -234,27 +235,24 @@ func TestPrimaryNotFollowed(t *testing.T) {
 				return
 			}
 			took := w.until("names New York's node", began, only(nyc.addr)).got.Sub(began)
-			t.Logf("London's node was answered for %v, of %v", took.Round(time.Millisecond), alone)
-			if took > addNoise(t, alone) {
-				t.Errorf("that took longer than %v", alone)
-			}
+			figure(t, "London's node in answers", took, alone)
 			why := strings.ReplaceAll(test.lost, "PRIMARY", first.addr.String())
-			code, ready := f.ready()
-			for what, text := range map[string]string{"status": f.status("status"), "zone status": f.status("zone", "status", origin), "readyz": ready} {
-				if !strings.Contains(text, why) || !strings.Contains(text, "lost") {
-					t.Errorf("%s does not say that the primary is lost, and why (%s):\n%s", what, why, text)
-				}
-			}
+			var code int
+			// After a stall, the first reason may be another one.
+			f.eventually("status, zone status and readyz say that the primary is lost: "+why, func() bool {
+				var ready string
+				code, ready = f.ready()
+				return !slices.ContainsFunc([]string{f.status("status"), f.status("zone", "status", origin), ready}, func(text string) bool {
+					return !strings.Contains(text, why) || !strings.Contains(text, "lost")
+				})
+			})
 			if code != http.StatusOK {
 				t.Errorf("readyz answers %d: all secondaries would be withdrawn at the same time", code)
 			}
 
 			returned := first.set(conduct{serial: 7})
 			took = w.until("follows the primary again", returned, only(lon.addr)).got.Sub(returned)
-			t.Logf("the primary was followed again after %v, of %v", took.Round(time.Millisecond), settled)
-			if took > addNoise(t, settled) {
-				t.Errorf("that took longer than %v", settled)
-			}
+			figure(t, "following the primary again", took, settled)
 		})
 	}
 }

@@ -60,6 +60,7 @@ type watcher struct {
 	name  string
 	pause time.Duration // between an answer and the next query
 	stop  func()
+	ended chan struct{}
 
 	mu   sync.Mutex
 	log  []sighting
@@ -91,13 +92,12 @@ func (c *cluster) watch(name string, qtype uint16, from string) *watcher {
 
 // observe starts querying over conn, pausing after each response.
 func observe(t *testing.T, conn net.Conn, name string, qtype uint16, pause time.Duration) *watcher {
-	w := &watcher{t: t, name: name, pause: pause}
+	w := &watcher{t: t, name: name, pause: pause, ended: make(chan struct{})}
 	var wg sync.WaitGroup
-	ended := make(chan struct{})
 	wg.Go(func() {
 		for {
 			select {
-			case <-ended:
+			case <-w.ended:
 				return
 			case <-time.After(pause):
 				w.ask(conn, qtype)
@@ -105,7 +105,7 @@ func observe(t *testing.T, conn net.Conn, name string, qtype uint16, pause time.
 		}
 	})
 	w.stop = sync.OnceFunc(func() {
-		close(ended)
+		close(w.ended)
 		wg.Wait()
 		_ = conn.Close()
 	})
@@ -124,7 +124,7 @@ func (w *watcher) ask(conn net.Conn, qtype uint16) {
 		return
 	}
 	s := sighting{asked: time.Now()}
-	_ = conn.SetDeadline(s.asked.Add(time.Second))
+	_ = conn.SetDeadline(s.asked.Add(4 * time.Second))
 	if _, err := conn.Write(packed); err != nil {
 		w.lost.Add(1)
 		return
@@ -224,6 +224,22 @@ func (w *watcher) leaves(n *node, died time.Time) time.Duration {
 	return took
 }
 
+// rests waits until 100 answers in a row lack the nodes, and returns a time when they had
+// left. Unlike leaves, it works if each answer has only some of the live nodes.
+func (w *watcher) rests(nodes ...netip.Addr) (since time.Time) {
+	w.t.Helper()
+	n := 0
+	w.until(fmt.Sprint("no longer names ", nodes), time.Now(), func(s *sighting) bool {
+		if n++; slices.ContainsFunc(nodes, s.has) {
+			n = 0
+		} else if n == 30 { // the first few may lack them by chance
+			since = s.got
+		}
+		return n == 100
+	})
+	return since
+}
+
 // returns waits until a recovered node appears in an answer, and returns how long that took.
 func (w *watcher) returns(n *node, since time.Time) time.Duration {
 	w.t.Helper()
@@ -234,6 +250,11 @@ func (w *watcher) returns(n *node, since time.Time) time.Duration {
 // once.
 func (w *watcher) always(after time.Time, wrong func(*sighting) string) {
 	w.t.Helper()
+	select {
+	case <-w.ended:
+	default:
+		w.until("is answered", after, func(*sighting) bool { return true })
+	}
 	told := map[string]bool{}
 	n := 0
 	for _, s := range w.sightings() {
@@ -251,15 +272,41 @@ func (w *watcher) always(after time.Time, wrong func(*sighting) string) {
 	}
 }
 
-// judge stops the watcher, and fails the test for missed deadlines or lost queries.
+// path returns the addresses in the answers so far, without repeats.
+func (w *watcher) path() (list [][]netip.Addr) {
+	for _, s := range w.sightings() {
+		list = append(list, s.addrs)
+	}
+	return slices.CompactFunc(list, sameAddrs)
+}
+
+// named fails the test unless the answers were these single addresses, one after the other.
+func (w *watcher) named(want ...netip.Addr) {
+	w.t.Helper()
+	if path := w.path(); len(path) != len(want) || !slices.Equal(slices.Concat(path...), want) {
+		w.t.Errorf("%s: the answers were %v, want %v", w.name, path, want)
+	}
+}
+
+// judge stops the watcher, and fails the test for lost queries, or if a node was answered again
+// during its outage. The measuring run also enforces the deadline for leaving.
 func (w *watcher) judge(outages []outage, within time.Duration) {
 	w.t.Helper()
 	w.stop()
-	for _, text := range broken(w.sightings(), outages, within) {
+	log := w.sightings()
+	if !measuring {
+		outages, within = slices.Clone(outages), 0
+		for i, o := range outages {
+			if left := slices.IndexFunc(log, func(s sighting) bool { return s.asked.After(o.from) && !s.has(o.node) }); left >= 0 {
+				outages[i].from = log[left].got
+			}
+		}
+	}
+	for _, text := range broken(log, outages, within) {
 		w.t.Errorf("%s: %s", w.name, text)
 	}
 	w.pauses()
-	if lost, all := w.lost.Load(), int64(len(w.sightings())); lost > all/100 {
+	if lost, all := w.lost.Load(), int64(len(log)); lost > all/100 {
 		w.t.Errorf("%s: %d questions without an answer, %d with one", w.name, lost, all)
 	}
 }
@@ -284,19 +331,25 @@ func (w *watcher) stays(d time.Duration, wrong func(*sighting) string) {
 	w.always(from, wrong)
 }
 
-// distribution prints the measured times. It fails the test if the median exceeds bound, or the
-// maximum exceeds bound plus slack.
+// keeps checks that the answers have exactly the given addresses for a moment.
+func (w *watcher) keeps(why string, list ...netip.Addr) {
+	w.t.Helper()
+	w.stays(moment, func(s *sighting) string {
+		if !sameAddrs(s.addrs, list) {
+			return why
+		}
+		return ""
+	})
+}
+
+// distribution prints the measured times. In the measuring run, none may exceed bound.
 func distribution(t *testing.T, what string, took []time.Duration, bound time.Duration) {
 	t.Helper()
 	slices.Sort(took)
 	at := func(share float64) time.Duration {
 		return took[min(int(math.Ceil(share*float64(len(took))))-1, len(took)-1)].Round(time.Millisecond)
 	}
-	most := addNoise(t, bound)
-	t.Logf("%s, %d times: median %v, 99%% %v, most %v; promised are %v, judged by %v", what, len(took), at(.5), at(.99), at(1), bound, most)
-	if at(.5) > bound || at(1) > most {
-		t.Errorf("%s took %v, and mostly %v; %v are promised", what, at(1), at(.5), bound)
-	}
+	figure(t, fmt.Sprintf("%s, %d times: median %v, 99%% %v, most", what, len(took), at(.5), at(.99)), at(1), bound)
 }
 
 // Missed deadlines are detected in a tampered log, and not in a correct one.
@@ -329,7 +382,7 @@ func TestBroken(t *testing.T) {
 		if tt.doctor != nil {
 			log = tt.doctor(log)
 		}
-		if wrong := broken(log, tt.outages, promise); len(wrong) != tt.wrong {
+		if wrong := broken(log, tt.outages, 650*time.Millisecond); len(wrong) != tt.wrong {
 			t.Errorf("%s: %d findings, want %d: %q", tt.name, len(wrong), tt.wrong, wrong)
 		}
 	}

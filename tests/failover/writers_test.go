@@ -73,20 +73,28 @@ func (c *cluster) databaseAt(addr netip.Addr, files string, at *site) *database 
 	return d
 }
 
-// readOnly sets or clears read-only mode and returns the time of the change.
+// readOnly sets or clears read-only mode and returns a time just before the change.
 func (d *database) readOnly(yes bool) time.Time {
 	d.t.Helper()
 	// Retry, because the connection may predate a crash, and MariaDB opens its TCP port before its
 	// Unix socket.
 	var err error
-	for end := time.Now().Add(10 * time.Second); time.Now().Before(end); time.Sleep(10 * time.Millisecond) {
+	for end := time.Now().Add(patience); time.Now().Before(end); time.Sleep(10 * time.Millisecond) {
+		at := time.Now()
 		if _, err = d.admin.Exec(fmt.Sprintf("SET GLOBAL read_only = %t", yes)); err == nil {
-			return time.Now()
+			return at
 		}
 	}
 	d.t.Fatal(err)
 	return time.Time{}
 }
+
+// The log messages about the number of writers.
+const (
+	noWriter    = "no node is writable: queries still get the previous writer; make exactly one node writable"
+	manyWriters = "several nodes are writable: queries still get the previous writer; make exactly one node writable"
+	oneWriter   = "writer alarm cleared: exactly one node is writable again"
+)
 
 // Cluster 8: two databases, one of them writable. Answers contain only the writer's address. If
 // neither or both are writable, the answer does not change.
@@ -102,81 +110,35 @@ db 30 A ADDR.10
 db 30 A ADDR.20
 one._node TXT "v=node1; addr=ADDR.10"
 two._node TXT "v=node1; addr=ADDR.20"
-db._check TXT "v=check1; type=mysql; port=PORT; use=db; role=writable; every=200ms; timeout=200ms; fall=2; rise=1"
+db._check TXT "v=check1; type=mysql; port=PORT; use=db; role=writable; SLOWER"
 db._steer TXT "v=steer1; policy=failover; order=one,two; failback=manual; check=db"
 `)
 	c.config = "checks: {db: {user: geodns, password: secret, networks: [127.0.0.0/8]}}\n"
 	c.serve()
 	w := c.watch("db", dns.TypeA, "")
-	begin := time.Now()
-	isOne, isTwo := only(one.addr), only(two.addr)
-	// turn records a change in the expected answer. The previous answer is allowed until the
-	// failover deadline.
-	type turn struct {
-		from  time.Time
-		right netip.Addr
-		why   string
+	promote := func(d *database) {
+		at := d.readOnly(false)
+		figure(t, "a promoted database in no answer", w.until("names the only writer", at, only(d.addr)).asked.Sub(at), slowerPromise)
 	}
-	turns := []turn{{begin, one.addr, "the first one alone takes writes"}}
-	becomes := func(from time.Time, right netip.Addr, why string) {
-		turns = append(turns, turn{from, right, why})
-	}
-	// unchanged checks that the answer stays the same for a while.
-	unchanged := func(why string, is func(*sighting) bool) {
-		w.stays(promise+250*time.Millisecond, func(s *sighting) string {
-			if !is(s) {
-				return why
-			}
-			return ""
-		})
-	}
-	w.until("names the first one", begin, isOne)
+	w.until("names the first one", time.Now(), only(one.addr))
 
-	one.kill()
-	unchanged("the writer is dead and there is no other: what was answered is held", isOne)
-	at := two.readOnly(false)
-	becomes(at, two.addr, "the second one has been promoted")
-	w.until("names the second one, which has been promoted", at, isTwo)
+	c.logs(noWriter, func() { one.kill() })
+	w.keeps("the writer is dead and there is no other: what was answered is held", one.addr)
+	promote(two)
 
-	one.boot()
-	unchanged("the old writer has returned and takes writes, too: what was answered is held", isTwo)
-	one.readOnly(true)
-	unchanged("the old writer has become read-only", isTwo)
-	two.readOnly(true)
-	unchanged("nobody takes writes: what was answered is held", isTwo)
-	at = one.readOnly(false)
-	becomes(at, one.addr, "the first one alone takes writes again")
-	w.until("names the first one, the only one that takes writes", at, isOne)
+	c.logs(manyWriters, one.boot)
+	w.keeps("the old writer has returned and takes writes, too: what was answered is held", two.addr)
+	c.logs(oneWriter, func() { one.readOnly(true) })
+	w.keeps("the old writer has become read-only", two.addr)
+	c.logs(noWriter, func() { two.readOnly(true) })
+	w.keeps("nobody takes writes: what was answered is held", two.addr)
+	promote(one)
 	two.freeze()
-	unchanged("the reader hangs", isOne)
+	time.Sleep(slowerPromise) // a reader that fails is not logged
+	w.keeps("the reader hangs", one.addr)
 	two.thaw()
-
-	for _, alarm := range []string{
-		"no node is writable: queries still get the previous writer; make exactly one node writable",
-		"several nodes are writable: queries still get the previous writer; make exactly one node writable",
-		"writer alarm cleared: exactly one node is writable again",
-	} {
-		if !strings.Contains(c.server.Log(), alarm) {
-			t.Errorf("the log does not say: %s", alarm)
-		}
-	}
 	w.judge(nil, 0)
-	w.always(begin, func(s *sighting) string {
-		if len(s.addrs) != 1 {
-			return "there is not exactly one address"
-		}
-		return ""
-	})
-	within := addNoise(t, fall*every+200*time.Millisecond+100*time.Millisecond)
-	for i, x := range turns {
-		for _, s := range w.sightings() {
-			over := i+1 < len(turns) && !s.got.Before(turns[i+1].from)
-			if s.asked.Sub(x.from) > within && !over && !s.has(x.right) {
-				t.Errorf("%v after that, %s is answered although %s", s.asked.Sub(x.from), s.String(), x.why)
-				break
-			}
-		}
-	}
+	w.named(one.addr, two.addr, one.addr)
 }
 
 // crash kills the server as a power failure would.
@@ -210,13 +172,13 @@ db 30 A ADDR.10
 db 30 A ADDR.20
 one._node TXT "v=node1; addr=ADDR.10"
 two._node TXT "v=node1; addr=ADDR.20"
-db._check TXT "v=check1; type=mysql; port=PORT; use=db; role=writable; every=200ms; timeout=200ms; fall=2; rise=1"
+db._check TXT "v=check1; type=mysql; port=PORT; use=db; role=writable; SLOWER"
 db._steer TXT "v=steer1; policy=failover; order=one,two; failback=manual; check=db"
 `)
 	c.config = "checks: {db: {user: geodns, password: secret, networks: [127.0.0.0/8]}}\n"
 	c.serve()
 	w := c.watch("db", dns.TypeA, "")
-	w.stays(promise, func(s *sighting) string {
+	w.stays(moment, func(s *sighting) string {
 		if s.rcode != dns.RcodeServerFailure || len(s.addrs) > 0 {
 			return "no database takes writes, and none did before"
 		}
@@ -224,30 +186,17 @@ db._steer TXT "v=steer1; policy=failover; order=one,two; failback=manual; check=
 	})
 	at := two.readOnly(false)
 	w.until("names the second one, which has been promoted", at, only(two.addr))
-	two.kill()
-	time.Sleep(promise) // wait for the failure to be detected and stored
+	c.logs(noWriter, func() { two.kill() })
+	w.keeps("the writer is dead, and is held", two.addr) // also leaves time to store the decision
 	w.stop()
 	c.crash()
 
 	c.serve()
-	begin := time.Now()
 	w = c.watch("db", dns.TypeA, "")
-	w.stays(promise, func(s *sighting) string {
-		if !only(two.addr)(s) {
-			return "the writer is dead, and what was answered before the crash is held"
-		}
-		return ""
-	})
-	if !strings.Contains(c.server.Log(), "no node is writable: queries still get the previous writer; make exactly one node writable") {
-		t.Error("the log has no alarm")
-	}
+	c.eventually("the log has the alarm", func() bool { return strings.Contains(c.server.Log(), noWriter) })
+	w.keeps("the writer is dead, and what was answered before the crash is held", two.addr)
 	at = one.readOnly(false)
 	w.until("names the first one, which has been promoted", at, only(one.addr))
-	w.always(begin, func(s *sighting) string {
-		if len(s.addrs) != 1 {
-			return "there is not exactly one address"
-		}
-		return ""
-	})
 	w.judge(nil, 0)
+	w.named(two.addr, one.addr)
 }
