@@ -15,7 +15,7 @@ GO      ?= go
 LDFLAGS := -s -w -X main.version=$(VERSION)
 
 .DEFAULT_GOAL := build
-.PHONY: build run package test test-packages bench-restart lint bench fuzz conformance chaos pgo world land pictures clean help
+.PHONY: build run package test test-packages bench-restart lint bench fuzz conformance timings chaos pgo world land pictures clean help
 
 build: ## build bin/geodns (the default target)
 	CGO_ENABLED=0 $(GO) build -trimpath -buildvcs=false -ldflags '$(LDFLAGS)' -o '$(BIN)' ./cmd/geodns
@@ -54,10 +54,16 @@ bench: ## benchmarks, BENCH=pattern
 fuzz: ## every fuzz target, FUZZTIME=30s each
 	GO='$(GO)' scripts/fuzz $(FUZZTIME)
 
-conformance: ## all tests again, each property on CHECKS=5000 random cases; 2,000,000 queries against NSD, Knot and BIND; 100,000,000 mutated packets
+conformance: ## all tests again, each property on CHECKS=5000 random cases; 2,000,000 queries against NSD, Knot and BIND; 100,000,000 mutated packets; make timings
 	scripts/deps
 	RAPID_CHECKS=$(CHECKS) GEODNS_TEST_EDITS=2000 GEODNS_TEST_SEQUENCES=34 GEODNS_TEST_FULL_MODEL=1 GEODNS_TEST_QUERIES=2000000 $(GO) test -count=1 -timeout 60m ./...
 	GEODNS_TEST_PACKETS=100000000 $(GO) test -count=1 -timeout 3h -run TestMutatedPackets ./internal/server
+	$(MAKE) timings
+
+timings: ## on an idle machine: enforce the time limits of failovers and upgrades, which make test only prints
+	scripts/deps
+	GEODNS_TEST_KILLS=5 $(GO) test -count=1 -timeout 30m ./tests/failover
+	$(GO) test -run '^$$' -bench 'Upgrade$$' -benchtime 1x ./tests/upgrade
 
 # Every wait in the test has its own deadline.
 chaos: ## random faults on three name servers, for DURATION=1h
