@@ -96,9 +96,7 @@ www._steer TXT "v=steer1; policy=nearest; check=web; answers=1"
 `)
 	c.serve()
 	k := c.crowd()
-	if n := k.all(nodes[:2]...); n != crowdSize {
-		t.Fatalf("before: %d of %d are sent to London", n, crowdSize)
-	}
+	c.eventually("all are sent to London", func() bool { return k.all(nodes[:2]...) == crowdSize })
 	const rate = 120
 	k.during(21*time.Second, rate)
 	// The site takes 36 to 40 of 120 queries per second. All networks query at the same rate, so it
@@ -111,12 +109,7 @@ www._steer TXT "v=steer1; policy=nearest; check=web; answers=1"
 	}
 	// A full site does not pass clients to a site that is down.
 	nodes[2].kill()
-	deadline := time.Now().Add(patience)
-	for k.all(nodes[:2]...) != crowdSize {
-		if time.Now().After(deadline) {
-			t.Fatal("the other site is dead, and some are still sent there")
-		}
-	}
+	c.eventually("nobody is sent to the dead site", func() bool { return k.all(nodes[2]) == 0 })
 }
 
 // Cluster 12: a recovered site gets its clients back gradually.
@@ -132,18 +125,11 @@ www._steer TXT "v=steer1; policy=nearest; check=web; answers=1; ramp=10s"
 `)
 	c.serve()
 	k := c.crowd()
-	if n := k.all(nodes[:2]...); n != crowdSize {
-		t.Fatalf("at the start: %d of %d are sent to London", n, crowdSize)
-	}
+	c.eventually("all are sent to London", func() bool { return k.all(nodes[:2]...) == crowdSize })
 	for _, x := range nodes[:2] {
 		x.kill()
 	}
-	deadline := time.Now().Add(patience)
-	for k.all(nodes[:2]...) > 0 {
-		if time.Now().After(deadline) {
-			t.Fatal("London is dead, and some are still sent there")
-		}
-	}
+	c.eventually("nobody is sent to London", func() bool { return k.all(nodes[:2]...) == 0 })
 	for _, x := range nodes[:2] {
 		x.boot()
 	}

@@ -117,8 +117,7 @@ www._steer TXT "v=steer1; policy=failover; order=lon,nyc; check=web; empty=none"
 `)
 	s.serve()
 	w := s.watch("www", dns.TypeA, "")
-	begin := time.Now()
-	w.until("names London's node", begin, only(s.lonAddr))
+	begin := w.until("names London's node", time.Now(), only(s.lonAddr)).got
 	lon := s.lonAddr.String()
 
 	s.lon.filter(lon, "numgen random mod 1000 < 33 drop")

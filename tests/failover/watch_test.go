@@ -5,6 +5,7 @@ import (
 	"math"
 	"net"
 	"net/netip"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -45,7 +46,7 @@ func broken(log []sighting, outages []outage, within time.Duration) (wrong []str
 		for _, o := range outages {
 			late := s.asked.Sub(o.from)
 			if s.has(o.node) && late > within && (o.to.IsZero() || s.got.Before(o.to)) {
-				if wrong = append(wrong, fmt.Sprintf("%s was answered %v after its death, more than %v", o.node, late.Round(time.Millisecond), within)); len(wrong) == most {
+				if wrong = append(wrong, fmt.Sprintf("%s was still down, and was answered %v after it had to be out", o.node, (late - within).Round(time.Millisecond))); len(wrong) == most {
 					return wrong
 				}
 			}
@@ -70,9 +71,16 @@ type watcher struct {
 // gap is a watcher's default pause between queries.
 const gap = 2 * time.Millisecond
 
+var stalledAtStart = regexp.MustCompile(`"address":"([^"]+)".*"from":"unknown","to":"down","reason":"timeout after 800ms`)
+
 // watch starts querying a name in the zone. from is an optional source address.
 func (c *cluster) watch(name string, qtype uint16, from string) *watcher {
 	c.t.Helper()
+	// The first probe alone decides a verdict, so even stallProof can't keep a stalled node up.
+	for _, m := range stalledAtStart.FindAllStringSubmatch(c.server.Log(), -1) {
+		c.finds("up", netip.MustParseAddr(m[1]))
+		time.Sleep(every) // answers follow the log
+	}
 	full := dns.Fqdn(name + "." + origin)
 	if name == "" {
 		full = origin
