@@ -34,6 +34,12 @@ func (c *cluster) crowd() *crowd {
 // ask queries www once and returns the address and TTL.
 func (k *crowd) ask() (at netip.Addr, ttl uint32) {
 	k.t.Helper()
+	k.send()
+	return k.receive()
+}
+
+func (k *crowd) send() {
+	k.t.Helper()
 	m := new(dns.Msg)
 	m.SetQuestion("www."+origin, dns.TypeA)
 	o := &dns.OPT{Hdr: dns.RR_Header{Name: ".", Rrtype: dns.TypeOPT}}
@@ -44,6 +50,10 @@ func (k *crowd) ask() (at netip.Addr, ttl uint32) {
 	if err := k.conn.WriteMsg(m); err != nil {
 		k.t.Fatal(err)
 	}
+}
+
+func (k *crowd) receive() (at netip.Addr, ttl uint32) {
+	k.t.Helper()
 	r, err := k.conn.ReadMsg()
 	if err != nil {
 		k.t.Fatal(err)

@@ -172,8 +172,12 @@ func (x *trio) crowdGoes(what string, servers []*nameServer, nodes ...[]netip.Ad
 		for _, n := range servers {
 			k := crowd{t: x.t, conn: &dns.Conn{Conn: n.site.dial(n.addr, n.site.at(14))}}
 			named := map[netip.Addr]bool{}
+			// Waiting for each answer would keep a slow machine below the capacity.
 			for range crowdSize / 2 {
-				at, _ := k.ask()
+				k.send()
+			}
+			for range crowdSize / 2 {
+				at, _ := k.receive()
 				named[at] = true
 			}
 			_ = k.conn.Close()

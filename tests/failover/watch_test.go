@@ -46,7 +46,7 @@ func broken(log []sighting, outages []outage, within time.Duration) (wrong []str
 		for _, o := range outages {
 			late := s.asked.Sub(o.from)
 			if s.has(o.node) && late > within && (o.to.IsZero() || s.got.Before(o.to)) {
-				if wrong = append(wrong, fmt.Sprintf("%s was still down, and was answered %v after it had to be out", o.node, (late - within).Round(time.Millisecond))); len(wrong) == most {
+				if wrong = append(wrong, fmt.Sprintf("%s was still down, and was answered %v after it had to be out", o.node, (late-within).Round(time.Millisecond))); len(wrong) == most {
 					return wrong
 				}
 			}
