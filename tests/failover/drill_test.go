@@ -317,11 +317,7 @@ func (r *rehearsal) judgeReport(code int, out, errs, end string) {
 // A drill is rolled back even if the command running it is interrupted or killed.
 func TestDrillInterrupted(t *testing.T) {
 	t.Parallel()
-	// No answer has to stay the same here, so a stall may mark a node down.
-	r := newRehearsal(t, "every=200ms; timeout=150ms; fall=2; rise=1", 650*time.Millisecond)
-	w, order := r.watch("www", dns.TypeA, london), r.watch("order", dns.TypeA, london)
-	both := func(x *sighting) bool { return sameAddrs(x.addrs, r.lon) }
-	away := func(x *sighting) bool { return sameAddrs(x.addrs, r.nyc) }
+	var r *rehearsal
 	for _, how := range []struct {
 		name, log string
 		end       func(p *rehearsing)
@@ -334,6 +330,11 @@ func TestDrillInterrupted(t *testing.T) {
 			}
 		}},
 	} {
+		// No answer has to stay the same here, so a stall may mark a node down. Each case gets a new
+		// server: with full damping, a stall would outlast the drill's wait for recovery.
+		r = newRehearsal(t, "every=200ms; timeout=150ms; fall=2; rise=1", 650*time.Millisecond)
+		w, order := r.watch("www", dns.TypeA, london), r.watch("order", dns.TypeA, london)
+		both, away := only(r.lon...), only(r.nyc...)
 		w.until("names London's nodes", time.Now(), both)
 		order.until("names London's node", time.Now(), only(r.lon[0]))
 		began := time.Now()
@@ -354,5 +355,7 @@ func TestDrillInterrupted(t *testing.T) {
 			code, _, errs := r.drill("stop")
 			return code == 1 && strings.Contains(errs, "no drill is running")
 		})
+		w.stop()
+		order.stop()
 	}
 }
