@@ -55,6 +55,10 @@ type entry struct {
 	state       State          // Serial, Held and the fields used only for reporting
 	ahead       []seenSerial
 	fails       int // consecutive failed rounds
+	// unsure is positive while a refresh that was pending before a restart may have missed a
+	// version. The store does not record which primary has it, so all must respond. It counts down
+	// with each round that reaches only some, because a primary may be gone permanently.
+	unsure int
 
 	link        decision.Link
 	lastContact time.Time // when a primary last returned a usable response
@@ -108,6 +112,9 @@ func (e *entry) compare() {
 
 // behind reports whether any primary has a newer version.
 func (e *entry) behind() bool { return len(e.ahead) > 0 }
+
+// mayBeBehind reports whether a primary has a newer version, or may have had one before a restart.
+func (e *entry) mayBeBehind() bool { return e.behind() || e.unsure > 0 }
 
 // request describes a refresh ahead of schedule, such as one triggered by NOTIFY.
 type request struct {

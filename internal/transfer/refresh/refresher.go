@@ -141,7 +141,9 @@ func (r *Refresher) restore(e *entry, now time.Time) {
 	}
 	e.key = cmp.Or(t.Key, e.configuredKey())
 	e.fullPending = t.NeedsAXFR
-	e.request.set = t.Refresh.Equal(t.Refreshed)
+	if t.Refresh.Equal(t.Refreshed) {
+		e.request.set, e.unsure = true, quickRetries
+	}
 }
 
 // setPrimaries updates the primaries of an existing zone.
@@ -260,6 +262,7 @@ func (r *Refresher) Retransfer(apex []byte, full bool) error {
 		return fmt.Errorf("cannot retransfer %s: it is not a secondary zone; add it to the \"secondary\" section of geodns.yaml", wire.NameString(apex))
 	}
 	r.requestRefresh(e, request{set: true, full: full}, time.Now())
+	r.save(e) // the request must survive a restart
 	r.loop.Wake()
 	return nil
 }
@@ -281,9 +284,6 @@ func (r *Refresher) RetryFailed() {
 
 func (r *Refresher) requestRefresh(e *entry, w request, now time.Time) {
 	e.request = e.request.merge(w)
-	if w.full {
-		r.save(e) // the request must survive a restart
-	}
 	if e.at == asking {
 		return // finishRound will pick up the request
 	}

@@ -378,7 +378,7 @@ func (a *attempt) install(got *fetch.Result, seen *fetch.SOAResult) (ok, done bo
 	r.o.Log.With("event", "zone-transferred").Info("zone transferred", attrs...)
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return true, !e.behind(), nil
+	return true, !e.mayBeBehind(), nil
 }
 
 // markFresh records that a primary confirmed z or, if kind is set, supplied it. It returns false if the
@@ -410,7 +410,7 @@ func (r *Refresher) markFresh(a *attempt, z *zone.Zone, seen *fetch.SOAResult, k
 func (r *Refresher) save(e *entry) {
 	if r.o.Timers != nil && e.state.Held {
 		ok, wait := e.state.LastOK, e.times.refresh
-		if e.request.set || e.behind() {
+		if e.request.set && !e.satisfies(&e.request) || e.mayBeBehind() {
 			wait = 0
 		}
 		r.o.Timers.Save(e.apex, Timers{
@@ -431,7 +431,13 @@ func (r *Refresher) finishRound(e *entry, now time.Time) {
 		// 7314).
 		rest := e.expires.Sub(now)
 		e.due = earlier(e.due, now.Add(r.o.bounded(max(rest-e.times.retry, rest/2))))
-		if e.behind() {
+		if e.unsure > 0 {
+			if e.unsure--; len(rd.errs)+len(rd.skipped) == 0 {
+				e.unsure = 0
+			}
+			r.save(e)
+		}
+		if e.mayBeBehind() {
 			r.planRetry(e, now)
 		}
 		if r.isMonitored(e) {
@@ -457,8 +463,11 @@ func (r *Refresher) finishRound(e *entry, now time.Time) {
 // failed logs an unsuccessful refresh round and schedules a retry.
 func (r *Refresher) failed(e *entry, rd *round, now time.Time) {
 	r.planRetry(e, now)
-	if e.behind() && e.fails < quickRetries {
+	if e.mayBeBehind() && e.fails < quickRetries {
 		e.due = earlier(e.due, now.Add(jittered(r.o.bounded(firstRetry<<e.fails))))
+	}
+	if e.behind() {
+		r.save(e) // after a restart, try again first
 	}
 	e.fails++
 	r.setLossDeadline(e, now)
