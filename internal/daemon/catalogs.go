@@ -44,7 +44,7 @@ func (d *instance) acceptCatalog(z *zone.Zone) error {
 	// A catalog that is already over the limit may still change, but not grow.
 	if most, old := d.config.Load().Limits.CatalogZones, s.catalogs[apex]; len(c.Members) > most && (old == nil || len(c.Members) > len(old.Members)) {
 		d.reached.Add(limit.CatalogZones)
-		delete(s.forced, apex)
+		d.endForced(apex)
 		s.held[apex] = fmt.Errorf("the catalog lists %d zones, but the limit is %d; if that is intended, raise limits.catalog-zones and run geodns reload", len(c.Members), most)
 		return s.held[apex]
 	}
@@ -98,7 +98,9 @@ func (d *instance) forceCatalogs() (fetched []string) {
 	s.mu.Lock()
 	held := slices.Collect(maps.Keys(s.held))
 	for _, apex := range held {
-		s.forced[apex] = true
+		if err := d.setForced(apex); err != nil {
+			fetched = append(fetched, fmt.Sprintf("cannot store --force for catalog %s: %v; repeat the command if the server restarts before the transfer", wire.NameString([]byte(apex)), err))
+		}
 	}
 	s.mu.Unlock()
 	for _, apex := range held {
@@ -138,7 +140,7 @@ func (d *instance) readCatalog(z *zone.Zone) (changes catalog.Changes) {
 	defer s.mu.Unlock()
 	apex := string(z.Apex())
 	delete(s.held, apex)
-	delete(s.forced, apex)
+	d.endForced(apex)
 	changes = catalog.Compare(s.catalogs[apex], c)
 	s.catalogs[apex] = c
 	return changes
@@ -261,7 +263,7 @@ func (d *instance) followCatalogs(cfg *config.Config) error {
 			// Discard the catalog's state, so that it starts clean if it is added back.
 			delete(s.catalogs, apex)
 			delete(s.held, apex)
-			delete(s.forced, apex)
+			d.endForced(apex)
 		}
 	}
 	s.owners = now.Owners

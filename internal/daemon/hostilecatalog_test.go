@@ -24,7 +24,7 @@ func withCatalog(t *testing.T, test func(f *follower, relist func(label string, 
 		cfg.Catalog.Consume = []config.Secondary{{Zone: "one.", Primaries: p.from()}}
 		f := &follower{t: t, suppliers: []*supplier{p}}
 		f.start(cfg)
-		defer f.stop()
+		defer func() { f.stop() }() // the test may restart f
 		f.expectZones()
 		relist := func(label string, names ...string) {
 			synctest.Wait()

@@ -133,6 +133,7 @@ func (d *instance) restore() {
 			d.readCatalog(z)
 		}
 	}
+	d.restoreForced()
 	if err := d.followRestored(); err != nil {
 		d.log.Error("cannot apply catalog zones", "event", "catalog-apply-failed", "error", err)
 	}
