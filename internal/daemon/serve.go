@@ -278,7 +278,7 @@ func (d *instance) setUpProcess() {
 			d.log.Warn("cannot drop unneeded capabilities", "event", "capabilities-kept", "error", err)
 		}
 	}
-	d.process.signals, d.process.releaseSignals = catchSignals()
+	catchShutdown(d.process.signals)
 }
 
 // shutdownHooks stops components in reverse order of registration.

@@ -16,11 +16,21 @@ const grace = 5 * time.Second
 
 var errSecondSignal = errors.New("second signal received: stopped immediately and dropped open connections")
 
-// catchSignals buffers signals for signalLoop until release is called.
-func catchSignals() (signals <-chan os.Signal, release func()) {
+// catchHangup buffers SIGHUP for signalLoop until release is called, so that a reload requested during
+// startup does not kill the process.
+func catchHangup() (signals chan os.Signal, release func()) {
 	c := make(chan os.Signal, 8)
-	signal.Notify(c, syscall.SIGHUP, syscall.SIGTERM, syscall.SIGINT)
+	signal.Notify(c, syscall.SIGHUP)
 	return c, func() { signal.Stop(c) }
+}
+
+// catchShutdown adds SIGTERM and SIGINT to the signals from catchHangup. Until then, they end the
+// process immediately.
+func catchShutdown(signals chan os.Signal) {
+	for len(signals) > 1 {
+		<-signals // make room: one reload is enough
+	}
+	signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT)
 }
 
 // notifyShutdown returns a context that ends on SIGTERM or SIGINT.

@@ -215,8 +215,9 @@ func TestRunUntilSignal(t *testing.T) {
 	reloaded := make(chan struct{}, 1)
 	result := make(chan error, 1)
 	log := slog.New(slog.DiscardHandler)
-	signals, release := catchSignals()
+	signals, release := catchHangup()
 	defer release()
+	catchShutdown(signals)
 	go func() {
 		l := &signalLoop{
 			signals: signals, reload: func() error { reloaded <- struct{}{}; return nil },

@@ -27,8 +27,7 @@ type process struct {
 
 	upgradeFailure atomic.Pointer[string] // a warning about the last upgrade, if it failed
 
-	signals        <-chan os.Signal
-	releaseSignals func()
+	signals chan os.Signal
 }
 
 // carriedState is the state that is not in the store, but must survive an upgrade. Different releases
@@ -45,12 +44,13 @@ func (d *instance) run(ctx context.Context) error {
 	if ctx == nil {
 		ctx = context.Background()
 	}
-	p := &process{ctx: ctx, releaseSignals: func() {}}
+	signals, release := catchHangup()
+	defer release()
+	p := &process{ctx: ctx, signals: signals}
 	p.current.Store(d)
 	p.start(d)
 	defer p.feedWatchdog()()
 	p.instances.Wait()
-	p.releaseSignals()
 	return p.err
 }
 
