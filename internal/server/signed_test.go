@@ -231,7 +231,7 @@ func TestSignatureErrors(t *testing.T) {
 	// RFC 8945 5.2: a malformed TSIG gets an unsigned FORMERR.
 	good, _ := signedQuery(t, m, "hmac-sha256", at)
 	short := bytes.Clone(good)
-	mac := bytes.LastIndex(short, []byte("\x00\x20")) // the MAC size field: 32 octets
+	mac := len(short) - 40 // the MAC size field, followed by 32 octets of MAC and three more fields
 	short[mac+1] = 31
 	if r := ask(short); r.Rcode != dns.RcodeFormatError || r.IsTsig() != nil {
 		t.Errorf("a TSIG that cannot be read: %v", r)
