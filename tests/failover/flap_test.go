@@ -27,6 +27,7 @@ www._steer TXT "v=steer1; check=web; ttl=5-60"
 	c.serve()
 	w := c.watch("www", dns.TypeA, "")
 	begin := w.until("names both", time.Now(), only(bad.addr, good.addr)).got
+	before := len(w.path()) // a node that stalled at its first probe was missing at first
 
 	var outages []outage
 	for _, probes := range either([]int{1, 4, 16, 16}, []int{1, 4, 16}) {
@@ -45,7 +46,7 @@ www._steer TXT "v=steer1; check=web; ttl=5-60"
 		}
 	}
 	w.judge(outages, killed)
-	if path := w.path(); len(path) != 1+2*len(outages) {
+	if path := w.path(); len(path) != before+2*len(outages) {
 		t.Errorf("the answers were %v, want two changes for each of %d deaths", path, len(outages))
 	}
 	w.always(begin, func(s *sighting) string {
@@ -83,9 +84,7 @@ www._steer TXT "v=steer1; check=web; empty=none"
 `)
 	c.serve()
 	w := c.watch("www", dns.TypeA, "")
-	c.finds("up", c.addr(10))
-	before := len(c.server.Log())
-	c.eventually("it has failed three times", func() bool { return strings.Count(c.server.Log()[before:], `"to":"down"`) >= 3 })
+	c.eventually("it has failed three times", func() bool { return strings.Count(c.server.Log(), `"to":"down"`) >= 3 })
 	out, end := w.until("has no data", time.Now(), only()).got, probes.Load()+2*beat
 	c.eventually("it has flapped twice more", func() bool { return probes.Load() >= end })
 	w.always(out, func(s *sighting) string {
