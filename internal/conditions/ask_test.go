@@ -143,8 +143,9 @@ func TestHalfReturned(t *testing.T) {
 		w.silent[1] = true // 192.0.2.1 under the second check
 		w.states[2], w.states[3] = health.Up, health.Up
 		w.ApplyVerdicts()
-		w.serves(t, "at first", "192.0.2.1")
-		sleep(12 * time.Second)
+		sleep(9 * time.Second)
+		w.serves(t, "after nine seconds", "192.0.2.1")
+		sleep(2 * time.Second)
 		w.serves(t, "after ten seconds", "192.0.2.2")
 	})
 }
