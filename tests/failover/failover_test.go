@@ -78,7 +78,7 @@ const (
 	patience = 30 * time.Second
 	// moment is how long to watch answers that must not change. It is longer than a probe interval.
 	moment = time.Second
-	// stallProof are probe settings under which a two-second stall changes no verdict.
+	// stallProof is the probe settings under which a two-second stall changes no verdict.
 	stallProof = "every=800ms; timeout=800ms; fall=3; rise=1"
 )
 
@@ -95,9 +95,9 @@ var (
 // figure prints a duration, and enforces its bound in the measuring run.
 func figure(t *testing.T, what string, took, bound time.Duration) {
 	t.Helper()
-	t.Logf("%s: %v (bound when measuring: %v)", what, took.Round(time.Millisecond), bound)
+	t.Logf("%s: %v", what, took.Round(time.Millisecond))
 	if measuring && took > bound {
-		t.Errorf("%s: over the bound", what)
+		t.Errorf("%s: over the limit of %v", what, bound)
 	}
 }
 
