@@ -6,6 +6,7 @@ import (
 	"context"
 	"net/netip"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -149,9 +150,40 @@ type round struct {
 	urgent bool
 	// skipped lists the primaries that were not queried because they are marked dead.
 	skipped []fetch.Primary
-	waited  bool // whether the round has waited for a dead primary's backoff
 	ok      bool // a primary confirmed or replaced the copy
-	errs    []error
+	errs    []failure
+}
+
+// failure is a primary's latest error in a round.
+type failure struct {
+	of  netip.AddrPort
+	err error
+}
+
+// skip records that a primary is marked dead. A round that waits may find it so many times.
+func (rd *round) skip(p fetch.Primary) {
+	if !slices.ContainsFunc(rd.skipped, func(o fetch.Primary) bool { return o.Addr == p.Addr }) {
+		rd.skipped = append(rd.skipped, p)
+	}
+}
+
+// setError replaces a primary's earlier error. A nil err means that it responded after all.
+func (rd *round) setError(of netip.AddrPort, err error) {
+	rd.errs = slices.DeleteFunc(rd.errs, func(f failure) bool { return f.of == of })
+	if err != nil {
+		rd.errs = append(rd.errs, failure{of, err})
+	} else {
+		rd.skipped = slices.DeleteFunc(rd.skipped, func(p fetch.Primary) bool { return p.Addr == of })
+	}
+}
+
+// errorText formats the errors as one line.
+func (rd *round) errorText() string {
+	texts := make([]string, len(rd.errs))
+	for i, f := range rd.errs {
+		texts[i] = f.err.Error()
+	}
+	return strings.Join(texts, " | ")
 }
 
 // next returns the time of the zone's next event: refresh, poll, expiry or loss of its primary.

@@ -23,11 +23,12 @@ type primary struct {
 
 	// fails counts consecutive zones that got no response, and failed is the latest of them. The
 	// primary is dead once fails reaches deadThreshold.
-	fails  int
-	failed *entry
-	alive  time.Time // time of the last response
-	steps  int       // unanswered retries since it was marked dead
-	until  time.Time // end of the backoff
+	fails   int
+	failed  *entry
+	alive   time.Time // time of the last response
+	steps   int       // unanswered retries since it was marked dead
+	until   time.Time // end of the backoff
+	claimed time.Time // when a NOTIFY last counted as a response; zero after a real response
 }
 
 func (p *primary) dead() bool { return p.fails >= deadThreshold }
@@ -66,7 +67,17 @@ func (p *primary) take() *entry {
 // answered marks the primary as alive and reports whether it was dead.
 func (p *primary) answered(now time.Time) (changed bool) {
 	changed, p.alive = p.dead(), now
-	p.fails, p.failed, p.steps, p.until = 0, nil, 0, time.Time{}
+	p.fails, p.failed, p.steps, p.until, p.claimed = 0, nil, 0, time.Time{}, time.Time{}
+	return changed
+}
+
+// notified is like answered, but for a NOTIFY. Its source may be forged, so another one counts only
+// after a real response or after claimGap.
+func (p *primary) notified(now time.Time) (changed bool) {
+	if now.Sub(p.claimed) >= claimGap {
+		changed = p.answered(now)
+		p.claimed = now
+	}
 	return changed
 }
 

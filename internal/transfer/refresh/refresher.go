@@ -236,10 +236,9 @@ func (r *Refresher) Notified(apex []byte, from netip.Addr, serial *uint32) bool 
 			e.recordSerial(w.first, *serial)
 		}
 	}
-	// A NOTIFY shows that the primary is alive.
 	now := time.Now()
 	p := r.peer(w.first)
-	if p.answered(now) {
+	if p.notified(now) {
 		r.o.Log.Info("primary is responding again: NOTIFY received", "event", "primary-recovered", "primary", p.addr)
 		r.retryOrphans(p, now)
 	}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"runtime/debug"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -45,7 +44,7 @@ func (r *Refresher) advance(e *entry, now time.Time) {
 			r.enqueue(e, p, now)
 			return
 		}
-		rd.skipped = append(rd.skipped, rd.plan[rd.next])
+		rd.skip(rd.plan[rd.next])
 		rd.next++
 	}
 	if rd.ok || len(rd.skipped) == 0 {
@@ -59,12 +58,10 @@ func (r *Refresher) advance(e *entry, now time.Time) {
 	})}
 	rd.next = 0
 	p := r.peer(rd.plan[0].Addr)
-	if rd.waited && len(rd.errs) > 0 {
-		rd.errs = rd.errs[len(rd.errs)-1:] // keep the list from growing while the primary is dead
+	if !slices.ContainsFunc(rd.errs, func(f failure) bool { return f.of == p.addr }) {
+		rd.setError(p.addr, fmt.Errorf("waiting to retry %s, which did not respond to queries for other zones; check that it is running and not blocked by a firewall", p.addr))
 	}
-	rd.waited = true
-	rd.errs = append(rd.errs, fmt.Errorf("waiting to retry %s, which did not respond to queries for other zones; check that it is running and not blocked by a firewall", p.addr))
-	e.state.LastError = joined(rd.errs)
+	e.state.LastError = rd.errorText()
 	e.parked = p
 	r.planRetry(e, now)
 	r.enqueue(e, p, now)
@@ -182,8 +179,8 @@ func (a *attempt) run() {
 	if ok {
 		rd.ok, rd.full = true, false
 	}
+	rd.setError(a.primary.Addr, err)
 	if err != nil {
-		rd.errs = append(rd.errs, err)
 		r.o.Log.Debug("cannot refresh zone from this primary", "event", "refresh-attempt-failed", "zone", wire.NameString(e.apex), "primary", a.primary.Addr, "error", err)
 	}
 	rd.next++
@@ -443,7 +440,7 @@ func (r *Refresher) finishRound(e *entry, now time.Time) {
 		if r.isMonitored(e) {
 			e.planPoll(now.Add(jittered(pulse)))
 		}
-		if text := joined(rd.errs); text != e.state.Warning {
+		if text := rd.errorText(); text != e.state.Warning {
 			e.state.Warning = text
 			if text != "" {
 				r.o.Log.Warn("zone refreshed, but some of its primaries failed", "event", "refresh-degraded", "zone", wire.NameString(e.apex), "error", text)
@@ -471,23 +468,14 @@ func (r *Refresher) failed(e *entry, rd *round, now time.Time) {
 	}
 	e.fails++
 	r.setLossDeadline(e, now)
+	text := rd.errorText()
 	if len(rd.plan) == 0 {
-		rd.errs = []error{errors.New("the zone has no primaries; add them in the \"secondary\" section of geodns.yaml")}
+		text = "the zone has no primaries; add them in the \"secondary\" section of geodns.yaml"
 	}
-	text := joined(rd.errs)
 	log := r.o.Log.Warn
 	if text == e.state.LastError {
 		log = r.o.Log.Debug // already logged
 	}
 	e.state.LastError, e.state.Warning = text, ""
 	log("zone refresh failed", "event", "refresh-failed", "zone", wire.NameString(e.apex), "error", text, "next", e.due, "expires", e.expires)
-}
-
-// joined formats errs as one line.
-func joined(errs []error) string {
-	texts := make([]string, len(errs))
-	for i, err := range errs {
-		texts[i] = err.Error()
-	}
-	return strings.Join(texts, " | ")
 }

@@ -17,6 +17,8 @@ const (
 	spread = 10 * time.Millisecond
 	// notifyGap is the minimum interval between rounds triggered by NOTIFY.
 	notifyGap = 100 * time.Millisecond
+	// claimGap is the minimum interval between NOTIFYs that revive a primary that does not respond.
+	claimGap = 30 * time.Second
 	// firstRetry is the initial retry delay for a zone without a copy. It doubles up to maxRetry.
 	firstRetry = 2 * time.Second
 	maxRetry   = 10 * time.Minute
