@@ -86,6 +86,9 @@ const (
 	maxPerPeer = 16
 	// burst is the number of queries that may start at once.
 	burst = 50
+	// missingGrace is how long a zone may be missing without a warning. A new catalog member is
+	// missing until the peer has transferred the catalog.
+	missingGrace = 10 * time.Second
 	// warnInterval is the minimum interval between warnings about a peer's missing zones.
 	warnInterval = time.Minute
 	// maxSamples is the number of recent samples used to compute a peer's percentiles.

@@ -1,7 +1,10 @@
 package converge
 
 import (
+	"bytes"
 	"fmt"
+	"log/slog"
+	"strings"
 	"testing"
 	"time"
 )
@@ -45,4 +48,19 @@ func TestLagWithPollBacklog(t *testing.T) {
 			h.t.Errorf("a stuck peer has %d zones behind, by %v", st.Behind, st.Lag)
 		}
 	})
+}
+
+// Regression: a new catalog member was logged as missing while the catalog was still on its way.
+func TestMissingZoneIsLoggedLater(t *testing.T) {
+	var log bytes.Buffer
+	run(t, 2, Options{Log: slog.New(slog.NewTextHandler(&log, nil))}, func(h *house, s []*server) {
+		h.change(func() { s[0].lost, s[1].lost = true, true })
+		h.Published(zoneA, 1)
+		h.sleep(2 * time.Second)
+		h.change(func() { s[0].lost, s[0].serial = false, 1 })
+		h.sleep(time.Hour)
+	})
+	if text := log.String(); strings.Count(text, "zone-missing") != 1 || !strings.Contains(text, "zone-missing peer=192.0.2.2:53") {
+		t.Errorf("want one warning, about the second peer:\n%s", text)
+	}
 }

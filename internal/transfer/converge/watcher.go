@@ -389,8 +389,7 @@ func (w *Watcher) outcome(p *pair, serial uint32, err error, now time.Time) (new
 	if p.gone {
 		return news
 	}
-	// Warnings about missing zones are rate-limited.
-	if peer := p.peer; kind == missing && p.missing.IsZero() && (peer.warned.IsZero() || now.Sub(peer.warned) >= warnInterval) {
+	if peer := p.peer; kind == missing && p.newlyOverdue(now) && (peer.warned.IsZero() || now.Sub(peer.warned) >= warnInterval) {
 		peer.warned = now
 		news = append(news, func() {
 			w.o.Log.Warn("secondary is not serving the zone", "event", "secondary-zone-missing", "peer", peer.addr, "zone", wire.NameString(p.zone.apex), "error", why)

@@ -94,6 +94,7 @@ type pair struct {
 	// and got ahead of us. Each is zero if it does not apply.
 	behindSince, missing, ahead time.Time
 	followed                    bool // see Options.Ahead
+	overdue                     bool // see newlyOverdue
 	// measured is true if behindSince is a publication time from which convergence can be measured.
 	measured bool
 	reason   string // error from the last query, if any
@@ -177,9 +178,18 @@ func (p *pair) recordSerial(serial uint32, now time.Time) (took time.Duration, p
 // lost records that the peer reported having no copy.
 func (p *pair) lost(why string, now time.Time) {
 	if p.missing.IsZero() {
-		p.missing = now
+		p.missing, p.overdue = now, false
 	}
 	p.known, p.ahead, p.reason = false, time.Time{}, why
+}
+
+// newlyOverdue reports whether the copy has been missing for missingGrace, but only the first time.
+func (p *pair) newlyOverdue(now time.Time) bool {
+	if p.overdue || p.missing.IsZero() || now.Sub(p.missing) < missingGrace {
+		return false
+	}
+	p.overdue = true
+	return true
 }
 
 // compare sets or clears p.ahead by comparing the peer's serial with the local one.

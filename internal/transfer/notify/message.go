@@ -76,7 +76,13 @@ func (n *Notifier) receive(msg []byte, from netip.AddrPort, now time.Time) {
 	}
 	if code := int(msg[3] & 15); code != int(wire.RcodeNoError) {
 		// RFC 1996 3.6: any response stops the retries.
-		n.fail(t, now, "the peer returned "+rcode(code), "")
+		if what := "the peer returned " + rcode(code); t.first && code == int(wire.RcodeNotAuth) {
+			// A new zone's NOTIFY can overtake its catalog. Package converge warns if it stays missing.
+			t.err = what
+			n.drop(t)
+		} else {
+			n.fail(t, now, what, "")
+		}
 		return
 	}
 	t.acked, t.ackedAt = t.zone.serial, stamp(now.UnixNano())

@@ -118,6 +118,7 @@ type target struct {
 	attempts             uint8
 
 	hasSlot bool
+	first   bool // no earlier version was announced to the peer
 }
 
 func (t *target) addr() netip.AddrPort { return t.peer.Value().Addr }
@@ -195,12 +196,13 @@ func (n *Notifier) Notify(apex []byte, soa wire.RR, peers []Peer) {
 		t := old[p]
 		switch {
 		case t == nil:
-			t = &target{peer: unique.Make(p)}
+			t = &target{peer: unique.Make(p), first: true}
 			t.Value = t
 		case t.zone == z:
 			continue // duplicate peer
 		default:
 			n.release(t)
+			t.first = false
 		}
 		t.zone = z
 		old[p] = t
