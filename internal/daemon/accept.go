@@ -71,9 +71,9 @@ func accept(r *zonedir.Result, c *publish.Checked) {
 	switch {
 	case errors.As(c.Err, &serial):
 		refuse(r, "serial", serial.Error(), serial.Remedy())
-	case errors.As(c.Err, &steering):
+	case errors.As(c.Err, &steering) && publish.Failure(c.Problems) == nil:
 		refuse(r, ruleMerged, "the zone has a steering error after merging dynamic updates: "+steering.Problem.Error(), "fix the zone file, or fix the error with a dynamic update and then run geodns reload")
-	case c.Err != nil:
+	case c.Err != nil && steering == nil:
 		refuse(r, "version", c.Err.Error(), "")
 	default:
 		for i := range c.Problems {
