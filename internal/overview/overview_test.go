@@ -16,6 +16,7 @@ import (
 	"geodns/internal/control"
 	"geodns/internal/geo/place"
 	"geodns/internal/health"
+	"geodns/internal/paged"
 	"geodns/internal/steer"
 	"geodns/internal/wire"
 	"geodns/internal/world"
@@ -105,6 +106,7 @@ func serve(in *Input, z *world.Served) {
 func scenes(t *testing.T) []scene {
 	const shop = "shop A 10.0.1.1\nshop._steer TXT \"v=steer1; check=web\"\n"
 	const blind = "old A 10.0.1.1\nold A 10.0.2.1\nold._steer TXT \"v=steer1; policy=nearest\"\n"
+	const db = "db A 10.0.1.1\ndb A 10.0.2.1\ndb._steer TXT \"v=steer1; policy=failover; order=lon,nyc; failback=manual; check=web\"\n"
 	const alias = "cdn 7200 CNAME a.test.\ncdn._steer TXT \"v=steer1; policy=nearest; cname=lon:b.test.\"\n"
 	behind := func(in *Input) {
 		in.Peers.Peers = []control.Peer{{Address: "10.0.2.53:53", Zones: 1, Behind: 1, LagSeconds: 900, List: []control.PeerZone{{Zone: "example."}}}}
@@ -130,6 +132,12 @@ func scenes(t *testing.T) []scene {
 			in.World.Verdicts = health.NewVerdicts([]health.State{health.Down, health.Down, health.Unknown, health.Unknown}, nil)
 			down := in.Target(0)
 			in.Target = func(slot uint32) control.Target { return []control.Target{down, {Refused: "private"}}[slot/2] }
+		}},
+		{name: "site down, failover switched 20 s later", records: db, down: "10.0.1.", after: 310 * time.Second, edit: func(in *Input) {
+			b := in.World.Zones.Get([]byte("\x07example\x00")).Steering
+			state := &steer.RuleState{}
+			state.Side = steer.Side{Step: "nyc", Since: onset().Add(20 * time.Second)}
+			b.Past = paged.Of([]*steer.RuleState{state, nil})
 		}},
 		{name: "drain begins", drained: "lon", after: time.Minute},
 		{name: "drained and switched off", drained: "lon", down: "10.0.1.", after: time.Hour},

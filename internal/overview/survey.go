@@ -331,6 +331,11 @@ func (n *node) fail(of *name, t *control.Target, drained bool) {
 	side := of.moment.SideOf(of.rule)
 	standby := side.Step != "" && side.Step != n.site.key.label && !of.dead() && side.Since.Add(of.maxTTL()).Before(t.Since)
 	if !standby && !t.Since.IsZero() {
-		n.cached = later(n.cached, t.Since.Add(of.maxTTL()))
+		left := t.Since
+		// A shared failover switches some seconds after the verdict. A later switch has another cause.
+		if side.Since.After(left) && side.Since.Sub(left) < time.Minute {
+			left = side.Since
+		}
+		n.cached = later(n.cached, left.Add(of.maxTTL()))
 	}
 }
