@@ -51,14 +51,14 @@ func TestSymmetric(t *testing.T) {
 			from, to = append(from, n.From(&p)), append(to, s)
 		}
 	}
-	allocs := testing.AllocsPerRun(1, func() {
-		for a := range from {
-			for b := range from {
-				if there, back := from[a].Cost(to[b]), from[b].Cost(to[a]); !(math.Abs(there-back) < 0.01) {
-					t.Fatalf("%s to %s: %f, back %f", to[a].Country(), to[b].Country(), there, back)
-				}
+	a := 0
+	allocs := testing.AllocsPerRun(len(from)-1, func() { // plus one run to warm up
+		for b := range from {
+			if there, back := from[a].Cost(to[b]), from[b].Cost(to[a]); !(math.Abs(there-back) < 0.01) {
+				t.Fatalf("%s to %s: %f, back %f", to[a].Country(), to[b].Country(), there, back)
 			}
 		}
+		a++
 	})
 	if allocs > 0 || len(to) < 230 {
 		t.Errorf("%v allocations, %d countries", allocs, len(to))
