@@ -163,7 +163,8 @@ catalog:
 # tls is off, on (encrypted) or verify (with a valid certificate, for tls-name or else
 # the address). A server that asks for the password itself, instead of a proof, gets
 # it only with tls: verify, or encrypted with its own public key from server-key: FILE
-# (MySQL: public_key.pem). Passwords and env values are never logged.
+# (MySQL: public_key.pem). geodns never logs passwords or env values, but it does log the
+# first line that a command prints.
 checks: {}
 
 # By default, only addresses in a zone's A and AAAA records are probed, excluding private
