@@ -167,13 +167,16 @@ func (rd *round) skip(p fetch.Primary) {
 	}
 }
 
+// unskip stops the round from waiting for a primary.
+func (rd *round) unskip(addr netip.AddrPort) {
+	rd.skipped = slices.DeleteFunc(rd.skipped, func(p fetch.Primary) bool { return p.Addr == addr })
+}
+
 // setError replaces a primary's earlier error. A nil err means that it responded after all.
 func (rd *round) setError(of netip.AddrPort, err error) {
 	rd.errs = slices.DeleteFunc(rd.errs, func(f failure) bool { return f.of == of })
 	if err != nil {
 		rd.errs = append(rd.errs, failure{of, err})
-	} else {
-		rd.skipped = slices.DeleteFunc(rd.skipped, func(p fetch.Primary) bool { return p.Addr == of })
 	}
 }
 

@@ -180,6 +180,10 @@ func (a *attempt) run() {
 		rd.ok, rd.full = true, false
 	}
 	rd.setError(a.primary.Addr, err)
+	// Without a backoff to wait for, the round would query this primary in a tight loop.
+	if !a.peer.dead() || fetch.CauseOf(err) != fetch.Unreachable {
+		rd.unskip(a.primary.Addr)
+	}
 	if err != nil {
 		r.o.Log.Debug("cannot refresh zone from this primary", "event", "refresh-attempt-failed", "zone", wire.NameString(e.apex), "primary", a.primary.Addr, "error", err)
 	}

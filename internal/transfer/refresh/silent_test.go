@@ -80,3 +80,31 @@ func TestNoWarningAfterOutage(t *testing.T) {
 		}
 	})
 }
+
+// Regression: if a zone that waited for a dead primary then failed for another reason, it retried
+// without a pause, and the error was not logged.
+func TestOtherErrorAfterOutage(t *testing.T) {
+	for _, failure := range []error{&fetch.Error{Cause: fetch.Local, Apex: apex, Problem: "unknown key"}, errRefused} {
+		run(t, func(t *testing.T) {
+			var log bytes.Buffer
+			h := newHouse(t, Options{})
+			h.o.Log = slog.New(slog.NewTextHandler(&log, nil))
+			a := h.server(1, 5)
+			a.dead = true
+			zones := many(10, a)
+			h.SetZones(zones)
+			stop := h.begun()
+			h.sleep(5 * time.Minute)
+			h.questions(a)
+			h.change(func() { a.dead, a.broken, a.after = false, failure, 10*time.Millisecond })
+			h.sleep(time.Minute)
+			stop()
+			if _, _, n := h.questions(a); n > 10*len(zones) {
+				t.Errorf("%v: %d transfers in a minute", failure, n)
+			}
+			if n := strings.Count(log.String(), failure.Error()); n < len(zones) {
+				t.Errorf("%v: logged %d times for %d zones", failure, n, len(zones))
+			}
+		})
+	}
+}
