@@ -128,3 +128,23 @@ func TestPendingRefreshEnds(t *testing.T) {
 		h.wantPending(false)
 	})
 }
+
+// Regression: if the SOA's retry interval was longer than its refresh interval, a pending refresh
+// and one dead primary delayed the routine refresh from the other primary.
+func TestPendingRefreshDoesNotDelayRoutine(t *testing.T) {
+	run(t, func(t *testing.T) {
+		h := newHouse(t, Options{})
+		alive, dead := h.server(1, 5), h.server(2, 5)
+		dead.dead = true
+		z := versionWith(apex, 5, 300, 7200, expireTime)
+		now := time.Now()
+		h.copies[string(apex)] = z
+		h.timers[string(apex)] = Timers{Serial: 5, Refreshed: now, Refresh: now, Expire: now.Add(expireTime * time.Second)}
+		h.SetZones([]Zone{{Apex: apex, Primaries: primariesOf(alive, dead)}})
+		h.start()
+		h.sleep(time.Minute)
+		h.change(func() { alive.serial = 6 })
+		h.sleep(300 * time.Second)
+		h.wantEvents("install example.")
+	})
+}

@@ -438,8 +438,9 @@ func (r *Refresher) finishRound(e *entry, now time.Time) {
 			}
 			r.save(e)
 		}
-		if e.mayBeBehind() {
+		if routine := e.due; e.mayBeBehind() {
 			r.planRetry(e, now)
+			e.due = earlier(e.due, routine) // an SOA's retry interval may exceed its refresh interval
 		}
 		if r.isMonitored(e) {
 			e.planPoll(now.Add(jittered(pulse)))
