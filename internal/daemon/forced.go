@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"strconv"
+	"time"
 
 	"geodns/internal/catalog"
 	"geodns/internal/wire"
@@ -9,9 +10,14 @@ import (
 )
 
 // geodns reload --force returns before a consumed catalog is transferred, so the command is stored
-// until then. Its value is the serial of the version to replace, so it never applies to a later one.
+// until then. Its value is the serial of the version to replace, so it applies to one change only.
 
-const kindForced = "forced"
+const (
+	kindForced = "forced"
+	// forcedLifetime is how long a stored command survives restarts. If the primary withdrew the
+	// rejected version, the next one may come months later and must be checked.
+	forcedLifetime = 24 * time.Hour
+)
 
 func forcedKey(apex string) zonestore.Key {
 	name := wire.NameString([]byte(apex))
@@ -27,7 +33,7 @@ func (d *instance) setForced(apex string) error {
 	if c == nil || d.store == nil {
 		return nil
 	}
-	err := d.store.PutState(zonestore.State{Key: forcedKey(apex), Value: forcedValue(c)})
+	err := d.store.PutState(zonestore.State{Key: forcedKey(apex), Value: forcedValue(c), Until: time.Now().Add(forcedLifetime)})
 	if err != nil {
 		d.storeErrors.Add(1)
 	}
@@ -57,7 +63,7 @@ func (d *instance) restoreForced() {
 		if s.Kind != kindForced {
 			continue
 		}
-		if c := d.sync.catalogs[apexOf(s.Zone)]; c != nil && s.Value == forcedValue(c) {
+		if c := d.sync.catalogs[apexOf(s.Zone)]; c != nil && s.Value == forcedValue(c) && time.Now().Before(s.Until) {
 			d.sync.forced[apexOf(s.Zone)] = true
 		} else {
 			d.forgetForced(s.Key)

@@ -30,3 +30,22 @@ func TestForcedCatalogSurvivesRestart(t *testing.T) {
 		}
 	})
 }
+
+// Regression: if no new version followed geodns reload --force, the stored command disabled the
+// limits for a version that came months later.
+func TestStoredForceExpires(t *testing.T) {
+	withCatalog(t, func(f *follower, relist func(string, ...string)) {
+		relist("x", "b.")
+		f.suppliers[0].dead = true
+		if len(f.forceCatalogs()) != 1 {
+			f.t.Fatal("the catalog was not held back")
+		}
+		f.stop()
+		time.Sleep(25 * time.Hour)
+		f.start(f.startConfig)
+		f.suppliers[0].dead = false
+		if relist("x", "c."); len(f.rejectedCatalogReasons()) != 1 {
+			f.t.Error("the old command applied to a later version")
+		}
+	})
+}
