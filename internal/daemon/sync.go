@@ -182,6 +182,7 @@ func (d *instance) startSync() {
 	s.notifier = notify.New(notify.Options{
 		Keys: s.keys.Load, Log: d.log, Source: d.sourceFor,
 		Allowed: func(to netip.AddrPort) error { return d.guardFor(to).Control("", to.String(), nil) },
+		Watched: func(apex []byte) bool { return !s.rules.Load().secondary(apex) }, // as in watchedPeers
 	})
 	s.updater = update.NewUpdater(func(apex []byte, edit func(*zone.Zone) []publish.Edition) error {
 		if d.store == nil {

@@ -77,7 +77,7 @@ func (n *Notifier) receive(msg []byte, from netip.AddrPort, now time.Time) {
 	if code := int(msg[3] & 15); code != int(wire.RcodeNoError) {
 		// RFC 1996 3.6: any response stops the retries.
 		if what := "the peer returned " + rcode(code); t.first && code == int(wire.RcodeNotAuth) {
-			// A new zone's NOTIFY can overtake its catalog. Package converge warns if it stays missing.
+			// See Options.Watched.
 			t.err = what
 			n.drop(t)
 		} else {

@@ -35,6 +35,9 @@ type Options struct {
 	Source func(to netip.Addr) netip.Addr
 	// Allowed, if not nil, returns an error if sending to a peer is forbidden.
 	Allowed func(to netip.AddrPort) error
+	// Watched, if not nil, reports whether the caller warns when a peer does not serve the zone. If
+	// so, NOTAUTH for the zone's first NOTIFY is not logged, because it can overtake the catalog.
+	Watched func(apex []byte) bool
 	// Listen opens a "udp4" or "udp6" socket. If nil, net.ListenUDP is used.
 	Listen func(network string, source netip.AddrPort) (Conn, error)
 }
@@ -118,7 +121,7 @@ type target struct {
 	attempts             uint8
 
 	hasSlot bool
-	first   bool // no earlier version was announced to the peer
+	first   bool // this is the first version announced to the peer, and the zone is watched
 }
 
 func (t *target) addr() netip.AddrPort { return t.peer.Value().Addr }
@@ -183,6 +186,7 @@ func (n *Notifier) Notify(apex []byte, soa wire.RR, peers []Peer) {
 	now := time.Now()
 	z := &zoneState{apex: string(apex), soa: string(soa.Data), ttl: soa.TTL}
 	z.serial, _ = wire.SOASerial(soa.Data)
+	watched := n.o.Watched != nil && n.o.Watched(apex)
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	old := map[Peer]*target{}
@@ -196,7 +200,7 @@ func (n *Notifier) Notify(apex []byte, soa wire.RR, peers []Peer) {
 		t := old[p]
 		switch {
 		case t == nil:
-			t = &target{peer: unique.Make(p), first: true}
+			t = &target{peer: unique.Make(p), first: watched}
 			t.Value = t
 		case t.zone == z:
 			continue // duplicate peer
