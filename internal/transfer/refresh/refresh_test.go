@@ -604,6 +604,9 @@ func TestNoPulse(t *testing.T) {
 		if soa, _, _ := h.questions(s); soa < 4 || soa > 10 {
 			t.Errorf("asked %d times", soa)
 		}
+		// Skip past the next retry, which jitter could otherwise put in flight below.
+		h.sleep(max(0, time.Until(h.state(apex).Next)) + time.Minute)
+		h.questions(s)
 		// Reading the link state schedules a query.
 		h.Heard(apex)
 		h.sleep(pulse + 8*time.Second)
