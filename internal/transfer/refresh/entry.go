@@ -150,7 +150,8 @@ type round struct {
 	urgent bool
 	// skipped lists the primaries that were not queried because they are marked dead.
 	skipped []fetch.Primary
-	ok      bool // a primary confirmed or replaced the copy
+	until   time.Time // when to stop waiting for them; zero until the round first waits
+	ok      bool      // a primary confirmed or replaced the copy
 	errs    []failure
 }
 

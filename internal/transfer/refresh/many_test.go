@@ -187,7 +187,7 @@ func TestNotifyRevives(t *testing.T) {
 		h.Notified(zones[7].Apex, s.addr.Addr(), nil)
 		h.sleep(time.Second)
 		soon := len(h.happened())
-		h.sleep(maxRetry) // wait for the zones whose attempts failed
+		h.sleep(10 * time.Second) // the zone whose query was in flight tries again when that times out
 		if later := len(h.happened()); soon < 80 || soon+later != 100 {
 			t.Errorf("%d zones were installed at once, %d later", soon, later)
 		}

@@ -64,6 +64,10 @@ func (r *Refresher) advance(e *entry, now time.Time) {
 	e.state.LastError = rd.errorText()
 	e.parked = p
 	r.planRetry(e, now)
+	if rd.until.IsZero() {
+		rd.until = e.due
+	}
+	e.due = rd.until // another failed attempt must not extend the wait
 	r.enqueue(e, p, now)
 }
 
@@ -127,7 +131,7 @@ func (r *Refresher) dispatch(ctx context.Context, jobs *sync.WaitGroup, now time
 		if e.fails == 0 && e.round.next == 0 && p.fails == 0 { // queueing time does not count towards the loss deadline
 			r.extendLossDeadline(e, now.Add(pulseWait))
 		}
-		a := attempt{r: r, e: e, peer: p, primary: e.round.plan[e.round.next], full: e.round.full}
+		a := attempt{r: r, e: e, peer: p, primary: e.round.plan[e.round.next], full: e.round.full, wasDead: p.dead()}
 		a.ctx, e.cancel = context.WithCancel(ctx)
 		jobs.Go(a.run)
 		r.list(p, now)
@@ -142,6 +146,7 @@ type attempt struct {
 	peer    *primary
 	primary fetch.Primary
 	full    bool
+	wasDead bool // the primary was marked dead when the attempt started
 	// installing is true if the attempt released its concurrency slot before installing the zone.
 	installing bool
 }
@@ -180,8 +185,9 @@ func (a *attempt) run() {
 		rd.ok, rd.full = true, false
 	}
 	rd.setError(a.primary.Addr, err)
-	// Without a backoff to wait for, the round would query this primary in a tight loop.
-	if !a.peer.dead() || fetch.CauseOf(err) != fetch.Unreachable {
+	// Without a backoff to wait for, the round would query this primary in a tight loop. If the
+	// primary recovered during the attempt, it gets one more.
+	if !a.peer.dead() && !a.wasDead || fetch.CauseOf(err) != fetch.Unreachable {
 		rd.unskip(a.primary.Addr)
 	}
 	if err != nil {
