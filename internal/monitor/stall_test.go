@@ -1,7 +1,10 @@
 package monitor
 
 import (
+	"bytes"
 	"context"
+	"log/slog"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -28,4 +31,25 @@ func TestStallLeavesAnchorsUsable(t *testing.T) {
 			t.Error("not isolated")
 		}
 	})
+}
+
+// Regression: a timeout during a stall was logged as an anchor that this machine cannot probe.
+func TestStallIsNotLoggedAsUnusableAnchor(t *testing.T) {
+	var log bytes.Buffer
+	synctest.Test(t, func(t *testing.T) {
+		failing := func(name string, r probe.Result) Anchor {
+			return Anchor{Name: name, Probe: func(context.Context) probe.Result { return r }}
+		}
+		run(t, nil, func(_ *bench, o *Options) {
+			o.Log = slog.New(slog.NewTextHandler(&log, nil))
+			o.Anchors = []Anchor{
+				failing("stalled", probe.Result{Reason: "timeout", Silent: true, Local: true}),
+				failing("forbidden", probe.Result{Reason: "no permission", Local: true}),
+			}
+		})
+		sleep(time.Minute)
+	})
+	if got := log.String(); strings.Count(got, "anchor-unusable") != 1 || !strings.Contains(got, "anchor=forbidden") {
+		t.Errorf("want one warning, for the forbidden anchor:\n%s", got)
+	}
 }
