@@ -58,7 +58,7 @@ type anchor struct {
 func NewIsolation(anchors int) *Isolation { return &Isolation{anchors: make([]anchor, anchors)} }
 
 // RecordAnchor records the result of connectivity check n and reports whether it ended isolation.
-// local is true if this machine caused the failure, for example through a missing permission. Such
+// local is true if this machine cannot send the probe, for example through a missing permission. Such
 // a failure suggests isolation only if the check has passed before.
 func (s *Isolation) RecordAnchor(n int, ok, local bool, began, at time.Time) (ended bool) {
 	a := &s.anchors[n]

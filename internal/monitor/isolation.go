@@ -75,12 +75,12 @@ func (m *Monitor) reportAnchor(i int, w *watch, r probe.Result, began time.Time)
 	}
 	now := time.Now()
 	w.began, w.last, w.at = began, r, now
-	unsent := r.Local && !r.Silent // a timeout during a stall does not make the anchor unusable
-	if unsent && !w.warned {
+	cannotProbe := r.Local && !r.Silent // a timeout during a stall does not make the anchor unusable
+	if cannotProbe && !w.warned {
 		w.warned = true
 		m.o.Log.Warn("cannot run a connectivity check (anchors) from this machine", "event", "anchor-unusable", "anchor", w.name, "reason", r.Reason)
 	}
-	if m.isolation.RecordAnchor(i, r.OK, unsent, began, now) {
+	if m.isolation.RecordAnchor(i, r.OK, cannotProbe, began, now) {
 		m.endIsolation("anchor "+w.name, now)
 	}
 	m.resolve(now)

@@ -119,7 +119,7 @@ www._steer TXT "v=steer1; policy=nearest; check=web; answers=1"
 	}
 	// A full site does not pass clients to a site that is down.
 	nodes[2].kill()
-	c.eventually("nobody is sent to the dead site", func() bool { return k.all(nodes[2]) == 0 })
+	c.eventually("no client is sent to the dead site", func() bool { return k.all(nodes[2]) == 0 })
 }
 
 // Cluster 12: a recovered site gets its clients back gradually.
@@ -139,7 +139,7 @@ www._steer TXT "v=steer1; policy=nearest; check=web; answers=1; ramp=10s"
 	for _, x := range nodes[:2] {
 		x.kill()
 	}
-	c.eventually("nobody is sent to London", func() bool { return k.all(nodes[:2]...) == 0 })
+	c.eventually("no client is sent to London", func() bool { return k.all(nodes[:2]...) == 0 })
 	for _, x := range nodes[:2] {
 		x.boot()
 	}

@@ -60,7 +60,7 @@ db._steer TXT "v=steer1; policy=failover; order=one,two; failback=manual; check=
 	}
 	agree("the first one alone takes writes", one)
 	one.readOnly(true)
-	agree("nobody takes writes: what was answered is held", one)
+	agree("no database is writable: the answer is held", one)
 	two.readOnly(false)
 	agree("the second one has been promoted", two)
 	one.readOnly(false)

@@ -131,7 +131,7 @@ db._steer TXT "v=steer1; policy=failover; order=one,two; failback=manual; check=
 	c.logs(oneWriter, func() { one.readOnly(true) })
 	w.keeps("the old writer has become read-only", two.addr)
 	c.logs(noWriter, func() { two.readOnly(true) })
-	w.keeps("nobody takes writes: what was answered is held", two.addr)
+	w.keeps("no database is writable: the answer is held", two.addr)
 	promote(one)
 	two.freeze()
 	time.Sleep(slowerPromise) // a reader that fails is not logged

@@ -149,10 +149,10 @@ type round struct {
 	full   bool
 	urgent bool
 	// skipped lists the primaries that were not queried because they are marked dead.
-	skipped []fetch.Primary
-	until   time.Time // when to stop waiting for them; zero until the round first waits
-	ok      bool      // a primary confirmed or replaced the copy
-	errs    []failure
+	skipped      []fetch.Primary
+	waitDeadline time.Time // when to stop waiting for them; zero until the round first waits
+	ok           bool      // a primary confirmed or replaced the copy
+	errs         []failure
 }
 
 // failure is a primary's latest error in a round.
@@ -161,9 +161,13 @@ type failure struct {
 	err error
 }
 
-// skip records that a primary is marked dead. A round that waits may find it so many times.
+func hasPrimary(list []fetch.Primary, addr netip.AddrPort) bool {
+	return slices.ContainsFunc(list, func(p fetch.Primary) bool { return p.Addr == addr })
+}
+
+// skip adds a dead primary to those that the round waits for.
 func (rd *round) skip(p fetch.Primary) {
-	if !slices.ContainsFunc(rd.skipped, func(o fetch.Primary) bool { return o.Addr == p.Addr }) {
+	if !hasPrimary(rd.skipped, p.Addr) {
 		rd.skipped = append(rd.skipped, p)
 	}
 }

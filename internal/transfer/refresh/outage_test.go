@@ -75,3 +75,40 @@ func recoverDuringQuery(t *testing.T, backoff time.Duration) {
 		}
 	}
 }
+
+// Regression: a zone that had not waited for the dead primary was not retried after its recovery.
+func TestRecoveryWithoutWait(t *testing.T) {
+	run(t, func(t *testing.T) { recoverDuringQuery(t, 0) })
+}
+
+// Regression: a NOTIFY that arrived during a query to a dead primary waited for the retry interval.
+func TestNotifyDuringQueryToDeadPrimary(t *testing.T) {
+	run(t, func(t *testing.T) {
+		h, _, other := waitingZone(t)
+		h.change(func() { other.broken, other.serial = nil, 7 })
+		h.Notified(apex, other.addr.Addr(), new(uint32(7)))
+		h.sleep(20 * time.Second)
+		if serial := h.state(apex).Serial; serial != 7 {
+			t.Errorf("the serial is %d, want 7", serial)
+		}
+	})
+}
+
+// Regression: with two dead primaries, zones that waited for one missed the other's return.
+func TestFirstOfTwoReturns(t *testing.T) {
+	for range 20 { // the outcome depended on jitter
+		run(t, func(t *testing.T) {
+			h := newHouse(t, Options{})
+			a, b := h.server(1, 5), h.server(2, 5)
+			a.dead, b.dead = true, true
+			h.SetZones(many(4, a, b))
+			h.start()
+			h.sleep(2 * time.Hour)
+			h.change(func() { a.dead = false })
+			h.sleep(30 * time.Second)
+			if got := len(h.happened()); got != 4 {
+				t.Errorf("%d of 4 zones were installed", got)
+			}
+		})
+	}
+}

@@ -126,11 +126,11 @@ func (r *Refresher) pollOrphans(now time.Time) {
 	}
 }
 
-// retryOrphans is called when p recovers. It retries the monitored zones that can use p but are
+// retryOrphans is called when p recovers. It retries the zones that can use p but are
 // waiting for another primary that is still dead.
 func (r *Refresher) retryOrphans(p *primary, now time.Time) {
 	for _, e := range r.zones {
-		if e.parked != nil && e.parked != p && e.parked.dead() && r.isMonitored(e) && slices.ContainsFunc(e.primaries, func(o fetch.Primary) bool { return o.Addr == p.addr }) {
+		if e.parked != nil && e.parked != p && e.parked.dead() && hasPrimary(e.primaries, p.addr) {
 			e.cancelRound()
 			r.pollNow(e, now)
 		}

@@ -135,7 +135,7 @@ func TestExpire(t *testing.T) {
 			h.sleep(3 * expireTime * time.Second)
 			h.wantEvents()
 			h.change(func() { s.dead, s.serial = false, serial })
-			h.sleep(retryTime * time.Second)
+			h.sleep((retryTime + 10) * time.Second) // a query in flight must time out first
 			h.wantEvents("install example.")
 			if st := h.state(apex); st.Serial != serial || st.Expired || !st.Expires.After(time.Now()) {
 				t.Errorf("%+v", st)

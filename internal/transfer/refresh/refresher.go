@@ -239,7 +239,7 @@ func (r *Refresher) Notified(apex []byte, from netip.Addr, serial *uint32) bool 
 	now := time.Now()
 	p := r.peer(w.first)
 	if p.notified(now) {
-		r.o.Log.Info("primary is responding again: NOTIFY received", "event", "primary-recovered", "primary", p.addr)
+		r.o.Log.Info("primary may be back: NOTIFY received", "event", "primary-recovered", "primary", p.addr)
 		r.retryOrphans(p, now)
 	}
 	r.list(p, now)

@@ -1,6 +1,7 @@
 package refresh
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -64,10 +65,11 @@ func (r *Refresher) advance(e *entry, now time.Time) {
 	e.state.LastError = rd.errorText()
 	e.parked = p
 	r.planRetry(e, now)
-	if rd.until.IsZero() {
-		rd.until = e.due
+	if e.request.set && !e.satisfies(&e.request) {
+		rd.waitDeadline = now // the request needs a new round
 	}
-	e.due = rd.until // another failed attempt must not extend the wait
+	rd.waitDeadline = cmp.Or(rd.waitDeadline, e.due) // another failed attempt must not extend the wait
+	e.due = rd.waitDeadline
 	r.enqueue(e, p, now)
 }
 
@@ -185,9 +187,11 @@ func (a *attempt) run() {
 		rd.ok, rd.full = true, false
 	}
 	rd.setError(a.primary.Addr, err)
-	// Without a backoff to wait for, the round would query this primary in a tight loop. If the
-	// primary recovered during the attempt, it gets one more.
-	if !a.peer.dead() && !a.wasDead || fetch.CauseOf(err) != fetch.Unreachable {
+	// Query a dead primary again, also if it recovered during the attempt. Any other has no backoff,
+	// so the round would query it in a tight loop.
+	if retry := fetch.CauseOf(err) == fetch.Unreachable && (a.wasDead || a.peer.dead()); retry && hasPrimary(e.primaries, a.primary.Addr) {
+		rd.skip(a.primary)
+	} else {
 		rd.unskip(a.primary.Addr)
 	}
 	if err != nil {
