@@ -84,10 +84,10 @@ func TestCopyOfRemovedZone(t *testing.T) {
 	if _, err := store.LoadZone([]byte("\x01x\x07example\x00")); err != nil {
 		t.Fatal(err)
 	}
-	states, _ := store.States()
+	states, _ := store.Entries()
 	for _, st := range states { // 31 days pass
 		st.From = st.From.Add(-31 * 24 * time.Hour)
-		if err := store.PutState(st); err != nil {
+		if err := store.PutEntry(st); err != nil {
 			t.Fatal(err)
 		}
 	}

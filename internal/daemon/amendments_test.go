@@ -38,7 +38,7 @@ func restored(t *testing.T, d *instance) (lines []string) {
 	}
 	all, err := (&stateStore{instance: d}).Load()
 	verdicts, _ := d.store.Verdicts()
-	commands, _ := d.store.States()
+	commands, _ := d.store.Entries()
 	if err != nil || d.storeErrors.Load() > 0 {
 		t.Fatal("the store failed: ", err)
 	}
@@ -107,7 +107,7 @@ func TestAmendmentsMatchSnapshot(t *testing.T) {
 				return probe.Result{OK: up.Load()>>k.Addr.As4()[3]&1 == 1}
 			},
 		})
-		d.conditions = conditions.New(world.NewHolder(), conditions.Options{Verdicts: d.monitor.Verdicts, Store: &stateStore{instance: d}})
+		d.conditions = conditions.New(world.NewCurrent(), conditions.Options{Verdicts: d.monitor.Verdicts, Store: &stateStore{instance: d}})
 		d.publisher = publish.New(d.conditions, publish.Options{Health: d.monitor})
 		go d.monitor.Run(t.Context())
 		d.conditions.EndStartup()

@@ -24,7 +24,7 @@ const (
 )
 
 func (d *instance) loadDiverged() {
-	states, _ := d.store.States() // any error was reported when drains were loaded
+	states, _ := d.store.Entries() // any error was reported when drains were loaded
 	for _, s := range states {
 		if serial, err := strconv.ParseUint(s.Value, 10, 32); err == nil && s.Kind == kindDiverged {
 			d.sync.diverged.Store(apexOf(s.Zone), uint32(serial))
@@ -76,7 +76,7 @@ func (d *instance) diverge(apex []byte, peer netip.AddrPort, serial uint32) {
 		return
 	}
 	key := zonestore.Key{Zone: name, Subject: "peers", Name: "serial", Kind: kindDiverged}
-	if err := d.store.PutState(zonestore.State{Key: key, Value: fmt.Sprint(serial)}); err != nil {
+	if err := d.store.PutEntry(zonestore.Entry{Key: key, Value: fmt.Sprint(serial)}); err != nil {
 		d.log.Warn("cannot store the secondary's serial: resolve the conflict before the next restart", "event", "serial-store-failed", "zone", name, "error", err)
 	}
 }

@@ -67,7 +67,7 @@ func sideOf(s *conditions.ActiveSide) control.FailoverState {
 		Server: s.Server, Commands: s.Commands, Turns: s.Turns, PrimaryLost: s.Link == decision.Lost,
 	}
 	if s.Step != "" {
-		out.Why, out.Next = s.Why(), s.Rule.SwitchCondition(&s.Side)
+		out.Why, out.Next = s.Why(), s.Rule.SwitchCondition(&s.FailoverState)
 	}
 	switch {
 	case s.Ahead && s.By != "":

@@ -40,7 +40,7 @@ func TestFailoverWithoutIPv6(t *testing.T) {
 			Changed:     func() { keeper.ApplyVerdicts() },
 			MaxInFlight: 10, Log: slog.New(slog.DiscardHandler),
 		})
-		keeper = conditions.New(world.NewHolder(), conditions.Options{
+		keeper = conditions.New(world.NewCurrent(), conditions.Options{
 			Verdicts: m.Verdicts, Senses: &steer.ProbeResults{Heard: m.LastProbe, Wait: 3 * time.Second}, Ask: m.Ask,
 		})
 		p := publish.New(keeper, publish.Options{Health: m})

@@ -24,7 +24,7 @@ type Files struct {
 
 // ReadFiles loads the configuration at path and its zone files.
 func ReadFiles(path string) (*Files, error) {
-	d := &instance{o: Options{Config: path}, log: slog.New(slog.DiscardHandler), holder: world.NewHolder()}
+	d := &instance{o: Options{Config: path}, log: slog.New(slog.DiscardHandler), holder: world.NewCurrent()}
 	var err error
 	if d.startConfig, err = config.Load(path); err != nil {
 		return nil, err

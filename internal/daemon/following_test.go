@@ -89,7 +89,7 @@ type follower struct {
 }
 
 func (f *follower) start(cfg *config.Config) {
-	d := &instance{startConfig: cfg, log: slog.New(slog.NewTextHandler(io.Discard, nil)), holder: world.NewHolder()}
+	d := &instance{startConfig: cfg, log: slog.New(slog.NewTextHandler(io.Discard, nil)), holder: world.NewCurrent()}
 	d.monitor = monitor.New(monitor.Options{})
 	f.instance = d
 	d.config.Store(cfg)

@@ -33,7 +33,7 @@ func (d *instance) setForced(apex string) error {
 	if c == nil || d.store == nil {
 		return nil
 	}
-	err := d.store.PutState(zonestore.State{Key: forcedKey(apex), Value: forcedValue(c), Until: time.Now().Add(forcedLifetime)})
+	err := d.store.PutEntry(zonestore.Entry{Key: forcedKey(apex), Value: forcedValue(c), Until: time.Now().Add(forcedLifetime)})
 	if err != nil {
 		d.storeErrors.Add(1)
 	}
@@ -49,14 +49,14 @@ func (d *instance) endForced(apex string) {
 }
 
 func (d *instance) forgetForced(key zonestore.Key) {
-	if d.store != nil && d.store.ReplaceStates(nil, []zonestore.Key{key}) != nil {
+	if d.store != nil && d.store.ReplaceEntries(nil, []zonestore.Key{key}) != nil {
 		d.storeErrors.Add(1) // restoreForced deletes it once the catalog has changed
 	}
 }
 
 // restoreForced loads the stored commands. It runs after the stored catalogs are read.
 func (d *instance) restoreForced() {
-	states, _ := d.store.States() // any error was reported when drains were loaded
+	states, _ := d.store.Entries() // any error was reported when drains were loaded
 	d.sync.mu.Lock()
 	defer d.sync.mu.Unlock()
 	for _, s := range states {

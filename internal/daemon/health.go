@@ -73,7 +73,7 @@ func (p *probes) target(k monitor.Key, check *steertxt.Check) probe.Target {
 	return probe.Target{Addr: k.Addr, Check: check, Entry: (*p.entries.Load())[check.Use], Guard: p.guard, Reached: p.reached}
 }
 
-func (d *instance) newConditions(holder *world.Holder) *conditions.Keeper {
+func (d *instance) newConditions(holder *world.Current) *conditions.Keeper {
 	d.probes.closed = closedPorts(d.startConfig, func() bool { return d.serving.Load() && !d.stopping.Load() })
 	o := conditions.Options{
 		Verdicts: d.monitor.Verdicts, Changed: d.conditionsChanged, Log: d.log,

@@ -24,7 +24,7 @@ const (
 type ineffectiveSteering struct {
 	byZone map[string]string // warnings by zone name; guarded by d.reloading
 	stored []zonestore.Key   // guarded by d.reloading
-	shown  atomic.Pointer[[]zonestore.State]
+	shown  atomic.Pointer[[]zonestore.Entry]
 }
 
 // restoreIneffective loads the previous run's warnings, before any file is read.
@@ -34,8 +34,8 @@ func (d *instance) restoreIneffective() {
 	if d.store == nil {
 		return
 	}
-	states, _ := d.store.States() // any error was reported when drains were loaded
-	states = slices.DeleteFunc(states, func(s zonestore.State) bool { return s.Kind != kindIneffective })
+	states, _ := d.store.Entries() // any error was reported when drains were loaded
+	states = slices.DeleteFunc(states, func(s zonestore.Entry) bool { return s.Kind != kindIneffective })
 	for _, s := range states {
 		x.byZone[s.Zone] = s.Value
 		x.stored = append(x.stored, s.Key)
@@ -82,19 +82,19 @@ func ineffectiveText(r *zonedir.Result) string {
 // publishIneffective shows the warnings, and stores the first maxReasons.
 func (d *instance) publishIneffective() {
 	x := &d.ineffective
-	var shown []zonestore.State
+	var shown []zonestore.Entry
 	var keys []zonestore.Key
 	names := slices.Sorted(maps.Keys(x.byZone))
 	for _, name := range names {
 		key := zonestore.Key{Zone: name, Subject: "file", Name: "steering", Kind: kindIneffective}
-		shown, keys = append(shown, zonestore.State{Key: key, Value: x.byZone[name]}), append(keys, key)
+		shown, keys = append(shown, zonestore.Entry{Key: key, Value: x.byZone[name]}), append(keys, key)
 	}
 	x.shown.Store(&shown)
 	if d.store == nil {
 		return
 	}
 	keys = keys[:min(len(keys), maxReasons)]
-	if err := d.store.ReplaceStates(shown[:len(keys)], x.stored); err != nil {
+	if err := d.store.ReplaceEntries(shown[:len(keys)], x.stored); err != nil {
 		d.storeErrors.Add(1)
 		d.log.Warn("cannot store steering warnings: geodns status may omit them after a restart", "event", "steering-warnings-store-failed", "error", err)
 		return

@@ -24,9 +24,9 @@ func TestPartialSaveInventsNoDecision(t *testing.T) {
 	defer store.Close()
 	s := &stateStore{instance: &instance{store: store, log: log, probes: probes{monitor: monitor.New(monitor.Options{})}}}
 	save := func(step string, turns uint64, drains ...health.Drain) error {
-		side := steer.Side{Step: step, Turns: turns, Since: time.Unix(1_800_000_000+int64(turns), 0)}
+		side := steer.FailoverState{Step: step, Turns: turns, Since: time.Unix(1_800_000_000+int64(turns), 0)}
 		all := conditions.SavedState{Drains: drains}
-		all.Zones = map[string][]steer.Memory{"a.example.": {{Rule: []byte("\x01\x02db"), Side: side}}}
+		all.Zones = map[string][]steer.SavedRule{"a.example.": {{Rule: []byte("\x01\x02db"), Side: side}}}
 		return s.Save(all)
 	}
 	if err := save("lon", 1); err != nil {

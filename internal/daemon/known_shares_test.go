@@ -21,10 +21,10 @@ import (
 // Regression: a zone that had many failovers and sorted first used up the whole quota of stored
 // failover targets.
 func TestSidesTakeTurns(t *testing.T) {
-	zones := map[string][]steer.Memory{}
+	zones := map[string][]steer.SavedRule{}
 	add := func(zone string, n int) {
 		for i := range n {
-			zones[zone] = append(zones[zone], steer.Memory{Rule: fmt.Appendf(nil, "\x01\x06n%05d", i), Side: steer.Side{Step: "nyc"}})
+			zones[zone] = append(zones[zone], steer.SavedRule{Rule: fmt.Appendf(nil, "\x01\x06n%05d", i), Side: steer.FailoverState{Step: "nyc"}})
 		}
 	}
 	add("a.example.", maxStoredFailovers+200)
@@ -68,7 +68,7 @@ func TestHugeChecks(t *testing.T) {
 	var log bytes.Buffer
 	s := &stateStore{instance: &instance{store: store, log: slog.New(slog.NewTextHandler(&log, nil)), probes: probes{monitor: m}}}
 	all := conditions.SavedState{}
-	all.Zones = map[string][]steer.Memory{"b.example.": {{Rule: []byte("\x03\x02db"), Away: []string{"site lon"}}}}
+	all.Zones = map[string][]steer.SavedRule{"b.example.": {{Rule: []byte("\x03\x02db"), Away: []string{"site lon"}}}}
 	for range 2 {
 		if err := s.Save(all); err != nil {
 			t.Fatal(err)

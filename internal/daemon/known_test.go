@@ -24,13 +24,13 @@ func TestKnownOfOtherReleases(t *testing.T) {
 	defer store.Close()
 	s := &stateStore{instance: &instance{store: store, log: slog.New(slog.DiscardHandler), probes: probes{monitor: monitor.New(monitor.Options{})}}}
 	begin := time.UnixMicro(1_800_000_000_000_000).UTC()
-	side := zonestore.State{
+	side := zonestore.Entry{
 		Key: zonestore.Key{Zone: "a.example.", Subject: "rule A,AAAA", Name: "db.a.example.", Kind: "active"}, Value: "nyc",
 		From: begin, Until: begin.Add(time.Hour), By: "command", Reason: "test",
 	}
-	drain := zonestore.State{Key: zonestore.Key{Subject: "site or node", Name: "lon", Kind: "drain"}, From: begin}
-	other := zonestore.State{Key: zonestore.Key{Subject: "server", Name: "transfer.allow", Kind: "strips"}}
-	if err := store.ReplaceStates([]zonestore.State{side, drain, other}, nil); err != nil {
+	drain := zonestore.Entry{Key: zonestore.Key{Subject: "site or node", Name: "lon", Kind: "drain"}, From: begin}
+	other := zonestore.Entry{Key: zonestore.Key{Subject: "server", Name: "transfer.allow", Kind: "strips"}}
+	if err := store.ReplaceEntries([]zonestore.Entry{side, drain, other}, nil); err != nil {
 		t.Fatal(err)
 	}
 	const db = "\x03\x02db"
@@ -42,7 +42,7 @@ func TestKnownOfOtherReleases(t *testing.T) {
 		t.Errorf("%+v, %v", all, err)
 	}
 	if list := all.Zones["a.example."]; len(list) != 1 || string(list[0].Rule) != db || len(list[0].Away) != 1 ||
-		list[0].Side != (steer.Side{Step: "nyc", Since: begin, Back: begin.Add(time.Hour), By: "command", Reason: "test", Commands: 1}) {
+		list[0].Side != (steer.FailoverState{Step: "nyc", Since: begin, Back: begin.Add(time.Hour), By: "command", Reason: "test", Commands: 1}) {
 		t.Errorf("%+v", list)
 	}
 	if was := s.commands; s.Save(all) != nil || len(was) != 2 || &was[0] != &s.commands[0] {
@@ -52,11 +52,11 @@ func TestKnownOfOtherReleases(t *testing.T) {
 	if err := s.Save(all); err != nil {
 		t.Fatal(err)
 	}
-	states, err := store.States()
-	if err != nil || fmt.Sprint(states) != fmt.Sprint([]zonestore.State{other, drain, side}) {
+	states, err := store.Entries()
+	if err != nil || fmt.Sprint(states) != fmt.Sprint([]zonestore.Entry{other, drain, side}) {
 		t.Errorf("stored as commands: %v, %v", states, err)
 	}
-	list := []steer.Memory{all.Zones["a.example."][0]}
+	list := []steer.SavedRule{all.Zones["a.example."][0]}
 	all.Zones["a.example."] = list
 	list[0].Side.Commands, list[0].Side.Turns = 2, 1
 	if err := s.Save(all); err != nil {
@@ -66,7 +66,7 @@ func TestKnownOfOtherReleases(t *testing.T) {
 		t.Errorf("stored was %+v, and is %+v, %v", list[0].Side, again.Zones["a.example."], err)
 	}
 	for i := range maxStoredFailovers + 3 {
-		all.Zones["b.example."] = append(all.Zones["b.example."], steer.Memory{Rule: fmt.Appendf(nil, "\x01\x06n%05d", i), Side: steer.Side{Step: "nyc"}})
+		all.Zones["b.example."] = append(all.Zones["b.example."], steer.SavedRule{Rule: fmt.Appendf(nil, "\x01\x06n%05d", i), Side: steer.FailoverState{Step: "nyc"}})
 	}
 	if err := s.Save(all); err != nil {
 		t.Fatal(err)
@@ -78,7 +78,7 @@ func TestKnownOfOtherReleases(t *testing.T) {
 	if err := s.Save(conditions.SavedState{}); err != nil {
 		t.Fatal(err)
 	}
-	if states, err := store.States(); err != nil || len(states) != 1 {
+	if states, err := store.Entries(); err != nil || len(states) != 1 {
 		t.Errorf("nothing is known, and stored is %v, %v", states, err)
 	}
 }

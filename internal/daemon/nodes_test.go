@@ -35,7 +35,7 @@ func TestTruncatedNames(t *testing.T) {
 // The status lists the most urgent failovers, and allocates little for the other zones.
 func TestStatusOfManyZones(t *testing.T) {
 	const zones, budget = 1000, 22
-	k := conditions.New(world.NewHolder(), conditions.Options{})
+	k := conditions.New(world.NewCurrent(), conditions.Options{})
 	d := &instance{publisher: publish.New(k, publish.Options{})}
 	for i := range zones {
 		serveText(t, d, fmt.Sprintf("z%d.example.", i), `db A 192.0.2.1

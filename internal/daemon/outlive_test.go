@@ -57,12 +57,12 @@ func TestRollbackThenUpdates(t *testing.T) {
 	l.file(fileText("10", "ns"))
 	first := l.served()
 	l.file(f)
-	if err := l.Edit([]byte(libraryApex), zonestore.FromCommand, func(cur *zone.Zone) []publish.Edition {
+	if err := l.Edit([]byte(libraryApex), zonestore.FromCommand, func(cur *zone.Zone) []publish.Version {
 		next, c, err := publish.Rollback(cur, zone.Diff(cur, first))
 		if err != nil {
 			t.Fatal(err)
 		}
-		return []publish.Edition{{Zone: next, Changes: c}}
+		return []publish.Version{{Zone: next, Changes: c}}
 	}); err != nil {
 		t.Fatal(err)
 	}

@@ -54,7 +54,7 @@ func (d *instance) overtake(apex []byte, peer netip.AddrPort, serial uint32, fol
 func (d *instance) raiseSerial(apex []byte, peer netip.AddrPort, serial uint32, note string) {
 	name := wire.NameString(apex)
 	var raised uint32
-	err := d.publisher.Edit(apex, zonestore.FromCommand, func(cur *zone.Zone) []publish.Edition {
+	err := d.publisher.Edit(apex, zonestore.FromCommand, func(cur *zone.Zone) []publish.Version {
 		if cur.Signed() || !wire.NewerSerial(serial+1, cur.Serial()) {
 			return nil
 		}
@@ -63,7 +63,7 @@ func (d *instance) raiseSerial(apex []byte, peer netip.AddrPort, serial uint32, 
 			return nil
 		}
 		raised = next.Serial()
-		return []publish.Edition{{Zone: next, Changes: changes, Note: note, Commands: true}}
+		return []publish.Version{{Zone: next, Changes: changes, Note: note, Commands: true}}
 	})
 	switch {
 	case err != nil:

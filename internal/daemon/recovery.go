@@ -38,7 +38,7 @@ func newBriefer(d *instance) *briefer {
 			}
 		}
 	}
-	states, _ := d.store.States()
+	states, _ := d.store.Entries()
 	for _, s := range states {
 		if serial, err := strconv.ParseUint(s.Value, 10, 32); err == nil && s.Kind == kindRecovered && b.isNews(apexOf(s.Zone), uint32(serial)) {
 			b.known[apexOf(s.Zone)] = uint32(serial)
@@ -84,7 +84,7 @@ func (b *briefer) recoverDrains(list []report.Briefing) {
 	}
 	local, _ := d.conditions.Drains()
 	var cancelled, missing health.Drains
-	var marks []zonestore.State
+	var marks []zonestore.Entry
 	theirs := map[*world.Served]health.Drains{}
 	for apex, x := range best {
 		d.passSerial(x.Apex, x.From, x.Serial)
@@ -93,7 +93,7 @@ func (b *briefer) recoverDrains(list []report.Briefing) {
 			continue
 		}
 		if wire.NewerSerial(x.Serial, s.Zone.Serial()) {
-			marks = append(marks, zonestore.State{Key: zonestore.Key{Zone: name, Subject: "peers", Name: "drains", Kind: kindRecovered}, Value: strconv.FormatUint(uint64(x.Serial), 10)})
+			marks = append(marks, zonestore.Entry{Key: zonestore.Key{Zone: name, Subject: "peers", Name: "drains", Kind: kindRecovered}, Value: strconv.FormatUint(uint64(x.Serial), 10)})
 		}
 		for _, one := range x.Drains {
 			one.Zone, one.Immediate, one.Isolated = name, one.Unscheduled, false
@@ -109,7 +109,7 @@ func (b *briefer) recoverDrains(list []report.Briefing) {
 	}
 	d.conditions.RecoverDrains(cancelled, missing)
 	d.publisher.SyncChangedState() // before a secondary transfers a version without the drains
-	if d.conditions.Save(); d.store != nil && len(marks) > 0 && d.store.ReplaceStates(marks[:min(len(marks), maxRecovered)], nil) != nil {
+	if d.conditions.Save(); d.store != nil && len(marks) > 0 && d.store.ReplaceEntries(marks[:min(len(marks), maxRecovered)], nil) != nil {
 		d.storeErrors.Add(1)
 	}
 }

@@ -39,8 +39,8 @@ var heldKey = zonestore.Key{Subject: "directory", Name: "zones", Kind: "missing"
 
 // heldBefore returns the stored value of removals.held.
 func (d *instance) heldBefore() bool {
-	states, _ := d.store.States() // any error was reported when drains were loaded
-	return slices.ContainsFunc(states, func(s zonestore.State) bool { return s.Key == heldKey })
+	states, _ := d.store.Entries() // any error was reported when drains were loaded
+	return slices.ContainsFunc(states, func(s zonestore.Entry) bool { return s.Key == heldKey })
 }
 
 // noteHeld stores removals.held when it changes.
@@ -51,9 +51,9 @@ func (d *instance) noteHeld() {
 	}
 	var err error
 	if held {
-		err = d.store.PutState(zonestore.State{Key: heldKey})
+		err = d.store.PutEntry(zonestore.Entry{Key: heldKey})
 	} else {
-		err = d.store.ReplaceStates(nil, []zonestore.Key{heldKey})
+		err = d.store.ReplaceEntries(nil, []zonestore.Key{heldKey})
 	}
 	if err != nil {
 		d.storeErrors.Add(1)

@@ -164,9 +164,9 @@ func TestRestartChangesNoAnswer(t *testing.T) {
 	}
 	await("all is stored", func() bool {
 		known, err := readSteeringState(p.d.store)
-		states, _ := p.d.store.States()
-		return err == nil && len(known.Spill) == 1 && slices.ContainsFunc(known.Zones["s.example."], func(m steer.Memory) bool { return m.Back != nil }) &&
-			slices.ContainsFunc(states, func(s zonestore.State) bool { return !s.Until.IsZero() })
+		states, _ := p.d.store.Entries()
+		return err == nil && len(known.Spill) == 1 && slices.ContainsFunc(known.Zones["s.example."], func(m steer.SavedRule) bool { return m.Back != nil }) &&
+			slices.ContainsFunc(states, func(s zonestore.Entry) bool { return !s.Until.IsZero() })
 	})
 	for _, way := range []struct {
 		name string

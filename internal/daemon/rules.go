@@ -77,9 +77,9 @@ func (r *rules) lends(apex, to []byte) bool {
 // lists reports whether apex is in r.listed. r is nil when reading files without a server.
 func (r *rules) lists(apex string) bool { return r != nil && r.listed[apex] }
 
-func (r *rules) treatment(apex []byte) publish.Treatment {
+func (r *rules) treatment(apex []byte) publish.ZoneSettings {
 	z := r.zone(apex)
-	return publish.Treatment{Copy: r.secondary(apex), Primary: r.primary(string(apex)), Updates: z.Updates != nil, Strict: z.strict, Sealed: z.sealed}
+	return publish.ZoneSettings{Copy: r.secondary(apex), Primary: r.primary(string(apex)), Updates: z.Updates != nil, Strict: z.strict, Sealed: z.sealed}
 }
 
 func rulesOf(cfg *config.Config, secondaries []config.Secondary) (*rules, error) {

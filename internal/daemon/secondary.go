@@ -57,7 +57,7 @@ func (d *instance) needsPrimary(apex []byte) bool {
 // unsettled reports whether losing or regaining a zone's primary could change its answers now.
 func (d *instance) unsettled(apex []byte) bool {
 	s := d.holder.Load().Zones.Get(apex)
-	return s != nil && s.Steering != nil && slices.ContainsFunc(s.Steering.Past.Slice(), (*steer.RuleState).Unsettled)
+	return s != nil && s.Steering != nil && slices.ContainsFunc(s.Steering.States.Slice(), (*steer.RuleState).Unsettled)
 }
 
 // storedCopy reports whether the served or stored version of a secondary zone came from a transfer.

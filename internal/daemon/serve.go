@@ -78,7 +78,7 @@ type instance struct {
 	reached limit.Counts
 
 	// The data used to answer queries, and the components that update it.
-	holder     *world.Holder
+	holder     *world.Current
 	conditions *conditions.Keeper
 	publisher  *publish.Publisher
 	geography  geography
@@ -165,7 +165,7 @@ func (d *instance) prepare() (err error) {
 	for _, w := range d.startConfig.Warnings {
 		d.log.Warn("configuration warning", "event", "config-warning", "warning", w.Error())
 	}
-	d.holder, d.gate, d.upgrade.requests = world.NewHolder(), newGate(), make(chan upgradeFunc, 1)
+	d.holder, d.gate, d.upgrade.requests = world.NewCurrent(), newGate(), make(chan upgradeFunc, 1)
 	d.carried.Replays = update.NewReplays()
 	d.openZones()
 	if d.resumed {

@@ -27,17 +27,17 @@ const (
 // those in state.
 func (s *stateStore) saveCommands(state *conditions.SavedState, allZones bool) error {
 	if s.commands == nil {
-		all, err := s.store.States()
+		all, err := s.store.Entries()
 		if err != nil {
 			return err
 		}
-		s.commands = slices.DeleteFunc(all, func(st zonestore.State) bool { return !isKnown(&st) })
+		s.commands = slices.DeleteFunc(all, func(st zonestore.Entry) bool { return !isKnown(&st) })
 	}
-	replaced := func(st zonestore.State) bool {
+	replaced := func(st zonestore.Entry) bool {
 		_, listed := state.Zones[st.Zone]
 		return allZones || listed || isDrain(&st)
 	}
-	var old []zonestore.State
+	var old []zonestore.Entry
 	var forget []zonestore.Key
 	for _, st := range s.commands {
 		if replaced(st) {
@@ -55,7 +55,7 @@ func (s *stateStore) saveCommands(state *conditions.SavedState, allZones bool) e
 	if reflect.DeepEqual(old, list) {
 		return nil
 	}
-	if err := s.store.ReplaceStates(list, forget); err != nil {
+	if err := s.store.ReplaceEntries(list, forget); err != nil {
 		s.commands = nil
 		return err
 	}
@@ -63,9 +63,9 @@ func (s *stateStore) saveCommands(state *conditions.SavedState, allZones bool) e
 	return nil
 }
 
-func drainStates(drains []health.Drain) (list []zonestore.State) {
+func drainStates(drains []health.Drain) (list []zonestore.Entry) {
 	for i, d := range drains {
-		list = append(list, zonestore.State{Key: drainKey(drains, i), From: d.From, Until: d.Until, Reason: d.Reason})
+		list = append(list, zonestore.Entry{Key: drainKey(drains, i), From: d.From, Until: d.Until, Reason: d.Reason})
 		if d.Immediate {
 			list[i].Value = valueImmediate
 		}
@@ -74,8 +74,8 @@ func drainStates(drains []health.Drain) (list []zonestore.State) {
 }
 
 // failoverStates returns the zones' active failover targets as commands, within the limits.
-func failoverStates(zones map[string][]steer.Memory, maxDefaults int) []zonestore.State {
-	moved, defaults := map[string][]zonestore.State{}, map[string][]zonestore.State{}
+func failoverStates(zones map[string][]steer.SavedRule, maxDefaults int) []zonestore.Entry {
+	moved, defaults := map[string][]zonestore.Entry{}, map[string][]zonestore.Entry{}
 	for zone, memories := range zones {
 		seen := map[string]bool{}
 		for _, m := range slices.Backward(memories) { // in the order of restoreFailover
@@ -88,7 +88,7 @@ func failoverStates(zones map[string][]steer.Memory, maxDefaults int) []zonestor
 			}
 			seen[string(m.Rule)] = true
 			owner := wire.NameString(append(slices.Clone(m.Rule[1:]), apexOf(zone)...))
-			to[zone] = append(to[zone], zonestore.State{
+			to[zone] = append(to[zone], zonestore.Entry{
 				Key:   zonestore.Key{Zone: zone, Subject: subjectRule + steer.TypeSet(m.Rule[0]).String(), Name: owner, Kind: kindActive},
 				Value: side.Step, From: side.Since, Until: side.Back, By: side.By, Reason: side.Reason,
 			})
@@ -98,7 +98,7 @@ func failoverStates(zones map[string][]steer.Memory, maxDefaults int) []zonestor
 }
 
 // fairShare picks up to limit entries round-robin, so that a large zone can't crowd out the others.
-func fairShare(zones map[string][]zonestore.State, limit int) (picked []zonestore.State) {
+func fairShare(zones map[string][]zonestore.Entry, limit int) (picked []zonestore.Entry) {
 	for round, waiting := 0, slices.Sorted(maps.Keys(zones)); len(waiting) > 0; round++ {
 		for _, zone := range waiting {
 			if len(picked) >= limit {

@@ -15,12 +15,12 @@ import (
 )
 
 // stateStore persists drains, failover decisions and steering state. Each drain is stored as a command
-// entry (zonestore.State), and rule state is stored as JSON with the node health it was derived
+// entry (zonestore.Entry), and rule state is stored as JSON with the node health it was derived
 // from. Active failover targets are also stored as command entries, which earlier releases read and
 // which are recovered from a corrupt store, so that clients are not sent to the wrong database.
 type stateStore struct {
 	*instance
-	commands []zonestore.State // the stored drains and targets, or nil if they must be read
+	commands []zonestore.Entry // the stored drains and targets, or nil if they must be read
 	spill    bool              // true if the last write included spill
 	current  bool              // true if the last write succeeded, so that it can be amended
 	leftOut  bool              // true if the last save omitted the health of some nodes
@@ -42,14 +42,14 @@ func (s *stateStore) Load() (all conditions.SavedState, err error) {
 		all = conditions.SavedState{}
 	}
 	if all.Zones == nil {
-		all.Zones = map[string][]steer.Memory{}
+		all.Zones = map[string][]steer.SavedRule{}
 	}
-	states, err := s.store.States()
+	states, err := s.store.Entries()
 	if err != nil {
 		s.storeErrors.Add(1)
 		return all, err
 	}
-	s.commands = slices.DeleteFunc(slices.Clone(states), func(st zonestore.State) bool { return !isKnown(&st) })
+	s.commands = slices.DeleteFunc(slices.Clone(states), func(st zonestore.Entry) bool { return !isKnown(&st) })
 	for i := range states {
 		st := &states[i]
 		types, rule := strings.CutPrefix(st.Subject, subjectRule)
@@ -60,7 +60,7 @@ func (s *stateStore) Load() (all conditions.SavedState, err error) {
 			s.log.Info("active failover target restored", "event", "failover-restored", "name", st.Name, "type", types, "step", st.Value, "since", st.From.UTC(), "by", st.By, "reason", st.Reason)
 			owner := strings.TrimSuffix(apexOf(st.Name), apexOf(st.Zone))
 			restoreFailover(all.Zones, st.Zone, append([]byte{byte(steer.ParseTypes(types))}, owner...),
-				steer.Side{Step: st.Value, Since: st.From, Back: st.Until, By: st.By, Reason: st.Reason})
+				steer.FailoverState{Step: st.Value, Since: st.From, Back: st.Until, By: st.By, Reason: st.Reason})
 		}
 	}
 	return all, nil
@@ -82,24 +82,24 @@ func readSteeringState(store *zonestore.Store) (all conditions.SavedState, err e
 // valueImmediate marks a stored drain that was not scheduled.
 const valueImmediate = "immediate"
 
-func isDrain(st *zonestore.State) bool {
+func isDrain(st *zonestore.Entry) bool {
 	kind, _, _ := strings.Cut(st.Kind, " ")
 	return kind == kindDrain
 }
 
-func compareStates(a, b zonestore.State) int { return a.Compare(b.Key) }
+func compareStates(a, b zonestore.Entry) int { return a.Compare(b.Key) }
 
-func isKnown(st *zonestore.State) bool { return isDrain(st) || st.Kind == kindActive }
+func isKnown(st *zonestore.Entry) bool { return isDrain(st) || st.Kind == kindActive }
 
 // restoreFailover adds a rule's active failover target to its restored state.
-func restoreFailover(zones map[string][]steer.Memory, zone string, rule []byte, side steer.Side) {
+func restoreFailover(zones map[string][]steer.SavedRule, zone string, rule []byte, side steer.FailoverState) {
 	list := zones[zone]
 	i := len(list) - 1 // search backwards: if a rule was replaced, its saved decision follows the new rule's entry
 	for i >= 0 && !bytes.Equal(list[i].Rule, rule) {
 		i--
 	}
 	if i < 0 {
-		i, list = len(list), append(list, steer.Memory{Rule: rule})
+		i, list = len(list), append(list, steer.SavedRule{Rule: rule})
 	}
 	list[i].Side, zones[zone] = withCounters(side, list[i].Side), list
 }
@@ -107,7 +107,7 @@ func restoreFailover(zones map[string][]steer.Memory, zone string, rule []byte, 
 // withCounters combines a failover target stored as a command with the decision counters from the rule's
 // state. If the two disagree, the command is newer: it is written first, and older releases write
 // nothing else.
-func withCounters(side, memory steer.Side) steer.Side {
+func withCounters(side, memory steer.FailoverState) steer.FailoverState {
 	side.Commands, side.Turns, side.Copy = memory.Commands, memory.Turns, memory.Copy
 	switch {
 	case side.By == "primary": // only older releases write "primary" and "cut-off"

@@ -54,11 +54,11 @@ func (d *instance) applyStripChanges(before string, r *rules) (now string) {
 	now = stripFingerprint(r.all.Allow)
 	key := zonestore.Key{Subject: "peers", Name: "transfer.allow", Kind: "strip"}
 	if before == "" && d.store != nil {
-		states, err := d.store.States()
+		states, err := d.store.Entries()
 		if err != nil {
 			return now // the error was logged at startup
 		}
-		if i := slices.IndexFunc(states, func(s zonestore.State) bool { return s.Key == key }); i >= 0 {
+		if i := slices.IndexFunc(states, func(s zonestore.Entry) bool { return s.Key == key }); i >= 0 {
 			before = states[i].Value
 		}
 	}
@@ -69,7 +69,7 @@ func (d *instance) applyStripChanges(before string, r *rules) (now string) {
 		d.renewZones()
 	}
 	if d.store != nil {
-		if err := d.store.PutState(zonestore.State{Key: key, Value: now}); err != nil {
+		if err := d.store.PutEntry(zonestore.Entry{Key: key, Value: now}); err != nil {
 			d.log.Warn("cannot store the transfer.allow settings: zones may get new serials at the next start", "event", "strip-store-failed", "error", err)
 		}
 	}
@@ -93,12 +93,12 @@ func (d *instance) renewZones() {
 		d.log.Warn("the \"strip\" option in transfer.allow changed, but signed and transferred zones keep their serials: run geodns zone retransfer --full for these zones on each secondary", "event", "strip-serials-unchanged", "zones", others)
 	}
 	for _, apex := range list {
-		err := d.publisher.Edit(apex, zonestore.FromCommand, func(cur *zone.Zone) []publish.Edition {
+		err := d.publisher.Edit(apex, zonestore.FromCommand, func(cur *zone.Zone) []publish.Version {
 			next, changes, err := publish.Advance(cur, &zone.Changeset{})
 			if err != nil {
 				return nil // changing only the SOA can't fail
 			}
-			return []publish.Edition{{Zone: next, Changes: changes, Note: noteStrip, Same: true}}
+			return []publish.Version{{Zone: next, Changes: changes, Note: noteStrip, Same: true}}
 		})
 		if err != nil {
 			d.log.Error("cannot raise the zone serial after the \"strip\" option in transfer.allow changed: run geodns zone retransfer --full on its secondaries", "event", "strip-renewal-failed",

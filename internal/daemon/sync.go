@@ -132,7 +132,7 @@ func (d *instance) syncOptions(o publish.Options) publish.Options {
 		}
 		return d.stateRecords(z, program)
 	}
-	o.Treatment = func(apex []byte) publish.Treatment { return s.rules.Load().treatment(apex) }
+	o.Settings = func(apex []byte) publish.ZoneSettings { return s.rules.Load().treatment(apex) }
 	o.Seen, o.Overtook = d.newerPeerSerial, d.overtook
 	o.Numbered = d.noteUnsent
 	o.Lends = d.lends
@@ -186,7 +186,7 @@ func (d *instance) startSync() {
 		Allowed: func(to netip.AddrPort) error { return d.guardFor(to).Control("", to.String(), nil) },
 		Watched: func(apex []byte) bool { return !s.rules.Load().secondary(apex) }, // as in watchedPeers
 	})
-	s.updater = update.NewUpdater(func(apex []byte, edit func(*zone.Zone) []publish.Edition) error {
+	s.updater = update.NewUpdater(func(apex []byte, edit func(*zone.Zone) []publish.Version) error {
 		if d.store == nil {
 			return cmp.Or(d.storeError, errNoStore) // an acknowledged update must never be lost
 		}

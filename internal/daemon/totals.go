@@ -94,7 +94,7 @@ func (c *policyCounts) add(s *world.Served) {
 		c.all++
 		side := s.Steering.SideOf(r)
 		switch {
-		case side == steer.Side{}:
+		case side == steer.FailoverState{}:
 		case side.Held:
 			c.held++
 		case side.First:

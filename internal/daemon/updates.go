@@ -23,7 +23,7 @@ func (d *instance) submitUpdate(apex []byte, req *update.Request, key string, gr
 }
 
 // applyUpdates edits a zone, and schedules an update of its _state records if it may need one.
-func (d *instance) applyUpdates(apex []byte, edit func(*zone.Zone) []publish.Edition) error {
+func (d *instance) applyUpdates(apex []byte, edit func(*zone.Zone) []publish.Version) error {
 	program := func() *steer.Program {
 		if s := d.holder.Load().Zones.Get(apex); s != nil && s.Steering != nil {
 			return s.Steering.Program

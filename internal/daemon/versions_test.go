@@ -29,7 +29,7 @@ type library struct {
 	t       *testing.T
 	path    string
 	store   *zonestore.Store
-	holder  *world.Holder
+	holder  *world.Current
 	strict  bool
 	updates bool
 	sealed  bool
@@ -52,13 +52,13 @@ func (l *library) start() {
 	if l.store, err = zonestore.Open(l.path, slog.New(slog.DiscardHandler)); err != nil {
 		l.t.Fatal(err)
 	}
-	l.holder = world.NewHolder()
+	l.holder = world.NewCurrent()
 	l.Publisher = publish.New(conditions.New(l.holder, conditions.Options{}), publish.Options{
 		Store:    l.store,
 		Seen:     func([]byte) (uint32, bool) { return l.seen, l.seen != 0 },
 		Commands: func(z *zone.Zone, p *steer.Program) []wire.RR { return publish.StateRecords(z, p, l.drains) },
-		Treatment: func([]byte) publish.Treatment {
-			return publish.Treatment{Updates: l.updates, Strict: l.strict, Sealed: l.sealed}
+		Settings: func([]byte) publish.ZoneSettings {
+			return publish.ZoneSettings{Updates: l.updates, Strict: l.strict, Sealed: l.sealed}
 		},
 		Failed: func(_ []byte, what publish.Trouble, err error) {
 			if what == publish.Refused {
@@ -142,13 +142,13 @@ func (l *library) chain(from *zone.Zone) error {
 // update adds a name, as a dynamic update would.
 func (l *library) update(name string) {
 	l.t.Helper()
-	err := l.Edit([]byte(libraryApex), zonestore.FromUpdate, func(cur *zone.Zone) []publish.Edition {
+	err := l.Edit([]byte(libraryApex), zonestore.FromUpdate, func(cur *zone.Zone) []publish.Version {
 		owner, _ := zonefile.ParseNameLower(name, []byte(libraryApex))
 		next, c, err := publish.Advance(cur, &zone.Changeset{Add: []wire.RR{{Owner: owner, Type: wire.TypeA, TTL: 60, Data: []byte{192, 0, 2, 9}}}})
 		if err != nil {
 			l.t.Fatal(err)
 		}
-		return []publish.Edition{{Zone: next, Changes: c, By: "key"}}
+		return []publish.Version{{Zone: next, Changes: c, By: "key"}}
 	})
 	if err != nil {
 		l.t.Fatal(err)
@@ -162,13 +162,13 @@ func TestBatchBeyondSecondary(t *testing.T) {
 	l.file(fileText("1", "www"))
 	first := l.served()
 	l.seen = 3
-	err := l.Edit([]byte(libraryApex), zonestore.FromUpdate, func(cur *zone.Zone) (list []publish.Edition) {
+	err := l.Edit([]byte(libraryApex), zonestore.FromUpdate, func(cur *zone.Zone) (list []publish.Version) {
 		for range 3 {
 			next, c, err := publish.Advance(cur, &zone.Changeset{})
 			if err != nil {
 				t.Fatal(err)
 			}
-			cur, list = next, append(list, publish.Edition{Zone: next, Changes: c})
+			cur, list = next, append(list, publish.Version{Zone: next, Changes: c})
 		}
 		return list
 	})

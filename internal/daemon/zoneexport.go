@@ -198,7 +198,7 @@ func (d *instance) writeFile(apex []byte, out *control.WriteResult) error {
 		return err
 	}
 	out.File = path
-	changed := d.publisher.Edit(apex, zonestore.FromCommand, func(cur *zone.Zone) []publish.Edition {
+	changed := d.publisher.Edit(apex, zonestore.FromCommand, func(cur *zone.Zone) []publish.Version {
 		var text bytes.Buffer
 		var says *zone.Zone
 		if says, err = d.asFile(cur); err == nil {

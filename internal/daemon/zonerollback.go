@@ -27,14 +27,14 @@ func (d *instance) Rollback(name string, o control.RollbackRequest, by string) (
 	if err := d.mayRollBack(apex, z, &res); err != nil {
 		return res, err
 	}
-	var editions []publish.Edition
-	edited := d.publisher.Edit(apex, zonestore.FromCommand, func(cur *zone.Zone) []publish.Edition {
+	var editions []publish.Version
+	edited := d.publisher.Edit(apex, zonestore.FromCommand, func(cur *zone.Zone) []publish.Version {
 		var next *zone.Zone
 		var changes *zone.Changeset
 		if next, changes, err = d.rolledBack(apex, cur, &res); err != nil || next == nil || o.DryRun {
 			return nil
 		}
-		editions = []publish.Edition{{Zone: next, Changes: changes, By: by, Note: fmt.Sprintf("rollback to %d", o.Serial), Rollback: true}}
+		editions = []publish.Version{{Zone: next, Changes: changes, By: by, Note: fmt.Sprintf("rollback to %d", o.Serial), Rollback: true}}
 		return editions
 	})
 	var steering *publish.SteeringError

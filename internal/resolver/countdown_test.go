@@ -37,7 +37,7 @@ cdn._steer TXT "v=steer1; policy=nearest; default=l; cname=l:other.example.net."
 			for i := range list {
 				list[i] = clock + after
 			}
-			w.Zones = w.Zones.With(world.Change{Put: []*world.Served{s.With(func(b *steer.Bound) { b.Until = paged.Of(list) })}})
+			w.Zones = w.Zones.With(world.Change{Put: []*world.Served{s.With(func(b *steer.LiveProgram) { b.Until = paged.Of(list) })}})
 			return false
 		})
 		p.world = &w

@@ -110,12 +110,12 @@ type Resolver struct {
 	added [1 << 13]uint8
 	stamp uint8
 
-	steering     *steer.Bound // steering rules for z, or nil
-	stored       bool         // the client gets unsteered answers
-	showSteering bool         // the client may read steering records
-	at           uint64       // hash of the current node, if z has steering
+	steering     *steer.LiveProgram // steering rules for z, or nil
+	stored       bool               // the client gets unsteered answers
+	showSteering bool               // the client may read steering records
+	at           uint64             // hash of the current node, if z has steering
 	chooser      *steer.Chooser
-	now          steer.Moment // reused for each steering decision; see moment
+	now          steer.Inputs // reused for each steering decision; see moment
 	rule         *steer.Rule  // the rule that chose the last RRset of the answer, if any
 	byResolver   bool         // the last choice located the client by the source address, despite ECS
 	search       search

@@ -51,9 +51,9 @@ func (v *Resolver) resetChooser() {
 
 // moment returns the inputs for a steering decision. It fills v.now in place to avoid a struct copy
 // (see put).
-func (v *Resolver) moment(noClient bool) *steer.Moment {
+func (v *Resolver) moment(noClient bool) *steer.Inputs {
 	m := &v.now
-	m.Bound, m.Verdicts, m.NoClient, m.Draw = v.steering, v.w.Verdicts, noClient, v.in.Draw
+	m.LiveProgram, m.Verdicts, m.NoClient, m.Draw = v.steering, v.w.Verdicts, noClient, v.in.Draw
 	m.Resolver, m.Circular = nil, false
 	if !noClient {
 		if m.Client = v.client(); v.byECS() {

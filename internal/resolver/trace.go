@@ -60,7 +60,7 @@ type Choice struct {
 	Owner  []byte // wire form
 	Type   wire.Type
 	Use    Use
-	Moment steer.Moment // the inputs to the choice
+	Moment steer.Inputs // the inputs to the choice
 	ByECS  bool         // the client's address comes from EDNS Client Subnet
 	Result steer.Result
 	steer.Trace
@@ -120,7 +120,7 @@ func (c *Choice) choice() *steer.Trace {
 	return &c.Trace
 }
 
-func (c *Choice) done(m *steer.Moment, res *steer.Result) {
+func (c *Choice) done(m *steer.Inputs, res *steer.Result) {
 	if c != nil {
 		c.Moment, c.ByECS, c.Result = *m, m.Resolver != nil, *res
 		c.Result.Pick = slices.Clone(res.Pick)

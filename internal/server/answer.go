@@ -14,7 +14,7 @@ import (
 
 // answerer holds a worker's parsing and encoding state, which is reused across queries.
 type answerer struct {
-	live       *world.Holder
+	live       *world.Current
 	query      wire.Query
 	resolver   resolver.Resolver
 	reply      *wire.Reply

@@ -190,7 +190,7 @@ func TestCountsTruncated(t *testing.T) {
 }
 
 func newTestWorker() *worker {
-	s := &Server{cfg: Config{Live: world.NewHolder()}}
+	s := &Server{cfg: Config{Live: world.NewCurrent()}}
 	s.cfg.Limits.UDPPayload = defaultUDPPayload
 	return newWorker(s)
 }

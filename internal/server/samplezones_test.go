@@ -43,7 +43,7 @@ type samples struct {
 }
 
 func serveSamples(t *testing.T, limits config.RRL, moreFiles ...string) *samples {
-	s, live := &samples{}, world.NewHolder()
+	s, live := &samples{}, world.NewCurrent()
 	table := sync.OnceValue(func() *geo.Table { return must(geo.Load(geo.Options{Networks: "../../zones/networks.csv"})) })
 	p := publish.New(conditions.New(live, conditions.Options{}), publish.Options{Rankings: steer.NewRankings(table)})
 	var changes []publish.Change
@@ -75,7 +75,7 @@ func serveSamples(t *testing.T, limits config.RRL, moreFiles ...string) *samples
 
 // newExchanger applies and compiles updates, but does not publish them. It accepts NOTIFY for
 // vip.example.
-func newExchanger(live *world.Holder, p *publish.Publisher) *transfer.Exchanger {
+func newExchanger(live *world.Current, p *publish.Publisher) *transfer.Exchanger {
 	return transfer.New(transfer.Options{
 		Live: live, Sender: send.New(nil, steer.Hidden), Log: slog.New(slog.DiscardHandler),
 		Replays: update.NewReplays(), MaxTransfers: 1, UpdateRate: func() int { return 1 << 30 },

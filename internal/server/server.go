@@ -50,7 +50,7 @@ type Config struct {
 	// PreferVerified serves verified clients from dedicated UDP sockets, if the kernel supports it.
 	PreferVerified bool
 	// Live holds the data being served.
-	Live *world.Holder
+	Live *world.Current
 	// Keys holds the accepted TSIG keys (RFC 8945) and may be nil. SetKeys replaces them.
 	Keys *tsig.Keyring
 	// Exchanges handles transfers, NOTIFY and UPDATE. If it is nil, they are refused.
@@ -160,7 +160,7 @@ func (c *Config) complete() error {
 		return errors.New("no certificate for the TLS listener: configure a certificate and key")
 	}
 	if c.Live == nil {
-		c.Live = world.NewHolder()
+		c.Live = world.NewCurrent()
 	}
 	if c.Log == nil {
 		c.Log = slog.New(slog.DiscardHandler)

@@ -35,8 +35,8 @@ func secretOf(alg string) string {
 // manyTexts is the number of 100-octet TXT records at many.example.
 const manyTexts = 40
 
-// signedWorld returns a Holder that serves the example. zone.
-func signedWorld(tb testing.TB, more ...string) *world.Holder {
+// signedWorld returns a Current that serves the example. zone.
+func signedWorld(tb testing.TB, more ...string) *world.Current {
 	tb.Helper()
 	texts := []string{
 		"example. 300 SOA ns.example. hostmaster.example. 1 3600 600 604800 60",
@@ -69,7 +69,7 @@ func signedWorld(tb testing.TB, more ...string) *world.Holder {
 	if len(problems) > 0 {
 		tb.Fatal(problems)
 	}
-	h := world.NewHolder()
+	h := world.NewCurrent()
 	p := publish.New(conditions.New(h, conditions.Options{}), publish.Options{})
 	program, found := p.Compile(z, nil)
 	if program == nil {

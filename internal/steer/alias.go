@@ -46,7 +46,7 @@ func (b *ruleBuilder) alias() {
 
 // Alias returns the packed CNAME for a policy with cname=, or nil to use the zone's ordinary CNAME.
 // It skips drained sites but does not consider the health of CNAME targets.
-func (c *Chooser) Alias(m *Moment, r *Rule, t *Trace) (records []byte, res Result) {
+func (c *Chooser) Alias(m *Inputs, r *Rule, t *Trace) (records []byte, res Result) {
 	res = Result{Site: NoSite}
 	t.begin(r, V4)
 	order, k := c.siteOrder(m, r, &res, t)
@@ -70,7 +70,7 @@ func (c *Chooser) Alias(m *Moment, r *Rule, t *Trace) (records []byte, res Resul
 	return nil, res
 }
 
-func (c *Chooser) aliasAt(m *Moment, r *Rule, s SiteID, res *Result, t *Trace) bool {
+func (c *Chooser) aliasAt(m *Inputs, r *Rule, s SiteID, res *Result, t *Trace) bool {
 	if r.cnames[s] == nil {
 		t.site(s, whyNoRecord)
 		return false

@@ -25,7 +25,7 @@ const (
 // Arrivals returns the Arrival of each target. before is the previous version of the zone, or nil.
 // m is its steering state, and has no Bound if that version was not steered. For a revised
 // program, only the appended targets are listed.
-func (p *Program) Arrivals(before *zone.Zone, m *Moment) []Arrival {
+func (p *Program) Arrivals(before *zone.Zone, m *Inputs) []Arrival {
 	first := 0
 	if p.Revised() {
 		p, first = p.newPart(), len(m.Targets)
@@ -83,8 +83,8 @@ func (r *Rule) answered(z *zone.Zone) (list []netip.Addr) {
 
 // withoutDown deletes from had the addresses that were down, so that editing a check does not put
 // them back into answers.
-func (m *Moment) withoutDown(z *zone.Zone, r *Rule, had map[netip.Addr]bool) {
-	if m.Bound == nil || m.Slots == nil {
+func (m *Inputs) withoutDown(z *zone.Zone, r *Rule, had map[netip.Addr]bool) {
+	if m.LiveProgram == nil || m.Slots == nil {
 		return
 	}
 	for old := m.index.find(z.Hash(r.Owner), r.Owner); old != nil; old = old.next {

@@ -134,7 +134,7 @@ func TestNoAllocations(t *testing.T) {
 				c.ask(randomClient(random, 2000), random.Uint64())
 				res := c.chooser.Address(&c.moment, r, f, nil)
 				if r.Metered() {
-					c.chooser.Count(c.moment.Bound, 1, &c.moment.Client, r, f, &res)
+					c.chooser.Count(c.moment.LiveProgram, 1, &c.moment.Client, r, f, &res)
 				}
 			})
 			none(t, w.name+", for nobody", func() {

@@ -81,7 +81,7 @@ type cluster struct {
 	zone    *zone.Zone
 	program *steer.Program
 	chooser *steer.Chooser
-	moment  steer.Moment
+	moment  steer.Inputs
 }
 
 // serve compiles a zone and fails the test on error.
@@ -92,7 +92,7 @@ func serve(t fataler, text string, k *steer.Rankings) *cluster {
 	if p == nil {
 		t.Fatalf("%v\n%s", problems, text)
 	}
-	return &cluster{z, p, steer.NewChooser(), steer.Moment{Bound: &steer.Bound{Program: p}}}
+	return &cluster{z, p, steer.NewChooser(), steer.Inputs{LiveProgram: &steer.LiveProgram{Program: p}}}
 }
 
 // relative converts a name below the apex to relative wire form; "" is the apex.
@@ -156,14 +156,14 @@ func typeOf(f steer.Family) wire.Type {
 // judge gives each target its own slot and a verdict.
 func (c *cluster) judge(verdict func(a netip.Addr, check string) health.State) {
 	states := make([]health.State, len(c.program.Targets)+1)
-	b := *c.moment.Bound
+	b := *c.moment.LiveProgram
 	b.Slots = make([]uint32, len(c.program.Targets))
 	for i, target := range c.program.Targets {
 		// Reverse the order, to catch confusion between local and global slots.
 		slot := len(states) - 1 - i
 		b.Slots[i], states[slot] = uint32(slot), verdict(target.Addr, c.program.Checks[target.Check].Name)
 	}
-	c.moment.Bound, c.moment.Verdicts = &b, health.NewVerdicts(states, nil)
+	c.moment.LiveProgram, c.moment.Verdicts = &b, health.NewVerdicts(states, nil)
 }
 
 // down marks the given addresses down and all others up.
@@ -180,7 +180,7 @@ func (c *cluster) down(addrs ...string) {
 
 // drain drains sites and nodes by command.
 func (c *cluster) drain(drained func(name string, node bool) bool) {
-	b := *c.moment.Bound
+	b := *c.moment.LiveProgram
 	p := c.program
 	b.Drained = make([]uint64, (len(p.Nodes)+len(p.Sites)+63)/64)
 	set := func(unit uint32) { b.Drained[unit/64] |= 1 << (unit % 64) }
@@ -194,7 +194,7 @@ func (c *cluster) drain(drained func(name string, node bool) bool) {
 			set(p.SiteUnit(i))
 		}
 	}
-	c.moment.Bound = &b
+	c.moment.LiveProgram = &b
 }
 
 func clientOf(a netip.Addr) steer.Client {

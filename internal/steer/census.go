@@ -8,7 +8,7 @@ import (
 	"geodns/internal/health"
 )
 
-// This file supports status output and previews of commands. Only Bound.TTL is on the query path.
+// This file supports status output and previews of commands. Only LiveProgram.TTL is on the query path.
 
 // Count is a tally of records by availability.
 type Count struct {
@@ -48,8 +48,8 @@ type Census struct {
 
 // Census counts a rule's records by type. It skips failover records that are in no step, since they
 // are never returned. c may be any idle Chooser.
-func (b *Bound) Census(r *Rule, v *health.Verdicts, c *Chooser) (list []Census) {
-	m := &Moment{Bound: b, Verdicts: v, NoClient: true}
+func (b *LiveProgram) Census(r *Rule, v *health.Verdicts, c *Chooser) (list []Census) {
+	m := &Inputs{LiveProgram: b, Verdicts: v, NoClient: true}
 	switch r.Kind() {
 	case Targets:
 		return []Census{m.hostCensus(r)}
@@ -67,7 +67,7 @@ func (b *Bound) Census(r *Rule, v *health.Verdicts, c *Chooser) (list []Census) 
 	return list
 }
 
-func (m *Moment) familyCensus(r *Rule, f Family) (out Census) {
+func (m *Inputs) familyCensus(r *Rule, f Family) (out Census) {
 	fam := &r.family[f]
 	sites := make([]Count, len(r.sites))
 	for i := range fam.members {
@@ -89,7 +89,7 @@ func (m *Moment) familyCensus(r *Rule, f Family) (out Census) {
 	return out
 }
 
-func (m *Moment) hostCensus(r *Rule) Census {
+func (m *Inputs) hostCensus(r *Rule) Census {
 	out := Census{Type: r.filteredType}
 	for i := range r.hosts {
 		out.add(r.reachable(m, &r.hosts[i], Normal), r.reachable(m, &r.hosts[i], AsIfLive))
@@ -110,7 +110,7 @@ func (m *Moment) hostCensus(r *Rule) Census {
 }
 
 // anyHeld reports whether empty=hold keeps any MX or SRV target in the answer.
-func (m *Moment) anyHeld(r *Rule) bool {
+func (m *Inputs) anyHeld(r *Rule) bool {
 	for i := range r.hosts {
 		if m.wasLive(r, ofTargets, i) && r.reachable(m, &r.hosts[i], Held) == eligible {
 			return true
@@ -120,7 +120,7 @@ func (m *Moment) anyHeld(r *Rule) bool {
 }
 
 // aliasCensus counts one CNAME per site.
-func (m *Moment) aliasCensus(r *Rule) Census {
+func (m *Inputs) aliasCensus(r *Rule) Census {
 	out := Census{Type: wire.TypeCNAME}
 	for s, alias := range r.cnames {
 		if alias == nil {
@@ -139,9 +139,9 @@ func (m *Moment) aliasCensus(r *Rule) Census {
 }
 
 // UnitCount returns the record counts of each node and site across all rules, indexed like
-// Bound.Drained.
-func (b *Bound) UnitCount(v *health.Verdicts) []Count {
-	m := &Moment{Bound: b, Verdicts: v}
+// LiveProgram.Drained.
+func (b *LiveProgram) UnitCount(v *health.Verdicts) []Count {
+	m := &Inputs{LiveProgram: b, Verdicts: v}
 	units := make([]Count, len(b.Nodes)+len(b.Sites))
 	for _, r := range b.rules.All {
 		r.each(func(x *member) {
@@ -158,10 +158,10 @@ func (b *Bound) UnitCount(v *health.Verdicts) []Count {
 
 // AddressCount counts the records, across all rules, that have address a or belong to the same
 // node. declared reports whether the zone data drains the address.
-func (b *Bound) AddressCount(a netip.Addr, v *health.Verdicts) (c Count, declared bool) {
+func (b *LiveProgram) AddressCount(a netip.Addr, v *health.Verdicts) (c Count, declared bool) {
 	units := map[uint32]bool{}
 	b.Covered(&health.Drain{Name: a.String()}, func(unit uint32) { units[unit] = true })
-	m := &Moment{Bound: b, Verdicts: v}
+	m := &Inputs{LiveProgram: b, Verdicts: v}
 	for _, r := range b.rules.All {
 		r.each(func(x *member) {
 			if units[x.unit] {
@@ -189,7 +189,7 @@ func (r *Rule) each(f func(*member)) {
 
 // TTL returns an answer's TTL in seconds: Rule.TTL, capped at the next scheduled change to the
 // rule's answers. clock is the latest time at which the answer may be sent, in Unix milliseconds.
-func (b *Bound) TTL(r *Rule, zone uint32, unsteady bool, clock int64) uint32 {
+func (b *LiveProgram) TTL(r *Rule, zone uint32, unsteady bool, clock int64) uint32 {
 	ttl := r.TTL(zone, unsteady)
 	if b.Until.Len() > 0 || b.Now.Len() > 0 {
 		ttl = b.capped(r, ttl, clock)
@@ -197,7 +197,7 @@ func (b *Bound) TTL(r *Rule, zone uint32, unsteady bool, clock int64) uint32 {
 	return ttl
 }
 
-func (b *Bound) capped(r *Rule, ttl uint32, clock int64) uint32 {
+func (b *LiveProgram) capped(r *Rule, ttl uint32, clock int64) uint32 {
 	until := int64(0)
 	if b.Until.Len() > 0 {
 		until = b.Until.At(r.Number)

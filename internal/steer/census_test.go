@@ -39,13 +39,13 @@ alias._steer TXT "v=steer1; policy=nearest; cname=lon:l.elsewhere.net.; cname=ny
 `
 
 // bound compiles a zone and marks the given addresses down.
-func bound(t *testing.T, text string, down ...string) (*steer.Bound, *health.Verdicts) {
+func bound(t *testing.T, text string, down ...string) (*steer.LiveProgram, *health.Verdicts) {
 	t.Helper()
 	p, problems := steer.Compile(zoneOf(t, top+text), steer.Options{Rankings: noWorld(t)})
 	if p == nil {
 		t.Fatal(problems)
 	}
-	b := &steer.Bound{Program: p}
+	b := &steer.LiveProgram{Program: p}
 	var states []health.State
 	for i, target := range p.Targets {
 		b.Slots = append(b.Slots, uint32(i))

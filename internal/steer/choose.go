@@ -43,14 +43,14 @@ type Result struct {
 	Scope uint8
 	// Unsteady is set if the answer should use the lower TTL in ttl=.
 	Unsteady bool
-	// ByResolver is set if the client was located by Moment.Resolver.
+	// ByResolver is set if the client was located by Inputs.Resolver.
 	ByResolver bool
 }
 
-// Moment holds the state that record selection depends on: health, drains, the client and a random
+// Inputs holds the state that record selection depends on: health, drains, the client and a random
 // number.
-type Moment struct {
-	*Bound
+type Inputs struct {
+	*LiveProgram
 	Verdicts *health.Verdicts
 	Client   Client
 	// Resolver is the query's source address if Client is a client subnet, and otherwise nil.
@@ -94,7 +94,7 @@ func NewChooser() *Chooser {
 func (c *Chooser) Reset() { c.picks = c.picks[:0] }
 
 // Address chooses among a rule's A or AAAA records. t is nil on the query path.
-func (c *Chooser) Address(m *Moment, r *Rule, f Family, t *Trace) Result {
+func (c *Chooser) Address(m *Inputs, r *Rule, f Family, t *Trace) Result {
 	res := Result{Site: NoSite, Unsteady: r.unsteady(m)}
 	fam := &r.family[f]
 	t.begin(r, f)
@@ -110,7 +110,7 @@ func (c *Chooser) Address(m *Moment, r *Rule, f Family, t *Trace) Result {
 }
 
 // fullChain is the slow path of record selection. It applies every filter and fallback.
-func (c *Chooser) fullChain(m *Moment, r *Rule, f Family, spread bool, order []SiteID, res Result, t *Trace) Result {
+func (c *Chooser) fullChain(m *Inputs, r *Rule, f Family, spread bool, order []SiteID, res Result, t *Trace) Result {
 	fam := &r.family[f]
 	// Try live records first, then fall back according to empty=.
 	if c.collect(m, r, f, pass{Normal, true, spread}, order, &res, t) || c.collect(m, r, f, pass{BelowFloor, false, spread}, order, &res, t) {
@@ -154,7 +154,7 @@ type pass struct {
 }
 
 // collect gathers the candidates for one pass and reports whether it succeeded.
-func (c *Chooser) collect(m *Moment, r *Rule, f Family, p pass, order []SiteID, res *Result, t *Trace) bool {
+func (c *Chooser) collect(m *Inputs, r *Rule, f Family, p pass, order []SiteID, res *Result, t *Trace) bool {
 	c.candidates, c.passing = c.candidates[:0], 0
 	res.Stage, res.Site = p.stage, NoSite
 	t.stage(p.stage)
@@ -169,7 +169,7 @@ func (c *Chooser) collect(m *Moment, r *Rule, f Family, p pass, order []SiteID, 
 
 // together collects the eligible records of all sites. Clients of unknown location get the default
 // site, if there is one.
-func (c *Chooser) together(m *Moment, r *Rule, f Family, p pass, res *Result, t *Trace) bool {
+func (c *Chooser) together(m *Inputs, r *Rule, f Family, p pass, res *Result, t *Trace) bool {
 	if r.def != NoSite && !m.NoClient && c.take(m, r, f, r.def, p, res, t) {
 		return true
 	}
@@ -196,7 +196,7 @@ func (c *Chooser) together(m *Moment, r *Rule, f Family, p pass, res *Result, t 
 }
 
 // take adds a site's eligible records, if the site is up.
-func (c *Chooser) take(m *Moment, r *Rule, f Family, s SiteID, p pass, res *Result, t *Trace) bool {
+func (c *Chooser) take(m *Inputs, r *Rule, f Family, s SiteID, p pass, res *Result, t *Trace) bool {
 	fam := &r.family[f]
 	g := &fam.bySite[s]
 	if len(g.members) == 0 {
@@ -223,7 +223,7 @@ func (c *Chooser) take(m *Moment, r *Rule, f Family, s SiteID, p pass, res *Resu
 }
 
 // siteless adds the eligible records that belong to no site.
-func (c *Chooser) siteless(m *Moment, r *Rule, f Family, stage Stage, t *Trace) {
+func (c *Chooser) siteless(m *Inputs, r *Rule, f Family, stage Stage, t *Trace) {
 	for i := range r.family[f].members {
 		if r.family[f].members[i].site == NoSite {
 			c.candidate(m, r, f, i, stage, t)
@@ -231,7 +231,7 @@ func (c *Chooser) siteless(m *Moment, r *Rule, f Family, stage Stage, t *Trace) 
 	}
 }
 
-func (c *Chooser) candidate(m *Moment, r *Rule, f Family, i int, stage Stage, t *Trace) {
+func (c *Chooser) candidate(m *Inputs, r *Rule, f Family, i int, stage Stage, t *Trace) {
 	w := r.eligible(m, &r.family[f].members[i], stage)
 	if stage == Held && !m.wasLive(r, int(f), i) {
 		w = wasNotLive
@@ -244,7 +244,7 @@ func (c *Chooser) candidate(m *Moment, r *Rule, f Family, i int, stage Stage, t 
 
 // up reports whether a site has enough live records (floor=) in each of its address families, so
 // that A and AAAA point to the same site. It checks the queried family first.
-func (r *Rule) up(m *Moment, s SiteID, asked Family, stage Stage, t *Trace) bool {
+func (r *Rule) up(m *Inputs, s SiteID, asked Family, stage Stage, t *Trace) bool {
 	for _, f := range [families]Family{asked, 1 - asked} {
 		fam := &r.family[f]
 		if !fam.present {

@@ -190,7 +190,7 @@ func (c *compiler) found(owner, data []byte, ps []steertxt.Problem) (ok bool) {
 	return ok
 }
 
-// finish builds the rule index and assigns each node, site and address its bit in Bound.Drained.
+// finish builds the rule index and assigns each node, site and address its bit in LiveProgram.Drained.
 func (c *compiler) finish() {
 	c.p.index, c.p.rules = newIndex(len(c.rules)), paged.Of(c.rules)
 	// Units are numbered nodes first, then sites, then addresses without a node. The number of

@@ -30,7 +30,7 @@ type ProbeResults struct {
 
 // decide switches a shared failover to another step based on local health data, if this server is
 // allowed to. It returns when to re-evaluate even if no verdict changes.
-func (r *Rule) decide(m *Moment, x *known, at time.Time) (again time.Time) {
+func (r *Rule) decide(m *Inputs, x *known, at time.Time) (again time.Time) {
 	old := r.stepNamed(x.Step)
 	switch {
 	case old >= 0 && (x.Role && r.stepUp(m, &r.steps[old], false) || !x.Role && r.firstUp(m, old) == old):
@@ -59,7 +59,7 @@ func (r *Rule) decide(m *Moment, x *known, at time.Time) (again time.Time) {
 	}
 	if next.Step != x.Step {
 		r.rank(m, x, next)
-		r.move(m, &x.Side, next.Step, at)
+		r.move(m, &x.FailoverState, next.Step, at)
 		if !o.Gone() {
 			x.open = time.Time{}
 		}
@@ -73,7 +73,7 @@ func (r *Rule) decide(m *Moment, x *known, at time.Time) (again time.Time) {
 }
 
 // sights returns the health of each failover step. It ignores floor= if no step satisfies it.
-func (r *Rule) sights(m *Moment, since time.Time) []decision.Step {
+func (r *Rule) sights(m *Inputs, since time.Time) []decision.Step {
 	steps := make([]decision.Step, len(r.steps))
 	for _, floors := range [...]bool{r.needsWriter == nil, false} {
 		for i := range r.steps {
@@ -90,7 +90,7 @@ func notDown(s decision.Step) bool { return s.Sight != decision.Down }
 
 // await updates the grace periods for first probe results (o.Waited) and for recovery from a total
 // outage (o.Returning). It returns when the next one ends.
-func (r *Rule) await(m *Moment, x *known, o *decision.Inputs, at time.Time) (again time.Time) {
+func (r *Rule) await(m *Inputs, x *known, o *decision.Inputs, at time.Time) (again time.Time) {
 	if m.Senses != nil && slices.ContainsFunc(o.Steps, func(s decision.Step) bool { return s.Sight == decision.Unprobed }) {
 		if until := x.open.Add(m.Senses.Wait); at.Before(until) {
 			o.Waited, again = false, until
@@ -114,7 +114,7 @@ func (r *Rule) await(m *Moment, x *known, o *decision.Inputs, at time.Time) (aga
 
 // recovering reports whether a failover step has a record whose down state may be stale, because
 // its probes are passing again or have not run since the given time.
-func (r *Rule) recovering(m *Moment, s *step, since time.Time) (some bool) {
+func (r *Rule) recovering(m *Inputs, s *step, since time.Time) (some bool) {
 	r.eachOf(s, func(x *member) {
 		if some || m.Senses == nil || r.eligible(m, x, Normal) != isDown {
 			return
@@ -136,7 +136,7 @@ func (r *Rule) recovering(m *Moment, s *step, since time.Time) (some bool) {
 	return some
 }
 
-func (r *Rule) healthyButDrained(m *Moment, s *step) (some bool) {
+func (r *Rule) healthyButDrained(m *Inputs, s *step) (some bool) {
 	r.eachOf(s, func(x *member) {
 		some = some || r.eligible(m, x, Normal) == isDrained && (m.Slots == nil || r.live(m, x) == eligible)
 	})
@@ -144,7 +144,7 @@ func (r *Rule) healthyButDrained(m *Moment, s *step) (some bool) {
 }
 
 // sight returns the health of a failover step. since is when the active step went down.
-func (r *Rule) sight(m *Moment, s *step, floors bool, since time.Time) decision.StepHealth {
+func (r *Rule) sight(m *Inputs, s *step, floors bool, since time.Time) decision.StepHealth {
 	up := r.stepUp(m, s, floors)
 	var seen [decision.Up + 1]bool
 	r.eachOf(s, func(x *member) {
@@ -166,7 +166,7 @@ func (r *Rule) sight(m *Moment, s *step, floors bool, since time.Time) decision.
 }
 
 // heard returns the health of a live record, based on its probes since the given time.
-func (m *Moment) heard(x *member, since time.Time) decision.StepHealth {
+func (m *Inputs) heard(x *member, since time.Time) decision.StepHealth {
 	if m.Senses == nil || m.Slots == nil {
 		return decision.Up
 	}
@@ -190,7 +190,7 @@ func (m *Moment) heard(x *member, since time.Time) decision.StepHealth {
 
 // answers reports whether all of a member's targets respond, regardless of their verdicts. The
 // member may have another role or have just recovered.
-func (m *Moment) answers(x *member) bool {
+func (m *Inputs) answers(x *member) bool {
 	return m.Senses == nil || m.Slots == nil || !slices.ContainsFunc(x.targets, func(local uint32) bool {
 		_, outcome := m.Senses.Heard(m.Slots[local])
 		return outcome == health.Failed
@@ -203,7 +203,7 @@ func (x *RuleState) Waits() bool { return x != nil && x.waits }
 
 // alarm records the writable steps, and raises the writer alarm unless there is exactly one. It
 // returns when to look again if a first probe result is still awaited.
-func (r *Rule) alarm(m *Moment, s *Side, at time.Time) (again time.Time) {
+func (r *Rule) alarm(m *Inputs, s *FailoverState, at time.Time) (again time.Time) {
 	if m.Slots == nil {
 		return again // nothing is probed
 	}
@@ -225,7 +225,7 @@ func (r *Rule) alarm(m *Moment, s *Side, at time.Time) (again time.Time) {
 }
 
 // awaitsProbe reports whether the first probe of a target without a verdict is still in progress.
-func (r *Rule) awaitsProbe(m *Moment) (some bool) {
+func (r *Rule) awaitsProbe(m *Inputs) (some bool) {
 	r.EachTarget(func(local uint32) {
 		if s := m.Verdicts.State(m.Slots[local]); m.Senses != nil && s != health.Up && s != health.Down {
 			began, _ := m.Senses.Heard(m.Slots[local])

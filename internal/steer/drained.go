@@ -121,7 +121,7 @@ func (p *Program) Covered(d *health.Drain, f func(unit uint32)) {
 	p.eachDrained(IndexDrains(health.Drains{*d}, time.Time{}), func(unit uint32, _ drained) { f(unit) })
 }
 
-// DrainedBy returns Bound.Drained and Bound.Until for the given drains.
+// DrainedBy returns LiveProgram.Drained and LiveProgram.Until for the given drains.
 func (p *Program) DrainedBy(x DrainIndex) (set []uint64, until []int64) {
 	turns := map[uint32]int64{}
 	p.eachDrained(x, func(unit uint32, d drained) {

@@ -2,7 +2,7 @@ package steer
 
 import "slices"
 
-// DrainedUnits returns Bound.Drained for the named sites, nodes and addresses.
+// DrainedUnits returns LiveProgram.Drained for the named sites, nodes and addresses.
 func (p *Program) DrainedUnits(names []string) []uint64 {
 	set := make([]uint64, (p.units+63)/64)
 	drain := func(unit uint32, name string) {

@@ -169,7 +169,7 @@ func (c *cluster) conduct(t *testing.T) (answers [2]string) {
 		{lost: true, drained: "nyc"},
 	} {
 		states, troubled := make([]health.State, len(c.program.Targets)), make([]bool, len(c.program.Targets))
-		b := *c.moment.Bound
+		b := *c.moment.LiveProgram
 		b.Slots, b.Copy = nil, step.lost
 		for slot, target := range c.program.Targets {
 			b.Slots, states[slot] = append(b.Slots, uint32(slot)), health.Up
@@ -181,7 +181,7 @@ func (c *cluster) conduct(t *testing.T) (answers [2]string) {
 			b.Link = decision.Lost
 		}
 		b.Drained = c.program.DrainedUnits(strings.Fields(step.drained))
-		c.moment.Bound, c.moment.Verdicts = &b, health.NewVerdicts(states, troubled)
+		c.moment.LiveProgram, c.moment.Verdicts = &b, health.NewVerdicts(states, troubled)
 		if i == 7 {
 			c.spill(map[string]float64{"lon": 0.2, "a": 0.2})
 		}
@@ -258,7 +258,7 @@ func TestEveryTagWorksOrWarns(t *testing.T) {
 				}
 			}
 		}
-		return &cluster{z, p, chooser, steer.Moment{Bound: &steer.Bound{Program: p}}}, warnings
+		return &cluster{z, p, chooser, steer.Inputs{LiveProgram: &steer.LiveProgram{Program: p}}}, warnings
 	}
 	outcomes, failures := map[string]int{}, map[effectRow]int{}
 	for _, s := range settings() {

@@ -23,7 +23,7 @@ func (w eligibility) String() string {
 func (w eligibility) counts() bool { return w == eligible || w == isAwaited }
 
 // eligible determines whether a record may be returned at the given fallback stage.
-func (r *Rule) eligible(m *Moment, x *member, stage Stage) eligibility {
+func (r *Rule) eligible(m *Inputs, x *member, stage Stage) eligibility {
 	if stage < AsIfUndrained && (x.drained || m.Drained != nil && (bit(m.Drained, x.unit) || bit(m.Drained, x.siteUnit))) {
 		return isDrained
 	}
@@ -41,13 +41,13 @@ func (r *Rule) eligible(m *Moment, x *member, stage Stage) eligibility {
 }
 
 // untroubled reports whether all members are known to be live and undrained.
-func (r *Rule) untroubled(m *Moment, fam *family) bool {
+func (r *Rule) untroubled(m *Inputs, fam *family) bool {
 	return !fam.drained && m.Drained == nil && (!fam.probed || m.Slots == nil || r.needsWriter == nil && m.Verdicts.Quiet())
 }
 
 // live returns a member's eligibility based on health alone. Each of its checks needs enough live
 // targets.
-func (r *Rule) live(m *Moment, x *member) eligibility {
+func (r *Rule) live(m *Inputs, x *member) eligibility {
 	probes, awaited := 0, false
 	if x.checks > 0 {
 		probes = len(x.targets) / int(x.checks)
@@ -84,7 +84,7 @@ func (r *Rule) live(m *Moment, x *member) eligibility {
 
 // drainedByAgent reports whether agent drains leave any of a record's checks with fewer targets
 // than it needs.
-func (m *Moment) drainedByAgent(x *member) bool {
+func (m *Inputs) drainedByAgent(x *member) bool {
 	if x.checks == 0 {
 		return false
 	}
@@ -104,7 +104,7 @@ func (m *Moment) drainedByAgent(x *member) bool {
 }
 
 // unsteady reports whether the lower TTL in ttl= applies: see health.Verdicts.Troubled.
-func (r *Rule) unsteady(m *Moment) bool {
+func (r *Rule) unsteady(m *Inputs) bool {
 	if r.Spec.TTLHigh == 0 || m.Slots == nil || m.Verdicts.Calm() {
 		return false
 	}
@@ -125,7 +125,7 @@ func (r *Rule) unsteady(m *Moment) bool {
 	return false
 }
 
-func (m *Moment) troubled(x *member) bool {
+func (m *Inputs) troubled(x *member) bool {
 	for _, local := range x.targets {
 		if m.Verdicts.Troubled(m.Slots[local]) {
 			return true

@@ -70,12 +70,12 @@ func (m *model) serve(t fataler, dir, owner string) *cluster {
 func (m *model) bring(c *cluster) {
 	c.judge(func(a netip.Addr, check string) health.State { return m.verdict[probed{a, check}] })
 	c.drain(func(name string, _ bool) bool { return m.drained[name] })
-	b := *c.moment.Bound
+	b := *c.moment.LiveProgram
 	if len(m.drained) == 0 {
 		b.Drained = nil
 	}
 	b.Now = paged.Of([]*steer.QueryState{{Active: uint8(m.active + 1), Forced: m.forced, Kept: m.keptBits()}}) // 0 means no active step
-	c.moment.Bound = &b
+	c.moment.LiveProgram = &b
 	m.press(c)
 }
 

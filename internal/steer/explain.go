@@ -44,7 +44,7 @@ type Probe struct {
 }
 
 // Members returns the rule's records of a family, in RRset order.
-func (m *Moment) Members(r *Rule, f Family) []Member {
+func (m *Inputs) Members(r *Rule, f Family) []Member {
 	out := m.describe(r, r.family[f].members)
 	for i := range out {
 		out[i].Kept = m.wasLive(r, int(f), i)
@@ -53,7 +53,7 @@ func (m *Moment) Members(r *Rule, f Family) []Member {
 }
 
 // Hosts returns the targets of an MX or SRV rule, in RRset order.
-func (m *Moment) Hosts(r *Rule) []Member {
+func (m *Inputs) Hosts(r *Rule) []Member {
 	out := make([]Member, len(r.hosts))
 	for i := range r.hosts {
 		h := &r.hosts[i]
@@ -70,7 +70,7 @@ func (m *Moment) Hosts(r *Rule) []Member {
 	return out
 }
 
-func (m *Moment) drainedBy(members []member) string {
+func (m *Inputs) drainedBy(members []member) string {
 	who := "by command"
 	for i := range members {
 		if members[i].drained {
@@ -80,12 +80,12 @@ func (m *Moment) drainedBy(members []member) string {
 	return who
 }
 
-func (m *Moment) drainedByAgentAlone(x *member) bool {
+func (m *Inputs) drainedByAgentAlone(x *member) bool {
 	return !x.drained && !bit(m.Drained, x.unit) && !bit(m.Drained, x.siteUnit) &&
 		m.Slots != nil && m.Verdicts.Drains() && m.drainedByAgent(x)
 }
 
-func (m *Moment) describe(r *Rule, members []member) []Member {
+func (m *Inputs) describe(r *Rule, members []member) []Member {
 	out := make([]Member, len(members))
 	for i := range members {
 		x := &members[i]
@@ -118,7 +118,7 @@ func (m *Moment) describe(r *Rule, members []member) []Member {
 
 // Floor returns how many of a site's records in family f are live, how many exist, and how many
 // floor= requires.
-func (m *Moment) Floor(r *Rule, f Family, s SiteID) (live, of, floor int) {
+func (m *Inputs) Floor(r *Rule, f Family, s SiteID) (live, of, floor int) {
 	if !r.family[f].present || int(s) >= len(r.family[f].bySite) {
 		return 0, 0, 0
 	}
@@ -201,14 +201,14 @@ func (r *Rule) StepAt(i int, f Family) (s SiteID, record int) {
 }
 
 // ActiveStep returns the step activated by a failure or command, or -1.
-func (m *Moment) ActiveStep(r *Rule) int { return r.active(m) }
+func (m *Inputs) ActiveStep(r *Rule) int { return r.active(m) }
 
-// SideOf returns a failover's active step, or the zero Side if the failover has no state.
-func (b *Bound) SideOf(r *Rule) Side {
-	if r.Number >= b.Past.Len() {
-		return Side{}
+// SideOf returns a failover's active step, or the zero FailoverState if the failover has no state.
+func (b *LiveProgram) SideOf(r *Rule) FailoverState {
+	if r.Number >= b.States.Len() {
+		return FailoverState{}
 	}
-	return b.Past.At(r.Number).Serves()
+	return b.States.At(r.Number).Serves()
 }
 
 // Ranks reports whether sites are ordered by client location.

@@ -47,7 +47,7 @@ func (b *ruleBuilder) order() {
 }
 
 // inSteps selects the first step that is up, starting with the active one.
-func (c *Chooser) inSteps(m *Moment, r *Rule, f Family, p pass, res *Result, t *Trace) bool {
+func (c *Chooser) inSteps(m *Inputs, r *Rule, f Family, p pass, res *Result, t *Trace) bool {
 	if active := r.active(m); active >= 0 {
 		if c.step(m, r, f, &r.steps[active], p, res, t) {
 			return true
@@ -73,7 +73,7 @@ func (c *Chooser) inSteps(m *Moment, r *Rule, f Family, p pass, res *Result, t *
 
 // step collects a failover target's records of family f. The target is selected even if only the
 // other address family is available, because A and AAAA must not point to different nodes.
-func (c *Chooser) step(m *Moment, r *Rule, f Family, s *step, p pass, res *Result, t *Trace) bool {
+func (c *Chooser) step(m *Inputs, r *Rule, f Family, s *step, p pass, res *Result, t *Trace) bool {
 	if c.stepRecords(m, r, f, s, p, res, t) {
 		return true
 	}
@@ -95,7 +95,7 @@ func (c *Chooser) step(m *Moment, r *Rule, f Family, s *step, p pass, res *Resul
 	return true
 }
 
-func (c *Chooser) stepRecords(m *Moment, r *Rule, f Family, s *step, p pass, res *Result, t *Trace) bool {
+func (c *Chooser) stepRecords(m *Inputs, r *Rule, f Family, s *step, p pass, res *Result, t *Trace) bool {
 	if s.site != NoSite {
 		return c.take(m, r, f, s.site, p, res, t)
 	}
@@ -120,7 +120,7 @@ func (c *Chooser) stepRecords(m *Moment, r *Rule, f Family, s *step, p pass, res
 }
 
 // active returns the step activated by a command or an earlier failure, or -1.
-func (r *Rule) active(m *Moment) int {
+func (r *Rule) active(m *Inputs) int {
 	if n := m.now(r); n != nil && int(n.Active) <= len(r.steps) {
 		return int(n.Active) - 1
 	}
@@ -128,18 +128,18 @@ func (r *Rule) active(m *Moment) int {
 }
 
 // forced reports whether the active step is used regardless of its verdict.
-func (m *Moment) forced(r *Rule) bool {
+func (m *Inputs) forced(r *Rule) bool {
 	n := m.now(r)
 	return n != nil && n.Forced
 }
 
 // revives reports whether down records may be returned when nothing is live.
-func (m *Moment) revives(r *Rule) bool {
+func (m *Inputs) revives(r *Rule) bool {
 	return m.forced(r) || r.Spec.Empty == steertxt.EmptyAll || r.Spec.Empty == steertxt.EmptyHold
 }
 
 // neverHadWriter reports whether the rule needs a writer but has never seen one.
-func (r *Rule) neverHadWriter(m *Moment) bool {
+func (r *Rule) neverHadWriter(m *Inputs) bool {
 	return r.needsWriter != nil && r.steps != nil && r.active(m) < 0
 }
 

@@ -46,7 +46,7 @@ func (l *ledger) count(n *int) bool {
 	return *n == 0 || *n == l.sign
 }
 
-// countShared updates the reference count of a resource that affects the Program's or Bound's
+// countShared updates the reference count of a resource that affects the Program's or LiveProgram's
 // layout. The first or last reference forces a full compilation.
 func (l *ledger) countShared(n *int) { l.reshaped = l.count(n) || l.reshaped }
 

@@ -36,7 +36,7 @@ func TestZoneBudget(t *testing.T) {
 		if len(p.Rules()) > 12 || len(p.Targets) > 32 || p.Charge() != 0 || problems[0].Rule != steer.RuleTooMany {
 			t.Errorf("%s: %d rules, %d targets, charge %d: %v", name, len(p.Rules()), len(p.Targets), p.Charge(), problems)
 		}
-		x := &cluster{z, p, steer.NewChooser(), steer.Moment{Bound: &steer.Bound{Program: p}}}
+		x := &cluster{z, p, steer.NewChooser(), steer.Inputs{LiveProgram: &steer.LiveProgram{Program: p}}}
 		if _, stage := x.answered(t, "zzzz"); stage != steer.Blocked {
 			t.Errorf("%s: a failover beyond the budget is answered: %s", name, stage)
 		}
@@ -69,7 +69,7 @@ func TestArrivalsAreBounded(t *testing.T) {
 		before += numbered(70, fmt.Sprintf("n%d MX # big\n", i))
 	}
 	c := serve(t, top+"c._check TXT \"v=check1;type=tcp;port=1\"\n"+numbered(6, "n# MX 1 n#\nn# A 192.0.2.1#\nn#._steer TXT \"v=steer1;type=MX;check=c\"\n"), nil)
-	if got := c.program.Arrivals(zoneOf(t, before), &steer.Moment{}); got[0] != steer.Served || !slices.Contains(got, steer.New) {
+	if got := c.program.Arrivals(zoneOf(t, before), &steer.Inputs{}); got[0] != steer.Served || !slices.Contains(got, steer.New) {
 		t.Errorf("arrivals: %v", got)
 	}
 }

@@ -161,8 +161,8 @@ func (p *Program) hostFate(h *host, l *Loss) Fate {
 }
 
 // Lose updates b as if the verdicts had changed from v to lost. Ramps are left unchanged.
-func (b *Bound) Lose(v, lost *health.Verdicts, at time.Time) {
-	m, after := &Moment{Bound: b, Verdicts: v}, &Moment{Bound: b, Verdicts: lost}
+func (b *LiveProgram) Lose(v, lost *health.Verdicts, at time.Time) {
+	m, after := &Inputs{LiveProgram: b, Verdicts: v}, &Inputs{LiveProgram: b, Verdicts: lost}
 	next := make([]*QueryState, b.rules.Len())
 	for i, r := range b.rules.All {
 		past := &RuleState{}
@@ -174,7 +174,7 @@ func (b *Bound) Lose(v, lost *health.Verdicts, at time.Time) {
 				past.Step = r.steps[step].name
 			}
 			if s := b.SideOf(r); s.Step != "" {
-				past.Side = s
+				past.FailoverState = s
 			}
 		}
 		past, _, _ = r.Next(m, past, at)

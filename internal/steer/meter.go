@@ -77,7 +77,7 @@ func NewMeters(lanes int) *Meters {
 	return &Meters{lanes: max(1, lanes), units: map[Unit]Cell{}}
 }
 
-// Cells returns a program's answer counters for Bound.Cells, or nil if no rule uses a capacity.
+// Cells returns a program's answer counters for LiveProgram.Cells, or nil if no rule uses a capacity.
 func (m *Meters) Cells(p *Program) []Cell {
 	var out []Cell
 	for _, r := range p.rules.All {
@@ -166,7 +166,7 @@ func (c Cell) Total() (sum uint64) {
 	return sum
 }
 
-// UnitAt returns the site or node with the given index in Bound.Drained.
+// UnitAt returns the site or node with the given index in LiveProgram.Drained.
 func (p *Program) UnitAt(unit uint32) Unit {
 	if int(unit) < len(p.Nodes) {
 		n := &p.Nodes[unit]
@@ -178,7 +178,7 @@ func (p *Program) UnitAt(unit uint32) Unit {
 
 // Metered calls f for each site or node whose answers are counted, passing its capacity in answers
 // per second and its total count.
-func (b *Bound) Metered(f func(u Unit, capacity, answers uint64)) {
+func (b *LiveProgram) Metered(f func(u Unit, capacity, answers uint64)) {
 	for unit, c := range b.Cells {
 		if c.cells == nil {
 			continue
@@ -193,9 +193,9 @@ func (b *Bound) Metered(f func(u Unit, capacity, answers uint64)) {
 	}
 }
 
-// Spilled returns Bound.Spill for the given client shares (0 to Whole), or nil if none of the
+// Spilled returns LiveProgram.Spill for the given client shares (0 to Whole), or nil if none of the
 // program's sites and nodes is shedding load.
-func (b *Bound) Spilled(shares map[Unit]uint32) (spill []uint32) {
+func (b *LiveProgram) Spilled(shares map[Unit]uint32) (spill []uint32) {
 	if len(shares) == 0 {
 		return nil
 	}

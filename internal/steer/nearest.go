@@ -90,7 +90,7 @@ func (b *ruleBuilder) rankedSites() (sites []rankedSite, overrides []override) {
 
 // siteOrder returns the sites in order of preference for the client, and the Ranking used. It also
 // sets res.Scope. The order is nil if location does not apply or is unknown.
-func (c *Chooser) siteOrder(m *Moment, r *Rule, res *Result, t *Trace) (order []SiteID, k *Ranking) {
+func (c *Chooser) siteOrder(m *Inputs, r *Rule, res *Result, t *Trace) (order []SiteID, k *Ranking) {
 	if r.ranking == nil || m.NoClient {
 		return nil, nil
 	}
@@ -103,7 +103,7 @@ func (c *Chooser) siteOrder(m *Moment, r *Rule, res *Result, t *Trace) (order []
 }
 
 // byPlace selects the highest-ranked site that is up.
-func (c *Chooser) byPlace(m *Moment, r *Rule, f Family, p pass, order []SiteID, res *Result, t *Trace) bool {
+func (c *Chooser) byPlace(m *Inputs, r *Rule, f Family, p pass, order []SiteID, res *Result, t *Trace) bool {
 	for _, s := range order {
 		if c.take(m, r, f, s, p, res, t) {
 			return true

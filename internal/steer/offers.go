@@ -21,7 +21,7 @@ type Offer struct {
 }
 
 // Offers returns what a rule's answers of one type can point to, for any client.
-func (c *Chooser) Offers(m *Moment, r *Rule, census *Census) (list []Offer) {
+func (c *Chooser) Offers(m *Inputs, r *Rule, census *Census) (list []Offer) {
 	checked := len(r.Spec.Check) > 0 && census.Stage <= BelowFloor
 	switch r.Kind() {
 	case Aliases:
@@ -37,7 +37,7 @@ func (c *Chooser) Offers(m *Moment, r *Rule, census *Census) (list []Offer) {
 	return list
 }
 
-func (c *Chooser) addressOffers(m *Moment, r *Rule, census *Census, checked bool) (list []Offer) {
+func (c *Chooser) addressOffers(m *Inputs, r *Rule, census *Census, checked bool) (list []Offer) {
 	f, _ := FamilyOf(census.Type)
 	var active []netip.Addr
 	if r.failsOver() {
@@ -64,7 +64,7 @@ func (c *Chooser) addressOffers(m *Moment, r *Rule, census *Census, checked bool
 	return list
 }
 
-func (c *Chooser) aliasOffers(m *Moment, r *Rule) (list []Offer) {
+func (c *Chooser) aliasOffers(m *Inputs, r *Rule) (list []Offer) {
 	var fallback []byte
 	active, res := c.Alias(m, r, nil)
 	if node, ok := m.zone.Find(slices.Concat(r.Owner, m.zone.Apex())); ok && (active == nil || r.ranking != nil && r.def == NoSite) {
@@ -85,7 +85,7 @@ func (c *Chooser) aliasOffers(m *Moment, r *Rule) (list []Offer) {
 // Moves yields, for each group of clients that rank the sites alike, their destinations with nothing
 // down or drained, and their destinations at m. Clients of unknown location count only if they have
 // a default site or there are no others.
-func (c *Chooser) Moves(m *Moment, r *Rule, t wire.Type) iter.Seq2[[]Use, []Use] {
+func (c *Chooser) Moves(m *Inputs, r *Rule, t wire.Type) iter.Seq2[[]Use, []Use] {
 	return func(yield func(usual, now []Use) bool) {
 		orders := [][]SiteID{nil}
 		if r.ranking != nil {
@@ -97,7 +97,7 @@ func (c *Chooser) Moves(m *Moment, r *Rule, t wire.Type) iter.Seq2[[]Use, []Use]
 				orders = orders[1:]
 			}
 		}
-		calm := &Moment{Bound: &Bound{Program: m.Program}}
+		calm := &Inputs{LiveProgram: &LiveProgram{Program: m.Program}}
 		for _, near := range orders {
 			order := slices.Clip(near)
 			for s := range SiteID(len(r.sites)) {

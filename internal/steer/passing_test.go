@@ -67,7 +67,7 @@ func (c *cluster) tally(t *testing.T, clients []netip.Addr) (sites, addrs map[st
 
 // spill sets the shares of sites and nodes, from 0 to 1.
 func (c *cluster) spill(shares map[string]float64) {
-	b := *c.moment.Bound
+	b := *c.moment.LiveProgram
 	b.Cells = steer.NewMeters(1).Cells(b.Program)
 	units := map[steer.Unit]uint32{}
 	b.Metered(func(u steer.Unit, _, _ uint64) {
@@ -76,7 +76,7 @@ func (c *cluster) spill(shares map[string]float64) {
 		}
 	})
 	b.Spill = b.Spilled(units)
-	c.moment.Bound = &b
+	c.moment.LiveProgram = &b
 }
 
 func about(t *testing.T, what string, got, of int, want float64) {
@@ -180,7 +180,7 @@ func TestFailoverDoesNotSpill(t *testing.T) {
 func TestCount(t *testing.T) {
 	nodes := "a._node TXT \"v=node1; addr=192.0.2.1; addr=192.0.2.2; capacity=300\"\n"
 	c := serve(t, top+twoSites+sitesText("; capacity=500", "")+nodes+"www._steer TXT \"v=steer1\"\nmore._steer TXT \"v=steer1; answers=1\"\nmore A 192.0.2.2\nmore A 198.51.100.9\n", londoners(t))
-	b := c.moment.Bound
+	b := c.moment.LiveProgram
 	meters := steer.NewMeters(2)
 	b.Cells = meters.Cells(b.Program)
 	count := func(name string, lane int, res steer.Result) {

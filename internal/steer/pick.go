@@ -32,7 +32,7 @@ func below(draw uint64, n uint64) uint64 {
 }
 
 // pick orders the candidates and keeps as many as answers= allows.
-func (c *Chooser) pick(m *Moment, r *Rule, fam *family, res *Result, t *Trace) {
+func (c *Chooser) pick(m *Inputs, r *Rule, fam *family, res *Result, t *Trace) {
 	t.candidates(c.candidates)
 	n := len(c.candidates)
 	if n == 0 {
@@ -103,7 +103,7 @@ func (c *Chooser) copyPicks(list []uint16) []uint16 {
 // sticky moves the k records that score highest for the client's network to the front (rendezvous
 // hashing, Thaler and Ravishankar 1998). When a record is removed, only its clients move, each to
 // its next choice.
-func (c *Chooser) sticky(m *Moment, fam *family, left []uint16, k int) {
+func (c *Chooser) sticky(m *Inputs, fam *family, left []uint16, k int) {
 	network := mix(stickyNetwork(&m.Client))
 	scores := c.scores[:len(left)]
 	for at, i := range left {

@@ -27,7 +27,7 @@ type Program struct {
 	Sites  []Site
 	Nodes  []Node
 	Checks []Check
-	// Targets lists the probe targets by local slot; Bound.Slots maps them to verdicts. The list
+	// Targets lists the probe targets by local slot; LiveProgram.Slots maps them to verdicts. The list
 	// includes targets that Revise has retired: see UsedTargets.
 	Targets []Target
 	// Commands lists the zone's _state records.
@@ -45,7 +45,7 @@ type Program struct {
 	// order.
 	zone     *zone.Zone
 	origin   string // zone name in lower case
-	units    uint32 // number of drainable nodes, sites and addresses: see Bound.Drained
+	units    uint32 // number of drainable nodes, sites and addresses: see LiveProgram.Drained
 	charge   int64
 	rules    paged.List[*Rule]
 	index    index
@@ -204,7 +204,7 @@ type member struct {
 	addr netip.Addr // for display
 	key  uint64     // hash of the address, for sticky picks
 	site SiteID     // index in Rule.sites, or NoSite
-	// unit and siteUnit are the member's bits in Bound.Drained.
+	// unit and siteUnit are the member's bits in LiveProgram.Drained.
 	unit     uint32
 	siteUnit uint32
 	shares   SiteID // the site whose weight this record shares, or NoSite
@@ -226,8 +226,8 @@ type host struct {
 	weight   uint64
 }
 
-// Bound is a Program bound to the server's verdict slots and runtime state.
-type Bound struct {
+// LiveProgram is a Program bound to the server's verdict slots and runtime state.
+type LiveProgram struct {
 	*Program
 	// Slots maps indexes in Program.Targets (local slots) to slots in health.Verdicts. It is nil if
 	// nothing is probed.
@@ -242,9 +242,9 @@ type Bound struct {
 	// Until is the time at which a scheduled command next changes each rule's answers, in Unix
 	// milliseconds, or 0. It may be empty if nothing is scheduled. See TTL.
 	Until paged.List[int64]
-	// Past holds each rule's state, and Now the part that queries need. Both may be empty.
-	Past paged.List[*RuleState]
-	Now  paged.List[*QueryState]
+	// States holds each rule's state, and Now the part that queries need. Both may be empty.
+	States paged.List[*RuleState]
+	Now    paged.List[*QueryState]
 	// Spill is the share of clients (0 to Whole) that each site or node has capacity for. It is nil
 	// if none is overloaded.
 	Spill []uint32
@@ -259,10 +259,10 @@ func bit(set []uint64, i uint32) bool {
 	return int(i/64) < len(set) && set[i/64]>>(i%64)&1 != 0
 }
 
-// NodeUnit returns a node's bit in Bound.Drained.
+// NodeUnit returns a node's bit in LiveProgram.Drained.
 func (p *Program) NodeUnit(node int) uint32 { return uint32(node) }
 
-// SiteUnit returns a site's bit in Bound.Drained.
+// SiteUnit returns a site's bit in LiveProgram.Drained.
 func (p *Program) SiteUnit(site int) uint32 { return uint32(len(p.Nodes) + site) }
 
 // Find returns the rule for a name and type, or nil. hash is the name's zone.Match.Hash.
@@ -294,7 +294,7 @@ func (r *Rule) Steers(t wire.Type) bool {
 }
 
 // Commanded reports whether a site, node or address is drained by an operator command.
-func (b *Bound) Commanded(unit uint32) bool { return bit(b.Drained, unit) }
+func (b *LiveProgram) Commanded(unit uint32) bool { return bit(b.Drained, unit) }
 
 // node returns a member's declared node, or nil.
 func (p *Program) node(x *member) *Node {

@@ -5,7 +5,7 @@ import "geodns/internal/dns/steertxt"
 // quick is the fast path for when nothing is down or drained. The candidates are precomputed, and a
 // rotation is a subslice of them. It either gives the same result as the full chain or returns
 // false without side effects.
-func (c *Chooser) quick(m *Moment, r *Rule, fam *family, order []SiteID, res *Result) bool {
+func (c *Chooser) quick(m *Inputs, r *Rule, fam *family, order []SiteID, res *Result) bool {
 	if !r.untroubled(m, &r.family[V4]) || !r.untroubled(m, &r.family[V6]) {
 		return false
 	}
@@ -56,7 +56,7 @@ func (c *Chooser) quick(m *Moment, r *Rule, fam *family, order []SiteID, res *Re
 
 // firstWhole returns the first site with enough records in fam to satisfy floor=. It returns NoSite
 // if there is none or the slow path is needed.
-func (r *Rule) firstWhole(m *Moment, fam *family, order []SiteID) SiteID {
+func (r *Rule) firstWhole(m *Inputs, fam *family, order []SiteID) SiteID {
 	for _, s := range order {
 		if g := &fam.bySite[s]; len(g.members) > 0 && g.whole {
 			return s

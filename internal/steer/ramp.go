@@ -21,7 +21,7 @@ type Ramp struct {
 	end     int64 // when the first ramp ends, in Unix milliseconds
 }
 
-func (b *Bound) ramp(r *Rule) *Ramp {
+func (b *LiveProgram) ramp(r *Rule) *Ramp {
 	if n := b.now(r); n != nil {
 		return n.Ramp
 	}
@@ -61,7 +61,7 @@ type rampBuilder struct {
 }
 
 // ramp returns the ramps in progress, or nil.
-func (k *rampBuilder) ramp(m *Moment) *Ramp {
+func (k *rampBuilder) ramp(m *Inputs) *Ramp {
 	r := k.r
 	p := &Ramp{sites: make([]uint32, len(r.sites))}
 	some := false
@@ -132,7 +132,7 @@ func (k *rampBuilder) advance(name string, live, joins, ramps bool) (share uint3
 }
 
 // joins reports whether a member awaits its first verdict.
-func (m *Moment) joins(x *member) bool {
+func (m *Inputs) joins(x *member) bool {
 	for _, local := range x.targets {
 		if m.Slots != nil && m.Verdicts.State(m.Slots[local]) == health.Joining {
 			return true
@@ -142,7 +142,7 @@ func (m *Moment) joins(x *member) bool {
 }
 
 // siteJoins reports whether any member of a site awaits its first verdict.
-func (m *Moment) siteJoins(r *Rule, s SiteID) bool {
+func (m *Inputs) siteJoins(r *Rule, s SiteID) bool {
 	for f := range r.family {
 		for _, i := range r.family[f].bySite[s].members {
 			if m.joins(&r.family[f].members[i]) {
@@ -176,7 +176,7 @@ func rampStepOf(since, ramp time.Duration) (k, n int64) {
 }
 
 // siteUp reports whether a site meets its floors and has a live record.
-func (r *Rule) siteUp(m *Moment, s SiteID) bool {
+func (r *Rule) siteUp(m *Inputs, s SiteID) bool {
 	if !r.up(m, s, V4, Normal, nil) {
 		return false
 	}
@@ -200,7 +200,7 @@ type Ramping struct {
 }
 
 // Ramping returns the ramps in progress, for display.
-func (b *Bound) Ramping() (list []Ramping) {
+func (b *LiveProgram) Ramping() (list []Ramping) {
 	for number, now := range b.Now.All {
 		if now == nil || now.Ramp == nil {
 			continue
@@ -208,7 +208,7 @@ func (b *Bound) Ramping() (list []Ramping) {
 		r := b.rules.At(number)
 		add := func(share uint32, site, address, name string) {
 			if share < Whole {
-				list = append(list, Ramping{r, site, address, float64(share) / Whole, b.Past.At(number).away[name].since.Add(r.Spec.Ramp)})
+				list = append(list, Ramping{r, site, address, float64(share) / Whole, b.States.At(number).away[name].since.Add(r.Spec.Ramp)})
 			}
 		}
 		for s, share := range now.Ramp.sites {

@@ -47,7 +47,7 @@ func (x *known) had(a netip.Addr) bool {
 }
 
 // Side returns the active failover step stored in x, under the step's current name.
-func (r *Rule) Side(x *RuleState) Side {
+func (r *Rule) Side(x *RuleState) FailoverState {
 	s := x.Serves()
 	if x != nil {
 		if i := r.stepOf(&x.known); i >= 0 {

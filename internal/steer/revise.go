@@ -194,7 +194,7 @@ func (c *compiler) splice() {
 	c.sign = 1
 }
 
-// eachOwnUnit calls f with the Bound.Drained index of each address that has no declared node. These
+// eachOwnUnit calls f with the LiveProgram.Drained index of each address that has no declared node. These
 // indexes are not shared with other rules.
 func (p *Program) eachOwnUnit(r *Rule, f func(unit uint32)) {
 	r.each(func(m *member) {
@@ -225,21 +225,21 @@ func (p *Program) newPart() *Program {
 
 // Continue carries runtime state over from old to a revised program. New rules inherit their state
 // from pasts and must then be evaluated with Rule.Next. It returns the inherited states.
-func (b *Bound) Continue(old *Bound, pasts []*RuleState, drains DrainIndex) (inherited []*RuleState) {
+func (b *LiveProgram) Continue(old *LiveProgram, pasts []*RuleState, drains DrainIndex) (inherited []*RuleState) {
 	next, v := *old, b.revision
 	next.Program, next.Slots = b.Program, b.Slots
 	if *b = next; len(v.Old)+len(v.New) == 0 {
 		return nil
 	}
 	b.continueDrains(drains)
-	if b.Past.Len() == 0 {
+	if b.States.Len() == 0 {
 		return nil
 	}
 	// A revision never adds the zone's first ramp, so the previously served records are known.
 	inherited = b.newPart().inherit(pasts, true)
-	b.Past = b.Past.Clone(b.rules.Len())
+	b.States = b.States.Clone(b.rules.Len())
 	for i, r := range v.New {
-		b.Past.Set(r.Number, inherited[i])
+		b.States.Set(r.Number, inherited[i])
 	}
 	if b.Now.Len() > 0 {
 		b.Now = b.Now.Clone(b.rules.Len())
@@ -251,7 +251,7 @@ func (b *Bound) Continue(old *Bound, pasts []*RuleState, drains DrainIndex) (inh
 }
 
 // continueDrains updates Drained and Until for the revision's rules.
-func (b *Bound) continueDrains(drains DrainIndex) {
+func (b *LiveProgram) continueDrains(drains DrainIndex) {
 	set, until := b.newPart().DrainedBy(drains)
 	if b.Drained != nil {
 		merged := make([]uint64, (b.units+63)/64)

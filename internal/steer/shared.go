@@ -34,19 +34,19 @@ func (r *Rule) Shared() bool {
 // HasDecisions reports whether the zone contains decisions from its primary.
 func (p *Program) HasDecisions() bool { return len(p.active) > 0 }
 
-func (s *Side) decision() decision.Decision {
+func (s *FailoverState) decision() decision.Decision {
 	return decision.Decision{Commands: s.Commands, Turns: s.Turns, Step: s.Step, Forced: s.By == ByForce}
 }
 
 // moved reports whether the shared decision has changed since the initial one.
-func (s *Side) moved() bool { return s.Commands > 0 || s.Turns > 1 }
+func (s *FailoverState) moved() bool { return s.Commands > 0 || s.Turns > 1 }
 
 // SameDecision reports whether s and o represent the same failover decision.
-func (s *Side) SameDecision(o *Side) bool { return s.decision() == o.decision() }
+func (s *FailoverState) SameDecision(o *FailoverState) bool { return s.decision() == o.decision() }
 
 // Record returns the decision as a _state record for owner, or false if there is none to share.
 // self is this server's name. types may be 0 if the owner has only one failover.
-func (s *Side) Record(apex, owner []byte, types TypeSet, self string) (wire.RR, bool) {
+func (s *FailoverState) Record(apex, owner []byte, types TypeSet, self string) (wire.RR, bool) {
 	st := steertxt.State{Active: s.Step, Types: types.Addresses(), Commands: s.Commands, Turns: s.Turns, Force: s.By == ByForce}
 	// Omit the details of the initial decision. A server without a store repeats it on every start,
 	// and the record must not change under the same serial.
@@ -78,12 +78,12 @@ func ReadDecisions(apex []byte, records []wire.RR) (Decisions, error) {
 
 // For returns the decision for a rule. Step is empty if none is usable. from is the server name to
 // use if the record has none.
-func (d Decisions) For(r *Rule, from string) Side {
+func (d Decisions) For(r *Rule, from string) FailoverState {
 	for _, c := range d[string(r.Owner)] {
 		if r.stepNamed(c.Active) < 0 || c.Types != nil && !slices.ContainsFunc(c.Types, r.Steers) {
 			continue
 		}
-		s := Side{Step: c.Active, Since: c.Since, Reason: c.Reason, Server: cmp.Or(c.By, from), Commands: c.Commands, Turns: c.Turns}
+		s := FailoverState{Step: c.Active, Since: c.Since, Reason: c.Reason, Server: cmp.Or(c.By, from), Commands: c.Commands, Turns: c.Turns}
 		if c.Force {
 			s.By = ByForce
 		} else if c.Commands > 0 && c.Turns == 0 {
@@ -91,24 +91,24 @@ func (d Decisions) For(r *Rule, from string) Side {
 		}
 		return s
 	}
-	return Side{}
+	return FailoverState{}
 }
 
 // published returns the primary's failover decision as found in the transferred zone, and the state
 // of the link to the primary for this rule.
-func (r *Rule) published(m *Moment) (Side, decision.Link) {
+func (r *Rule) published(m *Inputs) (FailoverState, decision.Link) {
 	if !m.Copy {
-		return Side{}, m.Link
+		return FailoverState{}, m.Link
 	}
 	if s := m.active.For(r, "the primary"); s.Step != "" {
 		return s, m.Link
 	}
-	return Side{}, decision.Unpublished
+	return FailoverState{}, decision.Unpublished
 }
 
 // follow merges the primary's decision on a secondary. When a secondary is promoted to primary,
 // that counts as an operator's command.
-func (r *Rule) follow(m *Moment, x *known, at time.Time) {
+func (r *Rule) follow(m *Inputs, x *known, at time.Time) {
 	published, link := r.published(m)
 	switch d := x.decision(); {
 	case published.Step != "":
@@ -129,7 +129,7 @@ func (r *Rule) follow(m *Moment, x *known, at time.Time) {
 
 // rank sets the precedence counters (Commands and Turns) for the switch that this server is about
 // to make.
-func (r *Rule) rank(m *Moment, x *known, next decision.Decision) {
+func (r *Rule) rank(m *Inputs, x *known, next decision.Decision) {
 	switch {
 	case x.Link == decision.Unpublished && len(m.active[string(r.Owner)]) > 0:
 		// The primary published a step that is unknown here. Reset the counters so that the
@@ -142,7 +142,7 @@ func (r *Rule) rank(m *Moment, x *known, next decision.Decision) {
 }
 
 // keep adopts d, the result of merging the local decision with another server's.
-func (x *known) keep(d decision.Decision, other *Side, at time.Time) {
+func (x *known) keep(d decision.Decision, other *FailoverState, at time.Time) {
 	if d.Step == x.Step && d.Commands == x.Commands && d.Turns == x.Turns {
 		if x.By == ByForce && !d.Forced {
 			x.By = ByCommand
@@ -157,7 +157,7 @@ func (x *known) keep(d decision.Decision, other *Side, at time.Time) {
 }
 
 // Merged returns a failover's state after merging a decision reported by a secondary.
-func (r *Rule) Merged(was *RuleState, reported Side, at time.Time) (*RuleState, error) {
+func (r *Rule) Merged(was *RuleState, reported FailoverState, at time.Time) (*RuleState, error) {
 	x := *cmp.Or(was, &RuleState{types: r.Types(), owner: r.Owner})
 	if reported.Commands > x.Commands+maxLead || reported.Turns > x.Turns+maxLead {
 		return nil, errors.New("the failover decision counters are implausibly high")
@@ -172,9 +172,9 @@ func (r *Rule) Merged(was *RuleState, reported Side, at time.Time) (*RuleState, 
 
 // Yielded returns a failover's state after a secondary has dropped its decision in favour of the
 // primary's.
-func (b *Bound) Yielded(r *Rule, at time.Time) *RuleState {
-	x := *b.Past.At(r.Number)
-	if published, _ := r.published(&Moment{Bound: b}); published.Step != "" {
+func (b *LiveProgram) Yielded(r *Rule, at time.Time) *RuleState {
+	x := *b.States.At(r.Number)
+	if published, _ := r.published(&Inputs{LiveProgram: b}); published.Step != "" {
 		x.keep(published.decision(), &published, at)
 	}
 	x.Ahead = false
@@ -182,7 +182,7 @@ func (b *Bound) Yielded(r *Rule, at time.Time) *RuleState {
 }
 
 // Why describes who chose the active step, and why.
-func (s *Side) Why() string {
+func (s *FailoverState) Why() string {
 	server := cmp.Or(s.Server, "this server")
 	text := "chosen by " + server
 	switch s.By {
@@ -198,7 +198,7 @@ func (s *Side) Why() string {
 }
 
 // SwitchCondition describes, for status output, what would make the failover switch to another step.
-func (r *Rule) SwitchCondition(s *Side) string {
+func (r *Rule) SwitchCondition(s *FailoverState) string {
 	switch {
 	case s.Link == decision.Connecting:
 		return "waiting for the primary"
@@ -215,7 +215,7 @@ func (r *Rule) SwitchCondition(s *Side) string {
 }
 
 // trigger describes when this server switches the failover target automatically.
-func (r *Rule) trigger(s *Side) string {
+func (r *Rule) trigger(s *FailoverState) string {
 	switch {
 	case s.Role:
 		return "switches when another target is the only writable one"

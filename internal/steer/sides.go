@@ -88,9 +88,9 @@ type Refusal struct {
 }
 
 // Failback evaluates a command to activate the named step, or the first step that is up if no name
-// is given. It returns the Side to pass to Rule.Commanded, or an error if the step does not exist.
-func (b *Bound) Failback(v *health.Verdicts, r *Rule, to string, force bool) (s Side, no *Refusal, err error) {
-	m := &Moment{Bound: b, Verdicts: v}
+// is given. It returns the FailoverState to pass to Rule.Commanded, or an error if the step does not exist.
+func (b *LiveProgram) Failback(v *health.Verdicts, r *Rule, to string, force bool) (s FailoverState, no *Refusal, err error) {
+	m := &Inputs{LiveProgram: b, Verdicts: v}
 	step := 0
 	if to != "" {
 		if step = r.stepNamed(to); step < 0 {
@@ -99,7 +99,7 @@ func (b *Bound) Failback(v *health.Verdicts, r *Rule, to string, force bool) (s 
 	} else if first := r.firstUp(m, -1); first >= 0 {
 		step = first
 	}
-	s = Side{Step: r.steps[step].name, By: ByCommand}
+	s = FailoverState{Step: r.steps[step].name, By: ByCommand}
 	if r.needsWriter != nil {
 		no = r.refuseWriter(m, step)
 	} else {
@@ -117,7 +117,7 @@ func (b *Bound) Failback(v *health.Verdicts, r *Rule, to string, force bool) (s 
 }
 
 // refuseStep returns the reason not to activate a step, or nil.
-func (r *Rule) refuseStep(m *Moment, step int) *Refusal {
+func (r *Rule) refuseStep(m *Inputs, step int) *Refusal {
 	name := r.steps[step].name
 	if r.firstUp(m, step) != step {
 		return &Refusal{Text: name + " is " + r.why(m, &r.steps[step]), Forcible: true}
@@ -129,7 +129,7 @@ func (r *Rule) refuseStep(m *Moment, step int) *Refusal {
 }
 
 // why returns the reason that a step is not up.
-func (r *Rule) why(m *Moment, s *step) string {
+func (r *Rule) why(m *Inputs, s *step) string {
 	drained, down, none := false, false, true
 	r.eachOf(s, func(x *member) {
 		w := r.eligible(m, x, Normal)
@@ -150,7 +150,7 @@ func (r *Rule) why(m *Moment, s *step) string {
 
 // refuseWriter returns the reason not to treat a step as the writer, or nil. DNS cannot fence a
 // node, so no command overrides a known sole writer.
-func (r *Rule) refuseWriter(m *Moment, step int) *Refusal {
+func (r *Rule) refuseWriter(m *Inputs, step int) *Refusal {
 	name := r.steps[step].name
 	names, found, open, _ := r.writers(m)
 	switch {
@@ -168,8 +168,8 @@ func (r *Rule) refuseWriter(m *Moment, step int) *Refusal {
 
 // Answers returns the current fallback stage and candidate addresses for an address family. c may
 // be any idle Chooser.
-func (b *Bound) Answers(r *Rule, f Family, v *health.Verdicts, c *Chooser) (Stage, []netip.Addr) {
-	m := &Moment{Bound: b, Verdicts: v, NoClient: true}
+func (b *LiveProgram) Answers(r *Rule, f Family, v *health.Verdicts, c *Chooser) (Stage, []netip.Addr) {
+	m := &Inputs{LiveProgram: b, Verdicts: v, NoClient: true}
 	var t Trace
 	c.Reset()
 	stage := c.Address(m, r, f, &t).Stage

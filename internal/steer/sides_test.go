@@ -47,16 +47,16 @@ func (x *past) only(t fataler) *steer.Rule {
 	return x.program.Rules()[0]
 }
 
-func (x *past) side(t fataler) steer.Side {
+func (x *past) side(t fataler) steer.FailoverState {
 	x.only(t)
 	if len(x.lead) == 0 || x.lead[0] == nil {
-		return steer.Side{}
+		return steer.FailoverState{}
 	}
-	return x.lead[0].Side
+	return x.lead[0].FailoverState
 }
 
 // tell activates s, if possible.
-func (x *past) tell(s steer.Side) {
+func (x *past) tell(s steer.FailoverState) {
 	x.lead = x.program.Inherit(x.lead)
 	for i, r := range x.program.Rules() {
 		x.lead[i] = r.Commanded(x.lead[i], s)
@@ -66,7 +66,7 @@ func (x *past) tell(s steer.Side) {
 // answer returns the last octet of each address in the answer, and the fallback stage.
 func (x *past) answer(t fataler) string {
 	t.Helper()
-	stage, addrs := x.moment.Bound.Answers(x.only(t), steer.V4, x.moment.Verdicts, x.chooser)
+	stage, addrs := x.moment.LiveProgram.Answers(x.only(t), steer.V4, x.moment.Verdicts, x.chooser)
 	text := ""
 	for _, a := range addrs {
 		text += fmt.Sprint(a.As4()[3])
@@ -81,7 +81,7 @@ func (x *past) answer(t fataler) string {
 func (x *past) command(t fataler, to string, force bool) string {
 	t.Helper()
 	r := x.only(t)
-	s, no, err := x.moment.Bound.Failback(x.moment.Verdicts, r, to, force)
+	s, no, err := x.moment.LiveProgram.Failback(x.moment.Verdicts, r, to, force)
 	switch {
 	case err != nil:
 		return err.Error()
@@ -394,7 +394,7 @@ db._steer TXT "v=steer1; type=MX; empty=hold; check=db"
 		x.next(1)
 		x.chooser.Reset()
 		res := x.chooser.Thin(&x.moment, r, nil)
-		if census := x.moment.Bound.Census(r, x.moment.Verdicts, x.chooser); !slices.Equal(res.Pick, s.want) || res.Stage != s.stage || census[0].Stage != s.stage {
+		if census := x.moment.LiveProgram.Census(r, x.moment.Verdicts, x.chooser); !slices.Equal(res.Pick, s.want) || res.Stage != s.stage || census[0].Stage != s.stage {
 			t.Errorf("%d: of %s %v, %v, counted as %v; want %v, %v", i, s.verdicts, res.Pick, res.Stage, census[0].Stage, s.want, s.stage)
 		}
 	}

@@ -26,8 +26,8 @@ const (
 type spread struct {
 	sites   []spreadSite             // indexed by SiteID
 	members [families][]spreadMember // by the record's index
-	// units lists the rule's sites and nodes that have a capacity, as indexes into Bound.Spill and
-	// Bound.Cells.
+	// units lists the rule's sites and nodes that have a capacity, as indexes into LiveProgram.Spill and
+	// LiveProgram.Cells.
 	units []uint32
 	// agents is set if any check is an agent check.
 	agents bool
@@ -133,14 +133,14 @@ func placeKey(kind, zone, name string) uint64 {
 }
 
 // spreads reports whether overload, a ramp or an agent's weight may currently limit a site or node.
-func (m *Moment) spreads(r *Rule) bool {
+func (m *Inputs) spreads(r *Rule) bool {
 	return m.Spill != nil || m.ramp(r) != nil ||
 		r.spread.agents && m.Slots != nil && m.Verdicts.Shared()
 }
 
 // passing reports whether load shedding may apply to this client. It narrows the scope to the
 // client's network even if no load is being shed, because the scope must not depend on load.
-func (m *Moment) passing(r *Rule, res *Result) bool {
+func (m *Inputs) passing(r *Rule, res *Result) bool {
 	if m.NoClient {
 		return false
 	}
@@ -149,7 +149,7 @@ func (m *Moment) passing(r *Rule, res *Result) bool {
 }
 
 // Spreads reports whether a rule may currently shed clients.
-func (m *Moment) Spreads(r *Rule) bool { return r.spread != nil && !m.NoClient && m.spreads(r) }
+func (m *Inputs) Spreads(r *Rule) bool { return r.spread != nil && !m.NoClient && m.spreads(r) }
 
 // part holds the factors that limit the share of a site or node, each from 0 to Whole.
 type part struct{ spill, ramp, agent uint32 }
@@ -160,7 +160,7 @@ func (p part) share() uint32 {
 	return uint32(uint64(p.spill) * uint64(p.ramp) / Whole * uint64(p.agent) / Whole)
 }
 
-func (m *Moment) sitePart(r *Rule, s SiteID) part {
+func (m *Inputs) sitePart(r *Rule, s SiteID) part {
 	p := fullShare
 	if x := &r.spread.sites[s]; m.Spill != nil && x.cell != noCell {
 		p.spill = m.Spill[x.unit]
@@ -171,7 +171,7 @@ func (m *Moment) sitePart(r *Rule, s SiteID) part {
 	return p
 }
 
-func (m *Moment) memberPart(r *Rule, f Family, i int) part {
+func (m *Inputs) memberPart(r *Rule, f Family, i int) part {
 	p := fullShare
 	if x := &r.spread.members[f][i]; m.Spill != nil && x.node != noCell {
 		p.spill = m.Spill[x.unit]
@@ -187,7 +187,7 @@ func (m *Moment) memberPart(r *Rule, f Family, i int) part {
 
 // agentShare returns the lowest share that a member's checks report. A check that probes several
 // real servers uses their mean.
-func (m *Moment) agentShare(x *member) uint32 {
+func (m *Inputs) agentShare(x *member) uint32 {
 	if x.checks == 0 {
 		return Whole
 	}
@@ -209,11 +209,11 @@ func takes(share uint32, network, key uint64) bool {
 }
 
 // admitNetwork hashes the client's network for load-shedding decisions.
-func (m *Moment) admitNetwork() uint64 { return mix(stickyNetwork(&m.Client) ^ admitSalt) }
+func (m *Inputs) admitNetwork() uint64 { return mix(stickyNetwork(&m.Client) ^ admitSalt) }
 
 // shedsClient reports whether a site diverts this client elsewhere. If not, it filters
 // c.candidates[had:] to the records that accept the client.
-func (c *Chooser) shedsClient(m *Moment, r *Rule, f Family, s SiteID, had int, t *Trace) bool {
+func (c *Chooser) shedsClient(m *Inputs, r *Rule, f Family, s SiteID, had int, t *Trace) bool {
 	network := m.admitNetwork()
 	p := m.sitePart(r, s)
 	if !takes(p.share(), network, r.spread.sites[s].key) {
@@ -249,7 +249,7 @@ func (c *Chooser) pass(s SiteID, had int) {
 
 // overflow chooses a site when every live site has diverted the client. It hashes the client's
 // network, weighted by capacity. Sites that are ramping up are a last resort.
-func (c *Chooser) overflow(m *Moment, r *Rule, f Family, p pass, res *Result, t *Trace) bool {
+func (c *Chooser) overflow(m *Inputs, r *Rule, f Family, p pass, res *Result, t *Trace) bool {
 	if c.passing == 0 {
 		return false
 	}
@@ -277,7 +277,7 @@ func (c *Chooser) overflow(m *Moment, r *Rule, f Family, p pass, res *Result, t 
 
 // room returns a site's configured capacity, or else the total capacity of its live nodes. 0 means
 // unlimited.
-func (m *Moment) room(r *Rule, s SiteID) (sum float64) {
+func (m *Inputs) room(r *Rule, s SiteID) (sum float64) {
 	if own := r.spread.sites[s].capacity; own > 0 {
 		return own
 	}
@@ -312,7 +312,7 @@ func overflowScore(network, key uint64, capacity float64) float64 {
 
 // chooseOverflow chooses among the candidates when none admits the client. It prefers those that are not
 // ramping up, and keeps as many as answers= allows, weighted by capacity.
-func (c *Chooser) chooseOverflow(m *Moment, r *Rule, f Family, network uint64) {
+func (c *Chooser) chooseOverflow(m *Inputs, r *Rule, f Family, network uint64) {
 	kept := 0
 	for _, i := range c.candidates {
 		s := r.family[f].members[i].site
@@ -341,7 +341,7 @@ func (c *Chooser) chooseOverflow(m *Moment, r *Rule, f Family, network uint64) {
 
 // filterAdmitted filters the candidates of all sites to those that admit the client. If none does, it
 // falls back to chooseOverflow.
-func (c *Chooser) filterAdmitted(m *Moment, r *Rule, f Family, t *Trace) {
+func (c *Chooser) filterAdmitted(m *Inputs, r *Rule, f Family, t *Trace) {
 	network := m.admitNetwork()
 	kept := 0
 	for _, i := range c.candidates {
@@ -368,7 +368,7 @@ func (c *Chooser) filterAdmitted(m *Moment, r *Rule, f Family, t *Trace) {
 
 // Count increments the load counter of each site and node in an answer, once each. lane is the
 // worker's shard (see Meters), and source is the query's source address.
-func (c *Chooser) Count(b *Bound, lane int, source *Client, r *Rule, f Family, res *Result) {
+func (c *Chooser) Count(b *LiveProgram, lane int, source *Client, r *Rule, f Family, res *Result) {
 	if b.Cells == nil || res.Stage >= LastResort || len(r.spread.units) == 0 {
 		return
 	}
@@ -385,7 +385,7 @@ func (c *Chooser) Count(b *Bound, lane int, source *Client, r *Rule, f Family, r
 	clear(c.seen[:(len(r.spread.units)+63)/64])
 }
 
-func (c *Chooser) counted(b *Bound, lane int, from uint64, r *Rule, x *spreadMember) {
+func (c *Chooser) counted(b *LiveProgram, lane int, from uint64, r *Rule, x *spreadMember) {
 	for _, cell := range [...]uint16{x.node, x.site} {
 		if cell == noCell || c.seen[cell/64]>>(cell%64)&1 != 0 {
 			continue

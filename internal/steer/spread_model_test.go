@@ -98,7 +98,7 @@ func (m *model) sortedVerdicts() func(func(probed) bool) {
 
 // press applies the model's pressure to a cluster.
 func (m *model) press(c *cluster) {
-	b := *c.moment.Bound
+	b := *c.moment.LiveProgram
 	p := c.program
 	b.Spill = make([]uint32, len(p.Nodes)+len(p.Sites))
 	whole := func(label string, shares map[string]uint32) uint32 {
@@ -147,7 +147,7 @@ func (m *model) press(c *cluster) {
 		}
 		asked = append(asked, one)
 	}
-	c.moment.Bound, c.moment.Verdicts = &b, c.moment.Verdicts.WithAgentRequests(asked)
+	c.moment.LiveProgram, c.moment.Verdicts = &b, c.moment.Verdicts.WithAgentRequests(asked)
 }
 
 // spreads reports whether the policy can shed clients.

@@ -51,7 +51,7 @@ func UseResolver(places *place.View, subnet *Client) (use bool, scope uint8) {
 }
 
 // Located returns the address whose location decided a result.
-func (m *Moment) Located(res *Result) *Client {
+func (m *Inputs) Located(res *Result) *Client {
 	if res.ByResolver {
 		return m.Resolver
 	}
@@ -60,7 +60,7 @@ func (m *Moment) Located(res *Result) *Client {
 
 // unlocated returns the order of sites for a client subnet that k cannot rank, or nil. It narrows
 // res.Scope so that subnets that follow the resolver never share a scope with others.
-func (c *Chooser) unlocated(m *Moment, k *Ranking, res *Result) (order []SiteID) {
+func (c *Chooser) unlocated(m *Inputs, k *Ranking, res *Result) (order []SiteID) {
 	use, scope := UseResolver(k.base, &m.Client)
 	if res.ByResolver, res.Scope = use, max(res.Scope, scope); use {
 		order, _ = k.order(m.Resolver, &c.scratch)
@@ -70,7 +70,7 @@ func (c *Chooser) unlocated(m *Moment, k *Ranking, res *Result) (order []SiteID)
 
 // allSites ranks all sites for a client whose nearest ones are not enough, and narrows res.Scope
 // to match.
-func (c *Chooser) allSites(m *Moment, k *Ranking, res *Result) []SiteID {
+func (c *Chooser) allSites(m *Inputs, k *Ranking, res *Result) []SiteID {
 	order, scope := k.rest(m.Located(res), &c.scratch)
 	if !res.ByResolver {
 		res.Scope = max(res.Scope, scope)

@@ -18,12 +18,12 @@ type Use struct {
 	Site *Site // nil if the address is not in any site
 	// Down is set if the address fails its checks, whether or not it is Drained.
 	Down, Drained bool
-	// Targets holds indexes into Program.Targets and Bound.Slots.
+	// Targets holds indexes into Program.Targets and LiveProgram.Slots.
 	Targets []uint32
 }
 
 // Uses yields the addresses that a rule can send clients to for a record type.
-func (m *Moment) Uses(r *Rule, t wire.Type) iter.Seq[Use] {
+func (m *Inputs) Uses(r *Rule, t wire.Type) iter.Seq[Use] {
 	return func(yield func(Use) bool) {
 		if f, ok := FamilyOf(t); ok {
 			for i := range r.family[f].members {
@@ -42,7 +42,7 @@ func (m *Moment) Uses(r *Rule, t wire.Type) iter.Seq[Use] {
 	}
 }
 
-func (m *Moment) use(r *Rule, x *member) Use {
+func (m *Inputs) use(r *Rule, x *member) Use {
 	u := Use{Addr: x.addr, Node: m.node(x), Site: m.siteOfMember(x), Drained: r.eligible(m, x, AsIfLive) == isDrained}
 	if m.Slots != nil {
 		u.Down, u.Targets = r.live(m, x) == isDown, x.targets
@@ -60,11 +60,11 @@ func (p *Program) siteOfMember(x *member) *Site {
 // Destinations returns the live addresses that a client at p can get, ignoring spill and ramps. For
 // a CNAME the result has only a Site, and for MX and SRV only the best priority counts. p
 // may be nil if the location is unknown.
-func (c *Chooser) Destinations(m *Moment, r *Rule, t wire.Type, p *place.Place) []Use {
+func (c *Chooser) Destinations(m *Inputs, r *Rule, t wire.Type, p *place.Place) []Use {
 	return c.destinations(m, r, t, r.orderAt(p))
 }
 
-func (c *Chooser) destinations(m *Moment, r *Rule, t wire.Type, order []SiteID) (list []Use) {
+func (c *Chooser) destinations(m *Inputs, r *Rule, t wire.Type, order []SiteID) (list []Use) {
 	res := Result{}
 	switch f, _ := FamilyOf(t); r.Kind() {
 	case Targets:
@@ -114,9 +114,9 @@ func (r *Rule) orderAt(p *place.Place) (order []SiteID) {
 	return order
 }
 
-// CurrentTTL returns the TTL of a rule's answers, given current health. See Bound.TTL for the
+// CurrentTTL returns the TTL of a rule's answers, given current health. See LiveProgram.TTL for the
 // arguments.
-func (m *Moment) CurrentTTL(r *Rule, zone uint32, clock int64) uint32 {
+func (m *Inputs) CurrentTTL(r *Rule, zone uint32, clock int64) uint32 {
 	return m.TTL(r, zone, r.unsteady(m), clock)
 }
 
@@ -135,7 +135,7 @@ func (c *Chooser) SiteOf(s *Sample) (site *Site, moved bool) {
 	x := &s.Rule.family[s.Family].members[s.First]
 	if s.Rule.needsWriter == nil {
 		c.Reset()
-		usual := c.Address(&Moment{Bound: &Bound{Program: s.Program}, Client: s.Client}, s.Rule, s.Family, nil)
+		usual := c.Address(&Inputs{LiveProgram: &LiveProgram{Program: s.Program}, Client: s.Client}, s.Rule, s.Family, nil)
 		moved = usual.Site != NoSite && usual.Site != x.site
 	}
 	return s.Program.siteOfMember(x), moved

@@ -27,8 +27,8 @@ func (p *Program) MayMiss(absence time.Duration) bool {
 }
 
 // Timers returns the state of the zone's failback delays and ramps.
-func (b *Bound) Timers() (list []Memory) {
-	for i, past := range b.Past.All {
+func (b *LiveProgram) Timers() (list []SavedRule) {
+	for i, past := range b.States.All {
 		if m, some := past.memory(); some && b.Rule(i).timed() {
 			list = append(list, m)
 		}
@@ -38,15 +38,15 @@ func (b *Bound) Timers() (list []Memory) {
 
 // CaughtUp merges another server's Timers and returns the new states by rule number. It only ever
 // delays a return, so a server that has missed the outage too changes nothing.
-func (b *Bound) CaughtUp(timers []Memory, at time.Time) map[int]*RuleState {
+func (b *LiveProgram) CaughtUp(timers []SavedRule, at time.Time) map[int]*RuleState {
 	var theirs []*RuleState
 	for i := range timers {
 		theirs = append(theirs, timers[i].past())
 	}
 	next := map[int]*RuleState{}
 	for i, other := range b.Inherit(theirs) {
-		if r := b.Rule(i); other != nil && r.timed() && b.Past.At(i) != nil {
-			x := *b.Past.At(i)
+		if r := b.Rule(i); other != nil && r.timed() && b.States.At(i) != nil {
+			x := *b.States.At(i)
 			r.delayFailback(&x, other, at)
 			delayRamps(&x, other, at)
 			next[i] = &x

@@ -172,7 +172,7 @@ const maxRedraws = 8
 
 // draw selects up to k entries by weight, using precomputed cumulative weights. It redraws
 // duplicates, which preserves the proportions of the other entries.
-func (c *Chooser) draw(m *Moment, fam *family, list []uint16, sums []uint64, k int) []uint16 {
+func (c *Chooser) draw(m *Inputs, fam *family, list []uint16, sums []uint64, k int) []uint16 {
 	sum, state := sums[len(sums)-1], m.Draw
 	var picks []uint16
 	if k*redrawRatio <= len(list) && sum > 0 {

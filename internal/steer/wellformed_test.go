@@ -131,16 +131,16 @@ func whatCompiles(t *rapid.T, k *steer.Rankings) (rules int) {
 	if p == nil {
 		return 0
 	}
-	c := &cluster{z, p, steer.NewChooser(), steer.Moment{Bound: &steer.Bound{Program: p}}}
+	c := &cluster{z, p, steer.NewChooser(), steer.Inputs{LiveProgram: &steer.LiveProgram{Program: p}}}
 	for range 3 {
 		for _, r := range p.Rules() {
 			c.wellFormed(t, r, text)
 		}
 		c.judge(func(netip.Addr, string) health.State { return health.State(rapid.IntRange(0, 2).Draw(t, "verdict")) })
 		c.drain(func(string, bool) bool { return chance(t, 3) })
-		b := *c.moment.Bound
+		b := *c.moment.LiveProgram
 		b.Now = paged.Of([]*steer.QueryState{{Active: rapid.Byte().Draw(t, "active")}})
-		c.moment.Bound = &b
+		c.moment.LiveProgram = &b
 	}
 	return len(p.Rules())
 }

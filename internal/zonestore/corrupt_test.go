@@ -126,7 +126,7 @@ func (in *sample) open(t *testing.T, file []byte, what string) (lost int) {
 			t.Fatalf("%s: %s has %d records, and had %d: %v", what, wire.NameString([]byte(apex)), len(got), len(want), err)
 		}
 	}
-	states, err := s.States()
+	states, err := s.Entries()
 	must(t, err)
 	told := log.String()
 	if cmp.Diff(sampleStates(), states, compare) != "" && !strings.Contains(told, "lost: reissue the commands") {
@@ -291,11 +291,11 @@ func TestCutShortInUse(t *testing.T) {
 	must(t, s.update(manyKeys))
 	fill(t, s)
 	must(t, os.Truncate(path, 8192))
-	states, err := s.States()
+	states, err := s.Entries()
 	if err == nil {
 		t.Errorf("commands of a file that has none: %v", states)
 	}
-	if err := s.PutState(sampleStates()[0]); err == nil {
+	if err := s.PutEntry(sampleStates()[0]); err == nil {
 		t.Error("a file that has been cut short takes commands")
 	}
 	if s.ReadOnly() == nil {
@@ -403,11 +403,11 @@ func TestDecodeDamage(t *testing.T) {
 		t.Fatal(err)
 	}
 	state := func(names ...string) []byte {
-		var all []State
+		var all []Entry
 		for _, name := range names {
-			all = append(all, State{Key: Key{"", "site", name, "drain"}})
+			all = append(all, Entry{Key: Key{"", "site", name, "drain"}})
 		}
-		return encodeStates(all)
+		return encodeEntries(all)
 	}
 	tests := []struct {
 		name    string
@@ -440,4 +440,4 @@ func TestDecodeDamage(t *testing.T) {
 }
 
 func verdictsError(b []byte) error { _, err := decodeVerdicts(b); return err }
-func statesError(b []byte) error   { _, err := decodeStates(b); return err }
+func statesError(b []byte) error   { _, err := decodeEntries(b); return err }

@@ -44,7 +44,7 @@ func runChild(role string, args []string) int {
 }
 
 // numbered returns the expected contents after n changes.
-func numbered(n int) ([]Verdict, []State) {
+func numbered(n int) ([]Verdict, []Entry) {
 	verdicts := sampleVerdicts()
 	verdicts[0].Check = fmt.Sprint(n)
 	states := sampleStates()
@@ -64,7 +64,7 @@ func writeForEver(path string, log *slog.Logger) error {
 	}
 	for n++; ; n++ {
 		verdicts, states := numbered(n)
-		if err := errors.Join(s.PutState(states[0]), s.SetVerdicts(verdicts, nil)); err != nil {
+		if err := errors.Join(s.PutEntry(states[0]), s.SetVerdicts(verdicts, nil)); err != nil {
 			return err
 		}
 		fmt.Println(n)
@@ -73,7 +73,7 @@ func writeForEver(path string, log *slog.Logger) error {
 
 // number returns the number of the last stored change.
 func number(s *Store) (int, error) {
-	states, err := s.States()
+	states, err := s.Entries()
 	if err != nil || len(states) == 0 {
 		return 0, err
 	}
@@ -180,7 +180,7 @@ func fillUp(path string, log *slog.Logger) error {
 		return err
 	}
 	verdicts, states := numbered(0)
-	if err := errors.Join(s.PutState(states[0]), s.SetVerdicts(verdicts, nil)); err != nil {
+	if err := errors.Join(s.PutEntry(states[0]), s.SetVerdicts(verdicts, nil)); err != nil {
 		return err
 	}
 	info, err := os.Stat(path)
@@ -194,14 +194,14 @@ func fillUp(path string, log *slog.Logger) error {
 	if err := unix.Setrlimit(unix.RLIMIT_FSIZE, &limit); err != nil {
 		return err
 	}
-	state := State{Key: Key{"", "node", "x", "drain"}, Reason: strings.Repeat("x", maxField)}
+	state := Entry{Key: Key{"", "node", "x", "drain"}, Reason: strings.Repeat("x", maxField)}
 	n := 0
 	for ; err == nil; n++ {
 		state.Name = fmt.Sprintf("x%06d", n)
-		err = s.PutState(state)
+		err = s.PutEntry(state)
 	}
 	fmt.Println("failed:", err)
-	if all, err := s.States(); err != nil || len(all) != n {
+	if all, err := s.Entries(); err != nil || len(all) != n {
 		return fmt.Errorf("%d commands after %d were taken: %w", len(all), n-1, err)
 	}
 	limit.Cur = unix.RLIM_INFINITY
@@ -210,7 +210,7 @@ func fillUp(path string, log *slog.Logger) error {
 	}
 	for i := range n {
 		state.Name = fmt.Sprintf("x%06d", i)
-		if err := s.ReplaceStates(nil, []Key{state.Key}); err != nil {
+		if err := s.ReplaceEntries(nil, []Key{state.Key}); err != nil {
 			return err
 		}
 	}

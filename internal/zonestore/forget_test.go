@@ -50,7 +50,7 @@ func TestForgetOnFullDisk(t *testing.T) {
 	must(t, s.Forget(apex))
 	s.serials.file = file // space is available again
 	must(t, os.Remove(path+serialsSuffix+".new"))
-	must(t, s.PutState(State{Key: Key{Subject: "site", Name: "lon", Kind: "drain"}}))
+	must(t, s.PutEntry(Entry{Key: Key{Subject: "site", Name: "lon", Kind: "drain"}}))
 	mustClose(t, s)
 	var log logged
 	s = mustOpen(t, path, &log)

@@ -15,12 +15,12 @@ func TestReplaceStates(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = s.Close() }()
-	named := func(i int, value string) State {
-		return State{Key: Key{Zone: "example.", Subject: "rule A", Name: fmt.Sprintf("n%04d.", i), Kind: "active"}, Value: value}
+	named := func(i int, value string) Entry {
+		return Entry{Key: Key{Zone: "example.", Subject: "rule A", Name: fmt.Sprintf("n%04d.", i), Kind: "active"}, Value: value}
 	}
 	holds := func(want string) {
 		t.Helper()
-		all, err := s.States()
+		all, err := s.Entries()
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -32,18 +32,18 @@ func TestReplaceStates(t *testing.T) {
 			t.Errorf("%s are kept, want %s", got, want)
 		}
 	}
-	must(t, s.ReplaceStates([]State{named(2, "b"), named(1, "a"), named(3, "c")}, []Key{named(9, "").Key}))
+	must(t, s.ReplaceEntries([]Entry{named(2, "b"), named(1, "a"), named(3, "c")}, []Key{named(9, "").Key}))
 	holds("n0001.a n0002.b n0003.c")
-	must(t, s.ReplaceStates([]State{named(2, "z"), named(4, "d")}, []Key{named(1, "").Key, named(3, "").Key}))
+	must(t, s.ReplaceEntries([]Entry{named(2, "z"), named(4, "d")}, []Key{named(1, "").Key, named(3, "").Key}))
 	holds("n0002.z n0004.d")
-	if err := s.ReplaceStates([]State{named(5, "e"), {}}, []Key{named(2, "").Key}); err == nil {
+	if err := s.ReplaceEntries([]Entry{named(5, "e"), {}}, []Key{named(2, "").Key}); err == nil {
 		t.Error("a command without a name is kept")
 	}
-	var many []State
+	var many []Entry
 	for i := range maxStates + 1 {
 		many = append(many, named(i, "x"))
 	}
-	if err := s.ReplaceStates(many, nil); err == nil || !strings.Contains(err.Error(), "limit 10000") {
+	if err := s.ReplaceEntries(many, nil); err == nil || !strings.Contains(err.Error(), "limit 10000") {
 		t.Errorf("too many: %v", err)
 	}
 	holds("n0002.z n0004.d")

@@ -264,7 +264,7 @@ func check(tx *bolt.Tx, all map[string]serialEntry) error {
 		_, _, err = readAmendments(tx)
 	}
 	if err == nil {
-		_, err = readStates(tx)
+		_, err = readEntries(tx)
 	}
 	if err != nil {
 		return err
@@ -380,7 +380,7 @@ func layout() string { return fmt.Sprintf("%d.%d", layoutMajor, layoutMinor) }
 func initialise(tx *bolt.Tx, commands []byte) error {
 	verdicts, err := encodeVerdicts(nil)
 	if commands == nil {
-		commands = encodeStates(nil)
+		commands = encodeEntries(nil)
 	}
 	return errors.Join(
 		err,

@@ -20,7 +20,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-var compare = cmp.Options{cmpopts.EquateComparable(netip.Addr{}), cmpopts.IgnoreUnexported(State{}), cmpopts.EquateEmpty()}
+var compare = cmp.Options{cmpopts.EquateComparable(netip.Addr{}), cmpopts.IgnoreUnexported(Entry{}), cmpopts.EquateEmpty()}
 
 // logged captures a store's log output.
 type logged struct{ bytes.Buffer }
@@ -51,14 +51,14 @@ func must(t testing.TB, err error) {
 }
 
 // holds fails the test unless the store contains the given verdicts and states.
-func holds(t *testing.T, s *Store, verdicts []Verdict, states []State) {
+func holds(t *testing.T, s *Store, verdicts []Verdict, states []Entry) {
 	t.Helper()
 	gotVerdicts, err := s.Verdicts()
 	must(t, err)
 	if d := cmp.Diff(verdicts, gotVerdicts, compare); d != "" {
 		t.Errorf("verdicts (-want +got):\n%s", d)
 	}
-	gotStates, err := s.States()
+	gotStates, err := s.Entries()
 	must(t, err)
 	if d := cmp.Diff(states, gotStates, compare); d != "" {
 		t.Errorf("states (-want +got):\n%s", d)
@@ -76,8 +76,8 @@ func sampleVerdicts() []Verdict {
 	}
 }
 
-func sampleStates() []State {
-	return []State{
+func sampleStates() []Entry {
+	return []Entry{
 		{Key: Key{"", "node", "192.0.2.10", "drain"}, From: day, Until: day.Add(time.Hour), Reason: "new disks; \"urgent\"", By: "ann"},
 		{Key: Key{"cluster.example.", "rule", "db.cluster.example.", "active"}, Value: "nyc", By: "bob"},
 		{Key: Key{"cluster.example.", "site", "lon", "drain"}, Until: time.Date(9999, 12, 31, 23, 59, 59, 0, time.UTC)},
@@ -89,7 +89,7 @@ func fill(t testing.TB, s *Store) {
 	t.Helper()
 	must(t, s.SetVerdicts(sampleVerdicts(), nil))
 	for _, state := range sampleStates() {
-		must(t, s.PutState(state))
+		must(t, s.PutEntry(state))
 	}
 }
 
@@ -106,9 +106,9 @@ func TestRestart(t *testing.T) {
 	// Replace and delete commands. Deleting an unknown command has no effect.
 	changed := sampleStates()
 	changed[1].Value = "lon"
-	must(t, s.PutState(changed[1]))
-	must(t, s.ReplaceStates(nil, []Key{changed[2].Key}))
-	must(t, s.ReplaceStates(nil, []Key{{"other.example.", "site", "lon", "drain"}}))
+	must(t, s.PutEntry(changed[1]))
+	must(t, s.ReplaceEntries(nil, []Key{changed[2].Key}))
+	must(t, s.ReplaceEntries(nil, []Key{{"other.example.", "site", "lon", "drain"}}))
 	must(t, s.SetVerdicts(sampleVerdicts()[:1], nil))
 	mustClose(t, s)
 
@@ -160,7 +160,7 @@ func TestModel(t *testing.T) {
 		}
 		s := reopen()
 		defer func() { mustClose(t, s) }()
-		states := map[Key]State{}
+		states := map[Key]Entry{}
 		var verdicts []Verdict
 		key := rapid.Custom(func(t *rapid.T) Key {
 			word := rapid.SampledFrom([]string{"a", "b", "ab"})
@@ -174,13 +174,13 @@ func TestModel(t *testing.T) {
 		})
 		rt.Repeat(map[string]func(*rapid.T){
 			"put": func(rt *rapid.T) {
-				state := State{Key: key.Draw(rt, "key"), Value: rapid.String().Draw(rt, "value"), From: when.Draw(rt, "from"), Until: when.Draw(rt, "until"), Reason: rapid.String().Draw(rt, "reason")}
-				must(t, s.PutState(state))
+				state := Entry{Key: key.Draw(rt, "key"), Value: rapid.String().Draw(rt, "value"), From: when.Draw(rt, "from"), Until: when.Draw(rt, "until"), Reason: rapid.String().Draw(rt, "reason")}
+				must(t, s.PutEntry(state))
 				states[state.Key] = state
 			},
 			"delete": func(rt *rapid.T) {
 				k := key.Draw(rt, "key")
-				must(t, s.ReplaceStates(nil, []Key{k}))
+				must(t, s.ReplaceEntries(nil, []Key{k}))
 				delete(states, k)
 			},
 			"verdicts": func(rt *rapid.T) {
@@ -199,10 +199,10 @@ func TestModel(t *testing.T) {
 				s = reopen()
 			},
 			"": func(*rapid.T) {
-				var want []State
+				var want []Entry
 				for _, state := range states {
 					i, _ := find(want, state.Key)
-					want = append(want[:i], append([]State{state}, want[i:]...)...)
+					want = append(want[:i], append([]Entry{state}, want[i:]...)...)
 				}
 				holds(t, s, verdicts, want)
 				if t.Failed() || log.Len() > 0 {
@@ -221,10 +221,10 @@ func TestConcurrent(t *testing.T) {
 	for n := range 8 {
 		group.Go(func() {
 			for i := range 8 {
-				if err := s.PutState(State{Key: Key{"", "node", fmt.Sprintf("%d-%d", n, i), "drain"}}); err != nil {
+				if err := s.PutEntry(Entry{Key: Key{"", "node", fmt.Sprintf("%d-%d", n, i), "drain"}}); err != nil {
 					t.Error(err)
 				}
-				if _, err := s.States(); err != nil {
+				if _, err := s.Entries(); err != nil {
 					t.Error(err)
 				}
 				if err := s.SetVerdicts(sampleVerdicts(), nil); err != nil {
@@ -234,11 +234,11 @@ func TestConcurrent(t *testing.T) {
 		})
 	}
 	group.Wait()
-	if states, err := s.States(); err != nil || len(states) != 64 {
+	if states, err := s.Entries(); err != nil || len(states) != 64 {
 		t.Errorf("%d commands, %v", len(states), err)
 	}
 	mustClose(t, s)
-	if err := s.PutState(sampleStates()[0]); err == nil {
+	if err := s.PutEntry(sampleStates()[0]); err == nil {
 		t.Error("a store that is closed takes commands")
 	}
 }
@@ -267,10 +267,10 @@ func TestBounds(t *testing.T) {
 		{"zone", s.SetVerdicts([]Verdict{{Addr: netip.MustParseAddr("fe80::1%eth0")}}, nil), "cannot store the health state for fe80::1%eth0"},
 		{"many verdicts", s.SetVerdicts(many, nil), "cannot store 262145 health states"},
 		{"large verdicts", s.SetVerdicts(large, nil), "exceeds 33554432 bytes"},
-		{"no name", s.PutState(State{Key: Key{"", "site", "", "drain"}}), "is missing a name"},
-		{"no kind", s.PutState(State{Key: Key{"", "site", "lon", ""}}), "is missing a name"},
-		{"no subject", s.PutState(State{Key: Key{"", "", "lon", "drain"}}), "is missing a name"},
-		{"long reason", s.PutState(State{Key: Key{"", "site", "lon", "drain"}, Reason: strings.Repeat("x", maxField+1)}), "the limit is 1024"},
+		{"no name", s.PutEntry(Entry{Key: Key{"", "site", "", "drain"}}), "is missing a name"},
+		{"no kind", s.PutEntry(Entry{Key: Key{"", "site", "lon", ""}}), "is missing a name"},
+		{"no subject", s.PutEntry(Entry{Key: Key{"", "", "lon", "drain"}}), "is missing a name"},
+		{"long reason", s.PutEntry(Entry{Key: Key{"", "site", "lon", "drain"}, Reason: strings.Repeat("x", maxField+1)}), "the limit is 1024"},
 	}
 	for _, tt := range tests {
 		if tt.err == nil || !strings.Contains(tt.err.Error(), tt.want) {
@@ -280,16 +280,16 @@ func TestBounds(t *testing.T) {
 	holds(t, s, sampleVerdicts(), sampleStates())
 
 	must(t, s.update(func(tx *bolt.Tx) error {
-		all := make([]State, maxStates)
+		all := make([]Entry, maxStates)
 		for i := range all {
 			all[i].Key = Key{"", "node", fmt.Sprintf("%06d", i), "drain"}
 		}
-		return put(tx, bucketState, keyAll, encodeStates(all))
+		return put(tx, bucketState, keyAll, encodeEntries(all))
 	}))
-	if err := s.PutState(sampleStates()[1]); err == nil || !strings.Contains(err.Error(), "cancel some") {
+	if err := s.PutEntry(sampleStates()[1]); err == nil || !strings.Contains(err.Error(), "cancel some") {
 		t.Errorf("one command too many: %v", err)
 	}
-	if err := s.PutState(State{Key: Key{"", "node", "000007", "drain"}, By: "ann"}); err != nil {
+	if err := s.PutEntry(Entry{Key: Key{"", "node", "000007", "drain"}, By: "ann"}); err != nil {
 		t.Errorf("a command that is replaced: %v", err)
 	}
 }
@@ -304,24 +304,24 @@ func TestFileIsBounded(t *testing.T) {
 	}
 	fill(t, s)
 	s.db.MaxSize = 1 << 16
-	large := State{Key: Key{"", "node", "x", "drain"}, Reason: strings.Repeat("x", maxField)}
+	large := Entry{Key: Key{"", "node", "x", "drain"}, Reason: strings.Repeat("x", maxField)}
 	var err error
 	n := 0
 	for ; err == nil && n < 200; n++ {
 		large.Name = fmt.Sprintf("x%03d", n)
-		err = s.PutState(large)
+		err = s.PutEntry(large)
 	}
 	if err == nil || !strings.Contains(err.Error(), "reached its limit") {
 		t.Fatalf("after %d: %v", n, err)
 	}
-	if states, err := s.States(); err != nil || len(states) != n-1+len(sampleStates()) {
+	if states, err := s.Entries(); err != nil || len(states) != n-1+len(sampleStates()) {
 		t.Errorf("%d commands after %d were taken, %v", len(states), n-1, err)
 	}
 	// Writes succeed again once the limit is raised.
 	s.db.MaxSize = maxFile
 	for i := range n {
 		large.Name = fmt.Sprintf("x%03d", i)
-		must(t, s.ReplaceStates(nil, []Key{large.Key}))
+		must(t, s.ReplaceEntries(nil, []Key{large.Key}))
 	}
 	holds(t, s, sampleVerdicts(), sampleStates())
 }
@@ -391,12 +391,12 @@ func TestLayouts(t *testing.T) {
 		fill(t, s)
 		mustClose(t, s)
 		newer := func(tx *bolt.Tx) error {
-			states, err := readStates(tx)
+			states, err := readEntries(tx)
 			if err != nil {
 				return err
 			}
 			states[0].newer = []byte("newer field")
-			if err := put(tx, bucketState, keyAll, encodeStates(states)); err != nil {
+			if err := put(tx, bucketState, keyAll, encodeEntries(states)); err != nil {
 				return err
 			}
 			if err := put(tx, "journals", "a.example.", []byte("newer bucket")); err != nil {
@@ -407,11 +407,11 @@ func TestLayouts(t *testing.T) {
 		writeRaw(t, path, newer)
 		s = mustOpen(t, path, &log)
 		holds(t, s, sampleVerdicts(), sampleStates())
-		must(t, s.PutState(State{Key: Key{"", "site", "nyc", "drain"}}))
+		must(t, s.PutEntry(Entry{Key: Key{"", "site", "nyc", "drain"}}))
 		must(t, s.SetVerdicts(nil, nil))
 		mustClose(t, s)
 		writeRaw(t, path, func(tx *bolt.Tx) error {
-			states, err := readStates(tx)
+			states, err := readEntries(tx)
 			if err != nil || len(states) != 4 || string(states[0].newer) != "newer field" {
 				t.Errorf("%+v, %v", states, err)
 			}
@@ -468,7 +468,7 @@ func TestWithoutSerials(t *testing.T) {
 		if info, err := s.Zone(made); err != nil || info.Newest.Serial != 2 {
 			t.Errorf("damaged %t: %+v, %v", damaged, info, err)
 		}
-		if states, err := s.States(); len(states) != 1 && !damaged || err != nil {
+		if states, err := s.Entries(); len(states) != 1 && !damaged || err != nil {
 			t.Errorf("damaged %t: %v, %v", damaged, states, err)
 		}
 		if (log.Len() > 0) != damaged {
@@ -561,7 +561,7 @@ func FuzzDecode(f *testing.F) {
 		f.Fatal(err)
 	}
 	f.Add(verdicts)
-	f.Add(encodeStates(sampleStates()))
+	f.Add(encodeEntries(sampleStates()))
 	f.Fuzz(func(t *testing.T, payload []byte) {
 		if all, err := decodeVerdicts(payload); err == nil {
 			again, err := encodeVerdicts(all)
@@ -573,9 +573,9 @@ func FuzzDecode(f *testing.F) {
 		} else if !isDamage(err) {
 			t.Error(err)
 		}
-		if all, err := decodeStates(payload); err == nil {
-			got, err := decodeStates(encodeStates(all))
-			if d := cmp.Diff(all, got, cmp.AllowUnexported(State{})); err != nil || d != "" {
+		if all, err := decodeEntries(payload); err == nil {
+			got, err := decodeEntries(encodeEntries(all))
+			if d := cmp.Diff(all, got, cmp.AllowUnexported(Entry{})); err != nil || d != "" {
 				t.Errorf("%v, %s", err, d)
 			}
 		} else if !isDamage(err) {

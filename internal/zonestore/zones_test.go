@@ -512,7 +512,7 @@ func TestTotal(t *testing.T) {
 	}
 	must(t, s.PutContent(other, Current, Version{Serial: 1}, Hash{}, largeZone(other, 1, 200_000)))
 	for i := range 300 {
-		must(t, s.PutState(State{Key: Key{"", "node", fmt.Sprint(i), "drain"}, Reason: strings.Repeat("x", maxField)}))
+		must(t, s.PutEntry(Entry{Key: Key{"", "node", fmt.Sprint(i), "drain"}, Reason: strings.Repeat("x", maxField)}))
 	}
 	err = s.PutContent(other, Current, Version{Serial: 2}, Hash{}, largeZone(other, 2, 6_000_000))
 	expect(t, "too large", err, ErrFull, "its limit of 48 MiB")

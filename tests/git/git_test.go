@@ -103,7 +103,7 @@ func TestWatch(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	holder := world.NewHolder()
+	holder := world.NewCurrent()
 	p := publish.New(conditions.New(holder, conditions.Options{}), publish.Options{})
 	follow := func(o zonedir.ScanOptions) {
 		results, err := dir.Scan(o)
@@ -197,7 +197,7 @@ func report(t *testing.T, r *repository, a *asker, took time.Duration) {
 }
 
 // resolving returns an exchange that calls the in-process resolver.
-func resolving(holder *world.Holder) exchange {
+func resolving(holder *world.Current) exchange {
 	var q wire.Query
 	var v resolver.Resolver
 	var e wire.Encoder
@@ -215,7 +215,7 @@ func resolving(holder *world.Holder) exchange {
 }
 
 // inProcess queries the resolver directly.
-func (a *asker) inProcess(holder *world.Holder) {
+func (a *asker) inProcess(holder *world.Current) {
 	ask, o := resolving(holder), &observer{h: a.history}
 	rng := rand.New(rand.NewPCG(rand.Uint64(), 2))
 	for n := 0; !a.stopped(); n++ {

@@ -70,7 +70,7 @@ func (p *Publisher) syncState(zones iter.Seq[*world.Served]) {
 	}
 	for _, apex := range list {
 		var failed error
-		err := p.Edit(apex, zonestore.FromCommand, func(cur *zone.Zone) []Edition {
+		err := p.Edit(apex, zonestore.FromCommand, func(cur *zone.Zone) []Version {
 			c := p.outdated(p.conditions.World().Zones.Get(apex))
 			if c.Empty() {
 				return nil
@@ -79,7 +79,7 @@ func (p *Publisher) syncState(zones iter.Seq[*world.Served]) {
 			if failed = err; err != nil {
 				return nil
 			}
-			return []Edition{{Zone: next, Changes: whole, Note: "commands in force", Commands: true}}
+			return []Version{{Zone: next, Changes: whole, Note: "commands in force", Commands: true}}
 		})
 		if err = cmp.Or(failed, err); err != nil {
 			p.o.Failed(apex, StoreFailed, err)
@@ -89,7 +89,7 @@ func (p *Publisher) syncState(zones iter.Seq[*world.Served]) {
 
 // outdated returns the changes that bring a served local zone's _state records up to date.
 func (p *Publisher) outdated(s *world.Served) *zone.Changeset {
-	if s == nil || s.Zone == nil || s.Steering == nil || p.o.Treatment(s.Apex()).Copy {
+	if s == nil || s.Zone == nil || s.Steering == nil || p.o.Settings(s.Apex()).Copy {
 		return &zone.Changeset{}
 	}
 	c, _ := p.stateChange(s.Zone, s.Steering.Program)

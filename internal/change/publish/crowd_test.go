@@ -14,7 +14,7 @@ import (
 // work for most of a minute.
 func TestChangeAmongMany(t *testing.T) {
 	quickest := func(zones int) time.Duration {
-		p := publish.New(conditions.New(world.NewHolder(), conditions.Options{}), publish.Options{})
+		p := publish.New(conditions.New(world.NewCurrent(), conditions.Options{}), publish.Options{})
 		apexes := make([][]byte, zones)
 		for i := range apexes {
 			apexes[i] = append(binary.BigEndian.AppendUint32([]byte{4}, uint32(i)), 0)

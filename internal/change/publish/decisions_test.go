@@ -31,7 +31,7 @@ func newPair(t *testing.T, f *stored) *pair {
 	s := p.secondary
 	s.Keeper = conditions.New(s.live, conditions.Options{Verdicts: s.watch.Verdicts, Link: func([]byte) decision.Link { return p.link }, Unsettled: func([]byte) { p.unsettled++ }})
 	s.conditions = s.Keeper
-	s.o.Treatment = func([]byte) Treatment { return Treatment{Copy: true} }
+	s.o.Settings = func([]byte) ZoneSettings { return ZoneSettings{Copy: true} }
 	return p
 }
 

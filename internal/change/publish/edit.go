@@ -11,8 +11,8 @@ import (
 // ErrNotServed means that there is no zone to edit.
 var ErrNotServed = errors.New("the zone is not served")
 
-// Edition is a zone version returned by the callback of Edit.
-type Edition struct {
+// Version is a zone version returned by the callback of Edit.
+type Version struct {
 	Zone *zone.Zone
 	// Changes is the difference from the previous version, including the SOA.
 	Changes  *zone.Changeset
@@ -31,7 +31,7 @@ type Edition struct {
 //
 // The versions are stored first, unless they come from commands, and then served atomically. An
 // error means that nothing changed.
-func (p *Publisher) Edit(apex []byte, origin zonestore.Origin, edit func(cur *zone.Zone) []Edition) error {
+func (p *Publisher) Edit(apex []byte, origin zonestore.Origin, edit func(cur *zone.Zone) []Version) error {
 	defer p.locks.lock(apex)()
 	d := &draft{Change: Change{Apex: apex}, cur: p.Serving(apex), fresh: true, mode: storeFirst}
 	if d.cur == nil {

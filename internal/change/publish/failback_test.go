@@ -34,10 +34,10 @@ func (f *stored) Save(known conditions.SavedState) error {
 // side stores step as the active target of a failover in a.example.
 func (f *stored) side(owner, step string) {
 	if f.known.Zones == nil {
-		f.known.Zones = map[string][]steer.Memory{}
+		f.known.Zones = map[string][]steer.SavedRule{}
 	}
 	rule := append([]byte{byte(steer.HasA), byte(len(owner))}, owner...)
-	f.known.Zones["a.example."] = append(f.known.Zones["a.example."], steer.Memory{Rule: rule, Side: steer.Side{Step: step}})
+	f.known.Zones["a.example."] = append(f.known.Zones["a.example."], steer.SavedRule{Rule: rule, Side: steer.FailoverState{Step: step}})
 }
 
 // sides returns the stored failover targets, without timestamps.

@@ -42,7 +42,7 @@ func TestCopiesFollowEachFamily(t *testing.T) {
 	s.SyncState()
 	serial := s.served("a.example.").Zone.Serial()
 	copied := newServer(t)
-	copied.o.Treatment = func([]byte) Treatment { return Treatment{Copy: true} }
+	copied.o.Settings = func([]byte) ZoneSettings { return ZoneSettings{Copy: true} }
 	copied.Install(s.served("a.example.").Zone, nil, zonestore.FromTransfer, "", nil)
 	copied.turn()
 	if got, want := sides(copied), sides(s); got != want {
@@ -72,7 +72,7 @@ nyc._site TXT "v=site1; net=198.51.100.0/24; net=2001:db8:2::/48"
 	for _, wrong := range []string{"type=AAAA; policy=failover; order=nyc,lno", "type=A; policy=failover; order=lno,nyc"} {
 		right := strings.Replace(wrong, "lno", "lon", 1)
 		s := newServer(t)
-		s.o.Treatment = func([]byte) Treatment { return Treatment{Copy: true} }
+		s.o.Settings = func([]byte) ZoneSettings { return ZoneSettings{Copy: true} }
 		answers := func() string {
 			b := s.served("a.example.").Steering
 			text := ""

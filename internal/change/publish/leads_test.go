@@ -138,7 +138,7 @@ func TestLeadWaitsForItsZone(t *testing.T) {
 	f := &stored{}
 	f.side("db", "two")
 	s := newServerOf(t, f)
-	s.o.Treatment = func([]byte) Treatment { return Treatment{Copy: true} }
+	s.o.Settings = func([]byte) ZoneSettings { return ZoneSettings{Copy: true} }
 	for _, z := range []*zone.Zone{
 		zoneOf(t, "a.example.", dbRecords+
 			"db._steer TXT \"v=steer1; policy=failover; order=one,two; failback=manual; with=infra\"\n"+

@@ -37,7 +37,7 @@ func (p *Publisher) chooseContent(d *draft) (err error) {
 			return nil
 		}
 	}
-	t := p.o.Treatment(d.Apex)
+	t := p.o.Settings(d.Apex)
 	same := !d.Reapply && d.File != 0 && d.kept.source.File == d.File
 	switch {
 	case d.kept.seeded && t.Updates && !(same && d.kept.rewound == d.File):
@@ -79,7 +79,7 @@ func (p *Publisher) number(d *draft) (err error) {
 		err = p.numberNext(d, back)
 	}
 	used, ok := p.unstoredSerial(d)
-	if err != nil || !ok || d.zone.Signed() || wire.NewerSerial(d.zone.Serial(), used) || p.o.Treatment(d.Apex).Strict && d.Zone.Serial() == used {
+	if err != nil || !ok || d.zone.Signed() || wire.NewerSerial(d.zone.Serial(), used) || p.o.Settings(d.Apex).Strict && d.Zone.Serial() == used {
 		return err
 	}
 	if d.fresh = true; d.cur == nil {
@@ -126,7 +126,7 @@ func (p *Publisher) numberNext(d *draft, back bool) (err error) {
 		d.zone, d.fresh = cur, false
 		return nil
 	}
-	if signed || p.o.Treatment(d.Apex).Strict && !onlyGenerated(cur, changes, d.kept.source.Sealed) {
+	if signed || p.o.Settings(d.Apex).Strict && !onlyGenerated(cur, changes, d.kept.source.Sealed) {
 		return &SerialError{Apex: d.Apex, File: d.zone.Serial(), Served: cur.Serial(), Signed: signed}
 	}
 	if len(digests(cur))+len(digests(d.zone)) == 0 {
@@ -140,7 +140,7 @@ func (p *Publisher) numberNext(d *draft, back bool) (err error) {
 // every secondary's, because a secondary that followed another primary may have different records
 // under the same serial.
 func (p *Publisher) nextSerial(d *draft) uint32 {
-	if d.zone.Signed() || p.o.Treatment(d.Apex).Strict {
+	if d.zone.Signed() || p.o.Settings(d.Apex).Strict {
 		return d.cur.Serial() + 1
 	}
 	return p.NewestSerial(d.cur) + 1
@@ -157,7 +157,7 @@ func (p *Publisher) NewestSerial(cur *zone.Zone) uint32 {
 
 // renumber raises the serials in editions above those of all secondaries, in place. Intermediate
 // versions are renumbered too, because IXFR must not start from an ambiguous serial.
-func (p *Publisher) renumber(d *draft, editions []Edition) (err error) {
+func (p *Publisher) renumber(d *draft, editions []Version) (err error) {
 	cur, used := d.cur, d.cur.Serial()
 	if d.edited {
 		used = p.NewestSerial(cur)
@@ -221,7 +221,7 @@ func (p *Publisher) numberFirst(d *draft) (err error) {
 	case d.kept.source == d.source:
 		// The inputs are unchanged, so keep the stored serial, which we may have raised.
 		d.fresh, next = false, newest
-	case p.o.Treatment(d.Apex).Strict && d.kept.source.File != d.File:
+	case p.o.Settings(d.Apex).Strict && d.kept.source.File != d.File:
 		d.staleSerial = &SerialError{Apex: d.Apex, File: own, Served: newest}
 	}
 	if d.zone.Signed() && next != own {

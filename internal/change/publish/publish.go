@@ -63,8 +63,8 @@ type Change struct {
 	Vacant bool
 }
 
-// Treatment holds a zone's publishing settings.
-type Treatment struct {
+// ZoneSettings holds a zone's publishing settings.
+type ZoneSettings struct {
 	// Copy is true for a secondary zone.
 	Copy bool
 	// Primary is the first primary of a secondary zone.
@@ -100,9 +100,9 @@ type Options struct {
 	// the store is unavailable.
 	Store   *zonestore.Store
 	Serials map[string]uint32
-	// Treatment returns a zone's settings. If it is nil, every zone is treated as a static zone
+	// Settings returns a zone's settings. If it is nil, every zone is treated as a static zone
 	// file.
-	Treatment func(apex []byte) Treatment
+	Settings func(apex []byte) ZoneSettings
 	// Seen returns the newest serial seen on a secondary, if it is newer than ours.
 	Seen func(apex []byte) (serial uint32, newer bool)
 	// Overtook is called when a file, update or rollback raises the serial above the one reported
@@ -151,8 +151,8 @@ type Publisher struct {
 
 // New returns a Publisher.
 func New(k *conditions.Keeper, o Options) *Publisher {
-	if o.Treatment == nil {
-		o.Treatment = func([]byte) Treatment { return Treatment{} }
+	if o.Settings == nil {
+		o.Settings = func([]byte) ZoneSettings { return ZoneSettings{} }
 	}
 	if o.Seen == nil {
 		o.Seen = func([]byte) (uint32, bool) { return 0, false }
@@ -308,7 +308,7 @@ func (p *Publisher) Check(changes []Change) []Checked {
 		c := &list[i]
 		c.Dropped, c.Before = p.dropped(d), d.cur
 		c.Steering, c.Problems = p.Compile(d.Zone, contents)
-		if t := p.o.Treatment(d.Apex); t.Strict || t.Updates || d.Zone.Signed() { // only these zones can have serial errors
+		if t := p.o.Settings(d.Apex); t.Strict || t.Updates || d.Zone.Signed() { // only these zones can have serial errors
 			d.program = c.Steering
 			c.Err = p.settle(d, contents)
 			c.Conflicts = d.conflicts

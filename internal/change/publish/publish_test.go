@@ -61,7 +61,7 @@ type watch struct {
 	retired  map[*uint32][]uint32 // by the address of the first slot
 	t        fataler
 	registry *health.Registry[target]
-	live     *world.Holder
+	live     *world.Current
 	down     map[target]bool
 }
 
@@ -70,7 +70,7 @@ type target struct {
 	check string
 }
 
-func newWatch(t fataler, h *world.Holder) *watch {
+func newWatch(t fataler, h *world.Current) *watch {
 	return &watch{t: t, registry: health.NewRegistry[target](), live: h, down: map[target]bool{}, probed: map[target]steer.Arrival{}, retired: map[*uint32][]uint32{}}
 }
 
@@ -136,7 +136,7 @@ type server struct {
 	t fataler
 	*Publisher
 	*conditions.Keeper
-	live  *world.Holder
+	live  *world.Current
 	watch *watch
 	told  []string
 	// turned counts notifications of failover changes.
@@ -147,7 +147,7 @@ func newServer(t fataler) *server { return newServerOf(t, nil) }
 
 // newServerOf starts a server from the state in store.
 func newServerOf(t fataler, store conditions.Store) *server {
-	s := &server{t: t, live: world.NewHolder()}
+	s := &server{t: t, live: world.NewCurrent()}
 	s.watch = newWatch(t, s.live)
 	table, err := geo.Load(geo.Options{})
 	if err != nil {
@@ -214,7 +214,7 @@ func (s *server) answer(origin, owner string) (list []string) {
 		if wire.NameString(append(slices.Clone(r.Owner), z.Apex()...)) != owner+"."+origin {
 			continue
 		}
-		m := steer.Moment{Bound: z.Steering, Verdicts: w.Verdicts, NoClient: true}
+		m := steer.Inputs{LiveProgram: z.Steering, Verdicts: w.Verdicts, NoClient: true}
 		members := m.Members(r, steer.V4)
 		res := steer.NewChooser().Address(&m, r, steer.V4, nil)
 		if res.Pick == nil {
@@ -308,14 +308,14 @@ func TestDependentCopies(t *testing.T) {
 	}
 	t.Run("the other one first", func(t *testing.T) {
 		s := newServer(t)
-		s.o.Treatment = func([]byte) Treatment { return Treatment{Copy: true} }
+		s.o.Settings = func([]byte) ZoneSettings { return ZoneSettings{Copy: true} }
 		install(s, infra, func() {})
 		install(s, shop, func() {})
 		s.want("shop.", "www", "192.0.2.1")
 	})
 	t.Run("the other one later", func(t *testing.T) {
 		s := newServer(t)
-		s.o.Treatment = func([]byte) Treatment { return Treatment{Copy: true} }
+		s.o.Settings = func([]byte) ZoneSettings { return ZoneSettings{Copy: true} }
 		install(s, shop, func() {})
 		install(s, infra, func() {})
 		s.want("shop.", "www", "192.0.2.1")
@@ -325,7 +325,7 @@ func TestDependentCopies(t *testing.T) {
 		for s.locks.stripe(shop.Apex()) == s.locks.stripe(infra.Apex()) {
 			s = newServer(t) // zones that share a lock would deadlock in the nested install
 		}
-		s.o.Treatment = func([]byte) Treatment { return Treatment{Copy: true} }
+		s.o.Settings = func([]byte) ZoneSettings { return ZoneSettings{Copy: true} }
 		told := false
 		// At this point, shop's steering has been compiled without the other zone.
 		install(s, shop, func() {

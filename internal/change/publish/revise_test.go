@@ -29,7 +29,7 @@ up._check TXT "v=check1; type=tcp; port=80"
 
 // toggled returns the edition that deletes those of the records that z has and adds the others. It
 // returns nil if the result is not a valid zone.
-func toggled(t testing.TB, z *zone.Zone, text string) []Edition {
+func toggled(t testing.TB, z *zone.Zone, text string) []Version {
 	var c zone.Changeset
 	text = "$ORIGIN " + wire.NameString(z.Apex()) + "\n$TTL 300\n" + text + "\n"
 	_, _ = zonefile.Parse(strings.NewReader(text), zonefile.Options{}, func(rr *wire.RR, _ zonefile.Pos) error {
@@ -44,7 +44,7 @@ func toggled(t testing.TB, z *zone.Zone, text string) []Edition {
 	if err != nil {
 		return nil
 	}
-	return []Edition{{Zone: next, Changes: changes}}
+	return []Version{{Zone: next, Changes: changes}}
 }
 
 // twins are two servers that get the same changes. Only the first knows which records changed.
@@ -105,7 +105,7 @@ func (x *twins) edit(origin, text string, secondary bool) {
 	_, problems := b.Compile(z, nil)
 	switch {
 	case !secondary:
-		err := a.Edit(z.Apex(), zonestore.FromUpdate, func(*zone.Zone) []Edition { return list })
+		err := a.Edit(z.Apex(), zonestore.FromUpdate, func(*zone.Zone) []Version { return list })
 		if want := Failure(problems); fmt.Sprint(err) != fmt.Sprint(want) {
 			x.Fatalf("%s: got %v, want %v", text, err, want)
 		} else if err != nil {
@@ -171,7 +171,7 @@ func (x *twins) describe(i int) (lines []string) {
 	add := func(values ...any) { lines = append(lines, fmt.Sprintln(values...)) }
 	s, c := x.servers[i], steer.NewChooser()
 	w, b := s.World(), s.served("z.example.").Steering
-	m := &steer.Moment{Bound: b, Verdicts: w.Verdicts}
+	m := &steer.Inputs{LiveProgram: b, Verdicts: w.Verdicts}
 	for number, r := range b.Rules() {
 		for _, census := range b.Census(r, w.Verdicts, c) {
 			add(r.SteerName, census, b.Find(b.Zone().Hash(r.Owner), r.Owner, census.Type) == r)
@@ -198,11 +198,11 @@ func (x *twins) describe(i int) (lines []string) {
 	if s.Save(); i == 1 {
 		s.SaveAll()
 	}
-	text := func(m steer.Memory) string {
+	text := func(m steer.SavedRule) string {
 		return fmt.Sprint(m.Rule, m.Side, m.At, m.Removed, m.Held, len(m.Away), m.Back, len(m.Fresh))
 	}
 	missing := map[string]int{}
-	for _, m := range steer.Remember(map[string][]*steer.RuleState{"": b.Past.Slice()}).Zones[""] {
+	for _, m := range steer.Remember(map[string][]*steer.RuleState{"": b.States.Slice()}).Zones[""] {
 		missing[text(m)]++
 	}
 	for _, m := range x.stores[i].Zones["z.example."] {
@@ -238,7 +238,7 @@ func TestRevisionsMatchCompile(t *testing.T) {
 			}
 			for i := range x.servers {
 				s := newServerOf(t, &x.stores[i])
-				s.Publisher.o.Treatment = func([]byte) Treatment { return Treatment{Copy: secondary} }
+				s.Publisher.o.Settings = func([]byte) ZoneSettings { return ZoneSettings{Copy: secondary} }
 				s.put(zoneOf(t, "z.example.", text), zoneOf(t, "l.example.", revisedDeclarations))
 				x.servers[i] = s
 			}

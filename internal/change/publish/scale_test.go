@@ -45,7 +45,7 @@ func allocated(f func()) uint64 {
 // monitored returns a server with a real monitor that never probes.
 func monitored(t *testing.T, zones ...*zone.Zone) *server {
 	m := monitor.New(monitor.Options{Allowed: func(netip.Addr, bool) string { return "" }, Log: slog.New(slog.DiscardHandler)})
-	s := &server{t: t, live: world.NewHolder()}
+	s := &server{t: t, live: world.NewCurrent()}
 	s.Keeper = conditions.New(s.live, conditions.Options{Verdicts: m.Verdicts, Store: &lastSaved{}})
 	s.Publisher = New(s.Keeper, Options{Health: m})
 	s.put(zones...)
@@ -56,7 +56,7 @@ func monitored(t *testing.T, zones ...*zone.Zone) *server {
 func compareUpdates(t *testing.T, small, large *server, origin, text string) {
 	cost := func(s *server) uint64 {
 		return allocated(func() {
-			if err := s.Edit(s.served(origin).Apex(), zonestore.FromUpdate, func(z *zone.Zone) []Edition { return toggled(t, z, text) }); err != nil {
+			if err := s.Edit(s.served(origin).Apex(), zonestore.FromUpdate, func(z *zone.Zone) []Version { return toggled(t, z, text) }); err != nil {
 				t.Fatal(err)
 			}
 			s.Save()
@@ -96,14 +96,14 @@ func TestUpdateBesideDependents(t *testing.T) {
 // links.
 func TestVerdictVisitsOnlyItsZone(t *testing.T) {
 	for secondary, state := range map[bool]string{false: "", true: "NAME._state TXT \"v=state1; active=lon\"\n"} {
-		s, visited := &server{t: t, live: world.NewHolder()}, map[string]bool{}
+		s, visited := &server{t: t, live: world.NewCurrent()}, map[string]bool{}
 		s.watch = newWatch(t, s.live)
 		s.Keeper = conditions.New(s.live, conditions.Options{Verdicts: s.watch.Verdicts, Link: func(apex []byte) decision.Link {
 			visited[wire.NameString(apex)] = true
 			return decision.Connected
 		}})
 		s.Publisher = New(s.Keeper, Options{
-			Health: s.watch, Treatment: func([]byte) Treatment { return Treatment{Copy: secondary} },
+			Health: s.watch, Settings: func([]byte) ZoneSettings { return ZoneSettings{Copy: secondary} },
 			Commands: func(z *zone.Zone, p *steer.Program) []wire.RR {
 				visited[wire.NameString(z.Apex())] = true
 				return s.ToPublish(p)

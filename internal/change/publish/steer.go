@@ -30,7 +30,7 @@ func Failure(problems []steer.Problem) error {
 func (p *Publisher) Compile(z *zone.Zone, others map[string]*zone.Zone) (*steer.Program, []steer.Problem) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.compile(z, others, nil, p.o.Treatment(z.Apex()).Copy)
+	return p.compile(z, others, nil, p.o.Settings(z.Apex()).Copy)
 }
 
 // compileStrict compiles the steering of a version that differs from its file, and fails on any
@@ -43,7 +43,7 @@ func (p *Publisher) compileStrict(d *draft, others map[string]*zone.Zone) error 
 
 // steer compiles a zone's steering policies, falling back to the previous ones on error.
 func (p *Publisher) steer(z *zone.Zone, others map[string]*zone.Zone, old *steer.Program) (*steer.Program, []steer.Problem) {
-	program, problems := p.compile(z, others, old, p.o.Treatment(z.Apex()).Copy)
+	program, problems := p.compile(z, others, old, p.o.Settings(z.Apex()).Copy)
 	if Failure(problems) != nil {
 		program, _ = p.compile(z, others, old, true)
 	}
@@ -56,7 +56,7 @@ func (p *Publisher) revise(d *draft) (*steer.Program, []steer.Problem) {
 	if old == nil || d.changed == nil {
 		return p.steer(d.zone, nil, nil)
 	}
-	o := p.options(d.zone, nil, nil, p.o.Treatment(d.Apex).Copy)
+	o := p.options(d.zone, nil, nil, p.o.Settings(d.Apex).Copy)
 	program, problems := old.Revise(d.zone, d.changed, o)
 	if o.Revisable = true; program == nil {
 		program, problems = steer.Compile(d.zone, o)

@@ -61,7 +61,7 @@ func (p *Publisher) swap(list []*draft) {
 // being stored.
 func (p *Publisher) lostBase(d *draft) bool {
 	s := p.conditions.World().Zones.Get(d.Apex)
-	return d.program.Revised() && (d.program.RevisionOf(programOf(s)) == nil || s.Steering.Copy != p.o.Treatment(d.Apex).Copy)
+	return d.program.Revised() && (d.program.RevisionOf(programOf(s)) == nil || s.Steering.Copy != p.o.Settings(d.Apex).Copy)
 }
 
 // bound prepares a zone for serving and starts monitoring its probe targets.
@@ -71,14 +71,14 @@ func (p *Publisher) bound(z *zone.Zone, program *steer.Program) *world.Served {
 		return world.Serve(z)
 	}
 	s := world.Steered(program)
-	s.Steering.Copy = p.o.Treatment(z.Apex()).Copy
+	s.Steering.Copy = p.o.Settings(z.Apex()).Copy
 	w := p.conditions.World()
 	before := w.Zones.Get(z.Apex())
 	arrivals := func() []steer.Arrival {
 		if before == nil {
 			return program.Arrivals(nil, nil)
 		}
-		return program.Arrivals(before.Zone, &steer.Moment{Bound: before.Steering, Verdicts: w.Verdicts})
+		return program.Arrivals(before.Zone, &steer.Inputs{LiveProgram: before.Steering, Verdicts: w.Verdicts})
 	}
 	switch {
 	case p.o.Health == nil:

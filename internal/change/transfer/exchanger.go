@@ -21,7 +21,7 @@ import (
 
 // Options configures an Exchanger.
 type Options struct {
-	Live *world.Holder
+	Live *world.Current
 	// Replays detects duplicate and replayed updates.
 	Replays *update.Replays
 	// Sender serves outgoing zone transfers.

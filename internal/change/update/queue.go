@@ -24,7 +24,7 @@ var ErrBusy = fmt.Errorf("more than %d updates are queued for the zone; reduce t
 
 // Edit is a function that changes a zone, such as publish.Publisher.Edit. It calls edit at most
 // once.
-type Edit func(apex []byte, edit func(cur *zone.Zone) []publish.Edition) error
+type Edit func(apex []byte, edit func(cur *zone.Zone) []publish.Version) error
 
 // Failed is called when updates fail with SERVFAIL. It is called once per group, with the number of
 // updates and the cause.
@@ -192,8 +192,8 @@ func (u *Updater) applyBatch(apex []byte, batch []*job) (err error) {
 			err = fmt.Errorf("internal error: panic in an update: %v\n%s", cause, debug.Stack())
 		}
 	}()
-	return u.edit(apex, func(cur *zone.Zone) []publish.Edition {
-		var list []publish.Edition
+	return u.edit(apex, func(cur *zone.Zone) []publish.Version {
+		var list []publish.Version
 		for _, j := range batch {
 			next, changes, err := Do(cur, j.req, j.grants)
 			if err == nil {
@@ -201,7 +201,7 @@ func (u *Updater) applyBatch(apex []byte, batch []*job) (err error) {
 			}
 			j.refusal = err
 			if err == nil && !changes.Empty() {
-				list = append(list, publish.Edition{Zone: next, Changes: changes, By: j.by})
+				list = append(list, publish.Version{Zone: next, Changes: changes, By: j.by})
 				cur = next
 			}
 			j.depends = len(list) > 0

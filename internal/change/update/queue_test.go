@@ -29,11 +29,11 @@ type store struct {
 	brokenAt      int
 	poison, crash []byte
 
-	edits [][]publish.Edition // stored edits
+	edits [][]publish.Version // stored edits
 	tried int                 // number of non-empty edits
 }
 
-func (s *store) edit(_ []byte, edit func(*zone.Zone) []publish.Edition) error {
+func (s *store) edit(_ []byte, edit func(*zone.Zone) []publish.Version) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.cur == nil {
@@ -347,7 +347,7 @@ func TestTooLarge(t *testing.T) {
 func TestZonesApart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		z := zoneOf(t)
-		u := NewUpdater(func(_ []byte, edit func(*zone.Zone) []publish.Edition) error {
+		u := NewUpdater(func(_ []byte, edit func(*zone.Zone) []publish.Version) error {
 			edit(z)
 			time.Sleep(5 * time.Millisecond)
 			return nil

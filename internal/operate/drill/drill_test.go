@@ -280,10 +280,10 @@ func TestPlanSituations(t *testing.T) {
 			w := serve(t, table, []string{text}, tt.down...)
 			s := w.Zones.Get([]byte("\x01c\x07example\x00"))
 			if tt.active > 0 {
-				s = s.With(func(b *steer.Bound) { b.Now = paged.Of([]*steer.QueryState{{Active: tt.active}}) })
+				s = s.With(func(b *steer.LiveProgram) { b.Now = paged.Of([]*steer.QueryState{{Active: tt.active}}) })
 			}
 			if tt.drained {
-				s = s.With(func(b *steer.Bound) {
+				s = s.With(func(b *steer.LiveProgram) {
 					b.Drained, _ = b.DrainedBy(steer.IndexDrains(health.Drains{{Name: "lon"}}, time.Now()))
 				})
 			}

@@ -150,9 +150,9 @@ func heaviest(weights map[string]float64) []string {
 	return out
 }
 
-func (f *forecaster) outcome(x *subject, b *steer.Bound, v *health.Verdicts, c *Client) (o Outcome) {
+func (f *forecaster) outcome(x *subject, b *steer.LiveProgram, v *health.Verdicts, c *Client) (o Outcome) {
 	family, _ := steer.FamilyOf(x.typ)
-	m := steer.Moment{Bound: b, Verdicts: v, Client: c.at}
+	m := steer.Inputs{LiveProgram: b, Verdicts: v, Client: c.at}
 	o.shares = map[int]float64{}
 	n := draws
 	for i := 0; i < n; i++ {
@@ -192,8 +192,8 @@ func (o Outcome) named(x *subject) Outcome {
 func (o *Outcome) key() string { return o.String() + o.Stage }
 
 // records returns every record a client may receive.
-func (f *forecaster) records(x *subject, b *steer.Bound, v *health.Verdicts, c *Client) []string {
-	m := steer.Moment{Bound: b, Verdicts: v, Client: c.at}
+func (f *forecaster) records(x *subject, b *steer.LiveProgram, v *health.Verdicts, c *Client) []string {
+	m := steer.Inputs{LiveProgram: b, Verdicts: v, Client: c.at}
 	family, _ := steer.FamilyOf(x.typ)
 	members := m.Members(x.rule, family)
 	out := []string{}

@@ -24,7 +24,7 @@ type scene struct {
 // stage holds one zone's steering before and after the outage.
 type stage struct {
 	served        *world.Served
-	before, after *steer.Bound
+	before, after *steer.LiveProgram
 	loss          *steer.Loss
 }
 
@@ -166,7 +166,7 @@ func (x *subject) siteName(site int) string {
 
 // census counts the name's available records before and after the outage.
 func (x *subject) census(s *scene, c *steer.Chooser) (before, after steer.Census) {
-	pick := func(b *steer.Bound, v *health.Verdicts) steer.Census {
+	pick := func(b *steer.LiveProgram, v *health.Verdicts) steer.Census {
 		for _, one := range b.Census(x.rule, v, c) {
 			if one.Type == x.typ {
 				return one

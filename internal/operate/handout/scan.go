@@ -37,9 +37,9 @@ func offersOf(w *world.World, calm bool) *scan {
 	chooser := steer.NewChooser()
 	for z := range w.Zones.Each {
 		if z.Zone != nil && z.Steering != nil {
-			m := &steer.Moment{Bound: z.Steering, Verdicts: w.Verdicts}
+			m := &steer.Inputs{LiveProgram: z.Steering, Verdicts: w.Verdicts}
 			if calm {
-				m = &steer.Moment{Bound: &steer.Bound{Program: m.Program}}
+				m = &steer.Inputs{LiveProgram: &steer.LiveProgram{Program: m.Program}}
 			}
 			s.addRules(z.Zone, m, chooser)
 		}
@@ -60,7 +60,7 @@ func offersOf(w *world.World, calm bool) *scan {
 	return s
 }
 
-func (s *scan) addRules(z *zone.Zone, m *steer.Moment, chooser *steer.Chooser) {
+func (s *scan) addRules(z *zone.Zone, m *steer.Inputs, chooser *steer.Chooser) {
 	in := wire.NameString(z.Apex())
 	for _, n := range m.Nodes {
 		s.addHost(slices.Concat([]byte{byte(len(n.Name))}, []byte(n.Name), z.Apex()))

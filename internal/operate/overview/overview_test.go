@@ -180,8 +180,8 @@ func scenes(t *testing.T) []scene {
 		{name: "site down, manual failover", records: db, down: "10.0.1.", after: time.Hour, edit: func(in *Input) {
 			b := in.World.Zones.Get([]byte("\x07example\x00")).Steering
 			state := &steer.RuleState{}
-			state.Side = steer.Side{Step: "nyc", Since: onset()}
-			b.Past = paged.Of([]*steer.RuleState{state, nil})
+			state.FailoverState = steer.FailoverState{Step: "nyc", Since: onset()}
+			b.States = paged.Of([]*steer.RuleState{state, nil})
 		}},
 		{name: "drain begins", drained: "lon", after: time.Minute},
 		{name: "drained and switched off", drained: "lon", down: "10.0.1.", after: time.Hour},

@@ -66,14 +66,14 @@ func (s *survey) routeAt(n *name, client *place.Place) control.Route {
 	if n.census.Writer {
 		return control.Route{To: to} // any node may be the writer
 	}
-	usual := s.destinations(n, &steer.Moment{Bound: &steer.Bound{Program: n.moment.Program}}, client)
+	usual := s.destinations(n, &steer.Inputs{LiveProgram: &steer.LiveProgram{Program: n.moment.Program}}, client)
 	if slices.Equal(to, usual) {
 		return control.Route{To: to}
 	}
 	return control.Route{To: to, Usual: usual}
 }
 
-func (s *survey) destinations(n *name, m *steer.Moment, client *place.Place) []string {
+func (s *survey) destinations(n *name, m *steer.Inputs, client *place.Place) []string {
 	labels := []string{}
 	for _, u := range s.chooser.Destinations(m, n.rule, n.census.Type, client) {
 		switch {

@@ -101,7 +101,7 @@ type name struct {
 	control.NameView
 	zone   string
 	census steer.Census
-	moment *steer.Moment
+	moment *steer.Inputs
 	rule   *steer.Rule
 	served *world.Served
 	nodes  []*node
@@ -186,7 +186,7 @@ func newSurvey(in *Input) *survey {
 }
 
 func (s *survey) addNames(z *world.Served) {
-	m := &steer.Moment{Bound: z.Steering, Verdicts: s.World.Verdicts}
+	m := &steer.Inputs{LiveProgram: z.Steering, Verdicts: s.World.Verdicts}
 	for i := range m.Sites {
 		x := s.site(&m.Sites[i]) // a site with only CNAMEs has no nodes
 		x.Secondary = x.Secondary || m.Copy

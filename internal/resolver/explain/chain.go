@@ -15,7 +15,7 @@ import (
 // chain builds the report's list of selection steps for one steered RRset.
 type chain struct {
 	choice  *resolver.Choice
-	m       *steer.Moment
+	m       *steer.Inputs
 	r       *steer.Rule
 	f       steer.Family
 	members []steer.Member // indexed by record

@@ -118,7 +118,7 @@ type situation struct {
 	drained []string // sites
 }
 
-func (s *situation) judge(w *world.World, b *steer.Bound) {
+func (s *situation) judge(w *world.World, b *steer.LiveProgram) {
 	states := make([]health.State, len(b.Targets))
 	b.Slots = make([]uint32, len(b.Targets))
 	for i, target := range b.Targets {

@@ -26,7 +26,7 @@ www._steer TXT "v=steer1"
 	table := networks(t)
 	w := serve(t, text, table, situation{})
 	shares := func(one, two float64) {
-		s := w.Zones.Get([]byte("\x01s\x07example\x00")).With(func(b *steer.Bound) {
+		s := w.Zones.Get([]byte("\x01s\x07example\x00")).With(func(b *steer.LiveProgram) {
 			b.Cells = steer.NewMeters(1).Cells(b.Program)
 			b.Spill = b.Spilled(map[steer.Unit]uint32{
 				{Zone: "s.example.", Name: "one"}:             uint32(one * steer.Whole),

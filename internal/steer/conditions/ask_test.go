@@ -30,7 +30,7 @@ func wait(t *testing.T) *waiting { return waitFor(t, "db") }
 func waitFor(t *testing.T, checks string) *waiting {
 	slots := 3 * len(strings.Split(checks, ","))
 	w := &waiting{states: slices.Repeat([]health.State{health.Up}, slots), heard: make([]time.Time, slots), silent: map[uint32]bool{}}
-	w.Keeper = New(world.NewHolder(), Options{
+	w.Keeper = New(world.NewCurrent(), Options{
 		Verdicts: func() *health.Verdicts { return health.NewVerdicts(w.states, nil) },
 		Senses: &steer.ProbeResults{Heard: func(slot uint32) (time.Time, health.Outcome) {
 			if w.silent[slot] || w.states[slot] == health.Down && !w.rising[slot] {
@@ -123,7 +123,7 @@ func TestCommandsAreCounted(t *testing.T) {
 				t.Fatalf("%+v, %v", out, err)
 			}
 			if s := w.ActiveSides()[0]; s.Step != to || s.Commands != uint64(i+1) || s.Turns != 0 {
-				t.Errorf("after %d commands: %+v", i+1, s.Side)
+				t.Errorf("after %d commands: %+v", i+1, s.FailoverState)
 			}
 		}
 	})

@@ -7,8 +7,8 @@ import (
 	"geodns/internal/steer"
 )
 
-// CatchUp merges another server's failback delays and ramps for a zone; see steer.Bound.CaughtUp.
-func (k *Keeper) CatchUp(apex []byte, timers []steer.Memory) {
+// CatchUp merges another server's failback delays and ramps for a zone; see steer.LiveProgram.CaughtUp.
+func (k *Keeper) CatchUp(apex []byte, timers []steer.SavedRule) {
 	k.replace(func(n *change) bool {
 		z := k.zones[string(apex)]
 		if z == nil || len(timers) == 0 {

@@ -39,11 +39,11 @@ type user struct {
 func (u user) stale() bool { return u.zone.ended || u.zone.replaced[u.rule] != u.replaced }
 
 // watch starts tracking a new rule and the state that it has inherited. k.mu is held.
-func (k *Keeper) watch(z *steered, b *steer.Bound, r *steer.Rule) {
+func (k *Keeper) watch(z *steered, b *steer.LiveProgram, r *steer.Rule) {
 	if r.Remembers() {
 		u := user{ruleRef{z, r.Number}, z.replaced[r.Number]}
 		r.EachTarget(func(local uint32) { k.use(b, local, u) })
-		k.noteState(z.apex, b.Past.At(r.Number))
+		k.noteState(z.apex, b.States.At(r.Number))
 	}
 }
 
@@ -53,14 +53,14 @@ func (k *Keeper) noteState(apex []byte, past *steer.RuleState) {
 	if past.Stored() {
 		k.markUnsaved(apex)
 	}
-	if past != nil && unreported(&past.Side) {
+	if past != nil && unreported(&past.FailoverState) {
 		k.toReport[string(apex)] = true
 	}
 }
 
 // use records that a rule depends on a verdict slot. Rules that have been replaced are pruned
 // when the list is full. k.mu is held.
-func (k *Keeper) use(b *steer.Bound, local uint32, u user) {
+func (k *Keeper) use(b *steer.LiveProgram, local uint32, u user) {
 	if b.Slots == nil {
 		return
 	}
@@ -305,26 +305,26 @@ func (n *change) served(z *steered) *world.Served {
 }
 
 // writable returns a modifiable copy of a zone's steering in the pending World.
-func (n *change) writable(z *steered) *steer.Bound {
+func (n *change) writable(z *steered) *steer.LiveProgram {
 	if n.put[z] == nil {
-		n.put[z] = n.w.Zones.Get(z.apex).With(func(*steer.Bound) {})
+		n.put[z] = n.w.Zones.Get(z.apex).With(func(*steer.LiveProgram) {})
 	}
 	return n.put[z].Steering
 }
 
 // writablePasts returns a copy of a zone's steering whose rule state is also safe to modify.
-func (n *change) writablePasts(z *steered) *steer.Bound {
+func (n *change) writablePasts(z *steered) *steer.LiveProgram {
 	b := n.writable(z)
 	if !n.own[z] {
 		n.own[z] = true
-		b.Past = b.Past.Clone(b.Past.Len())
+		b.States = b.States.Clone(b.States.Len())
 		b.Now = b.Now.Clone(b.Now.Len())
 	}
 	return b
 }
 
 func (n *change) updateAll(z *steered) {
-	for i := range n.served(z).Steering.Past.Len() {
+	for i := range n.served(z).Steering.States.Len() {
 		n.update(z, i)
 	}
 }
@@ -335,7 +335,7 @@ func (n *change) update(z *steered, rule int) {
 		return
 	}
 	b := n.served(z).Steering
-	was, before := b.Past.At(rule), (*steer.QueryState)(nil)
+	was, before := b.States.At(rule), (*steer.QueryState)(nil)
 	if b.Now.Len() > 0 {
 		before = b.Now.At(rule)
 	}
@@ -348,7 +348,7 @@ func (n *change) update(z *steered, rule int) {
 	}
 	if !now.Equal(before) {
 		if b = n.writablePasts(z); b.Now.Len() == 0 {
-			b.Now = b.Now.Clone(b.Past.Len())
+			b.Now = b.Now.Clone(b.States.Len())
 		}
 		b.Now.Set(rule, now)
 		n.ramps[z] += ramps(now) - ramps(before)
@@ -360,22 +360,22 @@ func (n *change) update(z *steered, rule int) {
 
 // nextOf returns a rule's next state. After a panic it keeps the old state, so that a bug triggered
 // by one rule cannot stop the others.
-func (n *change) nextOf(z *steered, b *steer.Bound, rule int, before *steer.QueryState) (past *steer.RuleState, now *steer.QueryState, again time.Time) {
+func (n *change) nextOf(z *steered, b *steer.LiveProgram, rule int, before *steer.QueryState) (past *steer.RuleState, now *steer.QueryState, again time.Time) {
 	defer func() {
 		if r := recover(); r != nil {
 			n.k.o.Log.Error("internal error: panic in a steering policy; keeping its previous state; please report this bug", "event", "policy-panicked", "name", ownerOf(z.apex, b.Rule(rule)),
 				"zone", wire.NameString(z.apex), "panic", r, "stack", string(debug.Stack()))
-			past, now = b.Past.At(rule), before
+			past, now = b.States.At(rule), before
 		}
 	}()
-	return b.Rule(rule).Next(&steer.Moment{Bound: b, Verdicts: n.w.Verdicts, Senses: n.k.senses()}, b.Past.At(rule), n.now)
+	return b.Rule(rule).Next(&steer.Inputs{LiveProgram: b, Verdicts: n.w.Verdicts, Senses: n.k.senses()}, b.States.At(rule), n.now)
 }
 
 // remember replaces a rule's state and records the change.
 func (n *change) remember(z *steered, rule int, past *steer.RuleState) {
 	b := n.writablePasts(z)
-	n.turns = append(n.turns, turn{z.apex, b.Past.At(rule), past})
-	b.Past.Set(rule, past)
+	n.turns = append(n.turns, turn{z.apex, b.States.At(rule), past})
+	b.States.Set(rule, past)
 }
 
 func ramps(now *steer.QueryState) int {

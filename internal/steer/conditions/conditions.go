@@ -74,7 +74,7 @@ type Options struct {
 // Keeper manages the runtime state. It is safe for concurrent use.
 type Keeper struct {
 	o      Options
-	served *world.Holder
+	served *world.Current
 
 	mu sync.Mutex // held while the World is replaced
 	// zones holds the served zones that have steering, by apex.
@@ -122,7 +122,7 @@ type zoneState struct {
 }
 
 // New returns a Keeper for the World in h.
-func New(h *world.Holder, o Options) *Keeper {
+func New(h *world.Current, o Options) *Keeper {
 	o.Log = cmp.Or(o.Log, slog.New(slog.DiscardHandler))
 	return &Keeper{
 		o: o, served: h,
@@ -229,7 +229,7 @@ func (k *Keeper) ApplyLinks(apexes ...[]byte) {
 func (k *Keeper) known(apex []byte) zoneState {
 	x := k.awayState(apex)
 	if s := k.served.Load().Zones.Get(apex); s != nil && s.Steering != nil {
-		return zoneState{append(s.Steering.Past.Slice(), x.pasts...), s.Steering.Program}
+		return zoneState{append(s.Steering.States.Slice(), x.pasts...), s.Steering.Program}
 	}
 	return x
 }
@@ -312,7 +312,7 @@ func (n *change) follow(s *world.Served) *steered {
 	var next []*steer.RuleState
 	if b != nil && b.Remembers() {
 		next = b.Inherit(x.pasts)
-		b.Past = paged.Of(next)
+		b.States = paged.Of(next)
 	}
 	n.carryOver(apex, x.pasts, next)
 	if b == nil {
@@ -324,7 +324,7 @@ func (n *change) follow(s *world.Served) *steered {
 	b.Drained, b.Until = drained, paged.Of(until)
 	b.Cells = k.meters.Cells(b.Program)
 	b.Spill = b.Spilled(k.shares)
-	if b.Past.Len() == 0 {
+	if b.States.Len() == 0 {
 		return z
 	}
 	if b.Copy && b.HasDecisions() {

@@ -57,7 +57,7 @@ func (c *cluster) start(t *testing.T, anchors int, log *slog.Logger) {
 		Probe: c.probe, Allowed: func(netip.Addr, bool) string { return "" }, Changed: func() { c.ApplyVerdicts() },
 		MaxInFlight: 16, Anchors: slices.Repeat([]monitor.Anchor{anchor}, anchors), Log: log,
 	})
-	c.Keeper = New(world.NewHolder(), Options{
+	c.Keeper = New(world.NewCurrent(), Options{
 		Verdicts: c.mon.Verdicts, Ask: c.mon.Ask, Senses: &steer.ProbeResults{Heard: c.mon.LastProbe, Wait: 3 * time.Second}, Log: log,
 	})
 	c.EndStartup()
@@ -136,7 +136,7 @@ www._state TXT "v=state1; active=192.0.2.1; turns=1"
 			for _, want := range []bool{false, dead} {
 				sleep(900 * time.Millisecond)
 				if side := c.ActiveSides()[0]; side.Step != "192.0.2.1" || side.Alarm.IsZero() == want {
-					t.Errorf("the writer is dead: %t; %+v", dead, side.Side)
+					t.Errorf("the writer is dead: %t; %+v", dead, side.FailoverState)
 				}
 			}
 		})

@@ -102,7 +102,7 @@ func (k *Keeper) Decisions(apex []byte) []wire.RR {
 	k.mu.Lock()
 	x := k.known(apex)
 	k.mu.Unlock()
-	return k.records(apex, x.pasts, func(s *steer.Side) bool { return s.Step != "" })
+	return k.records(apex, x.pasts, func(s *steer.FailoverState) bool { return s.Step != "" })
 }
 
 // Unreported returns, by apex, the local failover decisions that supersede those published by a
@@ -115,7 +115,7 @@ func (k *Keeper) Unreported() map[string][]wire.RR {
 		var list []wire.RR
 		z := k.zones[apex]
 		if _, follows := k.copies[z]; follows {
-			list = k.records(z.apex, k.served.Load().Zones.Get(z.apex).Steering.Past.Slice(), unreported)
+			list = k.records(z.apex, k.served.Load().Zones.Get(z.apex).Steering.States.Slice(), unreported)
 		}
 		if len(list) > 0 {
 			all[apex] = list
@@ -126,11 +126,11 @@ func (k *Keeper) Unreported() map[string][]wire.RR {
 	return all
 }
 
-func unreported(s *steer.Side) bool { return s.Ahead && s.Link == decision.Connected }
+func unreported(s *steer.FailoverState) bool { return s.Ahead && s.Link == decision.Connected }
 
-func (k *Keeper) records(apex []byte, pasts []*steer.RuleState, wanted func(*steer.Side) bool) (list []wire.RR) {
+func (k *Keeper) records(apex []byte, pasts []*steer.RuleState, wanted func(*steer.FailoverState) bool) (list []wire.RR) {
 	for _, past := range pasts {
-		if past == nil || past.IsDormant() || !wanted(&past.Side) {
+		if past == nil || past.IsDormant() || !wanted(&past.FailoverState) {
 			continue
 		}
 		owner, types := past.Of()
@@ -163,13 +163,13 @@ func (k *Keeper) Adopt(apex []byte, records []wire.RR, from string) error {
 	return err
 }
 
-func (n *change) adopt(z *steered, r *steer.Rule, reported steer.Side) error {
-	was := n.served(z).Steering.Past.At(r.Number)
+func (n *change) adopt(z *steered, r *steer.Rule, reported steer.FailoverState) error {
+	was := n.served(z).Steering.States.At(r.Number)
 	past, err := r.Merged(was, reported, n.now)
 	if err != nil {
 		return fmt.Errorf("%s: %w", ownerOf(z.apex, r), err)
 	}
-	if past.Side != was.Serves() {
+	if past.FailoverState != was.Serves() {
 		n.remember(z, r.Number, past)
 		n.update(z, r.Number)
 	}
@@ -198,8 +198,8 @@ func (k *Keeper) Yield(apex []byte, records []wire.RR) (commands []string) {
 	return commands
 }
 
-func (k *Keeper) logOverruled(zone, name string, lost, won *steer.Side) {
-	text := func(s *steer.Side) string {
+func (k *Keeper) logOverruled(zone, name string, lost, won *steer.FailoverState) {
+	text := func(s *steer.FailoverState) string {
 		return fmt.Sprintf("%s (after %d operator commands, then %d automatic switches), %s", s.Step, s.Commands, s.Turns, s.Why())
 	}
 	k.o.Log.Warn("failover decision overruled by another name server", "event", "failover-overruled", "name", name, "zone", zone, "lost", text(lost), "won", text(won))

@@ -107,7 +107,7 @@ func (n *change) failback(f failover, o *FailbackOrder) (*Failback, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", ownerOf(z.apex, r), err)
 	}
-	past := before.Past.At(r.Number)
+	past := before.States.At(r.Number)
 	was := past.Serves()
 	same := was.Step == next.Step && (next.By != steer.ByForce || was.By == next.By)
 	// Record the command even if the target is already active, so that it overrides switches on
@@ -126,7 +126,7 @@ func (n *change) failback(f failover, o *FailbackOrder) (*Failback, error) {
 }
 
 // failbackOf describes how a change affects a failover and its answers of the given types.
-func failbackOf(apex []byte, r *steer.Rule, before, after *steer.Bound, v *health.Verdicts, types ...wire.Type) *Failback {
+func failbackOf(apex []byte, r *steer.Rule, before, after *steer.LiveProgram, v *health.Verdicts, types ...wire.Type) *Failback {
 	out := &Failback{Policy: r.FailbackName(), Before: activeSide(apex, before, r), After: activeSide(apex, after, r)}
 	c := steer.NewChooser()
 	for f, t := range [...]wire.Type{steer.V4: wire.TypeA, steer.V6: wire.TypeAAAA} {

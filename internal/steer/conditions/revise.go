@@ -19,13 +19,13 @@ func (n *change) revise(s *world.Served) (*steered, *steer.Revision) {
 	if v == nil {
 		return nil, nil
 	}
-	if old.Past.Len() == 0 || len(v.Old)+len(v.New) == 0 {
+	if old.States.Len() == 0 || len(v.Old)+len(v.New) == 0 {
 		b.Continue(old, nil, k.index)
 		return z, &steer.Revision{} // there is no rule state to update
 	}
 	var pasts []*steer.RuleState
 	for _, r := range v.Old {
-		pasts = append(pasts, old.Past.At(r.Number))
+		pasts = append(pasts, old.States.At(r.Number))
 		n.dropRule(z, old, r.Number)
 	}
 	pasts = append(pasts, k.awayState(z.apex).pasts...)
@@ -39,7 +39,7 @@ func (n *change) revise(s *world.Served) (*steered, *steer.Revision) {
 }
 
 // dropRule stops tracking a rule, so that another can take its number.
-func (n *change) dropRule(z *steered, b *steer.Bound, rule int) {
+func (n *change) dropRule(z *steered, b *steer.LiveProgram, rule int) {
 	if z.replaced == nil {
 		z.replaced = map[int]int{}
 	}

@@ -15,17 +15,17 @@ type ActiveSide struct {
 	// Zone and Owner are in presentation form, with trailing dots. Types lists the steered types as
 	// in type=, such as "A,AAAA".
 	Zone, Owner, Types string
-	steer.Side
+	steer.FailoverState
 	Rule *steer.Rule
 }
 
-func activeSide(apex []byte, b *steer.Bound, r *steer.Rule) ActiveSide {
+func activeSide(apex []byte, b *steer.LiveProgram, r *steer.Rule) ActiveSide {
 	return ActiveSide{wire.NameString(apex), ownerOf(apex, r), r.Types().String(), b.SideOf(r), r}
 }
 
 // urgency orders failovers: those with an alarm, then those whose target is not up, then those not
 // on their preferred target.
-func urgency(s *steer.Side) int {
+func urgency(s *steer.FailoverState) int {
 	switch {
 	case !s.Alarm.IsZero():
 		return 0
@@ -43,7 +43,7 @@ func (k *Keeper) UrgentSides(limit int) (list []ActiveSide, all int) {
 	var last ActiveSide // once the list is full, failovers that sort after this one are skipped
 	trim := func() {
 		slices.SortFunc(list, func(a, b ActiveSide) int {
-			return cmp.Or(urgency(&a.Side)-urgency(&b.Side), comparePairs(a.Zone, a.Owner, b.Zone, b.Owner), strings.Compare(a.Types, b.Types))
+			return cmp.Or(urgency(&a.FailoverState)-urgency(&b.FailoverState), comparePairs(a.Zone, a.Owner, b.Zone, b.Owner), strings.Compare(a.Types, b.Types))
 		})
 		if len(list) > limit {
 			list, last = list[:limit], list[limit]
@@ -53,11 +53,11 @@ func (k *Keeper) UrgentSides(limit int) (list []ActiveSide, all int) {
 		if s.Steering == nil {
 			continue
 		}
-		for i, past := range s.Steering.Past.All {
-			if past.Serves() == (steer.Side{}) {
+		for i, past := range s.Steering.States.All {
+			if past.Serves() == (steer.FailoverState{}) {
 				continue
 			}
-			if all++; last.Rule != nil && cmp.Or(urgency(&past.Side)-urgency(&last.Side), strings.Compare(wire.NameString(s.Apex()), last.Zone)) > 0 {
+			if all++; last.Rule != nil && cmp.Or(urgency(&past.FailoverState)-urgency(&last.FailoverState), strings.Compare(wire.NameString(s.Apex()), last.Zone)) > 0 {
 				continue
 			}
 			if list = append(list, activeSide(s.Apex(), s.Steering, s.Steering.Rule(i))); len(list)/2 >= limit {
@@ -176,7 +176,7 @@ func (k *Keeper) logTurn(id ruleID, t turn) {
 }
 
 // alarmText describes a writer alarm and its effect on answers.
-func alarmText(s *steer.Side) string {
+func alarmText(s *steer.FailoverState) string {
 	what := "no node is writable"
 	if s.Writers != "" {
 		what = "several nodes are writable"

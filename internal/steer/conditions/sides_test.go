@@ -16,7 +16,7 @@ import (
 func TestTold(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		out := &bytes.Buffer{}
-		k := New(world.NewHolder(), Options{Log: slog.New(slog.NewTextHandler(out, nil))})
+		k := New(world.NewCurrent(), Options{Log: slog.New(slog.NewTextHandler(out, nil))})
 		now := map[string]*steer.RuleState{}
 		side := func(step string, alarm bool, writers string) *steer.RuleState {
 			x := &steer.RuleState{}

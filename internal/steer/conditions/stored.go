@@ -31,7 +31,7 @@ type Store interface {
 func (all *SavedState) Apply(changed SavedState) {
 	all.Drains, all.Spill = changed.Drains, changed.Spill
 	if all.Zones == nil {
-		all.Zones = map[string][]steer.Memory{}
+		all.Zones = map[string][]steer.SavedRule{}
 	}
 	for name, list := range changed.Zones {
 		delete(all.Zones, name)
@@ -119,10 +119,10 @@ func (k *Keeper) wholeState() SavedState {
 		if z.Steering == nil {
 			continue
 		}
-		for _, past := range z.Steering.Past.All {
+		for _, past := range z.Steering.States.All {
 			if past.Stored() {
 				name := wire.NameString(z.Apex())
-				zones[name] = append(z.Steering.Past.Slice(), zones[name]...)
+				zones[name] = append(z.Steering.States.Slice(), zones[name]...)
 				break
 			}
 		}

@@ -169,7 +169,7 @@ func (m *model) decide(s situation, v *view) packed {
 	return pack(next)
 }
 
-// command is geodns failback --force, as in steer.Bound.Failback and steer.Rule.Commanded.
+// command is geodns failback --force, as in steer.LiveProgram.Failback and steer.Rule.Commanded.
 func (m *model) command(s *situation, v *view, step uint8) symptoms {
 	obeys := m.rules.obeys(s.link)
 	found := wrongRefusal.when(obeys == (s.link == Connected || s.link == Connecting))

@@ -22,7 +22,7 @@ type World struct {
 	// Verdicts is the health of the nodes, or nil if unknown.
 	Verdicts *health.Verdicts
 	// Clock is the time until which this World is used, in Unix milliseconds. It lets TTLs count
-	// down to a scheduled change (steer.Bound.Until) without reading a clock. It may be 0 if no
+	// down to a scheduled change (steer.LiveProgram.Until) without reading a clock. It may be 0 if no
 	// change is scheduled.
 	Clock int64
 }
@@ -37,7 +37,7 @@ type Served struct {
 	// SERVFAIL.
 	Zone *zone.Zone
 	// Steering selects among the zone's records. It is nil for a zone without steering.
-	Steering *steer.Bound
+	Steering *steer.LiveProgram
 }
 
 // Serve returns the table entry for a zone without steering.
@@ -47,12 +47,12 @@ func Serve(z *zone.Zone) *Served { return &Served{apex: z.Apex(), Zone: z} }
 // paired with another version's steering.
 func Steered(p *steer.Program) *Served {
 	s := Serve(p.Zone())
-	s.Steering = &steer.Bound{Program: p}
+	s.Steering = &steer.LiveProgram{Program: p}
 	return s
 }
 
 // With returns a copy of s with change applied to a copy of its steering.
-func (s *Served) With(change func(*steer.Bound)) *Served {
+func (s *Served) With(change func(*steer.LiveProgram)) *Served {
 	n := *s
 	steering := *s.Steering
 	change(&steering)

@@ -23,9 +23,9 @@ const BriefingLabels = "\x09_briefing" + steer.StateLabel
 // it as JSON.
 type Briefing struct {
 	// Copy is set if the sender is a secondary. Drains then lists all drains in its copy.
-	Copy   bool           `json:"copy"`
-	Drains []Drain        `json:"drains"`
-	Timers []steer.Memory `json:"timers"`
+	Copy   bool              `json:"copy"`
+	Drains []Drain           `json:"drains"`
+	Timers []steer.SavedRule `json:"timers"`
 
 	// Apex, Serial and From are set by the receiver.
 	Apex   []byte         `json:"-"`

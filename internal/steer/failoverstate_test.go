@@ -219,22 +219,22 @@ func (c *cluster) with(r *steer.Rule, f steer.Family, now []*steer.QueryState) s
 
 // choose sets the state that the cluster selects records with.
 func (c *cluster) choose(now []*steer.QueryState) {
-	b := *c.moment.Bound
+	b := *c.moment.LiveProgram
 	b.Now = paged.Of(now)
-	c.moment.Bound = &b
+	c.moment.LiveProgram = &b
 }
 
 // follow advances the state to the given time and applies it to the cluster.
 func (c *cluster) follow(was []*steer.RuleState, at time.Time) (pasts []*steer.RuleState, again time.Time) {
 	pasts, now, again := c.next(was, at)
 	c.choose(now)
-	c.moment.Past = paged.Of(pasts)
+	c.moment.States = paged.Of(pasts)
 	return pasts, again
 }
 
 // next returns the state of all rules at the given time.
 func (c *cluster) next(was []*steer.RuleState, at time.Time) (pasts []*steer.RuleState, now []*steer.QueryState, again time.Time) {
-	m := &steer.Moment{Bound: c.moment.Bound, Verdicts: c.moment.Verdicts}
+	m := &steer.Inputs{LiveProgram: c.moment.LiveProgram, Verdicts: c.moment.Verdicts}
 	pasts, now = make([]*steer.RuleState, len(c.program.Rules())), make([]*steer.QueryState, len(c.program.Rules()))
 	copy(pasts, was)
 	for i, r := range c.program.Rules() {

@@ -26,9 +26,9 @@ func (k Key) Compare(o Key) int {
 	return cmp.Or(cmp.Compare(k.Zone, o.Zone), cmp.Compare(k.Subject, o.Subject), cmp.Compare(k.Name, o.Name), cmp.Compare(k.Kind, o.Kind))
 }
 
-// State is an operator's command, which is active until it is cancelled or expires. The caller must
+// Entry is an operator's command, which is active until it is cancelled or expires. The caller must
 // check for expiry.
-type State struct {
+type Entry struct {
 	Key
 	// Value is the command's argument, such as the failover target to activate.
 	Value string
@@ -49,21 +49,21 @@ const (
 	maxField  = 1024
 )
 
-// States returns the stored commands, sorted by key.
-func (s *Store) States() (all []State, err error) {
+// Entries returns the stored commands, sorted by key.
+func (s *Store) Entries() (all []Entry, err error) {
 	err = s.view(func(tx *bolt.Tx) error {
-		all, err = readStates(tx)
+		all, err = readEntries(tx)
 		return err
 	})
 	return all, err
 }
 
-// PutState stores a command, replacing any with the same key.
-func (s *Store) PutState(state State) error { return s.ReplaceStates([]State{state}, nil) }
+// PutEntry stores a command, replacing any with the same key.
+func (s *Store) PutEntry(state Entry) error { return s.ReplaceEntries([]Entry{state}, nil) }
 
-// ReplaceStates atomically deletes the commands in forget and stores those in keep, replacing any
+// ReplaceEntries atomically deletes the commands in forget and stores those in keep, replacing any
 // with the same keys.
-func (s *Store) ReplaceStates(keep []State, forget []Key) error {
+func (s *Store) ReplaceEntries(keep []Entry, forget []Key) error {
 	for i := range keep {
 		if err := keep[i].check(); err != nil {
 			return err
@@ -75,11 +75,11 @@ func (s *Store) ReplaceStates(keep []State, forget []Key) error {
 	}
 	var note []byte
 	err := s.update(func(tx *bolt.Tx) error {
-		all, err := readStates(tx)
+		all, err := readEntries(tx)
 		if err != nil {
 			return err
 		}
-		all = slices.DeleteFunc(all, func(s State) bool { return forgotten[s.Key] })
+		all = slices.DeleteFunc(all, func(s Entry) bool { return forgotten[s.Key] })
 		for _, state := range keep {
 			state.newer = nil // only readStates may set fields from newer releases
 			i, found := find(all, state.Key)
@@ -92,7 +92,7 @@ func (s *Store) ReplaceStates(keep []State, forget []Key) error {
 		if len(all) > maxStates {
 			return fmt.Errorf("too many active drains and other commands (%d, limit %d); cancel some first", len(all), maxStates)
 		}
-		payload := encodeStates(all)
+		payload := encodeEntries(all)
 		note = line(notedCommands, serialEntry{sum: checksum(bucketState, keyAll, payload)})
 		return put(tx, bucketState, keyAll, payload)
 	})
@@ -102,11 +102,11 @@ func (s *Store) ReplaceStates(keep []State, forget []Key) error {
 	return err
 }
 
-func find(all []State, k Key) (int, bool) {
-	return slices.BinarySearchFunc(all, k, func(s State, k Key) int { return s.Compare(k) })
+func find(all []Entry, k Key) (int, bool) {
+	return slices.BinarySearchFunc(all, k, func(s Entry, k Key) int { return s.Compare(k) })
 }
 
-func (s *State) check() error {
+func (s *Entry) check() error {
 	if s.Name == "" || s.Kind == "" || s.Subject == "" {
 		return fmt.Errorf("internal error: command is missing a name, subject or kind: %+v", s.Key)
 	}
@@ -119,19 +119,19 @@ func (s *State) check() error {
 }
 
 // texts returns the string fields in storage order.
-func (s *State) texts() []*string {
+func (s *Entry) texts() []*string {
 	return []*string{&s.Zone, &s.Subject, &s.Name, &s.Kind, &s.Value, &s.Reason, &s.By}
 }
 
-func readStates(tx *bolt.Tx) ([]State, error) {
+func readEntries(tx *bolt.Tx) ([]Entry, error) {
 	payload, err := get(tx, bucketState, keyAll)
 	if err != nil {
 		return nil, err
 	}
-	return decodeStates(payload)
+	return decodeEntries(payload)
 }
 
-func encodeStates(all []State) []byte {
+func encodeEntries(all []Entry) []byte {
 	out := binary.AppendUvarint(nil, uint64(len(all)))
 	var entry []byte
 	for i := range all {
@@ -146,12 +146,12 @@ func encodeStates(all []State) []byte {
 	return out
 }
 
-func decodeStates(payload []byte) ([]State, error) {
+func decodeEntries(payload []byte) ([]Entry, error) {
 	d := &decoder{rest: payload}
-	var all []State
+	var all []Entry
 	for range d.count() {
 		e := d.entry()
-		s := State{From: e.time(), Until: e.time()}
+		s := Entry{From: e.time(), Until: e.time()}
 		for _, text := range s.texts() {
 			*text = e.text()
 		}

@@ -7,7 +7,7 @@ import (
 	"geodns/internal/steer/decision"
 )
 
-// Values of Side.By, which is empty after an automatic switch.
+// Values of FailoverState.By, which is empty after an automatic switch.
 const (
 	ByCommand = "command"
 	// ByForce marks a step that was activated with --force while not up. Automatic failover is
@@ -15,8 +15,8 @@ const (
 	ByForce = "force"
 )
 
-// Side describes the active step of a failover. It must remain comparable with ==.
-type Side struct {
+// FailoverState describes the active step of a failover. It must remain comparable with ==.
+type FailoverState struct {
 	Step string // name as in order=, or "" if none is active yet
 	// Since is when the step became active. By is ByCommand, ByForce or "". Reason is the
 	// operator's reason or the cause of an automatic move. Server is the name server that decided,
@@ -69,15 +69,15 @@ func (r *Rule) put(n *QueryState, x *known) {
 }
 
 // nextFailoverState returns a failover's next state, and when to re-evaluate it even if no verdict changes.
-func (r *Rule) nextFailoverState(m *Moment, before *RuleState, at time.Time) (x known, up map[string]time.Time, again time.Time) {
-	x = known{Side: before.Side, open: before.open, adopted: before.adopted, gone: before.gone, found: before.found}
+func (r *Rule) nextFailoverState(m *Inputs, before *RuleState, at time.Time) (x known, up map[string]time.Time, again time.Time) {
+	x = known{FailoverState: before.FailoverState, open: before.open, adopted: before.adopted, gone: before.gone, found: before.found}
 	if old := r.stepOf(&before.known); old >= 0 {
 		x.Step = r.steps[old].name
 	} else {
 		x.Step, x.By = "", ""
 	}
 	if x.Role = r.needsWriter != nil; x.Role {
-		again = r.alarm(m, &x.Side, at)
+		again = r.alarm(m, &x.FailoverState, at)
 	} else {
 		x.Writers, x.Alarm = "", time.Time{}
 	}
@@ -85,7 +85,7 @@ func (r *Rule) nextFailoverState(m *Moment, before *RuleState, at time.Time) (x 
 		r.follow(m, &x, at)
 		again = sooner(again, r.decide(m, &x, at))
 	} else {
-		up = r.decideLocally(m, &x.Side, r.upSince(before), at)
+		up = r.decideLocally(m, &x.FailoverState, r.upSince(before), at)
 	}
 	step := r.stepNamed(x.Step)
 	if x.Held = r.firstUp(m, -1) < 0; step >= 0 {
@@ -117,10 +117,10 @@ func (r *Rule) upSince(x *RuleState) map[string]time.Time {
 
 // decideLocally updates the active step of a failover that each server decides independently. was and up
 // are the old and new recovery times of the earlier steps.
-func (r *Rule) decideLocally(m *Moment, s *Side, was map[string]time.Time, at time.Time) (up map[string]time.Time) {
+func (r *Rule) decideLocally(m *Inputs, s *FailoverState, was map[string]time.Time, at time.Time) (up map[string]time.Time) {
 	// If the failover used to be shared, the primary keeps Commands and Turns. They must outrank a
 	// secondary's old decision if the failover becomes shared again.
-	*s = Side{Step: s.Step, Since: s.Since, By: s.By, Reason: s.Reason, Commands: s.Commands, Turns: s.Turns}
+	*s = FailoverState{Step: s.Step, Since: s.Since, By: s.By, Reason: s.Reason, Commands: s.Commands, Turns: s.Turns}
 	if m.Copy {
 		s.Commands, s.Turns = 0, 0
 	}
@@ -142,7 +142,7 @@ func (r *Rule) decideLocally(m *Moment, s *Side, was map[string]time.Time, at ti
 }
 
 // move records an automatic switch to another failover step, and the reason.
-func (r *Rule) move(m *Moment, s *Side, to string, at time.Time) {
+func (r *Rule) move(m *Inputs, s *FailoverState, to string, at time.Time) {
 	switch old := r.stepNamed(s.Step); {
 	case old < 0 && s.Since.IsZero():
 		s.Reason = ""
@@ -160,7 +160,7 @@ func (r *Rule) move(m *Moment, s *Side, to string, at time.Time) {
 
 // selectStep returns the active step and, for failback=DURATION, when each earlier step came up. was is
 // the previous value of up. Each step has its own failback timer.
-func (r *Rule) selectStep(m *Moment, old int, was map[string]time.Time, at time.Time) (step int, up map[string]time.Time) {
+func (r *Rule) selectStep(m *Inputs, old int, was map[string]time.Time, at time.Time) (step int, up map[string]time.Time) {
 	first := r.firstUp(m, -1)
 	switch {
 	case first < 0 && old < 0:
@@ -195,11 +195,11 @@ func (r *Rule) selectStep(m *Moment, old int, was map[string]time.Time, at time.
 
 // firstUp returns the index of the first failover step that is up, or -1. If begin is not -1, that
 // step is tried first.
-func (r *Rule) firstUp(m *Moment, begin int) int { return r.firstAt(m, begin, Normal) }
+func (r *Rule) firstUp(m *Inputs, begin int) int { return r.firstAt(m, begin, Normal) }
 
 // firstAt returns the first step that is eligible at a fallback stage, or -1. Like Chooser.inSteps,
 // it tries all steps with floor= applied and then without.
-func (r *Rule) firstAt(m *Moment, begin int, stage Stage) int {
+func (r *Rule) firstAt(m *Inputs, begin int, stage Stage) int {
 	for _, floors := range [...]bool{true, false} {
 		p := pass{stage: stage, floors: floors}
 		if begin >= 0 && r.stepEligible(m, &r.steps[begin], p) {
@@ -216,7 +216,7 @@ func (r *Rule) firstAt(m *Moment, begin int, stage Stage) int {
 
 // writers returns the names of the writable steps, including drained ones. open is the number of
 // eligible steps, and first is the first of them. unknown reports whether any step lacks a verdict.
-func (r *Rule) writers(m *Moment) (names []string, first, open int, unknown bool) {
+func (r *Rule) writers(m *Inputs) (names []string, first, open int, unknown bool) {
 	first = -1
 	for i := range r.steps {
 		s := &r.steps[i]
@@ -254,12 +254,12 @@ func (r *Rule) eachOf(s *step, f func(*member)) {
 }
 
 // stepUp reports whether a step has a live record in either family.
-func (r *Rule) stepUp(m *Moment, s *step, floors bool) bool {
+func (r *Rule) stepUp(m *Inputs, s *step, floors bool) bool {
 	return r.stepEligible(m, s, pass{stage: Normal, floors: floors})
 }
 
 // stepEligible reports whether a step has an eligible record in either family.
-func (r *Rule) stepEligible(m *Moment, s *step, p pass) bool {
+func (r *Rule) stepEligible(m *Inputs, s *step, p pass) bool {
 	if p.floors && s.site != NoSite && !r.up(m, s.site, V4, p.stage, nil) {
 		return false
 	}

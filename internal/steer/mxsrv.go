@@ -11,7 +11,7 @@ import (
 
 // Thin filters an MX or SRV set. It omits records whose target has no live address, and applies
 // answers= to each priority. Choosing between priorities is left to the client.
-func (c *Chooser) Thin(m *Moment, r *Rule, t *Trace) Result {
+func (c *Chooser) Thin(m *Inputs, r *Rule, t *Trace) Result {
 	res := Result{Site: NoSite, Unsteady: r.unsteady(m)}
 	t.begin(r, V4)
 	for stage := Normal; stage <= AsIfUndrained; stage++ {
@@ -54,7 +54,7 @@ func (c *Chooser) Thin(m *Moment, r *Rule, t *Trace) Result {
 
 // reachable returns a target's eligibility. A target is eligible if any of its addresses is, or if
 // it has none in this zone.
-func (r *Rule) reachable(m *Moment, h *host, stage Stage) eligibility {
+func (r *Rule) reachable(m *Inputs, h *host, stage Stage) eligibility {
 	if h.foreign {
 		return eligible
 	}
@@ -73,7 +73,7 @@ func (r *Rule) reachable(m *Moment, h *host, stage Stage) eligibility {
 
 // byPriority limits each priority to the number of records in answers=, using weighted random
 // selection.
-func (c *Chooser) byPriority(m *Moment, r *Rule) {
+func (c *Chooser) byPriority(m *Inputs, r *Rule) {
 	if r.answers == 0 {
 		return
 	}

@@ -27,7 +27,7 @@ type RuleState struct {
 
 // known is the comparable part of a RuleState.
 type known struct {
-	Side
+	FailoverState
 	// at holds the addresses of the active step: see stepOf.
 	at string
 	// open is when a shared failover's active step stopped being up. gone is set if all steps were
@@ -51,12 +51,12 @@ type known struct {
 	met bool
 }
 
-// Serves returns a failover's active step, or the zero Side if x is nil.
-func (x *RuleState) Serves() Side {
+// Serves returns a failover's active step, or the zero FailoverState if x is nil.
+func (x *RuleState) Serves() FailoverState {
 	if x == nil {
-		return Side{}
+		return FailoverState{}
 	}
-	return x.Side
+	return x.FailoverState
 }
 
 // Of returns the relative owner name and the types of the rule that x belongs to.
@@ -90,7 +90,7 @@ func (n *QueryState) Equal(o *QueryState) bool {
 	return n.Active == o.Active && n.Forced == o.Forced && n.Kept.equal(o.Kept) && n.Ramp.equal(o.Ramp)
 }
 
-func (b *Bound) now(r *Rule) *QueryState {
+func (b *LiveProgram) now(r *Rule) *QueryState {
 	if r.Number < b.Now.Len() {
 		return b.Now.At(r.Number)
 	}
@@ -112,7 +112,7 @@ func (p *Program) Remembers() bool { return slices.ContainsFunc(p.Rules(), (*Rul
 // A step stays active until it is down; failback= controls when an earlier step takes over. While
 // no step is up, the last active one is kept (empty=hold). With role=writable, the only writable
 // step is active; if there are none or several, the last active one is kept.
-func (r *Rule) Next(m *Moment, was *RuleState, at time.Time) (next *RuleState, now *QueryState, again time.Time) {
+func (r *Rule) Next(m *Inputs, was *RuleState, at time.Time) (next *RuleState, now *QueryState, again time.Time) {
 	if r.blocked || !r.Remembers() {
 		return was, nil, again // keep the state until the policy compiles again
 	}
@@ -205,7 +205,7 @@ func (r *Rule) findState(list []*RuleState) *RuleState {
 	failover := r.failsOver() || r.blocked
 	if slices.ContainsFunc(list, (*RuleState).lasts) {
 		list = slices.DeleteFunc(slices.Clone(list), func(x *RuleState) bool {
-			return !failover && x.lasts() || failover && x.Side == Side{}
+			return !failover && x.lasts() || failover && x.FailoverState == FailoverState{}
 		})
 	}
 	for _, types := range [...]TypeSet{r.Types(), addresses, HasA, HasAAAA} {
@@ -219,11 +219,11 @@ func (r *Rule) findState(list []*RuleState) *RuleState {
 }
 
 // Commanded returns a failover's state after an operator has activated s.
-func (r *Rule) Commanded(was *RuleState, s Side) *RuleState {
+func (r *Rule) Commanded(was *RuleState, s FailoverState) *RuleState {
 	old := was.Serves()
 	s.Writers, s.Alarm, s.Role = old.Writers, old.Alarm, old.Role
 	if d := old.decision(); r.Shared() || d.Counted() {
 		s.Commands = d.Command(s.Step, s.By == ByForce).Commands
 	}
-	return &RuleState{types: r.Types(), owner: r.Owner, known: known{Side: s, waits: was.Waits()}}
+	return &RuleState{types: r.Types(), owner: r.Owner, known: known{FailoverState: s, waits: was.Waits()}}
 }

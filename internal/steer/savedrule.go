@@ -9,14 +9,14 @@ import (
 	"geodns/internal/dns/zone"
 )
 
-// Memory is the stored form of a RuleState: the state, other than records and verdicts, that a rule's
+// SavedRule is the stored form of a RuleState: the state, other than records and verdicts, that a rule's
 // answers depend on.
-type Memory struct {
+type SavedRule struct {
 	// Rule identifies the rule across zone versions by its types and relative owner name.
 	Rule []byte
 	// Side is the active step, if it differs from the default. Fields that are recomputed after a
 	// restart are omitted.
-	Side Side `json:",omitzero"`
+	Side FailoverState `json:",omitzero"`
 	// At holds the active step's addresses, so that the step can be recognised after a rename.
 	At []byte `json:",omitempty"`
 	// Up holds the recovery time of each preferred failover step, for failback=DURATION.
@@ -58,13 +58,13 @@ func (x *RuleState) Stored() bool {
 func (x *RuleState) storesSide() bool { return x.Step != "" && !x.Plain || x.moved() }
 
 // memory returns the stored form of x, and whether there is anything to store.
-func (x *RuleState) memory() (m Memory, some bool) {
+func (x *RuleState) memory() (m SavedRule, some bool) {
 	if !x.Stored() {
 		return m, false
 	}
-	m = Memory{Rule: x.key(), Former: x.former, Removed: x.removed}
+	m = SavedRule{Rule: x.key(), Former: x.former, Removed: x.removed}
 	if x.storesSide() {
-		m.Side = Side{Step: x.Step, Since: x.Since, Back: x.Back, By: x.By, Reason: x.Reason, Server: x.Server, Commands: x.Commands, Turns: x.Turns, Copy: x.Copy, First: x.First}
+		m.Side = FailoverState{Step: x.Step, Since: x.Since, Back: x.Back, By: x.By, Reason: x.Reason, Server: x.Server, Commands: x.Commands, Turns: x.Turns, Copy: x.Copy, First: x.First}
 		m.At, m.Up, m.Gone, m.Found = []byte(x.at), x.up, x.gone, x.found
 	}
 	if x.held {
@@ -88,13 +88,13 @@ func (x *RuleState) memory() (m Memory, some bool) {
 	return m, true
 }
 
-// past converts a saved Memory back to a RuleState.
-func (m *Memory) past() *RuleState {
+// past converts a SavedRule back to a RuleState.
+func (m *SavedRule) past() *RuleState {
 	if len(m.Rule) == 0 {
 		return nil
 	}
 	x := &RuleState{types: TypeSet(m.Rule[0]), owner: m.Rule[1:], up: m.Up, removed: m.Removed, away: map[string]rampState{}}
-	x.known = known{Side: m.Side, at: string(m.At), gone: m.Gone, found: m.Found, former: m.Former}
+	x.known = known{FailoverState: m.Side, at: string(m.At), gone: m.Gone, found: m.Found, former: m.Former}
 	for i := range x.kept {
 		x.kept[i], x.held = string(m.Held[i]), x.held || len(m.Held[i]) > 0
 	}
@@ -113,14 +113,14 @@ func (m *Memory) past() *RuleState {
 // Remembered is the stored steering state of all zones.
 type Remembered struct {
 	// Zones holds the state of each zone's policies, by zone name in presentation form.
-	Zones map[string][]Memory
+	Zones map[string][]SavedRule
 	// Lent holds old versions of with= zones that fallback policies still need.
 	Lent [][]wire.RR `json:",omitempty"`
 }
 
 // Remember converts the state of all zones to its stored form.
 func Remember(zones map[string][]*RuleState) Remembered {
-	all := Remembered{Zones: map[string][]Memory{}}
+	all := Remembered{Zones: map[string][]SavedRule{}}
 	var lent []*zone.Zone
 	for name, pasts := range zones {
 		for _, past := range pasts {
@@ -195,7 +195,7 @@ func Dormant(pasts, next []*RuleState, at time.Time) (list []*RuleState) {
 	}
 	for _, x := range pasts {
 		if x.lasts() && !inherited[string(x.key())] && len(list) < maxDormant {
-			list = append(list, &RuleState{types: x.types, owner: x.owner, known: known{Side: x.Side, at: x.at}, removed: cmp.Or(x.removed, at)})
+			list = append(list, &RuleState{types: x.types, owner: x.owner, known: known{FailoverState: x.FailoverState, at: x.at}, removed: cmp.Or(x.removed, at)})
 		}
 	}
 	return list
@@ -206,7 +206,7 @@ func (x *RuleState) lasts() bool {
 	return x != nil && (x.moved() || x.decision().Counted() && !x.First)
 }
 
-// key identifies the rule across zone versions; see Memory.Rule.
+// key identifies the rule across zone versions; see SavedRule.Rule.
 func (x *RuleState) key() []byte { return append([]byte{byte(x.types)}, x.owner...) }
 
 // IsDormant reports whether x belongs to a failover that was removed from the zone.

@@ -10,7 +10,7 @@ import (
 )
 
 // seals reports whether to generate a ZONEMD record for z (RFC 8976).
-func (p *Publisher) seals(z *zone.Zone) bool { return p.o.Treatment(z.Apex()).Sealed && !z.Signed() }
+func (p *Publisher) seals(z *zone.Zone) bool { return p.o.Settings(z.Apex()).Sealed && !z.Signed() }
 
 // seal removes stale ZONEMD records and generates a new one if configured. If changes is not nil,
 // these edits are added to it.

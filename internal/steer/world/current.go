@@ -2,25 +2,25 @@ package world
 
 import "sync/atomic"
 
-// Holder holds the current World, from which all queries are answered. Readers load it once per
+// Current holds the current World, from which all queries are answered. Readers load it once per
 // query and never block.
-type Holder struct {
+type Current struct {
 	world    atomic.Pointer[World]
 	observer atomic.Pointer[func(*World)]
 }
 
-// NewHolder returns a Holder with an empty World.
-func NewHolder() *Holder {
-	h := &Holder{}
+// NewCurrent returns a Current with an empty World.
+func NewCurrent() *Current {
+	h := &Current{}
 	h.world.Store(New())
 	return h
 }
 
 // Load returns the current World.
-func (h *Holder) Load() *World { return h.world.Load() }
+func (h *Current) Load() *World { return h.world.Load() }
 
 // Store replaces the World. A single writer derives each World from the previous one.
-func (h *Holder) Store(w *World) {
+func (h *Current) Store(w *World) {
 	if f := h.observer.Load(); f != nil {
 		(*f)(w)
 	}
@@ -28,4 +28,4 @@ func (h *Holder) Store(w *World) {
 }
 
 // Observe makes Store call f with each World just before it is served. f must not block.
-func (h *Holder) Observe(f func(*World)) { h.observer.Store(&f) }
+func (h *Current) Observe(f func(*World)) { h.observer.Store(&f) }

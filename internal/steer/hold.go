@@ -58,7 +58,7 @@ func (r *Rule) keeps() bool {
 
 // keep returns the records to hold: the live ones, plus those that failed recently enough to be
 // part of the same outage. held reports whether some record type has no live records.
-func (r *Rule) keep(m *Moment, was *RuleState, at time.Time) (now keptSet, lost losses, held bool) {
+func (r *Rule) keep(m *Inputs, was *RuleState, at time.Time) (now keptSet, lost losses, held bool) {
 	if !r.keeps() {
 		return now, lost, false
 	}
@@ -99,7 +99,7 @@ func (r *Rule) keep(m *Moment, was *RuleState, at time.Time) (now keptSet, lost 
 }
 
 // detectionTime returns the longest time that the rule's checks need to detect a failure.
-func (r *Rule) detectionTime(m *Moment) (most time.Duration) {
+func (r *Rule) detectionTime(m *Inputs) (most time.Duration) {
 	r.EachTarget(func(local uint32) {
 		c := &m.Checks[m.Targets[local].Check]
 		most = max(most, time.Duration(c.Fall)*c.Every+c.Timeout)
@@ -152,13 +152,13 @@ func bitsOf(n int, has func(i int) bool) []uint64 {
 }
 
 // wasLive reports whether record i was among the last live ones. of is its family, or ofTargets.
-func (m *Moment) wasLive(r *Rule, of, i int) bool {
+func (m *Inputs) wasLive(r *Rule, of, i int) bool {
 	n := m.now(r)
 	return n != nil && bit(n.Kept[of], uint32(i))
 }
 
 // holds reports whether the rule has remembered records to return under empty=hold.
-func (m *Moment) holds(r *Rule, of int) bool {
+func (m *Inputs) holds(r *Rule, of int) bool {
 	n := m.now(r)
 	return n != nil && n.Kept[of] != nil
 }

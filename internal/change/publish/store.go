@@ -39,7 +39,7 @@ func (p *Publisher) keepFirst(d *draft) error {
 		return nil
 	case d.err != nil:
 		return d.err // the previous version could not be stored
-	case !d.kept.seeded && p.o.Treatment(d.Apex).Updates:
+	case !d.kept.seeded && p.o.Settings(d.Apex).Updates:
 		if err := p.StoreSeed(d.cur); err != nil {
 			return err
 		}
