@@ -7,14 +7,8 @@ import (
 	"strings"
 )
 
-// ParseListen parses a listen address such as "192.0.2.1:53" or "[2001:db8::1]:53". Wildcards are
-// written 0.0.0.0:53 and [::]:53; short forms such as ":53" are rejected because the address family
-// is ambiguous. The port must be from 1 to 65535.
-func ParseListen(s string) (netip.AddrPort, error) {
-	return parseAddress(s, 53)
-}
-
-// parseAddress parses IP:PORT. examplePort is the port to suggest in error messages.
+// parseAddress parses IP:PORT. It rejects ":53", whose address family is ambiguous. examplePort is
+// the port to suggest in error messages.
 func parseAddress(s string, examplePort uint16) (netip.AddrPort, error) {
 	host, port, err := splitAddress(s, examplePort)
 	if err != nil {

@@ -423,8 +423,8 @@ func checkValid(t *testing.T, c *Config) {
 		}
 	}
 	for _, a := range c.Listen {
-		if again, err := ParseListen(a.String()); err != nil || again != a {
-			t.Errorf("ParseListen(%s) = %v, %v", a, again, err)
+		if again, err := parseAddress(a.String(), 53); err != nil || again != a {
+			t.Errorf("parseAddress(%s) = %v, %v", a, again, err)
 		}
 	}
 }

@@ -3,6 +3,7 @@ package daemon
 import (
 	"context"
 	"log/slog"
+	"math"
 	"net/netip"
 	"strings"
 	"sync"
@@ -75,7 +76,7 @@ db._steer TXT "v=steer1; policy=failover; order=one,two; check=db; failback=manu
 		m.AwaitFirstResults(ctx, 3*time.Second)
 		serves := func(when, want string) {
 			t.Helper()
-			if got := keeper.ActiveSides(); len(got) != 1 || got[0].Step != want {
+			if got := activeSides(keeper); len(got) != 1 || got[0].Step != want {
 				t.Errorf("%s %+v serves, want %s", when, got, want)
 			}
 		}
@@ -85,4 +86,12 @@ db._steer TXT "v=steer1; policy=failover; order=one,two; check=db; failback=manu
 		time.Sleep(time.Minute)
 		serves("when that is dead", "two")
 	})
+}
+
+func activeSides(k interface {
+	UrgentSides(int) ([]conditions.ActiveSide, int)
+},
+) []conditions.ActiveSide {
+	list, _ := k.UrgentSides(math.MaxInt)
+	return list
 }

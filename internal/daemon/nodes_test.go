@@ -44,7 +44,7 @@ lon._site TXT "v=site1; net=192.0.2.1/32`+map[int]string{499: "; drain=yes"}[i]+
 nyc._site TXT "v=site1; net=192.0.2.2/32"
 db._steer TXT "v=steer1; policy=failover; order=lon,nyc"`)
 	}
-	if got, all := k.UrgentSides(3); all != zones || got[0].Zone != "z499.example." || !slices.Equal(got, k.ActiveSides()[:3]) {
+	if got, all := k.UrgentSides(3); all != zones || got[0].Zone != "z499.example." || !slices.Equal(got, activeSides(k)[:3]) {
 		t.Errorf("got %v of %d", got, all)
 	}
 	in := overview.Input{World: k.World(), Status: &control.Status{}, Meter: &overview.Meter{}}

@@ -118,7 +118,7 @@ func (f *fleet) now(view func(int) string, want string, server int) {
 
 func (f *fleet) step(name string) func(int) string {
 	return func(i int) string {
-		for _, s := range f.ns[i].d.conditions.ActiveSides() {
+		for _, s := range activeSides(f.ns[i].d.conditions) {
 			if s.Owner == name+".a.example." {
 				return s.Step
 			}
@@ -130,7 +130,7 @@ func (f *fleet) step(name string) func(int) string {
 // delays describes the active step of www, its failback timer and the ramps.
 func (f *fleet) delays(i int) string {
 	k := f.ns[i].d.conditions
-	timer := slices.ContainsFunc(k.ActiveSides(), func(s conditions.ActiveSide) bool { return !s.Back.IsZero() })
+	timer := slices.ContainsFunc(activeSides(k), func(s conditions.ActiveSide) bool { return !s.Back.IsZero() })
 	return fmt.Sprintf("%s, timer %t, %d ramps", f.step("www")(i), timer, len(k.Ramping()))
 }
 

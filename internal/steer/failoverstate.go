@@ -47,13 +47,9 @@ type FailoverState struct {
 	Follows, Ahead bool          `json:"-"`
 }
 
-// failsOver reports whether the rule is a failover between nodes. Aliases are not probed;
+// FailsOver reports whether the rule is a failover between nodes. Aliases are not probed;
 // Chooser.Alias simply uses the first undrained one.
-func (r *Rule) failsOver() bool { return len(r.steps) > 0 && r.cnames == nil }
-
-// FailsOver reports whether the rule is a failover between nodes, and therefore tracks an active
-// step.
-func (r *Rule) FailsOver() bool { return r.failsOver() }
+func (r *Rule) FailsOver() bool { return len(r.steps) > 0 && r.cnames == nil }
 
 // put copies the state that queries need from x to n.
 func (r *Rule) put(n *QueryState, x *known) {

@@ -52,7 +52,7 @@ func (p *Program) CutOff(lost func(zone, name string) bool, refused func(*Target
 	}
 	for i := range p.UsedTargets {
 		t := &p.Targets[i]
-		if !t.Own && p.within(t.Addr, l.Sites) {
+		if site := p.SiteAt(t.Addr); !t.Own && site >= 0 && l.Sites[site] {
 			l.Targets[i] = true
 		}
 		l.Targets[i] = l.Targets[i] && !refused(t)
@@ -60,17 +60,17 @@ func (p *Program) CutOff(lost func(zone, name string) bool, refused func(*Target
 	return l
 }
 
-// within reports whether address a belongs to one of the selected sites, by longest prefix match.
-func (p *Program) within(a netip.Addr, some []bool) bool {
-	best, in := -1, false
+// SiteAt returns the index of the site with the longest prefix that contains a, or -1.
+func (p *Program) SiteAt(a netip.Addr) int {
+	best, site := -1, -1
 	for i := range p.Sites {
 		for _, n := range p.Sites[i].Nets {
 			if n.Contains(a) && n.Bits() > best {
-				best, in = n.Bits(), some[i]
+				best, site = n.Bits(), i
 			}
 		}
 	}
-	return in
+	return site
 }
 
 // Fate describes how a simulated outage affects one record.
@@ -166,7 +166,7 @@ func (b *LiveProgram) Lose(v, lost *health.Verdicts, at time.Time) {
 	next := make([]*QueryState, b.rules.Len())
 	for i, r := range b.rules.All {
 		past := &RuleState{}
-		if step := r.active(m); r.failsOver() {
+		if step := r.active(m); r.FailsOver() {
 			if step < 0 {
 				step = r.firstUp(m, -1)
 			}

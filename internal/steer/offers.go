@@ -40,13 +40,13 @@ func (c *Chooser) Offers(m *Inputs, r *Rule, census *Census) (list []Offer) {
 func (c *Chooser) addressOffers(m *Inputs, r *Rule, census *Census, checked bool) (list []Offer) {
 	f, _ := FamilyOf(census.Type)
 	var active []netip.Addr
-	if r.failsOver() {
+	if r.FailsOver() {
 		_, active = m.Answers(r, f, m.Verdicts, c)
 	}
 	for i := range r.family[f].members {
 		x := &r.family[f].members[i]
 		in := census.Stage < LastResort && r.eligible(m, x, census.Stage) == eligible
-		if r.failsOver() {
+		if r.FailsOver() {
 			// A standby gets clients only if the active step can shed some.
 			in = slices.Contains(active, x.addr) || in && r.Spreads() && census.Stage <= BelowFloor
 		}

@@ -99,7 +99,7 @@ func (b *LiveProgram) now(r *Rule) *QueryState {
 
 // Remembers reports whether the rule is stateful (see RuleState).
 func (r *Rule) Remembers() bool {
-	return r.failsOver() || r.blocked || r.former || r.keeps() || r.ramped()
+	return r.FailsOver() || r.blocked || r.former || r.keeps() || r.ramped()
 }
 
 // Remembers reports whether any rule is stateful.
@@ -123,7 +123,7 @@ func (r *Rule) Next(m *Inputs, was *RuleState, at time.Time) (next *RuleState, n
 	next = &RuleState{types: r.Types(), owner: r.Owner}
 	now = &QueryState{}
 	next.kept, next.lost, next.held = r.keep(m, &before, at)
-	if r.failsOver() {
+	if r.FailsOver() {
 		next.known, next.up, again = r.nextFailoverState(m, &before, at)
 	}
 	if r.ramped() {
@@ -202,7 +202,7 @@ func (r *Rule) findState(list []*RuleState) *RuleState {
 	const addresses = HasA | HasAAAA
 	// Only a failover inherits a failover decision. Under other policies, the decision is retained
 	// but unused (see Dormant).
-	failover := r.failsOver() || r.blocked
+	failover := r.FailsOver() || r.blocked
 	if slices.ContainsFunc(list, (*RuleState).lasts) {
 		list = slices.DeleteFunc(slices.Clone(list), func(x *RuleState) bool {
 			return !failover && x.lasts() || failover && x.FailoverState == FailoverState{}

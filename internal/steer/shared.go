@@ -28,7 +28,7 @@ const (
 
 // Shared reports whether the rule is a failover that all name servers must agree on.
 func (r *Rule) Shared() bool {
-	return r.failsOver() && (r.needsWriter != nil || r.Spec.Failback.Mode == steertxt.FailbackManual)
+	return r.FailsOver() && (r.needsWriter != nil || r.Spec.Failback.Mode == steertxt.FailbackManual)
 }
 
 // HasDecisions reports whether the zone contains decisions from its primary.

@@ -13,7 +13,7 @@ import (
 // cut off with the site has not seen that outage, and learns of it from another server.
 
 func (r *Rule) delaysFailback() bool {
-	return r.failsOver() && !r.Shared() && r.Spec.Failback.Mode == steertxt.FailbackAfter
+	return r.FailsOver() && !r.Shared() && r.Spec.Failback.Mode == steertxt.FailbackAfter
 }
 
 func (r *Rule) timed() bool { return r.delaysFailback() || r.ramped() }

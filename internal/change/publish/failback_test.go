@@ -3,6 +3,7 @@ package publish
 import (
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"testing"
@@ -64,7 +65,7 @@ func TestActiveSidesOutliveProcess(t *testing.T) {
 	before.put(z)
 	before.turn("192.0.2.1")
 	before.turn()
-	told := before.ActiveSides()
+	told := activeSides(before)
 	const text = "a.example. db A 192.0.2.2"
 	if got := f.sides(before); got != text || told[0].Plain || told[0].Since.IsZero() {
 		t.Fatalf("%s, %+v", got, told)
@@ -76,7 +77,7 @@ func TestActiveSidesOutliveProcess(t *testing.T) {
 	}
 	s.put(z)
 	s.want("a.example.", "db", "192.0.2.2")
-	if got := s.ActiveSides(); len(got) != 1 || !got[0].Since.Equal(told[0].Since) {
+	if got := activeSides(s); len(got) != 1 || !got[0].Since.Equal(told[0].Since) {
 		t.Errorf("%+v, want it since %v", got, told[0].Since)
 	}
 	s.Publish([]Change{{Apex: z.Apex(), Vacant: true}})
@@ -88,8 +89,8 @@ func TestActiveSidesOutliveProcess(t *testing.T) {
 	s.turn("192.0.2.2")
 	s.want("a.example.", "db", "192.0.2.1")
 	s.Publish([]Change{{Apex: z.Apex()}})
-	if got := f.sides(s); got != "a.example. db A 192.0.2.1" || len(s.ActiveSides()) > 0 {
-		t.Errorf("of a zone that is gone: %s, served %v", got, s.ActiveSides())
+	if got := f.sides(s); got != "a.example. db A 192.0.2.1" || len(activeSides(s)) > 0 {
+		t.Errorf("of a zone that is gone: %s, served %v", got, activeSides(s))
 	}
 	s.ForgetSides(z.Apex())
 	if got := f.sides(s); got != "" {
@@ -210,7 +211,7 @@ db._steer TXT "v=steer1; type=AAAA; policy=failover; order=2001:db8::1,2001:db8:
 		t.Errorf("%+v, %v", out, err)
 	}
 	s.want("a.example.", "db", "192.0.2.1")
-	for _, x := range s.ActiveSides() {
+	for _, x := range activeSides(s) {
 		if !x.First || x.By != steer.ByCommand || x.Reason != "both" || time.Since(x.Since) > time.Minute {
 			t.Errorf("%+v", x)
 		}
@@ -242,4 +243,12 @@ func (s *server) eachNamed(f func(conditions.Named) bool) {
 			f(conditions.NamedOf(z, r, z.Steering.Census(r, s.World().Verdicts, steer.NewChooser())))
 		}
 	}
+}
+
+func activeSides(k interface {
+	UrgentSides(int) ([]conditions.ActiveSide, int)
+},
+) []conditions.ActiveSide {
+	list, _ := k.UrgentSides(math.MaxInt)
+	return list
 }

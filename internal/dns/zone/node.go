@@ -45,9 +45,6 @@ func (n Node) flags() byte { return n.b[1] }
 // Cut reports whether the node is a zone cut below the apex.
 func (n Node) Cut() bool { return n.b[1]&flagCut != 0 }
 
-// HasDNAME reports whether the node holds a DNAME.
-func (n Node) HasDNAME() bool { return n.b[1]&flagDNAME != 0 }
-
 // HasCNAME reports whether the node holds a CNAME.
 func (n Node) HasCNAME() bool { return n.b[1]&flagCNAME != 0 }
 

@@ -1,6 +1,7 @@
 package conditions
 
 import (
+	"math"
 	"slices"
 	"strings"
 	"testing"
@@ -65,7 +66,7 @@ func (w *waiting) answer() {
 
 func (w *waiting) serves(t *testing.T, when, step string) {
 	t.Helper()
-	if got := w.ActiveSides()[0].Step; got != step {
+	if got := activeSides(w)[0].Step; got != step {
 		t.Errorf("%s %s is answered, want %s", when, got, step)
 	}
 }
@@ -122,7 +123,7 @@ func TestCommandsAreCounted(t *testing.T) {
 			if out, err := w.Failback(FailbackOrder{Name: "db.a.example", To: to}); err != nil || out.Refused {
 				t.Fatalf("%+v, %v", out, err)
 			}
-			if s := w.ActiveSides()[0]; s.Step != to || s.Commands != uint64(i+1) || s.Turns != 0 {
+			if s := activeSides(w)[0]; s.Step != to || s.Commands != uint64(i+1) || s.Turns != 0 {
 				t.Errorf("after %d commands: %+v", i+1, s.FailoverState)
 			}
 		}
@@ -148,4 +149,12 @@ func TestHalfReturned(t *testing.T) {
 		sleep(2 * time.Second)
 		w.serves(t, "after ten seconds", "192.0.2.2")
 	})
+}
+
+func activeSides(k interface {
+	UrgentSides(int) ([]ActiveSide, int)
+},
+) []ActiveSide {
+	list, _ := k.UrgentSides(math.MaxInt)
+	return list
 }

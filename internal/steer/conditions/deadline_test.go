@@ -135,7 +135,7 @@ www._state TXT "v=state1; active=192.0.2.1; turns=1"
 			c.Serve(world.Change{Put: []*world.Served{s}})
 			for _, want := range []bool{false, dead} {
 				sleep(900 * time.Millisecond)
-				if side := c.ActiveSides()[0]; side.Step != "192.0.2.1" || side.Alarm.IsZero() == want {
+				if side := activeSides(c)[0]; side.Step != "192.0.2.1" || side.Alarm.IsZero() == want {
 					t.Errorf("the writer is dead: %t; %+v", dead, side.FailoverState)
 				}
 			}

@@ -2,7 +2,6 @@ package conditions
 
 import (
 	"cmp"
-	"math"
 	"slices"
 	"strings"
 
@@ -67,12 +66,6 @@ func (k *Keeper) UrgentSides(limit int) (list []ActiveSide, all int) {
 	}
 	trim()
 	return list, all
-}
-
-// ActiveSides returns the active steps of all served failovers.
-func (k *Keeper) ActiveSides() []ActiveSide {
-	list, _ := k.UrgentSides(math.MaxInt)
-	return list
 }
 
 func fullName(apex, owner []byte) string { return wire.NameString(slices.Concat(owner, apex)) }

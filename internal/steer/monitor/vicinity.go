@@ -33,17 +33,12 @@ func neighbours(p *steer.Program, site string) func(netip.Addr) bool {
 	}
 }
 
-// siteOf returns the label of the site with the longest prefix containing a, or "".
-func siteOf(p *steer.Program, a netip.Addr) (label string) {
-	bits := -1
-	for i := range p.Sites {
-		for _, net := range p.Sites[i].Nets {
-			if net.Contains(a) && net.Bits() > bits {
-				label, bits = p.Sites[i].Name, net.Bits()
-			}
-		}
+// siteOf returns the label of the site that contains a, or "".
+func siteOf(p *steer.Program, a netip.Addr) string {
+	if i := p.SiteAt(a); i >= 0 {
+		return p.Sites[i].Name
 	}
-	return label
+	return ""
 }
 
 // vicinity holds the reference-counted networks that bound programs assign to this server's site. A
