@@ -57,6 +57,9 @@ func (s Spec) zones() ([]zone, error) {
 // command writes the configuration for a server and returns its arguments.
 // state is a folder with a short path, for sockets.
 func (t Target) command(s Spec, port int, state string) ([]string, error) {
+	if t.Kind == Gdnsd {
+		return gdnsdCommand(s, port, state)
+	}
 	zs, err := s.zones()
 	if err != nil {
 		return nil, err

@@ -28,6 +28,8 @@ const (
 	Knot   Kind = "knot"
 	NSD    Kind = "nsd"
 	BIND   Kind = "bind"
+	// Gdnsd has zone files and a configuration of its own kind, so it cannot run scenarios.
+	Gdnsd Kind = "gdnsd"
 )
 
 // Target is the server under test.
@@ -50,7 +52,7 @@ func NewTarget(dir string) (Target, error) {
 	return Peer(kind)
 }
 
-// Peer finds an installed Knot, NSD or BIND.
+// Peer finds an installed Knot, NSD, BIND or gdnsd.
 func Peer(kind Kind) (Target, error) {
 	switch kind {
 	case Knot:
@@ -59,6 +61,8 @@ func Peer(kind Kind) (Target, error) {
 		return find(kind, "nsd")
 	case BIND:
 		return find(kind, "named")
+	case Gdnsd:
+		return find(kind, "gdnsd")
 	}
 	return Target{}, fmt.Errorf("%s=%q is no server that the harness knows: use geodns, knot, nsd or bind", EnvServer, kind)
 }

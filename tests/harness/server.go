@@ -122,6 +122,9 @@ func (t Target) freePort() (int, error) {
 // await waits until the server answers for every loadable zone and accepts TCP connections.
 func (s *Server) await(spec Spec) error {
 	zs, err := spec.zones()
+	if s.Target.Kind == Gdnsd {
+		zs, err = gdnsdZones(spec.Dir)
+	}
 	if err != nil {
 		return err
 	}
