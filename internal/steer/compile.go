@@ -233,7 +233,7 @@ func (c *compiler) tie(m *member) {
 			if a == m.addr {
 				continue
 			}
-			slot, probed := c.targets[Target{a, c.p.Targets[own].Check, true}]
+			slot, probed := c.targets[Target{Addr: a, Check: c.p.Targets[own].Check, Own: true}]
 			if !probed {
 				slot = own // pad, so that every check has the same number of targets
 			}

@@ -95,13 +95,24 @@ type Check struct {
 	steertxt.Check
 }
 
-// Target is an address and the check used to probe it.
+// Target is an address or a host, and the check used to probe it.
 type Target struct {
-	Addr  netip.Addr
+	Addr netip.Addr
+	// Host is set instead of Addr for a host that has no address in the zone. It is in lower case,
+	// with a trailing dot.
+	Host  string
 	Check int // index in Program.Checks
 	// Own is set if a record in the zone has this address. Other addresses are probed only if the
 	// server's configuration allows it.
 	Own bool
+}
+
+// Name returns the target's host or address.
+func (t Target) Name() string {
+	if t.Host != "" {
+		return t.Host
+	}
+	return t.Addr.String()
 }
 
 // AddressesByUse returns the addresses probed by checks with use=, keyed by the value of use=.

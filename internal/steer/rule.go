@@ -133,7 +133,7 @@ func (b *ruleBuilder) member(a netip.Addr, checks []int) member {
 			if b.exhausted() {
 				return m
 			}
-			m.targets = append(m.targets, b.target(Target{p, check, p == a}))
+			m.targets = append(m.targets, b.target(Target{Addr: p, Check: check, Own: p == a}))
 		}
 	}
 	return m
