@@ -14,6 +14,8 @@ type Drain struct {
 	Zone string `json:"zone,omitempty"`
 	// Name is the lower-case label of the site or node, or a node's address.
 	Name string `json:"name"`
+	// Owner limits the drain to one steered name, in lower case with a trailing dot, or is "" for all.
+	Owner string `json:"owner,omitempty"`
 	// From and Until are the drain's start and end times. If Until is zero, the drain lasts until
 	// it is cancelled.
 	From   time.Time `json:"from"`
