@@ -147,11 +147,13 @@ func (c *Check) fields() []field {
 		{"method", func(p *parser, t *Tag) { c.Method, _ = p.word(t, "GET", "HEAD") }, func() []string { return valueIf(c.Method == "HEAD", c.Method) }},
 		{"status", func(p *parser, t *Tag) { c.Status = p.status(t) }, c.statusText},
 		textField("body", &c.Body),
+		{"header", c.header, func() []string { return c.Headers }},
 		yesField("http2", &c.HTTP2),
 		wordField("tls", &c.TLS, tls...),
 		hostField("sni", &c.SNI, c.Host),
 		yesField("verify", &c.Verify),
 		numberField("cert-days", &c.CertDays, 1, 3650, 0),
+		{"send", c.send, func() []string { return valueIf(c.Send != "", c.Send) }},
 		textField("expect", &c.Expect),
 		hostField("helo", &c.Helo, ""),
 		{"name", func(p *parser, t *Tag) { c.Name, _ = p.name(t.Key, item{t.Value, t.ValueAt}) }, func() []string { return c.Name.value() }},
@@ -313,7 +315,7 @@ func (p *parser) use(t *Tag) string {
 		ok = ok && (letter(c) || digit(c) || c == '-' || c == '_' || c == '.')
 	}
 	if !ok {
-		p.bad(t, "use="+quote(t.Value)+" is not a valid entry name", "use only letters, digits, hyphens, underscores and dots; define the command, file or credentials in the checks section of geodns.yaml")
+		p.bad(t, "use="+quote(t.Value)+" is not a valid entry name", "use only letters, digits, hyphens, underscores and dots; define the entry in the checks section of geodns.yaml")
 		return ""
 	}
 	return t.Value

@@ -101,7 +101,7 @@ func TestCheckProblems(t *testing.T) {
 		},
 		{
 			`v=check1; type=http; path=/a;b=c`,
-			`29 b: unknown tag b= in _check records; remove the tag (a ";" in a value must be escaped as %3B); valid tags are v, type, port, every, timeout, fall, rise, hold, path, host, method, status, body, http2, tls, sni, verify, cert-days, expect, helo, name, qtype, rcode, answer, transport, use, role, lag, service, must`,
+			`29 b: unknown tag b= in _check records; remove the tag (a ";" in a value must be escaped as %3B); valid tags are v, type, port, every, timeout, fall, rise, hold, path, host, method, status, body, header, http2, tls, sni, verify, cert-days, send, expect, helo, name, qtype, rcode, answer, transport, use, role, lag, service, must`,
 		},
 		{
 			`v=check1; type=http; path=/a#b`,
@@ -229,7 +229,7 @@ func TestCheckProblems(t *testing.T) {
 		},
 		{
 			`v=check1; type=exec; use=/bin/sh`,
-			`25 use: use="/bin/sh" is not a valid entry name; use only letters, digits, hyphens, underscores and dots; define the command, file or credentials in the checks section of geodns.yaml`,
+			`25 use: use="/bin/sh" is not a valid entry name; use only letters, digits, hyphens, underscores and dots; define the entry in the checks section of geodns.yaml`,
 		},
 		{
 			`v=check1; type=mysql; use=app; role=writer`,

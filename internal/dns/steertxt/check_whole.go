@@ -18,7 +18,7 @@ func (p *parser) checkWhole(c *Check) {
 			p.missingTag(p.tag("type").At, "port", "type="+string(c.Type)+" requires port=", "add the port to probe")
 		}
 	}
-	if c.Use == "" && p.tag("use") == nil && c.Type.Knows("use") {
+	if c.Use == "" && p.tag("use") == nil && c.Type.NeedsEntry() {
 		p.missingTag(p.tag("type").At, "use", "type="+string(c.Type)+" requires use=", "set use= to the entry in the checks section of geodns.yaml that defines the command, file or credentials")
 	}
 	if t := p.tag("body"); t != nil && c.Method == "HEAD" {
@@ -34,8 +34,8 @@ func (p *parser) checkWhole(c *Check) {
 
 func (p *parser) validateTLS(c *Check) {
 	if c.TLS == TLSNone {
-		for _, key := range []string{"sni", "verify", "cert-days"} {
-			if t := p.tag(key); t != nil {
+		for _, key := range []string{"sni", "verify", "cert-days", "use"} {
+			if t := p.tag(key); t != nil && (key != "use" || c.Type.Knows("tls")) {
 				p.clash(t.At, key, key+"= requires TLS", "add tls=yes, or remove "+key+"=")
 			}
 		}

@@ -15,6 +15,7 @@ var checkRows = []string{
 	"body=ok", "http2=yes", "tls=yes", "tls=starttls", "sni=www", "tls=yes; sni=www", "verify=yes", "sni=www; verify=yes",
 	"tls=yes; sni=www; verify=yes", "cert-days=7", "tls=yes; cert-days=7", "expect=ok", "helo=www", "name=www", "qtype=A",
 	"rcode=REFUSED", "qtype=A; answer=192.0.2.1", "transport=tcp", "use=other", "role=replica", "lag=5s", "service=api", "must=hold",
+	"header=X-A:1", "send=PING", "tls=yes; use=other",
 }
 
 // With every check type, a tag is reported, or it changes what the probe is told to do. Each tag
@@ -49,7 +50,7 @@ func TestEveryCheckTagWorksOrIsReported(t *testing.T) {
 // checkWith parses a check, adding the tags that its type requires.
 func checkWith(ct CheckType, tags string) (Check, []Problem) {
 	for key, value := range map[string]string{"port": "1", "use": "entry"} {
-		if ct.Knows(key) && !strings.HasPrefix(tags, key+"=") {
+		if ct.Knows(key) && (key != "use" || ct.NeedsEntry()) && !strings.HasPrefix(tags, key+"=") {
 			tags += "; " + key + "=" + value
 		}
 	}

@@ -150,7 +150,9 @@ func newParser(record string, text []byte, o Origin) *parser {
 
 // listed reports whether a comma in this tag means that the user wrote a list instead of repeating
 // the tag.
-func listed(doc *TagDoc) bool { return doc.Repeats && doc.Tag != "answer" && doc.Tag != "cname" }
+func listed(doc *TagDoc) bool {
+	return doc.Repeats && doc.Tag != "answer" && doc.Tag != "header" && doc.Tag != "cname"
+}
 
 // done returns the problems sorted by position.
 func (p *parser) done() []Problem {

@@ -238,7 +238,7 @@ func TestTags(t *testing.T) {
 		"check answer": "qtype=A", "steer order": "policy=failover", "steer failback": "policy=failover; order=a",
 		"steer lead": "policy=failover; order=a; failback=manual", "steer default": "policy=nearest",
 		"steer weight": "pick=weighted", "state from": "drain", "state": "active=lon", "state active": "", "state v": "", "state until": "drain", "state reason": "drain", "state must": "drain",
-		"state immediate": "drain", "site must": "net=192.0.2.0/24", "steer must": "policy=nearest",
+		"state immediate": "drain", "state name": "drain", "check use": "tls=yes", "site must": "net=192.0.2.0/24", "steer must": "policy=nearest",
 	}
 	for _, d := range tags {
 		types := d.Types
@@ -286,10 +286,10 @@ func besideCheck(ct CheckType, tag, beside string) string {
 	if (ct == CheckTCP || ct == CheckGRPC || ct == CheckAgent) && tag != "port" {
 		out += "; port=1000"
 	}
-	if ct.Knows("use") && tag != "use" {
+	if ct.NeedsEntry() && tag != "use" {
 		out += "; use=app"
 	}
-	if ct == CheckHTTPS {
+	if !ct.Knows("tls") {
 		beside = strings.TrimPrefix(strings.TrimPrefix(beside, "tls=yes"), "; ")
 	}
 	if beside != "" {

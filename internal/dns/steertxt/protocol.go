@@ -58,17 +58,17 @@ type protocol struct {
 
 // protocols lists the check types in documentation order.
 var protocols = []protocol{
-	{CheckTCP, Prober.TCP, 0, 0, 2, false, "port hold tls sni verify cert-days expect"},
-	{CheckHTTP, Prober.HTTP, 80, 0, 4, false, "port hold path host method status body"},
-	{CheckHTTPS, Prober.HTTP, 0, 443, 4, false, "port hold path host method status body http2 sni verify cert-days"},
-	{CheckSMTP, Prober.SMTP, 25, 465, 6, false, "port hold tls sni verify cert-days expect helo"},
-	{CheckIMAP, Prober.IMAP, 143, 993, 4, false, "port hold tls sni verify cert-days expect"},
-	{CheckPOP3, Prober.POP3, 110, 995, 4, false, "port hold tls sni verify cert-days expect"},
+	{CheckTCP, Prober.TCP, 0, 0, 2, false, "port hold tls sni verify cert-days send expect use"},
+	{CheckHTTP, Prober.HTTP, 80, 0, 4, false, "port hold path host method status body header use"},
+	{CheckHTTPS, Prober.HTTP, 0, 443, 4, false, "port hold path host method status body header http2 sni verify cert-days use"},
+	{CheckSMTP, Prober.SMTP, 25, 465, 6, false, "port hold tls sni verify cert-days expect helo use"},
+	{CheckIMAP, Prober.IMAP, 143, 993, 4, false, "port hold tls sni verify cert-days expect use"},
+	{CheckPOP3, Prober.POP3, 110, 995, 4, false, "port hold tls sni verify cert-days expect use"},
 	{CheckDNS, Prober.DNS, 53, 0, 2, true, "port name qtype rcode answer transport"},
 	{CheckICMP, Prober.ICMP, 0, 0, 2, true, ""},
 	{CheckMySQL, Prober.MySQL, 3306, 0, 6, false, "port hold use role lag"},
 	{CheckPostgres, Prober.Postgres, 5432, 0, 6, false, "port hold use role lag"},
-	{CheckGRPC, Prober.GRPC, 0, 0, 6, false, "port hold host tls sni verify cert-days service"},
+	{CheckGRPC, Prober.GRPC, 0, 0, 6, false, "port hold host tls sni verify cert-days service use"},
 	{CheckExec, Prober.Exec, 0, 0, 0, false, "use"},
 	{CheckAgent, Prober.Agent, 0, 0, 4, false, "port"},
 	{CheckFile, Prober.File, 0, 0, 0, false, "use"},
@@ -91,6 +91,11 @@ func (t CheckType) Probe(p Prober) (string, error) { return t.protocol().probe(p
 // Knows reports whether this check type accepts a type-specific tag.
 func (t CheckType) Knows(tag string) bool {
 	return slices.Contains(strings.Fields(t.protocol().tags), tag)
+}
+
+// NeedsEntry reports whether this check type requires use=. Others may have it for a CA or headers.
+func (t CheckType) NeedsEntry() bool {
+	return t == CheckMySQL || t == CheckPostgres || t == CheckExec || t == CheckFile
 }
 
 // typesWith returns the check types that accept a tag, or nil if all do.

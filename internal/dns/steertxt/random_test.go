@@ -119,7 +119,7 @@ func drawCheck(t *rapid.T) Check {
 		c.Port = uint16(rapid.IntRange(1, 65535).Draw(t, "port"))
 	}
 	c.Hold = c.Type.Knows("hold") && rapid.Bool().Draw(t, "hold")
-	if c.Type.Knows("use") {
+	if c.Type.NeedsEntry() {
 		c.Use = drawLabel.Draw(t, "use")
 	}
 	if c.Type.Knows("role") {

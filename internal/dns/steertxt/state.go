@@ -28,6 +28,7 @@ func (s *State) fields() []field {
 		timeField("from", &s.From),
 		timeField("until", &s.Until),
 		yesField("immediate", &s.Immediate),
+		{"name", func(p *parser, t *Tag) { s.Owner, _ = p.name(t.Key, item{t.Value, t.ValueAt}) }, func() []string { return s.Owner.value() }},
 		labelField("active", &s.Active, (*parser).step),
 		{"type", func(p *parser, t *Tag) { s.Types = p.types(t) }, func() []string { return typesText(s.Types) }},
 		numberField("commands", &s.Commands, 0, maxCount, 0),
@@ -57,7 +58,7 @@ func (p *parser) stateWhole(s *State) {
 	if len(p.all) == 0 || p.errors > 0 {
 		return
 	}
-	for _, key := range []string{"from", "until", "immediate"} {
+	for _, key := range []string{"from", "until", "immediate", "name"} {
 		if t := p.tag(key); t != nil && !s.Drain {
 			p.clash(t.At, key, key+"= requires drain", "add the drain tag, or remove "+key+"=")
 		}

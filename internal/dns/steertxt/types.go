@@ -141,6 +141,8 @@ type Check struct {
 	Status []StatusRange
 	Body   string // required substring of the body
 	HTTP2  bool
+	// Headers are request headers, as "Name: value".
+	Headers []string
 
 	// For types that support TLS.
 	TLS      TLSMode // TLSYes for https
@@ -148,6 +150,7 @@ type Check struct {
 	Verify   bool    // verify the certificate chain and hostname
 	CertDays int     // minimum remaining validity in days; 0 disables the test
 
+	Send   string // tcp: a line to send after connecting
 	Expect string // tcp, smtp, imap, pop3: required substring of the banner
 	Helo   string // smtp: the EHLO name; "" means this server's name
 
@@ -158,7 +161,7 @@ type Check struct {
 	Answers []string // RDATA in text form; all must be in the answer
 	TCP     bool     // query over TCP
 
-	Use     string        // exec, file, mysql, postgres: an entry in the "checks" section of geodns.yaml
+	Use     string        // an entry in the "checks" section of geodns.yaml
 	Role    Role          // mysql, postgres
 	Lag     time.Duration // mysql, postgres: maximum replication lag; 0 means unlimited
 	Service string        // grpc: the service to check; "" means the whole server
@@ -274,6 +277,8 @@ type State struct {
 	From, Until time.Time
 	// Immediate makes the drain apply even if the clock is before From.
 	Immediate bool
+	// Owner limits the drain to one steered name.
+	Owner Name
 	// Active is the active step of a failover: a lower-case site or node label, or an address in
 	// canonical form.
 	Active string

@@ -1,0 +1,33 @@
+package steertxt
+
+import (
+	"strings"
+	"testing"
+)
+
+// A record can add a header or a line, but nothing after it.
+func TestRequestProblems(t *testing.T) {
+	for tags, want := range map[string]string{
+		"type=http; header=X-A: 1\r\nX-B: 2":             "contains a line break",
+		"type=http; header=X-A\n: 1":                     "is not a valid header",
+		"type=http; header=GET / HTTP/1.1":               "is not a valid header",
+		"type=http; header=flush_all :":                  "is not a valid header",
+		"type=http; header=HOST: other":                  "host= tag",
+		"type=http; header=Content-Length: 5":            "sets content-length",
+		"type=http; header=X-HTTP-Method-Override: POST": "sets x-http-method-override",
+		"type=http; header=X-A: 1; header=x-a: 2":        "appears twice",
+		"type=tcp; port=1; header=X-A: 1":                "does not apply",
+		"type=tcp; port=1; send=a\nb":                    "contains a line break",
+		"type=tcp; port=1; send=PING\\r\\n":              "geodns adds CR LF",
+		"type=smtp; send=DATA":                           "does not apply",
+		"type=tcp; port=1; use=ca":                       "requires TLS",
+	} {
+		if _, problems := ParseCheck([]byte("v=check1; "+tags), Origin{Apex: apex}); !strings.Contains(show(problems), want) {
+			t.Errorf("%q: %s, want %q", tags, show(problems), want)
+		}
+	}
+	const text = "v=check1; type=http; header=Accept: a/b, c/d%3Bq=1; header=X-A: 1; use=web"
+	if c, problems := ParseCheck([]byte(strings.Replace(text, "A: 1", "A :1", 1)), Origin{Apex: apex}); len(problems) > 0 || c.String() != text {
+		t.Errorf("%s: %s", c, show(problems))
+	}
+}
