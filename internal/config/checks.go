@@ -15,8 +15,8 @@ import (
 )
 
 // Check is an entry in the "checks" section. It holds settings that a zone may reference by name
-// but not define, because they run a local program, read a local file or are secret. Exactly one of
-// Command, File and User is set.
+// but not define, because they run a local program, read a local file or are secret. At most one of
+// Command, File and User is set; an entry without them has CA or Headers.
 type Check struct {
 	// Name consists of 1 to 63 letters, digits, hyphens, underscores or dots.
 	Name string
@@ -42,8 +42,12 @@ type Check struct {
 	// ServerKey is the RSA key of a MySQL server that requires the full password without TLS. It is
 	// nil if not configured, or until Load has read it.
 	ServerKey *rsa.PublicKey
-	// Networks lists the networks that the password may be sent to or the command may probe. If it
-	// is empty, the password is never sent, but a command may probe any address.
+	// CA holds the certificates of ca-file in PEM format, once Load has read them.
+	CA string
+	// Headers are the request headers of http and https checks, as "Name: value".
+	Headers []Secret
+	// Networks lists the networks that secrets may be sent to or the command may probe. If it
+	// is empty, secrets are never sent, but a command may probe any address.
 	Networks []netip.Prefix
 }
 
@@ -95,6 +99,7 @@ type checkEntry struct {
 	prefix string // key path, such as checks.app
 	Check
 	password, passwordFile, serverKey string
+	caFile, headersFile               string
 }
 
 // checks returns the field for the "checks" section. resolveChecks converts its entries to
@@ -162,6 +167,9 @@ func (r *reader) checkEntry(e *checkEntry, n ast.Node) bool {
 		choice("tls", &e.TLS, "off, on, verify", TLSOff, TLSOn, TLSVerify),
 		text("tls-name", &e.TLSName, maxString),
 		path("server-key", &e.serverKey, false),
+		path("ca-file", &e.caFile, false),
+		headers("headers", e),
+		path("headers-file", &e.headersFile, false),
 		prefixes("networks", &e.Networks, warnPassword),
 	}
 	r.places[e.prefix] = placeOf(n)
@@ -188,19 +196,22 @@ func (r *reader) rejectUnknownKeys(prefix string, m *ast.MappingNode, fields []f
 func (r *reader) validateCheck(e *checkEntry, m *ast.MappingNode) bool {
 	before := len(r.errs)
 	allowedWith := map[string][]string{
-		"command": {"env", "networks"},
-		"file":    nil,
-		"user":    {"password", "password-file", "database", "tls", "tls-name", "server-key", "networks"},
+		"command":      {"env", "networks"},
+		"file":         nil,
+		"user":         {"password", "password-file", "database", "tls", "tls-name", "server-key", "ca-file", "networks"},
+		"headers":      {"headers-file", "ca-file", "networks"},
+		"headers-file": {"ca-file", "networks"},
+		"ca-file":      nil,
 	}
 	kind := ""
-	for _, k := range []string{"command", "file", "user"} {
+	for _, k := range []string{"command", "file", "user", "headers", "headers-file", "ca-file"} {
 		if r.hasValue(m, k) {
 			kind = k
 			break
 		}
 	}
 	if kind == "" {
-		r.fail(e.prefix, m, "must set \"command\", \"file\" or \"user\"; for example, %s", checkExample)
+		r.fail(e.prefix, m, "must set \"command\", \"file\", \"user\", \"headers\" or \"ca-file\"; for example, %s", checkExample)
 		return false
 	}
 	for _, kv := range m.Values {
@@ -210,7 +221,11 @@ func (r *reader) validateCheck(e *checkEntry, m *ast.MappingNode) bool {
 		}
 	}
 	switch {
+	case strings.HasPrefix(kind, "headers") && len(e.Networks) == 0:
+		r.failKey(join(e.prefix, kind), "needs \"networks\": list the servers that may receive the headers, such as \"networks: [192.0.2.0/24]\"")
 	case kind != "user":
+	case e.caFile != "" && e.TLS != TLSVerify:
+		r.failKey(join(e.prefix, "ca-file"), "has no effect on a login without \"tls: verify\"; add that, or remove \"ca-file\"")
 	case e.User == "":
 		r.failKey(join(e.prefix, "user"), "is empty; specify the user to log in as")
 	case e.password != "" && e.passwordFile != "":
@@ -305,6 +320,8 @@ func (r *reader) resolveChecks(c *Config, withFiles bool) {
 			r.checkDirectory(e)
 			r.readPassword(e)
 			r.readServerKey(e)
+			r.readCA(e)
+			r.readHeaders(e)
 		}
 		c.Checks = append(c.Checks, e.Check)
 		if len(e.Env) > 0 && len(e.Networks) == 0 {
@@ -399,7 +416,7 @@ func (r *reader) readServerKey(e *checkEntry) {
 // warnPassword returns a warning if p covers all addresses.
 func warnPassword(p netip.Prefix) string {
 	if p.Bits() == 0 {
-		return p.String() + " lets any zone author choose where the password is sent; list only your database networks"
+		return p.String() + " lets any zone author choose where the secrets are sent; list only your own networks"
 	}
 	return ""
 }

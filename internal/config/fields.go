@@ -60,13 +60,16 @@ func listen(key string, dst *[]netip.AddrPort, example string) field {
 }
 
 // httpAddress returns a field for the HTTP listen address. An empty string disables HTTP.
-func httpAddress(name string, dst *netip.AddrPort) field {
+func httpAddress(name string, dst *netip.AddrPort) field { return optionalAddress(name, dst, 8053) }
+
+// optionalAddress returns a field for IP:PORT, where an empty string stands for the zero value.
+func optionalAddress(name string, dst *netip.AddrPort, examplePort uint16) field {
 	return field{name: name, value: dst, read: func(r *reader, key string, n ast.Node) {
 		if s, ok := n.(*ast.StringNode); ok && s.Value == "" {
 			*dst = netip.AddrPort{}
 			return
 		}
-		if a, ok := r.address(key, n, 8053); ok {
+		if a, ok := r.address(key, n, examplePort); ok {
 			*dst = a
 		}
 	}}

@@ -29,6 +29,9 @@ func (r *reader) checkPermissions(c *Config) {
 	if i := slices.IndexFunc(r.checks, func(e checkEntry) bool { return confidential(e.password) }); i >= 0 {
 		r.checkMode(r.checks[i].prefix+".password", r.name, text, r.name, "password-file")
 	}
+	if i := slices.IndexFunc(r.checks, func(e checkEntry) bool { return len(e.Headers) > 0 }); i >= 0 {
+		r.checkMode(r.checks[i].prefix+".headers", r.name, text, r.name, "headers-file")
+	}
 }
 
 // confidential reports whether a secret is set, and is not one of those published in

@@ -60,12 +60,12 @@ func (r *attempt) HTTP() (string, error) {
 
 // request builds the HTTP/1.1 request (RFC 9112 3).
 func (r *attempt) request() []byte {
-	b := make([]byte, 0, 256)
-	b = append(b, r.c.Method+" "+r.c.Path+" HTTP/1.1\r\nHost: "+r.authority()+"\r\nUser-Agent: "+UserAgent+"\r\nAccept: */*\r\n"...)
+	b := bytes.NewBufferString(r.c.Method + " " + r.c.Path + " HTTP/1.1\r\nHost: " + r.authority() + "\r\n")
+	_ = r.header().Write(b) // a buffer cannot fail
 	if !r.hold {
-		b = append(b, "Connection: close\r\n"...)
+		b.WriteString("Connection: close\r\n")
 	}
-	return append(b, "\r\n"...)
+	return append(b.Bytes(), "\r\n"...)
 }
 
 // authority returns the Host header (RFC 9110 7.2). It omits the scheme's default port.

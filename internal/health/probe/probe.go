@@ -25,8 +25,11 @@ type Target struct {
 	Check *steertxt.Check
 	// Entry is the configuration entry named by Check.Use. If it is nil, checks that need one fail.
 	Entry *Entry
-	// Roots are the CAs used to verify certificates. If nil, the system roots are used.
+	// Roots are the CAs used to verify certificates, unless Entry has some. If nil, the system roots
+	// are used.
 	Roots *x509.CertPool
+	// Sendable lists the lines that send= may send to an address on Guard's allowlist.
+	Sendable []string
 	// Guard validates Addr before every connection. It is nil if Addr comes from the configuration.
 	Guard *guard.Guard
 	// Reached, if not nil, counts the limits that are reached.
@@ -42,6 +45,11 @@ type Entry struct {
 	Env     []string // exec: extra variables, as NAME=value
 	File    string   // file: the path to read
 
+	// Roots are the CAs that certificates must be issued by, or nil.
+	Roots *x509.CertPool
+	// Headers are secret request headers for http and https, as "Name: value".
+	Headers []string
+
 	// Settings for mysql and postgres.
 	User, Password string
 	Database       string // defaults to none (mysql) or User (postgres)
@@ -50,8 +58,8 @@ type Entry struct {
 	// ServerKey is a MySQL server's optional RSA public key, used to encrypt the password when TLS
 	// is off.
 	ServerKey *rsa.PublicKey
-	// Networks lists where the password may be sent; if empty, it is never sent. Zones choose the
-	// addresses to probe, and their authors may not be trusted with the password. For exec, a
+	// Networks lists where secrets may be sent; if empty, they are never sent. Zones choose the
+	// addresses to probe, and their authors may not be trusted with secrets. For exec, a
 	// non-empty list restricts the addresses the command is run for.
 	Networks []netip.Prefix
 
@@ -123,8 +131,8 @@ type attempt struct {
 	// routed reports whether this machine has a route to an address.
 	routed func(netip.AddrPort) bool
 
-	// sentPath is set once the node may know path=, which can hold a token. Reasons appear on the
-	// status page, so from then on they must not quote the node.
+	// sentPath is set once the node may know path= and the headers, which can hold tokens. Reasons
+	// appear on the status page, so from then on they must not quote the node.
 	sentPath atomic.Bool
 
 	// noHoldReason, if set, explains why the connection cannot be kept open.
@@ -182,6 +190,9 @@ func (r *attempt) result(reason string, ok bool) Result {
 func (r *attempt) runProtocol() (string, error) {
 	if r.ctx.Err() != nil {
 		return "", r.failed("starting the probe", r.ctx.Err())
+	}
+	if err := r.permitted(); err != nil {
+		return "", err
 	}
 	return r.c.Type.Probe(r)
 }

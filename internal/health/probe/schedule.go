@@ -17,6 +17,8 @@ type Task struct {
 	// Every is the interval between probe starts, randomly shortened a little so that targets don't
 	// synchronise. Timeout limits each probe.
 	Every, Timeout time.Duration
+	// Prepare, if set, runs before each probe. Its time does not count towards Timeout.
+	Prepare func(context.Context)
 	// Probe makes one attempt. The context ends after Timeout.
 	Probe func(context.Context) Result
 	// Report receives each result and its start time. It may be called once more shortly after
@@ -193,6 +195,10 @@ func (s *Schedule) start(ctx context.Context) time.Duration {
 
 func (s *Schedule) probe(ctx context.Context, t *Task, began time.Time) {
 	defer s.probing.Done()
+	if t.Prepare != nil {
+		t.Prepare(ctx)
+		began = time.Now()
+	}
 	limited, cancel := context.WithTimeout(ctx, t.Timeout)
 	c := newClock(limited)
 	r := t.Probe(context.WithValue(limited, untimed{}, ctx))

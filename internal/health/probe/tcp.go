@@ -5,11 +5,16 @@ import (
 	"fmt"
 )
 
-// TCP connects and, if expect= is set, checks the banner.
+// TCP connects, sends the line in send=, and looks for expect= in the first line that it receives.
 func (r *attempt) TCP() (string, error) {
 	d, err := r.openDialog()
 	if err != nil {
 		return "", err
+	}
+	if r.c.Send != "" {
+		if err := d.say(r.c.Send, "sending the line in send="); err != nil {
+			return "", err
+		}
 	}
 	if r.c.Expect == "" {
 		return "connected", nil

@@ -22,9 +22,12 @@ var cipherSuites = func() (ids []uint16) {
 	return ids
 }()
 
-// verifies reports whether the check or its login requires a valid certificate.
+// verifies reports whether the check or its entry requires a valid certificate.
 func (r *attempt) verifies() bool {
-	return r.c.Verify || r.t.Entry != nil && r.t.Entry.TLS == TLSVerified
+	if r.c.Type.NeedsEntry() {
+		return r.t.Entry.TLS == TLSVerified
+	}
+	return r.c.Verify || r.roots() != r.t.Roots // an entry's CA implies verify=yes
 }
 
 // tlsConfig returns the check's TLS configuration. A callback inspects the certificate, so this
@@ -33,7 +36,7 @@ func (r *attempt) tlsConfig(protos ...string) *tls.Config {
 	c := &tls.Config{
 		ServerName:         r.c.SNI,
 		InsecureSkipVerify: !r.verifies(),
-		RootCAs:            r.t.Roots,
+		RootCAs:            r.roots(),
 		NextProtos:         protos,
 		VerifyConnection:   r.certificate,
 		CipherSuites:       cipherSuites,
@@ -41,6 +44,8 @@ func (r *attempt) tlsConfig(protos ...string) *tls.Config {
 	}
 	if c.InsecureSkipVerify {
 		c.MinVersion = tls.VersionTLS10
+	} else if c.ServerName == "" {
+		c.ServerName = r.t.Addr.WithZone("").String()
 	}
 	return c
 }
@@ -100,7 +105,7 @@ func (r *attempt) chains(s tls.ConnectionState) [][]*x509.Certificate {
 	}
 	chain, rest := slices.Clone(s.PeerCertificates[:1]), slices.Clone(s.PeerCertificates[1:])
 	if r.c.CertDays > 0 {
-		opts := x509.VerifyOptions{Roots: r.t.Roots, Intermediates: x509.NewCertPool()}
+		opts := x509.VerifyOptions{Roots: r.roots(), Intermediates: x509.NewCertPool()}
 		for _, c := range rest {
 			opts.Intermediates.AddCert(c)
 		}

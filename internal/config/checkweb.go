@@ -1,0 +1,103 @@
+package config
+
+import (
+	"crypto/x509"
+	"errors"
+	"net/netip"
+	"strings"
+	"unicode"
+
+	"github.com/goccy/go-yaml/ast"
+
+	"geodns/internal/dns/steertxt"
+)
+
+// Roots returns the CAs in the entry's ca-file, or nil if it has none.
+func (c *Check) Roots() *x509.CertPool {
+	pool := x509.NewCertPool()
+	if !pool.AppendCertsFromPEM([]byte(c.CA)) {
+		return nil
+	}
+	return pool
+}
+
+func (r *reader) readCA(e *checkEntry) {
+	const remedy = "specify a PEM file with the certificate of your CA"
+	key, before := join(e.prefix, "ca-file"), len(r.errs)
+	if r.checkFile(key, e.caFile, remedy); e.caFile == "" || len(r.errs) > before {
+		return
+	}
+	data, err := readFile(e.caFile)
+	if e.CA = strings.TrimPrefix(string(data), "\ufeff"); err != nil {
+		r.failKey(key, "%s: %v", e.caFile, err)
+	} else if e.Roots() == nil {
+		r.failKey(key, "%s: no certificate found; %s", e.caFile, remedy)
+	}
+}
+
+// headers returns the field for an entry's secret request headers.
+func headers(name string, e *checkEntry) field {
+	return field{name: name, value: &e.Headers, read: func(r *reader, key string, n ast.Node) {
+		m, ok := n.(*ast.MappingNode)
+		if !ok || len(m.Values) == 0 {
+			r.fail(key, n, `must be a mapping such as {Authorization: "Bearer TOKEN"}`)
+			return
+		}
+		for _, kv := range m.Values {
+			name, named := kv.Key.(*ast.StringNode)
+			value, text := kv.Value.(*ast.StringNode)
+			if !named || !text {
+				r.fail(key, kv.Key, "a header needs a name and a quoted value (not shown, it may be a secret)")
+			} else if wrong := e.addHeader(name.Value + ": " + value.Value); wrong != "" {
+				r.fail(key, kv.Key, "this header %s", wrong)
+			}
+		}
+	}}
+}
+
+// addHeader adds a line to the entry's headers, or returns what is wrong with it.
+func (e *checkEntry) addHeader(line string) (wrong string) {
+	h, wrong := steertxt.ParseHeader(line)
+	switch {
+	case len(h) > maxText || len(e.Headers) == steertxt.MaxHeaders:
+		return "exceeds a limit; use at most 16 headers of 4096 bytes each"
+	case wrong == "":
+		e.Headers = append(e.Headers, newSecret([]byte(h)))
+	}
+	return wrong
+}
+
+// readHeaders reads a file with one header a line.
+func (r *reader) readHeaders(e *checkEntry) {
+	if e.headersFile == "" {
+		return
+	}
+	key := join(e.prefix, "headers-file")
+	data, ok := r.secretFile(key, e.headersFile, `save lines such as "Authorization: Bearer TOKEN" in this file and make it readable only by the server`)
+	for i, line := range strings.Split(strings.TrimPrefix(string(data), "\ufeff"), "\n") {
+		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
+			continue
+		}
+		if wrong := e.addHeader(line); wrong != "" {
+			r.failKey(key, "line %d of %s %s", i+1, e.headersFile, wrong)
+			return
+		}
+	}
+	if ok && len(e.Headers) == 0 {
+		r.failKey(key, `%s is empty; add a line such as "Authorization: Bearer TOKEN"`, e.headersFile)
+	}
+}
+
+// probeSend returns the field that lists the lines which send= may send to addresses in probe-allow.
+func probeSend(name string, dst *[]string) field {
+	return words(name, dst, "[PING]", func(s string) error {
+		if s == "" || strings.ContainsFunc(s, unicode.IsControl) {
+			return errors.New("must be one line of text without a line ending, as in the check's send= tag")
+		}
+		return nil
+	})
+}
+
+// probeResolver returns the field for the resolver that looks up nodes with target=. An empty string
+// selects the system's.
+func probeResolver(name string, dst *netip.AddrPort) field { return optionalAddress(name, dst, 53) }

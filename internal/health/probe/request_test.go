@@ -1,0 +1,49 @@
+package probe
+
+import (
+	"bufio"
+	"crypto/tls"
+	"net"
+	"strings"
+	"testing"
+	"time"
+
+	"geodns/internal/base/guard"
+)
+
+func TestSend(t *testing.T) {
+	ap := serve(t, loopback4, func(c net.Conn) {
+		if line, _ := bufio.NewReader(c).ReadString('\n'); line == "PING\r\n" {
+			c.Write([]byte("+PONG\r\n"))
+		}
+	})
+	to := target(t, ap, "type=tcp; send=PING; expect=+PONG")
+	wantOK(t, ask(t, to, plenty), "+PONG")
+	to.Guard = guard.New(home)
+	if res := ask(t, to, plenty); !res.Local || !strings.Contains(res.Reason, `add "PING" to probe-send`) {
+		t.Errorf("an internal address: %+v", res)
+	}
+	to.Sendable = []string{"PING"}
+	wantOK(t, ask(t, to, plenty), "+PONG")
+}
+
+func TestEntryOfAnotherKind(t *testing.T) {
+	a := newAuthority(t)
+	config := a.config(t, time.Hour)
+	ap := serve(t, loopback4, func(c net.Conn) { tls.Server(c, config).Handshake() })
+	for _, e := range []*Entry{nil, {File: "f"}, {User: "u", Roots: a.roots}, {Headers: []string{"A: b"}, Networks: home}} {
+		to := target(t, ap, "type=tcp; tls=yes; use=e")
+		to.Entry = e
+		if res := ask(t, to, plenty); !res.Local {
+			t.Errorf("%+v: %+v", e, res)
+		}
+	}
+	// The entry's CA is enforced without verify=yes. Without a name, the address must be certified.
+	for tags, says := range map[string]string{"; sni=www": "connected", "; sni=ftp": "not ftp.example", "": "127.0.0.1"} {
+		to := target(t, ap, "type=tcp; tls=yes; use=e"+tags)
+		to.Entry = &Entry{Roots: a.roots}
+		if res := ask(t, to, plenty); res.OK != (says == "connected") || res.Local || !strings.Contains(res.Reason, says) {
+			t.Errorf("%s: %+v", tags, res)
+		}
+	}
+}
