@@ -29,7 +29,7 @@ func (m *Monitor) applyAgent(t *target, r *probe.Result) {
 	t.request = next
 	if next.drain != was.drain {
 		m.o.Log.Info("agent changed its drain state", "event", "agent-drain-changed",
-			"address", t.key.Addr.String(), "check", t.name, "zone", t.zone, "drain", next.drain, "reason", r.Reason)
+			"address", t.key.Node(), "check", t.name, "zone", t.zone, "drain", next.drain, "reason", r.Reason)
 		m.change()
 	}
 	// Agents that report load send a new weight with every reply, so publish at most once per

@@ -59,13 +59,18 @@ func (m *Monitor) acquire(p *steer.Program, arrivals func() []steer.Arrival) []u
 	}
 	why := make([]string, len(p.Targets))
 	for i, t := range p.Targets {
-		why[i] = m.o.Allowed(t.Addr, t.Own)
+		if t.Host == "" { // a host's addresses are checked when they are probed
+			why[i] = m.o.Allowed(t.Addr, t.Own)
+		}
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	near := neighbours(p, m.site)
 	for i, t := range p.Targets {
-		keys[i] = Key{t.Addr, texts[t.Check], why[i] != "", near(t.Addr)}
+		if keys[i] = (Key{Addr: t.Addr, Check: texts[t.Check]}); t.Host != "" {
+			keys[i] = hostKey(t.Host, texts[t.Check])
+		}
+		keys[i].Refused, keys[i].Near = why[i] != "", near(t.Addr)
 	}
 	slots, added := m.registry.Acquire(keys)
 	for len(m.targets) < m.registry.Len() {
@@ -117,7 +122,7 @@ func (m *Monitor) beginAll(p *steer.Program, zone string, keys []Key, why []stri
 // begin starts probing a new target for a zone.
 func (m *Monitor) begin(slot uint32, zone string, key Key, check *steer.Check, arrival steer.Arrival, refused string) {
 	t := &target{
-		key: key, slot: slot, check: check.Check, name: check.Name, zone: check.Zone, refused: refused,
+		key: key, addr: key.Addr, slot: slot, check: check.Check, name: check.Name, zone: check.Zone, refused: refused,
 		rule: health.Rule{Fall: check.Fall, Rise: check.Rise, Every: check.Every, Timeout: check.Timeout},
 	}
 	m.targets[slot] = t
@@ -147,6 +152,10 @@ func (m *Monitor) begin(slot uint32, zone string, key Key, check *steer.Check, a
 		},
 		Report: func(r probe.Result, began time.Time) { m.report(slot, t, r, began) },
 		Zone:   zone,
+	}
+	if host := key.host(); host != "" {
+		t.host = &hostProbe{}
+		t.task.Prepare = func(ctx context.Context) { t.host.resolve(ctx, m.o.Hosts, host) }
 	}
 	if m.o.Allowlisted != nil && !m.o.Allowlisted(key.Addr) {
 		t.task.Addr = key.Addr

@@ -14,6 +14,9 @@ type Held interface{ Close() }
 // from a successful probe until the next probe finishes. If the connection drops, the target is
 // probed back to back until it is confirmed up or down.
 func (m *Monitor) attempt(ctx context.Context, t *target) probe.Result {
+	if t.host != nil {
+		return t.host.probe(ctx, &m.o, t.key, &t.check)
+	}
 	if !t.check.Hold || m.o.Hold == nil {
 		return m.o.Probe(ctx, t.key, &t.check)
 	}

@@ -88,11 +88,11 @@ func (m *Monitor) reportAnchor(i int, w *watch, r probe.Result, began time.Time)
 
 // answered records a reply from a remote target as evidence that this server is not isolated.
 func (m *Monitor) answered(t *target, began, now time.Time) {
-	if len(m.anchors) == 0 || m.vicinity.holds(t.key.Addr) {
+	if len(m.anchors) == 0 || m.vicinity.holds(t.addr) {
 		return
 	}
 	if m.isolation.Answered(began, now) {
-		m.endIsolation(t.key.Addr.String(), now)
+		m.endIsolation(t.key.Node(), now)
 	}
 	m.resolve(now)
 }
@@ -127,7 +127,7 @@ func (m *Monitor) rule(t *target, began, now time.Time) health.IsolationDecision
 	if since, until := m.isolation.Since(); was.IsZero() && !since.IsZero() {
 		m.expired = false
 		m.o.Log.Warn("this server is isolated: all connectivity checks (anchors) failed and no node outside its site is responding; remote nodes will not be marked down", "event", "isolation-started",
-			"first", t.key.Addr.String(), "until", until.UTC().Format(time.RFC3339), "remedy", "check this server's network; run geodns status to list the deferred health changes")
+			"first", t.key.Node(), "until", until.UTC().Format(time.RFC3339), "remedy", "check this server's network; run geodns status to list the deferred health changes")
 	}
 	return ruling
 }

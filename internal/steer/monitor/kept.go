@@ -154,6 +154,7 @@ func (m *Monitor) noteUnsaved(t *target, now health.Target) {
 // nameKey identifies a target by address and check name, so it survives edits to the check.
 type nameKey struct {
 	addr        netip.Addr
+	host        string
 	check, zone string
 	refused     bool
 }
@@ -161,8 +162,8 @@ type nameKey struct {
 // name indexes a program's targets by check name.
 func (m *Monitor) name(p *steer.Program, slots []uint32) {
 	for i, slot := range slots {
-		c := &p.Checks[p.Targets[i].Check]
-		k := nameKey{p.Targets[i].Addr, c.Name, c.Zone, m.targets[slot].key.Refused}
+		c, key := &p.Checks[p.Targets[i].Check], m.targets[slot].key
+		k := nameKey{key.Addr, key.host(), c.Name, c.Zone, key.Refused}
 		if old, ok := m.named[k]; !ok || old != slot {
 			m.named[k] = slot
 			m.targets[slot].names = append(m.targets[slot].names, k)
@@ -183,7 +184,7 @@ func (m *Monitor) forget(slot uint32, t *target) {
 // did, so that nodes stay in answers while awaiting their next probe. It does not copy a verdict if
 // the check now requires a different role.
 func (m *Monitor) inherit(t *target) bool {
-	slot, ok := m.named[nameKey{addr: t.key.Addr, check: t.name, zone: t.zone}]
+	slot, ok := m.named[nameKey{addr: t.key.Addr, host: t.key.host(), check: t.name, zone: t.zone}]
 	if !ok || m.targets[slot] == nil || m.targets[slot] == t {
 		return false
 	}

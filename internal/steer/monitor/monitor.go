@@ -6,7 +6,8 @@
 // however many targets change.
 //
 // A target (an address and a check) has one slot while any zone uses it, or two if zones disagree
-// on whether it is at the server's own site.
+// on whether it is at the server's own site. A host name is one target too: it is looked up before
+// each probe, and passes if any of its addresses does.
 package monitor
 
 import (
@@ -33,7 +34,7 @@ const (
 )
 
 // Key identifies a target: an address and a check. Checks with identical settings are equal,
-// whatever their names.
+// whatever their names. A host is part of Check (see hostKey), so its verdict is saved like any other.
 type Key struct {
 	Addr  netip.Addr
 	Check string // in canonical form
@@ -49,6 +50,8 @@ type Key struct {
 type Options struct {
 	// Probe probes a target once.
 	Probe func(context.Context, Key, *steertxt.Check) probe.Result
+	// Hosts looks up the targets that are host names. Probe is called for their addresses.
+	Hosts *Hosts
 	// Hold, if set, replaces Probe for checks that hold their connection. It returns the connection
 	// or nil, and calls died as soon as the connection drops.
 	Hold func(ctx context.Context, k Key, check *steertxt.Check, died func(reason string)) (Held, probe.Result)
@@ -121,6 +124,8 @@ type Monitor struct {
 type target struct {
 	key     Key
 	slot    uint32
+	host    *hostProbe // nil for an address
+	addr    netip.Addr // the address that gave the last result
 	check   steertxt.Check
 	name    string // label of the first check that used the target
 	zone    string // zone that declares that check
@@ -188,7 +193,9 @@ func (m *Monitor) report(slot uint32, t *target, r probe.Result, began time.Time
 		return
 	}
 	m.stats.probed(t.check.Type, &r, now.Sub(began))
-	t.last, t.lastAt = r, now
+	if t.last, t.lastAt = r, now; t.host != nil {
+		t.addr = t.host.last
+	}
 	if m.updateRefusal(t, &r); r.Refused {
 		return
 	}
@@ -231,7 +238,7 @@ func (m *Monitor) report(slot uint32, t *target, r probe.Result, began time.Time
 // closed reports whether a target is a port of this server that is not open. Its failures don't
 // count, because the port is open whenever queries are answered.
 func (m *Monitor) closed(t *target) bool {
-	return m.o.Closed != nil && m.o.Closed(t.key.Addr, &t.check)
+	return m.o.Closed != nil && m.o.Closed(t.addr, &t.check)
 }
 
 // updateRefusal updates whether a target may be probed, since this machine's addresses can change at
@@ -244,7 +251,7 @@ func (m *Monitor) updateRefusal(t *target, r *probe.Result) {
 	if r.Refused {
 		t.refused = r.Reason
 		m.o.Log.Warn("node is not probed and is assumed to be up: to probe it, add its address to probe-allow", "event", "node-not-probed",
-			"address", t.key.Addr.String(), "check", t.name, "zone", t.zone, "reason", r.Reason)
+			"address", t.key.Node(), "check", t.name, "zone", t.zone, "reason", r.Reason)
 		m.settle(t, health.Target{}, false, t.lastAt)
 	}
 	m.change()
@@ -285,7 +292,7 @@ func (m *Monitor) turned(t *target, was, reason string) {
 	if !t.judged.Demoted {
 		m.stats.turns[t.judged.State]++
 	}
-	m.o.Log.Info("node health changed", "event", "node-health-changed", "address", t.key.Addr.String(), "check", t.name, "zone", t.zone,
+	m.o.Log.Info("node health changed", "event", "node-health-changed", "address", t.key.Node(), "check", t.name, "zone", t.zone,
 		"from", was, "to", t.judged.Verdict(), "reason", reason)
 }
 

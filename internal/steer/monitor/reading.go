@@ -85,8 +85,8 @@ func (m *Monitor) Unprobed() (list []netip.Addr) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, t := range m.targets {
-		if t != nil && t.refused != "" && (t.last.Refused || t.key.Addr.Unmap().IsPrivate()) {
-			list = append(list, t.key.Addr)
+		if t != nil && t.refused != "" && (t.last.Refused || t.addr.Unmap().IsPrivate()) {
+			list = append(list, t.addr)
 		}
 	}
 	slices.SortFunc(list, netip.Addr.Compare)

@@ -1,0 +1,145 @@
+package monitor
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/netip"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/miekg/dns"
+
+	"geodns/internal/health"
+	"geodns/internal/steer"
+	"geodns/internal/steer/world"
+)
+
+const cdn = "shop.cdn.example."
+
+// upstream is a resolver that is reached through pipes, so that it runs on the fake clock.
+type upstream struct {
+	mu    sync.Mutex
+	addrs []netip.Addr
+	rcode map[uint16]int // by query type
+	delay time.Duration
+}
+
+func (u *upstream) set(a, aaaa int, addrs ...netip.Addr) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.addrs, u.rcode = addrs, map[uint16]int{dns.TypeA: a, dns.TypeAAAA: aaaa}
+}
+
+func (u *upstream) use(_ *bench, o *Options) {
+	o.Hosts = NewHosts(world.NewCurrent(), netip.AddrPort{})
+	o.Hosts.resolver.Load().Dial = func(ctx context.Context, _, _ string) (net.Conn, error) {
+		ours, theirs := net.Pipe()
+		go u.answer(ctx, &dns.Conn{Conn: theirs})
+		return ours, nil
+	}
+}
+
+func (u *upstream) answer(ctx context.Context, c *dns.Conn) {
+	defer c.Close()
+	q, err := c.ReadMsg()
+	if err != nil {
+		return
+	}
+	select {
+	case <-time.After(u.delay):
+	case <-ctx.Done():
+	}
+	u.mu.Lock()
+	r := new(dns.Msg).SetRcode(q, u.rcode[q.Question[0].Qtype])
+	r.RecursionAvailable = true
+	for _, a := range u.addrs {
+		if q.Question[0].Qtype == dns.TypeA {
+			rr, _ := dns.NewRR(fmt.Sprint(q.Question[0].Name, " 60 A ", a))
+			r.Answer = append(r.Answer, rr)
+		}
+	}
+	u.mu.Unlock()
+	_ = c.WriteMsg(r)
+}
+
+func hostProgram(t *testing.T, hosts ...string) *steer.Program {
+	p := program(t, webCheck)
+	for _, host := range hosts {
+		p.Targets = append(p.Targets, steer.Target{Host: host})
+	}
+	return p
+}
+
+func (b *bench) becomes(slot uint32, want health.State, says string) {
+	b.t.Helper()
+	time.Sleep(40 * time.Second)
+	if x := b.m.Target(slot); b.m.Verdicts().State(slot) != want || !strings.Contains(x.Last.Reason, says) || x.Node() != cdn {
+		b.t.Errorf("%s is %s (%s), want %s (%s)", x.Node(), b.m.Verdicts().State(slot), x.Last.Reason, want, says)
+	}
+}
+
+// hostTest runs f on the fake clock. Package net must have made its global channels before.
+func hostTest(t *testing.T, f func(t *testing.T, u *upstream)) {
+	var o Options
+	new(upstream).use(nil, &o)
+	_, _ = o.Hosts.lookup(t.Context(), cdn)
+	synctest.Test(t, func(t *testing.T) { f(t, &upstream{}) })
+}
+
+func TestHostFollowsItsAddresses(t *testing.T) {
+	hostTest(t, func(t *testing.T, u *upstream) {
+		u.delay = 700 * time.Millisecond // longer than the check's timeout
+		u.set(0, 0, addr(1), addr(2), addr(3))
+		b := run(t, nil, u.use)
+		b.silent[addr(1)], b.dead[addr(2)] = true, true
+		slot := b.m.Bind(hostProgram(t, cdn), nil)[0]
+		b.becomes(slot, health.Up, "192.0.2.3: fine")
+		if n := b.count(Key{Addr: addr(2), Check: b.m.Target(slot).Check}); n > 1 {
+			t.Errorf("a dead address was probed %d times, although another one passes", n)
+		}
+		u.set(0, 0, addr(2))
+		b.becomes(slot, health.Down, "192.0.2.2: refused")
+		u.set(0, dns.RcodeServerFailure, addr(4))
+		b.becomes(slot, health.Up, "192.0.2.4: fine")
+		u.set(dns.RcodeServerFailure, 0)
+		b.becomes(slot, health.Unknown, "cannot look up the host")
+		u.set(dns.RcodeNameError, dns.RcodeNameError)
+		b.becomes(slot, health.Down, "does not exist")
+
+		// The verdict survives a restart, even if the resolver fails then.
+		u.set(dns.RcodeRefused, dns.RcodeRefused)
+		next := run(t, nil, u.use)
+		next.m.Restore(b.m.Export())
+		if slot := next.m.Bind(hostProgram(t, cdn), nil)[0]; next.m.Verdicts().State(slot) != health.Down {
+			t.Error("the verdict was not restored")
+		}
+	})
+}
+
+// Many names for one address must not get around the limit of probes for it.
+func TestHostsShareARateLimit(t *testing.T) {
+	hostTest(t, func(t *testing.T, u *upstream) {
+		var hosts []string
+		for i := range 600 {
+			hosts = append(hosts, fmt.Sprint("h", i, ".", cdn))
+			u.addrs = append(u.addrs[:min(i, 11)], addr(min(i, 11)))
+		}
+		b := run(t, nil, u.use, func(_ *bench, o *Options) { o.Allowlisted = func(netip.Addr) bool { return false } })
+		b.set(true, u.addrs...)
+		b.m.Bind(hostProgram(t, hosts...), nil)
+		time.Sleep(time.Second)
+		b.mu.Lock()
+		defer b.mu.Unlock()
+		probes := map[netip.Addr]int{}
+		for k, n := range b.asked {
+			probes[k.Addr] += n
+		}
+		if n := probes[addr(0)]; n < 200 || n > 402 || len(probes) != maxHostAddrs { // one second, and the burst of another
+			t.Errorf("probes: %v", probes)
+		}
+	})
+}
