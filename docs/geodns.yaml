@@ -156,6 +156,7 @@ catalog:
 #   state: {file: app.state}
 #   db:    {user: geodns, password-file: db.password, database: app,
 #           tls: verify, tls-name: db.example, networks: [10.0.0.0/8]}
+#   web:   {ca-file: ca.pem, headers-file: web.headers, networks: [192.0.2.0/24]}
 # A command is a program's absolute path and its arguments, run without a shell. Its
 # environment is env, a standard PATH and LANG, and variables such as GEODNS_ADDR that
 # identify the target. If env holds secrets, add networks to run the command only for
@@ -167,6 +168,10 @@ catalog:
 # it only with tls: verify, or encrypted with its own public key from server-key: FILE
 # (MySQL: public_key.pem). geodns never logs passwords or env values, but it does log the
 # first line that a command prints.
+# ca-file has the CAs that must have issued a node's certificate (a login also needs
+# tls: verify). headers: {Authorization: "Bearer TOKEN"}, or a headers-file with one
+# "Name: value" a line, are added to http and https checks. They need networks, are sent
+# only there, and are never logged.
 checks: {}
 
 # By default, only addresses in a zone's A and AAAA records are probed, excluding private
@@ -174,6 +179,13 @@ checks: {}
 # also be probed. They are exempt from the limits of 200 probes a second per address, 2000
 # per IPv4 /24 or IPv6 /64, and 10000 in total.
 probe-allow: []
+
+# The lines that a check's send= may send to addresses in probe-allow, such as [PING].
+probe-send: []
+
+# The resolver that looks up host names in target= and cname=, as "IP:port". "" is the
+# system's.
+probe-resolver: ""
 
 # How long to wait at startup for the first probe results before answering queries, 0s to
 # 1m. geodns does not wait for nodes that were probed shortly before a restart.

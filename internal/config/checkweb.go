@@ -3,7 +3,6 @@ package config
 import (
 	"crypto/x509"
 	"errors"
-	"net/netip"
 	"strings"
 	"unicode"
 
@@ -97,7 +96,3 @@ func probeSend(name string, dst *[]string) field {
 		return nil
 	})
 }
-
-// probeResolver returns the field for the resolver that looks up nodes with target=. An empty string
-// selects the system's.
-func probeResolver(name string, dst *netip.AddrPort) field { return optionalAddress(name, dst, 53) }

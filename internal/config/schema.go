@@ -68,6 +68,11 @@ type Config struct {
 	// ProbeAllow lists the networks that may be probed in addition to the zones' own public
 	// addresses (probe-allow: []).
 	ProbeAllow []netip.Prefix
+	// ProbeSend lists the lines that send= may send to addresses in ProbeAllow (probe-send: []).
+	ProbeSend []string
+	// ProbeResolver looks up the nodes that are host names; the zero value selects the system's
+	// resolver (probe-resolver: "").
+	ProbeResolver netip.AddrPort
 	// StartWait is how long to wait for the first health check results before serving, 0 to 1m
 	// (start-wait: 3s).
 	StartWait time.Duration
@@ -252,6 +257,8 @@ func schema(c *Config) []field {
 		),
 		checks("checks", &c.Checks),
 		prefixes("probe-allow", &c.ProbeAllow, warnProbes),
+		probeSend("probe-send", &c.ProbeSend),
+		optionalAddress("probe-resolver", &c.ProbeResolver, 53),
 		duration("start-wait", &c.StartWait, 0, time.Minute),
 		anchors("anchors", &c.Anchors),
 		label("site", &c.Site),
