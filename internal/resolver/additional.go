@@ -80,16 +80,16 @@ func (v *Resolver) lookup(target []byte) (zone.Node, bool) {
 		return zone.Node{}, false
 	}
 	v.extra++
-	m := v.z.Lookup(&v.other)
+	m, in := v.z.Lookup(&v.other), v.z
 	if v.steering != nil {
-		v.hide(&v.other, &m)
+		in = v.hide(&v.other, &m)
 	}
 	switch m.Kind {
 	case zone.Exact:
 		return m.Node, true
 	case zone.Missing:
 		// We are not authoritative for data at a delegated wildcard.
-		n, ok := v.z.Wildcard(&m)
+		n, ok := in.Wildcard(&m)
 		return n, ok && !n.Cut()
 	case zone.Cut:
 		return v.z.Find(v.other.Bytes())

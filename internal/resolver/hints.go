@@ -48,7 +48,7 @@ func (v *Resolver) hints(n zone.Node, s *zone.RRset, use Use, shared bool) bool 
 	for data, rest, ok := wire.NextRecord(s.Records); ok; data, rest, ok = wire.NextRecord(rest) {
 		at := len(h.out)
 		h.out = append(h.out, 0, 0)
-		if v.hintRecord(&h, data); h.depends {
+		if h.hintRecord(v, data); h.depends {
 			return false
 		}
 		binary.BigEndian.PutUint16(h.out[at:], uint16(len(h.out)-at-2))
@@ -60,7 +60,7 @@ func (v *Resolver) hints(n zone.Node, s *zone.RRset, use Use, shared bool) bool 
 }
 
 // hintRecord appends a record's RDATA with steered hints. A hint without an address is left out.
-func (v *Resolver) hintRecord(h *hinter, data []byte) {
+func (h *hinter) hintRecord(v *Resolver, data []byte) {
 	target, params := wire.Service(data)
 	if target == nil || data[0]|data[1] == 0 { // RFC 9460 2.4.2: alias mode has no parameters
 		h.out = append(h.out, data...)
@@ -69,7 +69,7 @@ func (v *Resolver) hintRecord(h *hinter, data []byte) {
 	h.out = append(h.out, data[:len(data)-len(params)]...)
 	first := len(h.out)
 	for one, rest := wire.NextServiceKey(params); one != nil; one, rest = wire.NextServiceKey(rest) {
-		x := v.searchHint(h, target, one)
+		x := h.searchHint(v, target, one)
 		if x == nil || !x.steered {
 			h.out = append(h.out, one...)
 			continue
@@ -82,7 +82,7 @@ func (v *Resolver) hintRecord(h *hinter, data []byte) {
 }
 
 // searchHint finds the addresses for a parameter. It returns nil if that is not an address hint.
-func (v *Resolver) searchHint(h *hinter, target, one []byte) *search {
+func (h *hinter) searchHint(v *Resolver, target, one []byte) *search {
 	t := wire.TypeA
 	if key := binary.BigEndian.Uint16(one); key == keyIPv6Hint {
 		t = wire.TypeAAAA

@@ -25,6 +25,7 @@ type search struct {
 	steered    bool         // a rule applies on the way
 	depends    bool
 	lastResort bool // the search has passed an empty=
+	confined   bool // see steer.Result.Confined
 	steps      int
 	tried      [steer.MaxAliases]*steer.Rule // by step
 }
@@ -60,8 +61,12 @@ func (v *Resolver) searchName(x *search, name []byte) {
 			records, res := v.chooser.Alias(m, rule, t.choice())
 			v.chose(t, &res)
 			alias.TTL = v.ttl(rule, &alias, &res)
+			if x.confined = x.confined || res.Confined || rule.Confines(); res.Stage > steer.LastResort {
+				x.res, x.ttl = res, min(x.ttl, alias.TTL)
+				return
+			}
 			// A last resort needs addresses, so it keeps the default if the site's target is elsewhere.
-			if target, _, ok := wire.NextRecord(records); ok && (!x.lastResort || wire.Below(target, v.z.Apex())) {
+			if target, _, ok := wire.NextRecord(records); ok && (!x.lastResort || rule.Confines() || wire.Below(target, v.z.Apex())) {
 				v.host.Set(target)
 			}
 		}
@@ -90,7 +95,7 @@ func (v *Resolver) searchNode(x *search, n zone.Node) {
 	if rule.Metered() {
 		v.count(rule, x.typ, &x.res)
 	}
-	x.rule, x.ttl = rule, min(x.ttl, v.ttl(rule, &s, &x.res))
+	x.rule, x.ttl, x.confined = rule, min(x.ttl, v.ttl(rule, &s, &x.res)), x.confined || x.res.Confined
 	if x.res.Stage < steer.LastResort {
 		x.records = s.Records
 	} else if x.res.Stage == steer.LastResort {

@@ -5,7 +5,7 @@
 // number in Request.Draw. Resolving does not allocate and takes a bounded number of steps for any
 // zone data.
 //
-// The hidden subtrees (_site, _node, _check, _steer and _state) exist only for queries signed with
+// Maps and the hidden subtrees (_site, _node, _check, _steer, _state) exist only for queries signed with
 // a key that may transfer the zone or change its steering. For all others the look-up falls back to
 // the apex, so that wildcards answer as if the names weren't there.
 //
@@ -27,23 +27,24 @@ type Outcome uint8
 
 // Possible values of Outcome.
 const (
-	Answered   Outcome = iota // matching records were found
-	NoData                    // the name exists, the type doesn't (RFC 2308 2.2)
-	NXDomain                  // the name doesn't exist (RFC 2308 2.1)
-	Referral                  // delegated (RFC 1034 4.3.2 3b)
-	Outside                   // an alias points outside the zone
-	Loop                      // an alias chain loops or is too long
-	TooLong                   // a DNAME produced a name that is too long (RFC 6672 2.2)
-	NotOurs                   // the name is not in any served zone
-	NotReady                  // the zone is known, but can't be served now
-	BadClass                  // the query class is not supported
-	NoTransfer                // an AXFR or IXFR request was rejected
-	NotAllowed                // NOTIFY, UPDATE, or a query for a steering record in a signed zone
-	BadKey                    // signed with an unknown key
-	Chaos                     // a query for the server's identity (RFC 4892)
-	NoWriter                  // no writable node is known (role=writable)
-	BadPolicy                 // the failover policy in a copy failed to compile
-	Outcomes   = iota         // the number of outcomes
+	Answered     Outcome = iota // matching records were found
+	NoData                      // the name exists, the type doesn't (RFC 2308 2.2)
+	NXDomain                    // the name doesn't exist (RFC 2308 2.1)
+	Referral                    // delegated (RFC 1034 4.3.2 3b)
+	Outside                     // an alias points outside the zone
+	Loop                        // an alias chain loops or is too long
+	TooLong                     // a DNAME produced a name that is too long (RFC 6672 2.2)
+	NotOurs                     // the name is not in any served zone
+	NotReady                    // the zone is known, but can't be served now
+	BadClass                    // the query class is not supported
+	NoTransfer                  // an AXFR or IXFR request was rejected
+	NotAllowed                  // NOTIFY, UPDATE, or a query for a steering record in a signed zone
+	BadKey                      // signed with an unknown key
+	Chaos                       // a query for the server's identity (RFC 4892)
+	NoWriter                    // no writable node is known (role=writable)
+	BadPolicy                   // the failover policy in a copy failed to compile
+	NoListedSite                // only=yes: the client's sites have nothing to give
+	Outcomes     = iota         // the number of outcomes
 )
 
 // String returns the name used for the outcome in metrics and geodns explain.
@@ -51,7 +52,7 @@ func (o Outcome) String() string {
 	return [...]string{
 		"answer", "nodata", "nxdomain", "referral", "outside", "loop", "too-long", "not-ours",
 		"not-ready", "bad-class", "no-transfer", "not-allowed", "bad-key", "chaos",
-		"no-writer", "invalid-policy",
+		"no-writer", "invalid-policy", "no-listed-site",
 	}[o]
 }
 
@@ -238,16 +239,19 @@ func (v *Resolver) follow() Outcome {
 
 // step answers one name in a chain. It returns a target if there is an alias to follow.
 func (v *Resolver) step(name *wire.Name, owner []byte) (target []byte, o Outcome) {
-	m := v.z.Lookup(name)
+	m, in := v.z.Lookup(name), v.z
 	if v.steering != nil {
-		v.hide(name, &m)
-		v.at = m.Hash()
+		if in = v.hide(name, &m); in == v.z {
+			v.at = m.Hash()
+		} else {
+			v.at = v.z.Hash(m.Node.Rel())
+		}
 	}
 	if owner == nil {
 		v.matched = m.Label
 	}
 	if v.in.Trace != nil {
-		v.traceStep(name, &m)
+		v.traceStep(name, &m, in)
 	}
 	if v.z.Signed() && v.withheld(name) {
 		if len(v.r.Answer) == 0 { // if an alias led here, return the alias instead of REFUSED
@@ -264,14 +268,16 @@ func (v *Resolver) step(name *wire.Name, owner []byte) (target []byte, o Outcome
 	case zone.Redirected:
 		return v.dname(&m, name, owner)
 	case zone.Missing:
-		wild, ok := v.z.Wildcard(&m)
+		wild, ok := in.Wildcard(&m)
 		if !ok {
 			v.r.Rcode = wire.RcodeNXDomain
 			v.negative()
 			v.denyName(name, &m)
 			return nil, NXDomain
 		}
-		if v.steering != nil {
+		if in != v.z {
+			v.at = v.z.Hash(wild.Rel())
+		} else if v.steering != nil {
 			v.at = m.WildcardHash()
 		}
 		if wild.Cut() && v.q.Type != wire.TypeDS {
@@ -307,15 +313,15 @@ func (v *Resolver) node(name *wire.Name, owner []byte, n zone.Node, encloser *zo
 			v.answer(owner, n, &s)
 			o = Answered
 		} else if o = v.answerSteered(owner, n, &s); o == NoData {
-			// A node may recover, so cap the negative TTL at the TTL of a normal answer.
-			v.negative()
-			soa := &v.r.Authority[len(v.r.Authority)-1]
-			soa.TTL = min(soa.TTL, s.TTL)
-			return nil, NoData
+			return nil, v.nothingLive(&s)
 		}
 	} else if s, ok := n.Set(wire.TypeCNAME); ok && n.HasCNAME() {
-		if v.steering != nil && v.steerAlias(owner, n, &s) {
-			return nil, Answered
+		if v.steering != nil {
+			if o, done := v.steerAlias(owner, n, &s); o == NoData {
+				return nil, v.nothingLive(&s)
+			} else if done {
+				return nil, o
+			}
 		}
 		if v.looped(owner, &s) {
 			return nil, Loop

@@ -3,22 +3,30 @@ package resolver
 import (
 	"encoding/binary"
 
+	"geodns/internal/dns/steertxt"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/steer"
 )
 
-// hide makes a name in a steering subtree appear nonexistent, unless the client may transfer the
-// zone or change its steering.
-func (v *Resolver) hide(name *wire.Name, m *zone.Match) {
+// hide makes steering records appear nonexistent, unless the client may transfer the zone or change
+// its steering. It returns the zone that m belongs to.
+func (v *Resolver) hide(name *wire.Name, m *zone.Match) *zone.Zone {
 	at := name.NLabels - v.z.Labels() - 1
 	if at < 0 || v.showSteering || m.Kind == zone.Redirected {
-		return
+		return v.z
 	}
 	i := int(name.Labels[at])
-	if steer.HiddenLabel(name.Buf[i+1 : i+1+int(name.Buf[i])]) {
+	top := name.Buf[i : i+1+int(name.Buf[i])]
+	if steer.HiddenLabel(top[1:]) {
+		*m = v.z.AtApex(name)
+	} else if public := steer.BelowMaps(v.steering.Program); public != nil && string(top) == steertxt.MapLabel {
+		if *m = public.Lookup(name); m.Label <= at {
+			return public
+		}
 		*m = v.z.AtApex(name)
 	}
+	return v.z
 }
 
 // withheld reports whether name is in a steering subtree that the client may not read. It replaces
@@ -29,7 +37,7 @@ func (v *Resolver) withheld(name *wire.Name) bool {
 		return false
 	}
 	top := name.Suffix(at)
-	if !steer.HiddenLabel(top[1 : 1+int(top[0])]) {
+	if !steer.HiddenLabel(top[1:1+int(top[0])]) && !steer.HoldsMap(v.z, name.Bytes()) {
 		return false
 	}
 	if v.in.Sees != nil {
@@ -95,10 +103,11 @@ func (v *Resolver) byECS() bool { return v.q.EDNS.ECS.Present && v.q.EDNS.ECS.So
 // answerSteered adds an RRset to the answer, applying its steering rule if it has one.
 func (v *Resolver) answerSteered(owner []byte, n zone.Node, s *zone.RRset) Outcome {
 	if s.Type == wire.TypeCNAME {
-		if !v.steerAlias(owner, n, s) {
+		o, done := v.steerAlias(owner, n, s)
+		if !done {
 			v.answer(owner, n, s)
 		}
-		return Answered
+		return o
 	}
 	rule := v.steering.Find(v.at, n.Rel(), s.Type)
 	if rule == nil && (!isService(s.Type) || v.hints(n, s, ForHint, v.shared(owner))) {
@@ -141,21 +150,39 @@ func (v *Resolver) answerByRule(owner []byte, n zone.Node, s *zone.RRset, rule *
 	}
 	s.TTL = v.ttl(rule, s, &res) // the caller also uses this TTL for a negative answer
 	if res.Stage == steer.LastResort {
-		return v.answerLastResort(owner, s, rule)
+		return v.answerLastResort(owner, s, rule, res.Confined)
 	}
 	return v.answerResult(owner, s, rule, &res)
 }
 
-// answerResult adds the records that rule chose from s. rule is nil if they are not steered.
-func (v *Resolver) answerResult(owner []byte, s *zone.RRset, rule *steer.Rule, res *steer.Result) Outcome {
+// unanswerable returns the outcome of a choice that found no records, and fails the query if that is
+// not NoData.
+func (v *Resolver) unanswerable(res *steer.Result) Outcome {
 	switch {
 	case res.Stage == steer.NoWriter:
 		return v.fail(NoWriter, "no writable node is known")
 	case res.Stage == steer.Blocked:
 		// The details come from steering records, which are hidden.
 		return v.fail(BadPolicy, "this server cannot use the name's failover policy: it is invalid, or needs a zone that is missing here")
-	case res.Stage > steer.LastResort || s.Records == nil:
-		return NoData
+	case res.Stage == steer.Confined || res.Confined:
+		return v.fail(NoListedSite, "none of the sites allowed for this client has a record to return")
+	}
+	return NoData
+}
+
+// nothingLive answers NODATA in place of s. A node may recover, so the negative TTL is capped at
+// the TTL of a normal answer.
+func (v *Resolver) nothingLive(s *zone.RRset) Outcome {
+	v.negative()
+	soa := &v.r.Authority[len(v.r.Authority)-1]
+	soa.TTL = min(soa.TTL, s.TTL)
+	return NoData
+}
+
+// answerResult adds the records that rule chose from s. rule is nil if they are not steered.
+func (v *Resolver) answerResult(owner []byte, s *zone.RRset, rule *steer.Rule, res *steer.Result) Outcome {
+	if res.Stage > steer.LastResort || s.Records == nil {
+		return v.unanswerable(res)
 	}
 	v.r.Answer = put(v.r.Answer, owner, s, s.TTL)
 	a := &v.r.Answer[len(v.r.Answer)-1]
@@ -165,13 +192,14 @@ func (v *Resolver) answerResult(owner []byte, s *zone.RRset, rule *steer.Rule, r
 }
 
 // answerLastResort answers with the addresses in a rule's empty=, or with those that its host gets.
-func (v *Resolver) answerLastResort(owner []byte, s *zone.RRset, rule *steer.Rule) Outcome {
+func (v *Resolver) answerLastResort(owner []byte, s *zone.RRset, rule *steer.Rule, confined bool) Outcome {
 	x := v.newSearch(s.Type, ForLastResort, v.shared(owner))
+	x.confined = confined
 	if v.searchLastResort(x, rule); x.depends {
 		v.traceOmitted(owner, s.Type)
 		return Answered
 	}
-	s.Records, s.TTL = x.records, min(s.TTL, x.ttl)
+	s.Records, s.TTL, x.res.Confined = x.records, min(s.TTL, x.ttl), x.confined
 	return v.answerResult(owner, s, x.rule, &x.res)
 }
 
@@ -193,7 +221,7 @@ func (v *Resolver) Sample() steer.Sample {
 	return s
 }
 
-// fail answers SERVFAIL when no address of a failover is safe to return. NODATA would be cached
+// fail answers SERVFAIL when no record is safe to return. NODATA would be cached
 // for the negative TTL (RFC 2308 5), whereas resolvers retry a failure soon (RFC 2308 7.1) and may
 // serve stale data meanwhile (RFC 8767).
 func (v *Resolver) fail(o Outcome, why string) Outcome {
@@ -214,17 +242,17 @@ func (v *Resolver) ttl(rule *steer.Rule, s *zone.RRset, res *steer.Result) uint3
 	return v.steering.TTL(rule, s.TTL, res.Unsteady, v.w.Clock)
 }
 
-// steerAlias replaces the default CNAME with the one for the client's site. It reports whether the
-// CNAME must be omitted because it is client-specific and was reached through another alias (RFC
-// 7871 7.2.1).
-func (v *Resolver) steerAlias(owner []byte, n zone.Node, s *zone.RRset) (alone bool) {
+// steerAlias replaces the default CNAME with the one chosen for the client. done is set if there is
+// none to add: nothing is live, or the CNAME is client-specific and was reached through another
+// alias (RFC 7871 7.2.1).
+func (v *Resolver) steerAlias(owner []byte, n zone.Node, s *zone.RRset) (o Outcome, done bool) {
 	rule := v.steering.Find(v.at, n.Rel(), wire.TypeCNAME)
 	if rule == nil {
-		return false
+		return Answered, false
 	}
 	if v.shared(owner) && rule.Depends() {
 		v.traceOmitted(owner, s.Type)
-		return true
+		return Answered, true
 	}
 	m := v.moment(false)
 	t := v.trace(owner, s.Type)
@@ -234,13 +262,17 @@ func (v *Resolver) steerAlias(owner []byte, n zone.Node, s *zone.RRset) (alone b
 		v.r.SetEDE(wire.EDEOther, v.summary(rule, s, &res))
 	}
 	if v.stored {
-		return false
+		return Answered, false
 	}
-	s.TTL = v.ttl(rule, s, &res)
+	if s.TTL = v.ttl(rule, s, &res); res.Stage > steer.LastResort {
+		return v.unanswerable(&res), true
+	}
 	if records != nil {
-		s.Records = records
+		if s.Records = records; rule.Metered() {
+			v.count(rule, s.Type, &res)
+		}
 	}
-	return false
+	return Answered, false
 }
 
 // answerMinimalANY answers ANY at a steered owner with a synthesised HINFO (RFC 8482 4.2), because the real
@@ -276,7 +308,7 @@ func (v *Resolver) extraSteered(owner []byte, n zone.Node, s *zone.RRset) (done 
 	if rule == nil || v.stored {
 		return false
 	}
-	if !v.chargeEffort(rule.Cost()) {
+	if rule.Confines() || !v.chargeEffort(rule.Cost()) {
 		return true
 	}
 	m := v.moment(true)

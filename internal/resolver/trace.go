@@ -66,7 +66,7 @@ type Choice struct {
 	steer.Trace
 }
 
-func (v *Resolver) traceStep(name *wire.Name, m *zone.Match) {
+func (v *Resolver) traceStep(name *wire.Name, m *zone.Match, in *zone.Zone) {
 	s := Step{Name: slices.Clone(name.Bytes()), At: slices.Clone(name.Suffix(m.Label)), Node: m.Node}
 	switch m.Kind {
 	case zone.Cut:
@@ -77,7 +77,7 @@ func (v *Resolver) traceStep(name *wire.Name, m *zone.Match) {
 		s.Found = FoundDNAME
 	case zone.Missing:
 		s.Found = FoundNothing
-		if wild, ok := v.z.Wildcard(m); ok {
+		if wild, ok := in.Wildcard(m); ok {
 			s.Found, s.Node = FoundWildcard, wild
 			s.At = slices.Concat([]byte{1, '*'}, s.At)
 		}

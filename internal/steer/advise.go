@@ -22,13 +22,12 @@ func (b *ruleBuilder) advise() {
 		return
 	}
 	b.adviseSites()
-	if b.rule.cnames == nil {
-		b.adviseFloor()
-		b.adviseWeight()
-		b.adviseFamilies()
-		b.adviseSteps()
-	}
+	b.adviseFloor()
+	b.adviseWeight()
+	b.adviseFamilies()
+	b.adviseSteps()
 	b.adviseCountries()
+	mapBuilder{b}.adviseMap()
 }
 
 func (b *ruleBuilder) adviseTTL() {
@@ -51,9 +50,6 @@ func (b *ruleBuilder) adviseTTL() {
 
 // holds reports whether the rule has records at a site.
 func (r *Rule) holds(s SiteID) bool {
-	if r.cnames != nil {
-		return r.cnames[s] != nil
-	}
 	return len(r.family[V4].bySite[s].members)+len(r.family[V6].bySite[s].members) > 0
 }
 
@@ -66,10 +62,15 @@ func (b *ruleBuilder) adviseSites() {
 	if b.spec.Policy.Sequence() != steertxt.ByPlace {
 		return
 	}
+	mapped := b.rule.mapping
 	for id, at := range b.rule.sites {
 		s := &b.p.Sites[at]
 		words := len(s.Subdivisions) + len(s.Countries) + len(s.ASNs) + len(s.Continents)
-		if b.rule.holds(SiteID(id)) && !s.Placed && words == 0 && !named[s.Name] {
+		switch {
+		case !b.rule.holds(SiteID(id)) || s.Placed || named[s.Name]:
+		case mapped != nil && mapped.sites[s.Name] == 0:
+			b.problem(RuleSiteNowhere, "map", fmt.Sprintf("site %q has no location and is not in the map, so it is never the nearest", s.Name), "add coordinates (at=) to "+s.Name+"._site, or list the site in the map", true)
+		case mapped == nil && words == 0:
 			b.problem(RuleSiteNowhere, "policy", fmt.Sprintf("site %q has no location or country, so it is never the nearest", s.Name), "add coordinates (at=) or a region (such as country=) to "+s.Name+"._site", true)
 		}
 	}
@@ -77,17 +78,25 @@ func (b *ruleBuilder) adviseSites() {
 
 var familyNames = [families]string{"A", "AAAA"}
 
+// familyType returns the type of the records that a rule keeps in family f.
+func familyType(r *Rule, f Family) string {
+	if r.aliases {
+		return "CNAME"
+	}
+	return familyNames[f]
+}
+
 // adviseFloor warns about sites with fewer records than the floor requires.
 func (b *ruleBuilder) adviseFloor() {
 	floor := b.spec.Floor.Count
-	if floor == 0 {
+	if floor == 0 || b.rule.perSite {
 		return
 	}
 	for id, at := range b.rule.sites {
 		for f := range b.rule.family {
 			n := len(b.rule.family[f].bySite[id].members)
 			if n > 0 && n < floor {
-				b.problem(RuleFloor, "floor", fmt.Sprintf("site %q can never be up: floor=%d requires more than its %d %s records", b.p.Sites[at].Name, floor, n, familyNames[f]), "lower floor=, use a percentage such as floor=50%, or add records", true)
+				b.problem(RuleFloor, "floor", fmt.Sprintf("site %q can never be up: floor=%d requires more than its %d %s records", b.p.Sites[at].Name, floor, n, familyType(b.rule, Family(f))), "lower floor=, use a percentage such as floor=50%, or add records", true)
 			}
 		}
 	}
@@ -123,13 +132,20 @@ func (c *compiler) adviseUnused() {
 		c.problem(RuleUnused, owner, data, 0, text, "remove the declaration, or fix the record that should refer to it", true)
 	}
 	for _, s := range sorted(c.own.sites) {
-		if s.at < 0 {
+		if s.at < 0 && !slices.ContainsFunc(sorted(c.own.maps), func(m *item[*siteMap]) bool { return m.spec.sites[s.label] != 0 }) {
 			unused(s.owner, s.data, "unused site: it contains no steered address, and no policy refers to it")
 		}
 	}
 	for _, n := range sorted(c.own.nodes) {
-		if n.at < 0 {
+		if n.at < 0 && n.spec.Target != "" {
+			unused(n.owner, n.data, "unused node: no policy lists it in pool=")
+		} else if n.at < 0 {
 			unused(n.owner, n.data, "unused node: no steered name points to any of its addresses")
+		}
+	}
+	for _, m := range sorted(c.own.maps) {
+		if m.at < 0 {
+			unused(m.owner, m.data, "unused map: no policy refers to it")
 		}
 	}
 	for _, k := range sorted(c.own.checks) {

@@ -35,11 +35,12 @@ type detour struct {
 // set of sites is checked once.
 func (b *ruleBuilder) adviseCountries() {
 	if b.spec.Policy.Sequence() != steertxt.ByPlace || len(b.rule.sites) == 0 || b.o.Rankings == nil ||
-		!b.firstTime(fmt.Sprint(b.rule.sites, b.spec.CountryOverrides)) {
+		!b.firstTime(fmt.Sprint(b.rule.sites, b.spec.CountryOverrides, b.spec.Map == "")) {
 		return
 	}
-	s := survey{ruleBuilder: b, order: b.o.Rankings.lazy(b.rankedSites())}
-	if b.adviseLocations(s.order); len(b.rule.sites) < 2 {
+	sites, overrides := b.rankedSites()
+	s := survey{ruleBuilder: b, order: b.o.Rankings.lazy(sites, overrides, nil)}
+	if b.adviseLocations(s.order); len(b.rule.sites) < 2 || b.spec.Map != "" {
 		return
 	}
 	s.routes = slices.Clone(s.order.routes)

@@ -23,13 +23,18 @@ func (r *Rule) rivals(yield func(Family, []uint16) bool) {
 				return
 			}
 		}
+		for i := range r.steps {
+			if s := &r.steps[i]; s.parts != nil && !yield(Family(f), s.members(fam, Family(f))) {
+				return
+			}
+		}
 	}
 }
 
 // weighedAs returns the address, node or site whose weight a record has. listed reports whether the
 // policy sets that weight.
 func (b *ruleBuilder) weighedAs(m *member) (name string, listed bool) {
-	name = m.addr.String()
+	name = m.name()
 	if _, listed = b.weightOf(name); listed {
 		return name, true
 	}

@@ -1,86 +1,185 @@
 package steer
 
 import (
+	"cmp"
 	"fmt"
+	"hash/fnv"
+	"strings"
 
 	"geodns/internal/dns/steertxt"
 	"geodns/internal/dns/wire"
 )
 
-// alias builds the rule for a CNAME that differs by site.
-func (b *ruleBuilder) alias() {
-	if _, ok := b.node.Set(wire.TypeCNAME); !ok {
+// A policy with cname= or pool= is an ordinary rule whose members are hosts. Its answer is one CNAME.
+
+// alias is a host that a steered CNAME can point to.
+type alias struct {
+	name    string // in presentation form
+	records []byte // the packed CNAME
+	// id tells the member from the others, which may have the same host. It has the length of an IPv6
+	// address, in whose place it is stored.
+	id string
+	// addresses holds the host's addresses in this zone, which decide whether it is live. If there are
+	// none, the member has targets of its own.
+	addresses []member
+}
+
+// addresses returns the addresses that decide whether a host is live, or nil.
+func (x *member) addresses() []member {
+	if x.alias == nil {
+		return nil
+	}
+	return x.alias.addresses
+}
+
+// name returns the member's address or host.
+func (x *member) name() string {
+	if x.alias != nil {
+		return x.alias.name
+	}
+	return x.addr.String()
+}
+
+// id identifies a member across zone versions. The members of a family have IDs of one length.
+func (x *member) id() string {
+	if x.alias != nil {
+		return x.alias.id
+	}
+	return string(x.addr.AsSlice())
+}
+
+// aliasBuilder builds the rule for a steered CNAME.
+type aliasBuilder struct{ *ruleBuilder }
+
+func (b aliasBuilder) build() {
+	perSite := len(b.spec.CNAMEs) > 0
+	if _, ok := b.node.Set(wire.TypeCNAME); !ok && perSite {
 		b.problem(RuleNoRecords, "cname", "the name has no CNAME to fall back on when no site is available", "add a default CNAME record", b.o.Lenient)
 		return
+	} else if !ok {
+		b.problem(RuleNoRecords, "pool", "the name has no CNAME for servers that do not steer", "add a CNAME record that points to one of the hosts", b.o.Lenient)
+		return
 	}
-	if b.spec.Policy.Sequence() == steertxt.Together {
+	if perSite && b.spec.Policy.Sequence() == steertxt.Together {
 		b.problem(steertxt.RuleTogether, "policy", "cname= requires a policy that selects a single site", "set policy=nearest, or policy=failover with order=", false)
 		return
 	}
 	r := b.begin()
-	r.cnames = [][]byte{}
-	b.checkIDs() // validation only: CNAME targets are not probed
+	r.aliases, r.perSite, r.answers, r.family[V4].present = true, perSite, 1, true
+	checks := b.checkIDs()
 	for _, n := range b.spec.CNAMEs {
-		s := b.names.site(n.Site)
-		if s == nil {
+		if s := b.names.site(n.Site); s == nil {
 			b.problemAtValue(RuleSiteUnknown, "cname", n.Site, fmt.Sprintf("site %q not found", n.Site), "declare "+n.Site+"._site, or correct the name", false)
-			continue
+		} else {
+			b.addHost(n.Target, n.Site, nil, s, checks)
 		}
-		id := b.localSite(s)
-		for len(r.cnames) <= int(id) {
-			r.cnames = append(r.cnames, nil)
+	}
+	for _, label := range b.spec.Pool {
+		switch n := b.names.node(label); {
+		case n == nil:
+			b.problemAtValue(RuleNodeUnknown, "pool", label, fmt.Sprintf("node %q not found", label), "declare "+label+"._node with target=, or correct the name", false)
+		case n.spec.Target == "":
+			b.problemAtValue(steertxt.RuleTogether, "pool", label, fmt.Sprintf("node %q has addresses, but pool= needs a host", label), "use a node with target=, or steer A and AAAA records instead", false)
+		default:
+			b.addHost(n.spec.Target, label, n, b.names.site(n.spec.Site), checks)
 		}
-		r.cnames[id] = wire.AppendRecord(nil, []byte(n.Target))
 	}
-	b.named()
-	b.order()
-	if b.tooManySites() {
-		return
+	if n := len(r.family[V4].members); n > MaxMembers && !perSite {
+		b.problem(RuleTooMany, "pool", fmt.Sprintf("the pool has %d nodes (limit %d)", n, MaxMembers), "split the nodes across several names", false)
+	} else if n > 0 {
+		b.complete()
 	}
-	for len(r.cnames) < len(r.sites) {
-		r.cnames = append(r.cnames, nil)
-	}
-	b.rank()
-	b.add()
 }
 
-// Alias returns the packed CNAME for a policy with cname=, or nil to use the zone's ordinary CNAME.
-// It skips drained sites but does not consider the health of CNAME targets.
+// addHost adds the member for a site's or node's host.
+func (b aliasBuilder) addHost(host steertxt.Name, label string, node *item[steertxt.Node], site *item[steertxt.Site], checks []int) {
+	sum := fnv.New128a()
+	sum.Write([]byte(label + "\x00" + string(host)))
+	x := b.placed(node, site, true)
+	x.alias = &alias{name: host.String(), records: wire.AppendRecord(nil, []byte(host)), id: string(sum.Sum(nil))}
+	x.key = placeKey("host", label, string(host))
+	last, addrs := b.followHost([]byte(host))
+	if addrs == nil || node != nil && len(node.spec.Probes) > 0 {
+		b.probe(&x, Target{Host: last}, node, b.checksAt(checks, b.steeredHost(), node, site))
+	} else {
+		checks = b.checksAt(checks, "", node, site)
+		for _, a := range addrs {
+			x.alias.addresses = append(x.alias.addresses, b.member(a, checks, false))
+		}
+	}
+	b.rule.family[V4].add(x)
+}
+
+// steeredHost returns the name that clients send to a host of the pool, or "" if it varies.
+func (b aliasBuilder) steeredHost() string {
+	name := strings.TrimSuffix(wire.NameString(append([]byte(string(b.s.owner)), b.z.Apex()...)), ".")
+	if strings.ContainsAny(name, `*\`) {
+		return ""
+	}
+	return name
+}
+
+// Alias chooses the CNAME for a policy with cname= or pool=, and returns it packed. If the result is
+// nil and the stage is before LastResort, the zone's ordinary CNAME applies.
 func (c *Chooser) Alias(m *Inputs, r *Rule, t *Trace) (records []byte, res Result) {
-	res = Result{Site: NoSite}
-	t.begin(r, V4)
-	order, k := c.siteOrder(m, r, &res, t)
-	if order != nil && len(order) < len(r.sites) {
-		order = c.allSites(m, k, &res)
-		t.ranked(order, res.Scope)
+	used := len(c.picks)
+	res = c.Address(m, r, V4, t)
+	c.picks = c.picks[:used] // a chain of aliases must not use up the room
+	switch {
+	case res.Stage == LastResort:
+		return r.lastResort[V4], res
+	case r.perSite && (res.Stage == AsIfUndrained && !c.reach.only || res.Stage == Nothing && r.Spec.Empty != steertxt.EmptyNone):
+		res.Stage, res.Pick, res.Site = Normal, nil, NoSite
 	}
-	if k != nil && order == nil && r.def != NoSite && c.aliasAt(m, r, r.def, &res, t) {
-		return r.cnames[r.def], res
+	if res.Pick == nil {
+		return nil, res
 	}
-	for _, s := range order {
-		if c.aliasAt(m, r, s, &res, t) {
-			return r.cnames[s], res
-		}
+	x := &r.family[V4].members[res.Pick[0]]
+	if r.perSite {
+		res.Site = x.site
 	}
-	for i := range r.steps {
-		if s := r.steps[i].site; c.aliasAt(m, r, s, &res, t) {
-			return r.cnames[s], res
-		}
-	}
-	return nil, res
+	return x.alias.records, res
 }
 
-func (c *Chooser) aliasAt(m *Inputs, r *Rule, s SiteID, res *Result, t *Trace) bool {
-	if r.cnames[s] == nil {
-		t.site(s, whyNoRecord)
-		return false
-	}
-	at := r.sites[s]
-	if m.Sites[at].Drain || bit(m.Drained, m.SiteUnit(at)) {
-		t.site(s, isDrained.String())
-		return false
-	}
-	res.Site = s
-	t.site(s, "")
-	return true
+// ordinary reports whether a client of unknown location gets the ordinary CNAME unless there is an
+// eligible default site. With check=, another site stands in for that one, as for addresses.
+func (m *Inputs) ordinary(r *Rule) bool {
+	return r.perSite && r.steps == nil && !m.NoClient && (r.def == NoSite || len(r.Spec.Check) == 0)
 }
+
+// bestOf returns the eligibility of a host, which is that of its best address.
+func bestOf(addresses []member, of func(*member) eligibility) eligibility {
+	best := isDown
+	for i := range addresses {
+		switch w := of(&addresses[i]); {
+		case w == eligible:
+			return w
+		case w == isAwaited, best == isDown:
+			best = w
+		}
+	}
+	return best
+}
+
+// hostUp reports whether a site's host has enough live addresses in each family. A site has only one
+// cname=, so its floor applies to these.
+func (x *member) hostUp(m *Inputs, r *Rule, stage Stage) bool {
+	var all, live [families]int
+	for i := range x.addresses() {
+		a := &x.alias.addresses[i]
+		f := familyOfAddr(a.addr)
+		if all[f]++; r.eligible(m, a, stage).counts() {
+			live[f]++
+		}
+	}
+	for f, n := range all {
+		if n > 0 && live[f] < floorOf(r.Spec.Floor, n) {
+			return false
+		}
+	}
+	return cmp.Or(all[V4], all[V6]) > 0 || floorOf(r.Spec.Floor, 1) == 1
+}
+
+// onlySites reports whether a rule has cname= without check=. Its hosts stand for their sites, and
+// are not listed or counted as nodes.
+func onlySites(r *Rule) bool { return r.perSite && len(r.Spec.Check) == 0 }

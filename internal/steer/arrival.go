@@ -34,20 +34,20 @@ func (p *Program) Arrivals(before *zone.Zone, m *Inputs) []Arrival {
 	// Bound the work: if the old records were not steered, no budget limited their number.
 	left := 4 * MaxTargets
 	for _, r := range p.rules.All {
-		had := map[netip.Addr]bool{}
+		had := map[string]bool{} // by member.id
 		if left += r.Cost(); before != nil && left > 0 {
 			for _, a := range r.answered(before) {
 				left--
-				had[a] = true
+				had[string(a.AsSlice())] = true
 			}
-			m.withoutDown(before, r, had)
+			m.recall(before, r, had)
 		}
-		others := false // whether any old address remains
-		r.each(func(x *member) { others = others || had[x.addr] })
+		others := false // whether any old member remains
+		r.each(func(x *member) { others = others || had[x.id()] })
 		r.each(func(x *member) {
 			arrival := New
 			switch {
-			case had[x.addr]:
+			case had[x.id()]:
 				arrival = Served
 			case others:
 				arrival = Joins
@@ -81,17 +81,19 @@ func (r *Rule) answered(z *zone.Zone) (list []netip.Addr) {
 	return list
 }
 
-// withoutDown deletes from had the addresses that were down, so that editing a check does not put
-// them back into answers.
-func (m *Inputs) withoutDown(z *zone.Zone, r *Rule, had map[netip.Addr]bool) {
-	if m.LiveProgram == nil || m.Slots == nil {
+// recall adds to had the hosts of the previous rule, which are not in the zone's records. It deletes
+// the members that were down, so that editing a check does not put them back into answers.
+func (m *Inputs) recall(z *zone.Zone, r *Rule, had map[string]bool) {
+	if m.LiveProgram == nil || m.Program == nil {
 		return
 	}
 	for old := m.index.find(z.Hash(r.Owner), r.Owner); old != nil; old = old.next {
 		if old.filteredType == r.filteredType {
 			old.each(func(x *member) {
-				if old.live(m, x) == isDown {
-					delete(had, x.addr)
+				if m.Slots != nil && old.live(m, x) == isDown {
+					delete(had, x.id())
+				} else if old.aliases {
+					had[x.id()] = true
 				}
 			})
 		}

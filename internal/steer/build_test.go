@@ -161,7 +161,7 @@ func (c *cluster) judge(verdict func(a netip.Addr, check string) health.State) {
 	for i, target := range c.program.Targets {
 		// Reverse the order, to catch confusion between local and global slots.
 		slot := len(states) - 1 - i
-		b.Slots[i], states[slot] = uint32(slot), verdict(target.Addr, c.program.Checks[target.Check].Name)
+		b.Slots[i], states[slot] = uint32(slot), verdict(addrOf(target), c.program.Checks[target.Check].Name)
 	}
 	c.moment.LiveProgram, c.moment.Verdicts = &b, health.NewVerdicts(states, nil)
 }

@@ -54,7 +54,11 @@ func (b *LiveProgram) Census(r *Rule, v *health.Verdicts, c *Chooser) (list []Ce
 	case Targets:
 		return []Census{m.hostCensus(r)}
 	case Aliases:
-		return []Census{m.aliasCensus(r)}
+		one := m.familyCensus(r, V4)
+		c.Reset()
+		_, res := c.Alias(m, r, nil)
+		one.Type, one.Writer, one.Stage = wire.TypeCNAME, r.needsWriter != nil, res.Stage
+		return []Census{one}
 	}
 	for f, t := range [families]wire.Type{wire.TypeA, wire.TypeAAAA} {
 		if r.family[f].present {
@@ -119,31 +123,15 @@ func (m *Inputs) anyHeld(r *Rule) bool {
 	return false
 }
 
-// aliasCensus counts one CNAME per site.
-func (m *Inputs) aliasCensus(r *Rule) Census {
-	out := Census{Type: wire.TypeCNAME}
-	for s, alias := range r.cnames {
-		if alias == nil {
-			continue
-		}
-		w := eligible
-		if at := r.sites[s]; m.Sites[at].Drain || bit(m.Drained, m.SiteUnit(at)) {
-			w = isDrained
-		}
-		var one Count
-		one.add(w, w)
-		out.add(w, w)
-		out.Sites = append(out.Sites, SiteCount{SiteID(s), one})
-	}
-	return out
-}
-
 // UnitCount returns the record counts of each node and site across all rules, indexed like
 // LiveProgram.Drained.
 func (b *LiveProgram) UnitCount(v *health.Verdicts) []Count {
 	m := &Inputs{LiveProgram: b, Verdicts: v}
 	units := make([]Count, len(b.Nodes)+len(b.Sites))
 	for _, r := range b.rules.All {
+		if onlySites(r) {
+			continue
+		}
 		r.each(func(x *member) {
 			w, drained := r.eligible(m, x, Normal), r.eligible(m, x, AsIfLive)
 			for _, unit := range [...]uint32{x.unit, x.siteUnit} {
@@ -173,11 +161,16 @@ func (b *LiveProgram) AddressCount(a netip.Addr, v *health.Verdicts) (c Count, d
 	return c, declared
 }
 
-// each calls f for every address of a rule, including those of MX and SRV targets.
+// each calls f for every member of a rule, including the addresses of its hosts and of MX and SRV
+// targets.
 func (r *Rule) each(f func(*member)) {
 	for i := range r.family {
 		for j := range r.family[i].members {
-			f(&r.family[i].members[j])
+			x := &r.family[i].members[j]
+			f(x)
+			for k := range x.addresses() {
+				f(&x.alias.addresses[k])
+			}
 		}
 	}
 	for i := range r.hosts {

@@ -22,11 +22,12 @@ const (
 	NoWriter                   // role=writable: no possible writer is known
 	OtherFamily                // the active failover target has only the other address family: no data
 	Blocked                    // the failover policy failed to compile: see Rule.Problem
+	Confined                   // only=yes: the listed sites have nothing to give
 )
 
 // String returns the stage's name as shown in explanations.
 func (s Stage) String() string {
-	return [...]string{"normal", "below-floor", "held", "as-if-live", "as-if-undrained", "last-resort", "nothing", "no-writer", "other-family", "invalid-policy"}[s]
+	return [...]string{"normal", "below-floor", "held", "as-if-live", "as-if-undrained", "last-resort", "nothing", "no-writer", "other-family", "invalid-policy", "no-listed-site"}[s]
 }
 
 // Result describes the records selected for an answer.
@@ -45,6 +46,9 @@ type Result struct {
 	Unsteady bool
 	// ByResolver is set if the client was located by Inputs.Resolver.
 	ByResolver bool
+	// Confined is set if only=yes kept the client from live records that other clients get. The answer
+	// must then not be NODATA, which resolvers keep for all clients (RFC 7871 7.4).
+	Confined bool
 }
 
 // Inputs holds the state that record selection depends on: health, drains, the client and a random
@@ -75,11 +79,12 @@ type Chooser struct {
 	// tried.
 	beyond  []SiteID
 	ranking *Ranking // the ranking used for the current query
+	reach   reach    // describes the order of sites for the current query
 	scores  [MaxMembers]uint64
 	sums    [MaxSites]uint64 // weight per site: see family.weigh
 	// passed[:passing] lists the sites that were skipped for this client (see shedsClient). seen
 	// marks the sites and nodes already counted for an answer (see Count).
-	passed  [MaxSites]SiteID
+	passed  [MaxSites + 1]SiteID
 	passing int
 	seen    [seenWords]uint64
 }
@@ -87,13 +92,13 @@ type Chooser struct {
 // NewChooser returns a Chooser with buffers preallocated for the largest RRset, and for the
 // picks of rules that cost MaxTargets in total.
 func NewChooser() *Chooser {
-	return &Chooser{candidates: make([]uint16, 0, MaxMembers), picks: make([]uint16, 0, MaxTargets+4*MaxMembers)}
+	return &Chooser{candidates: make([]uint16, 0, 2*MaxMembers), picks: make([]uint16, 0, MaxTargets+4*MaxMembers)}
 }
 
 // Reset reclaims the buffer used by earlier results, invalidating their Pick slices.
 func (c *Chooser) Reset() { c.picks = c.picks[:0] }
 
-// Address chooses among a rule's A or AAAA records. t is nil on the query path.
+// Address chooses among a rule's A or AAAA records, or its hosts. t is nil on the query path.
 func (c *Chooser) Address(m *Inputs, r *Rule, f Family, t *Trace) Result {
 	res := Result{Site: NoSite, Unsteady: r.unsteady(m)}
 	fam := &r.family[f]
@@ -117,8 +122,18 @@ func (c *Chooser) fullChain(m *Inputs, r *Rule, f Family, spread bool, order []S
 		c.pick(m, r, fam, &res, t)
 		return res
 	}
+	if order == nil && m.ordinary(r) {
+		res.Stage = Normal
+		return res
+	}
 	t.note("empty", "nothing is live")
+	res.Confined = c.reach.only && fam.anyLive(m, r)
 	switch {
+	case !m.revives(r) && !m.Circular && res.Confined:
+		if res.Stage = LastResort; r.Spec.Empty == steertxt.EmptyNone {
+			res.Stage = Confined
+		}
+		return res
 	case !m.revives(r) && !m.Circular:
 		if res.Stage, res.Scope = LastResort, 0; r.Spec.Empty == steertxt.EmptyNone {
 			res.Stage = Nothing
@@ -135,6 +150,10 @@ func (c *Chooser) fullChain(m *Inputs, r *Rule, f Family, spread bool, order []S
 			c.pick(m, r, fam, &res, t)
 			return res
 		}
+	}
+	if c.reach.only {
+		res.Stage = Confined
+		return res
 	}
 	// No failover step has a record to return.
 	res.Stage, res.Scope = Nothing, 0
@@ -173,6 +192,9 @@ func (c *Chooser) together(m *Inputs, r *Rule, f Family, p pass, res *Result, t 
 	if r.def != NoSite && !m.NoClient && c.take(m, r, f, r.def, p, res, t) {
 		return true
 	}
+	if m.ordinary(r) {
+		return false
+	}
 	fam := &r.family[f]
 	spread := p.spread
 	p.spread = false // load shedding is applied below, across all sites
@@ -197,6 +219,9 @@ func (c *Chooser) together(m *Inputs, r *Rule, f Family, p pass, res *Result, t 
 
 // take adds a site's eligible records, if the site is up.
 func (c *Chooser) take(m *Inputs, r *Rule, f Family, s SiteID, p pass, res *Result, t *Trace) bool {
+	if sites := r.mapping.parts(s); sites != nil {
+		return c.takeAll(m, r, f, sites, p, res, t)
+	}
 	fam := &r.family[f]
 	g := &fam.bySite[s]
 	if len(g.members) == 0 {
@@ -253,6 +278,10 @@ func (r *Rule) up(m *Inputs, s SiteID, asked Family, stage Stage, t *Trace) bool
 		g := &fam.bySite[s]
 		if len(g.members) == 0 {
 			continue
+		}
+		if r.perSite && r.hasFloor() && !fam.members[g.members[0]].hostUp(m, r, stage) {
+			t.site(s, whyFloor)
+			return false
 		}
 		if len(g.members) >= g.floor && r.untroubled(m, fam) {
 			continue

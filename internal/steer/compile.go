@@ -91,7 +91,7 @@ func HiddenLabel(label []byte) bool {
 
 // Declared reports whether a zone has any steering records.
 func Declared(z *zone.Zone) bool {
-	return slices.ContainsFunc(subtrees[:], func(s string) bool { return hasSubtree(z, s) })
+	return slices.ContainsFunc(subtrees[:], func(s string) bool { return hasSubtree(z, s) }) || hasMaps(z)
 }
 
 // Compile compiles the steering of a zone. The Program is nil if the zone has no steering or any
@@ -100,7 +100,7 @@ func Compile(z *zone.Zone, o Options) (*Program, []Problem) {
 	if !Declared(z) {
 		return nil, nil
 	}
-	c := &compiler{ledger: ledger{sign: 1}, z: z, o: o, p: &Program{zone: z, origin: strings.ToLower(wire.NameString(z.Apex())), rankings: o.Rankings}, with: map[*zone.Zone]*declared{}, owned: map[string][]*Rule{}, targets: map[Target]uint32{}, advised: map[string]bool{}, specs: map[string]*parsedPolicy{}}
+	c := &compiler{ledger: ledger{sign: 1}, z: z, o: o, p: &Program{zone: z, origin: strings.ToLower(wire.NameString(z.Apex())), rankings: o.Rankings}, with: map[*zone.Zone]*declared{}, owned: map[string][]*Rule{}, targets: map[Target]uint32{}, variants: map[variant]*item[struct{}]{}, advised: map[string]bool{}, specs: map[string]*parsedPolicy{}}
 	if z.Signed() {
 		c.problem(RuleSigned, z.Apex(), nil, 0, "cannot steer a signed zone: steering would invalidate its signatures", "remove the steering records or the signatures", false)
 		return nil, c.problems
@@ -142,7 +142,8 @@ type compiler struct {
 	owned          map[string][]*Rule       // by owner
 	specs          map[string]*parsedPolicy // by RDATA
 	targets        map[Target]uint32
-	ranked         map[string]*usedRanking // cached rankings, by site set
+	variants       map[variant]*item[struct{}] // checks that a site, node or pool changes
+	ranked         map[string]*usedRanking     // cached rankings, by site set
 	steers         []steering
 	advised        map[string]bool // warnings already reported for this zone
 	onePoint       map[string]bool // countries that map to a single location; see undivided
@@ -193,7 +194,7 @@ func (c *compiler) found(owner, data []byte, ps []steertxt.Problem) (ok bool) {
 // finish builds the rule index and assigns each node, site and address its bit in LiveProgram.Drained.
 func (c *compiler) finish() {
 	c.p.index, c.p.rules = newIndex(len(c.rules)), paged.Of(c.rules)
-	// Units are numbered nodes first, then sites, then addresses without a node. The number of
+	// Units are numbered nodes first, then sites, then the records of each rule. The number of
 	// nodes is only known now.
 	c.p.units = uint32(len(c.p.Nodes) + len(c.p.Sites))
 	c.meterUses = make([]int, c.p.units)
@@ -249,9 +250,11 @@ func (c *compiler) settle(members []member) {
 		if m.siteUnit != noUnit {
 			m.siteUnit = c.p.SiteUnit(int(m.siteUnit))
 		}
-		if c.tie(m); m.unit == noUnit {
-			m.unit = c.newUnit()
+		c.tie(m)
+		if m.own = c.newUnit(); m.unit == noUnit {
+			m.unit = m.own
 		}
+		c.settle(m.addresses())
 	}
 }
 
@@ -371,7 +374,7 @@ func (b *ruleBuilder) problemAtValue(rule, tag, value, text, remedy string, warn
 	if *n == maxProblems {
 		return
 	}
-	if b.spec.With != "" && (rule == RuleSiteUnknown || rule == RuleStepUnknown || rule == RuleCheckUnknown) {
+	if b.spec.With != "" && (rule == RuleSiteUnknown || rule == RuleStepUnknown || rule == RuleCheckUnknown || rule == RuleNodeUnknown || rule == RuleMapUnknown) {
 		text += " (also searched " + wire.NameString([]byte(b.spec.With)) + ")"
 	}
 	b.spend(priceText * len(b.s.data))
@@ -386,8 +389,8 @@ func (b *ruleBuilder) problemAtValue(rule, tag, value, text, remedy string, warn
 // type.
 func (b *ruleBuilder) build() {
 	types := b.spec.Types
-	if len(b.spec.CNAMEs) > 0 {
-		b.alias()
+	if len(b.spec.CNAMEs)+len(b.spec.Pool) > 0 {
+		aliasBuilder{b}.build()
 		return
 	}
 	if types == nil {
@@ -445,5 +448,5 @@ func (b *ruleBuilder) add() {
 
 func (r *Rule) overlaps(o *Rule) bool {
 	return r.family[V4].present && o.family[V4].present || r.family[V6].present && o.family[V6].present ||
-		r.cnames != nil || o.cnames != nil || r.hosts != nil && o.hosts != nil && r.filteredType == o.filteredType
+		r.aliases || o.aliases || r.hosts != nil && o.hosts != nil && r.filteredType == o.filteredType
 }

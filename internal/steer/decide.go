@@ -112,10 +112,23 @@ func (r *Rule) await(m *Inputs, x *known, o *decision.Inputs, at time.Time) (aga
 	return again
 }
 
+// eachProbed is like Rule.eachOf, but replaces a host that is not drained by its addresses.
+func (m *Inputs) eachProbed(r *Rule, s *step, f func(*member)) {
+	r.eachOf(s, func(x *member) {
+		if x.addresses() == nil || x.drained || x.commanded(m.Drained) {
+			f(x)
+			return
+		}
+		for i := range x.alias.addresses {
+			f(&x.alias.addresses[i])
+		}
+	})
+}
+
 // recovering reports whether a failover step has a record whose down state may be stale, because
 // its probes are passing again or have not run since the given time.
 func (r *Rule) recovering(m *Inputs, s *step, since time.Time) (some bool) {
-	r.eachOf(s, func(x *member) {
+	m.eachProbed(r, s, func(x *member) {
 		if some || m.Senses == nil || r.eligible(m, x, Normal) != isDown {
 			return
 		}
@@ -147,7 +160,7 @@ func (r *Rule) healthyButDrained(m *Inputs, s *step) (some bool) {
 func (r *Rule) sight(m *Inputs, s *step, floors bool, since time.Time) decision.StepHealth {
 	up := r.stepUp(m, s, floors)
 	var seen [decision.Up + 1]bool
-	r.eachOf(s, func(x *member) {
+	m.eachProbed(r, s, func(x *member) {
 		switch w := r.eligible(m, x, Normal); {
 		case w == eligible && up:
 			seen[m.heard(x, since)] = true

@@ -10,12 +10,13 @@ import (
 	"geodns/internal/dns/zone"
 )
 
-// declared holds the sites, nodes and checks of one zone, by label.
+// declared holds the sites, nodes, checks and maps of one zone, by label.
 type declared struct {
 	apex   []byte
 	sites  map[string]*item[steertxt.Site]
 	nodes  map[string]*item[steertxt.Node]
 	checks map[string]*item[steertxt.Check]
+	maps   map[string]*item[*siteMap]
 	// nets maps prefixes to sites. lengths lists their prefix lengths, longest first.
 	nets    map[netip.Prefix]*item[steertxt.Site]
 	lengths []int
@@ -39,20 +40,28 @@ func (c *compiler) declarations(z *zone.Zone, own bool) *declared {
 	d := &declared{
 		apex:  z.Apex(),
 		sites: map[string]*item[steertxt.Site]{}, nodes: map[string]*item[steertxt.Node]{}, checks: map[string]*item[steertxt.Check]{},
+		maps: map[string]*item[*siteMap]{},
 	}
-	var found []raw
+	var found, inMaps []raw
 	z.Each(func(owner []byte, s *zone.RRset) bool {
 		if rel := owner[:len(owner)-len(d.apex)]; Hidden(rel) {
 			found = append(found, raw{slices.Clone(owner), len(rel), s.Type, s.TTL, s.Records})
+		} else if steertxt.InMaps(rel) {
+			inMaps = append(inMaps, raw{slices.Clone(owner), len(rel), s.Type, s.TTL, s.Records})
 		}
 		return true
 	})
 	// Sort by name to keep the order of messages stable.
-	slices.SortFunc(found, func(a, b raw) int { return slices.Compare(a.owner, b.owner) })
+	for _, list := range [...][]raw{found, inMaps} {
+		slices.SortFunc(list, func(a, b raw) int { return slices.Compare(a.owner, b.owner) })
+	}
 	for i := range found {
 		c.declare(z, d, &found[i], own)
 	}
 	d.index(c, own)
+	if c.declareMaps(d, inMaps, own); own && inMaps != nil {
+		c.p.belowMaps = withoutMaps(z, inMaps)
+	}
 	return d
 }
 
@@ -168,8 +177,36 @@ func (c *compiler) declareSteer(z *zone.Zone, r *raw, head []byte, report func(r
 		all = append(all, data)
 	}
 	for _, data := range all {
-		c.steers = append(c.steers, steering{name: r.owner, owner: head, data: data, all: all})
+		if len(all) == 1 || !c.forOthers(z, r, head, data) {
+			c.steers = append(c.steers, steering{name: r.owner, owner: head, data: data, all: all})
+		}
 	}
+}
+
+// forOthers reports whether one of several shared policies is meant for another name, because it
+// steers only MX or SRV records and this name has none. That lets the apex share a policy and also
+// steer its MX records, although a CNAME can have no TXT record beside it.
+func (c *compiler) forOthers(z *zone.Zone, r *raw, owner, data []byte) bool {
+	types := c.typesOf(data)
+	has := func(owner []byte) bool {
+		n, ok := z.Find(slices.Concat(owner, z.Apex()))
+		return ok && slices.ContainsFunc(types, func(t wire.Type) bool { _, ok := n.Set(t); return ok })
+	}
+	if len(types) == 0 || slices.ContainsFunc(types, func(t wire.Type) bool { return t != wire.TypeMX && t != wire.TypeSRV }) || has(owner) {
+		return false
+	}
+	if r.typ == wire.TypeCNAME {
+		return true
+	}
+	// The name that holds the policies must have the records, unless the apex is the one that does.
+	c.read(owner, input{name: steerLabel})
+	c.read(owner, input{})
+	var shares zone.RRset
+	if _, n, ok := policyNode(z, nil); ok {
+		shares, _ = n.Set(wire.TypeCNAME)
+	}
+	target, _, _ := wire.NextRecord(shares.Records)
+	return wire.EqualFold(target, r.owner) && has(nil)
 }
 
 // shared follows the CNAME of a _steer name and returns the target's TXT records.
@@ -281,6 +318,16 @@ func (s *scopeOf) site(label string) (found *item[steertxt.Site]) {
 
 func (s *scopeOf) check(label string) (found *item[steertxt.Check]) {
 	s.each(func(d *declared) bool { found = d.checks[label]; return found != nil })
+	return found
+}
+
+func (s *scopeOf) node(label string) (found *item[steertxt.Node]) {
+	s.each(func(d *declared) bool { found = d.nodes[label]; return found != nil })
+	return found
+}
+
+func (s *scopeOf) siteMap(label string) (found *item[*siteMap]) {
+	s.each(func(d *declared) bool { found = d.maps[label]; return found != nil })
 	return found
 }
 

@@ -2,6 +2,7 @@ package steer
 
 import (
 	"net/netip"
+	"slices"
 	"strings"
 	"time"
 
@@ -14,8 +15,16 @@ import (
 type DrainIndex map[string]zoneDrains // by lower-case zone name, or "" for all zones
 
 type zoneDrains struct {
-	names map[string]drained
-	addrs map[netip.Addr]drained
+	names map[drainKey[string]]drained
+	addrs map[drainKey[netip.Addr]]drained
+	// limited is set if any drain has an owner.
+	limited bool
+}
+
+// drainKey is what a drain applies to, and the steered name that it is limited to, or "".
+type drainKey[T any] struct {
+	what  T
+	owner string
 }
 
 // drained is the combined effect of the drains on one name or unit.
@@ -27,26 +36,49 @@ type drained struct {
 
 // IndexDrains indexes drains as of the given time.
 func IndexDrains(list health.Drains, at time.Time) DrainIndex {
-	type key struct{ zone, name string }
+	type key struct{ zone, name, owner string }
 	same := map[key]health.Drains{}
 	for _, d := range list {
-		k := key{strings.ToLower(d.Zone), d.Name}
+		k := key{strings.ToLower(d.Zone), d.Name, d.Owner}
 		same[k] = append(same[k], d)
 	}
 	x := DrainIndex{}
 	for k, list := range same {
 		z, ok := x[k.zone]
 		if !ok {
-			z = zoneDrains{map[string]drained{}, map[netip.Addr]drained{}}
-			x[k.zone] = z
+			z = zoneDrains{names: map[drainKey[string]]drained{}, addrs: map[drainKey[netip.Addr]]drained{}}
 		}
-		d := drained{true, list.Covers(list[0].Zone, k.name, at), list.NextTransition(at)}
-		z.names[k.name] = d
+		d := drained{true, slices.ContainsFunc(list, func(d health.Drain) bool { return d.Active(at) }), list.NextTransition(at)}
+		z.names[drainKey[string]{k.name, k.owner}] = d
 		if a, err := netip.ParseAddr(k.name); err == nil {
-			z.addrs[a] = z.addrs[a].and(d)
+			by := drainKey[netip.Addr]{a, k.owner}
+			z.addrs[by] = z.addrs[by].and(d)
 		}
+		z.limited = z.limited || k.owner != ""
+		x[k.zone] = z
 	}
 	return x
+}
+
+// ofLabel returns the drains of a site or node that a zone declares.
+func (x DrainIndex) ofLabel(zone, label, owner string) drained {
+	k := drainKey[string]{label, owner}
+	return x[""].names[k].and(x[strings.ToLower(zone)].names[k])
+}
+
+// ofAddr returns the drains of an address in a zone.
+func (x DrainIndex) ofAddr(zone string, a netip.Addr, owner string) drained {
+	k := drainKey[netip.Addr]{a, owner}
+	return x[""].addrs[k].and(x[zone].addrs[k])
+}
+
+// ofNode returns the drains of a node that a zone uses. Draining an address drains its whole node.
+func (x DrainIndex) ofNode(zone string, n *Node, owner string) drained {
+	d := x.ofLabel(n.Zone, n.Name, owner)
+	for _, a := range n.Addrs {
+		d = d.and(x.ofAddr(zone, a, owner)).and(x.ofAddr(strings.ToLower(n.Zone), a, owner))
+	}
+	return d
 }
 
 // and merges two drain states for the same site or node. If the drains overlap, the computed time
@@ -78,8 +110,7 @@ func (x DrainIndex) concerns(p *Program) bool {
 	return false
 }
 
-// eachDrained calls f for each unit that has drains. Draining an address drains all addresses of
-// its node, whether or not the node has a name.
+// eachDrained calls f for each unit that has drains.
 func (p *Program) eachDrained(x DrainIndex, f func(unit uint32, d drained)) {
 	if !x.concerns(p) {
 		return
@@ -89,30 +120,40 @@ func (p *Program) eachDrained(x DrainIndex, f func(unit uint32, d drained)) {
 			f(unit, d)
 		}
 	}
-	all, own := x[""], x[p.origin]
 	for i := range p.Nodes {
-		n := &p.Nodes[i]
-		theirs := x[strings.ToLower(n.Zone)]
-		d := all.names[n.Name].and(theirs.names[n.Name])
-		for _, a := range n.Addrs {
-			d = d.and(all.addrs[a]).and(own.addrs[a]).and(theirs.addrs[a])
-		}
-		call(p.NodeUnit(i), d)
+		call(p.NodeUnit(i), x.ofNode(p.origin, &p.Nodes[i], ""))
 	}
 	for i := range p.Sites {
-		s := &p.Sites[i]
-		call(p.SiteUnit(i), all.names[s.Name].and(x[strings.ToLower(s.Zone)].names[s.Name]))
+		call(p.SiteUnit(i), x.ofLabel(p.Sites[i].Zone, p.Sites[i].Name, ""))
 	}
-	if len(all.addrs)+len(own.addrs) == 0 {
+	limited := x[""].limited || x[p.origin].limited || slices.ContainsFunc(p.with, func(apex []byte) bool {
+		return x[strings.ToLower(wire.NameString(apex))].limited
+	})
+	if !limited && len(x[""].addrs)+len(x[p.origin].addrs) == 0 {
 		return
 	}
 	for _, r := range p.rules.All {
-		r.each(func(m *member) {
-			if p.node(m) == nil {
-				call(m.unit, all.addrs[m.addr].and(own.addrs[m.addr]))
-			}
-		})
+		owner := ""
+		if limited {
+			owner = wire.NameString(slices.Concat(r.Owner, p.zone.Apex()))
+		}
+		r.each(func(m *member) { call(m.own, x.ofMember(p, m, owner)) })
 	}
+}
+
+// ofMember returns the drains that only a member's own bit can hold: those of an address without a
+// node, and those limited to its steered name, which is "" if there are none.
+func (x DrainIndex) ofMember(p *Program, m *member, owner string) (d drained) {
+	n := p.node(m)
+	if n == nil {
+		d = x.ofAddr(p.origin, m.addr, "").and(x.ofAddr(p.origin, m.addr, owner))
+	} else if owner != "" {
+		d = x.ofNode(p.origin, n, owner)
+	}
+	if s := p.siteOfMember(m); s != nil && owner != "" {
+		d = d.and(x.ofLabel(s.Zone, s.Name, owner))
+	}
+	return d
 }
 
 // Covered calls f for each site, node or address that a drain applies to, whether or not the drain
@@ -167,13 +208,9 @@ func (p *Program) until(r *Rule, units map[uint32]int64) (first int64) {
 		if x.drained {
 			return // already drained by drain=yes, so drain commands have no effect
 		}
+		sooner(x.own)
 		sooner(x.unit)
 		sooner(x.siteUnit)
 	})
-	for s, alias := range r.cnames {
-		if at := r.sites[s]; alias != nil && !p.Sites[at].Drain {
-			sooner(p.SiteUnit(at))
-		}
-	}
 	return first
 }

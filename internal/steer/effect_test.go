@@ -1,6 +1,7 @@
 package steer_test
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"os"
@@ -59,6 +60,24 @@ var effectRows = []effectRow{
 	{"steer", "ramp=30m", ""},
 	{"steer", "with=other.test", ""},
 	{"steer", "must=ramp", ""},
+	{"steer", "map=m", ""},
+	{"steer", "pool=cdn1,cdn2", ""},
+	{"map", "order=lon+nyc", "country=US"},
+	{"map", "only=yes", "order=nyc; country=US"},
+	{"map", "net=10.0.0.0/16", "order=nyc; country=FR"},
+	{"map", "asn=64500", "order=lon; country=FR"},
+	{"map", "subdivision=US-NY", "order=lon; country=FR"},
+	{"map", "country=GB", "order=nyc; country=FR"},
+	{"map", "group=EU", "order=nyc; country=FR"},
+	{"map", "continent=NA", "order=lon; country=FR"},
+	{"map", "must=only", "order=nyc"},
+	{"site", "check-port=81", ""},
+	{"site", "check-host=origin", ""},
+	{"site", "check-path=web:/up", ""},
+	{"node", "check-port=writer:81", ""},
+	{"node", "check-host=web:origin", ""},
+	{"node", "check-path=/up", ""},
+	{"node", "target=cdn.test.", ""},
 	{"site", "net=198.51.100.2/32", ""},
 	{"site", "subdivision=US-NY", ""},
 	{"site", "country=US", ""},
@@ -84,7 +103,7 @@ var shownTags = []string{"site at", "site name"}
 // holdsAlready reports whether a row asks for what the setting does anyway, so that silence is right.
 func (row effectRow) holdsAlready(s setting) bool {
 	has := func(text string) bool { return strings.Contains(s.tags, text) }
-	nodes, alias, failover := has("order=a,"), has("cname="), has("policy=failover")
+	nodes, alias, failover := has("order=a,"), has("cname=") || has("pool="), has("policy=failover")
 	switch row.record + " " + row.tag {
 	case "steer answers=1":
 		return nodes || alias
@@ -109,8 +128,9 @@ func settings() (list []setting) {
 		{"www", "@ MX 10 a.mail.test.\n@ MX 10 b.mail.test.\n", "; type=MX"},
 		{"_sip._tcp", hosts + "@ SRV 1 1 5060 h1\n@ SRV 1 1 5060 h2\n@ SRV 1 1 5060 h3\n@ SRV 2 1 5060 h4\n", "; type=SRV"},
 		{"www", hosts + "@ CNAME h2\n", "; cname=lon:h1; cname=nyc:h3"},
+		{"www", "@ CNAME cdn.test.\n", "; pool=cdn1,cdn2,cdn3"},
 	} {
-		for _, policy := range []string{"", "; policy=nearest", "; policy=failover; order=lon,nyc", "; policy=failover; order=a,198.51.100.1"} {
+		for _, policy := range []string{"", "; policy=nearest", "; policy=nearest; map=m", "; policy=failover; order=lon,nyc", "; policy=failover; order=a,198.51.100.1"} {
 			records := kind.records
 			if _, order, ok := strings.Cut(policy, "order="); ok { // a decision for secondaries to follow
 				records += kind.owner + `._state TXT "v=state1; active=` + strings.Split(order, ",")[0] + "\"\n"
@@ -133,9 +153,14 @@ lon._site TXT "v=site1; net=192.0.2.0/24; net=2001:db8:1::/48; at=51.51,-0.13%s"
 nyc._site TXT "v=site1; net=198.51.100.0/24; net=2001:db8:2::/48; at=40.71,-74.01"
 tyo._site TXT "v=site1; at=35.68,139.69"
 a._node TXT "v=node1; addr=192.0.2.1; addr=2001:db8:1::1%s"
-web._check TXT "v=check1; type=tcp; port=80"
+cdn1._node TXT "v=node1; target=h192-0-2-1.test.; site=lon"
+cdn2._node TXT "v=node1; target=h192-0-2-2.test.; site=lon"
+cdn3._node TXT "v=node1; target=h198-51-100-1.test.; site=nyc"
+m._map TXT "v=map1; order=nyc; country=AU; net=10.2.0.0/16"
+m._map TXT "v=map1%s"
+web._check TXT "v=check1; type=http"
 writer._check TXT "v=check1; type=mysql; use=db; role=writable"
-`, s.owner, s.tags, add["steer"], add["site"], add["node"])
+`, s.owner, s.tags, add["steer"], add["site"], add["node"], cmp.Or(add["map"], "; order=lon; country=JP"))
 }
 
 // conduct plays outages, drains and overload, and returns every answer to clients of known location
@@ -156,7 +181,7 @@ func (c *cluster) conduct(t *testing.T) (answers [2]string) {
 		{down: "19 20"},
 		{},
 		{},
-		{drained: "a"},
+		{drained: "a cdn1"},
 		{drained: "lon 203.0.113.1"},
 		{},
 		{drained: "lon nyc 203.0.113.1 203.0.113.2"},
@@ -173,7 +198,7 @@ func (c *cluster) conduct(t *testing.T) (answers [2]string) {
 		b.Slots, b.Copy = nil, step.lost
 		for slot, target := range c.program.Targets {
 			b.Slots, states[slot] = append(b.Slots, uint32(slot)), health.Up
-			if slices.ContainsFunc(strings.Fields(step.down), func(p string) bool { return strings.HasPrefix(target.Addr.String(), p) }) {
+			if slices.ContainsFunc(strings.Fields(step.down), func(p string) bool { return strings.HasPrefix(addrOf(target).String(), p) }) {
 				states[slot], troubled[slot] = health.Down, true
 			}
 		}
@@ -186,11 +211,16 @@ func (c *cluster) conduct(t *testing.T) (answers [2]string) {
 			c.spill(map[string]float64{"lon": 0.2, "a": 0.2})
 		}
 		pasts, _ = c.follow(c.program.Inherit(pasts), now.Add(time.Duration(i)*time.Minute))
-		for n := range 9 { // in London, in New York and nowhere
+		for n := range 9 { // in London or Berlin, in New York and nowhere
 			for _, r := range c.program.Rules() {
 				c.ask(netip.AddrFrom4([4]byte{10, byte(n % 3), byte(n + 9*i), 1}), uint64(n+9*i)*0x9e3779b97f4a7c15)
 				c.describe(&out[n%3/2], r)
 			}
+		}
+	}
+	for _, target := range c.program.Targets { // a probe of something else changes the answers too
+		if k := c.program.Checks[target.Check]; k.Port == 81 || k.Host == "origin.example" || k.Path == "/up" {
+			out[0].WriteString(k.String())
 		}
 	}
 	if out[0].Len() == 0 {
@@ -230,7 +260,7 @@ func (c *cluster) describe(w *strings.Builder, r *steer.Rule) {
 // answers, or gets a warning that the status also shows. A tag that changes the answers gets none.
 func TestEveryTagWorksOrWarns(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "networks.csv")
-	if err := os.WriteFile(file, []byte("prefix,country,subdivision,asn,lat,lon\n10.0.0.0/16,GB,,,51.5,0\n10.1.0.0/16,US,US-NY,64500,40.7,-74\n"), 0o600); err != nil {
+	if err := os.WriteFile(file, []byte("prefix,country,subdivision,asn,lat,lon\n10.0.0.0/16,GB,,,51.5,0\n10.0.128.0/17,DE,,,52.5,13\n10.1.0.0/16,US,US-NY,64500,40.7,-74\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	table, err := geo.Load(geo.Options{Networks: file, Continent: country.Continent})
@@ -268,16 +298,19 @@ func TestEveryTagWorksOrWarns(t *testing.T) {
 		}
 		plainAnswers := plain.conduct(t)
 		for _, row := range effectRows {
+			if row.record == "map" && !strings.Contains(s.tags, "map=") {
+				continue // steer-unused
+			}
 			c, warnings := compile(s.text(row.record, row.needs, row.tag))
 			if c == nil {
 				outcomes["refused"]++
 				continue
 			}
-			if row.record == "site" && len(c.program.Sites) == 0 || row.record == "node" && len(c.program.Nodes) == 0 {
+			if row.record == "site" && len(c.program.Sites) == 0 || row.record == "node" && !slices.ContainsFunc(c.program.Nodes, func(n steer.Node) bool { return n.Name == "a" }) {
 				continue // the whole declaration is unused, which is steer-unused
 			}
 			before, known := plainAnswers, plainWarnings
-			if row.needs != "" {
+			if row.needs != "" && row.tag != "order=lon+nyc" {
 				var base *cluster
 				if base, known = compile(s.text(row.record, row.needs)); strings.HasPrefix(row.tag, "need=") {
 					known = plainWarnings // the warning about probe= covers need=

@@ -24,8 +24,11 @@ func (w eligibility) counts() bool { return w == eligible || w == isAwaited }
 
 // eligible determines whether a record may be returned at the given fallback stage.
 func (r *Rule) eligible(m *Inputs, x *member, stage Stage) eligibility {
-	if stage < AsIfUndrained && (x.drained || m.Drained != nil && (bit(m.Drained, x.unit) || bit(m.Drained, x.siteUnit))) {
+	if stage < AsIfUndrained && (x.drained || m.Drained != nil && x.commanded(m.Drained)) {
 		return isDrained
+	}
+	if list := x.addresses(); list != nil {
+		return bestOf(list, func(a *member) eligibility { return r.eligible(m, a, stage) })
 	}
 	if m.Slots != nil && stage < AsIfUndrained && m.Verdicts.Drains() && m.drainedByAgent(x) {
 		return isDrained
@@ -40,6 +43,11 @@ func (r *Rule) eligible(m *Inputs, x *member, stage Stage) eligibility {
 	return r.live(m, x)
 }
 
+// commanded reports whether a drain command applies to the member, given LiveProgram.Drained.
+func (x *member) commanded(drained []uint64) bool {
+	return bit(drained, x.own) || bit(drained, x.unit) || bit(drained, x.siteUnit)
+}
+
 // untroubled reports whether all members are known to be live and undrained.
 func (r *Rule) untroubled(m *Inputs, fam *family) bool {
 	return !fam.drained && m.Drained == nil && (!fam.probed || m.Slots == nil || r.needsWriter == nil && m.Verdicts.Quiet())
@@ -48,6 +56,9 @@ func (r *Rule) untroubled(m *Inputs, fam *family) bool {
 // live returns a member's eligibility based on health alone. Each of its checks needs enough live
 // targets.
 func (r *Rule) live(m *Inputs, x *member) eligibility {
+	if list := x.addresses(); list != nil {
+		return bestOf(list, func(a *member) eligibility { return r.live(m, a) })
+	}
 	probes, awaited := 0, false
 	if x.checks > 0 {
 		probes = len(x.targets) / int(x.checks)
@@ -126,6 +137,11 @@ func (r *Rule) unsteady(m *Inputs) bool {
 }
 
 func (m *Inputs) troubled(x *member) bool {
+	for i := range x.addresses() {
+		if m.troubled(&x.alias.addresses[i]) {
+			return true
+		}
+	}
 	for _, local := range x.targets {
 		if m.Verdicts.Troubled(m.Slots[local]) {
 			return true

@@ -88,7 +88,7 @@ func (c *cluster) ask(a netip.Addr, draw uint64) {
 }
 
 func compare(t *rapid.T, m *model, c *cluster, f int, a netip.Addr) {
-	r := c.rule(t, "www", typeOf(steer.Family(f)))
+	r := c.program.Rule(0)
 	draw := rapid.Uint64().Draw(t, "draw")
 	c.ask(a, draw)
 	got := c.chooser.Address(&c.moment, r, steer.Family(f), nil)
@@ -351,6 +351,7 @@ func TestAliasEqualsOracle(t *testing.T) {
 			m.drawPolicy(t)
 		}
 		m.drawMoment(t)
+		m.active, m.forced = -1, false
 		c := m.serve(t, dir, "cdn")
 		r := c.rule(t, "cdn", wire.TypeCNAME)
 		for range 8 {
@@ -372,14 +373,18 @@ func TestAliasEqualsOracle(t *testing.T) {
 func (m *model) alias(a netip.Addr) (site, target string, scope int) {
 	steps := m.steer.Order
 	if m.steer.Policy == steertxt.PolicyNearest {
-		scope = m.scope(a, func(r *region) string {
-			order, near := m.order(r)
-			if near < len(order) {
-				return fmt.Sprintf("%+v", m.plain(r))
-			}
-			return fmt.Sprint(order)
-		})
-		if steps, _ = m.order(m.placeOf(a)); steps == nil && m.steer.Default != "" {
+		scope = m.scope(a, m.nearKey)
+		steps, _ = m.order(a)
+		serves := func(s string) bool {
+			return !m.sites[s].Drain && !m.drained[s] && slices.ContainsFunc(m.steer.CNAMEs, func(n steertxt.CNAME) bool { return n.Site == s })
+		}
+		if len(steps) > nearSteps && !slices.ContainsFunc(steps[:nearSteps], serves) {
+			scope = m.scope(a, m.placeKey)
+		}
+		if m.spreads() {
+			scope = max(scope, map[bool]int{true: 24, false: 56}[a.Is4()])
+		}
+		if steps == nil && m.steer.Default != "" {
 			steps = []string{m.steer.Default}
 		}
 	}

@@ -1,9 +1,11 @@
 package steer
 
 import (
+	"cmp"
 	"net/netip"
 	"slices"
 	"strconv"
+	"strings"
 
 	"geodns/internal/dns/steertxt"
 	"geodns/internal/dns/wire"
@@ -17,7 +19,7 @@ import (
 
 // Member is one record of a rule.
 type Member struct {
-	// Name is the address, or an MX or SRV record's target.
+	// Name is the address, a CNAME's host, or an MX or SRV record's target.
 	Name string
 	// Node and Site are the address's declared node and site, if any.
 	Node, Site string
@@ -31,7 +33,7 @@ type Member struct {
 	Kept bool
 	// Foreign is set for a target with no addresses in this zone. It counts as live.
 	Foreign bool
-	// Addresses lists the addresses of an MX or SRV target.
+	// Addresses lists the addresses that a host or an MX or SRV target has in this zone.
 	Addresses []Member
 }
 
@@ -39,6 +41,7 @@ type Member struct {
 type Probe struct {
 	Check string
 	Addr  netip.Addr
+	Host  string // set instead of Addr: see Target
 	State health.State
 	Slot  uint32 // valid if State is known
 }
@@ -81,7 +84,7 @@ func (m *Inputs) drainedBy(members []member) string {
 }
 
 func (m *Inputs) drainedByAgentAlone(x *member) bool {
-	return !x.drained && !bit(m.Drained, x.unit) && !bit(m.Drained, x.siteUnit) &&
+	return !x.drained && !x.commanded(m.Drained) &&
 		m.Slots != nil && m.Verdicts.Drains() && m.drainedByAgent(x)
 }
 
@@ -89,7 +92,13 @@ func (m *Inputs) describe(r *Rule, members []member) []Member {
 	out := make([]Member, len(members))
 	for i := range members {
 		x := &members[i]
-		w := Member{Name: x.addr.String(), Site: m.SiteName(r, x.site)}
+		w := Member{Name: x.name()}
+		if s := m.siteOfMember(x); s != nil {
+			w.Site = s.Name
+		}
+		if list := x.addresses(); list != nil {
+			w.Addresses = m.describe(r, list)
+		}
 		if n := m.node(x); n != nil {
 			w.Node = n.Name
 		}
@@ -103,7 +112,7 @@ func (m *Inputs) describe(r *Rule, members []member) []Member {
 		}
 		for _, local := range x.targets {
 			t := m.Targets[local]
-			p := Probe{Check: m.Checks[t.Check].Name, Addr: t.Addr}
+			p := Probe{Check: m.Checks[t.Check].Name, Addr: t.Addr, Host: t.Host}
 			if m.Slots != nil {
 				p.Slot, p.State = m.Slots[local], m.Verdicts.State(m.Slots[local])
 			}
@@ -134,6 +143,8 @@ func (m *Inputs) Floor(r *Rule, f Family, s SiteID) (live, of, floor int) {
 // Ranked is one site in a client's ranking.
 type Ranked struct {
 	Site SiteID
+	// Step counts from 0. The sites of a step such as a+b have the same.
+	Step int
 	// Word is the tag that decided the rank, such as country=US, or "" if distance did.
 	Word string
 	// Route is the route from the client to the site, if both locations are known.
@@ -149,17 +160,74 @@ func (r *Rule) Rank(c *Client) []Ranked {
 	}
 	k := r.ranking.Load()
 	var s scratch
-	order, _ := k.rest(c, &s)
-	out := make([]Ranked, len(order))
+	order, _, _ := k.rest(c, &s)
+	ranks, _ := k.rate(nil, &s.place)
+	match, _ := MatchOf(r, c)
 	from := k.net.From(&s.place)
-	for i, id := range order {
-		site := &k.sites[id]
-		out[i] = Ranked{Site: id, Word: wordOf(s.ranks[i].class(), site, &s.place), Measured: site.placed && s.place.Located}
-		if out[i].Measured {
-			out[i].Route = from.To(k.routes[id])
+	var out []Ranked
+	for i, step := range order {
+		for _, id := range k.mapping.sitesOf(step) {
+			site := &k.sites[id]
+			one := Ranked{Site: id, Step: i, Word: wordOf(ranks[id].class(), site, &s.place), Measured: site.placed && s.place.Located}
+			if one.Word == "" && slices.Contains(match.sites, id) {
+				one.Word = "map " + match.Map + ": " + cmp.Or(match.Selector, "default")
+			}
+			if one.Measured {
+				one.Route = from.To(k.routes[id])
+			}
+			if !slices.ContainsFunc(out, func(o Ranked) bool { return o.Site == id }) {
+				out = append(out, one)
+			}
 		}
 	}
 	return out
+}
+
+// MapMatch is the record of a map that applies to a client.
+type MapMatch struct {
+	Map   string // label
+	Owner string // the record's full name
+	// Selector is the tag that matched, such as country=DE, or "" for the record without one.
+	Selector string
+	Order    string // the value of order=
+	Only     bool
+
+	sites []SiteID
+}
+
+// MatchOf returns the record of a rule's map that applies to a client, and false if there is none.
+func MatchOf(r *Rule, c *Client) (match MapMatch, ok bool) {
+	m := r.mapping
+	if m == nil || r.ranking == nil {
+		return match, false
+	}
+	k := r.ranking.Load()
+	at, record, _ := k.locate(c)
+	if record != 0 {
+		match.Selector = "net=" + m.netOf(record, c.Addr()).String()
+	} else if n, by := m.match(new(k.table.Place(at))); n == 0 {
+		return match, false
+	} else if record = n; by != (word{}) {
+		tag, value := by.selector()
+		match.Selector = tag + "=" + value
+	}
+	order := m.orderOf(record)
+	match.Map, match.Owner, match.Order, match.Only = m.name, wire.NameString(m.records[record].owner), strings.Join(order.steps, ","), order.only
+	match.sites = m.sitesOf(m.steps[m.records[record].order]...)
+	return match, true
+}
+
+// netOf returns the longest prefix of a record that contains a, or the IPv4 address embedded in it.
+func (m *siteMap) netOf(record uint32, a netip.Addr) (found netip.Prefix) {
+	for _, a := range [...]netip.Addr{place.Unwrap(a), a} {
+		f := familyOfAddr(a)
+		for i := range m.nets[f] {
+			if n := &m.nets[f][i]; n.Place == record && prefixOf(n, f).Contains(a) {
+				found = prefixOf(n, f)
+			}
+		}
+	}
+	return found
 }
 
 // wordOf returns the site or policy tag that corresponds to a rank class.
@@ -200,6 +268,21 @@ func (r *Rule) StepAt(i int, f Family) (s SiteID, record int) {
 	return r.steps[i].site, r.steps[i].record[f]
 }
 
+// StepPart is a site, node or address in a step of a failover. Site and Record are as for StepAt.
+type StepPart struct {
+	Name   string
+	Site   SiteID
+	Record int
+}
+
+// StepParts returns the parts of step i if it is a step such as a+b, and otherwise nil.
+func StepParts(r *Rule, i int, f Family) (list []StepPart) {
+	for _, p := range r.steps[i].parts {
+		list = append(list, StepPart{p.name, p.site, p.record[f]})
+	}
+	return list
+}
+
 // ActiveStep returns the step activated by a failure or command, or -1.
 func (m *Inputs) ActiveStep(r *Rule) int { return r.active(m) }
 
@@ -217,12 +300,12 @@ func (r *Rule) Ranks() bool { return r.ranking != nil }
 // Sticks reports whether the rule uses pick=sticky.
 func (r *Rule) Sticks() bool { return r.pick == steertxt.PickSticky }
 
-// CNAME returns a site's packed CNAME, or nil.
+// CNAME returns the packed CNAME of a site's first host, or nil.
 func (r *Rule) CNAME(s SiteID) []byte {
-	if int(s) >= len(r.cnames) {
-		return nil
+	if fam := &r.family[V4]; r.aliases && int(s) < len(r.sites) && len(fam.bySite[s].members) > 0 {
+		return fam.members[fam.bySite[s].members[0]].alias.records
 	}
-	return r.cnames[s]
+	return nil
 }
 
 // Kind classifies rules by the record types that they steer.
@@ -240,7 +323,7 @@ func (r *Rule) Kind() Kind {
 	switch {
 	case r.hosts != nil:
 		return Targets
-	case r.cnames != nil:
+	case r.aliases:
 		return Aliases
 	}
 	return Addresses

@@ -7,12 +7,13 @@ import (
 	"geodns/internal/dns/steertxt"
 )
 
-// step is a failover target, that is, one entry of order=. It is either a site or one record per
-// address family.
+// step is a failover target, that is, one entry of order=. It is a site, one record per address
+// family, or several such parts.
 type step struct {
 	name   string
-	site   SiteID // NoSite if the step is a node or an address
+	site   SiteID // NoSite unless the step is a site
 	record [families]int
+	parts  []step
 }
 
 // order compiles the steps of a failover.
@@ -22,28 +23,66 @@ func (b *ruleBuilder) order() {
 		return
 	}
 	for _, what := range b.spec.Order {
-		s := step{name: what, site: NoSite, record: [families]int{-1, -1}}
-		first, answered := b.find(what)
-		switch site := b.names.site(what); {
-		case site != nil:
-			s.site = b.localSite(site)
-			if r.cnames == nil && !answered {
-				b.problemAtValue(RuleSiteEmpty, "order", what, fmt.Sprintf("the name has no record at site %q", what), "add a record at that site, or remove the site from order=", true)
+		whole := step{name: what, site: NoSite, record: [families]int{-1, -1}}
+		names := steertxt.Parts(what)
+		for _, name := range names {
+			if s, ok := b.step(name); ok {
+				whole.parts = append(whole.parts, s)
 			}
-		case r.cnames != nil:
-			b.problemAtValue(RuleStepUnknown, "order", what, fmt.Sprintf("site %q not found", what), "declare the site, or correct the name", false)
-			continue
-		case !answered:
-			b.problemAtValue(RuleStepUnknown, "order", what, fmt.Sprintf("site, node or address %q not found in the records of this name", what), "correct the entry in order=, or declare the site or node", false)
-			continue
-		default:
-			s.record = first // a node or an address
 		}
-		r.steps = append(r.steps, s)
+		if len(names) == 1 {
+			r.steps = append(r.steps, whole.parts...)
+		} else if len(whole.parts) == len(names) {
+			r.steps = append(r.steps, whole)
+		}
 	}
 	r.orderPerFamily = r.needsWriter == nil && r.family[V4].present && r.family[V6].present && !slices.ContainsFunc(r.steps, func(s step) bool {
-		return s.site != NoSite || s.record[V4] >= 0 && s.record[V6] >= 0
+		return s.hasSite() || r.holdsFamily(&s, V4) && r.holdsFamily(&s, V6)
 	})
+}
+
+// step compiles one name in order=.
+func (b *ruleBuilder) step(what string) (s step, ok bool) {
+	s = step{name: what, site: NoSite, record: [families]int{-1, -1}}
+	first, answered := b.find(what)
+	switch site := b.names.site(what); {
+	case site != nil:
+		if s.site = b.localSite(site); !answered {
+			b.problemAtValue(RuleSiteEmpty, "order", what, fmt.Sprintf("the name has no record at site %q", what), "add a record at that site, or remove the site from order=", true)
+		}
+	case b.rule.perSite:
+		b.problemAtValue(RuleStepUnknown, "order", what, fmt.Sprintf("site %q not found", what), "declare the site, or correct the name", false)
+		return s, false
+	case !answered && b.rule.aliases:
+		b.problemAtValue(RuleStepUnknown, "order", what, fmt.Sprintf("%q is neither a site nor a node in pool=", what), "correct the entry in order=, or add the node to pool=", false)
+		return s, false
+	case !answered:
+		b.problemAtValue(RuleStepUnknown, "order", what, fmt.Sprintf("site, node or address %q not found in the records of this name", what), "correct the entry in order=, or declare the site or node", false)
+		return s, false
+	default:
+		s.record = first // a node or an address
+	}
+	return s, true
+}
+
+// hasSite reports whether the step, or a part of it, is a site.
+func (s *step) hasSite() bool {
+	return s.site != NoSite || slices.ContainsFunc(s.parts, func(p step) bool { return p.site != NoSite })
+}
+
+// members returns the indexes of a step's records in family f, in order.
+func (s *step) members(fam *family, f Family) (list []uint16) {
+	switch {
+	case s.site != NoSite:
+		return fam.bySite[s.site].members
+	case s.record[f] >= 0:
+		return []uint16{uint16(s.record[f])}
+	}
+	for i := range s.parts {
+		list = append(list, s.parts[i].members(fam, f)...)
+	}
+	slices.Sort(list)
+	return slices.Compact(list)
 }
 
 // inSteps selects the first step that is up, starting with the active one.
@@ -99,6 +138,15 @@ func (c *Chooser) stepRecords(m *Inputs, r *Rule, f Family, s *step, p pass, res
 	if s.site != NoSite {
 		return c.take(m, r, f, s.site, p, res, t)
 	}
+	if s.parts != nil {
+		for i := range s.parts {
+			c.stepRecords(m, r, f, &s.parts[i], p, res, t)
+			slices.Sort(c.candidates) // a node may also be in one of the step's sites
+			c.candidates = slices.Compact(c.candidates)
+		}
+		res.Site = NoSite
+		return len(c.candidates) > 0
+	}
 	i := s.record[f]
 	if i < 0 {
 		t.note(s.name, whyNoRecord)
@@ -147,6 +195,11 @@ func (r *Rule) holdsFamily(s *step, f Family) bool {
 	if s.site != NoSite {
 		return len(r.family[f].bySite[s.site].members) > 0
 	}
+	for i := range s.parts {
+		if r.holdsFamily(&s.parts[i], f) {
+			return true
+		}
+	}
 	return s.record[f] >= 0
 }
 
@@ -155,22 +208,23 @@ func (r *Rule) reached(f Family, i int) bool {
 	if r.steps == nil {
 		return true
 	}
-	for j := range r.steps {
-		s := &r.steps[j]
-		if s.site != NoSite && s.site == r.family[f].members[i].site || s.site == NoSite && s.record[f] == i {
-			return true
-		}
+	var has func(step) bool
+	has = func(s step) bool {
+		return s.site != NoSite && s.site == r.family[f].members[i].site || s.record[f] == i || slices.ContainsFunc(s.parts, has)
 	}
-	return false
+	return slices.ContainsFunc(r.steps, has)
 }
 
 // adviseSteps warns about records that are in no failover step.
 func (b *ruleBuilder) adviseSteps() {
 	var stray []string
+	if b.rule.perSite {
+		return // package steertxt reports it
+	}
 	for f := range b.rule.family {
 		for i, m := range b.rule.family[f].members {
 			if !b.rule.reached(Family(f), i) {
-				stray = append(stray, m.addr.String())
+				stray = append(stray, m.name())
 			}
 		}
 	}

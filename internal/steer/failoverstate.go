@@ -47,9 +47,8 @@ type FailoverState struct {
 	Follows, Ahead bool          `json:"-"`
 }
 
-// FailsOver reports whether the rule is a failover between nodes. Aliases are not probed;
-// Chooser.Alias simply uses the first undrained one.
-func (r *Rule) FailsOver() bool { return len(r.steps) > 0 && r.cnames == nil }
+// FailsOver reports whether the rule is a failover.
+func (r *Rule) FailsOver() bool { return len(r.steps) > 0 }
 
 // put copies the state that queries need from x to n.
 func (r *Rule) put(n *QueryState, x *known) {
@@ -235,6 +234,9 @@ func (r *Rule) writers(m *Inputs) (names []string, first, open int, unknown bool
 
 // eachOf calls f for each member of a step.
 func (r *Rule) eachOf(s *step, f func(*member)) {
+	for i := range s.parts {
+		r.eachOf(&s.parts[i], f)
+	}
 	for i := range r.family {
 		fam := &r.family[i]
 		switch {
@@ -256,7 +258,12 @@ func (r *Rule) stepUp(m *Inputs, s *step, floors bool) bool {
 
 // stepEligible reports whether a step has an eligible record in either family.
 func (r *Rule) stepEligible(m *Inputs, s *step, p pass) bool {
-	if p.floors && s.site != NoSite && !r.up(m, s.site, V4, p.stage, nil) {
+	for i := range s.parts {
+		if r.stepEligible(m, &s.parts[i], p) {
+			return true
+		}
+	}
+	if s.parts != nil || p.floors && s.site != NoSite && !r.up(m, s.site, V4, p.stage, nil) {
 		return false
 	}
 	some, whole := false, true

@@ -158,7 +158,7 @@ func TestLeadOfNextVersion(t *testing.T) {
 	}
 }
 
-// A CNAME failover has no state, because its targets are not probed.
+// A CNAME failover has a state like any other.
 func TestLeadOfAliases(t *testing.T) {
 	c := serve(t, top+`
 www CNAME www.cdn.example.
@@ -166,11 +166,8 @@ lon._site TXT "v=site1; net=192.0.2.0/24; at=51.51,-0.13"
 nyc._site TXT "v=site1; net=198.51.100.0/24; at=40.71,-74.01"
 www._steer TXT "v=steer1; policy=failover; order=nyc,lon; cname=lon:a.cdn.example.; cname=nyc:b.cdn.example."
 `, noWorld(t))
-	if c.program.Rules()[0].FailsOver() {
-		t.Error("a failover between aliases is followed")
-	}
-	if _, now, again := c.next(nil, time.Now()); now[0] != nil || !again.IsZero() {
-		t.Errorf("it remembers %v, and is looked at again at %v", now, again)
+	if pasts, _, _ := c.next(nil, time.Now()); pasts[0].Serves().Step != "nyc" {
+		t.Errorf("the active step is %+v, want nyc", pasts[0].Serves())
 	}
 }
 

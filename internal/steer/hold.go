@@ -48,7 +48,7 @@ func (l *losses) equal(o *losses) bool {
 // keeps reports whether the rule must track its last live records for empty=hold. Rules without
 // checks need not, because their records never go down.
 func (r *Rule) keeps() bool {
-	if r.Spec.Empty != steertxt.EmptyHold || r.steps != nil || r.cnames != nil {
+	if r.Spec.Empty != steertxt.EmptyHold || r.steps != nil {
 		return false
 	}
 	probed := false
@@ -89,13 +89,36 @@ func (r *Rule) keep(m *Inputs, was *RuleState, at time.Time) (now keptSet, lost 
 	for f := range r.family {
 		members := r.family[f].members
 		note(f, len(members), func(i int) (string, bool) {
-			return string(members[i].addr.AsSlice()), r.eligible(m, &members[i], Normal) == eligible
+			return members[i].id(), r.eligible(m, &members[i], Normal) == eligible
 		})
+		held = m.holdConfined(r, &r.family[f], lost[f]) || held
 	}
 	note(ofTargets, len(r.hosts), func(i int) (string, bool) {
 		return string(r.hosts[i].name), r.reachable(m, &r.hosts[i], Normal) == eligible
 	})
 	return now, lost, held
+}
+
+// holdConfined stops the timers in lost for the sites of each only=yes that has nothing live, so that
+// their last live records are kept. It reports whether there are any.
+func (m *Inputs) holdConfined(r *Rule, fam *family, lost map[string]time.Time) (held bool) {
+	if !r.Confines() {
+		return false
+	}
+	for _, sites := range r.mapping.confined {
+		var members []uint16
+		for _, s := range sites {
+			members = append(members, fam.bySite[s].members...)
+		}
+		if slices.ContainsFunc(members, func(i uint16) bool { return r.eligible(m, &fam.members[i], Normal) == eligible }) {
+			continue
+		}
+		for _, i := range members {
+			delete(lost, fam.members[i].id())
+			held = true
+		}
+	}
+	return held
 }
 
 // detectionTime returns the longest time that the rule's checks need to detect a failure.
@@ -115,11 +138,11 @@ func (r *Rule) bits(kept *keptSet) (k LastLiveSet) {
 			continue
 		}
 		was := map[string]bool{}
-		size := len(members[0].addr.AsSlice())
+		size := len(members[0].id())
 		for at := 0; at+size <= len(kept[f]); at += size {
 			was[kept[f][at:at+size]] = true
 		}
-		k[f] = bitsOf(len(members), func(i int) bool { return was[string(members[i].addr.AsSlice())] })
+		k[f] = bitsOf(len(members), func(i int) bool { return was[members[i].id()] })
 	}
 	if kept[ofTargets] != "" {
 		was := map[string]bool{}

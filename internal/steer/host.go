@@ -1,6 +1,8 @@
 package steer
 
 import (
+	"net/netip"
+
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 )
@@ -33,15 +35,17 @@ func Follow(z *zone.Zone, host *wire.Name) (n zone.Node, alias zone.RRset) {
 	return n, alias
 }
 
-// hasAddress reports whether a host has addresses in this zone, directly or through aliases.
-func (b *ruleBuilder) hasAddress(host []byte) bool {
+// followHost returns the addresses that a host has in this zone, directly or through aliases, and
+// the last name on the way.
+func (b *ruleBuilder) followHost(host []byte) (last string, addrs []netip.Addr) {
 	var name wire.Name
 	name.Set(host)
 	for i := 0; i < MaxAliases && b.z.Contains(name.Bytes()); i++ {
 		b.readHost(name.Bytes())
 		if n, alias := Follow(b.z, &name); alias.Records == nil {
-			return len(addressesOf(n)) > 0
+			addrs = addressesOf(n)
+			break
 		}
 	}
-	return false
+	return wire.NameString(name.Bytes()), addrs
 }

@@ -9,20 +9,27 @@ import (
 	"geodns/internal/dns/wire"
 )
 
-// dependentTags lists the tags of sites and nodes that only some policies use.
-var dependentTags = [...]struct {
+// dependentTag describes tags of sites and nodes that only some policies use.
+type dependentTag struct {
 	tags   []string
-	usedBy func(r *Rule) bool
+	usedBy func(r *Rule) bool // nil for a tag that overrides a check
 	needs  string
 	remedy string
-}{
-	{[]string{"subdivision", "country", "asn", "continent"}, func(r *Rule) bool { return r.Spec.Policy.Sequence() == steertxt.ByPlace }, "policy=nearest", "set policy=nearest, or remove the tag"},
+}
+
+var dependentTags = [...]dependentTag{
+	{[]string{"subdivision", "country", "asn", "continent"}, func(r *Rule) bool { return r.Spec.Policy.Sequence() == steertxt.ByPlace && r.mapping == nil }, "policy=nearest", "set policy=nearest, or remove the tag"},
 	{[]string{"capacity"}, func(r *Rule) bool { return r.spread != nil }, "policy=nearest or policy=all for A or AAAA records", "remove the tag"},
 	{[]string{"weight"}, func(r *Rule) bool {
-		return r.pick == steertxt.PickWeighted && r.Kind() == Addresses && (r.steps == nil || r.hasSiteStep())
+		return r.pick == steertxt.PickWeighted && r.Kind() != Targets && !r.perSite && (r.steps == nil || r.hasSiteStep() || hasJointStep(r))
 	}, "pick=weighted among several nodes", "set pick=weighted, or remove the tag"},
 	{[]string{"probe"}, func(r *Rule) bool { return len(r.Spec.Check) > 0 }, "check=", "add check= to a policy, or remove probe= and need="},
+	{[]string{"check-port"}, nil, "a check that it applies to", overrideRemedy},
+	{[]string{"check-host"}, nil, "a check that it applies to", overrideRemedy},
+	{[]string{"check-path"}, nil, "a check that it applies to", overrideRemedy},
 }
+
+const overrideRemedy = "correct the name of the check, or remove the tag"
 
 // IdleDeclarations finds tags of sites and nodes that have no effect in any zone. Zones share
 // declarations through with=, so one program cannot tell. The zero value is ready to use.
@@ -34,6 +41,20 @@ type IdleDeclarations struct {
 type idleTag struct {
 	zone, subtree, label string
 	row                  int
+	check                string // the check that an override names, if any
+}
+
+// usedBy reports whether the tag has an effect on a rule.
+func (k *idleTag) usedBy(p *Program, r *Rule) (some bool) {
+	row := &dependentTags[k.row]
+	if row.usedBy != nil {
+		return row.usedBy(r)
+	}
+	r.EachTarget(func(local uint32) {
+		c := &p.Checks[p.Targets[local].Check]
+		some = some || (k.check == "" || k.check == c.Name) && c.Overridable(row.tags[0])
+	})
+	return some
 }
 
 // Add records how a program uses its sites and nodes.
@@ -49,7 +70,7 @@ func (d *IdleDeclarations) Add(p *Program) {
 		r := p.Rule(i)
 		use := func(unit uint32) {
 			keys := slices.DeleteFunc(idle[unit], func(k idleTag) bool {
-				if dependentTags[k.row].usedBy(r) {
+				if k.usedBy(p, r) {
 					d.tags[k] = nil
 				}
 				return d.tags[k] == nil
@@ -63,31 +84,39 @@ func (d *IdleDeclarations) Add(p *Program) {
 		for _, at := range r.sites {
 			use(p.SiteUnit(at))
 		}
-		r.each(func(m *member) { use(m.unit) })
+		r.each(func(m *member) { use(m.unit); use(m.siteUnit) })
 	}
 }
 
 // note adds a declaration's dependent tags to idle, unless they are known to have an effect.
 func (d *IdleDeclarations) note(p *Program, idle map[uint32][]idleTag, unit uint32, k idleTag, tags steertxt.TagList) {
-	for row, x := range dependentTags {
-		i := slices.IndexFunc(tags, func(t steertxt.Tag) bool {
-			return slices.Contains(x.tags, t.Key) && (t.Key != "weight" || t.Value != "1")
-		})
-		k.row = row
-		if found, seen := d.tags[k]; i < 0 || seen && found == nil {
+	for _, t := range tags {
+		k.row = slices.IndexFunc(dependentTags[:], func(x dependentTag) bool { return slices.Contains(x.tags, t.Key) })
+		if k.row < 0 || t.Key == "weight" && t.Value == "1" {
+			continue
+		}
+		x := &dependentTags[k.row]
+		if k.check = ""; x.usedBy == nil {
+			k.check = steertxt.OverriddenCheck(t.Value)
+		}
+		if found, seen := d.tags[k]; seen && found == nil || slices.Contains(idle[unit], k) {
 			continue
 		}
 		apex := p.zone.Apex()
 		if at := slices.IndexFunc(p.with, func(w []byte) bool { return wire.NameString(w) == k.zone }); at >= 0 {
 			apex = p.with[at]
 		}
+		needs, remedy := x.needs, x.remedy
+		if k.row == 0 && p.maps != nil {
+			needs, remedy = "policy=nearest without map=", "move the tag to the map, or remove it"
+		}
 		if d.tags == nil {
 			d.tags = map[idleTag]*Problem{}
 		}
 		idle[unit] = append(idle[unit], k)
 		d.tags[k] = &Problem{
-			Owner: slices.Concat([]byte{byte(len(k.label))}, []byte(k.label+"\x05"+k.subtree), apex), At: tags[i].ValueAt, Rule: steertxt.RuleNoEffect, Warning: true,
-			Text: tags[i].Key + "= has no effect: this " + k.subtree[1:] + " is not used with " + x.needs, Remedy: x.remedy,
+			Owner: slices.Concat([]byte{byte(len(k.label))}, []byte(k.label+"\x05"+k.subtree), apex), At: t.ValueAt, Rule: steertxt.RuleNoEffect, Warning: true,
+			Text: t.Key + "= has no effect: this " + k.subtree[1:] + " is not used with " + needs, Remedy: remedy,
 		}
 	}
 }

@@ -53,7 +53,7 @@ func (b *ruleBuilder) noteIgnored(rules []*Rule, from int) {
 		r.each(func(*member) { addresses = true })
 	}
 	probed := addresses && len(b.spec.Check) > 0
-	if !addresses && rules[0].cnames == nil {
+	if !addresses {
 		for _, tag := range [...]string{"check", "empty"} {
 			b.noEffect(tag, "here: no target has an address in this zone, so all count as live", "remove the tag, or point the records to hosts in this zone")
 		}
@@ -83,8 +83,8 @@ func (b *ruleBuilder) lacksLender() bool {
 
 // borrows reports whether a rule uses a declaration from its with= zone.
 func (b *ruleBuilder) borrows(r *Rule) (some bool) {
-	r.each(func(m *member) { some = some || m.unit != noUnit && b.own.addrs[m.addr] == nil })
-	return some || slices.ContainsFunc(b.spec.Check, func(label string) bool { return b.own.checks[label] == nil }) ||
+	r.each(func(m *member) { some = some || m.unit != noUnit && b.p.Nodes[m.unit].Zone != b.p.origin })
+	return some || b.spec.Map != "" && b.own.maps[b.spec.Map] == nil || slices.ContainsFunc(b.spec.Check, func(label string) bool { return b.own.checks[label] == nil }) ||
 		slices.ContainsFunc(r.sites, func(at int) bool { own := b.own.sites[b.p.Sites[at].Name]; return own == nil || own.at != at })
 }
 
@@ -98,11 +98,8 @@ func (b *ruleBuilder) warnIgnored() {
 	for _, o := range b.spec.CountryOverrides {
 		b.warnEmptySite("country", o.Site)
 	}
-	if r.cnames != nil {
-		for _, site := range b.spec.Order {
-			b.warnEmptySite("order", site)
-		}
-		return
+	if r.perSite {
+		aliasBuilder{b}.warnPerSite()
 	}
 	for _, a := range b.spec.EmptyAddrs {
 		if f := familyOfAddr(a); !r.family[f].present {
@@ -113,7 +110,19 @@ func (b *ruleBuilder) warnIgnored() {
 	if r.steps != nil {
 		b.warnFailover()
 	} else if len(r.sites) == 0 && !b.lacksLender() {
-		b.noEffect("floor", "here: it applies to sites, and no address belongs to one", "declare NAME._site with net=, or remove the tag")
+		b.noEffect("floor", "here: it applies to sites, and no address belongs to one", b.siteRemedy("declare NAME._site with net=")+", or remove the tag")
+	}
+}
+
+// warnPerSite warns about tags that need several records, where cname= gives each site only one.
+func (b aliasBuilder) warnPerSite() {
+	r := b.rule
+	if !slices.ContainsFunc(r.family[V4].members, func(x member) bool { return len(x.addresses()) > 1 }) {
+		b.noEffect("floor", "here: with cname= it counts a host's addresses in this zone, and no host has several", "remove the tag, or use pool= with several hosts per site")
+	}
+	several := b.spec.Default != "" && len(b.spec.Check) > 0 || hasJointStep(r) || r.mapping != nil && r.mapping.joints != nil
+	if !several && b.spec.Pick != steertxt.PickRotate {
+		b.noEffect("pick", "with cname=, which gives each site one host", "remove the tag, or use pool= with several hosts per site")
 	}
 }
 
@@ -122,7 +131,7 @@ func (b *ruleBuilder) warnFailover() {
 	if !b.rule.hasSiteStep() {
 		const why = "here: each target in order= is a single node or address"
 		b.noEffect("floor", why, "remove the tag, or list sites in order=")
-		if b.spec.Pick != steertxt.PickRotate {
+		if b.spec.Pick != steertxt.PickRotate && !hasJointStep(b.rule) {
 			b.noEffect("pick", why, "remove the tag, or list sites in order=")
 		}
 	} else if b.rule.needsWriter != nil {
@@ -134,7 +143,12 @@ func (b *ruleBuilder) warnFailover() {
 }
 
 func (r *Rule) hasSiteStep() bool {
-	return slices.ContainsFunc(r.steps, func(s step) bool { return s.site != NoSite })
+	return slices.ContainsFunc(r.steps, func(s step) bool { return s.hasSite() })
+}
+
+// hasJointStep reports whether order= has a step such as a+b.
+func hasJointStep(r *Rule) bool {
+	return slices.ContainsFunc(r.steps, func(s step) bool { return s.parts != nil })
 }
 
 func (b *ruleBuilder) warnEmptySite(tag, label string) {

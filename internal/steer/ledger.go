@@ -4,6 +4,7 @@ import (
 	"net/netip"
 	"slices"
 
+	"geodns/internal/dns/steertxt"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 )
@@ -123,13 +124,13 @@ func policyNode(z *zone.Zone, owner []byte) (name []byte, n zone.Node, ok bool) 
 	return name, n, ok
 }
 
-// Declares reports whether any of the records declares a site, node or check in z. Only these
+// Declares reports whether any of the records declares a site, node, check or map in z. Only these
 // records can affect other zones through with=.
 func Declares(z *zone.Zone, records []wire.RR) bool {
 	return slices.ContainsFunc(records, func(rr wire.RR) bool {
 		rel := relative(z, rr.Owner)
 		_, top := splitTop(rel)
-		return Hidden(rel) && top != steerLabel && top != StateLabel
+		return Hidden(rel) && top != steerLabel && top != StateLabel || steertxt.IsMapRecord(rel, rr.Type, rr.Data)
 	})
 }
 
@@ -147,6 +148,8 @@ func (l *ledger) affected(z *zone.Zone, rr *wire.RR, owners map[string]bool, see
 	rel := relative(z, rr.Owner)
 	head, top := splitTop(rel)
 	switch {
+	case top == steertxt.MapLabel:
+		return false
 	case Hidden(rel):
 		owners[string(head)] = true
 		changed(input{name: string(rel)})

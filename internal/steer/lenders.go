@@ -34,7 +34,7 @@ func (c *compiler) borrowed(z *zone.Zone) *declared {
 		l.parsed[key] = c.declarations(z, false)
 	}
 	from := l.parsed[key]
-	d := &declared{apex: from.apex, sites: copyItems(from.sites), nodes: copyItems(from.nodes), checks: copyItems(from.checks)}
+	d := &declared{apex: from.apex, sites: copyItems(from.sites), nodes: copyItems(from.nodes), checks: copyItems(from.checks), maps: copyItems(from.maps)}
 	d.index(c, false)
 	return d
 }

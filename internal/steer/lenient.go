@@ -47,12 +47,25 @@ func (c *compiler) lenient(s *steering) {
 		}
 	}
 	c.lose(s, c.problems[problems:])
-	// Returning all steps of a failover could send clients to two writers.
-	if p := c.parse(s.data).spec.Policy; p.Sequence() == steertxt.InSteps && c.block(s, p, why) {
+	if spec := &c.parse(s.data).spec; c.unsafe(spec) && c.block(s, spec, why) {
 		c.instead(s, "queries get SERVFAIL, because returning all records is unsafe")
 		return
 	}
 	c.instead(s, "returning all records unsteered")
+}
+
+// unsafe reports whether the records of a failed policy must not be returned unsteered. They could
+// lead to two writers, or to sites that only=yes rules out. A map that is missing may have that tag.
+func (c *compiler) unsafe(spec *steertxt.Steer) bool {
+	if spec.Map == "" {
+		return spec.Policy.Sequence() == steertxt.InSteps
+	}
+	names := scopeOf{own: c.own}
+	if i, ok := c.withIndex[string(spec.With)]; ok {
+		names.with = c.with[c.p.withs[i]]
+	}
+	found := names.siteMap(spec.Map)
+	return found == nil || found.spec.confines
 }
 
 // cause returns why a policy failed, given the index of its first problem. A missing with= zone is
@@ -120,8 +133,9 @@ func (c *compiler) downgradeErrors(from int) {
 	c.failed = false
 }
 
-// block adds a rule that withholds all addresses of a name. It returns false if the name has none.
-func (c *compiler) block(s *steering, p steertxt.Policy, why string) bool {
+// block adds a rule that withholds all addresses of a name, or the CNAME of a name with a map. It
+// returns false if there are none.
+func (c *compiler) block(s *steering, spec *steertxt.Steer, why string) bool {
 	var name wire.Name
 	if !name.Set(append(slices.Clone(s.owner), c.z.Apex()...)) {
 		return false
@@ -131,11 +145,14 @@ func (c *compiler) block(s *steering, p steertxt.Policy, why string) bool {
 		return false
 	}
 	r := &Rule{
-		Owner: s.owner, Spec: &steertxt.Steer{Policy: p}, SteerName: wire.NameString(s.name),
+		Owner: s.owner, Spec: &steertxt.Steer{Policy: spec.Policy}, SteerName: wire.NameString(s.name),
 		def: NoSite, blocked: true, problem: why,
 	}
 	for f, t := range [families]wire.Type{V4: wire.TypeA, V6: wire.TypeAAAA} {
 		_, r.family[f].present = m.Node.Set(t)
+	}
+	if spec.Map != "" && m.Node.HasCNAME() {
+		r.aliases, r.family[V4].present = true, true
 	}
 	if !r.family[V4].present && !r.family[V6].present {
 		return false

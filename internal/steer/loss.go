@@ -92,17 +92,17 @@ func (c *Check) Within() time.Duration {
 }
 
 // Fates returns the effect of an outage on each record of type t, in RRset order. The result is
-// empty for types that the rule does not steer and for CNAMEs, which are not probed.
+// empty for types that the rule does not steer, and for cname= without check=.
 func (p *Program) Fates(r *Rule, t wire.Type, l *Loss) []Fate {
 	if r.hosts != nil && r.filteredType == t {
 		out := make([]Fate, len(r.hosts))
 		for i := range r.hosts {
-			out[i] = p.hostFate(&r.hosts[i], l)
+			out[i] = p.hostFate(r.hosts[i].members, l)
 		}
 		return out
 	}
-	f, ok := FamilyOf(t)
-	if !ok {
+	f, ok := familyFor(r, t)
+	if !ok || onlySites(r) {
 		return nil
 	}
 	out := make([]Fate, len(r.family[f].members))
@@ -117,6 +117,10 @@ func (p *Program) fate(x *member, l *Loss) Fate {
 	if x.siteUnit != noUnit {
 		f.Site = int(x.siteUnit) - len(p.Nodes)
 		f.Away = l.Sites[f.Site]
+	}
+	if list := x.addresses(); list != nil {
+		host := p.hostFate(list, l)
+		f.Away, f.Noticed, f.Within = f.Away || host.Away, host.Noticed, host.Within
 	}
 	if x.checks == 0 {
 		return f
@@ -141,12 +145,12 @@ func (p *Program) fate(x *member, l *Loss) Fate {
 	return f
 }
 
-// hostFate returns the effect of an outage on an MX or SRV record, which is omitted once all its
-// target's addresses are down.
-func (p *Program) hostFate(h *host, l *Loss) Fate {
-	out := Fate{Site: -1, Noticed: len(h.members) > 0 && !h.foreign}
-	for i := range h.members {
-		f := p.fate(&h.members[i], l)
+// hostFate returns the effect of an outage on a host, which is omitted once all its addresses are
+// down.
+func (p *Program) hostFate(addresses []member, l *Loss) Fate {
+	out := Fate{Site: -1, Noticed: len(addresses) > 0}
+	for i := range addresses {
+		f := p.fate(&addresses[i], l)
 		if i == 0 || f.Away {
 			out.Site = f.Site
 		}

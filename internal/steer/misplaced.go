@@ -16,8 +16,8 @@ func Misplaced(owner, apex, rdata []byte) (name string, ok bool) {
 		return "", false
 	}
 	rel := owner[:len(owner)-len(apex)]
-	if Hidden(rel) {
-		return "", false // Compile handles every record in these subtrees.
+	if HiddenRecord(rel, wire.TypeTXT, rdata) {
+		return "", false // Compile handles these.
 	}
 	text := rdata[1:min(len(rdata), 1+int(rdata[0]))]
 	kind := steertxt.KindOf(text)
@@ -75,4 +75,18 @@ func subjectOf(labels []string, kind string) []string {
 		}
 	}
 	return labels
+}
+
+// MistypedMap reports whether a TXT record below _map looks like part of a map, but is not. owner
+// must be in lower case.
+func MistypedMap(owner, apex, rdata []byte) bool {
+	if !wire.HasSuffix(owner, apex) {
+		return false
+	}
+	rel := owner[:len(owner)-len(apex)]
+	if !steertxt.InMaps(rel) || steertxt.IsMapRecord(rel, wire.TypeTXT, rdata) {
+		return false
+	}
+	text, _ := wire.JoinText(rdata)
+	return bytes.Contains(text, []byte("order=")) || bytes.Contains(text, []byte("v=map"))
 }

@@ -21,6 +21,8 @@ type model struct {
 	nodes   map[string]steertxt.Node
 	checks  map[string]steertxt.Check
 	steer   steertxt.Steer // the policy for www, mail or cdn
+	maps    []steertxt.Map // the records of the policy's map
+	pool    bool           // each node stands for a host, and its one address for the host's name
 	addrs   [2][]netip.Addr
 	exch    []exchanger
 	world   []region
@@ -176,6 +178,9 @@ func (m *model) thing(t *rapid.T) string {
 			return fmt.Sprintf("n%d", rapid.IntRange(0, n-1).Draw(t, "node"))
 		}
 	case 1:
+		if m.pool {
+			return "n0"
+		}
 		all := append(append([]netip.Addr(nil), m.addrs[0]...), m.addrs[1]...)
 		return rapid.SampledFrom(all).Draw(t, "address").String()
 	}
@@ -239,7 +244,9 @@ func (m *model) drawPolicy(t *rapid.T) {
 	seen := map[string]bool{}
 	switch s.Policy {
 	case steertxt.PolicyNearest:
-		if chance(t, 2) {
+		if s.CNAMEs == nil && chance(t, 2) {
+			m.drawMap(t)
+		} else if chance(t, 2) {
 			s.Default = m.anySite(t)
 		}
 		for _, c := range some(t, countries, 2) {
@@ -249,11 +256,15 @@ func (m *model) drawPolicy(t *rapid.T) {
 		for range rapid.IntRange(1, 4).Draw(t, "steps") {
 			if what := m.thing(t); !seen[what] && m.matches(what) {
 				seen[what] = true
-				s.Order = append(s.Order, what)
+				if n := len(s.Order); n > 0 && chance(t, 3) {
+					s.Order[n-1] += "+" + what
+				} else {
+					s.Order = append(s.Order, what)
+				}
 			}
 		}
 		if s.Order == nil {
-			s.Order = []string{m.addrs[0][0].String()}
+			s.Order = []string{map[bool]string{false: m.addrs[0][0].String(), true: "n0"}[m.pool]}
 		}
 	}
 }
@@ -265,7 +276,7 @@ func (m *model) matches(what string) bool {
 	}
 	for f := range 2 {
 		for _, a := range m.addrs[f] {
-			if a.String() == what || m.nodeOf(a) == what {
+			if a.String() == what && !m.pool || m.nodeOf(a) == what {
 				return true
 			}
 		}
@@ -446,7 +457,14 @@ func (m *model) text(owner string) string {
 		fmt.Fprintf(&b, "%s._site TXT %s\n", siteLabel(i), txt(m.sites[siteLabel(i)].String()))
 	}
 	for label, n := range m.nodes {
+		if m.pool {
+			fmt.Fprintf(&b, "%s A %s\n", label, n.Addrs[0])
+			n.Target, n.Addrs = hostOf(label, n.Addrs[0]), nil
+		}
 		fmt.Fprintf(&b, "%s._node TXT %q\n", label, n.String())
+	}
+	for i, record := range m.maps {
+		fmt.Fprintf(&b, "%sm._map TXT %s\n", []string{"", "more."}[i%2], txt(record.String()))
 	}
 	fmt.Fprintf(&b, "c0._check TXT \"v=check1; type=%s; port=80\"\n", cmp.Or(m.checks["c0"].Type, steertxt.CheckTCP))
 	role := ""
@@ -456,7 +474,9 @@ func (m *model) text(owner string) string {
 	fmt.Fprintf(&b, "c1._check TXT \"v=check1; type=mysql; use=db%s\"\n", role)
 	for f, typ := range []string{"A", "AAAA"} {
 		for _, a := range m.addrs[f] {
-			fmt.Fprintf(&b, "%s %s %s\n", owner, typ, a)
+			if !m.pool {
+				fmt.Fprintf(&b, "%s %s %s\n", owner, typ, a)
+			}
 		}
 	}
 	for _, e := range m.exch {
@@ -469,7 +489,7 @@ func (m *model) text(owner string) string {
 			fmt.Fprintf(&b, "%s %s %s\n", e.target, typ, a)
 		}
 	}
-	if len(m.steer.CNAMEs) > 0 {
+	if len(m.steer.CNAMEs) > 0 || m.pool {
 		fmt.Fprintf(&b, "%s CNAME elsewhere.test.\n", owner)
 	}
 	fmt.Fprintf(&b, "%s._steer TXT %s\n", owner, txt(m.steer.String()))

@@ -2,6 +2,7 @@ package steer
 
 import (
 	"encoding/binary"
+	"fmt"
 
 	"geodns/internal/dns/steertxt"
 	"geodns/internal/geo/towns"
@@ -14,7 +15,7 @@ func (b *ruleBuilder) rank() {
 		return
 	}
 	if len(r.sites) == 0 {
-		b.problem(RuleNoSite, "policy", "policy=nearest requires sites, but none of the addresses belongs to a site", "declare NAME._site with net= and at=", false)
+		b.problem(RuleNoSite, "policy", "policy=nearest requires sites, but none of the "+map[bool]string{false: "addresses", true: "hosts"}[r.aliases]+" belongs to a site", b.siteRemedy("declare NAME._site with net= and at="), false)
 		return
 	}
 	var stray []string
@@ -22,22 +23,31 @@ func (b *ruleBuilder) rank() {
 		for i := range r.family[f].members {
 			m := &r.family[f].members[i]
 			if n := b.names.nodeOf(m.addr); m.site == NoSite && (n == nil || n.spec.Site == "") {
-				stray = append(stray, m.addr.String())
+				stray = append(stray, m.name())
 			}
 		}
 	}
 	if len(stray) > 0 {
-		b.problem(RuleStray, "policy", some(stray)+" not in any site and will be returned only when no site is up", "add a matching net= to a _site record", true)
+		b.problem(RuleStray, "policy", some(stray)+" not in any site and will be returned only when no site is up", b.siteRemedy("add a matching net= to a _site record"), true)
 	}
-	if b.o.Rankings == nil || b.o.Advise {
-		return
+	if k := b.ranking(); k != nil {
+		if r.ranking, r.mapping = k.ranking, k.mapping; r.mapping != nil {
+			mapBuilder{b}.join(r.mapping.joints)
+		}
 	}
-	r.ranking = b.ranking()
 }
 
-// ranking returns the ranking of the rule's sites. Many names share the same sites, so it is cached
-// by site indexes, which are cheaper to compare than full definitions.
-func (b *ruleBuilder) ranking() *siteSet {
+// siteRemedy returns the given remedy for addresses without a site, or the one for hosts.
+func (b *ruleBuilder) siteRemedy(forAddresses string) string {
+	if b.rule.aliases {
+		return "add site= to the _node records"
+	}
+	return forAddresses
+}
+
+// ranking returns the ranking of the rule's sites, or nil after an error. Many names share the same
+// sites, so it is cached by site indexes, which are cheaper to compare than full definitions.
+func (b *ruleBuilder) ranking() *usedRanking {
 	var key []byte
 	for _, at := range b.rule.sites {
 		key = binary.BigEndian.AppendUint32(key, uint32(at))
@@ -46,6 +56,14 @@ func (b *ruleBuilder) ranking() *siteSet {
 		key = append(append(key, o.Country...), o.Site...)
 		key = append(key, 0)
 	}
+	var found *item[*siteMap]
+	var ids map[string]SiteID
+	if b.spec.Map != "" {
+		if found, ids = (mapBuilder{b}).findMap(); found == nil {
+			return nil
+		}
+		key = fmt.Append(key, "\x00map", found.at, ids)
+	}
 	k := b.ranked[string(key)]
 	if k == nil {
 		if k = new(usedRanking); b.ranked == nil {
@@ -53,19 +71,25 @@ func (b *ruleBuilder) ranking() *siteSet {
 		}
 		b.ranked[string(key)] = k
 	}
-	if b.count(&k.uses) {
-		sites, overrides := b.rankedSites() // also charges the budget on first use and refunds it on last release
-		if k.uses == 0 {
-			delete(b.ranked, string(key))
-		} else {
-			k.ranking = b.o.Rankings.get(sites, overrides)
-		}
+	if !b.count(&k.uses) {
+		return k
 	}
-	return k.ranking
+	// This also charges the budget on first use and refunds it on last release.
+	sites, overrides := b.rankedSites()
+	if found != nil {
+		k.mapping = mapBuilder{b}.newMapping(found.spec, ids)
+	}
+	if k.uses == 0 {
+		delete(b.ranked, string(key))
+	} else if b.o.Rankings != nil && !b.o.Advise {
+		k.ranking = b.o.Rankings.get(sites, overrides, k.mapping)
+	}
+	return k
 }
 
 type usedRanking struct {
-	ranking *siteSet
+	ranking *siteSet // nil if the program ranks no sites
+	mapping *mapping
 	uses    int
 }
 
@@ -75,9 +99,9 @@ func (b *ruleBuilder) rankedSites() (sites []rankedSite, overrides []override) {
 	for i, at := range b.rule.sites {
 		s := &b.p.Sites[at]
 		b.spend(priceWord * (1 + len(s.Subdivisions) + len(s.Countries) + len(s.ASNs)))
-		sites[i] = rankedSite{
-			placed: s.Placed, at: towns.Point{Lat: s.Lat, Lon: s.Lon},
-			subdivisions: s.Subdivisions, countries: s.Countries, asns: s.ASNs, continents: s.Continents,
+		x := &sites[i]
+		if x.placed, x.at = s.Placed, (towns.Point{Lat: s.Lat, Lon: s.Lon}); b.spec.Map == "" {
+			x.subdivisions, x.countries, x.asns, x.continents = s.Subdivisions, s.Countries, s.ASNs, s.Continents
 		}
 	}
 	for _, o := range b.spec.CountryOverrides {
@@ -91,12 +115,12 @@ func (b *ruleBuilder) rankedSites() (sites []rankedSite, overrides []override) {
 // siteOrder returns the sites in order of preference for the client, and the Ranking used. It also
 // sets res.Scope. The order is nil if location does not apply or is unknown.
 func (c *Chooser) siteOrder(m *Inputs, r *Rule, res *Result, t *Trace) (order []SiteID, k *Ranking) {
-	if r.ranking == nil || m.NoClient {
+	if c.reach = (reach{}); r.ranking == nil || m.NoClient {
 		return nil, nil
 	}
 	c.beyond, k = nil, r.ranking.Load()
-	if order, res.Scope = k.order(&m.Client, &c.scratch); order == nil && m.Resolver != nil {
-		order = c.unlocated(m, k, res)
+	if order, c.reach, res.Scope = k.order(&m.Client, &c.scratch); (order == nil || c.reach.unplaced) && m.Resolver != nil {
+		order = c.unlocated(m, k, order, res)
 	}
 	t.ranked(order, res.Scope)
 	return order, k
@@ -109,7 +133,7 @@ func (c *Chooser) byPlace(m *Inputs, r *Rule, f Family, p pass, order []SiteID, 
 			return true
 		}
 	}
-	if near := len(order); near < len(r.sites) {
+	if near := len(order); c.reach.partial {
 		// None of the nearest sites is available, so rank the rest for this client.
 		if c.beyond == nil {
 			c.beyond = c.allSites(m, c.ranking, res)
@@ -124,6 +148,8 @@ func (c *Chooser) byPlace(m *Inputs, r *Rule, f Family, p pass, order []SiteID, 
 	if c.overflow(m, r, f, p, res, t) {
 		return true
 	}
-	c.siteless(m, r, f, p.stage, t)
+	if !c.reach.only {
+		c.siteless(m, r, f, p.stage, t)
+	}
 	return len(c.candidates) > 0
 }

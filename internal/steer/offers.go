@@ -25,7 +25,7 @@ func (c *Chooser) Offers(m *Inputs, r *Rule, census *Census) (list []Offer) {
 	checked := len(r.Spec.Check) > 0 && census.Stage <= BelowFloor
 	switch r.Kind() {
 	case Aliases:
-		return c.aliasOffers(m, r)
+		return c.aliasOffers(m, r, census, checked)
 	case Addresses:
 		return c.addressOffers(m, r, census, checked)
 	}
@@ -64,20 +64,27 @@ func (c *Chooser) addressOffers(m *Inputs, r *Rule, census *Census, checked bool
 	return list
 }
 
-func (c *Chooser) aliasOffers(m *Inputs, r *Rule) (list []Offer) {
+func (c *Chooser) aliasOffers(m *Inputs, r *Rule, census *Census, checked bool) (list []Offer) {
+	var t Trace
 	var fallback []byte
-	active, res := c.Alias(m, r, nil)
-	if node, ok := m.zone.Find(slices.Concat(r.Owner, m.zone.Apex())); ok && (active == nil || r.ranking != nil && r.def == NoSite) {
+	all := *m
+	all.NoClient = true
+	active, res := c.Alias(&all, r, &t)
+	if res.Stage == LastResort {
+		fallback, _, _ = wire.NextRecord(active)
+	} else if node, ok := m.zone.Find(slices.Concat(r.Owner, m.zone.Apex())); ok && (res.Stage < LastResort && active == nil ||
+		r.perSite && r.ranking != nil && r.def == NoSite && (r.mapping == nil || r.mapping.fallback == 0)) {
 		set, _ := node.Set(wire.TypeCNAME)
-		for fallback = range wire.Records(set.Records) {
-			list = append(list, Offer{Host: fallback})
-		}
+		fallback, _, _ = wire.NextRecord(set.Records)
 	}
-	for s, packed := range r.cnames {
-		for host := range wire.Records(packed) {
-			in := res.Site == SiteID(s) || r.ranking != nil && c.aliasAt(m, r, SiteID(s), &Result{}, nil)
-			list = append(list, Offer{Host: host, Site: m.SiteName(r, SiteID(s)), Out: !in && !bytes.Equal(host, fallback)})
-		}
+	if fallback != nil {
+		list = append(list, Offer{Host: fallback})
+	}
+	for i := range r.family[V4].members {
+		x := &r.family[V4].members[i]
+		in := active != nil && res.Stage < LastResort && r.eligible(m, x, census.Stage) == eligible && (r.steps == nil || slices.Contains(t.Candidates, uint16(i)))
+		host, _, _ := wire.NextRecord(x.alias.records)
+		list = append(list, Offer{Host: host, Site: m.SiteName(r, x.site), Out: !in && !bytes.Equal(host, fallback), Checked: checked})
 	}
 	return list
 }
@@ -87,28 +94,32 @@ func (c *Chooser) aliasOffers(m *Inputs, r *Rule) (list []Offer) {
 // a default site or there are no others.
 func (c *Chooser) Moves(m *Inputs, r *Rule, t wire.Type) iter.Seq2[[]Use, []Use] {
 	return func(yield func(usual, now []Use) bool) {
-		orders := [][]SiteID{nil}
+		orders := []nearOrder{{}}
 		if r.ranking != nil {
 			k := r.ranking.Load()
 			if k.view == nil {
 				return
 			}
-			if orders = slices.AppendSeq(orders, slices.Chunk(k.orders[k.stride:], k.stride)); len(orders) > 1 && r.def == NoSite {
+			if orders = k.orders; len(orders) > 1 && r.def == NoSite {
 				orders = orders[1:]
 			}
 		}
 		calm := &Inputs{LiveProgram: &LiveProgram{Program: m.Program}}
 		for _, near := range orders {
-			order := slices.Clip(near)
+			var order []SiteID
+			if near.known {
+				order = near.steps[:near.n:near.n]
+			}
+			sites := r.mapping.sitesOf(order...)
 			for s := range SiteID(len(r.sites)) {
-				if near != nil && !slices.Contains(near, s) {
+				if near.partial && !slices.Contains(sites, s) {
 					order = append(order, s)
 				}
 			}
-			now := c.destinations(m, r, t, order)
+			now := c.destinations(m, r, t, order, near.only)
 			// Only the nearest sites are in their true order.
-			known := near == nil || len(now) > 0 && slices.ContainsFunc(near, func(s SiteID) bool { return now[0].Site == &m.Sites[r.sites[s]] })
-			if known && !yield(c.destinations(calm, r, t, order), now) {
+			known := !near.known || len(now) > 0 && slices.ContainsFunc(sites, func(s SiteID) bool { return now[0].Site == &m.Sites[r.sites[s]] })
+			if known && !yield(c.destinations(calm, r, t, order, near.only), now) {
 				return
 			}
 		}

@@ -6,6 +6,7 @@ import (
 	"math"
 	"net/netip"
 	"slices"
+	"strings"
 
 	"geodns/internal/dns/steertxt"
 	"geodns/internal/geo"
@@ -204,19 +205,16 @@ func (m *model) choose(f int, a netip.Addr) outcome {
 		return o
 	}
 	var order []string
-	scope, near := 0, 0
+	scope, only := 0, false
 	if m.steer.Policy == steertxt.PolicyNearest && a.IsValid() {
-		order, near = m.order(m.placeOf(a))
-		scope = m.scope(a, func(r *region) string {
-			o, n := m.order(r)
-			return fmt.Sprint(o[:min(n, len(o))])
-		})
+		order, only = m.order(a)
+		scope = m.scope(a, m.nearKey)
 	}
 	try := func(passes ...pass) (outcome, bool) {
 		for _, p := range passes {
-			site, found, beyond := m.run(f, a, p, order, near)
+			site, found, beyond := m.run(f, a, p, order, only)
 			if beyond {
-				scope = m.scope(a, func(r *region) string { return fmt.Sprintf("%+v", m.plain(r)) })
+				scope = m.scope(a, m.placeKey)
 			}
 			if len(found) > 0 {
 				return m.counted(f, a, outcome{stage: p.stage, site: site, scope: scope, candidates: found}), true
@@ -227,10 +225,22 @@ func (m *model) choose(f int, a netip.Addr) outcome {
 	if o, ok := try(pass{steer.Normal, asIs, true, a.IsValid()}, pass{steer.BelowFloor, asIs, false, a.IsValid()}); ok {
 		return o
 	}
+	// An answer that other clients do not get keeps its scope, and is never NODATA.
+	own := outcome{stage: steer.Confined, scope: scope}
+	if m.spreads() {
+		own.scope = max(scope, map[bool]int{true: 24, false: 56}[a.Is4()])
+	}
+	alone := only && len(m.these(m.addrs[f], asIs)) > 0
 	switch m.steer.Empty {
 	case steertxt.EmptyNone:
+		if alone {
+			return own
+		}
 		return outcome{stage: steer.Nothing}
 	case steertxt.EmptyAddress, steertxt.EmptyHost:
+		if own.stage = steer.LastResort; alone {
+			return own
+		}
 		return outcome{stage: steer.LastResort}
 	}
 	if m.holds(f) {
@@ -238,8 +248,11 @@ func (m *model) choose(f int, a netip.Addr) outcome {
 			return o
 		}
 	}
-	o, _ := try(pass{steer.AsIfLive, asIfLive, true, false}, pass{steer.AsIfLive, asIfLive, false, false},
+	o, ok := try(pass{steer.AsIfLive, asIfLive, true, false}, pass{steer.AsIfLive, asIfLive, false, false},
 		pass{steer.AsIfUndrained, asIfUndrained, true, false}, pass{steer.AsIfUndrained, asIfUndrained, false, false})
+	if !ok {
+		return own
+	}
 	return o
 }
 
@@ -251,6 +264,9 @@ func (m *model) holds(f int) bool {
 
 // stepHas reports whether a failover step has a record of the family.
 func (m *model) stepHas(f int, what string) bool {
+	if parts := steertxt.Parts(what); len(parts) > 1 {
+		return slices.ContainsFunc(parts, func(part string) bool { return m.stepHas(f, part) })
+	}
 	if _, ok := m.sites[what]; ok {
 		return len(m.at(f, what)) > 0
 	}
@@ -269,31 +285,51 @@ func (m *model) counted(f int, a netip.Addr, o outcome) outcome {
 	return o
 }
 
-// run finds the candidates of one pass. beyond is set if the first near sites had none.
-func (m *model) run(f int, a netip.Addr, p pass, order []string, near int) (site string, found []netip.Addr, beyond bool) {
+// nearSteps is how many steps of an order determine its scope.
+const nearSteps = 8
+
+// run finds the candidates of one pass. beyond is set if the first steps had none, but more follow.
+func (m *model) run(f int, a netip.Addr, p pass, order []string, only bool) (site string, found []netip.Addr, beyond bool) {
 	if order == nil {
 		site, found = m.everywhere(f, a, p)
 		return site, found, false
 	}
 	var passed []string
-	for i, s := range order {
-		found := m.siteGives(f, s, p)
-		if found == nil {
-			continue
-		}
-		if p.spread {
-			if found = m.admits(a, s, found); found == nil {
-				passed = append(passed, s)
-				continue
+	for i, step := range order {
+		sites := steertxt.Parts(step)
+		for _, s := range sites {
+			given := m.siteGives(f, s, p)
+			if given != nil && p.spread {
+				if given = m.admits(a, s, given); given == nil {
+					passed = append(passed, s)
+				}
 			}
+			found = append(found, given...)
 		}
-		return s, found, i >= near
+		if found != nil && len(sites) > 1 {
+			return "", m.inZoneOrder(f, found), i >= nearSteps
+		} else if found != nil {
+			return step, found, i >= nearSteps
+		}
 	}
-	if passed != nil {
+	beyond = len(order) > nearSteps
+	switch {
+	case passed != nil:
 		s := m.overflowed(a, passed)
-		return s, m.remaining(f, a, m.siteGives(f, s, p)), len(order) > near
+		return s, m.remaining(f, a, m.siteGives(f, s, p)), beyond
+	case only:
+		return "", nil, beyond
 	}
-	return "", m.these(m.at(f, ""), p.level), len(order) > near
+	return "", m.these(m.at(f, ""), p.level), beyond
+}
+
+func (m *model) inZoneOrder(f int, list []netip.Addr) (out []netip.Addr) {
+	for _, a := range m.addrs[f] {
+		if slices.Contains(list, a) {
+			out = append(out, a)
+		}
+	}
+	return out
 }
 
 // siteGives returns a site's eligible records, if the site is up.
@@ -343,7 +379,7 @@ func (m *model) failover(f int) outcome {
 		steps = append([]string{steps[m.active]}, steps...)
 	}
 	apart := m.apart()
-	if m.writers() || m.forced && (!apart || m.recordOf(f, steps[0]).IsValid()) {
+	if m.writers() || m.forced && (!apart || m.stepHas(f, steps[0])) {
 		steps = steps[:1] // any other step could be a second writer
 	}
 	revives := m.forced || m.steer.Empty == steertxt.EmptyAll || m.steer.Empty == steertxt.EmptyHold
@@ -388,13 +424,19 @@ func (m *model) failover(f int) outcome {
 // order.
 func (m *model) apart() bool {
 	return !m.writers() && len(m.addrs[0]) > 0 && len(m.addrs[1]) > 0 && !slices.ContainsFunc(m.steer.Order, func(what string) bool {
-		_, site := m.sites[what]
-		return site || m.recordOf(0, what).IsValid() && m.recordOf(1, what).IsValid()
+		return slices.ContainsFunc(steertxt.Parts(what), func(part string) bool { _, site := m.sites[part]; return site }) || m.stepHas(0, what) && m.stepHas(1, what)
 	})
 }
 
 // stepGives returns a step's eligible records of one family.
 func (m *model) stepGives(f int, what string, p pass) (site string, found []netip.Addr) {
+	if parts := steertxt.Parts(what); len(parts) > 1 {
+		for _, part := range parts {
+			_, given := m.stepGives(f, part, p)
+			found = append(found, given...)
+		}
+		return "", m.inZoneOrder(f, found)
+	}
 	if _, ok := m.sites[what]; ok {
 		return what, m.siteGives(f, what, p)
 	}
@@ -479,6 +521,9 @@ func (m *model) rank(label string, r *region) int {
 			return overruled
 		}
 	}
+	if m.maps != nil {
+		s = steertxt.Site{Placed: s.Placed}
+	}
 	switch {
 	case r.subdivision != "" && slices.Contains(s.Subdivisions, r.country+"-"+r.subdivision):
 		return ofSubdivision
@@ -494,16 +539,13 @@ func (m *model) rank(label string, r *region) int {
 	return ofNothing
 }
 
-// order returns the sites for a location, best first, or nil if none can be ranked. The first near
-// sites determine the scope; a client that needs a later one gets the scope of its location.
-func (m *model) order(r *region) (order []string, near int) {
-	if r == nil {
-		return nil, 0
-	}
+// order returns the steps for a client, best first, or nil if no site can be ranked.
+func (m *model) order(a netip.Addr) (order []string, only bool) {
+	r, record := cmp.Or(m.placeOf(a), &region{}), m.mapRecord(a)
 	sites := m.used()
 	known := slices.ContainsFunc(sites, func(s string) bool { return m.rank(s, r) < ofNothing })
-	if !known {
-		return nil, 0
+	if !known && record == nil {
+		return nil, false
 	}
 	far := func(label string) float64 {
 		if s := m.sites[label]; s.Placed && r.located {
@@ -514,7 +556,37 @@ func (m *model) order(r *region) (order []string, near int) {
 	slices.SortStableFunc(sites, func(a, b string) int {
 		return cmp.Or(cmp.Compare(m.rank(a, r), m.rank(b, r)), cmp.Compare(far(a), far(b)))
 	})
-	return sites, min(8, len(sites))
+	if record == nil {
+		return sites, false
+	}
+	order = []string{}
+	if m.rank(sites[0], r) == overruled {
+		order = append(order, sites[0])
+	}
+	for _, step := range record.Order {
+		here := slices.DeleteFunc(m.used(), func(s string) bool { return !slices.Contains(steertxt.Parts(step), s) })
+		if step = strings.Join(here, "+"); step != "" && !slices.Contains(order, step) {
+			order = append(order, step)
+		}
+	}
+	for _, s := range sites {
+		if !record.Only && !slices.Contains(steertxt.Parts(strings.Join(order, "+")), s) {
+			order = append(order, s)
+		}
+	}
+	return order, record.Only
+}
+
+// nearKey is equal for clients that can share a scope while one of their first steps serves them.
+func (m *model) nearKey(a netip.Addr) string {
+	order, only := m.order(a)
+	unplaced := order != nil && m.plain(m.placeOf(a)) == region{} && m.netRecord(a) == nil
+	return fmt.Sprint(order == nil, order[:min(nearSteps, len(order))], len(order) > nearSteps, only, unplaced)
+}
+
+// placeKey is equal for clients that can share a scope in any case.
+func (m *model) placeKey(a netip.Addr) string {
+	return fmt.Sprintf("%+v %p", m.plain(m.placeOf(a)), m.netRecord(a))
 }
 
 // haversine returns the great-circle distance in km.
@@ -527,19 +599,30 @@ func haversine(lat1, lon1, lat2, lon2 float64) float64 {
 
 // scope returns the length of the widest prefix around a in which all locations have the same key.
 // The location changes only at region boundaries.
-func (m *model) scope(a netip.Addr, key func(*region) string) int {
-	keys := map[*region]string{}
+func (m *model) scope(a netip.Addr, key func(netip.Addr) string) int {
+	type where struct {
+		*region
+		net *steertxt.Map
+	}
+	keys := map[where]string{}
 	of := func(a netip.Addr) string {
-		r := m.placeOf(a)
-		if _, ok := keys[r]; !ok {
-			keys[r] = key(r)
+		w := where{m.placeOf(a), m.netRecord(a)}
+		if _, ok := keys[w]; !ok {
+			keys[w] = key(a)
 		}
-		return keys[r]
+		return keys[w]
+	}
+	var nets []netip.Prefix
+	for _, r := range m.world {
+		nets = append(nets, r.net)
+	}
+	for _, record := range m.maps {
+		nets = append(nets, record.Nets...)
 	}
 	var edges []netip.Addr
-	for _, r := range m.world {
-		if r.net.Addr().Is4() == a.Is4() {
-			edges = append(edges, r.net.Addr(), r.net.Addr().Prev(), lastOf(r.net), lastOf(r.net).Next())
+	for _, n := range nets {
+		if n.Addr().Is4() == a.Is4() {
+			edges = append(edges, n.Addr(), n.Addr().Prev(), lastOf(n), lastOf(n).Next())
 		}
 	}
 	want := of(a)

@@ -159,8 +159,7 @@ x._steer TXT "v=steer1; cname=lon:a.test."`,
 		{
 			pair + `x CNAME www
 x._steer TXT "v=steer1; policy=nearest; cname=par:a.test."`,
-			`error steer-site-unknown at 32: x._steer.example.: site "par" not found; declare par._site, or correct the name
-error steer-no-site at 17: x._steer.example.: policy=nearest requires sites, but none of the addresses belongs to a site; declare NAME._site with net= and at=`,
+			`error steer-site-unknown at 32: x._steer.example.: site "par" not found; declare par._site, or correct the name`,
 		},
 		{
 			pair + `x CNAME www

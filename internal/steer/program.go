@@ -41,11 +41,15 @@ type Program struct {
 	// ignored lists the warnings about tags in declarations that have no effect: see IgnoredTags.
 	ignored []Problem
 
+	// maps lists the full names of the maps in use. For belowMaps, see BelowMaps.
+	maps      []string
+	belowMaps *zone.Zone
+
 	// zone is the version that the program was compiled for. Rules depend on its hashes and record
 	// order.
 	zone     *zone.Zone
 	origin   string // zone name in lower case
-	units    uint32 // number of drainable nodes, sites and addresses: see LiveProgram.Drained
+	units    uint32 // number of drainable nodes, sites and records: see LiveProgram.Drained
 	charge   int64
 	rules    paged.List[*Rule]
 	index    index
@@ -151,14 +155,16 @@ type Rule struct {
 	sites       []int // maps a SiteID to its index in Program.Sites
 	def         SiteID
 	ranking     *siteSet
+	mapping     *mapping // nil without map=
 	family      [families]family
 	steps       []step // for policy=failover
 	// orderPerFamily is set if order= lists IPv4 and IPv6 addresses individually, so that each family has
 	// its own order.
 	orderPerFamily bool
-	// cnames holds each site's packed CNAME, or nil.
-	cnames       [][]byte
-	filteredType wire.Type // MX or SRV, if hosts is not nil
+	// aliases is set if the members are hosts, which are all in family V4. perSite is set if they
+	// come from cname=.
+	aliases, perSite bool
+	filteredType     wire.Type // MX or SRV, if hosts is not nil
 	// hosts holds the target of each MX or SRV record.
 	hosts []host
 	// lastResort (packed records per family) and lastHost hold the fallback from empty=.
@@ -186,7 +192,7 @@ func (r *Rule) Cost() int { return 128 + r.targetCount }
 // family holds a name's A records or its AAAA records.
 type family struct {
 	members []member // by the record's index in the RRset
-	bySite  []group
+	bySite  []group  // by SiteID, including the steps of several sites in a map
 	twice   []uint16 // two copies of the member indexes, so that any rotation is a subslice
 	sums    []uint64 // cumulative weights: see Chooser.draw
 	weights []uint64 // per member, in weightUnits; nil unless pick=weighted
@@ -210,12 +216,15 @@ type group struct {
 	weight uint64
 }
 
-// member is one address record.
+// member is one address record, or one host that a CNAME can point to.
 type member struct {
-	addr netip.Addr // for display
-	key  uint64     // hash of the address, for sticky picks
-	site SiteID     // index in Rule.sites, or NoSite
-	// unit and siteUnit are the member's bits in LiveProgram.Drained.
+	addr  netip.Addr // for display
+	alias *alias     // set instead of addr for a host
+	key   uint64     // hash of the address, for sticky picks
+	site  SiteID     // index in Rule.sites, or NoSite
+	// own, unit and siteUnit are the member's bits in LiveProgram.Drained. Only this rule uses own.
+	// unit is the node's, or equals own.
+	own      uint32
 	unit     uint32
 	siteUnit uint32
 	shares   SiteID // the site whose weight this record shares, or NoSite
@@ -248,7 +257,7 @@ type LiveProgram struct {
 	Copy bool
 	Link decision.Link
 	// Drained has a bit set for each unit drained by command, or is nil. Units are the program's
-	// nodes, then its sites, then the addresses without a node.
+	// nodes, then its sites, then the records of each rule.
 	Drained []uint64
 	// Until is the time at which a scheduled command next changes each rule's answers, in Unix
 	// milliseconds, or 0. It may be empty if nothing is scheduled. See TTL.
@@ -293,13 +302,13 @@ func (p *Program) Steers(hash uint64, rel []byte) bool { return p.index.find(has
 func (r *Rule) Steers(t wire.Type) bool {
 	switch t {
 	case wire.TypeA:
-		return r.family[V4].present
+		return r.family[V4].present && !r.aliases
 	case wire.TypeAAAA:
 		return r.family[V6].present
 	case wire.TypeMX, wire.TypeSRV:
 		return r.hosts != nil && r.filteredType == t
 	case wire.TypeCNAME:
-		return r.cnames != nil
+		return r.aliases
 	}
 	return false
 }

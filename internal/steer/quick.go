@@ -6,7 +6,7 @@ import "geodns/internal/dns/steertxt"
 // rotation is a subslice of them. It either gives the same result as the full chain or returns
 // false without side effects.
 func (c *Chooser) quick(m *Inputs, r *Rule, fam *family, order []SiteID, res *Result) bool {
-	if !r.untroubled(m, &r.family[V4]) || !r.untroubled(m, &r.family[V6]) {
+	if !r.untroubled(m, &r.family[V4]) || !r.untroubled(m, &r.family[V6]) || r.perSite && r.hasFloor() {
 		return false
 	}
 	list, sums, site := fam.twice, fam.sums, NoSite
@@ -15,7 +15,10 @@ func (c *Chooser) quick(m *Inputs, r *Rule, fam *family, order []SiteID, res *Re
 			return false
 		}
 		list, sums = fam.bySite[site].twice, fam.bySite[site].sums
-	} else if r.hasFloor() || r.def != NoSite {
+		if int(site) >= len(r.sites) {
+			site = NoSite // a step of several sites
+		}
+	} else if r.hasFloor() || r.def != NoSite || r.perSite {
 		return false
 	}
 	n := len(list) / 2

@@ -81,7 +81,7 @@ func (k *rampBuilder) ramp(m *Inputs) *Ramp {
 			x := &members[i]
 			// A record that recovers with its site is covered by the site's ramp.
 			alone := x.site == NoSite || p.sites[x.site] == Whole
-			share, end := k.advance(x.addr.String(), r.eligible(m, x, Normal) == eligible, m.joins(x), alone)
+			share, end := k.advance(m.rampName(r, x), r.eligible(m, x, Normal) == eligible, m.joins(x), alone)
 			p.members[f][i] = share
 			some = p.note(share, end) || some
 		}
@@ -131,6 +131,17 @@ func (k *rampBuilder) advance(name string, live, joins, ramps bool) (share uint3
 	return share, end
 }
 
+// rampName identifies a member in the stored state. Several members may have the same host.
+func (b *LiveProgram) rampName(r *Rule, x *member) string {
+	switch {
+	case r.perSite:
+		return "cname " + b.SiteName(r, x.site)
+	case r.aliases:
+		return "node " + b.node(x).Name
+	}
+	return x.name()
+}
+
 // joins reports whether a member awaits its first verdict.
 func (m *Inputs) joins(x *member) bool {
 	for _, local := range x.targets {
@@ -138,7 +149,7 @@ func (m *Inputs) joins(x *member) bool {
 			return true
 		}
 	}
-	return false
+	return slices.ContainsFunc(x.addresses(), func(a member) bool { return m.joins(&a) })
 }
 
 // siteJoins reports whether any member of a site awaits its first verdict.
@@ -193,7 +204,7 @@ func (r *Rule) siteUp(m *Inputs, s SiteID) bool {
 // Ramping is a site or record that is being ramped up.
 type Ramping struct {
 	Rule *Rule
-	// Either Site (a label) or Address is set.
+	// Either Site (a label) or Address (an address or host) is set.
 	Site, Address string
 	Share         float64 // share of its clients, from 0 to 1
 	End           time.Time
@@ -217,8 +228,8 @@ func (b *LiveProgram) Ramping() (list []Ramping) {
 		}
 		for f := range now.Ramp.members {
 			for i, share := range now.Ramp.members[f] {
-				name := r.family[f].members[i].addr.String()
-				add(share, "", name, name)
+				x := &r.family[f].members[i]
+				add(share, "", x.name(), b.rampName(r, x))
 			}
 		}
 	}

@@ -68,7 +68,7 @@ type override struct {
 }
 
 // Ranking orders a set of sites for every client, first by tag (subdivision, country, network,
-// continent) and then by distance. The orders are computed when the zone is loaded, so a query
+// continent) or by a map, and then by distance. The orders are computed when the zone is loaded, so a query
 // needs only a lookup.
 type Ranking struct {
 	sites  []rankedSite
@@ -79,9 +79,26 @@ type Ranking struct {
 	table *place.Table
 	base  *place.View // maps a client to its location
 
+	mapping *mapping // nil without a map
+
 	view   *place.View // maps a client to its class in orders; if nil, rank per query
-	stride int
-	orders []SiteID // stride entries per class; class 0 is for unknown locations
+	orders []nearOrder // class 0 is for unknown locations
+}
+
+// nearOrder is the start of an order of sites.
+type nearOrder struct {
+	steps [nearSites]SiteID
+	n     uint8
+	reach
+}
+
+// reach describes an order of sites.
+type reach struct {
+	known   bool // there is an order
+	partial bool // more steps follow: see Ranking.rest
+	only    bool // only=yes: no other record may be used
+	// unplaced is set if a map gives the order although nothing is known about the client.
+	unplaced bool
 }
 
 // word is a site or policy tag that matches clients by location.
@@ -195,44 +212,102 @@ func (s *rankedSite) subdivisionOf(p *place.Place) string {
 	return ""
 }
 
+// arrange returns the first steps, at most limit, for a client at s.place. record is the number of
+// the map record whose net= contains the client, or 0.
+func (r *Ranking) arrange(s *scratch, record uint32, limit int) ([]SiteID, reach) {
+	ranks, known := r.rate(s.ranks[:0], &s.place)
+	how := reach{known: known, unplaced: record == 0 && s.place == place.Place{}}
+	if r.mapping != nil && record == 0 {
+		record, _ = r.mapping.match(&s.place)
+	}
+	if !known && record == 0 {
+		return nil, reach{}
+	}
+	order := s.order[:0]
+	if record != 0 {
+		how.known, how.only = true, r.mapping.orderOf(record).only
+		order, ranks = r.mapping.listed(order, ranks, record)
+	}
+	n := max(0, min(limit-len(order), len(ranks)))
+	least(ranks, n)
+	for _, k := range ranks[:n] {
+		order = append(order, k.site())
+	}
+	how.partial = len(order) > limit || n < len(ranks)
+	return order[:min(limit, len(order))], how
+}
+
+// listed appends the steps of a record to order, after the site that the policy's country= names. It
+// returns those of ranks that follow by route. ranks must be in site order.
+func (p *mapping) listed(order []SiteID, ranks []rank, record uint32) ([]SiteID, []rank) {
+	const taken = ^rank(0)
+	if best := slices.Min(ranks); best.class() == byOverride {
+		order, ranks[best.site()] = append(order, best.site()), taken
+	}
+	for _, s := range p.steps[p.records[record].order] {
+		parts := p.parts(s)
+		for _, part := range parts {
+			ranks[part] = taken
+		}
+		if parts != nil {
+			order = append(order, s)
+		} else if ranks[s] != taken {
+			order, ranks[s] = append(order, s), taken
+		}
+	}
+	if p.orderOf(record).only {
+		return order, nil
+	}
+	return order, slices.DeleteFunc(ranks, func(k rank) bool { return k == taken })
+}
+
 // compute precomputes the site order for every location. Locations with the same order share a
 // class in r.view.
 func (r *Ranking) compute() {
-	classes := make([]uint32, r.table.Len())
-	known := map[string]uint32{}
-	r.orders = make([]SiteID, r.stride) // reserve class 0 for unknown locations
-	for i := range r.orders {
-		r.orders[i] = NoSite
-	}
-	var ranks []rank
-	key := make([]byte, 0, 2*nearSites)
-	for i, place := range r.table.Each() {
-		var ok bool
-		if ranks, ok = r.rate(ranks[:0], &place); !ok {
-			continue // unknown location: leave it in class 0
-		}
-		least(ranks, r.stride)
-		key = key[:0]
-		for _, k := range ranks[:r.stride] {
-			key = append(key, byte(k.site()), byte(k.site()>>8))
-		}
-		class, have := known[string(key)]
+	r.orders = make([]nearOrder, 1) // reserve class 0 for unknown locations
+	known, s := map[nearOrder]uint32{{}: 0}, new(scratch)
+	classOf := func(at, record uint32) uint32 {
+		s.place = r.table.Place(at)
+		steps, how := r.arrange(s, record, nearSites)
+		near := nearOrder{n: uint8(len(steps)), reach: how}
+		copy(near.steps[:], steps)
+		class, have := known[near]
 		if !have {
-			class = uint32(len(r.orders) / r.stride)
-			known[string(key)] = class
-			for _, k := range ranks[:r.stride] {
-				r.orders = append(r.orders, k.site())
-			}
+			class, known[near] = uint32(len(r.orders)), uint32(len(r.orders))
+			r.orders = append(r.orders, near)
 		}
-		classes[i] = class
+		return class
 	}
-	r.view = r.table.View(classes)
+	classes := make([]uint32, r.table.Len())
+	for at := range classes {
+		classes[at] = classOf(uint32(at), 0)
+	}
+	if r.mapping == nil || r.mapping.netView == nil {
+		r.view = r.table.View(classes)
+		return
+	}
+	inNets := map[[2]uint32]uint32{} // by place and order
+	r.view = r.layers().View(func(at, record uint32) uint32 {
+		if record == 0 {
+			return classes[at]
+		}
+		key := [2]uint32{at, uint32(r.mapping.records[record].order)}
+		if inNets[key] == 0 {
+			inNets[key] = classOf(at, record)
+		}
+		return inNets[key]
+	})
 }
+
+func (r *Ranking) layers() place.Layers { return place.Layers{Lower: r.base, Upper: r.mapping.netView} }
 
 // least moves the n smallest values to the front, in order. For small n this is cheaper than a full
 // sort.
 func least[T rank | uint64](list []T, n int) {
-	if n < 1 || n > max(nearSites, bits.Len(uint(len(list)))) {
+	if n < 1 {
+		return
+	}
+	if n > max(nearSites, bits.Len(uint(len(list)))) {
 		slices.Sort(list)
 		return
 	}
@@ -248,34 +323,37 @@ func least[T rank | uint64](list []T, n int) {
 	}
 }
 
-// order returns a client's sites, best first, and the ECS scope of that order. It returns nil if
-// the location is unknown. The list may be truncated; Ranking.rest returns all sites.
-func (r *Ranking) order(c *Client, scratch *scratch) (order []SiteID, scope uint8) {
+// order returns a client's steps, best first, and the ECS scope of that order. It returns nil if
+// the location is unknown. If the list is partial, Ranking.rest returns all steps.
+func (r *Ranking) order(c *Client, scratch *scratch) (order []SiteID, how reach, scope uint8) {
 	if r.view == nil {
 		return r.rest(c, scratch)
 	}
 	class, scope := find(r.view, c)
 	if class == 0 {
-		return nil, scope
+		return nil, how, scope
 	}
-	return r.orders[int(class)*r.stride:][:r.stride], scope
+	near := &r.orders[class]
+	return near.steps[:near.n], near.reach, scope
 }
 
 // rest ranks all sites for a client on demand. It also returns the ECS scope of the client's
 // location.
-func (r *Ranking) rest(c *Client, scratch *scratch) (order []SiteID, scope uint8) {
-	place, scope := find(r.base, c)
-	scratch.place = r.table.Place(place)
-	ranks, ok := r.rate(scratch.ranks[:0], &scratch.place)
-	if !ok {
-		return nil, scope
+func (r *Ranking) rest(c *Client, scratch *scratch) (order []SiteID, how reach, scope uint8) {
+	at, record, scope := r.locate(c)
+	scratch.place = r.table.Place(at)
+	order, how = r.arrange(scratch, record, MaxSites)
+	return order, how, scope
+}
+
+// locate returns the number of a client's place, that of the map record whose net= contains it, and
+// the scope of both.
+func (r *Ranking) locate(c *Client) (at, record uint32, scope uint8) {
+	if r.mapping != nil && r.mapping.netView != nil {
+		return r.layers().Find(c.V4, place.Key{Hi: c.Hi, Lo: c.Lo})
 	}
-	slices.Sort(ranks)
-	order = scratch.order[:0]
-	for _, k := range ranks {
-		order = append(order, k.site())
-	}
-	return order, scope
+	at, scope = find(r.base, c)
+	return at, 0, scope
 }
 
 // scratch is the working space for ranking one client on demand.

@@ -1,6 +1,7 @@
 package steer
 
 import (
+	"crypto/sha256"
 	"fmt"
 	"strings"
 	"sync"
@@ -60,8 +61,8 @@ func (k *Rankings) ready() {
 }
 
 // get returns the ranking for a set of sites, reusing an existing one if possible.
-func (k *Rankings) get(sites []rankedSite, overrides []override) *siteSet {
-	key := rankingKey(sites, overrides)
+func (k *Rankings) get(sites []rankedSite, overrides []override, mapped *mapping) *siteSet {
+	key := rankingKey(sites, overrides, mapped)
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.ready()
@@ -78,7 +79,7 @@ func (k *Rankings) get(sites []rankedSite, overrides []override) *siteSet {
 			octets += r.Load().viewSize()
 		}
 	}
-	r := k.newRanking(sites, overrides)
+	r := k.newRanking(sites, overrides, mapped)
 	if len(k.made) < maxViews && octets < k.most {
 		r.compute()
 	}
@@ -89,16 +90,16 @@ func (k *Rankings) get(sites []rankedSite, overrides []override) *siteSet {
 }
 
 // lazy returns an uncached ranking with no precomputed orders.
-func (k *Rankings) lazy(sites []rankedSite, overrides []override) *Ranking {
+func (k *Rankings) lazy(sites []rankedSite, overrides []override, mapped *mapping) *Ranking {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.ready()
-	return k.newRanking(sites, overrides)
+	return k.newRanking(sites, overrides, mapped)
 }
 
 // newRanking returns a ranking with no precomputed orders. k.mu is held.
-func (k *Rankings) newRanking(sites []rankedSite, overrides []override) *Ranking {
-	r := &Ranking{sites: sites, net: k.net, routes: make([]*route.Site, len(sites)), table: k.table, base: k.base, stride: min(len(sites), nearSites)}
+func (k *Rankings) newRanking(sites []rankedSite, overrides []override, mapped *mapping) *Ranking {
+	r := &Ranking{sites: sites, net: k.net, routes: make([]*route.Site, len(sites)), table: k.table, base: k.base, mapping: mapped}
 	r.name(overrides)
 	if len(k.routes) > 4*MaxSites {
 		clear(k.routes) // bound memory use when site locations keep changing
@@ -115,12 +116,14 @@ func (k *Rankings) newRanking(sites []rankedSite, overrides []override) *Ranking
 }
 
 // rankingKey encodes all inputs of a ranking.
-func rankingKey(sites []rankedSite, overrides []override) string {
+func rankingKey(sites []rankedSite, overrides []override, mapped *mapping) string {
 	var b strings.Builder
 	for i := range sites {
 		s := &sites[i]
 		fmt.Fprintf(&b, "%t %v %v %v %v %v|", s.placed, s.at, s.subdivisions, s.countries, s.asns, s.continents)
 	}
-	fmt.Fprint(&b, overrides)
+	if fmt.Fprint(&b, overrides); mapped != nil {
+		fmt.Fprintf(&b, "%x %x", mapped.digest, sha256.Sum256(fmt.Append(nil, mapped.steps, mapped.joints)))
+	}
 	return b.String()
 }

@@ -23,7 +23,7 @@ func TestRankingsBounded(t *testing.T) {
 	k.most = 1
 	var list []*siteSet
 	for _, country := range []string{"GB", "FR"} {
-		list = append(list, k.get([]rankedSite{{countries: []string{country}}}, nil))
+		list = append(list, k.get([]rankedSite{{countries: []string{country}}}, nil, nil))
 	}
 	for range 2 {
 		if list[0].Load().view == nil || list[1].Load().view != nil {
@@ -43,7 +43,7 @@ func TestNewRankingVisitsFewOthers(t *testing.T) {
 	for i := range each {
 		k.made[fmt.Sprint("live", i)], k.made[fmt.Sprint("dead", i)] = weak.Make(live), weak.Pointer[siteSet]{}
 	}
-	r := k.get([]rankedSite{{}}, nil).Load()
+	r := k.get([]rankedSite{{}}, nil, nil).Load()
 	if swept := 2*each + 1 - len(k.made); swept == 0 || swept == each || r.view != nil {
 		t.Errorf("swept %d of %d unused rankings, want only some; has a view: %t", swept, each, r.view != nil)
 	}

@@ -77,5 +77,5 @@ func (r *Ranking) viewSize() int {
 	if r.view == nil {
 		return 0
 	}
-	return r.view.Size() + 2*len(r.orders)
+	return r.view.Size() + (2*nearSites+6)*len(r.orders)
 }

@@ -1,7 +1,5 @@
 package steer
 
-import "net/netip"
-
 // A failover step is identified by name. If the name disappears from the zone, as when a site is
 // renamed, the step is matched by its addresses, since it is still the same database.
 
@@ -9,10 +7,18 @@ import "net/netip"
 func (r *Rule) addressesOf(step int) string {
 	var all []byte
 	r.eachOf(&r.steps[step], func(x *member) {
-		a := x.addr.As16()
-		all = append(all, a[:]...)
+		all = append(all, x.longID()...)
 	})
 	return string(all)
+}
+
+// longID is like id, but always has 16 bytes.
+func (x *member) longID() string {
+	if x.alias != nil {
+		return x.id()
+	}
+	a := x.addr.As16()
+	return string(a[:])
 }
 
 // stepOf returns the index of the previously active step, or -1 if it was removed.
@@ -24,7 +30,7 @@ func (r *Rule) stepOf(x *known) int {
 	for i := range r.steps {
 		same := 0
 		r.eachOf(&r.steps[i], func(m *member) {
-			if x.had(m.addr) {
+			if x.had(m.longID()) {
 				same++
 			}
 		})
@@ -35,11 +41,10 @@ func (r *Rule) stepOf(x *known) int {
 	return best
 }
 
-// had reports whether the previously active step had address a.
-func (x *known) had(a netip.Addr) bool {
-	id := a.As16()
+// had reports whether the previously active step had a member.
+func (x *known) had(id string) bool {
 	for at := 0; at < len(x.at); at += len(id) {
-		if x.at[at:at+len(id)] == string(id[:]) {
+		if x.at[at:at+len(id)] == id {
 			return true
 		}
 	}

@@ -194,14 +194,10 @@ func (c *compiler) splice() {
 	c.sign = 1
 }
 
-// eachOwnUnit calls f with the LiveProgram.Drained index of each address that has no declared node. These
-// indexes are not shared with other rules.
+// eachOwnUnit calls f with the LiveProgram.Drained index of each record. These indexes are not
+// shared with other rules.
 func (p *Program) eachOwnUnit(r *Rule, f func(unit uint32)) {
-	r.each(func(m *member) {
-		if p.node(m) == nil {
-			f(m.unit)
-		}
-	})
+	r.each(func(m *member) { f(m.own) })
 }
 
 // UsedTargets iterates over the local slots and targets that have not been retired by Revise.

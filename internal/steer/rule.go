@@ -97,46 +97,38 @@ func (b *ruleBuilder) checkIDs() (ids []int) {
 	return ids
 }
 
-// member compiles one address.
-func (b *ruleBuilder) member(a netip.Addr, checks []int) member {
-	m := member{addr: a, site: NoSite, unit: noUnit, siteUnit: noUnit, need: 1}
-	h := fnv.New64a()
-	_, _ = h.Write(a.AsSlice())
-	m.key = mix(h.Sum64())
-	probes := []netip.Addr{a}
-	node := b.names.nodeOf(a)
-	if node != nil {
-		m.unit = uint32(b.useNode(node))
-		m.drained = node.spec.Drain
-		if len(node.spec.Probes) > 0 {
-			probes, m.need = node.spec.Probes, uint8(min(node.spec.Need, 255))
-		}
+// placed returns a member at a node and a site; either may be nil. If local is set, the site becomes
+// one of those that the rule chooses between.
+func (b *ruleBuilder) placed(node *item[steertxt.Node], site *item[steertxt.Site], local bool) member {
+	m := member{site: NoSite, unit: noUnit, siteUnit: noUnit, need: 1}
+	if b.spend(priceMember); node != nil {
+		m.unit, m.drained = uint32(b.useNode(node)), node.spec.Drain
 	}
-	site := b.names.siteOf(a, node)
 	if site != nil {
-		m.site = b.localSite(site)
-		m.siteUnit = uint32(site.at)
-		m.drained = m.drained || site.spec.Drain
-	}
-	each := len(probes)
-	if node != nil && len(node.spec.Probes) == 0 {
-		each = max(1, len(node.spec.Addrs)) // each address also depends on the node's other addresses; see tie
-	}
-	b.spend(priceMember)
-	if b.rule.targetCount += max(1, each*len(checks)); b.rule.targetCount > MaxTargets {
-		return m // the policy will be rejected
-	}
-	b.spend(priceLook * each * len(checks))
-	m.checks = uint16(len(checks))
-	for _, check := range checks {
-		for _, p := range probes {
-			if b.exhausted() {
-				return m
-			}
-			m.targets = append(m.targets, b.target(Target{Addr: p, Check: check, Own: p == a}))
+		if m.siteUnit, m.drained = uint32(b.useSite(site)), m.drained || site.spec.Drain; local {
+			m.site = b.localSite(site)
 		}
 	}
 	return m
+}
+
+// member compiles one address. For local, see placed.
+func (b *ruleBuilder) member(a netip.Addr, checks []int, local bool) member {
+	node := b.names.nodeOf(a)
+	site := b.names.siteOf(a, node)
+	m := b.placed(node, site, local)
+	h := fnv.New64a()
+	_, _ = h.Write(a.AsSlice())
+	m.addr, m.key = a, mix(h.Sum64())
+	b.probe(&m, Target{Addr: a, Own: true}, node, b.checksAt(checks, "", node, site))
+	return m
+}
+
+func (f *family) add(m member) {
+	f.members = append(f.members, m)
+	for _, x := range append([]member{m}, m.addresses()...) {
+		f.probed, f.drained = f.probed || len(x.targets) > 0, f.drained || x.drained
+	}
 }
 
 // tooManySites records an error and returns true if the rule exceeds MaxSites.
@@ -176,6 +168,11 @@ func (b *ruleBuilder) addresses(v4, v6 bool) {
 		b.problem(RuleNoRecords, "type", "the name has no A or AAAA records to choose from", "add address records, set type= to steer other types, or remove this record", b.o.Lenient)
 		return
 	}
+	b.complete()
+}
+
+// complete compiles the rest of a rule that has its members, and adds it.
+func (b *ruleBuilder) complete() {
 	if !b.affordable() {
 		return
 	}
@@ -199,10 +196,7 @@ func (b *ruleBuilder) family(f *family, t wire.Type, checks []int) bool {
 	f.present = true
 	for data := range wire.Records(s.Records) {
 		a, _ := netip.AddrFromSlice(data)
-		m := b.member(a, checks)
-		f.members = append(f.members, m)
-		f.probed = f.probed || len(m.targets) > 0
-		f.drained = f.drained || m.drained
+		f.add(b.member(a, checks, true))
 	}
 	if len(f.members) > MaxMembers {
 		b.problem(RuleTooMany, "", fmt.Sprintf("the name has %d %s records (limit %d)", len(f.members), wire.TypeString(t), MaxMembers), "split the records across several names", false)
@@ -226,7 +220,9 @@ func (b *ruleBuilder) group() {
 		b.weigh(fam)
 		for s := range fam.bySite {
 			g := &fam.bySite[s]
-			g.floor = floorOf(r.Spec.Floor, len(g.members))
+			if g.floor = floorOf(r.Spec.Floor, len(g.members)); r.perSite {
+				g.floor = 1 // see member.hostUp
+			}
 			g.twice = slices.Repeat(g.members, 2)
 			g.sums = fam.sumsOf(g.members)
 		}
@@ -285,7 +281,7 @@ func (b *ruleBuilder) named() {
 		}
 	}
 	for _, w := range b.spec.Weights {
-		if _, ok := b.find(w.What); !ok && r.cnames == nil {
+		if _, ok := b.find(w.What); !ok {
 			b.problemAtValue(RuleWeight, "weight", w.What, fmt.Sprintf("weight= refers to %q, which is not a site, node or address of this name", w.What), "check the spelling, or remove the weight", true)
 		}
 	}
@@ -309,7 +305,7 @@ func (b *ruleBuilder) find(name string) (first [families]int, ok bool) {
 // enter indexes a record by its address, node and site.
 func (b *ruleBuilder) enter(f, i int) {
 	m := &b.rule.family[f].members[i]
-	names := []string{m.addr.String()}
+	names := []string{m.name()}
 	if m.unit != noUnit {
 		names = append(names, b.p.Nodes[m.unit].Name)
 	}
@@ -338,11 +334,13 @@ func (b *ruleBuilder) last() {
 		}
 		r.lastResort[f] = wire.AppendRecord(r.lastResort[f], a.AsSlice())
 	}
-	if b.spec.Empty == steertxt.EmptyHost {
+	if b.spec.Empty == steertxt.EmptyHost && r.aliases {
+		r.lastResort[V4] = wire.AppendRecord(nil, []byte(b.spec.EmptyHost))
+	} else if b.spec.Empty == steertxt.EmptyHost {
 		r.lastHost = []byte(b.spec.EmptyHost)
 		if !b.z.Contains(r.lastHost) {
 			b.problem(RuleLastResort, "empty", "the last-resort host is not in this zone", "set empty= to an IP address or a hostname in this zone", false)
-		} else if !b.hasAddress(r.lastHost) {
+		} else if _, addrs := b.followHost(r.lastHost); addrs == nil {
 			b.problem(steertxt.RuleNoEffect, "empty", "the last-resort host "+wire.NameString(r.lastHost)+" has no A or AAAA record, so the answer would be empty", "correct the hostname, or add an address record", true)
 		}
 	}

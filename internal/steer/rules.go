@@ -47,7 +47,7 @@ const (
 // missing reports whether a kind of problem may be caused by a missing declaration.
 func missing(rule string) bool {
 	switch rule {
-	case RuleSiteUnknown, RuleCheckUnknown, RuleStepUnknown, RuleNoSite, RuleWeight, RuleSiteEmpty, RuleStray:
+	case RuleSiteUnknown, RuleCheckUnknown, RuleStepUnknown, RuleNodeUnknown, RuleMapUnknown, RuleNoSite, RuleWeight, RuleSiteEmpty, RuleStray:
 		return true
 	}
 	return false

@@ -210,7 +210,7 @@ func (r *Rule) findState(list []*RuleState) *RuleState {
 	}
 	for _, types := range [...]TypeSet{r.Types(), addresses, HasA, HasAAAA} {
 		for _, x := range list {
-			if x.types == types && (types == r.Types() || r.hosts == nil) {
+			if x.types == types && (types == r.Types() || r.Kind() == Addresses) {
 				return x
 			}
 		}

@@ -167,11 +167,10 @@ func (all *Remembered) Recall() map[string][]*RuleState {
 func steeringOf(z *zone.Zone) (list []wire.RR) {
 	z.Each(func(owner []byte, s *zone.RRset) bool {
 		rel := owner[:len(owner)-len(z.Apex())]
-		if s.Type != wire.TypeSOA && s.Type != wire.TypeNS && !Hidden(rel) {
-			return true
-		}
 		for data := range wire.Records(s.Records) {
-			list = append(list, wire.RR{Owner: slices.Clone(owner), Type: s.Type, TTL: s.TTL, Data: data})
+			if s.Type == wire.TypeSOA || s.Type == wire.TypeNS || HiddenRecord(rel, s.Type, data) {
+				list = append(list, wire.RR{Owner: slices.Clone(owner), Type: s.Type, TTL: s.TTL, Data: data})
+			}
 		}
 		return true
 	})

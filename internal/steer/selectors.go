@@ -23,16 +23,19 @@ const (
 // unmatched is a site's or policy's tag that matches no client.
 type unmatched struct {
 	site          SiteID
-	policy        bool // the tag is the policy's country=
+	record        uint32 // the number of the map record that has the tag, or 0
+	policy        bool   // the tag is the policy's country=
 	tag, value    string
 	lacks, remedy string // lacks says what the data has instead
 }
 
-// text describes the problem, given the name of the site.
+// text describes the problem, given the name of the site or map.
 func (u *unmatched) text(site string) string {
 	tag := fmt.Sprintf("%s=%s of site %q", u.tag, u.value, site)
 	if u.policy {
 		tag = "country=" + u.value + ":" + site
+	} else if u.record != 0 {
+		tag = fmt.Sprintf("%s=%s in map %q", u.tag, u.value, site)
 	}
 	return tag + " matches no client: the geolocation data has " + u.lacks
 }
@@ -96,10 +99,17 @@ func Unmatched(programs iter.Seq[*Program]) (warnings []string) {
 			list, known := found[last]
 			if !known {
 				list = last.Load().unmatched()
+				if r.mapping != nil {
+					list = append(list, r.mapping.unmatched(last.Load().table.Contents())...)
+				}
 				found[last] = list
 			}
 			for _, u := range list {
-				warnings = append(warnings, "zone "+p.origin+": "+u.text(p.SiteName(r, u.site))+"; "+u.remedy)
+				of := p.SiteName(r, u.site)
+				if u.record != 0 {
+					of = r.mapping.name
+				}
+				warnings = append(warnings, "zone "+p.origin+": "+u.text(of)+"; "+u.remedy)
 			}
 		}
 	}

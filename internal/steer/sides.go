@@ -61,14 +61,14 @@ func (t TypeSet) Addresses() (list []wire.Type) {
 
 // Types returns the types that the rule steers.
 func (r *Rule) Types() (t TypeSet) {
-	if r.family[V4].present {
+	if r.Steers(wire.TypeA) {
 		t |= HasA
 	}
 	if r.family[V6].present {
 		t |= HasAAAA
 	}
 	switch {
-	case r.cnames != nil:
+	case r.aliases:
 		t |= HasCNAME
 	case r.hosts != nil && r.filteredType == wire.TypeSRV:
 		t |= HasSRV

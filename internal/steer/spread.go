@@ -56,7 +56,7 @@ type spreadMember struct {
 // spread sets r.spread if the rule can shed load. Sites and nodes must already have their unit
 // numbers.
 func (c *compiler) spread(r *Rule) {
-	if r.steps != nil || r.Kind() != Addresses {
+	if r.steps != nil || r.Kind() == Targets {
 		// A failover sends all clients to one target, so it never sheds load.
 		return
 	}
@@ -188,6 +188,13 @@ func (m *Inputs) memberPart(r *Rule, f Family, i int) part {
 // agentShare returns the lowest share that a member's checks report. A check that probes several
 // real servers uses their mean.
 func (m *Inputs) agentShare(x *member) uint32 {
+	if list := x.addresses(); list != nil {
+		sum := uint32(0)
+		for i := range list {
+			sum += m.agentShare(&list[i])
+		}
+		return sum / uint32(len(list))
+	}
 	if x.checks == 0 {
 		return Whole
 	}

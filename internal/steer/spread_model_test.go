@@ -140,7 +140,7 @@ func (m *model) press(c *cluster) {
 	}
 	var asked []health.AgentRequest
 	for i, target := range p.Targets {
-		key := probed{target.Addr, p.Checks[target.Check].Name}
+		key := probed{addrOf(target), p.Checks[target.Check].Name}
 		one := health.AgentRequest{Slot: b.Slots[i], Drain: m.pressure.drains[key], Share: health.WholeShare}
 		if s, ok := m.pressure.share[key]; ok {
 			one.Share = uint8(s)

@@ -58,12 +58,13 @@ func (m *Inputs) Located(res *Result) *Client {
 	return &m.Client
 }
 
-// unlocated returns the order of sites for a client subnet that k cannot rank, or nil. It narrows
-// res.Scope so that subnets that follow the resolver never share a scope with others.
-func (c *Chooser) unlocated(m *Inputs, k *Ranking, res *Result) (order []SiteID) {
+// unlocated returns the order of sites for a client subnet that k cannot place: the resolver's, or
+// else the given one. It narrows res.Scope so that subnets that follow the resolver never share a
+// scope with others.
+func (c *Chooser) unlocated(m *Inputs, k *Ranking, order []SiteID, res *Result) []SiteID {
 	use, scope := UseResolver(k.base, &m.Client)
 	if res.ByResolver, res.Scope = use, max(res.Scope, scope); use {
-		order, _ = k.order(m.Resolver, &c.scratch)
+		order, c.reach, _ = k.order(m.Resolver, &c.scratch)
 	}
 	return order
 }
@@ -71,7 +72,7 @@ func (c *Chooser) unlocated(m *Inputs, k *Ranking, res *Result) (order []SiteID)
 // allSites ranks all sites for a client whose nearest ones are not enough, and narrows res.Scope
 // to match.
 func (c *Chooser) allSites(m *Inputs, k *Ranking, res *Result) []SiteID {
-	order, scope := k.rest(m.Located(res), &c.scratch)
+	order, _, scope := k.rest(m.Located(res), &c.scratch)
 	if !res.ByResolver {
 		res.Scope = max(res.Scope, scope)
 	}

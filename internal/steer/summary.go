@@ -17,10 +17,10 @@ func (p *Program) Summary(r *Rule, t wire.Type, res *Result) string {
 		b.WriteString(", site " + name)
 	}
 	b.WriteString(": " + res.Stage.String())
-	if f, ok := FamilyOf(t); ok {
+	if f, ok := familyFor(r, t); ok {
 		fam := &r.family[f]
 		switch {
-		case res.Stage >= LastResort:
+		case res.Stage >= LastResort, r.aliases && res.Pick == nil:
 		case res.Pick == nil:
 			b.WriteString("; all")
 		default:
@@ -29,7 +29,7 @@ func (p *Program) Summary(r *Rule, t wire.Type, res *Result) string {
 					b.WriteString(" ..")
 					break
 				}
-				b.WriteString(" " + fam.members[at].addr.String())
+				b.WriteString(" " + fam.members[at].name())
 			}
 		}
 	}
@@ -48,4 +48,12 @@ func FamilyOf(t wire.Type) (f Family, ok bool) {
 		return V6, true
 	}
 	return 0, false
+}
+
+// familyFor returns the family in which a rule keeps its members for a type, and false for MX and SRV.
+func familyFor(r *Rule, t wire.Type) (f Family, ok bool) {
+	if r.aliases {
+		return V4, t == wire.TypeCNAME
+	}
+	return FamilyOf(t)
 }

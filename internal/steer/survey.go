@@ -1,6 +1,7 @@
 package steer
 
 import (
+	"cmp"
 	"iter"
 	"net/netip"
 	"slices"
@@ -11,11 +12,12 @@ import (
 
 // This file supports the status page and is not on the query path.
 
-// Use describes an address that a rule steers, and its current state.
+// Use describes an address or host that a rule steers, and its current state.
 type Use struct {
 	Addr netip.Addr
-	Node *Node // nil if not declared
-	Site *Site // nil if the address is not in any site
+	Host string // set instead of Addr for the host of a CNAME
+	Node *Node  // nil if not declared
+	Site *Site  // nil if the address is not in any site
 	// Down is set if the address fails its checks, whether or not it is Drained.
 	Down, Drained bool
 	// Targets holds indexes into Program.Targets and LiveProgram.Slots.
@@ -25,7 +27,7 @@ type Use struct {
 // Uses yields the addresses that a rule can send clients to for a record type.
 func (m *Inputs) Uses(r *Rule, t wire.Type) iter.Seq[Use] {
 	return func(yield func(Use) bool) {
-		if f, ok := FamilyOf(t); ok {
+		if f, ok := familyFor(r, t); ok && !onlySites(r) {
 			for i := range r.family[f].members {
 				if r.reached(f, i) && !yield(m.use(r, &r.family[f].members[i])) {
 					return
@@ -46,6 +48,12 @@ func (m *Inputs) use(r *Rule, x *member) Use {
 	u := Use{Addr: x.addr, Node: m.node(x), Site: m.siteOfMember(x), Drained: r.eligible(m, x, AsIfLive) == isDrained}
 	if m.Slots != nil {
 		u.Down, u.Targets = r.live(m, x) == isDown, x.targets
+		for _, a := range x.addresses() {
+			u.Targets = slices.Concat(u.Targets, a.targets)
+		}
+	}
+	if x.alias != nil {
+		u.Host = x.alias.name
 	}
 	return u
 }
@@ -57,15 +65,23 @@ func (p *Program) siteOfMember(x *member) *Site {
 	return &p.Sites[int(x.siteUnit)-len(p.Nodes)]
 }
 
-// Destinations returns the live addresses that a client at p can get, ignoring spill and ramps. For
-// a CNAME the result has only a Site, and for MX and SRV only the best priority counts. p
-// may be nil if the location is unknown.
+// Destinations returns the live addresses or hosts that a client at p can get, ignoring spill, ramps
+// and a map's net=. For MX and SRV only the best priority counts. p may be nil if the location is
+// unknown.
 func (c *Chooser) Destinations(m *Inputs, r *Rule, t wire.Type, p *place.Place) []Use {
-	return c.destinations(m, r, t, r.orderAt(p))
+	var order []SiteID
+	var how reach
+	if r.ranking != nil {
+		c.scratch.place = *cmp.Or(p, &place.Place{})
+		order, how = r.ranking.Load().arrange(&c.scratch, 0, MaxSites)
+	}
+	return c.destinations(m, r, t, order, how.only)
 }
 
-func (c *Chooser) destinations(m *Inputs, r *Rule, t wire.Type, order []SiteID) (list []Use) {
+// destinations takes a complete order.
+func (c *Chooser) destinations(m *Inputs, r *Rule, t wire.Type, order []SiteID, only bool) (list []Use) {
 	res := Result{}
+	c.reach = reach{only: only}
 	switch f, _ := FamilyOf(t); r.Kind() {
 	case Targets:
 		live := slices.DeleteFunc(slices.Clone(r.hosts), func(h host) bool { return r.reachable(m, &h, Normal) != eligible })
@@ -77,16 +93,6 @@ func (c *Chooser) destinations(m *Inputs, r *Rule, t wire.Type, order []SiteID) 
 				}
 			}
 		}
-	case Aliases:
-		for i := range r.steps {
-			order = append(order, r.steps[i].site)
-		}
-		if order == nil && r.def != NoSite {
-			order = []SiteID{r.def}
-		}
-		if i := slices.IndexFunc(order, func(s SiteID) bool { return c.aliasAt(m, r, s, &res, nil) }); i >= 0 {
-			list = []Use{{Site: &m.Sites[r.sites[order[i]]]}}
-		}
 	default:
 		if c.collect(m, r, f, pass{stage: Normal, floors: true}, order, &res, nil) || c.collect(m, r, f, pass{stage: BelowFloor}, order, &res, nil) {
 			for _, i := range c.candidates {
@@ -95,23 +101,6 @@ func (c *Chooser) destinations(m *Inputs, r *Rule, t wire.Type, order []SiteID) 
 		}
 	}
 	return list
-}
-
-// orderAt ranks all sites for a location. It returns nil if the rule is not location-based or the
-// location is unknown.
-func (r *Rule) orderAt(p *place.Place) (order []SiteID) {
-	if r.ranking == nil || p == nil {
-		return nil
-	}
-	ranks, known := r.ranking.Load().rate(nil, p)
-	if !known {
-		return nil
-	}
-	slices.Sort(ranks)
-	for _, k := range ranks {
-		order = append(order, k.site())
-	}
-	return order
 }
 
 // CurrentTTL returns the TTL of a rule's answers, given current health. See LiveProgram.TTL for the

@@ -73,8 +73,11 @@ func (t *Trace) stage(s Stage) {
 }
 
 func (t *Trace) ranked(order []SiteID, scope uint8) {
-	if t != nil {
-		t.Ranked, t.Scope = append([]SiteID(nil), order...), scope
+	if t == nil {
+		return
+	}
+	if t.Scope = scope; order != nil {
+		t.Ranked = t.Rule.mapping.sitesOf(order...)
 	}
 }
 

@@ -37,7 +37,7 @@ func (b *ruleBuilder) weigh(fam *family) {
 				own, m.shares = n, NoSite
 			}
 		}
-		if n, ok := b.weightOf(m.addr.String()); ok {
+		if n, ok := b.weightOf(m.name()); ok {
 			own, m.shares, named[i] = n, NoSite, true
 		} else if m.unit != noUnit {
 			records[m.unit]++

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"geodns/internal/change/publish"
+	"geodns/internal/dns/steertxt"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/steer"
@@ -22,7 +23,7 @@ type Grant struct {
 	// Types lists the allowed types. If empty, all are allowed except those that control other
 	// names; see coversType.
 	Types []wire.Type
-	// Steering also allows updates to the steering subtrees, except _state, which only geodns
+	// Steering also allows updates to maps and the steering subtrees, except _state, which only geodns
 	// commands may change.
 	Steering bool
 }
@@ -75,6 +76,9 @@ func (g Grants) allow(z *zone.Zone, list []Record) error {
 		if publish.IsStateName(z, rr.Name) {
 			return refuse(wire.RcodeRefused, rr.Name, "records below _state cannot be changed by dynamic update; use the geodns drain, undrain or failback command")
 		}
+		if changesMap(z, rr) && !slices.DeleteFunc(slices.Clone(g), func(x Grant) bool { return !x.Steering }).cover(z, rr.Name, wire.TypeTXT) {
+			return refuse(wire.RcodeRefused, rr.Name, "the key is not authorised to change the records of a map")
+		}
 		if rr.Class == wire.ClassANY && rr.Type == wire.TypeANY {
 			if err := g.allowAll(z, rr.Name); err != nil {
 				return err
@@ -88,12 +92,20 @@ func (g Grants) allow(z *zone.Zone, list []Record) error {
 	return nil
 }
 
+// changesMap reports whether an update record adds or removes a record of a map.
+func changesMap(z *zone.Zone, rr *Record) bool {
+	if rr.Class == wire.ClassANY {
+		return (rr.Type == wire.TypeTXT || rr.Type == wire.TypeANY) && steer.HoldsMap(z, rr.Name)
+	}
+	return steertxt.IsMapRecord(rr.Name[:len(rr.Name)-len(z.Apex())], rr.Type, rr.Data)
+}
+
 // allowPrerequisites checks that the prerequisites are permitted. Only keys with a steering grant may test
 // steering records.
 func (g Grants) allowPrerequisites(z *zone.Zone, list []Record) error {
 	steers := slices.ContainsFunc(g, func(x Grant) bool { return x.Steering })
 	for i := range list {
-		if name := list[i].Name; !steers && z.Contains(name) && steer.Hidden(name[:len(name)-len(z.Apex())]) {
+		if name := list[i].Name; !steers && z.Contains(name) && (steer.Hidden(name[:len(name)-len(z.Apex())]) || steer.HoldsMap(z, name)) {
 			return refuse(wire.RcodeRefused, name, "the key is not authorised to read steering records")
 		}
 	}

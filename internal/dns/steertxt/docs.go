@@ -12,12 +12,14 @@ const (
 	check = "check"
 	steer = "steer"
 	state = "state"
+
+	siteMap = "map"
 )
 
 // TagDoc documents one tag of one record kind. The parsers accept only documented tags, and the
 // manuals are generated from the same table.
 type TagDoc struct {
-	Record string // "site", "node", "check", "steer" or "state"
+	Record string // "site", "node", "check", "map", "steer" or "state"
 	Tag    string // the key, in lower case
 	// Types lists the check types that accept the tag, or is nil if all do.
 	Types    []CheckType
@@ -44,6 +46,7 @@ func Tags() []TagDoc {
 const (
 	textMust     = "tags that a server must support to use the record; if a listed tag is unknown, the server rejects the record instead of ignoring the tag"
 	textCapacity = "the maximum number of answers per second from each name server; excess clients are sent to their next choice"
+	textOverride = " when probing here, for the named check or else all; a node's tag wins over its site's"
 	textDrain    = "receives no new clients, regardless of health"
 )
 
@@ -58,16 +61,23 @@ var tagDocs = []TagDoc{
 	{Record: site, Tag: "drain", Values: "yes|no", Default: "no", Text: textDrain, Example: "drain=yes"},
 	{Record: site, Tag: "capacity", Values: "NUMBER of answers per second", Text: textCapacity, Example: "capacity=900"},
 	{Record: site, Tag: "name", Values: "TEXT of at most 255 bytes", Text: "the name shown on the status page instead of the label", Example: "name=New York"},
+	{Record: site, Tag: "check-port", Values: "[CHECK:]NUMBER from 1 to 65535", Repeats: true, Text: "replaces port=" + textOverride, Example: "check-port=web:8443"},
+	{Record: site, Tag: "check-host", Values: "[CHECK:]NAME", Repeats: true, Text: "replaces host= and, unless the check has sni=, the TLS server name" + textOverride, Example: "check-host=origin"},
+	{Record: site, Tag: "check-path", Values: "[CHECK:]PATH", Repeats: true, Text: "replaces path=" + textOverride, Example: "check-path=/ready"},
 	{Record: site, Tag: "must", Values: "TAG[,TAG...]", Text: textMust, Example: "must=net"},
 
 	{Record: node, Tag: "v", Values: "node1", Required: true, Text: "the record kind and version; must be the first tag", Example: "v=node1"},
-	{Record: node, Tag: "addr", Values: "ADDRESS", Repeats: true, Required: true, Text: "an address of the machine, as returned in answers; all its addresses share one health state", Example: "addr=192.0.2.10"},
+	{Record: node, Tag: "addr", Values: "ADDRESS", Repeats: true, Text: "an address of the machine, as returned in answers; all its addresses share one health state. A node has either addr= or target=", Example: "addr=192.0.2.10"},
+	{Record: node, Tag: "target", Values: "NAME", Text: "the host that the node stands for, returned as a CNAME by policies that list the node in pool=", Example: "target=shop.cdn-a.example."},
 	{Record: node, Tag: "probe", Values: "ADDRESS", Repeats: true, Default: "each addr=, all of which must answer", Text: "an address to probe instead of addr=, such as a real server behind a virtual address (direct server return)", Example: "probe=192.0.2.201"},
 	{Record: node, Tag: "need", Values: "NUMBER from 1 to the number of probe= tags", Default: "1", Text: "how many of the probe= addresses must answer for the node to be up", Example: "need=1"},
 	{Record: node, Tag: "weight", Values: "NUMBER from 0 to 65535", Default: "1", Text: "the weight for pick=weighted, unless the _steer record overrides it; weight 0 is used only when nothing with a higher weight is left", Example: "weight=3"},
 	{Record: node, Tag: "site", Values: "SITE", Default: "the site whose net= matches", Text: "the site that the node belongs to", Example: "site=lon"},
 	{Record: node, Tag: "drain", Values: "yes|no", Default: "no", Text: textDrain, Example: "drain=yes"},
 	{Record: node, Tag: "capacity", Values: "NUMBER of answers per second", Text: textCapacity, Example: "capacity=900"},
+	{Record: node, Tag: "check-port", Values: "[CHECK:]NUMBER from 1 to 65535", Repeats: true, Text: "replaces port=" + textOverride, Example: "check-port=web:8443"},
+	{Record: node, Tag: "check-host", Values: "[CHECK:]NAME", Repeats: true, Text: "replaces host= and, unless the check has sni=, the TLS server name" + textOverride, Example: "check-host=origin"},
+	{Record: node, Tag: "check-path", Values: "[CHECK:]PATH", Repeats: true, Text: "replaces path=" + textOverride, Example: "check-path=/ready"},
 	{Record: node, Tag: "must", Values: "TAG[,TAG...]", Text: textMust, Example: "must=addr"},
 
 	{Record: check, Tag: "v", Values: "check1", Required: true, Text: "the record kind and version; must be the first tag", Example: "v=check1"},
@@ -103,14 +113,26 @@ var tagDocs = []TagDoc{
 	{Record: check, Tag: "service", Values: "TEXT of at most 255 bytes", Default: "the whole server", Text: "the service to check", Example: "service=app.Api"},
 	{Record: check, Tag: "must", Values: "TAG[,TAG...]", Text: textMust, Example: "must=type"},
 
+	{Record: siteMap, Tag: "v", Values: "map1", Required: true, Text: "the record kind and version; must be the first tag", Example: "v=map1"},
+	{Record: siteMap, Tag: "order", Values: "SITE[+SITE...][,...]", Required: true, Text: "the sites for the clients that this record matches, best first; a+b is one step of both. Other sites follow by route", Example: "order=ams,sfo+dfw"},
+	{Record: siteMap, Tag: "only", Values: "yes|no", Default: "no", Text: "sites that order= leaves out are never used for these clients", Example: "only=yes"},
+	{Record: siteMap, Tag: "net", Values: "PREFIX", Repeats: true, Text: "matches the clients in this network; the longest prefix wins. The selectors are listed in order of precedence, and a record without any matches all other clients", Example: "net=198.51.100.0/24"},
+	{Record: siteMap, Tag: "asn", Values: "NUMBER from 1 to 4294967295", Repeats: true, Text: "matches the clients in this autonomous system", Example: "asn=64500"},
+	{Record: siteMap, Tag: "subdivision", Values: "ISO 3166-2", Repeats: true, Text: "matches the clients in this subdivision", Example: "subdivision=US-CA"},
+	{Record: siteMap, Tag: "country", Values: "ISO 3166-1 alpha-2", Repeats: true, Text: "matches the clients in this country", Example: "country=US"},
+	{Record: siteMap, Tag: "group", Values: "EU|EEA", Repeats: true, Text: "matches the clients in the member states, including their outermost regions; EU wins over EEA", Example: "group=EU"},
+	{Record: siteMap, Tag: "continent", Values: "AF|AN|AS|EU|NA|OC|SA", Repeats: true, Text: "matches the clients on this continent", Example: "continent=EU"},
+	{Record: siteMap, Tag: "must", Values: "TAG[,TAG...]", Text: textMust, Example: "must=order"},
+
 	{Record: steer, Tag: "v", Values: "steer1", Required: true, Text: "the record kind and version; must be the first tag", Example: "v=steer1"},
 	{Record: steer, Tag: "type", Values: "A|AAAA|MX|SRV[,...]", Default: "A,AAAA", Text: "the types to steer; MX and SRV are only filtered: a record whose target has no live address is left out. The address hints of HTTPS and SVCB records follow A and AAAA automatically", Example: "type=MX"},
 	{Record: steer, Tag: "policy", Values: strings.Join(policyWords(), "|"), Default: "all", Text: "which sites serve a client", Example: "policy=nearest"},
-	{Record: steer, Tag: "order", Values: "SITE|NODE|ADDRESS[,...]", Text: "the failover targets (steps), in order of preference", Example: "order=lon,nyc"},
+	{Record: steer, Tag: "order", Values: "SITE|NODE|ADDRESS[,...]", Text: "the failover targets (steps), in order of preference; a+b is one step of both", Example: "order=lon,nyc"},
 	{Record: steer, Tag: "failback", Values: "auto|manual|DURATION from 1s to 30d", Default: "auto", Text: "when to fail back to a preferred target: immediately, on command, or after the target has been up for this long", Example: "failback=10m"},
 	{Record: steer, Tag: "lead", Values: "primary|self", Default: "primary", Text: "with failback=manual, whether a secondary that cannot reach its primary keeps the active target (primary) or fails over based on its own probes (self)", Example: "lead=self"},
 	{Record: steer, Tag: "default", Values: "SITE", Default: "all sites", Text: "the site for clients whose location is unknown, with policy=nearest", Example: "default=lon"},
-	{Record: steer, Tag: "country", Values: "ISO 3166-1 alpha-2:SITE", Repeats: true, Text: "sends clients in a country to a site, overriding the _site records", Example: "country=CN:tarpit"},
+	{Record: steer, Tag: "map", Values: "MAP", Text: "the map that orders the sites for each client, instead of the sites' own tags, with policy=nearest", Example: "map=world"},
+	{Record: steer, Tag: "country", Values: "ISO 3166-1 alpha-2:SITE", Repeats: true, Text: "sends clients in a country to a site, overriding the _site records and the map", Example: "country=CN:tarpit"},
 	{Record: steer, Tag: "check", Values: "CHECK[,CHECK...]", Text: "the health checks to run; a node must pass all of them", Example: "check=web"},
 	{Record: steer, Tag: "floor", Values: "PERCENT% from 1 to 100, or NUMBER", Text: "the minimum number of live records, per address family, for a site to count as up", Example: "floor=50%"},
 	{Record: steer, Tag: "empty", Values: "all|none|hold|ADDRESS[,ADDRESS]|NAME", Default: "all; hold with policy=failover", Text: "the answer when nothing is live: all records, NODATA, the previous answer, or a fallback address or host", Example: "empty=none"},
@@ -118,9 +140,10 @@ var tagDocs = []TagDoc{
 	{Record: steer, Tag: "weight", Values: "NUMBER from 0 to 65535@SITE|NODE|ADDRESS", Repeats: true, Default: "the nodes' own weights", Text: "the weight of a whole site, a node or an address, for pick=weighted; weight 0 is used only when nothing with a higher weight is left", Example: "weight=3@lon"},
 	{Record: steer, Tag: "answers", Values: "NUMBER from 1 to 65535", Default: "all", Text: "the maximum number of records in an answer", Example: "answers=2"},
 	{Record: steer, Tag: "cname", Values: "SITE:NAME", Repeats: true, Text: "the CNAME target for a site; the owner's ordinary CNAME is the default", Example: "cname=lon:a.cdn.example."},
+	{Record: steer, Tag: "pool", Values: "NODE[,NODE...]", Text: "nodes with target=; the answer is a CNAME to one of them", Example: "pool=cdn1,cdn2"},
 	{Record: steer, Tag: "ttl", Values: "SECONDS-SECONDS, or SECONDS", Default: "the zone's TTLs", Text: "the TTL of answers: the first value applies while health is changing, the second while it is stable", Example: "ttl=30-300"},
 	{Record: steer, Tag: "ramp", Values: "DURATION from 1s to 1d", Text: "how long a recovered site takes to regain its full share of traffic", Example: "ramp=5m"},
-	{Record: steer, Tag: "with", Values: "ZONE, always absolute", Text: "another zone served here that provides the sites, checks and nodes missing from this zone", Example: "with=infra.example"},
+	{Record: steer, Tag: "with", Values: "ZONE, always absolute", Text: "another zone served here that provides the sites, checks, nodes and maps missing from this zone", Example: "with=infra.example"},
 	{Record: steer, Tag: "must", Values: "TAG[,TAG...]", Text: textMust, Example: "must=policy"},
 
 	{Record: state, Tag: "v", Values: "state1", Required: true, Text: "the record kind and version; must be the first tag", Example: "v=state1"},

@@ -14,7 +14,7 @@ func KindOf(text []byte) string {
 		return ""
 	}
 	name := strings.TrimRight(value, "0123456789")
-	for _, kind := range [...]string{steer, site, node, check, state} {
+	for _, kind := range [...]string{steer, site, node, check, state, siteMap} {
 		if name != value && strings.EqualFold(name, kind) {
 			return kind
 		}

@@ -3,6 +3,7 @@ package steertxt
 import (
 	"fmt"
 	"net/netip"
+	"slices"
 	"strconv"
 )
 
@@ -11,24 +12,49 @@ func ParseNode(text []byte, o Origin) (Node, []Problem) {
 	p := newParser(node, text, o)
 	n := Node{Weight: 1, Must: p.must, Tags: p.all}
 	p.read(n.fields())
+	p.addrOrTarget()
 	p.need(&n, p.tag("need"))
 	p.slips(func() []field { return new(Node).fields() })
 	return n, p.done()
 }
 
 func (n *Node) fields() []field {
-	return []field{
+	return append([]field{
 		eachField("addr", &n.Addrs, (*parser).addrTag, netip.Addr.String),
+		{"target", func(p *parser, t *Tag) { n.Target = p.target(t) }, func() []string { return n.Target.value() }},
 		eachField("probe", &n.Probes, (*parser).addrTag, netip.Addr.String),
 		{"need", nil, func() []string { return valueIf(n.Need > 1, strconv.Itoa(n.Need)) }}, // parsed after all probe= tags
 		numberField("weight", &n.Weight, 0, maxWeight, 1),
 		labelField("site", &n.Site, (*parser).label),
 		yesField("drain", &n.Drain),
 		numberField("capacity", &n.Capacity, 1, maxCapacity, 0),
-	}
+	}, n.Overrides.fields()...)
 }
 
 func (p *parser) addrTag(t *Tag) (netip.Addr, bool) { return p.addr(t.Key, item{t.Value, t.ValueAt}) }
+
+func (p *parser) target(t *Tag) Name {
+	if looksLikeAddr(t.Value) {
+		p.bad(t, "target="+quote(t.Value)+" is not a valid hostname", "use addr= for an address, and check-port= for a port")
+		return ""
+	}
+	n, ok := p.name(t.Key, item{t.Value, t.ValueAt})
+	if ok && !n.isHost() {
+		p.bad(t, "target="+quote(t.Value)+" is not a valid hostname", "use only letters, digits, hyphens and underscores")
+	}
+	return n
+}
+
+// addrOrTarget reports a node that has both addr= and target=, or neither.
+func (p *parser) addrOrTarget() {
+	has := func(key string) bool { return slices.ContainsFunc(p.all, func(t Tag) bool { return t.Key == key }) }
+	switch t := p.tag("target"); {
+	case t != nil && has("addr"):
+		p.clash(t.At, t.Key, "target= cannot be combined with addr=", "declare one node for the host and another for the addresses")
+	case len(p.tags) > 0 && !has("addr") && !has("target"):
+		p.missingTag(0, "addr", "the _node record has no addr=", "add addr=192.0.2.10 (values: ADDRESS), or target= for a host")
+	}
+}
 
 // maxWeight matches the limit for SRV weights (RFC 2782).
 const maxWeight = 65535

@@ -30,8 +30,10 @@ func (l TagList) Find(key, item string) int {
 			break
 		}
 		for _, it := range t.items() {
-			if strings.EqualFold(it.text, item) || sameAddr(it.text, item) {
-				return it.at
+			for _, part := range append(it.parts(), it) {
+				if strings.EqualFold(part.text, item) || sameAddr(part.text, item) {
+					return part.at
+				}
 			}
 			left, right, ok := cutAny(it.text, ":@")
 			if ok && (strings.EqualFold(left, item) || strings.EqualFold(right, item) || sameAddr(right, item)) {
@@ -134,7 +136,7 @@ func newParser(record string, text []byte, o Origin) *parser {
 			p.twice(t.At, t.Key, t.Key+"= appears twice", "remove the duplicate")
 		case t.Value == "" && !doc.Bare:
 			p.missingTag(t.At, t.Key, t.Key+"= has no value", "use "+doc.Example+" (values: "+doc.Values+"), or remove the tag")
-		case listed(doc) && strings.Contains(t.Value, ","):
+		case listed(doc) && t.Key != "check-path" && strings.Contains(t.Value, ","):
 			p.bad(&t, t.Key+"="+quote(t.Value)+" has several values", "use one "+t.Key+"= for each, separated by \";\"")
 		default:
 			p.tags = append(p.tags, t)

@@ -121,6 +121,10 @@ func parseAny(text string, o Origin) (value any, problems []Problem) {
 		v, p := ParseCheck([]byte(text), o)
 		v.Tags = nil
 		return v, p
+	case siteMap:
+		v, p := ParseMap([]byte(text), o)
+		v.Tags = nil
+		return v, p
 	case steer:
 		v, p := ParseSteer([]byte(text), o)
 		v.Tags = nil
@@ -233,6 +237,7 @@ func TestSteers(t *testing.T) {
 func TestTags(t *testing.T) {
 	tags := Tags()
 	whole := map[string]string{ // other tags that an example requires
+		"map": "order=a", "map order": "", "node target": "", "steer map": "policy=nearest",
 		"node": "addr=192.0.2.99", "node need": "addr=192.0.2.99; probe=10.0.0.1", "check type": "",
 		"check sni": "tls=yes", "check verify": "tls=yes; sni=www", "check cert-days": "tls=yes",
 		"check answer": "qtype=A", "steer order": "policy=failover", "steer failback": "policy=failover; order=a",

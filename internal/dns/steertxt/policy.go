@@ -35,7 +35,7 @@ var policies = [...]struct {
 }{
 	// Package steer rejects country= with PolicyAll, except for MX and SRV, where it has no effect.
 	PolicyAll:      {word: "all", sequence: Together, tags: []string{"country"}},
-	PolicyNearest:  {word: "nearest", sequence: ByPlace, tags: []string{"default", "country"}},
+	PolicyNearest:  {word: "nearest", sequence: ByPlace, tags: []string{"default", "map", "country"}},
 	PolicyFailover: {word: "failover", sequence: InSteps, tags: []string{"order", "failback", "lead"}, empty: EmptyHold},
 }
 
@@ -73,6 +73,9 @@ func (p *parser) validatePolicy(s *Steer) {
 		if with != nil {
 			p.clash(t.At, t.Key, t.Key+"= applies only to "+strings.Join(with, " and ")+", but the policy is "+s.Policy.String(), "set "+with[0]+", or remove "+t.Key+"=")
 		}
+	}
+	if t := p.tag("default"); t != nil && s.Map != "" && s.Policy.has("map") {
+		p.clash(t.At, t.Key, "default= cannot be combined with map=", "remove default=, and give the map a record without a selector")
 	}
 	if t := p.tag("lead"); t != nil && s.LeadSelf && s.Policy.has("lead") && s.Failback.Mode != FailbackManual {
 		p.clash(t.At, t.Key, "lead=self requires failback=manual", "set failback=manual, or remove lead=: with automatic failback, each server already decides independently")

@@ -20,6 +20,8 @@ func problemsOf(record, text string, o Origin) (problems []Problem) {
 		_, problems = ParseCheck([]byte(text), o)
 	case steer:
 		_, problems = ParseSteer([]byte(text), o)
+	case siteMap:
+		_, problems = ParseMap([]byte(text), o)
 	case state:
 		_, problems = ParseState([]byte(text), o)
 	}
@@ -64,7 +66,7 @@ func TestSiteProblems(t *testing.T) {
 		},
 		{
 			`v=site1; colour=red`,
-			`9 colour: unknown tag colour= in _site records; remove the tag (a ";" in a value must be escaped as %3B); valid tags are v, net, at, subdivision, country, asn, continent, drain, capacity, name, must`,
+			`9 colour: unknown tag colour= in _site records; remove the tag (a ";" in a value must be escaped as %3B); valid tags are v, net, at, subdivision, country, asn, continent, drain, capacity, name, check-port, check-host, check-path, must`,
 		},
 		{
 			`v=site1; net`,
@@ -217,7 +219,7 @@ func TestSiteProblems(t *testing.T) {
 		},
 		{
 			`v=site1; must=net,colour; net=192.0.2.0/24`,
-			`18 must: unknown tag colour= in _site records; remove the tag (a ";" in a value must be escaped as %3B); valid tags are v, net, at, subdivision, country, asn, continent, drain, capacity, name, must`,
+			`18 must: unknown tag colour= in _site records; remove the tag (a ";" in a value must be escaped as %3B); valid tags are v, net, at, subdivision, country, asn, continent, drain, capacity, name, check-port, check-host, check-path, must`,
 		},
 		{
 			`v=site1; must=at,,at; at=1,2`,
@@ -239,11 +241,11 @@ func TestLenientProblems(t *testing.T) {
 		},
 		{
 			`v=site1; colour=red; must=colour`,
-			`9 colour: unknown tag colour= in _site records is required by must=; remove the tag (a ";" in a value must be escaped as %3B); valid tags are v, net, at, subdivision, country, asn, continent, drain, capacity, name, must`,
+			`9 colour: unknown tag colour= in _site records is required by must=; remove the tag (a ";" in a value must be escaped as %3B); valid tags are v, net, at, subdivision, country, asn, continent, drain, capacity, name, check-port, check-host, check-path, must`,
 		},
 		{
 			`v=site1; must=colour`,
-			`warning 14 must: unknown tag colour= in _site records; remove the tag (a ";" in a value must be escaped as %3B); valid tags are v, net, at, subdivision, country, asn, continent, drain, capacity, name, must`,
+			`warning 14 must: unknown tag colour= in _site records; remove the tag (a ";" in a value must be escaped as %3B); valid tags are v, net, at, subdivision, country, asn, continent, drain, capacity, name, check-port, check-host, check-path, must`,
 		},
 		{
 			`v=site1; net=1`,
@@ -256,7 +258,7 @@ func TestNodeProblems(t *testing.T) {
 	testProblems(t, Origin{Apex: apex}, []problemCase{
 		{
 			`v=node1`,
-			`0 addr: the _node record has no addr=; add addr=192.0.2.10 (values: ADDRESS)`,
+			`0 addr: the _node record has no addr=; add addr=192.0.2.10 (values: ADDRESS), or target= for a host`,
 		},
 		{
 			`v=node1; addr=192.0.2`,

@@ -316,6 +316,15 @@ func TestRoundTrip(t *testing.T) {
 }
 
 func seeds(f *testing.F, record string) {
+	for _, text := range []string{
+		"v=map1; order=a+b, c; only=yes; net=2001:db8::/48; asn=1; subdivision=US-CA; country=DE; group=eea; continent=EU",
+		"v=node1; target=a.cdn.test.; check-port=web:8443; check-port=80; check-host=web:www; check-path=/a:b,c",
+		"v=steer1; policy=failover; order=a+192.0.2.1,b; pool=a,b", "v=steer1; policy=nearest; map=world",
+	} {
+		if strings.HasPrefix(text, "v="+record) {
+			f.Add([]byte(text), false)
+		}
+	}
 	for _, c := range parsed {
 		if strings.Contains(c.text, record+"1") {
 			f.Add([]byte(c.text), true)
@@ -357,6 +366,7 @@ func fuzz(f *testing.F, record string) {
 func FuzzSite(f *testing.F)  { fuzz(f, site) }
 func FuzzNode(f *testing.F)  { fuzz(f, node) }
 func FuzzCheck(f *testing.F) { fuzz(f, check) }
+func FuzzMap(f *testing.F)   { fuzz(f, siteMap) }
 func FuzzSteer(f *testing.F) { fuzz(f, steer) }
 func FuzzState(f *testing.F) { fuzz(f, state) }
 

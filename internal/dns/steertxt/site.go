@@ -20,7 +20,7 @@ func ParseSite(text []byte, o Origin) (Site, []Problem) {
 }
 
 func (s *Site) fields() []field {
-	return []field{
+	return append([]field{
 		eachField("net", &s.Nets, (*parser).prefix, netip.Prefix.String),
 		{"at", func(p *parser, t *Tag) { s.Lat, s.Lon, s.Placed = p.place(t) }, func() []string {
 			return valueIf(s.Placed, strconv.FormatFloat(s.Lat, 'f', -1, 64)+","+strconv.FormatFloat(s.Lon, 'f', -1, 64))
@@ -32,7 +32,7 @@ func (s *Site) fields() []field {
 		yesField("drain", &s.Drain),
 		numberField("capacity", &s.Capacity, 1, maxCapacity, 0),
 		textField("name", &s.DisplayName),
-	}
+	}, s.Overrides.fields()...)
 }
 
 func (p *parser) countryTag(t *Tag) (string, bool) { return p.country(t.Key, item{t.Value, t.ValueAt}) }

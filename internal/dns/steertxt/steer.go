@@ -36,6 +36,7 @@ func (s *Steer) fields() []field {
 			s.LeadSelf = w == "self"
 		}, func() []string { return valueIf(s.LeadSelf, "self") }},
 		labelField("default", &s.Default, (*parser).label),
+		labelField("map", &s.Map, (*parser).label),
 		eachField("country", &s.CountryOverrides, (*parser).countryOverride, func(c CountryOverride) string { return c.Country + ":" + c.Site }),
 		labelsField("check", &s.Check, (*parser).label),
 		{"floor", func(p *parser, t *Tag) { s.Floor = p.floor(t) }, s.Floor.value},
@@ -44,6 +45,7 @@ func (s *Steer) fields() []field {
 		eachField("weight", &s.Weights, (*parser).weight, func(w Weight) string { return strconv.Itoa(w.Weight) + "@" + w.What }),
 		numberField("answers", &s.Answers, 1, 65535, 0),
 		eachField("cname", &s.CNAMEs, (*parser).cname, func(c CNAME) string { return c.Site + ":" + c.Target.String() }),
+		labelsField("pool", &s.Pool, (*parser).label),
 		{"ttl", func(p *parser, t *Tag) { s.TTLLow, s.TTLHigh = p.ttl(t) }, s.ttlText},
 		durationField("ramp", &s.Ramp, time.Second, day, 0),
 		{"with", func(p *parser, t *Tag) { s.With = p.zone(t) }, func() []string { return s.With.value() }},
@@ -109,7 +111,7 @@ func (p *parser) failback(t *Tag) Failback {
 func (p *parser) pair(t *Tag, form string) (left, right item, ok bool) {
 	i := strings.IndexByte(t.Value, ':')
 	if i <= 0 || trim(t.Value[i+1:]) == "" {
-		p.bad(t, t.Key+"="+quote(t.Value)+" does not have the form "+form, "use a value such as "+find(docsOf(steer), t.Key).Example)
+		p.bad(t, t.Key+"="+quote(t.Value)+" does not have the form "+form, "use a value such as "+find(docsOf(p.record), t.Key).Example)
 		return left, right, false
 	}
 	rest := t.Value[i+1:]
@@ -212,7 +214,7 @@ func (p *parser) weight(t *Tag) (w Weight, ok bool) {
 		p.bad(t, "weight="+quote(t.Value)+" is not a valid weight", "use a number from 0 to 65535 followed by @ and a site, node or address, as in weight=3@lon")
 		return w, false
 	}
-	label, ok := p.step(t.Key, item{trim(what), t.ValueAt + len(number) + 1 + indent(what)})
+	label, ok := p.member(t.Key, item{trim(what), t.ValueAt + len(number) + 1 + indent(what)})
 	return Weight{label, int(n)}, ok && p.once(t, label, label+" has two weights", "keep only one")
 }
 

@@ -215,7 +215,7 @@ func TestSteerProblems(t *testing.T) {
 		},
 		{
 			`v=steer1; cname=lon:a; empty=192.0.2.1`,
-			`29 empty: empty= with an address cannot be combined with cname=; remove empty=: the ordinary CNAME is the fallback`,
+			`29 empty: empty= with an address cannot be combined with cname=; remove empty=, or set it to a hostname`,
 		},
 		{
 			`v=steer1; cname=lon:a.cdn.example`,

@@ -1,6 +1,7 @@
 package steertxt
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -54,31 +55,34 @@ func (p *parser) validateFiltered(s *Steer) {
 	if thick || p.errors > 0 {
 		return
 	}
-	p.noEffect("on "+thin+" records, which are only filtered by health", "remove the tag", "policy", "default", "country", "floor", "pick", "weight", "ramp")
+	p.noEffect("on "+thin+" records, which are only filtered by health", "remove the tag", "policy", "default", "map", "country", "floor", "pick", "weight", "ramp")
 }
 
 // validateCNAME validates policies for a CNAME owner, which can have no other data (RFC 1034 3.6.2).
 func (p *parser) validateCNAME(s *Steer) {
-	t := p.tag("cname")
-	if t == nil {
+	alias := cmp.Or(p.tag("cname"), p.tag("pool"))
+	if alias == nil {
 		return
 	}
+	with := " cannot be combined with " + alias.Key + "="
+	if t := p.tag("pool"); t != nil && t != alias {
+		p.clash(t.At, t.Key, "pool="+with, "declare a node with target= and site= for each cname=, and list them all in pool=")
+	}
 	if t := p.tag("type"); t != nil {
-		p.clash(t.At, t.Key, "type= cannot be combined with cname=", "remove type=, because a CNAME applies to all query types")
+		p.clash(t.At, t.Key, "type="+with, "remove type=, because a CNAME applies to all query types")
 	}
 	if t := p.tag("answers"); t != nil && s.Answers > 1 {
-		p.clash(t.ValueAt, t.Key, "answers= cannot be combined with cname=", "remove answers=, because a name can have only one CNAME (RFC 2181 10.1)")
+		p.clash(t.ValueAt, t.Key, "answers="+with, "remove answers=, because a name can have only one CNAME (RFC 2181 10.1)")
 	}
 	if s.Empty == EmptyAddress {
-		p.clash(p.tag("empty").ValueAt, "empty", "empty= with an address cannot be combined with cname=", "remove empty=: the ordinary CNAME is the fallback")
+		p.clash(p.tag("empty").ValueAt, "empty", "empty= with an address"+with, "remove empty=, or set it to a hostname")
 	}
 	if p.errors > 0 {
 		return
 	}
-	p.noEffect("with cname=, because CNAME targets are not probed", "remove the tag; to fail over by health, steer A and AAAA records instead", "check")
-	p.noEffect("with cname=, which returns the CNAME of the first site that is not drained", "remove the tag", "floor", "empty", "pick", "weight", "ramp", "failback", "lead")
+	ordered := Parts(strings.Join(s.Order, "+"))
 	for _, c := range s.CNAMEs {
-		if s.Order != nil && !slices.Contains(s.Order, c.Site) {
+		if s.Order != nil && !slices.Contains(ordered, c.Site) {
 			p.add(true, RuleNoEffect, s.Tags.Find("cname", c.Site), "cname", "cname= has no effect for site "+c.Site+", which is not in order=", "add the site to order=, or remove the tag")
 		}
 	}

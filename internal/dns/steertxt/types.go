@@ -79,26 +79,29 @@ type Site struct {
 	ASNs         []uint32
 	Drain        bool
 	Capacity     uint64 // answers per second per server; 0 if unset
+	Overrides    Overrides
 	Must         []string
 	Tags         TagList
 }
 
 // Node is a _node record: several addresses of one machine, or a virtual address whose real servers
-// are probed separately.
+// are probed separately, or a host name.
 type Node struct {
-	Addrs  []netip.Addr // at least one
+	Addrs  []netip.Addr // at least one, unless Target is set
+	Target Name
 	Probes []netip.Addr // if empty, Addrs are probed
 	// Need is how many of Probes must answer for the node to be up, from 1 to
 	// len(Probes); 0 if there are no Probes.
 	Need int
 	// Weight is the share for pick=weighted, 0 to 65535, default 1. A node with weight 0 is used
 	// only when nothing with a higher weight is left.
-	Weight   int
-	Site     string // lower-case label; if empty, derived from the sites' networks
-	Capacity uint64 // answers per second per server; 0 if unset
-	Drain    bool
-	Must     []string
-	Tags     TagList
+	Weight    int
+	Site      string // lower-case label; if empty, derived from the sites' networks
+	Capacity  uint64 // answers per second per server; 0 if unset
+	Drain     bool
+	Overrides Overrides
+	Must      []string
+	Tags      TagList
 }
 
 // TLSMode determines whether and when a probe starts TLS.
@@ -238,8 +241,8 @@ type CNAME struct {
 // types.
 type Steer struct {
 	// Types lists the steered types: TypeA and TypeAAAA, plus TypeMX, TypeSRV, TypeHTTPS and
-	// TypeSVCB, which are only filtered by health. Nil means A and AAAA, or the CNAME if CNAMEs is
-	// set.
+	// TypeSVCB, which are only filtered by health. Nil means A and AAAA, or the CNAME if CNAMEs or
+	// Pool is set.
 	Types  []wire.Type
 	Policy Policy
 	Pick   Pick
@@ -254,14 +257,17 @@ type Steer struct {
 	// Default is the site that PolicyNearest uses for clients of unknown location, or "" for all
 	// sites.
 	Default string
+	// Map is the label of the map that PolicyNearest uses, or "".
+	Map string
 	// Order lists the targets for PolicyFailover (at least one): lower-case site or node labels, or
-	// addresses in canonical form.
+	// addresses in canonical form, or several of these: see Parts.
 	Order            []string
 	Failback         Failback
 	LeadSelf         bool // lead=self: a secondary that cannot reach its primary fails over independently
 	Weights          []Weight
 	CountryOverrides []CountryOverride
 	CNAMEs           []CNAME
+	Pool             []string // lower-case labels of nodes with a Target
 	// TTLLow and TTLHigh are in seconds. If TTLHigh is 0, the zone's TTLs apply.
 	TTLLow, TTLHigh uint32
 	Ramp            time.Duration // ramp-up time for a recovered site; 0 disables it

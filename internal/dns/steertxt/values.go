@@ -157,14 +157,21 @@ func (p *parser) label(key string, it item) (string, bool) {
 		return s, true
 	case s == "":
 		p.fail(it.at, key, "a name is missing in "+key+"=", "remove the extra comma, or add the name")
+	case key == "map":
+		p.fail(it.at, key, quote(it.text)+" is not a valid map name", "use the single label before _map (letters, digits, hyphens and underscores only)")
 	default:
 		p.fail(it.at, key, quote(it.text)+" is not a valid site, node or check name", "use the single label before _site, _node or _check (letters, digits, hyphens and underscores only)")
 	}
 	return "", false
 }
 
-// step parses a failover target: a site label, a node label or an address.
+// step parses a failover target: a site label, a node label or an address, or several joined by "+".
 func (p *parser) step(key string, it item) (string, bool) {
+	return together((*parser).member)(p, key, it)
+}
+
+// member parses a site label, a node label or an address.
+func (p *parser) member(key string, it item) (string, bool) {
 	if !looksLikeAddr(it.text) {
 		return p.label(key, it)
 	}
@@ -184,12 +191,17 @@ func (p *parser) labels(t *Tag, read reader) []string {
 	seen := map[string]bool{}
 	for _, it := range t.items() {
 		s, ok := read(p, t.Key, it)
-		switch {
-		case !ok:
-		case seen[s]:
-			p.twice(it.at, t.Key, s+" appears twice in "+t.Key+"=", "remove the duplicate")
-		default:
-			seen[s] = true
+		if !ok {
+			continue
+		}
+		for _, name := range Parts(s) {
+			if seen[name] {
+				p.twice(it.at, t.Key, name+" appears twice in "+t.Key+"=", "remove the duplicate")
+				ok = false
+			}
+			seen[name] = true
+		}
+		if ok {
 			out = append(out, s)
 		}
 	}

@@ -83,22 +83,23 @@ func (v *View) Find4(a uint32) (class uint32, scope uint8) {
 
 // Find6 is like Find4 for an IPv6 address, given as two big-endian halves.
 func (v *View) Find6(hi, lo uint64) (class uint32, scope uint8) {
-	s := &v.six
-	i := s.search(hi)
-	class = s.classes[i]
-	if class&divided != 0 {
-		class, scope = s.within(class&^divided, lo)
-	} else {
-		next, more := uint64(0), int(i)+1 < len(s.starts)
-		if more {
-			next = s.starts[i+1]
-		}
-		scope = widest(hi, s.starts[i], next, more)
-	}
-	if class == embedded {
+	if class, scope = v.six.find(hi, lo); class == embedded {
 		return v.findInner(hi, lo, scope)
 	}
 	return class, scope
+}
+
+// find is like View.Find6, but does not look up embedded IPv4 addresses.
+func (s *six) find(hi, lo uint64) (class uint32, scope uint8) {
+	i := s.search(hi)
+	if class = s.classes[i]; class&divided != 0 {
+		return s.within(class&^divided, lo)
+	}
+	next, more := uint64(0), int(i)+1 < len(s.starts)
+	if more {
+		next = s.starts[i+1]
+	}
+	return class, widest(hi, s.starts[i], next, more)
 }
 
 // search returns the index of the range that contains an address's upper half.

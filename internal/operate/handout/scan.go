@@ -82,7 +82,7 @@ func (s *scan) addRules(z *zone.Zone, m *steer.Inputs, chooser *steer.Chooser) {
 				o.Until = time.UnixMilli(m.Until.At(r.Number))
 			}
 			for u := range m.Uses(r, census.Type) {
-				if s.steered[u.Addr] = true; !u.Drained && (u.Down || r.FailsOver()) {
+				if s.steered[u.Addr] = true; u.Host == "" && !u.Drained && (u.Down || r.FailsOver()) {
 					spare := o
 					spare.Addr, spare.Spare = u.Addr, true
 					s.add(spare)

@@ -177,8 +177,6 @@ func failovers(w *world.World, zoneName, name string) (found []failover, o sugge
 			switch {
 			case is && r.FailsOver():
 				found = append(found, failover{s, r})
-			case is && r.Kind() == steer.Aliases && len(r.Order()) > 0:
-				o.policy = "a CNAME failover, which does not support failback: drain one of its sites instead"
 			case is && o.policy == "":
 				o.policy = "policy=" + r.PolicyName() + ", which is not a failover policy"
 			case r.FailsOver():

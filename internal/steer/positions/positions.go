@@ -9,6 +9,7 @@ import (
 	"bytes"
 	"strings"
 
+	"geodns/internal/dns/steertxt"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/steer"
@@ -42,6 +43,12 @@ func (p *Places) Note(rr *wire.RR, pos zonefile.Pos) error {
 	case rr.Type == wire.TypeSOA && p.apex == nil:
 		p.apex = bytes.Clone(rr.Owner)
 	case rr.Type == wire.TypeTXT && p.apex != nil:
+		if steer.MistypedMap(rr.Owner, p.apex, rr.Data) {
+			return zonefile.Finding{
+				Pos: pos, Severity: zonefile.Warning, Rule: steer.RuleMisplaced,
+				Message: wire.NameString(rr.Owner) + ": this record does not begin with v=map1, so it is public and not part of the map", Remedy: `begin it with "v=map1; ", in straight quotes`,
+			}
+		}
 		if name, ok := steer.Misplaced(rr.Owner, p.apex, rr.Data); ok {
 			if !bytes.Equal(p.text.Origin(), p.apex) {
 				name += "." + strings.TrimPrefix(wire.NameString(p.apex), ".")
@@ -76,7 +83,7 @@ func (p *Places) Knows(owner []byte) bool {
 // below reports whether a name contains the label of a steering subtree.
 func below(name []byte) bool {
 	for i := 0; i < len(name) && name[i] != 0; i += 1 + int(name[i]) {
-		if steer.HiddenLabel(name[i+1 : i+1+int(name[i])]) {
+		if label := name[i : i+1+int(name[i])]; steer.HiddenLabel(label[1:]) || string(label) == steertxt.MapLabel {
 			return true
 		}
 	}

@@ -96,7 +96,7 @@ func (t *stream) visible(list []wire.RR) []wire.RR {
 	if t.hidden == nil {
 		return list
 	}
-	return slices.DeleteFunc(slices.Clone(list), func(rr wire.RR) bool { return t.hides(rr.Owner, rr.Type) })
+	return slices.DeleteFunc(slices.Clone(list), func(rr wire.RR) bool { return t.hides(rr.Owner, rr.Type) || t.hidesMap(rr.Owner, rr.Type, rr.Data) })
 }
 
 // size estimates the wire size of c in octets.

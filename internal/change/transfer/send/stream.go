@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"geodns/internal/dns/steertxt"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 )
@@ -156,6 +157,9 @@ func (t *stream) contents() (err error) {
 		if len(owner) == len(apex) || t.hides(owner, s.Type) {
 			return true
 		}
+		if t.hidden != nil && steertxt.InMaps(owner[:len(owner)-len(apex)]) {
+			s = t.withoutMap(owner, s)
+		}
 		err = t.set(owner, s)
 		return err == nil
 	})
@@ -166,6 +170,22 @@ func (t *stream) contents() (err error) {
 // ZONEMD, because its digest would no longer match.
 func (t *stream) hides(owner []byte, typ wire.Type) bool {
 	return t.hidden != nil && (typ == wire.TypeZONEMD || t.hidden(owner[:len(owner)-len(t.soa.Owner)]))
+}
+
+// hidesMap reports whether a record is omitted because it belongs to a map. Other records of the same
+// RRset are not.
+func (t *stream) hidesMap(owner []byte, typ wire.Type, data []byte) bool {
+	return t.hidden != nil && steertxt.IsMapRecord(owner[:len(owner)-len(t.soa.Owner)], typ, data)
+}
+
+func (t *stream) withoutMap(owner []byte, s *zone.RRset) *zone.RRset {
+	public := &zone.RRset{Type: s.Type, TTL: s.TTL}
+	for data := range wire.Records(s.Records) {
+		if !t.hidesMap(owner, s.Type, data) {
+			public.Records = wire.AppendRecord(public.Records, data)
+		}
+	}
+	return public
 }
 
 // onlySOA answers with just the zone's SOA.

@@ -1,0 +1,89 @@
+package steertxt
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// Overrides holds the parts of checks that a site or node replaces.
+type Overrides struct{ Ports, Hosts, Paths []Override }
+
+// Override is a tag such as check-port=8443 or check-port=web:8443.
+type Override struct {
+	Check string // a label in lower case, or "" for all checks
+	Value string // in canonical form
+}
+
+func (o Override) String() string { return strings.TrimPrefix(o.Check+":"+o.Value, ":") }
+
+func (o *Overrides) fields() []field {
+	return []field{
+		overrideField("check-port", &o.Ports, func(p *parser, t *Tag) string {
+			n, _ := p.number(t, 1, 65535)
+			return strconv.FormatUint(n, 10)
+		}),
+		overrideField("check-host", &o.Hosts, func(p *parser, t *Tag) string {
+			host, _ := p.hostname(t)
+			return host + "."
+		}),
+		overrideField("check-path", &o.Paths, (*parser).path),
+	}
+}
+
+func overrideField(key string, v *[]Override, read func(*parser, *Tag) string) field {
+	return eachField(key, v, func(p *parser, t *Tag) (o Override, ok bool) {
+		value, errors := *t, p.errors
+		if OverriddenCheck(t.Value) != "" {
+			left, right, ok := p.pair(t, "CHECK:VALUE")
+			if !ok {
+				return o, false
+			}
+			o.Check, _ = p.label(key, left)
+			value.Value, value.ValueAt = right.text, right.at
+		}
+		o.Value = read(p, &value)
+		return o, p.errors == errors && p.once(t, o.Check+"\x00", key+"= appears twice for the same check", "keep only one, or name the checks, as in "+key+"=web:"+o.Value)
+	}, Override.String)
+}
+
+// Apply returns the check with the given label as the site or node changes it. A tag that names the
+// check wins over one that does not, and parts that the check's type lacks are skipped.
+func (o *Overrides) Apply(label string, c Check) Check {
+	if port := valueFor(o.Ports, label); port != "" && c.Type.Knows("port") {
+		n, _ := strconv.ParseUint(port, 10, 16)
+		c.Port = uint16(n)
+	}
+	if host := valueFor(o.Hosts, label); host != "" {
+		c = c.WithHost(strings.TrimSuffix(host, "."))
+	}
+	if path := valueFor(o.Paths, label); path != "" && c.Type.Knows("path") {
+		c.Path = path
+	}
+	return c
+}
+
+func valueFor(list []Override, label string) (value string) {
+	for _, o := range list {
+		if o.Check == label || o.Check == "" && value == "" {
+			value = o.Value
+		}
+	}
+	return value
+}
+
+// Empty reports whether nothing is overridden.
+func (o *Overrides) Empty() bool { return len(o.Ports)+len(o.Hosts)+len(o.Paths) == 0 }
+
+// OverriddenCheck returns the label of the check that an override's value names, or "".
+func OverriddenCheck(value string) string {
+	if label, _, ok := strings.Cut(value, ":"); ok && value[0] != '/' {
+		return strings.ToLower(trim(label))
+	}
+	return ""
+}
+
+// Overridable reports whether a tag such as check-port= can change the check.
+func (c *Check) Overridable(tag string) bool {
+	return c.Type.Knows(strings.TrimPrefix(tag, "check-")) || tag == "check-host" && c.TLS != TLSNone && !slices.ContainsFunc(c.Tags, func(t Tag) bool { return t.Key == "sni" })
+}

@@ -1,0 +1,200 @@
+package steer
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"geodns/internal/dns/steertxt"
+	"geodns/internal/geo/country"
+	"geodns/internal/geo/place"
+)
+
+// adviseMap warns about the parts of a policy's map that do not do what they seem to.
+func (b mapBuilder) adviseMap() {
+	m := b.rule.mapping
+	if m == nil {
+		return
+	}
+	for _, o := range b.spec.CountryOverrides {
+		if n, by := m.confinedBy(countryPlace(o.Country), 0); n != 0 && !slices.Contains(sitesIn(m.orderOf(n).steps), o.Site) {
+			b.problemAtValue(RuleOnly, "country", o.Country, fmt.Sprintf("country=%s:%s sends clients outside the sites that only=yes allows for %s", o.Country, o.Site, by), "use one of those sites, or remove the tag", true)
+		}
+	}
+	b.adviseConfined(m)
+	if b.o.Rankings == nil || !b.firstTime(fmt.Sprintf("map %p", m.siteMap)) {
+		return
+	}
+	table := b.o.Rankings.Table()
+	for _, u := range m.unmatched(table.Contents()) {
+		b.mapWarning(u.record, RuleNoMatch, u.tag, u.value, u.text(m.name), u.remedy)
+	}
+	if m.confines {
+		b.adviseWords(m, table)
+		b.adviseNets(m, table)
+	}
+}
+
+// adviseConfined warns if the sites of an only=yes have no record of a type.
+func (b mapBuilder) adviseConfined(m *mapping) {
+	for i, order := range m.orders {
+		for f := range b.rule.family {
+			fam := &b.rule.family[f]
+			if !order.only || !fam.present || slices.ContainsFunc(m.sitesOf(m.steps[i]...), func(s SiteID) bool { return len(fam.bySite[s].members) > 0 }) {
+				continue
+			}
+			result := "SERVFAIL"
+			if b.rule.lastResort[f] != nil || b.rule.lastHost != nil {
+				result = "the last resort"
+			}
+			b.problem(RuleOnly, "map", fmt.Sprintf("the name has no %s record at the sites in order=%s, which has only=yes: those clients get %s", familyType(b.rule, Family(f)), strings.Join(order.steps, ","), result),
+				"add a record at one of those sites", true)
+		}
+	}
+}
+
+// mapWarning warns at a map's record, or at the policy if another zone declares the map.
+func (b mapBuilder) mapWarning(record uint32, rule, tag, value, text, remedy string) {
+	switch m := b.rule.mapping; {
+	case len(b.problems) > maxMapProblems || !b.firstTime(text):
+	case b.own.maps[m.name] != nil:
+		b.mapProblem(m.siteMap, record, rule, tag, value, text, remedy, true)
+	default:
+		b.problem(rule, "map", text, remedy, true)
+	}
+}
+
+func countryPlace(code string) *place.Place {
+	return &place.Place{Country: code, Continent: country.Continent(code)}
+}
+
+// confinedBy returns the most specific record with only=yes that matches a place, apart from the
+// given one, and its selector.
+func (m *siteMap) confinedBy(p *place.Place, apart uint32) (record uint32, by string) {
+	m.matches(p, func(w word, n uint32) bool {
+		if n != apart && m.orderOf(n).only {
+			tag, value := w.selector()
+			record, by = n, tag+"="+value
+		}
+		return record == 0
+	})
+	return record, by
+}
+
+// adviseEscape warns if a selector of a record takes clients from a less specific record with
+// only=yes, and can send them to other sites.
+func (b mapBuilder) adviseEscape(m *mapping, record uint32, tag, value string, from uint32, by string) {
+	if from == 0 || from == record {
+		return
+	}
+	order, allowed := m.orderOf(record), sitesIn(m.orderOf(from).steps)
+	if order.only && !slices.ContainsFunc(sitesIn(order.steps), func(s string) bool { return !slices.Contains(allowed, s) }) {
+		return
+	}
+	b.mapWarning(record, RuleOnly, tag, value, fmt.Sprintf("%s=%s wins over %s in map %q, so its clients can get sites that only=yes rules out there", tag, value, by, m.name),
+		"give this record only=yes and no sites but "+strings.Join(allowed, ", ")+", or ignore the warning if the exception is intended")
+}
+
+// adviseWords calls adviseEscape for each selector other than net=.
+func (b mapBuilder) adviseWords(m *mapping, table *place.Table) {
+	try := func(p *place.Place) {
+		if n, w := m.match(p); w != (word{}) {
+			tag, value := w.selector()
+			from, by := m.confinedBy(p, n)
+			b.adviseEscape(m, n, tag, value, from, by)
+		}
+	}
+	for _, w := range m.sortedWords() {
+		if w.class != byASN && w.class != byContinent {
+			p := countryPlace(w.name)
+			p.Subdivision = w.subdivision
+			try(p)
+		}
+	}
+	for _, p := range table.Each() {
+		if m.words[word{class: byASN, asn: p.ASN}] != 0 {
+			try(&p)
+		}
+	}
+}
+
+// adviseNets calls adviseEscape for each net=, with the networks around it and the places of its
+// first and last address.
+func (b mapBuilder) adviseNets(m *mapping, table *place.Table) {
+	for f, list := range m.nets {
+		var around []*place.Network // those with only=yes
+		for i := range list {
+			n, prefix := &list[i], prefixOf(&list[i], Family(f))
+			around = slices.DeleteFunc(around, func(o *place.Network) bool { return !prefixOf(o, Family(f)).Overlaps(prefix) })
+			if len(around) > 0 {
+				o := around[len(around)-1]
+				b.adviseEscape(m, n.Place, "net", prefix.String(), o.Place, "net="+prefixOf(o, Family(f)).String())
+			}
+			for _, k := range [...]place.Key{n.First, place.LastOf(prefix)} {
+				at, _ := table.Find(k.Addr(Family(f) == V4))
+				if from, by := m.confinedBy(new(table.Place(at)), n.Place); from != 0 {
+					b.adviseEscape(m, n.Place, "net", prefix.String(), from, by)
+				}
+			}
+			if m.orderOf(n.Place).only {
+				around = append(around, n)
+			}
+		}
+	}
+}
+
+func (m *siteMap) sortedWords() []word {
+	return slices.SortedFunc(maps.Keys(m.words), func(a, b word) int {
+		return cmp.Or(cmp.Compare(a.class, b.class), cmp.Compare(a.name, b.name), cmp.Compare(a.subdivision, b.subdivision), cmp.Compare(a.asn, b.asn))
+	})
+}
+
+// unmatched returns selectors that match no client, one for each cause. A map may list countries
+// that have no clients, so those are left out.
+func (m *siteMap) unmatched(has *place.Contents) (list []unmatched) {
+	causes := map[string]bool{}
+	for _, w := range m.sortedWords() {
+		if w.class != byASN && w.class != bySubdivision && (w.class != byCountry || w.name != "EU") {
+			continue
+		}
+		u, matches := examineWord(w, has)
+		if w.class == byCountry {
+			u.remedy = "use group=EU for the European Union, or continent=EU for Europe"
+		}
+		if u.record = m.words[w]; !matches && !causes[u.tag+u.remedy] {
+			causes[u.tag+u.remedy], list = true, append(list, u)
+		}
+	}
+	return list
+}
+
+// NewerFeatures describes what the program uses that releases before maps and pools lack. It is for
+// warnings about secondaries. p may be nil.
+func NewerFeatures(p *Program) (list []string) {
+	if p == nil {
+		return nil
+	}
+	note := func(used bool, text string) {
+		if used && !slices.Contains(list, text) {
+			list = append(list, text)
+		}
+	}
+	note(p.belowMaps != nil || p.maps != nil, "maps")
+	for _, r := range p.rules.All {
+		note(len(r.Spec.Pool) > 0, "pool=")
+		note(r.perSite && (len(r.Spec.Check) > 0 || r.Spec.Failback.Mode != steertxt.FailbackAuto), "health checks or failback= with cname=")
+		note(hasJointStep(r), "a+b in order=")
+	}
+	overrides := slices.ContainsFunc(p.Sites, func(s Site) bool { return !s.Overrides.Empty() }) || slices.ContainsFunc(p.Nodes, func(n Node) bool { return !n.Overrides.Empty() })
+	note(overrides, "check-port=, check-host= or check-path=")
+	note(slices.ContainsFunc(p.Checks, func(k Check) bool {
+		return len(k.Headers) > 0 || k.Send != "" || k.Use != "" && !k.Type.NeedsEntry()
+	}), "header=, send= or use= in an HTTP or TLS check")
+	slices.Sort(list)
+	return list
+}
+
+// MapsOf returns the full names of the maps that a program uses, such as "world._map.example.".
+func MapsOf(p *Program) []string { return p.maps }

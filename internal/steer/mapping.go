@@ -1,0 +1,168 @@
+package steer
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"geodns/internal/dns/steertxt"
+)
+
+// mapping is a map applied to one set of sites. It is immutable.
+type mapping struct {
+	*siteMap
+	name string
+	// steps holds each of siteMap.orders as SiteIDs, without the sites that are not in the set. An
+	// ID of first+i stands for the sites in joints[i], which form one step.
+	steps  [][]SiteID
+	joints [][]SiteID
+	first  SiteID
+	// confined lists the sites of each order with only=yes, without duplicates.
+	confined [][]SiteID
+}
+
+// maxJoints limits the different steps of several sites in a policy's map.
+const maxJoints = 1024
+
+// parts returns the sites of a step that has several, and otherwise nil. p may be nil.
+func (p *mapping) parts(s SiteID) []SiteID {
+	if p == nil || s < p.first {
+		return nil
+	}
+	return p.joints[s-p.first]
+}
+
+// sitesOf returns the sites in a list of steps. p may be nil.
+func (p *mapping) sitesOf(steps ...SiteID) []SiteID {
+	sites := make([]SiteID, 0, len(steps))
+	for _, s := range steps {
+		if parts := p.parts(s); parts != nil {
+			sites = append(sites, parts...)
+		} else {
+			sites = append(sites, s)
+		}
+	}
+	return sites
+}
+
+// mapBuilder applies a policy's map to its rule.
+type mapBuilder struct{ *ruleBuilder }
+
+// findMap resolves map=, and the IDs of the map's sites that the rule has.
+func (b mapBuilder) findMap() (found *item[*siteMap], ids map[string]SiteID) {
+	name := b.spec.Map
+	switch found = b.names.siteMap(name); {
+	case found == nil:
+		b.problem(RuleMapUnknown, "map", fmt.Sprintf("map %q not found", name), `declare `+name+`._map TXT "v=map1; order=..", or correct the name`, false)
+		return nil, nil
+	case found.spec.invalid:
+		b.problem(RuleMapUnknown, "map", fmt.Sprintf("map %q has errors", name), "correct the records of "+name+"._map."+found.zone, false)
+		return nil, nil
+	}
+	if b.countShared(&found.uses); found.at < 0 {
+		found.at, b.p.maps = len(b.p.maps), append(b.p.maps, name+"._map."+found.zone)
+	}
+	b.spend(priceLook * len(found.spec.sites))
+	ids = map[string]SiteID{}
+	var unknown []string
+	for label := range found.spec.sites {
+		if site := b.names.site(label); site == nil {
+			unknown = append(unknown, label)
+		} else if id, ok := b.local[site.at]; ok {
+			ids[label] = id
+		}
+	}
+	slices.Sort(unknown)
+	for _, label := range unknown[:min(len(unknown), maxProblems)] {
+		text, remedy := fmt.Sprintf("site %q of map %q not found", label, name), "declare "+label+"._site, or correct the name"
+		if b.own.maps[name] == found && b.spec.With == "" && b.firstTime(text) {
+			b.mapProblem(found.spec, found.spec.sites[label], RuleSiteUnknown, "order", label, text, remedy, false)
+		} else {
+			b.problem(RuleSiteUnknown, "map", text, remedy, false)
+		}
+	}
+	if unknown != nil {
+		return nil, nil
+	}
+	return found, ids
+}
+
+// newMapping translates a map's labels to the IDs of the rule's sites.
+func (b mapBuilder) newMapping(m *siteMap, ids map[string]SiteID) *mapping {
+	p := &mapping{siteMap: m, name: b.spec.Map, first: SiteID(len(b.rule.sites))}
+	joints, confined := map[string]SiteID{}, map[string][]SiteID{}
+	for _, order := range m.orders {
+		steps := []SiteID{}
+		for _, text := range order.steps {
+			var sites []SiteID
+			for _, label := range steertxt.Parts(text) {
+				b.spend(priceWord)
+				if id, ok := ids[label]; ok {
+					sites = append(sites, id)
+				}
+			}
+			if slices.Sort(sites); len(sites) > 1 && len(p.joints) <= maxJoints {
+				key := fmt.Sprint(sites)
+				if _, ok := joints[key]; !ok {
+					joints[key], p.joints = p.first+SiteID(len(p.joints)), append(p.joints, sites)
+				}
+				sites = []SiteID{joints[key]}
+			}
+			steps = append(steps, sites...)
+		}
+		if p.steps = append(p.steps, steps); order.only {
+			sites := p.sitesOf(steps...)
+			slices.Sort(sites)
+			confined[fmt.Sprint(sites)] = sites
+		}
+	}
+	p.confined = slices.SortedFunc(maps.Values(confined), slices.Compare)
+	return p
+}
+
+// join adds a group for each step of several sites, so that the fast path treats it as one site.
+func (b mapBuilder) join(joints [][]SiteID) {
+	if len(joints) > maxJoints {
+		b.problem(RuleTooMany, "map", fmt.Sprintf("the map has more than %d different steps of several sites", maxJoints), "use fewer combinations", false)
+		return
+	}
+	for f := range b.rule.family {
+		fam := &b.rule.family[f]
+		for _, sites := range joints {
+			g := group{whole: true}
+			for _, s := range sites {
+				if fam.bySite[s].whole {
+					g.members = append(g.members, fam.bySite[s].members...)
+				}
+			}
+			slices.Sort(g.members)
+			b.spend(priceMember + priceLook*len(g.members))
+			g.twice, g.sums = slices.Repeat(g.members, 2), fam.sumsOf(g.members)
+			fam.bySite = append(fam.bySite, g)
+		}
+	}
+}
+
+// takeAll adds the eligible records of those sites in a step that are up.
+func (c *Chooser) takeAll(m *Inputs, r *Rule, f Family, sites []SiteID, p pass, res *Result, t *Trace) bool {
+	for _, s := range sites {
+		c.take(m, r, f, s, p, res, t)
+	}
+	slices.Sort(c.candidates) // restore zone order, which rotation relies on
+	res.Site = NoSite
+	return len(c.candidates) > 0
+}
+
+// Confines reports whether the rule's map has only=yes. The name's records must then be given only
+// to clients that were located.
+func (r *Rule) Confines() bool { return r.mapping != nil && r.mapping.confines }
+
+// anyLive reports whether some client can get a live record of the family.
+func (f *family) anyLive(m *Inputs, r *Rule) bool {
+	for i := range f.members {
+		if r.eligible(m, &f.members[i], Normal) == eligible {
+			return true
+		}
+	}
+	return false
+}

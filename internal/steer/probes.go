@@ -1,0 +1,87 @@
+package steer
+
+import (
+	"slices"
+
+	"geodns/internal/dns/steertxt"
+)
+
+// variant identifies a check as a site, node or pool changes it.
+type variant struct {
+	of   int // index in Program.Checks
+	text string
+}
+
+// checksAt returns the checks with which a node or site is probed; either may be nil. host, if not
+// empty, is the default for host= and sni=.
+func (b *ruleBuilder) checksAt(checks []int, host string, node *item[steertxt.Node], site *item[steertxt.Site]) []int {
+	var changes []*steertxt.Overrides
+	if site != nil && !site.spec.Overrides.Empty() {
+		changes = append(changes, &site.spec.Overrides)
+	}
+	if node != nil && !node.spec.Overrides.Empty() {
+		changes = append(changes, &node.spec.Overrides)
+	}
+	if changes == nil && host == "" {
+		return checks
+	}
+	checks = slices.Clone(checks)
+	for i, at := range checks {
+		k := b.p.Checks[at]
+		b.spend(priceLook)
+		if host != "" && k.Host == "" {
+			k.Check = k.WithHost(host)
+		}
+		for _, o := range changes {
+			k.Check = o.Apply(k.Name, k.Check)
+		}
+		if text := k.Check.String(); text != b.p.Checks[at].Check.String() {
+			checks[i] = b.useVariant(variant{at, text}, &k)
+		}
+	}
+	return checks
+}
+
+// useVariant returns the index of a changed check in Program.Checks, adding it if necessary.
+func (c *compiler) useVariant(v variant, k *Check) int {
+	it := c.variants[v]
+	if it == nil {
+		it = &item[struct{}]{at: len(c.p.Checks)}
+		c.variants[v] = it
+		c.p.Checks, c.checkSizes = append(c.p.Checks, *k), append(c.checkSizes, len(v.text))
+		c.spend(priceTarget)
+	}
+	c.countShared(&it.uses)
+	return it.at
+}
+
+// probe gives a member its targets: itself or else its node's probe= addresses, under each check.
+func (b *ruleBuilder) probe(m *member, self Target, node *item[steertxt.Node], checks []int) {
+	probes, each := []Target{self}, 1
+	if node != nil {
+		// Without probe=, each address also depends on the node's other addresses; see tie.
+		if each = max(1, len(node.spec.Addrs)); len(node.spec.Probes) > 0 {
+			probes, each, m.need = nil, len(node.spec.Probes), uint8(min(node.spec.Need, 255))
+		}
+		for _, a := range node.spec.Probes {
+			probes = append(probes, Target{Addr: a, Own: a == self.Addr})
+		}
+	}
+	if b.rule.targetCount += max(1, each*len(checks)); b.rule.targetCount > MaxTargets {
+		return // the policy will be rejected
+	}
+	b.spend(priceLook * each * len(checks))
+	m.checks = uint16(len(checks))
+	for _, check := range checks {
+		if k := &b.p.Checks[check]; probes[0].Host == "" && k.LacksName() {
+			b.problemAtValue(steertxt.RuleTogether, "check", k.Name, "check "+k.Name+": verify=yes requires a hostname to verify the certificate against", "add host=NAME or sni=NAME to the check", false)
+		}
+		for _, t := range probes {
+			if b.exhausted() {
+				return
+			}
+			t.Check = check
+			m.targets = append(m.targets, b.target(t))
+		}
+	}
+}
