@@ -10,10 +10,10 @@ import (
 	"strings"
 
 	"geodns/internal/base/plain"
-	"geodns/internal/daemon"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/operate/check"
+	"geodns/internal/operate/offline"
 
 	"github.com/spf13/cobra"
 )
@@ -67,7 +67,7 @@ func (f *checkFlags) run(cmd *cobra.Command, files []string) error {
 	// The zones stay in memory until exit. Frequent garbage collection cuts memory use by a third
 	// for a zone of a million records.
 	defer debug.SetGCPercent(debug.SetGCPercent(25))
-	report, err := daemon.Check(f.config, files, options)
+	report, err := offline.Check(f.config, files, options)
 	if err != nil {
 		return err
 	}

@@ -7,8 +7,8 @@ import (
 	"os"
 
 	"geodns/internal/base/plain"
-	"geodns/internal/daemon"
 	"geodns/internal/operate/drill"
+	"geodns/internal/operate/offline"
 	"geodns/internal/server/control"
 
 	"github.com/spf13/cobra"
@@ -107,7 +107,7 @@ func (x *drillPlan) online(cmd *cobra.Command) (p *drill.Plan, err error) {
 
 // offline computes the plan from the configuration and zone files, without a server.
 func (x *drillPlan) offline(cmd *cobra.Command) (*drill.Plan, error) {
-	files, err := daemon.ReadFiles(x.config)
+	files, err := offline.ReadFiles(x.config)
 	if err != nil {
 		return nil, err
 	}

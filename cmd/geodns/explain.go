@@ -7,8 +7,8 @@ import (
 
 	"geodns/internal/base/plain"
 	"geodns/internal/change/zonedir"
-	"geodns/internal/daemon"
 	"geodns/internal/dns/wire"
+	"geodns/internal/operate/offline"
 	"geodns/internal/resolver/explain"
 	"geodns/internal/server/control"
 
@@ -46,7 +46,7 @@ configuration and zone files, assuming that all nodes are up.`,
 }
 
 func (x *explanation) run(cmd *cobra.Command) error {
-	asked, draw, err := daemon.ParseQuestion(&x.question)
+	asked, draw, err := x.question.Parse()
 	if err != nil {
 		return usageError{err}
 	}
@@ -87,7 +87,7 @@ func (x *explanation) online(cmd *cobra.Command) (r *explain.Report, why, err er
 
 // offline explains the query from the configuration and zone files, without a server.
 func (x *explanation) offline(stderr io.Writer, asked *explain.Query, draw uint64) (r *explain.Report, why, err error) {
-	files, err := daemon.ReadFiles(x.config)
+	files, err := offline.ReadFiles(x.config)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"geodns/internal/base/plain"
+	"geodns/internal/change/geography"
 	"geodns/internal/config"
-	"geodns/internal/daemon"
 	"geodns/internal/geo"
 	"geodns/internal/geo/anycast"
 	"geodns/internal/geo/builtin"
@@ -97,7 +97,7 @@ func (l *lookup) run(cmd *cobra.Command, args []string) error {
 	if err != nil {
 		return err
 	}
-	t, err := geo.Load(daemon.Geography(cfg))
+	t, err := geo.Load(geography.Options(cfg))
 	if err != nil {
 		return printFileError(cmd.ErrOrStderr(), err)
 	}

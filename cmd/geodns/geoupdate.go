@@ -14,8 +14,8 @@ import (
 
 	"geodns/internal/base/guard"
 	"geodns/internal/base/plain"
+	"geodns/internal/change/geography"
 	"geodns/internal/config"
-	"geodns/internal/daemon"
 	"geodns/internal/geo"
 	"geodns/internal/geo/download"
 	georemote "geodns/internal/geo/remote"
@@ -79,7 +79,7 @@ func (u *geoUpdate) run(cmd *cobra.Command) (result error) {
 // downloads returns the download jobs. If the database's licence key cannot be read, it returns the
 // feed jobs along with the error.
 func downloads(cfg *config.Config, stderr io.Writer) (jobs []*download.Job, err error) {
-	o := daemon.Geography(cfg)
+	o := geography.Options(cfg)
 	u := &cfg.Geo.Update
 	key, err := licenceKey(u, stderr)
 	for i, file := range o.Databases {

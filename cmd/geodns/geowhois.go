@@ -16,7 +16,7 @@ import (
 
 	"geodns/internal/base/guard"
 	"geodns/internal/base/plain"
-	"geodns/internal/daemon"
+	"geodns/internal/change/geography"
 	"geodns/internal/geo"
 	"geodns/internal/geo/country"
 	georemote "geodns/internal/geo/remote"
@@ -72,7 +72,7 @@ func (w *geoWhois) run(cmd *cobra.Command, args []string) error {
 	if w.out == "" && (len(args) == 0 || w.queries != "") {
 		return usageError{errors.New("no output file; set geo.whois or --out, or specify only addresses")}
 	}
-	if w.pass.Table, err = geo.Load(daemon.Geography(cfg)); err != nil {
+	if w.pass.Table, err = geo.Load(geography.Options(cfg)); err != nil {
 		return printFileError(cmd.ErrOrStderr(), err)
 	}
 	clients, err := w.clients(cmd)

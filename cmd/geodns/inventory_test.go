@@ -177,7 +177,7 @@ func checkRules() (list []string) {
 func metricNames() (list []string) {
 	parts := regexp.MustCompile(`fqName: "([^"]+)".*variableLabels: \{([^}]*)\}`)
 	descs := make(chan *prometheus.Desc, 1000)
-	metrics.NewRegistry(metrics.Sources{}).Describe(descs)
+	metrics.NewRegistry(nil).Describe(descs)
 	close(descs)
 	for d := range descs {
 		m := parts.FindStringSubmatch(d.String())

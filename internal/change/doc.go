@@ -1,5 +1,78 @@
 // Package change groups the ways in which zones change: files (zonedir), dynamic updates (update)
 // and transfers (transfer). All of them end in publish, the only path to the World and the store.
 //
+// In a running server, these owners drive them. Each calls only those before it: settings, persist,
+// primary, secondary, files, versions.
+//
 // They may import every group except operate and daemon.
 package change
+
+import (
+	"log/slog"
+	"maps"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"geodns/internal/base/limit"
+	"geodns/internal/change/publish"
+	"geodns/internal/change/settings"
+	"geodns/internal/change/zonedir"
+	"geodns/internal/steer/conditions"
+	"geodns/internal/steer/world"
+)
+
+// Parts holds what the owners in this group share. daemon sets all fields before it starts any
+// goroutine, and only the flags change afterwards.
+type Parts struct {
+	Log        *slog.Logger
+	Reached    *limit.Counts
+	Settings   *settings.Current
+	Dir        *zonedir.Dir
+	World      *world.Current
+	Conditions *conditions.Keeper
+	Publisher  *publish.Publisher
+
+	Started time.Time
+	// Serving is set when the server starts answering queries, and Stopping when shutdown begins.
+	// Paused is set once an upgrade has stopped all changes, which is permanent.
+	Serving, Stopping, Paused atomic.Bool
+}
+
+// Notes holds one entry of an owner's state for each zone, by apex. Zero entries take no space. It
+// is safe for concurrent use.
+type Notes[T comparable] struct {
+	mu    sync.Mutex
+	zones map[string]T
+}
+
+// Get returns a zone's entry.
+func (n *Notes[T]) Get(apex []byte) T {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.zones[string(apex)]
+}
+
+// Edit changes a zone's entry, and returns it as it was. edit must not block.
+func (n *Notes[T]) Edit(apex []byte, edit func(*T)) (before T) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.zones == nil {
+		n.zones = map[string]T{}
+	}
+	before = n.zones[string(apex)]
+	entry := before
+	if edit(&entry); entry == *new(T) {
+		delete(n.zones, string(apex))
+	} else {
+		n.zones[string(apex)] = entry
+	}
+	return before
+}
+
+// All returns a copy of the entries that are not zero.
+func (n *Notes[T]) All() map[string]T {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return maps.Clone(n.zones)
+}

@@ -108,16 +108,16 @@ func (p *inProcess) upgrade() error {
 		return d.resume(ctx, sockets, func(err error) { done <- err })
 	}
 	err := <-done
-	for p.d = d.process.current.Load(); err == nil && strings.Count(p.log.String(), `"serving"`) == started; {
+	for p.d = d.shared.current.Load(); err == nil && strings.Count(p.log.String(), `"serving"`) == started; {
 		time.Sleep(200 * time.Microsecond)
 	}
 	return err
 }
 
 func (p *inProcess) settle() {
-	if s := &p.d.sync; s.rules.Load() != nil {
-		p.d.publisher.SyncState()
-		p.d.publisher.Flush()
+	if p.d.Publisher != nil {
+		p.d.Publisher.State.All()
+		p.d.Publisher.Flush()
 	}
 }
 

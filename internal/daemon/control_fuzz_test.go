@@ -16,6 +16,7 @@ import (
 	"strings"
 	"testing"
 
+	"geodns/internal/dns/zonefile"
 	"geodns/internal/server/control"
 	"geodns/tests/harness"
 )
@@ -100,7 +101,7 @@ func FuzzControl(f *testing.F) {
 	client := &http.Client{Timeout: harness.Patience, Transport: &http.Transport{
 		DisableKeepAlives: true, // a retry would hide a panic, which closes the connection
 		DialContext: func(context.Context, string, string) (net.Conn, error) {
-			return net.Dial("unix", p.d.startConfig.Control)
+			return net.Dial("unix", p.d.Settings.Start.Control)
 		},
 	}}
 	client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
@@ -115,7 +116,7 @@ func FuzzControl(f *testing.F) {
 			t.Fatalf("%v\n%s", err, p.log)
 		}
 		p.log.Reset()
-		if _, err := json.Marshal(p.d.Status(true)); err != nil || p.d.publisher.Serving([]byte(apexOf("a.example."))) == nil {
+		if _, err := json.Marshal(p.d.admin.Status(true)); err != nil || p.d.Publisher.Serving([]byte(zonefile.Apex("a.example."))) == nil {
 			t.Fatalf("the request broke the status or the zone: %v", err)
 		}
 		_ = fs.WalkDir(os.DirFS(root), ".", func(name string, e fs.DirEntry, err error) error {

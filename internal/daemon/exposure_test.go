@@ -1,11 +1,9 @@
 package daemon
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"io"
-	"log/slog"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -14,6 +12,7 @@ import (
 
 	"geodns/internal/health/probe"
 	"geodns/internal/operate/check"
+	"geodns/internal/operate/offline"
 	"geodns/tests/harness"
 )
 
@@ -45,7 +44,7 @@ func (p *inProcess) put(t *testing.T, name, text string) {
 // get returns the status and body of an HTTP response.
 func (p *inProcess) get(t *testing.T, path, agent string) string {
 	t.Helper()
-	req, _ := http.NewRequest(http.MethodGet, "http://"+p.d.startConfig.HTTP.String()+path, nil)
+	req, _ := http.NewRequest(http.MethodGet, "http://"+p.d.Settings.Start.HTTP.String()+path, nil)
 	req.Close, req.Header = true, http.Header{"User-Agent": {agent}}
 	res, err := http.DefaultClient.Do(req)
 	if err != nil {
@@ -66,17 +65,6 @@ func TestReadinessHidesReasons(t *testing.T) {
 		if !strings.HasPrefix(got, "503") || strings.Contains(got, "hunter2") != tt.shown {
 			t.Errorf("%+v: %s", tt, got)
 		}
-	}
-}
-
-// Regression: a panic while preparing the page's graphs stopped the name server.
-func TestSamplerSurvivesPanic(t *testing.T) {
-	var log harness.Output
-	ctx, cancel := context.WithCancel(t.Context())
-	cancel()
-	(&instance{log: slog.New(slog.NewTextHandler(&log, nil))}).measureTraffic(ctx) // it has no server
-	if !strings.Contains(log.String(), "sampler-panicked") {
-		t.Errorf("the log is %q", &log)
 	}
 }
 
@@ -102,18 +90,18 @@ func TestExposedSecretIsReported(t *testing.T) {
 		}
 	}
 	warns("reload", p.d.Reload(false).Warnings, true)
-	warns("status", p.d.Status(false).Warnings, true)
-	if r, err := Check(p.d.o.Config, nil, check.Options{}); err != nil || r.Errors() > 0 || !strings.Contains(fmt.Sprint(r), remedy) {
+	warns("status", p.d.admin.Status(false).Warnings, true)
+	if r, err := offline.Check(p.d.o.Config, nil, check.Options{}); err != nil || r.Errors() > 0 || !strings.Contains(fmt.Sprint(r), remedy) {
 		t.Errorf("check: %+v, %v", r, err)
 	}
 	p.stop()
 	if err := p.start(); err != nil {
 		t.Fatal(err)
 	}
-	warns("status after a restart", p.d.Status(false).Warnings, true)
+	warns("status after a restart", p.d.admin.Status(false).Warnings, true)
 	if err := os.Chmod(file, 0o640); err != nil {
 		t.Fatal(err)
 	}
 	warns("reload after the remedy", p.d.Reload(false).Warnings, false)
-	warns("status after the remedy", p.d.Status(false).Warnings, false)
+	warns("status after the remedy", p.d.admin.Status(false).Warnings, false)
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"geodns/internal/change/publish"
+	"geodns/internal/daemon/probing"
 	"geodns/internal/dns/steertxt"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
@@ -42,7 +43,7 @@ func TestFailoverWithoutIPv6(t *testing.T) {
 			MaxInFlight: 10, Log: slog.New(slog.DiscardHandler),
 		})
 		keeper = conditions.New(world.NewCurrent(), conditions.Options{
-			Verdicts: m.Verdicts, Senses: &steer.ProbeResults{Heard: m.LastProbe, Wait: 3 * time.Second}, Ask: m.Ask,
+			Health: &probing.Probes{Monitor: m}, Senses: &steer.ProbeResults{Heard: m.LastProbe, Wait: 3 * time.Second},
 		})
 		p := publish.New(keeper, publish.Options{Health: m})
 		b := zone.NewBuilder()

@@ -149,8 +149,8 @@ func TestDrainOnFullDisk(t *testing.T) {
 	l := openLibrary(t)
 	l.fill()
 	l.file(manyNames(60, 5000) + "lon._site TXT \"v=site1; net=192.0.2.0/24\"\n")
-	l.drains = health.Drains{{Name: "lon"}}
-	l.SyncState()
+	l.setDrains(health.Drains{{Name: "lon"}})
+	l.State.All()
 	l.Flush()
 	if _, ok := l.served().Find([]byte("\x03lon\x06_state" + libraryApex)); !ok || l.UnstoredCount() != 1 {
 		t.Fatalf("drain published: %t; unstored zones: %d", ok, l.UnstoredCount())

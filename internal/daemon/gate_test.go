@@ -29,8 +29,8 @@ func TestGateWaitsOnlyForTheJournal(t *testing.T) {
 	axfr := stall(new(dns.Msg).SetAxfr("a.example."), 0)
 	stall(new(dns.Msg).SetIxfr("a.example.", 1, ".", "."), 1).Close()
 	p.d.gate.close(t.Context())
-	p.d.stopWork()
-	p.d.closeStore()
+	p.d.work.stop()
+	p.d.store.Close()
 	for done := false; !done; {
 		axfr.SetDeadline(time.Now().Add(harness.Patience))
 		m, err := axfr.ReadMsg()

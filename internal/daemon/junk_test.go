@@ -13,7 +13,7 @@ import (
 func TestJunkLeavesRoomForSignedUpdates(t *testing.T) {
 	p := serveZone(t, testKeys+"workers: 1\nzone: {a.example: {updates: [{key: k.}]}}", "")
 	p.d.gate.close(t.Context())
-	defer p.d.gate.open(p.d.sync.exchanger.Answer)
+	defer p.d.gate.open(p.d.exchanger.Answer)
 	update := new(dns.Msg).SetUpdate("a.example.")
 	// The response to a query shows that the only worker has read everything before it.
 	queries := p.send(t, "udp", update)
@@ -31,7 +31,7 @@ func TestJunkLeavesRoomForSignedUpdates(t *testing.T) {
 	p.awaitLimits(t, limit.UDPExchanges)
 	signed := p.send(t, "udp", update.SetTsig("k.", dns.HmacSHA256, 300, time.Now().Unix()))
 	awaitWorker()
-	p.d.gate.open(p.d.sync.exchanger.Answer)
+	p.d.gate.open(p.d.exchanger.Answer)
 	if rcode := readRcode(t, signed); rcode != 0 {
 		t.Errorf("the signed update got RCODE %d", rcode)
 	}

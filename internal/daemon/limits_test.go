@@ -8,14 +8,11 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/miekg/dns"
 
 	"geodns/internal/base/limit"
-	"geodns/internal/dns/wire"
-	"geodns/internal/steer"
 	"geodns/tests/harness"
 )
 
@@ -55,7 +52,7 @@ func readRcode(t *testing.T, c *dns.Conn) int {
 func (p *inProcess) awaitLimits(t *testing.T, list ...limit.Limit) {
 	t.Helper()
 	for _, l := range list {
-		for start := time.Now(); p.d.traffic().Reached[l].N == 0; time.Sleep(time.Millisecond) {
+		for start := time.Now(); p.metric("limit_reached_total", l.String()) == 0; time.Sleep(time.Millisecond) {
 			if time.Since(start) > harness.Patience {
 				t.Fatalf("the limit %s was not counted\n%s", l, p.said())
 			}
@@ -111,7 +108,7 @@ func TestOutgoingTransfers(t *testing.T) {
 	axfr := new(dns.Msg).SetAxfr("a.example.")
 	stalled := p.send(t, "tcp", axfr)
 	readRcode(t, stalled)
-	if readRcode(t, p.send(t, "tcp", new(dns.Msg).SetIxfr("a.example.", 1, ".", "."))) != 0 || p.d.reached[limit.TransfersOut].Load() != 0 {
+	if readRcode(t, p.send(t, "tcp", new(dns.Msg).SetIxfr("a.example.", 1, ".", "."))) != 0 || p.d.Reached[limit.TransfersOut].Load() != 0 {
 		t.Error("a secondary that is up to date had to wait")
 	}
 	waiting := p.send(t, "tcp", axfr)
@@ -132,39 +129,4 @@ func TestSlowSecondaryLeavesSlots(t *testing.T) {
 	if m, _, err := other.Exchange(axfr, p.d.server.Addrs()[0].String()); err != nil || m.Rcode != 0 {
 		t.Errorf("another secondary got %v, %v", m, err)
 	}
-}
-
-func TestCatalogZoneLimit(t *testing.T) {
-	withCatalog(t, func(f *follower, relist func(string, ...string)) {
-		for _, most := range []int{2, 3} {
-			cfg := *f.config.Load()
-			cfg.Limits.CatalogZones = most
-			f.config.Store(&cfg)
-			relist("x", "a.", "b.", "c.")
-			if most == 2 {
-				f.forceCatalogs()
-			} else {
-				f.sync.refresher.RetryFailed() // as a plain reload does
-			}
-			time.Sleep(time.Hour)
-			served := func(name string) bool { return f.publisher.Serving([]byte(apexOf(name))) != nil }
-			if reasons := f.rejectedCatalogReasons(); !served("a.") || served("c.") != (most == 3) || len(reasons) != 3-most || f.reached[limit.CatalogZones].Load() == 0 {
-				f.t.Errorf("limit %d: a. served: %v, c. served: %v, reasons: %q", most, served("a."), served("c."), reasons)
-			}
-		}
-	})
-}
-
-func TestDrainLimit(t *testing.T) {
-	withCatalog(t, func(f *follower, relist func(string, ...string)) {
-		synctest.Wait()
-		p, drain := f.suppliers[0], wire.AppendText(nil, "v=state1; drain; from=2026-01-01T00:00:00Z")
-		for i := range steer.MaxDrains + 1 {
-			p.extra = append(p.extra, wire.RR{Owner: []byte(apexOf(fmt.Sprintf("d%d._state.a.", i))), Type: wire.TypeTXT, Data: drain})
-		}
-		p.serial++
-		if relist("x", "a."); f.reached[limit.Drains].Load() == 0 {
-			f.t.Error("the limit was not counted")
-		}
-	})
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"geodns/internal/change/files"
 	"geodns/internal/server/control"
 	"geodns/tests/harness"
 )
@@ -18,7 +19,7 @@ x._steer TXT "v=steer1; check=c; ttl=2"
 `, harness.FreePort(t).Port()))
 	var text string
 	for start := time.Now(); !strings.Contains(text, "is down (connection refused)") && time.Since(start) < harness.Patience; time.Sleep(time.Millisecond) {
-		text = fmt.Sprint(p.d.Explain(control.Question{Name: "x.a.example", Type: "A", Client: "192.0.2.1"}))
+		text = fmt.Sprint(p.d.admin.Explain(control.Question{Name: "x.a.example", Type: "A", Client: "192.0.2.1"}))
 	}
 	if !strings.Contains(text, "is down (connection refused)") || strings.Contains(text, "ttl=2-2") {
 		t.Error(text)
@@ -31,8 +32,8 @@ func TestRestoredZoneIsCounted(t *testing.T) {
 	p.put(t, "a.example.zone", pairText(2, "x A broken\n"))
 	for _, when := range []string{"before", "after"} {
 		p.d.Reload(false)
-		if s, m := p.d.Status(false), p.d.zoneMetrics(0); s.Zones != 1 || s.Records != 3 || m.Serving != 1 || m.Records != 3 {
-			t.Errorf("%s a restart: %d zones and %d records; in the metrics, %d and %d", when, s.Zones, s.Records, m.Serving, m.Records)
+		if s, zones, records := p.d.admin.Status(false), p.metric("zones", ""), p.metric("records", ""); s.Zones != 1 || s.Records != 3 || zones != 1 || records != 3 {
+			t.Errorf("%s a restart: %d zones and %d records; in the metrics, %v and %v", when, s.Zones, s.Records, zones, records)
 		}
 		p.stop()
 		if err := p.start(); err != nil {
@@ -46,7 +47,7 @@ func TestRestoredZoneIsCounted(t *testing.T) {
 func TestUnprobedTargetsComeLast(t *testing.T) {
 	node := serveZone(t, "", "").d.server.Addrs()[0]
 	p := serveZone(t, "probe-allow: [127.0.0.1]", fmt.Sprintf("x A 127.0.0.1\nx A 10.0.0.1\nc._check TXT \"v=check1; type=tcp; port=%d\"\nx._steer TXT \"v=steer1; check=c\"\n", node.Port()))
-	if list := p.d.Status(false).Nodes.Targets; len(list) != 2 || list[1].Refused == "" {
+	if list := p.d.admin.Status(false).Nodes.Targets; len(list) != 2 || list[1].Refused == "" {
 		t.Errorf("%+v", list)
 	}
 }
@@ -55,12 +56,12 @@ func TestUnprobedTargetsComeLast(t *testing.T) {
 func TestEditsAreLogged(t *testing.T) {
 	p := serveZone(t, "", "")
 	edit := func(zones, want string) {
-		p.d.reloading.Lock() // the watcher must not split the batch
-		defer p.d.reloading.Unlock()
+		p.d.files.Lock() // the watcher must not split the batch
+		defer p.d.files.Unlock()
 		for _, c := range zones {
 			p.put(t, string(c)+".example.zone", pairText(1, "x A 192.0.2.1\n"))
 		}
-		_, err := p.d.load(loadOptions{})
+		_, err := p.d.files.Load(files.Options{})
 		if log := p.log.String(); err != nil || !strings.Contains(log, want) {
 			t.Errorf("the log lacks %s (%v):\n%s", want, err, log)
 		}

@@ -15,6 +15,7 @@ import (
 
 	"geodns/internal/server/control"
 	"geodns/internal/steer"
+	"geodns/internal/steer/monitor"
 	"geodns/internal/zonestore"
 	"geodns/tests/harness"
 )
@@ -125,7 +126,7 @@ func TestRestartChangesNoAnswer(t *testing.T) {
 		for _, x := range n.Loads {
 			v["spill"] = fmt.Sprint(x.Spill)
 		}
-		list, _ := p.d.monitor.Targets(0)
+		list, _ := p.d.probes.Targets(0)
 		for _, x := range list {
 			v["damping of "+x.Addr.String()] = fmt.Sprint(x.Judged.Damping)
 		}
@@ -143,11 +144,11 @@ func TestRestartChangesNoAnswer(t *testing.T) {
 	}
 	start()
 	defer func() { p.stop() }()
-	p.d.conditions.JudgeLoads(time.Now())
+	p.d.Conditions.JudgeLoads(time.Now())
 	for range 100 {
 		answer("full")
 	}
-	p.d.conditions.JudgeLoads(time.Now().Add(10 * time.Second))
+	p.d.Conditions.JudgeLoads(time.Now().Add(10 * time.Second))
 	time.Sleep(1500 * time.Millisecond) // so that 127.77.1.2 is marked down well before the next change
 	turns("127.77.1.3", "down")
 	turns("127.77.1.1", "down")
@@ -163,8 +164,8 @@ func TestRestartChangesNoAnswer(t *testing.T) {
 		t.Errorf("before the restart: %v", before)
 	}
 	await("all is stored", func() bool {
-		known, err := readSteeringState(p.d.store)
-		states, _ := p.d.store.Entries()
+		known, err := p.d.store.State(monitor.New(monitor.Options{}), nil).Load()
+		states, _ := p.d.store.DB.Entries()
 		return err == nil && len(known.Spill) == 1 && slices.ContainsFunc(known.Zones["s.example."], func(m steer.SavedRule) bool { return m.Back != nil }) &&
 			slices.ContainsFunc(states, func(s zonestore.Entry) bool { return !s.Until.IsZero() })
 	})

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"geodns/internal/dns/zonefile"
 	"geodns/internal/server/control"
 	"geodns/internal/steer/conditions"
 	"geodns/internal/steer/monitor"
@@ -118,7 +119,7 @@ func (f *fleet) now(view func(int) string, want string, server int) {
 
 func (f *fleet) step(name string) func(int) string {
 	return func(i int) string {
-		for _, s := range activeSides(f.ns[i].d.conditions) {
+		for _, s := range activeSides(f.ns[i].d.Conditions) {
 			if s.Owner == name+".a.example." {
 				return s.Step
 			}
@@ -129,13 +130,13 @@ func (f *fleet) step(name string) func(int) string {
 
 // delays describes the active step of www, its failback timer and the ramps.
 func (f *fleet) delays(i int) string {
-	k := f.ns[i].d.conditions
+	k := f.ns[i].d.Conditions
 	timer := slices.ContainsFunc(activeSides(k), func(s conditions.ActiveSide) bool { return !s.Back.IsZero() })
 	return fmt.Sprintf("%s, timer %t, %d ramps", f.step("www")(i), timer, len(k.Ramping()))
 }
 
 func (f *fleet) drains(i int) string {
-	local, foreign := f.ns[i].d.conditions.Drains()
+	local, foreign := f.ns[i].d.Conditions.Drains()
 	var list []string
 	for _, d := range append(local, foreign...) {
 		list = append(list, d.Name+" "+d.Reason)
@@ -146,20 +147,20 @@ func (f *fleet) drains(i int) string {
 
 // serial returns whether a server has the primary's serial.
 func (f *fleet) serial(i int) string {
-	apex := []byte(apexOf("a.example."))
-	z := f.ns[i].d.publisher.Serving(apex)
-	return fmt.Sprint(z != nil && z.Serial() == f.ns[0].d.publisher.Serving(apex).Serial())
+	apex := []byte(zonefile.Apex("a.example."))
+	z := f.ns[i].d.Publisher.Serving(apex)
+	return fmt.Sprint(z != nil && z.Serial() == f.ns[0].d.Publisher.Serving(apex).Serial())
 }
 
 func (f *fleet) drain(server int, name, reason string) {
 	f.t.Helper()
-	_, err := f.ns[server].d.Drain(control.DrainRequest{Name: name, Reason: reason, Seconds: 3600, Force: true})
+	_, err := f.ns[server].d.admin.Drain(control.DrainRequest{Name: name, Reason: reason, Seconds: 3600, Force: true})
 	f.must(err)
 }
 
 func (f *fleet) undrain(name string) {
 	f.t.Helper()
-	_, err := f.ns[0].d.Undrain(control.UndrainRequest{Name: name})
+	_, err := f.ns[0].d.admin.Undrain(control.UndrainRequest{Name: name})
 	f.must(err)
 }
 
@@ -248,7 +249,7 @@ func TestDrainsOutliveTheStore(t *testing.T) {
 			f.await(f.step("db"), "nyc", 1)
 			restore := f.backUp(pattern)
 			f.undrain("lon")
-			_, err := f.ns[0].d.Failback(control.FailbackRequest{Name: "db.a.example"})
+			_, err := f.ns[0].d.admin.Failback(control.FailbackRequest{Name: "db.a.example"})
 			f.must(err)
 			f.drain(0, "nyc", "repair")
 			f.await(f.drains, "nyc repair", 1)
@@ -273,7 +274,7 @@ func TestDrainsOutliveTheStore(t *testing.T) {
 		f.ns[1].stop()
 		f.lose(0, "*")
 		f.start(0)
-		if _, err := f.ns[0].d.Undrain(control.UndrainRequest{Name: nycNode}); err == nil {
+		if _, err := f.ns[0].d.admin.Undrain(control.UndrainRequest{Name: nycNode}); err == nil {
 			t.Error("the drain is known before the secondary responds")
 		}
 		f.start(1)
@@ -346,8 +347,8 @@ func TestServerProbesItself(t *testing.T) {
 	p.put(t, "a.example.zone", pairText(1, fmt.Sprintf("x A %s\nc._check TXT \"v=check1; type=tcp; port=%d; every=1h; timeout=1m; fall=1; hold=yes\"\nx._steer TXT \"v=steer1; check=c\"\n", at.Addr(), at.Port())))
 	for range 2 {
 		f.start(0)
-		f.await(func(int) string { return fmt.Sprint(p.d.monitor.Counts()) }, fmt.Sprint(monitor.Counts{Targets: 1, Up: 1}), 0)
-		if p.stop(); p.d.monitor.Stats().Down > 0 {
+		f.await(func(int) string { return fmt.Sprint(p.d.probes.Counts()) }, fmt.Sprint(monitor.Counts{Targets: 1, Up: 1}), 0)
+		if p.stop(); p.d.probes.Stats().Down > 0 {
 			t.Fatal(p.log)
 		}
 	}

@@ -8,28 +8,39 @@ import (
 	"log/slog"
 	"math"
 	"net/netip"
-	"os"
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"syscall"
 	"time"
 
 	"geodns/internal/base/handover"
 	"geodns/internal/base/limit"
 	"geodns/internal/base/plain"
+	"geodns/internal/change"
+	"geodns/internal/change/files"
+	"geodns/internal/change/geography"
+	"geodns/internal/change/persist"
+	"geodns/internal/change/primary"
 	"geodns/internal/change/publish"
+	"geodns/internal/change/secondary"
+	"geodns/internal/change/settings"
+	"geodns/internal/change/transfer"
+	"geodns/internal/change/transfer/send"
 	"geodns/internal/change/update"
 	"geodns/internal/change/zonedir"
 	"geodns/internal/config"
-	"geodns/internal/operate/drill"
+	"geodns/internal/daemon/probing"
+	"geodns/internal/daemon/process"
+	"geodns/internal/dns/zone"
+	"geodns/internal/operate/admin"
+	"geodns/internal/operate/metrics"
 	"geodns/internal/operate/overview"
 	"geodns/internal/server"
 	"geodns/internal/server/control"
+	"geodns/internal/steer"
 	"geodns/internal/steer/conditions"
 	"geodns/internal/steer/world"
-	"geodns/internal/zonestore"
 )
 
 // Options configures a server.
@@ -65,120 +76,127 @@ func Run(ctx context.Context, o Options) error {
 
 // instance holds the components of a running server.
 type instance struct {
-	o Options
-	// startConfig is the configuration at startup, and config is the current one.
-	startConfig *config.Config
-	config      atomic.Pointer[config.Config]
-	started     time.Time
-
-	log     *slog.Logger
+	change.Parts
+	o       Options
 	level   slog.LevelVar
-	manager serviceManager
-	warned  warned
-	reached limit.Counts
+	journal overview.Journal
 
-	// The data used to answer queries, and the components that update it.
-	holder     *world.Current
-	conditions *conditions.Keeper
-	publisher  *publish.Publisher
-	geography  geography
-
-	// Zone files and replication.
-	zones   *zonedir.Dir
-	watcher *zonedir.Watcher
-	// reloading is held while zone files are read and published, so that an older version never
-	// replaces a newer one.
-	reloading   sync.Mutex
-	broken      atomic.Pointer[[]control.Zone] // cached list of broken zone files
-	removed     removals
-	merges      sync.Map // merge warnings (zonefile.Finding), by mergeKey
-	ineffective ineffectiveSteering
-	stale       string  // the stale git lock that was last logged
-	history     history // reload outcomes
-	sync        replicationState
-	secondaries []config.Secondary // current secondary zones
-	clashes     []string           // zones already logged as being in several catalogs
-
-	// Persistent state.
-	store *zonestore.Store // nil if there is no store
-	// newStore is true if there was no store at startup, so earlier serials are unknown.
-	newStore bool
-	// storeErrors counts failed store operations.
-	storeErrors atomic.Uint64
-	// healthUnstored is set while the last write of node health and steering state has failed.
-	healthUnstored atomic.Bool
-	storeDirty     chan struct{} // signals that node health or steering state needs saving
-	commanded      chan struct{} // signals a change to drains or active failover targets
-	storeError     error         // set if the configured store is unusable
-	lost           sync.Map      // load errors by apex, for zones whose newest version is corrupt
-
-	// Probes and drills.
-	probes
-	drills *drill.Runner
-
-	// Listeners.
-	server       *server.Server
-	certificates certificates
-	meter        overview.Meter
-	journal      overview.Journal
-	totals       totals
-	http         endpoint
-	control      *control.Server // nil if disabled
-	serving      atomic.Bool     // set when the server starts answering queries
-	stopping     atomic.Bool     // set when shutdown begins
+	// The owners, in the order in which they start.
+	geography *geography.Data
+	probes    *probing.Probes
+	store     *persist.Store
+	primary   *primary.Primary
+	secondary *secondary.Secondary
+	files     *files.Loader
+	exchanger *transfer.Exchanger
+	server    *server.Server
+	admin     *admin.Admin
+	http      metrics.Endpoint
+	control   *control.Server // nil if disabled
 
 	// Upgrades and restarts.
-	process     *process
+	shared      *shared
 	predecessor *handover.Predecessor // nil unless an upgrade started this instance
-	resumed     bool                  // the predecessor is in this process
+	resumed     *config.Config        // the predecessor's configuration, if it is in this process
 	inherited   *handover.Sockets
-	carried     carriedState
 	gate        *gate
 	upgrade     upgradeState
 
-	goroutines  sync.WaitGroup
-	stopWork    func() // stops the goroutines and waits for them
-	storeClosed sync.Once
-	ending      shutdownHooks
+	work   work
+	ending shutdownHooks
 }
+
+// work tracks the goroutines that run until shutdown or an upgrade.
+type work struct {
+	sync.WaitGroup
+	cancel func()
+}
+
+// stop ends the goroutines and waits for them.
+func (w *work) stop() {
+	w.cancel()
+	w.Wait()
+}
+
+func (d *instance) manager() process.Manager { return process.Manager{Log: d.Log} }
 
 // prepare loads what does not depend on the store.
 func (d *instance) prepare() (err error) {
 	if err := d.inheritSockets(); err != nil {
 		return err
 	}
-	if !d.resumed {
-		d.started = time.Now()
-		if d.startConfig, err = d.configure(); err != nil {
+	cfg := d.resumed
+	if cfg == nil {
+		if cfg, err = d.configure(); err != nil {
 			return err
 		}
 	}
-	d.config.Store(d.startConfig)
-	if !d.o.Embedded {
-		limitMemory(d.startConfig.Limits.Memory)
-		// The first exec checks run before setUpProcess, which also reports any error.
-		_ = keepCapabilities(math.MaxUint64)
-	}
-	d.log = newLogger(d.o.Stderr, d.o.Terminal, d.startConfig.Log, &d.level)
-	d.log = slog.New(d.journal.Tap(d.log.Handler()))
-	d.manager, d.certificates.log = serviceManager{d.log}, d.log
-	for _, w := range d.startConfig.Warnings {
-		d.log.Warn("configuration warning", "event", "config-warning", "warning", w.Error())
-	}
-	d.holder, d.gate, d.upgrade.requests = world.NewCurrent(), newGate(), make(chan upgradeFunc, 1)
-	d.carried.Replays = update.NewReplays()
-	d.openZones()
-	if d.resumed {
-		d.geography.files, d.geography.log = d.startConfig.Geo, d.log
-		return nil
-	}
-	if err := d.certificates.open(d.startConfig.TLS); err != nil {
+	if d.Settings, err = settings.New(cfg); err != nil {
 		return err
 	}
-	if err = d.openGeography(); err != nil && d.fatalDuringUpgrade(err) == nil {
-		d.log.Error("cannot load geolocation file: ignoring it until it is fixed", "event", "geography-load-failed", "error", err)
+	if !d.o.Embedded {
+		process.LimitMemory(cfg.Limits.Memory)
+		// The first exec checks run before setUpProcess, which also reports any error.
+		_ = process.KeepCapabilities(math.MaxUint64)
 	}
+	d.Log = slog.New(d.journal.Tap(process.NewLogger(d.o.Stderr, d.o.Terminal, cfg.Log, &d.level).Handler()))
+	for _, w := range cfg.Warnings {
+		d.Log.Warn("configuration warning", "event", "config-warning", "warning", w.Error())
+	}
+	d.Started, d.Reached, d.World, d.Dir = d.shared.started, new(limit.Counts), world.NewCurrent(), zonedir.New(cfg.Zones)
+	files.Configure(d.Dir, cfg)
+	d.gate, d.upgrade.requests, d.upgrade.carried.Replays = newGate(), make(chan process.Upgrade, 1), update.NewReplays()
+	if d.resumed != nil {
+		d.geography = &geography.Data{Keeper: d.shared.geography, Files: cfg.Geo, Log: d.Log}
+		return nil
+	}
+	if err := d.shared.certificates.Open(cfg.TLS, d.Log); err != nil {
+		return err
+	}
+	if d.geography, err = geography.Open(cfg, d.Log); err != nil && d.fatalDuringUpgrade(err) == nil {
+		d.Log.Error("cannot load geolocation file: ignoring it until it is fixed", "event", "geography-load-failed", "error", err)
+	}
+	d.shared.geography = d.geography.Keeper
 	return d.fatalDuringUpgrade(err)
+}
+
+// connect creates the owners that need the store.
+func (d *instance) connect() {
+	cfg := d.Settings.Start
+	d.primary, d.secondary = primary.New(&d.Parts, d.store), secondary.New(&d.Parts, d.store)
+	d.files = files.New(&d.Parts, &d.shared.reloads, d.store, d.primary, d.secondary)
+	d.Conditions = conditions.New(d.World, conditions.Options{
+		Health: d.probes, Links: d.secondary.Refresher(), Store: d.store.State(d.probes.Monitor, &d.probes.Loss),
+		Senses: &steer.ProbeResults{Heard: d.probes.LastProbe, Wait: cfg.StartWait},
+		Name:   cfg.ServerName(), Gathering: len(cfg.Transfer.Decisions) > 0, Log: d.Log,
+	})
+	d.Publisher = publish.New(d.Conditions, publish.Options{
+		Rankings: d.geography.Rankings(), Health: d.probes.Monitor, Store: d.store.DB, Serials: d.store.Serials(),
+		Rules: d.Settings, Secondaries: d.primary, Served: d.served, Gone: d.primary.Gone, Failed: d.store.PublishFailed,
+	})
+	var changes send.Journal
+	if d.store.DB != nil {
+		changes = gatedJournal{d.primary, d.gate}
+	}
+	if r := d.upgrade.carried.Replays; r != nil {
+		r.Reached = d.Reached
+	}
+	d.exchanger = transfer.New(transfer.Options{
+		Conditions: d.Conditions, Rules: d.Settings, Zones: d.primary, Replays: d.upgrade.carried.Replays, Sender: send.New(changes, steer.Hidden),
+		Notified: d.secondary.Refresher().Notified, MaxTransfers: cfg.Limits.TransfersOut, Reached: d.Reached, Log: d.Log,
+	})
+}
+
+// served implements publish.Options.Served. It runs after each attempt to store a served version.
+func (d *instance) served(z *zone.Zone) {
+	d.journal.ZoneChanged(z.Apex())
+	d.store.Served(z.Apex())
+	d.files.Served(z.Apex())
+	d.primary.Served(z)
+	if d.Settings.Secondary(z.Apex()) {
+		d.secondary.Served(z)
+		d.primary.CopyServed(z)
+	}
 }
 
 // serve starts the components in dependency order and stops them in reverse. It returns when all
@@ -190,46 +208,35 @@ func (d *instance) serve(ctx context.Context) error {
 	}
 
 	// Zones can't be compiled until the geolocation data, monitor and stored state are ready.
-	primary := func(apex string) netip.AddrPort { return d.sync.rules.Load().primary(apex) }
-	d.probes.open(d.startConfig, d.log, &d.reached, primary, func() { d.conditions.ApplyVerdicts(); d.scheduleSave() })
-	defer d.probes.close()
+	d.probes, d.store = probing.New(&d.Parts), &persist.Store{Parts: &d.Parts}
+	defer d.probes.Close()
 	// Closing the store may be slow, so it is exempt from the shutdown timeout.
-	defer d.closeStore()
+	defer d.store.Close()
 	if err := d.takeStore(); err != nil {
 		return err
 	}
-	if err := d.prepareSync(); err != nil {
-		return err
-	}
-	d.storeDirty, d.commanded = make(chan struct{}, 1), make(chan struct{}, 1)
-	d.conditions = d.newConditions(d.holder)
-	d.publisher = publish.New(d.conditions, d.syncOptions(publish.Options{Rankings: d.geography.rankings(), Health: d.monitor}))
+	d.connect()
 	defer func() { _ = d.ending.runAll(context.Background()) }() // errors were already reported
-	d.startSync()
-	if err := d.conditions.Start(); err != nil {
-		d.log.Error("cannot restore some of the saved state", "event", "state-restore-failed", "error", err)
+	if err := d.Conditions.Start(); err != nil {
+		d.Log.Error("cannot restore some of the saved state", "event", "state-restore-failed", "error", err)
 	}
-	d.drills = d.newDrills()
 
 	// Publish the first World. Watch the files before reading them, so that no change is missed.
-	if err := d.watch(); err != nil {
+	watcher, err := d.files.Watch()
+	if err != nil {
 		return err
 	}
-	d.ending.register(d.watcher.Close)
-	if err := d.loadInitialZones(); err != nil {
+	d.ending.register(watcher.Close)
+	if err := d.files.LoadAll(); err != nil {
 		return err
 	}
-	first := d.holder.Load().Zones
 
 	// Wait for the initial health checks, so that early answers don't include dead nodes.
 	alive, end := context.WithCancel(context.Background())
-	d.stopWork = func() {
-		end()
-		d.goroutines.Wait()
-	}
+	d.work.cancel = end
 	d.ending.register(func() {
-		if d.stopWork(); d.stopping.Load() {
-			d.log.Info("server stopped", "event", "server-stopped")
+		if d.work.stop(); d.Stopping.Load() {
+			d.Log.Info("server stopped", "event", "server-stopped")
 		}
 	})
 	d.watchNodes(ctx, alive)
@@ -241,44 +248,141 @@ func (d *instance) serve(ctx context.Context) error {
 	if err := d.startServices(alive); err != nil {
 		return err
 	}
-	if !d.resumed {
+	if d.resumed == nil {
 		d.setUpProcess()
 	}
 	d.startServing()
 	// Delay NOTIFY until the server is listening, because secondaries request a transfer
 	// immediately.
-	d.goroutines.Go(func() { d.sync.notifier.Run(alive) })
-	for s := range d.holder.Load().Zones.Each {
-		if was := first.Get(s.Apex()); was == nil || was.Zone != s.Zone {
-			d.rereadDependents(s.Apex()) // this zone was transferred after the files were read
-		}
-	}
-	d.follow(alive)
+	d.work.Go(func() { d.primary.RunNotifier(alive) })
+	d.work.Go(func() { d.files.Run(alive) })
 	d.announceServing()
 	d.ending.register(d.announceShutdown)
-	loop := &signalLoop{
-		signals: d.process.signals, upgrades: d.upgrade.requests, grace: grace, log: d.log,
-		reload: d.hangup, interrupt: d.zones.End, shutdown: d.ending.runAll, retire: d.retire,
+	loop := &process.Loop{
+		Signals: d.shared.signals, Upgrades: d.upgrade.requests, Grace: process.Grace, Log: d.Log,
+		Reload: d.hangup, Interrupt: d.Dir.End, Shutdown: d.ending.runAll, Retire: d.retire,
 	}
-	return loop.run(ctx)
+	return loop.Run(ctx)
+}
+
+// manyRecords is the record count at which startup forces a garbage collection to return memory to
+// the OS.
+const manyRecords = 50_000
+
+// watchNodes starts probing and replication, which continue until alive is cancelled. It blocks until
+// the initial health results and what other servers know arrive, or ctx is cancelled.
+func (d *instance) watchNodes(ctx, alive context.Context) {
+	d.work.Go(func() { d.probes.Run(alive) })
+	d.work.Go(func() { d.store.Run(alive) })
+	announced := d.primary.Start(alive, &d.work.WaitGroup)
+	d.secondary.Start(alive, &d.work.WaitGroup, d.files)
+	d.work.Go(func() { d.Publisher.State.Run(alive) })
+	if d.Dir.Counts().Records >= manyRecords {
+		d.work.Go(func() {
+			<-announced
+			process.ReleaseStartupMemory()
+		})
+	}
+	begin, gathered := time.Now(), make(chan func(), 1)
+	go func() { gathered <- d.primary.Gather(ctx, d.probes.Stopped(), d.predecessor != nil) }()
+	late := d.probes.AwaitFirstResults(ctx, d.Settings.Start.StartWait)
+	catchUp := <-gathered
+	if late > 0 {
+		d.Log.Warn("health of some nodes is still unknown: treating them as live", "event", "start-wait-expired",
+			"waited", time.Since(begin).Round(time.Millisecond).String(), "unknown", late)
+	}
+	d.probes.WarnUnusedSite()
+	for _, f := range d.Settings.Start.UnsentPasswords(d.probes.Cited()) {
+		d.Log.Error("checks disabled by a configuration error", "event", "checks-disabled", "error", f.String())
+	}
+	d.Conditions.ApplyVerdicts()
+	catchUp()
+	d.Conditions.EndStartup()
+	d.work.Go(func() { d.primary.CatchUp(alive, d.probes.Reconnected) })
+	d.work.Go(func() { d.Conditions.Run(alive) })
 }
 
 // closeSockets frees the sockets if startup has failed.
 func (d *instance) closeSockets() {
-	if d.inherited.Close(); d.server != nil && !d.serving.Load() {
+	if d.inherited.Close(); d.server != nil && !d.Serving.Load() {
 		_ = d.server.Shutdown(context.Background())
 	}
 }
 
 // setUpProcess changes the process-wide settings, between binding and answering the first query.
 func (d *instance) setUpProcess() {
-	setMaxProcs(d.server.Sockets())
+	process.SetMaxProcs(d.server.Sockets())
 	if !d.o.Embedded {
-		if err := keepCapabilities(neededCapabilities); err != nil {
-			d.log.Warn("cannot drop unneeded capabilities", "event", "capabilities-kept", "error", err)
+		if err := process.KeepCapabilities(process.NeededCapabilities); err != nil {
+			d.Log.Warn("cannot drop unneeded capabilities", "event", "capabilities-kept", "error", err)
 		}
 	}
-	catchShutdown(d.process.signals)
+	process.CatchShutdown(d.shared.signals)
+}
+
+// bind opens the DNS sockets without serving queries yet, unless they are already open.
+func (d *instance) bind() error {
+	if d.server != nil {
+		return nil
+	}
+	var err error
+	d.server, err = server.Listen(server.Config{
+		Listen:    d.Settings.Start.Listen,
+		Workers:   d.Settings.Start.Workers,
+		Inherited: d.inherited,
+
+		RRL: d.Settings.Start.RRL, Cookies: d.Settings.Start.Cookies, PreferVerified: !d.o.Embedded,
+
+		ListenTLS: d.Settings.Start.TLS.Listen, Certificate: d.shared.certificates.Get(),
+		Limits:   d.Settings.Start.Limits,
+		Identity: server.Identity{NSID: []byte(d.Settings.Start.Identity.NSID), Version: d.Settings.Start.Identity.Version, ID: d.Settings.Start.Identity.IDServer},
+		Live:     d.World,
+		Reached:  d.Reached,
+		Log:      d.Log,
+
+		Exchanges:        d.gate,
+		SignatureRefused: func(from netip.AddrPort, key string, why error) { d.exchanger.SignatureRefused(from, key, why) },
+	})
+	if d.predecessor != nil && errors.Is(err, syscall.EADDRINUSE) {
+		return fmt.Errorf("%w; if it overlaps an address of the old process, restart instead", err)
+	}
+	return server.ExplainBind(err)
+}
+
+// announceServing logs startup warnings and reports that the server is ready.
+func (d *instance) announceServing() {
+	d.geography.WarnIfStale()
+	for _, text := range d.files.UnservedWarnings() {
+		d.Log.Warn(text, "event", "zone-not-served")
+	}
+	zones := d.World.Load().Zones.Len()
+	d.Log.Info("serving", "event", "server-started", "version", d.o.Version, "zones", zones, "listen", addresses(d.server.Addrs()), "tls", addresses(d.server.TLSAddrs()))
+	d.manager().Ready("serving " + plain.Count(zones, "zone"))
+	if d.o.Ready != nil {
+		d.o.Ready()
+	}
+}
+
+// announceShutdown notifies systemd and the components that shutdown has begun.
+func (d *instance) announceShutdown() {
+	if d.upgrade.successor != nil {
+		return // the service continues
+	}
+	d.Stopping.Store(true)
+	d.storeSockets()
+	if d.store.DB != nil && !d.Paused.Load() {
+		d.store.DB.BeginShutdown()
+	}
+	d.manager().Stopping()
+	d.admin.Drills.Close("the server is shutting down")
+}
+
+func addresses(list []netip.AddrPort) string {
+	text := make([]string, len(list))
+	for i, a := range list {
+		text[i] = a.String()
+	}
+	return strings.Join(text, " ")
 }
 
 // shutdownHooks stops components in reverse order of registration.
@@ -307,153 +411,4 @@ func (e *shutdownHooks) runAll(ctx context.Context) error {
 	}
 	e.parts = nil
 	return errors.Join(errs...)
-}
-
-// configure loads the configuration and applies the overrides in Options.
-func (d *instance) configure() (*config.Config, error) {
-	cfg, err := config.Load(d.o.Config)
-	if err != nil {
-		return nil, err
-	}
-	if d.o.HTTP.IsValid() {
-		cfg.HTTP = d.o.HTTP
-	}
-	if len(d.o.Listen) > 0 {
-		cfg.Listen = d.o.Listen
-	}
-	if d.o.Adjust != nil {
-		d.o.Adjust(cfg)
-	}
-	return cfg, nil
-}
-
-func (d *instance) loadInitialZones() error {
-	d.restore()
-	d.restoreIneffective()
-	copies := d.expectZones()
-	if _, err := d.load(loadOptions{ScanOptions: zonedir.ScanOptions{All: true}}); err != nil {
-		return err
-	}
-	d.forgetRemoved()
-	d.produceCatalog(false)
-	if err := d.followCatalogs(d.startConfig); err != nil {
-		return err
-	}
-	d.dropLeaving(false)
-	d.noteFormerCopies(copies)
-	return nil
-}
-
-// bind opens the DNS sockets without serving queries yet, unless they are already open.
-func (d *instance) bind() error {
-	if d.server != nil {
-		return nil
-	}
-	var err error
-	d.server, err = server.Listen(server.Config{
-		Listen:    d.startConfig.Listen,
-		Workers:   d.startConfig.Workers,
-		Inherited: d.inherited,
-
-		RRL: d.startConfig.RRL, Cookies: d.startConfig.Cookies, PreferVerified: !d.o.Embedded,
-
-		ListenTLS: d.startConfig.TLS.Listen, Certificate: d.certificates.current.Load(),
-		Limits:   d.startConfig.Limits,
-		Identity: server.Identity{NSID: []byte(d.startConfig.Identity.NSID), Version: d.startConfig.Identity.Version, ID: d.startConfig.Identity.IDServer},
-		Live:     d.holder,
-		Reached:  &d.reached,
-		Log:      d.log,
-
-		Exchanges:        d.gate,
-		SignatureRefused: func(from netip.AddrPort, key string, why error) { d.sync.exchanger.SignatureRefused(from, key, why) },
-	})
-	if d.predecessor != nil && errors.Is(err, syscall.EADDRINUSE) {
-		return fmt.Errorf("%w; if it overlaps an address of the old process, restart instead", err)
-	}
-	return explainBind(err)
-}
-
-// explainBind adds a remedy to a bind error.
-func explainBind(err error) error {
-	var at *server.AddrError
-	var errno syscall.Errno
-	if !errors.As(err, &at) || !errors.As(err, &errno) {
-		return err
-	}
-	where := fmt.Sprintf("cannot listen on %s over %s", at.Addr, strings.ToUpper(at.Network))
-	switch errno {
-	case syscall.EADDRINUSE:
-		who := "held by " + whoHolds(at.Network, at.Addr)
-		if who == "held by " {
-			who = "by an unknown process"
-		}
-		if at.Addr.Port() == 53 && at.Addr.Addr().IsUnspecified() {
-			return fmt.Errorf("%s: %w, %s; if that is a local resolver such as systemd-resolved, list specific addresses in \"listen\"", where, errno, who)
-		}
-		return fmt.Errorf("%s: %w, %s; stop it, or listen on another port (--listen 127.0.0.1:5300)", where, errno, who)
-	case syscall.EACCES:
-		return fmt.Errorf("%s: %w; ports below 1024 need root or CAP_NET_BIND_SERVICE: use another port, such as 5353", where, errno)
-	case syscall.EADDRNOTAVAIL, syscall.EAFNOSUPPORT:
-		return explainMissing(where, errno, at.Addr, hasIPv6())
-	}
-	return err
-}
-
-// explainMissing adds a remedy to the error from binding a non-local address. six is true if the
-// machine has IPv6.
-func explainMissing(where string, errno syscall.Errno, at netip.AddrPort, six bool) error {
-	if at.Addr().Is6() && !at.Addr().Is4In6() && !six {
-		return fmt.Errorf("%s: %w; this machine has no IPv6 address: remove the address from \"listen\", or use --listen 127.0.0.1:%d", where, errno, at.Port())
-	}
-	return fmt.Errorf("%s: %w; this machine does not have that address: assign it to an interface, or remove the address from \"listen\"", where, errno)
-}
-
-// hasIPv6 reports whether any interface has an IPv6 address.
-func hasIPv6() bool {
-	table, err := os.ReadFile("/proc/net/if_inet6")
-	return err == nil && len(table) > 0
-}
-
-// hangup handles SIGHUP.
-func (d *instance) hangup() error {
-	if r := d.reload(false); r.Error != "" {
-		return errors.New(r.Error)
-	}
-	return nil
-}
-
-// announceServing logs startup warnings and reports that the server is ready.
-func (d *instance) announceServing() {
-	d.geography.warnIfStale()
-	for _, text := range d.unservedWarnings() {
-		d.log.Warn(text, "event", "zone-not-served")
-	}
-	zones := d.holder.Load().Zones.Len()
-	d.log.Info("serving", "event", "server-started", "version", d.o.Version, "zones", zones, "listen", addresses(d.server.Addrs()), "tls", addresses(d.server.TLSAddrs()))
-	d.manager.ready("serving " + plain.Count(zones, "zone"))
-	if d.o.Ready != nil {
-		d.o.Ready()
-	}
-}
-
-// announceShutdown notifies systemd and the components that shutdown has begun.
-func (d *instance) announceShutdown() {
-	if d.upgrade.successor != nil {
-		return // the service continues
-	}
-	d.stopping.Store(true)
-	d.storeSockets()
-	if d.store != nil && !d.upgrade.paused.Load() {
-		d.store.BeginShutdown()
-	}
-	d.manager.stopping()
-	d.drills.Close("the server is shutting down")
-}
-
-func addresses(list []netip.AddrPort) string {
-	text := make([]string, len(list))
-	for i, a := range list {
-		text[i] = a.String()
-	}
-	return strings.Join(text, " ")
 }

@@ -10,16 +10,21 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"geodns/internal/base/handover"
+	"geodns/internal/change/files"
 	"geodns/internal/change/update"
 	"geodns/internal/config"
+	"geodns/internal/daemon/process"
+	"geodns/internal/geo"
+	"geodns/internal/server/certs"
 	"geodns/internal/steer/monitor"
 )
 
-// process holds what the instances in one process share. There is a second instance only after a
+// shared holds what the instances in one process share. There is a second instance only after a
 // failed upgrade.
-type process struct {
+type shared struct {
 	ctx       context.Context
 	instances sync.WaitGroup
 	current   atomic.Pointer[instance] // nil after an upgrade
@@ -28,6 +33,11 @@ type process struct {
 	upgradeFailure atomic.Pointer[string] // a warning about the last upgrade, if it failed
 
 	signals chan os.Signal
+	started time.Time
+	// These outlast a failed upgrade, because their files may be the reason why it failed.
+	certificates certs.Current
+	geography    *geo.Keeper
+	reloads      files.History
 }
 
 // carriedState is the state that is not in the store, but must survive an upgrade. Different releases
@@ -44,22 +54,27 @@ func (d *instance) run(ctx context.Context) error {
 	if ctx == nil {
 		ctx = context.Background()
 	}
-	signals, release := catchHangup()
+	signals, release := process.CatchHangup()
 	defer release()
-	p := &process{ctx: ctx, signals: signals}
+	p := &shared{ctx: ctx, signals: signals, started: time.Now()}
 	p.current.Store(d)
 	p.start(d)
-	defer p.feedWatchdog()()
+	defer process.FeedWatchdog(func() (m process.Manager, healthy bool) {
+		if d := p.current.Load(); d != nil && d.Serving.Load() {
+			return d.manager(), d.admin.Health() == nil
+		}
+		return m, false
+	})()
 	p.instances.Wait()
 	return p.err
 }
 
 // start runs an instance in the background.
-func (p *process) start(d *instance) {
-	d.process = p
+func (p *shared) start(d *instance) {
+	d.shared = p
 	p.instances.Go(func() {
 		err := d.serve(p.ctx)
-		if d.predecessor != nil && !d.serving.Load() {
+		if d.predecessor != nil && !d.Serving.Load() {
 			d.predecessor.Fail(err)
 		}
 		if p.current.Load() == d {
@@ -83,24 +98,24 @@ func (d *instance) inheritSockets() (err error) {
 func (d *instance) takeStore() error {
 	old := d.predecessor
 	if old == nil {
-		d.openStore()
+		d.store.Open()
 		return nil
 	}
-	await := func() error { return old.AwaitStore(&d.carried) }
-	for _, step := range []func() error{d.checkSameStore, d.checkSameSources, d.zones.Preload, d.bind, await, d.checkSameStore} {
+	await := func() error { return old.AwaitStore(&d.upgrade.carried) }
+	for _, step := range []func() error{d.checkSameStore, d.checkSameSources, d.Dir.Preload, d.bind, await, d.checkSameStore} {
 		if err := step(); err != nil {
 			return err
 		}
 	}
-	d.openStore()
-	d.monitor.RestoreAgents(d.carried.Agents)
-	if secret := d.carried.CookieSecret; secret != nil {
+	d.store.Open()
+	d.probes.RestoreAgents(d.upgrade.carried.Agents)
+	if secret := d.upgrade.carried.CookieSecret; secret != nil {
 		d.server.SetCookieSecret(*secret)
 	}
 	if old.Store == "" {
 		return nil
 	}
-	return d.fatalDuringUpgrade(d.storeProblem())
+	return d.fatalDuringUpgrade(d.store.Problem())
 }
 
 // checkSameStore returns an error if an upgrade would start with a different or empty store.
@@ -109,8 +124,8 @@ func (d *instance) checkSameStore() error {
 		return nil
 	}
 	old, err := os.Stat(d.predecessor.Store)
-	if configured, _ := os.Stat(d.startConfig.Store); err == nil && !os.SameFile(old, configured) {
-		err = fmt.Errorf("\"store\" has changed from %q to %q, so drains, updates and transferred zones would be lost", d.predecessor.Store, d.startConfig.Store)
+	if configured, _ := os.Stat(d.Settings.Start.Store); err == nil && !os.SameFile(old, configured) {
+		err = fmt.Errorf("\"store\" has changed from %q to %q, so drains, updates and transferred zones would be lost", d.predecessor.Store, d.Settings.Start.Store)
 	}
 	return d.fatalDuringUpgrade(err)
 }
@@ -118,7 +133,7 @@ func (d *instance) checkSameStore() error {
 // checkSameSources returns an error if this process would replace stored zones that the old one needs
 // in order to resume, such as a copy or dynamic updates.
 func (d *instance) checkSameSources() error {
-	if old := d.predecessor.Sources; old == "" || old == sourcesDigest(d.startConfig) {
+	if old := d.predecessor.Sources; old == "" || old == sourcesDigest(d.Settings.Start) {
 		return nil
 	}
 	return d.fatalDuringUpgrade(errors.New("the secondary zones, catalogs or zones with updates have changed; run geodns reload first, or a failed upgrade could lose zone data"))
@@ -127,7 +142,7 @@ func (d *instance) checkSameSources() error {
 // sourcesDigest returns Terms.Sources. Different releases compare it, so its form must not change.
 func sourcesDigest(cfg *config.Config) string {
 	var list []string
-	for _, z := range slices.Concat(cfg.Secondary, cfg.Catalog.Consume) {
+	for _, z := range cfg.Secondaries() {
 		list = append(list, "secondary "+z.Zone)
 	}
 	for _, z := range cfg.ZoneList {
@@ -145,7 +160,7 @@ func (d *instance) fatalDuringUpgrade(problem error) error {
 	switch {
 	case d.predecessor == nil || d.predecessor.Force:
 		return nil
-	case d.resumed:
+	case d.resumed != nil:
 		return problem
 	}
 	return suggestForce(problem)
@@ -154,17 +169,17 @@ func (d *instance) fatalDuringUpgrade(problem error) error {
 // startServing starts answering queries, updates and commands.
 func (d *instance) startServing() {
 	secret := d.server.CookieSecret()
-	d.carried.CookieSecret = &secret
-	d.server.SetKeys(d.sync.keys.Load())
+	d.upgrade.carried.CookieSecret = &secret
+	d.server.SetKeys(d.Settings.Keys())
 	d.server.Serve()
-	d.serving.Store(true)
+	d.Serving.Store(true)
 	if d.predecessor != nil {
 		// A change must not be acknowledged while the old process still answers without it.
 		d.predecessor.Serving(d.server.AnswerRelayed)
 		d.ending.registerContext(d.predecessor.Shutdown)
 	}
 	d.ending.registerContext(d.server.Shutdown)
-	d.gate.open(d.sync.exchanger.Answer)
+	d.gate.open(d.exchanger.Answer)
 	if d.control != nil {
 		d.control.Serve()
 	}

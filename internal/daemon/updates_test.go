@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"geodns/internal/config"
+	"geodns/internal/dns/zonefile"
 	"geodns/internal/server/control"
 )
 
@@ -85,18 +85,18 @@ func TestMemberLeavesDuringReload(t *testing.T) {
 	if !x.primary.lists(member) {
 		x.changeCatalog(nil, 0)
 	}
-	d.reloading.Lock()
-	defer d.reloading.Unlock()
+	d.files.Lock()
+	defer d.files.Unlock()
 	x.primary.relist(member)
 	_ = x.control().Retransfer(x.ctx, x.primary.catalog, false)
 	x.await("the member leaves", func() bool {
-		return d.followCatalogs(nil) == nil && !d.sync.rules.Load().secondary([]byte(apexOf(member)))
+		return d.secondary.Follow(nil) == nil && !d.Settings.Secondary([]byte(zonefile.Apex(member)))
 	})
 	if x.sendUpdate(member, hostRecord(member, "new", 1), true) {
 		t.Error("the former member accepted an update")
 	}
-	if stored, steering := d.keyVisibility(config.Default(), "acts.")([]byte(apexOf(member))); stored || steering {
-		t.Error("an update key may read the former member")
+	if !d.Settings.IsUnwanted([]byte(zonefile.Apex(member))) {
+		t.Error("the former member is not marked")
 	}
 	before := wholeOf(x.transfer(member))
 	x.mustDrain("lon")

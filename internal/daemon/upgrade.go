@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"geodns/internal/base/handover"
-	"geodns/internal/base/plain"
+	"geodns/internal/daemon/process"
 	"geodns/internal/server"
 	"geodns/internal/server/control"
 )
@@ -26,18 +26,12 @@ const (
 	resumeRetry = 2 * time.Second
 	// httpWait lets HTTP requests that are on their way arrive.
 	httpWait = 100 * time.Millisecond
-	// firstRequestWait is the additional time for a connection that has not sent its first request.
-	firstRequestWait = 2 * time.Second
 )
 
-// upgradeFunc performs an upgrade. It returns the ID of the process that took over, or 0.
-type upgradeFunc func(context.Context) (pid int)
-
 type upgradeState struct {
-	requests chan upgradeFunc // received by the signal loop
-	running  atomic.Bool
-	// paused is set once the server only answers from memory. It never makes another change.
-	paused    atomic.Bool
+	requests  chan process.Upgrade // received by the signal loop
+	running   atomic.Bool
+	carried   carriedState
 	stuck     atomic.Bool         // set if the server is paused and has failed to resume
 	terms     handover.Terms      // set by pause, for resume
 	successor *handover.Successor // set once it has taken over
@@ -87,49 +81,23 @@ func checkSupervisor() error {
 	return nil
 }
 
-// saveAll stores what it can, and returns an error if some state is still only in memory. If verify
-// is set, it reads the whole store back; otherwise it only checks the permissions.
+// saveAll is persist.Store.SaveAll, but also refuses while the server is isolated.
 func (d *instance) saveAll(verify bool) error {
-	if d.isolated() != "" {
+	if d.probes.Isolated() {
 		return errors.New("the server is isolated, and a new process would wrongly report itself ready; wait until the network is back")
 	}
-	d.publisher.Flush()
-	d.conditions.Save()
-	err := d.storeProblem()
-	switch zones, state := d.publisher.UnstoredCount(), d.conditions.Unstored(); {
-	case err != nil:
-	case zones > 0:
-		err = fmt.Errorf("%s could not be stored", plain.Count(zones, "zone"))
-	case state != "":
-		err = errors.New(state)
-	case d.healthUnstored.Load():
-		err = errors.New("node health and steering state could not be stored")
-	case verify:
-		err = cmp.Or(d.store.FlushTimers(), d.store.Verify())
-	default:
-		err = cmp.Or(d.store.FlushTimers(), d.store.CanReopen())
-	}
-	if err != nil {
-		return fmt.Errorf("drains, updates or transferred zones could be lost: %w", err)
-	}
-	return nil
+	return d.store.SaveAll(verify)
 }
 
-// storeProblem returns an error unless the store is open and writable.
-func (d *instance) storeProblem() error {
-	if d.storeError != nil {
-		return fmt.Errorf("at startup: %w; once that is corrected, restart the server", d.storeError)
-	}
-	if d.store == nil {
-		return errors.New("the server has no store")
-	}
-	return d.store.ReadOnly()
+// UpgradeFailure implements admin.Process.
+func (d *instance) UpgradeFailure() (warning string, stuck bool) {
+	return *cmp.Or(d.shared.upgradeFailure.Load(), new("")), d.upgrade.stuck.Load()
 }
 
-// runUpgrade hands over to a new process, or resumes if that fails. See upgradeFunc for the result.
+// runUpgrade hands over to a new process, or resumes if that fails. See process.Upgrade for the result.
 func (d *instance) runUpgrade(ctx context.Context, o control.UpgradeRequest, reply func(control.UpgradeResult, error)) int {
-	d.log.Info("upgrading", "event", "upgrade-started", "binary", d.o.Command[0])
-	began, cfg := time.Now(), d.config.Load()
+	d.Log.Info("upgrading", "event", "upgrade-started", "binary", d.o.Command[0])
+	began, cfg := time.Now(), d.Settings.Config()
 	timeout := cmp.Or(time.Duration(o.Timeout*float64(time.Second)), control.UpgradeTimeout)
 	next, err := d.startSuccessor(ctx, timeout, o.Force)
 	paused, sockets := time.Now(), &handover.Sockets{}
@@ -144,8 +112,8 @@ func (d *instance) runUpgrade(ctx context.Context, o control.UpgradeRequest, rep
 		return 0
 	}
 	d.pause(sockets)
-	if d.config.Load() == cfg {
-		err = within(ctx, timeout, "open the store and start serving", func(ctx context.Context) error { return next.Proceed(ctx, d.carried) })
+	if d.Settings.Config() == cfg {
+		err = within(ctx, timeout, "open the store and start serving", func(ctx context.Context) error { return next.Proceed(ctx, d.upgrade.carried) })
 	} else {
 		next.Kill() // it may have read a key that has since been revoked
 		err = errors.New("the configuration was reloaded during the upgrade; try again")
@@ -154,20 +122,20 @@ func (d *instance) runUpgrade(ctx context.Context, o control.UpgradeRequest, rep
 		err = d.upgradeFailed(err)
 		return d.resume(ctx, sockets, func(stuck error) { reply(control.UpgradeResult{}, errors.Join(err, stuck)) })
 	}
-	d.process.current.Store(nil)
-	d.manager.replacedBy(next.PID)
+	d.shared.current.Store(nil)
+	d.manager().ReplacedBy(next.PID)
 	d.release(next, sockets)
-	d.log.Info("upgraded", "event", "upgrade-finished", "from", d.o.Version, "to", next.Version, "pid", next.PID)
+	d.Log.Info("upgraded", "event", "upgrade-finished", "from", d.o.Version, "to", next.Version, "pid", next.PID)
 	reply(control.UpgradeResult{From: d.o.Version, To: next.Version, PID: next.PID, Seconds: time.Since(began).Seconds(), Held: time.Since(paused).Seconds()}, nil)
 	return next.PID
 }
 
 func (d *instance) upgradeFailed(why error) error {
-	if errors.Is(why, errUpgradeCancelled) {
+	if errors.Is(why, process.ErrUpgradeCancelled) {
 		return why
 	}
-	d.log.Error("upgrade failed: the old process keeps serving", "event", "upgrade-failed", "error", why)
-	d.process.upgradeFailure.Store(new(fmt.Sprintf("the last upgrade failed at %s: %s; geodns %s is still running",
+	d.Log.Error("upgrade failed: the old process keeps serving", "event", "upgrade-failed", "error", why)
+	d.shared.upgradeFailure.Store(new(fmt.Sprintf("the last upgrade failed at %s: %s; geodns %s is still running",
 		time.Now().UTC().Format(time.RFC3339), strings.ReplaceAll(why.Error(), "\n", "; "), d.o.Version)))
 	return fmt.Errorf("upgrade failed, still running geodns %s: %w", d.o.Version, why)
 }
@@ -185,7 +153,7 @@ func (d *instance) startSuccessor(ctx context.Context, timeout time.Duration, fo
 	defer sockets.Close()
 	d.control.Export(&sockets)
 	d.server.Export(&sockets)
-	d.http.export(&sockets)
+	d.http.Export(&sockets)
 	next, err := handover.Start(d.o.Command)
 	if err != nil {
 		return nil, err
@@ -202,9 +170,9 @@ func (d *instance) startSuccessor(ctx context.Context, timeout time.Duration, fo
 
 // terms returns what a successor must preserve.
 func (d *instance) terms(force bool) handover.Terms {
-	t := handover.Terms{HTTP: d.http.now.Load() != nil, Sources: sourcesDigest(d.config.Load()), Force: force}
-	if d.storeProblem() == nil {
-		t.Store = d.startConfig.Store
+	t := handover.Terms{HTTP: d.http.Addr() != "", Sources: sourcesDigest(d.Settings.Config()), Force: force}
+	if d.store.Problem() == nil {
+		t.Store = d.Settings.Start.Store
 	}
 	return t
 }
@@ -212,12 +180,12 @@ func (d *instance) terms(force bool) handover.Terms {
 // hold holds back commands and updates, and adds the control socket to sockets. If the last commands
 // could not be stored, it undoes both and returns an error.
 func (d *instance) hold(sockets *handover.Sockets, force bool) error {
-	ctx, cancel := context.WithTimeout(context.Background(), grace)
+	ctx, cancel := context.WithTimeout(context.Background(), process.Grace)
 	defer cancel()
 	d.control.Export(sockets)
-	d.drills.Close("the server is being upgraded")
+	d.admin.Drills.Close("the server is being upgraded")
 	d.control.Detach(ctx)
-	ctx, cancel = context.WithTimeout(context.Background(), grace)
+	ctx, cancel = context.WithTimeout(context.Background(), process.Grace)
 	defer cancel()
 	d.gate.close(ctx)
 	if force {
@@ -228,23 +196,23 @@ func (d *instance) hold(sockets *handover.Sockets, force bool) error {
 		return nil
 	}
 	defer sockets.Close()
-	d.drills.Reopen()
-	d.gate.open(d.sync.exchanger.Answer)
+	d.admin.Drills.Reopen()
+	d.gate.open(d.exchanger.Answer)
 	return errors.Join(suggestForce(err), d.control.Reattach(sockets))
 }
 
 // pause permanently stops everything else that changes data, and closes the store. Queries are still
 // answered. It adds the remaining sockets, for resume.
 func (d *instance) pause(sockets *handover.Sockets) {
-	d.zones.End()
-	d.reloading.Lock()
-	d.upgrade.paused.Store(true)
-	d.reloading.Unlock()
-	d.stopWork()
-	d.upgrade.terms, d.carried.Agents = d.terms(false), d.monitor.Agents()
-	d.closeStore()
+	d.Dir.End()
+	d.files.Lock()
+	d.Paused.Store(true)
+	d.files.Unlock()
+	d.work.stop()
+	d.upgrade.terms, d.upgrade.carried.Agents = d.terms(false), d.probes.Agents()
+	d.store.Close()
 	d.server.Export(sockets)
-	d.http.export(sockets)
+	d.http.Export(sockets)
 }
 
 // release leaves the sockets to a successor that is already serving, and relays the requests that
@@ -252,19 +220,19 @@ func (d *instance) pause(sockets *handover.Sockets) {
 func (d *instance) release(next *handover.Successor, sockets *handover.Sockets) {
 	d.upgrade.successor = next
 	sockets.Close()
-	d.http.stopAccepting()
+	d.http.StopAccepting()
 	d.server.Release()
 	next.Release()
 	d.gate.open(func(x *server.Exchange) {
 		if err := next.Relay(handover.Request{Msg: x.Msg, From: x.From, TCP: x.TCP}, x.Send); err != nil {
-			d.log.Debug("cannot relay a request to the new process", "event", "relay-failed", "peer", x.From, "error", err)
+			d.Log.Debug("cannot relay a request to the new process", "event", "relay-failed", "peer", x.From, "error", err)
 		}
 	})
 }
 
 // resume replaces a paused server with a new instance in this process. The failed process may have
 // written to the store, so only a fresh start is correct. resume retries until ctx is done, and
-// reports the outcome of the first attempt. See upgradeFunc for the result.
+// reports the outcome of the first attempt. See process.Upgrade for the result.
 func (d *instance) resume(ctx context.Context, sockets *handover.Sockets, report func(error)) int {
 	for ctx.Err() == nil {
 		err := d.restartInProcess(sockets)
@@ -273,7 +241,7 @@ func (d *instance) resume(ctx context.Context, sockets *handover.Sockets, report
 			return os.Getpid()
 		}
 		const text = "cannot resume after the failed upgrade: answering from memory, without probes, updates or commands; retrying"
-		d.log.Error(text, "event", "resume-failed", "error", err)
+		d.Log.Error(text, "event", "resume-failed", "error", err)
 		d.upgrade.stuck.Store(true)
 		report(fmt.Errorf("%s: %w", text, err))
 		report = func(error) {}
@@ -295,21 +263,17 @@ func (d *instance) restartInProcess(sockets *handover.Sockets) error {
 	if err != nil {
 		return err
 	}
-	fresh := &instance{o: d.o, predecessor: predecessor, resumed: true, startConfig: d.config.Load(), started: d.started}
-	fresh.geography.Keeper = d.geography.Keeper
-	fresh.certificates.current.Store(d.certificates.current.Load())
-	fresh.certificates.refused.Store(d.certificates.refused.Load())
-	fresh.history.reloads = d.history.snapshot()
-	d.process.start(fresh)
+	fresh := &instance{o: d.o, predecessor: predecessor, resumed: d.Settings.Config()}
+	d.shared.start(fresh)
 	// An instance can't be killed, so there is no timeout.
 	err = next.Load(context.Background(), sockets, d.upgrade.terms)
 	if err == nil {
-		err = next.Proceed(context.Background(), d.carried)
+		err = next.Proceed(context.Background(), d.upgrade.carried)
 	}
 	if err != nil {
 		return err
 	}
-	d.process.current.Store(fresh)
+	d.shared.current.Store(fresh)
 	d.release(next, sockets)
 	return nil
 }
@@ -317,21 +281,21 @@ func (d *instance) restartInProcess(sockets *handover.Sockets) error {
 // retire finishes the requests in flight after another server has taken over.
 func (d *instance) retire(ctx context.Context, stopping bool) {
 	defer d.upgrade.successor.Close()
-	ctx, stop := notifyShutdown(ctx)
+	ctx, stop := process.NotifyShutdown(ctx)
 	defer stop()
 	timeout := retireWait
 	if stopping {
-		timeout = grace
+		timeout = process.Grace
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	time.Sleep(httpWait)
-	d.http.awaitNew(ctx)
+	d.http.AwaitNew(ctx)
 	if d.predecessor != nil {
 		_ = d.predecessor.Wait(ctx)
 	}
 	if err := d.ending.runAll(ctx); err != nil {
-		d.log.Warn("closed connections that were still open after the upgrade", "event", "upgrade-connections-closed", "error", err)
+		d.Log.Warn("closed connections that were still open after the upgrade", "event", "upgrade-connections-closed", "error", err)
 	}
 }
 
@@ -344,6 +308,6 @@ func (d *instance) storeSockets() {
 	defer sockets.Close()
 	d.server.Export(&sockets)
 	if err := sockets.Store(); err != nil {
-		d.log.Warn("cannot give the sockets to systemd: a restart will lose queries", "event", "systemd-notify-failed", "error", err)
+		d.Log.Warn("cannot give the sockets to systemd: a restart will lose queries", "event", "systemd-notify-failed", "error", err)
 	}
 }

@@ -6,10 +6,12 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
+	"geodns/internal/change"
+	"geodns/internal/change/persist"
+	"geodns/internal/change/primary"
 	"geodns/internal/change/publish"
 	"geodns/internal/change/transfer/send"
 	"geodns/internal/dns/wire"
@@ -17,7 +19,6 @@ import (
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/dns/zonemd"
 	"geodns/internal/health"
-	"geodns/internal/steer"
 	"geodns/internal/steer/conditions"
 	"geodns/internal/steer/world"
 	"geodns/internal/zonestore"
@@ -30,6 +31,7 @@ type library struct {
 	path    string
 	store   *zonestore.Store
 	holder  *world.Current
+	keeper  *conditions.Keeper
 	strict  bool
 	updates bool
 	sealed  bool
@@ -53,13 +55,10 @@ func (l *library) start() {
 		l.t.Fatal(err)
 	}
 	l.holder = world.NewCurrent()
-	l.Publisher = publish.New(conditions.New(l.holder, conditions.Options{}), publish.Options{
-		Store:    l.store,
-		Seen:     func([]byte) (uint32, bool) { return l.seen, l.seen != 0 },
-		Commands: func(z *zone.Zone, p *steer.Program) []wire.RR { return publish.StateRecords(z, p, l.drains) },
-		Settings: func([]byte) publish.ZoneSettings {
-			return publish.ZoneSettings{Updates: l.updates, Strict: l.strict, Sealed: l.sealed}
-		},
+	l.keeper = conditions.New(l.holder, conditions.Options{})
+	l.keeper.RecoverDrains(nil, l.drains)
+	l.Publisher = publish.New(l.keeper, publish.Options{
+		Store: l.store, Rules: l, Secondaries: l,
 		Failed: func(_ []byte, what publish.Trouble, err error) {
 			if what == publish.Refused {
 				l.refused = append(l.refused, err)
@@ -68,6 +67,22 @@ func (l *library) start() {
 			}
 		},
 	})
+}
+
+func (l *library) ZoneSettings([]byte) publish.ZoneSettings {
+	return publish.ZoneSettings{Updates: l.updates, Strict: l.strict, Sealed: l.sealed, Transferable: true}
+}
+
+func (l *library) NewerSerial([]byte) (uint32, bool) { return l.seen, l.seen != 0 }
+func (*library) Lends(_, _ []byte) bool              { return true }
+func (*library) HasPrimary([]byte, string) bool      { return false }
+func (*library) Overtook([]byte, uint32, uint32)     {}
+func (*library) Numbered(*zone.Zone)                 {}
+
+// setDrains replaces the drains. They outlast a restart.
+func (l *library) setDrains(list health.Drains) {
+	l.keeper.RecoverDrains(l.drains, list)
+	l.drains = list
 }
 
 // restart simulates a process restart, after which no zone is served.
@@ -128,7 +143,7 @@ func (l *library) chain(from *zone.Zone) error {
 	l.t.Helper()
 	l.Flush()
 	z := from
-	err := journal{l.store, new(sync.Map)}.Changes([]byte(libraryApex), from.Serial(), func(c *send.Change) error {
+	err := l.journal().Changes([]byte(libraryApex), from.Serial(), func(c *send.Change) error {
 		next, err := z.Apply(&zone.Changeset{Del: c.Del, Add: c.Add})
 		z = next
 		return err
@@ -269,8 +284,8 @@ func TestCommandThroughRestart(t *testing.T) {
 		text := fileText("10", "ns") + "lon._site TXT \"v=site1; net=192.0.2.0/24\"\n"
 		l.file(text)
 		first := l.served()
-		l.drains = health.Drains{{Name: "lon", From: time.Date(2026, 11, 20, 14, 0, 0, 0, time.UTC)}}
-		l.SyncState()
+		l.setDrains(health.Drains{{Name: "lon", From: time.Date(2026, 11, 20, 14, 0, 0, 0, time.UTC)}})
+		l.State.All()
 		l.want(11, "lon._site lon._state ns")
 		l.restart()
 		l.file(text)
@@ -346,10 +361,10 @@ func TestStateRecords(t *testing.T) {
 	l.want(10, "lon._site ns")
 	first := l.served()
 	begin := time.Date(2026, 11, 20, 14, 0, 0, 0, time.UTC)
-	l.drains = health.Drains{{Name: "lon", From: begin, Until: begin.Add(time.Hour), Reason: "new switch; rack 3"}, {Name: "nyc", From: begin}, {Zone: "other.", Name: "lon", From: begin}}
-	l.SyncState()
+	l.setDrains(health.Drains{{Name: "lon", From: begin, Until: begin.Add(time.Hour), Reason: "new switch; rack 3"}, {Name: "nyc", From: begin}, {Zone: "other.", Name: "lon", From: begin}})
+	l.State.All()
 	l.want(11, "lon._site lon._state ns")
-	l.SyncState()
+	l.State.All()
 	l.want(11, "lon._site lon._state ns")
 	served := l.holder.Load().Zones.Get([]byte(libraryApex))
 	got := publish.DrainsOf(served.Steering.Program, "a.example.")
@@ -362,8 +377,8 @@ func TestStateRecords(t *testing.T) {
 	l.restart()
 	l.file(fileText("10", "ns www") + site)
 	l.want(12, "lon._site lon._state ns www")
-	l.drains = nil
-	l.SyncState()
+	l.setDrains(nil)
+	l.State.All()
 	l.want(13, "lon._site ns www")
 	if err := l.chain(first); err != nil {
 		t.Error(err)
@@ -400,4 +415,10 @@ func TestSealed(t *testing.T) {
 			t.Errorf("updates %t: %v", updates, err)
 		}
 	}
+}
+
+// journal returns the source of incremental transfers.
+func (l *library) journal() *primary.Primary {
+	parts := &change.Parts{}
+	return primary.New(parts, &persist.Store{Parts: parts, DB: l.store})
 }

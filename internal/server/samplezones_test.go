@@ -45,7 +45,8 @@ type samples struct {
 func serveSamples(t *testing.T, limits config.RRL, moreFiles ...string) *samples {
 	s, live := &samples{}, world.NewCurrent()
 	table := sync.OnceValue(func() *geo.Table { return must(geo.Load(geo.Options{Networks: "../../zones/networks.csv"})) })
-	p := publish.New(conditions.New(live, conditions.Options{}), publish.Options{Rankings: steer.NewRankings(table)})
+	k := conditions.New(live, conditions.Options{})
+	p := publish.New(k, publish.Options{Rankings: steer.NewRankings(table)})
 	var changes []publish.Change
 	for _, file := range append(must(filepath.Glob("../../zones/*.zone")), moreFiles...) {
 		var records []dns.RR
@@ -63,7 +64,7 @@ func serveSamples(t *testing.T, limits config.RRL, moreFiles ...string) *samples
 	}
 	p.Publish(changes)
 	s.keys = must(tsig.NewKeyring([]tsig.Key{{Name: "k.", Algorithm: "hmac-sha256", Secret: []byte("a secret"), Sees: func([]byte) (bool, bool) { return true, true }}}))
-	s.exchanger = newExchanger(live, p)
+	s.exchanger = newExchanger(k, p)
 	s.Server = must(server.Listen(server.Config{
 		Listen: []netip.AddrPort{netip.MustParseAddrPort("127.0.0.1:0")}, Live: live, Keys: s.keys, RRL: limits, Cookies: config.Default().Cookies,
 		Identity: server.Identity{NSID: []byte("ns1"), Version: "geodns"}, Exchanges: s.exchanger, SignatureRefused: s.exchanger.SignatureRefused,
@@ -75,27 +76,33 @@ func serveSamples(t *testing.T, limits config.RRL, moreFiles ...string) *samples
 
 // newExchanger applies and compiles updates, but does not publish them. It accepts NOTIFY for
 // vip.example.
-func newExchanger(live *world.Current, p *publish.Publisher) *transfer.Exchanger {
+func newExchanger(k *conditions.Keeper, p *publish.Publisher) *transfer.Exchanger {
 	return transfer.New(transfer.Options{
-		Live: live, Sender: send.New(nil, steer.Hidden), Log: slog.New(slog.DiscardHandler),
-		Replays: update.NewReplays(), MaxTransfers: 1, UpdateRate: func() int { return 1 << 30 },
-		Zone: func(apex []byte) *transfer.Zone {
-			z := &transfer.Zone{Allow: []transfer.Peer{{Key: "k."}}, Updates: map[string]update.Grants{"k.": {{Steering: true}}}}
-			if wire.NameString(apex) == "vip.example." {
-				z.Primaries = []netip.Addr{netip.MustParseAddr("192.0.2.1")}
-			}
-			return z
-		},
-		Notified:  func([]byte, netip.Addr, *uint32) {},
-		Decisions: func([]byte) []wire.RR { return nil },
-		Update: func(apex []byte, req *update.Request, _ string, grants update.Grants, done func(wire.Rcode, error)) {
-			next, _, err := update.Do(p.Serving(apex), req, grants)
-			if err != nil {
-				done(wire.RcodeRefused, err)
-				return
-			}
-			p.Compile(next, nil)
-			done(wire.RcodeNoError, nil)
-		},
+		Conditions: k, Rules: trial{p}, Zones: trial{p}, Sender: send.New(nil, steer.Hidden), Log: slog.New(slog.DiscardHandler),
+		Replays: update.NewReplays(), MaxTransfers: 1, Notified: func([]byte, netip.Addr, *uint32) bool { return true },
 	})
+}
+
+// trial implements transfer.Rules and transfer.Zones.
+type trial struct{ *publish.Publisher }
+
+func (trial) UpdateRate() int       { return 1 << 30 }
+func (trial) BeforeTransfer([]byte) {}
+
+func (trial) Access(apex []byte) *transfer.Zone {
+	z := &transfer.Zone{Allow: []transfer.Peer{{Key: "k."}}, Updates: map[string]update.Grants{"k.": {{Steering: true}}}}
+	if wire.NameString(apex) == "vip.example." {
+		z.Primaries = []netip.Addr{netip.MustParseAddr("192.0.2.1")}
+	}
+	return z
+}
+
+func (p trial) Update(apex []byte, req *update.Request, _ string, grants update.Grants, done func(wire.Rcode, error)) {
+	next, _, err := update.Do(p.Serving(apex), req, grants)
+	if err != nil {
+		done(wire.RcodeRefused, err)
+		return
+	}
+	p.Compile(next, nil)
+	done(wire.RcodeNoError, nil)
 }

@@ -10,13 +10,12 @@ import (
 // mayImport says which packages of the house each may import: things flow one
 // way. A package that is not here has no place in the house yet.
 var mayImport = map[string][]string{
-	"cmd/geodns":      {"operate/check", "config", "server/control", "daemon", "operate/demo", "operate/drill", "resolver/explain", "geo", "geo/build", "geo/builtin", "geo/country", "geo/anycast", "geo/coverage", "geo/towns", "geo/download", "geo/remote", "geo/whois", "base/guard", "base/plain", "operate/starter", "steer", "dns/wire", "change/zonedir", "dns/zonefile"},
+	"cmd/geodns":      {"operate/check", "config", "server/control", "daemon", "operate/demo", "operate/drill", "resolver/explain", "geo", "geo/build", "geo/builtin", "geo/country", "geo/anycast", "geo/coverage", "geo/towns", "geo/download", "geo/remote", "geo/whois", "base/guard", "base/plain", "operate/starter", "steer", "dns/wire", "change/zonedir", "dns/zonefile", "change/geography", "operate/offline"},
 	"internal/daemon": {anything},
 
 	// These only describe their groups.
 	"internal/base":    nil,
 	"internal/dns":     nil,
-	"internal/change":  nil,
 	"internal/operate": nil,
 
 	// The query path, from the message to the snapshot.
@@ -27,9 +26,9 @@ var mayImport = map[string][]string{
 	"internal/base/paged":      nil,
 	"internal/steer/decision":  nil,
 	"internal/steer":           {"steer/decision", "geo/country", "geo/place", "geo/region", "geo/route", "geo/towns", "health", "base/paged", "dns/steertxt", "dns/wire", "dns/zone"},
-	"internal/steer/world":     {"dns/wire", "dns/zone", "steer", "health"},
-	"internal/resolver":        {"dns/wire", "dns/zone", "steer/world", "steer", "health"},
-	"internal/server":          {"base/limit", "config", "dns/wire", "geo", "steer/world", "resolver", "steer", "dns/tsig", "server/cookie", "server/rrl", "server/verified", "base/handover"},
+	"internal/steer/world":     {"dns/wire", "dns/zone", "steer", "health", "dns/zonefile"},
+	"internal/resolver":        {"dns/wire", "dns/zone", "steer/world", "steer"},
+	"internal/server":          {"base/limit", "config", "dns/wire", "steer/world", "resolver", "steer", "dns/tsig", "server/cookie", "server/rrl", "server/verified", "base/handover"},
 	"internal/base/handover":   nil,
 	"internal/server/cookie":   nil,
 	"internal/server/rrl":      {"base/prefetch"},
@@ -60,29 +59,29 @@ var mayImport = map[string][]string{
 
 	// What changes the snapshot.
 	"internal/dns/zonefile":     {"dns/wire"},
-	"internal/change/zonedir":   {"base/limit", "base/background", "dns/wire", "dns/zone", "dns/zonefile", "steer", "steer/positions"},
+	"internal/change/zonedir":   {"base/limit", "base/background", "dns/wire", "dns/zone", "dns/zonefile", "steer", "steer/positions", "change/publish"},
 	"internal/zonestore":        {"base/limit", "dns/zone", "dns/wire"},
 	"internal/base/guard":       nil,
-	"internal/health/probe":     {"base/limit", "base/guard", "health", "dns/steertxt", "dns/wire"},
-	"internal/operate/drill":    {"base/plain", "dns/wire", "dns/zonefile", "steer/world", "steer", "dns/steertxt", "geo/place", "health", "resolver"},
+	"internal/health/probe":     {"base/limit", "base/guard", "dns/steertxt", "dns/wire"},
+	"internal/operate/drill":    {"base/plain", "dns/wire", "dns/zonefile", "steer/world", "steer", "dns/steertxt", "geo/place", "health", "resolver", "base/guard"},
 	"internal/steer/spill":      nil,
-	"internal/steer/monitor":    {"base/limit", "health", "health/probe", "steer", "dns/steertxt"},
-	"internal/operate/check":    {"base/plain", "dns/wire", "dns/zone", "dns/zonefile", "change/zonedir", "steer", "dns/steertxt", "steer/positions", "geo", "geo/place", "geo/builtin", "geo/country"},
-	"internal/resolver/explain": {"dns/wire", "dns/zone", "dns/zonefile", "steer/world", "steer", "dns/steertxt", "geo", "geo/anycast", "geo/place", "geo/towns", "health", "resolver", "base/plain"},
+	"internal/steer/monitor":    {"base/limit", "health", "health/probe", "steer", "dns/steertxt", "base/plain", "steer/world"},
+	"internal/operate/check":    {"base/plain", "dns/wire", "dns/zone", "dns/zonefile", "change/zonedir", "steer", "dns/steertxt", "steer/positions"},
+	"internal/resolver/explain": {"dns/wire", "dns/zonefile", "steer/world", "steer", "dns/steertxt", "geo", "geo/anycast", "geo/towns", "health", "resolver", "base/plain"},
 	// It knows nothing of how zones change: publish hands new versions in, and carries out
 	// what follows for them.
 	"internal/steer/conditions": {"steer/decision", "base/due", "base/paged", "base/plain", "dns/wire", "steer/world", "steer", "health", "steer/spill"},
-	"internal/change/publish":   {"steer/conditions", "dns/wire", "dns/zone", "dns/zonemd", "zonestore", "steer/world", "steer", "dns/steertxt", "health"},
-	"internal/change/transfer":  {"base/limit", "dns/wire", "steer/world", "server", "steer", "change/transfer/report", "change/transfer/send", "change/update"},
+	"internal/change/publish":   {"steer/conditions", "dns/wire", "dns/zone", "dns/zonemd", "zonestore", "steer/world", "steer", "dns/steertxt", "health", "base/due"},
+	"internal/change/transfer":  {"base/limit", "dns/wire", "steer/world", "server", "steer", "change/transfer/report", "change/transfer/send", "change/update", "change/publish", "steer/conditions"},
 
 	// What goes to secondaries, and what comes from primaries.
 	"internal/change/transfer/send":     {"dns/tsig", "dns/wire", "dns/zone"},
-	"internal/change/transfer/notify":   {"base/due", "dns/tsig", "dns/wire"},
+	"internal/change/transfer/notify":   {"base/due", "dns/tsig", "dns/wire", "base/guard"},
 	"internal/change/transfer/fetch":    {"base/limit", "dns/message", "dns/tsig", "dns/wire", "dns/zone"},
 	"internal/dns/message":              {"dns/wire"},
 	"internal/change/transfer/report":   {"health", "base/plain", "steer", "change/transfer/fetch", "dns/tsig", "dns/wire", "dns/zone"},
-	"internal/change/transfer/refresh":  {"base/limit", "steer/decision", "base/due", "change/transfer/fetch", "dns/wire", "dns/zone"},
-	"internal/change/transfer/converge": {"base/due", "change/transfer/fetch", "dns/wire"},
+	"internal/change/transfer/refresh":  {"base/limit", "steer/decision", "base/due", "change/transfer/fetch", "dns/wire", "dns/zone", "zonestore"},
+	"internal/change/transfer/converge": {"base/due", "change/transfer/fetch", "dns/wire", "change/transfer/notify"},
 	"internal/dns/catalog":              {"dns/wire", "dns/zone"},
 	"internal/dns/zonemd":               {"dns/wire", "dns/zone"},
 
@@ -90,21 +89,36 @@ var mayImport = map[string][]string{
 	"internal/change/update": {"base/limit", "dns/message", "dns/wire", "dns/zone", "steer", "change/publish"},
 
 	// What is handed readers by daemon.
-	"internal/server/control":       {"base/handover", "base/plain"},
+	"internal/server/control":       {"base/handover", "base/plain", "resolver/explain"},
 	"internal/operate/handout":      {"steer", "dns/wire", "steer/world", "dns/zone"},
 	"internal/operate/overview":     {"steer/decision", "operate/handout", "server/control", "geo/place", "health", "base/plain", "steer", "dns/wire", "steer/world"},
 	"internal/base/plain":           nil,
 	"internal/base/limit/limittest": {"base/limit"},
 	"internal/base/limit":           nil,
 	"internal/base/due":             nil,
-	"internal/operate/metrics":      {"base/limit", "server/control", "base/handover"},
-	"internal/config":               {"base/plain", "dns/wire"},
+	"internal/operate/metrics":      {"base/limit", "server/control", "base/handover", "change/transfer", "change/transfer/converge", "dns/wire", "health", "health/probe", "operate/admin", "operate/page", "resolver", "server", "steer", "steer/monitor", "steer/world"},
+	"internal/config":               {"base/plain", "dns/wire", "dns/steertxt", "dns/zonefile"},
 
 	"internal/operate/page":        {"base/limit", "server/control", "resolver/explain", "base/plain"},
 	"internal/operate/page/mkland": {"operate/page"},
 
 	"internal/base/atomicfile": nil,
 	"internal/base/background": nil,
+
+	// The owners in a running server. Each of change calls only those that its doc.go lists before it.
+	"internal/change":           {"base/limit", "change/publish", "change/settings", "change/zonedir", "steer/conditions", "steer/world"},
+	"internal/change/files":     {"base/due", "base/limit", "base/plain", "change", "change/persist", "change/primary", "change/publish", "change/secondary", "change/settings", "change/zonedir", "config", "dns/wire", "dns/zonefile", "server/control", "steer", "steer/world", "zonestore"},
+	"internal/change/geography": {"base/background", "config", "geo", "geo/builtin", "geo/country", "geo/towns", "steer"},
+	"internal/change/persist":   {"base/plain", "change", "change/publish", "change/zonedir", "config", "dns/wire", "dns/zonefile", "health", "server/control", "steer", "steer/conditions", "steer/monitor", "zonestore"},
+	"internal/change/primary":   {"base/due", "base/limit", "base/plain", "change", "change/persist", "change/publish", "change/settings", "change/transfer", "change/transfer/converge", "change/transfer/fetch", "change/transfer/notify", "change/transfer/report", "change/transfer/send", "change/update", "change/zonedir", "config", "dns/catalog", "dns/wire", "dns/zone", "dns/zonefile", "health", "server/control", "steer", "steer/world", "zonestore"},
+	"internal/change/secondary": {"base/due", "base/limit", "base/plain", "change", "change/persist", "change/publish", "change/settings", "change/transfer/fetch", "change/transfer/refresh", "change/transfer/report", "change/zonedir", "config", "dns/catalog", "dns/wire", "dns/zone", "dns/zonefile", "dns/zonemd", "server/control", "steer", "zonestore"},
+	"internal/change/settings":  {"base/guard", "change/publish", "change/transfer", "change/transfer/fetch", "change/transfer/notify", "change/update", "config", "dns/tsig", "dns/zonefile"},
+	"internal/change/versions":  {"base/atomicfile", "change", "change/files", "change/persist", "change/publish", "change/zonedir", "dns/wire", "dns/zone", "dns/zonefile", "dns/zonemd", "server/control", "steer", "zonestore"},
+	"internal/daemon/probing":   {"base/due", "change", "config", "dns/steertxt", "health/probe", "operate/drill", "steer/monitor"},
+	"internal/daemon/process":   {"config", "server"},
+	"internal/operate/admin":    {"base/atomicfile", "base/guard", "base/plain", "change", "change/files", "change/geography", "change/persist", "change/primary", "change/secondary", "change/transfer", "change/transfer/converge", "change/versions", "change/zonedir", "config", "dns/wire", "dns/zonefile", "health", "operate/drill", "operate/handout", "operate/overview", "resolver/explain", "server", "server/certs", "server/control", "steer", "steer/conditions", "steer/decision", "steer/monitor", "steer/world"},
+	"internal/operate/offline":  {"base/guard", "change/geography", "change/publish", "change/zonedir", "config", "dns/zonefile", "geo", "operate/check", "operate/drill", "resolver/explain", "server/certs", "server/control", "steer", "steer/conditions", "steer/world"},
+	"internal/server/certs":     {"config", "server", "server/control"},
 
 	// For new users.
 	"internal/operate/demo":    {"config", "server/control"},

@@ -16,8 +16,8 @@ import (
 
 	"github.com/rogpeppe/go-internal/txtar"
 
+	"geodns/internal/change/geography"
 	"geodns/internal/config"
-	"geodns/internal/daemon"
 	"geodns/internal/geo"
 	"geodns/internal/operate/check"
 	"geodns/internal/steer"
@@ -142,7 +142,7 @@ func checkedBy(t *testing.T, binary string) func(path string) bool {
 // loads is a quick form of checkedBy for this build: it reads the built-in geography only once, and
 // runs the command only for the samples and the documented defaults.
 func loads(t *testing.T) func(path string) bool {
-	table, err := geo.Load(daemon.Geography(&config.Config{}))
+	table, err := geo.Load(geography.Options(&config.Config{}))
 	must(t, err)
 	rankings := steer.NewRankings(func() *geo.Table { return table })
 	return func(path string) bool {

@@ -4,6 +4,7 @@ package plain
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 	"unicode"
@@ -51,4 +52,13 @@ func Text(s string) string {
 		}
 		return r
 	}, s)
+}
+
+// MaxListed limits the problems of one kind in a log, status or readiness check.
+const MaxListed = 20
+
+// Top sorts list and returns its first MaxListed items.
+func Top(list []string) []string {
+	slices.Sort(list)
+	return list[:min(len(list), MaxListed)]
 }

@@ -80,8 +80,8 @@ func TestFormerWhileAway(t *testing.T) {
 	for _, how := range []string{"expired", "removed"} {
 		t.Run(how, func(t *testing.T) {
 			s := newServer(t)
-			s.o.Settings = func([]byte) ZoneSettings { return ZoneSettings{Copy: true} }
-			s.Publisher.o.Settings = s.o.Settings
+			s.o.Rules = rules(func([]byte) ZoneSettings { return ZoneSettings{Copy: true} })
+			s.Publisher.o.Rules = s.o.Rules
 			put := func(text string) {
 				s.Install(zoneOf(t, "a.example.", text), nil, zonestore.FromTransfer, "AXFR", nil)
 			}

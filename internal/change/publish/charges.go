@@ -18,7 +18,7 @@ func (p *Publisher) setCharge(apex []byte, program *steer.Program) {
 	old := p.charges[string(apex)]
 	p.charged[old.primary] -= old.amount
 	delete(p.charges, string(apex))
-	if c := (charge{p.o.Settings(apex).Primary, program.Charge()}); c.primary.IsValid() && c.amount > 0 {
+	if c := (charge{p.o.Rules.ZoneSettings(apex).Primary, program.Charge()}); c.primary.IsValid() && c.amount > 0 {
 		p.charges[string(apex)] = c
 		p.charged[c.primary] += c.amount
 	}
@@ -27,7 +27,7 @@ func (p *Publisher) setCharge(apex []byte, program *steer.Program) {
 // chargedByOthers returns the budget used by other zones from the same primary. The caller must hold
 // p.mu.
 func (p *Publisher) chargedByOthers(apex []byte) int64 {
-	primary := p.o.Settings(apex).Primary
+	primary := p.o.Rules.ZoneSettings(apex).Primary
 	if own := p.charges[string(apex)]; own.primary == primary {
 		return p.charged[primary] - own.amount
 	}

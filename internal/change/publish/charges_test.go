@@ -12,9 +12,9 @@ import (
 // The zones from one primary share a budget. Small zones and other primaries are not affected.
 func TestPrimaryBudget(t *testing.T) {
 	s := newServer(t)
-	s.o.Settings = func(apex []byte) ZoneSettings { // the zone's first letter selects its primary
+	s.o.Rules = rules(func(apex []byte) ZoneSettings { // the zone's first letter selects its primary
 		return ZoneSettings{Copy: true, Primary: netip.AddrPortFrom(netip.IPv6Loopback(), uint16(apex[1]))}
-	}
+	})
 	install := func(origin string, addresses, wantRules int) {
 		t.Helper()
 		text := "c._check TXT \"v=check1;type=tcp;port=1\"\nw._steer TXT \"v=steer1;check=c\"\n"
@@ -27,7 +27,7 @@ func TestPrimaryBudget(t *testing.T) {
 		}
 	}
 	first := []byte("\x02a1\x00")
-	s.charged[s.o.Settings(first).Primary] = steer.SharedBudget - 200<<10
+	s.charged[s.o.Rules.ZoneSettings(first).Primary] = steer.SharedBudget - 200<<10
 	install("a1.", 100, 1)
 	install("a2.", 100, 0)
 	install("a1.", 100, 1)

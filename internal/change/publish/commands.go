@@ -2,12 +2,17 @@ package publish
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"iter"
 	"slices"
+	"sync"
+	"sync/atomic"
 
+	"geodns/internal/base/due"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
+	"geodns/internal/health"
 	"geodns/internal/steer"
 	"geodns/internal/steer/world"
 	"geodns/internal/zonestore"
@@ -21,57 +26,84 @@ func stateOwner(z *zone.Zone, labels []byte) []byte {
 // IsStateName reports whether name is in the zone's _state subtree.
 func IsStateName(z *zone.Zone, name []byte) bool { return wire.HasSuffix(name, stateOwner(z, nil)) }
 
-// SyncState updates the _state records of all local zones to match the current drains and failover
+// StateSync makes the _state records of local zones match the current drains and failover
 // decisions, so that secondaries apply them. Each changed zone gets a new serial.
-func (p *Publisher) SyncState() {
-	p.syncing.Lock()
-	defer p.syncing.Unlock()
-	p.syncs.Add(1)
-	p.syncState(p.conditions.World().Zones.Each)
+type StateSync struct {
+	p        *Publisher
+	outdated due.Signal
+	mu       sync.Mutex    // held while _state records are compared and updated
+	passes   atomic.Uint64 // counts the calls of All and Changed
 }
 
-// SyncChangedState is like SyncState, but visits only the zones that may be affected by changes to
+// Run publishes drains and decisions as they change, until ctx is done.
+func (y *StateSync) Run(ctx context.Context) {
+	for pending := &y.p.conditions.Pending; ; {
+		select {
+		case <-ctx.Done():
+			return
+		case <-y.outdated:
+			y.All()
+		case <-pending.Publish:
+			y.Changed()
+			y.Changed() // the new versions are marked too: don't leave them for the next failover
+			pending.Save.Wake()
+		}
+	}
+}
+
+// Refresh makes Run call All.
+func (y *StateSync) Refresh() { y.outdated.Wake() }
+
+// All updates the records of all zones.
+func (y *StateSync) All() {
+	y.mu.Lock()
+	defer y.mu.Unlock()
+	y.passes.Add(1)
+	y.update(y.p.conditions.World().Zones.Each)
+}
+
+// Changed is like All, but visits only the zones that may be affected by changes to
 // records, drains and decisions since its last call.
-func (p *Publisher) SyncChangedState() {
-	p.syncing.Lock()
-	defer p.syncing.Unlock()
-	p.syncs.Add(1)
-	apexes, all := p.conditions.TakeUnpublished()
+func (y *StateSync) Changed() {
+	y.mu.Lock()
+	defer y.mu.Unlock()
+	y.passes.Add(1)
+	apexes, all := y.p.conditions.TakeUnpublished()
 	if all {
-		p.syncState(p.conditions.World().Zones.Each)
+		y.update(y.p.conditions.World().Zones.Each)
 		return
 	}
 	var list []*world.Served
 	for apex := range apexes {
-		list = append(list, p.conditions.World().Zones.Get([]byte(apex)))
+		list = append(list, y.p.conditions.World().Zones.Get([]byte(apex)))
 	}
-	p.syncState(slices.Values(list))
+	y.update(slices.Values(list))
 }
 
-// syncMissed updates the _state records of newly published zones if p.syncs has changed meanwhile,
+// syncMissed updates the _state records of newly published zones if y.passes has changed meanwhile,
 // because that pass could not see them yet.
-func (p *Publisher) syncMissed(changes []Change, syncs uint64) {
-	if p.syncs.Load() == syncs {
+func (y *StateSync) syncMissed(changes []Change, syncs uint64) {
+	if y.passes.Load() == syncs {
 		return
 	}
 	list := make([]*world.Served, len(changes))
 	for i := range changes {
-		list[i] = p.conditions.World().Zones.Get(changes[i].Apex)
+		list[i] = y.p.conditions.World().Zones.Get(changes[i].Apex)
 	}
-	p.syncState(slices.Values(list))
+	y.update(slices.Values(list))
 }
 
-func (p *Publisher) syncState(zones iter.Seq[*world.Served]) {
+func (y *StateSync) update(zones iter.Seq[*world.Served]) {
 	var list [][]byte
 	for s := range zones {
-		if !p.outdated(s).Empty() {
+		if !y.changesFor(s).Empty() {
 			list = append(list, s.Apex())
 		}
 	}
 	for _, apex := range list {
 		var failed error
-		err := p.Edit(apex, zonestore.FromCommand, func(cur *zone.Zone) []Version {
-			c := p.outdated(p.conditions.World().Zones.Get(apex))
+		err := y.p.Edit(apex, zonestore.FromCommand, func(cur *zone.Zone) []Version {
+			c := y.changesFor(y.p.conditions.World().Zones.Get(apex))
 			if c.Empty() {
 				return nil
 			}
@@ -82,33 +114,45 @@ func (p *Publisher) syncState(zones iter.Seq[*world.Served]) {
 			return []Version{{Zone: next, Changes: whole, Note: "commands in force", Commands: true}}
 		})
 		if err = cmp.Or(failed, err); err != nil {
-			p.o.Failed(apex, StoreFailed, err)
+			y.p.o.Failed(apex, StoreFailed, err)
 		}
 	}
 }
 
-// outdated returns the changes that bring a served local zone's _state records up to date.
-func (p *Publisher) outdated(s *world.Served) *zone.Changeset {
-	if s == nil || s.Zone == nil || s.Steering == nil || p.o.Settings(s.Apex()).Copy {
+// changesFor returns the changes that bring a served local zone's _state records up to date.
+func (y *StateSync) changesFor(s *world.Served) *zone.Changeset {
+	if s == nil || s.Zone == nil || s.Steering == nil || y.p.o.Rules.ZoneSettings(s.Apex()).Copy {
 		return &zone.Changeset{}
 	}
-	c, _ := p.stateChange(s.Zone, s.Steering.Program)
+	c, _ := y.stateChange(s.Zone, s.Steering.Program)
 	return c
 }
 
 // stateChange returns the changes that bring the _state records of z up to date, and the resulting
 // records.
-func (p *Publisher) stateChange(z *zone.Zone, program *steer.Program) (c *zone.Changeset, want []wire.RR) {
-	if p.o.Commands != nil && !z.Signed() {
-		want = p.o.Commands(z, program)
-	}
+func (y *StateSync) stateChange(z *zone.Zone, program *steer.Program) (c *zone.Changeset, want []wire.RR) {
 	have := CommandsOf(z, program)
+	t := y.p.o.Rules.ZoneSettings(z.Apex())
+	local, foreign := y.p.conditions.Drains()
+	inherited := func(d health.Drain) bool { return d.Zone == wire.NameString(z.Apex()) }
+	switch {
+	case z.Signed():
+	case z == y.p.Serving(z.Apex()) && (t.Leaving || slices.ContainsFunc(foreign, inherited)):
+		want = have // a copy is leaving during a reload, and a file may inherit its drains
+	case !t.Transferable:
+	default:
+		if s := y.Withheld(z.Apex()); s != nil {
+			want = CommandsOf(s.Zone, s.Program())
+		} else {
+			want = append(StateRecords(z, program, local), y.p.conditions.ToPublish(program)...)
+		}
+	}
 	return &zone.Changeset{Del: without(have, want), Add: without(want, have)}, want
 }
 
-// addStateRecords updates a draft's _state records to match the current drains and failover decisions.
-func (p *Publisher) addStateRecords(d *draft) error {
-	c, state := p.stateChange(d.zone, d.program)
+// addTo updates a draft's _state records to match the current drains and failover decisions.
+func (y *StateSync) addTo(d *draft) error {
+	c, state := y.stateChange(d.zone, d.program)
 	if c.Empty() {
 		return nil
 	}
@@ -148,4 +192,18 @@ func without(list, other []wire.RR) (rest []wire.RR) {
 		}
 	}
 	return rest
+}
+
+// Withheld returns the served version of a zone if a secondary has a newer one, or nil. Commands
+// and failovers must not create a version in that case: its serial would overtake the secondary's,
+// and stale data would replace another primary's changes.
+func (y *StateSync) Withheld(apex []byte) *world.Served {
+	s := y.p.conditions.World().Zones.Get(apex)
+	if s == nil || s.Zone == nil || s.Steering == nil {
+		return nil
+	}
+	if seen, newer := y.p.o.Secondaries.NewerSerial(apex); !newer || !wire.NewerSerial(seen, s.Zone.Serial()) {
+		return nil
+	}
+	return s
 }

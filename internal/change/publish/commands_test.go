@@ -4,19 +4,13 @@ import (
 	"testing"
 	"time"
 
-	"geodns/internal/dns/wire"
-	"geodns/internal/dns/zone"
-	"geodns/internal/steer"
 	"geodns/internal/steer/conditions"
 )
 
 // commands enables publishing drains as _state records, and returns the list that collects errors.
 func (s *server) commands() *[]error {
 	var errs []error
-	s.Publisher.o.Commands = func(z *zone.Zone, program *steer.Program) []wire.RR {
-		list, _ := s.Drains()
-		return StateRecords(z, program, list)
-	}
+	s.o.Rules = transferable
 	s.Publisher.o.Failed = func(_ []byte, _ Trouble, err error) { errs = append(errs, err) }
 	return &errs
 }
@@ -39,7 +33,7 @@ func TestDrainsOfTheSameTime(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	s.SyncState()
+	s.State.All()
 	if n := s.copied(); n != 1 {
 		t.Errorf("copies obey %d drains, want 1", n)
 	}
@@ -60,14 +54,14 @@ func TestUnreadableCommands(t *testing.T) {
 	if _, err := s.Drain(conditions.DrainOrder{Name: "lon", Reason: " "}); err != nil {
 		t.Fatal(err)
 	}
-	s.SyncState()
+	s.State.All()
 	if n := s.copied(); n != 1 {
 		t.Errorf("copies obey %d drains, want 1", n)
 	}
 	if _, err := s.Undrain("", "lon", false); err != nil {
 		t.Fatal(err)
 	}
-	s.SyncState()
+	s.State.All()
 	if n := len(s.served("a.example.").Steering.Commands); n != 0 || len(*errs) > 0 {
 		t.Errorf("%d records are left: %v", n, *errs)
 	}

@@ -5,8 +5,6 @@ import (
 	"testing"
 
 	"geodns/internal/dns/wire"
-	"geodns/internal/dns/zone"
-	"geodns/internal/steer"
 	"geodns/internal/steer/conditions"
 	"geodns/internal/steer/decision"
 	"geodns/internal/zonestore"
@@ -22,22 +20,25 @@ type pair struct {
 	t                  *testing.T
 	primary, secondary *server
 	link               decision.Link
-	unsettled          int // calls to conditions.Options.Unsettled
+	unsettled          int // calls to Verify
 }
 
 func newPair(t *testing.T, f *stored) *pair {
 	p := &pair{t: t, secondary: newServer(t), link: decision.Connected}
 	p.startPrimary(f)
 	s := p.secondary
-	s.Keeper = conditions.New(s.live, conditions.Options{Verdicts: s.watch.Verdicts, Link: func([]byte) decision.Link { return p.link }, Unsettled: func([]byte) { p.unsettled++ }})
+	s.Keeper = conditions.New(s.live, conditions.Options{Health: judged(s.watch.Verdicts), Links: p})
 	s.conditions = s.Keeper
-	s.o.Settings = func([]byte) ZoneSettings { return ZoneSettings{Copy: true} }
+	s.o.Rules = rules(func([]byte) ZoneSettings { return ZoneSettings{Copy: true} })
 	return p
 }
 
+func (p *pair) Link([]byte) decision.Link { return p.link }
+func (p *pair) Verify([]byte)             { p.unsettled++ }
+
 func (p *pair) startPrimary(f *stored) {
 	s := newServerOf(p.t, f)
-	s.o.Commands = func(_ *zone.Zone, program *steer.Program) []wire.RR { return s.ToPublish(program) }
+	s.o.Rules = transferable
 	p.primary = s
 }
 
@@ -56,7 +57,7 @@ func (p *pair) adopt(records []wire.RR) {
 
 // settle publishes the primary's decisions and lets the secondary report its own.
 func (p *pair) settle() {
-	p.primary.SyncState()
+	p.primary.State.All()
 	p.transfer()
 	p.adopt(p.secondary.Unreported()[dbApex])
 }

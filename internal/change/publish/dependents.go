@@ -58,3 +58,16 @@ func (p *Publisher) Dependents(apex []byte) (names []string) {
 	slices.Sort(names)
 	return names
 }
+
+// lends reports whether the zone "to" may refer to apex in with=. In addition to what the rules
+// allow, it accepts a removed secondary zone that came from one of the referring zone's primaries.
+func (p *Publisher) lends(apex, to []byte) bool {
+	if ok := p.o.Rules.Lends(apex, to); ok || p.o.Store == nil || p.o.Rules.ZoneSettings(apex).Copy {
+		return ok
+	}
+	if info, err := p.o.Store.Zone(apex); err != nil || info.Removed.IsZero() || !WasTransferred(&info) {
+		return false
+	}
+	t, _, _ := p.o.Store.Timers(apex) // on error, t is empty and matches no primary
+	return p.o.Rules.HasPrimary(to, t.Primary)
+}

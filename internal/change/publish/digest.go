@@ -10,11 +10,16 @@ import (
 )
 
 // seals reports whether to generate a ZONEMD record for z (RFC 8976).
-func (p *Publisher) seals(z *zone.Zone) bool { return p.o.Settings(z.Apex()).Sealed && !z.Signed() }
+func (p *Publisher) seals(z *zone.Zone) bool {
+	return p.o.Rules.ZoneSettings(z.Apex()).Sealed && !z.Signed()
+}
 
-// seal removes stale ZONEMD records and generates a new one if configured. If changes is not nil,
-// these edits are added to it.
-func (p *Publisher) seal(d *draft, changes *zone.Changeset) error {
+// seal removes stale ZONEMD records and generates a new one if configured. These edits become
+// part of the draft's last step.
+func (p *Publisher) seal(d *draft) error {
+	if !d.unsealed {
+		return nil
+	}
 	c := &zone.Changeset{Del: p.staleDigests(d.zone)}
 	if p.seals(d.zone) {
 		rr, err := zonemd.Record(d.zone, zonemd.SHA384)
@@ -28,8 +33,10 @@ func (p *Publisher) seal(d *draft, changes *zone.Changeset) error {
 		if d.zone, err = d.zone.Apply(c); err != nil {
 			return err
 		}
-		if changes != nil {
-			*changes = *combineChanges(changes, c)
+		if len(d.steps) > 0 {
+			last := d.steps[len(d.steps)-1]
+			c = combineChanges(&zone.Changeset{Del: last.Del, Add: last.Add}, c)
+			last.Del, last.Add = c.Del, c.Add
 		}
 	}
 	d.program = d.program.CarryOver(d.zone)

@@ -33,7 +33,7 @@ type Version struct {
 // error means that nothing changed.
 func (p *Publisher) Edit(apex []byte, origin zonestore.Origin, edit func(cur *zone.Zone) []Version) error {
 	defer p.locks.lock(apex)()
-	d := &draft{Change: Change{Apex: apex}, cur: p.Serving(apex), fresh: true, mode: storeFirst}
+	d := &draft{Change: Change{Apex: apex}, cur: p.Serving(apex), fresh: true, unsealed: true, mode: storeFirst}
 	if d.cur == nil {
 		return ErrNotServed
 	}
@@ -55,9 +55,6 @@ func (p *Publisher) Edit(apex []byte, origin zonestore.Origin, edit func(cur *zo
 		d.addChanged(e.Changes)
 	}
 	if err := p.compileEdited(d); err != nil {
-		return err
-	}
-	if err := p.seal(d, last.Changes); err != nil {
 		return err
 	}
 	d.source = p.sourceOf(d, d.kept.source.File, d.edited || d.kept.source.Modified)

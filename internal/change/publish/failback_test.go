@@ -125,17 +125,17 @@ func TestActiveSidesAreFollowed(t *testing.T) {
 	s.put(zoneOf(t, "a.example.", dbRecords+dbPolicy+"; failback=manual\"\n"))
 	s.turn()
 	s.want("a.example.", "db", "192.0.2.1")
-	was := s.turned
+	s.turned()
 	if _, err := s.Failback(conditions.FailbackOrder{Name: "db.a.example", To: "192.0.2.2"}); err != nil {
 		t.Fatal(err)
 	}
 	s.want("a.example.", "db", "192.0.2.2")
-	if s.turned == was {
+	if !s.turned() {
 		t.Error("nobody heard of it")
 	}
-	was = s.turned
+	s.turned()
 	s.ApplyVerdicts()
-	if s.turned != was {
+	if s.turned() {
 		t.Error("somebody heard of what did not change")
 	}
 }

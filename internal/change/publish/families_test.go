@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"geodns/internal/dns/wire"
-	"geodns/internal/dns/zone"
 	"geodns/internal/steer"
 	"geodns/internal/zonestore"
 )
@@ -27,7 +26,7 @@ nyc._site TXT "v=site1; net=198.51.100.0/24; net=2001:db8:2::/48"
 // random, to both types.
 func TestCopiesFollowEachFamily(t *testing.T) {
 	s := newServer(t)
-	s.o.Commands = func(_ *zone.Zone, p *steer.Program) []wire.RR { return s.ToPublish(p) }
+	s.o.Rules = transferable
 	s.put(zoneOf(t, "a.example.", bothFamilies))
 	s.turn("2001:db8:1::1") // London's IPv6 fails
 	s.turn()                // and recovers
@@ -39,17 +38,17 @@ func TestCopiesFollowEachFamily(t *testing.T) {
 		slices.Sort(list)
 		return strings.Join(list, ", ")
 	}
-	s.SyncState()
+	s.State.All()
 	serial := s.served("a.example.").Zone.Serial()
 	copied := newServer(t)
-	copied.o.Settings = func([]byte) ZoneSettings { return ZoneSettings{Copy: true} }
+	copied.o.Rules = rules(func([]byte) ZoneSettings { return ZoneSettings{Copy: true} })
 	copied.Install(s.served("a.example.").Zone, nil, zonestore.FromTransfer, "", nil)
 	copied.turn()
 	if got, want := sides(copied), sides(s); got != want {
 		t.Errorf("the copy answers %s, its primary %s", got, want)
 	}
 	for range 2000 {
-		s.SyncState()
+		s.State.All()
 	}
 	if now := s.served("a.example.").Zone.Serial(); now != serial {
 		t.Errorf("serial %d became %d, though nothing turned", serial, now)
@@ -72,7 +71,7 @@ nyc._site TXT "v=site1; net=198.51.100.0/24; net=2001:db8:2::/48"
 	for _, wrong := range []string{"type=AAAA; policy=failover; order=nyc,lno", "type=A; policy=failover; order=lno,nyc"} {
 		right := strings.Replace(wrong, "lno", "lon", 1)
 		s := newServer(t)
-		s.o.Settings = func([]byte) ZoneSettings { return ZoneSettings{Copy: true} }
+		s.o.Rules = rules(func([]byte) ZoneSettings { return ZoneSettings{Copy: true} })
 		answers := func() string {
 			b := s.served("a.example.").Steering
 			text := ""

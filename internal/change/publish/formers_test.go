@@ -36,7 +36,7 @@ func TestFormersOutliveRestarts(t *testing.T) {
 					t.Fatal(err)
 				}
 				s := newServerOf(t, f)
-				s.o.Settings = func([]byte) ZoneSettings { return ZoneSettings{Copy: !tt.own} }
+				s.o.Rules = rules(func([]byte) ZoneSettings { return ZoneSettings{Copy: !tt.own} })
 				for _, z := range texts {
 					s.Install(zoneOf(t, z[0], z[1]), nil, zonestore.FromTransfer, "AXFR", nil)
 				}

@@ -138,7 +138,7 @@ func TestLeadWaitsForItsZone(t *testing.T) {
 	f := &stored{}
 	f.side("db", "two")
 	s := newServerOf(t, f)
-	s.o.Settings = func([]byte) ZoneSettings { return ZoneSettings{Copy: true} }
+	s.o.Rules = rules(func([]byte) ZoneSettings { return ZoneSettings{Copy: true} })
 	for _, z := range []*zone.Zone{
 		zoneOf(t, "a.example.", dbRecords+
 			"db._steer TXT \"v=steer1; policy=failover; order=one,two; failback=manual; with=infra\"\n"+

@@ -36,11 +36,11 @@ func (p *Publisher) rebuildUnstored(d *draft) *zone.Zone {
 	if err != nil {
 		return nil
 	}
-	old := &draft{}
+	old := &draft{unsealed: true}
 	if old.zone, err = z.Apply(&zone.Changeset{Del: p.staleDigests(z), Add: generated}); err != nil {
 		return nil
 	}
-	if len(j.changed) == 0 && p.seal(old, nil) != nil { // only the configuration tells whether it had a digest
+	if len(j.changed) == 0 && p.seal(old) != nil { // only the configuration tells whether it had a digest
 		return nil
 	}
 	return old.zone

@@ -37,7 +37,7 @@ func (p *Publisher) chooseContent(d *draft) (err error) {
 			return nil
 		}
 	}
-	t := p.o.Settings(d.Apex)
+	t := p.o.Rules.ZoneSettings(d.Apex)
 	same := !d.Reapply && d.File != 0 && d.kept.source.File == d.File
 	switch {
 	case d.kept.seeded && t.Updates && !(same && d.kept.rewound == d.File):
@@ -79,7 +79,7 @@ func (p *Publisher) number(d *draft) (err error) {
 		err = p.numberNext(d, back)
 	}
 	used, ok := p.unstoredSerial(d)
-	if err != nil || !ok || d.zone.Signed() || wire.NewerSerial(d.zone.Serial(), used) || p.o.Settings(d.Apex).Strict && d.Zone.Serial() == used {
+	if err != nil || !ok || d.zone.Signed() || wire.NewerSerial(d.zone.Serial(), used) || p.o.Rules.ZoneSettings(d.Apex).Strict && d.Zone.Serial() == used {
 		return err
 	}
 	if d.fresh = true; d.cur == nil {
@@ -126,7 +126,7 @@ func (p *Publisher) numberNext(d *draft, back bool) (err error) {
 		d.zone, d.fresh = cur, false
 		return nil
 	}
-	if signed || p.o.Settings(d.Apex).Strict && !onlyGenerated(cur, changes, d.kept.source.Sealed) {
+	if signed || p.o.Rules.ZoneSettings(d.Apex).Strict && !onlyGenerated(cur, changes, d.kept.source.Sealed) {
 		return &SerialError{Apex: d.Apex, File: d.zone.Serial(), Served: cur.Serial(), Signed: signed}
 	}
 	if len(digests(cur))+len(digests(d.zone)) == 0 {
@@ -140,7 +140,7 @@ func (p *Publisher) numberNext(d *draft, back bool) (err error) {
 // every secondary's, because a secondary that followed another primary may have different records
 // under the same serial.
 func (p *Publisher) nextSerial(d *draft) uint32 {
-	if d.zone.Signed() || p.o.Settings(d.Apex).Strict {
+	if d.zone.Signed() || p.o.Rules.ZoneSettings(d.Apex).Strict {
 		return d.cur.Serial() + 1
 	}
 	return p.NewestSerial(d.cur) + 1
@@ -149,7 +149,7 @@ func (p *Publisher) nextSerial(d *draft) uint32 {
 // NewestSerial returns the newest serial of a zone that is known to be in use, here or on a
 // secondary.
 func (p *Publisher) NewestSerial(cur *zone.Zone) uint32 {
-	if seen, ok := p.o.Seen(cur.Apex()); ok && wire.NewerSerial(seen, cur.Serial()) {
+	if seen, ok := p.o.Secondaries.NewerSerial(cur.Apex()); ok && wire.NewerSerial(seen, cur.Serial()) {
 		return seen
 	}
 	return cur.Serial()
@@ -187,13 +187,13 @@ func withSOA(list []wire.RR, z *zone.Zone) []wire.RR {
 	return slices.Insert(rest, 0, z.SOA())
 }
 
-// reportOvertaking calls Options.Overtook if a draft replaces a secondary's newer version.
+// reportOvertaking calls Secondaries.Overtook if a draft replaces a secondary's newer version.
 func (p *Publisher) reportOvertaking(d *draft) {
 	if !d.edited || d.cur == nil {
 		return
 	}
 	if used := p.NewestSerial(d.cur); used != d.cur.Serial() && wire.NewerSerial(d.zone.Serial(), used) {
-		p.o.Overtook(d.Apex, used, d.zone.Serial())
+		p.o.Secondaries.Overtook(d.Apex, used, d.zone.Serial())
 	}
 }
 
@@ -221,7 +221,7 @@ func (p *Publisher) numberFirst(d *draft) (err error) {
 	case d.kept.source == d.source:
 		// The inputs are unchanged, so keep the stored serial, which we may have raised.
 		d.fresh, next = false, newest
-	case p.o.Settings(d.Apex).Strict && d.kept.source.File != d.File:
+	case p.o.Rules.ZoneSettings(d.Apex).Strict && d.kept.source.File != d.File:
 		d.staleSerial = &SerialError{Apex: d.Apex, File: own, Served: newest}
 	}
 	if d.zone.Signed() && next != own {

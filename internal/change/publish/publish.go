@@ -3,14 +3,15 @@
 //
 //	number  determine the records and the serial
 //	steer   compile the steering for the geolocation data
-//	seal    add the digest
-//	keep    write to the store, before or after serving
+//	digest  add the ZONEMD record
+//	store   write to the store, before or after serving
 //	swap    put it into the World, with the zones that depend on it
 //
 // Publish handles zone files; Check compiles their steering first, so that an invalid file is
 // refused. Edit handles updates and commands, with serials from Advance. Install handles
 // versions that are served unchanged, such as transfers, and neither numbers nor seals them.
-// Finally, Options.Served announces the version.
+// All three end in finish, which runs the last three stages. Options.Served then announces the
+// version.
 //
 // Invariant: publishing is atomic. All zones in one Publish appear together, each with steering
 // compiled for that version and the geolocation data. Any failure leaves the old World in place.
@@ -35,9 +36,9 @@ import (
 	"cmp"
 	"net/netip"
 	"sync"
-	"sync/atomic"
 	"time"
 
+	"geodns/internal/base/due"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/steer"
@@ -63,77 +64,15 @@ type Change struct {
 	Vacant bool
 }
 
-// ZoneSettings holds a zone's publishing settings.
-type ZoneSettings struct {
-	// Copy is true for a secondary zone.
-	Copy bool
-	// Primary is the first primary of a secondary zone.
-	Primary netip.AddrPort
-	// Updates is true if the zone accepts dynamic updates, so file edits are merged into it.
-	Updates bool
-	// Strict requires a changed file to have a newer serial. Otherwise the serial is raised
-	// automatically.
-	Strict bool
-	// Sealed enables ZONEMD generation (RFC 8976). It has no effect on signed zones.
-	Sealed bool
-}
-
-// Health monitors nodes. internal/steer/monitor implements it.
-type Health interface {
-	// Bind starts monitoring a program's targets and returns their slots in the health table.
-	// Unbind releases the slots. arrivals returns the targets' previous state.
-	Bind(p *steer.Program, arrivals func() []steer.Arrival) (slots []uint32)
-	Unbind(slots []uint32)
-	// Extend and Retire are the incremental forms of Bind and Unbind, for the targets that a
-	// steer.Revision adds and removes.
-	Extend(bound []uint32, p *steer.Program, arrivals func() []steer.Arrival) (slots []uint32)
-	Retire(slots, locals []uint32)
-}
-
-// Options configures a Publisher. A nil field disables its feature.
-type Options struct {
-	// Rankings provides the geolocation data for compiling steering.
-	Rankings *steer.Rankings
-	// Health monitors the targets of served zones.
-	Health Health
-	// Store persists served versions. Serials holds the last served serials by apex, for use when
-	// the store is unavailable.
-	Store   *zonestore.Store
-	Serials map[string]uint32
-	// Settings returns a zone's settings. If it is nil, every zone is treated as a static zone
-	// file.
-	Settings func(apex []byte) ZoneSettings
-	// Seen returns the newest serial seen on a secondary, if it is newer than ours.
-	Seen func(apex []byte) (serial uint32, newer bool)
-	// Overtook is called when a file, update or rollback raises the serial above the one reported
-	// by Seen.
-	Overtook func(apex []byte, theirs, ours uint32)
-	// Numbered is called before a new version from a file is served.
-	Numbered func(z *zone.Zone)
-	// Lends reports whether policies in one zone (to) may use names from another (apex) through
-	// with=. If not, apex is treated as missing. A nil Lends allows everything.
-	Lends func(apex, to []byte) bool
-	// Commands returns the _state records for a local zone's drains and failover decisions, in any
-	// order. program may be nil.
-	Commands func(z *zone.Zone, program *steer.Program) []wire.RR
-
-	// Served is called at least once for each served version, to announce it to other servers. It
-	// runs after the attempt to store the version, because losing an announced version would cause
-	// its serial to be reused. Gone is called when a zone is no longer served, and Failed on
-	// errors.
-	Served func(z *zone.Zone)
-	Gone   func(apex []byte)
-	Failed func(apex []byte, what Trouble, err error)
-}
-
 // Publisher prepares, stores and serves zone versions for a World.
 type Publisher struct {
+	// State keeps the _state records of local zones up to date.
+	State *StateSync
+
 	conditions *conditions.Keeper
 	o          Options
 	behind     *writeQueue
 	locks      *locks
-	syncing    sync.Mutex    // held while _state records are compared and updated
-	syncs      atomic.Uint64 // counts the calls of SyncState and SyncChangedState
 	compacting sync.WaitGroup
 	compacted  sync.Map // the zones that are being compacted, by apex
 
@@ -151,18 +90,7 @@ type Publisher struct {
 
 // New returns a Publisher.
 func New(k *conditions.Keeper, o Options) *Publisher {
-	if o.Settings == nil {
-		o.Settings = func([]byte) ZoneSettings { return ZoneSettings{} }
-	}
-	if o.Seen == nil {
-		o.Seen = func([]byte) (uint32, bool) { return 0, false }
-	}
-	if o.Overtook == nil {
-		o.Overtook = func([]byte, uint32, uint32) {}
-	}
-	if o.Lends == nil {
-		o.Lends = func(_, _ []byte) bool { return true }
-	}
+	o.Rules, o.Secondaries = cmp.Or[Rules](o.Rules, standalone{}), cmp.Or[Secondaries](o.Secondaries, standalone{})
 	if o.Served == nil {
 		o.Served = func(*zone.Zone) {}
 	}
@@ -175,7 +103,7 @@ func New(k *conditions.Keeper, o Options) *Publisher {
 	p := &Publisher{conditions: k, o: o, rankings: o.Rankings, locks: newLocks()}
 	p.dependents, p.lent = map[string]map[string]bool{}, map[string]*zone.Zone{}
 	p.charges, p.charged = map[string]charge{}, map[netip.AddrPort]int64{}
-	p.behind = newWriteQueue(p)
+	p.behind, p.State = newWriteQueue(p), &StateSync{p: p, outdated: due.NewSignal()}
 	return p
 }
 
@@ -199,6 +127,8 @@ type draft struct {
 	diff *zone.Changeset
 	// changed lists the records that were removed from or added to cur, or is nil if they are unknown.
 	changed []wire.RR
+	// unsealed is true for a local version that still lacks the records that finish generates.
+	unsealed bool
 	// edited is true if the version comes from a file, update or rollback.
 	edited bool
 	// seed holds the file's records, to be stored with a zone that updates have changed. It is nil
@@ -224,7 +154,7 @@ func (p *Publisher) Publish(changes []Change) {
 	if len(changes) == 0 {
 		return
 	}
-	defer p.syncMissed(changes, p.syncs.Load())
+	defer p.State.syncMissed(changes, p.State.passes.Load())
 	defer p.locks.lock(apexesOf(changes)...)()
 	drafts, contents := p.begin(changes)
 	list := make([]*draft, 0, len(drafts))
@@ -237,8 +167,8 @@ func (p *Publisher) Publish(changes []Change) {
 			if err != nil {
 				continue
 			}
-			if d.fresh && p.o.Numbered != nil {
-				p.o.Numbered(d.zone)
+			if d.fresh {
+				p.o.Secondaries.Numbered(d.zone)
 			}
 			d.edited = true
 			d.version = zonestore.Version{Serial: d.zone.Serial(), At: time.Now(), Origin: zonestore.FromFile, By: d.By}
@@ -248,11 +178,11 @@ func (p *Publisher) Publish(changes []Change) {
 		}
 		list = append(list, d)
 	}
-	_ = p.finish(list...) // can't fail: versions from files are stored in the background
+	_ = p.finish(list...) // errors were passed to Options.Failed
 }
 
-// settle compiles a version from a file and adds its _state records, serial and digest. Apart from
-// the serial (see nextSerial), the result depends only on the file, the configuration, the active
+// settle compiles a version from a file and adds its _state records and serial. Apart from the serial
+// (see nextSerial), the result depends only on the file, the configuration, the active
 // commands and the store. contents holds the zones that change with it.
 func (p *Publisher) settle(d *draft, contents map[string]*zone.Zone) error {
 	if d.err != nil {
@@ -263,7 +193,7 @@ func (p *Publisher) settle(d *draft, contents map[string]*zone.Zone) error {
 			return err
 		}
 	}
-	if err := p.addStateRecords(d); err != nil {
+	if err := p.State.addTo(d); err != nil {
 		return err
 	}
 	if err := p.number(d); err != nil {
@@ -272,7 +202,8 @@ func (p *Publisher) settle(d *draft, contents map[string]*zone.Zone) error {
 	if d.zone == d.cur {
 		return p.compileStrict(d, contents)
 	}
-	return p.seal(d, nil)
+	d.unsealed = true
+	return nil
 }
 
 func apexesOf(changes []Change) [][]byte {
@@ -308,7 +239,7 @@ func (p *Publisher) Check(changes []Change) []Checked {
 		c := &list[i]
 		c.Dropped, c.Before = p.dropped(d), d.cur
 		c.Steering, c.Problems = p.Compile(d.Zone, contents)
-		if t := p.o.Settings(d.Apex); t.Strict || t.Updates || d.Zone.Signed() { // only these zones can have serial errors
+		if t := p.o.Rules.ZoneSettings(d.Apex); t.Strict || t.Updates || d.Zone.Signed() { // only these zones can have serial errors
 			d.program = c.Steering
 			c.Err = p.settle(d, contents)
 			c.Conflicts = d.conflicts
@@ -366,21 +297,29 @@ func (p *Publisher) Vacate(apexes ...[]byte) {
 	for i, apex := range apexes {
 		list[i] = &draft{Change: Change{Apex: apex, Vacant: true}}
 	}
-	p.swap(list)
+	_ = p.finish(list...) // there is nothing to store
 }
 
-// finish stores versions and serves them atomically. An error means that nothing changed.
-func (p *Publisher) finish(list ...*draft) error {
-	for _, d := range list {
-		if err := p.keepFirst(d); err != nil {
-			return err
+// finish is the one path by which versions enter service. It completes and stores them, and serves
+// them atomically. A version that fails is left out, and the last such error is returned.
+func (p *Publisher) finish(drafts ...*draft) (failed error) {
+	list := make([]*draft, 0, len(drafts))
+	for _, d := range drafts {
+		err := p.seal(d)
+		if err == nil {
+			err = p.keepFirst(d)
 		}
-		p.reportOvertaking(d)
+		if err == nil {
+			p.reportOvertaking(d)
+			list = append(list, d)
+		} else if failed = err; d.Zone != nil {
+			p.o.Failed(d.Apex, Refused, err)
+		}
 	}
 	for _, z := range p.swapAndQueue(list) {
 		p.o.Served(z)
 	}
-	return nil
+	return failed
 }
 
 // swapAndQueue serves the drafts and queues them for writing. It returns the zones that were not

@@ -139,8 +139,6 @@ type server struct {
 	live  *world.Current
 	watch *watch
 	told  []string
-	// turned counts notifications of failover changes.
-	turned int
 }
 
 func newServer(t fataler) *server { return newServerOf(t, nil) }
@@ -153,7 +151,7 @@ func newServerOf(t fataler, store conditions.Store) *server {
 	if err != nil {
 		t.Fatalf("%v", err)
 	}
-	s.Keeper = conditions.New(s.live, conditions.Options{Verdicts: s.watch.Verdicts, Changed: func(bool) { s.turned++ }, Store: store})
+	s.Keeper = conditions.New(s.live, conditions.Options{Health: judged(s.watch.Verdicts), Store: store})
 	if err := s.Keeper.Start(); err != nil {
 		t.Fatalf("%v", err)
 	}
@@ -308,14 +306,14 @@ func TestDependentCopies(t *testing.T) {
 	}
 	t.Run("the other one first", func(t *testing.T) {
 		s := newServer(t)
-		s.o.Settings = func([]byte) ZoneSettings { return ZoneSettings{Copy: true} }
+		s.o.Rules = rules(func([]byte) ZoneSettings { return ZoneSettings{Copy: true} })
 		install(s, infra, func() {})
 		install(s, shop, func() {})
 		s.want("shop.", "www", "192.0.2.1")
 	})
 	t.Run("the other one later", func(t *testing.T) {
 		s := newServer(t)
-		s.o.Settings = func([]byte) ZoneSettings { return ZoneSettings{Copy: true} }
+		s.o.Rules = rules(func([]byte) ZoneSettings { return ZoneSettings{Copy: true} })
 		install(s, shop, func() {})
 		install(s, infra, func() {})
 		s.want("shop.", "www", "192.0.2.1")
@@ -325,7 +323,7 @@ func TestDependentCopies(t *testing.T) {
 		for s.locks.stripe(shop.Apex()) == s.locks.stripe(infra.Apex()) {
 			s = newServer(t) // zones that share a lock would deadlock in the nested install
 		}
-		s.o.Settings = func([]byte) ZoneSettings { return ZoneSettings{Copy: true} }
+		s.o.Rules = rules(func([]byte) ZoneSettings { return ZoneSettings{Copy: true} })
 		told := false
 		// At this point, shop's steering has been compiled without the other zone.
 		install(s, shop, func() {
@@ -582,4 +580,30 @@ func TestSlotsNeverMixed(t *testing.T) {
 			},
 		})
 	})
+}
+
+// rules is a set of Rules that lends everything.
+type rules func(apex []byte) ZoneSettings
+
+func (f rules) ZoneSettings(apex []byte) ZoneSettings { return f(apex) }
+func (rules) Lends(_, _ []byte) bool                  { return true }
+func (rules) HasPrimary([]byte, string) bool          { return false }
+
+var transferable = rules(func([]byte) ZoneSettings { return ZoneSettings{Transferable: true} })
+
+// judged is a conditions.Health that never probes.
+type judged func() *health.Verdicts
+
+func (f judged) Verdicts() *health.Verdicts { return f() }
+func (judged) Ask([]uint32)                 {}
+func (judged) Isolated() bool               { return false }
+
+// turned reports whether stored state has changed since the last call.
+func (s *server) turned() bool {
+	select {
+	case <-s.Pending.Save:
+		return true
+	default:
+		return false
+	}
 }

@@ -238,7 +238,7 @@ func TestRevisionsMatchCompile(t *testing.T) {
 			}
 			for i := range x.servers {
 				s := newServerOf(t, &x.stores[i])
-				s.Publisher.o.Settings = func([]byte) ZoneSettings { return ZoneSettings{Copy: secondary} }
+				s.Publisher.o.Rules = rules(func([]byte) ZoneSettings { return ZoneSettings{Copy: secondary} })
 				s.put(zoneOf(t, "z.example.", text), zoneOf(t, "l.example.", revisedDeclarations))
 				x.servers[i] = s
 			}

@@ -11,7 +11,6 @@ import (
 
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
-	"geodns/internal/steer"
 	"geodns/internal/steer/conditions"
 	"geodns/internal/steer/decision"
 	"geodns/internal/steer/monitor"
@@ -46,7 +45,7 @@ func allocated(f func()) uint64 {
 func monitored(t *testing.T, zones ...*zone.Zone) *server {
 	m := monitor.New(monitor.Options{Allowed: func(netip.Addr, bool) string { return "" }, Log: slog.New(slog.DiscardHandler)})
 	s := &server{t: t, live: world.NewCurrent()}
-	s.Keeper = conditions.New(s.live, conditions.Options{Verdicts: m.Verdicts, Store: &lastSaved{}})
+	s.Keeper = conditions.New(s.live, conditions.Options{Health: judged(m.Verdicts), Store: &lastSaved{}})
 	s.Publisher = New(s.Keeper, Options{Health: m})
 	s.put(zones...)
 	return s
@@ -98,28 +97,34 @@ func TestVerdictVisitsOnlyItsZone(t *testing.T) {
 	for secondary, state := range map[bool]string{false: "", true: "NAME._state TXT \"v=state1; active=lon\"\n"} {
 		s, visited := &server{t: t, live: world.NewCurrent()}, map[string]bool{}
 		s.watch = newWatch(t, s.live)
-		s.Keeper = conditions.New(s.live, conditions.Options{Verdicts: s.watch.Verdicts, Link: func(apex []byte) decision.Link {
-			visited[wire.NameString(apex)] = true
-			return decision.Connected
-		}})
+		s.Keeper = conditions.New(s.live, conditions.Options{Health: judged(s.watch.Verdicts), Links: visits(visited)})
 		s.Publisher = New(s.Keeper, Options{
-			Health: s.watch, Settings: func([]byte) ZoneSettings { return ZoneSettings{Copy: secondary} },
-			Commands: func(z *zone.Zone, p *steer.Program) []wire.RR {
-				visited[wire.NameString(z.Apex())] = true
-				return s.ToPublish(p)
-			},
+			Health: s.watch, Rules: rules(func(apex []byte) ZoneSettings {
+				visited[wire.NameString(apex)] = true
+				return ZoneSettings{Copy: secondary, Transferable: true}
+			}),
 		})
 		for _, z := range hosted(t, 20, "; failback=manual", state) {
 			s.Install(z, nil, zonestore.FromTransfer, "", nil)
 		}
-		s.SyncChangedState()
-		s.SyncChangedState() // checks the versions made by the first call
+		s.State.Changed()
+		s.State.Changed() // checks the versions made by the first call
 		clear(visited)
 		s.watch.down[target{netip.MustParseAddr("10.1.0.3"), "v=check1; type=tcp; port=80"}] = true
 		s.ApplyVerdicts()
-		s.SyncChangedState()
+		s.State.Changed()
 		if active := s.served("z3.example.").Steering.Commands[0].Active; len(visited) != 1 || !secondary && active != "nyc" {
 			t.Errorf("secondary=%t: visited %v, published %s", secondary, visited, active)
 		}
 	}
 }
+
+// visits is a conditions.Links that records the zones that it is asked about.
+type visits map[string]bool
+
+func (v visits) Link(apex []byte) decision.Link {
+	v[wire.NameString(apex)] = true
+	return decision.Connected
+}
+
+func (visits) Verify([]byte) {}

@@ -66,7 +66,7 @@ func (p *Publisher) origins(apex []byte, list []wire.RR) (map[string]zonestore.O
 // dropped returns the records from updates or a former primary that publishing the file would
 // delete. The list may be incomplete if the store can't be read.
 func (p *Publisher) dropped(d *draft) []wire.RR {
-	if d.err != nil || d.cur == nil || d.zone == d.cur || !d.kept.source.Modified && !p.o.Settings(d.Apex).Updates {
+	if d.err != nil || d.cur == nil || d.zone == d.cur || !d.kept.source.Modified && !p.o.Rules.ZoneSettings(d.Apex).Updates {
 		return nil
 	}
 	gone := slices.DeleteFunc(content(d.cur, zone.Diff(d.cur, d.zone).Del, nil), func(rr wire.RR) bool {

@@ -30,7 +30,7 @@ func Failure(problems []steer.Problem) error {
 func (p *Publisher) Compile(z *zone.Zone, others map[string]*zone.Zone) (*steer.Program, []steer.Problem) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.compile(z, others, nil, p.o.Settings(z.Apex()).Copy)
+	return p.compile(z, others, nil, p.o.Rules.ZoneSettings(z.Apex()).Copy)
 }
 
 // compileStrict compiles the steering of a version that differs from its file, and fails on any
@@ -43,7 +43,7 @@ func (p *Publisher) compileStrict(d *draft, others map[string]*zone.Zone) error 
 
 // steer compiles a zone's steering policies, falling back to the previous ones on error.
 func (p *Publisher) steer(z *zone.Zone, others map[string]*zone.Zone, old *steer.Program) (*steer.Program, []steer.Problem) {
-	program, problems := p.compile(z, others, old, p.o.Settings(z.Apex()).Copy)
+	program, problems := p.compile(z, others, old, p.o.Rules.ZoneSettings(z.Apex()).Copy)
 	if Failure(problems) != nil {
 		program, _ = p.compile(z, others, old, true)
 	}
@@ -52,11 +52,11 @@ func (p *Publisher) steer(z *zone.Zone, others map[string]*zone.Zone, old *steer
 
 // revise is like steer, but recompiles only the policies that a draft's changes affect, if possible.
 func (p *Publisher) revise(d *draft) (*steer.Program, []steer.Problem) {
-	old := programOf(p.conditions.World().Zones.Get(d.Apex))
+	old := p.conditions.World().Zones.Get(d.Apex).Program()
 	if old == nil || d.changed == nil {
 		return p.steer(d.zone, nil, nil)
 	}
-	o := p.options(d.zone, nil, nil, p.o.Settings(d.Apex).Copy)
+	o := p.options(d.zone, nil, nil, p.o.Rules.ZoneSettings(d.Apex).Copy)
 	program, problems := old.Revise(d.zone, d.changed, o)
 	if o.Revisable = true; program == nil {
 		program, problems = steer.Compile(d.zone, o)
@@ -65,13 +65,6 @@ func (p *Publisher) revise(d *draft) (*steer.Program, []steer.Problem) {
 		program, _ = p.compile(d.zone, nil, nil, true)
 	}
 	return program, problems
-}
-
-func programOf(s *world.Served) *steer.Program {
-	if s == nil || s.Steering == nil {
-		return nil
-	}
-	return s.Steering.Program
 }
 
 // compileEdited compiles the steering policies after an edit, and fails only on new errors. An
@@ -107,7 +100,7 @@ func (p *Publisher) compile(z *zone.Zone, others map[string]*zone.Zone, old *ste
 
 func (p *Publisher) options(z *zone.Zone, others map[string]*zone.Zone, old *steer.Program, lenient bool) steer.Options {
 	o := steer.Options{Rankings: p.rankings, Lenders: &p.lenders, Lenient: lenient, Charged: p.chargedByOthers(z.Apex()), With: func(apex []byte) *zone.Zone {
-		if !p.o.Lends(apex, z.Apex()) {
+		if !p.lends(apex, z.Apex()) {
 			return nil
 		}
 		if z := others[string(apex)]; z != nil {
@@ -135,7 +128,7 @@ func (p *Publisher) formers(apex []byte, old *steer.Program) func(owner []byte) 
 		}
 		list := append(old.FallbackPolicies(owner), known(owner)...)
 		for i := range list {
-			if with := list[i].With; with != nil && !p.o.Lends(with.Apex(), apex) {
+			if with := list[i].With; with != nil && !p.lends(with.Apex(), apex) {
 				list[i].With = nil
 			}
 		}
@@ -151,7 +144,7 @@ func (p *Publisher) needsRecompile(program *steer.Program, fresh map[string]*zon
 		if z == nil {
 			z = p.lender(apex)
 		}
-		if z != program.CompiledWith(i) && p.o.Lends(apex, program.Zone().Apex()) {
+		if z != program.CompiledWith(i) && p.lends(apex, program.Zone().Apex()) {
 			return true
 		}
 	}

@@ -39,7 +39,7 @@ func (p *Publisher) keepFirst(d *draft) error {
 		return nil
 	case d.err != nil:
 		return d.err // the previous version could not be stored
-	case !d.kept.seeded && p.o.Settings(d.Apex).Updates:
+	case !d.kept.seeded && p.o.Rules.ZoneSettings(d.Apex).Updates:
 		if err := p.StoreSeed(d.cur); err != nil {
 			return err
 		}
@@ -290,4 +290,11 @@ func SourceOf(z *zonestore.ZoneInfo) Source {
 		File: binary.BigEndian.Uint64(h[:]), Commands: binary.BigEndian.Uint64(h[8:]), Sealed: h[16] != 0,
 		Modified: h[17] == markerModified || h[17] == 0 && z.Current != nil,
 	}
+}
+
+// WasTransferred reports whether a zone's newest version came from a transfer and has not been
+// replaced by a file. The origin alone is not enough, because loading a file with identical records
+// creates no version.
+func WasTransferred(z *zonestore.ZoneInfo) bool {
+	return z.Newest.Origin == zonestore.FromTransfer && SourceOf(z).File == 0
 }

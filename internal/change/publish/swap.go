@@ -61,7 +61,7 @@ func (p *Publisher) swap(list []*draft) {
 // being stored.
 func (p *Publisher) lostBase(d *draft) bool {
 	s := p.conditions.World().Zones.Get(d.Apex)
-	return d.program.Revised() && (d.program.RevisionOf(programOf(s)) == nil || s.Steering.Copy != p.o.Settings(d.Apex).Copy)
+	return d.program.Revised() && (d.program.RevisionOf(s.Program()) == nil || s.Steering.Copy != p.o.Rules.ZoneSettings(d.Apex).Copy)
 }
 
 // bound prepares a zone for serving and starts monitoring its probe targets.
@@ -71,7 +71,7 @@ func (p *Publisher) bound(z *zone.Zone, program *steer.Program) *world.Served {
 		return world.Serve(z)
 	}
 	s := world.Steered(program)
-	s.Steering.Copy = p.o.Settings(z.Apex()).Copy
+	s.Steering.Copy = p.o.Rules.ZoneSettings(z.Apex()).Copy
 	w := p.conditions.World()
 	before := w.Zones.Get(z.Apex())
 	arrivals := func() []steer.Arrival {
@@ -106,7 +106,7 @@ func (p *Publisher) serve(c world.Change) {
 // release drops the health slots and with= references that a zone no longer needs. Either version
 // may be nil.
 func (p *Publisher) release(apex []byte, old, next *world.Served) {
-	was, is := programOf(old), programOf(next)
+	was, is := old.Program(), next.Program()
 	if v := is.RevisionOf(was); v != nil {
 		if len(v.Retired) > 0 && next.Steering.Slots != nil {
 			p.o.Health.Retire(next.Steering.Slots, v.Retired)

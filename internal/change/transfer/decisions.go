@@ -5,12 +5,14 @@ import (
 	"errors"
 	"slices"
 
+	"geodns/internal/change/publish"
 	"geodns/internal/change/transfer/report"
 	"geodns/internal/change/transfer/send"
 	"geodns/internal/change/update"
 	"geodns/internal/dns/wire"
 	"geodns/internal/server"
 	"geodns/internal/steer"
+	"geodns/internal/steer/world"
 )
 
 // sendDecisions answers an AXFR request for _state.ZONE or for a zone's briefing. It returns false
@@ -28,11 +30,11 @@ func (e *Exchanger) sendDecisions(x *server.Exchange, name []byte) bool {
 	if s != nil && s.Zone != nil {
 		serial = s.Zone.Serial()
 	}
-	records := e.o.Decisions
+	records := e.o.Conditions.Decisions
 	if bytes.HasPrefix(name, []byte(report.BriefingLabels)) {
-		records = func([]byte) []wire.RR { return e.o.Briefing(s).Records(apex) }
+		records = func([]byte) []wire.RR { return briefing(s).Records(apex) }
 	}
-	if rules := e.o.Zone(apex); rules == nil || !rules.mayReadDecisions(x.From.Addr(), signer(x)) {
+	if rules := e.o.Rules.Access(apex); rules == nil || !rules.mayReadDecisions(x.From.Addr(), signer(x)) {
 		e.deny(x, name, wire.RcodeRefused, "reading failover decisions requires the primary's key or an entry in transfer.allow")
 	} else if z := report.Zone(name, serial, records(apex)); z == nil {
 		e.deny(x, name, wire.RcodeServFail, "cannot encode the failover decisions")
@@ -63,7 +65,7 @@ func reportedDecisions(req *update.Request) (records []wire.RR) {
 func (e *Exchanger) handleReport(x *server.Exchange, apex []byte, rules *Zone, records []wire.RR) {
 	err := errors.New("_state is reserved for failover decisions, which must be signed with a key listed in transfer.decisions on the primary")
 	if rules != nil && slices.Contains(rules.Deciders, signer(x)) {
-		err = e.o.Adopt(apex, records, x.From.Addr().Unmap().String())
+		err = e.o.Conditions.Adopt(apex, records, x.From.Addr().Unmap().String())
 	}
 	if err != nil {
 		e.refuseUpdate(x, apex, wire.RcodeRefused, err)
@@ -71,4 +73,16 @@ func (e *Exchanger) handleReport(x *server.Exchange, apex []byte, rules *Zone, r
 	}
 	e.count(UpdateDone)
 	e.reply(x, wire.RcodeNoError)
+}
+
+// briefing returns what this server tells others about a zone.
+func briefing(s *world.Served) *report.Briefing {
+	if s == nil || s.Zone == nil || s.Steering == nil {
+		return &report.Briefing{}
+	}
+	b := &report.Briefing{Copy: s.Steering.Copy, Timers: s.Steering.Timers()}
+	for _, d := range publish.DrainsOf(s.Steering.Program, "") {
+		b.Drains = append(b.Drains, report.Drain{Drain: d, Unscheduled: d.Immediate})
+	}
+	return b
 }

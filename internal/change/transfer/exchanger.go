@@ -11,42 +11,47 @@ import (
 	"time"
 
 	"geodns/internal/base/limit"
-	"geodns/internal/change/transfer/report"
 	"geodns/internal/change/transfer/send"
 	"geodns/internal/change/update"
 	"geodns/internal/dns/wire"
 	"geodns/internal/server"
+	"geodns/internal/steer/conditions"
 	"geodns/internal/steer/world"
 )
 
+// Rules holds the permissions of other servers and keys. settings.Current implements it.
+type Rules interface {
+	// Access returns the immutable rules for an apex in lower-case wire form. A nil result denies
+	// all access.
+	Access(apex []byte) *Zone
+	// UpdateRate returns the limit on each key's updates per second.
+	UpdateRate() int
+}
+
+// Zones changes the served zones. primary.Primary implements it.
+type Zones interface {
+	// BeforeTransfer blocks until the zone's published versions have been written to the store. It
+	// is not called for a peer that is up to date.
+	BeforeTransfer(apex []byte)
+	// Update applies a request to a zone and calls done with the result, possibly asynchronously.
+	Update(apex []byte, req *update.Request, key string, grants update.Grants, done func(wire.Rcode, error))
+}
+
 // Options configures an Exchanger.
 type Options struct {
-	Live *world.Current
+	// Conditions has the served zones and the failover decisions.
+	Conditions *conditions.Keeper
+	Rules      Rules
+	Zones      Zones
 	// Replays detects duplicate and replayed updates.
 	Replays *update.Replays
 	// Sender serves outgoing zone transfers.
 	Sender *send.Sender
-	// Zone returns the immutable rules for an apex in lower-case wire form. A nil result denies all
-	// access.
-	Zone func(apex []byte) *Zone
-	// WaitStored, if not nil, blocks until the zone's published versions and changes have been written to
-	// the store. It is not called for a peer that is up to date.
-	WaitStored func(apex []byte)
 	// Notified is called when a zone's primary sends NOTIFY. serial is nil if the message had none.
-	Notified func(apex []byte, from netip.Addr, serial *uint32)
-	// Update applies a request to a zone and calls done with the result, possibly asynchronously.
-	Update func(apex []byte, req *update.Request, key string, grants update.Grants, done func(wire.Rcode, error))
-	// Decisions returns this server's failover decisions for a zone. Adopt merges in the decisions
-	// reported by another server.
-	Decisions func(apex []byte) []wire.RR
-	Adopt     func(apex []byte, records []wire.RR, from string) error
-	// Briefing returns what a returning server may have missed in a zone, which may be nil.
-	Briefing func(*world.Served) *report.Briefing
+	Notified func(apex []byte, from netip.Addr, serial *uint32) bool
 	Log      *slog.Logger
-	// MaxTransfers limits concurrent transfers over TCP. UpdateRate returns the limit on each key's
-	// updates per second.
+	// MaxTransfers limits concurrent transfers over TCP.
 	MaxTransfers int
-	UpdateRate   func() int
 	// Reached, if not nil, counts the limits that are reached.
 	Reached *limit.Counts
 }
@@ -129,11 +134,11 @@ func (e *Exchanger) reply(x *server.Exchange, rcode wire.Rcode) {
 }
 
 // served returns the zone with exactly this apex, or nil.
-func (e *Exchanger) served(apex []byte) *world.Served { return e.o.Live.Load().Zones.Get(apex) }
+func (e *Exchanger) served(apex []byte) *world.Served { return e.o.Conditions.World().Zones.Get(apex) }
 
 // transfer answers AXFR and IXFR.
 func (e *Exchanger) transfer(x *server.Exchange, apex []byte) {
-	s, rules := e.served(apex), e.o.Zone(apex)
+	s, rules := e.served(apex), e.o.Rules.Access(apex)
 	allowed, strip := false, false
 	if rules != nil {
 		allowed, strip = rules.Allows(x.From.Addr(), signer(x))
@@ -165,9 +170,7 @@ func (e *Exchanger) transfer(x *server.Exchange, apex []byte) {
 		}
 	}
 	if x.TCP && (x.Query.Type == wire.TypeAXFR || req.Serial != s.Zone.Serial()) {
-		if e.o.WaitStored != nil {
-			e.o.WaitStored(apex)
-		}
+		e.o.Zones.BeforeTransfer(apex)
 		if !e.sending.take(x.From.Addr()) {
 			e.deny(x, apex, wire.RcodeServFail, "too many outgoing transfers; look for a slow secondary, or raise limits.transfers-out")
 			return
@@ -180,7 +183,7 @@ func (e *Exchanger) transfer(x *server.Exchange, apex []byte) {
 // withinRate counts an update against its key's rate limit. Duplicates must not be counted, or an
 // eavesdropper could use up the limit.
 func (e *Exchanger) withinRate(x *server.Exchange) bool {
-	_, ok := limiterFor(&e.updates, signer(x)).pass(time.Now(), time.Second, e.o.UpdateRate())
+	_, ok := limiterFor(&e.updates, signer(x)).pass(time.Now(), time.Second, e.o.Rules.UpdateRate())
 	if !ok {
 		e.o.Reached.Add(limit.UpdateRate)
 		e.log(slog.LevelWarn, UpdateFailed, x, "update failed: the key exceeded its rate limit", "update-rate-limited", "peer", x.From.String(), "key", signer(x),
@@ -230,7 +233,7 @@ func (e *Exchanger) send(x *server.Exchange, apex []byte, req *send.Request) {
 
 // notify handles a NOTIFY (RFC 1996).
 func (e *Exchanger) notify(x *server.Exchange, apex []byte) {
-	rules := e.o.Zone(apex)
+	rules := e.o.Rules.Access(apex)
 	if rules == nil || len(rules.Primaries) == 0 {
 		e.count(NotifyRefused)
 		e.reply(x, wire.RcodeNotAuth)
@@ -264,7 +267,7 @@ var errDuplicate = errors.New("duplicate update ignored; resending the original 
 
 // update handles a dynamic update (RFC 2136).
 func (e *Exchanger) update(x *server.Exchange, apex []byte) {
-	s, rules := e.served(apex), e.o.Zone(apex)
+	s, rules := e.served(apex), e.o.Rules.Access(apex)
 	var grants update.Grants
 	if rules != nil {
 		grants = rules.Updates[signer(x)]
@@ -312,7 +315,7 @@ func (e *Exchanger) update(x *server.Exchange, apex []byte) {
 			return wire.RcodeServFail
 		}
 		done := make(chan result, 1)
-		e.o.Update(apex, req, signer(x), grants, func(rcode wire.Rcode, err error) { done <- result{rcode, err} })
+		e.o.Zones.Update(apex, req, signer(x), grants, func(rcode wire.Rcode, err error) { done <- result{rcode, err} })
 		r = <-done
 		return r.rcode
 	})
@@ -337,7 +340,7 @@ func (e *Exchanger) update(x *server.Exchange, apex []byte) {
 func (e *Exchanger) checkZoneReferences(x *server.Exchange, req *update.Request) error {
 	for _, apex := range req.With() {
 		_, sees := x.Session.Sees(apex)
-		if rules := e.o.Zone(apex); !sees && (rules == nil || !rules.Shared) {
+		if rules := e.o.Rules.Access(apex); !sees && (rules == nil || !rules.Shared) {
 			return fmt.Errorf("the update uses sites, nodes or checks from another zone (with=%s), but its key has no permission to read them; to let all zones use them, set \"shared: true\" for that zone in geodns.yaml", wire.NameString(apex))
 		}
 	}

@@ -139,6 +139,8 @@ type Result struct {
 	// positions of those records.
 	Steering *steer.Program
 	Places   *positions.Places
+	// Needs lists the with= zones of the policies that have problems. Their next version may cure them.
+	Needs []string
 	// Ineffective repeats the warnings about truncated or misnamed steering records.
 	Ineffective []zonefile.Finding
 	// Source is a hash of the file and its includes. It is stable across processes.

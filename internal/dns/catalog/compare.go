@@ -3,6 +3,7 @@ package catalog
 import (
 	"bytes"
 	"cmp"
+	"fmt"
 	"slices"
 
 	"geodns/internal/dns/wire"
@@ -67,4 +68,20 @@ func order(a, b []Member) int {
 		return 0 // the common case, and much faster
 	}
 	return wire.CompareNames(a[0].Name, b[0].Name)
+}
+
+// CheckLoss returns an error if a catalog lost more than percent of its members. A limit of 0
+// disables the check. A primary that starts before its zones directory is mounted must not remove
+// every zone from its secondaries.
+func CheckLoss(old, new *Catalog, percent int) error {
+	if old == nil || new == nil || percent == 0 {
+		return nil
+	}
+	changes := Compare(old, new)
+	// Changing a member's label also discards its data (RFC 9432 5.4).
+	lost, had := len(changes.Removed)+len(changes.Reset), len(old.Members)
+	if lost*100 <= percent*had {
+		return nil
+	}
+	return fmt.Errorf("%d of the %d zones in the catalog would be removed or reset, which exceeds \"shrink-limit\" (%d%%); if that is intended, run geodns reload --force", lost, had, percent)
 }

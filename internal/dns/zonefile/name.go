@@ -172,3 +172,12 @@ func parseName(text string, origin []byte, fold *[256]byte) ([]byte, error) {
 	}
 	return name, nil
 }
+
+// Apex returns the lower-case wire form of a validated zone name.
+func Apex(name string) string {
+	apex, err := ParseNameLower(name, []byte{0})
+	if err != nil {
+		return ""
+	}
+	return string(apex)
+}

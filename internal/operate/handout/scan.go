@@ -50,7 +50,7 @@ func offersOf(w *world.World, calm bool) *scan {
 		}
 	}
 	for host, offers := range s.hosts {
-		for _, a := range Addresses(w, []byte(host), false) {
+		for _, a := range fixedAddresses(w, []byte(host)) {
 			for _, o := range offers {
 				o.Addr = a
 				s.add(o)
@@ -155,28 +155,10 @@ func steers(z *world.Served, owner []byte, t wire.Type) bool {
 	return z.Steering != nil && z.Steering.Find(z.Zone.Hash(rel), rel, t) != nil
 }
 
-// Addresses looks up a host, in lower case, in the served zones. It returns steered addresses only if
-// all is set.
-func Addresses(w *world.World, host []byte, all bool) (list []netip.Addr) {
-	var name wire.Name
-	if !name.Set(host) {
-		return nil
-	}
-	z, _ := w.Zones.Find(&name, false)
-	if z == nil || z.Zone == nil {
-		return nil
-	}
-	node, ok := z.Zone.Find(host)
-	for _, t := range [...]wire.Type{wire.TypeA, wire.TypeAAAA} {
-		if !ok || !all && steers(z, host, t) {
-			continue
-		}
-		set, _ := node.Set(t)
-		for data := range wire.Records(set.Records) {
-			if a, ok := netip.AddrFromSlice(data); ok {
-				list = append(list, a.Unmap())
-			}
-		}
-	}
-	return list
+// fixedAddresses returns the addresses of a host, in lower case, that are not steered.
+func fixedAddresses(w *world.World, host []byte) []netip.Addr {
+	list, z := w.Addresses(host)
+	return slices.DeleteFunc(list, func(a netip.Addr) bool {
+		return a.Is4() && steers(z, host, wire.TypeA) || a.Is6() && steers(z, host, wire.TypeAAAA)
+	})
 }

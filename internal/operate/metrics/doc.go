@@ -1,7 +1,7 @@
 // Package metrics owns the monitoring interface: metrics in the Prometheus and OpenMetrics formats,
 // health endpoints, and their HTTP server.
 //
-// Invariant: all values are read on demand through functions supplied by the caller. Nothing here
+// Invariant: all values are read on demand from their owners. Nothing here
 // runs on the query path, client input never creates a time series, and the number of series stops
 // growing at MaxZones zones.
 package metrics

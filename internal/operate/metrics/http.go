@@ -120,15 +120,6 @@ func (s *Server) Serve() {
 	})
 }
 
-// Export adds the listener to a list for the next process.
-func (s *Server) Export(to *handover.Sockets) { to.AddListener(s.name, s.listener) }
-
-// StopAccepting leaves new connections to the next process.
-func (s *Server) StopAccepting() {
-	_ = s.listener.Close()
-	s.serving.Wait()
-}
-
 // HasNew reports whether a connection has yet to get its first response, other than from the status
 // page. Shutdown may close it, and clients only retry on connections that they have used before.
 func (s *Server) HasNew() bool {

@@ -188,15 +188,15 @@ func (m *simulation) fill() map[string]bool {
 }
 
 func (m *simulation) start() {
-	m.watcher = converge.New(converge.Options{
-		Peers: func([]byte) (list []converge.Peer) {
+	m.watcher = converge.New(converge.Options{Peers: fakePeers{
+		func([]byte) (list []converge.Peer) {
 			if !m.unwatched {
 				list = []converge.Peer{{Addr: simPeer()}}
 			}
 			return list
 		},
-		Serial: func(context.Context, converge.Peer, []byte) (uint32, error) { return m.serial.Load(), nil },
-	})
+		func(context.Context, converge.Peer, []byte) (uint32, error) { return m.serial.Load(), nil },
+	}})
 	m.watcher.Served([]byte(simApex), m.primary.serial)
 	ctx, cancel := context.WithCancel(m.t.Context())
 	go m.watcher.Run(ctx)
@@ -450,4 +450,16 @@ func TestClaimsFindPlantedError(t *testing.T) {
 		}
 	}
 	t.Error("no false claim was found, although the ledger forgets earlier versions")
+}
+
+// fakePeers implements converge.Peers with functions.
+type fakePeers struct {
+	list func([]byte) []converge.Peer
+	poll func(context.Context, converge.Peer, []byte) (uint32, error)
+}
+
+func (f fakePeers) Watched(apex []byte) []converge.Peer { return f.list(apex) }
+
+func (f fakePeers) Poll(ctx context.Context, p converge.Peer, apex []byte) (uint32, error) {
+	return f.poll(ctx, p, apex)
 }

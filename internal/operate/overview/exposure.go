@@ -193,7 +193,7 @@ func (s *survey) unmonitored(z *world.Served) (hosts []string) {
 	listed := false
 	for host := range wire.Records(set.Records) {
 		host = wire.AppendLower(nil, host)
-		switch addrs := handout.Addresses(s.World, host, true); {
+		switch addrs, _ := s.World.Addresses(host); {
 		case slices.ContainsFunc(addrs, s.Own):
 			listed = true
 		case secondary || !slices.ContainsFunc(addrs, s.monitored):

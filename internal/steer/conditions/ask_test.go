@@ -32,14 +32,13 @@ func waitFor(t *testing.T, checks string) *waiting {
 	slots := 3 * len(strings.Split(checks, ","))
 	w := &waiting{states: slices.Repeat([]health.State{health.Up}, slots), heard: make([]time.Time, slots), silent: map[uint32]bool{}}
 	w.Keeper = New(world.NewCurrent(), Options{
-		Verdicts: func() *health.Verdicts { return health.NewVerdicts(w.states, nil) },
+		Health: fakeHealth{verdicts: func() *health.Verdicts { return health.NewVerdicts(w.states, nil) }, ask: func([]uint32) { w.asked++ }},
 		Senses: &steer.ProbeResults{Heard: func(slot uint32) (time.Time, health.Outcome) {
 			if w.silent[slot] || w.states[slot] == health.Down && !w.rising[slot] {
 				return w.heard[slot], health.Failed
 			}
 			return w.heard[slot], health.Passed
 		}, Wait: time.Second},
-		Ask: func([]uint32) { w.asked++ },
 	})
 	s := world.Steered(programOf(t, "a.example.", `db A 192.0.2.1
 db A 192.0.2.2

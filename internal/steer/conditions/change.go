@@ -192,8 +192,8 @@ func (k *Keeper) enforce(n *change) {
 		k.served.Store(w)
 	}
 	k.reportUnsettled(n.turns)
-	if k.o.Changed != nil && (changed || commands) {
-		k.o.Changed(commands)
+	if changed || commands {
+		k.Pending.set(commands)
 	}
 	k.wake(n.now)
 }
@@ -217,13 +217,13 @@ func (k *Keeper) ask(n *change) {
 			continue
 		}
 		b := n.served(u.zone).Steering
-		if !k.waiting[u] && k.o.Ask != nil && b.Slots != nil {
+		if !k.waiting[u] && k.o.Health != nil && b.Slots != nil {
 			b.Rule(u.rule).EachTarget(func(local uint32) { slots = append(slots, b.Slots[local]) })
 		}
 		k.waiting[u] = true
 	}
 	if len(slots) > 0 {
-		k.o.Ask(slots)
+		k.o.Health.Ask(slots)
 	}
 }
 
@@ -269,8 +269,8 @@ func (k *Keeper) wake(now time.Time) {
 // first refreshes the primary's reachability for both the affected and the given zones.
 func (n *change) applyVerdicts(zones ...*steered) {
 	k, was := n.k, n.w.Verdicts
-	if k.o.Verdicts != nil {
-		n.w.Verdicts = k.o.Verdicts()
+	if k.o.Health != nil {
+		n.w.Verdicts = k.o.Health.Verdicts()
 	}
 	for _, z := range zones {
 		n.refreshLink(z)

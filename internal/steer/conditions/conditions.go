@@ -12,8 +12,8 @@
 //
 // A drain reaches the secondaries as a record below _state:
 //
-//   - Keeper.Drain applies it locally, and Options.Changed wakes the daemon's publishConditions.
-//   - publish.Publisher.SyncChangedState makes a version of each zone with the record.
+//   - Keeper.Drain applies it locally, and sets Pending.Publish.
+//   - publish.StateSync makes a version of each zone with the record.
 //   - A secondary transfers the zone, and passes publish.DrainsOf to Keeper.SetForeign. The drain
 //     ends on time even if the primary is gone.
 //
@@ -41,38 +41,59 @@ import (
 	"geodns/internal/steer/world"
 )
 
-// Options configures a Keeper. Except for Store's methods, its functions are called while the World
-// is being replaced and must not block.
+// Health is what the server knows of its nodes.
+type Health interface {
+	// Verdicts returns the current verdicts of all bound slots.
+	Verdicts() *health.Verdicts
+	// Ask requests immediate probes. ApplyVerdicts is called when they finish.
+	Ask(slots []uint32)
+	// Isolated reports whether this server is cut off from others.
+	Isolated() bool
+}
+
+// Links is what a secondary knows of its primaries. refresh.Refresher implements it.
+type Links interface {
+	// Link reports whether a zone's primary is reachable. Changes take effect at the next
+	// ApplyLinks, or when a rule of the zone is updated.
+	Link(apex []byte) decision.Link
+	// Verify is called when a failover in the zone needs a fresh answer from Link.
+	Verify(apex []byte)
+}
+
+// Options configures a Keeper. Any field may be zero. Health and Links are called while the World
+// is being replaced, and must not block.
 type Options struct {
-	// Verdicts, if not nil, returns the current verdicts of all bound slots.
-	Verdicts func() *health.Verdicts
-	// Senses, if not nil, provides the latest probe results. Ask requests immediate probes;
-	// ApplyVerdicts is called when they finish.
+	Health Health
+	Links  Links
+	// Senses provides the latest probe results.
 	Senses *steer.ProbeResults
-	Ask    func(slots []uint32)
-	// Isolated, if not nil, reports whether this server is cut off from others.
-	Isolated func() bool
-	// Link, if not nil, reports whether a secondary zone's primary is reachable. Changes take
-	// effect at the next ApplyLinks, or when a rule of the zone is updated.
-	Link func(apex []byte) decision.Link
-	// Unsettled, if not nil, is called when a failover in a secondary zone needs to know whether
-	// the primary is reachable.
-	Unsettled func(apex []byte)
 	// Name identifies this server in the decisions that it shares.
 	Name string
 	// Gathering freezes the shared failovers in primary zones until Gathered is called.
 	Gathering bool
-	// Changed, if not nil, is called when drains or stored state change. commands is true if
-	// secondaries need the change too, because it affects drains or an active failover step.
-	Changed func(commands bool)
 	// Store, if not nil, persists the state.
 	Store Store
 	// Log, if not nil, logs changes.
 	Log *slog.Logger
 }
 
+// Pending signals work that changes leave for other packages. Save is set by any change to stored
+// state, and the others only by changes to drains and active failover steps.
+type Pending struct{ Save, SaveNow, Publish, Report due.Signal }
+
+func (p *Pending) set(commands bool) {
+	if commands {
+		p.Publish.Wake()
+		p.SaveNow.Wake()
+		p.Report.Wake()
+	}
+	p.Save.Wake()
+}
+
 // Keeper manages the runtime state. It is safe for concurrent use.
 type Keeper struct {
+	Pending Pending
+
 	o      Options
 	served *world.Current
 
@@ -125,7 +146,7 @@ type zoneState struct {
 func New(h *world.Current, o Options) *Keeper {
 	o.Log = cmp.Or(o.Log, slog.New(slog.DiscardHandler))
 	return &Keeper{
-		o: o, served: h,
+		o: o, served: h, Pending: Pending{due.NewSignal(), due.NewSignal(), due.NewSignal(), due.NewSignal()},
 		zones: map[string]*steered{}, away: map[string]zoneState{}, copies: map[*steered]struct{}{},
 		meters: steer.NewMeters(lanesEach * runtime.GOMAXPROCS(0)), unlogged: map[ruleID]turn{}, waiting: map[ruleRef]bool{},
 		toSave: map[string]bool{}, toReport: map[string]bool{}, toPublish: map[string]bool{}, commanded: map[string]bool{},
@@ -211,7 +232,7 @@ func (k *Keeper) ApplyVerdicts() {
 }
 
 // ApplyLinks re-evaluates the given secondary zones after their primary's reachability
-// (Options.Link) has changed.
+// (Options.Links) has changed.
 func (k *Keeper) ApplyLinks(apexes ...[]byte) {
 	k.replace(func(n *change) bool {
 		var zones []*steered

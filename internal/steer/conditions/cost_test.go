@@ -23,7 +23,7 @@ func BenchmarkVerdict(b *testing.B) {
 			up := health.NewVerdicts(states, nil)
 			states[0] = health.Down
 			now, next := up, health.NewVerdicts(states, nil)
-			k := New(world.NewCurrent(), Options{Verdicts: func() *health.Verdicts { return now }})
+			k := New(world.NewCurrent(), Options{Health: fakeHealth{verdicts: func() *health.Verdicts { return now }}})
 			var c world.Change
 			for i := range rules / each {
 				s := world.Steered(manyFailovers(b, i, each))

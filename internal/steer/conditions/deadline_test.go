@@ -58,7 +58,7 @@ func (c *cluster) start(t *testing.T, anchors int, log *slog.Logger) {
 		MaxInFlight: 16, Anchors: slices.Repeat([]monitor.Anchor{anchor}, anchors), Log: log,
 	})
 	c.Keeper = New(world.NewCurrent(), Options{
-		Verdicts: c.mon.Verdicts, Ask: c.mon.Ask, Senses: &steer.ProbeResults{Heard: c.mon.LastProbe, Wait: 3 * time.Second}, Log: log,
+		Health: fakeHealth{verdicts: c.mon.Verdicts, ask: c.mon.Ask}, Senses: &steer.ProbeResults{Heard: c.mon.LastProbe, Wait: 3 * time.Second}, Log: log,
 	})
 	c.EndStartup()
 	go c.mon.Run(t.Context())

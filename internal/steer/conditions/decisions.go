@@ -16,8 +16,8 @@ func (n *change) refreshLink(z *steered) {
 		return
 	}
 	link := decision.Connected
-	if n.k.o.Link != nil {
-		link = n.k.o.Link(z.apex)
+	if n.k.o.Links != nil {
+		link = n.k.o.Links.Link(z.apex)
 	}
 	n.setLink(z, link)
 }
@@ -29,12 +29,12 @@ func (n *change) setLink(z *steered, link decision.Link) {
 	}
 }
 
-// reportUnsettled calls Options.Unsettled for each failover that has just come to depend on the
+// reportUnsettled calls Links.Verify for each failover that has just come to depend on the
 // primary's reachability. k.mu is held.
 func (k *Keeper) reportUnsettled(turns []turn) {
 	for _, t := range turns {
-		if k.o.Unsettled != nil && t.is.Unsettled() && !t.was.Unsettled() {
-			k.o.Unsettled(t.apex)
+		if k.o.Links != nil && t.is.Unsettled() && !t.was.Unsettled() {
+			k.o.Links.Verify(t.apex)
 		}
 	}
 }

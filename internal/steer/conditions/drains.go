@@ -85,7 +85,7 @@ func (n *change) advanceDrains() bool {
 	return true
 }
 
-func (k *Keeper) isolated() bool { return k.o.Isolated != nil && k.o.Isolated() }
+func (k *Keeper) isolated() bool { return k.o.Health != nil && k.o.Health.Isolated() }
 
 // SetForeign replaces the drains transferred with a zone. They end on time even if the primary
 // becomes unreachable.

@@ -58,7 +58,7 @@ ny._steer TXT v=steer1
 func start(t *testing.T, s Store) *bench {
 	t.Helper()
 	b := &bench{log: &bytes.Buffer{}}
-	b.Keeper = New(world.NewCurrent(), Options{Store: s, Isolated: b.cut.Load, Log: slog.New(slog.NewTextHandler(b.log, nil))})
+	b.Keeper = New(world.NewCurrent(), Options{Store: s, Health: fakeHealth{isolated: b.cut.Load}, Log: slog.New(slog.NewTextHandler(b.log, nil))})
 	if err := b.Start(); err != nil {
 		b.log.WriteString(err.Error())
 	}

@@ -93,9 +93,7 @@ func (k *Keeper) PreviousPolicies(apex []byte) func(owner []byte) []steer.Fallba
 func (k *Keeper) ForgetSides(apex []byte) {
 	k.replace(func(n *change) bool {
 		k.dropAway(apex)
-		if k.o.Changed != nil {
-			k.o.Changed(true)
-		}
+		k.Pending.set(true)
 		return false
 	})
 }

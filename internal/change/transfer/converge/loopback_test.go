@@ -49,13 +49,13 @@ func overUDP(peers ...netip.AddrPort) Options {
 	for _, p := range peers {
 		list = append(list, Peer{Addr: p})
 	}
-	return Options{
-		Peers: func([]byte) []Peer { return list },
-		Serial: func(ctx context.Context, p Peer, apex []byte) (uint32, error) {
+	return Options{Peers: fakePeers{
+		func([]byte) []Peer { return list },
+		func(ctx context.Context, p Peer, apex []byte) (uint32, error) {
 			seen, err := fetch.Serial(ctx, fetch.Primary{Addr: p.Addr, Key: p.Key}, apex, nil)
 			return seen.Serial, err
 		},
-	}
+	}}
 }
 
 func begin(t testing.TB, w *Watcher) {

@@ -6,14 +6,12 @@ import (
 	"log/slog"
 	"net/netip"
 	"time"
+
+	"geodns/internal/change/transfer/notify"
 )
 
 // Peer is a secondary to monitor.
-type Peer struct {
-	Addr netip.AddrPort
-	// Key names the TSIG key that signs queries, or is empty for unsigned queries.
-	Key string
-}
+type Peer = notify.Peer
 
 // Default values for Options.
 const (
@@ -24,19 +22,28 @@ const (
 	DefaultTimeout   = 5 * time.Second
 )
 
-// Options configures a Watcher. The callbacks may run on any goroutine, with no Watcher lock held.
-type Options struct {
-	// Peers returns the peers that should serve a zone, given its apex in lower-case wire form.
+// Peers finds and queries secondaries.
+type Peers interface {
+	// Watched returns the peers that should serve a zone, given its apex in lower-case wire form.
 	// Duplicates are ignored.
-	Peers func(apex []byte) []Peer
-	// Serial queries a peer for a zone's serial, like fetch.Serial. The cause of a fetch.Error
+	Watched(apex []byte) []Peer
+	// Poll queries a peer for a zone's serial, like fetch.Serial. The cause of a fetch.Error
 	// determines whether the peer counts as unresponsive.
-	Serial func(ctx context.Context, p Peer, apex []byte) (uint32, error)
-	// OnRecovered, if not nil, is called when an unresponsive peer recovers, once for each zone that
-	// is stale or missing there.
-	OnRecovered func(apex []byte, peer netip.AddrPort)
-	// OnStale, if not nil, is called whenever a peer answers with an outdated serial.
-	OnStale func(apex []byte, peer netip.AddrPort)
+	Poll(ctx context.Context, p Peer, apex []byte) (uint32, error)
+}
+
+// Notifier repeats notifications. notify.Notifier implements it.
+type Notifier interface {
+	// Resend is called when an unresponsive peer recovers, for each zone that is stale or missing there.
+	Resend(apex []byte, peer netip.AddrPort)
+	// RetryUnanswered is called whenever a peer answers with an outdated serial.
+	RetryUnanswered(apex []byte, peer netip.AddrPort)
+}
+
+// Options configures a Watcher. It calls out on any goroutine, with no lock held.
+type Options struct {
+	Peers    Peers
+	Notifier Notifier // may be nil
 	// Ahead, if not nil, is called when a peer serves a newer serial than ours. followed is true if
 	// the peer has served our serial or an older one since startup.
 	Ahead func(apex []byte, peer netip.AddrPort, serial uint32, followed bool)

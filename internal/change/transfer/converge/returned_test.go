@@ -22,11 +22,11 @@ func TestReturned(t *testing.T) {
 		clear(told)
 		return was
 	}
-	o := Options{OnRecovered: func(apex []byte, peer netip.AddrPort) {
+	o := Options{Notifier: onRecovered(func(apex []byte, peer netip.AddrPort) {
 		mu.Lock()
 		defer mu.Unlock()
 		told[wire.NameString(apex)+" "+peer.Addr().String()]++
-	}}
+	})}
 	run(t, 2, o, func(h *house, s []*server) {
 		s[0].serial, s[1].serial = 1, 1
 		for _, zone := range []string{"a", "b", "c"} {
@@ -67,7 +67,7 @@ func TestReturned(t *testing.T) {
 // A peer that responds but stays behind is reported until it catches up.
 func TestStale(t *testing.T) {
 	var reports atomic.Int64
-	run(t, 1, Options{OnStale: func([]byte, netip.AddrPort) { reports.Add(1) }}, func(h *house, s []*server) {
+	run(t, 1, Options{Notifier: onStale(func([]byte, netip.AddrPort) { reports.Add(1) })}, func(h *house, s []*server) {
 		s[0].serial = 1
 		h.Served(zoneA, 1)
 		h.sleep(time.Minute)
@@ -106,3 +106,14 @@ func TestZoneGoesWhileSilent(t *testing.T) {
 		}
 	})
 }
+
+// onRecovered and onStale are Notifiers that observe one kind of call.
+type (
+	onRecovered func([]byte, netip.AddrPort)
+	onStale     func([]byte, netip.AddrPort)
+)
+
+func (f onRecovered) Resend(apex []byte, peer netip.AddrPort)      { f(apex, peer) }
+func (onRecovered) RetryUnanswered([]byte, netip.AddrPort)         {}
+func (onStale) Resend([]byte, netip.AddrPort)                      {}
+func (f onStale) RetryUnanswered(apex []byte, peer netip.AddrPort) { f(apex, peer) }

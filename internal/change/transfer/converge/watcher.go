@@ -50,7 +50,7 @@ func (w *Watcher) Published(apex []byte, serial uint32) { w.serves(apex, serial,
 func (w *Watcher) Served(apex []byte, serial uint32) { w.serves(apex, serial, false) }
 
 func (w *Watcher) serves(apex []byte, serial uint32, fresh bool) {
-	peers := w.o.Peers(apex)
+	peers := w.o.Peers.Watched(apex)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	now := time.Now()
@@ -116,7 +116,7 @@ func (w *Watcher) ReloadPeers() {
 	}
 	w.mu.Unlock()
 	for _, z := range all {
-		peers := w.o.Peers(z.apex)
+		peers := w.o.Peers.Watched(z.apex)
 		w.mu.Lock()
 		if w.zones[string(z.apex)] == z {
 			w.setPeers(z, peers)
@@ -346,7 +346,7 @@ func (w *Watcher) dispatch(ctx context.Context, jobs *sync.WaitGroup, now time.T
 // ask queries a peer for a zone's serial.
 func (w *Watcher) ask(ctx context.Context, p *pair, target Peer) {
 	limit, cancel := context.WithTimeout(ctx, w.o.Timeout)
-	serial, err := w.o.Serial(limit, target, p.zone.apex)
+	serial, err := w.o.Peers.Poll(limit, target, p.zone.apex)
 	cancel()
 	w.mu.Lock()
 	now := time.Now()
@@ -414,13 +414,13 @@ func (w *Watcher) outcome(p *pair, serial uint32, err error, now time.Time) (new
 	}
 	w.reschedule(p, progress, now)
 	// A recovered peer has missed NOTIFYs, and its next refresh may be hours away.
-	if back := p.peer.back; w.o.OnRecovered != nil && !back.IsZero() && !p.returned.Equal(back) {
+	if back := p.peer.back; w.o.Notifier != nil && !back.IsZero() && !p.returned.Equal(back) {
 		if p.returned = back; !p.behind().IsZero() {
-			news = append(news, func() { w.o.OnRecovered(p.zone.apex, p.peer.addr) })
+			news = append(news, func() { w.o.Notifier.Resend(p.zone.apex, p.peer.addr) })
 		}
 	}
-	if w.o.OnStale != nil && kind == answer && !p.behindSince.IsZero() {
-		news = append(news, func() { w.o.OnStale(p.zone.apex, p.peer.addr) })
+	if w.o.Notifier != nil && kind == answer && !p.behindSince.IsZero() {
+		news = append(news, func() { w.o.Notifier.RetryUnanswered(p.zone.apex, p.peer.addr) })
 	}
 	if followed := p.followed; w.o.Ahead != nil && kind == answer && p.ahead.Equal(now) {
 		news = append(news, func() { w.o.Ahead(p.zone.apex, p.peer.addr, serial, followed) })

@@ -66,7 +66,7 @@ func run(t *testing.T, n int, o Options, f func(h *house, s []*server)) {
 			peers = append(peers, Peer{Addr: s.addr, Key: "xfer."})
 		}
 		h.peers = func([]byte) []Peer { return peers }
-		o.Peers, o.Serial = func(apex []byte) []Peer { return h.peers(apex) }, h.answer
+		o.Peers = fakePeers{func(apex []byte) []Peer { return h.peers(apex) }, h.answer}
 		h.Watcher = New(o)
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan struct{})
@@ -197,10 +197,10 @@ func TestConverges(t *testing.T) {
 func TestStart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var peers []Peer
-		w := New(Options{
-			Peers:  func([]byte) []Peer { return peers },
-			Serial: func(context.Context, Peer, []byte) (uint32, error) { return 7, nil },
-		})
+		w := New(Options{Peers: fakePeers{
+			func([]byte) []Peer { return peers },
+			func(context.Context, Peer, []byte) (uint32, error) { return 7, nil },
+		}})
 		w.Published(zoneA, 7)
 		peers = []Peer{{Addr: netip.MustParseAddrPort("[::ffff:192.0.2.1]:53")}}
 		ctx, cancel := context.WithCancel(t.Context())
@@ -579,4 +579,16 @@ func TestPercentile(t *testing.T) {
 	if percentile(s[:1], 50) != 1 || percentile(s[:2], 99) != 2 {
 		t.Error("of few")
 	}
+}
+
+// fakePeers implements Peers with functions.
+type fakePeers struct {
+	list func([]byte) []Peer
+	poll func(context.Context, Peer, []byte) (uint32, error)
+}
+
+func (f fakePeers) Watched(apex []byte) []Peer { return f.list(apex) }
+
+func (f fakePeers) Poll(ctx context.Context, p Peer, apex []byte) (uint32, error) {
+	return f.poll(ctx, p, apex)
 }

@@ -18,12 +18,7 @@ func TestLoopback(t *testing.T) {
 			t.Fatal(err)
 		}
 		addr := peer.LocalAddr().(*net.UDPAddr).AddrPort()
-		n := New(Options{Keys: keys, Source: func(to netip.Addr) netip.Addr {
-			if to.Is4() {
-				return netip.MustParseAddr("127.0.0.1")
-			}
-			return netip.IPv6Loopback()
-		}})
+		n := New(Options{Settings: fixed{keys: keys(), loopback: true}})
 		ctx, cancel := context.WithCancel(context.Background())
 		done := make(chan struct{})
 		go func() { n.Run(ctx); close(done) }()
@@ -69,7 +64,7 @@ func TestLoopback(t *testing.T) {
 // The Notifier tolerates arbitrary datagrams.
 func FuzzReceive(f *testing.F) {
 	begin := func() (*Notifier, []byte) {
-		n := New(Options{Keys: keys})
+		n := New(Options{Settings: fixed{keys: keys()}})
 		n.Notify(apex, soa(1), []Peer{{Addr: one, Key: "xfer"}})
 		batch, _ := n.compose(time.Now())
 		return n, batch[0].msg

@@ -47,7 +47,7 @@ func (n *Notifier) signed(t *target, hint bool) ([]byte, *tsig.Exchange, error) 
 	if t.peer.Value().Key == "" {
 		return msg, nil, nil
 	}
-	return n.o.Keys().SignRequest(msg, t.peer.Value().Key, t.flight.signed)
+	return n.o.Settings.Keys().SignRequest(msg, t.peer.Value().Key, t.flight.signed)
 }
 
 // receive handles a datagram from an untrusted source.

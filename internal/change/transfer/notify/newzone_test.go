@@ -14,8 +14,7 @@ import (
 // Regression: the NOTIFY for a new catalog member overtook the catalog, and was logged as a failure.
 func TestFirstNotAuthIsNotLogged(t *testing.T) {
 	var log bytes.Buffer
-	watched := func([]byte) bool { return true }
-	run(t, Options{Log: slog.New(slog.NewTextHandler(&log, nil)), Watched: watched}, func(_ *testing.T, w *world, n *Notifier) {
+	run(t, Options{Log: slog.New(slog.NewTextHandler(&log, nil)), Settings: fixed{watched: true}}, func(_ *testing.T, w *world, n *Notifier) {
 		w.answer = func(s *sent) ([]byte, netip.AddrPort) { return reply(s, dns.RcodeNotAuth), one }
 		for serial := range uint32(2) {
 			n.Notify(apex, soa(serial+1), []Peer{{Addr: one}})

@@ -12,6 +12,7 @@ import (
 	"unique"
 
 	"geodns/internal/base/due"
+	"geodns/internal/base/guard"
 	"geodns/internal/dns/tsig"
 	"geodns/internal/dns/wire"
 )
@@ -24,22 +25,26 @@ type Peer struct {
 	Key string
 }
 
+// Settings says how peers are contacted. settings.Current implements it.
+type Settings interface {
+	Keys() *tsig.Keyring
+	// SourceFor returns the local address for notifying a peer, since peers may filter on it. If it
+	// is zero, the system chooses.
+	SourceFor(to netip.Addr) netip.Addr
+	// GuardFor returns the filter that a peer's address must pass, or nil.
+	GuardFor(to netip.AddrPort) *guard.Guard
+	// Secondary reports whether a zone is a copy. Other zones are watched on their peers, so NOTAUTH
+	// for their first NOTIFY, which can overtake the catalog, is not logged.
+	Secondary(apex []byte) bool
+}
+
 // Options configures a Notifier.
 type Options struct {
-	// Keys, if not nil, returns the current keys.
-	Keys func() *tsig.Keyring
+	Settings Settings
 	// Log, if not nil, records failures, at most once a minute per peer.
 	Log *slog.Logger
-	// Source returns the local address for notifying a peer, since peers may filter on it. If
-	// Source is nil or returns the zero Addr, the system chooses.
-	Source func(to netip.Addr) netip.Addr
-	// Allowed, if not nil, returns an error if sending to a peer is forbidden.
-	Allowed func(to netip.AddrPort) error
-	// Watched, if not nil, reports whether the caller warns when a peer does not serve the zone. If
-	// so, NOTAUTH for the zone's first NOTIFY is not logged, because it can overtake the catalog.
-	Watched func(apex []byte) bool
-	// Listen opens a "udp4" or "udp6" socket. If nil, net.ListenUDP is used.
-	Listen func(network string, source netip.AddrPort) (Conn, error)
+
+	listen func(network string, source netip.AddrPort) (Conn, error) // replaced in tests
 }
 
 // Status is the NOTIFY state of one zone and peer.
@@ -159,20 +164,11 @@ type question struct {
 
 // New returns a Notifier. It sends nothing until Run is called.
 func New(o Options) *Notifier {
-	if o.Keys == nil {
-		o.Keys = func() *tsig.Keyring { return nil }
-	}
 	if o.Log == nil {
 		o.Log = slog.New(slog.DiscardHandler)
 	}
-	if o.Source == nil {
-		o.Source = func(netip.Addr) netip.Addr { return netip.Addr{} }
-	}
-	if o.Allowed == nil {
-		o.Allowed = func(netip.AddrPort) error { return nil }
-	}
-	if o.Listen == nil {
-		o.Listen = listen
+	if o.listen == nil {
+		o.listen = listen
 	}
 	return &Notifier{
 		o: o, loop: due.NewLoop(), zones: map[string]*zoneState{}, asked: map[question]*target{},
@@ -186,7 +182,7 @@ func (n *Notifier) Notify(apex []byte, soa wire.RR, peers []Peer) {
 	now := time.Now()
 	z := &zoneState{apex: string(apex), soa: string(soa.Data), ttl: soa.TTL}
 	z.serial, _ = wire.SOASerial(soa.Data)
-	watched := n.o.Watched != nil && n.o.Watched(apex)
+	watched := !n.o.Settings.Secondary(apex)
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	old := map[Peer]*target{}

@@ -2,6 +2,7 @@ package notify
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -19,6 +20,7 @@ import (
 	"github.com/miekg/dns"
 	"go.uber.org/goleak"
 
+	"geodns/internal/base/guard"
 	"geodns/internal/dns/tsig"
 	"geodns/internal/dns/wire"
 )
@@ -125,7 +127,7 @@ func run(t *testing.T, o Options, f func(t *testing.T, w *world, n *Notifier)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		w := &world{begin: time.Now()}
-		o.Listen = w.listen
+		o.listen, o.Settings = w.listen, cmp.Or[Settings](o.Settings, fixed{})
 		n := New(o)
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan struct{})
@@ -413,7 +415,7 @@ func TestSigned(t *testing.T) {
 		{"no such key", "nobody.", accept, 0, `key "nobody." not found`},
 	}
 	for _, tt := range tests {
-		run(t, Options{Keys: keys}, func(t *testing.T, w *world, n *Notifier) {
+		run(t, Options{Settings: fixed{keys: keys()}}, func(t *testing.T, w *world, n *Notifier) {
 			w.answer = tt.answer
 			n.Notify(apex, soa(9), []Peer{{Addr: one, Key: tt.key}})
 			time.Sleep(time.Minute)
@@ -425,7 +427,7 @@ func TestSigned(t *testing.T) {
 		})
 	}
 	// A response to the first attempt is still valid after the second has been sent.
-	run(t, Options{Keys: keys}, func(t *testing.T, w *world, n *Notifier) {
+	run(t, Options{Settings: fixed{keys: keys()}}, func(t *testing.T, w *world, n *Notifier) {
 		var first []byte
 		w.answer = func(s *sent) ([]byte, netip.AddrPort) {
 			if first == nil {
@@ -464,7 +466,7 @@ func TestSendingFails(t *testing.T) {
 	})
 	// No socket can be opened for this address family.
 	synctest.Test(t, func(t *testing.T) {
-		n := New(Options{Listen: func(string, netip.AddrPort) (Conn, error) { return nil, errors.New("no IPv6 here") }})
+		n := New(Options{Settings: fixed{}, listen: func(string, netip.AddrPort) (Conn, error) { return nil, errors.New("no IPv6 here") }})
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan struct{})
 		go func() { n.Run(ctx); close(done) }()
@@ -484,7 +486,7 @@ func TestLongNames(t *testing.T) {
 	label := append([]byte{60}, bytes.Repeat([]byte("x"), 60)...)
 	long := append(slices.Concat(label, label, label, label), 0)
 	rr := wire.RR{Type: wire.TypeSOA, TTL: 1, Data: append(slices.Concat(long, long), make([]byte, 20)...)}
-	run(t, Options{Keys: keys}, func(t *testing.T, w *world, n *Notifier) {
+	run(t, Options{Settings: fixed{keys: keys()}}, func(t *testing.T, w *world, n *Notifier) {
 		n.Notify(long, rr, []Peer{{Addr: one, Key: "xfer."}, {Addr: two}})
 		time.Sleep(time.Millisecond)
 		synctest.Wait()
@@ -575,7 +577,7 @@ func TestRetryUnanswered(t *testing.T) {
 
 // NOTIFYs that are queued one by one count towards the same burst.
 func TestBurstSpansCalls(t *testing.T) {
-	n, now, total := New(Options{}), time.Now().Add(time.Hour), 0
+	n, now, total := New(Options{Settings: fixed{}}), time.Now().Add(time.Hour), 0
 	for i := range 2 * burst {
 		n.Notify(fmt.Appendf(nil, "\x03%03d\x00", i), soa(1), []Peer{{Addr: netip.AddrPortFrom(one.Addr(), uint16(1+i))}})
 		batch, _ := n.compose(now)
@@ -589,7 +591,7 @@ func TestBurstSpansCalls(t *testing.T) {
 // If a peer has more zones than there are message IDs, the excess NOTIFYs wait instead of being
 // dropped.
 func TestIDsRunOut(t *testing.T) {
-	n := New(Options{})
+	n := New(Options{Settings: fixed{}})
 	for i := range 1 << 16 {
 		n.asked[question{one, uint16(i)}] = &target{}
 	}
@@ -602,4 +604,24 @@ func TestIDsRunOut(t *testing.T) {
 	if batch, _ := n.compose(now.Add(2 * time.Second)); len(batch) != 1 || n.Status(apex)[0].Attempts != 1 {
 		t.Errorf("%d messages", len(batch))
 	}
+}
+
+// fixed implements Settings.
+type fixed struct {
+	keys              *tsig.Keyring
+	loopback, watched bool
+}
+
+func (s fixed) Keys() *tsig.Keyring                { return s.keys }
+func (fixed) GuardFor(netip.AddrPort) *guard.Guard { return nil }
+func (s fixed) Secondary([]byte) bool              { return !s.watched }
+
+func (s fixed) SourceFor(to netip.Addr) netip.Addr {
+	switch {
+	case !s.loopback:
+		return netip.Addr{}
+	case to.Is4():
+		return netip.MustParseAddr("127.0.0.1")
+	}
+	return netip.IPv6Loopback()
 }

@@ -28,7 +28,7 @@ type sockets struct {
 
 // post sends a message. A failure is recorded in the status and retried like a timeout.
 func (n *Notifier) post(l *outgoing) {
-	err := n.o.Allowed(l.to.addr)
+	err := n.o.Settings.GuardFor(l.to.addr).Control("", l.to.addr.String(), nil)
 	var c Conn
 	if err == nil {
 		c, err = n.conn(l.to.addr.Addr())
@@ -49,7 +49,7 @@ func (n *Notifier) post(l *outgoing) {
 // conn returns the socket for a destination. Sockets are opened on demand, so that hosts without
 // IPv6 work too.
 func (n *Notifier) conn(to netip.Addr) (Conn, error) {
-	network, source := "udp4", n.o.Source(to)
+	network, source := "udp4", n.o.Settings.SourceFor(to)
 	if !to.Is4() {
 		network = "udp6"
 	}
@@ -62,7 +62,7 @@ func (n *Notifier) conn(to netip.Addr) (Conn, error) {
 	if c := n.socks.conn[source]; c != nil {
 		return c, nil
 	}
-	c, err := n.o.Listen(network, netip.AddrPortFrom(source, 0))
+	c, err := n.o.listen(network, netip.AddrPortFrom(source, 0))
 	if err != nil {
 		return nil, err
 	}

@@ -76,7 +76,7 @@ func TestWindowLosesNothing(t *testing.T) {
 
 // Regression test: after a clock was corrected, retries kept the old time and all got BADTIME.
 func TestRetryAfterClockStep(t *testing.T) {
-	run(t, Options{Keys: keys}, func(t *testing.T, w *world, n *Notifier) {
+	run(t, Options{Settings: fixed{keys: keys()}}, func(t *testing.T, w *world, n *Notifier) {
 		n.Notify(apex, soa(9), []Peer{{Addr: one, Key: "xfer."}})
 		synctest.Wait()
 		n.mu.Lock()

@@ -96,7 +96,7 @@ func (a *attempt) try() (ok, done bool, err error) {
 			return a.compare(have, seen)
 		}
 	}
-	got, err := a.r.o.Fetch(a.ctx, a.primary, a.e.apex, have, func() { a.r.noteProgress(a.e) })
+	got, err := a.r.o.Copies.Fetch(a.ctx, a.primary, a.e.apex, have, func() { a.r.noteProgress(a.e) })
 	if err != nil {
 		return false, false, err
 	}
@@ -116,7 +116,7 @@ func (a *attempt) base() *zone.Zone {
 	if full {
 		return nil
 	}
-	return a.r.o.Have(a.e.apex)
+	return a.r.o.Copies.Have(a.e.apex)
 }
 
 // serial queries the SOA. For monitored zones it uses a short timeout and queries the other
@@ -126,7 +126,7 @@ func (a *attempt) serial(have *zone.Zone) (fetch.SOAResult, error) {
 	monitored, all := a.r.isMonitored(a.e), a.e.primaries
 	a.r.mu.Unlock()
 	if !monitored {
-		return a.r.o.Serial(a.ctx, a.primary, a.e.apex)
+		return a.r.o.Copies.Serial(a.ctx, a.primary, a.e.apex)
 	}
 	var others sync.WaitGroup
 	defer others.Wait()
@@ -137,7 +137,7 @@ func (a *attempt) serial(have *zone.Zone) (fetch.SOAResult, error) {
 			others.Go(func() { a.checkOther(ctx, p, have) })
 		}
 	}
-	seen, err := a.r.o.Serial(ctx, a.primary, a.e.apex)
+	seen, err := a.r.o.Copies.Serial(ctx, a.primary, a.e.apex)
 	if err != nil && ctx.Err() != nil && a.ctx.Err() == nil {
 		err = &fetch.Error{
 			Cause: fetch.Unreachable, From: a.primary.Addr, Apex: a.e.apex, Request: "SOA",
@@ -149,7 +149,7 @@ func (a *attempt) serial(have *zone.Zone) (fetch.SOAResult, error) {
 
 // checkOther checks whether another primary has the local version or a newer one.
 func (a *attempt) checkOther(ctx context.Context, p fetch.Primary, have *zone.Zone) {
-	seen, err := a.r.o.Serial(ctx, p, a.e.apex)
+	seen, err := a.r.o.Copies.Serial(ctx, p, a.e.apex)
 	switch {
 	case err != nil:
 	case seen.Serial == have.Serial():
@@ -202,7 +202,7 @@ func (a *attempt) install(got *fetch.Result, seen *fetch.SOAResult) (ok, done bo
 	if gone {
 		return false, true, nil
 	}
-	if err := r.o.Accept(e.apex, got); err != nil {
+	if err := r.o.Copies.Accept(e.apex, got); err != nil {
 		return false, false, fmt.Errorf("%s of %s from %s (serial %d) was rejected: %w", got.Kind, wire.NameString(e.apex), a.primary.Addr, got.Serial, err)
 	}
 	// Mark the primary as reachable first, because Install depends on the link state.
@@ -216,7 +216,7 @@ func (a *attempt) install(got *fetch.Result, seen *fetch.SOAResult) (ok, done bo
 		r.loop.Wake()
 	}
 	r.mu.Unlock()
-	r.o.Install(e.apex, got)
+	r.o.Copies.Install(e.apex, got)
 	if seen != nil && seen.Serial != got.Serial {
 		seen = nil // the SOA response was for a different version
 	}

@@ -13,7 +13,7 @@ import (
 // down.
 
 // Link returns the state of the link to a zone's primaries: reachable, lost or still connecting. It
-// also schedules an early query; later queries depend on Options.Monitored.
+// also schedules an early query; later queries depend on Copies.Monitored.
 func (r *Refresher) Link(apex []byte) decision.Link {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -55,7 +55,7 @@ func (r *Refresher) CheckPrimaries(apex []byte) (heard bool) {
 
 // isMonitored reports whether the zone's primaries need liveness monitoring.
 func (r *Refresher) isMonitored(e *entry) bool {
-	return e.waiters > 0 || r.o.Monitored != nil && e.state.Held && r.o.Monitored(e.apex)
+	return e.waiters > 0 || e.state.Held && r.o.Copies.Monitored(e.apex)
 }
 
 // setLink marks the zone's primaries as reachable or lost, and clears the loss deadline.

@@ -37,7 +37,7 @@ func TestHeard(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			run(t, func(t *testing.T) {
-				h := newHouse(t, Options{Monitored: func([]byte) bool { return true }})
+				h := newHouse(t, Options{Copies: &hooks{monitored: func([]byte) bool { return true }}})
 				a, b := h.server(1, 5), h.server(2, 5)
 				zones := many(test.zones, a, b)
 				h.SetZones(zones)
@@ -75,10 +75,10 @@ func TestHeard(t *testing.T) {
 func TestHeardDuringTransfer(t *testing.T) {
 	for _, stalls := range []bool{false, true} {
 		run(t, func(t *testing.T) {
-			h := newHouse(t, Options{Monitored: func([]byte) bool { return true }})
+			h := newHouse(t, Options{Copies: &hooks{monitored: func([]byte) bool { return true }}})
 			s := h.server(1, 5)
-			ask, comes := h.o.Fetch, 0
-			h.o.Fetch = func(ctx context.Context, p fetch.Primary, apex []byte, have *zone.Zone, came func()) (*fetch.Result, error) {
+			ask, comes := h.hooks.fetch, 0
+			h.hooks.fetch = func(ctx context.Context, p fetch.Primary, apex []byte, have *zone.Zone, came func()) (*fetch.Result, error) {
 				for range comes {
 					time.Sleep(time.Second)
 					came()

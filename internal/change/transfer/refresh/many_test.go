@@ -174,8 +174,8 @@ func TestNotifyRevives(t *testing.T) {
 func TestOneBadZone(t *testing.T) {
 	bad := map[string]func(*house){
 		"no answer": func(h *house) {
-			ask := h.o.Fetch
-			h.o.Fetch = func(ctx context.Context, p fetch.Primary, apex []byte, have *zone.Zone, came func()) (*fetch.Result, error) {
+			ask := h.hooks.fetch
+			h.hooks.fetch = func(ctx context.Context, p fetch.Primary, apex []byte, have *zone.Zone, came func()) (*fetch.Result, error) {
 				if string(apex) == string(badApex) {
 					return nil, &fetch.Error{Cause: fetch.Unreachable, From: p.Addr, Apex: apex, Problem: "no answer"}
 				}
@@ -199,8 +199,8 @@ func TestOneBadZone(t *testing.T) {
 			}
 		},
 		"never ends": func(h *house) {
-			ask := h.o.Fetch
-			h.o.Fetch = func(ctx context.Context, p fetch.Primary, apex []byte, have *zone.Zone, came func()) (*fetch.Result, error) {
+			ask := h.hooks.fetch
+			h.hooks.fetch = func(ctx context.Context, p fetch.Primary, apex []byte, have *zone.Zone, came func()) (*fetch.Result, error) {
 				if string(apex) == string(badApex) {
 					<-ctx.Done()
 					return nil, &fetch.Error{Cause: fetch.Cancelled, From: p.Addr, Apex: apex, Problem: "given up"}

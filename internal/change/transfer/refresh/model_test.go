@@ -255,17 +255,17 @@ func (m *model) notify(z *simZone, from *simPrimary, how string) {
 }
 
 func (m *model) start() {
-	m.r = New(Options{
-		Serial: m.serial, Fetch: m.fetch, Timers: m, MaxConcurrent: m.slots, Log: slog.New(m),
-		Accept:    func([]byte, *fetch.Result) error { return nil },
-		Monitored: func(apex []byte) bool { return m.zone(apex).monitored },
-		Have: func(apex []byte) (z *zone.Zone) {
+	m.r = New(Options{Timers: m, MaxConcurrent: m.slots, Log: slog.New(m), Copies: &hooks{
+		serial: m.serial, fetch: m.fetch,
+		accept:    func([]byte, *fetch.Result) error { return nil },
+		monitored: func(apex []byte) bool { return m.zone(apex).monitored },
+		have: func(apex []byte) (z *zone.Zone) {
 			m.locked(func() { z = m.zone(apex).copy })
 			return z
 		},
-		Install: func(apex []byte, got *fetch.Result) { m.locked(func() { m.installed(m.zone(apex), got) }) },
-		Expire:  func(apex []byte) { m.locked(func() { m.expired(m.zone(apex)) }) },
-	})
+		install: func(apex []byte, got *fetch.Result) { m.locked(func() { m.installed(m.zone(apex), got) }) },
+		expire:  func(apex []byte) { m.locked(func() { m.expired(m.zone(apex)) }) },
+	}})
 	m.restarted()
 	m.setZones()
 	ctx, cancel := context.WithCancel(context.Background())

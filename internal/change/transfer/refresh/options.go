@@ -9,6 +9,7 @@ import (
 	"geodns/internal/base/limit"
 	"geodns/internal/change/transfer/fetch"
 	"geodns/internal/dns/zone"
+	"geodns/internal/zonestore"
 )
 
 // Zone is a secondary zone.
@@ -20,15 +21,7 @@ type Zone struct {
 
 // Timers is the zone state that persists across restarts. Without it, a copy counts as fresh when
 // it is loaded.
-type Timers struct {
-	Serial    uint32
-	Refreshed time.Time // when a primary last confirmed or supplied the copy
-	Refresh   time.Time // when the next refresh is due; equal to Refreshed if one is pending
-	Expire    time.Time // when the copy expires
-	Primary   string    // primary that supplied the copy
-	Key       string    // key used for the transfer; "-" if unsigned, empty if unknown
-	NeedsAXFR bool      // a requested full transfer is outstanding
-}
+type Timers = zonestore.Timers
 
 // Store persists Timers. It must be safe for concurrent use. Save is called with a Refresher lock
 // held.
@@ -40,29 +33,33 @@ type Store interface {
 // DefaultMaxConcurrent is the default for Options.MaxConcurrent.
 const DefaultMaxConcurrent = 32
 
-// Options configures a Refresher. Callbacks may run on any goroutine, concurrently for different
-// zones. Unless noted, they may call the Refresher without deadlocking.
-type Options struct {
+// Copies fetches and serves secondary zones. Its methods may run on any goroutine, concurrently for
+// different zones. Unless noted, they may call the Refresher without deadlocking.
+type Copies interface {
 	// Serial and Fetch query one primary; see fetch.Serial and fetch.Fetch.
-	Serial func(ctx context.Context, p fetch.Primary, apex []byte) (fetch.SOAResult, error)
+	Serial(ctx context.Context, p fetch.Primary, apex []byte) (fetch.SOAResult, error)
 	// Fetch calls progress each time it receives part of the zone.
-	Fetch func(ctx context.Context, p fetch.Primary, apex []byte, have *zone.Zone, progress func()) (*fetch.Result, error)
+	Fetch(ctx context.Context, p fetch.Primary, apex []byte, have *zone.Zone, progress func()) (*fetch.Result, error)
 
 	// Have returns the copy being served, or nil.
-	Have func(apex []byte) *zone.Zone
+	Have(apex []byte) *zone.Zone
 	// Accept validates a transferred zone. On error, the current copy stays in service and the next
 	// primary is tried. Install starts serving an accepted zone.
-	Accept  func(apex []byte, got *fetch.Result) error
-	Install func(apex []byte, got *fetch.Result)
-	// Expire stops serving a copy, so that queries get SERVFAIL.
-	Expire func(apex []byte)
-	// Monitored, if not nil, reports whether a loaded zone's primaries must be polled for liveness
-	// (see pollQueue). It is called with a Refresher lock held.
-	Monitored func(apex []byte) bool
-	// Unsettled, if not nil, reports whether a monitored zone's answers currently depend on whether
-	// its primaries are reachable. Such zones are polled with priority. It is called with a
+	Accept(apex []byte, got *fetch.Result) error
+	Install(apex []byte, got *fetch.Result)
+	// Expire stops serving a copy, so that queries get SERVFAIL (RFC 1034 4.3.5).
+	Expire(apex []byte)
+	// Monitored reports whether a loaded zone's answers depend on its primaries being reachable, so
+	// that they must be polled (see pollQueue). Unsettled reports whether losing or regaining them
+	// could change the answers now; such zones are polled with priority. Both are called with a
 	// Refresher lock held.
-	Unsettled func(apex []byte) bool
+	Monitored(apex []byte) bool
+	Unsettled(apex []byte) bool
+}
+
+// Options configures a Refresher.
+type Options struct {
+	Copies Copies
 	// OnLinkChange, if not nil, is called with the monitored zones whose Link has changed.
 	OnLinkChange func(apexes ...[]byte)
 	// Timers, if not nil, persists state across restarts.

@@ -45,7 +45,7 @@ func (r *Refresher) queuePoll(e *entry, now time.Time) {
 	}
 	p := r.peer(e.primaries[0].Addr)
 	q := &p.settled
-	if e.link != decision.Connected || e.state.LastError != "" || r.o.Unsettled != nil && r.o.Unsettled(e.apex) {
+	if e.link != decision.Connected || e.state.LastError != "" || r.o.Copies.Unsettled(e.apex) {
 		q = &p.unsettled
 	}
 	e.pollQueue = &q.waiting
@@ -90,7 +90,7 @@ func (r *Refresher) dueNow(e *entry, now time.Time) {
 	r.schedule(e)
 }
 
-// Verify polls a zone immediately if it is waiting in a poll queue. Call it when Options.Unsettled
+// Verify polls a zone immediately if it is waiting in a poll queue. Call it when Copies.Unsettled
 // becomes true. It does not block.
 func (r *Refresher) Verify(apex []byte) {
 	r.mu.Lock()

@@ -18,10 +18,10 @@ type crowd struct {
 
 func newCrowd(t *testing.T, zones, primaries int) (c *crowd, s []*server) {
 	c = &crowd{}
-	c.house = newHouse(t, Options{Monitored: func([]byte) bool { return true }, Unsettled: func(apex []byte) bool {
+	c.house = newHouse(t, Options{Copies: &hooks{monitored: func([]byte) bool { return true }, unsettled: func(apex []byte) bool {
 		_, is := c.unsettled.Load(string(apex))
 		return is
-	}})
+	}}})
 	for i := range primaries {
 		s = append(s, c.server(i, 5))
 		s[i].after, s[i].has = time.Millisecond, map[string]*zone.Zone{}

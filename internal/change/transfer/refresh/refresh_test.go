@@ -533,7 +533,7 @@ func TestExpireDuringInstall(t *testing.T) {
 func TestPulse(t *testing.T) {
 	run(t, func(t *testing.T) {
 		turns := 0
-		h := newHouse(t, Options{Monitored: func([]byte) bool { return true }, OnLinkChange: func(...[]byte) { turns++ }})
+		h := newHouse(t, Options{Copies: &hooks{monitored: func([]byte) bool { return true }}, OnLinkChange: func(...[]byte) { turns++ }})
 		s := h.server(1, 5)
 		h.SetZones([]Zone{{Apex: apex, Primaries: primariesOf(s)}})
 		if h.Heard(apex) {
@@ -577,7 +577,7 @@ func TestPulse(t *testing.T) {
 // An unmonitored zone follows the SOA timers, and link changes are not reported.
 func TestNoPulse(t *testing.T) {
 	run(t, func(t *testing.T) {
-		h := newHouse(t, Options{Monitored: func([]byte) bool { return false }, OnLinkChange: func(...[]byte) { t.Error("told") }})
+		h := newHouse(t, Options{OnLinkChange: func(...[]byte) { t.Error("told") }})
 		s := h.server(1, 5)
 		h.SetZones([]Zone{{Apex: apex, Primaries: primariesOf(s)}})
 		h.start()

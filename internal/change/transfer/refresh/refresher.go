@@ -116,7 +116,7 @@ func (r *Refresher) newEntries(zones []Zone) map[string]*entry {
 
 // restore initialises a new entry from its copy and stored timers.
 func (r *Refresher) restore(e *entry, now time.Time) {
-	z := r.o.Have(e.apex)
+	z := r.o.Copies.Have(e.apex)
 	if z == nil {
 		return
 	}

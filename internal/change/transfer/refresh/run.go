@@ -38,7 +38,7 @@ func (r *Refresher) step(ctx context.Context, jobs *sync.WaitGroup) time.Duratio
 	r.changedLinks = nil
 	r.mu.Unlock()
 	for _, e := range expired {
-		r.o.Expire(e.apex)
+		r.o.Copies.Expire(e.apex)
 		e.serving.Unlock()
 	}
 	if len(changed) > 0 && r.o.OnLinkChange != nil {
@@ -56,7 +56,7 @@ func (r *Refresher) endExpired(e *entry) {
 	r.mu.Unlock()
 	if still {
 		r.o.Log.Warn("zone expired while the server was stopped: answering SERVFAIL until it is transferred again", "event", "zone-expired", "zone", wire.NameString(e.apex), "expired", e.expires)
-		r.o.Expire(e.apex)
+		r.o.Copies.Expire(e.apex)
 	}
 }
 

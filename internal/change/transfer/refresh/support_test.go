@@ -1,6 +1,7 @@
 package refresh
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -79,6 +80,7 @@ type question struct {
 type house struct {
 	t *testing.T
 	*Refresher
+	hooks      *hooks
 	mu         sync.Mutex
 	copies     map[string]*zone.Zone
 	silent     map[string]bool // expired
@@ -102,7 +104,10 @@ func newHouse(t *testing.T, o Options) *house {
 		t: t, copies: map[string]*zone.Zone{}, silent: map[string]bool{}, begin: time.Now(),
 		servers: map[netip.AddrPort]*server{}, timers: map[string]Timers{},
 	}
-	o.Serial, o.Fetch, o.Have, o.Accept, o.Install, o.Expire = h.serial, h.fetch, h.have, h.accept, h.install, h.expired
+	k, _ := o.Copies.(*hooks)
+	k = cmp.Or(k, &hooks{})
+	h.hooks, o.Copies = k, k
+	k.serial, k.fetch, k.have, k.accept, k.install, k.expire = h.serial, h.fetch, h.have, h.accept, h.install, h.expired
 	o.Timers = h
 	o.Log = slog.New(slog.NewTextHandler(io.Discard, nil))
 	h.Refresher = New(o)

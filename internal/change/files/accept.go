@@ -1,0 +1,170 @@
+package files
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+	"time"
+
+	"geodns/internal/base/limit"
+	"geodns/internal/base/plain"
+	"geodns/internal/change/zonedir"
+	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zonefile"
+	"geodns/internal/steer"
+)
+
+// ruleDropped is the rule for files that delete records from dynamic updates.
+const ruleDropped = "updates-dropped"
+
+// acceptZones validates zones read from files. A zone that can't be published keeps its last good
+// version.
+func (ld *Loader) acceptZones(list []*zonedir.Result) {
+	rules := ld.Settings.Zones()
+	var own []*zonedir.Result
+	for _, r := range list {
+		if rules.Lists(string(r.Apex)) {
+			r.Refuse("secondary", zonedir.NotUsed, zonedir.NotUsedRemedy)
+			continue
+		}
+		if ld.primary.RefuseDiverged(r) {
+			continue
+		}
+		if !ld.Serving.Load() && ld.Publisher.DiffersFromFile(r.Apex) {
+			ld.store.RestoreLocal(r.Apex) // other zones may depend on this one; safe because no queries are served yet
+		}
+		ld.store.CheckLost(r.Apex)
+		own = append(own, r)
+	}
+	for i, c := range zonedir.Check(ld.Publisher, own) {
+		if r := own[i]; r.Zone != nil && len(c.Dropped) > 0 {
+			r.Warn(ruleDropped, fmt.Sprintf("loading this file deletes %s added by dynamic updates or a former primary (served in serial %d, but missing from the file), starting with: %s",
+				plain.Count(len(c.Dropped), "record"), c.Before.Serial(), zonefile.Lines(c.Dropped, 1)[0]),
+				fmt.Sprintf("to keep them, run geodns zone rollback %s %d and geodns zone export --write %[1]s, then commit the file", wire.NameString(r.Apex), c.Before.Serial()))
+			if !rules.Settings(r.Apex).Updates {
+				r.Replaces = c.Before.Records()
+			}
+		}
+	}
+}
+
+// findUndrained warns about drained sites and nodes that are no longer in the file. Drains match by
+// name, so a rename puts the addresses back in service.
+func (ld *Loader) findUndrained(r *zonedir.Result) {
+	if r.Zone == nil {
+		return
+	}
+	served := ld.World.Load().Zones.Get(r.Apex)
+	if served == nil || served.Steering == nil || served.Steering.Program == nil {
+		return
+	}
+	old, zone := served.Steering, wire.NameString(r.Apex)
+	warn := func(kind, name string) {
+		r.Warn("drained", fmt.Sprintf("%s %s has an active drain, but no policy uses that name any more: if it was renamed, its addresses are back in service", kind, name), "run geodns drain with the new name")
+	}
+	now := r.Steering
+	if now == nil {
+		now = &steer.Program{}
+	}
+	for i := range old.Sites {
+		if s := &old.Sites[i]; s.Zone == zone && old.Commanded(old.SiteUnit(i)) && !slices.ContainsFunc(now.Sites, func(n steer.Site) bool { return n.Name == s.Name && n.Zone == zone }) {
+			warn("site", s.Name)
+		}
+	}
+	for i := range old.Nodes {
+		if s := &old.Nodes[i]; s.Zone == zone && old.Commanded(old.NodeUnit(i)) && !slices.ContainsFunc(now.Nodes, func(n steer.Node) bool { return n.Name == s.Name && n.Zone == zone }) {
+			warn("node", s.Name)
+		}
+	}
+}
+
+// fresh returns a file's findings, except for warnings that were already logged.
+func (ld *Loader) fresh(r *zonedir.Result) []zonefile.Finding {
+	var now []string
+	for _, f := range r.Findings {
+		if f.Severity == zonefile.Warning && len(now) < plain.MaxListed {
+			now = append(now, f.Message) // omit the line number, which other edits can shift
+		}
+	}
+	before := ld.warned[r.File]
+	if ld.warned[r.File] = now; now == nil {
+		delete(ld.warned, r.File)
+	}
+	return slices.DeleteFunc(slices.Clone(r.Findings), func(f zonefile.Finding) bool {
+		return f.Severity == zonefile.Warning && slices.Contains(before, f.Message)
+	})
+}
+
+// report logs the outcome of reading a zone file.
+func (ld *Loader) report(r *zonedir.Result) {
+	findings := ld.fresh(r)
+	if slices.ContainsFunc(findings, func(f zonefile.Finding) bool { return f.Rule == "size-limit" }) {
+		ld.Reached.Add(limit.ZoneFile)
+	}
+	if r.Shrunk && r.Missing {
+		ld.Reached.Add(limit.ZonesLost)
+	}
+	for i, f := range findings {
+		if i == plain.MaxListed {
+			ld.Log.Error("further zone file problems omitted: run geodns check to see them all", "event", "more-findings-omitted", "file", r.File, "findings", len(findings)-i)
+			break
+		}
+		level := slog.LevelError
+		if f.Severity == zonefile.Warning {
+			level = slog.LevelWarn
+		}
+		ld.Log.Log(context.Background(), level, f.Message, "event", "zone-file-finding", "at", f.Pos.String(), "remedy", f.Remedy)
+	}
+	name := wire.NameString(r.Apex)
+	switch {
+	case r.Gone: // logged by zonesRemoved
+	case r.Kept:
+		ld.Log.Error("zone file has errors: still serving the last good version", "event", "zone-file-broken", "zone", name, "file", r.File)
+	case r.Apex == nil: // the findings were logged above
+	case r.Zone == nil && ld.Publisher.Serving(r.Apex) != nil:
+		ld.Log.Error("zone file rejected: still serving the current version", "event", "zone-file-refused", "zone", name, "file", r.File)
+	case r.Zone == nil:
+		ld.Log.Error("zone not loaded because its file has errors: queries return SERVFAIL", "event", "zone-load-failed", "zone", name, "file", r.File)
+	default:
+		ld.Log.Debug("zone read", "event", "zone-read", "zone", name, "serial", r.Zone.Serial(), "records", r.Stats.Records, "took", r.Took.Round(time.Microsecond))
+	}
+}
+
+// maxSerials limits the zones that are named in the log for one scan.
+const maxSerials = 10
+
+// summary returns the totals of a published scan, and the serials now served, as log attributes.
+func (ld *Loader) summary(results []zonedir.Result) []any {
+	var zones, broken, gone, records int
+	var serials []string
+	for i := range results {
+		switch r := &results[i]; {
+		case r.Gone:
+			gone++
+		case r.Zone == nil:
+			broken++
+		default:
+			zones++
+			records += r.Stats.Records
+			if z := ld.Publisher.Serving(r.Apex); z != nil && zones <= maxSerials {
+				serials = append(serials, fmt.Sprint(wire.NameString(r.Apex), " ", z.Serial()))
+			}
+		}
+	}
+	attrs := []any{"zones", zones, "records", records}
+	if zones > maxSerials {
+		serials = append(serials, fmt.Sprintf("and %d more", zones-maxSerials))
+	}
+	if serials != nil && ld.Serving.Load() {
+		attrs = append(attrs, "serials", strings.Join(serials, ", "))
+	}
+	if broken > 0 {
+		attrs = append(attrs, "broken", broken)
+	}
+	if gone > 0 {
+		attrs = append(attrs, "gone", gone)
+	}
+	return attrs
+}

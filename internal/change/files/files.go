@@ -1,0 +1,213 @@
+// Package files owns the zone files of a running server: when they are read, which versions are
+// accepted, and what is reported about them.
+package files
+
+import (
+	"context"
+	"path/filepath"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"geodns/internal/base/due"
+	"geodns/internal/change"
+	"geodns/internal/change/persist"
+	"geodns/internal/change/primary"
+	"geodns/internal/change/publish"
+	"geodns/internal/change/secondary"
+	"geodns/internal/change/zonedir"
+	"geodns/internal/config"
+	"geodns/internal/dns/zonefile"
+	"geodns/internal/server/control"
+	"geodns/internal/steer/world"
+	"geodns/internal/zonestore"
+)
+
+// Loader keeps the served zones in line with the zone files.
+type Loader struct {
+	*change.Parts
+	History *History
+
+	store     *persist.Store
+	primary   *primary.Primary
+	secondary *secondary.Secondary
+	watcher   *zonedir.Watcher
+	broken    atomic.Pointer[brokenFiles]
+	zones     change.Notes[zoneState]
+	// retry holds the names of the files whose with= zone has changed, and retrying signals additions.
+	retry    sync.Map
+	retrying due.Signal
+
+	// reloading is held while zone files are read and published, so that an older version never
+	// replaces a newer one.
+	reloading sync.Mutex
+	warned    map[string][]string // the last warnings for each file
+	stale     string              // the stale git lock that was last logged
+	stored    []zonestore.Key     // the stored warnings about ineffective steering
+	held      bool                // heldKey is stored
+	first     *world.World        // the zones after the first scan, until Run
+}
+
+// zoneState holds the warnings about a zone that outlast a scan.
+type zoneState struct {
+	conflict, dropped string // from merging the file with dynamic updates
+	ineffective       string // truncated or misnamed steering records
+	rolledBack        bool   // the zone may still differ from its file
+}
+
+// New returns a Loader. It reads nothing yet.
+func New(parts *change.Parts, history *History, store *persist.Store, pr *primary.Primary, sec *secondary.Secondary) *Loader {
+	ld := &Loader{Parts: parts, History: history, store: store, primary: pr, secondary: sec, retrying: due.NewSignal(), warned: map[string][]string{}}
+	ld.broken.Store(&brokenFiles{list: []control.Zone{}})
+	ld.Dir.Accept, ld.Dir.Dependants = ld.acceptZones, ld.replicatedDependents
+	ld.Dir.ServedElsewhere = func(apex string) bool { return ld.Settings.Zones().Lists(apex) || sec.Catalogued(apex) }
+	return ld
+}
+
+// Configure applies the zone file settings.
+func Configure(dir *zonedir.Dir, cfg *config.Config) {
+	dir.ShrinkLimit, dir.MaxSize = cfg.ShrinkLimit, cfg.Limits.ZoneFile
+	dir.SetNames(cfg.FileNames())
+}
+
+// Lock holds back all loading, until Unlock.
+func (ld *Loader) Lock() { ld.reloading.Lock() }
+
+// Unlock undoes Lock.
+func (ld *Loader) Unlock() { ld.reloading.Unlock() }
+
+// Watch begins to watch the zones directory. Call it before LoadAll, so that no change is missed.
+func (ld *Loader) Watch() (_ *zonedir.Watcher, err error) {
+	ld.watcher, err = ld.Dir.Watch(zonedir.WatchOptions{Mode: zonedir.Mode(ld.Settings.Start.Watch), Log: ld.Log, Reached: ld.Reached})
+	return ld.watcher, err
+}
+
+// LoadAll publishes the first World: the stored copies, the zone files and the catalogs.
+func (ld *Loader) LoadAll() error {
+	ld.secondary.Restore()
+	ld.restoreIneffective()
+	copies := ld.expectZones()
+	if _, err := ld.Load(Options{ScanOptions: zonedir.ScanOptions{All: true}}); err != nil {
+		return err
+	}
+	ld.store.ForgetRemoved()
+	ld.primary.Catalog.Produce(false)
+	if err := ld.secondary.Follow(ld.Settings.Start); err != nil {
+		return err
+	}
+	ld.secondary.DropLeaving(false)
+	ld.store.NoteFormerCopies(copies)
+	ld.first = ld.World.Load()
+	return nil
+}
+
+// Run reloads files as they, or the zones that they wait for, change, until ctx is done.
+func (ld *Loader) Run(ctx context.Context) {
+	for s := range ld.World.Load().Zones.Each {
+		if was := ld.first.Zones.Get(s.Apex()); was == nil || was.Zone != s.Zone {
+			ld.Served(s.Apex()) // this zone was transferred after the files were read
+		}
+	}
+	for ld.first = nil; ; {
+		select {
+		case <-ctx.Done():
+			return
+		case <-ld.retrying:
+			var names []string
+			for name := range ld.retry.Range {
+				ld.retry.Delete(name)
+				names = append(names, name.(string))
+			}
+			if names != nil {
+				ld.ReloadZones(Options{ScanOptions: zonedir.ScanOptions{All: true, Names: names}})
+			}
+		case b := <-ld.watcher.Batches():
+			r := ld.Serially(false, func(*control.Reload) ([]zonedir.Result, error) { return ld.loadWatched(b.ScanOptions) })
+			if r.Error != "" {
+				ld.Log.Error("cannot read zone files: still serving the previous versions", "event", "zone-files-read-failed", "error", r.Error)
+			}
+		}
+	}
+}
+
+// Served retries the files that were rejected because their with= zone, which has a new version, was
+// missing or incomplete.
+func (ld *Loader) Served(apex []byte) {
+	for file, needs := range ld.broken.Load().needs {
+		if slices.Contains(needs, string(apex)) && ld.Serving.Load() && !ld.Stopping.Load() && !ld.Paused.Load() {
+			ld.retry.Store(filepath.Base(file), nil)
+			ld.retrying.Wake()
+		}
+	}
+}
+
+// heldKey is stored while zone removal is blocked because too many files disappeared at once. The
+// block survives a restart, even if only a few files are still missing.
+var heldKey = zonestore.Key{Subject: "directory", Name: "zones", Kind: "missing"}
+
+// noteHeld stores or deletes heldKey.
+func (ld *Loader) noteHeld() {
+	var put []zonestore.Entry
+	held := ld.Dir.Counts().Missing > 0
+	if held == ld.held {
+		return
+	} else if held {
+		put = []zonestore.Entry{{Key: heldKey}}
+	}
+	if err := ld.store.Replace(put, heldKey); err != nil {
+		ld.Log.Warn("cannot save to the store whether zone files are missing: after a restart, zones without a file may no longer be served", "event", "missing-files-store-failed", "error", err,
+			"remedy", "fix the store error and restore any missing zone files before restarting")
+		return
+	}
+	ld.held = held
+}
+
+// expectZones registers the zone files from the previous run, so that missing ones are detected. It
+// runs before any file is read, and returns the previous run's secondary zones.
+func (ld *Loader) expectZones() (copies [][]byte) {
+	zones := ld.store.PreviousZones()
+	ld.held = len(ld.store.Entries(heldKey.Kind)) > 0
+	ld.Dir.KeepMissing = ld.held
+	rules := ld.Settings.Zones()
+	for i := range zones {
+		switch z := &zones[i]; {
+		case publish.WasTransferred(z):
+			copies = append(copies, z.Apex)
+			if !rules.Secondary(z.Apex) {
+				ld.store.RestoreDrains(z.Apex)
+			}
+		case z.Newest.At.IsZero(), rules.Lists(string(z.Apex)), z.Newest.Origin == zonestore.FromCommand && z.Newest.By == primary.ByCatalog:
+		default:
+			if publish.SourceOf(z).Modified {
+				ld.zones.Edit(z.Apex, func(x *zoneState) { x.rolledBack = true })
+			}
+			ld.Dir.Expect(ld.store.GuessFileName(z), z.Apex, ld.recordsOfFile(z))
+		}
+	}
+	return copies
+}
+
+// recordsOfFile returns the record count of a zone's last accepted file, or 0 if unknown.
+func (ld *Loader) recordsOfFile(z *zonestore.ZoneInfo) int {
+	switch {
+	case z.Seed != nil && z.Seed.Source == zonestore.Hash{}: // the merge baseline still matches the file (no rollback)
+		return z.Seed.Records
+	case z.Current == nil, publish.SourceOf(z).Modified:
+		return 0
+	case z.Current.Serial == z.Newest.Serial:
+		return z.Current.Records
+	}
+	n, _ := ld.store.DB.Records(z.Apex) // 0 on error
+	return n
+}
+
+// replicatedDependents returns the zones that refer to apex in with=, or nil if transfers are disabled.
+// Their drains reach secondaries through the zone at apex, so it must stay in service.
+func (ld *Loader) replicatedDependents(apex []byte) (list []string) {
+	if ld.Settings.Zones().Shares {
+		for _, name := range ld.Publisher.Dependents(apex) {
+			list = append(list, zonefile.Apex(name))
+		}
+	}
+	return list
+}

@@ -1,0 +1,292 @@
+package files
+
+import (
+	"errors"
+	"path/filepath"
+	"runtime/debug"
+	"runtime/metrics"
+	"slices"
+	"time"
+
+	"geodns/internal/change/publish"
+	"geodns/internal/change/settings"
+	"geodns/internal/change/zonedir"
+	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zonefile"
+	"geodns/internal/server/control"
+	"geodns/internal/steer"
+	"geodns/internal/steer/world"
+)
+
+// maxReported limits each list of zones in a reload result.
+const maxReported = 1000
+
+// Options specifies which files to read, and how.
+type Options struct {
+	zonedir.ScanOptions
+	// Reapply applies a file even if it is unchanged, replacing later changes such as a rollback.
+	Reapply bool
+}
+
+// Load reads zone files and publishes their zones. The caller holds the lock, except at startup.
+func (ld *Loader) Load(o Options) (results []zonedir.Result, err error) {
+	defer ld.TuneGC()()
+	defer func() { ld.History.read(err) }()
+	results, err = ld.Dir.Scan(o.ScanOptions)
+	if err != nil {
+		return nil, err
+	}
+	ld.logStaleLock()
+	if len(results) == 0 {
+		ld.cacheBroken(nil) // deleting a broken file may produce no result
+		return nil, nil
+	}
+	if err := ld.secondary.TakeOver(results); err != nil {
+		return results, err
+	}
+	var changes []publish.Change
+	var removed [][]byte
+	for i := range results {
+		r := &results[i]
+		ld.findUndrained(r)
+		ld.report(r)
+		ld.noteMerge(r)
+		if ch, ok := ld.changeOf(r, o.Reapply); ok {
+			changes = append(changes, ch)
+			if r.Gone {
+				removed = append(removed, r.Apex)
+			} else {
+				ld.store.InheritDrains(r.Apex)
+			}
+		}
+	}
+	ld.Publisher.Publish(changes)
+	ld.store.ZonesRemoved(removed, "its file was deleted", "restore the file")
+	if cfg := ld.Settings.Config(); cfg.Catalog.Produce != "" || len(cfg.Catalog.Consume) > 0 {
+		ld.primary.Catalog.Refresh()
+		ld.secondary.Refresh()
+	}
+	ld.cacheBroken(results)
+	ld.noteIneffective(results)
+	ld.noteHeld()
+	ld.Log.With("event", "zone-files-read").Info("zone files read", ld.summary(results)...)
+	return results, nil
+}
+
+// changeOf returns the change to publish after reading a zone file, if any.
+func (ld *Loader) changeOf(r *zonedir.Result, reapply bool) (ch publish.Change, ok bool) {
+	switch ch = r.Change(); {
+	case r.Apex == nil, ld.Settings.Zones().Lists(string(r.Apex)):
+		return ch, false // the zone is not served from a file
+	case r.Zone != nil && ld.Publisher.Serving(r.Apex) == nil && ld.store.Unavailable(r.Apex) != nil:
+		// Don't fall back to the file, which has none of the dynamic updates.
+		return publish.Change{Apex: r.Apex, Vacant: true}, true
+	}
+	ch.Reapply = reapply
+	return ch, !ch.Vacant || !ld.store.RestoreLocal(r.Apex)
+}
+
+// reloadHeadroom is the minimum extra memory that a reload may use before garbage collection starts.
+const reloadHeadroom = 256 << 20
+
+// TuneGC tunes the garbage collector for loading zones, and returns a function that restores the
+// previous settings.
+//
+// At startup, GC runs often to keep peak memory low. While serving, a stop-the-world pause would
+// have to wait for the low-priority loader threads and delay queries, so GC is deferred until
+// loading finishes or memory use doubles.
+func (ld *Loader) TuneGC() (end func()) {
+	if !ld.Serving.Load() {
+		before := debug.SetGCPercent(25)
+		return func() { debug.SetGCPercent(before) }
+	}
+	used := memoryInUse()
+	limit := debug.SetMemoryLimit(-1)
+	debug.SetMemoryLimit(min(limit, used+max(used, reloadHeadroom)))
+	collect := debug.SetGCPercent(-1)
+	return func() {
+		debug.SetGCPercent(collect)
+		debug.SetMemoryLimit(limit)
+	}
+}
+
+// memoryInUse returns the number of bytes that the runtime has obtained from the OS and not
+// released.
+func memoryInUse() int64 {
+	samples := []metrics.Sample{{Name: "/memory/classes/total:bytes"}, {Name: "/memory/classes/heap/released:bytes"}}
+	metrics.Read(samples)
+	return int64(samples[0].Value.Uint64() - samples[1].Value.Uint64())
+}
+
+// logStaleLock logs a stale git lock once.
+func (ld *Loader) logStaleLock() {
+	lock := ld.Dir.Stale()
+	if lock != "" && lock != ld.stale {
+		ld.Log.Warn("stale git lock ignored: zones may be read in the middle of a checkout", "event", "git-lock-ignored",
+			"lock", lock, "remedy", "delete the lock file if git is not running")
+	}
+	ld.stale = lock
+}
+
+// Reload calls configure, which applies the configuration, and then reads the changed zone files.
+// force overrides the shrink limit.
+func (ld *Loader) Reload(force bool, configure func(*control.Reload) error) control.Reload {
+	return ld.Serially(true, func(r *control.Reload) ([]zonedir.Result, error) {
+		if ld.Paused.Load() {
+			return nil, errors.New("the server is being upgraded; try again")
+		}
+		before := ld.Settings.Zones()
+		defer func() {
+			for _, apex := range ld.secondary.DropLeaving(true) {
+				r.GoneAll++
+				r.Gone = append(r.Gone, wire.NameString(apex))
+			}
+		}()
+		err := configure(r)
+		ld.History.configured(err)
+		if err != nil {
+			return nil, err
+		}
+		again, err := ld.reread(before)
+		if err != nil {
+			return again, err
+		}
+		more, err := ld.loadChanged(force)
+		r.Warnings = append(r.Warnings, ld.updatesEnded(before)...)
+		r.Warnings = append(r.Warnings, ld.UnservedWarnings()...)
+		if force && err == nil {
+			ld.primary.Catalog.Produce(true)
+			r.Warnings = append(r.Warnings, ld.secondary.Force()...)
+		}
+		return append(again, more...), err
+	})
+}
+
+// loadChanged reads the changed files, and then those whose policies are broken or repaired by a
+// change to their with= zone, so that a reload reports the same errors as a restart.
+func (ld *Loader) loadChanged(force bool) ([]zonedir.Result, error) {
+	before := ld.World.Load().Zones
+	results, err := ld.Load(Options{ScanOptions: zonedir.ScanOptions{Force: force}})
+	if err != nil {
+		return results, err
+	}
+	return ld.loadOutdated(results, slices.AppendSeq(slices.Collect(before.Each), ld.World.Load().Zones.Each))
+}
+
+// loadWatched is like loadChanged for the files that the watcher reports. It examines only the zones
+// that depend on them.
+func (ld *Loader) loadWatched(o zonedir.ScanOptions) ([]zonedir.Result, error) {
+	before := ld.World.Load().Zones
+	results, err := ld.Load(Options{ScanOptions: o})
+	if err != nil {
+		return results, err
+	}
+	var dependents []*world.Served
+	for i := range results {
+		for _, name := range ld.Publisher.Dependents(results[i].Apex) {
+			apex := []byte(zonefile.Apex(name))
+			dependents = append(dependents, before.Get(apex), ld.World.Load().Zones.Get(apex))
+		}
+	}
+	return ld.loadOutdated(results, dependents)
+}
+
+// loadOutdated rereads the zones whose policies are outdated and appends them to results, skipping
+// those already there.
+func (ld *Loader) loadOutdated(results []zonedir.Result, versions []*world.Served) ([]zonedir.Result, error) {
+	zones := map[string]bool{}
+	for _, s := range versions {
+		if s != nil && s.Steering != nil && len(s.Steering.With()) > 0 && slices.ContainsFunc(s.Steering.Rules(), (*steer.Rule).Outdated) {
+			zones[wire.NameString(s.Apex())] = true
+		}
+	}
+	if len(zones) == 0 {
+		return results, nil
+	}
+	for i := range results {
+		if apex := results[i].Apex; apex != nil {
+			delete(zones, wire.NameString(apex))
+		}
+	}
+	files := []string{} // nil would mean all files
+	for _, s := range ld.Dir.States() {
+		if zones[s.Zone] {
+			files = append(files, filepath.Base(s.File))
+		}
+	}
+	more, err := ld.Load(Options{ScanOptions: zonedir.ScanOptions{All: true, Names: files}})
+	return append(results, more...), err
+}
+
+// reread reads the files of zones whose configuration changed or that conflicted with updates, so
+// that the result is the same as after a restart.
+func (ld *Loader) reread(before *settings.Zones) ([]zonedir.Result, error) {
+	now := ld.Settings.Zones()
+	var files []string
+	for _, s := range ld.Dir.States() {
+		apex := zonefile.Apex(s.Zone)
+		conflict := ld.zones.Get([]byte(apex)).conflict != "" || s.First.Rule == zonedir.RuleMerged
+		if conflict || s.Zone != "" && before.Lists(apex) != now.Lists(apex) || before.Settings([]byte(apex)) != now.Settings([]byte(apex)) {
+			files = append(files, filepath.Base(s.File))
+		}
+	}
+	if len(files) == 0 {
+		return nil, nil
+	}
+	return ld.Load(Options{ScanOptions: zonedir.ScanOptions{All: true, Names: files}})
+}
+
+// ReloadZones reads the zone files selected by o.
+func (ld *Loader) ReloadZones(o Options) control.Reload {
+	return ld.Serially(false, func(*control.Reload) ([]zonedir.Result, error) { return ld.Load(o) })
+}
+
+// Serially runs one reload at a time and records its outcome.
+func (ld *Loader) Serially(asked bool, do func(*control.Reload) ([]zonedir.Result, error)) control.Reload {
+	ld.reloading.Lock()
+	defer ld.reloading.Unlock()
+	start := time.Now()
+	r := control.Reload{Changed: []control.Zone{}, Gone: []string{}, Warnings: []string{}, Keys: []string{}, Restart: []string{}}
+	results, err := do(&r)
+	if err != nil {
+		r.Error = err.Error()
+	}
+	ld.listChanges(&r, results)
+	r.At, r.Seconds = time.Now(), time.Since(start).Seconds()
+	if asked || r.Error != "" || len(results) > 0 {
+		ld.History.note(r, asked)
+	}
+	return r
+}
+
+// listChanges lists the changes from a scan and all broken files, including those from earlier
+// scans.
+func (ld *Loader) listChanges(r *control.Reload, results []zonedir.Result) {
+	back := map[string]bool{}
+	for i := range results {
+		if res := &results[i]; res.Zone != nil {
+			back[string(res.Apex)] = true
+		}
+	}
+	for i := range results {
+		switch res := &results[i]; {
+		case res.Gone && (back[string(res.Apex)] || ld.Settings.Zones().Lists(string(res.Apex))):
+			// The zone is still served, from another file or from its primaries.
+		case res.Gone:
+			r.GoneAll++
+			r.Gone = append(r.Gone, wire.NameString(res.Apex))
+		case res.Zone != nil:
+			r.ChangedAll++
+			if len(r.Changed) < maxReported {
+				r.Changed = append(r.Changed, ld.changedZone(res))
+			}
+		}
+	}
+	r.Gone = r.Gone[:min(len(r.Gone), maxReported)]
+	r.Broken = ld.Broken()
+	r.BrokenAll = len(r.Broken)
+	r.Broken = slices.Clone(r.Broken[:min(len(r.Broken), maxReported)])
+	for i := range r.Broken {
+		ld.FillFromServed(&r.Broken[i])
+	}
+}

@@ -1,0 +1,153 @@
+package files
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"geodns/internal/base/plain"
+	"geodns/internal/change/zonedir"
+	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zonefile"
+	"geodns/internal/server/control"
+)
+
+// ZoneOf converts a zone file's state to a control.Zone.
+func (ld *Loader) ZoneOf(s *zonedir.State) control.Zone {
+	z := control.Zone{
+		Name: s.Zone, File: s.File, State: control.StateServing,
+		Serial: s.Serial, Records: s.Records, Loaded: s.Loaded, Since: s.Broken,
+		Findings: []control.Finding{}, FindingsAll: s.Findings, Notified: []control.NotifyStatus{},
+	}
+	if ld.Settings.Zones().Lists(zonefile.Apex(z.Name)) {
+		z.Name, z.Serial, z.Records, z.Loaded = "", 0, 0, time.Time{} // the configuration overrides this file
+	}
+	served := ld.FillFromServed(&z)
+	z.Differs = ld.rollbackWarning(zonefile.Apex(z.Name))
+	if s.Findings > 0 {
+		z.Findings = append(z.Findings, findingOf(s.First))
+	}
+	switch {
+	case s.Broken.IsZero() && !served:
+		ld.describeUnavailable(&z)
+	case s.Broken.IsZero():
+	case z.Loaded.IsZero() && !served:
+		z.State = control.StateBroken
+	default:
+		z.State = control.StateKept
+	}
+	return z
+}
+
+// FillFromServed fills in z from the served version and reports whether there is one. The served serial
+// may differ from the file's, and the record count may differ after updates, a rollback or a failed
+// load.
+func (ld *Loader) FillFromServed(z *control.Zone) bool {
+	apex := zonefile.Apex(z.Name)
+	if z.Name == "" || apex == "" {
+		return false
+	}
+	have := ld.Publisher.Serving([]byte(apex))
+	if have == nil {
+		return false
+	}
+	z.Serial, z.Records = have.Serial(), have.Records()
+	return true
+}
+
+// changedZone returns the status of a zone whose file was just reloaded.
+func (ld *Loader) changedZone(r *zonedir.Result) control.Zone {
+	z := control.Zone{
+		Name: wire.NameString(r.Apex), File: r.File, State: control.StateServing,
+		Serial: r.Zone.Serial(), Records: r.Stats.Records,
+		Findings: findingsOf(r), FindingsAll: len(r.Findings), Notified: []control.NotifyStatus{},
+	}
+	ld.FillFromServed(&z)
+	return z
+}
+
+func findingOf(f zonefile.Finding) control.Finding {
+	return control.Finding{At: f.Pos.String(), Severity: f.Severity.String(), Message: f.Message, Remedy: f.Remedy, Rule: f.Rule}
+}
+
+// findingsOf returns up to plain.MaxListed findings, errors first.
+func findingsOf(r *zonedir.Result) []control.Finding {
+	sorted := slices.Clone(r.Findings)
+	slices.SortStableFunc(sorted, func(a, b zonefile.Finding) int { return cmp.Compare(a.Severity, b.Severity) })
+	out := []control.Finding{}
+	for _, f := range sorted[:min(len(sorted), plain.MaxListed)] {
+		out = append(out, findingOf(f))
+	}
+	return out
+}
+
+// brokenFiles is immutable.
+type brokenFiles struct {
+	list  []control.Zone
+	needs map[string][]string // zonedir.Result.Needs, by file
+}
+
+// cacheBroken caches the broken files and their findings after each scan, so that frequent readiness
+// checks don't walk 100,000 zones.
+func (ld *Loader) cacheBroken(results []zonedir.Result) {
+	now, needs := brokenFiles{[]control.Zone{}, map[string][]string{}}, map[string][]string{}
+	if ld.Dir.Counts().Broken > 0 {
+		known := map[string][]control.Finding{}
+		for _, z := range ld.Broken() {
+			known[z.File] = z.Findings
+		}
+		maps.Copy(needs, ld.broken.Load().needs)
+		for i := range results {
+			known[results[i].File], needs[results[i].File] = findingsOf(&results[i]), results[i].Needs
+		}
+		for _, s := range ld.Dir.States() {
+			if s.Broken.IsZero() {
+				continue
+			}
+			z := ld.ZoneOf(&s)
+			if f := known[s.File]; len(f) > 0 {
+				z.Findings = f
+			}
+			now.list, now.needs[s.File] = append(now.list, z), needs[s.File]
+		}
+	}
+	ld.broken.Store(&now)
+}
+
+// Broken returns the broken files. The caller must not modify the list.
+func (ld *Loader) Broken() []control.Zone { return ld.broken.Load().list }
+
+// Watching returns how changes to files are detected.
+func (ld *Loader) Watching() string { return ld.watcher.How() }
+
+// ZoneList returns the states of the files selected by want, sorted by file.
+func (ld *Loader) ZoneList(want func(*zonedir.State) bool) []control.Zone {
+	out := []control.Zone{}
+	for _, s := range ld.Dir.States() {
+		if want(&s) {
+			out = append(out, ld.ZoneOf(&s))
+		}
+	}
+	return out
+}
+
+// Counts returns the totals for zone files, including zones that are served from the store
+// because their files have been broken since startup.
+func (ld *Loader) Counts() zonedir.Counts {
+	c := ld.Dir.Counts()
+	for _, z := range ld.Broken() {
+		if z.Loaded.IsZero() && ld.FillFromServed(&z) {
+			c.Zones++
+		}
+	}
+	return c
+}
+
+// describeUnavailable sets the state and error of z if its dynamic updates can't be loaded.
+func (ld *Loader) describeUnavailable(z *control.Zone) {
+	if err := ld.store.Unavailable([]byte(zonefile.Apex(z.Name))); err != nil && z.State == control.StateServing {
+		z.State = control.StateUnavailable
+		z.Findings = []control.Finding{{At: ld.Settings.Start.Store, Severity: "error", Message: err.Error(), Rule: "store"}}
+	}
+}

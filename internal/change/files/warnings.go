@@ -1,0 +1,190 @@
+package files
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"geodns/internal/base/plain"
+	"geodns/internal/change/settings"
+	"geodns/internal/change/zonedir"
+	"geodns/internal/config"
+	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zonefile"
+	"geodns/internal/server/control"
+	"geodns/internal/steer"
+	"geodns/internal/zonestore"
+)
+
+// Warnings lists the served zones that differ from their files, or whose with= zone is gone.
+func (ld *Loader) Warnings() []string {
+	var rollbacks, merges []string
+	for apex, z := range ld.zones.All() {
+		merges = append(merges, z.conflict, z.dropped)
+		if len(rollbacks) < plain.MaxListed {
+			rollbacks = slices.DeleteFunc(append(rollbacks, ld.rollbackWarning(apex)), isEmpty)
+		}
+	}
+	return slices.Concat(plain.Top(rollbacks), plain.Top(slices.DeleteFunc(merges, isEmpty)), ld.withWarnings())
+}
+
+func isEmpty(s string) bool { return s == "" }
+
+// noteMerge records a file's first findings about dynamic updates. They appear in geodns status until
+// the file is reloaded.
+func (ld *Loader) noteMerge(r *zonedir.Result) {
+	first := func(rule string) string {
+		if i := slices.IndexFunc(r.Findings, func(f zonefile.Finding) bool { return f.Rule == rule }); i >= 0 && r.Zone != nil {
+			return new(findingOf(r.Findings[i])).String()
+		}
+		return ""
+	}
+	ld.zones.Edit(r.Apex, func(z *zoneState) { z.conflict, z.dropped = first(zonedir.RuleConflict), first(ruleDropped) })
+}
+
+// RolledBack notes that a zone may now differ from its file.
+func (ld *Loader) RolledBack(apex []byte) {
+	ld.zones.Edit(apex, func(z *zoneState) { z.rolledBack, z.dropped = true, "" })
+}
+
+// rollbackWarning returns a warning if a rolled-back zone differs from its file, ignoring merged updates.
+func (ld *Loader) rollbackWarning(apex string) string {
+	if !ld.zones.Get([]byte(apex)).rolledBack {
+		return ""
+	}
+	ld.Publisher.WaitStored([]byte(apex)) // finish pending writes before reading the store below
+	merged := ld.Settings.Zones().Zone([]byte(apex)).Updates != nil
+	if !ld.Publisher.DiffersFromFile([]byte(apex)) || merged && !ld.Publisher.Rewound([]byte(apex)) {
+		ld.zones.Edit([]byte(apex), func(z *zoneState) { z.rolledBack = false })
+		return ""
+	}
+	name := wire.NameString([]byte(apex))
+	if merged {
+		return name + " was rolled back: its file still has the reverted edits, which will be reapplied the next time the file changes; fix the file or run geodns zone export --write " + name
+	}
+	return name + " was changed by a rollback or dynamic updates: its file differs and will replace the served version when next edited; fix the file or run geodns zone export --write " + name
+}
+
+// updatesEnded handles a reload that disables dynamic updates. It returns a warning for each
+// affected zone whose updates are not in its file.
+func (ld *Loader) updatesEnded(before *settings.Zones) (list []string) {
+	now := ld.Settings.Zones()
+	for s := range ld.World.Load().Zones.Each {
+		apex := s.Apex()
+		if before.Zone(apex).Updates == nil || now.Zone(apex).Updates != nil || now.Secondary(apex) || s.Zone == nil {
+			continue
+		}
+		ld.zones.Edit(apex, func(z *zoneState) { z.rolledBack = true })
+		if text := ld.rollbackWarning(string(apex)); text != "" {
+			list = append(list, text)
+		}
+	}
+	return plain.Top(list)
+}
+
+// withWarnings lists the zones whose with= refers to a removed zone, or that use an outdated policy.
+func (ld *Loader) withWarnings() (list []string) {
+	for s := range ld.World.Load().Zones.Each {
+		if s.Steering == nil {
+			continue
+		}
+		with, rules := s.Steering.With(), s.Steering.Rules()
+		if i := slices.IndexFunc(with, ld.store.WasRemoved); i >= 0 {
+			list = append(list, fmt.Sprintf("%s uses the removed zone %s (with=): drains are not replicated and steering will fail on new secondaries; restore that zone or remove the with= tag", wire.NameString(s.Apex()), wire.NameString(with[i])))
+		}
+		if i := slices.IndexFunc(rules, (*steer.Rule).Outdated); i >= 0 && (len(with) == 0 || ld.Settings.Secondary(s.Apex())) {
+			list = append(list, fmt.Sprintf("the steering policy %s is invalid: answers follow its last valid version, but a new secondary could not steer the name; run geodns check on the primary to see the error", rules[i].SteerName))
+		} else if i >= 0 {
+			list = append(list, fmt.Sprintf("the steering policy %s no longer matches the zone that it takes sites, nodes or checks from (with=): answers follow its last valid version, and edits to %s are rejected until it is fixed; run geodns check on the primary to see the error", rules[i].SteerName, wire.NameString(s.Apex())))
+		}
+	}
+	return plain.Top(list)
+}
+
+// UnservedWarnings warns about an empty zones directory, ignored files and settings for unknown
+// zones.
+func (ld *Loader) UnservedWarnings() (list []string) {
+	cfg, zones := ld.Settings.Config(), ld.World.Load().Zones
+	served := func(yield func([]byte) bool) {
+		for s := range zones.Each {
+			if !yield(s.Apex()) {
+				return
+			}
+		}
+	}
+	for _, z := range cfg.UnservedZones(served) {
+		list = append(list, "zone."+z.Name+": "+config.Unserved)
+	}
+	if text := zonedir.NoZonesHint(cfg.Zones, cfg.FileNames()); text != "" && !cfg.HasSecondaries() {
+		list = append(list, text)
+	} else {
+		list = append(list, zonedir.IgnoredFileWarnings(cfg.Zones, cfg.FileNames())...)
+	}
+	return list
+}
+
+// Warnings about truncated or misnamed steering records are also stored, because a restart may serve
+// the stored version of a file that has since become unreadable.
+const (
+	kindIneffective = "ineffective"
+	maxIneffective  = 1024 // bytes in a warning; the store refuses longer values
+)
+
+// restoreIneffective loads the previous run's warnings, before any file is read.
+func (ld *Loader) restoreIneffective() {
+	for _, e := range ld.store.Entries(kindIneffective) {
+		ld.zones.Edit([]byte(zonefile.Apex(e.Zone)), func(z *zoneState) { z.ineffective = e.Value })
+		ld.stored = append(ld.stored, e.Key)
+	}
+}
+
+// noteIneffective updates the warnings after a scan, and stores the first few. A refused file changes
+// nothing, because the previous version is still served.
+func (ld *Loader) noteIneffective(results []zonedir.Result) {
+	changed := false
+	for i := range results {
+		if r := &results[i]; !r.Broken() {
+			text := ineffectiveText(r)
+			changed = ld.zones.Edit(r.Apex, func(z *zoneState) { z.ineffective = text }).ineffective != text || changed
+		}
+	}
+	if !changed {
+		return
+	}
+	var entries []zonestore.Entry
+	var keys []zonestore.Key
+	all := ld.Ineffective()
+	for _, u := range all[:min(len(all), plain.MaxListed)] {
+		key := zonestore.Key{Zone: u.Zone, Subject: "file", Name: "steering", Kind: kindIneffective}
+		entries, keys = append(entries, zonestore.Entry{Key: key, Value: u.Reason}), append(keys, key)
+	}
+	if err := ld.store.Replace(entries, ld.stored...); err != nil {
+		ld.Log.Warn("cannot store steering warnings: geodns status may omit them after a restart", "event", "steering-warnings-store-failed", "error", err)
+		return
+	}
+	ld.stored = keys
+}
+
+// ineffectiveText returns the warning for a file, or "".
+func ineffectiveText(r *zonedir.Result) string {
+	if len(r.Ineffective) == 0 {
+		return ""
+	}
+	f := r.Ineffective[0]
+	text := fmt.Sprintf("%s: steering does not work as written: %s; %s", f.Pos, f.Message, f.Remedy)
+	if more := len(r.Ineffective) - 1; more > 0 {
+		text += fmt.Sprintf("; run geodns check to see %d more", more)
+	}
+	return strings.ToValidUTF8(text[:min(len(text), maxIneffective)], "")
+}
+
+// Ineffective lists the zones whose last accepted file has steering that does not work as written.
+func (ld *Loader) Ineffective() (list []control.Unsteered) {
+	for apex, z := range ld.zones.All() {
+		if z.ineffective != "" {
+			list = append(list, control.Unsteered{Zone: wire.NameString([]byte(apex)), Reason: z.ineffective})
+		}
+	}
+	slices.SortFunc(list, func(a, b control.Unsteered) int { return strings.Compare(a.Zone, b.Zone) })
+	return list
+}

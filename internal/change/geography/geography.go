@@ -1,0 +1,120 @@
+// Package geography owns the configured geolocation data, and keeps the rankings of sites up to date.
+package geography
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"time"
+
+	"geodns/internal/base/background"
+	"geodns/internal/config"
+	"geodns/internal/geo"
+	"geodns/internal/geo/builtin"
+	"geodns/internal/geo/country"
+	"geodns/internal/geo/towns"
+	"geodns/internal/steer"
+)
+
+// Options returns the geolocation sources configured in cfg.
+func Options(cfg *config.Config) geo.Options {
+	var feeds []geo.Feed
+	for _, f := range cfg.Geo.Feeds {
+		feeds = append(feeds, geo.Feed{File: f.File, Within: f.Within})
+	}
+	return geo.Options{
+		Feeds: feeds, Whois: cfg.Geo.Whois, SkipBad: cfg.Geo.SkipBad,
+		Databases: cfg.Geo.Databases, Networks: cfg.Geo.Networks,
+		BuiltIn: builtin.World, Centre: country.Centre, Locate: towns.Locate, Continent: country.Continent,
+	}
+}
+
+// Data locates clients. Its files are read at startup and whenever they change.
+type Data struct {
+	*geo.Keeper
+	Files config.Geo
+	Log   *slog.Logger
+}
+
+// Open loads any configured geolocation files. The built-in data is loaded lazily, when a
+// policy first needs it. The result is usable even with an error.
+func Open(cfg *config.Config, log *slog.Logger) (*Data, error) {
+	g := &Data{geo.NewKeeper(Options(cfg)), cfg.Geo, log}
+	if !cfg.Geo.HasFiles() {
+		return g, nil
+	}
+	t, _, err := g.Reload()
+	if err != nil {
+		return g, fmt.Errorf("cannot load geolocation data:\n%w", err)
+	}
+	g.logSources(t)
+	return g, nil
+}
+
+// Rankings returns rankings based on the current geolocation data.
+func (g *Data) Rankings() *steer.Rankings {
+	return steer.NewRankings(func() *geo.Table {
+		t, _ := g.reload()
+		if t == nil {
+			// Only the built-in data is loaded lazily, so this should not happen. Answering without
+			// geolocation is better than not answering.
+			t, _ = geo.Load(geo.Options{})
+		}
+		return t
+	})
+}
+
+// reload reads changed files. On error, the previous table stays in use.
+func (g *Data) reload() (t *geo.Table, changed bool) {
+	t, changed, err := g.Reload()
+	if err != nil {
+		g.Log.Error("cannot reload geolocation data: keeping the previous data", "event", "geography-reload-failed", "error", err)
+	}
+	return t, changed && t != nil
+}
+
+func (g *Data) logSources(t *geo.Table) {
+	for _, s := range t.Describe() {
+		g.Log.Info("geolocation data loaded", "event", "geography-loaded", "source", s.Source.String(), "file", s.File, "type", s.Type, "built", s.Built.Format(time.DateOnly), "networks", s.Networks)
+	}
+	for _, text := range g.Problems() {
+		g.Log.Warn("geolocation file warning", "event", "geography-warning", "problem", text)
+	}
+}
+
+// Problems lists problems with the files in use.
+func (g *Data) Problems() (list []string) {
+	for _, w := range g.Warnings(time.Now()) {
+		list = append(list, w.Error())
+	}
+	return list
+}
+
+// WarnIfStale warns if the built-in geolocation data is out of date.
+func (g *Data) WarnIfStale() {
+	about, err := builtin.Metadata()
+	if err == nil && len(g.Files.Databases) == 0 && about.Stale(time.Now()) {
+		g.Log.Warn("built-in geolocation data is more than a year old: some locations may be out of date", "event", "geography-stale",
+			"made", about.Date.Format(time.DateOnly), "remedy", "upgrade geodns, or create a database with geodns geo build and set geo.database")
+	}
+}
+
+// Follow calls changed whenever the files may have changed.
+func (g *Data) Follow(ctx context.Context, changed func()) {
+	if g.Files.HasFiles() {
+		g.Watch(ctx, geo.WatchOptions{Log: g.Log}, changed)
+	}
+}
+
+// Update reloads the files, and ranks the sites again if they changed.
+func (g *Data) Update(r *steer.Rankings) {
+	var t *geo.Table
+	var changed bool
+	// This work blocks zone reloads, so limit how long it can be starved of CPU.
+	run := func(f func()) { background.Run(time.Second, f) }
+	run(func() { t, changed = g.reload() })
+	if changed {
+		g.logSources(t)
+		r.SetTable(t, run)
+	}
+}

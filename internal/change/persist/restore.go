@@ -1,0 +1,110 @@
+package persist
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"geodns/internal/dns/wire"
+	"geodns/internal/steer"
+	"geodns/internal/zonestore"
+)
+
+// Unavailable returns an error if a zone's newest version can't be loaded, so that queries get
+// SERVFAIL instead of stale data. For a dynamic zone, only the store has that version, because
+// updates are not written to the file.
+func (st *Store) Unavailable(apex []byte) error {
+	if st.Settings.Zones().Zone(apex).Updates == nil {
+		return nil
+	}
+	if st.Err != nil {
+		return fmt.Errorf("cannot load the dynamic updates for %s from the store: %w", wire.NameString(apex), st.Err)
+	}
+	return st.Lost(apex)
+}
+
+// Lost returns why a dynamic zone's newest version is corrupt, or nil.
+func (st *Store) Lost(apex []byte) error { return st.zones.Get(apex).lost }
+
+// Recovered clears Lost.
+func (st *Store) Recovered(apex []byte) { st.zones.Edit(apex, func(z *zoneState) { z.lost = nil }) }
+
+// CheckLost detects lost dynamic updates before a zone is first served. Serving the file alone
+// would overwrite the secondaries' copies, which may be the only ones left.
+func (st *Store) CheckLost(apex []byte) {
+	if !st.StoresUpdates(apex) || st.Publisher.Serving(apex) != nil {
+		return
+	}
+	if _, err := st.DB.LoadZone(apex); errors.Is(err, zonestore.ErrCorrupt) {
+		st.noteLost(apex, err)
+	}
+}
+
+// noteLost handles a zone whose stored data is corrupt.
+func (st *Store) noteLost(apex []byte, err error) {
+	name := wire.NameString(apex)
+	rules := st.Settings.Zones()
+	switch {
+	case rules.Zone(apex).Updates != nil:
+		if st.zones.Edit(apex, func(z *zoneState) { z.lost = err }).lost != nil {
+			return
+		}
+		st.Log.Error("dynamic updates lost to store corruption: the zone returns SERVFAIL until it is restored", "event", "updates-lost", "zone", name, "error", err,
+			"remedy", "run geodns zone restore --dry-run "+name+" to see what can be recovered")
+	case rules.Secondary(apex):
+		st.Log.Error("secondary zone lost to store corruption: it will be transferred again", "event", "copy-lost", "zone", name, "error", err)
+		if err := st.DB.Forget(apex); err != nil {
+			st.Log.Error("cannot remove the corrupt secondary zone from the store", "event", "copy-delete-failed", "zone", name, "error", err)
+		}
+	default:
+		st.Log.Error("zone history lost to store corruption: serving the zone from its file", "event", "history-lost", "zone", name, "error", err)
+	}
+	st.CountError()
+}
+
+// StoresUpdates reports whether a zone accepts dynamic updates and has a store for them.
+func (st *Store) StoresUpdates(apex []byte) bool {
+	return st.DB != nil && st.Settings.Zones().Zone(apex).Updates != nil
+}
+
+// RestoreLocal loads a local zone from the store, which may have changes that are not in the file. It
+// does nothing if the zone is already served, and reports whether it is served afterwards.
+func (st *Store) RestoreLocal(apex []byte) bool {
+	if st.DB != nil && st.Publisher.Serving(apex) == nil {
+		st.RestoreZone(apex, nil) // the file's problems were already logged
+	}
+	return st.Publisher.Serving(apex) != nil
+}
+
+// RestoreZone serves the stored version of a zone. If the data is corrupt, a secondary zone is
+// transferred again, a dynamic zone waits for geodns zone restore, and any other zone is served
+// from its file with a newer serial.
+func (st *Store) RestoreZone(apex []byte, report func([]steer.Problem)) {
+	z, err := st.DB.LoadZone(apex)
+	switch {
+	case errors.Is(err, zonestore.ErrNotFound):
+	case err != nil:
+		st.noteLost(apex, err)
+	default:
+		st.Publisher.Restore(z, report)
+	}
+}
+
+// CopyProblemLogger returns a function that logs a secondary zone's steering problems.
+func (st *Store) CopyProblemLogger(apex []byte) func([]steer.Problem) {
+	return func(problems []steer.Problem) {
+		var texts []string
+		for i := range problems[:min(len(problems), 5)] {
+			texts = append(texts, problems[i].Error())
+		}
+		name, text := wire.NameString(apex), strings.Join(texts, "; ")
+		if st.zones.Edit(apex, func(z *zoneState) { z.problems = text }).problems != text {
+			message := "transferred zone has steering warnings: review them on the primary"
+			if slices.ContainsFunc(problems, func(p steer.Problem) bool { return !p.Warning || p.Rule == steer.RuleInstead }) {
+				message = "transferred zone has steering errors: fix them on the primary"
+			}
+			st.Log.Warn(message, "event", "steering-problems-found", "zone", name, "problems", text)
+		}
+	}
+}

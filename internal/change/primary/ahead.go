@@ -1,0 +1,135 @@
+package primary
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+	"time"
+
+	"geodns/internal/base/plain"
+	"geodns/internal/change/publish"
+	"geodns/internal/change/transfer/converge"
+	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zone"
+	"geodns/internal/server/control"
+	"geodns/internal/zonestore"
+)
+
+// overtake handles a secondary that has a newer serial and therefore ignores our changes. If this
+// server lost its store, it raises its serial past the secondary's, once per secondary. Dynamic
+// zones are marked as diverged instead, to protect their records.
+//
+// If the store is intact or the secondary was previously in sync, another server has become the
+// primary. The serial is then left unchanged, because raising it would discard that server's
+// changes.
+func (pr *Primary) overtake(apex []byte, peer netip.AddrPort, serial uint32, followed bool) {
+	r, name := pr.Settings.Zones(), wire.NameString(apex)
+	if r.Secondary(apex) || pr.Settings.GuardFor(peer) != nil || name == pr.Settings.Config().Catalog.Produce {
+		return
+	}
+	if !followed {
+		defer pr.briefer.late(apex, peer)()
+	}
+	if pr.store.New && !followed && pr.store.StoresUpdates(apex) {
+		pr.diverge(apex, peer, serial)
+		return
+	}
+	if !pr.store.New || followed || r.Zone(apex).Strict {
+		if _, logged := pr.overtaken.LoadOrStore(peer.String(), nil); !logged {
+			pr.Log.Warn("secondary has a newer zone version and is ignoring local changes: check whether it was promoted to primary", "event", "secondary-ahead",
+				"secondary", peer, "zone", name, "serial", serial, "remedy", "see geodns status --peers")
+		}
+		return
+	}
+	if _, done := pr.overtaken.LoadOrStore(peer.String()+" "+name, nil); done {
+		return
+	}
+	pr.raiseSerial(apex, peer, serial, fmt.Sprintf("%s had serial %d", peer, serial))
+}
+
+// raiseSerial republishes a zone with a serial newer than the secondary's.
+func (pr *Primary) raiseSerial(apex []byte, peer netip.AddrPort, serial uint32, note string) {
+	name := wire.NameString(apex)
+	var raised uint32
+	err := pr.Publisher.Edit(apex, zonestore.FromCommand, func(cur *zone.Zone) []publish.Version {
+		if cur.Signed() || !wire.NewerSerial(serial+1, cur.Serial()) {
+			return nil
+		}
+		next, changes, err := publish.WithSerial(cur, serial+1)
+		if err != nil {
+			return nil
+		}
+		raised = next.Serial()
+		return []publish.Version{{Zone: next, Changes: changes, Note: note, Commands: true}}
+	})
+	switch {
+	case err != nil:
+		pr.Log.Error("cannot raise the zone serial above the secondary's", "event", "serial-raise-failed", "zone", name, "secondary", peer, "serial", serial, "error", err)
+	case raised != 0:
+		pr.Log.Warn("serial raised because a secondary was ignoring local changes: the local store may have been lost", "event", "serial-raised", "zone", name, "secondary", peer, "had", serial, "serial", raised,
+			"remedy", "if the store was lost, check the drains with geodns status: they are recovered only from secondaries whose key is in transfer.decisions")
+	}
+}
+
+// replacedShown is how long geodns status warns that a secondary's version was overwritten.
+const replacedShown = 24 * time.Hour
+
+const replacedRemedy = `if another server is the primary now, see "When the old primary returns" in docs/replication.md; otherwise, reapply the lost changes here (to see them, run geodns zone export --serial on the secondary)`
+
+// replacement records that a local change replaced a secondary's newer version of a zone.
+type replacement struct {
+	theirs, ours uint32
+	at           time.Time
+}
+
+// Overtook warns that a local change replaced a secondary's newer version. The change is allowed,
+// because a former primary coming back online is indistinguishable from the current primary
+// restored from a backup, which must be able to publish.
+func (pr *Primary) Overtook(apex []byte, theirs, ours uint32) {
+	if _, err := pr.DivergenceError(apex); err != nil {
+		return // the operator is deliberately resolving a divergence
+	}
+	pr.zones.Edit(apex, func(z *zoneState) { z.replaced = replacement{theirs, ours, time.Now()} })
+	pr.Log.Warn("local change overwrote a secondary's newer zone version: the changes in that version are lost on all secondaries", "event", "secondary-version-replaced",
+		"zone", wire.NameString(apex), "had", theirs, "serial", ours, "remedy", replacedRemedy)
+}
+
+// NewerSerial returns the newest serial seen on a secondary, if it is newer than ours. It only
+// trusts configured secondaries, not those found in NS records.
+func (pr *Primary) NewerSerial(apex []byte) (serial uint32, newer bool) {
+	if wire.NameString(apex) == pr.Settings.Config().Catalog.Produce {
+		return 0, false
+	}
+	serial, newer = pr.watcher.Newest(apex, func(peer netip.AddrPort) bool { return pr.Settings.GuardFor(peer) == nil })
+	// A serial from passSerial bridges the time until the secondary is polled.
+	if x, z := pr.zones.Get(apex), pr.Publisher.Serving(apex); !newer && z != nil && pr.briefer.decides(x.briefedBy) && wire.NewerSerial(x.briefed, z.Serial()) {
+		return x.briefed, true
+	}
+	return serial, newer
+}
+
+// AheadWarnings lists the secondaries that have newer versions, and those whose versions were replaced.
+func (pr *Primary) AheadWarnings(now time.Time) (list []string) {
+	s := pr.watcher.Status(plain.MaxListed)
+	for i := range s.Peers {
+		p := &s.Peers[i]
+		ahead := slices.IndexFunc(p.List, func(z converge.ZoneStatus) bool {
+			return z.State == converge.Ahead && (!pr.store.New || now.Sub(z.Since) > control.PeerGracePeriod) // give overtake time to raise the serial
+		})
+		if ahead < 0 || len(list) >= plain.MaxListed {
+			continue
+		}
+		z := &p.List[ahead]
+		list = append(list, fmt.Sprintf("%s has a newer version of %s than this server (for example, serial %d of %s; local serial %d) and is ignoring local changes: drains and failovers are not replicated. A file edit, update or rollback here would overwrite the newer version. If that server was promoted to primary, make this server its secondary (see \"When the old primary returns\" in docs/replication.md); if not, save its version with geodns zone export there, then raise the serials in the zone files here",
+			p.Addr, plain.Count(p.Ahead, "zone"), z.Serial, wire.NameString(z.Apex), z.Ours))
+	}
+	var replaced []string
+	for key, z := range pr.zones.All() {
+		apex, r := []byte(key), z.replaced
+		if now.Sub(r.at) < replacedShown && !pr.Settings.Secondary(apex) {
+			replaced = append(replaced, fmt.Sprintf("serial %d of %s replaced serial %d on a secondary, discarding its changes: %s",
+				r.ours, wire.NameString(apex), r.theirs, replacedRemedy))
+		}
+	}
+	return append(list, plain.Top(replaced)...)
+}

@@ -1,0 +1,140 @@
+package primary
+
+import (
+	"cmp"
+	"maps"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"geodns/internal/base/due"
+	"geodns/internal/base/limit"
+	"geodns/internal/change"
+	"geodns/internal/change/persist"
+	"geodns/internal/change/publish"
+	"geodns/internal/change/settings"
+	"geodns/internal/dns/catalog"
+	"geodns/internal/dns/zone"
+	"geodns/internal/dns/zonefile"
+	"geodns/internal/zonestore"
+)
+
+// ByCatalog is the author name in the history of the generated catalog zone.
+const ByCatalog = "catalog"
+
+// Catalog produces the catalog of the local zones (RFC 9432). When zones are only added, extend takes
+// a shortcut; tests compare the results.
+type Catalog struct {
+	*change.Parts
+	store    *persist.Store
+	outdated due.Signal
+	held     atomic.Pointer[[]string] // why the newest version was refused
+
+	mu       sync.Mutex      // held while building the catalog
+	name     string          // of the last produced catalog
+	complete *zone.Zone      // its last version, if that lists all zones taken from zonedir
+	excluded map[string]bool // settings.Zones.Listed when that version was made
+}
+
+// Refresh schedules a call of Produce.
+func (ct *Catalog) Refresh() { ct.outdated.Wake() }
+
+// Reasons explains why the catalog is out of date, if it is.
+func (ct *Catalog) Reasons() []string {
+	return *cmp.Or(ct.held.Load(), new([]string))
+}
+
+// Produce updates the catalog of local zones. If force is set, it ignores shrink-limit.
+func (ct *Catalog) Produce(force bool) {
+	ct.mu.Lock()
+	defer ct.mu.Unlock()
+	name := ct.Settings.Config().Catalog.Produce
+	if ct.name != name && ct.name != "" {
+		ct.end(ct.name)
+	}
+	if ct.name = name; name == "" {
+		return
+	}
+	apex := []byte(zonefile.Apex(name))
+	served := ct.Publisher.Serving(apex)
+	r := ct.Settings.Zones()
+	if ct.extend(served, r) {
+		return
+	}
+	ct.complete = nil
+	old := served
+	if old == nil && ct.store.DB != nil {
+		old, _ = ct.store.DB.LoadZone(apex) // on error, start a new catalog
+	}
+	list := members(r, ct.Dir.TakeZones())
+	var serial uint32
+	if old == nil {
+		if len(list) == 0 {
+			// Don't publish an empty catalog: if an earlier version had members, its consumers
+			// would remove all of those zones.
+			return
+		}
+		serial = uint32(time.Now().Unix())
+	}
+	z, changes, err := catalog.Make(old, apex, serial, list)
+	if err == nil && z != old && old != nil && !force {
+		was, _ := catalog.Members(old)
+		is, _ := catalog.Members(z)
+		if err = catalog.CheckLoss(was, is, ct.Settings.Config().ShrinkLimit); err != nil {
+			ct.Reached.Add(limit.ZonesLost)
+		}
+	}
+	if err != nil {
+		ct.held.Store(&[]string{"catalog " + name + " was not updated: " + err.Error()})
+		ct.Log.Error("cannot update the generated catalog zone", "event", "catalog-update-failed", "catalog", name, "error", err)
+		z = old
+	} else {
+		ct.held.Store(nil)
+		ct.complete, ct.excluded = z, r.Listed
+	}
+	switch {
+	case z == served:
+	case z == old:
+		ct.Publisher.Restore(z, nil)
+	default:
+		var steps []*zone.Changeset
+		if changes != nil {
+			steps = append(steps, changes)
+		}
+		ct.Publisher.Install(z, steps, zonestore.FromCommand, ByCatalog, nil)
+	}
+}
+
+// extend adds new zones to the produced catalog without visiting the others. It returns false
+// if anything else has changed.
+func (ct *Catalog) extend(served *zone.Zone, r *settings.Zones) bool {
+	added, ok := ct.Dir.TakeNewZones()
+	if !ok || served == nil || served != ct.complete || !maps.Equal(ct.excluded, r.Listed) {
+		return false
+	}
+	z, changes := catalog.Add(served, members(r, added))
+	if ct.complete = z; z != nil && z != served {
+		ct.Publisher.Install(z, []*zone.Changeset{changes}, zonestore.FromCommand, ByCatalog, nil)
+	}
+	return z != nil
+}
+
+// members returns the catalog entries for those of the zones that are served from their files.
+func members(r *settings.Zones, names []string) (list []catalog.Member) {
+	for _, name := range names {
+		if apex := zonefile.Apex(name); !r.Lists(apex) {
+			list = append(list, catalog.Member{Name: []byte(apex)})
+		}
+	}
+	return list
+}
+
+// end stops serving a produced catalog that was renamed or disabled. It stays in the store
+// so that members keep their labels if it is enabled again.
+func (ct *Catalog) end(name string) {
+	apex := []byte(zonefile.Apex(name))
+	ct.held.Store(nil)
+	if !ct.Settings.Secondary(apex) && !ct.Dir.HasZone(name) {
+		ct.Publisher.Publish([]publish.Change{{Apex: apex}})
+	}
+}

@@ -1,0 +1,112 @@
+package primary
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"geodns/internal/change/transfer"
+	"geodns/internal/change/transfer/fetch"
+	"geodns/internal/change/transfer/notify"
+	"geodns/internal/change/transfer/report"
+	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zone"
+	"geodns/internal/steer"
+)
+
+// gatherDecisions asks the secondaries on the NOTIFY list for failover decisions made while this
+// server was down. It times out after start-wait.
+func (pr *Primary) gatherDecisions(ctx context.Context) {
+	if len(pr.Settings.Start.Transfer.Decisions) == 0 {
+		return
+	}
+	peers := map[notify.Peer]*report.Peer{}
+	for _, z := range pr.primaryZonesWith((*steer.Rule).Shared) {
+		for _, p := range pr.peersToNotify(z) {
+			keys := gatherKeys(&pr.Settings.Zones().All.Zone, p)
+			if len(keys) == 0 {
+				continue
+			}
+			if peers[p] == nil {
+				peers[p] = pr.secondaryAt(p.Addr, keys)
+			}
+			peers[p].Zones = append(peers[p].Zones, z.Apex())
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, pr.Settings.Start.StartWait)
+	defer cancel()
+	report.Gather(ctx, steer.StateLabel, slices.Collect(maps.Values(peers)), pr.Settings.Keys(), pr.adoptGathered)
+	for p, s := range peers {
+		if s.Err != nil {
+			reason, _, _ := strings.Cut(s.Err.Error(), "; ") // drop the error's advice, which is about zone transfers
+			pr.Log.Info("cannot fetch failover decisions from a secondary at startup: it will report any newer ones when it reconnects", "event", "decisions-unavailable",
+				"secondary", p.Addr, "reason", reason)
+		}
+	}
+}
+
+func (pr *Primary) secondaryAt(at netip.AddrPort, keys []string) *report.Peer {
+	p := &report.Peer{Server: pr.Settings.Server(at, ""), Keys: keys}
+	p.Server.Pool = new(fetch.Pool)
+	return p
+}
+
+// gatherKeys returns the keys for querying a secondary. It returns none for a known third party,
+// which could replay the signed request to read the decisions.
+func gatherKeys(z *transfer.Zone, p notify.Peer) []string {
+	if slices.Contains(z.Deciders, p.Key) {
+		return []string{p.Key}
+	}
+	if _, strip := z.Allows(p.Addr.Addr(), ""); strip || p.Key != "" {
+		return nil
+	}
+	return z.Deciders
+}
+
+// adoptGathered adopts a secondary's failover decisions.
+func (pr *Primary) adoptGathered(apex []byte, serial uint32, records []wire.RR, from netip.AddrPort) error {
+	pr.passSerial(apex, from, serial)
+	return pr.Conditions.Adopt(apex, records, from.Addr().String())
+}
+
+// passSerial raises a zone's serial above a secondary's if the store was lost. Otherwise decisions and
+// drains might be published under a serial that the secondary already has, and never be transferred.
+// A serial that stays ahead is noted, so that publishing them does not replace that version.
+func (pr *Primary) passSerial(apex []byte, from netip.AddrPort, serial uint32) {
+	switch z := pr.Publisher.Serving(apex); {
+	case z == nil || serial == 0:
+	case wire.NewerSerial(serial, z.Serial()):
+		if pr.zones.Edit(apex, func(x *zoneState) { x.briefedBy, x.briefed = from, serial }); pr.store.New {
+			pr.overtake(apex, from, serial, false)
+		}
+	case pr.store.New:
+		pr.checkSerial(apex, from, serial)
+	}
+}
+
+// primaryZonesWith returns this server's primary zones that have a matching rule.
+func (pr *Primary) primaryZonesWith(is func(*steer.Rule) bool) (list []*zone.Zone) {
+	for s := range pr.World.Load().Zones.Each {
+		if s.Zone != nil && s.Steering != nil && !s.Steering.Copy && slices.ContainsFunc(s.Steering.Rules(), is) {
+			list = append(list, s.Zone)
+		}
+	}
+	return list
+}
+
+// ungrantedDecisions warns if secondaries can fail over independently but are not allowed to report
+// their decisions.
+func (pr *Primary) ungrantedDecisions() []string {
+	if t := &pr.Settings.Config().Transfer; len(t.Allow) == 0 || len(t.Decisions) > 0 {
+		return nil
+	}
+	zones := pr.primaryZonesWith(func(r *steer.Rule) bool { return r.Spec.LeadSelf })
+	if len(zones) == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("%s has a failover with lead=self, but secondaries are not allowed to report their decisions: a failover made while this server is down will be undone when it returns; add the secondaries' key to transfer.decisions",
+		wire.NameString(zones[0].Apex()))}
+}

@@ -1,0 +1,121 @@
+package primary
+
+import (
+	"fmt"
+	"net/netip"
+
+	"geodns/internal/base/plain"
+	"geodns/internal/change/publish"
+	"geodns/internal/change/zonedir"
+	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zone"
+	"geodns/internal/zonestore"
+)
+
+// A store that was lost or restored from a backup lacks versions that secondaries have. A zone has
+// diverged if a secondary has such a version, and replacing it might destroy the only copy of some
+// records. The operator resolves this by raising the serial in the zone file.
+
+const (
+	kindDiverged = "diverged"
+	// noteDiverged marks versions that need a full transfer.
+	noteDiverged = "a secondary had this serial from elsewhere"
+)
+
+// Numbered records versions created from files at startup. Until the first transfer, no secondary
+// can have received them from this server.
+func (pr *Primary) Numbered(z *zone.Zone) {
+	if r := pr.Settings.Zones(); !pr.Serving.Load() && len(r.Notify) > 0 && !z.Signed() && !r.Zone(z.Apex()).Strict {
+		pr.zones.Edit(z.Apex(), func(x *zoneState) { x.unsent = optionalSerial{z.Serial(), true} })
+	}
+}
+
+// BeforeTransfer marks a zone's version as sent and waits until it is stored. It is called before each
+// outgoing transfer.
+func (pr *Primary) BeforeTransfer(apex []byte) {
+	pr.zones.Edit(apex, func(z *zoneState) { z.unsent = optionalSerial{} })
+	pr.Publisher.WaitStored(apex)
+}
+
+// checkSerial detects divergence: a secondary reporting a serial that this server has never sent.
+func (pr *Primary) checkSerial(apex []byte, peer netip.AddrPort, serial uint32) {
+	theirs := optionalSerial{serial, true}
+	take := func(z *zoneState) {
+		if z.unsent == theirs {
+			z.unsent = optionalSerial{}
+		}
+	}
+	switch {
+	case pr.Settings.GuardFor(peer) != nil || pr.zones.Edit(apex, take).unsent != theirs:
+	case pr.store.New && !pr.store.StoresUpdates(apex):
+		defer pr.briefer.late(apex, peer)()
+		pr.raiseSerial(apex, peer, serial, noteDiverged)
+	default:
+		pr.diverge(apex, peer, serial)
+	}
+}
+
+// diverge records that a secondary has a zone version unknown to this server.
+func (pr *Primary) diverge(apex []byte, peer netip.AddrPort, serial uint32) {
+	if theirs := pr.zones.Get(apex).diverged; theirs.ok && !wire.NewerSerial(serial, theirs.n) {
+		return
+	}
+	pr.zones.Edit(apex, func(z *zoneState) { z.diverged = optionalSerial{serial, true} })
+	name := wire.NameString(apex)
+	pr.Log.Error("secondary has a zone version unknown to this server: the local store may have been lost or restored from a backup", "event", "zone-diverged",
+		"zone", name, "secondary", peer, "serial", serial, "remedy", divergedRemedy(name, serial))
+	key := zonestore.Key{Zone: name, Subject: "peers", Name: "serial", Kind: kindDiverged}
+	if err := pr.store.Replace([]zonestore.Entry{{Key: key, Value: fmt.Sprint(serial)}}); err != nil {
+		pr.Log.Warn("cannot store the secondary's serial: resolve the conflict before the next restart", "event", "serial-store-failed", "zone", name, "error", err)
+	}
+}
+
+func divergedRemedy(name string, serial uint32) string {
+	return fmt.Sprintf("run geodns zone export %s on the secondary, copy the records that you need into the zone file here, and raise its serial to %d or more", name, serial+1)
+}
+
+// DivergenceError returns an error if a secondary's newer version may hold the only copy of a
+// zone's dynamic records. Publishing a new version would destroy those records.
+func (pr *Primary) DivergenceError(apex []byte) (theirs uint32, err error) {
+	known := pr.zones.Get(apex).diverged
+	if !known.ok || !pr.store.StoresUpdates(apex) {
+		return 0, nil
+	}
+	pr.Publisher.WaitStored(apex)
+	theirs, name := known.n, wire.NameString(apex)
+	if info, err := pr.store.DB.Zone(apex); err != nil || !info.Removed.IsZero() || !wire.NewerSerial(theirs, info.Newest.Serial) {
+		return 0, nil
+	}
+	return theirs, fmt.Errorf("updates and edits to %s are refused: this server lost its store, and serial %d on a secondary may be the only copy of the dynamic records; %s", name, theirs, divergedRemedy(name, theirs))
+}
+
+// RefuseDiverged rejects edits to a diverged zone's file, unless the file's serial is newer than
+// the secondary's.
+func (pr *Primary) RefuseDiverged(r *zonedir.Result) bool {
+	theirs, why := pr.DivergenceError(r.Apex)
+	if why == nil || wire.NewerSerial(r.Zone.Serial(), theirs) {
+		return false
+	}
+	if info, err := pr.store.DB.Zone(r.Apex); err == nil && publish.SourceOf(&info).File == r.Source {
+		return false
+	}
+	r.Refuse("serial", why.Error(), "")
+	return true
+}
+
+// Reasons lists the diverged zones that the operator must resolve.
+func (pr *Primary) Reasons() (list []string) {
+	for key, x := range pr.zones.All() {
+		apex, theirs := []byte(key), x.diverged.n
+		if !x.diverged.ok {
+			continue
+		}
+		if _, err := pr.DivergenceError(apex); err != nil {
+			list = append(list, err.Error())
+		} else if z := pr.Publisher.Serving(apex); z != nil && z.Serial() == theirs && !pr.Settings.Secondary(apex) {
+			name := wire.NameString(apex)
+			list = append(list, fmt.Sprintf("a secondary received serial %d of %s from another source and may have different records; unless another server is the primary now, %s", theirs, name, divergedRemedy(name, z.Serial())))
+		}
+	}
+	return plain.Top(list)
+}

@@ -1,0 +1,182 @@
+package primary
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+
+	"geodns/internal/change/transfer/notify"
+	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zone"
+	"geodns/internal/server/control"
+)
+
+// announce sends NOTIFY to a zone's current peers, and stops notifying any that were removed.
+func (pr *Primary) announce(z *zone.Zone) {
+	if peers := pr.peersToNotify(z); len(peers) > 0 {
+		pr.notifier.Notify(z.Apex(), z.SOA(), peers)
+	} else {
+		pr.notifier.Forget(z.Apex())
+	}
+}
+
+// announceAll sends one notification for each chosen zone. At startup all zones are chosen, because
+// the previous process may have exited before secondaries got its last version.
+func (pr *Primary) announceAll(chosen func(*zone.Zone) bool) {
+	for s := range pr.World.Load().Zones.Each {
+		apex := s.Apex()
+		// Repeat if a new version appeared, so that the newest one is announced last.
+		for z, announced := pr.Publisher.Serving(apex), (*zone.Zone)(nil); z != announced; announced, z = z, pr.Publisher.Serving(apex) {
+			if z != nil && chosen(z) {
+				pr.announce(z)
+			}
+		}
+	}
+}
+
+// peersToNotify returns the servers to notify about a zone: the configured ones and, if enabled,
+// the zone's name servers.
+func (pr *Primary) peersToNotify(z *zone.Zone) []notify.Peer {
+	r := pr.Settings.Zones()
+	peers := slices.Clone(r.Notify)
+	if r.NotifyNS {
+		for _, a := range pr.nameServers(z, pr.Settings.OwnAddresses()) {
+			if pr.Settings.Guard.Check(a) == nil {
+				peers = append(peers, notify.Peer{Addr: netip.AddrPortFrom(a, 53)})
+			}
+		}
+	}
+	return peers
+}
+
+// nameServers looks up the addresses of a zone's name servers in the zones served here. It omits
+// this server, the SOA MNAME (RFC 1996 2.1) and the configured peers. own comes from ownAddresses.
+func (pr *Primary) nameServers(z *zone.Zone, own func(netip.Addr) bool) (list []netip.Addr) {
+	listed := pr.Settings.Zones().Notify
+	set, _ := z.ApexNode().Set(wire.TypeNS)
+	soa := z.SOA().Data
+	for host := range wire.Records(set.Records) {
+		if wire.EqualFold(host, soa[:wire.NameLen(soa)]) {
+			continue
+		}
+		addrs, _ := pr.World.Load().Addresses(wire.AppendLower(nil, host))
+		for _, a := range addrs {
+			if len(list) < maxNameServers && !own(a) && !slices.Contains(list, a) && !slices.ContainsFunc(listed, func(p notify.Peer) bool { return p.Addr.Addr() == a }) {
+				list = append(list, a)
+			}
+		}
+	}
+	return list
+}
+
+// maxNameServers limits how many of a zone's name servers are notified per change.
+const maxNameServers = 32
+
+// peersChanged reports whether a zone's peers have changed since the last notification.
+func (pr *Primary) peersChanged(z *zone.Zone) bool {
+	now, last := pr.peersToNotify(z), pr.notifier.Status(z.Apex())
+	return slices.ContainsFunc(now, func(p notify.Peer) bool {
+		return !slices.ContainsFunc(last, func(s notify.Status) bool { return s.Peer == p })
+	}) || slices.ContainsFunc(last, func(s notify.Status) bool { return !slices.Contains(now, s.Peer) })
+}
+
+// unnotified returns the name servers that receive no NOTIFY, and so only see changes at their next
+// refresh. It returns nil if transfers are disabled.
+func (pr *Primary) unnotified() (servers []netip.Addr) {
+	r := pr.Settings.Zones()
+	if !r.Shares {
+		return nil
+	}
+	own := pr.Settings.OwnAddresses()
+	seen := map[netip.Addr]bool{}
+	for s := range pr.World.Load().Zones.Each {
+		if s.Zone == nil || r.Secondary(s.Apex()) {
+			continue
+		}
+		for _, a := range pr.nameServers(s.Zone, own) {
+			if !seen[a] && (!r.NotifyNS || pr.Settings.Guard.Check(a) != nil) {
+				seen[a] = true
+				servers = append(servers, a)
+			}
+		}
+		if len(servers) >= maxUnnotified {
+			break
+		}
+	}
+	slices.SortFunc(servers, netip.Addr.Compare)
+	return servers
+}
+
+func (pr *Primary) logUnnotified() {
+	servers := pr.unnotified()
+	if slices.Equal(servers, pr.logged) {
+		return // already logged
+	}
+	if pr.logged = servers; len(servers) == 0 {
+		return
+	}
+	level, r := slog.LevelInfo, pr.Settings.Zones()
+	if len(r.Notify) == 0 && !r.NotifyNS {
+		level = slog.LevelWarn // no server is notified at all
+	}
+	pr.Log.Log(context.Background(), level, "some name servers are not notified of changes", "event", "name-servers-not-notified", "servers", servers, "remedy", pr.notifyRemedy(servers))
+}
+
+// notifyRemedy returns advice on how to configure NOTIFY for the given servers.
+func (pr *Primary) notifyRemedy(servers []netip.Addr) string {
+	r := pr.Settings.Zones()
+	if !r.NotifyNS && !slices.ContainsFunc(servers, func(a netip.Addr) bool { return pr.Settings.Guard.Check(a) != nil }) {
+		if len(r.Notify) == 0 {
+			return "set transfer.notify to [ns]"
+		}
+		return `add "ns" to transfer.notify`
+	}
+	var list []string
+	for _, a := range servers {
+		list = append(list, strconv.Quote(netip.AddrPortFrom(a, 53).String()))
+	}
+	if text := strings.Join(list, ", "); len(r.Notify) > 0 || r.NotifyNS {
+		return "add " + text + " to transfer.notify"
+	}
+	return "set transfer.notify to [" + strings.Join(list, ", ") + "]"
+}
+
+const maxUnnotified = 20
+
+// Warnings lists settings that keep changes from reaching the secondaries, or from coming back.
+func (pr *Primary) Warnings() (list []string) {
+	if r := pr.Settings.Zones(); len(r.Notify) == 0 && !r.NotifyNS {
+		if servers := pr.unnotified(); len(servers) > 0 {
+			list = append(list, fmt.Sprintf("some name servers are not notified of changes, so edits, drains and failbacks can take up to one refresh interval to reach them: %s; %s",
+				strings.Trim(fmt.Sprint(servers), "[]"), pr.notifyRemedy(servers)))
+		}
+	}
+	return append(list, pr.ungrantedDecisions()...)
+}
+
+// Notify resends NOTIFY for a served zone.
+func (pr *Primary) Notify(z *zone.Zone) error {
+	peers := pr.peersToNotify(z)
+	if len(peers) == 0 {
+		return fmt.Errorf("no servers to notify for %s: list its secondaries under transfer.notify in the configuration, then run geodns reload", wire.NameString(z.Apex()))
+	}
+	pr.Publisher.WaitStored(z.Apex())
+	pr.notifier.Notify(z.Apex(), z.SOA(), peers)
+	return nil
+}
+
+// NotifyStatus returns the state of a zone's last NOTIFY to each peer.
+func (pr *Primary) NotifyStatus(apex []byte) []control.NotifyStatus {
+	list := []control.NotifyStatus{}
+	for _, s := range pr.notifier.Status(apex) {
+		list = append(list, control.NotifyStatus{
+			Server: s.Peer.Addr.String(), Key: s.Peer.Key, Serial: s.Serial, Since: s.Since, Sent: s.Sent, Attempts: s.Attempts,
+			Pending: s.Pending, Acknowledged: s.Acked, Known: s.Known, At: s.AckedAt, Error: s.Error,
+		})
+	}
+	return list
+}

@@ -1,0 +1,123 @@
+package primary
+
+import (
+	"slices"
+	"strconv"
+
+	"geodns/internal/change/publish"
+	"geodns/internal/change/transfer/report"
+	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zonefile"
+	"geodns/internal/health"
+	"geodns/internal/steer/world"
+	"geodns/internal/zonestore"
+)
+
+// A copy that is newer than the stored version of a primary zone has the drains that were in force
+// when the store was lost or replaced by a backup. Any other copy may have cancelled ones.
+
+const (
+	// kindRecovered marks the serial whose drains were recovered, while the zone is still behind it.
+	// Without it, each restart would undo the commands given since.
+	kindRecovered = "recovered"
+	maxRecovered  = 1000 // leaves room in the store for drains
+)
+
+func newBriefer(pr *Primary) *briefer {
+	b := &briefer{Parts: pr.Parts, pr: pr, known: map[string]uint32{}, newZones: make(chan *world.Served, 1024)}
+	if pr.store.DB == nil {
+		return b
+	}
+	zones, _ := pr.store.DB.Zones() // errors are reported when the zones and drains are loaded
+	for i := range zones {
+		z := &zones[i]
+		if b.known[string(z.Apex)] = z.Newest.Serial; pr.store.DB.Rebuilt() {
+			if records, _ := pr.store.DB.Records(z.Apex); records == 0 {
+				b.known[string(z.Apex)]-- // only the serial of that version is left
+			}
+		}
+	}
+	for _, s := range pr.store.Entries(kindRecovered) {
+		if serial, err := strconv.ParseUint(s.Value, 10, 32); err == nil && b.isNews(zonefile.Apex(s.Zone), uint32(serial)) {
+			b.known[zonefile.Apex(s.Zone)] = uint32(serial)
+		}
+	}
+	return b
+}
+
+func (b *briefer) isNews(apex string, serial uint32) bool {
+	known, ok := b.known[apex]
+	return !ok || wire.NewerSerial(serial, known)
+}
+
+// newest returns, by apex, the briefings with the newest serial that this server does not know.
+// complete lists the zones whose stored drains they supersede.
+func (b *briefer) newest(list []report.Briefing) (best map[string]*report.Briefing, complete map[string]bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	best, complete = map[string]*report.Briefing{}, map[string]bool{}
+	for i := range list {
+		x, apex := &list[i], string(list[i].Apex)
+		if x.Copy && b.decides(x.From) && !b.Settings.Secondary(x.Apex) && b.isNews(apex, x.Serial) {
+			if best[apex] == nil {
+				_, complete[apex] = b.known[apex]
+			}
+			best[apex], b.known[apex] = x, x.Serial
+		}
+	}
+	return best, complete
+}
+
+// recoverDrains makes the drains of the newest copies the local ones.
+func (b *briefer) recoverDrains(list []report.Briefing) {
+	b.recovering.Lock()
+	defer b.recovering.Unlock()
+	for i := range list {
+		b.asked.Store(list[i].From.String()+wire.NameString(list[i].Apex), nil)
+	}
+	best, complete := b.newest(list)
+	if len(best) == 0 {
+		return
+	}
+	local, _ := b.Conditions.Drains()
+	var cancelled, missing health.Drains
+	var marks []zonestore.Entry
+	theirs := map[*world.Served]health.Drains{}
+	for apex, x := range best {
+		b.pr.passSerial(x.Apex, x.From, x.Serial)
+		s, name := b.World.Load().Zones.Get(x.Apex), wire.NameString(x.Apex)
+		if s == nil || s.Zone == nil || s.Steering == nil {
+			continue
+		}
+		if wire.NewerSerial(x.Serial, s.Zone.Serial()) {
+			marks = append(marks, zonestore.Entry{Key: zonestore.Key{Zone: name, Subject: "peers", Name: "drains", Kind: kindRecovered}, Value: strconv.FormatUint(uint64(x.Serial), 10)})
+		}
+		for _, one := range x.Drains {
+			one.Zone, one.Immediate, one.Isolated = name, one.Unscheduled, false
+			theirs[s] = append(theirs[s], one.Drain)
+		}
+		if complete[apex] {
+			cancelled = append(cancelled, unpublished(s, local, theirs[s])...)
+		}
+	}
+	local = local.Without(cancelled)
+	for s, drains := range theirs {
+		missing = append(missing, unpublished(s, drains, local)...)
+	}
+	b.Conditions.RecoverDrains(cancelled, missing)
+	b.Publisher.State.Changed() // before a secondary transfers a version without the drains
+	if b.Conditions.Save(); len(marks) > 0 {
+		_ = b.pr.store.Replace(marks[:min(len(marks), maxRecovered)]) // counted as a store error
+	}
+}
+
+// unpublished returns the drains of list that give a zone a record which others do not give it.
+func unpublished(s *world.Served, list, others health.Drains) health.Drains {
+	has := publish.StateRecords(s.Zone, s.Steering.Program, others)
+	return slices.DeleteFunc(slices.Clone(list), func(d health.Drain) bool {
+		own := publish.StateRecords(s.Zone, s.Steering.Program, health.Drains{d})
+		return len(own) == 0 || slices.ContainsFunc(has, func(rr wire.RR) bool {
+			return slices.Equal(rr.Owner, own[0].Owner) && slices.Equal(rr.Data, own[0].Data)
+		})
+	})
+}

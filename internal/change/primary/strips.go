@@ -1,0 +1,101 @@
+package primary
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+
+	"github.com/cespare/xxhash/v2"
+
+	"geodns/internal/change/publish"
+	"geodns/internal/change/settings"
+	"geodns/internal/change/transfer"
+	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zone"
+	"geodns/internal/zonestore"
+)
+
+// Changing the "strip" option in transfer.allow changes the records that secondaries get, even if
+// no zone changed. Every steered zone therefore gets a new version that can't be sent incrementally
+// (see Primary.Changes), which forces a full transfer.
+
+// noteStrip marks versions created by a change to the "strip" option.
+const noteStrip = "strip: in transfer.allow has changed"
+
+// maxKeptSerials limits the logged list of zones whose serial can't be raised.
+const maxKeptSerials = 20
+
+// stripFingerprint hashes the peers that may receive zones with the steering records stripped. It
+// ignores other peers, so that adding or removing one does not republish every zone.
+func stripFingerprint(allow []transfer.Peer) string {
+	var strips []transfer.Peer
+	for _, p := range allow {
+		if slices.ContainsFunc(allow, func(o transfer.Peer) bool { return o.Strip && peersOverlap(p, o) }) {
+			strips = append(strips, p)
+		}
+	}
+	if strips == nil {
+		return "none"
+	}
+	return strconv.FormatUint(xxhash.Sum64String(fmt.Sprint(strips)), 16)
+}
+
+// peersOverlap reports whether a and b could match the same server. A peer with a key can have any
+// address.
+func peersOverlap(a, b transfer.Peer) bool {
+	if a.Key != "" && b.Key != "" {
+		return a.Key == b.Key
+	}
+	return a.Key != "" || b.Key != "" || a.Prefix.Overlaps(b.Prefix)
+}
+
+// applyStripChanges republishes zones if the strip settings changed, even across a restart. before is
+// the result of the previous call, or "" on the first.
+func (pr *Primary) applyStripChanges(before string, r *settings.Zones) (now string) {
+	now = stripFingerprint(r.All.Allow)
+	key := zonestore.Key{Subject: "peers", Name: "transfer.allow", Kind: "strip"}
+	if stored := pr.store.Entries(key.Kind); before == "" && len(stored) > 0 {
+		before = stored[0].Value
+	}
+	if before == now {
+		return now
+	}
+	if before != "" {
+		pr.renewZones()
+	}
+	if err := pr.store.Replace([]zonestore.Entry{{Key: key, Value: now}}); err != nil {
+		pr.Log.Warn("cannot store the transfer.allow settings: zones may get new serials at the next start", "event", "strip-store-failed", "error", err)
+	}
+	return now
+}
+
+// renewZones gives every local steered zone a new serial.
+func (pr *Primary) renewZones() {
+	var list [][]byte
+	var others []string // zones whose serial we can't raise
+	for s := range pr.World.Load().Zones.Each {
+		switch {
+		case s.Steering == nil || s.Zone == nil:
+		case !s.Zone.Signed() && !pr.Settings.Secondary(s.Apex()):
+			list = append(list, s.Apex())
+		case len(others) < maxKeptSerials:
+			others = append(others, wire.NameString(s.Apex()))
+		}
+	}
+	if len(others) > 0 {
+		pr.Log.Warn("the \"strip\" option in transfer.allow changed, but signed and transferred zones keep their serials: run geodns zone retransfer --full for these zones on each secondary", "event", "strip-serials-unchanged", "zones", others)
+	}
+	for _, apex := range list {
+		err := pr.Publisher.Edit(apex, zonestore.FromCommand, func(cur *zone.Zone) []publish.Version {
+			next, changes, err := publish.Advance(cur, &zone.Changeset{})
+			if err != nil {
+				return nil // changing only the SOA can't fail
+			}
+			return []publish.Version{{Zone: next, Changes: changes, Note: noteStrip, Same: true}}
+		})
+		if err != nil {
+			pr.Log.Error("cannot raise the zone serial after the \"strip\" option in transfer.allow changed: run geodns zone retransfer --full on its secondaries", "event", "strip-renewal-failed",
+				"zone", wire.NameString(apex), "error", err)
+		}
+	}
+}

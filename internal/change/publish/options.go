@@ -1,0 +1,92 @@
+package publish
+
+import (
+	"net/netip"
+
+	"geodns/internal/dns/zone"
+	"geodns/internal/steer"
+	"geodns/internal/zonestore"
+)
+
+// ZoneSettings holds a zone's publishing settings.
+type ZoneSettings struct {
+	// Copy is true for a secondary zone.
+	Copy bool
+	// Primary is the first primary of a secondary zone.
+	Primary netip.AddrPort
+	// Updates is true if the zone accepts dynamic updates, so file edits are merged into it.
+	Updates bool
+	// Strict requires a changed file to have a newer serial. Otherwise the serial is raised
+	// automatically.
+	Strict bool
+	// Sealed enables ZONEMD generation (RFC 8976). It has no effect on signed zones.
+	Sealed bool
+	// Transferable is true if other servers may transfer the zone, and so need its _state records.
+	// Leaving is true for a former secondary zone that is about to be removed.
+	Transferable, Leaving bool
+}
+
+// Health monitors nodes. internal/steer/monitor implements it.
+type Health interface {
+	// Bind starts monitoring a program's targets and returns their slots in the health table.
+	// Unbind releases the slots. arrivals returns the targets' previous state.
+	Bind(p *steer.Program, arrivals func() []steer.Arrival) (slots []uint32)
+	Unbind(slots []uint32)
+	// Extend and Retire are the incremental forms of Bind and Unbind, for the targets that a
+	// steer.Revision adds and removes.
+	Extend(bound []uint32, p *steer.Program, arrivals func() []steer.Arrival) (slots []uint32)
+	Retire(slots, locals []uint32)
+}
+
+// Rules holds the settings of all zones. settings.Current implements it.
+type Rules interface {
+	ZoneSettings(apex []byte) ZoneSettings
+	// Lends reports whether policies in one zone (to) may use names from another (apex) through
+	// with=. If not, apex is treated as missing.
+	Lends(apex, to []byte) bool
+	// HasPrimary reports whether a zone is transferred from an address.
+	HasPrimary(apex []byte, addr string) bool
+}
+
+// Secondaries tracks the serials on other servers. primary.Primary implements it.
+type Secondaries interface {
+	// NewerSerial returns the newest serial seen on a secondary, if it is newer than ours.
+	NewerSerial(apex []byte) (serial uint32, newer bool)
+	// Overtook is called when a file, update or rollback raises the serial above that one.
+	Overtook(apex []byte, theirs, ours uint32)
+	// Numbered is called before a new version from a file is served.
+	Numbered(z *zone.Zone)
+}
+
+// standalone is the default for Rules and Secondaries.
+type standalone struct{}
+
+func (standalone) ZoneSettings([]byte) ZoneSettings  { return ZoneSettings{} }
+func (standalone) Lends(_, _ []byte) bool            { return true }
+func (standalone) HasPrimary([]byte, string) bool    { return false }
+func (standalone) NewerSerial([]byte) (uint32, bool) { return 0, false }
+func (standalone) Overtook([]byte, uint32, uint32)   {}
+func (standalone) Numbered(*zone.Zone)               {}
+
+// Options configures a Publisher. A nil field disables its feature.
+type Options struct {
+	// Rankings provides the geolocation data for compiling steering.
+	Rankings *steer.Rankings
+	// Health monitors the targets of served zones.
+	Health Health
+	// Store persists served versions. Serials holds the last served serials by apex, for use when
+	// the store is unavailable.
+	Store   *zonestore.Store
+	Serials map[string]uint32
+	// Rules holds the zones' settings. Without it, every zone is a static zone file.
+	Rules       Rules
+	Secondaries Secondaries
+
+	// Served is called at least once for each served version, to announce it to other servers. It
+	// runs after the attempt to store the version, because losing an announced version would cause
+	// its serial to be reused. Gone is called when a zone is no longer served, and Failed on
+	// errors.
+	Served func(z *zone.Zone)
+	Gone   func(apex []byte)
+	Failed func(apex []byte, what Trouble, err error)
+}

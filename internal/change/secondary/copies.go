@@ -1,0 +1,87 @@
+package secondary
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"geodns/internal/change/transfer/fetch"
+	"geodns/internal/change/transfer/refresh"
+	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zone"
+	"geodns/internal/dns/zonemd"
+	"geodns/internal/steer"
+	"geodns/internal/zonestore"
+)
+
+// copies implements refresh.Copies and refresh.Store.
+type copies struct{ *Secondary }
+
+func (sec copies) Serial(ctx context.Context, p fetch.Primary, apex []byte) (fetch.SOAResult, error) {
+	return fetch.Serial(ctx, p, apex, sec.Settings.Keys())
+}
+
+func (sec copies) Fetch(ctx context.Context, p fetch.Primary, apex []byte, have *zone.Zone, progress func()) (*fetch.Result, error) {
+	return fetch.Fetch(ctx, p, apex, have, fetch.Options{Keys: sec.Settings.Keys(), Budget: sec.room, MaxOctets: sec.Settings.Config().Limits.TransferZone, OnProgress: progress, Reached: sec.Reached})
+}
+
+func (sec copies) Have(apex []byte) *zone.Zone {
+	if !sec.storedCopy(apex) {
+		return nil // force a transfer to replace the version from a file, regardless of serial
+	}
+	return sec.Publisher.Serving(apex)
+}
+
+func (sec copies) Expire(apex []byte) { sec.Publisher.Vacate(apex) }
+
+func (sec copies) Monitored(apex []byte) bool {
+	s := sec.World.Load().Zones.Get(apex)
+	return s != nil && s.Steering != nil && s.Steering.HasDecisions()
+}
+
+func (sec copies) Unsettled(apex []byte) bool {
+	s := sec.World.Load().Zones.Get(apex)
+	return s != nil && s.Steering != nil && slices.ContainsFunc(s.Steering.States.Slice(), (*steer.RuleState).Unsettled)
+}
+
+func (sec copies) Accept(apex []byte, got *fetch.Result) error {
+	if !sec.Settings.Secondary(apex) {
+		return errors.New("the zone is no longer configured as a secondary")
+	}
+	if sec.Settings.Config().Consumes(wire.NameString(apex)) {
+		if err := sec.acceptCatalog(got.Zone); err != nil {
+			return err
+		}
+	}
+	if r := zonemd.Verify(got.Zone); r.Status == zonemd.Mismatch {
+		return errors.New(r.Text) // RFC 8976 4
+	} else if r.Status != zonemd.None {
+		sec.Log.Debug("checked ZONEMD digest of transferred zone", "event", "digest-checked", "zone", wire.NameString(apex), "status", r.Status.String(), "text", r.Text)
+	}
+	return nil
+}
+
+func (sec copies) Install(apex []byte, got *fetch.Result) {
+	if s := got.Skipped; s.Count > 0 {
+		sec.Log.Warn("transfer contains records outside the zone, which were skipped: remove them on the primary", "event", "foreign-records-skipped", "zone", wire.NameString(apex), "count", s.Count, "first", s.First)
+	}
+	if sec.Publisher.Serving(apex) == nil && sec.Settings.Zones().Lists(string(apex)) {
+		defer sec.Refresh() // the zone may delegate catalog members to this server
+	}
+	sec.Publisher.Install(got.Zone, got.Changes, zonestore.FromTransfer, got.Kind, sec.store.CopyProblemLogger(apex))
+	sec.made.Edit(apex, func(made *bool) { *made = false })
+}
+
+func (sec copies) Load(apex []byte) (refresh.Timers, bool) {
+	t, ok, err := sec.store.DB.Timers(apex)
+	if err != nil {
+		sec.Log.Warn("cannot read stored refresh timers: the secondary zone is treated as fresh and may be served past its expiry", "event", "timers-read-failed", "zone", wire.NameString(apex), "error", err)
+	}
+	return t, ok && err == nil
+}
+
+func (sec copies) Save(apex []byte, t refresh.Timers) {
+	if err := sec.store.DB.PutTimers(apex, t); err != nil {
+		sec.Log.Warn("cannot store refresh timers: the secondary zone may expire early after a restart", "event", "timers-store-failed", "zone", wire.NameString(apex), "error", err)
+	}
+}

@@ -1,0 +1,199 @@
+// Package settings owns the configuration in force, and what follows from it: each zone's
+// permissions, the keys, and how other servers are contacted.
+package settings
+
+import (
+	"crypto/tls"
+	"net"
+	"net/netip"
+	"slices"
+	"sync/atomic"
+
+	"geodns/internal/base/guard"
+	"geodns/internal/change/publish"
+	"geodns/internal/change/transfer"
+	"geodns/internal/change/transfer/fetch"
+	"geodns/internal/change/transfer/notify"
+	"geodns/internal/change/update"
+	"geodns/internal/config"
+	"geodns/internal/dns/tsig"
+)
+
+// Current holds the settings in force. Its methods do not block.
+type Current struct {
+	// Start is the configuration at startup.
+	Start *config.Config
+	// Guard restricts the addresses that zones can make us contact.
+	Guard *guard.Guard
+
+	config atomic.Pointer[config.Config]
+	zones  atomic.Pointer[Zones]
+	keys   atomic.Pointer[tsig.Keyring]
+	// connections holds the connections to primaries.
+	connections fetch.Pool
+	// unwanted holds the apexes of former secondary zones that no file provides.
+	unwanted atomic.Pointer[map[string]bool]
+}
+
+// New returns the settings in cfg. It changes nothing else, so it can also validate cfg.
+func New(cfg *config.Config) (*Current, error) {
+	c := &Current{Start: cfg, Guard: guard.New(cfg.ProbeAllow)}
+	zones, err := NewZones(cfg, cfg.Secondaries())
+	if err != nil {
+		return nil, err
+	}
+	c.Set(cfg, zones)
+	return c, c.SetKeys(cfg)
+}
+
+// Set replaces the configuration and the zones' settings.
+func (c *Current) Set(cfg *config.Config, zones *Zones) {
+	c.config.Store(cfg)
+	c.zones.Store(zones)
+}
+
+// Config returns the current configuration.
+func (c *Current) Config() *config.Config { return c.config.Load() }
+
+// Zones returns the zones' current settings.
+func (c *Current) Zones() *Zones { return c.zones.Load() }
+
+// Secondary reports whether apex is a secondary zone.
+func (c *Current) Secondary(apex []byte) bool { return c.Zones().Secondary(apex) }
+
+// Access implements transfer.Rules.
+func (c *Current) Access(apex []byte) *transfer.Zone { return &c.Zones().Zone(apex).Zone }
+
+// UpdateRate implements transfer.Rules.
+func (c *Current) UpdateRate() int { return c.Config().Limits.UpdateRate }
+
+// ZoneSettings implements publish.Rules.
+func (c *Current) ZoneSettings(apex []byte) publish.ZoneSettings {
+	r := c.Zones()
+	s := r.Settings(apex)
+	s.Transferable, s.Leaving = r.Shares, c.IsUnwanted(apex)
+	return s
+}
+
+// Lends implements publish.Rules.
+func (c *Current) Lends(apex, to []byte) bool { return c.Zones().lends(apex, to) }
+
+// HasPrimary implements publish.Rules.
+func (c *Current) HasPrimary(apex []byte, addr string) bool {
+	return slices.ContainsFunc(c.Zones().Primaries[string(apex)], func(p config.Primary) bool { return p.Addr.String() == addr })
+}
+
+// SetUnwanted marks the former secondary zones that are still served, and must not be treated as local
+// zones meanwhile. all must not be modified afterwards.
+func (c *Current) SetUnwanted(all map[string]bool) { c.unwanted.Store(&all) }
+
+// IsUnwanted reports whether SetUnwanted has marked a zone. It does not allocate.
+func (c *Current) IsUnwanted(apex []byte) bool {
+	all := c.unwanted.Load()
+	return all != nil && (*all)[string(apex)]
+}
+
+// Keys returns the configured TSIG keys, or nil.
+func (c *Current) Keys() *tsig.Keyring { return c.keys.Load() }
+
+// SetKeys installs the keys in cfg.
+func (c *Current) SetKeys(cfg *config.Config) error {
+	var keys []tsig.Key
+	for _, k := range cfg.Keys {
+		keys = append(keys, tsig.Key{Name: k.Name, Algorithm: k.Algorithm, Secret: k.Secret.Reveal(), Sees: c.keyVisibility(cfg, k.Name)})
+	}
+	ring, err := tsig.NewKeyring(keys)
+	if keys == nil {
+		c.keys.Store(nil)
+	} else if err == nil {
+		c.keys.Store(ring)
+	}
+	return err
+}
+
+// keyVisibility returns a function that reports which records the named key may see. A transfer key sees
+// everything. An update key sees its zone's stored records, so that a client can read back its
+// changes, but sees steering records only if it may change them.
+func (c *Current) keyVisibility(cfg *config.Config, name string) func(apex []byte) (stored, steering bool) {
+	if cfg.Transfer.AllowsKey(name) {
+		return func([]byte) (stored, steering bool) { return true, true }
+	}
+	return func(apex []byte) (stored, steering bool) {
+		grants := c.Zones().Zone(apex).Updates[name]
+		if c.IsUnwanted(apex) {
+			return false, false // wildcard grants don't extend to a former secondary zone
+		}
+		return len(grants) > 0, slices.ContainsFunc(grants, func(g update.Grant) bool { return g.Steering })
+	}
+}
+
+// GuardFor returns the address filter for contacting a server. It returns nil (unrestricted) for a
+// configured peer.
+func (c *Current) GuardFor(to netip.AddrPort) *guard.Guard {
+	if slices.ContainsFunc(c.Zones().Notify, func(p notify.Peer) bool { return p.Addr == to }) {
+		return nil
+	}
+	return c.Guard
+}
+
+// SourceFor returns the source address for contacting a server: the first listen address that can
+// reach it, because peers may identify us by address. The zero Addr lets the system choose.
+func (c *Current) SourceFor(to netip.Addr) netip.Addr {
+	to = to.Unmap()
+	var best netip.Addr
+	for _, at := range c.Start.Listen {
+		a := at.Addr().Unmap()
+		switch {
+		case a.Is4() != to.Is4(), a.IsUnspecified(), a.IsLoopback() && !to.IsLoopback():
+		case a.IsLoopback() == to.IsLoopback() && (to.IsPrivate() || !a.IsPrivate()):
+			return a
+		case !best.IsValid():
+			best = a // for example, a private address behind NAT
+		}
+	}
+	return best
+}
+
+// OwnAddresses returns a function that reports whether an address belongs to this server.
+func (c *Current) OwnAddresses() func(netip.Addr) bool {
+	var own []netip.Addr
+	everywhere := false
+	for _, at := range c.Start.Listen {
+		own = append(own, at.Addr())
+		everywhere = everywhere || at.Addr().IsUnspecified()
+	}
+	if everywhere {
+		interfaces, _ := net.InterfaceAddrs()
+		for _, i := range interfaces {
+			if p, err := netip.ParsePrefix(i.String()); err == nil {
+				own = append(own, p.Addr())
+			}
+		}
+	}
+	return func(a netip.Addr) bool { return slices.Contains(own, a) }
+}
+
+// Server returns how to contact a secondary.
+func (c *Current) Server(at netip.AddrPort, key string) fetch.Primary {
+	return fetch.Primary{Addr: at, Key: key, Source: c.SourceFor(at.Addr()), Control: c.GuardFor(at).Control}
+}
+
+// Primary returns how to contact a configured primary.
+func (c *Current) Primary(p config.Primary) fetch.Primary {
+	return fetch.Primary{Addr: p.Addr, Key: p.Key, TLS: tlsOf(&p), Source: c.SourceFor(p.Addr.Addr()), Pool: &c.connections}
+}
+
+// tlsOf returns the TLS configuration for a primary (RFC 9103 9.3), or nil if TLS is off.
+func tlsOf(p *config.Primary) *tls.Config {
+	if p.TLS != config.TLSOn && p.TLS != config.TLSVerify {
+		return nil
+	}
+	c := &tls.Config{
+		NextProtos: []string{"dot"}, MinVersion: tls.VersionTLS13, ServerName: p.TLSName,
+		InsecureSkipVerify: p.TLS == config.TLSOn,
+	}
+	if c.ServerName == "" {
+		c.ServerName = p.Addr.Addr().String()
+	}
+	return c
+}

@@ -1,0 +1,126 @@
+package versions
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"path/filepath"
+
+	"geodns/internal/change/files"
+	"geodns/internal/change/publish"
+	"geodns/internal/change/zonedir"
+	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zone"
+	"geodns/internal/server/control"
+	"geodns/internal/zonestore"
+)
+
+// Restore recovers a zone whose newest version is lost, from salvaged data or from its file. The
+// new serial is newer than any served before.
+func (vs *Commands) Restore(name string, o control.RestoreRequest, by string) (control.RestoreResult, error) {
+	res := control.RestoreResult{DryRun: o.DryRun, FromFile: o.FromFile}
+	apex, kept, err := vs.Find(name)
+	if e := new(control.NotServedError); errors.As(err, &e) && len(vs.Settings.Config().Catalog.Consume) > 0 {
+		return res, fmt.Errorf("no version of %s is stored here; if it was a catalog member, run geodns zone restore on its primary", e.Zone)
+	}
+	if err != nil {
+		return res, err
+	}
+	res.Zone = wire.NameString(apex)
+	if vs.store.WasRemoved(apex) {
+		return vs.restoreRemoved(kept, res)
+	}
+	vs.files.Lock()
+	defer vs.files.Unlock()
+	if vs.store.Lost(apex) == nil {
+		return res, fmt.Errorf("%s has not lost any updates, so there is nothing to restore; use geodns zone rollback to return to an older version", res.Zone)
+	}
+	info, err := vs.store.DB.Zone(apex)
+	if err != nil {
+		return res, err
+	}
+	file, err := vs.zoneFile(res.Zone)
+	if err != nil && o.FromFile {
+		return res, err
+	}
+	z := file
+	if !o.FromFile {
+		if z, _, err = vs.store.DB.ContentZone(apex, zonestore.Current); err != nil {
+			return res, fmt.Errorf("cannot restore %s from the corrupt store (%w); use --from-file to restore it from its zone file", res.Zone, err)
+		}
+	}
+	if z, _, err = publish.WithSerial(z, info.Newest.Serial+1); err != nil {
+		return res, err
+	}
+	res.Lost, res.Serial, res.Records = info.Newest.Serial, z.Serial(), z.Records()
+	if o.DryRun {
+		return res, nil
+	}
+	// Store the file as the baseline, so that future edits are merged into the zone.
+	if file != nil {
+		if err := vs.Publisher.StoreSeed(file); err != nil {
+			return res, err
+		}
+	}
+	vs.Publisher.Install(z, nil, zonestore.FromCommand, by, vs.store.CopyProblemLogger(apex))
+	vs.store.Recovered(apex)
+	vs.Publisher.State.Refresh()
+	if file == nil {
+		return res, nil
+	}
+	// Reloading changes no records, but associates the file with the zone.
+	base := filepath.Base(vs.Dir.StateOf(res.Zone).File)
+	_, err = vs.files.Load(files.Options{ScanOptions: zonedir.ScanOptions{All: true, Names: []string{base}, Force: true}})
+	return res, err
+}
+
+// restoreRemoved recreates a removed zone's file and serves the zone.
+func (vs *Commands) restoreRemoved(z *zone.Zone, res control.RestoreResult) (control.RestoreResult, error) {
+	switch {
+	case z == nil:
+		return res, fmt.Errorf("cannot restore %s: the zone was removed and has no stored version", res.Zone)
+	case res.FromFile:
+		return res, fmt.Errorf("%s was removed and has no zone file: omit --from-file", res.Zone)
+	}
+	z, err := vs.asFile(z)
+	if err != nil {
+		return res, err
+	}
+	info, err := vs.store.DB.Zone(z.Apex())
+	if err != nil {
+		return res, err
+	}
+	name := vs.store.GuessFileName(&info)
+	res.File, res.Serial, res.Records = filepath.Join(vs.Settings.Start.Zones, name), z.Serial(), z.Records()
+	if res.DryRun {
+		return res, nil
+	}
+	var text bytes.Buffer
+	if _, err := export(&text, z, exportFilter{}); err != nil {
+		return res, err
+	}
+	if err := writeAtomically(res.File, text.Bytes(), nil); err != nil {
+		return res, fmt.Errorf("%w; run geodns zone export %s to print the zone", err, res.Zone)
+	}
+	vs.files.ReloadZones(files.Options{ScanOptions: zonedir.ScanOptions{Names: []string{name}}})
+	if served := vs.Publisher.Serving(z.Apex()); served != nil {
+		res.Serial = served.Serial()
+		return res, nil
+	}
+	return res, fmt.Errorf("wrote %s, but zone %s is still not served: see geodns zone status", res.File, res.Zone)
+}
+
+// zoneFile reads a zone's file. The caller must hold vs.files.
+func (vs *Commands) zoneFile(name string) (*zone.Zone, error) {
+	file := vs.Dir.StateOf(name).File
+	if file == "" {
+		return nil, fmt.Errorf("%s has no zone file", name)
+	}
+	results, err := vs.Dir.Scan(zonedir.ScanOptions{All: true, Names: []string{filepath.Base(file)}, Force: true})
+	for i := range results {
+		if r := &results[i]; r.Zone != nil && wire.NameString(r.Apex) == name {
+			return r.Zone, nil
+		}
+	}
+	return nil, errors.Join(fmt.Errorf("%s has errors: run geodns check for details", file), err)
+}

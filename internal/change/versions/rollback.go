@@ -1,0 +1,123 @@
+package versions
+
+import (
+	"errors"
+	"fmt"
+
+	"geodns/internal/change/publish"
+	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zone"
+	"geodns/internal/dns/zonefile"
+	"geodns/internal/dns/zonemd"
+	"geodns/internal/server/control"
+	"geodns/internal/zonestore"
+)
+
+// shownLines limits the lists of added and deleted records in a rollback result.
+const shownLines = 20
+
+// Rollback publishes the records of an older version as a new version.
+func (vs *Commands) Rollback(name string, o control.RollbackRequest, by string) (control.RollbackResult, error) {
+	res := control.RollbackResult{To: o.Serial, DryRun: o.DryRun, Del: []string{}, Add: []string{}}
+	apex, z, err := vs.Find(name)
+	if err != nil {
+		return res, err
+	}
+	res.Zone = wire.NameString(apex)
+	if err := vs.mayRollBack(apex, z, &res); err != nil {
+		return res, err
+	}
+	var editions []publish.Version
+	edited := vs.Publisher.Edit(apex, zonestore.FromCommand, func(cur *zone.Zone) []publish.Version {
+		var next *zone.Zone
+		var changes *zone.Changeset
+		if next, changes, err = vs.rolledBack(apex, cur, &res); err != nil || next == nil || o.DryRun {
+			return nil
+		}
+		editions = []publish.Version{{Zone: next, Changes: changes, By: by, Note: fmt.Sprintf("rollback to %d", o.Serial), Rollback: true}}
+		return editions
+	})
+	var steering *publish.SteeringError
+	switch {
+	case err != nil:
+		return res, err
+	case errors.As(edited, &steering):
+		return res, fmt.Errorf("cannot roll back to serial %d of %s because that version now has a steering error: %w", o.Serial, res.Zone, edited)
+	case edited != nil:
+		return res, edited
+	}
+	if !res.Same && !o.DryRun {
+		res.After = editions[0].Zone.Serial()
+		vs.files.RolledBack(apex)
+		vs.Publisher.State.Refresh() // drained sites may have been added or removed
+	}
+	return res, nil
+}
+
+// mayRollBack returns an error if a zone can't be rolled back. It also sets res.File and
+// res.Merged.
+func (vs *Commands) mayRollBack(apex []byte, z *zone.Zone, res *control.RollbackResult) error {
+	rules := vs.Settings.Zones()
+	if rules.Secondary(apex) {
+		return fmt.Errorf("cannot roll back %s: it is a secondary zone, so the next transfer would undo the rollback; roll it back on the primary", res.Zone)
+	}
+	res.File = vs.Dir.StateOf(res.Zone).File
+	res.Merged = rules.Zone(apex).Updates != nil
+	switch {
+	case vs.store.WasRemoved(apex):
+		return fmt.Errorf("cannot roll back %s: the zone was removed; run geodns zone restore %s first", res.Zone, res.Zone)
+	case z == nil:
+		return ErrNoVersion(apex)
+	case res.File == "":
+		return fmt.Errorf("cannot roll back %s: it is a generated catalog zone (catalog.produce)", res.Zone)
+	case z.Signed():
+		return fmt.Errorf("cannot roll back %s: the zone is signed, so a new serial would invalidate the SOA signature; export the older version, sign it, and save it as %s", res.Zone, res.File)
+	case hasDigest(z) && !rules.Zone(apex).Sealed:
+		return fmt.Errorf("cannot roll back %s: a new serial would invalidate its ZONEMD record; set \"zonemd: make\" for the zone in the configuration, or export the older version and save it as %s", res.Zone, res.File)
+	case !res.Merged && rules.Zone(apex).Strict:
+		return fmt.Errorf("cannot roll back %s: \"serial: strict\" requires the serial to come from the zone file; export the older version, raise its serial, and save it as %s", res.Zone, res.File)
+	}
+	return nil
+}
+
+func hasDigest(z *zone.Zone) bool {
+	_, ok := z.ApexNode().Set(zonemd.Type)
+	return ok
+}
+
+// rolledBack builds the rollback version and records its changes in res. It returns nil if nothing
+// changes.
+func (vs *Commands) rolledBack(apex []byte, cur *zone.Zone, res *control.RollbackResult) (*zone.Zone, *zone.Changeset, error) {
+	res.Before, res.After = cur.Serial(), cur.Serial()
+	undo, err := vs.undoChanges(apex, cur, res.To)
+	if err != nil {
+		return nil, nil, err
+	}
+	next, changes, err := publish.Rollback(cur, undo)
+	switch {
+	case err != nil:
+		return nil, nil, fmt.Errorf("cannot roll back to serial %d of %s: %w", res.To, res.Zone, err)
+	case next == nil:
+		res.Same = true
+		return nil, nil, nil
+	}
+	res.After = vs.Publisher.NewestSerial(cur) + 1
+	// Both lists start with the SOA.
+	del, add := changes.Del[1:], changes.Add[1:]
+	res.DelAll, res.AddAll = len(del), len(add)
+	res.Del, res.Add = zonefile.Lines(del, shownLines), zonefile.Lines(add, shownLines)
+	withOld, _, err := publish.WithSerial(next, cur.Serial())
+	if err != nil {
+		return nil, nil, err
+	}
+	a, b := withOld.SOA(), cur.SOA()
+	res.SOA = a.TTL != b.TTL || string(a.Data) != string(b.Data)
+	if !res.DryRun {
+		return next, changes, nil
+	}
+	_, problems := vs.Publisher.Compile(next, nil)
+	if err := publish.Failure(problems); err != nil {
+		return nil, nil, fmt.Errorf("cannot roll back to serial %d of %s because that version now has a steering error: %w", res.To, res.Zone, err)
+	}
+	return next, changes, nil
+}

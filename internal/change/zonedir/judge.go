@@ -1,0 +1,82 @@
+package zonedir
+
+import (
+	"errors"
+	"path/filepath"
+	"slices"
+
+	"geodns/internal/change/publish"
+	"geodns/internal/dns/zonefile"
+	"geodns/internal/steer"
+)
+
+// Rule names for problems with merging a zone file and dynamic updates.
+const (
+	RuleConflict = "update-conflict"
+	RuleMerged   = "steering"
+)
+
+// The message and remedy for a zone file that the configuration overrides.
+const (
+	NotUsed       = "the zone is configured as a secondary or catalog zone, so this file is not used"
+	NotUsedRemedy = "remove either the file or the zone's entry in the configuration"
+)
+
+// Change returns the change that publishes the zone in r.
+func (r *Result) Change() publish.Change {
+	return publish.Change{Apex: r.Apex, Zone: r.Zone, Steering: r.Steering, File: r.Source, By: filepath.Base(r.File), Vacant: r.Zone == nil && !r.Gone}
+}
+
+// Check adds to each result what p finds in it, and refuses the zones that p would not publish.
+func Check(p *publish.Publisher, list []*Result) []publish.Checked {
+	changes := make([]publish.Change, len(list))
+	for i, r := range list {
+		changes[i] = publish.Change{Apex: r.Apex, Zone: r.Zone, File: r.Source}
+	}
+	checked := p.Check(changes)
+	for i := range checked {
+		list[i].judge(&checked[i])
+	}
+	return checked
+}
+
+func (r *Result) judge(c *publish.Checked) {
+	for _, conflict := range c.Conflicts {
+		r.Warn(RuleConflict, "records in the file are ignored because they conflict with dynamic updates: "+conflict.Error(),
+			"delete the conflicting records with a dynamic update, then run geodns reload")
+	}
+	var serial *publish.SerialError
+	var steering *publish.SteeringError
+	switch {
+	case errors.As(c.Err, &serial):
+		r.Refuse("serial", serial.Error(), serial.Remedy())
+	case errors.As(c.Err, &steering) && publish.Failure(c.Problems) == nil:
+		r.Refuse(RuleMerged, "the zone has a steering error after merging dynamic updates: "+steering.Problem.Error(), "fix the zone file, or fix the error with a dynamic update and then run geodns reload")
+	case c.Err != nil && steering == nil:
+		r.Refuse("version", c.Err.Error(), "")
+	default:
+		for i := range c.Problems {
+			p := &c.Problems[i]
+			r.Findings = append(r.Findings, r.Places.Finding(p))
+			if with := string(steer.WithOf(p.Data, r.Apex)); with != "" && with != string(r.Apex) && !slices.Contains(r.Needs, with) {
+				r.Needs = append(r.Needs, with)
+			}
+		}
+		if r.Steering = c.Steering; publish.Failure(c.Problems) != nil {
+			r.Zone = nil
+		}
+	}
+}
+
+// Refuse rejects the zone in r and records the reason.
+func (r *Result) Refuse(rule, message, remedy string) {
+	r.Warn(rule, message, remedy)
+	r.Findings[len(r.Findings)-1].Severity = zonefile.Error
+	r.Zone, r.Steering = nil, nil
+}
+
+// Warn adds a warning about the file as a whole.
+func (r *Result) Warn(rule, message, remedy string) {
+	pos := zonefile.Pos{File: r.File, Line: 1, Column: 1}
+	r.Findings = append(r.Findings, zonefile.Finding{Pos: pos, Severity: zonefile.Warning, Rule: rule, Message: message, Remedy: remedy})
+}

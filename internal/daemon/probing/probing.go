@@ -1,0 +1,196 @@
+// Package probing connects the monitor to the configuration, the guard, the probes and drills.
+package probing
+
+import (
+	"context"
+	"log/slog"
+	"net"
+	"net/netip"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	"geodns/internal/base/due"
+	"geodns/internal/change"
+	"geodns/internal/config"
+	"geodns/internal/dns/steertxt"
+	"geodns/internal/health/probe"
+	"geodns/internal/operate/drill"
+	"geodns/internal/steer/monitor"
+)
+
+// maxProbesInFlight limits concurrent probes. A dead target occupies a slot until its probe times
+// out.
+const maxProbesInFlight = 4096
+
+// Probes checks node health as configured. Package conditions applies the results to answers.
+type Probes struct {
+	*monitor.Monitor
+	Loss        drill.Loss // intercepts probes during a drill
+	Reconnected due.Signal // set when an isolation ends
+
+	parts   *change.Parts
+	entries atomic.Pointer[map[string]*probe.Entry] // the "checks" section, by entry name
+	held    *probe.Holder                           // keeps connections open between probes; may be nil
+}
+
+// New creates the monitor without starting it.
+func New(parts *change.Parts) *Probes {
+	p, cfg, log := &Probes{parts: parts, Reconnected: due.NewSignal()}, parts.Settings.Start, parts.Log
+	p.entries.Store(checkEntries(cfg))
+	p.Monitor = monitor.New(monitor.Options{
+		Probe: func(ctx context.Context, k monitor.Key, check *steertxt.Check) probe.Result {
+			if r, lost := p.drilled(ctx, k.Addr); lost {
+				return r
+			}
+			return probe.Probe(ctx, p.target(k, check))
+		},
+		Hold:        p.newHoldFunc(log),
+		Allowed:     p.parts.Settings.Guard.MayProbe,
+		Allowlisted: p.parts.Settings.Guard.Allowed,
+		Closed:      closedPorts(cfg, func() bool { return parts.Serving.Load() && !parts.Stopping.Load() }),
+		Changed: func() {
+			parts.Conditions.ApplyVerdicts()
+			parts.Conditions.Pending.Save.Wake()
+		},
+		Reconnected: p.Reconnected.Wake,
+		MaxInFlight: maxProbesInFlight,
+		Reached:     parts.Reached,
+		Primary:     func(apex string) netip.AddrPort { return parts.Settings.Zones().Primary(apex) },
+		Anchors:     anchors(cfg),
+		Site:        cfg.Site,
+		Log:         log,
+	})
+	return p
+}
+
+func (p *Probes) target(k monitor.Key, check *steertxt.Check) probe.Target {
+	return probe.Target{Addr: k.Addr, Check: check, Entry: (*p.entries.Load())[check.Use], Guard: p.parts.Settings.Guard, Reached: p.parts.Reached}
+}
+
+// Isolated implements conditions.Health.
+func (p *Probes) Isolated() bool { return !p.Isolation().Since.IsZero() }
+
+// newHoldFunc returns the function that keeps connections open between probes, or nil if the system
+// lacks the resources.
+func (p *Probes) newHoldFunc(log *slog.Logger) func(context.Context, monitor.Key, *steertxt.Check, func(string)) (monitor.Held, probe.Result) {
+	var err error
+	if p.held, err = probe.NewHolder(); err != nil {
+		log.Warn("cannot keep connections open between probes: hold=yes has no effect", "event", "hold-unavailable", "error", err)
+		p.held = nil
+		return nil
+	}
+	return func(ctx context.Context, k monitor.Key, check *steertxt.Check, died func(string)) (monitor.Held, probe.Result) {
+		if r, lost := p.drilled(ctx, k.Addr); lost {
+			return nil, r
+		}
+		held, r := p.held.Hold(ctx, p.target(k, check), func(reason string) {
+			// Ignore closed connections during a drill, because a real link failure would hide them
+			// too.
+			if !p.Loss.Lost(k.Addr) {
+				died(reason)
+			}
+		})
+		if held == nil {
+			return nil, r // avoid a typed nil in the interface
+		}
+		return held, r
+	}
+}
+
+// drilled returns a simulated probe result if a drill covers the address.
+func (p *Probes) drilled(ctx context.Context, a netip.Addr) (r probe.Result, lost bool) {
+	x, lost := p.Loss.Intercept(ctx, a)
+	return probe.Result{Reason: x.Reason, Local: x.Over}, lost
+}
+
+// Apply updates the probe settings. has reports whether a configuration key changed.
+func (p *Probes) Apply(cfg *config.Config, has func(key string) bool) {
+	if has("anchors") {
+		p.SetAnchors(anchors(cfg))
+	}
+	if has("site") {
+		p.SetSite(cfg.Site)
+	}
+	if has("checks") {
+		p.entries.Store(checkEntries(cfg))
+	}
+	if has("probe-allow") {
+		p.parts.Settings.Guard.Allow(cfg.ProbeAllow)
+	}
+}
+
+// Close drops the connections that are held open.
+func (p *Probes) Close() {
+	if p.held != nil {
+		p.held.Close()
+	}
+}
+
+func checkEntries(cfg *config.Config) *map[string]*probe.Entry {
+	modes := map[config.CheckTLS]probe.TLS{config.TLSOff: probe.TLSOff, config.TLSOn: probe.TLSOn, config.TLSVerify: probe.TLSVerified}
+	entries := map[string]*probe.Entry{}
+	for i := range cfg.Checks {
+		c := &cfg.Checks[i]
+		var env []string
+		for _, v := range c.Env {
+			env = append(env, v.Name+"="+string(v.Value.Reveal()))
+		}
+		entries[c.Name] = &probe.Entry{
+			Env:  env,
+			Name: c.Name, Command: c.Command, File: c.File,
+			User: c.User, Password: string(c.Password.Reveal()), Database: c.Database,
+			TLS: modes[c.TLS], TLSName: c.TLSName, ServerKey: c.ServerKey, Networks: c.Networks,
+		}
+	}
+	return &entries
+}
+
+func anchors(cfg *config.Config) (list []monitor.Anchor) {
+	how := map[config.AnchorKind]steertxt.CheckType{
+		config.AnchorDNS: steertxt.CheckDNS, config.AnchorTCP: steertxt.CheckTCP, config.AnchorICMP: steertxt.CheckICMP,
+	}
+	for _, a := range cfg.Anchors {
+		list = append(list, monitor.Anchor{Name: a.String(), Probe: func(ctx context.Context) probe.Result {
+			return probe.Reach(ctx, how[a.Kind], a.Addr)
+		}})
+	}
+	return list
+}
+
+// WarnUnusedSite warns if no zone uses this server's site.
+func (p *Probes) WarnUnusedSite() {
+	if cfg := p.parts.Settings.Config(); cfg.Site != "" && len(cfg.Anchors) > 0 && !p.SiteDeclared() {
+		p.parts.Log.Warn("no steered name uses the site configured for this server: treating all nodes as remote", "event", "site-unused",
+			"site", cfg.Site, "remedy", "correct \"site\" in the configuration, or add a "+cfg.Site+"._site record to a zone")
+	}
+}
+
+// Cited maps each entry in the "checks" section to the addresses that are probed with it.
+func (p *Probes) Cited() map[string][]netip.Addr {
+	all := map[string][]netip.Addr{}
+	for s := range p.parts.World.Load().Zones.Each {
+		if s.Steering != nil {
+			for use, addrs := range s.Steering.AddressesByUse() {
+				all[use] = append(all[use], addrs...)
+			}
+		}
+	}
+	return all
+}
+
+// closedPorts returns monitor.Options.Closed. open reports whether the server is answering.
+func closedPorts(cfg *config.Config, open func() bool) func(netip.Addr, *steertxt.Check) bool {
+	ports := slices.Concat(cfg.Listen, cfg.TLS.Listen, []netip.AddrPort{cfg.HTTP})
+	interfaces := sync.OnceValues(net.InterfaceAddrs)
+	local := func(a netip.Addr) bool {
+		list, _ := interfaces()
+		return a.IsLoopback() || slices.ContainsFunc(list, func(i net.Addr) bool { return strings.HasPrefix(i.String(), a.String()+"/") })
+	}
+	return func(a netip.Addr, check *steertxt.Check) bool {
+		return check.Port != 0 && !open() && slices.ContainsFunc(ports, func(at netip.AddrPort) bool {
+			return at.Port() == check.Port && (at.Addr() == a || at.Addr().IsUnspecified() && local(a))
+		})
+	}
+}

@@ -1,0 +1,62 @@
+package process
+
+import (
+	"log/slog"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/coreos/go-systemd/v22/daemon"
+)
+
+// Manager reports the server's state to systemd (sd_notify(3)). It does nothing if
+// NOTIFY_SOCKET is unset. Send errors are logged and otherwise ignored.
+type Manager struct {
+	Log *slog.Logger
+}
+
+// Ready signals that startup or a reload has finished.
+func (m Manager) Ready(status string) {
+	m.send(daemon.SdNotifyReady, "STATUS="+strings.ReplaceAll(status, "\n", " ")) // a newline would start another assignment
+}
+
+// Reloading signals that a reload has begun. A call to Ready must follow, even on failure.
+// Type=notify-reload requires the timestamp.
+func (m Manager) Reloading() {
+	m.send(daemon.SdNotifyReloading, strings.TrimSuffix(daemon.SdNotifyMonotonicUsec(), "\n"))
+}
+
+// ReplacedBy makes pid the main process, and gives it a full watchdog interval.
+func (m Manager) ReplacedBy(pid int) {
+	m.send(daemon.SdNotifyWatchdog, "MAINPID="+strconv.Itoa(pid))
+}
+
+// Stopping signals that shutdown has begun.
+func (m Manager) Stopping() {
+	m.send(daemon.SdNotifyStopping)
+}
+
+func (m Manager) send(assignments ...string) {
+	if _, err := daemon.SdNotify(false, strings.Join(assignments, "\n")); err != nil {
+		m.Log.Warn("cannot notify the service manager", "event", "systemd-notify-failed", "error", err)
+	}
+}
+
+// FeedWatchdog pings systemd's watchdog while healthy returns a Manager, until stop is called.
+func FeedWatchdog(healthy func() (Manager, bool)) (stop func()) {
+	timeout, _ := daemon.SdWatchdogEnabled(false)
+	done := make(chan struct{})
+	go func() {
+		for tick := time.Tick(timeout / 3); ; { // never ticks without a watchdog
+			select {
+			case <-done:
+				return
+			case <-tick:
+				if m, ok := healthy(); ok {
+					m.send(daemon.SdNotifyWatchdog)
+				}
+			}
+		}
+	}()
+	return func() { close(done) }
+}

@@ -1,0 +1,61 @@
+package process
+
+import (
+	"bytes"
+	"fmt"
+	"log/slog"
+	"net"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+func TestNotify(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "notify")
+	conn, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: path, Net: "unixgram"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	t.Setenv("NOTIFY_SOCKET", path)
+	var logged bytes.Buffer
+	m := Manager{Log: slog.New(slog.NewTextHandler(&logged, nil))}
+	receive := func() string {
+		buf := make([]byte, 512)
+		size, err := conn.Read(buf)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return string(buf[:size])
+	}
+
+	m.Ready("3 zones\nSTOPPING=1")
+	if got, want := receive(), "READY=1\nSTATUS=3 zones STOPPING=1"; got != want {
+		t.Errorf("ready sent %q, want %q", got, want)
+	}
+	m.Reloading()
+	var usec int64
+	if got := receive(); !scans(got, "RELOADING=1\nMONOTONIC_USEC=%d", &usec) || usec <= 0 {
+		t.Errorf("reloading sent %q", got)
+	}
+	m.Stopping()
+	if got, want := receive(), "STOPPING=1"; got != want {
+		t.Errorf("stopping sent %q, want %q", got, want)
+	}
+
+	t.Setenv("NOTIFY_SOCKET", "")
+	m.Ready("nobody listens")
+	if logged.Len() > 0 {
+		t.Errorf("without a service manager it logs %q", &logged)
+	}
+	t.Setenv("NOTIFY_SOCKET", path+".missing")
+	m.Ready("nobody listens")
+	if !strings.Contains(logged.String(), "cannot notify") {
+		t.Errorf("a socket that is not there logs %q", &logged)
+	}
+}
+
+func scans(s, format string, args ...any) bool {
+	n, err := fmt.Sscanf(s, format, args...)
+	return err == nil && n == len(args)
+}

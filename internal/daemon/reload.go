@@ -1,0 +1,135 @@
+package daemon
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"geodns/internal/base/plain"
+	"geodns/internal/change/files"
+	"geodns/internal/change/settings"
+	"geodns/internal/config"
+	"geodns/internal/server/control"
+)
+
+// configure loads the configuration and applies the overrides in Options.
+func (d *instance) configure() (*config.Config, error) {
+	cfg, err := config.Load(d.o.Config)
+	if err != nil {
+		return nil, err
+	}
+	if d.o.HTTP.IsValid() {
+		cfg.HTTP = d.o.HTTP
+	}
+	if len(d.o.Listen) > 0 {
+		cfg.Listen = d.o.Listen
+	}
+	if d.o.Adjust != nil {
+		d.o.Adjust(cfg)
+	}
+	return cfg, nil
+}
+
+// hangup handles SIGHUP.
+func (d *instance) hangup() error {
+	if r := d.reload(false); r.Error != "" {
+		return errors.New(r.Error)
+	}
+	return nil
+}
+
+// Reload handles geodns reload. It logs failures, which otherwise only the client would see.
+func (d *instance) Reload(force bool) control.Reload {
+	r := d.reload(force)
+	if r.Error != "" {
+		d.Log.Error("reload failed: keeping the previous state", "event", "reload-failed", "error", r.Error)
+	}
+	return r
+}
+
+// reload reads the configuration and changed zone files, for SIGHUP and geodns reload. force
+// overrides the shrink limit.
+func (d *instance) reload(force bool) control.Reload {
+	d.manager().Reloading()
+	defer func() { d.manager().Ready("serving " + plain.Count(d.World.Load().Zones.Len(), "zone")) }()
+	return d.files.Reload(force, d.reloadConfig)
+}
+
+// reloadConfig rereads and applies the configuration, except for keys that are only read at
+// startup. A setting that can't be applied keeps its old value until the next reload retries it.
+func (d *instance) reloadConfig(r *control.Reload) error {
+	cfg, err := d.configure()
+	if err != nil {
+		return fmt.Errorf("the configuration is invalid:\n%w", err)
+	}
+	for _, w := range cfg.Warnings {
+		r.Warnings = append(r.Warnings, w.Error())
+	}
+	// Check for fatal errors before changing anything.
+	if _, err := settings.New(cfg); err != nil {
+		return err
+	}
+	running := d.Settings.Config()
+	for _, f := range cfg.UnsentPasswords(d.probes.Cited()) {
+		r.Warnings = append(r.Warnings, f.String())
+	}
+	renewed := d.shared.certificates.Reload(d.server, d.Log, r, cfg, running)
+	if cfg.HTTP != running.HTTP {
+		if err := d.http.Listen(cfg.HTTP, nil); err != nil {
+			r.Warnings = append(r.Warnings, fmt.Sprintf("http: %v; keeping the previous address", err))
+			cfg.HTTP = running.HTTP
+		}
+	}
+	changed, restart := cfg.Reconcile(running)
+	if err := d.Settings.SetKeys(cfg); err != nil {
+		return err
+	}
+	if err := d.secondary.Reconfigure(cfg); err != nil {
+		return err
+	}
+	d.store.SetLimits(cfg)
+	d.primary.Reconfigure()
+	d.level.Set(cfg.Log.Level)
+	files.Configure(d.Dir, cfg)
+	d.server.SetKeys(d.Settings.Keys())
+	d.server.SetLimits(cfg.Limits)
+	d.server.SetFloodPolicy(cfg.RRL, cfg.Cookies)
+	d.applyProbing(cfg, changed)
+	if renewed && !slices.Contains(changed, "tls.certificate") {
+		changed = append(changed, "tls.certificate")
+	}
+	if len(changed) > 0 {
+		d.Log.Info("configuration changed", "event", "config-changed", "keys", strings.Join(changed, ", "))
+		r.Keys = changed
+	}
+	if len(restart) > 0 {
+		d.Log.Warn("restart required: these keys are only read at startup", "event", "restart-required", "keys", strings.Join(restart, ", "))
+		r.Restart = restart
+		r.Warnings = append(r.Warnings, r.RestartWarning())
+	}
+	return nil
+}
+
+func (d *instance) applyProbing(cfg *config.Config, changed []string) {
+	has := func(key string) bool { return slices.Contains(changed, key) }
+	d.probes.Apply(cfg, has)
+	if has("probe-allow") {
+		d.primary.Watcher().ReloadPeers() // probe-allow also limits which servers in NS records are notified
+	}
+	if slices.ContainsFunc([]string{"probe-allow", "site", "zone", "transfer.allow", "secondary"}, has) {
+		// Targets and with= permissions are resolved when steering is compiled, so recompile it.
+		d.Publisher.SetRankings(d.Publisher.Rankings())
+	}
+	if has("anchors") || has("site") {
+		d.probes.WarnUnusedSite()
+	}
+}
+
+// reloadGeography reloads the geolocation files.
+func (d *instance) reloadGeography() {
+	d.files.Lock()
+	defer d.files.Unlock()
+	defer d.files.TuneGC()()
+	d.geography.Update(d.Publisher.Rankings())
+}

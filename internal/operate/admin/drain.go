@@ -1,0 +1,124 @@
+package admin
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+	"time"
+
+	"geodns/internal/base/plain"
+	"geodns/internal/change/transfer"
+	"geodns/internal/dns/zonefile"
+	"geodns/internal/operate/drill"
+	"geodns/internal/server/control"
+	"geodns/internal/steer/conditions"
+)
+
+// Drain drains a site or node.
+func (ad *Admin) Drain(o control.DrainRequest) (control.DrainResult, error) {
+	const most = 10 * 365 * 24 * time.Hour
+	if o.Seconds < 0 || o.Seconds > most.Seconds() {
+		return control.DrainResult{}, errors.New("the maximum drain duration is ten years; to drain indefinitely, use --for forever")
+	}
+	name, err := ad.World.Load().SiteLabel(o.Zone, o.Name)
+	if err != nil {
+		return control.DrainResult{}, err
+	}
+	out, err := ad.Conditions.Drain(conditions.DrainOrder{
+		Zone: o.Zone, Name: name, At: o.At.UTC(), For: time.Duration(o.Seconds * float64(time.Second)),
+		Reason: o.Reason, Force: o.Force, DryRun: o.DryRun,
+	})
+	r := ad.drainResult(&out, o.DryRun)
+	var sites []string // the zones that declare the site
+	for i := range out.Places {
+		for _, p := range ad.Settings.Zones().Primaries[zonefile.Apex(out.Places[i].Zone)] {
+			if at := p.Addr.String(); !slices.Contains(r.Primaries, at) {
+				r.Primaries = append(r.Primaries, at)
+			}
+		}
+		if !out.Places[i].Node {
+			sites = append(sites, out.Places[i].Zone)
+		}
+	}
+	if len(sites) > 0 {
+		r.Undrained = drill.Undrained(ad.World.Load(), out.Places[0].Name, sites)
+	}
+	return r, err
+}
+
+// Undrain cancels a drain.
+func (ad *Admin) Undrain(o control.UndrainRequest) (control.DrainResult, error) {
+	name, err := ad.World.Load().SiteLabel(o.Zone, o.Name)
+	if err != nil {
+		return control.DrainResult{}, err
+	}
+	out, err := ad.Conditions.Undrain(o.Zone, name, o.DryRun)
+	return ad.drainResult(&out, o.DryRun), err
+}
+
+func (ad *Admin) drainResult(out *conditions.Drained, dry bool) control.DrainResult {
+	now := time.Now()
+	list, _ := ad.Conditions.Drains()
+	r := control.DrainResult{
+		Drains: []control.Drain{}, Others: []control.Drain{}, Places: []control.Place{}, Changed: []control.NameChange{},
+		ChangedAll: len(out.Effects), Refused: out.Refused, DryRun: dry, Unstored: out.Unstored,
+		Withheld: ad.withheldWarnings(out, dry),
+	}
+	for i := range out.Drains {
+		r.Drains = append(r.Drains, drainOf(&out.Drains[i], now))
+	}
+	for i := range out.Others {
+		r.Others = append(r.Others, drainOf(&out.Others[i], now))
+	}
+	for i := range out.Places {
+		r.Places = append(r.Places, placeOf(&out.Places[i], list, now))
+	}
+	slices.SortStableFunc(out.Effects, func(a, b conditions.Effect) int {
+		return cmp.Compare(lostFirst(a.Lost), lostFirst(b.Lost))
+	})
+	for i := range out.Effects {
+		e := &out.Effects[i]
+		if e.Lost {
+			r.Lost++
+		}
+		if i < control.MaxChanged {
+			of := conditions.Named{Zone: e.Zone, Name: e.Name, Policy: e.Policy}
+			one := control.NameChange{Before: nameOf(&of, &e.Before), After: nameOf(&of, &e.After), Lost: e.Lost}
+			if e.Failover != nil {
+				f := failbackOf(e.Failover)
+				one.Failover = &f
+			}
+			r.Changed = append(r.Changed, one)
+		}
+	}
+	return r
+}
+
+// withheldWarnings warns about secondaries that a drain or undrain does not reach.
+func (ad *Admin) withheldWarnings(out *conditions.Drained, dry bool) (list []string) {
+	var zones []string
+	for i := range out.Places {
+		if zone := out.Places[i].Zone; ad.Publisher.State.Withheld([]byte(zonefile.Apex(zone))) != nil {
+			zones = append(zones, zone)
+		}
+	}
+	slices.Sort(zones)
+	zones = slices.Compact(zones)
+	for _, zone := range zones[:min(len(zones), plain.MaxListed)] {
+		list = append(list, "not replicated to secondaries: one of them has a newer version of "+zone+" (see geodns status); run the command on the current primary, or on each server")
+		if !dry {
+			ad.Log.Warn("drains not replicated: a secondary has a newer version of the zone", "event", "drains-withheld", "zone", zone, "remedy", "see geodns status")
+		}
+	}
+	if slices.ContainsFunc(ad.Settings.Zones().All.Allow, func(p transfer.Peer) bool { return p.Strip }) {
+		list = append(list, `not replicated to secondaries that have "strip: true" set: they always answer with all addresses in the zone`)
+	}
+	return list
+}
+
+func lostFirst(lost bool) int {
+	if lost {
+		return 0
+	}
+	return 1
+}

@@ -1,0 +1,64 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"time"
+
+	"geodns/internal/operate/drill"
+	"geodns/internal/server/control"
+)
+
+// drillState returns the state of the current drill, or nil.
+func (ad *Admin) drillState() *control.DrillState {
+	s, on := ad.Drills.Now()
+	if !on {
+		return nil
+	}
+	return stateOf(&s)
+}
+
+func stateOf(s *drill.State) *control.DrillState {
+	return &control.DrillState{Site: s.Site, Zone: s.Zone, How: string(s.How), Since: s.Since, Until: s.Until, Over: s.Over}
+}
+
+// DrillPlan predicts the effect of losing a site.
+func (ad *Admin) DrillPlan(q control.DrillPlanRequest) (any, error) {
+	var log *drill.Log
+	if len(q.Log) > 0 {
+		if err := json.Unmarshal(q.Log, &log); err != nil {
+			return nil, fmt.Errorf("cannot parse the query log (check that geodns drill and the server are the same version): %w", err)
+		}
+	}
+	return ad.Drills.PlanSite(q.Site, q.Zone, q.Names, log)
+}
+
+// DrillStop stops the current drill.
+func (ad *Admin) DrillStop() (control.DrillState, error) {
+	s, on := ad.Drills.Stop("it was stopped")
+	if !on {
+		return control.DrillState{}, errors.New("no drill is running")
+	}
+	return *stateOf(&s), nil
+}
+
+// Drill runs a drill and passes its events to emit.
+func (ad *Admin) Drill(ctx context.Context, o control.DrillRequest, emit func(any) error) error {
+	site, err := drill.SiteIn(ad.World.Load(), o.Site, o.Zone)
+	if err != nil {
+		return err
+	}
+	lasts := drill.DefaultFor
+	if o.Seconds != 0 {
+		if o.Seconds < 0 || o.Seconds > drill.MaxFor.Seconds() {
+			return fmt.Errorf("the maximum drill duration is %v", drill.MaxFor)
+		}
+		lasts = time.Duration(o.Seconds * float64(time.Second))
+	}
+	return ad.Drills.Run(ctx, drill.Order{
+		Site: site, For: lasts, How: cmp.Or(drill.FailureMode(o.How), drill.HowTimeout), Force: o.Force,
+	}, func(e drill.Event) error { return emit(e) })
+}

@@ -1,0 +1,47 @@
+package admin
+
+import (
+	"strings"
+
+	"geodns/internal/resolver/explain"
+	"geodns/internal/server/control"
+)
+
+// Explain describes how the server would answer q.
+func (ad *Admin) Explain(q control.Question) (any, error) { return ad.Report(q) }
+
+// Report is Explain with a typed result.
+func (ad *Admin) Report(q control.Question) (*explain.Report, error) {
+	asked, draw, err := q.Parse()
+	if err != nil {
+		return nil, err
+	}
+	asked.Failure = func(slot uint32) string {
+		if last := ad.Monitor.Target(slot).Last; !last.OK {
+			return last.Reason
+		}
+		return ""
+	}
+	asked.Unavailable = ad.whyUnavailable
+	r, err := explain.Explain(ad.World.Load(), ad.Publisher.Rankings().Table, &asked, draw)
+	if err != nil {
+		return nil, err
+	}
+	r.Source = "server"
+	return r, nil
+}
+
+// whyUnavailable returns why a configured zone is not served, or "" if the status has no reason.
+func (ad *Admin) whyUnavailable(apex []byte) string {
+	for _, z := range ad.zonesNamed(apex) {
+		switch {
+		case z.State == control.StateExpired:
+			return strings.TrimSuffix("it has expired: "+z.Copy.Error, ": ")
+		case z.State == control.StateWaiting:
+			return strings.TrimSuffix("it has not been transferred yet: "+z.Copy.Error, ": ")
+		case len(z.Findings) > 0:
+			return z.Findings[0].At + ": " + z.Findings[0].Message
+		}
+	}
+	return ""
+}

@@ -1,0 +1,91 @@
+package admin
+
+import (
+	"strings"
+
+	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zonefile"
+	"geodns/internal/server/control"
+	"geodns/internal/steer/conditions"
+	"geodns/internal/steer/decision"
+)
+
+// Failback switches the selected failovers to another target.
+func (ad *Admin) Failback(o control.FailbackRequest) (control.FailbackResult, error) {
+	r := control.FailbackResult{Failovers: []control.Failback{}, DryRun: o.DryRun}
+	for _, apex := range ad.Conditions.CopiesWith(o.Zone, o.Name) {
+		ad.Secondary.Refresher().CheckPrimaries(apex)
+	}
+	to, err := ad.World.Load().SiteLabel("", o.To)
+	if err != nil {
+		return r, err
+	}
+	out, err := ad.Conditions.Failback(conditions.FailbackOrder{
+		Zone: o.Zone, Name: o.Name, To: to, Reason: o.Reason, Force: o.Force, DryRun: o.DryRun,
+	})
+	if err != nil {
+		return r, err
+	}
+	r.Refused, r.Unstored = out.Refused, out.Unstored
+	for i := range out.Failovers {
+		x := &out.Failovers[i]
+		if x.Refused != nil && x.Refused.AtPrimary {
+			var at []string
+			for _, p := range ad.Settings.Zones().Primaries[zonefile.Apex(x.After.Zone)] {
+				at = append(at, p.Addr.String())
+			}
+			x.Refused.Text += " (" + strings.Join(at, " ") + ")"
+		}
+		r.Failovers = append(r.Failovers, failbackOf(x))
+	}
+	return r, nil
+}
+
+func failbackOf(x *conditions.Failback) control.Failback {
+	one := control.Failback{Policy: x.Policy, Before: sideOf(&x.Before), After: sideOf(&x.After), Answers: []control.AnswerChange{}, Same: x.Same}
+	if x.Refused != nil {
+		one.Refused, one.Forcible = x.Refused.Text, x.Refused.Forcible
+	}
+	for _, t := range x.Answers {
+		one.Answers = append(one.Answers, control.AnswerChange{Type: wire.TypeString(t.Type), Before: answeredOf(&t.Before), After: answeredOf(&t.After)})
+	}
+	return one
+}
+
+func answeredOf(a *conditions.Answered) control.AnswerSet {
+	out := control.AnswerSet{Stage: a.Stage.String(), Addresses: []string{}}
+	for _, addr := range a.Addresses {
+		out.Addresses = append(out.Addresses, addr.String())
+	}
+	return out
+}
+
+func sideOf(s *conditions.ActiveSide) control.FailoverState {
+	out := control.FailoverState{
+		Name: s.Owner, Zone: s.Zone, Types: s.Types, Step: s.Step, First: s.First, Since: s.Since, By: s.By, Reason: s.Reason,
+		Held: s.Held, Back: s.Back, Role: s.Role, Writers: []string{}, Alarm: s.Alarm,
+		Server: s.Server, Commands: s.Commands, Turns: s.Turns, PrimaryLost: s.Link == decision.Lost,
+	}
+	if s.Step != "" {
+		out.Why, out.Next = s.Why(), s.Rule.SwitchCondition(&s.FailoverState)
+	}
+	switch {
+	case s.Ahead && s.By != "":
+		out.By = control.ByCutOff
+	case s.Follows && !s.Ahead:
+		out.By = control.ByPrimary
+	}
+	if s.Writers != "" {
+		out.Writers = strings.Split(s.Writers, ",")
+	}
+	return out
+}
+
+// addFailovers adds the failovers to n, most urgent first.
+func (ad *Admin) addFailovers(n *control.Nodes, limit int) {
+	list, all := ad.Conditions.UrgentSides(limit)
+	n.Sides, n.SidesAll, n.SidesUnstored = []control.FailoverState{}, all, ad.Conditions.Unstored()
+	for i := range list {
+		n.Sides = append(n.Sides, sideOf(&list[i]))
+	}
+}

@@ -1,0 +1,220 @@
+package admin
+
+import (
+	"cmp"
+	"math"
+	"net/netip"
+	"slices"
+	"time"
+
+	"geodns/internal/base/guard"
+	"geodns/internal/dns/wire"
+	"geodns/internal/health"
+	"geodns/internal/server/control"
+	"geodns/internal/steer"
+	"geodns/internal/steer/conditions"
+	"geodns/internal/steer/monitor"
+	"geodns/internal/steer/world"
+)
+
+// listLimit returns the maximum length of the lists in the status.
+func listLimit(all bool) int {
+	if all {
+		return math.MaxInt
+	}
+	return control.MaxListed
+}
+
+// nodes returns the node status, without the names. Lists are truncated unless all is set.
+func (ad *Admin) nodes(all bool) control.Nodes {
+	limit := listLimit(all)
+	now := time.Now()
+	list, foreign := ad.Conditions.Drains()
+	places := ad.Conditions.Places()
+	n := control.Nodes{Drains: []control.Drain{}, Unstored: ad.Conditions.Unstored(), Places: []control.Place{}, Targets: []control.Target{}}
+	for i := range list {
+		one := drainOf(&list[i], now)
+		one.Unmatched = !ad.matchesAny(places, &list[i])
+		n.Drains = append(n.Drains, one)
+	}
+	// Distinguish drains received from a primary from local ones, which other servers may not know
+	// about.
+	for i := range foreign {
+		f := drainOf(&foreign[i], now)
+		f.Primary = true
+		n.Drains = append(n.Drains, f)
+	}
+	list = append(list, foreign...)
+	targets, counts := ad.Monitor.Targets(limit)
+	n.TargetsAll = counts.Targets
+	n.Counts = control.Counts{
+		Up: counts.Up, Down: counts.Down, Ineligible: counts.Ineligible, Unknown: counts.Unknown, Refused: counts.Refused,
+		Stale: counts.Stale, Joining: counts.Joining, Damped: counts.Damped, Probes: ad.Monitor.Stats().InFlight,
+	}
+	for i := range targets {
+		n.Targets = append(n.Targets, TargetOf(&targets[i]))
+	}
+	if list := ad.Monitor.Unprobed(); len(list) > 0 {
+		n.Unprobed = &control.Unprobed{Addresses: list, ProbeAllow: guard.AllowLine(ad.Settings.Config().ProbeAllow, list)}
+	}
+	n.Isolation = ad.Isolation()
+	ad.addFailovers(&n, limit)
+	addPlaces(&n, places, list, now, limit)
+	ad.addLoads(&n, limit)
+	return n
+}
+
+// matchesAny reports whether a drain matches any site or node.
+func (ad *Admin) matchesAny(places []conditions.Place, drain *health.Drain) bool {
+	if a, err := netip.ParseAddr(drain.Name); err == nil {
+		return len(ad.Conditions.NodesOf(a)) > 0
+	}
+	return slices.ContainsFunc(places, func(p conditions.Place) bool { return drain.Covers(p.Zone, p.Name) })
+}
+
+func drainOf(d *health.Drain, now time.Time) control.Drain {
+	return control.Drain{Name: d.Name, Zone: d.Zone, Active: d.Active(now), From: d.From, Until: d.Until, Reason: d.Reason, Isolated: d.Isolated}
+}
+
+// TargetOf converts the state of a probe target.
+func TargetOf(t *monitor.Target) control.Target {
+	out := control.Target{
+		Address: t.Addr.String(), Check: t.Name, Zone: t.Zone, Type: string(t.Type), Text: t.Check,
+		Verdict: t.Judged.Verdict(), Since: t.Judged.Since, Stale: t.Judged.Stale, Joining: t.Joining, Refused: t.Why,
+		OK: t.Last.OK, Reason: t.Last.Reason, Seconds: t.Last.RTT.Seconds(), At: t.LastAt, Next: t.Next,
+		Fails: t.Judged.Fails, Successes: t.Judged.Successes, Fall: t.Rule.Fall, Rise: t.SuccessesNeeded,
+	}
+	out.Damped, out.Held = t.SuccessesNeeded > t.Rule.Rise, t.Held
+	if t.Joining {
+		out.Verdict = health.Joining.String()
+	}
+	return out
+}
+
+// RecordsOf converts a count of records.
+func RecordsOf(c steer.Count) control.Records {
+	return control.Records{Live: c.Live, Drained: c.Drained, All: c.All}
+}
+
+func placeOf(p *conditions.Place, list health.Drains, now time.Time) control.Place {
+	out := control.Place{Kind: KindOf(p.Node), Name: p.Name, Zone: p.Zone, Records: RecordsOf(p.Count)}
+	switch {
+	case p.Declared:
+		out.Drained = "by the zone"
+	case p.Commanded || list.Covers(p.Zone, p.Name, now):
+		out.Drained = "by command"
+	}
+	return out
+}
+
+// addPlaces adds sites and then nodes, unhealthy ones first.
+func addPlaces(n *control.Nodes, places []conditions.Place, list health.Drains, now time.Time, limit int) {
+	n.PlacesAll = len(places)
+	rank := func(p *conditions.Place) int {
+		r := 0
+		if p.Live == p.All {
+			r = 2
+		}
+		if p.Node {
+			r++
+		}
+		return r
+	}
+	slices.SortStableFunc(places, func(a, b conditions.Place) int { return cmp.Compare(rank(&a), rank(&b)) })
+	for i := range places[:min(len(places), limit)] {
+		n.Places = append(n.Places, placeOf(&places[i], list, now))
+	}
+}
+
+// nameList collects the steered names for the status. It formats only those that may be listed.
+type nameList struct{ well, ill names }
+
+// visit implements overview.Input.Visit.
+func (l *nameList) visit(zone string, z *world.Served, r *steer.Rule, census []steer.Census) {
+	for i, c := range census {
+		to := &l.ill
+		if (&control.Name{Stage: c.Stage.String(), Writer: c.Writer, Records: RecordsOf(c.Count)}).Healthy() {
+			to = &l.well
+		}
+		if to.count++; to.lastZone == "" || zone <= to.lastZone {
+			p := conditions.NamedOf(z, r, census[i:i+1])
+			to.add(nameOf(&p, &p.Types[0]))
+		}
+	}
+}
+
+// addTo adds the names to n, degraded ones first.
+func (l *nameList) addTo(n *control.Nodes) {
+	n.NamesAll, n.NamesDegraded = l.well.count+l.ill.count, l.ill.count
+	n.Names = append(l.ill.first(), l.well.first()...)
+	n.Names = n.Names[:min(len(n.Names), l.ill.limit)]
+}
+
+func nameOf(p *conditions.Named, c *conditions.Chosen) control.Name {
+	out := control.Name{
+		Name: p.Name, Zone: p.Zone, Type: wire.TypeString(c.Type), Policy: p.Policy,
+		Stage: c.Stage.String(), Writer: c.Writer, Records: RecordsOf(c.Count), Sites: []control.SiteRecord{},
+	}
+	for i := range c.Sites {
+		out.Sites = append(out.Sites, control.SiteRecord{Site: c.Sites[i].Name, Records: RecordsOf(c.Sites[i].Count)})
+	}
+	return out
+}
+
+// names collects steered names sorted by zone, name and type, and discards those beyond limit.
+type names struct {
+	limit, count int
+	lastZone     string // once the list is full, names in later zones are skipped
+	list         []control.Name
+}
+
+func (n *names) add(one control.Name) {
+	n.list = append(n.list, one)
+	if len(n.list)/2 >= n.limit {
+		n.lastZone = n.first()[n.limit-1].Zone
+	}
+}
+
+func (n *names) first() []control.Name {
+	slices.SortFunc(n.list, func(a, b control.Name) int {
+		return cmp.Or(cmp.Compare(a.Zone, b.Zone), cmp.Compare(a.Name, b.Name), cmp.Compare(a.Type, b.Type))
+	})
+	n.list = n.list[:min(len(n.list), n.limit)]
+	return n.list
+}
+
+// addLoads adds the load of sites and nodes to n, busiest first, and any traffic ramp-ups in
+// progress.
+func (ad *Admin) addLoads(n *control.Nodes, limit int) {
+	places := ad.Conditions.Loads()
+	slices.SortStableFunc(places, func(a, b conditions.Load) int {
+		return cmp.Or(cmp.Compare(b.Spill, a.Spill), cmp.Compare(b.Rate/float64(b.Capacity), a.Rate/float64(a.Capacity)))
+	})
+	n.Loads, n.LoadsAll = []control.Load{}, len(places)
+	for i := range places[:min(len(places), limit)] {
+		n.Loads = append(n.Loads, loadOf(&places[i]))
+	}
+	ramps := ad.Conditions.Ramping()
+	n.Ramps, n.RampsAll = []control.Ramp{}, len(ramps)
+	for i := range ramps[:min(len(ramps), limit)] {
+		r := &ramps[i]
+		n.Ramps = append(n.Ramps, control.Ramp{Name: r.Name, Zone: r.Zone, Site: r.Site, Address: r.Address, Share: tenths(100 * r.Share), Until: r.End})
+	}
+}
+
+func loadOf(p *conditions.Load) control.Load {
+	return control.Load{
+		Kind: KindOf(p.Node), Name: p.Name, Zone: p.Zone, Measured: p.Judged,
+		Rate: tenths(p.Rate), Capacity: p.Capacity, Spill: tenths(100 * p.Spill),
+	}
+}
+
+// KindOf returns the name for a node or a site.
+func KindOf(node bool) string {
+	if node {
+		return control.KindNode
+	}
+	return control.KindSite
+}
+
+func tenths(x float64) float64 { return math.Round(10*x) / 10 }

@@ -1,0 +1,179 @@
+package admin
+
+import (
+	"context"
+	"net"
+	"net/netip"
+	"os"
+	"runtime/debug"
+	"sync"
+	"time"
+
+	"geodns/internal/base/atomicfile"
+	"geodns/internal/change/versions"
+	"geodns/internal/change/zonedir"
+	"geodns/internal/config"
+	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zonefile"
+	"geodns/internal/operate/handout"
+	"geodns/internal/operate/overview"
+	"geodns/internal/server"
+	"geodns/internal/server/control"
+)
+
+// versionsShown limits the versions per zone in the status page's list of recent changes.
+const versionsShown = 3
+
+// Overview returns the data for the status page.
+func (ad *Admin) Overview() control.Overview {
+	return overview.Build(ad.overviewInput(new(ad.status(false))))
+}
+
+func (ad *Admin) overviewInput(s *control.Status) *overview.Input {
+	in := &overview.Input{
+		Server: ad.Settings.Start.ServerName(), CLI: control.CLI{Program: os.Args[0]},
+		World: ad.World.Load(), Status: s, Peers: ad.Peers(false), Now: time.Now(),
+		Target: func(slot uint32) control.Target { return TargetOf(new(ad.Monitor.Target(slot))) },
+		Zones:  ad.zonesIn, Versions: ad.newestVersions, Journal: ad.Journal, Meter: &ad.meter,
+		Own: ad.Settings.OwnAddresses(), Secondaries: ad.secondariesOf, Ask: ad.askSecondary,
+		Copies: func() (list []*control.TransferStatus) {
+			for _, z := range ad.Secondary.Zones(anyZone) {
+				list = append(list, z.Copy)
+			}
+			return list
+		},
+	}
+	if ad.Settings.Start.Control != config.Default().Control {
+		in.CLI.Socket = ad.Settings.Start.Control
+	}
+	return in
+}
+
+// zonesIn returns the status of the named zones.
+func (ad *Admin) zonesIn(names map[string]bool) []control.Zone {
+	apexes := map[string]bool{}
+	for name := range names {
+		apexes[zonefile.Apex(name)] = true
+	}
+	want := func(apex []byte) bool { return apexes[string(apex)] }
+	list := append(ad.Files.ZoneList(func(s *zonedir.State) bool { return names[s.Zone] }), ad.Secondary.Zones(want)...)
+	return ad.withNotified(append(list, ad.generatedZones(list, want)...))
+}
+
+// newestVersions returns a zone's newest stored versions. Unlike History, it doesn't wait for writes.
+func (ad *Admin) newestVersions(name string) (list []control.Version) {
+	if ad.Store.DB == nil || name == "" {
+		return nil
+	}
+	stored, _ := ad.Store.DB.History([]byte(zonefile.Apex(name)), versionsShown) // store errors are reported separately
+	for i := range stored {
+		list = append(list, versions.Describe(&stored[i], false))
+	}
+	return list
+}
+
+// measureTraffic samples the traffic counters every second until ctx is cancelled.
+func (ad *Admin) measureTraffic(ctx context.Context) {
+	var logged sync.Once
+	for tick := time.Tick(time.Second); ; {
+		ad.sampleTraffic(&logged)
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick:
+		}
+	}
+}
+
+// sampleTraffic records one reading. A panic only leaves a gap in the graphs.
+func (ad *Admin) sampleTraffic(logged *sync.Once) {
+	defer func() {
+		if cause := recover(); cause != nil {
+			logged.Do(func() {
+				ad.Log.Error("panic while sampling traffic; the status page may have gaps (logged only once)", "event", "sampler-panicked", "cause", cause, "stack", string(debug.Stack()))
+			})
+		}
+	}()
+	c := ad.Server.Counters()
+	r := overview.Reading{
+		At: time.Now(), Rcodes: c.ByRcode(), Bounds: server.DurationBounds(), Limited: c[server.RateLimited], Dropped: c[server.ReceiveDropped],
+		Queries: c[server.UDP4Queries] + c[server.UDP6Queries] + c[server.TCP4Queries] + c[server.TCP6Queries],
+	}
+	r.Durations, _ = c.Durations(server.OverUDP)
+	tcp, _ := c.Durations(server.OverTCP)
+	for i, n := range tcp {
+		r.Durations[i] += n // add the TCP counts to the UDP counts
+	}
+	ad.meter.Record(r, ad.Server.Samples)
+}
+
+// pausePerRecord keeps the scans of a busy server to a fraction of one CPU. The status scans for itself.
+const pausePerRecord = 50 * time.Microsecond
+
+// startLedger records what is answered from now on. The record is kept in a file next to the store.
+func (ad *Admin) startLedger(ctx context.Context, wg *sync.WaitGroup) {
+	var path string
+	if ad.Store.DB != nil {
+		path = ad.Settings.Start.Store + ".answers"
+	}
+	data, _ := os.ReadFile(path) // the ledger can do without
+	ledger := handout.New(data, ad.reachedSecondaries)
+	ad.meter.Ledger = ledger
+	ad.World.Observe(ledger.Serve)
+	ledger.Serve(ad.World.Load())
+	wg.Go(func() {
+		for last := false; ; {
+			work := ledger.Update()
+			if data := ledger.Save(); data != nil && path != "" {
+				like, _ := os.Stat(ad.Settings.Start.Store)
+				if like == nil || atomicfile.Replace(path, like, atomicfile.Bytes(data)) != nil {
+					_ = os.Remove(path) // an outdated record is worse than none
+				}
+			}
+			if last {
+				return
+			}
+			select {
+			case <-ctx.Done():
+				last = true
+			case <-time.After(time.Second + time.Duration(work)*pausePerRecord):
+			}
+		}
+	})
+}
+
+// reachedSecondaries is like converge.Watcher.Reached. It includes the zones named in with=, which
+// carry the drains.
+func (ad *Admin) reachedSecondaries(zone string, t time.Time) (at time.Time, late netip.AddrPort) {
+	apexes := [][]byte{[]byte(zonefile.Apex(zone))}
+	if z := ad.World.Load().Zones.Get(apexes[0]); z != nil && z.Steering != nil {
+		apexes = append(apexes, z.Steering.With()...)
+	}
+	for _, apex := range apexes {
+		one, late := ad.Primary.Watcher().Reached(apex, t)
+		if late.IsValid() {
+			return one, late
+		}
+		if one.After(at) {
+			at = one
+		}
+	}
+	return at, late
+}
+
+func (ad *Admin) secondariesOf(apex []byte) (list []netip.AddrPort) {
+	for _, p := range ad.Primary.Watched(apex) {
+		list = append(list, p.Addr)
+	}
+	return list
+}
+
+func (ad *Admin) askSecondary(ctx context.Context, server netip.AddrPort, client netip.Addr, name string, t wire.Type) (handout.Reply, error) {
+	return handout.Ask(ctx, func(network string) *net.Dialer {
+		dialer := &net.Dialer{Control: ad.Settings.GuardFor(server).Control}
+		if from := netip.AddrPortFrom(ad.Settings.SourceFor(server.Addr()), 0); from.IsValid() && network == "udp" {
+			dialer.LocalAddr = net.UDPAddrFromAddrPort(from)
+		}
+		return dialer
+	}, server, client, name, t)
+}

@@ -1,0 +1,207 @@
+package admin
+
+import (
+	"math"
+	"os"
+	"slices"
+	"time"
+
+	"geodns/internal/base/plain"
+	"geodns/internal/change/transfer/converge"
+	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zonefile"
+	"geodns/internal/operate/overview"
+	"geodns/internal/server"
+	"geodns/internal/server/control"
+	"geodns/internal/steer"
+	"geodns/internal/steer/world"
+)
+
+const (
+	// removedShown is how long geodns status lists a removed zone.
+	removedShown = 24 * time.Hour
+	maxBroken    = 100 // broken zones listed by status
+)
+
+// Status returns the server status.
+func (ad *Admin) Status(all bool) control.Status {
+	s := ad.status(all)
+	in, list := ad.overviewInput(&s), nameList{names{limit: listLimit(all)}, names{limit: listLimit(all)}}
+	in.Visit = list.visit
+	s.Incidents = overview.Incidents(in)
+	list.addTo(&s.Nodes)
+	return s
+}
+
+// status returns the server status without its incidents and steered names.
+func (ad *Admin) status(all bool) control.Status {
+	zones, broken := ad.Files.Counts(), ad.Files.Broken()
+	c, reloads, now, w := ad.Server.Counters(), ad.Files.History.Reloads(), time.Now(), ad.World.Load()
+	s := control.Status{
+		Version:   ad.Version,
+		PID:       os.Getpid(),
+		Started:   ad.Started,
+		Config:    ad.ConfigFile,
+		Listen:    []string{},
+		TLS:       []string{},
+		Watch:     ad.Files.Watching(),
+		HTTP:      ad.HTTPAddr(),
+		Draining:  ad.Stopping.Load(),
+		Zones:     zones.Zones + ad.countSecondaries(),
+		Records:   ad.Records(),
+		Broken:    slices.Clone(broken[:min(len(broken), maxBroken)]),
+		BrokenAll: len(broken),
+		Queries: control.Queries{
+			UDP:            c[server.UDP4Queries] + c[server.UDP6Queries],
+			TCP:            c[server.TCP4Queries] + c[server.TCP6Queries],
+			Responses:      c[server.UDP4Replies] + c[server.UDP6Replies] + c[server.TCP4Replies] + c[server.TCP6Replies],
+			Dropped:        c[server.Dropped] + c[server.Unanswered] + c[server.Panics] + c[server.SendDropped],
+			TCPConnections: int(c[server.TCPOpen]),
+		},
+		Reasons: ad.Reasons(),
+		Warnings: append([]string{}, slices.Concat(ad.Primary.Warnings(), ad.Secondary.Warnings(now), ad.Primary.AheadWarnings(now), ad.Files.Warnings(), ad.Store.Warnings(),
+			ad.Geography.Problems(), unmatchedWarnings(w), ignoredTagWarnings(w), ad.Settings.Config().ExposedSecrets())...),
+		LastReload: reloads.Latest,
+		Removed:    ad.Store.RemovedSince(now.Add(-removedShown)),
+		Restart:    append([]string{}, reloads.Restart...),
+		Nodes:      ad.nodes(all),
+		Drill:      ad.drillState(),
+	}
+	s.Unsteered = ad.Unsteered()
+	s.Unsteered, s.UnsteeredAll = s.Unsteered[:min(len(s.Unsteered), plain.MaxListed)], len(s.Unsteered)
+	for _, u := range s.Unsteered {
+		s.Warnings = append(s.Warnings, u.Reason)
+	}
+	if text, _ := ad.UpgradeFailure(); text != "" {
+		s.Warnings = slices.Insert(s.Warnings, 0, text)
+	}
+	for i := range s.Broken {
+		ad.Files.FillFromServed(&s.Broken[i]) // dynamic updates still apply while the file is broken
+	}
+	s.Queries.Total = s.Queries.UDP + s.Queries.TCP
+	s.Queries.PerSecond, s.Queries.Seconds = ad.meter.Rate()
+	for _, a := range ad.Server.Addrs() {
+		s.Listen = append(s.Listen, a.String())
+	}
+	for _, a := range ad.Server.TLSAddrs() {
+		s.TLS = append(s.TLS, a.String())
+	}
+	return s
+}
+
+// unmatchedWarnings lists the steering tags in w that match no client.
+func unmatchedWarnings(w *world.World) []string {
+	list := steer.Unmatched(func(yield func(*steer.Program) bool) {
+		for s := range w.Zones.Each {
+			if s.Steering != nil && s.Steering.Program != nil && !yield(s.Steering.Program) {
+				return
+			}
+		}
+	})
+	return list[:min(len(list), plain.MaxListed)]
+}
+
+// ignoredTagWarnings lists steering tags that have no effect: one policy's for each zone, and those
+// of sites and nodes.
+func ignoredTagWarnings(w *world.World) (list []string) {
+	var idle steer.IdleDeclarations
+	var problems []*steer.Problem
+	for s := range w.Zones.Each {
+		if s.Steering == nil {
+			continue
+		}
+		idle.Add(s.Steering.Program)
+		if p := s.Steering.IgnoredTag(); p != nil {
+			problems = append(problems, p)
+		}
+	}
+	for _, p := range append(problems, idle.Problems()...) {
+		list = append(list, p.Error())
+	}
+	return plain.Top(list)
+}
+
+// Unsteered lists the served zones whose steering does not work as written.
+func (ad *Admin) Unsteered() []control.Unsteered {
+	w, transferred := ad.World.Load(), ad.Settings.Zones().Secondary
+	return ad.alarms.Unsteered(w, slices.DeleteFunc(ad.Files.Ineffective(), func(u control.Unsteered) bool {
+		apex := []byte(zonefile.Apex(u.Zone))
+		return w.Zones.Get(apex) == nil || transferred(apex)
+	}), transferred)
+}
+
+// SitesDown counts the sites without a live node.
+func (ad *Admin) SitesDown() int {
+	return ad.alarms.SitesDown(ad.overviewInput(&control.Status{Drill: ad.drillState()}))
+}
+
+// Records counts the records of the served zones, except for the produced catalog.
+func (ad *Admin) Records() (sum int) {
+	ad.mu.Lock()
+	defer ad.mu.Unlock()
+	add := func(n *int, s *world.Served) {
+		if s != nil && s.Zone != nil {
+			*n += s.Zone.Records()
+		}
+	}
+	zones, catalog := ad.World.Load().Zones, 0
+	for n := range ad.records.Each(zones, add) {
+		sum += *n
+	}
+	if name := ad.Settings.Config().Catalog.Produce; name != "" {
+		add(&catalog, zones.Get([]byte(zonefile.Apex(name))))
+	}
+	return sum - catalog
+}
+
+// Isolation returns the state of the connectivity checks, or nil if none are configured.
+func (ad *Admin) Isolation() *control.Isolation {
+	i := ad.Monitor.Isolation()
+	if len(i.Anchors) == 0 {
+		return nil
+	}
+	out := &control.Isolation{
+		Isolated: !i.Since.IsZero(), Since: i.Since, Until: i.Until, Held: i.Held, Site: ad.Settings.Config().Site, Anchors: []control.Anchor{},
+	}
+	for _, a := range i.Anchors {
+		out.Anchors = append(out.Anchors, control.Anchor{
+			Anchor: a.Name, OK: a.Last.OK, Reason: a.Last.Reason, Seconds: a.Last.RTT.Seconds(), At: a.At,
+		})
+	}
+	return out
+}
+
+// Peers returns the status of the secondaries.
+func (ad *Admin) Peers(all bool) control.Peers {
+	limit := plain.MaxListed
+	if all {
+		limit = math.MaxInt
+	}
+	s := ad.Primary.Watcher().Status(limit)
+	return peersOf(&s)
+}
+
+func peersOf(s *converge.Status) control.Peers {
+	p := control.Peers{Pairs: s.Pairs, SweepSeconds: s.Sweep.Seconds(), Peers: []control.Peer{}}
+	for i := range s.Peers {
+		one := &s.Peers[i]
+		peer := control.Peer{
+			Address: one.Addr.String(), Zones: one.Zones, InSync: one.InSync, Behind: one.Behind, Ahead: one.Ahead, Unknown: one.Unknown,
+			LagSeconds: one.Lag.Seconds(), Answered: one.Answered, Silent: one.Silent,
+			Error: one.Error, LastError: one.LastError, LastErrorAt: one.LastErrorAt, Errors: one.Errors,
+			Convergence: control.Convergence{
+				Seconds: one.Took.Seconds(), At: one.ConvergedAt, P50: one.P50.Seconds(), P99: one.P99.Seconds(), Samples: one.Samples,
+			},
+			List: []control.PeerZone{}, ListAll: one.ListAll,
+		}
+		for _, z := range one.List {
+			zone := control.PeerZone{Zone: wire.NameString(z.Apex), State: z.State.String(), Ours: z.Ours, Since: z.Since, Error: z.Error}
+			if z.Known {
+				zone.Serial = &z.Serial
+			}
+			peer.List = append(peer.List, zone)
+		}
+		p.Peers = append(p.Peers, peer)
+	}
+	return p
+}

@@ -1,0 +1,181 @@
+package admin
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"log/slog"
+	"net/netip"
+	"os"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"geodns/internal/base/plain"
+	"geodns/internal/change"
+	"geodns/internal/change/persist"
+	"geodns/internal/change/primary"
+	"geodns/internal/change/publish"
+	"geodns/internal/change/settings"
+	"geodns/internal/change/transfer/converge"
+	"geodns/internal/config"
+	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zone"
+	"geodns/internal/dns/zonefile"
+	"geodns/internal/operate/overview"
+	"geodns/internal/server/control"
+	"geodns/internal/steer"
+	"geodns/internal/steer/conditions"
+	"geodns/internal/steer/world"
+	"geodns/tests/harness"
+)
+
+// Collecting many names uses bounded memory and keeps the ones that sort first.
+func TestNames(t *testing.T) {
+	n := names{limit: 10}
+	for i := range 1000 {
+		n.add(control.Name{Zone: "z.", Name: fmt.Sprintf("n%03d.", (i*617)%1000)})
+		if len(n.list) > 20 {
+			t.Fatalf("%d are kept", len(n.list))
+		}
+	}
+	for i, x := range n.first() {
+		if x.Name != fmt.Sprintf("n%03d.", i) {
+			t.Errorf("%d is %s", i, x.Name)
+		}
+	}
+	if len(n.list) != 10 {
+		t.Errorf("%d are kept, want 10", len(n.list))
+	}
+}
+
+// A truncated list of names must be the start of the full one, in whatever order they are visited.
+func TestTruncatedNames(t *testing.T) {
+	k := conditions.New(world.NewCurrent(), conditions.Options{})
+	serveText(t, publish.New(k, publish.Options{}), "a.example.", "$GENERATE 1-9 n$ A 192.0.2.1\n$GENERATE 1-9 n$._steer TXT v=steer1")
+	z := k.World().Zones.Get([]byte(zonefile.Apex("a.example.")))
+	listed := func(limit int) (n control.Nodes) {
+		list := nameList{names{limit: limit}, names{limit: limit}}
+		for _, r := range slices.Backward(z.Steering.Rules()) {
+			list.visit("a.example.", z, r, z.Steering.Census(r, nil, steer.NewChooser()))
+		}
+		list.addTo(&n)
+		return n
+	}
+	if got, all := listed(2), listed(100); got.NamesAll != 9 || !reflect.DeepEqual(got.Names, all.Names[:2]) {
+		t.Errorf("got %v of %d, want the first two of %v", got.Names, got.NamesAll, all.Names)
+	}
+}
+
+// The status lists the most urgent failovers, and allocates little for the other zones.
+func TestStatusOfManyZones(t *testing.T) {
+	const zones, budget = 1000, 22
+	k := conditions.New(world.NewCurrent(), conditions.Options{})
+	p := publish.New(k, publish.Options{})
+	for i := range zones {
+		serveText(t, p, fmt.Sprintf("z%d.example.", i), `db A 192.0.2.1
+db A 192.0.2.2
+lon._site TXT "v=site1; net=192.0.2.1/32`+map[int]string{499: "; drain=yes"}[i]+`"
+nyc._site TXT "v=site1; net=192.0.2.2/32"
+db._steer TXT "v=steer1; policy=failover; order=lon,nyc"`)
+	}
+	full, _ := k.UrgentSides(zones)
+	if got, all := k.UrgentSides(3); all != zones || got[0].Zone != "z499.example." || !slices.Equal(got, full[:3]) {
+		t.Errorf("got %v of %d", got, all)
+	}
+	in := overview.Input{World: k.World(), Status: &control.Status{}, Meter: &overview.Meter{}}
+	if n := testing.AllocsPerRun(5, func() { k.UrgentSides(3); overview.Incidents(&in) }) / zones; n > budget {
+		t.Errorf("%v allocations per zone, want at most %d", n, budget)
+	}
+}
+
+func serveText(t *testing.T, p *publish.Publisher, name, text string) {
+	b := zone.NewBuilder()
+	text = "$ORIGIN " + name + "\n$TTL 60\n@ SOA ns h 1 1 1 1 1\n@ NS ns\n" + text + "\n"
+	_, _ = zonefile.Parse(strings.NewReader(text), zonefile.Options{}, func(rr *wire.RR, _ zonefile.Pos) error {
+		b.Add(rr)
+		return nil
+	}, func(f zonefile.Finding) {})
+	z, problems := b.Finish()
+	if z == nil {
+		t.Fatal(problems)
+	}
+	p.Restore(z, nil)
+}
+
+var peersNow = time.Unix(1_800_000_000, 0).UTC()
+
+// watched returns a status with one secondary in each state.
+func watched() converge.Status {
+	addr := func(i byte) netip.AddrPort { return netip.AddrPortFrom(netip.AddrFrom4([4]byte{192, 0, 2, i}), 53) }
+	ago := func(d time.Duration) time.Time { return peersNow.Add(-d) }
+	a, b := []byte("\x01a\x07example\x00"), []byte("\x01b\x07example\x00")
+	return converge.Status{Pairs: 12, Sweep: 5 * time.Minute, Peers: []converge.PeerStatus{
+		{
+			Addr: addr(1), Zones: 3, InSync: 1, Behind: 2, Lag: 90 * time.Second, Error: "b.example. it answers SERVFAIL", Errors: 7,
+			Took: 300 * time.Millisecond, ConvergedAt: ago(time.Hour), P50: 100 * time.Millisecond, P99: 2 * time.Minute, Samples: 9,
+			Counts: make([]uint64, 14), Sum: time.Second, ListAll: 4,
+			List: []converge.ZoneStatus{
+				{Apex: a, State: converge.Behind, Known: true, Serial: 1<<32 - 1, Ours: 5, Since: ago(90 * time.Second)},
+				{Apex: b, State: converge.Missing, Ours: 6, Since: ago(3 * time.Second), Error: "it answers \x1bSERVFAIL"},
+			},
+		},
+		{Addr: addr(2), Zones: 3, InSync: 3, Silent: ago(2 * time.Minute), Error: "no answer from 192.0.2.2:53"},
+		{Addr: addr(3), Zones: 3, InSync: 2, Ahead: 1, ListAll: 1, List: []converge.ZoneStatus{{Apex: a, State: converge.Ahead, Known: true, Serial: 9, Ours: 5, Since: ago(time.Minute)}}},
+		{Addr: addr(4), Zones: 3, InSync: 3, Took: 100 * time.Millisecond, ConvergedAt: ago(time.Minute), Samples: 1},
+		{Addr: addr(5), Zones: 1, Unknown: 1, ListAll: 1, List: []converge.ZoneStatus{{Apex: a, State: converge.Unknown, Ours: 5}}},
+	}}
+}
+
+// The peer status must match the fixture that the CLI tests print.
+func TestPeersOf(t *testing.T) {
+	s := watched()
+	got, err := json.MarshalIndent(peersOf(&s), "", "  ")
+	if err != nil {
+		t.Fatal(err)
+	}
+	const path = "../../../cmd/geodns/testdata/peers.json"
+	if os.Getenv("GEODNS_TEST_WRITE") != "" {
+		if err := os.WriteFile(path, append(got, '\n'), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	want, err := os.ReadFile(path)
+	if err != nil || string(want) != string(got)+"\n" {
+		t.Errorf("%v; got\n%s", err, got)
+	}
+}
+
+// Regression: a panic while preparing the page's graphs stopped the name server.
+func TestSamplerSurvivesPanic(t *testing.T) {
+	var log harness.Output
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	(&Admin{Owners: Owners{Parts: &change.Parts{Log: slog.New(slog.NewTextHandler(&log, nil))}}}).measureTraffic(ctx) // it has no server
+	if !strings.Contains(log.String(), "sampler-panicked") {
+		t.Errorf("the log is %q", &log)
+	}
+}
+
+// Lists of zones are truncated unless all is set.
+func TestPeersAreTruncated(t *testing.T) {
+	cfg := &config.Config{Transfer: config.Transfer{Notify: []config.Target{{Addr: netip.MustParseAddrPort("[2001:db8::1]:53")}}}}
+	current, err := settings.New(cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	parts := &change.Parts{Settings: current, World: world.NewCurrent()}
+	ad := &Admin{Owners: Owners{Primary: primary.New(parts, &persist.Store{Parts: parts})}}
+	parts.Publisher = publish.New(conditions.New(parts.World, conditions.Options{}), publish.Options{Served: ad.Primary.Served})
+	for i := range 30 {
+		serveText(t, parts.Publisher, fmt.Sprintf("z%d.", i), "")
+	}
+	for all, want := range map[bool]int{false: plain.MaxListed, true: 30} {
+		p := ad.Peers(all)
+		if one := p.Peers[0]; one.Address != "[2001:db8::1]:53" || one.Unknown != 30 || len(one.List) != want || one.ListAll != 30 || one.List[0].Serial != nil {
+			t.Errorf("all %v: %+v", all, p)
+		}
+	}
+}

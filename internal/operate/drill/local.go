@@ -1,0 +1,79 @@
+package drill
+
+import (
+	"fmt"
+	"log/slog"
+	"net/netip"
+	"slices"
+
+	"geodns/internal/base/guard"
+	"geodns/internal/base/plain"
+	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zonefile"
+	"geodns/internal/steer"
+	"geodns/internal/steer/world"
+)
+
+// Undrained lists addresses that stay in answers when a site is drained, because their zones probe
+// them without using the site. from lists the zones that declare the site.
+func Undrained(w *world.World, site string, from []string) (notes []string) {
+	zones, declares := w.Zones, map[string]bool{}
+	for _, zone := range from {
+		declares[zone] = true
+	}
+	var others []*world.Served // the zones that the drain does not cover, directly or through with=
+	for s := range zones.Each {
+		if s.Steering != nil && !slices.ContainsFunc(s.Steering.Sites, func(x steer.Site) bool { return x.Name == site && declares[x.Zone] }) {
+			others = append(others, s)
+		}
+	}
+	for _, zone := range from {
+		served := zones.Get([]byte(zonefile.Apex(zone)))
+		if served == nil || served.Steering == nil {
+			continue
+		}
+		is := func(s steer.Site) bool { return s.Name == site && s.Zone == zone }
+		sites := served.Steering.Program.Sites
+		at := slices.IndexFunc(sites, is)
+		if at < 0 {
+			continue
+		}
+		for _, s := range others {
+			if len(notes) >= plain.MaxListed {
+				break
+			}
+			var addrs []netip.Addr
+			for _, t := range s.Steering.UsedTargets {
+				if t.Own && slices.ContainsFunc(sites[at].Nets, func(n netip.Prefix) bool { return n.Contains(t.Addr) }) {
+					addrs = append(addrs, t.Addr)
+				}
+			}
+			slices.SortFunc(addrs, netip.Addr.Compare)
+			name := wire.NameString(s.Apex())
+			for _, a := range slices.Compact(addrs) {
+				notes = append(notes, fmt.Sprintf("%s in %s belongs to site %s but is not drained with it: %s does not use the sites of %s; add with=%s to its policies", a, name, site, name, zone, zone))
+			}
+		}
+	}
+	slices.Sort(notes)
+	return notes
+}
+
+// Local returns a Runner for the zones in w. perSecond reports the server's query rate.
+func Local(l *Loss, w *world.Current, g *guard.Guard, r *steer.Rankings, log *slog.Logger, perSecond func() float64) *Runner {
+	refused := func(a netip.Addr, own bool) bool { return g.MayProbe(a, own) != "" || g.Check(a) != nil }
+	return NewRunner(l, Server{World: w.Load, Refused: refused, Table: r.Table, PerSecond: perSecond, Log: log})
+}
+
+// PlanSite is like Plan for the named site, and adds what a drain of it would miss.
+func (r *Runner) PlanSite(name, zone string, names []string, log *Log) (*Plan, error) {
+	site, err := SiteIn(r.server.World(), name, zone)
+	if err != nil {
+		return nil, err
+	}
+	p, err := r.Plan(site, names, log)
+	if err == nil {
+		p.Undrained = Undrained(r.server.World(), p.Site, p.Zones)
+	}
+	return p, err
+}

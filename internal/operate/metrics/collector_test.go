@@ -1,0 +1,139 @@
+package metrics
+
+import (
+	"bytes"
+	"fmt"
+	"log/slog"
+	"net/netip"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"geodns/internal/change/publish"
+	"geodns/internal/change/transfer/converge"
+	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zone"
+	"geodns/internal/dns/zonefile"
+	"geodns/internal/steer/conditions"
+	"geodns/internal/steer/world"
+)
+
+// collecting is a collector without descriptions.
+type collecting func(sink)
+
+func (collecting) Describe(chan<- *prometheus.Desc)       {}
+func (f collecting) Collect(out chan<- prometheus.Metric) { f(sink{out}) }
+
+func registryOf(f collecting) *prometheus.Registry {
+	r := prometheus.NewRegistry()
+	r.MustRegister(f)
+	return r
+}
+
+func scrape(t *testing.T, f collecting, want ...string) string {
+	t.Helper()
+	_, body, _ := get(t, start(t, Endpoints{Metrics: registryOf(f)}), "/metrics")
+	for _, line := range want {
+		if !strings.Contains(body, "\n"+line+"\n") {
+			t.Errorf("/metrics lacks %s:\n%s", line, body)
+		}
+	}
+	return body
+}
+
+func TestFormats(t *testing.T) {
+	s := start(t, Endpoints{})
+	if status, body, header := get(t, s, "/metrics"); status != 200 || !strings.HasPrefix(header.Get("Content-Type"), "text/plain") || !strings.Contains(body, "\ngeodns_zones 2\n") {
+		t.Fatalf("status %d, %v", status, header)
+	}
+	_, body, header := get(t, s, "/metrics", "Accept", "application/openmetrics-text; version=1.0.0")
+	if !strings.HasPrefix(header.Get("Content-Type"), "application/openmetrics-text") || !strings.HasSuffix(body, "# EOF\n") {
+		t.Errorf("OpenMetrics: %v, %d octets", header, len(body))
+	}
+	_, body, header = get(t, s, "/metrics", "Accept-Encoding", "gzip")
+	if header.Get("Content-Encoding") != "gzip" || !strings.HasPrefix(body, "\x1f\x8b") {
+		t.Errorf("gzip: %v", header)
+	}
+}
+
+func TestHistogramIsCumulative(t *testing.T) {
+	scrape(t, func(s sink) { s.histogram(durationsDesc, []float64{1e-5, 1e-3}, []uint64{7, 2, 1}, 0.5, "udp") },
+		`geodns_request_duration_seconds_bucket{proto="udp",le="0.001"} 9`,
+		`geodns_request_duration_seconds_bucket{proto="udp",le="+Inf"} 10`,
+		`geodns_request_duration_seconds_sum{proto="udp"} 0.5`)
+}
+
+func TestPeers(t *testing.T) {
+	list := make([]converge.PeerStatus, MaxPeers+1)
+	list[0] = converge.PeerStatus{Behind: 2, Lag: 90 * time.Second, Errors: 7}
+	list[1].Silent, list[2].Ahead, list[3].Unknown = time.Now(), 1, 1
+	for i := range list {
+		list[i].Addr = netip.AddrPortFrom(netip.AddrFrom4([4]byte{192, 0, 2, byte(i)}), 53)
+	}
+	states := []string{`geodns_peers{state="behind"} 2`, `geodns_peers{state="silent"} 1`, `geodns_peers{state="unknown"} 1`}
+	scrape(t, func(s sink) { peers(s, list[:5]) }, append(states, `geodns_peers{state="in-sync"} 1`,
+		`geodns_peer_zones_behind{peer="192.0.2.0:53"} 2`, `geodns_peer_lag_seconds{peer="192.0.2.0:53"} 90`,
+		`geodns_peer_errors_total{peer="192.0.2.0:53"} 7`, `geodns_peer_convergence_seconds_bucket{peer="192.0.2.0:53",le="1"} 0`)...)
+	if body := scrape(t, func(s sink) { peers(s, list) }, states...); strings.Contains(body, "{peer=") {
+		t.Error("secondaries have series above the limit")
+	}
+}
+
+// Regression: above the series limit, the alarm for two writable nodes was dropped.
+func TestManyWriters(t *testing.T) {
+	c := policyCounts{single: make([]writers, MaxWriters-1), alarming: []writers{{N: 2}}}
+	if n := len(c.writers()); n != MaxWriters {
+		t.Errorf("at the limit, %d failovers have series", n)
+	}
+	if c.single = append(c.single, writers{}); !slices.Equal(c.writers(), c.alarming) {
+		t.Errorf("%d failovers have series, want the one with two writers", len(c.writers()))
+	}
+}
+
+// An invalid metric is logged and does not affect the others.
+func TestBadLabel(t *testing.T) {
+	var log bytes.Buffer
+	s := start(t, Endpoints{Log: slog.New(slog.NewTextHandler(&log, nil)), Metrics: registryOf(func(s sink) {
+		s.gauge(serialDesc, 1, "\xff.")
+		s.gauge(zonesDesc, 1)
+	})})
+	if status, body, _ := get(t, s, "/metrics"); status != 200 || !strings.Contains(body, "\ngeodns_zones 1\n") {
+		t.Errorf("status %d:\n%s", status, body)
+	}
+	if !strings.Contains(log.String(), "scrape incomplete") {
+		t.Errorf("logged: %s", &log)
+	}
+}
+
+func TestScrapeIgnoresZoneCount(t *testing.T) {
+	cost := func(zones int) float64 {
+		k := conditions.New(world.NewCurrent(), conditions.Options{})
+		p := publish.New(k, publish.Options{})
+		for i := range zones {
+			serveText(t, p, fmt.Sprintf("z%d.test.", i), "db A 192.0.2.1\ndb A 192.0.2.2\ndb._steer TXT \"v=steer1; policy=failover; order=192.0.2.1,192.0.2.2\"")
+		}
+		var cached totals
+		scrape(t, func(s sink) { cached.collect(s, k.World()) }, fmt.Sprint(`geodns_failovers{step="first"} `, zones), fmt.Sprint(`geodns_steered_names{state="whole"} `, zones))
+		return testing.AllocsPerRun(20, func() { cached.collect(sink{make(chan prometheus.Metric, 10)}, k.World()) })
+	}
+	if one, many := cost(1), cost(200); many > one+50 {
+		t.Errorf("%v allocations with 200 zones, %v with one", many, one)
+	}
+}
+
+func serveText(t *testing.T, p *publish.Publisher, name, text string) {
+	b := zone.NewBuilder()
+	text = "$ORIGIN " + name + "\n$TTL 60\n@ SOA ns h 1 1 1 1 1\n@ NS ns\n" + text + "\n"
+	_, _ = zonefile.Parse(strings.NewReader(text), zonefile.Options{}, func(rr *wire.RR, _ zonefile.Pos) error {
+		b.Add(rr)
+		return nil
+	}, func(f zonefile.Finding) {})
+	z, problems := b.Finish()
+	if z == nil {
+		t.Fatal(problems)
+	}
+	p.Restore(z, nil)
+}

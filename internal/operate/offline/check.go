@@ -1,0 +1,227 @@
+package offline
+
+import (
+	"cmp"
+	"errors"
+	"log/slog"
+	"net/netip"
+	"os"
+	"slices"
+	"time"
+
+	"geodns/internal/base/guard"
+	"geodns/internal/change/geography"
+	"geodns/internal/change/zonedir"
+	"geodns/internal/config"
+	"geodns/internal/dns/zonefile"
+	"geodns/internal/geo"
+	"geodns/internal/operate/check"
+	"geodns/internal/server/certs"
+	"geodns/internal/server/control"
+	"geodns/internal/steer"
+)
+
+// Check validates the given zone files and directories. If files is empty, it validates the
+// configuration and everything that it refers to.
+func Check(configuration string, files []string, o check.Options) (check.Report, error) {
+	if len(files) == 0 {
+		c := configCheck{config: configuration}
+		return c.run(o)
+	}
+	builtIn, _ := geography.Open(&config.Config{}, slog.New(slog.DiscardHandler)) // without files, nothing can fail
+	o.Rankings = builtIn.Rankings()
+	var all []string
+	var beside []zonefile.Finding
+	for _, path := range files {
+		info, err := os.Stat(path)
+		if err != nil || !info.IsDir() {
+			all = append(all, path)
+			continue
+		}
+		list, err := check.List(path, nil)
+		if err != nil {
+			return check.Report{}, err
+		}
+		if len(list) == 0 {
+			beside = append(beside, noZones(path, nil)...)
+		}
+		all = append(all, list...)
+		o.AllZones = len(files) == 1
+	}
+	report := check.Files(all, o)
+	report.Add(wanted(beside, o))
+	return report, nil
+}
+
+// noZones returns a finding if dir contains no zone files.
+func noZones(dir string, names zonedir.Names) []zonefile.Finding {
+	if text := zonedir.NoZonesHint(dir, names); text != "" {
+		return []zonefile.Finding{fileFinding(dir, 0, 0, zonefile.Warning, "no-zones", text)}
+	}
+	return nil
+}
+
+type configCheck struct {
+	config string             // path to the configuration file
+	found  []zonefile.Finding // findings outside zone files
+}
+
+// warn adds a warning about the configuration file.
+func (f *configCheck) warn(line, column int, text string) {
+	f.found = append(f.found, fileFinding(f.config, line, column, zonefile.Warning, "configuration", text))
+}
+
+// run checks the configuration and its zone, geolocation and key files.
+func (f *configCheck) run(o check.Options) (check.Report, error) {
+	cfg, err := config.Load(f.config)
+	if err != nil {
+		return check.Report{}, err
+	}
+	for _, w := range cfg.Warnings {
+		severity := zonefile.Warning
+		if w.Unusable {
+			severity = zonefile.Error
+		}
+		f.found = append(f.found, fileFinding(w.File, w.Line, w.Column, severity, "configuration", w.Message))
+	}
+	table, err := geo.Load(geography.Options(cfg))
+	f.geography(cfg, zonefile.Error, geoErrors(err))
+	f.certificate(cfg)
+	if err == nil {
+		f.geography(cfg, zonefile.Warning, geo.Warnings(table.Describe(), time.Now()))
+		o.Rankings = steer.NewRankings(func() *geo.Table { return table })
+	}
+	o.Names, o.MaxSize = cfg.FileNames(), cfg.Limits.ZoneFile
+	o.Secondaries = secondariesOf(&cfg.Transfer)
+	o.Entries = map[string]bool{}
+	for i := range cfg.Checks {
+		o.Entries[cfg.Checks[i].Name] = true
+	}
+	if !cfg.HasSecondaries() {
+		f.found = append(f.found, noZones(cfg.Zones, o.Names)...)
+	}
+	report, err := check.Dir(cfg.Zones, o)
+	if err != nil {
+		return report, err
+	}
+	f.sharing(cfg, report.Zones)
+	for _, text := range zonedir.IgnoredFileWarnings(cfg.Zones, o.Names) {
+		f.warn(1, 1, text)
+	}
+	served := func(yield func([]byte) bool) {
+		for i := range report.Zones {
+			if name := report.Zones[i].Zone; name != "" && !yield([]byte(zonefile.Apex(name))) {
+				return
+			}
+		}
+	}
+	for _, z := range cfg.UnservedZones(served) {
+		line, column := config.ZonePosition(f.config, z.Name)
+		f.warn(line, column, "zone."+z.Name+": "+config.Unserved)
+	}
+	g := guard.New(cfg.ProbeAllow)
+	refused := slices.DeleteFunc(report.Nodes, func(a netip.Addr) bool { r := g.Check(a); return r == nil || !r.Own && !a.Unmap().IsPrivate() })
+	if len(refused) > 0 {
+		f.warn(0, 0, control.UnprobedText+" "+guard.AllowLine(cfg.ProbeAllow, refused))
+	}
+	f.found = append(f.found, cfg.UnsentPasswords(report.Cited)...)
+	report.Add(wanted(f.found, o))
+	return report, nil
+}
+
+// wanted removes the warnings that the options turn off.
+func wanted(list []zonefile.Finding, o check.Options) []zonefile.Finding {
+	return slices.DeleteFunc(list, func(f zonefile.Finding) bool { return o.NoWarnings && f.Severity == zonefile.Warning })
+}
+
+// sharing reports unused files of secondary zones, and warns if transfers are allowed but no server
+// is notified.
+func (f *configCheck) sharing(cfg *config.Config, zones []check.Summary) {
+	for i := range zones {
+		if z := &zones[i]; slices.ContainsFunc(cfg.Secondaries(), func(s config.Secondary) bool { return s.Zone == z.Zone }) {
+			f.found = append(f.found, fileFinding(z.File, 1, 1, zonefile.Warning, "configuration", zonedir.NotUsed+"; "+zonedir.NotUsedRemedy))
+		}
+	}
+	if t := &cfg.Transfer; len(zones) > 0 && len(t.Allow) > 0 && len(t.Notify) == 0 && !t.NotifyNS {
+		f.warn(1, 1,
+			"transfer.allow permits zone transfers, but no server is notified of changes: drains, failbacks and edits reach secondaries up to one refresh interval late; set transfer.notify to [ns] or to a list of secondaries")
+	}
+}
+
+// certificate reports problems with the TLS certificate and key.
+func (f *configCheck) certificate(cfg *config.Config) {
+	const rule = "tls-certificate"
+	cert, err := certs.Load(cfg.TLS)
+	var wrong config.Errors
+	if errors.As(err, &wrong) {
+		for _, e := range wrong {
+			f.found = append(f.found, fileFinding(e.File, e.Line, e.Column, zonefile.Error, rule, e.Message))
+		}
+	}
+	if text := certs.Validity(cert, time.Now()); text != "" {
+		f.found = append(f.found, fileFinding(cfg.TLS.Certificate, 0, 0, zonefile.Warning, rule, text))
+	}
+}
+
+// fileFinding returns a finding that is not about zone data. Line 0 means the whole file.
+func fileFinding(file string, line, column int, s zonefile.Severity, rule, message string) zonefile.Finding {
+	return zonefile.Finding{Pos: zonefile.Pos{File: file, Line: max(line, 1), Column: max(column, 1)}, Severity: s, Rule: rule, Message: message}
+}
+
+// geography adds findings about geolocation files.
+func (f *configCheck) geography(cfg *config.Config, severity zonefile.Severity, list []geo.Error) {
+	for _, e := range list {
+		rule := "geo-networks"
+		if slices.Contains(cfg.Geo.Databases, e.File) {
+			rule = "geo-database"
+		}
+		f.found = append(f.found, fileFinding(cmp.Or(e.File, f.config), e.Line, e.Column, severity, rule, e.Message))
+	}
+}
+
+// geoErrors flattens err into a list.
+func geoErrors(err error) []geo.Error {
+	switch e := err.(type) { //nolint:errorlint // This function unwraps the error itself.
+	case nil:
+		return nil
+	case geo.Error:
+		return []geo.Error{e}
+	case geo.Errors:
+		return e
+	case interface{ Unwrap() []error }:
+		var all []geo.Error
+		for _, one := range e.Unwrap() {
+			all = append(all, geoErrors(one)...)
+		}
+		return all
+	case interface{ Unwrap() error }:
+		var one geo.Error
+		var many geo.Errors
+		if errors.As(err, &one) || errors.As(err, &many) {
+			return geoErrors(e.Unwrap())
+		}
+	}
+	return []geo.Error{{Message: err.Error()}}
+}
+
+// secondariesOf locates the peers that may transfer zones. A peer with a key is located by the
+// notify targets that use that key.
+func secondariesOf(t *config.Transfer) (s check.Secondaries) {
+	for _, p := range t.Allow {
+		var at []netip.Prefix
+		if p.Key == "" {
+			at = append(at, p.Prefix)
+		}
+		for _, n := range t.Notify {
+			if a := n.Addr.Addr().Unmap(); p.Key != "" && n.Key == p.Key {
+				at = append(at, netip.PrefixFrom(a, a.BitLen()))
+			}
+		}
+		if !p.Strip || t.AllowsKey(p.Key) {
+			s.Steering = slices.Concat(s.Steering, at)
+			continue
+		}
+		s.Plain, s.PlainElsewhere = slices.Concat(s.Plain, at), s.PlainElsewhere || at == nil
+	}
+	return s
+}

@@ -1,0 +1,80 @@
+// Package offline owns the commands that work on a server's files without a server: check, explain
+// and drill plan. It serves no queries, and sends no requests or probes.
+package offline
+
+import (
+	"log/slog"
+
+	"geodns/internal/base/guard"
+	"geodns/internal/change/geography"
+	"geodns/internal/change/publish"
+	"geodns/internal/change/zonedir"
+	"geodns/internal/config"
+	"geodns/internal/operate/drill"
+	"geodns/internal/resolver/explain"
+	"geodns/internal/server/control"
+	"geodns/internal/steer"
+	"geodns/internal/steer/conditions"
+	"geodns/internal/steer/world"
+)
+
+// Files holds the zones that a server would load at startup.
+type Files struct {
+	// Results holds the outcome for each file.
+	Results []zonedir.Result
+
+	config   *config.Config
+	world    *world.Current
+	rankings *steer.Rankings
+}
+
+// ReadFiles loads the configuration at path and its zone files.
+func ReadFiles(path string) (*Files, error) {
+	cfg, err := config.Load(path)
+	if err != nil {
+		return nil, err
+	}
+	g, err := geography.Open(cfg, slog.New(slog.DiscardHandler))
+	if err != nil {
+		return nil, err
+	}
+	f := &Files{config: cfg, world: world.NewCurrent(), rankings: g.Rankings()}
+	p := publish.New(conditions.New(f.world, conditions.Options{}), publish.Options{Rankings: f.rankings})
+	dir := zonedir.New(cfg.Zones)
+	dir.SetNames(cfg.FileNames())
+	dir.Accept = func(list []*zonedir.Result) { zonedir.Check(p, list) }
+	f.Results, err = dir.Scan(zonedir.ScanOptions{All: true})
+	var changes []publish.Change
+	for i := range f.Results {
+		if r := &f.Results[i]; r.Apex != nil {
+			changes = append(changes, r.Change())
+		}
+	}
+	p.Publish(changes)
+	return f, err
+}
+
+// Dir returns the zones directory.
+func (f *Files) Dir() string { return f.config.Zones }
+
+// Explain describes how a query would be answered.
+func (f *Files) Explain(asked *explain.Query, draw uint64) (*explain.Report, error) {
+	r, err := explain.Explain(f.world.Load(), f.rankings.Table, asked, draw)
+	if err == nil {
+		r.Source = "files"
+		for i := range r.Choices {
+			r.Choices[i].Active = nil // only a running server knows the active failover target
+		}
+	}
+	return r, err
+}
+
+// Plan predicts the effect of losing a site, assuming that all nodes are up.
+func (f *Files) Plan(q control.DrillPlanRequest, log *drill.Log) (*drill.Plan, error) {
+	drills := drill.Local(new(drill.Loss), f.world, guard.New(f.config.ProbeAllow), f.rankings, slog.New(slog.DiscardHandler), func() float64 { return 0 })
+	p, err := drills.PlanSite(q.Site, q.Zone, q.Names, log)
+	if err == nil {
+		p.Source = "files"
+	}
+	return p, err
+}

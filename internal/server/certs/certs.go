@@ -1,0 +1,192 @@
+// Package certs owns the TLS certificate in use. An unusable file never replaces it.
+package certs
+
+import (
+	"bytes"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"os"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"geodns/internal/config"
+	"geodns/internal/server"
+	"geodns/internal/server/control"
+)
+
+// maxPEM is the maximum size of a certificate or key file, in bytes.
+const maxPEM = 1 << 20
+
+// renewal is how long before expiry a certificate triggers a warning. Automatic renewal should have
+// replaced the certificate by then.
+const renewal = 7 * 24 * time.Hour
+
+// Current holds the current TLS certificate and the last reload error.
+type Current struct {
+	current atomic.Pointer[tls.Certificate] // nil if TLS is off
+	refused atomic.Pointer[string]
+}
+
+// Load reads the configured certificate and key. It returns nil if there are no TLS
+// addresses. Errors have type config.Errors.
+func Load(c config.TLS) (*tls.Certificate, error) {
+	if len(c.Listen) == 0 {
+		return nil, nil
+	}
+	chain, err := readPEM(c.Certificate, "CERTIFICATE", "the server's certificate in PEM format, followed by any intermediate certificates")
+	if err != nil {
+		return nil, err
+	}
+	key, err := readPEM(c.Key, "PRIVATE KEY", "an unencrypted private key in PEM format")
+	if err != nil {
+		return nil, err
+	}
+	block, _ := pem.Decode(chain)
+	if _, err := x509.ParseCertificate(block.Bytes); err != nil {
+		return nil, config.Errors{{File: c.Certificate, Message: fmt.Sprintf("cannot parse the first certificate: %v; use a PEM file that starts with the server's certificate", err)}}
+	}
+	cert, err := tls.X509KeyPair(chain, key)
+	if err != nil {
+		return nil, config.Errors{{File: c.Key, Message: fmt.Sprintf("private key does not match the certificate in %s: %s; use the key that the certificate was issued for, and update both files at the same time",
+			c.Certificate, strings.TrimPrefix(err.Error(), "tls: "))}}
+	}
+	return &cert, nil
+}
+
+// readPEM returns a file's PEM blocks of the given kind. The last argument describes the expected
+// contents in errors.
+func readPEM(file, kind, what string) ([]byte, error) {
+	fail := func(format string, args ...any) ([]byte, error) {
+		return nil, config.Errors{{File: file, Message: fmt.Sprintf(format, args...) + "; it must contain " + what}}
+	}
+	f, err := os.Open(file)
+	if err != nil {
+		return fail("cannot read file: %v", errors.Unwrap(err))
+	}
+	defer f.Close()
+	rest, err := io.ReadAll(io.LimitReader(f, maxPEM+1))
+	switch {
+	case err != nil:
+		return fail("cannot read file: %v", err)
+	case len(rest) > maxPEM:
+		return fail("file exceeds %d bytes", maxPEM)
+	}
+	var out []byte
+	seen := ""
+	for block, rest := pem.Decode(rest); block != nil; block, rest = pem.Decode(rest) {
+		switch {
+		case strings.Contains(block.Type, "ENCRYPTED") || block.Headers["DEK-Info"] != "":
+			seen = "an encrypted key"
+		case block.Type == kind || strings.HasSuffix(block.Type, " "+kind):
+			out = append(out, pem.EncodeToMemory(block)...)
+		default:
+			seen = "a block of type " + fmt.Sprintf("%.40q", block.Type)
+		}
+	}
+	switch {
+	case out != nil:
+		return out, nil
+	case seen != "":
+		return fail("file contains only %s", seen)
+	}
+	return fail("file contains no PEM data")
+}
+
+// Validity returns a warning if a certificate is expired, not yet valid or about to expire.
+func Validity(cert *tls.Certificate, now time.Time) string {
+	const day = "2006-01-02T15:04:05Z"
+	if cert == nil {
+		return ""
+	}
+	switch leaf := cert.Leaf; {
+	case now.After(leaf.NotAfter):
+		return "the certificate expired at " + leaf.NotAfter.UTC().Format(day) + ": secondaries that verify it cannot transfer zones; renew it and run geodns reload"
+	case now.Before(leaf.NotBefore):
+		return "the certificate is not valid before " + leaf.NotBefore.UTC().Format(day) + ": secondaries that verify it cannot transfer zones; check this machine's clock, or wait"
+	case now.After(leaf.NotAfter.Add(-renewal)):
+		return "the certificate expires at " + leaf.NotAfter.UTC().Format(day) + "; renew it and run geodns reload"
+	}
+	return ""
+}
+
+// Open loads the certificate at startup.
+func (c *Current) Open(cfg config.TLS, log *slog.Logger) error {
+	cert, err := Load(cfg)
+	if err != nil {
+		return err
+	}
+	logValidity(log, cfg, cert)
+	c.current.Store(cert)
+	return nil
+}
+
+// Get returns the certificate in use, or nil if TLS is off.
+func (c *Current) Get() *tls.Certificate { return c.current.Load() }
+
+// logValidity logs and returns a certificate's warnings.
+func logValidity(log *slog.Logger, cfg config.TLS, cert *tls.Certificate) (texts []string) {
+	if text := Validity(cert, time.Now()); text != "" {
+		texts = []string{config.Error{File: cfg.Certificate, Message: text}.Error()}
+		log.Warn("TLS certificate or key warning", "event", "tls-warning", "warning", texts[0])
+	}
+	return texts
+}
+
+// Reasons lists TLS problems for the readiness check.
+func (c *Current) Reasons() (list []string) {
+	cert := c.current.Load()
+	if cert == nil {
+		return nil
+	}
+	if text := c.refused.Load(); text != nil {
+		list = append(list, *text)
+	}
+	if now := time.Now(); now.After(cert.Leaf.NotAfter) || now.Before(cert.Leaf.NotBefore) {
+		list = append(list, "TLS: "+Validity(cert, now))
+	}
+	return list
+}
+
+// Reload applies the reloaded TLS settings and reports whether the certificate changed. If the new
+// certificate is unusable, the old one stays in use and the reload continues.
+func (c *Current) Reload(s *server.Server, log *slog.Logger, r *control.Reload, cfg, running *config.Config) (renewed bool) {
+	warn := func(text string, err error) {
+		log.Error(text, "event", "tls-reload-failed", "error", err)
+		r.Warnings = append(r.Warnings, text+": "+err.Error())
+	}
+	old := c.current.Load()
+	cert, err := Load(cfg.TLS)
+	switch {
+	case err == nil:
+		c.refused.Store(nil)
+		r.Warnings = append(r.Warnings, logValidity(log, cfg.TLS, cert)...)
+	case old == nil:
+		warn("TLS not enabled: cannot load the certificate", err)
+		cfg.TLS = running.TLS
+		return false
+	default:
+		text := "cannot reload the TLS certificate, keeping the previous one"
+		warn(text, err)
+		text += ": " + err.Error()
+		c.refused.Store(&text)
+		cert = old
+	}
+	if cert != nil {
+		s.SetCertificate(cert)
+	}
+	if !slices.Equal(cfg.TLS.Listen, running.TLS.Listen) {
+		if err := s.ListenTLS(cfg.TLS.Listen); err != nil {
+			warn("cannot change the TLS listen addresses", server.ExplainBind(err))
+			cfg.TLS.Listen = running.TLS.Listen
+		}
+	}
+	c.current.Store(cert)
+	return old != nil && cert != nil && !slices.EqualFunc(old.Certificate, cert.Certificate, bytes.Equal)
+}

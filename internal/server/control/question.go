@@ -1,0 +1,21 @@
+package control
+
+import (
+	"math/rand/v2"
+
+	"geodns/internal/resolver/explain"
+)
+
+// Parse parses q. draw is the random value used for steering, and is generated if q does
+// not specify one.
+func (q *Question) Parse() (asked explain.Query, draw uint64, err error) {
+	asked, err = explain.Parse(q.Name, q.Type, q.Client, q.ECS)
+	if err != nil {
+		return asked, 0, err
+	}
+	draw = rand.Uint64()
+	if q.Draw != "" {
+		draw, err = explain.ParseDraw(q.Draw)
+	}
+	return asked, draw, err
+}
