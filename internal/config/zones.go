@@ -24,6 +24,8 @@ type Zone struct {
 	Serial Serial
 	// ZONEMD enables an automatically maintained zone digest, RFC 8976 (zonemd: off).
 	ZONEMD bool
+	// DNSSEC enables signing (dnssec: off).
+	DNSSEC Signing
 	// Updates lists the permissions for dynamic updates (updates: []).
 	Updates []Updates
 	// Shared lets policies in any zone use this zone's sites, nodes and checks through with=, even
@@ -168,6 +170,7 @@ func (r *reader) zone(key string, n ast.Node, z *Zone) {
 			}
 		}},
 		choice("zonemd", &z.ZONEMD, "off, make", false, true),
+		signing("dnssec", z.Name, &z.DNSSEC),
 		boolean("shared", &z.Shared),
 		{name: "updates", read: func(r *reader, key string, n ast.Node) {
 			r.each(key, n, "[{key: farm., names: [\"*.farm\"], types: [A, AAAA]}]", func(key string, n ast.Node) {
