@@ -117,12 +117,19 @@ func BenchmarkManySites(b *testing.B) {
 	}
 }
 
+// BenchmarkMappedOverNearest compares a map with 800 networks ("other") with policy=nearest alone
+// ("one"). The ratio should not exceed 1.1.
+func BenchmarkMappedOverNearest(b *testing.B) {
+	p := newSteeredPath(b, benchZone(b, 7), benchWorld(b))
+	compareRuns(b, newSteeredRun(b, p, "near"), newSteeredRun(b, p, "mapped"))
+}
+
 // benchZone returns a zone with two nodes per site, so each answer has two records.
 func benchZone(b *testing.B, sites int) *plainZone {
 	var t strings.Builder
 	for i := range sites {
 		fmt.Fprintf(&t, "s%d._site TXT \"v=site1; net=10.%d.0.0/16; at=%d,%d\"\n", i, i, i*83%160-80, i*47%360-180)
-		for _, name := range []string{"near", "all", "weighted", "sticky", "first"} {
+		for _, name := range []string{"near", "all", "weighted", "sticky", "first", "mapped"} {
 			fmt.Fprintf(&t, "%s A 10.%d.0.1\n%s A 10.%d.0.2\n", name, i, name, i)
 		}
 	}
@@ -132,7 +139,14 @@ near._steer TXT "v=steer1; policy=nearest; default=s0"
 all._steer TXT "v=steer1; answers=2"
 weighted._steer TXT "v=steer1; pick=weighted; weight=3@s1; answers=2"
 sticky._steer TXT "v=steer1; policy=nearest; pick=sticky; default=s0"
+mapped._steer TXT "v=steer1; policy=nearest; map=m"
+m._map TXT "v=map1; order=s0"
+m._map TXT "v=map1; order=s1,s0; only=yes; group=EU"
+m._map TXT "v=map1; order=s1; continent=AS; country=BR; subdivision=US-CA"
 first._steer TXT "v=steer1; policy=failover; order=s1,s0"
 `)
+	for i := range 800 {
+		fmt.Fprintf(&t, "m._map TXT \"v=map1; order=s%d; net=%d.%d.0.0/16\"\n", i%sites, 11+i%200, i/200)
+	}
 	return parsed(b, "example.", t.String())
 }

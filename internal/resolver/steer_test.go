@@ -80,7 +80,7 @@ func steeredHosts(t fataler, sites int) *plainZone {
 	t.Helper()
 	var b strings.Builder
 	random := rand.New(rand.NewPCG(3, 4))
-	names := []string{"all", "near", "sticky", "weighted", "first", "first2", "last", "svc"}
+	names := []string{"all", "near", "sticky", "weighted", "first", "first2", "last", "svc", "mapped", "both"}
 	for i := range sites {
 		fmt.Fprintf(&b, "s%d._site TXT \"v=site1; net=10.%d.0.0/16; net=2001:db8:%x::/48; at=%.4f,%.4f\"\n", i, i, i, random.Float64()*160-80, random.Float64()*360-180)
 		for _, name := range names {
@@ -111,6 +111,15 @@ host A 10.0.0.1
 host._steer TXT "v=steer1; check=c; empty=alias"
 cdn CNAME elsewhere.test.
 cdn._steer TXT "v=steer1; policy=nearest; cname=s0:a.test.; cname=s1:b.test."
+m._map TXT "v=map1; order=s1+s2,s0; net=11.0.0.0/22; net=2a00::/38"
+m._map TXT "v=map1; order=s1; only=yes; net=11.0.4.0/22"
+m._map TXT "public"
+mapped._steer TXT "v=steer1; policy=nearest; map=m; check=c; pick=weighted"
+both._steer TXT "v=steer1; policy=failover; order=s1+10.0.0.1,s2; check=c"
+in._node TXT "v=node1; target=mx1; site=s1"
+out._node TXT "v=node1; target=cdn.test.; site=s0"
+pool CNAME cdn.test.
+pool._steer TXT "v=steer1; policy=nearest; map=m; pool=in,out; check=c"
 plain A 192.0.2.1
 * A 192.0.2.80
 `)
@@ -164,6 +173,10 @@ func steeredLoads() []load {
 		}},
 		kind("alias.example.", dns.TypeA, "NOERROR aa 1 0 0"),
 		kind("cdn.example.", dns.TypeA, "NOERROR aa 1 0 0"),
+		kind("mapped.example.", dns.TypeA, ""),
+		kind("both.example.", dns.TypeA, "NOERROR aa 2 0 0"),
+		kind("pool.example.", dns.TypeA, ""),
+		kind("m._map.example.", dns.TypeTXT, "NOERROR aa 1 0 0"),
 		kind("s0._site.example.", dns.TypeTXT, "NOERROR aa 0 1 0"),
 	}
 }

@@ -364,8 +364,7 @@ func (b *ruleBuilder) problem(rule, tag, text, remedy string, warning bool) {
 }
 
 // problemAtValue is like problem, but points at one value of a tag. It reports a problem once even if the
-// policy steers several types. A "not found" message names the with= zone, so that the file is
-// reloaded when that zone changes.
+// policy steers several types.
 func (b *ruleBuilder) problemAtValue(rule, tag, value, text, remedy string, warning bool) {
 	n := &b.errors
 	if warning {

@@ -30,6 +30,10 @@
 // replaces the pointers, so no zone is recompiled. Each choice loads the pointer once, so its order
 // and scope always agree.
 //
+// A map (sitemap.go) is applied to a rule's sites (mapping.go) and becomes part of their Ranking. Its
+// networks are merged into the View, and a step of several sites gets a SiteID of its own, so a
+// mapped answer takes the same path as any other. Hosts of a steered CNAME are members too (alias.go).
+//
 // # Errors
 //
 // Files are compiled strictly: a zone with an error keeps its last good version. Copies are
@@ -51,8 +55,8 @@
 //
 //   - a file or AXFR, and the first change to a zone with fewer than 32 policies;
 //   - a steering error, in this version or in the previous attempt;
-//   - a change below _site, _node, _check or _state, or a delegation above a steered name;
-//   - the first or last use of a site, node, check, capacity or with= zone, of probes, ramps or
+//   - a change below _site, _node, _check, _map or _state, or a delegation above a steered name;
+//   - the first or last use of a site, node, check, map, capacity or with= zone, of probes, ramps or
 //     rule state, or of a probed address of a node that has several;
 //   - retired targets outnumber those in use by 1,024.
 package steer

@@ -169,7 +169,7 @@ func (m *mapReader) claim(n uint32, w word) bool {
 
 // twice reports that two records have the same selector, or both none if tag is empty.
 func (m *mapReader) twice(n, first uint32, tag, value string) {
-	m.invalid = true
+	m.invalid, m.c.badDeclaration = true, m.c.badDeclaration || m.own
 	if !m.own || len(m.c.problems) > maxMapProblems {
 		return
 	}
