@@ -46,6 +46,8 @@ shrink-limit: 50%
 # zonemd: make adds a digest to the zone (RFC 8976).
 # shared: true lets any zone's policies use this zone's sites, nodes and checks (with=),
 # regardless of their author.
+# dnssec: on signs the zone (see dnssec.md); {algorithm: ed25519} also selects the first key's
+# algorithm, instead of ecdsap256sha256.
 zone: {}
 
 # Database file for state that must survive a restart: verdicts, drains and failbacks. The
@@ -149,6 +151,14 @@ secondary: []
 catalog:
   produce: ""
   consume: []
+
+# DNSSEC signing, for zones with "dnssec: on".
+dnssec:
+  # Directory of the private keys and their states; "" is "keys" beside the store. Back it up.
+  keys: ""
+  # Resolver that is asked for DS records and the addresses of name servers, as IP:PORT; "" uses
+  # those in /etc/resolv.conf, and off asks none.
+  resolver: ""
 
 # Entries that checks refer to by name (use=NAME). Zones cannot define these, because they
 # run local commands, read local files or contain secrets:

@@ -59,6 +59,7 @@ type Config struct {
 	Secondary []Secondary
 	Catalog   Catalog
 	TLS       TLS
+	DNSSEC    DNSSEC
 	// Checks holds the entries that a zone's health checks may reference with use=, sorted by name
 	// and without duplicates (checks: {}).
 	Checks []Check
@@ -255,6 +256,7 @@ func schema(c *Config) []field {
 			domain("produce", &c.Catalog.Produce, true),
 			secondaryZones("consume", &c.Catalog.Consume),
 		),
+		dnssecSection(&c.DNSSEC),
 		checks("checks", &c.Checks),
 		prefixes("probe-allow", &c.ProbeAllow, warnProbes),
 		probeSend("probe-send", &c.ProbeSend),
