@@ -38,7 +38,7 @@ change.`,
 	x.flags(cmd, reloadTimeout)
 	flags := cmd.Flags()
 	flags.StringVar(&x.serial, "serial", "", "export the version with this `SERIAL`; default: the current version")
-	flags.BoolVar(&x.order.Stripped, "stripped", false, "omit steering records: _steer, _site, _node, _check, _state")
+	flags.BoolVar(&x.order.Stripped, "stripped", false, "omit steering records: _steer, _map, _site, _node, _check, _state")
 	flags.BoolVar(&x.order.All, "all", false, "include the _state records for drains and other active commands")
 	flags.BoolVar(&x.write, "write", false, "overwrite the zone file instead of printing")
 	return cmd

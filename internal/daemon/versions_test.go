@@ -360,7 +360,7 @@ func TestStateRecords(t *testing.T) {
 	l.file(fileText("10", "ns") + site)
 	l.want(10, "lon._site ns")
 	first := l.served()
-	begin := time.Date(2026, 11, 20, 14, 0, 0, 0, time.UTC)
+	begin := time.Now().UTC().Truncate(time.Second)
 	l.setDrains(health.Drains{{Name: "lon", From: begin, Until: begin.Add(time.Hour), Reason: "new switch; rack 3"}, {Name: "nyc", From: begin}, {Zone: "other.", Name: "lon", From: begin}})
 	l.State.All()
 	l.want(11, "lon._site lon._state ns")

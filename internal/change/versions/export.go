@@ -83,6 +83,9 @@ func export(w io.Writer, z *zone.Zone, which exportFilter) (records int, err err
 		for i := range sets {
 			s := &sets[i]
 			for data := range wire.Records(s.Records) {
+				if which.stripped && steer.HiddenRecord(owner[:len(owner)-len(z.Apex())], s.Type, data) {
+					continue
+				}
 				if err := f.Add(&wire.RR{Owner: owner, Type: s.Type, TTL: s.TTL, Data: data}); err != nil {
 					return records, err
 				}
