@@ -27,7 +27,7 @@ var mayImport = map[string][]string{
 	"internal/steer/decision":  nil,
 	"internal/steer":           {"steer/decision", "geo/country", "geo/place", "geo/region", "geo/route", "geo/towns", "health", "base/paged", "dns/steertxt", "dns/wire", "dns/zone"},
 	"internal/steer/world":     {"dns/wire", "dns/zone", "steer", "health", "dns/zonefile"},
-	"internal/resolver":        {"dns/wire", "dns/zone", "steer/world", "steer"},
+	"internal/resolver":        {"dns/wire", "dns/zone", "steer/world", "steer", "dns/steertxt"},
 	"internal/server":          {"base/limit", "config", "dns/wire", "steer/world", "resolver", "steer", "dns/tsig", "server/cookie", "server/rrl", "server/verified", "base/handover"},
 	"internal/base/handover":   nil,
 	"internal/server/cookie":   nil,
@@ -38,7 +38,7 @@ var mayImport = map[string][]string{
 
 	// What is read of steering and of geography.
 	"internal/dns/steertxt":         {"base/plain", "dns/wire"},
-	"internal/steer/positions":      {"steer", "dns/wire", "dns/zonefile"},
+	"internal/steer/positions":      {"steer", "dns/wire", "dns/zonefile", "dns/steertxt"},
 	"internal/geo":                  {"base/atomicfile", "geo/country", "geo/place", "geo/region", "geo/towns", "base/plain"},
 	"internal/geo/region":           {"geo/towns"},
 	"internal/geo/region/mkregions": {"geo/towns"},
@@ -75,18 +75,18 @@ var mayImport = map[string][]string{
 	"internal/change/transfer":  {"base/limit", "dns/wire", "steer/world", "server", "steer", "change/transfer/report", "change/transfer/send", "change/update", "change/publish", "steer/conditions"},
 
 	// What goes to secondaries, and what comes from primaries.
-	"internal/change/transfer/send":     {"dns/tsig", "dns/wire", "dns/zone"},
-	"internal/change/transfer/notify":   {"base/due", "dns/tsig", "dns/wire", "base/guard"},
+	"internal/change/transfer/send":     {"dns/tsig", "dns/wire", "dns/zone", "dns/steertxt"},
+	"internal/change/transfer/notify":   {"base/due", "dns/tsig", "dns/wire", "base/guard", "config", "server/control"},
 	"internal/change/transfer/fetch":    {"base/limit", "dns/message", "dns/tsig", "dns/wire", "dns/zone"},
 	"internal/dns/message":              {"dns/wire"},
 	"internal/change/transfer/report":   {"health", "base/plain", "steer", "change/transfer/fetch", "dns/tsig", "dns/wire", "dns/zone"},
 	"internal/change/transfer/refresh":  {"base/limit", "steer/decision", "base/due", "change/transfer/fetch", "dns/wire", "dns/zone", "zonestore"},
-	"internal/change/transfer/converge": {"base/due", "change/transfer/fetch", "dns/wire", "change/transfer/notify"},
+	"internal/change/transfer/converge": {"base/due", "change/transfer/fetch", "dns/wire", "config", "server/control"},
 	"internal/dns/catalog":              {"dns/wire", "dns/zone"},
 	"internal/dns/zonemd":               {"dns/wire", "dns/zone"},
 
 	// What changes zones by message.
-	"internal/change/update": {"base/limit", "dns/message", "dns/wire", "dns/zone", "steer", "change/publish"},
+	"internal/change/update": {"base/limit", "dns/message", "dns/wire", "dns/zone", "steer", "change/publish", "dns/steertxt"},
 
 	// What is handed readers by daemon.
 	"internal/server/control":       {"base/handover", "base/plain", "resolver/explain"},
@@ -116,7 +116,7 @@ var mayImport = map[string][]string{
 	"internal/change/versions":  {"base/atomicfile", "change", "change/files", "change/persist", "change/publish", "change/zonedir", "dns/wire", "dns/zone", "dns/zonefile", "dns/zonemd", "server/control", "steer", "zonestore"},
 	"internal/daemon/probing":   {"base/due", "change", "config", "dns/steertxt", "health/probe", "operate/drill", "steer/monitor"},
 	"internal/daemon/process":   {"config", "server"},
-	"internal/operate/admin":    {"base/atomicfile", "base/guard", "base/plain", "change", "change/files", "change/geography", "change/persist", "change/primary", "change/secondary", "change/transfer", "change/transfer/converge", "change/versions", "change/zonedir", "config", "dns/wire", "dns/zonefile", "health", "operate/drill", "operate/handout", "operate/overview", "resolver/explain", "server", "server/certs", "server/control", "steer", "steer/conditions", "steer/decision", "steer/monitor", "steer/world"},
+	"internal/operate/admin":    {"base/atomicfile", "base/guard", "base/plain", "change", "change/files", "change/geography", "change/persist", "change/primary", "change/secondary", "change/transfer", "change/versions", "change/zonedir", "config", "dns/wire", "dns/zonefile", "health", "operate/drill", "operate/handout", "operate/overview", "resolver/explain", "server", "server/certs", "server/control", "steer", "steer/conditions", "steer/decision", "steer/monitor", "steer/world"},
 	"internal/operate/offline":  {"base/guard", "change/geography", "change/publish", "change/zonedir", "config", "dns/zonefile", "geo", "operate/check", "operate/drill", "resolver/explain", "server/certs", "server/control", "steer", "steer/conditions", "steer/world"},
 	"internal/server/certs":     {"config", "server", "server/control"},
 

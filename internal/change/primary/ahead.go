@@ -8,7 +8,6 @@ import (
 
 	"geodns/internal/base/plain"
 	"geodns/internal/change/publish"
-	"geodns/internal/change/transfer/converge"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/server/control"
@@ -113,15 +112,15 @@ func (pr *Primary) AheadWarnings(now time.Time) (list []string) {
 	s := pr.watcher.Status(plain.MaxListed)
 	for i := range s.Peers {
 		p := &s.Peers[i]
-		ahead := slices.IndexFunc(p.List, func(z converge.ZoneStatus) bool {
-			return z.State == converge.Ahead && (!pr.store.New || now.Sub(z.Since) > control.PeerGracePeriod) // give overtake time to raise the serial
+		ahead := slices.IndexFunc(p.List, func(z control.PeerZone) bool {
+			return z.State == control.PeerAhead && (!pr.store.New || now.Sub(z.Since) > control.PeerGracePeriod) // give overtake time to raise the serial
 		})
 		if ahead < 0 || len(list) >= plain.MaxListed {
 			continue
 		}
 		z := &p.List[ahead]
 		list = append(list, fmt.Sprintf("%s has a newer version of %s than this server (for example, serial %d of %s; local serial %d) and is ignoring local changes: drains and failovers are not replicated. A file edit, update or rollback here would overwrite the newer version. If that server was promoted to primary, make this server its secondary (see \"When the old primary returns\" in docs/replication.md); if not, save its version with geodns zone export there, then raise the serials in the zone files here",
-			p.Addr, plain.Count(p.Ahead, "zone"), z.Serial, wire.NameString(z.Apex), z.Ours))
+			p.Address, plain.Count(p.Ahead, "zone"), *z.Serial, z.Zone, z.Ours))
 	}
 	var replaced []string
 	for key, z := range pr.zones.All() {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"maps"
 	"net/netip"
 	"slices"
 	"strconv"
@@ -78,10 +79,14 @@ const maxNameServers = 32
 
 // peersChanged reports whether a zone's peers have changed since the last notification.
 func (pr *Primary) peersChanged(z *zone.Zone) bool {
-	now, last := pr.peersToNotify(z), pr.notifier.Status(z.Apex())
-	return slices.ContainsFunc(now, func(p notify.Peer) bool {
-		return !slices.ContainsFunc(last, func(s notify.Status) bool { return s.Peer == p })
-	}) || slices.ContainsFunc(last, func(s notify.Status) bool { return !slices.Contains(now, s.Peer) })
+	now, last := map[notify.Peer]bool{}, map[notify.Peer]bool{}
+	for _, p := range pr.peersToNotify(z) {
+		now[p] = true
+	}
+	for _, s := range pr.notifier.Status(z.Apex()) {
+		last[notify.Peer{Addr: netip.MustParseAddrPort(s.Server), Key: s.Key}] = true
+	}
+	return !maps.Equal(now, last)
 }
 
 // unnotified returns the name servers that receive no NOTIFY, and so only see changes at their next
@@ -170,13 +175,4 @@ func (pr *Primary) Notify(z *zone.Zone) error {
 }
 
 // NotifyStatus returns the state of a zone's last NOTIFY to each peer.
-func (pr *Primary) NotifyStatus(apex []byte) []control.NotifyStatus {
-	list := []control.NotifyStatus{}
-	for _, s := range pr.notifier.Status(apex) {
-		list = append(list, control.NotifyStatus{
-			Server: s.Peer.Addr.String(), Key: s.Peer.Key, Serial: s.Serial, Since: s.Since, Sent: s.Sent, Attempts: s.Attempts,
-			Pending: s.Pending, Acknowledged: s.Acked, Known: s.Known, At: s.AckedAt, Error: s.Error,
-		})
-	}
-	return list
-}
+func (pr *Primary) NotifyStatus(apex []byte) []control.NotifyStatus { return pr.notifier.Status(apex) }

@@ -7,8 +7,6 @@ import (
 	"time"
 
 	"geodns/internal/base/plain"
-	"geodns/internal/change/transfer/converge"
-	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/operate/overview"
 	"geodns/internal/server"
@@ -177,31 +175,5 @@ func (ad *Admin) Peers(all bool) control.Peers {
 	if all {
 		limit = math.MaxInt
 	}
-	s := ad.Primary.Watcher().Status(limit)
-	return peersOf(&s)
-}
-
-func peersOf(s *converge.Status) control.Peers {
-	p := control.Peers{Pairs: s.Pairs, SweepSeconds: s.Sweep.Seconds(), Peers: []control.Peer{}}
-	for i := range s.Peers {
-		one := &s.Peers[i]
-		peer := control.Peer{
-			Address: one.Addr.String(), Zones: one.Zones, InSync: one.InSync, Behind: one.Behind, Ahead: one.Ahead, Unknown: one.Unknown,
-			LagSeconds: one.Lag.Seconds(), Answered: one.Answered, Silent: one.Silent,
-			Error: one.Error, LastError: one.LastError, LastErrorAt: one.LastErrorAt, Errors: one.Errors,
-			Convergence: control.Convergence{
-				Seconds: one.Took.Seconds(), At: one.ConvergedAt, P50: one.P50.Seconds(), P99: one.P99.Seconds(), Samples: one.Samples,
-			},
-			List: []control.PeerZone{}, ListAll: one.ListAll,
-		}
-		for _, z := range one.List {
-			zone := control.PeerZone{Zone: wire.NameString(z.Apex), State: z.State.String(), Ours: z.Ours, Since: z.Since, Error: z.Error}
-			if z.Known {
-				zone.Serial = &z.Serial
-			}
-			peer.List = append(peer.List, zone)
-		}
-		p.Peers = append(p.Peers, peer)
-	}
-	return p
+	return ad.Primary.Watcher().Status(limit)
 }

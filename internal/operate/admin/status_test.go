@@ -2,16 +2,13 @@ package admin
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"log/slog"
 	"net/netip"
-	"os"
 	"reflect"
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"geodns/internal/base/plain"
 	"geodns/internal/change"
@@ -19,7 +16,6 @@ import (
 	"geodns/internal/change/primary"
 	"geodns/internal/change/publish"
 	"geodns/internal/change/settings"
-	"geodns/internal/change/transfer/converge"
 	"geodns/internal/config"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
@@ -103,49 +99,6 @@ func serveText(t *testing.T, p *publish.Publisher, name, text string) {
 		t.Fatal(problems)
 	}
 	p.Restore(z, nil)
-}
-
-var peersNow = time.Unix(1_800_000_000, 0).UTC()
-
-// watched returns a status with one secondary in each state.
-func watched() converge.Status {
-	addr := func(i byte) netip.AddrPort { return netip.AddrPortFrom(netip.AddrFrom4([4]byte{192, 0, 2, i}), 53) }
-	ago := func(d time.Duration) time.Time { return peersNow.Add(-d) }
-	a, b := []byte("\x01a\x07example\x00"), []byte("\x01b\x07example\x00")
-	return converge.Status{Pairs: 12, Sweep: 5 * time.Minute, Peers: []converge.PeerStatus{
-		{
-			Addr: addr(1), Zones: 3, InSync: 1, Behind: 2, Lag: 90 * time.Second, Error: "b.example. it answers SERVFAIL", Errors: 7,
-			Took: 300 * time.Millisecond, ConvergedAt: ago(time.Hour), P50: 100 * time.Millisecond, P99: 2 * time.Minute, Samples: 9,
-			Counts: make([]uint64, 14), Sum: time.Second, ListAll: 4,
-			List: []converge.ZoneStatus{
-				{Apex: a, State: converge.Behind, Known: true, Serial: 1<<32 - 1, Ours: 5, Since: ago(90 * time.Second)},
-				{Apex: b, State: converge.Missing, Ours: 6, Since: ago(3 * time.Second), Error: "it answers \x1bSERVFAIL"},
-			},
-		},
-		{Addr: addr(2), Zones: 3, InSync: 3, Silent: ago(2 * time.Minute), Error: "no answer from 192.0.2.2:53"},
-		{Addr: addr(3), Zones: 3, InSync: 2, Ahead: 1, ListAll: 1, List: []converge.ZoneStatus{{Apex: a, State: converge.Ahead, Known: true, Serial: 9, Ours: 5, Since: ago(time.Minute)}}},
-		{Addr: addr(4), Zones: 3, InSync: 3, Took: 100 * time.Millisecond, ConvergedAt: ago(time.Minute), Samples: 1},
-		{Addr: addr(5), Zones: 1, Unknown: 1, ListAll: 1, List: []converge.ZoneStatus{{Apex: a, State: converge.Unknown, Ours: 5}}},
-	}}
-}
-
-// The peer status must match the fixture that the CLI tests print.
-func TestPeersOf(t *testing.T) {
-	s := watched()
-	got, err := json.MarshalIndent(peersOf(&s), "", "  ")
-	if err != nil {
-		t.Fatal(err)
-	}
-	const path = "../../../cmd/geodns/testdata/peers.json"
-	if os.Getenv("GEODNS_TEST_WRITE") != "" {
-		if err := os.WriteFile(path, append(got, '\n'), 0o644); err != nil {
-			t.Fatal(err)
-		}
-	}
-	want, err := os.ReadFile(path)
-	if err != nil || string(want) != string(got)+"\n" {
-		t.Errorf("%v; got\n%s", err, got)
-	}
 }
 
 // Regression: a panic while preparing the page's graphs stopped the name server.

@@ -158,7 +158,7 @@ func (c *collector) reloads(s sink) {
 	s.gauge(upgradeOKDesc, boolValue(failure == ""))
 }
 
-func peers(s sink, peers []converge.PeerStatus) {
+func peers(s sink, peers []control.Peer) {
 	states := counts{"in-sync": 0, "behind": 0, "silent": 0, "unknown": 0}
 	for i := range peers {
 		p := &peers[i]
@@ -172,11 +172,11 @@ func peers(s sink, peers []converge.PeerStatus) {
 		default:
 			states["in-sync"]++
 		}
-		if at := p.Addr.String(); len(peers) <= MaxPeers {
+		if at := p.Address; len(peers) <= MaxPeers {
 			s.gauge(behindDesc, float64(p.Behind), at)
-			s.gauge(lagDesc, p.Lag.Seconds(), at)
+			s.gauge(lagDesc, p.LagSeconds, at)
 			s.counter(peerErrorsDesc, p.Errors, at)
-			s.histogram(convergenceDesc, converge.Buckets(), p.Counts, p.Sum.Seconds(), at)
+			s.histogram(convergenceDesc, converge.Buckets(), p.Convergence.Counts, p.Convergence.Sum, at)
 		}
 	}
 	s.gauges(peersDesc, states)

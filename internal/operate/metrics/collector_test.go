@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"fmt"
 	"log/slog"
-	"net/netip"
 	"slices"
 	"strings"
 	"testing"
@@ -13,10 +12,10 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"geodns/internal/change/publish"
-	"geodns/internal/change/transfer/converge"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/dns/zonefile"
+	"geodns/internal/server/control"
 	"geodns/internal/steer/conditions"
 	"geodns/internal/steer/world"
 )
@@ -67,11 +66,11 @@ func TestHistogramIsCumulative(t *testing.T) {
 }
 
 func TestPeers(t *testing.T) {
-	list := make([]converge.PeerStatus, MaxPeers+1)
-	list[0] = converge.PeerStatus{Behind: 2, Lag: 90 * time.Second, Errors: 7}
+	list := make([]control.Peer, MaxPeers+1)
+	list[0] = control.Peer{Behind: 2, LagSeconds: 90, Errors: 7}
 	list[1].Silent, list[2].Ahead, list[3].Unknown = time.Now(), 1, 1
 	for i := range list {
-		list[i].Addr = netip.AddrPortFrom(netip.AddrFrom4([4]byte{192, 0, 2, byte(i)}), 53)
+		list[i].Address = fmt.Sprintf("192.0.2.%d:53", i)
 	}
 	states := []string{`geodns_peers{state="behind"} 2`, `geodns_peers{state="silent"} 1`, `geodns_peers{state="unknown"} 1`}
 	scrape(t, func(s sink) { peers(s, list[:5]) }, append(states, `geodns_peers{state="in-sync"} 1`,

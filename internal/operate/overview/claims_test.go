@@ -322,8 +322,8 @@ func (m *simulation) overview() control.Overview {
 	}
 	var servers []netip.AddrPort
 	for _, p := range m.watcher.Status(0).Peers {
-		servers = append(servers, p.Addr)
-		in.Peers.Peers = append(in.Peers.Peers, control.Peer{Address: p.Addr.String(), Zones: p.Zones, InSync: p.InSync, Behind: p.Behind, LagSeconds: p.Lag.Seconds(), ListAll: p.ListAll})
+		servers = append(servers, netip.MustParseAddrPort(p.Address))
+		in.Peers.Peers = append(in.Peers.Peers, p)
 	}
 	in.Secondaries = func([]byte) []netip.AddrPort { return servers }
 	for _, d := range m.primary.drains {

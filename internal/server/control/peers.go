@@ -41,12 +41,16 @@ type Peer struct {
 }
 
 // Convergence holds statistics on how long new zone versions take to reach a secondary.
+// Because poll intervals double, the values can be up to twice the true delay.
 type Convergence struct {
 	Seconds float64   `json:"seconds"` // latest sample
 	At      time.Time `json:"at"`      // time of the latest sample, or zero
 	P50     float64   `json:"p50"`     // over the most recent samples, at most 1000
 	P99     float64   `json:"p99"`
 	Samples int       `json:"samples"`
+	// Counts and Sum are the histogram since startup, for the metrics.
+	Counts []uint64 `json:"-"`
+	Sum    float64  `json:"-"`
 }
 
 // The states of a zone at a secondary.

@@ -13,6 +13,7 @@ import (
 	"github.com/miekg/dns"
 
 	"geodns/internal/change/transfer/fetch"
+	"geodns/internal/server/control"
 )
 
 // secondary answers SOA queries on a real socket with serial, or with REFUSED if serial is 0.
@@ -82,10 +83,10 @@ func TestLoopback(t *testing.T) {
 	w.Served(zoneA, 1)
 	w.Published(zoneA, 2)
 	follows.Store(2)
-	status := func() map[netip.AddrPort]PeerStatus {
-		all := map[netip.AddrPort]PeerStatus{}
+	status := func() map[netip.AddrPort]control.Peer {
+		all := map[netip.AddrPort]control.Peer{}
 		for _, p := range w.Status(1).Peers {
-			all[p.Addr] = p
+			all[netip.MustParseAddrPort(p.Address)] = p
 		}
 		return all
 	}
@@ -97,8 +98,8 @@ func TestLoopback(t *testing.T) {
 		time.Sleep(5 * time.Millisecond)
 	}
 	s := status()
-	if s[one].Samples != 1 || s[one].Error != "" || !strings.Contains(s[two].Error, "REFUSED") || s[two].List[0].State != Missing ||
-		!strings.Contains(s[nobody].Error, "no answer from "+nobody.String()) || s[nobody].List[0].State != Behind {
+	if s[one].Convergence.Samples != 1 || s[one].Error != "" || !strings.Contains(s[two].Error, "REFUSED") || s[two].List[0].State != control.PeerMissing ||
+		!strings.Contains(s[nobody].Error, "no answer from "+nobody.String()) || s[nobody].List[0].State != control.PeerBehind {
 		t.Errorf("%+v", s)
 	}
 }

@@ -7,11 +7,11 @@ import (
 	"net/netip"
 	"time"
 
-	"geodns/internal/change/transfer/notify"
+	"geodns/internal/config"
 )
 
 // Peer is a secondary to monitor.
-type Peer = notify.Peer
+type Peer = config.Target
 
 // Default values for Options.
 const (
@@ -58,7 +58,7 @@ type Options struct {
 	// routine polls, for copies that were in sync or have never been queried.
 	Rate, SweepRate int
 	// Period is the target duration of a sweep over all zone-peer pairs. SweepRate may make it
-	// longer; see Status.Sweep.
+	// longer; see control.Peers.SweepSeconds.
 	Period time.Duration
 	// Timeout is the time limit for one query.
 	Timeout time.Duration

@@ -23,7 +23,7 @@ func TestLagUnderSteadyUpdates(t *testing.T) {
 					continue
 				}
 				want := min(delay, time.Since(h.begin))
-				if lag := h.status(s[i]).Lag; lag < want-every || lag > want*5/4+2*firstPause {
+				if lag := duration(h.status(s[i]).LagSeconds); lag < want-every || lag > want*5/4+2*firstPause {
 					h.t.Fatalf("lag %v, want %v", lag, want)
 				}
 			}
@@ -40,12 +40,12 @@ func TestLagWithPollBacklog(t *testing.T) {
 				h.Published(apexOf(fmt.Sprint("z", i)), serial)
 			}
 			h.sleep(time.Second)
-			if st := h.status(s[0]); st.Lag > 0 || st.Behind > 0 {
-				h.t.Fatalf("a peer that keeps up has %d zones behind, by %v", st.Behind, st.Lag)
+			if st := h.status(s[0]); duration(st.LagSeconds) > 0 || st.Behind > 0 {
+				h.t.Fatalf("a peer that keeps up has %d zones behind, by %v", st.Behind, duration(st.LagSeconds))
 			}
 		}
-		if st := h.status(s[1]); st.Lag < 29*time.Second || st.Behind != 100 {
-			h.t.Errorf("a stuck peer has %d zones behind, by %v", st.Behind, st.Lag)
+		if st := h.status(s[1]); duration(st.LagSeconds) < 29*time.Second || st.Behind != 100 {
+			h.t.Errorf("a stuck peer has %d zones behind, by %v", st.Behind, duration(st.LagSeconds))
 		}
 	})
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"net/netip"
 	"slices"
 	"strings"
@@ -17,6 +18,7 @@ import (
 
 	"geodns/internal/change/transfer/fetch"
 	"geodns/internal/dns/wire"
+	"geodns/internal/server/control"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -78,7 +80,7 @@ func run(t *testing.T, n int, o Options, f func(h *house, s []*server)) {
 	})
 }
 
-// answer implements Options.Serial.
+// answer implements Peers.Poll.
 func (h *house) answer(ctx context.Context, p Peer, apex []byte) (uint32, error) {
 	h.mu.Lock()
 	s := h.servers[p.Addr]
@@ -125,10 +127,10 @@ func (h *house) sleep(d time.Duration) {
 }
 
 // status returns the status of one server.
-func (h *house) status(s *server) PeerStatus {
+func (h *house) status(s *server) control.Peer {
 	h.t.Helper()
 	for _, p := range h.Status(10).Peers {
-		if p.Addr == s.addr {
+		if p.Address == s.addr.String() {
 			if n := p.InSync + p.Behind + p.Ahead + p.Unknown; n != p.Zones {
 				h.t.Errorf("%d zones, but %d are in some state", p.Zones, n)
 			}
@@ -136,7 +138,7 @@ func (h *house) status(s *server) PeerStatus {
 		}
 	}
 	h.t.Fatalf("%s is no peer", s.addr)
-	return PeerStatus{}
+	return control.Peer{}
 }
 
 // asked returns the times of the queries to s since the last call, in milliseconds relative to
@@ -158,14 +160,14 @@ func TestConverges(t *testing.T) {
 		h.Served(zoneA, 1)
 		h.sleep(time.Second)
 		for _, one := range s {
-			if p := h.status(one); p.InSync != 1 || p.Lag != 0 || p.Samples != 0 || len(p.List) != 0 {
+			if p := h.status(one); p.InSync != 1 || duration(p.LagSeconds) != 0 || p.Convergence.Samples != 0 || len(p.List) != 0 {
 				t.Errorf("at the start: %+v", p)
 			}
 			h.asked(one, time.Now())
 		}
 		published := time.Now()
 		h.Published(zoneA, 2)
-		if p := h.status(s[0]); p.Behind != 1 || !p.List[0].Since.Equal(published) || p.List[0].Serial != 1 || p.List[0].Ours != 2 || p.List[0].State != Behind {
+		if p := h.status(s[0]); p.Behind != 1 || !p.List[0].Since.Equal(published) || *p.List[0].Serial != 1 || p.List[0].Ours != 2 || p.List[0].State != control.PeerBehind {
 			t.Errorf("just published: %+v", p)
 		}
 		h.sleep(50 * time.Millisecond)
@@ -181,14 +183,14 @@ func TestConverges(t *testing.T) {
 			t.Errorf("the slow one was asked at %v ms, want %v", got, want)
 		}
 		quick, slow := h.status(s[0]), h.status(s[1])
-		if quick.Took != 101*time.Millisecond || quick.InSync != 1 || quick.Samples != 1 || quick.P50 != quick.Took {
+		if duration(quick.Convergence.Seconds) != 101*time.Millisecond || quick.InSync != 1 || quick.Convergence.Samples != 1 || duration(quick.Convergence.P50) != duration(quick.Convergence.Seconds) {
 			t.Errorf("the quick one: %+v", quick)
 		}
-		if slow.Took != 703*time.Millisecond || slow.P99 != slow.Took || !slow.ConvergedAt.Equal(published.Add(slow.Took)) {
+		if duration(slow.Convergence.Seconds) != 703*time.Millisecond || duration(slow.Convergence.P99) != duration(slow.Convergence.Seconds) || !slow.Convergence.At.Equal(published.Add(duration(slow.Convergence.Seconds))) {
 			t.Errorf("the slow one: %+v", slow)
 		}
-		if quick.Counts[0] != 1 || slow.Counts[3] != 1 || slow.Sum != slow.Took || s[0].keys["xfer."] == 0 {
-			t.Errorf("histograms %v and %v, keys %v", quick.Counts, slow.Counts, s[0].keys)
+		if quick.Convergence.Counts[0] != 1 || slow.Convergence.Counts[3] != 1 || duration(slow.Convergence.Sum) != duration(slow.Convergence.Seconds) || s[0].keys["xfer."] == 0 {
+			t.Errorf("histograms %v and %v, keys %v", quick.Convergence.Counts, slow.Convergence.Counts, s[0].keys)
 		}
 	})
 }
@@ -208,7 +210,7 @@ func TestStart(t *testing.T) {
 		go func() { w.Run(ctx); close(done) }()
 		time.Sleep(time.Second)
 		synctest.Wait()
-		if p := w.Status(1).Peers; len(p) != 1 || p[0].InSync != 1 || p[0].Samples != 0 || p[0].Addr.String() != "192.0.2.1:53" {
+		if p := w.Status(1).Peers; len(p) != 1 || p[0].InSync != 1 || p[0].Convergence.Samples != 0 || p[0].Address != "192.0.2.1:53" {
 			t.Errorf("%+v", p)
 		}
 		cancel()
@@ -227,22 +229,22 @@ func TestLag(t *testing.T) {
 			h.Published(zoneA, serial)
 			h.sleep(20 * time.Second)
 		}
-		if p := h.status(s[0]); p.Lag != time.Minute || p.List[0].Serial != 10 || p.List[0].Ours != 13 {
+		if p := h.status(s[0]); duration(p.LagSeconds) != time.Minute || *p.List[0].Serial != 10 || p.List[0].Ours != 13 {
 			t.Errorf("it lacks three versions: %+v", p)
 		}
 		h.change(func() { s[0].serial = 12 })
 		h.sleep(30 * time.Second)
-		if p := h.status(s[0]); !p.List[0].Since.Equal(first.Add(40*time.Second)) || p.Samples != 1 {
+		if p := h.status(s[0]); !p.List[0].Since.Equal(first.Add(40*time.Second)) || p.Convergence.Samples != 1 {
 			t.Errorf("it lacks one: %+v", p)
 		}
 		h.change(func() { s[0].serial = 14 }) // newer than ours
 		h.sleep(2 * time.Minute)
 		p := h.status(s[0])
-		if p.Lag != 0 || p.Ahead != 1 || p.Samples != 2 || p.List[0].State != Ahead || p.List[0].Since.IsZero() {
+		if duration(p.LagSeconds) != 0 || p.Ahead != 1 || p.Convergence.Samples != 2 || p.List[0].State != control.PeerAhead || p.List[0].Since.IsZero() {
 			t.Errorf("it is ahead: %+v", p)
 		}
 		h.Published(zoneA, 14)
-		if p := h.status(s[0]); p.InSync != 1 || p.Samples != 2 {
+		if p := h.status(s[0]); p.InSync != 1 || p.Convergence.Samples != 2 {
 			t.Errorf("it has it already: %+v", p)
 		}
 	})
@@ -298,7 +300,7 @@ func TestSerials(t *testing.T) {
 		}
 		h.change(func() { s[0].serial = 3 + 1<<31 })
 		h.sleep(6 * time.Minute)
-		if p := h.status(s[0]); p.Behind != 1 || p.Lag == 0 {
+		if p := h.status(s[0]); p.Behind != 1 || duration(p.LagSeconds) == 0 {
 			t.Errorf("neither: %+v", p)
 		}
 		// After a manual serial rollback, the peer is ahead.
@@ -343,13 +345,13 @@ func TestLostZone(t *testing.T) {
 		h.change(func() { s[0].lost = true })
 		h.sleep(5*time.Minute + time.Second)
 		p := h.status(s[0])
-		if p.Behind != 2 || p.Lag == 0 || p.List[0].State != Missing || p.List[0].Known || p.Errors == 0 || !p.Silent.IsZero() ||
+		if p.Behind != 2 || duration(p.LagSeconds) == 0 || p.List[0].State != control.PeerMissing || p.List[0].Serial != nil || p.Errors == 0 || !p.Silent.IsZero() ||
 			!strings.Contains(p.Error, "a. the secondary returned SERVFAIL") && !strings.Contains(p.Error, "b. the secondary returned SERVFAIL") {
 			t.Errorf("lost: %+v", p)
 		}
 		h.change(func() { s[0].lost = false })
 		h.sleep(time.Minute)
-		if p := h.status(s[0]); p.InSync != 2 || p.Error != "" || p.Samples != 0 || p.LastError == "" {
+		if p := h.status(s[0]); p.InSync != 2 || p.Error != "" || p.Convergence.Samples != 0 || p.LastError == "" {
 			t.Errorf("back: %+v", p)
 		}
 	})
@@ -376,10 +378,10 @@ func TestDeadPeer(t *testing.T) {
 		}
 		h.sleep(12 * time.Second) // 10,000 queries at 1,000 per second
 		alive, dead := h.status(s[1]), h.status(s[0])
-		if alive.InSync != zones || alive.Took > 12*time.Second || alive.Samples != maxSamples || alive.P50 > alive.P99 || alive.P50 == 0 {
+		if alive.InSync != zones || duration(alive.Convergence.Seconds) > 12*time.Second || alive.Convergence.Samples != maxSamples || duration(alive.Convergence.P50) > duration(alive.Convergence.P99) || duration(alive.Convergence.P50) == 0 {
 			t.Errorf("the living one: %+v", alive)
 		}
-		if dead.Behind != zones || dead.Lag < 12*time.Second || dead.Silent.IsZero() || !strings.Contains(dead.Error, "no answer from 192.0.2.1:53") || len(dead.List) != 10 {
+		if dead.Behind != zones || duration(dead.LagSeconds) < 12*time.Second || dead.Silent.IsZero() || !strings.Contains(dead.Error, "no answer from 192.0.2.1:53") || len(dead.List) != 10 {
 			t.Errorf("the dead one: %+v", dead)
 		}
 		if n := len(h.asked(s[1], begin)); n > zones+100 {
@@ -396,7 +398,7 @@ func TestDeadPeer(t *testing.T) {
 			s[0].dead, s[0].serial = false, 2
 		})
 		h.sleep(maxBackoff + DefaultTimeout + 12*time.Second)
-		if p := h.status(s[0]); p.InSync != zones || p.Lag != 0 || p.Error != "" || !p.Silent.IsZero() || p.Took < 10*time.Minute {
+		if p := h.status(s[0]); p.InSync != zones || duration(p.LagSeconds) != 0 || p.Error != "" || !p.Silent.IsZero() || duration(p.Convergence.Seconds) < 10*time.Minute {
 			t.Errorf("back: %+v", p)
 		}
 	})
@@ -432,7 +434,7 @@ func TestSweep(t *testing.T) {
 			pairs := 2 * tt.zones
 			h.sleep(time.Duration(pairs)*time.Second/DefaultSweepRate + time.Second)
 			st := h.Status(0)
-			if st.Peers[0].InSync != tt.zones || st.Pairs != pairs || st.Sweep.Round(time.Second) != tt.sweep {
+			if st.Peers[0].InSync != tt.zones || st.Pairs != pairs || duration(st.SweepSeconds).Round(time.Second) != tt.sweep {
 				t.Errorf("%d zones: %+v", tt.zones, st)
 			}
 			h.asked(s[0], time.Now())
@@ -465,10 +467,10 @@ func TestPeersChange(t *testing.T) {
 		h.change(func() { s[0].serial, s[2].serial = 1, 1 })
 		h.sleep(time.Minute)
 		st := h.Status(5)
-		if st.Pairs != 4 || len(st.Peers) != 2 || st.Peers[1].Addr != s[2].addr || st.Peers[0].InSync+st.Peers[1].InSync != 4 {
+		if st.Pairs != 4 || len(st.Peers) != 2 || st.Peers[1].Address != s[2].addr.String() || st.Peers[0].InSync+st.Peers[1].InSync != 4 {
 			t.Errorf("%+v", st)
 		}
-		if st.Peers[1].Samples != 0 || st.Peers[0].Samples != 2 {
+		if st.Peers[1].Convergence.Samples != 0 || st.Peers[0].Convergence.Samples != 2 {
 			t.Errorf("what came before it was a peer is not measured: %+v", st.Peers)
 		}
 		if s[0].keys["other."] == 0 {
@@ -510,7 +512,7 @@ func TestFaults(t *testing.T) {
 			h.Published(zoneA, 3)
 			h.sleep(5 * time.Minute)
 			p := h.status(s[0])
-			if !strings.Contains(p.Error, "a. ") || !strings.Contains(p.Error, tt.want) || p.Behind != 1 || p.Lag != 5*time.Minute || !p.Silent.IsZero() {
+			if !strings.Contains(p.Error, "a. ") || !strings.Contains(p.Error, tt.want) || p.Behind != 1 || duration(p.LagSeconds) != 5*time.Minute || !p.Silent.IsZero() {
 				t.Errorf("%v: %+v", tt.fault, p)
 			}
 			if n := len(h.asked(s[0], time.Now())); n < 10 || n > 25 || p.Errors != uint64(n) {
@@ -572,8 +574,8 @@ func TestPercentile(t *testing.T) {
 		s = append(s, time.Duration(i+1))
 	}
 	for percent, want := range map[int]time.Duration{50: 50, 99: 99, 100: 100} {
-		if got := percentile(s, percent); got != want {
-			t.Errorf("p%d is %d, want %d", percent, got, want)
+		if got := percentile(s, percent); got != want.Seconds() {
+			t.Errorf("p%v is %v, want %v", percent, got, want)
 		}
 	}
 	if percentile(s[:1], 50) != 1 || percentile(s[:2], 99) != 2 {
@@ -592,3 +594,5 @@ func (f fakePeers) Watched(apex []byte) []Peer { return f.list(apex) }
 func (f fakePeers) Poll(ctx context.Context, p Peer, apex []byte) (uint32, error) {
 	return f.poll(ctx, p, apex)
 }
+
+func duration(seconds float64) time.Duration { return time.Duration(math.Round(seconds * 1e9)) }

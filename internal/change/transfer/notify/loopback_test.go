@@ -52,7 +52,7 @@ func TestLoopback(t *testing.T) {
 		for n.Pending() > 0 {
 			time.Sleep(time.Millisecond)
 		}
-		if s := n.Status(apex)[0]; !s.Known || s.Acked != 42 || s.Attempts != 2 || s.Error != "" {
+		if s := n.Status(apex)[0]; !s.Known || s.Acknowledged != 42 || s.Attempts != 2 || s.Error != "" {
 			t.Errorf("%s: %+v", host, s)
 		}
 		cancel()

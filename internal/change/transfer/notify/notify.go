@@ -13,17 +13,14 @@ import (
 
 	"geodns/internal/base/due"
 	"geodns/internal/base/guard"
+	"geodns/internal/config"
 	"geodns/internal/dns/tsig"
 	"geodns/internal/dns/wire"
+	"geodns/internal/server/control"
 )
 
-// Peer is a server to notify.
-type Peer struct {
-	Addr netip.AddrPort
-	// Key, if not empty, names the TSIG key that signs the NOTIFY. The response must be signed with
-	// the same key.
-	Key string
-}
+// Peer is a server to notify. If it has a key, its response must be signed with the same key.
+type Peer = config.Target
 
 // Settings says how peers are contacted. settings.Current implements it.
 type Settings interface {
@@ -45,26 +42,6 @@ type Options struct {
 	Log *slog.Logger
 
 	listen func(network string, source netip.AddrPort) (Conn, error) // replaced in tests
-}
-
-// Status is the NOTIFY state of one zone and peer.
-type Status struct {
-	Peer Peer
-	// Serial is the latest version queued for the peer, and Since is when it was queued.
-	Serial uint32
-	Since  time.Time
-	// Attempts counts the NOTIFYs sent for Serial, and Sent is the time of the last one.
-	Attempts int
-	Sent     time.Time
-	// Pending is true until the NOTIFY is answered or abandoned.
-	Pending bool
-	// Known is true if the peer acknowledged serial Acked at AckedAt. It may not have transferred
-	// that version yet.
-	Known   bool
-	Acked   uint32
-	AckedAt time.Time
-	// Error is the latest error for Serial, if any.
-	Error string
 }
 
 const (
@@ -260,18 +237,17 @@ func (n *Notifier) Forget(apex []byte) {
 
 // Status returns the state of a zone's peers in the order they were listed, or nil for an unknown
 // zone.
-func (n *Notifier) Status(apex []byte) []Status {
+func (n *Notifier) Status(apex []byte) []control.NotifyStatus {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	z := n.zones[string(apex)]
+	z, list := n.zones[string(apex)], []control.NotifyStatus{}
 	if z == nil {
-		return nil
+		return list
 	}
-	list := make([]Status, 0, len(z.targets))
 	for _, t := range z.targets {
-		list = append(list, Status{
-			Peer: t.peer.Value(), Serial: z.serial, Since: t.since.time(), Attempts: int(t.attempts), Sent: t.sent.time(),
-			Pending: t.Scheduled() || t.waiting != nil, Known: t.ackedAt != 0, Acked: t.acked, AckedAt: t.ackedAt.time(), Error: t.err,
+		list = append(list, control.NotifyStatus{
+			Server: t.peer.Value().Addr.String(), Key: t.peer.Value().Key, Serial: z.serial, Since: t.since.time(), Attempts: int(t.attempts), Sent: t.sent.time(),
+			Pending: t.Scheduled() || t.waiting != nil, Known: t.ackedAt != 0, Acknowledged: t.acked, At: t.ackedAt.time(), Error: t.err,
 		})
 	}
 	return list

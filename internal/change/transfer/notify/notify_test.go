@@ -165,15 +165,15 @@ func TestAcknowledged(t *testing.T) {
 			t.Errorf("the message is %v", m)
 		}
 		status := n.Status(apex)
-		if len(status) != 2 || status[0].Peer.Addr != one || status[1].Peer.Addr != two {
+		if len(status) != 2 || status[0].Server != one.String() || status[1].Server != two.String() {
 			t.Fatalf("%+v", status)
 		}
 		for _, s := range status {
-			if !s.Known || s.Acked != 7 || s.Pending || s.Attempts != 1 || s.Error != "" || !s.AckedAt.Equal(w.begin) || !s.Sent.Equal(w.begin) {
+			if !s.Known || s.Acknowledged != 7 || s.Pending || s.Attempts != 1 || s.Error != "" || !s.At.Equal(w.begin) || !s.Sent.Equal(w.begin) {
 				t.Errorf("%+v", s)
 			}
 		}
-		if n.Status([]byte("\x05other\x00")) != nil {
+		if len(n.Status([]byte("\x05other\x00"))) > 0 {
 			t.Error("an unknown zone has a status")
 		}
 	})
@@ -250,7 +250,7 @@ func TestAgain(t *testing.T) {
 		n.Resend(apex, one) // already in flight
 		n.Resend(apex, netip.MustParseAddrPort("192.0.2.77:53"))
 		sleep(time.Minute)
-		if s := n.Status(apex)[0]; len(w.times(one)) != 10 || !s.Known || s.Acked != 7 || s.Pending || s.Error != "" {
+		if s := n.Status(apex)[0]; len(w.times(one)) != 10 || !s.Known || s.Acknowledged != 7 || s.Pending || s.Error != "" {
 			t.Errorf("%d NOTIFYs; %+v", len(w.times(one)), s)
 		}
 	})
@@ -283,7 +283,7 @@ func TestNewerReplaces(t *testing.T) {
 		if at := fmt.Sprint(w.times(one)); at != "[0s 100ms]" || w.sent[1].serial() != 50 || w.sent[1].msg.Id == w.sent[0].msg.Id {
 			t.Errorf("sent at %s: %v", at, w.sent)
 		}
-		if s := n.Status(apex)[0]; s.Acked != 50 || s.Pending {
+		if s := n.Status(apex)[0]; s.Acknowledged != 50 || s.Pending {
 			t.Errorf("%+v", s)
 		}
 		// A command may request the same NOTIFY again.
@@ -302,14 +302,14 @@ func TestPeersGo(t *testing.T) {
 		time.Sleep(500 * time.Millisecond)
 		n.Notify(apex, soa(2), []Peer{{Addr: two}})
 		time.Sleep(500 * time.Millisecond)
-		if s := n.Status(apex); len(s) != 1 || s[0].Peer.Addr != two || n.Pending() != 1 {
+		if s := n.Status(apex); len(s) != 1 || s[0].Server != two.String() || n.Pending() != 1 {
 			t.Errorf("%+v, %d pending", s, n.Pending())
 		}
 		n.Forget(apex)
 		n.Forget(apex)
 		time.Sleep(time.Minute)
 		synctest.Wait()
-		if n.Status(apex) != nil || n.Pending() != 0 || len(n.asked) != 0 || len(w.times(one)) != 1 || len(w.times(two)) != 2 {
+		if len(n.Status(apex)) > 0 || n.Pending() != 0 || len(n.asked) != 0 || len(w.times(one)) != 1 || len(w.times(two)) != 2 {
 			t.Errorf("%d pending, sent %v %v", n.Pending(), w.times(one), w.times(two))
 		}
 	})

@@ -64,7 +64,7 @@ func TestWindowLosesNothing(t *testing.T) {
 		w.mu.Unlock()
 		settle(time.Minute)
 		for i, serial := range want {
-			if s := n.Status(numbered(i))[0]; !s.Known || s.Acked != serial {
+			if s := n.Status(numbered(i))[0]; !s.Known || s.Acknowledged != serial {
 				t.Fatalf("zone %d: %+v, want serial %d", i, s, serial)
 			}
 		}
