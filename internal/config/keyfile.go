@@ -19,7 +19,7 @@ const missingKeyHint = "generate one with tsig-keygen and make it readable only 
 // secretFile reads a file that holds secrets. remedy is shown if the file is missing.
 func (r *reader) secretFile(key, file, remedy string) ([]byte, bool) {
 	data, err := r.readSecret(key, file, remedy)
-	if err != nil {
+	if err != nil && !errors.Is(err, errSkipped) {
 		r.failKey(key, "%v", err)
 	}
 	return data, err == nil
@@ -27,6 +27,9 @@ func (r *reader) secretFile(key, file, remedy string) ([]byte, bool) {
 
 // readSecret does not name a missing file, because the name may be a secret pasted in by mistake.
 func (r *reader) readSecret(key, file, remedy string) ([]byte, error) {
+	if r.skips(key, file) {
+		return nil, errSkipped
+	}
 	data, err := readSmallFile(file)
 	switch {
 	case isMissing(err):

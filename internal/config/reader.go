@@ -33,6 +33,8 @@ type reader struct {
 	cited   []keyRef
 	// checks holds the valid "checks" entries.
 	checks []checkEntry
+	// away is nil unless the files that only the server needs may be absent.
+	away *withoutSecrets
 }
 
 func (r *reader) failAt(p place, format string, args ...any) {

@@ -57,6 +57,9 @@ func ReadFiles(path string) (*Files, error) {
 // Dir returns the zones directory.
 func (f *Files) Dir() string { return f.config.Zones }
 
+// World returns the loaded zones.
+func (f *Files) World() *world.World { return f.world.Load() }
+
 // Explain describes how a query would be answered.
 func (f *Files) Explain(asked *explain.Query, draw uint64) (*explain.Report, error) {
 	r, err := explain.Explain(f.world.Load(), f.rankings.Table, asked, draw)

@@ -1,0 +1,54 @@
+package config
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"slices"
+	"strings"
+)
+
+// withoutSecrets is the state of a reader that runs away from the server, such as on a laptop.
+type withoutSecrets struct {
+	skipped Errors
+}
+
+// errSkipped means that a secret file is absent, and that this has been noted.
+var errSkipped = errors.New("skipped")
+
+// skips reports whether a file that only the server needs is absent or unreadable here and may be
+// skipped, and notes that. The note omits the file's name, which may be a secret pasted in by mistake.
+func (r *reader) skips(key, file string) bool {
+	if r.away == nil || file == "" {
+		return false
+	}
+	info, err := os.Stat(file)
+	if err == nil && info.Mode().IsRegular() {
+		var f *os.File
+		if f, err = os.Open(file); err == nil {
+			_ = f.Close()
+		}
+	}
+	switch {
+	case isMissing(err):
+		r.skip(key, "not found on this machine")
+	case errors.Is(err, fs.ErrPermission):
+		r.skip(key, "this user cannot read it")
+	default:
+		return false
+	}
+	return true
+}
+
+func (r *reader) skip(key, why string) {
+	at := r.places[key]
+	if note := (Error{File: r.name, Line: at.line, Column: at.column, Message: "skipped " + key + ": " + why}); !slices.Contains(r.away.skipped, note) {
+		r.away.skipped = append(r.away.skipped, note)
+	}
+}
+
+// skipsFile is like skips for any configured file. Geolocation data decides answers, so it is
+// never skipped.
+func (r *reader) skipsFile(key, file string) bool {
+	return !strings.HasPrefix(key, "geo.") && r.skips(key, file)
+}
