@@ -578,7 +578,7 @@ func TestPercentile(t *testing.T) {
 			t.Errorf("p%v is %v, want %v", percent, got, want)
 		}
 	}
-	if percentile(s[:1], 50) != 1 || percentile(s[:2], 99) != 2 {
+	if duration(percentile(s[:1], 50)) != 1 || duration(percentile(s[:2], 99)) != 2 {
 		t.Error("of few")
 	}
 }
