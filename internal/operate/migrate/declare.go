@@ -1,0 +1,361 @@
+package migrate
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"math"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"geodns/internal/base/guard"
+	"geodns/internal/base/plain"
+	"geodns/internal/dns/steertxt"
+)
+
+// declared holds the sites, nodes and maps of all policies. One zone declares them, and the others
+// refer to it, so that one drain takes a site out everywhere.
+type declared struct {
+	im    *Import
+	home  *Zone
+	specs map[*Policy]steertxt.Steer
+
+	units  map[string]*unit
+	sites  []*site
+	byName map[string][]*site // by preferred label
+	labels names              // of sites and nodes
+	nodes  strings.Builder
+	maps   strings.Builder
+	mapped map[string]string // labels of maps, by preferred label and text
+}
+
+// unit is an address, or a host in one group: the smallest thing that belongs to a site.
+type unit struct {
+	Member
+	// groups holds, for each policy that has the unit, the indexes of its groups there.
+	groups map[*Policy][]int
+	first  *Group // the first group that needs a site
+	site   *site
+	node   string // label, once it is declared
+	// enabled and groupEnabled are set if some policy has not disabled it, or its group.
+	enabled, groupEnabled bool
+}
+
+type site struct {
+	label string
+	spec  steertxt.Site
+	// groups is the union of its units' groups, which agree.
+	groups map[*Policy][]int
+}
+
+func declare(im *Import) *declared {
+	d := &declared{im: im, specs: map[*Policy]steertxt.Steer{}, units: map[string]*unit{}, byName: map[string][]*site{}, labels: names{}, mapped: map[string]string{}}
+	var policies []*Policy
+	most := 0
+	for _, z := range im.zones {
+		n := 0
+		z.steered(func(s *Steered) {
+			for _, p := range s.Policies {
+				if p.static() {
+					continue
+				}
+				n++
+				if _, ok := d.specs[p]; !ok {
+					d.specs[p], policies = p.Steer, append(policies, p)
+				}
+			}
+		})
+		if n > most {
+			d.home, most = z, n
+		}
+	}
+	for _, u := range d.collect(policies) {
+		d.place(u)
+	}
+	special, probed := guard.New(nil), map[string]bool{}
+	for _, p := range policies {
+		d.dropDisabled(p)
+		d.specs[p] = d.spec(p)
+		for _, m := range p.members {
+			if len(p.Steer.Check) > 0 && m.Host == "" && special.Check(m.Addr) != nil {
+				probed[m.String()] = true
+			}
+		}
+	}
+	if len(probed) > 0 {
+		im.Settings.Comment("geodns probes private addresses, and its own, only if they are listed.", "probe-allow")
+		im.Settings.Set(List(slices.Sorted(maps.Keys(probed))...), "probe-allow")
+	}
+	return d
+}
+
+func unitKey(g *Group, m *Member) string {
+	if m.Host == "" {
+		return m.String()
+	}
+	return g.Name + "\x00" + m.String()
+}
+
+// collect creates the units, and returns those that need a site.
+func (d *declared) collect(policies []*Policy) (placed []*unit) {
+	for _, p := range policies {
+		for i := range p.Groups {
+			g := &p.Groups[i]
+			for _, m := range g.Members {
+				u := d.units[unitKey(g, &m)]
+				if u == nil {
+					u = &unit{Member: m, groups: map[*Policy][]int{}}
+					d.units[unitKey(g, &m)] = u
+				}
+				u.enabled, u.groupEnabled = u.enabled || !m.Down, u.groupEnabled || !g.Down
+				if len(p.Groups) == 1 || p.Steer.Policy == steertxt.PolicyAll {
+					continue
+				}
+				if !slices.Contains(u.groups[p], i) {
+					u.groups[p] = append(u.groups[p], i)
+				}
+				if u.first == nil && g.Name != "" {
+					u.first, placed = g, append(placed, u)
+				}
+			}
+		}
+	}
+	// An address in only one group gives that group's name to its site.
+	shared := func(u *unit) (n int) {
+		for _, groups := range u.groups {
+			n = max(n, len(groups))
+		}
+		return n
+	}
+	slices.SortStableFunc(placed, func(a, b *unit) int { return shared(a) - shared(b) })
+	return placed
+}
+
+// place assigns a unit to a site. An address has one site in geodns, so a group is split into several
+// sites where its addresses are in different groups elsewhere.
+func (d *declared) place(u *unit) {
+	name := Label(u.first.Name)
+	i := slices.IndexFunc(d.byName[name], func(s *site) bool {
+		for p, groups := range u.groups {
+			if others, ok := s.groups[p]; ok && !slices.Equal(groups, others) {
+				return false
+			}
+		}
+		return true
+	})
+	if i < 0 {
+		s := &site{label: d.labels.unique(name, ""), groups: map[*Policy][]int{}, spec: steertxt.Site{Drain: true}}
+		i, d.sites, d.byName[name] = len(d.byName[name]), append(d.sites, s), append(d.byName[name], s)
+	}
+	u.site = d.byName[name][i]
+	maps.Copy(u.site.groups, u.groups)
+	spec := &u.site.spec
+	if spec.Drain = spec.Drain && !u.groupEnabled; u.Host == "" {
+		spec.Nets = append(spec.Nets, netip.PrefixFrom(u.Addr, u.Addr.BitLen()))
+	}
+}
+
+// dropDisabled drains the members that are disabled everywhere, and removes those that only some
+// policies have disabled.
+func (d *declared) dropDisabled(p *Policy) {
+	for i := range p.Groups {
+		g := &p.Groups[i]
+		kept := slices.DeleteFunc(slices.Clone(g.Members), func(m Member) bool {
+			u := d.units[unitKey(g, &m)]
+			if !u.enabled {
+				d.node(u)
+			}
+			return m.Down && u.enabled
+		})
+		if len(kept) == 0 {
+			g.Down = true
+		} else if len(kept) < len(g.Members) {
+			g.Members = kept
+			d.im.Differs(p.Pos, "some members are disabled here but not for other names; they were left out, and no longer count for thresholds")
+		}
+	}
+}
+
+// node declares a unit as a node, and returns its label.
+func (d *declared) node(u *unit) string {
+	if u.node == "" {
+		first, _, _ := strings.Cut(u.Host.String(), ".")
+		u.node = d.labels.unique(Label(cmp.Or(u.Label, first, u.Addr.String())), "")
+		n := steertxt.Node{Target: u.Host, Weight: 1, Drain: !u.enabled}
+		if u.Host == "" {
+			n.Addrs = []netip.Addr{u.Addr}
+		} else if u.site != nil {
+			n.Site = u.site.label
+		}
+		d.nodes.WriteString(txt(u.node+"._node", n.String()))
+	}
+	return u.node
+}
+
+// member returns the word for a member in order= and weight=.
+func (d *declared) member(g *Group, m *Member) string {
+	if m.Host == "" {
+		return m.String()
+	}
+	return d.node(d.units[unitKey(g, m)])
+}
+
+// spec completes a policy's tags.
+func (d *declared) spec(p *Policy) steertxt.Steer {
+	s := p.Steer
+	if len(p.Groups) == 1 {
+		s.Policy, s.Floor = steertxt.PolicyAll, steertxt.Floor{}
+	}
+	var steps [][]string
+	all := make([]int, len(p.Groups))
+	for i := range p.Groups {
+		if all[i] = i; s.Policy != steertxt.PolicyAll {
+			steps = append(steps, d.step(p, &p.Groups[i]))
+		}
+	}
+	switch {
+	case s.Policy == steertxt.PolicyFailover:
+		s.Order = d.order(p, steps, all)
+	case s.Policy == steertxt.PolicyNearest && len(p.Routes) > 0:
+		s.Map = d.siteMap(p, steps)
+	}
+	perSite := steps != nil && !slices.ContainsFunc(p.Groups, func(g Group) bool { return len(g.Members) > 1 || g.Name == "" || g.Members[0].Down })
+	heaviest, lightest := 0, math.MaxInt
+	for _, m := range p.members {
+		heaviest, lightest = max(heaviest, m.Weight), min(lightest, m.Weight)
+	}
+	seen := map[string]bool{}
+	for g, m := range p.members {
+		if m.Host != "" && perSite {
+			s.CNAMEs = append(s.CNAMEs, steertxt.CNAME{Site: d.units[unitKey(g, m)].site.label, Target: m.Host})
+			s.Pick, s.Answers = steertxt.PickRotate, 0
+			continue
+		}
+		word := d.member(g, m)
+		if seen[word] {
+			continue
+		}
+		if seen[word] = true; m.Host != "" {
+			s.Pool, s.Answers = append(s.Pool, word), 0
+		}
+		if s.Pick == steertxt.PickWeighted && heaviest != lightest {
+			weight := math.Ceil(float64(m.Weight) * min(1, math.MaxUint16/float64(heaviest)))
+			s.Weights = append(s.Weights, steertxt.Weight{What: word, Weight: min(int(weight), math.MaxUint16)})
+		}
+	}
+	return s
+}
+
+// step returns the sites of a group, or its members if it has no name.
+func (d *declared) step(p *Policy, g *Group) (words []string) {
+	for _, m := range g.Members {
+		if g.Name == "" {
+			words = append(words, d.member(g, &m))
+			continue
+		}
+		s := d.units[unitKey(g, &m)].site
+		if words = append(words, s.label); g.At != nil && !s.spec.Placed {
+			s.spec.Placed, s.spec.Lat, s.spec.Lon = true, g.At[0], g.At[1]
+		}
+	}
+	slices.Sort(words)
+	if words = slices.Compact(words); len(words) > 1 && g.Name != "" && len(p.Steer.Check) > 0 && (p.Steer.Floor != steertxt.Floor{} || g.families() > 1) {
+		d.im.Differs(p.Pos, "%s shares addresses with other groups, so it was split into the sites %s; its threshold applies to each of them", g.Name, plain.List(words, 5))
+	}
+	return words
+}
+
+// families returns the number of address families in a group.
+func (g *Group) families() int {
+	if slices.ContainsFunc(g.Members, func(m Member) bool { return m.Addr.Is4() != g.Members[0].Addr.Is4() }) {
+		return 2
+	}
+	return 1
+}
+
+// order returns the value of order= for a list of groups. A group that is disabled without being
+// drained comes last.
+func (d *declared) order(p *Policy, steps [][]string, groups []int) (order []string) {
+	var late []int
+	groups = slices.DeleteFunc(slices.Clone(groups), func(i int) bool {
+		g := &p.Groups[i]
+		if g.Down && slices.ContainsFunc(g.Members, func(m Member) bool { s := d.units[unitKey(g, &m)].site; return s == nil || !s.spec.Drain }) {
+			d.im.Note(p.Pos, "%s is disabled here but not for all names, so it comes last in order= instead of being drained", cmp.Or(g.Name, g.Members[0].String()))
+			late = append(late, i)
+			return true
+		}
+		return false
+	})
+	seen := map[string]bool{}
+	for _, i := range append(groups, late...) {
+		fresh := slices.DeleteFunc(slices.Clone(steps[i]), func(word string) bool { had := seen[word]; seen[word] = true; return had })
+		if len(fresh) > 0 {
+			order = append(order, strings.Join(fresh, "+"))
+		}
+	}
+	return order
+}
+
+// A map is split so that the records of one name stay well below 64 KB.
+const (
+	selectorsPerRecord = 200
+	octetsPerName      = 30_000
+)
+
+// siteMap declares the map of a policy, unless an equal one exists, and returns its label.
+func (d *declared) siteMap(p *Policy, steps [][]string) string {
+	type record struct {
+		head, comment string
+		tags          []tag
+	}
+	var records []*record
+	open := map[string]*record{}
+	for _, r := range p.Routes {
+		head := steertxt.Map{Order: d.order(p, steps, r.Order), Only: r.Only}.String()
+		if r.Selector == "" {
+			records = append(records, &record{head: head, comment: r.Comment})
+			continue
+		}
+		if open[head] == nil || len(open[head].tags) == selectorsPerRecord {
+			open[head] = &record{head: head}
+			records = append(records, open[head])
+		}
+		open[head].tags = append(open[head].tags, tag{r.Selector, r.Comment})
+	}
+	format := func(label string) string {
+		var b strings.Builder
+		b.WriteString(commentLines(";", p.Comment))
+		owner, part, size := label+"._map", 1, 0
+		for _, r := range records {
+			if size > octetsPerName {
+				part, size = part+1, 0
+				owner = fmt.Sprintf("part%d.%s._map", part, label)
+			}
+			text := txt(owner, r.head, r.tags...)
+			size += len(text)
+			b.WriteString(commentLines(";", r.comment) + text)
+		}
+		return b.String()
+	}
+	key := format(Label(p.Map))
+	if d.mapped[key] == "" {
+		d.mapped[key] = strings.TrimSuffix(d.labels.unique(Label(p.Map), "._map"), "._map")
+		d.maps.WriteString("\n" + format(d.mapped[key]))
+	}
+	return d.mapped[key]
+}
+
+// String returns the declarations, for the end of the home zone.
+func (d *declared) String() string {
+	var b strings.Builder
+	b.WriteString("; Sites, nodes, checks and maps. Other zones refer to them by with=.\n")
+	for _, s := range d.sites {
+		b.WriteString(txt(s.label+"._site", s.spec.String()))
+	}
+	b.WriteString(d.nodes.String())
+	for _, c := range d.im.checks {
+		b.WriteString(commentLines(";", c.comment) + txt(c.label+"._check", c.text))
+	}
+	return b.String() + d.maps.String()
+}

@@ -1,0 +1,164 @@
+package migrate
+
+import (
+	"cmp"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"geodns/internal/dns/steertxt"
+	"geodns/internal/dns/wire"
+)
+
+// Policy describes how the source chooses among the addresses or the hosts of a name. Sites, nodes
+// and maps are derived from all policies together.
+type Policy struct {
+	Pos Pos
+	// Steer holds the tags that do not name a site, node or map: Policy, Pick, Check, Floor, Answers,
+	// Empty and the like.
+	Steer steertxt.Steer
+	// Groups holds the members, which are all addresses or all hosts. An address may be in several
+	// groups. A failover tries them in this order.
+	Groups []Group
+	// Map is the preferred name for the map of Routes, and Comment the source's comment on it. Without
+	// routes, policy=nearest ranks by Group.At.
+	Map, Comment string
+	Routes       []Route
+}
+
+// Group is a set of members that clients get together, such as a data centre. It is not empty.
+type Group struct {
+	// Name is the preferred name of its site. It may be empty, except with policy=nearest.
+	Name    string
+	Members []Member
+	// At holds the latitude and longitude, if they are known.
+	At []float64
+	// Down is set if the operator has disabled the group.
+	Down bool
+}
+
+// Member is an address, or a host in lower-case wire form.
+type Member struct {
+	Addr netip.Addr
+	Host steertxt.Name
+	// Label is the source's name for it, and Comment its comment.
+	Label, Comment string
+	// Weight is used with pick=weighted, and scaled down if it is too large.
+	Weight int
+	// Down is set if the operator has disabled the member.
+	Down bool
+}
+
+func (m *Member) String() string {
+	if m.Host != "" {
+		return m.Host.String()
+	}
+	return m.Addr.String()
+}
+
+// Route gives the clients that match a selector an order of groups.
+type Route struct {
+	// Selector is a tag of a map such as "country=DE", or "" for all other clients.
+	Selector, Comment string
+	// Order holds indexes of Policy.Groups, and is not empty.
+	Order []int
+	// Only is set if the other groups are never used.
+	Only bool
+}
+
+type namedCheck struct{ label, comment, text string }
+
+// Check declares a health check, and returns its label for Policy.Steer.Check.
+func (im *Import) Check(name, comment string, c steertxt.Check) string {
+	label := strings.TrimSuffix(im.names.unique(Label(name), "._check"), "._check")
+	im.checks = append(im.checks, namedCheck{label, comment, c.String()})
+	return label
+}
+
+// members yields each member with its group.
+func (p *Policy) members(yield func(*Group, *Member) bool) {
+	for i := range p.Groups {
+		for j := range p.Groups[i].Members {
+			if !yield(&p.Groups[i], &p.Groups[i].Members[j]) {
+				return
+			}
+		}
+	}
+}
+
+// static reports whether ordinary records give the same answers.
+func (p *Policy) static() bool {
+	if len(p.Groups) != 1 || len(p.Steer.Check) > 0 {
+		return len(p.Groups) == 0
+	}
+	list := p.Groups[0].Members
+	return len(list) == 1 || p.Steer.Answers == 0 && p.Steer.Pick == steertxt.PickRotate && list[0].Host == "" &&
+		!slices.ContainsFunc(list, func(m Member) bool { return m.Down })
+}
+
+// first returns the group that a client of unknown location gets.
+func (p *Policy) first() int {
+	if i := slices.IndexFunc(p.Routes, func(r Route) bool { return r.Selector == "" }); i >= 0 {
+		return p.Routes[i].Order[0]
+	}
+	return 0
+}
+
+// records writes a name's policies, followed by its ordinary records.
+func (d *declared) records(b *strings.Builder, z *Zone, s *Steered) {
+	origin := s.Origin
+	if origin == nil {
+		origin = z.Apex
+	}
+	var policies []steertxt.Steer
+	for _, p := range s.Policies {
+		if p.static() {
+			continue
+		}
+		spec := d.specs[p]
+		if len(spec.Check) > 0 && s.MinTTL > 0 && s.MinTTL < s.TTL {
+			spec.TTLLow, spec.TTLHigh = s.MinTTL, s.TTL
+		}
+		if z != d.home {
+			spec.With = steertxt.Name(d.home.Apex)
+		}
+		if len(s.Policies) > 1 {
+			spec.Types = []wire.Type{addressType(p.Groups[0].Members[0].Addr)}
+		}
+		policies = append(policies, spec)
+	}
+	if len(policies) == 2 {
+		v4, v6 := policies[0], policies[1]
+		if v4.Types, v6.Types = nil, nil; v4.String() == v6.String() {
+			policies = []steertxt.Steer{v4}
+		}
+	}
+	name := string(s.Owner[:len(s.Owner)-len(z.Apex)]) + "\x06_steer" + string(z.Apex)
+	for _, spec := range policies {
+		b.WriteString(txt(Relative([]byte(name), origin), spec.String()))
+	}
+	written := map[string]bool{}
+	for _, p := range s.Policies {
+		for _, m := range p.members {
+			kind := "A"
+			if m.Host != "" {
+				kind, m = "CNAME", &p.Groups[p.first()].Members[0]
+			} else if m.Addr.Is6() {
+				kind = "AAAA"
+			}
+			if !written[m.String()] {
+				written[m.String()] = true
+				comment := strings.Join(strings.Fields(m.Label+" "+m.Comment), " ")
+				fmt.Fprintf(b, "%-23s %d %s %s%s", Relative(s.Owner, origin), s.TTL, kind, m, cmp.Or(commentLines(" ;", comment), "\n"))
+			}
+		}
+	}
+}
+
+func addressType(a netip.Addr) wire.Type {
+	if a.Is4() {
+		return wire.TypeA
+	}
+	return wire.TypeAAAA
+}

@@ -1,0 +1,167 @@
+package migrate
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+)
+
+// Limits on a source. A file counts each time it is read.
+const (
+	MaxIncludes = 16      // depth of includes
+	MaxNesting  = 64      // depth of brackets, and of references
+	MaxValues   = 2 << 20 // words of a configuration
+	maxFile     = 256 << 20
+	maxBytes    = 1 << 30
+	maxFiles    = 200_000
+)
+
+// Source reads the files of the other server.
+type Source struct {
+	// Path is the imported file or directory, and Dir that directory or the file's.
+	Path, Dir string
+
+	report *Report
+	bytes  int64
+	files  int
+	err    error
+	moved  map[string]bool // directories that Find has reported
+}
+
+func newSource(path string, r *Report) *Source {
+	s := &Source{Path: path, Dir: path, report: r, moved: map[string]bool{}}
+	if info, err := os.Stat(path); err != nil || !info.IsDir() {
+		s.Dir = filepath.Dir(path)
+	}
+	return s
+}
+
+// Fail ends the import: all further reads fail, and nothing is written. It returns the first error.
+func (s *Source) Fail(err error) error {
+	if s.err == nil {
+		s.err = err
+	}
+	return s.err
+}
+
+// Err returns the error that ended the import, if any.
+func (s *Source) Err() error { return s.err }
+
+// Read returns the text of a regular file, without a byte order mark and with LF as line end.
+func (s *Source) Read(path string) (string, error) {
+	at := Pos{File: path}
+	if s.files++; s.files > maxFiles {
+		return "", s.Fail(at.Errorf("the source has more than %d files and includes; import it in parts", maxFiles))
+	}
+	info, err := os.Stat(path)
+	switch {
+	case s.err != nil:
+		return "", s.err
+	case err != nil:
+		return "", unreadable(at, err)
+	case !info.Mode().IsRegular():
+		return "", at.Errorf("not a regular file")
+	}
+	if s.bytes += info.Size(); info.Size() > maxFile || s.bytes > maxBytes {
+		return "", s.Fail(at.Errorf("the source is too large (limits: %d MiB for a file, %d MiB in all); import it in parts", maxFile>>20, maxBytes>>20))
+	}
+	f, err := os.Open(path)
+	if err != nil {
+		return "", unreadable(at, err)
+	}
+	defer f.Close()
+	data, err := io.ReadAll(io.LimitReader(f, info.Size()))
+	if err != nil {
+		return "", unreadable(at, err)
+	}
+	if bytes.HasPrefix(data, []byte("\xff\xfe")) || bytes.HasPrefix(data, []byte("\xfe\xff")) {
+		return "", at.Errorf("the file is in UTF-16; save it as UTF-8")
+	}
+	text := strings.ReplaceAll(strings.TrimPrefix(string(data), "\ufeff"), "\r\n", "\n")
+	if !strings.Contains(text, "\n") {
+		text = strings.ReplaceAll(text, "\r", "\n")
+	}
+	return text, nil
+}
+
+func unreadable(at Pos, err error) error {
+	switch cause := Template(at.File); {
+	case cause != "":
+		return at.Errorf("the name %s", cause)
+	case errors.Is(err, fs.ErrNotExist):
+		return at.Errorf("file not found")
+	}
+	return at.Errorf("%v", errors.Unwrap(err))
+}
+
+// Find returns where a file or pattern that the source names is on this machine. A source that was
+// copied, such as a git checkout, still has the server's paths, so the ends of the path are also
+// tried in and above the source's directory.
+func (s *Source) Find(path string, at Pos) string {
+	dir, _ := filepath.Abs(s.Dir)
+	// This machine's /etc may hold another server's files.
+	foreign := strings.HasPrefix(filepath.ToSlash(path), "/etc/") && !strings.HasPrefix(dir+"/", "/etc/")
+	if exists(path) && !foreign || Inside(s.Dir, path) {
+		return path
+	}
+	parts := strings.Split(strings.TrimLeft(filepath.ToSlash(path), "/"), "/")
+	for i := max(len(parts)-MaxIncludes, 0); i < len(parts); i++ {
+		for _, up := range [...]string{".", "..", "../..", "../../.."} {
+			found := filepath.Join(s.Dir, up, filepath.Join(parts[i:]...))
+			if up != "." && i > 0 && (up != ".." || i == len(parts)-1) || !exists(found) {
+				continue // a short end matches too easily
+			}
+			if from := filepath.Dir(path); !s.moved[from] {
+				s.moved[from] = true
+				s.report.Note(at, "files in %s were read from %s", from, filepath.Dir(found))
+			}
+			return found
+		}
+	}
+	return path
+}
+
+func exists(pattern string) bool {
+	if _, err := os.Stat(pattern); err == nil {
+		return true
+	}
+	list, _ := filepath.Glob(pattern)
+	return len(list) > 0
+}
+
+// Inside reports whether path is dir or below it.
+func Inside(dir, path string) bool {
+	dir, _ = filepath.Abs(dir)
+	path, _ = filepath.Abs(path)
+	rel, err := filepath.Rel(dir, path)
+	return err == nil && filepath.IsLocal(rel)
+}
+
+var templateMark = regexp.MustCompile(`\{\{[- ]*[A-Za-z_.$][^;{}\n]*\}\}|\{%|\{#|<%`)
+
+// Template returns the rest of a sentence about text that has the marks of a template, or else "".
+func Template(text string) string {
+	switch mark := templateMark.FindString(text); {
+	case mark == "":
+		return ""
+	case mark == "<%":
+		return "is an ERB or EPP template (<% .. %>); render it first, or import the files from a running server"
+	}
+	return "is a Jinja or Go template ({{ .. }}); render it first, or import the files from a running server"
+}
+
+// Syntax returns the error for invalid syntax in a file with the given text, naming a template as
+// the cause if it is one. The message must not quote the file, which may hold secrets.
+func Syntax(at Pos, text, format string, args ...any) error {
+	if mark := templateMark.FindStringIndex(text); mark != nil {
+		at.Line = 1 + strings.Count(text[:mark[0]], "\n")
+		return at.Errorf("the file %s", Template(text))
+	}
+	return at.Errorf("%s", fmt.Sprintf(format, args...))
+}

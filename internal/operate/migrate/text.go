@@ -1,0 +1,206 @@
+package migrate
+
+import (
+	"cmp"
+	"fmt"
+	"path"
+	"strings"
+
+	"geodns/internal/dns/wire"
+)
+
+// Zone is a zone of the output. Its file begins with $ORIGIN.
+type Zone struct {
+	Text
+	// Apex is the zone's name in lower-case wire form.
+	Apex []byte
+	// Comment is written above everything else.
+	Comment string
+	// Withheld puts the file where it is not served. Such a zone must not be steered.
+	Withheld bool
+}
+
+// Name returns the zone's name as a key of geodns.yaml.
+func (z *Zone) Name() string { return ZoneName(z.Apex) }
+
+// ZoneName returns a name in wire form as text, without the final dot.
+func ZoneName(apex []byte) string {
+	return cmp.Or(strings.TrimSuffix(wire.NameString(apex), "."), ".")
+}
+
+// Add adds a zone to the output.
+func (im *Import) Add(z *Zone) { im.zones = append(im.zones, z) }
+
+// Text is the content of a zone file or an included file.
+type Text struct{ parts []part }
+
+// part is literal text, followed by a steered name or an $INCLUDE if one is set.
+type part struct {
+	text    []byte
+	steered *Steered
+	include *include
+}
+
+type include struct {
+	name, rest string // rest follows the file name on the line
+	text       *Text
+}
+
+// Steered is a name whose address records or CNAME come from policies.
+type Steered struct {
+	// Owner is the name, and Origin the current $ORIGIN or nil for the apex, in lower-case wire form.
+	Owner, Origin []byte
+	// TTL is the records' TTL. MinTTL, if it is lower and not 0, applies while health is changing.
+	TTL, MinTTL uint32
+	// Policies has one policy, or one for IPv4 and one for IPv6. Names may share a policy.
+	Policies []*Policy
+}
+
+func (t *Text) last() *part {
+	if n := len(t.parts); n == 0 || t.parts[n-1].steered != nil || t.parts[n-1].include != nil {
+		t.parts = append(t.parts, part{})
+	}
+	return &t.parts[len(t.parts)-1]
+}
+
+// Write appends text in zone file syntax. It never fails.
+func (t *Text) Write(text []byte) (int, error) {
+	p := t.last()
+	p.text = append(p.text, text...)
+	return len(text), nil
+}
+
+// Comment appends comment lines. The text may be anything.
+func (t *Text) Comment(text string) { fmt.Fprint(t, commentLines(";", text)) }
+
+// Steer appends the records of a steered name. Its owner is the last one that they set.
+func (t *Text) Steer(s Steered) { t.last().steered = &s }
+
+// steered calls f for each steered name.
+func (t *Text) steered(f func(*Steered)) {
+	for _, p := range t.parts {
+		if p.steered != nil {
+			f(p.steered)
+		} else if p.include != nil {
+			p.include.text.steered(f)
+		}
+	}
+}
+
+// zoneWriter turns zones into files.
+type zoneWriter struct {
+	im       *Import
+	declared *declared
+	includes map[[2]string]string // file names, by folder and content
+}
+
+func (w *zoneWriter) write(z *Zone) {
+	dir := "zones"
+	if z.Withheld {
+		dir = "withheld"
+	}
+	origin := "$ORIGIN " + wire.NameString(z.Apex) + "\n"
+	text := commentLines(";", z.Comment) + origin + w.format(z, &z.Text, dir, "include/")
+	if z == w.declared.home {
+		text += "\n" + origin + w.declared.String()
+	}
+	name := w.im.names.unique(dir+"/"+FileName(z.Name()), ".zone")
+	if base := path.Base(name); base != z.Name()+".zone" && !z.Withheld {
+		w.im.Settings.Set(Quote(base), "zone", z.Name(), "file")
+	}
+	w.im.files = append(w.im.files, file{name: name, text: text, mode: 0o644})
+}
+
+// format returns the text of a file. way leads from its folder to that of the included files. Zones
+// share an included file if its text is the same for them.
+func (w *zoneWriter) format(z *Zone, t *Text, dir, way string) string {
+	var b strings.Builder
+	for _, p := range t.parts {
+		b.Write(p.text)
+		if p.steered != nil {
+			w.declared.records(&b, z, p.steered)
+		} else if in := p.include; in != nil {
+			key := [2]string{dir, w.format(z, in.text, dir, "")}
+			if w.includes[key] == "" {
+				w.includes[key] = w.im.names.unique(dir+"/include/"+strings.TrimSuffix(FileName(in.name), ".inc"), ".inc")
+				w.im.files = append(w.im.files, file{name: w.includes[key], text: key[1], mode: 0o644})
+			}
+			b.WriteString("$INCLUDE " + way + path.Base(w.includes[key]) + in.rest)
+		}
+	}
+	return b.String()
+}
+
+// Below reports whether a name is origin or below it. Both are in lower-case wire form.
+func Below(name, origin []byte) bool {
+	for len(name) > len(origin) {
+		name = name[1+name[0]:]
+	}
+	return string(name) == string(origin)
+}
+
+// Relative returns a name as it is written under the given $ORIGIN.
+func Relative(name, origin []byte) string {
+	switch {
+	case !Below(name, origin):
+		return wire.NameString(name)
+	case len(name) == len(origin):
+		return "@"
+	}
+	return ZoneName([]byte(string(name[:len(name)-len(origin)]) + "\x00"))
+}
+
+// Strings returns text as quoted strings of at most 255 octets each.
+func Strings(text string) string {
+	b := []byte{'"'}
+	for i, c := range []byte(text) {
+		if i > 0 && i%255 == 0 {
+			b = append(b, `" "`...)
+		}
+		switch {
+		case c == '"' || c == '\\':
+			b = append(b, '\\', c)
+		case c < ' ' || c > '~':
+			b = fmt.Appendf(b, `\%03d`, c)
+		default:
+			b = append(b, c)
+		}
+	}
+	return string(b) + `"`
+}
+
+// lineWidth is the length at which a steering record continues on the next line.
+const lineWidth = 90
+
+// tag is a part of a steering record, such as "country=DE", with the source's comment on it.
+type tag struct{ text, comment string }
+
+// txt returns a TXT record with the text of a steering record, followed by more tags.
+func txt(owner, record string, more ...tag) string {
+	var tags []tag
+	for text := range strings.SplitSeq(record, "; ") {
+		tags = append(tags, tag{text: text})
+	}
+	var lines []tag
+	for _, t := range append(tags, more...) {
+		n := len(lines) - 1
+		if n >= 0 {
+			lines[n].text += "; "
+		}
+		if n < 0 || t.comment != "" || lines[n].comment != "" || len(lines[n].text)+len(t.text) > lineWidth {
+			lines = append(lines, t)
+		} else {
+			lines[n].text += t.text
+		}
+	}
+	if len(lines) == 1 {
+		return fmt.Sprintf("%-23s TXT %s\n", owner, Strings(lines[0].text))
+	}
+	var b strings.Builder
+	fmt.Fprintf(&b, "%-23s TXT (\n", owner)
+	for _, l := range lines {
+		cut := strings.LastIndexByte(l.comment, '\n') + 1
+		b.WriteString(commentLines("    ;", l.comment[:cut]) + "    " + Strings(l.text) + cmp.Or(commentLines(" ;", l.comment[cut:]), "\n"))
+	}
+	return b.String() + "    )\n"
+}

@@ -1,0 +1,179 @@
+package migrate
+
+import (
+	"cmp"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"math"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"geodns/internal/base/plain"
+	"geodns/internal/config"
+	"geodns/internal/dns/zonefile"
+	"geodns/internal/operate/check"
+	"geodns/internal/operate/offline"
+)
+
+// Files in the output directory.
+const (
+	ConfigFile = "geodns.yaml"
+	ReportFile = "report.txt"
+)
+
+// file is a file of the output. It holds text, or a copy of the file at from.
+type file struct {
+	name, text, from string
+	mode             fs.FileMode
+}
+
+// Secret adds a file that only its owner can read. It returns the file's path in the output, which
+// is name in the folder dir unless that is taken.
+func (im *Import) Secret(dir, name, text string) string {
+	name = im.names.unique(dir+"/"+name, "")
+	im.files = append(im.files, file{name: name, text: text, mode: 0o600})
+	return name
+}
+
+// CheckOutput returns an error if Write would refuse dir.
+func (im *Import) CheckOutput(dir string) error {
+	at := Pos{File: dir}
+	if entries, err := os.ReadDir(dir); len(entries) > 0 {
+		return at.Errorf("the directory is not empty, and import never overwrites files; choose another --out")
+	} else if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return at.Errorf("%v; choose another --out", errors.Unwrap(err))
+	}
+	if s := im.Source; s.Dir == s.Path && Inside(resolve(s.Dir), resolve(dir)) {
+		return at.Errorf("the directory is inside the source, which import never changes; choose another --out")
+	}
+	return nil
+}
+
+// resolve follows the links in the part of a path that exists.
+func resolve(path string) string {
+	path, _ = filepath.Abs(path)
+	if target, err := filepath.EvalSymlinks(path); err == nil {
+		return target
+	} else if parent := filepath.Dir(path); parent != path {
+		return filepath.Join(resolve(parent), filepath.Base(path))
+	}
+	return path
+}
+
+// Write stores the result in dir, which must be missing or empty, and returns a summary. Errors that
+// "geodns check" finds in the result are reported as differences.
+func (im *Import) Write(dir string) (summary string, err error) {
+	if err := cmp.Or(im.Source.Err(), im.CheckOutput(dir)); err != nil {
+		return "", err
+	}
+	served := im.render()
+	// An existing directory may be a mount point or the working directory, so it is not replaced.
+	target := resolve(dir)
+	parent := target
+	if _, err := os.Stat(target); err != nil {
+		parent = filepath.Dir(target)
+	}
+	temp := filepath.Join(parent, ".import-"+rand.Text())
+	defer os.RemoveAll(temp)
+	if err := os.MkdirAll(filepath.Join(temp, "zones"), 0o755); err != nil {
+		return "", Pos{File: dir}.Errorf("cannot create the directory: %v", errors.Unwrap(err))
+	}
+	for _, f := range im.files {
+		if err := f.write(temp); err != nil {
+			return "", err
+		}
+	}
+	warnings := im.verify(temp, dir)
+	summary = fmt.Sprintf("%s imported from %s: %s, %s, %s from geodns check\n", plain.Count(served, "zone"), plain.Text(im.Source.Path),
+		plain.Count(len(im.Findings(true)), "difference"), plain.Count(len(im.Findings(false)), "note"), plain.Count(warnings, "warning"))
+	if err := (file{name: ReportFile, text: im.Format(math.MaxInt) + summary, mode: 0o644}).write(temp); err != nil {
+		return "", err
+	}
+	if parent != target {
+		return summary, os.Rename(temp, target)
+	}
+	entries, err := os.ReadDir(temp)
+	for _, e := range entries {
+		err = cmp.Or(err, os.Rename(filepath.Join(temp, e.Name()), filepath.Join(target, e.Name())))
+	}
+	return summary, err
+}
+
+// render turns the zones and settings into files, and returns the number of zones to serve.
+func (im *Import) render() (served int) {
+	w := &zoneWriter{im: im, declared: declare(im), includes: map[[2]string]string{}}
+	for _, z := range im.zones {
+		if w.write(z); !z.Withheld {
+			served++
+		}
+	}
+	s := &im.Settings
+	var head Settings
+	var listen []string
+	for _, a := range s.Listen {
+		listen = append(listen, a.String())
+	}
+	if listen != nil {
+		head.Set(List(listen...), "listen")
+	}
+	head.Set("zones", "zones")
+	head.Comment("For a system service, remove store and control to use /var/lib/geodns and /run/geodns.", "store")
+	head.Set("state/geodns.db", "store")
+	head.Set("control.sock", "control")
+	f := file{name: ConfigFile, mode: 0o644}
+	f.text = commentLines("#", "Imported from "+im.kind+". "+ReportFile+" lists what differs.") + head.root.format("") + s.root.format("")
+	if s.Private {
+		f.mode = 0o600
+	}
+	im.files = append(im.files, f)
+	return served + len(s.root.at([]string{"secondary"}).items)
+}
+
+func (f file) write(dir string) error {
+	var from io.Reader = strings.NewReader(f.text)
+	if f.from != "" {
+		source, err := os.Open(f.from)
+		if err != nil {
+			return err
+		}
+		defer source.Close()
+		from = source
+	}
+	path := filepath.Join(dir, filepath.FromSlash(f.name))
+	if err := os.MkdirAll(filepath.Dir(path), f.mode|f.mode&0o444>>2); err != nil {
+		return err
+	}
+	to, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, f.mode)
+	if err != nil {
+		return err
+	}
+	_, err = io.Copy(to, from)
+	return cmp.Or(err, to.Close())
+}
+
+// verify runs "geodns check" on the result in temp, and returns the number of warnings.
+func (im *Import) verify(temp, dir string) (warnings int) {
+	reject := func(file string, line int, text string) {
+		moved := strings.NewReplacer(temp, filepath.Clean(dir))
+		im.Differs(Pos{moved.Replace(file), line}, "geodns check rejects this: %s", moved.Replace(text))
+	}
+	path := filepath.Join(temp, ConfigFile)
+	report, err := offline.Check(path, nil, check.Options{})
+	if list, ok := errors.AsType[config.Errors](err); ok {
+		for _, e := range list {
+			reject(e.File, e.Line, e.Message)
+		}
+	} else if err != nil {
+		reject(path, 0, err.Error())
+	}
+	for _, f := range report.Findings {
+		if f.Severity == zonefile.Error {
+			reject(f.Pos.File, f.Pos.Line, strings.TrimPrefix(f.String(), f.Pos.String()+": "))
+		}
+	}
+	return report.Warnings()
+}
