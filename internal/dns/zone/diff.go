@@ -9,8 +9,12 @@ import (
 
 // Diff returns the changes between two versions of a zone, in time linear in the zone size. An
 // RRset whose TTL changed is removed and added in full.
-func Diff(old, new *Zone) *Changeset {
-	d := differ{old: old, new: new}
+func Diff(old, new *Zone) *Changeset { return DiffExcept(old, new, nil) }
+
+// DiffExcept is like Diff, but ignores the RRsets for which skip returns true. skip receives names
+// relative to the apex, and may be nil.
+func DiffExcept(old, new *Zone, skip func(rel []byte, t wire.Type) bool) *Changeset {
+	d := differ{old: old, new: new, skip: skip}
 	d.run()
 	return &d.Changeset
 }
@@ -31,6 +35,7 @@ func (c *Changeset) SOAFirst() {
 type differ struct {
 	Changeset
 	old, new *Zone
+	skip     func(rel []byte, t wire.Type) bool
 	lookups  int // index look-ups, each of which misses the CPU cache in a large zone
 }
 
@@ -44,7 +49,7 @@ func (d *differ) run() {
 			d.lookups++
 			_, _, found, ok := d.old.index.find(&d.old.arena, d.old.index.hashRel(rel), nil, rel)
 			if !ok {
-				d.Add = d.new.recordsNotIn(d.Add, is, empty)
+				d.Add = d.recordsNotIn(d.Add, is, empty)
 				continue
 			}
 			next = found
@@ -52,27 +57,30 @@ func (d *differ) run() {
 		was := Node{d.old.at(next)}
 		size := was.length()
 		if !bytes.HasPrefix(is.b, was.b[:size]) {
-			d.Del, d.Add = d.old.recordsNotIn(d.Del, was, is), d.new.recordsNotIn(d.Add, is, was)
+			d.Del, d.Add = d.recordsNotIn(d.Del, was, is), d.recordsNotIn(d.Add, is, was)
 		}
 		unpaired.remove(next)
 		next += uint32(size+unit-1) / unit
 	}
 	for pos := range unpaired.each {
-		d.Del = d.old.recordsNotIn(d.Del, Node{d.old.at(pos)}, empty)
+		d.Del = d.recordsNotIn(d.Del, Node{d.old.at(pos)}, empty)
 	}
 }
 
-// recordsNotIn appends to list the records that are in n but not in other. n must belong to z.
-func (z *Zone) recordsNotIn(list []wire.RR, n, other Node) []wire.RR {
+// recordsNotIn appends to list the records that are in n but not in other.
+func (d *differ) recordsNotIn(list []wire.RR, n, other Node) []wire.RR {
 	var owner []byte // allocated only for names that differ
 	for it := n.All(); it.Next(); {
 		s := &it.Set
+		if d.skip != nil && d.skip(n.Rel(), s.Type) {
+			continue
+		}
 		o := matching(other, s)
 		if o.TTL == s.TTL && bytes.Equal(o.Records, s.Records) {
 			continue
 		}
 		if owner == nil {
-			owner = slices.Concat(n.Rel(), z.apex)
+			owner = slices.Concat(n.Rel(), d.new.apex)
 		}
 		list = missing(list, owner, s, &o)
 	}

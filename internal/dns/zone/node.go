@@ -48,6 +48,9 @@ func (n Node) Cut() bool { return n.b[1]&flagCut != 0 }
 // HasCNAME reports whether the node holds a CNAME.
 func (n Node) HasCNAME() bool { return n.b[1]&flagCNAME != 0 }
 
+// HasChildren reports whether there are names below the node.
+func (n Node) HasChildren() bool { return n.b[1]&flagChildren != 0 }
+
 // Rel returns the name relative to the apex, without the root octet. It is empty for the apex.
 func (n Node) Rel() []byte {
 	at := 2

@@ -109,6 +109,25 @@ func (z *Zone) Denial(rel []byte) (n Node, exact, ok bool) {
 	return n, compareRel(n.Rel(), rel) == 0, true
 }
 
+// Before returns the last node of the chain that precedes a relative name, without wrapping around.
+func (z *Zone) Before(rel []byte) (Node, bool) {
+	if z.order == nil || len(z.order.chunks) == 0 {
+		return Node{}, false
+	}
+	c := z.order.chunks
+	chunk, i := z.search(rel)
+	if i >= 0 && bytes.Equal(z.rel(c[chunk][i]), rel) {
+		i--
+	}
+	if i < 0 {
+		if chunk--; chunk < 0 {
+			return Node{}, false
+		}
+		i = len(c[chunk]) - 1
+	}
+	return Node{z.at(c[chunk][i])}, true
+}
+
 // NSEC3 returns the NSEC3PARAM of the zone's chain (RFC 5155 4.2), or nil.
 func (z *Zone) NSEC3() []byte {
 	if z.order == nil {
