@@ -3,6 +3,7 @@ package config
 import (
 	"cmp"
 	"fmt"
+	"io/fs"
 	"maps"
 	"slices"
 	"strings"
@@ -18,7 +19,7 @@ import (
 type Zone struct {
 	// Name is the zone name or wildcard, in lower case with the trailing dot.
 	Name string
-	// File is the file name in the zones directory, or "" for NAME.zone (file: "").
+	// File is the path in the zones directory, or "" for NAME.zone (file: "").
 	File string
 	// Serial is the policy for a file that changes without a serial increase (serial: auto).
 	Serial Serial
@@ -163,8 +164,8 @@ func (r *reader) zone(key string, n ast.Node, z *Zone) {
 			case !ok:
 			case wildcard:
 				r.fail(key, n, "not allowed in a wildcard entry; set \"file\" in a separate entry for the zone")
-			case strings.ContainsAny(s, "/\x00") || strings.HasPrefix(s, "."):
-				r.fail(key, n, "%s must be a plain file name in the zones directory, such as db.example.org", quote(s))
+			case s != "" && (!fs.ValidPath(s) || strings.ContainsRune(s, 0) || strings.Contains("/"+s, "/.")):
+				r.fail(key, n, "%s must be a path inside the zones directory, such as db.example.org or reverse/db.192.0.2", quote(s))
 			default:
 				z.File = s
 			}
