@@ -34,6 +34,9 @@ func Replace(path string, like fs.FileInfo, fill func(*os.File) error) error {
 	}, os.Rename)
 }
 
+// Secret atomically writes a file that only its owner can read.
+func Secret(path string, fill func(*os.File) error) error { return write(path, 0o600, fill, os.Rename) }
+
 // Bytes returns a fill function that writes content.
 func Bytes(content []byte) func(*os.File) error {
 	return func(f *os.File) error {
