@@ -19,6 +19,10 @@ workers: 0
 # link, anything the server can read, so all authors must trust each other.
 zones: zones
 
+# Which files in that directory are served: suffix (NAME.zone, without subfolders), or detect
+# (also db.NAME, NAME, NAME.db and subfolders, but no included files or backups). See zones.md.
+zone-files: suffix
+
 # How zone file changes are detected: auto (file system events, or else polling every few
 # seconds), poll, or off (only on geodns reload).
 watch: auto
@@ -36,15 +40,15 @@ shrink-limit: 50%
 #   "*.shop.example": {updates: [{key: shops.}]}
 # "*.NAME" covers all zones below NAME, and "*" all zones. A zone takes each setting from the
 # most specific entry that sets it.
-# file is the zone's file in the zones directory, if not NAME.zone.
+# file is the zone's path in the zones directory, such as db.example.org or reverse/db.192.0.2.
 # serial handles a file that changed without a newer serial: auto raises the serial, strict
 # refuses the file.
 # updates grants dynamic updates (RFC 2136) to a key. Its names are relative to the zone,
 # with "*." for everything below a name and "@" for the apex; the default is all. Its types
 # default to all except those that control other names, such as NS at the apex (see update.md).
-# steering: true adds the records below _site, _node, _check and _steer.
+# steering: true adds the records below _site, _node, _check and _steer, and maps.
 # zonemd: make adds a digest to the zone (RFC 8976).
-# shared: true lets any zone's policies use this zone's sites, nodes and checks (with=),
+# shared: true lets any zone's policies use this zone's sites, nodes, checks and maps (with=),
 # regardless of their author.
 # dnssec: on signs the zone (see dnssec.md); {algorithm: ed25519} also selects the first key's
 # algorithm, instead of ecdsap256sha256.

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/netip"
 	"os"
+	slashpath "path"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -262,7 +263,7 @@ func command(name string, dst *[]string) field {
 			case !ok:
 			case len(s) > maxText || strings.ContainsRune(s, 0):
 				r.fail(item(key, i), n, "must be at most %d bytes long and contain no NUL bytes", maxText)
-			case i == 0 && (!filepath.IsAbs(s) || filepath.Clean(s) != s):
+			case i == 0 && (!slashpath.IsAbs(s) || slashpath.Clean(s) != s):
 				r.fail(item(key, i), n, "%s is not an absolute path; specify the full path to the program, such as /usr/local/bin/check-app", quote(s))
 			}
 			r.places[item(key, i)] = placeOf(n)
@@ -344,6 +345,9 @@ func (r *reader) checkProgram(e *checkEntry) {
 		return
 	}
 	key, file := item(join(e.prefix, "command"), 0), e.Command[0]
+	if r.skips(key, file) {
+		return
+	}
 	info, err := os.Stat(file)
 	switch {
 	case err != nil:
@@ -358,7 +362,7 @@ func (r *reader) checkProgram(e *checkEntry) {
 // checkDirectory warns if the file's directory does not exist. A missing file is not an error: it
 // means that the node is down.
 func (r *reader) checkDirectory(e *checkEntry) {
-	if e.File == "" {
+	if e.File == "" || r.skips(join(e.prefix, "file"), filepath.Dir(e.File)) {
 		return
 	}
 	dir := filepath.Dir(e.File)
@@ -372,6 +376,10 @@ func (r *reader) readPassword(e *checkEntry) {
 		return
 	}
 	key, file := join(e.prefix, "password-file"), e.passwordFile
+	if r.skips(key, file) {
+		e.Password = newSecret([]byte(hiddenSecret)) // an entry without networks is still reported
+		return
+	}
 	data, ok := r.secretFile(key, file, "save the password in this file and make it readable only by the server")
 	if !ok {
 		return
@@ -395,7 +403,7 @@ func (r *reader) readServerKey(e *checkEntry) {
 	key, file := join(e.prefix, "server-key"), e.serverKey
 	before := len(r.errs)
 	r.checkFile(key, file, "copy public_key.pem from the MySQL server's data directory")
-	if len(r.errs) > before {
+	if len(r.errs) > before || r.skips(key, file) {
 		return
 	}
 	data, err := readFile(file)

@@ -11,12 +11,19 @@ import (
 
 // Load reads and validates the configuration at path, and checks that the referenced files and
 // directories exist. Any error is of type Errors.
-func Load(path string) (*Config, error) {
+func Load(path string) (*Config, error) { return load(path, nil) }
+
+// LoadWithoutSecrets is like Load for a machine other than the server. It skips the absent files that
+// do not decide answers, and lists them in Skipped. The result must not be served.
+func LoadWithoutSecrets(path string) (*Config, error) { return load(path, &withoutSecrets{}) }
+
+func load(path string, away *withoutSecrets) (*Config, error) {
 	data, err := readFile(path)
 	if err != nil {
 		return nil, Errors{{File: path, Message: err.Error()}}
 	}
 	c, r := parse(path, data)
+	r.away = away
 	if !r.unreadable {
 		r.checkFiles(c)
 		r.checkAddresses(c)
@@ -68,6 +75,10 @@ func (r *reader) finish(c *Config) (*Config, error) {
 	}
 	r.warnings.sort()
 	c.Warnings = r.warnings
+	if r.away != nil {
+		r.away.skipped.sort()
+		c.Skipped = r.away.skipped
+	}
 	return c, nil
 }
 
@@ -127,7 +138,7 @@ func (r *reader) checkFiles(c *Config) {
 
 // checkFile reports an error, with remedy as the hint, unless file is a regular file.
 func (r *reader) checkFile(key, file, remedy string) {
-	if file == "" || r.failed[key] {
+	if file == "" || r.failed[key] || r.skipsFile(key, file) {
 		return
 	}
 	info, err := os.Stat(file)

@@ -29,6 +29,9 @@ type Config struct {
 	Workers int
 	// Zones is the directory whose NAME.zone files are served (zones: zones).
 	Zones string
+	// DetectZones also serves the zone files that have other names or are in subfolders (zone-files:
+	// suffix).
+	DetectZones bool
 	// Watch is the method for detecting zone file changes (watch: auto).
 	Watch Watch
 	// ShrinkLimit is the maximum percentage of a zone's records that a reload may remove unless it
@@ -89,6 +92,8 @@ type Config struct {
 	Identity Identity
 	// Warnings lists settings that are valid but risky, with their positions, in file order.
 	Warnings Errors
+	// Skipped lists what LoadWithoutSecrets did not check, in file order.
+	Skipped Errors
 }
 
 // Journal holds the "journal" section, which limits the zone changes stored for IXFR and history.
@@ -225,6 +230,7 @@ func schema(c *Config) []field {
 		})),
 		atStart(integer("workers", &c.Workers, 0, 1024)),
 		atStart(path("zones", &c.Zones, false)),
+		choice("zone-files", &c.DetectZones, "suffix, detect", false, true),
 		atStart(choice("watch", &c.Watch, "auto, poll, off", WatchAuto, WatchPoll, WatchOff)),
 		percent("shrink-limit", &c.ShrinkLimit),
 		zones("zone", &c.ZoneList),
