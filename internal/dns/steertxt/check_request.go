@@ -5,12 +5,13 @@ import (
 	"slices"
 	"strings"
 	"unicode"
-
-	"golang.org/x/net/http/httpguts"
 )
 
 // MaxHeaders limits the request headers of a check, and those of an entry in geodns.yaml.
 const MaxHeaders = 16
+
+// tokenChars are those of a header's name in lower case (RFC 9110 5.6.2).
+const tokenChars = "abcdefghijklmnopqrstuvwxyz0123456789!#$%&'*+-.^_`|~"
 
 // reservedHeaders would change a request's framing, protocol or method.
 var reservedHeaders = strings.Fields(`connection content-length expect keep-alive proxy-connection te trailer
@@ -22,9 +23,9 @@ func ParseHeader(line string) (header, wrong string) {
 	name, value, _ := strings.Cut(line, ":")
 	name, value = trim(name), trim(value)
 	switch lower := strings.ToLower(name); {
-	case !httpguts.ValidHeaderFieldName(name) || value == "":
+	case name == "" || strings.Trim(lower, tokenChars) != "" || value == "":
 		return "", `is not a valid header; expected "Name: value"`
-	case strings.ContainsFunc(value, func(r rune) bool { return r < ' ' || r > '~' }):
+	case strings.ContainsFunc(name+value, func(r rune) bool { return r < ' ' || r > '~' }):
 		return "", "contains a line break, control character or non-ASCII character; remove it"
 	case lower == "host":
 		return "", "sets Host; use the check's host= tag instead"

@@ -176,14 +176,6 @@ func TestCheckProblems(t *testing.T) {
 			`29 verify: verify= requires TLS; add tls=yes, or remove verify=`,
 		},
 		{
-			`v=check1; type=https; verify=yes`,
-			`29 verify: verify=yes requires a hostname to verify the certificate against; add host=NAME`,
-		},
-		{
-			`v=check1; type=smtp; tls=starttls; verify=yes`,
-			`42 verify: verify=yes requires a hostname to verify the certificate against; add sni=NAME`,
-		},
-		{
 			`v=check1; type=https; cert-days=0`,
 			`32 cert-days: cert-days="0" is not a number from 1 to 3650; use a whole number, without a sign or unit`,
 		},

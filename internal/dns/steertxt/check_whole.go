@@ -44,13 +44,6 @@ func (p *parser) validateTLS(c *Check) {
 	if c.SNI == "" {
 		c.SNI = c.Host
 	}
-	if t := p.tag("verify"); t != nil && c.Verify && c.SNI == "" && p.tag("sni") == nil && p.tag("host") == nil {
-		remedy := "add sni=NAME"
-		if c.Type.Knows("host") {
-			remedy = "add host=NAME"
-		}
-		p.clash(t.ValueAt, t.Key, "verify=yes requires a hostname to verify the certificate against", remedy)
-	}
 }
 
 func (p *parser) validateDNS(c *Check) {
