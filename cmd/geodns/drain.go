@@ -37,7 +37,10 @@ duration given with --for. geodns status shows when the site can be switched off
 The command is refused if a steered name would lose its last live node, unless you use
 --force. Use --at to schedule the drain; TTLs then count down to the start time, so that
 answers given from now on expire by then. A site or node can have several drains, and a new
-one never shortens an existing one. To shorten a drain, first cancel it with geodns undrain.`,
+one never shortens an existing one. To shorten a drain, first cancel it with geodns undrain.
+
+With --name, only those steered names stop using it. Secondaries with an older release
+ignore such a drain.`,
 		Args: exactly(1, siteOrNodeUsage),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			x.order.Name = args[0]
@@ -51,6 +54,7 @@ one never shortens an existing one. To shorten a drain, first cancel it with geo
 	x.flags(cmd, readTimeout)
 	flags := cmd.Flags()
 	flags.StringVar(&x.order.Zone, "zone", "", "restrict to the site or node declared in this `ZONE`; default: all zones")
+	flags.StringArrayVar(&x.order.Owners, "name", nil, "drain it only for this steered `NAME` (repeatable); default: all names")
 	flags.StringVar(&x.length, "for", "1h", "`DURATION`, such as 90s, 30m, 2h or 3d; use forever to drain until cancelled")
 	flags.StringVar(&x.at, "at", "", "start `TIME`, such as 02:00 (next occurrence) or \"2026-11-20 02:00\" in local time, or 2026-11-20T02:00:00Z")
 	flags.StringVar(&x.order.Reason, "reason", "", "the reason to show in geodns status")
@@ -126,7 +130,7 @@ func newUndrain() *cobra.Command {
 		Use:   "undrain SITE|NODE|ADDRESS",
 		Short: "Cancel a drain",
 		Long: `Undrain cancels the active drain of a site or node. If there is none, it
-cancels any scheduled drains.`,
+cancels its active drains for single names (--name), or else any scheduled drains.`,
 		Args: exactly(1, siteOrNodeUsage),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			o.Name = args[0]
@@ -136,6 +140,7 @@ cancels any scheduled drains.`,
 	}
 	r.flags(cmd, readTimeout)
 	cmd.Flags().StringVar(&o.Zone, "zone", "", "cancel only the drain set for this `ZONE`; default: all zones")
+	cmd.Flags().StringArrayVar(&o.Owners, "name", nil, "cancel only the drain for this steered `NAME` (repeatable)")
 	cmd.Flags().BoolVar(&o.DryRun, "dry-run", false, "only show how the answers would change")
 	return cmd
 }
@@ -173,7 +178,7 @@ func drainText(out, stderr io.Writer, res *control.DrainResult, what string, now
 		verb = "not changed; would be " + verb
 	}
 	for i := range res.Drains {
-		w.printf("%s: %s%s\n", plain.Text(drainSubject(&res.Drains[i], res.Places)), verb, spanText(&res.Drains[i], what, now))
+		w.printf("%s: %s%s%s\n", plain.Text(drainSubject(&res.Drains[i], res.Places)), verb, plain.Text(res.Drains[i].For()), spanText(&res.Drains[i], what, now))
 	}
 	if what == "drain" && len(res.Drains) > 0 && res.Drains[0].Isolated {
 		w.printf("note: this server is isolated; the drain applies only here and ends when connectivity returns\n")
@@ -234,7 +239,7 @@ func clockText(t, now time.Time) string {
 func changeText(w *page, c *control.NameChange) {
 	line := fmt.Sprintf("%s %s: %s -> %s", c.Before.Name, c.Before.Type, answerText(&c.Before), answerText(&c.After))
 	if c.Lost {
-		w.printf("%s\n", w.paint(red, plain.Text(line)+": no live nodes left"))
+		w.printf("%s\n", w.paint(red, plain.Text(line+": no live nodes left"+control.StrandedText(c.After.Stranded))))
 		return
 	}
 	if f := c.Failover; f != nil && len(f.Answers) == 1 {

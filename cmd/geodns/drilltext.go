@@ -127,7 +127,7 @@ func planTable(w *page, p *drill.Plan) {
 		switch {
 		case m != nil:
 			who, what = clientsText(m), m.From.String()+" -> "+m.To.String()
-		case p.Log != nil && (n.Type == "A" || n.Type == "AAAA") && len(n.Moves) == 0:
+		case p.Log != nil && n.Type != "MX" && n.Type != "SRV" && len(n.Moves) == 0:
 			who, what = "none in the log", "-"
 		case len(n.Moves) == 0 && n.Before != n.After:
 			who, what = "all", "fewer targets"
@@ -177,7 +177,7 @@ func lostText(w *page, p *drill.Plan) {
 		if !n.Lost {
 			text = "already has no live nodes"
 		}
-		w.printf("%s %s %s: %s; %s\n", w.paint(red, "!"), plain.Text(n.Name), n.Type, text, plain.Text(n.Then))
+		w.printf("%s %s %s: %s; %s\n", w.paint(red, "!"), plain.Text(n.Name), n.Type, text+plain.Text(control.StrandedText(n.Stranded)), plain.Text(n.Then))
 	}
 }
 

@@ -11,34 +11,41 @@ import (
 	"strings"
 
 	"geodns/internal/base/plain"
+	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zonefile"
 	"geodns/internal/geo/coverage"
+	"geodns/internal/geo/place"
 	"geodns/internal/geo/towns"
+	"geodns/internal/operate/offline"
+	"geodns/internal/steer"
 
 	"github.com/spf13/cobra"
 )
 
 func newGeoReport() *cobra.Command {
-	var output string
+	var output, name, config string
 	var all bool
 	cmd := &cobra.Command{
-		Use:   "report SITE...",
+		Use:   "report SITE... | --name NAME",
 		Short: "Show which site would serve each country",
 		Long: `Report shows which site "policy=nearest" would choose for each country when only the
 client's country is known. It lists user counts and route lengths, and flags uncertain
-choices. All figures are estimates. No zones are read, so overrides such as "country="
-are not applied.
+choices. All figures are estimates.
+
+With --name, it reads the zones and applies that name's policy, with its map and its
+"country=" and "continent=" tags. All sites count as up.
 
 A SITE is NAME=LAT,LON or [NAME=]CITY,COUNTRY. The country may include a subdivision.`,
 		Example: `  geodns geo report fra=50.11,8.68 iad=Ashburn,US-VA Singapore,SG
   geodns geo report -o svg London,GB Tokyo,JP > map.svg`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			sites, err := parseSites(args)
+			r, err := geoReport(args, name, config)
 			if err != nil {
-				return usageError{err}
+				return err
 			}
-			switch r, out := coverage.New(sites), cmd.OutOrStdout(); output {
+			switch out := cmd.OutOrStdout(); output {
 			case "text":
-				return printGeoReport(out, r, all)
+				return printGeoReport(out, r, all, name != "")
 			case "json":
 				return encode(out, r)
 			case "svg":
@@ -50,7 +57,51 @@ A SITE is NAME=LAT,LON or [NAME=]CITY,COUNTRY. The country may include a subdivi
 	}
 	cmd.Flags().StringVarP(&output, "output", "o", "text", "output format: text, json or svg (a map)")
 	cmd.Flags().BoolVar(&all, "all", false, "include countries with few users")
+	cmd.Flags().StringVar(&name, "name", "", "report on this steered `NAME` instead of a list of sites")
+	cmd.Flags().StringVar(&config, "config", "", "with --name, read the zones of this configuration `FILE`; default: "+defaultConfig)
 	return cmd
+}
+
+// geoReport returns the report for a list of sites, or for a steered name.
+func geoReport(args []string, name, config string) (*coverage.Report, error) {
+	if name == "" && config == "" {
+		sites, err := parseSites(args)
+		if err != nil {
+			return nil, usageError{err}
+		}
+		return coverage.New(sites), nil
+	}
+	owner, err := zonefile.ParseName(name, []byte{0})
+	if err != nil || name == "" || len(args) > 0 {
+		return nil, usageError{errors.New("specify either sites, or a steered name with --name www.example.org and optionally --config")}
+	}
+	files, err := offline.ReadFiles(cmp.Or(config, defaultConfig))
+	if err != nil {
+		return nil, err
+	}
+	return policyCoverage(files, owner)
+}
+
+// policyCoverage reports which site serves each country for a name with policy=nearest.
+func policyCoverage(f *offline.Files, name []byte) (*coverage.Report, error) {
+	p, rules := f.World().Rules(name)
+	for _, r := range rules {
+		if !r.Ranks() {
+			continue
+		}
+		var sites []coverage.Site
+		for id := range steer.SiteID(r.Sites()) {
+			s := &p.Sites[p.SiteOf(r, id)]
+			sites = append(sites, coverage.Site{Name: s.Name, Lat: s.Lat, Lon: s.Lon, Unplaced: !s.Placed})
+		}
+		return coverage.ForPolicy(sites, func(at *place.Place) (list []coverage.Choice) {
+			for _, k := range steer.RankAt(r, at) {
+				list = append(list, coverage.Choice{Site: int(k.Site), Step: k.Step, Tag: k.Word})
+			}
+			return list
+		}), nil
+	}
+	return nil, fmt.Errorf("%s is not steered with policy=nearest in %s; check the name, or run geodns check", wire.NameString(name), f.Dir())
 }
 
 func parseSites(args []string) (sites []coverage.Site, err error) {
@@ -95,24 +146,36 @@ func parseSite(arg string) (coverage.Site, error) {
 	return coverage.Site{Name: cmp.Or(name, first), Lat: at.Lat, Lon: at.Lon}, nil
 }
 
-func printGeoReport(out io.Writer, r *coverage.Report, all bool) error {
+func printGeoReport(out io.Writer, r *coverage.Report, all, policy bool) error {
 	w := newPage(out)
 	w.columns(func() {
 		w.printf("SITE\tAT\tIN\tCOUNTRIES\tUSERS\tSHARE\n")
 		for _, s := range r.Sites {
-			w.printf("%s\t%.2f,%.2f\t%s\t%9d\t%4.0f M\t%4.1f %%\n", s.Name, s.Lat, s.Lon, s.Country, s.Countries, s.Users, s.Percent)
+			at := fmt.Sprintf("%.2f,%.2f", s.Lat, s.Lon)
+			if s.Unplaced {
+				at = "-"
+			}
+			w.printf("%s\t%s\t%s\t%9d\t%4.0f M\t%4.1f %%\n", plain.Text(s.Name), at, s.Country, s.Countries, s.Users, s.Percent)
 		}
 	})
 	rows := slices.DeleteFunc(slices.Clone(r.Countries), func(c coverage.Country) bool {
 		return !all && c.Users < 30 && (c.Doubt == "" || c.Users < 5)
 	})
-	w.table("COUNTRY\tUSERS\tSITE\tROUTE\tVIA\tNEXT\tDOUBT", len(rows), len(r.Countries)-len(rows), "countries", func(i int) {
-		c, doubt := &rows[i], "-"
+	last := "DOUBT"
+	if policy {
+		last = "CHOSEN BY"
+	}
+	w.table("COUNTRY\tUSERS\tSITE\tROUTE\tVIA\tNEXT\t"+last, len(rows), len(r.Countries)-len(rows), "countries", func(i int) {
+		c, doubt := &rows[i], cmp.Or(rows[i].Tag, "-")
 		if c.Doubt != "" {
 			doubt = w.paint(yellow, c.Doubt+": "+c.Why)
 		}
-		w.printf("%s %s\t%6.1f M\t%s\t%5d km\t%s\t%s\t%s\n", c.Country, c.Name, c.Users, c.Site, c.Km, cmp.Or(c.Via, "-"), cmp.Or(c.Next, "-"), doubt)
+		w.printf("%s %s\t%6.1f M\t%s\t%5d km\t%s\t%s\t%s\n", c.Country, c.Name, c.Users, plain.Text(cmp.Or(c.Site, "none")), c.Km, cmp.Or(c.Via, "-"), plain.Text(cmp.Or(c.Next, "-")), doubt)
 	})
+	if policy {
+		w.printf("\nUser counts and routes are estimates. net=, asn= and subdivision= are not applied; geodns explain shows one client.\n")
+		return w.err
+	}
 	w.printf("\nUser counts and routes are estimates. To override a choice, add country=CC:SITE to the policy.\n")
 	w.printf("Clients with no known location, such as some public resolvers, get all sites unless you set default=SITE.\n")
 	return w.err

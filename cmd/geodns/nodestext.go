@@ -57,6 +57,8 @@ func drainLine(d *control.Drain, now time.Time) string {
 		text += " of " + d.Zone
 	}
 	switch {
+	case d.Unmatched && d.Owner != "":
+		return text + " is not used by " + d.Owner + ", so its drain for that name has no effect: cancel it with geodns undrain"
 	case d.Unmatched:
 		return text + " is not in any zone, so its drain" + spanText(d, "drain", now) + " has no effect: if it was renamed, drain it by its new name"
 	case d.Active && d.Primary:
@@ -66,7 +68,7 @@ func drainLine(d *control.Drain, now time.Time) string {
 	default:
 		text += " will be drained"
 	}
-	text += spanText(d, "drain", now)
+	text += d.For() + spanText(d, "drain", now)
 	if d.Isolated {
 		text += " (on this server only, while it is isolated)"
 	}
@@ -88,7 +90,7 @@ func nameColour(n *control.Name) string {
 	switch {
 	case n.Healthy():
 		return green
-	case n.Stage == control.StageNormal:
+	case n.Stage == control.StageNormal && n.Stranded == nil:
 		return yellow
 	}
 	return red
@@ -114,6 +116,9 @@ func fromText(n *control.Name) string {
 	text := strings.Join(parts, ", ")
 	if n.Stage != control.StageNormal {
 		text += "; " + n.Stage
+	}
+	if n.Stranded != nil {
+		text += "; no live nodes" + control.StrandedText(n.Stranded)
 	}
 	return text
 }

@@ -49,17 +49,17 @@ func (d *Drain) Covers(zone, name string) bool {
 	return d.Name == name && (d.Zone == "" || strings.EqualFold(d.Zone, zone))
 }
 
-// Drains is an immutable list sorted by name and start time. A site or node may have several
+// Drains is an immutable list sorted by name, zone, owner and start time. A site or node may have several
 // drains.
 type Drains []Drain
 
-// With returns a copy with d added. d replaces an existing drain with the same name and zone if
-// both start at the same time, or if both are active and d lasts at least as long. Other drains are
+// With returns a copy with d added. d replaces an existing drain with the same name, zone and owner
+// if both start at the same time, or if both are active and d lasts at least as long. Other drains are
 // unchanged.
 func (l Drains) With(d Drain, now time.Time) Drains {
 	out := slices.DeleteFunc(slices.Clone(l), func(o Drain) bool {
 		prolonged := o.Active(now) && d.Active(now) && (d.Until.IsZero() || !o.Until.IsZero() && !d.Until.Before(o.Until))
-		return o.Name == d.Name && strings.EqualFold(o.Zone, d.Zone) && (o.Isolated || !d.Isolated) && (prolonged || o.From.Equal(d.From))
+		return o.Name == d.Name && o.Owner == d.Owner && strings.EqualFold(o.Zone, d.Zone) && (o.Isolated || !d.Isolated) && (prolonged || o.From.Equal(d.From))
 	})
 	return append(out, d).Sorted()
 }
@@ -67,7 +67,7 @@ func (l Drains) With(d Drain, now time.Time) Drains {
 // Sorted sorts a list that is still being built, and returns it.
 func (l Drains) Sorted() Drains {
 	slices.SortStableFunc(l, func(a, b Drain) int {
-		return cmp.Or(strings.Compare(a.Name, b.Name), strings.Compare(a.Zone, b.Zone), a.From.Compare(b.From))
+		return cmp.Or(strings.Compare(a.Name, b.Name), strings.Compare(a.Zone, b.Zone), strings.Compare(a.Owner, b.Owner), a.From.Compare(b.From))
 	})
 	return l
 }

@@ -2,6 +2,7 @@ package steer
 
 import (
 	"net/netip"
+	"slices"
 
 	"geodns/internal/dns/steertxt"
 	"geodns/internal/dns/wire"
@@ -44,6 +45,9 @@ type Census struct {
 	Writer bool
 	// Sites lists the sites that have records. Records outside any site count only in the total.
 	Sites []SiteCount
+	// Stranded lists the sites that an only=yes keeps clients at, if none of them has a live record
+	// but other sites do.
+	Stranded []string
 }
 
 // Census counts a rule's records by type. It skips failover records that are in no step, since they
@@ -88,6 +92,11 @@ func (m *Inputs) familyCensus(r *Rule, f Family) (out Census) {
 	for s := range sites {
 		if sites[s].All > 0 {
 			out.Sites = append(out.Sites, SiteCount{SiteID(s), sites[s]})
+		}
+	}
+	for _, x := range slices.Concat(m.stranded(r, fam)...) {
+		if site := m.SiteName(r, x.site); !slices.Contains(out.Stranded, site) {
+			out.Stranded = append(out.Stranded, site)
 		}
 	}
 	return out

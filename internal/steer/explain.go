@@ -159,21 +159,32 @@ func (r *Rule) Rank(c *Client) []Ranked {
 		return nil
 	}
 	k := r.ranking.Load()
-	var s scratch
-	order, _, _ := k.rest(c, &s)
-	ranks, _ := k.rate(nil, &s.place)
+	at, record, _ := k.locate(c)
 	match, _ := MatchOf(r, c)
-	from := k.net.From(&s.place)
+	return k.explain(k.table.Place(at), record, &match)
+}
+
+// RankAt is like Rule.Rank for a client at p that no net= matches. The rule must have a ranking.
+func RankAt(r *Rule, p *place.Place) []Ranked {
+	match, _ := r.mapping.explain(p, 0, netip.Addr{})
+	return r.ranking.Load().explain(*p, 0, &match)
+}
+
+func (r *Ranking) explain(p place.Place, record uint32, match *MapMatch) []Ranked {
+	s := scratch{place: p}
+	order, _ := r.arrange(&s, record, MaxSites)
+	ranks, _ := r.rate(nil, &s.place)
+	from := r.net.From(&s.place)
 	var out []Ranked
 	for i, step := range order {
-		for _, id := range k.mapping.sitesOf(step) {
-			site := &k.sites[id]
+		for _, id := range r.mapping.sitesOf(step) {
+			site := &r.sites[id]
 			one := Ranked{Site: id, Step: i, Word: wordOf(ranks[id].class(), site, &s.place), Measured: site.placed && s.place.Located}
 			if one.Word == "" && slices.Contains(match.sites, id) {
 				one.Word = "map " + match.Map + ": " + cmp.Or(match.Selector, "default")
 			}
 			if one.Measured {
-				one.Route = from.To(k.routes[id])
+				one.Route = from.To(r.routes[id])
 			}
 			if !slices.ContainsFunc(out, func(o Ranked) bool { return o.Site == id }) {
 				out = append(out, one)
@@ -197,23 +208,31 @@ type MapMatch struct {
 
 // MatchOf returns the record of a rule's map that applies to a client, and false if there is none.
 func MatchOf(r *Rule, c *Client) (match MapMatch, ok bool) {
-	m := r.mapping
-	if m == nil || r.ranking == nil {
+	if r.ranking == nil {
 		return match, false
 	}
 	k := r.ranking.Load()
 	at, record, _ := k.locate(c)
+	return r.mapping.explain(new(k.table.Place(at)), record, c.Addr())
+}
+
+// explain returns the record with the net= that contains a, or if that is 0 the one for a place. p
+// may be nil.
+func (p *mapping) explain(at *place.Place, record uint32, a netip.Addr) (match MapMatch, ok bool) {
+	if p == nil {
+		return match, false
+	}
 	if record != 0 {
-		match.Selector = "net=" + m.netOf(record, c.Addr()).String()
-	} else if n, by := m.match(new(k.table.Place(at))); n == 0 {
+		match.Selector = "net=" + p.netOf(record, a).String()
+	} else if n, by := p.match(at); n == 0 {
 		return match, false
 	} else if record = n; by != (word{}) {
 		tag, value := by.selector()
 		match.Selector = tag + "=" + value
 	}
-	order := m.orderOf(record)
-	match.Map, match.Owner, match.Order, match.Only = m.name, wire.NameString(m.records[record].owner), strings.Join(order.steps, ","), order.only
-	match.sites = m.sitesOf(m.steps[m.records[record].order]...)
+	order := p.orderOf(record)
+	match.Map, match.Owner, match.Order, match.Only = p.name, wire.NameString(p.records[record].owner), strings.Join(order.steps, ","), order.only
+	match.sites = p.sitesOf(p.steps[p.records[record].order]...)
 	return match, true
 }
 

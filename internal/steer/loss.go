@@ -48,6 +48,11 @@ func (p *Program) CutOff(lost func(zone, name string) bool, refused func(*Target
 			for _, local := range x.targets {
 				l.Targets[local] = true
 			}
+			for _, a := range x.addresses() {
+				for _, local := range a.targets {
+					l.Targets[local] = l.Targets[local] || a.siteUnit == noUnit // otherwise its own site decides
+				}
+			}
 		})
 	}
 	for i := range p.UsedTargets {
@@ -92,7 +97,7 @@ func (c *Check) Within() time.Duration {
 }
 
 // Fates returns the effect of an outage on each record of type t, in RRset order. The result is
-// empty for types that the rule does not steer, and for cname= without check=.
+// empty for types that the rule does not steer.
 func (p *Program) Fates(r *Rule, t wire.Type, l *Loss) []Fate {
 	if r.hosts != nil && r.filteredType == t {
 		out := make([]Fate, len(r.hosts))
@@ -102,7 +107,7 @@ func (p *Program) Fates(r *Rule, t wire.Type, l *Loss) []Fate {
 		return out
 	}
 	f, ok := familyFor(r, t)
-	if !ok || onlySites(r) {
+	if !ok {
 		return nil
 	}
 	out := make([]Fate, len(r.family[f].members))

@@ -39,6 +39,7 @@ func (c *Chooser) Offers(m *Inputs, r *Rule, census *Census) (list []Offer) {
 
 func (c *Chooser) addressOffers(m *Inputs, r *Rule, census *Census, checked bool) (list []Offer) {
 	f, _ := FamilyOf(census.Type)
+	dead, stranded := m.strandedOffers(r, &r.family[f])
 	var active []netip.Addr
 	if r.FailsOver() {
 		_, active = m.Answers(r, f, m.Verdicts, c)
@@ -50,9 +51,9 @@ func (c *Chooser) addressOffers(m *Inputs, r *Rule, census *Census, checked bool
 			// A standby gets clients only if the active step can shed some.
 			in = slices.Contains(active, x.addr) || in && r.Spreads() && census.Stage <= BelowFloor
 		}
-		list = append(list, Offer{Addr: x.addr, Out: !in, Checked: checked})
+		list = append(list, Offer{Addr: x.addr, Out: !in && !slices.Contains(dead, x), Checked: checked && in})
 	}
-	if census.Stage == LastResort {
+	if census.Stage == LastResort || stranded {
 		for data := range wire.Records(r.lastResort[f]) {
 			a, _ := netip.AddrFromSlice(data)
 			list = append(list, Offer{Addr: a})
@@ -70,6 +71,10 @@ func (c *Chooser) aliasOffers(m *Inputs, r *Rule, census *Census, checked bool) 
 	all := *m
 	all.NoClient = true
 	active, res := c.Alias(&all, r, &t)
+	dead, stranded := m.strandedOffers(r, &r.family[V4])
+	if host, _, ok := wire.NextRecord(r.lastResort[V4]); ok && stranded {
+		list = append(list, Offer{Host: host})
+	}
 	if res.Stage == LastResort {
 		fallback, _, _ = wire.NextRecord(active)
 	} else if node, ok := m.zone.Find(slices.Concat(r.Owner, m.zone.Apex())); ok && (res.Stage < LastResort && active == nil ||
@@ -84,7 +89,7 @@ func (c *Chooser) aliasOffers(m *Inputs, r *Rule, census *Census, checked bool) 
 		x := &r.family[V4].members[i]
 		in := active != nil && res.Stage < LastResort && r.eligible(m, x, census.Stage) == eligible && (r.steps == nil || slices.Contains(t.Candidates, uint16(i)))
 		host, _, _ := wire.NextRecord(x.alias.records)
-		list = append(list, Offer{Host: host, Site: m.SiteName(r, x.site), Out: !in && !bytes.Equal(host, fallback), Checked: checked})
+		list = append(list, Offer{Host: host, Site: m.SiteName(r, x.site), Out: !in && !bytes.Equal(host, fallback) && !slices.Contains(dead, x), Checked: checked && in})
 	}
 	return list
 }

@@ -141,6 +141,12 @@ func (n *node) thaw() time.Time {
 // web starts nginx at an address.
 func (c *cluster) web(addr netip.Addr, at *site) *node {
 	c.t.Helper()
+	return c.nginx(addr, at, fmt.Sprintf(`server { listen %s; location = /healthz { return 200 "ready\n"; } }`, netip.AddrPortFrom(addr, uint16(c.port))))
+}
+
+// nginx is like web, with the given server blocks.
+func (c *cluster) nginx(addr netip.Addr, at *site, servers string) *node {
+	c.t.Helper()
 	dir := c.t.TempDir()
 	user := "" // the owner of nginx's directories
 	if os.Geteuid() == 0 {
@@ -152,9 +158,9 @@ http {
   access_log off;
   client_body_temp_path %[1]s/body; proxy_temp_path %[1]s/proxy; fastcgi_temp_path %[1]s/fastcgi;
   uwsgi_temp_path %[1]s/uwsgi; scgi_temp_path %[1]s/scgi;
-  server { listen %[2]s; location = /healthz { return 200 "ready\n"; } }
+  %[2]s
 }
-`, dir, netip.AddrPortFrom(addr, uint16(c.port)), user)
+`, dir, servers, user)
 	file := write(c.t, dir, "nginx.conf", conf)
 	n := &node{t: c.t, addr: addr, port: c.port, at: at, cmd: command{name: "nginx", args: []string{"-e", "stderr", "-p", dir, "-c", file}}}
 	n.boot()

@@ -90,7 +90,10 @@ func ask(t *testing.T, s *harness.Server, name string, typ uint16, network strin
 			t.Fatal(err)
 		}
 		bits, _ := n.Mask.Size()
-		o := &dns.EDNS0_SUBNET{Code: dns.EDNS0SUBNET, Family: 1, SourceNetmask: uint8(bits), Address: n.IP.To4()}
+		o := &dns.EDNS0_SUBNET{Code: dns.EDNS0SUBNET, Family: 1, SourceNetmask: uint8(bits), Address: n.IP}
+		if n.IP.To4() == nil {
+			o.Family = 2
+		}
 		m.IsEdns0().Option = append(m.IsEdns0().Option, o)
 	}
 	var reply *dns.Msg

@@ -145,7 +145,7 @@ func testState(t *testing.T, log *slog.Logger, m *monitor.Monitor) *stateStore {
 
 type noDrills struct{}
 
-func (noDrills) Touched(netip.Addr) bool { return false }
+func (noDrills) Touched(string) bool { return false }
 
 // probed implements conditions.Health.
 type probed struct{ *monitor.Monitor }

@@ -3,7 +3,6 @@ package persist
 import (
 	"bytes"
 	"encoding/json"
-	"net/netip"
 	"slices"
 	"strings"
 	"time"
@@ -31,7 +30,7 @@ type stateStore struct {
 }
 
 // Drills reports the addresses whose health may reflect a drill. drill.Loss implements it.
-type Drills interface{ Touched(netip.Addr) bool }
+type Drills interface{ Touched(node string) bool }
 
 // State restores the stored node health to m, and returns the storage for the other runtime state, or
 // nil without a store.
@@ -59,9 +58,11 @@ func (st *Store) State(m *monitor.Monitor, drills Drills) conditions.Store {
 }
 
 const (
-	kindDrain   = "drain"
-	kindActive  = "active"
-	subjectRule = "rule " // prefix; the rule's record types are appended
+	kindDrain = "drain"
+	// kindNameDrain is a drain for the steered name in the subject. Older releases leave it alone.
+	kindNameDrain = "name-drain"
+	kindActive    = "active"
+	subjectRule   = "rule " // prefix; the rule's record types are appended
 )
 
 // Load returns the stored state. If drains and active failover targets can't be read, it returns
@@ -87,7 +88,11 @@ func (s *stateStore) Load() (all conditions.SavedState, err error) {
 		types, rule := strings.CutPrefix(st.Subject, subjectRule)
 		switch {
 		case isDrain(st):
-			all.Drains = append(all.Drains, health.Drain{Zone: st.Zone, Name: st.Name, From: st.From, Until: st.Until, Reason: st.Reason, Immediate: st.Value == valueImmediate})
+			d := health.Drain{Zone: st.Zone, Name: st.Name, From: st.From, Until: st.Until, Reason: st.Reason, Immediate: st.Value == valueImmediate}
+			if strings.HasPrefix(st.Kind, kindNameDrain) {
+				d.Owner = st.Subject
+			}
+			all.Drains = append(all.Drains, d)
 		case st.Kind == kindActive && rule:
 			s.Log.Info("active failover target restored", "event", "failover-restored", "name", st.Name, "type", types, "step", st.Value, "since", st.From.UTC(), "by", st.By, "reason", st.Reason)
 			owner := strings.TrimSuffix(zonefile.Apex(st.Name), zonefile.Apex(st.Zone))
@@ -116,7 +121,7 @@ const valueImmediate = "immediate"
 
 func isDrain(st *zonestore.Entry) bool {
 	kind, _, _ := strings.Cut(st.Kind, " ")
-	return kind == kindDrain
+	return kind == kindDrain || kind == kindNameDrain
 }
 
 func compareStates(a, b zonestore.Entry) int { return a.Compare(b.Key) }
@@ -189,7 +194,10 @@ func (s *stateStore) Amend(changed conditions.SavedState) bool {
 func drainKey(list []health.Drain, i int) zonestore.Key {
 	d := &list[i]
 	k := zonestore.Key{Zone: d.Zone, Subject: "site or node", Name: d.Name, Kind: kindDrain}
-	if i > 0 && list[i-1].Name == d.Name && list[i-1].Zone == d.Zone {
+	if d.Owner != "" {
+		k.Subject, k.Kind = d.Owner, kindNameDrain
+	}
+	if i > 0 && list[i-1].Name == d.Name && list[i-1].Zone == d.Zone && list[i-1].Owner == d.Owner {
 		k.Kind += " " + d.From.UTC().Format(time.RFC3339Nano)
 	}
 	return k
@@ -200,7 +208,7 @@ func (s *stateStore) storable(kept []monitor.SavedVerdict) []zonestore.Verdict {
 	verdicts := make([]zonestore.Verdict, len(kept))
 	for i, k := range kept {
 		t := k.Target
-		if s.drills.Touched(k.Addr) {
+		if s.drills.Touched(k.Node()) {
 			t = health.Target{} // simulated failures must not survive a restart
 		}
 		verdicts[i] = zonestore.Verdict{

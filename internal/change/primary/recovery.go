@@ -92,12 +92,14 @@ func (b *briefer) recoverDrains(list []report.Briefing) {
 		if wire.NewerSerial(x.Serial, s.Zone.Serial()) {
 			marks = append(marks, zonestore.Entry{Key: zonestore.Key{Zone: name, Subject: "peers", Name: "drains", Kind: kindRecovered}, Value: strconv.FormatUint(uint64(x.Serial), 10)})
 		}
-		for _, one := range x.Drains {
+		for _, one := range slices.Concat(x.Drains, x.NameDrains) {
 			one.Zone, one.Immediate, one.Isolated = name, one.Unscheduled, false
 			theirs[s] = append(theirs[s], one.Drain)
 		}
 		if complete[apex] {
-			cancelled = append(cancelled, unpublished(s, local, theirs[s])...)
+			// An older release cannot tell whether its copy has the drains of single names.
+			unknown := func(d health.Drain) bool { return d.Owner != "" && x.NameDrains == nil }
+			cancelled = append(cancelled, slices.DeleteFunc(unpublished(s, local, theirs[s]), unknown)...)
 		}
 	}
 	local = local.Without(cancelled)

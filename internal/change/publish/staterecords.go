@@ -8,6 +8,7 @@ import (
 	"geodns/internal/dns/steertxt"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
+	"geodns/internal/dns/zonefile"
 	"geodns/internal/health"
 	"geodns/internal/steer"
 )
@@ -24,6 +25,11 @@ func StateRecords(z *zone.Zone, program *steer.Program, list health.Drains) (rec
 			continue // secondaries on older releases apply only one drain per name
 		}
 		s := steertxt.State{Drain: true, Immediate: d.Immediate, From: d.From, Until: d.Until, Reason: strings.TrimSpace(d.Reason)}
+		if d.Owner != "" {
+			// Without must=, an older release would skip the tag and drain every name.
+			owner, _ := zonefile.ParseName(d.Owner, []byte{0})
+			s.Owner, s.Must = steertxt.Name(owner), []string{"name"}
+		}
 		records = append(records, stateRecord(z, label(d.Name), &s))
 	}
 	return records
@@ -47,7 +53,7 @@ func drainsIn(zone string, list health.Drains) (in health.Drains) {
 	return in
 }
 
-// covered reports whether another drain with the same name spans the whole period of list[i]. Of
+// covered reports whether another drain with the same name and owner spans the whole period of list[i]. Of
 // two identical drains, only the later one counts as covered.
 func covered(list health.Drains, i int) bool {
 	d := &list[i]
@@ -55,7 +61,7 @@ func covered(list health.Drains, i int) bool {
 		o := &list[j]
 		longer := !o.From.After(d.From) && (o.Until.IsZero() || !d.Until.IsZero() && !o.Until.Before(d.Until))
 		equal := o.From.Equal(d.From) && o.Until.Equal(d.Until)
-		if o.Name == d.Name && longer && (j < i || !equal) {
+		if o.Name == d.Name && o.Owner == d.Owner && longer && (j < i || !equal) {
 			return true
 		}
 	}
@@ -97,7 +103,11 @@ func DrainsOf(p *steer.Program, zone string) (list health.Drains) {
 	for i := range p.Commands {
 		c := &p.Commands[i]
 		if name := c.Label(); c.Drain && name != "" {
-			list = append(list, health.Drain{Zone: zone, Name: name, From: c.From, Until: c.Until, Reason: c.Reason, Immediate: c.Immediate})
+			d := health.Drain{Zone: zone, Name: name, From: c.From, Until: c.Until, Reason: c.Reason, Immediate: c.Immediate}
+			if c.Owner != "" {
+				d.Owner = c.Owner.String()
+			}
+			list = append(list, d)
 		}
 	}
 	return list

@@ -81,8 +81,6 @@ func briefing(s *world.Served) *report.Briefing {
 		return &report.Briefing{}
 	}
 	b := &report.Briefing{Copy: s.Steering.Copy, Timers: s.Steering.Timers()}
-	for _, d := range publish.DrainsOf(s.Steering.Program, "") {
-		b.Drains = append(b.Drains, report.Drain{Drain: d, Unscheduled: d.Immediate})
-	}
+	b.SetDrains(publish.DrainsOf(s.Steering.Program, ""))
 	return b
 }

@@ -31,6 +31,7 @@ type Probes struct {
 	Reconnected due.Signal // set when an isolation ends
 
 	parts   *change.Parts
+	hosts   *monitor.Hosts
 	entries atomic.Pointer[map[string]*probe.Entry] // the "checks" section, by entry name
 	held    *probe.Holder                           // keeps connections open between probes; may be nil
 }
@@ -39,13 +40,15 @@ type Probes struct {
 func New(parts *change.Parts) *Probes {
 	p, cfg, log := &Probes{parts: parts, Reconnected: due.NewSignal()}, parts.Settings.Start, parts.Log
 	p.entries.Store(checkEntries(cfg))
+	p.hosts = monitor.NewHosts(parts.World, cfg.ProbeResolver)
 	p.Monitor = monitor.New(monitor.Options{
 		Probe: func(ctx context.Context, k monitor.Key, check *steertxt.Check) probe.Result {
-			if r, lost := p.drilled(ctx, k.Addr); lost {
+			if r, lost := p.drilled(ctx, k); lost {
 				return r
 			}
 			return probe.Probe(ctx, p.target(k, check))
 		},
+		Hosts:       p.hosts,
 		Hold:        p.newHoldFunc(log),
 		Allowed:     p.parts.Settings.Guard.MayProbe,
 		Allowlisted: p.parts.Settings.Guard.Allowed,
@@ -66,7 +69,10 @@ func New(parts *change.Parts) *Probes {
 }
 
 func (p *Probes) target(k monitor.Key, check *steertxt.Check) probe.Target {
-	return probe.Target{Addr: k.Addr, Check: check, Entry: (*p.entries.Load())[check.Use], Guard: p.parts.Settings.Guard, Reached: p.parts.Reached}
+	return probe.Target{
+		Addr: k.Addr, Check: check, Entry: (*p.entries.Load())[check.Use], Sendable: p.parts.Settings.Config().ProbeSend,
+		Guard: p.parts.Settings.Guard, Reached: p.parts.Reached,
+	}
 }
 
 // Isolated implements conditions.Health.
@@ -82,13 +88,13 @@ func (p *Probes) newHoldFunc(log *slog.Logger) func(context.Context, monitor.Key
 		return nil
 	}
 	return func(ctx context.Context, k monitor.Key, check *steertxt.Check, died func(string)) (monitor.Held, probe.Result) {
-		if r, lost := p.drilled(ctx, k.Addr); lost {
+		if r, lost := p.drilled(ctx, k); lost {
 			return nil, r
 		}
 		held, r := p.held.Hold(ctx, p.target(k, check), func(reason string) {
 			// Ignore closed connections during a drill, because a real link failure would hide them
 			// too.
-			if !p.Loss.Lost(k.Addr) {
+			if !p.Loss.Lost(k.Node()) {
 				died(reason)
 			}
 		})
@@ -99,9 +105,9 @@ func (p *Probes) newHoldFunc(log *slog.Logger) func(context.Context, monitor.Key
 	}
 }
 
-// drilled returns a simulated probe result if a drill covers the address.
-func (p *Probes) drilled(ctx context.Context, a netip.Addr) (r probe.Result, lost bool) {
-	x, lost := p.Loss.Intercept(ctx, a)
+// drilled returns a simulated probe result if a drill covers the target.
+func (p *Probes) drilled(ctx context.Context, k monitor.Key) (r probe.Result, lost bool) {
+	x, lost := p.Loss.Intercept(ctx, k.Node())
 	return probe.Result{Reason: x.Reason, Local: x.Over}, lost
 }
 
@@ -115,6 +121,9 @@ func (p *Probes) Apply(cfg *config.Config, has func(key string) bool) {
 	}
 	if has("checks") {
 		p.entries.Store(checkEntries(cfg))
+	}
+	if has("probe-resolver") {
+		p.hosts.SetResolver(cfg.ProbeResolver)
 	}
 	if has("probe-allow") {
 		p.parts.Settings.Guard.Allow(cfg.ProbeAllow)
@@ -133,12 +142,15 @@ func checkEntries(cfg *config.Config) *map[string]*probe.Entry {
 	entries := map[string]*probe.Entry{}
 	for i := range cfg.Checks {
 		c := &cfg.Checks[i]
-		var env []string
+		var env, headers []string
+		for _, h := range c.Headers {
+			headers = append(headers, string(h.Reveal()))
+		}
 		for _, v := range c.Env {
 			env = append(env, v.Name+"="+string(v.Value.Reveal()))
 		}
 		entries[c.Name] = &probe.Entry{
-			Env:  env,
+			Env: env, Headers: headers, Roots: c.Roots(),
 			Name: c.Name, Command: c.Command, File: c.File,
 			User: c.User, Password: string(c.Password.Reveal()), Database: c.Database,
 			TLS: modes[c.TLS], TLSName: c.TLSName, ServerKey: c.ServerKey, Networks: c.Networks,

@@ -1,7 +1,8 @@
 // Package coverage owns the report and map that show which site serves each country.
 //
 // Invariant: each country is assigned the site that policy=nearest would choose, assuming that only
-// the client's country is known, sites set only at=, and all sites are up.
+// the client's country is known, sites set only at=, and all sites are up. ForPolicy takes the
+// order from a policy instead.
 package coverage
 
 import (
@@ -9,8 +10,10 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 
 	"geodns/internal/geo/country"
+	"geodns/internal/geo/place"
 	"geodns/internal/geo/route"
 	"geodns/internal/geo/towns"
 )
@@ -30,6 +33,7 @@ type Site struct {
 	Countries int     `json:"countries"`
 	Users     float64 `json:"users-millions"`
 	Percent   float64 `json:"users-percent"`
+	Unplaced  bool    `json:"unplaced,omitempty"` // Lat and Lon are unknown
 }
 
 // Country describes the site chosen for a country.
@@ -43,19 +47,37 @@ type Country struct {
 	Next    string  `json:"next"`  // fallback if Site is down
 	Doubt   string  `json:"doubt"` // "", "split", "close" or "cables"
 	Why     string  `json:"why"`
+	// Tag is the tag that chose Site, if any. Site and Next may then be several sites, as in a+b.
+	Tag string `json:"tag,omitempty"`
 }
 
 // New builds a report for one or more sites. Each site needs a unique name and coordinates.
-func New(sites []Site) *Report {
+func New(sites []Site) *Report { return ForPolicy(sites, nil) }
+
+// Choice is a site in a policy's order for one place.
+type Choice struct {
+	Site int    // index in the report's sites
+	Step int    // equal for sites that serve together
+	Tag  string // the tag that gave the site its rank, or "" if the route did
+}
+
+// ForPolicy is like New, but rank, if not nil, orders the sites.
+func ForPolicy(sites []Site, rank func(*place.Place) []Choice) *Report {
 	r, net := &Report{Sites: slices.Clone(sites)}, route.New()
 	targets := make([]*route.Site, len(sites))
 	for i, s := range sites {
 		targets[i] = net.Site(towns.Point{Lat: s.Lat, Lon: s.Lon})
-		r.Sites[i].Country = targets[i].Country()
+		if !s.Unplaced {
+			r.Sites[i].Country = targets[i].Country()
+		}
 	}
 	total := 0.0
 	for c := range country.All() {
-		r.add(net, targets, c)
+		if rank == nil {
+			r.add(net, targets, c)
+		} else {
+			r.addRanked(net, targets, c, rank)
+		}
 		total += c.Users
 	}
 	for i := range r.Sites {
@@ -92,6 +114,28 @@ func (r *Report) add(net *route.Network, targets []*route.Site, c country.Countr
 		row.Doubt, row.Why = "split", fmt.Sprintf("%.0f %% of its population is much closer to %s", 100*share, r.Sites[better].Name)
 	} else {
 		row.Doubt, row.Why = doubt(order)
+	}
+	r.Countries = append(r.Countries, row)
+}
+
+func (r *Report) addRanked(net *route.Network, targets []*route.Site, c country.Country, rank func(*place.Place) []Choice) {
+	p := net.PlaceOf(c)
+	p.Continent = c.Continent
+	order, row := rank(&p), Country{Country: c.Code, Name: c.Name, Users: c.Users}
+	var steps [2][]string
+	for _, x := range order {
+		if x.Step < len(steps) {
+			steps[x.Step] = append(steps[x.Step], r.Sites[x.Site].Name)
+		}
+	}
+	row.Site, row.Next = strings.Join(steps[0], "+"), strings.Join(steps[1], "+")
+	for i, x := range order[:len(steps[0])] {
+		s := &r.Sites[x.Site]
+		s.Countries, s.Users, row.Tag = s.Countries+1, s.Users+c.Users/float64(len(steps[0])), x.Tag
+		if from := net.From(&p); i == 0 && !s.Unplaced {
+			way := from.To(targets[x.Site])
+			row.Km, row.Via = 10*int(math.Round(way.Km/10)), way.Via
+		}
 	}
 	r.Countries = append(r.Countries, row)
 }

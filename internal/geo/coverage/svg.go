@@ -7,6 +7,7 @@ import (
 	"image"
 	"maps"
 	"slices"
+	"strings"
 	"unicode/utf8"
 
 	"geodns/internal/geo/towns"
@@ -88,7 +89,7 @@ func dots() map[string][]image.Point {
 func (r *Report) drawCountries(b *bytes.Buffer) {
 	all := dots()
 	for _, c := range r.Countries {
-		stroke := colour(slices.IndexFunc(r.Sites, func(s Site) bool { return s.Name == c.Site }))
+		stroke := colour(slices.IndexFunc(r.Sites, func(s Site) bool { return s.Name == c.Site || strings.HasPrefix(c.Site, s.Name+"+") }))
 		fill, title := stroke, fmt.Sprintf("%s: %s, about %d km", c.Name, c.Site, c.Km)
 		if c.Doubt != "" {
 			fill, title = "#fff", title+"; "+c.Why
@@ -105,6 +106,9 @@ func (r *Report) drawCountries(b *bytes.Buffer) {
 func (r *Report) drawSites(b *bytes.Buffer) {
 	var taken []image.Rectangle
 	for i, s := range r.Sites {
+		if s.Unplaced {
+			continue
+		}
 		p := project(towns.Point{Lat: s.Lat, Lon: s.Lon})
 		taken = append(taken, image.Rect(-6, -6, 6, 6).Add(p))
 		fmt.Fprintf(b, `<circle cx="%d" cy="%d" r="6" fill="%s" stroke="#000" stroke-width="2"><title>%s</title></circle>`+"\n", p.X, p.Y, colour(i), html.EscapeString(s.Name))
@@ -113,7 +117,7 @@ func (r *Report) drawSites(b *bytes.Buffer) {
 		w := 6 + letterWidth*utf8.RuneCountInString(s.Name)
 		for _, offset := range []image.Point{{9, -9}, {-9 - w, -9}, {-w / 2, -27}, {-w / 2, 9}, {5, -26}, {-5 - w, 8}} {
 			box := image.Rect(0, 0, w, 18).Add(project(towns.Point{Lat: s.Lat, Lon: s.Lon})).Add(offset)
-			if box.Min.X < 0 || box.Max.X > width || slices.ContainsFunc(taken, box.Overlaps) {
+			if s.Unplaced || box.Min.X < 0 || box.Max.X > width || slices.ContainsFunc(taken, box.Overlaps) {
 				continue
 			}
 			taken = append(taken, box)

@@ -25,7 +25,7 @@ func (ad *Admin) Drain(o control.DrainRequest) (control.DrainResult, error) {
 		return control.DrainResult{}, err
 	}
 	out, err := ad.Conditions.Drain(conditions.DrainOrder{
-		Zone: o.Zone, Name: name, At: o.At.UTC(), For: time.Duration(o.Seconds * float64(time.Second)),
+		Zone: o.Zone, Name: name, Owners: o.Owners, At: o.At.UTC(), For: time.Duration(o.Seconds * float64(time.Second)),
 		Reason: o.Reason, Force: o.Force, DryRun: o.DryRun,
 	})
 	r := ad.drainResult(&out, o.DryRun)
@@ -40,10 +40,18 @@ func (ad *Admin) Drain(o control.DrainRequest) (control.DrainResult, error) {
 			sites = append(sites, out.Places[i].Zone)
 		}
 	}
-	if len(sites) > 0 {
+	if len(sites) > 0 && len(o.Owners) == 0 {
 		r.Undrained = drill.Undrained(ad.World.Load(), out.Places[0].Name, sites)
 	}
+	if len(o.Owners) > 0 && ad.hasSteeringSecondaries() {
+		r.Withheld = append(r.Withheld, "secondaries with an older release ignore a drain with --name; upgrade them first")
+	}
 	return r, err
+}
+
+// hasSteeringSecondaries reports whether any peer may transfer the steering records.
+func (ad *Admin) hasSteeringSecondaries() bool {
+	return slices.ContainsFunc(ad.Settings.Zones().All.Allow, func(p transfer.Peer) bool { return !p.Strip })
 }
 
 // Undrain cancels a drain.
@@ -52,7 +60,7 @@ func (ad *Admin) Undrain(o control.UndrainRequest) (control.DrainResult, error) 
 	if err != nil {
 		return control.DrainResult{}, err
 	}
-	out, err := ad.Conditions.Undrain(o.Zone, name, o.DryRun)
+	out, err := ad.Conditions.Undrain(o.Zone, name, o.DryRun, o.Owners...)
 	return ad.drainResult(&out, o.DryRun), err
 }
 

@@ -57,6 +57,9 @@ func answeredOf(a *conditions.Answered) control.AnswerSet {
 	for _, addr := range a.Addresses {
 		out.Addresses = append(out.Addresses, addr.String())
 	}
+	if a.Host != "" {
+		out.Addresses = append(out.Addresses, a.Host)
+	}
 	return out
 }
 

@@ -66,6 +66,10 @@ func (ad *Admin) nodes(all bool) control.Nodes {
 
 // matchesAny reports whether a drain matches any site or node.
 func (ad *Admin) matchesAny(places []conditions.Place, drain *health.Drain) bool {
+	if drain.Owner != "" {
+		_, err := conditions.ForOwner(ad.World.Load(), *drain)
+		return err == nil
+	}
 	if a, err := netip.ParseAddr(drain.Name); err == nil {
 		return len(ad.Conditions.NodesOf(a)) > 0
 	}
@@ -73,13 +77,13 @@ func (ad *Admin) matchesAny(places []conditions.Place, drain *health.Drain) bool
 }
 
 func drainOf(d *health.Drain, now time.Time) control.Drain {
-	return control.Drain{Name: d.Name, Zone: d.Zone, Active: d.Active(now), From: d.From, Until: d.Until, Reason: d.Reason, Isolated: d.Isolated}
+	return control.Drain{Name: d.Name, Zone: d.Zone, Owner: d.Owner, Active: d.Active(now), From: d.From, Until: d.Until, Reason: d.Reason, Isolated: d.Isolated}
 }
 
 // TargetOf converts the state of a probe target.
 func TargetOf(t *monitor.Target) control.Target {
 	out := control.Target{
-		Address: t.Addr.String(), Check: t.Name, Zone: t.Zone, Type: string(t.Type), Text: t.Check,
+		Address: t.Node(), Check: t.Name, Zone: t.Zone, Type: string(t.Type), Text: t.Check,
 		Verdict: t.Judged.Verdict(), Since: t.Judged.Since, Stale: t.Judged.Stale, Joining: t.Joining, Refused: t.Why,
 		OK: t.Last.OK, Reason: t.Last.Reason, Seconds: t.Last.RTT.Seconds(), At: t.LastAt, Next: t.Next,
 		Fails: t.Judged.Fails, Successes: t.Judged.Successes, Fall: t.Rule.Fall, Rise: t.SuccessesNeeded,
@@ -101,7 +105,7 @@ func placeOf(p *conditions.Place, list health.Drains, now time.Time) control.Pla
 	switch {
 	case p.Declared:
 		out.Drained = "by the zone"
-	case p.Commanded || list.Covers(p.Zone, p.Name, now):
+	case p.Commanded || slices.ContainsFunc(list, func(d health.Drain) bool { return d.Owner == "" && d.Covers(p.Zone, p.Name) && d.Active(now) }):
 		out.Drained = "by command"
 	}
 	return out
@@ -153,7 +157,7 @@ func (l *nameList) addTo(n *control.Nodes) {
 func nameOf(p *conditions.Named, c *conditions.Chosen) control.Name {
 	out := control.Name{
 		Name: p.Name, Zone: p.Zone, Type: wire.TypeString(c.Type), Policy: p.Policy,
-		Stage: c.Stage.String(), Writer: c.Writer, Records: RecordsOf(c.Count), Sites: []control.SiteRecord{},
+		Stage: c.Stage.String(), Writer: c.Writer, Records: RecordsOf(c.Count), Sites: []control.SiteRecord{}, Stranded: c.Stranded,
 	}
 	for i := range c.Sites {
 		out.Sites = append(out.Sites, control.SiteRecord{Site: c.Sites[i].Name, Records: RecordsOf(c.Sites[i].Count)})

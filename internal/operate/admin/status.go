@@ -65,6 +65,9 @@ func (ad *Admin) status(all bool) control.Status {
 		Nodes:      ad.nodes(all),
 		Drill:      ad.drillState(),
 	}
+	if ad.hasSteeringSecondaries() {
+		s.SecondariesNeed = newerFeatures(w)
+	}
 	s.Unsteered = ad.Unsteered()
 	s.Unsteered, s.UnsteeredAll = s.Unsteered[:min(len(s.Unsteered), plain.MaxListed)], len(s.Unsteered)
 	for _, u := range s.Unsteered {
@@ -85,6 +88,15 @@ func (ad *Admin) status(all bool) control.Status {
 		s.TLS = append(s.TLS, a.String())
 	}
 	return s
+}
+
+// newerFeatures lists what the zones use and older releases lack.
+func newerFeatures(w *world.World) (list []string) {
+	for s := range w.Zones.Each {
+		list = append(list, steer.NewerFeatures(s.Program())...)
+	}
+	slices.Sort(list)
+	return slices.Compact(list)
 }
 
 // unmatchedWarnings lists the steering tags in w that match no client.

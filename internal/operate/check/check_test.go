@@ -86,6 +86,7 @@ func TestRules(t *testing.T) {
 			if tt.name == "steer-entry" {
 				o.Entries = map[string]bool{"db": true}
 			}
+			o.Secondaries.Steers = tt.name == "steer-upgrade"
 			report := Files(tt.files, o)
 			var got []string
 			var golden strings.Builder

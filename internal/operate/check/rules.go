@@ -149,6 +149,9 @@ var rules = []Rule{
 	{steer.RuleAddressTwice, errs, "steering", "two nodes with the same address (addr=)"},
 	{steer.RuleSiteUnknown, errs, "steering", "a reference to an undeclared site"},
 	{steer.RuleCheckUnknown, errs, "steering", "a reference to an undeclared check"},
+	{steer.RuleNodeUnknown, errs, "steering", "a reference to an undeclared node"},
+	{steer.RuleMapUnknown, errs, "steering", "a reference to an undeclared or invalid map"},
+	{steer.RuleSelectorTwice, errs, "steering", "two records of a map with the same selector"},
 	{steer.RuleStepUnknown, errs, "steering", "a failover target (order=) that is not a site, a node or one of the name's addresses"},
 	{steer.RuleWith, errs, "steering", "an imported zone (with=) that is not served"},
 	{steer.RuleNoSite, errs, "steering", "a name uses `policy=nearest`, but none of its records belongs to a site"},
@@ -168,9 +171,11 @@ var rules = []Rule{
 	{steer.RuleSiteNowhere, warns, "steering", "a site that is used with `policy=nearest` but has no location"},
 	{steer.RuleNoMatch, warns, "steering", "a `subdivision=`, `country=`, `asn=` or `continent=` that matches no client in the geolocation data"},
 	{steer.RuleCoordinates, warns, "steering", "an `at=` that looks swapped, or seems to lack a minus sign"},
-	{"steer-alias", warns, "steering", "a `cname=` target that has no records, or that loops"},
+	{steer.RuleOnly, warns, "steering", "a map record that leads clients of an `only=yes` elsewhere, or an `only=yes` whose sites have no record"},
+	{"steer-upgrade", warns, "steering", "a map, pool or tag that secondaries with an older release lack, if the configuration allows transfers"},
+	{"steer-alias", warns, "steering", "a `cname=` or `target=` host that has no records, or that loops"},
 	{"steer-secondary", warns, "steering", "a name server of a steered zone that does not steer"},
-	{steer.RuleUnused, warns, "steering", "an unused site, node or check"},
+	{steer.RuleUnused, warns, "steering", "an unused site, node, check or map"},
 }
 
 // Rules returns all zone rules, grouped by subject. Packages zonefile and zone have separate rules

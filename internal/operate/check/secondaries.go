@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"geodns/internal/dns/wire"
+	"geodns/internal/steer"
 )
 
 // Secondaries describes which secondaries the configuration sends steering records to.
@@ -14,6 +15,8 @@ type Secondaries struct {
 	Plain, Steering []netip.Prefix
 	// PlainElsewhere is set if a peer with strip: true is known only by its key.
 	PlainElsewhere bool
+	// Steers is set if any peer may transfer the steering records.
+	Steers bool
 }
 
 // dnsHosts lists the domains of public secondary DNS services, which do not run geodns.
@@ -45,6 +48,14 @@ func (t *zoneSet) plainSecondaries(c *checker) {
 		}
 		c.at("steer-secondary", r, "the name server "+text(host)+" "+why+": a resolver that asks a server without steering gives all its clients every address, including dead and drained nodes",
 			"run geodns with steering there, or remove this NS record here and in the parent zone, or move the steered names to a subzone that only geodns serves")
+	}
+}
+
+// olderSecondaries warns if the zone's steering needs secondaries with this release.
+func (c *checker) olderSecondaries() {
+	if list := steer.NewerFeatures(c.steering.program); len(list) > 0 && c.o.Secondaries.Steers {
+		c.at("steer-upgrade", c.z.soa, "secondaries with an older release lack what this zone uses, so they answer differently or fail: "+strings.Join(list, "; "),
+			"upgrade all secondaries first (docs/upgrade.md), then silence this with --ignore steer-upgrade")
 	}
 }
 

@@ -21,25 +21,40 @@ func (c *checker) ruleAt(n zone.Node, t wire.Type) *steer.Rule {
 func (c *checker) aliasTargets(n zone.Node) [][]byte {
 	targets := [][]byte{alias(n)}
 	if r := c.ruleAt(n, wire.TypeCNAME); r != nil {
-		for _, to := range r.Spec.CNAMEs {
+		for _, to := range c.hostsOf(r) {
 			targets = append(targets, []byte(to.Target))
 		}
 	}
 	return targets
 }
 
-// steeredAliases checks the targets of cname= like those of ordinary CNAMEs.
+// hostsOf returns the hosts of a rule's cname= or pool=, with their sites or nodes.
+func (c *checker) hostsOf(r *steer.Rule) []steertext.CNAME {
+	list := r.Spec.CNAMEs
+	if len(r.Spec.Pool) > 0 {
+		for u := range (&steer.Inputs{LiveProgram: &steer.LiveProgram{Program: c.steering.program}}).Uses(r, wire.TypeCNAME) {
+			list = append(list, steertext.CNAME{Site: u.Node.Name, Target: u.Node.Target})
+		}
+	}
+	return list
+}
+
+// steeredAliases checks the hosts of cname= and pool= like those of ordinary CNAMEs.
 func (t *zoneSet) steeredAliases(c *checker) {
 	for _, r := range c.steering.program.Rules() {
-		for _, to := range r.Spec.CNAMEs {
+		tag := "cname"
+		if len(r.Spec.Pool) > 0 {
+			tag = "pool"
+		}
+		for _, to := range c.hostsOf(r) {
 			message, remedy := t.aliasDefect(c, slices.Concat(r.Owner, c.z.apex), to)
 			if message == "" {
 				continue
 			}
 			name := slices.Concat(r.Owner, []byte("\x06_steer"), c.z.apex)
 			c.addSteeringProblem(&steer.Problem{
-				Owner: name, Data: c.firstText(name), At: r.Spec.Tags.Find("cname", to.Site), Rule: "steer-alias", Warning: true,
-				Text: "cname= sends the clients of " + to.Site + " to " + to.Target.String() + ", which " + message, Remedy: remedy,
+				Owner: name, Data: c.firstText(name), At: r.Spec.Tags.Find(tag, to.Site), Rule: "steer-alias", Warning: true,
+				Text: tag + "= sends the clients of " + to.Site + " to " + to.Target.String() + ", which " + message, Remedy: remedy,
 			})
 		}
 	}

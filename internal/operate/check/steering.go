@@ -62,6 +62,7 @@ func (t *zoneSet) steer(checks []*checker, o *Options) {
 		if t.steeredSPF(c); c.steering.hasPolicies {
 			t.steeredAliases(c)
 			t.plainSecondaries(c)
+			c.olderSecondaries()
 		}
 	}
 }
@@ -116,11 +117,13 @@ func (c *checker) compileSteering(t *zoneSet, o *Options) {
 
 // entries reports checks whose use= entry is missing from the configuration.
 func (c *checker) entries(p *steer.Program, known map[string]bool) {
+	reported := map[string]bool{} // a check has one entry for each variant
 	for i := range p.Checks {
 		k := &p.Checks[i]
-		if known == nil || k.Use == "" || known[k.Use] || k.Zone != wire.NameString(c.z.apex) {
+		if known == nil || k.Use == "" || known[k.Use] || k.Zone != wire.NameString(c.z.apex) || reported[k.Name] {
 			continue
 		}
+		reported[k.Name] = true
 		owner := slices.Concat([]byte{byte(len(k.Name))}, []byte(k.Name), []byte("\x06_check"), c.z.apex)
 		f := c.places.Finding(&steer.Problem{
 			Owner: owner, Text: "use=" + k.Use + ": no such entry in the \"checks\" section of the configuration, so nothing is probed",
@@ -215,6 +218,7 @@ func (s *steering) note(p *steer.Program) {
 	if s.with == nil {
 		return
 	}
+	s.imports = append(s.imports, steer.MapsOf(p)...)
 	for i := range p.Sites {
 		s.imports = append(s.imports, p.Sites[i].Name+"._site."+p.Sites[i].Zone)
 	}

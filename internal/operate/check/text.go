@@ -28,7 +28,7 @@ func (c *checker) texts(n *node) {
 	isDKIM := wire.EqualFold(labelAt(n.owner, 1), []byte("_domainkey"))
 	for _, r := range recs {
 		t, _ := wire.JoinText(c.z.data(r))
-		if !steer.Hidden(n.owner[:len(n.owner)-len(c.z.apex)]) {
+		if !steer.HiddenRecord(n.owner[:len(n.owner)-len(c.z.apex)], wire.TypeTXT, c.z.data(r)) {
 			c.textSlips(r, t)
 		}
 		if isSPF(t) {

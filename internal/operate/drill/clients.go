@@ -70,6 +70,16 @@ func worldClients(t *place.Table) []Client {
 	return list
 }
 
+// withNets adds a client without weight for each record of the rule's map that has net=.
+func withNets(list []Client, r *steer.Rule) []Client {
+	nets := steer.MapNets(r)
+	list = slices.Clip(list)
+	for _, p := range nets[:min(len(nets), maxOwn)] {
+		list = append(list, Client{Prefix: p.String(), at: steer.ClientOf(p.Addr())})
+	}
+	return list
+}
+
 // areas sums the IPv4 address space of each location.
 func areas(t *place.Table) []area {
 	v := t.ByPlace()

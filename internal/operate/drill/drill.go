@@ -59,7 +59,7 @@ type Input struct {
 	Now     time.Time
 }
 
-func (w *Input) refused(t *steer.Target) bool { return w.Refused(t.Addr, t.Own) }
+func (w *Input) refused(t *steer.Target) bool { return t.Host == "" && w.Refused(t.Addr, t.Own) }
 
 // maxNamed is the maximum number of names listed in an error.
 const maxNamed = 8

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"geodns/internal/dns/wire"
 	"geodns/internal/health"
 	"geodns/internal/steer"
 )
@@ -49,6 +50,10 @@ func (o *Outcome) String() string {
 		return "no data"
 	case o.Stage == steer.LastResort.String():
 		return "the last resort"
+	case o.Stage == steer.Confined.String():
+		return "SERVFAIL"
+	case len(o.Sites) == 0 && o.Stage == steer.Normal.String():
+		return "the default CNAME"
 	case o.Stage != steer.Normal.String():
 		text += " (" + o.Stage + ")"
 	}
@@ -150,18 +155,34 @@ func heaviest(weights map[string]float64) []string {
 	return out
 }
 
+func (x *subject) family() steer.Family {
+	if x.typ == wire.TypeAAAA {
+		return steer.V6
+	}
+	return steer.V4
+}
+
+// choose returns the choice for the i-th draw, and whether it has any of the rule's members.
+func (f *forecaster) choose(x *subject, m *steer.Inputs, i int) (res steer.Result, chosen bool) {
+	m.Draw = draw(i)
+	f.chooser.Reset()
+	if x.rule.Kind() == steer.Aliases {
+		_, res = f.chooser.Alias(m, x.rule, nil)
+		return res, res.Stage < steer.LastResort && res.Pick != nil
+	}
+	res = f.chooser.Address(m, x.rule, x.family(), nil)
+	return res, res.Stage < steer.LastResort
+}
+
 func (f *forecaster) outcome(x *subject, b *steer.LiveProgram, v *health.Verdicts, c *Client) (o Outcome) {
-	family, _ := steer.FamilyOf(x.typ)
 	m := steer.Inputs{LiveProgram: b, Verdicts: v, Client: c.at}
 	o.shares = map[int]float64{}
 	n := draws
 	for i := 0; i < n; i++ {
-		m.Draw = draw(i)
-		f.chooser.Reset()
-		res := f.chooser.Address(&m, x.rule, family, nil)
+		res, chosen := f.choose(x, &m, i)
 		o.Stage = res.Stage.String()
 		switch {
-		case res.Stage >= steer.LastResort:
+		case !chosen:
 			return o
 		case res.Site != steer.NoSite:
 			o.shares[b.SiteOf(x.rule, res.Site)] = 100
@@ -194,15 +215,11 @@ func (o *Outcome) key() string { return o.String() + o.Stage }
 // records returns every record a client may receive.
 func (f *forecaster) records(x *subject, b *steer.LiveProgram, v *health.Verdicts, c *Client) []string {
 	m := steer.Inputs{LiveProgram: b, Verdicts: v, Client: c.at}
-	family, _ := steer.FamilyOf(x.typ)
-	members := m.Members(x.rule, family)
+	members := m.Members(x.rule, x.family())
 	out := []string{}
 	for i := range recordDraws {
-		m.Draw = draw(i)
-		f.chooser.Reset()
-		res := f.chooser.Address(&m, x.rule, family, nil)
-		switch {
-		case res.Stage >= steer.LastResort:
+		switch res, chosen := f.choose(x, &m, i); {
+		case !chosen:
 			return out
 		case res.Pick == nil:
 			for j := range members {

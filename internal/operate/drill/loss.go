@@ -16,7 +16,8 @@ const (
 	HowRefused FailureMode = "refused"
 )
 
-// Loss intercepts probes during a drill. The zero Loss lets all probes through.
+// Loss intercepts probes during a drill. The zero Loss lets all probes through. Nodes are given as
+// steer.Target.Name returns them.
 type Loss struct {
 	now    atomic.Pointer[lost]
 	before atomic.Pointer[lost] // the most recent outage; see Touched
@@ -26,9 +27,9 @@ type Loss struct {
 type lost struct {
 	site string
 	how  FailureMode
-	// addrs records whether each target known at the start is part of the outage. Targets added
+	// nodes records whether each target known at the start is part of the outage. Targets added
 	// later are matched against nets by longest prefix.
-	addrs map[netip.Addr]bool
+	nodes map[string]bool
 	nets  []siteNet
 	over  chan struct{} // closed when the outage ends
 	kept  atomic.Uint64 // number of intercepted probes
@@ -39,10 +40,11 @@ type siteNet struct {
 	lost   bool
 }
 
-func (l *lost) holds(a netip.Addr) bool {
-	if away, known := l.addrs[a]; known {
+func (l *lost) holds(node string) bool {
+	if away, known := l.nodes[node]; known {
 		return away
 	}
+	a, _ := netip.ParseAddr(node)
 	best, away := -1, false
 	for _, n := range l.nets {
 		if n.prefix.Contains(a) && n.prefix.Bits() > best {
@@ -52,17 +54,17 @@ func (l *lost) holds(a netip.Addr) bool {
 	return away
 }
 
-// Lost reports whether an address can't be reached because of a drill.
-func (l *Loss) Lost(a netip.Addr) bool {
+// Lost reports whether a node can't be reached because of a drill.
+func (l *Loss) Lost(node string) bool {
 	now := l.now.Load()
-	return now != nil && now.holds(a)
+	return now != nil && now.holds(node)
 }
 
-// Touched reports whether an address's health state may still reflect a current or past drill. Such
+// Touched reports whether a node's health state may still reflect a current or past drill. Such
 // states must not be persisted.
-func (l *Loss) Touched(a netip.Addr) bool {
+func (l *Loss) Touched(node string) bool {
 	x := l.before.Load()
-	return x != nil && x.holds(a)
+	return x != nil && x.holds(node)
 }
 
 // Result is the simulated result of an intercepted probe.
@@ -72,12 +74,12 @@ type Result struct {
 	Over bool
 }
 
-// Intercept simulates a failed probe if the address is part of the outage. In that case lost is
+// Intercept simulates a failed probe if the node is part of the outage. In that case lost is
 // true, and the caller must use r instead of probing. Intercept blocks as long as the failing probe
 // would, so ctx must carry the probe's timeout.
-func (l *Loss) Intercept(ctx context.Context, a netip.Addr) (r Result, lost bool) {
+func (l *Loss) Intercept(ctx context.Context, node string) (r Result, lost bool) {
 	now := l.now.Load()
-	if now == nil || !now.holds(a) {
+	if now == nil || !now.holds(node) {
 		return r, false
 	}
 	now.kept.Add(1)
@@ -113,13 +115,13 @@ func (l *Loss) finish(x *lost) {
 
 // lose returns a simulated outage that covers the site's addresses and networks.
 func (s *scene) lose(how FailureMode) *lost {
-	x := &lost{site: s.site.Name, how: how, addrs: map[netip.Addr]bool{}}
+	x := &lost{site: s.site.Name, how: how, nodes: map[string]bool{}}
 	for _, st := range s.zones {
 		if !st.loss.Any() {
 			continue
 		}
 		for i, t := range st.before.UsedTargets {
-			x.addrs[t.Addr] = x.addrs[t.Addr] || st.loss.Targets[i]
+			x.nodes[t.Name()] = x.nodes[t.Name()] || st.loss.Targets[i]
 		}
 		for i := range st.before.Sites {
 			for _, n := range st.before.Sites[i].Nets {

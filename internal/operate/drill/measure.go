@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zonefile"
 	"geodns/internal/resolver"
 	"geodns/internal/steer"
 	"geodns/internal/steer/world"
@@ -78,6 +79,13 @@ func newWatch(n *Name) *watch {
 		w.clients, w.draws = []steer.Client{{V4: true}}, manyDraws
 	}
 	records, _ := w.x.records()
+	if w.x.rule.Kind() == steer.Aliases {
+		records = nil
+		for _, m := range (&steer.Inputs{LiveProgram: w.x.before}).Members(w.x.rule, steer.V4) {
+			host, _ := zonefile.ParseName(m.Name, []byte{0})
+			records = wire.AppendRecord(records, host)
+		}
+	}
 	for i := 0; i < len(w.x.fates); i++ {
 		data, rest, ok := wire.NextRecord(records)
 		if !ok {
@@ -87,7 +95,7 @@ func newWatch(n *Name) *watch {
 		f := &w.x.fates[i]
 		w.known[string(data)] = origin{w.x.siteName(f.Site), f.Noticed}
 	}
-	w.leaves = n.After.Live > 0
+	w.leaves = n.Then == "" && n.After.Live > 0
 	return w
 }
 
@@ -115,9 +123,8 @@ type sampler struct {
 func newSampler(p *Plan) *sampler {
 	s := &sampler{reply: wire.NewReply(), chooser: steer.NewChooser()}
 	for i := range p.Names {
-		// Aliases are not probed, so a drill doesn't affect them.
-		if n := &p.Names[i]; n.x.fates != nil && len(s.watches) < MaxWatched {
-			s.watches = append(s.watches, newWatch(n))
+		if len(s.watches) < MaxWatched {
+			s.watches = append(s.watches, newWatch(&p.Names[i]))
 		}
 	}
 	return s

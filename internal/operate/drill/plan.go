@@ -77,11 +77,13 @@ type Name struct {
 	// answers.
 	At        int `json:"at-site"`
 	Unnoticed int `json:"unnoticed"`
-	// Lost is true if the name loses its last live node. The Then field describes the fallback
-	// answer, and is empty if a node stays live.
+	// Lost is true if the name loses its last live node, at least for the clients of an only=yes. Then
+	// describes the fallback answer, and is empty if a node stays live.
 	Lost bool   `json:"lost"`
 	Then string `json:"then"`
-	// Moves describes the effect on clients, for address records only.
+	// Stranded lists the sites that only=yes would keep some clients at, without a live record.
+	Stranded []string `json:"stranded,omitempty"`
+	// Moves describes the effect on clients, except for MX and SRV.
 	Moves    []Move   `json:"moves"`
 	Converge Converge `json:"converge"`
 
@@ -227,7 +229,7 @@ func (p *planner) names(subjects []*subject, clients []Client, logged map[asked]
 	slices.SortStableFunc(order, func(a, b int) int { return cmp.Compare(list[a].rank(), list[b].rank()) })
 	asks := 0 // number of names that count towards site load
 	for _, i := range order[:min(len(order), MaxNames)] {
-		if subjects[i].rule.Kind() == steer.Addresses {
+		if subjects[i].rule.Kind() != steer.Targets {
 			asks++
 		}
 	}
@@ -237,8 +239,8 @@ func (p *planner) names(subjects []*subject, clients []Client, logged map[asked]
 		if n >= MaxNames && logged == nil {
 			continue
 		}
-		if x.rule.Kind() == steer.Addresses {
-			who, weight := clients, 1/float64(asks)
+		if x.rule.Kind() != steer.Targets {
+			who, weight := withNets(clients, x.rule), 1/float64(asks)
 			if logged != nil {
 				who = logged[asked{x.rule, x.typ}]
 				weight = 0
@@ -268,7 +270,7 @@ func (p *planner) others(subjects []*subject, logged map[asked][]Client) {
 		for _, r := range st.before.Rules() {
 			for _, t := range typesOf(r) {
 				who := logged[asked{r, t}]
-				if len(who) == 0 {
+				if len(who) == 0 || r.Kind() == steer.Targets {
 					continue
 				}
 				x, weight := st.subject(r, t), 0.0
@@ -316,10 +318,11 @@ func (p *planner) name(x *subject) Name {
 		Before: countOf(&before), After: countOf(&after), Moves: []Move{},
 	}
 	n.At, n.Unnoticed = x.at()
-	// A steered CNAME always has an answer, because it falls back to the static record.
-	n.Lost = before.Live > 0 && after.Live == 0 && x.rule.Kind() != steer.Aliases
-	if after.Live == 0 && x.rule.Kind() != steer.Aliases {
+	n.Lost = after.Loses(&before)
+	if after.Live == 0 && (x.typ != wire.TypeCNAME || after.Stage != steer.Normal) {
 		n.Then = describeFallback(x.rule.Spec, &after)
+	} else if n.Stranded = after.Stranded; n.Stranded != nil {
+		n.Then = "they get no other site"
 	}
 	n.Converge = x.converge(n.Name + " " + n.Type)
 	return n
@@ -435,7 +438,7 @@ func (q *prober) rule(o *Options, x *Query) (a asked) {
 	var trace resolver.Trace
 	q.resolver.Resolve(o.World, &q.query, resolver.Request{Source: steer.ClientOf(x.Client.Addr()), Trace: &trace}, q.reply)
 	for i := range trace.Choices {
-		if c := &trace.Choices[i]; c.Use == resolver.ForAnswer && c.Type == t {
+		if c := &trace.Choices[i]; c.Use == resolver.ForAnswer && (c.Type == t || c.Type == wire.TypeCNAME) {
 			a = asked{c.Rule, c.Type}
 		}
 	}

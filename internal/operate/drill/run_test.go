@@ -28,14 +28,14 @@ func TestLoss(t *testing.T) {
 			begin := time.Now()
 			ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
 			defer cancel()
-			r, lost := l.Intercept(ctx, a)
+			r, lost := l.Intercept(ctx, a.String())
 			return r, lost, time.Since(begin)
 		}
 		if _, lost, _ := meets(known); lost {
 			t.Error("it is lost, and there is no drill")
 		}
 		x := &lost{
-			site: "lon", how: HowTimeout, addrs: map[netip.Addr]bool{known: true, elsewhere: false},
+			site: "lon", how: HowTimeout, nodes: map[string]bool{known.String(): true, elsewhere.String(): false},
 			nets: []siteNet{{netip.MustParsePrefix("192.0.2.0/24"), true}, {netip.MustParsePrefix("192.0.2.128/25"), false}},
 		}
 		if !l.begin(x) || l.begin(&lost{}) {
@@ -43,7 +43,7 @@ func TestLoss(t *testing.T) {
 		}
 		for a, want := range map[netip.Addr]bool{known: true, elsewhere: false, within: true, beyond: false, far: false} {
 			r, lost, took := meets(a)
-			if lost != want || l.Lost(a) != want || l.Touched(a) != want {
+			if lost != want || l.Lost(a.String()) != want || l.Touched(a.String()) != want {
 				t.Errorf("%s: lost %t, want %t", a, lost, want)
 			}
 			if want && (r != Result{Reason: "drill: lon is lost"} || took != 2*time.Second) || !want && took != 0 {
@@ -60,10 +60,10 @@ func TestLoss(t *testing.T) {
 		if !r.Over || took != time.Second {
 			t.Errorf("at the end: %+v after %v", r, took)
 		}
-		if _, lost, _ := meets(known); lost || l.Lost(known) {
+		if _, lost, _ := meets(known); lost || l.Lost(known.String()) {
 			t.Error("it is lost, and the drill is over")
 		}
-		if l.forget(); l.Touched(known) {
+		if l.forget(); l.Touched(known.String()) {
 			t.Error("it is remembered, and was to be forgotten")
 		}
 		x.how = HowRefused
@@ -137,7 +137,7 @@ func open(t *testing.T, text string) *theatre {
 
 // world returns the current World.
 func (th *theatre) world() *world.World {
-	lost := th.loss.Lost(netip.MustParseAddr("192.0.2.10"))
+	lost := th.loss.Lost("192.0.2.10")
 	now := time.Now().UnixNano()
 	switch {
 	case lost && th.lostAt.Load() == 0:
@@ -225,7 +225,7 @@ func TestRun(t *testing.T) {
 		if m := of(t, r, "blind"); m.Verdict != NotJudged || !strings.Contains(m.Why, "no health check covers") {
 			t.Errorf("blind: %+v", m)
 		}
-		if _, on := th.runner.Now(); on || th.loss.Touched(netip.MustParseAddr("192.0.2.10")) {
+		if _, on := th.runner.Now(); on || th.loss.Touched("192.0.2.10") {
 			t.Error("it is not over")
 		}
 	})
@@ -300,7 +300,7 @@ func TestRunEnds(t *testing.T) {
 				if r.End != tt.why || r.Held || of(t, r, "www").Verdict != NotJudged || !strings.Contains(of(t, r, "www").Why, "ended before") {
 					t.Errorf("%+v", r)
 				}
-				if took := time.Since(begin); took > time.Second || th.loss.Lost(netip.MustParseAddr("192.0.2.10")) {
+				if took := time.Since(begin); took > time.Second || th.loss.Lost("192.0.2.10") {
 					t.Errorf("it was put back after %v", took)
 				}
 				if _, on := th.runner.Stop(""); on {
@@ -331,7 +331,7 @@ func TestRunDeaf(t *testing.T) {
 			})
 		}()
 		time.Sleep(3*time.Second + lookEvery)
-		if th.loss.Lost(netip.MustParseAddr("192.0.2.10")) {
+		if th.loss.Lost("192.0.2.10") {
 			t.Error("the site is lost for longer than it was to be")
 		}
 		time.Sleep(time.Minute)
@@ -350,7 +350,7 @@ func TestRunRefused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		th := open(t, stageZone+soloZone)
 		events, err := th.play(t.Context(), Order{For: time.Minute})
-		if err != nil || len(events) != 1 || !events[0].Refused || events[0].Plan.Lost != 1 || th.loss.Lost(netip.MustParseAddr("192.0.2.10")) {
+		if err != nil || len(events) != 1 || !events[0].Refused || events[0].Plan.Lost != 1 || th.loss.Lost("192.0.2.10") {
 			t.Errorf("the last node of a name: %v %+v", err, events)
 		}
 		if events, err = th.play(t.Context(), Order{For: 2 * time.Second, Force: true}); err != nil {

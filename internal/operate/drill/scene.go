@@ -118,15 +118,6 @@ func (x *subject) name() string { return wire.NameString(x.owner) }
 // at returns the number of records at the failed site, and how many of them no health check would
 // mark down.
 func (x *subject) at() (away, unnoticed int) {
-	if x.rule.Kind() == steer.Aliases {
-		// Alias targets are not probed.
-		for i := range x.rule.Sites() {
-			if s := steer.SiteID(i); x.rule.CNAME(s) != nil && x.loss.Sites[x.before.SiteOf(x.rule, s)] {
-				away, unnoticed = away+1, unnoticed+1
-			}
-		}
-		return away, unnoticed
-	}
 	for i := range x.fates {
 		if f := &x.fates[i]; f.Away {
 			away++

@@ -28,10 +28,11 @@ const (
 	keepExpired = 24 * time.Hour
 )
 
-// Key identifies one way in which clients are sent to an address, or to a site's CNAME.
+// Key identifies one way in which clients are sent to an address, or to the host of a steered CNAME.
 type Key struct {
 	Addr       netip.Addr `json:",omitzero"`
 	Site       string     `json:",omitempty"`
+	Host       string     `json:",omitempty"`
 	Zone, Name string
 	Type       wire.Type
 	Plain      bool `json:",omitempty"` // no policy steers the name

@@ -22,9 +22,11 @@ const (
 type scan struct {
 	offers  map[Key]Offer
 	records int
-	// steered holds the addresses that policies use. plain counts the unsteered names of each address.
+	// steered holds the addresses that policies use, and pooled the hosts of their CNAMEs, in wire form.
+	// plain counts the unsteered names of each address or host.
 	steered map[netip.Addr]bool
-	plain   map[netip.Addr]int
+	pooled  map[string]bool
+	plain   map[Key]int
 	// hosts holds the names that clients don't ask for by themselves: those of nodes and name servers,
 	// and the targets of policies. Each has the offers that lead clients to it.
 	hosts map[string][]Offer
@@ -33,7 +35,7 @@ type scan struct {
 // offersOf returns all that a World's answers can point to. If calm is set, it ignores health, drains
 // and failover decisions.
 func offersOf(w *world.World, calm bool) *scan {
-	s := &scan{offers: map[Key]Offer{}, steered: map[netip.Addr]bool{}, plain: map[netip.Addr]int{}, hosts: map[string][]Offer{}}
+	s := &scan{offers: map[Key]Offer{}, steered: map[netip.Addr]bool{}, pooled: map[string]bool{}, plain: map[Key]int{}, hosts: map[string][]Offer{}}
 	chooser := steer.NewChooser()
 	for z := range w.Zones.Each {
 		if z.Zone != nil && z.Steering != nil {
@@ -84,12 +86,16 @@ func (s *scan) addRules(z *zone.Zone, m *steer.Inputs, chooser *steer.Chooser) {
 			for u := range m.Uses(r, census.Type) {
 				if s.steered[u.Addr] = true; u.Host == "" && !u.Drained && (u.Down || r.FailsOver()) {
 					spare := o
-					spare.Addr, spare.Spare = u.Addr, true
+					spare.Addr, spare.Host, spare.Spare = u.Addr, u.Host, true
 					s.add(spare)
 				}
 			}
 			for _, x := range chooser.Offers(m, r, &census) {
 				o.Addr, o.Site, o.Checked = x.Addr, x.Site, x.Checked
+				if r.Kind() == steer.Aliases {
+					host := wire.AppendLower(nil, x.Host)
+					o.Host, s.pooled[string(host)] = wire.NameString(host), true
+				}
 				if x.Out {
 					s.addHost(x.Host)
 					continue
@@ -125,6 +131,11 @@ func (s *scan) addRecords(z *world.Served) {
 				if from, ok := s.hosts[string(lower)]; ok && len(from) < maxPlain {
 					s.addHost(lower, offer())
 				}
+				if s.pooled[string(lower)] {
+					o := offer()
+					o.Host = wire.NameString(lower)
+					s.add(o)
+				}
 			} else if a, ok := netip.AddrFromSlice(data); ok && (s.steered[a] || len(s.plain) < maxPlain) {
 				if _, isHost := s.hosts[string(owner)]; !isHost || len(owner) == len(z.Apex()) {
 					o := offer()
@@ -138,12 +149,13 @@ func (s *scan) addRecords(z *world.Served) {
 }
 
 func (s *scan) add(o Offer) {
-	if !o.Addr.IsValid() && o.Site == "" {
+	if !o.Addr.IsValid() && o.Site == "" && o.Host == "" {
 		return
 	}
 	if o.Plain {
-		if s.plain[o.Addr]++; s.plain[o.Addr] > maxPlainNames {
-			o.Key = Key{Addr: o.Addr, Zone: o.Zone, Plain: true}
+		to := Key{Addr: o.Addr, Host: o.Host}
+		if s.plain[to]++; s.plain[to] > maxPlainNames {
+			o.Key = Key{Addr: o.Addr, Host: o.Host, Zone: o.Zone, Plain: true}
 		}
 	}
 	o.TTL = max(o.TTL, s.offers[o.Key].TTL)

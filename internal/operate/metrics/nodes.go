@@ -202,7 +202,7 @@ func (c *nameCounts) add(s *world.Served, v *health.Verdicts, chooser *steer.Cho
 			switch {
 			case name.Healthy():
 				c.whole++
-			case x.Live == 0 && (!x.Writer || x.Stage != steer.AsIfUndrained):
+			case x.Live == 0 && (!x.Writer || x.Stage != steer.AsIfUndrained), x.Stranded != nil:
 				c.none++
 			default:
 				c.reduced++

@@ -39,11 +39,14 @@ type exposure struct {
 
 // exposure examines nodes, and all else that belongs to the sites.
 func (s *survey) exposure(nodes []*node, sites ...*site) (e exposure) {
-	addrs, zones := map[netip.Addr]bool{}, map[string]bool{}
+	addrs, hosts, zones := map[netip.Addr]bool{}, map[string]bool{}, map[string]bool{}
 	names := namesOf(nodes, func(n *node) []*name { return n.names })
 	for _, n := range nodes {
 		for _, a := range n.addrs {
 			addrs[a] = true
+		}
+		if n.host != "" {
+			hosts[n.host] = true
 		}
 	}
 	for _, x := range sites {
@@ -59,7 +62,7 @@ func (s *survey) exposure(nodes []*node, sites ...*site) (e exposure) {
 		here := func(x *site) bool {
 			return o.Site == x.Label && (len(s.byLabel[x.Label]) == 1 || zones[o.Zone]) || s.inside(x, o.Addr)
 		}
-		if !addrs[o.Addr] && !slices.ContainsFunc(sites, here) {
+		if !addrs[o.Addr] && !hosts[o.Host] && !slices.ContainsFunc(sites, here) {
 			continue
 		}
 		e.add(&o)
@@ -75,7 +78,7 @@ func (s *survey) exposure(nodes []*node, sites ...*site) (e exposure) {
 		}
 	}
 	if !e.late {
-		s.askSecondaries(&e, names, addrs, sites)
+		s.askSecondaries(&e, names, addrs, hosts, sites)
 	}
 	var unmonitored []string
 	for zone := range zones {
@@ -139,9 +142,9 @@ func (s *survey) inside(x *site, a netip.Addr) bool {
 	return !slices.ContainsFunc(s.sites, func(o *site) bool { return bits(o) > own })
 }
 
-// askSecondaries queries the secondaries for one of the names that no longer point to addrs or sites.
+// askSecondaries queries the secondaries for one of the names that no longer point to the nodes or sites.
 // That reveals those that don't steer, whatever their software.
-func (s *survey) askSecondaries(e *exposure, names []*name, addrs map[netip.Addr]bool, sites []*site) {
+func (s *survey) askSecondaries(e *exposure, names []*name, addrs map[netip.Addr]bool, hosts map[string]bool, sites []*site) {
 	names = where(names, func(n *name) bool { return !slices.Contains(e.steered, n.Name) })
 	if len(names) == 0 {
 		return
@@ -151,8 +154,12 @@ func (s *survey) askSecondaries(e *exposure, names []*name, addrs map[netip.Addr
 	ctx, cancel := context.WithDeadline(context.Background(), s.askUntil)
 	defer cancel()
 	var client netip.Addr // one next to the nodes, since those near this server may never be sent there
-	if i := slices.IndexFunc(n.nodes, func(x *node) bool { return addrs[x.addrs[0]] }); i >= 0 {
-		client = n.nodes[i].addrs[0]
+	for _, x := range slices.Backward(n.nodes) {
+		if len(x.addrs) > 0 && addrs[x.addrs[0]] {
+			client = x.addrs[0]
+		} else if hosts[x.host] && len(x.site.nets) > 0 {
+			client = x.site.nets[0].Addr()
+		}
 	}
 	servers := s.Secondaries(n.served.Apex())
 	replies, errs := make([]handout.Reply, len(servers)), make([]error, len(servers))
@@ -168,7 +175,7 @@ func (s *survey) askSecondaries(e *exposure, names []*name, addrs map[netip.Addr
 		}
 		if errs[i] != nil {
 			e.doubt = "The secondary " + servers[i].String() + " did not answer a query for " + n.Name + "."
-		} else if len(found) > 0 || s.isAlias(n, r.Host, sites) || r.Host == "" && !n.addresses() && r.Records > n.Records.Live {
+		} else if len(found) > 0 || hosts[strings.ToLower(r.Host)] || s.isAlias(n, r.Host, sites) || r.Host == "" && !n.addresses() && r.Records > n.Records.Live {
 			e.elsewhere = "The secondary " + servers[i].String() + " still points " + n.Name + " there. It may not steer, or have other probe results."
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"geodns/internal/base/plain"
+	"geodns/internal/dns/steertxt"
 	"geodns/internal/server/control"
 	"geodns/internal/steer"
 	"geodns/internal/steer/decision"
@@ -106,12 +107,19 @@ func namesOf(nodes []*node, match func(*node) []*name) (list []*name) {
 	return slices.Compact(list)
 }
 
-func (n *node) deadNames() []*name { return where(n.names, (*name).dead) }
+func (n *node) deadNames() []*name {
+	return where(n.names, func(of *name) bool {
+		return of.dead() && (of.census.Stranded == nil || slices.Contains(of.census.Stranded, n.site.key.label))
+	})
+}
 
 func (s *survey) deadNames() []control.Incident {
 	names := where(s.names, func(n *name) bool { return n.dead() && n.moment.SideOf(n.rule).Alarm.IsZero() })
 	if len(names) == 0 {
 		return nil
+	}
+	if all := where(names, func(n *name) bool { return n.census.Stranded == nil }); len(all) > 0 {
+		names = all
 	}
 	var failed []*node
 	for _, n := range first(names, maxNames) {
@@ -123,10 +131,20 @@ func (s *survey) deadNames() []control.Incident {
 	affected := users("Yes.", "Unless the health check is wrong, users get errors.")
 	did := done("It has nowhere to send them.", "It still returns nodes that are down, in case some of them work.")
 	fix := todo("Bring back a node.", "One is enough: "+n.Name+" uses "+join(n.failed)+".")
-	switch n.census.Stage {
+	stage := n.census.Stage
+	if sites := n.census.Stranded; sites != nil {
+		x.Headline = clause(names, "has", "have") + " no live node for some clients."
+		did.Short = "It keeps them at " + join(sites) + " (only=yes)."
+		if empty := n.rule.Spec.Empty; empty == steertxt.EmptyNone {
+			stage = steer.Confined
+		} else if !empty.KeepsRecords() {
+			stage = steer.LastResort
+		}
+	}
+	switch stage {
 	case steer.LastResort:
 		affected.Long, did = "They get the last resort instead of your nodes.", done("Switched to the last resort.", "It is set by empty= in the policy.")
-	case steer.Nothing, steer.NoWriter, steer.Blocked:
+	case steer.Nothing, steer.NoWriter, steer.Blocked, steer.Confined:
 		affected.Long, did = "The name does not resolve.", done("Stopped returning addresses.", "")
 	case steer.AsIfUndrained:
 		affected = users("Yes, if the nodes are off.", "All nodes are drained.")
@@ -141,9 +159,9 @@ func (s *survey) deadNames() []control.Incident {
 	case n.Records.Drained > 0:
 		fix.Short, fix.Long = "Cancel a drain, or bring back a node.", clause(where(n.nodes, func(x *node) bool { return x.drained }), "is", "are")+" drained."
 		for _, d := range s.ordered {
-			if d.Active && slices.ContainsFunc(n.nodes, func(x *node) bool { return x.failure == nil && x.coveredBy(&d) }) {
+			if d.Active && n.coveredBy(&d) && slices.ContainsFunc(n.nodes, func(x *node) bool { return x.failure == nil && x.coveredBy(&d) }) {
 				cli, at := s.cliFor(d.Primary)
-				fix = todo("Cancel a drain, if that is safe.", s.displayName(d.Name, d.Zone)+" is drained, but not down"+at+":", command(cli, "undrain", d.Name, s.zoneFlag(&d)))
+				fix = todo("Cancel a drain, if that is safe.", s.displayName(d.Name, d.Zone)+" is drained, but not down"+at+":", s.commandOn(cli, "undrain", &d))
 				break
 			}
 		}

@@ -1,12 +1,14 @@
 package overview
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"net/netip"
 	"os"
 	"os/user"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -197,6 +199,9 @@ func (s *survey) describe(e entry) control.Event {
 	fill := func(text string) string { return os.Expand(text, func(key string) string { return e.fields[key] }) }
 	subject, text, by := wording(e.fields["event"])
 	out := control.Event{At: e.at, Subject: short(fill(subject)), Text: fill(text), By: fill(by)}
+	if strings.HasPrefix(e.fields["event"], "drain-") {
+		out.Text += (&control.Drain{Owner: e.fields["owner"]}).For()
+	}
 	if out.Text == "down" || e.fields["event"] == "drain-set" {
 		out.Text = because(out.Text, e.fields["reason"])
 	}
@@ -208,8 +213,9 @@ func (s *survey) describe(e entry) control.Event {
 	} else if out.By == "verdict" {
 		out.By = "geodns"
 	}
-	if a, err := netip.ParseAddr(out.Subject); err == nil && s.byAddr[a] != nil {
-		out.Subject, out.Site = s.byAddr[a].Name, s.byAddr[a].site.ID
+	a, _ := netip.ParseAddr(out.Subject)
+	if n := cmp.Or(s.byAddr[a], s.byHost[e.fields["address"]]); n != nil {
+		out.Subject, out.Site = n.Name, n.site.ID
 	} else if x := s.siteNamed(out.Subject, e.fields["zone"]); x != nil {
 		out.Subject, out.Site = x.Name, x.ID
 	}

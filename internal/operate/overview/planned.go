@@ -26,11 +26,12 @@ func (s *survey) displayName(label, zone string) string {
 	return label
 }
 
-func (s *survey) until(d *control.Drain) string {
+// extent returns the words that limit a drain to a name and a time.
+func (s *survey) extent(d *control.Drain) string {
 	if d.Until.IsZero() {
-		return ""
+		return d.For()
 	}
-	return " until " + s.clock(d.Until)
+	return d.For() + " until " + s.clock(d.Until)
 }
 
 // command returns a command about a site or node, limited to a zone unless that is empty.
@@ -58,6 +59,14 @@ func (s *survey) zoneFlag(d *control.Drain) string {
 	return d.Zone
 }
 
+// commandOn returns a command about an existing drain.
+func (s *survey) commandOn(cli control.CLI, verb string, d *control.Drain, more ...string) string {
+	if d.Owner != "" {
+		return command(cli, verb, d.Name, "", append([]string{"--name", short(d.Owner)}, more...)...)
+	}
+	return command(cli, verb, d.Name, s.zoneFlag(d), more...)
+}
+
 // drainCommand returns a command line that drains a site, but nothing else with the same label, and
 // where to run it.
 func (s *survey) drainCommand(x *site) (line, on string) {
@@ -76,11 +85,14 @@ func (s *survey) drains() (list []control.Incident) {
 	for _, d := range first(where(s.ordered, func(d control.Drain) bool { return d.Active }), maxIncidents) {
 		x := control.Incident{
 			Kind: "drain", Level: control.LevelPlanned, Since: d.From, Until: d.Until,
-			Headline: s.displayName(d.Name, d.Zone) + " is drained" + s.until(&d) + ".", Detail: "Reason: " + cmp.Or(d.Reason, "none given") + ".",
+			Headline: s.displayName(d.Name, d.Zone) + " is drained" + s.extent(&d) + ".", Detail: "Reason: " + cmp.Or(d.Reason, "none given") + ".",
 		}
 		if d.Unmatched {
-			x.Level, x.Headline = control.LevelWarning, "The drain of "+d.Name+" has no effect."
+			x.Level, x.Headline = control.LevelWarning, "The drain of "+d.Name+d.For()+" has no effect."
 			x.Detail = "No zone uses that name any more. If it was renamed, drain it by its new name."
+			if d.Owner != "" {
+				x.Detail = "That name does not use it any more."
+			}
 		} else {
 			s.adviseOnDrain(&x, &d)
 		}
@@ -109,11 +121,11 @@ func (s *survey) adviseOnDrain(x *control.Incident, d *control.Drain) {
 		affected = users("Yes.", clause(dead, "has", "have")+" no other live node.")
 	}
 	cli, on := s.cliFor(d.Primary)
-	fix := todo("Cancel the drain"+on+" when you are done.", "", command(cli, "undrain", d.Name, s.zoneFlag(d)))
+	fix := todo("Cancel the drain"+on+" when you are done.", "", s.commandOn(cli, "undrain", d))
 	if !d.Until.IsZero() {
 		hours := fmt.Sprintf("%dh", int(d.Until.Sub(s.Now).Hours())+3)
 		fix = todo("Finish by "+s.clock(d.Until)+".", "Or extend the drain"+on+", or end it early:",
-			command(cli, "drain", d.Name, s.zoneFlag(d), "--for", hours, "--reason", cmp.Or(d.Reason, "maintenance")), fix.Commands[0])
+			s.commandOn(cli, "drain", d, "--for", hours, "--reason", cmp.Or(d.Reason, "maintenance")), fix.Commands[0])
 	}
 	off := control.Advice{Question: control.SwitchOffQuestion}
 	off.Short, off.Long = s.canSwitchOff(d, nodes, sites)
@@ -133,6 +145,8 @@ func (s *survey) canSwitchOff(d *control.Drain, nodes []*node, sites []*site) (s
 		ours = "Old answers may be cached until " + until + "."
 	}
 	switch {
+	case d.Owner != "":
+		return "No.", "This drain is only" + d.For() + "."
 	case len(e.steered) > 0:
 		return "No.", clause(e.steered, "still points", "still point") + " to it."
 	case len(namesOf(nodes, (*node).deadNames)) > 0:
@@ -211,11 +225,11 @@ func (s *survey) next() (list []control.Event) {
 	}
 	n := &s.Status.Nodes
 	for _, d := range s.ordered {
-		add(d.From, s.displayName(d.Name, d.Zone), because("will be drained", d.Reason))
+		add(d.From, s.displayName(d.Name, d.Zone), because("will be drained"+d.For(), d.Reason))
 		if !slices.ContainsFunc(s.ordered, func(o control.Drain) bool {
-			return o.Name == d.Name && (o.Zone == "" || o.Zone == d.Zone) && !o.From.After(d.Until) && (o.Until.IsZero() || o.Until.After(d.Until))
+			return o.Name == d.Name && (o.Zone == "" || o.Zone == d.Zone) && (o.Owner == "" || o.Owner == d.Owner) && !o.From.After(d.Until) && (o.Until.IsZero() || o.Until.After(d.Until))
 		}) {
-			add(d.Until, s.displayName(d.Name, d.Zone), "returns from its drain")
+			add(d.Until, s.displayName(d.Name, d.Zone), "returns from its drain"+d.For())
 		}
 	}
 	for _, f := range n.Sides {

@@ -1,6 +1,7 @@
 package overview
 
 import (
+	"cmp"
 	"slices"
 
 	"geodns/internal/geo/place"
@@ -82,7 +83,7 @@ func (s *survey) destinations(n *name, m *steer.Inputs, client *place.Place) []s
 		case u.Node != nil:
 			labels = append(labels, u.Node.Name)
 		default:
-			labels = append(labels, u.Addr.String())
+			labels = append(labels, cmp.Or(u.Host, u.Addr.String()))
 		}
 	}
 	slices.Sort(labels)

@@ -217,6 +217,9 @@ func (s *survey) nameServers() control.NameServers {
 	default:
 		n.Summary = cmp.Or(waiting, "Zone versions agree.")
 	}
+	if note := s.Status.UpgradeNote(); note != "" {
+		n.Details = append(n.Details, "Note: "+note)
+	}
 	return n
 }
 

@@ -53,15 +53,20 @@ func (n *name) checked() bool { return len(n.rule.Spec.Check) > 0 }
 
 func (s *survey) judgeNode(n *node) {
 	failing := n.failure != nil && slices.ContainsFunc(n.names, func(of *name) bool { return slices.Contains(of.failed, n) })
+	var drain *control.Drain // one for all names, if there is any
+	for i := range s.ordered {
+		if d := &s.ordered[i]; n.drained && d.Active && n.coveredBy(d) && (d.Owner == "" || drain == nil || drain.Owner != "") {
+			drain = d
+		}
+	}
+	partly := drain != nil && drain.Owner != "" && len(n.serving) > 0
 	switch {
 	case failing:
 		n.Health, n.Reason, n.Since = control.HealthDown, reasonOf(n.failure), n.failure.Since
-	case n.drained:
+	case n.drained && !partly:
 		n.Health, n.Reason = control.HealthDrained, "drained by its zone or its agent"
-		for i := range s.ordered {
-			if d := &s.ordered[i]; d.Active && n.coveredBy(d) {
-				n.Reason, n.Since = because("drained"+s.until(d), d.Reason), d.From
-			}
+		if drain != nil {
+			n.Reason, n.Since = because("drained"+s.extent(drain), drain.Reason), drain.From
 		}
 		if n.failure != nil {
 			n.Reason += "; also down: " + reasonOf(n.failure)
@@ -89,7 +94,12 @@ func (x *site) coveredBy(d *control.Drain) bool {
 	return d.Name == x.Label && (d.Zone == "" || x.zones[d.Zone])
 }
 
+func (n *name) coveredBy(d *control.Drain) bool { return d.Owner == "" || short(d.Owner) == n.Name }
+
 func (n *node) coveredBy(d *control.Drain) bool {
+	if !slices.ContainsFunc(n.names, func(of *name) bool { return of.coveredBy(d) }) {
+		return false
+	}
 	return n.site.coveredBy(d) || (d.Name == n.Name || slices.Contains(n.Addresses, d.Name)) &&
 		(d.Zone == "" || slices.Contains(n.zones, d.Zone) || slices.ContainsFunc(n.names, func(of *name) bool { return of.zone == d.Zone }))
 }

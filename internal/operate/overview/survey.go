@@ -30,6 +30,7 @@ type survey struct {
 	byLabel    map[string][]*site
 	nodeLabels map[string]bool
 	byAddr     map[netip.Addr]*node
+	byHost     map[string]*node
 	targets    map[uint32]*control.Target
 	chooser    *steer.Chooser
 	// ordered holds the drains, without the copies that a secondary gets for each further zone.
@@ -72,17 +73,23 @@ type site struct {
 	zones   map[string]bool // the zones that declare it
 	nets    []netip.Prefix
 	nodes   []*node
-	byAddr  map[netip.Addr]*node
-	aliases []*name // the names with a cname= for it
+	byKey   map[nodeKey]*node
+	aliases []*name // the names with a CNAME for it
 	movedTo []*site // the sites that took over its clients
 }
 
 func (x *site) String() string { return x.Name }
 
+type nodeKey struct {
+	addr        netip.Addr
+	host, label string
+}
+
 type node struct {
 	control.NodeView
 	site  *site
 	addrs []netip.Addr
+	host  string   // set instead of addrs for the host of a CNAME
 	zones []string // the zones that declare it, possibly with duplicates
 	names []*name
 	// failure is the probe target that failed last, or nil if the node isn't down.
@@ -122,7 +129,7 @@ func (n *name) zoneTTL() uint32 {
 	return set.TTL
 }
 
-// dead reports whether the name has no usable record.
+// dead reports whether the name has no usable record, at least for the clients of an only=yes.
 func (n *name) dead() bool {
 	c := &n.census
 	if c.Writer && c.Stage == steer.AsIfUndrained {
@@ -131,14 +138,14 @@ func (n *name) dead() bool {
 	if c.Writer && c.Stage == steer.AsIfLive && !n.probed {
 		return false // without probes the writer is unknown, not down
 	}
-	return c.Stage > steer.BelowFloor && c.Stage != steer.OtherFamily
+	return c.Stage > steer.BelowFloor && c.Stage != steer.OtherFamily || c.Stranded != nil
 }
 
 func newSurvey(in *Input) *survey {
 	s := &survey{
 		Input: in, chooser: steer.NewChooser(), declared: map[string]declaration{}, byKey: map[siteKey]*site{},
 		byLabel: map[string][]*site{}, byAddr: map[netip.Addr]*node{}, targets: map[uint32]*control.Target{},
-		nodeLabels: map[string]bool{}, byName: map[string]*world.Served{},
+		byHost: map[string]*node{}, nodeLabels: map[string]bool{}, byName: map[string]*world.Served{},
 	}
 	for z := range in.World.Zones.Each {
 		if z.Zone == nil {
@@ -247,7 +254,7 @@ func (s *survey) site(d *steer.Site) *site {
 	key := keyOf(d)
 	x := s.byKey[key]
 	if x == nil {
-		x = &site{key: key, zones: map[string]bool{}, byAddr: map[netip.Addr]*node{}}
+		x = &site{key: key, zones: map[string]bool{}, byKey: map[nodeKey]*node{}}
 		s.sites, s.byKey[key], s.byLabel[key.label] = append(s.sites, x), x, append(s.byLabel[key.label], x)
 	}
 	if d != nil {
@@ -269,22 +276,26 @@ func (x *site) declare(d *steer.Site) {
 	}
 }
 
-// node returns the entry for an address that a zone uses.
+// node returns the entry for an address or host that a zone uses.
 func (s *survey) node(u *steer.Use) *node {
-	x, key := s.site(u.Site), u.Addr
-	if u.Node != nil {
+	x, key := s.site(u.Site), nodeKey{addr: u.Addr, host: u.Host}
+	if u.Node != nil && u.Host != "" {
+		key.label = u.Node.Name // several nodes may have one host
+	} else if u.Node != nil {
 		// Labels are unique only within a zone, so a node is identified by its first address.
-		key = u.Node.Addrs[0]
+		key.addr = u.Node.Addrs[0]
 	}
-	n := x.byAddr[key]
+	n := x.byKey[key]
 	if n == nil {
-		n = &node{NodeView: control.NodeView{Name: key.String()}, site: x}
-		x.nodes, x.byAddr[key] = append(x.nodes, n), n
+		n = &node{NodeView: control.NodeView{Name: cmp.Or(short(u.Host), key.addr.String())}, site: x, host: u.Host}
+		x.nodes, x.byKey[key] = append(x.nodes, n), n
 	}
 	if u.Node != nil {
 		n.Name, n.zones = u.Node.Name, append(n.zones, u.Node.Zone)
 	}
-	if !slices.Contains(n.addrs, u.Addr) {
+	if u.Host != "" {
+		n.Addresses, s.byHost[u.Host] = []string{short(u.Host)}, n
+	} else if !slices.Contains(n.addrs, u.Addr) {
 		n.addrs, n.Addresses, s.byAddr[u.Addr] = append(n.addrs, u.Addr), append(n.Addresses, u.Addr.String()), n
 	}
 	return n

@@ -106,7 +106,7 @@ func (d *diagram) preference() (order []string) {
 	}
 	for tag := range strings.SplitSeq(strings.ReplaceAll(d.Text, " ", ""), ";") {
 		if list, ok := strings.CutPrefix(tag, "order="); ok {
-			order = append(order, strings.Split(list, ",")...)
+			order = append(order, strings.Split(strings.ReplaceAll(list, "+", ","), ",")...)
 		}
 	}
 	return order
@@ -229,9 +229,15 @@ func (d *diagram) headline() string {
 	if len(names) > 3 {
 		gets = "This client gets " + plain.List(names, 2)
 	}
+	only := ""
+	if d.Map != nil && d.Map.Only {
+		only = " at the sites that its map record allows"
+	}
 	switch d.Stage {
 	case "last-resort":
-		return "This client gets the fallback, because no node is live."
+		return "This client gets the fallback, because no node is live" + only + "."
+	case "no-listed-site":
+		return "This client gets SERVFAIL, because no record can be returned" + only + "."
 	case "nothing", "other-family":
 		return "This client gets an empty answer, because no eligible " + d.Type + " record is live."
 	case "no-writer":
@@ -239,9 +245,9 @@ func (d *diagram) headline() string {
 	case "invalid-policy":
 		return "This client gets SERVFAIL, because this server cannot use the failover policy."
 	case "held", "as-if-live":
-		return gets + ", although no eligible node is live."
+		return gets + ", although no eligible node is live" + only + "."
 	case "as-if-undrained":
-		return gets + " despite a drain, because no alternative is available."
+		return gets + " despite a drain, because no alternative is available" + only + "."
 	}
 	if len(names) == 0 {
 		return "This client gets the default " + d.Type + ", because no site was chosen."
@@ -265,6 +271,8 @@ func (d *diagram) reason() string {
 		return ", the active failover target"
 	case first.End != chosen || d.Ranking[0].By == "nothing":
 		return ", the best remaining site"
+	case d.Map != nil && strings.HasPrefix(d.Ranking[0].By, "map "):
+		return ", because it matches " + cmp.Or(d.Map.Selector, "the default record") + " in map " + d.Map.Name
 	case d.Ranking[0].By == "distance":
 		return ", the nearest site"
 	}

@@ -20,6 +20,7 @@ type chain struct {
 	f       steer.Family
 	members []steer.Member // indexed by record
 	drawn   bool
+	only    bool                     // the client's map record has only=yes
 	failure func(slot uint32) string // see Query.Failure
 }
 
@@ -33,13 +34,21 @@ func newStep(name, note string) Step {
 
 func itemOf(m *steer.Member) Item { return Item{Name: m.Name, Node: m.Node, Site: m.Site} }
 
-// addresses explains the selection of A or AAAA records.
+// addresses explains the selection of A or AAAA records, or of the host of a CNAME.
 func (ch *chain) addresses() []Step {
 	if ch.stage() == steer.Blocked {
 		return []Step{newStep("answers", blockedWhy(ch.r))}
 	}
 	ch.members = ch.m.Members(ch.r, ch.f)
-	steps, live := ch.eligible("all " + ch.typ() + " records at this name")
+	what := "all " + ch.typ() + " records at this name"
+	if ch.r.Kind() == steer.Aliases {
+		what = "all hosts that the CNAME can point to"
+	}
+	steps, live := ch.eligible(what)
+	if ch.r.Kind() == steer.Aliases && ch.stage() < steer.LastResort && ch.choice.Result.Pick == nil {
+		ch.choice.Candidates = nil
+		return append(steps, ch.pass(steer.Normal), newStep("answers", "the default CNAME: no site was chosen"))
+	}
 	steps = append(steps, ch.sites(live)...)
 	steps = append(steps, ch.spread()...)
 	return append(steps, ch.picked()...)
@@ -113,12 +122,15 @@ func (ch *chain) eligible(what string) (steps []Step, live int) {
 	}
 	switch ch.stage() {
 	case steer.Held:
-		alive.Note = "no record is live, so the last live records are still served (empty=hold)"
+		alive.Note = ch.noneLive() + ", so the last live records are still served (empty=hold)"
 	case steer.AsIfUndrained:
 		undrained.Note = "no other records remain, so drained records are included"
 		fallthrough
 	case steer.AsIfLive:
 		alive.Note = "no eligible record is live, so empty=" + emptyName(ch.r.Spec) + " treats all eligible records as live"
+		if ch.only {
+			alive.Note = ch.noneLive() + ", so empty=" + emptyName(ch.r.Spec) + " treats their records as live"
+		}
 		if ch.m.Circular {
 			alive.Note = "no eligible record is live and the fallbacks form a loop, so all eligible records count as live"
 		}
@@ -167,7 +179,7 @@ func (ch *chain) liveWhy(m *steer.Member) string {
 		if i == 0 {
 			sep = ": "
 		}
-		why += fmt.Sprintf("%scheck %s of %s is %s", sep, p.Check, p.Addr, p.State)
+		why += fmt.Sprintf("%scheck %s of %s is %s", sep, p.Check, steer.Target{Addr: p.Addr, Host: p.Host}.Name(), p.State)
 		if p.State == health.Down && ch.failure != nil {
 			if reason := ch.failure(p.Slot); reason != "" {
 				why += " (" + reason + ")"
@@ -199,11 +211,13 @@ func emptyName(s *steertxt.Steer) string {
 func (ch *chain) picked() []Step {
 	switch ch.stage() {
 	case steer.LastResort:
-		return []Step{newStep("answers", "no record is live, so the answer is the fallback set by empty="+emptyName(ch.r.Spec))}
+		return []Step{newStep("answers", ch.noneLive()+", so the answer is the fallback set by empty="+emptyName(ch.r.Spec))}
 	case steer.Nothing:
 		return []Step{newStep("answers", ch.nothingWhy())}
 	case steer.NoWriter:
 		return []Step{newStep("answers", noWriterWhy)}
+	case steer.Confined:
+		return []Step{newStep("answers", confinedWhy)}
 	case steer.OtherFamily:
 		return []Step{newStep("answers", "A and AAAA share the active failover target, which has no live "+ch.typ()+" record: no data")}
 	}
@@ -215,13 +229,17 @@ func (ch *chain) picked() []Step {
 			answers.Note += " per priority"
 		}
 	}
+	beyond := fmt.Sprintf("beyond answers=%d", ch.r.Spec.Answers)
+	if ch.r.Kind() == steer.Aliases {
+		answers.Note, beyond = "a CNAME points to one host", "not picked"
+	}
 	for _, i := range candidates {
 		it := itemOf(&ch.members[i])
 		if slices.Contains(taken, i) {
 			answers.In = append(answers.In, it)
 			continue
 		}
-		it.Why = fmt.Sprintf("beyond answers=%d", ch.r.Spec.Answers)
+		it.Why = beyond
 		answers.Out = append(answers.Out, it)
 	}
 	pick := ch.pick(candidates, taken)
@@ -243,6 +261,16 @@ func (ch *chain) picked() []Step {
 }
 
 const noWriterWhy = "returning SERVFAIL because no current or previous writer is known and the first failover target is not writable"
+
+const confinedWhy = "returning SERVFAIL because the client's map record has only=yes, and its sites have no record to return"
+
+// noneLive returns the reason for a fallback.
+func (ch *chain) noneLive() string {
+	if ch.only {
+		return "no record is live at the sites that only=yes allows"
+	}
+	return "no record is live"
+}
 
 func blockedWhy(r *steer.Rule) string {
 	return "returning SERVFAIL because this server cannot use the failover policy " + r.SteerName + ": " + r.Problem()

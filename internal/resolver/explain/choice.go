@@ -20,14 +20,14 @@ func (e *explainer) choice(c *resolver.Choice) Choice {
 	}
 	e.rank(c, &out)
 	ch := chain{choice: c, m: &c.Moment, r: r, failure: e.asked.Failure}
-	ch.f, _ = steer.FamilyOf(c.Type)
-	switch r.Kind() {
-	case steer.Addresses:
-		out.Steps = ch.addresses()
-	case steer.Targets:
+	if c.Type == wire.TypeAAAA {
+		ch.f = steer.V6
+	}
+	ch.only = out.Map != nil && out.Map.Only
+	if r.Kind() == steer.Targets {
 		out.Steps = ch.targets()
-	default:
-		out.Steps = ch.aliases()
+	} else {
+		out.Steps = ch.addresses()
 	}
 	out.Drawn = ch.drawn
 	out.TTL = e.ttl(c)
@@ -53,7 +53,7 @@ func (e *explainer) rank(c *resolver.Choice, out *Choice) {
 	ranked := r.Rank(c.Moment.Located(&c.Result))
 	for _, k := range ranked {
 		s := c.Moment.Sites[c.Moment.SiteOf(r, k.Site)]
-		one := Ranked{Site: s.Name, Zone: s.Zone, By: k.Word}
+		one := Ranked{Site: s.Name, Zone: s.Zone, Step: k.Step + 1, By: k.Word}
 		if k.Measured {
 			km := math.Round(10*k.Route.Straight) / 10 // round to 0.1 km; coordinates are no more precise
 			one.Km, one.RouteKm = &km, new(math.Round(10*k.Route.Km)/10)
@@ -68,9 +68,19 @@ func (e *explainer) rank(c *resolver.Choice, out *Choice) {
 		out.Ranking = append(out.Ranking, one)
 	}
 	out.RankingWhy = "by client location: matching sites first, then the nearest"
+	if m, ok := steer.MatchOf(r, c.Moment.Located(&c.Result)); ok {
+		out.Map = &MapMatch{Name: m.Map, Record: m.Owner, Selector: m.Selector, Order: m.Order, Only: m.Only}
+		out.RankingWhy = "by the map's order, then the nearest"
+		if m.Only {
+			out.RankingWhy = "by the map's order; no other site is used (only=yes)"
+		}
+		return
+	} else if r.Spec.Map != "" {
+		out.RankingWhy = "no record of map " + r.Spec.Map + " matches the client: the nearest site first"
+	}
 	if len(ranked) == 0 {
 		out.RankingWhy = "the client location is unknown and there is no default site, so all sites are used"
-		if r.Kind() == steer.Aliases {
+		if len(r.Spec.CNAMEs) > 0 {
 			out.RankingWhy = "the client location is unknown and there is no default site, so no site is chosen"
 		}
 		if d := c.Moment.SiteName(r, r.Default()); d != "" {

@@ -110,14 +110,16 @@ type Choice struct {
 	Policy   string `json:"policy"`
 	Pick     string `json:"pick"`
 	// Stage is the fallback stage that produced the answer: "normal", "below-floor", "held",
-	// "as-if-live", "as-if-undrained", "last-resort", "nothing", "no-writer", "other-family" or
-	// "invalid-policy".
+	// "as-if-live", "as-if-undrained", "last-resort", "nothing", "no-writer", "other-family",
+	// "invalid-policy" or "no-listed-site".
 	Stage string `json:"stage"`
 	// Site is the chosen site, or empty if there are several or none.
 	Site string `json:"site"`
 	// Active is the active failover target. It is null for other policies, or if none has been
 	// chosen yet.
 	Active *Active `json:"active"`
+	// Map is the record of the policy's map that applies to this client, or null.
+	Map *MapMatch `json:"map"`
 	// Ranking lists the sites in order of preference for this client. It is empty if the sites were
 	// not ranked.
 	Ranking []Ranked `json:"ranking"`
@@ -140,10 +142,22 @@ type Active struct {
 	Next  string    `json:"next"`
 }
 
+// MapMatch is the most specific record of a map that matches the client.
+type MapMatch struct {
+	Name   string `json:"name"`   // the map's label
+	Record string `json:"record"` // the record's name
+	// Selector is the tag that matched, such as "country=DE", or empty for the record without one.
+	Selector string `json:"selector"`
+	Order    string `json:"order"`
+	Only     bool   `json:"only"`
+}
+
 // Ranked describes one site in Choice.Ranking.
 type Ranked struct {
 	Site string `json:"site"`
 	Zone string `json:"zone"` // zone that declares the site
+	// Step is the site's rank, from 1. The sites of a step such as a+b have the same.
+	Step int `json:"step"`
 	// By is the reason for the site's rank: a matching tag such as "country=US", "distance" or
 	// "nothing".
 	By string   `json:"by"`

@@ -1,9 +1,9 @@
 package explain
 
 import (
+	"cmp"
 	"slices"
 
-	"geodns/internal/dns/wire"
 	"geodns/internal/steer"
 )
 
@@ -61,7 +61,7 @@ func (ch *chain) site(st steer.Stage, id steer.SiteID) *steer.TraceStep {
 // siteItem returns the report item for a site, including its live and required record counts.
 func (ch *chain) siteItem(id steer.SiteID) Item {
 	it := Item{Name: ch.m.SiteName(ch.r, id)}
-	if ch.r.Kind() == steer.Aliases {
+	if len(ch.r.Spec.CNAMEs) > 0 {
 		return it
 	}
 	if live, of, need := ch.m.Floor(ch.r, ch.f, id); of > 0 {
@@ -74,10 +74,16 @@ func (ch *chain) siteItem(id steer.SiteID) Item {
 func (ch *chain) inOrder(s *Step, st steer.Stage) {
 	var list []tried
 	for _, k := range ch.r.Rank(ch.m.Located(&ch.choice.Result)) {
-		list = append(list, tried{ch.siteItem(k.Site), ch.site(st, k.Site)})
+		list = append(list, tried{ch.siteItem(k.Site), ch.site(st, k.Site), k.Step})
 	}
 	if !s.addCandidates(list, false) && len(ch.choice.Candidates) > 0 && st == ch.stage() {
 		s.Note += "; no site is up: using records that belong to no site"
+	}
+	for id := range steer.SiteID(ch.r.Sites()) {
+		if it := ch.siteItem(id); ch.only && !slices.ContainsFunc(list, func(x tried) bool { return x.Name == it.Name }) {
+			it.Why = "is not allowed for this client (only=yes)"
+			s.Out = append(s.Out, it)
+		}
 	}
 }
 
@@ -85,25 +91,26 @@ func (ch *chain) inOrder(s *Step, st steer.Stage) {
 type tried struct {
 	Item
 	*steer.TraceStep
+	step int // equal for the parts of a+b
 }
 
 // addCandidates sorts the candidates into s.In and s.Out and reports whether one was chosen. If exclusive
-// is set, all candidates after the chosen one go into s.Out.
+// is set, all candidates after the chosen step go into s.Out.
 func (s *Step) addCandidates(list []tried, exclusive bool) bool {
-	winner := ""
+	winner, step := "", 0
 	for _, x := range list {
 		switch {
-		case winner != "" && (exclusive || x.TraceStep == nil):
+		case winner != "" && (exclusive && x.step != step || x.TraceStep == nil):
 			x.Item.Why = winner + " comes first"
 		case x.TraceStep == nil:
 			x.Item.Why = "was not considered"
 		case x.TraceStep.Why == "":
-			winner = x.Name
+			winner, step = cmp.Or(winner, x.Name), x.step
 			s.In = append(s.In, x.Item)
 			continue
 		default:
 			if x.Item.Why = x.TraceStep.Why; x.Item.Why == steer.Serves {
-				winner = x.Name
+				winner, step = cmp.Or(winner, x.Name), x.step
 			}
 		}
 		s.Out = append(s.Out, x.Item)
@@ -117,22 +124,30 @@ func (ch *chain) failover(s *Step, st steer.Stage) {
 	names := ch.r.Order()
 	var list []tried
 	for i := range names {
-		id, index := ch.r.StepAt(i, ch.f)
-		if id != steer.NoSite {
-			list = append(list, tried{ch.siteItem(id), ch.site(st, id)})
-			continue
+		parts := steer.StepParts(ch.r, i, ch.f)
+		if id, index := ch.r.StepAt(i, ch.f); parts == nil {
+			parts = []steer.StepPart{{Name: names[i], Site: id, Record: index}}
 		}
-		list = append(list, tried{Item{Name: names[i]}, ch.considered(st, func(x *steer.TraceStep) bool {
-			return index >= 0 && x.Member == index || x.Member < 0 && x.What == names[i]
-		})})
+		for _, p := range parts {
+			it := Item{Name: p.Name}
+			if p.Site != steer.NoSite {
+				it = ch.siteItem(p.Site)
+			}
+			list = append(list, tried{it, ch.considered(st, func(x *steer.TraceStep) bool {
+				if x.Member >= 0 {
+					return p.Site == steer.NoSite && x.Member == p.Record
+				}
+				return x.What == p.Name || x.What == names[i] || p.Site != steer.NoSite && x.Site == p.Site
+			}), i})
+		}
 	}
 	if active := ch.m.ActiveStep(ch.r); active >= 0 {
 		s.Note += "; the active target is " + names[active]
 		if ch.m.SideOf(ch.r).By == steer.ByForce {
 			s.Note += " (forced)"
 		}
-		first := list[active]
-		list = slices.Insert(slices.Delete(list, active, active+1), 0, first)
+		other := func(x tried) bool { return x.step != active }
+		list = append(slices.DeleteFunc(slices.Clone(list), other), slices.DeleteFunc(list, func(x tried) bool { return !other(x) })...)
 	}
 	s.addCandidates(list, true)
 }
@@ -150,7 +165,7 @@ func (ch *chain) unranked(s *Step, st steer.Stage) {
 		switch {
 		case x != nil && x.Why != "":
 			it.Why = x.Why
-		case ch.r.Kind() == steer.Aliases && x == nil:
+		case len(ch.r.Spec.CNAMEs) > 0 && ch.choice.Result.Pick == nil && x == nil:
 			it.Why = "the client location is unknown"
 		case byDefault && id != ch.choice.Result.Site:
 			it.Why = "default=" + ch.m.SiteName(ch.r, ch.choice.Result.Site)
@@ -177,16 +192,4 @@ func (ch *chain) emptySiteReason(id steer.SiteID) string {
 		return "has no " + ch.typ() + " record"
 	}
 	return "has no live record"
-}
-
-// aliases explains the selection of a CNAME by a policy with cname=.
-func (ch *chain) aliases() []Step {
-	s := ch.pass(steer.Normal)
-	a := newStep("answers", "the default CNAME: no site was chosen")
-	if id := ch.choice.Result.Site; id != steer.NoSite {
-		a.Note = "the chosen site's CNAME"
-		target, _, _ := wire.NextRecord(ch.r.CNAME(id))
-		a.In = append(a.In, Item{Name: wire.NameString(target), Site: ch.m.SiteName(ch.r, id)})
-	}
-	return []Step{s, a}
 }

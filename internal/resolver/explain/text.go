@@ -142,6 +142,13 @@ func (c *Choice) branch(draw string) branch {
 	if a := c.Active; a != nil {
 		b.add(branch{key: "active", text: fmt.Sprintf("%s (since %s, %s); %s", a.Step, a.Since.Format(time.RFC3339), a.Why, a.Next)})
 	}
+	if m := c.Map; m != nil {
+		text := m.Record + " matches " + cmp.Or(m.Selector, "by default") + ": order=" + m.Order
+		if m.Only {
+			text += "; only=yes"
+		}
+		b.add(branch{key: "map", text: text})
+	}
 	ranking := branch{key: "ranking", text: c.RankingWhy}
 	for i, k := range c.Ranking {
 		if i == maxListed {
@@ -155,7 +162,7 @@ func (c *Choice) branch(draw string) branch {
 		if k.Km != nil {
 			how = append(how, k.distance())
 		}
-		ranking.add(branch{key: fmt.Sprintf("%d %s", i+1, k.Site), text: cmp.Or(strings.Join(how, ", "), "location unknown")})
+		ranking.add(branch{key: fmt.Sprintf("%d %s", cmp.Or(k.Step, i+1), k.Site), text: cmp.Or(strings.Join(how, ", "), "location unknown")})
 	}
 	b.add(ranking)
 	for i := range c.Steps {

@@ -81,6 +81,8 @@ func (e *explainer) end() string {
 		return "the DNAME produces a name longer than 255 bytes (RFC 6672 2.2)"
 	case resolver.NoWriter:
 		return noWriterWhy
+	case resolver.NoListedSite:
+		return confinedWhy
 	case resolver.BadPolicy:
 		return blockedWhy(e.trace.Choices[len(e.trace.Choices)-1].Rule)
 	case resolver.NoData:
@@ -176,8 +178,10 @@ func (e *explainer) choiceScope(c *resolver.Choice) Scope {
 	if s.Length > 0 {
 		s.Prefix = prefixOf(c.Moment.Client.Addr(), s.Length)
 	}
-	sticky := r.Sticks() && r.Kind() == steer.Addresses
+	sticky := r.Sticks() && r.Kind() != steer.Targets
 	switch {
+	case c.Result.Stage >= steer.LastResort && s.Length > 0:
+		s.Why = "the widest prefix around the client that only=yes limits to the same sites"
 	case c.Result.Stage == steer.LastResort:
 		s.Why = "all clients get the fallback"
 	case c.Result.Stage > steer.LastResort:

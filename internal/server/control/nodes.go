@@ -2,6 +2,7 @@ package control
 
 import (
 	"net/netip"
+	"strings"
 	"time"
 )
 
@@ -69,6 +70,8 @@ type Counts struct {
 type Drain struct {
 	Name string `json:"name"`
 	Zone string `json:"zone"` // zone that the drain applies to, or empty for all zones
+	// Owner is the steered name that the drain is limited to, if any.
+	Owner string `json:"owner,omitempty"`
 	// Active is set once the drain has started. It runs from From to Until, or until cancelled if
 	// Until is zero.
 	Active bool `json:"active"`
@@ -80,8 +83,16 @@ type Drain struct {
 	// Isolated marks a drain issued while this server was isolated. The drain is local and ends
 	// when connectivity returns.
 	Isolated bool `json:"while-isolated"`
-	// Unmatched is set if no zone declares the name any more, so the drain has no effect.
+	// Unmatched is set if no zone declares the name any more, or Owner does not use it, so the drain has no effect.
 	Unmatched bool `json:"unmatched,omitempty"`
+}
+
+// For returns " for NAME" if the drain is limited to a name, and "" otherwise.
+func (d *Drain) For() string {
+	if d.Owner == "" {
+		return ""
+	}
+	return " for " + strings.TrimSuffix(d.Owner, ".")
 }
 
 // Records counts records by availability.
@@ -136,7 +147,7 @@ type Ramp struct {
 	Until time.Time `json:"until"`
 }
 
-// Target is an address that is probed by a check.
+// Target is an address or a host name that is probed by a check.
 type Target struct {
 	Address string `json:"address"`
 	Check   string `json:"check"` // the check's label
@@ -189,6 +200,16 @@ type Name struct {
 	Writer  bool         `json:"writer"`
 	Records Records      `json:"records"`
 	Sites   []SiteRecord `json:"sites"`
+	// Stranded lists the sites that only=yes keeps some clients at, although they have no live record.
+	Stranded []string `json:"stranded,omitempty"`
+}
+
+// StrandedText returns the words that follow "no live nodes" if that is true of only some clients.
+func StrandedText(sites []string) string {
+	if len(sites) == 0 {
+		return ""
+	}
+	return " for the clients that only=yes keeps at " + strings.Join(sites, ", ")
 }
 
 // Healthy reports whether all expected records are available.
@@ -204,9 +225,11 @@ type SiteRecord struct {
 
 // DrainRequest is the body of POST /v1/drain.
 type DrainRequest struct {
-	Name string    `json:"name"`
-	Zone string    `json:"zone"`
-	At   time.Time `json:"at"` // zero means now
+	Name string `json:"name"`
+	Zone string `json:"zone"`
+	// Owners limits the drain to these steered names.
+	Owners []string  `json:"owners,omitempty"`
+	At     time.Time `json:"at"` // zero means now
 	// Seconds is the duration. Zero means until cancelled.
 	Seconds float64 `json:"seconds"`
 	Reason  string  `json:"reason"`
@@ -216,9 +239,11 @@ type DrainRequest struct {
 
 // UndrainRequest is the body of POST /v1/undrain.
 type UndrainRequest struct {
-	Name   string `json:"name"`
-	Zone   string `json:"zone"`
-	DryRun bool   `json:"dry-run"`
+	Name string `json:"name"`
+	Zone string `json:"zone"`
+	// Owners selects the drains that are limited to these steered names.
+	Owners []string `json:"owners,omitempty"`
+	DryRun bool     `json:"dry-run"`
 }
 
 // DrainResult is the result of a drain, an undrain or a dry run of either.

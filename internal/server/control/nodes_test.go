@@ -51,7 +51,7 @@ func TestDrain(t *testing.T) {
 	if res, err := c.Drain(ctx, order); err != nil || cmp.Diff(want, res) != "" || drained != order {
 		t.Errorf("drain %+v: %v %s", drained, err, cmp.Diff(want, res))
 	}
-	if res, err := c.Undrain(ctx, UndrainRequest{"lon", "example.", true}); err != nil || cmp.Diff(want, res) != "" || undrained != (UndrainRequest{"lon", "example.", true}) {
+	if res, err := c.Undrain(ctx, UndrainRequest{Name: "lon", Zone: "example.", DryRun: true}); err != nil || cmp.Diff(want, res) != "" || undrained != (UndrainRequest{"lon", "example.", true}) {
 		t.Errorf("undrain %+v: %v %s", undrained, err, cmp.Diff(want, res))
 	}
 	if _, err := c.Drain(ctx, DrainRequest{}); err == nil || err.Error() != "nothing is called that" {

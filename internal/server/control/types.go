@@ -36,10 +36,21 @@ type Status struct {
 	// also in Warnings.
 	Unsteered    []Unsteered `json:"unsteered"`
 	UnsteeredAll int         `json:"unsteered-all"`
+	// SecondariesNeed lists the steering features in use that older releases lack, if there may be
+	// secondaries. Their releases are unknown.
+	SecondariesNeed []string `json:"secondaries-need,omitempty"`
 	// Removed lists the zones removed in the last 24 hours.
 	Removed []Removed `json:"removed"`
 	// Restart lists the changed configuration keys that require a restart.
 	Restart []string `json:"restart"`
+}
+
+// UpgradeNote returns a sentence about SecondariesNeed, or "".
+func (s *Status) UpgradeNote() string {
+	if len(s.SecondariesNeed) == 0 {
+		return ""
+	}
+	return "upgrade the secondaries first, if you have not: older releases lack " + strings.Join(s.SecondariesNeed, "; ")
 }
 
 // Unsteered is a zone with steering records that are not in effect.

@@ -137,6 +137,9 @@ func drainAttrs(d *health.Drain) []any {
 	if d.Zone != "" {
 		attrs = append(attrs, "zone", d.Zone)
 	}
+	if d.Owner != "" {
+		attrs = append(attrs, "owner", d.Owner)
+	}
 	attrs = append(attrs, "from", d.From.UTC().Format(time.RFC3339))
 	if !d.Until.IsZero() {
 		attrs = append(attrs, "until", d.Until.UTC().Format(time.RFC3339))
@@ -161,6 +164,8 @@ func checkReason(reason string) error {
 type DrainOrder struct {
 	// Zone (optional) and Name identify the site or node: see health.Drain.
 	Zone, Name string
+	// Owners, if not empty, limits the drain to these steered names.
+	Owners []string
 	// At is the start time, or zero for now. For is the duration, or 0 to drain until cancelled.
 	At     time.Time
 	For    time.Duration
@@ -200,8 +205,13 @@ func (k *Keeper) Drain(o DrainOrder) (out Drained, err error) {
 			d.Zone = out.Places[0].Zone
 		}
 		d.Isolated = k.isolated()
-		list := n.local.With(d, n.clock)
-		out.Drains = health.Drains{d}
+		if out.Drains, err = limitTo(&n.w, d, o.Owners); err != nil {
+			return false
+		}
+		list := n.local
+		for _, one := range out.Drains {
+			list = list.With(one, n.clock)
+		}
 		out.Others = list.Of(d.Zone, d.Name).Without(out.Drains)
 		then := n
 		if d.From.After(n.clock) {
@@ -216,7 +226,9 @@ func (k *Keeper) Drain(o DrainOrder) (out Drained, err error) {
 		if out.Refused || o.DryRun {
 			return false
 		}
-		k.o.Log.With("event", "drain-set").Info("drain set", append(drainAttrs(&d), "force", o.Force)...)
+		for i := range out.Drains {
+			k.o.Log.With("event", "drain-set").Info("drain set", append(drainAttrs(&out.Drains[i]), "force", o.Force)...)
+		}
 		if k.commanded[d.Name] = true; then != n {
 			n.setDrains(list)
 		}
@@ -249,16 +261,14 @@ func (o *DrainOrder) drain(now time.Time) (d health.Drain, err error) {
 	return d, checkReason(o.Reason)
 }
 
-// Undrain cancels a name's active drains, in one zone or in all. It cancels scheduled drains only
-// if none is active, so ending an emergency does not cancel next week's maintenance.
-func (k *Keeper) Undrain(zone, name string, dryRun bool) (out Drained, err error) {
+// Undrain cancels drains of a site or node, in one zone or in all: see toCancel. If owners are
+// given, it cancels only drains that are limited to them.
+func (k *Keeper) Undrain(zone, name string, dryRun bool, owners ...string) (out Drained, err error) {
 	name, zone = unitName(name), absolute(zone)
 	done := k.replace(func(n *change) bool {
 		k.commanded[name] = k.commanded[name] || !dryRun // even if the drain has yet to be recovered
-		all := n.local.Of(zone, name)
-		out.Drains = slices.DeleteFunc(slices.Clone(all), func(d health.Drain) bool { return !d.Active(n.clock) })
-		if len(out.Drains) == 0 {
-			out.Drains = all
+		if out.Drains, err = n.toCancel(n.local.Of(zone, name), owners); err != nil {
+			return false
 		}
 		list := n.local.Without(out.Drains)
 		out.Others = list.Of("", name)

@@ -48,6 +48,7 @@ type Turn struct {
 // Answered holds the candidate addresses and the fallback stage that produced them.
 type Answered struct {
 	Stage     steer.Stage
+	Host      string // for a CNAME
 	Addresses []netip.Addr
 }
 
@@ -129,6 +130,18 @@ func (n *change) failback(f failover, o *FailbackOrder) (*Failback, error) {
 func failbackOf(apex []byte, r *steer.Rule, before, after *steer.LiveProgram, v *health.Verdicts, types ...wire.Type) *Failback {
 	out := &Failback{Policy: r.FailbackName(), Before: activeSide(apex, before, r), After: activeSide(apex, after, r)}
 	c := steer.NewChooser()
+	if r.Kind() == steer.Aliases {
+		alias := func(p *steer.LiveProgram) (a Answered) {
+			records, res := c.Alias(&steer.Inputs{LiveProgram: p, Verdicts: v, NoClient: true}, r, nil)
+			if host, _, ok := wire.NextRecord(records); ok {
+				a.Host = wire.NameString(host)
+			}
+			a.Stage = res.Stage
+			return a
+		}
+		out.Answers = []Turn{{wire.TypeCNAME, alias(before), alias(after)}}
+		return out
+	}
 	for f, t := range [...]wire.Type{steer.V4: wire.TypeA, steer.V6: wire.TypeAAAA} {
 		if r.Types()&(steer.HasA<<f) == 0 || !slices.Contains(types, t) {
 			continue

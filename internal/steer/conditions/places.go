@@ -54,7 +54,7 @@ func effects(before, after *world.World) (list []Effect) {
 			old, fresh := NamedOf(was, r, was.Steering.Census(r, before.Verdicts, c)), NamedOf(is, r, is.Steering.Census(r, after.Verdicts, c))
 			for t := range old.Types {
 				b, a := old.Types[t], fresh.Types[t]
-				if b.Count == a.Count && b.Stage == a.Stage {
+				if b.Count == a.Count && b.Stage == a.Stage && slices.Equal(b.Stranded, a.Stranded) {
 					continue
 				}
 				e := Effect{Zone: old.Zone, Name: old.Name, Policy: old.Policy, Before: b, After: a}
@@ -62,9 +62,8 @@ func effects(before, after *world.World) (list []Effect) {
 					e.Failover = failbackOf(is.Apex(), r, was.Steering, is.Steering, after.Verdicts, b.Type)
 					e.Failover.Same = e.Failover.Before.Step == e.Failover.After.Step
 				}
-				// Two cases do not count as lost: a CNAME policy falls back to its static CNAME,
-				// and a writable database stays active until another takes over.
-				e.Lost = b.Live > 0 && a.Live == 0 && r.Kind() != steer.Aliases && !(a.Writer && e.Failover.stays())
+				// A writable database stays active until another takes over.
+				e.Lost = a.Loses(&b.Census) && !(a.Writer && e.Failover.stays())
 				list = append(list, e)
 			}
 		}
@@ -75,7 +74,9 @@ func effects(before, after *world.World) (list []Effect) {
 }
 
 // stays reports whether answers still point to the previously active failover target.
-func (f *Failback) stays() bool { return f.Same && len(f.Answers[0].After.Addresses) > 0 }
+func (f *Failback) stays() bool {
+	return f.Same && len(f.Answers[0].After.Addresses)+len(f.Answers[0].After.Host) > 0
+}
 
 func comparePairs(zone, name, otherZone, otherName string) int {
 	return cmp.Or(strings.Compare(zone, otherZone), strings.Compare(name, otherName))

@@ -77,6 +77,9 @@ func (n *change) notDrained(zone, name string) error {
 	if theirs := n.foreign(n.clock).Of(zone, name); len(theirs) > 0 {
 		return fmt.Errorf("%s was drained on the primary name server of zone %s, so this secondary cannot cancel the drain; run geodns undrain %[1]s on the primary", name, theirs[0].Zone)
 	}
+	if others := n.local.Of(zone, name); len(others) > 0 {
+		return fmt.Errorf("%s has no drain for that name, but one for %s; correct or omit --name", name, cmp.Or(others[0].Owner, "all names"))
+	}
 	for _, d := range n.local {
 		if d.Name == name && d.Zone == "" {
 			return fmt.Errorf("%s is drained in all zones; omit --zone to cancel the drain", name)

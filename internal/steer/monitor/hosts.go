@@ -13,6 +13,7 @@ import (
 
 	"geodns/internal/base/plain"
 	"geodns/internal/dns/steertxt"
+	"geodns/internal/dns/zonefile"
 	"geodns/internal/health/probe"
 	"geodns/internal/steer/world"
 )
@@ -76,7 +77,8 @@ func (h *Hosts) SetResolver(at netip.AddrPort) {
 
 // lookup returns a host's IPv4 and IPv6 addresses. Without any, a nil error means that it has none.
 func (h *Hosts) lookup(ctx context.Context, host string) (found [2][]netip.Addr, err error) {
-	found, host = h.served.Load().HostAddresses(host)
+	name, _ := zonefile.ParseName(host, []byte{0})
+	found, host = h.served.Load().HostAddresses(name)
 	if host == "" {
 		return found, nil
 	}

@@ -17,7 +17,7 @@ func neighbours(p *steer.Program, site string) func(netip.Addr) bool {
 	for i := range p.Nodes {
 		node := &p.Nodes[i]
 		label := node.Site
-		if label == "" && len(node.Probes) > 0 {
+		if label == "" && len(node.Probes) > 0 && len(node.Addrs) > 0 {
 			label = siteOf(p, node.Addrs[0])
 		}
 		if label == "" {

@@ -5,16 +5,35 @@ import (
 
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
-	"geodns/internal/dns/zonefile"
+	"geodns/internal/steer"
 )
+
+// Rules returns the rules that steer a name, given in wire form, and their program.
+func (w *World) Rules(owner []byte) (p *steer.LiveProgram, rules []*steer.Rule) {
+	var name wire.Name
+	if !name.Set(owner) {
+		return nil, nil
+	}
+	s, _ := w.Zones.Find(&name, false)
+	if s == nil || s.Steering == nil {
+		return nil, nil
+	}
+	rel := name.Bytes()[:len(owner)-len(s.Apex())]
+	for _, t := range []wire.Type{wire.TypeA, wire.TypeAAAA, wire.TypeCNAME, wire.TypeMX, wire.TypeSRV} {
+		if r := s.Steering.Find(s.Zone.Hash(rel), rel, t); r != nil {
+			rules = append(rules, r)
+		}
+	}
+	return s.Steering, rules
+}
 
 // maxAliases limits the CNAMEs that HostAddresses follows.
 const maxAliases = 8
 
 // HostAddresses returns all IPv4 and IPv6 addresses that the served zones have for a host, whatever
 // their steering. If the host or its CNAME is outside these zones, it returns that name instead.
-func (w *World) HostAddresses(host string) (found [2][]netip.Addr, outside string) {
-	next, _ := zonefile.ParseName(host, []byte{0})
+func (w *World) HostAddresses(host []byte) (found [2][]netip.Addr, outside string) {
+	next := host
 	var name wire.Name
 	for i := 0; i <= maxAliases && name.Set(next); i++ {
 		s, _ := w.Zones.Find(&name, false)

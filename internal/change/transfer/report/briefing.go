@@ -22,10 +22,13 @@ const BriefingLabels = "\x09_briefing" + steer.StateLabel
 // Briefing tells a returning server what it may have missed in one zone. Different releases exchange
 // it as JSON.
 type Briefing struct {
-	// Copy is set if the sender is a secondary. Drains then lists all drains in its copy.
-	Copy   bool              `json:"copy"`
-	Drains []Drain           `json:"drains"`
-	Timers []steer.SavedRule `json:"timers"`
+	// Copy is set if the sender is a secondary. Drains and NameDrains then list all drains in its copy.
+	Copy   bool    `json:"copy"`
+	Drains []Drain `json:"drains"`
+	// NameDrains holds those that are limited to a name, which older releases would take for drains of
+	// all names. It is nil if the sender is such a release.
+	NameDrains []Drain           `json:"name-drains"`
+	Timers     []steer.SavedRule `json:"timers"`
 
 	// Apex, Serial and From are set by the receiver.
 	Apex   []byte         `json:"-"`
@@ -37,6 +40,18 @@ type Briefing struct {
 type Drain struct {
 	health.Drain
 	Unscheduled bool `json:"immediate"`
+}
+
+// SetDrains fills in Drains and NameDrains.
+func (b *Briefing) SetDrains(list health.Drains) {
+	b.NameDrains = []Drain{}
+	for _, d := range list {
+		to := &b.Drains
+		if d.Owner != "" {
+			to = &b.NameDrains
+		}
+		*to = append(*to, Drain{d, d.Immediate})
+	}
 }
 
 // Records returns the briefing in numbered TXT records.

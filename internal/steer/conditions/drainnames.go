@@ -1,0 +1,109 @@
+package conditions
+
+import (
+	"fmt"
+	"slices"
+
+	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zonefile"
+	"geodns/internal/health"
+	"geodns/internal/steer"
+	"geodns/internal/steer/world"
+)
+
+// maxOwners limits the names in one drain command.
+const maxOwners = 100
+
+// parseOwners returns the names of --name in lower case and wire form, without duplicates.
+func parseOwners(list []string) (names []string, err error) {
+	if len(list) > maxOwners {
+		return nil, fmt.Errorf("too many names (limit %d); use several commands, or --zone", maxOwners)
+	}
+	for _, text := range list {
+		name, err := zonefile.ParseName(text, []byte{0})
+		if err != nil || text == "" {
+			return nil, fmt.Errorf("--name %q is not a valid domain name; give one steered name for each --name", text)
+		}
+		names = appendUnique(names, string(wire.AppendLower(nil, name)))
+	}
+	return names, nil
+}
+
+// limitTo returns a copy of d for each steered name, or d itself if there are none.
+func limitTo(w *world.World, d health.Drain, owners []string) (list health.Drains, err error) {
+	names, err := parseOwners(owners)
+	if len(names) == 0 {
+		return health.Drains{d}, err
+	}
+	for _, name := range names {
+		d.Owner = wire.NameString([]byte(name))
+		some, err := ForOwner(w, d)
+		if err != nil {
+			return nil, err
+		}
+		list = append(list, some...)
+	}
+	return list, nil
+}
+
+// ForOwner returns d with the zone that declares its site or node for d.Owner, so that no other zone
+// publishes it. It fails if that name does not use the site or node.
+func ForOwner(w *world.World, d health.Drain) (list health.Drains, err error) {
+	owner, _ := zonefile.ParseName(d.Owner, []byte{0})
+	p, rules := w.Rules(owner)
+	var zones []string
+	for _, r := range rules {
+		zones = append(zones, declaring(p, r, d.Name)...)
+	}
+	slices.Sort(zones)
+	for _, zone := range slices.Compact(zones) {
+		if one := d; d.Covers(zone, d.Name) {
+			one.Zone = zone
+			list = append(list, one)
+		}
+	}
+	switch {
+	case rules == nil:
+		err = fmt.Errorf("%s is not a steered name; give the whole name, as geodns status lists it", d.Owner)
+	case len(list) == 0:
+		err = fmt.Errorf("%s does not use %s; geodns explain %[1]s lists its sites and nodes", d.Owner, d.Name)
+	}
+	return list, err
+}
+
+// declaring returns the zones that declare a rule's sites, nodes or addresses with the given name.
+func declaring(p *steer.LiveProgram, r *steer.Rule, name string) (zones []string) {
+	for id := range steer.SiteID(r.Sites()) {
+		if site := &p.Sites[p.SiteOf(r, id)]; site.Name == name {
+			zones = append(zones, site.Zone)
+		}
+	}
+	for _, t := range []wire.Type{wire.TypeA, wire.TypeAAAA, wire.TypeCNAME} { // any type yields those of MX and SRV
+		for u := range (&steer.Inputs{LiveProgram: &steer.LiveProgram{Program: p.Program}}).Uses(r, t) {
+			if u.Node != nil && u.Node.Name == name {
+				zones = append(zones, u.Node.Zone)
+			} else if u.Addr.String() == name {
+				zones = append(zones, wire.NameString(p.Zone().Apex()))
+			}
+		}
+	}
+	return zones
+}
+
+// toCancel selects among the drains of a site or node. Active ones come before scheduled ones, and
+// those for all names before limited ones, so that ending an emergency cancels no other plans.
+func (n *change) toCancel(all health.Drains, owners []string) (health.Drains, error) {
+	names, err := parseOwners(owners)
+	all = slices.DeleteFunc(all, func(d health.Drain) bool {
+		return len(owners) > 0 && !slices.ContainsFunc(names, func(name string) bool { return wire.NameString([]byte(name)) == d.Owner })
+	})
+	for _, keep := range []func(health.Drain) bool{
+		func(d health.Drain) bool { return d.Active(n.clock) && d.Owner == "" },
+		func(d health.Drain) bool { return d.Active(n.clock) },
+	} {
+		if some := slices.DeleteFunc(slices.Clone(all), func(d health.Drain) bool { return !keep(d) }); len(some) > 0 {
+			return some, err
+		}
+	}
+	return all, err
+}
