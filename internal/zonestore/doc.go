@@ -29,7 +29,7 @@
 //
 // # Layouts
 //
-// The version is MAJOR.MINOR, currently 1.4. A release opens any file whose major version it
+// The version is MAJOR.MINOR, currently 1.5. A release opens any file whose major version it
 // knows. These rules make it always possible to downgrade by one release:
 //
 //   - Additions that can be ignored raise the minor version: a new bucket, a new key, or fields at
@@ -43,5 +43,7 @@
 //     releases miss them only after a crash.
 //   - 1.4 added the catalog and label of member zones, at the end of their heads, and state
 //     entries for recovered drains. Package handout keeps a file of its own beside the store.
+//   - 1.5 changed no encoding. It added verdicts of host names, entries for drains of one name,
+//     steering memory for pools and steps of several sites, and the records that signing generates.
 //   - The meta bucket, its layout key and that key's checksum format never change.
 package zonestore
