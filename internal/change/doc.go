@@ -9,7 +9,6 @@ package change
 
 import (
 	"log/slog"
-	"maps"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -70,9 +69,15 @@ func (n *Notes[T]) Edit(apex []byte, edit func(*T)) (before T) {
 	return before
 }
 
-// All returns a copy of the entries that are not zero.
-func (n *Notes[T]) All() map[string]T {
+// Where returns a copy of the entries that match. match must not block.
+func (n *Notes[T]) Where(match func(T) bool) map[string]T {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return maps.Clone(n.zones)
+	found := map[string]T{}
+	for apex, entry := range n.zones {
+		if match(entry) {
+			found[apex] = entry
+		}
+	}
+	return found
 }

@@ -2,6 +2,8 @@ package daemon
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -68,4 +70,23 @@ func TestEditsAreLogged(t *testing.T) {
 	}
 	edit("a", `"a.example. 2"`)
 	edit("bcdefghijklm", `.example. 1, and 2 more"`)
+}
+
+// Regression: geodns reload --force logged an error that asked for geodns reload --force.
+func TestForcedReloadShrinksCatalogQuietly(t *testing.T) {
+	p := serveZone(t, "catalog: {produce: catalog.example}", "")
+	for range 5 {
+		for i := range 9 {
+			p.put(t, fmt.Sprintf("z%d.example.zone", i), pairText(1, ""))
+		}
+		p.d.Reload(true)
+		for i := range 9 {
+			if err := os.Remove(filepath.Join(p.dir, fmt.Sprintf("z%d.example.zone", i))); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if r := p.d.Reload(true); r.GoneAll != 9 || strings.Contains(p.log.String(), "catalog-update-failed") {
+			t.Fatalf("%d zones are gone:\n%s", r.GoneAll, p.said())
+		}
+	}
 }

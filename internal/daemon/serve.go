@@ -274,7 +274,7 @@ const manyRecords = 50_000
 func (d *instance) watchNodes(ctx, alive context.Context) {
 	d.work.Go(func() { d.probes.Run(alive) })
 	d.work.Go(func() { d.store.Run(alive) })
-	announced := d.primary.Start(alive, &d.work.WaitGroup)
+	announced := d.primary.Start(alive, &d.work.WaitGroup, d.files)
 	d.secondary.Start(alive, &d.work.WaitGroup, d.files)
 	d.work.Go(func() { d.Publisher.State.Run(alive) })
 	if d.Dir.Counts().Records >= manyRecords {

@@ -19,7 +19,7 @@ import (
 // Warnings lists the served zones that differ from their files, or whose with= zone is gone.
 func (ld *Loader) Warnings() []string {
 	var rollbacks, merges []string
-	for apex, z := range ld.zones.All() {
+	for apex, z := range ld.zones.Where(func(z zoneState) bool { return z.rolledBack || z.conflict != "" || z.dropped != "" }) {
 		merges = append(merges, z.conflict, z.dropped)
 		if len(rollbacks) < plain.MaxListed {
 			rollbacks = slices.DeleteFunc(append(rollbacks, ld.rollbackWarning(apex)), isEmpty)
@@ -180,10 +180,8 @@ func ineffectiveText(r *zonedir.Result) string {
 
 // Ineffective lists the zones whose last accepted file has steering that does not work as written.
 func (ld *Loader) Ineffective() (list []control.Unsteered) {
-	for apex, z := range ld.zones.All() {
-		if z.ineffective != "" {
-			list = append(list, control.Unsteered{Zone: wire.NameString([]byte(apex)), Reason: z.ineffective})
-		}
+	for apex, z := range ld.zones.Where(func(z zoneState) bool { return z.ineffective != "" }) {
+		list = append(list, control.Unsteered{Zone: wire.NameString([]byte(apex)), Reason: z.ineffective})
 	}
 	slices.SortFunc(list, func(a, b control.Unsteered) int { return strings.Compare(a.Zone, b.Zone) })
 	return list

@@ -158,9 +158,9 @@ func (st *Store) WasRemoved(apex []byte) bool { return !st.zones.Get(apex).remov
 // ForgetRemoved deletes zones from the store after removedRetention, unless other zones still depend on
 // them.
 func (st *Store) ForgetRemoved() {
-	for key, z := range st.zones.All() {
+	for key := range st.zones.Where(func(z zoneState) bool { return !z.removed.IsZero() && time.Since(z.removed) > removedRetention }) {
 		apex := []byte(key)
-		if z.removed.IsZero() || time.Since(z.removed) <= removedRetention || len(st.Publisher.Dependents(apex)) > 0 || st.Publisher.Serving(apex) != nil {
+		if len(st.Publisher.Dependents(apex)) > 0 || st.Publisher.Serving(apex) != nil {
 			continue
 		}
 		if err := st.DB.Forget(apex); err != nil {
@@ -176,10 +176,8 @@ func (st *Store) ForgetRemoved() {
 // RemovedSince returns the zones removed after t, most recent first.
 func (st *Store) RemovedSince(t time.Time) []control.Removed {
 	list := []control.Removed{}
-	for apex, z := range st.zones.All() {
-		if at := z.removed; at.After(t) {
-			list = append(list, control.Removed{Name: wire.NameString([]byte(apex)), At: at})
-		}
+	for apex, z := range st.zones.Where(func(z zoneState) bool { return z.removed.After(t) }) {
+		list = append(list, control.Removed{Name: wire.NameString([]byte(apex)), At: z.removed})
 	}
 	slices.SortFunc(list, func(a, b control.Removed) int {
 		return cmp.Or(b.At.Compare(a.At), strings.Compare(a.Name, b.Name))

@@ -169,10 +169,7 @@ func (st *Store) SetLimits(cfg *config.Config) {
 func (st *Store) Reasons() []string {
 	var reasons []string
 	more := 0
-	for apex, z := range st.zones.All() {
-		if z.lost == nil {
-			continue
-		}
+	for apex, z := range st.zones.Where(func(z zoneState) bool { return z.lost != nil }) {
 		if more++; more <= plain.MaxListed {
 			reasons = append(reasons, z.lost.Error()+"; run geodns zone restore "+wire.NameString([]byte(apex)))
 		}

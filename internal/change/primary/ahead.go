@@ -123,9 +123,9 @@ func (pr *Primary) AheadWarnings(now time.Time) (list []string) {
 			p.Address, plain.Count(p.Ahead, "zone"), *z.Serial, z.Zone, z.Ours))
 	}
 	var replaced []string
-	for key, z := range pr.zones.All() {
+	for key, z := range pr.zones.Where(func(z zoneState) bool { return now.Sub(z.replaced.at) < replacedShown }) {
 		apex, r := []byte(key), z.replaced
-		if now.Sub(r.at) < replacedShown && !pr.Settings.Secondary(apex) {
+		if !pr.Settings.Secondary(apex) {
 			replaced = append(replaced, fmt.Sprintf("serial %d of %s replaced serial %d on a secondary, discarding its changes: %s",
 				r.ours, wire.NameString(apex), r.theirs, replacedRemedy))
 		}

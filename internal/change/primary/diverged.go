@@ -105,11 +105,8 @@ func (pr *Primary) RefuseDiverged(r *zonedir.Result) bool {
 
 // Reasons lists the diverged zones that the operator must resolve.
 func (pr *Primary) Reasons() (list []string) {
-	for key, x := range pr.zones.All() {
+	for key, x := range pr.zones.Where(func(z zoneState) bool { return z.diverged.ok }) {
 		apex, theirs := []byte(key), x.diverged.n
-		if !x.diverged.ok {
-			continue
-		}
 		if _, err := pr.DivergenceError(apex); err != nil {
 			list = append(list, err.Error())
 		} else if z := pr.Publisher.Serving(apex); z != nil && z.Serial() == theirs && !pr.Settings.Secondary(apex) {

@@ -55,7 +55,7 @@ func (pr *Primary) peersToNotify(z *zone.Zone) []notify.Peer {
 }
 
 // nameServers looks up the addresses of a zone's name servers in the zones served here. It omits
-// this server, the SOA MNAME (RFC 1996 2.1) and the configured peers. own comes from ownAddresses.
+// this server, the SOA MNAME (RFC 1996 2.1) and the configured peers. own comes from Settings.OwnAddresses.
 func (pr *Primary) nameServers(z *zone.Zone, own func(netip.Addr) bool) (list []netip.Addr) {
 	listed := pr.Settings.Zones().Notify
 	set, _ := z.ApexNode().Set(wire.TypeNS)

@@ -90,7 +90,7 @@ func New(parts *change.Parts, store *persist.Store) *Primary {
 
 // Start begins to watch the secondaries, and to maintain the catalog, until ctx is done. announced is
 // closed once all zones are stored and queued for NOTIFY.
-func (pr *Primary) Start(ctx context.Context, work *sync.WaitGroup) (announced <-chan struct{}) {
+func (pr *Primary) Start(ctx context.Context, work *sync.WaitGroup, reloading sync.Locker) (announced <-chan struct{}) {
 	pr.logUnnotified()
 	for z := range pr.World.Load().Zones.Each {
 		if z.Zone != nil {
@@ -112,7 +112,9 @@ func (pr *Primary) Start(ctx context.Context, work *sync.WaitGroup) (announced <
 			case <-pr.reconfigured:
 				strips = pr.applyStripChanges(strips, pr.Settings.Zones())
 			case <-pr.Catalog.outdated:
+				reloading.Lock() // a reload may be about to force the change
 				pr.Catalog.Produce(false)
+				reloading.Unlock()
 			}
 		}
 	})

@@ -54,8 +54,14 @@ func peersOverlap(a, b transfer.Peer) bool {
 func (pr *Primary) applyStripChanges(before string, r *settings.Zones) (now string) {
 	now = stripFingerprint(r.All.Allow)
 	key := zonestore.Key{Subject: "peers", Name: "transfer.allow", Kind: "strip"}
-	if stored := pr.store.Entries(key.Kind); before == "" && len(stored) > 0 {
-		before = stored[0].Value
+	if before == "" && pr.store.DB != nil {
+		stored, err := pr.store.DB.Entries()
+		if err != nil {
+			return now // the error was logged at startup
+		}
+		if i := slices.IndexFunc(stored, func(e zonestore.Entry) bool { return e.Key == key }); i >= 0 {
+			before = stored[i].Value
+		}
 	}
 	if before == now {
 		return now

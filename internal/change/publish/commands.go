@@ -133,17 +133,21 @@ func (y *StateSync) changesFor(s *world.Served) *zone.Changeset {
 func (y *StateSync) stateChange(z *zone.Zone, program *steer.Program) (c *zone.Changeset, want []wire.RR) {
 	have := CommandsOf(z, program)
 	t := y.p.o.Rules.ZoneSettings(z.Apex())
-	local, foreign := y.p.conditions.Drains()
-	inherited := func(d health.Drain) bool { return d.Zone == wire.NameString(z.Apex()) }
+	inherits := func() bool {
+		_, foreign := y.p.conditions.Drains()
+		name := wire.NameString(z.Apex())
+		return slices.ContainsFunc(foreign, func(d health.Drain) bool { return d.Zone == name })
+	}
 	switch {
 	case z.Signed():
-	case z == y.p.Serving(z.Apex()) && (t.Leaving || slices.ContainsFunc(foreign, inherited)):
+	case z == y.p.Serving(z.Apex()) && (t.Leaving || inherits()):
 		want = have // a copy is leaving during a reload, and a file may inherit its drains
 	case !t.Transferable:
 	default:
 		if s := y.Withheld(z.Apex()); s != nil {
 			want = CommandsOf(s.Zone, s.Program())
 		} else {
+			local, _ := y.p.conditions.Drains()
 			want = append(StateRecords(z, program, local), y.p.conditions.ToPublish(program)...)
 		}
 	}

@@ -64,7 +64,7 @@ func (r *Zones) Primary(apex string) netip.AddrPort {
 
 // lends reports whether policies in one zone (to) may use names from another (apex). Answers reveal
 // the contents of apex, so a secondary zone may only do so if apex is shared, or if one of its
-// Primaries also serves apex or is allowed to transfer it.
+// primaries also serves apex or is allowed to transfer it.
 func (r *Zones) lends(apex, to []byte) bool {
 	from, own := r.Primaries[string(to)], r.Primaries[string(apex)]
 	return len(from) == 0 || r.Zone(apex).Shared || slices.ContainsFunc(from, func(p config.Primary) bool {

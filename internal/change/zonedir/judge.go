@@ -58,7 +58,7 @@ func (r *Result) judge(c *publish.Checked) {
 		for i := range c.Problems {
 			p := &c.Problems[i]
 			r.Findings = append(r.Findings, r.Places.Finding(p))
-			if with := string(steer.WithOf(p.Data, r.Apex)); with != "" && with != string(r.Apex) && !slices.Contains(r.Needs, with) {
+			if with := string(steer.WithOf(p.Data, r.Apex)); with != "" && with != string(r.Apex) && lacksDeclaration(p) && !slices.Contains(r.Needs, with) {
 				r.Needs = append(r.Needs, with)
 			}
 		}
@@ -66,6 +66,15 @@ func (r *Result) judge(c *publish.Checked) {
 			r.Zone = nil
 		}
 	}
+}
+
+// lacksDeclaration reports whether a new version of the with= zone may cure a problem.
+func lacksDeclaration(p *steer.Problem) bool {
+	switch p.Rule {
+	case steer.RuleWith, steer.RuleSiteUnknown, steer.RuleStepUnknown, steer.RuleCheckUnknown, steer.RuleNodeUnknown, steer.RuleMapUnknown:
+		return true
+	}
+	return false
 }
 
 // Refuse rejects the zone in r and records the reason.

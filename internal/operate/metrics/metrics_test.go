@@ -187,7 +187,6 @@ func TestSilentConnections(t *testing.T) {
 	}
 }
 
-// BenchmarkScrape measures collection and encoding, without HTTP.
 // Regression: one client that never read its responses blocked /metrics and /healthz.
 func TestUnreadResponses(t *testing.T) {
 	big := prometheus.NewRegistry() // more than the sockets buffer

@@ -101,7 +101,7 @@ type pair struct {
 	pause    time.Duration
 	polled   time.Time // when the last query ended
 	arrived  time.Time // when its serial was last seen to change
-	returned time.Time // time of the last peer recovery that was considered for Options.OnRecovered
+	returned time.Time // time of the last peer recovery that was considered for Notifier.Resend
 
 	ringAt  int // index in Watcher.ring
 	queued  bool
