@@ -11,6 +11,7 @@ import (
 	"geodns/internal/base/limit"
 	"geodns/internal/base/plain"
 	"geodns/internal/change/zonedir"
+	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/steer"
@@ -44,7 +45,7 @@ func (ld *Loader) acceptZones(list []*zonedir.Result) {
 				plain.Count(len(c.Dropped), "record"), c.Before.Serial(), zonefile.Lines(c.Dropped, 1)[0]),
 				fmt.Sprintf("to keep them, run geodns zone rollback %s %d and geodns zone export --write %[1]s, then commit the file", wire.NameString(r.Apex), c.Before.Serial()))
 			if !rules.Settings(r.Apex).Updates {
-				r.Replaces = c.Before.Records()
+				r.Replaces = dnssec.UnsignedRecords(c.Before)
 			}
 		}
 	}

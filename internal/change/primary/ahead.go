@@ -8,6 +8,7 @@ import (
 
 	"geodns/internal/base/plain"
 	"geodns/internal/change/publish"
+	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/server/control"
@@ -51,7 +52,7 @@ func (pr *Primary) raiseSerial(apex []byte, peer netip.AddrPort, serial uint32, 
 	name := wire.NameString(apex)
 	var raised uint32
 	err := pr.Publisher.Edit(apex, zonestore.FromCommand, func(cur *zone.Zone) []publish.Version {
-		if cur.Signed() || !wire.NewerSerial(serial+1, cur.Serial()) {
+		if dnssec.Presigned(cur) || !wire.NewerSerial(serial+1, cur.Serial()) {
 			return nil
 		}
 		next, changes, err := publish.WithSerial(cur, serial+1)

@@ -7,6 +7,7 @@ import (
 	"geodns/internal/base/plain"
 	"geodns/internal/change/publish"
 	"geodns/internal/change/zonedir"
+	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/zonestore"
@@ -25,7 +26,7 @@ const (
 // Numbered records versions created from files at startup. Until the first transfer, no secondary
 // can have received them from this server.
 func (pr *Primary) Numbered(z *zone.Zone) {
-	if r := pr.Settings.Zones(); !pr.Serving.Load() && len(r.Notify) > 0 && !z.Signed() && !r.Zone(z.Apex()).Strict {
+	if r := pr.Settings.Zones(); !pr.Serving.Load() && len(r.Notify) > 0 && !dnssec.Presigned(z) && !r.Zone(z.Apex()).Strict {
 		pr.zones.Edit(z.Apex(), func(x *zoneState) { x.unsent = optionalSerial{z.Serial(), true} })
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"geodns/internal/change/publish"
 	"geodns/internal/change/settings"
 	"geodns/internal/change/transfer"
+	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/zonestore"
@@ -82,7 +83,7 @@ func (pr *Primary) renewZones() {
 	for s := range pr.World.Load().Zones.Each {
 		switch {
 		case s.Steering == nil || s.Zone == nil:
-		case !s.Zone.Signed() && !pr.Settings.Secondary(s.Apex()):
+		case !dnssec.Presigned(s.Zone) && !pr.Settings.Secondary(s.Apex()):
 			list = append(list, s.Apex())
 		case len(others) < maxKeptSerials:
 			others = append(others, wire.NameString(s.Apex()))

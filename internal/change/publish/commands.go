@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 
 	"geodns/internal/base/due"
+	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/health"
@@ -139,7 +140,7 @@ func (y *StateSync) stateChange(z *zone.Zone, program *steer.Program) (c *zone.C
 		return slices.ContainsFunc(foreign, func(d health.Drain) bool { return d.Zone == name })
 	}
 	switch {
-	case z.Signed():
+	case dnssec.Presigned(z):
 	case z == y.p.Serving(z.Apex()) && (t.Leaving || inherits()):
 		want = have // a copy is leaving during a reload, and a file may inherit its drains
 	case !t.Transferable:

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"slices"
 
+	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/dns/zonemd"
@@ -11,7 +12,7 @@ import (
 
 // seals reports whether to generate a ZONEMD record for z (RFC 8976).
 func (p *Publisher) seals(z *zone.Zone) bool {
-	return p.o.Rules.ZoneSettings(z.Apex()).Sealed && !z.Signed()
+	return p.o.Rules.ZoneSettings(z.Apex()).Sealed && !dnssec.Presigned(z)
 }
 
 // seal removes stale ZONEMD records and generates a new one if configured. These edits become
@@ -28,16 +29,8 @@ func (p *Publisher) seal(d *draft) error {
 		}
 		c.Add = []wire.RR{rr}
 	}
-	if !c.Empty() {
-		var err error
-		if d.zone, err = d.zone.Apply(c); err != nil {
-			return err
-		}
-		if len(d.steps) > 0 {
-			last := d.steps[len(d.steps)-1]
-			c = combineChanges(&zone.Changeset{Del: last.Del, Add: last.Add}, c)
-			last.Del, last.Add = c.Del, c.Add
-		}
+	if err := d.apply(c); err != nil {
+		return err
 	}
 	d.program = d.program.CarryOver(d.zone)
 	return nil
@@ -67,7 +60,7 @@ func (p *Publisher) unsealed(z *zone.Zone) (*zone.Zone, error) {
 // for another serial. Some secondaries refuse a zone with a stale digest.
 func (p *Publisher) staleDigests(z *zone.Zone) []wire.RR {
 	switch {
-	case z.Signed():
+	case dnssec.Presigned(z):
 		return nil
 	case p.seals(z):
 		return digests(z)

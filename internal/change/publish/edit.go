@@ -1,6 +1,7 @@
 package publish
 
 import (
+	"cmp"
 	"errors"
 	"time"
 
@@ -23,6 +24,8 @@ type Version struct {
 	Same bool
 	// Rollback is true if the version restores an older one.
 	Rollback bool
+
+	renewal renewal
 }
 
 // Edit applies an update or command to a zone. edit receives the current version and returns its
@@ -51,8 +54,15 @@ func (p *Publisher) Edit(apex []byte, origin zonestore.Origin, edit func(cur *zo
 		return err
 	}
 	d.zone = last.Zone
-	for _, e := range editions {
-		d.addChanged(e.Changes)
+	d.sign.renewal = last.renewal
+	rebased, err := p.Signer.plan(d)
+	if err = cmp.Or(err, d.sign.err); err != nil {
+		return err
+	}
+	if !rebased {
+		for _, e := range editions {
+			d.addChanged(e.Changes)
+		}
 	}
 	if err := p.compileEdited(d); err != nil {
 		return err
@@ -63,6 +73,9 @@ func (p *Publisher) Edit(apex []byte, origin zonestore.Origin, edit func(cur *zo
 		d.version = zonestore.Version{Serial: e.Zone.Serial(), At: time.Now(), Origin: origin, By: e.By, Note: e.Note}
 		d.steps = append(d.steps, &zonestore.Change{From: from, Version: d.version, Del: e.Changes.Del, Add: e.Changes.Add})
 		from = d.version.Serial
+	}
+	if rebased {
+		d.steps = nil
 	}
 	if err := p.finish(d); err != nil || !last.Rollback {
 		return err

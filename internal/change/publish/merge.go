@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"slices"
 
+	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/zonestore"
@@ -89,7 +90,7 @@ func remaining(cur *zone.Zone, edit *zone.Changeset) *zone.Changeset {
 		replaced[key] = gone[key]
 	}
 	for _, rr := range edit.Del {
-		if have, ok := find(cur, &rr); ok && rr.Type != wire.TypeSOA && !IsStateName(cur, rr.Owner) {
+		if have, ok := find(cur, &rr); ok && rr.Type != wire.TypeSOA && !IsStateName(cur, rr.Owner) && !dnssec.Generated(cur, rr.Owner, rr.Type) {
 			c.Del = append(c.Del, have)
 		}
 	}
@@ -98,7 +99,7 @@ func remaining(cur *zone.Zone, edit *zone.Changeset) *zone.Changeset {
 			c.Del, c.Add = append(c.Del, cur.SOA()), append(c.Add, rr.WithSerial(cur.Serial()))
 			continue
 		}
-		if _, there := find(cur, &rr); there == replaced[zone.RecordKey(&rr)] {
+		if _, there := find(cur, &rr); there == replaced[zone.RecordKey(&rr)] && !dnssec.Generated(cur, rr.Owner, rr.Type) {
 			c.Add = append(c.Add, rr)
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/dns/zonemd"
@@ -18,7 +19,9 @@ func (p *Publisher) begin(changes []Change) (drafts []*draft, contents map[strin
 	for i := range changes {
 		d := &draft{Change: changes[i]}
 		if drafts[i] = d; d.Zone != nil {
-			d.err = p.chooseContent(d)
+			if d.err = p.chooseContent(d); d.err == nil {
+				d.rebased, d.err = p.Signer.plan(d)
+			}
 			contents[string(d.Apex)] = d.zone
 		}
 	}
@@ -59,7 +62,7 @@ func (p *Publisher) chooseContent(d *draft) (err error) {
 // fileIsCurrent reports whether the file has the same records as d.cur, as it does after an export.
 func (d *draft) fileIsCurrent() bool {
 	file, _, err := WithSerial(d.Zone, d.cur.Serial())
-	return err == nil && onlyGenerated(d.cur, zone.Diff(d.cur, file), d.kept.source.Sealed)
+	return err == nil && onlyGenerated(d.cur, dnssec.Diff(d.cur, file), d.kept.source.Sealed)
 }
 
 // number assigns a serial to a version from a file. If nothing changed, it reuses d.cur.
@@ -79,7 +82,7 @@ func (p *Publisher) number(d *draft) (err error) {
 		err = p.numberNext(d, back)
 	}
 	used, ok := p.unstoredSerial(d)
-	if err != nil || !ok || d.zone.Signed() || wire.NewerSerial(d.zone.Serial(), used) || p.o.Rules.ZoneSettings(d.Apex).Strict && d.Zone.Serial() == used {
+	if err != nil || !ok || dnssec.Presigned(d.zone) || wire.NewerSerial(d.zone.Serial(), used) || p.o.Rules.ZoneSettings(d.Apex).Strict && d.Zone.Serial() == used {
 		return err
 	}
 	if d.fresh = true; d.cur == nil {
@@ -121,8 +124,8 @@ func (p *Publisher) numberNext(d *draft, back bool) (err error) {
 		return err
 	}
 	changes := zone.Diff(before, same)
-	signed := d.zone.Signed() // the signature covers the serial: RFC 4034 3.1.8.1
-	if changes.Empty() && (signed && d.zone.Serial() == cur.Serial() || !back && (!p.seals(cur) || before != cur)) {
+	signed := dnssec.Presigned(d.zone) // the signature covers the serial: RFC 4034 3.1.8.1
+	if changes.Empty() && !d.sign.outdates(cur) && (signed && d.zone.Serial() == cur.Serial() || !back && (!p.seals(cur) || before != cur)) {
 		d.zone, d.fresh = cur, false
 		return nil
 	}
@@ -140,7 +143,7 @@ func (p *Publisher) numberNext(d *draft, back bool) (err error) {
 // every secondary's, because a secondary that followed another primary may have different records
 // under the same serial.
 func (p *Publisher) nextSerial(d *draft) uint32 {
-	if d.zone.Signed() || p.o.Rules.ZoneSettings(d.Apex).Strict {
+	if dnssec.Presigned(d.zone) || p.o.Rules.ZoneSettings(d.Apex).Strict {
 		return d.cur.Serial() + 1
 	}
 	return p.NewestSerial(d.cur) + 1
@@ -197,11 +200,11 @@ func (p *Publisher) reportOvertaking(d *draft) {
 	}
 }
 
-// onlyGenerated reports whether a change affects only _state records and, if sealed is true, ZONEMD
-// records.
+// onlyGenerated reports whether a change affects only _state records, signatures made here and, if
+// sealed is true, ZONEMD records.
 func onlyGenerated(z *zone.Zone, c *zone.Changeset, sealed bool) bool {
 	for _, rr := range slices.Concat(c.Del, c.Add) {
-		if !IsStateName(z, rr.Owner) && !(sealed && rr.Type == zonemd.Type) {
+		if !IsStateName(z, rr.Owner) && !(sealed && rr.Type == zonemd.Type) && !dnssec.Generated(z, rr.Owner, rr.Type) {
 			return false
 		}
 	}
@@ -214,17 +217,19 @@ func (p *Publisher) numberFirst(d *draft) (err error) {
 	noted, ok := p.o.Serials[string(d.Apex)]
 	next := newest + 1
 	switch {
+	case !d.kept.known && ok && d.sign.on() && !wire.NewerSerial(own, noted):
+		next = noted + 1 // new signatures need a new serial
 	case !d.kept.known && ok && wire.NewerSerial(noted, own):
 		newest, next = noted, noted
 	case !d.kept.known, wire.NewerSerial(own, newest):
 		return nil
-	case d.kept.source == d.source:
+	case d.kept.source == d.source && !d.sign.on():
 		// The inputs are unchanged, so keep the stored serial, which we may have raised.
 		d.fresh, next = false, newest
 	case p.o.Rules.ZoneSettings(d.Apex).Strict && d.kept.source.File != d.File:
 		d.staleSerial = &SerialError{Apex: d.Apex, File: own, Served: newest}
 	}
-	if d.zone.Signed() && next != own {
+	if dnssec.Presigned(d.zone) && next != own {
 		d.staleSerial = &SerialError{Apex: d.Apex, File: own, Served: newest, Signed: true}
 		return nil
 	}

@@ -19,7 +19,7 @@ type ZoneSettings struct {
 	// Strict requires a changed file to have a newer serial. Otherwise the serial is raised
 	// automatically.
 	Strict bool
-	// Sealed enables ZONEMD generation (RFC 8976). It has no effect on signed zones.
+	// Sealed enables ZONEMD generation (RFC 8976). It has no effect on zones signed elsewhere.
 	Sealed bool
 	// Transferable is true if other servers may transfer the zone, and so need its _state records.
 	// Leaving is true for a former secondary zone that is about to be removed.
@@ -81,6 +81,8 @@ type Options struct {
 	// Rules holds the zones' settings. Without it, every zone is a static zone file.
 	Rules       Rules
 	Secondaries Secondaries
+	// Keyring holds the keys of the zones that are signed here.
+	Keyring Keyring
 
 	// Served is called at least once for each served version, to announce it to other servers. It
 	// runs after the attempt to store the version, because losing an announced version would cause

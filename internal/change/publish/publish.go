@@ -3,14 +3,15 @@
 //
 //	number  determine the records and the serial
 //	steer   compile the steering for the geolocation data
+//	sign    add the DNSSEC records
 //	digest  add the ZONEMD record
 //	store   write to the store, before or after serving
 //	swap    put it into the World, with the zones that depend on it
 //
 // Publish handles zone files; Check compiles their steering first, so that an invalid file is
 // refused. Edit handles updates and commands, with serials from Advance. Install handles
-// versions that are served unchanged, such as transfers, and neither numbers nor seals them.
-// All three end in finish, which runs the last three stages. Options.Served then announces the
+// versions that are served unchanged, such as transfers, and does not number them.
+// All three end in finish, which runs the last four stages. Options.Served then announces the
 // version.
 //
 // Invariant: publishing is atomic. All zones in one Publish appear together, each with steering
@@ -28,6 +29,9 @@
 // (Source.Modified) is served until the file changes, even across restarts. If updates changed the
 // zone, an edit of the file is merged into it; otherwise the file replaces it. The merge compares
 // the file with the stored seed, which a rollback also rewinds.
+//
+// A signed zone's file has no signatures. Its differences are applied to the last signed version, so
+// that all stages see the same generated records, and only what changed is signed again.
 //
 // Zones that name a changed zone in with= are recompiled only if its declarations changed (lend).
 package publish
@@ -68,6 +72,8 @@ type Change struct {
 type Publisher struct {
 	// State keeps the _state records of local zones up to date.
 	State *StateSync
+	// Signer signs local zones.
+	Signer *Signer
 
 	conditions *conditions.Keeper
 	o          Options
@@ -104,6 +110,7 @@ func New(k *conditions.Keeper, o Options) *Publisher {
 	p.dependents, p.lent = map[string]map[string]bool{}, map[string]*zone.Zone{}
 	p.charges, p.charged = map[string]charge{}, map[netip.AddrPort]int64{}
 	p.behind, p.State = newWriteQueue(p), &StateSync{p: p, outdated: due.NewSignal()}
+	p.Signer = newSigner(p)
 	return p
 }
 
@@ -129,6 +136,9 @@ type draft struct {
 	changed []wire.RR
 	// unsealed is true for a local version that still lacks the records that finish generates.
 	unsealed bool
+	// rebased is true if signing replaced the file's records, so that its steering must be compiled again.
+	rebased bool
+	sign    signPlan
 	// edited is true if the version comes from a file, update or rollback.
 	edited bool
 	// seed holds the file's records, to be stored with a zone that updates have changed. It is nil
@@ -149,6 +159,30 @@ func (d *draft) addChanged(c *zone.Changeset) {
 	d.changed = append(append(d.changed, c.Del...), c.Add...)
 }
 
+// apply adds generated records to the draft.
+func (d *draft) apply(c *zone.Changeset) error {
+	if c.Empty() {
+		return nil
+	}
+	z, err := d.zone.Apply(c)
+	if err == nil {
+		d.amend(z, c)
+	}
+	return err
+}
+
+// amend replaces d.zone by z, to which c leads. c becomes part of the last step.
+func (d *draft) amend(z *zone.Zone, c *zone.Changeset) {
+	if d.zone = z; len(c.Del)+len(c.Add) > maxDiff {
+		d.steps = nil // comparing the versions takes less memory
+	}
+	if len(d.steps) > 0 {
+		last := d.steps[len(d.steps)-1]
+		c = combineChanges(&zone.Changeset{Del: last.Del, Add: last.Add}, c)
+		last.Del, last.Add = c.Del, c.Add
+	}
+}
+
 // Publish applies changes from zone files atomically, assigning serials and adding _state records.
 func (p *Publisher) Publish(changes []Change) {
 	if len(changes) == 0 {
@@ -165,6 +199,9 @@ func (p *Publisher) Publish(changes []Change) {
 				p.o.Failed(d.Apex, Refused, cmp.Or(err, d.staleSerial))
 			}
 			if err != nil {
+				if last := p.Signer.fallback(d); last != nil {
+					list = append(list, last)
+				}
 				continue
 			}
 			if d.fresh {
@@ -188,7 +225,7 @@ func (p *Publisher) settle(d *draft, contents map[string]*zone.Zone) error {
 	if d.err != nil {
 		return d.err
 	}
-	if d.source.Modified {
+	if d.source.Modified || d.rebased {
 		if err := p.compileStrict(d, contents); err != nil {
 			return err
 		}
@@ -203,7 +240,7 @@ func (p *Publisher) settle(d *draft, contents map[string]*zone.Zone) error {
 		return p.compileStrict(d, contents)
 	}
 	d.unsealed = true
-	return nil
+	return d.sign.err
 }
 
 func apexesOf(changes []Change) [][]byte {
@@ -239,7 +276,7 @@ func (p *Publisher) Check(changes []Change) []Checked {
 		c := &list[i]
 		c.Dropped, c.Before = p.dropped(d), d.cur
 		c.Steering, c.Problems = p.Compile(d.Zone, contents)
-		if t := p.o.Rules.ZoneSettings(d.Apex); t.Strict || t.Updates || d.Zone.Signed() { // only these zones can have serial errors
+		if t := p.o.Rules.ZoneSettings(d.Apex); t.Strict || t.Updates || d.Zone.Signed() || d.sign.err != nil { // only these zones can fail
 			d.program = c.Steering
 			c.Err = p.settle(d, contents)
 			c.Conflicts = d.conflicts
@@ -263,6 +300,17 @@ func (p *Publisher) Install(z *zone.Zone, changes []*zone.Changeset, origin zone
 		d.steps = append(d.steps, &zonestore.Change{From: serialIn(c.Del), Version: v, Del: c.Del, Add: c.Add})
 		if d.cur != nil && d.cur.Serial() == d.steps[0].From {
 			d.addChanged(c)
+		}
+	}
+	if origin != zonestore.FromTransfer {
+		rebased, err := p.Signer.plan(d)
+		if err != nil {
+			p.o.Failed(d.Apex, Refused, err)
+			return
+		}
+		d.unsealed, d.source.Signed = d.sign.on(), d.sign.on()
+		if rebased {
+			d.steps, d.changed = nil, nil
 		}
 	}
 	p.serveLeniently(d, report)
@@ -305,15 +353,20 @@ func (p *Publisher) Vacate(apexes ...[]byte) {
 func (p *Publisher) finish(drafts ...*draft) (failed error) {
 	list := make([]*draft, 0, len(drafts))
 	for _, d := range drafts {
-		err := p.seal(d)
+		err := p.Signer.signAndSeal(d)
 		if err == nil {
 			err = p.keepFirst(d)
 		}
 		if err == nil {
 			p.reportOvertaking(d)
 			list = append(list, d)
-		} else if failed = err; d.Zone != nil {
+			continue
+		}
+		if failed = err; d.Zone != nil {
 			p.o.Failed(d.Apex, Refused, err)
+		}
+		if last := p.Signer.fallback(d); last != nil {
+			list = append(list, last)
 		}
 	}
 	for _, z := range p.swapAndQueue(list) {

@@ -2,16 +2,25 @@ package publish
 
 import (
 	"bytes"
+	"slices"
 
+	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/dns/zonemd"
 )
 
 // Rollback applies undo (from zone.Net.Undo) to cur and increments the serial. It returns nil if
-// nothing would change. It skips _state records, which only commands may change, and ZONEMD
-// records, which are tied to one serial (RFC 8976 3.3.1).
+// nothing would change. It skips _state records, which only commands may change, ZONEMD
+// records, which are tied to one serial (RFC 8976 3.3.1), and the records that signing added.
 func Rollback(cur *zone.Zone, undo *zone.Changeset) (*zone.Zone, *zone.Changeset, error) {
+	if dnssec.HasMarker(cur.Apex(), undo.Add) {
+		then, err := cur.Apply(undo)
+		if err != nil {
+			return nil, nil, err
+		}
+		undo = &zone.Changeset{Del: ungenerated(then, undo.Del), Add: ungenerated(then, undo.Add)}
+	}
 	soa := cur.SOA()
 	again := soa
 	c := &zone.Changeset{Del: []wire.RR{soa}}
@@ -26,8 +35,13 @@ func Rollback(cur *zone.Zone, undo *zone.Changeset) (*zone.Zone, *zone.Changeset
 	return z, c, err
 }
 
-// content returns list without _state records, digests and the SOA. It copies the SOA to soa if
-// that is not nil.
+// ungenerated returns list without the records that signing owns in z.
+func ungenerated(z *zone.Zone, list []wire.RR) []wire.RR {
+	return slices.DeleteFunc(slices.Clone(list), func(rr wire.RR) bool { return dnssec.Generated(z, rr.Owner, rr.Type) })
+}
+
+// content returns list without generated records and the SOA. It copies the SOA to soa if that is not
+// nil.
 func content(z *zone.Zone, list []wire.RR, soa *wire.RR) (rest []wire.RR) {
 	for i := range list {
 		switch rr := &list[i]; {
@@ -35,7 +49,7 @@ func content(z *zone.Zone, list []wire.RR, soa *wire.RR) (rest []wire.RR) {
 			if soa != nil {
 				*soa = *rr
 			}
-		case !IsStateName(z, rr.Owner) && rr.Type != zonemd.Type:
+		case !IsStateName(z, rr.Owner) && rr.Type != zonemd.Type && !dnssec.Generated(z, rr.Owner, rr.Type):
 			rest = append(rest, *rr)
 		}
 	}

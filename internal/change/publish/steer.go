@@ -86,6 +86,7 @@ func (p *Publisher) compileEdited(d *draft) error {
 // carried over from old.
 func (p *Publisher) recompile(z *zone.Zone, old *steer.Program, fresh map[string]*zone.Zone) *steer.Program {
 	program, problems := p.steer(z, fresh, old)
+	p.Signer.recompiled(z)
 	if err := Failure(problems); err != nil {
 		p.o.Failed(z.Apex(), Outdated, err)
 	}

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 
+	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/zonestore"
@@ -211,7 +212,14 @@ func (p *Publisher) StoreSeed(file *zone.Zone) error { return p.keepSeed(file, z
 
 func (p *Publisher) keepSeed(file *zone.Zone, rewound zonestore.Hash) error {
 	v := zonestore.Version{Serial: file.Serial(), Origin: zonestore.FromFile}
-	return p.o.Store.PutContent(file.Apex(), zonestore.Seed, v, rewound, zonestore.RecordsOf(file))
+	return p.o.Store.PutContent(file.Apex(), zonestore.Seed, v, rewound, func(yield func(*wire.RR) error) error {
+		return zonestore.RecordsOf(file)(func(rr *wire.RR) error {
+			if dnssec.Generated(file, rr.Owner, rr.Type) {
+				return nil
+			}
+			return yield(rr)
+		})
+	})
 }
 
 // storedZone describes a zone's stored state: its newest version, and whether it has a snapshot and a
@@ -255,11 +263,25 @@ type Source struct {
 	// Modified is true if the version has changes that are not in the file, such as dynamic updates
 	// or a rollback.
 	Modified bool
+	// Signed is true if this server signed the version. Records is then the number of records in the
+	// file, or 0 if unknown.
+	Signed  bool
+	Records uint32
 }
 
 // sourceOf returns the inputs of a draft. file is the hash of the zone file.
 func (p *Publisher) sourceOf(d *draft, file uint64, apart bool) Source {
-	return Source{File: file, Commands: d.program.CommandsHash(), Sealed: p.seals(d.zone), Modified: apart}
+	s := Source{File: file, Commands: d.program.CommandsHash(), Sealed: p.seals(d.zone), Modified: apart, Signed: d.sign.on()}
+	switch {
+	case !s.Signed:
+	case d.Zone != nil:
+		s.Records = uint32(d.Zone.Records())
+	case d.cur.Signed():
+		s.Records = d.kept.source.Records
+	default:
+		s.Records = uint32(d.cur.Records())
+	}
+	return s
 }
 
 // On-disk encodings of Source.Modified. Earlier releases wrote no marker, and stored a zone's
@@ -276,6 +298,13 @@ func (s Source) hash() (h zonestore.Hash) {
 	if s.Sealed {
 		h[16] = 1
 	}
+	if s.Signed {
+		// Releases that can't sign must not take the version for the file's, or they would serve other
+		// records under its serial.
+		binary.BigEndian.PutUint64(h[8:], ^s.Commands)
+		h[18] = 1
+		binary.BigEndian.PutUint32(h[19:], s.Records)
+	}
 	h[17] = markerFileOnly
 	if s.Modified {
 		h[17] = markerModified
@@ -286,10 +315,14 @@ func (s Source) hash() (h zonestore.Hash) {
 // SourceOf returns the inputs of a zone's newest stored version.
 func SourceOf(z *zonestore.ZoneInfo) Source {
 	h := &z.Source
-	return Source{
+	s := Source{
 		File: binary.BigEndian.Uint64(h[:]), Commands: binary.BigEndian.Uint64(h[8:]), Sealed: h[16] != 0,
 		Modified: h[17] == markerModified || h[17] == 0 && z.Current != nil,
 	}
+	if s.Signed = h[18] != 0; s.Signed {
+		s.Commands, s.Records = ^s.Commands, binary.BigEndian.Uint32(h[19:])
+	}
+	return s
 }
 
 // WasTransferred reports whether a zone's newest version came from a transfer and has not been

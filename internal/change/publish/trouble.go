@@ -13,6 +13,8 @@ const (
 	HistoryReadFailed Trouble = "cannot read zone history from the store: starting a new history"
 	// RewindFailed means that the merge baseline could not be reverted after a rollback.
 	RewindFailed Trouble = "the zone was rolled back, but future file edits may merge incorrectly: run geodns zone export --write before editing the file"
+	// SigningFailed means that a zone's keys, or the clock, keep it from being signed.
+	SigningFailed Trouble = "cannot sign the zone: no new signed version is published until this is fixed"
 	// CompactionFailed means that the journal could not be compacted and will keep growing.
 	CompactionFailed Trouble = "cannot compact the zone journal"
 )
@@ -30,6 +32,8 @@ func (t Trouble) Event() string {
 		return "history-read-failed"
 	case RewindFailed:
 		return "seed-rewind-failed"
+	case SigningFailed:
+		return "signing-failed"
 	case CompactionFailed:
 		return "compaction-failed"
 	}

@@ -3,6 +3,7 @@ package update
 import (
 	"bytes"
 
+	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 )
@@ -37,7 +38,9 @@ func (e *edit) touch(owner []byte) *name {
 		return n
 	}
 	for it := node.All(); it.Next(); {
-		n.sets = append(n.sets, load(&it.Set))
+		if !dnssec.Generated(e.z, owner, it.Set.Type) {
+			n.sets = append(n.sets, load(&it.Set))
+		}
 	}
 	return n
 }

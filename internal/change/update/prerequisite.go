@@ -3,6 +3,7 @@ package update
 import (
 	"encoding/binary"
 
+	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 )
@@ -66,7 +67,8 @@ func inUse(z *zone.Zone, name []byte, t wire.Type) bool {
 		return false
 	}
 	for it := n.All(); it.Next(); {
-		if t == wire.TypeANY || it.Set.Type == t {
+		// Signatures of deleted records remain until the batch of updates is signed.
+		if t == wire.TypeANY && !dnssec.Generated(z, name, it.Set.Type) || it.Set.Type == t {
 			return true
 		}
 	}

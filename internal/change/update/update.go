@@ -3,6 +3,7 @@ package update
 import (
 	"fmt"
 
+	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 )
@@ -45,7 +46,7 @@ func refuse(rcode wire.Rcode, name []byte, format string, args ...any) error {
 // Do applies an update to z and returns the new version and the changes. Non-empty changes include
 // the SOA with the new serial. Errors have type *Refusal.
 func Do(z *zone.Zone, req *Request, grants Grants) (next *zone.Zone, changes *zone.Changeset, err error) {
-	if z.Signed() {
+	if dnssec.Presigned(z) {
 		return nil, nil, refuse(wire.RcodeRefused, z.Apex(), "cannot update a pre-signed zone: a change would invalidate its signatures")
 	}
 	if err := grants.allowPrerequisites(z, req.Prerequisites); err != nil {
@@ -73,7 +74,7 @@ func Do(z *zone.Zone, req *Request, grants Grants) (next *zone.Zone, changes *zo
 		return nil, nil, refuse(wire.RcodeRefused, nil, "%v", err)
 	}
 	// Refuse to make the zone signed, because that would block all further updates.
-	if next.Signed() {
+	if next.Signed() && !z.Signed() {
 		return nil, nil, refuse(wire.RcodeRefused, z.Apex(), "cannot create a signed zone by dynamic update; load the zone from its signer instead")
 	}
 	return next, changes, nil
@@ -89,6 +90,9 @@ func prescan(z *zone.Zone, list []Record) error {
 		rr := &list[i]
 		if !z.Contains(rr.Name) {
 			return outside(z, rr)
+		}
+		if dnssec.Generated(z, rr.Name, rr.Type) {
+			return refuse(wire.RcodeRefused, rr.Name, "geodns signs this zone and maintains these %s records itself; remove them from the update", wire.TypeString(rr.Type))
 		}
 		switch rr.Class {
 		case wire.ClassIN:

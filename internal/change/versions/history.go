@@ -10,6 +10,7 @@ import (
 	"geodns/internal/change"
 	"geodns/internal/change/files"
 	"geodns/internal/change/persist"
+	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/dns/zonefile"
@@ -103,6 +104,8 @@ func Describe(s *zonestore.Summary, reachable bool) control.Version {
 // errStopScan stops a journal scan early.
 var errStopScan = errors.New("enough")
 
+var signatureTypes = []wire.Type{wire.TypeNSEC, wire.TypeRRSIG, dnssec.TypeTable}
+
 // Change returns the changes that produced a version of a zone.
 func (vs *Commands) Change(name string, serial uint32) (control.ZoneChange, error) {
 	apex, _, err := vs.Find(name)
@@ -123,6 +126,11 @@ func (vs *Commands) Change(name string, serial uint32) (control.ZoneChange, erro
 	}
 	out := control.ZoneChange{Zone: shown, Version: Describe(&list[i], !slices.ContainsFunc(list[:i], func(s zonestore.Summary) bool { return s.Cut }))}
 	err = vs.store.DB.Journal(apex, list[i].From, func(c *zonestore.Change) error {
+		// Signatures come last, so that they never hide what people changed.
+		for _, list := range [...][]wire.RR{c.Del, c.Add} {
+			rank := func(rr wire.RR) int { return slices.Index(signatureTypes, rr.Type) }
+			slices.SortStableFunc(list, func(a, b wire.RR) int { return rank(a) - rank(b) })
+		}
 		out.DelAll, out.AddAll = len(c.Del), len(c.Add)
 		out.Del, out.Add = zonefile.Lines(c.Del, control.MaxLines), zonefile.Lines(c.Add, control.MaxLines)
 		out.Incomplete = len(out.Del) < out.DelAll || len(out.Add) < out.AddAll

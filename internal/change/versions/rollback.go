@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"geodns/internal/change/publish"
+	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/dns/zonefile"
@@ -70,7 +71,7 @@ func (vs *Commands) mayRollBack(apex []byte, z *zone.Zone, res *control.Rollback
 		return ErrNoVersion(apex)
 	case res.File == "":
 		return fmt.Errorf("cannot roll back %s: it is a generated catalog zone (catalog.produce)", res.Zone)
-	case z.Signed():
+	case dnssec.Presigned(z):
 		return fmt.Errorf("cannot roll back %s: the zone is signed, so a new serial would invalidate the SOA signature; export the older version, sign it, and save it as %s", res.Zone, res.File)
 	case hasDigest(z) && !rules.Zone(apex).Sealed:
 		return fmt.Errorf("cannot roll back %s: a new serial would invalidate its ZONEMD record; set \"zonemd: make\" for the zone in the configuration, or export the older version and save it as %s", res.Zone, res.File)

@@ -15,6 +15,9 @@ const (
 	Label = "\x05_sigs"
 	// TypeTable is the private type (RFC 6895 3.1) of the records in that subtree.
 	TypeTable wire.Type = 65300
+	// ViewOption is the local EDNS option (RFC 6891 9) with which a transfer request asks for the hidden
+	// records of a Managed zone. Its one octet is 1 if the client's copy has them, and otherwise 0.
+	ViewOption = 65300
 
 	childrenName = "\x03_ds" + Label
 )
@@ -139,6 +142,18 @@ func Unsign(z *zone.Zone) *zone.Changeset {
 		return true
 	})
 	return c
+}
+
+// UnsignedRecords returns the number of records in z that are not Generated.
+func UnsignedRecords(z *zone.Zone) int {
+	n := z.Records()
+	z.Each(func(owner []byte, s *zone.RRset) bool {
+		if Generated(z, owner, s.Type) {
+			n -= s.Count()
+		}
+		return true
+	})
+	return n
 }
 
 func appendSet(list []wire.RR, owner []byte, s *zone.RRset) []wire.RR {

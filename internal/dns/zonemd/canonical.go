@@ -6,6 +6,7 @@ import (
 	"hash"
 	"slices"
 
+	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 )
@@ -17,6 +18,7 @@ type digester struct {
 	buf     []byte // records not hashed yet
 	sets    []zone.RRset
 	records []record
+	public  bool   // leave out the hidden records
 	lowered []byte // RDATA copies with lower-case names
 }
 
@@ -31,6 +33,7 @@ const flushAt = 32 << 10
 // zone digests all records, including glue and occluded data (RFC 8976 3.3.1.1).
 func (d *digester) zone(z *zone.Zone) {
 	ns := sortedNames(z)
+	d.public = dnssec.Managed(z)
 	var rel [wire.MaxName + 1]byte
 	var owner [wire.MaxName + 1]byte
 	for _, e := range ns.entries {
@@ -50,6 +53,9 @@ func (d *digester) node(owner []byte, n zone.Node, apex bool) {
 		// ordinary record.
 		if apex && (it.Set.Type == Type || it.Set.Covered() == Type) {
 			continue
+		}
+		if d.public {
+			it.Set = dnssec.Public(n.Rel(), it.Set)
 		}
 		d.sets = append(d.sets, it.Set)
 	}

@@ -7,5 +7,5 @@
 // authenticate it (RFC 8976 6.1).
 //
 // A digest covers the whole zone, including subtrees such as _state and _steer, so a stripped copy
-// does not match.
+// does not match. In a zone that geodns signed, it covers only the public records.
 package zonemd

@@ -5,6 +5,7 @@ import (
 	"context"
 	"slices"
 
+	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 )
@@ -148,6 +149,9 @@ func (in *intake) apply(ctx context.Context) (*Result, error) {
 	}
 	if z.Serial() != in.serial {
 		return nil, fault(OutOfSync, "", "the last changeset ends at serial %d, expected %d", z.Serial(), in.serial)
+	}
+	if dnssec.Managed(z) && !dnssec.Intact(z) {
+		return nil, fault(OutOfSync, "", "the changes lack the signature tables that the local copy has")
 	}
 	return &Result{Serial: in.serial, Zone: z, Changes: in.log.list, Kind: KindIXFR, Records: in.records}, nil
 }

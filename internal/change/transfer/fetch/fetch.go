@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"geodns/internal/base/limit"
+	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/message"
 	"geodns/internal/dns/tsig"
 	"geodns/internal/dns/wire"
@@ -69,11 +70,12 @@ func fetch(ctx context.Context, p Primary, apex []byte, have *zone.Zone, o Optio
 
 // attempt holds the state of a single AXFR or IXFR request.
 type attempt struct {
-	p    *Primary
-	apex []byte
-	have *zone.Zone
-	o    *Options
-	kind wire.Type // AXFR or IXFR
+	p      *Primary
+	apex   []byte
+	have   *zone.Zone
+	o      *Options
+	kind   wire.Type // AXFR or IXFR
+	noEDNS bool
 
 	id       uint16
 	sent     bool // the query was sent
@@ -108,6 +110,10 @@ func (f *attempt) asked() string {
 
 func (f *attempt) run(ctx context.Context) (*Result, error) {
 	got, err := f.exchange(ctx)
+	if e, ok := errors.AsType[*Error](err); ok && e.Cause == Denied && e.Rcode == wire.RcodeFormErr {
+		f.noEDNS = true // RFC 6891 7
+		got, err = f.exchange(ctx)
+	}
 	if err != nil {
 		switch cause := CauseOf(err); {
 		case cause == Stalled:
@@ -204,16 +210,30 @@ func (f *attempt) message(r *reader, msg []byte) error {
 
 // query builds the request. For IXFR, the authority section carries the local SOA (RFC 1995 3).
 func (f *attempt) query(id uint16) []byte {
-	msg := question(id, f.apex, f.kind)
-	if f.kind != wire.TypeIXFR {
+	msg, view := question(id, f.apex, f.kind), byte(0)
+	if f.kind == wire.TypeIXFR {
+		binary.BigEndian.PutUint16(msg[8:], 1)
+		msg = append(msg, 0xc0, wire.HeaderLen) // pointer to the question name
+		msg = binary.BigEndian.AppendUint16(msg, wire.TypeSOA)
+		msg = binary.BigEndian.AppendUint16(msg, wire.ClassIN)
+		msg = binary.BigEndian.AppendUint32(msg, 0)
+		msg = wire.AppendRecord(msg, f.have.SOA().Data)
+	}
+	if f.noEDNS {
 		return msg
 	}
-	binary.BigEndian.PutUint16(msg[8:], 1)
-	msg = append(msg, 0xc0, wire.HeaderLen) // pointer to the question name
-	msg = binary.BigEndian.AppendUint16(msg, wire.TypeSOA)
-	msg = binary.BigEndian.AppendUint16(msg, wire.ClassIN)
-	msg = binary.BigEndian.AppendUint32(msg, 0)
-	return wire.AppendRecord(msg, f.have.SOA().Data)
+	if dnssec.Managed(f.have) {
+		view = 1
+	}
+	return withOption(msg, dnssec.ViewOption, view)
+}
+
+// withOption appends an OPT record with one option to a query (RFC 6891 6.1.2).
+func withOption(msg []byte, code uint16, value ...byte) []byte {
+	binary.BigEndian.PutUint16(msg[10:], 1)
+	msg = binary.BigEndian.AppendUint16(append(msg, 0), wire.TypeOPT)
+	msg = binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint16(msg, udpSize), 0)
+	return wire.AppendRecord(msg, wire.AppendRecord(binary.BigEndian.AppendUint16(nil, code), value))
 }
 
 // question builds a query with one question and no records.

@@ -71,16 +71,8 @@ func (r *reader) next(rr *wire.RR) (more bool, err error) {
 
 // expireOption finds the EXPIRE option in OPT RDATA (RFC 7314 3).
 func expireOption(o []byte) (seconds uint32, ok bool) {
-	for len(o) >= 4 {
-		n := 4 + int(binary.BigEndian.Uint16(o[2:]))
-		if n > len(o) {
-			break
-		}
-		// RFC 7314 3.1: the option value is four bytes long.
-		if binary.BigEndian.Uint16(o) == optExpire && n == 8 {
-			return binary.BigEndian.Uint32(o[4:]), true
-		}
-		o = o[n:]
+	if value, _ := message.Option(o, optExpire); len(value) == 4 { // RFC 7314 3.1
+		return binary.BigEndian.Uint32(value), true
 	}
 	return 0, false
 }

@@ -2,7 +2,6 @@ package fetch
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"io"
 	"math/rand/v2"
@@ -68,9 +67,7 @@ func (a *soaQuery) query() ([]byte, error) {
 	a.id = uint16(rand.Uint32())
 	msg := question(a.id, a.apex, wire.TypeSOA)
 	if a.edns {
-		binary.BigEndian.PutUint16(msg[10:], 1)
-		msg = append(msg, 0, 0, byte(wire.TypeOPT), udpSize>>8, udpSize&0xff, 0, 0, 0, 0,
-			0, 4, 0, optExpire, 0, 0) // RFC 7314 2: the EXPIRE option is empty in a query
+		msg = withOption(msg, optExpire) // RFC 7314 2: the EXPIRE option is empty in a query
 	}
 	msg, x, err := sign(a.keys, a.p, msg)
 	a.x = x

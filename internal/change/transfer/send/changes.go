@@ -59,12 +59,18 @@ func (s *Sender) collect(t *stream) (all *zone.Changeset, why string) {
 	if s.journal == nil {
 		return nil, "no journal available"
 	}
+	if t.otherView {
+		return nil, errOtherView.Error()
+	}
 	net, octets := new(zone.Net), 0 // net is set to nil when buffering stops
 	most := max(t.req.Zone.Bytes(), smallDelta)
 	tooMuch := fmt.Errorf("the changes since serial %d are larger than the zone", t.req.Serial)
 	err := s.walk(t, func(c *Change) error {
 		if soaAt(c.Del) < 0 || soaAt(c.Add) < 0 {
 			return errNoSOA
+		}
+		if changesView(t.soa.Owner, c) {
+			return errOtherView
 		}
 		one := &zone.Changeset{Del: t.visible(c.Del), Add: t.visible(c.Add)}
 		if net != nil {

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/tsig"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
@@ -105,6 +106,11 @@ func (s *Sender) Serve(req *Request, write func(msg []byte) error) (Outcome, err
 	if req.Strip && s.hidden != nil {
 		t.hidden = s.hidden
 	}
+	wants, holds := clientView(req)
+	if t.signed = dnssec.Managed(req.Zone); t.signed && (req.Strip || !wants) {
+		t.hidden = dnssec.Hidden
+	}
+	t.otherView = holds != (t.signed && t.hidden == nil)
 	var err error
 	switch {
 	case req.Query.Type == wire.TypeIXFR:

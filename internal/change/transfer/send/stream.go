@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/steertxt"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
@@ -18,6 +19,8 @@ type stream struct {
 	now    func() time.Time
 	hidden func(rel []byte) bool // nil if nothing is hidden
 	soa    wire.RR               // SOA of the version being sent
+	// signed is true if geodns signed the zone. otherView is true if the client holds the other view.
+	signed, otherView bool
 	// broken is set after a failed write; no more messages may follow.
 	broken bool
 	out    Outcome
@@ -158,7 +161,7 @@ func (t *stream) contents() (err error) {
 			return true
 		}
 		if t.hidden != nil && steertxt.InMaps(owner[:len(owner)-len(apex)]) {
-			s = t.withoutMap(owner, s)
+			s = new(dnssec.Public(owner[:len(owner)-len(apex)], *s))
 		}
 		err = t.set(owner, s)
 		return err == nil
@@ -167,25 +170,15 @@ func (t *stream) contents() (err error) {
 }
 
 // hides reports whether a record is omitted from the transfer. Hidden names are omitted, and so is
-// ZONEMD, because its digest would no longer match.
+// ZONEMD if its digest covers them.
 func (t *stream) hides(owner []byte, typ wire.Type) bool {
-	return t.hidden != nil && (typ == wire.TypeZONEMD || t.hidden(owner[:len(owner)-len(t.soa.Owner)]))
+	return t.hidden != nil && (typ == wire.TypeZONEMD && !t.signed || t.hidden(owner[:len(owner)-len(t.soa.Owner)]))
 }
 
 // hidesMap reports whether a record is omitted because it belongs to a map. Other records of the same
 // RRset are not.
 func (t *stream) hidesMap(owner []byte, typ wire.Type, data []byte) bool {
 	return t.hidden != nil && steertxt.IsMapRecord(owner[:len(owner)-len(t.soa.Owner)], typ, data)
-}
-
-func (t *stream) withoutMap(owner []byte, s *zone.RRset) *zone.RRset {
-	public := &zone.RRset{Type: s.Type, TTL: s.TTL}
-	for data := range wire.Records(s.Records) {
-		if !t.hidesMap(owner, s.Type, data) {
-			public.Records = wire.AppendRecord(public.Records, data)
-		}
-	}
-	return public
 }
 
 // onlySOA answers with just the zone's SOA.

@@ -1,0 +1,230 @@
+package publish
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"geodns/internal/base/background"
+	"geodns/internal/dns/dnssec"
+	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zone"
+	"geodns/internal/dns/zonemd"
+	"geodns/internal/steer"
+)
+
+// Keyring decides which zones are signed, and with which keys.
+type Keyring interface {
+	// For returns the keys of a local zone, or nil if it must be served unsigned. last is the version
+	// in service or in the store, or else the file. After an error, a signed zone keeps its last
+	// version. For is called for each version, under the zone's lock.
+	For(apex []byte, last *zone.Zone) (*dnssec.Keys, error)
+}
+
+const (
+	// largeZone is the number of names above which a zone is first signed in the background.
+	largeZone = 10_000
+	// manyChanges is the number of changes above which signing runs at low priority.
+	manyChanges = 1_000
+	// maxIdleTime limits how long other work can starve signing.
+	maxIdleTime = 2 * time.Second
+)
+
+// signPlan says how a draft is signed. With neither keys nor err, it is not.
+type signPlan struct {
+	keys *dnssec.Keys
+	// err is why no new version can be signed.
+	err error
+	// base is the signed version that the draft's signatures come from, or nil.
+	base *zone.Zone
+	renewal
+}
+
+// renewal is what Signer asks of a version of its own.
+type renewal struct {
+	names [][]byte
+	// tables is true if all tables are examined. With optional, the version is dropped unless one changes.
+	tables, optional bool
+	// prepared is an earlier version that was signed in the background.
+	prepared *zone.Zone
+}
+
+var errNothingToSign = errors.New("the signatures are up to date")
+
+func (sp *signPlan) on() bool { return sp.keys != nil || sp.err != nil }
+
+// outdates reports whether cur needs a successor even if no other record has changed.
+func (sp *signPlan) outdates(cur *zone.Zone) bool { return sp.keys != nil && !sp.keys.Published(cur) }
+
+func (s *Signer) handles(apex []byte) bool {
+	return s.p.o.Keyring != nil && !s.p.o.Rules.ZoneSettings(apex).Copy
+}
+
+// keysFor returns the keys for the version after last, if they and the clock pass the gates.
+func (s *Signer) keysFor(last *zone.Zone) (*dnssec.Keys, error) {
+	keys, err := s.p.o.Keyring.For(last.Apex(), last)
+	if keys != nil && err == nil {
+		err = cmp.Or(keys.Check(), s.checkClock(last))
+	}
+	if err != nil {
+		return nil, fmt.Errorf("cannot sign %s: %w", wire.NameString(last.Apex()), err)
+	}
+	return keys, nil
+}
+
+// Ready returns an error if a successor of z could not be signed now, although it has to be.
+func (s *Signer) Ready(z *zone.Zone) (err error) {
+	if s.handles(z.Apex()) && dnssec.Managed(z) {
+		_, err = s.keysFor(z)
+	}
+	return err
+}
+
+// signsLater reports whether z stays unsigned until it has been signed in the background.
+func signsLater(z *zone.Zone, keys *dnssec.Keys) bool {
+	return keys != nil && keys.New && !z.Signed() && z.Names() > largeZone
+}
+
+// plan sets d.sign, and gives d.zone the signatures to start from. rebased is true if that replaced
+// d.zone. Signatures made elsewhere are dropped.
+func (s *Signer) plan(d *draft) (rebased bool, err error) {
+	if !s.handles(d.Apex) {
+		return false, nil
+	}
+	sp, fromFile := &d.sign, d.Zone != nil
+	if fromFile && d.cur == nil && d.kept.source.Signed {
+		d.cur = s.p.loadNewest(d.Apex)
+	}
+	sp.keys, sp.err = s.keysFor(cmp.Or(d.cur, d.zone))
+	if fromFile && d.cur == nil && d.kept.whole && sp.on() {
+		if d.cur = s.p.loadNewest(d.Apex); d.cur != nil {
+			sp.keys, sp.err = s.keysFor(d.cur)
+		}
+	}
+	if sp.on() {
+		s.track(d.Apex, sp.err)
+	}
+	unsigned := d.cur != nil && !d.cur.Signed()
+	if sp.err != nil && (unsigned || dnssec.Presigned(d.zone) && !dnssec.Managed(d.cur)) {
+		sp.err = nil // validators see no difference from before
+	}
+	if (unsigned || d.cur == nil) && sp.prepared == nil && signsLater(d.zone, sp.keys) {
+		sp.keys = nil
+		s.Refresh(d.Apex)
+	}
+	switch {
+	case sp.on() && dnssec.Managed(d.cur):
+		if sp.base = d.cur; !fromFile || d.zone == d.cur {
+			return false, nil
+		}
+	case sp.keys != nil && sp.prepared != nil:
+		sp.base = sp.prepared
+	case dnssec.Managed(d.zone) && !sp.on(), dnssec.Presigned(d.zone) && sp.keys != nil:
+		d.zone, err = d.zone.Apply(dnssec.Unsign(d.zone))
+		return true, err
+	default:
+		return false, nil
+	}
+	c := dnssec.Diff(sp.base, d.zone)
+	c.Add = slices.DeleteFunc(c.Add, func(rr wire.RR) bool { return rr.Type == zonemd.Type && len(rr.Owner) == len(d.Apex) })
+	d.zone, err = sp.base.Apply(c)
+	return true, err
+}
+
+// signAndSeal adds a draft's signatures and digest. The digest covers the other signatures, so its own
+// comes last.
+func (s *Signer) signAndSeal(d *draft) (err error) {
+	sp := &d.sign
+	if !d.unsealed || sp.keys == nil {
+		if d.unsealed && sp.err != nil {
+			return sp.err
+		}
+		return s.p.seal(d)
+	}
+	defer func() { s.noteResult(d.Apex, err) }()
+	// The apex NSEC must list ZONEMD before the digest is known.
+	sealed, digest := s.p.seals(d.zone), &zone.Changeset{}
+	if have := digests(d.zone); !sealed {
+		digest.Del = have
+	} else if have == nil {
+		digest.Add = []wire.RR{{Owner: d.Apex, Type: zonemd.Type, Data: []byte{}}}
+	}
+	if err := d.apply(digest); err != nil {
+		return err
+	}
+	r := dnssec.Request{Zone: d.zone, Afresh: !dnssec.Intact(sp.base), Renew: sp.names, Keys: sp.keys, Now: time.Now()}
+	switch {
+	case r.Afresh:
+	case d.changed != nil:
+		r.Changed = slices.Concat(d.changed, digest.Del, digest.Add)
+	default:
+		c := zone.Diff(sp.base, d.zone)
+		r.Changed = slices.Concat(c.Del, c.Add)
+	}
+	partial := !sp.tables && d.changed != nil
+	if d.program != nil || r.Afresh || steer.Declared(sp.base) {
+		r.Tables = tablesOf(d.program, d.zone, sp.keys, partial)
+	}
+	z, c, err := sign(context.Background(), r)
+	if err != nil {
+		return err
+	}
+	if sp.optional && len(c.Del) <= 2 && len(c.Add) <= 2 { // the marker and the SOA's signature
+		return errNothingToSign
+	}
+	d.amend(z, c)
+	if d.program = d.program.CarryOver(z); !sealed {
+		return nil
+	}
+	if err := s.p.seal(d); err != nil {
+		return err
+	}
+	if z, c, err = sign(context.Background(), dnssec.Request{Zone: d.zone, Changed: digests(d.zone), Keys: sp.keys, Now: r.Now}); err == nil {
+		d.amend(z, c)
+		d.program = d.program.CarryOver(z)
+	}
+	return err
+}
+
+// tablesOf returns dnssec.Request.Tables for a program. partial is true if the tables that do not
+// depend on changed records are known to be right.
+func tablesOf(p *steer.Program, z *zone.Zone, keys *dnssec.Keys, partial bool) func([]wire.RR) ([]dnssec.TableSpec, [][]byte) {
+	return func(changed []wire.RR) ([]dnssec.TableSpec, [][]byte) {
+		if !partial {
+			changed = nil
+		}
+		return nil, nil
+	}
+}
+
+// sign calls dnssec.Sign, at low priority unless the change is small.
+func sign(ctx context.Context, r dnssec.Request) (z *zone.Zone, c *zone.Changeset, err error) {
+	run := func() { z, c, err = dnssec.Sign(ctx, r) }
+	if r.Afresh && r.Zone.Names() > manyChanges || len(r.Changed)+len(r.Renew) > manyChanges {
+		background.Run(maxIdleTime, run)
+	} else {
+		run()
+	}
+	if err != nil {
+		err = fmt.Errorf("cannot sign %s: %w", wire.NameString(r.Zone.Apex()), err)
+	}
+	return z, c, err
+}
+
+// fallback returns the draft that stands in for a zone's first version since startup, which failed:
+// the stored version, or else no data. It returns nil if the zone has a version in service.
+func (s *Signer) fallback(d *draft) *draft {
+	if !d.sign.on() || s.p.Serving(d.Apex) != nil {
+		return nil
+	}
+	last := &draft{Change: Change{Apex: d.Apex, Vacant: true}, zone: d.cur, mode: alreadyStored}
+	if d.cur != nil {
+		s.p.mu.Lock()
+		defer s.p.mu.Unlock()
+		last.program, _ = s.p.steer(d.cur, nil, nil)
+	}
+	return last
+}

@@ -1,0 +1,325 @@
+package publish
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"geodns/internal/base/due"
+	"geodns/internal/dns/dnssec"
+	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zone"
+	"geodns/internal/steer"
+	"geodns/internal/zonestore"
+)
+
+// Signer is the stage that signs local zones (sign.go). It also makes the versions that only signing
+// needs: for new keys, for renewals, and for steering that changed through another zone.
+type Signer struct {
+	p    *Publisher
+	loop due.Loop
+	// alone lets one large zone be signed at a time, which bounds the memory.
+	alone sync.Mutex
+
+	mu    sync.Mutex // never held while another lock is taken
+	zones map[string]*signedZone
+	queue due.Queue
+	// clockSet is a time at which the clock was trusted. It has a monotonic reading.
+	clockSet time.Time
+}
+
+// signedZone is the state of a zone that is signed, or is about to be.
+type signedZone struct {
+	next due.Item // Value is the apex
+	// blocked is the error of a gate, and failed that of the last attempt to sign.
+	blocked, failed error
+	// reread is true if the file may differ from what is served, because a gate was closed or signing
+	// has begun or ended. tables is true if the steering may need other tables.
+	reread, tables bool
+	pending        bool // being signed in the background
+	vouched        time.Time
+
+	survey     dnssec.Survey
+	surveyed   uint32 // the serial of survey
+	surveyedAt time.Time
+}
+
+const (
+	// retryInterval is how often a zone that can't be signed is tried again.
+	retryInterval = time.Minute
+	// maxClockStep is the largest step of the clock that needs no confirmation. Validators would reject
+	// signatures from a clock that is a day ahead.
+	maxClockStep = 12 * time.Hour
+)
+
+func newSigner(p *Publisher) *Signer {
+	return &Signer{p: p, loop: due.NewLoop(), zones: map[string]*signedZone{}, clockSet: time.Now()}
+}
+
+// edit changes a zone's state, and schedules a pass after a delay unless one comes earlier. A negative
+// delay schedules nothing.
+func (s *Signer) edit(apex []byte, delay time.Duration, edit func(*signedZone)) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	x := s.zones[string(apex)]
+	if x == nil {
+		// The steering may have changed while the server was stopped.
+		x, delay = &signedZone{next: due.Item{Value: slices.Clone(apex)}, tables: true}, 0
+		s.zones[string(apex)] = x
+	}
+	edit(x)
+	if at := time.Now().Add(delay); delay >= 0 && (!x.next.Scheduled() || at.Before(x.next.At)) {
+		s.queue.Set(&x.next, at)
+		s.loop.Wake()
+	}
+}
+
+// track records the result of a zone's gates, and logs a new error.
+func (s *Signer) track(apex []byte, blocked error) {
+	delay, known := time.Hour, true
+	if blocked != nil {
+		delay = retryInterval
+	}
+	s.edit(apex, delay, func(x *signedZone) {
+		known = blocked == nil || sameError(x.blocked, blocked)
+		x.blocked, x.reread = blocked, x.reread || blocked != nil
+	})
+	if !known {
+		s.p.o.Failed(apex, SigningFailed, blocked)
+	}
+}
+
+// noteResult records the result of signing, and logs a new error.
+func (s *Signer) noteResult(apex []byte, err error) {
+	if errors.Is(err, errNothingToSign) || errors.Is(err, context.Canceled) {
+		return
+	}
+	known := true
+	s.edit(apex, -1, func(x *signedZone) { known, x.failed = err == nil || sameError(x.failed, err), err })
+	if !known {
+		s.p.o.Failed(apex, SigningFailed, err)
+	}
+}
+
+func sameError(a, b error) bool { return a != nil && a.Error() == b.Error() }
+
+// recompiled schedules a check of the tables of z, whose steering has changed without a new version.
+func (s *Signer) recompiled(z *zone.Zone) {
+	if dnssec.Managed(z) && s.handles(z.Apex()) {
+		s.edit(z.Apex(), 0, func(x *signedZone) { x.tables = true })
+	}
+}
+
+// checkClock returns an error if the clock can't be trusted to sign the successor of last.
+func (s *Signer) checkClock(last *zone.Zone) error {
+	if !dnssec.Managed(last) {
+		return nil
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	now := time.Now()
+	err := dnssec.CheckClock(last, now)
+	if x := s.zones[string(last.Apex())]; x != nil && !x.vouched.IsZero() && now.Sub(x.vouched) < time.Hour {
+		err = nil
+	}
+	if step := now.Round(0).Sub(s.clockSet.Round(0)) - now.Sub(s.clockSet); step.Abs() > maxClockStep {
+		err = fmt.Errorf("the clock has jumped by %.0f hours", step.Hours())
+	}
+	if err != nil {
+		return fmt.Errorf("%w; correct the clock or, if it is right, run geodns dnssec resign %s", err, wire.NameString(last.Apex()))
+	}
+	return nil
+}
+
+// Refresh makes Run examine zones whose keys have changed, or all zones if none is given.
+func (s *Signer) Refresh(apexes ...[]byte) {
+	if len(apexes) == 0 {
+		for z := range s.p.conditions.World().Zones.Each {
+			apexes = append(apexes, z.Apex())
+		}
+	}
+	for _, apex := range apexes {
+		if s.handles(apex) {
+			s.edit(apex, 0, func(*signedZone) {})
+		}
+	}
+}
+
+// Sync is like Refresh, but waits until the zone is served with its keys. It does not wait for a first
+// signing in the background.
+func (s *Signer) Sync(apex []byte) error {
+	defer s.Refresh(apex)
+	_, _, err := s.pass(apex, nil)
+	return err
+}
+
+// Resign confirms that the clock is right, and then calls Sync.
+func (s *Signer) Resign(apex []byte) error {
+	s.edit(apex, -1, func(x *signedZone) { x.vouched, s.clockSet = time.Now(), time.Now() })
+	s.Refresh()
+	return s.Sync(apex)
+}
+
+// Run signs what is due until ctx is done. reread loads a zone's file again.
+func (s *Signer) Run(ctx context.Context, reread func(apex []byte)) {
+	var work sync.WaitGroup
+	defer work.Wait()
+	s.Refresh()
+	s.loop.Run(ctx, func() time.Duration {
+		s.mu.Lock()
+		item, wait := s.queue.Take(time.Now()), s.queue.Wait(time.Now())
+		s.mu.Unlock()
+		if item == nil {
+			return wait
+		}
+		apex := item.Value.([]byte)
+		again, large, err := s.pass(apex, nil)
+		if err != nil {
+			again = retryInterval
+		}
+		var x signedZone
+		s.edit(apex, again, func(state *signedZone) {
+			x = *state
+			state.reread, state.pending = x.reread && err != nil, x.pending || large != nil
+			if again < 0 && !state.next.Scheduled() {
+				delete(s.zones, string(apex))
+			}
+		})
+		if large != nil && !x.pending {
+			work.Go(func() { s.signLarge(ctx, apex, large) })
+		}
+		if x.reread && err == nil && s.p.conditions.World().Zones.Get(apex) != nil {
+			reread(apex)
+			s.p.State.Refresh()
+		}
+		return 0
+	})
+}
+
+// pass publishes a version if signing needs one. again is when the next pass is due, or negative for an
+// unsigned zone. large holds the keys of a zone that must be signed in the background,
+// whose result is then passed as prepared.
+func (s *Signer) pass(apex []byte, prepared *zone.Zone) (again time.Duration, large *dnssec.Keys, err error) {
+	unlock := s.p.locks.lock(apex) // waits for a version that is being published
+	served := s.p.conditions.World().Zones.Get(apex)
+	var keys *dnssec.Keys
+	if served != nil && served.Zone != nil && s.handles(apex) {
+		keys, err = s.keysFor(served.Zone)
+	}
+	unlock()
+	switch {
+	case served == nil:
+		return -1, nil, nil
+	case served.Zone == nil:
+		return retryInterval, nil, nil // its file may be waiting for keys
+	}
+	z := served.Zone
+	if err != nil || keys != nil {
+		s.track(apex, err)
+	} else {
+		s.edit(apex, -1, func(x *signedZone) { x.blocked, x.failed = nil, nil })
+	}
+	r, note := renewal{prepared: prepared}, "signatures renewed"
+	switch again = time.Hour; {
+	case err != nil, keys == nil && !z.Signed():
+		return -1, nil, err
+	case keys == nil && (dnssec.Presigned(z) || !s.handles(apex)):
+		return again, nil, nil // keep the survey
+	case keys == nil:
+		again, note = 0, "signatures removed"
+	case prepared == nil && signsLater(z, keys):
+		return again, keys, nil
+	case !dnssec.Managed(z):
+		note = "zone signed"
+	default:
+		s.edit(apex, -1, func(x *signedZone) { r.tables, x.tables = x.tables && steer.Declared(z), false })
+		if r.names, again = dnssec.Due(z, keys, time.Now()); !keys.Published(z) {
+			note = "DNSSEC records changed"
+		} else if r.optional = len(r.names) == 0; r.optional && !r.tables {
+			return again, nil, nil
+		}
+	}
+	if err = s.publish(apex, r, note); errors.Is(err, errNothingToSign) {
+		err = nil
+	}
+	s.edit(apex, -1, func(x *signedZone) {
+		x.tables = x.tables || r.tables && err != nil
+		x.reread = x.reread || err == nil && (keys == nil || dnssec.Presigned(z))
+	})
+	return again, nil, err
+}
+
+// publish makes a version that changes only the serial and what signing adds.
+func (s *Signer) publish(apex []byte, r renewal, note string) (failed error) {
+	err := s.p.Edit(apex, zonestore.FromCommand, func(cur *zone.Zone) []Version {
+		// As with StateSync.Withheld, stale data must not replace another primary's changes.
+		if seen, newer := s.p.o.Secondaries.NewerSerial(apex); newer && seen == cur.Serial()+1 {
+			if failed = errNothingToSign; !r.optional {
+				failed = fmt.Errorf("cannot sign %s: a new version would overtake serial %d on a secondary; see geodns status --peers", wire.NameString(apex), seen)
+			}
+			s.noteResult(apex, failed)
+			return nil
+		}
+		v := Version{Note: note, Commands: true, Same: true, renewal: r}
+		if v.Zone, v.Changes, failed = Advance(cur, &zone.Changeset{}); failed != nil {
+			return nil
+		}
+		return []Version{v}
+	})
+	return errors.Join(failed, err)
+}
+
+// signLarge signs a snapshot without holding the zone's lock, and then catches up with the changes
+// that were served meanwhile.
+func (s *Signer) signLarge(ctx context.Context, apex []byte, keys *dnssec.Keys) {
+	s.alone.Lock()
+	defer s.alone.Unlock()
+	defer s.edit(apex, retryInterval, func(x *signedZone) { x.pending = false })
+	served := s.p.conditions.World().Zones.Get(apex)
+	if served == nil || served.Zone == nil || ctx.Err() != nil {
+		return
+	}
+	r := dnssec.Request{Zone: served.Zone, Afresh: true, Keys: keys, Now: time.Now(), Tables: tablesOf(served.Program(), served.Zone, keys, false)}
+	z, _, err := sign(ctx, r)
+	if s.noteResult(apex, err); err == nil && ctx.Err() == nil {
+		_, _, _ = s.pass(apex, z) // errors are in the status
+	}
+}
+
+// SigningStatus describes the signatures of a zone.
+type SigningStatus struct {
+	// Survey is zero unless the version in service is signed. For a large zone, it may lag by a minute.
+	dnssec.Survey
+	// Err is why signing waits, or nil.
+	Err error
+	// Pending is true while the zone is first signed in the background.
+	Pending bool
+}
+
+// Status returns the state of a local or secondary zone.
+func (s *Signer) Status(apex []byte) (st SigningStatus) {
+	var x signedZone
+	s.mu.Lock()
+	if state := s.zones[string(apex)]; state != nil {
+		x = *state
+	}
+	s.mu.Unlock()
+	if st.Err, st.Pending = x.blocked, x.pending; st.Err == nil {
+		st.Err = x.failed
+	}
+	z := s.p.Serving(apex)
+	if z == nil || !z.Signed() {
+		return st
+	}
+	if x.surveyedAt.IsZero() || x.surveyed != z.Serial() && (z.Names() <= largeZone || time.Since(x.surveyedAt) > time.Minute) {
+		x.survey = dnssec.Inspect(z)
+		s.edit(apex, -1, func(state *signedZone) {
+			state.survey, state.surveyed, state.surveyedAt = x.survey, z.Serial(), time.Now()
+		})
+	}
+	st.Survey = x.survey
+	return st
+}
