@@ -78,8 +78,10 @@ func (h *Hosts) SetResolver(at netip.AddrPort) {
 // lookup returns a host's IPv4 and IPv6 addresses. Without any, a nil error means that it has none.
 func (h *Hosts) lookup(ctx context.Context, host string) (found [2][]netip.Addr, err error) {
 	name, _ := zonefile.ParseName(host, []byte{0})
-	found, host = h.served.Load().HostAddresses(name)
-	if host == "" {
+	found, host, ok := h.served.Load().HostAddresses(name)
+	if !ok { // a resolver may not know an internal zone, and NXDOMAIN would mark the host down
+		return found, errors.New("its zone is not loaded on this server")
+	} else if host == "" {
 		return found, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)

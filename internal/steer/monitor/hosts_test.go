@@ -120,6 +120,28 @@ func TestHostFollowsItsAddresses(t *testing.T) {
 	})
 }
 
+// A host in a zone that is served here needs no resolver, and is unknown until that zone is loaded.
+func TestHostInServedZone(t *testing.T) {
+	hostTest(t, func(t *testing.T, u *upstream) {
+		u.set(dns.RcodeNameError, dns.RcodeNameError)
+		b := run(t, nil, u.use)
+		put := func(s *world.Served) {
+			b.m.o.Hosts.served.Store(&world.World{Zones: world.NewTable().With(world.Change{Put: []*world.Served{s}})})
+		}
+		put(world.Unavailable([]byte("\x07example\x00")))
+		slot := b.m.Bind(hostProgram(t, cdn), nil)[0]
+		b.becomes(slot, health.Unknown, "not loaded")
+		const head = "$ORIGIN example.\n@ 60 SOA ns h 1 60 60 60 60\n@ 60 NS ns\nshop.cdn 60 CNAME a.edge\n"
+		put(world.Serve(parseZone(t, head+"*.edge 60 A 192.0.2.7\n")))
+		b.becomes(slot, health.Up, "192.0.2.7: fine")
+		put(world.Serve(parseZone(t, head+"a.edge 60 CNAME shop.cdn\n")))
+		b.becomes(slot, health.Down, "has no address")
+		u.set(0, 0, addr(8))
+		put(world.Serve(parseZone(t, head+"edge 60 NS ns.elsewhere.\n")))
+		b.becomes(slot, health.Up, "192.0.2.8: fine")
+	})
+}
+
 // Many names for one address must not get around the limit of probes for it.
 func TestHostsShareARateLimit(t *testing.T) {
 	hostTest(t, func(t *testing.T, u *upstream) {

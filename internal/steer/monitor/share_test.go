@@ -76,6 +76,15 @@ func checked(t *testing.T, apex, check string, addrs ...netip.Addr) *steer.Progr
 	for _, a := range addrs {
 		text += "www A " + a.String() + "\n"
 	}
+	p, problems := steer.Compile(parseZone(t, text), steer.Options{Rankings: steer.NewRankings(func() *place.Table { return nil })})
+	if p == nil {
+		t.Fatal(problems)
+	}
+	return p
+}
+
+func parseZone(t *testing.T, text string) *zone.Zone {
+	t.Helper()
 	b := zone.NewBuilder()
 	_, err := zonefile.Parse(strings.NewReader(text), zonefile.Options{File: "zone"}, func(rr *wire.RR, _ zonefile.Pos) error {
 		if p := b.Add(rr); p != nil {
@@ -87,9 +96,5 @@ func checked(t *testing.T, apex, check string, addrs ...netip.Addr) *steer.Progr
 		t.Fatal(err)
 	}
 	z, _ := b.Finish()
-	p, problems := steer.Compile(z, steer.Options{Rankings: steer.NewRankings(func() *place.Table { return nil })})
-	if p == nil {
-		t.Fatal(problems)
-	}
-	return p
+	return z
 }

@@ -32,25 +32,26 @@ const maxAliases = 8
 
 // HostAddresses returns all IPv4 and IPv6 addresses that the served zones have for a host, whatever
 // their steering. If the host or its CNAME is outside these zones, it returns that name instead.
-func (w *World) HostAddresses(host []byte) (found [2][]netip.Addr, outside string) {
+// ok is false if its zone is configured here, but not loaded.
+func (w *World) HostAddresses(host []byte) (found [2][]netip.Addr, outside string, ok bool) {
 	next := host
 	var name wire.Name
 	for i := 0; i <= maxAliases && name.Set(next); i++ {
 		s, _ := w.Zones.Find(&name, false)
 		if s == nil || s.Zone == nil {
-			return found, wire.NameString(next)
+			return found, wire.NameString(next), s == nil
 		}
 		m, exists := s.Zone.Lookup(&name), true
 		switch m.Kind {
 		case zone.Cut, zone.Redirected:
-			return found, wire.NameString(next)
+			return found, wire.NameString(next), true
 		case zone.Missing:
 			m.Node, exists = s.Zone.Wildcard(&m)
 		}
 		if !exists {
 			break
 		}
-		if alias, ok := m.Node.Set(wire.TypeCNAME); ok {
+		if alias, has := m.Node.Set(wire.TypeCNAME); has {
 			next, _, _ = wire.NextRecord(alias.Records)
 			continue
 		}
@@ -63,5 +64,5 @@ func (w *World) HostAddresses(host []byte) (found [2][]netip.Addr, outside strin
 		}
 		break
 	}
-	return found, ""
+	return found, "", true
 }
