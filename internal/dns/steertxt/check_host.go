@@ -3,7 +3,7 @@ package steertxt
 // WithHost returns a copy of the check for another hostname. The TLS server name follows, unless
 // sni= differs from host=.
 func (c Check) WithHost(host string) Check {
-	if c.TLS != TLSNone && c.SNI == c.Host {
+	if c.TLS != TLSNone && (c.SNI == c.Host || c.Tags.Find("sni", "") == 0) {
 		c.SNI = host
 	}
 	if c.Type.Knows("host") {

@@ -5,6 +5,16 @@ import (
 	"testing"
 )
 
+// The last of several overrides wins, also in a check that has no host= of its own.
+func TestWithHost(t *testing.T) {
+	for tags, sni := range map[string]string{"type=smtp; tls=yes": "node", "type=https; host=a": "node", "type=https; sni=a": "a.example", "type=http": ""} {
+		c, _ := ParseCheck([]byte("v=check1; "+tags), Origin{Apex: []byte("\x07example\x00")})
+		if got := c.WithHost("site").WithHost("node").SNI; got != sni {
+			t.Errorf("%s: %q, want %q", tags, got, sni)
+		}
+	}
+}
+
 // A record can add a header or a line, but nothing after it.
 func TestRequestProblems(t *testing.T) {
 	for tags, want := range map[string]string{
