@@ -56,6 +56,9 @@ func (b *briefer) newest(list []report.Briefing) (best map[string]*report.Briefi
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	best, complete = map[string]*report.Briefing{}, map[string]bool{}
+	// Among equal serials the first wins, and an older release omits the drains of single names.
+	older := func(x report.Briefing) bool { return x.NameDrains == nil }
+	list = append(slices.DeleteFunc(slices.Clone(list), older), slices.DeleteFunc(slices.Clone(list), func(x report.Briefing) bool { return !older(x) })...)
 	for i := range list {
 		x, apex := &list[i], string(list[i].Apex)
 		if x.Copy && b.decides(x.From) && !b.Settings.Secondary(x.Apex) && b.isNews(apex, x.Serial) {
