@@ -149,7 +149,17 @@ func (s *survey) askSecondaries(e *exposure, names []*name, addrs map[netip.Addr
 	if len(names) == 0 {
 		return
 	}
-	n := slices.MinFunc(names, func(a, b *name) int { return trueFirst(a.addresses(), b.addresses()) })
+	// A secondary that lacks pool= answers with the ordinary CNAME, whatever is down or drained.
+	ordinary := func(n *name) bool {
+		if n.census.Type != wire.TypeCNAME {
+			return false
+		}
+		host, _, _ := wire.NextRecord(n.zoneSet().Records)
+		return hosts[strings.ToLower(wire.NameString(host))]
+	}
+	n := slices.MinFunc(names, func(a, b *name) int {
+		return cmp.Or(trueFirst(ordinary(a), ordinary(b)), trueFirst(a.addresses(), b.addresses()))
+	})
 	s.askUntil = cmp.Or(s.askUntil, time.Now().Add(askTimeout))
 	ctx, cancel := context.WithDeadline(context.Background(), s.askUntil)
 	defer cancel()
@@ -246,7 +256,7 @@ func (s *survey) impact(nodes []*node, sites ...*site) impact {
 	failed := slices.MinFunc(nodes, func(a, b *node) int { return a.failure.Since.Compare(b.failure.Since) }).failure.Since
 	switch until := s.deadline(m.expires); {
 	case len(dead) > 0:
-		m.Advice, m.ongoing = users("Yes.", clause(dead, "has", "have")+" no live node."), true
+		m.Advice, m.ongoing = users("Yes.", noneLive(dead, "no live node")), true
 	case len(m.unchecked) > 0:
 		m.Advice, m.ongoing = users("Possibly.", clause(m.unchecked, "has", "have")+" no health check and can still send users there."), true
 	case m.elsewhere != "":

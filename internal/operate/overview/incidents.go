@@ -113,6 +113,14 @@ func (n *node) deadNames() []*name {
 	})
 }
 
+// noneLive returns the sentence that dead names have what, such as "no live node".
+func noneLive(names []*name, what string) string {
+	if !slices.ContainsFunc(names, func(n *name) bool { return n.census.Stranded == nil }) {
+		what += " for some clients"
+	}
+	return clause(names, "has", "have") + " " + what + "."
+}
+
 func (s *survey) deadNames() []control.Incident {
 	names := where(s.names, func(n *name) bool { return n.dead() && n.moment.SideOf(n.rule).Alarm.IsZero() })
 	if len(names) == 0 {
@@ -126,19 +134,20 @@ func (s *survey) deadNames() []control.Incident {
 		failed = append(failed, n.failed...)
 	}
 	n := names[0]
-	x := control.Incident{Kind: "name-down", Level: control.LevelCritical, Headline: clause(names, "has", "have") + " no live node."}
+	x := control.Incident{Kind: "name-down", Level: control.LevelCritical, Headline: noneLive(names, "no live node")}
 	x.Since, x.Detail = failures(failed)
 	affected := users("Yes.", "Unless the health check is wrong, users get errors.")
 	did := done("It has nowhere to send them.", "It still returns nodes that are down, in case some of them work.")
 	fix := todo("Bring back a node.", "One is enough: "+n.Name+" uses "+join(n.failed)+".")
 	stage := n.census.Stage
 	if sites := n.census.Stranded; sites != nil {
-		x.Headline = clause(names, "has", "have") + " no live node for some clients."
 		did.Short = "It keeps them at " + join(sites) + " (only=yes)."
 		if empty := n.rule.Spec.Empty; empty == steertxt.EmptyNone {
 			stage = steer.Confined
 		} else if !empty.KeepsRecords() {
 			stage = steer.LastResort
+		} else if !slices.ContainsFunc(n.failed, func(x *node) bool { return slices.Contains(sites, x.site.key.label) }) {
+			stage = steer.AsIfUndrained
 		}
 	}
 	switch stage {
@@ -149,6 +158,9 @@ func (s *survey) deadNames() []control.Incident {
 	case steer.AsIfUndrained:
 		affected = users("Yes, if the nodes are off.", "All nodes are drained.")
 		did.Long = "It still returns the drained nodes."
+		if sites := n.census.Stranded; sites != nil {
+			affected.Long = "All nodes at " + join(sites) + " are drained."
+		}
 	}
 	switch {
 	case n.Records.Live > 0 && n.rule.FailsOver():

@@ -76,7 +76,7 @@ func Build(in *Input) control.Overview {
 		o.Sites, ids[x.key] = append(o.Sites, x.view()), x.ID
 	}
 	for _, n := range first(s.names, maxNames) {
-		n.TTL = n.moment.CurrentTTL(n.rule, n.zoneTTL(), in.World.Clock)
+		n.TTL = n.moment.CurrentTTL(n.rule, n.zoneSet().TTL, in.World.Clock)
 		o.Names = append(o.Names, n.NameView)
 	}
 	o.Traffic, o.Flows = in.Meter.report(ids)

@@ -94,7 +94,7 @@ func (sc scene) input(t *testing.T) *Input {
 	var states []health.State
 	for i, target := range b.Targets {
 		b.Slots, states = append(b.Slots, uint32(i)), append(states, health.Up)
-		if sc.down != "" && strings.HasPrefix(target.Addr.String(), sc.down) {
+		if sc.down != "" && strings.HasPrefix(target.Name(), sc.down) {
 			states[i] = health.Down
 		}
 	}
@@ -134,6 +134,8 @@ func scenes(t *testing.T) []scene {
 	const mail = "@ MX 10 mx1\n@ MX 20 mx2\nmx1 A 10.0.2.25\nmx2 A 10.0.1.25\n_steer TXT \"v=steer1; type=MX; check=web\"\n"
 	const resort = "app A 10.0.2.9\napp._steer TXT \"v=steer1; check=web; empty=10.0.1.1\"\n"
 	const ns2 = "@ NS ns2\nns2 A 10.0.2.53\n"
+	const kept = "eu A 10.0.1.1\neu A 10.0.2.1\nm._map TXT \"v=map1; order=lon; only=yes; group=EU\"\neu._steer TXT \"v=steer1; policy=nearest; map=m; check=web\"\n"
+	const pool = "cdn CNAME a.test.\none._node TXT \"v=node1; target=a.test.; site=lon\"\ntwo._node TXT \"v=node1; target=b.test.\"\ncdn._steer TXT \"v=steer1; pool=one,two; check=web\"\n"
 	answers := func(address string) func(*Input) {
 		return func(in *Input) {
 			in.Peers.Peers = []control.Peer{{Address: "10.0.2.53:53", Zones: 1, InSync: 1}}
@@ -208,6 +210,20 @@ func scenes(t *testing.T) []scene {
 		{name: "drained, steering secondary", records: ns2, drained: "lon", after: time.Hour, edit: answers("10.0.2.1")},
 		{name: "site down, on a secondary", records: ns2, down: "10.0.1.", after: time.Hour, edit: secondary},
 		{name: "drained, on a secondary", records: ns2, drained: "lon", after: time.Hour, edit: secondary},
+		{name: "site down, only=yes", records: kept, down: "10.0.1.", after: time.Hour},
+		{name: "drained, only=yes", records: kept, drained: "lon", after: time.Hour},
+		{name: "drained beside only=yes", records: kept, drained: "nyc", after: time.Hour},
+		{name: "host down, old answers cached", records: pool, down: "a.test", after: time.Minute},
+		{name: "host down, later", records: pool, down: "a.test", after: time.Hour},
+		{name: "host down, unsteered name", records: pool + "img CNAME A.test.\n", down: "a.test", after: time.Hour},
+		{name: "all hosts down", records: strings.ReplaceAll(pool, "b.test", "a.test.b"), down: "a.test", after: time.Hour},
+		{name: "drained, secondary without pools", records: pool + ns2, drained: "lon", after: time.Hour, edit: func(in *Input) {
+			answers("10.0.2.1")(in)
+			in.Ask = func(_ context.Context, _ netip.AddrPort, _ netip.Addr, name string, _ wire.Type) (handout.Reply, error) {
+				return map[string]handout.Reply{"cdn.example": {Host: "a.test.", Records: 1}}[name], nil
+			}
+			in.Status.SecondariesNeed = []string{"pool="}
+		}},
 		{name: "overload", edit: func(in *Input) {
 			in.Meter.Record(Reading{At: in.Now.Add(-time.Second)}, nil)
 			in.Meter.Record(Reading{At: in.Now, Queries: 1000, Dropped: 1000}, maps.All(map[steer.Sample]int{}))

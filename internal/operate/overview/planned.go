@@ -118,7 +118,7 @@ func (s *survey) adviseOnDrain(x *control.Incident, d *control.Drain) {
 		}
 	}
 	if dead := namesOf(nodes, (*node).deadNames); len(dead) > 0 {
-		affected = users("Yes.", clause(dead, "has", "have")+" no other live node.")
+		affected = users("Yes.", noneLive(dead, "no other live node"))
 	}
 	cli, on := s.cliFor(d.Primary)
 	fix := todo("Cancel the drain"+on+" when you are done.", "", s.commandOn(cli, "undrain", d))

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zone"
 	"geodns/internal/health"
 	"geodns/internal/operate/handout"
 	"geodns/internal/server/control"
@@ -119,14 +120,13 @@ type name struct {
 
 func (n *name) String() string { return n.Name }
 
-// zoneTTL looks up the TTL in the zone, which only a few names need.
-func (n *name) zoneTTL() uint32 {
+// zoneSet looks up the records in the zone, which only a few names need.
+func (n *name) zoneSet() (set zone.RRset) {
 	records, found := n.served.Zone.Find(slices.Concat(n.rule.Owner, n.served.Apex()))
-	if !found {
-		return 0
+	if found {
+		set, _ = records.Set(n.census.Type)
 	}
-	set, _ := records.Set(n.census.Type)
-	return set.TTL
+	return set
 }
 
 // dead reports whether the name has no usable record, at least for the clients of an only=yes.

@@ -123,7 +123,7 @@ func (s *situation) judge(w *world.World, b *steer.LiveProgram) {
 	b.Slots = make([]uint32, len(b.Targets))
 	for i, target := range b.Targets {
 		b.Slots[i], states[i] = uint32(i), health.Up
-		if slices.Contains(s.down, target.Addr.String()) {
+		if slices.Contains(s.down, target.Name()) {
 			states[i] = health.Down
 		}
 	}
@@ -216,6 +216,45 @@ func TestText(t *testing.T) {
 			}
 			golden(t, tt.name+".txt", out.String())
 		})
+	}
+}
+
+const mapped = `$ORIGIN m.example.
+$TTL 60
+@   SOA ns1 hostmaster 1 3600 600 604800 60
+    NS  ns1
+ns1 A   192.0.2.53
+www A   10.0.1.1
+    A   10.0.2.1
+    A   10.0.3.1
+db  A   10.0.1.1
+    A   10.0.2.1
+    A   10.0.3.1
+cdn CNAME a.cdn.example.
+lon._site  TXT "v=site1; net=10.0.1.0/24; at=51.51,-0.13"
+nyc._site  TXT "v=site1; net=10.0.2.0/24; at=40.71,-74.01"
+tyo._site  TXT "v=site1; net=10.0.3.0/24; at=35.68,139.69"
+a._node    TXT "v=node1; target=a.cdn.example."
+b._node    TXT "v=node1; target=b.cdn.example.; weight=3"
+c._node    TXT "v=node1; target=c.cdn.example."
+us._map    TXT "v=map1; order=lon+nyc; only=yes; country=US"
+web._check TXT "v=check1; type=http"
+www._steer TXT "v=steer1; policy=nearest; map=us; check=web; empty=none"
+db._steer  TXT "v=steer1; policy=failover; order=lon+nyc,tyo; check=web"
+cdn._steer TXT "v=steer1; pick=weighted; pool=a,b,c; check=web"
+`
+
+func TestMapsAndPools(t *testing.T) {
+	table := networks(t)
+	for name, tt := range map[string]struct{ owner, down string }{
+		"map": {"www", ""}, "map-confined": {"www", "10.0.1.1 10.0.2.1"}, "failover-joint": {"db", ""}, "pool": {"cdn", "c.cdn.example."},
+	} {
+		var out strings.Builder
+		w := serve(t, mapped, table, situation{probed: true, down: strings.Fields(tt.down)})
+		if err := ask(t, w, table, tt.owner+".m.example A 192.0.2.1 203.0.113.0/24").Text(&out, false); err != nil {
+			t.Fatal(err)
+		}
+		golden(t, name+".txt", out.String())
 	}
 }
 
