@@ -3,17 +3,9 @@ package resolver
 import (
 	"encoding/binary"
 	"math"
-	"slices"
 
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
-)
-
-// The SvcParamKeys for address hints and mandatory keys (RFC 9460 7.3, 8).
-const (
-	keyMandatory = 0
-	keyIPv4Hint  = 4
-	keyIPv6Hint  = 6
 )
 
 func isService(t wire.Type) bool { return t == wire.TypeHTTPS || t == wire.TypeSVCB }
@@ -76,7 +68,7 @@ func (h *hinter) hintRecord(v *Resolver, data []byte) {
 		}
 		h.steered, h.depends, h.ttl = true, h.depends || x.depends, min(h.ttl, x.ttl)
 		if !h.appendHint(one, x) {
-			h.out = h.out[:first+len(withoutMandatory(h.out[first:], one[:2]))]
+			h.out = h.out[:first+len(wire.WithoutMandatory(h.out[first:], one[:2]))]
 		}
 	}
 }
@@ -84,9 +76,9 @@ func (h *hinter) hintRecord(v *Resolver, data []byte) {
 // searchHint finds the addresses for a parameter. It returns nil if that is not an address hint.
 func (h *hinter) searchHint(v *Resolver, target, one []byte) *search {
 	t := wire.TypeA
-	if key := binary.BigEndian.Uint16(one); key == keyIPv6Hint {
+	if key := binary.BigEndian.Uint16(one); key == wire.KeyIPv6Hint {
 		t = wire.TypeAAAA
-	} else if key != keyIPv4Hint {
+	} else if key != wire.KeyIPv4Hint {
 		return nil
 	}
 	x := v.newSearch(t, h.use, h.shared)
@@ -143,24 +135,4 @@ func (h *hinter) appendHint(was []byte, x *search) bool {
 		h.out = append(h.out, x.records[i*(2+size)+2:][:size]...)
 	}
 	return true
-}
-
-// withoutMandatory removes a key from the list of mandatory keys in params, in place. A record that
-// lacks a mandatory key, or has an empty list, is malformed (RFC 9460 8).
-func withoutMandatory(params, key []byte) []byte {
-	list, _ := wire.NextServiceKey(params)
-	if list == nil || binary.BigEndian.Uint16(list) != keyMandatory {
-		return params
-	}
-	for at := 4; at+2 <= len(list); at += 2 {
-		switch {
-		case string(list[at:at+2]) != string(key):
-		case len(list) == 6:
-			return slices.Delete(params, 0, len(list))
-		default:
-			binary.BigEndian.PutUint16(params[2:], uint16(len(list)-6))
-			return slices.Delete(params, at, at+2)
-		}
-	}
-	return params
 }

@@ -5,9 +5,11 @@
 // number in Request.Draw. Resolving does not allocate and takes a bounded number of steps for any
 // zone data.
 //
-// Maps and the hidden subtrees (_site, _node, _check, _steer, _state) exist only for queries signed with
+// Maps and the hidden subtrees (_site, _node, _check, _steer, _state, _sigs) exist only for queries signed with
 // a key that may transfer the zone or change its steering. For all others the look-up falls back to
 // the apex, so that wildcards answer as if the names weren't there.
+//
+// In a zone that geodns signed, steered answers get their signatures from tables (signer.go).
 //
 // Last resorts and address hints share one search (host.go), which finds what a query for another
 // host would get. The longest scope and the lowest TTL on the way apply.
@@ -44,6 +46,7 @@ const (
 	NoWriter                    // no writable node is known (role=writable)
 	BadPolicy                   // the failover policy in a copy failed to compile
 	NoListedSite                // only=yes: the client's sites have nothing to give
+	NoSignature                 // the signature table of a failover or of only=yes is missing or has expired
 	Outcomes     = iota         // the number of outcomes
 )
 
@@ -52,7 +55,7 @@ func (o Outcome) String() string {
 	return [...]string{
 		"answer", "nodata", "nxdomain", "referral", "outside", "loop", "too-long", "not-ours",
 		"not-ready", "bad-class", "no-transfer", "not-allowed", "bad-key", "chaos",
-		"no-writer", "invalid-policy", "no-listed-site",
+		"no-writer", "invalid-policy", "no-listed-site", "no-signature",
 	}[o]
 }
 
@@ -78,6 +81,8 @@ type Request struct {
 	// Draw is the random number used to rotate RRsets.
 	Draw     uint64
 	Identity *Identity
+	// Now is the time in Unix seconds, at which signature tables must be valid, or 0 if unknown.
+	Now uint32
 	// Trace, if not nil, records how the answer was chosen.
 	Trace *Trace
 }
@@ -91,6 +96,8 @@ type Resolver struct {
 	// Lane selects this worker's counters in steer.Meters, which counts answers for sites and nodes
 	// that have a capacity. Lanes are numbered from 1; 0 disables counting.
 	Lane int
+	// TableMissing is set if the last answer could not be steered for lack of a valid signature table.
+	TableMissing bool
 
 	w     *world.World
 	q     *wire.Query
@@ -112,9 +119,11 @@ type Resolver struct {
 	stamp uint8
 
 	steering     *steer.LiveProgram // steering rules for z, or nil
-	stored       bool               // the client gets unsteered answers
-	showSteering bool               // the client may read steering records
-	at           uint64             // hash of the current node, if z has steering
+	tables       *steer.Signatures  // signatures of steered answers, or nil if none are needed
+	emptied      emptied
+	stored       bool   // the client gets unsteered answers
+	showSteering bool   // the client may read steering records
+	at           uint64 // hash of the current node, if z has steering
 	chooser      *steer.Chooser
 	now          steer.Inputs // reused for each steering decision; see moment
 	rule         *steer.Rule  // the rule that chose the last RRset of the answer, if any
@@ -127,7 +136,7 @@ type Resolver struct {
 // Resolve fills r with the answer to a well-formed request.
 func (v *Resolver) Resolve(w *world.World, q *wire.Query, in Request, r *wire.Reply) Outcome {
 	v.w, v.q, v.in, v.r, v.extra, v.effort, v.hash.blocks = w, q, in, r, 0, 0, 0
-	v.rule = nil
+	v.rule, v.TableMissing = nil, false
 	v.stamp++
 	r.Reset()
 	switch {
@@ -180,12 +189,14 @@ func (v *Resolver) query() Outcome {
 		return v.refuse(wire.RcodeServFail, NotReady)
 	}
 	v.z, v.steering = s.Zone, s.Steering
-	v.stored, v.showSteering = false, false
+	v.stored, v.showSteering, v.tables, v.emptied.chosen = false, false, nil, false
 	if v.steering != nil {
 		if v.in.Sees != nil {
 			v.stored, v.showSteering = v.in.Sees(v.z.Apex())
 		}
-		v.resetChooser()
+		if v.resetChooser(); !v.stored {
+			v.tables = v.steering.Signatures
+		}
 	}
 	if v.q.EDNS.Version {
 		// RFC 9660 2.1: report the zone that encloses the query name. The whole answer comes from
@@ -247,13 +258,14 @@ func (v *Resolver) step(name *wire.Name, owner []byte) (target []byte, o Outcome
 			v.at = v.z.Hash(m.Node.Rel())
 		}
 	}
+	withheld := v.steering == nil && v.z.Signed() && v.withheld(name, &m)
 	if owner == nil {
 		v.matched = m.Label
 	}
 	if v.in.Trace != nil {
 		v.traceStep(name, &m, in)
 	}
-	if v.z.Signed() && v.withheld(name) {
+	if withheld {
 		if len(v.r.Answer) == 0 { // if an alias led here, return the alias instead of REFUSED
 			v.r.AA, v.r.Rcode = false, wire.RcodeRefused
 		}
@@ -312,30 +324,31 @@ func (v *Resolver) node(name *wire.Name, owner []byte, n zone.Node, encloser *zo
 		if v.steering == nil {
 			v.answer(owner, n, &s)
 			o = Answered
-		} else if o = v.answerSteered(owner, n, &s); o == NoData {
-			return nil, v.nothingLive(&s)
+		} else {
+			o = v.answerSteered(owner, n, &s)
 		}
 	} else if s, ok := n.Set(wire.TypeCNAME); ok && n.HasCNAME() {
-		if v.steering != nil {
-			if o, done := v.steerAlias(owner, n, &s); o == NoData {
-				return nil, v.nothingLive(&s)
-			} else if done {
-				return nil, o
+		var sig steer.Signature
+		if o = Answered; v.steering != nil {
+			sig, o = v.steerAlias(owner, n, &s)
+		}
+		if o == Answered && s.Records != nil {
+			if v.looped(owner, &s) {
+				return nil, Loop
+			}
+			if o = (signer{v}).answerWith(owner, n, &s, sig); o == Answered {
+				target, _, _ = wire.NextRecord(s.Records)
 			}
 		}
-		if v.looped(owner, &s) {
-			return nil, Loop
-		}
-		v.answer(owner, n, &s)
-		target, _, _ = wire.NextRecord(s.Records)
-		o = Answered
 	} else {
 		o = NoData
 	}
 	if o == NoData {
 		v.negative()
-		v.denyType(name, n, encloser)
-	} else if encloser != nil {
+		if v.denyType(name, n, encloser); v.emptied.chosen {
+			v.nothingLive(n)
+		}
+	} else if encloser != nil && o == Answered {
 		v.denyExpansion(name, encloser)
 	}
 	return target, o
@@ -401,14 +414,16 @@ func (v *Resolver) first(s *zone.RRset) int {
 // any answers QTYPE ANY with one RRset over UDP, to limit reflection attacks (RFC 8482 4.1), and
 // with all RRsets over TCP (4.4).
 func (v *Resolver) any(owner []byte, n zone.Node) Outcome {
-	if v.steering != nil && v.answerMinimalANY(owner, n) {
-		return Answered
+	if v.steering != nil && !v.stored && v.steering.Steers(v.at, n.Rel()) {
+		return v.answerMinimalANY(owner, n)
 	}
 	o := NoData
 	for it := n.All(); it.Next() && (o == NoData || v.in.TCP); {
 		switch s := it.Set; {
 		case v.steering != nil && (s.Type == wire.TypeCNAME || isService(s.Type)):
 			o = v.answerSteered(owner, n, &s)
+		case v.steering != nil && (s.Covered() == wire.TypeCNAME || isService(s.Covered())):
+			// answerSteered adds the signatures that go with its records.
 		case v.in.TCP:
 			v.r.Answer, o = put(v.r.Answer, owner, &s, servedTTL(n, &s)), Answered
 		case s.Type != wire.TypeRRSIG:

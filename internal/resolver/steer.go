@@ -3,6 +3,7 @@ package resolver
 import (
 	"encoding/binary"
 
+	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/steertxt"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
@@ -18,7 +19,7 @@ func (v *Resolver) hide(name *wire.Name, m *zone.Match) *zone.Zone {
 	}
 	i := int(name.Labels[at])
 	top := name.Buf[i : i+1+int(name.Buf[i])]
-	if steer.HiddenLabel(top[1:]) {
+	if steer.Hidden(top) {
 		*m = v.z.AtApex(name)
 	} else if public := steer.BelowMaps(v.steering.Program); public != nil && string(top) == steertxt.MapLabel {
 		if *m = public.Lookup(name); m.Label <= at {
@@ -29,22 +30,29 @@ func (v *Resolver) hide(name *wire.Name, m *zone.Match) *zone.Zone {
 	return v.z
 }
 
-// withheld reports whether name is in a steering subtree that the client may not read. It replaces
-// hide for signed zones, which cannot prove that an existing name does not exist.
-func (v *Resolver) withheld(name *wire.Name) bool {
+// withheld replaces hide for signed zones without a program. It reports whether name has steering
+// records that the client may not read, and that a zone signed elsewhere cannot deny.
+func (v *Resolver) withheld(name *wire.Name, m *zone.Match) bool {
 	at := name.NLabels - v.z.Labels() - 1
 	if at < 0 {
 		return false
 	}
 	top := name.Suffix(at)
-	if !steer.HiddenLabel(top[1:1+int(top[0])]) && !steer.HoldsMap(v.z, name.Bytes()) {
+	hidden := steer.Hidden(top[:1+int(top[0])])
+	if !hidden && !steer.HoldsMap(v.z, name.Bytes()) {
 		return false
 	}
 	if v.in.Sees != nil {
 		_, v.showSteering = v.in.Sees(v.z.Apex())
 	}
-	_, exists := v.z.Find(top)
-	return exists && !v.showSteering
+	if _, exists := v.z.Find(top); !exists || v.showSteering {
+		return false
+	}
+	if hidden && dnssec.Managed(v.z) {
+		*m = v.z.AtApex(name)
+		return false
+	}
+	return true
 }
 
 // resetChooser allocates the chooser on first use, so that servers without steering don't pay for
@@ -103,13 +111,16 @@ func (v *Resolver) byECS() bool { return v.q.EDNS.ECS.Present && v.q.EDNS.ECS.So
 // answerSteered adds an RRset to the answer, applying its steering rule if it has one.
 func (v *Resolver) answerSteered(owner []byte, n zone.Node, s *zone.RRset) Outcome {
 	if s.Type == wire.TypeCNAME {
-		o, done := v.steerAlias(owner, n, s)
-		if !done {
-			v.answer(owner, n, s)
+		sig, o := v.steerAlias(owner, n, s)
+		if o != Answered || s.Records == nil {
+			return o
 		}
-		return o
+		return signer{v}.answerWith(owner, n, s, sig)
 	}
 	rule := v.steering.Find(v.at, n.Rel(), s.Type)
+	if rule == nil && v.tables != nil && isService(s.Type) {
+		return signer{v}.answerWith(owner, n, s, signer{v}.hintless(n, s))
+	}
 	if rule == nil && (!isService(s.Type) || v.hints(n, s, ForHint, v.shared(owner))) {
 		v.answer(owner, n, s)
 		return Answered
@@ -137,6 +148,10 @@ func (v *Resolver) answerByRule(owner []byte, n zone.Node, s *zone.RRset, rule *
 	default:
 		res = v.chooser.Thin(m, rule, t.choice())
 	}
+	var sig steer.Signature
+	if v.tables != nil {
+		sig = signer{v}.fit(rule, s.Type, &res, t.choice())
+	}
 	v.chose(t, &res)
 	if v.showSteering {
 		v.r.SetEDE(wire.EDEOther, v.summary(rule, s, &res))
@@ -148,16 +163,22 @@ func (v *Resolver) answerByRule(owner []byte, n zone.Node, s *zone.RRset, rule *
 	if rule.Metered() {
 		v.count(rule, s.Type, &res)
 	}
-	s.TTL = v.ttl(rule, s, &res) // the caller also uses this TTL for a negative answer
+	s.TTL = v.ttl(rule, s, &res)
+	first, o := len(v.r.Answer), Answered
 	if res.Stage == steer.LastResort {
-		return v.answerLastResort(owner, s, rule, res.Confined)
+		o = v.answerLastResort(owner, s, rule, res.Confined)
+	} else {
+		o = v.answerResult(owner, s, rule, &res)
 	}
-	return v.answerResult(owner, s, rule, &res)
+	if v.tables != nil {
+		return signer{v}.finish(o, first, owner, n, s, rule, sig, res.Stage == steer.LastResort)
+	}
+	return o
 }
 
 // unanswerable returns the outcome of a choice that found no records, and fails the query if that is
-// not NoData.
-func (v *Resolver) unanswerable(res *steer.Result) Outcome {
+// not NoData. ttl is that of a normal answer.
+func (v *Resolver) unanswerable(res *steer.Result, ttl uint32) Outcome {
 	switch {
 	case res.Stage == steer.NoWriter:
 		return v.fail(NoWriter, "no writable node is known")
@@ -167,22 +188,28 @@ func (v *Resolver) unanswerable(res *steer.Result) Outcome {
 	case res.Stage == steer.Confined || res.Confined:
 		return v.fail(NoListedSite, "none of the sites allowed for this client has a record to return")
 	}
+	v.emptied = emptied{chosen: true, ttl: ttl}
 	return NoData
 }
 
-// nothingLive answers NODATA in place of s. A node may recover, so the negative TTL is capped at
-// the TTL of a normal answer.
-func (v *Resolver) nothingLive(s *zone.RRset) Outcome {
-	v.negative()
-	soa := &v.r.Authority[len(v.r.Authority)-1]
-	soa.TTL = min(soa.TTL, s.TTL)
-	return NoData
+// nothingLive completes a NODATA that steering chose for n. A node may recover, so the negative TTL is
+// capped at the TTL of a normal answer.
+func (v *Resolver) nothingLive(n zone.Node) {
+	for i := range v.r.Authority {
+		a := &v.r.Authority[i]
+		if a.Type == wire.TypeSOA || i > 0 && a.Type == wire.TypeRRSIG && v.r.Authority[i-1].Type == wire.TypeSOA {
+			a.TTL = min(a.TTL, v.emptied.ttl)
+		}
+	}
+	if v.emptied.nsec != nil {
+		signer{v}.deny(n)
+	}
 }
 
 // answerResult adds the records that rule chose from s. rule is nil if they are not steered.
 func (v *Resolver) answerResult(owner []byte, s *zone.RRset, rule *steer.Rule, res *steer.Result) Outcome {
 	if res.Stage > steer.LastResort || s.Records == nil {
-		return v.unanswerable(res)
+		return v.unanswerable(res, s.TTL)
 	}
 	v.r.Answer = put(v.r.Answer, owner, s, s.TTL)
 	a := &v.r.Answer[len(v.r.Answer)-1]
@@ -211,6 +238,9 @@ func (v *Resolver) Steered() bool {
 // Sample returns a traffic sample for the last answer. Call it only if Steered returns true.
 func (v *Resolver) Sample() steer.Sample {
 	a := &v.r.Answer[len(v.r.Answer)-1]
+	if a.Type == wire.TypeRRSIG {
+		a = &v.r.Answer[len(v.r.Answer)-2]
+	}
 	s := steer.Sample{Program: v.steering.Program, Rule: v.rule, Client: v.client(), Family: familyOf(v.q.Type), First: a.First}
 	if v.byResolver {
 		s.Client = v.in.Source
@@ -225,7 +255,7 @@ func (v *Resolver) Sample() steer.Sample {
 // for the negative TTL (RFC 2308 5), whereas resolvers retry a failure soon (RFC 2308 7.1) and may
 // serve stale data meanwhile (RFC 8767).
 func (v *Resolver) fail(o Outcome, why string) Outcome {
-	v.r.AA, v.r.Answer = false, v.r.Answer[:0]
+	v.r.AA, v.r.Answer, v.r.Authority = false, v.r.Answer[:0], v.r.Authority[:0]
 	v.r.SetEDE(wire.EDEInvalidData, why)
 	return v.refuse(wire.RcodeServFail, o)
 }
@@ -242,17 +272,18 @@ func (v *Resolver) ttl(rule *steer.Rule, s *zone.RRset, res *steer.Result) uint3
 	return v.steering.TTL(rule, s.TTL, res.Unsteady, v.w.Clock)
 }
 
-// steerAlias replaces the default CNAME with the one chosen for the client. done is set if there is
-// none to add: nothing is live, or the CNAME is client-specific and was reached through another
-// alias (RFC 7871 7.2.1).
-func (v *Resolver) steerAlias(owner []byte, n zone.Node, s *zone.RRset) (o Outcome, done bool) {
+// steerAlias replaces the default CNAME with the one chosen for the client, and returns its signature
+// if that is not the stored one. It clears s.Records if the CNAME must be omitted because it is
+// client-specific and was reached through another alias (RFC 7871 7.2.1).
+func (v *Resolver) steerAlias(owner []byte, n zone.Node, s *zone.RRset) (sig steer.Signature, o Outcome) {
 	rule := v.steering.Find(v.at, n.Rel(), wire.TypeCNAME)
 	if rule == nil {
-		return Answered, false
+		return sig, Answered
 	}
 	if v.shared(owner) && rule.Depends() {
 		v.traceOmitted(owner, s.Type)
-		return Answered, true
+		s.Records = nil
+		return sig, Answered
 	}
 	m := v.moment(false)
 	t := v.trace(owner, s.Type)
@@ -262,33 +293,38 @@ func (v *Resolver) steerAlias(owner []byte, n zone.Node, s *zone.RRset) (o Outco
 		v.r.SetEDE(wire.EDEOther, v.summary(rule, s, &res))
 	}
 	if v.stored {
-		return Answered, false
+		return sig, Answered
 	}
-	if s.TTL = v.ttl(rule, s, &res); res.Stage > steer.LastResort {
-		return v.unanswerable(&res), true
-	}
-	if records != nil {
+	if s.TTL, o = v.ttl(rule, s, &res), Answered; res.Stage > steer.LastResort {
+		o = v.unanswerable(&res, s.TTL)
+	} else if records != nil {
 		if s.Records = records; rule.Metered() {
 			v.count(rule, s.Type, &res)
 		}
 	}
-	return Answered, false
+	if v.tables != nil && (o == Answered || o == NoData) {
+		return signer{v}.alias(n, s, rule, &res)
+	}
+	return sig, o
 }
 
 // answerMinimalANY answers ANY at a steered owner with a synthesised HINFO (RFC 8482 4.2), because the real
-// records depend on the client. That is not allowed at a CNAME.
-func (v *Resolver) answerMinimalANY(owner []byte, n zone.Node) bool {
-	if v.stored || n.HasCNAME() || !v.steering.Steers(v.at, n.Rel()) {
-		return false
+// records depend on the client. That is not allowed at a CNAME, and would need a signature.
+func (v *Resolver) answerMinimalANY(owner []byte, n zone.Node) Outcome {
+	if s, ok := n.Set(wire.TypeCNAME); ok {
+		return v.answerSteered(owner, n, &s)
+	}
+	if v.tables != nil {
+		return signer{v}.minimalANY(owner, n)
 	}
 	// An HINFO with CPU "RFC8482" and an empty OS.
 	records := v.r.Scratch(len(rfc8482))
 	if records == nil {
-		return false
+		return Loop // only a long chain of aliases uses up the buffer
 	}
 	copy(records, rfc8482)
 	v.r.Answer = put(v.r.Answer, owner, &zone.RRset{Type: wire.TypeHINFO, TTL: minimalTTL, Records: records}, minimalTTL)
-	return true
+	return Answered
 }
 
 const (
@@ -301,6 +337,13 @@ const (
 // extraSteered chooses addresses and hints for the additional section, which must not depend on the
 // client (RFC 7871 7.2.1). If it returns false, the caller adds s.
 func (v *Resolver) extraSteered(owner []byte, n zone.Node, s *zone.RRset) (done bool) {
+	if isService(s.Type) && v.tables != nil {
+		sig := signer{v}.hintless(n, s)
+		if sig.Head != nil {
+			signer{v}.extra(owner, s, &steer.Result{}, sig)
+		}
+		return sig.Head != nil
+	}
 	if isService(s.Type) {
 		return !v.hints(n, s, ForAdditional, true)
 	}
@@ -316,7 +359,11 @@ func (v *Resolver) extraSteered(owner []byte, n zone.Node, s *zone.RRset) (done 
 	if res.Stage >= steer.LastResort {
 		return true
 	}
-	v.r.Additional = put(v.r.Additional, owner, s, v.ttl(rule, s, &res))
+	if s.TTL = v.ttl(rule, s, &res); v.tables != nil {
+		signer{v}.extra(owner, s, &res, signer{v}.fit(rule, s.Type, &res, nil))
+		return true
+	}
+	v.r.Additional = put(v.r.Additional, owner, s, s.TTL)
 	a := &v.r.Additional[len(v.r.Additional)-1]
 	a.Pick, a.First = res.Pick, res.First
 	return true

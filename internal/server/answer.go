@@ -72,7 +72,7 @@ func (w *worker) answer(req []byte, from addr, udp bool, out []byte) []byte {
 		w.deferExchange(req, from, session)
 		return nil
 	default:
-		in := resolver.Request{TCP: !udp, Limit: x.Limit, Source: from.steered(), Draw: w.rng.Uint64(), Identity: a.identity}
+		in := resolver.Request{TCP: !udp, Limit: x.Limit, Source: from.steered(), Draw: w.rng.Uint64(), Identity: a.identity, Now: uint32(w.now / 1e9)}
 		if session != nil {
 			in.Signed, in.Sees = true, session.Sees
 		}
@@ -82,6 +82,9 @@ func (w *worker) answer(req []byte, from addr, udp bool, out []byte) []byte {
 		}
 		if a.resolver.ProofsLimited() {
 			w.count(ProofsLimited)
+		}
+		if a.resolver.TableMissing {
+			w.count(TablesMissing)
 		}
 		if a.resolver.Steered() {
 			w.sample(in.Draw)

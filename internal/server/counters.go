@@ -60,6 +60,7 @@ const (
 
 	LookupsLimited // see resolver.Resolver.LookupsLimited
 	ProofsLimited  // see resolver.Resolver.ProofsLimited
+	TablesMissing  // see resolver.Resolver.TableMissing
 
 	Truncated // replies with TC set (RFC 2181 9)
 	Oversized // responses that were truncated because of their size

@@ -4,10 +4,12 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"net/netip"
 	"slices"
 	"strings"
 
 	"geodns/internal/dns/steertxt"
+	"geodns/internal/dns/wire"
 	"geodns/internal/geo/country"
 	"geodns/internal/geo/place"
 )
@@ -19,11 +21,18 @@ func (b mapBuilder) adviseMap() {
 		return
 	}
 	for _, o := range b.spec.CountryOverrides {
-		if n, by := m.confinedBy(countryPlace(o.Country), 0); n != 0 && !slices.Contains(sitesIn(m.orderOf(n).steps), o.Site) {
+		n, by := m.confinedBy(countryPlace(o.Country), 0)
+		if match, _ := m.match(countryPlace(o.Country)); match != 0 && match == m.fallback && m.orderOf(match).only {
+			n, by = match, "the record without a selector"
+		}
+		if n != 0 && !slices.Contains(sitesIn(m.orderOf(n).steps), o.Site) {
 			b.problemAtValue(RuleOnly, "country", o.Country, fmt.Sprintf("country=%s:%s sends clients outside the sites that only=yes allows for %s", o.Country, o.Site, by), "use one of those sites, or remove the tag", true)
 		}
 	}
-	b.adviseConfined(m)
+	if b.adviseConfined(m); m.confines {
+		b.adviseUnmapped()
+		b.adviseOutside(m)
+	}
 	if b.o.Rankings == nil || !b.firstTime(fmt.Sprintf("map %p", m.siteMap)) {
 		return
 	}
@@ -51,6 +60,51 @@ func (b mapBuilder) adviseConfined(m *mapping) {
 			}
 			b.problem(RuleOnly, "map", fmt.Sprintf("the name has no %s record at the sites in order=%s, which has only=yes: those clients get %s", familyType(b.rule, Family(f)), strings.Join(order.steps, ","), result),
 				"add a record at one of those sites", true)
+		}
+	}
+}
+
+// adviseUnmapped warns about address records that no policy of the name steers by its map.
+func (b mapBuilder) adviseUnmapped() {
+	for _, t := range [...]wire.Type{wire.TypeA, wire.TypeAAAA} {
+		if _, ok := b.node.Set(t); ok && !slices.ContainsFunc(b.s.all, func(data []byte) bool {
+			spec := &b.parse(data).spec
+			return spec.Steers(t) && spec.Map != ""
+		}) {
+			b.problem(RuleOnly, "type", "only=yes does not apply to the name's "+wire.TypeString(t)+" records, because no policy with a map steers them", "remove type=", true)
+		}
+	}
+}
+
+// adviseOutside warns about last resorts and hosts whose addresses are at a site that only=yes rules out.
+func (b mapBuilder) adviseOutside(m *mapping) {
+	check := func(tag, what string, addrs []netip.Addr, from SiteID) {
+		for _, a := range addrs {
+			site := b.names.siteOf(a, b.names.nodeOf(a))
+			for i, order := range m.orders {
+				if order.only && site != nil && !slices.Contains(sitesIn(order.steps), site.label) && (from == NoSite || slices.Contains(m.sitesOf(m.steps[i]...), from)) {
+					b.problem(RuleOnly, tag, fmt.Sprintf("%s leads to site %q, which only=yes rules out for order=%s", what, site.label, strings.Join(order.steps, ",")), "use addresses at one of those sites, or at none", true)
+				}
+			}
+		}
+	}
+	// A host with a policy of its own may well keep its clients at the right sites.
+	unsteered := func(host []byte) []netip.Addr {
+		last, addrs := b.followHost(host)
+		if addrs != nil {
+			if _, n, ok := policyNode(b.z, relative(b.z, last)); ok && new(n.All()).Next() {
+				return nil
+			}
+		}
+		return addrs
+	}
+	check("empty", "the last resort", b.spec.EmptyAddrs, NoSite)
+	if b.spec.Empty == steertxt.EmptyHost {
+		check("empty", "the last resort", unsteered([]byte(b.spec.EmptyHost)), NoSite)
+	}
+	for _, x := range b.rule.family[V4].members {
+		if x.alias != nil && x.site != NoSite {
+			check("map", x.alias.name, unsteered(x.alias.records[2:]), x.site)
 		}
 	}
 }

@@ -1,7 +1,6 @@
 package steer
 
 import (
-	"cmp"
 	"fmt"
 	"hash/fnv"
 	"strings"
@@ -99,12 +98,12 @@ func (b aliasBuilder) addHost(host steertxt.Name, label string, node *item[steer
 	x.alias = &alias{name: host.String(), records: wire.AppendRecord(nil, []byte(host)), id: string(sum.Sum(nil))}
 	x.key = placeKey("host", label, string(host))
 	last, addrs := b.followHost([]byte(host))
+	changes := overridesOf(node, site, overrides{})
 	if addrs == nil || node != nil && len(node.spec.Probes) > 0 {
-		b.probe(&x, Target{Host: last}, node, b.checksAt(checks, b.steeredHost(), node, site))
+		b.probe(&x, Target{Host: wire.NameString(last)}, node, b.checksAt(checks, b.steeredHost(), changes))
 	} else {
-		checks = b.checksAt(checks, "", node, site)
 		for _, a := range addrs {
-			x.alias.addresses = append(x.alias.addresses, b.member(a, checks, false))
+			x.alias.addresses = append(x.alias.addresses, b.member(a, checks, &changes))
 		}
 	}
 	b.rule.family[V4].add(x)
@@ -162,7 +161,7 @@ func bestOf(addresses []member, of func(*member) eligibility) eligibility {
 }
 
 // hostUp reports whether a site's host has enough live addresses in each family. A site has only one
-// cname=, so its floor applies to these.
+// cname=, so its floor applies to these. A host outside the zone has no floor.
 func (x *member) hostUp(m *Inputs, r *Rule, stage Stage) bool {
 	var all, live [families]int
 	for i := range x.addresses() {
@@ -177,7 +176,7 @@ func (x *member) hostUp(m *Inputs, r *Rule, stage Stage) bool {
 			return false
 		}
 	}
-	return cmp.Or(all[V4], all[V6]) > 0 || floorOf(r.Spec.Floor, 1) == 1
+	return true
 }
 
 // onlySites reports whether a rule has cname= without check=. Its hosts stand for their sites, and

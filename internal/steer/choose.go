@@ -74,6 +74,7 @@ type Inputs struct {
 type Chooser struct {
 	candidates []uint16
 	picks      []uint16
+	among      []uint16 // the records that the last choice picked from: see SignedSet.Fit
 	scratch    scratch
 	// beyond caches the client's full site ranking. It is nil until the nearest sites have all been
 	// tried.
@@ -122,7 +123,7 @@ func (c *Chooser) fullChain(m *Inputs, r *Rule, f Family, spread bool, order []S
 		c.pick(m, r, fam, &res, t)
 		return res
 	}
-	if order == nil && m.ordinary(r) {
+	if order == nil && m.ordinary(r) && (m.revives(r) || fam.anyLive(m, r)) {
 		res.Stage = Normal
 		return res
 	}

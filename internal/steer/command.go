@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"hash/fnv"
 
+	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/steertxt"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
@@ -48,6 +49,9 @@ func (p *Program) CarryOver(to *zone.Zone) *Program {
 	if p == nil || p.zone == to {
 		return p
 	}
+	if (p.Signatures != nil) != dnssec.Managed(to) {
+		return Signed(p, to, nil)
+	}
 	n := *p
 	n.zone = to
 	return &n
@@ -58,8 +62,8 @@ func (p *Program) WithCommands(to *zone.Zone, records []wire.RR) *Program {
 	if p == nil {
 		return nil
 	}
-	n := *p
-	n.zone, n.Commands, n.active, n.commandsHash = to, nil, nil, 0
+	n := *p.CarryOver(to)
+	n.Commands, n.active, n.commandsHash = nil, nil, 0
 	c := compiler{p: &n}
 	apex := to.Apex()
 	for i := range records {

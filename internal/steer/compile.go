@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"geodns/internal/base/paged"
+	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/steertxt"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
@@ -64,30 +65,7 @@ var subtrees = [...]string{"\x05_site", "\x05_node", "\x06_check", "\x06_steer",
 
 // Hidden reports whether a relative name (see zone.Node.Rel) is in a steering subtree. These are
 // visible only to clients that may transfer the zone or change its steering.
-func Hidden(rel []byte) bool {
-	if len(rel) < 6 {
-		return false
-	}
-	for i := 0; ; {
-		n := 1 + int(rel[i])
-		if i+n == len(rel) {
-			return HiddenLabel(rel[i+1:])
-		}
-		i += n
-	}
-}
-
-// HiddenLabel is like Hidden, but takes the label directly below the apex.
-func HiddenLabel(label []byte) bool {
-	if len(label) < 5 || label[0] != '_' {
-		return false
-	}
-	switch string(label) {
-	case "_site", "_node", "_check", "_steer", "_state":
-		return true
-	}
-	return false
-}
+func Hidden(rel []byte) bool { return dnssec.Hidden(rel) }
 
 // Declared reports whether a zone has any steering records.
 func Declared(z *zone.Zone) bool {
@@ -101,9 +79,8 @@ func Compile(z *zone.Zone, o Options) (*Program, []Problem) {
 		return nil, nil
 	}
 	c := &compiler{ledger: ledger{sign: 1}, z: z, o: o, p: &Program{zone: z, origin: strings.ToLower(wire.NameString(z.Apex())), rankings: o.Rankings}, with: map[*zone.Zone]*declared{}, owned: map[string][]*Rule{}, targets: map[Target]uint32{}, variants: map[variant]*item[struct{}]{}, advised: map[string]bool{}, specs: map[string]*parsedPolicy{}}
-	if z.Signed() {
-		c.problem(RuleSigned, z.Apex(), nil, 0, "cannot steer a signed zone: steering would invalidate its signatures", "remove the steering records or the signatures", false)
-		return nil, c.problems
+	if dnssec.Presigned(z) {
+		return nil, c.signedElsewhere()
 	}
 	c.own = c.declarations(z, true)
 	c.p.ignored = slices.DeleteFunc(slices.Clone(c.problems), func(p Problem) bool { return !p.ignoredTag() })
@@ -121,6 +98,7 @@ func Compile(z *zone.Zone, o Options) (*Program, []Problem) {
 		return nil, c.problems
 	}
 	c.finish()
+	c.p.Signatures, c.p.fresh = readSignatures(c.p, nil), true
 	if o.Advise {
 		c.adviseUnused()
 	}

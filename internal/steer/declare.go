@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"slices"
 
+	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/steertxt"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
@@ -43,17 +44,12 @@ func (c *compiler) declarations(z *zone.Zone, own bool) *declared {
 		maps: map[string]*item[*siteMap]{},
 	}
 	var found, inMaps []raw
-	z.Each(func(owner []byte, s *zone.RRset) bool {
-		if rel := owner[:len(owner)-len(d.apex)]; Hidden(rel) {
-			found = append(found, raw{slices.Clone(owner), len(rel), s.Type, s.TTL, s.Records})
-		} else if steertxt.InMaps(rel) {
-			inMaps = append(inMaps, raw{slices.Clone(owner), len(rel), s.Type, s.TTL, s.Records})
+	for _, r := range setsWhere(z, func(rel []byte) bool { return Hidden(rel) && !inSigs(rel) || steertxt.InMaps(rel) }) {
+		if steertxt.InMaps(r.owner[:r.rel]) {
+			inMaps = append(inMaps, r)
+		} else {
+			found = append(found, r)
 		}
-		return true
-	})
-	// Sort by name to keep the order of messages stable.
-	for _, list := range [...][]raw{found, inMaps} {
-		slices.SortFunc(list, func(a, b raw) int { return slices.Compare(a.owner, b.owner) })
 	}
 	for i := range found {
 		c.declare(z, d, &found[i], own)
@@ -63,6 +59,21 @@ func (c *compiler) declarations(z *zone.Zone, own bool) *declared {
 		c.p.belowMaps = withoutMaps(z, inMaps)
 	}
 	return d
+}
+
+func inSigs(rel []byte) bool { _, top := splitTop(rel); return top == dnssec.Label }
+
+// setsWhere returns the RRsets whose relative names match. They are sorted by name, to keep the order
+// of messages stable.
+func setsWhere(z *zone.Zone, match func(rel []byte) bool) (found []raw) {
+	z.Each(func(owner []byte, s *zone.RRset) bool {
+		if rel := relative(z, owner); match(rel) {
+			found = append(found, raw{slices.Clone(owner), len(rel), s.Type, s.TTL, s.Records})
+		}
+		return true
+	})
+	slices.SortFunc(found, func(a, b raw) int { return slices.Compare(a.owner, b.owner) })
+	return found
 }
 
 // raw is an unparsed RRset in a steering subtree.

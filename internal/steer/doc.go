@@ -34,6 +34,12 @@
 // networks are merged into the View, and a step of several sites gets a SiteID of its own, so a
 // mapped answer takes the same path as any other. Hosts of a steered CNAME are members too (alias.go).
 //
+// # Signed zones
+//
+// Tables lists every answer that a program can give, in groups of at most eight records, for the signer
+// to sign ahead. The signatures are records below _sigs, from which Compile, Revise and Signed build
+// Signatures: a group and a bit for each record, so that a choice finds its signature by its mask.
+//
 // # Errors
 //
 // Files are compiled strictly: a zone with an error keeps its last good version. Copies are

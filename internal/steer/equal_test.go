@@ -381,9 +381,6 @@ func (m *model) alias(a netip.Addr) (site, target string, scope int) {
 		if len(steps) > nearSteps && !slices.ContainsFunc(steps[:nearSteps], serves) {
 			scope = m.scope(a, m.placeKey)
 		}
-		if m.spreads() {
-			scope = max(scope, map[bool]int{true: 24, false: 56}[a.Is4()])
-		}
 		if steps == nil && m.steer.Default != "" {
 			steps = []string{m.steer.Default}
 		}

@@ -30,7 +30,9 @@ func (b *ruleBuilder) order() {
 				whole.parts = append(whole.parts, s)
 			}
 		}
-		if len(names) == 1 {
+		if len(names) > 1 && r.needsWriter != nil {
+			b.problemAtValue(steertxt.RuleTogether, "order", what, what+" could return two writable nodes, which role=writable rules out", "separate the targets with commas", false)
+		} else if len(names) == 1 {
 			r.steps = append(r.steps, whole.parts...)
 		} else if len(whole.parts) == len(names) {
 			r.steps = append(r.steps, whole)

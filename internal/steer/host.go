@@ -37,7 +37,7 @@ func Follow(z *zone.Zone, host *wire.Name) (n zone.Node, alias zone.RRset) {
 
 // followHost returns the addresses that a host has in this zone, directly or through aliases, and
 // the last name on the way.
-func (b *ruleBuilder) followHost(host []byte) (last string, addrs []netip.Addr) {
+func (b *ruleBuilder) followHost(host []byte) (last []byte, addrs []netip.Addr) {
 	var name wire.Name
 	name.Set(host)
 	for i := 0; i < MaxAliases && b.z.Contains(name.Bytes()); i++ {
@@ -47,5 +47,5 @@ func (b *ruleBuilder) followHost(host []byte) (last string, addrs []netip.Addr) 
 			break
 		}
 	}
-	return wire.NameString(name.Bytes()), addrs
+	return name.Bytes(), addrs
 }

@@ -4,6 +4,7 @@ import (
 	"net/netip"
 	"slices"
 
+	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/steertxt"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
@@ -130,7 +131,7 @@ func Declares(z *zone.Zone, records []wire.RR) bool {
 	return slices.ContainsFunc(records, func(rr wire.RR) bool {
 		rel := relative(z, rr.Owner)
 		_, top := splitTop(rel)
-		return Hidden(rel) && top != steerLabel && top != StateLabel || steertxt.IsMapRecord(rel, rr.Type, rr.Data)
+		return Hidden(rel) && top != steerLabel && top != StateLabel && top != dnssec.Label || steertxt.IsMapRecord(rel, rr.Type, rr.Data)
 	})
 }
 
@@ -150,6 +151,8 @@ func (l *ledger) affected(z *zone.Zone, rr *wire.RR, owners map[string]bool, see
 	switch {
 	case top == steertxt.MapLabel:
 		return false
+	case top == dnssec.Label, rr.Type == wire.TypeRRSIG, rr.Type == wire.TypeNSEC:
+		return true // see readSignatures
 	case Hidden(rel):
 		owners[string(head)] = true
 		changed(input{name: string(rel)})

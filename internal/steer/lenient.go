@@ -27,6 +27,8 @@ func (c *compiler) lenient(s *steering) {
 	}
 	why := c.cause(problems)
 	c.withdraw(problems, rules)
+	spec := &c.parse(s.data).spec
+	confines := c.mayConfine(spec)
 	if c.o.Last != nil && !c.cutShort {
 		for _, last := range c.o.Last(s.owner) {
 			data := wire.AppendText(nil, last.Text)
@@ -37,7 +39,8 @@ func (c *compiler) lenient(s *steering) {
 			for _, with := range slices.Compact([]*zone.Zone{nil, last.With}) {
 				firstProblem := len(c.problems)
 				c.steer(&steering{name: s.name, owner: s.owner, data: data, former: true, with: with})
-				if !c.failed {
+				// A policy that introduces only=yes must not fall back to one without it.
+				if !c.failed && (!confines || len(c.rules) > rules && c.rules[rules].Confines()) {
 					c.instead(s, "keeping its last good version")
 					return
 				}
@@ -47,7 +50,7 @@ func (c *compiler) lenient(s *steering) {
 		}
 	}
 	c.lose(s, c.problems[problems:])
-	if spec := &c.parse(s.data).spec; c.unsafe(spec) && c.block(s, spec, why) {
+	if c.unsafe(spec) && c.block(s, spec, why) {
 		c.instead(s, "queries get SERVFAIL, because returning all records is unsafe")
 		return
 	}
@@ -55,10 +58,15 @@ func (c *compiler) lenient(s *steering) {
 }
 
 // unsafe reports whether the records of a failed policy must not be returned unsteered. They could
-// lead to two writers, or to sites that only=yes rules out. A map that is missing may have that tag.
+// lead to two writers, or to sites that only=yes rules out.
 func (c *compiler) unsafe(spec *steertxt.Steer) bool {
+	return spec.Policy.Sequence() == steertxt.InSteps || c.mayConfine(spec)
+}
+
+// mayConfine reports whether a policy's map has only=yes, or is missing and so may have it.
+func (c *compiler) mayConfine(spec *steertxt.Steer) bool {
 	if spec.Map == "" {
-		return spec.Policy.Sequence() == steertxt.InSteps
+		return false
 	}
 	names := scopeOf{own: c.own}
 	if i, ok := c.withIndex[string(spec.With)]; ok {

@@ -3,6 +3,7 @@ package steer
 import (
 	"slices"
 
+	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 )
@@ -15,8 +16,8 @@ func Lost(z *zone.Zone, p *Program) string {
 		return p.lost
 	case !hasSubtree(z, "\x06_steer"):
 		return ""
-	case z.Signed():
-		return "the zone is signed, and steering would invalidate its signatures; serve it unsigned, or delegate the steered names to an unsigned zone"
+	case dnssec.Presigned(z):
+		return "the zone is signed, and steering would invalidate its signatures; let geodns sign it (dnssec: on), serve it unsigned, or delegate the steered names to an unsigned zone"
 	}
 	return "its steering records cannot be compiled; run geodns check on the zone's file"
 }

@@ -62,6 +62,12 @@ func TestMapProblems(t *testing.T) {
 		{record("order=fra; only=yes; net=10.9.0.0/16", "order=iad; net=10.9.1.0/24") + policy, "warning steer-only: net=10.9.1.0/24 wins over net=10.9.0.0/16"},
 		{eu + strings.Replace(policy, "map=m", "map=m; country=DE:iad", 1), "warning steer-only: country=DE:iad sends clients outside the sites that only=yes allows for group=EU"},
 		{eu + `six._node TXT "v=node1; addr=2001:db8::1; site=iad"` + "\nwww AAAA 2001:db8::1\n" + policy, "warning steer-only: the name has no AAAA record at the sites in order=fra,dub"},
+		{record("order=fra; only=yes") + strings.Replace(policy, "map=m", "map=m; country=DE:iad", 1), "warning steer-only: country=DE:iad sends clients outside"},
+		{eu + "www AAAA 2001:db8::1\n" + strings.Replace(policy, "map=m", "map=m; type=A", 1), "warning steer-only: only=yes does not apply to the name's AAAA records"},
+		{eu + strings.Replace(policy, "map=m", "map=m; empty=192.0.2.34", 1), `warning steer-only: the last resort leads to site "iad"`},
+		{eu + "us A 192.0.2.34\n" + strings.Replace(policy, "map=m", "map=m; empty=us", 1), `warning steer-only: the last resort leads to site "iad"`},
+		{eu + "us A 192.0.2.34\np CNAME us\n" + `p._steer TXT "v=steer1; policy=nearest; map=m; cname=fra:us"`, `warning steer-only: us.example. leads to site "iad"`},
+		{`db._check TXT "v=check1; type=mysql; use=db; role=writable"` + "\n" + `www._steer TXT "v=steer1; policy=failover; order=fra+dub,iad; check=db"`, "error steer-tags: fra+dub could return two writable nodes"},
 		{record("order=fra; country=EU") + policy, `warning steer-no-match: country=EU in map "m" matches no client`},
 		{"p CNAME www\n" + `p._steer TXT "v=steer1; pool=a"`, `error steer-node-unknown: node "a" not found`},
 		{"p CNAME www\n" + `a._node TXT "v=node1; addr=192.0.2.1"` + "\n" + `p._steer TXT "v=steer1; pool=a"`, `error steer-tags: node "a" has addresses, but pool= needs a host`},
@@ -90,7 +96,8 @@ func (c *cluster) answer(t *testing.T, client string) string {
 	return fmt.Sprint(res.Stage, list)
 }
 
-// A copy whose map is broken or missing must not give confined clients all records.
+// A copy whose map is broken or missing must not give confined clients other sites, not even under
+// the name's previous policy.
 func TestBrokenMapInCopy(t *testing.T) {
 	k := rankings(tableOf(t, t.TempDir(), mappedPlaces))
 	for _, tt := range []struct {
@@ -103,9 +110,11 @@ func TestBrokenMapInCopy(t *testing.T) {
 		{`m._map TXT "v=map1; order=par"`, false},
 	} {
 		z := zoneOf(t, mapped+tt.zone+"\n"+`www._steer TXT "v=steer1; policy=nearest; map=m"`+"\n")
-		p, _ := steer.Compile(z, steer.Options{Rankings: k, Lenient: true})
+		p, _ := steer.Compile(z, steer.Options{Rankings: k, Lenient: true, Last: func([]byte) []steer.FallbackPolicy {
+			return []steer.FallbackPolicy{{Text: "v=steer1; policy=nearest"}}
+		}})
 		c := &cluster{z, p, steer.NewChooser(), steer.Inputs{LiveProgram: &steer.LiveProgram{Program: p}}}
-		if blocked := len(p.Rules()) > 0 && c.answer(t, "10.1.0.1") == "invalid-policy []"; blocked != tt.blocked {
+		if blocked := c.answer(t, "10.1.0.1") == "invalid-policy []"; blocked != tt.blocked {
 			t.Errorf("%s: blocked is %t", tt.zone, blocked)
 		}
 	}
@@ -192,6 +201,7 @@ c._steer TXT "v=steer1; policy=failover; order=fra,iad; cname=fra:eu; cname=iad:
 	}{
 		{"", []string{"", "eu.example.", "192.0.2.1", "eu.example.", "192.0.2.1 192.0.2.2", "h192-0-2-33.test.", all, "h192-0-2-33.test.", "", "eu.example."}},
 		{"floor=100%", []string{"192.0.2.1", "h192-0-2-33.test.", "192.0.2.1 192.0.2.33", "eu.example."}},
+		{"floor=2", []string{"192.0.2.1", "h192-0-2-33.test."}},
 		{"failback=90s", []string{"192.0.2.1 192.0.2.2", "h192-0-2-33.test.", "", "h192-0-2-33.test.", "", "h192-0-2-33.test.", "", "eu.example."}},
 		{"failback=manual", []string{"", "eu.example.", "192.0.2.1 192.0.2.2", "h192-0-2-33.test.", "", "h192-0-2-33.test."}},
 		{"empty=none", []string{all, "nothing"}},
@@ -211,6 +221,16 @@ c._steer TXT "v=steer1; policy=failover; order=fra,iad; cname=fra:eu; cname=iad:
 	}
 }
 
+// When nothing is live, empty= applies to clients of unknown location too, since its answer has scope 0.
+func TestEmptyForUnlocatedAlias(t *testing.T) {
+	c := serve(t, mapped+"c CNAME plain.test.\n"+`c._steer TXT "v=steer1; policy=nearest; cname=fra:a.test.; empty=sorry.test."`+"\n", noWorld(t))
+	ordinary := c.alias(t, "c")
+	c.drain(func(string, bool) bool { return true })
+	if got := c.alias(t, "c"); ordinary != "normal" || got != "sorry.test." {
+		t.Errorf("%s, then %s", ordinary, got)
+	}
+}
+
 // Hosts are probed under the steered name, and a node's overrides win over its site's.
 func TestProbedAs(t *testing.T) {
 	c := serve(t, strings.Replace(mapped, "at=50.11,8.68", "check-port=8443; check-path=/site; check-port=smtp:26", 1)+`
@@ -218,6 +238,11 @@ smtp._check TXT "v=check1; type=smtp"
 one._node TXT "v=node1; addr=192.0.2.1; check-path=/node; check-host=origin"
 a._node TXT "v=node1; target=a.test."
 b._node TXT "v=node1; target=b.test.; site=fra; check-host=b.test."
+in._node TXT "v=node1; target=in; site=fra; check-port=9000; check-host=node.test."
+in A 192.0.2.2
+tls._check TXT "v=check1; type=tcp; port=1; tls=yes"
+inner CNAME in
+inner._steer TXT "v=steer1; pool=in,b; check=tls"
 shop CNAME a.test.
 shop._steer TXT "v=steer1; pool=a,b; check=web"
 www._steer TXT "v=steer1; check=web,smtp"
@@ -229,8 +254,8 @@ www._steer TXT "v=steer1; check=web,smtp"
 	}
 	slices.Sort(got)
 	if want := []string{
-		"192.0.2.1 26", "192.0.2.1 8443 /node origin.example origin.example", "192.0.2.17 25", "192.0.2.17 443 /", "192.0.2.33 25", "192.0.2.33 443 /",
-		"a.test. 443 / shop.example shop.example", "b.test. 8443 /site b.test b.test",
+		"192.0.2.1 26", "192.0.2.1 8443 /node origin.example origin.example", "192.0.2.17 25", "192.0.2.17 443 /", "192.0.2.2 9000 node.test", "192.0.2.33 25", "192.0.2.33 443 /",
+		"a.test. 443 / shop.example shop.example", "b.test. 8443 /site b.test b.test", "b.test. 8443 b.test",
 	}; !slices.Equal(got, want) {
 		t.Errorf("got  %q\nwant %q", got, want)
 	}

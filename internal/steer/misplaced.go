@@ -27,7 +27,7 @@ func Misplaced(owner, apex, rdata []byte) (name string, ok bool) {
 	var labels []string
 	for i := 0; i < len(rel); i += 1 + int(rel[i]) {
 		label := string(rel[i+1 : i+1+int(rel[i])])
-		if kind == "" && label[0] == '_' && HiddenLabel([]byte("_"+stem(label))) && steertxt.Begins(stem(label), text) {
+		if kind == "" && label[0] == '_' && Hidden(append([]byte{byte(1 + len(stem(label)))}, "_"+stem(label)...)) && steertxt.Begins(stem(label), text) {
 			kind = stem(label)
 		}
 		if bytes.Equal(rel[i:], apex[:len(apex)-1]) {

@@ -256,7 +256,7 @@ func (m *model) drawPolicy(t *rapid.T) {
 		for range rapid.IntRange(1, 4).Draw(t, "steps") {
 			if what := m.thing(t); !seen[what] && m.matches(what) {
 				seen[what] = true
-				if n := len(s.Order); n > 0 && chance(t, 3) {
+				if n := len(s.Order); n > 0 && !m.writers() && chance(t, 3) {
 					s.Order[n-1] += "+" + what
 				} else {
 					s.Order = append(s.Order, what)

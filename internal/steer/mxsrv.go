@@ -148,7 +148,7 @@ func (b *ruleBuilder) host(target []byte, checks []int) host {
 	b.readHost(target)
 	h := host{name: slices.Clone(target)}
 	for _, a := range addressesOf(hostNode(b.z, target)) {
-		h.members = append(h.members, b.member(a, checks, true))
+		h.members = append(h.members, b.member(a, checks, nil))
 	}
 	h.foreign = len(h.members) == 0
 	return h

@@ -35,6 +35,7 @@ func below(draw uint64, n uint64) uint64 {
 func (c *Chooser) pick(m *Inputs, r *Rule, fam *family, res *Result, t *Trace) {
 	t.candidates(c.candidates)
 	n := len(c.candidates)
+	c.among = c.candidates
 	if n == 0 {
 		res.Stage, res.Scope = OtherFamily, 0 // the failover target has only the other address family; see Chooser.step
 		return

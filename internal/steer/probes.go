@@ -12,29 +12,33 @@ type variant struct {
 	text string
 }
 
-// checksAt returns the checks with which a node or site is probed; either may be nil. host, if not
-// empty, is the default for host= and sni=.
-func (b *ruleBuilder) checksAt(checks []int, host string, node *item[steertxt.Node], site *item[steertxt.Site]) []int {
-	var changes []*steertxt.Overrides
+// overrides holds what sites and nodes change in checks. Later entries win, and any may be nil.
+type overrides [4]*steertxt.Overrides
+
+// overridesOf returns the overrides of a node and a site; either may be nil. outer is for the host of
+// which they have an address: its node wins over them, and they win over its site.
+func overridesOf(node *item[steertxt.Node], site *item[steertxt.Site], outer overrides) overrides {
+	o := overrides{0: outer[1], 3: outer[2]}
 	if site != nil && !site.spec.Overrides.Empty() {
-		changes = append(changes, &site.spec.Overrides)
+		o[1] = &site.spec.Overrides
 	}
 	if node != nil && !node.spec.Overrides.Empty() {
-		changes = append(changes, &node.spec.Overrides)
+		o[2] = &node.spec.Overrides
 	}
-	if changes == nil && host == "" {
+	return o
+}
+
+// checksAt returns the checks with overrides applied. host, if not empty, is the default for host= and
+// sni=.
+func (b *ruleBuilder) checksAt(checks []int, host string, changes overrides) []int {
+	if changes == (overrides{}) && host == "" {
 		return checks
 	}
 	checks = slices.Clone(checks)
 	for i, at := range checks {
 		k := b.p.Checks[at]
 		b.spend(priceLook)
-		if host != "" && k.Host == "" {
-			k.Check = k.WithHost(host)
-		}
-		for _, o := range changes {
-			k.Check = o.Apply(k.Name, k.Check)
-		}
+		k.Check = k.Overridden(k.Name, host, changes[:]...)
 		if text := k.Check.String(); text != b.p.Checks[at].Check.String() {
 			checks[i] = b.useVariant(variant{at, text}, &k)
 		}

@@ -30,6 +30,10 @@ type Program struct {
 	// Targets lists the probe targets by local slot; LiveProgram.Slots maps them to verdicts. The list
 	// includes targets that Revise has retired: see UsedTargets.
 	Targets []Target
+	// Signatures is nil unless the zone is signed.
+	Signatures *Signatures
+	// fresh is set from Compile until Signed: any of the program's tables may be new.
+	fresh bool
 	// Commands lists the zone's _state records.
 	Commands []Command
 	// active holds the commands that name an active failover step, by Command.Name.
@@ -123,7 +127,7 @@ func (t Target) Name() string {
 func (p *Program) AddressesByUse() map[string][]netip.Addr {
 	cited := map[string][]netip.Addr{}
 	for _, t := range p.UsedTargets {
-		if use := p.Checks[t.Check].Use; use != "" {
+		if use := p.Checks[t.Check].Use; use != "" && t.Host == "" {
 			cited[use] = append(cited[use], t.Addr)
 		}
 	}

@@ -26,6 +26,7 @@ func (c *Chooser) quick(m *Inputs, r *Rule, fam *family, order []SiteID, res *Re
 		return false
 	}
 	k := n
+	c.among = list[:n]
 	if r.answers > 0 {
 		k = min(n, r.answers)
 	}

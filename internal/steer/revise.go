@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"geodns/internal/base/paged"
+	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 )
@@ -72,6 +73,7 @@ func (p *Program) Revise(z *zone.Zone, changed []wire.RR, o Options) (*Program, 
 		return nil, nil
 	}
 	c.account()
+	n.Signatures = readSignatures(&n, changed)
 	return &n, warnings
 }
 
@@ -88,7 +90,7 @@ func (p *Program) revisable(z *zone.Zone, o *Options) bool {
 	}
 	c := p.compiler
 	return c.generation == p.generation && o.Lenient == c.o.Lenient && o.Rankings == c.o.Rankings &&
-		len(p.retired) <= c.probed+spareTargets && z.Hash(nil) == p.zone.Hash(nil) && !z.Signed() && Declared(z)
+		len(p.retired) <= c.probed+spareTargets && z.Hash(nil) == p.zone.Hash(nil) && !dnssec.Presigned(z) && (p.belowMaps != nil || Declared(z))
 }
 
 // retain keeps the compiler state if the program is likely to be revised.

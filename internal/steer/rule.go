@@ -1,6 +1,7 @@
 package steer
 
 import (
+	"cmp"
 	"fmt"
 	"hash/fnv"
 	"net/netip"
@@ -112,15 +113,16 @@ func (b *ruleBuilder) placed(node *item[steertxt.Node], site *item[steertxt.Site
 	return m
 }
 
-// member compiles one address. For local, see placed.
-func (b *ruleBuilder) member(a netip.Addr, checks []int, local bool) member {
+// member compiles one address. host is nil, unless the address belongs to the host of a CNAME and is not
+// returned itself.
+func (b *ruleBuilder) member(a netip.Addr, checks []int, host *overrides) member {
 	node := b.names.nodeOf(a)
 	site := b.names.siteOf(a, node)
-	m := b.placed(node, site, local)
+	m := b.placed(node, site, host == nil)
 	h := fnv.New64a()
 	_, _ = h.Write(a.AsSlice())
 	m.addr, m.key = a, mix(h.Sum64())
-	b.probe(&m, Target{Addr: a, Own: true}, node, b.checksAt(checks, "", node, site))
+	b.probe(&m, Target{Addr: a, Own: true}, node, b.checksAt(checks, "", overridesOf(node, site, *cmp.Or(host, &overrides{}))))
 	return m
 }
 
@@ -196,7 +198,7 @@ func (b *ruleBuilder) family(f *family, t wire.Type, checks []int) bool {
 	f.present = true
 	for data := range wire.Records(s.Records) {
 		a, _ := netip.AddrFromSlice(data)
-		f.add(b.member(a, checks, true))
+		f.add(b.member(a, checks, nil))
 	}
 	if len(f.members) > MaxMembers {
 		b.problem(RuleTooMany, "", fmt.Sprintf("the name has %d %s records (limit %d)", len(f.members), wire.TypeString(t), MaxMembers), "split the records across several names", false)

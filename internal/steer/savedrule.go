@@ -168,7 +168,7 @@ func steeringOf(z *zone.Zone) (list []wire.RR) {
 	z.Each(func(owner []byte, s *zone.RRset) bool {
 		rel := owner[:len(owner)-len(z.Apex())]
 		for data := range wire.Records(s.Records) {
-			if s.Type == wire.TypeSOA || s.Type == wire.TypeNS || HiddenRecord(rel, s.Type, data) {
+			if s.Type == wire.TypeSOA || s.Type == wire.TypeNS || HiddenRecord(rel, s.Type, data) && !inSigs(rel) {
 				list = append(list, wire.RR{Owner: slices.Clone(owner), Type: s.Type, TTL: s.TTL, Data: data})
 			}
 		}

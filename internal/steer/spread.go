@@ -56,8 +56,9 @@ type spreadMember struct {
 // spread sets r.spread if the rule can shed load. Sites and nodes must already have their unit
 // numbers.
 func (c *compiler) spread(r *Rule) {
-	if r.steps != nil || r.Kind() == Targets {
-		// A failover sends all clients to one target, so it never sheds load.
+	if r.steps != nil || r.Kind() == Targets || onlySites(r) && r.Spec.Ramp == 0 {
+		// A failover sends all clients to one target, so it never sheds load. Neither does a plain
+		// cname=, whose hosts need not be at the sites that it names.
 		return
 	}
 	s := &spread{agents: c.agents(r)}

@@ -20,6 +20,8 @@ type Trace struct {
 	Candidates []uint16
 	// Picked holds the indexes of the chosen records, in order.
 	Picked []uint16
+	// Grouped is set if records were left out because they are not in the first one's signed group.
+	Grouped bool
 
 	now Stage
 }

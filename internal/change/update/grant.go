@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"geodns/internal/change/publish"
+	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/steertxt"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
@@ -142,8 +143,8 @@ func (g Grants) allowAll(z *zone.Zone, name []byte) error {
 		return nil
 	}
 	for it := n.All(); it.Next(); {
-		// RFC 2136 3.4.2.3: the apex SOA and NS are never deleted.
-		if apex && (it.Set.Type == wire.TypeSOA || it.Set.Type == wire.TypeNS) {
+		// RFC 2136 3.4.2.3: the apex SOA and NS are never deleted. Signing maintains its own records.
+		if apex && (it.Set.Type == wire.TypeSOA || it.Set.Type == wire.TypeNS) || dnssec.Generated(z, name, it.Set.Type) {
 			continue
 		}
 		if !g.cover(z, name, it.Set.Type) {

@@ -1,6 +1,7 @@
 package steertxt
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 	"strings"
@@ -47,20 +48,36 @@ func overrideField(key string, v *[]Override, read func(*parser, *Tag) string) f
 	}, Override.String)
 }
 
-// Apply returns the check with the given label as the site or node changes it. A tag that names the
-// check wins over one that does not, and parts that the check's type lacks are skipped.
-func (o *Overrides) Apply(label string, c Check) Check {
-	if port := valueFor(o.Ports, label); port != "" && c.Type.Knows("port") {
-		n, _ := strconv.ParseUint(port, 10, 16)
-		c.Port = uint16(n)
+// Overridden returns the check with the given label as sites and nodes change it; the last wins, and
+// nil ones are skipped. Within one, a tag that names the check wins. host, if not empty, is the default
+// for host= and sni=.
+func (c Check) Overridden(label, host string, list ...*Overrides) Check {
+	if c.Host != "" {
+		host = ""
 	}
-	if host := valueFor(o.Hosts, label); host != "" {
-		c = c.WithHost(strings.TrimSuffix(host, "."))
+	for _, o := range list {
+		if o == nil {
+			continue
+		}
+		if port := valueFor(o.Ports, label); port != "" && c.Type.Knows("port") {
+			n, _ := strconv.ParseUint(port, 10, 16)
+			c.Port = uint16(n)
+		}
+		if path := valueFor(o.Paths, label); path != "" && c.Type.Knows("path") {
+			c.Path = path
+		}
+		host = cmp.Or(strings.TrimSuffix(valueFor(o.Hosts, label), "."), host)
 	}
-	if path := valueFor(o.Paths, label); path != "" && c.Type.Knows("path") {
-		c.Path = path
+	if sni := c.SNI; host != "" {
+		if c = c.WithHost(host); c.hasSNI() {
+			c.SNI = sni
+		}
 	}
 	return c
+}
+
+func (c *Check) hasSNI() bool {
+	return slices.ContainsFunc(c.Tags, func(t Tag) bool { return t.Key == "sni" })
 }
 
 func valueFor(list []Override, label string) (value string) {
@@ -85,5 +102,5 @@ func OverriddenCheck(value string) string {
 
 // Overridable reports whether a tag such as check-port= can change the check.
 func (c *Check) Overridable(tag string) bool {
-	return c.Type.Knows(strings.TrimPrefix(tag, "check-")) || tag == "check-host" && c.TLS != TLSNone && !slices.ContainsFunc(c.Tags, func(t Tag) bool { return t.Key == "sni" })
+	return c.Type.Knows(strings.TrimPrefix(tag, "check-")) || tag == "check-host" && c.TLS != TLSNone && !c.hasSNI()
 }

@@ -107,6 +107,7 @@ func (r *Reply) SetEDE(code uint16, text string) {
 // Extended DNS error codes (RFC 8914 4).
 const (
 	EDEOther            uint16 = 0
+	EDERRSIGsMissing    uint16 = 10
 	EDENotReady         uint16 = 14
 	EDENotAuthoritative uint16 = 20
 	EDENotSupported     uint16 = 21

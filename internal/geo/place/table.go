@@ -35,6 +35,8 @@ type Info struct {
 	Skipped  Skipped
 	// Slips counts the positions that look swapped or unsigned. They are used as written.
 	Slips Skipped
+	// Unread counts the lines with cells that were not read, or that may have been read as a comment.
+	Unread Skipped
 }
 
 // Skipped counts the bad lines skipped in a file, and describes one of them.

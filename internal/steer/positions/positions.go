@@ -83,7 +83,7 @@ func (p *Places) Knows(owner []byte) bool {
 // below reports whether a name contains the label of a steering subtree.
 func below(name []byte) bool {
 	for i := 0; i < len(name) && name[i] != 0; i += 1 + int(name[i]) {
-		if label := name[i : i+1+int(name[i])]; steer.HiddenLabel(label[1:]) || string(label) == steertxt.MapLabel {
+		if label := name[i : i+1+int(name[i])]; steer.Hidden(label) || string(label) == steertxt.MapLabel {
 			return true
 		}
 	}

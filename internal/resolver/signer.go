@@ -1,0 +1,173 @@
+package resolver
+
+import (
+	"bytes"
+	"encoding/binary"
+	"slices"
+
+	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zone"
+	"geodns/internal/steer"
+)
+
+// signer gives steered answers in a signed zone their signatures, from the zone's tables. Answers are
+// the same without DO, so that dig shows what resolvers get.
+type signer struct{ *Resolver }
+
+// emptied describes a NODATA that steering chose.
+type emptied struct {
+	chosen bool
+	ttl    uint32           // of a normal answer
+	nsec   *steer.SignedSet // in a signed zone, the owner's NSEC without the type
+}
+
+// add appends an RRSIG for the last RRset of a section, if the client wants it. It returns false if
+// there is no room to assemble it.
+func (v signer) add(section *[]wire.Set, sig steer.Signature) bool {
+	if !v.q.EDNS.DO {
+		return true
+	}
+	s := zone.RRset{Type: wire.TypeRRSIG, Records: v.assemble(sig)}
+	if last := &(*section)[len(*section)-1]; s.Records != nil {
+		*section = put(*section, last.Owner, &s, last.TTL)
+	}
+	return s.Records != nil
+}
+
+// assemble returns a signature as a packed RRset in the reply's scratch buffer, or nil.
+func (v signer) assemble(sig steer.Signature) []byte {
+	size := len(sig.Head) + len(sig.Tail)
+	records := v.r.Scratch(2 + size)
+	if records != nil {
+		binary.BigEndian.PutUint16(records, uint16(size))
+		copy(records[2+copy(records[2:], sig.Head):], sig.Tail)
+	}
+	return records
+}
+
+// fit restricts a choice among a rule's own records to one group, and returns its signature or none.
+func (v signer) fit(rule *steer.Rule, t wire.Type, res *steer.Result, trace *steer.Trace) (sig steer.Signature) {
+	if set := v.tables.Own(rule, familyOf(t), v.in.Now); set != nil && res.Stage < steer.LastResort {
+		sig = set.Fit(v.chooser, &v.now, rule, familyOf(t), res, trace)
+	}
+	return sig
+}
+
+// finish signs what a rule added to the answer after its first sets, or prepares the proof of NODATA.
+// sig is the result of fit, and s has the type and the steered TTL.
+func (v signer) finish(o Outcome, first int, owner []byte, n zone.Node, s *zone.RRset, rule *steer.Rule, sig steer.Signature, lastResort bool) Outcome {
+	switch f := familyOf(s.Type); {
+	case o == NoData:
+		if v.emptied.nsec = v.tables.Denial(rule, f, v.in.Now); v.emptied.nsec != nil {
+			return o
+		}
+	case o != Answered || len(v.r.Answer) == first:
+		return o
+	case lastResort:
+		a := &v.r.Answer[first]
+		if set := v.tables.LastResort(rule, f, a.Records, v.in.Now); set != nil {
+			res := steer.Result{Pick: a.Pick, First: a.First}
+			sig = set.Narrow(v.chooser, &res)
+			a.Pick, a.First = res.Pick, res.First
+		}
+	}
+	if sig.Head != nil && v.add(&v.r.Answer, sig) {
+		return o
+	}
+	v.r.Answer, v.rule = v.r.Answer[:first], nil
+	if o = v.fallBack(n, s, rule); o == Answered {
+		v.answer(owner, n, s)
+	}
+	return o
+}
+
+// fallBack replaces s with the stored RRset, which has a signature of its own, for lack of a table.
+// It fails the query instead if all records together could name two writers or forbidden sites.
+func (v signer) fallBack(n zone.Node, s *zone.RRset, rule *steer.Rule) Outcome {
+	stored, _ := n.Set(s.Type)
+	s.Records, s.TTL = stored.Records, min(s.TTL, stored.TTL)
+	v.TableMissing = v.TableMissing || !v.tables.Unfiltered(rule)
+	if !rule.FailsOver() && !rule.Confines() {
+		return Answered
+	}
+	o := v.fail(NoSignature, "")
+	v.r.SetEDE(wire.EDERRSIGsMissing, "this server has no valid signature for the steered answer")
+	return o
+}
+
+// alias returns the signature of a chosen CNAME, or prepares the proof that there is none. Without a
+// table it falls back to the ordinary CNAME. The results are as for steerAlias.
+func (v signer) alias(n zone.Node, s *zone.RRset, rule *steer.Rule, res *steer.Result) (sig steer.Signature, o Outcome) {
+	if res.Stage > steer.LastResort {
+		if v.emptied.nsec = v.tables.Denial(rule, steer.V4, v.in.Now); v.emptied.nsec != nil {
+			return sig, NoData
+		}
+	} else if set := v.tables.Own(rule, steer.V4, v.in.Now); set != nil {
+		return set.Alias(rule, res), Answered
+	}
+	return sig, v.fallBack(n, s, rule)
+}
+
+// answerWith is like Resolver.answer, but uses sig instead of the stored signatures if it is set.
+func (v signer) answerWith(owner []byte, n zone.Node, s *zone.RRset, sig steer.Signature) Outcome {
+	if sig.Head == nil {
+		v.answer(owner, n, s)
+		return Answered
+	}
+	if v.r.Answer = put(v.r.Answer, owner, s, s.TTL); !v.add(&v.r.Answer, sig) {
+		return v.fail(NoSignature, "the signatures of the answer are too large")
+	}
+	return Answered
+}
+
+// extra adds an RRset to the additional section, unless it has no signature.
+func (v signer) extra(owner []byte, s *zone.RRset, res *steer.Result, sig steer.Signature) {
+	before := len(v.r.Additional)
+	v.r.Additional = put(v.r.Additional, owner, s, s.TTL)
+	v.r.Additional[before].Pick, v.r.Additional[before].First = res.Pick, res.First
+	if sig.Head == nil || !v.add(&v.r.Additional, sig) {
+		v.r.Additional = v.r.Additional[:before]
+	}
+}
+
+// hintless removes all address hints from an HTTPS or SVCB RRset if any is steered, and returns its
+// signature. It returns none if s is unchanged.
+func (v signer) hintless(n zone.Node, s *zone.RRset) (sig steer.Signature) {
+	if trial := *s; v.hints(n, &trial, ForAdditional, true) && &trial.Records[0] == &s.Records[0] {
+		return sig
+	}
+	set := v.tables.Hintless(n.Rel(), s.Type, v.in.Now)
+	if set == nil {
+		v.TableMissing = true
+		return sig
+	}
+	s.Records = set.Records
+	return set.Sign(nil)
+}
+
+// deny replaces the NSEC of n in the authority section, which lists the type, with the one that does
+// not. A response can hold only one NSEC for an owner, and either covers the same names.
+func (v signer) deny(n zone.Node) {
+	i := slices.IndexFunc(v.r.Authority, func(a wire.Set) bool {
+		return a.Type == wire.TypeNSEC && len(a.Owner) == len(n.Rel())+len(v.z.Apex()) && wire.EqualFold(a.Owner[:len(n.Rel())], n.Rel())
+	})
+	if i < 0 || i+1 == len(v.r.Authority) {
+		return // no proofs were asked for
+	}
+	nsec, sig := &v.r.Authority[i], &v.r.Authority[i+1]
+	nsec.TTL = min(nsec.TTL, v.emptied.ttl)
+	nsec.Records, sig.Records, sig.TTL = v.emptied.nsec.Records, v.assemble(v.emptied.nsec.Sign(nil)), nsec.TTL
+}
+
+// minimalANY answers ANY at a steered owner with its NSEC (RFC 8482 4.1). A wildcard's NSEC must not
+// be expanded, so there the first steered RRset is used.
+func (v signer) minimalANY(owner []byte, n zone.Node) Outcome {
+	if s, ok := n.Set(wire.TypeNSEC); ok && !bytes.HasPrefix(n.Rel(), []byte("\x01*")) {
+		v.answer(owner, n, &s)
+		return Answered
+	}
+	it := n.All()
+	for it.Next() && v.steering.Find(v.at, n.Rel(), it.Set.Type) == nil {
+	}
+	return v.answerSteered(owner, n, &it.Set)
+}

@@ -1,0 +1,159 @@
+package steer
+
+import (
+	"bytes"
+	"cmp"
+	"maps"
+	"slices"
+
+	"geodns/internal/dns/dnssec"
+	"geodns/internal/dns/steertxt"
+	"geodns/internal/dns/wire"
+)
+
+// grouped is a record on its way into a group.
+type grouped struct {
+	data []byte
+	site SiteID
+	was  int // its group in the previous version, or -1
+}
+
+// groups divides the set's records into groups of at most size, by group number. Records stay in
+// the groups that old has for them as long as the groups are reasonably even, so that a change renews
+// few signatures.
+func (s *answerSet) groups(old []dnssec.Table, size int) [][][]byte {
+	if s.deny {
+		return make([][][]byte, 1)
+	}
+	was := map[[8]byte]int{}
+	for g := range old {
+		for _, hash := range old[g].Hashes {
+			was[hash] = g + 1
+		}
+	}
+	all := slices.Collect(wire.Records(s.packed))
+	if s.whole && len(all) > size {
+		return nil
+	}
+	if !s.whole && s.rule != nil && answersOne(s.rule) {
+		size = 1
+	}
+	clusterOf := clusters(s.rule, s.family)
+	byCluster, seen := map[int][]grouped{}, map[[8]byte]bool{}
+	for i, data := range all {
+		hash := dnssec.HashRecord(s.typ, data)
+		if seen[hash] {
+			continue // several sites may have the same host
+		}
+		seen[hash] = true
+		x, cluster := grouped{data: data, was: was[hash] - 1}, 0
+		if len(all) > size && size > 1 && s.rule != nil && !s.rule.blocked {
+			x.site, cluster = s.rule.family[s.family].members[i].site, clusterOf[i]
+		}
+		byCluster[cluster] = append(byCluster[cluster], x)
+	}
+	var groups [][]grouped
+	for _, cluster := range slices.Sorted(maps.Keys(byCluster)) {
+		groups = append(groups, divide(byCluster[cluster], size)...)
+	}
+	return numbered(groups)
+}
+
+// answersOne reports whether a rule's answers always have one record.
+func answersOne(r *Rule) bool {
+	return r.answers == 1 || r.steps != nil && !r.hasSiteStep() && !hasJointStep(r)
+}
+
+// clusters gives the same number to those of a rule's records that its answers combine: the records
+// of a site, of a step, or all. r may be nil.
+func clusters(r *Rule, f Family) []int {
+	if r == nil {
+		return nil
+	}
+	fam := &r.family[f]
+	of := make([]int, len(fam.members))
+	for i, s := range slices.Backward(r.steps) {
+		for _, m := range s.members(fam, f) {
+			of[m] = i + 1
+		}
+	}
+	if r.Spec.Policy.Sequence() != steertxt.ByPlace || r.blocked {
+		return of
+	}
+	joined := make([]int, len(r.sites)) // by SiteID
+	for s := range joined {
+		joined[s] = s + 1
+	}
+	if r.mapping != nil {
+		for _, sites := range r.mapping.joints {
+			for _, s := range sites[1:] {
+				for from, i := joined[s], 0; i < len(joined); i++ {
+					if joined[i] == from {
+						joined[i] = joined[sites[0]]
+					}
+				}
+			}
+		}
+	}
+	for i := range fam.members {
+		if s := fam.members[i].site; s != NoSite {
+			of[i] = joined[s]
+		}
+	}
+	return of
+}
+
+// divide splits one cluster into groups.
+func divide(records []grouped, size int) [][]grouped {
+	slices.SortFunc(records, func(a, b grouped) int { return cmp.Or(cmp.Compare(a.site, b.site), bytes.Compare(a.data, b.data)) })
+	need := (len(records) + size - 1) / size
+	kept := map[int][]grouped{}
+	for _, x := range records {
+		kept[x.was] = append(kept[x.was], x)
+	}
+	added := kept[-1]
+	delete(kept, -1)
+	groups := make([][]grouped, max(need, len(kept)))
+	for i, was := range slices.Sorted(maps.Keys(kept)) {
+		groups[i] = kept[was]
+	}
+	bySize := func(a, b []grouped) int { return len(a) - len(b) }
+	for _, x := range added {
+		least := len(slices.MinFunc(groups, bySize))
+		i := slices.IndexFunc(groups, func(g []grouped) bool { return len(g) == least })
+		groups[i] = append(groups[i], x)
+	}
+	if len(slices.MaxFunc(groups, bySize)) <= size && 2*len(slices.MinFunc(groups, bySize)) >= len(records)/need && (need > 1 || len(groups) == 1) {
+		return groups
+	}
+	// Deal the records out in turn, so that each group gets some of every site.
+	groups = make([][]grouped, need)
+	for i, x := range records {
+		groups[i%need] = append(groups[i%need], x)
+	}
+	return groups
+}
+
+// numbered returns the groups' records by group number. A group keeps its number if that leaves no gap.
+func numbered(groups [][]grouped) [][][]byte {
+	out := make([][][]byte, len(groups))
+	var moved [][][]byte
+	for _, g := range groups {
+		var records [][]byte
+		was := -1
+		for _, x := range g {
+			records, was = append(records, x.data), max(was, x.was)
+		}
+		if slices.SortFunc(records, bytes.Compare); was >= 0 && was < len(out) && out[was] == nil {
+			out[was] = records
+		} else {
+			moved = append(moved, records)
+		}
+	}
+	for i := range out {
+		if out[i] == nil {
+			out[i], moved = moved[0], moved[1:]
+		}
+	}
+	return out
+}

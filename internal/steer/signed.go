@@ -1,0 +1,307 @@
+package steer
+
+import (
+	"bytes"
+	"cmp"
+	"maps"
+	"slices"
+
+	"geodns/internal/base/paged"
+	"geodns/internal/dns/dnssec"
+	"geodns/internal/dns/steertxt"
+	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zone"
+)
+
+// Signatures holds a zone's signature tables, indexed for answering. It is immutable. Its methods
+// return nil for tables that are missing, are for other records, or have expired at now, which is in
+// Unix seconds or else 0.
+type Signatures struct {
+	rules    paged.List[*ruleTables] // by Rule.Number
+	hintless map[string][]*SignedSet // by owner, relative to the apex
+}
+
+// ruleTables is indexed by family. MX, SRV and CNAME use V4.
+type ruleTables struct {
+	own, denial [families]*SignedSet
+	resorts     [families][]*SignedSet
+	unfiltered  bool // see Signatures.Unfiltered
+}
+
+// SignedSet is a set of records with a signature for each subset of a group.
+type SignedSet struct {
+	typ wire.Type
+	// Records is the packed set.
+	Records []byte
+	// places holds each record's group and bit, as group*dnssec.MaxGroup + bit.
+	places  []uint16
+	groups  [][]uint16 // the records of each group
+	tables  []dnssec.Table
+	expires uint32 // of the table that expires first
+}
+
+// Signature is the RDATA of an RRSIG, in two parts. The zero value is no signature.
+type Signature struct{ Head, Tail []byte }
+
+// Signed is like Program.CarryOver for the version that signing made of the program's zone, and reads
+// its tables. changed lists the records that signing changed, or is nil if any may have.
+func Signed(p *Program, z *zone.Zone, changed []wire.RR) *Program {
+	if p == nil {
+		return nil
+	}
+	n := *p
+	n.zone, n.fresh = z, false
+	if n.belowMaps != nil && (changed == nil || slices.ContainsFunc(changed, func(rr wire.RR) bool { return steertxt.InMaps(relative(z, rr.Owner)) })) {
+		n.belowMaps = withoutMaps(z, setsWhere(z, steertxt.InMaps))
+	}
+	n.Signatures = readSignatures(&n, changed)
+	return &n
+}
+
+// readSignatures returns p.Signatures, updated for the changed records or else read afresh.
+func readSignatures(p *Program, changed []wire.RR) *Signatures {
+	if !dnssec.Managed(p.zone) {
+		return nil
+	}
+	s, cloned := &Signatures{hintless: map[string][]*SignedSet{}}, true
+	if old := p.Signatures; old != nil && changed != nil {
+		s.rules, s.hintless, cloned = old.rules.Clone(p.rules.Len()), old.hintless, false
+	} else {
+		s.rules, changed = paged.Of(make([]*ruleTables, p.rules.Len())), nil
+	}
+	for key := range touched(p, changed) {
+		owner := []byte(key)
+		for r := p.index.find(p.zone.Hash(owner), owner); r != nil; r = r.next {
+			s.rules.Set(r.Number, readRule(p, r))
+		}
+		var list []*SignedSet
+		for _, set := range hintlessSets(p.zone, owner) {
+			if signed := set.read(p.zone, owner); signed != nil {
+				list = append(list, signed)
+			}
+		}
+		if list == nil && s.hintless[key] == nil {
+			continue
+		}
+		if !cloned {
+			s.hintless, cloned = maps.Clone(s.hintless), true
+		}
+		if s.hintless[key] = list; list == nil {
+			delete(s.hintless, key)
+		}
+	}
+	return s
+}
+
+func readRule(p *Program, r *Rule) *ruleTables {
+	t := &ruleTables{unfiltered: len(r.hosts) > groupSize(p.zone)}
+	for _, set := range answerSets(p, r) {
+		switch signed := set.read(p.zone, r.Owner); {
+		case signed == nil:
+		case set.deny:
+			t.denial[set.family] = signed
+		case set.label == typeLabel(set.typ):
+			t.own[set.family] = signed
+			fallthrough // last resorts that form a loop lead back to these
+		default:
+			t.resorts[set.family] = append(t.resorts[set.family], signed)
+		}
+	}
+	return t
+}
+
+// read returns the set with its tables in z, or nil unless they cover all its records.
+func (s answerSet) read(z *zone.Zone, owner []byte) *SignedSet {
+	out := &SignedSet{typ: s.typ, Records: s.packed, tables: readTables(z, owner, s.label)}
+	if out.tables == nil || s.whole && len(out.tables) > 1 {
+		return nil
+	}
+	if s.deny {
+		n, _ := z.Find(slices.Concat(owner, z.Apex()))
+		nsec, _ := n.Set(wire.TypeNSEC)
+		data, _, ok := wire.NextRecord(nsec.Records)
+		if !ok {
+			return nil
+		}
+		out.typ, out.Records = wire.TypeNSEC, wire.AppendRecord(nil, dnssec.WithoutType(data, s.typ))
+	}
+	places := map[[8]byte]uint16{}
+	for g := range out.tables {
+		t := &out.tables[g]
+		if t.Head == nil || t.Head.Covered() != out.typ {
+			return nil
+		}
+		if expires := uint32(t.Head.Expiration().Unix()); g == 0 || int32(expires-out.expires) < 0 {
+			out.expires = expires
+		}
+		for bit, hash := range t.Hashes {
+			places[hash] = uint16(g*dnssec.MaxGroup + bit)
+		}
+	}
+	out.groups = make([][]uint16, len(out.tables))
+	for data := range wire.Records(out.Records) {
+		place, ok := places[dnssec.HashRecord(out.typ, data)]
+		if !ok {
+			return nil
+		}
+		g := place / dnssec.MaxGroup
+		out.groups[g], out.places = append(out.groups[g], uint16(len(out.places))), append(out.places, place)
+	}
+	return out
+}
+
+func (s *SignedSet) at(now uint32) *SignedSet {
+	if s == nil || now != 0 && int32(s.expires-now) < 0 {
+		return nil
+	}
+	return s
+}
+
+// Own returns the records that a rule chooses among.
+func (s *Signatures) Own(r *Rule, f Family, now uint32) *SignedSet {
+	return s.rules.At(r.Number).own[f].at(now)
+}
+
+// Unfiltered reports whether a rule has no table by design: it has more MX or SRV records than a group.
+func (s *Signatures) Unfiltered(r *Rule) bool { return s.rules.At(r.Number).unfiltered }
+
+// groupSize returns the most records in a group of a signed zone, which depends on its algorithm.
+func groupSize(z *zone.Zone) int {
+	sigs, _ := z.ApexNode().Signatures(wire.TypeSOA)
+	data, _, _ := wire.NextRecord(sigs.Records)
+	if len(data) > 2 && data[2] <= 10 { // RSA (RFC 5702)
+		return dnssec.MaxGroup / 2
+	}
+	return dnssec.MaxGroup
+}
+
+// Denial returns the NSEC of a rule's owner without the steered type.
+func (s *Signatures) Denial(r *Rule, f Family, now uint32) *SignedSet {
+	return s.rules.At(r.Number).denial[f].at(now)
+}
+
+// LastResort returns the set with the given packed records, signed under the name of a rule's owner.
+func (s *Signatures) LastResort(r *Rule, f Family, records []byte, now uint32) *SignedSet {
+	for _, set := range s.rules.At(r.Number).resorts[f] {
+		if bytes.Equal(set.Records, records) {
+			return set.at(now)
+		}
+	}
+	return nil
+}
+
+// Hintless returns an owner's HTTPS or SVCB records without address hints.
+func (s *Signatures) Hintless(owner []byte, t wire.Type, now uint32) *SignedSet {
+	for _, set := range s.hintless[string(owner)] {
+		if set.typ == t {
+			return set.at(now)
+		}
+	}
+	return nil
+}
+
+// Sign returns the signature of the picked records, or of all if pick is nil. It returns none if they
+// are in several groups.
+func (s *SignedSet) Sign(pick []uint16) Signature {
+	n := len(pick)
+	if pick == nil {
+		n = len(s.places)
+	}
+	mask, group := 0, uint16(0)
+	for i := range n {
+		if pick != nil {
+			i = int(pick[i])
+		}
+		place := s.places[i]
+		if mask != 0 && place/dnssec.MaxGroup != group {
+			return Signature{}
+		}
+		mask, group = mask|1<<(place%dnssec.MaxGroup), place/dnssec.MaxGroup
+	}
+	t := &s.tables[group]
+	return Signature{t.Head, t.Signature(mask)}
+}
+
+// Alias returns the signature of the CNAME that Chooser.Alias chose. The ordinary CNAME and the last
+// resort follow the rule's hosts.
+func (s *SignedSet) Alias(r *Rule, res *Result) Signature {
+	pick := [1]uint16{uint16(len(r.family[V4].members))}
+	if res.Stage == LastResort {
+		pick[0]++
+	} else if res.Pick != nil {
+		pick[0] = res.Pick[0]
+	}
+	return s.Sign(pick[:])
+}
+
+// Fit makes the last result of Chooser.Address or Chooser.Thin one that has a signature, and returns
+// that. The first record stays, and the others are picked from its group.
+func (s *SignedSet) Fit(c *Chooser, m *Inputs, r *Rule, f Family, res *Result, t *Trace) Signature {
+	if sig := s.Sign(res.Pick); sig.Head != nil {
+		return sig
+	}
+	first := uint16(res.First)
+	if res.Pick != nil {
+		first = res.Pick[0]
+	}
+	fam, among := &r.family[f], c.among
+	if len(among) == len(fam.members) {
+		among = s.groups[s.places[first]/dnssec.MaxGroup]
+	}
+	var kept [dnssec.MaxGroup]uint16
+	list := s.sameGroup(kept[:0], first, among)
+	rest := list[1:]
+	k := min(len(rest), cmp.Or(r.answers, dnssec.MaxGroup)-1)
+	switch {
+	case r.pick == steertxt.PickWeighted:
+		weights, sum := c.scores[:len(rest)], uint64(0)
+		for at, i := range rest {
+			weights[at] = fam.weights[i]
+			sum += weights[at]
+		}
+		if sum == 0 && fam.weights[first] > 0 {
+			k = 0
+		}
+		k = weighted(rest, weights, k, sum, mix(m.Draw))
+	case r.pick == steertxt.PickSticky && !m.NoClient:
+		c.sticky(m, fam, rest, k)
+	}
+	res.Pick, res.First = c.copyPicks(list[:1+k]), 0
+	if t.picked(res.Pick, nil); t != nil {
+		t.Grouped = true
+	}
+	return s.Sign(res.Pick)
+}
+
+// sameGroup appends first to list, and then the other records of its group in among, rotated to follow it.
+func (s *SignedSet) sameGroup(list []uint16, first uint16, among []uint16) []uint16 {
+	list = append(list, first)
+	group, before := s.places[first]/dnssec.MaxGroup, 0
+	for _, i := range among {
+		if i != first && s.places[i]/dnssec.MaxGroup == group && len(list) < dnssec.MaxGroup {
+			if list = append(list, i); i < first {
+				before++
+			}
+		}
+	}
+	slices.Reverse(list[1 : 1+before])
+	slices.Reverse(list[1+before:])
+	slices.Reverse(list[1:])
+	return list
+}
+
+// Narrow is like Fit for the result of any choice, but only removes records.
+func (s *SignedSet) Narrow(c *Chooser, res *Result) Signature {
+	if sig := s.Sign(res.Pick); sig.Head != nil {
+		return sig
+	}
+	first, among := uint16(res.First), res.Pick
+	if among == nil {
+		among = s.groups[s.places[first]/dnssec.MaxGroup]
+	} else {
+		first = among[0]
+	}
+	var kept [dnssec.MaxGroup]uint16
+	res.Pick, res.First = c.copyPicks(s.sameGroup(kept[:0], first, among)), 0
+	return s.Sign(res.Pick)
+}
