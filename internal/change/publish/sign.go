@@ -176,7 +176,11 @@ func (s *Signer) signAndSeal(d *draft) (err error) {
 		return errNothingToSign
 	}
 	d.amend(z, c)
-	if d.program = d.program.CarryOver(z); !sealed {
+	var changed []wire.RR
+	if partial {
+		changed = slices.Concat(c.Del, c.Add)
+	}
+	if d.program = steer.Signed(d.program, z, changed); !sealed {
 		return nil
 	}
 	if err := s.p.seal(d); err != nil {
@@ -196,7 +200,7 @@ func tablesOf(p *steer.Program, z *zone.Zone, keys *dnssec.Keys, partial bool) f
 		if !partial {
 			changed = nil
 		}
-		return nil, nil
+		return steer.Tables(p, z, changed, keys.GroupSize())
 	}
 }
 
