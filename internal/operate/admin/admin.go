@@ -17,6 +17,7 @@ import (
 	"geodns/internal/change"
 	"geodns/internal/change/files"
 	"geodns/internal/change/geography"
+	"geodns/internal/change/keys"
 	"geodns/internal/change/persist"
 	"geodns/internal/change/primary"
 	"geodns/internal/change/secondary"
@@ -60,6 +61,7 @@ type Owners struct {
 	Primary      *primary.Primary
 	Secondary    *secondary.Secondary
 	Files        *files.Loader
+	Keys         *keys.Keeper
 	Exchanger    *transfer.Exchanger
 	Journal      *overview.Journal
 }

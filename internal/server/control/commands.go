@@ -3,6 +3,7 @@ package control
 import (
 	"context"
 	"io"
+	"maps"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -75,7 +76,8 @@ type route struct {
 // routes maps paths to handlers. POST routes include an example body for error messages and a
 // function that selects the fields to log.
 func (h *Handlers) routes() map[string]route {
-	return map[string]route{
+	all := h.keyRoutes()
+	maps.Copy(all, map[string]route{
 		"/v1/status": get(func(r *http.Request) (any, error) { return h.Status(wantsAll(r)), nil }),
 		"/v1/peers":  get(func(r *http.Request) (any, error) { return h.Peers(wantsAll(r)), nil }),
 		"/v1/explain": get(func(r *http.Request) (any, error) {
@@ -131,7 +133,8 @@ func (h *Handlers) routes() map[string]route {
 		zonePrefix + "notify": postZone(h, "zone notify", func(c Commands, zone string, _ struct{}, _ string) ([]NotifyStatus, error) {
 			return c.Notify(zone)
 		}, "{}, or empty", nil),
-	}
+	})
+	return all
 }
 
 // exampleReload is the example body shown when a reload request is invalid.

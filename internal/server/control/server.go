@@ -30,7 +30,8 @@ const (
 // Handlers serves HTTP requests by calling Commands.
 type Handlers struct {
 	Commands
-	Log *slog.Logger
+	Keys KeyCommands
+	Log  *slog.Logger
 }
 
 // Server serves commands on a control socket.
@@ -115,7 +116,7 @@ func (h *Handlers) mux() http.Handler {
 				return
 			}
 			limit := int64(maxBody)
-			if path == pathDrillPlan {
+			if path == pathDrillPlan || path == pathImport {
 				limit = maxPlanBody
 			}
 			r.Body = http.MaxBytesReader(w, r.Body, limit)

@@ -1,0 +1,267 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"geodns/internal/base/atomicfile"
+	"geodns/internal/base/plain"
+	"geodns/internal/server/control"
+)
+
+func newDNSSEC() *cobra.Command {
+	return newGroup("dnssec", "Show and manage the keys of signed zones",
+		newDNSSECStatus(),
+		newKeyCommand("ds", "Print the DS record to submit to the registrar", `Ds prints the DS record for the parent zone. It fails until all name servers serve the signed
+zone and older answers have expired from caches, because an early DS makes validating
+resolvers reject the zone. With -o json it also prints the DNSKEY, which some registrars want.`,
+			"print the DS without waiting; safe only if the zone is not delegated yet"),
+		newKeyCommand("roll", "Replace a zone's key", `Roll publishes a new key beside the old one. The server takes the further steps when they are
+safe, and geodns dnssec status shows when to replace the DS at the registrar.`, ""),
+		newDNSSECImport(), newDNSSECExport(),
+		newKeyCommand("off", "Stop signing a zone", `Off asks the parent to remove the DS (RFC 8078), and stops signing once it has expired from
+caches. Set "dnssec: off" for the zone and reload first. To cancel, set "dnssec: on" again.`,
+			"stop signing at once; validating resolvers reject the zone while they see a DS"),
+		newKeyCommand("confirm", "Vouch for a check that the server cannot make", `Confirm lets a zone leave its current state although the server cannot ask a name server or the
+parent. Check with dig first. The wait for caches still applies, and so does any answer
+that contradicts you.`, ""),
+		newKeyCommand("resign", "Resume signing after the clock has jumped", `Signing pauses when the clock jumps, since a wrong clock would produce invalid signatures.
+Resign confirms that the clock is right, and renews the signatures that are due.`, ""))
+}
+
+// newKeyCommand returns a command that applies to one zone. force describes its --force flag, if any.
+func newKeyCommand(name, short, long, force string) *cobra.Command {
+	var r remote
+	var forced bool
+	cmd := &cobra.Command{
+		Use: name + " ZONE", Short: short, Long: long,
+		Args: exactly(1, "specify one zone; see geodns dnssec status"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			s, err := r.server.KeyCommand(cmd.Context(), name, args[0], forced)
+			return r.show(cmd, s, err, func(out io.Writer) error {
+				if name != "ds" {
+					return signingsText(out, []control.Signing{s}, time.Now())
+				}
+				_, err := fmt.Fprintln(out, strings.Join(s.DS, "\n"))
+				return err
+			})
+		},
+	}
+	if r.flags(cmd, reloadTimeout); force != "" {
+		cmd.Flags().BoolVar(&forced, "force", false, force)
+	}
+	return cmd
+}
+
+func newDNSSECStatus() *cobra.Command {
+	var r remote
+	cmd := &cobra.Command{
+		Use:   "status [ZONE...]",
+		Short: "Show each zone's state, what it waits for, and what to do",
+		Long: `Status shows the DNSSEC state of all zones that are signed or have keys. For zones that you
+name, the server first asks their name servers and parent again.`,
+		RunE: func(cmd *cobra.Command, names []string) (err error) {
+			list := make([]control.Signing, len(names))
+			if len(names) == 0 {
+				list, err = r.server.Signings(cmd.Context())
+			}
+			for i := 0; i < len(names) && err == nil; i++ {
+				list[i], err = r.server.Signing(cmd.Context(), names[i])
+			}
+			return r.show(cmd, list, err, func(out io.Writer) error { return signingsText(out, list, time.Now()) })
+		},
+	}
+	r.flags(cmd, readTimeout)
+	return cmd
+}
+
+func signingsText(out io.Writer, list []control.Signing, now time.Time) error {
+	w := newPage(out)
+	if len(list) == 0 {
+		w.printf("no zone is signed; set \"dnssec: on\" for a zone in the \"zone\" section and run geodns reload\n")
+	}
+	moment := func(t time.Time) string {
+		return t.UTC().Format("2006-01-02 15:04 UTC") + " (in " + plain.Age(t.Sub(now)) + ")"
+	}
+	line := func(label string, texts ...string) {
+		for _, text := range slices.DeleteFunc(slices.Clone(texts), func(s string) bool { return s == "" }) {
+			w.printf("  %-11s %s\n", label, plain.Text(text))
+		}
+	}
+	for i := range list {
+		s := &list[i]
+		if i > 0 {
+			w.printf("\n")
+		}
+		w.printf("%s: %s\n", plain.Text(s.Zone), w.paint(bold, plain.Text(string(s.State))))
+		if line("waits for", s.WaitsFor); s.Until.After(now) {
+			line("until", moment(s.Until))
+		}
+		line("to do", s.Todo)
+		line("DS", s.DS...)
+		if len(s.ParentDS) > 0 && !slices.Equal(s.ParentDS, s.DS) {
+			line("parent has", s.ParentDS...)
+		}
+		for _, k := range s.Keys {
+			line("key", fmt.Sprintf("%d, %s, %s", k.Tag, k.Algorithm, k.Role))
+		}
+		if s.Expires.After(now) {
+			line("signatures", "valid until "+moment(s.Expires))
+		}
+		for _, text := range s.Problems {
+			w.remark(red, text)
+		}
+	}
+	return w.err
+}
+
+// signingLine adds the totals to the server's status.
+func signingLine(w *page, sum *control.SigningSummary, now time.Time) {
+	if sum == nil {
+		return
+	}
+	var states []string
+	for _, p := range control.KeyPhases() {
+		if n := sum.States[p]; n > 0 {
+			states = append(states, fmt.Sprint(n, " ", p))
+		}
+	}
+	text := strings.Join(states, ", ")
+	if sum.Expires.After(now) {
+		text += "; signatures valid for " + plain.Age(sum.Expires.Sub(now))
+	}
+	w.printf("DNSSEC\t%s\n", text)
+}
+
+func newDNSSECImport() *cobra.Command {
+	var r remote
+	var force bool
+	cmd := &cobra.Command{
+		Use:   "import FILE...",
+		Short: "Install key files from BIND or from geodns dnssec export",
+		Long: `Import copies keys to the server's key directory. Name the .key and .private files, or a
+directory that holds them. Keys that BIND has marked inactive or deleted are left out.
+
+Import a zone's keys before you set "dnssec: on" for it. On a secondary, they stay unused
+until it is promoted.`,
+		Args: func(_ *cobra.Command, args []string) error {
+			if len(args) == 0 {
+				return usageError{errors.New("specify key files, such as Kexample.org.+013+12345.*, or a directory")}
+			}
+			return nil
+		},
+		RunE: func(cmd *cobra.Command, args []string) error {
+			zones, err := readKeyFiles(args)
+			if err != nil {
+				return err
+			}
+			list := []control.Signing{}
+			for _, prefix := range slices.Sorted(maps.Keys(zones)) {
+				s, failure := r.server.ImportKeys(cmd.Context(), control.ImportRequest{Files: zones[prefix], Force: force})
+				if err = errors.Join(err, failure); failure == nil {
+					list = append(list, s)
+				}
+			}
+			if len(list) == 0 {
+				return err
+			}
+			return errors.Join(r.show(cmd, list, nil, func(out io.Writer) error { return signingsText(out, list, time.Now()) }), err)
+		},
+	}
+	r.flags(cmd, reloadTimeout)
+	cmd.Flags().BoolVar(&force, "force", false, "import even if the parent's DS names another key")
+	return cmd
+}
+
+// maxKeyFile is far above the 3.3 KB of the largest RSA key.
+const maxKeyFile = 64 << 10
+
+// readKeyFiles reads both files of each key that paths refer to, grouped by the zone in their names.
+func readKeyFiles(paths []string) (map[string][]control.KeyFile, error) {
+	var names []string
+	for _, path := range paths {
+		entries, notDir := os.ReadDir(path)
+		for _, e := range entries {
+			if name, ok := control.KeyName(e.Name()); ok && strings.HasPrefix(name, "K") {
+				names = append(names, filepath.Join(path, name))
+			}
+		}
+		// dnssec-keygen prints the name without a suffix, and a shell pattern may match other files.
+		name, ok := control.KeyName(path)
+		if _, err := os.Stat(path); notDir != nil && (ok || err != nil) {
+			names = append(names, name)
+		}
+	}
+	if slices.Sort(names); len(names) == 0 {
+		return nil, errors.New("no key files found; expected pairs such as Kexample.org.+013+12345.key and Kexample.org.+013+12345.private")
+	}
+	zones := map[string][]control.KeyFile{}
+	for _, name := range slices.Compact(names) {
+		prefix, _, _ := strings.Cut(strings.ToLower(filepath.Base(name)), "+")
+		for _, path := range []string{name + ".key", name + ".private"} {
+			if info, err := os.Stat(path); err == nil && (!info.Mode().IsRegular() || info.Size() > maxKeyFile) {
+				return nil, fmt.Errorf("%s is not a key file", path)
+			}
+			text, err := os.ReadFile(path)
+			if err != nil {
+				return nil, fmt.Errorf("%w; a key needs both its .key and its .private file", err)
+			}
+			zones[prefix] = append(zones[prefix], control.KeyFile{Name: path, Text: string(text)})
+		}
+	}
+	return zones, nil
+}
+
+func newDNSSECExport() *cobra.Command {
+	var r remote
+	cmd := &cobra.Command{
+		Use:   "export ZONE DIRECTORY",
+		Short: "Write a zone's private keys to a directory",
+		Long: `Export writes the keys that sign a zone as BIND's key files, for a backup, a standby server or
+another signer. It requires root or the server's user. Export again after each geodns dnssec
+roll, and keep the files out of git.`,
+		Args: exactly(2, "specify a zone and the directory to write to"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			files, err := r.server.ExportKeys(cmd.Context(), args[0])
+			if err == nil {
+				err = os.MkdirAll(args[1], 0o700)
+			}
+			paths := make([]string, len(files))
+			for i := 0; i < len(files) && err == nil; i++ {
+				paths[i], err = writeKeyFile(args[1], files[i])
+			}
+			return r.show(cmd, paths, err, func(out io.Writer) error {
+				_, err := fmt.Fprintln(out, strings.Join(paths, "\n"))
+				return err
+			})
+		},
+	}
+	r.flags(cmd, readTimeout)
+	return cmd
+}
+
+// writeKeyFile writes a file from the server, which must not be able to choose its place or replace
+// another key.
+func writeKeyFile(dir string, f control.KeyFile) (string, error) {
+	if _, ok := control.KeyName(f.Name); !ok || f.Name[0] != 'K' || f.Name != plain.Text(filepath.Base(f.Name)) {
+		return "", fmt.Errorf("the server sent the invalid file name %q", f.Name)
+	}
+	path := filepath.Join(dir, f.Name)
+	switch have, err := os.ReadFile(path); {
+	case errors.Is(err, fs.ErrNotExist):
+		return path, atomicfile.Secret(path, atomicfile.Bytes([]byte(f.Text)))
+	case err != nil, string(have) == f.Text:
+		return path, err
+	}
+	return "", fmt.Errorf("%s exists and differs; export to another directory", path)
+}

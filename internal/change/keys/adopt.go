@@ -1,0 +1,155 @@
+package keys
+
+import (
+	"cmp"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/miekg/dns"
+
+	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zone"
+	"geodns/internal/server/control"
+)
+
+// keysOf returns the DNSKEY set of z, which may be nil.
+func keysOf(z *zone.Zone) (list []public) {
+	if z == nil {
+		return nil
+	}
+	set, _ := z.ApexNode().Set(wire.TypeDNSKEY)
+	for data := range wire.Records(set.Records) {
+		list = append(list, publicOf(data))
+	}
+	return list
+}
+
+// signedBy reports whether a key has signed an RRset at the apex.
+func signedBy(z *zone.Zone, t wire.Type, p public) bool {
+	set, _ := z.ApexNode().Signatures(t)
+	for data := range wire.Records(set.Records) {
+		if data[2] == p.Algorithm && binary.BigEndian.Uint16(data[16:]) == p.tag() {
+			return true
+		}
+	}
+	return false
+}
+
+// requested reports whether the zone's CDS or CDNSKEY records ask the parent for a key's DS.
+func requested(z *zone.Zone, p public) bool {
+	cds, _ := z.ApexNode().Set(wire.TypeCDS)
+	for data := range wire.Records(cds.Records) {
+		if data[2] == p.Algorithm && binary.BigEndian.Uint16(data) == p.tag() {
+			return true
+		}
+	}
+	keys, _ := z.ApexNode().Set(wire.TypeCDNSKEY)
+	return slices.ContainsFunc(slices.Collect(wire.Records(keys.Records)), func(data []byte) bool { return publicOf(data) == p })
+}
+
+// usable returns the keys that may sign according to BIND's timing fields, oldest first. A KSK that is
+// not active yet is kept, since its DS may be on its way.
+func usable(pairs []*pair, now time.Time) []*pair {
+	past := func(p *pair, field string) bool { return !p.times[field].IsZero() && !p.times[field].After(now) }
+	list := slices.DeleteFunc(slices.Clone(pairs), func(p *pair) bool {
+		return p.Flags&dns.REVOKE != 0 || past(p, "delete") || past(p, "inactive")
+	})
+	slices.SortStableFunc(list, func(a, b *pair) int {
+		return cmp.Or(a.times["created"].Compare(b.times["created"]), cmp.Compare(a.tag(), b.tag()))
+	})
+	return list
+}
+
+// foreign returns last if another signer has made it, or nil. The signer may be a geodns that has
+// continued with the same keys.
+func (s *state) foreign(last *zone.Zone) *zone.Zone {
+	var ours []key
+	list := keysOf(last)
+	for _, p := range list {
+		if i := slices.IndexFunc(s.Keys, func(k key) bool { return k.public == p }); i >= 0 {
+			ours = append(ours, s.Keys[i])
+		}
+	}
+	switch {
+	case len(ours) < len(list):
+		return last
+	case !slices.ContainsFunc(ours, key.published):
+		return nil
+	case s.active() && slices.ContainsFunc(ours, func(k key) bool { return k.signsData() || !k.signs() }):
+		return nil // an older version has a key that has since stopped signing
+	}
+	return last
+}
+
+// adopt returns s with the given keys in place of its own. before is the version that another signer
+// made, or nil. Its other keys stay published for a while, since caches hold their signatures.
+func (s state) adopt(pairs []*pair, before *zone.Zone, now time.Time) (state, error) {
+	published, all := keysOf(before), usable(pairs, now)
+	var entry, data []public
+	for _, p := range all {
+		switch {
+		case before != nil && !slices.Contains(published, p.public):
+			// Caches would not find this key in the DNSKEY set that they hold.
+		case p.entry():
+			entry = append(entry, p.public)
+		case before == nil && p.times["activate"].After(now):
+		case len(data) == 0 || before != nil && signedBy(before, wire.TypeSOA, p.public):
+			data = []public{p.public}
+		}
+	}
+	// The parent's DS may name any key-signing key that signs.
+	missing := slices.DeleteFunc(slices.Clone(published), func(p public) bool {
+		inUse := requested(before, p) || p.entry() && p.Flags&dns.REVOKE == 0 && (signedBy(before, wire.TypeDNSKEY, p) || !before.Signed())
+		return !inUse || slices.Contains(entry, p)
+	})
+	switch {
+	case len(missing) > 0:
+		return s, missingKeys(s.Zone, missing)
+	case len(entry) == 0 && before != nil:
+		return s, missingKeys(s.Zone, published)
+	case len(entry) == 0:
+		return s, errors.New("none of the files holds an active key-signing key (flags 257); include the key that the parent's DS names")
+	case len(entry) > 2:
+		return s, fmt.Errorf("there are more than two key-signing keys (%s); leave out those that are not in use", tagsText(entry))
+	}
+	roles := []key{{public: entry[0], Role: csk}}
+	if len(data) > 0 {
+		roles = []key{{public: entry[0], Role: ksk}, {public: data[0], Role: zsk}}
+	}
+	if len(entry) == 2 {
+		roles = append(roles, key{public: entry[1], Role: next})
+	}
+	if before == nil {
+		for _, p := range all {
+			published = append(published, p.public)
+		}
+	}
+	for _, p := range published {
+		if !slices.ContainsFunc(roles, func(k key) bool { return k.public == p }) {
+			roles = append(roles, key{public: p, Role: old})
+		}
+	}
+	for i := range roles {
+		k := &roles[i]
+		// RFC 4035 2.2: every algorithm in the DNSKEY set must sign everything.
+		if k.Algorithm != roles[0].Algorithm {
+			return s, fmt.Errorf("the keys use two algorithms, %s and %s; finish the algorithm roll-over on the current signer first", algorithmName(roles[0].Algorithm), algorithmName(k.Algorithm))
+		}
+		if slices.ContainsFunc(roles[:i], func(other key) bool { return other.tag() == k.tag() }) {
+			return s, fmt.Errorf("two keys have the tag %d, which validating resolvers may reject; replace one of them on the current signer first", k.tag())
+		}
+		k.Offered = before != nil && k.signsKeys() && requested(before, k.public)
+	}
+	rest := slices.DeleteFunc(slices.Clone(s.Keys), func(k key) bool {
+		return k.published() || slices.ContainsFunc(roles, func(r key) bool { return r.public == k.public })
+	})
+	return state{Zone: s.Zone, Keys: append(rest, roles...), Exposed: true}.enter(control.KeysStandby, now, nil), nil
+}
+
+func missingKeys(zone string, list []public) error {
+	return fmt.Errorf("the zone has key %s, whose private half is not here; run geodns dnssec import %s.*, or see \"A lost key\" in dnssec.md",
+		tagsText(list), list[0].fileName(zone))
+}

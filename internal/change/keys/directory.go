@@ -1,0 +1,157 @@
+package keys
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"geodns/internal/base/atomicfile"
+	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zonefile"
+	"geodns/internal/server/control"
+)
+
+// directory is the path of the key directory. For each zone it holds the files of the keys that
+// sign, and K<zone>+state.json. The files of other keys move to the subdirectory "retired".
+type directory string
+
+const (
+	stateSuffix = "+state.json"
+	stateFormat = 1
+)
+
+// zoneName returns a zone's name in the form that the configuration uses.
+func zoneName(text string) (string, error) {
+	apex, err := zonefile.ParseNameLower(text, []byte{0})
+	if err != nil {
+		return "", fmt.Errorf("%q is not a valid zone name: %w", text, err)
+	}
+	return wire.NameString(apex), nil
+}
+
+// filePrefix returns how the names of a zone's files begin.
+func filePrefix(zone string) string {
+	name := []byte("K")
+	for apex := zonefile.Apex(zone); len(apex) > 1; apex = apex[1+apex[0]:] {
+		for _, c := range []byte(apex[1 : 1+apex[0]]) {
+			if 'a' <= c && c <= 'z' || '0' <= c && c <= '9' || c == '-' || c == '_' {
+				name = append(name, c)
+			} else {
+				name = fmt.Appendf(name, "%%%02X", c)
+			}
+		}
+		name = append(name, '.')
+	}
+	return strings.TrimSuffix(string(name), ".") + "."
+}
+
+func (d directory) path(name ...string) string {
+	return filepath.Join(append([]string{string(d)}, name...)...)
+}
+
+// list returns the names of the key and state files, by their filePrefix.
+func (d directory) list() (map[string][]string, error) {
+	entries, err := os.ReadDir(string(d))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("cannot read the key directory: %w; give the server's user access to it, and run geodns reload", err)
+	}
+	names := map[string][]string{}
+	for _, e := range entries {
+		prefix, _, _ := strings.Cut(e.Name(), "+")
+		if _, isKey := control.KeyName(e.Name()); isKey || strings.HasSuffix(e.Name(), stateSuffix) {
+			names[prefix] = append(names[prefix], e.Name())
+		}
+	}
+	return names, nil
+}
+
+// readPairs reads the keys in the named files.
+func (d directory) readPairs(names ...string) ([]*pair, error) {
+	var files []control.KeyFile
+	for _, name := range names {
+		text, err := os.ReadFile(d.path(name))
+		if err != nil {
+			return nil, err
+		}
+		files = append(files, control.KeyFile{Name: d.path(name), Text: string(text)})
+	}
+	return parsePairs(files)
+}
+
+// readKey returns the private half of a zone's key.
+func (d directory) readKey(zone string, p public) (*pair, error) {
+	name := p.fileName(zone)
+	list, err := d.readPairs(name+".key", name+".private")
+	if err == nil && list[0].public != p {
+		err = fmt.Errorf("%s.key holds another key than the published one", d.path(name))
+	}
+	if err != nil {
+		return nil, err
+	}
+	return list[0], nil
+}
+
+func (d directory) readState(name string) (s state, err error) {
+	text, err := os.ReadFile(d.path(name))
+	if err != nil {
+		return s, fmt.Errorf("%w; give the server's user access to the file, and run geodns reload", err)
+	}
+	if err = json.Unmarshal(text, &s); s.Format > stateFormat {
+		return state{}, fmt.Errorf("%s was written by a newer geodns; upgrade this server", d.path(name))
+	}
+	if zone, _ := zoneName(s.Zone); err != nil || zone != s.Zone || filePrefix(zone)+stateSuffix != name || !s.valid() {
+		return state{}, fmt.Errorf("%s is damaged; delete it and run geodns reload, which rebuilds it from the key files", d.path(name))
+	}
+	return s, nil
+}
+
+// write stores new keys and then the state that refers to them, so that a crash never leaves a state
+// without its keys.
+func (d directory) write(s *state, added ...*pair) error {
+	if d == "" {
+		return errors.New(`there is no key directory; set "store" in the configuration and restart the server`)
+	}
+	var files []control.KeyFile
+	for _, p := range added {
+		files = append(files, p.files()...)
+	}
+	s.Format = stateFormat
+	text, _ := json.MarshalIndent(s, "", "  ")
+	files = append(files, control.KeyFile{Name: filePrefix(s.Zone) + stateSuffix, Text: string(text) + "\n"})
+	err := os.MkdirAll(string(d), 0o700)
+	var created []string
+	for i := 0; i < len(files) && err == nil; i++ {
+		path := d.path(files[i].Name)
+		if _, err := os.Lstat(path); err != nil {
+			created = append(created, path)
+		}
+		err = atomicfile.Secret(path, atomicfile.Bytes([]byte(files[i].Text)))
+	}
+	if err == nil {
+		return nil
+	}
+	if _, none := os.Stat(d.path(files[len(files)-1].Name)); none != nil {
+		for _, path := range created {
+			_ = os.Remove(path) // without a state, the next attempt would adopt half a key
+		}
+	}
+	return fmt.Errorf("cannot write to the key directory %s: %w; free some space or give the server's user access to it", d, cmp.Or(errors.Unwrap(err), err))
+}
+
+// retire moves the files of keys that no longer sign, so that they are not adopted if the state is
+// lost. A failure only leaves them where they are.
+func (d directory) retire(s *state) {
+	for _, k := range slices.DeleteFunc(slices.Clone(s.Keys), key.signs) {
+		name := k.fileName(s.Zone)
+		if _, err := d.readKey(s.Zone, k.public); err == nil && os.MkdirAll(d.path("retired"), 0o700) == nil {
+			_ = os.Rename(d.path(name+".key"), d.path("retired", name+".key"))
+			_ = os.Rename(d.path(name+".private"), d.path("retired", name+".private"))
+		}
+	}
+}

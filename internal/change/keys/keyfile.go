@@ -1,0 +1,217 @@
+package keys
+
+import (
+	"crypto"
+	"crypto/ecdsa"
+	"crypto/ed25519"
+	"crypto/rsa"
+	"crypto/sha256"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/miekg/dns"
+
+	"geodns/internal/base/plain"
+	"geodns/internal/dns/dnssec"
+	"geodns/internal/server/control"
+)
+
+// public holds the RDATA of a DNSKEY record. Equal keys have equal values.
+type public struct {
+	Flags     uint16 `json:"flags"`
+	Algorithm uint8  `json:"algorithm"`
+	Key       string `json:"public-key"` // in base64
+}
+
+func publicOf(rdata []byte) public {
+	return public{uint16(rdata[0])<<8 | uint16(rdata[1]), rdata[3], base64.StdEncoding.EncodeToString(rdata[4:])}
+}
+
+func (p public) rdata() []byte {
+	key, _ := base64.StdEncoding.DecodeString(p.Key)
+	return append([]byte{byte(p.Flags >> 8), byte(p.Flags), 3, p.Algorithm}, key...)
+}
+
+func (p public) record(zone string) *dns.DNSKEY {
+	return &dns.DNSKEY{Hdr: dns.RR_Header{Name: zone, Rrtype: dns.TypeDNSKEY, Class: dns.ClassINET}, Flags: p.Flags, Protocol: 3, Algorithm: p.Algorithm, PublicKey: p.Key}
+}
+
+func (p public) tag() uint16 { return dnssec.Tag(p.rdata()) }
+
+// entry reports whether the key is meant for the parent's DS (RFC 4034 2.1.1).
+func (p public) entry() bool { return p.Flags&dns.SEP != 0 }
+
+// digest returns the RDATA of the key's DS record, with SHA-256.
+func (p public) digest(zone string) []byte {
+	sum := sha256.Sum256(append(apexOf(zone), p.rdata()...))
+	return append([]byte{byte(p.tag() >> 8), byte(p.tag()), p.Algorithm, dns.SHA256}, sum[:]...)
+}
+
+// namedBy reports whether a DS record stands for the key. Tag and algorithm decide if the digest
+// type is unknown.
+func (p public) namedBy(zone string, ds *dns.DS) bool {
+	own := p.record(zone).ToDS(ds.DigestType)
+	return ds.KeyTag == p.tag() && ds.Algorithm == p.Algorithm && (own == nil || strings.EqualFold(own.Digest, ds.Digest))
+}
+
+// collides reports whether two keys share a tag, now or once either is revoked (RFC 5011 2.1).
+// Validators may give up after the first key with a matching tag.
+func (p public) collides(q public) bool {
+	tags := func(p public) []uint16 {
+		return []uint16{p.tag(), public{p.Flags ^ dns.REVOKE, p.Algorithm, p.Key}.tag()}
+	}
+	return slices.ContainsFunc(tags(p), func(tag uint16) bool { return slices.Contains(tags(q), tag) })
+}
+
+// fileName returns the name of the key's files as BIND chooses it, without .key or .private.
+func (p public) fileName(zone string) string {
+	return fmt.Sprintf("%s+%03d+%05d", filePrefix(zone), p.Algorithm, p.tag())
+}
+
+// pair is a key with its private half.
+type pair struct {
+	public
+	zone    string
+	private crypto.Signer
+	// times holds BIND's timing fields by lower-case name, such as "created".
+	times map[string]time.Time
+}
+
+// bits holds the size of new keys for each supported algorithm.
+var bits = map[uint8]int{dns.RSASHA256: 2048, dns.RSASHA512: 2048, dns.ECDSAP256SHA256: 256, dns.ECDSAP384SHA384: 384, dns.ED25519: 256}
+
+func algorithmName(a uint8) string {
+	if name, ok := dns.AlgorithmToString[a]; ok {
+		return strings.ToLower(name)
+	}
+	return fmt.Sprint(a)
+}
+
+// generate returns a new combined signing key whose tag differs from those of all others.
+func generate(zone string, algorithm uint8, others []key) (*pair, error) {
+	for {
+		rr := public{Flags: dns.ZONE | dns.SEP, Algorithm: algorithm}.record(zone)
+		private, err := rr.Generate(bits[algorithm])
+		if err != nil {
+			return nil, fmt.Errorf("cannot generate a key: %w", err)
+		}
+		p := public{rr.Flags, algorithm, rr.PublicKey}
+		// Some tools take tag 0 for a missing tag.
+		if p.tag() != 0 && !slices.ContainsFunc(others, func(k key) bool { return k.collides(p) }) {
+			return &pair{p, zone, private.(crypto.Signer), map[string]time.Time{"created": time.Now()}}, nil
+		}
+	}
+}
+
+const timeLayout = "20060102150405"
+
+// files returns the key's .private and .key file.
+func (p *pair) files() []control.KeyFile {
+	rr, name, kind := p.record(p.zone), p.fileName(p.zone), "zone"
+	if p.entry() {
+		kind = "key"
+	}
+	created := p.times["created"].UTC().Format(timeLayout)
+	return []control.KeyFile{
+		{Name: name + ".private", Text: rr.PrivateKeyString(p.private) + fmt.Sprintf("Created: %s\nPublish: %[1]s\nActivate: %[1]s\n", created)},
+		{Name: name + ".key", Text: fmt.Sprintf("; This is a %s-signing key, keyid %d, for %s\n%[3]s IN DNSKEY %d 3 %d %s\n", kind, p.tag(), p.zone, p.Flags, p.Algorithm, p.Key)},
+	}
+}
+
+// parsePairs reads the keys in files, and ignores other files. Its errors never quote a file.
+func parsePairs(files []control.KeyFile) (list []*pair, err error) {
+	texts := map[string]string{}
+	for _, f := range files {
+		texts[f.Name] = strings.ReplaceAll(strings.TrimPrefix(f.Text, "\ufeff"), "\r", "")
+	}
+	for _, f := range files {
+		name, ok := control.KeyName(f.Name)
+		if !ok {
+			continue
+		}
+		for _, suffix := range []string{".key", ".private"} {
+			if _, ok := texts[name+suffix]; !ok {
+				return nil, fmt.Errorf("%s%s is missing; a key needs both its .key and its .private file", plain.Text(name), suffix)
+			}
+		}
+		if strings.HasSuffix(f.Name, ".key") {
+			p, err := parsePair(texts[name+".key"], texts[name+".private"])
+			if err != nil {
+				return nil, fmt.Errorf("%s: %w", plain.Text(name), err)
+			}
+			if !slices.ContainsFunc(list, func(q *pair) bool { return q.public == p.public && q.zone == p.zone }) {
+				list = append(list, p)
+			}
+		}
+	}
+	return list, nil
+}
+
+func parsePair(publicText, privateText string) (*pair, error) {
+	parser := dns.NewZoneParser(strings.NewReader(publicText), ".", "")
+	parser.SetDefaultTTL(0)
+	first, _ := parser.Next()
+	rr, ok := first.(*dns.DNSKEY)
+	if !ok {
+		return nil, errors.New("the .key file has no valid DNSKEY record; copy it again")
+	}
+	raw, err := base64.StdEncoding.DecodeString(rr.PublicKey)
+	zone, nameErr := zoneName(rr.Hdr.Name)
+	switch {
+	case err != nil, nameErr != nil, rr.Protocol != 3, rr.Flags&dns.ZONE == 0:
+		return nil, errors.New("the .key file has no valid zone key; copy it again")
+	case bits[rr.Algorithm] == 0:
+		return nil, fmt.Errorf("algorithm %s is not supported; roll the zone to algorithm 8, 10, 13, 14 or 15 on its current signer first", algorithmName(rr.Algorithm))
+	}
+	p := &pair{public: public{rr.Flags, rr.Algorithm, base64.StdEncoding.EncodeToString(raw)}, zone: zone, times: map[string]time.Time{}}
+	var lines []string
+	for line := range strings.Lines(privateText) {
+		name, value, _ := strings.Cut(line, ":")
+		name, value = strings.ToLower(strings.TrimSpace(name)), strings.TrimSpace(value)
+		if at, err := time.Parse(timeLayout, value); err == nil {
+			p.times[name] = at
+		} else if name == "label" {
+			return nil, errors.New("the private key is in an HSM, which is not supported; roll the zone to a key in a file first")
+		} else if value != "" {
+			lines = append(lines, name+": "+value)
+		}
+	}
+	private, err := rr.NewPrivateKey(strings.Join(lines, "\n"))
+	if err != nil {
+		return nil, errors.New("the .private file is not a private key in BIND's format; copy it again")
+	}
+	if p.private = signer(private); p.private == nil || (&dnssec.Key{DNSKEY: p.rdata(), Signer: p.private}).Check() != nil {
+		return nil, errors.New("the private key does not belong to the DNSKEY in the .key file; copy both files again")
+	}
+	return p, nil
+}
+
+// signer returns private with a public half that really belongs to it, or nil. The library copies
+// that half from the DNSKEY without checking it.
+func signer(private crypto.PrivateKey) crypto.Signer {
+	switch k := private.(type) {
+	case ed25519.PrivateKey:
+		if len(k) == ed25519.PrivateKeySize {
+			return k
+		}
+	case *ecdsa.PrivateKey:
+		if k.Curve == nil {
+			return nil
+		}
+		if scalar, err := k.Bytes(); err == nil {
+			if derived, err := ecdsa.ParseRawPrivateKey(k.Curve, scalar); err == nil {
+				return derived
+			}
+		}
+	case *rsa.PrivateKey:
+		if k.D != nil && !slices.Contains(k.Primes, nil) && k.Validate() == nil {
+			k.Precompute()
+			return k
+		}
+	}
+	return nil
+}

@@ -1,0 +1,310 @@
+package keys
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/miekg/dns"
+
+	"geodns/internal/change/settings"
+	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zone"
+	"geodns/internal/dns/zonefile"
+	"geodns/internal/steer/world"
+)
+
+const (
+	queryTimeout = 3 * time.Second
+	// maxServers and maxAddrs limit the queries that a zone's NS records can cause in one round.
+	maxServers, maxAddrs = 32, 4
+)
+
+// network sends queries. Tests replace it to run on a simulated clock.
+type network interface {
+	exchange(ctx context.Context, d *net.Dialer, to netip.AddrPort, q *dns.Msg) (*dns.Msg, error)
+}
+
+type sockets struct{}
+
+func (sockets) exchange(ctx context.Context, d *net.Dialer, to netip.AddrPort, q *dns.Msg) (*dns.Msg, error) {
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
+	defer cancel()
+	proto := "udp"
+	if _, tcp := d.LocalAddr.(*net.TCPAddr); tcp {
+		proto = "tcp"
+	}
+	c, err := d.DialContext(ctx, proto, to.String())
+	if err != nil {
+		return nil, err
+	}
+	defer c.Close()
+	defer context.AfterFunc(ctx, func() { c.Close() })()
+	r, _, err := (&dns.Client{Timeout: queryTimeout}).ExchangeWithConn(q, &dns.Conn{Conn: c})
+	if ctx.Err() != nil {
+		err = errors.New("timed out")
+	}
+	return r, err
+}
+
+// observer asks a zone's name servers and its parent what they serve.
+type observer struct {
+	settings *settings.Current
+	served   *world.Current
+	network  network
+}
+
+// ask sends a query, and repeats it over TCP if the response is truncated. An error code is an error.
+func (ob *observer) ask(ctx context.Context, to netip.AddrPort, name string, t uint16, recursive bool) (r *dns.Msg, err error) {
+	q := new(dns.Msg).SetQuestion(name, t).SetEdns0(1232, true)
+	d, source := &net.Dialer{}, netip.AddrPort{}
+	if q.RecursionDesired = recursive; !recursive {
+		peer := ob.settings.Server(to, "")
+		d.Control, source = peer.Control, netip.AddrPortFrom(peer.Source, 0)
+	}
+	for _, d.LocalAddr = range []net.Addr{net.UDPAddrFromAddrPort(source), net.TCPAddrFromAddrPort(source)} {
+		if r, err = ob.network.exchange(ctx, d, to, q); err != nil || !r.Truncated {
+			break
+		}
+	}
+	for errors.Unwrap(err) != nil {
+		err = errors.Unwrap(err) // the outer errors repeat the addresses
+	}
+	if err == nil && r.Rcode != dns.RcodeSuccess && r.Rcode != dns.RcodeNameError {
+		err = errors.New(dns.RcodeToString[r.Rcode])
+	}
+	return r, err
+}
+
+// resolve asks the configured resolver, or else the system's.
+func (ob *observer) resolve(ctx context.Context, name string, t uint16) (r *dns.Msg, err error) {
+	configured := ob.settings.Config().DNSSEC.Resolver
+	list := []netip.AddrPort{configured.Addr}
+	if configured.Off {
+		return nil, errors.New("dnssec.resolver is off")
+	} else if !configured.Addr.IsValid() {
+		list = systemResolvers("/etc/resolv.conf")
+	}
+	err = errors.New("/etc/resolv.conf lists no resolver")
+	for _, to := range list {
+		if r, err = ob.ask(ctx, to, name, t, true); err == nil && !r.RecursionAvailable && !r.Authoritative {
+			err = errors.New("it does not offer recursion")
+		}
+		if err == nil {
+			return r, nil
+		}
+		err = fmt.Errorf("resolver %s: %w", to, err)
+	}
+	return nil, fmt.Errorf("%w; check dnssec.resolver", err)
+}
+
+func systemResolvers(path string) (list []netip.AddrPort) {
+	conf, err := dns.ClientConfigFromFile(path)
+	for i := 0; err == nil && i < min(len(conf.Servers), 3); i++ {
+		if a, err := netip.ParseAddr(conf.Servers[i]); err == nil {
+			list = append(list, netip.AddrPortFrom(a, 53))
+		}
+	}
+	return list
+}
+
+// localParent returns the served zone that delegates apex, or nil.
+func localParent(w *world.World, apex []byte) *zone.Zone {
+	var name wire.Name
+	if len(apex) == 1 || !name.Set(wire.Parent(apex)) {
+		return nil
+	}
+	s, _ := w.Zones.Find(&name, false)
+	if s == nil || s.Zone == nil || !name.Set(apex) {
+		return nil
+	}
+	if m := s.Zone.Lookup(&name); m.Kind != zone.Cut || m.Label != 0 {
+		return nil
+	}
+	return s.Zone
+}
+
+// parent returns a zone's DS records.
+func (ob *observer) parent(ctx context.Context, name string) (p delegation) {
+	apex := []byte(zonefile.Apex(name))
+	if z := localParent(ob.served.Load(), apex); z != nil && z.Signed() {
+		node, _ := z.Find(apex)
+		set, _ := node.Set(wire.TypeDS)
+		for data := range wire.Records(set.Records) {
+			p.ds = append(p.ds, &dns.DS{KeyTag: uint16(data[0])<<8 | uint16(data[1]), Algorithm: data[2], DigestType: data[3], Digest: fmt.Sprintf("%X", data[4:])})
+		}
+		p.known, p.local, p.ttl = true, true, seconds(set.TTL)
+		return p
+	}
+	r, err := ob.resolve(ctx, name, dns.TypeDS)
+	if err != nil {
+		return delegation{why: err.Error()}
+	}
+	for _, rr := range slices.Concat(r.Answer, r.Ns) {
+		if owner, _ := zoneName(rr.Header().Name); owner != name {
+			continue
+		}
+		switch rr := rr.(type) {
+		case *dns.DS:
+			p.ds, p.ttl = append(p.ds, rr), seconds(rr.Hdr.Ttl)
+		case *dns.SOA:
+			// Only the parent has the DS (RFC 4035 3.1.4.1), so the zone's own denial proves nothing.
+			return delegation{why: "the resolver forwards the DS query to the zone itself; set dnssec.resolver to one that asks the parent"}
+		}
+	}
+	p.known = true
+	return p
+}
+
+func seconds(ttl uint32) time.Duration { return time.Duration(ttl) * time.Second }
+
+// servers reports whether all name servers and notified servers answer the DNSKEY set of z. If serial
+// is not nil, they must also have that version or a newer one.
+func (ob *observer) servers(ctx context.Context, z *zone.Zone, serial *uint32) verdict {
+	set, _ := z.ApexNode().Set(wire.TypeNS)
+	hosts, peers := slices.Collect(wire.Records(set.Records)), ob.settings.Zones().Notify
+	if len(hosts) == 0 || len(hosts) > maxServers {
+		return verdict{unknown, fmt.Sprintf("the zone must have 1 to %d NS records", maxServers)}
+	}
+	results := make([]verdict, len(hosts)+len(peers))
+	var queries sync.WaitGroup
+	for i, host := range hosts {
+		queries.Go(func() { results[i] = ob.host(ctx, z, serial, wire.AppendLower(nil, host)) })
+	}
+	for i, p := range peers {
+		queries.Go(func() {
+			v := ob.server(ctx, z, serial, p.Addr)
+			if v.is == declined {
+				v.is = yes // it does not answer resolvers for this zone
+			}
+			results[len(hosts)+i] = verdict{v.is, fmt.Sprint("secondary ", p.Addr, " ", v.why)}
+		})
+	}
+	queries.Wait()
+	return first(results, no, unknown, declined, yes)
+}
+
+// first returns the first verdict with the earliest of the given answers.
+func first(list []verdict, order ...answer) verdict {
+	for _, is := range order {
+		if i := slices.IndexFunc(list, func(v verdict) bool { return v.is == is }); i >= 0 {
+			return list[i]
+		}
+	}
+	return verdict{}
+}
+
+// host checks one name server. One good address is enough if the others are silent, since this
+// machine may lack IPv4 or IPv6.
+func (ob *observer) host(ctx context.Context, z *zone.Zone, serial *uint32, host []byte) verdict {
+	name := wire.NameString(host)
+	addrs, _ := ob.served.Load().Addresses(host)
+	if len(addrs) == 0 {
+		var err error
+		if addrs, err = ob.lookUp(ctx, name); err != nil {
+			return verdict{unknown, fmt.Sprintf("cannot look up name server %s: %v", name, err)}
+		}
+	}
+	results := make([]verdict, min(len(addrs), maxAddrs))
+	var queries sync.WaitGroup
+	for i := range results {
+		queries.Go(func() {
+			results[i] = ob.address(ctx, z, serial, addrs[i])
+			results[i].why = fmt.Sprintf("%s (%s) %s", name, addrs[i], results[i].why)
+		})
+	}
+	queries.Wait()
+	return first(results, no, yes, unknown, declined)
+}
+
+func (ob *observer) lookUp(ctx context.Context, host string) (addrs []netip.Addr, err error) {
+	for _, t := range []uint16{dns.TypeA, dns.TypeAAAA} {
+		r, err := ob.resolve(ctx, host, t)
+		if err != nil {
+			return nil, err
+		}
+		for _, rr := range r.Answer {
+			if a, err := netip.ParseAddr(rdataText(rr)); err == nil && rr.Header().Rrtype == t {
+				addrs = append(addrs, a.Unmap())
+			}
+		}
+	}
+	if len(addrs) == 0 {
+		return nil, errors.New("it has no address")
+	}
+	return addrs, nil
+}
+
+func rdataText(rr dns.RR) string { return strings.TrimPrefix(rr.String(), rr.Header().String()) }
+
+func (ob *observer) address(ctx context.Context, z *zone.Zone, serial *uint32, a netip.Addr) verdict {
+	if ob.settings.OwnAddresses()(a) {
+		return verdict{is: yes}
+	}
+	to := netip.AddrPortFrom(a, 53)
+	for _, p := range ob.settings.Zones().Notify {
+		if p.Addr.Addr() == a {
+			to = p.Addr
+		}
+	}
+	return ob.server(ctx, z, serial, to)
+}
+
+func (ob *observer) server(ctx context.Context, z *zone.Zone, serial *uint32, to netip.AddrPort) verdict {
+	if refusal := ob.settings.GuardFor(to).Check(to.Addr()); refusal != nil {
+		return verdict{unknown, "is not asked: " + refusal.Error() + "; add it to probe-allow"}
+	}
+	name := wire.NameString(z.Apex())
+	r, err := ob.ask(ctx, to, name, dns.TypeDNSKEY, false)
+	if r != nil && (r.Rcode == dns.RcodeRefused || err == nil && !r.Authoritative) {
+		return verdict{declined, "does not serve the zone"}
+	}
+	if err != nil {
+		return verdict{unknown, "does not answer: " + err.Error()}
+	}
+	ours, theirs, signed := keysOf(z), []public{}, false
+	for _, rr := range r.Answer {
+		if k, ok := rr.(*dns.DNSKEY); ok {
+			theirs = append(theirs, public{k.Flags, k.Algorithm, k.PublicKey})
+		}
+		signed = signed || rr.Header().Rrtype == dns.TypeRRSIG
+	}
+	switch {
+	case len(theirs) > 0 && !slices.ContainsFunc(theirs, func(p public) bool { return slices.Contains(ours, p) }):
+		return verdict{no, "answers with other keys (" + tagsText(theirs) + "); if it is a second primary, make it a secondary of this one"}
+	case !sameSet(ours, theirs):
+		return verdict{no, "does not have the new keys; check its zone transfers"}
+	case !signed:
+		return verdict{no, "answers without signatures; enable DNSSEC on it"}
+	case serial == nil:
+		return verdict{is: yes}
+	}
+	if r, err = ob.ask(ctx, to, name, dns.TypeSOA, false); err != nil {
+		return verdict{unknown, "does not answer: " + err.Error()}
+	}
+	for _, rr := range r.Answer {
+		if soa, ok := rr.(*dns.SOA); ok && !wire.NewerSerial(*serial, soa.Serial) {
+			return verdict{is: yes}
+		}
+	}
+	return verdict{no, fmt.Sprintf("does not have serial %d; check its zone transfers", *serial)}
+}
+
+func sameSet(a, b []public) bool {
+	return len(a) == len(b) && !slices.ContainsFunc(a, func(p public) bool { return !slices.Contains(b, p) })
+}
+
+func tagsText(list []public) string {
+	tags := make([]string, len(list))
+	for i, p := range list {
+		tags[i] = fmt.Sprint(p.tag())
+	}
+	slices.Sort(tags)
+	return strings.Join(tags, ", ")
+}

@@ -1,0 +1,234 @@
+package keys
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"geodns/internal/base/plain"
+	"geodns/internal/dns/dnssec"
+	"geodns/internal/dns/wire"
+	"geodns/internal/server/control"
+)
+
+const (
+	// After a change, the pause between a zone's checks doubles from firstPause to maxPause. A secure
+	// zone is checked every restPause.
+	firstPause, maxPause, restPause = time.Second, 10 * time.Minute, time.Hour
+	// saveEvery is how much of a wait a restart can undo.
+	saveEvery = 5 * time.Minute
+	// maxChecks limits the zones that are checked at once.
+	maxChecks = 16
+)
+
+func (k *Keeper) checkSoon(e *entry) {
+	e.pause = 0
+	k.queue.Set(&e.item, time.Now())
+	k.loop.Wake()
+}
+
+// Run advances the states of all zones until ctx is done.
+func (k *Keeper) Run(ctx context.Context) {
+	var checks sync.WaitGroup
+	defer checks.Wait()
+	slots := make(chan struct{}, maxChecks)
+	k.loop.Run(ctx, func() time.Duration {
+		k.mu.Lock()
+		it, wait := k.queue.Take(time.Now()), k.queue.Wait(time.Now())
+		k.mu.Unlock()
+		if it != nil {
+			slots <- struct{}{}
+			checks.Go(func() {
+				k.check(ctx, it.Value.(*entry))
+				<-slots
+			})
+		}
+		return wait
+	})
+}
+
+// check runs one round of checks for a zone, and takes the step that follows from it.
+func (k *Keeper) check(ctx context.Context, e *entry) {
+	e.checking.Lock()
+	defer e.checking.Unlock()
+	k.mu.Lock()
+	s, retry := e.state, e.refusal != nil
+	k.mu.Unlock()
+	apex := apexOf(s.Zone)
+	o, local := observation{wanted: k.setting(s.Zone).On}, !k.Settings.Secondary(apex)
+	if local && (s.active() || retry) {
+		k.observe(ctx, e, &s, &o)
+	}
+	if ctx.Err() != nil {
+		return
+	}
+	lost := k.checkFiles(e, &s)
+	k.mu.Lock()
+	if e.lost = lost; local && e.state.Phase == s.Phase && slices.Equal(e.state.Keys, s.Keys) { // else a command came first
+		k.advance(e, &o)
+	}
+	k.schedule(e, local)
+	changed := e.state.Phase != s.Phase
+	k.mu.Unlock()
+	if changed {
+		_ = k.Publisher.Signer.Sync(apex) // the error is part of the signer's status
+	}
+	k.logProblems(e)
+}
+
+// observe brings the served zone in line with the state, and asks other servers what the phase
+// depends on.
+func (k *Keeper) observe(ctx context.Context, e *entry, s *state, o *observation) {
+	apex := apexOf(s.Zone)
+	k.mu.Lock()
+	if e.value == nil && e.state.active() && e.refusal == nil {
+		e.value, _ = k.build(e) // For reports the error
+	}
+	value := e.value
+	k.mu.Unlock()
+	z := k.Publisher.Serving(apex)
+	if z != nil && (value == nil || !value.Published(z)) {
+		k.Publisher.Signer.Refresh(apex)
+	}
+	if !s.active() {
+		return
+	}
+	o.parent = k.observer.parent(ctx, s.Zone)
+	if z == nil {
+		o.servers = verdict{no, "the zone is not served here"}
+		return
+	}
+	survey := k.Publisher.Signer.Status(apex).Survey
+	o.ttl = seconds(survey.MaxTTL)
+	switch {
+	case value == nil || !dnssec.Managed(z) || !sameSet(keysOf(z), publics(s.with(key.published))) ||
+		len(survey.Signatures) != 1 || survey.Signatures[dnssec.Tag(value.Data.DNSKEY)] == 0:
+		o.servers = verdict{no, stillSigning}
+	case s.Phase == control.KeysPublishing, s.Phase == control.KeysRollPublish, s.Phase == control.KeysRollSign:
+		k.mu.Lock()
+		if e.serial == nil && e.value == value && s.has(old) {
+			e.serial = new(z.Serial()) // the DNSKEY set does not show who signs the data
+		}
+		serial := e.serial
+		k.mu.Unlock()
+		o.servers = k.observer.servers(ctx, z, serial)
+	}
+}
+
+func publics(list []key) (all []public) {
+	for _, k := range list {
+		all = append(all, k.public)
+	}
+	return all
+}
+
+const stillSigning = "this server is still signing"
+
+// advance takes one step. A step that cannot be stored is not taken.
+func (k *Keeper) advance(e *entry, o *observation) {
+	if o.now = time.Now(); !e.seen.now.IsZero() {
+		o.elapsed = o.now.Sub(e.seen.now)
+	}
+	was := e.state
+	s := was.step(o)
+	e.seen = *o
+	if s.Phase != was.Phase || s.Waiting != was.Waiting || s.Waited/saveEvery != was.Waited/saveEvery || e.unsaved != nil ||
+		s.TTL != was.TTL || s.HasDS != was.HasDS || s.Exposed != was.Exposed || s.DSTTL != was.DSTTL {
+		e.unsaved = k.commit(e, s)
+	}
+	if s.Phase == was.Phase {
+		e.state = s
+	}
+}
+
+func (k *Keeper) schedule(e *entry, local bool) {
+	s := &e.state
+	if e.item.Scheduled() && e.pause == 0 || !s.active() && s.Phase != control.KeysStandby && e.refusal == nil {
+		return
+	}
+	e.pause = min(max(firstPause, 2*e.pause), maxPause)
+	pause := e.pause
+	if left := s.wait() - s.Waited; s.Waiting && left > 0 {
+		pause = min(maxPause, left)
+	} else if e.refusal == nil && e.value != nil && s.Phase == control.KeysSecure && e.seen.servers.why == "" || !local {
+		pause = restPause
+	}
+	k.queue.Set(&e.item, time.Now().Add(pause))
+	k.loop.Wake()
+}
+
+// checkFiles returns an error if a restart would not find the zone's keys. It reads only files that
+// have changed since they were found intact.
+func (k *Keeper) checkFiles(e *entry, s *state) error {
+	intact := e.intact
+	e.intact = nil
+	for _, one := range s.with(key.signs) {
+		path := k.dir.path(one.fileName(s.Zone))
+		_, err := os.Stat(path + ".key")
+		info, privateErr := os.Stat(path + ".private")
+		err = cmp.Or(err, privateErr)
+		if err == nil && !slices.ContainsFunc(intact, func(was os.FileInfo) bool {
+			return os.SameFile(was, info) && was.ModTime().Equal(info.ModTime()) && was.Size() == info.Size() && was.Mode() == info.Mode()
+		}) {
+			_, err = k.dir.readKey(s.Zone, one.public)
+		}
+		if err != nil {
+			return fmt.Errorf("key %d would be lost in a restart: %w; save it with geodns dnssec export, and put it back with geodns dnssec import", one.tag(), err)
+		}
+		if e.intact = append(e.intact, info); info.Mode()&0o007 != 0 {
+			return fmt.Errorf("all users can access %s.private; run chmod 600 on it", path)
+		}
+	}
+	return nil
+}
+
+func (k *Keeper) logProblems(e *entry) {
+	s := k.status(e, false)
+	if text := strings.Join(s.Problems, "; "); text != e.logged {
+		if e.logged = text; text != "" {
+			k.Log.Error("DNSSEC needs attention", "event", "dnssec-problem-found", "zone", s.Zone, "state", s.State, "problems", text)
+		}
+	}
+}
+
+// Reconfigure follows a reload of the configuration, and looks for new files in the key directory. It
+// returns warnings about settings that cannot be applied.
+func (k *Keeper) Reconfigure() (warnings []string) {
+	var changed []string
+	k.mu.Lock()
+	k.readStates()
+	for served := range k.World.Load().Zones.Each {
+		name := wire.NameString(served.Apex())
+		e, on := k.zones[name], k.setting(name).On
+		if e == nil && on || e != nil && (e.refusal != nil || on != (e.state.active() && e.state.Phase != control.KeysLeaving)) {
+			changed = append(changed, name)
+		}
+	}
+	for _, e := range k.zones {
+		if len(k.below[e.state.Zone]) > 0 {
+			e.value = nil // a child may have become a secondary zone, or a local one
+			k.checkSoon(e)
+		}
+	}
+	k.mu.Unlock()
+	for _, name := range changed {
+		if apex := apexOf(name); !k.Settings.Secondary(apex) {
+			_ = k.Publisher.Signer.Sync(apex) // the error is reported below
+		}
+		k.mu.Lock()
+		k.checkSoon(k.entry(name))
+		k.mu.Unlock()
+	}
+	for _, e := range k.entries() {
+		s := k.status(e, false)
+		for _, text := range s.Problems {
+			warnings = append(warnings, warning(&s, text))
+		}
+	}
+	return plain.Top(warnings)
+}

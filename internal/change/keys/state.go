@@ -1,0 +1,281 @@
+package keys
+
+import (
+	"slices"
+	"time"
+
+	"github.com/miekg/dns"
+
+	"geodns/internal/server/control"
+)
+
+const (
+	// margin is added to every wait, for servers that are not asked, such as other anycast instances.
+	margin = time.Hour
+	// leastDSTTL is assumed for a DS from a resolver, which shows only the time left in its cache, and
+	// only one of the parent's servers.
+	leastDSTTL = 48 * time.Hour
+)
+
+// role is what a key does in its zone.
+type role string
+
+const (
+	csk     role = "csk"     // signs everything
+	ksk     role = "ksk"     // signs DNSKEY, CDS and CDNSKEY
+	zsk     role = "zsk"     // signs the rest
+	next    role = "next"    // signs like a KSK until the parent has its DS, and then becomes the CSK
+	old     role = "old"     // is published while caches may hold its signatures
+	retired role = "retired" // is remembered, so that neither it nor its tag is used again
+)
+
+type key struct {
+	public
+	Role role `json:"role"`
+	// Offered is set if the parent should have the key's DS.
+	Offered bool `json:"offered"`
+}
+
+func (k key) signsKeys() bool { return k.Role == csk || k.Role == ksk || k.Role == next }
+func (k key) signsData() bool { return k.Role == csk || k.Role == zsk }
+func (k key) signs() bool     { return k.signsKeys() || k.signsData() }
+func (k key) published() bool { return k.Role != retired }
+
+// state is what is stored for a zone. Its methods have no side effects and read no clock.
+type state struct {
+	Format int              `json:"format"`
+	Zone   string           `json:"zone"`
+	Phase  control.KeyPhase `json:"state"`
+	Since  time.Time        `json:"since"`
+	Keys   []key            `json:"keys"`
+	// Waiting is set once the phase's condition was seen to hold, and Waited is the server's running
+	// time since then. A deadline would let a wrong clock skip the wait.
+	Waiting bool          `json:"waiting"`
+	Waited  time.Duration `json:"waited-ns"`
+	// Confirmed is set if the operator has checked the phase's condition.
+	Confirmed bool `json:"confirmed"`
+	// TTL is the zone's greatest TTL since it last was at rest.
+	TTL time.Duration `json:"ttl-ns"`
+	// Exposed is set if the parent may ever have had a DS, and HasDS if it had one at the last check.
+	// DSTTL is the greatest TTL of that record.
+	Exposed bool          `json:"exposed"`
+	HasDS   bool          `json:"has-ds"`
+	DSTTL   time.Duration `json:"ds-ttl-ns"`
+}
+
+// verdict is the outcome of a check. why explains any but yes.
+type verdict struct {
+	is  answer
+	why string
+}
+
+type answer uint8
+
+const (
+	unknown answer = iota
+	yes
+	no
+	declined // a server does not serve the zone
+)
+
+// observation holds the results of one round of checks.
+type observation struct {
+	now     time.Time
+	elapsed time.Duration // since the previous round, by the monotonic clock
+	wanted  bool          // the zone has "dnssec: on"
+	ttl     time.Duration // the zone's greatest TTL
+	// servers tells whether all name servers answer what the state prescribes.
+	servers verdict
+	parent  delegation
+}
+
+// delegation is what is known of the zone's DS records.
+type delegation struct {
+	known bool
+	why   string // if not known
+	ds    []*dns.DS
+	ttl   time.Duration
+	local bool // the parent zone is served here
+}
+
+// active reports whether the zone is signed.
+func (s *state) active() bool {
+	return s.Phase != "" && s.Phase != control.KeysOff && s.Phase != control.KeysStandby
+}
+
+func (s *state) with(is func(key) bool) []key {
+	return slices.DeleteFunc(slices.Clone(s.Keys), func(k key) bool { return !is(k) })
+}
+
+func (s *state) has(r role) bool {
+	return slices.ContainsFunc(s.Keys, func(k key) bool { return k.Role == r })
+}
+
+func (s *state) knows(p public) bool {
+	return slices.ContainsFunc(s.Keys, func(k key) bool { return k.public == p })
+}
+
+func (s *state) offered() []key {
+	return s.with(func(k key) bool { return k.Offered && s.Phase != control.KeysLeaving })
+}
+
+// valid reports whether a state from a file can be used.
+func (s *state) valid() bool {
+	if !slices.Contains(control.KeyPhases(), s.Phase) {
+		return false
+	}
+	return s.Phase == control.KeysOff || len(s.with(key.signsKeys)) > 0 && len(s.with(key.signsData)) > 0
+}
+
+// matches counts the DS records that name one of the chosen keys.
+func (s *state) matches(list []*dns.DS, chosen func(key) bool) (n int) {
+	for _, ds := range list {
+		if slices.ContainsFunc(s.Keys, func(k key) bool { return chosen(k) && k.namedBy(s.Zone, ds) }) {
+			n++
+		}
+	}
+	return n
+}
+
+// enter returns s at the start of a phase, with each key passed through edit if that is not nil.
+func (s state) enter(p control.KeyPhase, now time.Time, edit func(*key)) state {
+	s.Phase, s.Since, s.Waiting, s.Waited, s.Confirmed, s.Keys = p, now, false, 0, false, slices.Clone(s.Keys)
+	for i := 0; i < len(s.Keys) && edit != nil; i++ {
+		edit(&s.Keys[i])
+	}
+	s.Exposed = s.Exposed || len(s.offered()) > 0
+	return s
+}
+
+// begin returns s with its keys about to be published, or published again.
+func (s state) begin(now time.Time) state {
+	if s.has(next) {
+		return s.enter(control.KeysRollPublish, now, nil)
+	}
+	return s.enter(control.KeysPublishing, now, nil)
+}
+
+// end returns the state of an unsigned zone.
+func (s state) end(now time.Time) state {
+	return state{Zone: s.Zone, Keys: s.Keys}.enter(control.KeysOff, now, func(k *key) { k.Role, k.Offered = retired, false })
+}
+
+// condition reports whether the phase's wait may run.
+func (s *state) condition(o *observation) answer {
+	is, p := o.servers.is, &o.parent
+	switch s.Phase {
+	case control.KeysRollDS, control.KeysLeaving:
+		wanted := s.matches(p.ds, func(k key) bool { return k.Role == next && s.Phase == control.KeysRollDS })
+		switch is = unknown; {
+		case wanted < len(p.ds):
+			is = no
+		// Without any DS, resolvers may have the old key as a trust anchor.
+		case p.known && (wanted > 0 || s.Phase == control.KeysLeaving):
+			is = yes
+		}
+	}
+	switch {
+	case is == yes, is == no:
+		return is
+	case s.Confirmed:
+		return yes
+	}
+	return unknown
+}
+
+// wait returns how long caches may hold what was answered before the phase's condition held
+// (RFC 7583 3.3), or 0 if the phase has no wait.
+func (s *state) wait() time.Duration {
+	switch s.Phase {
+	case control.KeysPublishing, control.KeysRollPublish, control.KeysRollSign:
+		return s.TTL + margin
+	case control.KeysRollDS, control.KeysLeaving:
+		if s.DSTTL == 0 {
+			return leastDSTTL + margin
+		}
+		return s.DSTTL + margin
+	}
+	return 0
+}
+
+// step returns the state that follows s after a round of checks.
+func (s state) step(o *observation) state {
+	if !s.active() {
+		return s
+	}
+	s.note(o)
+	switch leaving := s.Phase == control.KeysLeaving; {
+	case o.wanted && leaving:
+		return s.begin(o.now)
+	case !o.wanted && !s.Exposed:
+		return s.end(o.now)
+	case !o.wanted && !leaving && o.parent.known && !s.HasDS:
+		return s.enter(control.KeysLeaving, o.now, nil)
+	case s.wait() == 0:
+		return s.rest(o)
+	}
+	is := s.condition(o)
+	if s.Waiting {
+		s.Waited += o.elapsed
+	}
+	if s.Waiting = is == yes || is == unknown && s.Waiting; !s.Waiting {
+		s.Waited = 0
+	}
+	if is != yes || s.Waited < s.wait() {
+		return s
+	}
+	return s.advance(o)
+}
+
+// note records the TTLs and the parent's DS.
+func (s *state) note(o *observation) {
+	if s.TTL = max(s.TTL, o.ttl); !o.parent.known {
+		return
+	}
+	if s.HasDS = len(o.parent.ds) > 0; !s.HasDS {
+		return
+	}
+	if s.DSTTL = max(s.DSTTL, o.parent.ttl); !o.parent.local {
+		s.DSTTL = max(s.DSTTL, leastDSTTL)
+	}
+	s.Exposed = s.Exposed || s.matches(o.parent.ds, key.published) > 0
+}
+
+// rest chooses between the two phases without a wait.
+func (s state) rest(o *observation) state {
+	phase := s.Phase
+	switch {
+	case s.matches(o.parent.ds, key.signsKeys) > 0, !o.parent.known && s.Confirmed:
+		phase = control.KeysSecure
+	case o.parent.known:
+		phase = control.KeysAwaitingDS
+	}
+	if phase != s.Phase {
+		return s.enter(phase, o.now, nil)
+	}
+	return s
+}
+
+// advance returns the state after the phase's wait.
+func (s state) advance(o *observation) state {
+	switch s.Phase {
+	case control.KeysRollPublish:
+		return s.enter(control.KeysRollDS, o.now, func(k *key) { k.Offered = k.Role == next })
+	case control.KeysRollDS:
+		return s.enter(control.KeysRollSign, o.now, func(k *key) {
+			if k.Role == next {
+				k.Role = csk
+			} else if k.published() {
+				k.Role = old
+			}
+		})
+	case control.KeysLeaving:
+		return s.end(o.now)
+	}
+	s.TTL = o.ttl
+	return s.enter(control.KeysAwaitingDS, o.now, func(k *key) {
+		if k.Offered = k.signsKeys(); k.Role == old {
+			k.Role = retired
+		}
+	}).rest(o)
+}

@@ -1,0 +1,234 @@
+package keys
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/miekg/dns"
+
+	"geodns/internal/base/plain"
+	"geodns/internal/dns/dnssec"
+	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zone"
+	"geodns/internal/server/control"
+)
+
+const (
+	// overdueAfter is how late a renewal may be before it is reported.
+	overdueAfter = 24 * time.Hour
+	// expiresSoon takes its place for another signer, whose schedule is unknown.
+	expiresSoon = 3 * 24 * time.Hour
+	// stuckAfter is how long name servers may lack the new keys before that is reported.
+	stuckAfter = time.Hour
+)
+
+// command returns a command line that applies to the zone.
+func (s *state) command(verb string, flags ...string) string {
+	return control.OnPrimary().CommandOn("dnssec "+verb, s.Zone, flags...)
+}
+
+// describe returns what must happen before the next phase, and what the operator must do for that.
+func (s *state) describe(o *observation) (waits, todo string) {
+	p, confirm := &o.parent, "; if you have checked it yourself, run "+s.command("confirm")
+	switch s.Phase {
+	case control.KeysStandby:
+		return `the zone to be served from a file here, with "dnssec: on"`, ""
+	case control.KeysPublishing, control.KeysRollPublish, control.KeysRollSign:
+		switch is := s.condition(o); {
+		case s.Waiting && (is == yes || s.Waited < s.wait()):
+			return "older answers to expire from caches", ""
+		case o.servers.why == "", o.servers.why == stillSigning:
+			return "all name servers to have the new version", ""
+		case is == unknown:
+			todo = confirm
+		}
+		return "all name servers to have the new version", o.servers.why + todo
+	case control.KeysAwaitingDS:
+		waits, todo = "the parent to publish the DS", "submit the DS record to the registrar, unless the parent reads CDS records"
+	case control.KeysRollDS:
+		waits, todo = "the parent to publish only the new DS", "replace all DS records at the registrar with the new one, unless the parent reads CDS records"
+	case control.KeysLeaving:
+		waits, todo = "the parent to remove the DS", "remove all DS records at the registrar, unless the parent reads CDS records"
+	default:
+		return "", ""
+	}
+	switch {
+	case s.Waiting && (s.condition(o) == yes || s.Waited < s.wait()):
+		return "the old DS to expire from caches", ""
+	case p.local:
+		todo = "nothing if the parent zone is signed by this server; otherwise change the DS records in it"
+	case !p.known && p.why != "":
+		todo += "; the parent cannot be checked (" + p.why + ")" + confirm
+	case s.Phase == control.KeysRollDS && p.known && len(p.ds) == 0:
+		todo += "; if resolvers use a trust anchor instead, replace that and run " + s.command("confirm")
+	}
+	return waits, todo
+}
+
+// problems lists what is wrong with an active state. bogus is set if resolvers reject the zone.
+func (s *state) problems(o *observation, on bool, algorithm uint8, now time.Time) (list []string, bogus bool) {
+	if ds := o.parent.ds; len(ds) > 0 && s.matches(ds, key.signsKeys) == 0 {
+		list, bogus = append(list, fmt.Sprintf("the parent's DS names key %d, which does not sign the zone, so validating resolvers reject it; run geodns dnssec import with that key, or remove the DS at the registrar", ds[0].KeyTag)), true
+	}
+	if !on && s.Phase != control.KeysLeaving && s.Exposed {
+		list = append(list, `still signed without "dnssec: on", because the parent may have a DS; restore the setting, or run `+s.command("off"))
+	}
+	if have := s.with(key.signs)[0].Algorithm; algorithm != 0 && algorithm != have {
+		list = append(list, fmt.Sprintf("algorithm %s is ignored, because the zone is signed with %s and that cannot change while it is signed; remove the setting, or run %s first", algorithmName(algorithm), algorithmName(have), s.command("off")))
+	}
+	if _, todo := s.describe(o); !s.Waiting && o.servers.is != yes && o.servers.why != "" && strings.HasPrefix(todo, o.servers.why) && now.Sub(s.Since) > stuckAfter {
+		list = append(list, "the keys cannot advance: "+todo)
+	}
+	return list, bogus
+}
+
+func (k *Keeper) entries() []*entry {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return slices.Collect(maps.Values(k.zones))
+}
+
+// status returns a zone's status. It leaves out the records and keys unless full is set.
+func (k *Keeper) status(e *entry, full bool) control.Signing {
+	k.mu.Lock()
+	s, o, refusal, others := e.state, e.seen, e.refusal, []error{e.unsaved, e.lost}
+	k.mu.Unlock()
+	apex, now, setting := apexOf(s.Zone), time.Now(), k.setting(s.Zone)
+	z, local := k.Publisher.Serving(apex), !k.Settings.Secondary(apex)
+	out := control.Signing{Zone: s.Zone, State: cmp.Or(s.Phase, control.KeysOff), Since: s.Since, Problems: []string{}, Keys: []control.PublicKey{}, DS: []string{}, DNSKEY: []string{}}
+	if local && s.active() {
+		list, bogus := s.problems(&o, setting.On, setting.Algorithm, now)
+		out.Problems, out.Bogus = append(out.Problems, list...), bogus
+		if z == nil && s.HasDS {
+			out.Problems = append(out.Problems, "the zone is not served, but its parent has a DS; if it has moved away for good, run "+s.command("off", "--force"))
+		}
+		if s.Waiting && s.Waited < s.wait() {
+			out.Until = cmp.Or(o.now, now).Add(s.wait() - s.Waited).Truncate(time.Second)
+		}
+	} else if s.active() {
+		s.Phase, out.State = control.KeysStandby, control.KeysStandby
+	}
+	if s.Phase == control.KeysStandby && z != nil {
+		if list := slices.DeleteFunc(keysOf(z), func(p public) bool { return !p.entry() || s.knows(p) }); len(list) > 0 {
+			out.Problems = append(out.Problems, "the standby keys lack key "+tagsText(list)+"; export the keys on the primary again, and import them here")
+		}
+	}
+	out.WaitsFor, out.Todo = s.describe(&o)
+	if z != nil {
+		signer := k.Publisher.Signer.Status(apex)
+		refusal = cmp.Or(refusal, signer.Err)
+		addExpiry(&out, z, &signer.Survey, local, now)
+	}
+	if local && refusal != nil {
+		out.Problems = append(out.Problems, "cannot sign: "+refusal.Error())
+		others = others[:1] // it would repeat the cause
+	}
+	for _, err := range others {
+		if err != nil {
+			out.Problems = append(out.Problems, err.Error())
+		}
+	}
+	if full {
+		addRecords(&out, &s, &o)
+	}
+	return out
+}
+
+// addExpiry adds what follows from the signatures of the served version.
+func addExpiry(out *control.Signing, z *zone.Zone, v *dnssec.Survey, local bool, now time.Time) {
+	if !z.Signed() {
+		return
+	}
+	if out.State == control.KeysOff && (!local || dnssec.Presigned(z)) {
+		out.State = control.KeysElsewhere
+	}
+	if out.Expires = v.Expires; v.Expires.IsZero() {
+		return
+	}
+	left, remedy := v.Expires.Sub(now), "re-sign the zone file"
+	if out.Overdue = left < expiresSoon || dnssec.Managed(z) && now.Sub(v.Renewal) > overdueAfter; !out.Overdue {
+		return
+	}
+	if !local {
+		remedy = "check the primary, and transfers from it"
+	} else if dnssec.Managed(z) {
+		remedy = "see the runbook expiring-signatures.md"
+	}
+	text := "signatures were not renewed, and expire in " + plain.Age(left)
+	if left <= 0 {
+		// A zone that no DS refers to is not validated.
+		text, out.Bogus = "signatures expired "+plain.Age(-left)+" ago", out.Bogus || out.State != control.KeysPublishing && out.State != control.KeysAwaitingDS
+	}
+	out.Problems = append(out.Problems, text+"; "+remedy)
+}
+
+func addRecords(out *control.Signing, s *state, o *observation) {
+	for _, one := range s.with(key.published) {
+		out.Keys = append(out.Keys, control.PublicKey{Tag: one.tag(), Algorithm: algorithmName(one.Algorithm), Role: string(one.Role)})
+	}
+	for _, one := range s.offered() {
+		rr := one.record(s.Zone)
+		out.DS, out.DNSKEY = append(out.DS, s.Zone+" IN DS "+rdataText(rr.ToDS(dns.SHA256))), append(out.DNSKEY, s.Zone+" IN DNSKEY "+rdataText(rr))
+	}
+	if o.parent.known {
+		out.ParentDS = []string{}
+	}
+	for _, ds := range o.parent.ds {
+		out.ParentDS = append(out.ParentDS, s.Zone+" IN DS "+rdataText(ds))
+	}
+}
+
+// Signings returns the status of all zones that are signed, or have keys, sorted by name.
+func (k *Keeper) Signings() []control.Signing { return k.all(true) }
+
+// Brief is like Signings, but leaves out the records and keys.
+func (k *Keeper) Brief() []control.Signing { return k.all(false) }
+
+func (k *Keeper) all(full bool) []control.Signing {
+	entries := k.entries()
+	k.mu.Lock()
+	for s := range k.World.Load().Zones.Each {
+		if s.Zone != nil && s.Zone.Signed() {
+			if name := wire.NameString(s.Apex()); k.zones[name] == nil {
+				entries = append(entries, &entry{state: state{Zone: name}})
+			}
+		}
+	}
+	k.mu.Unlock()
+	list := []control.Signing{}
+	for _, e := range entries {
+		if s := k.status(e, full); s.State != control.KeysOff || len(s.Problems) > 0 {
+			list = append(list, s)
+		}
+	}
+	slices.SortFunc(list, func(a, b control.Signing) int { return strings.Compare(a.Zone, b.Zone) })
+	return list
+}
+
+func warning(s *control.Signing, problem string) string {
+	return "DNSSEC of " + s.Zone + ": " + problem
+}
+
+// Summary returns the totals for the server's status, or nil if no zone is signed, and the first
+// problems. They never affect readiness: signatures age equally on all name servers.
+func (k *Keeper) Summary() (sum *control.SigningSummary, warnings []string) {
+	for _, s := range k.Brief() {
+		if sum == nil {
+			sum = &control.SigningSummary{States: map[control.KeyPhase]int{}, Bogus: []string{}}
+		}
+		if sum.States[s.State]++; !s.Expires.IsZero() && (sum.Expires.IsZero() || s.Expires.Before(sum.Expires)) {
+			sum.Expires = s.Expires
+		}
+		if s.Bogus && len(sum.Bogus) < plain.MaxListed {
+			sum.Bogus = append(sum.Bogus, s.Zone)
+		}
+		for _, text := range s.Problems {
+			warnings = append(warnings, warning(&s, text))
+		}
+	}
+	return sum, plain.Top(warnings)
+}
