@@ -60,7 +60,9 @@ func declare(im *Import) *declared {
 				if p.static() {
 					continue
 				}
-				n++
+				if p.declares() {
+					n++
+				}
 				if _, ok := d.specs[p]; !ok {
 					d.specs[p], policies = p.Steer, append(policies, p)
 				}
@@ -311,8 +313,13 @@ func (d *declared) siteMap(p *Policy, steps [][]string) string {
 	}
 	var records []*record
 	open := map[string]*record{}
+	heads := map[string]string{}
 	for _, r := range p.Routes {
-		head := steertxt.Map{Order: d.order(p, steps, r.Order), Only: r.Only}.String()
+		key := fmt.Sprint(r.Order, r.Only)
+		if heads[key] == "" {
+			heads[key] = steertxt.Map{Order: d.order(p, steps, r.Order), Only: r.Only}.String()
+		}
+		head := heads[key]
 		if r.Selector == "" {
 			records = append(records, &record{head: head, comment: r.Comment})
 			continue

@@ -30,7 +30,7 @@ func (p Pos) String() string {
 
 // Errorf returns an error that begins with the place and is safe to print.
 func (p Pos) Errorf(format string, args ...any) error {
-	return fmt.Errorf("%s", plain.Text(p.String()+": "+fmt.Sprintf(format, args...)))
+	return Finding{Pos: p, Text: fmt.Sprintf(format, args...)}
 }
 
 // Finding is one entry of the report.
@@ -42,6 +42,8 @@ type Finding struct {
 }
 
 func (f Finding) String() string { return plain.Text(f.Pos.String() + ": " + f.Text) }
+
+func (f Finding) Error() string { return f.String() }
 
 // Report collects findings, each once.
 type Report struct {
@@ -103,11 +105,12 @@ type Import struct {
 	Source   *Source
 	Settings Settings
 
-	kind   string
-	zones  []*Zone
-	checks []namedCheck
-	files  []file
-	names  names // of files, and of checks
+	kind    string
+	zones   []*Zone
+	checks  []namedCheck
+	files   []file
+	secrets []string // folders
+	names   names    // of files, and of checks
 }
 
 // New returns an empty Import. kind names the other server in comments, and path is the file or

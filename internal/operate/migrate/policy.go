@@ -76,6 +76,11 @@ func (im *Import) Check(name, comment string, c steertxt.Check) string {
 	return label
 }
 
+// Entry returns a new name for an entry under checks: in geodns.yaml.
+func (im *Import) Entry(name string) string {
+	return strings.TrimSuffix(im.names.unique(Label(name), "._entry"), "._entry")
+}
+
 // members yields each member with its group.
 func (p *Policy) members(yield func(*Group, *Member) bool) {
 	for i := range p.Groups {
@@ -95,6 +100,11 @@ func (p *Policy) static() bool {
 	list := p.Groups[0].Members
 	return len(list) == 1 || p.Steer.Answers == 0 && p.Steer.Pick == steertxt.PickRotate && list[0].Host == "" &&
 		!slices.ContainsFunc(list, func(m Member) bool { return m.Down })
+}
+
+// declares reports whether the policy needs a site, node or check.
+func (p *Policy) declares() bool {
+	return len(p.Steer.Check) > 0 || len(p.Groups) > 1 || slices.ContainsFunc(p.Groups[0].Members, func(m Member) bool { return m.Down || m.Host != "" })
 }
 
 // first returns the group that a client of unknown location gets.
@@ -120,7 +130,7 @@ func (d *declared) records(b *strings.Builder, z *Zone, s *Steered) {
 		if len(spec.Check) > 0 && s.MinTTL > 0 && s.MinTTL < s.TTL {
 			spec.TTLLow, spec.TTLHigh = s.MinTTL, s.TTL
 		}
-		if z != d.home {
+		if z != d.home && p.declares() {
 			spec.With = steertxt.Name(d.home.Apex)
 		}
 		if len(s.Policies) > 1 {

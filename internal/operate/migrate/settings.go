@@ -87,6 +87,11 @@ func Quote(text string) string {
 	return strconv.Quote(text)
 }
 
+// Remark returns text as a comment for the end of a line, or "".
+func Remark(text string) string {
+	return strings.TrimSuffix(commentLines(" #", strings.Join(strings.Fields(text), " ")), "\n")
+}
+
 // List returns the texts as a YAML list on one line.
 func List(texts ...string) string {
 	quoted := make([]string, len(texts))

@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -127,12 +128,15 @@ func (s *Source) Find(path string, at Pos) string {
 	return path
 }
 
-func exists(pattern string) bool {
+func exists(pattern string) bool { return len(Glob(pattern)) > 0 }
+
+// Glob returns the file with the given name, or else those that match it as in a shell.
+func Glob(pattern string) []string {
 	if _, err := os.Stat(pattern); err == nil {
-		return true
+		return []string{pattern}
 	}
 	list, _ := filepath.Glob(pattern)
-	return len(list) > 0
+	return slices.DeleteFunc(list, func(path string) bool { return filepath.Base(path)[0] == '.' })
 }
 
 // Inside reports whether path is dir or below it.

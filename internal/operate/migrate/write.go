@@ -10,6 +10,7 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"geodns/internal/base/plain"
@@ -34,7 +35,9 @@ type file struct {
 // Secret adds a file that only its owner can read. It returns the file's path in the output, which
 // is name in the folder dir unless that is taken.
 func (im *Import) Secret(dir, name, text string) string {
-	name = im.names.unique(dir+"/"+name, "")
+	if name = im.names.unique(dir+"/"+name, ""); !slices.Contains(im.secrets, dir) {
+		im.secrets = append(im.secrets, dir)
+	}
 	im.files = append(im.files, file{name: name, text: text, mode: 0o600})
 	return name
 }
@@ -121,6 +124,7 @@ func (im *Import) render() (served int) {
 		head.Set(List(listen...), "listen")
 	}
 	head.Set("zones", "zones")
+	head.Set("detect", "zone-files")
 	head.Comment("For a system service, remove store and control to use /var/lib/geodns and /run/geodns.", "store")
 	head.Set("state/geodns.db", "store")
 	head.Set("control.sock", "control")
@@ -129,7 +133,11 @@ func (im *Import) render() (served int) {
 	if s.Private {
 		f.mode = 0o600
 	}
-	im.files = append(im.files, f)
+	ignored := "/state/\n/control.sock\n"
+	for _, dir := range im.secrets {
+		ignored += "/" + dir + "/\n"
+	}
+	im.files = append(im.files, f, file{name: ".gitignore", text: ignored, mode: 0o644})
 	return served + len(s.root.at([]string{"secondary"}).items)
 }
 
@@ -157,8 +165,8 @@ func (f file) write(dir string) error {
 
 // verify runs "geodns check" on the result in temp, and returns the number of warnings.
 func (im *Import) verify(temp, dir string) (warnings int) {
+	moved := strings.NewReplacer(temp, filepath.Clean(dir))
 	reject := func(file string, line int, text string) {
-		moved := strings.NewReplacer(temp, filepath.Clean(dir))
 		im.Differs(Pos{moved.Replace(file), line}, "geodns check rejects this: %s", moved.Replace(text))
 	}
 	path := filepath.Join(temp, ConfigFile)
@@ -170,9 +178,18 @@ func (im *Import) verify(temp, dir string) (warnings int) {
 	} else if err != nil {
 		reject(path, 0, err.Error())
 	}
+	// Some errors, such as a mail exchanger without an address, do not keep a zone from being served.
+	served, allServed := map[string]bool{}, true
+	for _, z := range report.Zones {
+		served[z.File], allServed = !z.Refused, allServed && !z.Refused
+	}
 	for _, f := range report.Findings {
-		if f.Severity == zonefile.Error {
-			reject(f.Pos.File, f.Pos.Line, strings.TrimPrefix(f.String(), f.Pos.String()+": "))
+		switch text := strings.TrimPrefix(f.String(), f.Pos.String()+": "); {
+		case f.Severity != zonefile.Error:
+		case served[f.Pos.File] || allServed && Inside(filepath.Join(temp, "zones"), f.Pos.File):
+			im.Note(Pos{moved.Replace(f.Pos.File), f.Pos.Line}, "the zone is served, but geodns check reports an error: %s", moved.Replace(text))
+		default:
+			reject(f.Pos.File, f.Pos.Line, text)
 		}
 	}
 	return report.Warnings()

@@ -1,0 +1,64 @@
+package main
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+
+	"github.com/spf13/cobra"
+
+	"geodns/internal/base/plain"
+	"geodns/internal/operate/migrate"
+	"geodns/internal/operate/migrate/bind"
+	"geodns/internal/operate/migrate/gdnsd"
+	"geodns/internal/server/control"
+)
+
+func newImport() *cobra.Command {
+	return newGroup("import", "Convert another server's configuration and zones",
+		newImportKind("gdnsd", "DIRECTORY", "Convert a gdnsd configuration directory", gdnsd.Read),
+		newImportKind("bind", "NAMED.CONF", "Convert a BIND configuration and its zones", bind.Read),
+	)
+}
+
+// newImportKind returns the subcommand for one kind of source. read fills the Import, and returns an
+// error only if nothing should be written.
+func newImportKind(kind, source, short string, read func(*migrate.Import) error) *cobra.Command {
+	var out string
+	cmd := &cobra.Command{
+		Use:   kind + " " + source + " --out DIR",
+		Short: short,
+		Long: short + `.
+
+Import writes DIR/geodns.yaml, DIR/zones and DIR/report.txt, which lists everything that has
+no counterpart in geodns, with its file and line. DIR must be missing or empty. The source is
+only read, and no server is contacted.
+
+The exit code is 0 if geodns would give the same answers, and 1 if they would differ or the
+source cannot be read.`,
+		Args: exactly(1, "expected one argument: the "+source+" to import"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if out == "" {
+				return usageError{errors.New("--out is required")}
+			}
+			im := migrate.New(kind, args[0])
+			if err := im.CheckOutput(out); err != nil {
+				return err
+			}
+			if err := read(im); err != nil {
+				return err
+			}
+			summary, err := im.Write(out)
+			if err != nil {
+				return err
+			}
+			w := newPage(cmd.OutOrStdout())
+			w.printf("%s%s", im.Format(plain.MaxListed), summary)
+			next := control.CLI{Program: os.Args[0]}.Command("check", "--config", filepath.Join(out, migrate.ConfigFile))
+			w.printf("wrote %s; next, run: %s\n", plain.Text(out), plain.Text(next))
+			return failedIf(len(im.Findings(true)) > 0, w.err)
+		},
+	}
+	cmd.Flags().StringVar(&out, "out", "", "the `DIR` to write to; it must be missing or empty")
+	return cmd
+}

@@ -1,0 +1,336 @@
+package bind
+
+import (
+	"cmp"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"geodns/internal/base/plain"
+	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zonefile"
+	"geodns/internal/operate/migrate"
+)
+
+// peers imports transfers, notifications and updates.
+type peers struct {
+	*config
+	lists   map[string]*statement // named lists of servers
+	servers []*statement
+}
+
+func newPeers(c *config) *peers {
+	p := &peers{config: c, lists: map[string]*statement{}, servers: c.top.all("server")}
+	for _, s := range c.top.all("primaries", "masters", "remote-servers") {
+		p.lists[s.value()] = s
+	}
+	return p
+}
+
+// remote is a primary, or a server that is notified.
+type remote struct {
+	addr     netip.AddrPort
+	key, tls string
+}
+
+// remotes returns the servers in a list. from holds what they inherit.
+func (p *peers) remotes(s *statement, from remote, view *statement, seen map[*statement]bool) (list []remote) {
+	if s == nil || seen[s] {
+		return nil
+	}
+	seen[s] = true
+	standard := port(s.after("port"), from.addr.Port())
+	for _, e := range s.block {
+		a, err := netip.ParseAddr(e.word(0))
+		r := remote{netip.AddrPortFrom(a, port(e.after("port"), standard)), cmp.Or(e.after("key"), from.key), cmp.Or(e.after("tls"), from.tls)}
+		if named := p.lists[strings.ToLower(e.word(0))]; named != nil {
+			list = append(list, p.remotes(named, r, view, seen)...)
+			continue
+		} else if err != nil {
+			p.im.Differs(e.at, "%q is neither an address nor a defined list of servers%s", e.word(0), because(e.word(0)))
+			continue
+		}
+		for _, server := range slices.Concat(view.all("server"), p.servers) {
+			if keys := server.get("keys"); r.key == "" && keys != nil && parsePrefix(server.word(1)).Contains(a) {
+				if r.key = keys.word(1); len(keys.block) > 0 {
+					r.key = keys.block[0].word(0)
+				}
+			}
+		}
+		if r.tls == "none" {
+			r.tls = ""
+		}
+		if r.addr.Port() == 0 && r.tls != "" {
+			r.addr = netip.AddrPortFrom(a, port(p.options.get("tls-port").word(1), 853))
+		} else if r.addr.Port() == 0 {
+			r.addr = netip.AddrPortFrom(a, port(p.options.get("port").word(1), 53))
+		}
+		if r.key == "" || p.keys.use(keyName(r.key), e.at) {
+			list = append(list, r)
+		}
+	}
+	return list
+}
+
+func (p *peers) remotesOf(z *zone, s *statement) []remote {
+	var view *statement
+	if len(z.scope) == 3 {
+		view = z.scope[1]
+	}
+	return p.remotes(s, remote{}, view, map[*statement]bool{})
+}
+
+// format returns a server for geodns.yaml, where field is the key of its address.
+func (p *peers) format(r remote, field string) string {
+	var more string
+	if r.key != "" {
+		more = ", key: " + migrate.Quote(keyName(r.key))
+	}
+	if r.tls != "" && field == "at" {
+		mode := ", tls: on"
+		for _, s := range p.top.all("tls") {
+			if host := s.get("remote-hostname"); s.word(1) == r.tls && (host != nil || s.get("ca-file") != nil) {
+				if mode = ", tls: verify"; host != nil {
+					mode += ", tls-name: " + migrate.Quote(host.word(1))
+				}
+				p.im.Note(s.at, "geodns verifies primaries with the system's CAs, and sends no client certificate; for a private CA, see docs/replication.md")
+			}
+		}
+		more += mode
+	}
+	if more == "" {
+		return migrate.Quote(r.addr.String())
+	}
+	return "{" + field + ": " + migrate.Quote(r.addr.String()) + more + "}"
+}
+
+// share imports who may transfer and update the zones, who is notified, and where they come from.
+func (p *peers) share(zones []*zone) {
+	var lists []*acl
+	var targets []remote
+	var unset *zone
+	notifyNS, modes := false, map[string]bool{}
+	for _, z := range zones {
+		if z.secondary {
+			p.secondary(z)
+		} else {
+			p.updates(z)
+		}
+		allow, mode, also := z.scope.get("allow-transfer"), cmp.Or(z.scope.get("notify").value(), "yes"), z.scope.get("also-notify")
+		if z.stock() {
+			continue
+		}
+		if l := p.acls.compile(allow); l == nil {
+			unset = cmp.Or(unset, z)
+		} else if len(allow.words) > 1 {
+			p.im.Differs(allow.at, "geodns cannot limit transfers to a port or to TLS, so none are allowed; set transfer.allow")
+			lists = append(lists, &acl{})
+		} else if !slices.Contains(lists, l) {
+			lists = append(lists, l)
+		}
+		var own []remote
+		if mode != "no" && (!z.secondary || !strings.HasSuffix(mode, "-only")) {
+			own, notifyNS = p.remotesOf(z, also), notifyNS || mode != "explicit"
+		}
+		for _, r := range own {
+			if !slices.ContainsFunc(targets, func(t remote) bool { return t.addr == r.addr }) {
+				targets = append(targets, r)
+			}
+		}
+		if modes[mode+also.text()] = true; len(modes) == 2 {
+			modes[""] = true
+			p.im.Note(z.at, "the zones notify different servers, but geodns notifies all of them of every zone")
+		}
+	}
+	allow := p.transfers(lists, targets, unset)
+	if allow != nil {
+		p.im.Settings.Set(migrate.List(allow...), "transfer", "allow")
+	}
+	if notifyNS && allow != nil {
+		p.im.Settings.Append("ns", "transfer", "notify")
+	}
+	for _, r := range targets {
+		p.im.Settings.Append(p.format(r, "to"), "transfer", "notify")
+	}
+}
+
+// transfers returns transfer.allow. It applies to all zones, so it has only what they all allow.
+func (p *peers) transfers(lists []*acl, notified []remote, unset *zone) (allow []string) {
+	if unset != nil {
+		p.im.Note(unset.at, "without allow-transfer, BIND 9.18 lets anyone transfer a zone and 9.20 nobody; check that transfer.allow lists your secondaries, and only them")
+	}
+	if lists == nil {
+		for _, r := range notified {
+			if allow = append(allow, r.addr.Addr().String()); r.key != "" {
+				allow[len(allow)-1] = "key:" + keyName(r.key)
+			}
+		}
+		slices.Sort(allow)
+		return slices.Compact(allow)
+	}
+	granted := p.acls.common(lists...)
+	for _, c := range granted {
+		if c.String() == "any" {
+			allow = append(allow, "0.0.0.0/0", "::/0")
+		} else if !c.isKey() || p.keys.use(c.selector[len("key="):], lists[0].at) {
+			allow = append(allow, c.String())
+		}
+	}
+	for _, l := range lists {
+		if lost := p.acls.missing(l, granted); lost != nil {
+			p.im.Differs(l.at, "transfers are refused to %s: transfer.allow applies to all zones, without exceptions or conditions; add those that may have every zone", plain.List(lost, 10))
+			for _, name := range lost {
+				if key, ok := strings.CutPrefix(name, "key:"); ok {
+					p.keys.use(key, l.at)
+				}
+			}
+		}
+	}
+	return allow
+}
+
+func (p *peers) secondary(z *zone) {
+	z.all("file", "masterfile-format")
+	var from []string
+	for _, r := range p.remotesOf(z, z.get("primaries", "masters")) {
+		from = append(from, p.format(r, "at"))
+	}
+	if from == nil {
+		p.im.Differs(z.at, "zone %s has no usable primary, and was not imported", z.name())
+		return
+	}
+	path := []string{"secondary"}
+	for _, s := range z.scope.get("catalog-zones").all("zone") {
+		if keyName(s.word(1)) == keyName(z.name()) {
+			path = []string{"catalog", "consume"}
+			p.im.Note(s.at, "geodns transfers a catalog's members from the catalog's own primaries")
+		}
+	}
+	p.im.Settings.Append("{zone: "+migrate.Quote(z.name())+", primaries: ["+strings.Join(from, ", ")+"]}"+migrate.Remark(z.comment), path...)
+	if s := z.scope.get("allow-update-forwarding"); s != nil && p.acls.missing(p.acls.compile(s), nil) != nil {
+		p.im.Differs(s.at, "geodns does not forward updates; send them to the primary")
+	}
+	if s := z.get("inline-signing"); s.value() == "yes" {
+		p.im.Differs(s.at, "geodns does not sign secondary zones; sign %s on its primary", z.name())
+	}
+}
+
+// grant adds an entry to a zone's updates.
+func (p *peers) grant(z *zone, at migrate.Pos, key string, names, types []string) {
+	if !p.keys.use(key, at) {
+		return
+	}
+	item := "{key: " + migrate.Quote(key)
+	if names != nil {
+		item += ", names: " + migrate.List(names...)
+	}
+	if types != nil {
+		item += ", types: " + migrate.List(types...)
+	}
+	p.im.Settings.Append(item+"}", "zone", z.name(), "updates")
+}
+
+const apexTypes = "the SOA and NS records of the zone itself need types: in updates; see docs/update.md"
+
+func (p *peers) updates(z *zone) {
+	policy := z.get("update-policy")
+	if policy == nil {
+		s := z.scope.get("allow-update")
+		if s == nil || z.stock() {
+			return
+		}
+		l := p.acls.compile(s)
+		granted := slices.DeleteFunc(p.acls.common(l), func(c *client) bool { return !c.isKey() })
+		for _, c := range granted {
+			p.grant(z, s.at, c.selector[len("key="):], nil, nil)
+			p.im.Note(s.at, apexTypes)
+		}
+		if lost := p.acls.missing(l, granted); lost != nil {
+			p.im.Differs(s.at, "updates are refused to %s: geodns grants them to keys, regardless of the address; see docs/update.md", plain.List(lost, 10))
+		}
+		return
+	}
+	if !policy.hasBlock {
+		p.im.Differs(policy.at, "geodns has no session key for nsupdate -l; create a key, and grant it updates: see docs/update.md")
+	}
+	restricted := map[string]bool{} // keys that a deny rule has named
+	for _, rule := range policy.block {
+		identity := keyName(rule.word(1))
+		keys := []string{identity}
+		if suffix, ok := strings.CutPrefix(identity, "*."); ok {
+			keys = slices.DeleteFunc(slices.Clone(p.keys.names), func(key string) bool { return !strings.HasSuffix(key, "."+suffix) })
+		}
+		for _, key := range keys {
+			if rule.word(0) != "grant" {
+				restricted[key] = true
+			} else if restricted[key] {
+				p.im.Differs(rule.at, "geodns has no deny rules, so this grant for %s was not imported; list the names that it may change under updates", key)
+			} else {
+				p.rule(z, rule, key)
+			}
+		}
+		if len(keys) == 0 {
+			p.im.Differs(rule.at, "the rule names no defined key, and was not imported")
+		}
+	}
+}
+
+// rule imports a grant of update-policy for one key.
+func (p *peers) rule(z *zone, rule *statement, key string) {
+	kind, subject, rest := strings.ToLower(rule.word(2)), keyName(rule.word(3)), rule.words[min(4, len(rule.words)):]
+	itself, below := true, false
+	switch kind {
+	case "name":
+	case "subdomain":
+		below = true
+	case "zonesub":
+		subject, below, rest = keyName(z.name()), true, rule.words[3:]
+	case "wildcard":
+		subject, below = strings.CutPrefix(subject, "*.")
+		itself = !below
+	case "self", "selfsub", "selfwild":
+		subject, itself, below = key, kind != "selfwild", kind != "self"
+	default:
+		p.im.Differs(rule.at, "update rules of the type %s have no counterpart, so this one was not imported", kind)
+		return
+	}
+	owner, err := zonefile.ParseNameLower(cmp.Or(subject, "."), nil)
+	apex := []byte(z.apex)
+	if err == nil && below && len(owner) < len(apex) && migrate.Below(apex, owner) {
+		owner, itself = apex, true
+	}
+	if err != nil || !migrate.Below(owner, apex) {
+		return // it grants nothing in this zone
+	} else if owner[0] == 1 && owner[1] == '*' {
+		p.im.Differs(rule.at, "geodns cannot grant a wildcard record without the names that it covers, so the rule was not imported")
+		return
+	}
+	var names, types []string
+	if itself {
+		names = append(names, migrate.Relative(owner, apex))
+	}
+	if below {
+		names = append(names, strings.TrimSuffix("*."+migrate.Relative(owner, apex), ".@"))
+	}
+	all := len(rest) == 0
+	for _, word := range rest {
+		text, _, counted := strings.Cut(strings.ToUpper(word), "(")
+		if counted {
+			p.im.Differs(rule.at, "geodns does not limit the number of records that a key adds")
+		}
+		if t, err := zonefile.ParseType(text); text == "ANY" {
+			all = true
+			p.im.Note(rule.at, apexTypes)
+		} else if err == nil {
+			types = append(types, wire.TypeString(t))
+		}
+	}
+	if len(rest) == 0 && below {
+		p.im.Differs(rule.at, "without types, geodns also lets %s add NS records below the apex, which BIND does not; list the types under updates", key)
+	}
+	if all {
+		p.grant(z, rule.at, key, names, nil)
+	} else if types != nil {
+		p.grant(z, rule.at, key, names, types)
+	}
+}

@@ -1,0 +1,291 @@
+package gdnsd
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"geodns/internal/operate/migrate"
+)
+
+// value is a string, an array or a hash of gdnsd's configuration language. Its methods accept nil,
+// which stands for a missing key.
+type value struct {
+	at      migrate.Pos
+	key     string // in a hash
+	comment string
+	text    string
+	items   []*value          // of an array or a hash, in order
+	keys    map[string]*value // nil unless it is a hash
+	array   bool
+	used    bool
+}
+
+func (v *value) isHash() bool   { return v != nil && v.keys != nil }
+func (v *value) isString() bool { return v != nil && v.keys == nil && !v.array }
+
+// get returns the value of a key, and marks it as used.
+func (v *value) get(key string) *value {
+	if v == nil || v.keys[key] == nil {
+		return nil
+	}
+	v.keys[key].used = true
+	return v.keys[key]
+}
+
+// list returns the items of an array or a hash, and marks them as used. A string is a list of one.
+func (v *value) list() []*value {
+	if v == nil {
+		return nil
+	} else if v.isString() {
+		return []*value{v}
+	}
+	for _, item := range v.items {
+		item.used = true
+	}
+	return v.items
+}
+
+func (v *value) strings() (list []string) {
+	for _, item := range v.list() {
+		list = append(list, item.text)
+	}
+	return list
+}
+
+func (v *value) String() string {
+	if v == nil {
+		return ""
+	}
+	return v.text
+}
+
+func (v *value) isTrue() bool { return strings.EqualFold(v.String(), "true") }
+
+// number returns a number in the given range, or else the fallback.
+func (v *value) number(fallback, least, most float64) float64 {
+	if n, err := strconv.ParseFloat(v.String(), 64); err == nil && n >= least && n <= most {
+		return n
+	} else if v != nil {
+		v.used = false // so that it is reported
+	}
+	return fallback
+}
+
+// scope lists the hashes from which a setting is inherited, innermost first.
+type scope []*value
+
+func (s scope) get(key string) (found *value) {
+	for _, v := range slices.Backward(s) {
+		if inner := v.get(key); inner != nil {
+			found = inner
+		}
+	}
+	return found
+}
+
+func (s scope) with(inner *value) scope { return append(scope{inner}, s...) }
+
+// loader reads configuration files.
+type loader struct {
+	im     *migrate.Import
+	values int
+}
+
+// parser parses one file.
+type parser struct {
+	*loader
+	all, text string
+	at        migrate.Pos
+	includes  int
+	// last is the value that a comment on this line belongs to. above holds comments for the next key.
+	last  *value
+	above []string
+}
+
+// load parses a file, which holds one array or the inside of a hash.
+func (l *loader) load(path string, includes, depth int) (*value, error) {
+	text, err := l.im.Source.Read(path)
+	if err != nil {
+		return nil, err
+	}
+	p := &parser{loader: l, all: text, text: text, at: migrate.Pos{File: path, Line: 1}, includes: includes}
+	v := &value{at: migrate.Pos{File: path}, keys: map[string]*value{}}
+	if p.skip(); !strings.HasPrefix(p.text, "[") {
+		return v, p.fill(v, "", depth)
+	}
+	v.keys = nil
+	if err = p.value(v, depth); err == nil && p.skip() {
+		err = p.fail("unexpected text after the array")
+	}
+	return v, err
+}
+
+func (p *parser) fail(format string, args ...any) error {
+	return migrate.Syntax(p.at, p.all, format, args...)
+}
+
+func (p *parser) take(n int) (text string) {
+	text, p.text = p.text[:n], p.text[n:]
+	if lines := strings.Count(text, "\n"); lines > 0 {
+		p.at.Line, p.last = p.at.Line+lines, nil
+	}
+	return text
+}
+
+// skip passes over spaces, commas and comments, and reports whether any text is left.
+func (p *parser) skip() bool {
+	for {
+		p.take(len(p.text) - len(strings.TrimLeft(p.text, " \t\r\n,")))
+		if p.text == "" || p.text[0] != '#' && p.text[0] != ';' {
+			return p.text != ""
+		}
+		line, _, _ := strings.Cut(p.text, "\n")
+		if comment := strings.TrimSpace(p.take(len(line))[1:]); p.last != nil {
+			p.last.comment = strings.TrimPrefix(p.last.comment+"\n"+comment, "\n")
+		} else {
+			p.above = append(p.above, comment)
+		}
+	}
+}
+
+func (p *parser) accept(mark string) bool {
+	if p.skip(); !strings.HasPrefix(p.text, mark) {
+		return false
+	}
+	p.take(len(mark))
+	return true
+}
+
+func (p *parser) word() (string, error) {
+	if !p.skip() {
+		return "", p.fail("unexpected end of file; check quotes and brackets")
+	}
+	n := migrate.WordEnd(p.text, 0, "][}{;#,\"= \t\r\n")
+	if n == 0 {
+		return "", p.fail("unexpected %q; check quotes and brackets", p.text[:1])
+	} else if p.text[0] == '"' && (n < 2 || p.text[n-1] != '"') {
+		return "", p.fail("the closing quote is missing")
+	}
+	return migrate.Unescape(p.take(n)), nil
+}
+
+// value parses the next value into v.
+func (p *parser) value(v *value, depth int) (err error) {
+	if p.values++; p.values > migrate.MaxValues {
+		return p.at.Errorf("the configuration has more than %d values; import it in parts", migrate.MaxValues)
+	} else if depth > migrate.MaxNesting {
+		return p.at.Errorf("brackets are nested more than %d deep", migrate.MaxNesting)
+	}
+	switch {
+	case p.accept("{"):
+		v.keys = map[string]*value{}
+		return p.fill(v, "}", depth)
+	case p.accept("["):
+		v.array = true
+		return p.fill(v, "]", depth)
+	case p.accept("$include{"):
+		files, err := p.include(depth)
+		if len(files) > 1 {
+			return p.fail("$include matches several files, but one value is expected here")
+		} else if v.keys = map[string]*value{}; len(files) == 1 {
+			v.items, v.keys, v.array = files[0].items, files[0].keys, files[0].array
+		}
+		return err
+	}
+	v.text, err = p.word()
+	return err
+}
+
+// fill parses the items of an array or a hash, up to the closing bracket or the end of the file.
+func (p *parser) fill(v *value, closing string, depth int) error {
+	for p.skip() || closing != "" {
+		if p.text == "" {
+			p.at = v.at
+			return p.fail("the closing %q is missing", closing)
+		} else if closing != "" && p.accept(closing) {
+			break
+		}
+		items, err := p.items(v, depth)
+		if err != nil {
+			return err
+		}
+		for _, item := range items {
+			if first := v.keys[item.key]; first != nil {
+				return migrate.Syntax(item.at, p.all, "the key %q is already defined at %s", item.key, first.at)
+			} else if v.items = append(v.items, item); v.isHash() {
+				v.keys[item.key] = item
+			}
+		}
+	}
+	return nil
+}
+
+// items parses the next item of v, or those that an $include merges into it.
+func (p *parser) items(v *value, depth int) (items []*value, err error) {
+	item := &value{at: p.at}
+	if v.array {
+		return []*value{item}, p.value(item, depth+1)
+	}
+	if p.accept("$include{") {
+		files, err := p.include(depth)
+		for _, f := range files {
+			if items = append(items, f.items...); f.array {
+				return nil, p.fail("%s holds an array, but keys are expected here", f.at.File)
+			}
+		}
+		return items, err
+	}
+	item.comment, p.above = strings.Join(p.above, "\n"), nil
+	if item.key, err = p.word(); err != nil {
+		return nil, err
+	}
+	if !p.accept("=>") && !p.accept("=") {
+		return nil, p.fail(`"=>" is missing after a key; check quotes and brackets`)
+	}
+	p.last = item
+	err = p.value(item, depth+1)
+	p.last, p.above = item, nil
+	return []*value{item}, err
+}
+
+// include parses the files of an $include. Repositories often lack generated ones, so those are only
+// reported.
+func (p *parser) include(depth int) (files []*value, err error) {
+	at := p.at
+	name, err := p.word()
+	if err != nil {
+		return nil, err
+	} else if !p.accept("}") {
+		return nil, p.fail(`"}" is missing after $include`)
+	} else if p.includes == migrate.MaxIncludes {
+		return nil, at.Errorf("includes are nested more than %d deep; check whether a file includes itself", migrate.MaxIncludes)
+	}
+	pattern := locate(p.im, filepath.Dir(at.File), name, at)
+	paths := []string{pattern}
+	if info, err := os.Stat(pattern); err != nil {
+		if paths = migrate.Glob(pattern); len(paths) == 0 {
+			p.im.Differs(at, "included file %s not found; what it defines is missing", pattern)
+		}
+	} else if info.IsDir() {
+		paths = migrate.Glob(filepath.Join(pattern, "*"))
+	}
+	for _, path := range paths {
+		f, err := p.load(path, p.includes+1, depth)
+		if err != nil {
+			return nil, err
+		}
+		files = append(files, f)
+	}
+	return files, nil
+}
+
+// locate returns the path of a file whose name may be relative to dir.
+func locate(im *migrate.Import, dir, name string, at migrate.Pos) string {
+	if strings.HasPrefix(name, "/") {
+		return im.Source.Find(name, at)
+	}
+	return filepath.Join(dir, name)
+}
