@@ -96,6 +96,7 @@ func (d *instance) reloadConfig(r *control.Reload) error {
 	d.server.SetLimits(cfg.Limits)
 	d.server.SetFloodPolicy(cfg.RRL, cfg.Cookies)
 	d.applyProbing(cfg, changed)
+	r.Warnings = append(r.Warnings, d.keys.Reconfigure()...)
 	if renewed && !slices.Contains(changed, "tls.certificate") {
 		changed = append(changed, "tls.certificate")
 	}

@@ -20,6 +20,7 @@ import (
 	"geodns/internal/change"
 	"geodns/internal/change/files"
 	"geodns/internal/change/geography"
+	"geodns/internal/change/keys"
 	"geodns/internal/change/persist"
 	"geodns/internal/change/primary"
 	"geodns/internal/change/publish"
@@ -88,6 +89,7 @@ type instance struct {
 	primary   *primary.Primary
 	secondary *secondary.Secondary
 	files     *files.Loader
+	keys      *keys.Keeper
 	exchanger *transfer.Exchanger
 	server    *server.Server
 	admin     *admin.Admin
@@ -170,9 +172,10 @@ func (d *instance) connect() {
 		Senses: &steer.ProbeResults{Heard: d.probes.LastProbe, Wait: cfg.StartWait},
 		Name:   cfg.ServerName(), Gathering: len(cfg.Transfer.Decisions) > 0, Log: d.Log,
 	})
+	d.keys = keys.New(&d.Parts, d.store.DB != nil)
 	d.Publisher = publish.New(d.Conditions, publish.Options{
 		Rankings: d.geography.Rankings(), Health: d.probes.Monitor, Store: d.store.DB, Serials: d.store.Serials(),
-		Rules: d.Settings, Secondaries: d.primary, Served: d.served, Gone: d.primary.Gone, Failed: d.store.PublishFailed,
+		Rules: d.Settings, Secondaries: d.primary, Keyring: d.keys, Served: d.served, Gone: d.primary.Gone, Failed: d.store.PublishFailed,
 	})
 	var changes send.Journal
 	if d.store.DB != nil {
@@ -277,6 +280,8 @@ func (d *instance) watchNodes(ctx, alive context.Context) {
 	announced := d.primary.Start(alive, &d.work.WaitGroup, d.files)
 	d.secondary.Start(alive, &d.work.WaitGroup, d.files)
 	d.work.Go(func() { d.Publisher.State.Run(alive) })
+	d.work.Go(func() { d.Publisher.Signer.Run(alive, d.files.Reread) })
+	d.work.Go(func() { d.keys.Run(alive) })
 	if d.Dir.Counts().Records >= manyRecords {
 		d.work.Go(func() {
 			<-announced

@@ -18,7 +18,7 @@ func (d *instance) startServices(ctx context.Context) error {
 	d.admin = admin.Start(ctx, &d.work.WaitGroup, admin.Owners{
 		Parts: &d.Parts, Process: d, Version: d.o.Version, ConfigFile: d.o.Config,
 		Server: d.server, Certificates: &d.shared.certificates, Geography: d.geography, Monitor: d.probes.Monitor, Loss: &d.probes.Loss,
-		Store: d.store, Primary: d.primary, Secondary: d.secondary, Files: d.files, Exchanger: d.exchanger, Journal: &d.journal,
+		Store: d.store, Primary: d.primary, Secondary: d.secondary, Files: d.files, Keys: d.keys, Exchanger: d.exchanger, Journal: &d.journal,
 	})
 	d.work.Go(func() { d.geography.Follow(ctx, d.reloadGeography) })
 	d.http.Endpoints = metrics.EndpointsOf(d.admin)
@@ -45,7 +45,7 @@ func (d *instance) openControl() error {
 		*admin.Admin
 		*versions.Commands
 	}{d.admin, d.admin.Versions}
-	s, err := control.Listen(d.Settings.Start.Control, control.Handlers{Commands: commands, Log: d.Log}, d.inherited)
+	s, err := control.Listen(d.Settings.Start.Control, control.Handlers{Commands: commands, Keys: d.keys, Log: d.Log}, d.inherited)
 	if err != nil {
 		remedy := `set "control" in the configuration to another path, or to "" to disable it`
 		if errors.Is(err, fs.ErrPermission) {
