@@ -1,0 +1,425 @@
+package publish
+
+import (
+	"cmp"
+	"context"
+	"crypto"
+	"errors"
+	"fmt"
+	"hash/fnv"
+	"io"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"geodns/internal/dns/dnssec"
+	"geodns/internal/dns/dnssec/dnssectest"
+	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zone"
+	"geodns/internal/dns/zonefile"
+	"geodns/internal/dns/zonemd"
+	"geodns/internal/steer"
+	"geodns/internal/steer/conditions"
+	"geodns/internal/steer/world"
+	"geodns/internal/zonestore"
+)
+
+const day = 24 * time.Hour
+
+var example = []byte("\x07example\x00")
+
+// signingServer is a restartable Publisher with a store. It signs the zone example. and its file is text.
+type signingServer struct {
+	standalone
+	*Publisher
+	t     testing.TB
+	store *zonestore.Store
+	stop  func()
+
+	mu       sync.Mutex
+	settings ZoneSettings
+	keys     *dnssec.Keys
+	keysErr  error
+	text     string
+}
+
+func newSigningServer(t testing.TB, settings ZoneSettings, keys *dnssec.Keys, text string) *signingServer {
+	store, err := zonestore.Open(filepath.Join(t.TempDir(), "db"), slog.New(slog.DiscardHandler))
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := &signingServer{t: t, store: store, settings: settings, keys: keys, text: text}
+	t.Cleanup(func() {
+		s.stop()
+		_ = store.Close()
+	})
+	s.start()
+	return s
+}
+
+func (s *signingServer) ZoneSettings([]byte) ZoneSettings { return s.settings }
+
+func (s *signingServer) For(apex []byte, _ *zone.Zone) (*dnssec.Keys, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if string(apex) != string(example) {
+		return nil, nil
+	}
+	return s.keys, s.keysErr
+}
+
+func (s *signingServer) setKeys(keys *dnssec.Keys, err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.keys, s.keysErr = keys, err
+}
+
+func (s *signingServer) start() {
+	k := conditions.New(world.NewCurrent(), conditions.Options{})
+	s.Publisher = New(k, Options{Store: s.store, Rules: s, Keyring: s})
+	s.load("")
+	ctx, cancel := context.WithCancel(context.Background())
+	var work sync.WaitGroup
+	work.Go(func() { s.Signer.Run(ctx, func([]byte) { s.load("") }) })
+	s.stop = func() {
+		cancel()
+		work.Wait()
+		s.Close()
+	}
+}
+
+func (s *signingServer) restart() {
+	s.stop()
+	s.start()
+	synctest.Wait()
+}
+
+// load publishes the file, after replacing it unless text is empty.
+func (s *signingServer) load(text string) {
+	s.mu.Lock()
+	s.text = cmp.Or(text, s.text)
+	text = s.text
+	s.mu.Unlock()
+	hash := fnv.New64()
+	hash.Write([]byte(text))
+	c := Change{Apex: example, Zone: zoneOf(s.t, "example.", text), File: hash.Sum64()}
+	c.Steering, _ = s.Compile(c.Zone, nil)
+	s.Publish([]Change{c})
+}
+
+func (s *signingServer) zone() *zone.Zone { return s.Serving(example) }
+
+// update adds a host.
+func (s *signingServer) update(label string) error {
+	return s.Edit(example, zonestore.FromUpdate, func(cur *zone.Zone) []Version {
+		z, c, _ := Advance(cur, &zone.Changeset{Add: []wire.RR{{Owner: []byte(zonefile.Apex(label + ".example.")), Type: wire.TypeA, TTL: 60, Data: []byte{192, 0, 2, 1}}}})
+		return []Version{{Zone: z, Changes: c}}
+	})
+}
+
+// expect checks that the served zone validates, is stored, and has exactly these one-letter names.
+func (s *signingServer) expect(signed bool, letters string) *zone.Zone {
+	s.t.Helper()
+	synctest.Wait()
+	s.Flush()
+	z, have := s.zone(), ""
+	for c := byte('a'); c <= 'z'; c++ {
+		if _, ok := z.Find(append([]byte{1, c}, example...)); ok {
+			have += string(c)
+		}
+	}
+	if have != letters || dnssec.Intact(z) != signed || !signed && !dnssec.Unsign(z).Empty() {
+		s.t.Fatalf("serial %d has the names %q, signed=%t; want %q, signed=%t", z.Serial(), have, z.Signed(), letters, signed)
+	}
+	if signed {
+		if err := dnssectest.Validate(z, time.Now()); err != nil {
+			s.t.Fatal(err)
+		}
+	}
+	if r := zonemd.Verify(z); (r.Status == zonemd.OK) != s.settings.Sealed {
+		s.t.Fatal(r.Text)
+	}
+	if stored, err := s.store.LoadZone(example); err != nil || !zone.Diff(stored, z).Empty() {
+		s.t.Fatalf("the store does not have serial %d: %v", z.Serial(), err)
+	}
+	return z
+}
+
+func (s *signingServer) rollBack(serial uint32) {
+	s.t.Helper()
+	var net zone.Net
+	_ = s.store.Journal(example, serial, func(c *zonestore.Change) error {
+		net.Add(&zone.Changeset{Del: c.Del, Add: c.Add})
+		return nil
+	})
+	if err := s.Edit(example, zonestore.FromCommand, func(cur *zone.Zone) []Version {
+		z, c, err := Rollback(cur, net.Undo())
+		if err != nil {
+			s.t.Fatal(err)
+		}
+		return []Version{{Zone: z, Changes: c, Rollback: true}}
+	}); err != nil {
+		s.t.Fatal(err)
+	}
+}
+
+func hostsNamed(letters string) (text string) {
+	for _, c := range letters {
+		text += string(c) + " A 192.0.2.1\n"
+	}
+	return text
+}
+
+func testKeys(seed byte) *dnssec.Keys { return dnssectest.Keys(dnssec.Ed25519, seed) }
+
+// Files, updates, rollbacks and restarts keep a zone valid while signing is turned on and off.
+func TestSignedVersions(t *testing.T) {
+	for name, settings := range map[string]ZoneSettings{"file": {}, "digest": {Sealed: true}, "updates": {Updates: true}, "both": {Updates: true, Sealed: true}} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s := newSigningServer(t, settings, nil, hostsNamed("a"))
+				s.load(hostsNamed("ab"))
+				unsigned := s.expect(false, "ab")
+				s.setKeys(testKeys(1), nil)
+				s.Signer.Refresh()
+				first := s.expect(true, "ab")
+
+				time.Sleep(time.Hour)
+				s.restart()
+				s.load("; a comment\n" + hostsNamed("ab"))
+				if !zone.Diff(first, s.expect(true, "ab")).Empty() {
+					t.Fatal("a restart or a comment made a new version")
+				}
+				s.load(hostsNamed("abc"))
+				for _, rr := range zone.Diff(first, s.expect(true, "abc")).Add {
+					if strings.HasPrefix(string(rr.Owner), "\x01a") {
+						t.Fatal("an unchanged name was signed again")
+					}
+				}
+				want := "ac"
+				if settings.Updates {
+					if err := s.update("u"); err != nil {
+						t.Fatal(err)
+					}
+					s.expect(true, "abcu")
+					want = "acu"
+				}
+				s.stop()
+				s.text = hostsNamed("ac") + "a RRSIG A 13 2 300 20300101000000 20200101000000 1 example. AAAA\n"
+				s.start()
+				signed := s.expect(true, want)
+
+				s.rollBack(unsigned.Serial())
+				last := s.expect(true, "ab")
+				if s.restart(); s.expect(true, "ab").Serial() != last.Serial() {
+					t.Fatal("a restart after a rollback made a new version")
+				}
+				s.setKeys(nil, nil)
+				if err := s.Signer.Sync(example); err != nil {
+					t.Fatal(err)
+				}
+				s.expect(false, "ab")
+				s.rollBack(signed.Serial())
+				s.expect(false, want)
+				s.setKeys(testKeys(2), nil)
+				s.restart()
+				s.expect(true, want)
+			})
+		})
+	}
+}
+
+// With serial: strict, signing raises the serial by itself, and edits still need a newer one.
+func TestSignedStrict(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSigningServer(t, ZoneSettings{Strict: true}, nil, hostsNamed("a"))
+		s.setKeys(testKeys(1), nil)
+		s.restart()
+		time.Sleep(11 * day)
+		s.restart()
+		s.load(hostsNamed("ab"))
+		if z := s.expect(true, "a"); z.Serial() != 3 {
+			t.Errorf("serial %d, want 3", z.Serial())
+		}
+		s.setKeys(nil, nil)
+		s.load(hostsNamed("a"))
+		s.expect(false, "a")
+	})
+}
+
+func TestAYearOfRenewals(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSigningServer(t, ZoneSettings{}, testKeys(1), hostsNamed("abcdef")+twoSites)
+		for range 365 / 2 {
+			time.Sleep(2 * day)
+			synctest.Wait()
+			if st := s.Signer.Status(example); st.Err != nil || time.Until(st.Expires) < 7*day-time.Hour {
+				t.Fatalf("on %v: %+v", time.Now(), st)
+			}
+		}
+		if n := s.expect(true, "abcdef").Serial(); n < 365/10 || n > 365/7+1 {
+			t.Errorf("%d versions in a year", n)
+		}
+	})
+}
+
+// While a zone can't be signed, its last version stays in service, also across a restart. The file is
+// loaded once the cause has gone.
+func TestSigningGates(t *testing.T) {
+	wrong := testKeys(1)
+	wrong.Data.Signer = testKeys(2).Data.Signer
+	for want, spoil := range map[string]func(s *signingServer){
+		"unreadable":      func(s *signingServer) { s.setKeys(nil, errors.New("unreadable")) },
+		"does not belong": func(s *signingServer) { s.setKeys(wrong, nil) },
+		"geodns dnssec resign": func(s *signingServer) {
+			s.stop()
+			time.Sleep(31 * day)
+			s.start()
+		},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newSigningServer(t, ZoneSettings{Updates: true}, testKeys(1), hostsNamed("a"))
+			good := s.expect(true, "a")
+			spoil(s)
+			s.load(hostsNamed("ab"))
+			for range 2 {
+				err, st := s.update("u"), s.Signer.Status(example)
+				if !strings.Contains(fmt.Sprint(err), want) || !strings.Contains(fmt.Sprint(st.Err), want) || !zone.Diff(good, s.zone()).Empty() {
+					t.Fatalf("want %q and the old version; the update got %v, the status has %v", want, err, st.Err)
+				}
+				s.restart()
+			}
+			s.setKeys(testKeys(1), nil)
+			if err := s.Signer.Resign(example); err != nil {
+				t.Fatal(err)
+			}
+			if s.expect(true, "ab"); s.Signer.Status(example).Err != nil {
+				t.Error(s.Signer.Status(example).Err)
+			}
+		})
+	}
+}
+
+// A new zone whose keys are unreadable has no data, because a DS may exist.
+func TestNoKeysNoVersion(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSigningServer(t, ZoneSettings{}, &dnssec.Keys{}, hostsNamed("a"))
+		if served := s.conditions.World().Zones.Get(example); served == nil || served.Zone != nil {
+			t.Fatalf("the zone is %v", served)
+		}
+		s.setKeys(testKeys(1), nil)
+		time.Sleep(2 * retryInterval)
+		s.expect(true, "a")
+	})
+}
+
+func manyHosts(n int) string { return fmt.Sprintf("$GENERATE 1-%d host$ A 192.0.2.1\n", n) }
+
+// A large zone is served and updated while it is first signed, and no update is lost.
+func TestFirstSigningInTheBackground(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		keys := testKeys(1)
+		keys.New = true
+		slow := &heldSigner{Signer: keys.Data.Signer, release: make(chan struct{})}
+		keys.Data.Signer = slow
+		// Glue makes the zone large without costing signatures.
+		s := newSigningServer(t, ZoneSettings{Updates: true}, keys, fmt.Sprintf("d NS ns1\n$GENERATE 1-%d h$.d A 192.0.2.1\n", largeZone)+twoSites)
+		if err := s.update("u"); err != nil {
+			t.Fatal(err)
+		}
+		synctest.Wait()
+		if err := s.update("v"); err != nil || !s.Signer.Status(example).Pending {
+			t.Fatalf("%v, %+v", err, s.Signer.Status(example))
+		}
+		s.expect(false, "duv")
+		close(slow.release)
+		s.expect(true, "duv")
+		s.expectTables()
+	})
+}
+
+type heldSigner struct {
+	crypto.Signer
+	release chan struct{}
+}
+
+func (h *heldSigner) Sign(r io.Reader, digest []byte, o crypto.SignerOpts) ([]byte, error) {
+	<-h.release
+	return h.Signer.Sign(r, digest, o)
+}
+
+// expectTables checks that every rule has tables for its IPv4 addresses or aliases.
+func (s *signingServer) expectTables() {
+	s.t.Helper()
+	p := s.conditions.World().Zones.Get(example).Program()
+	for _, r := range p.Rules() {
+		if p.Signatures == nil || p.Signatures.Own(r, steer.V4, uint32(time.Now().Unix())) == nil {
+			s.t.Fatalf("%s has no table", r.SteerName)
+		}
+	}
+}
+
+// A change in the zone that with= names can change the answers, so it leads to new tables.
+func TestTablesFollowAnotherZone(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSigningServer(t, ZoneSettings{}, testKeys(1), hostsNamed("a"))
+		lend := func(text string) {
+			c := Change{Apex: []byte("\x04dict\x00"), Zone: zoneOf(t, "dict.", text)}
+			c.Steering, _ = s.Compile(c.Zone, nil)
+			s.Publish([]Change{c})
+		}
+		const node = "cdn._node TXT \"v=node1; target=%s.cdn.test.\"\n"
+		lend(fmt.Sprintf(node, "one"))
+		s.load("a CNAME other.test.\na._steer TXT \"v=steer1; pool=cdn; with=dict.\"\n")
+		first := s.expect(true, "a")
+		lend(fmt.Sprintf(node, "one") + "b A 192.0.2.1\n")
+		if s.expect(true, "a") != first {
+			t.Error("a change without effect made a new version")
+		}
+		lend(fmt.Sprintf(node, "two"))
+		if s.expect(true, "a").Serial() != first.Serial()+1 {
+			t.Error("the new alias did not make one new version")
+		}
+		s.expectTables()
+	})
+}
+
+// BenchmarkSign reports the CPU time of a first signing, and measures one-record updates afterwards.
+// GEODNS_TEST_NAMES sets the size of the zone.
+func BenchmarkSign(b *testing.B) {
+	names, _ := strconv.Atoi(cmp.Or(os.Getenv("GEODNS_TEST_NAMES"), "20000"))
+	s := newSigningServer(b, ZoneSettings{Updates: true}, nil, manyHosts(names)+twoSites)
+	if err := s.update("first"); err != nil {
+		b.Fatal(err)
+	}
+	cpu := func() time.Duration {
+		var u syscall.Rusage
+		_ = syscall.Getrusage(syscall.RUSAGE_SELF, &u)
+		return time.Duration(u.Utime.Nano() + u.Stime.Nano())
+	}
+	keys, before := dnssectest.Keys(dnssec.ECDSAP256, 1), cpu()
+	keys.New = true
+	s.setKeys(keys, nil)
+	for s.Signer.Refresh(); !s.zone().Signed(); time.Sleep(10 * time.Millisecond) {
+	}
+	s.Flush()
+	signing := cpu() - before
+	s.compacting.Wait()
+	for i := 0; b.Loop(); i++ {
+		if i == 0 {
+			before = cpu()
+		}
+		if err := s.update(fmt.Sprint("host", i, "x")); err != nil {
+			b.Fatal(err)
+		}
+	}
+	b.ReportMetric(float64(cpu()-before)/float64(b.N), "cpu-ns/op")
+	b.ReportMetric(signing.Seconds(), "cpu-s/signing")
+}
