@@ -25,6 +25,7 @@ zone:
     file: db.own.example
     serial: strict
     zonemd: make
+    dnssec: {algorithm: ed25519}
     shared: true
     updates: [{key: own., names: ["*.farm"], types: [A], steering: true}]
 checks:
