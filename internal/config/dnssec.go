@@ -54,6 +54,9 @@ func (c *Config) SigningOf(name string) Signing {
 	return Signing{}
 }
 
+// Signs reports whether a zone has "dnssec: on".
+func (c *Config) Signs(name string) bool { return c.SigningOf(name).On }
+
 func dnssecSection(d *DNSSEC) field {
 	return section("dnssec",
 		atStart(path("keys", &d.Keys, true)),
