@@ -4,7 +4,6 @@ import (
 	"context"
 	"log/slog"
 	"math"
-	"net/netip"
 	"strings"
 	"sync"
 	"testing"
@@ -21,6 +20,7 @@ import (
 	"geodns/internal/steer"
 	"geodns/internal/steer/conditions"
 	"geodns/internal/steer/monitor"
+	"geodns/internal/steer/monitor/monitortest"
 	"geodns/internal/steer/world"
 )
 
@@ -31,14 +31,13 @@ func TestFailoverWithoutIPv6(t *testing.T) {
 		var keeper *conditions.Keeper
 		dead := ""
 		m := monitor.New(monitor.Options{
-			Probe: func(_ context.Context, k monitor.Key, _ *steertxt.Check) probe.Result {
+			Prober: monitortest.Prober(func(_ context.Context, k monitor.Key, _ *steertxt.Check) probe.Result {
 				time.Sleep(10 * time.Millisecond)
 				if k.Addr.Is6() {
 					return probe.Result{Reason: "this machine has no IPv6", Local: true, Weight: -1}
 				}
 				return probe.Result{OK: k.Addr.String() != dead, Reason: "pretended", Weight: -1}
-			},
-			Allowed:     func(netip.Addr, bool) string { return "" },
+			}),
 			Changed:     func() { keeper.ApplyVerdicts() },
 			MaxInFlight: 10, Log: slog.New(slog.DiscardHandler),
 		})

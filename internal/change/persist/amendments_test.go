@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
-	"net/netip"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -27,6 +26,7 @@ import (
 	"geodns/internal/steer"
 	"geodns/internal/steer/conditions"
 	"geodns/internal/steer/monitor"
+	"geodns/internal/steer/monitor/monitortest"
 	"geodns/internal/steer/world"
 	"geodns/internal/zonestore"
 )
@@ -85,10 +85,10 @@ func TestAmendmentsMatchSnapshot(t *testing.T) {
 		log := slog.New(slog.DiscardHandler)
 		var up atomic.Uint32
 		m := monitor.New(monitor.Options{
-			Log: log, MaxInFlight: 64, Allowed: func(netip.Addr, bool) string { return "" }, Changed: func() { d.Conditions.ApplyVerdicts() },
-			Probe: func(_ context.Context, k monitor.Key, _ *steertxt.Check) probe.Result {
+			Log: log, MaxInFlight: 64, Changed: func() { d.Conditions.ApplyVerdicts() },
+			Prober: monitortest.Prober(func(_ context.Context, k monitor.Key, _ *steertxt.Check) probe.Result {
 				return probe.Result{OK: up.Load()>>k.Addr.As4()[3]&1 == 1}
-			},
+			}),
 		})
 		d = testState(t, log, m)
 		d.Conditions = conditions.New(world.NewCurrent(), conditions.Options{Health: probed{m}, Store: d})

@@ -14,6 +14,7 @@ import (
 	"geodns/internal/steer"
 	"geodns/internal/steer/conditions"
 	"geodns/internal/steer/monitor"
+	"geodns/internal/steer/monitor/monitortest"
 	"geodns/internal/zonestore"
 )
 
@@ -131,7 +132,7 @@ func TestSidesTakeTurns(t *testing.T) {
 // stored at all.
 func TestHugeChecks(t *testing.T) {
 	const small, huge = 3, 40
-	m := monitor.New(monitor.Options{Allowed: func(netip.Addr, bool) string { return "" }, Log: slog.New(slog.DiscardHandler)})
+	m := monitor.New(monitor.Options{Prober: monitortest.Prober(nil), Log: slog.New(slog.DiscardHandler)})
 	var before []monitor.SavedVerdict
 	programs := []*steer.Program{{}, {}}
 	for i := range small + huge {

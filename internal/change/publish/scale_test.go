@@ -14,6 +14,7 @@ import (
 	"geodns/internal/steer/conditions"
 	"geodns/internal/steer/decision"
 	"geodns/internal/steer/monitor"
+	"geodns/internal/steer/monitor/monitortest"
 	"geodns/internal/steer/world"
 	"geodns/internal/zonestore"
 )
@@ -43,7 +44,7 @@ func allocated(f func()) uint64 {
 
 // monitored returns a server with a real monitor that never probes.
 func monitored(t *testing.T, zones ...*zone.Zone) *server {
-	m := monitor.New(monitor.Options{Allowed: func(netip.Addr, bool) string { return "" }, Log: slog.New(slog.DiscardHandler)})
+	m := monitor.New(monitor.Options{Prober: monitortest.Prober(nil), Log: slog.New(slog.DiscardHandler)})
 	s := &server{t: t, live: world.NewCurrent()}
 	s.Keeper = conditions.New(s.live, conditions.Options{Health: judged(m.Verdicts), Store: &lastSaved{}})
 	s.Publisher = New(s.Keeper, Options{Health: m})

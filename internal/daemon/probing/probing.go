@@ -3,7 +3,6 @@ package probing
 
 import (
 	"context"
-	"log/slog"
 	"net"
 	"net/netip"
 	"slices"
@@ -30,10 +29,11 @@ type Probes struct {
 	Loss        drill.Loss // intercepts probes during a drill
 	Reconnected due.Signal // set when an isolation ends
 
-	parts   *change.Parts
-	hosts   *monitor.Hosts
-	entries atomic.Pointer[map[string]*probe.Entry] // the "checks" section, by entry name
-	held    *probe.Holder                           // keeps connections open between probes; may be nil
+	parts      *change.Parts
+	hosts      *monitor.Hosts
+	entries    atomic.Pointer[map[string]*probe.Entry] // the "checks" section, by entry name
+	held       *probe.Holder                           // keeps connections open between probes; may be nil
+	interfaces func() ([]net.Addr, error)              // this machine's addresses, read once
 }
 
 // New creates the monitor without starting it.
@@ -41,18 +41,14 @@ func New(parts *change.Parts) *Probes {
 	p, cfg, log := &Probes{parts: parts, Reconnected: due.NewSignal()}, parts.Settings.Start, parts.Log
 	p.entries.Store(checkEntries(cfg))
 	p.hosts = monitor.NewHosts(parts.World, cfg.ProbeResolver)
+	p.interfaces = sync.OnceValues(net.InterfaceAddrs)
+	var err error
+	if p.held, err = probe.NewHolder(); err != nil {
+		log.Warn("cannot keep connections open between probes: hold=yes has no effect", "event", "hold-unavailable", "error", err)
+	}
 	p.Monitor = monitor.New(monitor.Options{
-		Probe: func(ctx context.Context, k monitor.Key, check *steertxt.Check) probe.Result {
-			if r, lost := p.drilled(ctx, k); lost {
-				return r
-			}
-			return probe.Probe(ctx, p.target(k, check))
-		},
-		Hosts:       p.hosts,
-		Hold:        p.newHoldFunc(log),
-		Allowed:     p.parts.Settings.Guard.MayProbe,
-		Allowlisted: p.parts.Settings.Guard.Allowed,
-		Closed:      closedPorts(cfg, func() bool { return parts.Serving.Load() && !parts.Stopping.Load() }),
+		Prober: p,
+		Hosts:  p.hosts,
 		Changed: func() {
 			parts.Conditions.ApplyVerdicts()
 			parts.Conditions.Pending.Save.Wake()
@@ -60,7 +56,6 @@ func New(parts *change.Parts) *Probes {
 		Reconnected: p.Reconnected.Wake,
 		MaxInFlight: maxProbesInFlight,
 		Reached:     parts.Reached,
-		Primary:     func(apex string) netip.AddrPort { return parts.Settings.Zones().Primary(apex) },
 		Anchors:     anchors(cfg),
 		Site:        cfg.Site,
 		Log:         log,
@@ -78,32 +73,44 @@ func (p *Probes) target(k monitor.Key, check *steertxt.Check) probe.Target {
 // Isolated implements conditions.Health.
 func (p *Probes) Isolated() bool { return !p.Isolation().Since.IsZero() }
 
-// newHoldFunc returns the function that keeps connections open between probes, or nil if the system
-// lacks the resources.
-func (p *Probes) newHoldFunc(log *slog.Logger) func(context.Context, monitor.Key, *steertxt.Check, func(string)) (monitor.Held, probe.Result) {
-	var err error
-	if p.held, err = probe.NewHolder(); err != nil {
-		log.Warn("cannot keep connections open between probes: hold=yes has no effect", "event", "hold-unavailable", "error", err)
-		p.held = nil
-		return nil
+// Probe implements monitor.Prober.
+func (p *Probes) Probe(ctx context.Context, k monitor.Key, check *steertxt.Check) probe.Result {
+	if r, lost := p.drilled(ctx, k); lost {
+		return r
 	}
-	return func(ctx context.Context, k monitor.Key, check *steertxt.Check, died func(string)) (monitor.Held, probe.Result) {
-		if r, lost := p.drilled(ctx, k); lost {
-			return nil, r
-		}
-		held, r := p.held.Hold(ctx, p.target(k, check), func(reason string) {
-			// Ignore closed connections during a drill, because a real link failure would hide them
-			// too.
-			if !p.Loss.Lost(k.Node()) {
-				died(reason)
-			}
-		})
-		if held == nil {
-			return nil, r // avoid a typed nil in the interface
-		}
-		return held, r
-	}
+	return probe.Probe(ctx, p.target(k, check))
 }
+
+// Hold implements monitor.Prober.
+func (p *Probes) Hold(ctx context.Context, k monitor.Key, check *steertxt.Check, died func(string)) (monitor.Held, probe.Result) {
+	if p.held == nil {
+		return nil, p.Probe(ctx, k, check)
+	}
+	if r, lost := p.drilled(ctx, k); lost {
+		return nil, r
+	}
+	held, r := p.held.Hold(ctx, p.target(k, check), func(reason string) {
+		// Ignore closed connections during a drill, because a real link failure would hide them too.
+		if !p.Loss.Lost(k.Node()) {
+			died(reason)
+		}
+	})
+	if held == nil {
+		return nil, r // avoid a typed nil in the interface
+	}
+	return held, r
+}
+
+// Allowed implements monitor.Prober.
+func (p *Probes) Allowed(a netip.Addr, own bool) string {
+	return p.parts.Settings.Guard.MayProbe(a, own)
+}
+
+// Allowlisted implements monitor.Prober.
+func (p *Probes) Allowlisted(a netip.Addr) bool { return p.parts.Settings.Guard.Allowed(a) }
+
+// Primary implements monitor.Prober.
+func (p *Probes) Primary(apex string) netip.AddrPort { return p.parts.Settings.Zones().Primary(apex) }
 
 // drilled returns a simulated probe result if a drill covers the target.
 func (p *Probes) drilled(ctx context.Context, k monitor.Key) (r probe.Result, lost bool) {
@@ -192,17 +199,17 @@ func (p *Probes) Cited() map[string][]netip.Addr {
 	return all
 }
 
-// closedPorts returns monitor.Options.Closed. open reports whether the server is answering.
-func closedPorts(cfg *config.Config, open func() bool) func(netip.Addr, *steertxt.Check) bool {
-	ports := slices.Concat(cfg.Listen, cfg.TLS.Listen, []netip.AddrPort{cfg.HTTP})
-	interfaces := sync.OnceValues(net.InterfaceAddrs)
-	local := func(a netip.Addr) bool {
-		list, _ := interfaces()
+// Closed implements monitor.Prober.
+func (p *Probes) Closed(a netip.Addr, check *steertxt.Check) bool {
+	if check.Port == 0 || p.parts.Serving.Load() && !p.parts.Stopping.Load() {
+		return false
+	}
+	local := func() bool {
+		list, _ := p.interfaces()
 		return a.IsLoopback() || slices.ContainsFunc(list, func(i net.Addr) bool { return strings.HasPrefix(i.String(), a.String()+"/") })
 	}
-	return func(a netip.Addr, check *steertxt.Check) bool {
-		return check.Port != 0 && !open() && slices.ContainsFunc(ports, func(at netip.AddrPort) bool {
-			return at.Port() == check.Port && (at.Addr() == a || at.Addr().IsUnspecified() && local(a))
-		})
-	}
+	cfg := p.parts.Settings.Start
+	return slices.ContainsFunc(slices.Concat(cfg.Listen, cfg.TLS.Listen, []netip.AddrPort{cfg.HTTP}), func(at netip.AddrPort) bool {
+		return at.Port() == check.Port && (at.Addr() == a || at.Addr().IsUnspecified() && local())
+	})
 }

@@ -15,6 +15,7 @@ import (
 	"geodns/internal/health/probe"
 	"geodns/internal/steer"
 	"geodns/internal/steer/monitor"
+	"geodns/internal/steer/monitor/monitortest"
 	"geodns/internal/steer/world"
 )
 
@@ -54,7 +55,7 @@ func (c *cluster) start(t *testing.T, anchors int, log *slog.Logger) {
 	c.first = netip.MustParseAddr("192.0.2.1")
 	anchor := monitor.Anchor{Probe: func(ctx context.Context) probe.Result { return c.probe(ctx, monitor.Key{}, nil) }}
 	c.mon = monitor.New(monitor.Options{
-		Probe: c.probe, Allowed: func(netip.Addr, bool) string { return "" }, Changed: func() { c.ApplyVerdicts() },
+		Prober: monitortest.Prober(c.probe), Changed: func() { c.ApplyVerdicts() },
 		MaxInFlight: 16, Anchors: slices.Repeat([]monitor.Anchor{anchor}, anchors), Log: log,
 	})
 	c.Keeper = New(world.NewCurrent(), Options{

@@ -17,7 +17,7 @@ import (
 // An agent's request applies until its next reply. Results from other check types are never treated
 // as requests.
 func TestAgent(t *testing.T) {
-	m := New(Options{Log: slog.New(slog.DiscardHandler)})
+	m := New(Options{Prober: fakeProber{&options{}}, Log: slog.New(slog.DiscardHandler)})
 	agent := &target{slot: 1, key: Key{Addr: netip.MustParseAddr("192.0.2.1")}, check: steertxt.Check{Type: steertxt.CheckAgent}}
 	other := &target{slot: 2, key: Key{Addr: netip.MustParseAddr("192.0.2.2")}, check: steertxt.Check{Type: steertxt.CheckTCP}}
 	m.targets = []*target{nil, agent, other}
@@ -60,7 +60,7 @@ func TestAgent(t *testing.T) {
 func TestAgentsDrainOutlivesEdit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const agent = "v=check1; type=agent; port=80; timeout=500ms; fall=3; rise=2; every="
-		b := run(t, nil, func(_ *bench, o *Options) {
+		b := run(t, nil, func(_ *bench, o *options) {
 			o.Probe = func(context.Context, Key, *steertxt.Check) probe.Result {
 				time.Sleep(20 * time.Millisecond)
 				return probe.Result{OK: true, Reason: "maint", Weight: -1, Drain: true}

@@ -14,7 +14,7 @@ import (
 // accepted, which left a failover waiting until another verdict changed.
 func TestAskDuringProbe(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := run(t, nil, func(_ *bench, o *Options) {
+		b := run(t, nil, func(_ *bench, o *options) {
 			o.Probe = func(context.Context, Key, *steertxt.Check) probe.Result {
 				time.Sleep(200 * time.Millisecond)
 				return probe.Result{OK: true, Reason: "fine"}

@@ -157,7 +157,7 @@ func (m *Monitor) begin(slot uint32, zone string, key Key, check *steer.Check, a
 		t.host = &hostProbe{}
 		t.task.Prepare = func(ctx context.Context) { t.host.resolve(ctx, m.o.Hosts, host) }
 	}
-	if m.o.Allowlisted != nil && !m.o.Allowlisted(key.Addr) {
+	if !m.o.Allowlisted(key.Addr) {
 		t.task.Addr = key.Addr
 	}
 	m.scheduleOf(t).Add(t.task)

@@ -15,9 +15,9 @@ type Held interface{ Close() }
 // probed back to back until it is confirmed up or down.
 func (m *Monitor) attempt(ctx context.Context, t *target) probe.Result {
 	if t.host != nil {
-		return t.host.probe(ctx, &m.o, t.key, &t.check)
+		return t.host.probe(ctx, m.o.Prober, t.key, &t.check)
 	}
-	if !t.check.Hold || m.o.Hold == nil {
+	if !t.check.Hold {
 		return m.o.Probe(ctx, t.key, &t.check)
 	}
 	held, r := m.o.Hold(ctx, t.key, &t.check, func(string) { m.died(t) })

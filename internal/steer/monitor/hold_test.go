@@ -3,7 +3,6 @@ package monitor
 import (
 	"context"
 	"log/slog"
-	"net/netip"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -47,9 +46,8 @@ const heldCheck = "v=check1; type=tcp; port=80; every=5s; timeout=1s; fall=3; ri
 
 func hold(t *testing.T) *holding {
 	h := &holding{}
-	h.m = New(Options{
-		Allowed: func(netip.Addr, bool) string { return "" },
-		Changed: func() {}, MaxInFlight: 10, Log: slog.New(slog.DiscardHandler),
+	h.m = options{
+		Options: Options{Changed: func() {}, MaxInFlight: 10, Log: slog.New(slog.DiscardHandler)},
 		Probe: func(context.Context, Key, *steertxt.Check) probe.Result {
 			t.Error("a check that holds was probed without")
 			return probe.Result{}
@@ -68,7 +66,7 @@ func hold(t *testing.T) *holding {
 			h.lines = append(h.lines, l)
 			return l, probe.Result{OK: true}
 		},
-	})
+	}.monitor()
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan struct{})
 	go func() { defer close(done); h.m.Run(ctx) }()

@@ -134,7 +134,7 @@ func (p *hostProbe) resolve(ctx context.Context, h *Hosts, host string) {
 
 // probe returns the best result of any address. The others are tried only if the first one fails, or
 // takes a quarter of the timeout.
-func (p *hostProbe) probe(ctx context.Context, o *Options, k Key, check *steertxt.Check) probe.Result {
+func (p *hostProbe) probe(ctx context.Context, o Prober, k Key, check *steertxt.Check) probe.Result {
 	best := probe.Result{Reason: "the host does not exist, or has no address", Weight: -1, CertDays: -1}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

@@ -34,7 +34,7 @@ func (u *upstream) set(a, aaaa int, addrs ...netip.Addr) {
 	u.addrs, u.rcode = addrs, map[uint16]int{dns.TypeA: a, dns.TypeAAAA: aaaa}
 }
 
-func (u *upstream) use(_ *bench, o *Options) {
+func (u *upstream) use(_ *bench, o *options) {
 	o.Hosts = NewHosts(world.NewCurrent(), netip.AddrPort{})
 	o.Hosts.resolver.Load().Dial = func(ctx context.Context, _, _ string) (net.Conn, error) {
 		ours, theirs := net.Pipe()
@@ -84,7 +84,7 @@ func (b *bench) becomes(slot uint32, want health.State, says string) {
 
 // hostTest runs f on the fake clock. Package net must have made its global channels before.
 func hostTest(t *testing.T, f func(t *testing.T, u *upstream)) {
-	var o Options
+	var o options
 	new(upstream).use(nil, &o)
 	_, _ = o.Hosts.lookup(t.Context(), cdn)
 	synctest.Test(t, func(t *testing.T) { f(t, &upstream{}) })
@@ -150,7 +150,7 @@ func TestHostsShareARateLimit(t *testing.T) {
 			hosts = append(hosts, fmt.Sprint("h", i, ".", cdn))
 			u.addrs = append(u.addrs[:min(i, 11)], addr(min(i, 11)))
 		}
-		b := run(t, nil, u.use, func(_ *bench, o *Options) { o.Allowlisted = func(netip.Addr) bool { return false } })
+		b := run(t, nil, u.use, func(_ *bench, o *options) { o.rateLimited = true })
 		b.set(true, u.addrs...)
 		b.m.Bind(hostProgram(t, hosts...), nil)
 		time.Sleep(time.Second)

@@ -20,8 +20,8 @@ const anchorRTT = 20 * time.Millisecond
 var anchorAddrs = []netip.Addr{netip.MustParseAddr("203.0.113.1"), netip.MustParseAddr("203.0.113.2")}
 
 // anchored configures a Monitor with two anchors and a site.
-func anchored(site string) func(*bench, *Options) {
-	return func(b *bench, o *Options) {
+func anchored(site string) func(*bench, *options) {
+	return func(b *bench, o *options) {
 		o.Site = site
 		for _, a := range anchorAddrs {
 			o.Anchors = append(o.Anchors, Anchor{Name: a.String(), Probe: func(ctx context.Context) probe.Result {
@@ -86,8 +86,8 @@ func TestUplinkCutReloaded(t *testing.T) { uplinkCut(t, true) }
 
 func uplinkCut(t *testing.T, reloaded bool) {
 	synctest.Test(t, func(t *testing.T) {
-		var late Options
-		b := run(t, nil, func(b *bench, o *Options) {
+		var late options
+		b := run(t, nil, func(b *bench, o *options) {
 			anchored("lon")(b, &late)
 			if !reloaded {
 				o.Anchors, o.Site = late.Anchors, late.Site
@@ -322,7 +322,7 @@ func TestTenMinutes(t *testing.T) {
 func TestIsolatedStart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		// The anchors are probed as soon as the Monitor runs.
-		b := run(t, nil, anchored(""), func(b *bench, _ *Options) { b.silence(true, append(anchorAddrs, addr(1))...) })
+		b := run(t, nil, anchored(""), func(b *bench, _ *options) { b.silence(true, append(anchorAddrs, addr(1))...) })
 		slot := b.m.Bind(program(t, webCheck, addr(1)), nil)[0]
 		began := time.Now()
 		if late := b.serve(); late != 0 || time.Since(began) > anchorTimeout+500*time.Millisecond {
@@ -466,7 +466,7 @@ func TestVicinity(t *testing.T) {
 	check("two", neighbours(two, "lon"), "192.0.2.7", "198.51.100.9", "172.16.0.1")
 	check("a server at no site", neighbours(one, ""))
 
-	m := New(Options{Site: "lon", Allowed: func(netip.Addr, bool) string { return "" }})
+	m := New(Options{Prober: fakeProber{&options{}}, Site: "lon"})
 	v := &m.vicinity
 	bind := func(p *steer.Program) []uint32 {
 		probing := program(t, "v=check1; type=tcp; port=80", all...)

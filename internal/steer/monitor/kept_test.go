@@ -153,7 +153,7 @@ func TestRecallAfterLong(t *testing.T) {
 				tt.before.Seen, tt.before.Turned = time.Now().Add(-tt.gap), time.Now().Add(-tt.gap)
 				b.m.Restore([]SavedVerdict{{Key: Key{Addr: addr(1), Check: check}, Target: tt.before}})
 				b.set(!tt.first, addr(1))
-				b.m.o.Probe = func(ctx context.Context, k Key, c *steertxt.Check) probe.Result {
+				b.m.o.Prober.(fakeProber).o.Probe = func(ctx context.Context, k Key, c *steertxt.Check) probe.Result {
 					defer b.set(tt.first != tt.always, k.Addr)
 					return b.probe(ctx, k, c)
 				}

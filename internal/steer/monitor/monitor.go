@@ -46,23 +46,29 @@ type Key struct {
 	Near bool
 }
 
+// Prober sends the probes, and knows what the configuration allows.
+type Prober interface {
+	// Probe probes an address once.
+	Probe(context.Context, Key, *steertxt.Check) probe.Result
+	// Hold replaces Probe for checks that hold their connection. It returns the connection or nil, and
+	// calls died as soon as the connection drops.
+	Hold(ctx context.Context, k Key, check *steertxt.Check, died func(reason string)) (Held, probe.Result)
+	// Allowed returns why an address may not be probed, or "" if it may.
+	Allowed(a netip.Addr, own bool) (why string)
+	// Allowlisted reports whether the configuration lists an address, which exempts it from rate limits.
+	Allowlisted(a netip.Addr) bool
+	// Closed reports whether a check probes one of this server's own ports while the server is starting
+	// or stopping. It must not block.
+	Closed(netip.Addr, *steertxt.Check) bool
+	// Primary returns the address of a zone's primary, given the apex; see probe.Schedule.
+	Primary(zone string) netip.AddrPort
+}
+
 // Options configures a Monitor.
 type Options struct {
-	// Probe probes a target once.
-	Probe func(context.Context, Key, *steertxt.Check) probe.Result
+	Prober
 	// Hosts looks up the targets that are host names. Probe is called for their addresses.
 	Hosts *Hosts
-	// Hold, if set, replaces Probe for checks that hold their connection. It returns the connection
-	// or nil, and calls died as soon as the connection drops.
-	Hold func(ctx context.Context, k Key, check *steertxt.Check, died func(reason string)) (Held, probe.Result)
-	// Allowed returns why an address may not be probed, or "" if it may.
-	Allowed func(a netip.Addr, own bool) (why string)
-	// Allowlisted reports whether the configuration lists an address, which exempts it from rate
-	// limits. If Allowlisted is nil, all addresses are exempt.
-	Allowlisted func(a netip.Addr) bool
-	// Closed, if not nil, reports whether a check probes one of this server's own ports while the
-	// server is starting or stopping. It must not block.
-	Closed func(netip.Addr, *steertxt.Check) bool
 	// Changed is called when the result of Monitor.Verdicts changes, so that the caller can publish
 	// it.
 	Changed func()
@@ -72,8 +78,6 @@ type Options struct {
 	MaxInFlight int
 	// Reached, if not nil, counts the limits that are reached.
 	Reached *limit.Counts
-	// Primary returns the address of a zone's primary, given the apex; see probe.Schedule.
-	Primary func(zone string) netip.AddrPort
 	// Anchors are the hosts probed to detect that this server is isolated. At least two are
 	// required.
 	Anchors []Anchor
@@ -144,7 +148,7 @@ type target struct {
 	wanted  time.Time      // when Ask requested a probe, or zero if no request is pending
 	met     bool           // the wait for the first verdict is over
 	missed  int            // probes missed while the server was stopped; see catchUp
-	closed  bool           // the last probe began while Options.Closed was true
+	closed  bool           // the last probe began while Prober.Closed was true
 
 	// deferredSince is the start time of the failed probe whose down verdict is deferred because this
 	// server may be isolated. It is zero if no verdict is pending.
@@ -166,7 +170,8 @@ func New(o Options) *Monitor {
 		commands: probe.NewSchedule(probe.MaxRunning), anchorSchedule: probe.NewSchedule(maxAnchorProbes), waiting: map[*target]bool{}, site: o.Site,
 		vicinity: vicinity{map[netip.Prefix]int{}}, bindings: map[*uint32]binding{},
 	}
-	m.schedule.Primary, m.commands.Primary = o.Primary, o.Primary
+	m.schedule.Primary = func(zone string) netip.AddrPort { return m.o.Primary(zone) }
+	m.commands.Primary = m.schedule.Primary
 	m.schedule.Reached, m.commands.Reached = o.Reached, o.Reached
 	m.watchAnchors(o.Anchors)
 	return m
@@ -238,7 +243,7 @@ func (m *Monitor) report(slot uint32, t *target, r probe.Result, began time.Time
 // closed reports whether a target is a port of this server that is not open. Its failures don't
 // count, because the port is open whenever queries are answered.
 func (m *Monitor) closed(t *target) bool {
-	return m.o.Closed != nil && m.o.Closed(t.addr, &t.check)
+	return m.o.Closed(t.addr, &t.check)
 }
 
 // updateRefusal updates whether a target may be probed, since this machine's addresses can change at

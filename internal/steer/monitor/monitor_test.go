@@ -37,16 +37,13 @@ type publication struct {
 }
 
 // run starts a Monitor that runs until the test ends.
-func run(t *testing.T, allowed func(netip.Addr, bool) string, with ...func(*bench, *Options)) *bench {
+func run(t *testing.T, allowed func(netip.Addr, bool) string, with ...func(*bench, *options)) *bench {
 	b := &bench{t: t, dead: map[netip.Addr]bool{}, silent: map[netip.Addr]bool{}, local: map[netip.Addr]bool{}, asked: map[Key]int{}}
-	if allowed == nil {
-		allowed = func(netip.Addr, bool) string { return "" }
-	}
-	o := Options{Probe: b.probe, Allowed: allowed, Changed: b.publish, MaxInFlight: 4096, Log: slog.New(slog.DiscardHandler)}
+	o := options{Probe: b.probe, Allowed: allowed, Options: Options{Changed: b.publish, MaxInFlight: 4096, Log: slog.New(slog.DiscardHandler)}}
 	for _, f := range with {
 		f(b, &o)
 	}
-	b.m = New(o)
+	b.m = o.monitor()
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan struct{})
 	go func() {
@@ -437,7 +434,7 @@ func TestTargets(t *testing.T) {
 }
 
 func BenchmarkTargets(b *testing.B) {
-	m := New(Options{Allowed: func(netip.Addr, bool) string { return "" }, MaxInFlight: 1, Log: slog.New(slog.DiscardHandler)})
+	m := New(Options{Prober: fakeProber{&options{}}, MaxInFlight: 1, Log: slog.New(slog.DiscardHandler)})
 	p := &steer.Program{Checks: []steer.Check{{Name: "web"}}}
 	for i := range 20_000 {
 		p.Targets = append(p.Targets, steer.Target{Addr: netip.AddrFrom4([4]byte{10, 0, byte(i >> 8), byte(i)}), Own: true})
@@ -454,7 +451,7 @@ func TestOwnAddress(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := addr(1)
 		var own atomic.Bool
-		b := run(t, nil, func(b *bench, o *Options) {
+		b := run(t, nil, func(b *bench, o *options) {
 			probed := o.Probe
 			o.Probe = func(ctx context.Context, k Key, c *steertxt.Check) probe.Result {
 				if own.Load() {

@@ -15,7 +15,7 @@ import (
 const writerCheck = "v=check1; type=mysql; port=80; use=db; role=writable; every=1s; timeout=500ms; fall=3; rise=2"
 
 // replicas makes every node that responds a read-only database.
-func replicas(b *bench, o *Options) {
+func replicas(b *bench, o *options) {
 	o.Probe = func(ctx context.Context, k Key, c *steertxt.Check) probe.Result {
 		r := b.probe(ctx, k, c)
 		if r.OK {

@@ -17,7 +17,7 @@ func TestRolesAreNotDamped(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const writer = "v=check1; type=mysql; port=80; use=db; role=writable; every=1s; timeout=500ms; fall=3; rise=2"
 		role, dead := steertxt.RoleWritable, false
-		b := run(t, nil, func(_ *bench, o *Options) {
+		b := run(t, nil, func(_ *bench, o *options) {
 			o.Probe = func(context.Context, Key, *steertxt.Check) probe.Result {
 				if dead {
 					return probe.Result{Reason: "refused", Weight: -1}
@@ -63,7 +63,7 @@ func TestRolesOutliveProcess(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const writer = "v=check1; type=mysql; port=80; use=db; role=writable; every=1s; timeout=500ms; fall=3; rise=5"
 		role, dead := steertxt.RoleReplica, false
-		with := func(_ *bench, o *Options) {
+		with := func(_ *bench, o *options) {
 			o.Probe = func(context.Context, Key, *steertxt.Check) probe.Result {
 				if dead {
 					return probe.Result{Reason: "refused", Weight: -1}

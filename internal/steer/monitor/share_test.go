@@ -23,7 +23,7 @@ import (
 // to that zone and starved.
 func TestSameCheckOfCrowdedZone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := run(t, nil, func(_ *bench, o *Options) { o.Allowlisted = func(netip.Addr) bool { return false } })
+		b := run(t, nil, func(_ *bench, o *options) { o.rateLimited = true })
 		many := program(t, webCheck, addr(1))
 		for i := range 4000 {
 			c, _ := steertxt.ParseCheck(fmt.Appendf(nil, "v=check1; type=tcp; port=%d; every=1s; timeout=500ms", 1000+i), steertxt.Origin{Apex: []byte("\x07example\x00")})
@@ -46,7 +46,7 @@ func TestZonesShareCommands(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const exec = "v=check1; type=exec; use=x; every=1s; timeout=500ms"
 		var under, most atomic.Int32
-		b := run(t, nil, func(b *bench, o *Options) {
+		b := run(t, nil, func(b *bench, o *options) {
 			o.Probe = func(ctx context.Context, k Key, c *steertxt.Check) probe.Result {
 				defer under.Add(-1)
 				most.Store(max(most.Load(), under.Add(1)))

@@ -21,7 +21,7 @@ func TestStallLeavesAnchorsUsable(t *testing.T) {
 			<-ctx.Done()
 			return probe.Result{Reason: "timeout", Silent: true, Local: true}
 		}}
-		b := run(t, nil, func(_ *bench, o *Options) { o.Anchors = []Anchor{stalled, stalled} })
+		b := run(t, nil, func(_ *bench, o *options) { o.Anchors = []Anchor{stalled, stalled} })
 		slot := b.m.Bind(program(t, webCheck, addr(1)), nil)[0]
 		b.serve()
 		b.silence(true, addr(1))
@@ -40,7 +40,7 @@ func TestStallIsNotLoggedAsUnusableAnchor(t *testing.T) {
 		failing := func(name string, r probe.Result) Anchor {
 			return Anchor{Name: name, Probe: func(context.Context) probe.Result { return r }}
 		}
-		run(t, nil, func(_ *bench, o *Options) {
+		run(t, nil, func(_ *bench, o *options) {
 			o.Log = slog.New(slog.NewTextHandler(&log, nil))
 			o.Anchors = []Anchor{
 				failing("stalled", probe.Result{Reason: "timeout", Silent: true, Local: true}),
