@@ -16,7 +16,10 @@ var errOtherView = errors.New("the client's copy differs in its steering records
 // clientView reports whether the client asks for the full view, and whether it holds that view.
 func clientView(req *Request) (wants, holds bool) {
 	var r dnsmessage.Reader
-	if !req.Query.EDNS.Present || r.Open(req.Message) != nil {
+	if !req.Query.EDNS.Present || r.Open(req.Message) != nil || r.Questions() != 1 {
+		return false, false
+	}
+	if _, err := r.Question(); err != nil {
 		return false, false
 	}
 	options, _ := r.End()
