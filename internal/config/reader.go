@@ -70,7 +70,7 @@ func (r *reader) warnKey(key, format string, args ...any) {
 
 // resolvePath resolves p against the directory of the configuration file.
 func (r *reader) resolvePath(p string) string {
-	if p == "" || filepath.IsAbs(p) {
+	if p == "" || filepath.IsAbs(p) || p[0] == '/' { // the server's paths are absolute on Windows, too
 		return p
 	}
 	return filepath.Join(filepath.Dir(r.name), p)

@@ -5,8 +5,9 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"syscall"
 
-	"golang.org/x/sys/unix"
+	"geodns/internal/base/osfile"
 )
 
 // checkStore reports an unusable store path. The default path is exempt: if it is unusable, the
@@ -15,12 +16,15 @@ func (r *reader) checkStore(file string) {
 	if _, given := r.places["store"]; !given || file == "" || r.failed["store"] {
 		return
 	}
+	if r.skips("store", file) {
+		return
+	}
 	info, err := os.Stat(file)
 	switch {
 	case err == nil && !info.Mode().IsRegular():
 		r.failKey("store", "%s: not a regular file; specify the database file, or leave the setting empty (\"\") to disable the store", file)
 	case err == nil, errors.Is(err, fs.ErrPermission):
-	case errors.Is(err, fs.ErrNotExist), errors.Is(err, unix.ENOTDIR):
+	case errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.ENOTDIR):
 		r.checkCreatable(filepath.Dir(file))
 	default:
 		r.failKey("store", "%s: %v", file, fileError(err, ""))
@@ -35,7 +39,7 @@ func (r *reader) checkCreatable(dir string) {
 		case err == nil && !info.IsDir():
 			r.failKey("store", "%s: not a directory; choose another path for the database", at)
 		case err == nil && at != dir:
-			if err := unix.Access(at, unix.W_OK|unix.X_OK); err != nil {
+			if err := osfile.Writable(at); err != nil {
 				r.failKey("store", "%s: directory does not exist and cannot be created in %s (%v); create it, or choose another path for the database", dir, at, err)
 			}
 		// A permission error suggests that the server will run as a different user.

@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"syscall"
 
+	"geodns/internal/base/osfile"
 	"geodns/internal/geo/place"
 )
 
@@ -196,11 +197,8 @@ func stampOf(name string) stamp {
 }
 
 func stampOfInfo(info fs.FileInfo) stamp {
-	s := stamp{size: info.Size(), mtime: info.ModTime().UnixNano()}
-	if sys, ok := info.Sys().(*syscall.Stat_t); ok {
-		s.dev, s.inode, s.ctime = sys.Dev, sys.Ino, sys.Ctim.Nano()
-	}
-	return s
+	id := osfile.ID(info)
+	return stamp{size: info.Size(), mtime: info.ModTime().UnixNano(), dev: id.Dev, inode: id.Inode, ctime: id.Ctime}
 }
 
 // readFile reads a file into memory. It avoids mmap, because overwriting or truncating a mapped

@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"syscall"
 	"time"
+
+	"geodns/internal/base/osfile"
 )
 
 // openFile opens an existing regular file. Root does not follow a link in a directory that others can
@@ -17,15 +19,24 @@ func openFile(path string, flag int) (*os.File, error) {
 	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
 		return nil, fmt.Errorf("%s is not a regular file; set \"store\" to another path in geodns.yaml", filepath.Base(path))
 	}
-	var dir syscall.Stat_t
-	if os.Geteuid() == 0 && (syscall.Stat(filepath.Dir(path), &dir) != nil || dir.Uid != 0 || dir.Mode&0o022 != 0) {
-		flag |= syscall.O_NOFOLLOW
+	if os.Geteuid() == 0 && !rootOnly(filepath.Dir(path)) {
+		flag |= osfile.NoFollow
 	}
 	f, err := os.OpenFile(path, flag, fileMode)
 	if errors.Is(err, syscall.ELOOP) {
 		err = fmt.Errorf("refusing to follow the symbolic link %s; remove it, or set \"store\" to the real path", path)
 	}
 	return f, err
+}
+
+// rootOnly reports whether only root can write to a directory.
+func rootOnly(dir string) bool {
+	info, err := os.Stat(dir)
+	if err != nil {
+		return false
+	}
+	uid, _, known := osfile.Owner(info)
+	return known && uid == 0 && info.Mode()&0o022 == 0
 }
 
 // createBeside creates the file store+suffix, which must not exist. When run as root, it sets the
@@ -43,8 +54,8 @@ func createBeside(store, suffix string, flag int) (*os.File, error) {
 	}
 	for _, name := range []string{filepath.Base(store), "."} {
 		if info, err := dir.Stat(name); err == nil {
-			owner := info.Sys().(*syscall.Stat_t)
-			_ = f.Chown(int(owner.Uid), int(owner.Gid)) // the file is usable even if this fails
+			uid, gid, _ := osfile.Owner(info)
+			_ = f.Chown(uid, gid) // the file is usable even if this fails
 			break
 		}
 	}
@@ -61,7 +72,7 @@ func createDraft(store string, wait time.Duration) (*os.File, error) {
 			_ = os.Remove(store + ".new")
 		}
 	}
-	old, err := openLocked(store+".new", os.O_RDWR|syscall.O_NOFOLLOW, wait)
+	old, err := openLocked(store+".new", os.O_RDWR|osfile.NoFollow, wait)
 	if err == nil {
 		err = errors.Join(os.Remove(old.Name()), old.Close())
 	}
@@ -75,5 +86,5 @@ func createDraft(store string, wait time.Duration) (*os.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	return lockOrClose(f, syscall.LOCK_EX, wait)
+	return lockOrClose(f, false, wait)
 }

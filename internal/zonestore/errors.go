@@ -4,9 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"syscall"
 
 	bolterrors "go.etcd.io/bbolt/errors"
-	"golang.org/x/sys/unix"
 )
 
 // Sentinel errors for errors.Is. The errors actually returned have more detail.
@@ -58,7 +58,7 @@ func (s *Store) cannotWrite(err error) error {
 // noSpace reports whether err means that the disk is full. It also matches the error text, because
 // bbolt does not wrap all errors.
 func noSpace(err error) bool {
-	for _, no := range []unix.Errno{unix.ENOSPC, unix.EDQUOT, unix.EFBIG} {
+	for _, no := range []syscall.Errno{syscall.ENOSPC, syscall.EDQUOT, syscall.EFBIG} {
 		if errors.Is(err, no) || strings.Contains(err.Error(), no.Error()) {
 			return true
 		}

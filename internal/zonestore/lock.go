@@ -8,9 +8,10 @@ import (
 	"os"
 	"strconv"
 	"strings"
+	"syscall"
 	"time"
 
-	"golang.org/x/sys/unix"
+	"geodns/internal/base/osfile"
 )
 
 // openLocked opens a file like os.OpenFile and waits for the same lock that bbolt uses. It returns
@@ -20,15 +21,11 @@ func openLocked(path string, flag int, wait time.Duration) (*os.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	how := unix.LOCK_EX
-	if flag == os.O_RDONLY {
-		how = unix.LOCK_SH
-	}
-	return lockOrClose(f, how, wait)
+	return lockOrClose(f, flag == os.O_RDONLY, wait)
 }
 
-func lockOrClose(f *os.File, how int, wait time.Duration) (*os.File, error) {
-	err := lock(f, how, wait)
+func lockOrClose(f *os.File, shared bool, wait time.Duration) (*os.File, error) {
+	err := lock(f, shared, wait)
 	if err == nil {
 		err = sameFile(f, f.Name())
 	}
@@ -39,35 +36,19 @@ func lockOrClose(f *os.File, how int, wait time.Duration) (*os.File, error) {
 	return f, nil
 }
 
-func lock(f *os.File, how int, wait time.Duration) error {
+func lock(f *os.File, shared bool, wait time.Duration) error {
 	for began := time.Now(); ; time.Sleep(lockRetry) {
-		err := unix.Flock(int(f.Fd()), how|unix.LOCK_NB)
+		err := osfile.TryLock(f, shared)
 		switch {
 		case err == nil:
 			return nil
-		case errors.Is(err, unix.EINTR):
-		case !errors.Is(err, unix.EWOULDBLOCK):
+		case errors.Is(err, syscall.EINTR):
+		case !errors.Is(err, syscall.EWOULDBLOCK):
 			return fmt.Errorf("cannot lock file: %w", err)
 		case time.Since(began) >= wait, isRunning(f):
 			return fmt.Errorf("the file is in use by %s; stop that process, or set \"store\" to another path in geodns.yaml", holder(f))
 		}
 	}
-}
-
-// running is the offset of a byte-range lock far past the end of the file. The process that has the
-// store open holds this lock until shutdown begins, so other processes can tell whether the file
-// will be released soon.
-const running = 1 << 50
-
-// markRunning takes or releases the lock that marks this process as running. If locking fails,
-// other processes just wait until they time out.
-func markRunning(f *os.File, kind int16) {
-	_ = unix.FcntlFlock(f.Fd(), unix.F_OFD_SETLK, &unix.Flock_t{Type: kind, Start: running, Len: 1})
-}
-
-func isRunning(f *os.File) bool {
-	l := unix.Flock_t{Type: unix.F_RDLCK, Start: running, Len: 1}
-	return unix.FcntlFlock(f.Fd(), unix.F_OFD_GETLK, &l) == nil && l.Type != unix.F_UNLCK
 }
 
 // sameFile returns errReopen if path no longer refers to f.
@@ -86,15 +67,15 @@ func sameFile(f *os.File, path string) error {
 // holder describes the process that has locked f, using /proc where possible.
 func holder(f *os.File) string {
 	const unknown = "another process"
-	var stat unix.Stat_t
-	if err := unix.Fstat(int(f.Fd()), &stat); err != nil {
+	info, err := f.Stat()
+	if err != nil {
 		return unknown
 	}
 	locks, err := readSome("/proc/locks", 1<<20)
 	if err != nil {
 		return unknown
 	}
-	pid := lockOwner(locks, stat.Ino)
+	pid := lockOwner(locks, osfile.ID(info).Inode)
 	if pid == 0 {
 		return unknown
 	}

@@ -6,10 +6,10 @@ import (
 	"log/slog"
 	"os"
 	"runtime/debug"
+	"syscall"
 	"time"
 
 	bolt "go.etcd.io/bbolt"
-	"golang.org/x/sys/unix"
 )
 
 // openInMemory rebuilds a corrupt store in memory, because the disk is full. The result behaves like
@@ -33,11 +33,9 @@ func openInMemory(path string, log *slog.Logger, wait time.Duration, why error) 
 	if w.v.size > debug.SetMemoryLimit(-1)/4 {
 		return nil, errors.New("the store is too large to keep in memory")
 	}
-	fd, err := unix.MemfdCreate("geodns.db", unix.MFD_CLOEXEC)
-	if err != nil {
+	if m.file, err = memoryFile(path); err != nil {
 		return nil, err
 	}
-	m.file = os.NewFile(uintptr(fd), path)
 	if err := m.open(path, func() (*os.File, error) { return m.file, nil }); err != nil {
 		return nil, err
 	}
@@ -53,7 +51,7 @@ func openInMemory(path string, log *slog.Logger, wait time.Duration, why error) 
 		return nil
 	})
 	s.serials.unstored, _ = readMarked(path+serialsSuffix, unstoredMark) // searchFile has read this file
-	markRunning(s.file, unix.F_WRLCK)
+	markRunning(s.file, true)
 	log.Error("store corruption detected on a full disk; serving the recoverable data from memory", "event", "store-corrupted", "file", path, "damage", why.Error(),
 		"zones-intact", whole, "zones-damaged", lost, "drains-and-other-commands", recoveryStatus(w.commands()), "remedy", "free some space, but keep the store's files; no restart is needed")
 	return s, nil
@@ -85,7 +83,7 @@ func (s *Store) moveToDisk() error {
 		disk.abandon()
 		return err
 	}
-	markRunning(disk.file, unix.F_WRLCK)
+	markRunning(disk.file, true)
 	_ = s.unlock() // the corrupt file was only read
 	s.db, s.file, disk.db.MaxSize = disk.db, disk.file, s.total()
 	s.opened, _ = s.file.Stat()
@@ -99,9 +97,8 @@ func (s *Store) moveToDisk() error {
 // copyTo writes the database to f. It checks the free space first, since every write retries it.
 func (s *Store) copyTo(f *os.File) error {
 	return s.look(func(tx *bolt.Tx) error {
-		var disk unix.Statfs_t
-		if unix.Fstatfs(int(f.Fd()), &disk) == nil && disk.Bavail*uint64(disk.Bsize) < uint64(tx.Size())+serialsReserve {
-			return unix.ENOSPC
+		if lacksSpace(f, uint64(tx.Size())+serialsReserve) {
+			return syscall.ENOSPC
 		}
 		_, err := io.Copy(f, io.NewSectionReader(s.file, 0, tx.Size()))
 		return errors.Join(err, f.Sync())

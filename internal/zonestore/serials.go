@@ -8,10 +8,11 @@ import (
 	"os"
 	"strings"
 	"sync"
+	"syscall"
 
 	bolt "go.etcd.io/bbolt"
-	"golang.org/x/sys/unix"
 
+	"geodns/internal/base/osfile"
 	"geodns/internal/dns/wire"
 )
 
@@ -111,7 +112,7 @@ func (s *Store) appendSerials(lines []byte) {
 	}
 	if f.incomplete = err != nil; f.file != nil {
 		// Not every file system supports preallocation.
-		_ = unix.Fallocate(int(f.file.Fd()), unix.FALLOC_FL_KEEP_SIZE, f.size, serialsReserve)
+		preallocate(f.file, f.size, serialsReserve)
 	}
 	if err != nil && !f.logged {
 		f.logged = true
@@ -137,7 +138,7 @@ func (s *Store) NoteUnstored(apex []byte, serial uint32) error {
 		return nil
 	}
 	// Open the file again, because f.file is nil if the disk was full at startup.
-	file, err := openFile(s.path+serialsSuffix, os.O_WRONLY|os.O_APPEND|unix.O_NOFOLLOW)
+	file, err := openFile(s.path+serialsSuffix, os.O_WRONLY|os.O_APPEND|osfile.NoFollow)
 	if err != nil {
 		return err
 	}
@@ -191,7 +192,7 @@ func (s *Store) renewSerials() error {
 		text = append(append(text, unstoredMark...), line(apex, n)...)
 	}
 	path := s.path + serialsSuffix
-	_ = unix.Unlink(path + ".new") // left by a crash, if it exists
+	_ = syscall.Unlink(path + ".new") // left by a crash, if it exists
 	f, err := createBeside(s.path, serialsSuffix+".new", os.O_WRONLY|os.O_APPEND)
 	if err != nil {
 		return err

@@ -2,9 +2,9 @@ package zonestore
 
 import (
 	"encoding/binary"
+	"os"
 
 	bolt "go.etcd.io/bbolt"
-	"golang.org/x/sys/unix"
 )
 
 // finishOpen prepares a newly opened store for use. If the disk is full, any necessary writes are
@@ -28,7 +28,7 @@ func (s *Store) finishOpen() {
 	if s.readOnly != nil {
 		return
 	}
-	markRunning(s.file, unix.F_WRLCK)
+	markRunning(s.file, true)
 	if err == nil && older {
 		err = s.update(upgrade)
 	}
@@ -78,9 +78,9 @@ func findOrphans(tx *bolt.Tx) (orphans []uint64, last uint64) {
 func (s *Store) releasePages() {
 	_ = s.look(func(tx *bolt.Tx) error {
 		// The mapping can't change during a transaction.
-		page := int64(unix.Getpagesize())
+		page := int64(os.Getpagesize())
 		size := uintptr(tx.Size() / page * page)
-		_, _, _ = unix.Syscall(unix.SYS_MADVISE, tx.DB().Info().Data, size, unix.MADV_DONTNEED)
+		dropPages(tx.DB().Info().Data, size)
 		return nil
 	})
 }

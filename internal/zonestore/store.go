@@ -13,8 +13,8 @@ import (
 
 	bolt "go.etcd.io/bbolt"
 	bolterrors "go.etcd.io/bbolt/errors"
-	"golang.org/x/sys/unix"
 
+	"geodns/internal/base/osfile"
 	"geodns/internal/dns/wire"
 )
 
@@ -108,7 +108,7 @@ func (s *Store) access() int {
 func (s *Store) BeginShutdown() {
 	s.moving.Lock()
 	defer s.moving.Unlock()
-	markRunning(s.file, unix.F_UNLCK)
+	markRunning(s.file, false)
 }
 
 // Close waits for transactions in flight and closes the file.
@@ -141,7 +141,7 @@ func (s *Store) Close() error {
 // unlock releases and closes the underlying file when bbolt itself can't be closed. Otherwise
 // bbolt's memory map would hold the lock until the process exits.
 func (s *Store) unlock() error {
-	return errors.Join(unix.Flock(int(s.file.Fd()), unix.LOCK_UN), s.file.Close())
+	return errors.Join(osfile.Unlock(s.file), s.file.Close())
 }
 
 // look runs a read transaction and returns its error as is.

@@ -13,7 +13,7 @@ import (
 	"slices"
 	"syscall"
 
-	"golang.org/x/sys/unix"
+	"geodns/internal/base/osfile"
 )
 
 // Sockets owns a list of named file descriptors. Names may repeat, and must stay the same between
@@ -37,7 +37,7 @@ func (s *Sockets) InUse() bool { return s != nil && s.inUse }
 
 // Add adds a duplicate of fd. An error is reported when the sockets are passed on.
 func (s *Sockets) Add(name string, fd int) {
-	fd, err := unix.FcntlInt(uintptr(fd), unix.F_DUPFD_CLOEXEC, 0)
+	fd, err := osfile.Dup(fd)
 	if err != nil {
 		s.err = fmt.Errorf("cannot duplicate the socket for %s: %w", name, err)
 		return
@@ -88,7 +88,7 @@ func (s *Sockets) CloseExcept(names ...string) {
 		if slices.Contains(names, c.name) {
 			return false
 		}
-		_ = unix.Close(c.fd)
+		_ = osfile.Close(c.fd)
 		return true
 	})
 }

@@ -13,9 +13,9 @@ import (
 	"os"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
 
+	"geodns/internal/base/osfile"
 	"geodns/internal/geo"
 )
 
@@ -44,12 +44,12 @@ type File struct {
 
 // Open locks and reads a file, which need not exist.
 func Open(name string) (*File, error) {
-	lock, err := os.OpenFile(name+".lock", os.O_CREATE|os.O_RDONLY|syscall.O_NOFOLLOW, 0o644)
+	lock, err := os.OpenFile(name+".lock", os.O_CREATE|os.O_RDONLY|osfile.NoFollow, 0o644)
 	if err != nil {
 		return nil, fmt.Errorf("%w; check that the directory exists and is writable", err)
 	}
 	f := &File{name: name, lock: lock, entries: map[netip.Prefix]Entry{}}
-	if err = syscall.Flock(int(lock.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
+	if err = osfile.TryLock(lock, false); err != nil {
 		err = fmt.Errorf("cannot lock %s (%w); wait for the other \"geodns geo whois\" process to finish", name, err)
 	} else {
 		err = f.read()

@@ -12,9 +12,8 @@ import (
 	"net/http"
 	"net/url"
 	"os"
+	"syscall"
 	"time"
-
-	"golang.org/x/sys/unix"
 )
 
 const (
@@ -100,7 +99,7 @@ func (c *Client) explain(err error) error {
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return fmt.Errorf("cannot find the control socket %s; start the server with geodns serve (packages: systemctl start geodns), or specify --socket or --config", c.path)
-	case errors.Is(err, unix.ECONNREFUSED):
+	case errors.Is(err, syscall.ECONNREFUSED):
 		return fmt.Errorf("the server that opened the control socket %s is no longer running; restart it with geodns serve", c.path)
 	case errors.Is(err, fs.ErrPermission):
 		return fmt.Errorf("permission denied for the control socket %s; run as its owner, a member of its group, or root", c.path)

@@ -1,26 +1,12 @@
 package control
 
 import (
-	"context"
-	"errors"
-	"fmt"
 	"io/fs"
 	"net"
 	"os"
-	"path/filepath"
 	"sync/atomic"
-	"syscall"
 
 	"geodns/internal/base/handover"
-
-	"golang.org/x/sys/unix"
-)
-
-const (
-	socketMode = 0o660
-	dirMode    = 0o755
-	// maxPath is the longest path that fits in a sockaddr_un, in octets (unix(7)).
-	maxPath = 107
 )
 
 // socket is a Unix listener that remembers which file it created, so that Close removes only that
@@ -45,80 +31,6 @@ func openSocket(path string, inherited *handover.Sockets) (*socket, error) {
 	return &socket{Listener: l, path: path, info: info}, nil
 }
 
-// listen binds to path, replacing a stale socket.
-func listen(path string) (net.Listener, error) {
-	if len(path) > maxPath {
-		return nil, fmt.Errorf("path too long (%d bytes, maximum %d): choose a shorter one", len(path), maxPath)
-	}
-	if err := os.MkdirAll(filepath.Dir(path), dirMode); err != nil {
-		return nil, err
-	}
-	if err := clear(path); err != nil {
-		return nil, err
-	}
-	// The file inherits the mode set before bind, less the umask (unix(7)), so it is never too
-	// permissive.
-	lc := net.ListenConfig{Control: func(_, _ string, c syscall.RawConn) error {
-		var err error
-		cerr := c.Control(func(fd uintptr) { err = unix.Fchmod(int(fd), socketMode) })
-		return errors.Join(cerr, err)
-	}}
-	l, err := lc.Listen(context.Background(), "unix", path)
-	if err != nil {
-		return nil, err
-	}
-	l.(*net.UnixListener).SetUnlinkOnClose(false)
-	if err := chmodSocket(path); err != nil {
-		_ = l.Close()
-		return nil, err
-	}
-	return l, nil
-}
-
-// chmodSocket overrides the umask. The directory's owner may have replaced the socket with a link,
-// so the file is checked and changed through one descriptor.
-func chmodSocket(path string) error {
-	f, err := os.OpenFile(path, unix.O_PATH|unix.O_NOFOLLOW, 0)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	if info, err := f.Stat(); err != nil || info.Mode().Type() != fs.ModeSocket {
-		return errors.New("another program has replaced it")
-	}
-	err = os.Chmod(fmt.Sprint("/proc/self/fd/", f.Fd()), socketMode)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil // without /proc, the socket keeps the stricter mode
-	}
-	return err
-}
-
-// clear removes a stale socket. It fails if the socket is in use or path is another kind of file.
-func clear(path string) error {
-	info, err := os.Lstat(path)
-	switch {
-	case errors.Is(err, fs.ErrNotExist):
-		return nil
-	case err != nil:
-		return err
-	case info.Mode().Type() != fs.ModeSocket:
-		return fmt.Errorf("%s is not a socket: remove the file, or choose another path", path)
-	}
-	conn, err := net.Dial("unix", path)
-	if errors.Is(err, unix.ECONNREFUSED) {
-		return os.Remove(path)
-	}
-	if err != nil {
-		return err
-	}
-	defer conn.Close()
-	who := "a program"
-	if peer, err := peerOf(conn); err == nil {
-		who = fmt.Sprintf("another geodns (pid %d)", peer.PID)
-	}
-	return fmt.Errorf("%s is already listening there: stop it, or choose another path", who)
-}
-
 // Close stops listening and removes the file, unless it has been replaced.
 func (s *socket) Close() error {
 	if now, err := os.Lstat(s.path); err == nil && os.SameFile(now, s.info) && !s.detached.Load() {
@@ -131,23 +43,4 @@ func (s *socket) Close() error {
 type peer struct {
 	PID int32
 	UID uint32
-}
-
-func peerOf(c net.Conn) (peer, error) {
-	u, ok := c.(*net.UnixConn)
-	if !ok {
-		return peer{}, errors.New("not a Unix socket")
-	}
-	raw, err := u.SyscallConn()
-	if err != nil {
-		return peer{}, err
-	}
-	var cred *unix.Ucred
-	cerr := raw.Control(func(fd uintptr) {
-		cred, err = unix.GetsockoptUcred(int(fd), unix.SOL_SOCKET, unix.SO_PEERCRED)
-	})
-	if err := errors.Join(cerr, err); err != nil {
-		return peer{}, err
-	}
-	return peer{PID: cred.Pid, UID: cred.Uid}, nil
 }

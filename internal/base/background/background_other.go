@@ -1,0 +1,8 @@
+//go:build !linux
+
+package background
+
+import "time"
+
+// Run calls f. There are no queries to yield to.
+func Run(_ time.Duration, f func()) { f() }

@@ -1,0 +1,8 @@
+//go:build !linux
+
+package guard
+
+import "net/netip"
+
+// isOwn reports false, because the server runs on another machine.
+func isOwn(netip.Addr) bool { return false }

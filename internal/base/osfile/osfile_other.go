@@ -1,0 +1,26 @@
+//go:build !linux
+
+package osfile
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+)
+
+// See osfile_linux.go for the documentation.
+
+const NoFollow = 0
+
+func ID(fs.FileInfo) Identity                   { return Identity{} }
+func Owner(fs.FileInfo) (uid, gid int, ok bool) { return 0, 0, false }
+func Writable(string) error                     { return nil }
+func TryLock(*os.File, bool) error              { return errors.ErrUnsupported }
+func Unlock(*os.File) error                     { return errors.ErrUnsupported }
+func Dup(int) (int, error)                      { return 0, errors.ErrUnsupported }
+func Close(int) error                           { return errors.ErrUnsupported }
+func SyncDir(string) error                      { return nil }
+func RenameNew(from, to string) error           { return errors.ErrUnsupported }
+func Writing(*os.File) (open, known bool)       { return false, false }
+func Virtual(*os.File) (bool, error)            { return false, nil }
+func Unreliable(string) string                  { return "" }
