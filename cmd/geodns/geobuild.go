@@ -94,6 +94,9 @@ func (b *geoBuild) run(cmd *cobra.Command, more []string) error {
 		fmt.Fprintln(stderr, printableLines(data.Problems.Error()))
 		fmt.Fprintf(stderr, "warning: %s skipped\n", plain.Count(data.Problems.Total, "bad line"))
 	}
+	if data.Doubts.Total > 0 {
+		fmt.Fprintf(stderr, "%s\nwarning: %s with cells that were not read\n", plain.Text(data.Doubts.First[0].Error()), plain.Count(data.Doubts.Total, "line"))
+	}
 	if data.Len() == 0 {
 		return errors.New("the files contain no locations, so nothing was written; check that each file's format matches its flag")
 	}

@@ -158,7 +158,7 @@ func (l *layer) read(content []byte, o Options) (*Table, error) {
 func (f *networksFile) info(source Source, name string, s stamp) Info {
 	return Info{
 		Source: source, File: name, Type: f.format, Built: time.Unix(0, s.mtime).UTC(),
-		Networks: len(f.four) + len(f.six), Skipped: f.skipped, Slips: f.slips,
+		Networks: len(f.four) + len(f.six), Skipped: f.skipped, Slips: f.slips, Unread: f.unread,
 	}
 }
 

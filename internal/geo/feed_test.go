@@ -64,7 +64,7 @@ func TestFeedOverDatabase(t *testing.T) {
 	}
 	expectScopes(t, table, map[string]string{"81.2.69.160": "GB 81.2.69.0/24", "89.160.20.9": "FR 89.160.20.0/24"})
 	got := Warnings(table.Describe(), time.Time{})
-	if len(got) != 1 || !strings.Contains(got[0].Message, "too wide") {
+	if len(got) != 2 || !strings.Contains(got[0].Message, `column "owner" is ignored`) || !strings.Contains(got[1].Message, "too wide") {
 		t.Errorf("warnings: %v", got)
 	}
 }

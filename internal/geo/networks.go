@@ -14,9 +14,9 @@ import (
 
 // networksFile is a parsed networks file, with a sorted list for each family.
 type networksFile struct {
-	four, six      []place.Network
-	format         string
-	skipped, slips place.Skipped
+	four, six              []place.Network
+	format                 string
+	skipped, slips, unread place.Skipped
 }
 
 // networksReader parses a networks file or a geofeed.
@@ -27,6 +27,7 @@ type networksReader struct {
 	source  Source
 	feed    *Feed // nil when parsing geo.networks
 	out     networksFile
+	sheet   *Sheet
 	columns []column // column type of each field
 	// lenient ignores extra fields (RFC 8805 section 2.1.4).
 	lenient bool
@@ -68,7 +69,11 @@ func readNetworks(name, text string, over *place.Overlay, o Options) (networksFi
 
 func (r *networksReader) readAll(text string) (networksFile, error) {
 	r.seen = map[string]uint32{}
-	text = strings.TrimPrefix(text, "\ufeff") // some spreadsheets write a byte order mark
+	text = PlainText(text)
+	var err error
+	if r.sheet, err = NewSheet(text); err != nil {
+		return networksFile{}, Errors{{File: r.name, Line: 1, Column: 1, Message: err.Error()}}
+	}
 	for text != "" && len(r.errs) < maxErrors {
 		r.text, text, _ = strings.Cut(text, "\n")
 		r.text = strings.TrimSuffix(r.text, "\r")
@@ -105,20 +110,27 @@ func (r *networksReader) readLine() {
 		r.skip(before)
 		return
 	}
-	var quote, after int
-	r.fields, quote, after = SplitCSV(r.text, r.fields[:0])
+	row := r.sheet.Split(r.line, r.text, r.feed != nil, r.fields)
+	if r.fields = row.Cells; row.Doubt.Text != "" {
+		r.doubt(row.Doubt.At, row.Doubt.Text)
+	}
 	switch {
-	case quote >= 0 && after < 0:
-		r.fail(quote, "unterminated quoted value; add a closing quote")
-	case quote >= 0:
-		r.fail(quote, "expected a comma after the closing quote; escape embedded quotes by doubling them")
-	case len(r.fields) == 0: // blank, or only a comment
+	case row.Bad.Text != "":
+		r.fail(row.Bad.At, "%s", row.Bad.Text)
+	case len(r.fields) == 0:
 	case r.columns == nil && r.readHeader():
 		return // A bad header can't be skipped.
 	default:
 		r.readRow()
 	}
 	r.skip(before)
+}
+
+// doubt notes a cell that may not have been read as intended.
+func (r *networksReader) doubt(at int, reason string) {
+	if r.out.unread.Count++; r.out.unread.Count == 1 {
+		r.out.unread = place.Skipped{Count: 1, Line: r.line, Column: utf8.RuneCountInString(r.text[:at]) + 1, Reason: reason}
+	}
 }
 
 // skip discards errs[from:] and counts the line as skipped instead, if SkipBad is set.
@@ -143,7 +155,11 @@ func ColumnName(text string) (name string, ignored bool) {
 		return "country", false
 	case "region", "regioncode":
 		return "subdivision", false
-	case "zip", "zipcode", "postal", "postalcode", "postcode", "source", "date", "asked", "doubt":
+	case "latitude":
+		return "lat", false
+	case "longitude":
+		return "lon", false
+	case "", "zip", "zipcode", "postal", "postalcode", "postcode", "source", "date", "asked", "doubt":
 		return name, true
 	}
 	return name, false
@@ -163,7 +179,10 @@ func (r *networksReader) readHeader() bool {
 		name, ignored := ColumnName(f.Text)
 		n := slices.Index(names, name)
 		switch {
-		case ignored, n < 0 && r.feed != nil:
+		case ignored:
+			n, r.lenient = int(colIgnored), r.lenient || name != ""
+		case n < 0 && r.feed != nil:
+			r.doubt(f.At, fmt.Sprintf("the unknown column %q is ignored; valid columns are %s", clip(f.Text), strings.Join(names, ", ")))
 			n, r.lenient = int(colIgnored), true
 		case n < 0:
 			r.fail(f.At, "unknown column %q; valid columns are %s", clip(f.Text), strings.Join(names, ", "))
@@ -179,7 +198,7 @@ func (r *networksReader) readHeader() bool {
 
 func (r *networksReader) readRow() {
 	if extra := len(r.columns); len(r.fields) > extra && !r.lenient {
-		r.fail(r.fields[extra].At, "the line has %d fields, but the header has %d columns; quote values that contain commas", len(r.fields), extra)
+		r.fail(r.fields[extra].At, "the line has %d fields, but the header has %d columns; quote values that contain commas, including decimal ones", len(r.fields), extra)
 		return
 	}
 	prefix := slices.Index(r.columns, colPrefix)

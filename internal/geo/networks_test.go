@@ -223,7 +223,7 @@ func FuzzNetworks(f *testing.F) {
 			if !errors.As(err, &errs) || len(errs) == 0 || len(errs) > maxErrors {
 				t.Fatalf("error is %v", err)
 			}
-			lines := strings.Split(text, "\n")
+			lines := strings.Split(PlainText(text), "\n")
 			for _, e := range errs {
 				if e.Line < 1 || e.Line > len(lines) || e.Column < 1 || e.Column > len(lines[e.Line-1])+1 {
 					t.Fatalf("%v is not in the text", e)

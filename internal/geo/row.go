@@ -17,28 +17,36 @@ type Field struct {
 	At   int
 }
 
-// SplitCSV splits a line at commas. Spaces around a value are ignored, values may be double-quoted,
-// and an unquoted # starts a comment anywhere in the line (RFC 8805 section 2.1). quote is the
-// offset of a malformed quoted value, or -1. after is the offset of unexpected text following that
-// value, or -1 if the quote is not closed.
-func SplitCSV(line string, fields []Field) (_ []Field, quote, after int) {
-	for at := 0; ; at++ { // skip the comma
-		at = skipBlanks(line, at)
+// splitCSV splits a line at the separator. Spaces around a value are ignored, and values may be
+// double-quoted. If comments is set, an unquoted # starts one anywhere in the line (RFC 8805 section
+// 2.1). quote is the offset of a malformed quoted value, or -1. after is the offset of unexpected text
+// following that value, or -1 if the quote is not closed.
+func splitCSV(line string, separator byte, comments bool, fields []Field) (_ []Field, quote, after int) {
+	ends := func(at int) bool { return at == len(line) || line[at] == separator || comments && line[at] == '#' }
+	skipBlanks := func(at int) int {
+		for !ends(at) && (line[at] == ' ' || line[at] == '\t') {
+			at++
+		}
+		return at
+	}
+	for at := 0; ; at++ { // skip the separator
+		at = skipBlanks(at)
+		text, end := "", at
 		if at < len(line) && line[at] == '"' {
-			text, end := quoted(line, at)
-			if end < 0 || end < len(line) && line[end] != ',' && line[end] != '#' {
+			if text, end = quoted(line, at); end >= 0 {
+				end = skipBlanks(end)
+			}
+			if end < 0 || !ends(end) {
 				return fields, at, end
 			}
-			fields, at = append(fields, Field{text, at}), end
 		} else {
-			end := at
-			for end < len(line) && line[end] != ',' && line[end] != '#' {
+			for !ends(end) {
 				end++
 			}
-			fields = append(fields, Field{strings.TrimRight(line[at:end], " \t"), at})
-			at = end
+			text = line[at:end]
 		}
-		if at == len(line) || line[at] == '#' {
+		fields, at = append(fields, Field{strings.TrimSpace(text), at}), end
+		if at == len(line) || line[at] != separator {
 			break
 		}
 	}
@@ -46,13 +54,6 @@ func SplitCSV(line string, fields []Field) (_ []Field, quote, after int) {
 		return fields[:0], -1, -1
 	}
 	return fields, -1, -1
-}
-
-func skipBlanks(line string, at int) int {
-	for at < len(line) && (line[at] == ' ' || line[at] == '\t') {
-		at++
-	}
-	return at
 }
 
 // quoted parses a quoted value and returns the offset after it, or -1 if it is not closed. Quotes
@@ -63,7 +64,7 @@ func quoted(line string, at int) (text string, end int) {
 			continue
 		}
 		if end+1 == len(line) || line[end+1] != '"' {
-			return strings.ReplaceAll(line[at+1:end], `""`, `"`), skipBlanks(line, end+1)
+			return strings.ReplaceAll(line[at+1:end], `""`, `"`), end + 1
 		}
 		end++
 	}

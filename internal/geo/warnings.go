@@ -21,6 +21,12 @@ func Warnings(sources []Info, now time.Time) (list []Error) {
 			list = append(list, Error{File: s.File, Line: bad.Line, Column: bad.Column, Message: fmt.Sprintf(
 				"%s skipped; example: %s", plain.Count(bad.Count, "bad line"), bad.Reason)})
 		}
+		if cell := s.Unread; cell.Count > 0 {
+			if cell.Count > 1 {
+				cell.Reason += fmt.Sprintf(" (the first of %d such lines)", cell.Count)
+			}
+			list = append(list, Error{File: s.File, Line: cell.Line, Column: cell.Column, Message: cell.Reason})
+		}
 		if slip := s.Slips; slip.Count > 0 {
 			if slip.Count > 1 {
 				slip.Reason += fmt.Sprintf(" (the first of %d such positions)", slip.Count)

@@ -77,6 +77,7 @@ type Range struct {
 type Data struct {
 	Date     time.Time      // the latest date stated in a source, or else the latest modification time
 	Files    []FileStats    // one per source
+	Doubts   Problems       // cells that may not have been read as intended
 	Problems Problems       // the lines skipped with SkipBad
 	Unplaced map[string]int // range counts for non-country codes such as AP
 

@@ -1,6 +1,7 @@
 package build
 
 import (
+	"bufio"
 	"errors"
 	"fmt"
 	"io"
@@ -48,7 +49,7 @@ func (r *reader) file(s Source) error {
 	}
 	r.name, r.line, r.date, r.rangeCount = s.Path, 0, time.Time{}, 0
 	begun4, begun6 := len(r.v4), len(r.v6)
-	if err := r.lines(f, r.parser(s.Kind)); err != nil {
+	if err := r.parse(r.progress.reader(f), s.Kind); err != nil {
 		return err
 	}
 	if s.Kind == Geofeed || s.Kind == CSV {
@@ -65,20 +66,34 @@ func (r *reader) file(s Source) error {
 	return nil
 }
 
-func (r *reader) parser(k Kind) func(line string) {
+func (r *reader) parse(f io.Reader, k Kind) error {
 	switch k {
 	case Delegated:
-		return r.delegated
+		return r.lines(f, r.delegated)
 	case Tor:
-		return r.tor
-	default:
-		return (&table{reader: r}).row
+		return r.lines(f, r.tor)
 	}
+	buffered := bufio.NewReaderSize(f, maxLine)
+	peeked, _ := buffered.Peek(maxLine) // reading the lines reports an error
+	head := strings.TrimSuffix(string(peeked), "\r")
+	if f = buffered; geo.PlainText(head) != strings.TrimPrefix(head, "\ufeff") {
+		all, err := io.ReadAll(f)
+		if err != nil {
+			return fmt.Errorf("%s: cannot read file: %w", r.name, withoutPath(err))
+		}
+		head = geo.PlainText(string(all))
+		f = strings.NewReader(head)
+	}
+	sheet, err := geo.NewSheet(geo.PlainText(head))
+	if err != nil {
+		return fmt.Errorf("%s: %w", r.name, err)
+	}
+	return r.lines(f, (&table{reader: r, sheet: sheet, strict: k == Geofeed}).row)
 }
 
 // lines calls parse for each non-empty line.
 func (r *reader) lines(f io.Reader, parse func(line string)) error {
-	l := newLines(r.progress.reader(f))
+	l := newLines(f)
 	for {
 		text, err := l.next()
 		r.line, r.text = l.line, ""

@@ -41,16 +41,19 @@ func (c column) String() string {
 // table parses CSV files and geofeeds. A file with a header line is treated as CSV.
 type table struct {
 	*reader
+	sheet   *geo.Sheet
+	strict  bool     // see geo.Sheet.Split
 	order   []column // the column of each field; nil before the first line
 	lenient bool     // ignore extra fields
 }
 
 func (t *table) row(line string) {
 	var buf [columns]geo.Field
-	f, quote, after := geo.SplitCSV(line, buf[:0])
+	split := t.sheet.Split(t.line, line, t.strict, buf[:0])
+	f := split.Cells
 	switch {
-	case quote >= 0:
-		t.bad(max(quote, after), "malformed quoted value; close the quote before the next comma, and escape embedded quotes by doubling them")
+	case split.Bad.Text != "":
+		t.bad(split.Bad.At, "%s", split.Bad.Text)
 		return
 	case len(f) == 0:
 		return
@@ -59,6 +62,9 @@ func (t *table) row(line string) {
 	case len(f) > len(t.order) && !t.lenient:
 		t.bad(f[len(t.order)].At, "the line has %d fields, but the header has %d columns; quote values that contain commas", len(f), len(t.order))
 		return
+	}
+	if split.Doubt.Text != "" {
+		t.data.Doubts.add(Problem{t.name, t.line, t.column(split.Doubt.At), split.Doubt.Text})
 	}
 	row := row{}
 	for i, value := range f[:min(len(f), len(t.order))] {
@@ -97,7 +103,7 @@ func (t *table) head(f []geo.Field) bool {
 		case !ok:
 			t.refuse(name.At, "unknown column %q; valid columns are prefix, country, subdivision, city, lat, lon, asn and continent", clip(name.Text))
 		case c == colIgnored:
-			t.lenient = true
+			t.lenient = t.lenient || name.Text != ""
 		case slices.Contains(t.order, c):
 			t.refuse(name.At, "duplicate column %s; list each column only once", c)
 		}

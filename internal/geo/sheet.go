@@ -1,0 +1,206 @@
+package geo
+
+import (
+	"errors"
+	"fmt"
+	"net/netip"
+	"regexp"
+	"slices"
+	"strings"
+
+	"golang.org/x/text/encoding/unicode"
+)
+
+// PlainText converts a file as spreadsheets save it to UTF-8 with LF or CRLF line endings.
+func PlainText(text string) string {
+	order := unicode.LittleEndian
+	switch {
+	case strings.HasPrefix(text, "\xfe\xff"), len(text) > 3 && text[0] == 0 && text[1] != 0 && text[2] == 0:
+		order = unicode.BigEndian
+		fallthrough
+	case strings.HasPrefix(text, "\xff\xfe"), len(text) > 3 && text[0] != 0 && text[1] == 0 && text[3] == 0:
+		text, _ = unicode.UTF16(order, unicode.UseBOM).NewDecoder().String(text) // invalid input becomes U+FFFD
+	}
+	if strings.Count(text, "\r") != strings.Count(text, "\r\n") {
+		text = strings.NewReplacer("\r\r\n", "\n", "\r\n", "\n", "\r", "\n").Replace(text)
+	}
+	return strings.TrimLeft(text, "\ufeff")
+}
+
+// maxTitles limits the rows above the header.
+const maxTitles = 10
+
+// Sheet splits the lines of a networks file or geofeed into cells, however a spreadsheet saved it.
+type Sheet struct {
+	separator byte
+	titles    int      // number of the last line above the header or the first row
+	header    []string // the header's cells, or nil
+	columns   []string // canonical names
+	started   bool     // the header has been returned
+}
+
+// addressLike matches a row whose prefix is merely mistyped, so that it is not mistaken for a title.
+var addressLike = regexp.MustCompile(`\d\.\d+\.\d+[./]\d|[[:xdigit:]]::|:[[:xdigit:]]*/\d`)
+
+// NewSheet examines the first lines of a file. It fails if the file is not text.
+func NewSheet(head string) (*Sheet, error) {
+	s := &Sheet{separator: ',', columns: []string{"prefix", "country", "subdivision", "city", "zip"}}
+	if strings.HasPrefix(head, "PK\x03\x04") || strings.HasPrefix(head, "\xd0\xcf\x11\xe0") {
+		return s, errors.New("this is a spreadsheet workbook or a ZIP archive; save the sheet as CSV")
+	}
+	number, titles, lastTitle, wide, found := 0, 0, 0, false, false
+	for line := range strings.Lines(head) {
+		number++
+		line = strings.TrimRight(line[:min(len(line), maxFeedLine)], "\r\n")
+		cells, separator, isHeader := firstRow(line)
+		switch {
+		case strings.Trim(line, ",;\t\" ") == "", strings.HasPrefix(strings.TrimLeft(line, "\t\" "), "#"):
+			continue
+		case cells == nil && !found:
+			if titles++; titles > maxTitles || addressLike.MatchString(line) {
+				s.separator = likelySeparator(line)
+				return s, nil
+			}
+			// Without a header below it, a row of several cells may be a mistyped header.
+			lastTitle, wide = number, wide || !strings.HasPrefix(line, "sep=") && strings.ContainsAny(strings.TrimRight(line, ",;\t "), ",;\t") && line[0] != '"'
+			continue
+		case !found && isHeader:
+			s.titles, s.columns = lastTitle, nil
+			for _, c := range cells {
+				name, _ := ColumnName(c.Text)
+				s.header, s.columns = append(s.header, c.Text), append(s.columns, name)
+			}
+		case !found && !wide:
+			s.titles = lastTitle
+		}
+		if found = true; len(cells) > 1 || isHeader {
+			s.separator = separator
+			break
+		}
+	}
+	return s, nil
+}
+
+// firstRow splits a header or a geofeed's row at the separator that makes it one. cells is nil for
+// other lines.
+func firstRow(line string) (cells []Field, separator byte, isHeader bool) {
+	for _, separator := range []byte(",;\t|") {
+		cells, _, _ = splitCSV(line, separator, true, cells[:0])
+		if slices.ContainsFunc(cells, func(f Field) bool { name, _ := ColumnName(f.Text); return name == "prefix" }) {
+			return cells, separator, true
+		}
+		if len(cells) > 0 {
+			address, _, _ := strings.Cut(cells[0].Text, "/")
+			if _, err := netip.ParseAddr(address); err == nil && !strings.ContainsAny(cells[0].Text, ",;\t|") {
+				return cells, separator, false
+			}
+		}
+	}
+	return nil, ',', false
+}
+
+func likelySeparator(line string) byte {
+	if i := strings.IndexAny(line, ",;\t"); i >= 0 && (line[i] == ';' || !strings.Contains(line, ",")) {
+		return line[i]
+	}
+	return ','
+}
+
+// Row is one line of a Sheet.
+type Row struct {
+	// Cells is empty for a title, a comment, an empty row or a repeated header.
+	Cells []Field
+	// Bad describes malformed quoting, and Doubt a cell that may not have been read as intended.
+	Bad, Doubt Field
+}
+
+// Split returns the cells of a line, reusing buf. strict applies RFC 8805 to a file without a header,
+// where # always starts a comment and further fields are reserved.
+func (s *Sheet) Split(number int, line string, strict bool, buf []Field) (r Row) {
+	if r.Cells = buf[:0]; number <= s.titles {
+		return r
+	}
+	strict = strict && s.header == nil
+	cells, quote, after := splitCSV(line, s.separator, true, buf[:0])
+	switch {
+	case quote >= 0 && after < 0:
+		r.Bad = Field{"unterminated quoted value; add a closing quote, or remove the line break from the cell", quote}
+		return r
+	case quote >= 0:
+		r.Bad = Field{"expected " + map[byte]string{',': "a comma", ';': "a semicolon", '\t': "a tab", '|': "|"}[s.separator] + " after the closing quote; escape embedded quotes by doubling them", quote}
+		return r
+	case !strict && strings.Contains(line, "#"):
+		cells, r.Doubt = s.withHash(line, cells)
+	}
+	for len(cells) > len(s.columns) && cells[len(cells)-1].Text == "" {
+		cells = cells[:len(cells)-1]
+	}
+	first := slices.IndexFunc(cells, func(f Field) bool { return f.Text != "" })
+	isHeader := slices.EqualFunc(cells, s.header, func(f Field, name string) bool { return f.Text == name })
+	if first < 0 || isHeader && s.started || cells[first].Text[0] == '#' && !slices.ContainsFunc(cells[first+1:], func(f Field) bool { return f.Text != "" }) {
+		return r
+	}
+	r.Cells, s.started = cells, true
+	for i := range cells {
+		switch c := &cells[i]; {
+		case c.Text == "" || isHeader:
+		case i >= len(s.columns) || s.columns[i] == "":
+			if !strict && r.Doubt.Text == "" {
+				r.Doubt = Field{fmt.Sprintf("%q is ignored because its column has no name; name the columns in a header line, and quote values that contain the separator", clip(c.Text)), c.At}
+			}
+		case s.columns[i] == "lat" || s.columns[i] == "lon":
+			c.Text = strings.Replace(strings.Replace(c.Text, ",", ".", 1), "\u2212", "-", 1)
+		}
+	}
+	return r
+}
+
+// errorValue matches what a spreadsheet writes for a formula that failed.
+var errorValue = regexp.MustCompile(`^#(N/A|NV|[A-Z/0]+[!?])$`)
+
+// withHash decides whether the first # in a line is part of a cell. cut holds the cells before it.
+func (s *Sheet) withHash(line string, cut []Field) (cells []Field, doubt Field) {
+	whole, quote, _ := splitCSV(line, s.separator, false, nil)
+	at := max(len(cut)-1, 0)
+	if quote >= 0 || at >= len(whole) || at >= len(s.columns) || len(whole) == len(cut) && whole[at] == cut[at] {
+		return cut, doubt
+	}
+	cell := whole[at]
+	_, comment, _ := strings.Cut(cell.Text, "#")
+	_, ignored := ColumnName(s.columns[at])
+	switch text := s.columns[at] == "city" || ignored; {
+	case errorValue.MatchString(cell.Text):
+		doubt = Field{fmt.Sprintf("%s is a spreadsheet error and counts as an empty cell; correct or clear it", cell.Text), cell.At}
+		for i := range whole {
+			if errorValue.MatchString(whole[i].Text) {
+				whole[i].Text = ""
+			}
+		}
+		if i := slices.Index(s.columns, "prefix"); i < len(whole) && whole[i].Text != "" && s.fits(whole, at) {
+			return whole, doubt
+		}
+	case len(cut) == 0:
+	case text && len(whole) > len(cut) && s.fits(whole, at):
+		return whole, doubt
+	case (text || len(whole) > len(cut)) && comment != "" && comment[0] != ' ':
+		doubt = Field{fmt.Sprintf("the # in %q starts a comment; quote the value, or put a space after the # of a comment", clip(cell.Text)), cell.At}
+	}
+	return cut, doubt
+}
+
+// cellShapes tells the values of a column from the words of a comment.
+var cellShapes = map[string]*regexp.Regexp{
+	"country": regexp.MustCompile(`^[A-Za-z]{2}$`), "continent": regexp.MustCompile(`^[A-Za-z]{2}$`),
+	"subdivision": regexp.MustCompile(`^(\w\w-)?\w{1,3}$`), "asn": regexp.MustCompile(`^(?i:AS)?\d+$`),
+	"lat": regexp.MustCompile(`^\S?[\d.,]+$`), "lon": regexp.MustCompile(`^\S?[\d.,]+$`),
+}
+
+// fits reports whether the cells after the given one suit their columns.
+func (s *Sheet) fits(cells []Field, after int) bool {
+	for i := after + 1; i < len(cells); i++ {
+		if text := cells[i].Text; text != "" && (i >= len(s.columns) || cellShapes[s.columns[i]] != nil && !cellShapes[s.columns[i]].MatchString(text)) {
+			return false
+		}
+	}
+	return true
+}

@@ -1,0 +1,91 @@
+package geo
+
+import (
+	"net/netip"
+	"strings"
+	"testing"
+	"time"
+
+	"golang.org/x/text/encoding/unicode"
+)
+
+// However a spreadsheet saves a table, the result is that of the clean file.
+func TestSpreadsheetForms(t *testing.T) {
+	encoded := func(order unicode.Endianness, bom unicode.BOMPolicy) func(string) string {
+		return func(s string) string {
+			s, _ = unicode.UTF16(order, bom).NewEncoder().String(strings.ReplaceAll(s, ",", "\t"))
+			return s
+		}
+	}
+	replaced := func(pairs ...string) func(string) string { return strings.NewReplacer(pairs...).Replace }
+	above := func(rows string) func(string) string { return func(s string) string { return rows + s } }
+	forms := map[string]func(string) string{
+		"semicolons": replaced(",", ";"), "tabs": replaced(",", "\t"), "CR": replaced("\n", "\r"), "CR CR LF": replaced("\n", "\r\r\n"),
+		"decimal commas": replaced(",", ";", "51.5", "51,5", "-0.1", "\u22120,1"), "quoted decimal commas": replaced("51.5", `"51,5"`),
+		"UTF-16": encoded(unicode.LittleEndian, unicode.UseBOM), "UTF-16BE": encoded(unicode.BigEndian, unicode.IgnoreBOM),
+		"empty rows": replaced("\n", "\n,,,\n\"\",\"\"\n"), "empty columns": replaced("\n", ",,,\n"), "no-break spaces": replaced("GB,", "GB\u00a0,"),
+		"a title": above("Our networks,,,\n,,,\n"), "a quoted comment": above("\"# ours, all of them\",,\n"),
+		"a separator line": func(s string) string { return "sep=;\n" + strings.ReplaceAll(s, ",", ";") },
+		"pasted twice":     func(s string) string { return s + s },
+	}
+	for _, clean := range []string{
+		"prefix,city,country,lat,lon\n192.0.2.0/24,Office #2,GB,51.5,-0.1\n2001:db8::/32,Århus,US,,\n",
+		"192.0.2.0/24,GB,GB-ENG,London,\n2001:db8::/32,US,US-CA,Århus,\n",
+	} {
+		places := func(text string) (list [2]Place) {
+			table, err := loadNetworks(t, text)
+			if err != nil {
+				t.Errorf("%q: %v", text, err)
+				return list
+			}
+			if w := Warnings(table.Describe(), time.Now()); len(w) > 0 {
+				t.Errorf("%q: %v", text, w)
+			}
+			for i, a := range [...]string{"192.0.2.1", "2001:db8::1"} {
+				n, _ := table.Find(netip.MustParseAddr(a))
+				list[i] = table.Place(n)
+			}
+			return list
+		}
+		want := places(clean)
+		if want[0].Country != "GB" || want[1].City != "Århus" {
+			t.Errorf("%q: %+v", clean, want)
+		}
+		for name, form := range forms {
+			if got := places(form(clean)); got != want {
+				t.Errorf("%s: %+v, want %+v", name, got, want)
+			}
+		}
+	}
+}
+
+// No cell is dropped silently, and comments stay comments.
+func TestDoubtfulCells(t *testing.T) {
+	for _, tt := range [][3]string{
+		{"prefix,city,country\n192.0.2.0/24,#N/A,GB\n", "GB", "2:14: #N/A is a spreadsheet error"},
+		{"prefix,country\n#REF!,US\n192.0.2.0/24,GB\n", "GB", "2:1: #REF! is a spreadsheet error"},
+		{"prefix,country,city\n192.0.2.0/24,GB,Office #2\n", "GB", `2:17: the # in "Office #2" starts a comment`},
+		{"192.0.2.0/24,GB,,London,,51.5,-0.1\n", "GB", `1:26: "51.5" is ignored because its column has no name`},
+		{"prefix,,country\n192.0.2.0/24,US,GB\n", "GB", `2:14: "US" is ignored`},
+		{"prefix,city,country\n192.0.2.0/24,London # head office, second floor\n", "", ""},
+		{"prefix,country,city\n#192.0.2.0/25,US,Paris\n192.0.2.0/24,GB # ours, since May\n", "GB", ""},
+	} {
+		table, err := loadNetworks(t, tt[0])
+		if err != nil {
+			t.Errorf("%q: %v", tt[0], err)
+			continue
+		}
+		n, _ := table.Find(netip.MustParseAddr("192.0.2.1"))
+		warned := Errors(Warnings(table.Describe(), time.Now())).Error()
+		if got := table.Place(n).Country; got != tt[1] || !strings.Contains(warned, tt[2]) || (warned == "") != (tt[2] == "") {
+			t.Errorf("%q: country %q, warnings %q", tt[0], got, warned)
+		}
+	}
+	for text, want := range map[string]string{
+		"PK\x03\x04\x14": "save the sheet as CSV", "Service unavailable\n": "not a valid prefix", "192.0.2/24;GB\n192.0.2.0/24;GB\n": `"192.0.2/24" is not a valid prefix`,
+	} {
+		if _, err := loadNetworks(t, text); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%q: %v, want %s", text, err, want)
+		}
+	}
+}
