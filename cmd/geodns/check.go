@@ -19,14 +19,16 @@ import (
 )
 
 type checkFlags struct {
-	config   string
-	output   string
-	origin   string
-	ignore   []string
-	warnings bool
-	strict   bool
-	quiet    bool
-	rules    bool
+	config    string
+	output    string
+	origin    string
+	ignore    []string
+	warnings  bool
+	strict    bool
+	quiet     bool
+	rules     bool
+	noSecrets bool
+	zoneFiles string
 }
 
 func newCheck() *cobra.Command {
@@ -51,6 +53,8 @@ invalid.`,
 	flags.BoolVar(&f.strict, "strict", false, "treat warnings as errors")
 	flags.BoolVarP(&f.quiet, "quiet", "q", false, "omit the summary line for each zone")
 	flags.BoolVar(&f.rules, "rules", false, "list the rules and exit")
+	flags.StringVar(&f.zoneFiles, "zone-files", "suffix", "which files in a DIRECTORY are zone files: suffix (NAME.zone) or detect")
+	addNoSecretsFlag(cmd, &f.noSecrets)
 	addUserFlag(cmd)
 	return cmd
 }
@@ -67,13 +71,19 @@ func (f *checkFlags) run(cmd *cobra.Command, files []string) error {
 	// The zones stay in memory until exit. Frequent garbage collection cuts memory use by a third
 	// for a zone of a million records.
 	defer debug.SetGCPercent(debug.SetGCPercent(25))
-	report, err := offline.Check(f.config, files, options)
+	var report check.Report
+	if len(files) == 0 {
+		report, err = offline.Source{Path: f.config, NoSecrets: f.noSecrets}.Check(options)
+	} else {
+		report, err = offline.Check("", files, options)
+	}
 	if err != nil {
 		return err
 	}
 	if f.output == "json" {
 		err = printJSON(out, &report)
 	} else {
+		printSkipped(cmd.ErrOrStderr(), report.Skipped)
 		err = printText(out, &report, f.quiet, colours(out))
 	}
 	if err == nil && (report.Errors() > 0 || f.strict && report.Warnings() > 0) {
@@ -87,6 +97,10 @@ func (f *checkFlags) options(cmd *cobra.Command, files []string) (o check.Option
 	switch {
 	case len(files) > 0 && cmd.Flags().Changed("config"):
 		return o, usageError{errors.New("--config cannot be combined with zone file arguments")}
+	case f.zoneFiles != "suffix" && f.zoneFiles != "detect":
+		return o, usageError{fmt.Errorf("--zone-files %q is invalid: expected suffix or detect", f.zoneFiles)}
+	case len(files) == 0 && cmd.Flags().Changed("zone-files"):
+		return o, usageError{errors.New("--zone-files requires a directory; the configuration has its own zone-files setting")}
 	case f.strict && !f.warnings:
 		return o, usageError{errors.New("--strict and --warnings=false cannot be combined")}
 	case f.origin != "" && len(files) != 1:
@@ -99,7 +113,7 @@ func (f *checkFlags) options(cmd *cobra.Command, files []string) (o check.Option
 		}
 		o.Origin = wire.AppendLower(nil, name)
 	}
-	o.Ignore, o.NoWarnings = f.ignore, !f.warnings
+	o.Ignore, o.NoWarnings, o.Layout.Detect = f.ignore, !f.warnings, f.zoneFiles == "detect"
 	return o, cmp.Or(checkOutput(f.output), checkIgnoredRules(f.ignore))
 }
 
@@ -182,6 +196,7 @@ type (
 	checkJSON struct {
 		Findings []findingJSON `json:"findings"`
 		Zones    []zoneJSON    `json:"zones"`
+		Skipped  []string      `json:"skipped,omitempty"`
 	}
 	findingJSON struct {
 		File     string `json:"file"`
@@ -213,7 +228,7 @@ type (
 )
 
 func printJSON(out io.Writer, r *check.Report) error {
-	all := checkJSON{Findings: []findingJSON{}, Zones: []zoneJSON{}}
+	all := checkJSON{Findings: []findingJSON{}, Zones: []zoneJSON{}, Skipped: r.Skipped}
 	for _, f := range r.Findings {
 		all.Findings = append(all.Findings, findingJSON{
 			f.Pos.File, f.Pos.Line, f.Pos.Column, f.Severity.String(), f.Rule, f.Message, f.Remedy,

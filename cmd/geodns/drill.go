@@ -8,7 +8,6 @@ import (
 
 	"geodns/internal/base/plain"
 	"geodns/internal/operate/drill"
-	"geodns/internal/operate/offline"
 	"geodns/internal/server/control"
 
 	"github.com/spf13/cobra"
@@ -107,7 +106,7 @@ func (x *drillPlan) online(cmd *cobra.Command) (p *drill.Plan, err error) {
 
 // offline computes the plan from the configuration and zone files, without a server.
 func (x *drillPlan) offline(cmd *cobra.Command) (*drill.Plan, error) {
-	files, err := offline.ReadFiles(x.config)
+	files, err := x.readFiles(cmd.ErrOrStderr())
 	if err != nil {
 		return nil, err
 	}

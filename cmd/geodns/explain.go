@@ -8,7 +8,6 @@ import (
 	"geodns/internal/base/plain"
 	"geodns/internal/change/zonedir"
 	"geodns/internal/dns/wire"
-	"geodns/internal/operate/offline"
 	"geodns/internal/resolver/explain"
 	"geodns/internal/server/control"
 
@@ -87,7 +86,7 @@ func (x *explanation) online(cmd *cobra.Command) (r *explain.Report, why, err er
 
 // offline explains the query from the configuration and zone files, without a server.
 func (x *explanation) offline(stderr io.Writer, asked *explain.Query, draw uint64) (r *explain.Report, why, err error) {
-	files, err := offline.ReadFiles(x.config)
+	files, err := x.readFiles(stderr)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -10,9 +10,13 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"geodns/internal/base/plain"
 	"geodns/internal/config"
+	"geodns/internal/operate/offline"
 	"geodns/internal/server/control"
 )
+
+const defaultConfig = "/etc/geodns/geodns.yaml"
 
 // Timeouts for requests to the server.
 const (
@@ -23,11 +27,12 @@ const (
 
 // remote holds the state shared by commands that talk to the running server.
 type remote struct {
-	config string
-	socket string
-	output string
-	named  bool            // --config was given
-	server *control.Client // set just before the command runs
+	config    string
+	socket    string
+	output    string
+	noSecrets bool
+	named     bool            // --config was given
+	server    *control.Client // set just before the command runs
 }
 
 // flags adds the connection flags and arranges for r.server to be set before the command runs.
@@ -46,10 +51,33 @@ func (r *remote) flags(cmd *cobra.Command, timeout time.Duration) {
 func (r *remote) offlineFlags(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&r.config, "config", "", "work offline from this configuration `FILE` instead of querying the server")
 	cmd.Flags().StringVar(&r.socket, "socket", "", "control socket `PATH`; default: read from "+defaultConfig)
+	addNoSecretsFlag(cmd, &r.noSecrets)
 	cmd.Flags().StringVarP(&r.output, "output", "o", "text", "output format: text or json")
 }
 
+func addNoSecretsFlag(cmd *cobra.Command, set *bool) {
+	cmd.Flags().BoolVar(set, "no-secrets", false, "skip the configuration's secret files, programs and store if they are not on this machine")
+}
+
+// readFiles loads the configuration and its zones for working offline.
+func (r *remote) readFiles(stderr io.Writer) (*offline.Files, error) {
+	files, err := offline.Source{Path: r.config, NoSecrets: r.noSecrets}.Read()
+	if err == nil {
+		printSkipped(stderr, files.Skipped())
+	}
+	return files, err
+}
+
+func printSkipped(stderr io.Writer, list []string) {
+	for _, text := range list {
+		fmt.Fprintln(stderr, plain.Text(text))
+	}
+}
+
 func (r *remote) offlineMode() (bool, error) {
+	if r.config == "" && r.noSecrets {
+		return false, usageError{errors.New("--no-secrets requires --config")}
+	}
 	if r.config == "" {
 		r.config = defaultConfig
 		return false, checkOutput(r.output)

@@ -1,3 +1,5 @@
+//go:build linux
+
 package main
 
 import (
@@ -11,8 +13,6 @@ import (
 
 	"github.com/spf13/cobra"
 )
-
-const defaultConfig = "/etc/geodns/geodns.yaml"
 
 func newServe() *cobra.Command {
 	o := daemon.Options{Version: thisVersion()}

@@ -4,7 +4,6 @@ package files
 
 import (
 	"context"
-	"path/filepath"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -42,6 +41,7 @@ type Loader struct {
 	// replaces a newer one.
 	reloading sync.Mutex
 	warned    map[string][]string // the last warnings for each file
+	ignored   []string            // the last warnings about files that zone-files: detect passed over
 	stale     string              // the stale git lock that was last logged
 	stored    []zonestore.Key     // the stored warnings about ineffective steering
 	held      bool                // heldKey is stored
@@ -67,7 +67,7 @@ func New(parts *change.Parts, history *History, store *persist.Store, pr *primar
 // Configure applies the zone file settings.
 func Configure(dir *zonedir.Dir, cfg *config.Config) {
 	dir.ShrinkLimit, dir.MaxSize = cfg.ShrinkLimit, cfg.Limits.ZoneFile
-	dir.SetNames(cfg.FileNames())
+	dir.SetLayout(zonedir.Layout{Names: cfg.FileNames(), Detect: cfg.DetectZones})
 }
 
 // Lock holds back all loading, until Unlock.
@@ -135,7 +135,7 @@ func (ld *Loader) Run(ctx context.Context) {
 func (ld *Loader) Served(apex []byte) {
 	for file, needs := range ld.broken.Load().needs {
 		if slices.Contains(needs, string(apex)) && ld.Serving.Load() && !ld.Stopping.Load() && !ld.Paused.Load() {
-			ld.retry.Store(filepath.Base(file), nil)
+			ld.retry.Store(ld.Dir.Name(file), nil)
 			ld.retrying.Wake()
 		}
 	}
@@ -194,6 +194,8 @@ func (ld *Loader) recordsOfFile(z *zonestore.ZoneInfo) int {
 		return z.Seed.Records
 	case z.Current == nil, publish.SourceOf(z).Modified:
 		return 0
+	case publish.SourceOf(z).Signed:
+		return int(publish.SourceOf(z).Records)
 	case z.Current.Serial == z.Newest.Serial:
 		return z.Current.Records
 	}

@@ -2,7 +2,6 @@ package files
 
 import (
 	"errors"
-	"path/filepath"
 	"runtime/debug"
 	"runtime/metrics"
 	"slices"
@@ -37,6 +36,7 @@ func (ld *Loader) Load(o Options) (results []zonedir.Result, err error) {
 		return nil, err
 	}
 	ld.logStaleLock()
+	ld.logIgnored()
 	if len(results) == 0 {
 		ld.cacheBroken(nil) // deleting a broken file may produce no result
 		return nil, nil
@@ -211,7 +211,7 @@ func (ld *Loader) loadOutdated(results []zonedir.Result, versions []*world.Serve
 	files := []string{} // nil would mean all files
 	for _, s := range ld.Dir.States() {
 		if zones[s.Zone] {
-			files = append(files, filepath.Base(s.File))
+			files = append(files, ld.Dir.Name(s.File))
 		}
 	}
 	more, err := ld.Load(Options{ScanOptions: zonedir.ScanOptions{All: true, Names: files}})
@@ -227,7 +227,7 @@ func (ld *Loader) reread(before *settings.Zones) ([]zonedir.Result, error) {
 		apex := zonefile.Apex(s.Zone)
 		conflict := ld.zones.Get([]byte(apex)).conflict != "" || s.First.Rule == zonedir.RuleMerged
 		if conflict || s.Zone != "" && before.Lists(apex) != now.Lists(apex) || before.Settings([]byte(apex)) != now.Settings([]byte(apex)) {
-			files = append(files, filepath.Base(s.File))
+			files = append(files, ld.Dir.Name(s.File))
 		}
 	}
 	if len(files) == 0 {

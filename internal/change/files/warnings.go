@@ -115,12 +115,28 @@ func (ld *Loader) UnservedWarnings() (list []string) {
 	for _, z := range cfg.UnservedZones(served) {
 		list = append(list, "zone."+z.Name+": "+config.Unserved)
 	}
-	if text := zonedir.NoZonesHint(cfg.Zones, cfg.FileNames()); text != "" && !cfg.HasSecondaries() {
+	if text := ld.Dir.Finder.NoZonesHint(); text != "" && !cfg.HasSecondaries() {
 		list = append(list, text)
-	} else {
-		list = append(list, zonedir.IgnoredFileWarnings(cfg.Zones, cfg.FileNames())...)
 	}
-	return list
+	return append(list, ld.Dir.Finder.Warnings(slices.ContainsFunc(ld.Broken(), lacksSOA))...)
+}
+
+func lacksSOA(z control.Zone) bool {
+	return slices.ContainsFunc(z.Findings, func(f control.Finding) bool { return f.Rule == "no-soa" })
+}
+
+// logIgnored logs the files that zone-files: detect has newly passed over while the server is running.
+func (ld *Loader) logIgnored() {
+	if !ld.Settings.Config().DetectZones {
+		return
+	}
+	before := ld.ignored
+	ld.ignored = ld.Dir.Finder.Warnings(false)
+	for _, text := range ld.ignored {
+		if ld.Serving.Load() && !slices.Contains(before, text) {
+			ld.Log.Warn(text, "event", "zone-not-served")
+		}
+	}
 }
 
 // Warnings about truncated or misnamed steering records are also stored, because a restart may serve

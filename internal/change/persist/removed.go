@@ -123,8 +123,7 @@ func (st *Store) ZonesRemoved(apexes [][]byte, why, back string) {
 		}
 		st.Log.With("event", "zone-removed").Warn("zone removed: "+why+", so its names are no longer served", attrs...)
 	}
-	cfg := st.Settings.Config()
-	for _, text := range zonedir.IgnoredFileWarnings(cfg.Zones, cfg.FileNames()) {
+	for _, text := range st.Dir.Finder.Warnings(false) {
 		st.Log.Warn(text, "event", "zone-file-ignored", "remedy", "if you have added the file to the configuration, run geodns reload")
 	}
 	st.NoteRemoved(time.Now(), apexes...)

@@ -19,6 +19,7 @@ import (
 	"geodns/internal/change/files"
 	"geodns/internal/change/publish"
 	"geodns/internal/change/zonedir"
+	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/dns/zonefile"
@@ -28,17 +29,17 @@ import (
 	"geodns/internal/zonestore"
 )
 
-// exportFilter selects the names to export.
+// exportFilter selects the RRsets to export.
 type exportFilter struct{ stripped, all bool }
 
-func (e exportFilter) takes(z *zone.Zone, owner []byte) bool {
+func (e exportFilter) takes(z *zone.Zone, owner []byte, t wire.Type) bool {
 	switch {
 	case e.stripped:
 		return !steer.Hidden(owner[:len(owner)-len(z.Apex())])
 	case e.all:
 		return true
 	}
-	return !publish.IsStateName(z, owner)
+	return !publish.IsStateName(z, owner) && !dnssec.Generated(z, owner, t)
 }
 
 // Export finds a version of a zone and returns a function that writes it.
@@ -75,7 +76,9 @@ func export(w io.Writer, z *zone.Zone, which exportFilter) (records int, err err
 		n, _ := z.Find(owner)
 		sets = sets[:0]
 		for it := n.All(); it.Next(); {
-			sets = append(sets, it.Set)
+			if which.takes(z, owner, it.Set.Type) {
+				sets = append(sets, it.Set)
+			}
 		}
 		slices.SortStableFunc(sets, func(a, b zone.RRset) int {
 			return cmp.Or(cmp.Compare(zonefile.Rank(a.Type), zonefile.Rank(b.Type)), cmp.Compare(a.Type, b.Type))
@@ -104,7 +107,7 @@ func ownersOf(z *zone.Zone, which exportFilter) (owners [][]byte, ttl uint32) {
 	var last []byte
 	z.Each(func(owner []byte, s *zone.RRset) bool {
 		same := bytes.Equal(owner, last)
-		if !same && !which.takes(z, owner) {
+		if !which.takes(z, owner, s.Type) {
 			return true
 		}
 		if ttls[s.TTL]++; !same {
@@ -152,7 +155,7 @@ func (vs *Commands) WriteZone(name string) (out control.WriteResult, err error) 
 		}
 		var results []zonedir.Result
 		for try := 0; try == 0 || errors.Is(refused, errEdited) && try < maxWriteAttempts; try++ {
-			read, err := vs.files.Load(files.Options{ScanOptions: zonedir.ScanOptions{Names: []string{filepath.Base(path)}}})
+			read, err := vs.files.Load(files.Options{ScanOptions: zonedir.ScanOptions{Names: []string{vs.Dir.Name(path)}}})
 			if results = append(results, read...); err != nil {
 				return results, err
 			}
@@ -162,7 +165,7 @@ func (vs *Commands) WriteZone(name string) (out control.WriteResult, err error) 
 			return results, nil
 		}
 		// Bypass the shrink limit, because any deletions are already in effect.
-		more, err := vs.files.Load(files.Options{ScanOptions: zonedir.ScanOptions{Names: []string{filepath.Base(path)}, Force: true}})
+		more, err := vs.files.Load(files.Options{ScanOptions: zonedir.ScanOptions{Names: []string{vs.Dir.Name(path)}, Force: true}})
 		return append(results, more...), err
 	})
 	switch {
@@ -217,12 +220,12 @@ func (vs *Commands) writeFile(apex []byte, out *control.WriteResult) error {
 	return cmp.Or(err, changed)
 }
 
-// asFile returns a zone without its _state records and generated digest.
+// asFile returns a zone without its _state records, and without what sealing and signing added.
 func (vs *Commands) asFile(cur *zone.Zone) (*zone.Zone, error) {
 	c := &zone.Changeset{}
 	sealed := vs.Settings.Zones().Zone(cur.Apex()).Sealed
 	cur.Each(func(owner []byte, s *zone.RRset) bool {
-		if (exportFilter{}).takes(cur, owner) && (!sealed || s.Type != zonemd.Type || len(owner) != len(cur.Apex())) {
+		if (exportFilter{}).takes(cur, owner, s.Type) && (!sealed || s.Type != zonemd.Type || len(owner) != len(cur.Apex())) {
 			return true
 		}
 		for data := range wire.Records(s.Records) {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 
 	"geodns/internal/change/files"
@@ -53,6 +54,9 @@ func (vs *Commands) Restore(name string, o control.RestoreRequest, by string) (c
 		return res, err
 	}
 	res.Lost, res.Serial, res.Records = info.Newest.Serial, z.Serial(), z.Records()
+	if err := vs.Publisher.Signer.Ready(z); err != nil {
+		return res, err
+	}
 	if o.DryRun {
 		return res, nil
 	}
@@ -69,7 +73,7 @@ func (vs *Commands) Restore(name string, o control.RestoreRequest, by string) (c
 		return res, nil
 	}
 	// Reloading changes no records, but associates the file with the zone.
-	base := filepath.Base(vs.Dir.StateOf(res.Zone).File)
+	base := vs.Dir.Name(vs.Dir.StateOf(res.Zone).File)
 	_, err = vs.files.Load(files.Options{ScanOptions: zonedir.ScanOptions{All: true, Names: []string{base}, Force: true}})
 	return res, err
 }
@@ -99,6 +103,7 @@ func (vs *Commands) restoreRemoved(z *zone.Zone, res control.RestoreResult) (con
 	if _, err := export(&text, z, exportFilter{}); err != nil {
 		return res, err
 	}
+	_ = os.MkdirAll(filepath.Dir(res.File), 0o755) // writeAtomically reports a failure
 	if err := writeAtomically(res.File, text.Bytes(), nil); err != nil {
 		return res, fmt.Errorf("%w; run geodns zone export %s to print the zone", err, res.Zone)
 	}
@@ -116,7 +121,7 @@ func (vs *Commands) zoneFile(name string) (*zone.Zone, error) {
 	if file == "" {
 		return nil, fmt.Errorf("%s has no zone file", name)
 	}
-	results, err := vs.Dir.Scan(zonedir.ScanOptions{All: true, Names: []string{filepath.Base(file)}, Force: true})
+	results, err := vs.Dir.Scan(zonedir.ScanOptions{All: true, Names: []string{vs.Dir.Name(file)}, Force: true})
 	for i := range results {
 		if r := &results[i]; r.Zone != nil && wire.NameString(r.Apex) == name {
 			return r.Zone, nil

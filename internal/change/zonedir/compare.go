@@ -49,14 +49,16 @@ func (t *reconciler) limit(away []string, readings []reading) (gone []string, re
 			lost++
 		}
 	}
-	if t.o.Force || t.ShrinkLimit == 0 {
+	if t.o.Force {
 		return away, nil
 	}
-	tooMany := lost*100 > t.ShrinkLimit*zones || t.KeepMissing && !t.scanned
+	limited := t.ShrinkLimit > 0
+	tooMany := limited && (lost*100 > t.ShrinkLimit*zones || t.KeepMissing && !t.scanned)
 	for _, name := range away {
 		f := t.files[name]
 		user := t.user(f, away, readings)
-		if !loses(f) || !tooMany && user == "" && f.reported.what != missing {
+		secure := loses(f) && t.HasDS != nil && t.HasDS(f.apex)
+		if !loses(f) || !secure && (!limited || !tooMany && user == "" && f.reported.what != missing) {
 			gone = append(gone, name)
 			continue
 		}
@@ -66,12 +68,17 @@ func (t *reconciler) limit(away []string, readings []reading) (gone []string, re
 		}
 		f.reported = verdict{what: missing}
 		path := filepath.Join(t.path, name)
-		r := Result{File: path, Apex: f.apex, Kept: true, Shrunk: true, Missing: true, Findings: []zonefile.Finding{{
+		r := Result{File: path, Name: name, Apex: f.apex, Kept: true, Shrunk: true, Missing: true, Findings: []zonefile.Finding{{
 			Pos: zonefile.Pos{File: path, Line: 1, Column: 1}, Severity: zonefile.Error, Rule: "shrink-limit",
 			Message: fmt.Sprintf("the zone file for %s is missing (%d of %d zone files are missing)", wire.NameString(f.apex), lost, zones),
 			Remedy:  "check that the zones directory is mounted and complete; to remove the zones, run geodns reload --force",
 		}}}
-		if !tooMany {
+		switch {
+		case tooMany:
+		case secure:
+			r.Findings[0].Message = fmt.Sprintf("the zone file for %s is missing, but the parent zone still has a DS record for it", wire.NameString(f.apex))
+			r.Findings[0].Remedy = "restore the file; if the zone has moved away with its keys, run geodns reload --force; otherwise run geodns dnssec off first"
+		default:
 			r.Findings[0].Message = fmt.Sprintf("the zone file for %s is missing, but %s still uses the zone in a with= setting, so secondaries need it", wire.NameString(f.apex), user)
 			r.Findings[0].Remedy = "restore the file, or remove the with= setting and run geodns reload --force"
 		}
@@ -89,7 +96,7 @@ func (t *reconciler) user(f *file, away []string, readings []reading) string {
 	}
 	for _, apex := range t.Dependants(f.apex) {
 		name, own := t.owners[apex]
-		edited := func(r reading) bool { return r.name() == name && r.sum != t.files[name].reported.sum }
+		edited := func(r reading) bool { return r.Name == name && r.sum != t.files[name].reported.sum }
 		if _, gone := slices.BinarySearch(away, name); own && !gone && !slices.ContainsFunc(readings, edited) {
 			return wire.NameString([]byte(apex))
 		}

@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"strings"
 	"time"
+
+	"geodns/internal/base/osfile"
 )
 
 // gitTree tracks the git work tree that contains the directory, if any. Git holds index.lock while
@@ -100,7 +102,7 @@ func (g *gitTree) running() bool {
 		return false
 	}
 	defer f.Close()
-	open, _ := writing(f)
+	open, _ := osfile.Writing(f)
 	return open
 }
 

@@ -5,6 +5,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"geodns/internal/base/osfile"
 )
 
 // inGit returns a folder in a git work tree, with the zones a, b and c already read.
@@ -131,7 +133,7 @@ func TestStalledCheckout(t *testing.T) {
 		lock, err := os.Create(f.path("../.git/index.lock"))
 		f.must(err)
 		defer lock.Close()
-		if _, known := writing(lock); !known {
+		if _, known := osfile.Writing(lock); !known {
 			t.Skip("the file system has no leases")
 		}
 		time.AfterFunc(time.Second/2, func() { _, _ = lock.WriteString("the new index") })

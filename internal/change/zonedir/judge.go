@@ -2,7 +2,6 @@ package zonedir
 
 import (
 	"errors"
-	"path/filepath"
 	"slices"
 
 	"geodns/internal/change/publish"
@@ -24,7 +23,7 @@ const (
 
 // Change returns the change that publishes the zone in r.
 func (r *Result) Change() publish.Change {
-	return publish.Change{Apex: r.Apex, Zone: r.Zone, Steering: r.Steering, File: r.Source, By: filepath.Base(r.File), Vacant: r.Zone == nil && !r.Gone}
+	return publish.Change{Apex: r.Apex, Zone: r.Zone, Steering: r.Steering, File: r.Source, By: r.Name, Vacant: r.Zone == nil && !r.Gone}
 }
 
 // Check adds to each result what p finds in it, and refuses the zones that p would not publish.

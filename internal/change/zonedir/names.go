@@ -1,50 +1,45 @@
 package zonedir
 
 import (
-	"bytes"
+	"cmp"
 	"fmt"
-	"io"
-	"os"
+	"path"
 	"path/filepath"
-	"slices"
 	"strings"
 
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zonefile"
 )
 
-// Names maps file names to zones, for files that are not named after their zones.
-type Names map[string]string
-
-// ZoneFile reports whether a directory entry names a zone file.
-func (n Names) ZoneFile(name string) bool {
-	return n[name] != "" || strings.HasSuffix(name, Suffix) && name[0] != '.' && !strings.ContainsRune(name, '/')
+// Layout says which files of a directory are zone files. A file's name is its path from that
+// directory, with slashes.
+type Layout struct {
+	// Names maps the names of configured files to their zones.
+	Names map[string]string
+	// Detect recognises zone files by their names and contents, also in subfolders. Without it, they
+	// are the files named NAME.zone in the directory itself.
+	Detect bool
 }
 
-// Files lists dir, returning the names of the zone files and the directory entries of all other
-// files.
-func (n Names) Files(dir string) (zones []string, others []os.DirEntry, err error) {
-	entries, err := os.ReadDir(dir)
-	if err != nil {
-		return nil, nil, fmt.Errorf("cannot read the zones directory: %w", err)
-	}
-	for _, e := range entries {
-		switch {
-		case e.IsDir():
-		case n.ZoneFile(e.Name()):
-			zones = append(zones, e.Name())
-		default:
-			others = append(others, e)
+// mayBeZone reports whether a file can be a zone file. Without Detect, it then is one.
+func (l Layout) mayBeZone(name string) bool {
+	return l.Names[name] != "" || !hidden(name) && (l.Detect || strings.HasSuffix(name, Suffix) && !strings.Contains(name, "/"))
+}
+
+// Origin returns a file's initial origin, in lower-case wire form. With Detect, it is nil if the
+// file's name implies no zone.
+func (l Layout) Origin(name string) ([]byte, error) {
+	zone := l.Names[name]
+	switch {
+	case zone != "":
+	case l.Detect:
+		if zone = impliedZone(name); zone == "" {
+			return nil, nil
 		}
-	}
-	return zones, others, nil
-}
-
-// Origin returns a file's initial origin, in lower-case wire form.
-func (n Names) Origin(name string) ([]byte, error) {
-	zone := n[name]
-	if zone == "" {
-		zone = strings.TrimSuffix(filepath.Base(name), Suffix)
+	case strings.HasSuffix(name, Suffix):
+		zone = strings.TrimSuffix(path.Base(name), Suffix)
+	default: // named on the command line
+		zone = cmp.Or(impliedZone(name), path.Base(name))
 	}
 	origin, err := zonefile.ParseName(strings.TrimSuffix(zone, ".")+".", nil)
 	if err != nil {
@@ -53,121 +48,50 @@ func (n Names) Origin(name string) ([]byte, error) {
 	return wire.AppendLower(nil, origin), nil
 }
 
-// SetNames replaces the mapping from file names to zones. It may be called between scans.
-func (d *Dir) SetNames(n Names) {
-	old := d.places.setNames(n)
+// SetLayout changes which files are zone files. It may be called between scans.
+func (d *Dir) SetLayout(l Layout) {
+	old := d.places.setLayout(l)
+	d.Finder.setLayout(l)
 	for name, f := range d.files {
-		if old[name] != n[name] {
-			f.stamps = nil // The file now maps to another zone, so force a read.
+		if old.Names[name] != l.Names[name] || old.Detect != l.Detect {
+			f.stamps = nil // The file may have another origin, so force a read.
 		}
 	}
 }
 
-func (p *places) setNames(n Names) (old Names) {
+// Name returns the name of the file at a path from a Result or State.
+func (d *Dir) Name(path string) string { return Within(d.path, path) }
+
+func (p *places) setLayout(l Layout) (old Layout) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	old, p.names = p.names, n
+	old, p.names = p.names, l
 	return old
 }
 
-func (p *places) named() Names {
+func (p *places) named() Layout {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.names
 }
 
-// NoZonesHint returns a message that explains how to add or rename files if dir contains no zone files.
-// Otherwise it returns "".
-func NoZonesHint(dir string, n Names) string {
-	zones, others, err := n.Files(dir)
-	if err != nil || len(zones) > 0 {
-		return ""
-	}
-	var files []string
-	for _, e := range others {
-		if e.Name()[0] != '.' {
-			files = append(files, e.Name())
-		}
-	}
-	if len(files) == 0 {
-		return "no zone files found in " + dir + " (directory is empty); add files named NAME" + Suffix + ", such as example.org" + Suffix
-	}
-	// Put likely zone files first.
-	slices.SortStableFunc(files, func(a, b string) int { return len(zoneOf(b)) - len(zoneOf(a)) })
-	first, found := files[0], files[0]
-	if more := len(files) - 1; more > 0 {
-		found = fmt.Sprintf("%s and %d more", first, more)
-	}
-	zone := zoneOf(first)
-	if zone == "" {
-		zone = "example.org"
-	}
-	return fmt.Sprintf("no zone files found in %s, only %s; rename them to NAME%s, such as %s%s, or list each in the configuration, as in `zone: {%s: {file: %s}}`",
-		dir, found, Suffix, zone, Suffix, zone, first)
-}
-
-// zoneOf guesses the zone name from a file name that follows another server's conventions. It
-// returns "" if none of them applies.
-func zoneOf(file string) string {
-	name := strings.TrimPrefix(file, "db.")
-	for _, suffix := range [...]string{".db", ".hosts", ".txt", ".signed"} {
-		name = strings.TrimSuffix(name, suffix)
-	}
-	if name == file || name == "" {
-		return ""
-	}
-	return name
-}
-
-// Within returns the path of an included file relative to dir. Both arguments may be absolute or
+// Within returns the path of a file relative to dir, with slashes. Both arguments may be absolute or
 // relative.
 func Within(dir, file string) string {
 	rel, err := filepath.Rel(dir, file)
-	if err == nil && filepath.IsLocal(rel) || !filepath.IsAbs(file) {
-		if err != nil {
-			return file
-		}
-		return rel
+	if err == nil && filepath.IsLocal(rel) {
+		return filepath.ToSlash(rel)
 	}
 	abs, _ := filepath.Abs(dir)
 	resolved, _ := filepath.EvalSymlinks(abs)
+	whole, _ := filepath.Abs(file)
 	for _, base := range [...]string{abs, resolved} {
-		if r, err := filepath.Rel(base, file); err == nil && filepath.IsLocal(r) {
-			return r
+		if r, err := filepath.Rel(base, whole); err == nil && filepath.IsLocal(r) {
+			return filepath.ToSlash(r)
 		}
 	}
-	return file
-}
-
-// IgnoredFileWarnings returns a warning for each ignored file that looks like a zone file: it
-// contains an SOA and follows another server's naming convention, but no zone is configured for it.
-func IgnoredFileWarnings(dir string, n Names) (list []string) {
-	zones, others, _ := n.Files(dir)
-	made := map[string]bool{}
-	for _, file := range zones {
-		if origin, err := n.Origin(file); err == nil {
-			made[wire.NameString(origin)] = true
-		}
+	if err != nil || filepath.IsAbs(file) {
+		return file
 	}
-	for _, e := range others {
-		file := e.Name()
-		zone := strings.ToLower(zoneOf(file))
-		if !e.Type().IsRegular() || made[zone+"."] || !strings.Contains(zone, ".") || !hasSOA(filepath.Join(dir, file)) {
-			continue
-		}
-		list = append(list, fmt.Sprintf("%s is ignored; rename it to %s%s, or add `zone: {%s: {file: %s}}` to the configuration",
-			filepath.Join(dir, file), zone, Suffix, zone, file))
-	}
-	return list
-}
-
-// hasSOA reports whether "SOA" appears near the start of a file, as it does in every zone file.
-func hasSOA(path string) bool {
-	f, err := os.Open(path)
-	if err != nil {
-		return false
-	}
-	defer f.Close()
-	head, _ := io.ReadAll(io.LimitReader(f, 64<<10))
-	return bytes.Contains(bytes.ToUpper(head), []byte("SOA"))
+	return filepath.ToSlash(rel)
 }

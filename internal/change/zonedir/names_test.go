@@ -12,14 +12,14 @@ import (
 func TestUnnamed(t *testing.T) {
 	for _, tt := range []struct {
 		files string
-		names Names
+		names map[string]string
 		want  string
 	}{
 		{"", nil, "(directory is empty); add files named NAME.zone"},
 		{"named.conf db.example.org", nil, "only db.example.org and 1 more; rename them to NAME.zone, such as example.org.zone, or list each in the configuration, as in `zone: {example.org: {file: db.example.org}}`"},
 		{"hosts", nil, "only hosts; rename them to NAME.zone, such as example.org.zone"},
 		{".hidden.zone", nil, "directory is empty"},
-		{"db.example.org", Names{"db.example.org": "example.org."}, ""},
+		{"db.example.org", map[string]string{"db.example.org": "example.org."}, ""},
 		{"example.org.zone hosts", nil, ""},
 	} {
 		dir := t.TempDir()
@@ -28,7 +28,7 @@ func TestUnnamed(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if got := NoZonesHint(dir, tt.names); !strings.Contains(got, tt.want) || (got == "") != (tt.want == "") {
+		if got := NewFinder(dir, Layout{Names: tt.names}).NoZonesHint(); !strings.Contains(got, tt.want) || (got == "") != (tt.want == "") {
 			t.Errorf("%q: %q, want %q", tt.files, got, tt.want)
 		}
 	}

@@ -10,7 +10,7 @@ import (
 )
 
 // RuleOtherZone is the rule for files that define an unexpected zone.
-const RuleOtherZone = "other-zone"
+const RuleOtherZone = zonefile.RuleOtherZone
 
 // displacedZone returns a file's previous zone if the file now appears to define a different zone
 // by mistake, and nil otherwise. A file may always switch to the zone implied by its name or the

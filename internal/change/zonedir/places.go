@@ -22,7 +22,8 @@ type places struct {
 	deps map[string][]string // the paths that each zone file depends on
 	dirs map[string]int      // how many tracked paths each directory contains
 
-	names Names // for files that are not named after their zones
+	names   Layout
+	folders map[string]bool // the subfolders in which a zone file may appear
 
 	took   time.Duration   // duration of the last scan
 	follow []chan struct{} // notified after each scan
@@ -45,6 +46,18 @@ func (p *places) setRoot(path string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.links, p.root = links, root
+}
+
+// setFolders records the subfolders to watch, given by their paths from the zones directory.
+func (p *places) setFolders(names []string) {
+	root, folders := p.real(), map[string]bool{}
+	for _, name := range names {
+		_, end := hops(root, name)
+		folders[end] = true
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.folders = folders
 }
 
 // set records the paths that a zone file depends on.
@@ -122,14 +135,16 @@ func (p *places) subscribe(c chan struct{}) (stop func()) {
 func (p *places) affected(path string) (names []string, any bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if path == p.root || slices.Contains(p.links, path) || p.dirs[path] > 0 {
+	if path == p.root || slices.Contains(p.links, path) || p.dirs[path] > 0 || p.folders[path] {
 		return nil, true
 	}
 	names = slices.Clone(p.uses[path])
-	dir, name := filepath.Split(path)
-	dir = filepath.Clean(dir)
-	inside := dir == p.root
-	if inside && p.names.ZoneFile(name) && !slices.Contains(names, name) {
+	dir, name := filepath.Dir(path), strings.TrimPrefix(path, strings.TrimSuffix(p.root, "/")+"/")
+	inside := dir == p.root || p.folders[dir]
+	if inside && name != path && p.names.mayBeZone(name) && !slices.Contains(names, name) {
+		if info, err := os.Lstat(path); p.names.Detect && err == nil && !info.Mode().IsRegular() {
+			return nil, true
+		}
 		names = append(names, name)
 	}
 	if names != nil || !inside && p.dirs[dir] == 0 {
@@ -150,6 +165,9 @@ func (p *places) watched() (dirs []string) {
 		dirs = append(dirs, nearest(filepath.Dir(l)))
 	}
 	for dir := range p.dirs {
+		dirs = append(dirs, nearest(dir))
+	}
+	for dir := range p.folders {
 		dirs = append(dirs, nearest(dir))
 	}
 	slices.Sort(dirs)

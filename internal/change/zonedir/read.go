@@ -1,17 +1,19 @@
 package zonedir
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"syscall"
 	"time"
 
 	"github.com/cespare/xxhash/v2"
-	"golang.org/x/sys/unix"
 
+	"geodns/internal/base/osfile"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/dns/zonefile"
@@ -52,7 +54,7 @@ const (
 )
 
 // OpenFlags are the flags for opening zone files. O_NONBLOCK avoids hanging on a named pipe.
-const OpenFlags = os.O_RDONLY | unix.O_NONBLOCK
+const OpenFlags = os.O_RDONLY | syscall.O_NONBLOCK
 
 // attempt holds the state of a single attempt to read a file.
 type attempt struct {
@@ -94,7 +96,7 @@ func (l *loader) load(name string, deadline time.Time) reading {
 
 // unsteady returns the result for a file that kept changing.
 func (a *attempt) unsteady(name string) reading {
-	r := reading{Result: Result{File: filepath.Join(a.path, name), Apex: a.r.Apex, Took: a.r.Took}}
+	r := reading{Result: Result{File: filepath.Join(a.path, name), Name: name, Apex: a.r.Apex, Took: a.r.Took}}
 	a.hash.Reset()
 	r.problem("being-written", "the file is still being written", "wait for the write to finish; to update a file atomically, write to a temporary file and rename it")
 	r.sum = a.sumOf(&r)
@@ -111,7 +113,7 @@ func (r *Result) problem(rule, message, remedy string) {
 // open opens one file and compiles its zone.
 func (a *attempt) open(name string) {
 	r := &a.r
-	r.File = filepath.Join(a.path, name)
+	r.File, r.Name = filepath.Join(a.path, name), name
 	a.hash.Reset()
 	defer func() {
 		r.sum = a.sumOf(r)
@@ -158,7 +160,7 @@ func (a *attempt) fits(info fs.FileInfo) error {
 func (a *attempt) note(f *os.File, name string, info fs.FileInfo) {
 	s := stampOf(name, info).readAt(a.began)
 	a.r.stamps = append(a.r.stamps, s)
-	open, known := writing(f)
+	open, known := osfile.Writing(f)
 	switch age := s.age(a.began); {
 	case a.pastDeadline:
 		a.writer = a.writer || open && a.quiet > 0 && age < openFileWait
@@ -180,11 +182,11 @@ func (a *attempt) compile(f io.Reader, origin []byte, size int64) {
 	r, b := &a.r, a.builder
 	r.Places = positions.In(r.File)
 	names := min(size/lineLength, 1<<20)
-	if last := a.files[r.name()]; last != nil && last.names > 0 {
+	if last := a.files[r.Name]; last != nil && last.names > 0 {
 		names = int64(last.names) // avoids resizing the index
 	}
 	b.Reset(int(names))
-	options := zonefile.Options{File: r.File, Origin: origin, Open: a.include, MaxSize: a.MaxSize, Strings: r.Places.Strings()}
+	options := zonefile.Options{File: r.File, Origin: origin, FollowSOA: a.places.named().Detect, Open: a.include, Reopen: Reopener(a.root, r.File), MaxSize: a.MaxSize, Strings: r.Places.Strings()}
 	broken := false
 	steering := false // whether the last record was a steering record
 	var soa zonefile.Pos
@@ -215,16 +217,20 @@ func (a *attempt) compile(f io.Reader, origin []byte, size int64) {
 	}
 	if apex := b.Apex(); apex != nil {
 		r.Apex = apex
+	} else if r.Apex == nil {
+		r.Apex = stats.Apex
 	}
 	if broken && (stats.Records == 0 || stats.Stopped) {
 		return // Skip the remaining checks, which would only report follow-on errors.
 	}
 	z, problems := b.Finish()
 	for _, p := range problems {
-		report(finding(zonefile.Pos{File: r.File, Line: 1, Column: 1}, p))
+		if !stats.MayLackApex || p.Rule != "no-soa" && p.Rule != "no-ns" {
+			report(finding(zonefile.Pos{File: r.File, Line: 1, Column: 1}, p))
+		}
 	}
-	if had := a.displacedZone(filepath.Base(r.File), origin, r.Apex); had != nil && !broken {
-		report(otherZone(soa, filepath.Base(r.File), had, r.Apex))
+	if had := a.displacedZone(r.Name, origin, r.Apex); had != nil && !broken {
+		report(otherZone(soa, r.Name, had, r.Apex))
 		r.Apex = had
 	}
 	if !broken {
@@ -280,9 +286,11 @@ func (a *attempt) include(name string) (io.ReadCloser, error) {
 		return nil, errShuttingDown
 	}
 	rel := Within(a.path, name)
-	a.r.includes = append(a.r.includes, rel)
 	f, info, err := OpenWithin(a.root, rel)
-	if err != nil {
+	if !filepath.IsLocal(rel) && err != nil {
+		return nil, err
+	}
+	if a.r.includes = append(a.r.includes, rel); err != nil {
 		a.r.stamps = append(a.r.stamps, stampWithin(a.root, rel))
 		return nil, err
 	}
@@ -298,7 +306,11 @@ func (a *attempt) include(name string) (io.ReadCloser, error) {
 func OpenWithin(root *os.Root, rel string) (*os.File, fs.FileInfo, error) {
 	f, err := root.OpenFile(rel, OpenFlags, 0)
 	if err != nil {
-		return nil, nil, errors.New(message(err) + " (only files in the zones directory can be included)")
+		const rule = "only files in the zones directory can be included"
+		if !filepath.IsLocal(rel) {
+			return nil, nil, fmt.Errorf("%s (%s; set \"zones\" to a folder that contains both files, with `zone-files: detect`)", message(err), rule)
+		}
+		return nil, nil, fmt.Errorf("%w (%s)", cmp.Or(errors.Unwrap(err), err), rule)
 	}
 	info, err := Regular(f)
 	if err != nil {
@@ -306,6 +318,30 @@ func OpenWithin(root *os.Root, rel string) (*os.File, fs.FileInfo, error) {
 		return nil, nil, err
 	}
 	return f, info, nil
+}
+
+// Reopener returns the function that opens a zone file, or a file in root that it includes.
+func Reopener(root *os.Root, file string) func(string) (io.ReadCloser, error) {
+	return func(name string) (f io.ReadCloser, err error) {
+		if name == file {
+			return Open(file)
+		}
+		f, _, err = OpenWithin(root, Within(root.Name(), name))
+		return f, err
+	}
+}
+
+// Open opens a regular file at any path.
+func Open(path string) (*os.File, error) {
+	f, err := os.OpenFile(path, OpenFlags, 0)
+	if err != nil {
+		return nil, err
+	}
+	if _, err := Regular(f); err != nil {
+		_ = f.Close()
+		return nil, err
+	}
+	return f, nil
 }
 
 // Regular returns f's FileInfo. It fails if f is not a regular file, because reading a pipe or
@@ -316,11 +352,11 @@ func Regular(f *os.File) (fs.FileInfo, error) {
 	if err != nil {
 		return nil, err
 	}
-	var where unix.Statfs_t
-	if err := unix.Fstatfs(int(f.Fd()), &where); err != nil {
+	virtual, err := osfile.Virtual(f)
+	if err != nil {
 		return nil, err
 	}
-	if !info.Mode().IsRegular() || where.Type == unix.PROC_SUPER_MAGIC || where.Type == unix.SYSFS_MAGIC {
+	if !info.Mode().IsRegular() || virtual {
 		return nil, errors.New("not a regular file")
 	}
 	return info, nil

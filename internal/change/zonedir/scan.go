@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/cespare/xxhash/v2"
@@ -55,7 +56,7 @@ func (d *Dir) begin(o ScanOptions) (*scan, error) {
 	if o.Names != nil {
 		s.names = make(map[string]bool, len(o.Names))
 		for _, name := range o.Names {
-			if d.places.named().ZoneFile(name) {
+			if d.places.named().mayBeZone(name) {
 				s.names[name] = true
 			}
 		}
@@ -70,17 +71,17 @@ func (d *Dir) begin(o ScanOptions) (*scan, error) {
 func (s *scan) readChanged() (there []string, readings []reading, err error) {
 	// Expect may have been called since Preload.
 	readings, s.preloaded = slices.DeleteFunc(s.preloaded, func(r reading) bool {
-		f := s.files[r.name()]
+		f := s.files[r.Name]
 		return r.Zone == nil || f != nil && !bytes.Equal(f.apex, r.Apex)
 	}), nil
 	for again := false; ; again = true {
 		if there, err = s.list(); err != nil {
 			return nil, nil, err
 		}
-		readings = slices.DeleteFunc(readings, func(r reading) bool { return !s.unchanged(r.stamps) })
+		readings = slices.DeleteFunc(readings, func(r reading) bool { return !s.unchanged(r.stamps) || !s.Finder.isZone(r.Name) })
 		clear(s.done)
 		for i := range readings {
-			s.done[readings[i].name()] = true
+			s.done[readings[i].Name] = true
 		}
 		kept := readings
 		if readings = append(s.read(s.todo(there)), kept...); len(kept) > 0 {
@@ -119,35 +120,38 @@ func (s *scan) listBetweenCheckouts() ([]string, error) {
 }
 
 func (s *scan) listOnce() (names []string, err error) {
+	if s.names != nil && s.o.extends() && !s.Finder.current(s.names) {
+		s.names = nil // a change to one file can decide whether others are zone files
+	}
 	if s.names != nil {
 		for name := range s.names {
-			if info, err := os.Lstat(filepath.Join(s.path, name)); err == nil && !info.IsDir() {
+			if info, err := os.Lstat(filepath.Join(s.path, name)); err == nil && !info.IsDir() && s.Finder.isZone(name) {
 				names = append(names, name)
-			} else if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			} else if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, syscall.ENOTDIR) {
 				return nil, fmt.Errorf("cannot read the zones directory: %w", err)
 			}
 		}
 		slices.Sort(names)
 		return names, nil
 	}
-	names, _, err = s.places.named().Files(s.path)
-	return names, err
+	return s.Finder.files(s.files)
 }
 
 // confirm lists the files again if some have only just disappeared, because many programs delete a
 // file before writing its replacement.
 func (s *scan) confirm(names []string) ([]string, error) {
-	if len(s.missingFiles(names)) == 0 {
-		return names, nil
-	}
-	if info, err := os.Stat(s.path); err == nil {
-		dir := stampOf("", info)
-		if age := dir.age(time.Now()); age < s.quiet {
-			time.Sleep(s.quiet - age)
-			return s.listBetweenCheckouts()
+	var wait time.Duration
+	for _, name := range s.missingFiles(names) {
+		if info, err := os.Stat(nearest(filepath.Dir(filepath.Join(s.path, name)))); err == nil {
+			dir := stampOf("", info)
+			wait = max(wait, s.quiet-dir.age(time.Now()))
 		}
 	}
-	return names, nil
+	if wait == 0 {
+		return names, nil
+	}
+	time.Sleep(wait)
+	return s.listBetweenCheckouts()
 }
 
 // missingFiles returns the known files that are missing from the listing.

@@ -24,7 +24,7 @@ func (t *reconciler) settle(readings []reading) (results []Result) {
 	for i := range readings {
 		r := &readings[i]
 		if r.absent {
-			t.forget(r.name())
+			t.forget(r.Name)
 			continue
 		}
 		t.validate(r)
@@ -60,7 +60,7 @@ func (t *reconciler) accept(readings []reading) {
 func (t *reconciler) gone() (results []Result) {
 	for apex, name := range t.freed {
 		if _, again := t.owners[apex]; !again {
-			results = append(results, Result{File: filepath.Join(t.path, name), Apex: []byte(apex), Gone: true})
+			results = append(results, Result{File: filepath.Join(t.path, name), Name: name, Apex: []byte(apex), Gone: true})
 		}
 	}
 	return results
@@ -70,7 +70,7 @@ func (t *reconciler) gone() (results []Result) {
 // named after the zone is preferred, so that write access to another file is not enough to hijack
 // the zone.
 func (s *scan) rank(r *reading) int {
-	f := s.files[r.name()]
+	f := s.files[r.Name]
 	rank := 3
 	switch mine := f.apex != nil && bytes.Equal(f.apex, r.Apex); {
 	case mine && (f.loaded || r.Zone != nil):
@@ -112,7 +112,7 @@ func (t *reconciler) forget(name string) {
 
 // validate decides whether to accept a version, ignoring conflicts with other files.
 func (t *reconciler) validate(r *reading) {
-	name := r.name()
+	name := r.Name
 	f := t.files[name]
 	if f == nil {
 		f = &file{}
@@ -139,7 +139,7 @@ func (t *reconciler) validate(r *reading) {
 // take assigns a zone to the file that defines it. It returns false if the outcome need not be
 // reported again.
 func (t *reconciler) take(r *reading) bool {
-	name := r.name()
+	name := r.Name
 	f := t.files[name]
 	now := verdict{sum: r.sum, what: good}
 	delete(t.waiting, name)
@@ -175,7 +175,7 @@ func (t *reconciler) take(r *reading) bool {
 // one named after the zone.
 func (t *reconciler) takeOver(owner string, r *reading) bool {
 	f := t.files[owner]
-	if r.Zone == nil || f.loaded && (!f.nameDiffers || t.files[r.name()].nameDiffers) {
+	if r.Zone == nil || f.loaded && (!f.nameDiffers || t.files[r.Name].nameDiffers) {
 		return false
 	}
 	t.release(owner)
@@ -190,7 +190,7 @@ func (t *reconciler) refuse(f *file, r *reading, other string) {
 		"zone "+wire.NameString(r.Apex)+" is already defined by "+filepath.Join(t.path, other),
 		"remove one of the two files")
 	r.Zone, r.Apex, r.Shrunk, r.Kept = nil, nil, false, false
-	had, ok := t.held[r.name()]
+	had, ok := t.held[r.Name]
 	if _, gone := t.owners[string(had.apex)]; !ok || gone || !had.loaded {
 		return
 	}

@@ -3,8 +3,9 @@ package zonedir
 import (
 	"io/fs"
 	"os"
-	"syscall"
 	"time"
+
+	"geodns/internal/base/osfile"
 )
 
 // stamp is the metadata used to detect changes to a file. The zero value means no file.
@@ -25,12 +26,8 @@ type stamp struct {
 const mtimeResolution = 2 * time.Second
 
 func stampOf(name string, info fs.FileInfo) stamp {
-	s := stamp{name: name, size: info.Size(), mtime: info.ModTime().UnixNano()}
-	if sys, ok := info.Sys().(*syscall.Stat_t); ok {
-		s.dev, s.inode = sys.Dev, sys.Ino
-		s.ctime = sys.Ctim.Nano()
-	}
-	return s
+	id := osfile.ID(info)
+	return stamp{name: name, size: info.Size(), mtime: info.ModTime().UnixNano(), ctime: id.Ctime, dev: id.Dev, inode: id.Inode}
 }
 
 // stampWithin returns the stamp of an included file. It is marked as missing if the file does not

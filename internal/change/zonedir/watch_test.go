@@ -418,21 +418,6 @@ func TestWatchLimits(t *testing.T) {
 	}
 }
 
-func TestBlindKinds(t *testing.T) {
-	for magic, want := range map[int64]string{
-		unix.NFS_SUPER_MAGIC: "NFS", unix.FUSE_SUPER_MAGIC: "FUSE", unix.CIFS_SUPER_MAGIC: "SMB",
-		unix.SMB2_SUPER_MAGIC: "SMB", unix.V9FS_MAGIC: "9p", unix.OVERLAYFS_SUPER_MAGIC: "overlayfs", unix.EXT4_SUPER_MAGIC: "", unix.TMPFS_MAGIC: "",
-		unix.CEPH_SUPER_MAGIC: "Ceph", unix.AFS_FS_MAGIC: "AFS", unix.CODA_SUPER_MAGIC: "Coda",
-	} {
-		if got := unreliableFSName(magic); got != want {
-			t.Errorf("%x is %q, want %q", magic, got, want)
-		}
-	}
-	if got := unreliableFS("/no/such"); got != "" {
-		t.Errorf("a file that isn't there is on %q", got)
-	}
-}
-
 func TestHops(t *testing.T) {
 	root, err := filepath.EvalSymlinks(t.TempDir())
 	if err != nil {

@@ -8,8 +8,9 @@ import (
 	"slices"
 	"syscall"
 
+	"geodns/internal/base/osfile"
+
 	"github.com/fsnotify/fsnotify"
-	"golang.org/x/sys/unix"
 )
 
 // notifier is the part of fsnotify that a Watcher uses.
@@ -74,7 +75,7 @@ func (s *watchSet) sync(dirs []string) (news bool, err error) {
 	}
 	s.blind, s.unsure = "", false
 	for _, path := range dirs {
-		if kind := unreliableFS(path); kind != "" {
+		if kind := osfile.Unreliable(path); kind != "" {
 			s.blind = kind
 		}
 		id, ok := identify(path)
@@ -105,50 +106,16 @@ func identify(path string) (id identity, ok bool) {
 	if err != nil || !info.IsDir() {
 		return id, false
 	}
-	if sys, is := info.Sys().(*syscall.Stat_t); is {
-		id = identity{sys.Dev, sys.Ino}
-	}
-	return id, true
-}
-
-// unreliableFS returns the type of path's file system if its events miss some changes, such as those
-// made remotely or below an overlay. Otherwise it returns "".
-func unreliableFS(path string) string {
-	var st unix.Statfs_t
-	if unix.Statfs(path, &st) != nil {
-		return ""
-	}
-	return unreliableFSName(int64(st.Type))
-}
-
-func unreliableFSName(magic int64) string {
-	switch uint32(magic) {
-	case unix.NFS_SUPER_MAGIC:
-		return "NFS"
-	case unix.FUSE_SUPER_MAGIC:
-		return "FUSE"
-	case unix.SMB_SUPER_MAGIC, unix.SMB2_SUPER_MAGIC, unix.CIFS_SUPER_MAGIC:
-		return "SMB"
-	case unix.V9FS_MAGIC:
-		return "9p"
-	case unix.AFS_SUPER_MAGIC, unix.AFS_FS_MAGIC:
-		return "AFS"
-	case unix.CEPH_SUPER_MAGIC:
-		return "Ceph"
-	case unix.CODA_SUPER_MAGIC:
-		return "Coda"
-	case unix.OVERLAYFS_SUPER_MAGIC:
-		return "overlayfs"
-	}
-	return ""
+	found := osfile.ID(info)
+	return identity{found.Dev, found.Inode}, true
 }
 
 // remedyFor suggests a fix for an inotify error.
 func remedyFor(err error) string {
 	switch {
-	case errors.Is(err, unix.ENOSPC):
+	case errors.Is(err, syscall.ENOSPC):
 		return "raise sysctl fs.inotify.max_user_watches, then restart the server"
-	case errors.Is(err, unix.EMFILE):
+	case errors.Is(err, syscall.EMFILE):
 		return "raise sysctl fs.inotify.max_user_instances or the open file limit, then restart the server"
 	}
 	return "no action needed unless zone file changes take too long to be detected"

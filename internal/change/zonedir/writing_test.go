@@ -10,6 +10,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"geodns/internal/base/osfile"
 )
 
 // held opens a file for writing, and keeps it open.
@@ -44,26 +46,26 @@ func TestWriting(t *testing.T) {
 	r, err := os.Open(f.path("a.test.zone"))
 	f.must(err)
 	defer r.Close()
-	if open, known := writing(r); open || !known {
+	if open, known := osfile.Writing(r); open || !known {
 		t.Errorf("nobody writes: %v %v", open, known)
 	}
 	w := f.held("a.test.zone")
-	if open, known := writing(r); !open || !known {
+	if open, known := osfile.Writing(r); !open || !known {
 		t.Errorf("somebody writes: %v %v", open, known)
 	}
 	f.must(w.Close())
-	if open, known := writing(r); open || !known {
+	if open, known := osfile.Writing(r); open || !known {
 		t.Errorf("nobody writes any more: %v %v", open, known)
 	}
 	pipe, _, err := os.Pipe()
 	f.must(err)
-	if open, known := writing(pipe); open || known {
+	if open, known := osfile.Writing(pipe); open || known {
 		t.Errorf("a pipe: %v %v", open, known)
 	}
-	if open, known := writing(pipe); open || known || pipe.Close() != nil {
+	if open, known := osfile.Writing(pipe); open || known || pipe.Close() != nil {
 		t.Errorf("a pipe: %v %v", open, known)
 	}
-	if open, known := writing(pipe); open || known {
+	if open, known := osfile.Writing(pipe); open || known {
 		t.Errorf("a closed file: %v %v", open, known)
 	}
 }
@@ -81,7 +83,7 @@ func TestWritersAreNotHurt(t *testing.T) {
 	done := make(chan error, 1)
 	go func() { done <- cmd.Wait() }()
 	for {
-		writing(r)
+		osfile.Writing(r)
 		select {
 		case err := <-done:
 			if err != nil {

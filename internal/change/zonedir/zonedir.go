@@ -53,6 +53,9 @@ type Dir struct {
 	// Dependants, if not nil, returns the apexes of the zones that depend on apex. Removing a zone
 	// requires Force while any dependent zone's file is unchanged.
 	Dependants func(apex []byte) []string
+	// HasDS, if not nil, reports whether the parent of a zone that is signed here has a DS record.
+	// Removing such a zone requires Force.
+	HasDS func(apex []byte) bool
 	// MaxSize limits the expanded size of one file, in octets (see zonefile.Options). It may be
 	// changed between scans.
 	MaxSize int64
@@ -66,6 +69,9 @@ type Dir struct {
 	// Accept, if not nil, is called to validate the zone versions that a scan has read. It may set
 	// Steering, add findings, or refuse a version by setting Zone to nil.
 	Accept func([]*Result)
+
+	// Finder decides which files are zone files.
+	Finder *Finder
 
 	path      string
 	files     map[string]*file  // by file name
@@ -113,7 +119,7 @@ const (
 func New(path string) *Dir {
 	return &Dir{
 		ShrinkLimit: DefaultShrinkLimit, MaxSize: DefaultMaxSize, Patience: DefaultPatience, Quiet: DefaultQuiet,
-		path: path, files: map[string]*file{}, owners: map[string]string{}, waiting: map[string]string{},
+		Finder: NewFinder(path, Layout{}), path: path, files: map[string]*file{}, owners: map[string]string{}, waiting: map[string]string{},
 	}
 }
 
@@ -130,6 +136,7 @@ func (d *Dir) Expect(name string, apex []byte, records int) {
 // Result is the outcome of scanning one zone file.
 type Result struct {
 	File string // the path used in findings
+	Name string // the path from the zones directory
 	// Apex is the owner of the file's SOA record. If there is no SOA, it is the zone implied by the
 	// file name and $ORIGIN. It is nil if no zone is assigned to the file.
 	Apex []byte
@@ -163,8 +170,6 @@ type Result struct {
 
 // Broken reports whether the file failed to load. A deleted file (Gone) is not broken.
 func (r *Result) Broken() bool { return r.Zone == nil && !r.Gone }
-
-func (r *Result) name() string { return filepath.Base(r.File) }
 
 // ScanOptions configures a scan.
 type ScanOptions struct {
@@ -216,6 +221,7 @@ func (d *Dir) Scan(o ScanOptions) ([]Result, error) {
 	results = append(results, t.gone()...)
 	d.scanned = true
 	d.states.setStale(d.git.staleLock())
+	d.places.setFolders(d.Finder.folders())
 	d.places.scanned(time.Since(s.start))
 	slices.SortStableFunc(results, func(a, b Result) int { return strings.Compare(a.File, b.File) })
 	return results, nil

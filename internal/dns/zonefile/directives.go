@@ -2,7 +2,11 @@ package zonefile
 
 import (
 	"bytes"
-	"path"
+	"cmp"
+	"errors"
+	"io"
+	"io/fs"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -28,6 +32,9 @@ func (p *parser) directive() {
 	case "$GENERATE":
 		p.generate()
 	default:
+		if failForeign(p, t, "directive") {
+			return
+		}
 		p.fail(t, 0, "directive", "unknown directive "+quote(p.text(t)), `use $ORIGIN, $TTL, $INCLUDE or $GENERATE; escape a leading dollar sign in an owner as \$`)
 	}
 }
@@ -53,6 +60,7 @@ func (p *parser) originDirective() {
 	}
 	if kept, ok := p.originName(&p.lx.toks[1]); ok {
 		p.setOrigin(kept)
+		p.stated = true
 	}
 }
 
@@ -65,6 +73,7 @@ func (p *parser) originName(t *token) ([]byte, bool) {
 	if f != 0 {
 		return nil, p.nameFault(t, f, at, "the origin "+quote(p.text(t)))
 	}
+	p.apex.checkName(p, t)
 	return name, true
 }
 
@@ -102,12 +111,46 @@ func (p *parser) include() {
 		p.fail(t, 0, "include", "the $INCLUDE file name is empty", "specify a file name")
 		return
 	}
-	if !path.IsAbs(name) {
-		name = path.Join(path.Dir(p.file), name)
+	if len(p.stats.Files) == measureFromIncludes {
+		p.expansion.measure(p)
 	}
-	if p.mayInclude(t, name) && p.charge(t, includeSize) {
-		p.open(t, name, origin)
+	if p.done || !p.charge(t, includeSize) {
+		return
 	}
+	var first error
+	for _, name := range IncludePaths(p.file, name) {
+		if !p.mayInclude(t, name) {
+			return
+		}
+		if size, known := p.expansion.sizes[name]; known {
+			p.charge(t, size)
+			return
+		}
+		f, err := p.o.Open(name)
+		if err == nil {
+			p.read(t, f, name, origin)
+			return
+		}
+		if first = cmp.Or(first, err); !errors.Is(first, fs.ErrNotExist) {
+			break
+		}
+	}
+	p.fail(t, 0, "include", "cannot open the included file: "+first.Error(), "check the path, which is relative to the including file or a folder above it")
+}
+
+// maxAbove is how many folders above the including file are searched.
+const maxAbove = 10
+
+// IncludePaths returns where to look for the file that an $INCLUDE in file names: beside file, and then
+// in the folders above it, because BIND starts from its working directory.
+func IncludePaths(file, name string) (paths []string) {
+	if filepath.IsAbs(name) {
+		return []string{name}
+	}
+	for dir := filepath.Dir(file); len(paths) <= maxAbove; dir = filepath.Join(dir, "..") {
+		paths = append(paths, filepath.Join(dir, name))
+	}
+	return slices.Compact(paths)
 }
 
 // mayInclude rejects includes that are disabled, circular or nested too deeply.
@@ -115,7 +158,7 @@ func (p *parser) mayInclude(t *token, name string) bool {
 	if p.o.Open == nil {
 		return p.fail(t, 0, "include", "$INCLUDE is not allowed here", "copy the included records into this file")
 	}
-	if slices.Contains(p.files, path.Clean(name)) {
+	if slices.Contains(p.files, filepath.Clean(name)) {
 		return p.fail(t, 0, "include-loop", quote([]byte(name))+" includes itself", "remove the line")
 	}
 	if len(p.files) > maxIncludes {
@@ -124,24 +167,26 @@ func (p *parser) mayInclude(t *token, name string) bool {
 	return true
 }
 
-// open parses an included file.
-func (p *parser) open(t *token, name string, origin []byte) {
-	f, err := p.o.Open(name)
-	if err != nil {
-		p.fail(t, 0, "include", "cannot open the included file: "+err.Error(), "check the path, which is relative to the including file")
-		return
-	}
+// read parses an included file.
+func (p *parser) read(t *token, f io.ReadCloser, name string, origin []byte) {
+	size, hadApex, stated := p.size, p.apex.name != nil, p.stated || len(p.lx.toks) == 3
 	outer := p.source
-	p.files = append(p.files, path.Clean(name))
+	p.files = append(p.files, filepath.Clean(name))
 	p.stats.Files = append(p.stats.Files, name)
 	// Indented lines inherit the previous owner from the including file, as in BIND and NSD.
-	p.source = source{lx: newLexer(f, nil), file: name, origin: outer.origin, owner: bytes.Clone(outer.owner), ownerState: outer.ownerState}
+	p.source = source{lx: newLexer(f, nil), file: name, origin: outer.origin, owner: bytes.Clone(outer.owner), ownerState: outer.ownerState, stated: stated}
 	p.setOrigin(origin)
 	p.run()
 	read := p.lx.read
 	p.source = outer
 	p.charge(t, read) // comments count towards the size limit, since they take time to read
 	p.files = p.files[:len(p.files)-1]
+	if !hadApex {
+		p.apex.align(p)
+	}
+	if p.expansion.sizes != nil {
+		p.expansion.sizes[name] = p.size - size
+	}
 	if err := f.Close(); err != nil && p.err == nil {
 		p.done, p.err = true, err
 	}

@@ -42,6 +42,8 @@ const RuleCut = "text-cut"
 // RuleComment is the rule for a ";" between two quoted strings, which makes the second a comment.
 const RuleComment = "text-comment"
 
+const ruleSize = "size-limit"
+
 // Finding is an error or warning in a file.
 type Finding struct {
 	Pos      Pos
@@ -79,10 +81,14 @@ type Options struct {
 	// Origin is the initial origin, in lower-case wire form. If it is nil, a relative name before
 	// the first $ORIGIN is an error.
 	Origin []byte
-	// Open opens the file of an $INCLUDE. A relative name has already been resolved against the
-	// directory of the including file. The caller is responsible for confining access (os.Root). If
-	// Open is nil, $INCLUDE is an error.
+	// FollowSOA replaces the initial origin with the owner of the SOA, if that is absolute.
+	FollowSOA bool
+	// Open opens the file of an $INCLUDE, by each of its IncludePaths in turn. The caller is
+	// responsible for confining access (os.Root). If Open is nil, $INCLUDE is an error.
 	Open func(name string) (io.ReadCloser, error)
+	// Reopen, if not nil, opens File or an included file for a second reading, so that a file which
+	// exceeds MaxSize is refused before it is expanded.
+	Reopen func(name string) (io.ReadCloser, error)
 	// MaxSize limits the expanded size in octets, counting $INCLUDE and $GENERATE. Each record
 	// counts as recordSize plus its data. Exceeding the limit stops parsing with a finding. Zero
 	// means no limit.
@@ -99,6 +105,10 @@ type Stats struct {
 	Bytes    int64    // bytes read from all files
 	Files    []string // included files, in the order opened, as passed to Options.Open
 	Stopped  bool     // parsing stopped before the end of the file
+	Apex     []byte   // owner of the first SOA, even an invalid one
+	// MayLackApex is set if a rejected entry may have held the SOA or an NS record, so that their
+	// absence is no further error.
+	MayLackApex bool
 }
 
 const (

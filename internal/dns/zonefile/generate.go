@@ -32,21 +32,34 @@ func (p *parser) generate() {
 	if !ok {
 		return
 	}
+	n := (last-first)/step + 1
+	if p.expansion.made += n; p.expansion.made > measureFromRecords {
+		p.expansion.measure(p)
+	}
 	g := &generator{pos: p.place(&p.lx.toks[0], 0)}
 	// Later records inherit the owner from before the directive, as in BIND.
 	outer := p.source
 	inner := newLexer(nil, nil)
 	p.lx, p.owner, p.generated = inner, nil, g
 	var line []byte
-	for v := first; v <= last && !p.done && !g.failed; v += step {
+	emit := func(v int) {
 		g.value = v
 		line = template.appendFor(line[:0], v)
 		inner.reset(line)
 		if !inner.next() || inner.bad.rule != "" || inner.pos != inner.end {
 			p.fail(&token{}, 0, "generate", "the generated line is not a valid record: "+quote(line), "check the $ substitutions")
-			break
+			return
 		}
 		p.entry()
+	}
+	if p.expansion.sizes != nil {
+		size := smallest(p, emit, first, first+(n-1)*step)
+		p.source, p.generated = outer, nil
+		p.charge(&p.lx.toks[0], size*int64(n))
+		return
+	}
+	for v := first; v <= last && !p.done && !g.failed; v += step {
+		emit(v)
 	}
 	p.source, p.generated = outer, nil
 }

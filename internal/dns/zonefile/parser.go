@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"io"
-	"path"
+	"path/filepath"
 
 	"github.com/miekg/dns"
 
@@ -32,6 +32,9 @@ type parser struct {
 	generated                *generator // nil outside $GENERATE
 	rr                       wire.RR
 	data, scratch            []byte
+
+	apex      apexWatch
+	expansion expansion
 }
 
 // source is the per-file state that $INCLUDE saves and restores.
@@ -43,6 +46,7 @@ type source struct {
 	owner       []byte // owner of the previous record, in lower case
 	ownerState  ownerState
 	newOrigin   bool // the origin changed since the previous record
+	stated      bool // the origin comes from a directive
 }
 
 // ownerState indicates whether source.owner is usable.
@@ -64,18 +68,21 @@ const (
 //
 // The returned error is ErrStop or an I/O error.
 func Parse(r io.Reader, o Options, rec func(rr *wire.RR, pos Pos) error, report func(Finding)) (Stats, error) {
-	p := &parser{o: o, rec: rec, report: report}
+	p := newParser(r, o, rec, report)
 	if o.Strings != nil {
 		o.Strings.p = p
 	}
-	p.source = source{lx: newLexer(r, nil), file: o.File, origin: bytes.Clone(o.Origin), originLower: bytes.Clone(o.Origin)}
-	p.files = []string{path.Clean(o.File)}
 	p.run()
 	if o.Strings != nil {
 		o.Strings.p = nil // release the buffers
 	}
-	p.stats.Stopped = p.done
+	p.stats.Stopped, p.stats.Apex = p.done, p.apex.name
 	return p.stats, p.err
+}
+
+func newParser(r io.Reader, o Options, rec func(*wire.RR, Pos) error, report func(Finding)) *parser {
+	first := source{lx: newLexer(r, nil), file: o.File, origin: bytes.Clone(o.Origin), originLower: bytes.Clone(o.Origin)}
+	return &parser{o: o, rec: rec, report: report, source: first, files: []string{filepath.Clean(o.File)}}
 }
 
 // run parses the current file.
@@ -213,6 +220,7 @@ func (p *parser) setOwner(t *token) bool {
 		return false
 	}
 	p.ownerState = goodOwner
+	p.apex.checkName(p, t)
 	return true
 }
 
@@ -248,6 +256,8 @@ func (p *parser) ttl(t *token) (uint32, bool) {
 	text := p.text(t)
 	v, ok, tooLarge := parseDuration(text)
 	switch {
+	case !ok && failForeignEntry(p):
+		return 0, false
 	case t.quoted || !ok:
 		p.fail(t, 0, "ttl", quote(text)+" is not a valid TTL", "use seconds, or numbers with the units w, d, h, m, s, such as 1h30m")
 		return 0, false
@@ -276,6 +286,7 @@ func (p *parser) recordType(t *token) (wire.Type, bool) {
 	text := p.text(t)
 	typ, ok := wire.TypeNamed(text)
 	switch {
+	case !ok && failForeign(p, t, "type"):
 	case !ok && text[0] == '$':
 		p.fail(t, 0, "type", quote(text)+" is not a record type", "if this is a directive, remove the indentation")
 	case !ok && isDigit(text[0]):
@@ -294,6 +305,9 @@ func (p *parser) recordType(t *token) (wire.Type, bool) {
 func (p *parser) record(typ wire.Type, ttl ttlField, first int) {
 	if p.o.Strings != nil {
 		p.o.Strings.first = first
+	}
+	if typ == wire.TypeSOA {
+		p.apex.note(p)
 	}
 	p.data = p.data[:0]
 	if !p.rdata(typ, first) {
@@ -381,7 +395,7 @@ func (p *parser) charge(t *token, octets int64) bool {
 	if p.o.MaxSize == 0 || p.size <= p.o.MaxSize {
 		return true
 	}
-	p.fail(t, 0, "size-limit", "parsing stopped: the file exceeds "+itoa(int(p.o.MaxSize>>20))+" MiB after expanding $INCLUDE and $GENERATE",
+	p.fail(t, 0, ruleSize, "parsing stopped: the file exceeds "+itoa(int(p.o.MaxSize>>20))+" MiB after expanding $INCLUDE and $GENERATE",
 		"raise \"limits.zone-file\" in the configuration, or split the zone")
 	p.done = true
 	return false
@@ -450,6 +464,7 @@ func (p *parser) addFinding(f Finding) {
 		return
 	}
 	p.stats.Errors++
+	p.stats.MayLackApex = p.stats.MayLackApex || mayBeApex(p)
 	p.report(f)
 	if p.stats.Errors >= maxFindings {
 		p.done = true

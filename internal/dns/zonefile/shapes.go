@@ -162,6 +162,7 @@ func (p *parser) nameField(t wire.Type, k, at int) bool {
 	if f != 0 {
 		return p.nameFault(tok, f, where, fieldValue(t, k, p.text(tok)))
 	}
+	p.apex.checkName(p, tok)
 	return true
 }
 

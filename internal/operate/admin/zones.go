@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"path/filepath"
 
 	"geodns/internal/change/files"
 	"geodns/internal/change/versions"
@@ -125,7 +124,7 @@ func (ad *Admin) ReloadZone(name string, force bool) (control.Reload, error) {
 	var names []string
 	for _, z := range zones {
 		if z.File != "" {
-			names = append(names, filepath.Base(z.File))
+			names = append(names, ad.Dir.Name(z.File))
 		}
 	}
 	if len(names) == 0 {

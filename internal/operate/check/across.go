@@ -7,13 +7,11 @@ import (
 	"encoding/binary"
 	"encoding/hex"
 	"net/netip"
-	"path/filepath"
 	"slices"
 	"strings"
 
 	"github.com/miekg/dns"
 
-	"geodns/internal/change/zonedir"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 )
@@ -28,7 +26,7 @@ type zoneSet struct {
 
 func checkAcrossZones(checks []*checker, o *Options) {
 	t := zoneSet{zones: map[string]*checker{}, blank: blankZone(), mailChecked: map[netip.Addr]bool{}}
-	for _, c := range matchingFilesFirst(checks, o.Names) {
+	for _, c := range matchingFilesFirst(checks, o) {
 		if c.z.soa == 0 {
 			continue
 		}
@@ -60,10 +58,11 @@ func checkAcrossZones(checks []*checker, o *Options) {
 
 // matchingFilesFirst sorts files that are named after their zone first, so that they take precedence when two
 // files define the same zone.
-func matchingFilesFirst(checks []*checker, names zonedir.Names) []*checker {
+func matchingFilesFirst(checks []*checker, o *Options) []*checker {
 	var own, odd []*checker
 	for _, c := range checks {
-		if origin, err := names.Origin(filepath.Base(c.z.file)); err == nil && bytes.Equal(origin, c.z.apex) {
+		_, name := o.locate(c.z.file)
+		if origin, err := o.Layout.Origin(name); err == nil && bytes.Equal(origin, c.z.apex) {
 			own = append(own, c)
 		} else {
 			odd = append(odd, c)

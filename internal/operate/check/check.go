@@ -25,8 +25,12 @@ type Options struct {
 	// Origin is the initial origin of every file, in lower-case wire form. If nil, it is derived
 	// from the file name.
 	Origin []byte
-	// Names maps file names to zone names, for files that are not named after their zone.
-	Names zonedir.Names
+	// Layout says which zones the names of the files imply.
+	Layout zonedir.Layout
+	// Roots maps the path of a file to its zones directory. The default is the file's own folder.
+	Roots map[string]string
+	// Finder is set by List, and knows about the other files in its directory.
+	Finder *zonedir.Finder
 	// MaxSize limits the expanded size of one file, in octets (see zonefile.Options). Zero selects
 	// the server's default.
 	MaxSize int64
@@ -42,7 +46,12 @@ type Options struct {
 	Secondaries Secondaries
 	// Rankings provides geolocation data. If it is nil, the rules that need that data are skipped.
 	Rankings *steer.Rankings
+	// Signing is nil if no configuration is checked.
+	Signing Signing
 }
+
+// Signing says which zones the server signs.
+type Signing interface{ Signs(zone string) bool }
 
 // Report holds the findings and per-file summaries for a set of zone files.
 type Report struct {
@@ -53,6 +62,8 @@ type Report struct {
 	Nodes []netip.Addr
 	// Cited maps each configuration entry referenced by use= to the addresses probed with it.
 	Cited map[string][]netip.Addr
+	// Skipped lists the parts of the configuration that were not checked.
+	Skipped []string
 	// nonZone counts the findings outside zone files, by severity.
 	nonZone [2]int
 }
@@ -110,7 +121,7 @@ func (r *Report) Warnings() (n int) {
 // Dir checks all zone files in a directory, like Files. It returns an error if the directory cannot
 // be read.
 func Dir(path string, o Options) (Report, error) {
-	files, err := List(path, o.Names)
+	files, err := List(path, &o)
 	if err != nil {
 		return Report{}, err
 	}
@@ -118,13 +129,26 @@ func Dir(path string, o Options) (Report, error) {
 	return Files(files, o), nil
 }
 
-// List returns the zone files that the server would load from a directory.
-func List(path string, names zonedir.Names) ([]string, error) {
-	files, _, err := names.Files(path)
+// List returns the zone files that the server would load from a directory, and adds them to o.Roots.
+// o may be nil.
+func List(path string, o *Options) ([]string, error) {
+	o = cmp.Or(o, &Options{})
+	o.Finder = zonedir.NewFinder(path, o.Layout)
+	files, err := o.Finder.Files()
+	if o.Roots == nil {
+		o.Roots = map[string]string{}
+	}
 	for i := range files {
 		files[i] = filepath.Join(path, files[i])
+		o.Roots[files[i]] = path
 	}
 	return files, err
+}
+
+// locate returns a file's zones directory, and its name there.
+func (o *Options) locate(path string) (root, name string) {
+	root = cmp.Or(o.Roots[path], filepath.Dir(path))
+	return root, zonedir.Within(root, path)
 }
 
 // Files checks zone files in parallel, first individually and then against each other. An

@@ -20,8 +20,9 @@ func (c *checker) compile(b *zone.Builder) bool {
 		c.refuse("no-soa", r, "too many records before the SOA", "move the SOA record to the start of the zone")
 	}
 	if z.soa == 0 {
-		_, problems := b.Finish()
-		c.problem(z.start(), problems[0])
+		if _, problems := b.Finish(); !c.stats.MayLackApex {
+			c.problem(z.start(), problems[0])
+		}
 		b.Reset(0)
 	} else {
 		soa = z.rr(z.soa)
@@ -36,7 +37,7 @@ func (c *checker) compile(b *zone.Builder) bool {
 	if !whole {
 		b.Add(&ns)
 	}
-	if z.soa != 0 && !whole {
+	if z.soa != 0 && !whole && !c.stats.MayLackApex {
 		c.refuse("no-ns", z.soa, "the apex has no NS record", "add one for each name server: `@ NS ns1`")
 	}
 	for n := nameID(1); int(n) <= len(z.names); n++ {

@@ -1,8 +1,6 @@
 package check
 
 import (
-	"path/filepath"
-
 	"geodns/internal/change/zonedir"
 	"geodns/internal/dns/wire"
 )
@@ -10,12 +8,13 @@ import (
 // fileName warns if a file defines a different zone from the one that its name or the configuration
 // implies. A single-label name such as customers.zone implies no particular zone.
 func (c *checker) fileName() {
-	name, apex := filepath.Base(c.z.file), c.z.apex
-	wanted, err := c.o.Names.Origin(name)
-	if c.o.Origin != nil || err != nil || c.z.soa == 0 || same(wanted, apex) {
+	_, name := c.o.locate(c.z.file)
+	apex := c.z.apex
+	wanted, _ := c.o.Layout.Origin(name)
+	if c.o.Origin != nil || wanted == nil || c.z.soa == 0 || same(wanted, apex) {
 		return
 	}
-	if c.o.Names[name] != "" || wire.Labels(wanted) > 1 || wire.Labels(apex) == 1 || in(apex, wanted) {
+	if c.o.Layout.Names[name] != "" || wire.Labels(wanted) > 1 || wire.Labels(apex) == 1 || in(apex, wanted) {
 		c.at(zonedir.RuleOtherZone, c.z.soa, "the file is named after the zone "+text(wanted)+", but defines "+text(apex), zonedir.OtherZoneRemedy(name, wanted, apex))
 	}
 }

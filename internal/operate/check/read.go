@@ -3,10 +3,8 @@ package check
 import (
 	"cmp"
 	"errors"
-	"io"
 	"io/fs"
 	"os"
-	"path/filepath"
 
 	"geodns/internal/change/zonedir"
 	"geodns/internal/dns/wire"
@@ -22,17 +20,18 @@ type reader struct {
 	scratch node
 }
 
-// read parses a zone file. As in the server, $INCLUDE is confined to the file's directory tree.
+// read parses a zone file. As in the server, $INCLUDE is confined to the zones directory.
 func (c *checker) read(path string) {
 	origin := c.o.Origin
+	dir, name := c.o.locate(path)
 	if origin == nil {
 		var err error
-		if origin, err = c.o.Names.Origin(filepath.Base(path)); err != nil {
+		if origin, err = c.o.Layout.Origin(name); err != nil {
 			c.fail("file-name", err.Error(), "name the file after its zone, as in example.org.zone, or use --origin")
 		}
 	}
 	c.z.apex = origin
-	f, root, err := open(path)
+	f, root, err := open(dir, path)
 	if err != nil {
 		c.fail("unreadable", reason(err), "check the path and permissions")
 		return
@@ -41,7 +40,7 @@ func (c *checker) read(path string) {
 	defer f.Close()
 	c.places = positions.In(path)
 	o := zonefile.Options{File: path, Origin: origin, MaxSize: cmp.Or(c.o.MaxSize, zonedir.DefaultMaxSize), Strings: c.places.Strings()}
-	o.Open = func(name string) (io.ReadCloser, error) { return include(root, filepath.Dir(path), name) }
+	o.FollowSOA, o.Open, o.Reopen = c.o.Layout.Detect, zonedir.Reopener(root, ""), zonedir.Reopener(root, path)
 	var full error
 	c.stats, err = zonefile.Parse(f, o, func(rr *wire.RR, pos zonefile.Pos) error {
 		if full = c.z.add(rr, pos); full != nil {
@@ -56,33 +55,23 @@ func (c *checker) read(path string) {
 		c.fail("unreadable", reason(err), "make sure the file is readable and try again")
 	}
 	c.refused = c.refused || c.stats.Errors > 0
+	if c.z.soa == 0 && c.stats.Apex != nil {
+		c.z.apex = c.stats.Apex // the SOA is invalid, but still names the zone
+	}
 }
 
 // open opens a zone file and its directory.
-func open(path string) (*os.File, *os.Root, error) {
-	f, err := os.OpenFile(path, zonedir.OpenFlags, 0)
+func open(dir, path string) (*os.File, *os.Root, error) {
+	f, err := zonedir.Open(path)
 	if err != nil {
 		return nil, nil, err
 	}
-	_, err = zonedir.Regular(f)
-	var root *os.Root
-	if err == nil {
-		root, err = os.OpenRoot(filepath.Dir(path))
-	}
+	root, err := os.OpenRoot(dir)
 	if err != nil {
 		_ = f.Close()
 		return nil, nil, err
 	}
 	return f, root, nil
-}
-
-// include opens an $INCLUDE file, rejecting paths outside dir.
-func include(root *os.Root, dir, name string) (io.ReadCloser, error) {
-	f, _, err := zonedir.OpenWithin(root, zonedir.Within(dir, name))
-	if err != nil {
-		return nil, err
-	}
-	return f, nil
 }
 
 // addParserFinding records a parser finding, promoting warnings about misplaced or truncated

@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"os"
 	"slices"
+	"strings"
 	"time"
 
 	"geodns/internal/base/guard"
@@ -25,40 +26,57 @@ import (
 // configuration and everything that it refers to.
 func Check(configuration string, files []string, o check.Options) (check.Report, error) {
 	if len(files) == 0 {
-		c := configCheck{config: configuration}
-		return c.run(o)
+		return Source{Path: configuration}.Check(o)
 	}
 	builtIn, _ := geography.Open(&config.Config{}, slog.New(slog.DiscardHandler)) // without files, nothing can fail
 	o.Rankings = builtIn.Rankings()
 	var all []string
-	var beside []zonefile.Finding
+	finders := map[string]*zonedir.Finder{}
 	for _, path := range files {
 		info, err := os.Stat(path)
 		if err != nil || !info.IsDir() {
 			all = append(all, path)
 			continue
 		}
-		list, err := check.List(path, nil)
+		list, err := check.List(path, &o)
 		if err != nil {
 			return check.Report{}, err
 		}
-		if len(list) == 0 {
-			beside = append(beside, noZones(path, nil)...)
-		}
+		finders[path] = o.Finder
 		all = append(all, list...)
 		o.AllZones = len(files) == 1
 	}
 	report := check.Files(all, o)
-	report.Add(wanted(beside, o))
+	for dir, finder := range finders {
+		report.Add(wanted(append(noZones(dir, finder), otherFiles(dir, finder, &report)...), o))
+	}
 	return report, nil
 }
 
+// Check validates the configuration and everything that it refers to.
+func (s Source) Check(o check.Options) (check.Report, error) {
+	cfg, err := s.load()
+	if err != nil {
+		return check.Report{}, err
+	}
+	c := configCheck{config: s.Path}
+	return c.run(cfg, o)
+}
+
 // noZones returns a finding if dir contains no zone files.
-func noZones(dir string, names zonedir.Names) []zonefile.Finding {
-	if text := zonedir.NoZonesHint(dir, names); text != "" {
+func noZones(dir string, finder *zonedir.Finder) []zonefile.Finding {
+	if text := finder.NoZonesHint(); text != "" {
 		return []zonefile.Finding{fileFinding(dir, 0, 0, zonefile.Warning, "no-zones", text)}
 	}
 	return nil
+}
+
+// otherFiles returns the warnings about files that are wrongly ignored or served, placed at file.
+func otherFiles(file string, finder *zonedir.Finder, r *check.Report) (list []zonefile.Finding) {
+	for _, text := range finder.Warnings(slices.ContainsFunc(r.Findings, func(f zonefile.Finding) bool { return f.Rule == "no-soa" })) {
+		list = append(list, fileFinding(file, 1, 1, zonefile.Warning, "configuration", text))
+	}
+	return list
 }
 
 type configCheck struct {
@@ -72,11 +90,7 @@ func (f *configCheck) warn(line, column int, text string) {
 }
 
 // run checks the configuration and its zone, geolocation and key files.
-func (f *configCheck) run(o check.Options) (check.Report, error) {
-	cfg, err := config.Load(f.config)
-	if err != nil {
-		return check.Report{}, err
-	}
+func (f *configCheck) run(cfg *config.Config, o check.Options) (check.Report, error) {
 	for _, w := range cfg.Warnings {
 		severity := zonefile.Warning
 		if w.Unusable {
@@ -91,23 +105,24 @@ func (f *configCheck) run(o check.Options) (check.Report, error) {
 		f.geography(cfg, zonefile.Warning, geo.Warnings(table.Describe(), time.Now()))
 		o.Rankings = steer.NewRankings(func() *geo.Table { return table })
 	}
-	o.Names, o.MaxSize = cfg.FileNames(), cfg.Limits.ZoneFile
+	o.Layout, o.MaxSize = layoutOf(cfg), cfg.Limits.ZoneFile
 	o.Secondaries = secondariesOf(&cfg.Transfer)
 	o.Entries = map[string]bool{}
 	for i := range cfg.Checks {
 		o.Entries[cfg.Checks[i].Name] = true
 	}
-	if !cfg.HasSecondaries() {
-		f.found = append(f.found, noZones(cfg.Zones, o.Names)...)
-	}
-	report, err := check.Dir(cfg.Zones, o)
+	files, err := check.List(cfg.Zones, &o)
 	if err != nil {
-		return report, err
+		return check.Report{}, err
 	}
+	if !cfg.HasSecondaries() {
+		f.found = append(f.found, noZones(cfg.Zones, o.Finder)...)
+	}
+	o.AllZones = true
+	report := check.Files(files, o)
+	report.Skipped = skipped(cfg)
 	f.sharing(cfg, report.Zones)
-	for _, text := range zonedir.IgnoredFileWarnings(cfg.Zones, o.Names) {
-		f.warn(1, 1, text)
-	}
+	f.found = append(f.found, otherFiles(f.config, o.Finder, &report)...)
 	served := func(yield func([]byte) bool) {
 		for i := range report.Zones {
 			if name := report.Zones[i].Zone; name != "" && !yield([]byte(zonefile.Apex(name))) {
@@ -151,6 +166,9 @@ func (f *configCheck) sharing(cfg *config.Config, zones []check.Summary) {
 // certificate reports problems with the TLS certificate and key.
 func (f *configCheck) certificate(cfg *config.Config) {
 	const rule = "tls-certificate"
+	if slices.ContainsFunc(cfg.Skipped, func(e config.Error) bool { return strings.HasPrefix(e.Message, "skipped tls.") }) {
+		return
+	}
 	cert, err := certs.Load(cfg.TLS)
 	var wrong config.Errors
 	if errors.As(err, &wrong) {
@@ -208,6 +226,7 @@ func geoErrors(err error) []geo.Error {
 // notify targets that use that key.
 func secondariesOf(t *config.Transfer) (s check.Secondaries) {
 	for _, p := range t.Allow {
+		s.Steers = s.Steers || !p.Strip
 		var at []netip.Prefix
 		if p.Key == "" {
 			at = append(at, p.Prefix)

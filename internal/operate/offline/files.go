@@ -28,9 +28,40 @@ type Files struct {
 	rankings *steer.Rankings
 }
 
+// Source is a configuration file.
+type Source struct {
+	Path string
+	// NoSecrets skips the absent files that only the server needs. See config.LoadWithoutSecrets.
+	NoSecrets bool
+}
+
+func (s Source) load() (*config.Config, error) {
+	if s.NoSecrets {
+		return config.LoadWithoutSecrets(s.Path)
+	}
+	return config.Load(s.Path)
+}
+
+func layoutOf(cfg *config.Config) zonedir.Layout {
+	return zonedir.Layout{Names: cfg.FileNames(), Detect: cfg.DetectZones}
+}
+
+func skipped(cfg *config.Config) (list []string) {
+	for _, e := range cfg.Skipped {
+		list = append(list, e.Error())
+	}
+	return list
+}
+
+// Skipped lists the parts of the configuration that were not checked.
+func (f *Files) Skipped() []string { return skipped(f.config) }
+
 // ReadFiles loads the configuration at path and its zone files.
-func ReadFiles(path string) (*Files, error) {
-	cfg, err := config.Load(path)
+func ReadFiles(path string) (*Files, error) { return Source{Path: path}.Read() }
+
+// Read loads the configuration and its zone files.
+func (s Source) Read() (*Files, error) {
+	cfg, err := s.load()
 	if err != nil {
 		return nil, err
 	}
@@ -41,7 +72,8 @@ func ReadFiles(path string) (*Files, error) {
 	f := &Files{config: cfg, world: world.NewCurrent(), rankings: g.Rankings()}
 	p := publish.New(conditions.New(f.world, conditions.Options{}), publish.Options{Rankings: f.rankings})
 	dir := zonedir.New(cfg.Zones)
-	dir.SetNames(cfg.FileNames())
+	dir.MaxSize = cfg.Limits.ZoneFile
+	dir.SetLayout(layoutOf(cfg))
 	dir.Accept = func(list []*zonedir.Result) { zonedir.Check(p, list) }
 	f.Results, err = dir.Scan(zonedir.ScanOptions{All: true})
 	var changes []publish.Change

@@ -1,0 +1,25 @@
+//go:build !linux
+
+package main
+
+import (
+	"errors"
+
+	"github.com/spf13/cobra"
+)
+
+// These commands need Linux. The others also work on macOS and Windows.
+
+func newServe() *cobra.Command { return linuxOnly("serve", "Run the server") }
+func newDemo() *cobra.Command  { return linuxOnly("demo", "Run a demo cluster on this machine") }
+
+func addUserFlag(*cobra.Command) {}
+
+func linuxOnly(name, short string) *cobra.Command {
+	return &cobra.Command{
+		Use: name, Short: short + " (Linux only)", DisableFlagParsing: true,
+		RunE: func(*cobra.Command, []string) error {
+			return errors.New("the server runs only on Linux; on this system, use geodns check, explain --config, drill plan --config or import")
+		},
+	}
+}

@@ -1,0 +1,126 @@
+package zonedir
+
+import (
+	"net/netip"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+
+	"golang.org/x/net/publicsuffix"
+)
+
+// The conventions by which people name zone files, copies and other files. Paths use slashes.
+var (
+	zoneSuffixes = []string{Suffix, ".db", ".hosts", ".txt", ".dns", ".rev", ".reverse", ".fwd", ".forward"}
+	// privateTLDs are the top-level domains in common use that ICANN has not delegated.
+	privateTLDs = strings.Fields("example test invalid localhost local localdomain lan home internal intern intranet corp private dn42")
+	// roleLabels, at the start of a file's name, may describe the file or be part of the zone's name.
+	roleLabels = strings.Fields("db named zone pri primary master fwd forward rev reverse internal external")
+
+	// copyWords end the names of backups, templates and generated files, and of their folders.
+	copyWords = strings.Fields(`bak bkp backup backups old orig save saved swp swo tmp temp new rej dist copy prev disabled off
+		rpmnew rpmsave rpmorig signed jnl jbk sample template templates tmpl tpl j erb archive archives archived attic unused retired slave slaves`)
+	// otherSuffixes are those of scripts and documents. Some are also top-level domains.
+	otherSuffixes = strings.Fields(".md .rst .adoc .htm .html .sh .py .pl .rb .go .yml .yaml .json .toml .conf .diff .patch .log")
+)
+
+// isScriptOrDoc reports whether a file is named like a script or a document.
+func isScriptOrDoc(file string) bool {
+	name := strings.ToLower(path.Base(file))
+	first, _, _ := strings.Cut(name, ".")
+	return slices.Contains(otherSuffixes, path.Ext(name)) || slices.Contains([]string{"readme", "makefile", "changelog", "todo", "notes"}, first)
+}
+
+// stem removes the marks of a zone file from a file's name, and reports whether there were any.
+func stem(file string) (name string, marked bool) {
+	name = strings.ToLower(path.Base(file))
+	if rest, ok := strings.CutSuffix(name, Suffix); ok {
+		return rest, true
+	}
+	name, marked = strings.CutPrefix(name, "db.")
+	if i := slices.IndexFunc(zoneSuffixes, func(s string) bool { return strings.HasSuffix(name, s) }); i >= 0 {
+		return strings.TrimSuffix(name, zoneSuffixes[i]), marked || zoneSuffixes[i] != ".txt"
+	}
+	return name, marked
+}
+
+// impliedZone returns the zone that a file's name clearly implies, without the final dot, or "".
+func impliedZone(file string) string {
+	name, _ := stem(file)
+	name = strings.TrimSuffix(name, ".")
+	labels := strings.Split(name, ".")
+	tld := labels[len(labels)-1]
+	switch {
+	case strings.Trim(name, "0123456789.") == "":
+		return reverseZone(labels)
+	case tld == "in-addr" || tld == "ip6":
+		return name + ".arpa"
+	case len(labels) == 1 && slices.Contains(privateTLDs, tld) && (tld != "local" || strings.HasSuffix(file, Suffix)) && tld != "internal" && tld != "private":
+		return name // Debian's db.local is the zone localhost, and internal is the name of a view
+	case len(labels) == 1, len(labels) > 2 && labels[0] == "db":
+		return ""
+	case strings.HasSuffix(file, Suffix):
+		return name
+	case len(labels) > 2 && (slices.Contains(roleLabels, labels[0]) || slices.Contains(privateTLDs[2:], tld) && isPublicTLD(labels[len(labels)-2])):
+		return "" // such as named.example.org, or example.org.internal
+	case slices.Contains(privateTLDs, tld), isPublicTLD(tld):
+		return name
+	}
+	return ""
+}
+
+func isPublicTLD(label string) bool {
+	_, icann := publicsuffix.PublicSuffix("example." + label)
+	return icann
+}
+
+// reverseZone returns the zone for the leading octets of an IPv4 network, or "" if their order is in
+// doubt. People also write them backwards, as in the zone's name.
+func reverseZone(octets []string) string {
+	address := func() netip.Addr {
+		a, _ := netip.ParseAddr(strings.Join(octets, ".") + strings.Repeat(".0", max(4-len(octets), 0)))
+		return a
+	}
+	forward := address()
+	slices.Reverse(octets)
+	backward := address()
+	first, _ := strconv.Atoi(octets[len(octets)-1])
+	switch {
+	case !forward.IsValid() || len(octets) > 3:
+		return ""
+	case len(octets) > 1 && (first == 0 || first >= 224 || backward.IsPrivate() && octets[0] == "192"):
+		slices.Reverse(octets)
+	case (backward.IsPrivate() || backward.IsLoopback()) && !forward.IsPrivate() && !forward.IsLoopback():
+		return ""
+	}
+	return strings.Join(octets, ".") + ".in-addr.arpa"
+}
+
+// isCopy reports whether a path looks like that of a backup, a template or a generated file.
+func isCopy(file string) bool {
+	const digits = "0123456789-_."
+	lastWord := func(s string) (rest, word string) {
+		s = strings.TrimRight(s, digits)
+		i := strings.LastIndexAny(s, "-_. ")
+		return s[:max(i, 0)], s[i+1:]
+	}
+	folders, base := path.Split(strings.ToLower(file))
+	for folder := range strings.SplitSeq(folders, "/") {
+		if _, word := lastWord(folder); slices.Contains(copyWords, word) || word == "" && len(folder) >= 4 && strings.HasPrefix(folder, "20") && folder[3] != '.' {
+			return true // such as zones.old or 2026-11-20
+		}
+	}
+	name, _ := stem(base)
+	if rest, word := lastWord(name); rest != "" && slices.Contains(copyWords, word) && (strings.Contains(rest, ".") || !isPublicTLD(word)) {
+		return true
+	}
+	if original, _, _ := strings.Cut(name, Suffix); original != name && strings.Contains(impliedZone(original), ".") && !strings.HasSuffix(base, Suffix) {
+		return true // such as example.org.zone.1
+	}
+	original := strings.TrimRight(name, digits)
+	numbered := len(original)+1 < len(name) && strings.Contains("-_.", name[len(original):][:1]) && original != "" && strings.Contains(impliedZone(original), ".")
+	return numbered || strings.ContainsAny(base, "~# ") || strings.HasSuffix(base, ",v")
+}
+
+func hidden(file string) bool { return strings.Contains("/"+file, "/.") }

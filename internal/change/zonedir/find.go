@@ -1,0 +1,339 @@
+package zonedir
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"path"
+	"path/filepath"
+	"reflect"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zonefile"
+)
+
+// maxDepth is how many levels of subfolders are searched.
+const maxDepth = 8
+
+// Finder decides which files of a directory are zone files. It is safe for concurrent use.
+type Finder struct {
+	dir string
+
+	mu       sync.Mutex
+	layout   Layout
+	outlines map[string]outline // cache, by file
+	last     *survey            // nil until a layout with Detect has been surveyed
+}
+
+// NewFinder returns a Finder for dir without reading it.
+func NewFinder(dir string, l Layout) *Finder { return &Finder{dir: dir, layout: l} }
+
+// outline is what is known about a file without loading it.
+type outline struct {
+	zonefile.Outline
+	stamp      stamp
+	unreadable bool
+}
+
+// tree is the listing of a directory. Hidden files and links to folders are left out.
+type tree struct {
+	files   []string // sorted
+	folders []string
+}
+
+// walk lists the directory down to the given depth. An unreadable subfolder counts as empty.
+func (f *Finder) walk(depth int) (t tree, err error) {
+	var visit func(folder string, depth int) error
+	visit = func(folder string, depth int) error {
+		entries, err := os.ReadDir(filepath.Join(f.dir, folder))
+		for _, e := range entries {
+			switch name := path.Join(folder, e.Name()); {
+			case e.Name()[0] == '.':
+			case !e.IsDir():
+				t.files = append(t.files, name)
+			case depth > 0:
+				t.folders = append(t.folders, name)
+				_ = visit(name, depth-1)
+			}
+		}
+		return err
+	}
+	if err := visit("", depth); err != nil {
+		return t, fmt.Errorf("cannot read the zones directory: %w", err)
+	}
+	for name := range f.layout.Names {
+		if info, err := os.Lstat(filepath.Join(f.dir, name)); err == nil && !info.IsDir() {
+			t.files = append(t.files, name)
+		}
+	}
+	slices.Sort(t.files)
+	t.files = slices.Compact(t.files)
+	return t, nil
+}
+
+// Files returns the sorted names of the zone files, relative to the directory.
+func (f *Finder) Files() ([]string, error) { return f.files(nil) }
+
+// files is like Files. known holds the files that have been read; those with a served zone stay
+// zone files while they are damaged.
+func (f *Finder) files(known map[string]*file) ([]string, error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if !f.layout.Detect {
+		t, err := f.walk(0)
+		return slices.DeleteFunc(t.files, func(name string) bool { return !f.layout.mayBeZone(name) }), err
+	}
+	t, err := f.walk(maxDepth)
+	if err != nil {
+		return nil, err
+	}
+	f.last = f.survey(t, known)
+	return slices.Sorted(maps.Keys(f.last.zones)), nil
+}
+
+// current reports whether the last survey still holds, assuming that only the named files changed.
+func (f *Finder) current(names map[string]bool) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if !f.layout.Detect || f.last == nil {
+		return !f.layout.Detect
+	}
+	for name := range names {
+		old := f.outlines[name]
+		now := f.outline(name)
+		_, marked := stem(name)
+		if !reflect.DeepEqual(old.Outline, now.Outline) || old.unreadable != now.unreadable || marked && (old.stamp.name == "") != (now.stamp.name == "") {
+			f.last.outdated = true
+		}
+	}
+	return !f.last.outdated
+}
+
+// isZone reports whether a file that exists is a zone file, according to the last survey.
+func (f *Finder) isZone(name string) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return !f.layout.Detect || f.layout.Names[name] != "" || f.last != nil && f.last.zones[name]
+}
+
+// folders returns the subfolders in which a zone file may appear.
+func (f *Finder) folders() (list []string) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.last != nil {
+		list = slices.Clone(f.last.folders)
+	}
+	for name := range f.layout.Names {
+		for at := path.Dir(name); at != "."; at = path.Dir(at) {
+			list = append(list, at)
+		}
+	}
+	slices.Sort(list)
+	return slices.Compact(list)
+}
+
+func (f *Finder) setLayout(l Layout) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.layout = l; !l.Detect {
+		f.last, f.outlines = nil, nil
+	} else if f.last != nil {
+		f.last.outdated = true
+	}
+}
+
+// outline skims a file, unless it is unchanged. The result is zero if there is no such file.
+func (f *Finder) outline(name string) (o outline) {
+	at, now := filepath.Join(f.dir, name), time.Now()
+	info, err := os.Stat(at)
+	if old := f.outlines[name]; err == nil && !old.stamp.young && old.stamp.same(stampOf(name, info)) {
+		return old
+	}
+	if err != nil || !info.Mode().IsRegular() {
+		delete(f.outlines, name)
+		return o
+	}
+	o.stamp = stampOf(name, info).readAt(now)
+	file, err := Open(at)
+	if o.unreadable = err != nil; err == nil {
+		o.Outline = zonefile.ReadOutline(io.LimitReader(file, DefaultMaxSize))
+		_ = file.Close()
+	}
+	if f.outlines == nil {
+		f.outlines = map[string]outline{}
+	}
+	f.outlines[name] = o
+	return o
+}
+
+// survey is the outcome of detecting the zone files in a tree.
+type survey struct {
+	tree
+	outdated bool
+	zones    map[string]bool
+	// included maps an included file to one of the files that include it.
+	included map[string]string
+	// notable holds the candidates that are not served, or would not be with Detect, sorted by name.
+	notable []*candidate
+}
+
+// candidate is a file that may be a zone file.
+type candidate struct {
+	name    string
+	soa     bool   // in the file or in its includes
+	implied string // the zone that the name implies; like all zones here, in wire form, or ""
+	zone    string // the zone that it would define
+	why     passed
+	other   string // the file that takes its place
+}
+
+// passed is the reason why a file is not a zone file, or 0.
+type passed uint8
+
+const (
+	unrelated passed = iota + 1
+	fragment
+	backup
+	displaced // the configuration names another file for its zone
+	outranked
+	prose
+	nameless
+	noSOA
+)
+
+// survey detects the zone files.
+func (f *Finder) survey(t tree, known map[string]*file) *survey {
+	s := &survey{tree: t, zones: map[string]bool{}, included: map[string]string{}}
+	maps.DeleteFunc(f.outlines, func(name string, _ outline) bool { _, there := slices.BinarySearch(t.files, name); return !there })
+	outlines := make([]outline, len(t.files))
+	for i, name := range t.files {
+		outlines[i] = f.expand(s, name)
+	}
+	var found []*candidate
+	best := map[string]*candidate{} // by zone
+	for i, name := range t.files {
+		c := f.judge(name, &outlines[i], s.included[name] != "")
+		if c.why == unrelated && (known[name] == nil || !known[name].loaded) {
+			continue
+		}
+		if found = append(found, c); c.why == 0 && c.zone != "" && (best[c.zone] == nil || f.rank(c) < f.rank(best[c.zone])) {
+			best[c.zone] = c
+		}
+	}
+	for _, c := range found {
+		name := c.name
+		switch b := best[c.zone]; {
+		case f.layout.Names[name] != "", c.why == fragment:
+		case b != nil && f.layout.Names[b.name] != "":
+			c.why, c.other = cmp.Or(c.why, displaced), b.name
+		case b != nil && (c.why != 0 || f.rank(b) < f.rank(c)):
+			c.why, c.other = cmp.Or(c.why, outranked), b.name
+		case c.why == 0 && !c.soa && below(c.zone, best):
+			c.why = noSOA // as a broken zone, it would hide names of its parent
+		}
+		if was := known[name]; c.why == 0 || was != nil && was.loaded && !slices.Contains([]passed{fragment, backup, displaced}, c.why) {
+			s.zones[name] = true
+		}
+		if c.why != 0 || !f.layout.mayBeZone(name) {
+			s.notable = append(s.notable, c)
+		}
+	}
+	return s
+}
+
+// below reports whether one of the zones is an ancestor of zone.
+func below(zone string, zones map[string]*candidate) bool {
+	for at := []byte(zone); len(at) > 1; {
+		if at = wire.Parent(at); zones[string(at)] != nil {
+			return true
+		}
+	}
+	return false
+}
+
+// expand returns a file's outline with the SOA of its includes, and notes those in s.
+func (f *Finder) expand(s *survey, name string) outline {
+	o := f.outline(name)
+	counts := !o.Prose && !isCopy(name) || f.layout.Names[name] != ""
+	seen := map[string]bool{name: true}
+	var follow func(from string, includes []string)
+	follow = func(from string, includes []string) {
+		for _, written := range includes {
+			for _, at := range zonefile.IncludePaths(filepath.Join(f.dir, from), written) {
+				rel := Within(f.dir, at)
+				if seen[rel] {
+					break
+				}
+				if !filepath.IsLocal(rel) {
+					continue
+				}
+				inner := f.outline(rel)
+				if inner.stamp.name == "" {
+					continue
+				}
+				if seen[rel] = true; counts && s.included[rel] == "" {
+					s.included[rel] = name
+				}
+				if !o.SOA && inner.SOA {
+					o.SOA, o.Zone = true, cmp.Or(inner.Zone, o.Zone)
+				}
+				follow(rel, inner.Includes)
+				break
+			}
+		}
+	}
+	follow(name, o.Includes)
+	return o
+}
+
+// judge decides whether a file is a zone file, without regard to other files for the same zone.
+func (f *Finder) judge(name string, o *outline, included bool) *candidate {
+	origin, _ := Layout{Names: f.layout.Names, Detect: true}.Origin(name)
+	c := &candidate{name: name, soa: o.SOA, implied: string(origin), zone: string(origin)}
+	if o.SOA && f.layout.Names[name] == "" {
+		c.zone = cmp.Or(o.Zone, c.zone)
+	}
+	_, marked := stem(name)
+	text := !marked && isScriptOrDoc(name)
+	switch {
+	case f.layout.Names[name] != "":
+	case included && (!o.SOA || c.zone != c.implied || c.zone == "" || wire.Labels(origin) < 2 || strings.HasSuffix(name, ".inc")):
+		c.why = fragment
+	case text && (o.Prose || !o.SOA || c.zone != c.implied), !o.SOA && !marked && (c.zone == "" || !o.unreadable && (o.Prose || !o.Records)):
+		c.why = unrelated
+	case isCopy(name):
+		c.why = backup
+	case o.Prose && o.SOA && (!marked || c.zone == ""):
+		c.why = prose
+	case c.zone == "" && o.SOA:
+		c.why = nameless
+	case c.zone == "" && o.Prose && !strings.HasSuffix(name, Suffix):
+		c.why = unrelated // such as a database, or BIND's db.root
+	case c.zone == "":
+		c.why = noSOA
+	}
+	return c
+}
+
+// rank orders the files for one zone; the lowest wins. Files of equal rank are all read, so that the
+// conflict is reported as an error.
+func (f *Finder) rank(c *candidate) (rank int) {
+	if f.layout.Names[c.name] != "" {
+		return -1
+	}
+	for _, worse := range [...]bool{!c.soa, c.zone != c.implied} {
+		if rank *= 2; worse {
+			rank++
+		}
+	}
+	if rank = 2 * (rank*(maxDepth+1) + strings.Count(c.name, "/")); !strings.HasSuffix(c.name, Suffix) {
+		rank++
+	}
+	return rank
+}

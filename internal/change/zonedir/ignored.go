@@ -1,0 +1,145 @@
+package zonedir
+
+import (
+	"cmp"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"geodns/internal/dns/wire"
+)
+
+// maxWarnings limits the files that Warnings names, and maxExamined those that it opens without Detect.
+const (
+	maxWarnings = 100
+	maxExamined = 10_000
+)
+
+// Warnings names the files that have an SOA but are not served, and those that are served although
+// they do not seem to be zone files. lacksSOA says that a zone file has no SOA, as included ones do.
+func (f *Finder) Warnings(lacksSOA bool) (list []string) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	s := f.last
+	if !f.layout.Detect {
+		s = f.surveyIfNeeded(lacksSOA)
+		f.outlines = nil
+	}
+	if s == nil {
+		return nil
+	}
+	for _, c := range s.notable {
+		if text := f.warning(s, c); text != "" {
+			list = append(list, filepath.Join(f.dir, c.name)+" "+text)
+		}
+	}
+	if more := len(list) - maxWarnings; more > 0 {
+		list = append(list[:maxWarnings], fmt.Sprintf("%d more files in %s are ignored or misnamed", more, f.dir))
+	}
+	return list
+}
+
+// surveyIfNeeded surveys a directory that is served without Detect. It returns nil if nothing is
+// suspicious, which saves reading every zone file twice.
+func (f *Finder) surveyIfNeeded(lacksSOA bool) *survey {
+	t, _ := f.walk(maxDepth)
+	others := 0
+	t.files = slices.DeleteFunc(t.files, func(name string) bool {
+		if f.layout.mayBeZone(name) {
+			return false
+		}
+		others++
+		return others > maxExamined
+	})
+	suspicious := func(name string) bool {
+		if f.layout.mayBeZone(name) {
+			return f.layout.Names[name] == "" && (strings.Count(name, ".") == 1 || isCopy(name))
+		}
+		o := f.outline(name)
+		return o.SOA || o.Includes != nil
+	}
+	if !lacksSOA && !slices.ContainsFunc(t.files, suspicious) {
+		return nil
+	}
+	return f.survey(t, nil)
+}
+
+// warning returns what to report about a file, or "".
+func (f *Finder) warning(s *survey, c *candidate) string {
+	const detect = "set `zone-files: detect`"
+	zone := cmp.Or(strings.TrimSuffix(wire.NameString([]byte(c.zone)), "."), `"."`)
+	if c.zone == "" {
+		zone = "NAME"
+	}
+	file := c.name
+	if strings.ContainsAny(file, " ,:#{}[]&*!|>'\"%@`") {
+		file = strconv.Quote(file)
+	}
+	add := fmt.Sprintf("add `zone: {%s: {file: %s}}` to the configuration", zone, file)
+	if !f.layout.Detect && f.layout.mayBeZone(c.name) {
+		switch c.why {
+		case fragment:
+			return fmt.Sprintf("is included by %s, but is also loaded as a zone; rename it to %s.inc, or %s", s.included[c.name], strings.TrimSuffix(c.name, Suffix), detect)
+		case backup:
+			return "looks like a backup copy, but is loaded as a zone; remove it, or " + detect
+		}
+		return ""
+	}
+	switch {
+	case f.layout.Detect && s.zones[c.name], c.why == fragment, c.why == unrelated, !c.soa && (!f.layout.Detect || c.why == backup):
+		return ""
+	case c.why == backup && (c.other != "" || s.hasOriginal(c.name)):
+		return ""
+	case c.why == backup:
+		return "is ignored because it looks like a backup copy or a template; to serve it, " + add
+	case c.why == noSOA, !c.soa:
+		return "is ignored because it has no SOA and no zone file includes it; add an SOA or an $INCLUDE, or remove the file"
+	case c.why == displaced, c.why == outranked:
+		return fmt.Sprintf("is ignored because %s also defines zone %s; remove one of them, or %s", c.other, zone, add)
+	case c.why == prose:
+		return "is ignored because other text comes before its SOA; start comments with \";\", or " + add
+	case c.why == nameless:
+		return "is ignored because neither its name nor a $ORIGIN makes clear which zone it is; put `$ORIGIN NAME.` above the SOA, or " + add
+	}
+	return fmt.Sprintf("is ignored; rename it to %s%s, or %s, or %s", zone, Suffix, add, detect)
+}
+
+// hasOriginal reports whether a backup is named after one of the zone files.
+func (s *survey) hasOriginal(name string) bool {
+	for end := len(name) - 1; end > 0; end-- {
+		for _, original := range [...]string{name[:end], name[:end] + Suffix, strings.Trim(name[:end], "#")} {
+			if s.zones[original] {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// NoZonesHint returns a message that explains how to add or rename files if there are no zone files.
+// Otherwise it returns "".
+func (f *Finder) NoZonesHint() string {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	t, err := f.walk(0)
+	if err != nil || !f.layout.Detect && slices.ContainsFunc(t.files, f.layout.mayBeZone) || f.last != nil && len(f.last.zones) > 0 {
+		return ""
+	}
+	t, _ = f.walk(maxDepth)
+	if len(t.files) == 0 {
+		return "no zone files found in " + f.dir + " (directory is empty); add files named NAME" + Suffix + ", such as example.org" + Suffix
+	}
+	// Likely zone files come first.
+	first := t.files[max(0, slices.IndexFunc(t.files, func(name string) bool { return impliedZone(name) != "" && !isScriptOrDoc(name) }))]
+	found, zone, detect := first, cmp.Or(impliedZone(first), "example.org"), ", or set `zone-files: detect`"
+	if more := len(t.files) - 1; more > 0 {
+		found = fmt.Sprintf("%s and %d more", first, more)
+	}
+	if f.layout.Detect {
+		detect = ""
+	}
+	return fmt.Sprintf("no zone files found in %s, only %s; rename them to NAME%s, such as %s%s, or list each in the configuration, as in `zone: {%s: {file: %s}}`%s",
+		f.dir, found, Suffix, zone, Suffix, zone, first, detect)
+}

@@ -1,0 +1,97 @@
+package zonefile
+
+import (
+	"bytes"
+	"io"
+	"slices"
+	"strings"
+)
+
+// Outline is what tells a zone file from other files. It covers one file, without its includes.
+type Outline struct {
+	// Records is set if the file has a directive or something like a record.
+	Records bool
+	// Prose is set if other text comes before the SOA, as in a script or a README.
+	Prose bool
+	SOA   bool
+	// Zone is the SOA's owner in lower-case wire form, or "" if that depends on the initial origin.
+	// Without an SOA, it is the first absolute $ORIGIN.
+	Zone string
+	// Includes holds the arguments of the $INCLUDE directives, as written.
+	Includes []string
+}
+
+// maxProse is how many octets of a file that does not start like a zone are searched for an SOA.
+const maxProse = 64 << 10
+
+// ReadOutline skims a file. It is much faster than Parse, and reports no errors.
+func ReadOutline(r io.Reader) (o Outline) {
+	p := &parser{source: source{lx: newLexer(r, nil)}}
+	l := p.lx
+	if l.fill(); bytes.HasPrefix(l.buf[:l.end], []byte("\xef\xbb\xbf")) {
+		l.pos = 3
+	}
+	if head := l.buf[:l.end]; bytes.HasPrefix(head, []byte("\xff\xfe")) || bytes.HasPrefix(head, []byte("\xfe\xff")) {
+		l.reset(bytes.ReplaceAll(head[2:], []byte{0}, nil)) // Parse explains that UTF-16 is not supported
+		l.eof = true
+	}
+	if bytes.IndexByte(l.buf[l.pos:l.end], 0) >= 0 {
+		return Outline{Prose: true}
+	}
+	for !o.Prose || o.SOA || l.read-int64(l.end-l.pos) < maxProse {
+		if o.SOA {
+			l.skipToDirective()
+		}
+		if !l.next() {
+			break
+		}
+		o.note(p)
+	}
+	return o
+}
+
+// skipToDirective advances to the next line that begins with "$".
+func (l *lexer) skipToDirective() {
+	for {
+		if l.pos == l.end && !l.eof {
+			l.fill()
+		}
+		if l.pos == l.end || l.buf[l.pos] == '$' {
+			return
+		}
+		l.skipLine()
+	}
+}
+
+// note adds the current entry to o.
+func (o *Outline) note(p *parser) {
+	words := make([]string, len(p.lx.toks))
+	for i := range words {
+		words[i] = string(p.text(&p.lx.toks[i]))
+	}
+	name := func(text string) []byte {
+		if name, f, _ := appendName(nil, []byte(text), p.origin, &letters.lower); f == 0 {
+			return name
+		}
+		return nil
+	}
+	directive := len(words) > 1 && !p.lx.blank && strings.HasPrefix(words[0], "$")
+	soa := slices.IndexFunc(words[:min(len(words), 4)], func(w string) bool { return strings.EqualFold(w, "SOA") })
+	switch {
+	case directive && strings.EqualFold(words[0], "$INCLUDE"):
+		o.Includes = append(o.Includes, unescapeAll([]byte(words[1])))
+	case o.SOA:
+	case directive && strings.EqualFold(words[0], "$ORIGIN"):
+		if p.origin = name(words[1]); o.Zone == "" {
+			o.Zone = string(p.origin)
+		}
+	case soa >= 0 && len(words) > soa+7 && slices.ContainsFunc(words[soa+3:], func(w string) bool { return w != "" && isDigit(w[0]) }):
+		if o.SOA, o.Zone = true, string(p.origin); !p.lx.blank {
+			o.Zone = string(name(words[0]))
+		}
+	case !directive && !looksLikeEntry([]byte(strings.Join(words, " "))) && !looksLikeEntry([]byte(" "+strings.Join(words, " "))):
+		o.Prose = true
+		return
+	}
+	o.Records = true
+}
