@@ -84,7 +84,7 @@ func (fixed) Explain(q Question) (any, error) {
 	return q, nil
 }
 
-func handlers(log *slog.Logger) Handlers { return Handlers{fixed{}, log} }
+func handlers(log *slog.Logger) Handlers { return Handlers{Commands: fixed{}, Log: log} }
 
 func start(t *testing.T, path string, h Handlers) *Server {
 	t.Helper()
