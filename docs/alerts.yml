@@ -222,3 +222,40 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} keeps reaching the limit {{ $labels.limit }}'
           runbook: limits.md
+  - name: geodns-dnssec
+    rules:
+      - alert: GeodnsZoneBogus
+        expr: geodns_dnssec_problem_zones{kind="bogus"} > 0
+        for: 1m
+        labels: {severity: page}
+        annotations:
+          summary: '{{ $labels.instance }}: validating resolvers reject {{ $value }} zones; geodns dnssec status gives the cause'
+          runbook: runbooks/expiring-signatures.md
+      - alert: GeodnsSignaturesExpiring
+        expr: geodns_dnssec_signatures_expire_seconds < 3 * 86400
+        for: 5m
+        labels: {severity: page}
+        annotations:
+          summary: '{{ $labels.instance }}: signatures of {{ $labels.zone }} expire in {{ $value | humanizeDuration }}'
+          runbook: runbooks/expiring-signatures.md
+      - alert: GeodnsSignaturesOverdue
+        expr: geodns_dnssec_problem_zones{kind="overdue"} > 0
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: '{{ $labels.instance }}: signatures of {{ $value }} zones were not renewed; check the primary and the transfers'
+          runbook: runbooks/expiring-signatures.md
+      - alert: GeodnsDNSSECProblem
+        expr: geodns_dnssec_problem_zones{kind="other"} > 0
+        for: 15m
+        labels: {severity: ticket}
+        annotations:
+          summary: '{{ $labels.instance }}: the keys of {{ $value }} zones need attention; geodns dnssec status gives the remedy'
+          runbook: runbooks/expiring-signatures.md
+      - alert: GeodnsTablesMissing
+        expr: rate(geodns_dnssec_tables_missing_total[5m]) > 0
+        for: 5m
+        labels: {severity: page}
+        annotations:
+          summary: '{{ $labels.instance }}: answers are unsteered or fail, because their signatures are missing or have expired'
+          runbook: runbooks/expiring-signatures.md

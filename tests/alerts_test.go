@@ -145,6 +145,7 @@ func well() series {
 		`geodns_store_errors_total{job="geodns", instance="one"}`:                                         "0x3000",
 		`geodns_zone_serial{job="geodns", instance="one", zone="a.example."}`:                             "5x3000",
 		`geodns_zone_serial{job="geodns", instance="two", zone="a.example."}`:                             "5x3000",
+		`geodns_dnssec_signatures_expire_seconds{job="geodns", instance="two", zone="a.example."}`:        "604800x3000",
 		`geodns_peers{job="geodns", instance="one", state="silent"}`:                                      "0x3000",
 		`geodns_peer_lag_seconds{job="geodns", instance="one", peer="192.0.2.53:53"}`:                     "0x3000",
 	}
@@ -186,6 +187,11 @@ var sick = []struct {
 	{alert: "GeodnsStoreFails", metric: `geodns_store_errors_total{job="geodns", instance="one"}`, values: "0x10 1x3000", minute: 20},
 	{alert: "GeodnsSecondaryBehind", metric: `geodns_peer_lag_seconds{job="geodns", instance="one", peer="192.0.2.53:53"}`, values: "0+60x3000", minute: 8},
 	{alert: "GeodnsSecondarySilent", metric: `geodns_peers{job="geodns", instance="one", state="silent"}`, values: "1x3000", minute: 11},
+	{alert: "GeodnsZoneBogus", metric: `geodns_dnssec_problem_zones{job="geodns", instance="one", kind="bogus"}`, values: "1x3000", minute: 2},
+	{alert: "GeodnsSignaturesOverdue", metric: `geodns_dnssec_problem_zones{job="geodns", instance="two", kind="overdue"}`, values: "1x3000", minute: 6},
+	{alert: "GeodnsDNSSECProblem", metric: `geodns_dnssec_problem_zones{job="geodns", instance="one", kind="other"}`, values: "1x3000", minute: 16},
+	{alert: "GeodnsSignaturesExpiring", metric: `geodns_dnssec_signatures_expire_seconds{job="geodns", instance="two", zone="a.example."}`, values: "259260-60x3000", minute: 8},
+	{alert: "GeodnsTablesMissing", metric: `geodns_dnssec_tables_missing_total{job="geodns", instance="one"}`, values: "0+60x3000", minute: 8},
 	{alert: "GeodnsSerialsDiffer", metric: `geodns_zone_serial{job="geodns", instance="two", zone="a.example."}`, values: "4x3000", minute: 16},
 }
 

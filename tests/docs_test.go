@@ -88,7 +88,7 @@ func pageProblems(tree fs.FS, file, text string) (problems []string) {
 		problems = append(problems, fmt.Sprintf("%d bytes is over the limit of %d; tighten or split the page", len(text), maxPageSize))
 	}
 	for _, m := range hashLike.FindAllStringSubmatch(text, -1) {
-		if file != "docs/upgrade.md" && strings.ContainsAny(m[1], "abcdef") && strings.ContainsAny(m[1], "0123456789") {
+		if file != "docs/upgrade.md" && m[1] != "ed25519" && strings.ContainsAny(m[1], "abcdef") && strings.ContainsAny(m[1], "0123456789") {
 			problems = append(problems, m[1]+" looks like a commit; describe the present")
 		}
 	}

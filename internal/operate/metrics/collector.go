@@ -58,6 +58,7 @@ func (c *collector) Collect(out chan<- prometheus.Metric) {
 	s := sink{out}
 	c.traffic(s)
 	c.zones(s)
+	signing(s, c.Keys.Brief())
 	c.reloads(s)
 	c.probes(s)
 	c.steering(s)
@@ -94,6 +95,7 @@ func (c *collector) traffic(s sink) {
 	s.counters(errorsDesc, counts{"receive": n[server.ReceiveErrors], "send": n[server.SendErrors], "accept": n[server.TCPAcceptErrors]})
 	s.counters(tcpEventsDesc, counts{"accepted": n[server.TCPAccepted], "refused": n[server.TCPRefused], "evicted": n[server.TCPEvicted], "timeout": n[server.TCPTimeouts]})
 	s.counters(cookiesDesc, counts{"new": n[server.CookiesNew], "valid": n[server.CookiesValid], "invalid": n[server.CookiesInvalid]})
+	s.counter(tablesDesc, n[server.TablesMissing])
 	s.counter(truncatedDesc, n[server.Truncated])
 	s.counter(limitedDesc, n[server.RateLimited])
 	s.histogram(sizesDesc, server.SizeBounds(), n.Sizes(server.OverUDP), float64(n[server.UDP4ReplyBytes]+n[server.UDP6ReplyBytes]), "udp")
