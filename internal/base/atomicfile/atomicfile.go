@@ -11,9 +11,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"syscall"
 
-	"golang.org/x/sys/unix"
+	"geodns/internal/base/osfile"
 )
 
 // ErrOwner is returned if the file's owner or group cannot be preserved.
@@ -59,7 +58,7 @@ func write(path string, mode fs.FileMode, fill func(*os.File) error, rename func
 	if err != nil {
 		return errors.Join(err, os.Remove(f.Name()))
 	}
-	return syncDir(dir)
+	return osfile.SyncDir(dir)
 }
 
 func copyAccess(f *os.File, like fs.FileInfo) error {
@@ -67,9 +66,9 @@ func copyAccess(f *os.File, like fs.FileInfo) error {
 		return f.Chmod(0o644)
 	}
 	uid, gid := os.Geteuid(), os.Getegid()
-	if s, ok := like.Sys().(*syscall.Stat_t); ok && (int(s.Uid) != uid || int(s.Gid) != gid) {
-		if err := f.Chown(int(s.Uid), int(s.Gid)); err != nil {
-			return fmt.Errorf("the file is owned by %d:%d and %w (%w); chown it to %d:%d", s.Uid, s.Gid, ErrOwner, errors.Unwrap(err), uid, gid)
+	if user, group, ok := osfile.Owner(like); ok && (user != uid || group != gid) {
+		if err := f.Chown(user, group); err != nil {
+			return fmt.Errorf("the file is owned by %d:%d and %w (%w); chown it to %d:%d", user, group, ErrOwner, errors.Unwrap(err), uid, gid)
 		}
 	}
 	return f.Chmod(like.Mode().Perm())
@@ -77,7 +76,7 @@ func copyAccess(f *os.File, like fs.FileInfo) error {
 
 // renameNew renames a file unless the new name exists.
 func renameNew(from, to string) error {
-	if unix.Renameat2(unix.AT_FDCWD, from, unix.AT_FDCWD, to, unix.RENAME_NOREPLACE) == nil {
+	if osfile.RenameNew(from, to) == nil {
 		return nil
 	}
 	// Some file systems, such as NFS, do not support RENAME_NOREPLACE.
@@ -85,13 +84,4 @@ func renameNew(from, to string) error {
 		return errors.Unwrap(err)
 	}
 	return os.Remove(from)
-}
-
-// syncDir flushes a directory's entries so that they survive a power failure.
-func syncDir(path string) error {
-	dir, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	return cmp.Or(dir.Sync(), dir.Close())
 }
