@@ -1,0 +1,49 @@
+package check
+
+import (
+	"fmt"
+	"time"
+
+	"geodns/internal/dns/dnssec"
+	"geodns/internal/dns/wire"
+	"geodns/internal/steer"
+)
+
+// maxSignedExpire is the greatest SOA expire that is advisable for a signed zone, in seconds.
+const maxSignedExpire = 2 * week
+
+// signedHere reports whether the configuration has geodns sign the zone.
+func (c *checker) signedHere() bool {
+	return c.o.Signing != nil && c.z.soa != 0 && c.o.Signing.Signs(wire.NameString(c.z.apex))
+}
+
+// outlives returns how long the secondaries of a zone that geodns signs answer without the primary, or
+// 0 for another zone. The signatures last longer.
+func (c *checker) outlives() time.Duration {
+	if !c.signedHere() {
+		return 0
+	}
+	soa, _ := wire.ParseSOA(c.z.data(c.z.soa))
+	return time.Duration(soa.Expire) * time.Second
+}
+
+// signing reports what signing changes in a zone.
+func (c *checker) signing() {
+	if !c.signedHere() {
+		return
+	}
+	if expire := uint32(c.outlives() / time.Second); expire > maxSignedExpire {
+		c.at("dnssec-expire", c.z.soa, fmt.Sprintf("EXPIRE is %s, and signatures must last longer, so a spoofer can replay removed records for up to %d days", formatDuration(expire), expire/day+11),
+			"set EXPIRE to 14 days (1209600) or less")
+	}
+	for _, t := range []wire.Type{wire.TypeDNSKEY, wire.TypeCDS, wire.TypeCDNSKEY} {
+		if r := c.z.set(c.z.find(c.z.apex), t); r != 0 {
+			c.at("dnssec-replaced", r, `the zone has "dnssec: on", so geodns replaces the file's keys and signatures with its own`,
+				"import the keys with geodns dnssec import if the parent has a DS for them, then use the unsigned file")
+			break
+		}
+	}
+	for _, p := range steer.SigningNotes(c.steering.program, dnssec.MaxGroup) {
+		c.addSteeringProblem(&p)
+	}
+}
