@@ -177,6 +177,17 @@ func TestRemovingTheSetting(t *testing.T) {
 	})
 }
 
+func TestDSRemovedByMistake(t *testing.T) {
+	t.Parallel()
+	simulate(t, func(t *testing.T, n *internet) {
+		m := n.secure()
+		n.registry = false
+		n.locked(func() { n.ds = nil })
+		n.pass(61 * time.Minute)
+		contains(t, m.log.String(), "the parent has removed the DS")
+	})
+}
+
 func TestRemovedZone(t *testing.T) {
 	t.Parallel()
 	simulate(t, func(t *testing.T, n *internet) {

@@ -167,7 +167,7 @@ func parsePair(publicText, privateText string) (*pair, error) {
 	case bits[rr.Algorithm] == 0:
 		return nil, fmt.Errorf("algorithm %s is not supported; roll the zone to algorithm 8, 10, 13, 14 or 15 on its current signer first", algorithmName(rr.Algorithm))
 	}
-	p := &pair{public: public{rr.Flags, rr.Algorithm, base64.StdEncoding.EncodeToString(raw)}, zone: zone, times: map[string]time.Time{}}
+	p := &pair{public: public{rr.Flags, rr.Algorithm, base64.StdEncoding.EncodeToString(raw)}, zone: zone, times: map[string]time.Time{"created": time.Unix(0, 0)}}
 	var lines []string
 	for line := range strings.Lines(privateText) {
 		name, value, _ := strings.Cut(line, ":")

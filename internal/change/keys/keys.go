@@ -227,6 +227,9 @@ func (k *Keeper) firstKey(e *entry, setting config.Signing) error {
 
 // commit stores a new state, with those of the given keys that sign in it, and then puts it in force.
 func (k *Keeper) commit(e *entry, s state, pairs ...*pair) error {
+	if k.Paused.Load() { // the next process owns the directory
+		return errors.New("the server is being upgraded; try again")
+	}
 	signs := func(p public) bool {
 		return slices.ContainsFunc(s.Keys, func(k key) bool { return k.public == p && k.signs() })
 	}
@@ -329,5 +332,5 @@ func (k *Keeper) HasDS(apex []byte) bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	e := k.zones[wire.NameString(apex)]
-	return e != nil && e.state.active() && (e.state.HasDS || e.state.Phase == control.KeysSecure)
+	return e != nil && e.state.active() && e.state.HasDS
 }

@@ -246,7 +246,7 @@ func (s state) rest(o *observation) state {
 	phase := s.Phase
 	switch {
 	case s.matches(o.parent.ds, key.signsKeys) > 0, !o.parent.known && s.Confirmed:
-		phase = control.KeysSecure
+		phase, s.HasDS = control.KeysSecure, true
 	case o.parent.known:
 		phase = control.KeysAwaitingDS
 	}

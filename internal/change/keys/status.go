@@ -53,6 +53,11 @@ func (s *state) describe(o *observation) (waits, todo string) {
 		waits, todo = "the parent to publish only the new DS", "replace all DS records at the registrar with the new one, unless the parent reads CDS records"
 	case control.KeysLeaving:
 		waits, todo = "the parent to remove the DS", "remove all DS records at the registrar, unless the parent reads CDS records"
+	case control.KeysSecure:
+		if p.why != "" {
+			todo = "a wrong DS would go unnoticed, because the parent cannot be checked (" + p.why + ")"
+		}
+		return "", todo
 	default:
 		return "", ""
 	}
@@ -73,6 +78,9 @@ func (s *state) describe(o *observation) (waits, todo string) {
 func (s *state) problems(o *observation, on bool, algorithm uint8, now time.Time) (list []string, bogus bool) {
 	if ds := o.parent.ds; len(ds) > 0 && s.matches(ds, key.signsKeys) == 0 {
 		list, bogus = append(list, fmt.Sprintf("the parent's DS names key %d, which does not sign the zone, so validating resolvers reject it; run geodns dnssec import with that key, or remove the DS at the registrar", ds[0].KeyTag)), true
+	}
+	if s.Phase == control.KeysAwaitingDS && s.DSTTL > 0 && !s.HasDS && on {
+		list = append(list, "the parent has removed the DS, so resolvers do not validate the zone; submit it again, see "+s.command("ds"))
 	}
 	if !on && s.Phase != control.KeysLeaving && s.Exposed {
 		list = append(list, `still signed without "dnssec: on", because the parent may have a DS; restore the setting, or run `+s.command("off"))
