@@ -194,6 +194,7 @@ func serverText(w *page, s *control.Status, now time.Time) {
 		w.printf("metrics\thttp://%s/metrics\n", plain.Text(s.HTTP))
 	}
 	w.printf("zones\t%d with %s, %d broken\n", s.Zones, plain.Count(s.Records, "record"), s.BrokenAll)
+	signingLine(w, s.DNSSEC, now)
 	if note := s.UpgradeNote(); note != "" {
 		w.printf("note\t%s\n", plain.Text(note))
 	}

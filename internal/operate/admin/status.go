@@ -68,6 +68,9 @@ func (ad *Admin) status(all bool) control.Status {
 	if ad.hasSteeringSecondaries() {
 		s.SecondariesNeed = newerFeatures(w)
 	}
+	var signing []string
+	s.DNSSEC, signing = ad.Keys.Summary()
+	s.Warnings = slices.Insert(s.Warnings, 0, signing...)
 	s.Unsteered = ad.Unsteered()
 	s.Unsteered, s.UnsteeredAll = s.Unsteered[:min(len(s.Unsteered), plain.MaxListed)], len(s.Unsteered)
 	for _, u := range s.Unsteered {

@@ -16,7 +16,7 @@ import (
 
 // incidents lists everything that needs attention, worst first.
 func (s *survey) incidents() []control.Incident {
-	list := slices.Concat(s.writers(), s.deadNames(), s.overload(), s.unavailableZones(), s.sitesDown(), s.unsteered(), s.secondaries(),
+	list := slices.Concat(s.writers(), s.deadNames(), s.overload(), s.unavailableZones(), s.bogus(), s.sitesDown(), s.unsteered(), s.secondaries(),
 		s.spills(), s.degraded(), s.unprobed(), s.drill(), s.drains(), s.nodesDown(), s.failbacks(), s.warnings())
 	slices.SortStableFunc(list, func(a, b control.Incident) int { return worstFirst(a.Level, b.Level) })
 	// Isolation comes first, because it puts every probe result in doubt.

@@ -44,6 +44,8 @@ type explainer struct {
 	trace   resolver.Trace
 	outcome resolver.Outcome
 	answer  Answer
+	// tableMissing is set if a steered answer in a signed zone found no signature.
+	tableMissing bool
 }
 
 // ask resolves the query as if it arrived over UDP, and retries as TCP if the response is
@@ -72,7 +74,9 @@ func (e *explainer) resolve(tcp bool) error {
 	}
 	e.trace = resolver.Trace{}
 	var r resolver.Resolver
-	e.outcome = r.Resolve(e.w, &e.query, resolver.Request{TCP: tcp, Source: steer.ClientOf(e.asked.Client), Draw: e.draw, Trace: &e.trace}, e.reply)
+	req := resolver.Request{TCP: tcp, Source: steer.ClientOf(e.asked.Client), Draw: e.draw, Now: uint32(time.Now().Unix()), Trace: &e.trace}
+	e.outcome = r.Resolve(e.w, &e.query, req, e.reply)
+	e.tableMissing = r.TableMissing
 	x := wire.Response{Limit: wire.UDPLimit(&e.query, payload), UDPSize: payload}
 	if tcp {
 		x.Limit = maxMessage
@@ -95,7 +99,7 @@ func (e *explainer) report() (*Report, error) {
 		Answer:   e.answer,
 	}
 	if s := e.trace.Zone; s != nil {
-		r.Zone = &Zone{Name: wire.NameString(s.Apex()), State: notReady, Steered: s.Steering != nil}
+		r.Zone = &Zone{Name: wire.NameString(s.Apex()), State: notReady, Steered: s.Steering != nil, Signing: e.signing()}
 		if s.Zone != nil {
 			r.Zone.State, r.Zone.Serial, r.Zone.Signed = serving, s.Zone.Serial(), s.Zone.Signed()
 		}

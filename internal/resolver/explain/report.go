@@ -49,6 +49,8 @@ type Zone struct {
 	State   string `json:"state"`
 	Signed  bool   `json:"signed"`
 	Steered bool   `json:"steered"` // the zone has steering records
+	// Signing describes how DNSSEC has shaped a steered answer, or is empty.
+	Signing string `json:"signing,omitempty"`
 }
 
 // Client describes the address used for steering.

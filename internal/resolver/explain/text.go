@@ -56,6 +56,9 @@ func (r *Report) zoneBranch() branch {
 		if !r.Zone.Steered {
 			b.text += ", no steering"
 		}
+		if r.Zone.Signing != "" {
+			b.add(branch{key: "dnssec", text: r.Zone.Signing})
+		}
 	}
 	return b
 }

@@ -39,6 +39,9 @@ type Status struct {
 	// SecondariesNeed lists the steering features in use that older releases lack, if there may be
 	// secondaries. Their releases are unknown.
 	SecondariesNeed []string `json:"secondaries-need,omitempty"`
+	// DNSSEC holds the totals of the signed zones, or is null if there are none. Their problems are
+	// in Warnings.
+	DNSSEC *SigningSummary `json:"dnssec"`
 	// Removed lists the zones removed in the last 24 hours.
 	Removed []Removed `json:"removed"`
 	// Restart lists the changed configuration keys that require a restart.

@@ -1,0 +1,37 @@
+package overview
+
+import (
+	"geodns/internal/base/plain"
+	"geodns/internal/dns/zonefile"
+	"geodns/internal/server/control"
+)
+
+// bogus reports the zones that validating resolvers reject.
+func (s *survey) bogus() []control.Incident {
+	sum := s.Status.DNSSEC
+	if sum == nil || len(sum.Bogus) == 0 {
+		return nil
+	}
+	names := make([]string, len(sum.Bogus))
+	for i, name := range sum.Bogus {
+		names[i] = short(name)
+	}
+	return []control.Incident{{
+		Kind: "dnssec-bogus", Level: control.LevelCritical, Headline: "DNSSEC validation fails for " + plain.List(names, 3) + ".",
+		Advice: []control.Advice{
+			users("Yes, if the parent has a DS.", "Validating resolvers return SERVFAIL for the zone."),
+			done("It serves the last version that it has.", ""),
+			todo("Find the cause.", "This shows it, with the remedy:", s.CLI.CommandOn("dnssec status", sum.Bogus[0])),
+		},
+	}}
+}
+
+// signing returns what to add to a zone's state if it is signed.
+func (s *survey) signing(name string) string {
+	if name != "" {
+		if z := s.World.Zones.Get([]byte(zonefile.Apex(name))); z != nil && z.Zone != nil && z.Zone.Signed() {
+			return "; signed"
+		}
+	}
+	return ""
+}
