@@ -48,10 +48,11 @@ func TestDrain(t *testing.T) {
 	c, ctx := NewClient(path), t.Context()
 
 	order := DrainRequest{Name: "lon", Zone: "example.", At: time.Unix(1800000000, 0).UTC(), Seconds: 3600, Reason: "why", Force: true, DryRun: true}
-	if res, err := c.Drain(ctx, order); err != nil || cmp.Diff(want, res) != "" || drained != order {
+	if res, err := c.Drain(ctx, order); err != nil || cmp.Diff(want, res) != "" || !cmp.Equal(drained, order) {
 		t.Errorf("drain %+v: %v %s", drained, err, cmp.Diff(want, res))
 	}
-	if res, err := c.Undrain(ctx, UndrainRequest{Name: "lon", Zone: "example.", DryRun: true}); err != nil || cmp.Diff(want, res) != "" || undrained != (UndrainRequest{"lon", "example.", true}) {
+	undo := UndrainRequest{Name: "lon", Zone: "example.", DryRun: true}
+	if res, err := c.Undrain(ctx, undo); err != nil || cmp.Diff(want, res) != "" || !cmp.Equal(undrained, undo) {
 		t.Errorf("undrain %+v: %v %s", undrained, err, cmp.Diff(want, res))
 	}
 	if _, err := c.Drain(ctx, DrainRequest{}); err == nil || err.Error() != "nothing is called that" {

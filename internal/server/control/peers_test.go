@@ -15,7 +15,7 @@ func TestPeers(t *testing.T) {
 	serial, at := uint32(1<<32-1), time.Unix(1800000000, 0).UTC()
 	want := Peers{Pairs: 3, SweepSeconds: 300, Peers: []Peer{{
 		Address: "[2001:db8::1]:53", Zones: 9, InSync: 4, Behind: 2, Ahead: 1, Unknown: 2, LagSeconds: 1.5, Answered: at, Silent: at,
-		Error: "e", LastError: "l", LastErrorAt: at, Errors: 7, Convergence: Convergence{0.1, at, 0.2, 0.3, 1000}, ListAll: 40,
+		Error: "e", LastError: "l", LastErrorAt: at, Errors: 7, Convergence: Convergence{Seconds: 0.1, At: at, P50: 0.2, P99: 0.3, Samples: 1000}, ListAll: 40,
 		List: []PeerZone{{Zone: "a.", State: PeerBehind, Serial: &serial, Ours: 5, Since: at, Error: "x"}, {Zone: "b.", State: PeerUnknown}},
 	}}}
 	asked := map[bool]int{}
