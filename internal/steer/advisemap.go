@@ -33,17 +33,6 @@ func (b mapBuilder) adviseMap() {
 		b.adviseUnmapped()
 		b.adviseOutside(m)
 	}
-	if b.o.Rankings == nil || !b.firstTime(fmt.Sprintf("map %p", m.siteMap)) {
-		return
-	}
-	table := b.o.Rankings.Table()
-	for _, u := range m.unmatched(table.Contents()) {
-		b.mapWarning(u.record, RuleNoMatch, u.tag, u.value, u.text(m.name), u.remedy)
-	}
-	if m.confines {
-		b.adviseWords(m, table)
-		b.adviseNets(m, table)
-	}
 }
 
 // adviseConfined warns if the sites of an only=yes have no record of a type.
@@ -109,14 +98,46 @@ func (b mapBuilder) adviseOutside(m *mapping) {
 	}
 }
 
-// mapWarning warns at a map's record, or at the policy if another zone declares the map.
-func (b mapBuilder) mapWarning(record uint32, rule, tag, value, text, remedy string) {
-	switch m := b.rule.mapping; {
-	case len(b.problems) > maxMapProblems || !b.firstTime(text):
-	case b.own.maps[m.name] != nil:
-		b.mapProblem(m.siteMap, record, rule, tag, value, text, remedy, true)
-	default:
-		b.problem(rule, "map", text, remedy, true)
+// mapAdvice checks a map's selectors against each other and the geolocation data. That happens in the
+// zone that declares the map, however many use it.
+type mapAdvice struct {
+	*siteMap
+	name  string
+	table *place.Table
+	// escapes lists the selectors that take clients away from only=yes.
+	escapes []escape
+	seen    map[string]bool
+}
+
+type escape struct {
+	record, from   uint32
+	tag, value, by string
+}
+
+// maxEscapes is the number of exceptions to only=yes above which they get one warning together.
+const maxEscapes = 5
+
+func (c *compiler) adviseSelectors() {
+	for _, it := range sorted(c.own.maps) {
+		if c.o.Rankings == nil || it.spec.invalid {
+			continue
+		}
+		m := &mapAdvice{siteMap: it.spec, name: it.label, table: c.o.Rankings.Table(), seen: map[string]bool{}}
+		for _, u := range m.unmatched(m.table.Contents()) {
+			c.mapProblem(m.siteMap, u.record, RuleNoMatch, u.tag, u.value, u.text(m.name), u.remedy, true)
+		}
+		if m.confines {
+			m.checkWords()
+			m.checkNets()
+		}
+		more := ""
+		if n := len(m.escapes); n > maxEscapes {
+			m.escapes, more = m.escapes[:1], fmt.Sprintf(" (and likewise for %d more selectors)", n-1)
+		}
+		for _, e := range m.escapes {
+			c.mapProblem(m.siteMap, e.record, RuleOnly, e.tag, e.value, fmt.Sprintf("%s=%s wins over %s in map %q, so its clients can get sites that only=yes rules out there%s", e.tag, e.value, e.by, m.name, more),
+				"give this record only=yes and no sites but "+strings.Join(sitesIn(m.orderOf(e.from).steps), ", ")+", or ignore the warning if the exception is intended", true)
+		}
 	}
 }
 
@@ -137,9 +158,9 @@ func (m *siteMap) confinedBy(p *place.Place, apart uint32) (record uint32, by st
 	return record, by
 }
 
-// adviseEscape warns if a selector of a record takes clients from a less specific record with
-// only=yes, and can send them to other sites.
-func (b mapBuilder) adviseEscape(m *mapping, record uint32, tag, value string, from uint32, by string) {
+// check notes a selector of a record that takes clients from a less specific record with only=yes, and
+// can send them to other sites.
+func (m *mapAdvice) check(record uint32, tag, value string, from uint32, by string) {
 	if from == 0 || from == record {
 		return
 	}
@@ -147,17 +168,18 @@ func (b mapBuilder) adviseEscape(m *mapping, record uint32, tag, value string, f
 	if order.only && !slices.ContainsFunc(sitesIn(order.steps), func(s string) bool { return !slices.Contains(allowed, s) }) {
 		return
 	}
-	b.mapWarning(record, RuleOnly, tag, value, fmt.Sprintf("%s=%s wins over %s in map %q, so its clients can get sites that only=yes rules out there", tag, value, by, m.name),
-		"give this record only=yes and no sites but "+strings.Join(allowed, ", ")+", or ignore the warning if the exception is intended")
+	if !m.seen[tag+value] {
+		m.seen[tag+value], m.escapes = true, append(m.escapes, escape{record, from, tag, value, by})
+	}
 }
 
-// adviseWords calls adviseEscape for each selector other than net=.
-func (b mapBuilder) adviseWords(m *mapping, table *place.Table) {
+// checkWords checks each selector other than net=.
+func (m *mapAdvice) checkWords() {
 	try := func(p *place.Place) {
 		if n, w := m.match(p); w != (word{}) {
 			tag, value := w.selector()
 			from, by := m.confinedBy(p, n)
-			b.adviseEscape(m, n, tag, value, from, by)
+			m.check(n, tag, value, from, by)
 		}
 	}
 	for _, w := range m.sortedWords() {
@@ -167,16 +189,16 @@ func (b mapBuilder) adviseWords(m *mapping, table *place.Table) {
 			try(p)
 		}
 	}
-	for _, p := range table.Each() {
+	for _, p := range m.table.Each() {
 		if m.words[word{class: byASN, asn: p.ASN}] != 0 {
 			try(&p)
 		}
 	}
 }
 
-// adviseNets calls adviseEscape for each net=, with the networks around it and the places of its
+// checkNets checks each net=, with the networks around it and the places of its
 // first and last address.
-func (b mapBuilder) adviseNets(m *mapping, table *place.Table) {
+func (m *mapAdvice) checkNets() {
 	for f, list := range m.nets {
 		var around []*place.Network // those with only=yes
 		for i := range list {
@@ -184,12 +206,12 @@ func (b mapBuilder) adviseNets(m *mapping, table *place.Table) {
 			around = slices.DeleteFunc(around, func(o *place.Network) bool { return !prefixOf(o, Family(f)).Overlaps(prefix) })
 			if len(around) > 0 {
 				o := around[len(around)-1]
-				b.adviseEscape(m, n.Place, "net", prefix.String(), o.Place, "net="+prefixOf(o, Family(f)).String())
+				m.check(n.Place, "net", prefix.String(), o.Place, "net="+prefixOf(o, Family(f)).String())
 			}
 			for _, k := range [...]place.Key{n.First, place.LastOf(prefix)} {
-				at, _ := table.Find(k.Addr(Family(f) == V4))
-				if from, by := m.confinedBy(new(table.Place(at)), n.Place); from != 0 {
-					b.adviseEscape(m, n.Place, "net", prefix.String(), from, by)
+				at, _ := m.table.Find(k.Addr(Family(f) == V4))
+				if from, by := m.confinedBy(new(m.table.Place(at)), n.Place); from != 0 {
+					m.check(n.Place, "net", prefix.String(), from, by)
 				}
 			}
 			if m.orderOf(n.Place).only {

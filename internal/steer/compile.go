@@ -101,6 +101,7 @@ func Compile(z *zone.Zone, o Options) (*Program, []Problem) {
 	c.p.Signatures, c.p.fresh = readSignatures(c.p, nil), true
 	if o.Advise {
 		c.adviseUnused()
+		c.adviseSelectors()
 	}
 	p, problems := c.p, c.problems
 	c.retain()

@@ -11,7 +11,7 @@ import (
 // mapping is a map applied to one set of sites. It is immutable.
 type mapping struct {
 	*siteMap
-	name string
+	name, zone string // as declared
 	// steps holds each of siteMap.orders as SiteIDs, without the sites that are not in the set. An
 	// ID of first+i stands for the sites in joints[i], which form one step.
 	steps  [][]SiteID
@@ -88,8 +88,9 @@ func (b mapBuilder) findMap() (found *item[*siteMap], ids map[string]SiteID) {
 }
 
 // newMapping translates a map's labels to the IDs of the rule's sites.
-func (b mapBuilder) newMapping(m *siteMap, ids map[string]SiteID) *mapping {
-	p := &mapping{siteMap: m, name: b.spec.Map, first: SiteID(len(b.rule.sites))}
+func (b mapBuilder) newMapping(found *item[*siteMap], ids map[string]SiteID) *mapping {
+	m := found.spec
+	p := &mapping{siteMap: m, name: found.label, zone: found.zone, first: SiteID(len(b.rule.sites))}
 	joints, confined := map[string]SiteID{}, map[string][]SiteID{}
 	for _, order := range m.orders {
 		steps := []SiteID{}

@@ -6,6 +6,7 @@ import (
 	"runtime"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -54,6 +55,7 @@ func TestMapProblems(t *testing.T) {
 		{record("order=fra; net=10.0.0.0/8") + "a." + record("order=dub; net=10.0.0.0/8") + policy, "error steer-selector-twice: net=10.0.0.0/8 is already in"},
 		{eu + strings.Replace(policy, "map=m", "map=m; default=fra", 1), "error steer-tags: default= cannot be combined with map="},
 		{eu + record("order=fra; country=DE") + policy, `warning steer-only: country=DE wins over group=EU in map "m"`},
+		{eu + record("order=iad; country=AT; country=BE; country=DE; country=DK; country=FR; country=IT") + policy, `warning steer-only: country=AT wins over group=EU in map "m", so its clients can get sites that only=yes rules out there (and likewise for 5 more selectors)`},
 		{eu + record("order=dub; only=yes; country=IE") + policy, ""},
 		{eu + record("order=iad; country=CH") + policy, ""},
 		{eu + record("order=iad; only=yes; asn=64500") + policy, "warning steer-only: asn=64500 wins over group=EU"},
@@ -136,12 +138,14 @@ www._steer TXT "v=steer1; policy=nearest; map=m"
 // A map of another zone follows new geolocation data, and its net= matches embedded IPv4 addresses.
 func TestBorrowedMap(t *testing.T) {
 	k := rankings(tableOf(t, t.TempDir(), mappedPlaces))
-	lender := zoneOf(t, strings.Replace(mapped, "example.", "infra.test.", 1)+`m._map TXT "v=map1; order=dub; country=DE; net=198.51.100.0/24"
+	lender := zoneOf(t, strings.Replace(mapped, "example.", "infra.test.", 1)+`m._map TXT "v=map1; order=dub; country=DE; asn=1; net=198.51.100.0/24"
 m._map TXT "v=map1; order=iad"
 `)
 	z := zoneOf(t, top+"www A 192.0.2.1\nwww A 192.0.2.17\nwww A 192.0.2.33\n"+`www._steer TXT "v=steer1; policy=nearest; map=m; with=infra.test"`+"\n")
-	p, problems := steer.Compile(z, steer.Options{Rankings: k, Lenders: &steer.Lenders{}, With: func([]byte) *zone.Zone { return lender }})
-	if problems != nil {
+	o := steer.Options{Rankings: k, Lenders: &steer.Lenders{}, With: func([]byte) *zone.Zone { return lender }}
+	p, _ := steer.Compile(z, o)
+	o.Advise = true
+	if _, problems := steer.Compile(z, o); problems != nil { // asn=1 is for the other zone's check to report
 		t.Fatal(problems)
 	}
 	c := &cluster{z, p, steer.NewChooser(), steer.Inputs{LiveProgram: &steer.LiveProgram{Program: p}}}
@@ -301,6 +305,12 @@ www._steer TXT "v=steer1"
 	}
 }
 
+func cpuTime() time.Duration {
+	var u syscall.Rusage
+	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &u)
+	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
+}
+
 // BenchmarkLargeMap compiles 100,000 net= prefixes over the built-in geolocation data. That should take
 // at most 1 s and keep at most 50 MiB.
 func BenchmarkLargeMap(b *testing.B) {
@@ -323,12 +333,14 @@ func BenchmarkLargeMap(b *testing.B) {
 			var p *steer.Program
 			runtime.GC()
 			runtime.ReadMemStats(&before)
+			began := cpuTime()
 			for b.Loop() {
 				var problems []steer.Problem
 				if p, problems = steer.Compile(z, steer.Options{Rankings: rankings(table)}); p == nil {
 					b.Fatal(problems)
 				}
 			}
+			b.ReportMetric((cpuTime()-began).Seconds()/float64(b.N), "CPU-s/op")
 			runtime.GC()
 			runtime.ReadMemStats(&after)
 			b.ReportMetric(float64(after.HeapAlloc-before.HeapAlloc)/(1<<20), "MiB-kept")

@@ -77,7 +77,7 @@ func (b *ruleBuilder) ranking() *usedRanking {
 	// This also charges the budget on first use and refunds it on last release.
 	sites, overrides := b.rankedSites()
 	if found != nil {
-		k.mapping = mapBuilder{b}.newMapping(found.spec, ids)
+		k.mapping = mapBuilder{b}.newMapping(found, ids)
 	}
 	if k.uses == 0 {
 		delete(b.ranked, string(key))

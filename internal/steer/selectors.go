@@ -105,11 +105,11 @@ func Unmatched(programs iter.Seq[*Program]) (warnings []string) {
 				found[last] = list
 			}
 			for _, u := range list {
-				of := p.SiteName(r, u.site)
+				zone, of := p.origin, p.SiteName(r, u.site)
 				if u.record != 0 {
-					of = r.mapping.name
+					zone, of = r.mapping.zone, r.mapping.name
 				}
-				warnings = append(warnings, "zone "+p.origin+": "+u.text(of)+"; "+u.remedy)
+				warnings = append(warnings, "zone "+zone+": "+u.text(of)+"; "+u.remedy)
 			}
 		}
 	}

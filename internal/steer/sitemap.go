@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"strconv"
 	"strings"
 
 	"geodns/internal/dns/steertxt"
@@ -141,7 +142,7 @@ func (m *mapReader) read(r *raw, data, apex []byte) {
 
 // order returns the index of record n's order, adding it if it is new.
 func (m *mapReader) order(spec *steertxt.Map, n uint32) int {
-	key := fmt.Sprint(spec.Order, spec.Only)
+	key := strings.Join(spec.Order, ",") + " " + strconv.FormatBool(spec.Only)
 	if i, ok := m.orders[key]; ok {
 		return i
 	}

@@ -3,6 +3,7 @@ package steertxt
 import (
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"geodns/internal/base/plain"
 )
@@ -10,8 +11,9 @@ import (
 // slips looks for typing mistakes in tags. blank returns the fields of an unused record of the same
 // kind.
 func (p *parser) slips(blank func() []field) {
+	docs := docsOf(p.record)
 	for i := range p.all {
-		if t := &p.all[i]; len(p.tags) > 0 && find(docsOf(p.record), t.Key) != nil {
+		if t := &p.all[i]; len(p.tags) > 0 && find(docs, t.Key) != nil {
 			p.slip(t, blank)
 		}
 	}
@@ -20,6 +22,9 @@ func (p *parser) slips(blank func() []field) {
 // slip reports a tag that has swallowed the next one, or has a typographic character. This replaces
 // any errors about the value, whose remedies would mislead.
 func (p *parser) slip(t *Tag, blank func() []field) {
+	if !strings.ContainsFunc(t.Value, func(r rune) bool { return r == '=' || r >= utf8.RuneSelf }) {
+		return
+	}
 	raw, _, _ := strings.Cut(p.text[t.ValueAt:], ";")
 	about := func(x Problem) bool { return x.Rule == RuleValue && x.At >= t.ValueAt && x.At <= t.ValueAt+len(raw) }
 	failed := slices.ContainsFunc(p.problems, about)
