@@ -173,6 +173,7 @@ func (d *instance) connect() {
 		Name:   cfg.ServerName(), Gathering: len(cfg.Transfer.Decisions) > 0, Log: d.Log,
 	})
 	d.keys = keys.New(&d.Parts, d.store.DB != nil)
+	d.Dir.HasDS = d.keys.HasDS
 	d.Publisher = publish.New(d.Conditions, publish.Options{
 		Rankings: d.geography.Rankings(), Health: d.probes.Monitor, Store: d.store.DB, Serials: d.store.Serials(),
 		Rules: d.Settings, Secondaries: d.primary, Keyring: d.keys, Served: d.served, Gone: d.primary.Gone, Failed: d.store.PublishFailed,

@@ -14,6 +14,6 @@
 // verified. Over TCP and TLS the connection waits for the response; over UDP one of a bounded
 // number of goroutines does.
 //
-// Another transport belongs beside udpSocket, and passes each message to worker.answer. The
+// Another transport belongs beside udpSocket, and passes each message to worker.respond. The
 // subpackages hold the flood defences and the control socket.
 package server
