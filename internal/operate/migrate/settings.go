@@ -77,11 +77,11 @@ func (s *setting) format(indent string) string {
 	return b.String()
 }
 
-var plainWord = regexp.MustCompile(`^([A-Za-z_/][\w/-]*[./-][\w./-]*|[a-z]{6,}|[A-Z]{1,3}|AAAA|CNAME|zones?|keys|file|geo|allow|store|http)$`)
+var plainWord = regexp.MustCompile(`^[A-Za-z_/][\w./-]*$`)
 
 // Quote returns text as a YAML string.
 func Quote(text string) string {
-	if plainWord.MatchString(text) && !slices.Contains([]string{"Y", "N", "NO", "YES", "ON", "OFF"}, text) {
+	if plainWord.MatchString(text) && !slices.Contains([]string{"y", "n", "yes", "no", "on", "off", "true", "false", "null"}, strings.ToLower(text)) {
 		return text
 	}
 	return strconv.Quote(text)

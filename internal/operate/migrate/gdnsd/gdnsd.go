@@ -61,7 +61,7 @@ func reportUnused(im *migrate.Import, v *value, path string) {
 		switch {
 		case item.used:
 			reportUnused(im, item, path+item.key+".")
-		case !item.isHash():
+		case !item.isHash() || strings.HasPrefix(path, "options.") || strings.Contains(path, ".map."):
 			im.Note(item.at, "%s has no counterpart or no effect, and was not imported", path+item.key)
 		case len(item.items) > 0:
 			im.Note(item.at, "%s is not used by any imported zone, and was not imported", path+item.key)

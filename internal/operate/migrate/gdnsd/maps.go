@@ -1,13 +1,13 @@
 package gdnsd
 
 import (
-	"cmp"
 	"net/netip"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 
+	"geodns/internal/geo"
 	"geodns/internal/geo/country"
 	"geodns/internal/geo/region"
 	"geodns/internal/operate/migrate"
@@ -35,6 +35,8 @@ type geoMaps struct {
 	options  *value
 	known    map[string]*geoMap
 	database string
+	// continents lists where the database puts each country. It is nil if there is no database.
+	continents map[string][]string
 }
 
 func (g *geoMaps) find(v *value) *geoMap {
@@ -53,7 +55,7 @@ func (g *geoMaps) find(v *value) *geoMap {
 		}
 		fallback.auto, fallback.list = true, slices.DeleteFunc(fallback.list, func(dc string) bool { return m.coords[dc] == nil })
 	}
-	b := &mapBuilder{im: g.im, m: m, claimed: map[string]int{}}
+	b := &mapBuilder{im: g.im, m: m, continents: g.continents, claimed: map[string]int{}}
 	places := v.get("map")
 	if d := places.get("default"); d != nil && d.String() != "auto" {
 		fallback = entry{at: d.at, comment: d.comment, list: d.strings()}
@@ -98,18 +100,35 @@ func (g *geoMaps) source(v *value) {
 	}
 	if db := v.get("geoip2_db"); db != nil {
 		file := locate(g.im, filepath.Join(g.im.Source.Dir, "geoip"), db.text, db.at)
-		if g.database = cmp.Or(g.database, file); g.database != file {
+		if g.database == "" {
+			g.database, g.continents = file, continentsIn(file)
+		} else if g.database != file {
 			g.im.Differs(db.at, "geodns uses the same databases for all maps, and prefers %s to this one", g.database)
 		}
 		g.im.Database(file, db.at)
 	}
 }
 
+func continentsIn(database string) map[string][]string {
+	table, err := geo.Load(geo.Options{Databases: []string{database}})
+	if err != nil {
+		return nil
+	}
+	continents := map[string][]string{}
+	for _, p := range table.Each() {
+		if p.Continent != "" && !slices.Contains(continents[p.Country], p.Continent) {
+			continents[p.Country] = append(continents[p.Country], p.Continent)
+		}
+	}
+	return continents
+}
+
 // mapBuilder adds the entries of one map.
 type mapBuilder struct {
-	im      *migrate.Import
-	m       *geoMap
-	claimed map[string]int // index of the entry, by selector
+	im         *migrate.Import
+	m          *geoMap
+	continents map[string][]string
+	claimed    map[string]int // index of the entry, by selector
 }
 
 // add adds the entry for a list, or for the default of a hash. It reports whether the entry is new.
@@ -146,12 +165,16 @@ func (b *mapBuilder) continent(v *value, home bool) {
 	}
 	for _, c := range inner(v) {
 		cc := strings.ToUpper(c.key)
-		switch actual := country.Continent(cc); {
-		case actual == "" || cc == "EU": // only legacy databases had that country
-			c.used = false
-		case (actual == code) == home:
-			if b.add("country="+cc, c) && !home {
-				b.im.Differs(c.at, "gdnsd uses this entry only where the database puts %s in %s, but it is usually in %s; geodns uses it for the whole country", cc, code, actual)
+		usual, actual := country.Continent(cc), b.continents[cc]
+		if actual != nil && !slices.Contains(actual, usual) {
+			usual = actual[0]
+		}
+		switch {
+		case country.Continent(cc) == "" || cc == "EU" || actual != nil && !slices.Contains(actual, code):
+			c.used = false // gdnsd never finds such a client; only legacy databases had a country EU
+		case (usual == code) == home:
+			if b.add("country="+cc, c) && (!home || len(actual) > 1) {
+				b.im.Differs(c.at, "gdnsd uses this entry only where the database puts %s in %s; geodns uses it for the whole country", cc, code)
 			}
 			b.subdivisions(cc, c)
 		}

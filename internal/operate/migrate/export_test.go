@@ -1,0 +1,11 @@
+package migrate
+
+// Render returns the files that Write would create, without the report.
+func (im *Import) Render() map[string]string {
+	im.render()
+	files := map[string]string{}
+	for _, f := range im.files {
+		files[f.name] = f.text
+	}
+	return files
+}

@@ -1,0 +1,203 @@
+package migrate_test
+
+import (
+	"fmt"
+	"io/fs"
+	"math"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"unicode"
+
+	"github.com/rogpeppe/go-internal/txtar"
+
+	"geodns/internal/operate/migrate"
+	"geodns/internal/operate/migrate/bind"
+	"geodns/internal/operate/migrate/gdnsd"
+)
+
+const soa = "$TTL 300\n@ SOA ns1 hostmaster 1 2H 30M 2W 300\n@ NS ns1\nns1 A 192.0.2.53\n"
+
+// read imports a source with the given files: BIND's if one is named.conf, else gdnsd's. The line "SOA"
+// stands for the start of a zone.
+func read(t testing.TB, files map[string]string) (*migrate.Import, error) {
+	t.Helper()
+	dir := filepath.Join(t.TempDir(), "a", "b", "c", "source")
+	for name, text := range files {
+		path := filepath.Join(dir, name)
+		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+			t.Fatal(err)
+		}
+		if err := os.WriteFile(path, []byte(regexp.MustCompile(`(?m)^SOA\n`).ReplaceAllLiteralString(text, soa)), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if _, ok := files["named.conf"]; ok {
+		im := migrate.New("bind", filepath.Join(dir, "named.conf"))
+		return im, bind.Read(im)
+	}
+	im := migrate.New("gdnsd", dir)
+	return im, gdnsd.Read(im)
+}
+
+// cases returns the files of each folder in testdata/cases.txtar.
+func cases(t testing.TB) map[string]map[string]string {
+	archive, err := txtar.ParseFile("testdata/cases.txtar")
+	if err != nil {
+		t.Fatal(err)
+	}
+	all := map[string]map[string]string{}
+	for _, f := range archive.Files {
+		name, file, _ := strings.Cut(f.Name, "/")
+		if all[name] == nil {
+			all[name] = map[string]string{}
+		}
+		all[name][file] = string(f.Data)
+	}
+	return all
+}
+
+func TestCases(t *testing.T) {
+	for name, files := range cases(t) {
+		t.Run(name, func(t *testing.T) {
+			im, err := read(t, files)
+			got := map[string]string{"error": fmt.Sprint(err)}
+			if err == nil {
+				got = im.Render()
+			}
+			for key, differences := range map[string]bool{"differs": true, "note": false} {
+				for _, f := range im.Findings(differences) {
+					got[key] += f.String() + "\n"
+				}
+			}
+			if n := strings.Count("\n"+files["want"], "\ndiffers: "); err == nil && n != len(im.Findings(true)) {
+				t.Errorf("want %d differences, got:\n%s", n, got["differs"])
+			}
+			for line := range strings.Lines(files["want"]) {
+				line, absent := strings.CutPrefix(strings.TrimSpace(line), "! ")
+				key, text, _ := strings.Cut(line, ": ")
+				if strings.Contains(strings.Join(strings.Fields(strings.ReplaceAll(got[key], "\"\n    \"", "")), " "), text) == absent {
+					t.Errorf("%s: contains %q: %v, in:\n%s%s", key, text, absent, got[key], got["error"])
+				}
+			}
+		})
+	}
+}
+
+func TestLimits(t *testing.T) {
+	var doubling, resources strings.Builder
+	for i := range 60 {
+		fmt.Fprintf(&doubling, "acl a%d { a%d; a%[2]d; };\n", i, i+1)
+		if i < 30 {
+			fmt.Fprintf(&resources, "r%d => { datacenters => [a, b], dcmap => { a => %%metafo!r%d, b => %%metafo!r%[2]d } }\n", i, i+1)
+		}
+	}
+	const zone = `zone example.org { type master; file "db"; allow-transfer { a0; }; };`
+	for _, c := range []struct {
+		want  string
+		files map[string]string
+	}{
+		{"nested more than 64 deep", map[string]string{"config": "a => " + strings.Repeat("[", 1e6)}},
+		{"nested more than 64 deep", map[string]string{"named.conf": strings.Repeat("{", 1e6)}},
+		{"includes itself", map[string]string{"config": "$include{config}"}},
+		{"includes itself", map[string]string{"named.conf": `include "named.conf";`}},
+		{"contains itself", map[string]string{"named.conf": "acl a0 { a0; a0; };" + zone, "db": soa}},
+		{"refers to itself", map[string]string{"config": "plugins => { metafo => { resources => { r => { datacenters => [a, b], dcmap => { a => %metafo!r, b => %metafo!r } } } } }", "zones/example.org": soa + "www DYNA metafo!r\n"}},
+		{"more than 2097152 values", map[string]string{"named.conf": strings.Repeat(";", 5<<20)}},
+		{"<nil>", map[string]string{"named.conf": doubling.String() + "acl a60 { 192.0.2.1; };" + zone, "db": soa}},
+		{"<nil>", map[string]string{"config": "plugins => { metafo => { resources => { " + resources.String() + " r30 => { datacenters => a, dcmap => { a => 192.0.2.1 } } } } }", "zones/example.org": soa + "www DYNA metafo!r0\n"}},
+	} {
+		if _, err := read(t, c.files); !strings.Contains(fmt.Sprint(err), c.want) {
+			t.Errorf("got %v, want %s", err, c.want)
+		}
+	}
+	im, _ := read(t, map[string]string{"zones/example.org": soa})
+	big := filepath.Join(im.Source.Dir, "zones", "example.org")
+	if err := os.Truncate(big, 257<<20); err != nil {
+		t.Fatal(err)
+	}
+	if err := gdnsd.Read(migrate.New("gdnsd", im.Source.Dir)); !strings.Contains(fmt.Sprint(err), "too large") {
+		t.Errorf("a file of 257 MiB: %v", err)
+	}
+}
+
+func list(t *testing.T, dir string) (names string) {
+	t.Helper()
+	err := fs.WalkDir(os.DirFS(dir), ".", func(path string, _ fs.DirEntry, err error) error { names += path + " "; return err })
+	if err != nil {
+		t.Fatal(err)
+	}
+	return names
+}
+
+func TestWrite(t *testing.T) {
+	files := map[string]string{"zones/example.org": soa + "@ MX 10 nowhere\n", "zones/example.net": soa + "ns1 CNAME www\n"}
+	for _, out := range []string{filepath.Join(t.TempDir(), "missing", "out"), t.TempDir()} {
+		im, err := read(t, files)
+		if err != nil {
+			t.Fatal(err)
+		}
+		source := list(t, im.Source.Dir)
+		if _, err := im.Write(filepath.Join(im.Source.Dir, "zones", "new")); !strings.Contains(fmt.Sprint(err), "inside the source") {
+			t.Errorf("writing into the source: %v", err)
+		}
+		if _, err := im.Write(out); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := im.Write(out); !strings.Contains(fmt.Sprint(err), "not empty") {
+			t.Errorf("writing twice: %v", err)
+		}
+		if got := list(t, out); got != ". .gitignore geodns.yaml report.txt zones zones/example.net.zone zones/example.org.zone " || list(t, im.Source.Dir) != source {
+			t.Errorf("wrote %s", got)
+		}
+		// Only the zone that would not be served is a difference.
+		differences, notes := fmt.Sprint(im.Findings(true)), fmt.Sprint(im.Findings(false))
+		if !strings.Contains(differences, filepath.Join(out, "zones", "example.net.zone:")) || strings.Contains(differences, "nowhere") || !strings.Contains(notes, "nowhere") {
+			t.Errorf("differences %s, notes %s", differences, notes)
+		}
+	}
+}
+
+func TestFailedWriteLeavesNothing(t *testing.T) {
+	im, err := read(t, map[string]string{"zones/example.org": soa, "geoip/db.mmdb": ""})
+	database, parent := filepath.Join(im.Source.Dir, "geoip", "db.mmdb"), t.TempDir()
+	if im.Database(database, migrate.Pos{}); err != nil || os.Remove(database) != nil {
+		t.Fatal(err)
+	}
+	if _, err := im.Write(filepath.Join(parent, "out")); err == nil || list(t, parent) != ". " {
+		t.Errorf("%v, and left %s", err, list(t, parent))
+	}
+}
+
+// outside matches text that could name a file outside the source.
+var outside = regexp.MustCompile(`(^|[^\w/])/+[^\s/*]|/\*\S|\.\.|\\04[67]|\\[./]`)
+
+func fuzz(f *testing.F, config, zone string) {
+	for _, files := range cases(f) {
+		if text, ok := files[config]; ok {
+			f.Add(text, files[zone])
+		}
+	}
+	f.Fuzz(func(t *testing.T, configText, zoneText string) {
+		if outside.MatchString(configText) || outside.MatchString(zoneText) {
+			return
+		}
+		im, err := read(t, map[string]string{config: configText, zone: zoneText, "other": soa + "www A 192.0.2.2\n"})
+		printed := fmt.Sprint(err)
+		if err == nil {
+			for name := range im.Render() {
+				if printed += name; !filepath.IsLocal(name) {
+					t.Errorf("wrote %q", name)
+				}
+			}
+		}
+		if printed += im.Format(math.MaxInt); strings.ContainsFunc(printed, func(c rune) bool { return c != '\n' && unicode.IsControl(c) }) {
+			t.Errorf("printed %q", printed)
+		}
+	})
+}
+
+func FuzzGdnsd(f *testing.F) { fuzz(f, "config", "zones/example.org") }
+func FuzzBIND(f *testing.F)  { fuzz(f, "named.conf", "db") }

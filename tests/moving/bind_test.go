@@ -1,0 +1,108 @@
+package moving
+
+import (
+	"fmt"
+	"net"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/miekg/dns"
+
+	"geodns/tests/harness"
+)
+
+func TestBINDViews(t *testing.T) {
+	t.Parallel()
+	theirs := harness.FreePort(t)
+	dir := unpack(t, "views", "@PORT@", fmt.Sprint(theirs.Port()))
+	writeDatabase(t, filepath.Join(dir, "geoip", "GeoLite2-City.mmdb"))
+	startBIND(t, filepath.Join(dir, "named.conf"), theirs.String(), "example.org")
+	ours := serve(t, importInto(t, "bind", filepath.Join(dir, "named.conf")), theirs.String()).Addr()
+	sameRecords(t, filepath.Join(dir, "records"), theirs.String(), ours)
+	questions, seen := strings.Split(strings.TrimSpace(read(t, filepath.Join(dir, "steered"))), "\n"), map[string]bool{}
+	for i, client := range clients(false, "10.0.0.0/8", "10.1.0.0/16", "10.1.2.0/24", "20.3.64.0/18", "20.3.65.0/24") {
+		for _, q := range []string{questions[0], questions[i%len(questions)]} {
+			want, got := ask(theirs.String(), question(q), client, true), ask(ours, question(q), client, true)
+			if seen[want] = true; got != want || !strings.HasPrefix(want, "NOERROR") {
+				t.Fatalf("%s from %s:\n geodns %s\n BIND   %s", q, client, got, want)
+			}
+		}
+	}
+	if len(seen) < 15 {
+		t.Errorf("only %d different answers", len(seen))
+	}
+}
+
+const secret = "bXVzdCBiZSAzMiByYW5kb20gb2N0ZXRzLCByZWFsbHk="
+
+// accepts reports whether a server transfers the zone, or applies the update, for a client.
+func accepts(t *testing.T, server string, m *dns.Msg, from, key string) bool {
+	t.Helper()
+	c := &dns.Client{Net: "tcp", Timeout: harness.Patience, Dialer: &net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(from)}}}
+	if m = m.Copy(); key != "" {
+		c.TsigSecret = map[string]string{key: secret}
+		m.SetTsig(key, dns.HmacSHA256, 300, time.Now().Unix())
+	}
+	r, _, err := c.Exchange(m, server)
+	if r == nil {
+		t.Fatal(err)
+	}
+	return r.Rcode == dns.RcodeSuccess
+}
+
+// TestBINDPermissions compares who may transfer and update, and lets geodns follow a primary.
+func TestBINDPermissions(t *testing.T) {
+	t.Parallel()
+	theirs, primary := harness.FreePort(t), harness.FreePort(t)
+	dir := unpack(t, "permissions", "@PORT@", fmt.Sprint(theirs.Port()), "@PRIMARY@", fmt.Sprint(primary.Port()), "@SECRET@", secret)
+	out := importInto(t, "bind", filepath.Join(dir, "named.conf"))
+	startBIND(t, filepath.Join(dir, "primary.conf"), primary.String(), "partner.example")
+	startBIND(t, filepath.Join(dir, "named.conf"), theirs.String(), "partner.example")
+	ours := serve(t, out, theirs.String()).Addr()
+	eventually(t, func() string {
+		if got := ask(ours, question("partner.example SOA"), netip.Addr{}, true); !strings.HasPrefix(got, "NOERROR") {
+			return "the secondary zone: " + got
+		}
+		return ""
+	})
+	sameRecords(t, filepath.Join(dir, "records"), theirs.String(), ours)
+
+	accepted := 0
+	same := func(m *dns.Msg, from, key string) {
+		want, got := accepts(t, theirs.String(), m, from, key), accepts(t, ours, m, from, key)
+		if got != want {
+			t.Errorf("from %s with key %q: geodns %v, BIND %v:\n%s", from, key, got, want, m)
+		} else if got {
+			accepted++
+		}
+	}
+	for _, key := range []string{"", "xfer.", "acme.", "all.", "one.hosts.example.org.", "two.hosts.example.org."} {
+		for _, from := range []string{"127.0.0.1", "127.0.0.2", "10.0.0.1", "10.9.0.1", "11.0.0.1", "192.0.2.7", "192.0.2.8"} {
+			for _, zone := range []string{"example.org.", "example.net.", "partner.example."} {
+				same(new(dns.Msg).SetAxfr(zone), from, key)
+			}
+		}
+		for _, name := range []string{"example.org.", "_acme-challenge.example.org.", "x._acme-challenge.example.org.", "farm.example.org.", "a.b.farm.example.org.", "lab.example.org.", "a.lab.example.org.", "one.hosts.example.org.", "a.example.net."} {
+			for _, data := range []string{"A 192.0.2.99", "TXT x", "MX 1 mail.example.com."} {
+				rr, err := dns.NewRR(name + " 60 " + data)
+				must(t, err)
+				m := new(dns.Msg).SetUpdate(name[len(name)-len("example.org."):])
+				m.Insert([]dns.RR{rr})
+				same(m, "127.0.0.2", key)
+			}
+		}
+	}
+	if accepted < 50 {
+		t.Errorf("only %d requests were accepted", accepted)
+	}
+	if text := read(t, filepath.Join(out, "geodns.yaml")) + read(t, filepath.Join(out, "report.txt")) + read(t, filepath.Join(out, "zones", "example.org.zone")); strings.Contains(text, secret) {
+		t.Errorf("the secret is in a public file:\n%s", text)
+	}
+	if info, err := os.Stat(filepath.Join(out, "keys", "xfer.secret")); err != nil || info.Mode() != 0o600 {
+		t.Errorf("the key's file: %v, %v", info, err)
+	}
+}
