@@ -166,6 +166,9 @@ func zoneSummary(w *page, z *check.Summary) string {
 	if !z.Refused {
 		fmt.Fprintf(&s, "serial %d, ", z.Serial)
 	}
+	if z.Outlives > 0 {
+		fmt.Fprintf(&s, "signed, outlives its primary by %s, ", plain.Age(z.Outlives))
+	}
 	fmt.Fprintf(&s, "%s: ", plain.Count(z.Records, "record"))
 	var found []string
 	if z.Errors > 0 {

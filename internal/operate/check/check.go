@@ -90,6 +90,8 @@ type Summary struct {
 	Omitted int
 	// Refused is true if the server would refuse to load the file.
 	Refused bool
+	// Outlives is how long secondaries answer without the primary, if geodns signs the zone.
+	Outlives time.Duration
 	// Took is the time spent reading the file and applying the single-zone rules.
 	Took time.Duration
 }
@@ -174,6 +176,9 @@ func Files(paths []string, o Options) Report {
 	close(next)
 	wg.Wait()
 	checkAcrossZones(checks, &o)
+	for _, c := range checks {
+		c.signing()
+	}
 	return reportOf(checks)
 }
 
@@ -296,7 +301,7 @@ func byPosition(a, b zonefile.Finding) int {
 func (c *checker) summary() Summary {
 	s := Summary{
 		File: c.z.file, Serial: c.serial, Records: c.stats.Records, Names: c.names,
-		Omitted: c.left, Refused: c.refused, Took: c.took,
+		Omitted: c.left, Refused: c.refused, Took: c.took, Outlives: c.outlives(),
 	}
 	if len(c.z.apex) > 0 {
 		s.Zone = wire.NameString(c.z.apex)

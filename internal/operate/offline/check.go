@@ -106,7 +106,7 @@ func (f *configCheck) run(cfg *config.Config, o check.Options) (check.Report, er
 		o.Rankings = steer.NewRankings(func() *geo.Table { return table })
 	}
 	o.Layout, o.MaxSize = layoutOf(cfg), cfg.Limits.ZoneFile
-	o.Secondaries = secondariesOf(&cfg.Transfer)
+	o.Secondaries, o.Signing = secondariesOf(&cfg.Transfer), cfg
 	o.Entries = map[string]bool{}
 	for i := range cfg.Checks {
 		o.Entries[cfg.Checks[i].Name] = true
