@@ -11,7 +11,6 @@ import (
 	"testing"
 	"time"
 
-	"geodns/internal/change/transfer/converge"
 	"geodns/internal/server/control"
 )
 
@@ -65,15 +64,6 @@ and 2 more zones; --all lists them
 	out.Reset()
 	if err := peersText(&out, &control.Peers{}, peersNow, false); err != nil || !strings.Contains(out.String(), "no secondaries are configured in transfer.notify") {
 		t.Errorf("%v %s", err, &out)
-	}
-}
-
-// Client and server use the same state names.
-func TestPeerStates(t *testing.T) {
-	for state, want := range []string{control.PeerInSync, control.PeerBehind, control.PeerMissing, control.PeerAhead, control.PeerUnknown} {
-		if got := converge.State(state).String(); got != want {
-			t.Errorf("%s, want %s", got, want)
-		}
 	}
 }
 

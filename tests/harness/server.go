@@ -147,6 +147,10 @@ func (s *Server) await(spec Spec) error {
 		}
 	}
 	c, err := net.DialTimeout("tcp", s.Addr(), Patience)
+	for errors.Is(err, syscall.ECONNREFUSED) && s.Target.Kind == Gdnsd && time.Now().Before(deadline) {
+		time.Sleep(pollEvery) // gdnsd listens on TCP only after it serves UDP
+		c, err = net.DialTimeout("tcp", s.Addr(), Patience)
+	}
 	if err != nil {
 		return err
 	}
