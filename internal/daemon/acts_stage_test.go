@@ -146,6 +146,9 @@ func (x *stage) configure() {
 		if z.sealed {
 			says = append(says, "zonemd: make")
 		}
+		if z.signed && !z.copied {
+			says = append(says, "dnssec: on")
+		}
 		if z.renamed {
 			says = append(says, "file: "+z.fileName())
 		}
@@ -170,6 +173,7 @@ control: control.sock
 store: store/geodns.db
 geo: {database: world.mmdb, networks: networks.csv}
 probe-allow: [127.0.0.0/8]
+dnssec: {keys: ., resolver: off}
 keys:
   - {name: acts., algorithm: hmac-sha256, secret: %[2]q}
   - {name: others., algorithm: hmac-sha256, secret: %[2]q}
@@ -288,7 +292,7 @@ func (x *stage) view() map[string]string {
 	for _, z := range x.zones {
 		v[z.name] = wholeOf(x.transfer(z.name))
 		v[z.name+"others"] = wholeOf(x.transferAs("others.", z.name))
-		for _, q := range []string{"www A", "db A", "@ MX"} {
+		for _, q := range []string{"www A", "db A", "cdn A", "@ MX"} {
 			host, typ, _ := strings.Cut(q, " ")
 			v[z.name+q] = x.chain(strings.TrimPrefix(host+"."+z.name, "@."), typ)
 		}
@@ -303,7 +307,7 @@ func (x *stage) view() map[string]string {
 	}
 	var lines []string
 	for _, d := range st.Nodes.Drains {
-		lines = append(lines, fmt.Sprint("drain ", d.Name, d.Zone, d.Active, d.Primary, d.From.Unix(), d.Until.Unix(), d.Reason))
+		lines = append(lines, fmt.Sprint("drain ", d.Name, d.Zone, d.Owner, d.Active, d.Primary, d.From.Unix(), d.Until.Unix(), d.Reason))
 	}
 	for _, s := range st.Nodes.Sides {
 		lines = append(lines, fmt.Sprint("side ", s.Name, s.Types, s.Step, s.By, s.Reason, s.Held, s.Alarmed()))

@@ -40,6 +40,8 @@ func acts() []act {
 		{"case", edit(func(f *zoneFile, _ int) { f.upper = !f.upper })},
 		{"steering", edit(func(f *zoneFile, n int) { f.policy = n % 3 })},
 		{"failover", edit(func(f *zoneFile, _ int) { f.failover = !f.failover })},
+		{"map", edit(func(f *zoneFile, n int) { f.siteMap = (n + 1) % 4 })},
+		{"pool", edit(func(f *zoneFile, n int) { f.pool = (n + 1) % 3 })},
 		{"break", edit(func(f *zoneFile, _ int) { f.broken = true })},
 		{"mend", edit(func(f *zoneFile, _ int) { f.broken = false })},
 		{"delete", edit(func(f *zoneFile, _ int) { f.deleted = true })},
@@ -65,10 +67,10 @@ func acts() []act {
 		{"update", (*stage).update},
 		{"address", (*stage).updateSteered},
 		{"drain", func(x *stage, z *actedZone, n int) {
-			_, _ = x.control().Drain(x.ctx, control.DrainRequest{Name: siteNamed(n), Zone: z.name, Force: true})
+			_, _ = x.control().Drain(x.ctx, control.DrainRequest{Name: siteNamed(n), Zone: z.name, Owners: drainedNames(z, n), Force: true})
 		}},
 		{"undrain", func(x *stage, z *actedZone, n int) {
-			_, _ = x.control().Undrain(x.ctx, control.UndrainRequest{Name: siteNamed(n), Zone: z.name})
+			_, _ = x.control().Undrain(x.ctx, control.UndrainRequest{Name: siteNamed(n), Zone: z.name, Owners: drainedNames(z, n)})
 		}},
 		{"failback", func(x *stage, z *actedZone, n int) {
 			_, _ = x.control().Failback(x.ctx, control.FailbackRequest{Name: "db." + z.name, To: siteNamed(n), Force: true})
@@ -85,11 +87,20 @@ func acts() []act {
 		{"follow", (*stage).switchFollowing},
 		{"member", (*stage).changeCatalog},
 		{"relabel", (*stage).relabel},
+		{"dnssec", (*stage).switchSigning},
 		{"zonemd", func(x *stage, z *actedZone, _ int) { x.reload(); z.sealed = !z.sealed; x.configure(); x.reload() }},
 	}
 }
 
 func siteNamed(n int) string { return [...]string{"lon", "nyc"}[n%2] }
+
+// drainedNames limits some drains to one name.
+func drainedNames(z *actedZone, n int) []string {
+	if n < 5 {
+		return nil
+	}
+	return []string{"www." + z.name}
+}
 
 func actNamed(name string) *act {
 	for _, a := range acts() {

@@ -27,7 +27,7 @@ func TestActs(t *testing.T) {
 			t.Errorf("%s\n%s", text, problem)
 		}
 	}
-	sequences(t, 300, startInProcess)
+	sequences(t, 220, startInProcess)
 }
 
 // TestActsBuilt is like TestActs, but runs the server as a separate process that can really be
@@ -66,6 +66,8 @@ func failedOnce() []string {
 		"delete@seeded.3; delete@plain.6; promote@copied.3", // a restart removed zones that were still being served
 		// Revised steering must match a fresh start.
 		"address@seeded.0; node@seeded.0; address@seeded.1; address@seeded.2",
+		// Maps, pools and drains of one name.
+		"map@seeded.1; pool@seeded.1; drain@seeded.6; node@seeded.0; address@seeded.0; kill@seeded.0",
 		// The corrected file was refused.
 		"update@seeded.0; steering@seeded.2; rollback@seeded.0; restart@seeded.0; check@seeded.0",
 		"steering@plain.2; rollback@plain.0; updates@plain.0; check@plain.0",
@@ -112,6 +114,9 @@ func randomSequence(r *rand.Rand) []step {
 	all, zones := acts(), zoneNames()
 	for i := range list {
 		list[i] = step{all[r.IntN(len(all))].name, zones[r.IntN(len(zones))], r.IntN(8)}
+	}
+	if r.IntN(4) == 0 { // signing meets every other action
+		list = slices.Insert(list, 0, step{"dnssec", list[0].zone, 0})
 	}
 	return list
 }

@@ -20,6 +20,7 @@ import (
 // zoneFile models the contents of a zone file.
 type zoneFile struct {
 	serial, ttl, minimum, comments, hosts, policy int
+	siteMap, pool                                 int // variants of the map of www and of the pool of cdn; 0 for none
 	more                                          int // extra hosts, in batches of manyHosts
 	upper, failover, broken, deleted, unchecked   bool
 	drained                                       bool // drained on the server that has the file
@@ -48,8 +49,17 @@ db A 127.2.0.9
 		check = "; check=up"
 		fmt.Fprintf(&b, "up._check TXT \"v=check1; type=tcp; port=%d; every=200ms; timeout=150ms; fall=2; rise=1\"\n", f.port)
 	}
+	policy := [...]string{"", "nearest", "all"}[f.policy]
+	if f.siteMap > 0 && f.policy == 1 {
+		policy += "; map=world"
+		fmt.Fprintf(&b, "world._map TXT \"v=map1; %s\"\n", [...]string{"", "order=nyc,lon; country=GB", "order=nyc; only=yes; net=127.9.0.0/16", "order=lon+nyc"}[f.siteMap])
+	}
 	if f.policy > 0 {
-		fmt.Fprintf(&b, "www._steer TXT \"v=steer1; policy=%s%s\"\n", [...]string{"", "nearest", "all"}[f.policy], check)
+		fmt.Fprintf(&b, "www._steer TXT \"v=steer1; policy=%s%s\"\n", policy, check)
+	}
+	if f.pool > 0 {
+		b.WriteString("cdn CNAME www\none._node TXT \"v=node1; target=www; site=lon\"\ntwo._node TXT \"v=node1; target=db; site=nyc\"\n")
+		fmt.Fprintf(&b, "cdn._steer TXT \"v=steer1; pool=one,two; policy=%s%s\"\n", [...]string{"", "nearest", "failover; order=one,two; failback=manual"}[f.pool], check)
 	}
 	if f.failover {
 		fmt.Fprintf(&b, "db._steer TXT \"v=steer1; policy=failover; order=lon,nyc; failback=manual%s\"\n", check)
@@ -84,13 +94,13 @@ func hostRecord(zone, host string, i int) dns.RR {
 	return &dns.A{Hdr: dns.RR_Header{Name: host + "." + zone, Rrtype: dns.TypeA, Class: dns.ClassINET}, A: net.IPv4(127, 0, 0, byte(i+1))}
 }
 
-// records is a zone's set of records, ignoring TTLs, the serial, digests and _state records.
+// records is a zone's set of records, ignoring TTLs, the serial, digests, DNSSEC and _state records.
 type records map[string]bool
 
 func contentOf(list []dns.RR) records {
 	r := records{}
 	for _, rr := range list {
-		if !strings.Contains(rr.Header().Name, "_state.") && rr.Header().Rrtype != uint16(zonemd.Type) {
+		if !strings.Contains(rr.Header().Name, "_state.") && rr.Header().Rrtype != uint16(zonemd.Type) && !addedBySigning(rr) {
 			r[textOf(rr)] = true
 		}
 	}
@@ -121,7 +131,7 @@ type actedZone struct {
 	name string // includes the trailing dot
 	file zoneFile
 	// The zone's configuration.
-	updates, strict, sealed, copied, renamed bool
+	updates, strict, sealed, signed, copied, renamed bool
 
 	// disk is the file's current text, text is the version that the server last read, and read
 	// holds that version's records. served holds the expected records, or nil if there are none or
@@ -242,6 +252,7 @@ func (x *stage) truths(after string) {
 		if z.served == nil {
 			continue
 		}
+		x.checkSignatures(z, after)
 		var list []dns.RR
 		var now servedVersion
 		// Versions caused by a change to "strip" appear shortly after the reload.
@@ -293,7 +304,7 @@ func (x *stage) transfer(zone string) []dns.RR { return x.transferAs("acts.", zo
 
 func (x *stage) transferAs(key, zone string) (list []dns.RR) {
 	m := new(dns.Msg)
-	m.SetAxfr(zone)
+	askForTables(m.SetAxfr(zone))
 	m.SetTsig(key, dns.HmacSHA256, 300, time.Now().Unix())
 	tr := &dns.Transfer{DialTimeout: harness.Patience, ReadTimeout: harness.Patience, TsigSecret: map[string]string{key: actsSecret}}
 	messages, err := tr.In(m, x.at)
