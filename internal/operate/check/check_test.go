@@ -75,6 +75,10 @@ func wanted(t *testing.T, files []string) (out []string) {
 	return out
 }
 
+type signsAll struct{}
+
+func (signsAll) Signs(string) bool { return true }
+
 // Each zone in testdata must produce the findings in its comments, worded as in its golden file.
 // Every rule must have a test case named after it.
 func TestRules(t *testing.T) {
@@ -85,6 +89,9 @@ func TestRules(t *testing.T) {
 			o := Options{Now: today(), Rankings: world, AllZones: tt.name != "steer-without"}
 			if tt.name == "steer-entry" {
 				o.Entries = map[string]bool{"db": true}
+			}
+			if strings.HasPrefix(tt.name, "dnssec-") || tt.name == "steer-signing" {
+				o.Signing = signsAll{}
 			}
 			o.Secondaries.Steers = tt.name == "steer-upgrade"
 			report := Files(tt.files, o)

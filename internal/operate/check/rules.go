@@ -118,6 +118,8 @@ var rules = []Rule{
 	{"nsec-chain", warns, "dnssec", "the NSEC or NSEC3 chain has a gap"},
 	{"nsec-types", warns, "dnssec", "an NSEC type bitmap that does not match the records at its name"},
 	{"cds-no-key", warns, "dnssec", "a CDS or CDNSKEY that matches no key at the apex, or is not at the apex (RFC 7344 4.1)"},
+	{"dnssec-expire", warns, "dnssec", "a zone with `dnssec: on` whose SOA expire exceeds 14 days, which prolongs replay"},
+	{"dnssec-replaced", warns, "dnssec", "keys in the file of a zone with `dnssec: on`, which geodns replaces"},
 
 	{steertext.RuleVersion, errs, steeringText, "a steering record that does not start with the correct version tag (v=)"},
 	{steertext.RuleUnknownTag, errs, steeringText, "an unknown tag in a steering record"},
@@ -137,6 +139,7 @@ var rules = []Rule{
 	{steer.RuleMisplaced, errs, "steering", "a steering record under a name where it has no effect, such as `_steer.www`"},
 	{steer.RuleSigned, errs, "steering", "a failover or `only=yes` in a zone that was signed elsewhere"},
 	{steer.RuleSignedElsewhere, warns, "steering", "other steering in a zone that was signed elsewhere, which is not used"},
+	{steer.RuleSigning, warns, "steering", "a steered answer that `dnssec: on` changes"},
 	{steer.RuleName, errs, "steering", "a site, node or check name that is not a single label, or an owner name that is too long"},
 	{steer.RuleSeveral, errs, "steering", "multiple records for the same site, node or check"},
 	{steer.RuleShared, errs, "steering", "a CNAME in _steer that does not point to a policy in the zone"},
