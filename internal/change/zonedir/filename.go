@@ -20,7 +20,9 @@ var (
 
 	// copyWords end the names of backups, templates and generated files, and of their folders.
 	copyWords = strings.Fields(`bak bkp backup backups old orig save saved swp swo tmp temp new rej dist copy prev disabled off
-		rpmnew rpmsave rpmorig signed jnl jbk sample template templates tmpl tpl j erb archive archives archived attic unused retired slave slaves`)
+		rpmnew rpmsave rpmorig signed jnl jbk sample template templates tmpl tpl j erb slave slaves`)
+	// pastWords mark a folder of former files, also at the start of its name.
+	pastWords = strings.Fields("old bak backup backups previous former archive archives archived attic unused retired obsolete deprecated")
 	// otherSuffixes are those of scripts and documents. Some are also top-level domains.
 	otherSuffixes = strings.Fields(".md .rst .adoc .htm .html .sh .py .pl .rb .go .yml .yaml .json .toml .conf .diff .patch .log")
 )
@@ -30,6 +32,11 @@ func isScriptOrDoc(file string) bool {
 	name := strings.ToLower(path.Base(file))
 	first, _, _ := strings.Cut(name, ".")
 	return slices.Contains(otherSuffixes, path.Ext(name)) || slices.Contains([]string{"readme", "makefile", "changelog", "todo", "notes"}, first)
+}
+
+// isBINDState reports whether a file holds BIND's root hints or trust anchors.
+func isBINDState(file string) bool {
+	return slices.Contains([]string{"db.root", "db.cache", "managed-keys.bind"}, path.Base(file)) || strings.HasSuffix(file, ".mkeys")
 }
 
 // stem removes the marks of a zone file from a file's name, and reports whether there were any.
@@ -107,7 +114,9 @@ func isCopy(file string) bool {
 	}
 	folders, base := path.Split(strings.ToLower(file))
 	for folder := range strings.SplitSeq(folders, "/") {
-		if _, word := lastWord(folder); slices.Contains(copyWords, word) || word == "" && len(folder) >= 4 && strings.HasPrefix(folder, "20") && folder[3] != '.' {
+		first, _, _ := strings.Cut(strings.ReplaceAll(folder, "_", "-"), "-")
+		if _, word := lastWord(folder); slices.Contains(copyWords, word) || slices.Contains(pastWords, word) || slices.Contains(pastWords, first) ||
+			word == "" && len(folder) >= 4 && strings.HasPrefix(folder, "20") && folder[3] != '.' {
 			return true // such as zones.old or 2026-11-20
 		}
 	}

@@ -305,7 +305,7 @@ func (f *Finder) judge(name string, o *outline, included bool) *candidate {
 	case f.layout.Names[name] != "":
 	case included && (!o.SOA || c.zone != c.implied || c.zone == "" || wire.Labels(origin) < 2 || strings.HasSuffix(name, ".inc")):
 		c.why = fragment
-	case text && (o.Prose || !o.SOA || c.zone != c.implied), !o.SOA && !marked && (c.zone == "" || !o.unreadable && (o.Prose || !o.Records)):
+	case isBINDState(name) && (!o.SOA || !marked), text && (o.Prose || !o.SOA || c.zone != c.implied), !o.SOA && !marked && (c.zone == "" || !o.unreadable && (o.Prose || !o.Records)):
 		c.why = unrelated
 	case isCopy(name):
 		c.why = backup
@@ -314,7 +314,7 @@ func (f *Finder) judge(name string, o *outline, included bool) *candidate {
 	case c.zone == "" && o.SOA:
 		c.why = nameless
 	case c.zone == "" && o.Prose && !strings.HasSuffix(name, Suffix):
-		c.why = unrelated // such as a database, or BIND's db.root
+		c.why = unrelated // such as a database
 	case c.zone == "":
 		c.why = noSOA
 	}

@@ -48,7 +48,7 @@ func TestImpliedZone(t *testing.T) {
 
 func TestCopies(t *testing.T) {
 	for _, file := range strings.Split("example.org.zone~|#db.example.org#|db.example.org.bak|example.org.zone.1|example.org.old.zone|example.org-20261120.zone|"+
-		"db.example.org.2026-11-20|example.org.zone.dpkg-dist|example.org copy.zone|old/example.org.zone|zones.bak/db.example.org|2026-11-20/example.org|"+
+		"db.example.org.2026-11-20|example.org.zone.dpkg-dist|example.org copy.zone|old/example.org.zone|previous_records/example.org|zones.bak/db.example.org|2026-11-20/example.org|"+
 		"RCS/db.example.org,v|db.example.org.signed|db.192.0.2.orig|forward.bak2|example.org.zone.j2|example.org.zone.in|db.example.org.1|db.example.org_old", "|") {
 		if !isCopy(file) {
 			t.Errorf("%s does not count as a copy", file)
@@ -90,7 +90,7 @@ func TestFinder(t *testing.T) {
 			detected: "zones/db.a.example=a.example. zones/db.b.example=b.example.", bySuffix: "zones/db.b.example=b.example.", warnedBySuffix: "zones/db.a.example is ignored",
 		},
 		"scripts and documents": {
-			files:    files{"a.example.zone": bare, "README.md": "# Zones\n\nStart with:\n\n" + stating("b.example"), "add.sh": "#!/bin/sh\ncat <<EOF\n" + bare, "named.conf": "zone \"a\" {};\n", "geodns.db": "\x00\x01", "example.sh": bare},
+			files:    files{"a.example.zone": bare, "README.md": "# Zones\n\nStart with:\n\n" + stating("b.example"), "add.sh": "#!/bin/sh\ncat <<EOF\n" + bare, "named.conf": "zone \"a\" {};\n", "db.root": ". 60 NS a.example.\n", "managed-keys.bind": stating(""), "geodns.db": "\x00\x01", "example.sh": bare},
 			detected: "a.example.zone=a.example. example.sh=example.sh.", bySuffix: "a.example.zone=a.example.", warnedBySuffix: "example.sh is ignored",
 		},
 		"backups": {

@@ -134,6 +134,9 @@ func (f *Finder) NoZonesHint() string {
 	// Likely zone files come first.
 	first := t.files[max(0, slices.IndexFunc(t.files, func(name string) bool { return impliedZone(name) != "" && !isScriptOrDoc(name) }))]
 	found, zone, detect := first, cmp.Or(impliedZone(first), "example.org"), ", or set `zone-files: detect`"
+	if isScriptOrDoc(first) {
+		zone = "example.org"
+	}
 	if more := len(t.files) - 1; more > 0 {
 		found = fmt.Sprintf("%s and %d more", first, more)
 	}
