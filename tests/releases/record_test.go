@@ -36,6 +36,21 @@ db._steer TXT "v=steer1; policy=failover; order=lon,nyc; failback=manual; check=
 moved._steer TXT "v=steer1; policy=failover; order=lon,nyc; failback=manual; check=tcp"
 `, nodePort)
 
+// signedZone has what format 1.5 added. It shares no site with the other zones, so that no test
+// needs a new version of it: signing pauses once a fixture is 30 days old.
+var signedZone = head + `$GENERATE 1-3 www A 192.0.2.$
+$GENERATE 1-3 n$ A 192.0.2.$
+s1._site TXT "v=site1; net=192.0.2.1/32"
+s2._site TXT "v=site1; net=192.0.2.2/32"
+s3._site TXT "v=site1; net=192.0.2.3/32"
+c1._node TXT "v=node1; target=n1"
+c2._node TXT "v=node1; target=n2"
+cdn CNAME n1
+world._map TXT "v=map1; order=s2+s3,s1; only=yes"
+www._steer TXT "v=steer1; policy=nearest; map=world"
+cdn._steer TXT "v=steer1; policy=failover; pool=c1,c2; order=c1,c2; failback=manual"
+`
+
 // startNodes starts the live nodes, and returns the functions that stop them, by address.
 func startNodes(t *testing.T) map[string]func() {
 	stop := map[string]func(){}
@@ -48,10 +63,11 @@ func startNodes(t *testing.T) map[string]func() {
 // recordFixture plays a day of operation with a binary, and saves both servers' files and what they
 // showed. The binaries that introduced formats 1.0 and 1.1 have only drains and verdicts.
 func recordFixture(t *testing.T, name, binary string) {
-	full := strings.Contains(harness.MustRun(t, binary, "--help"), "failback")
+	help := harness.MustRun(t, binary, "--help")
+	full, signs := strings.Contains(help, "failback"), strings.Contains(help, "dnssec")
 	both, nodes := newPair(t, binary), startNodes(t)
 	p, s := both.primary, both.secondary
-	configure(both, full)
+	configure(both, full, signs)
 	servers := []*server{p, s}
 	if !full {
 		servers = servers[:1]
@@ -72,6 +88,9 @@ func recordFixture(t *testing.T, name, binary string) {
 	}
 	p.write("zones/steer.example.zone", steeredZone)
 	p.write("zones/untouched.example.zone", steeredZone)
+	if signs {
+		p.write("zones/signed.example.zone", signedZone)
+	}
 	edit("192.0.2.1", "file", "digest", "dyn", "still")
 	for _, x := range servers {
 		both.start(x)
@@ -94,6 +113,11 @@ func recordFixture(t *testing.T, name, binary string) {
 		p.update("mistake.dyn.example. 60 A 192.0.2.66")
 		p.command(fmt.Sprint("zone rollback dyn.example ", good))
 		p.update("n2.dyn.example. 60 A 192.0.2.12")
+	}
+	if signs {
+		p.command("failback cdn.signed.example --to c2")
+		p.command("drain s2 --name www.signed.example --for forever")
+		everywhere("www.signed.example.", "192.0.2.3")
 	}
 	edit("192.0.2.2", "file", "digest")
 	edit("192.0.2.3", "file", "digest")
@@ -123,7 +147,7 @@ func recordFixture(t *testing.T, name, binary string) {
 	harness.MustRun(t, "tar", "czf", "testdata/store-"+name+".tar.gz", "--owner=0", "--group=0", "--exclude=geodns.yaml", "-C", both.dir, ".")
 }
 
-func configure(both *pair, full bool) {
+func configure(both *pair, full, signs bool) {
 	common := "http: \"\"\nzones: zones\nstore: geodns.db\ncontrol: control.sock\nworkers: 1\nprobe-allow: [127.0.0.0/8]\n" +
 		fmt.Sprintf("keys: [{name: %s, algorithm: hmac-sha256, secret: %q}]\n", keyName, secret)
 	primary, secondary := common+"listen: [\"PRIMARY\"]\n", common+"listen: [\"SECONDARY\"]\ntransfer: {allow: [\"key:fixture.\"]}\n"
@@ -132,6 +156,9 @@ func configure(both *pair, full bool) {
 		primary += `transfer: {allow: ["key:fixture."], notify: [{to: "SECONDARY", key: fixture.}]}` + "\n"
 		primary += "catalog: {produce: catalog.example}\nzone: {dyn.example: {updates: [{key: fixture.}]}, digest.example: {zonemd: make}, still.example: {zonemd: make}}\n"
 		secondary += "secondary: [{zone: digest.example, " + source + "}]\ncatalog: {consume: [{zone: catalog.example, " + source + "}]}\n"
+	}
+	if signs {
+		primary = strings.Replace(primary, "zone: {", "dnssec: {resolver: off}\nzone: {signed.example: {dnssec: on}, ", 1)
 	}
 	both.primary.write("template.yaml", primary)
 	both.secondary.write("template.yaml", secondary)

@@ -20,7 +20,8 @@ type state struct {
 type drain struct {
 	Name, Zone, Reason string
 	From, Until        time.Time
-	ByPrimary          bool `json:"by-primary"`
+	ByPrimary          bool   `json:"by-primary"`
+	Owner              string `json:",omitempty"`
 }
 
 type side struct {

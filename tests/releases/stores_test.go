@@ -22,7 +22,7 @@ import (
 // TestStores starts this build on the files of each fixture, and compares what it shows with what
 // the fixture's own binary showed. To add a fixture:
 //
-//	GEODNS_TEST_RECORD=1.4=$PWD/bin/geodns go test ./tests/releases -count=1 -run TestStores
+//	GEODNS_TEST_RECORD=1.5=$PWD/bin/geodns go test ./tests/releases -count=1 -run TestStores
 func TestStores(t *testing.T) {
 	if name, binary, ok := strings.Cut(os.Getenv("GEODNS_TEST_RECORD"), "="); ok {
 		recordFixture(t, name, binary)
@@ -143,7 +143,7 @@ func compare(t *testing.T, where string, want, got state) {
 }
 
 func withoutGenerated(records []string) []string {
-	generated := regexp.MustCompile(`\._state\.| IN (SOA|ZONEMD) `)
+	generated := regexp.MustCompile(`\._state\.| IN (SOA|ZONEMD|RRSIG|NSEC|CDS|CDNSKEY) |\._sigs\.`)
 	return slices.DeleteFunc(slices.Clone(records), generated.MatchString)
 }
 

@@ -29,7 +29,7 @@ import (
 func tour(t *testing.T, binary string) (lines []string) {
 	both, web := newPair(t, binary), harness.FreePort(t).String()
 	p := both.primary
-	configure(both, true)
+	configure(both, true, false)
 	template, err := os.ReadFile(filepath.Join(p.dir, "template.yaml"))
 	must(t, err)
 	p.write("template.yaml", strings.Replace(string(template), `http: ""`, "http: "+web, 1))
