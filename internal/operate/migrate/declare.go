@@ -111,6 +111,8 @@ func (d *declared) collect(policies []*Policy) (placed []*unit) {
 					d.units[unitKey(g, &m)] = u
 				}
 				u.enabled, u.groupEnabled = u.enabled || !m.Down, u.groupEnabled || !g.Down
+				o := &u.Overrides
+				o.Ports, o.Hosts, o.Paths = union(o.Ports, m.Overrides.Ports), union(o.Hosts, m.Overrides.Hosts), union(o.Paths, m.Overrides.Paths)
 				if len(p.Groups) == 1 || p.Steer.Policy == steertxt.PolicyAll {
 					continue
 				}
@@ -132,6 +134,15 @@ func (d *declared) collect(policies []*Policy) (placed []*unit) {
 	}
 	slices.SortStableFunc(placed, func(a, b *unit) int { return shared(a) - shared(b) })
 	return placed
+}
+
+func union(list, more []steertxt.Override) []steertxt.Override {
+	for _, o := range more {
+		if !slices.Contains(list, o) {
+			list = append(slices.Clip(list), o)
+		}
+	}
+	return list
 }
 
 // place assigns a unit to a site. An address has one site in geodns, so a group is split into several
@@ -158,17 +169,12 @@ func (d *declared) place(u *unit) {
 	}
 }
 
-// dropDisabled drains the members that are disabled everywhere, and removes those that only some
-// policies have disabled.
+// dropDisabled removes the members that only some policies have disabled. The others are drained.
 func (d *declared) dropDisabled(p *Policy) {
 	for i := range p.Groups {
 		g := &p.Groups[i]
 		kept := slices.DeleteFunc(slices.Clone(g.Members), func(m Member) bool {
-			u := d.units[unitKey(g, &m)]
-			if !u.enabled {
-				d.node(u)
-			}
-			return m.Down && u.enabled
+			return m.Down && d.units[unitKey(g, &m)].enabled
 		})
 		if len(kept) == 0 {
 			g.Down = true
@@ -184,7 +190,7 @@ func (d *declared) node(u *unit) string {
 	if u.node == "" {
 		first, _, _ := strings.Cut(u.Host.String(), ".")
 		u.node = d.labels.unique(Label(cmp.Or(u.Label, first, u.Addr.String())), "")
-		n := steertxt.Node{Target: u.Host, Weight: 1, Drain: !u.enabled}
+		n := steertxt.Node{Target: u.Host, Weight: 1, Drain: !u.enabled, Overrides: u.Overrides}
 		if u.Host == "" {
 			n.Addrs = []netip.Addr{u.Addr}
 		} else if u.site != nil {
@@ -222,10 +228,14 @@ func (d *declared) spec(p *Policy) steertxt.Steer {
 	case s.Policy == steertxt.PolicyNearest && len(p.Routes) > 0:
 		s.Map = d.siteMap(p, steps)
 	}
-	perSite := steps != nil && !slices.ContainsFunc(p.Groups, func(g Group) bool { return len(g.Members) > 1 || g.Name == "" || g.Members[0].Down })
+	perSite := steps != nil && !slices.ContainsFunc(p.Groups, func(g Group) bool { return len(g.Members) > 1 || g.Name == "" })
 	heaviest, lightest := 0, math.MaxInt
-	for _, m := range p.members {
+	for g, m := range p.members {
 		heaviest, lightest = max(heaviest, m.Weight), min(lightest, m.Weight)
+		if u := d.units[unitKey(g, m)]; !u.enabled || !u.Overrides.Empty() {
+			d.node(u)
+			perSite = false
+		}
 	}
 	seen := map[string]bool{}
 	for g, m := range p.members {

@@ -46,6 +46,8 @@ type Member struct {
 	Label, Comment string
 	// Weight is used with pick=weighted, and scaled down if it is too large.
 	Weight int
+	// Overrides replaces parts of the policy's checks for this member. Each must name its check.
+	Overrides steertxt.Overrides
 	// Down is set if the operator has disabled the member.
 	Down bool
 }
