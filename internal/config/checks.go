@@ -321,8 +321,8 @@ func (r *reader) resolveChecks(c *Config, withFiles bool) {
 			r.checkDirectory(e)
 			r.readPassword(e)
 			r.readServerKey(e)
-			r.readCA(e)
-			r.readHeaders(e)
+			e.readCA(r)
+			e.readHeaders(r)
 		}
 		c.Checks = append(c.Checks, e.Check)
 		if len(e.Env) > 0 && len(e.Networks) == 0 {

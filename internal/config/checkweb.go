@@ -20,7 +20,7 @@ func (c *Check) Roots() *x509.CertPool {
 	return pool
 }
 
-func (r *reader) readCA(e *checkEntry) {
+func (e *checkEntry) readCA(r *reader) {
 	const remedy = "specify a PEM file with the certificate of your CA"
 	key, before := join(e.prefix, "ca-file"), len(r.errs)
 	if r.checkFile(key, e.caFile, remedy); e.caFile == "" || len(r.errs) > before || r.skips(key, e.caFile) {
@@ -67,7 +67,7 @@ func (e *checkEntry) addHeader(line string) (wrong string) {
 }
 
 // readHeaders reads a file with one header a line.
-func (r *reader) readHeaders(e *checkEntry) {
+func (e *checkEntry) readHeaders(r *reader) {
 	if e.headersFile == "" {
 		return
 	}

@@ -38,7 +38,7 @@ const (
 
 // Exec runs the entry's command in a separate process group, which is killed when the probe ends.
 func (r *attempt) Exec() (string, error) {
-	e, err := r.entry()
+	e, err := r.t.entry()
 	if err != nil {
 		return "", err
 	}

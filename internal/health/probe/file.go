@@ -16,7 +16,7 @@ const maxFile = 4096
 // File reads the configured status file, which must exist. The first line is parsed like an agent's
 // reply, and an empty file means that the target is up.
 func (r *attempt) File() (string, error) {
-	e, err := r.entry()
+	e, err := r.t.entry()
 	if err != nil {
 		return "", err
 	}

@@ -61,7 +61,7 @@ func (r *attempt) HTTP() (string, error) {
 // request builds the HTTP/1.1 request (RFC 9112 3).
 func (r *attempt) request() []byte {
 	b := bytes.NewBufferString(r.c.Method + " " + r.c.Path + " HTTP/1.1\r\nHost: " + r.authority() + "\r\n")
-	_ = r.header().Write(b) // a buffer cannot fail
+	_ = r.t.header().Write(b) // a buffer cannot fail
 	if !r.hold {
 		b.WriteString("Connection: close\r\n")
 	}

@@ -33,7 +33,7 @@ func (r *attempt) http2() (string, error) {
 		Method: r.c.Method,
 		URL:    &url.URL{Scheme: "https", Host: r.addrPort().String()},
 		Host:   r.authority(),
-		Header: r.header(),
+		Header: r.t.header(),
 	}
 	if req.URL, err = req.URL.Parse(r.c.Path); err != nil {
 		return "", local("path= is not a valid URL path; check its percent-encoding")

@@ -191,7 +191,7 @@ func (r *attempt) runProtocol() (string, error) {
 	if r.ctx.Err() != nil {
 		return "", r.failed("starting the probe", r.ctx.Err())
 	}
-	if err := r.permitted(); err != nil {
+	if err := r.t.permitted(); err != nil {
 		return "", err
 	}
 	return r.c.Type.Probe(r)
@@ -243,17 +243,17 @@ func (r *attempt) guarded() error {
 
 func (r *attempt) addrPort() netip.AddrPort { return netip.AddrPortFrom(r.t.Addr, r.c.Port) }
 
-func (r *attempt) entry() (*Entry, error) {
-	if r.t.Entry == nil {
-		return nil, local("entry %q not found in the \"checks\" section of geodns.yaml; add it, or correct the check's use= tag", r.c.Use)
+func (t *Target) entry() (*Entry, error) {
+	if t.Entry == nil {
+		return nil, local("entry %q not found in the \"checks\" section of geodns.yaml; add it, or correct the check's use= tag", t.Check.Use)
 	}
-	return r.t.Entry, nil
+	return t.Entry, nil
 }
 
 // login returns the check's credentials, or an error if the password must not be sent to the
 // target.
 func (r *attempt) login() (*Entry, error) {
-	e, err := r.entry()
+	e, err := r.t.entry()
 	if err != nil {
 		return nil, err
 	}

@@ -10,25 +10,25 @@ import (
 )
 
 // roots returns the CAs to trust, or nil for the system's.
-func (r *attempt) roots() *x509.CertPool {
-	if e := r.t.Entry; e != nil && e.Roots != nil {
+func (t *Target) roots() *x509.CertPool {
+	if e := t.Entry; e != nil && e.Roots != nil {
 		return e.Roots
 	}
-	return r.t.Roots
+	return t.Roots
 }
 
 // permitted returns an error if the configuration does not provide or allow what the check would
 // send.
-func (r *attempt) permitted() error {
-	c := r.c
+func (t *Target) permitted() error {
+	c := t.Check
 	// probe-allow opens internal ports to zone authors, and there any line may be a command.
-	if c.Send != "" && r.t.Guard != nil && r.t.Guard.Allowed(r.t.Addr) && !slices.Contains(r.t.Sendable, c.Send) {
+	if c.Send != "" && t.Guard != nil && t.Guard.Allowed(t.Addr) && !slices.Contains(t.Sendable, c.Send) {
 		return local("send= is not allowed for an address in probe-allow: add %q to probe-send in geodns.yaml", c.Send)
 	}
 	if c.Use == "" || c.Type.NeedsEntry() {
 		return nil
 	}
-	e, err := r.entry()
+	e, err := t.entry()
 	if err != nil {
 		return err
 	}
@@ -36,18 +36,18 @@ func (r *attempt) permitted() error {
 	switch {
 	case e.User != "" || !secrets && (e.Roots == nil || c.TLS == steertxt.TLSNone):
 		return local("entry %q in geodns.yaml has no ca-file or headers that this check can use: correct the entry or the check's use= tag", c.Use)
-	case secrets && !e.holds(r.t.Addr):
-		return local("entry %q in geodns.yaml does not allow sending its headers to %s: add the address to the entry's networks, or correct the zone", c.Use, r.t.Addr)
+	case secrets && !e.holds(t.Addr):
+		return local("entry %q in geodns.yaml does not allow sending its headers to %s: add the address to the entry's networks, or correct the zone", c.Use, t.Addr)
 	}
 	return nil
 }
 
 // header returns the request's headers, except Host and Connection. The entry's replace the
 // record's, which replace the defaults.
-func (r *attempt) header() http.Header {
-	h, lines := http.Header{"User-Agent": {UserAgent}, "Accept": {"*/*"}}, r.c.Headers
-	if r.t.Entry != nil {
-		lines = slices.Concat(lines, r.t.Entry.Headers)
+func (t *Target) header() http.Header {
+	h, lines := http.Header{"User-Agent": {UserAgent}, "Accept": {"*/*"}}, t.Check.Headers
+	if t.Entry != nil {
+		lines = slices.Concat(lines, t.Entry.Headers)
 	}
 	for _, line := range lines {
 		name, value, _ := strings.Cut(line, ": ")

@@ -27,7 +27,7 @@ func (r *attempt) verifies() bool {
 	if r.c.Type.NeedsEntry() {
 		return r.t.Entry.TLS == TLSVerified
 	}
-	return r.c.Verify || r.roots() != r.t.Roots // an entry's CA implies verify=yes
+	return r.c.Verify || r.t.roots() != r.t.Roots // an entry's CA implies verify=yes
 }
 
 // tlsConfig returns the check's TLS configuration. A callback inspects the certificate, so this
@@ -36,7 +36,7 @@ func (r *attempt) tlsConfig(protos ...string) *tls.Config {
 	c := &tls.Config{
 		ServerName:         r.c.SNI,
 		InsecureSkipVerify: !r.verifies(),
-		RootCAs:            r.roots(),
+		RootCAs:            r.t.roots(),
 		NextProtos:         protos,
 		VerifyConnection:   r.certificate,
 		CipherSuites:       cipherSuites,
@@ -105,7 +105,7 @@ func (r *attempt) chains(s tls.ConnectionState) [][]*x509.Certificate {
 	}
 	chain, rest := slices.Clone(s.PeerCertificates[:1]), slices.Clone(s.PeerCertificates[1:])
 	if r.c.CertDays > 0 {
-		opts := x509.VerifyOptions{Roots: r.roots(), Intermediates: x509.NewCertPool()}
+		opts := x509.VerifyOptions{Roots: r.t.roots(), Intermediates: x509.NewCertPool()}
 		for _, c := range rest {
 			opts.Intermediates.AddCert(c)
 		}

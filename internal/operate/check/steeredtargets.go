@@ -21,18 +21,18 @@ func (c *checker) ruleAt(n zone.Node, t wire.Type) *steer.Rule {
 func (c *checker) aliasTargets(n zone.Node) [][]byte {
 	targets := [][]byte{alias(n)}
 	if r := c.ruleAt(n, wire.TypeCNAME); r != nil {
-		for _, to := range c.hostsOf(r) {
+		for _, to := range aliasTargets(c.steering.program, r) {
 			targets = append(targets, []byte(to.Target))
 		}
 	}
 	return targets
 }
 
-// hostsOf returns the hosts of a rule's cname= or pool=, with their sites or nodes.
-func (c *checker) hostsOf(r *steer.Rule) []steertext.CNAME {
+// aliasTargets returns the hosts of a rule's cname= or pool=, with their sites or nodes.
+func aliasTargets(p *steer.Program, r *steer.Rule) []steertext.CNAME {
 	list := r.Spec.CNAMEs
 	if len(r.Spec.Pool) > 0 {
-		for u := range (&steer.Inputs{LiveProgram: &steer.LiveProgram{Program: c.steering.program}}).Uses(r, wire.TypeCNAME) {
+		for u := range (&steer.Inputs{LiveProgram: &steer.LiveProgram{Program: p}}).Uses(r, wire.TypeCNAME) {
 			list = append(list, steertext.CNAME{Site: u.Node.Name, Target: u.Node.Target})
 		}
 	}
@@ -46,7 +46,7 @@ func (t *zoneSet) steeredAliases(c *checker) {
 		if len(r.Spec.Pool) > 0 {
 			tag = "pool"
 		}
-		for _, to := range c.hostsOf(r) {
+		for _, to := range aliasTargets(c.steering.program, r) {
 			message, remedy := t.aliasDefect(c, slices.Concat(r.Owner, c.z.apex), to)
 			if message == "" {
 				continue

@@ -62,7 +62,7 @@ func (t *zoneSet) steer(checks []*checker, o *Options) {
 		if t.steeredSPF(c); c.steering.hasPolicies {
 			t.steeredAliases(c)
 			t.plainSecondaries(c)
-			c.olderSecondaries()
+			olderSecondaries(c)
 		}
 	}
 }

@@ -16,7 +16,7 @@ import (
 
 // incidents lists everything that needs attention, worst first.
 func (s *survey) incidents() []control.Incident {
-	list := slices.Concat(s.writers(), s.deadNames(), s.overload(), s.unavailableZones(), s.bogus(), s.sitesDown(), s.unsteered(), s.secondaries(),
+	list := slices.Concat(s.writers(), s.deadNames(), s.overload(), s.unavailableZones(), bogus(s.Status.DNSSEC, s.CLI), s.sitesDown(), s.unsteered(), s.secondaries(),
 		s.spills(), s.degraded(), s.unprobed(), s.drill(), s.drains(), s.nodesDown(), s.failbacks(), s.warnings())
 	slices.SortStableFunc(list, func(a, b control.Incident) int { return worstFirst(a.Level, b.Level) })
 	// Isolation comes first, because it puts every probe result in doubt.
@@ -173,7 +173,7 @@ func (s *survey) deadNames() []control.Incident {
 		for _, d := range s.ordered {
 			if d.Active && n.coveredBy(&d) && slices.ContainsFunc(n.nodes, func(x *node) bool { return x.failure == nil && x.coveredBy(&d) }) {
 				cli, at := s.cliFor(d.Primary)
-				fix = todo("Cancel a drain, if that is safe.", s.displayName(d.Name, d.Zone)+" is drained, but not down"+at+":", s.commandOn(cli, "undrain", &d))
+				fix = todo("Cancel a drain, if that is safe.", s.displayName(d.Name, d.Zone)+" is drained, but not down"+at+":", commandOn(cli, "undrain", &d, s.zoneFlag(&d)))
 				break
 			}
 		}

@@ -60,11 +60,11 @@ func (s *survey) zoneFlag(d *control.Drain) string {
 }
 
 // commandOn returns a command about an existing drain.
-func (s *survey) commandOn(cli control.CLI, verb string, d *control.Drain, more ...string) string {
+func commandOn(cli control.CLI, verb string, d *control.Drain, zone string, more ...string) string {
 	if d.Owner != "" {
 		return command(cli, verb, d.Name, "", append([]string{"--name", short(d.Owner)}, more...)...)
 	}
-	return command(cli, verb, d.Name, s.zoneFlag(d), more...)
+	return command(cli, verb, d.Name, zone, more...)
 }
 
 // drainCommand returns a command line that drains a site, but nothing else with the same label, and
@@ -121,11 +121,11 @@ func (s *survey) adviseOnDrain(x *control.Incident, d *control.Drain) {
 		affected = users("Yes.", noneLive(dead, "no other live node"))
 	}
 	cli, on := s.cliFor(d.Primary)
-	fix := todo("Cancel the drain"+on+" when you are done.", "", s.commandOn(cli, "undrain", d))
+	fix := todo("Cancel the drain"+on+" when you are done.", "", commandOn(cli, "undrain", d, s.zoneFlag(d)))
 	if !d.Until.IsZero() {
 		hours := fmt.Sprintf("%dh", int(d.Until.Sub(s.Now).Hours())+3)
 		fix = todo("Finish by "+s.clock(d.Until)+".", "Or extend the drain"+on+", or end it early:",
-			s.commandOn(cli, "drain", d, "--for", hours, "--reason", cmp.Or(d.Reason, "maintenance")), fix.Commands[0])
+			commandOn(cli, "drain", d, s.zoneFlag(d), "--for", hours, "--reason", cmp.Or(d.Reason, "maintenance")), fix.Commands[0])
 	}
 	off := control.Advice{Question: control.SwitchOffQuestion}
 	off.Short, off.Long = s.canSwitchOff(d, nodes, sites)

@@ -253,7 +253,7 @@ func (s *survey) addZones(o *control.Overview) {
 	for _, z := range zones {
 		v := control.ZoneView{Name: cmp.Or(short(z.Name), z.File), Serial: z.Serial, Records: z.Records, Changed: z.Loaded}
 		v.Level, v.State = s.zoneState(&z)
-		v.State += s.signing(z.Name)
+		v.State += signing(s.World, z.Name)
 		for i, version := range s.Versions(z.Name) {
 			by := strings.TrimSpace(version.Origin + " " + version.By)
 			if version.Origin == "file" {

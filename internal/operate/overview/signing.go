@@ -4,11 +4,11 @@ import (
 	"geodns/internal/base/plain"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/server/control"
+	"geodns/internal/steer/world"
 )
 
 // bogus reports the zones that validating resolvers reject.
-func (s *survey) bogus() []control.Incident {
-	sum := s.Status.DNSSEC
+func bogus(sum *control.SigningSummary, cli control.CLI) []control.Incident {
 	if sum == nil || len(sum.Bogus) == 0 {
 		return nil
 	}
@@ -21,15 +21,15 @@ func (s *survey) bogus() []control.Incident {
 		Advice: []control.Advice{
 			users("Yes, if the parent has a DS.", "Validating resolvers return SERVFAIL for the zone."),
 			done("It serves the last version that it has.", ""),
-			todo("Find the cause.", "This shows it, with the remedy:", s.CLI.CommandOn("dnssec status", sum.Bogus[0])),
+			todo("Find the cause.", "This shows it, with the remedy:", cli.CommandOn("dnssec status", sum.Bogus[0])),
 		},
 	}}
 }
 
 // signing returns what to add to a zone's state if it is signed.
-func (s *survey) signing(name string) string {
+func signing(w *world.World, name string) string {
 	if name != "" {
-		if z := s.World.Zones.Get([]byte(zonefile.Apex(name))); z != nil && z.Zone != nil && z.Zone.Signed() {
+		if z := w.Zones.Get([]byte(zonefile.Apex(name))); z != nil && z.Zone != nil && z.Zone.Signed() {
 			return "; signed"
 		}
 	}
