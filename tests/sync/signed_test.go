@@ -188,10 +188,16 @@ func TestSignedRestart(t *testing.T) {
 	text := signedText + "$GENERATE 1-100 h$ A 192.0.2.1\n"
 	s := newNetwork(t).geodns(1, setup{zones: map[string]string{"signed.example": text}, more: "dnssec: {resolver: off}\nzone: {signed.example: {dnssec: on, zonemd: make}}\n"})
 	s.stop()
-	write(t, text+"new A 192.0.2.1\n", s.dir, "zones", "signed.example.zone")
+	write(t, text+"new A 192.0.2.1\n@ DNSKEY 257 3 13 AAAA\n", s.dir, "zones", "signed.example.zone")
 	s.boot()
 	if r := asked(t, s, "udp", "new."+signedZone, dns.TypeA, false); len(r.Answer) != 1 {
 		t.Errorf("the edit is not served:\n%s", s.log())
 	}
 	verifyCopy(t, s)
+	if !strings.Contains(s.log(), "NSEC records are ignored") {
+		t.Errorf("the file's DNSKEY is not reported:\n%s", s.log())
+	}
+	if diff := s.control("zone", "history", "signed.example", "--diff", "2"); !strings.Contains(diff, "+ new.") || strings.Contains(diff, "RRSIG") {
+		t.Errorf("the history shows:\n%s", diff)
+	}
 }

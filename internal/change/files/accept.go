@@ -40,6 +40,9 @@ func (ld *Loader) acceptZones(list []*zonedir.Result) {
 		own = append(own, r)
 	}
 	for i, c := range zonedir.Check(ld.Publisher, own) {
+		if r := own[i]; r.Zone != nil && c.Signed && dnssec.HasOwnRecords(r.Zone) {
+			r.Warn("dnssec-records-ignored", "geodns signs this zone, so the file's DNSKEY, CDS, CDNSKEY, RRSIG and NSEC records are ignored", "remove them from the file")
+		}
 		if r := own[i]; r.Zone != nil && len(c.Dropped) > 0 {
 			r.Warn(ruleDropped, fmt.Sprintf("loading this file deletes %s added by dynamic updates or a former primary (served in serial %d, but missing from the file), starting with: %s",
 				plain.Count(len(c.Dropped), "record"), c.Before.Serial(), zonefile.Lines(c.Dropped, 1)[0]),

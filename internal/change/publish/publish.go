@@ -237,6 +237,7 @@ func (p *Publisher) settle(d *draft, contents map[string]*zone.Zone) error {
 		return err
 	}
 	if d.zone == d.cur {
+		p.Signer.recompiled(d.zone) // a zone that it names in with= may change with it
 		return p.compileStrict(d, contents)
 	}
 	d.unsealed = true
@@ -264,6 +265,8 @@ type Checked struct {
 	// Dropped lists the records from updates or a former primary that would be deleted from Before.
 	Dropped []wire.RR
 	Before  *zone.Zone
+	// Signed is true if geodns signs the zone.
+	Signed bool
 }
 
 // Check predicts the outcome of publishing the changes together.
@@ -274,7 +277,7 @@ func (p *Publisher) Check(changes []Change) []Checked {
 	list := make([]Checked, len(changes))
 	for i, d := range drafts {
 		c := &list[i]
-		c.Dropped, c.Before = p.dropped(d), d.cur
+		c.Dropped, c.Before, c.Signed = p.dropped(d), d.cur, d.sign.keys != nil
 		c.Steering, c.Problems = p.Compile(d.Zone, contents)
 		if t := p.o.Rules.ZoneSettings(d.Apex); t.Strict || t.Updates || d.Zone.Signed() || d.sign.err != nil { // only these zones can fail
 			d.program = c.Steering

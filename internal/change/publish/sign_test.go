@@ -278,6 +278,11 @@ func TestSigningGates(t *testing.T) {
 	for want, spoil := range map[string]func(s *signingServer){
 		"unreadable":      func(s *signingServer) { s.setKeys(nil, errors.New("unreadable")) },
 		"does not belong": func(s *signingServer) { s.setKeys(wrong, nil) },
+		"jumped by 48 hours": func(s *signingServer) {
+			s.Signer.mu.Lock()
+			defer s.Signer.mu.Unlock()
+			s.Signer.shown = s.Signer.shown.Add(-2 * day)
+		},
 		"geodns dnssec resign": func(s *signingServer) {
 			s.stop()
 			time.Sleep(31 * day)
@@ -294,7 +299,9 @@ func TestSigningGates(t *testing.T) {
 				if !strings.Contains(fmt.Sprint(err), want) || !strings.Contains(fmt.Sprint(st.Err), want) || !zone.Diff(good, s.zone()).Empty() {
 					t.Fatalf("want %q and the old version; the update got %v, the status has %v", want, err, st.Err)
 				}
-				s.restart()
+				if !strings.Contains(want, "jumped") { // only a running server can notice that
+					s.restart()
+				}
 			}
 			s.setKeys(testKeys(1), nil)
 			if err := s.Signer.Resign(example); err != nil {
@@ -370,10 +377,11 @@ func (s *signingServer) expectTables() {
 func TestTablesFollowAnotherZone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSigningServer(t, ZoneSettings{}, testKeys(1), hostsNamed("a"))
-		lend := func(text string) {
-			c := Change{Apex: []byte("\x04dict\x00"), Zone: zoneOf(t, "dict.", text)}
+		lend := func(text string, with ...Change) {
+			c := Change{Apex: []byte("\x04dict\x00")}
+			c.Zone, _, _ = WithSerial(zoneOf(t, "dict.", text), 1+9*uint32(len(with)))
 			c.Steering, _ = s.Compile(c.Zone, nil)
-			s.Publish([]Change{c})
+			s.Publish(append(with, c))
 		}
 		const node = "cdn._node TXT \"v=node1; target=%s.cdn.test.\"\n"
 		lend(fmt.Sprintf(node, "one"))
@@ -387,6 +395,9 @@ func TestTablesFollowAnotherZone(t *testing.T) {
 		if s.expect(true, "a").Serial() != first.Serial()+1 {
 			t.Error("the new alias did not make one new version")
 		}
+		s.expectTables()
+		lend(fmt.Sprintf(node, "three"), Change{Apex: example, Zone: zoneOf(t, "example.", s.text)})
+		s.expect(true, "a")
 		s.expectTables()
 	})
 }
@@ -412,6 +423,9 @@ func BenchmarkSign(b *testing.B) {
 	s.Flush()
 	signing := cpu() - before
 	s.compacting.Wait()
+	if err := s.update("second"); err != nil { // compiles all steering once more
+		b.Fatal(err)
+	}
 	for i := 0; b.Loop(); i++ {
 		if i == 0 {
 			before = cpu()

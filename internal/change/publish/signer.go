@@ -21,14 +21,17 @@ import (
 type Signer struct {
 	p    *Publisher
 	loop due.Loop
-	// alone lets one large zone be signed at a time, which bounds the memory.
-	alone sync.Mutex
+	// alone lets one large zone be signed at a time, which bounds the memory. passing keeps two
+	// passes from making the same version twice.
+	alone, passing sync.Mutex
 
 	mu    sync.Mutex // never held while another lock is taken
 	zones map[string]*signedZone
 	queue due.Queue
-	// clockSet is a time at which the clock was trusted. It has a monotonic reading.
-	clockSet time.Time
+	// trusted is when the clock was last trusted, and shown is what it showed then, without the monotonic
+	// reading. vouched is true if an operator confirmed that.
+	trusted, shown time.Time
+	vouched        bool
 }
 
 // signedZone is the state of a zone that is signed, or is about to be.
@@ -40,7 +43,6 @@ type signedZone struct {
 	// has begun or ended. tables is true if the steering may need other tables.
 	reread, tables bool
 	pending        bool // being signed in the background
-	vouched        time.Time
 
 	survey     dnssec.Survey
 	surveyed   uint32 // the serial of survey
@@ -56,7 +58,7 @@ const (
 )
 
 func newSigner(p *Publisher) *Signer {
-	return &Signer{p: p, loop: due.NewLoop(), zones: map[string]*signedZone{}, clockSet: time.Now()}
+	return &Signer{p: p, loop: due.NewLoop(), zones: map[string]*signedZone{}, trusted: time.Now(), shown: time.Now().Round(0)}
 }
 
 // edit changes a zone's state, and schedules a pass after a delay unless one comes earlier. A negative
@@ -122,10 +124,10 @@ func (s *Signer) checkClock(last *zone.Zone) error {
 	defer s.mu.Unlock()
 	now := time.Now()
 	err := dnssec.CheckClock(last, now)
-	if x := s.zones[string(last.Apex())]; x != nil && !x.vouched.IsZero() && now.Sub(x.vouched) < time.Hour {
+	if s.vouched && now.Sub(s.trusted) < time.Hour {
 		err = nil
 	}
-	if step := now.Round(0).Sub(s.clockSet.Round(0)) - now.Sub(s.clockSet); step.Abs() > maxClockStep {
+	if step := now.Sub(s.shown) - now.Sub(s.trusted); step.Abs() > maxClockStep {
 		err = fmt.Errorf("the clock has jumped by %.0f hours", step.Hours())
 	}
 	if err != nil {
@@ -156,9 +158,11 @@ func (s *Signer) Sync(apex []byte) error {
 	return err
 }
 
-// Resign confirms that the clock is right, and then calls Sync.
+// Resign confirms for all zones that the clock is right, and then calls Sync.
 func (s *Signer) Resign(apex []byte) error {
-	s.edit(apex, -1, func(x *signedZone) { x.vouched, s.clockSet = time.Now(), time.Now() })
+	s.mu.Lock()
+	s.trusted, s.shown, s.vouched = time.Now(), time.Now().Round(0), true
+	s.mu.Unlock()
 	s.Refresh()
 	return s.Sync(apex)
 }
@@ -203,6 +207,8 @@ func (s *Signer) Run(ctx context.Context, reread func(apex []byte)) {
 // unsigned zone. large holds the keys of a zone that must be signed in the background,
 // whose result is then passed as prepared.
 func (s *Signer) pass(apex []byte, prepared *zone.Zone) (again time.Duration, large *dnssec.Keys, err error) {
+	s.passing.Lock()
+	defer s.passing.Unlock()
 	unlock := s.p.locks.lock(apex) // waits for a version that is being published
 	served := s.p.conditions.World().Zones.Get(apex)
 	var keys *dnssec.Keys

@@ -104,9 +104,12 @@ func Describe(s *zonestore.Summary, reachable bool) control.Version {
 // errStopScan stops a journal scan early.
 var errStopScan = errors.New("enough")
 
-var signatureTypes = []wire.Type{wire.TypeNSEC, wire.TypeRRSIG, dnssec.TypeTable}
+func isSignature(rr wire.RR) bool {
+	return rr.Type == wire.TypeNSEC || rr.Type == wire.TypeRRSIG || rr.Type == dnssec.TypeTable
+}
 
-// Change returns the changes that produced a version of a zone.
+// Change returns the changes that produced a version of a zone. It leaves out the signatures that geodns
+// made, which would bury the rest.
 func (vs *Commands) Change(name string, serial uint32) (control.ZoneChange, error) {
 	apex, _, err := vs.Find(name)
 	if err != nil {
@@ -126,10 +129,8 @@ func (vs *Commands) Change(name string, serial uint32) (control.ZoneChange, erro
 	}
 	out := control.ZoneChange{Zone: shown, Version: Describe(&list[i], !slices.ContainsFunc(list[:i], func(s zonestore.Summary) bool { return s.Cut }))}
 	err = vs.store.DB.Journal(apex, list[i].From, func(c *zonestore.Change) error {
-		// Signatures come last, so that they never hide what people changed.
-		for _, list := range [...][]wire.RR{c.Del, c.Add} {
-			rank := func(rr wire.RR) int { return slices.Index(signatureTypes, rr.Type) }
-			slices.SortStableFunc(list, func(a, b wire.RR) int { return rank(a) - rank(b) })
+		if dnssec.HasMarker(apex, c.Del) || dnssec.HasMarker(apex, c.Add) {
+			c.Del, c.Add = slices.DeleteFunc(c.Del, isSignature), slices.DeleteFunc(c.Add, isSignature)
 		}
 		out.DelAll, out.AddAll = len(c.Del), len(c.Add)
 		out.Del, out.Add = zonefile.Lines(c.Del, control.MaxLines), zonefile.Lines(c.Add, control.MaxLines)

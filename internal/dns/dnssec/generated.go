@@ -124,6 +124,16 @@ func isKeySet(t wire.Type) bool {
 	return t == wire.TypeDNSKEY || t == wire.TypeCDS || t == wire.TypeCDNSKEY
 }
 
+// HasOwnRecords reports whether the apex of z has records of a type that signing would replace.
+func HasOwnRecords(z *zone.Zone) bool {
+	for it := z.ApexNode().All(); it.Next(); {
+		if generated(z, nil, it.Set.Type) {
+			return true
+		}
+	}
+	return false
+}
+
 // Diff is like zone.Diff, but ignores the records that signing owns if old is Managed.
 func Diff(old, next *zone.Zone) *zone.Changeset {
 	if !Managed(old) {

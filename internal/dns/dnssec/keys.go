@@ -38,7 +38,7 @@ type Keys struct {
 	Entry []Key
 	Data  Key
 	// DS holds the DS records of child zones that are signed here. They replace the child's DS RRset,
-	// if the zone delegates that name.
+	// if the zone delegates that name. A record without data leaves the child with no DS.
 	DS []wire.RR
 	// New is true if no DS can refer to these keys yet, so that a large zone may be served unsigned
 	// until it has been signed in the background.
@@ -241,15 +241,17 @@ func (k *Keys) changes(z *zone.Zone) *zone.Changeset {
 			if room -= 2 + len(rel); room < 0 {
 				continue
 			}
-			children = append(children, rel)
+			children, ds[string(rel)] = append(children, rel), [][]byte{}
 		}
-		ds[string(rel)] = append(ds[string(rel)], rr.Data)
+		if rr.Data != nil {
+			ds[string(rel)] = append(ds[string(rel)], rr.Data)
+		}
 	}
 	for _, rel := range children {
 		set(slices.Concat(rel, apex), wire.TypeDS, k.TTL, ds[string(rel)]...)
 	}
 	for rel := range wire.Records(hiddenRecords(z, childrenName)) {
-		if owner := slices.Concat(rel, apex); ds[string(rel)] == nil && wire.NameLen(owner) == len(owner) {
+		if owner := slices.Concat(rel, apex); ds[string(rel)] == nil && wire.NameLen(owner) == len(owner) && z.Contains(owner) {
 			set(owner, wire.TypeDS, 0)
 		}
 	}

@@ -42,6 +42,9 @@ func Sign(ctx context.Context, r Request) (*zone.Zone, *zone.Changeset, error) {
 	if err := r.Keys.Check(); err != nil {
 		return nil, nil, err
 	}
+	if longest := wire.MaxName - len(childrenName); len(r.Zone.Apex()) > longest {
+		return nil, nil, fmt.Errorf("the zone's name is longer than %d bytes; shorten it, or serve the zone unsigned", longest)
+	}
 	s := &signing{Request: r, ctx: ctx, times: timesOf(r.Zone), withdrawn: map[uint16]bool{}, renew: map[string]bool{}, verified: map[wire.Type]bool{}}
 	for _, name := range r.Renew {
 		s.renew[string(name)] = true
