@@ -121,7 +121,9 @@ func (r *networksReader) readLine() {
 	case r.columns == nil && r.readHeader():
 		return // A bad header can't be skipped.
 	default:
-		r.readRow()
+		if r.readRow(); len(r.errs) > before && row.Doubt.Text != "" && len(r.fields) <= len(r.columns) {
+			r.errs[before].Message += " (" + row.Doubt.Text + ")" // the likely cause
+		}
 	}
 	r.skip(before)
 }

@@ -82,7 +82,8 @@ func TestDoubtfulCells(t *testing.T) {
 		}
 	}
 	for text, want := range map[string]string{
-		"PK\x03\x04\x14": "save the sheet as CSV", "Service unavailable\n": "not a valid prefix", "192.0.2/24;GB\n192.0.2.0/24;GB\n": `"192.0.2/24" is not a valid prefix`,
+		"prefix,lat,lon\n192.0.2.0/24,#N/A,1\n": "#N/A is a spreadsheet error",
+		"PK\x03\x04\x14":                        "save the sheet as CSV", "Service unavailable\n": "not a valid prefix", "192.0.2/24;GB\n192.0.2.0/24;GB\n": `"192.0.2/24" is not a valid prefix`,
 	} {
 		if _, err := loadNetworks(t, text); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %v, want %s", text, err, want)
