@@ -106,3 +106,32 @@ func TestBINDPermissions(t *testing.T) {
 		t.Errorf("the key's file: %v, %v", info, err)
 	}
 }
+
+// TestBINDSigned checks that geodns signs with the key that BIND made.
+func TestBINDSigned(t *testing.T) {
+	t.Parallel()
+	theirs := harness.FreePort(t)
+	dir := unpack(t, "signed", "@PORT@", fmt.Sprint(theirs.Port()))
+	startBIND(t, filepath.Join(dir, "named.conf"), theirs.String(), "example.org")
+	var key *dns.DNSKEY
+	signed := func(server string) func() string {
+		return func() string {
+			m := question("ns1.example.org A")
+			m.IsEdns0().SetDo()
+			keys, err := dns.Exchange(question("example.org DNSKEY"), server)
+			r, other := dns.Exchange(m, server)
+			if err != nil || other != nil || len(keys.Answer) != 1 || len(r.Answer) != 2 {
+				return fmt.Sprint(keys, r, err, other)
+			}
+			if key == nil {
+				key = keys.Answer[0].(*dns.DNSKEY)
+			}
+			if err := r.Answer[1].(*dns.RRSIG).Verify(key, r.Answer[:1]); err != nil || !dns.IsDuplicate(key, keys.Answer[0]) {
+				return fmt.Sprint(keys, r, err)
+			}
+			return ""
+		}
+	}
+	eventually(t, signed(theirs.String()))
+	eventually(t, signed(serve(t, importInto(t, "bind", filepath.Join(dir, "named.conf")), theirs.String()).Addr()))
+}

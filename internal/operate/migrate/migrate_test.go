@@ -20,6 +20,8 @@ import (
 
 const soa = "$TTL 300\n@ SOA ns1 hostmaster 1 2H 30M 2W 300\n@ NS ns1\nns1 A 192.0.2.53\n"
 
+var soaLine = regexp.MustCompile(`(?m)^SOA\n`)
+
 // read imports a source with the given files: BIND's if one is named.conf, else gdnsd's. The line "SOA"
 // stands for the start of a zone.
 func read(t testing.TB, files map[string]string) (*migrate.Import, error) {
@@ -30,7 +32,7 @@ func read(t testing.TB, files map[string]string) (*migrate.Import, error) {
 		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 			t.Fatal(err)
 		}
-		if err := os.WriteFile(path, []byte(regexp.MustCompile(`(?m)^SOA\n`).ReplaceAllLiteralString(text, soa)), 0o644); err != nil {
+		if err := os.WriteFile(path, []byte(soaLine.ReplaceAllLiteralString(text, soa)), 0o644); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -104,7 +104,6 @@ func List(texts ...string) string {
 // Database adds a geolocation database that the source names at the given place. One inside the
 // source is copied; any other stays where its update job puts it.
 func (im *Import) Database(path string, at Pos) {
-	path = im.Source.Find(path, at)
 	s := &im.Settings
 	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
 		im.Differs(at, "geolocation database %s not found, so geodns would use its built-in data; set geo.database in geodns.yaml", path)

@@ -32,7 +32,7 @@ type Source struct {
 	bytes  int64
 	files  int
 	err    error
-	moved  map[string]bool // directories that Find has reported
+	moved  map[string]bool // directories that Locate has reported
 }
 
 func newSource(path string, r *Report) *Source {
@@ -101,10 +101,13 @@ func unreadable(at Pos, err error) error {
 	return at.Errorf("%v", errors.Unwrap(err))
 }
 
-// Find returns where a file or pattern that the source names is on this machine. A source that was
-// copied, such as a git checkout, still has the server's paths, so the ends of the path are also
-// tried in and above the source's directory.
-func (s *Source) Find(path string, at Pos) string {
+// Locate returns where a file or pattern that the source names is on this machine. A relative path
+// starts in base. A source that was copied, such as a git checkout, still has the server's absolute
+// paths, so their ends are also tried in and above the source's directory.
+func (s *Source) Locate(base, path string, at Pos) string {
+	if !strings.HasPrefix(path, "/") && !filepath.IsAbs(path) {
+		return filepath.Join(base, path)
+	}
 	dir, _ := filepath.Abs(s.Dir)
 	// This machine's /etc may hold another server's files.
 	foreign := strings.HasPrefix(filepath.ToSlash(path), "/etc/") && !strings.HasPrefix(dir+"/", "/etc/")

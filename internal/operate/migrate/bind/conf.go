@@ -1,6 +1,7 @@
 package bind
 
 import (
+	"path"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -95,15 +96,9 @@ type loader struct {
 // locate returns the path of a file that the configuration names.
 func (l *loader) locate(name string, at migrate.Pos) string {
 	if !strings.HasPrefix(name, "/") {
-		name = filepath.Join(l.directory, name)
+		name = path.Join(l.directory, name)
 	}
-	if !strings.HasPrefix(filepath.ToSlash(name), "/") {
-		if l.directory != "" && len(migrate.Glob(filepath.Join(l.im.Source.Dir, name))) == 0 && len(migrate.Glob(name)) > 0 {
-			return name // named was started in the working directory
-		}
-		return filepath.Join(l.im.Source.Dir, name)
-	}
-	return l.im.Source.Find(name, at)
+	return l.im.Source.Locate(l.im.Source.Dir, name, at)
 }
 
 // parser parses one file.

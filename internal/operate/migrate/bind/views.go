@@ -96,6 +96,7 @@ func (vs *views) zone(v *view, s *statement) *zone {
 				return other.zones[z.apex]
 			}
 		}
+		im.Differs(s.at, "zone %s was not imported: it is not in view %s", s.word(1), shared.word(1))
 	case v.zones[z.apex] != nil:
 		im.Differs(s.at, "zone %s is already defined at %s", s.word(1), v.zones[z.apex].at)
 	case kind == "hint" || kind == "delegation-only":

@@ -62,12 +62,18 @@ func readZones(c *config, vs *views) (served []*zone) {
 				widened[s] = append(widened[s], z.name())
 			}
 		}
-		if z.secondary && !withheld || !z.secondary && !(withheld && z.stock()) && r.primary(base, z, withheld) && !withheld {
+		kept := !withheld
+		if z.secondary && kept {
+			r.compare(base, z, nil)
+		} else if !z.secondary && (kept || !z.stock()) {
+			kept = r.primary(base, z, withheld) && kept
+		}
+		if kept {
 			served = append(served, z)
 		}
 		for _, v := range vs.list {
 			// Of the versions that are not served, only the loss of updates is worth reporting.
-			if other := v.zones[apex]; other != nil && (other != z || !slices.Contains(served[max(len(served)-1, 0):], z)) {
+			if other := v.zones[apex]; other != nil && (other != z || !kept) {
 				other.block = slices.DeleteFunc(other.block, func(s *statement) bool { return !slices.Contains([]string{"allow-update", "update-policy"}, s.word(0)) })
 			}
 		}
@@ -176,14 +182,16 @@ func (r *zoneReader) primary(base *view, z *zone, withheld bool) bool {
 	return true
 }
 
-// compare finds the names that need steering because the views differ.
+// compare finds the names that need steering because the views differ. d is nil for a secondary zone.
 func (r *zoneReader) compare(base *view, z *zone, d *dialect) {
 	files := map[*view]string{}
 	for _, v := range r.views.list {
 		switch other := v.zones[z.apex]; {
 		case other == nil || v.sample == nil:
-		case other.secondary:
-			r.im.Differs(other.at, "zone %s is a secondary zone in view %s; its clients get the zone of view %s", z.name(), v.name, base.name)
+		case other.secondary || z.secondary:
+			if other.get("primaries", "masters").text() != z.get("primaries", "masters").text() {
+				r.im.Differs(other.at, "zone %s has another source in view %s; its clients get the zone of view %s", z.name(), v.name, base.name)
+			}
 		case r.file(other) != r.file(z):
 			files[v] = r.file(other)
 		}

@@ -161,7 +161,7 @@ type dialect struct {
 }
 
 func (d *dialect) Include(name string, at migrate.Pos) string {
-	return locate(d.im, filepath.Dir(at.File), name, at)
+	return d.im.Source.Locate(filepath.Dir(at.File), name, at)
 }
 
 func (d *dialect) Name(text string, fileOrigin []byte) string {

@@ -72,7 +72,7 @@ func (g *geoMaps) find(v *value) *geoMap {
 	}
 	nets := v.get("nets")
 	if nets.isString() {
-		at, file := nets.at, locate(g.im, filepath.Join(g.im.Source.Dir, "geoip"), nets.text, nets.at)
+		at, file := nets.at, g.im.Source.Locate(filepath.Join(g.im.Source.Dir, "geoip"), nets.text, nets.at)
 		var err error
 		if nets, err = g.load(file, 0, 0); err != nil {
 			g.im.Differs(at, "the networks were not imported: %v", err)
@@ -99,7 +99,7 @@ func (g *geoMaps) source(v *value) {
 		g.im.Differs(old.at, "geodns cannot read legacy GeoIP databases, and would use its built-in data; set geo.database to an .mmdb file")
 	}
 	if db := v.get("geoip2_db"); db != nil {
-		file := locate(g.im, filepath.Join(g.im.Source.Dir, "geoip"), db.text, db.at)
+		file := g.im.Source.Locate(filepath.Join(g.im.Source.Dir, "geoip"), db.text, db.at)
 		if g.database == "" {
 			g.database, g.continents = file, continentsIn(file)
 		} else if g.database != file {

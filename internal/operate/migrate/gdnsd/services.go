@@ -24,7 +24,7 @@ func readStates(l *loader, options *value) (*states, error) {
 	s := &states{im: l.im}
 	dir := options.get("state_dir")
 	at := migrate.Pos{File: l.im.Source.Dir}
-	file := locate(l.im, at.File, path.Join(cmp.Or(dir.String(), "/var/lib/gdnsd"), "admin_state"), at)
+	file := l.im.Source.Locate(at.File, path.Join(cmp.Or(dir.String(), "/var/lib/gdnsd"), "admin_state"), at)
 	if _, err := os.Stat(file); os.IsNotExist(err) {
 		if file = filepath.Join(at.File, "admin_state"); len(migrate.Glob(file)) == 0 {
 			return s, nil

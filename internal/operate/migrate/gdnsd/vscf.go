@@ -263,7 +263,7 @@ func (p *parser) include(depth int) (files []*value, err error) {
 	} else if p.includes == migrate.MaxIncludes {
 		return nil, at.Errorf("includes are nested more than %d deep; check whether a file includes itself", migrate.MaxIncludes)
 	}
-	pattern := locate(p.im, filepath.Dir(at.File), name, at)
+	pattern := p.im.Source.Locate(filepath.Dir(at.File), name, at)
 	paths := []string{pattern}
 	if info, err := os.Stat(pattern); err != nil {
 		if paths = migrate.Glob(pattern); len(paths) == 0 {
@@ -280,12 +280,4 @@ func (p *parser) include(depth int) (files []*value, err error) {
 		files = append(files, f)
 	}
 	return files, nil
-}
-
-// locate returns the path of a file whose name may be relative to dir.
-func locate(im *migrate.Import, dir, name string, at migrate.Pos) string {
-	if strings.HasPrefix(name, "/") {
-		return im.Source.Find(name, at)
-	}
-	return filepath.Join(dir, name)
 }
