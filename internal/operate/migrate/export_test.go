@@ -4,7 +4,7 @@ package migrate
 func (im *Import) Render() map[string]string {
 	im.render()
 	files := map[string]string{}
-	for _, f := range im.files {
+	for _, f := range append(im.files, im.config()) {
 		files[f.name] = f.text
 	}
 	return files

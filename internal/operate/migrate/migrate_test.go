@@ -13,9 +13,11 @@ import (
 
 	"github.com/rogpeppe/go-internal/txtar"
 
+	"geodns/internal/operate/check"
 	"geodns/internal/operate/migrate"
 	"geodns/internal/operate/migrate/bind"
 	"geodns/internal/operate/migrate/gdnsd"
+	"geodns/internal/operate/offline"
 )
 
 const soa = "$TTL 300\n@ SOA ns1 hostmaster 1 2H 30M 2W 300\n@ NS ns1\nns1 A 192.0.2.53\n"
@@ -159,6 +161,17 @@ func TestWrite(t *testing.T) {
 		if !strings.Contains(differences, filepath.Join(out, "zones", "example.net.zone:")) || strings.Contains(differences, "nowhere") || !strings.Contains(notes, "nowhere") {
 			t.Errorf("differences %s, notes %s", differences, notes)
 		}
+	}
+}
+
+func TestZoneNamedLikeBackup(t *testing.T) {
+	im, err := read(t, map[string]string{"zones/site1.backup": soa})
+	out := t.TempDir()
+	if _, other := im.Write(out); err != nil || other != nil {
+		t.Fatal(err, other)
+	}
+	if report, err := offline.Check(filepath.Join(out, migrate.ConfigFile), nil, check.Options{}); err != nil || len(report.Zones) != 1 {
+		t.Errorf("%v, %+v", err, report)
 	}
 }
 

@@ -356,23 +356,22 @@ func (w *rewriter) record(s *scope, r *Record) {
 
 // Records parses the literal text of a zone, and calls f for each record that is valid.
 func (z *Zone) Records(f func(*wire.RR)) {
-	var included []*Text
-	open := func(t *Text) io.ReadCloser {
-		var b strings.Builder
-		for _, p := range t.parts {
-			if b.Write(p.text); p.include != nil {
-				fmt.Fprintf(&b, "$INCLUDE /%d%s", len(included), p.include.rest)
-				included = append(included, p.include.text)
-			}
-		}
-		return io.NopCloser(strings.NewReader(b.String()))
-	}
-	o := zonefile.Options{Origin: z.Apex, MaxSize: maxFile, Open: func(name string) (io.ReadCloser, error) {
-		n, err := strconv.ParseUint(name[1:], 10, 31)
-		if err != nil || int(n) >= len(included) {
+	texts := []*Text{&z.Text} // the file /i holds texts[i]
+	open := func(name string) (io.ReadCloser, error) {
+		n, err := strconv.ParseUint(strings.TrimPrefix(name, "/"), 10, 31)
+		if err != nil || int(n) >= len(texts) {
 			return nil, errors.ErrUnsupported
 		}
-		return open(included[n]), nil
-	}}
-	_, _ = zonefile.Parse(open(&z.Text), o, func(rr *wire.RR, _ zonefile.Pos) error { f(rr); return nil }, func(zonefile.Finding) {})
+		var b strings.Builder
+		for _, p := range texts[n].parts {
+			if b.Write(p.text); p.include != nil {
+				fmt.Fprintf(&b, "$INCLUDE /%d%s", len(texts), p.include.rest)
+				texts = append(texts, p.include.text)
+			}
+		}
+		return io.NopCloser(strings.NewReader(b.String())), nil
+	}
+	o := zonefile.Options{File: "/0", Origin: z.Apex, MaxSize: maxBytes, Open: open, Reopen: open}
+	main, _ := open(o.File)
+	_, _ = zonefile.Parse(main, o, func(rr *wire.RR, _ zonefile.Pos) error { f(rr); return nil }, func(zonefile.Finding) {})
 }

@@ -22,6 +22,13 @@ type Settings struct {
 	databases []string
 }
 
+// ListenOrLoopback makes the server listen on loopback if none of the source's addresses is usable.
+func (s *Settings) ListenOrLoopback(port uint16) {
+	if s.Listen == nil {
+		s.Listen = []netip.AddrPort{netip.AddrPortFrom(netip.MustParseAddr("127.0.0.1"), port)}
+	}
+}
+
 // setting is a key with a value, with the items of a list, or with further keys.
 type setting struct {
 	value, comment string

@@ -18,6 +18,8 @@ type Zone struct {
 	Comment string
 	// Withheld puts the file where it is not served. Such a zone must not be steered.
 	Withheld bool
+
+	file string // its name, once it is written
 }
 
 // Name returns the zone's name as a key of geodns.yaml.
@@ -105,8 +107,8 @@ func (w *zoneWriter) write(z *Zone) {
 		text += "\n" + origin + w.declared.String()
 	}
 	name := w.im.names.unique(dir+"/"+FileName(z.Name()), ".zone")
-	if base := path.Base(name); base != z.Name()+".zone" && !z.Withheld {
-		w.im.Settings.Set(Quote(base), "zone", z.Name(), "file")
+	if z.file = path.Base(name); z.file != z.Name()+".zone" && !z.Withheld {
+		w.im.Settings.Set(Quote(z.file), "zone", z.Name(), "file")
 	}
 	w.im.files = append(w.im.files, file{name: name, text: text, mode: 0o644})
 }

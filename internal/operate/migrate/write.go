@@ -14,6 +14,7 @@ import (
 	"strings"
 
 	"geodns/internal/base/plain"
+	"geodns/internal/change/zonedir"
 	"geodns/internal/config"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/operate/check"
@@ -90,6 +91,16 @@ func (im *Import) Write(dir string) (summary string, err error) {
 			return "", err
 		}
 	}
+	// A zone such as docs.example.new looks like a backup, and is served only if it is listed.
+	found, err := zonedir.NewFinder(filepath.Join(temp, "zones"), zonedir.Layout{Detect: true}).Files()
+	for _, z := range im.zones {
+		if _, ok := slices.BinarySearch(found, z.file); !ok && !z.Withheld {
+			im.Settings.Set(Quote(z.file), "zone", z.Name(), "file")
+		}
+	}
+	if err := cmp.Or(err, im.config().write(temp)); err != nil {
+		return "", err
+	}
 	warnings := im.verify(temp, dir)
 	summary = fmt.Sprintf("%s imported from %s: %s, %s, %s from geodns check\n", plain.Count(served, "zone"), plain.Text(im.Source.Path),
 		plain.Count(len(im.Findings(true)), "difference"), plain.Count(len(im.Findings(false)), "note"), plain.Count(warnings, "warning"))
@@ -106,7 +117,7 @@ func (im *Import) Write(dir string) (summary string, err error) {
 	return summary, err
 }
 
-// render turns the zones and settings into files, and returns the number of zones to serve.
+// render turns the zones into files, and returns the number of zones to serve.
 func (im *Import) render() (served int) {
 	w := &zoneWriter{im: im, declared: declare(im), includes: map[[2]string]string{}}
 	for _, z := range im.zones {
@@ -114,6 +125,16 @@ func (im *Import) render() (served int) {
 			served++
 		}
 	}
+	ignored := "/state/\n/control.sock\n"
+	for _, dir := range im.secrets {
+		ignored += "/" + dir + "/\n"
+	}
+	im.files = append(im.files, file{name: ".gitignore", text: ignored, mode: 0o644})
+	return served + len(im.Settings.root.at([]string{"secondary"}).items)
+}
+
+// config returns geodns.yaml.
+func (im *Import) config() file {
 	s := &im.Settings
 	var head Settings
 	var listen []string
@@ -133,12 +154,7 @@ func (im *Import) render() (served int) {
 	if s.Private {
 		f.mode = 0o600
 	}
-	ignored := "/state/\n/control.sock\n"
-	for _, dir := range im.secrets {
-		ignored += "/" + dir + "/\n"
-	}
-	im.files = append(im.files, f, file{name: ".gitignore", text: ignored, mode: 0o644})
-	return served + len(s.root.at([]string{"secondary"}).items)
+	return f
 }
 
 func (f file) write(dir string) error {

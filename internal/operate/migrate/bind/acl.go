@@ -72,6 +72,7 @@ type acls struct {
 	im    *migrate.Import
 	named map[string]*statement
 	known map[string]*acl // by text
+	pairs map[[2]*acl]*acl
 	steps int
 }
 
@@ -262,7 +263,7 @@ func (a *acls) matches(e *element, c *client) bool {
 		return a.match(e.nested, c) == allowed // a denial inside only means no match
 	}
 	if e.selector != "" && !strings.HasPrefix(e.selector, "key=") {
-		c.uncertain = c.uncertain || c.prefix.Addr().IsGlobalUnicast() && !c.prefix.Addr().IsPrivate() ||
+		c.uncertain = c.uncertain || c.isPublic() ||
 			strings.HasPrefix(c.selector, "asn=") && !strings.HasPrefix(e.selector, "asn=")
 	}
 	return e.selector == "" || slices.Contains(c.has, e.selector)
@@ -279,6 +280,28 @@ func (a *acls) open(l *acl) bool {
 		}
 	}
 	return l == nil || l.open == allowed
+}
+
+// public reports whether a list of the server's own addresses allows one that the public can reach.
+func (a *acls) public(l *acl) bool {
+	return slices.ContainsFunc(clients(l), func(c *client) bool { return (c.String() == "any" || c.isPublic()) && a.allows(l, c) })
+}
+
+// both returns a list that allows the clients that both lists allow. The first may be nil.
+func (a *acls) both(first, second *acl) *acl {
+	if first == nil || second == nil {
+		return second
+	}
+	pair := [2]*acl{first, second}
+	if a.pairs[pair] == nil {
+		others := &acl{elements: []element{{negated: true, nested: first}, {}}, others: []int{0, 1}}
+		a.pairs[pair] = &acl{at: second.at, elements: []element{{negated: true, nested: others}, {nested: second}}, others: []int{0, 1}}
+	}
+	return a.pairs[pair]
+}
+
+func (c *client) isPublic() bool {
+	return c.prefix.Addr().IsGlobalUnicast() && !c.prefix.Addr().IsPrivate()
 }
 
 // stranger returns the client that no list names.
@@ -306,6 +329,9 @@ func clients(lists ...*acl) []*client {
 	}
 	for _, l := range lists {
 		walk(l)
+	}
+	if slices.Contains(lengths, 0) { // the stranger has only one of the families
+		walk(&acl{elements: []element{{prefix: parsePrefix("0/0")}, {prefix: parsePrefix("::/0")}}})
 	}
 	slices.Sort(lengths)
 	lengths = slices.Compact(lengths)

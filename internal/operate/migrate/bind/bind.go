@@ -37,7 +37,7 @@ func Read(im *migrate.Import) error {
 		return err
 	}
 	c.options = c.top.get("options")
-	c.acls = &acls{im: im, named: map[string]*statement{}, known: map[string]*acl{}}
+	c.acls = &acls{im: im, named: map[string]*statement{}, known: map[string]*acl{}, pairs: map[[2]*acl]*acl{}}
 	for _, s := range c.top.all("acl") {
 		c.acls.named[s.value()] = s
 	}
@@ -142,6 +142,7 @@ func (c *config) listen() {
 			}
 		}
 	}
+	c.im.Settings.ListenOrLoopback(standard)
 }
 
 func (c *config) identity() {

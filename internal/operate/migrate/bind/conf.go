@@ -90,6 +90,7 @@ func (s scope) get(names ...string) (found *statement) {
 type loader struct {
 	im        *migrate.Import
 	directory string // of the option, once it has been read
+	outer     string // the name of the top-level statement that is being read
 	words     int
 }
 
@@ -184,7 +185,7 @@ func (p *parser) block(depth int) (list []*statement, err error) {
 			if list = append(list, included...); err != nil {
 				return nil, err
 			}
-		case s.word(0) == "directory" && depth == 1:
+		case s.word(0) == "directory" && depth == 1 && p.outer == "options":
 			p.directory = s.word(1)
 		case s.words != nil || s.hasBlock:
 			list = append(list, s)
@@ -206,7 +207,9 @@ func (p *parser) statement(s *statement, depth int) error {
 			p.take(1)
 			return nil
 		case p.text[0] == '{':
-			p.take(1)
+			if p.take(1); depth == 0 {
+				p.outer = s.word(0)
+			}
 			block, err := p.block(depth + 1)
 			if err != nil {
 				return err

@@ -73,11 +73,7 @@ func (p *peers) remotes(s *statement, from remote, view *statement, seen map[*st
 }
 
 func (p *peers) remotesOf(z *zone, s *statement) []remote {
-	var view *statement
-	if len(z.scope) == 3 {
-		view = z.scope[1]
-	}
-	return p.remotes(s, remote{}, view, map[*statement]bool{})
+	return p.remotes(s, remote{}, z.view.statement, map[*statement]bool{})
 }
 
 // format returns a server for geodns.yaml, where field is the key of its address.
@@ -106,7 +102,7 @@ func (p *peers) format(r remote, field string) string {
 
 // share imports who may transfer and update the zones, who is notified, and where they come from.
 func (p *peers) share(zones []*zone) {
-	var lists []*acl
+	var lists, others []*acl
 	var targets []remote
 	var unset *zone
 	notifyNS, modes := false, map[string]bool{}
@@ -120,7 +116,12 @@ func (p *peers) share(zones []*zone) {
 		if z.stock() {
 			continue
 		}
-		if l := p.acls.compile(allow); l == nil {
+		for _, o := range z.others {
+			if l := p.acls.both(o.view.clients, p.acls.compile(o.scope.get("allow-transfer"))); l != nil && !slices.Contains(others, l) {
+				others = append(others, l)
+			}
+		}
+		if l := p.acls.both(z.view.clients, p.acls.compile(allow)); l == nil {
 			unset = cmp.Or(unset, z)
 		} else if len(allow.words) > 1 {
 			p.im.Differs(allow.at, "geodns cannot limit transfers to a port or to TLS, so none are allowed; set transfer.allow")
@@ -142,7 +143,7 @@ func (p *peers) share(zones []*zone) {
 			p.im.Note(z.at, "the zones notify different servers, but geodns notifies all of them of every zone")
 		}
 	}
-	allow := p.transfers(lists, targets, unset)
+	allow := p.transfers(lists, others, targets, unset)
 	if allow != nil {
 		p.im.Settings.Set(migrate.List(allow...), "transfer", "allow")
 	}
@@ -154,29 +155,31 @@ func (p *peers) share(zones []*zone) {
 	}
 }
 
-// transfers returns transfer.allow. It applies to all zones, so it has only what they all allow.
-func (p *peers) transfers(lists []*acl, notified []remote, unset *zone) (allow []string) {
+// transfers returns transfer.allow. It applies to all zones, so it has only what all their lists allow.
+// others holds the lists of the views that are not served.
+func (p *peers) transfers(lists, others []*acl, notified []remote, unset *zone) (allow []string) {
 	if unset != nil {
-		p.im.Note(unset.at, "without allow-transfer, BIND 9.18 lets anyone transfer a zone and 9.20 nobody; check that transfer.allow lists your secondaries, and only them")
+		p.im.Note(unset.at, "without allow-transfer, BIND 9.18 lets anyone transfer a zone and 9.20 nobody; geodns lets all in transfer.allow transfer %s and zones like it: check that it lists your secondaries, and only them", unset.name())
 	}
-	if lists == nil {
-		for _, r := range notified {
-			if allow = append(allow, r.addr.Addr().String()); r.key != "" {
-				allow[len(allow)-1] = "key:" + keyName(r.key)
-			}
+	var granted []*client
+	if lists != nil {
+		granted, notified = p.acls.common(lists...), nil
+	}
+	for _, r := range notified {
+		if a := r.addr.Addr(); r.key == "" {
+			granted = append(granted, &client{prefix: netip.PrefixFrom(a, a.BitLen())})
+		} else {
+			granted = append(granted, &client{selector: "key=" + keyName(r.key)})
 		}
-		slices.Sort(allow)
-		return slices.Compact(allow)
 	}
-	granted := p.acls.common(lists...)
 	for _, c := range granted {
 		if c.String() == "any" {
 			allow = append(allow, "0.0.0.0/0", "::/0")
-		} else if !c.isKey() || p.keys.use(c.selector[len("key="):], lists[0].at) {
+		} else if !slices.Contains(allow, c.String()) && (!c.isKey() || p.keys.use(c.selector[len("key="):], p.top.at)) {
 			allow = append(allow, c.String())
 		}
 	}
-	for _, l := range lists {
+	for _, l := range append(lists, others...) {
 		if lost := p.acls.missing(l, granted); lost != nil {
 			p.im.Differs(l.at, "transfers are refused to %s: transfer.allow applies to all zones, without exceptions or conditions; add those that may have every zone", plain.List(lost, 10))
 			for _, name := range lost {

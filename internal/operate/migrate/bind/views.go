@@ -19,8 +19,10 @@ import (
 // view is a view, or the whole configuration if it has none.
 type view struct {
 	*statement
-	name  string
-	zones map[string]*zone // by apex
+	name    string
+	zones   map[string]*zone // by apex
+	clients *acl
+	hidden  bool // it is only for the server's private addresses
 	// sample is one of its clients, or nil if only signed queries reach it.
 	sample *client
 }
@@ -44,23 +46,24 @@ type route struct {
 
 func readViews(c *config) *views {
 	vs := &views{c: c, policies: map[string]*migrate.Policy{}}
-	var lists []*acl
 	for _, s := range c.top.all("view") {
 		if !isInternet(s) || s.get("match-recursive-only").value() == "yes" {
 			c.im.Differs(s.at, "view %s is for another class or for recursive queries, and was not imported", s.word(1))
 			s.block = nil
 			continue
 		}
-		if to := s.get("match-destinations"); !c.acls.open(c.acls.compile(to)) {
-			c.im.Differs(to.at, "geodns answers alike on all its addresses; view %s was read as if no client reached it", s.word(1))
-			lists = append(lists, &acl{})
-		} else {
-			lists = append(lists, c.acls.compile(s.get("match-clients")))
+		v := &view{statement: s, name: s.word(1), clients: c.acls.compile(s.get("match-clients"))}
+		const alike = "geodns answers alike on all its addresses; view %s was read as if %s"
+		if to := s.get("match-destinations"); !c.acls.public(c.acls.compile(to)) {
+			c.im.Differs(to.at, alike, v.name, "no client reached it")
+			v.hidden = true
+		} else if !c.acls.open(c.acls.compile(to)) {
+			c.im.Differs(to.at, alike, v.name, "it had no match-destinations")
 		}
-		vs.list = append(vs.list, &view{statement: s, name: s.word(1)})
+		vs.list = append(vs.list, v)
 	}
 	if vs.list == nil {
-		vs.list, lists = []*view{{statement: c.top}}, []*acl{nil}
+		vs.list = []*view{{statement: c.top}}
 	}
 	seen := map[string]bool{}
 	for _, v := range vs.list {
@@ -73,7 +76,7 @@ func readViews(c *config) *views {
 			}
 		}
 	}
-	vs.route(lists)
+	vs.route()
 	return vs
 }
 
@@ -83,7 +86,7 @@ func isInternet(s *statement) bool { return strings.EqualFold(cmp.Or(s.word(2), 
 func (vs *views) zone(v *view, s *statement) *zone {
 	im := vs.c.im
 	apex, err := zonefile.ParseNameLower(strings.TrimSuffix(s.word(1), ".")+".", nil)
-	z := &zone{statement: s, apex: string(apex), scope: scope{s, vs.c.options}}
+	z := &zone{statement: s, apex: string(apex), view: v, scope: scope{s, vs.c.options}}
 	if v.statement != vs.c.top {
 		z.scope = scope{s, v.statement, vs.c.options}
 	}
@@ -119,14 +122,20 @@ func because(text string) string {
 }
 
 // route finds the view of each client, and keeps the selectors that make a difference.
-func (vs *views) route(lists []*acl) {
+func (vs *views) route() {
+	var lists []*acl
+	for _, v := range vs.list {
+		if lists = append(lists, v.clients); v.hidden {
+			lists[len(lists)-1] = &acl{}
+		}
+	}
 	all := slices.DeleteFunc(clients(lists...), (*client).isKey)
 	bySelector, byPrefix := map[string]*view{}, map[netip.Prefix]*view{}
 	for _, c := range all {
 		var v *view
 		if i := slices.IndexFunc(lists, func(l *acl) bool { return vs.c.acls.allows(l, c) }); i >= 0 {
 			v = vs.list[i]
-			if v.sample = cmp.Or(v.sample, c); c.uncertain && c.prefix.Bits() != 0 {
+			if v.sample = cmp.Or(v.sample, c); c.uncertain {
 				vs.c.im.Differs(v.at, "a geoip element may match some of this view's networks or autonomous systems first; in a map, net= and then asn= always win")
 			}
 		}
@@ -152,7 +161,11 @@ func (vs *views) route(lists []*acl) {
 				around = v
 			}
 		}
-		if needed || r.view != around {
+		if c.prefix.Bits() == 0 && (r.view == nil || located) {
+			if r.view != nil && r.view != around {
+				vs.c.im.Differs(r.view.at, "this view is the default for one address family only, but a map has one default")
+			}
+		} else if needed || r.view != around {
 			vs.routes = append(vs.routes, r)
 		}
 	}

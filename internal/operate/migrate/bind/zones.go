@@ -20,10 +20,22 @@ type zone struct {
 	*statement
 	apex      string // in lower-case wire form
 	scope     scope
+	view      *view
 	secondary bool
+	// others holds the zone in the other views, if this one is served.
+	others []*zone
 }
 
 func (z *zone) name() string { return migrate.ZoneName([]byte(z.apex)) }
+
+// source identifies a secondary zone's primaries and keys.
+func (z *zone) source() string {
+	text := z.get("primaries", "masters").text()
+	for _, server := range z.view.all("server") {
+		text += server.word(1) + server.text()
+	}
+	return text
+}
 
 var stockName = regexp.MustCompile(`^(localhost(\.localdomain)?|(0|127|255|(1\.)?0\.0\.127)\.in-addr\.arpa|[01]?(\.?0){31}\.ip6\.arpa)$`)
 
@@ -43,7 +55,11 @@ type zoneReader struct {
 func readZones(c *config, vs *views) (served []*zone) {
 	r := &zoneReader{c, vs}
 	public := func(apex string) bool {
-		return vs.fallback != nil && vs.fallback.zones[apex] != nil && c.acls.allows(c.acls.compile(vs.fallback.zones[apex].scope.get("allow-query")), stranger())
+		if vs.fallback == nil || vs.fallback.zones[apex] == nil {
+			return false
+		}
+		s := vs.fallback.zones[apex].scope
+		return c.acls.allows(c.acls.compile(s.get("allow-query")), stranger()) && c.acls.public(c.acls.compile(s.get("allow-query-on")))
 	}
 	// A server without public zones is protected by its network, which the report says.
 	mixed := slices.ContainsFunc(vs.apexes, func(apex string) bool { return public(apex) && !vs.fallback.zones[apex].stock() })
@@ -72,9 +88,12 @@ func readZones(c *config, vs *views) (served []*zone) {
 			served = append(served, z)
 		}
 		for _, v := range vs.list {
-			// Of the versions that are not served, only the loss of updates is worth reporting.
+			// Of the versions that are not served, only what peers lose is worth reporting.
 			if other := v.zones[apex]; other != nil && (other != z || !kept) {
-				other.block = slices.DeleteFunc(other.block, func(s *statement) bool { return !slices.Contains([]string{"allow-update", "update-policy"}, s.word(0)) })
+				other.block = slices.DeleteFunc(other.block, func(s *statement) bool {
+					return !slices.Contains([]string{"allow-update", "update-policy", "allow-transfer", "also-notify"}, s.word(0))
+				})
+				z.others = append(z.others, other)
 			}
 		}
 	}
@@ -88,7 +107,7 @@ func readZones(c *config, vs *views) (served []*zone) {
 // has the zone and clients.
 func (r *zoneReader) base(apex string) (base *view) {
 	for _, v := range r.views.list {
-		if v.zones[apex] != nil && (base == nil || v.sample != nil && base != r.views.fallback) {
+		if v.zones[apex] != nil && (base == nil || base.sample == nil || v.sample != nil && base != r.views.fallback) {
 			base = v
 		}
 	}
@@ -171,7 +190,9 @@ func (r *zoneReader) primary(base *view, z *zone, withheld bool) bool {
 			out.Steer(*s)
 		}
 	}
-	out.Comment, out.Withheld = z.comment, withheld
+	if out.Comment, out.Withheld = z.comment, withheld; base.name != "" {
+		out.Comment = strings.TrimSpace("From the view " + base.name + ".\n" + z.comment)
+	}
 	r.im.Add(out)
 	r.journal(z)
 	if d.unsign && !withheld {
@@ -189,7 +210,7 @@ func (r *zoneReader) compare(base *view, z *zone, d *dialect) {
 		switch other := v.zones[z.apex]; {
 		case other == nil || v.sample == nil:
 		case other.secondary || z.secondary:
-			if other.get("primaries", "masters").text() != z.get("primaries", "masters").text() {
+			if other.source() != z.source() {
 				r.im.Differs(other.at, "zone %s has another source in view %s; its clients get the zone of view %s", z.name(), v.name, base.name)
 			}
 		case r.file(other) != r.file(z):

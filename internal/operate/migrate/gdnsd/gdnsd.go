@@ -94,6 +94,7 @@ func readOptions(im *migrate.Import, o *value) {
 			s.Listen = append(s.Listen, to)
 		}
 	}
+	s.ListenOrLoopback(port)
 	nsid, _ := hex.DecodeString(o.get("nsid").String())
 	if text := cmp.Or(o.get("nsid_ascii").String(), string(nsid)); text != "" {
 		s.Set(migrate.Quote(text), "identity", "nsid")

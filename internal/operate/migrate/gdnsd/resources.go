@@ -79,10 +79,7 @@ func (r *resources) find(reference string, at migrate.Pos, depth int) *node {
 		return n
 	}
 	n := &node{at: at}
-	if depth > migrate.MaxNesting {
-		_ = r.im.Source.Fail(at.Errorf("resources are nested more than %d deep; check whether %s refers to itself", migrate.MaxNesting, reference))
-	}
-	if r.im.Source.Err() != nil {
+	if r.tooDeep(at, depth) {
 		return n
 	}
 	plugin, name, _ := strings.Cut(reference, "!")
@@ -112,6 +109,14 @@ func (r *resources) find(reference string, at migrate.Pos, depth int) *node {
 	return n
 }
 
+// tooDeep ends the import if resources are nested too deeply, and reports whether it has ended.
+func (r *resources) tooDeep(at migrate.Pos, depth int) bool {
+	if depth > migrate.MaxNesting {
+		_ = r.im.Source.Fail(at.Errorf("resources are nested more than %d deep; check whether one refers to itself", migrate.MaxNesting))
+	}
+	return r.im.Source.Err() != nil
+}
+
 func (n *node) branch(name string) *branch {
 	if i := slices.IndexFunc(n.branches, func(b *branch) bool { return b.name == name }); i >= 0 {
 		return n.branches[i]
@@ -122,6 +127,9 @@ func (n *node) branch(name string) *branch {
 // build translates the resource s[0].
 func (r *resources) build(plugin, name string, s scope, depth int) *node {
 	n := &node{at: s[0].at}
+	if r.tooDeep(n.at, depth) {
+		return n
+	}
 	switch plugin {
 	case "geoip", "metafo":
 		r.meta(n, plugin, name, s, depth)
