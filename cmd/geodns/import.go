@@ -18,6 +18,7 @@ func newImport() *cobra.Command {
 	return newGroup("import", "Convert another server's configuration and zones",
 		newImportKind("gdnsd", "DIRECTORY", "Convert a gdnsd configuration directory", gdnsd.Read),
 		newImportKind("bind", "NAMED.CONF", "Convert a BIND configuration and its zones", bind.Read),
+		newImportRoute53(),
 	)
 }
 
