@@ -97,10 +97,11 @@ func (o *Options) adjust(w *workspace) func(*config.Config) {
 	return func(c *config.Config) {
 		c.Listen, c.HTTP, c.Log.Format = listen, o.page(), config.FormatText
 		c.Store, c.Control = w.path(storeFile), w.path(controlSocket)
+		c.DNSSEC = config.DNSSEC{Resolver: config.Resolver{Off: true}} // no query may leave the machine
 		for _, n := range nodes() {
 			c.ProbeAllow = append(c.ProbeAllow, netip.PrefixFrom(n.Addr, 32))
 		}
-		c.ZoneList = append(c.ZoneList, config.Zone{Name: apex, File: zoneFile, Serial: config.SerialAuto})
+		c.ZoneList = append(c.ZoneList, config.Zone{Name: apex, File: zoneFile, Serial: config.SerialAuto, DNSSEC: config.Signing{On: true}})
 		slices.SortFunc(c.ZoneList, func(a, b config.Zone) int { return strings.Compare(a.Name, b.Name) })
 	}
 }

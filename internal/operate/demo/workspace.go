@@ -116,6 +116,7 @@ func (w *workspace) clear() {
 	for _, file := range []string{w.zone(), w.path(storeFile), w.path(storeFile + ".serials"), w.path(demoSocket)} {
 		_ = os.Remove(file) // the file may not exist
 	}
+	_ = os.RemoveAll(w.path("keys"))
 }
 
 func (w *workspace) close() {
