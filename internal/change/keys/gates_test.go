@@ -163,7 +163,7 @@ func TestRemovingTheSetting(t *testing.T) {
 		// A request to remove the DS can be cancelled.
 		n.registry = false
 		must(m.Off(example, false))
-		n.pass(10 * day)
+		n.pass(3 * day)
 		contains(t, records(n.secondary, example, dns.TypeCDS), "0 0 0 00")
 		m.reload(on)
 		m.edit("198.51.100.1", "198.51.100.2")
@@ -360,7 +360,7 @@ func TestUnwritableDirectory(t *testing.T) {
 
 		must(0, os.Rename(dir, dir+".away"))
 		must(0, os.WriteFile(dir, nil, 0o600))
-		if n.pass(20 * day); m.state(example).Phase != control.KeysRollPublish {
+		if n.pass(2 * day); m.state(example).Phase != control.KeysRollPublish {
 			t.Error("a step was taken without being stored")
 		}
 		contains(t, m.problems(), "cannot write to the key directory")

@@ -54,8 +54,11 @@ func (p public) digest(zone string) []byte {
 // namedBy reports whether a DS record stands for the key. Tag and algorithm decide if the digest
 // type is unknown.
 func (p public) namedBy(zone string, ds *dns.DS) bool {
+	if ds.KeyTag != p.tag() || ds.Algorithm != p.Algorithm {
+		return false
+	}
 	own := p.record(zone).ToDS(ds.DigestType)
-	return ds.KeyTag == p.tag() && ds.Algorithm == p.Algorithm && (own == nil || strings.EqualFold(own.Digest, ds.Digest))
+	return own == nil || strings.EqualFold(own.Digest, ds.Digest)
 }
 
 // collides reports whether two keys share a tag, now or once either is revoked (RFC 5011 2.1).

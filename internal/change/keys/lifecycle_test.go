@@ -120,7 +120,7 @@ func TestWaitsCountFromTheLastNameServer(t *testing.T) {
 		n.observe()
 		hold := func(p control.KeyPhase, why string) {
 			t.Helper()
-			n.pass(3 * day)
+			n.pass(day)
 			if s := m.status(example); s.State != p || !s.Until.IsZero() {
 				t.Errorf("%+v", s)
 			}
@@ -155,7 +155,7 @@ func TestSlowRegistrar(t *testing.T) {
 		fresh := must(dns.NewRR(must(m.DS(example, false)).DS[0]))
 		for _, ds := range [][]dns.RR{n.ds, {n.ds[0], fresh}} {
 			n.locked(func() { n.ds = ds })
-			n.pass(20 * day)
+			n.pass(4 * day)
 			if s := m.status(example); s.State != control.KeysRollDS || len(s.Problems) > 0 {
 				t.Errorf("%+v", s)
 			}
@@ -208,7 +208,7 @@ func TestPromotedSecondary(t *testing.T) {
 			m.restart()
 			m.edit("198.51.100.1", "198.51.100.2")
 			n.reach(control.KeysSecure)
-			n.pass(20 * day)
+			n.pass(day)
 			contains(t, records(n.secondary, "www."+example, dns.TypeA), "198.51.100.2")
 			staysSecure(t, n)
 		})

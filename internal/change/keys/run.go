@@ -17,10 +17,10 @@ import (
 )
 
 const (
-	// After a change, the pause between a zone's checks doubles from firstPause to maxPause. A secure
-	// zone is checked every restPause.
+	// After a change, the pause between a zone's checks doubles from firstPause to maxPause, or to
+	// restPause if the zone is secure or only waits for caches.
 	firstPause, maxPause, restPause = time.Second, 10 * time.Minute, time.Hour
-	// saveEvery is how much of a wait a restart can undo.
+	// saveEvery limits how often the progress of a wait is stored.
 	saveEvery = 5 * time.Minute
 	// maxChecks limits the zones that are checked at once.
 	maxChecks = 16
@@ -151,10 +151,10 @@ func (k *Keeper) schedule(e *entry, local bool) {
 	if e.item.Scheduled() && e.pause == 0 || !s.active() && s.Phase != control.KeysStandby && e.refusal == nil {
 		return
 	}
-	e.pause = min(max(firstPause, 2*e.pause), maxPause)
-	pause := e.pause
+	e.pause = min(max(firstPause, 2*e.pause), restPause)
+	pause := min(e.pause, maxPause)
 	if left := s.wait() - s.Waited; s.Waiting && left > 0 {
-		pause = min(maxPause, left)
+		pause = min(e.pause, left)
 	} else if e.refusal == nil && e.value != nil && s.Phase == control.KeysSecure && e.seen.servers.why == "" || !local {
 		pause = restPause
 	}
