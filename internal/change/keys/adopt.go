@@ -86,7 +86,8 @@ func (s *state) foreign(last *zone.Zone) *zone.Zone {
 
 // adopt returns s with the given keys in place of its own. before is the version that another signer
 // made, or nil. Its other keys stay published for a while, since caches hold their signatures.
-func (s state) adopt(pairs []*pair, before *zone.Zone, now time.Time) (state, error) {
+// unneeded lists keys that no DS names.
+func (s state) adopt(pairs []*pair, before *zone.Zone, unneeded []public, now time.Time) (state, error) {
 	published, all := keysOf(before), usable(pairs, now)
 	var entry, data []public
 	for _, p := range all {
@@ -103,7 +104,7 @@ func (s state) adopt(pairs []*pair, before *zone.Zone, now time.Time) (state, er
 	// The parent's DS may name any key-signing key that signs.
 	missing := slices.DeleteFunc(slices.Clone(published), func(p public) bool {
 		inUse := requested(before, p) || p.entry() && p.Flags&dns.REVOKE == 0 && (signedBy(before, wire.TypeDNSKEY, p) || !before.Signed())
-		return !inUse || slices.Contains(entry, p)
+		return !inUse || slices.Contains(entry, p) || slices.Contains(unneeded, p)
 	})
 	switch {
 	case len(missing) > 0:

@@ -6,7 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
+
+	"github.com/miekg/dns"
 
 	"geodns/internal/dns/zone"
 	"geodns/internal/server/control"
@@ -75,13 +78,15 @@ func (k *Keeper) DS(name string, force bool) (control.Signing, error) {
 		if err := e.mustSign(); err != nil || len(s.offered()) > 0 || !force || s.Phase == control.KeysLeaving {
 			return err
 		}
-		s.Keys, s.Exposed = slices.Clone(s.Keys), true
+		s.Keys, s.Exposed, s.Withdrawn = slices.Clone(s.Keys), true, false
 		for i := range s.Keys {
 			s.Keys[i].Offered = s.Keys[i].signsKeys() && s.Keys[i].Role != next
 		}
 		return k.commit(e, s)
 	})
 	switch {
+	case err == nil && !force && (out.Overdue || k.Publisher.Signer.Status(apexOf(out.Zone)).Err != nil):
+		return out, fmt.Errorf("a DS could break %s at this point: %s", out.Zone, strings.Join(out.Problems, "; "))
 	case err != nil, len(out.DS) > 0:
 		return out, err
 	case out.State == control.KeysLeaving:
@@ -216,19 +221,32 @@ func (k *Keeper) Import(o control.ImportRequest) (out control.Signing, err error
 // install restores the files of keys in use, or else replaces the zone's keys.
 func (k *Keeper) install(e *entry, pairs []*pair, served *zone.Zone, parent delegation, force bool) (err error) {
 	s, now := e.state, time.Now()
-	if s.active() && s.foreign(served) == nil && !k.Settings.Secondary(apexOf(s.Zone)) {
+	before := s.foreign(served)
+	if s.active() && before == nil && !k.Settings.Secondary(apexOf(s.Zone)) {
 		own := s.with(key.signs)
+		given := func(one key) bool {
+			return slices.ContainsFunc(pairs, func(p *pair) bool { return p.public == one.public })
+		}
+		lost := func(one key) bool {
+			_, err := k.load(e, one.public)
+			return err != nil && !given(one)
+		}
 		switch {
-		case slices.ContainsFunc(pairs, func(p *pair) bool {
-			return slices.ContainsFunc(own, func(k key) bool { return k.public == p.public })
-		}):
+		case slices.ContainsFunc(own, given) && !slices.ContainsFunc(own, lost):
 			return k.commit(e, s, pairs...)
+		case slices.ContainsFunc(own, given):
+			before = served
 		case s.Exposed && !force && (len(parent.ds) == 0 || s.matches(parent.ds, key.signsKeys) > 0):
 			return fmt.Errorf("it is signed with key %d, whose DS the parent may have; to replace a key safely, run %s, or use --force", own[0].tag(), s.command("roll"))
+		default:
+			s = s.end(now)
 		}
-		s = s.end(now)
 	}
-	if s, err = s.adopt(pairs, s.foreign(served), now); err != nil {
+	// A roll-over whose new key is lost can be abandoned until the parent has that key's DS.
+	unneeded := slices.DeleteFunc(keysOf(before), func(p public) bool {
+		return !force && (len(parent.ds) == 0 || slices.ContainsFunc(parent.ds, func(ds *dns.DS) bool { return p.namedBy(s.Zone, ds) }))
+	})
+	if s, err = s.adopt(pairs, before, unneeded, now); err != nil {
 		return err
 	}
 	if len(parent.ds) > 0 && s.matches(parent.ds, key.signsKeys) == 0 && !force {

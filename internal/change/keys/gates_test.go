@@ -122,23 +122,91 @@ func TestStartingOverWithoutTheKey(t *testing.T) {
 	})
 }
 
-// Without store and keys, only the parent shows that the zone was signed.
+// Without store and keys, only the parent or a secondary shows that the zone was signed.
+func TestLostDisk(t *testing.T) {
+	t.Parallel()
+	for silent, sign := range map[string]string{"192.0.2.2": "the parent's DS names key", "192.0.2.53": "secondary 192.0.2.2:53 answers with other keys"} {
+		simulate(t, func(t *testing.T, n *internet) {
+			first := n.secure()
+			backup := must(first.Export(example))
+			first.stop()
+			n.silent[silent] = true
+			m := n.newMachine(on + "transfer: {notify: [\"192.0.2.2:53\"]}\n")
+			m.zoneFiles[example] = strings.NewReplacer(" 1 3600", " 99 3600", "198.51.100.1", "198.51.100.2").Replace(exampleFile)
+			m.start()
+			if n.pass(2 * time.Hour); m.serving(example) != nil || len(m.keyFiles("*")) > 0 {
+				t.Errorf("%+v", m.status(example))
+			}
+			contains(t, m.problems(), sign, "geodns dnssec import")
+			n.locked(func() { clear(n.silent) })
+			contains(t, errorOf(m.Import(control.ImportRequest{Files: must(generate(example, dns.ED25519, nil)).files()})), "which is not among them")
+			must(m.Import(control.ImportRequest{Files: backup}))
+			recovers(t, n)
+		})
+	}
+}
+
 func TestDSWithoutItsKey(t *testing.T) {
 	t.Parallel()
 	simulate(t, func(t *testing.T, n *internet) {
-		first := n.secure()
-		backup := must(first.Export(example))
-		first.stop()
-		m := n.newMachine(on)
-		m.start()
+		m := n.secure()
+		n.locked(func() { n.ds[0] = must(generate(example, dns.ED25519, nil)).record(example).ToDS(dns.SHA256) })
+		time.Sleep(61 * time.Minute)
 		sum, warnings := m.Summary()
 		contains(t, warnings, "the parent's DS names key", "validating resolvers reject it")
 		contains(t, sum.Bogus, example)
-		contains(t, errorOf(m.Import(control.ImportRequest{Files: must(generate(example, dns.ED25519, nil)).files()})), "which is not among them")
-		must(m.Import(control.ImportRequest{Files: backup}))
-		m.edit(" 1 3600", " 99 3600")
-		m.edit("198.51.100.1", "198.51.100.2")
+	})
+}
+
+func TestNewKeyLostInRollOver(t *testing.T) {
+	t.Parallel()
+	for _, lost := range []string{"K*", "K*.private"} {
+		simulate(t, func(t *testing.T, n *internet) {
+			m := n.secure()
+			backup := must(m.Export(example))
+			n.registry = false
+			must(m.Roll(example))
+			n.reach(control.KeysRollDS)
+			m.stop()
+			m.remove(m.keyFiles(lost)...)
+			m.start()
+			keepsLastVersion(t, n, "geodns dnssec import")
+			contains(t, errorOf(m.DS(example, false)), "cannot sign")
+			must(m.Import(control.ImportRequest{Files: backup}))
+			recovers(t, n)
+		})
+	}
+}
+
+func TestUnsignedFileBeforeTheSetting(t *testing.T) {
+	t.Parallel()
+	files, signed := bindZone(t, "ECDSAP256SHA256")
+	simulate(t, func(t *testing.T, n *internet) {
+		m := n.newMachine(off)
+		m.zoneFiles[example] = signed
+		m.start()
+		n.delegate(m.serving(example))
+		n.observe()
+		if s := must(m.Import(control.ImportRequest{Files: files})); len(s.Problems) > 0 || !strings.Contains(s.Todo, "dnssec: on") {
+			t.Errorf("%+v", s)
+		}
+		m.zoneFiles[example] = exampleFile
+		keepsLastVersion(t, n)
+		m.reload(on)
 		recovers(t, n)
+	})
+}
+
+func TestSecondaryThatDoesNotFollow(t *testing.T) {
+	t.Parallel()
+	simulate(t, func(t *testing.T, n *internet) {
+		m := n.secure()
+		n.stalled = true
+		n.pass(time.Until(m.status(example).Expires) - 2*day)
+		contains(t, m.problems(), "ns2.example.net. (192.0.2.2) has signatures that expire on")
+		ahead, _, err := publish.WithSerial(m.serving(example), 100)
+		n.locked(func() { n.secondary = must(ahead, err) })
+		contains(t, m.problems(), "has serial 100, so it ignores")
 	})
 }
 
@@ -312,9 +380,13 @@ func TestParentServedHere(t *testing.T) {
 	simulate(t, func(t *testing.T, n *internet) {
 		m := n.newMachine("zone: {\"*\": {dnssec: on}}\n")
 		const child = "sub." + example
-		m.zoneFiles[example] += "sub NS ns1\n"
 		m.zoneFiles[child] = "@ 60 SOA ns1.example.org. h 1 3600 600 604800 60\n@ 60 NS ns1.example.org.\n"
 		m.start()
+		if n.pass(day); len(n.ds) > 0 {
+			t.Error("the DS was offered although a child is not delegated")
+		}
+		contains(t, m.problems(), "zone sub.example.org. is served here but not delegated")
+		m.edit("www", "sub NS ns1\nwww")
 		follows := func(want control.KeyPhase, records int) {
 			t.Helper()
 			n.pass(day)
@@ -322,11 +394,9 @@ func TestParentServedHere(t *testing.T) {
 				t.Errorf("%+v", s)
 			}
 		}
-		if s := m.status(child); len(s.ParentDS) > 0 {
-			t.Errorf("the DS comes too early: %+v", s)
-		}
 		follows(control.KeysSecure, 1)
 		first := m.status(child).DS[0]
+		m.edit("www", first+"\nwww")
 		m.restart()
 		must(m.Roll(child))
 		if follows(control.KeysSecure, 1); m.status(child).DS[0] == first {
@@ -334,9 +404,16 @@ func TestParentServedHere(t *testing.T) {
 		}
 		m.reload(on)
 		must(m.Off(child, false))
-		if follows(control.KeysOff, 0); len(records(n.secondary, child, dns.TypeDS)) > 0 {
-			t.Error("the DS was not removed")
+		follows(control.KeysOff, 0)
+		m.restart()
+		if m.edit("198.51.100.1", "198.51.100.2"); len(records(m.serving(example), child, dns.TypeDS)) > 0 {
+			t.Error("the DS from the parent's file is back")
 		}
+
+		m.zoneFiles["plain."+example] = m.zoneFiles[child]
+		m.edit("www", "plain NS ns1\nplain DS 1 13 9 AB\nwww")
+		m.load()
+		contains(t, m.problems(), "zone plain.example.org. has a DS but is not signed")
 	})
 }
 

@@ -117,8 +117,8 @@ func TestTagsAreUnique(t *testing.T) {
 	}
 	twin := a
 	twin.Key = base64.StdEncoding.EncodeToString(append(a.rdata()[4:], 0, 0))
-	contains(t, errorOf(state{Zone: example}.adopt([]*pair{{public: a}, {public: twin}}, nil, time.Now())), "two keys have the tag 5000")
-	contains(t, errorOf(state{Zone: example}.adopt([]*pair{{public: a}, {public: public{256, 13, "AAAA"}}}, nil, time.Now())), "two algorithms")
+	contains(t, errorOf(state{Zone: example}.adopt([]*pair{{public: a}, {public: twin}}, nil, nil, time.Now())), "two keys have the tag 5000")
+	contains(t, errorOf(state{Zone: example}.adopt([]*pair{{public: a}, {public: public{256, 13, "AAAA"}}}, nil, nil, time.Now())), "two algorithms")
 }
 
 // TestParentOverSockets asks a resolver of its own.

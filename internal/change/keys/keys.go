@@ -11,6 +11,7 @@ package keys
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"iter"
@@ -42,6 +43,7 @@ type Keeper struct {
 	hasStore bool
 	observer observer
 	loop     due.Loop
+	faults   childFaults
 
 	mu    sync.Mutex // never held while publishing, or waiting for the network
 	zones map[string]*entry
@@ -53,6 +55,8 @@ type Keeper struct {
 	unreadable error
 	listed     time.Time
 	damaged    map[string]error // unusable state files, by filePrefix
+	// askAgain is when For may next ask other servers.
+	askAgain time.Time
 }
 
 // entry is a zone that has keys, or should have.
@@ -175,6 +179,9 @@ func (k *Keeper) For(apex []byte, last *zone.Zone) (*dnssec.Keys, error) {
 // noFirstKey is an error after which a zone can safely stay unsigned.
 type noFirstKey struct{ error }
 
+// errStandby keeps an unsigned file from replacing a signed one in the middle of a move.
+var errStandby = errors.New(`set "dnssec: on" and reload before you install the unsigned zone file`)
+
 // prepare starts or ends signing, as the setting and the previous version require.
 func (k *Keeper) prepare(e *entry, setting config.Signing, last *zone.Zone) error {
 	s, now := e.state, time.Now()
@@ -182,6 +189,8 @@ func (k *Keeper) prepare(e *entry, setting config.Signing, last *zone.Zone) erro
 	switch {
 	case s.active() && !setting.On && !s.Exposed && before == nil:
 		return k.commit(e, s.end(now))
+	case s.Phase == control.KeysStandby && !setting.On && before != nil && dnssec.Presigned(before):
+		return errStandby
 	case s.active() && before == nil, !s.active() && !setting.On && !dnssec.Managed(before):
 		return nil
 	case !s.active() && !setting.On:
@@ -201,15 +210,41 @@ func (k *Keeper) prepare(e *entry, setting config.Signing, last *zone.Zone) erro
 		return err
 	}
 	if pairs = slices.DeleteFunc(pairs, func(p *pair) bool { return p.zone != s.Zone }); len(pairs) == 0 && before == nil {
+		if err := k.askOthers(e, last); err != nil {
+			return err
+		} else if e.state.Phase != s.Phase { // keys were imported meanwhile
+			return k.prepare(e, setting, last)
+		}
 		if err := k.firstKey(e, setting); err != nil {
 			return noFirstKey{err}
 		}
 		return nil
 	}
-	if s, err = s.adopt(pairs, before, now); err != nil {
+	if s, err = s.adopt(pairs, before, publics(s.with(func(k key) bool { return k.Role == old })), now); err != nil {
 		return err
 	}
 	return k.commit(e, s.begin(now), pairs...)
+}
+
+// askOthers returns an error if a zone that this server knows nothing of is signed, as after the loss
+// of a disk. A new key would replace the secondaries' valid copies. It releases the lock meanwhile.
+func (k *Keeper) askOthers(e *entry, last *zone.Zone) error {
+	// Asking holds up publishing, so it may take a sixth of the time, with a minute's share in advance.
+	const share = 6
+	begin := time.Now()
+	if e.state.Phase != "" || begin.Before(k.askAgain) && e.refusal == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), queryTimeout)
+	defer cancel()
+	k.mu.Unlock()
+	err := k.observer.signedBefore(ctx, last)
+	k.mu.Lock()
+	if earliest := begin.Add(-time.Minute); k.askAgain.Before(earliest) {
+		k.askAgain = earliest
+	}
+	k.askAgain = k.askAgain.Add(share * time.Since(begin))
+	return err
 }
 
 func (k *Keeper) firstKey(e *entry, setting config.Signing) error {
@@ -258,12 +293,12 @@ func (k *Keeper) commit(e *entry, s state, pairs ...*pair) error {
 // set puts a state in force. The zones that it affects are signed anew by the next round of checks.
 func (k *Keeper) set(e *entry, s state) {
 	was := e.state
-	if e.state = s; s.Phase == was.Phase && slices.Equal(s.Keys, was.Keys) {
+	if e.state = s; s.Phase == was.Phase && slices.Equal(s.Keys, was.Keys) && s.Withdrawn == was.Withdrawn {
 		return
 	}
 	e.value, e.serial, e.seen.servers = nil, nil, verdict{}
 	k.checkSoon(e)
-	if !slices.Equal(s.offered(), was.offered()) || s.active() != was.active() && len(s.offered()) > 0 {
+	if !slices.Equal(s.offered(), was.offered()) || s.Withdrawn != was.Withdrawn || s.active() != was.active() && len(s.offered()) > 0 {
 		k.refreshParents(s.Zone)
 	}
 }
@@ -292,7 +327,7 @@ func (k *Keeper) load(e *entry, p public) (*pair, error) {
 // build returns what the state prescribes.
 func (k *Keeper) build(e *entry) (*dnssec.Keys, error) {
 	s := &e.state
-	v := &dnssec.Keys{TTL: keyTTL, New: !s.Exposed}
+	v := &dnssec.Keys{TTL: keyTTL, New: !s.Exposed, DS: k.childRecords(e)}
 	for _, one := range s.with(key.published) {
 		if v.DNSKEY = append(v.DNSKEY, one.rdata()); !one.signs() {
 			continue
@@ -314,14 +349,6 @@ func (k *Keeper) build(e *entry) (*dnssec.Keys, error) {
 	}
 	if s.Phase == control.KeysLeaving {
 		v.CDS, v.CDNSKEY = [][]byte{{0, 0, 0, 0, 0}}, [][]byte{{0, 0, 3, 0, 0}} // RFC 8078 4
-	}
-	for _, child := range k.below[s.Zone] {
-		// Another primary may replace the keys of a zone that has become a secondary here.
-		if apex := apexOf(child.state.Zone); child.state.active() && !k.Settings.Secondary(apex) {
-			for _, one := range child.state.offered() {
-				v.DS = append(v.DS, wire.RR{Owner: apex, Type: wire.TypeDS, TTL: keyTTL, Data: one.digest(child.state.Zone)})
-			}
-		}
 	}
 	return v, nil
 }

@@ -114,28 +114,11 @@ func systemResolvers(path string) (list []netip.AddrPort) {
 	return list
 }
 
-// localParent returns the served zone that delegates apex, or nil.
-func localParent(w *world.World, apex []byte) *zone.Zone {
-	var name wire.Name
-	if len(apex) == 1 || !name.Set(wire.Parent(apex)) {
-		return nil
-	}
-	s, _ := w.Zones.Find(&name, false)
-	if s == nil || s.Zone == nil || !name.Set(apex) {
-		return nil
-	}
-	if m := s.Zone.Lookup(&name); m.Kind != zone.Cut || m.Label != 0 {
-		return nil
-	}
-	return s.Zone
-}
-
 // parent returns a zone's DS records.
 func (ob *observer) parent(ctx context.Context, name string) (p delegation) {
 	apex := []byte(zonefile.Apex(name))
-	if z := localParent(ob.served.Load(), apex); z != nil && z.Signed() {
-		node, _ := z.Find(apex)
-		set, _ := node.Set(wire.TypeDS)
+	if z, m := enclosing(ob.served.Load(), apex); z != nil && z.Signed() && m.Kind == zone.Cut && m.Label == 0 {
+		set, _ := m.Node.Set(wire.TypeDS)
 		for data := range wire.Records(set.Records) {
 			p.ds = append(p.ds, &dns.DS{KeyTag: uint16(data[0])<<8 | uint16(data[1]), Algorithm: data[2], DigestType: data[3], Digest: fmt.Sprintf("%X", data[4:])})
 		}
@@ -205,6 +188,13 @@ func first(list []verdict, order ...answer) verdict {
 func (ob *observer) host(ctx context.Context, z *zone.Zone, serial *uint32, host []byte) verdict {
 	name := wire.NameString(host)
 	addrs, _ := ob.served.Load().Addresses(host)
+	for _, t := range []wire.Type{wire.TypeA, wire.TypeAAAA} {
+		for data := range wire.Records(setAt(z, host, t).Records) { // z may not be served yet
+			if a, _ := netip.AddrFromSlice(data); !slices.Contains(addrs, a.Unmap()) {
+				addrs = append(addrs, a.Unmap())
+			}
+		}
+	}
 	if len(addrs) == 0 {
 		var err error
 		if addrs, err = ob.lookUp(ctx, name); err != nil {
@@ -277,23 +267,62 @@ func (ob *observer) server(ctx context.Context, z *zone.Zone, serial *uint32, to
 	}
 	switch {
 	case len(theirs) > 0 && !slices.ContainsFunc(theirs, func(p public) bool { return slices.Contains(ours, p) }):
-		return verdict{no, "answers with other keys (" + tagsText(theirs) + "); if it is a second primary, make it a secondary of this one"}
+		return verdict{no, "answers with other keys: " + tagsText(theirs) + "; if it is a second primary, make it a secondary of this one"}
+	case len(ours) == 0:
+		return verdict{is: yes}
 	case !sameSet(ours, theirs):
 		return verdict{no, "does not have the new keys; check its zone transfers"}
 	case !signed:
 		return verdict{no, "answers without signatures; enable DNSSEC on it"}
-	case serial == nil:
-		return verdict{is: yes}
 	}
-	if r, err = ob.ask(ctx, to, name, dns.TypeSOA, false); err != nil {
+	return ob.version(ctx, z, serial, to)
+}
+
+// version checks that a server follows this one. The DNSKEY set does not show that.
+func (ob *observer) version(ctx context.Context, z *zone.Zone, serial *uint32, to netip.AddrPort) verdict {
+	r, err := ob.ask(ctx, to, wire.NameString(z.Apex()), dns.TypeSOA, false)
+	if err != nil {
 		return verdict{unknown, "does not answer: " + err.Error()}
 	}
+	if s := ob.served.Load().Zones.Get(z.Apex()); s != nil && s.Zone != nil {
+		z = s.Zone // the server may have got a newer version meanwhile
+	}
+	v := verdict{unknown, "answers without a SOA record"}
 	for _, rr := range r.Answer {
-		if soa, ok := rr.(*dns.SOA); ok && !wire.NewerSerial(*serial, soa.Serial) {
-			return verdict{is: yes}
+		switch rr := rr.(type) {
+		case *dns.SOA:
+			if v = (verdict{is: yes}); wire.NewerSerial(rr.Serial, z.Serial()) {
+				return verdict{no, fmt.Sprintf("has serial %d, so it ignores this server's versions and its signatures will expire; raise the serial in the zone file above that", rr.Serial)}
+			} else if serial != nil && wire.NewerSerial(*serial, rr.Serial) {
+				return verdict{no, fmt.Sprintf("does not have serial %d; check its zone transfers", *serial)}
+			}
+		case *dns.RRSIG:
+			if !rr.ValidityPeriod(time.Now().Add(expiresSoon)) {
+				return verdict{no, "has signatures that expire on " + time.Unix(int64(rr.Expiration), 0).UTC().Format(time.DateOnly) + "; check its zone transfers"}
+			}
 		}
 	}
-	return verdict{no, fmt.Sprintf("does not have serial %d; check its zone transfers", *serial)}
+	return v
+}
+
+// signedBefore returns an error if others show that a zone without keys here is signed. z is its
+// unsigned version.
+func (ob *observer) signedBefore(ctx context.Context, z *zone.Zone) error {
+	name := wire.NameString(z.Apex())
+	half, cancel := context.WithTimeout(ctx, queryTimeout/2)
+	defer cancel()
+	p, sign := ob.parent(half, name), ""
+	if len(p.ds) > 0 {
+		sign = fmt.Sprintf("the parent's DS names key %d", p.ds[0].KeyTag)
+	} else if !p.known {
+		if v := ob.servers(ctx, z, nil); v.is == no {
+			sign, _, _ = strings.Cut(v.why, ";")
+		}
+	}
+	if sign == "" {
+		return nil
+	}
+	return fmt.Errorf(`%s, so a new key would break the zone; run geodns dnssec import with its key files, or see "A lost key" in dnssec.md`, sign)
 }
 
 func sameSet(a, b []public) bool {

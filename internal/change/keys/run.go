@@ -86,7 +86,7 @@ func (k *Keeper) check(ctx context.Context, e *entry) {
 func (k *Keeper) observe(ctx context.Context, e *entry, s *state, o *observation) {
 	apex := apexOf(s.Zone)
 	k.mu.Lock()
-	if e.value == nil && e.state.active() && e.refusal == nil {
+	if k.releaseChildren(e); e.value == nil && e.state.active() && e.refusal == nil {
 		e.value, _ = k.build(e) // For reports the error
 	}
 	value := e.value
@@ -100,16 +100,19 @@ func (k *Keeper) observe(ctx context.Context, e *entry, s *state, o *observation
 	}
 	o.parent = k.observer.parent(ctx, s.Zone)
 	if z == nil {
-		o.servers = verdict{no, "the zone is not served here"}
+		o.servers = verdict{no, notServed}
 		return
 	}
 	survey := k.Publisher.Signer.Status(apex).Survey
 	o.ttl = seconds(survey.MaxTTL)
+	faults := k.faults.of(s.Zone, k.World.Load(), k.Settings.Config())
 	switch {
 	case value == nil || !dnssec.Managed(z) || !sameSet(keysOf(z), publics(s.with(key.published))) ||
 		len(survey.Signatures) != 1 || survey.Signatures[dnssec.Tag(value.Data.DNSKEY)] == 0:
 		o.servers = verdict{no, stillSigning}
-	case s.Phase == control.KeysPublishing, s.Phase == control.KeysRollPublish, s.Phase == control.KeysRollSign:
+	case len(faults) > 0 && s.Phase == control.KeysPublishing && !s.HasDS:
+		o.servers = verdict{no, faults[0]}
+	default:
 		k.mu.Lock()
 		if e.serial == nil && e.value == value && s.has(old) {
 			e.serial = new(z.Serial()) // the DNSKEY set does not show who signs the data
@@ -127,7 +130,7 @@ func publics(list []key) (all []public) {
 	return all
 }
 
-const stillSigning = "this server is still signing"
+const stillSigning, notServed = "this server is still signing", "the zone is not served here"
 
 // advance takes one step. A step that cannot be stored is not taken.
 func (k *Keeper) advance(e *entry, o *observation) {
@@ -155,7 +158,7 @@ func (k *Keeper) schedule(e *entry, local bool) {
 	pause := min(e.pause, maxPause)
 	if left := s.wait() - s.Waited; s.Waiting && left > 0 {
 		pause = min(e.pause, left)
-	} else if e.refusal == nil && e.value != nil && s.Phase == control.KeysSecure && e.seen.servers.why == "" || !local {
+	} else if e.refusal == nil && e.value != nil && s.Phase == control.KeysSecure && e.seen.servers.is != no || !local {
 		pause = restPause
 	}
 	k.queue.Set(&e.item, time.Now().Add(pause))

@@ -61,6 +61,8 @@ type state struct {
 	Exposed bool          `json:"exposed"`
 	HasDS   bool          `json:"has-ds"`
 	DSTTL   time.Duration `json:"ds-ttl-ns"`
+	// Withdrawn is set if a parent that is signed here must have no DS, even if its file still has one.
+	Withdrawn bool `json:"withdrawn"`
 }
 
 // verdict is the outcome of a check. why explains any but yes.
@@ -144,6 +146,7 @@ func (s state) enter(p control.KeyPhase, now time.Time, edit func(*key)) state {
 		edit(&s.Keys[i])
 	}
 	s.Exposed = s.Exposed || len(s.offered()) > 0
+	s.Withdrawn = p == control.KeysLeaving || s.Withdrawn && len(s.offered()) == 0
 	return s
 }
 
@@ -157,7 +160,7 @@ func (s state) begin(now time.Time) state {
 
 // end returns the state of an unsigned zone.
 func (s state) end(now time.Time) state {
-	return state{Zone: s.Zone, Keys: s.Keys}.enter(control.KeysOff, now, func(k *key) { k.Role, k.Offered = retired, false })
+	return state{Zone: s.Zone, Keys: s.Keys, Withdrawn: s.Withdrawn || s.Exposed}.enter(control.KeysOff, now, func(k *key) { k.Role, k.Offered = retired, false })
 }
 
 // condition reports whether the phase's wait may run.

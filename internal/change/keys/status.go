@@ -2,6 +2,7 @@ package keys
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -88,8 +89,12 @@ func (s *state) problems(o *observation, on bool, algorithm uint8, now time.Time
 	if have := s.with(key.signs)[0].Algorithm; algorithm != 0 && algorithm != have {
 		list = append(list, fmt.Sprintf("algorithm %s is ignored, because the zone is signed with %s and that cannot change while it is signed; remove the setting, or run %s first", algorithmName(algorithm), algorithmName(have), s.command("off")))
 	}
-	if _, todo := s.describe(o); !s.Waiting && o.servers.is != yes && o.servers.why != "" && strings.HasPrefix(todo, o.servers.why) && now.Sub(s.Since) > stuckAfter {
+	switch _, todo := s.describe(o); {
+	case o.servers.is == yes, o.servers.why == "", o.servers.why == stillSigning, o.servers.why == notServed, now.Sub(s.Since) <= stuckAfter:
+	case !s.Waiting && strings.HasPrefix(todo, o.servers.why):
 		list = append(list, "the keys cannot advance: "+todo)
+	case o.servers.is == no:
+		list = append(list, o.servers.why)
 	}
 	return list, bogus
 }
@@ -110,7 +115,13 @@ func (k *Keeper) status(e *entry, full bool) control.Signing {
 	out := control.Signing{Zone: s.Zone, State: cmp.Or(s.Phase, control.KeysOff), Since: s.Since, Problems: []string{}, Keys: []control.PublicKey{}, DS: []string{}, DNSKEY: []string{}}
 	if local && s.active() {
 		list, bogus := s.problems(&o, setting.On, setting.Algorithm, now)
-		out.Problems, out.Bogus = append(out.Problems, list...), bogus
+		faults := k.faults.of(s.Zone, k.World.Load(), k.Settings.Config())
+		out.Problems, out.Bogus = append(out.Problems, list...), bogus || s.HasDS && len(faults) > 0
+		for _, text := range faults {
+			if !slices.ContainsFunc(list, func(have string) bool { return strings.HasSuffix(have, text) }) {
+				out.Problems = append(out.Problems, text)
+			}
+		}
 		if z == nil && s.HasDS {
 			out.Problems = append(out.Problems, "the zone is not served, but its parent has a DS; if it has moved away for good, run "+s.command("off", "--force"))
 		}
@@ -118,7 +129,7 @@ func (k *Keeper) status(e *entry, full bool) control.Signing {
 			out.Until = cmp.Or(o.now, now).Add(s.wait() - s.Waited).Truncate(time.Second)
 		}
 	} else if s.active() {
-		s.Phase, out.State = control.KeysStandby, control.KeysStandby
+		s.Phase, out.State, out.Problems = control.KeysStandby, control.KeysStandby, append(out.Problems, k.droppedDS(&s)...)
 	}
 	if s.Phase == control.KeysStandby && z != nil {
 		if list := slices.DeleteFunc(keysOf(z), func(p public) bool { return !p.entry() || s.knows(p) }); len(list) > 0 {
@@ -131,8 +142,10 @@ func (k *Keeper) status(e *entry, full bool) control.Signing {
 		refusal = cmp.Or(refusal, signer.Err)
 		addExpiry(&out, z, &signer.Survey, local, now)
 	}
-	if local && refusal != nil {
-		out.Problems = append(out.Problems, "cannot sign: "+refusal.Error())
+	if errors.Is(refusal, errStandby) {
+		out.Todo = errStandby.Error()
+	} else if local && refusal != nil {
+		out.Problems = append(out.Problems, "cannot sign: "+strings.TrimPrefix(refusal.Error(), "cannot sign "+s.Zone+": "))
 		others = others[:1] // it would repeat the cause
 	}
 	for _, err := range others {
@@ -151,8 +164,12 @@ func addExpiry(out *control.Signing, z *zone.Zone, v *dnssec.Survey, local bool,
 	if !z.Signed() {
 		return
 	}
-	if out.State == control.KeysOff && (!local || dnssec.Presigned(z)) {
+	if out.State == control.KeysOff {
 		out.State = control.KeysElsewhere
+	}
+	sigs, _ := z.ApexNode().Signatures(wire.TypeSOA)
+	if first, _, _ := wire.NextRecord(sigs.Records); dnssec.Head(first).Inception().After(now) {
+		out.Problems = append(out.Problems, "by this server's clock, the signatures are not valid yet; check its clock and the signer's")
 	}
 	if out.Expires = v.Expires; v.Expires.IsZero() {
 		return
