@@ -149,9 +149,13 @@ func (d directory) write(s *state, added ...*pair) error {
 func (d directory) retire(s *state) {
 	for _, k := range slices.DeleteFunc(slices.Clone(s.Keys), key.signs) {
 		name := k.fileName(s.Zone)
-		if _, err := d.readKey(s.Zone, k.public); err == nil && os.MkdirAll(d.path("retired"), 0o700) == nil {
-			_ = os.Rename(d.path(name+".key"), d.path("retired", name+".key"))
-			_ = os.Rename(d.path(name+".private"), d.path("retired", name+".private"))
+		if slices.ContainsFunc(s.with(key.signs), func(other key) bool { return other.fileName(s.Zone) == name }) {
+			continue // an imported key may have the tag of a retired one
+		}
+		for _, file := range []string{name + ".key", name + ".private"} {
+			if _, err := os.Lstat(d.path(file)); err == nil && os.MkdirAll(d.path("retired"), 0o700) == nil {
+				_ = os.Rename(d.path(file), d.path("retired", file))
+			}
 		}
 	}
 }

@@ -202,7 +202,8 @@ func TestSecondaryThatDoesNotFollow(t *testing.T) {
 	simulate(t, func(t *testing.T, n *internet) {
 		m := n.secure()
 		n.stalled = true
-		n.pass(time.Until(m.status(example).Expires) - 2*day)
+		expires := records(n.secondary, example, dns.TypeSOA)[1].(*dns.RRSIG).Expiration
+		time.Sleep(time.Until(time.Unix(int64(expires), 0)) - 2*day)
 		contains(t, m.problems(), "ns2.example.net. (192.0.2.2) has signatures that expire on")
 		ahead, _, err := publish.WithSerial(m.serving(example), 100)
 		n.locked(func() { n.secondary = must(ahead, err) })

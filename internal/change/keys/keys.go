@@ -281,9 +281,11 @@ func (k *Keeper) commit(e *entry, s state, pairs ...*pair) error {
 			delete(e.private, p)
 		}
 	}
+	if !slices.Equal(s.Keys, e.state.Keys) {
+		k.dir.retire(&s)
+	}
 	changed := s.Phase != e.state.Phase
 	if k.set(e, s); changed {
-		k.dir.retire(&s)
 		waits, todo := s.describe(&e.seen)
 		k.Log.Info("DNSSEC state changed", "event", "dnssec-state-changed", "zone", s.Zone, "state", s.Phase, "waits-for", waits, "todo", todo)
 	}

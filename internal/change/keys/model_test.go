@@ -261,7 +261,7 @@ func (n *internet) locked(f func()) {
 
 // pass lets time pass, in steps that grow with the duration.
 func (n *internet) pass(d time.Duration) {
-	step := min(max(d/200, 10*time.Minute), 6*time.Hour)
+	step := min(max(d/24, 10*time.Minute), 12*time.Hour)
 	for n.observe(); d > 0; d -= step {
 		time.Sleep(min(d, step))
 		n.observe()
@@ -271,7 +271,7 @@ func (n *internet) pass(d time.Duration) {
 // reach lets time pass until the zone is in a phase, and returns how long that took.
 func (n *internet) reach(p control.KeyPhase) time.Duration {
 	n.t.Helper()
-	for begin := time.Now(); time.Since(begin) < 10*day; time.Sleep(10 * time.Minute) {
+	for begin := time.Now(); time.Since(begin) < 10*day; time.Sleep(20 * time.Minute) {
 		if n.observe(); n.primary.state(example).Phase == p {
 			return time.Since(begin)
 		}
