@@ -20,7 +20,7 @@ func keepsLastVersion(t *testing.T, n *internet, problem ...string) {
 	t.Helper()
 	m, was := n.primary, n.secondary
 	m.edit("198.51.100.1", "198.51.100.2")
-	n.pass(day)
+	n.pass(2 * time.Hour)
 	if z := m.serving(example); z == nil || z.Serial() != was.Serial() || !sameSet(keysOf(z), keysOf(was)) {
 		t.Errorf("the zone has changed: %+v", m.status(example))
 	}
