@@ -22,15 +22,17 @@ import (
 func newDNSSEC() *cobra.Command {
 	return newGroup("dnssec", "Show and manage the keys of signed zones",
 		newDNSSECStatus(),
-		newKeyCommand("ds", "Print the DS record to submit to the registrar", `Ds prints the DS record for the parent zone. It fails until all name servers serve the signed
+		newKeyCommand("ds", "Print the DS record to submit to the registrar", `This command prints the DS record for the parent zone. It fails until all name servers serve the signed
 zone and older answers have expired from caches, because an early DS makes validating
 resolvers reject the zone. With -o json it also prints the DNSKEY, which some registrars want.`,
 			"print the DS without waiting; safe only if the zone is not delegated yet"),
 		newKeyCommand("roll", "Replace a zone's key", `Roll publishes a new key beside the old one. The server takes the further steps when they are
 safe, and geodns dnssec status shows when to replace the DS at the registrar.`, ""),
 		newDNSSECImport(), newDNSSECExport(),
-		newKeyCommand("off", "Stop signing a zone", `Off asks the parent to remove the DS (RFC 8078), and stops signing once it has expired from
-caches. Set "dnssec: off" for the zone and reload first. To cancel, set "dnssec: on" again.`,
+		newKeyCommand("off", "Stop signing a zone", `This command asks the parent to remove the DS (RFC 8078), and stops signing once it has
+expired from caches.
+
+Set "dnssec: off" for the zone and reload first. To cancel, set "dnssec: on" again.`,
 			"stop signing at once; validating resolvers reject the zone while they see a DS"),
 		newKeyCommand("confirm", "Vouch for a check that the server cannot make", `Confirm lets a zone leave its current state although the server cannot ask a name server or the
 parent. Check with dig first. The wait for caches still applies, and so does any answer

@@ -151,6 +151,6 @@ func (s state) adopt(pairs []*pair, before *zone.Zone, unneeded []public, now ti
 }
 
 func missingKeys(zone string, list []public) error {
-	return fmt.Errorf("the zone has key %s, whose private half is not here; run geodns dnssec import %s.*, or see \"A lost key\" in dnssec.md",
-		tagsText(list), list[0].fileName(zone))
+	return fmt.Errorf("the private key for DNSKEY %s is not here; run geodns dnssec import with the zone's key files (%s+*), or see \"A lost key\" in dnssec.md",
+		tagsText(list), filePrefix(zone))
 }

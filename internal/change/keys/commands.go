@@ -129,6 +129,8 @@ func (k *Keeper) Confirm(name string) (control.Signing, error) {
 		switch waits, todo := s.describe(&e.seen); {
 		case s.Phase == control.KeysSecure:
 			return fmt.Errorf("%s is secure, so there is nothing to confirm", s.Zone)
+		case s.Waiting && s.condition(&e.seen) == yes:
+			return fmt.Errorf("%s only waits for %s, so there is nothing to confirm", s.Zone, waits)
 		case s.wait() > 0 && s.condition(&e.seen) == no, s.wait() == 0 && e.seen.parent.known:
 			return fmt.Errorf("the server's own check shows that %s still waits for %s; %s", s.Zone, waits, cmp.Or(todo, "try again later"))
 		}

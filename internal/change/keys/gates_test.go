@@ -24,7 +24,9 @@ func keepsLastVersion(t *testing.T, n *internet, problem ...string) {
 	if z := m.serving(example); z == nil || z.Serial() != was.Serial() || !sameSet(keysOf(z), keysOf(was)) {
 		t.Errorf("the zone has changed: %+v", m.status(example))
 	}
-	contains(t, m.problems(), problem...)
+	if contains(t, m.problems(), problem...); len(problem) > 0 {
+		contains(t, m.status(example).State, "blocked")
+	}
 }
 
 func recovers(t *testing.T, n *internet) {
@@ -45,7 +47,7 @@ func TestDamagedKeyDirectory(t *testing.T) {
 		damage  func(*machine)
 		problem string
 	}{
-		"lost":                {func(m *machine) { m.remove(filepath.Join(m.home, "keys")) }, "whose private half is not here; run geodns dnssec import Kexample.org.+013+"},
+		"lost":                {func(m *machine) { m.remove(filepath.Join(m.home, "keys")) }, "is not here; run geodns dnssec import with the zone's key files (Kexample.org.+*)"},
 		"key deleted":         {func(m *machine) { m.remove(m.keyFiles("*.private")...) }, "no such file"},
 		"another private key": {overwrite("*.private", other), "does not belong to the DNSKEY"},
 		"empty key":           {overwrite("*.private", ""), "not a private key"},
@@ -90,7 +92,7 @@ func TestKeyDeletedWhileRunning(t *testing.T) {
 		m := n.secure()
 		m.remove(filepath.Join(m.home, "keys"))
 		n.pass(20 * day)
-		contains(t, m.log.String(), "dnssec-problem-found", "would be lost in a restart")
+		contains(t, m.log.String(), "dnssec-problem-found", "a restart would stop signing")
 		must(m.Import(control.ImportRequest{Files: must(m.Export(example))}))
 		m.restart()
 		m.edit("198.51.100.1", "198.51.100.2")
@@ -223,7 +225,7 @@ func TestRemovingTheSetting(t *testing.T) {
 		n.reach(control.KeysSecure)
 		n.pass(2 * day)
 		n.insecure = time.Time{}
-		contains(t, m.reload(off), `still signed without "dnssec: on"`, "geodns dnssec off example.org.")
+		contains(t, m.reload(off), "still signed", "geodns dnssec off example.org,")
 		m.restart()
 		if n.pass(30 * day); !m.HasDS(apexOf(example)) {
 			t.Error("the zone may be removed")
@@ -304,8 +306,8 @@ func TestPromotionWithoutKeys(t *testing.T) {
 		m.restart()
 		keepsLastVersion(t, n, `has no "dnssec: on"`)
 		m.reload(on)
-		keepsLastVersion(t, n, "whose private half is not here")
-		contains(t, errorOf(m.Import(control.ImportRequest{Files: outdated})), "whose private half is not here")
+		keepsLastVersion(t, n, "is not here")
+		contains(t, errorOf(m.Import(control.ImportRequest{Files: outdated})), "is not here")
 		must(m.Import(control.ImportRequest{Files: backup}))
 		recovers(t, n)
 	})
@@ -325,7 +327,7 @@ func TestMoveWithoutKeys(t *testing.T) {
 		keepsLastVersion(t, n, "geodns dnssec import")
 		for _, p := range must(parsePairs(files)) {
 			if !p.entry() {
-				contains(t, errorOf(m.Import(control.ImportRequest{Files: p.files()})), "whose private half is not here")
+				contains(t, errorOf(m.Import(control.ImportRequest{Files: p.files()})), "is not here")
 			}
 		}
 		must(m.Import(control.ImportRequest{Files: files}))
@@ -357,7 +359,7 @@ func TestUncheckedServers(t *testing.T) {
 		m := n.newMachine(on + "probe-allow: []\n")
 		m.start()
 		n.pass(2 * day)
-		contains(t, m.problems(), "add it to probe-allow", "geodns dnssec confirm example.org.")
+		contains(t, m.problems(), "add it to probe-allow", "geodns dnssec confirm example.org")
 		if !slices.Equal(n.asked, []string{"192.0.2.53"}) {
 			t.Errorf("asked %v", n.asked)
 		}

@@ -14,6 +14,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"iter"
 	"os"
 	"slices"
@@ -194,7 +195,7 @@ func (k *Keeper) prepare(e *entry, setting config.Signing, last *zone.Zone) erro
 	case s.active() && before == nil, !s.active() && !setting.On && !dnssec.Managed(before):
 		return nil
 	case !s.active() && !setting.On:
-		return fmt.Errorf(`the zone was signed, but has no "dnssec: on"; set it, or remove the parent's DS and run geodns dnssec off --force %s`, s.Zone)
+		return fmt.Errorf(`the zone was signed, but has no "dnssec: on"; set it, or remove the parent's DS and run %s`, s.command("off", "--force"))
 	case s.Phase == control.KeysStandby && before == nil:
 		return k.commit(e, s.begin(now))
 	}
@@ -318,7 +319,9 @@ func (k *Keeper) refreshParents(name string) {
 func (k *Keeper) load(e *entry, p public) (*pair, error) {
 	if e.private[p] == nil {
 		found, err := k.dir.readKey(e.state.Zone, p)
-		if err != nil {
+		if errors.Is(err, fs.ErrPermission) {
+			return nil, fmt.Errorf("cannot load key %d: %w; make the file readable for the server's user, and run geodns reload", p.tag(), err)
+		} else if err != nil {
 			return nil, fmt.Errorf(`cannot load key %d: %w; restore it with geodns dnssec import, or see "A lost key" in dnssec.md`, p.tag(), err)
 		}
 		e.private[p] = found

@@ -207,7 +207,9 @@ func TestPromotedSecondary(t *testing.T) {
 			m.text = on
 			m.restart()
 			m.edit("198.51.100.1", "198.51.100.2")
-			n.reach(control.KeysSecure)
+			if took := n.reach(control.KeysSecure); lostIn == control.KeysSecure && took > time.Hour {
+				t.Errorf("a zone that keeps its key was not secure for %v", took)
+			}
 			n.pass(day)
 			contains(t, records(n.secondary, "www."+example, dns.TypeA), "198.51.100.2")
 			staysSecure(t, n)
@@ -273,7 +275,7 @@ func TestWrongClock(t *testing.T) {
 			serial := n.secondary.Serial()
 			m.edit("198.51.100.1", "198.51.100.2")
 			n.pass(day)
-			if s := m.status(example); s.State != control.KeysRollDS || m.serving(example).Serial() != serial {
+			if s := m.status(example); m.state(example).Phase != control.KeysRollDS || m.serving(example).Serial() != serial {
 				t.Errorf("serial %d after %d: %+v", m.serving(example).Serial(), serial, s)
 			}
 			contains(t, m.problems(), "the clock may be wrong", "geodns dnssec resign")

@@ -73,7 +73,7 @@ func (k *Keeper) check(ctx context.Context, e *entry) {
 		k.advance(e, &o)
 	}
 	k.schedule(e, local)
-	changed := e.state.Phase != s.Phase
+	changed := e.state.Phase != s.Phase || !slices.Equal(e.state.Keys, s.Keys)
 	k.mu.Unlock()
 	if changed {
 		_ = k.Publisher.Signer.Sync(apex) // the error is part of the signer's status
@@ -140,11 +140,12 @@ func (k *Keeper) advance(e *entry, o *observation) {
 	was := e.state
 	s := was.step(o)
 	e.seen = *o
-	if s.Phase != was.Phase || s.Waiting != was.Waiting || s.Waited/saveEvery != was.Waited/saveEvery || e.unsaved != nil ||
+	same := s.Phase == was.Phase && slices.Equal(s.Keys, was.Keys)
+	if !same || s.Waiting != was.Waiting || s.Waited/saveEvery != was.Waited/saveEvery || e.unsaved != nil ||
 		s.TTL != was.TTL || s.HasDS != was.HasDS || s.Exposed != was.Exposed || s.DSTTL != was.DSTTL {
 		e.unsaved = k.commit(e, s)
 	}
-	if s.Phase == was.Phase {
+	if same {
 		e.state = s
 	}
 }
@@ -181,7 +182,7 @@ func (k *Keeper) checkFiles(e *entry, s *state) error {
 			_, err = k.dir.readKey(s.Zone, one.public)
 		}
 		if err != nil {
-			return fmt.Errorf("key %d would be lost in a restart: %w; save it with geodns dnssec export, and put it back with geodns dnssec import", one.tag(), err)
+			return fmt.Errorf("a restart would stop signing: %w; to put the keys back from memory, run %s DIRECTORY and then geodns dnssec import DIRECTORY", err, s.command("export"))
 		}
 		if e.intact = append(e.intact, info); info.Mode()&0o007 != 0 {
 			return fmt.Errorf("all users can access %s.private; run chmod 600 on it", path)

@@ -224,10 +224,15 @@ func (s state) step(o *observation) state {
 	if s.Waiting = is == yes || is == unknown && s.Waiting; !s.Waiting {
 		s.Waited = 0
 	}
-	if is != yes || s.Waited < s.wait() {
+	switch {
+	case is != yes:
 		return s
+	case s.Waited >= s.wait():
+		return s.advance(o)
+	case s.Phase == control.KeysPublishing && !s.has(old) && s.matches(o.parent.ds, key.signsKeys) > 0:
+		return s.enter(control.KeysSecure, o.now, nil) // the wait only holds back the DS
 	}
-	return s.advance(o)
+	return s
 }
 
 // note records the TTLs and the parent's DS.
@@ -242,6 +247,13 @@ func (s *state) note(o *observation) {
 		s.DSTTL = max(s.DSTTL, leastDSTTL)
 	}
 	s.Exposed = s.Exposed || s.matches(o.parent.ds, key.published) > 0
+	if s.Phase == control.KeysPublishing && len(s.offered()) == 0 {
+		s.Keys = slices.Clone(s.Keys)
+		for i, k := range s.Keys {
+			s.Keys[i].Offered = k.signsKeys() && s.matches(o.parent.ds, func(other key) bool { return other == k }) > 0
+			s.Withdrawn = s.Withdrawn && !s.Keys[i].Offered
+		}
+	}
 }
 
 // rest chooses between the two phases without a wait.

@@ -29,7 +29,7 @@ const (
 
 // command returns a command line that applies to the zone.
 func (s *state) command(verb string, flags ...string) string {
-	return control.OnPrimary().CommandOn("dnssec "+verb, s.Zone, flags...)
+	return control.OnPrimary().CommandOn("dnssec "+verb, cmp.Or(strings.TrimSuffix(s.Zone, "."), "."), flags...)
 }
 
 // describe returns what must happen before the next phase, and what the operator must do for that.
@@ -37,15 +37,21 @@ func (s *state) describe(o *observation) (waits, todo string) {
 	p, confirm := &o.parent, "; if you have checked it yourself, run "+s.command("confirm")
 	switch s.Phase {
 	case control.KeysStandby:
-		return `the zone to be served from a file here, with "dnssec: on"`, ""
+		return `this server to become the zone's primary, with "dnssec: on"`, "nothing until then"
 	case control.KeysPublishing, control.KeysRollPublish, control.KeysRollSign:
 		switch is := s.condition(o); {
 		case s.Waiting && (is == yes || s.Waited < s.wait()):
-			return "older answers to expire from caches", ""
+			if s.Phase == control.KeysPublishing && len(s.offered()) == 0 {
+				todo = "after that, run " + s.command("ds")
+			}
+			return "older answers to expire from caches", todo
 		case o.servers.why == "", o.servers.why == stillSigning:
 			return "all name servers to have the new version", ""
 		case is == unknown:
-			todo = confirm
+			todo = "; remove a retired server from the NS records and transfer.notify" + confirm
+			if strings.Contains(o.servers.why, ";") { // it has a remedy
+				todo = confirm
+			}
 		}
 		return "all name servers to have the new version", o.servers.why + todo
 	case control.KeysAwaitingDS:
@@ -84,7 +90,7 @@ func (s *state) problems(o *observation, on bool, algorithm uint8, now time.Time
 		list = append(list, "the parent has removed the DS, so resolvers do not validate the zone; submit it again, see "+s.command("ds"))
 	}
 	if !on && s.Phase != control.KeysLeaving && s.Exposed {
-		list = append(list, `still signed without "dnssec: on", because the parent may have a DS; restore the setting, or run `+s.command("off"))
+		list = append(list, `the zone is still signed, because the parent may have a DS; to turn DNSSEC off safely, run `+s.command("off")+`, and otherwise set "dnssec: on"`)
 	}
 	if have := s.with(key.signs)[0].Algorithm; algorithm != 0 && algorithm != have {
 		list = append(list, fmt.Sprintf("algorithm %s is ignored, because the zone is signed with %s and that cannot change while it is signed; remove the setting, or run %s first", algorithmName(algorithm), algorithmName(have), s.command("off")))
@@ -145,7 +151,12 @@ func (k *Keeper) status(e *entry, full bool) control.Signing {
 	if errors.Is(refusal, errStandby) {
 		out.Todo = errStandby.Error()
 	} else if local && refusal != nil {
-		out.Problems = append(out.Problems, "cannot sign: "+strings.TrimPrefix(refusal.Error(), "cannot sign "+s.Zone+": "))
+		text := "cannot sign: "
+		if out.Expires.After(now) {
+			text = "cannot sign, so changes are refused and validation fails from " + out.Expires.UTC().Format(time.DateOnly) + ": "
+		}
+		out.Problems = append(out.Problems, text+strings.TrimPrefix(refusal.Error(), "cannot sign "+s.Zone+": "))
+		out.State, out.WaitsFor, out.Until, out.Todo = control.KeysBlocked, "", time.Time{}, ""
 		others = others[:1] // it would repeat the cause
 	}
 	for _, err := range others {
@@ -243,13 +254,16 @@ func warning(s *control.Signing, problem string) string {
 func (k *Keeper) Summary() (sum *control.SigningSummary, warnings []string) {
 	for _, s := range k.Brief() {
 		if sum == nil {
-			sum = &control.SigningSummary{States: map[control.KeyPhase]int{}, Bogus: []string{}}
+			sum = &control.SigningSummary{States: map[control.KeyPhase]int{}, Bogus: []string{}, Failing: []string{}}
 		}
 		if sum.States[s.State]++; !s.Expires.IsZero() && (sum.Expires.IsZero() || s.Expires.Before(sum.Expires)) {
 			sum.Expires = s.Expires
 		}
 		if s.Bogus && len(sum.Bogus) < plain.MaxListed {
 			sum.Bogus = append(sum.Bogus, s.Zone)
+		}
+		if !s.Bogus && (s.Overdue || s.State == control.KeysBlocked) && len(sum.Failing) < plain.MaxListed {
+			sum.Failing = append(sum.Failing, s.Zone)
 		}
 		for _, text := range s.Problems {
 			warnings = append(warnings, warning(&s, text))

@@ -23,13 +23,15 @@ const (
 	KeysRollSign    KeyPhase = "roll-sign"    // the new key signs; caches may hold the old one's signatures
 	KeysLeaving     KeyPhase = "leaving"      // the parent is to remove the DS
 	KeysOff         KeyPhase = "off"          // not signed
+	// KeysBlocked is shown in place of another state while a local zone cannot be signed.
+	KeysBlocked KeyPhase = "blocked"
 	// KeysElsewhere is the state of a zone that its primary, or its file, provides with signatures.
 	KeysElsewhere KeyPhase = "signed-elsewhere"
 )
 
 // KeyPhases returns all states.
 func KeyPhases() []KeyPhase {
-	return []KeyPhase{KeysSecure, KeysPublishing, KeysAwaitingDS, KeysRollPublish, KeysRollDS, KeysRollSign, KeysLeaving, KeysElsewhere, KeysStandby, KeysOff}
+	return []KeyPhase{KeysBlocked, KeysSecure, KeysPublishing, KeysAwaitingDS, KeysRollPublish, KeysRollDS, KeysRollSign, KeysLeaving, KeysElsewhere, KeysStandby, KeysOff}
 }
 
 // Signing is the DNSSEC status of a zone.
@@ -68,8 +70,10 @@ type SigningSummary struct {
 	States map[KeyPhase]int `json:"states"`
 	// Expires is when the first signature of any zone expires.
 	Expires time.Time `json:"expires,omitzero"`
-	// Bogus lists the first zones that validating resolvers reject.
-	Bogus []string `json:"bogus"`
+	// Bogus lists the first zones that validating resolvers reject. Failing lists the first others
+	// that are blocked or overdue.
+	Bogus   []string `json:"bogus"`
+	Failing []string `json:"failing"`
 }
 
 // KeyFile is a .key or .private file in BIND's format.
