@@ -96,7 +96,7 @@ func signing(name, entry string, dst *Signing) field {
 }
 
 // checkSigning reports the "dnssec" settings that cannot work.
-func (r *reader) checkSigning(c *Config) {
+func checkSigning(r *reader, c *Config) {
 	copies := c.Secondaries()
 	for i := range c.ZoneList {
 		switch z := &c.ZoneList[i]; {

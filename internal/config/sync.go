@@ -290,7 +290,7 @@ func notifyTargets(name string, dst *[]Target, ns *bool) field {
 
 // checkSync reports conflicts among the transfer, catalog and update settings.
 func (r *reader) checkSync(c *Config) {
-	r.checkSigning(c)
+	checkSigning(r, c)
 	for i := range c.Catalog.Consume {
 		name := c.Catalog.Consume[i].Zone
 		if name == c.Catalog.Produce || slices.ContainsFunc(c.Secondary, func(s Secondary) bool { return s.Zone == name }) {

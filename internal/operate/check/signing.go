@@ -13,26 +13,26 @@ import (
 const maxSignedExpire = 2 * week
 
 // signedHere reports whether the configuration has geodns sign the zone.
-func (c *checker) signedHere() bool {
+func signedHere(c *checker) bool {
 	return c.o.Signing != nil && c.z.soa != 0 && c.o.Signing.Signs(wire.NameString(c.z.apex))
 }
 
 // outlives returns how long the secondaries of a zone that geodns signs answer without the primary, or
 // 0 for another zone. The signatures last longer.
-func (c *checker) outlives() time.Duration {
-	if !c.signedHere() {
+func outlives(c *checker) time.Duration {
+	if !signedHere(c) {
 		return 0
 	}
 	soa, _ := wire.ParseSOA(c.z.data(c.z.soa))
 	return time.Duration(soa.Expire) * time.Second
 }
 
-// signing reports what signing changes in a zone.
-func (c *checker) signing() {
-	if !c.signedHere() {
+// adviseSigning reports what signing changes in a zone.
+func adviseSigning(c *checker) {
+	if !signedHere(c) {
 		return
 	}
-	if expire := uint32(c.outlives() / time.Second); expire > maxSignedExpire {
+	if expire := uint32(outlives(c) / time.Second); expire > maxSignedExpire {
 		c.at("dnssec-expire", c.z.soa, fmt.Sprintf("EXPIRE is %s, and signatures must last longer, so a spoofer can replay removed records for up to %d days", formatDuration(expire), expire/day+11),
 			"set EXPIRE to 14 days (1209600) or less")
 	}
@@ -47,3 +47,7 @@ func (c *checker) signing() {
 		c.addSteeringProblem(&p)
 	}
 }
+
+func (c *checker) signedHere() bool        { return signedHere(c) }
+func (c *checker) outlives() time.Duration { return outlives(c) }
+func (c *checker) signing()                { adviseSigning(c) }
