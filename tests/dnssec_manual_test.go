@@ -51,9 +51,9 @@ func TestDNSSECManual(t *testing.T) {
 	m.check(ports.Replace(`curl 127.0.0.1:8053/{metrics,api/v1/overview,api/v1/status,v1/dnssec} > shown; geodns dnssec status -o json >> shown`), "")
 	m.check(`sed -n 's/^PrivateKey: //p' backup/*.private bind/*.private | grep -cFf - shown log`, "shown:0\nlog:0")
 
-	// A zone with a DS outlasts its file, a restart and an upgrade.
+	// A zone with a DS outlasts its file, and its state an upgrade.
 	m.write("zones/a.example.zone", "@ 60 SOA ns1.example.org. h 1 3600 600 604800 300\n@ 60 NS ns1.example.org.\n")
-	m.write("geodns.yaml", m.base+"shrink-limit: 0%\n")
+	term.expect("geodns reload", "...")
 	term.refuses("rm zones/example.org.zone; geodns reload", "still has a DS record")
 	m.check("geodns reload --force > /dev/null; geodns dnssec status example.org | grep -c 'not served, but its parent has a DS'", "1")
 	m.check("geodns upgrade > /dev/null; geodns dnssec status | grep '^example'", "example.net.: standby\nexample.org.: leaving")
