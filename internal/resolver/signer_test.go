@@ -128,7 +128,7 @@ type steeredSketch struct {
 	sections [len(sketchOwners)]string
 }
 
-var sketchOwners = [...]string{"@", "a", "b", "c", "*.w", "d._map", "mail", "p", "*.q", "svc"}
+var sketchOwners = [...]string{"@", "a", "b", "c", "*.w", "d._map", "mail", "_sip._tcp", "p", "*.q", "svc"}
 
 const sketchHead = `s0._site TXT "v=site1; net=10.0.0.0/16; net=2001:db8::/48; at=50,8"
 s1._site TXT "v=site1; net=10.1.0.0/16; net=2001:db8:1::/48; at=40,-74"
@@ -149,6 +149,7 @@ keep._steer TXT "v=steer1; policy=nearest; map=m; check=c"
 kept CNAME keep
 kept._steer TXT "v=steer1; policy=failover; order=n0,n1,n2; pool=n0,n1,n2"
 *.to CNAME c
+moved DNAME @
 `
 
 func (x *steeredSketch) oneOf(list ...string) string { return list[x.IntN(len(list))] }
@@ -156,7 +157,9 @@ func (x *steeredSketch) oneOf(list ...string) string { return list[x.IntN(len(li
 func (x *steeredSketch) section(owner string) string {
 	var b strings.Builder
 	line := func(format string, args ...any) { fmt.Fprintf(&b, owner+" "+format+"\n", args...) }
-	host := func() string { return x.oneOf("a", "b", "c", "x.w", "p", "y.q", "keep", "nowhere") }
+	host := func() string {
+		return x.oneOf("a", "b", "c", "x.w", "p", "y.q", "keep", "nowhere", "b.moved", "p.moved")
+	}
 	policy := x.oneOf("policy=all", "policy=nearest", "policy=nearest; map=m", "policy=failover; order=s1,s0", "policy=failover; order=s0+s2,s1") +
 		x.oneOf("", "; pick=weighted", "; pick=sticky") + x.oneOf("", "", "; empty=none", "; empty="+host())
 	switch owner {
@@ -165,6 +168,11 @@ func (x *steeredSketch) section(owner string) string {
 			line("MX %d %s", i, host())
 		}
 		policy = "type=MX" + x.oneOf("", "; empty=none")
+	case "_sip._tcp":
+		for i := range []int{2, 4, 9}[x.IntN(3)] {
+			line("SRV %d %d 5060 %s", i/2, i, host())
+		}
+		policy = "type=SRV" + x.oneOf("", "; empty=none") + x.oneOf("", "; answers=1")
 	case "svc":
 		line("HTTPS 1 %s mandatory=ipv4hint ipv4hint=10.0.0.1 ipv6hint=2001:db8::1", host())
 		line("HTTPS 2 other.test. alpn=h2 %s", x.oneOf("", "ipv4hint=192.0.2.1"))
@@ -194,8 +202,8 @@ func (x *steeredSketch) section(owner string) string {
 func (x *steeredSketch) text() string { return sketchHead + strings.Join(x.sections[:], "") }
 
 func sketchQuestion(do bool, draw *rand.Rand) *dns.Msg {
-	names := []string{"", "a.", "b.", "c.", "x.w.", "\\000.w.", "w.", "d._map.", "m._map.", "x.m._map.", "mail.", "p.", "y.q.", "svc.", "to-svc.", "z.to.", "kept.", "none.", "s2._state.", "_sigs.", "g0.a.keep._sigs.", "keep._steer."}
-	types := []uint16{dns.TypeA, dns.TypeA, dns.TypeA, dns.TypeAAAA, dns.TypeMX, dns.TypeHTTPS, dns.TypeCNAME, dns.TypeTXT, dns.TypeANY}
+	names := []string{"", "a.", "b.", "c.", "x.w.", "\\000.w.", "w.", "d._map.", "m._map.", "x.m._map.", "mail.", "mail.", "_sip._tcp.", "_sip._tcp.", "a.moved.", "x.w.moved.", "p.moved.", "p.", "y.q.", "svc.", "to-svc.", "z.to.", "kept.", "none.", "s2._state.", "_sigs.", "g0.a.keep._sigs.", "keep._steer."}
+	types := []uint16{dns.TypeA, dns.TypeA, dns.TypeA, dns.TypeAAAA, dns.TypeMX, dns.TypeSRV, dns.TypeHTTPS, dns.TypeCNAME, dns.TypeTXT, dns.TypeANY}
 	m := ecs(names[draw.IntN(len(names))]+"example.", types[draw.IntN(len(types))], draw.IntN(10), false)
 	if m.IsEdns0().SetDo(do); draw.IntN(2) == 0 {
 		m.IsEdns0().Option = nil
@@ -302,7 +310,7 @@ func (s *signing) compare(x *steeredSketch, plain, signed *path, proofs map[stri
 			proofs["nothing live"]++
 		}
 	}
-	switch stored := len(zonegen.Only(records, dns.TypeMX)) > dnssec.MaxGroup; {
+	switch stored := len(zonegen.Only(records, dns.TypeMX))+len(zonegen.Only(records, dns.TypeSRV)) > dnssec.MaxGroup; {
 	case signed.resolver.TableMissing || signed.outcome == resolver.NoSignature:
 		return wrong("a table is missing")
 	case q.Qtype == dns.TypeANY:

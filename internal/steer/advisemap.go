@@ -232,13 +232,10 @@ func (m *siteMap) sortedWords() []word {
 func (m *siteMap) unmatched(has *place.Contents) (list []unmatched) {
 	causes := map[string]bool{}
 	for _, w := range m.sortedWords() {
-		if w.class != byASN && w.class != bySubdivision && (w.class != byCountry || w.name != "EU") {
+		if w.class != byASN && w.class != bySubdivision {
 			continue
 		}
 		u, matches := examineWord(w, has)
-		if w.class == byCountry {
-			u.remedy = "use group=EU for the European Union, or continent=EU for Europe"
-		}
 		if u.record = m.words[w]; !matches && !causes[u.tag+u.remedy] {
 			causes[u.tag+u.remedy], list = true, append(list, u)
 		}

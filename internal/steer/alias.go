@@ -76,7 +76,7 @@ func (b aliasBuilder) build() {
 	for _, label := range b.spec.Pool {
 		switch n := b.names.node(label); {
 		case n == nil:
-			b.problemAtValue(RuleNodeUnknown, "pool", label, fmt.Sprintf("node %q not found", label), "declare "+label+"._node with target=, or correct the name", false)
+			b.problemAtValue(RuleNodeUnknown, "pool", label, fmt.Sprintf("node %q not found", label), orMeant(label, b.names, func(d *declared) map[string]*item[steertxt.Node] { return d.nodes }, "declare "+label+"._node with target=, or correct the name"), false)
 		case n.spec.Target == "":
 			b.problemAtValue(steertxt.RuleTogether, "pool", label, fmt.Sprintf("node %q has addresses, but pool= needs a host", label), "use a node with target=, or steer A and AAAA records instead", false)
 		default:

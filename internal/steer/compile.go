@@ -309,7 +309,11 @@ func (c *compiler) steered(s *steering) (zone.Node, bool) {
 		c.problem(RuleDelegated, s.name, s.data, 0, wire.NameString(owner)+" is redirected by a DNAME", "steer the target of the DNAME", false)
 		return zone.Node{}, false
 	case zone.Missing:
-		c.problem(RuleNoRecords, s.name, s.data, 0, "cannot steer "+wire.NameString(owner)+": the name does not exist", "add A or AAAA records, or remove this record", c.o.Lenient)
+		remedy := "add A or AAAA records, or remove this record"
+		if spec := &c.parse(s.data).spec; len(spec.Pool)+len(spec.CNAMEs) > 0 {
+			remedy = "add an ordinary CNAME record that points to one of the hosts, or remove this record"
+		}
+		c.problem(RuleNoRecords, s.name, s.data, 0, "cannot steer "+wire.NameString(owner)+": the name does not exist", remedy, c.o.Lenient)
 		return zone.Node{}, false
 	}
 	return m.Node, true
@@ -373,7 +377,12 @@ func (b *ruleBuilder) build() {
 	}
 	if types == nil {
 		if b.node.HasCNAME() {
-			b.problem(RuleCNAMEOwner, "", "the name is a CNAME and has no addresses to steer", "steer the target of the CNAME, or set policy=nearest; cname=SITE:TARGET", false)
+			remedy := "steer the target of the CNAME, or set policy=nearest; cname=SITE:TARGET"
+			hosts := slices.DeleteFunc(sitesIn(b.spec.Order), func(label string) bool { n := b.names.node(label); return n == nil || n.spec.Target == "" })
+			if len(hosts) > 0 {
+				remedy = "add pool=" + strings.Join(hosts, ",")
+			}
+			b.problem(RuleCNAMEOwner, "", "the name is a CNAME and has no addresses to steer", remedy, false)
 			return
 		}
 		types = []wire.Type{wire.TypeA, wire.TypeAAAA}

@@ -2,6 +2,7 @@ package steer
 
 import (
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 
@@ -354,6 +355,24 @@ func (s *scopeOf) siteOf(a netip.Addr, n *item[steertxt.Node]) (found *item[stee
 	}
 	s.each(func(d *declared) bool { found = d.siteOf(a); return found != nil })
 	return found
+}
+
+// maxSuggested limits the declarations that are compared with a mistyped label.
+const maxSuggested = 1000
+
+// orMeant returns a remedy that suggests the declaration most like label, or else the given one.
+func orMeant[T any](label string, s *scopeOf, of func(*declared) map[string]*item[T], remedy string) string {
+	s.each(func(d *declared) bool {
+		near := ""
+		if len(of(d)) <= maxSuggested {
+			near = steertxt.Nearest(label, slices.Sorted(maps.Keys(of(d))))
+		}
+		if near != "" {
+			remedy = "did you mean " + near + "?"
+		}
+		return near != ""
+	})
+	return remedy
 }
 
 // WithOf returns the zone in a policy record's with= tag, ignoring parse errors. The result is

@@ -53,7 +53,12 @@ func (b mapBuilder) findMap() (found *item[*siteMap], ids map[string]SiteID) {
 	name := b.spec.Map
 	switch found = b.names.siteMap(name); {
 	case found == nil:
-		b.problem(RuleMapUnknown, "map", fmt.Sprintf("map %q not found", name), `declare `+name+`._map TXT "v=map1; order=..", or correct the name`, false)
+		remedy := `declare ` + name + `._map TXT "v=map1; order=..", or correct the name`
+		if len(b.own.maps) > 0 {
+			remedy += " (a map is named by the label next to _map)"
+		}
+		remedy = orMeant(name, b.names, func(d *declared) map[string]*item[*siteMap] { return d.maps }, remedy)
+		b.problem(RuleMapUnknown, "map", fmt.Sprintf("map %q not found", name), remedy, false)
 		return nil, nil
 	case found.spec.invalid:
 		b.problem(RuleMapUnknown, "map", fmt.Sprintf("map %q has errors", name), "correct the records of "+name+"._map."+found.zone, false)
@@ -74,7 +79,7 @@ func (b mapBuilder) findMap() (found *item[*siteMap], ids map[string]SiteID) {
 	}
 	slices.Sort(unknown)
 	for _, label := range unknown[:min(len(unknown), maxProblems)] {
-		text, remedy := fmt.Sprintf("site %q of map %q not found", label, name), "declare "+label+"._site, or correct the name"
+		text, remedy := fmt.Sprintf("site %q of map %q not found", label, name), orMeant(label, b.names, func(d *declared) map[string]*item[steertxt.Site] { return d.sites }, "declare "+label+"._site, or correct the name")
 		if b.own.maps[name] == found && b.spec.With == "" && b.firstTime(text) {
 			b.mapProblem(found.spec, found.spec.sites[label], RuleSiteUnknown, "order", label, text, remedy, false)
 		} else {

@@ -70,7 +70,10 @@ func TestMapProblems(t *testing.T) {
 		{eu + "us A 192.0.2.34\n" + strings.Replace(policy, "map=m", "map=m; empty=us", 1), `warning steer-only: the last resort leads to site "iad"`},
 		{eu + "us A 192.0.2.34\np CNAME us\n" + `p._steer TXT "v=steer1; policy=nearest; map=m; cname=fra:us"`, `warning steer-only: us.example. leads to site "iad"`},
 		{`db._check TXT "v=check1; type=mysql; use=db; role=writable"` + "\n" + `www._steer TXT "v=steer1; policy=failover; order=fra+dub,iad; check=db"`, "error steer-tags: fra+dub could return two writable nodes"},
-		{record("order=fra; country=EU") + policy, `warning steer-no-match: country=EU in map "m" matches no client`},
+		{record("order=fra; country=EU") + policy, "warning steer-country: country=EU matches no member state"},
+		{record("order=fra,dbu") + policy, `error steer-site-unknown: site "dbu" of map "m" not found; did you mean dub?`},
+		{`a._node TXT "v=node1; target=a.test."` + "\n" + `p._steer TXT "v=steer1; pool=a"`, "error steer-no-records: cannot steer p.example.: the name does not exist; add an ordinary CNAME"},
+		{`a._node TXT "v=node1; target=a.test."` + "\np CNAME www\n" + `p._steer TXT "v=steer1; policy=failover; order=a"`, "error steer-cname-owner: the name is a CNAME and has no addresses to steer; add pool=a"},
 		{"p CNAME www\n" + `p._steer TXT "v=steer1; pool=a"`, `error steer-node-unknown: node "a" not found`},
 		{"p CNAME www\n" + `a._node TXT "v=node1; addr=192.0.2.1"` + "\n" + `p._steer TXT "v=steer1; pool=a"`, `error steer-tags: node "a" has addresses, but pool= needs a host`},
 		{`a._node TXT "v=node1; target=a.test."` + "\n" + `www._steer TXT "v=steer1; pool=a"`, "error steer-no-records: the name has no CNAME for servers that do not steer"},
@@ -79,7 +82,7 @@ func TestMapProblems(t *testing.T) {
 		var got []string
 		for _, p := range problems {
 			if p.Rule != steer.RuleOneFamily && (p.Rule != steer.RuleUnused || strings.Contains(p.Text, "map")) {
-				got = append(got, map[bool]string{false: "error ", true: "warning "}[p.Warning]+p.Rule+": "+p.Text)
+				got = append(got, map[bool]string{false: "error ", true: "warning "}[p.Warning]+p.Rule+": "+p.Text+"; "+p.Remedy)
 			}
 		}
 		if len(got) > 1 || (tt.want == "") != (got == nil) || !strings.HasPrefix(strings.Join(got, ""), tt.want) {

@@ -124,13 +124,16 @@ func TestNearestWorld(t *testing.T) {
 
 func testNearest(t *testing.T, table *geo.Table, client func(*rand.Rand) netip.Addr) {
 	t.Helper()
-	k := rankings(table)
+	k, clients := rankings(table), 4000
+	if os.Getenv("RAPID_CHECKS") != "" {
+		clients = 20_000
+	}
 	for _, sites := range []int{4, 8, 40, 200} {
 		n := newNear(t, table, k, sites)
 		random := rand.New(rand.NewPCG(13, uint64(sites)))
 		seen := map[netip.Prefix]string{}
 		located := 0
-		for range 20_000 {
+		for range clients {
 			a := client(random)
 			prefix, key := n.check(t, random, a)
 			if old, ok := seen[prefix]; ok && old != key {
@@ -141,7 +144,7 @@ func testNearest(t *testing.T, table *geo.Table, client func(*rand.Rand) netip.A
 				located++
 			}
 		}
-		if located < 1000 {
+		if located < clients/20 {
 			t.Fatalf("%d sites: only %d clients have a place", sites, located)
 		}
 		disjoint(t, seen)

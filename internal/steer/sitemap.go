@@ -5,8 +5,8 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"fmt"
+	"hash"
 	"net/netip"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -65,6 +65,8 @@ type mapReader struct {
 	c      *compiler
 	own    bool           // problems are reported
 	orders map[string]int // by text
+	parser steertxt.MapParser
+	sum    hash.Hash // of the records so far
 }
 
 // declareMaps parses the map records among the RRsets below _map.
@@ -85,7 +87,7 @@ func (c *compiler) declareMaps(d *declared, sets []raw, own bool) {
 				continue
 			case readers[top] == nil:
 				m := &siteMap{records: make([]mapRecord, 1), sites: map[string]uint32{}, words: map[word]uint32{}}
-				readers[top] = &mapReader{m, c, own, map[string]int{}}
+				readers[top] = &mapReader{siteMap: m, c: c, own: own, orders: map[string]int{}, sum: sha256.New()}
 				d.maps[top[1:]] = &item[*siteMap]{top[1:], wire.NameString(d.apex), r.owner, data, m, -1, 0}
 			}
 			readers[top].read(r, data, d.apex)
@@ -98,7 +100,7 @@ func (c *compiler) declareMaps(d *declared, sets []raw, own bool) {
 
 func (m *mapReader) read(r *raw, data, apex []byte) {
 	text, _ := wire.JoinText(data)
-	spec, problems := steertxt.ParseMap(text, steertxt.Origin{Apex: apex, Lenient: m.c.o.Lenient})
+	spec, problems := m.parser.Parse(text, steertxt.Origin{Apex: apex, Lenient: m.c.o.Lenient})
 	if !m.c.parsed(r, data, problems, m.own) {
 		// The mistake may be in only= itself.
 		m.invalid, m.confines = true, m.confines || bytes.Contains(bytes.ToLower(text), []byte("only"))
@@ -107,7 +109,7 @@ func (m *mapReader) read(r *raw, data, apex []byte) {
 	n := uint32(len(m.records))
 	// A Ranking can outlive the zone, so it must not refer to the zone's memory.
 	m.records = append(m.records, mapRecord{r.owner, bytes.Clone(data), m.order(&spec, n)})
-	m.digest = sha256.Sum256(slices.Concat(m.digest[:], text))
+	m.sum.Write(wire.AppendRecord(nil, data))
 	m.confines = m.confines || spec.Only
 	if spec.IsDefault() {
 		if m.fallback != 0 {
@@ -201,6 +203,7 @@ func (m *siteMap) orderOf(n uint32) *mapOrder { return &m.orders[m.records[n].or
 
 // finish indexes the networks.
 func (m *mapReader) finish() {
+	m.digest = [sha256.Size]byte(m.sum.Sum(nil))
 	for f, list := range m.nets {
 		place.SortNetworks(list)
 		for i := 1; i < len(list); i++ {

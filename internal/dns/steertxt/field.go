@@ -121,6 +121,10 @@ func eachField[V any](key string, v *[]V, read func(*parser, *Tag) (V, bool), te
 
 // once reports an error and returns false if value already appeared under the same key.
 func (p *parser) once(t *Tag, value, text, remedy string) bool {
+	const few = 8
+	if len(p.tags) <= few && !slices.ContainsFunc(p.tags, func(o Tag) bool { return o.Key == t.Key && o.At != t.At }) {
+		return true // the key appears only once
+	}
 	key := t.Key + "=" + value
 	if p.seen[key] {
 		p.twice(t.ValueAt, t.Key, text, remedy)

@@ -29,12 +29,28 @@ type Map struct {
 }
 
 // ParseMap parses a v=map1 record. The Map is valid only if none of the problems is an error.
-func ParseMap(text []byte, o Origin) (Map, []Problem) {
+func ParseMap(text []byte, o Origin) (Map, []Problem) { return new(MapParser).Parse(text, o) }
+
+// MapParser parses many records faster than ParseMap. The zero value is ready to use, but must not be
+// copied afterwards.
+type MapParser struct {
+	m      Map
+	fields []field // of m
+}
+
+// Parse is like ParseMap.
+func (x *MapParser) Parse(text []byte, o Origin) (Map, []Problem) {
+	if x.fields == nil {
+		x.fields = x.m.fields()
+	}
 	p := newParser(siteMap, text, o)
-	m := Map{Must: p.must, Tags: p.all}
-	p.read(m.fields())
+	x.m = Map{Must: p.must, Tags: p.all}
+	p.read(x.fields)
 	p.slips(func() []field { return new(Map).fields() })
-	return m, p.done()
+	if slices.Contains(x.m.Countries, "EU") {
+		p.add(true, RuleCountry, p.all.Find("country", "EU"), "country", "country=EU matches no member state, only European addresses of unknown country", "use group=EU for the European Union, or continent=EU for Europe")
+	}
+	return x.m, p.done()
 }
 
 // String returns the record's text in canonical form.
@@ -92,6 +108,9 @@ func Parts(step string) []string { return strings.Split(step, "+") }
 // together extends a reader to steps such as a+b.
 func together(read reader) reader {
 	return func(p *parser, key string, it item) (string, bool) {
+		if !strings.Contains(it.text, "+") {
+			return read(p, key, it)
+		}
 		var names []string
 		all := true
 		for _, part := range it.parts() {

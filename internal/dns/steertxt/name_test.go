@@ -82,7 +82,7 @@ func TestNearest(t *testing.T) {
 		{"colour", ""},
 		{strings.Repeat("net", 20), ""},
 	} {
-		if got := nearest(c.key, words); got != c.want {
+		if got := Nearest(c.key, words); got != c.want {
 			t.Errorf("nearest(%q) = %q, want %q", c.key, got, c.want)
 		}
 	}

@@ -12,7 +12,7 @@ func ParseNode(text []byte, o Origin) (Node, []Problem) {
 	p := newParser(node, text, o)
 	n := Node{Weight: 1, Must: p.must, Tags: p.all}
 	p.read(n.fields())
-	p.addrOrTarget()
+	n.validate(p)
 	p.need(&n, p.tag("need"))
 	p.slips(func() []field { return new(Node).fields() })
 	return n, p.done()
@@ -21,7 +21,7 @@ func ParseNode(text []byte, o Origin) (Node, []Problem) {
 func (n *Node) fields() []field {
 	return append([]field{
 		eachField("addr", &n.Addrs, (*parser).addrTag, netip.Addr.String),
-		{"target", func(p *parser, t *Tag) { n.Target = p.target(t) }, func() []string { return n.Target.value() }},
+		{"target", func(p *parser, t *Tag) { n.Target = readTarget(p, t) }, func() []string { return n.Target.value() }},
 		eachField("probe", &n.Probes, (*parser).addrTag, netip.Addr.String),
 		{"need", nil, func() []string { return valueIf(n.Need > 1, strconv.Itoa(n.Need)) }}, // parsed after all probe= tags
 		numberField("weight", &n.Weight, 0, maxWeight, 1),
@@ -33,7 +33,7 @@ func (n *Node) fields() []field {
 
 func (p *parser) addrTag(t *Tag) (netip.Addr, bool) { return p.addr(t.Key, item{t.Value, t.ValueAt}) }
 
-func (p *parser) target(t *Tag) Name {
+func readTarget(p *parser, t *Tag) Name {
 	if looksLikeAddr(t.Value) {
 		p.bad(t, "target="+quote(t.Value)+" is not a valid hostname", "use addr= for an address, and check-port= for a port")
 		return ""
@@ -45,9 +45,9 @@ func (p *parser) target(t *Tag) Name {
 	return n
 }
 
-// addrOrTarget reports a node that has both addr= and target=, or neither.
-func (p *parser) addrOrTarget() {
-	has := func(key string) bool { return slices.ContainsFunc(p.all, func(t Tag) bool { return t.Key == key }) }
+// validate reports a node that has both addr= and target=, or neither.
+func (n *Node) validate(p *parser) {
+	has := func(key string) bool { return slices.ContainsFunc(n.Tags, func(t Tag) bool { return t.Key == key }) }
 	switch t := p.tag("target"); {
 	case t != nil && has("addr"):
 		p.clash(t.At, t.Key, "target= cannot be combined with addr=", "declare one node for the host and another for the addresses")

@@ -349,18 +349,16 @@ func (p *parser) unknown(t Tag, docs []TagDoc) {
 	}
 }
 
-// docsOf returns the tags of one record kind, which are contiguous in tagDocs.
-func docsOf(record string) []TagDoc {
-	from := 0
-	for from < len(tagDocs) && tagDocs[from].Record != record {
-		from++
+// docsByRecord holds the tags of each record kind.
+var docsByRecord = func() map[string][]TagDoc {
+	docs := map[string][]TagDoc{}
+	for _, d := range tagDocs {
+		docs[d.Record] = append(docs[d.Record], d)
 	}
-	to := from
-	for to < len(tagDocs) && tagDocs[to].Record == record {
-		to++
-	}
-	return tagDocs[from:to]
-}
+	return docs
+}()
+
+func docsOf(record string) []TagDoc { return docsByRecord[record] }
 
 func index(docs []TagDoc, key string) int {
 	for i := range docs {
@@ -384,7 +382,7 @@ func suggest(key string, docs []TagDoc) string {
 	for i := range docs {
 		keys[i] = docs[i].Tag
 	}
-	if near := nearest(key, keys); near != "" {
+	if near := Nearest(key, keys); near != "" {
 		return "did you mean " + near + "=?"
 	}
 	for i := range tagDocs {

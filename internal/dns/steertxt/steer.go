@@ -180,7 +180,7 @@ func (p *parser) empty(s *Steer, t *Tag) {
 	}
 	items := t.items()
 	if !looksLikeAddr(items[0].text) {
-		if near := nearest(t.Value, words); near != "" && !strings.HasSuffix(t.Value, ".") {
+		if near := Nearest(t.Value, words); near != "" && !strings.HasSuffix(t.Value, ".") {
 			p.warn(RuleWord, t, "empty="+quote(t.Value)+" is treated as a hostname", "did you mean "+near+"?")
 		}
 		n, ok := p.name(t.Key, item{t.Value, t.ValueAt})
@@ -214,7 +214,7 @@ func (p *parser) weight(t *Tag) (w Weight, ok bool) {
 		p.bad(t, "weight="+quote(t.Value)+" is not a valid weight", "use a number from 0 to 65535 followed by @ and a site, node or address, as in weight=3@lon")
 		return w, false
 	}
-	label, ok := p.member(t.Key, item{trim(what), t.ValueAt + len(number) + 1 + indent(what)})
+	label, ok := readMember(p, t.Key, item{trim(what), t.ValueAt + len(number) + 1 + indent(what)})
 	return Weight{label, int(n)}, ok && p.once(t, label, label+" has two weights", "keep only one")
 }
 

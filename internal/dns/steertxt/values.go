@@ -38,7 +38,7 @@ func (p *parser) word(t *Tag, words ...string) (string, bool) {
 	if len(words) == 1 {
 		remedy = "the only valid value is " + values
 	}
-	if near := nearest(t.Value, words); near != "" {
+	if near := Nearest(t.Value, words); near != "" {
 		remedy = "did you mean " + near + "? Valid values are " + values
 	}
 	p.bad(t, t.Key+"="+quote(t.Value)+" is not a valid value", remedy)
@@ -165,13 +165,11 @@ func (p *parser) label(key string, it item) (string, bool) {
 	return "", false
 }
 
-// step parses a failover target: a site label, a node label or an address, or several joined by "+".
-func (p *parser) step(key string, it item) (string, bool) {
-	return together((*parser).member)(p, key, it)
-}
+// step parses a failover target: what readMember accepts, or several joined by "+".
+func (p *parser) step(key string, it item) (string, bool) { return together(readMember)(p, key, it) }
 
-// member parses a site label, a node label or an address.
-func (p *parser) member(key string, it item) (string, bool) {
+// readMember parses a site label, a node label or an address.
+func readMember(p *parser, key string, it item) (string, bool) {
 	if !looksLikeAddr(it.text) {
 		return p.label(key, it)
 	}
@@ -250,9 +248,9 @@ func isCountry(c string) bool {
 	return false
 }
 
-// nearest returns the word closest to key, or "" if none is close enough. The edit distance must be
+// Nearest returns the word closest to key, or "" if none is close enough. The edit distance must be
 // within 2 and within half the length of either string.
-func nearest(key string, words []string) string {
+func Nearest(key string, words []string) string {
 	best, edits := "", 3
 	for _, w := range words {
 		if len(key) > 32 {
