@@ -3,6 +3,7 @@ package publish
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"iter"
 	"slices"
@@ -114,7 +115,9 @@ func (y *StateSync) update(zones iter.Seq[*world.Served]) {
 			}
 			return []Version{{Zone: next, Changes: whole, Note: "commands in force", Commands: true}}
 		})
-		if err = cmp.Or(failed, err); err != nil {
+		if err = cmp.Or(failed, err); errors.Is(err, errCannotSign) {
+			y.p.o.Failed(apex, CommandsUnsigned, err)
+		} else if err != nil {
 			y.p.o.Failed(apex, StoreFailed, err)
 		}
 	}

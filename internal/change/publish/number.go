@@ -72,6 +72,9 @@ func (p *Publisher) number(d *draft) (err error) {
 	back := p.Serving(d.Apex) == nil && d.kept.removed
 	if d.cur == nil && d.kept.whole && (back || d.kept.source != d.source) {
 		d.cur = p.loadNewest(d.Apex) // the file changed while the server was stopped
+		if d.cur != nil && dnssec.Presigned(d.cur) && !d.sign.on() {
+			d.sign.err = p.Signer.mayUnsign(d)
+		}
 	}
 	if d.cur == nil && d.kept.known && !d.kept.whole {
 		d.cur = p.rebuildUnstored(d)

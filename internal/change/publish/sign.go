@@ -52,7 +52,10 @@ type renewal struct {
 	prepared *zone.Zone
 }
 
-var errNothingToSign = errors.New("the signatures are up to date")
+var (
+	errNothingToSign = errors.New("the signatures are up to date")
+	errCannotSign    = errors.New("cannot sign")
+)
 
 func (sp *signPlan) on() bool { return sp.keys != nil || sp.err != nil }
 
@@ -70,7 +73,7 @@ func (s *Signer) keysFor(last *zone.Zone) (*dnssec.Keys, error) {
 		err = cmp.Or(keys.Check(), s.checkClock(last))
 	}
 	if err != nil {
-		return nil, fmt.Errorf("cannot sign %s: %w", wire.NameString(last.Apex()), err)
+		return nil, fmt.Errorf("%w %s: %w", errCannotSign, wire.NameString(last.Apex()), err)
 	}
 	return keys, nil
 }
@@ -79,6 +82,15 @@ func (s *Signer) keysFor(last *zone.Zone) (*dnssec.Keys, error) {
 func (s *Signer) Ready(z *zone.Zone) (err error) {
 	if s.handles(z.Apex()) && dnssec.Managed(z) {
 		_, err = s.keysFor(z)
+	}
+	return err
+}
+
+// mayUnsign returns an error if d is unsigned, but the Keyring wants its predecessor to stay. It is for
+// a d.cur that was loaded after plan.
+func (s *Signer) mayUnsign(d *draft) (err error) {
+	if s.handles(d.Apex) && !d.zone.Signed() {
+		_, err = s.keysFor(d.cur)
 	}
 	return err
 }
@@ -213,7 +225,7 @@ func sign(ctx context.Context, r dnssec.Request) (z *zone.Zone, c *zone.Changese
 		run()
 	}
 	if err != nil {
-		err = fmt.Errorf("cannot sign %s: %w", wire.NameString(r.Zone.Apex()), err)
+		err = fmt.Errorf("%w %s: %w", errCannotSign, wire.NameString(r.Zone.Apex()), err)
 	}
 	return z, c, err
 }

@@ -48,6 +48,7 @@ type signingServer struct {
 	keys     *dnssec.Keys
 	keysErr  error
 	text     string
+	standby  bool // For fails if the last version was signed elsewhere
 }
 
 func newSigningServer(t testing.TB, settings ZoneSettings, keys *dnssec.Keys, text string) *signingServer {
@@ -66,11 +67,14 @@ func newSigningServer(t testing.TB, settings ZoneSettings, keys *dnssec.Keys, te
 
 func (s *signingServer) ZoneSettings([]byte) ZoneSettings { return s.settings }
 
-func (s *signingServer) For(apex []byte, _ *zone.Zone) (*dnssec.Keys, error) {
+func (s *signingServer) For(apex []byte, last *zone.Zone) (*dnssec.Keys, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if string(apex) != string(example) {
 		return nil, nil
+	}
+	if s.standby && dnssec.Presigned(last) {
+		return nil, errors.New("standby")
 	}
 	return s.keys, s.keysErr
 }
@@ -324,6 +328,19 @@ func TestNoKeysNoVersion(t *testing.T) {
 		s.setKeys(testKeys(1), nil)
 		time.Sleep(2 * retryInterval)
 		s.expect(true, "a")
+	})
+}
+
+// The keys can keep an unsigned file from replacing one signed elsewhere, also while the server is stopped.
+func TestSignedElsewhereStays(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSigningServer(t, ZoneSettings{}, nil, "@ NSEC @ NS SOA\n@ RRSIG SOA 13 1 300 20300101000000 20200101000000 1 @ AAAA\n")
+		s.stop()
+		s.text, s.standby = hostsNamed("a"), true
+		s.start()
+		if !s.zone().Signed() {
+			t.Error("the zone is served unsigned")
+		}
 	})
 }
 

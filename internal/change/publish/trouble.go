@@ -15,6 +15,8 @@ const (
 	RewindFailed Trouble = "the zone was rolled back, but future file edits may merge incorrectly: run geodns zone export --write before editing the file"
 	// SigningFailed means that a zone's keys, or the clock, keep it from being signed.
 	SigningFailed Trouble = "cannot sign the zone: no new signed version is published until this is fixed"
+	// CommandsUnsigned means that the _state records are out of date because the zone can't be signed.
+	CommandsUnsigned Trouble = "drains and failovers not replicated: the zone cannot be signed; run drain and failback on each secondary too"
 	// CompactionFailed means that the journal could not be compacted and will keep growing.
 	CompactionFailed Trouble = "cannot compact the zone journal"
 )
@@ -34,6 +36,8 @@ func (t Trouble) Event() string {
 		return "seed-rewind-failed"
 	case SigningFailed:
 		return "signing-failed"
+	case CommandsUnsigned:
+		return "commands-unsigned"
 	case CompactionFailed:
 		return "compaction-failed"
 	}

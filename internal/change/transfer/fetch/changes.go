@@ -151,7 +151,7 @@ func (in *intake) apply(ctx context.Context) (*Result, error) {
 		return nil, fault(OutOfSync, "", "the last changeset ends at serial %d, expected %d", z.Serial(), in.serial)
 	}
 	if dnssec.Managed(z) && !dnssec.Intact(z) {
-		return nil, fault(OutOfSync, "", "the changes lack the signature tables that the local copy has")
+		return nil, fault(OutOfSync, "", "the changes are for a copy without steering records, but the local copy has them")
 	}
 	return &Result{Serial: in.serial, Zone: z, Changes: in.log.list, Kind: KindIXFR, Records: in.records}, nil
 }

@@ -11,7 +11,7 @@ import (
 // serve those unsigned and break the NSEC chain, so it goes only to clients that send
 // dnssec.ViewOption. All others get the public view, which is an ordinary signed zone.
 
-var errOtherView = errors.New("the client's copy differs in its steering records and signature tables")
+var errOtherView = errors.New("signing began or ended, or the client changed whether it asks for steering records")
 
 // clientView reports whether the client asks for the full view, and whether it holds that view.
 func clientView(req *Request) (wants, holds bool) {
