@@ -1,8 +1,6 @@
 package files
 
 import (
-	"path/filepath"
-
 	"geodns/internal/change/zonedir"
 	"geodns/internal/dns/wire"
 )
@@ -10,6 +8,6 @@ import (
 // Reread loads a zone's file although it has not changed, for example once it can be signed again.
 func (ld *Loader) Reread(apex []byte) {
 	if file := ld.Dir.StateOf(wire.NameString(apex)).File; file != "" && !ld.Paused.Load() {
-		ld.ReloadZones(Options{ScanOptions: zonedir.ScanOptions{All: true, Names: []string{filepath.Base(file)}}})
+		ld.ReloadZones(Options{ScanOptions: zonedir.ScanOptions{All: true, Names: []string{ld.Dir.Name(file)}}})
 	}
 }
