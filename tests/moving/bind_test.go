@@ -23,18 +23,12 @@ func TestBINDViews(t *testing.T) {
 	startBIND(t, filepath.Join(dir, "named.conf"), theirs.String(), "example.org")
 	ours := serve(t, importInto(t, "bind", filepath.Join(dir, "named.conf")), theirs.String()).Addr()
 	sameRecords(t, filepath.Join(dir, "records"), theirs.String(), ours)
-	questions, seen := strings.Split(strings.TrimSpace(read(t, filepath.Join(dir, "steered"))), "\n"), map[string]bool{}
-	for i, client := range clients(false, "10.0.0.0/8", "10.1.0.0/16", "10.1.2.0/24", "20.3.64.0/18", "20.3.65.0/24") {
-		for _, q := range []string{questions[0], questions[i%len(questions)]} {
-			want, got := ask(theirs.String(), question(q), client, true), ask(ours, question(q), client, true)
-			if seen[want] = true; got != want || !strings.HasPrefix(want, "NOERROR") {
-				t.Fatalf("%s from %s:\n geodns %s\n BIND   %s", q, client, got, want)
-			}
-		}
-	}
-	if len(seen) < 15 {
-		t.Errorf("only %d different answers", len(seen))
-	}
+	list := clients(false, "10.0.0.0/8", "10.1.0.0/16", "10.1.2.0/24", "20.3.64.0/18", "20.3.65.0/24")
+	eventually(t, func() string {
+		return sameSteering(t, filepath.Join(dir, "steered"), list, 15, func(q string, from netip.Addr) (string, string) {
+			return ask(theirs.String(), question(q), from, true), ask(ours, question(q), from, true)
+		})
+	})
 }
 
 const secret = "bXVzdCBiZSAzMiByYW5kb20gb2N0ZXRzLCByZWFsbHk="

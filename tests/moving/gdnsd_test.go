@@ -29,22 +29,14 @@ func startGdnsd(t *testing.T, dir string) (theirs, ours, out string) {
 	return s.Addr(), serve(t, out, s.Addr()).Addr(), out
 }
 
-// sameSteering asks each client's share of the questions, and returns the first difference or "".
-func sameSteering(theirs, ours string, questions []string, atLeast int) string {
-	seen := map[string]bool{}
-	for i, client := range clients(true, "20.0.128.0/17", "20.0.130.0/24", "30.0.0.0/8", "30.1.2.0/23", "2a10:3:8000::/33") {
-		for _, q := range []string{questions[0], questions[i%len(questions)]} {
-			m := fromSubnet(question(q), client)
-			want, got := ask(theirs, m, netip.Addr{}, false), ask(ours, m, netip.Addr{}, false)
-			if seen[want] = true; got != want || !strings.HasPrefix(want, "NOERROR") {
-				return fmt.Sprintf("%s from %s:\n geodns %s\n gdnsd  %s", q, client, got, want)
-			}
-		}
-	}
-	if len(seen) < atLeast {
-		return fmt.Sprintf("only %d different answers", len(seen))
-	}
-	return ""
+// sameSubnets is sameSteering for clients that are sent as subnets. The TTLs follow different rules.
+func sameSubnets(t *testing.T, dir, theirs, ours string, atLeast int) string {
+	t.Helper()
+	list := clients(true, "20.0.128.0/17", "20.0.130.0/24", "30.0.0.0/8", "30.1.2.0/23", "2a10:3:8000::/33")
+	return sameSteering(t, filepath.Join(dir, "steered"), list, atLeast, func(q string, from netip.Addr) (string, string) {
+		m := fromSubnet(question(q), from)
+		return ask(theirs, m, netip.Addr{}, false), ask(ours, m, netip.Addr{}, false)
+	})
 }
 
 func TestGdnsd(t *testing.T) {
@@ -67,7 +59,6 @@ func TestGdnsd(t *testing.T) {
 	theirs, ours, out := startGdnsd(t, dir)
 	sameRecords(t, filepath.Join(dir, "records"), theirs, ours)
 
-	questions := strings.Split(strings.TrimSpace(read(t, filepath.Join(dir, "steered"))), "\n")
 	for _, state := range []string{
 		"",
 		"127.1.0.1 127.2.0.1 127.9.0.1", // ams keeps its threshold, and iad keeps its lower one
@@ -79,7 +70,7 @@ func TestGdnsd(t *testing.T) {
 			if strings.Count(all, ";") != 8-len(*down.Load()) || slices.ContainsFunc(*down.Load(), func(a string) bool { return strings.Contains(all, a+";") }) {
 				return fmt.Sprintf("with %q down, gdnsd answers %s", state, all)
 			}
-			return sameSteering(theirs, ours, questions, 20)
+			return sameSubnets(t, dir, theirs, ours, 20)
 		})
 	}
 	for _, q := range []string{"weighted.example.org A", "pool.example.org CNAME"} {
@@ -112,8 +103,7 @@ func TestGdnsdAdminState(t *testing.T) {
 	t.Parallel()
 	dir := unpack(t, "admin-state")
 	theirs, ours, out := startGdnsd(t, dir)
-	questions := strings.Split(strings.TrimSpace(read(t, filepath.Join(dir, "steered"))), "\n")
-	eventually(t, func() string { return sameSteering(theirs, ours, questions, 8) })
+	eventually(t, func() string { return sameSubnets(t, dir, theirs, ours, 8) })
 	if zone := read(t, filepath.Join(out, "zones", "example.org.zone")); !strings.Contains(zone, `"v=site1; net=192.0.2.1/32; net=192.0.2.101/32; drain=yes"`) {
 		t.Errorf("ams is not drained:\n%s", zone)
 	}

@@ -224,6 +224,35 @@ func ask(server string, m *dns.Msg, from netip.Addr, ttls bool) string {
 	return dns.RcodeToString[r.Rcode] + " " + strings.ReplaceAll(strings.Join(lines, "; "), " soa ", " SOA ")
 }
 
+// sameSteering compares the answers that each client gets to the first question in a file and to one
+// other. It returns a difference, or "" if there is none and the answers are varied enough.
+func sameSteering(t *testing.T, file string, clients []netip.Addr, atLeast int, answers func(question string, from netip.Addr) (theirs, ours string)) (problem string) {
+	t.Helper()
+	const workers = 16
+	questions, seen := strings.Split(strings.TrimSpace(read(t, file)), "\n"), map[string]bool{}
+	var mu sync.Mutex
+	var all sync.WaitGroup
+	for first := range workers {
+		all.Go(func() {
+			for i, same := first, true; i < len(clients) && same; i += workers {
+				for _, q := range []string{questions[0], questions[i%len(questions)]} {
+					want, got := answers(q, clients[i])
+					mu.Lock()
+					if seen[want] = true; got != want || !strings.HasPrefix(want, "NOERROR") {
+						problem = fmt.Sprintf("%s from %s:\n geodns %s\n theirs %s", q, clients[i], got, want)
+					}
+					same = problem == ""
+					mu.Unlock()
+				}
+			}
+		})
+	}
+	if all.Wait(); problem == "" && len(seen) < atLeast {
+		return fmt.Sprintf("only %d different answers", len(seen))
+	}
+	return problem
+}
+
 // sameRecords compares the answers to the questions in a file, with their TTLs. Each must have records,
 // unless it ends with "none".
 func sameRecords(t *testing.T, file, theirs, ours string) {
