@@ -229,8 +229,14 @@ func (d *declared) spec(p *Policy) steertxt.Steer {
 		s.Map = d.siteMap(p, steps)
 	}
 	perSite := steps != nil && !slices.ContainsFunc(p.Groups, func(g Group) bool { return len(g.Members) > 1 || g.Name == "" })
-	heaviest, lightest := 0, math.MaxInt
+	heaviest, lightest, weights := 0, math.MaxInt, map[string]int{}
 	for g, m := range p.members {
+		// A weight does not matter where a member is alone.
+		if first, ok := weights[unitKey(g, m)]; !ok && len(g.Members) > 1 {
+			weights[unitKey(g, m)] = m.Weight
+		} else if len(g.Members) > 1 && first != m.Weight && s.Pick == steertxt.PickWeighted {
+			d.im.Differs(p.Pos, "some addresses have different weights in different places; geodns uses the first for all clients")
+		}
 		heaviest, lightest = max(heaviest, m.Weight), min(lightest, m.Weight)
 		if u := d.units[unitKey(g, m)]; !u.enabled || !u.Overrides.Empty() {
 			d.node(u)
@@ -252,7 +258,11 @@ func (d *declared) spec(p *Policy) steertxt.Steer {
 			s.Pool, s.Answers = append(s.Pool, word), 0
 		}
 		if s.Pick == steertxt.PickWeighted && heaviest != lightest {
-			weight := math.Ceil(float64(m.Weight) * min(1, math.MaxUint16/float64(heaviest)))
+			written, ok := weights[unitKey(g, m)]
+			if !ok {
+				written = m.Weight
+			}
+			weight := math.Ceil(float64(written) * min(1, math.MaxUint16/float64(heaviest)))
 			s.Weights = append(s.Weights, steertxt.Weight{What: word, Weight: min(int(weight), math.MaxUint16)})
 		}
 	}

@@ -110,7 +110,7 @@ type Import struct {
 	checks  []namedCheck
 	files   []file
 	secrets []string // folders
-	names   names    // of files, and of checks
+	names   names    // of zones, files and checks
 }
 
 // New returns an empty Import. kind names the other server in comments, and path is the file or

@@ -216,3 +216,11 @@ func fuzz(f *testing.F, config, zone string) {
 
 func FuzzGdnsd(f *testing.F) { fuzz(f, "config", "zones/example.org") }
 func FuzzBIND(f *testing.F)  { fuzz(f, "named.conf", "db") }
+
+func TestZoneTwice(t *testing.T) {
+	im, err := read(t, map[string]string{"zones/example.org": soa})
+	im.Add(&migrate.Zone{Apex: []byte("\x07example\x03org\x00")})
+	if files := im.Render(); err != nil || len(files) != 3 || len(im.Findings(true)) != 1 {
+		t.Errorf("%v, %v, %v", err, files, im.Findings(true))
+	}
+}

@@ -30,8 +30,14 @@ func ZoneName(apex []byte) string {
 	return cmp.Or(strings.TrimSuffix(wire.NameString(apex), "."), ".")
 }
 
-// Add adds a zone to the output.
-func (im *Import) Add(z *Zone) { im.zones = append(im.zones, z) }
+// Add adds a zone to the output, unless there is one of that name.
+func (im *Import) Add(z *Zone) {
+	if key := "zone " + z.Name(); im.names[key] > 0 {
+		im.Differs(Pos{File: im.Source.Path}, "%s is in the source twice; only the first was imported", key)
+	} else {
+		im.names[key], im.zones = 1, append(im.zones, z)
+	}
+}
 
 // Text is the content of a zone file or an included file.
 type Text struct{ parts []part }
