@@ -293,7 +293,7 @@ func (k *Keeper) commit(e *entry, s state, pairs ...*pair) error {
 	return nil
 }
 
-// set puts a state in force. The zones that it affects are signed anew by the next round of checks.
+// set puts a state in force. The zones that it affects are signed again by the next round of checks.
 func (k *Keeper) set(e *entry, s state) {
 	was := e.state
 	if e.state = s; s.Phase == was.Phase && slices.Equal(s.Keys, was.Keys) && s.Withdrawn == was.Withdrawn {

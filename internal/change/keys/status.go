@@ -129,7 +129,7 @@ func (k *Keeper) status(e *entry, full bool) control.Signing {
 			}
 		}
 		if z == nil && s.HasDS {
-			out.Problems = append(out.Problems, "the zone is not served, but its parent has a DS; if it has moved away for good, run "+s.command("off", "--force"))
+			out.Problems = append(out.Problems, "the zone is not served, but its parent has a DS; if it has moved away permanently, run "+s.command("off", "--force"))
 		}
 		if s.Waiting && s.Waited < s.wait() {
 			out.Until = cmp.Or(o.now, now).Add(s.wait() - s.Waited).Truncate(time.Second)
