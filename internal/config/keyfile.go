@@ -27,7 +27,7 @@ func (r *reader) secretFile(key, file, remedy string) ([]byte, bool) {
 
 // readSecret does not name a missing file, because the name may be a secret pasted in by mistake.
 func (r *reader) readSecret(key, file, remedy string) ([]byte, error) {
-	if r.skips(key, file) {
+	if skips(r, key, file) {
 		return nil, errSkipped
 	}
 	data, err := readSmallFile(file)

@@ -180,7 +180,7 @@ func (r *reader) resolveKeys(c *Config, withFiles bool) {
 		switch {
 		case e.file == "":
 			all = r.inlineKey(all, e, withFiles)
-		case withFiles && !r.skips(e.prefix+".file", e.file):
+		case withFiles && !skips(r, e.prefix+".file", e.file):
 			all = r.keysOfFile(all, e)
 		default:
 			known = false

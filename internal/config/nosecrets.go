@@ -18,7 +18,7 @@ var errSkipped = errors.New("skipped")
 
 // skips reports whether a file that only the server needs is absent or unreadable here and may be
 // skipped, and notes that. The note omits the file's name, which may be a secret pasted in by mistake.
-func (r *reader) skips(key, file string) bool {
+func skips(r *reader, key, file string) bool {
 	if r.away == nil || file == "" {
 		return false
 	}
@@ -31,16 +31,16 @@ func (r *reader) skips(key, file string) bool {
 	}
 	switch {
 	case isMissing(err):
-		r.skip(key, "not found on this machine")
+		skip(r, key, "not found on this machine")
 	case errors.Is(err, fs.ErrPermission):
-		r.skip(key, "this user cannot read it")
+		skip(r, key, "this user cannot read it")
 	default:
 		return false
 	}
 	return true
 }
 
-func (r *reader) skip(key, why string) {
+func skip(r *reader, key, why string) {
 	at := r.places[key]
 	if note := (Error{File: r.name, Line: at.line, Column: at.column, Message: "skipped " + key + ": " + why}); !slices.Contains(r.away.skipped, note) {
 		r.away.skipped = append(r.away.skipped, note)
@@ -49,6 +49,9 @@ func (r *reader) skip(key, why string) {
 
 // skipsFile is like skips for any configured file. Geolocation data decides answers, so it is
 // never skipped.
-func (r *reader) skipsFile(key, file string) bool {
-	return !strings.HasPrefix(key, "geo.") && r.skips(key, file)
+func skipsFile(r *reader, key, file string) bool {
+	return !strings.HasPrefix(key, "geo.") && skips(r, key, file)
 }
+
+func (r *reader) skips(key, file string) bool     { return skips(r, key, file) }
+func (r *reader) skipsFile(key, file string) bool { return skipsFile(r, key, file) }

@@ -16,7 +16,7 @@ func (r *reader) checkStore(file string) {
 	if _, given := r.places["store"]; !given || file == "" || r.failed["store"] {
 		return
 	}
-	if r.skips("store", file) {
+	if skips(r, "store", file) {
 		return
 	}
 	info, err := os.Stat(file)
