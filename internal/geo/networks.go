@@ -180,6 +180,9 @@ func (r *networksReader) readHeader() bool {
 	for i, f := range r.fields {
 		name, ignored := ColumnName(f.Text)
 		n := slices.Index(names, name)
+		if r.feed != nil && strings.HasSuffix(strings.ToLower(f.Text), "itude") {
+			n = -1 // other people's feeds fill these columns with placeholders such as 0
+		}
 		switch {
 		case ignored:
 			n, r.lenient = int(colIgnored), r.lenient || name != ""

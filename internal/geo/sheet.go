@@ -27,8 +27,10 @@ func PlainText(text string) string {
 	return strings.TrimLeft(text, "\ufeff")
 }
 
-// maxTitles limits the rows above the header.
-const maxTitles = 10
+const (
+	maxTitles  = 10 // rows above the header
+	maxSampled = 20 // rows that decide the separator of a file without a header
+)
 
 // Sheet splits the lines of a networks file or geofeed into cells, however a spreadsheet saved it.
 type Sheet struct {
@@ -40,7 +42,7 @@ type Sheet struct {
 }
 
 // addressLike matches a row whose prefix is merely mistyped, so that it is not mistaken for a title.
-var addressLike = regexp.MustCompile(`\d\.\d+\.\d+[./]\d|[[:xdigit:]]::|:[[:xdigit:]]*/\d`)
+var addressLike = regexp.MustCompile(`\d\.\d+\.\d+[./]\d|[[:xdigit:]]::|:[[:xdigit:]]*/\d|^[\d.]+/\d+[,;\t]`)
 
 // NewSheet examines the first lines of a file. It fails if the file is not text.
 func NewSheet(head string) (*Sheet, error) {
@@ -49,6 +51,7 @@ func NewSheet(head string) (*Sheet, error) {
 		return s, errors.New("this is a spreadsheet workbook or a ZIP archive; save the sheet as CSV")
 	}
 	number, titles, lastTitle, wide, found := 0, 0, 0, false, false
+	rows, votes := 0, map[byte]int{}
 	for line := range strings.Lines(head) {
 		number++
 		line = strings.TrimRight(line[:min(len(line), maxFeedLine)], "\r\n")
@@ -73,8 +76,12 @@ func NewSheet(head string) (*Sheet, error) {
 		case !found && !wide:
 			s.titles = lastTitle
 		}
-		if found = true; len(cells) > 1 || isHeader {
-			s.separator = separator
+		if len(cells) > 1 || isHeader {
+			if votes[separator]++; votes[separator] > votes[s.separator] {
+				s.separator = separator
+			}
+		}
+		if found, rows = true, rows+1; s.header != nil || rows == maxSampled {
 			break
 		}
 	}
@@ -168,6 +175,11 @@ func (s *Sheet) withHash(line string, cut []Field) (cells []Field, doubt Field) 
 	cell := whole[at]
 	_, comment, _ := strings.Cut(cell.Text, "#")
 	_, ignored := ColumnName(s.columns[at])
+	// A comment usually has a space after its #, and nothing in it looks like the value of a column.
+	tight, shaped := comment != "" && comment[0] != ' ', false
+	for i := at + 1; i < min(len(whole), len(s.columns)); i++ {
+		shaped = shaped || whole[i].Text != "" && cellShapes[s.columns[i]] != nil
+	}
 	switch text := s.columns[at] == "city" || ignored; {
 	case errorValue.MatchString(cell.Text):
 		doubt = Field{fmt.Sprintf("%s is a spreadsheet error and counts as an empty cell; correct or clear it", cell.Text), cell.At}
@@ -180,16 +192,20 @@ func (s *Sheet) withHash(line string, cut []Field) (cells []Field, doubt Field) 
 			return whole, doubt
 		}
 	case len(cut) == 0:
-	case text && len(whole) > len(cut) && s.fits(whole, at):
+		if comment != "" && comment[0] >= '0' && comment[0] <= '9' && s.columns[0] != "prefix" && len(whole) > 1 && s.fits(whole, 0) {
+			doubt = Field{"the line begins with #, so it is a comment; quote the value if it is a row", cell.At}
+		}
+	case text && len(whole) > len(cut) && s.fits(whole, at) && (s.separator != ',' || tight && shaped):
 		return whole, doubt
-	case (text || len(whole) > len(cut)) && comment != "" && comment[0] != ' ':
-		doubt = Field{fmt.Sprintf("the # in %q starts a comment; quote the value, or put a space after the # of a comment", clip(cell.Text)), cell.At}
+	case tight && (text || len(whole) > len(cut)), text && shaped && s.fits(whole, at):
+		doubt = Field{fmt.Sprintf("the # in %q starts a comment; quote the value, or put the comment on a line of its own", clip(cell.Text)), cell.At}
 	}
 	return cut, doubt
 }
 
 // cellShapes tells the values of a column from the words of a comment.
 var cellShapes = map[string]*regexp.Regexp{
+	"prefix":  addressLike,
 	"country": regexp.MustCompile(`^[A-Za-z]{2}$`), "continent": regexp.MustCompile(`^[A-Za-z]{2}$`),
 	"subdivision": regexp.MustCompile(`^(\w\w-)?\w{1,3}$`), "asn": regexp.MustCompile(`^(?i:AS)?\d+$`),
 	"lat": regexp.MustCompile(`^\S?[\d.,]+$`), "lon": regexp.MustCompile(`^\S?[\d.,]+$`),

@@ -66,6 +66,10 @@ func TestDoubtfulCells(t *testing.T) {
 		{"prefix,country\n#REF!,US\n192.0.2.0/24,GB\n", "GB", "2:1: #REF! is a spreadsheet error"},
 		{"prefix,country,city\n192.0.2.0/24,GB,Office #2\n", "GB", `2:17: the # in "Office #2" starts a comment`},
 		{"192.0.2.0/24,GB,,London,,51.5,-0.1\n", "GB", `1:26: "51.5" is ignored because its column has no name`},
+		{"192.0.2.0/24,GB,,London #lab, old\n", "GB", `the # in "London #lab" starts a comment`},
+		{"prefix,city,country\n192.0.2.0/24,Office # 2,GB\n", "", `the # in "Office # 2" starts a comment`},
+		{"city,prefix,country\n#1 Plaza,192.0.2.0/24,US\n", "", "2:1: the line begins with #"},
+		{"192.0.2.0/24,GB,,London # HQ, floor 2\n", "GB", ""},
 		{"prefix,,country\n192.0.2.0/24,US,GB\n", "GB", `2:14: "US" is ignored`},
 		{"prefix,city,country\n192.0.2.0/24,London # head office, second floor\n", "", ""},
 		{"prefix,country,city\n#192.0.2.0/25,US,Paris\n192.0.2.0/24,GB # ours, since May\n", "GB", ""},
@@ -88,5 +92,11 @@ func TestDoubtfulCells(t *testing.T) {
 		if _, err := loadNetworks(t, text); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %v, want %s", text, err, want)
 		}
+	}
+}
+
+func TestOddFirstRow(t *testing.T) {
+	if s, _ := NewSheet("192.0.2.0/25;DE;;\n192.0.2.128/25,DE,,\n198.51.100.0/24,FR,,\n"); s.separator != ',' {
+		t.Errorf("the separator is %c", s.separator)
 	}
 }
