@@ -7,12 +7,14 @@ import (
 	"strconv"
 	"strings"
 
+	"geodns/internal/dns/wire"
+
 	"golang.org/x/net/publicsuffix"
 )
 
 // The conventions by which people name zone files, copies and other files. Paths use slashes.
 var (
-	zoneSuffixes = []string{Suffix, ".db", ".hosts", ".txt", ".dns", ".rev", ".reverse", ".fwd", ".forward"}
+	zoneSuffixes = []string{Suffix, ".db", ".hosts", ".txt", ".dns", ".bind", ".zonefile", ".rev", ".reverse", ".fwd", ".forward"}
 	// privateTLDs are the top-level domains in common use that ICANN has not delegated.
 	privateTLDs = strings.Fields("example test invalid localhost local localdomain lan home internal intern intranet corp private dn42")
 	// roleLabels, at the start of a file's name, may describe the file or be part of the zone's name.
@@ -20,9 +22,9 @@ var (
 
 	// copyWords end the names of backups, templates and generated files, and of their folders.
 	copyWords = strings.Fields(`bak bkp backup backups old orig save saved swp swo tmp temp new rej dist copy prev disabled off
-		rpmnew rpmsave rpmorig signed jnl jbk sample template templates tmpl tpl j erb slave slaves`)
-	// pastWords mark a folder of former files, also at the start of its name.
-	pastWords = strings.Fields("old bak backup backups previous former archive archives archived attic unused retired obsolete deprecated")
+		rpmnew rpmsave rpmorig signed jnl jbk sample template templates tmpl tpl j erb inc include slave slaves`)
+	// pastWords are like copyWords, but may also begin the name of a folder.
+	pastWords = strings.Fields("old bak backup backups previous former archive archives archived attic unused retired obsolete deprecated disabled")
 	// otherSuffixes are those of scripts and documents. Some are also top-level domains.
 	otherSuffixes = strings.Fields(".md .rst .adoc .htm .html .sh .py .pl .rb .go .yml .yaml .json .toml .conf .diff .patch .log")
 )
@@ -121,8 +123,13 @@ func isCopy(file string) bool {
 		}
 	}
 	name, _ := stem(base)
-	if rest, word := lastWord(name); rest != "" && slices.Contains(copyWords, word) && (strings.Contains(rest, ".") || !isPublicTLD(word)) {
+	if rest, word := lastWord(name); rest != "" && (slices.Contains(copyWords, word) || slices.Contains(pastWords, word)) && (strings.Contains(rest, ".") || !isPublicTLD(word) || strings.HasSuffix(base, ".inc")) {
 		return true
+	}
+	if dot := strings.LastIndexByte(name, '.'); dot > 0 && strings.HasSuffix(base, Suffix) {
+		if tld, _, tail := strings.Cut(strings.ReplaceAll(name[dot+1:], "_", "-"), "-"); tail && tld != "in" && isPublicTLD(tld) {
+			return true // such as example.org_BASE_1234.zone
+		}
 	}
 	if original, _, _ := strings.Cut(name, Suffix); original != name && strings.Contains(impliedZone(original), ".") && !strings.HasSuffix(base, Suffix) {
 		return true // such as example.org.zone.1
@@ -130,6 +137,13 @@ func isCopy(file string) bool {
 	original := strings.TrimRight(name, digits)
 	numbered := len(original)+1 < len(name) && strings.Contains("-_.", name[len(original):][:1]) && original != "" && strings.Contains(impliedZone(original), ".")
 	return numbered || strings.ContainsAny(base, "~# ") || strings.HasSuffix(base, ",v")
+}
+
+// extendsZone reports whether a file's name is that of a zone with something appended, as people do to copies.
+func extendsZone(file string, zone []byte) bool {
+	name, _ := stem(file)
+	tail, ok := strings.CutPrefix(name, strings.TrimSuffix(wire.NameString(zone), "."))
+	return ok && wire.Labels(zone) > 1 && len(tail) > 1 && strings.Contains("-_.", tail[:1])
 }
 
 func hidden(file string) bool { return strings.Contains("/"+file, "/.") }

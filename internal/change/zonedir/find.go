@@ -2,7 +2,6 @@ package zonedir
 
 import (
 	"cmp"
-	"fmt"
 	"io"
 	"maps"
 	"os"
@@ -17,9 +16,6 @@ import (
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zonefile"
 )
-
-// maxDepth is how many levels of subfolders are searched.
-const maxDepth = 8
 
 // Finder decides which files of a directory are zone files. It is safe for concurrent use.
 type Finder struct {
@@ -39,42 +35,6 @@ type outline struct {
 	zonefile.Outline
 	stamp      stamp
 	unreadable bool
-}
-
-// tree is the listing of a directory. Hidden files and links to folders are left out.
-type tree struct {
-	files   []string // sorted
-	folders []string
-}
-
-// walk lists the directory down to the given depth. An unreadable subfolder counts as empty.
-func (f *Finder) walk(depth int) (t tree, err error) {
-	var visit func(folder string, depth int) error
-	visit = func(folder string, depth int) error {
-		entries, err := os.ReadDir(filepath.Join(f.dir, folder))
-		for _, e := range entries {
-			switch name := path.Join(folder, e.Name()); {
-			case e.Name()[0] == '.':
-			case !e.IsDir():
-				t.files = append(t.files, name)
-			case depth > 0:
-				t.folders = append(t.folders, name)
-				_ = visit(name, depth-1)
-			}
-		}
-		return err
-	}
-	if err := visit("", depth); err != nil {
-		return t, fmt.Errorf("cannot read the zones directory: %w", err)
-	}
-	for name := range f.layout.Names {
-		if info, err := os.Lstat(filepath.Join(f.dir, name)); err == nil && !info.IsDir() {
-			t.files = append(t.files, name)
-		}
-	}
-	slices.Sort(t.files)
-	t.files = slices.Compact(t.files)
-	return t, nil
 }
 
 // Files returns the sorted names of the zone files, relative to the directory.
@@ -219,7 +179,14 @@ func (f *Finder) survey(t tree, known map[string]*file) *survey {
 	best := map[string]*candidate{} // by zone
 	for i, name := range t.files {
 		c := f.judge(name, &outlines[i], s.included[name] != "")
-		if c.why == unrelated && (known[name] == nil || !known[name].loaded) {
+		if was := known[name]; was != nil && was.loaded && c.why != fragment && (c.why != backup || !isCopy(name)) {
+			// A damaged file still stands for its zone. Loading it reports the damage.
+			if f.layout.Names[name] == "" && c.zone != c.implied {
+				c.zone = string(was.apex)
+			}
+			c.why, c.soa, c.zone = 0, true, cmp.Or(c.zone, string(was.apex))
+		}
+		if c.why == unrelated {
 			continue
 		}
 		if found = append(found, c); c.why == 0 && c.zone != "" && (best[c.zone] == nil || f.rank(c) < f.rank(best[c.zone])) {
@@ -237,7 +204,7 @@ func (f *Finder) survey(t tree, known map[string]*file) *survey {
 		case c.why == 0 && !c.soa && below(c.zone, best):
 			c.why = noSOA // as a broken zone, it would hide names of its parent
 		}
-		if was := known[name]; c.why == 0 || was != nil && was.loaded && !slices.Contains([]passed{fragment, backup, displaced}, c.why) {
+		if c.why == 0 {
 			s.zones[name] = true
 		}
 		if c.why != 0 || !f.layout.mayBeZone(name) {
@@ -303,11 +270,11 @@ func (f *Finder) judge(name string, o *outline, included bool) *candidate {
 	text := !marked && isScriptOrDoc(name)
 	switch {
 	case f.layout.Names[name] != "":
-	case included && (!o.SOA || c.zone != c.implied || c.zone == "" || wire.Labels(origin) < 2 || strings.HasSuffix(name, ".inc")):
+	case included && (!o.SOA || c.zone != c.implied || c.zone == "" || wire.Labels(origin) < 2 || isCopy(name)):
 		c.why = fragment
-	case isBINDState(name) && (!o.SOA || !marked), text && (o.Prose || !o.SOA || c.zone != c.implied), !o.SOA && !marked && (c.zone == "" || !o.unreadable && (o.Prose || !o.Records)):
+	case isBINDState(name) && (!o.SOA || path.Base(name) != "db.root"), text && (o.Prose || !o.SOA || c.zone != c.implied), !o.SOA && !marked && (c.zone == "" || !o.unreadable && (o.Prose || !o.Records)):
 		c.why = unrelated
-	case isCopy(name):
+	case isCopy(name), c.zone != c.implied && extendsZone(name, []byte(c.zone)):
 		c.why = backup
 	case o.Prose && o.SOA && (!marked || c.zone == ""):
 		c.why = prose
@@ -315,7 +282,7 @@ func (f *Finder) judge(name string, o *outline, included bool) *candidate {
 		c.why = nameless
 	case c.zone == "" && o.Prose && !strings.HasSuffix(name, Suffix):
 		c.why = unrelated // such as a database
-	case c.zone == "":
+	case c.zone == "", !o.SOA && !marked && !o.unreadable:
 		c.why = noSOA
 	}
 	return c

@@ -48,13 +48,13 @@ func TestImpliedZone(t *testing.T) {
 
 func TestCopies(t *testing.T) {
 	for _, file := range strings.Split("example.org.zone~|#db.example.org#|db.example.org.bak|example.org.zone.1|example.org.old.zone|example.org-20261120.zone|"+
-		"db.example.org.2026-11-20|example.org.zone.dpkg-dist|example.org copy.zone|old/example.org.zone|previous_records/example.org|zones.bak/db.example.org|2026-11-20/example.org|"+
+		"db.example.org.2026-11-20|example.org.zone.dpkg-dist|example.org copy.zone|old/example.org.zone|disabled-zones/example.org|db.example.org.retired|example.org_BASE_1234.zone|soa.inc|previous_records/example.org|zones.bak/db.example.org|2026-11-20/example.org|"+
 		"RCS/db.example.org,v|db.example.org.signed|db.192.0.2.orig|forward.bak2|example.org.zone.j2|example.org.zone.in|db.example.org.1|db.example.org_old", "|") {
 		if !isCopy(file) {
 			t.Errorf("%s does not count as a copy", file)
 		}
 	}
-	for _, file := range strings.Fields("backup.example.org.zone old.example.org db.192.0.2 reverse/203/db.203.0.113 reverse/203.0.113/zone example.new my.zone.example.org db.2001-db8-1234 dc1.zone example.dn42") {
+	for _, file := range strings.Fields("backup.example.org.zone old.example.org db.192.0.2 reverse/203/db.203.0.113 reverse/203.0.113/zone example.new my.zone.example.org example.inc.zone example.xn--p1ai.zone 2.0.192.in-addr.zone db.2001-db8-1234 dc1.zone example.dn42") {
 		if isCopy(file) {
 			t.Errorf("%s counts as a copy", file)
 		}
@@ -87,7 +87,7 @@ func TestFinder(t *testing.T) {
 		"includes from above": {
 			files:    files{"common/soa": bare, "zones/db.a.example": "$INCLUDE ../common/soa\n", "zones/db.b.example": "$INCLUDE common/soa\n"},
 			names:    files{"zones/db.b.example": "b.example."},
-			detected: "zones/db.a.example=a.example. zones/db.b.example=b.example.", bySuffix: "zones/db.b.example=b.example.", warnedBySuffix: "zones/db.a.example is ignored",
+			detected: "zones/db.a.example=a.example. zones/db.b.example=b.example.", bySuffix: "zones/db.b.example!", warnedBySuffix: "zones/db.a.example is ignored",
 		},
 		"scripts and documents": {
 			files:    files{"a.example.zone": bare, "README.md": "# Zones\n\nStart with:\n\n" + stating("b.example"), "add.sh": "#!/bin/sh\ncat <<EOF\n" + bare, "named.conf": "zone \"a\" {};\n", "db.root": ". 60 NS a.example.\n", "managed-keys.bind": stating(""), "geodns.db": "\x00\x01", "example.sh": bare},
@@ -97,6 +97,11 @@ func TestFinder(t *testing.T) {
 			files:    files{"a.example.zone": bare, "a.example.zone.bak": bare, "old/a.example.zone": bare, "b.example.zone~": stating("b.example"), "a.example.old.zone": bare},
 			detected: "a.example.zone=a.example.", warned: "b.example.zone~ is ignored because it looks like a backup",
 			bySuffix: "a.example.old.zone=a.example.old. a.example.zone=a.example.", warnedBySuffix: "a.example.old.zone looks like a backup|b.example.zone~ is ignored because",
+		},
+		"leftovers": {
+			files:    files{"db.a.example": bare, "db.a.example.signed": stating("a.example"), "db.b.example.whatever": stating("b.example"), "mail.inc": "@ 60 MX 1 a\n", "hosts.mx": "@ 60 MX 1 a\n"},
+			detected: "db.a.example=a.example.", warned: "db.a.example.signed is ignored, so the zone is served without|db.b.example.whatever is ignored because it looks like|hosts.mx is ignored because it has no SOA",
+			warnedBySuffix: "db.a.example is ignored;|db.a.example.signed is ignored|db.b.example.whatever is ignored",
 		},
 		"several files for a zone": {
 			files:    files{"a.example.zone": bare, "0/a.example.zone": bare, "in/db.b.example": bare, "out/db.b.example": bare},
@@ -164,11 +169,26 @@ func TestDetectFollowsEdits(t *testing.T) {
 		{"b.example", bare, "b.example=b.example."},
 		{"head", stating("c.example"), "head=c.example."},
 		{"db.c.example", "$INCLUDE head\n", "db.c.example=c.example."},
+		{"b.example.zone", bare, "b.example.zone=b.example."},
+		{"b.example.zone", "", "b.example.zone!"},
 		{"head", stating("c.example") + "www A 192.0.2.1\n", ""},
 	} {
 		writeTree(t, d.path, map[string]string{step[0]: step[1]})
 		if got := scanned(t, d, ScanOptions{Names: []string{step[0]}}); got != step[2] {
 			t.Fatalf("after writing %q to %s: %s, want %s", step[1], step[0], got, step[2])
 		}
+	}
+}
+
+// Kubernetes links each subfolder of a volume into a hidden folder.
+func TestLinkedFolders(t *testing.T) {
+	dir := writeTree(t, t.TempDir(), map[string]string{"..data/sub/db.a.example": bare, "real/db.b.example": bare})
+	for link, target := range map[string]string{"sub": "..data/sub", "again": "real", "real/up": "..", "twice": "..data/sub"} {
+		if err := os.Symlink(target, filepath.Join(dir, link)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if got, err := NewFinder(dir, Layout{Detect: true}).Files(); err != nil || !slices.Equal(got, []string{"real/db.b.example", "sub/db.a.example"}) {
+		t.Errorf("%q, %v", got, err)
 	}
 }

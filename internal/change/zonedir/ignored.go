@@ -71,7 +71,7 @@ func (f *Finder) warning(s *survey, c *candidate) string {
 	const detect = "set `zone-files: detect`"
 	zone := cmp.Or(strings.TrimSuffix(wire.NameString([]byte(c.zone)), "."), `"."`)
 	if c.zone == "" {
-		zone = "NAME"
+		zone = cmp.Or(impliedZone(strings.TrimSuffix(c.name, ".signed")), "NAME")
 	}
 	file := c.name
 	if strings.ContainsAny(file, " ,:#{}[]&*!|>'\"%@`") {
@@ -90,10 +90,12 @@ func (f *Finder) warning(s *survey, c *candidate) string {
 	switch {
 	case f.layout.Detect && s.zones[c.name], c.why == fragment, c.why == unrelated, !c.soa && (!f.layout.Detect || c.why == backup):
 		return ""
+	case c.why == backup && strings.HasSuffix(c.name, ".signed"):
+		return "is ignored, so the zone is served without these signatures; to serve it, " + add
 	case c.why == backup && (c.other != "" || s.hasOriginal(c.name)):
 		return ""
 	case c.why == backup:
-		return "is ignored because it looks like a backup copy or a template; to serve it, " + add
+		return "is ignored because it looks like a backup copy, a template or an unused include; to serve it, " + add
 	case c.why == noSOA, !c.soa:
 		return "is ignored because it has no SOA and no zone file includes it; add an SOA or an $INCLUDE, or remove the file"
 	case c.why == displaced, c.why == outranked:
@@ -103,7 +105,7 @@ func (f *Finder) warning(s *survey, c *candidate) string {
 	case c.why == nameless:
 		return "is ignored because neither its name nor a $ORIGIN makes clear which zone it is; put `$ORIGIN NAME.` above the SOA, or " + add
 	}
-	return fmt.Sprintf("is ignored; rename it to %s%s, or %s, or %s", zone, Suffix, add, detect)
+	return fmt.Sprintf("is ignored; rename it to %s%s, or %s, or %s", strings.Replace(zone, `"."`, "root", 1), Suffix, add, detect)
 }
 
 // hasOriginal reports whether a backup is named after one of the zone files.

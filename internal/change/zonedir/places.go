@@ -23,7 +23,7 @@ type places struct {
 	dirs map[string]int      // how many tracked paths each directory contains
 
 	names   Layout
-	folders map[string]bool // the subfolders in which a zone file may appear
+	folders map[string]string // names of the subfolders in which a zone file may appear, by real path
 
 	took   time.Duration   // duration of the last scan
 	follow []chan struct{} // notified after each scan
@@ -50,10 +50,11 @@ func (p *places) setRoot(path string) {
 
 // setFolders records the subfolders to watch, given by their paths from the zones directory.
 func (p *places) setFolders(names []string) {
-	root, folders := p.real(), map[string]bool{}
+	root := p.real()
+	folders := map[string]string{}
 	for _, name := range names {
 		_, end := hops(root, name)
-		folders[end] = true
+		folders[end] = name
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -135,13 +136,13 @@ func (p *places) subscribe(c chan struct{}) (stop func()) {
 func (p *places) affected(path string) (names []string, any bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if path == p.root || slices.Contains(p.links, path) || p.dirs[path] > 0 || p.folders[path] {
+	if path == p.root || slices.Contains(p.links, path) || p.dirs[path] > 0 || p.folders[path] != "" {
 		return nil, true
 	}
 	names = slices.Clone(p.uses[path])
-	dir, name := filepath.Dir(path), strings.TrimPrefix(path, strings.TrimSuffix(p.root, "/")+"/")
-	inside := dir == p.root || p.folders[dir]
-	if inside && name != path && p.names.mayBeZone(name) && !slices.Contains(names, name) {
+	dir := filepath.Dir(path)
+	name, inside := filepath.Join(p.folders[dir], filepath.Base(path)), dir == p.root || p.folders[dir] != ""
+	if inside && p.names.mayBeZone(name) && !slices.Contains(names, name) {
 		if info, err := os.Lstat(path); p.names.Detect && err == nil && !info.Mode().IsRegular() {
 			return nil, true
 		}

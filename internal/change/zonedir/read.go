@@ -186,7 +186,8 @@ func (a *attempt) compile(f io.Reader, origin []byte, size int64) {
 		names = int64(last.names) // avoids resizing the index
 	}
 	b.Reset(int(names))
-	options := zonefile.Options{File: r.File, Origin: origin, FollowSOA: a.places.named().Detect, Open: a.include, Reopen: Reopener(a.root, r.File), MaxSize: a.MaxSize, Strings: r.Places.Strings()}
+	detect := a.places.named().Detect
+	options := zonefile.Options{File: r.File, Origin: origin, FollowSOA: detect, SearchAbove: detect, Open: a.include, Reopen: Reopener(a.root, r.File), MaxSize: a.MaxSize, Strings: r.Places.Strings()}
 	broken := false
 	steering := false // whether the last record was a steering record
 	var soa zonefile.Pos

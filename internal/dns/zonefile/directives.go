@@ -131,11 +131,11 @@ func (p *parser) include() {
 			p.read(t, f, name, origin)
 			return
 		}
-		if first = cmp.Or(first, err); !errors.Is(first, fs.ErrNotExist) {
+		if first = cmp.Or(first, err); !p.o.SearchAbove || !errors.Is(first, fs.ErrNotExist) {
 			break
 		}
 	}
-	p.fail(t, 0, "include", "cannot open the included file: "+first.Error(), "check the path, which is relative to the including file or a folder above it")
+	p.fail(t, 0, "include", "cannot open the included file: "+first.Error(), "check the path, which is relative to the including file")
 }
 
 // maxAbove is how many folders above the including file are searched.

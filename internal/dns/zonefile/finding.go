@@ -83,7 +83,9 @@ type Options struct {
 	Origin []byte
 	// FollowSOA replaces the initial origin with the owner of the SOA, if that is absolute.
 	FollowSOA bool
-	// Open opens the file of an $INCLUDE, by each of its IncludePaths in turn. The caller is
+	// SearchAbove tries all IncludePaths of an $INCLUDE, not only the first.
+	SearchAbove bool
+	// Open opens the file of an $INCLUDE, by its path from the working directory. The caller is
 	// responsible for confining access (os.Root). If Open is nil, $INCLUDE is an error.
 	Open func(name string) (io.ReadCloser, error)
 	// Reopen, if not nil, opens File or an included file for a second reading, so that a file which

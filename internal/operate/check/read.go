@@ -40,7 +40,8 @@ func (c *checker) read(path string) {
 	defer f.Close()
 	c.places = positions.In(path)
 	o := zonefile.Options{File: path, Origin: origin, MaxSize: cmp.Or(c.o.MaxSize, zonedir.DefaultMaxSize), Strings: c.places.Strings()}
-	o.FollowSOA, o.Open, o.Reopen = c.o.Layout.Detect, zonedir.Reopener(root, ""), zonedir.Reopener(root, path)
+	o.FollowSOA, o.SearchAbove = c.o.Layout.Detect, c.o.Layout.Detect
+	o.Open, o.Reopen = zonedir.Reopener(root, ""), zonedir.Reopener(root, path)
 	var full error
 	c.stats, err = zonefile.Parse(f, o, func(rr *wire.RR, pos zonefile.Pos) error {
 		if full = c.z.add(rr, pos); full != nil {
