@@ -15,11 +15,13 @@ import (
 )
 
 func newImport() *cobra.Command {
-	return newGroup("import", "Convert another server's configuration and zones",
+	cmd := newGroup("import", "Convert another server's configuration and zones",
 		newImportKind("gdnsd", "DIRECTORY", "Convert a gdnsd configuration directory", gdnsd.Read),
 		newImportKind("bind", "NAMED.CONF", "Convert a BIND configuration and its zones", bind.Read),
 		newImportRoute53(),
 	)
+	cmd.FParseErrWhitelist.UnknownFlags = true // so that a wrong kind is reported instead of --out
+	return cmd
 }
 
 // newImportKind returns the subcommand for one kind of source. read fills the Import, and returns an

@@ -10,7 +10,6 @@ import (
 	"strings"
 
 	"geodns/internal/base/guard"
-	"geodns/internal/base/plain"
 	"geodns/internal/dns/steertxt"
 )
 
@@ -283,7 +282,7 @@ func (d *declared) step(p *Policy, g *Group) (words []string) {
 	}
 	slices.Sort(words)
 	if words = slices.Compact(words); len(words) > 1 && g.Name != "" && len(p.Steer.Check) > 0 && (p.Steer.Floor != steertxt.Floor{} || g.families() > 1) {
-		d.im.Differs(p.Pos, "%s shares addresses with other groups, so it was split into the sites %s; its threshold applies to each of them", g.Name, plain.List(words, 5))
+		d.im.Differs(p.Pos, "%q became the sites %s, because other names group its addresses differently; its threshold applies to each site, so it may fail over later: name and group the addresses alike everywhere, and import again", g.Name, strings.Join(words, "+"))
 	}
 	return words
 }

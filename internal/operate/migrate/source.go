@@ -128,6 +128,9 @@ func (s *Source) Locate(base, path string, at Pos) string {
 			return found
 		}
 	}
+	if foreign && exists(path) {
+		s.report.Note(at, "%s is not in the source, so this machine's own file was read; check that it is the server's", path)
+	}
 	return path
 }
 

@@ -34,9 +34,14 @@ func Read(im *migrate.Import) error {
 	c := &config{loader: &loader{im: im}, top: &statement{at: at}}
 	var err error
 	if c.top.block, err = c.load(at.File, 0, 0); err != nil {
+		if text, _ := im.Source.Read(at.File); zoneFile.MatchString(text) {
+			return at.Errorf("this looks like a zone file; name BIND's main configuration file, such as /etc/bind/named.conf")
+		}
 		return err
 	}
-	c.options = c.top.get("options")
+	if c.options = c.top.get("options"); c.options == nil {
+		im.Note(at, "the file has no options, so BIND's defaults apply; if another file includes this one, import that instead")
+	}
 	c.acls = &acls{im: im, named: map[string]*statement{}, known: map[string]*acl{}, pairs: map[[2]*acl]*acl{}}
 	for _, s := range c.top.all("acl") {
 		c.acls.named[s.value()] = s
@@ -56,6 +61,8 @@ func Read(im *migrate.Import) error {
 	c.reportUnused(c.top)
 	return im.Source.Err()
 }
+
+var zoneFile = regexp.MustCompile(`(?m)^[^#/{}"\n]*\sSOA\s`)
 
 // missing names the first difference as the likely cause of an error.
 func missing(im *migrate.Import) string {
@@ -79,8 +86,10 @@ func (c *config) reportUnused(s *statement) {
 			c.im.Differs(inner.at, "%s was not imported, because this version of the zone is not served", name)
 		case name == "key":
 			c.im.Note(inner.at, "key %s may not transfer or update any imported zone, and was not imported", inner.word(1))
+		case name == "rate-limit":
+			c.im.Note(inner.at, "rate-limit was not imported; geodns limits responses by default (see rrl: in docs/geodns.yaml)")
 		case keyword.MatchString(name):
-			c.im.Note(inner.at, "%s has no counterpart or no effect, and was not imported", name)
+			c.im.Note(inner.at, "%s was not imported; geodns does without it, or uses its own default", name)
 		default:
 			c.im.Differs(inner.at, "unknown statement; check the file with named-checkconf")
 		}
@@ -147,9 +156,9 @@ func (c *config) listen() {
 
 func (c *config) identity() {
 	for _, names := range [...][2]string{{"version", "version"}, {"hostname", "id-server"}, {"server-id", "id-server"}, {"server-id", "nsid"}} {
-		if s := c.options.get(names[0]); s.value() == "hostname" {
+		if s := c.options.get(names[0]); s.value() == "hostname" || s.value() == "none" {
 			s.used = false
-		} else if s != nil && s.value() != "none" {
+		} else if s != nil {
 			c.im.Settings.Set(migrate.Quote(s.word(1)), "identity", names[1])
 		}
 	}

@@ -233,7 +233,7 @@ func (p *peers) grant(z *zone, at migrate.Pos, key string, names, types []string
 	p.im.Settings.Append(item+"}", "zone", z.name(), "updates")
 }
 
-const apexTypes = "the SOA and NS records of the zone itself need types: in updates; see docs/update.md"
+const apexTypes = "these keys cannot change the SOA or the apex's NS records; to allow that, add a grant with types: (see docs/update.md)"
 
 func (p *peers) updates(z *zone) {
 	policy := z.get("update-policy")

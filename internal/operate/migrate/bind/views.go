@@ -108,7 +108,7 @@ func (vs *views) zone(v *view, s *statement) *zone {
 		z.secondary = kind[0] == 's'
 		return z
 	default:
-		im.Differs(s.at, "zone %s was not imported: geodns serves only primary and secondary zones of class IN", s.word(1))
+		im.Differs(s.at, "zone %s (type %s, class %s) was not imported: geodns serves only primary and secondary zones of class IN", s.word(1), kind, cmp.Or(s.word(2), "IN"))
 	}
 	s.block = nil
 	return nil

@@ -72,11 +72,7 @@ func readZones(c *config, vs *views) (served []*zone) {
 		case withheld && z.stock():
 			c.im.Note(z.at, "zone %s is not public, and was not imported", z.name())
 		case withheld:
-			c.im.Differs(z.at, "zone %s is not public, but geodns answers everybody, so it is not served; a primary zone's file is in withheld/, for a server behind a firewall", z.name())
-		case !z.stock():
-			for _, s := range r.restrictions(apex) {
-				widened[s] = append(widened[s], z.name())
-			}
+			c.im.Differs(z.at, "zone %s is not public, but geodns answers everybody, so it is not served, and a parent zone here denies its names; a primary zone's file is in withheld/, for a server behind a firewall", z.name())
 		}
 		kept := !withheld
 		if z.secondary && kept {
@@ -86,6 +82,11 @@ func readZones(c *config, vs *views) (served []*zone) {
 		}
 		if kept {
 			served = append(served, z)
+			for _, s := range r.restrictions(apex) {
+				if !z.stock() {
+					widened[s] = append(widened[s], z.name())
+				}
+			}
 		}
 		for _, v := range vs.list {
 			// Of the versions that are not served, only what peers lose is worth reporting.

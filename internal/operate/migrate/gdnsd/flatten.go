@@ -222,7 +222,7 @@ func (f *flattener) health() {
 			f.im.Differs(s.at, "up_thresh counts weights, but floor= counts nodes, so geodns may leave this site later")
 		}
 		if need > 1 || !exact {
-			f.im.Note(f.root.at, "when up_thresh is not met anywhere, gdnsd also returns the addresses that are down; geodns returns the live ones while there are any")
+			f.im.Note(f.root.at, "when this resource does not meet up_thresh anywhere, gdnsd also returns the addresses that are down; geodns returns the live ones while there are any")
 		}
 	}
 	if needsFloor && several {

@@ -32,6 +32,10 @@ func Read(im *migrate.Import) error {
 		if config, err = l.load(filepath.Join(dir, "config"), 0, 0); err != nil {
 			return err
 		}
+	} else if len(migrate.Glob(filepath.Join(dir, "named.conf*"))) > 0 {
+		return migrate.Pos{File: dir}.Errorf(`the directory has BIND's named.conf, and no config of gdnsd; use "geodns import bind"`)
+	} else {
+		im.Note(migrate.Pos{File: dir}, "there is no file named config, so gdnsd's defaults apply: it listens on all addresses, and serves every file in zones")
 	}
 	options := config.get("options")
 	states, err := readStates(l, options)
@@ -61,8 +65,14 @@ func reportUnused(im *migrate.Import, v *value, path string) {
 		switch {
 		case item.used:
 			reportUnused(im, item, path+item.key+".")
-		case !item.isHash() || strings.HasPrefix(path, "options.") || strings.Contains(path, ".map."):
-			im.Note(item.at, "%s has no counterpart or no effect, and was not imported", path+item.key)
+		case item.key == "ok_thresh":
+			im.Note(item.at, "ok_thresh has no counterpart: geodns marks a node down only after failures in a row")
+		case strings.Contains(path, ".map."):
+			im.Note(item.at, "%s matches no client, and was not imported", path+item.key)
+		case strings.HasPrefix(path, "options."):
+			im.Note(item.at, "%s was not imported; geodns uses its own defaults (see docs/geodns.yaml)", path+item.key)
+		case !item.isHash():
+			im.Note(item.at, "%s is unused or invalid, and was not imported", path+item.key)
 		case len(item.items) > 0:
 			im.Note(item.at, "%s is not used by any imported zone, and was not imported", path+item.key)
 		}

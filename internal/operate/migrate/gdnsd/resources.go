@@ -97,10 +97,10 @@ func (r *resources) find(reference string, at migrate.Pos, depth int) *node {
 	case plugin == "null":
 		n.sets = []*set{{members: []migrate.Member{{Addr: netip.IPv4Unspecified(), Weight: 1}}}, {members: []migrate.Member{{Addr: netip.IPv6Unspecified(), Weight: 1}}}}
 	case plugin == "reflect":
-		r.im.Differs(at, "the plugin reflect has no counterpart")
+		r.im.Differs(at, "the plugin reflect has no counterpart, so this name or data centre was left out")
 		return n
 	case config == nil:
-		r.im.Differs(at, "resource %s not found", reference)
+		r.im.Differs(at, "the resource %q is not in the configuration", reference)
 		return n
 	default:
 		n = r.build(plugin, name, scope{config, top}, depth)
