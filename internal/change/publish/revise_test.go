@@ -25,6 +25,10 @@ const revisedDeclarations = `lon._site TXT "v=site1; net=10.1.0.0/16; at=51,0; c
 nyc._site TXT "v=site1; net=10.2.0.0/16; at=40,-74"
 both._node TXT "v=node1; addr=10.1.0.1; addr=2001:db8::1"
 up._check TXT "v=check1; type=tcp; port=80"
+m._map TXT "v=map1; order=nyc+lon; net=10.9.0.0/16"
+in._node TXT "v=node1; target=i.h; site=lon"
+out._node TXT "v=node1; target=cdn.test.; site=nyc; check-port=81"
+pool CNAME cdn.test.
 `
 
 // toggled returns the edition that deletes those of the records that z has and adds the others. It
@@ -82,11 +86,11 @@ func (x *twins) record() string {
 	case n < 5:
 		return owner + " A " + x.address()
 	case n < 6:
-		return "resort A 10.1.0.4"
+		return x.oneOf("resort A 10.1.0.4", `m._map TXT "v=map1; order=lon; only=yes"`, `pool._steer TXT "v=steer1; check=up; pool=in,out"`)
 	case n < 8:
 		return host + " A " + x.address()
 	case n < 14:
-		return policy + ` TXT "v=steer1; check=up; ` + x.oneOf("policy=nearest", "policy=nearest; ramp=20s", "empty=hold", "type=MX", "type=MX", "empty=resort",
+		return policy + ` TXT "v=steer1; check=up; ` + x.oneOf("policy=nearest", "policy=nearest; map=m; empty=hold", "policy=nearest; ramp=20s", "empty=hold", "type=MX", "type=MX", "empty=resort",
 			"policy=failover; order=lon,nyc; failback="+x.oneOf("auto", "10s", "manual"), "policy=failover; order=nyc,lon; failback=manual", "with=l.example.", "pick=weighted; weight=2@10.1.0.2") + `"`
 	case n < 18 && len(x.history) > 0:
 		return x.oneOf(x.history...)
@@ -147,7 +151,7 @@ func (x *twins) act(secondary bool) {
 			s.ApplyVerdicts()
 		}
 	case n < 18:
-		drains := health.Drains{{Name: x.oneOf("lon", x.address(), x.address()), From: time.Now(), Until: time.Now().Add(15 * time.Second)}}
+		drains := health.Drains{{Name: x.oneOf("lon", x.address(), x.address()), From: time.Now(), Until: time.Now().Add(15 * time.Second), Owner: x.oneOf("", "", "a.z.example.")}}
 		for _, s := range x.servers {
 			s.SetForeign("test.", drains)
 		}
