@@ -78,7 +78,11 @@ type plan struct {
 
 // add returns the index of a group, which is appended unless the plan has it.
 func (p *plan) add(g group) int {
-	i := slices.IndexFunc(p.groups, func(other group) bool { return slices.EqualFunc(g.members, other.members, member.same) })
+	i := slices.IndexFunc(p.groups, func(other group) bool {
+		return (g.answers == other.answers || len(g.members) == 1) && slices.EqualFunc(g.members, other.members, func(a, b member) bool {
+			return a.same(b) && (a.weight == b.weight || len(g.members) == 1)
+		})
+	})
 	if i < 0 {
 		i, p.groups = len(p.groups), append(p.groups, g)
 	} else if p.groups[i].at == nil && g.at != nil {
@@ -225,7 +229,9 @@ func (z *zone) pool(k key, set []*record) (g group) {
 			z.Differs(r.at, "Route 53 returns the %d values of %q together; geodns returns one of them for %s", len(inner.members), r.SetIdentifier, k)
 		}
 		for _, m := range inner.members {
-			total += m.weight
+			if total += m.weight; m.weight == 0 && len(set) > 1 && inner.members[0].check != "" {
+				z.Differs(r.at, "%q is the standby of %q, but geodns uses it only when all other records of %s are down", m.from.SetIdentifier, r.SetIdentifier, k)
+			}
 		}
 		for _, m := range inner.members {
 			m.weight *= share / cmp.Or(total, 1)

@@ -35,18 +35,29 @@ func convert(l *listing) error {
 		return migrate.Pos{File: l.im.Source.Path}.Errorf("the file has no ResourceRecordSets; save the output of aws route53 list-resource-record-sets")
 	}
 	h, s := &health{im: l.im, source: l.checks, labels: map[string]string{}}, &sites{regions: map[string]string{}}
-	for _, records := range l.zones {
+	// Of two zones with one name, the first is served.
+	private := slices.DeleteFunc(slices.Clone(l.zones), func(records []*record) bool { return !isPrivate(records) })
+	for _, records := range append(slices.DeleteFunc(l.zones, isPrivate), private...) {
 		i := slices.IndexFunc(records, func(r *record) bool { return r.Type == "SOA" })
 		if i < 0 || parseName(records[i].Name) == "" {
 			return records[0].at.Errorf("the list has no SOA record, so the zone's name is unknown; list the whole hosted zone")
 		}
 		z := &zone{Import: l.im, health: h, sites: s, out: &migrate.Zone{Apex: []byte(parseName(records[i].Name))}, sets: map[key][]*record{}, plans: map[key]*plan{}}
 		z.write(append([]*record{records[i]}, slices.Delete(slices.Clone(records), i, i+1)...))
-		l.im.Add(z.out)
+		if l.im.Add(z.out); isPrivate(records) {
+			l.im.Differs(records[i].at, "%s looks like a private hosted zone, but geodns answers everyone; listen only on internal addresses, or leave the zone out", z.out.Name())
+		}
 		l.im.Note(records[i].at, "the SOA and NS records of %s were copied; replace Amazon's name servers with yours, and set listen in geodns.yaml", z.out.Name())
 	}
 	s.rename()
 	return nil
+}
+
+// isPrivate reports whether a zone has one of the name servers that Route 53 reserves for private zones.
+func isPrivate(records []*record) bool {
+	return slices.ContainsFunc(records, func(r *record) bool {
+		return r.Type == "NS" && slices.Contains(r.ResourceRecords, struct{ Value string }{"ns-0.awsdns-00.com."})
+	})
 }
 
 // key identifies the records of one type at a name, which is in lower-case wire form.

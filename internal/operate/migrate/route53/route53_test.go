@@ -49,6 +49,12 @@ func TestDifferences(t *testing.T) {
 
 const soa = `{"Name": "example.org.", "Type": "SOA", "TTL": 60, "ResourceRecords": [{"Value": "a. b. 1 2 3 4 5"}]}`
 
+// pairs has weighted aliases, one of which points to a failover.
+const pairs = `{"Name": "w.example.org.", "Type": "A", "SetIdentifier": "x", "Weight": 9, "AliasTarget": {"DNSName": "x.example.org.", "EvaluateTargetHealth": true}},
+{"Name": "w.example.org.", "Type": "A", "SetIdentifier": "y", "Weight": 1, "TTL": 60, "ResourceRecords": [{"Value": "192.0.2.3"}]},
+{"Name": "x.example.org.", "Type": "A", "SetIdentifier": "a", "Failover": "PRIMARY", "HealthCheckId": "h", "TTL": 60, "ResourceRecords": [{"Value": "192.0.2.1"}]},
+{"Name": "x.example.org.", "Type": "A", "SetIdentifier": "b", "Failover": "SECONDARY", "TTL": 60, "ResourceRecords": [{"Value": "192.0.2.2"}]}`
+
 func convertText(text string) (*migrate.Import, error) {
 	l := &listing{im: migrate.New("route53", "f"), checks: map[string]*healthCheck{}}
 	if err := l.read("f", text); err != nil {
@@ -61,9 +67,11 @@ func TestForms(t *testing.T) {
 	page := `{"ResourceRecordSets": [` + soa + "],\n" + `"IsTruncated": true}` + "\n"
 	for text, want := range map[string]string{
 		"[" + soa + "]": "", page + `{"ResourceRecordSets": [{"Name": "a.example.org.", "Type": "A", "ResourceRecords": [{"Value": "192.0.2.1"}]}]}`: "",
-		page:                                   "f:2: the list of records is incomplete",
-		"ResourceRecordSets:\n- Name: a":       "f:1: invalid JSON",
-		"{\"ResourceRecordSets\": [\n" + soa:   "invalid JSON",
+		page:                                 "f:2: the list of records is incomplete",
+		"ResourceRecordSets:\n- Name: a":     "f:1: invalid JSON",
+		"{\"ResourceRecordSets\": [\n" + soa: "invalid JSON",
+		"[" + soa + `, {"Name": "example.org.", "Type": "NS", "ResourceRecords": [{"Value": "ns-0.awsdns-00.com."}]}]`: "looks like a private hosted zone",
+		"[" + soa + "," + pairs + "]":          `"b" is the standby of "x"`,
 		`{"HostedZones": []}`:                  "the file has no ResourceRecordSets",
 		`[{"Name": "a.", "Type": "A"}]`:        "f:1: the list has no SOA",
 		"[" + soa + ",\n" + `{"TTL": "long"}]`: `f:2: unexpected string in the field "TTL"`,
