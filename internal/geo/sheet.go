@@ -7,7 +7,9 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
+	"golang.org/x/text/encoding/charmap"
 	"golang.org/x/text/encoding/unicode"
 )
 
@@ -155,6 +157,9 @@ func (s *Sheet) Split(number int, line string, strict bool, buf []Field) (r Row)
 			if !strict && r.Doubt.Text == "" {
 				r.Doubt = Field{fmt.Sprintf("%q is ignored because its column has no name; name the columns in a header line, and quote values that contain the separator", clip(c.Text)), c.At}
 			}
+		case s.columns[i] == "city" && !strict && !utf8.ValidString(c.Text):
+			c.Text, _ = charmap.Windows1252.NewDecoder().String(c.Text)
+			r.Doubt = Field{fmt.Sprintf("the city is not UTF-8, and was read as %q (Windows-1252); save the file as \"CSV UTF-8\"", clip(c.Text)), c.At}
 		case s.columns[i] == "lat" || s.columns[i] == "lon":
 			c.Text = strings.Replace(strings.Replace(c.Text, ",", ".", 1), "\u2212", "-", 1)
 		}

@@ -70,6 +70,7 @@ func TestDoubtfulCells(t *testing.T) {
 		{"prefix,city,country\n192.0.2.0/24,Office # 2,GB\n", "", `the # in "Office # 2" starts a comment`},
 		{"city,prefix,country\n#1 Plaza,192.0.2.0/24,US\n", "", "2:1: the line begins with #"},
 		{"192.0.2.0/24,GB,,London # HQ, floor 2\n", "GB", ""},
+		{"prefix;country;city\r\n192.0.2.0/24;GB;M\xfcnchen\r\n", "GB", `read as "München"`},
 		{"prefix,,country\n192.0.2.0/24,US,GB\n", "GB", `2:14: "US" is ignored`},
 		{"prefix,city,country\n192.0.2.0/24,London # head office, second floor\n", "", ""},
 		{"prefix,country,city\n#192.0.2.0/25,US,Paris\n192.0.2.0/24,GB # ours, since May\n", "GB", ""},
