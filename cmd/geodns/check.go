@@ -8,6 +8,7 @@ import (
 	"runtime/debug"
 	"slices"
 	"strings"
+	"time"
 
 	"geodns/internal/base/plain"
 	"geodns/internal/dns/wire"
@@ -167,7 +168,11 @@ func zoneSummary(w *page, z *check.Summary) string {
 		fmt.Fprintf(&s, "serial %d, ", z.Serial)
 	}
 	if z.Outlives > 0 {
-		fmt.Fprintf(&s, "signed, outlives its primary by %s, ", plain.Age(z.Outlives))
+		span := plain.Count(int(z.Outlives.Hours()), "hour")
+		if z.Outlives >= 48*time.Hour {
+			span = plain.Count(int(z.Outlives.Hours()/24), "day")
+		}
+		fmt.Fprintf(&s, "signed, secondaries can serve it for %s without the primary, ", span)
 	}
 	fmt.Fprintf(&s, "%s: ", plain.Count(z.Records, "record"))
 	var found []string

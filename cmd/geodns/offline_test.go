@@ -43,7 +43,7 @@ www._steer TXT "v=steer1; policy=failover; order=a,b"
 		return run(append(strings.Fields(line), "--config", config), &out, &out), out.String()
 	}
 	for _, command := range []string{"check", "check -o json", "explain www.example.org A --client 192.0.2.1", "drill plan --lose a"} {
-		if code, out := geodns(command); code != exitConfig {
+		if code, out := geodns(command); code != exitConfig || !strings.Contains(out, "--no-secrets") {
 			t.Errorf("%s: exit code %d\n%s", command, code, out)
 		}
 		code, out := geodns(command + " --no-secrets")

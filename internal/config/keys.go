@@ -197,6 +197,8 @@ func (r *reader) resolveKeys(c *Config, withFiles bool) {
 	// Avoid reporting an invalid key again as an unknown key.
 	if known && len(r.errs) == before {
 		r.checkTransferKeys(c)
+	} else if r.away != nil {
+		skipCitedKeys(r, c)
 	}
 }
 

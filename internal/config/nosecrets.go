@@ -55,3 +55,13 @@ func skipsFile(r *reader, key, file string) bool {
 
 func (r *reader) skips(key, file string) bool     { return skips(r, key, file) }
 func (r *reader) skipsFile(key, file string) bool { return skipsFile(r, key, file) }
+
+// skipCitedKeys notes the references to keys that only a skipped file could define.
+func skipCitedKeys(r *reader, c *Config) {
+	for _, p := range r.cited {
+		if !slices.ContainsFunc(c.Keys, func(k Key) bool { return k.Name == p.name }) {
+			text := "skipped " + p.by + ": cannot verify the key name " + p.name
+			r.away.skipped = append(r.away.skipped, Error{File: r.name, Line: p.at.line, Column: p.at.column, Message: text})
+		}
+	}
+}

@@ -74,11 +74,10 @@ func (t *reconciler) limit(away []string, readings []reading) (gone []string, re
 			Remedy:  "check that the zones directory is mounted and complete; to remove the zones, run geodns reload --force",
 		}}}
 		switch {
-		case tooMany:
 		case secure:
 			r.Findings[0].Message = fmt.Sprintf("the zone file for %s is missing, but the parent zone still has a DS record for it", wire.NameString(f.apex))
 			r.Findings[0].Remedy = "restore the file; if the zone has moved away with its keys, run geodns reload --force; otherwise run geodns dnssec off first"
-		default:
+		case !tooMany:
 			r.Findings[0].Message = fmt.Sprintf("the zone file for %s is missing, but %s still uses the zone in a with= setting, so secondaries need it", wire.NameString(f.apex), user)
 			r.Findings[0].Remedy = "restore the file, or remove the with= setting and run geodns reload --force"
 		}

@@ -96,8 +96,8 @@ func reverseZone(octets []string) string {
 	backward := address()
 	first, _ := strconv.Atoi(octets[len(octets)-1])
 	switch {
-	case !forward.IsValid() || len(octets) > 3:
-		return ""
+	case !forward.IsValid() || len(octets) > 3, len(octets) == 1 && !slices.Contains([]int{0, 10, 127, 255}, first):
+		return "" // db.192 is a common name for the file of a /24
 	case len(octets) > 1 && (first == 0 || first >= 224 || backward.IsPrivate() && octets[0] == "192"):
 		slices.Reverse(octets)
 	case (backward.IsPrivate() || backward.IsLoopback()) && !forward.IsPrivate() && !forward.IsLoopback():

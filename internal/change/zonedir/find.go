@@ -135,8 +135,9 @@ func (f *Finder) outline(name string) (o outline) {
 // survey is the outcome of detecting the zone files in a tree.
 type survey struct {
 	tree
-	outdated bool
-	zones    map[string]bool
+	outdated   bool
+	bindConfig string // a named.conf among the files, or ""
+	zones      map[string]bool
 	// included maps an included file to one of the files that include it.
 	included map[string]string
 	// notable holds the candidates that are not served, or would not be with Detect, sorted by name.
@@ -173,7 +174,9 @@ func (f *Finder) survey(t tree, known map[string]*file) *survey {
 	maps.DeleteFunc(f.outlines, func(name string, _ outline) bool { _, there := slices.BinarySearch(t.files, name); return !there })
 	outlines := make([]outline, len(t.files))
 	for i, name := range t.files {
-		outlines[i] = f.expand(s, name)
+		if outlines[i] = f.expand(s, name); path.Base(name) == "named.conf" {
+			s.bindConfig = name
+		}
 	}
 	var found []*candidate
 	best := map[string]*candidate{} // by zone

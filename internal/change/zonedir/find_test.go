@@ -37,7 +37,7 @@ func TestImpliedZone(t *testing.T) {
 		"db.1.168.192": "1.168.192.in-addr.arpa", "db.0.0.127": "0.0.127.in-addr.arpa", "db.192.168.10": "10.168.192.in-addr.arpa",
 		"2.0.192.in-addr.arpa": "2.0.192.in-addr.arpa", "db.2.0.192.in-addr": "2.0.192.in-addr.arpa", "db.0": "0.in-addr.arpa",
 		// These could mean several things.
-		"db.local": "", "db.empty": "", "forward.zone": "", "db.193.0.10": "", "db.192.0.2.1": "", "named.example.org": "",
+		"db.local": "", "db.198": "", "db.empty": "", "forward.zone": "", "db.193.0.10": "", "db.192.0.2.1": "", "named.example.org": "",
 		"db.example.org.internal": "", "example.org.external": "", "db.example.org.zone": "", "db.corp.acme": "", "db.": "", "internal.zone": "",
 	} {
 		if got := impliedZone(file); got != want {
@@ -91,7 +91,7 @@ func TestFinder(t *testing.T) {
 		},
 		"scripts and documents": {
 			files:    files{"a.example.zone": bare, "README.md": "# Zones\n\nStart with:\n\n" + stating("b.example"), "add.sh": "#!/bin/sh\ncat <<EOF\n" + bare, "named.conf": "zone \"a\" {};\n", "db.root": ". 60 NS a.example.\n", "managed-keys.bind": stating(""), "geodns.db": "\x00\x01", "example.sh": bare},
-			detected: "a.example.zone=a.example. example.sh=example.sh.", bySuffix: "a.example.zone=a.example.", warnedBySuffix: "example.sh is ignored",
+			detected: "a.example.zone=a.example. example.sh=example.sh.", warned: "named.conf is not read", bySuffix: "a.example.zone=a.example.", warnedBySuffix: "example.sh is ignored",
 		},
 		"backups": {
 			files:    files{"a.example.zone": bare, "a.example.zone.bak": bare, "old/a.example.zone": bare, "b.example.zone~": stating("b.example"), "a.example.old.zone": bare},

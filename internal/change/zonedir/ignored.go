@@ -30,6 +30,9 @@ func (f *Finder) Warnings(lacksSOA bool) (list []string) {
 	if s == nil {
 		return nil
 	}
+	if f.layout.Detect && s.bindConfig != "" {
+		list = append(list, filepath.Join(f.dir, s.bindConfig)+" is not read, so zones that BIND hides or no longer lists are served to everyone; use geodns import bind, or move the file away")
+	}
 	for _, c := range s.notable {
 		if text := f.warning(s, c); text != "" {
 			list = append(list, filepath.Join(f.dir, c.name)+" "+text)

@@ -161,7 +161,7 @@ func list(addrs []netip.Addr) string {
 // (RFC 4035 5.2).
 func (t *zoneSet) sameKeys(p, child *checker, cut nameID) {
 	first := p.z.set(cut, wire.TypeDS)
-	if first == 0 || child.signedHere() {
+	if first == 0 || signedHere(child) {
 		return
 	}
 	for r := range p.z.of(cut, wire.TypeDS) {

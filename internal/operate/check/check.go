@@ -177,7 +177,7 @@ func Files(paths []string, o Options) Report {
 	wg.Wait()
 	checkAcrossZones(checks, &o)
 	for _, c := range checks {
-		c.signing()
+		adviseSigning(c)
 	}
 	return reportOf(checks)
 }
@@ -301,7 +301,7 @@ func byPosition(a, b zonefile.Finding) int {
 func (c *checker) summary() Summary {
 	s := Summary{
 		File: c.z.file, Serial: c.serial, Records: c.stats.Records, Names: c.names,
-		Omitted: c.left, Refused: c.refused, Took: c.took, Outlives: c.outlives(),
+		Omitted: c.left, Refused: c.refused, Took: c.took, Outlives: outlives(c),
 	}
 	if len(c.z.apex) > 0 {
 		s.Zone = wire.NameString(c.z.apex)

@@ -3,6 +3,7 @@
 package offline
 
 import (
+	"errors"
 	"log/slog"
 
 	"geodns/internal/base/guard"
@@ -39,7 +40,13 @@ func (s Source) load() (*config.Config, error) {
 	if s.NoSecrets {
 		return config.LoadWithoutSecrets(s.Path)
 	}
-	return config.Load(s.Path)
+	cfg, err := config.Load(s.Path)
+	if list, ok := errors.AsType[config.Errors](err); ok {
+		if _, other := config.LoadWithoutSecrets(s.Path); other == nil {
+			err = append(list, config.Error{File: s.Path, Message: "if this machine is not the server, run check, explain or drill plan with --no-secrets"})
+		}
+	}
+	return cfg, err
 }
 
 func layoutOf(cfg *config.Config) zonedir.Layout {
