@@ -47,7 +47,3 @@ func adviseSigning(c *checker) {
 		c.addSteeringProblem(&p)
 	}
 }
-
-func (c *checker) signedHere() bool        { return signedHere(c) }
-func (c *checker) outlives() time.Duration { return outlives(c) }
-func (c *checker) signing()                { adviseSigning(c) }
