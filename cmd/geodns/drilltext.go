@@ -238,6 +238,9 @@ func tickText(t *drill.Tick) string {
 	state := fmt.Sprintf("%s elapsed, %s left: %d of %s failed over", wholeSeconds(t.Seconds), wholeSeconds(t.Left), t.Gone, plain.Count(t.Names, "name"))
 	if t.Over {
 		state = fmt.Sprintf("outage ended %s ago: %d of %s recovered", wholeSeconds(t.Seconds), t.Back, plain.Count(t.Names, "name"))
+		if t.Back < t.Names {
+			state += ", the others await enough successful probes"
+		}
 	}
 	return plain.Text(fmt.Sprintf("%s; sampled answers: %s; %.0f queries per second", state, strings.Join(answers, ", "), t.PerSecond))
 }
@@ -250,10 +253,12 @@ func reportText(out io.Writer, r *drill.Report) error {
 	w := newPage(out)
 	lasted := r.Ended.Sub(r.Since).Round(10 * time.Millisecond)
 	w.printf("simulated outage of %s lasted %s (%s): %s, %d probes not sent\n", plain.Text(r.Site), lasted, plain.Text(r.End), plain.Count(r.Targets, "target"), r.Probes)
-	w.table("NAME\tTYPE\tPROMISED\tFIRST OUT\tGONE\tBACK\tANSWERED BEFORE\tDURING\tAFTER\tVERDICT", len(r.Names), r.NamesAll-len(r.Names), "names", func(i int) {
+	w.table("NAME\tTYPE\tPROMISED\tFIRST OUT\tGONE\tBACK\tANSWERED BEFORE\tDURING\tUNTIL RECOVERED\tVERDICT", len(r.Names), r.NamesAll-len(r.Names), "names", func(i int) {
 		m := &r.Names[i]
 		verdict, code := m.Verdict, green
 		switch m.Verdict {
+		case drill.Held:
+			verdict = "in time"
 		case drill.Broken:
 			code = red
 		case drill.NotJudged:

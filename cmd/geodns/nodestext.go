@@ -111,6 +111,10 @@ func fromText(n *control.Name) string {
 		parts = []string{"all"}
 		if n.Records.Drained > 0 {
 			parts[0] = fmt.Sprintf("%d drained", n.Records.Drained)
+		} else if n.Stage == control.StageNormal && n.Policy == "failover" {
+			parts[0] = "the active target"
+		} else if n.Stage == control.StageNormal && !n.Records.AllLive() {
+			parts[0] = "those that are live"
 		}
 	}
 	text := strings.Join(parts, ", ")
@@ -127,9 +131,17 @@ func placesTable(w *page, n *control.Nodes) {
 	w.table("PLACE\tKIND\tZONE\tLIVE\tDRAINED", len(n.Places), n.PlacesAll-len(n.Places), "sites and nodes", func(i int) {
 		x := &n.Places[i]
 		drained, code := "no", green
+		var owners []string
+		for _, d := range n.Drains {
+			if d.Active && d.Owner != "" && d.Name == x.Name && d.Zone == x.Zone {
+				owners = append(owners, strings.TrimSuffix(d.Owner, "."))
+			}
+		}
 		switch {
 		case x.Drained != "":
 			drained, code = x.Drained, yellow
+		case len(owners) > 0:
+			drained, code = "for "+plain.Text(plain.List(owners, 3)), yellow
 		case x.Records.Live < x.Records.All:
 			code = red
 		}

@@ -161,7 +161,8 @@ func statusPage(out io.Writer, s *control.Status, now time.Time, colour bool) er
 }
 
 // incidentsText prints the summary that the status page begins with: the worst incident with its
-// advice, then the other headlines, and for each drain whether it is safe to switch off.
+// advice, then the other headlines, with the advice on probes that cannot run, and for each drain
+// whether it is safe to switch off.
 func incidentsText(w *page, list []control.Incident) {
 	clock := regexp.MustCompile(`( \d\d:\d\d(:\d\d)?)([., ])`)
 	text := func(s string) string { return clock.ReplaceAllString(plain.Text(strings.TrimSpace(s)), "$1 UTC$3") }
@@ -169,7 +170,7 @@ func incidentsText(w *page, list []control.Incident) {
 		code := map[control.Level]string{control.LevelOK: green, control.LevelCritical: red}[x.Level]
 		w.printf("%s\n", w.paint(cmp.Or(code, yellow), text(x.Headline)))
 		for _, a := range x.Advice {
-			if i > 0 && a.Question != control.SwitchOffQuestion {
+			if i > 0 && a.Question != control.SwitchOffQuestion && x.Kind != control.KindUnchecked {
 				continue
 			}
 			w.printf("  %-22s %s\n", a.Question, text(a.Short+" "+a.Long))

@@ -328,8 +328,9 @@ func (r *reader) resolveChecks(c *Config, withFiles bool) {
 		if len(e.Env) > 0 && len(e.Networks) == 0 {
 			r.warnKey(join(e.prefix, "env"), "any zone author can run the command against any address with these variables; if they contain a secret, restrict the targets, for example with \"networks: [10.0.0.0/8]\"")
 		}
-		if len(e.Password.Reveal()) > 0 && len(e.Networks) == 0 {
-			at := r.places[e.prefix]
+		if at := r.places[e.prefix]; len(e.Networks) > 0 && (len(e.Password.Reveal()) > 0 || len(e.Headers) > 0 || len(e.Command) > 0) {
+			c.Limited = append(c.Limited, Unsent{e.Name, Error{File: r.name, Line: at.line, Column: at.column, Message: e.prefix}})
+		} else if len(e.Password.Reveal()) > 0 && len(e.Networks) == 0 {
 			c.Unsent = append(c.Unsent, Unsent{e.Name, Error{
 				File: r.name, Line: at.line, Column: at.column,
 				Message: e.prefix + ": \"networks\" is not set, so the password is not sent and checks that use this entry are disabled",

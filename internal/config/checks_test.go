@@ -1,6 +1,7 @@
 package config
 
 import (
+	"net/netip"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -63,6 +64,11 @@ checks:
 	}
 	if !slices.Equal(lines, []int{3, 4}) {
 		t.Errorf("lines %v: %v", lines, got.Unsent)
+	}
+	got.Unsent = nil
+	found := got.UnsentPasswords(map[string][]netip.Addr{"bounded": {netip.MustParseAddr("10.0.0.1"), netip.MustParseAddr("192.0.2.1")}})
+	if len(found) != 1 || found[0].Pos.Line != 6 || !strings.Contains(found[0].Message, "omits 192.0.2.1, so") {
+		t.Errorf("an address outside the networks: %v", found)
 	}
 }
 

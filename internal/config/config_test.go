@@ -231,6 +231,7 @@ cookies: {enabled: false}
 		Identity: Identity{NSID: "ns 1", Version: `geodns "x"`, IDServer: "ns1.example"},
 		RRL:      RRL{RRLLogOnly, 5, 50, []netip.Prefix{netip.MustParsePrefix("10.0.0.0/8")}},
 	}
+	got.Limited = nil // see TestUnsentPasswords
 	if d := cmp.Diff(expected, got, compareAddrs); d != "" {
 		t.Errorf("(-want +got):\n%s", d)
 	}

@@ -69,6 +69,8 @@ type Config struct {
 	// Unsent lists the entries of Checks that are disabled because they have a password but no
 	// "networks" setting.
 	Unsent []Unsent
+	// Limited lists the entries that only work for their "networks".
+	Limited []Unsent
 	// ProbeAllow lists the networks that may be probed in addition to the zones' own public
 	// addresses (probe-allow: []).
 	ProbeAllow []netip.Prefix

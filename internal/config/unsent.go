@@ -5,11 +5,13 @@ import (
 	"slices"
 	"strings"
 
+	"geodns/internal/base/plain"
 	"geodns/internal/dns/zonefile"
 )
 
 // UnsentPasswords reports the "checks" entries that are disabled because they don't specify where
-// their password may be sent. cited maps each entry to the addresses probed with it.
+// their password may be sent, or whose networks omit a node.
+// cited maps each entry to the addresses probed with it.
 func (c *Config) UnsentPasswords(cited map[string][]netip.Addr) (found []zonefile.Finding) {
 	for _, u := range c.Unsent {
 		remedy := `list the database networks in the entry, for example "networks: [10.0.0.0/8]"`
@@ -27,6 +29,22 @@ func (c *Config) UnsentPasswords(cited map[string][]netip.Addr) (found []zonefil
 		}
 		at := zonefile.Pos{File: u.File, Line: max(u.Line, 1), Column: max(u.Column, 1)}
 		found = append(found, zonefile.Finding{Pos: at, Severity: zonefile.Error, Rule: "configuration", Message: u.Message, Remedy: remedy})
+	}
+	for _, u := range c.Limited {
+		entry := &c.Checks[slices.IndexFunc(c.Checks, func(e Check) bool { return e.Name == u.Name })]
+		var outside []string
+		for _, a := range slices.Compact(slices.SortedFunc(slices.Values(cited[u.Name]), netip.Addr.Compare)) {
+			if !slices.ContainsFunc(entry.Networks, func(p netip.Prefix) bool { return p.Contains(a) }) {
+				outside = append(outside, a.String())
+			}
+		}
+		if len(outside) > 0 {
+			found = append(found, zonefile.Finding{
+				Pos: zonefile.Pos{File: u.File, Line: max(u.Line, 1), Column: max(u.Column, 1)}, Severity: zonefile.Warning, Rule: "configuration",
+				Message: u.Message + `: "networks" omits ` + plain.List(outside, 5) + ", so checks that need the entry's secrets or command do not run there",
+				Remedy:  "add the addresses if they are your nodes, or correct the zone",
+			})
+		}
 	}
 	return found
 }

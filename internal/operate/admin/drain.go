@@ -44,7 +44,7 @@ func (ad *Admin) Drain(o control.DrainRequest) (control.DrainResult, error) {
 		r.Undrained = drill.Undrained(ad.World.Load(), out.Places[0].Name, sites)
 	}
 	if len(o.Owners) > 0 && ad.hasSteeringSecondaries() {
-		r.Withheld = append(r.Withheld, "secondaries with an older release ignore a drain with --name; upgrade them first")
+		r.Withheld = append(r.Withheld, "this server cannot see the releases of its secondaries; any that lack drain --name ignore this drain")
 	}
 	return r, err
 }

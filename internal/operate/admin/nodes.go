@@ -89,6 +89,7 @@ func TargetOf(t *monitor.Target) control.Target {
 		Fails: t.Judged.Fails, Successes: t.Judged.Successes, Fall: t.Rule.Fall, Rise: t.SuccessesNeeded,
 	}
 	out.Damped, out.Held = t.SuccessesNeeded > t.Rule.Rise, t.Held
+	out.Local = t.Last.Local && !t.Last.Silent && !t.Last.Refused
 	if t.Joining {
 		out.Verdict = health.Joining.String()
 	}

@@ -16,8 +16,8 @@ import (
 
 // incidents lists everything that needs attention, worst first.
 func (s *survey) incidents() []control.Incident {
-	list := slices.Concat(s.writers(), s.deadNames(), s.overload(), s.unavailableZones(), bogus(s.Status.DNSSEC, s.CLI), s.sitesDown(), s.unsteered(), s.secondaries(),
-		s.spills(), s.degraded(), s.unprobed(), s.drill(), s.drains(), s.nodesDown(), s.failbacks(), s.warnings())
+	list := slices.Concat(s.writers(), s.deadNames(false), s.deadNames(true), s.overload(), s.unavailableZones(), bogus(s.Status.DNSSEC, s.CLI), s.sitesDown(), s.unsteered(), s.secondaries(),
+		s.spills(), s.degraded(), unchecked(s.names), s.unprobed(), s.drill(), s.drains(), s.nodesDown(), s.failbacks(), s.warnings())
 	slices.SortStableFunc(list, func(a, b control.Incident) int { return worstFirst(a.Level, b.Level) })
 	// Isolation comes first, because it puts every probe result in doubt.
 	for i, x := range list {
@@ -86,6 +86,23 @@ func (s *survey) unprobed() []control.Incident {
 	}}
 }
 
+// unchecked reports probes that fail on this machine, so that their nodes' health is not known.
+func unchecked(all []*name) []control.Incident {
+	names := where(all, func(n *name) bool { return len(n.unchecked) > 0 })
+	if len(names) == 0 {
+		return nil
+	}
+	nodes := distinct(names[0].unchecked)
+	return []control.Incident{{
+		Kind: control.KindUnchecked, Level: control.LevelWarning, Headline: "This server cannot check all nodes of " + join(names) + ".",
+		Advice: []control.Advice{
+			users("Unknown.", "This server would notice neither a failure nor a recovery."),
+			done("It treats those nodes as up.", "Those that were down stay down."),
+			todo("Fix the cause on this server.", "For "+join(nodes)+": "+strings.TrimPrefix(names[0].uncheckedWhy, "on this machine: ")+"."),
+		},
+	}}
+}
+
 // failures summarises nodes that are down: when the last one failed, and why.
 func failures(nodes []*node) (since time.Time, why string) {
 	var reasons []string
@@ -121,13 +138,13 @@ func noneLive(names []*name, what string) string {
 	return clause(names, "has", "have") + " " + what + "."
 }
 
-func (s *survey) deadNames() []control.Incident {
-	names := where(s.names, func(n *name) bool { return n.dead() && n.moment.SideOf(n.rule).Alarm.IsZero() })
+// deadNames reports the names that have no live node for any client, or for those of an only=yes.
+func (s *survey) deadNames(stranded bool) []control.Incident {
+	names := where(s.names, func(n *name) bool {
+		return n.dead() && (n.census.Stranded != nil) == stranded && n.moment.SideOf(n.rule).Alarm.IsZero()
+	})
 	if len(names) == 0 {
 		return nil
-	}
-	if all := where(names, func(n *name) bool { return n.census.Stranded == nil }); len(all) > 0 {
-		names = all
 	}
 	var failed []*node
 	for _, n := range first(names, maxNames) {
@@ -141,7 +158,7 @@ func (s *survey) deadNames() []control.Incident {
 	fix := todo("Bring back a node.", "One is enough: "+n.Name+" uses "+join(n.failed)+".")
 	stage := n.census.Stage
 	if sites := n.census.Stranded; sites != nil {
-		did.Short = "It keeps them at " + join(sites) + " (only=yes)."
+		did.Short = "It keeps those clients at " + join(sites) + " (only=yes)."
 		if empty := n.rule.Spec.Empty; empty == steertxt.EmptyNone {
 			stage = steer.Confined
 		} else if !empty.KeepsRecords() {

@@ -211,6 +211,13 @@ func scenes(t *testing.T) []scene {
 		{name: "site down, on a secondary", records: ns2, down: "10.0.1.", after: time.Hour, edit: secondary},
 		{name: "drained, on a secondary", records: ns2, drained: "lon", after: time.Hour, edit: secondary},
 		{name: "site down, only=yes", records: kept, down: "10.0.1.", after: time.Hour},
+		{name: "site down, only=yes, and a name without any node", records: kept + shop, down: "10.0.1.", after: time.Hour},
+		{name: "probes fail on this machine", after: time.Hour, edit: func(in *Input) {
+			in.World.Verdicts = health.NewVerdicts([]health.State{health.Up, health.Up, health.Unknown, health.Unknown}, nil)
+			in.Target = func(uint32) control.Target {
+				return control.Target{Verdict: "unknown", Local: true, Reason: "cannot look up the host: connection refused"}
+			}
+		}},
 		{name: "drained, only=yes", records: kept, drained: "lon", after: time.Hour},
 		{name: "drained beside only=yes", records: kept, drained: "nyc", after: time.Hour},
 		{name: "host down, old answers cached", records: pool, down: "a.test", after: time.Minute},

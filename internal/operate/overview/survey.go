@@ -116,6 +116,8 @@ type name struct {
 	// probed and refused are set if that is true of any of its nodes.
 	probed, refused bool
 	failed          []*node // the nodes that fail this name's checks
+	unchecked       []*node // the nodes whose probes fail on this machine
+	uncheckedWhy    string
 }
 
 func (n *name) String() string { return n.Name }
@@ -309,6 +311,9 @@ func (s *survey) addUse(of *name, n *node, u *steer.Use) {
 	}
 	for _, local := range u.Targets {
 		t := s.target(of.moment.Slots[local])
+		if t != nil && t.Local && t.Refused == "" {
+			of.unchecked, of.uncheckedWhy = append(of.unchecked, n), t.Reason
+		}
 		switch {
 		case t == nil:
 		case t.Refused != "":

@@ -33,6 +33,9 @@ func (ch *chain) pass(st steer.Stage) Step {
 		}
 		s.Note += "; " + what + "; retrying without a minimum number of live nodes (floor=)"
 	}
+	if st == steer.AsIfLive {
+		s.Note += "; no allowed site is live, so nodes that are down count as live (empty=" + emptyName(ch.r.Spec) + ")"
+	}
 	switch {
 	case len(ch.r.Order()) > 0:
 		ch.failover(&s, st)

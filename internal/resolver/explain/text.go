@@ -17,7 +17,7 @@ const maxListed = 20
 func (r *Report) Text(w io.Writer, colour bool) error {
 	asked := "answered by the running server"
 	if r.Source == "files" {
-		asked = "answered from files, without health data"
+		asked = "answered from files, without health data (--socket asks the server)"
 	}
 	root := branch{text: fmt.Sprintf("%s %s asked by %s%s, %s", r.Question.Name, r.Question.Type, r.Question.Client, ecsSuffix(r.Question.ECS), asked), style: bold}
 	root.add(r.zoneBranch())

@@ -105,6 +105,9 @@ type Records struct {
 // AllLive reports whether all records are live and not drained.
 func (r *Records) AllLive() bool { return r.Live == r.All }
 
+// KindUnchecked is the Incident.Kind for probes that fail on this machine.
+const KindUnchecked = "unchecked"
+
 // Values of Place.Kind.
 const (
 	KindSite = "site"
@@ -163,6 +166,8 @@ type Target struct {
 	// Held is set if marking the target down is deferred because this server is isolated.
 	Held    bool   `json:"held"`
 	Refused string `json:"refused"` // reason for not probing, if any
+	// Local is set if the last probe failed on this machine, and so says nothing about the target.
+	Local bool `json:"local,omitempty"`
 	// OK, Reason and Seconds describe the last probe. At is its end time, or zero if there was
 	// none.
 	OK      bool      `json:"ok"`

@@ -90,6 +90,17 @@ func hostTest(t *testing.T, f func(t *testing.T, u *upstream)) {
 	synctest.Test(t, func(t *testing.T) { f(t, &upstream{}) })
 }
 
+func TestReasonNamesAnOverriddenPort(t *testing.T) {
+	hostTest(t, func(t *testing.T, u *upstream) {
+		u.set(0, 0, addr(1))
+		b := run(t, nil, u.use)
+		b.dead[addr(1)] = true
+		p := hostProgram(t, cdn)
+		p.Checks[0].Port = 8081
+		b.becomes(b.m.Bind(p, nil)[0], health.Down, "port 8081 (check-port=): 192.0.2.1: refused")
+	})
+}
+
 func TestHostFollowsItsAddresses(t *testing.T) {
 	hostTest(t, func(t *testing.T, u *upstream) {
 		u.delay = 700 * time.Millisecond // longer than the check's timeout

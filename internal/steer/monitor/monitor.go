@@ -12,6 +12,7 @@ package monitor
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"net/netip"
 	"sync"
@@ -198,6 +199,9 @@ func (m *Monitor) report(slot uint32, t *target, r probe.Result, began time.Time
 		return
 	}
 	m.stats.probed(t.check.Type, &r, now.Sub(began))
+	if !r.OK && !r.Local && t.check.PortOverridden() {
+		r.Reason = fmt.Sprintf("port %d (check-port=): %s", t.check.Port, r.Reason)
+	}
 	if t.last, t.lastAt = r, now; t.host != nil {
 		t.addr = t.host.last
 	}
