@@ -346,7 +346,7 @@ func (r *reader) checkProgram(e *checkEntry) {
 		return
 	}
 	key, file := item(join(e.prefix, "command"), 0), e.Command[0]
-	if r.skips(key, file) {
+	if skips(r, key, file) {
 		return
 	}
 	info, err := os.Stat(file)
@@ -363,7 +363,7 @@ func (r *reader) checkProgram(e *checkEntry) {
 // checkDirectory warns if the file's directory does not exist. A missing file is not an error: it
 // means that the node is down.
 func (r *reader) checkDirectory(e *checkEntry) {
-	if e.File == "" || r.skips(join(e.prefix, "file"), filepath.Dir(e.File)) {
+	if e.File == "" || skips(r, join(e.prefix, "file"), filepath.Dir(e.File)) {
 		return
 	}
 	dir := filepath.Dir(e.File)
@@ -377,7 +377,7 @@ func (r *reader) readPassword(e *checkEntry) {
 		return
 	}
 	key, file := join(e.prefix, "password-file"), e.passwordFile
-	if r.skips(key, file) {
+	if skips(r, key, file) {
 		e.Password = newSecret([]byte(hiddenSecret)) // an entry without networks is still reported
 		return
 	}
@@ -404,7 +404,7 @@ func (r *reader) readServerKey(e *checkEntry) {
 	key, file := join(e.prefix, "server-key"), e.serverKey
 	before := len(r.errs)
 	r.checkFile(key, file, "copy public_key.pem from the MySQL server's data directory")
-	if len(r.errs) > before || r.skips(key, file) {
+	if len(r.errs) > before || skips(r, key, file) {
 		return
 	}
 	data, err := readFile(file)

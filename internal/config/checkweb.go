@@ -23,7 +23,7 @@ func (c *Check) Roots() *x509.CertPool {
 func (e *checkEntry) readCA(r *reader) {
 	const remedy = "specify a PEM file with the certificate of your CA"
 	key, before := join(e.prefix, "ca-file"), len(r.errs)
-	if r.checkFile(key, e.caFile, remedy); e.caFile == "" || len(r.errs) > before || r.skips(key, e.caFile) {
+	if r.checkFile(key, e.caFile, remedy); e.caFile == "" || len(r.errs) > before || skips(r, key, e.caFile) {
 		return
 	}
 	data, err := readFile(e.caFile)

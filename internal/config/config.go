@@ -138,7 +138,7 @@ func (r *reader) checkFiles(c *Config) {
 
 // checkFile reports an error, with remedy as the hint, unless file is a regular file.
 func (r *reader) checkFile(key, file, remedy string) {
-	if file == "" || r.failed[key] || r.skipsFile(key, file) {
+	if file == "" || r.failed[key] || skipsFile(r, key, file) {
 		return
 	}
 	info, err := os.Stat(file)

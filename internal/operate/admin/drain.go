@@ -70,7 +70,7 @@ func (ad *Admin) drainResult(out *conditions.Drained, dry bool) control.DrainRes
 	r := control.DrainResult{
 		Drains: []control.Drain{}, Others: []control.Drain{}, Places: []control.Place{}, Changed: []control.NameChange{},
 		ChangedAll: len(out.Effects), Refused: out.Refused, DryRun: dry, Unstored: out.Unstored,
-		Withheld: ad.withheldWarnings(out, dry),
+		Withheld: append(ad.withheldWarnings(out, dry), ad.unsignedWarnings(out)...),
 	}
 	for i := range out.Drains {
 		r.Drains = append(r.Drains, drainOf(&out.Drains[i], now))

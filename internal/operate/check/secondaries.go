@@ -54,8 +54,8 @@ func (t *zoneSet) plainSecondaries(c *checker) {
 // olderSecondaries warns if the zone's steering needs secondaries with this release.
 func olderSecondaries(c *checker) {
 	if list := steer.NewerFeatures(c.steering.program); len(list) > 0 && c.o.Secondaries.Steers {
-		c.at("steer-upgrade", c.z.soa, "secondaries with an older release lack what this zone uses, so they answer differently or fail: "+strings.Join(list, "; "),
-			"upgrade all secondaries first (docs/upgrade.md), then silence this with --ignore steer-upgrade")
+		c.at("steer-upgrade", c.z.soa, "this zone uses features that an older secondary would answer wrongly ("+strings.Join(list, "; ")+")",
+			"if all secondaries run this release, silence this with --ignore steer-upgrade")
 	}
 }
 

@@ -7,8 +7,18 @@ import (
 	"geodns/internal/steer/world"
 )
 
-// bogus reports the zones that validating resolvers reject.
+// bogus reports the zones that validating resolvers reject, or else those that cannot be signed.
 func bogus(sum *control.SigningSummary, cli control.CLI) []control.Incident {
+	if sum != nil && len(sum.Bogus) == 0 && len(sum.Failing) > 0 {
+		return []control.Incident{{
+			Kind: "dnssec-failing", Level: control.LevelWarning, Headline: short(sum.Failing[0]) + " is not being signed.",
+			Advice: []control.Advice{
+				users("Not yet.", "Validating resolvers will reject the zone once its signatures expire."),
+				done("It serves the last version that it has.", "Edits, updates and drains are not published."),
+				todo("Find the cause.", "This shows it, with the remedy:", cli.CommandOn("dnssec status", sum.Failing[0])),
+			},
+		}}
+	}
 	if sum == nil || len(sum.Bogus) == 0 {
 		return nil
 	}
