@@ -16,7 +16,7 @@ GO      ?= go
 LDFLAGS := -s -w -X main.version=$(VERSION)
 
 .DEFAULT_GOAL := build
-.PHONY: build install run package test test-packages bench-restart lint bench fuzz conformance timings chaos pgo world land pictures clean help
+.PHONY: build install laptops run package test test-packages bench-restart lint bench fuzz conformance timings chaos pgo world land pictures clean help
 
 build: ## build bin/geodns (the default target)
 	CGO_ENABLED=0 $(GO) build -trimpath -buildvcs=false -ldflags '$(LDFLAGS)' -o '$(BIN)' ./cmd/geodns
@@ -25,6 +25,10 @@ build: ## build bin/geodns (the default target)
 install: build ## install geodns in PREFIX=/usr/local, below DESTDIR if it is set
 	install -d '$(DESTDIR)$(PREFIX)/bin'
 	install -m 755 '$(BIN)' '$(DESTDIR)$(PREFIX)/bin/geodns'
+
+laptops: ## build check, explain, drill plan and import for macOS and Windows, in dist/
+	CGO_ENABLED=0 GOOS=darwin GOARCH=arm64 $(GO) build -trimpath -pgo=off -buildvcs=false -ldflags '$(LDFLAGS)' -o '$(DIST)/geodns-darwin-arm64' ./cmd/geodns
+	CGO_ENABLED=0 GOOS=windows GOARCH=amd64 $(GO) build -trimpath -pgo=off -buildvcs=false -ldflags '$(LDFLAGS)' -o '$(DIST)/geodns.exe' ./cmd/geodns
 
 run: build ## run the demo cluster and serve zones/ on PORT=5353; status page on PORT + 2700
 	@bin/geodns demo --samples --port $(PORT) --traffic=$(TRAFFIC)
