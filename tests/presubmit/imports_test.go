@@ -10,7 +10,7 @@ import (
 // mayImport says which packages of the house each may import: things flow one
 // way. A package that is not here has no place in the house yet.
 var mayImport = map[string][]string{
-	"cmd/geodns":      {"operate/check", "config", "server/control", "daemon", "operate/demo", "operate/drill", "resolver/explain", "geo", "geo/build", "geo/builtin", "geo/country", "geo/anycast", "geo/coverage", "geo/towns", "geo/download", "geo/remote", "geo/whois", "base/guard", "base/plain", "operate/starter", "steer", "dns/wire", "change/zonedir", "dns/zonefile", "change/geography", "operate/offline", "base/atomicfile", "geo/place", "operate/migrate", "operate/migrate/bind", "operate/migrate/gdnsd"},
+	"cmd/geodns":      {"operate/check", "config", "server/control", "daemon", "operate/demo", "operate/drill", "resolver/explain", "geo", "geo/build", "geo/builtin", "geo/country", "geo/anycast", "geo/coverage", "geo/towns", "geo/download", "geo/remote", "geo/whois", "base/guard", "base/plain", "operate/starter", "steer", "dns/wire", "change/zonedir", "dns/zonefile", "change/geography", "operate/offline", "base/atomicfile", "geo/place", "operate/migrate", "operate/migrate/bind", "operate/migrate/gdnsd", "operate/migrate/route53"},
 	"internal/daemon": {anything},
 
 	// These only describe their groups.
@@ -123,11 +123,12 @@ var mayImport = map[string][]string{
 	"internal/change/keys":               {"base/atomicfile", "base/due", "base/plain", "change", "change/settings", "config", "dns/dnssec", "dns/wire", "dns/zone", "dns/zonefile", "server/control", "steer/world"},
 	"internal/dns/dnssec":                {"dns/steertxt", "dns/wire", "dns/zone"},
 	"internal/dns/dnssec/dnssectest":     {"dns/dnssec", "dns/wire", "dns/zone"},
-	"internal/operate/migrate":           {"base/guard", "base/plain", "config", "dns/steertxt", "dns/wire", "dns/zonefile", "operate/check", "operate/offline"},
+	"internal/operate/migrate":           {"base/guard", "base/plain", "config", "dns/steertxt", "dns/wire", "dns/zonefile", "operate/check", "operate/offline", "change/zonedir"},
 	"internal/operate/migrate/bind":      {"base/plain", "dns/steertxt", "dns/wire", "dns/zonefile", "geo/country", "geo/region", "operate/migrate"},
 	"internal/operate/migrate/gdnsd":     {"dns/steertxt", "dns/wire", "dns/zonefile", "geo", "geo/country", "geo/region", "operate/migrate"},
 	"internal/steer/monitor/monitortest": {"dns/steertxt", "health/probe", "steer/monitor"},
 	"tests/moving":                       nil,
+	"internal/operate/migrate/route53":   {"dns/steertxt", "dns/wire", "dns/zonefile", "geo/country", "operate/migrate"},
 
 	// For new users.
 	"internal/operate/demo":    {"config", "server/control"},
