@@ -42,10 +42,11 @@ test test-packages lint chaos: export CGO_ENABLED = 0
 test test-packages lint chaos: export GOFLAGS += -trimpath -pgo=off
 
 # Random tests use a fixed seed, so that a failure points to the change under test.
-# make conformance uses a new seed.
+# make conformance uses a new seed. Many tests mostly wait, so one more package runs than there
+# are CPUs. make lint runs vet.
 test: ## install what the tests need (scripts/deps), and run them
 	scripts/deps
-	RAPID_SEED=$(SEED) GEODNS_TEST_SEED=$(SEED) $(GO) test -timeout 20m ./...
+	RAPID_SEED=$(SEED) GEODNS_TEST_SEED=$(SEED) $(GO) test -vet=off -p $$(($$(nproc) + 1)) -timeout 20m ./...
 
 test-packages: ## as root: test the packages and the container under a booted systemd
 	scripts/deps tests/packages/needs

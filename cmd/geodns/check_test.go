@@ -69,7 +69,8 @@ func TestCheckCommand(t *testing.T) {
 		{"--warnings=false DIR/warned.zone", exitOK, "DIR/warned.zone: zone example.org., serial 7, 7 records: ok\n", ""},
 		{"DIR/bad.zone", exitFailure, missing + address + "DIR/bad.zone: zone example.org., 6 records: 2 errors; the server would reject this file\n", ""},
 		{"-q DIR/none.zone", exitFailure, "DIR/none.zone:1:1: no such file or directory; check the path and permissions [unreadable]\n", ""},
-		{"--config DIR/good.yaml -q", exitFailure, missing + address + "DIR/good.zone:1:1: zone example.org. is already defined by DIR/bad.zone; remove one of the two files [zone-twice]\n" +
+		{"--config DIR/good.yaml -q", exitFailure, missing + address + "DIR/good.yaml:1:1: warning: DIR/snippet is ignored because neither its name nor a $ORIGIN makes clear which zone it is; put `$ORIGIN NAME.` above the SOA, or add `zone: {NAME: {file: snippet}}` to the configuration [configuration]\n" +
+			"DIR/good.zone:1:1: zone example.org. is already defined by DIR/bad.zone; remove one of the two files [zone-twice]\n" +
 			"DIR/warned.zone:1:1: zone example.org. is already defined by DIR/bad.zone; remove one of the two files [zone-twice]\n" + dangling + twice, ""},
 		{"--config DIR/invalid.yaml", exitConfig, "", "invalid.yaml:1:1: "},
 		{"--config DIR/good.yaml DIR/good.zone", exitUsage, "", "cannot be combined with zone file arguments"},

@@ -53,9 +53,6 @@ func skipsFile(r *reader, key, file string) bool {
 	return !strings.HasPrefix(key, "geo.") && skips(r, key, file)
 }
 
-func (r *reader) skips(key, file string) bool     { return skips(r, key, file) }
-func (r *reader) skipsFile(key, file string) bool { return skipsFile(r, key, file) }
-
 // skipCitedKeys notes the references to keys that only a skipped file could define.
 func skipCitedKeys(r *reader, c *Config) {
 	for _, p := range r.cited {

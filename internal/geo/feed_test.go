@@ -117,7 +117,7 @@ func TestFeedLines(t *testing.T) {
 		f := newFolder(t)
 		f.replace("a", []byte(tt[0]))
 		f.replace("b", []byte(tt[1]))
-		table, err := Load(Options{Feeds: []Feed{{File: f.path("a")}, {File: f.path("b")}}, Centre: country.Centre, Locate: towns.Locate})
+		table, err := Load(Options{Feeds: []Feed{{File: f.path("a")}, {File: f.path("b")}}, Centre: country.Centre, Towns: true})
 		f.must(err)
 		p := placeOf(table, "5.0.0.1")
 		if got := fmt.Sprintf("%s,%s,%s %s", p.Country, p.Subdivision, p.City, towns.BasisOf(&p)); got != tt[2] {

@@ -29,8 +29,8 @@ type Options struct {
 	// Centre returns a country's centre in degrees, as a fallback for places without coordinates.
 	// It may be nil. A country in Networks that Centre does not recognise is an error.
 	Centre func(country string) (lat, lon float64, ok bool)
-	// Locate, if not nil, refines the coordinates returned by Centre.
-	Locate func(Place) Place
+	// Towns refines the coordinates returned by Centre, using package towns.
+	Towns bool
 	// Continent returns a country's continent, or "" if unknown. If it is nil, continents come only
 	// from the sources.
 	Continent func(country string) string

@@ -9,6 +9,7 @@ import (
 
 	"geodns/internal/geo/country"
 	"geodns/internal/geo/region"
+	"geodns/internal/geo/towns"
 )
 
 // maxCity is the maximum length of a city name, in bytes. Longer names are dropped.
@@ -48,8 +49,8 @@ func (o Options) normalise(p Place) Place {
 	if p.Country != "" && !p.Located && o.Centre != nil {
 		p.Lat, p.Lon, p.Located = o.Centre(p.Country)
 	}
-	if o.Locate != nil {
-		p = o.Locate(p)
+	if o.Towns {
+		p = towns.Locate(p)
 	}
 	if !p.Located {
 		p.Lat, p.Lon = 0, 0

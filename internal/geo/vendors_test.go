@@ -100,7 +100,7 @@ func summary(p Place) string {
 // they give their network together.
 func loadRecords(t *testing.T, list ...object) Place {
 	t.Helper()
-	o := Options{Centre: country.Centre, Locate: towns.Locate, Continent: country.Continent}
+	o := Options{Centre: country.Centre, Towns: true, Continent: country.Continent}
 	for _, r := range list {
 		o.Databases = append(o.Databases, fileOf(t, write(t, mmdbwriter.Options{}, records{"1.0.0.0/24": r, "2.0.0.0/24": countryRecord("country", "SE")})))
 	}

@@ -16,7 +16,6 @@ import (
 	"geodns/internal/geo/builtin"
 	"geodns/internal/geo/country"
 	geoplace "geodns/internal/geo/place"
-	"geodns/internal/geo/towns"
 	"geodns/internal/resolver"
 	"geodns/internal/steer"
 )
@@ -26,7 +25,7 @@ import (
 func benchWorld(b *testing.B) *steer.Rankings {
 	b.Helper()
 	table, err := geo.Load(geo.Options{
-		Databases: filepath.SplitList(os.Getenv("GEODNS_BENCH_MMDB")), BuiltIn: builtin.World, Centre: country.Centre, Locate: towns.Locate, Continent: country.Continent,
+		Databases: filepath.SplitList(os.Getenv("GEODNS_BENCH_MMDB")), BuiltIn: builtin.World, Centre: country.Centre, Towns: true, Continent: country.Continent,
 	})
 	if err != nil {
 		b.Fatal(err)

@@ -11,7 +11,6 @@ import (
 	"geodns/internal/geo"
 	"geodns/internal/geo/builtin"
 	"geodns/internal/geo/country"
-	"geodns/internal/geo/towns"
 	"geodns/internal/steer"
 
 	"github.com/maxmind/mmdbwriter"
@@ -52,7 +51,7 @@ www A 198.51.100.1
 // Several sites in one country cause a warning if the data is only country-level and no tag chooses
 // between them.
 func TestAdviseCountry(t *testing.T) {
-	world, err := geo.Load(geo.Options{BuiltIn: builtin.World, Centre: country.Centre, Locate: towns.Locate, Continent: country.Continent})
+	world, err := geo.Load(geo.Options{BuiltIn: builtin.World, Centre: country.Centre, Towns: true, Continent: country.Continent})
 	if err != nil {
 		t.Fatal(err)
 	}

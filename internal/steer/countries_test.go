@@ -14,7 +14,6 @@ import (
 	"geodns/internal/geo/builtin"
 	"geodns/internal/geo/country"
 	"geodns/internal/geo/coverage"
-	"geodns/internal/geo/towns"
 	"geodns/internal/steer"
 )
 
@@ -86,7 +85,7 @@ func TestReportAgreesWithAnswers(t *testing.T) {
 // sitesFor returns the site that policy=nearest chooses for each client.
 func sitesFor(t *testing.T, sites string, clients []string) (chosen []string) {
 	t.Helper()
-	o := geo.Options{Networks: filepath.Join(t.TempDir(), "feed"), Centre: country.Centre, Locate: towns.Locate}
+	o := geo.Options{Networks: filepath.Join(t.TempDir(), "feed"), Centre: country.Centre, Towns: true}
 	feed, addrs := "192.0.2.0/24,DE\n", []netip.Addr{}
 	for i, client := range clients {
 		a, err := netip.ParseAddr(client)

@@ -104,7 +104,7 @@ func TestNearest(t *testing.T) {
 // TestNearestWorld repeats TestNearest with the built-in geolocation data, and with a database if
 // one is available.
 func TestNearestWorld(t *testing.T) {
-	worlds := []geo.Options{{BuiltIn: builtin.World, Centre: country.Centre, Locate: towns.Locate, Continent: country.Continent}}
+	worlds := []geo.Options{{BuiltIn: builtin.World, Centre: country.Centre, Towns: true, Continent: country.Continent}}
 	if name := os.Getenv(envCity); name != "" {
 		worlds = append(worlds, geo.Options{Databases: []string{name}})
 	}

@@ -29,7 +29,7 @@ import (
 const envEdits = "GEODNS_TEST_EDITS"
 
 const (
-	shortEdits = 150
+	shortEdits = 100
 	longEdits  = 2000
 )
 

@@ -12,7 +12,6 @@ import (
 	"geodns/internal/geo"
 	"geodns/internal/geo/builtin"
 	"geodns/internal/geo/country"
-	"geodns/internal/geo/towns"
 	"geodns/internal/steer"
 )
 
@@ -25,7 +24,7 @@ func Options(cfg *config.Config) geo.Options {
 	return geo.Options{
 		Feeds: feeds, Whois: cfg.Geo.Whois, SkipBad: cfg.Geo.SkipBad,
 		Databases: cfg.Geo.Databases, Networks: cfg.Geo.Networks,
-		BuiltIn: builtin.World, Centre: country.Centre, Locate: towns.Locate, Continent: country.Continent,
+		BuiltIn: builtin.World, Centre: country.Centre, Towns: true, Continent: country.Continent,
 	}
 }
 

@@ -142,7 +142,7 @@ func Diff(old, next *zone.Zone) *zone.Changeset {
 	return zone.DiffExcept(old, next, func(rel []byte, t wire.Type) bool { return generated(old, rel, t) })
 }
 
-// Unsign returns the changes that remove the signatures, keys and chain of z, whoever signed it.
+// Unsign returns the changes that remove the signatures, keys and chain of z, from any signer.
 func Unsign(z *zone.Zone) *zone.Changeset {
 	c := &zone.Changeset{}
 	z.Each(func(owner []byte, s *zone.RRset) bool {

@@ -14,14 +14,13 @@ import (
 	"geodns/internal/geo"
 	"geodns/internal/geo/builtin"
 	"geodns/internal/geo/country"
-	"geodns/internal/geo/towns"
 	"geodns/internal/steer"
 )
 
 // builtInWorld returns rankings based on the built-in geolocation data.
 func builtInWorld() *steer.Rankings {
 	return steer.NewRankings(func() *geo.Table {
-		t, err := geo.Load(geo.Options{BuiltIn: builtin.World, Centre: country.Centre, Locate: towns.Locate, Continent: country.Continent})
+		t, err := geo.Load(geo.Options{BuiltIn: builtin.World, Centre: country.Centre, Towns: true, Continent: country.Continent})
 		if err != nil {
 			panic(err)
 		}

@@ -76,8 +76,8 @@ type services struct {
 	known  map[string]service
 }
 
-// apply adds the checks of a list of service types to a set, and disables the members that are down
-// for good.
+// apply adds the checks of a list of service types to a set, and disables the members that are
+// always down.
 func (s *services) apply(types *value, to *set) {
 	names, at := []string{"up"}, migrate.Pos{}
 	if types != nil {
