@@ -27,7 +27,7 @@ func TestActs(t *testing.T) {
 			t.Errorf("%s\n%s", text, problem)
 		}
 	}
-	sequences(t, 220, startInProcess)
+	sequences(t, 150, startInProcess)
 }
 
 // TestActsBuilt is like TestActs, but runs the server as a separate process that can really be

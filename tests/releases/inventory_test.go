@@ -32,7 +32,7 @@ func TestFrozenInventories(t *testing.T) {
 		t.Fatal("no frozen inventories", err)
 	}
 	current, excused := append(readLines(t, "../../"+currentInventory), tour(t, target.Binary)...), exceptions(t)
-	passes := loads(t)
+	passes := remembered(t, loads(t))
 	for _, file := range frozen {
 		release := strings.TrimSuffix(strings.TrimPrefix(file, "testdata/inventory-"), ".txt")
 		has := facts(slices.Concat(current, accepted(t, "testdata/inputs-"+release+".tar.gz", passes)))

@@ -3,6 +3,7 @@ package releases
 import (
 	"bytes"
 	"context"
+	"crypto/sha256"
 	"fmt"
 	"io/fs"
 	"net"
@@ -155,5 +156,23 @@ func loads(t *testing.T) func(path string) bool {
 		}
 		report, err := check.Dir(path, check.Options{Rankings: rankings, NoWarnings: true})
 		return err == nil && report.Errors() == 0
+	}
+}
+
+// remembered calls passes once for inputs that several releases share.
+func remembered(t *testing.T, passes func(path string) bool) func(path string) bool {
+	known := map[string]bool{}
+	return func(path string) bool {
+		dir := os.DirFS(filepath.Dir(path))
+		key := filepath.Base(filepath.Dir(path)) + "/" + filepath.Base(path)
+		must(t, fs.WalkDir(dir, ".", func(name string, _ fs.DirEntry, err error) error {
+			text, _ := fs.ReadFile(dir, name) // a directory has none
+			key += fmt.Sprintf(" %s:%x", name, sha256.Sum256(text))
+			return err
+		}))
+		if _, ok := known[key]; !ok {
+			known[key] = passes(path)
+		}
+		return known[key]
 	}
 }
