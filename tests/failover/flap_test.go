@@ -157,6 +157,8 @@ www._steer TXT "v=steer1; check=web; empty=hold"
 		w.until("names all", time.Now(), only(pool...))
 		ill.Store(true)
 		c.finds("down", pool...)
+		// A verdict is logged before the answers follow it, so the last node may still be live in them.
+		w.until("holds all", time.Now(), only(pool...))
 		w.keeps("what is held is not the pool of before the failure", pool...)
 		ill.Store(false)
 	}
