@@ -30,6 +30,9 @@ func (r *reader) checkAddresses(c *Config) {
 	}
 	add("listen", c.Listen)
 	add("tls.listen", c.TLS.Listen)
+	if c.Fleet.Enabled() {
+		add("fleet.listen", []netip.AddrPort{c.Fleet.Listen})
+	}
 	for _, o := range all {
 		if c.HTTP.IsValid() && overlap(c.HTTP, o.addr) {
 			r.warnKey("http", "%s conflicts with %s in %s, so the HTTP endpoint is disabled; choose another port", c.HTTP, o.addr, o.key)

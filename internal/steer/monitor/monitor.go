@@ -155,6 +155,8 @@ type target struct {
 	// server may be isolated. It is zero if no verdict is pending.
 	deferredSince time.Time
 
+	poll
+
 	held    Held         // connection kept open between probes
 	gone    bool         // no zone uses the target any more
 	confirm atomic.Int32 // remaining back-to-back probes

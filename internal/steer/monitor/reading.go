@@ -39,6 +39,12 @@ type Target struct {
 	Held bool
 	// Why is the reason the target is not probed, if any.
 	Why string
+	// ID identifies the target in the fleet. It is zero if the target is not voted on.
+	ID health.TargetID
+	// Voted is the state that answers use. It differs from Judged.State if the fleet overrules this server.
+	Voted health.State
+	// Disputed is when the servers of the fleet began to disagree, or zero if they agree.
+	Disputed time.Time
 }
 
 // Counts holds the number of targets in each state.
@@ -152,7 +158,7 @@ func (m *Monitor) snapshot(t *target, now time.Time) Target {
 		Key: t.key, Name: t.name, Zone: t.zone, Type: t.check.Type, Rule: t.rule,
 		Judged: t.judged, Troubled: t.judged.Troubled(now), SuccessesNeeded: t.judged.SuccessesNeeded(t.rule, now),
 		Last: t.last, LastAt: t.lastAt, Joining: t.joining.After(now), Why: t.refused,
-		Held: !t.deferredSince.IsZero(),
+		Held: !t.deferredSince.IsZero(), ID: t.id, Voted: t.voted(), Disputed: t.disputed,
 	}
 	if t.task != nil {
 		out.Next = m.scheduleOf(t).Next(t.task)

@@ -1,0 +1,119 @@
+package config
+
+import (
+	"cmp"
+	"encoding/base64"
+	"net"
+	"net/netip"
+	"strconv"
+	"strings"
+
+	"github.com/goccy/go-yaml/ast"
+	"github.com/miekg/dns"
+)
+
+const (
+	// FleetKeySize is the size of a fleet key in bytes.
+	FleetKeySize = 32
+	// maxFleetKeys is enough for a rotation. Every junk packet costs one decryption per key.
+	maxFleetKeys = 4
+	// maxFleetName keeps a server's name from crowding the verdicts out of a packet.
+	maxFleetName = 128
+	fleetPort    = 7946
+)
+
+// Fleet holds the "fleet" section: the name servers that share verdicts, load and status.
+type Fleet struct {
+	// Listen is the UDP and TCP address for other servers; the zero value disables the fleet
+	// (listen: "").
+	Listen netip.AddrPort
+	// Advertise is the address at which other servers reach this one, if it is not Listen
+	// (advertise: "").
+	Advertise netip.AddrPort
+	// Join lists other servers as IP:PORT or HOST:PORT. It may include this one (join: []).
+	Join    []string
+	KeyFile string // the file that holds Keys (key-file: "")
+	// Keys all decrypt, and the first one encrypts.
+	Keys []Secret
+}
+
+// Enabled reports whether this server belongs to a fleet.
+func (f *Fleet) Enabled() bool { return f.Listen.IsValid() }
+
+// Address returns the address at which other servers reach this one.
+func (f *Fleet) Address() netip.AddrPort { return cmp.Or(f.Advertise, f.Listen) }
+
+func fleetSection(f *Fleet) field {
+	keys := path("key-file", &f.KeyFile, true)
+	keys.value = &f.Keys // compare the keys, not the path, so that a reload detects an edited file
+	return section("fleet",
+		atStart(optionalAddress("listen", &f.Listen, fleetPort)),
+		atStart(optionalAddress("advertise", &f.Advertise, fleetPort)),
+		listOf("join", &f.Join, `["198.51.100.53:7946", "ns3.example.org:7946"]`, fleetPeer),
+		keys,
+	)
+}
+
+// fleetPeer parses n as IP:PORT or HOST:PORT.
+func fleetPeer(r *reader, key string, n ast.Node) (string, bool) {
+	if s, ok := n.(*ast.StringNode); ok {
+		host, port, _ := net.SplitHostPort(s.Value)
+		number, err := strconv.ParseUint(port, 10, 16)
+		_, valid := dns.IsDomainName(host)
+		if valid && err == nil && number > 0 && strings.Trim(host, "0123456789.*") != "" && !strings.ContainsAny(host, ":/ ") {
+			return s.Value, true
+		}
+	}
+	a, ok := r.address(key, n, fleetPort)
+	return a.String(), ok
+}
+
+// checkFleet reports the keys that a fleet needs and lacks.
+func checkFleet(r *reader, c *Config) {
+	f := &c.Fleet
+	if !f.Enabled() {
+		if !r.failed["fleet.listen"] && (len(f.Join) > 0 || f.KeyFile != "" || f.Advertise.IsValid()) {
+			r.failKey("fleet", `listen is missing; add this server's own address, such as listen: "192.0.2.53:7946"`)
+		}
+		return
+	}
+	if f.KeyFile == "" && !r.failed["fleet.key-file"] {
+		r.failKey("fleet", `key-file is missing; run "geodns fleet keygen > fleet.key", copy the file to every server and add key-file: fleet.key`)
+	}
+	if c.Site == "" && !r.failed["site"] {
+		r.failKey("fleet", "each site has one vote, so this server needs a site; add a top-level key such as site: lon")
+	}
+	if f.Address().Addr().IsUnspecified() && !r.failed["fleet.advertise"] {
+		r.failKey("fleet.listen", "other servers cannot reach %s; use this server's own address, or set it as fleet.advertise", f.Address())
+	}
+	if len(c.ServerName()) > maxFleetName {
+		r.failKey("fleet", "this server's name is longer than %d characters; set a shorter identity.id-server", maxFleetName)
+	}
+}
+
+// readFleetKeys reads the key file, which has one key per line.
+func readFleetKeys(r *reader, f *Fleet) {
+	const key, remedy = "fleet.key-file", `generate a key with "geodns fleet keygen"`
+	if f.KeyFile == "" {
+		return
+	}
+	data, ok := r.secretFile(key, f.KeyFile, remedy)
+	for i, line := range strings.Split(strings.TrimPrefix(string(data), "\ufeff"), "\n") {
+		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
+			continue
+		}
+		secret, err := base64.StdEncoding.DecodeString(line)
+		switch {
+		case strings.Contains(line, "\x00"):
+			r.failKey(key, "%s is UTF-16 or binary; save it as UTF-8", f.KeyFile)
+			return
+		case err != nil || len(secret) != FleetKeySize:
+			r.failKey(key, "%s:%d: expected %d bytes in base64; %s", f.KeyFile, i+1, FleetKeySize, remedy)
+			return
+		}
+		f.Keys = append(f.Keys, newSecret(secret))
+	}
+	if n := len(f.Keys); ok && (n < 1 || n > maxFleetKeys) {
+		r.failKey(key, "%s has %d keys; expected one, or up to %d during a rotation; %s", f.KeyFile, n, maxFleetKeys, remedy)
+	}
+}

@@ -1,0 +1,66 @@
+package health
+
+// TargetID identifies a target among the name servers of a fleet.
+type TargetID uint64
+
+// Count is a number of votes.
+type Count struct{ Up, Down uint16 }
+
+// With returns c with one more vote. A state other than Up or Down abstains.
+func (c Count) With(s State) Count {
+	switch s {
+	case Up:
+		c.Up++
+	case Down:
+		c.Down++
+	}
+	return c
+}
+
+// Majority returns the state with more votes, or Unknown on a tie.
+func (c Count) Majority() State {
+	switch {
+	case c.Up > c.Down:
+		return Up
+	case c.Down > c.Up:
+		return Down
+	}
+	return Unknown
+}
+
+// Tally sums up what the other name servers report about one target. The zero Tally means that
+// none is heard.
+type Tally struct {
+	Here    Count // the other servers at this server's site
+	Sites   Count // the other sites, one vote each
+	Servers Count // all other servers
+}
+
+// WithSite returns t with the servers of one site added. here is true for this server's site.
+func (t Tally) WithSite(servers Count, here bool) Tally {
+	t.Servers.Up += servers.Up
+	t.Servers.Down += servers.Down
+	if here {
+		t.Here = servers
+	} else {
+		t.Sites = t.Sites.With(servers.Majority())
+	}
+	return t
+}
+
+// Disputed reports whether some servers find the target up and others down.
+func (t Tally) Disputed(own State) bool {
+	all := t.Servers.With(own)
+	return all.Up > 0 && all.Down > 0
+}
+
+// Vote returns the state to answer by. Each site has one vote, which is the majority of its servers,
+// and the majority of sites decides. The server's own verdict stands on a tie, or if it is neither Up
+// nor Down.
+func Vote(own State, t Tally) State {
+	voted := t.Sites.With(t.Here.With(own).Majority()).Majority()
+	if voted == Unknown || own != Up && own != Down {
+		return own
+	}
+	return voted
+}

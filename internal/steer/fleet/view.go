@@ -1,0 +1,64 @@
+package fleet
+
+import (
+	"net/netip"
+	"time"
+
+	"geodns/internal/health"
+)
+
+// Summary is what a server reports about itself every second.
+type Summary struct {
+	Queries   uint64 // per second
+	Zones     uint64
+	Serials   uint64 // digest of the names and serials of its zones
+	Geography string // identifies its geolocation data; only the first 64 bytes are sent
+	Isolated  bool
+	Down      uint64 // nodes that are down
+}
+
+// Summarizer supplies this server's Summary. It is called once a second, without any lock held.
+type Summarizer interface{ FleetSummary() Summary }
+
+// Server is one member of the fleet. Its strings come from the network.
+type Server struct {
+	Name, Site, Release string
+	Address             netip.AddrPort
+	Self                bool
+	// Heard is true if its last report, which arrived at LastHeard, still counts. LastHeard is zero if
+	// it has never reported. Both are always set for this server.
+	Heard     bool
+	LastHeard time.Time
+	// HearsUs is true if it heard this server at its last report, and Hears counts the peers that it heard.
+	HearsUs bool
+	Hears   int
+	// Unreadable is true if its release speaks no format that this one knows. It abstains.
+	Unreadable bool
+	// Duplicate is the address of a second server that uses the same name, if there is one.
+	Duplicate netip.AddrPort
+	Summary
+}
+
+// Status is a snapshot of the fleet.
+type Status struct {
+	Servers []Server // including this one, sorted by site and name
+	// Unreached lists the entries of fleet.join at which no server is known.
+	Unreached []string
+	// Problems are the warnings of the last minute, such as a wrong key, each with its remedy.
+	Problems []string
+	// Sent and Received count bytes since startup, and Rejected counts unusable packets and connections.
+	Sent, Received, Rejected uint64
+}
+
+// Ballot is one peer's own verdict on a target. Unknown means that it abstains.
+type Ballot struct {
+	Server, Site string
+	State        health.State
+}
+
+// Shared is a value that a peer passed to Share.
+type Shared struct {
+	Server, Site string
+	Value        []byte
+	At           time.Time // when it arrived
+}
