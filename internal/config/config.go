@@ -32,6 +32,8 @@ func load(path string, away *withoutSecrets) (*Config, error) {
 		r.resolveKeys(c, true)
 		r.resolveChecks(c, true)
 		r.readCookieSecrets(&c.Cookies)
+		checkFleet(r, c)
+		readFleetKeys(r, &c.Fleet)
 	}
 	return r.finish(c)
 }
@@ -45,6 +47,7 @@ func Parse(name string, data []byte) (*Config, error) {
 	r.checkAddresses(c)
 	r.resolveKeys(c, false)
 	r.resolveChecks(c, false)
+	checkFleet(r, c)
 	return r.finish(c)
 }
 

@@ -87,6 +87,7 @@ type Config struct {
 	Anchors []Anchor
 	// Site is the lower-case label of this server's site, if any (site: "").
 	Site     string
+	Fleet    Fleet
 	Log      Log
 	Limits   Limits
 	RRL      RRL
@@ -272,6 +273,7 @@ func schema(c *Config) []field {
 		duration("start-wait", &c.StartWait, 0, time.Minute),
 		anchors("anchors", &c.Anchors),
 		label("site", &c.Site),
+		fleetSection(&c.Fleet),
 		section("log",
 			choice("level", &c.Log.Level, "debug, info, warn, error", slog.LevelDebug, slog.LevelInfo, slog.LevelWarn, slog.LevelError),
 			atStart(choice("format", &c.Log.Format, "auto, text, json", FormatAuto, FormatText, FormatJSON)),

@@ -16,6 +16,7 @@ import (
 	"geodns/internal/dns/steertxt"
 	"geodns/internal/health/probe"
 	"geodns/internal/operate/drill"
+	"geodns/internal/steer/fleet"
 	"geodns/internal/steer/monitor"
 )
 
@@ -26,8 +27,9 @@ const maxProbesInFlight = 4096
 // Probes checks node health as configured. Package conditions applies the results to answers.
 type Probes struct {
 	*monitor.Monitor
-	Loss        drill.Loss // intercepts probes during a drill
-	Reconnected due.Signal // set when an isolation ends
+	Fleet       *fleet.Fleet // nil without a fleet
+	Loss        drill.Loss   // intercepts probes during a drill
+	Reconnected due.Signal   // set when an isolation ends
 
 	parts      *change.Parts
 	hosts      *monitor.Hosts
