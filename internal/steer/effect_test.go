@@ -85,6 +85,7 @@ var effectRows = []effectRow{
 	{"site", "continent=NA", ""},
 	{"site", "drain=yes", ""},
 	{"site", "capacity=100", ""},
+	{"site", "fleet-capacity=100", ""},
 	{"site", "must=drain", ""},
 	{"node", "addr=192.0.2.2", ""},
 	{"node", "probe=198.51.100.1", ""},
@@ -93,6 +94,7 @@ var effectRows = []effectRow{
 	{"node", "site=nyc", ""},
 	{"node", "drain=yes", ""},
 	{"node", "capacity=100", ""},
+	{"node", "fleet-capacity=100", ""},
 	{"node", "must=drain", ""},
 }
 

@@ -20,6 +20,7 @@ type dependentTag struct {
 var dependentTags = [...]dependentTag{
 	{[]string{"subdivision", "country", "asn", "continent"}, func(r *Rule) bool { return r.Spec.Policy.Sequence() == steertxt.ByPlace && r.mapping == nil }, "policy=nearest", "set policy=nearest, or remove the tag"},
 	{[]string{"capacity"}, func(r *Rule) bool { return r.spread != nil }, "policy=nearest or policy=all for A or AAAA records", "remove the tag"},
+	{[]string{"fleet-capacity"}, func(r *Rule) bool { return r.spread != nil }, "policy=nearest or policy=all for A or AAAA records", "remove the tag"},
 	{[]string{"weight"}, func(r *Rule) bool {
 		return r.pick == steertxt.PickWeighted && r.Kind() != Targets && !r.perSite && (r.steps == nil || r.hasSiteStep() || hasJointStep(r))
 	}, "pick=weighted among several nodes", "set pick=weighted, or remove the tag"},

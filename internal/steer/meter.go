@@ -9,6 +9,20 @@ type Unit struct {
 	Node bool
 }
 
+// Key returns a hash that identifies u to other name servers, also of other releases.
+func (u Unit) Key() uint64 {
+	if u.Node {
+		return placeKey("node", u.Zone, u.Name)
+	}
+	return placeKey("site", u.Zone, u.Name)
+}
+
+// Limits are the capacities of a site or node, in answers per second. Zero means no limit.
+type Limits struct {
+	Capacity      uint64 // from this server
+	FleetCapacity uint64 // from all servers together
+}
+
 // Meters counts answers for each site and node with a capacity. Each counter is shared by all zones
 // and versions that use the site or node. The Cells method is not safe for concurrent use.
 type Meters struct {
@@ -176,20 +190,21 @@ func (p *Program) UnitAt(unit uint32) Unit {
 	return Unit{s.Zone, s.Name, false}
 }
 
-// Metered calls f for each site or node whose answers are counted, passing its capacity in answers
-// per second and its total count.
-func (b *LiveProgram) Metered(f func(u Unit, capacity, answers uint64)) {
+// Metered calls f for each site or node whose answers are counted, passing its limits and its total
+// count.
+func (b *LiveProgram) Metered(f func(u Unit, limits Limits, answers uint64)) {
 	for unit, c := range b.Cells {
 		if c.cells == nil {
 			continue
 		}
-		capacity := uint64(0)
+		var limits Limits
 		if unit < len(b.Nodes) {
-			capacity = b.Nodes[unit].Capacity
+			limits = Limits{b.Nodes[unit].Capacity, b.Nodes[unit].FleetCapacity}
 		} else {
-			capacity = b.Sites[unit-len(b.Nodes)].Capacity
+			s := &b.Sites[unit-len(b.Nodes)]
+			limits = Limits{s.Capacity, s.FleetCapacity}
 		}
-		f(b.UnitAt(uint32(unit)), capacity, c.Total())
+		f(b.UnitAt(uint32(unit)), limits, c.Total())
 	}
 }
 

@@ -70,7 +70,7 @@ func (c *cluster) spill(shares map[string]float64) {
 	b := *c.moment.LiveProgram
 	b.Cells = steer.NewMeters(1).Cells(b.Program)
 	units := map[steer.Unit]uint32{}
-	b.Metered(func(u steer.Unit, _, _ uint64) {
+	b.Metered(func(u steer.Unit, _ steer.Limits, _ uint64) {
 		if share, ok := shares[u.Name]; ok {
 			units[u] = uint32(share * steer.Whole)
 		}
@@ -189,7 +189,7 @@ func TestCount(t *testing.T) {
 	wants := func(what string, a, lon uint64) {
 		t.Helper()
 		got := map[string]uint64{}
-		b.Metered(func(u steer.Unit, capacity, answers uint64) { got[fmt.Sprint(u.Name, " ", capacity)] = answers })
+		b.Metered(func(u steer.Unit, l steer.Limits, answers uint64) { got[fmt.Sprint(u.Name, " ", l.Capacity)] = answers })
 		if want := map[string]uint64{"a 300": a, "lon 500": lon}; fmt.Sprint(got) != fmt.Sprint(want) {
 			t.Errorf("%s: %v, want %v", what, got, want)
 		}

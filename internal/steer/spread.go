@@ -1,6 +1,7 @@
 package steer
 
 import (
+	"cmp"
 	"hash/fnv"
 	"math"
 	"slices"
@@ -78,8 +79,9 @@ func (c *compiler) spread(r *Rule) {
 	for _, at := range r.sites {
 		site := &c.p.Sites[at]
 		unit := c.p.SiteUnit(at)
+		capacity := cmp.Or(site.Capacity, site.FleetCapacity)
 		s.sites = append(s.sites, spreadSite{
-			key: placeKey("site", site.Zone, site.Name), capacity: float64(site.Capacity), unit: unit, cell: cell(unit, site.Capacity),
+			key: placeKey("site", site.Zone, site.Name), capacity: float64(capacity), unit: unit, cell: cell(unit, capacity),
 		})
 	}
 	for f := range r.family {
@@ -108,9 +110,10 @@ func (c *compiler) spreadMembers(r *Rule, fam *family, s *spread, cell func(uint
 			continue
 		}
 		x.key = placeKey("node", node.Zone, node.Name)
-		x.node = cell(m.unit, node.Capacity)
-		if node.Capacity > 0 {
-			x.own, x.capacity = true, float64(node.Capacity)/records[m.unit]
+		capacity := cmp.Or(node.Capacity, node.FleetCapacity)
+		x.node = cell(m.unit, capacity)
+		if capacity > 0 {
+			x.own, x.capacity = true, float64(capacity)/records[m.unit]
 		}
 	}
 	return out

@@ -197,7 +197,7 @@ func (x *twins) describe(i int) (lines []string) {
 	for k, arrival := range s.watch.probed {
 		add("probed", k, arrival)
 	}
-	b.Metered(func(u steer.Unit, capacity, _ uint64) { add(u, capacity) })
+	b.Metered(func(u steer.Unit, limits steer.Limits, _ uint64) { add(u, limits) })
 	add(b.Charge(), b.Drained == nil, w.Clock == 0, s.Places(), s.Ramping(), s.Dependents(s.served("l.example.").Apex()))
 	if s.Save(); i == 1 {
 		s.SaveAll()

@@ -46,6 +46,7 @@ func Tags() []TagDoc {
 const (
 	textMust     = "tags that a server must support to use the record; if a listed tag is unknown, the server rejects the record instead of ignoring the tag"
 	textCapacity = "the maximum number of answers per second from each name server; excess clients are sent to their next choice"
+	textFleetCap = "the maximum number of answers per second from all name servers of a fleet together; with capacity=, both limits apply"
 	textOverride = " when probing here, for the named check or else all; a node's tag wins over its site's"
 	textDrain    = "receives no new clients, regardless of health"
 )
@@ -60,6 +61,7 @@ var tagDocs = []TagDoc{
 	{Record: site, Tag: "continent", Values: "AF|AN|AS|EU|NA|OC|SA", Repeats: true, Text: "clients on this continent are sent here with policy=nearest", Example: "continent=EU"},
 	{Record: site, Tag: "drain", Values: "yes|no", Default: "no", Text: textDrain, Example: "drain=yes"},
 	{Record: site, Tag: "capacity", Values: "NUMBER of answers per second", Text: textCapacity, Example: "capacity=900"},
+	{Record: site, Tag: "fleet-capacity", Values: "NUMBER of answers per second", Text: textFleetCap, Example: "fleet-capacity=2700"},
 	{Record: site, Tag: "name", Values: "TEXT of at most 255 bytes", Text: "the name shown on the status page instead of the label", Example: "name=New York"},
 	{Record: site, Tag: "check-port", Values: "[CHECK:]NUMBER from 1 to 65535", Repeats: true, Text: "replaces port=" + textOverride, Example: "check-port=web:8443"},
 	{Record: site, Tag: "check-host", Values: "[CHECK:]NAME", Repeats: true, Text: "replaces host= and, unless the check has sni=, the TLS server name" + textOverride, Example: "check-host=origin"},
@@ -75,6 +77,7 @@ var tagDocs = []TagDoc{
 	{Record: node, Tag: "site", Values: "SITE", Default: "the site whose net= matches", Text: "the site that the node belongs to", Example: "site=lon"},
 	{Record: node, Tag: "drain", Values: "yes|no", Default: "no", Text: textDrain, Example: "drain=yes"},
 	{Record: node, Tag: "capacity", Values: "NUMBER of answers per second", Text: textCapacity, Example: "capacity=900"},
+	{Record: node, Tag: "fleet-capacity", Values: "NUMBER of answers per second", Text: textFleetCap, Example: "fleet-capacity=2700"},
 	{Record: node, Tag: "check-port", Values: "[CHECK:]NUMBER from 1 to 65535", Repeats: true, Text: "replaces port=" + textOverride, Example: "check-port=web:8443"},
 	{Record: node, Tag: "check-host", Values: "[CHECK:]NAME", Repeats: true, Text: "replaces host= and, unless the check has sni=, the TLS server name" + textOverride, Example: "check-host=origin"},
 	{Record: node, Tag: "check-path", Values: "[CHECK:]PATH", Repeats: true, Text: "replaces path=" + textOverride, Example: "check-path=/ready"},

@@ -28,6 +28,7 @@ func (n *Node) fields() []field {
 		labelField("site", &n.Site, (*parser).label),
 		yesField("drain", &n.Drain),
 		numberField("capacity", &n.Capacity, 1, maxCapacity, 0),
+		numberField("fleet-capacity", &n.FleetCapacity, 1, maxCapacity, 0),
 	}, n.Overrides.fields()...)
 }
 

@@ -66,7 +66,7 @@ func TestSiteProblems(t *testing.T) {
 		},
 		{
 			`v=site1; colour=red`,
-			`9 colour: unknown tag colour= in _site records; remove the tag (a ";" in a value must be escaped as %3B); valid tags are v, net, at, subdivision, country, asn, continent, drain, capacity, name, check-port, check-host, check-path, must`,
+			`9 colour: unknown tag colour= in _site records; remove the tag (a ";" in a value must be escaped as %3B); valid tags are v, net, at, subdivision, country, asn, continent, drain, capacity, fleet-capacity, name, check-port, check-host, check-path, must`,
 		},
 		{
 			`v=site1; net`,
@@ -219,7 +219,7 @@ func TestSiteProblems(t *testing.T) {
 		},
 		{
 			`v=site1; must=net,colour; net=192.0.2.0/24`,
-			`18 must: unknown tag colour= in _site records; remove the tag (a ";" in a value must be escaped as %3B); valid tags are v, net, at, subdivision, country, asn, continent, drain, capacity, name, check-port, check-host, check-path, must`,
+			`18 must: unknown tag colour= in _site records; remove the tag (a ";" in a value must be escaped as %3B); valid tags are v, net, at, subdivision, country, asn, continent, drain, capacity, fleet-capacity, name, check-port, check-host, check-path, must`,
 		},
 		{
 			`v=site1; must=at,,at; at=1,2`,
@@ -241,11 +241,11 @@ func TestLenientProblems(t *testing.T) {
 		},
 		{
 			`v=site1; colour=red; must=colour`,
-			`9 colour: unknown tag colour= in _site records is required by must=; remove the tag (a ";" in a value must be escaped as %3B); valid tags are v, net, at, subdivision, country, asn, continent, drain, capacity, name, check-port, check-host, check-path, must`,
+			`9 colour: unknown tag colour= in _site records is required by must=; remove the tag (a ";" in a value must be escaped as %3B); valid tags are v, net, at, subdivision, country, asn, continent, drain, capacity, fleet-capacity, name, check-port, check-host, check-path, must`,
 		},
 		{
 			`v=site1; must=colour`,
-			`warning 14 must: unknown tag colour= in _site records; remove the tag (a ";" in a value must be escaped as %3B); valid tags are v, net, at, subdivision, country, asn, continent, drain, capacity, name, check-port, check-host, check-path, must`,
+			`warning 14 must: unknown tag colour= in _site records; remove the tag (a ";" in a value must be escaped as %3B); valid tags are v, net, at, subdivision, country, asn, continent, drain, capacity, fleet-capacity, name, check-port, check-host, check-path, must`,
 		},
 		{
 			`v=site1; net=1`,

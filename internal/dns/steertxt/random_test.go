@@ -74,6 +74,7 @@ func drawDuration(t *rapid.T, low, high time.Duration) time.Duration {
 
 func drawSite(t *rapid.T) Site {
 	s := Site{Drain: rapid.Bool().Draw(t, "drain"), Capacity: rapid.Uint64Range(0, maxCapacity).Draw(t, "capacity")}
+	s.FleetCapacity = rapid.Uint64Range(0, maxCapacity).Draw(t, "fleet-capacity")
 	for _, a := range drawAddrs(t, 5) {
 		s.Nets = append(s.Nets, netip.PrefixFrom(a, a.BitLen()))
 	}
@@ -96,6 +97,7 @@ func drawNode(t *rapid.T) Node {
 	n := Node{
 		Addrs: drawAddrs(t, 4), Probes: drawAddrs(t, 4), Weight: rapid.IntRange(0, maxWeight).Draw(t, "weight"),
 		Drain: rapid.Bool().Draw(t, "drain"), Capacity: rapid.Uint64Range(0, maxCapacity).Draw(t, "capacity"),
+		FleetCapacity: rapid.Uint64Range(0, maxCapacity).Draw(t, "fleet-capacity"),
 	}
 	if n.Addrs == nil {
 		n.Addrs = []netip.Addr{drawAddr(t)}

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// maxCapacity is the limit for capacity=, in answers per second.
+// maxCapacity is the limit for capacity= and fleet-capacity=, in answers per second.
 const maxCapacity = 1e9
 
 // ParseSite parses a _site record. The Site is valid only if none of the problems is an error.
@@ -31,6 +31,7 @@ func (s *Site) fields() []field {
 		eachField("continent", &s.Continents, (*parser).continent, itself),
 		yesField("drain", &s.Drain),
 		numberField("capacity", &s.Capacity, 1, maxCapacity, 0),
+		numberField("fleet-capacity", &s.FleetCapacity, 1, maxCapacity, 0),
 		textField("name", &s.DisplayName),
 	}, s.Overrides.fields()...)
 }

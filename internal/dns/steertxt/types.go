@@ -69,19 +69,20 @@ type Name string
 
 // Site is a _site record: a data centre.
 type Site struct {
-	DisplayName  string
-	Nets         []netip.Prefix
-	Lat, Lon     float64 // degrees, north and east positive; valid only if Placed is set
-	Placed       bool
-	Countries    []string // ISO 3166-1 alpha-2, upper case
-	Continents   []string // AF AN AS EU NA OC SA
-	Subdivisions []string // ISO 3166-2, "US-CA"
-	ASNs         []uint32
-	Drain        bool
-	Capacity     uint64 // answers per second per server; 0 if unset
-	Overrides    Overrides
-	Must         []string
-	Tags         TagList
+	DisplayName   string
+	Nets          []netip.Prefix
+	Lat, Lon      float64 // degrees, north and east positive; valid only if Placed is set
+	Placed        bool
+	Countries     []string // ISO 3166-1 alpha-2, upper case
+	Continents    []string // AF AN AS EU NA OC SA
+	Subdivisions  []string // ISO 3166-2, "US-CA"
+	ASNs          []uint32
+	Drain         bool
+	Capacity      uint64 // answers per second per server; 0 if unset
+	FleetCapacity uint64 // answers per second from all servers together; 0 if unset
+	Overrides     Overrides
+	Must          []string
+	Tags          TagList
 }
 
 // Node is a _node record: several addresses of one machine, or a virtual address whose real servers
@@ -95,13 +96,14 @@ type Node struct {
 	Need int
 	// Weight is the share for pick=weighted, 0 to 65535, default 1. A node with weight 0 is used
 	// only when nothing with a higher weight is left.
-	Weight    int
-	Site      string // lower-case label; if empty, derived from the sites' networks
-	Capacity  uint64 // answers per second per server; 0 if unset
-	Drain     bool
-	Overrides Overrides
-	Must      []string
-	Tags      TagList
+	Weight        int
+	Site          string // lower-case label; if empty, derived from the sites' networks
+	Capacity      uint64 // answers per second per server; 0 if unset
+	FleetCapacity uint64 // answers per second from all servers together; 0 if unset
+	Drain         bool
+	Overrides     Overrides
+	Must          []string
+	Tags          TagList
 }
 
 // TLSMode determines whether and when a probe starts TLS.

@@ -17,10 +17,6 @@ const (
 	lanesEach = 2
 	// loadsEvery is the interval between load evaluations.
 	loadsEvery = 10 * time.Second
-	// maxNetworkShare caps the load counted from one public source network, as a fraction of
-	// capacity. An attacker can send any number of queries for any client subnet, whereas real load
-	// comes from many networks.
-	maxNetworkShare = 0.25
 )
 
 // loads tracks the load and client share of each site and node with a capacity.
@@ -28,12 +24,31 @@ type loads struct {
 	judged time.Time // time of the last evaluation
 	places map[steer.Unit]*load
 	shares map[steer.Unit]uint32 // share of clients accepted, 0 to steer.Whole; no entry means all
+	fleet  Fleet                 // nil if this server is alone
 }
 
 type load struct {
-	capacity, answers uint64
+	steer.Limits
+	answers uint64
 	spill.State
-	fresh bool // not evaluated yet
+	fleetRate float64
+	servers   int  // how many servers' demands fleetRate includes
+	fresh     bool // not evaluated yet
+}
+
+// Fleet carries demands between name servers. Its methods must not block.
+type Fleet interface {
+	// SetLoads sends this server's demands.
+	SetLoads([]spill.Demand)
+	// PeerLoads returns the recent demands of other servers, one for each server and key.
+	PeerLoads() []spill.Demand
+}
+
+// ShareLoads makes fleet-capacity= count the demand of other name servers.
+func (k *Keeper) ShareLoads(f Fleet) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.fleet = f
 }
 
 // Spilling is the stored state of an overloaded site or node that diverts some of its clients.
@@ -47,7 +62,7 @@ type Spilling struct {
 func (l *loads) spilling() (list []Spilling) {
 	for u, p := range l.places {
 		if p.Spills() {
-			list = append(list, Spilling{u, p.capacity, p.State})
+			list = append(list, Spilling{u, p.Capacity, p.State})
 		}
 	}
 	return list
@@ -56,7 +71,7 @@ func (l *loads) spilling() (list []Spilling) {
 // recall restores the saved state of overloaded sites and nodes.
 func (l *loads) recall(list []Spilling) {
 	for _, x := range list {
-		l.places[x.Unit] = &load{capacity: x.Capacity, State: x.State}
+		l.places[x.Unit] = &load{Limits: steer.Limits{Capacity: x.Capacity}, State: x.State}
 	}
 	l.share()
 }
@@ -79,15 +94,23 @@ func (k *Keeper) JudgeLoads(now time.Time) {
 			seconds = 0
 		}
 		k.judged = now
+		var demands []spill.Demand
+		peers := k.peerLoads()
 		for _, z := range k.zones {
 			if b := n.served(z).Steering; b.Cells != nil {
-				b.Metered(func(u steer.Unit, capacity, answers uint64) {
-					if !seen[u] {
-						seen[u] = true
-						k.count(u, capacity, answers, seconds)
+				b.Metered(func(u steer.Unit, limits steer.Limits, answers uint64) {
+					if seen[u] {
+						return
+					}
+					seen[u] = true
+					if own, ok := k.count(u, limits, answers, seconds, peers[u.Key()]); ok && limits.FleetCapacity > 0 {
+						demands = append(demands, own.Busiest())
 					}
 				})
 			}
+		}
+		if k.fleet != nil {
+			k.fleet.SetLoads(demands)
 		}
 		k.meters.Forget(func(u steer.Unit) bool { return seen[u] })
 		maps.DeleteFunc(k.places, func(u steer.Unit, _ *load) bool { return !seen[u] })
@@ -103,30 +126,69 @@ func (k *Keeper) JudgeLoads(now time.Time) {
 	})
 }
 
-// count updates the load of a site or node after an interval. If seconds is 0, it only sets a
-// baseline.
-func (k *Keeper) count(u steer.Unit, capacity, answers uint64, seconds float64) {
+// peerLoads returns the other servers' demands by key.
+func (l *loads) peerLoads() map[uint64][]spill.Demand {
+	byKey := map[uint64][]spill.Demand{}
+	if l.fleet != nil {
+		for _, d := range l.fleet.PeerLoads() {
+			byKey[d.Key] = append(byKey[d.Key], d)
+		}
+	}
+	return byKey
+}
+
+// count updates the load of a site or node after an interval, and returns this server's demand for
+// it. If seconds is 0, it only sets a baseline.
+func (k *Keeper) count(u steer.Unit, limits steer.Limits, answers uint64, seconds float64, peers []spill.Demand) (own spill.Demand, measured bool) {
 	askers, p := k.meters.TopNetworks(u), k.places[u]
 	switch {
 	case p == nil:
 		// Discard the first interval, which is incomplete.
-		k.places[u] = &load{capacity: capacity, answers: answers, fresh: true}
-		return
+		k.places[u] = &load{Limits: limits, answers: answers, fresh: true}
+		return own, false
 	case answers < p.answers || seconds <= 0:
-		p.answers = answers // reset the baseline, e.g. after a site or node was removed and re-added
-		return
+		p.Limits, p.answers = limits, answers // reset the baseline, e.g. after a site or node was removed and re-added
+		return own, false
 	}
-	rate := float64(answers-p.answers) / seconds
-	for _, n := range askers {
-		rate -= max(0, float64(n)/seconds-maxNetworkShare*float64(capacity))
+	share, spilled := cmp.Or(p.Share, 1), p.Spills()
+	own = spill.Demand{Key: u.Key(), Rate: float64(answers-p.answers) / seconds / share}
+	for id, n := range askers {
+		own.Networks = append(own.Networks, spill.Network{ID: id, Rate: float64(n) / seconds / share})
 	}
-	spilled := p.Spills()
-	*p = load{capacity: capacity, answers: answers, State: spill.Judge(p.State, float64(capacity), max(0, rate), seconds)}
+	*p = load{Limits: limits, answers: answers, State: p.State}
+	p.judge(own, peers, share, seconds)
+	k.logSpill(u, p, spilled)
+	return own, true
+}
+
+// judge updates the share. With two limits, the one that is fuller decides.
+func (p *load) judge(own spill.Demand, peers []spill.Demand, share, seconds float64) {
+	alone, all := float64(p.Capacity), float64(p.FleetCapacity)
+	ownRate := spill.Rate(cmp.Or(alone, all), share, own)
+	rate := ownRate
+	if all > 0 {
+		p.fleetRate, p.servers = spill.Rate(all, share, append(peers, own)...), len(peers)+1
+		if rate = p.fleetRate; alone > 0 {
+			rate = max(rate, ownRate*all/alone)
+		}
+	}
+	p.State = spill.Judge(p.State, cmp.Or(all, alone), rate, seconds)
+	p.Rate = ownRate
+}
+
+// logSpill logs that a site or node has started or stopped diverting clients.
+func (k *Keeper) logSpill(u steer.Unit, p *load, spilled bool) {
 	kind := "site"
 	if u.Node {
 		kind = "node"
 	}
-	about := []any{kind, u.Name, "zone", u.Zone, "answers-a-second", int64(p.Rate + 0.5), "capacity", capacity}
+	about := []any{kind, u.Name, "zone", u.Zone, "answers-a-second", int64(p.Rate + 0.5)}
+	if p.Capacity > 0 {
+		about = append(about, "capacity", p.Capacity)
+	}
+	if p.FleetCapacity > 0 {
+		about = append(about, "fleet-answers-a-second", int64(p.fleetRate+0.5), "fleet-capacity", p.FleetCapacity)
+	}
 	switch {
 	case p.Spills() && !spilled:
 		k.o.Log.With("event", "spill-started").Warn("site or node is over capacity: diverting some clients elsewhere", about...)
@@ -138,12 +200,27 @@ func (k *Keeper) count(u steer.Unit, capacity, answers uint64, seconds float64) 
 // Load is the utilisation of a site or node with a capacity.
 type Load struct {
 	steer.Unit
-	Capacity uint64 // answers per second on this server
+	steer.Limits
 	// Rate is the answers per second in the last interval. Judged is set once an interval has
 	// completed.
 	Rate   float64
 	Judged bool
 	Spill  float64 // fraction of its clients sent elsewhere, from 0 to 1
+	// FleetRate estimates the answers per second from all servers, and Servers is how many it
+	// includes. Both are 0 without a FleetCapacity, and until an interval has completed.
+	FleetRate float64
+	Servers   int
+}
+
+// Utilisation returns the used fraction of the fuller limit.
+func (l *Load) Utilisation() (full float64) {
+	if l.Capacity > 0 {
+		full = l.Rate / float64(l.Capacity)
+	}
+	if l.FleetCapacity > 0 {
+		full = max(full, l.FleetRate/float64(l.FleetCapacity))
+	}
+	return full
 }
 
 // Loads returns the load of each site and node with a capacity, sorted by zone and name.
@@ -152,7 +229,7 @@ func (k *Keeper) Loads() []Load {
 	defer k.mu.Unlock()
 	list := make([]Load, 0, len(k.places))
 	for u, p := range k.places {
-		one := Load{Unit: u, Capacity: p.capacity, Rate: p.Rate, Judged: !p.fresh}
+		one := Load{Unit: u, Limits: p.Limits, Rate: p.Rate, Judged: !p.fresh, FleetRate: p.fleetRate, Servers: p.servers}
 		if p.Spills() {
 			one.Spill = 1 - p.Share
 		}
