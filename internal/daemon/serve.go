@@ -172,6 +172,7 @@ func (d *instance) connect() {
 		Senses: &steer.ProbeResults{Heard: d.probes.LastProbe, Wait: cfg.StartWait},
 		Name:   cfg.ServerName(), Gathering: len(cfg.Transfer.Decisions) > 0, Log: d.Log,
 	})
+	d.Conditions.ShareLoads(d.probes.Fleet)
 	d.keys = keys.New(&d.Parts, d.store.DB != nil)
 	d.Dir.HasDS = d.keys.HasDS
 	d.Publisher = publish.New(d.Conditions, publish.Options{
