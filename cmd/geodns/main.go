@@ -39,7 +39,26 @@ func newRoot() *cobra.Command {
 	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return usageError{err} })
 	root.AddCommand(newCompletion())
 	root.SuggestionsMinimumDistance = 2
-	root.AddCommand(newServe(), newDemo(), newInit(), newImport(), newCheck(), newExplain(), newGeo(), newStatus(), newDrain(), newUndrain(), newFailback(), newDrill(), newReload(), newUpgrade(), newZone(), newDNSSEC(), newFleet(), newVersion())
+	root.AddCommand(
+		newServe(),
+		newDemo(),
+		newInit(),
+		newImport(),
+		newCheck(),
+		newExplain(),
+		newGeo(),
+		newStatus(),
+		newDrain(),
+		newUndrain(),
+		newFailback(),
+		newDrill(),
+		newReload(),
+		newUpgrade(),
+		newZone(),
+		newDNSSEC(),
+		newFleet(),
+		newVersion(),
+	)
 	return root
 }
 
