@@ -105,6 +105,14 @@ geodns_drains{state="active"} 0
 geodns_drains{state="scheduled"} 1
 geodns_steered_names{state="nothing-live"} 1
 geodns_sites_down 1
+geodns_site_state{site="lon",state="down"} 1
+geodns_site_state{site="lon",state="up"} 0
+geodns_site_nodes{site="lon"} 1
+geodns_site_live_nodes{site="lon"} 0
+geodns_zone_state{state="down",zone="a.example."} 1
+geodns_zone_nodes{zone="a.example."} 1
+geodns_zone_live_nodes{zone="a.example."} 0
+geodns_zone_queries_total{zone="a.example."} 2
 geodns_place_capacity{kind="site",place="lon",zone="a.example."} 1000
 geodns_store_errors_total 0
 go_goroutines
@@ -130,6 +138,26 @@ process_open_fds`, "\n")
 	}
 }
 
+// A zone's queries are counted across its versions.
+func TestZoneUsage(t *testing.T) {
+	p := serveZone(t, "", "")
+	for serial := 2; serial < 5; serial++ {
+		for _, name := range []string{"none.a.example.", "A.EXAMPLE.", "other.example."} {
+			readRcode(t, p.send(t, []string{"udp", "tcp"}[serial%2], new(dns.Msg).SetQuestion(name, dns.TypeA)))
+		}
+		p.put(t, "a.example.zone", pairText(serial, fmt.Sprintf("x A 192.0.2.%d\nx._steer TXT \"v=steer1; pick=1\"\n", serial)))
+		p.d.Reload(false)
+	}
+	const want = "\ngeodns_zone_queries_total{zone=\"a.example.\"} 6\n"
+	for _, path := range []string{"/metrics", "/metrics/zones"} {
+		for start := time.Now(); !strings.Contains(p.get(t, path, "curl"), want); time.Sleep(10 * time.Millisecond) {
+			if time.Since(start) > harness.Patience {
+				t.Fatalf("%s lacks %s%s", path, want, p.get(t, path, "curl"))
+			}
+		}
+	}
+}
+
 // Series for single zones and targets are omitted above their limits.
 func TestManySeries(t *testing.T) {
 	p := serveZone(t, "probe-allow: [127.0.0.0/8]", "")
@@ -145,7 +173,7 @@ func TestManySeries(t *testing.T) {
 		}
 		p.d.Reload(false)
 		body := p.get(t, "/metrics", "curl")
-		if zones, targets := strings.Count(body, "{zone="), strings.Count(body, "{address="); zones != 3*metrics.MaxZones*(1-more) || targets != 3*metrics.MaxTargets*(1-more) {
+		if zones, targets := strings.Count(body, "{zone="), strings.Count(body, "{address="); zones != 2+4*metrics.MaxZones*(1-more) || targets != 3*metrics.MaxTargets*(1-more) {
 			t.Errorf("%d above the limits: %d series of zones and %d of targets", more, zones, targets)
 		}
 		if zones, targets := p.metric("zones", ""), p.metric("targets", ""); int(zones) != metrics.MaxZones+more || int(targets) != metrics.MaxTargets+more {

@@ -17,6 +17,7 @@ package resolver
 
 import (
 	"encoding/binary"
+	"sync/atomic"
 
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
@@ -98,6 +99,8 @@ type Resolver struct {
 	Lane int
 	// TableMissing is set if the last answer could not be steered for lack of a valid signature table.
 	TableMissing bool
+	// ZoneQueries is the query counter of the last query's zone, or nil. The caller increments it.
+	ZoneQueries *atomic.Uint64
 
 	w     *world.World
 	q     *wire.Query
@@ -136,7 +139,7 @@ type Resolver struct {
 // Resolve fills r with the answer to a well-formed request.
 func (v *Resolver) Resolve(w *world.World, q *wire.Query, in Request, r *wire.Reply) Outcome {
 	v.w, v.q, v.in, v.r, v.extra, v.effort, v.hash.blocks = w, q, in, r, 0, 0, 0
-	v.rule, v.TableMissing = nil, false
+	v.rule, v.TableMissing, v.ZoneQueries = nil, false, nil
 	v.stamp++
 	r.Reset()
 	switch {
@@ -184,6 +187,7 @@ func (v *Resolver) query() Outcome {
 		v.r.SetEDE(wire.EDENotAuthoritative, "")
 		return v.refuse(wire.RcodeRefused, NotOurs)
 	}
+	v.ZoneQueries = s.Queries
 	if s.Zone == nil {
 		v.r.SetEDE(wire.EDENotReady, "")
 		return v.refuse(wire.RcodeServFail, NotReady)

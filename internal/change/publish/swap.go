@@ -47,6 +47,9 @@ func (p *Publisher) swap(list []*draft) {
 		}
 		c.Put = append(c.Put, p.bound(d.zone, d.program))
 	}
+	for _, s := range c.Put {
+		s.CountAfter(zones.Get(s.Apex()))
+	}
 	p.serve(c)
 	for _, d := range list {
 		if d.zone == nil {

@@ -143,9 +143,14 @@ func (ad *Admin) Unsteered() []control.Unsteered {
 	}), transferred)
 }
 
-// SitesDown counts the sites without a live node.
-func (ad *Admin) SitesDown() int {
-	return ad.alarms.SitesDown(ad.overviewInput(&control.Status{Drill: ad.drillState()}))
+// Inventory returns the state of the sites, and of up to limit zones.
+func (ad *Admin) Inventory(limit int) overview.Inventory {
+	s := &control.Status{Drill: ad.drillState()}
+	own, foreign := ad.Conditions.Drains()
+	for _, d := range slices.Concat(own, foreign) {
+		s.Nodes.Drains = append(s.Nodes.Drains, drainOf(&d, time.Now()))
+	}
+	return ad.alarms.Inventory(ad.overviewInput(s), limit)
 }
 
 // Records counts the records of the served zones, except for the produced catalog.

@@ -18,8 +18,8 @@ import (
 	"geodns/internal/server/control"
 )
 
-// MaxZones is the number of zones above which only totals are exported. This keeps scrapes fast and
-// limits the monitoring system's memory use. 300 zones produce 900 series.
+// MaxZones is the number of zones for which a metric has series. This keeps scrapes fast and
+// limits the monitoring system's memory use. A zone has up to 11 series.
 const MaxZones = 300
 
 // MaxTargets is the number of probe targets above which only totals are exported.
@@ -62,6 +62,8 @@ func (c *collector) Collect(out chan<- prometheus.Metric) {
 	c.reloads(s)
 	c.probes(s)
 	c.steering(s)
+	inventory(s, c.Inventory(MaxZones))
+	busiestZones(s, c.World.Load().Zones)
 	peers(s, c.Primary.Watcher().Status(0).Peers)
 	s.gauge(buildDesc, 1, c.Version, runtime.Version())
 }

@@ -130,7 +130,7 @@ func EndpointsOf(ad *admin.Admin) Endpoints {
 		Allow:  func() []netip.Prefix { return ad.Settings.Config().PageAllow },
 	}
 	return Endpoints{
-		Metrics: NewRegistry(ad), Page: page.New(from), Health: ad.Health, Ready: ad.Reasons, Notes: ad.Notes, Reached: ad.Reached, Log: ad.Log,
+		Metrics: NewRegistry(ad), World: ad.World, Page: page.New(from), Health: ad.Health, Ready: ad.Reasons, Notes: ad.Notes, Reached: ad.Reached, Log: ad.Log,
 		Trusted: func(r *http.Request) bool { return from.Refusal(r) == "" },
 		Hosts:   func() []string { return ad.Settings.Config().HTTPHosts },
 	}

@@ -22,6 +22,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"geodns/internal/base/limit"
+	"geodns/internal/steer/world"
 )
 
 // The HTTP server has only a few monitoring clients, and must not starve DNS of file descriptors or
@@ -40,6 +41,8 @@ const (
 // Endpoints supplies the data that the HTTP server exposes.
 type Endpoints struct {
 	Metrics prometheus.Gatherer
+	// World optionally has the zones for /metrics/zones.
+	World *world.Current
 	// Health returns an error if the process should be restarted.
 	Health func() error
 	// Ready returns the reasons the server is degraded, one sentence each.
@@ -149,6 +152,9 @@ func (e *Endpoints) handler(open *connections) http.Handler {
 		EnableOpenMetrics:   true,
 		OfferedCompressions: []promhttp.Compression{promhttp.Identity, promhttp.Gzip},
 	})))
+	if e.World != nil {
+		mux.HandleFunc("GET /metrics/zones", e.allZones)
+	}
 	mux.HandleFunc("GET /healthz", e.healthz)
 	mux.HandleFunc("GET /readyz", e.readyz)
 	if e.Page != nil {
@@ -224,6 +230,27 @@ func (e *Endpoints) hostAllowed(host string) bool {
 	return e.Hosts != nil && slices.ContainsFunc(e.Hosts(), func(name string) bool { return strings.EqualFold(name, host) })
 }
 
+// distrust returns what to do so that a request may see the contents of zones, or "" if it may.
+func (e *Endpoints) distrust(r *http.Request) (remedy string) {
+	if e.Trusted != nil && !e.Trusted(r) {
+		return `add this client to "page-allow"`
+	}
+	if !e.hostAllowed(hostOf(r.Host)) {
+		return `add this hostname to "http-hosts"`
+	}
+	return ""
+}
+
+// allZones serves the query counts of all zones. It reveals every zone's name, so it is not public.
+func (e *Endpoints) allZones(w http.ResponseWriter, r *http.Request) {
+	if remedy := e.distrust(r); remedy != "" {
+		http.Error(w, "not allowed to list all zones; "+remedy+" in geodns.yaml", http.StatusForbidden)
+		return
+	}
+	w.Header().Set("Content-Type", "text/plain; version=0.0.4; charset=utf-8")
+	writeAllZones(w, e.World.Load().Zones)
+}
+
 // healthz responds with 200 unless the process needs a restart.
 func (e *Endpoints) healthz(w http.ResponseWriter, r *http.Request) {
 	var reasons []string
@@ -240,13 +267,7 @@ func (e *Endpoints) readyz(w http.ResponseWriter, r *http.Request) {
 		notes = e.Notes()
 	}
 	reasons := e.Ready()
-	remedy := ""
-	if e.Trusted != nil && !e.Trusted(r) {
-		remedy = `add this client to "page-allow"`
-	} else if !e.hostAllowed(hostOf(r.Host)) {
-		remedy = `add this hostname to "http-hosts"`
-	}
-	if remedy != "" {
+	if remedy := e.distrust(r); remedy != "" {
 		if notes = nil; len(reasons) > 0 {
 			reasons = []string{"degraded; for the reasons, run geodns status or " + remedy}
 		}

@@ -39,11 +39,6 @@ func (c *collector) probes(s sink) {
 	}
 	s.gauge(isolatedDesc, boolValue(i.Isolated))
 	s.gauge(heldDesc, float64(i.Held))
-	sitesDown := 0
-	if n.Down > 0 {
-		sitesDown = c.SitesDown()
-	}
-	s.gauge(sitesDownDesc, float64(sitesDown))
 	if n.Targets-n.Refused <= MaxTargets {
 		c.targets(s)
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync"
 	"time"
+	"weak"
 
 	"geodns/internal/dns/wire"
 	"geodns/internal/server/control"
@@ -13,13 +14,14 @@ import (
 	"geodns/internal/steer/world"
 )
 
-// Alarms finds lost steering and dead sites. It caches its results, because every scrape needs
+// Alarms finds lost steering, and counts the nodes of sites and zones. It caches its results, because every scrape needs
 // them. The zero value is ready to use.
 type Alarms struct {
 	mu   sync.Mutex
 	lost world.Summaries[[]lostZone]
 
-	sitesDown int
+	inventory Inventory
+	counted   weak.Pointer[world.World] // set only with manyNames
 	reuseTill time.Time
 }
 
@@ -59,25 +61,12 @@ func addLost(list *[]lostZone, s *world.Served) {
 	}
 }
 
-// With more than manyNames steered names, a count of dead sites is reused for sitesReused.
+// With more than manyNames steered names, an Inventory is reused for inventoryReused, and for as long
+// as the World is the same.
 const (
-	manyNames   = 20_000
-	sitesReused = time.Minute
+	manyNames       = 20_000
+	inventoryReused = time.Minute
 )
-
-// SitesDown counts the sites that the status reports as down, other than by a drill.
-func (a *Alarms) SitesDown(in *Input) int {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if in.Now.After(a.reuseTill) {
-		s := newSurvey(in)
-		a.sitesDown = len(where(s.sites, func(x *site) bool { return x.down() && !s.drilled(x) }))
-		if len(s.names) > manyNames {
-			a.reuseTill = in.Now.Add(sitesReused)
-		}
-	}
-	return a.sitesDown
-}
 
 // unsteered reports lost steering. Nothing else would, because such names have no nodes that fail.
 func (s *survey) unsteered() []control.Incident {

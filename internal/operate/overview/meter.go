@@ -25,6 +25,7 @@ type Meter struct {
 	// The series have the resolutions below. Only seconds holds flows.
 	seconds, fine, coarse []*interval
 	bounds                []float64
+	totals                map[siteKey]answers // since startup
 }
 
 const (
@@ -107,6 +108,25 @@ func (m *Meter) Record(r Reading, samples iter.Seq2[steer.Sample, int]) {
 	defer m.mu.Unlock()
 	m.seconds, m.bounds = last(append(m.seconds, x), flowSeconds), r.Bounds
 	m.fine, m.coarse = extend(m.fine, x, fineStep), extend(m.coarse, x, coarseStep)
+	if m.totals == nil {
+		m.totals = map[siteKey]answers{}
+	}
+	for key, a := range x.sites {
+		count(m.totals, key, a)
+	}
+}
+
+// addTotals sets the answers of the given sites. If the totals are full, it makes room for them.
+func (m *Meter) addTotals(sites []SiteCount) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	listed := map[siteKey]answers{}
+	for i, x := range sites {
+		sites[i].Answers, listed[x.key] = m.totals[x.key].all, m.totals[x.key]
+	}
+	if len(m.totals) >= maxKeys {
+		m.totals = listed
+	}
 }
 
 func (m *Meter) addSamples(x *interval, samples iter.Seq2[steer.Sample, int]) {

@@ -9,6 +9,7 @@ package world
 import (
 	"hash/maphash"
 	"math/bits"
+	"sync/atomic"
 
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
@@ -38,6 +39,27 @@ type Served struct {
 	Zone *zone.Zone
 	// Steering selects among the zone's records. It is nil for a zone without steering.
 	Steering *steer.LiveProgram
+	// Queries counts the zone's queries across all its versions, or is nil if they are not counted.
+	// It never affects an answer.
+	Queries *atomic.Uint64
+}
+
+// CountAfter makes s continue the query count of the entry that it replaces, or start one if before
+// is nil. s must not be in a table yet.
+func (s *Served) CountAfter(before *Served) {
+	if before != nil && before.Queries != nil {
+		s.Queries = before.Queries
+	} else {
+		s.Queries = new(atomic.Uint64)
+	}
+}
+
+// QueryCount returns the number of queries counted for the zone.
+func (s *Served) QueryCount() uint64 {
+	if s.Queries == nil {
+		return 0
+	}
+	return s.Queries.Load()
 }
 
 // Serve returns the table entry for a zone without steering.

@@ -1,0 +1,95 @@
+package metrics
+
+import (
+	"bufio"
+	"cmp"
+	"fmt"
+	"io"
+	"slices"
+
+	"geodns/internal/dns/wire"
+	"geodns/internal/operate/overview"
+	"geodns/internal/server/control"
+	"geodns/internal/steer/world"
+)
+
+var (
+	zoneQueriesDesc = desc("zone_queries_total", zoneQueriesHelp+" Only the busiest zones if there are too many; /metrics/zones has all.", "zone")
+	zoneStateDesc   = desc("zone_state", "1 for the state of a zone's worst steered name: ok, drained, degraded (nodes are down), down (nothing is live, or the zone is not served).", "zone", "state")
+	zoneNodesDesc   = desc("zone_nodes", "Nodes that a zone's steered names use.", "zone")
+	zoneLiveDesc    = desc("zone_live_nodes", "Nodes that a zone's steered names may be answered with.", "zone")
+
+	siteAnswersDesc = desc("site_answers_total", "Steered address answers that pointed to a site; estimated from a sample under load.", "site")
+	siteStateDesc   = desc("site_state", "1 for the state of a site: up, down, drained, unknown, unprobed.", "site", "state")
+	siteNodesDesc   = desc("site_nodes", "Nodes of a site that steered names use.", "site")
+	siteLiveDesc    = desc("site_live_nodes", "Nodes of a site that at least one name may be answered with.", "site")
+)
+
+const zoneQueriesHelp = "Queries for names in a zone."
+
+func inventory(s sink, all overview.Inventory) {
+	s.gauge(sitesDownDesc, float64(all.SitesDown))
+	for _, x := range all.Sites {
+		s.counter(siteAnswersDesc, uint64(x.Answers), x.ID)
+		s.gauge(siteNodesDesc, float64(x.All), x.ID)
+		s.gauge(siteLiveDesc, float64(x.Live), x.ID)
+		for _, h := range []control.Health{control.HealthUp, control.HealthDown, control.HealthDrained, control.HealthUnknown, control.HealthUnprobed} {
+			s.gauge(siteStateDesc, boolValue(h == x.Health), x.ID, string(h))
+		}
+	}
+	states := map[control.Level]string{control.LevelOK: "ok", control.LevelPlanned: "drained", control.LevelWarning: "degraded", control.LevelCritical: "down"}
+	for _, z := range all.Zones {
+		s.gauge(zoneNodesDesc, float64(z.All), z.Name)
+		s.gauge(zoneLiveDesc, float64(z.Live), z.Name)
+		for level, state := range states {
+			s.gauge(zoneStateDesc, boolValue(level == z.Level), z.Name, state)
+		}
+	}
+}
+
+// busiestZones exports the queries of up to MaxZones zones. Ranking them by their totals since
+// startup, rather than by rate, keeps the set of series steady.
+func busiestZones(s sink, zones *world.Table) {
+	type usage struct {
+		zone    *world.Served
+		queries uint64
+	}
+	var list []usage
+	var least uint64 // that a zone needs to be listed
+	if zones.Len() > MaxZones {
+		least = 1
+	}
+	trim := func() {
+		slices.SortFunc(list, func(a, b usage) int {
+			return cmp.Or(cmp.Compare(b.queries, a.queries), slices.Compare(a.zone.Apex(), b.zone.Apex()))
+		})
+		list = list[:min(len(list), MaxZones)]
+	}
+	for z := range zones.Each {
+		if n := z.QueryCount(); n >= least {
+			list = append(list, usage{z, n})
+		}
+		if len(list) == 4*MaxZones {
+			trim()
+			least = list[MaxZones-1].queries
+		}
+	}
+	trim()
+	for _, u := range list {
+		s.counter(zoneQueriesDesc, u.queries, wire.NameString(u.zone.Apex()))
+	}
+}
+
+// writeAllZones writes the queries of every zone in Prometheus' text format. It streams, because a
+// registry would hold all series in memory. Names are printable ASCII, for which %q escapes as that
+// format does.
+func writeAllZones(to io.Writer, zones *world.Table) {
+	w := bufio.NewWriter(to)
+	const name = "geodns_zone_queries_total"
+	fmt.Fprintf(w, "# HELP %s %s\n# TYPE %[1]s counter\n", name, zoneQueriesHelp)
+	zones.Each(func(z *world.Served) bool {
+		_, err := fmt.Fprintf(w, "%s{zone=%q} %d\n", name, wire.NameString(z.Apex()), z.QueryCount())
+		return err == nil
+	})
+	_ = w.Flush() // the client has gone
+}

@@ -1,0 +1,106 @@
+package overview
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"weak"
+
+	"geodns/internal/server/control"
+	"geodns/internal/steer/world"
+)
+
+// Inventory is the state of the sites and zones, for the metrics. Its lists are truncated, with
+// problems first.
+type Inventory struct {
+	// SitesDown counts the sites that the status reports as down, other than by a drill.
+	SitesDown int
+	Sites     []SiteCount
+	// Zones lists the zones that are steered or cannot be served.
+	Zones []ZoneCount
+}
+
+// NodeCount counts nodes. A node is live if at least one name may be answered with it.
+type NodeCount struct{ Live, All int }
+
+func (c *NodeCount) add(live bool) {
+	if c.All++; live {
+		c.Live++
+	}
+}
+
+// SiteCount is the state of one site.
+type SiteCount struct {
+	NodeCount
+	ID     string
+	Health control.Health
+	// Answers estimates the steered address answers that pointed to the site since startup.
+	Answers float64
+	key     siteKey
+}
+
+// ZoneCount is the state of one zone. Level is that of its worst name.
+type ZoneCount struct {
+	NodeCount
+	Name  string
+	Level control.Level
+}
+
+// Inventory returns the state of the sites, and of up to limit zones. The caller must not modify Zones.
+func (a *Alarms) Inventory(in *Input, limit int) Inventory {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if in.Now.After(a.reuseTill) && a.counted.Value() != in.World {
+		s := newSurvey(in)
+		a.inventory, a.counted = s.inventory(limit), weak.Pointer[world.World]{}
+		if len(s.names) > manyNames {
+			a.reuseTill, a.counted = in.Now.Add(inventoryReused), weak.Make(in.World)
+		}
+	}
+	out := a.inventory
+	out.Sites = slices.Clone(out.Sites)
+	in.Meter.addTotals(out.Sites)
+	return out
+}
+
+func (s *survey) inventory(limit int) (out Inventory) {
+	out.SitesDown = len(where(s.sites, func(x *site) bool { return x.down() && !s.drilled(x) }))
+	for _, x := range first(where(s.sites, func(x *site) bool { return x.ID != "" }), maxSites) {
+		c := SiteCount{ID: x.ID, Health: x.Health, key: x.key}
+		for _, n := range x.nodes {
+			c.add(len(n.serving) > 0)
+		}
+		out.Sites = append(out.Sites, c)
+	}
+	zones := map[string]*ZoneCount{}
+	for _, name := range s.unavailable {
+		zones[name] = &ZoneCount{Name: name, Level: control.LevelCritical}
+	}
+	for _, n := range s.names {
+		if zones[n.zone] == nil { // the worst name comes first
+			zones[n.zone] = &ZoneCount{Name: n.zone, Level: n.Level}
+		}
+	}
+	live := map[string]bool{}
+	for _, n := range s.nodes {
+		clear(live)
+		for _, of := range n.names {
+			live[of.zone] = false
+		}
+		for _, of := range n.serving {
+			live[of.zone] = true
+		}
+		for zone, is := range live {
+			zones[zone].add(is)
+		}
+	}
+	for _, z := range first(slices.SortedFunc(maps.Values(zones), func(a, b *ZoneCount) int {
+		if a.Level != b.Level {
+			return worstFirst(a.Level, b.Level)
+		}
+		return cmp.Compare(a.Name, b.Name)
+	}), limit) {
+		out.Zones = append(out.Zones, *z)
+	}
+	return out
+}
