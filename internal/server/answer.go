@@ -77,6 +77,7 @@ func (w *worker) answer(req []byte, from addr, udp bool, out []byte) []byte {
 			in.Signed, in.Sees = true, session.Sees
 		}
 		w.resolved(a.resolver.Resolve(a.live.Load(), q, in, a.reply))
+		w.zones.count(a.resolver.ZoneQueries)
 		if a.resolver.LookupsLimited() {
 			w.count(LookupsLimited)
 		}

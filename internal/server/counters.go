@@ -125,6 +125,7 @@ type tally struct {
 	_         [cacheLine]byte
 	n         Counters
 	dirty     [dirtyWords]uint64
+	zones     zoneTally
 	_         [cacheLine]byte
 	published [NumCounters]atomic.Uint64
 	_         [cacheLine]byte
@@ -140,6 +141,7 @@ func (t *tally) add(c Counter, n uint64) {
 
 // publish makes the current counts visible to other goroutines.
 func (t *tally) publish() {
+	t.zones.flush()
 	for i := range t.dirty {
 		d := t.dirty[i]
 		if d == 0 {
