@@ -141,6 +141,9 @@ transfer:
   decisions: []
   # Maximum concurrent incoming transfers, 1 to 1000. One primary gets a quarter of them.
   max: 16
+  # Addresses of this machine that transfer requests, SOA queries and NOTIFY are sent from,
+  # such as [192.0.2.53, "2001:db8::53"]. Without one that fits, a listen address is used.
+  source: []
 
 # Zones transferred from other servers:
 #   - {zone: example.org, primaries: ["192.0.2.53:53"], key: xfer.}
@@ -196,6 +199,10 @@ probe-allow: []
 
 # The lines that a check's send= may send to addresses in probe-allow, such as [PING].
 probe-send: []
+
+# Addresses of this machine that probes are sent from, also those of anchors. Without one
+# that fits, the system chooses. See "Source addresses" in replication.md.
+probe-source: []
 
 # The resolver that looks up host names in target= and cname=, as "IP:port". "" is the
 # system's.

@@ -24,6 +24,9 @@ type Transfer struct {
 	Decisions []string
 	// Max is the maximum number of concurrent incoming transfers, 1 to 1,000 (max: 16).
 	Max int
+	// Source lists the addresses that other name servers are contacted from; without one that fits,
+	// the listen addresses are used (source: []).
+	Source Sources
 }
 
 // Peer identifies clients that may transfer zones. A client matches if its address is in Prefix or,

@@ -136,22 +136,17 @@ func (c *Current) GuardFor(to netip.AddrPort) *guard.Guard {
 	return c.Guard
 }
 
-// SourceFor returns the source address for contacting a server: the first listen address that can
-// reach it, because peers may identify us by address. The zero Addr lets the system choose.
+// SourceFor returns the source address for contacting a server: one from transfer.source, or else a
+// listen address, because peers may identify us by address. The zero Addr lets the system choose.
 func (c *Current) SourceFor(to netip.Addr) netip.Addr {
-	to = to.Unmap()
-	var best netip.Addr
-	for _, at := range c.Start.Listen {
-		a := at.Addr().Unmap()
-		switch {
-		case a.Is4() != to.Is4(), a.IsUnspecified(), a.IsLoopback() && !to.IsLoopback():
-		case a.IsLoopback() == to.IsLoopback() && (to.IsPrivate() || !a.IsPrivate()):
-			return a
-		case !best.IsValid():
-			best = a // for example, a private address behind NAT
-		}
+	if a := c.Config().Transfer.Source.For(to); a.IsValid() {
+		return a
 	}
-	return best
+	listen := make(config.Sources, 0, 8)
+	for _, at := range c.Start.Listen {
+		listen = append(listen, at.Addr().Unmap())
+	}
+	return listen.For(to)
 }
 
 // OwnAddresses returns a function that reports whether an address belongs to this server.

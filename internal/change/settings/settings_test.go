@@ -119,6 +119,7 @@ func TestSourceFor(t *testing.T) {
 		{[]string{"127.0.0.1:53", "[::1]:53", "[2001:db8::53]:53"}, "2001:db8:1::1", "2001:db8::53"},
 	} {
 		c := &Current{Start: &config.Config{}}
+		c.Set(c.Start, nil)
 		for _, at := range tt.listen {
 			c.Start.Listen = append(c.Start.Listen, netip.MustParseAddrPort(at))
 		}

@@ -58,7 +58,7 @@ func New(parts *change.Parts) *Probes {
 		Reconnected: p.Reconnected.Wake,
 		MaxInFlight: maxProbesInFlight,
 		Reached:     parts.Reached,
-		Anchors:     anchors(cfg),
+		Anchors:     p.anchors(cfg),
 		Site:        cfg.Site,
 		Log:         log,
 	})
@@ -68,8 +68,12 @@ func New(parts *change.Parts) *Probes {
 func (p *Probes) target(k monitor.Key, check *steertxt.Check) probe.Target {
 	return probe.Target{
 		Addr: k.Addr, Check: check, Entry: (*p.entries.Load())[check.Use], Sendable: p.parts.Settings.Config().ProbeSend,
-		Guard: p.parts.Settings.Guard, Reached: p.parts.Reached,
+		Guard: p.parts.Settings.Guard, Reached: p.parts.Reached, Source: p.source(k.Addr),
 	}
+}
+
+func (p *Probes) source(to netip.Addr) netip.Addr {
+	return p.parts.Settings.Config().ProbeSource.For(to)
 }
 
 // Isolated implements conditions.Health.
@@ -123,7 +127,7 @@ func (p *Probes) drilled(ctx context.Context, k monitor.Key) (r probe.Result, lo
 // Apply updates the probe settings. has reports whether a configuration key changed.
 func (p *Probes) Apply(cfg *config.Config, has func(key string) bool) {
 	if has("anchors") {
-		p.SetAnchors(anchors(cfg))
+		p.SetAnchors(p.anchors(cfg))
 	}
 	if has("site") {
 		p.SetSite(cfg.Site)
@@ -168,13 +172,13 @@ func checkEntries(cfg *config.Config) *map[string]*probe.Entry {
 	return &entries
 }
 
-func anchors(cfg *config.Config) (list []monitor.Anchor) {
+func (p *Probes) anchors(cfg *config.Config) (list []monitor.Anchor) {
 	how := map[config.AnchorKind]steertxt.CheckType{
 		config.AnchorDNS: steertxt.CheckDNS, config.AnchorTCP: steertxt.CheckTCP, config.AnchorICMP: steertxt.CheckICMP,
 	}
 	for _, a := range cfg.Anchors {
 		list = append(list, monitor.Anchor{Name: a.String(), Probe: func(ctx context.Context) probe.Result {
-			return probe.Reach(ctx, how[a.Kind], a.Addr)
+			return probe.Reach(ctx, how[a.Kind], p.source(a.Addr.Addr()), a.Addr)
 		}})
 	}
 	return list

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"net"
+	"net/netip"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -49,6 +50,9 @@ func (r *attempt) dial(budget int64) (*conn, error) {
 		return nil, errOnce
 	}
 	d := net.Dialer{KeepAlive: -1, Control: r.t.Guard.Control}
+	if r.t.Source.IsValid() {
+		d.LocalAddr, d.Control = net.TCPAddrFromAddrPort(netip.AddrPortFrom(r.t.Source, 0)), r.sharePorts
+	}
 	// Avoid DialTCP: without a local address it binds to the wildcard, which makes the port
 	// unavailable for all other targets.
 	dialed, err := d.DialContext(r.ctx, "tcp", r.addrPort().String())
@@ -67,6 +71,15 @@ func (r *attempt) dial(budget int64) (*conn, error) {
 	r.conn = c
 	r.mu.Unlock()
 	return c, c.SetDeadline(time.Time{})
+}
+
+// sharePorts is a net.Dialer hook that applies the guard, and lets connect choose the local port. A
+// port that bind chooses is unavailable for all other targets, so busy servers would run out.
+func (r *attempt) sharePorts(network, address string, c syscall.RawConn) error {
+	if err := r.t.Guard.Control(network, address, c); err != nil {
+		return err
+	}
+	return c.Control(func(fd uintptr) { _ = unix.SetsockoptInt(int(fd), unix.IPPROTO_IP, unix.IP_BIND_ADDRESS_NO_PORT, 1) })
 }
 
 // bind makes I/O fail when ctx ends.

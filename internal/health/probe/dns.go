@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/netip"
 	"slices"
 	"strings"
 	"time"
@@ -69,7 +70,11 @@ func (r *attempt) question() (*dns.Msg, []byte, error) {
 }
 
 func (r *attempt) dnsUDP(q *dns.Msg, wire []byte) (*dns.Msg, error) {
-	c, err := (&net.Dialer{Control: r.t.Guard.Control}).DialContext(r.ctx, "udp", r.addrPort().String())
+	d := net.Dialer{Control: r.t.Guard.Control}
+	if r.t.Source.IsValid() {
+		d.LocalAddr = net.UDPAddrFromAddrPort(netip.AddrPortFrom(r.t.Source, 0))
+	}
+	c, err := d.DialContext(r.ctx, "udp", r.addrPort().String())
 	if err != nil {
 		return nil, r.failed("sending the query", err)
 	}

@@ -75,7 +75,13 @@ func (r *attempt) icmpSocket() (f *os.File, raw bool, err error) {
 	case err != nil:
 		return nil, false, local("cannot open an ICMP socket: %v", err)
 	}
-	if err := unix.Connect(fd, sockaddr(r.t.Addr)); err != nil {
+	if r.t.Source.IsValid() {
+		err = os.NewSyscallError("bind", unix.Bind(fd, sockaddr(r.t.Source)))
+	}
+	if err == nil {
+		err = unix.Connect(fd, sockaddr(r.t.Addr))
+	}
+	if err != nil {
 		unix.Close(fd)
 		return nil, false, r.failed("sending the echo request", err)
 	}

@@ -21,6 +21,8 @@ import (
 type Target struct {
 	// Addr is the address to probe, on Check's port.
 	Addr netip.Addr
+	// Source is the local address. If zero, the system chooses one.
+	Source netip.Addr
 	// Check defines the probe. It must not be nil and is not modified.
 	Check *steertxt.Check
 	// Entry is the configuration entry named by Check.Use. If it is nil, checks that need one fail.

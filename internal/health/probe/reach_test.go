@@ -17,7 +17,7 @@ func reach(t *testing.T, how steertxt.CheckType, at netip.AddrPort) Result {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), plenty)
 	defer cancel()
-	return Reach(ctx, how, at)
+	return Reach(ctx, how, netip.Addr{}, at)
 }
 
 // Any response proves that the host is reachable.
@@ -49,7 +49,7 @@ func TestReachNobody(t *testing.T) {
 	defer silent.Close()
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
-	wantFail(t, Reach(ctx, steertxt.CheckDNS, silent.LocalAddr().(*net.UDPAddr).AddrPort()), "timeout")
+	wantFail(t, Reach(ctx, steertxt.CheckDNS, netip.Addr{}, silent.LocalAddr().(*net.UDPAddr).AddrPort()), "timeout")
 
 	wantOK(t, reach(t, steertxt.CheckTCP, serve(t, loopback4, block)), "connected")
 	at := netip.AddrPortFrom(loopback4, closedPort)

@@ -67,10 +67,13 @@ func (r *attempt) failed(doing string, err error) error {
 	var tooLarge sizeLimitError
 	var invalid *tls.CertificateVerificationError
 	var refusal *guard.Refusal
+	var missing guard.MissingSource
 	var text string
 	switch {
 	case errors.As(err, &refusal):
 		return refusal
+	case errors.As(guard.NameSource(err, r.t.Source), &missing):
+		return &describedError{missing.Error(), errLocal}
 	case errors.As(err, &tooLarge):
 		r.t.Reached.Add(limit.ProbeData)
 		return fmt.Errorf("%w while %s", tooLarge, doing)

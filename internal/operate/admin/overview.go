@@ -173,6 +173,8 @@ func (ad *Admin) askSecondary(ctx context.Context, server netip.AddrPort, client
 		dialer := &net.Dialer{Control: ad.Settings.GuardFor(server).Control}
 		if from := netip.AddrPortFrom(ad.Settings.SourceFor(server.Addr()), 0); from.IsValid() && network == "udp" {
 			dialer.LocalAddr = net.UDPAddrFromAddrPort(from)
+		} else if from.IsValid() {
+			dialer.LocalAddr = net.TCPAddrFromAddrPort(from)
 		}
 		return dialer
 	}, server, client, name, t)

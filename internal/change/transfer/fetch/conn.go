@@ -13,6 +13,8 @@ import (
 	"net/netip"
 	"os"
 	"time"
+
+	"geodns/internal/base/guard"
 )
 
 const dialTimeout = 5 * time.Second
@@ -89,7 +91,7 @@ func dial(ctx context.Context, p *Primary, o *Options) (*stream, error) {
 		if ctx.Err() != nil {
 			return nil, ended(ctx)
 		}
-		return nil, withCause(err, fault(Unreachable, seeNetwork, "TCP connection failed: %v", err))
+		return nil, p.dialFailed("TCP connection failed", err)
 	}
 	m := &meter{Conn: conn}
 	s := &stream{conn: m, meter: m}
@@ -102,6 +104,14 @@ func dial(ctx context.Context, p *Primary, o *Options) (*stream, error) {
 	}
 	s.in = bufio.NewReaderSize(s.conn, 64<<10)
 	return s, nil
+}
+
+// dialFailed describes a failure to open a socket to p.
+func (p *Primary) dialFailed(what string, err error) error {
+	if missing, ok := errors.AsType[guard.MissingSource](guard.NameSource(err, p.Source)); ok {
+		return withCause(err, fault(Unreachable, "", "%v", missing))
+	}
+	return withCause(err, fault(Unreachable, seeNetwork, "%s: %v", what, err))
 }
 
 // begin applies a request's limits and context to the connection.

@@ -118,7 +118,7 @@ func (a *soaQuery) overUDP(ctx context.Context, wait time.Duration) (SOAResult, 
 	}
 	conn, err := d.DialContext(ctx, "udp", a.p.Addr.String())
 	if err != nil {
-		return SOAResult{}, withCause(err, fault(Unreachable, seeNetwork, "cannot send the query over UDP: %v", err))
+		return SOAResult{}, a.p.dialFailed("cannot send the query over UDP", err)
 	}
 	defer func() { _ = conn.Close() }()
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()

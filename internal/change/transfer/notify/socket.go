@@ -6,6 +6,8 @@ import (
 	"net/netip"
 	"sync"
 	"time"
+
+	"geodns/internal/base/guard"
 )
 
 // Conn is a UDP socket.
@@ -64,7 +66,7 @@ func (n *Notifier) conn(to netip.Addr) (Conn, error) {
 	}
 	c, err := n.o.listen(network, netip.AddrPortFrom(source, 0))
 	if err != nil {
-		return nil, err
+		return nil, guard.NameSource(err, source)
 	}
 	if n.socks.conn == nil {
 		n.socks.conn = map[netip.Addr]Conn{}
