@@ -27,6 +27,7 @@ func load(path string, away *withoutSecrets) (*Config, error) {
 	if !r.unreadable {
 		r.checkFiles(c)
 		r.checkAddresses(c)
+		r.checkSources(c)
 		r.checkPermissions(c)
 		r.checkSync(c)
 		r.resolveKeys(c, true)

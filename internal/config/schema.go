@@ -76,6 +76,9 @@ type Config struct {
 	ProbeAllow []netip.Prefix
 	// ProbeSend lists the lines that send= may send to addresses in ProbeAllow (probe-send: []).
 	ProbeSend []string
+	// ProbeSource lists the addresses that probes are sent from; without one that fits, the system
+	// chooses (probe-source: []).
+	ProbeSource Sources
 	// ProbeResolver looks up the nodes that are host names; the zero value selects the system's
 	// resolver (probe-resolver: "").
 	ProbeResolver netip.AddrPort
@@ -259,6 +262,7 @@ func schema(c *Config) []field {
 			notifyTargets("notify", &c.Transfer.Notify, &c.Transfer.NotifyNS),
 			citedKeys("decisions", &c.Transfer.Decisions),
 			integer("max", &c.Transfer.Max, 1, 1000),
+			sources("source", &c.Transfer.Source),
 		),
 		secondaryZones("secondary", &c.Secondary),
 		section("catalog",
@@ -269,6 +273,7 @@ func schema(c *Config) []field {
 		checks("checks", &c.Checks),
 		prefixes("probe-allow", &c.ProbeAllow, warnProbes),
 		probeSend("probe-send", &c.ProbeSend),
+		sources("probe-source", &c.ProbeSource),
 		optionalAddress("probe-resolver", &c.ProbeResolver, 53),
 		duration("start-wait", &c.StartWait, 0, time.Minute),
 		anchors("anchors", &c.Anchors),

@@ -62,6 +62,8 @@ var mayImport = map[string][]string{
 	"internal/change/zonedir":   {"base/limit", "base/background", "dns/wire", "dns/zone", "dns/zonefile", "steer", "steer/positions", "change/publish", "base/osfile"},
 	"internal/zonestore":        {"base/limit", "dns/zone", "dns/wire", "base/osfile"},
 	"internal/base/guard":       nil,
+	"internal/base/bulk":        nil,
+	"internal/operate/querylog": {"base/bulk", "base/plain", "dns/wire", "server/dnstap"},
 	"internal/health/probe":     {"base/limit", "base/guard", "dns/steertxt", "dns/wire"},
 	"internal/operate/drill":    {"base/plain", "dns/wire", "dns/zonefile", "steer/world", "steer", "dns/steertxt", "geo/place", "health", "resolver", "base/guard"},
 	"internal/steer/spill":      nil,
@@ -78,7 +80,7 @@ var mayImport = map[string][]string{
 	// What goes to secondaries, and what comes from primaries.
 	"internal/change/transfer/send":     {"dns/tsig", "dns/wire", "dns/zone", "dns/steertxt", "dns/dnssec", "dns/message"},
 	"internal/change/transfer/notify":   {"base/due", "dns/tsig", "dns/wire", "base/guard", "config", "server/control"},
-	"internal/change/transfer/fetch":    {"base/limit", "dns/message", "dns/tsig", "dns/wire", "dns/zone", "dns/dnssec"},
+	"internal/change/transfer/fetch":    {"base/guard", "base/limit", "dns/message", "dns/tsig", "dns/wire", "dns/zone", "dns/dnssec"},
 	"internal/dns/message":              {"dns/wire"},
 	"internal/change/transfer/report":   {"health", "base/plain", "steer", "change/transfer/fetch", "dns/tsig", "dns/wire", "dns/zone"},
 	"internal/change/transfer/refresh":  {"base/limit", "steer/decision", "base/due", "change/transfer/fetch", "dns/wire", "dns/zone", "zonestore"},
