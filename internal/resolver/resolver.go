@@ -101,6 +101,10 @@ type Resolver struct {
 	TableMissing bool
 	// ZoneQueries is the query counter of the last query's zone, or nil. The caller increments it.
 	ZoneQueries *atomic.Uint64
+	// If GivesReason is set, Reason receives the choice that decided the site; see
+	// steer.Chooser.AppendReason. The caller empties it before each query.
+	GivesReason bool
+	Reason      []byte
 
 	w     *world.World
 	q     *wire.Query

@@ -1,6 +1,7 @@
 package resolver
 
 import (
+	"bytes"
 	"encoding/binary"
 
 	"geodns/internal/dns/dnssec"
@@ -88,6 +89,13 @@ func (v *Resolver) chose(t *Choice, res *steer.Result) {
 	}
 }
 
+// giveReason describes a choice in v.Reason, unless an alias on the way has already chosen a site.
+func (v *Resolver) giveReason(rule *steer.Rule, t wire.Type, res *steer.Result) {
+	if !bytes.HasPrefix(v.Reason, []byte("site=")) {
+		v.Reason = v.chooser.AppendReason(v.Reason[:0], &v.now, rule, t, res)
+	}
+}
+
 // shared reports whether the records at owner must be valid for all clients. An alias that leads
 // there is, and a response has one scope. Records that depend on the client are left out, and the
 // resolver queries them separately (RFC 7871 7.2.1).
@@ -159,6 +167,9 @@ func (v *Resolver) answerByRule(owner []byte, n zone.Node, s *zone.RRset, rule *
 	if v.stored {
 		v.answer(owner, n, s)
 		return Answered
+	}
+	if v.GivesReason {
+		v.giveReason(rule, s.Type, &res)
 	}
 	if rule.Metered() {
 		v.count(rule, s.Type, &res)
@@ -294,6 +305,9 @@ func (v *Resolver) steerAlias(owner []byte, n zone.Node, s *zone.RRset) (sig ste
 	}
 	if v.stored {
 		return sig, Answered
+	}
+	if v.GivesReason {
+		v.giveReason(rule, s.Type, &res)
 	}
 	if s.TTL, o = v.ttl(rule, s, &res), Answered; res.Stage > steer.LastResort {
 		o = v.unanswerable(&res, s.TTL)

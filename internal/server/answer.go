@@ -55,6 +55,13 @@ func (w *worker) answer(req []byte, from addr, udp bool, out []byte) []byte {
 	if verdict == wire.Drop {
 		return nil
 	}
+	if verdict == wire.Reject && hasProxySignature(req) {
+		w.rejectProxy(ProxyUnlisted, &from)
+		return nil
+	}
+	if w.tap != nil {
+		w.sampleForLog()
+	}
 	w.countQuestion(q)
 	a.outcome = resolver.NotAllowed // overwritten if the query is resolved
 	x := w.responseOptions(udp)
@@ -113,7 +120,8 @@ func (w *worker) encode(req []byte, from *addr, udp bool, session *tsig.Session,
 		w.count(Oversized)
 	}
 	// Signed queries are rate limited too, because they can be replayed from a spoofed address.
-	if limiting && w.limited(from, account, len(res)+signature, validCookie) {
+	limited := limiting && w.limited(from, account, len(res)+signature, validCookie)
+	if limited {
 		a.reply.TC, a.reply.HasEDE, q.EDNS.NSID = true, false, false
 		res = a.encoder.Append(out, req, q, a.reply, x)
 	}
@@ -126,7 +134,9 @@ func (w *worker) encode(req []byte, from *addr, udp bool, session *tsig.Session,
 			return nil
 		}
 	}
-	w.countReply(a.reply, res)
+	if w.countReply(a.reply, res); a.resolver.GivesReason {
+		w.logResponse(from, udp, limited, res)
+	}
 	return res
 }
 

@@ -43,6 +43,13 @@ const (
 	CookiesValid   // requests with a valid server cookie
 	CookiesInvalid // requests with an invalid or expired server cookie
 
+	Proxied       // datagrams and connections with a valid PROXY header
+	ProxyInvalid  // those from a balancer without one
+	ProxyUnlisted // those with a header from another address
+
+	LogEntries // entries written to the query log
+	LogDropped // entries lost because the log's output was slow or failed
+
 	TCPAccepted     // connections admitted
 	TCPRefused      // connections closed immediately because of a limit
 	TCPEvicted      // connections evicted in favour of new ones

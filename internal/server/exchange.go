@@ -145,8 +145,14 @@ func (c *tcpConn) exchange(w *worker, fd uintptr, x *Exchange) (ok bool) {
 	return ok && x.sent
 }
 
-// exchange answers datagram i in a separate goroutine, because the handler may block on disk I/O.
+// exchange answers datagram i.
 func (u *udpSocket) exchange(i int, x *Exchange) {
+	u.startExchange(u.w, x, u.replyLater(i, wire.UDPLimit(x.Query, u.outMax)))
+}
+
+// startExchange answers x in a separate goroutine, because the handler may block on disk I/O. w is the
+// caller's worker.
+func (u *udpSocket) startExchange(w *worker, x *Exchange, send func(msg []byte) error) {
 	slots := u.exchanging.unsigned
 	if x.Session != nil {
 		slots = u.exchanging.signed
@@ -154,17 +160,16 @@ func (u *udpSocket) exchange(i int, x *Exchange) {
 	select {
 	case slots <- struct{}{}:
 	default:
-		u.w.count(Dropped)
-		u.w.reached.Add(limit.UDPExchanges)
+		w.count(Dropped)
+		w.reached.Add(limit.UDPExchanges)
 		return
 	}
 	q := *x.Query
-	x.Query, x.Msg = &q, append([]byte(nil), x.Msg...)
-	x.send = u.replyLater(i, wire.UDPLimit(&q, u.outMax))
+	x.Query, x.Msg, x.send = &q, append([]byte(nil), x.Msg...), send
 	u.exchangeWG.Go(func() {
 		defer func() {
 			if cause := recover(); cause != nil {
-				u.w.log.Error("panic while handling a transfer, NOTIFY or UPDATE; no response sent", "event", "exchange-panicked",
+				w.log.Error("panic while handling a transfer, NOTIFY or UPDATE; no response sent", "event", "exchange-panicked",
 					"cause", cause, "stack", string(debug.Stack()))
 			}
 			<-slots

@@ -31,7 +31,8 @@ type defences struct {
 	// secret signs cookies if none is configured.
 	secret [16]byte
 	// limited is a network that was limited since the last report, as from addr.network, or 0.
-	limited atomic.Uint64
+	limited   atomic.Uint64
+	balancers balancers
 }
 
 // floodPolicy is the immutable form of the settings. A worker loads it once per batch. The zero
@@ -123,11 +124,8 @@ func (w *worker) limited(from *addr, key uint64, size int, validCookie bool) boo
 	if d.accounts.Charge(key, cost, w.now) {
 		return false
 	}
-	ip := from.addrPort().Addr()
-	for _, exempt := range p.exempt {
-		if exempt.Contains(ip) {
-			return false
-		}
+	if from.in(p.exempt) {
+		return false
 	}
 	if w.count(RateLimited); d.limited.Load() == 0 {
 		d.limited.Store(from.network())
@@ -182,6 +180,7 @@ func (s *Server) tendDefences() {
 		case <-age:
 			s.defences.verified.Age()
 		case <-report:
+			s.reportBalancers()
 			if network := s.defences.limited.Swap(0); network != 0 {
 				total := s.Counters()[RateLimited]
 				s.log.Warn("responses exceeded the rate limit", "event", "rate-limited", "responses", total-reported,

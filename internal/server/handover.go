@@ -90,7 +90,7 @@ func (s *Server) AnswerRelayed(r handover.Request, send func([]byte) error) {
 	}()
 	w.beginBatch(time.Now())
 	w.idle, w.pad, w.replaced = 0, 0, s.replaced.Load()
-	if res := w.respond(r.Msg, addrOf(r.From), !r.TCP, w.out[:0:maxMessage]); len(res) > 0 {
+	if res := w.answer(r.Msg, addrOf(r.From), !r.TCP, w.out[:0:maxMessage]); len(res) > 0 {
 		_ = send(res)
 	} else if x := w.takeDeferred(); x != nil {
 		x.TCP, x.send = r.TCP, func(msg []byte) error {

@@ -20,6 +20,7 @@ import (
 	"geodns/internal/config"
 	"geodns/internal/dns/tsig"
 	"geodns/internal/resolver"
+	"geodns/internal/server/dnstap"
 	"geodns/internal/server/rrl"
 	"geodns/internal/server/verified"
 	"geodns/internal/steer/world"
@@ -47,6 +48,11 @@ type Config struct {
 	// feature.
 	RRL     config.RRL
 	Cookies config.Cookies
+	// Dnstap and Balancers are the initial settings; see SetDnstap and SetBalancers. Name and Version
+	// identify the server in the query log.
+	Dnstap        config.Dnstap
+	Balancers     []netip.Prefix
+	Name, Version string
 	// PreferVerified serves verified clients from dedicated UDP sockets, if the kernel supports it.
 	PreferVerified bool
 	// Live holds the data being served.
@@ -101,6 +107,7 @@ type Server struct {
 	lanes      atomic.Int64 // assigns each worker its resolver.Resolver.Lane
 	samples    sampleRing
 	defences   defences
+	queryLog   dnstap.Log
 	turns      turns
 	udpSockets int
 
@@ -138,6 +145,7 @@ func Listen(cfg Config) (*Server, error) {
 	s.defences.accounts, s.defences.verified = rrl.New(), verified.New()
 	_, _ = rand.Read(s.defences.secret[:]) // never fails
 	s.SetFloodPolicy(cfg.RRL, cfg.Cookies)
+	s.SetBalancers(cfg.Balancers)
 	if err := s.bindAll(); err != nil {
 		s.closeSockets()
 		return nil, err
@@ -207,6 +215,7 @@ func (s *Server) Serve() {
 		return
 	}
 	s.started = true
+	s.SetDnstap(s.cfg.Dnstap)
 	s.serving.Go(s.tendDefences)
 	for _, b := range s.sockets {
 		s.serveAt(b)
@@ -256,6 +265,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	if !s.beginStop() {
 		return nil
 	}
+	defer s.queryLog.Close(ctx)
 	ended := make(chan struct{})
 	go func() {
 		s.connections.Wait() // UDP is served until then, to keep the gap in a restart short
@@ -279,6 +289,7 @@ func (s *Server) Release() {
 	s.replaced.Store(true)
 	s.beginStop()
 	s.stopReading()
+	s.queryLog.Stop()
 }
 
 func (s *Server) stopReading() {
@@ -325,5 +336,6 @@ func (s *Server) Counters() Counters {
 	s.mu.Unlock()
 	s.pool.read(&sum)
 	s.tcp.read(&sum)
+	sum[LogEntries], sum[LogDropped] = s.queryLog.Counts()
 	return sum
 }

@@ -73,6 +73,7 @@ func (s *Server) newTCPConn(conn *net.TCPConn) *tcpConn {
 	if c.from.v4 {
 		c.flow = TCP4Queries
 	}
+	c.awaitsHeader = s.defences.balancers.allowed.Load().has(&c.from)
 	return c
 }
 
@@ -94,9 +95,12 @@ type tcpConn struct {
 	conn *net.TCPConn
 	raw  syscall.RawConn
 	tls  *tlsState // nil for plain TCP
-	from addr
-	flow Counter // index of the first traffic counter for this address family
-	rest []byte  // partial query, including its length prefix
+	from addr      // changed only under the table's lock
+	flow Counter   // index of the first traffic counter for this address family
+	rest []byte    // partial query, including its length prefix
+
+	awaitsHeader bool // the peer is a balancer, and has not yet named the client
+	unproven     bool // see proxyHeader
 
 	queries   int
 	lastReads int         // reads since shutdown began
@@ -119,6 +123,9 @@ func (c *tcpConn) serve() {
 		c.s.tcp.remove(c)
 		c.close()
 	}()
+	if c.awaitsHeader && (c.tls == nil || c.headerComesFirst()) && !c.readProxyHeader(c.conn) {
+		return
+	}
 	if c.tls != nil && !c.handshake() {
 		return
 	}
@@ -160,7 +167,10 @@ func (c *tcpConn) onReady(fd uintptr) (closing bool) {
 		case errno != 0 || got == 0:
 			return true
 		}
-		n += got
+		if n += got; c.queries == 0 && hasProxySignature(w.in[:n]) {
+			w.rejectProxy(ProxyUnlisted, &c.from)
+			return true
+		}
 		if messageLen(w.in[:n]) >= 0 && !active {
 			if active = c.s.tcp.begin(c); !active {
 				return true
@@ -197,7 +207,9 @@ func (c *tcpConn) answerAll(w *worker, fd uintptr, n int) (used int, ok bool) {
 	began := time.Now()
 	w.beginBatch(began)
 	defer c.endTurn()
-	w.defences.verified.Add(verified.Client(c.from.octets()))
+	if !c.unproven {
+		w.defences.verified.Add(verified.Client(c.from.octets()))
+	}
 	limits := c.s.limits.Load()
 	w.idle, w.pad = limits.TCPIdle, c.padding()
 	if c.s.stop.Load() {

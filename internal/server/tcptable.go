@@ -47,14 +47,15 @@ func (t *tcpTable) add(c *tcpConn) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	who, limits := c.from.client(), t.limits.Load()
-	if t.clients[who] >= limits.TCPPerClient {
+	tooMany := t.clients[who] >= limits.TCPPerClient && !c.awaitsHeader
+	if tooMany {
 		c.s.cfg.Reached.Add(limit.TCPPerClient)
 	} else if len(t.all) >= limits.TCPClients {
 		c.s.cfg.Reached.Add(limit.TCPClients)
 	}
 	switch {
 	case t.ending,
-		t.clients[who] >= limits.TCPPerClient,
+		tooMany,
 		len(t.all) >= limits.TCPClients && !t.evictFor(who):
 		t.n[TCPRefused]++
 		return false
@@ -65,6 +66,24 @@ func (t *tcpTable) add(c *tcpConn) bool {
 	t.pushIdle(c)
 	if c.tls != nil {
 		_ = c.conn.SetReadDeadline(time.Now().Add(min(limits.TCPIdle, handshakeWait)))
+	}
+	return true
+}
+
+// reassign counts a balancer's connection as that of the real client. It returns false if c should be
+// closed.
+func (t *tcpTable) reassign(c *tcpConn, to addr) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if c.gone {
+		return false
+	}
+	t.uncount(c)
+	c.from = to
+	if t.clients[to.client()]++; t.clients[to.client()] > t.limits.Load().TCPPerClient {
+		c.s.cfg.Reached.Add(limit.TCPPerClient)
+		t.n[TCPRefused]++
+		return false
 	}
 	return true
 }
@@ -126,6 +145,10 @@ func (t *tcpTable) drop(c *tcpConn) {
 	c.gone = true
 	t.popIdle(c)
 	delete(t.all, c)
+	t.uncount(c)
+}
+
+func (t *tcpTable) uncount(c *tcpConn) {
 	who := c.from.client()
 	if t.clients[who]--; t.clients[who] == 0 {
 		delete(t.clients, who)

@@ -178,9 +178,10 @@ func (c *tcpConn) handshake() (ok bool) {
 	if err != nil {
 		c.s.log.Debug("TLS handshake failed", "event", "tls-handshake-failed", "peer", c.conn.RemoteAddr().String(), "error", err)
 	}
-	c.tls.below.polled = true
 	acknowledge(c.raw)
-	return c.s.tcp.handshakeDone(c, err == nil)
+	ok = c.s.tcp.handshakeDone(c, err == nil) && (!c.awaitsHeader || c.readProxyHeader(c.tls.conn))
+	c.tls.below.polled = true
+	return ok
 }
 
 // acknowledge immediately ACKs the client's final handshake message, which gets no reply. Otherwise

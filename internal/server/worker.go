@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"geodns/internal/base/limit"
+	"geodns/internal/server/dnstap"
 	"geodns/internal/steer"
 )
 
@@ -73,6 +74,17 @@ func (a *addr) addrPort() netip.AddrPort {
 	return netip.AddrPortFrom(ip, a.port)
 }
 
+// in reports whether the address is in any of the prefixes.
+func (a *addr) in(prefixes []netip.Prefix) bool {
+	ip := a.addrPort().Addr()
+	for _, p := range prefixes {
+		if p.Contains(ip) {
+			return true
+		}
+	}
+	return false
+}
+
 // answerFunc is the signature of worker.answer.
 type answerFunc func(req []byte, from addr, udp bool, out []byte) []byte
 
@@ -86,7 +98,11 @@ type worker struct {
 	// now is the Unix time in nanoseconds at which the batch was read.
 	now      int64
 	defences *defences
-	policy   *floodPolicy // loaded at the start of each batch
+	queryLog *dnstap.Log
+	// These settings are loaded at the start of each batch. balancers and tap are nil when unused.
+	policy    *floodPolicy
+	balancers *balancerList
+	tap       *dnstap.Tap
 	// idle is the TCP idle timeout for the RFC 7828 keepalive option. It is 0 during shutdown,
 	// which asks the client to close.
 	idle time.Duration
@@ -113,19 +129,24 @@ func newWorker(s *Server) *worker {
 	var seed [16]byte
 	_, _ = crand.Read(seed[:]) // crypto/rand.Read never fails: it ends the process instead
 	w := &worker{answers: newAnswerer(s), log: s.log, hook: s.hook, exchanges: s.cfg.Exchanges != nil, signatureRefused: s.cfg.SignatureRefused}
-	w.defences, w.policy, w.reached = &s.defences, &floodPolicy{}, s.cfg.Reached
+	w.defences, w.queryLog, w.policy, w.reached = &s.defences, &s.queryLog, &floodPolicy{}, s.cfg.Reached
 	w.rng.Seed(binary.LittleEndian.Uint64(seed[:8]), binary.LittleEndian.Uint64(seed[8:]))
 	return w
 }
 
-// beginBatch caches the time and the flood policy for a batch of queries.
+// beginBatch caches the time and the settings for a batch of queries.
 func (w *worker) beginBatch(now time.Time) {
 	w.now, w.policy = now.UnixNano(), w.defences.policy.Load()
+	w.balancers, w.tap, w.answers.resolver.GivesReason = w.defences.balancers.allowed.Load(), w.queryLog.Tap(), false
 }
 
+// respond is answer for a message straight from the network, which may have a PROXY header.
 func (w *worker) respond(req []byte, from addr, udp bool, out []byte) []byte {
 	if w.hook != nil {
 		return w.hook(req, from, udp, out)
+	}
+	if udp && w.balancers.has(&from) {
+		return w.answerProxied(req, from, out)
 	}
 	return w.answer(req, from, udp, out)
 }

@@ -1,0 +1,197 @@
+package steer
+
+import (
+	"slices"
+
+	"geodns/internal/dns/wire"
+)
+
+// AppendReason describes the last choice for the query log, as key=value pairs that are each followed
+// by a space. It allocates only if b is too small.
+func (c *Chooser) AppendReason(b []byte, m *Inputs, r *Rule, t wire.Type, res *Result) []byte {
+	f, located := familyFor(r, t)
+	x := reason{m: m, r: r, f: f, res: res}
+	if located {
+		b = x.appendSites(b)
+	}
+	if b = appendPair(b, "policy=", r.PolicyName()); r.mapping != nil {
+		b = appendPair(b, "map=", r.mapping.name)
+	}
+	var order []SiteID
+	if located && r.ranking != nil {
+		var how reach
+		switch order, how, _ = r.ranking.Load().order(m.Located(res), &c.scratch); {
+		case order == nil || how.unplaced:
+			b = append(b, "located=no "...)
+		case m.Resolver != nil && !res.ByResolver:
+			b = append(b, "located=subnet "...)
+		default:
+			b = append(b, "located=source "...)
+		}
+	}
+	if located {
+		b = x.appendSkipped(b, order)
+	}
+	if res.Stage != Normal {
+		b = appendPair(b, "stage=", res.Stage.String())
+	}
+	return b
+}
+
+func appendPair(b []byte, key, value string) []byte {
+	return append(append(append(b, key...), value...), ' ')
+}
+
+// reason explains a result after the fact, so that choosing costs nothing extra while the log is off.
+type reason struct {
+	m      *Inputs
+	r      *Rule
+	f      Family
+	res    *Result
+	listed int // items in the current list
+}
+
+// item starts an item of a list that is separated by commas. The caller appends the final space.
+func (x *reason) item(b []byte, key, name string) []byte {
+	if x.listed++; x.listed > 1 {
+		b, key = b[:len(b)-1], ","
+	}
+	return append(append(b, key...), name...)
+}
+
+// picked yields the members in the answer.
+func (x *reason) picked(yield func(int) bool) {
+	if x.res.Stage >= LastResort || x.r.aliases && x.res.Pick == nil {
+		return
+	}
+	for i := 0; x.res.Pick == nil && i < len(x.r.family[x.f].members); i++ {
+		if !yield(i) {
+			return
+		}
+	}
+	for _, i := range x.res.Pick {
+		if !yield(int(i)) {
+			return
+		}
+	}
+}
+
+func (x *reason) appendSites(b []byte) []byte {
+	if name := x.m.SiteName(x.r, x.res.Site); name != "" && x.res.Stage < LastResort {
+		return appendPair(b, "site=", name)
+	}
+	var seen [maxListed]SiteID
+	for i := range x.picked {
+		if s := x.r.family[x.f].members[i].site; s != NoSite && x.listed < maxListed && !slices.Contains(seen[:x.listed], s) {
+			seen[x.listed] = s
+			b = append(x.item(b, "site=", x.m.SiteName(x.r, s)), ' ')
+		}
+	}
+	return b
+}
+
+// appendSkipped lists the sites or failover targets that come before the chosen one.
+func (x *reason) appendSkipped(b []byte, order []SiteID) []byte {
+	r := x.r
+	x.listed = 0
+	for i := range r.steps {
+		if x.listed == maxListed || x.chose(&r.steps[i]) {
+			break
+		}
+		b = appendPair(x.item(b, "skipped=", r.steps[i].name), ":", x.whyNot(&r.steps[i]))
+	}
+	if order == nil && r.steps == nil && r.def != NoSite {
+		order = []SiteID{r.def}
+	}
+	for i := range order {
+		sites := r.mapping.parts(order[i])
+		if sites == nil {
+			sites = order[i : i+1]
+		}
+		if slices.ContainsFunc(sites, x.choseSite) {
+			break
+		}
+		for _, s := range sites[:min(len(sites), maxListed-x.listed)] {
+			b = appendPair(x.item(b, "skipped=", x.m.SiteName(r, s)), ":", x.whyNotSite(s))
+		}
+	}
+	return b
+}
+
+func (x *reason) choseSite(s SiteID) bool {
+	if x.res.Site != NoSite && x.res.Stage < LastResort {
+		return s == x.res.Site
+	}
+	for i := range x.picked {
+		if x.r.family[x.f].members[i].site == s {
+			return true
+		}
+	}
+	return false
+}
+
+func (x *reason) chose(s *step) bool {
+	for i := range s.parts {
+		if x.chose(&s.parts[i]) {
+			return true
+		}
+	}
+	if s.site != NoSite {
+		return x.choseSite(s.site)
+	}
+	for i := range x.picked {
+		if i == s.record[x.f] {
+			return true
+		}
+	}
+	return false
+}
+
+// whyNot returns why a failover target was skipped. The first part speaks for a target of several.
+func (x *reason) whyNot(s *step) string {
+	switch {
+	case s.parts != nil:
+		return x.whyNot(&s.parts[0])
+	case s.site != NoSite:
+		return x.whyNotSite(s.site)
+	case s.record[x.f] < 0:
+		return "no-record"
+	}
+	for f, i := range s.record {
+		if i < 0 {
+			continue
+		}
+		if why := x.whyNone(Family(f), []uint16{uint16(i)}); why != "" {
+			return why
+		}
+	}
+	return "standby"
+}
+
+func (x *reason) whyNotSite(s SiteID) string {
+	switch why := x.whyNone(x.f, x.r.family[x.f].bySite[s].members); {
+	case why != "":
+		return why
+	case !x.r.up(x.m, s, x.f, Normal, nil):
+		return "below-floor"
+	case x.r.spread == nil || x.r.active(x.m) >= 0:
+		return "standby"
+	}
+	return "full"
+}
+
+// whyNone returns why none of the members is eligible, or "" if one is.
+func (x *reason) whyNone(f Family, members []uint16) string {
+	why := "no-record"
+	for _, i := range members {
+		switch w := x.r.eligible(x.m, &x.r.family[f].members[i], Normal); {
+		case w == eligible:
+			return ""
+		case w != isDrained:
+			why = "down"
+		case why != "down":
+			why = "drained"
+		}
+	}
+	return why
+}
