@@ -283,6 +283,24 @@ cookies:
   # an anycast address need the same secret. "" uses a random one until the next restart.
   secret-file: ""
 
+# Load balancers that send the PROXY protocol, version 2. Requests from these addresses
+# are dropped unless they have the header. See balancer.md.
+proxy-allow: []
+
+# The query log, in dnstap format. Set file or socket to enable it. See log.md.
+dnstap:
+  # Such as /var/log/geodns/dnstap. Rotated files get the time as a suffix.
+  file: ""
+  # The limit for all files together, at least 8MiB. The oldest are deleted.
+  max-size: 1GiB
+  # A collector, as IP:PORT or the path of a Unix socket.
+  socket: ""
+  # Log one response in so many, at random.
+  sample: 1
+  # How many leading bits of client addresses and subnets are logged.
+  mask-ipv4: 32
+  mask-ipv6: 128
+
 tls:
   # Addresses for transfers over TLS (RFC 9103), such as "192.0.2.53:853". Queries
   # and updates are answered there, too (RFC 7858): TLS 1.3, with the protocol "dot"

@@ -96,6 +96,9 @@ type Config struct {
 	RRL      RRL
 	Cookies  Cookies
 	Identity Identity
+	Dnstap   Dnstap
+	// ProxyAllow lists the load balancers, which must send a PROXY protocol header (proxy-allow: []).
+	ProxyAllow []netip.Prefix
 	// Warnings lists settings that are valid but risky, with their positions, in file order.
 	Warnings Errors
 	// Skipped lists what LoadWithoutSecrets did not check, in file order.
@@ -209,6 +212,7 @@ func Default() *Config {
 		Log:         Log{Level: slog.LevelInfo, Format: FormatAuto},
 		RRL:         defaultRRL(),
 		Cookies:     Cookies{Enabled: true},
+		Dnstap:      defaultDnstap(),
 		Limits: Limits{
 			UDPPayload:   1232,
 			TCPClients:   1024,
@@ -303,6 +307,8 @@ func schema(c *Config) []field {
 		),
 		rrlSection(&c.RRL),
 		cookiesSection(&c.Cookies),
+		dnstapSection(&c.Dnstap),
+		proxyAllow(&c.ProxyAllow),
 		section("tls",
 			listen("tls.listen", &c.TLS.Listen, `["127.0.0.1:853"]`),
 			file("certificate", &c.TLS.Certificate, "specify a PEM file"),

@@ -95,6 +95,8 @@ func (d *instance) reloadConfig(r *control.Reload) error {
 	d.server.SetKeys(d.Settings.Keys())
 	d.server.SetLimits(cfg.Limits)
 	d.server.SetFloodPolicy(cfg.RRL, cfg.Cookies)
+	d.server.SetBalancers(cfg.ProxyAllow)
+	d.server.SetDnstap(cfg.Dnstap)
 	d.applyProbing(cfg, changed)
 	r.Warnings = append(r.Warnings, d.keys.Reconfigure()...)
 	if renewed && !slices.Contains(changed, "tls.certificate") {

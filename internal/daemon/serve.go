@@ -339,6 +339,7 @@ func (d *instance) bind() error {
 		Inherited: d.inherited,
 
 		RRL: d.Settings.Start.RRL, Cookies: d.Settings.Start.Cookies, PreferVerified: !d.o.Embedded,
+		Balancers: d.Settings.Start.ProxyAllow, Dnstap: d.Settings.Start.Dnstap, Name: d.Settings.Start.ServerName(), Version: d.o.Version,
 
 		ListenTLS: d.Settings.Start.TLS.Listen, Certificate: d.shared.certificates.Get(),
 		Limits:   d.Settings.Start.Limits,
