@@ -1,7 +1,20 @@
 package health
 
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"net/netip"
+)
+
 // TargetID identifies a target among the name servers of a fleet.
 type TargetID uint64
+
+// IdentifyTarget returns the ID of an address and a check in canonical form. Different releases compare
+// IDs, so they must not change.
+func IdentifyTarget(a netip.Addr, check string) TargetID {
+	sum := sha256.Sum256(append(append(a.AppendTo(nil), ' '), check...))
+	return TargetID(binary.BigEndian.Uint64(sum[:]))
+}
 
 // Count is a number of votes.
 type Count struct{ Up, Down uint16 }

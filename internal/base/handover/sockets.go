@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/netip"
 	"os"
 	"slices"
 	"syscall"
@@ -46,8 +47,11 @@ func (s *Sockets) Add(name string, fd int) {
 }
 
 // AddListener adds a duplicate of a TCP or Unix listener.
-func (s *Sockets) AddListener(name string, l net.Listener) {
-	raw, err := l.(syscall.Conn).SyscallConn()
+func (s *Sockets) AddListener(name string, l net.Listener) { s.AddConn(name, l.(syscall.Conn)) }
+
+// AddConn adds a duplicate of a socket.
+func (s *Sockets) AddConn(name string, c syscall.Conn) {
+	raw, err := c.SyscallConn()
 	if err == nil {
 		err = raw.Control(func(fd uintptr) { s.Add(name, int(fd)) })
 	}
@@ -77,6 +81,21 @@ func (s *Sockets) Listener(name string, listen func() (net.Listener, error)) (ne
 	f := os.NewFile(uintptr(fd), name)
 	defer f.Close()
 	return net.FileListener(f)
+}
+
+// UDP takes the named UDP socket, or binds a new one if it is not in the list.
+func (s *Sockets) UDP(name string, at netip.AddrPort) (*net.UDPConn, error) {
+	fd, ok := s.Take(name)
+	if !ok {
+		return net.ListenUDP("udp", net.UDPAddrFromAddrPort(at))
+	}
+	f := os.NewFile(uintptr(fd), name)
+	defer f.Close()
+	c, err := net.FilePacketConn(f)
+	if err != nil {
+		return nil, err
+	}
+	return c.(*net.UDPConn), nil
 }
 
 // CloseExcept closes all sockets but the named ones, because they could prevent binding a new address.

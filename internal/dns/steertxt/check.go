@@ -168,6 +168,7 @@ func (c *Check) fields() []field {
 		wordField("role", &c.Role, "any", "writable", "replica"),
 		durationField("lag", &c.Lag, time.Second, day, 0),
 		textField("service", &c.Service),
+		{"vote", func(p *parser, t *Tag) { c.NoVote = !p.yes(t) }, func() []string { return valueIf(c.NoVote, "no") }},
 	}
 }
 

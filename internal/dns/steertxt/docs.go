@@ -114,6 +114,7 @@ var tagDocs = []TagDoc{
 	{Record: check, Tag: "role", Values: "any|writable|replica", Default: "any", Text: "the required database role; with writable, only a node that reports being writable is eligible", Example: "role=writable"},
 	{Record: check, Tag: "lag", Values: "DURATION from 1s to 1d", Text: "the maximum replication lag", Example: "lag=10s"},
 	{Record: check, Tag: "service", Values: "TEXT of at most 255 bytes", Default: "the whole server", Text: "the service to check", Example: "service=app.Api"},
+	{Record: check, Tag: "vote", Values: "yes|no", Default: "yes", Text: "lets the name servers of a fleet vote on the result; use no if an address means different nodes to them, as with anycast or reused private addresses", Example: "vote=no"},
 	{Record: check, Tag: "must", Values: "TAG[,TAG...]", Text: textMust, Example: "must=type"},
 
 	{Record: siteMap, Tag: "v", Values: "map1", Required: true, Text: "the record kind and version; must be the first tag", Example: "v=map1"},

@@ -2,6 +2,7 @@ package fleet
 
 import (
 	"net/netip"
+	"slices"
 	"time"
 
 	"geodns/internal/health"
@@ -15,7 +16,11 @@ type Summary struct {
 	Geography string // identifies its geolocation data; only the first 64 bytes are sent
 	Isolated  bool
 	Down      uint64 // nodes that are down
+	// Detail is anything else. It is not sent if it is longer than 400 bytes.
+	Detail []byte
 }
+
+const maxDetail = 400
 
 // Summarizer supplies this server's Summary. It is called once a second, without any lock held.
 type Summarizer interface{ FleetSummary() Summary }
@@ -61,4 +66,38 @@ type Shared struct {
 	Server, Site string
 	Value        []byte
 	At           time.Time // when it arrived
+}
+
+// Status returns a snapshot of the fleet.
+func (f *Fleet) Status() (s Status) {
+	f.locked(func() {
+		self := Server{
+			Name: f.o.Name, Site: f.o.Site, Release: f.o.Release, Address: f.transport.advertise, Self: true,
+			Heard: true, LastHeard: time.Now(), HearsUs: true, Duplicate: f.duplicate.current(), Summary: f.summary,
+		}
+		for _, p := range f.peers {
+			one := p.Server
+			if one.Duplicate = p.duplicate.current(); p.Heard {
+				self.Hears++
+			}
+			s.Servers = append(s.Servers, one)
+		}
+		s.Servers = append(s.Servers, self)
+		slices.SortFunc(s.Servers, func(a, b Server) int { return bySite(&a, &b) })
+		s.Unreached, s.Problems = f.unreached(), f.problems.recent()
+		s.Sent, s.Received, s.Rejected = f.transport.sent.Load(), f.transport.received.Load(), f.problems.rejected.Load()
+	})
+	return s
+}
+
+// Ballots returns the verdicts of the heard peers on a target, sorted by site and name.
+func (f *Fleet) Ballots(id health.TargetID) (list []Ballot) {
+	f.locked(func() {
+		for _, p := range f.peers {
+			if p.Heard {
+				list = append(list, Ballot{p.Name, p.Site, p.verdict(id)})
+			}
+		}
+	})
+	return list
 }

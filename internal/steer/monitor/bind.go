@@ -131,7 +131,9 @@ func (m *Monitor) begin(slot uint32, zone string, key Key, check *steer.Check, a
 		return
 	}
 	now := time.Now()
+	m.election.enrol(t)
 	known, met := m.recall(t, now)
+	t.carried = met && m.keptAgents != nil
 	if t.met = met || !known && m.inherit(t) || m.closed(t); !t.met {
 		m.unseen++
 	}
@@ -218,6 +220,7 @@ func (m *Monitor) release(slots []uint32) {
 		m.targets[s] = nil
 		m.verdicts.Set(health.Unknown, false, health.AgentRequest{Slot: s, Share: health.WholeShare})
 		m.vicinity.countTarget(t.key, -1)
+		m.election.withdraw(t)
 		gone = append(gone, t)
 		m.noteUnsaved(t, health.Target{})
 		m.leave(t)

@@ -193,6 +193,7 @@ func (m *Monitor) inherit(t *target) bool {
 		return false
 	}
 	t.judged = old.judged
+	t.inheritVote(old)
 	t.judged.Fails, t.judged.Successes, t.judged.Stale = 0, 0, false
 	if t.check.Type == steertxt.CheckAgent {
 		t.request = old.request // zero unless the old check was an agent check too

@@ -123,6 +123,8 @@ type Monitor struct {
 
 	keptAgents    map[Key]agentRequest // see RestoreAgents
 	sharesChanged bool                 // an agent has changed its weight since the last publication
+
+	election *election // nil without a fleet
 }
 
 // target is the state of a target used by at least one zone.
@@ -334,13 +336,14 @@ func (m *Monitor) Verdicts() *health.Verdicts {
 	return m.verdicts.Verdicts()
 }
 
-// record copies a target's state to m.verdicts. Call it after every state change, before releasing
-// m.mu.
+// record copies a target's state, after the fleet's vote, to m.verdicts.
+// Call it after every state change, before releasing m.mu.
 func (m *Monitor) record(t *target, now time.Time) {
 	m.noteUnsaved(t, t.judged)
 	state := t.judged.State
 	if t.joining.After(now) {
 		state = health.Joining
 	}
-	m.verdicts.Set(state, t.judged.Troubled(now), health.AgentRequest{Slot: t.slot, Drain: t.request.drain, Share: health.WholeShare - t.request.less})
+	voted := m.vote(t, state, now)
+	m.verdicts.Set(voted, t.judged.Troubled(now) || t.overruled, health.AgentRequest{Slot: t.slot, Drain: t.request.drain, Share: health.WholeShare - t.request.less})
 }

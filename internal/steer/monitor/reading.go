@@ -117,11 +117,11 @@ func (c *Counts) add(t *target, now time.Time) {
 	switch {
 	case t.refused != "":
 		c.Refused++
-	case t.judged.State == health.Up:
+	case t.voted() == health.Up:
 		c.Up++
 	case t.judged.Demoted:
 		c.Ineligible++
-	case t.judged.State == health.Down:
+	case t.voted() == health.Down:
 		c.Down++
 	case t.joining.After(now):
 		c.Joining++
@@ -141,7 +141,7 @@ func (t *target) rank(now time.Time) int {
 	switch {
 	case t.judged.Demoted:
 		return 3
-	case t.judged.State == health.Down:
+	case t.judged.State == health.Down || t.overruled:
 		return 0
 	case t.refused != "":
 		return 5 // these never change, and must not push probed targets off the list

@@ -1,21 +1,178 @@
 package monitor
 
 import (
+	"cmp"
+	"maps"
 	"slices"
 	"time"
 
+	"geodns/internal/base/due"
+	"geodns/internal/dns/steertxt"
 	"geodns/internal/health"
 )
 
-// poll is a target's part in the fleet's vote.
+// This file is the monitor's part in a fleet. It implements fleet.Voter.
+
+// editWait is how long an edited check keeps the previous vote, in addition to the time for a verdict.
+// It covers the zone transfer and the delay before the peers list the new target.
+const editWait = 15 * time.Second
+
+// Drills reports whether a node's verdict may be the result of a drill.
+type Drills interface{ Touched(node string) bool }
+
+// election is the state of voting. Monitor.mu guards it.
+type election struct {
+	drills  Drills
+	local   bool // all servers are on this machine, so they mean the same by a loopback address
+	changed due.Signal
+	targets map[health.TargetID][]*target // two if zones disagree on Key.Near
+	tallies map[health.TargetID]health.Tally
+	roster  []health.TargetID // nil if targets have changed
+}
+
+// poll is a target's part in the election.
 type poll struct {
-	id       health.TargetID // zero if the target is never voted on
-	tally    health.Tally
-	disputed time.Time // see Target.Disputed
+	id        health.TargetID // zero if the target is never voted on
+	ballot    health.State    // what the peers are told
+	tally     health.Tally    // what the peers report; zero during a drill
+	overruled bool
+	disputed  time.Time // see Target.Disputed
+	carried   bool      // an upgrade has passed on a fresh verdict, which counts as probed
+	heldUntil time.Time // tally is that of the check before it was edited
+}
+
+// EnableVoting makes verdicts subject to the fleet's vote. Call it before any program is bound. local is
+// true if the whole fleet runs on this machine.
+func (m *Monitor) EnableVoting(drills Drills, local bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.election = &election{
+		drills: drills, local: local, changed: due.NewSignal(),
+		targets: map[health.TargetID][]*target{}, tallies: map[health.TargetID]health.Tally{},
+	}
+}
+
+// enrol adds a new target, unless other servers may see something else in its place. e may be nil.
+func (e *election) enrol(t *target) {
+	a, c := t.key.Addr.Unmap(), &t.check
+	if e == nil || t.key.Refused || a.IsLoopback() && !e.local || a.IsLinkLocalUnicast() ||
+		c.NoVote || c.Role != steertxt.RoleAny || c.Type == steertxt.CheckAgent || c.Type == steertxt.CheckFile {
+		return
+	}
+	t.id = health.IdentifyTarget(t.key.Addr, t.key.Check)
+	e.targets[t.id], e.roster = append(e.targets[t.id], t), nil
+}
+
+func (e *election) withdraw(t *target) {
+	if t.id == 0 {
+		return
+	}
+	if e.targets[t.id] = slices.DeleteFunc(e.targets[t.id], func(x *target) bool { return x == t }); len(e.targets[t.id]) == 0 {
+		delete(e.targets, t.id)
+	}
+	e.roster = nil
+}
+
+// inheritVote keeps a server overruled while the peers catch up with an edited check.
+func (t *target) inheritVote(old *target) {
+	if old.overruled && t.id != 0 {
+		t.tally, t.overruled, t.disputed = old.tally, true, old.disputed
+		t.heldUntil = time.Now().Add(editWait + t.rule.Every + t.rule.Timeout)
+	}
 }
 
 // voted returns the state that answers use.
 func (t *target) voted() health.State { return health.Vote(t.judged.State, t.tally) }
+
+// vote updates a target's ballot and tally, and returns the state that answers use. m.mu must be held.
+func (m *Monitor) vote(t *target, own health.State, now time.Time) health.State {
+	if t.id == 0 {
+		return own
+	}
+	e, ballot, tally := m.election, own, m.election.tallies[t.id]
+	if own == health.Joining || t.judged.Stale || t.heard.IsZero() && !t.carried || !t.deferredSince.IsZero() {
+		ballot = health.Unknown
+	}
+	if now.Before(t.heldUntil) && tally.Servers.Up+tally.Servers.Down < t.tally.Servers.Up+t.tally.Servers.Down {
+		tally = t.tally
+	} else {
+		t.heldUntil = time.Time{}
+	}
+	if t.refused != "" || e.drills.Touched(t.key.Node()) {
+		ballot, tally = health.Unknown, health.Tally{}
+	}
+	if ballot != t.ballot {
+		e.changed.Wake()
+	}
+	t.ballot, t.tally = ballot, tally
+	if !tally.Disputed(own) {
+		t.disputed = time.Time{}
+	} else if t.disputed.IsZero() {
+		t.disputed = now
+	}
+	voted := health.Vote(own, tally)
+	if overruled := voted != own; overruled != t.overruled {
+		t.overruled = overruled
+		text, event := "this server is no longer overruled on a node's health", "vote-agreed"
+		if overruled {
+			text, event = "the fleet overrules this server on a node's health", "vote-overruled"
+		}
+		m.o.Log.Info(text, "event", event, "address", t.key.Node(), "check", t.name, "zone", t.zone,
+			"here", own.String(), "voted", voted.String(), "peers-up", tally.Servers.Up, "peers-down", tally.Servers.Down)
+		m.change()
+	}
+	return voted
+}
+
+// Roster implements fleet.Voter. Sorting by address keeps the failures of one network in one run.
+func (m *Monitor) Roster() []health.TargetID {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if e := m.election; e.roster == nil {
+		for _, same := range slices.SortedFunc(maps.Values(e.targets), func(a, b []*target) int {
+			return cmp.Or(a[0].key.Addr.Compare(b[0].key.Addr), cmp.Compare(a[0].id, b[0].id))
+		}) {
+			e.roster = append(e.roster, same[0].id)
+		}
+	}
+	return m.election.roster
+}
+
+// Ballots implements fleet.Voter.
+func (m *Monitor) Ballots(ids []health.TargetID) []health.State {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	states := make([]health.State, len(ids))
+	for i, id := range ids {
+		var c health.Count
+		for _, t := range m.election.targets[id] {
+			c = c.With(t.ballot)
+		}
+		states[i] = c.Majority()
+	}
+	return states
+}
+
+// BallotsChanged implements fleet.Voter.
+func (m *Monitor) BallotsChanged() <-chan struct{} { return m.election.changed }
+
+// SetTallies implements fleet.Voter. It keeps the tallies of targets that are not bound yet, too.
+func (m *Monitor) SetTallies(ids []health.TargetID, tallies []health.Tally) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	e, now := m.election, time.Now()
+	for i, id := range ids {
+		if e.tallies[id] == tallies[i] {
+			continue
+		}
+		if e.tallies[id] = tallies[i]; tallies[i] == (health.Tally{}) {
+			delete(e.tallies, id)
+		}
+		for _, t := range e.targets[id] {
+			m.record(t, now)
+		}
+	}
+}
 
 // Disputes returns up to limit targets on which the servers disagree, oldest dispute first, and their
 // total number.

@@ -1,0 +1,18 @@
+package probing
+
+import (
+	"geodns/internal/base/handover"
+	"geodns/internal/steer/fleet"
+)
+
+// OpenFleet binds the fleet's sockets and lets it vote on the monitor's verdicts, if one is configured.
+func (p *Probes) OpenFleet(release string, inherited *handover.Sockets) (err error) {
+	cfg := p.parts.Settings.Start
+	p.Fleet, err = fleet.Open(fleet.Options{
+		Config: cfg.Fleet, Name: cfg.ServerName(), Site: cfg.Site, Release: release, Voter: p.Monitor, Log: p.parts.Log,
+	}, inherited)
+	if p.Fleet != nil {
+		p.EnableVoting(&p.Loss, cfg.Fleet.Address().Addr().IsLoopback())
+	}
+	return err
+}

@@ -1,0 +1,109 @@
+package fleet
+
+import (
+	"bytes"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"geodns/internal/base/plain"
+)
+
+// problemLasts is how long Status lists a problem, and the interval between log lines about it.
+const problemLasts = time.Minute
+
+type problem int
+
+const (
+	wrongKey problem = iota
+	junk
+	otherFormat
+	duplicateName
+	rosterUnavailable
+	tooManyConnections
+	tooManyServers
+	tooManyTargets
+	problemKinds
+)
+
+// describe returns the log event, the message and the remedy.
+func (p problem) describe() (event, text, remedy string) {
+	const firewall = "allow only the fleet's servers to reach the port in fleet.listen"
+	d := [problemKinds][3]string{
+		wrongKey:           {"fleet-wrong-key", "cannot decrypt a fleet message", "if the sender is one of your servers, give both the same fleet.key-file and reload"},
+		junk:               {"fleet-junk", "ignoring data that is not a fleet message", firewall},
+		otherFormat:        {"fleet-format-unknown", "cannot read the fleet messages of another release, so that server abstains", "upgrade the older servers"},
+		duplicateName:      {"fleet-duplicate-name", "two servers of the fleet have the same name, so only one of them votes", "give each server its own identity.id-server and restart it"},
+		rosterUnavailable:  {"fleet-roster-unavailable", "cannot fetch the list of targets from a fleet server, so it abstains", "allow TCP as well as UDP to the port in fleet.listen"},
+		tooManyConnections: {"fleet-connection-refused", "refused a fleet connection because too many are open", firewall},
+		tooManyServers:     {"fleet-full", fmt.Sprintf("ignoring a server because the fleet already has %d", maxServers), "split the fleet, and give each part its own key"},
+		tooManyTargets:     {"fleet-roster-full", fmt.Sprintf("only the first %d targets are voted on", maxTargets), "add vote=no to some checks"},
+	}[p]
+	return d[0], d[1], d[2]
+}
+
+// problems logs each kind of problem at a limited rate, and remembers its latest case.
+type problems struct {
+	log      *slog.Logger
+	rejected atomic.Uint64
+
+	mu     sync.Mutex
+	latest [problemKinds]struct {
+		peer         string
+		seen, logged time.Time
+		times        int // since the last log line
+	}
+}
+
+// reject counts a packet or connection that is dropped, and reports why.
+func (p *problems) reject(kind problem, peer string) {
+	p.rejected.Add(1)
+	p.report(kind, peer)
+}
+
+func (p *problems) report(kind problem, peer string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	x := &p.latest[kind]
+	x.peer, x.seen, x.times = plain.Text(clip(peer, 300)), time.Now(), x.times+1
+	if x.seen.Sub(x.logged) >= problemLasts {
+		event, text, remedy := kind.describe()
+		p.log.Warn(text, "event", event, "peer", x.peer, "times", x.times, "remedy", remedy)
+		x.logged, x.times = x.seen, 0
+	}
+}
+
+// recent returns the problems for Status. It omits those that any port scan causes.
+func (p *problems) recent() (list []string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for kind := range problemKinds {
+		if x := p.latest[kind]; time.Since(x.seen) < problemLasts && kind != junk && kind != tooManyConnections {
+			_, text, remedy := kind.describe()
+			list = append(list, fmt.Sprintf("%s (%s); %s", text, x.peer, remedy))
+		}
+	}
+	return list
+}
+
+// Write receives the engine's log, which is its only way to report bad input. The other lines are about
+// the engine's own view of who is alive, which is not used.
+func (p *problems) Write(line []byte) (int, error) {
+	has := func(s string) bool { return bytes.Contains(line, []byte(s)) }
+	_, from, known := strings.Cut(strings.TrimSpace(string(line)), " from=")
+	switch {
+	case !known:
+	case has("no installed keys"):
+		p.reject(wrongKey, from)
+	case slices.ContainsFunc([]string{"Decrypt packet failed", "label", "failed to receive:"}, has) && !has("use of closed"):
+		p.reject(junk, from)
+	}
+	return len(line), nil
+}
+
+// clip returns at most the first n bytes of s.
+func clip[T string | []byte](s T, n int) T { return s[:min(len(s), n)] }

@@ -1,0 +1,197 @@
+package fleet
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"geodns/internal/health"
+
+	"github.com/hashicorp/memberlist"
+)
+
+// reportLoop sends a report every second, and when a verdict changes.
+func (f *Fleet) reportLoop(ctx context.Context) {
+	tick := time.NewTicker(reportEvery)
+	defer tick.Stop()
+	var sent []health.State
+	var rostered time.Time
+	for due := true; ; {
+		r := f.updateRoster(&rostered)
+		var states []health.State
+		if r != nil {
+			states = f.o.Voter.Ballots(r.ids)
+		}
+		if due || !slices.Equal(states, sent) {
+			f.report(r, states, 0)
+			sent = states
+			sleep(ctx, reportGap)
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-f.o.Voter.BallotsChanged():
+			due = false
+			sleep(ctx, 5*time.Millisecond) // verdicts change in bursts
+		case <-f.reportNow:
+			due = true
+		case <-tick.C:
+			due = true
+			f.summarize()
+		}
+	}
+}
+
+// updateRoster returns this server's roster, which it brings up to date unless it changed recently.
+func (f *Fleet) updateRoster(changed *time.Time) (r *roster) {
+	voting := false
+	f.locked(func() { r, voting = f.roster, f.voting })
+	if !voting || time.Since(*changed) < rosterGap {
+		return r
+	}
+	ids := f.o.Voter.Roster()
+	if len(ids) > maxTargets {
+		ids = ids[:maxTargets]
+		f.problems.report(tooManyTargets, f.o.Name)
+	}
+	if r != nil && slices.Equal(ids, r.ids) {
+		return r
+	}
+	if r != nil { // a secondary's first zones may arrive right after its first roster
+		*changed = time.Now()
+	}
+	f.locked(func() { r = f.intern(encodeRoster(ids)); f.roster = r })
+	return r
+}
+
+func (f *Fleet) summarize() {
+	var source Summarizer
+	if f.locked(func() { source = f.summarizer }); source == nil {
+		return
+	}
+	s := source.FleetSummary()
+	if s.Geography = clip(s.Geography, 64); len(s.Detail) > maxDetail {
+		s.Detail = nil
+	}
+	f.locked(func() { f.summary = s })
+}
+
+// report sends verdicts and the waiting shared values to every peer, heard or not. Without a roster, it
+// renews the verdicts that were sent last.
+func (f *Fleet) report(r *roster, states []health.State, lasts time.Duration) {
+	f.mu.Lock()
+	f.sequence++
+	m := message{name: f.o.Name, boot: f.boot, sequence: f.sequence, summary: f.summary, lasts: uint64(lasts.Seconds())}
+	to := map[bool][]*memberlist.Node{} // by whether they are heard
+	for _, p := range f.peers {
+		to[p.Heard] = append(to[p.Heard], &memberlist.Node{Name: p.Name, Addr: p.Address.Addr().AsSlice(), Port: p.Address.Port()})
+	}
+	shared := f.outbox
+	f.outbox = nil
+	f.mu.Unlock()
+
+	send := func(m *message, nodes []*memberlist.Node) {
+		packet := m.encode()
+		for _, n := range nodes {
+			_ = f.engine.SendBestEffort(n, packet) // the peer's status shows it if reports are lost
+		}
+	}
+	if m.hears = uint64(len(to[true])); r != nil {
+		m.roster = r.hash
+	}
+	for more := true; more; more = len(states) > 0 {
+		states = m.fill(states)
+		for heard, nodes := range to {
+			m.hearsYou = heard
+			send(&m, nodes)
+		}
+		m.first, m.summary = m.first+m.count, Summary{}
+	}
+	for _, s := range shared {
+		s.name, s.boot, s.sequence = m.name, m.boot, m.sequence
+		send(&s, slices.Concat(to[true], to[false]))
+	}
+}
+
+// receiveReport applies one packet of a report. f.mu is held.
+func (f *Fleet) receiveReport(p *peer, m *message) {
+	if m.sequence > p.sequence { // a replayed packet must not keep a peer alive
+		if !p.Heard {
+			f.o.Log.Info("fleet server is heard", "event", "fleet-peer-heard", "peer", p.Name, "site", p.Site, "address", p.Address)
+		}
+		p.sequence, p.Heard, p.LastHeard = m.sequence, true, time.Now()
+		p.heardUntil = p.LastHeard.Add(max(heardFor, time.Duration(min(m.lasts, 60))*time.Second))
+	}
+	if p.HearsUs, p.Hears = m.hearsYou, int(min(m.hears, maxServers)); m.first == 0 && m.roster != 0 {
+		p.Summary = m.summary
+	}
+	if m.roster == 0 {
+		p.votesUntil = p.heardUntil
+		return
+	}
+	r := f.find(m.roster, p)
+	if r == nil {
+		f.fetch(p, m.roster) // its previous verdicts count until they expire
+		return
+	}
+	var err error
+	if f.page, err = m.verdicts(f.page[:0], len(r.ids)); err != nil || !p.Heard {
+		f.problems.rejected.Add(1)
+		return
+	}
+	f.setRoster(p, r)
+	p.wanted, p.votesUntil = 0, p.heardUntil
+	old := p.verdicts[m.first:][:m.count]
+	if slices.Equal(old, f.page) {
+		return
+	}
+	dirty := f.dirtyOf(r)[m.first:]
+	for i, s := range f.page {
+		dirty[i] = dirty[i] || old[i] != s
+	}
+	copy(old, f.page)
+}
+
+// fetch requests an unknown roster from a peer, unless it has just been requested from any.
+func (f *Fleet) fetch(p *peer, hash uint64) {
+	asked := slices.ContainsFunc(f.peers, func(q *peer) bool { return q.wanted == hash && time.Since(q.fetched) < reportEvery/2 })
+	if p.wanted = hash; !asked && time.Since(p.fetched) >= 3*reportEvery/2 {
+		p.fetched, f.fetches = time.Now(), append(f.fetches, p.Address)
+		f.joinNow.Wake()
+	}
+}
+
+// expireLoop ends the votes of the peers that have fallen silent.
+func (f *Fleet) expireLoop(ctx context.Context) {
+	const stall = 250 * time.Millisecond
+	for next := time.Now(); sleep(ctx, time.Until(next)); {
+		// If this process was stalled, the reports are waiting in its socket.
+		if time.Since(next) > stall {
+			next = time.Now().Add(stall)
+			continue
+		}
+		f.locked(func() { next = f.expire(time.Now()) })
+	}
+}
+
+// expire returns when to call it again.
+func (f *Fleet) expire(now time.Time) (next time.Time) {
+	next = now.Add(reportEvery)
+	over := func(until time.Time) bool {
+		if until.After(now) && until.Before(next) {
+			next = until
+		}
+		return !until.After(now)
+	}
+	for _, p := range f.peers {
+		if p.Heard && over(p.heardUntil) {
+			p.Heard = false
+			f.o.Log.Warn("fleet server is silent: its votes no longer count", "event", "fleet-peer-silent", "peer", p.Name, "site", p.Site, "address", p.Address,
+				"remedy", "check that it is running, and that UDP from it reaches the port in fleet.listen")
+		}
+		if p.roster != nil && over(p.votesUntil) {
+			f.setRoster(p, nil)
+		}
+	}
+	return next
+}
