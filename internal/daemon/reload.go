@@ -117,6 +117,7 @@ func (d *instance) reloadConfig(r *control.Reload) error {
 func (d *instance) applyProbing(cfg *config.Config, changed []string) {
 	has := func(key string) bool { return slices.Contains(changed, key) }
 	d.probes.Apply(cfg, has)
+	d.probes.Fleet.Reconfigure(cfg.Fleet, cfg.Site)
 	if has("probe-allow") {
 		d.primary.Watcher().ReloadPeers() // probe-allow also limits which servers in NS records are notified
 	}

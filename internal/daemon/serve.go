@@ -217,7 +217,14 @@ func (d *instance) serve(ctx context.Context) error {
 	defer d.probes.Close()
 	// Closing the store may be slow, so it is exempt from the shutdown timeout.
 	defer d.store.Close()
+	if err := d.probes.OpenFleet(d.o.Version, d.inherited); err != nil {
+		return err
+	}
+	defer d.probes.Fleet.Close()
 	if err := d.takeStore(); err != nil {
+		return err
+	}
+	if err := d.probes.Fleet.Start(ctx, d.Settings.Start.StartWait, d.upgrade.carried.Fleet); err != nil {
 		return err
 	}
 	d.connect()
@@ -277,6 +284,7 @@ const manyRecords = 50_000
 // watchNodes starts probing and replication, which continue until alive is cancelled. It blocks until
 // the initial health results and what other servers know arrive, or ctx is cancelled.
 func (d *instance) watchNodes(ctx, alive context.Context) {
+	d.probes.Fleet.Vote()
 	d.work.Go(func() { d.probes.Run(alive) })
 	d.work.Go(func() { d.store.Run(alive) })
 	announced := d.primary.Start(alive, &d.work.WaitGroup, d.files)

@@ -19,6 +19,7 @@ import (
 	"geodns/internal/daemon/process"
 	"geodns/internal/geo"
 	"geodns/internal/server/certs"
+	"geodns/internal/steer/fleet"
 	"geodns/internal/steer/monitor"
 )
 
@@ -45,6 +46,7 @@ type shared struct {
 type carriedState struct {
 	Replays *update.Replays      `json:"replays"`
 	Agents  []monitor.SavedAgent `json:"agents"`
+	Fleet   *fleet.Saved         `json:"fleet"`
 	// CookieSecret is nil if the old release did not send it.
 	CookieSecret *[16]byte `json:"cookie_secret"`
 }

@@ -154,6 +154,7 @@ func (d *instance) startSuccessor(ctx context.Context, timeout time.Duration, fo
 	d.control.Export(&sockets)
 	d.server.Export(&sockets)
 	d.http.Export(&sockets)
+	d.probes.Fleet.Export(&sockets)
 	next, err := handover.Start(d.o.Command)
 	if err != nil {
 		return nil, err
@@ -210,6 +211,7 @@ func (d *instance) pause(sockets *handover.Sockets) {
 	d.files.Unlock()
 	d.work.stop()
 	d.upgrade.terms, d.upgrade.carried.Agents = d.terms(false), d.probes.Agents()
+	d.upgrade.carried.Fleet = d.probes.Fleet.Pause(sockets)
 	d.store.Close()
 	d.server.Export(sockets)
 	d.http.Export(sockets)

@@ -68,8 +68,8 @@ var mayImport = map[string][]string{
 	"internal/health/probe":     {"base/limit", "base/guard", "dns/steertxt", "dns/wire"},
 	"internal/operate/drill":    {"base/plain", "dns/wire", "dns/zonefile", "steer/world", "steer", "dns/steertxt", "geo/place", "health", "resolver", "base/guard"},
 	"internal/steer/spill":      nil,
-	"internal/steer/fleet":      {"base/due", "base/handover", "base/plain", "config", "health", "steer/spill"},
-	"internal/steer/monitor":    {"base/limit", "health", "health/probe", "steer", "dns/steertxt", "base/plain", "steer/world", "dns/zonefile"},
+	"internal/steer/fleet":      {"base/due", "base/handover", "base/limit", "base/plain", "config", "health", "steer/spill"},
+	"internal/steer/monitor":    {"base/due", "base/limit", "health", "health/probe", "steer", "dns/steertxt", "base/plain", "steer/world", "dns/zonefile"},
 	"internal/operate/check":    {"base/plain", "dns/wire", "dns/zone", "dns/zonefile", "change/zonedir", "steer", "dns/steertxt", "steer/positions", "dns/dnssec"},
 	"internal/resolver/explain": {"dns/wire", "dns/zonefile", "steer/world", "steer", "dns/steertxt", "geo", "geo/anycast", "geo/towns", "health", "resolver", "base/plain"},
 	// It knows nothing of how zones change: publish hands new versions in, and carries out
