@@ -128,20 +128,12 @@ func choice[T any](name string, dst *T, words string, values ...T) field {
 	}}
 }
 
-// reserved returns a field for a setting that is not implemented yet. An empty value is accepted,
-// so that a configuration can list every setting. keys lists the allowed subkeys.
-func reserved(name string, keys ...string) field {
-	f := field{name: name}
-	for _, k := range keys {
-		f.keys = append(f.keys, reserved(k))
-	}
+// orEmpty makes a field accept every kind of empty value.
+func orEmpty(f field) field {
+	read := f.read
 	f.read = func(r *reader, key string, n ast.Node) {
-		if m, ok := n.(*ast.MappingNode); ok && len(m.Values) > 0 && len(f.keys) > 0 {
-			r.mapping(key, n, f.keys)
-			return
-		}
-		if !empty(n) {
-			r.fail(key, n, "not supported by this version of geodns; remove it or leave it empty")
+		if m, ok := n.(*ast.MappingNode); !empty(n) || ok && len(m.Values) > 0 && len(f.keys) > 0 {
+			read(r, key, n)
 		}
 	}
 	return f

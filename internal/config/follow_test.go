@@ -45,8 +45,7 @@ func TestEveryKeyHasItsValue(t *testing.T) {
 		}
 	}
 	for _, f := range schema(Default()) {
-		later := f.name == "xdp"
-		if !later && f.value == nil && len(f.keys) == 0 {
+		if f.value == nil && len(f.keys) == 0 {
 			t.Errorf("%s has no value", f.name)
 		}
 	}

@@ -153,6 +153,7 @@ func (d *instance) startSuccessor(ctx context.Context, timeout time.Duration, fo
 	defer sockets.Close()
 	d.control.Export(&sockets)
 	d.server.Export(&sockets)
+	d.server.ExportXDP(&sockets)
 	d.http.Export(&sockets)
 	d.probes.Fleet.Export(&sockets)
 	next, err := handover.Start(d.o.Command)
@@ -214,6 +215,7 @@ func (d *instance) pause(sockets *handover.Sockets) {
 	d.upgrade.carried.Fleet = d.probes.Fleet.Pause(sockets)
 	d.store.Close()
 	d.server.Export(sockets)
+	d.server.ExportXDP(sockets)
 	d.http.Export(sockets)
 }
 

@@ -37,6 +37,8 @@ type Target struct {
 	Kind Kind
 	// Binary is the program to start.
 	Binary string
+	// XDP makes UDP queries reach geodns over AF_XDP; see EnvXDP.
+	XDP bool
 	// ports records the ports already assigned to servers.
 	ports *sync.Map
 }
@@ -93,6 +95,12 @@ func build(dir string) (string, error) {
 // Main implements TestMain. It builds the server once, runs the tests and returns their exit code.
 func Main(m interface{ Run() int }, target *Target) int {
 	flag.Parse()
+	overXDP := os.Getenv(EnvXDP) != ""
+	if overXDP {
+		if code, done := Isolate(0); done {
+			return code
+		}
+	}
 	dir, err := os.MkdirTemp("", "geodns-tests")
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
@@ -103,5 +111,6 @@ func Main(m interface{ Run() int }, target *Target) int {
 		fmt.Fprintln(os.Stderr, err)
 		return 1
 	}
+	target.XDP = overXDP
 	return m.Run()
 }

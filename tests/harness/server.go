@@ -78,6 +78,11 @@ func (t Target) start(spec Spec) (*Server, error) {
 	if err != nil {
 		return nil, errors.Join(err, os.RemoveAll(state))
 	}
+	if t.XDP {
+		if err := divert(port, filepath.Join(spec.Dir, "geodns.yaml")); err != nil {
+			return nil, errors.Join(err, os.RemoveAll(state))
+		}
+	}
 	log, err := os.CreateTemp(state, "log")
 	if err != nil {
 		return nil, errors.Join(err, os.RemoveAll(state))
@@ -130,6 +135,11 @@ func (s *Server) await(spec Spec) error {
 	}
 	deadline := time.Now().Add(Patience)
 	client := &dns.Client{Timeout: time.Second}
+	if s.Target.XDP {
+		if err := s.awaitXDP(client); err != nil {
+			return err
+		}
+	}
 	for _, z := range zs {
 		wanted := true
 		for _, u := range spec.Unloaded {

@@ -1,0 +1,79 @@
+package harness
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"regexp"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/miekg/dns"
+)
+
+// EnvXDP is the environment variable that runs the tests in a network namespace, where UDP queries
+// reach each server over AF_XDP. It needs root.
+const EnvXDP = "GEODNS_TEST_XDP"
+
+// lowerLocalRule lets other routing rules take precedence over delivery on the loopback interface.
+var lowerLocalRule = sync.OnceValue(func() error { return batch("rule add pref 100 lookup local", "rule del pref 0") })
+
+func batch(commands ...string) error {
+	cmd := exec.Command("ip", "-batch", "-")
+	cmd.Stdin = strings.NewReader(strings.Join(commands, "\n"))
+	if out, err := cmd.CombinedOutput(); err != nil {
+		return fmt.Errorf("ip %s: %w\n%s", strings.Join(commands, "; "), err, out)
+	}
+	return nil
+}
+
+// divert routes the UDP queries for a loopback port through a new veth, and adds its far end to a
+// configuration file. Scenarios can then keep their addresses.
+func divert(port int, config string) error {
+	if why := os.Getenv(envInside); why != ownNamespace {
+		return fmt.Errorf("AF_XDP tests need a network namespace of their own: %s", why)
+	}
+	near, far := fmt.Sprint("near", port), fmt.Sprint("far", port)
+	// Without ARP, an interface sends to its own hardware address.
+	const settings = " address 02:00:00:00:00:01 arp off addrgenmode none"
+	err := errors.Join(lowerLocalRule(), batch(
+		"link add "+near+" type veth peer name "+far, "link set "+near+settings, "link set "+far+settings,
+		"link set "+near+" up", "link set "+far+" up",
+		fmt.Sprintf("route add 127.0.0.0/8 dev %s src 127.0.0.1 table %d", near, port),
+		fmt.Sprintf("rule add pref 50 iif lo ipproto udp dport %d lookup %[1]d", port)))
+	for _, name := range []string{near, far} {
+		for key, value := range map[string]string{"route_localnet": "1", "accept_local": "1", "rp_filter": "0"} {
+			err = errors.Join(err, os.WriteFile("/proc/sys/net/ipv4/conf/"+name+"/"+key, []byte(value), 0))
+		}
+	}
+	err = errors.Join(err, os.WriteFile("/proc/sys/net/ipv4/conf/all/rp_filter", []byte("0"), 0))
+	text, readErr := os.ReadFile(config)
+	if err := errors.Join(err, readErr); err != nil {
+		return err
+	}
+	key := "xdp: {interfaces: [" + far + "]}"
+	if rest, flow := strings.CutPrefix(string(text), "{"); flow {
+		return os.WriteFile(config, []byte("{"+key+", "+rest), 0o644)
+	}
+	return os.WriteFile(config, fmt.Appendf(text, "\n%s\n", key), 0o644)
+}
+
+// awaitXDP waits until a response comes back through the veth. Only AF_XDP sends one that way: the
+// kernel would use the loopback interface.
+func (s *Server) awaitXDP(client *dns.Client) error {
+	received := regexp.MustCompile(fmt.Sprintf(`near%d: *[1-9]`, s.Port))
+	for deadline := time.Now().Add(Patience); time.Now().Before(deadline); {
+		s.answers(client, ".", false)
+		if table, _ := os.ReadFile("/proc/net/dev"); received.Match(table) {
+			return nil
+		}
+		select {
+		case <-s.done:
+			return fmt.Errorf("ended before it answered: %w", orExited(s.exited))
+		case <-time.After(pollEvery):
+		}
+	}
+	return fmt.Errorf("did not answer over AF_XDP within %v", Patience)
+}
