@@ -314,8 +314,9 @@ tls:
   certificate: ""
   key: ""
 
-# Not supported in this version; it must be empty.
 xdp:
+  # Network interfaces on which UDP queries bypass the kernel and its firewall, over AF_XDP.
+  # See xdp.md. Needs a restart.
   interfaces: []
 
 # How the server identifies itself, at most 255 octets each; "" withholds the value.

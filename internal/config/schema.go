@@ -63,6 +63,8 @@ type Config struct {
 	Catalog   Catalog
 	TLS       TLS
 	DNSSEC    DNSSEC
+	// XDP lists the network interfaces that are served over AF_XDP (xdp.interfaces: []).
+	XDP []string
 	// Checks holds the entries that a zone's health checks may reference with use=, sorted by name
 	// and without duplicates (checks: {}).
 	Checks []Check
@@ -314,7 +316,7 @@ func schema(c *Config) []field {
 			file("certificate", &c.TLS.Certificate, "specify a PEM file"),
 			file("key", &c.TLS.Key, "specify a PEM file"),
 		),
-		reserved("xdp", "interfaces"),
+		xdpSection(&c.XDP),
 		section("identity",
 			atStart(text("nsid", &c.Identity.NSID, maxString)),
 			atStart(text("version", &c.Identity.Version, maxString)),

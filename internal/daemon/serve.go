@@ -344,6 +344,7 @@ func (d *instance) bind() error {
 	d.server, err = server.Listen(server.Config{
 		Listen:    d.Settings.Start.Listen,
 		Workers:   d.Settings.Start.Workers,
+		XDP:       d.Settings.Start.XDP,
 		Inherited: d.inherited,
 
 		RRL: d.Settings.Start.RRL, Cookies: d.Settings.Start.Cookies, PreferVerified: !d.o.Embedded,

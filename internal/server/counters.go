@@ -38,6 +38,9 @@ const (
 	SendDropped    // UDP replies dropped because the send buffer stayed full
 	ReceiveDropped // UDP queries that the kernel dropped, usually because the receive buffer was full
 
+	XDPQueries     // UDP queries received over AF_XDP
+	XDPSlowReplies // replies to those that were sent through a socket, because they needed fragments
+
 	RateLimited    // responses over the rate limit, counted even in log-only mode
 	CookiesNew     // requests with only a client cookie
 	CookiesValid   // requests with a valid server cookie

@@ -35,6 +35,8 @@ type Config struct {
 	// Server.TLSAddrs. Certificate is used until SetCertificate replaces it.
 	ListenTLS   []netip.AddrPort
 	Certificate *tls.Certificate
+	// XDP names the network interfaces on which UDP queries bypass the kernel; see Server.XDP.
+	XDP []string
 	// Inherited holds the sockets of the previous process, if any. Listen takes those that it needs.
 	Inherited *handover.Sockets
 	// Workers is the number of UDP sockets per listen address, each served by one goroutine. It
@@ -110,6 +112,7 @@ type Server struct {
 	queryLog   dnstap.Log
 	turns      turns
 	udpSockets int
+	xdp        []*xdpInterface
 
 	stop     atomic.Bool   // set when shutdown begins
 	replaced atomic.Bool   // see Release
@@ -150,6 +153,7 @@ func Listen(cfg Config) (*Server, error) {
 		s.closeSockets()
 		return nil, err
 	}
+	s.openXDP()
 	s.samples.slots = make([]sampleSlot, samplesPerWorker*(s.udpSockets+1))
 	if err := s.ListenTLS(cfg.ListenTLS); err != nil {
 		s.closeSockets()
@@ -220,6 +224,7 @@ func (s *Server) Serve() {
 	for _, b := range s.sockets {
 		s.serveAt(b)
 	}
+	s.serveXDP()
 }
 
 // serveAt starts a binding's read and accept loops. s.mu must be held.
@@ -293,6 +298,7 @@ func (s *Server) Release() {
 }
 
 func (s *Server) stopReading() {
+	s.stopXDP() // first, because it sends through the sockets
 	s.stopUDP.Store(true)
 	for _, u := range s.udp {
 		u.stopReading()
@@ -320,6 +326,7 @@ func (s *Server) beginStop() bool {
 }
 
 func (s *Server) closeSockets() {
+	s.closeXDP()
 	for _, b := range s.sockets {
 		b.close()
 	}
@@ -334,6 +341,7 @@ func (s *Server) Counters() Counters {
 		u.late.read(&sum)
 	}
 	s.mu.Unlock()
+	s.readXDP(&sum)
 	s.pool.read(&sum)
 	s.tcp.read(&sum)
 	sum[LogEntries], sum[LogDropped] = s.queryLog.Counts()
