@@ -54,6 +54,9 @@ func newKeyCommand(name, short, long, force string) *cobra.Command {
 				if name != "ds" {
 					return signingsText(out, []control.Signing{s}, time.Now())
 				}
+				if s.State == control.KeysRollPublish {
+					cmd.PrintErrln("This is the old key's DS. The new one follows when geodns dnssec status shows roll-ds.")
+				}
 				_, err := fmt.Fprintln(out, strings.Join(s.DS, "\n"))
 				return err
 			})

@@ -97,6 +97,42 @@ func (d directory) readKey(zone string, p public) (*pair, error) {
 	return list[0], nil
 }
 
+// check returns an error if a restart would not find a zone's keys. It parses only the .private files
+// that are not among those known to be intact.
+func (d directory) check(s *state, known []os.FileInfo) (intact []os.FileInfo, err error) {
+	for _, one := range s.with(key.signs) {
+		path := d.path(one.fileName(s.Zone))
+		_, err := statReadable(path + ".key")
+		info, privateErr := statReadable(path + ".private")
+		err = cmp.Or(err, privateErr)
+		if err == nil && !slices.ContainsFunc(known, func(was os.FileInfo) bool {
+			return os.SameFile(was, info) && was.ModTime().Equal(info.ModTime()) && was.Size() == info.Size()
+		}) {
+			_, err = d.readKey(s.Zone, one.public)
+		}
+		switch {
+		case errors.Is(err, fs.ErrPermission):
+			return nil, fmt.Errorf("a restart would stop signing: %w; make the file readable for the server's user", err)
+		case err != nil:
+			return nil, fmt.Errorf("a restart would stop signing: %w; to put the keys back from memory, run %s DIRECTORY and then geodns dnssec import DIRECTORY", err, s.command("export"))
+		case info.Mode()&0o007 != 0:
+			return nil, fmt.Errorf("all users can access %s.private; run chmod 600 on it", path)
+		}
+		intact = append(intact, info)
+	}
+	return intact, nil
+}
+
+// statReadable is like os.Stat, but fails if the file cannot be opened.
+func statReadable(path string) (os.FileInfo, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	return f.Stat()
+}
+
 func (d directory) readState(name string) (s state, err error) {
 	text, err := os.ReadFile(d.path(name))
 	if err != nil {

@@ -75,8 +75,10 @@ type entry struct {
 	seen     observation
 	// serial is the first version that was seen to be signed by the data key alone.
 	serial *uint32
-	intact []os.FileInfo // the .private files that were last found intact
-	logged string        // the problems that were last logged
+	logged string // the problems that were last logged
+
+	reading sync.Mutex    // held while the key files are checked
+	intact  []os.FileInfo // the .private files that were last found intact
 }
 
 // New reads the key directory. hasStore is false if the server runs without a store.

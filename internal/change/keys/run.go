@@ -1,10 +1,7 @@
 package keys
 
 import (
-	"cmp"
 	"context"
-	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -67,9 +64,9 @@ func (k *Keeper) check(ctx context.Context, e *entry) {
 	if ctx.Err() != nil {
 		return
 	}
-	lost := k.checkFiles(e, &s)
+	k.checkFiles(e)
 	k.mu.Lock()
-	if e.lost = lost; local && e.state.Phase == s.Phase && slices.Equal(e.state.Keys, s.Keys) { // else a command came first
+	if local && e.state.Phase == s.Phase && slices.Equal(e.state.Keys, s.Keys) { // else a command came first
 		k.advance(e, &o)
 	}
 	k.schedule(e, local)
@@ -166,29 +163,17 @@ func (k *Keeper) schedule(e *entry, local bool) {
 	k.loop.Wake()
 }
 
-// checkFiles returns an error if a restart would not find the zone's keys. It reads only files that
-// have changed since they were found intact.
-func (k *Keeper) checkFiles(e *entry, s *state) error {
-	intact := e.intact
-	e.intact = nil
-	for _, one := range s.with(key.signs) {
-		path := k.dir.path(one.fileName(s.Zone))
-		_, err := os.Stat(path + ".key")
-		info, privateErr := os.Stat(path + ".private")
-		err = cmp.Or(err, privateErr)
-		if err == nil && !slices.ContainsFunc(intact, func(was os.FileInfo) bool {
-			return os.SameFile(was, info) && was.ModTime().Equal(info.ModTime()) && was.Size() == info.Size() && was.Mode() == info.Mode()
-		}) {
-			_, err = k.dir.readKey(s.Zone, one.public)
-		}
-		if err != nil {
-			return fmt.Errorf("a restart would stop signing: %w; to put the keys back from memory, run %s DIRECTORY and then geodns dnssec import DIRECTORY", err, s.command("export"))
-		}
-		if e.intact = append(e.intact, info); info.Mode()&0o007 != 0 {
-			return fmt.Errorf("all users can access %s.private; run chmod 600 on it", path)
-		}
-	}
-	return nil
+// checkFiles notes whether a restart would find the zone's keys.
+func (k *Keeper) checkFiles(e *entry) {
+	e.reading.Lock()
+	defer e.reading.Unlock()
+	k.mu.Lock()
+	s := e.state
+	k.mu.Unlock()
+	intact, lost := k.dir.check(&s, e.intact)
+	k.mu.Lock()
+	e.intact, e.lost = intact, lost
+	k.mu.Unlock()
 }
 
 func (k *Keeper) logProblems(e *entry) {
@@ -229,6 +214,7 @@ func (k *Keeper) Reconfigure() (warnings []string) {
 		k.mu.Unlock()
 	}
 	for _, e := range k.entries() {
+		k.checkFiles(e)
 		s := k.status(e, false)
 		for _, text := range s.Problems {
 			warnings = append(warnings, warning(&s, text))

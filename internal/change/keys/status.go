@@ -43,6 +43,8 @@ func (s *state) describe(o *observation) (waits, todo string) {
 		case s.Waiting && (is == yes || s.Waited < s.wait()):
 			if s.Phase == control.KeysPublishing && len(s.offered()) == 0 {
 				todo = "after that, run " + s.command("ds")
+			} else if s.Phase == control.KeysRollPublish {
+				todo = "back up the new key with " + s.command("export") + " DIRECTORY, and leave the DS at the registrar as it is for now"
 			}
 			return "older answers to expire from caches", todo
 		case o.servers.why == "", o.servers.why == stillSigning:
@@ -84,7 +86,9 @@ func (s *state) describe(o *observation) (waits, todo string) {
 // problems lists what is wrong with an active state. bogus is set if resolvers reject the zone.
 func (s *state) problems(o *observation, on bool, algorithm uint8, now time.Time) (list []string, bogus bool) {
 	if ds := o.parent.ds; len(ds) > 0 && s.matches(ds, key.signsKeys) == 0 {
-		list, bogus = append(list, fmt.Sprintf("the parent's DS names key %d, which does not sign the zone, so validating resolvers reject it; run geodns dnssec import with that key, or remove the DS at the registrar", ds[0].KeyTag)), true
+		list, bogus = append(list, s.wrongDS(ds[0])), true
+	} else if len(ds) > 0 && s.Phase == control.KeysRollPublish && s.matches(ds, func(k key) bool { return k.signsKeys() && k.Role != next }) == 0 {
+		list = append(list, "the parent has only the new key's DS, too early, so resolvers that have cached the old keys reject the zone; add the output of "+s.command("ds")+" at the registrar again")
 	}
 	if s.Phase == control.KeysAwaitingDS && s.DSTTL > 0 && !s.HasDS && on {
 		list = append(list, "the parent has removed the DS, so resolvers do not validate the zone; submit it again, see "+s.command("ds"))
@@ -103,6 +107,24 @@ func (s *state) problems(o *observation, on bool, algorithm uint8, now time.Time
 		list = append(list, o.servers.why)
 	}
 	return list, bogus
+}
+
+// wrongDS describes a DS that names none of the zone's keys. Most often, one field was mistyped.
+func (s *state) wrongDS(ds *dns.DS) string {
+	for _, k := range s.with(key.signsKeys) {
+		field := "digest"
+		switch own := k.record(s.Zone).ToDS(ds.DigestType); {
+		case ds.KeyTag == k.tag() && ds.Algorithm != k.Algorithm:
+			field = "algorithm"
+		case ds.KeyTag == k.tag():
+		case own != nil && strings.EqualFold(own.Digest, ds.Digest):
+			field = "tag"
+		default:
+			continue
+		}
+		return fmt.Sprintf("the parent's DS for key %d has a wrong %s, so validating resolvers reject the zone; replace it with the output of %s", k.tag(), field, s.command("ds"))
+	}
+	return fmt.Sprintf("the parent's DS names key %d, which does not sign the zone, so validating resolvers reject it; run geodns dnssec import with that key, or remove the DS at the registrar", ds.KeyTag)
 }
 
 func (k *Keeper) entries() []*entry {

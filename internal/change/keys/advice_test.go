@@ -1,0 +1,68 @@
+package keys
+
+import (
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/miekg/dns"
+
+	"geodns/internal/server/control"
+)
+
+func TestMistypedDS(t *testing.T) {
+	t.Parallel()
+	for name, slip := range map[string]func(*dns.DS){
+		"digest":    func(ds *dns.DS) { ds.Digest = strings.Repeat("0", len(ds.Digest)) },
+		"algorithm": func(ds *dns.DS) { ds.Algorithm = dns.RSASHA256 },
+		"tag":       func(ds *dns.DS) { ds.KeyTag++ },
+	} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, func(t *testing.T, n *internet) {
+				m := n.secure()
+				n.locked(func() {
+					ds := *n.ds[0].(*dns.DS)
+					slip(&ds)
+					n.ds[0] = &ds
+				})
+				contains(t, must(m.Signing(example)).Problems, "has a wrong "+name, "replace it with the output of geodns dnssec ds")
+			})
+		})
+	}
+}
+
+func TestReloadChecksKeyFiles(t *testing.T) {
+	t.Parallel()
+	simulate(t, func(t *testing.T, n *internet) {
+		m := n.secure()
+		time.Sleep(2 * time.Hour)
+		file := m.keyFiles("*.private")[0]
+		must(0, os.Rename(file, file+".away"))
+		contains(t, m.Reconfigure(), "a restart would stop signing")
+		must(0, os.Rename(file+".away", file))
+		if warnings := m.Reconfigure(); len(warnings) > 0 {
+			t.Errorf("after the repair: %q", warnings)
+		}
+	})
+}
+
+func TestNewDSSubmittedEarly(t *testing.T) {
+	t.Parallel()
+	simulate(t, func(t *testing.T, n *internet) {
+		m := n.secure()
+		must(m.Roll(example))
+		n.pass(time.Minute)
+		status := m.status(example)
+		contains(t, status.State, string(control.KeysRollPublish))
+		contains(t, status.Todo, "geodns dnssec export", "leave the DS")
+		s := m.state(example)
+		ds := s.with(func(k key) bool { return k.Role == next })[0].record(example).ToDS(dns.SHA256)
+		n.locked(func() { n.ds = append(n.ds, ds) })
+		if problems := must(m.Signing(example)).Problems; len(problems) > 0 {
+			t.Errorf("with both DS records: %q", problems)
+		}
+		n.locked(func() { n.ds = []dns.RR{ds} })
+		contains(t, must(m.Signing(example)).Problems, "only the new key's DS")
+	})
+}
