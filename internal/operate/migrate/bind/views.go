@@ -270,13 +270,17 @@ func (vs *views) steer(base *view, versions map[*view]version) map[string]*migra
 	differing := map[string]bool{}
 	for _, v := range order {
 		for owner, n := range versions[v] {
-			switch b := own[owner]; {
+			b := own[owner]
+			if b.accepts(n) && n.keepFamiliesOf(b) {
+				im.Differs(n.at, "%s has an address family in view %s but not in view %s; those addresses were not imported", wire.NameString([]byte(owner)), v.name, base.name)
+			}
+			switch {
 			case b == nil:
 				im.Differs(n.at, "%s is in view %s but not in view %s, and was not imported", wire.NameString([]byte(owner)), v.name, base.name)
 			case !slices.Equal(b.others, n.others) || b.kinds()[2] != n.kinds()[2] || (b.members == nil) != (n.members == nil):
 				im.Differs(n.at, "%s differs in more than addresses; apart from those, view %s gets the records of view %s", wire.NameString([]byte(owner)), v.name, base.name)
 			case b.kinds() != n.kinds():
-				im.Differs(n.at, "%s lacks an address family in view %s or %s; geodns answers it from another view", wire.NameString([]byte(owner)), v.name, base.name)
+				im.Differs(n.at, "%s lacks an address family in view %s; its clients get those addresses from view %s", wire.NameString([]byte(owner)), v.name, base.name)
 			case b.ttl != n.ttl:
 				im.Note(n.at, "%s gets the TTL of view %s for all clients", wire.NameString([]byte(owner)), base.name)
 			}
@@ -310,8 +314,21 @@ func (n *name) accepts(other *name) bool {
 	return n != nil && other != nil && n.members != nil && other.members != nil && n.kinds()[2] == other.kinds()[2]
 }
 
+// keepFamiliesOf removes the addresses of a family that base lacks, and reports whether there were any.
+// The clients of base would otherwise get them, or SERVFAIL.
+func (n *name) keepFamiliesOf(base *name) bool {
+	has, all := base.kinds(), n.members
+	n.members = nil
+	for _, m := range all {
+		if (has[0] || !m.Addr.Is4()) && (has[1] || !m.Addr.Is6()) {
+			n.members = append(n.members, m)
+		}
+	}
+	return len(n.members) < len(all)
+}
+
 // policy returns the policy that gives each view the members of its name. The last view is also for
-// all other clients.
+// all other clients, who never get the addresses of another view.
 func (vs *views) policy(groups []*view, names []*name) *migrate.Policy {
 	p := &migrate.Policy{Pos: names[0].at, Map: "views", Steer: steertxt.Steer{Policy: steertxt.PolicyNearest}}
 	key, last := "", len(groups)-1
@@ -333,7 +350,7 @@ func (vs *views) policy(groups []*view, names []*name) *migrate.Policy {
 		if order == nil {
 			order = orders[groups[last]]
 		}
-		p.Routes = append(p.Routes, migrate.Route{Selector: r.selector, Comment: r.comment, Order: order})
+		p.Routes = append(p.Routes, migrate.Route{Selector: r.selector, Comment: r.comment, Order: order, Only: true})
 	}
 	return p
 }

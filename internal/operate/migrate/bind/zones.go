@@ -263,6 +263,9 @@ func (r *zoneReader) sign(z *zone) {
 	dir := cmp.Or(z.scope.get("key-directory").word(1), ".")
 	stem := "K" + strings.ReplaceAll(strings.TrimSuffix(z.name(), "."), "/", "%2F") + ".+"
 	pattern := r.locate(dir+"/"+stem+"*.private", z.at)
+	if z.scope.get("inline-signing").value() != "no" {
+		r.im.Note(z.at, "with inline signing, BIND serves %s with a higher serial than its file has; if it has secondaries, raise the serial in the new file above theirs", z.name())
+	}
 	copied := 0
 	for _, path := range migrate.Glob(pattern) {
 		base := strings.TrimSuffix(path, ".private")
