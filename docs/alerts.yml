@@ -142,6 +142,13 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} is overloaded and drops {{ $value | humanize }} queries per second; check for a flood or a lack of CPU'
           runbook: floods.md
+      - alert: GeodnsQueryLogDrops
+        expr: rate(geodns_dnstap_dropped_total[5m]) > 0
+        for: 15m
+        labels: {severity: ticket}
+        annotations:
+          summary: '{{ $labels.instance }}: the query log loses entries; check the disk or the collector, or log only a sample'
+          runbook: runbooks/README.md
       - alert: GeodnsServfail
         expr: rate(geodns_responses_total{rcode="SERVFAIL"}[5m]) > 1
         for: 5m
@@ -259,3 +266,47 @@ groups:
         annotations:
           summary: '{{ $labels.instance }}: answers are unsteered or fail, because their signatures are missing or have expired'
           runbook: runbooks/expiring-signatures.md
+  - name: geodns-fleet
+    rules:
+      - alert: GeodnsFleetPeerSilent
+        expr: geodns_fleet_peer_problem{problem=~"silent|unreadable"}
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: '{{ $labels.instance }}: the name server {{ $labels.peer }} is {{ $labels.problem }}, so its site may have no vote'
+          runbook: runbooks/fleet.md
+      - alert: GeodnsFleetUnreached
+        expr: geodns_fleet_servers{state="unreached"} > 0
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: '{{ $labels.instance }}: no name server answers at {{ $value }} entries of fleet.join'
+          runbook: runbooks/fleet.md
+      - alert: GeodnsFleetOneWay
+        expr: geodns_fleet_peer_problem{problem="does-not-hear-us"}
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: '{{ $labels.instance }}: the name server {{ $labels.peer }} is heard, but does not hear this one; check the firewall and the keys'
+          runbook: runbooks/fleet.md
+      - alert: GeodnsFleetDuplicateName
+        expr: geodns_fleet_peer_problem{problem="duplicate-name"}
+        for: 2m
+        labels: {severity: ticket}
+        annotations:
+          summary: '{{ $labels.instance }}: two name servers are called {{ $labels.peer }}; give each its own identity.id-server'
+          runbook: runbooks/fleet.md
+      - alert: GeodnsFleetDispute
+        expr: geodns_fleet_dispute_seconds > 300
+        for: 1m
+        labels: {severity: ticket}
+        annotations:
+          summary: '{{ $labels.instance }}: some name servers find a node up and others down; geodns status shows the votes'
+          runbook: runbooks/fleet.md
+      - alert: GeodnsFleetGeographyDiffers
+        expr: geodns_fleet_peer_problem{problem="other-geography"}
+        for: 2h
+        labels: {severity: ticket}
+        annotations:
+          summary: '{{ $labels.instance }}: the name server {{ $labels.peer }} has other geolocation data, so clients can get different sites'
+          runbook: runbooks/fleet.md

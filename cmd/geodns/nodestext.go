@@ -1,7 +1,9 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -189,20 +191,24 @@ func verdictText(w *page, t *control.Target, now time.Time) string {
 	case t.Reason != "":
 		notes = append(notes, t.Reason)
 	}
+	if t.Own != "" {
+		notes = append(notes, "by the fleet's vote, though "+t.Own+" from here")
+	}
 	if t.Held {
 		notes = append(notes, "health change deferred: this server may be isolated")
 	}
 	if t.Stale {
 		notes = append(notes, "no recent probe result")
 	}
-	if t.Verdict != "up" && t.Verdict != "ineligible" && t.Successes > 0 || t.Damped && t.Verdict != "up" {
+	own := cmp.Or(t.Own, t.Verdict)
+	if own != "up" && own != "ineligible" && t.Successes > 0 || t.Damped && own != "up" {
 		note := fmt.Sprintf("%d of %d successful probes", t.Successes, t.Rise)
 		if t.Damped {
 			note += ", damped"
 		}
 		notes = append(notes, note)
 	}
-	if t.Verdict != "down" && t.Fails > 0 && !t.Held {
+	if own != "down" && t.Fails > 0 && !t.Held {
 		notes = append(notes, fmt.Sprintf("%d of %d failures", t.Fails, t.Fall))
 	}
 	if len(notes) > 0 {
@@ -231,19 +237,37 @@ func isolationNote(i *control.Isolation) string {
 	return fmt.Sprintf(", isolated (health changes deferred: %d)", i.Held)
 }
 
+// loadText formats a rate and its limit as two columns.
+func loadText(measured bool, rate float64, capacity uint64) string {
+	columns := []string{"-", "-"}
+	if measured {
+		columns[0] = fmt.Sprintf("%.1f", rate)
+	}
+	if capacity > 0 {
+		columns[1] = fmt.Sprint(capacity)
+	}
+	return strings.Join(columns, "\t")
+}
+
 // loadsText prints the tables of capacity use and of sites ramping up after recovery. Empty tables
 // are skipped.
 func loadsText(w *page, n *control.Nodes, now time.Time) {
-	w.table("CAPACITY OF\tKIND\tZONE\tANSWERS/S\tOF\tSPILLS", len(n.Loads), n.LoadsAll-len(n.Loads), "sites and nodes with a capacity", func(i int) {
+	shared, head := slices.ContainsFunc(n.Loads, func(l control.Load) bool { return l.FleetCapacity > 0 }), ""
+	if shared {
+		head = "\tFLEET\tOF\tSERVERS"
+	}
+	w.table("CAPACITY OF\tKIND\tZONE\tANSWERS/S\tOF"+head+"\tSPILLS", len(n.Loads), n.LoadsAll-len(n.Loads), "sites and nodes with a capacity", func(i int) {
 		x := &n.Loads[i]
-		rate, spills, code := "-", "no", green
-		if x.Measured {
-			rate = fmt.Sprintf("%.1f", x.Rate)
+		figures, spills, code := loadText(x.Measured, x.Rate, x.Capacity), "no", green
+		if x.Servers > 0 {
+			figures += fmt.Sprintf("\t%s\t%d", loadText(true, x.FleetRate, x.FleetCapacity), x.Servers)
+		} else if shared {
+			figures += "\t" + loadText(false, 0, x.FleetCapacity) + "\t-"
 		}
 		if x.Spill > 0 {
 			spills, code = fmt.Sprintf("%.1f%% of its clients", x.Spill), yellow
 		}
-		w.printf("%s\t%s\t%s\t%s\t%d\t%s\n", plain.Text(x.Name), x.Kind, plain.Text(x.Zone), rate, x.Capacity, w.paint(code, spills))
+		w.printf("%s\t%s\t%s\t%s\t%s\n", plain.Text(x.Name), x.Kind, plain.Text(x.Zone), figures, w.paint(code, spills))
 	})
 	w.table("RAMP OF\tNAME\tENDS IN\tGETS", len(n.Ramps), n.RampsAll-len(n.Ramps), "ramps", func(i int) {
 		x := &n.Ramps[i]

@@ -27,7 +27,7 @@ func newStatus() *cobra.Command {
 		Use:   "status",
 		Short: "Show server and node status",
 		Long: `Status shows the state of the running server, its probed nodes, sites, drains and
-steered names. Problems come first.
+steered names, and all servers of its fleet. Problems come first.
 
 With --watch it updates every second until interrupted. If the output is not a terminal,
 it prints one summary line per update.
@@ -156,6 +156,7 @@ func statusPage(out io.Writer, s *control.Status, now time.Time, colour bool) er
 	if s.Drill != nil {
 		w.remark(yellow, drillStateText(s.Drill, now))
 	}
+	fleetText(w, s.Fleet, now)
 	nodesText(w, &s.Nodes, now)
 	return w.err
 }
@@ -190,6 +191,15 @@ func serverText(w *page, s *control.Status, now time.Time) {
 	if len(s.TLS) > 0 {
 		w.printf("over TLS\t%s\n", plain.Text(strings.Join(s.TLS, " ")))
 	}
+	for _, x := range s.XDP {
+		text := x.Mode + " mode, " + plain.Count(x.Queues, "queue")
+		if x.Mode == "" {
+			text = "not in use"
+		} else if x.ZeroCopy {
+			text += ", zero copy"
+		}
+		w.printf("AF_XDP\t%s: %s\n", plain.Text(x.Interface), text)
+	}
 	if s.HTTP != "" {
 		w.printf("status page\thttp://%s/\n", plain.Text(s.HTTP))
 		w.printf("metrics\thttp://%s/metrics\n", plain.Text(s.HTTP))
@@ -198,6 +208,9 @@ func serverText(w *page, s *control.Status, now time.Time) {
 	signingLine(w, s.DNSSEC, now)
 	if note := s.UpgradeNote(); note != "" {
 		w.printf("note\t%s\n", plain.Text(note))
+	}
+	if f := s.Fleet; f != nil {
+		w.printf("fleet\t%s; %.0f queries per second in all\n", f.Summary(), f.PerSecond)
 	}
 	w.printf("watched by\t%s\n", plain.Text(s.Watch))
 	q := &s.Queries

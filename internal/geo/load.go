@@ -101,6 +101,9 @@ func (k *Keeper) Reload() (t *Table, changed bool, err error) {
 	return k.table, changed, k.err
 }
 
+// Loaded returns the Table from the last Reload, or nil.
+func (k *Keeper) Loaded() *Table { return k.last.Load().table }
+
 // Err returns the error from the last Reload.
 func (k *Keeper) Err() error { return k.last.Load().err }
 

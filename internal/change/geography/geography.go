@@ -33,12 +33,14 @@ type Data struct {
 	*geo.Keeper
 	Files config.Geo
 	Log   *slog.Logger
+
+	identity identity
 }
 
 // Open loads any configured geolocation files. The built-in data is loaded lazily, when a
 // policy first needs it. The result is usable even with an error.
 func Open(cfg *config.Config, log *slog.Logger) (*Data, error) {
-	g := &Data{geo.NewKeeper(Options(cfg)), cfg.Geo, log}
+	g := &Data{Keeper: geo.NewKeeper(Options(cfg)), Files: cfg.Geo, Log: log}
 	if !cfg.Geo.HasFiles() {
 		return g, nil
 	}

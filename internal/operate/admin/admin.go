@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"geodns/internal/base/plain"
@@ -30,6 +31,7 @@ import (
 	"geodns/internal/server"
 	"geodns/internal/server/certs"
 	"geodns/internal/server/control"
+	"geodns/internal/steer/fleet"
 	"geodns/internal/steer/monitor"
 	"geodns/internal/steer/world"
 )
@@ -56,6 +58,7 @@ type Owners struct {
 	Certificates *certs.Current
 	Geography    *geography.Data
 	Monitor      *monitor.Monitor
+	Fleet        *fleet.Fleet // nil without a fleet
 	Loss         *drill.Loss
 	Store        *persist.Store
 	Primary      *primary.Primary
@@ -74,9 +77,12 @@ type Admin struct {
 
 	meter  overview.Meter
 	alarms overview.Alarms
+	// geography identifies the geolocation data to the fleet.
+	geography atomic.Pointer[string]
 
 	mu      sync.Mutex
 	records world.Summaries[int]
+	serials world.Summaries[serials]
 }
 
 // Start begins to sample the traffic and to record what is answered, until ctx is done.
@@ -88,6 +94,10 @@ func Start(ctx context.Context, work *sync.WaitGroup, o Owners) *Admin {
 	})
 	ad.startLedger(ctx, work)
 	work.Go(func() { ad.measureTraffic(ctx) })
+	if o.Fleet != nil {
+		o.Fleet.Summarize(ad)
+		work.Go(func() { ad.reportToFleet(ctx) })
+	}
 	return ad
 }
 

@@ -22,6 +22,9 @@ func (ad *Admin) Report(q control.Question) (*explain.Report, error) {
 		}
 		return ""
 	}
+	if ad.Fleet != nil {
+		asked.Vote = ad.explainVote
+	}
 	asked.Unavailable = ad.whyUnavailable
 	r, err := explain.Explain(ad.World.Load(), ad.Publisher.Rankings().Table, &asked, draw)
 	if err != nil {

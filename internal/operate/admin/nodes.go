@@ -93,6 +93,9 @@ func TargetOf(t *monitor.Target) control.Target {
 	if t.Joining {
 		out.Verdict = health.Joining.String()
 	}
+	if t.ID != 0 && t.Voted != t.Judged.State {
+		out.Own, out.Verdict, out.Since = out.Verdict, t.Voted.String(), t.Disputed
+	}
 	return out
 }
 
@@ -193,7 +196,7 @@ func (n *names) first() []control.Name {
 func (ad *Admin) addLoads(n *control.Nodes, limit int) {
 	places := ad.Conditions.Loads()
 	slices.SortStableFunc(places, func(a, b conditions.Load) int {
-		return cmp.Or(cmp.Compare(b.Spill, a.Spill), cmp.Compare(b.Rate/float64(b.Capacity), a.Rate/float64(a.Capacity)))
+		return cmp.Or(cmp.Compare(b.Spill, a.Spill), cmp.Compare(b.Utilisation(), a.Utilisation()))
 	})
 	n.Loads, n.LoadsAll = []control.Load{}, len(places)
 	for i := range places[:min(len(places), limit)] {
@@ -211,6 +214,7 @@ func loadOf(p *conditions.Load) control.Load {
 	return control.Load{
 		Kind: KindOf(p.Node), Name: p.Name, Zone: p.Zone, Measured: p.Judged,
 		Rate: tenths(p.Rate), Capacity: p.Capacity, Spill: tenths(100 * p.Spill),
+		FleetCapacity: p.FleetCapacity, FleetRate: tenths(p.FleetRate), Servers: p.Servers,
 	}
 }
 

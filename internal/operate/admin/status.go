@@ -58,12 +58,13 @@ func (ad *Admin) status(all bool) control.Status {
 		},
 		Reasons: ad.Reasons(),
 		Warnings: append([]string{}, slices.Concat(ad.Primary.Warnings(), ad.Secondary.Warnings(now), ad.Primary.AheadWarnings(now), ad.Files.Warnings(), ad.Store.Warnings(),
-			ad.Geography.Problems(), unmatchedWarnings(w), ignoredTagWarnings(w), ad.Settings.Config().ExposedSecrets())...),
+			ad.Geography.Problems(), ad.Fleet.Status().Problems, unmatchedWarnings(w), ignoredTagWarnings(w), ad.Settings.Config().ExposedSecrets())...),
 		LastReload: reloads.Latest,
 		Removed:    ad.Store.RemovedSince(now.Add(-removedShown)),
 		Restart:    append([]string{}, reloads.Restart...),
 		Nodes:      ad.nodes(all),
 		Drill:      ad.drillState(),
+		Fleet:      ad.FleetStatus(listLimit(all)),
 	}
 	if ad.hasSteeringSecondaries() {
 		s.SecondariesNeed = newerFeatures(w)
@@ -71,6 +72,7 @@ func (ad *Admin) status(all bool) control.Status {
 	var signing []string
 	s.DNSSEC, signing = ad.Keys.Summary()
 	s.Warnings = slices.Insert(s.Warnings, 0, signing...)
+	s.Warnings = append(s.Warnings, partialLoads(s.Fleet, s.Nodes.Loads)...)
 	s.Unsteered = ad.Unsteered()
 	s.Unsteered, s.UnsteeredAll = s.Unsteered[:min(len(s.Unsteered), plain.MaxListed)], len(s.Unsteered)
 	for _, u := range s.Unsteered {
@@ -86,6 +88,11 @@ func (ad *Admin) status(all bool) control.Status {
 	s.Queries.PerSecond, s.Queries.Seconds = ad.meter.Rate()
 	for _, a := range ad.Server.Addrs() {
 		s.Listen = append(s.Listen, a.String())
+	}
+	for _, x := range ad.Server.XDP() {
+		if s.XDP = append(s.XDP, control.XDP(x)); x.Problem != "" {
+			s.Warnings = append(s.Warnings, "AF_XDP is not in use on "+x.Interface+": "+x.Problem)
+		}
 	}
 	for _, a := range ad.Server.TLSAddrs() {
 		s.TLS = append(s.TLS, a.String())
@@ -145,12 +152,18 @@ func (ad *Admin) Unsteered() []control.Unsteered {
 
 // Inventory returns the state of the sites, and of up to limit zones.
 func (ad *Admin) Inventory(limit int) overview.Inventory {
+	return ad.alarms.Inventory(ad.briefInput(), limit)
+}
+
+// briefInput is like overviewInput, with a status that has only the drill and the drains.
+func (ad *Admin) briefInput() *overview.Input {
 	s := &control.Status{Drill: ad.drillState()}
 	own, foreign := ad.Conditions.Drains()
-	for _, d := range slices.Concat(own, foreign) {
+	for i, d := range slices.Concat(own, foreign) {
 		s.Nodes.Drains = append(s.Nodes.Drains, drainOf(&d, time.Now()))
+		s.Nodes.Drains[i].Primary = i >= len(own)
 	}
-	return ad.alarms.Inventory(ad.overviewInput(s), limit)
+	return ad.overviewInput(s)
 }
 
 // Records counts the records of the served zones, except for the produced catalog.

@@ -65,6 +65,7 @@ func (c *collector) Collect(out chan<- prometheus.Metric) {
 	inventory(s, c.Inventory(MaxZones))
 	busiestZones(s, c.World.Load().Zones)
 	peers(s, c.Primary.Watcher().Status(0).Peers)
+	fleetMetrics(s, c.FleetStatus(1), c.Fleet.Status())
 	s.gauge(buildDesc, 1, c.Version, runtime.Version())
 }
 
@@ -97,6 +98,9 @@ func (c *collector) traffic(s sink) {
 	s.counters(errorsDesc, counts{"receive": n[server.ReceiveErrors], "send": n[server.SendErrors], "accept": n[server.TCPAcceptErrors]})
 	s.counters(tcpEventsDesc, counts{"accepted": n[server.TCPAccepted], "refused": n[server.TCPRefused], "evicted": n[server.TCPEvicted], "timeout": n[server.TCPTimeouts]})
 	s.counters(cookiesDesc, counts{"new": n[server.CookiesNew], "valid": n[server.CookiesValid], "invalid": n[server.CookiesInvalid]})
+	s.counters(proxyDesc, counts{"valid": n[server.Proxied], "invalid": n[server.ProxyInvalid], "unlisted": n[server.ProxyUnlisted]})
+	s.counter(loggedDesc, n[server.LogEntries])
+	s.counter(notLoggedDesc, n[server.LogDropped])
 	s.counter(tablesDesc, n[server.TablesMissing])
 	s.counter(truncatedDesc, n[server.Truncated])
 	s.counter(limitedDesc, n[server.RateLimited])
@@ -112,6 +116,13 @@ func (c *collector) traffic(s sink) {
 		s.counter(tlsRequestsDesc, n[server.TLSQueries])
 		s.counters(tlsHandshakesDesc, counts{"ok": n[server.TLSHandshakes], "failed": n[server.TLSFailed]})
 		s.gauge(tlsNotAfterDesc, float64(cert.Leaf.NotAfter.Unix()))
+	}
+	if interfaces := c.Server.XDP(); len(interfaces) > 0 {
+		for _, x := range interfaces {
+			s.gauge(xdpActiveDesc, boolValue(x.Mode != ""), x.Interface)
+		}
+		s.counter(xdpQueriesDesc, n[server.XDPQueries])
+		s.counter(xdpSlowDesc, n[server.XDPSlowReplies])
 	}
 	running, started := c.Server.Loops()
 	s.gauge(listenersDesc, float64(running))

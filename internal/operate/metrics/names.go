@@ -35,6 +35,12 @@ var (
 	tlsRequestsDesc   = desc("tls_requests_total", "Requests received over TLS; also counted as TCP. All TLS metrics are omitted if TLS is disabled.")
 	tlsHandshakesDesc = desc("tls_handshakes_total", "TLS handshakes, by result: ok, failed.", "result")
 	tlsNotAfterDesc   = desc("tls_certificate_expiry_timestamp_seconds", "Expiry time of the TLS certificate, in Unix seconds.")
+	loggedDesc        = desc("dnstap_entries_total", "Entries written to the query log.")
+	notLoggedDesc     = desc("dnstap_dropped_total", "Entries of the query log that were lost, because its output was slow or failed.")
+	proxyDesc         = desc("proxy_headers_total", "Datagrams and connections by PROXY header: valid, invalid (or missing, from a balancer), unlisted (the sender is not in proxy-allow).", "state")
+	xdpActiveDesc     = desc("xdp_active", "Whether AF_XDP serves a configured interface. All XDP metrics are omitted if there is none.", "interface")
+	xdpQueriesDesc    = desc("xdp_queries_total", "UDP queries received over AF_XDP; also counted as UDP.")
+	xdpSlowDesc       = desc("xdp_slow_responses_total", "Responses to those queries that were sent through a socket, because they needed fragments.")
 	listenersDesc     = desc("listeners_running", "Socket read loops that are running.")
 	listenersWantDesc = desc("listeners_started", "Socket read loops that should be running.")
 

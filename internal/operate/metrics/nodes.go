@@ -81,7 +81,13 @@ func (c *collector) steering(s sink) {
 			l := &loads[i]
 			labels := []string{admin.KindOf(l.Node), l.Name, l.Zone}
 			s.gauge(rateDesc, l.Rate, labels...)
-			s.gauge(capacityDesc, float64(l.Capacity), labels...)
+			if l.Capacity > 0 {
+				s.gauge(capacityDesc, float64(l.Capacity), labels...)
+			}
+			if l.FleetCapacity > 0 {
+				s.gauge(fleetRateDesc, l.FleetRate, labels...)
+				s.gauge(fleetCapacityDesc, float64(l.FleetCapacity), labels...)
+			}
 			s.gauge(spillDesc, l.Spill, labels...)
 		}
 	}

@@ -35,6 +35,9 @@ type exposure struct {
 	// that is unknown, and late is set if the reason is a lagging secondary.
 	elsewhere, doubt string
 	late             bool
+	// unmonitored lists the name servers that are not monitored, if they are the reason for doubt.
+	unmonitored []string
+	zones       map[string]bool // the zones that use the nodes, or did
 }
 
 // exposure examines nodes, and all else that belongs to the sites.
@@ -85,8 +88,9 @@ func (s *survey) exposure(nodes []*node, sites ...*site) (e exposure) {
 		unmonitored = append(unmonitored, s.unmonitored(s.byName[zone])...)
 	}
 	if slices.Sort(unmonitored); len(unmonitored) > 0 && e.doubt == "" {
-		e.doubt = "The name " + notMonitored(unmonitored) + "."
+		e.doubt, e.unmonitored = "The name "+notMonitored(unmonitored)+".", unmonitored
 	}
+	e.zones = zones
 	return e
 }
 

@@ -16,8 +16,8 @@ import (
 
 // incidents lists everything that needs attention, worst first.
 func (s *survey) incidents() []control.Incident {
-	list := slices.Concat(s.writers(), s.deadNames(false), s.deadNames(true), s.overload(), s.unavailableZones(), bogus(s.Status.DNSSEC, s.CLI), s.sitesDown(), s.unsteered(), s.secondaries(),
-		s.spills(), s.degraded(), unchecked(s.names), s.unprobed(), s.drill(), s.drains(), s.nodesDown(), s.failbacks(), s.warnings())
+	list := slices.Concat(s.writers(), s.deadNames(false), s.deadNames(true), s.overload(), s.unavailableZones(), bogus(s.Status.DNSSEC, s.CLI), s.sitesDown(), s.unsteered(), s.secondaries(), s.fleetProblems(),
+		s.spills(), s.degraded(), unchecked(s.names), s.unprobed(), s.drill(), s.drains(), s.nodesDown(), s.disputes(), s.failbacks(), s.warnings())
 	slices.SortStableFunc(list, func(a, b control.Incident) int { return worstFirst(a.Level, b.Level) })
 	// Isolation comes first, because it puts every probe result in doubt.
 	for i, x := range list {
@@ -353,13 +353,17 @@ func (s *survey) failbackAt(n *name) (cli control.CLI, sentence string) {
 func (s *survey) spills() (list []control.Incident) {
 	for _, l := range s.Status.Nodes.Loads {
 		if l.Spill > 0 {
+			tag, detail := "capacity=", fmt.Sprintf("It gets %.0f answers per second and has a capacity of %d.", l.Rate, l.Capacity)
+			if l.FleetIsFuller() {
+				tag, detail = "fleet-capacity=", fmt.Sprintf("It gets %.0f answers per second from %s, %.0f of them from this one, and has a capacity of %d.", l.FleetRate, plain.Count(l.Servers, "name server"), l.Rate, l.FleetCapacity)
+			}
 			list = append(list, control.Incident{
 				Kind: "over-capacity", Level: control.LevelWarning, Headline: s.displayName(l.Name, l.Zone) + " is at its capacity.",
-				Detail: fmt.Sprintf("It gets %.0f answers per second and has a capacity of %d.", l.Rate, l.Capacity),
+				Detail: detail,
 				Advice: []control.Advice{
 					users("Some may see delays.", "They are served by their second choice."),
 					done(fmt.Sprintf("It diverts %.0f\u00a0%% of the clients.", l.Spill), "They stay if there is no room elsewhere."),
-					todo("Add capacity if this lasts.", "Then raise capacity= in "+short(l.Zone)+"."),
+					todo("Add capacity if this lasts.", "Then raise "+tag+" in "+short(l.Zone)+"."),
 				},
 			})
 		}

@@ -39,6 +39,8 @@ type Input struct {
 	World  *world.World
 	Status *control.Status
 	Peers  control.Peers
+	// Reports holds what the other servers of the fleet report about drains, by key and server.
+	Reports map[string]map[string]DrainReport
 	// Target returns the probe target in a slot of World.Verdicts.
 	Target func(slot uint32) control.Target
 	// Zones returns the status of the named zones, and Versions the newest versions of one.
@@ -64,7 +66,7 @@ func Build(in *Input) control.Overview {
 	s := newSurvey(in)
 	o := control.Overview{
 		Server: in.Server, Version: in.Status.Version, At: in.Now, CLI: in.CLI,
-		Incidents: s.incidents(), Next: s.next(),
+		Incidents: s.incidents(), Next: s.next(), Fleet: s.placedFleet(),
 		Sites: []control.SiteView{}, SitesAll: len(s.sites),
 		Names: []control.NameView{}, NamesAll: len(s.names), ZonesAll: in.World.Zones.Len(),
 	}

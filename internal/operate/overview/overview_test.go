@@ -162,7 +162,7 @@ func scenes(t *testing.T) []scene {
 			serve(in, compile(t, strings.NewReplacer(append(replace, "example.", "other.")...).Replace(cluster)))
 		}
 	}
-	return []scene{
+	return append([]scene{
 		{name: "healthy"},
 		{name: "node down", down: "10.0.1.1", after: time.Minute},
 		{name: "site down, old answers cached", down: "10.0.1.", after: time.Minute},
@@ -242,7 +242,7 @@ func scenes(t *testing.T) []scene {
 		{name: "two writers", edit: func(in *Input) {
 			in.Status.Nodes.Sides = []control.FailoverState{{Name: "db.example.", Alarm: onset(), Writers: []string{"a", "b"}}}
 		}},
-	}
+	}, fleetScenes(ns2, secondary)...)
 }
 
 func TestIncidents(t *testing.T) {

@@ -101,9 +101,18 @@ func (s *survey) drains() (list []control.Incident) {
 	return list
 }
 
+// drained returns what a drain covers.
+func (s *survey) drained(d *control.Drain) ([]*node, []*site) {
+	return where(s.nodes, func(n *node) bool { return n.coveredBy(d) }), where(s.byLabel[d.Name], func(x *site) bool { return x.coveredBy(d) })
+}
+
+// unrecorded reports whether a drain outlived the record of answers, as after a lost store.
+func (s *survey) unrecorded(d *control.Drain) bool {
+	return s.knownSince.Sub(d.From) > time.Second && s.Now.Sub(d.From) < 24*time.Hour
+}
+
 func (s *survey) adviseOnDrain(x *control.Incident, d *control.Drain) {
-	nodes := where(s.nodes, func(n *node) bool { return n.coveredBy(d) })
-	sites := where(s.byLabel[d.Name], func(x *site) bool { return x.coveredBy(d) })
+	nodes, sites := s.drained(d)
 	affected := users("No.", "Other nodes serve them.")
 	if at := s.siteNamed(d.Name, d.Zone); at != nil && len(at.movedTo) > 0 {
 		affected.Long = sentences("They are served from "+join(at.movedTo)+".", loads(at.movedTo))
@@ -139,6 +148,7 @@ func (s *survey) canSwitchOff(d *control.Drain, nodes []*node, sites []*site) (s
 		names = append(names, x.aliases...)
 	}
 	e := s.exposure(nodes, sites...)
+	inFleet := s.askFleet(&e, d, nodes)
 	until, cached := s.deadline(e.spareExpires), e.spareExpires.After(s.Now)
 	ours := "This server's old answers have expired."
 	if cached {
@@ -159,14 +169,13 @@ func (s *survey) canSwitchOff(d *control.Drain, nodes []*node, sites []*site) (s
 		return "Unknown.", "No steered name uses it."
 	case e.late:
 		short, long = "Not yet.", e.doubt
-	case d.Primary:
+	case d.Primary && !inFleet:
 		short, long = "Unknown.", "Ask the primary, which monitors the other name servers. "+ours
 	case e.doubt != "":
 		short, long = "Unknown.", e.doubt+" "+ours
 	case cached:
 		short, long = "Not before "+until+".", "Until then, resolvers may have its addresses cached."
-	case s.knownSince.Sub(d.From) > time.Second && s.Now.Sub(d.From) < 24*time.Hour:
-		// The drain outlived the record of answers, as after a lost store.
+	case s.unrecorded(d):
 		short, long = "Unknown.", "Answers from before "+s.clock(s.knownSince)+" are not on record, and may have had a longer TTL. Check its traffic."
 	case len(e.plain) > 0:
 		short, long = "Only if unsteered names can go down.", "Other old answers have expired."

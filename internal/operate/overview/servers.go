@@ -172,6 +172,8 @@ func (s *survey) secondaries() (list []control.Incident) {
 	return list
 }
 
+const noneMonitored = "No others are monitored."
+
 func (s *survey) nameServers() control.NameServers {
 	n, waiting := control.NameServers{Level: control.LevelOK}, ""
 	for _, p := range first(s.Peers.Peers, maxEvents) {
@@ -210,13 +212,14 @@ func (s *survey) nameServers() control.NameServers {
 		n.Summary = "Up to date as of " + s.clock(oldest.Confirmed) + "."
 		n.Details = append(n.Details, "Only the primary knows whether there is a newer version")
 	case len(n.Details) == 0:
-		n.Summary, n.Details = "No others are monitored.", []string{"List secondaries under transfer.notify to see them here."}
+		n.Summary, n.Details = noneMonitored, []string{"List secondaries under transfer.notify to see them here."}
 	case len(unmonitored) > 0:
 		n.Summary = cmp.Or(waiting, "The monitored secondaries are in sync.")
 		n.Details = append(n.Details, "The name "+notMonitored(unmonitored))
 	default:
 		n.Summary = cmp.Or(waiting, "Zone versions agree.")
 	}
+	addFleet(&n, s.Status.Fleet)
 	if note := s.Status.UpgradeNote(); note != "" {
 		n.Details = append(n.Details, "Note: "+note)
 	}

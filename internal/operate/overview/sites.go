@@ -84,6 +84,9 @@ func (s *survey) judgeNode(n *node) {
 
 // reasonOf explains why a probe target is down.
 func reasonOf(t *control.Target) string {
+	if t.Own != "" {
+		return "down by the fleet's vote, though up from here"
+	}
 	if t.OK {
 		return fmt.Sprintf("recovering, %d of %d good probes", t.Successes, t.Rise)
 	}
@@ -126,7 +129,7 @@ func (s *survey) measure(x *site, recent *interval) {
 	x.Rate = recent.rate(counted.all)
 	for _, l := range first(s.Status.Nodes.Loads, control.MaxListed) {
 		if l.Measured && l.Kind == control.KindSite && l.Name == x.Label && x.zones[l.Zone] && len(x.zones) == 1 {
-			x.Rate = l.Rate
+			x.Rate, x.FleetRate, x.FleetCapacity = l.Rate, l.FleetRate, l.FleetCapacity
 		}
 	}
 	if counted.all > 0 {

@@ -135,6 +135,7 @@ func fill(v reflect.Value, text string, n int) {
 		v.SetString(text)
 	case kind == reflect.Pointer:
 		v.Set(reflect.New(v.Type().Elem()))
+		fill(v.Elem(), text, n)
 	case kind == reflect.Struct:
 		for i := range v.NumField() {
 			fill(v.Field(i), text, n)

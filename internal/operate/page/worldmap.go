@@ -25,9 +25,10 @@ func Project(at [2]float64) image.Point {
 }
 
 type worldMap struct {
-	Arcs  []arc
-	Pins  []pin
-	Moved bool
+	Arcs    []arc
+	Pins    []pin
+	Servers []serverMark
+	Moved   bool
 }
 
 // arc is a line from clients to a site.
@@ -57,7 +58,7 @@ func newArc(from, to image.Point, class string, width int) arc {
 
 // Map draws the sites and the traffic steered to them in the last minute.
 func (v *view) Map() *worldMap {
-	m := &worldMap{}
+	m := &worldMap{Servers: v.serverMarks()}
 	var total, busiest float64
 	for _, s := range v.Main {
 		total += s.Rate
@@ -102,6 +103,9 @@ func (m *worldMap) placeLabels() {
 	var taken []image.Rectangle
 	for _, p := range m.Pins {
 		taken = append(taken, image.Rectangle{Min: p.Point, Max: p.Point}.Inset(-pinRadius))
+	}
+	for _, s := range m.Servers {
+		taken = append(taken, s.Box)
 	}
 	for i := range m.Pins {
 		p := &m.Pins[i]

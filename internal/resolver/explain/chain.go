@@ -167,10 +167,7 @@ func (ch *chain) liveWhy(m *steer.Member) string {
 		return ""
 	}
 	why := m.Why
-	probes := m.Probes
-	for _, a := range m.Addresses {
-		probes = append(probes, a.Probes...)
-	}
+	probes := probesOf(m)
 	for i, p := range probes {
 		if i == maxProbes {
 			return why + fmt.Sprintf(", and %d more", len(probes)-i)

@@ -29,6 +29,7 @@ func (e *explainer) choice(c *resolver.Choice) Choice {
 	} else {
 		out.Steps = ch.addresses()
 	}
+	out.Votes, out.VotesAll = ch.votes(e.asked.Vote)
 	out.Drawn = ch.drawn
 	out.TTL = e.ttl(c)
 	out.Scope = e.choiceScope(c)

@@ -128,6 +128,9 @@ type Choice struct {
 	// RankingWhy explains how the sites were ranked, or why they were not.
 	RankingWhy string `json:"ranking-why"`
 	Steps      []Step `json:"steps"`
+	// Votes holds the first of the fleet's VotesAll votes on the records, disputed ones first.
+	Votes    []Vote `json:"votes,omitempty"`
+	VotesAll int    `json:"votes-all,omitempty"`
 	// Drawn is true if the records were chosen at random. Otherwise a given client always gets the
 	// same answer.
 	Drawn bool  `json:"drawn"`

@@ -168,6 +168,16 @@ func (c *Choice) branch(draw string) branch {
 		ranking.add(branch{key: fmt.Sprintf("%d %s", cmp.Or(k.Step, i+1), k.Site), text: cmp.Or(strings.Join(how, ", "), "location unknown")})
 	}
 	b.add(ranking)
+	if c.VotesAll > 0 {
+		votes := branch{key: "votes", text: "one for each site with a name server"}
+		for _, v := range c.Votes {
+			votes.add(branch{key: v.Address, text: "check " + v.Check + " is " + v.Text})
+		}
+		if more := c.VotesAll - len(c.Votes); more > 0 {
+			votes.add(branch{text: fmt.Sprintf("and %d more", more)})
+		}
+		b.add(votes)
+	}
 	for i := range c.Steps {
 		step := c.Steps[i].branch()
 		if c.Drawn && c.Steps[i].Step == "order" {

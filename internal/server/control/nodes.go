@@ -130,12 +130,22 @@ type Load struct {
 	Name string `json:"name"`
 	Zone string `json:"zone"` // declaring zone
 	// Measured is set after the first full interval. Rate is the answers per second that pointed to
-	// the site or node in the last interval. Capacity is the configured limit on that rate.
+	// the site or node in the last interval. Capacity is the limit on that rate, or 0.
 	Measured bool    `json:"measured"`
 	Rate     float64 `json:"answers-per-second"`
 	Capacity uint64  `json:"capacity"`
+	// FleetCapacity is the limit for all name servers together, if there is one. FleetRate estimates
+	// their answers per second, and Servers is how many of them it includes.
+	FleetCapacity uint64  `json:"fleet-capacity,omitempty"`
+	FleetRate     float64 `json:"fleet-answers-per-second,omitempty"`
+	Servers       int     `json:"servers,omitempty"`
 	// Spill is the percentage of clients sent elsewhere because of the capacity limit.
 	Spill float64 `json:"spill-percent"`
+}
+
+// FleetIsFuller reports whether the fleet's limit is the one that is closer to being reached.
+func (l *Load) FleetIsFuller() bool {
+	return l.FleetCapacity > 0 && l.FleetRate*float64(l.Capacity) >= l.Rate*float64(l.FleetCapacity) || l.Capacity == 0
 }
 
 // Ramp describes a recovered site or address whose traffic is being restored gradually.
@@ -161,8 +171,11 @@ type Target struct {
 	// zero if it has not changed since startup.
 	Verdict string    `json:"verdict"`
 	Since   time.Time `json:"since"`
-	Stale   bool      `json:"stale"`
-	Joining bool      `json:"joining"`
+	// Own is the verdict of this server's probes, if the fleet overrules it. Since is then the start
+	// of the dispute.
+	Own     string `json:"own-verdict,omitempty"`
+	Stale   bool   `json:"stale"`
+	Joining bool   `json:"joining"`
 	// Held is set if marking the target down is deferred because this server is isolated.
 	Held    bool   `json:"held"`
 	Refused string `json:"refused"` // reason for not probing, if any

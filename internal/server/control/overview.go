@@ -3,7 +3,7 @@ package control
 import "time"
 
 // Overview is the response to GET /api/v1/overview and holds all the data for the status page.
-// Times in text fields are in UTC. Rates are per second and cover only this name server.
+// Times in text fields are in UTC. Rates are per second and, except in Fleet, cover only this name server.
 type Overview struct {
 	Server  string    `json:"server"`
 	Version string    `json:"version"`
@@ -14,6 +14,7 @@ type Overview struct {
 	Changes     []Event     `json:"changes"` // newest first
 	Next        []Event     `json:"next"`    // soonest first
 	NameServers NameServers `json:"name-servers"`
+	Fleet       *Fleet      `json:"fleet,omitempty"`
 
 	// The lists are truncated, with problems first. Each has a separate field for its total count.
 	Sites    []SiteView `json:"sites"`
@@ -116,6 +117,9 @@ type SiteView struct {
 	Rate     float64 `json:"answers-per-second"`
 	Moved    float64 `json:"moved-per-second"`
 	Capacity uint64  `json:"capacity"`
+	// FleetRate and FleetCapacity are for all name servers together, with fleet-capacity=.
+	FleetRate     float64 `json:"fleet-answers-per-second,omitempty"`
+	FleetCapacity uint64  `json:"fleet-capacity,omitempty"`
 }
 
 // NodeView is the state of a node across all names that use it.

@@ -22,6 +22,10 @@ type Status struct {
 	BrokenAll int       `json:"broken-all"`
 	Queries   Queries   `json:"queries"`
 	Nodes     Nodes     `json:"nodes"`
+	// XDP lists the interfaces that are configured for AF_XDP.
+	XDP []XDP `json:"xdp,omitempty"`
+	// Fleet is omitted without a fleet.
+	Fleet *Fleet `json:"fleet,omitempty"`
 	// Drill is the running drill, or null.
 	Drill *DrillState `json:"drill"`
 	// Incidents is the summary that the status page shows: see Overview.
@@ -54,6 +58,17 @@ func (s *Status) UpgradeNote() string {
 		return ""
 	}
 	return "upgrade the secondaries first, if you have not: older releases lack " + strings.Join(s.SecondariesNeed, "; ")
+}
+
+// XDP is the state of AF_XDP on a network interface.
+type XDP struct {
+	Interface string `json:"interface"`
+	// Mode is native or generic, or empty while the UDP sockets serve the interface.
+	Mode     string `json:"mode"`
+	ZeroCopy bool   `json:"zero-copy"`
+	Queues   int    `json:"queues"`
+	// Problem explains why AF_XDP is not in use. It is also in Status.Warnings.
+	Problem string `json:"problem"`
 }
 
 // Unsteered is a zone with steering records that are not in effect.

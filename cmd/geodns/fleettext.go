@@ -1,0 +1,46 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"time"
+
+	"geodns/internal/base/plain"
+	"geodns/internal/server/control"
+)
+
+// fleetText prints the servers of the fleet, the zones in which they differ, and the disputed targets.
+func fleetText(w *page, f *control.Fleet, now time.Time) {
+	if f == nil {
+		return
+	}
+	w.table("SERVER\tSITE\tRELEASE\tHEARD\tQUERIES/S\tZONES\tSERIALS\tGEOGRAPHY\tDOWN\tSTATE", len(f.Servers), 0, "", func(i int) {
+		s := &f.Servers[i]
+		heard, figures, code := "never", "-\t-\t-\t-\t-", yellow
+		if s.Self {
+			heard = "here"
+		} else if !s.LastHeard.IsZero() {
+			heard = plain.Age(now.Sub(s.LastHeard)) + " ago"
+		}
+		if s.Heard {
+			figures = fmt.Sprintf("%.0f\t%d\t%s\t%s\t%d", s.PerSecond, s.Zones, s.Serials, cmp.Or(s.Geography, "-"), s.Down)
+		}
+		if s.State() == "ok" {
+			code = green
+		}
+		w.printf("%s\t%s\t%s\t%s\t%s\t%s\n", s.Name, s.Site, s.Release, heard, figures, w.paint(code, s.State()))
+	})
+	for _, address := range f.Unreached {
+		w.remark(yellow, "no server reached at "+address+" (fleet.join)")
+	}
+	for _, s := range f.Servers {
+		for _, z := range s.OtherSerials[:min(len(s.OtherSerials), 3)] {
+			w.remark(yellow, s.Name+" differs in "+z.String())
+		}
+		w.more(len(s.OtherSerials)-3, "zones; -o json lists them")
+	}
+	w.table("DISPUTED\tCHECK\tFOR\tVOTE", len(f.Disputes), f.DisputesAll-len(f.Disputes), "disputed targets", func(i int) {
+		v := &f.Disputes[i]
+		w.printf("%s\t%s\t%s\t%s\n", v.Address, plain.Text(v.Check), plain.Age(now.Sub(v.Since)), w.paint(yellow, plain.Text(v.String())))
+	})
+}

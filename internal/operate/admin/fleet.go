@@ -1,0 +1,133 @@
+package admin
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"geodns/internal/base/plain"
+	"geodns/internal/health"
+	"geodns/internal/server/control"
+	"geodns/internal/steer/fleet"
+	"geodns/internal/steer/monitor"
+)
+
+// FleetStatus returns the state of the fleet with up to limit disputes, or nil without a fleet.
+func (ad *Admin) FleetStatus(limit int) *control.Fleet {
+	if ad.Fleet == nil {
+		return nil
+	}
+	status := ad.Fleet.Status()
+	f := fleetOf(&status)
+	ad.addSerials(f, status.Servers)
+	var disputes []monitor.Target
+	disputes, f.DisputesAll = ad.Monitor.Disputes(limit)
+	for i := range disputes {
+		f.Disputes = append(f.Disputes, ad.voteOn(&disputes[i]))
+	}
+	return f
+}
+
+// fleetOf compares each server with this one. What a silent server last reported proves nothing.
+func fleetOf(status *fleet.Status) *control.Fleet {
+	f := &control.Fleet{Servers: []control.FleetServer{}, Unreached: append([]string{}, status.Unreached...), Disputes: []control.Vote{}}
+	var own fleet.Summary
+	if i := slices.IndexFunc(status.Servers, func(s fleet.Server) bool { return s.Self }); i >= 0 {
+		own = status.Servers[i].Summary
+	}
+	sites := map[string]bool{}
+	for _, s := range status.Servers {
+		x := control.FleetServer{
+			Name: plain.Text(s.Name), Site: plain.Text(s.Site), Release: plain.Text(s.Release), Address: s.Address.String(),
+			Self: s.Self, Heard: s.Heard, LastHeard: s.LastHeard, HearsUs: s.Self || s.Heard && s.HearsUs, Problems: []control.FleetProblem{},
+			PerSecond: float64(s.Queries), Zones: int(s.Zones), Serials: control.SerialsUnknown, Geography: plain.Text(s.Geography), Isolated: s.Isolated, Down: int(s.Down),
+		}
+		if s.Duplicate.IsValid() {
+			x.Duplicate = s.Duplicate.String()
+		}
+		current := s.Heard && s.Geography != "" && own.Geography != "" // a starting server has no summary yet
+		if current {
+			x.Serials = map[bool]string{true: control.SerialsSame, false: control.SerialsDiffer}[s.Serials == own.Serials]
+		}
+		has := map[control.FleetProblem]bool{
+			control.FleetDuplicate: s.Duplicate.IsValid(), control.FleetUnreadable: s.Unreadable, control.FleetSilent: !s.Heard && !s.Unreadable,
+			control.FleetDeaf: s.Heard && !x.HearsUs, control.FleetGeography: current && s.Geography != own.Geography,
+		}
+		for _, p := range control.FleetProblems() {
+			if has[p] {
+				x.Problems = append(x.Problems, p)
+			}
+		}
+		if f.Servers = append(f.Servers, x); s.Heard {
+			f.Heard, f.PerSecond, sites[s.Site] = f.Heard+1, f.PerSecond+x.PerSecond, true
+		}
+	}
+	f.Sites = len(sites)
+	return f
+}
+
+// partialLoads warns if a fleet-capacity= is enforced without knowing the load of all servers.
+func partialLoads(f *control.Fleet, loads []control.Load) []string {
+	var names []string
+	for _, l := range loads {
+		if l.FleetCapacity > 0 && (f == nil || l.Measured && (f.Heard < len(f.Servers) && l.Servers < len(f.Servers) || len(f.Unreached) > 0)) {
+			names = append(names, l.Name)
+		}
+	}
+	switch of := "fleet-capacity= of " + plain.List(names, 3); {
+	case names == nil:
+		return nil
+	case f == nil:
+		return []string{of + " counts only this server; with more name servers, add the \"fleet\" section to geodns.yaml"}
+	default:
+		return []string{of + " leaves out the silent servers, which may fill the whole capacity again; restore the connection to them"}
+	}
+}
+
+func (ad *Admin) voteOn(t *monitor.Target) control.Vote {
+
+	return voteOf(t, fleet.Ballot{Server: ad.Settings.Start.ServerName(), Site: ad.Settings.Config().Site, State: t.Judged.State}, ad.Fleet.Ballots(t.ID))
+}
+
+// voteOf groups the ballots on a target by site.
+func voteOf(t *monitor.Target, own fleet.Ballot, peers []fleet.Ballot) control.Vote {
+	v := control.Vote{Address: t.Node(), Check: t.Name, Zone: t.Zone, Verdict: t.Voted.String(), Own: own.State.String(), Since: t.Disputed}
+	if !t.Last.OK {
+		v.Reason = t.Last.Reason
+	}
+	ballots := append(peers, own)
+	slices.SortFunc(ballots, func(a, b fleet.Ballot) int {
+		return cmp.Or(cmp.Compare(a.Site, b.Site), cmp.Compare(a.Server, b.Server))
+	})
+	var sites health.Count
+	for len(ballots) > 0 {
+		var servers health.Count
+		label := ballots[0].Site
+		site := control.SiteVote{Site: plain.Text(label), Here: label == own.Site}
+		for ; len(ballots) > 0 && ballots[0].Site == label; ballots = ballots[1:] {
+			switch b := ballots[0]; b.State {
+			case health.Up:
+				site.Up = append(site.Up, plain.Text(b.Server))
+			case health.Down:
+				site.Down = append(site.Down, plain.Text(b.Server))
+			}
+			servers = servers.With(ballots[0].State)
+		}
+		site.Verdict, sites = servers.Majority().String(), sites.With(servers.Majority())
+		v.Sites = append(v.Sites, site)
+	}
+	v.Decided = t.Voted != health.Unknown && sites.Majority() == t.Voted
+	return v
+}
+
+// explainVote implements explain.Query.Vote.
+func (ad *Admin) explainVote(slot uint32) (text string, disputed bool) {
+	t := ad.Monitor.Target(slot)
+	switch {
+	case t.ID == 0:
+		return "", false
+	case !slices.ContainsFunc(ad.Fleet.Ballots(t.ID), func(b fleet.Ballot) bool { return b.State != health.Unknown }):
+		return fmt.Sprint(t.Voted, " without a vote: no other server reports on it"), false
+	}
+	return ad.voteOn(&t).String(), !t.Disputed.IsZero()
+}

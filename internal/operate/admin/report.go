@@ -1,0 +1,163 @@
+package admin
+
+import (
+	"context"
+	"encoding/binary"
+	"encoding/json"
+	"hash/fnv"
+	"maps"
+	"math"
+	"slices"
+	"time"
+
+	"geodns/internal/base/plain"
+	"geodns/internal/dns/wire"
+	"geodns/internal/operate/overview"
+	"geodns/internal/server/control"
+	"geodns/internal/steer/fleet"
+	"geodns/internal/steer/world"
+)
+
+// This file holds what this server reports to its fleet, and reads the same from the others.
+
+// The topics of fleet.Share. Other releases read them, so their formats must not change.
+const (
+	// topicSerials maps a zone's name to the digest of all serials (8 octets) and its own (4 octets).
+	topicSerials = "serials"
+	// topicDrains maps the keys of overview.DrainReports to their JSON.
+	topicDrains = "drains"
+)
+
+const (
+	// maxSharedSerials is the number of zones above which only their digest is compared.
+	maxSharedSerials = 100
+	shareEvery       = 2 * time.Second
+	// pauseFactor keeps the reports of a server with very many zones to a fraction of one CPU.
+	pauseFactor = 10
+)
+
+// serials sums up served zones. The digest does not depend on their order.
+type serials struct{ zones, digest uint64 }
+
+func (v *serials) add(z *world.Served) {
+	if z.Zone != nil {
+		h := fnv.New64a()
+		_, _ = h.Write(append(binary.BigEndian.AppendUint32(nil, z.Zone.Serial()), z.Apex()...))
+		v.zones, v.digest = v.zones+1, v.digest+h.Sum64()
+	}
+}
+
+func (ad *Admin) sumSerials(zones *world.Table) (sum serials) {
+	ad.mu.Lock()
+	defer ad.mu.Unlock()
+	for v := range ad.serials.Each(zones, (*serials).add) {
+		sum = serials{sum.zones + v.zones, sum.digest + v.digest}
+	}
+	return sum
+}
+
+// FleetSummary implements fleet.Summarizer. It must not delay this server's votes, so it only reads
+// what reportToFleet has prepared, or what is cheap.
+func (ad *Admin) FleetSummary() fleet.Summary {
+	geography := ad.geography.Load()
+	if geography == nil {
+		return fleet.Summary{}
+	}
+	perSecond, _ := ad.meter.Rate()
+	sum := ad.sumSerials(ad.World.Load().Zones)
+	return fleet.Summary{
+		Queries: uint64(math.Round(perSecond)), Zones: sum.zones, Serials: sum.digest, Geography: *geography,
+		Isolated: !ad.Monitor.Isolation().Since.IsZero(), Down: uint64(ad.Monitor.Counts().Down),
+	}
+}
+
+// reportToFleet shares this server's drains and serials until ctx is done.
+func (ad *Admin) reportToFleet(ctx context.Context) {
+	for {
+		start := time.Now()
+		ad.geography.Store(new(ad.Geography.Identity()))
+		ad.shareSerials()
+		if in := ad.briefInput(); slices.ContainsFunc(in.Status.Nodes.Drains, func(d control.Drain) bool { return d.Active }) {
+			values := map[string][]byte{}
+			for key, r := range overview.DrainReports(in) {
+				values[key], _ = json.Marshal(r) // the type has no field that can fail
+			}
+			ad.Fleet.Share(topicDrains, values)
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(min(20*time.Second, max(shareEvery, pauseFactor*time.Since(start)))):
+		}
+	}
+}
+
+// drainReports returns what the other servers report about drains, by key and server.
+func (ad *Admin) drainReports() map[string]map[string]overview.DrainReport {
+	all := map[string]map[string]overview.DrainReport{}
+	for key, list := range ad.Fleet.Shared(topicDrains) {
+		all[key] = map[string]overview.DrainReport{}
+		for _, shared := range list {
+			if r := (overview.DrainReport{At: shared.At}); json.Unmarshal(shared.Value, &r) == nil {
+				all[key][plain.Text(shared.Server)] = r
+			}
+		}
+	}
+	return all
+}
+
+// serialsByZone returns the serials of the served zones, or nil if there are too many.
+func serialsByZone(zones *world.Table) map[string]*uint32 {
+	if zones.Len() > maxSharedSerials {
+		return nil
+	}
+	all := map[string]*uint32{}
+	for z := range zones.Each {
+		if z.Zone != nil {
+			all[wire.NameString(z.Apex())] = new(z.Zone.Serial())
+		}
+	}
+	return all
+}
+
+// shareSerials sends each zone's serial, but only while another server's digest differs.
+func (ad *Admin) shareSerials() {
+	zones := ad.World.Load().Zones
+	digest := ad.sumSerials(zones).digest
+	if !slices.ContainsFunc(ad.Fleet.Status().Servers, func(s fleet.Server) bool { return s.Heard && !s.Self && s.Serials != digest }) {
+		return
+	}
+	values := map[string][]byte{}
+	for zone, serial := range serialsByZone(zones) {
+		values[zone] = binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint64(nil, digest), *serial)
+	}
+	ad.Fleet.Share(topicSerials, values)
+}
+
+// addSerials lists the zones that differ, for each server of which all current serials have arrived.
+func (ad *Admin) addSerials(f *control.Fleet, servers []fleet.Server) {
+	here, shared := serialsByZone(ad.World.Load().Zones), ad.Fleet.Shared(topicSerials)
+	for i, s := range servers {
+		if f.Servers[i].Serials != control.SerialsDiffer || here == nil {
+			continue
+		}
+		there := map[string]*uint32{}
+		for zone, list := range shared {
+			for _, x := range list {
+				if x.Server == s.Name && len(x.Value) >= 12 && binary.BigEndian.Uint64(x.Value) == s.Serials {
+					there[zone] = new(binary.BigEndian.Uint32(x.Value[8:]))
+				}
+			}
+		}
+		if uint64(len(there)) != s.Zones {
+			continue
+		}
+		both := maps.Clone(here)
+		maps.Copy(both, there)
+		for _, zone := range slices.Sorted(maps.Keys(both)) {
+			if a, b := there[zone], here[zone]; a == nil || b == nil || *a != *b {
+				f.Servers[i].OtherSerials = append(f.Servers[i].OtherSerials, control.FleetSerial{Zone: plain.Text(zone), There: a, Here: b})
+			}
+		}
+	}
+}

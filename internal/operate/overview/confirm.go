@@ -1,0 +1,122 @@
+package overview
+
+import (
+	"fmt"
+	"hash/fnv"
+	"net/netip"
+	"slices"
+	"time"
+
+	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zonefile"
+	"geodns/internal/server/control"
+)
+
+// DrainReport is what one name server can prove about its own answers during a drain. Other releases
+// read its JSON, so fields are only added.
+type DrainReport struct {
+	// Needed is set if it still answers with the drained nodes.
+	Needed bool `json:"needed"`
+	// CachedMillis is the time until its last old answer expires, or negative if that has happened.
+	// It is relative, so that clocks need not agree.
+	CachedMillis int64 `json:"cached-ms"`
+	// Unrecorded is set if it has no record of its answers before the drain.
+	Unrecorded bool `json:"unrecorded"`
+	// Serves lists the addresses of the zones' name servers that are its own.
+	Serves []netip.Addr `json:"serves"`
+	// At is when the report arrived.
+	At time.Time `json:"-"`
+}
+
+// maxServes keeps a report within one packet.
+const maxServes = 12
+
+// DrainReports returns this server's reports on the active drains, by key. It sends no queries.
+func DrainReports(in *Input) map[string]DrainReport {
+	local := *in
+	local.Peers, local.Secondaries = control.Peers{}, func([]byte) []netip.AddrPort { return nil }
+	s, reports := newSurvey(&local), map[string]DrainReport{}
+	for _, d := range first(where(s.ordered, func(d control.Drain) bool { return d.Active && d.Owner == "" }), maxIncidents) {
+		nodes, sites := s.drained(&d)
+		e := s.exposure(nodes, sites...)
+		reports[drainKey(&d, nodes)] = DrainReport{
+			Needed:       len(e.steered) > 0 || len(namesOf(nodes, (*node).deadNames)) > 0,
+			CachedMillis: later(e.spareExpires, d.From).Sub(s.Now).Milliseconds(),
+			Unrecorded:   s.unrecorded(&d), Serves: first(s.ownNameServers(e.zones), maxServes),
+		}
+	}
+	return reports
+}
+
+// drainKey identifies a drain among servers by its start and its nodes. Its zone would not do: a
+// secondary gets one drain for each zone.
+func drainKey(d *control.Drain, nodes []*node) string {
+	var addresses []string
+	for _, n := range nodes {
+		addresses = append(addresses, n.Addresses...)
+	}
+	slices.Sort(addresses)
+	h := fnv.New64a()
+	fmt.Fprint(h, d.Name, " ", d.From.Unix(), slices.Compact(addresses))
+	return fmt.Sprintf("%016x", h.Sum64())
+}
+
+// ownNameServers returns this server's addresses among those of the zones' NS records.
+func (s *survey) ownNameServers(zones map[string]bool) (own []netip.Addr) {
+	for zone := range zones {
+		if z := s.byName[zone]; z != nil {
+			set, _ := z.Zone.ApexNode().Set(wire.TypeNS)
+			for host := range wire.Records(set.Records) {
+				addrs, _ := s.World.Addresses(wire.AppendLower(nil, host))
+				own = append(own, where(addrs, s.Own)...)
+			}
+		}
+	}
+	slices.SortFunc(own, netip.Addr.Compare)
+	return slices.Compact(own)
+}
+
+// askFleet adds the other servers' reports on a drain to e. It returns false if there are no others.
+func (s *survey) askFleet(e *exposure, d *control.Drain, nodes []*node) bool {
+	f := s.Status.Fleet
+	if f == nil || len(f.Servers)+len(f.Unreached) < 2 {
+		return false
+	}
+	var served []netip.Addr
+	var doubt string
+	for _, address := range f.Unreached {
+		doubt = "The name server at " + address + " cannot be reached."
+	}
+	reports := s.Reports[drainKey(d, nodes)]
+	for _, x := range where(f.Servers, func(x control.FleetServer) bool { return !x.Self || x.Duplicate != "" }) {
+		r, reported := reports[x.Name]
+		switch the := "The name server " + x.Name; {
+		case x.Duplicate != "":
+			doubt = "Two name servers are called " + x.Name + "."
+		case !x.Heard:
+			doubt = the + " is silent, and may still send users there."
+		case !reported:
+			doubt = the + " has not confirmed the drain. It may not have it yet, or serve other zones."
+		case r.Needed:
+			e.elsewhere = the + " still sends users there."
+		case r.Unrecorded:
+			doubt = the + " has no record of its answers before the drain."
+		}
+		if reported {
+			e.spareExpires, served = later(e.spareExpires, r.At.Add(time.Duration(r.CachedMillis)*time.Millisecond)), append(served, r.Serves...)
+		}
+	}
+	if e.unmonitored != nil {
+		e.doubt = ""
+		if rest := where(e.unmonitored, func(host string) bool {
+			addrs, _ := s.World.Addresses([]byte(zonefile.Apex(host)))
+			return !slices.ContainsFunc(addrs, func(a netip.Addr) bool { return slices.Contains(served, a) })
+		}); rest != nil {
+			e.doubt = "The name " + notMonitored(rest) + "."
+		}
+	}
+	if doubt != "" && !e.late {
+		e.doubt = doubt
+	}
+	return true
+}

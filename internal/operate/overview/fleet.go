@@ -1,0 +1,146 @@
+package overview
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"geodns/internal/server/control"
+)
+
+// disputeTolerance is how long servers may disagree just because they probe at different times.
+const disputeTolerance = time.Minute
+
+// fleetProblems reports the other name servers that have a problem, with one incident per kind.
+func (s *survey) fleetProblems() (list []control.Incident) {
+	f := s.Status.Fleet
+	if f == nil {
+		return nil
+	}
+	for _, p := range control.FleetProblems() {
+		var names []string
+		servers := where(f.Servers, func(x control.FleetServer) bool { return slices.Contains(x.Problems, p) })
+		for _, x := range servers {
+			names = append(names, x.Name)
+		}
+		if p == control.FleetSilent {
+			names = append(names, f.Unreached...)
+		}
+		if len(names) > 0 {
+			list = append(list, s.fleetProblem(p, names, append(servers, control.FleetServer{})[0]))
+		}
+	}
+	return list
+}
+
+// fleetProblem describes a problem of the named servers, with details of the first.
+func (s *survey) fleetProblem(p control.FleetProblem, names []string, one control.FleetServer) control.Incident {
+	x := control.Incident{Kind: "fleet-" + string(p), Level: control.LevelWarning}
+	the := "The name server "
+	if len(distinct(names)) > 1 {
+		the = "The name servers "
+	}
+	mayDiffer := users("Not by itself.", "But if a node fails for only some servers, their answers can differ.")
+	switch p {
+	case control.FleetSilent:
+		x.Headline, x.Since, x.Detail = the+clause(names, "is", "are")+" silent.", one.LastHeard, s.Status.Fleet.Summary()+"."
+		x.Advice = []control.Advice{
+			users("Unknown.", "A silent server may be down, or just unreachable from here. Resolvers try the other name servers."),
+			done("It votes with the servers that it hears.", "It keeps trying to reach the others."),
+			todo("Check that geodns runs there.", "Then check that the fleet's port is open for UDP and TCP, and that the keys are the same."),
+		}
+	case control.FleetDeaf:
+		x.Headline = the + clause(names, "does", "do") + " not hear this one."
+		x.Advice = []control.Advice{mayDiffer, todo("Open the fleet's port in that direction.", "UDP from here must reach "+one.Address+", and this server's first key must be in the key file there.")}
+	case control.FleetDuplicate:
+		x.Headline, x.Detail = "Two name servers are called "+one.Name+".", "They are at "+one.Address+" and "+one.Duplicate+"."
+		x.Advice = []control.Advice{mayDiffer, todo("Rename one of them.", "Set identity.id-server in its geodns.yaml, and restart it.")}
+	case control.FleetUnreadable:
+		x.Headline, x.Detail = the+clause(names, "runs", "run")+" an incompatible release.", one.Name+" runs "+one.Release+", and this server "+s.Status.Version+"."
+		x.Advice = []control.Advice{mayDiffer, done("It votes without them.", ""), todo("Upgrade the older servers.", "")}
+	case control.FleetGeography:
+		x.Level, x.Headline, x.Detail = control.LevelNotice, the+clause(names, "has", "have")+" other geolocation data.", one.Name+" has "+one.Geography+"."
+		x.Advice = []control.Advice{
+			users("Slightly.", "A client can get a different site from each name server."),
+			todo("Use the same data everywhere.", "Copy the files that geo: names. The built-in data changes with the release."),
+		}
+	}
+	return x
+}
+
+// disputes reports the nodes that some name servers find up and others down.
+func (s *survey) disputes() []control.Incident {
+	f := s.Status.Fleet
+	if f == nil || len(f.Disputes) == 0 {
+		return nil
+	}
+	var nodes []string
+	for _, v := range f.Disputes {
+		nodes = append(nodes, s.nodeName(v.Address))
+	}
+	which := join(nodes)
+	if f.DisputesAll > len(f.Disputes) {
+		which = fmt.Sprintf("%d targets", f.DisputesAll)
+	}
+	oldest := f.Disputes[0]
+	x := control.Incident{
+		Kind: "fleet-dispute", Level: control.LevelNotice, Since: oldest.Since,
+		Headline: "The name servers disagree about " + which + ".", Detail: nodes[0] + " is " + oldest.String() + ".",
+		Advice: []control.Advice{
+			users("Possibly.", "Clients on the same network path as a failing probe may fail too."),
+			done("It follows the majority of sites.", ""),
+			todo("If this lasts, check the path from the servers that report down.", "Look for a firewall or a missing route. "+nodes[0]+" is "+oldest.String()+"."),
+		},
+	}
+	if slices.ContainsFunc(f.Disputes, func(v control.Vote) bool { return !v.Decided }) {
+		x.Advice[1] = done("Without a majority, each server follows its own probes.", "Their answers can differ. Name servers at three sites avoid a tie.")
+	}
+	if s.Now.Sub(oldest.Since) > disputeTolerance {
+		x.Level = control.LevelWarning
+	}
+	return []control.Incident{x}
+}
+
+// nodeName returns the label of the node with an address or host, or else the address.
+func (s *survey) nodeName(address string) string {
+	if i := slices.IndexFunc(s.nodes, func(n *node) bool { return slices.Contains(n.Addresses, short(address)) }); i >= 0 {
+		return s.nodes[i].Name
+	}
+	return address
+}
+
+// placedFleet returns the fleet with each server at the location of its site.
+func (s *survey) placedFleet() *control.Fleet {
+	if s.Status.Fleet == nil {
+		return nil
+	}
+	f := *s.Status.Fleet
+	f.Servers = slices.Clone(f.Servers)
+	for i := range f.Servers {
+		if x := s.siteNamed(f.Servers[i].Site, ""); x != nil {
+			f.Servers[i].At = x.At
+		}
+	}
+	return &f
+}
+
+// addFleet corrects the summary of the name servers by what they report themselves.
+func addFleet(n *control.NameServers, f *control.Fleet) {
+	if f == nil || len(f.Servers) < 2 {
+		return
+	}
+	has := func(serials string) bool {
+		return slices.ContainsFunc(f.Servers, func(x control.FleetServer) bool { return x.Serials == serials })
+	}
+	if n.Summary == noneMonitored {
+		n.Summary, n.Details = "Zone versions agree in the fleet.", nil
+	}
+	switch {
+	case n.Level != control.LevelOK:
+	case has(control.SerialsDiffer):
+		n.Summary = "Zones or their versions differ."
+	case has(control.SerialsUnknown) || len(f.Unreached) > 0:
+		n.Summary = "Some name servers do not report their zones."
+	}
+	n.Details = slices.Insert(n.Details, 0, f.Summary())
+}

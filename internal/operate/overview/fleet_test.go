@@ -1,0 +1,108 @@
+package overview
+
+import (
+	"net/netip"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"geodns/internal/server/control"
+)
+
+// inFleet returns an edit that puts the server into a fleet with ns2, which reports on drains what
+// this server does. change may then alter ns2 and its report, or drop the report by zeroing it.
+func inFleet(before func(*Input), change func(*control.FleetServer, *DrainReport)) func(*Input) {
+	return func(in *Input) {
+		if before != nil {
+			before(in)
+		}
+		f := &control.Fleet{Heard: 2, Sites: 2, Servers: []control.FleetServer{
+			{Name: "ns1", Site: "lon", Self: true, Heard: true, Serials: control.SerialsSame},
+			{Name: "ns2", Site: "nyc", Address: "10.0.2.53:7946", Heard: true, Serials: control.SerialsSame},
+		}}
+		r := DrainReport{At: in.Now, CachedMillis: -60_000, Serves: []netip.Addr{netip.MustParseAddr("10.0.2.53")}}
+		change(&f.Servers[1], &r)
+		if !f.Servers[1].Heard {
+			f.Heard, f.Sites, f.Servers[1].Serials = 1, 1, control.SerialsUnknown
+		}
+		in.Status.Fleet, in.Reports = f, map[string]map[string]DrainReport{}
+		for key := range DrainReports(in) {
+			if !r.At.IsZero() {
+				in.Reports[key] = map[string]DrainReport{"ns2": r}
+			}
+		}
+	}
+}
+
+// fleetScenes are part of TestIncidents. ns2 holds the records of that name server.
+func fleetScenes(ns2 string, secondary func(*Input)) []scene {
+	type server = control.FleetServer
+	well := func(*server, *DrainReport) {}
+	has := func(p control.FleetProblem) func(*server, *DrainReport) {
+		return func(s *server, _ *DrainReport) {
+			s.Problems, s.Heard, s.LastHeard = []control.FleetProblem{p}, p != control.FleetSilent && p != control.FleetUnreadable, onset()
+			s.Release, s.Geography = "9.0.0", "built-in 2026-01-01"
+			if p == control.FleetDuplicate {
+				s.Duplicate = "10.0.2.54:7946"
+			}
+		}
+	}
+	drained := func(name string, edit func(*Input)) scene {
+		return scene{name: "fleet, drained, " + name, records: ns2, drained: "lon", after: time.Hour, edit: edit}
+	}
+	disputed := func(v control.Vote) func(*Input) {
+		return func(in *Input) {
+			inFleet(nil, well)(in)
+			v.Address, v.Since = "10.0.1.1", onset()
+			in.Status.Fleet.Disputes, in.Status.Fleet.DisputesAll = []control.Vote{v}, 1
+		}
+	}
+	sites := []control.SiteVote{{Site: "lon", Here: true, Verdict: "up"}, {Site: "nyc", Verdict: "down"}, {Site: "tyo", Verdict: "down"}}
+	list := []scene{
+		{name: "fleet, healthy", edit: inFleet(nil, well)},
+		{name: "fleet, other serials", edit: inFleet(nil, func(s *server, _ *DrainReport) { s.Serials = control.SerialsDiffer })},
+		{name: "fleet, lasting tie", after: time.Hour, edit: disputed(control.Vote{Verdict: "up", Own: "up", Sites: sites[:2]})},
+		{name: "fleet, overruled", down: "10.0.1.1", after: time.Second, edit: disputed(control.Vote{Verdict: "down", Own: "up", Decided: true, Sites: sites})},
+		drained("confirmed", inFleet(nil, well)),
+		drained("confirmed, on a secondary", inFleet(secondary, well)),
+		drained("not confirmed", inFleet(nil, func(_ *server, r *DrainReport) { *r = DrainReport{} })),
+		drained("needed by a peer", inFleet(nil, func(_ *server, r *DrainReport) { r.Needed = true })),
+		drained("a peer's answers are cached", inFleet(nil, func(_ *server, r *DrainReport) { r.CachedMillis = 90_000 })),
+		drained("a peer has no record", inFleet(nil, func(_ *server, r *DrainReport) { r.Unrecorded = true })),
+		drained("a name server is not in the fleet", inFleet(secondary, func(_ *server, r *DrainReport) { r.Serves = nil })),
+		drained("silent peer", inFleet(nil, has(control.FleetSilent))),
+		drained("duplicate name", inFleet(nil, has(control.FleetDuplicate))),
+		drained("unreached peer", func(in *Input) {
+			inFleet(nil, well)(in)
+			in.Status.Fleet.Unreached = []string{"10.0.3.53:7946"}
+		}),
+	}
+	for _, p := range []control.FleetProblem{control.FleetDeaf, control.FleetUnreadable, control.FleetGeography} {
+		list = append(list, scene{name: "fleet, " + string(p), edit: inFleet(func(in *Input) { in.Status.Version = "1.0.0" }, has(p))})
+	}
+	return list
+}
+
+func TestDrainReports(t *testing.T) {
+	report := func(sc scene) (key string, r DrainReport) {
+		synctest.Test(t, func(t *testing.T) {
+			for key, r = range DrainReports(sc.input(t)) {
+			}
+		})
+		return key, r
+	}
+	key, r := report(scene{drained: "lon", after: time.Minute})
+	if r.Needed || r.Unrecorded || r.CachedMillis != 240_000 || !slices.Equal(r.Serves, []netip.Addr{netip.MustParseAddr("10.0.1.53")}) {
+		t.Errorf("a minute into a drain, with a TTL of 300: %+v", r)
+	}
+	if key != "fb87aca317d1d2c2" {
+		t.Errorf("the key is %s: other releases would not recognise the drain", key)
+	}
+	if _, r := report(scene{drained: "lon", down: "10.0.2.", after: time.Hour}); !r.Needed {
+		t.Errorf("with no other live node: %+v", r)
+	}
+	if other, _ := report(scene{drained: "lon", records: "www A 10.0.1.3\n"}); other == key {
+		t.Error("a drain of other nodes has the same key")
+	}
+}
