@@ -17,7 +17,7 @@ func (d *instance) startServices(ctx context.Context) error {
 	defer d.inherited.Close()
 	d.admin = admin.Start(ctx, &d.work.WaitGroup, admin.Owners{
 		Parts: &d.Parts, Process: d, Version: d.o.Version, ConfigFile: d.o.Config,
-		Server: d.server, Certificates: &d.shared.certificates, Geography: d.geography, Monitor: d.probes.Monitor, Loss: &d.probes.Loss,
+		Server: d.server, Certificates: &d.shared.certificates, Geography: d.geography, Monitor: d.probes.Monitor, Fleet: d.probes.Fleet, Loss: &d.probes.Loss,
 		Store: d.store, Primary: d.primary, Secondary: d.secondary, Files: d.files, Keys: d.keys, Exchanger: d.exchanger, Journal: &d.journal,
 	})
 	d.work.Go(func() { d.geography.Follow(ctx, d.reloadGeography) })

@@ -101,7 +101,7 @@ var mayImport = map[string][]string{
 	"internal/base/limit/limittest": {"base/limit"},
 	"internal/base/limit":           nil,
 	"internal/base/due":             nil,
-	"internal/operate/metrics":      {"base/limit", "server/control", "base/handover", "change/transfer", "change/transfer/converge", "dns/wire", "health", "health/probe", "operate/admin", "operate/page", "resolver", "server", "steer", "steer/monitor", "steer/world"},
+	"internal/operate/metrics":      {"base/limit", "server/control", "base/handover", "change/transfer", "change/transfer/converge", "dns/wire", "health", "health/probe", "operate/admin", "operate/overview", "operate/page", "resolver", "server", "steer", "steer/fleet", "steer/monitor", "steer/world"},
 	"internal/config":               {"base/plain", "dns/wire", "dns/steertxt", "dns/zonefile", "base/osfile"},
 
 	"internal/operate/page":        {"base/limit", "server/control", "resolver/explain", "base/plain"},
@@ -121,7 +121,7 @@ var mayImport = map[string][]string{
 	"internal/change/versions":           {"base/atomicfile", "change", "change/files", "change/persist", "change/publish", "change/zonedir", "dns/wire", "dns/zone", "dns/zonefile", "dns/zonemd", "server/control", "steer", "zonestore", "dns/dnssec"},
 	"internal/daemon/probing":            {"base/due", "change", "config", "dns/steertxt", "health/probe", "operate/drill", "steer/monitor", "steer/fleet", "base/handover"},
 	"internal/daemon/process":            {"config", "server"},
-	"internal/operate/admin":             {"base/atomicfile", "base/guard", "base/plain", "change", "change/files", "change/geography", "change/persist", "change/primary", "change/secondary", "change/transfer", "change/versions", "change/zonedir", "config", "dns/wire", "dns/zonefile", "health", "operate/drill", "operate/handout", "operate/overview", "resolver/explain", "server", "server/certs", "server/control", "steer", "steer/conditions", "steer/decision", "steer/monitor", "steer/world", "change/keys"},
+	"internal/operate/admin":             {"base/atomicfile", "base/guard", "base/plain", "change", "change/files", "change/geography", "change/persist", "change/primary", "change/secondary", "change/transfer", "change/versions", "change/zonedir", "config", "dns/wire", "dns/zonefile", "health", "operate/drill", "operate/handout", "operate/overview", "resolver/explain", "server", "server/certs", "server/control", "steer", "steer/conditions", "steer/decision", "steer/fleet", "steer/monitor", "steer/world", "change/keys"},
 	"internal/operate/offline":           {"base/guard", "change/geography", "change/publish", "change/zonedir", "config", "dns/zonefile", "geo", "operate/check", "operate/drill", "resolver/explain", "server/certs", "server/control", "steer", "steer/conditions", "steer/world"},
 	"internal/server/certs":              {"config", "server", "server/control"},
 	"internal/base/osfile":               nil,
