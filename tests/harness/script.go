@@ -264,6 +264,7 @@ func cmdCheck(ts *testscript.TestScript, neg bool, args []string) {
 // cmdReload makes the server read its files again.
 func cmdReload(ts *testscript.TestScript, neg bool, _ []string) {
 	server := running(ts, neg)
+	keepXDP(ts)
 	offset := len(server.Log())
 	ts.Check(server.cmd.Process.Signal(syscall.SIGHUP))
 	awaitEvent(ts, offset, "reload-finished|reload-failed")
@@ -276,6 +277,7 @@ func cmdGeodns(ts *testscript.TestScript, neg bool, args []string) {
 	if target.Kind != Geodns {
 		ts.Fatalf("%s has no such command", target.Kind)
 	}
+	keepXDP(ts)
 	var out bytes.Buffer
 	cmd := exec.Command(target.Binary, append(args, "--config", "geodns.yaml")...)
 	cmd.Dir, cmd.Stdout, cmd.Stderr = ts.MkAbs("."), &out, &out

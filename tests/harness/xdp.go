@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/miekg/dns"
+	"github.com/rogpeppe/go-internal/testscript"
 )
 
 // EnvXDP is the environment variable that runs the tests in a network namespace, where UDP queries
@@ -48,16 +49,27 @@ func divert(port int, config string) error {
 			err = errors.Join(err, os.WriteFile("/proc/sys/net/ipv4/conf/"+name+"/"+key, []byte(value), 0))
 		}
 	}
-	err = errors.Join(err, os.WriteFile("/proc/sys/net/ipv4/conf/all/rp_filter", []byte("0"), 0))
-	text, readErr := os.ReadFile(config)
-	if err := errors.Join(err, readErr); err != nil {
+	return errors.Join(err, os.WriteFile("/proc/sys/net/ipv4/conf/all/rp_filter", []byte("0"), 0), addXDPKey(port, config))
+}
+
+// addXDPKey adds a port's veth to a configuration file, unless it is there.
+func addXDPKey(port int, config string) error {
+	text, err := os.ReadFile(config)
+	key := fmt.Sprintf("xdp: {interfaces: [far%d]}", port)
+	if err != nil || strings.Contains(string(text), key) {
 		return err
 	}
-	key := "xdp: {interfaces: [" + far + "]}"
 	if rest, flow := strings.CutPrefix(string(text), "{"); flow {
 		return os.WriteFile(config, []byte("{"+key+", "+rest), 0o644)
 	}
-	return os.WriteFile(config, fmt.Appendf(text, "\n%s\n", key), 0o644)
+	return os.WriteFile(config, append([]byte(key+"\n"), text...), 0o644)
+}
+
+// keepXDP restores the key after a scenario has replaced the configuration.
+func keepXDP(ts *testscript.TestScript) {
+	if s := of(ts).server; s != nil && s.Target.XDP {
+		_ = addXDPKey(s.Port, ts.MkAbs("geodns.yaml")) // the scenario may have removed the file
+	}
 }
 
 // awaitXDP waits until a response comes back through the veth. Only AF_XDP sends one that way: the
