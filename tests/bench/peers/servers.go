@@ -1,0 +1,252 @@
+//go:build linux
+
+package main
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+)
+
+// The servers. Each has one UDP worker, and otherwise its default settings.
+const (
+	gdnsd     = "gdnsd"
+	nsd       = "nsd"
+	knot      = "knot"
+	geodns    = "geodns"
+	geodnsXDP = "geodns-xdp"
+)
+
+func serverNames() []string { return []string{gdnsd, nsd, knot, geodns, geodnsXDP} }
+
+func supports(server, workload string) bool {
+	switch server {
+	case gdnsd:
+		return workload != signed
+	case nsd, knot:
+		return !steered(workload)
+	}
+	return true
+}
+
+// setup is how to run a server: its command, and the files in its directory.
+type setup struct {
+	command []string
+	files   map[string]string
+}
+
+func gdnsdSetup(dir, workload, zone string) setup {
+	config := fmt.Sprintf("options => { listen => %s:53, udp_threads => 1, tcp_threads => 1, run_dir => %s, state_dir => %[2]s }\n", serverIP, dir)
+	if steered(workload) {
+		var names, choice, nodes string
+		for _, s := range sites {
+			names += s.name + ","
+			nodes += fmt.Sprintf("%s => [%s.1, %[2]s.2],", s.name, s.net)
+			if workload == mapped {
+				choice += fmt.Sprintf("%s => [%s],", s.continent, s.name)
+			} else {
+				choice += fmt.Sprintf("%s => [%g, %g],", s.name, s.latitude, s.longitude)
+			}
+		}
+		key := "auto_dc_coords"
+		if workload == mapped {
+			key = "map"
+		}
+		config += fmt.Sprintf("plugins => { geoip => {\n maps => { world => { geoip2_db => %s/city.mmdb, datacenters => [%s], %s => {%s} } }\n"+
+			" resources => { www => { map => world, dcmap => {%s} } }\n} }\n", filepath.Dir(dir), names, key, choice, nodes)
+		for i := range steeredNames {
+			zone += fmt.Sprintf("www%d 60 DYNA geoip!www\n", i)
+		}
+	}
+	return setup{[]string{"gdnsd", "-c", dir, "start"}, map[string]string{"config": config, "zones/" + origin: zone}}
+}
+
+func nsdSetup(dir, zone string) setup {
+	// NSD drops responses over its rate limit, so the limit is off.
+	config := fmt.Sprintf(`server:
+  ip-address: %s
+  server-count: 1
+  rrl-ratelimit: 0
+  username: ""
+  database: ""
+  pidfile: ""
+  zonesdir: %s
+  xfrdir: %[2]s
+  xfrdfile: xfrd
+  zonelistfile: list
+remote-control:
+  control-enable: no
+zone:
+  name: %s
+  zonefile: zone
+`, serverIP, dir, origin)
+	return setup{[]string{"nsd", "-d", "-c", "config"}, map[string]string{"config": config, "zone": zone}}
+}
+
+func knotSetup(dir, zone string) setup {
+	config := fmt.Sprintf(`server:
+  listen: %s
+  udp-workers: 1
+  tcp-workers: 1
+  background-workers: 1
+  rundir: %s
+database:
+  storage: %[2]s
+zone:
+  - domain: %s
+    file: %[2]s/zone
+`, serverIP, dir, origin)
+	return setup{[]string{"knotd", "-c", "config"}, map[string]string{"config": config, "zone": zone}}
+}
+
+func (b *bench) geodnsSetup(server, workload, zone string) setup {
+	config := fmt.Sprintf("listen: [\"%s:53\"]\nworkers: 1\nzones: zones\nstore: geodns.db\ncontrol: control.sock\n", serverIP)
+	if server == geodnsXDP {
+		config += "xdp: {interfaces: [server]}\n"
+	}
+	if steered(workload) {
+		config += "geo: {database: ../city.mmdb}\n"
+		policy := "v=steer1; policy=nearest"
+		if workload == mapped {
+			policy += "; map=world"
+		}
+		for _, s := range sites {
+			zone += fmt.Sprintf("%s._site TXT \"v=site1; net=%s.0/24; at=%g,%g\"\n", s.name, s.net, s.latitude, s.longitude)
+			if workload == mapped {
+				zone += fmt.Sprintf("world._map TXT \"v=map1; order=%s; continent=%s\"\n", s.name, s.continent)
+			}
+			for i := range steeredNames {
+				zone += fmt.Sprintf("www%d 60 A %s.1\nwww%[1]d 60 A %[2]s.2\n", i, s.net)
+			}
+		}
+		for i := range steeredNames {
+			zone += fmt.Sprintf("www%d._steer TXT %q\n", i, policy)
+		}
+	}
+	return setup{[]string{b.geodns, "serve", "--config", "geodns.yaml"}, map[string]string{"geodns.yaml": config, "zones/" + origin + ".zone": zone}}
+}
+
+// process is a running server, which leads a process group.
+type process struct {
+	pid  int
+	dir  string
+	done chan struct{}
+}
+
+func (b *bench) start(server, workload string) (*process, error) {
+	dir, err := os.MkdirTemp(b.dir, server)
+	if err != nil {
+		return nil, err
+	}
+	zone := plainZone()
+	if workload == signed {
+		text, err := os.ReadFile(filepath.Join(b.dir, "signed"))
+		if zone = string(text); err != nil {
+			return nil, err
+		}
+	}
+	var s setup
+	switch server {
+	case gdnsd:
+		s = gdnsdSetup(dir, workload, zone)
+	case nsd:
+		s = nsdSetup(dir, zone)
+	case knot:
+		s = knotSetup(dir, zone)
+	default:
+		s = b.geodnsSetup(server, workload, zone)
+	}
+	err = os.Mkdir(filepath.Join(dir, "zones"), 0o755)
+	for name, text := range s.files {
+		err = errors.Join(err, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644))
+	}
+	log, logErr := os.Create(filepath.Join(dir, "log"))
+	if err := errors.Join(err, logErr); err != nil {
+		return nil, err
+	}
+	defer log.Close()
+	cmd := exec.Command(s.command[0], s.command[1:]...)
+	cmd.Dir, cmd.Stdout, cmd.Stderr = dir, log, log
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
+	if err := b.server.do(cmd.Start); err != nil {
+		return nil, err
+	}
+	p := &process{pid: cmd.Process.Pid, dir: dir, done: make(chan struct{})}
+	go func() {
+		_ = cmd.Wait()
+		close(p.done)
+	}()
+	return p, nil
+}
+
+func (p *process) log() string {
+	text, _ := os.ReadFile(filepath.Join(p.dir, "log"))
+	return string(text)
+}
+
+func (p *process) exited() bool {
+	select {
+	case <-p.done:
+		return true
+	default:
+		return false
+	}
+}
+
+func (p *process) stop() {
+	_ = syscall.Kill(-p.pid, syscall.SIGTERM)
+	select {
+	case <-p.done:
+	case <-time.After(patience):
+		_ = syscall.Kill(-p.pid, syscall.SIGKILL)
+	}
+}
+
+// members returns the /proc directories of the process group.
+func (p *process) members() (dirs []string) {
+	all, _ := filepath.Glob("/proc/[0-9]*")
+	for _, dir := range all {
+		pid, _ := strconv.Atoi(filepath.Base(dir))
+		if group, _ := syscall.Getpgid(pid); group == p.pid {
+			dirs = append(dirs, dir)
+		}
+	}
+	return dirs
+}
+
+// pin moves every thread to a CPU.
+func (p *process) pin(cpu int) error {
+	for _, dir := range p.members() {
+		threads, _ := os.ReadDir(dir + "/task")
+		for _, thread := range threads {
+			id, _ := strconv.Atoi(thread.Name())
+			if err := pin(id, cpu); err != nil && !errors.Is(err, syscall.ESRCH) {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+var pss = regexp.MustCompile(`\nPss: +(\d+) kB`)
+
+// mib returns the proportional set size of the process group.
+func (p *process) mib() (sum float64) {
+	for _, dir := range p.members() {
+		text, _ := os.ReadFile(dir + "/smaps_rollup")
+		if m := pss.FindSubmatch(text); m != nil {
+			kib, _ := strconv.Atoi(string(m[1]))
+			sum += float64(kib) / 1024
+		}
+	}
+	return sum
+}
+
+func ours(server string) bool { return strings.HasPrefix(server, geodns) }
