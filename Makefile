@@ -16,7 +16,7 @@ GO      ?= go
 LDFLAGS := -s -w -X main.version=$(VERSION)
 
 .DEFAULT_GOAL := build
-.PHONY: build install laptops run package test test-packages bench-restart lint bench fuzz conformance timings chaos pgo world land pictures clean help
+.PHONY: build install laptops run package test test-packages bench-restart bench-peers lint bench fuzz conformance timings chaos pgo world land pictures clean help
 
 build: ## build bin/geodns (the default target)
 	CGO_ENABLED=0 $(GO) build -trimpath -buildvcs=false -ldflags '$(LDFLAGS)' -o '$(BIN)' ./cmd/geodns
@@ -55,6 +55,10 @@ test-packages: ## as root: test the packages and the container under a booted sy
 bench-restart: ## as root: count the queries that systemctl restart loses under load
 	scripts/deps tests/packages/needs
 	$(GO) test -tags packages -run '^$$' -bench Restart -benchtime 20x ./tests/packages
+
+bench-peers: build ## as root, on an idle machine: compare with gdnsd, NSD and Knot; PEERS=-h lists the options
+	scripts/deps
+	PATH=$$PATH:/usr/sbin $(GO) run ./tests/bench/peers -geodns '$(BIN)' $(PEERS)
 
 lint: ## check formatting, and run vet, staticcheck and the project's own checks
 	scripts/lint
