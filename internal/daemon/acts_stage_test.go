@@ -37,6 +37,7 @@ type stage struct {
 	// catalogs are consumed.
 	strip, follow bool
 	wildcard      bool // updates are granted by a wildcard
+	fleet         bool // the server is in a fleet whose other server never answers
 	providers     []*actsPrimary
 	owners        map[string]*actsPrimary
 }
@@ -159,6 +160,9 @@ func (x *stage) configure() {
 			secondary += fmt.Sprintf("  - {zone: %s.test, primaries: [%q]}\n", name, x.primary.at)
 		}
 	}
+	if x.fleet {
+		secondary += fmt.Sprintf("site: ams\nfleet: {listen: \"%[1]s:5396\", join: [\"%[1]s:5395\"], key-file: fleet.key}\n", x.host)
+	}
 	var consume []string
 	for _, p := range x.providers {
 		if x.follow {
@@ -182,6 +186,18 @@ catalog: {produce: own.cat, consume: [%[4]s]}
 zone:
 %[5]ssecondary:
 %[6]s`, x.at, actsSecret, x.strip, strings.Join(consume, ", "), zones, secondary))
+}
+
+// switchFleet joins or leaves a fleet, which waits for a restart, or replaces the key.
+func (x *stage) switchFleet(_ *actedZone, n int) {
+	x.reload()
+	x.write(filepath.Join(x.dir, "fleet.key"), strings.Repeat(fmt.Sprint(n), 42)+"A=\n")
+	x.fleet = n < 6
+	x.configure()
+	if x.reload(); n%2 == 0 {
+		x.server.stop()
+		x.start()
+	}
 }
 
 func (x *stage) control() *control.Client {

@@ -68,6 +68,7 @@ func failedOnce() []string {
 		"address@seeded.0; node@seeded.0; address@seeded.1; address@seeded.2",
 		// Maps, pools and drains of one name.
 		"map@seeded.1; pool@seeded.1; drain@seeded.6; node@seeded.0; address@seeded.0; kill@seeded.0",
+		"fleet@plain.0; upgrade@plain.0; fleet@plain.7; upgrade@plain.0", // the server could not resume without a key
 		// The corrected file was refused.
 		"update@seeded.0; steering@seeded.2; rollback@seeded.0; restart@seeded.0; check@seeded.0",
 		"steering@plain.2; rollback@plain.0; updates@plain.0; check@plain.0",

@@ -4,11 +4,13 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"io"
 	"net"
 	"net/netip"
 	"slices"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"geodns/internal/base/handover"
@@ -25,11 +27,24 @@ const (
 	maxStream      = 3 << 20 // bytes that are read from one connection
 )
 
+type udpConn interface {
+	ReadFromUDP([]byte) (int, *net.UDPAddr, error)
+	WriteToUDPAddrPort([]byte, netip.AddrPort) (int, error)
+	SetReadBuffer(int) error
+	io.Closer
+	syscall.Conn
+}
+
+type dialer interface {
+	DialContext(ctx context.Context, network, address string) (net.Conn, error)
+}
+
 // transport implements memberlist.Transport on sockets that an upgrade can pass on.
 type transport struct {
 	listen, advertise netip.AddrPort
-	udp               *net.UDPConn
+	udp               udpConn
 	tcp               net.Listener
+	dialer            dialer
 	problems          *problems
 	packets           chan *memberlist.Packet
 	streams           chan net.Conn
@@ -46,6 +61,7 @@ type transport struct {
 // openTransport binds the sockets, unless they are inherited. It does not read from them yet.
 func openTransport(listen, advertise netip.AddrPort, inherited *handover.Sockets, p *problems) (*transport, error) {
 	t := &transport{listen: listen, advertise: advertise, problems: p, packets: make(chan *memberlist.Packet), streams: make(chan net.Conn)}
+	t.dialer = &net.Dialer{LocalAddr: &net.TCPAddr{IP: listen.Addr().AsSlice()}} // the address that peers' firewalls allow
 	var err error
 	t.tcp, err = inherited.Listener(handover.Name("fleet tcp", listen), func() (net.Listener, error) { return net.Listen("tcp", listen.String()) })
 	if err != nil {
@@ -174,10 +190,10 @@ func (t *transport) WriteTo(b []byte, address string) (time.Time, error) {
 	return time.Now(), err
 }
 
-// DialTimeout connects from the listen address, which is the one that peers' firewalls allow.
 func (t *transport) DialTimeout(address string, timeout time.Duration) (net.Conn, error) {
-	d := net.Dialer{Timeout: timeout, LocalAddr: &net.TCPAddr{IP: t.listen.Addr().AsSlice()}}
-	c, err := d.DialContext(t.ctx, "tcp", address)
+	ctx, cancel := context.WithTimeout(t.ctx, timeout)
+	defer cancel()
+	c, err := t.dialer.DialContext(ctx, "tcp", address)
 	if err != nil {
 		return nil, err
 	}

@@ -1,0 +1,127 @@
+package monitor
+
+import (
+	"net/netip"
+	"slices"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"geodns/internal/health"
+)
+
+// drill covers every node while it is set.
+type drill struct{ atomic.Bool }
+
+func (d *drill) Touched(string) bool { return d.Load() }
+
+// tell makes two other sites report a state for a slot's target. Unknown withdraws their votes.
+func (b *bench) tell(slot uint32, s health.State) {
+	one := health.Count{}.With(s)
+	b.m.SetTallies([]health.TargetID{b.m.Target(slot).ID}, []health.Tally{health.Tally{}.WithSite(one, false).WithSite(one, false)})
+	time.Sleep(2 * quiet)
+}
+
+// wantVote checks the published state, and what the peers are told.
+func (b *bench) wantVote(slot uint32, published, ballot health.State, when string) {
+	b.t.Helper()
+	list := b.publications()
+	if got, told := list[len(list)-1].v.State(slot), b.m.Ballots([]health.TargetID{b.m.Target(slot).ID})[0]; got != published || told != ballot {
+		b.t.Errorf("%s: published %v and told %v, want %v and %v", when, got, told, published, ballot)
+	}
+}
+
+func TestVotedVerdictsArePublishedAndOwnOnesTold(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, d := run(t, nil), &drill{}
+		b.m.EnableVoting(d, false)
+		slot := b.m.Bind(program(t, webCheck, addr(1)), nil)[0]
+		b.serve()
+		b.tell(slot, health.Up)
+		if b.wantVote(slot, health.Up, health.Up, "agreed"); b.m.Verdicts().Troubled(slot) {
+			t.Error("the TTL drops although all agree")
+		}
+
+		b.tell(slot, health.Down)
+		b.wantVote(slot, health.Down, health.Up, "reachable only from here")
+		list, total := b.m.Disputes(5)
+		if _, outcome := b.m.LastProbe(slot); outcome != health.Passed || !b.m.Verdicts().Troubled(slot) || b.m.Counts().Down != 1 ||
+			total != 1 || list[0].Voted != health.Down || time.Since(list[0].Disputed) != 2*quiet || b.m.Export()[0].Target.State != health.Up {
+			t.Errorf("outcome %v, disputes %+v, saved %+v", outcome, list, b.m.Export())
+		}
+
+		b.tell(slot, health.Up)
+		b.set(true, addr(1))
+		time.Sleep(5 * time.Second)
+		if b.wantVote(slot, health.Up, health.Down, "blind"); !b.m.Verdicts().Troubled(slot) {
+			t.Error("the TTL does not drop")
+		}
+		d.Store(true)
+		time.Sleep(2 * sweep)
+		b.wantVote(slot, health.Down, health.Unknown, "drilled")
+		d.Store(false)
+		b.tell(slot, health.Unknown)
+		b.wantVote(slot, health.Down, health.Down, "hearing nobody")
+		if _, total := b.m.Disputes(5); total > 0 {
+			t.Error("the dispute goes on")
+		}
+	})
+}
+
+func TestEditedCheckKeepsTheVote(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := run(t, nil)
+		b.m.EnableVoting(&drill{}, false)
+		b.set(true, addr(1))
+		old := b.m.Bind(program(t, webCheck, addr(1)), nil)
+		b.serve()
+		b.tell(old[0], health.Up)
+		slot := b.m.Bind(program(t, webCheck+"; expect=ok", addr(1)), nil)[0]
+		b.m.Unbind(old)
+		b.publish() // as serving the new zone does
+		time.Sleep(editWait)
+		b.wantVote(slot, health.Up, health.Down, "while the peers catch up")
+		time.Sleep(5 * time.Second)
+		b.wantVote(slot, health.Down, health.Down, "if they never do")
+	})
+}
+
+func TestRestoredVerdictsAbstainExceptInAnUpgrade(t *testing.T) {
+	for _, want := range []health.State{health.Unknown, health.Down} {
+		synctest.Test(t, func(t *testing.T) {
+			b, p := run(t, nil), program(t, webCheck, addr(1))
+			b.m.EnableVoting(&drill{}, false)
+			b.silent[addr(1)] = true
+			key := Key{Addr: addr(1), Check: p.Checks[0].Check.String()}
+			b.m.Restore([]SavedVerdict{{Key: key, Target: health.Target{State: health.Down, Fails: 3, Seen: time.Now()}}})
+			if want == health.Down {
+				b.m.RestoreAgents(nil)
+			}
+			ids := []health.TargetID{health.IdentifyTarget(key.Addr, key.Check)}
+			b.m.SetTallies(ids, []health.Tally{{Sites: health.Count{Up: 2}}})
+			slot := b.m.Bind(p, nil)[0]
+			if got, told := b.m.Verdicts().State(slot), b.m.Ballots(ids)[0]; got != health.Up || told != want {
+				t.Errorf("published %v and told %v, want up and %v", got, told, want)
+			}
+		})
+	}
+}
+
+func TestRosterOmitsWhatServersSeeDifferently(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := run(t, func(a netip.Addr, _ bool) string { return map[netip.Addr]string{addr(9): "refused"}[a] })
+		b.m.EnableVoting(&drill{}, false)
+		for _, check := range []string{"tcp; port=80; vote=no", "agent; port=1", "file; use=x", "mysql; use=x; role=writable"} {
+			b.m.Bind(program(t, "v=check1; type="+check, addr(1)), nil)
+		}
+		b.m.Bind(program(t, webCheck, addr(9), netip.MustParseAddr("127.0.0.1"), netip.MustParseAddr("169.254.0.1"), netip.IPv6Loopback()), nil)
+		slots := b.m.Bind(program(t, webCheck, addr(3), addr(2)), nil)
+		if got, want := b.m.Roster(), []health.TargetID{b.m.Target(slots[1]).ID, b.m.Target(slots[0]).ID}; !slices.Equal(got, want) {
+			t.Errorf("roster %v, want %v", got, want)
+		}
+		if b.m.Unbind(slots); len(b.m.Roster()) > 0 {
+			t.Errorf("roster %v after Unbind", b.m.Roster())
+		}
+	})
+}
