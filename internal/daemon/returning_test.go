@@ -20,8 +20,8 @@ import (
 	"geodns/tests/harness"
 )
 
-// fleet is a primary (server 0) and its secondaries. Its zone has a node in lon and one in nyc.
-type fleet struct {
+// nameServers is a primary (server 0) and its secondaries. Its zone has a node in lon and one in nyc.
+type nameServers struct {
 	t     *testing.T
 	ns    []*inProcess
 	port  uint16
@@ -30,9 +30,9 @@ type fleet struct {
 
 const lonNode, nycNode = "127.78.1.1", "127.78.2.1"
 
-// newFleet configures the servers, and starts the nodes. settings is added to the primary's configuration.
-func newFleet(t *testing.T, servers int, settings string) *fleet {
-	f := &fleet{t: t, port: harness.FreePort(t).Port(), nodes: map[string]net.Listener{}}
+// newNameServers configures the servers, and starts the nodes. settings is added to the primary's configuration.
+func newNameServers(t *testing.T, servers int, settings string) *nameServers {
+	f := &nameServers{t: t, port: harness.FreePort(t).Port(), nodes: map[string]net.Listener{}}
 	var at []netip.AddrPort
 	var notify []string
 	for i := range servers {
@@ -72,14 +72,14 @@ db._steer TXT "v=steer1; policy=failover; order=lon,nyc; failback=manual"
 	return f
 }
 
-func (f *fleet) must(err error) {
+func (f *nameServers) must(err error) {
 	f.t.Helper()
 	if err != nil {
 		f.t.Fatal(err)
 	}
 }
 
-func (f *fleet) power(node string) {
+func (f *nameServers) power(node string) {
 	l, err := net.Listen("tcp", fmt.Sprintf("%s:%d", node, f.port))
 	f.must(err)
 	f.nodes[node] = l
@@ -91,7 +91,7 @@ func (f *fleet) power(node string) {
 	}()
 }
 
-func (f *fleet) start(servers ...int) {
+func (f *nameServers) start(servers ...int) {
 	f.t.Helper()
 	for _, i := range servers {
 		f.must(f.ns[i].start())
@@ -99,7 +99,7 @@ func (f *fleet) start(servers ...int) {
 }
 
 // await waits until view returns want for each of the servers.
-func (f *fleet) await(view func(int) string, want string, servers ...int) {
+func (f *nameServers) await(view func(int) string, want string, servers ...int) {
 	f.t.Helper()
 	for _, i := range servers {
 		for end := time.Now().Add(harness.Patience); view(i) != want; time.Sleep(2 * time.Millisecond) {
@@ -110,14 +110,14 @@ func (f *fleet) await(view func(int) string, want string, servers ...int) {
 	}
 }
 
-func (f *fleet) now(view func(int) string, want string, server int) {
+func (f *nameServers) now(view func(int) string, want string, server int) {
 	f.t.Helper()
 	if got := view(server); got != want {
 		f.t.Fatalf("server %d: %q, want %q\n%s", server, got, want, f.ns[server].log)
 	}
 }
 
-func (f *fleet) step(name string) func(int) string {
+func (f *nameServers) step(name string) func(int) string {
 	return func(i int) string {
 		for _, s := range activeSides(f.ns[i].d.Conditions) {
 			if s.Owner == name+".a.example." {
@@ -129,13 +129,13 @@ func (f *fleet) step(name string) func(int) string {
 }
 
 // delays describes the active step of www, its failback timer and the ramps.
-func (f *fleet) delays(i int) string {
+func (f *nameServers) delays(i int) string {
 	k := f.ns[i].d.Conditions
 	timer := slices.ContainsFunc(activeSides(k), func(s conditions.ActiveSide) bool { return !s.Back.IsZero() })
 	return fmt.Sprintf("%s, timer %t, %d ramps", f.step("www")(i), timer, len(k.Ramping()))
 }
 
-func (f *fleet) drains(i int) string {
+func (f *nameServers) drains(i int) string {
 	local, foreign := f.ns[i].d.Conditions.Drains()
 	var list []string
 	for _, d := range append(local, foreign...) {
@@ -146,26 +146,26 @@ func (f *fleet) drains(i int) string {
 }
 
 // serial returns whether a server has the primary's serial.
-func (f *fleet) serial(i int) string {
+func (f *nameServers) serial(i int) string {
 	apex := []byte(zonefile.Apex("a.example."))
 	z := f.ns[i].d.Publisher.Serving(apex)
 	return fmt.Sprint(z != nil && z.Serial() == f.ns[0].d.Publisher.Serving(apex).Serial())
 }
 
-func (f *fleet) drain(server int, name, reason string) {
+func (f *nameServers) drain(server int, name, reason string) {
 	f.t.Helper()
 	_, err := f.ns[server].d.admin.Drain(control.DrainRequest{Name: name, Reason: reason, Seconds: 3600, Force: true})
 	f.must(err)
 }
 
-func (f *fleet) undrain(name string) {
+func (f *nameServers) undrain(name string) {
 	f.t.Helper()
 	_, err := f.ns[0].d.admin.Undrain(control.UndrainRequest{Name: name})
 	f.must(err)
 }
 
 // lose stops a server and deletes the files of its store that match a pattern.
-func (f *fleet) lose(server int, pattern string) {
+func (f *nameServers) lose(server int, pattern string) {
 	f.ns[server].stop()
 	list, _ := filepath.Glob(filepath.Join(f.ns[server].dir, "store", pattern))
 	for _, name := range list {
@@ -174,7 +174,7 @@ func (f *fleet) lose(server int, pattern string) {
 }
 
 // backUp copies the primary's store, and returns a function that restores the files that match a pattern.
-func (f *fleet) backUp(pattern string) (restore func()) {
+func (f *nameServers) backUp(pattern string) (restore func()) {
 	f.ns[0].stop()
 	list, _ := filepath.Glob(filepath.Join(f.ns[0].dir, "store", pattern))
 	backup := f.t.TempDir()
@@ -199,7 +199,7 @@ func TestServerReturnsWithItsSite(t *testing.T) {
 	}{{"primary", 0, 1, ""}, {"secondary", 1, 0, ""}, {"new secondary", 1, 0, "*"}} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
-			f := newFleet(t, 2, "")
+			f := newNameServers(t, 2, "")
 			f.start(0, 1)
 			f.await(f.delays, "lon, timer false, 0 ramps", 0, 1)
 			f.ns[tt.server].stop()
@@ -225,7 +225,7 @@ func TestDrainsOutliveTheStore(t *testing.T) {
 	for _, pattern := range []string{"*", "db"} {
 		t.Run("lost "+pattern, func(t *testing.T) {
 			t.Parallel()
-			f := newFleet(t, 3, "")
+			f := newNameServers(t, 3, "")
 			f.start(0, 1, 2)
 			f.drain(0, "nyc", "cancelled")
 			f.await(f.drains, "nyc cancelled", 1, 2)
@@ -243,7 +243,7 @@ func TestDrainsOutliveTheStore(t *testing.T) {
 		})
 		t.Run("older "+pattern, func(t *testing.T) {
 			t.Parallel()
-			f := newFleet(t, 2, "")
+			f := newNameServers(t, 2, "")
 			f.start(0, 1)
 			f.drain(0, "lon", "cancelled")
 			f.await(f.step("db"), "nyc", 1)
@@ -266,7 +266,7 @@ func TestDrainsOutliveTheStore(t *testing.T) {
 	}
 	t.Run("late secondary", func(t *testing.T) {
 		t.Parallel()
-		f := newFleet(t, 2, "")
+		f := newNameServers(t, 2, "")
 		f.start(0, 1)
 		f.drain(0, "lon", "repair")
 		f.drain(0, nycNode, "cancelled meanwhile")
@@ -282,7 +282,7 @@ func TestDrainsOutliveTheStore(t *testing.T) {
 	})
 	t.Run("secondary starts meanwhile", func(t *testing.T) {
 		t.Parallel()
-		f := newFleet(t, 2, "")
+		f := newNameServers(t, 2, "")
 		f.start(0, 1)
 		f.drain(0, "lon", "repair")
 		f.await(f.drains, "lon repair", 1)
@@ -311,7 +311,7 @@ func TestDrainsOutliveTheStore(t *testing.T) {
 	})
 	t.Run("stale secondary", func(t *testing.T) {
 		t.Parallel()
-		f := newFleet(t, 2, "")
+		f := newNameServers(t, 2, "")
 		f.start(0, 1)
 		f.drain(0, "lon", "cancelled")
 		f.await(f.drains, "lon cancelled", 1)
@@ -325,7 +325,7 @@ func TestDrainsOutliveTheStore(t *testing.T) {
 	})
 	t.Run("dynamic zone", func(t *testing.T) {
 		t.Parallel()
-		f := newFleet(t, 2, "zone: {a.example: {updates: [{key: x.}]}}")
+		f := newNameServers(t, 2, "zone: {a.example: {updates: [{key: x.}]}}")
 		f.start(0, 1)
 		f.drain(0, "lon", "repair")
 		f.await(f.drains, "lon repair", 1)
@@ -340,7 +340,7 @@ func TestDrainsOutliveTheStore(t *testing.T) {
 // A server that is among its own nodes does not find itself down while it starts or stops.
 func TestServerProbesItself(t *testing.T) {
 	at := harness.FreePort(t)
-	f := &fleet{t: t, ns: []*inProcess{{dir: t.TempDir()}}}
+	f := &nameServers{t: t, ns: []*inProcess{{dir: t.TempDir()}}}
 	p := f.ns[0]
 	t.Cleanup(p.stop)
 	p.put(t, "geodns.yaml", fmt.Sprintf("listen: [%q]\nhttp: \"\"\ncontrol: \"\"\nstore: db\nzones: .\nwatch: off\nstart-wait: 1m\nprobe-allow: [127.0.0.0/8]\n", at))
@@ -357,7 +357,7 @@ func TestServerProbesItself(t *testing.T) {
 // After any commands, restarts and losses of either store, both servers have exactly the drains in force.
 func TestDrainsUnderRandomActs(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
-	f := newFleet(t, 2, "")
+	f := newNameServers(t, 2, "")
 	f.start(0, 1)
 	inForce := map[string]string{}
 	for i := range 30 {
