@@ -188,11 +188,10 @@ func verdictText(w *page, t *control.Target, now time.Time) string {
 		notes = append(notes, "not probed: "+t.Refused)
 	case t.Joining:
 		notes = append(notes, "excluded from answers until its first probe completes")
+	case t.Own != "":
+		notes = append(notes, strings.TrimSuffix("by the fleet's vote; "+t.Own+" from here: "+t.Reason, ": "))
 	case t.Reason != "":
 		notes = append(notes, t.Reason)
-	}
-	if t.Own != "" {
-		notes = append(notes, "by the fleet's vote, though "+t.Own+" from here")
 	}
 	if t.Held {
 		notes = append(notes, "health change deferred: this server may be isolated")

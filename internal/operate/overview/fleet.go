@@ -3,6 +3,7 @@ package overview
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"geodns/internal/server/control"
@@ -99,6 +100,24 @@ func (s *survey) disputes() []control.Incident {
 		x.Level = control.LevelWarning
 	}
 	return []control.Incident{x}
+}
+
+// qualify limits an incident about failed nodes to this server's view, if others find one of them up
+// and no majority decides.
+func (s *survey) qualify(x control.Incident, failed []*node) control.Incident {
+	if s.Status.Fleet == nil {
+		return x
+	}
+	for _, v := range where(s.Status.Fleet.Disputes, func(v control.Vote) bool { return !v.Decided && v.Verdict == "down" }) {
+		if slices.ContainsFunc(failed, func(n *node) bool { return slices.Contains(n.Addresses, short(v.Address)) }) {
+			claim, _, _ := strings.Cut(x.Headline, ". ")
+			x.Headline, x.Until = fromHere+strings.TrimSuffix(claim, ".")+". Other name servers disagree.", time.Time{}
+			x.Advice[0] = users("Unknown.", "The fault may be in this server's network path.")
+			x.Advice[2] = todo("Test it from a third place before you drain it.", s.nodeName(v.Address)+" is "+v.String()+".")
+			break
+		}
+	}
+	return x
 }
 
 // nodeName returns the label of the node with an address or host, or else the address.

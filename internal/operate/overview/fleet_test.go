@@ -63,7 +63,15 @@ func fleetScenes(ns2 string, secondary func(*Input)) []scene {
 		{name: "fleet, healthy", edit: inFleet(nil, well)},
 		{name: "fleet, other serials", edit: inFleet(nil, func(s *server, _ *DrainReport) { s.Serials = control.SerialsDiffer })},
 		{name: "fleet, lasting tie", after: time.Hour, edit: disputed(control.Vote{Verdict: "up", Own: "up", Sites: sites[:2]})},
-		{name: "fleet, overruled", down: "10.0.1.1", after: time.Second, edit: disputed(control.Vote{Verdict: "down", Own: "up", Decided: true, Sites: sites})},
+		{name: "fleet, overruled", down: "10.0.1.1", after: time.Second, edit: func(in *Input) {
+			disputed(control.Vote{Verdict: "down", Own: "up", Decided: true, Sites: sites})(in)
+			in.Target = func(uint32) control.Target {
+				return control.Target{Verdict: "down", Own: "up", OK: true, Since: onset()}
+			}
+		}},
+		{name: "fleet, site down only from here", down: "10.0.1.", after: time.Hour, edit: disputed(control.Vote{
+			Verdict: "down", Own: "down", Reason: "timeout", Sites: []control.SiteVote{{Site: "lon", Here: true, Verdict: "down"}, {Site: "nyc", Verdict: "up"}},
+		})},
 		drained("confirmed", inFleet(nil, well)),
 		drained("confirmed, on a secondary", inFleet(secondary, well)),
 		drained("not confirmed", inFleet(nil, func(_ *server, r *DrainReport) { *r = DrainReport{} })),

@@ -14,15 +14,18 @@ import (
 	"geodns/internal/steer/decision"
 )
 
+// fromHere begins a headline that may be true only for this server.
+const fromHere = "As seen from here: "
+
 // incidents lists everything that needs attention, worst first.
 func (s *survey) incidents() []control.Incident {
-	list := slices.Concat(s.writers(), s.deadNames(false), s.deadNames(true), s.overload(), s.unavailableZones(), bogus(s.Status.DNSSEC, s.CLI), s.sitesDown(), s.unsteered(), s.secondaries(), s.fleetProblems(),
-		s.spills(), s.degraded(), unchecked(s.names), s.unprobed(), s.drill(), s.drains(), s.nodesDown(), s.disputes(), s.failbacks(), s.warnings())
+	list := slices.Concat(s.writers(), s.deadNames(false), s.deadNames(true), s.overload(), s.unavailableZones(), bogus(s.Status.DNSSEC, s.CLI), s.sitesDown(), s.unsteered(), s.secondaries(),
+		s.spills(), s.degraded(), unchecked(s.names), s.unprobed(), s.drill(), s.drains(), s.nodesDown(), s.disputes(), s.fleetProblems(), s.failbacks(), s.warnings())
 	slices.SortStableFunc(list, func(a, b control.Incident) int { return worstFirst(a.Level, b.Level) })
 	// Isolation comes first, because it puts every probe result in doubt.
 	for i, x := range list {
 		if s.isolation() != nil && slices.Contains([]string{"writer", "name-down", "site-down", "nodes-down"}, x.Kind) {
-			list[i].Headline, list[i].Advice = "As seen from here: "+x.Headline, nil
+			list[i].Headline, list[i].Advice = fromHere+strings.TrimPrefix(x.Headline, fromHere), nil
 		}
 	}
 	if list = append(s.isolation(), list...); len(list) == 0 {
@@ -201,7 +204,7 @@ func (s *survey) deadNames(stranded bool) []control.Incident {
 		affected.Long += " " + n.Name + " still has live " + s.names[i].Type + " records."
 	}
 	x.Advice = []control.Advice{affected, did, fix}
-	return []control.Incident{x}
+	return []control.Incident{s.qualify(x, failed)}
 }
 
 func (s *survey) sitesDown() (list []control.Incident) {
@@ -241,7 +244,7 @@ func (s *survey) sitesDown() (list []control.Incident) {
 			x.Headline += " Users are served from " + join(at.movedTo) + "."
 		}
 		x.Advice = []control.Advice{m.Advice, did, fix}
-		list = append(list, x)
+		list = append(list, s.qualify(x, nodes))
 	}
 	return list
 }
@@ -290,7 +293,7 @@ func (s *survey) nodesDown() []control.Incident {
 		x.Headline += " Other nodes serve the users."
 	}
 	x.Advice = []control.Advice{m.Advice, did, fix}
-	return []control.Incident{x}
+	return []control.Incident{s.qualify(x, nodes)}
 }
 
 func (s *survey) writers() (list []control.Incident) {

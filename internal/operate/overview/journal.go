@@ -41,6 +41,12 @@ func wording(event string) (subject, text, by string) {
 	switch event {
 	case "node-health-changed":
 		return "$address", "$to", "probes"
+	case "vote-overruled":
+		return "$address", "$voted by vote, though $here from here", "fleet"
+	case "fleet-peer-silent":
+		return "$peer", "went silent", "fleet"
+	case "fleet-peer-heard":
+		return "$peer", "connected", "fleet"
 	case "failover-moved":
 		return "$name", "switched from $from to $to", "$by"
 	case "drain-set":

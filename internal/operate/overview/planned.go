@@ -229,7 +229,11 @@ func (s *survey) next() (list []control.Event) {
 			if x.down() {
 				subject = x.Name
 			}
-			list = append(list, control.Event{When: "once up", Subject: subject, Text: "will be live after " + plain.Count(nodes[0].failure.Rise, "good probe")})
+			text := "will be live after " + plain.Count(nodes[0].failure.Rise, "good probe")
+			if nodes[0].failure.Own != "" {
+				text = "will be live when the other sites reach it"
+			}
+			list = append(list, control.Event{When: "once up", Subject: subject, Text: text})
 		}
 	}
 	n := &s.Status.Nodes

@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"image"
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
 	"reflect"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -177,6 +179,25 @@ func TestUnprobedSitesStayOffTheMap(t *testing.T) {
 		if pins := newView(o).Map().Pins; len(pins) != 1 || pins[0].Class != string(health) {
 			t.Errorf("pins %v, want only the site that is %s", pins, health)
 		}
+	}
+}
+
+func TestServersOnTheMap(t *testing.T) {
+	london, auckland := &[2]float64{51.5, 0}, &[2]float64{-37, 175}
+	servers := append(slices.Repeat([]control.FleetServer{{At: london}}, shownServers), control.FleetServer{Name: "nowhere"},
+		control.FleetServer{At: auckland}, control.FleetServer{At: auckland}, control.FleetServer{At: london, Problems: []control.FleetProblem{control.FleetSilent}})
+	m := newView(control.Overview{
+		Incidents: []control.Incident{{}}, Fleet: &control.Fleet{Servers: servers}, Sites: []control.SiteView{{Name: "London", At: london}},
+	}).Map()
+	if len(m.Servers) != shownServers+2 || m.Servers[0].State != "silent" || m.Pins[0].Plate.Empty() {
+		t.Fatalf("%+v", m)
+	}
+	taken := []image.Rectangle{m.Pins[0].Plate}
+	for _, s := range m.Servers {
+		if slices.ContainsFunc(taken, s.Box.Overlaps) || !s.Box.In(image.Rect(0, 0, mapWidth, mapHeight)) {
+			t.Errorf("%v is off the map, or overlaps one of %v", s.Box, taken)
+		}
+		taken = append(taken, s.Box)
 	}
 }
 
