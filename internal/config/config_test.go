@@ -229,6 +229,7 @@ cookies: {enabled: false}
 			CatalogZones: 500_000, UpdateRate: 20_000, TransfersOut: 256,
 		},
 		Identity: Identity{NSID: "ns 1", Version: `geodns "x"`, IDServer: "ns1.example"},
+		Dnstap:   defaultDnstap(),
 		RRL:      RRL{RRLLogOnly, 5, 50, []netip.Prefix{netip.MustParsePrefix("10.0.0.0/8")}},
 	}
 	got.Limited = nil // see TestUnsentPasswords
