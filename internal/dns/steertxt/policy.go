@@ -47,7 +47,12 @@ func policyWords() (words []string) {
 }
 
 // String returns the value for policy=.
-func (p Policy) String() string { return word(int(p), policyWords()) }
+func (p Policy) String() string {
+	if int(p) < len(policies) {
+		return policies[p].word // the query log must not allocate
+	}
+	return word(int(p), nil)
+}
 
 // Sequence returns the order in which the policy tries records.
 func (p Policy) Sequence() Sequence { return policies[p].sequence }

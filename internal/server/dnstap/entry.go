@@ -89,8 +89,7 @@ func (t *Tap) Samples(draw uint64) bool {
 
 // Add logs e, or drops it. Concurrent callers should use different lanes.
 func (t *Tap) Add(lane int, e *Entry) {
-	w := t.w
-	need := overhead + len(t.head) + len(t.notes[len(e.Client)/16]) + len(e.Extra) + len(e.Zone) + len(e.Response)
+	w, need := t.w, t.maxFrame(e)
 	for i := range w.buffers {
 		b := &w.buffers[uint32(lane+i)%uint32(len(w.buffers))]
 		if !b.mu.TryLock() {
@@ -113,6 +112,11 @@ func (t *Tap) Add(lane int, e *Entry) {
 		return
 	}
 	w.owner.dropped.Add(1)
+}
+
+// maxFrame returns the room that appendFrame needs.
+func (t *Tap) maxFrame(e *Entry) int {
+	return overhead + len(t.head) + len(t.notes[len(e.Client)/16]) + len(e.Extra) + len(e.Zone) + len(e.Response)
 }
 
 // appendFrame appends e as a Frame Streams data frame.

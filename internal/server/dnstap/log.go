@@ -120,6 +120,7 @@ type writer struct {
 	target  config.Dnstap // the settings that out was made for
 	since   time.Time     // when that was
 	retryAt time.Time
+	waiting bool // the previous process still has the files
 	failing bool // a failure has been reported
 }
 
@@ -144,7 +145,10 @@ func (w *writer) run() {
 		case <-w.wake:
 		case <-w.stop:
 			w.retryAt = time.Time{}
-			w.follow(w.owner.tap.Swap(nil))
+			last := w.owner.tap.Swap(nil)
+			for w.follow(last); last != nil && w.waiting && w.ctx.Err() == nil; w.follow(last) {
+				<-tick
+			}
 			w.follow(nil)
 			return
 		}
@@ -180,12 +184,12 @@ func (w *writer) follow(t *Tap) {
 // flush writes the buffers. They keep their entries while the output cannot be opened, which bridges
 // an upgrade or a collector's restart.
 func (w *writer) flush() {
-	if time.Now().Before(w.retryAt) {
+	if w.waiting = false; time.Now().Before(w.retryAt) {
 		return
 	}
 	err := w.out.open(w.ctx)
-	if errors.Is(err, errInUse) && time.Since(w.since) < patience {
-		return // the previous process is about to finish
+	if w.waiting = errors.Is(err, errInUse) && time.Since(w.since) < patience; w.waiting {
+		return
 	}
 	for i := 0; i < len(w.buffers) && err == nil; i++ {
 		frames, entries := w.take(&w.buffers[i])
