@@ -21,7 +21,7 @@ type Alarms struct {
 	lost world.Summaries[[]lostZone]
 
 	inventory Inventory
-	counted   weak.Pointer[world.World] // set only with manyNames
+	counted   weak.Pointer[world.World] // unset with fewNames
 	reuseTill time.Time
 }
 
@@ -61,9 +61,10 @@ func addLost(list *[]lostZone, s *world.Served) {
 	}
 }
 
-// With more than manyNames steered names, an Inventory is reused for inventoryReused, and for as long
-// as the World is the same.
+// With more than fewNames steered names, an Inventory is reused while the World is the same. With more
+// than manyNames, it is also reused for inventoryReused.
 const (
+	fewNames        = 1000
 	manyNames       = 20_000
 	inventoryReused = time.Minute
 )

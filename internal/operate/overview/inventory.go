@@ -53,8 +53,11 @@ func (a *Alarms) Inventory(in *Input, limit int) Inventory {
 	if in.Now.After(a.reuseTill) && a.counted.Value() != in.World {
 		s := newSurvey(in)
 		a.inventory, a.counted = s.inventory(limit), weak.Pointer[world.World]{}
+		if len(s.names) > fewNames {
+			a.counted = weak.Make(in.World)
+		}
 		if len(s.names) > manyNames {
-			a.reuseTill, a.counted = in.Now.Add(inventoryReused), weak.Make(in.World)
+			a.reuseTill = in.Now.Add(inventoryReused)
 		}
 	}
 	out := a.inventory

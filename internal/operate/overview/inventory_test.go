@@ -1,0 +1,52 @@
+package overview
+
+import (
+	"fmt"
+	"maps"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"geodns/internal/steer"
+	"geodns/internal/steer/world"
+)
+
+func TestInventory(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		in := scene{down: "10.0.1.1", drained: "nyc"}.input(t)
+		serve(in, world.Unavailable([]byte("\x04lost\x00")))
+		p := in.World.Zones.Get([]byte("\x07example\x00")).Steering.Program
+		for second := range 101 { // longer than the page remembers
+			in.Meter.Record(Reading{At: onset().Add(time.Duration(second) * time.Second)}, maps.All(map[steer.Sample]int{{Program: p, Rule: p.Rules()[0], First: 1}: 4}))
+		}
+		var got []string
+		all := new(Alarms).Inventory(in, 2)
+		for _, x := range all.Sites {
+			got = append(got, fmt.Sprintln(x.ID, x.Health, x.NodeCount, x.Answers))
+		}
+		if text, want := strings.Join(got, "")+fmt.Sprint(all.Zones), "lon up {1 2} 400\nnyc drained {0 2} 0\n[{{0 0} lost. critical} {{1 4} example. warning}]"; text != want {
+			t.Errorf("got\n%s\nwant\n%s", text, want)
+		}
+		if zones := new(Alarms).Inventory(in, 1).Zones; len(zones) != 1 || zones[0].Name != "lost." {
+			t.Errorf("limited to one zone: %v", zones)
+		}
+	})
+}
+
+func TestInventoryIsReused(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var records strings.Builder
+		for i := range fewNames {
+			fmt.Fprintf(&records, "n%d A 10.0.1.1\nn%[1]d._steer TXT \"v=steer1; check=web\"\n", i)
+		}
+		var a Alarms
+		up, down := scene{records: records.String()}.input(t), scene{records: records.String(), down: "10.0.1."}.input(t)
+		if n := testing.AllocsPerRun(2, func() { a.Inventory(up, 1) }); n > 100 {
+			t.Errorf("%v allocations for an unchanged World", n)
+		}
+		if n := a.Inventory(down, 1).SitesDown; n != 1 {
+			t.Errorf("%d sites are down in the next World", n)
+		}
+	})
+}
