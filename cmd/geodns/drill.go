@@ -39,7 +39,7 @@ configuration and zone files, assuming that all nodes are up. The exit code is 1
 name would lose its last live node.
 
 The query log has one "CLIENT NAME TYPE" entry per line, optionally preceded by a
-timestamp such as 2026-11-20T12:00:00Z. BIND query logs are also supported.`,
+timestamp such as 2026-11-20T12:00:00Z. BIND query logs and dnstap files also work.`,
 		RunE: func(cmd *cobra.Command, names []string) error {
 			x.question.Names = names
 			return x.run(cmd)

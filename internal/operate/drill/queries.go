@@ -10,8 +10,10 @@ import (
 	"strings"
 	"time"
 
+	"geodns/internal/base/bulk"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zonefile"
+	"geodns/internal/operate/querylog"
 )
 
 // Log is a parsed query log with identical queries merged.
@@ -51,57 +53,82 @@ func (l *Log) rate() float64 {
 	return float64(l.Lines) / span
 }
 
-// ReadLog reads a query log. Each line is either in BIND's querylog format or "[TIME] CLIENT NAME
-// TYPE", where TIME follows RFC 3339 and CLIENT is an address or prefix. Clients in the same /24 or
-// /56 are merged. file is used in messages. Invalid lines are counted and skipped, but a log with
-// no valid line is an error.
+// ReadLog reads a query log, which may be compressed with gzip. It is dnstap, or text in which each
+// line is either in BIND's querylog format or "[TIME] CLIENT NAME TYPE", where TIME follows RFC 3339
+// and CLIENT is an address or prefix. Clients in the same /24 or /56 are merged. file is used in
+// messages. Invalid entries are counted and skipped, but a log with no valid one is an error.
 func ReadLog(in io.Reader, file string) (*Log, error) {
-	l := &Log{}
-	type key struct {
-		client netip.Prefix
-		name   string
-		typ    string
+	l := &logReader{known: map[Query]int{}}
+	in, err := new(bulk.Progress).Plain(in)
+	if err == nil {
+		if buffered := bufio.NewReader(in); querylog.Detect(buffered) {
+			err = l.readDnstap(buffered, file)
+		} else {
+			err = l.readText(buffered, file)
+		}
 	}
-	known := map[key]int{}
+	switch {
+	case err != nil:
+		return nil, fmt.Errorf("reading %s failed after %d lines: %w", file, l.Lines+l.Skipped, err)
+	case l.Lines > 0:
+		return &l.Log, nil
+	case l.Skipped == 0:
+		return nil, fmt.Errorf("%s contains no queries", file)
+	}
+	return nil, fmt.Errorf("%s contains no valid queries; first error: %s", file, l.Why)
+}
+
+type logReader struct {
+	Log
+	known map[Query]int // index in Queries, by the query without its count
+}
+
+func (l *logReader) readText(in io.Reader, file string) error {
 	lines := bufio.NewScanner(in)
 	lines.Buffer(nil, maxLine)
 	for n := 1; lines.Scan(); n++ {
-		text := strings.TrimSpace(lines.Text())
+		text := strings.TrimSpace(strings.TrimPrefix(lines.Text(), "\ufeff"))
 		if text == "" || strings.HasPrefix(text, "#") {
 			continue
 		}
-		x, err := readLine(text)
-		if err != nil {
-			if l.Skipped++; l.Skipped == 1 {
-				l.Why = fmt.Sprintf("%s:%d: %v", file, n, err)
-			}
-			continue
+		if x, err := readLine(text); err == nil {
+			l.add(&x, 1)
+		} else if l.Skipped++; l.Skipped == 1 {
+			l.Why = fmt.Sprintf("%s:%d: %v", file, n, err)
 		}
-		l.Lines++
-		l.span(x.at)
-		k := key{x.client, x.name, x.typ}
-		i, ok := known[k]
-		if !ok {
-			if len(l.Queries) == MaxQueries {
-				l.LeftOut++
-				continue
-			}
-			i = len(l.Queries)
-			known[k] = i
-			l.Queries = append(l.Queries, Query{Client: x.client, Name: x.name, Type: x.typ})
+	}
+	return lines.Err()
+}
+
+func (l *logReader) readDnstap(in io.Reader, file string) error {
+	for r := querylog.NewReader(in, file); ; {
+		e, err := r.Next()
+		if l.Skipped, l.Why = r.Skipped, r.Why; errors.Is(err, io.EOF) {
+			return nil
+		} else if err != nil {
+			return err
 		}
-		l.Queries[i].Count++
-	}
-	if err := lines.Err(); err != nil {
-		return nil, fmt.Errorf("reading %s failed after %d lines: %w", file, l.Lines+l.Skipped, err)
-	}
-	if l.Lines == 0 {
-		if l.Skipped == 0 {
-			return nil, fmt.Errorf("%s contains no queries", file)
+		if len(e.Name) > 0 && e.Client().IsValid() {
+			l.add(&logged{e.Time, network(e.Client()), wire.NameString(e.Name), wire.TypeString(e.Type)}, e.Weight)
 		}
-		return nil, fmt.Errorf("%s contains no valid queries; first error: %s", file, l.Why)
 	}
-	return l, nil
+}
+
+// add counts an entry that stands for n queries.
+func (l *logReader) add(x *logged, n uint64) {
+	l.Lines += n
+	l.span(x.at)
+	q := Query{Client: x.client, Name: x.name, Type: x.typ}
+	i, ok := l.known[q]
+	if !ok {
+		if len(l.Queries) == MaxQueries {
+			l.LeftOut += n
+			return
+		}
+		i, l.known[q] = len(l.Queries), len(l.Queries)
+		l.Queries = append(l.Queries, q)
+	}
+	l.Queries[i].Count += n
 }
 
 func (l *Log) span(at time.Time) {
@@ -179,6 +206,15 @@ const (
 	clientBits6 = 56
 )
 
+func network(client netip.Prefix) netip.Prefix {
+	most := clientBits4
+	if client.Addr().Is6() {
+		most = clientBits6
+	}
+	p, _ := client.Addr().Prefix(min(client.Bits(), most))
+	return p
+}
+
 func (x *logged) set(client, name, typ string) error {
 	p, err := netip.ParsePrefix(client)
 	if err != nil {
@@ -189,11 +225,7 @@ func (x *logged) set(client, name, typ string) error {
 		a = a.Unmap()
 		p = netip.PrefixFrom(a, a.BitLen())
 	}
-	most := clientBits4
-	if p.Addr().Is6() {
-		most = clientBits6
-	}
-	x.client, _ = p.Addr().Prefix(min(p.Bits(), most))
+	x.client = network(p)
 	wireName, err := zonefile.ParseName(name, []byte{0})
 	if err != nil {
 		return fmt.Errorf("%q is not a valid domain name: %w", clip(name), err)
