@@ -21,6 +21,11 @@ const (
 // usageError marks an invalid command line.
 type usageError struct{ error }
 
+// troubleError marks a failure of a command that, like diff(1), keeps exit code 1 for its result.
+type troubleError struct{ error }
+
+func (e troubleError) Unwrap() error { return e.error }
+
 // errReported marks a failure that the command has already printed.
 var errReported = errors.New("failed")
 
@@ -48,6 +53,9 @@ func report(stderr io.Writer, cmd *cobra.Command, err error) int {
 		text, code = fmt.Sprintf("%s: %v; see %s --help", command, err, command), exitUsage
 	case errors.As(err, &invalid):
 		text, code = invalid.Error(), exitConfig
+	}
+	if errors.As(err, new(troubleError)) {
+		code = exitUsage
 	}
 	if f := cmd.Flags().Lookup("output"); f != nil && f.Value.String() == "json" {
 		_ = encode(stderr, struct {

@@ -24,6 +24,7 @@ import (
 	"geodns/internal/operate/check"
 	"geodns/internal/operate/drill"
 	"geodns/internal/operate/metrics"
+	"geodns/internal/operate/review"
 	"geodns/internal/resolver/explain"
 	"geodns/internal/server/control"
 )
@@ -196,6 +197,7 @@ func jsonFields() []string {
 		"zone status": []control.Zone{}, "zone notify": []control.NotifyStatus{}, "zone history": control.History{}, "zone history --serial": control.ZoneChange{},
 		"zone rollback": control.RollbackResult{}, "zone restore": control.RestoreResult{}, "zone export --write": control.WriteResult{},
 		"dnssec status": []control.Signing{},
+		"test":          testReport{}, "diff": review.Diff{},
 	} {
 		noteFields(all, command, reflect.TypeOf(v), nil)
 	}

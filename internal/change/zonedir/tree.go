@@ -7,6 +7,7 @@ import (
 	"path"
 	"path/filepath"
 	"slices"
+	"strings"
 )
 
 // Limits on the subfolders that are searched.
@@ -19,6 +20,30 @@ const (
 type tree struct {
 	files   []string // sorted
 	folders []string
+	// expectations lists the files for geodns test, which are not among files.
+	expectations []string
+}
+
+// ExpectSuffix is the extension of the files that geodns test reads. They are never zone files.
+const ExpectSuffix = ".expect"
+
+// Expectations returns the names of the files for geodns test, in the folders that may have zone files.
+func (f *Finder) Expectations() ([]string, error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	depth := 0
+	if f.layout.Detect {
+		depth = maxDepth
+	}
+	t, err := f.walk(depth)
+	for name := range f.layout.Names {
+		if path.Dir(name) != "." && !f.layout.Detect {
+			beside, _ := fs.Glob(os.DirFS(f.dir), path.Dir(name)+"/[^.]*"+ExpectSuffix)
+			t.expectations = append(t.expectations, beside...)
+		}
+	}
+	slices.Sort(t.expectations)
+	return slices.Compact(t.expectations), err
 }
 
 // walk lists the directory down to the given depth. An unreadable subfolder counts as empty. A link
@@ -48,6 +73,8 @@ func (f *Finder) walk(depth int) (t tree, err error) {
 		for _, e := range entries {
 			switch name := path.Join(folder, e.Name()); {
 			case e.Name()[0] == '.':
+			case strings.HasSuffix(name, ExpectSuffix) && !e.IsDir():
+				t.expectations = append(t.expectations, name)
 			case !e.IsDir() && (depth == 0 || e.Type() != fs.ModeSymlink || !isDir(filepath.Join(f.dir, name))):
 				t.files = append(t.files, name)
 			case depth > 0 && len(t.folders) < maxFolders && (e.IsDir() || isNew(name)):

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"geodns/internal/geo/country"
 	"geodns/internal/geo/towns"
 )
 
@@ -38,6 +39,41 @@ func colour(site int) string {
 
 // SVG renders the report as a world map.
 func (r *Report) SVG() []byte {
+	var marks []mark
+	for _, c := range r.Countries {
+		stroke := colour(slices.IndexFunc(r.Sites, func(s Site) bool { return s.Name == c.Site || strings.HasPrefix(c.Site, s.Name+"+") }))
+		m := mark{c.Country, stroke, stroke, fmt.Sprintf("%s: %s, about %d km", c.Name, c.Site, c.Km)}
+		if c.Doubt != "" {
+			m.fill, m.title = "#fff", m.title+"; "+c.Why
+		}
+		marks = append(marks, m)
+	}
+	return r.draw("Which site serves each country", "Rings mark uncertain choices. Routes and user shares are estimates.", marks)
+}
+
+// Shade describes where a country's clients move.
+type Shade struct {
+	Site int // index of the site that gains them
+	Note string
+}
+
+// MovesSVG renders a world map in which the countries in moved, by code, have their sites' colours.
+func MovesSVG(title string, sites []Site, moved map[string]Shade) []byte {
+	var marks []mark
+	for c := range country.All() {
+		m := mark{c.Code, "#ddd", "#ddd", c.Name + ": no change"}
+		if s, ok := moved[c.Code]; ok {
+			m = mark{c.Code, colour(s.Site), colour(s.Site), c.Name + ": " + s.Note}
+		}
+		marks = append(marks, m)
+	}
+	return (&Report{Sites: sites}).draw(title, "A country has the colour of the site that its clients move to. Grey countries stay.", marks)
+}
+
+// mark is how a country is drawn.
+type mark struct{ code, fill, stroke, title string }
+
+func (r *Report) draw(title, note string, marks []mark) []byte {
 	longest := 0
 	for _, s := range r.Sites {
 		longest = max(longest, utf8.RuneCountInString(s.Name))
@@ -48,10 +84,10 @@ func (r *Report) SVG() []byte {
 	var b bytes.Buffer
 	fmt.Fprintf(&b, `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %d %d" font-family="sans-serif" font-size="14">
 <rect width="100%%" height="100%%" fill="#fff"/>
-<text x="%d" y="34" font-size="20" font-weight="bold">Which site serves each country</text>
-<text x="%[3]d" y="56" fill="#555">Rings mark uncertain choices. Routes and user shares are estimates. Towns: GeoNames (%s).</text>
-`, width, height, margin, towns.Licence)
-	r.drawCountries(&b)
+<text x="%d" y="34" font-size="20" font-weight="bold">%s</text>
+<text x="%[3]d" y="56" fill="#555">%[5]s Towns: GeoNames (%s).</text>
+`, width, height, margin, html.EscapeString(title), note, towns.Licence)
+	drawCountries(&b, marks)
 	r.drawSites(&b)
 	for i, s := range r.Sites {
 		x, y := margin+i%columns*step, bottom+margin+i/columns*lineHeight
@@ -86,16 +122,11 @@ func dots() map[string][]image.Point {
 	return out
 }
 
-func (r *Report) drawCountries(b *bytes.Buffer) {
+func drawCountries(b *bytes.Buffer, marks []mark) {
 	all := dots()
-	for _, c := range r.Countries {
-		stroke := colour(slices.IndexFunc(r.Sites, func(s Site) bool { return s.Name == c.Site || strings.HasPrefix(c.Site, s.Name+"+") }))
-		fill, title := stroke, fmt.Sprintf("%s: %s, about %d km", c.Name, c.Site, c.Km)
-		if c.Doubt != "" {
-			fill, title = "#fff", title+"; "+c.Why
-		}
-		fmt.Fprintf(b, `<g id="%s" fill="%s" stroke="%s" stroke-width="1.2"><title>%s</title>`, c.Country, fill, stroke, html.EscapeString(title))
-		for _, p := range all[c.Country] {
+	for _, m := range marks {
+		fmt.Fprintf(b, `<g id="%s" fill="%s" stroke="%s" stroke-width="1.2"><title>%s</title>`, m.code, m.fill, m.stroke, html.EscapeString(m.title))
+		for _, p := range all[m.code] {
 			fmt.Fprintf(b, `<circle cx="%d" cy="%d" r="2.1"/>`, p.X, p.Y)
 		}
 		b.WriteString("</g>\n")

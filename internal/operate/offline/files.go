@@ -1,5 +1,5 @@
-// Package offline owns the commands that work on a server's files without a server: check, explain
-// and drill plan. It serves no queries, and sends no requests or probes.
+// Package offline owns the commands that work on a server's files without a server: check, explain,
+// drill plan, test and diff. It serves no queries, and sends no requests or probes.
 package offline
 
 import (
@@ -72,6 +72,10 @@ func (s Source) Read() (*Files, error) {
 	if err != nil {
 		return nil, err
 	}
+	return read(cfg)
+}
+
+func read(cfg *config.Config) (*Files, error) {
 	g, err := geography.Open(cfg, slog.New(slog.DiscardHandler))
 	if err != nil {
 		return nil, err

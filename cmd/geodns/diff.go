@@ -1,0 +1,122 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+
+	"geodns/internal/operate/drill"
+	"geodns/internal/operate/offline"
+	"geodns/internal/operate/review"
+
+	"github.com/spf13/cobra"
+)
+
+type diffFlags struct {
+	source                   offline.Source
+	output, queries, maxMove string
+	all                      bool
+}
+
+func newDiff() *cobra.Command {
+	var f diffFlags
+	cmd := &cobra.Command{
+		Use:   "diff OLD NEW",
+		Short: "Show which records change, and which clients move",
+		Long: `Diff compares two versions of the zones offline. It shows the changed records, the clients
+that get another site, and the fallbacks that change.
+
+OLD and NEW are directories, configurations, or git revisions as REVISION or REVISION:PATH.
+To compare geolocation data, specify two .mmdb files, or one and "builtin", with --config.
+
+The exit code is 0 without differences, 1 with differences, and 2 for errors. With
+--max-move, it is 1 only if more clients move. See docs/review.md.`,
+		Example: `  geodns diff HEAD .
+  geodns diff origin/main HEAD --no-secrets --max-move 10% -o markdown
+  geodns diff old.mmdb new.mmdb --config geodns.yaml`,
+		Args: exactly(2, "specify the old and the new version, such as HEAD ."),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := f.run(cmd, args[0], args[1]); err != nil {
+				return troubleError{err}
+			}
+			return nil
+		},
+	}
+	flags := cmd.Flags()
+	flags.StringVarP(&f.output, "output", "o", "text", "output format: text, json, markdown or svg (a map)")
+	flags.StringVar(&f.queries, "queries", "", "weight clients by this query log or dnstap `FILE`; - for standard input")
+	flags.StringVar(&f.maxMove, "max-move", "", "fail only if more than this `PERCENT` of the clients move, such as 10%")
+	flags.BoolVar(&f.all, "all", false, "list all records, names and countries")
+	flags.StringVar(&f.source.Path, "config", "", "the configuration `FILE` for zones directories and databases")
+	addNoSecretsFlag(cmd, &f.source.NoSecrets)
+	return cmd
+}
+
+func (f *diffFlags) run(cmd *cobra.Command, from, to string) error {
+	limit, err := strconv.ParseFloat(strings.TrimSpace(strings.TrimSuffix(f.maxMove, "%")), 64)
+	limited := cmd.Flags().Changed("max-move")
+	switch {
+	case limited && (err != nil || !(limit >= 0 && limit <= 100) || limit != 0 && !strings.HasSuffix(f.maxMove, "%")):
+		return usageError{fmt.Errorf("--max-move %q is invalid: expected a percentage from 0%% to 100%%, such as 10%%", f.maxMove)}
+	case !slices.Contains([]string{"text", "json", "markdown", "svg"}, f.output):
+		return usageError{fmt.Errorf("--output %q is invalid: expected text, json, markdown or svg", f.output)}
+	case offline.IsDatabase(from) != offline.IsDatabase(to):
+		return usageError{errors.New("a database can only be compared with another database, or with builtin")}
+	case offline.IsDatabase(from) && f.source.Path == "":
+		return usageError{errors.New("comparing databases requires --config, which provides the zones")}
+	}
+	var log *drill.Log
+	if f.queries != "" {
+		if log, err = readQueries(cmd.InOrStdin(), f.queries); err != nil {
+			return err
+		}
+	}
+	before, err := openVersion(cmd, f.source, from, onDisk(to))
+	if err != nil {
+		return err
+	}
+	defer before.Close()
+	after, err := openVersion(cmd, f.source, to, onDisk(from))
+	if err != nil {
+		return err
+	}
+	defer after.Close()
+	switch {
+	case after.Broken != nil:
+		return after.Broken
+	case before.Broken != nil: // the change may be the repair
+		fmt.Fprintf(cmd.ErrOrStderr(), "warning: %v\nThese zones count as new.\n", before.Broken)
+	case len(before.Results)+len(after.Results) == 0:
+		return fmt.Errorf("no zone files found in %s or %s; specify the zones directories or the configurations", before.Display(before.Dir()), after.Display(after.Dir()))
+	}
+	d := review.Compare(before.Model, after.Model, log)
+	if log != nil && d.Log.Steered == 0 {
+		return fmt.Errorf("%s has no query for a steered name; use a log of a server with these zones, or omit --queries", f.queries)
+	}
+	switch out := cmd.OutOrStdout(); f.output {
+	case "json":
+		err = encode(out, d)
+	case "svg":
+		_, err = out.Write(d.SVG(after.Model))
+	default:
+		err = printDiff(out, d, f.output == "markdown", f.all)
+	}
+	if !limited {
+		return failedIf(!d.Empty(), err)
+	}
+	if d.Percent > limit {
+		fmt.Fprintf(cmd.ErrOrStderr(), "geodns diff: %s of %s move, which is more than --max-move %s\n", shareText(d.Percent), d.WeighedBy, f.maxMove)
+	}
+	return failedIf(d.Percent > limit, err)
+}
+
+// onDisk returns the path to compare in a revision, given the other argument.
+func onDisk(other string) string {
+	if _, err := os.Stat(other); err == nil {
+		return other
+	}
+	return "."
+}

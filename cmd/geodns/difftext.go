@@ -1,0 +1,197 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"math"
+	"slices"
+	"strings"
+
+	"geodns/internal/base/plain"
+	"geodns/internal/operate/review"
+)
+
+// diffPage prints a Diff as text or Markdown.
+type diffPage struct {
+	*page
+	markdown bool
+	// most limits the zones, the names, and the rows of each; few limits the items in a cell.
+	most, few int
+}
+
+func printDiff(out io.Writer, d *review.Diff, markdown, all bool) error {
+	w := &diffPage{newPage(out), markdown, plain.MaxListed, 6}
+	if w.colour = w.colour && !markdown; all {
+		w.most, w.few = math.MaxInt/4, math.MaxInt/4
+	}
+	if markdown {
+		w.printf("**%s**\n\n", w.escape(diffSummary(d)))
+	}
+	for _, z := range d.Zones[:min(len(d.Zones), w.most)] {
+		w.zone(&z)
+	}
+	w.omitted(len(d.Zones), w.most, "zones")
+	for _, n := range d.Names[:min(len(d.Names), w.most)] {
+		w.name(&n, d.WeighedBy)
+	}
+	w.omitted(len(d.Names), w.most, "names")
+	if l := d.Log; l != nil {
+		w.printf("%d of %d logged queries are for steered names.\n", l.Steered, l.Questions)
+		if l.Skipped > 0 {
+			w.printf("Skipped %d invalid entries; the first: %s\n", l.Skipped, w.escape(l.Why))
+		}
+		if l.LeftOut > 0 {
+			w.printf("Left out %d queries, because the log has too many distinct ones.\n", l.LeftOut)
+		}
+	}
+	if !markdown {
+		w.printf("%s\n", plain.Text(diffSummary(d)))
+	}
+	return w.err
+}
+
+func diffSummary(d *review.Diff) string {
+	if d.Empty() {
+		return "No differences."
+	}
+	removed, added, moving, fallbacks := 0, 0, map[string]bool{}, map[string]bool{}
+	for _, z := range d.Zones {
+		removed, added = removed+len(z.Removed), added+len(z.Added)
+	}
+	for _, n := range d.Names {
+		if len(n.Moves) > 0 && !n.New {
+			moving[n.Name] = true
+		}
+		if len(n.Fallbacks) > 0 {
+			fallbacks[n.Name] = true
+		}
+	}
+	text := fmt.Sprintf("%s removed, %d added. ", plain.Count(removed, "record"), added)
+	switch {
+	case len(moving) == 0:
+		text += "No clients move."
+	case d.Log != nil:
+		text += fmt.Sprintf("Clients of %s move: %s of the queries for steered names.", plain.Count(len(moving), "name"), shareText(d.Percent))
+	default:
+		text += fmt.Sprintf("Clients of %s move: up to %s of the world's users.", plain.Count(len(moving), "name"), shareText(d.Percent))
+	}
+	if len(fallbacks) > 0 {
+		text += fmt.Sprintf(" Fallbacks change for %s.", plain.Count(len(fallbacks), "name"))
+	}
+	return text
+}
+
+func shareText(percent float64) string {
+	if percent < 0.05 {
+		return "<0.1%"
+	}
+	return fmt.Sprintf("%.1f%%", percent)
+}
+
+// escape keeps text from zones and logs from acting as markup or control characters.
+func (w *diffPage) escape(text string) string {
+	if text = plain.Text(text); !w.markdown {
+		return text
+	}
+	var b strings.Builder
+	for _, r := range text {
+		if strings.ContainsRune("\\`*_[]<>|~&#@$", r) {
+			b.WriteByte('\\')
+		}
+		b.WriteRune(r)
+	}
+	return b.String()
+}
+
+func (w *diffPage) heading(text string) {
+	if w.markdown {
+		w.printf("### %s\n\n", w.escape(text))
+	} else {
+		w.printf("%s\n", w.paint(bold, w.escape(text)))
+	}
+}
+
+func (w *diffPage) omitted(n, shown int, what string) {
+	if n > shown {
+		w.printf("and %d more %s; --all lists them\n\n", n-shown, what)
+	}
+}
+
+func (w *diffPage) zone(z *review.ZoneDiff) {
+	w.heading("zone " + z.Zone)
+	if w.markdown {
+		w.printf("```diff\n") // every line begins with a sign, so none can end the block
+	}
+	for i, lines := range [...][]string{z.Removed, z.Added} {
+		sign, colour := "-+"[i:i+1], [...]string{red, green}[i]
+		for _, line := range lines[:min(len(lines), w.most)] {
+			w.printf("%s\n", w.paint(colour, sign+" "+plain.Text(line)))
+		}
+		if len(lines) > w.most {
+			w.printf("%s and %d more records; --all lists them\n", sign, len(lines)-w.most)
+		}
+	}
+	if w.markdown {
+		w.printf("```\n")
+	}
+	w.printf("\n")
+}
+
+func (w *diffPage) name(n *review.NameDiff, weighedBy string) {
+	what := shareText(n.Percent) + " of " + weighedBy + " move"
+	if n.New {
+		what = "new"
+	} else if len(n.Moves) == 0 {
+		what = "only fallbacks change"
+	}
+	w.heading(n.Name + " " + n.Type + ": " + what)
+	rows := [][]string{{"IF DOWN", "FROM", "TO", "SHARE", "CLIENTS"}}
+	for _, m := range slices.Concat(n.Moves[:min(len(n.Moves), w.most)], n.Fallbacks[:min(len(n.Fallbacks), w.most)]) {
+		var countries, networks []string
+		for _, c := range m.Countries {
+			countries = append(countries, cmp.Or(c.Country, "unknown")+" "+shareText(c.Percent))
+		}
+		for _, p := range m.Networks {
+			networks = append(networks, p.String())
+		}
+		clients := strings.Trim(plain.List(countries, w.few)+"; "+plain.List(networks, w.few/2), "; ")
+		if m.Everyone {
+			clients = "all"
+		}
+		rows = append(rows, []string{cmp.Or(m.Down, "-"), m.From, m.To, shareText(m.Percent), clients})
+	}
+	w.rows(rows)
+	w.omitted(len(n.Moves)+len(n.Fallbacks), len(rows)-1, "rows")
+	rows = [][]string{{"SITE", "BEFORE", "AFTER"}}
+	for _, s := range n.Sites[:min(len(n.Sites), w.most)] {
+		if before, after := fmt.Sprintf("%.1f%%", s.Before), fmt.Sprintf("%.1f%%", s.After); before != after {
+			rows = append(rows, []string{s.Site, before, after})
+		}
+	}
+	w.rows(rows)
+	w.omitted(len(n.Sites), w.most, "sites")
+}
+
+// rows prints a table, unless it has only its head.
+func (w *diffPage) rows(rows [][]string) {
+	if len(rows) == 1 {
+		return
+	}
+	w.columns(func() {
+		for i, row := range rows {
+			for j := range row {
+				row[j] = w.escape(row[j])
+			}
+			switch {
+			case !w.markdown:
+				w.printf("  %s\n", strings.Join(row, "\t"))
+			case i == 0:
+				w.printf("| %s |\n%s|\n", strings.ToLower(strings.Join(row, " | ")), strings.Repeat("|---", len(row)))
+			default:
+				w.printf("| %s |\n", strings.Join(row, " | "))
+			}
+		}
+	})
+	w.printf("\n")
+}

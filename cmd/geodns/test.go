@@ -1,0 +1,216 @@
+package main
+
+import (
+	"cmp"
+	"encoding/xml"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"slices"
+	"strings"
+
+	"geodns/internal/base/plain"
+	"geodns/internal/operate/offline"
+	"geodns/internal/operate/review"
+
+	"github.com/spf13/cobra"
+)
+
+type testFlags struct {
+	source         offline.Source
+	output, server string
+	record         bool
+}
+
+func newTest() *cobra.Command {
+	var f testFlags
+	cmd := &cobra.Command{
+		Use:   "test [DIRECTORY|CONFIG|REVISION]",
+		Short: "Check the answers against the expectations in NAME.expect",
+		Long: `Test checks the expectations in the NAME.expect files beside the zone files. It works
+offline, and reads the current directory by default. Each line has this form:
+
+  CLIENTS NAME TYPE [down=SITE] [drained=SITE] [except=CLIENTS] VERB ANSWER...
+
+VERB is gets (exactly these), only, includes or never. For example:
+
+  DE,FR      www A           gets fra
+  EU         www A down=any  only fra dub
+  192.0.2.1  www A           never iad
+
+The exit code is 1 if an expectation fails or a file is invalid. See docs/review.md.`,
+		RunE: f.run,
+	}
+	flags := cmd.Flags()
+	flags.StringVarP(&f.output, "output", "o", "text", "output format: text, json or junit")
+	flags.BoolVar(&f.record, "record", false, "write today's answers to the expectation files, below your own lines")
+	flags.StringVar(&f.server, "server", "", "query the name server at this `ADDRESS` by client subnet; skips lines with down= or drained=")
+	flags.StringVar(&f.source.Path, "config", "", "the configuration `FILE`; a DIRECTORY replaces its zones")
+	addNoSecretsFlag(cmd, &f.source.NoSecrets)
+	return cmd
+}
+
+func (f *testFlags) run(cmd *cobra.Command, args []string) error {
+	switch {
+	case len(args) > 1:
+		return usageError{errors.New("specify one directory, configuration or git revision")}
+	case !slices.Contains([]string{"text", "json", "junit"}, f.output):
+		return usageError{fmt.Errorf("--output %q is invalid: expected text, json or junit", f.output)}
+	case f.record && (f.server != "" || f.output != "text"):
+		return usageError{errors.New("--record cannot be combined with --server or --output")}
+	case len(args) == 0:
+		args, f.source.Path = []string{cmp.Or(f.source.Path, ".")}, ""
+	}
+	v, err := openVersion(cmd, f.source, args[0], ".")
+	if err != nil {
+		return err
+	}
+	defer v.Close()
+	if v.Broken != nil {
+		return v.Broken
+	}
+	out := cmd.OutOrStdout()
+	if f.record {
+		written, err := v.Record()
+		for _, path := range written {
+			fmt.Fprintln(out, "wrote", plain.Text(path))
+		}
+		return err
+	}
+	var server *review.Server
+	if f.server != "" {
+		server = &review.Server{Addr: f.server}
+		if _, _, err := net.SplitHostPort(f.server); err != nil {
+			server.Addr = net.JoinHostPort(strings.Trim(f.server, "[]"), "53")
+		}
+		defer server.Close()
+	}
+	results, err := v.Test(server)
+	if err != nil {
+		return err
+	}
+	r := testReport{countResults(results, review.Passed), countResults(results, review.Failed), countResults(results, review.Skipped), results}
+	switch f.output {
+	case "json":
+		err = encode(out, r)
+	case "junit":
+		err = printJUnit(out, results)
+	default:
+		err = r.print(out, server != nil)
+	}
+	return failedIf(r.Failed > 0, err)
+}
+
+func openVersion(cmd *cobra.Command, s offline.Source, arg, within string) (*offline.Version, error) {
+	v, err := s.Open(arg, within)
+	if err != nil {
+		return nil, err
+	}
+	for _, text := range v.Skipped() {
+		printSkipped(cmd.ErrOrStderr(), []string{v.Display(text)})
+	}
+	return v, nil
+}
+
+// testReport defines the -o json output (docs/review.md). Fields may be added but never changed.
+type testReport struct {
+	Passed  int             `json:"passed"`
+	Failed  int             `json:"failed"`
+	Skipped int             `json:"skipped"`
+	Results []review.Result `json:"results"`
+}
+
+func countResults(results []review.Result, status string) (n int) {
+	for i := range results {
+		if results[i].Status == status {
+			n++
+		}
+	}
+	return n
+}
+
+func (t *testReport) print(out io.Writer, server bool) error {
+	w := newPage(out)
+	for i := range t.Results {
+		if r := &t.Results[i]; r.Status == review.Failed {
+			w.printf("%s: %s\n%s\n", w.paint(bold, fmt.Sprintf("%s:%d", r.File, r.Line)), w.paint(red, "failed: "+r.Text), failureText(r, w.colour))
+		}
+	}
+	if server && t.Failed > 0 {
+		w.printf("Explanations show what the files would answer. The server may have other zones, nodes that are down, or no client subnet support.\n")
+	}
+	colour := green
+	if t.Failed > 0 {
+		colour = red
+	}
+	w.printf("%s\n", w.paint(colour, fmt.Sprintf("%d passed, %d failed, %d skipped", t.Passed, t.Failed, t.Skipped)))
+	return w.err
+}
+
+// failureText lists the unexpected answers of a result, and explains the first.
+func failureText(r *review.Result, colour bool) string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "  %s\n", r.Why)
+	for i := 1; i < len(r.Failures); i++ {
+		if i == plain.MaxListed {
+			fmt.Fprintf(&b, "  and %d more; -o json lists them\n", len(r.Failures)-i)
+			break
+		}
+		fmt.Fprintf(&b, "  %s\n", r.Failures[i].String())
+	}
+	if r.Explanation != nil {
+		b.WriteString("\n")
+		_ = r.Explanation.Text(&b, colour) // a Builder cannot fail
+	}
+	return b.String()
+}
+
+// These types define the JUnit output: one suite for each file.
+type (
+	junitSuite struct {
+		Name     string      `xml:"name,attr"`
+		Tests    int         `xml:"tests,attr"`
+		Failures int         `xml:"failures,attr"`
+		Skipped  int         `xml:"skipped,attr"`
+		Cases    []junitCase `xml:"testcase"`
+	}
+	junitCase struct {
+		Name    string     `xml:"name,attr"`
+		Class   string     `xml:"classname,attr"`
+		File    string     `xml:"file,attr"`
+		Line    int        `xml:"line,attr"`
+		Failure *junitNote `xml:"failure"`
+		Skipped *junitNote `xml:"skipped"`
+	}
+	junitNote struct {
+		Message string `xml:"message,attr"`
+		Text    string `xml:",chardata"`
+	}
+)
+
+func printJUnit(out io.Writer, results []review.Result) error {
+	var all struct {
+		XMLName xml.Name     `xml:"testsuites"`
+		Suites  []junitSuite `xml:"testsuite"`
+	}
+	for i := range results {
+		r := &results[i]
+		if i == 0 || r.File != results[i-1].File {
+			all.Suites = append(all.Suites, junitSuite{Name: r.File})
+		}
+		s, c := &all.Suites[len(all.Suites)-1], junitCase{Name: r.Text, Class: r.File, File: r.File, Line: r.Line}
+		switch r.Status {
+		case review.Failed:
+			s.Failures, c.Failure = s.Failures+1, &junitNote{r.Why, failureText(r, false)}
+		case review.Skipped:
+			s.Skipped, c.Skipped = s.Skipped+1, &junitNote{Message: r.Why}
+		}
+		s.Tests, s.Cases = s.Tests+1, append(s.Cases, c)
+	}
+	data, err := xml.MarshalIndent(all, "", "  ")
+	if err == nil {
+		_, err = fmt.Fprintf(out, "%s%s\n", xml.Header, data)
+	}
+	return err
+}

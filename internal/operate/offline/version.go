@@ -1,0 +1,153 @@
+package offline
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"geodns/internal/base/plain"
+	"geodns/internal/config"
+	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zonefile"
+	"geodns/internal/operate/review"
+)
+
+// BuiltIn is the argument that stands for the built-in geolocation data.
+const BuiltIn = "builtin"
+
+// IsDatabase reports whether an argument names geolocation data.
+func IsDatabase(arg string) bool { return arg == BuiltIn || strings.HasSuffix(arg, ".mmdb") }
+
+// Version is one version of the zones, for geodns test and geodns diff.
+type Version struct {
+	*Files
+	Model *review.Model
+	// Broken holds the errors of the zone files that did not load, or nil.
+	Broken error
+
+	checkout *checkout // nil unless the version is a git revision
+}
+
+// Open loads a zones directory, a directory with geodns.yaml, a configuration, a git revision or a
+// geolocation database. s, if it has a Path, provides the settings for a zones directory, and the zones
+// for a database. within is the path to use in a revision that names none. The caller must call Close.
+func (s Source) Open(arg, within string) (v *Version, err error) {
+	v = &Version{}
+	defer func() {
+		if err != nil {
+			err = v.rename(err)
+			v.Close()
+		}
+	}()
+	path := arg
+	if _, missing := os.Stat(arg); missing != nil && !IsDatabase(arg) {
+		if v.checkout, path, err = checkOut(arg, within); err != nil {
+			return v, err
+		}
+	}
+	cfg, err := s.settings(path, v.checkout)
+	if err != nil {
+		return v, err
+	}
+	if v.Files, err = read(cfg); err != nil {
+		return v, err
+	}
+	v.Model = review.NewModel(v.World(), v.rankings.Table)
+	var broken []string
+	for i := range v.Results {
+		r := &v.Results[i]
+		if r.Zone != nil {
+			v.Model.Zones[wire.NameString(r.Apex)] = r.Zone
+			continue
+		}
+		for _, f := range r.Findings {
+			if f.Severity == zonefile.Error && len(broken) < plain.MaxListed {
+				broken = append(broken, plain.Text(v.Display(f.String())))
+			}
+		}
+	}
+	if broken != nil {
+		v.Broken = fmt.Errorf("%s has zone files with errors:\n%s", arg, strings.Join(broken, "\n"))
+	}
+	return v, nil
+}
+
+// settings returns the configuration that a path stands for.
+func (s Source) settings(path string, c *checkout) (cfg *config.Config, err error) {
+	if IsDatabase(path) {
+		if cfg, err = (Source{cmp.Or(s.Path, configName), s.NoSecrets}).load(); err == nil {
+			if cfg.Geo.Databases = nil; path != BuiltIn {
+				cfg.Geo.Databases = []string{path}
+			}
+		}
+		return cfg, err
+	}
+	if inner := filepath.Join(path, configName); s.Path == "" && exists(inner) {
+		path = inner
+	}
+	if isDir(path) {
+		if cfg = config.Default(); s.Path != "" {
+			if cfg, err = s.load(); err != nil {
+				return nil, err
+			}
+		}
+		cfg.Zones = path
+		own, _ := filepath.Glob(filepath.Join(path, "*.zone"))
+		if inner := filepath.Join(path, "zones"); own == nil && isDir(inner) {
+			cfg.Zones = inner
+		}
+		return cfg, nil
+	}
+	switch {
+	case strings.HasSuffix(path, ".zone") || strings.HasSuffix(path, ".expect"):
+		return nil, fmt.Errorf("%s is a single file; specify its directory, or a configuration", path)
+	case s.Path != "":
+		return nil, fmt.Errorf("--config cannot be combined with the configuration %s; specify a zones directory, or omit --config", path)
+	case c != nil:
+		if err := c.complete(path); err != nil {
+			return nil, err
+		}
+	}
+	return Source{path, s.NoSecrets}.load()
+}
+
+const configName = "geodns.yaml"
+
+func exists(path string) bool {
+	_, err := os.Stat(path)
+	return err == nil
+}
+
+func isDir(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && info.IsDir()
+}
+
+// Display replaces the temporary paths of a revision's files in a text with REVISION:PATH.
+func (v *Version) Display(text string) string {
+	if v.checkout == nil {
+		return text
+	}
+	return strings.NewReplacer(v.checkout.tree+string(filepath.Separator), v.checkout.revision+":", v.checkout.tree, v.checkout.revision).Replace(text)
+}
+
+// rename applies Display to an error, and keeps errors of the configuration recognisable.
+func (v *Version) rename(err error) error {
+	if list, ok := errors.AsType[config.Errors](err); ok {
+		for i := range list {
+			list[i].File, list[i].Message = v.Display(list[i].File), v.Display(list[i].Message)
+		}
+		return list
+	}
+	return errors.New(v.Display(err.Error()))
+}
+
+// Close removes the files of a revision.
+func (v *Version) Close() {
+	if v.checkout != nil {
+		_ = os.RemoveAll(filepath.Dir(v.checkout.tree))
+	}
+}

@@ -1,0 +1,303 @@
+package review
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/miekg/dns"
+
+	"geodns/internal/base/plain"
+	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zonefile"
+	"geodns/internal/resolver/explain"
+	"geodns/internal/steer"
+	"geodns/internal/steer/world"
+)
+
+// The values of Result.Status.
+const (
+	Passed  = "passed"
+	Failed  = "failed"
+	Skipped = "skipped"
+)
+
+// Result is the outcome of one expectation. Its JSON fields may be added but not changed.
+type Result struct {
+	File   string `json:"file"`
+	Line   int    `json:"line"`
+	Text   string `json:"text"`
+	Status string `json:"status"`
+	// Why is the reason for failing or skipping.
+	Why      string    `json:"why,omitempty"`
+	Failures []Failure `json:"failures,omitempty"`
+	// Explanation shows how the files answer the first failure's client.
+	Explanation *explain.Report `json:"explanation,omitempty"`
+}
+
+// Failure is an unexpected answer, and the clients that get it.
+type Failure struct {
+	// Clients lists countries and networks. Subnet is a client subnet that gets the answer.
+	Clients []string `json:"clients"`
+	Subnet  string   `json:"subnet"`
+	// Outage is what is down or drained, such as "down=fra".
+	Outage  string `json:"outage"`
+	Got     string `json:"got"`
+	Problem string `json:"problem"`
+}
+
+func (f *Failure) String() string {
+	return plain.Text(fmt.Sprintf("%s got %s: %s", strings.TrimSpace(plain.List(f.Clients, 8)+" "+f.Outage), f.Got, f.Problem))
+}
+
+// Tester checks and records expectations.
+type Tester struct {
+	// Server, if not nil, answers instead of the files.
+	Server *Server
+
+	m       *Model
+	chooser *steer.Chooser
+	cells   []*client
+}
+
+// NewTester returns a Tester for the zones of m.
+func NewTester(m *Model) *Tester {
+	return &Tester{m: m, chooser: steer.NewChooser(), cells: cells(m, m)}
+}
+
+// Test checks the expectations in data for the zone with the given apex. It fails if a line is
+// invalid, or if the server does not respond.
+func (t *Tester) Test(file string, data, apex []byte) (results []Result, err error) {
+	list, err := parse(file, data, apex)
+	if err != nil {
+		return nil, err
+	}
+	for i := range list {
+		x := &list[i]
+		r := Result{File: file, Line: x.line, Text: x.text, Status: Passed}
+		if t.Server != nil && x.outage != (outage{}) {
+			r.Status, r.Why = Skipped, "a running server cannot simulate "+x.outage.String()
+		} else if err := t.check(x, apex, &r); err != nil {
+			r.Status, r.Why = Failed, plain.Text(err.Error())
+		} else if r.Failures != nil {
+			r.Status, r.Why = Failed, r.Failures[0].String()
+		}
+		if t.Server != nil && t.Server.err != nil {
+			return nil, t.Server.err
+		}
+		results = append(results, r)
+	}
+	return results, nil
+}
+
+// check adds the failures of an expectation to r. It returns an error if the line names something
+// that does not exist, because a typing mistake must not pass.
+func (t *Tester) check(x *expectation, apex []byte, r *Result) error {
+	clients, err := t.clients(x)
+	if err != nil {
+		return err
+	}
+	zones := t.zonesOf(x.question, clients[0])
+	words, err := t.meanings(x.words, apex, zones)
+	if err != nil {
+		return err
+	}
+	outages, err := t.expand(x.outage, apex, zones)
+	if err != nil {
+		return err
+	}
+	p := newPopulation(clients, t.chooser, t.m)
+	for _, o := range outages {
+		groups, answers := survey(p, func(g *group) answer { return t.m.ask(x.question, g.clients[0], o) })
+		for i, g := range groups {
+			for _, c := range representatives(g) {
+				got := answers[i]
+				if t.Server != nil {
+					got = t.Server.ask(t.m, x.question, c)
+				}
+				if problem := judge(x, words, got, answers[i]); problem != "" {
+					t.fail(r, x, c, o, Failure{Subnet: c.prefix.String(), Outage: o.String(), Got: got.String(), Problem: problem})
+				}
+			}
+		}
+	}
+	return nil
+}
+
+// representatives returns one client of a group for each country and network.
+func representatives(g *group) (list []*client) {
+	seen := map[string]bool{}
+	for _, c := range g.clients {
+		if label := c.label(); !seen[label] {
+			seen[label], list = true, append(list, c)
+		}
+	}
+	return list
+}
+
+// fail adds a client to the failure that it shares with others.
+func (t *Tester) fail(r *Result, x *expectation, c *client, o outage, f Failure) {
+	i := slices.IndexFunc(r.Failures, func(g Failure) bool { return g.Outage == f.Outage && g.Got == f.Got && g.Problem == f.Problem })
+	if i < 0 {
+		i, r.Failures = len(r.Failures), append(r.Failures, f)
+	}
+	if list := &r.Failures[i].Clients; c.networks != nil || !slices.Contains(*list, c.label()) {
+		*list = append(*list, c.label())
+	}
+	if r.Explanation == nil {
+		asked := explain.Query{Name: []byte(x.name), Type: x.typ, Client: c.prefix.Addr()}
+		asked.Failure = func(uint32) string { return "simulated by down=" + o.down }
+		if r.Explanation, _ = explain.Explain(t.m.during(x.question, o), t.m.table, &asked, 0); r.Explanation != nil {
+			r.Explanation.Source = "test"
+		}
+	}
+}
+
+// judge returns how an answer breaks an expectation, or "". words holds the spellings of each of its
+// words. A record that the files return only sometimes need not be in a server's answer.
+func judge(x *expectation, words [][]string, got, files answer) string {
+	if x.verb == never && got.is(nxDomain, refused) {
+		return "the name does not exist; check its spelling, or expect NXDOMAIN with gets"
+	}
+	called := func(r *record, spellings []string) bool {
+		return slices.ContainsFunc(spellings, func(s string) bool { return slices.Contains(r.words, s) })
+	}
+	for i := range got.records {
+		r := &got.records[i]
+		switch at := slices.IndexFunc(words, func(w []string) bool { return called(r, w) }); {
+		case at >= 0 && x.verb == never:
+			return x.words[at] + " must not be answered"
+		case at < 0 && (x.verb == gets || x.verb == only):
+			return r.place() + " is not expected"
+		}
+	}
+	for i, w := range words {
+		if (x.verb == gets || x.verb == includes) && !slices.ContainsFunc(got.records, func(r record) bool { return called(&r, w) }) &&
+			!slices.ContainsFunc(files.records, func(r record) bool { return r.maybe && called(&r, w) && got.sampled }) {
+			return x.words[i] + " is missing"
+		}
+	}
+	return ""
+}
+
+// clients returns the clients that a line selects.
+func (t *Tester) clients(x *expectation) (list []*client, err error) {
+	seen := map[*client]bool{}
+	for _, s := range x.from {
+		found := []*client{}
+		if s.prefix.IsValid() {
+			found = append(found, exactClient(t.m.table(), s.prefix))
+		} else if found = slices.DeleteFunc(slices.Clone(t.cells), func(c *client) bool { return !s.matches(c) }); len(found) == 0 {
+			return nil, fmt.Errorf("the geolocation data has no network for %s; use an address instead", strings.ToUpper(s.text))
+		}
+		for _, c := range found {
+			if !seen[c] && !slices.ContainsFunc(x.except, func(s selector) bool { return s.matches(c) }) {
+				seen[c], list = true, append(list, c)
+			}
+		}
+	}
+	if list == nil {
+		return nil, errors.New("except= removes all clients; remove it, or the line")
+	}
+	return list, nil
+}
+
+// zonesOf returns the zones that answer a question and its aliases.
+func (t *Tester) zonesOf(q question, c *client) (list []*world.Served) {
+	follow(q, func(q question) answer {
+		if z := t.m.zoneOf(q.name); z != nil && z.Zone != nil && !slices.Contains(list, z) {
+			list = append(list, z)
+		}
+		return t.m.resolve(q, c, outage{})
+	})
+	return list
+}
+
+// declared reports whether one of the zones steers with a site, node, address or host.
+func (t *Tester) declared(name string, zones []*world.Served) bool {
+	return slices.Contains(sitesOf(zones), name) || slices.ContainsFunc(zones, func(z *world.Served) bool {
+		if z.Steering == nil {
+			return false
+		}
+		_, found := t.m.nodesOf(z.Program())[name]
+		return found
+	})
+}
+
+// meanings returns, for each word, the spellings by which a record matches it.
+func (t *Tester) meanings(words []string, apex []byte, zones []*world.Served) (list [][]string, err error) {
+	for _, word := range words {
+		lower, upper := strings.ToLower(word), strings.ToUpper(word)
+		_, rcode := dns.StringToRcode[upper]
+		addr, notAddr := netip.ParseAddr(word)
+		name, notName := parseName(word, apex)
+		switch {
+		case word[0] == '"':
+			list = append(list, []string{word, strings.Trim(word, `"`), strings.ReplaceAll(strings.Trim(word, `"`), `\"`, `"`)})
+		case notAddr == nil:
+			list = append(list, []string{addr.String()})
+		case t.declared(lower, zones):
+			list = append(list, []string{lower})
+		case upper == noData || upper == referral || rcode && upper != "NOERROR":
+			list = append(list, []string{upper})
+		case notName == nil && t.exists(name):
+			list = append(list, []string{wire.NameString(name)})
+		case notName == nil && strings.Contains(word, ".") && strings.Trim(word, "0123456789./") != "":
+			name, _ = zonefile.ParseNameLower(word, []byte{0})
+			list = append(list, []string{wire.NameString(name)})
+		default:
+			return nil, notFound(word, zones)
+		}
+	}
+	return list, nil
+}
+
+func (t *Tester) exists(name []byte) (found bool) {
+	if z := t.m.zoneOf(string(name)); z != nil && z.Zone != nil {
+		_, found = z.Zone.Find(name)
+	}
+	return found
+}
+
+func notFound(word string, zones []*world.Served) error {
+	return fmt.Errorf("%s is not a site, node, address or host of this zone; check its spelling (sites in use: %s)", word, cmp.Or(plain.List(sitesOf(zones), 12), "none"))
+}
+
+// expand returns the outages that down= and drained= stand for.
+func (t *Tester) expand(o outage, apex []byte, zones []*world.Served) (list []outage, err error) {
+	sites := sitesOf(zones)
+	var sets [2][]string
+	for i, text := range [...]string{o.down, o.drained} {
+		var fixed []string
+		each := []string{""}
+		for _, name := range split(text) {
+			if host, err := parseName(name, apex); err == nil && i == 0 && !t.declared(name, zones) && t.declared(wire.NameString(host), zones) {
+				name = wire.NameString(host)
+			}
+			switch {
+			case name == allSites && i == 0, t.declared(name, zones):
+				fixed = append(fixed, name)
+			case name != anySite && name != allSites:
+				return nil, notFound(name, zones)
+			case sites == nil:
+				return nil, fmt.Errorf("%s needs sites, but this zone's policies use none; name a node or an address instead", name)
+			case name == anySite:
+				each = sites
+			default:
+				fixed = append(fixed, sites...)
+			}
+		}
+		for _, one := range each {
+			sets[i] = append(sets[i], strings.Trim(strings.Join(fixed, ",")+","+one, ","))
+		}
+	}
+	for _, down := range sets[0] {
+		for _, drained := range sets[1] {
+			list = append(list, outage{down, drained})
+		}
+	}
+	return list, nil
+}

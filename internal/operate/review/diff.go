@@ -1,0 +1,324 @@
+package review
+
+import (
+	"cmp"
+	"maps"
+	"math"
+	"net/netip"
+	"slices"
+
+	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zone"
+	"geodns/internal/dns/zonefile"
+	"geodns/internal/operate/drill"
+	"geodns/internal/steer"
+)
+
+// Diff describes what a change does. Its JSON fields may be added but not changed.
+type Diff struct {
+	Zones []ZoneDiff `json:"zones"`
+	// Names lists the names whose clients move or whose fallbacks change, largest move first.
+	Names []NameDiff `json:"names"`
+	// WeighedBy is "users" or "queries".
+	WeighedBy string `json:"weighed-by"`
+	// Percent is the largest share of users that one name moves, or the share of the logged queries for
+	// steered names that move.
+	Percent float64        `json:"moved-percent"`
+	Log     *drill.Summary `json:"log"`
+}
+
+// ZoneDiff lists the changed records of a zone.
+type ZoneDiff struct {
+	Zone    string   `json:"zone"`
+	Removed []string `json:"removed"`
+	Added   []string `json:"added"`
+}
+
+// NameDiff describes the effect on one name and type.
+type NameDiff struct {
+	Name string `json:"name"`
+	Type string `json:"type"`
+	// New is set if the name had no records of the type, so that nobody moves.
+	New bool `json:"new"`
+	// Percent is the share of the name's clients that move. Queries counts its logged queries.
+	Percent float64 `json:"moved-percent"`
+	Queries uint64  `json:"queries,omitempty"`
+	// Sites lists the sites, nodes or addresses whose share of the clients changes.
+	Sites     []SiteDiff `json:"sites"`
+	Moves     []Move     `json:"moves"`
+	Fallbacks []Move     `json:"fallbacks"`
+}
+
+// SiteDiff is a site's share of a name's clients.
+type SiteDiff struct {
+	Site   string  `json:"site"`
+	Before float64 `json:"before-percent"`
+	After  float64 `json:"after-percent"`
+}
+
+// Move describes clients whose answer changes.
+type Move struct {
+	// Down is the site, node or address whose failure a fallback is for, or "all".
+	Down string `json:"down,omitempty"`
+	From string `json:"from"`
+	To   string `json:"to"`
+	// Percent is the share of the name's clients that go elsewhere.
+	Percent float64 `json:"percent"`
+	// Everyone is set if the answer changes in this way for all clients.
+	Everyone bool `json:"everyone"`
+	// Countries is sorted by share. Networks lists the net= and own networks that move.
+	Countries []CountryShare `json:"countries"`
+	Networks  []netip.Prefix `json:"networks"`
+	// Subnet is a client subnet that moves, for geodns explain.
+	Subnet netip.Prefix `json:"subnet"`
+
+	countries map[string]float64
+	groups    int
+	gains     string // the place that gains the most
+}
+
+// CountryShare is a country's part of Move.Percent. Country is empty for clients of unknown location.
+type CountryShare struct {
+	Country string  `json:"country"`
+	Percent float64 `json:"percent"`
+}
+
+// Empty reports whether there is no difference.
+func (d *Diff) Empty() bool { return len(d.Zones) == 0 && len(d.Names) == 0 }
+
+// Compare returns the difference between two versions. If log is nil, clients are weighted by the
+// number of users in their countries.
+func Compare(before, after *Model, log *drill.Log) *Diff {
+	d := &Diff{Zones: []ZoneDiff{}, Names: []NameDiff{}, WeighedBy: "users"}
+	questions := d.compareRecords(before, after)
+	chooser := steer.NewChooser()
+	var everyone *population
+	var logged map[question][]*client
+	if log != nil {
+		logged = loggedClients(before, log)
+		questions = slices.Collect(maps.Keys(logged))
+		d.WeighedBy, d.Log = "queries", &drill.Summary{Questions: log.Lines, Skipped: log.Skipped, Why: log.Why, LeftOut: log.LeftOut}
+	} else {
+		for _, m := range []*Model{before, after} {
+			for z := range m.world.Zones.Each {
+				questions = append(questions, steered(z)...)
+			}
+		}
+		everyone = newPopulation(cells(before, after), chooser, before, after)
+	}
+	slices.SortFunc(questions, compareQuestions)
+	movedQueries := 0.0
+	for _, q := range slices.Compact(questions) {
+		p := everyone
+		if log != nil {
+			p = newPopulation(logged[q], chooser, before, after)
+		}
+		n, total := compareName(p, q)
+		if log == nil {
+			d.Percent = max(d.Percent, n.Percent)
+		} else {
+			n.Queries = uint64(total)
+			d.Log.Steered += n.Queries
+			movedQueries += n.Percent * total
+		}
+		if len(n.Moves)+len(n.Fallbacks) > 0 {
+			d.Names = append(d.Names, n)
+		}
+	}
+	if log != nil && d.Log.Steered > 0 {
+		d.Percent = percent(movedQueries / float64(d.Log.Steered) / 100)
+	}
+	slices.SortStableFunc(d.Names, func(a, b NameDiff) int {
+		return cmp.Compare(b.Percent*float64(max(b.Queries, 1)), a.Percent*float64(max(a.Queries, 1)))
+	})
+	return d
+}
+
+// compareRecords fills in d.Zones. It returns questions for the changed aliases, which may lead to
+// steered names.
+func (d *Diff) compareRecords(before, after *Model) (aliases []question) {
+	for _, name := range distinct(slices.AppendSeq(slices.Collect(maps.Keys(before.Zones)), maps.Keys(after.Zones))) {
+		old, now := before.Zones[name], after.Zones[name]
+		var c *zone.Changeset
+		if old != nil && now != nil {
+			c = zone.Diff(old, now)
+		} else {
+			c = &zone.Changeset{Del: allRecords(old), Add: allRecords(now)}
+		}
+		if !c.Empty() {
+			d.Zones = append(d.Zones, ZoneDiff{name, zonefile.Lines(c.Del, math.MaxInt), zonefile.Lines(c.Add, math.MaxInt)})
+		}
+		for _, rr := range slices.Concat(c.Del, c.Add) {
+			if rr.Type == wire.TypeCNAME {
+				aliases = append(aliases, question{string(wire.AppendLower(nil, rr.Owner)), wire.TypeA})
+			}
+		}
+	}
+	return slices.DeleteFunc(aliases, func(q question) bool { // those that are steered are compared anyway
+		_, old := before.world.Rules([]byte(q.name))
+		_, now := after.world.Rules([]byte(q.name))
+		return old != nil || now != nil
+	})
+}
+
+func allRecords(z *zone.Zone) (list []wire.RR) {
+	if z != nil {
+		z.Each(func(owner []byte, s *zone.RRset) bool {
+			for data := range wire.Records(s.Records) {
+				list = append(list, wire.RR{Owner: slices.Clone(owner), Type: s.Type, TTL: s.TTL, Data: slices.Clone(data)})
+			}
+			return true
+		})
+	}
+	return list
+}
+
+// loggedClients returns the clients of each question in a log, busiest first.
+func loggedClients(m *Model, log *drill.Log) map[question][]*client {
+	out := map[question][]*client{}
+	for _, x := range slices.SortedStableFunc(slices.Values(log.Queries), func(a, b drill.Query) int { return cmp.Compare(b.Count, a.Count) }) {
+		name, badName := zonefile.ParseNameLower(x.Name, []byte{0})
+		t, badType := zonefile.ParseType(x.Type)
+		if badName == nil && badType == nil && !wire.MetaType(t) {
+			c, q := exactClient(m.table(), x.Client), question{string(name), t}
+			c.weight, out[q] = float64(x.Count), append(out[q], c)
+		}
+	}
+	return out
+}
+
+// change is a pair of answers that differ, or the pair with everything up.
+type change struct {
+	down     string
+	from, to answer
+	moved    float64 // the fraction of the clients that go elsewhere
+}
+
+// maxFailures limits the places of one answer whose failure is simulated.
+const maxFailures = 8
+
+// changes returns a client's answers with everything up, and then the fallbacks that differ in
+// another way.
+func changes(before, after *Model, q question, c *client) []change {
+	compare := func(down string) change {
+		x := change{down: down, from: before.ask(q, c, outage{down: down}), to: after.ask(q, c, outage{down: down})}
+		// Neither a renamed site nor a renumbered one moves its clients.
+		if x.moved = distance(x.from, x.to, func(r *record) string { return r.data }); x.moved > 0 {
+			x.moved = min(x.moved, distance(x.from, x.to, (*record).place))
+		}
+		return x
+	}
+	usual := compare("")
+	list, kept := []change{usual}, usual.to.places()
+	if !usual.from.steered && !usual.to.steered || usual.isNew() {
+		return list
+	}
+	kept = slices.DeleteFunc(usual.from.places(), func(p string) bool { return !slices.Contains(kept, p) })
+	for _, down := range append(kept[:min(len(kept), maxFailures)], allSites) {
+		x := compare(down)
+		repeats := func(o change) bool {
+			return (o.down == "" || down == allSites) && o.from.String() == x.from.String() && o.to.String() == x.to.String()
+		}
+		if x.moved > 0 && !slices.ContainsFunc(list, repeats) {
+			list = append(list, x)
+		}
+	}
+	return list
+}
+
+func (x *change) isNew() bool {
+	return !x.from.steered && x.from.is(nxDomain, noData, refused, referral, "SERVFAIL")
+}
+
+// distance returns the smallest fraction of clients that must move to turn one answer into another.
+func distance(from, to answer, key func(*record) string) (sum float64) {
+	if slices.EqualFunc(from.records, to.records, func(a, b record) bool { return a.share == b.share && key(&a) == key(&b) }) {
+		return 0
+	}
+	after := to.shares(key)
+	for k, share := range from.shares(key) {
+		if lost := share - after[k]; lost > tiny {
+			sum += lost
+		}
+	}
+	return sum
+}
+
+// percent converts a fraction, and drops the errors of summing it.
+func percent(fraction float64) float64 { return math.Round(fraction*1e10) / 1e8 }
+
+// compareName returns the effect on one question, and the weight of the clients for which it is steered.
+func compareName(p *population, q question) (n NameDiff, total float64) {
+	n = NameDiff{Name: wire.NameString([]byte(q.name)), Type: wire.TypeString(q.typ), Sites: []SiteDiff{}, Moves: []Move{}, Fallbacks: []Move{}}
+	groups, results := survey(p, func(g *group) []change { return changes(p.models[0], p.models[1], q, g.clients[0]) })
+	type key struct{ down, from, to string }
+	moves, loads := map[key]*Move{}, map[string][2]float64{}
+	var order []*Move
+	for i, g := range groups {
+		usual := &results[i][0]
+		if !usual.from.steered && !usual.to.steered {
+			continue
+		}
+		total, n.New = total+g.weight, usual.isNew()
+		for side, a := range [...]answer{usual.from, usual.to} {
+			for _, r := range a.records {
+				load := loads[r.place()]
+				load[side] += r.share * g.weight
+				loads[r.place()] = load
+			}
+		}
+		for _, x := range results[i] {
+			if x.moved == 0 {
+				continue
+			}
+			k := key{x.down, x.from.String(), x.to.String()}
+			m := moves[k]
+			if m == nil {
+				m = &Move{Down: k.down, From: k.from, To: k.to, Subnet: g.clients[0].prefix, Networks: []netip.Prefix{}, countries: map[string]float64{}, gains: x.gains()}
+				moves[k], order = m, append(order, m)
+			}
+			m.Percent, m.Networks = m.Percent+g.weight*x.moved, append(m.Networks, g.networks...)
+			m.groups++
+			m.Everyone = m.groups == len(groups) && !g.clients[0].exact
+			for code, weight := range g.countries {
+				m.countries[code] += weight * x.moved
+			}
+		}
+	}
+	n.summarise(order, loads, max(total, tiny))
+	return n, total
+}
+
+// gains returns the place whose share grows the most.
+func (x *change) gains() string {
+	before, after := x.from.shares((*record).place), x.to.shares((*record).place)
+	return slices.MaxFunc(x.to.places(), func(a, b string) int { return cmp.Compare(after[a]-before[a], after[b]-before[b]) })
+}
+
+// summarise adds the moves and the loads of the places to n, as shares of total.
+func (n *NameDiff) summarise(moves []*Move, loads map[string][2]float64, total float64) {
+	slices.SortStableFunc(moves, func(a, b *Move) int { return cmp.Compare(b.Percent, a.Percent) })
+	moved := 0.0
+	for _, m := range moves {
+		m.Countries = make([]CountryShare, 0, len(m.countries))
+		for code, weight := range m.countries {
+			m.Countries = append(m.Countries, CountryShare{code, percent(weight / total)})
+		}
+		slices.SortFunc(m.Countries, func(a, b CountryShare) int {
+			return cmp.Or(cmp.Compare(b.Percent, a.Percent), cmp.Compare(a.Country, b.Country))
+		})
+		slices.SortFunc(m.Networks, netip.Prefix.Compare)
+		weight := m.Percent
+		if m.Percent, m.Networks = percent(weight/total), slices.Compact(m.Networks); m.Down != "" {
+			n.Fallbacks = append(n.Fallbacks, *m)
+		} else if n.Moves = append(n.Moves, *m); !n.New {
+			moved += weight
+		}
+	}
+	n.Percent = percent(moved / total)
+	for _, place := range slices.Sorted(maps.Keys(loads)) {
+		if s := (SiteDiff{place, percent(loads[place][0] / total), percent(loads[place][1] / total)}); s.Before != s.After && len(n.Moves) > 0 && !n.New {
+			n.Sites = append(n.Sites, s)
+		}
+	}
+}

@@ -1,0 +1,112 @@
+package review
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"geodns/internal/dns/wire"
+)
+
+// marker begins the part of a file that Record replaces.
+const marker = "# Recorded by geodns test --record, which replaces everything below this line."
+
+// Record returns an expectation file that today's answers pass, for the zone with the given apex. It
+// keeps the lines of old that were not recorded. The result is nil if the zone steers nothing.
+func (t *Tester) Record(old, apex []byte) []byte {
+	kept, _, recorded := bytes.Cut(old, []byte(marker))
+	questions := steered(t.m.world.Zones.Get(apex))
+	if questions == nil && !recorded {
+		return nil
+	}
+	var b bytes.Buffer
+	if kept = bytes.TrimRight(kept, " \t\r\n"); len(kept) > 0 {
+		fmt.Fprintf(&b, "%s\n\n", kept)
+	}
+	b.WriteString(marker + "\n")
+	everyone := newPopulation(t.cells, t.chooser, t.m)
+	for _, q := range questions {
+		name := cmp.Or(strings.TrimSuffix(wire.NameString([]byte(q.name[:len(q.name)-len(apex)]+"\x00")), "."), "@")
+		if again, _ := parseName(name, apex); string(again) != q.name {
+			name = wire.NameString([]byte(q.name))
+		}
+		asked := name + " " + wire.TypeString(q.typ)
+		usual, units := t.claims(everyone, q, outage{})
+		b.WriteString("\n")
+		writeClaims(&b, asked, usual, nil)
+		for _, down := range units {
+			during, _ := t.claims(everyone, q, outage{down: down})
+			writeClaims(&b, asked+" down="+down, during, usual)
+		}
+	}
+	return b.Bytes()
+}
+
+// claim is what holds for all clients of a country or a network.
+type claim struct {
+	verb, places string
+	// home is the country of a network, or "" for a country.
+	home string
+}
+
+// claims returns the claims about a question by client, and the sorted sites and nodes in the answers.
+func (t *Tester) claims(p *population, q question, o outage) (claims map[string]claim, units []string) {
+	claims = map[string]claim{}
+	groups, answers := survey(p, func(g *group) answer { return t.m.ask(q, g.clients[0], o) })
+	for i, g := range groups {
+		places := strings.Join(answers[i].places(), " ")
+		for _, r := range answers[i].records {
+			units = append(units, cmp.Or(r.site, r.node))
+		}
+		for _, c := range g.clients {
+			label, now := cmp.Or(c.country, unknownWord), claim{verb: gets, places: places}
+			if label == "EU" {
+				label = "country=EU" // networks that are only known to be in Europe
+			}
+			if c.networks != nil {
+				label, now.home = c.prefix.String(), label
+			} else if c.country == "" && c.continent != "" {
+				continue // no selector names such a client alone
+			}
+			if was, seen := claims[label]; seen && was != now {
+				now.verb, now.places = only, strings.Join(distinct(strings.Fields(was.places+" "+places)), " ")
+			}
+			claims[label] = now
+		}
+	}
+	return claims, distinct(units)
+}
+
+// writeClaims writes the claims that differ from the usual ones. It omits the networks that their
+// countries' lines cover.
+func writeClaims(b *bytes.Buffer, asked string, claims, usual map[string]claim) {
+	const perLine = 32
+	clients, except, everyone := map[string][]string{}, "", true
+	for _, label := range slices.Sorted(maps.Keys(claims)) {
+		c := claims[label]
+		if c.home != "" {
+			home := claims[c.home]
+			if home.verb == c.verb && home.places == c.places && c.home != unknownWord && (home != usual[c.home] || c == usual[label]) {
+				continue
+			}
+			except = " except=" + networksWord
+		}
+		if c == usual[label] {
+			everyone = false
+		} else {
+			clients[c.verb+" "+c.places] = append(clients[c.verb+" "+c.places], label)
+		}
+	}
+	for _, text := range slices.Sorted(maps.Keys(clients)) {
+		if everyone && len(clients) == 1 {
+			fmt.Fprintf(b, "%s %s %s\n", worldWord, asked, text)
+			return
+		}
+		for chunk := range slices.Chunk(clients[text], perLine) {
+			fmt.Fprintf(b, "%s %s%s %s\n", strings.Join(chunk, ","), asked, except, text)
+		}
+	}
+}

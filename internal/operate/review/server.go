@@ -1,0 +1,120 @@
+package review
+
+import (
+	"fmt"
+	"net"
+	"slices"
+	"time"
+
+	"github.com/miekg/dns"
+
+	"geodns/internal/dns/wire"
+	"geodns/internal/steer"
+)
+
+// Server asks a running name server. It uses TCP, which rate limiting leaves alone.
+type Server struct {
+	// Addr is the server's host and port.
+	Addr string
+
+	conn *dns.Conn
+	err  error // the first failure; no more queries are sent after it
+}
+
+const (
+	serverTimeout = 10 * time.Second
+	// samples is the number of queries for a question whose responses differ.
+	samples = 8
+)
+
+// Close closes the connection, if there is one.
+func (s *Server) Close() {
+	if s.conn != nil {
+		_ = s.conn.Close()
+		s.conn = nil
+	}
+}
+
+// ask returns what the server answers a client. m supplies the sites and nodes of the records.
+func (s *Server) ask(m *Model, q question, c *client) answer {
+	return follow(q, func(q question) answer {
+		files, got := m.resolve(q, c, outage{}), answer{}
+		members, n := m.chosenFrom, 1
+		if slices.ContainsFunc(files.records, func(r record) bool { return r.maybe }) {
+			n = samples
+		}
+		for range n {
+			for _, r := range s.query(m, q, c, members).records {
+				if !slices.ContainsFunc(got.records, func(o record) bool { return o.data == r.data }) {
+					got.records = append(got.records, r)
+				}
+			}
+		}
+		got.steered, got.sampled = files.steered, true
+		return got
+	})
+}
+
+// query returns the first RRset of one response.
+func (s *Server) query(m *Model, q question, c *client, members []steer.Member) (a answer) {
+	subnet := &dns.EDNS0_SUBNET{Code: dns.EDNS0SUBNET, Family: wire.FamilyIPv4, SourceNetmask: uint8(c.prefix.Bits()), Address: net.IP(c.prefix.Addr().AsSlice())}
+	if c.prefix.Addr().Is6() {
+		subnet.Family = wire.FamilyIPv6
+	}
+	msg := new(dns.Msg).SetQuestion(wire.NameString([]byte(q.name)), q.typ).SetEdns0(dns.DefaultMsgSize, false)
+	msg.RecursionDesired, msg.IsEdns0().Option = false, []dns.EDNS0{subnet}
+	res := s.exchange(msg)
+	if res == nil {
+		return failed(refused)
+	}
+
+	for _, rr := range res.Answer {
+		h := rr.Header()
+		if h.Rrtype != q.typ && h.Rrtype != wire.TypeCNAME || dns.CanonicalName(h.Name) != dns.CanonicalName(msg.Question[0].Name) {
+			continue
+		}
+		buffer := make([]byte, dns.Len(rr)+1)
+		end, err := dns.PackRR(rr, buffer, 0, nil, false)
+		data := buffer[end-min(end, int(h.Rdlength)) : end]
+		if err != nil || wire.CheckData(h.Rrtype, data) != "" {
+			s.err = fmt.Errorf("%s sent an invalid record for %s", s.Addr, q)
+			return failed(refused)
+		}
+		r := describe(m.zoneOf(q.name), h.Rrtype, data, nil)
+		if i := slices.IndexFunc(members, func(x steer.Member) bool { return x.Name == r.data || x.Name == r.host }); i >= 0 {
+			r = describe(m.zoneOf(q.name), h.Rrtype, data, &members[i])
+		}
+		a.records = append(a.records, r)
+	}
+	switch {
+	case a.records != nil:
+		return a
+	case res.Rcode != dns.RcodeSuccess:
+		return failed(dns.RcodeToString[res.Rcode])
+	case !res.Authoritative:
+		return failed(referral)
+	}
+	return failed(noData)
+}
+
+// exchange sends a query, and reconnects once, because servers close connections after a while.
+func (s *Server) exchange(msg *dns.Msg) (res *dns.Msg) {
+	if s.err != nil {
+		return nil
+	}
+	client := dns.Client{Net: "tcp", Timeout: serverTimeout}
+	var err error
+	for range 2 {
+		if s.conn == nil {
+			if s.conn, err = client.Dial(s.Addr); err != nil {
+				break
+			}
+		}
+		if res, _, err = client.ExchangeWithConn(msg, s.conn); err == nil {
+			return res
+		}
+		s.Close()
+	}
+	s.err = fmt.Errorf("no response from %s: %w; check the address, and that the server accepts TCP", s.Addr, err)
+	return nil
+}

@@ -1,0 +1,40 @@
+package review
+
+import (
+	"fmt"
+	"slices"
+
+	"geodns/internal/dns/zonefile"
+	"geodns/internal/geo/coverage"
+)
+
+// SVG draws the countries that move for the first name in d, in the colour of the site that they
+// move to. after supplies the positions of the sites.
+func (d *Diff) SVG(after *Model) []byte {
+	if len(d.Names) == 0 || len(d.Names[0].Moves) == 0 {
+		return coverage.MovesSVG("No clients move", nil, nil)
+	}
+	n := &d.Names[0]
+	owner, _ := zonefile.ParseName(n.Name, nil) // it was made from a valid name
+	program := after.zoneOf(string(owner)).Program()
+	var sites []coverage.Site
+	shades, largest := map[string]coverage.Shade{}, map[string]float64{}
+	for _, m := range n.Moves {
+		at := slices.IndexFunc(sites, func(s coverage.Site) bool { return s.Name == m.gains })
+		if at < 0 {
+			at, sites = len(sites), append(sites, coverage.Site{Name: m.gains, Unplaced: true})
+			for i := 0; program != nil && i < len(program.Sites); i++ {
+				if s := &program.Sites[i]; s.Name == m.gains {
+					sites[at].Lat, sites[at].Lon, sites[at].Unplaced = s.Lat, s.Lon, !s.Placed
+				}
+			}
+		}
+		sites[at].Percent += m.Percent
+		for _, c := range m.Countries {
+			if was, seen := largest[c.Country]; !seen || c.Percent > was {
+				largest[c.Country], shades[c.Country] = c.Percent, coverage.Shade{Site: at, Note: m.From + " → " + m.To}
+			}
+		}
+	}
+	return coverage.MovesSVG(fmt.Sprintf("%s %s: %.1f %% of %s move", n.Name, n.Type, n.Percent, d.WeighedBy), sites, shades)
+}

@@ -1,0 +1,46 @@
+package steer
+
+import (
+	"encoding/binary"
+	"net/netip"
+)
+
+// This file supports geodns test and geodns diff, and is not on the query path.
+
+// RankingOf returns a rule's ranking, or nil if it has none. Rules with the same sites and map share one.
+func RankingOf(r *Rule) *Ranking {
+	if r.ranking == nil {
+		return nil
+	}
+	return r.ranking.Load()
+}
+
+// Nets returns the prefixes of all net= in the ranking's map.
+func (r *Ranking) Nets() (list []netip.Prefix) {
+	if r.mapping == nil {
+		return nil
+	}
+	for f, nets := range r.mapping.nets {
+		for i := range nets {
+			list = append(list, prefixOf(&nets[i], Family(f)))
+		}
+	}
+	return list
+}
+
+// AppendOrder appends a key for a client's order of sites. Clients with equal keys get the same
+// sites, whatever is down or drained.
+func (c *Chooser) AppendOrder(key []byte, r *Ranking, client *Client) []byte {
+	order, how, _ := r.order(client, &c.scratch)
+	if how.partial {
+		order, how, _ = r.rest(client, &c.scratch)
+	}
+	for _, s := range order {
+		key = binary.BigEndian.AppendUint16(key, s)
+	}
+	end := NoSite
+	if how.only {
+		end--
+	}
+	return binary.BigEndian.AppendUint16(key, end)
+}
