@@ -46,6 +46,8 @@ func newRoot() *cobra.Command {
 		newImport(),
 		newCheck(),
 		newExplain(),
+		newTest(),
+		newDiff(),
 		newGeo(),
 		newStatus(),
 		newDrain(),

@@ -10,7 +10,7 @@ import (
 // mayImport says which packages of the house each may import: things flow one
 // way. A package that is not here has no place in the house yet.
 var mayImport = map[string][]string{
-	"cmd/geodns":      {"operate/check", "config", "server/control", "daemon", "operate/demo", "operate/drill", "resolver/explain", "geo", "geo/build", "geo/builtin", "geo/country", "geo/anycast", "geo/coverage", "geo/towns", "geo/download", "geo/remote", "geo/whois", "base/guard", "base/plain", "operate/starter", "steer", "dns/wire", "change/zonedir", "dns/zonefile", "change/geography", "operate/offline", "base/atomicfile", "geo/place", "operate/migrate", "operate/migrate/bind", "operate/migrate/gdnsd", "operate/migrate/route53"},
+	"cmd/geodns":      {"operate/check", "config", "server/control", "daemon", "operate/demo", "operate/drill", "resolver/explain", "geo", "geo/build", "geo/builtin", "geo/country", "geo/anycast", "geo/coverage", "geo/towns", "geo/download", "geo/remote", "geo/whois", "base/guard", "base/plain", "operate/starter", "steer", "dns/wire", "change/zonedir", "dns/zonefile", "change/geography", "operate/offline", "base/atomicfile", "geo/place", "operate/migrate", "operate/migrate/bind", "operate/migrate/gdnsd", "operate/migrate/route53", "operate/review"},
 	"internal/daemon": {anything},
 
 	// These only describe their groups.
@@ -67,7 +67,8 @@ var mayImport = map[string][]string{
 	"internal/base/bulk":        nil,
 	"internal/operate/querylog": {"base/bulk", "base/plain", "dns/wire", "server/dnstap"},
 	"internal/health/probe":     {"base/limit", "base/guard", "dns/steertxt", "dns/wire"},
-	"internal/operate/drill":    {"base/plain", "dns/wire", "dns/zonefile", "steer/world", "steer", "dns/steertxt", "geo/place", "health", "resolver", "base/guard"},
+	"internal/operate/review":   {"base/plain", "dns/wire", "dns/zone", "dns/zonefile", "geo/country", "geo/coverage", "geo/place", "health", "operate/drill", "resolver", "resolver/explain", "steer", "steer/world"},
+	"internal/operate/drill":    {"base/plain", "dns/wire", "dns/zonefile", "steer/world", "steer", "dns/steertxt", "geo/place", "health", "resolver", "base/guard", "base/bulk", "operate/querylog"},
 	"internal/steer/spill":      nil,
 	"internal/steer/fleet":      {"base/due", "base/handover", "base/limit", "base/plain", "config", "health", "steer/spill"},
 	"internal/steer/monitor":    {"base/due", "base/limit", "health", "health/probe", "steer", "dns/steertxt", "base/plain", "steer/world", "dns/zonefile"},
@@ -122,7 +123,7 @@ var mayImport = map[string][]string{
 	"internal/daemon/probing":            {"base/due", "change", "config", "dns/steertxt", "health/probe", "operate/drill", "steer/monitor", "steer/fleet", "base/handover"},
 	"internal/daemon/process":            {"config", "server"},
 	"internal/operate/admin":             {"base/atomicfile", "base/guard", "base/plain", "change", "change/files", "change/geography", "change/persist", "change/primary", "change/secondary", "change/transfer", "change/versions", "change/zonedir", "config", "dns/wire", "dns/zonefile", "health", "operate/drill", "operate/handout", "operate/overview", "resolver/explain", "server", "server/certs", "server/control", "steer", "steer/conditions", "steer/decision", "steer/fleet", "steer/monitor", "steer/world", "change/keys"},
-	"internal/operate/offline":           {"base/guard", "change/geography", "change/publish", "change/zonedir", "config", "dns/zonefile", "geo", "operate/check", "operate/drill", "resolver/explain", "server/certs", "server/control", "steer", "steer/conditions", "steer/world"},
+	"internal/operate/offline":           {"base/guard", "change/geography", "change/publish", "change/zonedir", "config", "dns/zonefile", "geo", "operate/check", "operate/drill", "resolver/explain", "server/certs", "server/control", "steer", "steer/conditions", "steer/world", "base/atomicfile", "base/plain", "dns/wire", "operate/review"},
 	"internal/server/certs":              {"config", "server", "server/control"},
 	"internal/base/osfile":               nil,
 	"internal/change/keys":               {"base/atomicfile", "base/due", "base/plain", "change", "change/settings", "config", "dns/dnssec", "dns/wire", "dns/zone", "dns/zonefile", "server/control", "steer/world"},

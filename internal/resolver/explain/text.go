@@ -18,6 +18,8 @@ func (r *Report) Text(w io.Writer, colour bool) error {
 	asked := "answered by the running server"
 	if r.Source == "files" {
 		asked = "answered from files, without health data (--socket asks the server)"
+	} else if r.Source == "test" {
+		asked = "answered from files"
 	}
 	root := branch{text: fmt.Sprintf("%s %s asked by %s%s, %s", r.Question.Name, r.Question.Type, r.Question.Client, ecsSuffix(r.Question.ECS), asked), style: bold}
 	root.add(r.zoneBranch())
