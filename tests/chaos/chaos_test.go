@@ -1,5 +1,5 @@
-// Package chaos owns the test that injects random faults into three name servers, their disks,
-// their links and their nodes, while zones are changed and every server is queried.
+// Package chaos owns the test that injects random faults into a fleet of three name servers, their
+// disks, their links and their nodes, while zones are changed and every server is queried.
 //
 // Invariant: answers are judged by what was submitted, acknowledged and observed before them. The
 // only deadline is patience.
@@ -45,21 +45,22 @@ func TestMain(m *testing.M) {
 // run is the state of a chaos test.
 type run struct {
 	*checker
-	t          *testing.T
-	random     *rand.Rand
-	duration   time.Duration // zero for the short run
-	servers    [sites]*server
-	clock      func() (int64, error)
-	versions   [probed]int
-	file       sync.Mutex   // held to write the file zone
-	refusal    atomic.Value // why a change was last retried
-	background sync.WaitGroup
+	t             *testing.T
+	random        *rand.Rand
+	duration      time.Duration // zero for the short run
+	servers       [sites]*server
+	clock         func() (int64, error)
+	versions      [probed]int
+	keyGeneration int
+	file          sync.Mutex   // held to write the file zone
+	refusal       atomic.Value // why a change was last retried
+	background    sync.WaitGroup
 }
 
 func TestChaos(t *testing.T) {
 	r := newRun(t)
 	began := time.Now()
-	// Every fault occurs once, whatever the duration.
+	// Each of these faults occurs once, whatever the duration.
 	order := r.random.Perm(len(outages))
 	for i, n := range r.random.Perm(len(surroundings)) {
 		r.round(surroundings[n], outages[order[i%len(order)]])
@@ -68,7 +69,11 @@ func TestChaos(t *testing.T) {
 	r.losePrimaryStore("older")
 	if r.duration > 0 {
 		r.missEveryNotify()
+		for _, f := range fleetFaults {
+			r.round(f, pick(r, outages...))
+		}
 	}
+	surroundings := slices.Concat(surroundings, fleetFaults)
 	for time.Since(began) < r.duration*2/3 {
 		if r.random.IntN(8) == 0 {
 			r.losePrimaryStore(pick(r, "older", "deleted", "damaged"))
@@ -79,6 +84,7 @@ func TestChaos(t *testing.T) {
 	for time.Since(began) < r.duration {
 		r.round(pick(r, surroundings...), (*run).freeze)
 	}
+	r.awaitFleet()
 	r.awaitHealth()
 	r.report()
 	r.plantFaults()
@@ -177,6 +183,9 @@ func (r *run) awaitCount(n int) {
 func (r *run) settle() {
 	r.awaitCount(subjects + 1)
 	r.await("the servers converge", r.converge)
+	if r.duration > 0 {
+		r.awaitFleet()
+	}
 	for _, s := range r.servers {
 		for subject, zone := range []string{updateZone, fileZone} {
 			var all []dns.RR

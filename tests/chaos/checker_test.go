@@ -223,13 +223,15 @@ func (c *checker) healthProblem(v, before *view, a answer, now time.Time) string
 		if c.dead[node] || now.Sub(s.last) > every*3/2 {
 			continue
 		}
-		if min(s.length, before.streaks[node].length) >= probesToRise {
+		// Both other sites together may outvote a server, so one of them must be as sure as it is.
+		second := c.bestPeer(v, node, now)
+		if min(s.length, before.streaks[node].length, second.length) >= probesToRise {
 			c.counts["healthy nodes required"]++
 			if !slices.Contains(got, nodeAddress(node)) {
 				return "healthy node left out"
 			}
 		}
-		if dead := slices.Index(c.dead[:], true); dead >= 0 && min(s.sinceFailure, before.streaks[node].sinceFailure) >= probesToFall {
+		if dead := slices.Index(c.dead[:], true); dead >= 0 && min(s.sinceFailure, before.streaks[node].sinceFailure, second.sinceFailure) >= probesToFall {
 			c.counts["dead nodes forbidden"]++
 			if slices.Contains(got, nodeAddress(dead)) {
 				return "dead node answered"
@@ -237,6 +239,16 @@ func (c *checker) healthProblem(v, before *view, a answer, now time.Time) string
 		}
 	}
 	return ""
+}
+
+// bestPeer returns the longest current streak that a server other than v has for a node.
+func (c *checker) bestPeer(v *view, node int, now time.Time) (best streak) {
+	for i := range c.views {
+		if s := c.views[i].streaks[node]; &c.views[i] != v && now.Sub(s.last) <= every*3/2 && s.length > best.length {
+			best = s
+		}
+	}
+	return best
 }
 
 // converge returns an error unless all servers gave the newest values, the same serials and the

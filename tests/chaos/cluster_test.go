@@ -88,6 +88,7 @@ func newServer(t *testing.T, id int) *server {
 	// Loading the built-in geolocation data would dominate the startup time.
 	harness.WriteTinyDatabase(t, s.path("world.mmdb"))
 	must(t, s.write("geodns.yaml", configuration(id)))
+	must(t, s.write("fleet.key", fleetKeys(0)))
 	s.control = &http.Client{Timeout: patience, Transport: &http.Transport{
 		DisableKeepAlives: true,
 		DialContext:       func(context.Context, string, string) (net.Conn, error) { return net.Dial("unix", s.path("socket")) },
@@ -103,12 +104,14 @@ store: disk/geodns.db
 control: socket
 start-wait: 1s
 geo: {database: world.mmdb}
-identity: {id-server: ns%d}
+identity: {id-server: ns%[2]d}
+site: s%[3]d
+fleet: {listen: "%[1]s:7946", join: ["10.0.0.10:7946", "10.0.1.10:7946"], key-file: fleet.key}
 probe-allow: [10.0.0.0/16]
-keys: [{name: chaos., algorithm: hmac-sha256, secret: %q}]
+keys: [{name: chaos., algorithm: hmac-sha256, secret: %[4]q}]
 transfer:
   allow: ["key:chaos."]
-`, serverAddress(id), id+1, secret)
+`, serverAddress(id), id+1, id, secret)
 	if id == primary {
 		return text + `  notify: [{to: "10.0.1.10:53", key: chaos.}, {to: "10.0.2.10:53", key: chaos.}]
   decisions: [chaos.]
@@ -127,10 +130,11 @@ func (s *server) path(name string) string { return filepath.Join(s.dir, name) }
 
 // write replaces a file atomically.
 func (s *server) write(name, text string) error {
-	if err := os.WriteFile(s.path("new"), []byte(text), 0o600); err != nil {
+	next := s.path("new." + filepath.Base(name))
+	if err := os.WriteFile(next, []byte(text), 0o600); err != nil {
 		return err
 	}
-	return os.Rename(s.path("new"), s.path(name))
+	return os.Rename(next, s.path(name))
 }
 
 func (s *server) start() {

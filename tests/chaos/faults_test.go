@@ -22,6 +22,8 @@ const store = "disk/geodns.db"
 var (
 	// surroundings leave the process running.
 	surroundings = []fault{(*run).losePackets, (*run).partition, (*run).failNode, (*run).fillDisk, (*run).stepClock, (*run).deleteFile, (*run).damageFile}
+	// fleetFaults are further surroundings for the long run.
+	fleetFaults = []fault{(*run).blind, (*run).rotateKeys}
 	// outages interrupt it.
 	outages = []fault{(*run).kill, (*run).terminate, (*run).upgrade, (*run).freeze, (*run).deleteCopy, (*run).damageCopy}
 )

@@ -43,10 +43,15 @@ func (s *script) serve(server, subject int, serial uint32, value string) {
 	s.reply(server, subject, answer{0, true, serial, value})
 }
 
-func (s *script) probes(n int, gap time.Duration) {
+func (s *script) probes(n int, gap time.Duration) { s.probesBy(2, n, gap) }
+
+// probesBy has the first node pass n probes from each of the first servers.
+func (s *script) probesBy(servers, n int, gap time.Duration) {
 	for range n {
 		s.now = s.now.Add(gap)
-		s.probe(0, 0, s.now)
+		for server := range servers {
+			s.probe(server, 0, s.now)
+		}
 	}
 }
 
@@ -96,6 +101,7 @@ func TestChecker(t *testing.T) {
 		{"dead node", "dead node", func(s *script) { s.setDead(1, true); s.probes(probesToFall, every); s.agree() }},
 		{"node just died", "", func(s *script) { s.probes(50, every); s.setDead(1, true); s.probes(3, every); s.agree() }},
 		{"missing node", "healthy node", func(s *script) { s.probes(probesToRise, every); s.serve(0, probed, 1, nodesBut(0)) }},
+		{"outvoted server", "", func(s *script) { s.probesBy(1, 50, every); s.serve(0, probed, 1, nodesBut(0)) }},
 		{"stalling machine", "", func(s *script) { s.probes(50, 2*every); s.serve(0, probed, 1, nodesBut(0)) }},
 	} {
 		s := newScript()
