@@ -85,26 +85,33 @@ func TestDemo(t *testing.T) {
 	open, ports := withBinary(t), freePorts(t)
 	demo, term := ports.Replace("bin/geodns demo --port 5353"), open()
 	const socket = " --socket geodns-demo/control.sock"
+	// Only the sample traffic has client subnets.
+	noTraffic := ports.Replace(`curl -s 127.0.0.1:8053/metrics | grep -c '"ecs"} 0$'`)
 	killed := open()
 	killed.start(demo+" --traffic=false", endOfTour)
 	term.refuses(demo, `already running.* kill \d+`)
 	term.expect("bin/geodns drain lon"+socket, "...")
 	term.expect("bin/geodns demo stop nyc1", "...")
 	term.refuses(ports.Replace("curl -S 127.0.202.1:8054"), `curl: \(7\)`)
-	term.expect("bin/geodns status -o json"+socket+` | grep -c '"udp": *0'`, "1")
+	term.expect(noTraffic, "1")
+	term.expect("bin/geodns demo blind ns1 lon1", "...")
 	killed.end(syscall.SIGKILL)
 	term.refuses("bin/geodns demo stop tyo", "no running demo")
 
 	running := open()
 	tour, _ := running.start(demo, endOfTour)
-	term.expect("while bin/geodns status -o json"+socket+` | grep -q '"udp": *0'; do :; done`, "")
+	term.expect("while "+noTraffic+" > /dev/null; do :; done", "")
 	term.expect("bin/geodns reload"+socket, "...")
-	term.follow(transcriptOf(tour), 9)
+	term.follow(transcriptOf(tour), 12)
 	term.expect("curl -f "+regexp.MustCompile(`http://\S+`).FindString(tour), "...")
 	term.expect("bin/geodns demo stop tyo1", "...")
 	term.expect("bin/geodns demo start tyo1", "tyo1 has failed repeatedly, so geodns waits for 4 successful probes (flap damping)\n...")
 	term.expect(ports.Replace("dig @127.0.0.1 -p 5353 -b 127.81.0.1 +short www.demo.example"), "127.0.203.1\n127.0.203.2")
 	term.expect(ports.Replace("dig @127.0.0.1 -p 5353 -b 127.81.0.1 +short shop.demo.example"), "127.0.201.1\n127.0.201.2")
+	// Two blind servers outvote the third, which is a secondary.
+	term.expect("bin/geodns demo blind ns1 nyc1; bin/geodns demo blind nyc nyc1", "...")
+	third := ports.Replace("dig @127.0.203.53 -p 5353 -b 127.1.0.1 +short www.demo.example")
+	term.expect("while "+third+" | grep -qx 127.0.202.1; do :; done; "+third, "127.0.202.2")
 	running.end(syscall.SIGHUP)
 	term.refuses("bin/geodns demo stop tyo", "no running demo")
 }
@@ -112,13 +119,14 @@ func TestDemo(t *testing.T) {
 func TestDemoErrors(t *testing.T) {
 	term, ports := withBinary(t)(), freePorts(t)
 	demo := ports.Replace("bin/geodns demo --port 5353")
-	for _, busy := range strings.Fields(ports.Replace("127.0.0.1:5353 127.0.202.2:8054 127.0.0.1:8053")) {
+	for _, busy := range strings.Fields(ports.Replace("127.0.0.1:5353 127.0.202.2:8054 127.0.0.1:8053 127.0.202.53:5353 127.0.203.53:8054")) {
 		l, err := net.Listen("tcp", busy)
 		must(t, err)
 		term.refuses(demo, busy+".*already in use.*choose another port with --port")
 		must(t, l.Close())
 	}
 	term.refuses("bin/geodns demo stop paris", "the sites are lon, nyc and tyo")
+	term.refuses("bin/geodns demo blind ns4 tyo", "the name servers are ns1, ns2 and ns3")
 	term.refuses("bin/geodns demo --port 65000", "--port must be between")
 	term.refuses(demo+" --samples", "cannot find the samples")
 	term.refuses("chmod 770 geodns-demo; "+demo, "writable by others")

@@ -20,7 +20,7 @@ func newDemo() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "demo",
 		Short: "Run a demo cluster on this machine",
-		Long: `Demo runs a name server and six web nodes at three sites, all on loopback addresses, and
+		Long: `Demo runs three name servers and six web nodes at three sites, all on loopback addresses, and
 prints a tour of things to try. It needs neither root nor a configuration, and every run
 starts from the same state. Its files are in ~/.cache/geodns-demo.`,
 		Args: unknownCommand, SuggestionsMinimumDistance: 2,
@@ -29,18 +29,20 @@ starts from the same state. Its files are in ~/.cache/geodns-demo.`,
 				return usageError{fmt.Errorf("--port must be between 1 and %d", demo.MaxPort)}
 			}
 			o.Stdout, o.Stderr = cmd.OutOrStdout(), cmd.ErrOrStderr()
-			return demo.Run(o, func(s demo.Server) error { return serveDemo(cmd.Context(), s) })
+			return demo.Run(cmd.Context(), o, serveDemo)
 		},
 	}
 	flags := cmd.Flags()
 	flags.Uint16Var(&o.Port, "port", 5353, "the DNS `PORT`; the status page uses PORT+2700, and the web nodes PORT+2701")
 	flags.BoolVar(&o.Samples, "samples", false, "also serve the sample zones in ./zones and store files in ./run (used by make run)")
 	flags.BoolVar(&o.Traffic, "traffic", true, "send sample queries over loopback to populate the status page")
-	cmd.AddCommand(newDemoSwitch("stop", "Stop", false), newDemoSwitch("start", "Start", true))
+	cmd.AddCommand(newDemoSwitch("stop", "Stop", false), newDemoSwitch("start", "Start", true),
+		newDemoBlind("blind", "Make one demo name server's probes of web nodes time out", true),
+		newDemoBlind("unblind", "Let a demo name server reach web nodes again", false))
 	return cmd
 }
 
-// serveDemo runs the demo's name server. Unlike "geodns serve", it exits on SIGHUP, so closing the
+// serveDemo runs one of the demo's name servers. Unlike "geodns serve", it exits on SIGHUP, so closing the
 // terminal stops it.
 func serveDemo(ctx context.Context, s demo.Server) error {
 	if !signal.Ignored(syscall.SIGHUP) {
@@ -48,7 +50,7 @@ func serveDemo(ctx context.Context, s demo.Server) error {
 		ctx, stop = signal.NotifyContext(ctx, syscall.SIGHUP)
 		defer stop()
 	}
-	return daemon.Run(ctx, daemon.Options{Config: s.Config, Adjust: s.Adjust, Ready: s.Ready, Stderr: s.Log, Version: thisVersion()})
+	return daemon.Run(ctx, daemon.Options{Config: s.Config, Adjust: s.Adjust, Ready: s.Ready, Stderr: s.Log, Embedded: s.Embedded, Version: thisVersion()})
 }
 
 func newDemoSwitch(name, verb string, up bool) *cobra.Command {
@@ -58,6 +60,17 @@ func newDemoSwitch(name, verb string, up bool) *cobra.Command {
 		Args:  exactly(1, "specify one node or site, such as tyo1 or tyo"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return demo.Switch(cmd.Context(), args[0], up, cmd.OutOrStdout())
+		},
+	}
+}
+
+func newDemoBlind(name, short string, blind bool) *cobra.Command {
+	return &cobra.Command{
+		Use:   name + " SERVER NODE|SITE",
+		Short: short,
+		Args:  exactly(2, "specify a name server and a node or site, such as ns1 tyo"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return demo.Blind(cmd.Context(), args[0], args[1], blind, cmd.OutOrStdout())
 		},
 	}
 }

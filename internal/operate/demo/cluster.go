@@ -1,6 +1,6 @@
-// Package demo owns the demo cluster: its zone, web nodes, sample traffic and printed walkthrough.
+// Package demo owns the demo cluster: its zone, name servers, web nodes, sample traffic and printed walkthrough.
 //
-// The demo runs a normal name server, which detects stopped nodes only by probing them. All traffic
+// The demo runs normal name servers, which detect stopped nodes only by probing them. All traffic
 // stays on loopback, and every run starts from a clean state, even after a crash.
 package demo
 

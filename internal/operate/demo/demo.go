@@ -19,7 +19,8 @@ import (
 	"geodns/internal/server/control"
 )
 
-// The status page and the web nodes listen at fixed offsets from the DNS port.
+// The status page and the web nodes listen at fixed offsets from the DNS port. The fleet uses the
+// nodes' port, at other addresses.
 const (
 	pageOffset = 2700
 	webOffset  = 2701
@@ -37,17 +38,22 @@ type Options struct {
 	Stdout, Stderr io.Writer
 }
 
-// Server describes the name server that a demo needs.
+// Server describes a name server that a demo needs.
 type Server struct {
 	Config string
 	Adjust func(*config.Config) // must be applied each time Config is loaded
 	Ready  func()               // must be called when the server starts answering queries
 	Log    io.Writer
+	// Embedded is true for the secondaries, which leave process-wide settings to the primary.
+	Embedded bool
 }
 
-// Run starts the web nodes and calls serve, which must run the name server until the demo ends.
-func Run(o Options, serve func(Server) error) error {
-	err := run(o, serve)
+// Serve runs a name server until ctx is done, or a signal stops it.
+type Serve func(ctx context.Context, s Server) error
+
+// Run starts the web nodes and the name servers, and returns when the demo ends.
+func Run(ctx context.Context, o Options, serve Serve) error {
+	err := run(ctx, o, serve)
 	if errors.Is(err, syscall.EADDRINUSE) {
 		// Replace the server's advice, which mentions a flag that the demo does not have.
 		what, _, _ := strings.Cut(err.Error(), "; ")
@@ -56,7 +62,7 @@ func Run(o Options, serve func(Server) error) error {
 	return err
 }
 
-func run(o Options, serve func(Server) error) error {
+func run(ctx context.Context, o Options, serve Serve) error {
 	w, err := openWorkspace(o.Samples, render("zone", map[string]any{"Nodes": nodes(), "Web": o.Port + webOffset}))
 	if err != nil {
 		return err
@@ -72,35 +78,74 @@ func run(o Options, serve func(Server) error) error {
 	}
 	defer farm.close()
 
-	var traffic sync.WaitGroup
-	defer traffic.Wait()
-	ctx, cancel := context.WithCancel(context.Background())
-	defer cancel()
-	return serve(Server{
-		Config: w.config(), Adjust: o.adjust(w), Log: io.MultiWriter(errorsOnly{o.Stderr}, w.log),
-		Ready: func() {
-			farm.acceptCommands()
-			fmt.Fprint(o.Stdout, o.tour(w))
-			if o.Traffic {
-				traffic.Go(func() { sendTraffic(ctx, loopback(o.Port)) })
-			}
-		},
-	})
+	ctx, cancel := context.WithCancel(ctx)
+	var running sync.WaitGroup
+	errs := make([]error, len(nameServers()))
+	// The primary starts last, so that its first NOTIFY finds the secondaries.
+	for i, s := range slices.Backward(nameServers()) {
+		ready := make(chan struct{})
+		running.Go(func() {
+			defer cancel() // the demo ends with any of its servers
+			errs[i] = o.runServer(ctx, w, s, serve, func() { close(ready) })
+		})
+		select {
+		case <-ready:
+		case <-ctx.Done():
+		}
+	}
+	if awaitFleet(ctx, w.dir); ctx.Err() == nil {
+		farm.acceptCommands()
+		fmt.Fprint(o.Stdout, o.tour(w))
+		if o.Traffic {
+			sendTraffic(ctx, loopback(o.Port))
+		}
+	}
+	running.Wait()
+	cancel()
+	return errors.Join(errs...)
 }
 
-// adjust returns a function that applies the demo's settings to a configuration.
-func (o *Options) adjust(w *workspace) func(*config.Config) {
+// runServer runs one name server. Only the primary's errors reach the terminal.
+func (o *Options) runServer(ctx context.Context, w *workspace, s nameServer, serve Serve, ready func()) error {
+	if ctx.Err() != nil {
+		return nil
+	}
+	own, err := o.fleetConfig(w, s)
+	if err != nil {
+		return err
+	}
+	server := Server{Config: w.config(), Adjust: o.adjust(w, s, own), Ready: ready, Log: io.MultiWriter(errorsOnly{o.Stderr}, w.log)}
+	if !s.primary() {
+		log, err := os.Create(w.path(s.Name + ".log"))
+		if err != nil {
+			return err
+		}
+		defer log.Close()
+		server.Log, server.Embedded = log, true
+	}
+	return serve(ctx, server)
+}
+
+// adjust returns a function that applies the demo's settings, and a server's own, to a configuration.
+func (o *Options) adjust(w *workspace, s nameServer, own *config.Config) func(*config.Config) {
 	listen := []netip.AddrPort{loopback(o.Port)}
 	if tryListen(netip.AddrPortFrom(netip.IPv6Loopback(), 0)) == nil {
 		listen = append(listen, netip.AddrPortFrom(netip.IPv6Loopback(), o.Port))
 	}
 	return func(c *config.Config) {
-		c.Listen, c.HTTP, c.Log.Format = listen, o.page(), config.FormatText
-		c.Store, c.Control = w.path(storeFile), w.path(controlSocket)
+		c.Identity.IDServer, c.Site, c.Fleet, c.ProbeSource = s.Name, own.Site, own.Fleet, own.ProbeSource
+		c.Keys, c.Transfer, c.Secondary = append(c.Keys, own.Keys...), own.Transfer, own.Secondary
+		c.Control, c.Log.Format = s.socket(w.dir), config.FormatText
 		c.DNSSEC = config.DNSSEC{Resolver: config.Resolver{Off: true}} // no query may leave the machine
 		for _, n := range nodes() {
 			c.ProbeAllow = append(c.ProbeAllow, netip.PrefixFrom(n.Addr, 32))
 		}
+		if !s.primary() {
+			c.Listen, c.HTTP, c.Workers = own.Listen, netip.AddrPort{}, 1
+			c.Zones, c.ZoneList, c.Store = own.Zones, nil, filepath.Join(own.Zones, storeFile)
+			return
+		}
+		c.Listen, c.HTTP, c.Store = listen, o.page(), w.path(storeFile)
 		c.ZoneList = append(c.ZoneList, config.Zone{Name: apex, File: zoneFile, Serial: config.SerialAuto, DNSSEC: config.Signing{On: true}})
 		slices.SortFunc(c.ZoneList, func(a, b config.Zone) int { return strings.Compare(a.Name, b.Name) })
 	}

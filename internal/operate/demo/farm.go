@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// farm runs the web nodes, and stops and starts them on request.
+// farm runs the web nodes, and stops, starts and hides them on request.
 type farm struct {
 	port         uint16
 	commands     net.Listener
@@ -17,6 +17,13 @@ type farm struct {
 
 	mu      sync.Mutex
 	running map[node]func() // the stop function of each running node
+	blind   map[sight]bool
+}
+
+// sight is the path from a name server's address to a node.
+type sight struct {
+	from netip.Addr
+	to   node
 }
 
 // openFarm starts all nodes, and opens the Unix socket for commands.
@@ -25,7 +32,7 @@ func openFarm(port uint16, socket string) (*farm, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot open the demo socket: %w; if the path is too long, set XDG_CACHE_HOME to a shorter path", err)
 	}
-	f := &farm{port: port, commands: l, stopCommands: func() { _ = l.Close() }, running: map[node]func(){}}
+	f := &farm{port: port, commands: l, stopCommands: func() { _ = l.Close() }, running: map[node]func(){}, blind: map[sight]bool{}}
 	if err := f.set(nodes(), true); err != nil {
 		f.close()
 		return nil, err
@@ -33,7 +40,7 @@ func openFarm(port uint16, socket string) (*farm, error) {
 	return f, nil
 }
 
-// acceptCommands starts handling commands. Call it once the name server is ready; clients that
+// acceptCommands starts handling commands. Call it once the name servers are ready; clients that
 // connect earlier block until then.
 func (f *farm) acceptCommands() { f.stopCommands = serveHTTP(f.commands, f.command) }
 
@@ -42,14 +49,41 @@ func (f *farm) close() {
 	_ = f.set(nodes(), false) // stopping nodes can't fail
 }
 
+// command starts or stops nodes, or with a server, shows or hides them from that one. The response
+// has a line for each name server and node that it cannot see.
 func (f *farm) command(w http.ResponseWriter, r *http.Request) {
 	list, err := nodesOf(r.FormValue("name"))
-	if err == nil {
-		err = f.set(list, r.FormValue("up") == "true")
+	up := r.FormValue("up") == "true"
+	if s, unknown := nameServerOf(r.FormValue("server")); unknown == nil {
+		f.show(s, list, up)
+	} else if err == nil {
+		err = f.set(list, up)
 	}
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusConflict)
+		return
 	}
+	for _, s := range nameServers() {
+		for _, n := range nodes() {
+			if f.hides(sight{s.Addr, n}) {
+				fmt.Fprintln(w, s.Name, n.Name)
+			}
+		}
+	}
+}
+
+func (f *farm) show(s nameServer, list []node, visible bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for _, n := range list {
+		f.blind[sight{s.Addr, n}] = !visible
+	}
+}
+
+func (f *farm) hides(s sight) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.blind[s]
 }
 
 // set starts or stops the listed nodes. It is idempotent.
@@ -66,7 +100,11 @@ func (f *farm) set(list []node, up bool) error {
 			if err != nil {
 				return fmt.Errorf("cannot start web node %s: %w", n.Name, err)
 			}
-			f.running[n] = serveHTTP(l, func(w http.ResponseWriter, _ *http.Request) {
+			f.running[n] = serveHTTP(l, func(w http.ResponseWriter, r *http.Request) {
+				if from, _ := netip.ParseAddrPort(r.RemoteAddr); f.hides(sight{from.Addr(), n}) {
+					<-r.Context().Done() // the probe times out, as behind a firewall
+					return
+				}
 				fmt.Fprintf(w, "Hello from %s in %s\n", n.Name, n.City)
 			})
 		}

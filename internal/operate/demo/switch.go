@@ -1,6 +1,7 @@
 package demo
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -20,27 +21,58 @@ import (
 // flap damping.
 const patience = 30 * time.Second
 
-// Switch starts or stops a node or site of the running demo. It returns once the name server's
+// Switch starts or stops a node or site of the running demo. It returns once the name servers'
 // answers reflect the change.
 func Switch(ctx context.Context, name string, up bool, out io.Writer) error {
-	list, err := nodesOf(name)
+	list, dir, hidden, err := request(name, "", up)
 	if err != nil {
 		return err
 	}
-	dir, conn, err := connect()
-	if err != nil {
-		return err
+	state, verdict := "stopped", "down"
+	if up {
+		state, verdict = "running", "up"
 	}
-	defer conn.Close()
-	if err := request(conn, name, up); err != nil {
-		return err
-	}
-	server := control.NewClient(filepath.Join(dir, controlSocket))
-	server.Timeout = patience
 	for _, n := range list {
-		if err := await(ctx, server, n, up, out); err != nil {
-			return err
+		subject := fmt.Sprintf("%s (%s) is %s", n.Name, n.Addr, state)
+		for _, s := range nameServers() {
+			explained, blind := !s.primary(), strings.Contains(hidden, s.Name+" "+n.Name)
+			err := await(ctx, s.client(dir), n, func(status *control.Status, t *control.Target) bool {
+				if up && t.Verdict == "down" && t.Damped && !explained {
+					explained = true
+					fmt.Fprintf(out, "%s has failed repeatedly, so geodns waits for %d successful probes (flap damping)\n", n.Name, t.Rise)
+				}
+				return t.Verdict == verdict && (t.Own == "" || blind) && published(status.Nodes.Places, n, up)
+			})
+			if err != nil {
+				return fmt.Errorf("%s, but geodns has not marked it %s: %w", subject, verdict, err)
+			}
 		}
+		fmt.Fprintf(out, "%s, and geodns has marked it %s\n", subject, verdict)
+	}
+	return nil
+}
+
+// Blind makes a name server's probes of a node or site time out, or ends that. It returns once the
+// server has noticed.
+func Blind(ctx context.Context, server, name string, blind bool, out io.Writer) error {
+	s, err := nameServerOf(server)
+	if err != nil {
+		return err
+	}
+	list, dir, _, err := request(name, s.Name, !blind)
+	if err != nil {
+		return err
+	}
+	for _, n := range list {
+		var own, voted string
+		err := await(ctx, s.client(dir), n, func(_ *control.Status, t *control.Target) bool {
+			own, voted = cmp.Or(t.Own, t.Verdict), t.Verdict
+			return blind && own == "down" || !blind && t.Own == ""
+		})
+		if err != nil {
+			return fmt.Errorf("%s has not changed its verdict on %s: %w", s.Name, n.Name, err)
+		}
+		fmt.Fprintf(out, "%s finds %s (%s) %s, and the fleet votes it %s\n", s.Name, n.Name, n.Addr, own, voted)
 	}
 	return nil
 }
@@ -60,30 +92,33 @@ func connect() (dir string, conn net.Conn, err error) {
 	return "", nil, errors.New("no running demo found; start one with geodns demo, or change to the directory where you ran \"make run\"")
 }
 
-func request(conn net.Conn, name string, up bool) error {
+// request sends a command to the running demo; see farm.command.
+func request(name, server string, up bool) (list []node, dir, hidden string, err error) {
+	if list, err = nodesOf(name); err != nil {
+		return nil, "", "", err
+	}
+	dir, conn, err := connect()
+	if err != nil {
+		return nil, "", "", err
+	}
+	defer conn.Close()
 	client := http.Client{Timeout: patience, Transport: &http.Transport{
 		DialContext: func(context.Context, string, string) (net.Conn, error) { return conn, nil },
 	}}
-	res, err := client.PostForm("http://demo/", url.Values{"name": {name}, "up": {fmt.Sprint(up)}})
+	res, err := client.PostForm("http://demo/", url.Values{"name": {name}, "server": {server}, "up": {fmt.Sprint(up)}})
 	if err != nil {
-		return fmt.Errorf("the demo is not responding: %w; restart it", errors.Unwrap(err))
+		return nil, "", "", fmt.Errorf("the demo is not responding: %w; restart it", errors.Unwrap(err))
 	}
 	defer res.Body.Close()
-	if res.StatusCode == http.StatusOK {
-		return nil
-	}
 	text, err := io.ReadAll(res.Body)
-	return errors.Join(errors.New(strings.TrimSpace(string(text))), err)
+	if res.StatusCode != http.StatusOK {
+		err = errors.Join(errors.New(strings.TrimSpace(string(text))), err)
+	}
+	return list, dir, string(text), err
 }
 
-// await waits for the name server to notice that a node was started or stopped.
-func await(ctx context.Context, server *control.Client, n node, up bool, out io.Writer) error {
-	state, verdict := "stopped", "down"
-	if up {
-		state, verdict = "running", "up"
-	}
-	subject := fmt.Sprintf("%s (%s) is %s", n.Name, n.Addr, state)
-	explained := false
+// await waits until done accepts a name server's status of a node.
+func await(ctx context.Context, server *control.Client, n node, done func(*control.Status, *control.Target) bool) error {
 	for end := time.Now().Add(patience); time.Now().Before(end); time.Sleep(50 * time.Millisecond) {
 		s, err := server.Status(ctx, true)
 		if err != nil {
@@ -93,16 +128,11 @@ func await(ctx context.Context, server *control.Client, n node, up bool, out io.
 		if i < 0 {
 			break
 		}
-		switch t := &s.Nodes.Targets[i]; {
-		case t.Verdict == verdict && published(s.Nodes.Places, n, up):
-			_, err := fmt.Fprintf(out, "%s, and geodns has marked it %s\n", subject, verdict)
-			return err
-		case up && t.Verdict == "down" && t.Damped && !explained:
-			explained = true
-			fmt.Fprintf(out, "%s has failed repeatedly, so geodns waits for %d successful probes (flap damping)\n", n.Name, t.Rise)
+		if done(&s, &s.Nodes.Targets[i]) {
+			return nil
 		}
 	}
-	return fmt.Errorf("%s, but geodns has not marked it %s; check for a running drill or an edit to %s", subject, verdict, zoneFile)
+	return fmt.Errorf("check for a running drill, blinded name servers or an edit to %s", zoneFile)
 }
 
 // published reports whether DNS answers reflect a node's health yet. They lag slightly behind the

@@ -32,8 +32,9 @@ const (
 
 // workspace holds the files of one running demo.
 type workspace struct {
-	dir, zones string
-	lock, log  *os.File
+	dir, zones            string
+	lock, log             *os.File
+	fleetKey, transferKey string // new for each run
 }
 
 func (w *workspace) path(name string) string { return filepath.Join(w.dir, name) }
@@ -61,7 +62,7 @@ func checkPrivate(dir string) error {
 
 // openWorkspace locks the demo directory and replaces any files from an earlier run.
 func openWorkspace(samples bool, zone string) (w *workspace, err error) {
-	w = &workspace{dir: samplesState, zones: samplesDir}
+	w = &workspace{dir: samplesState, zones: samplesDir, fleetKey: newSecret(), transferKey: newSecret()}
 	if !samples {
 		if w.dir, err = userDir(); err != nil {
 			return nil, err
@@ -113,10 +114,13 @@ func (w *workspace) acquire() (err error) {
 // clear deletes the demo's state, because stale drains and node health would make answers differ
 // from the walkthrough.
 func (w *workspace) clear() {
-	for _, file := range []string{w.zone(), w.path(storeFile), w.path(storeFile + ".serials"), w.path(demoSocket)} {
+	for _, file := range []string{w.zone(), w.path(storeFile), w.path(storeFile + ".serials"), w.path(storeFile + ".answers"), w.path(demoSocket)} {
 		_ = os.Remove(file) // the file may not exist
 	}
 	_ = os.RemoveAll(w.path("keys"))
+	for _, s := range nameServers() {
+		_ = os.RemoveAll(w.path(s.Name))
+	}
 }
 
 func (w *workspace) close() {

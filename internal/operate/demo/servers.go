@@ -1,0 +1,103 @@
+package demo
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"geodns/internal/config"
+	"geodns/internal/server/control"
+)
+
+// nameServer is a member of the demo's fleet. It probes and meets its peers from Addr.
+type nameServer struct {
+	Name, Site string
+	Addr       netip.Addr
+}
+
+// nameServers returns one server for each site. The first is the primary.
+func nameServers() (all []nameServer) {
+	for i, site := range []string{"lon", "nyc", "tyo"} {
+		all = append(all, nameServer{fmt.Sprint("ns", i+1), site, netip.AddrFrom4([4]byte{127, 0, byte(201 + i), 53})})
+	}
+	return all
+}
+
+// nameServerOf looks up a name server by its name or site.
+func nameServerOf(name string) (nameServer, error) {
+	for _, s := range nameServers() {
+		if name == s.Name || name == s.Site {
+			return s, nil
+		}
+	}
+	return nameServer{}, fmt.Errorf("unknown name server %q; the name servers are ns1, ns2 and ns3", name)
+}
+
+func (s nameServer) primary() bool { return s == nameServers()[0] }
+
+// socket returns the path of its control socket in a demo's directory.
+func (s nameServer) socket(dir string) string {
+	if s.primary() {
+		return filepath.Join(dir, controlSocket)
+	}
+	return filepath.Join(dir, s.Name+".sock")
+}
+
+func (s nameServer) client(dir string) *control.Client {
+	c := control.NewClient(s.socket(dir))
+	c.Timeout = patience
+	return c
+}
+
+// newSecret returns a key that suits both the fleet and TSIG.
+func newSecret() string {
+	key := make([]byte, config.FleetKeySize)
+	_, _ = rand.Read(key) // it never fails
+	return base64.StdEncoding.EncodeToString(key)
+}
+
+// fleetConfig writes and loads the settings that make s a member of the fleet.
+func (o *Options) fleetConfig(w *workspace, s nameServer) (*config.Config, error) {
+	zones := []string{apex}
+	files, _ := filepath.Glob(filepath.Join(samplesDir, "*.zone"))
+	for _, file := range files {
+		if o.Samples {
+			zones = append(zones, strings.TrimSuffix(filepath.Base(file), "zone"))
+		}
+	}
+	dir := w.path(s.Name)
+	text := render("server", map[string]any{
+		"Name": s.Name, "Site": s.Site, "Addr": s.Addr, "Primary": s.primary(), "Servers": nameServers(),
+		"Port": o.Port, "Fleet": o.Port + webOffset, "Secret": w.transferKey, "Zones": zones,
+	})
+	file := filepath.Join(dir, "geodns.yaml")
+	if err := errors.Join(os.Mkdir(dir, 0o700), os.WriteFile(file, []byte(text), 0o600),
+		os.WriteFile(filepath.Join(dir, "fleet.key"), []byte(w.fleetKey), 0o600)); err != nil {
+		return nil, err
+	}
+	return config.Load(file)
+}
+
+// awaitFleet waits until every name server hears the others and has probed every node, so that the
+// walkthrough's answers are true when it is printed. It gives up silently: the log has the reason.
+func awaitFleet(ctx context.Context, dir string) {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	for _, s := range nameServers() {
+		for client := s.client(dir); ctx.Err() == nil; time.Sleep(20 * time.Millisecond) {
+			status, err := client.Status(ctx, false)
+			if err == nil && status.Nodes.Counts.Up >= len(nodes()) && status.Fleet.Heard == len(nameServers()) &&
+				!slices.ContainsFunc(status.Fleet.Servers, func(p control.FleetServer) bool { return !p.HearsUs }) {
+				break
+			}
+		}
+	}
+}
