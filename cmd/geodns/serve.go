@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"path/filepath"
 
+	"geodns/internal/config"
 	"geodns/internal/daemon"
 
 	"github.com/spf13/cobra"
@@ -17,7 +18,7 @@ import (
 func newServe() *cobra.Command {
 	o := daemon.Options{Version: thisVersion()}
 	var listen []string
-	var http string
+	var http, fleetAddress string
 	cmd := &cobra.Command{
 		Use:   "serve",
 		Short: "Run the server",
@@ -25,6 +26,13 @@ func newServe() *cobra.Command {
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := parseListen(&o, listen, http); err != nil {
 				return usageError{err}
+			}
+			if cmd.Flags().Changed("fleet-address") {
+				a, err := netip.ParseAddr(fleetAddress)
+				if err != nil || a.IsUnspecified() {
+					return usageError{fmt.Errorf("--fleet-address %q is invalid: expected this server's own address without a port, such as 192.0.2.53", fleetAddress)}
+				}
+				o.Adjust = func(c *config.Config) { moveFleet(c, a.Unmap()) }
 			}
 			o.Stderr, o.Terminal = cmd.ErrOrStderr(), isTerminal(cmd.ErrOrStderr())
 			o.Command = append([]string{binaryPath()}, os.Args[1:]...)
@@ -34,7 +42,17 @@ func newServe() *cobra.Command {
 	cmd.Flags().StringVar(&o.Config, "config", defaultConfig, "the configuration file")
 	cmd.Flags().StringArrayVar(&listen, "listen", nil, "listen on this ADDRESS:PORT instead of the configured addresses; may be repeated")
 	cmd.Flags().StringVar(&http, "http", "", "serve metrics and health checks on this ADDRESS:PORT instead of the configured address")
+	cmd.Flags().StringVar(&fleetAddress, "fleet-address", "", "use this ADDRESS in place of the one in fleet.listen, as for a pod whose address changes")
 	return cmd
+}
+
+// moveFleet applies --fleet-address.
+func moveFleet(c *config.Config, a netip.Addr) {
+	if !c.Fleet.Enabled() {
+		c.Warnings = append(c.Warnings, config.Error{File: "--fleet-address", Message: "has no effect without fleet.listen; configure a fleet, or remove the flag"})
+		return
+	}
+	c.Fleet.Listen = netip.AddrPortFrom(a, c.Fleet.Listen.Port())
 }
 
 // parseListen parses the --listen and --http flags into o.

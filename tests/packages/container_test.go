@@ -14,6 +14,7 @@ const podmanSetup = `
 printf '[storage]\ndriver="vfs"\ngraphroot="/var/lib/containers"\nrunroot="/run/containers"\n' >/etc/containers/storage.conf
 printf '[containers]\ncgroups="disabled"\ndefault_ulimits=["nofile=4096:4096","nproc=4096:4096"]\n' >/etc/containers/containers.conf
 dpkg -x geodns_*.deb unpacked; mv unpacked/usr/bin .
+mkdir -p /srv/secret; bin/geodns fleet keygen >/srv/secret/fleet.key; chown -R :65532 /srv/secret; chmod 440 /srv/secret/*
 mkdir -p /srv/zones/..1 /srv/config; ln -s ..1 /srv/zones/..data; ln -s ..data/example.org.zone /srv/zones`
 
 // TestContainer runs the image with the ConfigMaps of the manifests, laid out as by the kubelet.
@@ -42,7 +43,9 @@ func TestContainer(t *testing.T) {
 	m.expect("podman stop geodns; podman wait geodns", "^0$")
 
 	m.run(`podman run -d --network host --read-only --read-only-tmpfs=false --cap-drop all \
-		-v /srv/zones:/zones:ro -v /srv/config:/etc/geodns:ro geodns`)
+		-v /srv/zones:/zones:ro -v /srv/config:/etc/geodns:ro -v /srv/secret:/run/secrets/geodns:ro \
+		geodns serve --fleet-address 192.0.2.53`)
+	m.await("ss -Hltun sport = 7946", `(?s)192.0.2.53:7946.*192.0.2.53:7946`)
 	m.await("curl -fs 192.0.2.53:8053/healthz; ask -p 5353 www.example.org", "192.0.2.10$")
 	for _, n := range []string{"2", "3"} {
 		m.run("n=" + n + `; cd /srv/zones; cp -rL ..data ..$n
