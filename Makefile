@@ -75,9 +75,10 @@ conformance: ## all tests again, each property on CHECKS=5000 random cases; 2,00
 	GEODNS_TEST_PACKETS=100000000 $(GO) test -count=1 -timeout 3h -run TestMutatedPackets ./internal/server
 	$(MAKE) timings
 
-timings: ## on an idle machine: enforce the time limits of failovers and upgrades, which make test only prints
+timings: ## on an idle machine: enforce the time limits of failovers, the fleet and upgrades, which make test only prints
 	scripts/deps
 	GEODNS_TEST_KILLS=5 $(GO) test -count=1 -timeout 30m ./tests/failover
+	GEODNS_TEST_DRILLS=1 $(GO) test -count=1 -timeout 30m ./tests/fleet
 	$(GO) test -run '^$$' -bench 'Upgrade$$' -benchtime 1x ./tests/upgrade
 
 # Every wait in the test has its own deadline.

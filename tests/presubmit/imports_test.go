@@ -154,6 +154,7 @@ var mayImport = map[string][]string{
 	"tests/xdp":         nil,
 	"tests/releases":    nil,
 	"tests/chaos":       {"tests/harness"},
+	"tests/fleet":       {"tests/harness"},
 	"tests/sync":        {"tests/harness"},
 	"tests/steering":    {"tests/harness"},
 	"tests/updates":     {"tests/harness"},
