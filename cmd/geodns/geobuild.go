@@ -214,6 +214,12 @@ func (b *bar) end() {
 	}
 }
 
+// hide removes the bar until the next update, so that text can be printed.
+func (b *bar) hide() {
+	b.end()
+	b.shown = nil
+}
+
 // stage prints the name of a build phase that has no progress bar.
 func (b *bar) stage(what string) {
 	if b.on {

@@ -92,7 +92,7 @@ func lines(t testing.TB, r *Reader) (list []string) {
 }
 
 var samples = []logged{
-	{source: "198.51.100.7", subnet: "203.0.113.0/24", name: "WWW.example.", extra: "site=ams policy=nearest map=world located=subnet skipped=fra:down,lon:drained"},
+	{source: "198.51.100.7", subnet: "203.0.113.0/24", name: "WWW.example.", extra: "site=ams policy=nearest map=world located=subnet skipped=fra:down,2001:db8::a:drained"},
 	{source: "2001:db8::", subnet: "2001:db8:1::/48", name: "www.example.", second: 1, extra: "site=fra policy=nearest located=source sample=10 mask=48"},
 	{source: "::ffff:192.0.2.9", subnet: "0.0.0.0/0", name: `\027[2J\010$\(x\).example.`, second: 2, extra: "site=\x1b[31m stage=held"},
 }
@@ -104,7 +104,7 @@ func TestEntries(t *testing.T) {
 	}
 	got := lines(t, NewReader(bytes.NewReader(append(data, data...)), "q"))
 	want := []string{
-		"2026-11-20T12:00:00.005Z 198.51.100.7 for 203.0.113.0/24 www.example. A -> 192.0.2.1 site ams [policy nearest with map world, by client subnet; skipped fra (down), lon (drained)]",
+		"2026-11-20T12:00:00.005Z 198.51.100.7 for 203.0.113.0/24 www.example. A -> 192.0.2.1 site ams [policy nearest with map world, by client subnet; skipped fra (down), 2001:db8::a (drained)]",
 		"2026-11-20T12:00:01.005Z 2001:db8::/48 for 2001:db8:1::/48 www.example. A -> 192.0.2.1 site fra [policy nearest, by source address; first choice]",
 	}
 	if len(got) != 6 || got[0] != want[0] || got[4] != want[1] || !strings.Contains(got[2], ` 192.0.2.9 \027`) || strings.ContainsFunc(got[2], unicode.IsControl) {

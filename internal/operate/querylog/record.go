@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"net/netip"
+	"regexp"
 	"strings"
 	"time"
 
@@ -77,6 +78,9 @@ func (e *Entry) text(key string) string { return plain.Text(string(e.note(key)))
 
 var locatedBy = map[string]string{"subnet": ", by client subnet", "source": ", by source address", "no": ", location unknown"}
 
+// skipReason matches what follows the last colon of each item, since a target can be an IPv6 address.
+var skipReason = regexp.MustCompile(`:([a-z-]+)(,|$)`)
+
 // reason puts the steering notes into words.
 func (e *Entry) reason() string {
 	var parts []string
@@ -88,7 +92,7 @@ func (e *Entry) reason() string {
 	}
 	skipped, stage := e.text("skipped="), e.text("stage=")
 	if skipped != "" {
-		parts = append(parts, "skipped "+strings.NewReplacer(":", " (", ",", "), ").Replace(skipped)+")")
+		parts = append(parts, "skipped "+strings.ReplaceAll(skipReason.ReplaceAllString(skipped, " ($1)$2"), ",", ", "))
 	}
 	if stage != "" {
 		parts = append(parts, "fallback "+stage)

@@ -1,0 +1,236 @@
+package main
+
+import (
+	"bufio"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/netip"
+	"os"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"geodns/internal/base/plain"
+	"geodns/internal/change/geography"
+	"geodns/internal/config"
+	"geodns/internal/dns/zonefile"
+	"geodns/internal/geo"
+	"geodns/internal/operate/querylog"
+)
+
+type logCommand struct {
+	config, output, top        string
+	client, name, since, until string
+	follow                     bool
+	limit                      int
+	search                     querylog.Search
+}
+
+func newLog() *cobra.Command {
+	var x logCommand
+	cmd := &cobra.Command{
+		Use:   "log [FILE...]",
+		Short: "Search the query log: who was sent where, and why",
+		Long: `Log searches the dnstap query log, including its rotated files. Without FILE it reads
+dnstap.file from the configuration; - is standard input. It needs no running server.
+
+A TIME is an age such as 90m or 3d, a local time such as 14:30, 2026-11-20 or
+"2026-11-20 14:30", or 2026-11-20T14:30:00Z.`,
+		Example: `  geodns log --client 203.0.113.7 --since 2h
+  geodns log --top zones --since 2026-11-01 --until 2026-12-01`,
+		RunE: x.run,
+	}
+	flags := cmd.Flags()
+	flags.StringVar(&x.config, "config", defaultConfig, "the server's configuration `FILE`, used to find the log and the geolocation data")
+	flags.StringVar(&x.client, "client", "", "only queries whose source or client subnet overlaps this `ADDRESS` or prefix")
+	flags.StringVar(&x.name, "name", "", "only queries for this `NAME`; *.example.org selects all names below it")
+	flags.StringVar(&x.since, "since", "", "only queries from this `TIME` on")
+	flags.StringVar(&x.until, "until", "", "only queries before this `TIME`")
+	flags.BoolVarP(&x.follow, "follow", "f", false, "show new entries as they arrive; with --since, earlier ones first")
+	flags.StringVar(&x.top, "top", "", "count queries by `KEY`: names, zones, countries or networks")
+	flags.IntVar(&x.limit, "limit", 20, "the number of `ROWS` for --top; 0 shows all")
+	flags.StringVarP(&x.output, "output", "o", "text", "output format: text or json (one entry per line)")
+	return cmd
+}
+
+// parse checks the flags and sets the filter.
+func (x *logCommand) parse(now time.Time, limited bool) (err error) {
+	f := &x.search.Filter
+	switch {
+	case x.follow && (x.top != "" || x.until != ""):
+		return errors.New("--follow cannot be combined with --top or --until")
+	case x.limit < 0 || limited && x.top == "":
+		return errors.New("--limit requires --top and a number from 0")
+	}
+	if a, err := netip.ParseAddr(x.client); err == nil {
+		f.Client, _ = a.Unmap().Prefix(a.Unmap().BitLen())
+	} else if f.Client, err = netip.ParsePrefix(x.client); err != nil && x.client != "" {
+		return fmt.Errorf("--client %q is not a valid address or prefix, such as 203.0.113.7 or 2001:db8::/32", x.client)
+	}
+	if x.name != "" {
+		if f.Name, err = zonefile.ParseNameLower(x.name, []byte{0}); err != nil {
+			return fmt.Errorf("--name %q is not a valid domain name: %w", x.name, err)
+		}
+	}
+	yesterday := now.AddDate(0, 0, -1)
+	if f.Since, err = parsePast("--since", x.since, now, yesterday); err != nil {
+		return err
+	}
+	if f.Since.After(yesterday) {
+		yesterday = f.Since.In(now.Location()) // so that 09:00 to 10:00 works at 09:30
+	}
+	if f.Until, err = parsePast("--until", x.until, now, yesterday); err != nil {
+		return err
+	}
+	if !f.Until.IsZero() && !f.Since.Before(f.Until) {
+		return errors.New("--since must be earlier than --until")
+	}
+	if x.follow && x.since == "" {
+		f.Since = now
+	}
+	return checkOutput(x.output)
+}
+
+// parsePast parses an age or a time. A time of day is its first occurrence after the given time.
+func parsePast(flag, text string, now, after time.Time) (time.Time, error) {
+	if age, err := parseDuration(strings.TrimPrefix(text, "-")); err == nil {
+		return now.Add(-age), nil
+	}
+	if len(text) > len("15:04") {
+		after = time.Time{}.In(now.Location()) // parseAt refuses earlier times
+	}
+	at, err := parseAt(text, after)
+	if err != nil {
+		if at, err = time.ParseInLocation(time.DateOnly, text, now.Location()); err != nil {
+			return at, fmt.Errorf("%s %q is not a valid time: use a format such as 90m, 3d, 14:30, 2026-11-20 or 2026-11-20T14:30:00Z", flag, text)
+		}
+	}
+	return at, nil
+}
+
+// readConfig parses a configuration without opening its secrets, which only the server may be able to read.
+func readConfig(path string) (*config.Config, error) {
+	data, err := os.ReadFile(path)
+	if err != nil {
+		return nil, fmt.Errorf("cannot read the configuration: %w", err)
+	}
+	return config.Parse(path, data)
+}
+
+func (x *logCommand) run(cmd *cobra.Command, files []string) (err error) {
+	if err := x.parse(time.Now(), cmd.Flags().Changed("limit")); err != nil {
+		return usageError{err}
+	}
+	out, progress, s := bufio.NewWriter(cmd.OutOrStdout()), newBar(cmd.ErrOrStderr()), &x.search
+	s.Progress.Report = progress.update
+	s.Warn = func(text string) { progress.hide(); fmt.Fprintln(cmd.ErrOrStderr(), "warning:", plain.Text(text)) }
+	if x.follow {
+		s.Idle = func() error { progress.hide(); progress.on = false; return out.Flush() }
+	}
+	cfg, configured := config.Default(), len(files) == 0 || cmd.Flags().Changed("config")
+	places := sync.OnceValues(func() (*geo.Table, error) { return geo.Load(geography.Options(cfg)) })
+	country := func(a netip.Addr) string {
+		t, err := places()
+		if err != nil {
+			return ""
+		}
+		n, _ := t.Find(a)
+		return t.Place(n).Country
+	}
+	tally := querylog.NewTally(x.top, country)
+	if tally == nil && x.top != "" {
+		return usageError{fmt.Errorf("--top %q is invalid: expected names, zones, countries or networks", x.top)}
+	}
+	if configured {
+		if cfg, err = readConfig(x.config); err != nil {
+			return err
+		}
+	}
+	if len(files) == 0 {
+		if files = []string{cfg.Dnstap.File}; files[0] == "" {
+			return fmt.Errorf("%s has no query log file; add \"dnstap: {file: /var/log/geodns/dnstap}\" and reload, or specify a collector's files", x.config)
+		}
+	}
+	if x.top == "countries" {
+		if _, err := places(); err != nil {
+			return fmt.Errorf("cannot load geolocation data:\n%w", err)
+		}
+	}
+	found, lines, live := false, json.NewEncoder(out), isTerminal(cmd.OutOrStdout())
+	lines.SetEscapeHTML(false)
+	s.Found = func(e *querylog.Entry) error {
+		if found = true; tally != nil {
+			tally.Add(e)
+			return nil
+		}
+		r := e.Record()
+		if configured { // other data than the server's could mislead
+			r.Country = country(e.Client().Addr())
+		}
+		if live {
+			progress.hide()
+			defer out.Flush()
+		}
+		if x.output == "json" {
+			return lines.Encode(r)
+		}
+		_, err := fmt.Fprintln(out, r.String())
+		return err
+	}
+	if len(files) == 1 && files[0] == "-" {
+		err = s.Stream(cmd.InOrStdin(), "standard input")
+	} else {
+		err = s.Run(cmd.Context(), files)
+	}
+	if progress.hide(); err == nil && tally != nil {
+		err = x.showTop(out, tally.Top(x.limit))
+	}
+	if err == nil && !found && !x.follow {
+		x.explainEmpty(cmd.ErrOrStderr())
+	}
+	return cmp.Or(err, out.Flush())
+}
+
+func (x *logCommand) explainEmpty(w io.Writer) {
+	s := &x.search
+	if s.Read == 0 {
+		fmt.Fprintln(w, "no entries found")
+		return
+	}
+	fmt.Fprintf(w, "no entries match; searched %d from %s to %s\n", s.Read, s.First.Format(time.RFC3339), s.Last.Format(time.RFC3339))
+	if s.Sampled {
+		fmt.Fprintln(w, "the log is sampled, so it lacks most queries")
+	}
+	if s.Client.IsValid() {
+		fmt.Fprintln(w, "a client whose resolver sends no client subnet appears only under the resolver's address; also search the other name servers' logs")
+	}
+}
+
+func (x *logCommand) showTop(out io.Writer, top querylog.Top) error {
+	if x.output == "json" {
+		return encode(out, top)
+	}
+	p := newPage(out)
+	p.columns(func() {
+		p.printf("QUERIES\tSHARE\t%s\n", strings.ToUpper(x.top))
+		for _, r := range top.Rows {
+			p.printf("%d\t%.1f%%\t%s\n", r.Queries, 100*float64(r.Queries)/float64(top.Queries), cmp.Or(r.Key, "(unknown)"))
+		}
+	})
+	p.more(top.More, "rows; --limit 0 lists them")
+	if x.search.Read > 0 {
+		p.printf("%d in total; the files read span %s to %s\n", top.Queries, x.search.First.Format(time.RFC3339), x.search.Last.Format(time.RFC3339))
+	}
+	if top.Sampled {
+		p.remark(yellow, "the counts are estimates, scaled up from a sampled log")
+	}
+	if top.Undercount > 0 {
+		p.remark(yellow, fmt.Sprintf("too many different %s: rare ones are missing, and a count may be up to %d too low", x.top, top.Undercount))
+	}
+	return p.err
+}

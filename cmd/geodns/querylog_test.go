@@ -1,0 +1,83 @@
+package main
+
+import (
+	"encoding/json"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/miekg/dns"
+
+	"geodns/internal/operate/querylog"
+	"geodns/tests/harness"
+)
+
+// A customer complains: which site did we give them, and why?
+func TestLogAnswersAComplaint(t *testing.T) {
+	s := startSiteWith(t, "control: run/control.sock\nhttp: \"\"\nstore: geodns.db\ndnstap: {file: log/dnstap, mask-ipv4: 24}\ngeo: {networks: networks.csv}\n"+unwatched,
+		[2]string{"networks.csv", "203.0.113.0/24,DE\n"},
+		[2]string{"zones/b.example.zone", harness.ZoneText(1, 0) + `www A 192.0.2.1
+www A 192.0.2.2
+fra._site TXT "v=site1; net=192.0.2.1/32; at=50.1,8.7"
+nyc._site TXT "v=site1; net=192.0.2.2/32; at=40.7,-74"
+www._steer TXT "v=steer1; policy=nearest"
+`})
+	ask := func() {
+		m := new(dns.Msg).SetQuestion("www.b.example.", dns.TypeA).SetEdns0(1232, false)
+		m.IsEdns0().Option = []dns.EDNS0{&dns.EDNS0_SUBNET{Code: dns.EDNS0SUBNET, Family: 1, SourceNetmask: 32, Address: []byte{203, 0, 113, 7}}}
+		if _, _, err := (&dns.Client{Timeout: harness.Patience}).Exchange(m, s.addr()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	ask()
+	s.restart() // rotates the log
+	s.must("drain", "fra")
+	ask()
+	var out string
+	for end := time.Now().Add(harness.Patience); strings.Count(out, "\n") < 2 && time.Now().Before(end); time.Sleep(20 * time.Millisecond) {
+		out = s.must("log", "--client", "203.0.113.7", "--since", "2h")
+	}
+	const head = `\S+ 127.0.0.0/24 for 203.0.113.0/24 \(DE\) www.b.example. A -> `
+	if !regexp.MustCompile(`^` + head + `192.0.2.1 site fra \[policy nearest, by client subnet; first choice\]\n` + head + `192.0.2.2 site nyc \[.*; skipped fra \(drained\)\]\n$`).MatchString(out) {
+		t.Errorf("got\n%s", out)
+	}
+	var r querylog.Record
+	first, _, _ := strings.Cut(s.must("log", "--name", "WWW.b.example", "-o", "json"), "\n")
+	if err := json.Unmarshal([]byte(first), &r); err != nil || r.Site != "fra" || r.Zone != "b.example." {
+		t.Errorf("%s: %v", first, err)
+	}
+	for by, key := range map[string]string{"names": "www.b.example.", "zones": "b.example.", "countries": "DE", "networks": "203.0.113.0/24"} {
+		if out := s.must("log", "--top", by, "--name", "www.b.example"); !regexp.MustCompile(`\n2 +100.0% +` + key + `\n`).MatchString(out) {
+			t.Errorf("--top %s:\n%s", by, out)
+		}
+	}
+	s.says("appears only under the resolver's address", "log", "--client", "198.51.100.1")
+	s.refused("is not a dnstap file", "log", s.config)
+	s.says("not a valid address or prefix", "log", "--client", "www.example.org")
+}
+
+func TestLogTimes(t *testing.T) {
+	now := time.Date(2026, 11, 20, 9, 30, 0, 0, time.FixedZone("", 3600))
+	for _, tt := range [][3]string{
+		{"90m", "", "11-20 08:00 01-01 00:00"},
+		{"3d", "1h", "11-17 09:30 11-20 08:30"},
+		{"09:00", "10:00", "11-20 09:00 11-20 10:00"},
+		{"23:00", "01:00", "11-19 23:00 11-20 01:00"},
+		{"3d", "09:00", "11-17 09:30 11-20 09:00"},
+		{"2026-10-01", "2026-11-01 12:00", "10-01 00:00 11-01 12:00"},
+		{"2026-11-20T07:00:00Z", "", "11-20 07:00"},
+		{"1h", "2h", "--since must be earlier"},
+		{"noon", "", `--since "noon" is not a valid time`},
+	} {
+		x := logCommand{since: tt[0], until: tt[1], output: "text"}
+		err := x.parse(now, false)
+		got := x.search.Since.Format("01-02 15:04 ") + x.search.Until.Format("01-02 15:04")
+		if err != nil {
+			got = err.Error()
+		}
+		if !strings.HasPrefix(got, tt[2]) {
+			t.Errorf("%q: %s", tt, got)
+		}
+	}
+}

@@ -1,0 +1,139 @@
+package querylog
+
+import (
+	"bytes"
+	"compress/gzip"
+	"context"
+	"fmt"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+)
+
+// collect returns a Search that notes the second of each entry found, and its warnings.
+func collect(f Filter) (*Search, *strings.Builder) {
+	got := &strings.Builder{}
+	return &Search{
+		Filter: f, Warn: func(text string) { got.WriteString(text) },
+		Found: func(e *Entry) error { fmt.Fprint(got, e.Time.Second(), " "); return nil },
+	}, got
+}
+
+func TestFilter(t *testing.T) {
+	client := func(text string) Filter { return Filter{Client: netip.MustParsePrefix(text)} }
+	for _, tt := range []struct {
+		f    Filter
+		want string
+	}{
+		{Filter{}, "0 1 2 "},
+		{client("198.51.100.7/32"), "0 "},
+		{client("203.0.113.77/32"), "0 "}, // inside a client subnet
+		{client("203.0.0.0/8"), "0 "},
+		{client("2001:db8::5/128"), "1 "}, // inside a masked source
+		{client("192.0.2.9/32"), "2 "},
+		{client("192.0.2.10/32"), ""}, // a client subnet of length 0 matches nobody
+		{Filter{Name: []byte("\x03www\x07example\x00")}, "0 1 "},
+		{Filter{Name: []byte("\x01*\x07example\x00")}, "0 1 2 "},
+		{Filter{Name: []byte("\x01*\x03www\x07example\x00")}, ""},
+		{Filter{Since: noon.Add(time.Second), Until: noon.Add(2 * time.Second)}, "1 "},
+	} {
+		s, got := collect(tt.f)
+		if err := s.Stream(bytes.NewReader(file(samples...)), "q"); err != nil || got.String() != tt.want {
+			t.Errorf("%+v: %q, %v; want %q", tt.f, got, err, tt.want)
+		}
+	}
+}
+
+func at(second int) []byte { return file(logged{source: "192.0.2.1", name: "a.", second: second}) }
+
+// rotate renames a log as the server does, and starts the next file with one entry.
+func rotate(path string, second int) {
+	_ = os.Rename(path, fmt.Sprintf("%s.20261120T1200%02d.000000000Z", path, second))
+	must(0, os.WriteFile(path, at(second), 0o600))
+}
+
+func TestRotatedFiles(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "dnstap")
+	for second := range 3 {
+		rotate(path, second)
+	}
+	var zipped bytes.Buffer
+	z := gzip.NewWriter(&zipped)
+	must(z.Write(append(at(9), at(10)[:60]...)))
+	must(0, z.Close())
+	must(0, os.WriteFile(path+".gz", zipped.Bytes(), 0o600))
+	s, got := collect(Filter{})
+	if err := s.Run(t.Context(), must(filepath.Glob(path+"*"))); err != nil || !strings.HasPrefix(got.String(), "0 1 2 9 "+path+".gz ends within an entry") {
+		t.Errorf("%q, %v", got, err)
+	}
+
+	// A rotation during the search must not hide the file that was current.
+	s, got = collect(Filter{})
+	found := s.Found
+	s.Found = func(e *Entry) error {
+		if got.Len() == 0 {
+			rotate(path, 3)
+		}
+		return found(e)
+	}
+	if err := s.Run(t.Context(), []string{path}); err != nil || got.String() != "0 1 2 " {
+		t.Errorf("%q, %v", got, err)
+	}
+	if err := s.Run(t.Context(), []string{path + "x"}); err == nil {
+		t.Error("a missing file is no error")
+	}
+}
+
+func TestFollow(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "dnstap")
+	rotate(path, 0)
+	rotate(path, 1)
+	add := func(data []byte) {
+		f := must(os.OpenFile(path, os.O_APPEND|os.O_WRONLY, 0))
+		must(f.Write(data))
+		must(0, f.Close())
+	}
+	ctx, cancel := context.WithCancel(t.Context())
+	steps := []func(){
+		func() { add(at(2)[:60]) },
+		func() { add(at(2)[60:]); rotate(path, 3); rotate(path, 4) },
+		func() { add(at(5)); must(0, os.Remove(path)) },
+		func() { rotate(path, 6) },
+		cancel,
+	}
+	s, got := collect(Filter{})
+	s.Idle = func() error { steps[0](); steps = steps[1:]; return nil }
+	if err := s.Run(ctx, []string{path}); err != nil || got.String() != "0 1 2 3 4 5 6 " {
+		t.Errorf("%q, %v", got, err)
+	}
+}
+
+// BenchmarkSearch reads a file of 1,000,000 steered answers with client subnets.
+func BenchmarkSearch(b *testing.B) {
+	var list []logged
+	for i := range 10_000 {
+		l := samples[0]
+		l.subnet, l.name = fmt.Sprintf("10.%d.%d.0/24", i>>8, i&255), fmt.Sprintf("www.zone%d.example.", i)
+		list = append(list, l)
+	}
+	path := filepath.Join(b.TempDir(), "dnstap")
+	must(0, os.WriteFile(path, bytes.Repeat(file(list...), 100), 0o600))
+	for _, by := range []string{"client", "names", "networks"} {
+		b.Run(by, func(b *testing.B) {
+			b.ReportAllocs()
+			for b.Loop() {
+				s, _ := collect(Filter{Client: netip.MustParsePrefix("10.0.7.1/32")})
+				if tally := NewTally(by, nil); tally != nil {
+					s.Filter, s.Found = Filter{}, func(e *Entry) error { tally.Add(e); return nil }
+				}
+				if err := s.Run(b.Context(), []string{path}); err != nil || s.Read != 1e6 {
+					b.Fatal(s.Read, err)
+				}
+			}
+			b.ReportMetric(1e6*float64(b.N)/b.Elapsed().Seconds(), "entries/s")
+		})
+	}
+}
