@@ -216,8 +216,9 @@ func (b *bar) end() {
 
 // hide removes the bar until the next update, so that text can be printed.
 func (b *bar) hide() {
-	b.end()
-	b.shown = nil
+	if b.shown != nil {
+		_ = b.shown.Clear()
+	}
 }
 
 // stage prints the name of a build phase that has no progress bar.

@@ -117,7 +117,7 @@ func parsePast(flag, text string, now, after time.Time) (time.Time, error) {
 func readConfig(path string) (*config.Config, error) {
 	data, err := os.ReadFile(path)
 	if err != nil {
-		return nil, fmt.Errorf("cannot read the configuration: %w", err)
+		return nil, fmt.Errorf("cannot read the configuration: %w; specify it with --config, or the log's files", err)
 	}
 	return config.Parse(path, data)
 }
@@ -130,7 +130,7 @@ func (x *logCommand) run(cmd *cobra.Command, files []string) (err error) {
 	s.Progress.Report = progress.update
 	s.Warn = func(text string) { progress.hide(); fmt.Fprintln(cmd.ErrOrStderr(), "warning:", plain.Text(text)) }
 	if x.follow {
-		s.Idle = func() error { progress.hide(); progress.on = false; return out.Flush() }
+		s.Idle = func() error { progress.hide(); *progress = bar{}; return out.Flush() }
 	}
 	cfg, configured := config.Default(), len(files) == 0 || cmd.Flags().Changed("config")
 	places := sync.OnceValues(func() (*geo.Table, error) { return geo.Load(geography.Options(cfg)) })

@@ -17,6 +17,12 @@ type Field struct {
 	At   int
 }
 
+// Cells splits a line of CSV without comments, reusing buf. It stops at a malformed quoted value.
+func Cells(line string, separator byte, buf []Field) []Field {
+	buf, _, _ = splitCSV(line, separator, false, buf[:0])
+	return buf
+}
+
 // splitCSV splits a line at the separator. Spaces around a value are ignored, and values may be
 // double-quoted. If comments is set, an unquoted # starts one anywhere in the line (RFC 8805 section
 // 2.1). quote is the offset of a malformed quoted value, or -1. after is the offset of unexpected text

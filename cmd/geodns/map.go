@@ -1,0 +1,165 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"geodns/internal/base/bulk"
+	"geodns/internal/base/plain"
+	"geodns/internal/change/geography"
+	"geodns/internal/config"
+	"geodns/internal/dns/steertxt"
+	"geodns/internal/dns/zonefile"
+	"geodns/internal/geo"
+	"geodns/internal/operate/learn"
+)
+
+type mapLearn struct {
+	remote
+	within, name string
+	minSamples   int
+}
+
+func newMap() *cobra.Command {
+	var x mapLearn
+	cmd := &cobra.Command{
+		Use:   "learn SITE=FILE SITE=FILE...",
+		Short: "Print map records that send clients to their fastest sites",
+		Long: `Learn reads round-trip times from each site's log, and prints _map records that send
+each country and each well-measured network to its fastest sites. It works offline,
+and reports the expected gain on standard error.
+
+A FILE is an nginx log with "$remote_addr $tcpinfo_rtt", an access log with
+rtt=$tcpinfo_rtt, or CSV with the header client,rtt_ms. It may be compressed with gzip,
+and may be a pattern such as lon/rtt.log*.
+
+With --config it starts from today's steering, and changes it only for a clear gain.`,
+		Example: "  geodns map learn --config geodns.yaml lon=lon.log nyc=nyc.log > learned.new",
+		RunE:    x.run,
+	}
+	flags := cmd.Flags()
+	flags.StringVar(&x.config, "config", "", "read today's steering and the geolocation data from this configuration `FILE`")
+	flags.StringVar(&x.within, "within", "", "add the records to this `MAP`, and never override its only=yes")
+	flags.StringVar(&x.name, "name", "", "the steered `NAME` to compare with; default: one that has all the sites")
+	flags.IntVar(&x.minSamples, "min-samples", 10, "the `NUMBER` of samples that a network needs from each of two sites")
+	addNoSecretsFlag(cmd, &x.noSecrets)
+	return newGroup("map", "Generate map records", cmd)
+}
+
+// siteLogs parses SITE=FILE arguments.
+func siteLogs(args []string) (map[string][]string, error) {
+	logs := map[string][]string{}
+	for _, arg := range args {
+		site, pattern, _ := strings.Cut(arg, "=")
+		m, problems := steertxt.ParseMap([]byte("v=map1; order="+site), steertxt.Origin{})
+		if site = strings.ToLower(site); pattern == "" || len(problems) > 0 || !slices.Equal(m.Order, []string{site}) || strings.Contains(site, "+") {
+			return nil, fmt.Errorf("%q is not SITE=FILE, such as lon=rtt.log", arg)
+		}
+		files, _ := filepath.Glob(pattern)
+		if len(files) == 0 {
+			files = []string{pattern}
+		}
+		logs[site] = append(logs[site], files...)
+	}
+	if len(logs) < 2 {
+		return nil, errors.New("specify the logs of at least two sites, such as lon=lon.log nyc=nyc.log")
+	}
+	return logs, nil
+}
+
+func (x *mapLearn) today(stderr io.Writer, sites []string) (*learn.Today, error) {
+	if x.config == "" && (x.within != "" || x.name != "" || x.noSecrets) {
+		return nil, usageError{errors.New("--within, --name and --no-secrets require --config")}
+	}
+	if x.config == "" {
+		table, err := geo.Load(geography.Options(config.Default()))
+		return &learn.Today{Table: table}, err
+	}
+	var name []byte
+	if x.name != "" {
+		var err error
+		if name, err = zonefile.ParseName(x.name, []byte{0}); err != nil {
+			return nil, usageError{fmt.Errorf("--name %q is not a valid domain name: %w", x.name, err)}
+		}
+	}
+	files, err := x.readFiles(stderr)
+	if err != nil {
+		return nil, err
+	}
+	return learn.Find(files.World(), name, strings.ToLower(x.within), sites)
+}
+
+func (x *mapLearn) run(cmd *cobra.Command, args []string) error {
+	logs, err := siteLogs(args)
+	if err == nil && x.minSamples < 1 {
+		err = errors.New("--min-samples must be at least 1")
+	}
+	if err != nil {
+		return usageError{err}
+	}
+	sites, stderr := slices.Sorted(maps.Keys(logs)), cmd.ErrOrStderr()
+	today, err := x.today(stderr, sites)
+	if err != nil {
+		return err
+	}
+	samples, err := readSamples(stderr, sites, logs)
+	if err != nil {
+		return err
+	}
+	newBar(stderr).stage("comparing sites")
+	r, err := learn.Learn(samples, today, x.minSamples)
+	if err != nil {
+		return err
+	}
+	fmt.Fprintf(stderr, "records for %s and %s", countries(len(r.Countries)), plain.Count(len(r.Networks), "network"))
+	if r.Single == "" {
+		fmt.Fprintf(stderr, "; %d changed\nexpected gain over today's steering of %s\n", r.Changed, today.Name)
+	} else {
+		fmt.Fprintf(stderr, "\nexpected gain over sending everyone to %s (add --config to compare with today's steering)\n", r.Single)
+	}
+	fmt.Fprintf(stderr, "  with a client subnet: %s\n  without one:          %s\n", r.WithSubnet, r.WithoutSubnet)
+	return r.Write(cmd.OutOrStdout())
+}
+
+// readSamples reads all logs, and reports on each.
+func readSamples(stderr io.Writer, sites []string, logs map[string][]string) (*learn.Samples, error) {
+	samples, shown := &learn.Samples{}, newBar(stderr)
+	progress := bulk.Progress{Report: shown.update}
+	for _, files := range logs {
+		progress.Expect(files...)
+	}
+	read := func(site, name string) (learn.File, error) {
+		defer shown.hide()
+		f, err := os.Open(name)
+		if err != nil {
+			return learn.File{}, fmt.Errorf("cannot read the log of %s: %w", site, err)
+		}
+		defer f.Close()
+		in, err := progress.Plain(f)
+		if err != nil {
+			return learn.File{}, fmt.Errorf("cannot read %s: %w", name, err)
+		}
+		return samples.Read(site, in, name)
+	}
+	for _, site := range sites {
+		for _, name := range logs[site] {
+			f, err := read(site, name)
+			if err != nil {
+				return nil, err
+			}
+			fmt.Fprintf(stderr, "%s: %s: %s, %s\n", site, plain.Text(name), plain.Count(f.Good, "sample"), plain.Count(f.Bad, "bad line"))
+			for _, w := range f.Warnings {
+				fmt.Fprintln(stderr, "  warning:", plain.Text(w))
+			}
+		}
+	}
+	return samples, nil
+}
