@@ -53,7 +53,9 @@ func newRoot() *cobra.Command {
 		newDrain(),
 		newUndrain(),
 		newFailback(),
+		newLog(),
 		newDrill(),
+		newMap(),
 		newReload(),
 		newUpgrade(),
 		newZone(),
@@ -71,7 +73,7 @@ func newGroup(use, short string, commands ...*cobra.Command) *cobra.Command {
 		names[i] = c.Name()
 	}
 	last := len(names) - 1
-	missing := "missing command: " + strings.Join(names[:last], ", ") + " or " + names[last]
+	missing := "missing command: " + strings.TrimPrefix(strings.Join(names[:last], ", ")+" or "+names[last], " or ")
 	cmd := &cobra.Command{
 		Use: use, Short: short, Args: unknownCommand,
 		RunE: func(*cobra.Command, []string) error { return usageError{errors.New(missing)} },
