@@ -227,6 +227,12 @@ func (d *declared) spec(p *Policy) steertxt.Steer {
 	case s.Policy == steertxt.PolicyNearest && len(p.Routes) > 0:
 		s.Map = d.siteMap(p, steps)
 	}
+	for i := range p.Groups {
+		// Without an order for all clients, the group cannot come last.
+		if g := &p.Groups[i]; s.Policy == steertxt.PolicyNearest && p.fallback() == nil && d.undrained(g) {
+			d.im.Differs(p.Pos, "%s is disabled here but not for all names, so its nearest clients still get it; remove its records, or use geodns drain with --name", g.Name)
+		}
+	}
 	perSite := steps != nil && !slices.ContainsFunc(p.Groups, func(g Group) bool { return len(g.Members) > 1 || g.Name == "" })
 	heaviest, lightest, weights := 0, math.MaxInt, map[string]int{}
 	for g, m := range p.members {
@@ -295,13 +301,17 @@ func (g *Group) families() int {
 	return 1
 }
 
+// undrained reports whether a group is disabled, but cannot be drained because other names use its sites.
+func (d *declared) undrained(g *Group) bool {
+	return g.Down && slices.ContainsFunc(g.Members, func(m Member) bool { s := d.units[unitKey(g, &m)].site; return s == nil || !s.spec.Drain })
+}
+
 // order returns the value of order= for a list of groups. A group that is disabled without being
 // drained comes last.
 func (d *declared) order(p *Policy, steps [][]string, groups []int) (order []string) {
 	var late []int
 	groups = slices.DeleteFunc(slices.Clone(groups), func(i int) bool {
-		g := &p.Groups[i]
-		if g.Down && slices.ContainsFunc(g.Members, func(m Member) bool { s := d.units[unitKey(g, &m)].site; return s == nil || !s.spec.Drain }) {
+		if g := &p.Groups[i]; d.undrained(g) {
 			d.im.Note(p.Pos, "%s is disabled here but not for all names, so it comes last in order= instead of being drained", cmp.Or(g.Name, g.Members[0].String()))
 			late = append(late, i)
 			return true

@@ -109,12 +109,30 @@ func (p *Policy) declares() bool {
 	return len(p.Steer.Check) > 0 || len(p.Groups) > 1 || slices.ContainsFunc(p.Groups[0].Members, func(m Member) bool { return m.Down || m.Host != "" })
 }
 
-// first returns the group that a client of unknown location gets.
-func (p *Policy) first() int {
+// fallback returns the order of the groups for a client of unknown location, or nil if no route has one.
+func (p *Policy) fallback() []int {
 	if i := slices.IndexFunc(p.Routes, func(r Route) bool { return r.Selector == "" }); i >= 0 {
-		return p.Routes[i].Order[0]
+		return p.Routes[i].Order
 	}
-	return 0
+	return nil
+}
+
+// preferred returns the host for the ordinary CNAME, which plain secondaries give to everyone: the
+// heaviest one in the first group that is in use.
+func (p *Policy) preferred() *Member {
+	var groups []Group
+	for _, i := range p.fallback() {
+		groups = append(groups, p.Groups[i])
+	}
+	if groups == nil {
+		groups = p.Groups
+	}
+	for _, g := range groups {
+		if list := slices.DeleteFunc(slices.Clone(g.Members), func(m Member) bool { return g.Down || m.Down }); len(list) > 0 {
+			return new(slices.MaxFunc(list, func(a, b Member) int { return a.Weight - b.Weight }))
+		}
+	}
+	return &groups[0].Members[0]
 }
 
 // records writes a name's policies, followed by its ordinary records.
@@ -152,10 +170,11 @@ func (d *declared) records(b *strings.Builder, z *Zone, s *Steered) {
 	}
 	written := map[string]bool{}
 	for _, p := range s.Policies {
+		preferred := p.preferred()
 		for _, m := range p.members {
 			kind := "A"
 			if m.Host != "" {
-				kind, m = "CNAME", &p.Groups[p.first()].Members[0]
+				kind, m = "CNAME", preferred
 			} else if m.Addr.Is6() {
 				kind = "AAAA"
 			}

@@ -99,7 +99,7 @@ func readOptions(im *migrate.Import, o *value) {
 		case err != nil:
 			im.Differs(item.at, "%q is not a valid listen address", text)
 		case item.get("tcp_proxy").isTrue():
-			im.Differs(item.at, "geodns does not support the PROXY protocol, so it does not listen on %s; for DNS over TLS, set tls.listen", to)
+			im.Differs(item.at, "geodns does not listen on %s yet; add it to listen, and the load balancers that send the PROXY protocol to proxy-allow", to)
 		default:
 			s.Listen = append(s.Listen, to)
 		}
