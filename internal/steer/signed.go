@@ -169,8 +169,8 @@ func (s *Signatures) Unfiltered(r *Rule) bool { return s.rules.At(r.Number).unfi
 func groupSize(z *zone.Zone) int {
 	sigs, _ := z.ApexNode().Signatures(wire.TypeSOA)
 	data, _, _ := wire.NextRecord(sigs.Records)
-	if len(data) > 2 && data[2] <= 10 { // RSA (RFC 5702)
-		return dnssec.MaxGroup / 2
+	if len(data) > 2 {
+		return dnssec.GroupSize(data[2])
 	}
 	return dnssec.MaxGroup
 }

@@ -65,10 +65,10 @@ func TestRoute53(t *testing.T) {
 	}{
 		{"", map[string]string{
 			"@ MX": "10 mail.example.net.", "post MX": "10 mail.example.net.", "@ TXT": `"caf\195\169; \"x\""`, "a.dev A": "192.0.2.9", "shop AAAA": "lb.elb.example.",
-			"app A": "127.0.1.1", "@ A": "127.0.1.1", "app AAAA": "2001:db8::1, 2001:db8::2", "sorry A": "127.0.1.1", "many A": "127.0.1.1, 127.0.1.2",
+			"app A": "127.0.1.1", "@ A": "127.0.1.1", "app AAAA": "2001:db8::1, 2001:db8::2", "sorry A": "127.0.1.1", "front A": "127.0.1.1", "many A": "127.0.1.1, 127.0.1.2",
 			"geo A from EU DE": "127.0.1.1", "geo A from EU FR": "127.0.1.2", "geo A from AS JP": "127.0.1.3", "geo A": "127.0.1.3", "nested A from EU FR": "192.0.2.7",
 		}},
-		{"127.0.1.1", map[string]string{"app A": "127.0.1.2", "@ A": "127.0.1.2", "sorry A": "127.0.1.9", "many A": "127.0.1.2", "geo A from EU DE": "127.0.1.2"}},
+		{"127.0.1.1", map[string]string{"app A": "127.0.1.2", "@ A": "127.0.1.2", "sorry A": "127.0.1.9", "front A": "127.0.1.9", "many A": "127.0.1.2", "geo A from EU DE": "127.0.1.2"}},
 		{"127.0.1.1 127.0.1.2", map[string]string{"app A": "127.0.1.1", "many A": "127.0.1.1, 127.0.1.2", "geo A from EU DE": "127.0.1.3"}},
 		{"127.0.1.2 127.0.1.3", map[string]string{"app A": "127.0.1.1", "geo A from EU DE": "127.0.1.1", "geo A from EU FR": "127.0.1.2", "many A": "127.0.1.1"}},
 	} {

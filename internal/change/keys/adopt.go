@@ -10,6 +10,7 @@ import (
 
 	"github.com/miekg/dns"
 
+	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/server/control"
@@ -31,7 +32,7 @@ func keysOf(z *zone.Zone) (list []public) {
 func signedBy(z *zone.Zone, t wire.Type, p public) bool {
 	set, _ := z.ApexNode().Signatures(t)
 	for data := range wire.Records(set.Records) {
-		if data[2] == p.Algorithm && binary.BigEndian.Uint16(data[16:]) == p.tag() {
+		if data[2] == p.Algorithm && dnssec.Head(data).Tag() == p.tag() {
 			return true
 		}
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/miekg/dns"
 
+	"geodns/internal/change/publish"
 	"geodns/internal/server/control"
 )
 
@@ -64,5 +65,22 @@ func TestNewDSSubmittedEarly(t *testing.T) {
 		}
 		n.locked(func() { n.ds = []dns.RR{ds} })
 		contains(t, must(m.Signing(example)).Problems, "only the new key's DS")
+	})
+}
+
+// A zone that could not be signed raises no alarm once it has been removed.
+func TestRemovedWhileBlocked(t *testing.T) {
+	t.Parallel()
+	simulate(t, func(t *testing.T, n *internet) {
+		m := n.secure()
+		m.stop()
+		m.remove(m.keyFiles("K*.private")...)
+		m.start()
+		contains(t, m.problems(), "cannot sign")
+		m.Publisher.Publish([]publish.Change{{Apex: apexOf(example)}})
+		must(m.Off(example, true))
+		if sum, warnings := m.Summary(); sum != nil {
+			t.Errorf("%+v %q", sum, warnings)
+		}
 	})
 }

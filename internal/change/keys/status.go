@@ -165,6 +165,9 @@ func (k *Keeper) status(e *entry, full bool) control.Signing {
 		}
 	}
 	out.WaitsFor, out.Todo = s.describe(&o)
+	if k.World.Load().Zones.Get(apex) == nil {
+		refusal = nil // For is no longer called for a removed zone
+	}
 	if z != nil {
 		signer := k.Publisher.Signer.Status(apex)
 		refusal = cmp.Or(refusal, signer.Err)

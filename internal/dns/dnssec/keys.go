@@ -61,9 +61,12 @@ func Tag(dnskey []byte) uint16 {
 	return uint16(sum + sum>>16)
 }
 
-// GroupSize returns the number of records that a table may have. RSA is too slow for MaxGroup.
-func (k *Keys) GroupSize() int {
-	if a := k.Data.algorithm(); a == RSASHA256 || a == RSASHA512 {
+// GroupSize returns the number of records that a table may have.
+func (k *Keys) GroupSize() int { return GroupSize(k.Data.algorithm()) }
+
+// GroupSize is like Keys.GroupSize for an algorithm. RSA is too slow for MaxGroup.
+func GroupSize(algorithm byte) int {
+	if algorithm == RSASHA256 || algorithm == RSASHA512 {
 		return MaxGroup / 2
 	}
 	return MaxGroup

@@ -2,6 +2,7 @@ package migrate
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -76,6 +77,18 @@ func (im *Import) Check(name, comment string, c steertxt.Check) string {
 	label := strings.TrimSuffix(im.names.unique(Label(name), "._check"), "._check")
 	im.checks = append(im.checks, namedCheck{label, comment, c.String()})
 	return label
+}
+
+// Escape returns text as the value of a tag.
+func Escape(text string) string { return strings.NewReplacer("%", "%25", ";", "%3B").Replace(text) }
+
+// ParseCheck parses the text of a _check record, and returns its first error.
+func ParseCheck(text string) (steertxt.Check, error) {
+	c, problems := steertxt.ParseCheck([]byte(text), steertxt.Origin{})
+	if i := slices.IndexFunc(problems, func(p steertxt.Problem) bool { return !p.Warning }); i >= 0 {
+		return c, errors.New(problems[i].Text)
+	}
+	return c, nil
 }
 
 // Entry returns a new name for an entry under checks: in geodns.yaml.

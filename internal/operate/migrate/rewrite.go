@@ -318,7 +318,7 @@ func (w *rewriter) record(s *scope, r *Record) {
 		w.ttl, w.hasDefault, w.stale = r.TTL, true, true
 	}
 	written := r.TTL
-	if !Below(r.Owner, w.apex) {
+	if !wire.HasSuffix(r.Owner, w.apex) {
 		w.im.Note(r.Pos, "%s is outside the zone %s; the record was commented out", wire.NameString(r.Owner), ZoneName(w.apex))
 		r.Drop()
 	} else {

@@ -139,18 +139,10 @@ func (w *zoneWriter) format(z *Zone, t *Text, dir, way string) string {
 	return b.String()
 }
 
-// Below reports whether a name is origin or below it. Both are in lower-case wire form.
-func Below(name, origin []byte) bool {
-	for len(name) > len(origin) {
-		name = name[1+name[0]:]
-	}
-	return string(name) == string(origin)
-}
-
 // Relative returns a name as it is written under the given $ORIGIN.
 func Relative(name, origin []byte) string {
 	switch {
-	case !Below(name, origin):
+	case !wire.HasSuffix(name, origin):
 		return wire.NameString(name)
 	case len(name) == len(origin):
 		return "@"

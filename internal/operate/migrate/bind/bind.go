@@ -55,6 +55,7 @@ func Read(im *migrate.Import) error {
 		return cmp.Or(im.Source.Err(), at.Errorf("no primary or secondary zone found in the file or its includes%s", missing(im)))
 	}
 	newPeers(c).share(served)
+	c.sources(served)
 	for _, v := range views.list {
 		c.resolver(scope{v.statement, c.options})
 	}
@@ -132,6 +133,9 @@ func (c *config) listen() {
 			if s.after("http") != "" || cmp.Or(s.after("tls"), "none") != "none" {
 				c.im.Differs(s.at, "this listener was not imported; geodns has no DNS over HTTPS, and tls.listen sets up DNS over TLS")
 				continue
+			} else if s.after("proxy") != "" {
+				c.im.Differs(s.at, "this listener was not imported; add it to listen, and the load balancers that send the PROXY protocol to proxy-allow")
+				continue
 			}
 			for _, e := range s.block {
 				if e.word(0) == "localhost" || e.word(0) == "localnets" { // every interface matches these
@@ -152,6 +156,37 @@ func (c *config) listen() {
 		}
 	}
 	c.im.Settings.ListenOrLoopback(standard)
+}
+
+// sources imports the addresses that other servers know this one by. geodns gets one for each family.
+func (c *config) sources(zones []*zone) {
+	var list []string
+	first := map[bool]netip.Addr{}
+	add := func(s *statement, text string) {
+		switch a, err := netip.ParseAddr(text); {
+		case err != nil, a.IsUnspecified(), a == first[a.Is4()]:
+		case first[a.Is4()].IsValid():
+			c.im.Differs(s.at, "geodns sends all transfer requests and NOTIFY from %s, not from %s; make the other servers accept that address", first[a.Is4()], a)
+		default:
+			first[a.Is4()], list = a, append(list, a.String())
+		}
+	}
+	for _, z := range zones {
+		for _, name := range [...]string{"transfer-source", "transfer-source-v6", "notify-source", "notify-source-v6"} {
+			if s := z.scope.get(name); z.secondary || strings.HasPrefix(name, "notify") {
+				add(s, s.word(1))
+			}
+		}
+		for _, s := range [...]*statement{z.get("primaries", "masters"), z.scope.get("also-notify")} {
+			if s != nil {
+				add(s, s.after("source"))
+				add(s, s.after("source-v6"))
+			}
+		}
+	}
+	if list != nil {
+		c.im.Settings.Set(migrate.List(list...), "transfer", "source")
+	}
 }
 
 func (c *config) identity() {

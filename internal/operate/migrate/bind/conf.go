@@ -228,7 +228,10 @@ func (p *parser) statement(s *statement, depth int) error {
 // would be lost.
 func (p *parser) complete(s *statement) bool {
 	switch s.word(0) {
-	case "zone", "view", "acl", "key", "options", "logging", "allow-transfer", "allow-query", "allow-update", "also-notify":
+	case "zone":
+		// In catalog-zones, further options may follow the list of primaries.
+		return s.hasBlock && !slices.Contains(s.words, "default-primaries") && !slices.Contains(s.words, "default-masters")
+	case "view", "acl", "key", "options", "logging", "allow-transfer", "allow-query", "allow-update", "also-notify":
 		return s.hasBlock
 	case "type", "include", "directory", "notify":
 		return len(s.words) == 2

@@ -299,10 +299,10 @@ func (p *peers) rule(z *zone, rule *statement, key string) {
 	}
 	owner, err := zonefile.ParseNameLower(cmp.Or(subject, "."), nil)
 	apex := []byte(z.apex)
-	if err == nil && below && len(owner) < len(apex) && migrate.Below(apex, owner) {
+	if err == nil && below && len(owner) < len(apex) && wire.HasSuffix(apex, owner) {
 		owner, itself = apex, true
 	}
-	if err != nil || !migrate.Below(owner, apex) {
+	if err != nil || !wire.HasSuffix(owner, apex) {
 		return // it grants nothing in this zone
 	} else if owner[0] == 1 && owner[1] == '*' {
 		p.im.Differs(rule.at, "geodns cannot grant a wildcard record without the names that it covers, so the rule was not imported")

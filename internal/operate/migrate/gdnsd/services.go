@@ -10,7 +10,6 @@ import (
 	"slices"
 	"strings"
 
-	"geodns/internal/dns/steertxt"
 	"geodns/internal/operate/migrate"
 )
 
@@ -127,13 +126,13 @@ func (s *services) translate(name string, at migrate.Pos) (t service) {
 	case "tcp_connect":
 		own = fmt.Sprintf("type=tcp; port=%d", port)
 	case "http_status":
-		own = fmt.Sprintf("type=http; port=%d; status=%s; path=%s", port, escape(cmp.Or(strings.Join(v.get("ok_codes").strings(), ","), "200")), escape(cmp.Or(v.get("url_path").String(), "/")))
+		own = fmt.Sprintf("type=http; port=%d; status=%s; path=%s", port, migrate.Escape(cmp.Or(strings.Join(v.get("ok_codes").strings(), ","), "200")), migrate.Escape(cmp.Or(v.get("url_path").String(), "/")))
 		host := v.get("vhost").String()
 		if bare, _, err := net.SplitHostPort(host); err == nil {
 			host = bare // the probe adds its own port
 		}
 		if host != "" && net.ParseIP(host) == nil {
-			own += "; host=" + escape(strings.TrimSuffix(host, ".")) + "."
+			own += "; host=" + migrate.Escape(strings.TrimSuffix(host, ".")) + "."
 		}
 	case "extmon":
 		if v.get("direct").isTrue() {
@@ -149,18 +148,14 @@ func (s *services) translate(name string, at migrate.Pos) (t service) {
 		s.im.Note(v.at, "the thresholds of %s were lowered to 100", name)
 	}
 	text := fmt.Sprintf("v=check1; %s; every=%ds; timeout=%dms; fall=%d; rise=%d", own, every, max(timeout*1000, 500), int(min(fall, 100)), int(min(rise, 100)))
-	c, problems := steertxt.ParseCheck([]byte(text), steertxt.Origin{})
-	for _, p := range problems {
-		if !p.Warning {
-			s.im.Differs(v.at, "service type %s was not imported, so its addresses are not probed: %s", name, p.Text)
-			return service{}
-		}
+	c, err := migrate.ParseCheck(text)
+	if err != nil {
+		s.im.Differs(v.at, "service type %s was not imported, so its addresses are not probed: %v", name, err)
+		return service{}
 	}
 	t.check = s.im.Check(name, v.comment, c)
 	return t
 }
-
-var escape = strings.NewReplacer("%", "%25", ";", "%3B").Replace
 
 // command adds an extmon command to geodns.yaml, and returns the entry's name. A shell passes the
 // address, and turns exit code 1, which geodns accepts, into a failure.

@@ -62,9 +62,7 @@ func (h *health) convert(m member) (check steertxt.Check, ok bool) {
 	}
 	every, threshold := cmp.Or(c.RequestInterval, 30), cmp.Or(c.FailureThreshold, 3)
 	text := fmt.Sprintf("v=check1; %s; every=%ds; timeout=%ds; fall=%d; rise=%[4]d", probe.tags, every, min(probe.timeout, every), threshold)
-	tag := func(name, value string) {
-		text += "; " + name + "=" + strings.NewReplacer("%", "%25", ";", "%3B").Replace(value)
-	}
+	tag := func(name, value string) { text += "; " + name + "=" + migrate.Escape(value) }
 	if c.Port != 0 {
 		tag("port", fmt.Sprint(c.Port))
 	}
@@ -77,12 +75,11 @@ func (h *health) convert(m member) (check steertxt.Check, ok bool) {
 			tag("body", c.SearchString)
 		}
 	}
-	check, problems := steertxt.ParseCheck([]byte(text), steertxt.Origin{})
-	if i := slices.IndexFunc(problems, func(p steertxt.Problem) bool { return !p.Warning }); i >= 0 {
-		h.im.Differs(hc.at, "health check %s was not imported: %s", hc.ID, problems[i].Text)
-		return check, false
+	check, err := migrate.ParseCheck(text)
+	if err != nil {
+		h.im.Differs(hc.at, "health check %s was not imported: %v", hc.ID, err)
 	}
-	return check, true
+	return check, err == nil
 }
 
 // checkFor declares the check of a plan.

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"geodns/internal/dns/steertxt"
+	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/geo/country"
 	"geodns/internal/operate/migrate"
@@ -157,7 +158,7 @@ func (z *zone) branch(k key, r *record) *plan {
 	case alias == nil:
 	case z.sets[key{parseName(alias.DNSName), k.typ}] != nil:
 		return z.alias(k, r)
-	case parseName(alias.DNSName) == "" || migrate.Below([]byte(parseName(alias.DNSName)), z.out.Apex):
+	case parseName(alias.DNSName) == "" || wire.HasSuffix([]byte(parseName(alias.DNSName)), z.out.Apex):
 		z.omit(r, "%s is an alias of %s, which has no such record", k, alias.DNSName)
 	default:
 		g.members = []member{{host: parseName(alias.DNSName), from: r, check: r.HealthCheckID, weight: 1}}
@@ -256,9 +257,12 @@ func (z *zone) failover(k key, set []*record) *plan {
 	p := &plan{routing: failover}
 	for i, r := range set {
 		b := z.branch(k, r)
-		if i == 0 && len(set) == 2 && b.routing > failover && b.last == nil {
+		if i == 0 && len(set) == 2 && b.routing > failover && len(b.groups) > 1 && b.last == nil {
 			// The secondary is the last resort of a primary that has several sites.
 			if standby := z.branch(k, set[1]).members(); len(standby) == 1 {
+				if !z.health.alwaysUp(standby[0]) {
+					z.Note(set[1].at, "if the primary of %s is down, geodns answers with the secondary without checking it", k)
+				}
 				return &plan{routing: b.routing, groups: b.groups, routes: b.routes, last: standby}
 			}
 		}

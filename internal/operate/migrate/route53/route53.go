@@ -81,7 +81,7 @@ func (z *zone) write(records []*record) {
 	types := map[string][]string{}
 	for _, r := range records {
 		k := key{parseName(r.Name), r.Type}
-		if k.name == "" || !migrate.Below([]byte(k.name), z.out.Apex) {
+		if k.name == "" || !wire.HasSuffix([]byte(k.name), z.out.Apex) {
 			z.omit(r, "%q is not a name in the zone %s", r.Name, z.out.Name())
 			continue
 		}
