@@ -218,15 +218,15 @@ func (ld *Loader) loadOutdated(results []zonedir.Result, versions []*world.Serve
 	return append(results, more...), err
 }
 
-// reread reads the files of zones whose configuration changed or that conflicted with updates, so
-// that the result is the same as after a restart.
+// reread reads the files of zones whose configuration changed, that conflicted with updates or that
+// could not be published, so that the result is the same as after a restart.
 func (ld *Loader) reread(before *settings.Zones) ([]zonedir.Result, error) {
 	now := ld.Settings.Zones()
 	var files []string
 	for _, s := range ld.Dir.States() {
 		apex := zonefile.Apex(s.Zone)
 		conflict := ld.zones.Get([]byte(apex)).conflict != "" || s.First.Rule == zonedir.RuleMerged
-		if conflict || s.Zone != "" && before.Lists(apex) != now.Lists(apex) || before.Settings([]byte(apex)) != now.Settings([]byte(apex)) {
+		if conflict || s.First.Rule == zonedir.RuleVersion || s.Zone != "" && before.Lists(apex) != now.Lists(apex) || before.Settings([]byte(apex)) != now.Settings([]byte(apex)) {
 			files = append(files, ld.Dir.Name(s.File))
 		}
 	}

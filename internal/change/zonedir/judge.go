@@ -15,6 +15,9 @@ const (
 	RuleMerged   = "steering"
 )
 
+// RuleVersion is the rule for a valid file whose zone cannot be published, for example without its keys.
+const RuleVersion = "version"
+
 // The message and remedy for a zone file that the configuration overrides.
 const (
 	NotUsed       = "the zone is configured as a secondary or catalog zone, so this file is not used"
@@ -52,7 +55,7 @@ func (r *Result) judge(c *publish.Checked) {
 	case errors.As(c.Err, &steering) && publish.Failure(c.Problems) == nil:
 		r.Refuse(RuleMerged, "the zone has a steering error after merging dynamic updates: "+steering.Problem.Error(), "fix the zone file, or fix the error with a dynamic update and then run geodns reload")
 	case c.Err != nil && steering == nil:
-		r.Refuse("version", c.Err.Error(), "")
+		r.Refuse(RuleVersion, c.Err.Error(), "")
 	default:
 		for i := range c.Problems {
 			p := &c.Problems[i]
