@@ -224,3 +224,21 @@ func TestZoneTwice(t *testing.T) {
 		t.Errorf("%v, %v, %v", err, files, im.Findings(true))
 	}
 }
+
+// The time for each zone does not grow with the number of zones in a view.
+func BenchmarkManyZones(b *testing.B) {
+	for _, n := range []int{1_000, 16_000} {
+		var conf strings.Builder
+		for i := range n {
+			fmt.Fprintf(&conf, "zone z%d.example { type secondary; primaries { 192.0.2.1; }; };\n", i)
+		}
+		b.Run(fmt.Sprint(n), func(b *testing.B) {
+			for b.Loop() {
+				if _, err := read(b, map[string]string{"named.conf": "view all {" + conf.String() + "};"}); err != nil {
+					b.Fatal(err)
+				}
+			}
+			b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N*n), "ns/zone")
+		})
+	}
+}

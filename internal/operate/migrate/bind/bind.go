@@ -48,6 +48,10 @@ func Read(im *migrate.Import) error {
 	}
 	views := readViews(c)
 	c.keys = newKeys(c, views.list)
+	c.top.found = map[string][]*statement{}
+	for _, v := range views.list {
+		v.found = map[string][]*statement{}
+	}
 	c.listen()
 	c.identity()
 	served := readZones(c, views)
@@ -171,8 +175,9 @@ func (c *config) sources(zones []*zone) {
 			first[a.Is4()], list = a, append(list, a.String())
 		}
 	}
+	names := [...]string{"transfer-source", "transfer-source-v6", "notify-source", "notify-source-v6"}
 	for _, z := range zones {
-		for _, name := range [...]string{"transfer-source", "transfer-source-v6", "notify-source", "notify-source-v6"} {
+		for _, name := range names {
 			if s := z.scope.get(name); z.secondary || strings.HasPrefix(name, "notify") {
 				add(s, s.word(1))
 			}
@@ -182,6 +187,11 @@ func (c *config) sources(zones []*zone) {
 				add(s, s.after("source"))
 				add(s, s.after("source-v6"))
 			}
+		}
+	}
+	for _, server := range c.top.all("server") {
+		for _, s := range server.all(names[:]...) {
+			add(s, s.word(1))
 		}
 	}
 	if list != nil {

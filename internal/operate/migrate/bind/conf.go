@@ -19,6 +19,8 @@ type statement struct {
 	hasBlock bool
 	used     bool
 	content  string // caches text
+	// found caches all for a view or the top level, where each of the many zones looks for settings.
+	found map[string][]*statement
 }
 
 // word returns word i, or "". Word 0 is the statement's name.
@@ -42,10 +44,17 @@ func (s *statement) all(names ...string) (list []*statement) {
 	if s == nil {
 		return nil
 	}
+	key := strings.Join(names, " ")
+	if list, ok := s.found[key]; ok {
+		return list
+	}
 	for _, inner := range s.block {
 		if slices.Contains(names, strings.ToLower(inner.word(0))) {
 			inner.used, list = true, append(list, inner)
 		}
+	}
+	if list = slices.Clip(list); s.found != nil {
+		s.found[key] = list
 	}
 	return list
 }
