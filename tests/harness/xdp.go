@@ -52,17 +52,21 @@ func divert(port int, config string) error {
 	return errors.Join(err, os.WriteFile("/proc/sys/net/ipv4/conf/all/rp_filter", []byte("0"), 0), addXDPKey(port, config))
 }
 
-// addXDPKey adds a port's veth to a configuration file, unless it is there.
+// addXDPKey adds a port's veth to a configuration file. The key goes last, to keep the line numbers,
+// and moves there again if a scenario has appended lines.
 func addXDPKey(port int, config string) error {
-	text, err := os.ReadFile(config)
+	content, err := os.ReadFile(config)
 	key := fmt.Sprintf("xdp: {interfaces: [far%d]}", port)
-	if err != nil || strings.Contains(string(text), key) {
+	text := strings.NewReplacer(key+"\n", "", key+", ", "").Replace(string(content))
+	if rest, flow := strings.CutPrefix(text, "{"); flow {
+		text = "{" + key + ", " + rest
+	} else {
+		text = strings.TrimSuffix(text, "\n") + "\n" + key + "\n"
+	}
+	if err != nil || text == string(content) {
 		return err
 	}
-	if rest, flow := strings.CutPrefix(string(text), "{"); flow {
-		return os.WriteFile(config, []byte("{"+key+", "+rest), 0o644)
-	}
-	return os.WriteFile(config, append([]byte(key+"\n"), text...), 0o644)
+	return os.WriteFile(config, []byte(text), 0o644)
 }
 
 // keepXDP restores the key after a scenario has replaced the configuration.
