@@ -99,17 +99,23 @@ func (q *xdpQueue) batch() int {
 // shed drops the oldest queries during an overload, and returns how many are still waiting.
 func (q *xdpQueue) shed() int {
 	waiting := q.Waiting()
+	excess := q.excess(waiting)
+	for range excess {
+		q.Refill(q.Receive().Addr)
+		q.w.count(ReceiveDropped)
+	}
+	return waiting - excess
+}
+
+// excess returns how many of the queries that wait at the start of a batch should be dropped.
+func (q *xdpQueue) excess(waiting int) int {
 	if q.fullBatches++; waiting < batchSize {
 		q.fullBatches = 0
 	}
-	if q.fullBatches < overloadBatches || waiting <= overloadBacklog {
-		return waiting
+	if q.fullBatches < overloadBatches {
+		return 0
 	}
-	for range waiting - overloadBacklog {
-		q.Refill(q.Receive().Addr)
-	}
-	q.w.add(ReceiveDropped, uint64(waiting-overloadBacklog))
-	return overloadBacklog
+	return max(0, waiting-overloadBacklog)
 }
 
 // process answers the rest of the batch. After a panic it returns early, and skips that query.

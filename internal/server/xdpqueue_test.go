@@ -3,6 +3,8 @@ package server
 import (
 	"encoding/hex"
 	"testing"
+
+	"geodns/internal/server/xdp"
 )
 
 func TestXDPAnswerDoesNotAllocate(t *testing.T) {
@@ -21,5 +23,23 @@ func TestXDPAnswerDoesNotAllocate(t *testing.T) {
 	})
 	if n := &q.w.n; allocations != 0 || n[UDP4Queries] != 101 || n[UDP4Replies] != 101 || n[UDP4QueryBytes] != 101*17 {
 		t.Errorf("%v allocations; %d queries of %d octets, %d replies", allocations, n[UDP4Queries], n[UDP4QueryBytes], n[UDP4Replies])
+	}
+}
+
+func TestXDPShedsOnlyUnderSustainedOverload(t *testing.T) {
+	var q xdpQueue
+	for range 2 { // the overload ends when the ring has been emptied
+		for waiting := xdp.Frames; waiting >= 0; waiting -= batchSize {
+			if n := q.excess(waiting); n != 0 {
+				t.Fatalf("dropped %d queries of a burst", n)
+			}
+		}
+		for range overloadBatches {
+			q.excess(xdp.Frames)
+		}
+		if n := q.excess(xdp.Frames); n != xdp.Frames-overloadBacklog {
+			t.Fatalf("dropped %d queries during an overload", n)
+		}
+		q.excess(0)
 	}
 }
