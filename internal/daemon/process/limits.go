@@ -3,11 +3,13 @@
 package process
 
 import (
+	"context"
 	"errors"
 	"os"
 	"runtime"
 	"runtime/debug"
 	"syscall"
+	"time"
 	"unsafe"
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
@@ -65,6 +67,16 @@ func KeepCapabilities(mask uint64) error {
 func ReleaseStartupMemory() {
 	runtime.GC() // sync.Pool buffers take two collections to free
 	debug.FreeOSMemory()
+}
+
+// ReleaseMemorySoon returns garbage to the OS once the work that follows a start has settled. Loading
+// a city database needs several times the memory that it keeps.
+func ReleaseMemorySoon(ctx context.Context) {
+	select {
+	case <-ctx.Done():
+	case <-time.After(time.Second):
+		debug.FreeOSMemory()
+	}
 }
 
 // SetMaxProcs sets GOMAXPROCS to one P per CPU plus one per socket. Otherwise sysmon would

@@ -197,5 +197,5 @@ func (b *Builder) Table(infos ...Info) *Table {
 	for len(b.edges) > 0 {
 		b.passEdge()
 	}
-	return &Table{all: b.bounds.finish(), places: b.places, cities: b.cities, codes: b.codes, infos: infos}
+	return b.table(b.bounds.finish(), infos)
 }

@@ -31,7 +31,7 @@ func (t *Table) Merge(upper *Table, ownPoint func(Place) bool) *Table {
 	b.v.four.bounds = make([]bound4, 0, len(t.all.four.bounds)+len(upper.all.four.bounds))
 	zip(t.all.walk(false), upper.all.walk(false), func(start Key, below, above uint32) { b.add4(uint32(start.Lo), both(below, above)) })
 	zip(t.all.walk(true), upper.all.walk(true), func(start Key, below, above uint32) { b.add6(start, both(below, above)) })
-	return &Table{all: b.finish(), places: g.places, cities: g.cities, codes: g.codes, infos: slices.Concat(upper.infos, t.infos)}
+	return g.table(b.finish(), slices.Concat(upper.infos, t.infos))
 }
 
 func merged(below, above Place, ownPoint func(Place) bool) Place {

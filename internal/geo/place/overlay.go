@@ -176,7 +176,7 @@ func (t *Table) Overlay() *Overlay { return &Overlay{extend(t.places, t.cities, 
 // SortNetworks. The longest prefix wins. info describes the networks' source.
 func (o *Overlay) Table(four, six []Network, info Info) *Table {
 	return &Table{
-		all: o.table.all.over(four, six), places: o.places, cities: o.cities, codes: o.codes,
+		all: o.table.all.over(four, six), places: fit(o.places), cities: fit(o.cities), codes: o.codes,
 		infos: append([]Info{info}, o.table.infos...),
 	}
 }

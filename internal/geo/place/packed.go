@@ -6,15 +6,11 @@ import (
 	"strings"
 )
 
-// packed is a compact 24-byte form of Place. A database can contain half a million places.
+// packed is a compact 16-byte form of Place. A database can contain half a million places.
 type packed struct {
-	lat, lon  int32 // millionths of degrees
-	asn       uint32
-	city      uint32 // index into cities
-	country   [2]byte
-	continent [2]byte
-	sub       [3]byte
-	flags     uint8 // Source, plus the located and registered bits
+	lat, lon int32 // millionths of degrees
+	asn      uint32
+	city     uint32 // index into cities
 }
 
 const (
@@ -22,8 +18,13 @@ const (
 	registered = 1 << 6
 )
 
-// locality holds the fields of a Place that have no fixed length.
-type locality struct{ city, levels string }
+// locality holds the fields that many places have in common.
+type locality struct {
+	city, levels       string
+	country, continent [2]byte
+	sub                [3]byte
+	flags              uint8 // Source, plus the located and registered bits
+}
 
 // gazetteer interns places, assigning each a number. Number 0 is the unknown place.
 type gazetteer struct {
@@ -56,28 +57,23 @@ func extend(places []packed, cities []locality, c codes) *gazetteer {
 // Place interns p and returns its number. The codes in p must have the documented lengths, and its
 // coordinates must be valid.
 func (g *gazetteer) Place(p Place) uint32 {
-	q := packed{asn: p.ASN, flags: uint8(p.Source)}
-	copy(q.country[:], p.Country)
-	copy(q.continent[:], p.Continent)
-	copy(q.sub[:], p.Subdivision)
+	q, l := packed{asn: p.ASN}, locality{city: p.City, levels: p.Levels, flags: uint8(p.Source)}
+	copy(l.country[:], p.Country)
+	copy(l.continent[:], p.Continent)
+	copy(l.sub[:], p.Subdivision)
 	if p.Located {
-		q.flags |= located
+		l.flags |= located
 		q.lat, q.lon = int32(math.Round(p.Lat*1e6)), int32(math.Round(p.Lon*1e6))
 	}
 	if p.Registered {
-		q.flags |= registered
+		l.flags |= registered
 	}
-	q.city = g.city(locality{p.City, p.Levels})
+	q.city = g.city(l)
 	n, known := g.numbers[q]
 	if !known {
 		n = uint32(len(g.places))
-		g.places = append(g.places, q)
+		g.places = append(grow(g.places), q)
 		g.numbers[q] = n
-		for _, code := range q.codes() {
-			if g.codes[code] == "" {
-				g.codes[code] = strings.TrimRight(string(code[:]), "\x00")
-			}
-		}
 	}
 	return n
 }
@@ -89,23 +85,34 @@ func (g *gazetteer) city(name locality) uint32 {
 		n = uint32(len(g.cities))
 		g.cities = append(g.cities, name)
 		g.cityNumber[name] = n
+		for _, code := range name.codes() {
+			if g.codes[code] == "" {
+				g.codes[code] = strings.TrimRight(string(code[:]), "\x00")
+			}
+		}
 	}
 	return n
 }
 
 // codes returns the country, continent and subdivision codes, padded with zeros.
-func (q packed) codes() [3][3]byte {
-	return [...][3]byte{{q.country[0], q.country[1]}, {q.continent[0], q.continent[1]}, q.sub}
+func (l *locality) codes() [3][3]byte {
+	return [...][3]byte{{l.country[0], l.country[1]}, {l.continent[0], l.continent[1]}, l.sub}
+}
+
+// table returns a Table of the places, without excess capacity.
+func (g *gazetteer) table(all *View, infos []Info) *Table {
+	return &Table{all: all, places: fit(g.places), cities: fit(g.cities), codes: g.codes, infos: infos}
 }
 
 func (q packed) unpack(cities []locality, c codes) Place {
-	code := q.codes()
+	l := &cities[q.city]
+	code := l.codes()
 	p := Place{
 		Country: c[code[0]], Continent: c[code[1]], Subdivision: c[code[2]],
-		City: cities[q.city].city, Levels: cities[q.city].levels, ASN: q.asn,
-		Registered: q.flags&registered != 0, Source: Source(q.flags &^ (located | registered)),
+		City: l.city, Levels: l.levels, ASN: q.asn,
+		Registered: l.flags&registered != 0, Source: Source(l.flags &^ (located | registered)),
 	}
-	if q.flags&located != 0 {
+	if l.flags&located != 0 {
 		p.Located, p.Lat, p.Lon = true, float64(q.lat)/1e6, float64(q.lon)/1e6
 	}
 	return p

@@ -81,7 +81,7 @@ func (t *Table) Len() int { return len(t.places) }
 func (t *Table) Place(n uint32) Place { return t.places[n].unpack(t.cities, t.codes) }
 
 // Places returns all places, indexed by number. There may be half a million, and the result uses
-// four times as much memory as the packed form. Use Each to avoid this cost.
+// seven times as much memory as the packed form. Use Each to avoid this cost.
 func (t *Table) Places() []Place {
 	list := make([]Place, len(t.places))
 	for i, p := range t.Each() {
@@ -131,7 +131,7 @@ func (t *Table) ByPlace() *View { return t.all }
 func (t *Table) Ranges() (four, six int) { return t.all.Ranges() }
 
 // Size returns the Table's memory use in bytes, excluding city names.
-func (t *Table) Size() int { return t.all.Size() + 24*len(t.places) }
+func (t *Table) Size() int { return t.all.Size() + 16*len(t.places) }
 
 // View partitions the addresses by the class of their place. class[i] is the class of place i and
 // must be below 1<<31-1; len(class) must equal Len.

@@ -57,6 +57,19 @@ type Offer struct {
 	Late netip.AddrPort `json:"-"`
 }
 
+// terms holds the fields of a current Offer other than its Key, in a sixth of the memory.
+type terms struct {
+	Until   time.Time
+	TTL     uint32
+	Checked bool
+}
+
+func (o *Offer) terms() terms { return terms{o.Until, o.TTL, o.Checked} }
+
+func (t terms) offer(k Key) Offer {
+	return Offer{Key: k, TTL: t.TTL, Until: t.Until, Checked: t.Checked}
+}
+
 // expiry returns when an answer given at a time expires.
 func (o *Offer) expiry(at time.Time) time.Time {
 	end := at.Add(time.Duration(o.TTL) * time.Second)
@@ -75,11 +88,12 @@ type Ledger struct {
 	newest  world.World
 	records int
 
-	mu            sync.Mutex
-	since         time.Time
-	current, past map[Key]Offer
-	steered       map[netip.Addr]bool
-	unsaved       bool
+	mu      sync.Mutex
+	since   time.Time
+	current map[Key]terms
+	past    map[Key]Offer
+	steered map[netip.Addr]bool
+	unsaved bool
 }
 
 type served struct {
@@ -101,10 +115,10 @@ func New(data []byte, reached func(zone string, t time.Time) (time.Time, netip.A
 	if json.Unmarshal(data, &s) != nil || s.Since.IsZero() {
 		return l
 	}
-	l.since, l.current = s.Since, map[Key]Offer{}
+	l.since, l.current = s.Since, map[Key]terms{}
 	for _, o := range s.Offers {
 		if o.Left.IsZero() {
-			l.current[o.Key] = o
+			l.current[o.Key] = o.terms()
 		} else {
 			o.Left = time.Now() // secondaries are compared with the versions found at the start
 			l.past[o.Key] = o
@@ -140,7 +154,7 @@ func (l *Ledger) Update() (work int) {
 		next := offersOf(w.World, false)
 		for key, o := range l.current {
 			if n, ok := next.offers[key]; !ok || n.TTL < o.TTL || !n.Until.Equal(o.Until) {
-				l.withdraw(o, w.at)
+				l.withdraw(o.offer(key), w.at)
 			}
 		}
 		l.unsaved = l.unsaved || !maps.Equal(l.current, next.offers) || l.steered == nil
@@ -193,7 +207,17 @@ func (l *Ledger) Offers() (list []Offer, since time.Time) {
 	l.Update()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return slices.AppendSeq(slices.Collect(maps.Values(l.current)), maps.Values(l.past)), l.since
+	return slices.Collect(l.all), l.since
+}
+
+// all yields the current offers, and then the past ones.
+func (l *Ledger) all(yield func(Offer) bool) {
+	for key, t := range l.current {
+		if !yield(t.offer(key)) {
+			return
+		}
+	}
+	maps.Values(l.past)(yield)
 }
 
 // Save returns the state for New. It returns nil if that has not changed since the last call, or if
@@ -206,11 +230,9 @@ func (l *Ledger) Save() []byte {
 	}
 	l.unsaved = false
 	s := saved{Since: l.since}
-	for _, offers := range []map[Key]Offer{l.current, l.past} {
-		for _, o := range offers {
-			if !o.Plain || l.steered[o.Addr] {
-				s.Offers = append(s.Offers, o)
-			}
+	for o := range l.all {
+		if !o.Plain || l.steered[o.Addr] {
+			s.Offers = append(s.Offers, o)
 		}
 	}
 	if len(s.Offers) == 0 {

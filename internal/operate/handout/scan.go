@@ -20,7 +20,7 @@ const (
 
 // scan collects the offers of one World.
 type scan struct {
-	offers  map[Key]Offer
+	offers  map[Key]terms
 	records int
 	// steered holds the addresses that policies use, and pooled the hosts of their CNAMEs, in wire form.
 	// plain counts the unsteered names of each address or host.
@@ -35,7 +35,7 @@ type scan struct {
 // offersOf returns all that a World's answers can point to. If calm is set, it ignores health, drains
 // and failover decisions.
 func offersOf(w *world.World, calm bool) *scan {
-	s := &scan{offers: map[Key]Offer{}, steered: map[netip.Addr]bool{}, pooled: map[string]bool{}, plain: map[Key]int{}, hosts: map[string][]Offer{}}
+	s := &scan{offers: map[Key]terms{}, steered: map[netip.Addr]bool{}, pooled: map[string]bool{}, plain: map[Key]int{}, hosts: map[string][]Offer{}}
 	chooser := steer.NewChooser()
 	for z := range w.Zones.Each {
 		if z.Zone != nil && z.Steering != nil {
@@ -159,7 +159,7 @@ func (s *scan) add(o Offer) {
 		}
 	}
 	o.TTL = max(o.TTL, s.offers[o.Key].TTL)
-	s.offers[o.Key] = o
+	s.offers[o.Key] = o.terms()
 }
 
 func steers(z *world.Served, owner []byte, t wire.Type) bool {
