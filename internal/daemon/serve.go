@@ -269,6 +269,9 @@ func (d *instance) serve(ctx context.Context) error {
 	d.work.Go(func() { d.primary.RunNotifier(alive) })
 	d.work.Go(func() { d.files.Run(alive) })
 	d.announceServing()
+	if !d.o.Embedded {
+		d.work.Go(func() { process.ReleaseMemorySoon(alive) })
+	}
 	d.ending.register(d.announceShutdown)
 	loop := &process.Loop{
 		Signals: d.shared.signals, Upgrades: d.upgrade.requests, Grace: process.Grace, Log: d.Log,

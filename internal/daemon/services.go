@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io/fs"
+	"runtime/debug"
 
 	"geodns/internal/change/versions"
 	"geodns/internal/operate/admin"
@@ -20,7 +21,12 @@ func (d *instance) startServices(ctx context.Context) error {
 		Server: d.server, Certificates: &d.shared.certificates, Geography: d.geography, Monitor: d.probes.Monitor, Fleet: d.probes.Fleet, Loss: &d.probes.Loss,
 		Store: d.store, Primary: d.primary, Secondary: d.secondary, Files: d.files, Keys: d.keys, Exchanger: d.exchanger, Journal: &d.journal,
 	})
-	d.work.Go(func() { d.geography.Follow(ctx, d.reloadGeography) })
+	d.work.Go(func() {
+		d.geography.Follow(ctx, func() {
+			d.reloadGeography()
+			debug.FreeOSMemory() // the old table, and what loading the new one needed
+		})
+	})
 	d.http.Endpoints = metrics.EndpointsOf(d.admin)
 	strict := d.predecessor != nil && !d.predecessor.Force && d.resumed == nil
 	if err := d.http.Listen(d.Settings.Start.HTTP, d.inherited); err != nil && strict && d.predecessor.HTTP {
