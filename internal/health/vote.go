@@ -21,13 +21,14 @@ type Count struct{ Up, Down uint16 }
 
 // With returns c with one more vote. A state other than Up or Down abstains.
 func (c Count) With(s State) Count {
-	switch s {
-	case Up:
-		c.Up++
-	case Down:
-		c.Down++
+	var one Count // a recount of scattered failures is faster without branches
+	if s == Up {
+		one.Up = 1
 	}
-	return c
+	if s == Down {
+		one.Down = 1
+	}
+	return Count{c.Up + one.Up, c.Down + one.Down}
 }
 
 // Majority returns the state with more votes, or Unknown on a tie.

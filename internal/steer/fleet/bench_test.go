@@ -127,7 +127,7 @@ func BenchmarkFleet(b *testing.B) {
 
 	split.Store(true)
 	await((members/2 - 1) * changes)
-	time.Sleep(30 * time.Second) // the engine declares the other half dead
+	time.Sleep(25 * time.Second) // the engine declares the other half dead
 	split.Store(false)
 	b.ReportMetric(await((members-1)*changes), "heal-s")
 	b.ReportMetric(0, "ns/op")

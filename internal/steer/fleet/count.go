@@ -121,29 +121,37 @@ func (f *Fleet) count() {
 	var tallies []health.Tally
 	f.locked(func() {
 		for r, marks := range f.dirty {
+			var positions []int
 			for i, marked := range marks {
 				if marked {
-					ids, tallies = append(ids, r.ids[i]), append(tallies, f.tally(r, i))
+					ids, positions = append(ids, r.ids[i]), append(positions, i)
 				}
 			}
+			tallies = append(tallies, f.tally(r, positions)...)
 		}
 		clear(f.dirty)
 	})
 	f.o.Voter.SetTallies(ids, tallies)
 }
 
-// tally sums up the peers' verdicts on the target at position i of r.
-func (f *Fleet) tally(r *roster, i int) (t health.Tally) {
-	var site health.Count
+// tally sums up the peers' verdicts on the targets at some positions of r.
+func (f *Fleet) tally(r *roster, positions []int) []health.Tally {
+	tallies, site := make([]health.Tally, len(positions)), make([]health.Count, len(positions))
 	for n, p := range f.peers {
 		if p.roster == r {
-			site = site.With(p.verdicts[i])
-		} else {
-			site = site.With(p.verdict(r.ids[i]))
+			for i, at := range positions {
+				site[i] = site[i].With(p.verdicts[at])
+			}
+		} else if p.roster != nil {
+			for i, at := range positions {
+				site[i] = site[i].With(p.verdict(r.ids[at]))
+			}
 		}
-		if n+1 == len(f.peers) || f.peers[n+1].Site != p.Site {
-			t, site = t.WithSite(site, p.Site == f.o.Site), health.Count{}
+		if here := p.Site == f.o.Site; n+1 == len(f.peers) || f.peers[n+1].Site != p.Site {
+			for i := range site {
+				tallies[i], site[i] = tallies[i].WithSite(site[i], here), health.Count{}
+			}
 		}
 	}
-	return t
+	return tallies
 }

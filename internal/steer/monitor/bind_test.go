@@ -25,7 +25,7 @@ func (b *bench) checkTable() {
 		slot := uint32(i)
 		state, troubled := v.State(slot), v.Troubled(slot)
 		if state != t.voted() && (state != health.Joining || t.joining.IsZero()) || state != health.Joining && t.joining.After(time.Now()) ||
-			troubled != (t.judged.Troubled(time.Now()) || t.overruled) && troubled != t.judged.Troubled(m.swept) ||
+			troubled != (t.judged.Troubled(time.Now()) || !t.calmAt.IsZero()) && troubled != t.judged.Troubled(m.swept) ||
 			v.Drained(slot) != t.request.drain || v.Share(slot) != health.WholeShare-t.request.less {
 			b.t.Errorf("slot %d is %v (troubled: %t), but its target is %+v", slot, state, troubled, t.judged)
 		}

@@ -345,5 +345,5 @@ func (m *Monitor) record(t *target, now time.Time) {
 		state = health.Joining
 	}
 	voted := m.vote(t, state, now)
-	m.verdicts.Set(voted, t.judged.Troubled(now) || t.overruled, health.AgentRequest{Slot: t.slot, Drain: t.request.drain, Share: health.WholeShare - t.request.less})
+	m.verdicts.Set(voted, t.judged.Troubled(now) || !t.calmAt.IsZero(), health.AgentRequest{Slot: t.slot, Drain: t.request.drain, Share: health.WholeShare - t.request.less})
 }

@@ -37,6 +37,7 @@ type poll struct {
 	tally     health.Tally    // what the peers report; zero during a drill
 	overruled bool
 	disputed  time.Time // see Target.Disputed
+	calmAt    time.Time // until then the TTL stays short, because the fleet voted the target down
 	carried   bool      // an upgrade has passed on a fresh verdict, which counts as probed
 	heldUntil time.Time // tally is that of the check before it was edited
 }
@@ -111,6 +112,12 @@ func (m *Monitor) vote(t *target, own health.State, now time.Time) health.State 
 		t.disputed = now
 	}
 	voted := health.Vote(own, tally)
+	if voted == health.Down && own != health.Down {
+		t.calmAt = now.Add(health.DampingWindow)
+	} else if !t.calmAt.IsZero() && now.After(t.calmAt) {
+		t.calmAt = time.Time{}
+		m.change()
+	}
 	if overruled := voted != own; overruled != t.overruled {
 		t.overruled = overruled
 		text, event := "this server is no longer overruled on a node's health", "vote-agreed"

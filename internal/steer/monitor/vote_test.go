@@ -52,6 +52,13 @@ func TestVotedVerdictsArePublishedAndOwnOnesTold(t *testing.T) {
 		}
 
 		b.tell(slot, health.Up)
+		for _, want := range []bool{true, false} {
+			list := b.publications()
+			if got := list[len(list)-1].v.Troubled(slot); got != want {
+				t.Errorf("troubled after the vote has turned: %t, want %t", got, want)
+			}
+			time.Sleep(health.DampingWindow + 2*sweep)
+		}
 		b.set(true, addr(1))
 		time.Sleep(5 * time.Second)
 		if b.wantVote(slot, health.Up, health.Down, "blind"); !b.m.Verdicts().Troubled(slot) {
