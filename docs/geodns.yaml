@@ -220,8 +220,19 @@ start-wait: 3s
 anchors: []
 
 # This server's site, if any, as named in the zones. Its nodes can be marked down even while
-# the server is isolated.
+# the server is isolated. A fleet requires it, and gives each site one vote.
 site: ""
+
+# Name servers that vote on node health and share their load and status. See fleet.md.
+fleet:
+  # This server's own IP:PORT for UDP and TCP, such as "192.0.2.53:7946"; "" means no fleet.
+  listen: ""
+  # The IP:PORT at which the others reach it, behind NAT or with a wildcard listen address.
+  advertise: ""
+  # All servers, as IP:PORT or HOST:PORT. The list may include this one.
+  join: []
+  # The keys from "geodns fleet keygen", one per line. The first encrypts, and all decrypt.
+  key-file: ""
 
 log:
   # Minimum log level: debug, info, warn or error.

@@ -91,6 +91,7 @@ func BenchmarkFleet(b *testing.B) {
 				}
 			}
 		}
+		b.Logf("every server counts %d after %v", downs, time.Since(began))
 		return time.Since(began).Seconds()
 	}
 	set := func(down bool, ids ...health.TargetID) {

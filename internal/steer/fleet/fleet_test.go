@@ -206,6 +206,20 @@ func TestUpgradeLosesNoVote(t *testing.T) {
 	})
 }
 
+func TestRenamedServerIsListedOnce(t *testing.T) {
+	simulate(t, func(t *testing.T, n *network) {
+		ns := n.fleet("ab")
+		var sockets handover.Sockets
+		defer sockets.Close()
+		saved := ns[2].Pause(&sockets)
+		n.open(2, "b", func(o *Options) { o.Name = "new" }).start(saved)
+		time.Sleep(upgradeLasts + 2*joinEvery)
+		if ns[1].wantServers(1, 1, 0, "renamed"); len(ns[1].Status().Servers) != 2 {
+			t.Errorf("%+v", ns[1].Status())
+		}
+	})
+}
+
 func TestKeysRotateWithoutSilence(t *testing.T) {
 	simulate(t, func(t *testing.T, n *network) {
 		ns := n.fleet("abc")

@@ -94,8 +94,13 @@ func (f *Fleet) resolve(ctx context.Context) {
 func (f *Fleet) rejoin(first bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	heard := map[netip.AddrPort]bool{}
+	for _, p := range f.peers {
+		heard[p.Address] = heard[p.Address] || p.Heard
+	}
 	f.forget(func(p *peer) bool {
-		return min(time.Since(p.found), time.Since(p.LastHeard)) > forgetAfter && !f.configured(p.Address)
+		renamed := !p.Heard && heard[p.Address]
+		return renamed || min(time.Since(p.found), time.Since(p.LastHeard)) > forgetAfter && !f.configured(p.Address)
 	})
 	missing := map[netip.AddrPort]bool{}
 	for _, list := range f.resolved {

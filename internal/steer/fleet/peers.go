@@ -83,8 +83,6 @@ func (d delegate) NotifyJoin(n *memberlist.Node) {
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	// A server that is renamed must not linger under its old name.
-	d.forget(func(p *peer) bool { return p.Address == addressOf(n) && p.Name != n.Name && !p.Heard })
 	p := d.peer(n.Name)
 	if p.boot != meta.boot {
 		p.boot, p.sequence = meta.boot, 0
