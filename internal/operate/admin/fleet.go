@@ -3,6 +3,7 @@ package admin
 import (
 	"cmp"
 	"fmt"
+	"net/netip"
 	"slices"
 
 	"geodns/internal/base/plain"
@@ -66,6 +67,22 @@ func fleetOf(status *fleet.Status) *control.Fleet {
 	return f
 }
 
+// sameRelease reports whether there are secondaries, and the fleet shows that they all run the release.
+func sameRelease(f *control.Fleet, secondaries []control.Peer, release string) bool {
+	host := func(address string) netip.Addr {
+		at, _ := netip.ParseAddrPort(address)
+		return at.Addr()
+	}
+	known := map[netip.Addr]bool{}
+	for _, s := range f.Servers {
+		if s.Release != release {
+			return false
+		}
+		known[host(s.Address)] = known[host(s.Address)] || s.Heard && !s.Self
+	}
+	return len(secondaries) > 0 && !slices.ContainsFunc(secondaries, func(p control.Peer) bool { return !known[host(p.Address)] })
+}
+
 // partialLoads warns if a fleet-capacity= is enforced without knowing the load of all servers.
 func partialLoads(f *control.Fleet, loads []control.Load) []string {
 	var names []string
@@ -85,7 +102,6 @@ func partialLoads(f *control.Fleet, loads []control.Load) []string {
 }
 
 func (ad *Admin) voteOn(t *monitor.Target) control.Vote {
-
 	return voteOf(t, fleet.Ballot{Server: ad.Settings.Start.ServerName(), Site: ad.Settings.Config().Site, State: t.Judged.State}, ad.Fleet.Ballots(t.ID))
 }
 

@@ -58,6 +58,20 @@ func TestVoteText(t *testing.T) {
 	}
 }
 
+func TestSameRelease(t *testing.T) {
+	secondary := []control.Peer{{Address: "192.0.2.2:53"}}
+	for _, test := range []struct {
+		address, release string
+		secondaries      []control.Peer
+		want             bool
+	}{{"192.0.2.2:7946", "2", secondary, true}, {"192.0.2.2:7946", "1", secondary, false}, {"192.0.2.3:7946", "2", secondary, false}, {"192.0.2.2:7946", "2", nil, false}} {
+		f := &control.Fleet{Servers: []control.FleetServer{{Address: test.address, Release: test.release, Heard: true}}}
+		if sameRelease(f, test.secondaries, "2") != test.want {
+			t.Errorf("%+v", test)
+		}
+	}
+}
+
 func TestPartialLoads(t *testing.T) {
 	three := make([]control.FleetServer, 3)
 	for _, test := range []struct {

@@ -66,7 +66,7 @@ func (ad *Admin) status(all bool) control.Status {
 		Drill:      ad.drillState(),
 		Fleet:      ad.FleetStatus(listLimit(all)),
 	}
-	if ad.hasSteeringSecondaries() {
+	if ad.hasSteeringSecondaries() && (s.Fleet == nil || !sameRelease(s.Fleet, ad.Peers(false).Peers, ad.Version)) {
 		s.SecondariesNeed = newerFeatures(w)
 	}
 	var signing []string

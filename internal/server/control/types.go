@@ -41,7 +41,7 @@ type Status struct {
 	Unsteered    []Unsteered `json:"unsteered"`
 	UnsteeredAll int         `json:"unsteered-all"`
 	// SecondariesNeed lists the steering features in use that older releases lack, if there may be
-	// secondaries. Their releases are unknown.
+	// secondaries. It is empty if the fleet shows that they run this release.
 	SecondariesNeed []string `json:"secondaries-need,omitempty"`
 	// DNSSEC holds the totals of the signed zones, or is null if there are none. Their problems are
 	// in Warnings.

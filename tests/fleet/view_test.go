@@ -1,0 +1,42 @@
+package fleet
+
+import (
+	"cmp"
+	"os/exec"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// awaitOutput waits until a command's output on the server matches all patterns at once.
+func (s *server) awaitOutput(command string, patterns ...string) {
+	s.w.Helper()
+	s.w.await(s.name+" shows "+strings.Join(patterns, " and "), func() error {
+		out, err := exec.Command(target.Binary, append(strings.Fields(command), "--socket", s.path("socket"))...).CombinedOutput()
+		for _, p := range patterns {
+			err = cmp.Or(err, unless(regexp.MustCompile(p).Match(out), string(out)))
+		}
+		return err
+	})
+}
+
+// A secondary shows the whole fleet, and knows when a drained site can be switched off.
+func TestOneView(t *testing.T) {
+	w := newWorld(t, 3)
+	primary, secondary, third := w.add(0), w.add(1), w.add(2)
+	primary.serve(strings.NewReplacer("192.0.2.53", primary.addr, "$TTL 60", "$TTL 1").Replace(w.zone()))
+	third.write("zones/extra.example.zone", "$TTL 60\n@ SOA ns hostmaster 7 3600 600 604800 60\n@ NS ns.example.\n")
+	w.start()
+	w.firewall(w.blind(1, 0))
+	w.must(primary.run("drain", "s2"))
+
+	const vote = `up by vote: s0, s2 up; s1 \(here\) down, timeout`
+	secondary.awaitOutput("status", `3 of 3 servers heard, 3 sites`, `\nns0 +s0 .* 1 +same .* ok\n`, `\nns2 +s2 .* 2 +differ .* ok\n`,
+		`ns2 differs in extra.example: 7 there, not served here`, `disagree about `+w.node(0), `\n`+w.node(0)+` +web +\S+ +`+vote,
+		`up for \S+ by the fleet's vote; down from here`, `switch it off\? +Yes`)
+	secondary.awaitOutput("explain www."+origin+" A --client 192.0.2.1", w.node(0)+` +check web is `+vote)
+
+	third.kill()
+	secondary.awaitOutput("status", `2 of 3 servers heard, 2 sites`, `\nns2 +s2 .* silent\n`, `switch it off\? +Unknown. The name server ns2 is silent`,
+		`As seen from here: s0 is down. Other name servers disagree`)
+}
