@@ -17,7 +17,7 @@ import (
 const (
 	// xdpFollow is how often changes to the machine's addresses and an interface's MTU are picked up.
 	xdpFollow = time.Second
-	// xdpSettle lets the packets arrive that the kernel was diverting when it was told to stop.
+	// xdpSettle lets the packets arrive that were in flight when diverting stopped.
 	xdpSettle = 20 * time.Millisecond
 )
 

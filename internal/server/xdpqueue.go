@@ -49,7 +49,7 @@ func (q *xdpQueue) serve() {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	q.drops = q.Drops() // the socket may be inherited
-	// The limit only matters if the kernel could not be told to stop.
+	// The limit only matters if diverting could not be stopped.
 	for left := 2 * xdp.Frames / batchSize; left > 0; {
 		draining := q.nic.draining.Load()
 		if draining {
