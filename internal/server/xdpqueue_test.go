@@ -28,18 +28,21 @@ func TestXDPAnswerDoesNotAllocate(t *testing.T) {
 
 func TestXDPShedsOnlyUnderSustainedOverload(t *testing.T) {
 	var q xdpQueue
-	for range 2 { // the overload ends when the ring has been emptied
+	for range 2 { // the overload ends when the ring has stayed empty
 		for waiting := xdp.Frames; waiting >= 0; waiting -= batchSize {
 			if n := q.excess(waiting); n != 0 {
 				t.Fatalf("dropped %d queries of a burst", n)
 			}
 		}
-		for range overloadBatches {
+		for range 2 * overloadBatches {
 			q.excess(xdp.Frames)
 		}
+		q.excess(0) // a gap
 		if n := q.excess(xdp.Frames); n != xdp.Frames-overloadBacklog {
 			t.Fatalf("dropped %d queries during an overload", n)
 		}
-		q.excess(0)
+		for range 2 * overloadBatches / overloadRelief {
+			q.excess(0)
+		}
 	}
 }
