@@ -15,9 +15,11 @@ const (
 	// xdpIdle and xdpRetry limit a wait for queries, the second while responses are still being sent.
 	xdpIdle  = 100 * time.Millisecond
 	xdpRetry = 2 * time.Millisecond
-	// A queue is overloaded after overloadBatches full batches in a row. It then keeps only the newest
-	// overloadBacklog queries, because a ring that stays full only delays every response.
-	overloadBatches = 1024
+	// A queue is overloaded after overloadBatches full batches. It then keeps only the newest
+	// overloadBacklog queries, because a ring that stays full only delays every response. A batch that
+	// is not full cancels overloadRelief full ones, so a short gap in a flood does not end it.
+	overloadBatches = 4 * xdp.Frames / batchSize
+	overloadRelief  = 16
 	overloadBacklog = 4 * batchSize
 )
 
@@ -35,7 +37,7 @@ type xdpQueue struct {
 	got, at, sent int
 	datagram      xdp.Datagram
 
-	fullBatches int // in a row
+	fullBatches int
 	drops       uint64
 	dropsRead   time.Time
 }
@@ -109,10 +111,11 @@ func (q *xdpQueue) shed() int {
 
 // excess returns how many of the queries that wait at the start of a batch should be dropped.
 func (q *xdpQueue) excess(waiting int) int {
-	if q.fullBatches++; waiting < batchSize {
-		q.fullBatches = 0
+	if waiting < batchSize {
+		q.fullBatches = max(0, q.fullBatches-overloadRelief)
+		return 0
 	}
-	if q.fullBatches < overloadBatches {
+	if q.fullBatches = min(q.fullBatches+1, 2*overloadBatches); q.fullBatches < overloadBatches {
 		return 0
 	}
 	return max(0, waiting-overloadBacklog)
