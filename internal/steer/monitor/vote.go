@@ -33,7 +33,8 @@ type election struct {
 // poll is a target's part in the election.
 type poll struct {
 	id        health.TargetID // zero if the target is never voted on
-	ballot    health.State    // what the peers are told
+	node      string          // key.Node, which is too slow to call in every sweep
+	ballot    health.State    // what this server reports
 	tally     health.Tally    // what the peers report; zero during a drill
 	overruled bool
 	disputed  time.Time // see Target.Disputed
@@ -60,7 +61,7 @@ func (e *election) enrol(t *target) {
 		c.NoVote || c.Role != steertxt.RoleAny || c.Type == steertxt.CheckAgent || c.Type == steertxt.CheckFile {
 		return
 	}
-	t.id = health.IdentifyTarget(t.key.Addr, t.key.Check)
+	t.id, t.node = health.IdentifyTarget(t.key.Addr, t.key.Check), t.key.Node()
 	e.targets[t.id], e.roster = append(e.targets[t.id], t), nil
 }
 
@@ -99,7 +100,7 @@ func (m *Monitor) vote(t *target, own health.State, now time.Time) health.State 
 	} else {
 		t.heldUntil = time.Time{}
 	}
-	if t.refused != "" || e.drills.Touched(t.key.Node()) {
+	if t.refused != "" || e.drills.Touched(t.node) {
 		ballot, tally = health.Unknown, health.Tally{}
 	}
 	if ballot != t.ballot {

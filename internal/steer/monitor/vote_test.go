@@ -1,6 +1,8 @@
 package monitor
 
 import (
+	"fmt"
+	"log/slog"
 	"net/netip"
 	"slices"
 	"sync/atomic"
@@ -8,7 +10,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"geodns/internal/dns/steertxt"
 	"geodns/internal/health"
+	"geodns/internal/steer"
 )
 
 // drill covers every node while it is set.
@@ -23,16 +27,16 @@ func (b *bench) tell(slot uint32, s health.State) {
 	time.Sleep(2 * quiet)
 }
 
-// wantVote checks the published state, and what the peers are told.
+// wantVote checks the published state, and the ballot.
 func (b *bench) wantVote(slot uint32, published, ballot health.State, when string) {
 	b.t.Helper()
 	list := b.publications()
-	if got, told := list[len(list)-1].v.State(slot), b.m.Ballots([]health.TargetID{b.m.Target(slot).ID})[0]; got != published || told != ballot {
-		b.t.Errorf("%s: published %v and told %v, want %v and %v", when, got, told, published, ballot)
+	if got, reported := list[len(list)-1].v.State(slot), b.m.Ballots([]health.TargetID{b.m.Target(slot).ID})[0]; got != published || reported != ballot {
+		b.t.Errorf("%s: published %v and reported %v, want %v and %v", when, got, reported, published, ballot)
 	}
 }
 
-func TestVotedVerdictsArePublishedAndOwnOnesTold(t *testing.T) {
+func TestVotedVerdictsArePublishedAndOwnOnesReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, d := run(t, nil), &drill{}
 		b.m.EnableVoting(d, false)
@@ -108,8 +112,8 @@ func TestRestoredVerdictsAbstainExceptInAnUpgrade(t *testing.T) {
 			ids := []health.TargetID{health.IdentifyTarget(key.Addr, key.Check)}
 			b.m.SetTallies(ids, []health.Tally{{Sites: health.Count{Up: 2}}})
 			slot := b.m.Bind(p, nil)[0]
-			if got, told := b.m.Verdicts().State(slot), b.m.Ballots(ids)[0]; got != health.Up || told != want {
-				t.Errorf("published %v and told %v, want up and %v", got, told, want)
+			if got, reported := b.m.Verdicts().State(slot), b.m.Ballots(ids)[0]; got != health.Up || reported != want {
+				t.Errorf("published %v and reported %v, want up and %v", got, reported, want)
 			}
 		})
 	}
@@ -131,4 +135,26 @@ func TestRosterOmitsWhatServersSeeDifferently(t *testing.T) {
 			t.Errorf("roster %v after Unbind", b.m.Roster())
 		}
 	})
+}
+
+// BenchmarkVoting measures what the monitor does each second at rest, with 10,000 targets.
+func BenchmarkVoting(b *testing.B) {
+	for _, fleet := range []bool{false, true} {
+		b.Run(fmt.Sprint("fleet=", fleet), func(b *testing.B) {
+			m := options{Options: Options{MaxInFlight: 1, Log: slog.New(slog.DiscardHandler)}}.monitor()
+			if fleet {
+				m.EnableVoting(&drill{}, false)
+			}
+			p := &steer.Program{Checks: []steer.Check{{Check: steertxt.Check{Type: steertxt.CheckICMP, Every: time.Second}}}}
+			for i := range 10_000 {
+				p.Targets = append(p.Targets, steer.Target{Addr: addr(i)})
+			}
+			m.Bind(p, nil)
+			for b.Loop() {
+				if m.sweep(); fleet {
+					m.Ballots(m.Roster())
+				}
+			}
+		})
+	}
 }
