@@ -155,6 +155,16 @@ func TestExpectations(t *testing.T) {
 	reviewed(t, fmt.Sprintf("test --server %s %s", harness.FreePort(t), dir), exitFailure, "no response from 127")
 }
 
+// Clients whose two best sites are the same can still differ in the third.
+func TestExpectationsWithDistantSites(t *testing.T) {
+	zone := reviewZone + `www A 11.1.1.1
+syd._site TXT "v=site1; net=11.1.1.0/24; at=-33.87,151.21"
+m._map TXT "v=map1; order=fra,nyc,syd; country=PL"
+`
+	dir := reviewDir(t, "zones/a.example.zone", zone, "zones/a.example.expect", "EU www A down=fra,nyc only tyo\n")
+	reviewed(t, "test "+dir, exitFailure, `\n  PL down=fra,nyc got syd: syd is not expected\n\n`)
+}
+
 func TestExpectationFiles(t *testing.T) {
 	dir := reviewDir(t)
 	reviewed(t, "test "+dir, exitFailure, "no expectations found .* --record")
@@ -208,7 +218,7 @@ func TestDiff(t *testing.T) {
 
 	moved := changed("order=fra,nyc", "order=nyc", "ftp CNAME www", "ftp TXT \"```\"\n*._x_ A 192.0.2.7\n*._x_._steer TXT \"v=steer1\"")
 	reviewed(t, moved+" -o markdown", exitFailure, `^\*\*2 records removed`, "```diff\n- ", `\| - \| fra \| nyc \| \d+\.\d% \| DE `, `### \\\*.\\_x\\_.a`)
-	svg := reviewed(t, changed("order=fra,nyc", "order=nyc")+" -o svg", exitFailure, "<title>Germany: fra → nyc<", "<title>Japan: no change<", "www.a.example. A: ")
+	svg := reviewed(t, changed("order=fra,nyc", "order=nyc")+" -o svg", exitFailure, "<title>Germany: fra → nyc .100 %.<", "<title>Japan: few or no clients move<", "www.a.example. A: ")
 	if err := xml.Unmarshal([]byte(svg), new(struct{})); err != nil {
 		t.Errorf("invalid SVG: %v", err)
 	}
@@ -249,6 +259,17 @@ func TestQueriesAsDnstap(t *testing.T) {
 	diff := "diff " + old + " " + reviewDir(t, "zones/a.example.zone", strings.Replace(reviewZone, "order=fra,nyc", "order=nyc", 1)) + " --queries " + old
 	reviewed(t, diff+"/tap", exitFailure, "www.a.example. A: 75.0% of queries move", "4 of 4 logged queries")
 	reviewed(t, diff+"/text --max-move 50%", exitOK, "ftp.a.example. A: 100.0% of queries move", "2 of 3 logged", "text:4", "50.0% of the queries")
+
+	// Each logged network has its own sticky pick.
+	sticky := strings.Replace(reviewZone, "policy=nearest; map=m", "pick=sticky; answers=1", 1)
+	log, fra := "", 0
+	dir := reviewDir(t, "zones/a.example.zone", sticky)
+	for i := range 20 {
+		log += fmt.Sprintf("11.0.%d.0 www.a.example A\n", i)
+		fra += strings.Count(reviewed(t, fmt.Sprintf("explain www.a.example A --client 11.0.%d.0 --config %s/geodns.yaml", i, dir), exitOK), "60 A 192.0.2.1")
+	}
+	drained := reviewDir(t, "zones/a.example.zone", strings.Replace(sticky, "at=50.11,8.68", "drain=yes", 1), "log", log)
+	reviewed(t, fmt.Sprintf("diff %s %s --queries %[2]s/log", dir, drained), exitFailure, fmt.Sprintf("A: %d.0%% of queries move", 5*fra))
 	reviewed(t, diff+"/other", exitUsage, "no query for a steered name")
 	reviewed(t, fmt.Sprintf("drill plan --lose fra -o json --config %s/geodns.yaml --queries %[1]s/tap", old), exitOK, `"steered": 4`, `"percent": 75,\s+"questions": 3`)
 }

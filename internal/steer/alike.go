@@ -28,14 +28,17 @@ func (r *Ranking) Nets() (list []netip.Prefix) {
 	return list
 }
 
-// AppendOrder appends a key for a client's order of sites. Clients with equal keys get the same
-// sites, whatever is down or drained.
-func (c *Chooser) AppendOrder(key []byte, r *Ranking, client *Client) []byte {
+// AppendOrder appends a key for the first depth steps of a client's order of sites. Clients with equal
+// keys get the same sites, unless one of them gets a later step.
+func (c *Chooser) AppendOrder(key []byte, r *Ranking, client *Client, depth int) []byte {
 	order, how, _ := r.order(client, &c.scratch)
-	if how.partial {
+	if how.only {
+		depth = MaxSites // the whole order decides which sites are left out
+	}
+	if how.partial && depth > len(order) {
 		order, how, _ = r.rest(client, &c.scratch)
 	}
-	for _, s := range order {
+	for _, s := range order[:min(depth, len(order))] {
 		key = binary.BigEndian.AppendUint16(key, s)
 	}
 	end := NoSite

@@ -61,13 +61,13 @@ type Shade struct {
 func MovesSVG(title string, sites []Site, moved map[string]Shade) []byte {
 	var marks []mark
 	for c := range country.All() {
-		m := mark{c.Code, "#ddd", "#ddd", c.Name + ": no change"}
+		m := mark{c.Code, "#ddd", "#ddd", c.Name + ": few or no clients move"}
 		if s, ok := moved[c.Code]; ok {
 			m = mark{c.Code, colour(s.Site), colour(s.Site), c.Name + ": " + s.Note}
 		}
 		marks = append(marks, m)
 	}
-	return (&Report{Sites: sites}).draw(title, "A country has the colour of the site that its clients move to. Grey countries stay.", marks)
+	return (&Report{Sites: sites}).draw(title, "A country has the colour of the site that its clients move to. It is grey if few or none move.", marks)
 }
 
 // mark is how a country is drawn.

@@ -6,6 +6,7 @@ import (
 	"math"
 	"net/netip"
 	"slices"
+	"strconv"
 
 	"geodns/internal/geo/country"
 	"geodns/internal/geo/place"
@@ -171,19 +172,25 @@ type group struct {
 // population groups a set of clients.
 type population struct {
 	clients []*client
-	models  []*Model
-	chooser *steer.Chooser
-	numbers map[*steer.Ranking]rune
-	groups  map[string][]*group // by the numbers of the rankings
+	// countries holds the weight of the clients by country.
+	countries map[string]float64
+	models    []*Model
+	chooser   *steer.Chooser
+	numbers   map[*steer.Ranking]rune
+	groups    map[string][]*group // by the depth and the numbers of the rankings
 }
 
 func newPopulation(clients []*client, chooser *steer.Chooser, models ...*Model) *population {
-	return &population{clients, models, chooser, map[*steer.Ranking]rune{}, map[string][]*group{}}
+	countries := map[string]float64{}
+	for _, c := range clients {
+		countries[c.country] += c.weight
+	}
+	return &population{clients, countries, models, chooser, map[*steer.Ranking]rune{}, map[string][]*group{}}
 }
 
-// groupBy returns the groups of clients that all the rankings treat alike.
-func (p *population) groupBy(rankings []*steer.Ranking) (list []*group) {
-	var id []rune
+// groupBy returns the groups of clients that all the rankings treat alike, up to a number of sites.
+func (p *population) groupBy(rankings []*steer.Ranking, depth int) (list []*group) {
+	id := []rune{rune(depth)}
 	for _, k := range rankings {
 		if p.numbers[k] == 0 {
 			p.numbers[k] = rune(0x10000 + len(p.numbers)) // above the surrogates
@@ -196,11 +203,13 @@ func (p *population) groupBy(rankings []*steer.Ranking) (list []*group) {
 	known := map[string]*group{}
 	var key []byte
 	for _, c := range p.clients {
-		if key = key[:0]; c.exact {
-			key = c.prefix.AppendTo(key)
-		}
+		key = strconv.AppendBool(key[:0], c.exact)
 		for _, k := range rankings {
-			key = p.chooser.AppendOrder(key, k, new(steer.ClientOf(c.prefix.Addr())))
+			if k != nil {
+				key = p.chooser.AppendOrder(key, k, new(steer.ClientOf(c.prefix.Addr())), depth)
+			} else if c.exact {
+				key = c.prefix.AppendTo(key)
+			}
 		}
 		g := known[string(key)]
 		if g == nil {
@@ -216,27 +225,32 @@ func (p *population) groupBy(rankings []*steer.Ranking) (list []*group) {
 	return list
 }
 
-// survey calls ask for each group of clients, and returns the results. Aliases and last resorts lead
-// to more rankings, so it starts again with finer groups whenever an answer depends on a new one.
+// survey calls ask for each group of clients, and returns the results. It starts again with finer
+// groups whenever an answer depends on another ranking, or on a more distant site.
 func survey[T any](p *population, ask func(*group) T) (groups []*group, results []T) {
 	for _, m := range p.models {
-		m.met = nil
+		m.met, m.depth = nil, 2 // a first choice and its fallback
 	}
-	met := func() (list []*steer.Ranking) {
+	needed := func() (rankings, depth int) {
 		for _, m := range p.models {
-			list = append(list, m.met...)
+			rankings, depth = rankings+len(m.met), max(depth, m.depth)
 		}
-		return list
+		return rankings, depth
 	}
-	for rankings := met(); ; rankings = met() {
-		groups, results = p.groupBy(rankings), results[:0]
+	for first := true; first || len(results) < len(groups); first = false {
+		var rankings []*steer.Ranking
+		for _, m := range p.models {
+			rankings = append(rankings, m.met...)
+		}
+		_, depth := needed()
+		groups, results = p.groupBy(rankings, depth), results[:0]
 		for _, g := range groups {
-			if results = append(results, ask(g)); len(met()) > len(rankings) {
+			result := ask(g)
+			if n, d := needed(); n > len(rankings) || d > depth {
 				break
 			}
-		}
-		if len(met()) == len(rankings) {
-			return groups, results
+			results = append(results, result)
 		}
 	}
+	return groups, results
 }

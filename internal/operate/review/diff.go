@@ -81,6 +81,8 @@ type Move struct {
 type CountryShare struct {
 	Country string  `json:"country"`
 	Percent float64 `json:"percent"`
+
+	part float64 // the fraction of the country's clients
 }
 
 // Empty reports whether there is no difference.
@@ -285,7 +287,7 @@ func compareName(p *population, q question) (n NameDiff, total float64) {
 			}
 		}
 	}
-	n.summarise(order, loads, max(total, tiny))
+	n.summarise(order, loads, max(total, tiny), p.countries)
 	return n, total
 }
 
@@ -296,13 +298,13 @@ func (x *change) gains() string {
 }
 
 // summarise adds the moves and the loads of the places to n, as shares of total.
-func (n *NameDiff) summarise(moves []*Move, loads map[string][2]float64, total float64) {
+func (n *NameDiff) summarise(moves []*Move, loads map[string][2]float64, total float64, countries map[string]float64) {
 	slices.SortStableFunc(moves, func(a, b *Move) int { return cmp.Compare(b.Percent, a.Percent) })
 	moved := 0.0
 	for _, m := range moves {
 		m.Countries = make([]CountryShare, 0, len(m.countries))
 		for code, weight := range m.countries {
-			m.Countries = append(m.Countries, CountryShare{code, percent(weight / total)})
+			m.Countries = append(m.Countries, CountryShare{code, percent(weight / total), weight / countries[code]})
 		}
 		slices.SortFunc(m.Countries, func(a, b CountryShare) int {
 			return cmp.Or(cmp.Compare(b.Percent, a.Percent), cmp.Compare(a.Country, b.Country))

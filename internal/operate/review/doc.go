@@ -5,5 +5,5 @@
 // lists every record that its trace shows as possible, so no result depends on a random draw.
 //
 // The address space is cut into cells, in which all addresses have the same place and match the same
-// net=. Cells with the same order of sites form a group, and one question stands for the whole group.
+// net=. Cells with the same best sites form a group, and one question stands for the whole group.
 package review

@@ -162,6 +162,8 @@ func (x *expectation) parse(fields []string, apex []byte) (err error) {
 	for _, field := range fields[1:] {
 		if strings.HasPrefix(field, `"`) {
 			x.words = append(x.words, field)
+		} else if _, found := plain.FindTypography(field); found {
+			return errors.New("invalid character") // parse names it
 		} else if strings.Contains(field, "=") {
 			return fmt.Errorf("%s must come before %s; put record data in quotes", field, x.verb)
 		} else {

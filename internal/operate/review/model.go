@@ -32,8 +32,11 @@ type Model struct {
 	reply    *wire.Reply
 	members  map[memberKey][]steer.Member
 	outages  outages
-	// met lists the rankings that answers have depended on since it was last cleared.
+	// met lists the rankings that answers have depended on since it was last cleared. Nil stands
+	// for a sticky pick, which depends on the client's network.
 	met []*steer.Ranking
+	// depth is how many of a client's best sites those answers have depended on.
+	depth int
 	// chosenFrom lists the records of the policy that chose the last RRset, if any.
 	chosenFrom []steer.Member
 }
@@ -196,6 +199,7 @@ func (m *Model) resolve(q question, c *client, o outage) answer {
 	}
 	request := resolver.Request{TCP: true, Source: steer.ClientOf(c.prefix.Addr()), Trace: &trace}
 	outcome := m.resolver.Resolve(m.during(q, o), &m.query, request, m.reply)
+	m.chosenFrom = nil
 	var choice *resolver.Choice // the policy of the name, or of its last resort
 	for i := range trace.Choices {
 		x := &trace.Choices[i]
@@ -205,10 +209,16 @@ func (m *Model) resolve(q question, c *client, o outage) answer {
 		if k := steer.RankingOf(x.Rule); k != nil && !slices.Contains(m.met, k) {
 			m.met = append(m.met, k)
 		}
-		choice = x
-	}
-	if m.chosenFrom = nil; choice != nil {
-		m.chosenFrom = m.membersOf(choice.Moment.Program, choice.Rule, choice.Family)
+		if c.exact && x.Rule.Sticks() && !slices.Contains(m.met, nil) {
+			m.met = append(m.met, nil)
+		}
+		choice, m.chosenFrom = x, m.membersOf(x.Moment.Program, x.Rule, x.Family)
+		for rank := len(x.Ranked); rank > m.depth; rank-- {
+			site := x.Moment.SiteName(x.Rule, x.Ranked[rank-1])
+			if slices.ContainsFunc(x.Candidates, func(i uint16) bool { return m.chosenFrom[i].Site == site }) {
+				m.depth = rank
+			}
+		}
 	}
 	var a answer
 	switch i := slices.IndexFunc(m.reply.Answer, func(s wire.Set) bool { return s.Type == q.typ || s.Type == wire.TypeCNAME }); {

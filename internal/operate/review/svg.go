@@ -8,6 +8,9 @@ import (
 	"geodns/internal/geo/coverage"
 )
 
+// minShaded is the fraction of a country's clients that must move for it to be coloured.
+const minShaded = 0.1
+
 // SVG draws the countries that move for the first name in d, in the colour of the site that they
 // move to. after supplies the positions of the sites.
 func (d *Diff) SVG(after *Model) []byte {
@@ -31,8 +34,8 @@ func (d *Diff) SVG(after *Model) []byte {
 		}
 		sites[at].Percent += m.Percent
 		for _, c := range m.Countries {
-			if was, seen := largest[c.Country]; !seen || c.Percent > was {
-				largest[c.Country], shades[c.Country] = c.Percent, coverage.Shade{Site: at, Note: m.From + " → " + m.To}
+			if c.part >= minShaded && c.part > largest[c.Country] {
+				largest[c.Country], shades[c.Country] = c.part, coverage.Shade{Site: at, Note: fmt.Sprintf("%s → %s (%.0f %%)", m.From, m.To, 100*c.part)}
 			}
 		}
 	}
