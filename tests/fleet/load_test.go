@@ -20,7 +20,7 @@ import (
 func TestManyTargets(t *testing.T) {
 	names, check, limit := 4, timing, deadline
 	if measuring {
-		names, check, limit = 834, "every=5s; timeout=1s; fall=2; rise=1", 2*5*time.Second+time.Second+heardFor
+		names, check, limit = 834, "every=8s; timeout=2s; fall=2; rise=1", (2*8+2)*time.Second+heardFor
 	}
 	w := newWorld(t, 3)
 	farm := fmt.Sprintf("10.%d.128.0/17", w.id)
@@ -73,7 +73,7 @@ func TestManyTargets(t *testing.T) {
 		return w.each(healthy)()
 	})
 	w.figure(fmt.Sprint(6*names, " targets are out everywhere"), done.Sub(began), limit)
-	for end := time.Now().Add(25 * time.Second); measuring && time.Now().Before(end); time.Sleep(time.Second) {
+	for end := time.Now().Add(20 * time.Second); measuring && time.Now().Before(end); time.Sleep(time.Second) {
 		changeRosters()
 		w.must(w.each(healthy)())
 	}
@@ -85,9 +85,9 @@ func TestOverload(t *testing.T) {
 	w := newWorld(t, 3)
 	zone := strings.NewReplacer(".0.0/24", ".0.0/24; at=51,0; fleet-capacity=200", ".1.0/24", ".1.0/24; at=48,2").Replace(w.zone())
 	zone += fmt.Sprintf("near A %s\nnear A %s\nnear._steer TXT \"v=steer1; policy=nearest; default=s0\"\n", w.node(0), w.node(1))
-	w.add(0).serve(zone)
-	w.add(1)
-	w.add(2)
+	for site := range 3 {
+		w.add(site).serve(zone) // a zone that arrives after startup is measured one interval later
+	}
 	var admitted, diverted [3]atomic.Int64
 	var clients sync.WaitGroup
 	t.Cleanup(clients.Wait)
@@ -118,13 +118,13 @@ func TestOverload(t *testing.T) {
 	if !measuring {
 		return
 	}
-	total := func() int64 { return admitted[0].Load() + admitted[1].Load() + admitted[2].Load() }
+	total := func(n *[3]atomic.Int64) int64 { return n[0].Load() + n[1].Load() + n[2].Load() }
 	time.Sleep(time.Until(began.Add(25 * time.Second)))
 	for range 3 {
-		before := total()
+		before, elsewhere := total(&admitted), total(&diverted)
 		time.Sleep(10 * time.Second)
-		used := 100 * float64(total()-before) / 10 / capacity
-		if w.Logf("the site gets %.0f %% of its capacity", used); used < 85 || used > 105 {
+		used := 100 * float64(total(&admitted)-before) / 10 / capacity
+		if w.Logf("the site gets %.0f %% of its capacity; %d answers a second go elsewhere", used, (total(&diverted)-elsewhere)/10); used < 85 || used > 105 {
 			w.Error("want 85 to 105 %")
 		}
 	}

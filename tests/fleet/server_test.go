@@ -148,7 +148,7 @@ var panicked = regexp.MustCompile(`\bpanic|fatal error:|DATA RACE`)
 func (s *server) remove() {
 	s.kill()
 	if log := s.log(); s.w.Failed() || panicked.MatchString(log) {
-		s.w.Errorf("log of %s:\n%s", s.name, log[max(0, len(log)-8000):])
+		s.w.Errorf("log of %s:\n%s", s.name, log[max(0, len(log)-4000):])
 	}
 	_ = os.RemoveAll(s.dir)
 }
