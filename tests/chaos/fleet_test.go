@@ -20,7 +20,9 @@ func fleetKeys(generations ...int) (text string) {
 func (r *run) awaitFleet() {
 	for _, s := range r.servers {
 		r.await(s.String()+" hears the fleet", func() error {
-			var status struct{ Fleet struct{ Servers []struct{ Heard bool } } }
+			var status struct {
+				Fleet struct{ Servers []struct{ Heard bool } }
+			}
 			text, err := body(s.control.Get("http://geodns/v1/status"))
 			if err != nil {
 				return err

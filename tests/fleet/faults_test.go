@@ -32,7 +32,7 @@ func (w *world) hold() {
 	}
 }
 
-// A blind primary must not move a manual failover, because that would be for good.
+// A blind primary must not move a manual failover, because that would be permanent.
 func TestBlindPrimary(t *testing.T) {
 	w := newTrio(t)
 	primary := w.servers[0]

@@ -11,7 +11,7 @@ import (
 // A second server, outside the service.
 const fleetPeer = `
 ip address add 198.51.100.53/32 dev lo
-mkdir -p /srv/peer/zones; cp /etc/geodns/fleet.key /srv/peer
+mkdir -p /srv/peer/zones; cp /etc/geodns/fleet.key /srv/peer; cp /usr/bin/geodns /srv/peer/peer
 cat >/srv/peer/geodns.yaml <<END
 listen: ["198.51.100.53:53"]
 http: ""
@@ -22,7 +22,7 @@ identity: {id-server: peer}
 site: nyc
 fleet: {listen: "198.51.100.53:7946", key-file: fleet.key}
 END
-systemd-run geodns serve --config /srv/peer/geodns.yaml`
+systemd-run /srv/peer/peer serve --config /srv/peer/geodns.yaml`
 
 // TestFleet follows the set-up in docs/fleet.md, in the service's sandbox.
 func TestFleet(t *testing.T) {

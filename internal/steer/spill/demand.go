@@ -55,7 +55,7 @@ func Rate(capacity, share float64, demands ...Demand) (rate float64) {
 }
 
 // sane returns 0 for a rate that no server can have measured. A NaN or infinity from a peer would
-// otherwise stay in the moving average for good.
+// otherwise stay in the moving average permanently.
 func sane(rate float64) float64 {
 	if rate > 0 && rate < 1e12 {
 		return rate
