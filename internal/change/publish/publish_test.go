@@ -336,6 +336,22 @@ func TestDependentCopies(t *testing.T) {
 	})
 }
 
+// A zone's query count survives everything that replaces its entry.
+func TestQueryCountsStay(t *testing.T) {
+	s := newServer(t)
+	s.put(zoneOf(t, "example.", twoSites))
+	s.served("example.").Queries.Add(7)
+	for what, act := range map[string]func(){
+		"an edit":              func() { s.put(zoneOf(t, "example.", "x A 192.0.2.9\n"+twoSites)) },
+		"a drain":              func() { s.drained("lon") },
+		"new geolocation data": func() { s.SetRankings(steer.NewRankings(s.Rankings().Table)) },
+	} {
+		if act(); s.served("example.").QueryCount() != 7 {
+			t.Fatalf("the count is %d after %s", s.served("example.").QueryCount(), what)
+		}
+	}
+}
+
 // Drains also apply to zones published later, until they end.
 func TestDrainsStay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

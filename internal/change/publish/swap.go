@@ -47,9 +47,6 @@ func (p *Publisher) swap(list []*draft) {
 		}
 		c.Put = append(c.Put, p.bound(d.zone, d.program))
 	}
-	for _, s := range c.Put {
-		s.CountAfter(zones.Get(s.Apex()))
-	}
 	p.serve(c)
 	for _, d := range list {
 		if d.zone == nil {
@@ -97,6 +94,9 @@ func (p *Publisher) bound(z *zone.Zone, program *steer.Program) *world.Served {
 // queries read them until the change takes effect.
 func (p *Publisher) serve(c world.Change) {
 	before := p.conditions.World().Zones
+	for _, s := range c.Put {
+		s.CountAfter(before.Get(s.Apex()))
+	}
 	p.conditions.Serve(c)
 	for _, s := range c.Put {
 		p.release(s.Apex(), before.Get(s.Apex()), s)
