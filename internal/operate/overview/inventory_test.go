@@ -3,6 +3,7 @@ package overview
 import (
 	"fmt"
 	"maps"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -30,6 +31,26 @@ func TestInventory(t *testing.T) {
 		}
 		if zones := new(Alarms).Inventory(in, 1).Zones; len(zones) != 1 || zones[0].Name != "lost." {
 			t.Errorf("limited to one zone: %v", zones)
+		}
+	})
+}
+
+// Prometheus would take a counter that returns to an earlier value for a burst of answers.
+func TestSiteAnswersSurviveEdits(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var m Meter
+		for i, at := range []string{"51,0", "52,0", "51,0"} {
+			in := scene{records: "x A 10.9.0.1\nx._steer TXT \"v=steer1; answers=1\"\nams._site TXT \"v=site1; net=10.9.0.0/16; at=" + at + "\"\n"}.input(t)
+			in.Meter = &m
+			p := in.World.Zones.Get([]byte("\x07example\x00")).Steering.Program
+			rule := p.Rules()[slices.IndexFunc(p.Rules(), func(r *steer.Rule) bool { return string(r.Owner) == "\x01x" })]
+			for second := range 2 {
+				m.Record(Reading{At: onset().Add(time.Duration(2*i+second) * time.Second)}, maps.All(map[steer.Sample]int{{Program: p, Rule: rule}: 10 * second}))
+			}
+			sites := new(Alarms).Inventory(in, 1).Sites
+			if x := sites[slices.IndexFunc(sites, func(x SiteCount) bool { return x.ID == "ams" })]; x.Answers != float64(10*(i+1)) {
+				t.Errorf("version %d has %v answers", i, x.Answers)
+			}
 		}
 	})
 }

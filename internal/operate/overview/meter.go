@@ -25,7 +25,9 @@ type Meter struct {
 	// The series have the resolutions below. Only seconds holds flows.
 	seconds, fine, coarse []*interval
 	bounds                []float64
-	totals                map[siteKey]answers // since startup
+	// unreported holds the answers that are not yet in totals, which is keyed by site ID.
+	unreported map[siteKey]answers
+	totals     map[string]float64
 }
 
 const (
@@ -108,25 +110,25 @@ func (m *Meter) Record(r Reading, samples iter.Seq2[steer.Sample, int]) {
 	defer m.mu.Unlock()
 	m.seconds, m.bounds = last(append(m.seconds, x), flowSeconds), r.Bounds
 	m.fine, m.coarse = extend(m.fine, x, fineStep), extend(m.coarse, x, coarseStep)
-	if m.totals == nil {
-		m.totals = map[siteKey]answers{}
+	if m.unreported == nil {
+		m.unreported = map[siteKey]answers{}
 	}
 	for key, a := range x.sites {
-		count(m.totals, key, a)
+		count(m.unreported, key, a)
 	}
 }
 
-// addTotals sets the answers of the given sites. If the totals are full, it makes room for them.
+// addTotals sets the answers of the given sites. A total follows the ID, so that editing a site's
+// declaration does not make it jump.
 func (m *Meter) addTotals(sites []SiteCount) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	listed := map[siteKey]answers{}
+	totals, next := map[string]float64{}, map[siteKey]answers{}
 	for i, x := range sites {
-		sites[i].Answers, listed[x.key] = m.totals[x.key].all, m.totals[x.key]
+		totals[x.ID] = m.totals[x.ID] + m.unreported[x.key].all
+		sites[i].Answers, next[x.key] = totals[x.ID], answers{} // keeps its place among maxKeys
 	}
-	if len(m.totals) >= maxKeys {
-		m.totals = listed
-	}
+	m.totals, m.unreported = totals, next
 }
 
 func (m *Meter) addSamples(x *interval, samples iter.Seq2[steer.Sample, int]) {
