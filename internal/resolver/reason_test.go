@@ -26,6 +26,8 @@ far._steer TXT "v=steer1; policy=nearest; check=k; default=c"
 floor._steer TXT "v=steer1; policy=nearest; map=m; check=k; floor=2"
 first._steer TXT "v=steer1; policy=failover; order=10.0.0.1,b,c; check=k"
 all._steer TXT "v=steer1; check=k; empty=203.0.113.1"
+one A 10.0.0.1
+one._steer TXT "v=steer1; pick=sticky"
 cdn CNAME elsewhere.test.
 cdn._steer TXT "v=steer1; policy=nearest; map=m; cname=a:a.test.; cname=b:b.test."
 alias CNAME first
@@ -54,6 +56,7 @@ plain A 192.0.2.1
 		{"alias", source, "10.0.0.1 10.1.", "site=c policy=failover skipped=10.0.0.1:down,b:down"},
 		{"all", source, "10.1.", "site=a,c policy=all"},
 		{"all", source, "10.", "policy=all stage=last-resort"},
+		{"one", source, "", "site=a policy=all pick=sticky"},
 		{"cdn", subnet, "", "site=b policy=nearest map=m located=subnet"},
 		{"mail", source, "", "policy=all"},
 	} {

@@ -3,6 +3,7 @@ package steer
 import (
 	"slices"
 
+	"geodns/internal/dns/steertxt"
 	"geodns/internal/dns/wire"
 )
 
@@ -16,6 +17,9 @@ func (c *Chooser) AppendReason(b []byte, m *Inputs, r *Rule, t wire.Type, res *R
 	}
 	if b = appendPair(b, "policy=", r.PolicyName()); r.mapping != nil {
 		b = appendPair(b, "map=", r.mapping.name)
+	}
+	if r.pick != steertxt.PickRotate {
+		b = appendPair(b, "pick=", r.PickName())
 	}
 	var order []SiteID
 	if located && r.ranking != nil {
