@@ -1,11 +1,15 @@
 package server
 
 import (
+	"context"
 	"net/netip"
 	"time"
 
 	"geodns/internal/dns/wire"
 )
+
+// CloseLog waits until the query log is complete.
+func CloseLog(s *Server) { s.queryLog.Close(context.Background()) }
 
 // Responder returns the responses to a request. They are valid until the next call.
 type Responder func(req []byte, from netip.Addr, udp bool, now time.Time) [][]byte

@@ -21,6 +21,7 @@ import (
 
 	"geodns/internal/change/transfer"
 	"geodns/internal/config"
+	"geodns/internal/operate/querylog"
 	"geodns/internal/server"
 )
 
@@ -36,8 +37,15 @@ func TestMutatedPackets(t *testing.T) {
 			t.Fatal(err)
 		}
 		m := mutator{Rand: rand.New(rand.NewPCG(seed, uint64(i))), samples: serveSamples(t, config.RRL{Mode: config.RRLOn, Rate: 5, SmallRate: 20}, file)}
+		log := config.Dnstap{File: filepath.Join(t.TempDir(), "dnstap"), MaxSize: 1 << 40, Sample: 1, MaskIPv4: 20, MaskIPv6: 44}
+		if i > 0 {
+			m.SetDnstap(log)
+		}
 		for m.sent < packets/2 {
 			m.sendVariants(t)
+		}
+		if i > 0 {
+			m.checkLog(t, log)
 		}
 		c := m.Counters()
 		for what, n := range map[string]uint64{
@@ -47,6 +55,34 @@ func TestMutatedPackets(t *testing.T) {
 			if t.Logf("%s: %s: %d", scenario, what, n); n == 0 {
 				t.Errorf("no packet reached the case %q", what)
 			}
+		}
+	}
+}
+
+// checkLog requires that the query log is readable and masked, and agrees with the zones' counters.
+func (s *samples) checkLog(t *testing.T, log config.Dnstap) {
+	for _, udp := range []bool{true, false} {
+		s.respond(bytes.Repeat([]byte{0xff}, 12), netip.IPv6Loopback(), udp, time.Time{}) // publishes the last batch
+	}
+	server.CloseLog(s.Server)
+	logged := map[string]uint64{}
+	search := querylog.Search{Warn: func(text string) { t.Error(text) }, Found: func(e *querylog.Entry) error {
+		for _, p := range []netip.Prefix{e.Source, e.Subnet} {
+			if p.Bits() > log.MaskIPv6 || p.Addr().Is4() && p.Bits() > log.MaskIPv4 {
+				return fmt.Errorf("not masked: %+v", e.Record())
+			}
+		}
+		logged[string(e.Zone)]++
+		return nil
+	}}
+	err := search.Run(t.Context(), []string{log.File})
+	c := s.Counters()
+	if err != nil || search.Read == 0 || search.Read > c[server.LogEntries] {
+		t.Fatalf("read %d of %d entries: %v", search.Read, c[server.LogEntries], err)
+	}
+	for z := range s.live.Load().Zones.Each {
+		if n := logged[string(z.Apex())]; n > z.QueryCount() || n+c[server.LogDropped] < z.QueryCount() {
+			t.Errorf("%q: %d queries were logged, and %d counted", z.Apex(), n, z.QueryCount())
 		}
 	}
 }

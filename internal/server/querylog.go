@@ -11,6 +11,9 @@ func (s *Server) SetDnstap(c config.Dnstap) {
 	s.queryLog.Configure(c, s.cfg.Name, "geodns "+s.cfg.Version, s.log)
 }
 
+// DnstapErr returns why the query log cannot be written, or nil.
+func (s *Server) DnstapErr() error { return s.queryLog.Err() }
+
 // sampleForLog decides whether the next response is logged, and if so asks the resolver for its reason.
 func (w *worker) sampleForLog() {
 	v := &w.answers.resolver

@@ -39,11 +39,13 @@ type samples struct {
 	respond   server.Responder
 	exchanger *transfer.Exchanger
 	keys      *tsig.Keyring
+	live      *world.Current
 	zones     [][]dns.RR // each starts with its SOA
 }
 
 func serveSamples(t *testing.T, limits config.RRL, moreFiles ...string) *samples {
-	s, live := &samples{}, world.NewCurrent()
+	live := world.NewCurrent()
+	s := &samples{live: live}
 	table := sync.OnceValue(func() *geo.Table { return must(geo.Load(geo.Options{Networks: "../../zones/networks.csv"})) })
 	k := conditions.New(live, conditions.Options{})
 	p := publish.New(k, publish.Options{Rankings: steer.NewRankings(table)})

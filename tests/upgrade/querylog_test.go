@@ -73,6 +73,9 @@ func TestQueryLogOnFullDisk(t *testing.T) {
 		s.must(s.expect("udp", "www", "127.1.0.1"))
 		return strings.Contains(s.log(), "no space left on device")
 	})
+	if out, _ := s.run("status"); !strings.Contains(string(out), "cannot write the query log") {
+		t.Errorf("the status is\n%s", out)
+	}
 	s.must(os.Remove(s.path("mounted/other")))
 	s.must(s.expect("udp", "ns1", "127.0.0.1"))
 	s.await("the entry", func() bool {

@@ -89,6 +89,9 @@ func (ad *Admin) status(all bool) control.Status {
 	for _, a := range ad.Server.Addrs() {
 		s.Listen = append(s.Listen, a.String())
 	}
+	if err := ad.Server.DnstapErr(); err != nil {
+		s.Warnings = append(s.Warnings, "cannot write the query log: "+err.Error())
+	}
 	for _, x := range ad.Server.XDP() {
 		if s.XDP = append(s.XDP, control.XDP(x)); x.Problem != "" {
 			s.Warnings = append(s.Warnings, "AF_XDP is not in use on "+x.Interface+": "+x.Problem)

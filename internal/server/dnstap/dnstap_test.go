@@ -207,6 +207,7 @@ func TestOneWriterAtATime(t *testing.T) {
 }
 
 func TestFileChangedByOthers(t *testing.T) {
+	t.Parallel()
 	path := filepath.Join(t.TempDir(), "dnstap")
 	const precious = "listen: []\n"
 	if err := os.WriteFile(path, []byte(precious), 0o600); err != nil {
@@ -216,7 +217,9 @@ func TestFileChangedByOthers(t *testing.T) {
 	if r.awaitMessage("is not a dnstap file"); string(must(os.ReadFile(path))) != precious {
 		t.Fatal("a foreign file was replaced")
 	}
-	for i, change := range []func(string) error{os.Remove, os.Remove, func(path string) error { return os.Truncate(path, 0) }} {
+	truncate := func(path string) error { return os.Truncate(path, 0) }
+	moveDirectory := func(path string) error { return os.Rename(filepath.Dir(path), filepath.Join(t.TempDir(), "old")) }
+	for i, change := range []func(string) error{os.Remove, os.Remove, truncate, moveDirectory} {
 		if err := change(path); err != nil {
 			t.Fatal(err)
 		}
@@ -228,6 +231,9 @@ func TestFileChangedByOthers(t *testing.T) {
 		}
 	}
 	r.awaitMessage("dnstap-recovered")
+	if err := (&files{path: path}).open(t.Context()); !errors.Is(err, errInUse) {
+		t.Errorf("a second writer in the new directory got %v", err)
+	}
 }
 
 // A collector that never reads costs entries, and every entry is counted.
@@ -252,8 +258,35 @@ func TestStalledCollector(t *testing.T) {
 	}
 }
 
+// Entries wait for a collector that restarts, and the failure is visible meanwhile.
+func TestCollectorRestarts(t *testing.T) {
+	t.Parallel()
+	dir := must(os.MkdirTemp("", "tap")) // t.TempDir is too long for a Unix socket
+	defer os.RemoveAll(dir)
+	socket := filepath.Join(dir, "socket")
+	accept := func() (net.Conn, *framestream.Reader) {
+		l := must(net.Listen("unix", socket))
+		defer l.Close()
+		conn := must(l.Accept())
+		return conn, must(framestream.NewReader(conn, &framestream.ReaderOptions{ContentTypes: [][]byte{pb.FSContentType}, Bidirectional: true}))
+	}
+	r := start(t, "", socket)
+	await(t, "the failure", func() bool { return r.Err() != nil })
+	conn, _ := accept()
+	await(t, "the recovery", func() bool { return r.Err() == nil })
+	_ = conn.Close()
+	await(t, "the loss of the collector", func() bool { return r.Err() != nil })
+	r.add(1, 0)
+	conn, stream := accept()
+	defer conn.Close()
+	if _, err := stream.ReadFrame(make([]byte, 512)); err != nil || r.dropped.Load() > 0 {
+		t.Errorf("%d entries were dropped: %v", r.dropped.Load(), err)
+	}
+}
+
 // fstrm_capture receives the stream, also after its restart, and dnstap-read reads what it saved.
 func TestFstrmCapture(t *testing.T) {
+	t.Parallel()
 	dir := must(os.MkdirTemp("", "tap")) // t.TempDir is too long for a Unix socket
 	defer os.RemoveAll(dir)
 	socket := filepath.Join(dir, "socket")

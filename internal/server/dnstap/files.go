@@ -73,19 +73,18 @@ func (f *files) open(context.Context) error {
 			f.file = nil
 		}
 	}
-	if f.lock == nil {
-		dir := filepath.Dir(f.path)
-		_ = os.MkdirAll(dir, 0o750) // the next call reports any problem
-		lock, err := os.OpenFile(filepath.Join(dir, "."+filepath.Base(f.path)+".lock"), os.O_RDWR|os.O_CREATE|osfile.NoFollow, 0o600)
-		if err != nil {
-			return fmt.Errorf("%w; dnstap.file must be in a directory that the server can write to", err)
-		}
-		if err := osfile.TryLock(lock, false); errors.Is(err, syscall.EWOULDBLOCK) {
-			_ = lock.Close()
-			return fmt.Errorf("%s: %w", f.path, errInUse)
-		}
-		f.lock = lock
+	f.close() // the directory may be gone too, and the lock with it
+	dir := filepath.Dir(f.path)
+	_ = os.MkdirAll(dir, 0o750) // the next call reports any problem
+	lock, err := os.OpenFile(filepath.Join(dir, "."+filepath.Base(f.path)+".lock"), os.O_RDWR|os.O_CREATE|osfile.NoFollow, 0o600)
+	if err != nil {
+		return fmt.Errorf("%w; dnstap.file must be in a directory that the server can write to", err)
 	}
+	if err := osfile.TryLock(lock, false); errors.Is(err, syscall.EWOULDBLOCK) {
+		_ = lock.Close()
+		return fmt.Errorf("%s: %w", f.path, errInUse)
+	}
+	f.lock = lock
 	return f.rotate()
 }
 
@@ -178,5 +177,6 @@ func (f *files) end() {
 func (f *files) close() {
 	if f.end(); f.lock != nil {
 		_, _ = osfile.Unlock(f.lock), f.lock.Close()
+		f.lock = nil
 	}
 }

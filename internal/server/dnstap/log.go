@@ -52,6 +52,7 @@ type output interface {
 type Log struct {
 	tap              atomic.Pointer[Tap]
 	written, dropped atomic.Uint64
+	failure          atomic.Pointer[error]
 
 	mu      sync.Mutex
 	writer  *writer // nil until the log is first switched on
@@ -63,6 +64,14 @@ func (l *Log) Tap() *Tap { return l.tap.Load() }
 
 // Counts returns the number of entries written and dropped.
 func (l *Log) Counts() (written, dropped uint64) { return l.written.Load(), l.dropped.Load() }
+
+// Err returns why the output is failing, or nil.
+func (l *Log) Err() error {
+	if err := l.failure.Load(); err != nil {
+		return *err
+	}
+	return nil
+}
 
 // Configure switches the log on or off, or changes its settings. identity and version are copied
 // into every entry. Failures of the output are reported to log, and retried.
@@ -121,12 +130,13 @@ type writer struct {
 	since   time.Time     // when that was
 	retryAt time.Time
 	waiting bool // the previous process still has the files
-	failing bool // a failure has been reported
+	closed  bool // the last attempt to open out failed
 }
 
 func newWriter(l *Log, log *slog.Logger) *writer {
+	cpus := min(runtime.NumCPU(), runtime.GOMAXPROCS(0)) // a container may have few of its host's CPUs
 	w := &writer{
-		owner: l, log: log, buffers: make([]buffer, max(minBuffers, 2*runtime.NumCPU())), spare: make([]byte, 0, bufferSize),
+		owner: l, log: log, buffers: make([]buffer, max(minBuffers, 2*cpus)), spare: make([]byte, 0, bufferSize),
 		wake: make(chan struct{}, 1), stop: make(chan struct{}), done: make(chan struct{}),
 	}
 	for i := range w.buffers {
@@ -163,6 +173,7 @@ func (w *writer) follow(t *Tap) {
 			w.out.close()
 		}
 		w.out, w.target = nil, config.Dnstap{}
+		w.owner.failure.Store(nil)
 		for i := range w.buffers {
 			_, entries := w.take(&w.buffers[i])
 			w.owner.dropped.Add(entries)
@@ -173,7 +184,8 @@ func (w *writer) follow(t *Tap) {
 		if w.out != nil {
 			w.out.close()
 		}
-		w.out, w.target, w.since, w.retryAt, w.failing = &files{path: c.File, maxSize: c.MaxSize}, c, time.Now(), time.Time{}, false
+		w.out, w.target, w.since, w.retryAt = &files{path: c.File, maxSize: c.MaxSize}, c, time.Now(), time.Time{}
+		w.owner.failure.Store(nil)
 		if c.Socket != "" {
 			w.out = &socket{network: c.Network(), address: c.Socket}
 		}
@@ -191,6 +203,8 @@ func (w *writer) flush() {
 	if w.waiting = errors.Is(err, errInUse) && time.Since(w.since) < patience; w.waiting {
 		return
 	}
+	recovered := w.closed // a failed write needs a successful one
+	w.closed = err != nil
 	for i := 0; i < len(w.buffers) && err == nil; i++ {
 		frames, entries := w.take(&w.buffers[i])
 		if entries == 0 {
@@ -200,17 +214,15 @@ func (w *writer) flush() {
 			w.owner.dropped.Add(entries)
 			break
 		}
-		if w.owner.written.Add(entries); w.failing {
-			w.failing = false
-			w.log.Info("query log recovered", "event", "dnstap-recovered", "dropped", w.owner.dropped.Load())
+		w.owner.written.Add(entries)
+		recovered = true
+	}
+	if err != nil {
+		if w.retryAt = time.Now().Add(retryEvery); w.owner.failure.Swap(new(err)) == nil {
+			w.log.Error("cannot write the query log: dropping entries and retrying", "event", "dnstap-failed", "error", err)
 		}
-	}
-	if err == nil {
-		return
-	}
-	if w.retryAt = time.Now().Add(retryEvery); !w.failing {
-		w.failing = true
-		w.log.Error("cannot write the query log: dropping entries and retrying", "event", "dnstap-failed", "error", err)
+	} else if recovered && w.owner.failure.Swap(nil) != nil {
+		w.log.Info("query log recovered", "event", "dnstap-recovered", "dropped", w.owner.dropped.Load())
 	}
 }
 

@@ -2,8 +2,10 @@ package dnstap
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
+	"os"
 	"time"
 
 	pb "github.com/dnstap/golang-dnstap"
@@ -21,7 +23,12 @@ type socket struct {
 
 func (s *socket) open(ctx context.Context) error {
 	if s.conn != nil {
-		return nil
+		// A collector sends nothing unless it has gone. A write would find that out by losing entries.
+		_ = s.conn.SetReadDeadline(time.Now().Add(time.Millisecond))
+		if _, err := s.conn.Read(make([]byte, 1)); errors.Is(err, os.ErrDeadlineExceeded) {
+			return nil
+		}
+		s.disconnect()
 	}
 	conn, err := (&net.Dialer{Timeout: patience}).DialContext(ctx, s.network, s.address)
 	if err != nil {
