@@ -60,6 +60,9 @@ func (v *Resolver) searchName(x *search, name []byte) {
 			m, t := v.moment(false), v.traceSearch(x, n, alias.Type)
 			records, res := v.chooser.Alias(m, rule, t.choice())
 			v.chose(t, &res)
+			if v.GivesReason && x.use == ForHint {
+				v.giveReason(rule, alias.Type, &res)
+			}
 			alias.TTL = v.ttl(rule, &alias, &res)
 			if x.confined = x.confined || res.Confined || rule.Confines(); res.Stage > steer.LastResort {
 				x.res, x.ttl = res, min(x.ttl, alias.TTL)
@@ -92,6 +95,9 @@ func (v *Resolver) searchNode(x *search, n zone.Node) {
 	m.Circular = slices.Contains(x.tried[:x.steps], rule)
 	x.res = v.chooser.Address(m, rule, familyOf(x.typ), t.choice())
 	v.chose(t, &x.res)
+	if v.GivesReason && x.use == ForHint {
+		v.giveReason(rule, x.typ, &x.res)
+	}
 	if rule.Metered() {
 		v.count(rule, x.typ, &x.res)
 	}
