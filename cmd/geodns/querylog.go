@@ -122,6 +122,26 @@ func readConfig(path string) (*config.Config, error) {
 	return config.Parse(path, data)
 }
 
+// logs returns the logs to read: the arguments, or else the configured file.
+func (x *logCommand) logs(args []string, c config.Dnstap) ([]string, error) {
+	for _, arg := range args {
+		if _, err := netip.ParseAddr(arg); err == nil {
+			if _, err := os.Stat(arg); err != nil {
+				return nil, fmt.Errorf("file %s not found; to search for this address, use --client %[1]s", arg)
+			}
+		}
+	}
+	switch {
+	case len(args) > 0:
+		return args, nil
+	case c.Socket != "":
+		return nil, fmt.Errorf("%s sends its query log to a collector at %s; specify the collector's files: geodns log FILE", x.config, c.Socket)
+	case c.File == "":
+		return nil, fmt.Errorf("%s has no query log file; add \"dnstap: {file: /var/log/geodns/dnstap}\" and reload, or specify a collector's files", x.config)
+	}
+	return []string{c.File}, nil
+}
+
 func (x *logCommand) run(cmd *cobra.Command, files []string) (err error) {
 	if err := x.parse(time.Now(), cmd.Flags().Changed("limit")); err != nil {
 		return usageError{err}
@@ -134,12 +154,15 @@ func (x *logCommand) run(cmd *cobra.Command, files []string) (err error) {
 	}
 	cfg, configured := config.Default(), len(files) == 0 || cmd.Flags().Changed("config")
 	places := sync.OnceValues(func() (*geo.Table, error) { return geo.Load(geography.Options(cfg)) })
-	country := func(a netip.Addr) string {
+	country := func(e *querylog.Entry) string {
 		t, err := places()
 		if err != nil {
 			return ""
 		}
-		n, _ := t.Find(a)
+		n, scope := t.Find(e.Client().Addr())
+		if e.MaskHides(scope) {
+			return ""
+		}
 		return t.Place(n).Country
 	}
 	tally := querylog.NewTally(x.top, country)
@@ -151,17 +174,16 @@ func (x *logCommand) run(cmd *cobra.Command, files []string) (err error) {
 			return err
 		}
 	}
-	if len(files) == 0 {
-		if files = []string{cfg.Dnstap.File}; files[0] == "" {
-			return fmt.Errorf("%s has no query log file; add \"dnstap: {file: /var/log/geodns/dnstap}\" and reload, or specify a collector's files", x.config)
-		}
+	if files, err = x.logs(files, cfg.Dnstap); err != nil {
+		return err
 	}
 	if x.top == "countries" {
 		if _, err := places(); err != nil {
 			return fmt.Errorf("cannot load geolocation data:\n%w", err)
 		}
 	}
-	found, lines, live := false, json.NewEncoder(out), isTerminal(cmd.OutOrStdout())
+	piped := len(files) == 1 && files[0] == "-"
+	found, lines, live := false, json.NewEncoder(out), isTerminal(cmd.OutOrStdout()) || piped && x.follow
 	lines.SetEscapeHTML(false)
 	s.Found = func(e *querylog.Entry) error {
 		if found = true; tally != nil {
@@ -170,7 +192,7 @@ func (x *logCommand) run(cmd *cobra.Command, files []string) (err error) {
 		}
 		r := e.Record()
 		if configured { // other data than the server's could mislead
-			r.Country = country(e.Client().Addr())
+			r.Country = country(e)
 		}
 		if live {
 			progress.hide()
@@ -182,7 +204,7 @@ func (x *logCommand) run(cmd *cobra.Command, files []string) (err error) {
 		_, err := fmt.Fprintln(out, r.String())
 		return err
 	}
-	if len(files) == 1 && files[0] == "-" {
+	if piped {
 		err = s.Stream(cmd.InOrStdin(), "standard input")
 	} else {
 		err = s.Run(cmd.Context(), files)
@@ -215,11 +237,14 @@ func (x *logCommand) showTop(out io.Writer, top querylog.Top) error {
 	if x.output == "json" {
 		return encode(out, top)
 	}
-	p := newPage(out)
+	p, unknown := newPage(out), "(unknown)"
+	if x.top == "zones" {
+		unknown = "(no zone)"
+	}
 	p.columns(func() {
 		p.printf("QUERIES\tSHARE\t%s\n", strings.ToUpper(x.top))
 		for _, r := range top.Rows {
-			p.printf("%d\t%.1f%%\t%s\n", r.Queries, 100*float64(r.Queries)/float64(top.Queries), cmp.Or(r.Key, "(unknown)"))
+			p.printf("%d\t%.1f%%\t%s\n", r.Queries, 100*float64(r.Queries)/float64(top.Queries), cmp.Or(r.Key, unknown))
 		}
 	})
 	p.more(top.More, "rows; --limit 0 lists them")

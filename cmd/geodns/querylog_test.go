@@ -1,7 +1,11 @@
 package main
 
 import (
+	"bufio"
 	"encoding/json"
+	"io"
+	"os"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -54,7 +58,53 @@ www._steer TXT "v=steer1; policy=nearest"
 	}
 	s.says("appears only under the resolver's address", "log", "--client", "198.51.100.1")
 	s.refused("is not a dnstap file", "log", s.config)
+	followsAPipe(t, filepath.Join(filepath.Dir(s.config), "log/dnstap"))
+	s.refused("use --client 203.0.113.7", "log", "203.0.113.7")
 	s.says("not a valid address or prefix", "log", "--client", "www.example.org")
+}
+
+// followsAPipe checks that "log --follow -" prints a file's entry while its input is still open.
+func followsAPipe(t *testing.T, path string) {
+	file, err := os.Open(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer file.Close()
+	idle, endInput := io.Pipe()
+	printed, out := io.Pipe()
+	cmd := newLog()
+	cmd.SetArgs([]string{"--follow", "--since", "2h", "-"})
+	cmd.SetIn(io.MultiReader(file, idle))
+	cmd.SetOut(out)
+	defer time.AfterFunc(harness.Patience, func() { _ = out.Close() }).Stop()
+	go func() { _ = out.CloseWithError(cmd.Execute()) }()
+	if line, err := bufio.NewReader(printed).ReadString('\n'); !strings.Contains(line, "site nyc") {
+		t.Errorf("following a pipe: %q, %v", line, err)
+	}
+	_ = endInput.Close()
+	if _, err := io.ReadAll(printed); err != nil {
+		t.Error(err)
+	}
+}
+
+// Regression: a masked client got the country of its network's first address.
+func TestLogOmitsTheCountryOfAMixedNetwork(t *testing.T) {
+	s := startSiteWith(t, "control: run/control.sock\nhttp: \"\"\nstore: geodns.db\ndnstap: {file: dnstap, mask-ipv4: 8}\ngeo: {networks: networks.csv}\n"+unwatched,
+		[2]string{"networks.csv", "10.0.0.0/9,DE\n10.128.0.0/9,JP\n11.0.0.0/8,FR\n"}, [2]string{"zones/b.example.zone", harness.ZoneText(1, 0)})
+	for _, first := range []byte{10, 11} {
+		m := new(dns.Msg).SetQuestion("b.example.", dns.TypeA).SetEdns0(1232, false)
+		m.IsEdns0().Option = []dns.EDNS0{&dns.EDNS0_SUBNET{Code: dns.EDNS0SUBNET, Family: 1, SourceNetmask: 24, Address: []byte{first, 200, 0, 0}}}
+		if _, _, err := (&dns.Client{Timeout: harness.Patience}).Exchange(m, s.addr()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	s.restart() // writes the entries
+	s.says("for 10.0.0.0/8 b.example.", "log")
+	s.says("for 11.0.0.0/8 (FR) b.example.", "log")
+	s.has(`.*\n1 +50.0% +\(unknown\)\n1 +50.0% +FR\n.*`, "log", "--top", "countries", "--client", "10.0.0.0/7")
+
+	s.write("geodns.yaml", "dnstap: {socket: collector.sock}\n")
+	s.refused("sends its query log to a collector", "log")
 }
 
 func TestLogTimes(t *testing.T) {

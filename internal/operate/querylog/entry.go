@@ -38,6 +38,13 @@ func (e *Entry) Client() netip.Prefix {
 	return e.Source
 }
 
+// MaskHides reports whether masking has hidden the client's location: its network is wider than the
+// finest routes, and than scope, the length of the prefix that has one place.
+func (e *Entry) MaskHides(scope int) bool {
+	client := e.Client()
+	return min(scope, routeBits(client)) > client.Bits() && e.note("mask=") != nil
+}
+
 // note returns a value from the "key=value" pairs in the extra field. key includes its "=".
 func (e *Entry) note(key string) []byte {
 	for rest := e.extra; ; {

@@ -26,6 +26,8 @@ func Detect(in *bufio.Reader) bool {
 // start is the Frame Streams START frame with dnstap's content type.
 const start = "\x00\x00\x00\x00" + "\x00\x00\x00\x22" + "\x00\x00\x00\x02" + "\x00\x00\x00\x01" + "\x00\x00\x00\x16" + "protobuf:dnstap.Dnstap"
 
+var errNotDnstap = errors.New("is not a dnstap file")
+
 // Reader reads the entries of a dnstap file, or of several that were concatenated.
 type Reader struct {
 	// Skipped counts unreadable entries. Why describes the first, or the damage that ended the file.
@@ -82,7 +84,7 @@ func (r *Reader) Next() (*Entry, error) {
 func (r *Reader) frame() ([]byte, error) {
 	if r.offset == 0 {
 		if head, _ := r.in.Peek(len(start)); !bytes.HasPrefix([]byte(start), head) {
-			return nil, fmt.Errorf("%s is not a dnstap file; text logs are not supported", r.file)
+			return nil, fmt.Errorf("%s %w; text logs are not supported", r.file, errNotDnstap)
 		}
 	}
 	for !r.damaged {

@@ -167,7 +167,7 @@ func TestTally(t *testing.T) {
 	for by, want := range map[string]string{
 		"names": "[{www.example. 11}]", "zones": "[{example. 12}]", "networks": "[{2001:db8::/48 10}]", "countries": "[{ 10}]",
 	} {
-		tally := NewTally(by, func(a netip.Addr) string { return map[bool]string{true: "DE"}[a.Is4()] })
+		tally := NewTally(by, func(e *Entry) string { return map[bool]string{true: "DE"}[e.Client().Addr().Is4()] })
 		r := NewReader(bytes.NewReader(file(samples...)), "q")
 		for range samples {
 			tally.Add(must(r.Next()))

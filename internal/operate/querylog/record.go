@@ -88,6 +88,9 @@ func (e *Entry) reason() string {
 		if name := e.text("map="); name != "" {
 			policy += " with map " + name
 		}
+		if pick := e.text("pick="); pick != "" {
+			policy += ", " + pick
+		}
 		parts = append(parts, "policy "+policy+locatedBy[e.text("located=")])
 	}
 	skipped, stage := e.text("skipped="), e.text("stage=")

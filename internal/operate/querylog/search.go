@@ -10,7 +10,9 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
+	"strings"
 	"time"
 
 	"geodns/internal/base/bulk"
@@ -61,7 +63,7 @@ const poll = 100 * time.Millisecond
 func (s *Search) Run(ctx context.Context, logs []string) error {
 	covered := map[string]bool{}
 	for _, path := range logs {
-		for _, file := range rotated(path) {
+		for _, file := range append(rotated(path), moved(path)...) {
 			covered[filepath.Clean(file)] = true
 		}
 	}
@@ -70,7 +72,7 @@ func (s *Search) Run(ctx context.Context, logs []string) error {
 		return errors.New("only one log can be followed; specify its current file")
 	}
 	for _, path := range logs {
-		s.Progress.Expect(append(slices.DeleteFunc(rotated(path), s.tooOld), path)...)
+		s.Progress.Expect(append(slices.DeleteFunc(append(rotated(path), moved(path)...), s.tooOld), path)...)
 	}
 	for _, path := range logs {
 		if err := s.readLog(ctx, path); err != nil {
@@ -86,10 +88,37 @@ func rotated(path string) []string {
 	return slices.DeleteFunc(files, func(file string) bool { return filepath.Base(file) == filepath.Base(path) })
 }
 
+// movedSuffix matches what logrotate or gzip adds to a log's name, such as .1, .2.gz or -20261120.
+var movedSuffix = regexp.MustCompile(`^[.-]\d[\d.TZ-]*(\.(gz|xz|bz2|zst))?$`)
+
+// moved returns the files of a log that another program has rotated or compressed, oldest first.
+func moved(path string) (files []string) {
+	dir, base := filepath.Split(path)
+	entries, _ := os.ReadDir(filepath.Dir(path)) // opening the log reports the error
+	own := rotated(path)                         // listed second, so that it has every rotated file in entries
+	for _, e := range entries {
+		suffix, ok := strings.CutPrefix(e.Name(), base)
+		if ok && movedSuffix.MatchString(suffix) && !slices.Contains(own, dir+e.Name()) {
+			files = append(files, dir+e.Name())
+		}
+	}
+	slices.SortStableFunc(files, func(a, b string) int { return written(a).Compare(written(b)) })
+	return files
+}
+
+// written returns when a file was last written, or the zero time.
+func written(file string) time.Time {
+	info, err := os.Stat(file)
+	if err != nil {
+		return time.Time{}
+	}
+	return info.ModTime()
+}
+
 // tooOld reports whether a rotated file was last written well before Since.
 func (s *Search) tooOld(file string) bool {
-	info, err := os.Stat(file)
-	return err == nil && info.ModTime().Add(time.Minute).Before(s.Since)
+	at := written(file)
+	return !at.IsZero() && at.Add(time.Minute).Before(s.Since)
 }
 
 // readLog reads a log's files in order. It opens the current file before it lists the rotated ones,
@@ -99,17 +128,23 @@ func (s *Search) readLog(ctx context.Context, path string) error {
 	for first := true; ctx.Err() == nil; first = false {
 		current, err := os.Open(path)
 		files := rotated(path)
+		if i := slices.IndexFunc(files, func(file string) bool { return isFile(current, file) }); i >= 0 {
+			files = files[:i]
+		}
+		files = slices.DeleteFunc(files, func(file string) bool { return file <= newest })
+		if len(files) > 0 {
+			newest = files[len(files)-1]
+		}
+		if first {
+			files = withMoved(files, path, current)
+		}
 		if err != nil && (!errors.Is(err, fs.ErrNotExist) || first && len(files) == 0) {
 			return fmt.Errorf("cannot read the query log: %w", err)
 		}
-		for _, file := range files {
-			if isFile(current, file) {
-				break
-			}
-			if file > newest && !s.tooOld(file) {
-				err = s.readRotated(file)
-			}
-			if newest = max(newest, file); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		for _, file := range slices.DeleteFunc(files, s.tooOld) {
+			if err := s.readRotated(file); errors.Is(err, errNotDnstap) {
+				s.Warn(file + " is not a dnstap file, plain or compressed with gzip; skipped")
+			} else if err != nil && !errors.Is(err, fs.ErrNotExist) {
 				_ = current.Close()
 				return err
 			}
@@ -135,6 +170,20 @@ func (s *Search) readLog(ctx context.Context, path string) error {
 		}
 	}
 	return nil
+}
+
+// withMoved inserts a log's moved files, except the current one, among its rotated files by age.
+func withMoved(files []string, path string, current *os.File) []string {
+	at := 0
+	for _, file := range moved(path) {
+		for at < len(files) && !written(files[at]).After(written(file)) {
+			at++
+		}
+		if !isFile(current, file) {
+			files = slices.Insert(files, at, file)
+		}
+	}
+	return files
 }
 
 func (s *Search) readRotated(file string) error {

@@ -87,6 +87,27 @@ func TestRotatedFiles(t *testing.T) {
 	}
 }
 
+// Regression: what logrotate had moved was silently missing from searches and accounts.
+func TestFilesThatLogrotateMoved(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "dnstap")
+	for second, suffix := range []string{".10", ".20261120T120001.000000000Z", ".2", "-20261120", ".20261120T120004.000000000Z", ".1", "", "2", ".ns2"} {
+		must(0, os.WriteFile(path+suffix, at(second), 0o600))
+		must(0, os.Chtimes(path+suffix, noon, noon.Add(time.Duration(second)*time.Second)))
+	}
+	for _, logs := range [][]string{{path}, {path + ".1", path}} {
+		s, got := collect(Filter{})
+		if err := s.Run(t.Context(), logs); err != nil || got.String() != "0 1 2 3 4 5 6 " {
+			t.Errorf("%q: %q, %v", logs, got, err)
+		}
+	}
+	must(0, os.Remove(path))
+	must(0, os.WriteFile(path+".3.xz", []byte("unreadable"), 0o600))
+	s, got := collect(Filter{})
+	if err := s.Run(t.Context(), []string{path}); err != nil || !strings.HasPrefix(got.String(), "0 1 2 3 4 5 "+path+".3.xz is not a dnstap file") {
+		t.Errorf("%q, %v", got, err)
+	}
+}
+
 func TestFollow(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "dnstap")
 	rotate(path, 0)

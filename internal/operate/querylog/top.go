@@ -40,7 +40,7 @@ type Row struct {
 }
 
 // NewTally returns a Tally by names, zones, countries or networks, or nil for any other word.
-func NewTally(by string, country func(netip.Addr) string) *Tally {
+func NewTally(by string, country func(*Entry) string) *Tally {
 	t := &Tally{counts: map[string]*uint64{}, text: func(key string) string { return wire.NameString([]byte(key)) }}
 	switch by {
 	case "names":
@@ -48,7 +48,7 @@ func NewTally(by string, country func(netip.Addr) string) *Tally {
 	case "zones":
 		t.key = func(_ []byte, e *Entry) []byte { return e.Zone }
 	case "countries":
-		t.key = func(dst []byte, e *Entry) []byte { return append(dst, country(e.Client().Addr())...) }
+		t.key = func(dst []byte, e *Entry) []byte { return append(dst, country(e)...) }
 		t.text = func(key string) string { return key }
 	case "networks":
 		t.key = func(dst []byte, e *Entry) []byte { return network(e.Client()).AppendTo(dst) }
@@ -62,12 +62,16 @@ func NewTally(by string, country func(netip.Addr) string) *Tally {
 
 // network widens a client to its /24 or /48.
 func network(p netip.Prefix) netip.Prefix {
-	bits := 48
-	if p.Addr().Is4() {
-		bits = 24
-	}
-	p, _ = p.Addr().Prefix(min(p.Bits(), bits))
+	p, _ = p.Addr().Prefix(min(p.Bits(), routeBits(p)))
 	return p
+}
+
+// routeBits returns the length of the finest routes in p's address family.
+func routeBits(p netip.Prefix) int {
+	if p.Addr().Is4() {
+		return 24
+	}
+	return 48
 }
 
 // Add counts an entry.
