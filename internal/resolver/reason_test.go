@@ -30,6 +30,7 @@ one A 10.0.0.1
 one._steer TXT "v=steer1; pick=sticky"
 cdn CNAME elsewhere.test.
 cdn._steer TXT "v=steer1; policy=nearest; map=m; cname=a:a.test.; cname=b:b.test."
+https HTTPS 1 near ipv4hint=10.0.0.1
 alias CNAME first
 mail MX 10 all
 mail._steer TXT "v=steer1; type=MX; check=k"
@@ -45,6 +46,7 @@ plain A 192.0.2.1
 	for _, c := range []struct{ name, client, down, want string }{
 		{"plain", source, "", ""},
 		{"near", source, "", "site=b policy=nearest map=m located=source skipped=d:drained"},
+		{"https", source, "", "site=b policy=nearest map=m located=source skipped=d:drained"},
 		{"near", subnet, "10.1.", "site=a policy=nearest map=m located=subnet skipped=d:drained,b:down"},
 		{"near", "11.0.1.9", "", "site=a,b policy=nearest map=m located=source"},
 		{"near", "11.0.1.9", "10.0. 10.1.", "site=c policy=nearest map=m located=source skipped=a:down,b:down"},
@@ -71,8 +73,8 @@ plain A 192.0.2.1
 		if c.client != subnet {
 			m.Extra, from = nil, c.client
 		}
-		if c.name == "mail" {
-			m.Question[0].Qtype = dns.TypeMX
+		if qtype, ok := map[string]uint16{"mail": dns.TypeMX, "https": dns.TypeHTTPS}[c.name]; ok {
+			m.Question[0].Qtype = qtype
 		}
 		req, _ := m.Pack()
 		in := resolver.Request{Source: steer.ClientOf(netip.MustParseAddr(from))}
