@@ -2,6 +2,8 @@ package fleet
 
 import (
 	"bytes"
+	"crypto/aes"
+	"crypto/cipher"
 	"encoding/json"
 	"fmt"
 	"math/rand/v2"
@@ -106,6 +108,7 @@ func TestStatusShowsWhoHearsWhom(t *testing.T) {
 		if s := ns[1].Status(); !slices.Equal(s.Unreached, cfg.Join[2:]) || len(s.Servers) != 3 {
 			t.Errorf("%+v", s)
 		}
+		time.Sleep(time.Minute) // until the engines have dropped it
 		for _, h := range ns[1:3] {
 			h.locked(func() { h.named["ns3"].found, h.named["ns3"].LastHeard = time.Now().Add(-forgetAfter), time.Time{} })
 		}
@@ -311,7 +314,7 @@ func TestJunkHarmsNothing(t *testing.T) {
 			return taken
 		}
 		// This announces 16 MiB of encrypted data.
-		if taken := connect(8, append([]byte{10, 1, 0, 0, 0}, make([]byte, 2*maxStream)...)); taken != maxStream {
+		if taken := connect(8, append([]byte{10, 1, 0, 0, 0, 1}, make([]byte, 2*maxStream-1)...)); taken != maxStream {
 			t.Errorf("%d bytes were read from one connection, want %d", taken, maxStream)
 		}
 		open := map[int]int{}
@@ -328,6 +331,51 @@ func TestJunkHarmsNothing(t *testing.T) {
 		ns[1].wantServers(1, 1, 0, "after junk")
 		if s := ns[1].Status(); s.Rejected < 500 || ns[1].logged("fleet-junk") != 1 || ns[1].logged("fleet-connection-refused") != 1 || ns[1].logged("fleet-peer-silent") > 0 {
 			t.Errorf("%+v\n%s", s, &ns[1].log)
+		}
+	})
+}
+
+// The engine does not authenticate the byte that gives the encryption version, and panics if it is wrong.
+func TestDamagedVersionIsJunk(t *testing.T) {
+	simulate(t, func(t *testing.T, n *network) {
+		ns := n.fleet("ab")
+		block, _ := aes.NewCipher(n.keys[0].Reveal())
+		gcm, _ := cipher.NewGCM(block)
+		seal := func(header ...byte) []byte {
+			start := make([]byte, 1+gcm.NonceSize()) // the version is zero
+			return slices.Concat(header, start, gcm.Seal(nil, start[1:], bytes.Repeat([]byte{200}, 20), header))
+		}
+		ns[1].inbox <- packet{seal(), hostAddress(9)}
+		near, far := net.Pipe()
+		defer near.Close()
+		ns[1].accepts <- fakeConn{far, hostAddress(9)}
+		for _, b := range seal(10, 0, 0, 0, byte(len(seal()))) {
+			_, _ = near.Write([]byte{b})
+		}
+		time.Sleep(10 * time.Second)
+		if ns[1].wantServers(1, 1, 0, "after damaged messages"); ns[1].Status().Rejected != 2 || ns[1].logged("fleet-junk") != 1 {
+			t.Errorf("%+v\n%s", ns[1].Status(), &ns[1].log)
+		}
+	})
+}
+
+// The engine announces a server only once, so one that it still lists must not be forgotten.
+func TestServerRemovedFromJoinWhileSilentIsHeardAgain(t *testing.T) {
+	simulate(t, func(t *testing.T, n *network) {
+		ns := n.fleet("abc")
+		n.drop(func(from, to int) bool { return from == 1 && to == 3 })
+		time.Sleep(heardFor + reportEvery)
+		ns[3].Reconfigure(config.Fleet{Keys: n.keys, Join: []string{hostAddress(2).String()}}, "c")
+		n.drop(func(int, int) bool { return false })
+		time.Sleep(2 * joinEvery)
+		ns[3].wantServers(1, 2, 0, "healed")
+
+		ns[2].Close()
+		time.Sleep(heardFor + reportEvery)
+		ns[3].Reconfigure(config.Fleet{Keys: n.keys}, "c")
+		time.Sleep(time.Minute)
+		if list := ns[3].Status().Servers; len(list) != 2 {
+			t.Errorf("a server that was retired right after it stopped is still listed: %+v", list)
 		}
 	})
 }

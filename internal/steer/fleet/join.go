@@ -100,7 +100,7 @@ func (f *Fleet) rejoin(first bool) {
 	}
 	f.forget(func(p *peer) bool {
 		renamed := !p.Heard && heard[p.Address]
-		return renamed || min(time.Since(p.found), time.Since(p.LastHeard)) > forgetAfter && !f.configured(p.Address)
+		return renamed || f.abandoned(p)
 	})
 	missing := map[netip.AddrPort]bool{}
 	for _, list := range f.resolved {
@@ -149,9 +149,18 @@ func (f *Fleet) setJoin(entries []string) {
 	for entry, list := range f.resolved {
 		if !slices.Contains(entries, entry) {
 			delete(f.resolved, entry)
-			f.forget(func(p *peer) bool { return !p.Heard && slices.Contains(list, p.Address) && !f.configured(p.Address) })
+			for _, p := range f.peers {
+				p.retired = p.retired || !p.Heard && slices.Contains(list, p.Address)
+			}
 		}
 	}
+	f.forget(f.abandoned)
+}
+
+// abandoned reports whether to forget a peer. The engine announces a member only once, so a peer that it
+// still lists would never be heard again.
+func (f *Fleet) abandoned(p *peer) bool {
+	return !p.listed && (p.retired || min(time.Since(p.found), time.Since(p.LastHeard)) > forgetAfter) && !f.configured(p.Address)
 }
 
 // unreached returns the entries of fleet.join at which no server is known.

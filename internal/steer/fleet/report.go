@@ -119,7 +119,7 @@ func (f *Fleet) receiveReport(p *peer, m *message) {
 		if !p.Heard {
 			f.o.Log.Info("fleet server is heard", "event", "fleet-peer-heard", "peer", p.Name, "site", p.Site, "address", p.Address)
 		}
-		p.sequence, p.Heard, p.LastHeard = m.sequence, true, time.Now()
+		p.sequence, p.Heard, p.LastHeard, p.retired = m.sequence, true, time.Now(), false
 		p.heardUntil = p.LastHeard.Add(max(heardFor, time.Duration(min(m.lasts, 60))*time.Second))
 	}
 	if p.HearsUs, p.Hears = m.hearsYou, int(min(m.hears, maxServers)); m.first == 0 && m.roster != 0 {

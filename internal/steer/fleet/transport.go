@@ -27,6 +27,14 @@ const (
 	maxStream      = 3 << 20 // bytes that are read from one connection
 )
 
+// The engine does not authenticate a message's encryption version, and panics on a valid message whose
+// version was changed to zero. The transport therefore passes on only the version that the engine sends.
+const (
+	encryptionVersion = 1  // the first byte of a packet
+	encryptedStream   = 10 // the first byte of a stream; a length and the version follow
+	streamVersionAt   = 5
+)
+
 type udpConn interface {
 	ReadFromUDP([]byte) (int, *net.UDPAddr, error)
 	WriteToUDPAddrPort([]byte, netip.AddrPort) (int, error)
@@ -93,6 +101,10 @@ func (t *transport) readPackets() {
 			continue
 		}
 		t.received.Add(uint64(n))
+		if buf[0] != encryptionVersion {
+			t.problems.reject(junk, from.String())
+			continue
+		}
 		select {
 		case t.packets <- &memberlist.Packet{Buf: bytes.Clone(buf[:n]), From: from, Timestamp: time.Now()}:
 		case <-t.ctx.Done():
@@ -131,7 +143,7 @@ func (t *transport) admit(client netip.Prefix) bool {
 	return true
 }
 
-// stream is a connection with a limit on what is read from it.
+// stream is a connection with a limit on what is read from it. The engine reads one message from each.
 type stream struct {
 	net.Conn
 	t       *transport
@@ -157,8 +169,14 @@ func (s *stream) Read(b []byte) (int, error) {
 		return 0, errors.New("too much data")
 	}
 	n, err := s.Conn.Read(b[:min(len(b), s.left)])
+	before := maxStream - s.left
 	s.left -= n
 	s.t.received.Add(uint64(n))
+	differs := func(at int, want byte) bool { return before <= at && at < before+n && b[at-before] != want }
+	if differs(0, encryptedStream) || differs(streamVersionAt, encryptionVersion) {
+		s.left = 0
+		return 0, errors.New("not a fleet message")
+	}
 	return n, err
 }
 
