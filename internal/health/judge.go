@@ -171,6 +171,11 @@ func (t *Target) rise(r Rule, at time.Time) int {
 	return r.Rise << t.Damping
 }
 
+// LongestRecovery returns how long a target can stay down while its probes pass, with the most damping.
+func (r Rule) LongestRecovery() time.Duration {
+	return time.Duration(r.Rise<<maxDamping)*r.Every + r.Timeout
+}
+
 // SuccessesNeeded returns the number of consecutive successes the target needs to recover.
 func (t *Target) SuccessesNeeded(r Rule, at time.Time) int {
 	if t.Demoted {

@@ -31,6 +31,9 @@ func (c Count) With(s State) Count {
 	return Count{c.Up + one.Up, c.Down + one.Down}
 }
 
+// Total returns the number of votes.
+func (c Count) Total() int { return int(c.Up) + int(c.Down) }
+
 // Majority returns the state with more votes, or Unknown on a tie.
 func (c Count) Majority() State {
 	switch {

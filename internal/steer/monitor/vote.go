@@ -17,6 +17,10 @@ import (
 // It covers the zone transfer and the delay before the peers list the new target.
 const editWait = 15 * time.Second
 
+// proofWait is how long a new vote against a reachable target must last to move a shared failover. It
+// covers partitions that are too short to make the peers silent.
+const proofWait = 2 * time.Second
+
 // Drills reports whether a node's verdict may be the result of a drill.
 type Drills interface{ Touched(node string) bool }
 
@@ -39,6 +43,7 @@ type poll struct {
 	overruled bool
 	disputed  time.Time // see Target.Disputed
 	calmAt    time.Time // until then the TTL stays short, because the fleet voted the target down
+	provenAt  time.Time // if the fleet votes down a target that is up from here: when that counts as a failed probe
 	carried   bool      // an upgrade has passed on a fresh verdict, which counts as probed
 	heldUntil time.Time // tally is that of the check before it was edited
 }
@@ -95,7 +100,7 @@ func (m *Monitor) vote(t *target, own health.State, now time.Time) health.State 
 	if own == health.Joining || t.judged.Stale || t.heard.IsZero() && !t.carried || !t.deferredSince.IsZero() {
 		ballot = health.Unknown
 	}
-	if now.Before(t.heldUntil) && tally.Servers.Up+tally.Servers.Down < t.tally.Servers.Up+t.tally.Servers.Down {
+	if now.Before(t.heldUntil) && tally.Servers.Total() < t.tally.Servers.Total() {
 		tally = t.tally
 	} else {
 		t.heldUntil = time.Time{}
@@ -106,13 +111,22 @@ func (m *Monitor) vote(t *target, own health.State, now time.Time) health.State 
 	if ballot != t.ballot {
 		e.changed.Wake()
 	}
+	voted := health.Vote(own, tally)
+	switch {
+	case own != health.Up || voted != health.Down:
+		t.provenAt = time.Time{}
+	case !t.provenAt.IsZero():
+	case t.ballot == health.Up && tally.Servers.Total() == t.tally.Servers.Total():
+		t.provenAt = now.Add(proofWait) // a peer has just seen it fail
+	default:
+		t.provenAt = now.Add(t.rule.LongestRecovery()) // the peers' verdicts may be left over from a partition or an outage
+	}
 	t.ballot, t.tally = ballot, tally
 	if !tally.Disputed(own) {
 		t.disputed = time.Time{}
 	} else if t.disputed.IsZero() {
 		t.disputed = now
 	}
-	voted := health.Vote(own, tally)
 	if voted == health.Down && own != health.Down {
 		t.calmAt = now.Add(health.DampingWindow)
 	} else if !t.calmAt.IsZero() && now.After(t.calmAt) {

@@ -1,0 +1,50 @@
+package conditions
+
+import (
+	"fmt"
+	"log/slog"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"geodns/internal/health"
+)
+
+type noDrills struct{}
+
+func (noDrills) Touched(string) bool { return false }
+
+// The deciding server reaches the active step throughout, and two other sites report on it.
+func TestManualFailoverLeavesOutvotedStep(t *testing.T) {
+	const up, down, silent = health.Up, health.Down, health.Unknown
+	type report struct {
+		state health.State
+		lasts time.Duration
+	}
+	for name, test := range map[string]struct {
+		reports []report
+		want    string
+	}{
+		"only its own site can reach it":          {[]report{{up, time.Minute}, {down, 2500 * time.Millisecond}}, "[192.0.2.2]"},
+		"the same, since before the fleet met":    {[]report{{silent, time.Minute}, {down, 3 * time.Minute}}, "[192.0.2.2]"},
+		"the others recover after a partition":    {[]report{{up, time.Minute}, {silent, time.Minute}, {down, 160 * time.Second}, {up, time.Hour}}, "[192.0.2.1]"},
+		"a partition is too short to be detected": {[]report{{up, time.Minute}, {down, 1500 * time.Millisecond}, {up, time.Minute}}, "[192.0.2.1]"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			c := &cluster{}
+			c.start(t, 0, slog.New(slog.DiscardHandler))
+			c.mon.EnableVoting(noDrills{}, false)
+			c.serve(t, `web._check TXT "v=check1; type=tcp; port=80; every=5s; timeout=2s; rise=2"
+www._steer TXT "v=steer1; policy=failover; order=192.0.2.1,192.0.2.2; failback=manual; check=web"
+`)
+			for _, r := range test.reports {
+				one := health.Count{}.With(r.state)
+				c.mon.SetTallies([]health.TargetID{c.mon.Target(0).ID}, []health.Tally{health.Tally{}.WithSite(one, false).WithSite(one, false)})
+				sleep(r.lasts)
+			}
+			if got := fmt.Sprint(c.answers()); got != test.want {
+				t.Errorf("%s: the answer is %s, want %s", name, got, test.want)
+			}
+		})
+	}
+}
