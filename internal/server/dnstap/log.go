@@ -89,7 +89,7 @@ func (l *Log) Configure(c config.Dnstap, identity, version string, log *slog.Log
 	l.tap.Store(newTap(l.writer, c, identity, version))
 }
 
-// Stop switches the log off for good. The buffered entries are written in the background, and the
+// Stop switches the log off permanently. The buffered entries are written in the background, and the
 // files are then free for the next process.
 func (l *Log) Stop() {
 	l.mu.Lock()
