@@ -49,6 +49,8 @@ type Request struct {
 	Identity *Identity
 	// Now is the time in Unix seconds, at which signature tables must be valid, or 0 if unknown.
 	Now uint32
+	// Zone, if not nil, is the zone of the World that encloses the query name; see Prefetcher.Add.
+	Zone *world.Served
 	// Trace, if not nil, records how the answer was chosen.
 	Trace *Trace
 }
@@ -193,6 +195,9 @@ func (v *Resolver) zoneOf() *world.Served {
 				return s
 			}
 		}
+	}
+	if v.in.Zone != nil {
+		return v.in.Zone
 	}
 	s, _ := v.w.Zones.Find(&v.q.Name, false)
 	return s

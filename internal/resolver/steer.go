@@ -103,10 +103,12 @@ func (v *Resolver) shared(owner []byte) bool { return owner != nil && v.q.EDNS.E
 
 // client returns the address to steer by: the EDNS Client Subnet, or the source address if that
 // option is absent or has a prefix length of 0 (RFC 7871 7.1.2).
-func (v *Resolver) client() steer.Client {
-	e := &v.q.EDNS.ECS
-	if !v.byECS() {
-		return v.in.Source
+func (v *Resolver) client() steer.Client { return clientOf(v.q, v.in.Source) }
+
+func clientOf(q *wire.Query, source steer.Client) steer.Client {
+	e := &q.EDNS.ECS
+	if !e.Present || e.Source == 0 {
+		return source
 	}
 	if e.Family == wire.FamilyIPv4 {
 		return steer.Client{V4: true, Lo: uint64(binary.BigEndian.Uint32(e.Addr[:]))}

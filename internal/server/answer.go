@@ -15,7 +15,9 @@ import (
 // answerer holds a worker's parsing and encoding state, which is reused across queries.
 type answerer struct {
 	live       *world.Current
-	query      wire.Query
+	query      *prepared // alone, or one of ahead
+	alone      prepared
+	ahead      *lookahead // nil unless the worker reads datagrams
 	resolver   resolver.Resolver
 	reply      *wire.Reply
 	encoder    wire.Encoder
@@ -33,7 +35,7 @@ type answerer struct {
 }
 
 func newAnswerer(s *Server) *answerer {
-	return &answerer{
+	a := &answerer{
 		live:       s.cfg.Live,
 		resolver:   resolver.Resolver{Lane: int(s.lanes.Add(1))},
 		reply:      wire.NewReply(),
@@ -43,6 +45,8 @@ func newAnswerer(s *Server) *answerer {
 		keys:       &s.keys,
 		samples:    &s.samples,
 	}
+	a.query = &a.alone
+	return a
 }
 
 // answer handles one request and appends the reply to out[:0]. If the result is empty, nothing is
@@ -50,8 +54,8 @@ func newAnswerer(s *Server) *answerer {
 // allocates only for requests with a TSIG.
 func (w *worker) answer(req []byte, from addr, udp bool, out []byte) []byte {
 	a := w.answers
-	q := &a.query
-	verdict := q.Parse(req, !udp)
+	served, verdict := a.parse(req, udp)
+	q := &a.query.Query
 	if verdict == wire.Drop {
 		return nil
 	}
@@ -79,11 +83,11 @@ func (w *worker) answer(req []byte, from addr, udp bool, out []byte) []byte {
 		w.deferExchange(req, from, session)
 		return nil
 	default:
-		in := resolver.Request{TCP: !udp, Limit: x.Limit, Source: from.steered(), Draw: w.rng.Uint64(), Identity: a.identity, Now: uint32(w.now / 1e9)}
+		in := resolver.Request{TCP: !udp, Limit: x.Limit, Source: from.steered(), Draw: w.rng.Uint64(), Identity: a.identity, Now: uint32(w.now / 1e9), Zone: a.query.zone}
 		if session != nil {
 			in.Signed, in.Sees = true, session.Sees
 		}
-		w.resolved(a.resolver.Resolve(a.live.Load(), q, in, a.reply))
+		w.resolved(a.resolver.Resolve(served, q, in, a.reply))
 		w.zones.count(a.resolver.ZoneQueries)
 		if a.resolver.LookupsLimited() {
 			w.count(LookupsLimited)
@@ -105,7 +109,7 @@ func (w *worker) answer(req []byte, from addr, udp bool, out []byte) []byte {
 // BADKEY and BADSIG, which are answered without a signature (RFC 8945 5.3.2).
 func (w *worker) encode(req []byte, from *addr, udp bool, session *tsig.Session, out []byte) []byte {
 	a := w.answers
-	q, x, signature := &a.query, &a.response, 0
+	q, x, signature := &a.query.Query, &a.response, 0
 	if session != nil {
 		signature = session.Size()
 		x.Limit -= signature // RFC 8945 5.3: truncate the response if there is no room for the TSIG
@@ -159,7 +163,7 @@ func (w *worker) responseOptions(udp bool) *wire.Response {
 	a := w.answers
 	x := &a.response
 	if udp {
-		x.Limit = wire.UDPLimit(&a.query, a.udpPayload)
+		x.Limit = wire.UDPLimit(&a.query.Query, a.udpPayload)
 		return x
 	}
 	x.Limit, x.Pad = maxMessage, w.pad

@@ -16,7 +16,7 @@ const (
 	dropShare       = 50
 	overloadWindows = 3
 	// overloadDelay is how long queries should wait during an overload.
-	overloadDelay = 3 * time.Millisecond
+	overloadDelay = time.Millisecond
 	// queuedQuery is the SO_RCVBUF needed per query, in octets. The kernel doubles it.
 	queuedQuery = 420
 )

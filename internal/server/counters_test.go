@@ -182,7 +182,7 @@ func TestCountsTruncated(t *testing.T) {
 	req := message(wire.TypeA, false)
 	w.answers.query.Parse(req, false)
 	reply.TC = true
-	res := w.answers.encoder.Append(make([]byte, 0, 512), req, &w.answers.query, reply, &wire.Response{Limit: 512})
+	res := w.answers.encoder.Append(make([]byte, 0, 512), req, &w.answers.query.Query, reply, &wire.Response{Limit: 512})
 	w.countReply(reply, res)
 	if w.n[Truncated] != 1 || w.n.Rcode(0) != 1 {
 		t.Errorf("%d truncated, %d replies; want 1, 1", w.n[Truncated], w.n.Rcode(0))

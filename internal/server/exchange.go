@@ -107,7 +107,7 @@ func isExchange(q *wire.Query) bool {
 // takeDeferred.
 func (w *worker) deferExchange(req []byte, from addr, session *tsig.Session) {
 	w.count(Exchanged)
-	w.deferred = &Exchange{Msg: req, Query: &w.answers.query, From: from.addrPort(), Session: session}
+	w.deferred = &Exchange{Msg: req, Query: &w.answers.query.Query, From: from.addrPort(), Session: session}
 }
 
 // takeDeferred returns and clears the deferred exchange, if any.

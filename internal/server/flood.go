@@ -19,6 +19,8 @@ const (
 	smallResponse = 300
 	// verifiedFactor multiplies the limits of verified clients. Bots can get cookies too.
 	verifiedFactor = 5
+	// answerKind marks the category of a positive answer, whose lower bits hold the record type.
+	answerKind = 1 << 16
 	// reportEvery is the minimum interval between log lines about rate limiting.
 	reportEvery = 10 * time.Second
 )
@@ -95,15 +97,23 @@ func (w *worker) checkCookie(from *addr) (valid bool) {
 	return valid
 }
 
-// findAccount returns the rate limiting key for the reply. The tables are too large for the CPU
-// cache, so it starts loading the entries that limited will need once the reply is encoded.
+// findAccount returns the rate limiting key for the reply.
 func (w *worker) findAccount(from *addr, validCookie bool) uint64 {
-	d := w.defences
-	d.verified.Prefetch(verified.Client(from.octets()))
 	kind, name := w.answers.category()
 	if validCookie {
 		kind |= 1 << 32 // a separate account, which forged queries cannot exhaust
 	}
+	if p := w.answers.query; p.account != 0 && kind == answerKind|uint64(p.Type) && len(name) == p.Name.Len {
+		return p.account
+	}
+	return w.loadAccount(from, kind, name)
+}
+
+// loadAccount returns a rate limiting key. The tables are too large for the CPU cache, so it starts
+// loading the entries that limited will need.
+func (w *worker) loadAccount(from *addr, kind uint64, name []byte) uint64 {
+	d := w.defences
+	d.verified.Prefetch(verified.Client(from.octets()))
 	key := d.accounts.Key(from.network(), kind, name)
 	d.accounts.Prefetch(key)
 	return key
@@ -136,12 +146,12 @@ func (w *worker) limited(from *addr, key uint64, size int, validCookie bool) boo
 // category returns what similar responses have in common, as in BIND. It leaves out everything that
 // an attacker can vary while still getting the same large response.
 func (a *answerer) category() (kind uint64, name []byte) {
-	const failure, answer, noData, nxDomain, referral = 0, 1 << 16, 2 << 16, 3 << 16, 4 << 16
+	const failure, noData, nxDomain, referral = 0, 2 << 16, 3 << 16, 4 << 16
 	r := a.reply
 	switch a.outcome {
 	case resolver.Answered, resolver.Outside, resolver.Loop:
 		if n := len(r.Answer); n > 0 {
-			return answer | uint64(r.Answer[n-1].Type), a.resolver.Matched()
+			return answerKind | uint64(r.Answer[n-1].Type), a.resolver.Matched()
 		}
 	case resolver.NoData:
 		return noData, a.resolver.Matched()

@@ -14,6 +14,8 @@ import (
 const (
 	// batchSize is the maximum number of datagrams per system call.
 	batchSize = 64
+	// busyBatch is the size of a batch after which more datagrams are probably waiting.
+	busyBatch = 4
 	// minUDPQuery is the minimum size of a query buffer, in octets. Datagrams that don't fit are
 	// dropped.
 	minUDPQuery = 2048
@@ -87,7 +89,7 @@ type udpSocket struct {
 
 func newUDPSocket(s *Server, b *binding, fd int) *udpSocket {
 	u := &udpSocket{
-		w: newWorker(s), stop: &s.stopUDP, fd: fd, exchanges: s.cfg.Exchanges, exchanging: s.exchanging, stopped: make(chan struct{}),
+		w: newDatagramWorker(s), stop: &s.stopUDP, fd: fd, exchanges: s.cfg.Exchanges, exchanging: s.exchanging, stopped: make(chan struct{}),
 		v4: b.v4(), wildcard: b.addr.Addr().IsUnspecified(), flow: UDP6Queries,
 	}
 	if u.v4 {
@@ -203,7 +205,7 @@ func (u *udpSocket) batches(fd uintptr, limit int) (why end) {
 		if limit > 0 && done == limit || limit == 0 && u.stop.Load() {
 			return endStopped
 		}
-		n, errno := recvmmsg(fd, &u.rx, limit == 0)
+		n, errno := u.receive(fd, limit == 0)
 		if errno != 0 {
 			if errno == unix.EAGAIN {
 				return endEmpty
@@ -235,6 +237,9 @@ func (u *udpSocket) process() {
 	for u.at < u.got {
 		i, k := u.at, u.ready
 		u.at++ // advance first, so that a panic skips this datagram
+		if i%groupSize == 0 && u.got-i >= minGroup {
+			u.lookAhead(i)
+		}
 		m := &u.rx[i]
 		n := int(m.n)
 		w.add(u.flow+offQueryBytes, uint64(n))
@@ -262,6 +267,15 @@ func (u *udpSocket) process() {
 		u.txVec[k].SetLen(len(res))
 		u.ready = k + 1
 	}
+}
+
+// lookAhead prepares the group of datagrams that starts at first.
+func (u *udpSocket) lookAhead(first int) {
+	for i := first; i < min(first+groupSize, u.got); i++ {
+		at, n, from := i*u.inGap, int(u.rx[i].n), u.sender(i)
+		u.w.lookAhead(u.in[at:at+n:at+n], &from)
+	}
+	u.w.prefetch()
 }
 
 // usable reports whether datagram i can be answered. It also resets the slot for the next recvmmsg
@@ -370,18 +384,23 @@ func (u *udpSocket) waitWritable(fd uintptr) bool {
 	return n > 0 || err == unix.EINTR
 }
 
-// recvmmsg reads the queued datagrams. If wait is set, it blocks until there is at least one.
-func recvmmsg(fd uintptr, m *[batchSize]mmsghdr, wait bool) (int, syscall.Errno) {
-	flags := uintptr(unix.MSG_DONTWAIT)
-	if wait {
-		flags = unix.MSG_WAITFORONE
+// receive reads the queued datagrams. If wait is set, it blocks until there is at least one.
+//
+// A busy socket makes its system calls without telling the scheduler. Otherwise sysmon takes the
+// thread's P every 10 ms, and then wakes up 50 times in quick succession.
+func (u *udpSocket) receive(fd uintptr, wait bool) (int, syscall.Errno) {
+	if !wait || u.got >= busyBatch {
+		n, _, errno := syscall.RawSyscall6(unix.SYS_RECVMMSG, fd, uintptr(unsafe.Pointer(&u.rx)), batchSize, unix.MSG_DONTWAIT, 0, 0)
+		if !wait || errno != unix.EAGAIN {
+			return int(n), errno
+		}
 	}
-	n, _, errno := syscall.Syscall6(unix.SYS_RECVMMSG, fd, uintptr(unsafe.Pointer(m)), batchSize, flags, 0, 0)
+	n, _, errno := syscall.Syscall6(unix.SYS_RECVMMSG, fd, uintptr(unsafe.Pointer(&u.rx)), batchSize, unix.MSG_WAITFORONE, 0, 0)
 	return int(n), errno
 }
 
-// sendmmsg sends n messages starting at m.
+// sendmmsg sends n messages starting at m. It never blocks; see udpSocket.receive.
 func sendmmsg(fd uintptr, m *mmsghdr, n int) (int, syscall.Errno) {
-	done, _, errno := syscall.Syscall6(unix.SYS_SENDMMSG, fd, uintptr(unsafe.Pointer(m)), uintptr(n), unix.MSG_DONTWAIT, 0, 0)
+	done, _, errno := syscall.RawSyscall6(unix.SYS_SENDMMSG, fd, uintptr(unsafe.Pointer(m)), uintptr(n), unix.MSG_DONTWAIT, 0, 0)
 	return int(done), errno
 }

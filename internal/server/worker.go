@@ -138,6 +138,9 @@ func newWorker(s *Server) *worker {
 func (w *worker) beginBatch(now time.Time) {
 	w.now, w.policy = now.UnixNano(), w.defences.policy.Load()
 	w.balancers, w.tap, w.answers.resolver.GivesReason = w.defences.balancers.allowed.Load(), w.queryLog.Tap(), false
+	if l := w.answers.ahead; l != nil {
+		l.reset() // the buffers have new contents
+	}
 }
 
 // respond is answer for a message straight from the network, which may have a PROXY header.

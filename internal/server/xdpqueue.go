@@ -43,7 +43,7 @@ type xdpQueue struct {
 }
 
 func newXDPQueue(nic *xdpInterface, q *xdp.Queue) *xdpQueue {
-	return &xdpQueue{Queue: q, nic: nic, w: newWorker(nic.s), out: make([]byte, nic.s.cfg.Limits.UDPPayload)}
+	return &xdpQueue{Queue: q, nic: nic, w: newDatagramWorker(nic.s), out: make([]byte, nic.s.cfg.Limits.UDPPayload)}
 }
 
 // serve answers queries until the interface is draining and the ring is empty.
@@ -131,6 +131,9 @@ func (q *xdpQueue) process() {
 		}
 	}()
 	for mtu := int(q.nic.mtu.Load()); q.at < q.got; q.at++ {
+		if q.at%groupSize == 0 && q.got-q.at >= minGroup {
+			q.lookAhead()
+		}
 		f := q.frames[q.at]
 		if f.Len = uint32(q.answer(q.Bytes(f), mtu)); f.Len == 0 {
 			q.Refill(f.Addr)
@@ -141,6 +144,28 @@ func (q *xdpQueue) process() {
 	}
 }
 
+// lookAhead prepares the next group of queries.
+func (q *xdpQueue) lookAhead() {
+	for _, f := range q.frames[q.at:min(q.at+groupSize, q.got)] {
+		if q.datagram.Parse(q.Bytes(f)) {
+			from := q.sender()
+			q.w.lookAhead(q.datagram.Payload(), &from)
+		}
+	}
+	q.w.prefetch()
+}
+
+// sender returns the source of the current datagram.
+func (q *xdpQueue) sender() (a addr) {
+	ip, port := q.datagram.Source()
+	if a.port, a.v4 = port, q.datagram.V4(); a.v4 {
+		*(*[4]byte)(a.ip[:]) = [4]byte(ip)
+	} else {
+		a.ip = [16]byte(ip)
+	}
+	return a
+}
+
 // answer overwrites a query's frame with the response and returns its length, or 0 if the frame is
 // not to be sent.
 func (q *xdpQueue) answer(frame []byte, mtu int) int {
@@ -149,16 +174,13 @@ func (q *xdpQueue) answer(frame []byte, mtu int) int {
 		w.count(Dropped)
 		return 0
 	}
-	ip, port := d.Source()
-	req, from, flow := d.Payload(), addr{port: port, v4: d.V4()}, UDP6Queries
+	req, from, flow := d.Payload(), q.sender(), UDP6Queries
 	if from.v4 {
-		*(*[4]byte)(from.ip[:]), flow = [4]byte(ip), UDP4Queries
-	} else {
-		from.ip = [16]byte(ip)
+		flow = UDP4Queries
 	}
 	w.count(flow + offQueries)
 	w.add(flow+offQueryBytes, uint64(len(req)))
-	if len(req) < headerLen || port == 0 {
+	if len(req) < headerLen || from.port == 0 {
 		w.count(Dropped)
 		return 0
 	}

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"hash/fnv"
 	"net/netip"
-	"slices"
 
 	"geodns/internal/dns/steertxt"
 	"geodns/internal/dns/wire"
@@ -220,16 +219,20 @@ func (b *ruleBuilder) group() {
 			}
 		}
 		b.weigh(fam)
+		// The groups' lists follow the family's in one array, which PrefetchChoice loads.
+		fam.twice = make([]uint16, 2*len(fam.members), 4*len(fam.members))
+		for i := range fam.twice {
+			fam.twice[i] = uint16(i % len(fam.members))
+		}
+		free := fam.twice[len(fam.twice):]
 		for s := range fam.bySite {
 			g := &fam.bySite[s]
 			if g.floor = floorOf(r.Spec.Floor, len(g.members)); r.perSite {
 				g.floor = 1 // see member.hostUp
 			}
-			g.twice = slices.Repeat(g.members, 2)
+			g.twice = append(append(free, g.members...), g.members...)
+			free = g.twice[len(g.twice):]
 			g.sums = fam.sumsOf(g.members)
-		}
-		for i := range 2 * len(fam.members) {
-			fam.twice = append(fam.twice, uint16(i%len(fam.members)))
 		}
 		fam.sums = fam.sumsOf(fam.twice[:len(fam.members)])
 	}

@@ -1,6 +1,14 @@
 #include "textflag.h"
 
-TEXT ·line(SB), NOSPLIT, $0-8
-	MOVQ       p+0(FP), AX
+TEXT ·lines(SB), NOSPLIT, $0-16
+	MOVQ p+0(FP), AX
+	MOVQ size+8(FP), BX
+	ADDQ AX, BX
+	ANDQ $-64, AX
+
+next:
 	PREFETCHT0 (AX)
+	ADDQ       $64, AX
+	CMPQ       AX, BX
+	JB         next
 	RET

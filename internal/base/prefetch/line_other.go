@@ -1,7 +1,7 @@
-//go:build !amd64
+//go:build !amd64 && !arm64
 
 package prefetch
 
-import "sync/atomic"
+import "unsafe"
 
-func line(*atomic.Uint64) {}
+func lines(unsafe.Pointer, uintptr) {}

@@ -1,5 +1,7 @@
 package wire
 
+import "encoding/binary"
+
 // Response holds the transport and server settings for encoding a Reply.
 type Response struct {
 	// Limit is the maximum message size in octets: UDPLimit for UDP, 65535 for TCP.
@@ -139,6 +141,9 @@ func (e *Encoder) header(q *Query, r *Reply, tc bool, count [3]int) {
 // returns -1.
 func (e *Encoder) set(s *Set, class uint16) int {
 	start := len(e.msg)
+	if s.Owner == nil && class == ClassIN && (s.Type == TypeA || s.Type == TypeAAAA) {
+		return e.addresses(s)
+	}
 	n := 0
 	if s.Exceeds(e.max - start) {
 		return e.undo(start)
@@ -170,6 +175,41 @@ func (e *Encoder) set(s *Set, class uint16) int {
 			}
 			records = rest
 			n++
+		}
+	}
+	return n
+}
+
+// addresses is set for the most common case: the A or AAAA records of the query name. They all have the
+// same size and differ only in the address.
+func (e *Encoder) addresses(s *Set) int {
+	const head = 10 // a pointer to the name, type, class and TTL; RDLENGTH is in the packed record
+	size, stored := 2+4, len(s.Records)/(2+4)
+	if s.Type == TypeAAAA {
+		size, stored = 2+16, len(s.Records)/(2+16)
+	}
+	n, start := stored, len(e.msg)
+	if s.Pick != nil {
+		n = len(s.Pick)
+	}
+	end := start + n*(head+size)
+	if end > e.max {
+		return e.undo(start)
+	}
+	e.msg = e.msg[:end]
+	front := (0xc000|HeaderLen)<<48 | uint64(s.Type)<<32 | uint64(ClassIN)<<16 | uint64(s.TTL>>16)
+	for i, out, at := 0, e.msg[start:], s.First; i < n; i, out, at = i+1, out[head+size:], at+1 {
+		if s.Pick != nil {
+			at = int(s.Pick[i])
+		} else if at >= stored {
+			at = 0
+		}
+		binary.BigEndian.PutUint64(out, front)
+		binary.BigEndian.PutUint16(out[8:], uint16(s.TTL))
+		if s.Type == TypeA {
+			*(*[2 + 4]byte)(out[head:]) = [2 + 4]byte(s.Records[at*size:])
+		} else {
+			*(*[2 + 16]byte)(out[head:]) = [2 + 16]byte(s.Records[at*size:])
 		}
 	}
 	return n

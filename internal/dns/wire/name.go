@@ -37,9 +37,13 @@ func lower8(x uint64) uint64 {
 // copyLower copies src in lower case to dst, which must be at least as long. Wide stores avoid
 // store-forwarding stalls when the name is then hashed or compared.
 func copyLower(dst, src []byte) {
-	for len(src) >= 8 {
-		binary.LittleEndian.PutUint64(dst, lower8(binary.LittleEndian.Uint64(src)))
-		dst, src = dst[8:], src[8:]
+	if last := len(src) - 8; last >= 0 {
+		// The last word may overlap the one before it.
+		for i := 0; i < last; i += 8 {
+			binary.LittleEndian.PutUint64(dst[i:], lower8(binary.LittleEndian.Uint64(src[i:])))
+		}
+		binary.LittleEndian.PutUint64(dst[last:], lower8(binary.LittleEndian.Uint64(src[last:])))
+		return
 	}
 	for i, c := range src {
 		dst[i] = lower[c]

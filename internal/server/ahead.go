@@ -1,0 +1,85 @@
+package server
+
+import (
+	"geodns/internal/config"
+	"geodns/internal/dns/wire"
+	"geodns/internal/resolver"
+	"geodns/internal/steer/world"
+)
+
+const (
+	// groupSize is the number of datagrams that are parsed before the first of them is answered.
+	groupSize = resolver.MaxPrefetch
+	// minGroup is the number of datagrams below which looking ahead costs more than it saves.
+	minGroup = 3
+)
+
+// lookahead holds the parsed queries of a group, until they are answered in the same order. Between
+// two batches the kernel evicts much of our data from the CPU cache, and fetching it for a whole
+// group at once takes little longer than for one query.
+type lookahead struct {
+	prefetcher  resolver.Prefetcher
+	world       *world.World // the whole group is answered from it
+	next, count int
+	queries     [groupSize]prepared
+}
+
+// reset forgets the group, so that it keeps no old version in memory.
+func (l *lookahead) reset() {
+	for i := range l.count {
+		l.queries[i].zone = nil
+	}
+	l.world, l.next, l.count = nil, 0, 0
+}
+
+// prepared is a parsed query, with what was looked up for it in advance.
+type prepared struct {
+	req  []byte
+	zone *world.Served // see resolver.Request.Zone
+	// account is the rate limiting key if the name itself has the records, or 0.
+	account uint64
+	wire.Query
+}
+
+// newDatagramWorker returns a worker that can look ahead.
+func newDatagramWorker(s *Server) *worker {
+	w := newWorker(s)
+	w.answers.ahead = new(lookahead)
+	return w
+}
+
+// lookAhead announces a datagram that respond will get. A transport calls it for at most groupSize
+// datagrams, and then calls prefetch. Both are optional.
+func (w *worker) lookAhead(req []byte, from *addr) {
+	l := w.answers.ahead
+	if l.next > 0 || l.count == groupSize {
+		l.reset()
+	}
+	if l.count == 0 {
+		l.world = w.answers.live.Load()
+	}
+	p := &l.queries[l.count]
+	if w.balancers.has(from) || p.Parse(req, false) != wire.Accept {
+		return
+	}
+	l.count++
+	p.req, p.zone, p.account = req, l.prefetcher.Add(l.world, &p.Query, from.steered()), 0
+	if w.policy.mode != config.RRLOff {
+		p.account = w.loadAccount(from, answerKind|uint64(p.Type), p.Name.Bytes())
+	}
+}
+
+func (w *worker) prefetch() { w.answers.ahead.prefetcher.Run() }
+
+// parse sets a.query to the parsed request, and returns the World to answer it from.
+func (a *answerer) parse(req []byte, udp bool) (*world.World, wire.Verdict) {
+	if l := a.ahead; l != nil && l.next < l.count {
+		if p := &l.queries[l.next]; len(req) == len(p.req) && &req[0] == &p.req[0] {
+			l.next++
+			a.query = p
+			return l.world, wire.Accept
+		}
+	}
+	a.query = &a.alone
+	return a.live.Load(), a.query.Parse(req, !udp)
+}
