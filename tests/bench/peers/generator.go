@@ -5,6 +5,7 @@ package main
 import (
 	"encoding/binary"
 	"errors"
+	"math/rand/v2"
 	"net"
 	"time"
 
@@ -34,6 +35,7 @@ type generator struct {
 	free   []uint64  // frames for sending
 	began  time.Time
 	next   uint16
+	names  int // see drawnNames
 	sentAt [queryCount]time.Duration
 }
 
@@ -107,6 +109,12 @@ func (g *generator) send(queries [][]byte, now time.Duration) {
 	for _, address := range g.free[keep:] {
 		f := xdp.Frame{Addr: address, Len: uint32(len(queries[g.next]))}
 		copy(g.queue.Bytes(f), queries[g.next])
+		if g.names > 0 {
+			digits := g.queue.Bytes(f)[dnsAt+13:][:nameDigits]
+			for i, n := nameDigits-1, rand.IntN(g.names); i >= 0; i, n = i-1, n/10 {
+				digits[i] = '0' + byte(n%10)
+			}
+		}
 		g.queue.Send(f)
 		g.sentAt[g.next] = now
 		g.next++

@@ -43,8 +43,9 @@ type result struct {
 
 func main() {
 	o := options{servers: serverNames(), workloads: workloadNames()}
-	choose := func(name string, list *[]string) {
-		all := *list
+	// The optional ones compare geodns with itself.
+	choose := func(name string, list *[]string, optional ...string) {
+		all := slices.Concat(*list, optional)
 		flag.Func(name, "a selection of "+strings.Join(all, ","), func(value string) error {
 			*list = strings.Split(value, ",")
 			if i := slices.IndexFunc(*list, func(s string) bool { return !slices.Contains(all, s) }); i >= 0 {
@@ -53,8 +54,8 @@ func main() {
 			return nil
 		})
 	}
-	choose("servers", &o.servers)
-	choose("workloads", &o.workloads)
+	choose("servers", &o.servers, geodnsLog)
+	choose("workloads", &o.workloads, small, large)
 	flag.StringVar(&o.geodns, "geodns", "bin/geodns", "the binary to measure")
 	flag.StringVar(&o.database, "database", "", "a city database (.mmdb); by default, one is generated")
 	flag.StringVar(&o.plot, "plot", "bin/peers.svg", "the plot to write")
@@ -133,6 +134,7 @@ func (b *bench) measure(ctx context.Context, r *result) (err error) {
 		}
 	}()
 	queries := frames(r.workload)
+	b.generator.names = drawnNames(r.workload)
 	load := func(rate int, d time.Duration) (t tally) {
 		_ = b.client.do(func() error {
 			t = b.generator.run(queries, rate, d)

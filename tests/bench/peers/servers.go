@@ -22,11 +22,15 @@ const (
 	knot      = "knot"
 	geodns    = "geodns"
 	geodnsXDP = "geodns-xdp"
+	geodnsLog = "geodns-log" // logs every response to a file, on the same CPU
 )
 
 func serverNames() []string { return []string{gdnsd, nsd, knot, geodns, geodnsXDP} }
 
 func supports(server, workload string) bool {
+	if drawnNames(workload) > 0 {
+		return ours(server)
+	}
 	switch server {
 	case gdnsd:
 		return workload != signed
@@ -111,6 +115,9 @@ func (b *bench) geodnsSetup(server, workload, zone string) setup {
 	if server == geodnsXDP {
 		config += "xdp: {interfaces: [server]}\n"
 	}
+	if server == geodnsLog {
+		config += "dnstap: {file: dnstap, max-size: 256MiB}\n"
+	}
 	if steered(workload) {
 		config += "geo: {database: ../city.mmdb}\n"
 		policy := "v=steer1; policy=nearest"
@@ -145,7 +152,10 @@ func (b *bench) start(server, workload string) (*process, error) {
 	if err != nil {
 		return nil, err
 	}
-	zone := plainZone()
+	zone := plainZone(hosts)
+	if drawnNames(workload) > 0 {
+		zone = plainZone(0) + drawnZone(workload)
+	}
 	if workload == signed {
 		text, err := os.ReadFile(filepath.Join(b.dir, "signed"))
 		if zone = string(text); err != nil {

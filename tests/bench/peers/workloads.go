@@ -27,16 +27,34 @@ const (
 	subnets = "subnets" // geo, with a client subnet in each query
 	mapped  = "mapped"  // the same names, with a site for each continent
 	signed  = "signed"  // plain, with DO, from a zone that is signed with ECDSA and NSEC
+	small   = "small"   // addresses of 1,000 hosts, drawn uniformly
+	large   = "large"   // the same with 10,000,000 hosts
 )
 
 func workloadNames() []string { return []string{plain, geo, subnets, mapped, signed} }
 
-func steered(workload string) bool { return workload != plain && workload != signed }
+func steered(workload string) bool {
+	return workload == geo || workload == subnets || workload == mapped
+}
+
+// drawnNames returns the number of hosts from which the generator draws each query's name, or 0 if the
+// queries are fixed. Fixed queries are too few to cover a large zone.
+func drawnNames(workload string) int { return map[string]int{small: 1000, large: 10_000_000}[workload] }
+
+// drawnZone returns the records of those hosts.
+func drawnZone(workload string) string {
+	var z strings.Builder
+	for i := range drawnNames(workload) {
+		fmt.Fprintf(&z, "%0*d A 10.%d.%d.%d\n", nameDigits, i, i>>16, i>>8&255, i&255)
+	}
+	return z.String()
+}
 
 const (
 	origin       = "bench.example"
 	hosts        = 10_000
 	steeredNames = 200
+	nameDigits   = 7
 )
 
 // site has two nodes, at net.1 and net.2.
@@ -73,6 +91,8 @@ func frames(workload string) [][]byte {
 		switch draw := r.IntN(20); {
 		case steered(workload):
 			name = fmt.Sprintf("www%d.", r.IntN(steeredNames))
+		case drawnNames(workload) > 0:
+			name = strings.Repeat("0", nameDigits) + "."
 		case draw == 0:
 			name = "no" + name
 		case draw == 1:
@@ -102,7 +122,7 @@ func frames(workload string) [][]byte {
 }
 
 // plainZone returns the records that every server gets.
-func plainZone() string {
+func plainZone(hosts int) string {
 	var z strings.Builder
 	z.WriteString("$ORIGIN " + origin + ".\n$TTL 300\n@ SOA ns1 hostmaster 1 3600 600 604800 300\n")
 	for i := 1; i <= 2; i++ {
@@ -119,7 +139,7 @@ func (b *bench) writeData() error {
 	if slices.Contains(b.workloads, signed) {
 		sign := exec.Command("sh", "-c", "dnssec-keygen -q -a ECDSAP256SHA256 -f KSK $0 && dnssec-signzone -q -S -z -O full -o $0 -f signed plain", origin)
 		sign.Dir = b.dir
-		if err := errors.Join(os.WriteFile(filepath.Join(b.dir, "plain"), []byte(plainZone()), 0o644), execute(sign)); err != nil {
+		if err := errors.Join(os.WriteFile(filepath.Join(b.dir, "plain"), []byte(plainZone(hosts)), 0o644), execute(sign)); err != nil {
 			return err
 		}
 	}
