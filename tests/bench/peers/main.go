@@ -147,6 +147,7 @@ func (b *bench) measure(ctx context.Context, r *result) (err error) {
 			return cmp.Or(ctx.Err(), errors.New("the server did not start"))
 		}
 	}
+	p.settle(ctx)
 	// Knot pins itself to CPU 0 when it starts.
 	if err := p.pin(b.server.cpu); err != nil {
 		return err

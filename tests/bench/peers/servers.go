@@ -3,6 +3,8 @@
 package main
 
 import (
+	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -229,6 +231,19 @@ func (p *process) members() (dirs []string) {
 		}
 	}
 	return dirs
+}
+
+// settle waits until the server has finished the work that follows its start, such as storing a zone.
+func (p *process) settle(ctx context.Context) {
+	const interval, userTime = 250 * time.Millisecond, 11 // the field after the name; see proc_pid_stat(5)
+	for last, end := "", time.Now().Add(patience); ctx.Err() == nil && time.Now().Before(end); time.Sleep(interval) {
+		stat, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", p.pid))
+		fields := strings.Fields(string(stat[bytes.LastIndexByte(stat, ')')+1:]))
+		if len(fields) <= userTime || fields[userTime] == last {
+			return
+		}
+		last = fields[userTime]
+	}
 }
 
 // pin moves every thread to a CPU.
