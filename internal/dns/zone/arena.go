@@ -3,7 +3,7 @@ package zone
 import "sync/atomic"
 
 // Arena positions are measured in 4-byte units. An index entry has 26 bits for the position (256
-// MiB of nodes) and 6 for a hash tag. Larger zones use all 32 bits for the position and can reach
+// MiB of nodes) and 6 for a hash tag. Each doubling beyond that takes a bit from the tag, up to
 // 16 GiB.
 const (
 	unit       = 4

@@ -27,15 +27,13 @@ type index struct {
 	pages []*page
 }
 
+// taggedPosMask is the smallest value of index.place.
 const taggedPosMask = 1<<26 - 1
 
 // newIndex returns an empty index with room for n names. units is the number of positions in the
 // arena.
 func newIndex(seed uint64, n, units int) index {
-	x := index{seed: seed, place: ^uint32(0)}
-	if units <= taggedPosMask {
-		x.place = taggedPosMask
-	}
+	x := index{seed: seed, place: taggedPosMask | uint32(1<<min(bits.Len(uint(units)), 32)-1)}
 	x.slots = newIndexSlots(n)
 	if x.slots <= pageSize {
 		x.flat = make([]uint32, x.slots)

@@ -322,7 +322,7 @@ func TestLargeArena(t *testing.T) {
 	}
 	next, err := z.Apply(bump(&z, 1234, 1234, 5))
 	must(t, err)
-	if next.index.place != ^uint32(0) || len(next.chunks) != 1<<8+1 {
+	if next.index.place != 1<<27-1 || len(next.chunks) != 1<<8+1 {
 		t.Fatalf("%d chunks, and places have the mask %x", len(next.chunks), next.index.place)
 	}
 	if dump(&z) != want {
@@ -375,7 +375,7 @@ func TestBuilderPastTags(t *testing.T) {
 	b.arena.used = 0
 	add(100, 200)
 	b.flush()
-	if b.index.place != ^uint32(0) {
+	if b.index.place != 1<<27-1 {
 		t.Fatalf("places have the mask %x", b.index.place)
 	}
 	z, problems := b.Finish()

@@ -27,7 +27,7 @@ func (z *Zone) PrefetchSlot(h uint64) {
 	}
 }
 
-// PrefetchNode starts loading the nodes that a look-up of the hash is likely to read.
+// PrefetchNode starts loading the node that a look-up of the hash is likely to read.
 func (z *Zone) PrefetchNode(h uint64) {
 	const probes, typicalNode = 8, 64
 	x := &z.index
@@ -38,9 +38,8 @@ func (z *Zone) PrefetchNode(h uint64) {
 		}
 		if (e^uint32(h))&^x.place == 0 {
 			b := z.arena.at(e & x.place)
-			if prefetch.Slice(b[:min(len(b), typicalNode)]); x.place == taggedPosMask {
-				return // the tag is rarely wrong
-			}
+			prefetch.Slice(b[:min(len(b), typicalNode)])
+			return // the tag is rarely wrong
 		}
 	}
 }
