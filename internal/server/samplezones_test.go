@@ -43,7 +43,7 @@ type samples struct {
 	zones     [][]dns.RR // each starts with its SOA
 }
 
-func serveSamples(t *testing.T, limits config.RRL, moreFiles ...string) *samples {
+func serveSamples(t testing.TB, limits config.RRL, moreFiles ...string) *samples {
 	live := world.NewCurrent()
 	s := &samples{live: live}
 	table := sync.OnceValue(func() *geo.Table { return must(geo.Load(geo.Options{Networks: "../../zones/networks.csv"})) })

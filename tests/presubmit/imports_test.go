@@ -20,14 +20,14 @@ var mayImport = map[string][]string{
 
 	// The query path, from the message to the snapshot.
 	"internal/dns/wire":        nil,
-	"internal/dns/zone":        {"dns/wire"},
-	"internal/geo/place":       nil,
+	"internal/dns/zone":        {"base/prefetch", "dns/wire"},
+	"internal/geo/place":       {"base/prefetch"},
 	"internal/health":          nil,
 	"internal/base/paged":      nil,
 	"internal/steer/decision":  nil,
-	"internal/steer":           {"steer/decision", "geo/country", "geo/place", "geo/region", "geo/route", "geo/towns", "health", "base/paged", "dns/steertxt", "dns/wire", "dns/zone", "dns/dnssec"},
+	"internal/steer":           {"steer/decision", "geo/country", "geo/place", "geo/region", "geo/route", "geo/towns", "health", "base/paged", "base/prefetch", "dns/steertxt", "dns/wire", "dns/zone", "dns/dnssec"},
 	"internal/steer/world":     {"dns/wire", "dns/zone", "steer", "health"},
-	"internal/resolver":        {"dns/wire", "dns/zone", "steer/world", "steer", "dns/steertxt", "dns/dnssec"},
+	"internal/resolver":        {"geo/place", "dns/wire", "dns/zone", "steer/world", "steer", "dns/steertxt", "dns/dnssec"},
 	"internal/server":          {"base/limit", "config", "dns/wire", "steer/world", "resolver", "steer", "dns/tsig", "server/cookie", "server/dnstap", "server/rrl", "server/verified", "server/xdp", "base/handover"},
 	"internal/base/handover":   {"base/osfile"},
 	"internal/server/dnstap":   {"base/osfile", "config", "dns/wire"},

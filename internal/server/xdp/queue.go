@@ -187,14 +187,14 @@ func (q *Queue) Flush() {
 	q.tx.producer.Store(q.tx.next)
 	// Without zero copy, each call sends only part of the ring.
 	for taken := q.tx.consumer.Load(); q.Sending() && q.tx.needsWakeup(); {
-		_, _, _ = unix.Syscall6(unix.SYS_SENDTO, uintptr(q.fd), 0, 0, unix.MSG_DONTWAIT, 0, 0)
+		_, _, _ = unix.RawSyscall6(unix.SYS_SENDTO, uintptr(q.fd), 0, 0, unix.MSG_DONTWAIT, 0, 0)
 		before := taken
 		if taken = q.tx.consumer.Load(); taken == before || taken == q.tx.next {
 			break
 		}
 	}
 	if q.fill.needsWakeup() {
-		_, _, _ = unix.Syscall6(unix.SYS_RECVFROM, uintptr(q.fd), 0, 0, unix.MSG_DONTWAIT, 0, 0)
+		_, _, _ = unix.RawSyscall6(unix.SYS_RECVFROM, uintptr(q.fd), 0, 0, unix.MSG_DONTWAIT, 0, 0)
 	}
 }
 
