@@ -81,9 +81,12 @@ func TestManyTargets(t *testing.T) {
 
 // Three servers with uneven traffic together get twice what a site can take.
 func TestOverload(t *testing.T) {
-	const capacity = 200
+	capacity := 40
+	if measuring {
+		capacity = 200
+	}
 	w := newWorld(t, 3)
-	zone := strings.NewReplacer(".0.0/24", ".0.0/24; at=51,0; fleet-capacity=200", ".1.0/24", ".1.0/24; at=48,2").Replace(w.zone())
+	zone := strings.NewReplacer(".0.0/24", fmt.Sprint(".0.0/24; at=51,0; fleet-capacity=", capacity), ".1.0/24", ".1.0/24; at=48,2").Replace(w.zone())
 	zone += fmt.Sprintf("near A %s\nnear A %s\nnear._steer TXT \"v=steer1; policy=nearest; default=s0\"\n", w.node(0), w.node(1))
 	for site := range 3 {
 		w.add(site).serve(zone) // a zone that arrives after startup is measured one interval later
@@ -92,7 +95,8 @@ func TestOverload(t *testing.T) {
 	var clients sync.WaitGroup
 	t.Cleanup(clients.Wait)
 	// No server exceeds the capacity alone.
-	for i, perSecond := range []int{190, 170, 40} {
+	for i, percent := range []int{95, 85, 20} {
+		perSecond := capacity * percent / 100
 		w.servers[i].start()
 		clients.Go(func() {
 			for began, n := time.Now(), 0; t.Context().Err() == nil; n++ {
@@ -100,12 +104,14 @@ func TestOverload(t *testing.T) {
 				m := question("near").SetEdns0(1232, false)
 				subnet := net.IPv4(86, byte(16*i+n>>8%16), byte(n), 0)
 				m.IsEdns0().Option = []dns.EDNS0{&dns.EDNS0_SUBNET{Code: dns.EDNS0SUBNET, Family: 1, SourceNetmask: 24, Address: subnet}}
-				switch got, _ := w.servers[i].exchange(m); got {
-				case w.node(0):
-					admitted[i].Add(1)
-				case w.node(1):
-					diverted[i].Add(1)
-				}
+				clients.Go(func() { // slow responses must not lower the load
+					switch got, _ := w.servers[i].exchange(m); got {
+					case w.node(0):
+						admitted[i].Add(1)
+					case w.node(1):
+						diverted[i].Add(1)
+					}
+				})
 			}
 		})
 	}
@@ -123,7 +129,7 @@ func TestOverload(t *testing.T) {
 	for range 3 {
 		before, elsewhere := total(&admitted), total(&diverted)
 		time.Sleep(10 * time.Second)
-		used := 100 * float64(total(&admitted)-before) / 10 / capacity
+		used := 100 * float64(total(&admitted)-before) / 10 / float64(capacity)
 		if w.Logf("the site gets %.0f %% of its capacity; %d answers a second go elsewhere", used, (total(&diverted)-elsewhere)/10); used < 85 || used > 105 {
 			w.Error("want 85 to 105 %")
 		}
