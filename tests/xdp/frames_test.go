@@ -6,11 +6,15 @@ import (
 	"encoding/binary"
 	"net"
 	"net/netip"
+	"regexp"
 	"slices"
+	"strconv"
 	"syscall"
 	"testing"
 	"time"
 
+	"github.com/cilium/ebpf"
+	"github.com/cilium/ebpf/link"
 	"github.com/miekg/dns"
 	"golang.org/x/sys/unix"
 
@@ -50,22 +54,23 @@ type tap struct {
 
 func (s *server) tap() *tap {
 	w := &tap{server: s}
-	open := func(name string) int {
-		nic, err := net.InterfaceByName(name)
-		must(s.T, err)
-		fd, err := unix.Socket(unix.AF_PACKET, unix.SOCK_RAW|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0)
-		must(s.T, err)
-		s.Cleanup(func() { _ = unix.Close(fd) })
-		must(s.T, unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUFFORCE, 32<<20))
-		must(s.T, unix.Bind(fd, &unix.SockaddrLinklayer{Ifindex: nic.Index, Protocol: binary.NativeEndian.Uint16([]byte{0, unix.ETH_P_ALL})}))
-		return fd
-	}
-	w.outside = open(s.link)
+	w.outside = w.open(s.link)
 	s.site.Within(func() error {
-		w.inside = open("eth0")
+		w.inside = w.open("eth0")
 		return nil
 	})
 	return w
+}
+
+func (w *tap) open(name string) int {
+	nic, err := net.InterfaceByName(name)
+	must(w.T, err)
+	fd, err := unix.Socket(unix.AF_PACKET, unix.SOCK_RAW|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0)
+	must(w.T, err)
+	w.Cleanup(func() { _ = unix.Close(fd) })
+	must(w.T, unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUFFORCE, 32<<20))
+	must(w.T, unix.Bind(fd, &unix.SockaddrLinklayer{Ifindex: nic.Index, Protocol: binary.NativeEndian.Uint16([]byte{0, unix.ETH_P_ALL})}))
+	return fd
 }
 
 // build returns a frame with a new query ID, which is also in the name.
@@ -159,6 +164,37 @@ func TestWhatIsDiverted(t *testing.T) {
 		if w.answered(f) {
 			t.Errorf("%s was answered over AF_XDP", name)
 		}
+	}
+}
+
+// Bonds and Hyper-V pass their program on to the cards below them. The kernel drops what a card
+// gives to the socket of another interface.
+func TestProgramOnAnotherInterface(t *testing.T) {
+	s := start(t)
+	s.site.IP("link add below up type veth peer name wire", "link set wire up")
+	w := &tap{server: s}
+	s.site.Within(func() error {
+		w.outside, w.inside = w.open("wire"), w.open("below")
+		return nil
+	})
+	id, err := strconv.Atoi(regexp.MustCompile(`prog/xdp id (\d+)`).FindStringSubmatch(s.inside("ip link show eth0"))[1])
+	must(t, err)
+	program, err := ebpf.NewProgramFromID(ebpf.ProgramID(id))
+	must(t, err)
+	defer program.Close()
+	s.site.Within(func() error {
+		below, err := net.InterfaceByName("below")
+		if err != nil {
+			return err
+		}
+		l, err := link.AttachXDP(link.XDPOptions{Program: program, Interface: below.Index})
+		if err == nil {
+			t.Cleanup(func() { _ = l.Close() })
+		}
+		return err
+	})
+	if w.answered(frame{}) {
+		t.Error("the query was answered over AF_XDP")
 	}
 }
 

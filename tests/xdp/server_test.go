@@ -31,6 +31,11 @@ func TestMain(m *testing.M) {
 
 func needsXDP(t *testing.T) {
 	t.Helper()
+	t.Cleanup(func() {
+		if t.Skipped() && os.Getenv("GEODNS_TEST_ROOT") != "" {
+			t.Error("GEODNS_TEST_ROOT is set, so this test must run")
+		}
+	})
 	harness.NeedsNamespaces(t)
 	if users, _ := os.ReadFile("/proc/self/uid_map"); target.Kind != harness.Geodns || !strings.Contains(string(users), "4294967295") {
 		t.Skip("needs geodns, and root outside a user namespace")
@@ -95,11 +100,7 @@ func newServer(t *testing.T) *server {
 	must(t, err)
 	s := &server{T: t, dir: dir, link: fmt.Sprint("out", n), net4: fmt.Sprintf("10.%d.%d.", 1+n/256, n%256), net6: fmt.Sprintf("2001:db8:%d::", n)}
 	s.site = harness.NewSite(t, fmt.Sprintf("10.%d.%d", 128+n/256, n%256), fmt.Sprint("unused", n), "unused")
-	ip := func(line string) { harness.MustRun(t, "ip", strings.Fields(line)...) }
-	ip(fmt.Sprintf("link add %s numtxqueues 2 numrxqueues 2 address %s up type veth peer name eth0 numtxqueues 2 numrxqueues 2 address %s netns %d", s.link, clientMAC, serverMAC, s.site.PID))
-	ip("address add " + s.net4 + "1/24 dev " + s.link)
-	ip("address add " + s.net6 + "1/64 nodad dev " + s.link)
-	s.site.IP("link set eth0 up", "address add "+s.net4+"10/24 dev eth0", "address add "+s.net6+"10/64 nodad dev eth0")
+	s.connect(2)
 
 	must(t, os.Mkdir(filepath.Join(dir, "zones"), 0o755))
 	zone := harness.ZoneText(1, 3)
@@ -117,6 +118,15 @@ func newServer(t *testing.T) *server {
 		_ = os.RemoveAll(dir)
 	})
 	return s
+}
+
+// connect creates the veth. The server's end has two receive queues.
+func (s *server) connect(sendQueues int) {
+	ip := func(line string) { harness.MustRun(s.T, "ip", strings.Fields(line)...) }
+	ip(fmt.Sprintf("link add %s numtxqueues 2 numrxqueues 2 address %s up type veth peer name eth0 numtxqueues %d numrxqueues 2 address %s netns %d", s.link, clientMAC, sendQueues, serverMAC, s.site.PID))
+	ip("address add " + s.net4 + "1/24 dev " + s.link)
+	ip("address add " + s.net6 + "1/64 nodad dev " + s.link)
+	s.site.IP("link set eth0 up", "address add "+s.net4+"10/24 dev eth0", "address add "+s.net6+"10/64 nodad dev eth0")
 }
 
 // start returns a server that is serving over AF_XDP.
@@ -160,10 +170,13 @@ func (s *server) command(args ...string) error {
 	return nil
 }
 
-func (s *server) attached() bool {
-	enter := append(s.site.Enter(), "ip", "link", "show", "eth0")
-	return strings.Contains(harness.MustRun(s.T, enter[0], enter[1:]...), "xdp")
+// inside runs a command in the server's namespace, and returns its output.
+func (s *server) inside(command string) string {
+	words := append(s.site.Enter(), strings.Fields(command)...)
+	return harness.MustRun(s.T, words[0], words[1:]...)
 }
+
+func (s *server) attached() bool { return strings.Contains(s.inside("ip link show eth0"), "xdp") }
 
 // bySockets returns how many datagrams the server has read from UDP sockets.
 func (s *server) bySockets() (n int) {

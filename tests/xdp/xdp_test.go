@@ -1,6 +1,7 @@
 package xdp
 
 import (
+	"bytes"
 	"os"
 	"path/filepath"
 	"strings"
@@ -83,6 +84,38 @@ func TestGenericMode(t *testing.T) {
 	s.expect(true)
 }
 
+// A socket can only send on the queue with its own number.
+func TestFewerSendQueues(t *testing.T) {
+	s := newServer(t)
+	s.site.IP("link del eth0")
+	s.connect(1)
+	s.run(documented...)
+	s.awaitLog(1, "xdp-started")
+	for range 32 { // the source port selects the queue
+		s.ask(s.net4+"10", query("ns1", dns.TypeA))
+	}
+}
+
+func TestQueryLog(t *testing.T) {
+	s := newServer(t)
+	s.write("geodns.yaml", config+xdpKey+"dnstap: {file: queries}")
+	s.run(documented...)
+	s.awaitLog(1, "xdp-started")
+	for label, ip := range map[string]string{"four": s.net4 + "10", "six": s.net6 + "10"} {
+		r, overXDP := s.ask(ip, query(label, dns.TypeA))
+		if !overXDP {
+			t.Errorf("the query to %s went to the kernel", ip)
+		}
+		r.Compress = true
+		response, err := r.Pack()
+		must(t, err)
+		await(t, "the response from "+ip+" in the query log", func() bool {
+			logged, _ := os.ReadFile(filepath.Join(s.dir, "queries"))
+			return bytes.Contains(logged, response)
+		})
+	}
+}
+
 func TestFallsBackToSockets(t *testing.T) {
 	s := newServer(t)
 	s.write("geodns.yaml", config+"xdp: {interfaces: [eth0, eth9, lo]}")
@@ -114,7 +147,7 @@ func TestNothingStaysAttached(t *testing.T) {
 	}
 }
 
-// The new processes have none of the capabilities that AF_XDP needs.
+// The new processes lack CAP_BPF, so they cannot attach a program themselves.
 func TestUpgradeLosesNoQuery(t *testing.T) {
 	s := start(t)
 	s.awaitLog(1, "server-started")

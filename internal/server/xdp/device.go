@@ -114,7 +114,7 @@ func (d *Device) open(name string) error {
 }
 
 func (d *Device) attach(nic *net.Interface, sockets *ebpf.Map) error {
-	p, err := ebpf.NewProgram(&ebpf.ProgramSpec{Name: "geodns", Type: ebpf.XDP, License: "Apache-2.0", Instructions: program(nic.HardwareAddr, d.loopback, d.served, sockets)})
+	p, err := ebpf.NewProgram(&ebpf.ProgramSpec{Name: "geodns", Type: ebpf.XDP, License: "Apache-2.0", Instructions: program(nic, d.loopback, d.served, sockets)})
 	if err != nil {
 		return fmt.Errorf("cannot load the XDP program: %w", err)
 	}

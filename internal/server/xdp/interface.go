@@ -16,7 +16,8 @@ import (
 // flagRXVLAN is ETH_FLAG_RXVLAN in linux/ethtool.h.
 const flagRXVLAN = 1 << 8
 
-// inspect returns an interface and its number of receive queues, or why AF_XDP cannot serve it.
+// inspect returns an interface and its number of queues that can both receive and send, or why AF_XDP
+// cannot serve it.
 func inspect(name string) (nic *net.Interface, queues int, err error) {
 	if nic, err = net.InterfaceByName(name); err != nil {
 		return nil, 0, errors.New("interface not found; correct xdp.interfaces (ip link lists the names), and restart")
@@ -24,12 +25,16 @@ func inspect(name string) (nic *net.Interface, queues int, err error) {
 	if len(nic.HardwareAddr) != 6 {
 		return nil, 0, errors.New("not an Ethernet interface; remove it from xdp.interfaces")
 	}
-	if ethtool(name, unix.ETHTOOL_GFLAGS)[1]&flagRXVLAN != 0 && hasVLANs(os.DirFS("/sys/class/net"), name) {
+	class := os.DirFS("/sys/class/net")
+	if hasType(class, name, "bond") {
+		return nil, 0, errors.New("a bond has no queues of its own; list its cards in xdp.interfaces instead, and restart")
+	}
+	if ethtool(name, unix.ETHTOOL_GFLAGS)[1]&flagRXVLAN != 0 && hasVLANs(class, name) {
 		return nil, 0, fmt.Errorf("the card removes VLAN tags, so responses would have none; run ethtool -K %s rxvlan off, and restart", name)
 	}
-	const rxCount, combinedCount = 5, 8 // in struct ethtool_channels
+	const rxCount, txCount, combinedCount = 5, 6, 8 // in struct ethtool_channels
 	channels := ethtool(name, unix.ETHTOOL_GCHANNELS)
-	return nic, int(max(1, channels[rxCount]+channels[combinedCount])), nil
+	return nic, int(max(1, min(channels[rxCount], channels[txCount])+channels[combinedCount])), nil
 }
 
 // ethtool runs a command that reads up to nine words. They stay zero if the driver lacks it.
@@ -54,11 +59,16 @@ func hasVLANs(class fs.FS, name string) bool {
 	uppers, _ := fs.Glob(class, name+"/upper_*")
 	for _, upper := range uppers {
 		upper = strings.TrimPrefix(path.Base(upper), "upper_")
-		if event, _ := fs.ReadFile(class, upper+"/uevent"); strings.Contains(string(event), "DEVTYPE=vlan\n") || hasVLANs(class, upper) {
+		if hasType(class, upper, "vlan") || hasVLANs(class, upper) {
 			return true
 		}
 	}
 	return false
+}
+
+func hasType(class fs.FS, name, kind string) bool {
+	event, _ := fs.ReadFile(class, name+"/uevent")
+	return strings.Contains(string(event), "DEVTYPE="+kind+"\n")
 }
 
 // routesLoopback reports whether the kernel accepts 127.0.0.0/8 on this particular interface.

@@ -36,7 +36,7 @@ func loaded(v uint16) int32 {
 // program returns the code that gives ordinary queries for the served addresses to the socket of
 // their queue. It leaves everything else to the kernel, including the senders that the kernel might
 // refuse. loopback allows senders in 127.0.0.0/8.
-func program(mac net.HardwareAddr, loopback bool, served, sockets *ebpf.Map) asm.Instructions {
+func program(nic *net.Interface, loopback bool, served, sockets *ebpf.Map) asm.Instructions {
 	const context, at, end, value = asm.R6, asm.R7, asm.R8, asm.R1
 	const key = -24 // on the stack
 	// need passes the packet on if the last of n octets is missing.
@@ -63,7 +63,7 @@ func program(mac net.HardwareAddr, loopback bool, served, sockets *ebpf.Map) asm
 		return code
 	}
 	ours := func(i int16) asm.Instructions {
-		return expect(i, asm.Half, 0xffff, loaded(binary.BigEndian.Uint16(mac[i:])))
+		return expect(i, asm.Half, 0xffff, loaded(binary.BigEndian.Uint16(nic.HardwareAddr[i:])))
 	}
 	refused := int32(127)
 	if loopback {
@@ -72,6 +72,8 @@ func program(mac net.HardwareAddr, loopback bool, served, sockets *ebpf.Map) asm
 	return slices.Concat(asm.Instructions{
 		// struct xdp_md starts with data and data_end.
 		asm.Mov.Reg(context, asm.R1), asm.LoadMem(at, context, 0, asm.Word), asm.LoadMem(end, context, 4, asm.Word),
+		// Hyper-V also runs the program on the card below, where a redirect would drop the packet. This is ingress_ifindex.
+		asm.LoadMem(value, context, 12, asm.Word), asm.JNE.Imm(value, int32(nic.Index), "pass"),
 		asm.Mov.Imm(value, 0), asm.StoreMem(asm.RFP, key, value, asm.DWord), asm.StoreMem(asm.RFP, key+8, value, asm.DWord), asm.StoreMem(asm.RFP, key+16, value, asm.DWord),
 		asm.Mov.Reg(value, at), asm.Add.Imm(value, ethernetLen+vlanLen+maxMTU+1), asm.JLE.Reg(value, end, "pass"),
 	}, need(ethernetLen+vlanLen), ours(0), ours(2), ours(4), asm.Instructions{

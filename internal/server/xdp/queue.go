@@ -21,6 +21,8 @@ const (
 	// MemorySize is the size of a queue's frames, which the kernel locks in memory.
 	MemorySize = Frames * FrameSize
 
+	// sendBatch is how many frames one call sends without zero copy: TX_BATCH_SIZE in net/xdp/xsk.c.
+	sendBatch = 32
 	// bindWait limits the wait for a queue. The kernel frees it some time after its socket is closed.
 	bindWait = 5 * time.Second
 )
@@ -185,16 +187,29 @@ func (q *Queue) Flush() {
 	q.rx.consumer.Store(q.rx.next)
 	q.fill.producer.Store(q.fill.next)
 	q.tx.producer.Store(q.tx.next)
-	// Without zero copy, each call sends only part of the ring.
-	for taken := q.tx.consumer.Load(); q.Sending() && q.tx.needsWakeup(); {
-		_, _, _ = unix.RawSyscall6(unix.SYS_SENDTO, uintptr(q.fd), 0, 0, unix.MSG_DONTWAIT, 0, 0)
-		before := taken
-		if taken = q.tx.consumer.Load(); taken == before || taken == q.tx.next {
-			break
-		}
+	if q.Sending() && q.tx.needsWakeup() {
+		transmit(int(q.tx.next-q.tx.consumer.Load()), func() unix.Errno {
+			_, _, errno := unix.RawSyscall6(unix.SYS_SENDTO, uintptr(q.fd), 0, 0, unix.MSG_DONTWAIT, 0, 0)
+			return errno
+		})
 	}
 	if q.fill.needsWakeup() {
 		_, _, _ = unix.RawSyscall6(unix.SYS_RECVFROM, uintptr(q.fd), 0, 0, unix.MSG_DONTWAIT, 0, 0)
+	}
+}
+
+// transmit calls sendto often enough for a number of frames. It goes by the errors, because older
+// kernels do not advance the ring's index after each call.
+func transmit(frames int, sendto func() unix.Errno) {
+	for more := true; more; more = frames > 0 {
+		switch sendto() {
+		case unix.EAGAIN: // a batch was sent, or the interface is full
+			frames -= sendBatch
+		case unix.EBUSY: // the driver dropped a frame
+			frames--
+		default:
+			return
+		}
 	}
 }
 
