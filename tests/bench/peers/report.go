@@ -32,21 +32,24 @@ func ratio(results []*result, r *result) string {
 	return fmt.Sprintf("%.2f of %s", median(r.rates)/median(base.rates), base.server)
 }
 
+// overloaded reports whether the server was the limit in most measurements.
+func (r *result) overloaded() bool { return 2*r.saturated > len(r.rates) }
+
 func printTable(out io.Writer, results []*result) {
 	fmt.Fprintf(out, "Medians of %d measurements, under overload.\n\n", len(results[0].rates))
-	fmt.Fprintf(out, "%-8s  %-10s  %9s  %-13s  %4s  %s\n", "workload", "server", "answers/s", "ratio", "MiB", "delay")
+	fmt.Fprintf(out, "%-8s  %-10s  %9s  %-13s  %6s  %4s  %s\n", "workload", "server", "answers/s", "ratio", "octets", "MiB", "delay")
 	for _, r := range results {
 		note := ""
-		if 2*r.saturated <= len(r.rates) {
+		if !r.overloaded() {
 			note = "  (not overloaded: the generator is the limit)"
 		}
-		fmt.Fprintf(out, "%-8s  %-10s  %9.0f  %-13s  %4.0f  %.2f ms%s\n", r.workload, r.server, median(r.rates), ratio(results, r), median(r.mibs), median(r.delays), note)
+		fmt.Fprintf(out, "%-8s  %-10s  %9.0f  %-13s  %6d  %4.0f  %.2f ms%s\n", r.workload, r.server, median(r.rates), ratio(results, r), r.octets, median(r.mibs), median(r.delays), note)
 	}
 }
 
 // plot returns an SVG bar chart of the rates, grouped by workload.
 func plot(results []*result) []byte {
-	const width, left, longest, row, gap = 720, 170, 370, 20, 14
+	const width, left, longest, row, gap = 760, 170, 370, 20, 14
 	var fastest float64
 	for _, r := range results {
 		fastest = max(fastest, median(r.rates))
@@ -63,6 +66,9 @@ func plot(results []*result) []byte {
 			colour = "#aab0b6"
 		}
 		label, length := fmt.Sprintf("%.0fk", median(r.rates)/1000), int(longest*median(r.rates)/fastest)
+		if !r.overloaded() {
+			label = "at least " + label
+		}
 		if text := ratio(results, r); text != "" {
 			label += ", " + text
 		}
