@@ -39,6 +39,7 @@ type result struct {
 	server, workload    string
 	rates, delays, mibs []float64
 	saturated           int // slices in which the server could not keep up
+	octets              int // the mean size of a response
 }
 
 func main() {
@@ -90,7 +91,7 @@ func run(ctx context.Context, o options) (err error) {
 	if o.geodns, err = filepath.Abs(o.geodns); err != nil {
 		return err
 	}
-	b := &bench{options: o}
+	b := &bench{options: o, samples: map[string]*sample{}}
 	if b.dir, err = os.MkdirTemp("", "peers"); err != nil {
 		return err
 	}
@@ -120,6 +121,7 @@ type bench struct {
 	dir            string
 	client, server *place
 	generator      *generator
+	samples        map[string]*sample // by workload
 }
 
 // measure starts a server, overloads it and stops it.
@@ -150,6 +152,9 @@ func (b *bench) measure(ctx context.Context, r *result) (err error) {
 	p.settle(ctx)
 	// Knot pins itself to CPU 0 when it starts.
 	if err := p.pin(b.server.cpu); err != nil {
+		return err
+	}
+	if err := b.check(r, queries); err != nil {
 		return err
 	}
 	load(b.rate, slice) // warms caches, and lets a server adapt to the overload

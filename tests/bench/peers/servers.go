@@ -75,11 +75,13 @@ func gdnsdSetup(dir, workload, zone string) setup {
 }
 
 func nsdSetup(dir, zone string) setup {
-	// NSD drops responses over its rate limit, so the limit is off.
+	// NSD drops responses over its rate limit, so the limit is off. By default, it would also add name
+	// servers to each answer, and so send at least twice as much as the others.
 	config := fmt.Sprintf(`server:
   ip-address: %s
   server-count: 1
   rrl-ratelimit: 0
+  minimal-responses: yes
   username: ""
   database: ""
   pidfile: ""
