@@ -38,12 +38,7 @@ func TestBlindPrimary(t *testing.T) {
 	primary := w.servers[0]
 	w.steady("a blind primary", "db", w.node(1), func() {
 		w.firewall()
-		w.await("the failover is at its first step", func() error {
-			if primary.expect("db", w.node(1)) == nil {
-				return nil
-			}
-			return primary.run("failback", "db."+origin)
-		})
+		w.awaitFirstStep(primary)
 	}, func() {
 		began := w.firewall(w.blind(0, 1))
 		w.figure("the blind primary is overruled", w.awaitOverruled(primary, 1).Sub(began), deadline)
