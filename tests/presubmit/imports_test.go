@@ -229,6 +229,9 @@ func reaches(all map[string]*pkg, from string, rules, direct []string) []string 
 			if _, seen := came[path]; seen {
 				continue
 			}
+			if queue[0] == module+"internal/base/prefetch" && path == "unsafe" {
+				continue // it only passes addresses to a CPU hint, and neither reads nor writes them
+			}
 			came[path] = queue[0]
 			bad := func(rule string) bool { return matches(rule, path) }
 			if slices.ContainsFunc(rules, bad) || p.ours() && slices.ContainsFunc(direct, bad) {
