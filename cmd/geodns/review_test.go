@@ -103,6 +103,20 @@ func reviewed(t *testing.T, line string, code int, patterns ...string) (stdout s
 	return out.String()
 }
 
+// checkLines runs the expectations in dir. lines holds each of them, and why it fails.
+func checkLines(t *testing.T, dir string, lines [][2]string) (r testReport) {
+	t.Helper()
+	if err := json.Unmarshal([]byte(reviewed(t, "test -o json "+dir, exitFailure)), &r); err != nil || len(r.Results) != len(lines) {
+		t.Fatalf("got %d results, %v", len(r.Results), err)
+	}
+	for i, got := range r.Results {
+		if want := lines[i][1]; got.Line != i+1 || !strings.Contains(got.Why, want) || (want == "") != (got.Status == "passed") {
+			t.Errorf("%s: %s %q, want %q", got.Text, got.Status, got.Why, want)
+		}
+	}
+	return r
+}
+
 func TestExpectations(t *testing.T) {
 	lines := [][2]string{ // a line, and why it fails
 		{"EU www A gets fra", ""},
@@ -135,15 +149,7 @@ func TestExpectations(t *testing.T) {
 		text += line[0] + "\n"
 	}
 	dir := reviewDir(t, "zones/a.example.expect", text)
-	var r testReport
-	if err := json.Unmarshal([]byte(reviewed(t, "test -o json "+dir, exitFailure)), &r); err != nil || len(r.Results) != len(lines) {
-		t.Fatalf("got %d results, %v", len(r.Results), err)
-	}
-	for i, got := range r.Results {
-		if want := lines[i][1]; got.Line != i+1 || !strings.Contains(got.Why, want) || (want == "") != (got.Status == "passed") {
-			t.Errorf("%s: %s %q, want %q", got.Text, got.Status, got.Why, want)
-		}
-	}
+	r := checkLines(t, dir, lines)
 	reviewed(t, "test --config "+dir+"/geodns.yaml", exitFailure, `a.example.expect:4: failed: EU www A down=any only fra\n`, `simulated by down=fra`, `13 passed, 11 failed, 0 skipped\n$`)
 	var junit struct {
 		Suite junitSuite `xml:"testsuite"`
@@ -163,6 +169,55 @@ m._map TXT "v=map1; order=fra,nyc,syd; country=PL"
 `
 	dir := reviewDir(t, "zones/a.example.zone", zone, "zones/a.example.expect", "EU www A down=fra,nyc only tyo\n")
 	reviewed(t, "test "+dir, exitFailure, `\n  PL down=fra,nyc got syd: syd is not expected\n\n`)
+}
+
+// A line with never must not pass only because it cannot recognise what it forbids.
+func TestNeverCanFail(t *testing.T) {
+	zone := reviewZone + `www2._node TXT "v=node1; addr=198.51.100.1"
+cdn._node TXT "v=node1; target=cdn.example.net."
+shop CNAME cdn.example.net.
+shop._steer TXT "v=steer1; pool=cdn"
+shop2 CNAME cdn.example.net.
+plain A 198.51.100.1
+plain MX 10 mx2
+sub NS ns.example.net.
+out CNAME out.b.example.
+out._steer TXT "v=steer1; policy=nearest; cname=nyc:out.b.example."
+over CNAME out.b.example.
+`
+	lines := [][2]string{
+		{"DE www A never 203.0.113.1O", "203.0.113.1O is not a site"},
+		{"DE www AAAA never fra", "has no records of this type"},
+		{"DE x.sub A never fra", "is delegated"},
+		{"DE ftp CNAME never fra", "test A or AAAA"},
+		{"DE plain MX never nyc", "test A or AAAA"},
+		{"DE plain A never www2", "www2 must not be answered"},
+		{"DE shop2 A never cdn", "cdn must not be answered"},
+		{"DE over A never nyc", "nyc must not be answered"},
+		{"DE over A never fra", ""},
+		{"DE ftp CNAME never rare", ""},
+		{"DE www A never 192.0.2.99 retired.example.net NODATA", ""},
+	}
+	text := ""
+	for _, line := range lines {
+		text += line[0] + "\n"
+	}
+	dir := reviewDir(t, "zones/a.example.zone", zone, "zones/b.example.zone", harness.ZoneText(1, 3)+"out A 198.51.100.7\n", "zones/a.example.expect", text)
+	checkLines(t, dir, lines)
+}
+
+// Recorded answers notice the loss of an only=yes, which no single failure shows.
+func TestRecordOnlyYes(t *testing.T) {
+	dir := reviewDir(t, "zones/a.example.zone", strings.Replace(reviewZone, "order=fra,nyc", "order=fra,nyc; only=yes", 1))
+	reviewed(t, "test --record "+dir, exitOK)
+	reviewed(t, "test "+dir, exitOK)
+	writeTree(t, dir, "zones/a.example.zone", reviewZone)
+	reviewed(t, "test "+dir, exitFailure, "DE, FR, PL down=fra,nyc got tyo")
+}
+
+func TestServerWithOnlySkippedLines(t *testing.T) {
+	dir := reviewDir(t, "zones/a.example.expect", "EU www A down=fra gets nyc\n")
+	reviewed(t, fmt.Sprintf("test --server %s %s", harness.FreePort(t), dir), exitFailure, "nothing was tested")
 }
 
 func TestExpectationFiles(t *testing.T) {

@@ -91,6 +91,9 @@ func (f *testFlags) run(cmd *cobra.Command, args []string) error {
 		return err
 	}
 	r := testReport{countResults(results, review.Passed), countResults(results, review.Failed), countResults(results, review.Skipped), results}
+	if r.Skipped == len(results) {
+		return errors.New("nothing was tested: --server skips lines with down= or drained=; add a line without them, or omit --server")
+	}
 	switch f.output {
 	case "json":
 		err = encode(out, r)

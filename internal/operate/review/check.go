@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -61,11 +62,12 @@ type Tester struct {
 	m       *Model
 	chooser *steer.Chooser
 	cells   []*client
+	limits  map[*steer.Ranking][]string // caches limitsOf
 }
 
 // NewTester returns a Tester for the zones of m.
 func NewTester(m *Model) *Tester {
-	return &Tester{m: m, chooser: steer.NewChooser(), cells: cells(m, m)}
+	return &Tester{m: m, chooser: steer.NewChooser(), cells: cells(m, m), limits: map[*steer.Ranking][]string{}}
 }
 
 // Test checks the expectations in data for the zone with the given apex. It fails if a line is
@@ -109,7 +111,7 @@ func (t *Tester) check(x *expectation, apex []byte, r *Result) error {
 	if err != nil {
 		return err
 	}
-	p := newPopulation(clients, t.chooser, t.m)
+	p, named := newPopulation(clients, t.chooser, t.m), unitsNamed(words, zones)
 	for _, o := range outages {
 		groups, answers := survey(p, func(g *group) answer { return t.m.ask(x.question, g.clients[0], o) })
 		for i, g := range groups {
@@ -118,7 +120,8 @@ func (t *Tester) check(x *expectation, apex []byte, r *Result) error {
 				if t.Server != nil {
 					got = t.Server.ask(t.m, x.question, c)
 				}
-				if problem := judge(x, words, got, answers[i]); problem != "" {
+				got = named.recognise(got)
+				if problem := cmp.Or(judge(x, words, got, answers[i]), vacuous(x, named, got)); problem != "" {
 					t.fail(r, x, c, o, Failure{Subnet: c.prefix.String(), Outage: o.String(), Got: got.String(), Problem: problem})
 				}
 			}
@@ -159,9 +162,6 @@ func (t *Tester) fail(r *Result, x *expectation, c *client, o outage, f Failure)
 // judge returns how an answer breaks an expectation, or "". words holds the spellings of each of its
 // words. A record that the files return only sometimes need not be in a server's answer.
 func judge(x *expectation, words [][]string, got, files answer) string {
-	if x.verb == never && got.is(nxDomain, refused) {
-		return "the name does not exist; check its spelling, or expect NXDOMAIN with gets"
-	}
 	called := func(r *record, spellings []string) bool {
 		return slices.ContainsFunc(spellings, func(s string) bool { return slices.Contains(r.words, s) })
 	}
@@ -181,6 +181,73 @@ func judge(x *expectation, words [][]string, got, files answer) string {
 		}
 	}
 	return ""
+}
+
+// vacuous returns why an answer could not have broken a line with never, or "".
+func vacuous(x *expectation, named units, got answer) string {
+	switch {
+	case x.verb != never:
+	case got.is(nxDomain, refused):
+		return "the name does not exist; check its spelling, or expect NXDOMAIN with gets"
+	case got.steered:
+	case got.is(noData):
+		return "the name has no records of this type; check the type, or expect NODATA with gets"
+	case got.is(referral):
+		return "the name is delegated; test it in its own zone, or expect REFERRAL with gets"
+	case x.typ != wire.TypeA && x.typ != wire.TypeAAAA && (named.programs != nil || named.nodes != nil):
+		return "these records are not steered, so they belong to no site or node; test A or AAAA, or list hosts"
+	}
+	return ""
+}
+
+// units holds the nodes that a line names, and the programs of the sites that it names.
+type units struct {
+	programs []*steer.Program
+	nodes    []*steer.Node
+}
+
+func unitsNamed(words [][]string, zones []*world.Served) (u units) {
+	names := slices.Concat(words...)
+	for _, z := range zones {
+		p := z.Program()
+		if p == nil {
+			continue
+		}
+		if slices.ContainsFunc(p.Sites, func(s steer.Site) bool { return slices.Contains(names, s.Name) }) {
+			u.programs = append(u.programs, p)
+		}
+		for i := range p.Nodes {
+			if slices.Contains(names, p.Nodes[i].Name) {
+				u.nodes = append(u.nodes, &p.Nodes[i])
+			}
+		}
+	}
+	return u
+}
+
+// recognise adds the named sites and nodes to the words of the records that no policy assigned to one,
+// such as those of a name without steering, or of an alias target in another zone.
+func (u units) recognise(a answer) answer {
+	a.records = slices.Clone(a.records)
+	for i := range a.records {
+		r := &a.records[i]
+		addr, _ := netip.ParseAddr(r.data)
+		r.words = slices.Clip(r.words)
+		for _, p := range u.programs {
+			if r.site != "" {
+				break
+			}
+			if site := p.SiteAt(addr); site >= 0 {
+				r.words = append(r.words, p.Sites[site].Name)
+			}
+		}
+		for _, n := range u.nodes {
+			if r.node == "" && (slices.Contains(n.Addrs, addr) || n.Addrs == nil && slices.Contains(r.words, n.Target.String())) {
+				r.words = append(r.words, n.Name)
+			}
+		}
+	}
+	return a
 }
 
 // clients returns the clients that a line selects.
@@ -227,6 +294,10 @@ func (t *Tester) declared(name string, zones []*world.Served) bool {
 	})
 }
 
+// hostPattern matches a host in another zone. No top-level domain begins with a digit, so a mistyped
+// address does not match.
+var hostPattern = regexp.MustCompile(`\.[a-zA-Z][^.]*\.?$`)
+
 // meanings returns, for each word, the spellings by which a record matches it.
 func (t *Tester) meanings(words []string, apex []byte, zones []*world.Served) (list [][]string, err error) {
 	for _, word := range words {
@@ -245,7 +316,7 @@ func (t *Tester) meanings(words []string, apex []byte, zones []*world.Served) (l
 			list = append(list, []string{upper})
 		case notName == nil && t.exists(name):
 			list = append(list, []string{wire.NameString(name)})
-		case notName == nil && strings.Contains(word, ".") && strings.Trim(word, "0123456789./") != "":
+		case notName == nil && hostPattern.MatchString(word):
 			name, _ = zonefile.ParseNameLower(word, []byte{0})
 			list = append(list, []string{wire.NameString(name)})
 		default:

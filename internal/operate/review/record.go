@@ -8,7 +8,9 @@ import (
 	"slices"
 	"strings"
 
+	"geodns/internal/dns/steertxt"
 	"geodns/internal/dns/wire"
+	"geodns/internal/steer"
 )
 
 // marker begins the part of a file that Record replaces.
@@ -37,12 +39,42 @@ func (t *Tester) Record(old, apex []byte) []byte {
 		usual, units := t.claims(everyone, q, outage{})
 		b.WriteString("\n")
 		writeClaims(&b, asked, usual, nil)
-		for _, down := range units {
+		limits := t.limitsOf(q)
+		for _, down := range distinct(append(units, limits...)) {
 			during, _ := t.claims(everyone, q, outage{down: down})
-			writeClaims(&b, asked+" down="+down, during, usual)
+			if slices.Contains(limits, down) {
+				writeClaims(&b, asked+" down="+down, during, nil) // an unchanged answer is what only=yes promises
+			} else {
+				writeClaims(&b, asked+" down="+down, during, usual)
+			}
 		}
 	}
 	return b.Bytes()
+}
+
+// limitsOf returns the sites of each only=yes in the map of a question's policy, as values for down=.
+func (t *Tester) limitsOf(q question) (list []string) {
+	p, rules := t.m.world.Rules([]byte(q.name))
+	for _, r := range rules {
+		k := steer.RankingOf(r)
+		if k == nil || !r.Steers(q.typ) {
+			continue
+		}
+		if _, known := t.limits[k]; !known {
+			var sets []string
+			for _, m := range steer.MapRecords(r) {
+				if m.Only {
+					sites := slices.DeleteFunc(steertxt.Parts(strings.Join(m.Order, "+")), func(name string) bool {
+						return !slices.ContainsFunc(p.Sites, func(s steer.Site) bool { return s.Name == name })
+					})
+					sets = append(sets, strings.Join(distinct(sites), ","))
+				}
+			}
+			t.limits[k] = distinct(sets)
+		}
+		list = append(list, t.limits[k]...)
+	}
+	return list
 }
 
 // claim is what holds for all clients of a country or a network.
