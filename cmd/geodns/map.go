@@ -56,7 +56,7 @@ With --config it starts from today's steering, and changes it only for a clear g
 
 // siteLogs parses SITE=FILE arguments.
 func siteLogs(args []string) (map[string][]string, error) {
-	logs := map[string][]string{}
+	logs, owners := map[string][]string{}, map[string]string{}
 	for _, arg := range args {
 		site, pattern, _ := strings.Cut(arg, "=")
 		m, problems := steertxt.ParseMap([]byte("v=map1; order="+site), steertxt.Origin{})
@@ -67,7 +67,15 @@ func siteLogs(args []string) (map[string][]string, error) {
 		if len(files) == 0 {
 			files = []string{pattern}
 		}
-		logs[site] = append(logs[site], files...)
+		for _, file := range files {
+			switch other := owners[filepath.Clean(file)]; other {
+			case "":
+				owners[filepath.Clean(file)], logs[site] = site, append(logs[site], file)
+			case site: // patterns may overlap
+			default:
+				return nil, fmt.Errorf("%s is given for both %s and %s; each site needs its own log", file, other, site)
+			}
+		}
 	}
 	if len(logs) < 2 {
 		return nil, errors.New("specify the logs of at least two sites, such as lon=lon.log nyc=nyc.log")

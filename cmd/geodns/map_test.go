@@ -210,6 +210,19 @@ func TestLearnFromKnownLatencies(t *testing.T) {
 	}
 }
 
+// With several policies, the error is about the one that comes closest to having the logs' sites.
+func TestLearnNamesTheCause(t *testing.T) {
+	dir := reviewDir(t, "a", "", "b", "", "zones/a.example.zone", reviewZone+`zzz A 192.0.2.3
+zzz._steer TXT "v=steer1; policy=nearest"
+aaa A 192.0.2.3
+aaa._steer TXT "v=steer1; policy=nearest"
+`)
+	line := fmt.Sprintf("map learn --config %s/geodns.yaml nyc=%[1]s/a ", dir)
+	reviewed(t, line+"tyo="+dir+"/b", exitFailure, "add --within m")
+	reviewed(t, line+"toy="+dir+"/b", exitFailure, `www.a.example. has no site "toy"`)
+	reviewed(t, line+"tyo="+dir+"/[ab]", exitUsage, "/a is given for both nyc and tyo")
+}
+
 func TestLearnWithin(t *testing.T) {
 	r := rand.New(rand.NewPCG(7, 1))
 	networks := simulate(t, r, 600)

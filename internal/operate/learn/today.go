@@ -42,6 +42,7 @@ func Find(w *world.World, name []byte, within string, sites []string) (*Today, e
 	if within != "" {
 		why = fmt.Sprintf("no valid policy uses map %q; correct --within, or check the zones with geodns check", within)
 	}
+	closest := len(sites) + 1 // how many sites the policy that why is about lacks
 	for z := range w.Zones.Each {
 		p := z.Program()
 		if p == nil {
@@ -53,13 +54,15 @@ func Find(w *world.World, name []byte, within string, sites []string) (*Today, e
 			}
 			owner := slices.Concat(r.Owner, z.Apex())
 			t := &Today{Name: wire.NameString(owner), within: within, program: p, rule: r}
-			lacks := slices.IndexFunc(sites, func(site string) bool { return !t.has(site) })
+			lacks := slices.DeleteFunc(slices.Clone(sites), t.has)
 			switch {
 			case name != nil && !wire.EqualFold(name, owner):
+			case len(lacks) > 0:
+				if len(lacks) < closest {
+					closest, why = len(lacks), fmt.Sprintf("%s has no site %q; name each log after its _site record", t.Name, lacks[0])
+				}
 			case within == "" && r.Spec.Map != "" && r.Spec.Map != label:
-				why = fmt.Sprintf("%s uses map %q; add --within %[2]s to keep its rules", t.Name, r.Spec.Map)
-			case lacks >= 0:
-				why = fmt.Sprintf("%s has no site %q; name each log after its _site record", t.Name, sites[lacks])
+				closest, why = 0, fmt.Sprintf("%s uses map %q; add --within %[2]s to keep its rules", t.Name, r.Spec.Map)
 			default:
 				found = append(found, t)
 			}
