@@ -127,5 +127,9 @@ func (vs *Commands) zoneFile(name string) (*zone.Zone, error) {
 			return r.Zone, nil
 		}
 	}
+	if f := vs.Dir.StateOf(name).First; err == nil && f.Message != "" {
+		// geodns check does not see every cause, such as a missing DNSSEC key.
+		return nil, f
+	}
 	return nil, errors.Join(fmt.Errorf("%s has errors: run geodns check for details", file), err)
 }
