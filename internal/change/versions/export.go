@@ -132,8 +132,8 @@ func ownersOf(z *zone.Zone, which exportFilter) (owners [][]byte, ttl uint32) {
 	return owners, ttl
 }
 
-// includes matches the $INCLUDE directive (RFC 1035 5.1).
-var includes = regexp.MustCompile(`(?im)^\$INCLUDE\b`)
+// includes matches the $INCLUDE directive (RFC 1035 5.1), also after a byte order mark.
+var includes = regexp.MustCompile(`(?im)^\x{feff}?\$INCLUDE\b`)
 
 // WriteZone exports a zone to its own file. It first loads pending edits so that they are not lost,
 // and afterwards reloads the file to confirm that it yields the same zone.

@@ -17,9 +17,10 @@ import (
 // for a temporary file.
 func TestExportToForeignFile(t *testing.T) {
 	const owner, server = 1234, 1235
-	dir := t.TempDir()
+	t.Chdir(t.TempDir()) // other users may have no access to the directories above it
+	const dir = "zones"
 	path, old := filepath.Join(dir, "a.zone"), []byte("old\n")
-	if err := errors.Join(os.WriteFile(path, old, 0o644), os.Chmod(path, 0o644), os.Chmod(filepath.Dir(dir), 0o755)); err != nil {
+	if err := errors.Join(os.Chmod(".", 0o755), os.Mkdir(dir, 0o755), os.WriteFile(path, old, 0o644), os.Chmod(path, 0o644)); err != nil {
 		t.Fatal(err)
 	}
 	if err := os.Chown(path, owner, owner); err != nil {
@@ -38,11 +39,7 @@ func TestExportToForeignFile(t *testing.T) {
 			}
 			result <- errors.Join(err, unix.Setfsuid(os.Geteuid()))
 		}()
-		err := <-result
-		if pe := new(os.PathError); errors.As(err, &pe) && pe.Op == "lstat" {
-			t.Skip("other users can't reach the temporary directory")
-		}
-		if err == nil || !strings.Contains(err.Error(), want) {
+		if err := <-result; err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("the error is %v, want %q", err, want)
 		}
 		if files, _ := os.ReadDir(dir); len(files) != 1 {
@@ -66,5 +63,18 @@ func TestEditedFileIsKept(t *testing.T) {
 	}
 	if text, _ := os.ReadFile(path); !bytes.Equal(text, edited) {
 		t.Error("the edit is gone")
+	}
+}
+
+// Regression: after a byte order mark, an $INCLUDE was reported as an edit in progress.
+func TestIncludesAreKept(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "a.zone")
+	for _, text := range []string{"$INCLUDE b\n", "; a\r\n$include b\r\n", "\ufeff$INCLUDE b\n"} {
+		if err := os.WriteFile(path, []byte(text), 0o644); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := replaceFile(path, xxhash.Sum64String(text+"included\n"), []byte("new\n")); err == nil || !strings.Contains(err.Error(), "$INCLUDE") {
+			t.Errorf("%q: %v", text, err)
+		}
 	}
 }
