@@ -14,6 +14,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -359,8 +360,8 @@ func TestFirstSigningInTheBackground(t *testing.T) {
 			t.Fatal(err)
 		}
 		synctest.Wait()
-		if err := s.update("v"); err != nil || !s.Signer.Status(example).Pending {
-			t.Fatalf("%v, %+v", err, s.Signer.Status(example))
+		if err := s.update("v"); err != nil || !slow.called.Load() {
+			t.Fatalf("%v; signing has begun: %v", err, slow.called.Load())
 		}
 		s.expect(false, "duv")
 		close(slow.release)
@@ -371,10 +372,12 @@ func TestFirstSigningInTheBackground(t *testing.T) {
 
 type heldSigner struct {
 	crypto.Signer
+	called  atomic.Bool
 	release chan struct{}
 }
 
 func (h *heldSigner) Sign(r io.Reader, digest []byte, o crypto.SignerOpts) ([]byte, error) {
+	h.called.Store(true)
 	<-h.release
 	return h.Signer.Sign(r, digest, o)
 }
