@@ -1,6 +1,7 @@
 package publish
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -301,8 +302,6 @@ type SigningStatus struct {
 	dnssec.Survey
 	// Err is why signing waits, or nil.
 	Err error
-	// Pending is true while the zone is first signed in the background.
-	Pending bool
 }
 
 // Status returns the state of a local or secondary zone.
@@ -313,9 +312,7 @@ func (s *Signer) Status(apex []byte) (st SigningStatus) {
 		x = *state
 	}
 	s.mu.Unlock()
-	if st.Err, st.Pending = x.blocked, x.pending; st.Err == nil {
-		st.Err = x.failed
-	}
+	st.Err = cmp.Or(x.blocked, x.failed)
 	z := s.p.Serving(apex)
 	if z == nil || !z.Signed() {
 		return st
