@@ -2,6 +2,7 @@ package monitor
 
 import (
 	"context"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -11,20 +12,38 @@ import (
 	"geodns/internal/health/probe"
 )
 
+// database is a server whose role and state a test sets.
+type database struct {
+	mu   sync.Mutex
+	role steertxt.Role
+	dead bool
+}
+
+func (d *database) set(role steertxt.Role, dead bool) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.role, d.dead = role, dead
+}
+
+// install makes d answer all probes.
+func (d *database) install(_ *bench, o *options) {
+	o.Probe = func(context.Context, Key, *steertxt.Check) probe.Result {
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		if d.dead {
+			return probe.Result{Reason: "refused", Weight: -1}
+		}
+		return probe.Result{OK: d.role == steertxt.RoleWritable, Role: d.role, Reason: "logged in", Weight: -1}
+	}
+}
+
 // Regression: repeated role swaps counted as flapping, so the writer's name pointed to a read-only
 // database for 32 successful probes.
 func TestRolesAreNotDamped(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const writer = "v=check1; type=mysql; port=80; use=db; role=writable; every=1s; timeout=500ms; fall=3; rise=2"
-		role, dead := steertxt.RoleWritable, false
-		b := run(t, nil, func(_ *bench, o *options) {
-			o.Probe = func(context.Context, Key, *steertxt.Check) probe.Result {
-				if dead {
-					return probe.Result{Reason: "refused", Weight: -1}
-				}
-				return probe.Result{OK: role == steertxt.RoleWritable, Role: role, Reason: "logged in", Weight: -1}
-			}
-		})
+		db := &database{role: steertxt.RoleWritable}
+		b := run(t, nil, db.install)
 		slots := b.m.Bind(program(t, writer, addr(1)), nil)
 		b.serve()
 		want := func(when string, s health.State) {
@@ -36,21 +55,21 @@ func TestRolesAreNotDamped(t *testing.T) {
 		sleep(10 * time.Second)
 		for range 6 {
 			want("writable,", health.Up)
-			role = steertxt.RoleReplica
+			db.set(steertxt.RoleReplica, false)
 			sleep(1100 * time.Millisecond)
 			want("a probe after it became read-only,", health.Down)
-			role = steertxt.RoleWritable
+			db.set(steertxt.RoleWritable, false)
 			sleep(1100 * time.Millisecond)
 		}
 		want("writable again,", health.Up)
 		// A database that stops responding must meet the rise threshold, whichever role it returns
 		// in.
-		dead = true
+		db.set(steertxt.RoleWritable, true)
 		sleep(4 * time.Second)
 		want("dead,", health.Down)
-		dead, role = false, steertxt.RoleReplica
+		db.set(steertxt.RoleReplica, false)
 		sleep(1100 * time.Millisecond)
-		role = steertxt.RoleWritable
+		db.set(steertxt.RoleWritable, false)
 		want("back as a replica,", health.Down)
 		sleep(10 * time.Second)
 		want("promoted,", health.Up)
@@ -62,18 +81,10 @@ func TestRolesAreNotDamped(t *testing.T) {
 func TestRolesOutliveProcess(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const writer = "v=check1; type=mysql; port=80; use=db; role=writable; every=1s; timeout=500ms; fall=3; rise=5"
-		role, dead := steertxt.RoleReplica, false
-		with := func(_ *bench, o *options) {
-			o.Probe = func(context.Context, Key, *steertxt.Check) probe.Result {
-				if dead {
-					return probe.Result{Reason: "refused", Weight: -1}
-				}
-				return probe.Result{OK: role == steertxt.RoleWritable, Role: role, Reason: "logged in", Weight: -1}
-			}
-		}
-		for _, dead = range []bool{false, true} {
-			role = steertxt.RoleReplica
-			b := run(t, nil, with)
+		db := &database{}
+		for _, dead := range []bool{false, true} {
+			db.set(steertxt.RoleReplica, dead)
+			b := run(t, nil, db.install)
 			b.m.Bind(program(t, writer, addr(1)), nil)
 			b.serve()
 			sleep(10 * time.Second)
@@ -82,15 +93,14 @@ func TestRolesOutliveProcess(t *testing.T) {
 				x := &k.Target // keep only the fields that the store saves
 				kept = append(kept, SavedVerdict{Key: k.Key, Target: health.Target{State: x.State, Fails: x.Fails, Successes: x.Successes, Since: x.Since, Seen: x.Seen, Turned: x.Turned, Damping: x.Damping}})
 			}
-			was := dead
-			role, dead = steertxt.RoleWritable, false
-			b = run(t, nil, with)
+			db.set(steertxt.RoleWritable, false)
+			b = run(t, nil, db.install)
 			b.m.Restore(kept)
 			slots := b.m.Bind(program(t, writer, addr(1)), nil)
 			b.serve()
 			sleep(100 * time.Millisecond)
-			if up := b.m.Verdicts().State(slots[0]) == health.Up; up == was {
-				t.Errorf("dead before: %t; up at the first answer: %t", was, up)
+			if up := b.m.Verdicts().State(slots[0]) == health.Up; up == dead {
+				t.Errorf("dead before: %t; up at the first answer: %t", dead, up)
 			}
 		}
 	})
