@@ -58,14 +58,40 @@ func fleetSection(f *Fleet) field {
 func fleetPeer(r *reader, key string, n ast.Node) (string, bool) {
 	if s, ok := n.(*ast.StringNode); ok {
 		host, port, _ := net.SplitHostPort(s.Value)
-		number, err := strconv.ParseUint(port, 10, 16)
-		_, valid := dns.IsDomainName(host)
-		if valid && err == nil && number > 0 && strings.Trim(host, "0123456789.*") != "" && !strings.ContainsAny(host, ":/ ") {
+		if number, err := strconv.ParseUint(port, 10, 16); isPeerName(host) && err == nil && number > 0 {
 			return s.Value, true
+		}
+		if isPeerName(s.Value) {
+			r.fail(key, n, "%s has no port; use %s:%d", quote(s.Value), s.Value, fleetPort)
+			return "", false
 		}
 	}
 	a, ok := r.address(key, n, fleetPort)
 	return a.String(), ok
+}
+
+// isPeerName reports whether s is a host name, and not an attempt at an address.
+func isPeerName(s string) bool {
+	_, valid := dns.IsDomainName(s)
+	return valid && strings.Trim(s, "0123456789.*") != "" && !strings.ContainsFunc(s, func(c rune) bool { return c <= ' ' || c > '~' || c == ':' || c == '/' })
+}
+
+// warnUnreachablePeers warns of the first entry of join that no firewall rule can make work.
+func warnUnreachablePeers(r *reader, f *Fleet) {
+	own := f.Address()
+	for i, entry := range f.Join {
+		switch a, err := netip.ParseAddrPort(entry); {
+		case err != nil:
+			continue
+		case a.Addr().Is4() != own.Addr().Is4():
+			r.warnKey(item("fleet.join", i), "%s cannot be in a fleet with %s; use either IPv4 or IPv6 for all servers", a, own)
+		case own.Addr().IsLoopback() && !a.Addr().IsLoopback():
+			r.warnKey(item("fleet.join", i), "%s cannot reach this server at %s; set fleet.listen to an address that it can reach", a, own)
+		default:
+			continue
+		}
+		return
+	}
 }
 
 // checkFleet reports the keys that a fleet needs and lacks.
@@ -86,6 +112,7 @@ func checkFleet(r *reader, c *Config) {
 	if f.Address().Addr().IsUnspecified() && !r.failed["fleet.advertise"] {
 		r.failKey("fleet.listen", "other servers cannot reach %s; use this server's own address, or set it as fleet.advertise", f.Address())
 	}
+	warnUnreachablePeers(r, f)
 	if len(c.ServerName()) > maxFleetName {
 		r.failKey("fleet", "this server's name is longer than %d characters; set a shorter identity.id-server", maxFleetName)
 	}
