@@ -210,7 +210,7 @@ func serverText(w *page, s *control.Status, now time.Time) {
 		w.printf("note\t%s\n", plain.Text(note))
 	}
 	if f := s.Fleet; f != nil {
-		w.printf("fleet\t%s; %.0f queries per second in all\n", f.Summary(), f.PerSecond)
+		w.printf("fleet\t%s; %.0f queries/s in all\n", f.Summary(), f.PerSecond)
 	}
 	w.printf("watched by\t%s\n", plain.Text(s.Watch))
 	q := &s.Queries

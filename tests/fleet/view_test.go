@@ -20,7 +20,8 @@ func (s *server) awaitOutput(command string, patterns ...string) {
 	})
 }
 
-// A secondary shows the whole fleet, and knows when a drained site can be switched off.
+// A secondary shows the whole fleet, and knows when an outage is over for users, and when a drained site
+// can be switched off.
 func TestOneView(t *testing.T) {
 	w := newWorld(t, 3)
 	primary, secondary, third := w.add(0), w.add(1), w.add(2)
@@ -35,6 +36,9 @@ func TestOneView(t *testing.T) {
 		`ns2 differs in extra.example: 7 there, not served here`, `disagree about `+w.node(0), `\n`+w.node(0)+` +web +\S+ +`+vote,
 		`up for \S+ by the fleet's vote; down from here`, `switch it off\? +Yes`)
 	secondary.awaitOutput("explain www."+origin+" A --client 192.0.2.1", w.node(0)+` +check web is `+vote)
+
+	w.firewall(w.blind(1, 0), w.blind(2, 0))
+	secondary.awaitOutput("status", `^s0 is down. Users are served from s1.\n +Are users affected\? +No`, `switch it off\? +Yes`)
 
 	third.kill()
 	secondary.awaitOutput("status", `2 of 3 servers heard, 2 sites`, `\nns2 +s2 .* silent\n`, `switch it off\? +Unknown. The name server ns2 is silent`,

@@ -24,7 +24,7 @@ import (
 const (
 	// topicSerials maps a zone's name to the digest of all serials (8 octets) and its own (4 octets).
 	topicSerials = "serials"
-	// topicDrains maps the keys of overview.DrainReports to their JSON.
+	// topicDrains maps the keys of overview.DrainReports and OutageReports to their JSON.
 	topicDrains = "drains"
 )
 
@@ -34,6 +34,10 @@ const (
 	shareEvery       = 2 * time.Second
 	// pauseFactor keeps the reports of a server with very many zones to a fraction of one CPU.
 	pauseFactor = 10
+	// outageFactor is the same for outages, which a large cluster has at all times.
+	outageFactor = 100
+	// maxPause renews the reports before they expire.
+	maxPause = 20 * time.Second
 )
 
 // serials sums up served zones. The digest does not depend on their order.
@@ -71,28 +75,35 @@ func (ad *Admin) FleetSummary() fleet.Summary {
 	}
 }
 
-// reportToFleet shares this server's drains and serials until ctx is done.
+// reportToFleet shares this server's drains, outages and serials until ctx is done.
 func (ad *Admin) reportToFleet(ctx context.Context) {
+	var nextOutages time.Time
 	for {
 		start := time.Now()
 		ad.geography.Store(new(ad.Geography.Identity()))
 		ad.shareSerials()
-		if in := ad.briefInput(); slices.ContainsFunc(in.Status.Nodes.Drains, func(d control.Drain) bool { return d.Active }) {
-			values := map[string][]byte{}
-			for key, r := range overview.DrainReports(in) {
-				values[key], _ = json.Marshal(r) // the type has no field that can fail
-			}
-			ad.Fleet.Share(topicDrains, values)
+		in, reports := ad.briefInput(), map[string]overview.DrainReport{}
+		if slices.ContainsFunc(in.Status.Nodes.Drains, func(d control.Drain) bool { return d.Active }) {
+			reports = overview.DrainReports(in)
 		}
+		if now := time.Now(); ad.Monitor.Counts().Down > 0 && !now.Before(nextOutages) {
+			maps.Copy(reports, overview.OutageReports(in))
+			nextOutages = now.Add(min(maxPause/2, outageFactor*time.Since(now)))
+		}
+		values := map[string][]byte{}
+		for key, r := range reports {
+			values[key], _ = json.Marshal(r) // the type has no field that can fail
+		}
+		ad.Fleet.Share(topicDrains, values)
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(min(20*time.Second, max(shareEvery, pauseFactor*time.Since(start)))):
+		case <-time.After(min(maxPause, max(shareEvery, pauseFactor*time.Since(start)))):
 		}
 	}
 }
 
-// drainReports returns what the other servers report about drains, by key and server.
+// drainReports returns what the other servers report about drains and outages, by key and server.
 func (ad *Admin) drainReports() map[string]map[string]overview.DrainReport {
 	all := map[string]map[string]overview.DrainReport{}
 	for key, list := range ad.Fleet.Shared(topicDrains) {

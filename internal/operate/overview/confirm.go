@@ -12,10 +12,10 @@ import (
 	"geodns/internal/server/control"
 )
 
-// DrainReport is what one name server can prove about its own answers during a drain. Other releases
-// read its JSON, so fields are only added.
+// DrainReport is what one name server can prove about its own answers during a drain or an outage.
+// Other releases read its JSON, so fields are only added.
 type DrainReport struct {
-	// Needed is set if it still answers with the drained nodes.
+	// Needed is set if it still answers with the nodes.
 	Needed bool `json:"needed"`
 	// CachedMillis is the time until its last old answer expires, or negative if that has happened.
 	// It is relative, so that clocks need not agree.
@@ -31,11 +31,35 @@ type DrainReport struct {
 // maxServes keeps a report within one packet.
 const maxServes = 12
 
-// DrainReports returns this server's reports on the active drains, by key. It sends no queries.
-func DrainReports(in *Input) map[string]DrainReport {
+// localSurvey returns a survey of this server's own answers.
+func localSurvey(in *Input) *survey {
 	local := *in
 	local.Peers, local.Secondaries = control.Peers{}, func([]byte) []netip.AddrPort { return nil }
-	s, reports := newSurvey(&local), map[string]DrainReport{}
+	return newSurvey(&local)
+}
+
+// OutageReports returns this server's reports on the sites and nodes that are down, by key. It sends no queries.
+func OutageReports(in *Input) map[string]DrainReport {
+	s := localSurvey(in)
+	s.outages = map[string]DrainReport{}
+	s.sitesDown()
+	s.nodesDown()
+	return s.outages
+}
+
+// confirmOutage records this server's report on failed nodes, or else adds those of the name servers that
+// it does not monitor.
+func (s *survey) confirmOutage(e *exposure, nodes []*node, needed bool) {
+	if key := reportKey("down", nodes); s.outages != nil {
+		s.outages[key] = DrainReport{Needed: needed, CachedMillis: e.expires.Sub(s.Now).Milliseconds(), Serves: first(s.ownNameServers(e.zones), maxServes)}
+	} else if e.unmonitored != nil {
+		s.askFleet(e, &e.expires, key, "has not reported the same failure")
+	}
+}
+
+// DrainReports returns this server's reports on the active drains, by key. It sends no queries.
+func DrainReports(in *Input) map[string]DrainReport {
+	s, reports := localSurvey(in), map[string]DrainReport{}
 	for _, d := range first(where(s.ordered, func(d control.Drain) bool { return d.Active && d.Owner == "" }), maxIncidents) {
 		nodes, sites := s.drained(&d)
 		e := s.exposure(nodes, sites...)
@@ -51,13 +75,17 @@ func DrainReports(in *Input) map[string]DrainReport {
 // drainKey identifies a drain among servers by its start and its nodes. Its zone would not do: a
 // secondary gets one drain for each zone.
 func drainKey(d *control.Drain, nodes []*node) string {
+	return reportKey(fmt.Sprint(d.Name, " ", d.From.Unix()), nodes)
+}
+
+func reportKey(event string, nodes []*node) string {
 	var addresses []string
 	for _, n := range nodes {
 		addresses = append(addresses, n.Addresses...)
 	}
 	slices.Sort(addresses)
 	h := fnv.New64a()
-	fmt.Fprint(h, d.Name, " ", d.From.Unix(), slices.Compact(addresses))
+	fmt.Fprint(h, event, " ", slices.Compact(addresses))
 	return fmt.Sprintf("%016x", h.Sum64())
 }
 
@@ -76,8 +104,9 @@ func (s *survey) ownNameServers(zones map[string]bool) (own []netip.Addr) {
 	return slices.Compact(own)
 }
 
-// askFleet adds the other servers' reports on a drain to e. It returns false if there are no others.
-func (s *survey) askFleet(e *exposure, d *control.Drain, nodes []*node) bool {
+// askFleet adds the other servers' reports with a key to e, and postpones expires to theirs. missing
+// describes a server without a report. It returns false if there are no others.
+func (s *survey) askFleet(e *exposure, expires *time.Time, key, missing string) bool {
 	f := s.Status.Fleet
 	if f == nil || len(f.Servers)+len(f.Unreached) < 2 {
 		return false
@@ -87,7 +116,7 @@ func (s *survey) askFleet(e *exposure, d *control.Drain, nodes []*node) bool {
 	for _, address := range f.Unreached {
 		doubt = "The name server at " + address + " cannot be reached."
 	}
-	reports := s.Reports[drainKey(d, nodes)]
+	reports := s.Reports[key]
 	for _, x := range where(f.Servers, func(x control.FleetServer) bool { return !x.Self || x.Duplicate != "" }) {
 		r, reported := reports[x.Name]
 		switch the := "The name server " + x.Name; {
@@ -96,14 +125,14 @@ func (s *survey) askFleet(e *exposure, d *control.Drain, nodes []*node) bool {
 		case !x.Heard:
 			doubt = the + " is silent, and may still send users there."
 		case !reported:
-			doubt = the + " has not confirmed the drain. It may not have it yet, or serve other zones."
+			doubt = the + " " + missing + "."
 		case r.Needed:
-			e.elsewhere = the + " still sends users there."
+			e.elsewhere, e.reported = the+" still sends users there.", true
 		case r.Unrecorded:
 			doubt = the + " has no record of its answers before the drain."
 		}
 		if reported {
-			e.spareExpires, served = later(e.spareExpires, r.At.Add(time.Duration(r.CachedMillis)*time.Millisecond)), append(served, r.Serves...)
+			*expires, served = later(*expires, r.At.Add(time.Duration(r.CachedMillis)*time.Millisecond)), append(served, r.Serves...)
 		}
 	}
 	if e.unmonitored != nil {

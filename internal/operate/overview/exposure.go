@@ -35,6 +35,8 @@ type exposure struct {
 	// that is unknown, and late is set if the reason is a lagging secondary.
 	elsewhere, doubt string
 	late             bool
+	// reported is set if elsewhere comes from the report of a server in the fleet.
+	reported bool
 	// unmonitored lists the name servers that are not monitored, if they are the reason for doubt.
 	unmonitored []string
 	zones       map[string]bool // the zones that use the nodes, or did
@@ -255,7 +257,9 @@ func (s *survey) impact(nodes []*node, sites ...*site) impact {
 		all = x.nodes
 	}
 	m := impact{exposure: s.exposure(all, sites...)}
-	dead, cached := namesOf(nodes, (*node).deadNames), m.expires.After(s.Now)
+	dead := namesOf(nodes, (*node).deadNames)
+	s.confirmOutage(&m.exposure, all, len(dead)+len(m.unchecked) > 0)
+	cached := m.expires.After(s.Now)
 	unsure := namesOf(nodes, func(n *node) []*name { return where(n.names, func(of *name) bool { return of.refused }) })
 	failed := slices.MinFunc(nodes, func(a, b *node) int { return a.failure.Since.Compare(b.failure.Since) }).failure.Since
 	switch until := s.deadline(m.expires); {

@@ -44,11 +44,19 @@ func (s *survey) fleetProblem(p control.FleetProblem, names []string, one contro
 	mayDiffer := users("Not by itself.", "But if a node fails for only some servers, their answers can differ.")
 	switch p {
 	case control.FleetSilent:
-		x.Headline, x.Since, x.Detail = the+clause(names, "is", "are")+" silent.", one.LastHeard, s.Status.Fleet.Summary()+"."
+		f := s.Status.Fleet
+		x.Headline, x.Since, x.Detail = the+clause(names, "is", "are")+" silent.", one.LastHeard, f.Summary()+"."
 		x.Advice = []control.Advice{
 			users("Unknown.", "A silent server may be down, or just unreachable from here. Resolvers try the other name servers."),
 			done("It votes with the servers that it hears.", "It keeps trying to reach the others."),
 			todo("Check that geodns runs there.", "Then check that the fleet's port is open for UDP and TCP, and that the keys are the same."),
+		}
+		if one.Name == "" { // none has ever been heard
+			x.Headline = "No name server was reached at " + join(names) + "."
+			x.Advice[2].Short = "Check the addresses in fleet.join, and that geodns runs there."
+		}
+		if f.Heard == 1 {
+			x.Advice[1].Short = "It answers by its own probes."
 		}
 	case control.FleetDeaf:
 		x.Headline = the + clause(names, "does", "do") + " not hear this one."
@@ -93,6 +101,9 @@ func (s *survey) disputes() []control.Incident {
 			todo("If this lasts, check the path from the servers that report down.", "Look for a firewall or a missing route. "+nodes[0]+" is "+oldest.String()+"."),
 		},
 	}
+	if !slices.ContainsFunc(f.Disputes, func(v control.Vote) bool { return !v.Decided || v.Verdict != "down" }) {
+		x.Advice[0] = users("Not by the dispute itself.", "All name servers treat a node as down if most sites cannot reach it.")
+	}
 	if slices.ContainsFunc(f.Disputes, func(v control.Vote) bool { return !v.Decided }) {
 		x.Advice[1] = done("Without a majority, each server follows its own probes.", "Their answers can differ. Name servers at three sites avoid a tie.")
 	}
@@ -103,21 +114,39 @@ func (s *survey) disputes() []control.Incident {
 }
 
 // qualify limits an incident about failed nodes to this server's view, if others find one of them up
-// and no majority decides.
+// and no majority decides, or if this server may be the one that is cut off.
 func (s *survey) qualify(x control.Incident, failed []*node) control.Incident {
-	if s.Status.Fleet == nil {
+	f := s.Status.Fleet
+	if f == nil {
 		return x
 	}
-	for _, v := range where(s.Status.Fleet.Disputes, func(v control.Vote) bool { return !v.Decided && v.Verdict == "down" }) {
+	doubt := func(why string, fix control.Advice) control.Incident {
+		claim, _, _ := strings.Cut(x.Headline, ". ")
+		x.Headline, x.Until = fromHere+strings.TrimSuffix(claim, ".")+". "+why, time.Time{}
+		x.Advice[0], x.Advice[2] = users("Unknown.", "The fault may be in this server's network path."), fix
+		return x
+	}
+	for _, v := range where(f.Disputes, func(v control.Vote) bool { return !v.Decided && v.Verdict == "down" }) {
 		if slices.ContainsFunc(failed, func(n *node) bool { return slices.Contains(n.Addresses, short(v.Address)) }) {
-			claim, _, _ := strings.Cut(x.Headline, ". ")
-			x.Headline, x.Until = fromHere+strings.TrimSuffix(claim, ".")+". Other name servers disagree.", time.Time{}
-			x.Advice[0] = users("Unknown.", "The fault may be in this server's network path.")
-			x.Advice[2] = todo("Test it from a third place before you drain it.", s.nodeName(v.Address)+" is "+v.String()+".")
-			break
+			return doubt("Other name servers disagree.", todo("Test it from a third place before you drain it.", s.nodeName(v.Address)+" is "+v.String()+"."))
 		}
 	}
+	if home, alone := cutOff(f); alone && slices.ContainsFunc(failed, func(n *node) bool { return n.site.Label != home }) {
+		return doubt("This server hears no other site.", todo("Run geodns status at another site before you drain anything.", "If those name servers hear each other, this site is cut off."))
+	}
 	return x
+}
+
+// cutOff returns this server's site, and whether two or more other sites are silent and none is heard.
+// One cut link explains that better than several lost sites.
+func cutOff(f *control.Fleet) (home string, alone bool) {
+	sites := map[string]bool{}
+	for _, x := range f.Servers {
+		if sites[x.Site] = true; x.Self {
+			home = x.Site
+		}
+	}
+	return home, f.Sites == 1 && len(sites) > 2
 }
 
 // nodeName returns the label of the node with an address or host, or else the address.

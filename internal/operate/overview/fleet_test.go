@@ -1,6 +1,7 @@
 package overview
 
 import (
+	"maps"
 	"net/netip"
 	"slices"
 	"testing"
@@ -10,7 +11,7 @@ import (
 	"geodns/internal/server/control"
 )
 
-// inFleet returns an edit that puts the server into a fleet with ns2, which reports on drains what
+// inFleet returns an edit that puts the server into a fleet with ns2, which reports what
 // this server does. change may then alter ns2 and its report, or drop the report by zeroing it.
 func inFleet(before func(*Input), change func(*control.FleetServer, *DrainReport)) func(*Input) {
 	return func(in *Input) {
@@ -27,7 +28,9 @@ func inFleet(before func(*Input), change func(*control.FleetServer, *DrainReport
 			f.Heard, f.Sites, f.Servers[1].Serials = 1, 1, control.SerialsUnknown
 		}
 		in.Status.Fleet, in.Reports = f, map[string]map[string]DrainReport{}
-		for key := range DrainReports(in) {
+		own := DrainReports(in)
+		maps.Copy(own, OutageReports(in))
+		for key := range own {
 			if !r.At.IsZero() {
 				in.Reports[key] = map[string]DrainReport{"ns2": r}
 			}
@@ -86,6 +89,21 @@ func fleetScenes(ns2 string, secondary func(*Input)) []scene {
 			in.Status.Fleet.Unreached = []string{"10.0.3.53:7946"}
 		}),
 	}
+	outage := func(name string, change func(*server, *DrainReport)) scene {
+		return scene{name: "fleet, site down, on a secondary, " + name, records: ns2, down: "10.0.1.", after: time.Hour, edit: inFleet(secondary, change)}
+	}
+	list = append(list,
+		outage("confirmed", well),
+		outage("not confirmed", func(_ *server, r *DrainReport) { *r = DrainReport{} }),
+		outage("needed by a peer", func(_ *server, r *DrainReport) { r.Needed = true }),
+		outage("a peer's answers are cached", func(_ *server, r *DrainReport) { r.CachedMillis = 90_000 }),
+		outage("silent peer", has(control.FleetSilent)),
+		scene{name: "fleet, another site down, nobody heard", down: "10.0.2.", after: time.Hour, edit: func(in *Input) {
+			inFleet(nil, has(control.FleetSilent))(in)
+			f := in.Status.Fleet
+			f.Servers = append(f.Servers, server{Name: "ns3", Site: "tyo", Problems: f.Servers[1].Problems})
+		}},
+	)
 	for _, p := range []control.FleetProblem{control.FleetDeaf, control.FleetUnreadable, control.FleetGeography} {
 		list = append(list, scene{name: "fleet, " + string(p), edit: inFleet(func(in *Input) { in.Status.Version = "1.0.0" }, has(p))})
 	}

@@ -232,6 +232,9 @@ func (s *survey) sitesDown() (list []control.Incident) {
 		case m.ongoing:
 			x.Level, did.Short = control.LevelCritical, "Moved only the names with a health check."
 			fix = todo("Repair or drain the site.", "Draining"+on+" also moves the traffic of names that have no health check:", drain)
+		case m.reported:
+			x.Level, x.Headline = control.LevelCritical, x.Headline+" Another name server still sends users there."
+			fix = todo("Repair the site.", "Run geodns status on that name server to see why it has not moved them.")
 		case m.elsewhere != "":
 			x.Level, x.Headline = control.LevelCritical, x.Headline+" A secondary still sends users there."
 			fix = todo("Repair the site.", "Or remove its addresses from the zone: a secondary that does not steer ignores drains.")

@@ -148,7 +148,7 @@ func (s *survey) canSwitchOff(d *control.Drain, nodes []*node, sites []*site) (s
 		names = append(names, x.aliases...)
 	}
 	e := s.exposure(nodes, sites...)
-	inFleet := s.askFleet(&e, d, nodes)
+	inFleet := s.askFleet(&e, &e.spareExpires, drainKey(d, nodes), "has not confirmed the drain. It may not have it yet, or serve other zones")
 	until, cached := s.deadline(e.spareExpires), e.spareExpires.After(s.Now)
 	ours := "This server's old answers have expired."
 	if cached {

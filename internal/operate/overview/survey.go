@@ -44,6 +44,8 @@ type survey struct {
 	askUntil   time.Time
 	// expiries lists when old answers expire, where the incidents could tell.
 	expiries []control.Event
+	// outages collects this server's reports for OutageReports. Otherwise it is nil.
+	outages map[string]DrainReport
 }
 
 // siteKey identifies a data centre. Zones that declare it alike mean the same one.
