@@ -44,9 +44,9 @@ func TestFleet(t *testing.T) {
 		}
 	}
 	for rest, want := range map[string]string{
-		`"192.0.2.1:7946", join: ["192.0.2.2:7946", "[2001:db8::2]:7946"]}`:     "fleet.join[1]: [2001:db8::2]:7946 cannot be in a fleet with 192.0.2.1:7946",
-		`"127.0.0.1:7946", join: ["192.0.2.2:7946"]}`:                           "fleet.join[0]: 192.0.2.2:7946 cannot reach this server at 127.0.0.1:7946",
-		`"127.0.0.1:7946", join: ["127.0.0.2:7946", "ns2.example:7946"]}`:       "",
+		`"192.0.2.1:7946", join: ["192.0.2.2:7946", "[2001:db8::2]:7946"]}`:   "fleet.join[1]: [2001:db8::2]:7946 cannot be in a fleet with 192.0.2.1:7946",
+		`"127.0.0.1:7946", join: ["192.0.2.2:7946"]}`:                         "fleet.join[0]: 192.0.2.2:7946 cannot reach this server at 127.0.0.1:7946",
+		`"127.0.0.1:7946", join: ["127.0.0.2:7946", "ns2.example:7946"]}`:     "",
 		`"[::]:7946", advertise: "192.0.2.1:7946", join: ["192.0.2.2:7946"]}`: "",
 	} {
 		if err := os.WriteFile("c", []byte("zones: .\nstore: \"\"\n"+start+rest), 0o600); err != nil {
