@@ -112,6 +112,7 @@ func TestDemo(t *testing.T) {
 	term.expect("bin/geodns demo blind ns1 nyc1; bin/geodns demo blind nyc nyc1", "...")
 	third := ports.Replace("dig @127.0.203.53 -p 5353 -b 127.1.0.1 +short www.demo.example")
 	term.expect("while "+third+" | grep -qx 127.0.202.1; do :; done; "+third, "127.0.202.2")
+	term.expect("bin/geodns demo unblind ns1 nyc1 | grep -o 'finds .* up,'", "finds nyc1 (127.0.202.1) up,")
 	running.end(syscall.SIGHUP)
 	term.refuses("bin/geodns demo stop tyo", "no running demo")
 }

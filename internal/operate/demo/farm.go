@@ -50,7 +50,7 @@ func (f *farm) close() {
 }
 
 // command starts or stops nodes, or with a server, shows or hides them from that one. The response
-// has a line for each name server and node that it cannot see.
+// has a line for each name server and node that it cannot see, and one for each running node.
 func (f *farm) command(w http.ResponseWriter, r *http.Request) {
 	list, err := nodesOf(r.FormValue("name"))
 	up := r.FormValue("up") == "true"
@@ -69,6 +69,11 @@ func (f *farm) command(w http.ResponseWriter, r *http.Request) {
 				fmt.Fprintln(w, s.Name, n.Name)
 			}
 		}
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for n := range f.running {
+		fmt.Fprintln(w, "running", n.Name)
 	}
 }
 

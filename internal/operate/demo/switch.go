@@ -59,7 +59,7 @@ func Blind(ctx context.Context, server, name string, blind bool, out io.Writer) 
 	if err != nil {
 		return err
 	}
-	list, dir, _, err := request(name, s.Name, !blind)
+	list, dir, state, err := request(name, s.Name, !blind)
 	if err != nil {
 		return err
 	}
@@ -67,7 +67,7 @@ func Blind(ctx context.Context, server, name string, blind bool, out io.Writer) 
 		var own, voted string
 		err := await(ctx, s.client(dir), n, func(_ *control.Status, t *control.Target) bool {
 			own, voted = cmp.Or(t.Own, t.Verdict), t.Verdict
-			return blind && own == "down" || !blind && t.Own == ""
+			return (own == "up") == (!blind && strings.Contains(state, "running "+n.Name))
 		})
 		if err != nil {
 			return fmt.Errorf("%s has not changed its verdict on %s: %w", s.Name, n.Name, err)
