@@ -74,7 +74,8 @@ GITHUB_BASE_REF=main GITHUB_STEP_SUMMARY=../summary.md; job() { `+strings.Join(s
 	term.refuses("cat ../summary.md; false", `\| - \| nyc \| lon \| \d+\.\d% \| 198.51.100.0/24 \|`)
 
 	// A revision is read at the path of the other argument, and the index stays as it was.
-	term.expect("(cd zones; geodns diff HEAD . >/dev/null; echo $?; geodns diff HEAD HEAD:zones); git status --short", "1\nNo differences.\nM zones/example.org.zone")
+	term.expect("(cd zones; geodns diff HEAD . >/dev/null; echo $?; geodns diff HEAD HEAD:zones) 2>../notes; git status --short", "1\nNo differences.\nM zones/example.org.zone")
+	term.expect("grep -c '^../geodns.yaml: not used' ../notes", "1")
 	term.refuses("geodns diff HEAD:nothing .", "nothing not found in revision HEAD")
 	term.refuses("geodns diff -- --upload-pack=x .", "is not a file, a directory or a git revision")
 	term.refuses("geodns test --no-secrets --record HEAD", "cannot write to a git revision")

@@ -79,6 +79,7 @@ func (f *diffFlags) run(cmd *cobra.Command, from, to string) error {
 		return err
 	}
 	defer before.Close()
+	f.source.Like = before.Files
 	after, err := openVersion(cmd, f.source, to, onDisk(from))
 	if err != nil {
 		return err

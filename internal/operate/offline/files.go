@@ -3,7 +3,10 @@
 package offline
 
 import (
+	"crypto/sha256"
 	"errors"
+	"fmt"
+	"io"
 	"log/slog"
 
 	"geodns/internal/base/guard"
@@ -34,6 +37,8 @@ type Source struct {
 	Path string
 	// NoSecrets skips the absent files that only the server needs. See config.LoadWithoutSecrets.
 	NoSecrets bool
+	// Like, if not nil, supplies the geolocation data if its files have the same content.
+	Like *Files
 }
 
 func (s Source) load() (*config.Config, error) {
@@ -72,15 +77,48 @@ func (s Source) Read() (*Files, error) {
 	if err != nil {
 		return nil, err
 	}
-	return read(cfg)
+	return s.read(cfg)
 }
 
-func read(cfg *config.Config) (*Files, error) {
-	g, err := geography.Open(cfg, slog.New(slog.DiscardHandler))
-	if err != nil {
-		return nil, err
+// geoFiles returns the settings that name geolocation files. Some may be empty.
+func geoFiles(g *config.Geo) []*string {
+	list := []*string{&g.Networks, &g.Whois}
+	for i := range g.Databases {
+		list = append(list, &g.Databases[i])
 	}
-	f := &Files{config: cfg, world: world.NewCurrent(), rankings: g.Rankings()}
+	for i := range g.Feeds {
+		list = append(list, &g.Feeds[i].File)
+	}
+	return list
+}
+
+// geoIdentity returns a text that is equal for settings that load the same geolocation data.
+func geoIdentity(g *config.Geo) string {
+	text := fmt.Sprintln(g.SkipBad, len(g.Databases))
+	for _, feed := range g.Feeds {
+		text += fmt.Sprintln(feed.Within)
+	}
+	for _, name := range geoFiles(g) {
+		sum := sha256.New()
+		f, err := zonedir.Open(*name)
+		if err == nil {
+			_, err = io.Copy(sum, f)
+			_ = f.Close()
+		}
+		text += fmt.Sprintln(*name == "", err == nil, sum.Sum(nil))
+	}
+	return text
+}
+
+func (s Source) read(cfg *config.Config) (f *Files, err error) {
+	f = &Files{config: cfg, world: world.NewCurrent()}
+	if s.Like != nil && geoIdentity(&s.Like.config.Geo) == geoIdentity(&cfg.Geo) {
+		f.rankings = s.Like.rankings
+	} else if g, err := geography.Open(cfg, slog.New(slog.DiscardHandler)); err != nil {
+		return nil, err
+	} else {
+		f.rankings = g.Rankings()
+	}
 	p := publish.New(conditions.New(f.world, conditions.Options{}), publish.Options{Rankings: f.rankings})
 	dir := zonedir.New(cfg.Zones)
 	dir.MaxSize = cfg.Limits.ZoneFile

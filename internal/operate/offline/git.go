@@ -3,7 +3,9 @@ package offline
 import (
 	"bytes"
 	"cmp"
+	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -12,12 +14,14 @@ import (
 
 	"geodns/internal/base/plain"
 	"geodns/internal/config"
+	"geodns/internal/geo"
 )
 
 // checkout is a temporary copy of a git revision. Making it changes nothing in the repository.
 type checkout struct {
 	revision string
 	tree     string // the directory with the files
+	skipped  config.Errors
 }
 
 // git runs git in the current directory, and returns its output or its message.
@@ -55,12 +59,15 @@ func checkOut(arg, within string) (c *checkout, path string, err error) {
 	if err != nil {
 		return nil, "", err
 	}
-	c = &checkout{revision, filepath.Join(dir, "tree")}
+	c = &checkout{revision: revision, tree: filepath.Join(dir, "tree")}
 	// Unlike git archive, this ignores export-ignore, so that no zone goes missing.
 	gitDir, err := git(nil, "rev-parse", "--absolute-git-dir")
 	env := []string{"GIT_INDEX_FILE=" + filepath.Join(dir, "index"), "GIT_WORK_TREE=" + c.tree, "GIT_DIR=" + gitDir}
 	if err = cmp.Or(err, os.Mkdir(c.tree, 0o700)); err == nil {
 		_, err = git(env, "-C", c.tree, "-c", "core.splitIndex=false", "-c", "core.sparseCheckout=false", "read-tree", "--reset", "-u", "--no-recurse-submodules", id)
+	}
+	if err == nil {
+		err = c.cutLinks()
 	}
 	if err == nil && (!filepath.IsLocal(cmp.Or(path, ".")) || !exists(filepath.Join(c.tree, path))) {
 		err = fmt.Errorf("%s not found in revision %s; name the configuration or the zones directory, as in %[2]s:zones", plain.Text(path), revision)
@@ -68,39 +75,66 @@ func checkOut(arg, within string) (c *checkout, path string, err error) {
 	return c, filepath.Join(c.tree, path), err
 }
 
-// complete checks that a configuration's zones are in the revision. Downloaded geolocation files are
-// rarely committed, so it copies those that are missing from the working tree.
-func (c *checkout) complete(path string) error {
-	data, _ := os.ReadFile(path)
-	cfg, err := config.Parse(path, data)
-	if err != nil {
-		return nil //nolint:nilerr // Loading the configuration reports the error.
-	}
-	inside := func(file string) (string, bool) {
-		rel, err := filepath.Rel(c.tree, file)
-		return rel, err == nil && filepath.IsLocal(rel)
-	}
-	if _, ok := inside(cfg.Zones); !ok {
-		return fmt.Errorf("%s reads its zones from %s, which is outside the repository; use a relative path there, or name the directory, as in %s:zones", path, cfg.Zones, c.revision)
-	}
-	files := append(slices.Clone(cfg.Geo.Databases), cfg.Geo.Whois)
-	for _, feed := range cfg.Geo.Feeds {
-		files = append(files, feed.File)
-	}
-	top, noWorkTree := git(nil, "rev-parse", "--show-toplevel")
-	root, err := os.OpenRoot(c.tree) // a link in the revision must not redirect the copy
+// cutLinks makes the symbolic links that do not lead to a file of the revision lead nowhere. A hook
+// shows errors to whoever pushes, and both sides of a diff would read the same file.
+func (c *checkout) cutLinks() error {
+	root, err := os.OpenRoot(c.tree)
 	if err != nil {
 		return err
 	}
 	defer root.Close()
-	for _, file := range files {
-		if rel, ok := inside(file); ok && noWorkTree == nil && !exists(file) {
-			if data, err := os.ReadFile(filepath.Join(top, rel)); err == nil {
-				if err := cmp.Or(root.MkdirAll(filepath.Dir(rel), 0o700), root.WriteFile(rel, data, 0o600)); err != nil {
-					return err
-				}
+	return fs.WalkDir(root.FS(), ".", func(name string, e fs.DirEntry, err error) error {
+		if err != nil || e.Type() != fs.ModeSymlink {
+			return err
+		}
+		if _, err := root.Stat(name); err == nil || errors.Is(err, fs.ErrNotExist) {
+			return nil
+		}
+		c.skipped = append(c.skipped, config.Error{File: filepath.Join(c.tree, name), Message: "the link leads outside the repository, so it is not followed"})
+		return cmp.Or(root.Remove(name), root.Symlink(".git", name)) // git never checks out this name
+	})
+}
+
+// contains reports whether a path is in the copy.
+func (c *checkout) contains(path string) bool {
+	rel, err := filepath.Rel(c.tree, path)
+	return err == nil && filepath.IsLocal(rel)
+}
+
+// load reads a configuration in the revision, without the secrets and other files that only a server
+// needs. Downloaded geolocation files are rarely committed, so missing ones come from the working tree.
+func (c *checkout) load(path string) (*config.Config, error) {
+	data, err := os.ReadFile(path)
+	if err != nil {
+		return nil, err
+	}
+	cfg, err := config.Parse(path, data)
+	if err != nil {
+		return nil, err
+	}
+	if !c.contains(cfg.Zones) {
+		return nil, fmt.Errorf("%s reads its zones from %s, which is outside the repository; use a relative path there, or name the directory, as in %s:zones", path, cfg.Zones, c.revision)
+	}
+	if top, err := git(nil, "rev-parse", "--show-toplevel"); err == nil {
+		for _, file := range geoFiles(&cfg.Geo) {
+			if rel, err := filepath.Rel(c.tree, *file); err == nil && !exists(*file) && exists(filepath.Join(top, rel)) {
+				*file = filepath.Join(top, rel)
 			}
 		}
 	}
-	return nil
+	return cfg, nil
+}
+
+// conceal removes what an error quotes from geolocation files that are not part of the revision.
+func (c *checkout) conceal(err error) error {
+	list := geo.Errors(geoErrors(err))
+	for i, e := range list {
+		if e.Line > 0 && !c.contains(e.File) {
+			list[i] = geo.Error{File: e.File, Message: "the file has errors, which are not shown because it is outside the revision; run geodns check"}
+		}
+	}
+	if !slices.ContainsFunc(list, func(e geo.Error) bool { return e.File != "" }) {
+		return err
+	}
+	return fmt.Errorf("cannot load geolocation data:\n%w", slices.Compact(list))
 }

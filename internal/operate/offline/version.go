@@ -38,12 +38,15 @@ func (s Source) Open(arg, within string) (v *Version, err error) {
 	v = &Version{}
 	defer func() {
 		if err != nil {
+			if c := v.checkout; c != nil && c.skipped != nil {
+				err = fmt.Errorf("%s\n%s", err.Error(), plain.Text(c.skipped[0].Error()))
+			}
 			err = v.rename(err)
 			v.Close()
 		}
 	}()
 	path := arg
-	if _, missing := os.Stat(arg); missing != nil && !IsDatabase(arg) {
+	if _, missing := os.Stat(arg); missing != nil && (!IsDatabase(arg) || strings.Contains(arg, ":")) {
 		if v.checkout, path, err = checkOut(arg, within); err != nil {
 			return v, err
 		}
@@ -52,7 +55,12 @@ func (s Source) Open(arg, within string) (v *Version, err error) {
 	if err != nil {
 		return v, err
 	}
-	if v.Files, err = read(cfg); err != nil {
+	if v.checkout != nil {
+		cfg.Skipped = append(cfg.Skipped, v.checkout.skipped...)
+	}
+	if v.Files, err = s.read(cfg); err != nil && v.checkout != nil {
+		return v, v.checkout.conceal(err)
+	} else if err != nil {
 		return v, err
 	}
 	v.Model = review.NewModel(v.World(), v.rankings.Table)
@@ -78,7 +86,7 @@ func (s Source) Open(arg, within string) (v *Version, err error) {
 // settings returns the configuration that a path stands for.
 func (s Source) settings(path string, c *checkout) (cfg *config.Config, err error) {
 	if IsDatabase(path) {
-		if cfg, err = (Source{cmp.Or(s.Path, configName), s.NoSecrets}).load(); err == nil {
+		if cfg, err = (Source{Path: cmp.Or(s.Path, configName), NoSecrets: s.NoSecrets}).load(); err == nil {
 			if cfg.Geo.Databases = nil; path != BuiltIn {
 				cfg.Geo.Databases = []string{path}
 			}
@@ -93,6 +101,8 @@ func (s Source) settings(path string, c *checkout) (cfg *config.Config, err erro
 			if cfg, err = s.load(); err != nil {
 				return nil, err
 			}
+		} else if above := filepath.Join(path, "..", configName); exists(above) {
+			cfg.Skipped = config.Errors{{File: above, Message: "not used, so clients are located with the built-in data; specify this file instead of the zones directory"}}
 		}
 		cfg.Zones = path
 		own, _ := filepath.Glob(filepath.Join(path, "*.zone"))
@@ -107,11 +117,9 @@ func (s Source) settings(path string, c *checkout) (cfg *config.Config, err erro
 	case s.Path != "":
 		return nil, fmt.Errorf("--config cannot be combined with the configuration %s; specify a zones directory, or omit --config", path)
 	case c != nil:
-		if err := c.complete(path); err != nil {
-			return nil, err
-		}
+		return c.load(path)
 	}
-	return Source{path, s.NoSecrets}.load()
+	return Source{Path: path, NoSecrets: s.NoSecrets}.load()
 }
 
 const configName = "geodns.yaml"
