@@ -15,17 +15,27 @@ func RankingOf(r *Rule) *Ranking {
 	return r.ranking.Load()
 }
 
-// Nets returns the prefixes of all net= in the ranking's map.
-func (r *Ranking) Nets() (list []netip.Prefix) {
-	if r.mapping == nil {
-		return nil
-	}
-	for f, nets := range r.mapping.nets {
-		for i := range nets {
-			list = append(list, prefixOf(&nets[i], Family(f)))
+// NetsOf returns the prefixes of all net= in the rules' maps. Different maps may repeat a prefix.
+func NetsOf(rules []*Rule) (list []netip.Prefix) {
+	seen := map[*siteMap]bool{}
+	for _, r := range rules {
+		if r.mapping == nil || seen[r.mapping.siteMap] {
+			continue
+		}
+		seen[r.mapping.siteMap] = true
+		for f, nets := range r.mapping.nets {
+			for i := range nets {
+				list = append(list, prefixOf(&nets[i], Family(f)))
+			}
 		}
 	}
 	return list
+}
+
+// Confined reports whether only=yes applies to a client.
+func (c *Chooser) Confined(r *Ranking, client *Client) bool {
+	_, how, _ := r.order(client, &c.scratch)
+	return how.only
 }
 
 // AppendOrder appends a key for the first depth steps of a client's order of sites. Clients with equal

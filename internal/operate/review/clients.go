@@ -2,7 +2,6 @@ package review
 
 import (
 	"cmp"
-	"maps"
 	"math"
 	"net/netip"
 	"slices"
@@ -46,23 +45,15 @@ func exactClient(t *place.Table, p netip.Prefix) *client {
 
 // mapNets returns the prefixes in the models' maps, and a View whose classes number them from 1.
 func mapNets(models []*Model) ([]netip.Prefix, *place.View) {
-	rankings, set := map[*steer.Ranking]bool{nil: true}, map[netip.Prefix]bool{}
+	var rules []*steer.Rule
 	for _, m := range models {
 		for z := range m.world.Zones.Each {
-			if z.Steering == nil {
-				continue
-			}
-			for _, r := range z.Steering.Rules() {
-				if k := steer.RankingOf(r); !rankings[k] {
-					rankings[k] = true
-					for _, p := range k.Nets() {
-						set[p] = true
-					}
-				}
+			if z.Steering != nil {
+				rules = append(rules, z.Steering.Rules()...)
 			}
 		}
 	}
-	list := slices.Collect(maps.Keys(set))
+	list := slices.Compact(slices.SortedFunc(slices.Values(steer.NetsOf(rules)), netip.Prefix.Compare))
 	var four, six []place.Network
 	for i, p := range list {
 		if n := (place.Network{First: place.KeyOf(p.Addr()), Bits: uint8(p.Bits()), Place: uint32(i + 1)}); p.Addr().Is4() {
@@ -240,13 +231,17 @@ func survey[T any](p *population, ask func(*group) T) (groups []*group, results 
 	for first := true; first || len(results) < len(groups); first = false {
 		var rankings []*steer.Ranking
 		for _, m := range p.models {
-			rankings = append(rankings, m.met...)
+			for _, k := range m.met {
+				if !slices.Contains(rankings, k) { // versions share a ranking that has not changed
+					rankings = append(rankings, k)
+				}
+			}
 		}
-		_, depth := needed()
+		met, depth := needed()
 		groups, results = p.groupBy(rankings, depth), results[:0]
 		for _, g := range groups {
 			result := ask(g)
-			if n, d := needed(); n > len(rankings) || d > depth {
+			if n, d := needed(); n > met || d > depth {
 				break
 			}
 			results = append(results, result)

@@ -6,6 +6,7 @@ import (
 	"math"
 	"net/netip"
 	"slices"
+	"strings"
 
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
@@ -58,7 +59,8 @@ type SiteDiff struct {
 
 // Move describes clients whose answer changes.
 type Move struct {
-	// Down is the site, node or address whose failure a fallback is for, or "all".
+	// Down is the site, node or address whose failure a fallback is for, several sites separated by
+	// commas, or "all".
 	Down string `json:"down,omitempty"`
 	From string `json:"from"`
 	To   string `json:"to"`
@@ -206,6 +208,7 @@ func changes(before, after *Model, q question, c *client) []change {
 		x := change{down: down, from: before.ask(q, c, outage{down: down}), to: after.ask(q, c, outage{down: down})}
 		// Neither a renamed site nor a renumbered one moves its clients.
 		if x.moved = distance(x.from, x.to, func(r *record) string { return r.data }); x.moved > 0 {
+			markReassigned(before, q, &x)
 			x.moved = min(x.moved, distance(x.from, x.to, (*record).place))
 		}
 		return x
@@ -216,7 +219,14 @@ func changes(before, after *Model, q question, c *client) []change {
 		return list
 	}
 	kept = slices.DeleteFunc(usual.from.places(), func(p string) bool { return !slices.Contains(kept, p) })
-	for _, down := range append(kept[:min(len(kept), maxFailures)], allSites) {
+	kept = kept[:min(len(kept), maxFailures)]
+	// only=yes takes effect when all of its sites are down.
+	for _, a := range [...]answer{usual.from, usual.to} {
+		if down := strings.Join(distinct(a.confined), ","); down != "" && !slices.Contains(kept, down) {
+			kept = append(kept, down)
+		}
+	}
+	for _, down := range append(kept, allSites) {
 		x := compare(down)
 		repeats := func(o change) bool {
 			return (o.down == "" || down == allSites) && o.from.String() == x.from.String() && o.to.String() == x.to.String()
@@ -226,6 +236,20 @@ func changes(before, after *Model, q question, c *client) []change {
 		}
 	}
 	return list
+}
+
+// markReassigned renames the site of each new address that belonged to another site, because its
+// clients move although the site's name stays.
+func markReassigned(before *Model, q question, x *change) {
+	p, places := before.zoneOf(q.name).Program(), x.from.places()
+	for i := range x.to.records {
+		r := &x.to.records[i]
+		if addr, err := netip.ParseAddr(r.data); err == nil && p != nil && slices.Contains(places, r.site) {
+			if was := p.SiteAt(addr); was >= 0 && p.Sites[was].Name != r.site {
+				r.site += " (was " + p.Sites[was].Name + ")"
+			}
+		}
+	}
 }
 
 func (x *change) isNew() bool {

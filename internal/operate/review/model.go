@@ -28,6 +28,7 @@ type Model struct {
 	table func() *place.Table
 
 	resolver resolver.Resolver
+	chooser  *steer.Chooser
 	query    wire.Query
 	reply    *wire.Reply
 	members  map[memberKey][]steer.Member
@@ -48,7 +49,7 @@ type memberKey struct {
 
 // NewModel returns a Model for w, in which all nodes are up. table returns the geolocation data.
 func NewModel(w *world.World, table func() *place.Table) *Model {
-	return &Model{Zones: map[string]*zone.Zone{}, world: w, table: table, reply: wire.NewReply(), members: map[memberKey][]steer.Member{}}
+	return &Model{Zones: map[string]*zone.Zone{}, world: w, table: table, chooser: steer.NewChooser(), reply: wire.NewReply(), members: map[memberKey][]steer.Member{}}
 }
 
 // question is a name, in lower-case wire form, and a type.
@@ -128,6 +129,8 @@ type answer struct {
 	records []record
 	// steered is set if a policy chose the records, and sampled if a server sent them.
 	steered, sampled bool
+	// confined lists the sites that only=yes keeps the client at, if it applies.
+	confined []string
 }
 
 func failed(word string) answer {
@@ -163,7 +166,7 @@ func follow(q question, ask func(question) answer, path ...string) answer {
 		return a
 	}
 	path = append(slices.Clip(path), q.name)
-	out := answer{steered: a.steered, sampled: a.sampled}
+	out := answer{steered: a.steered, sampled: a.sampled, confined: a.confined}
 	for _, alias := range a.records {
 		next := failed(refused)
 		if !slices.Contains(path, alias.alias) {
@@ -173,7 +176,7 @@ func follow(q question, ask func(question) answer, path ...string) answer {
 			out.records = append(out.records, alias)
 			continue
 		}
-		out.steered = out.steered || next.steered
+		out.steered, out.confined = out.steered || next.steered, slices.Concat(out.confined, next.confined)
 		for _, r := range next.records {
 			r.site, r.node = cmp.Or(r.site, alias.site), cmp.Or(alias.node, r.node)
 			if a.steered && !next.steered {
@@ -200,6 +203,7 @@ func (m *Model) resolve(q question, c *client, o outage) answer {
 	request := resolver.Request{TCP: true, Source: steer.ClientOf(c.prefix.Addr()), Trace: &trace}
 	outcome := m.resolver.Resolve(m.during(q, o), &m.query, request, m.reply)
 	m.chosenFrom = nil
+	var a answer
 	var choice *resolver.Choice // the policy of the name, or of its last resort
 	for i := range trace.Choices {
 		x := &trace.Choices[i]
@@ -208,6 +212,11 @@ func (m *Model) resolve(q question, c *client, o outage) answer {
 		}
 		if k := steer.RankingOf(x.Rule); k != nil && !slices.Contains(m.met, k) {
 			m.met = append(m.met, k)
+		}
+		if x.Rule.Confines() && m.chooser.Confined(steer.RankingOf(x.Rule), &request.Source) {
+			for _, id := range x.Ranked {
+				a.confined = append(a.confined, x.Moment.SiteName(x.Rule, id))
+			}
 		}
 		if c.exact && x.Rule.Sticks() && !slices.Contains(m.met, nil) {
 			m.met = append(m.met, nil)
@@ -220,7 +229,6 @@ func (m *Model) resolve(q question, c *client, o outage) answer {
 			}
 		}
 	}
-	var a answer
 	switch i := slices.IndexFunc(m.reply.Answer, func(s wire.Set) bool { return s.Type == q.typ || s.Type == wire.TypeCNAME }); {
 	case i >= 0:
 		a.records = m.records(trace.Zone, &m.reply.Answer[i], choice, c.exact)

@@ -78,13 +78,13 @@ func (m *Model) during(q question, o outage) *world.World {
 	for _, name := range split(o.drained) {
 		drains = append(drains, health.Drain{Name: name, Immediate: true})
 	}
-	w := &world.World{Verdicts: health.NewVerdicts(after, lost)}
+	up, w := health.NewVerdicts(before, nil), &world.World{Verdicts: health.NewVerdicts(after, lost)}
 	w.Zones = m.world.Zones.With(world.Change{Put: []*world.Served{z.With(func(b *steer.LiveProgram) {
 		if b.Slots = slots; drains != nil {
 			b.Drained, _ = b.DrainedBy(steer.IndexDrains(drains, now))
 		}
 		if b.Remembers() {
-			b.Lose(health.NewVerdicts(before, nil), w.Verdicts, now)
+			b.Lose(up, w.Verdicts, now)
 		}
 	})}})
 	if len(m.outages.worlds)%maxWorlds == 0 {

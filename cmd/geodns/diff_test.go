@@ -1,0 +1,60 @@
+package main
+
+import (
+	"fmt"
+	"net/netip"
+	"strings"
+	"testing"
+
+	"geodns/tests/harness"
+)
+
+// diffOf returns the command that compares reviewZone after two lists of replacements.
+func diffOf(t *testing.T, before, after []string) string {
+	dir := func(pairs []string) string {
+		return reviewDir(t, "zones/a.example.zone", strings.NewReplacer(pairs...).Replace(reviewZone))
+	}
+	return "diff " + dir(before) + " " + dir(after)
+}
+
+// only=yes shows no effect until all of its sites are down.
+func TestDiffOfOnly(t *testing.T) {
+	confined := []string{"group=EU", "group=EU; only=yes"}
+	reviewed(t, diffOf(t, confined, nil), exitFailure, `\n +fra,nyc +fra +tyo +\S+ +DE \S+ FR \S+ PL \S+\n`, "Fallbacks change for ")
+	reviewed(t, diffOf(t, nil, confined), exitFailure, `\n +fra,nyc +tyo +fra +\S+ +DE `)
+	reviewed(t, diffOf(t, confined, confined), exitOK)
+}
+
+// Sites that swap their networks keep their clients in name only.
+func TestDiffOfSwappedNetworks(t *testing.T) {
+	swapped := []string{"net=192.0.2.0", "net=198.51.100.0", "net=198.51.100.0", "net=192.0.2.0"}
+	reviewed(t, diffOf(t, nil, swapped)+" --max-move 10%", exitFailure, `\n +- +fra +fra \(was nyc\) .* DE `)
+	reviewed(t, diffOf(t, nil, []string{"192.0.2.", "192.0.3."}), exitFailure, "No clients move.\n$")
+}
+
+// Geolocation files are loaded once only if their content is the same.
+func TestDiffOfGeolocationFiles(t *testing.T) {
+	dir := func(country string) string {
+		return reviewDir(t, "geodns.yaml", "zones: zones\nstore: \"\"\ngeo: {database: geo.mmdb, networks: own.csv}\n", "own.csv", "prefix,country\n10.1.0.0/16,"+country+"\n")
+	}
+	reviewed(t, "diff "+dir("JP")+" "+dir("JP"), exitOK)
+	reviewed(t, "diff "+dir("JP")+" "+dir("DE"), exitFailure, `- +tyo +fra +<0.1% +10.1.0.0/16\n`)
+}
+
+// A failover keeps its active step when a command drains the last one that is up.
+func TestExpectationsWithHeldFailover(t *testing.T) {
+	zone := harness.ZoneText(1, 5) + `db A 127.0.171.1
+db A 127.0.172.1
+a._site TXT "v=site1; net=127.0.171.0/24; drain=yes"
+b._site TXT "v=site1; net=127.0.172.0/24"
+db._steer TXT "v=steer1; policy=failover; order=a,b; check=web"
+` + fmt.Sprintf("web._check TXT \"v=check1; type=tcp; port=%d; every=800ms; timeout=800ms; fall=4\"\n", listenAt(t, 0, 1))
+	s, at := newSite(t), harness.FreePort(t).String()
+	s.write("zones/a.example.zone", zone)
+	s.write("geodns.yaml", fmt.Sprintf("listen: [%q]\nstore: geodns.db\ncontrol: control.sock\nhttp: \"\"\nwatch: off\nprobe-allow: [127.0.0.0/8]\n", at))
+	s.begin()
+	await(t, "both nodes are up", func() bool { return s.status().Nodes.Counts.Up == 2 })
+	s.must("drain", "b", "--force")
+	got := observed(t, at, "db.a.example", netip.MustParsePrefix("11.0.0.0/24"))
+	reviewed(t, "test "+reviewDir(t, "zones/a.example.zone", zone, "zones/a.example.expect", "DE db A drained=b gets "+strings.Join(got, " ")+"\n"), exitOK)
+}
