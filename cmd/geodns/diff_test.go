@@ -2,9 +2,13 @@ package main
 
 import (
 	"fmt"
+	"net"
 	"net/netip"
 	"strings"
 	"testing"
+
+	"github.com/maxmind/mmdbwriter"
+	"github.com/maxmind/mmdbwriter/mmdbtype"
 
 	"geodns/tests/harness"
 )
@@ -39,6 +43,39 @@ func TestDiffOfGeolocationFiles(t *testing.T) {
 	}
 	reviewed(t, "diff "+dir("JP")+" "+dir("JP"), exitOK)
 	reviewed(t, "diff "+dir("JP")+" "+dir("DE"), exitFailure, `- +tyo +fra +<0.1% +10.1.0.0/16\n`)
+}
+
+// Places of one country share a question only if no distance, subdivision or AS sets them apart.
+func TestExpectationsWithCities(t *testing.T) {
+	w, err := mmdbwriter.New(mmdbwriter.Options{})
+	for i, p := range []struct {
+		lon         float64
+		subdivision string
+		asn         uint32
+	}{{-74, "NY", 64500}, {-75, "NY", 64501}, {-75, "NY", 64502}, {-75, "NJ", 64500}, {-120, "NY", 64500}} {
+		if err == nil {
+			err = w.InsertRange(net.IPv4(byte(11+i), 0, 0, 0), net.IPv4(byte(11+i), 255, 255, 255), mmdbtype.Map{
+				"country":                  mmdbtype.Map{"iso_code": mmdbtype.String("US")},
+				"subdivisions":             mmdbtype.Slice{mmdbtype.Map{"iso_code": mmdbtype.String(p.subdivision)}},
+				"location":                 mmdbtype.Map{"latitude": mmdbtype.Float64(40), "longitude": mmdbtype.Float64(p.lon)},
+				"autonomous_system_number": mmdbtype.Uint32(p.asn),
+			})
+		}
+	}
+	var database strings.Builder
+	if err == nil {
+		_, err = w.WriteTo(&database)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	zone := reviewZone + `www A 11.1.1.1
+lax._site TXT "v=site1; net=11.1.1.0/24; at=34.05,-118.24"
+m._map TXT "v=map1; order=tyo; asn=64502"
+m._map TXT "v=map1; order=fra; subdivision=US-NJ"
+`
+	dir := reviewDir(t, "geo.mmdb", database.String(), "zones/a.example.zone", zone, "zones/a.example.expect", "US www A gets nyc\n")
+	reviewed(t, "test "+dir, exitFailure, "US got tyo", "US got fra", "US got lax")
 }
 
 // A failover keeps its active step when a command drains the last one that is up.

@@ -39,6 +39,8 @@ type Source struct {
 	NoSecrets bool
 	// Like, if not nil, supplies the geolocation data if its files have the same content.
 	Like *Files
+
+	onDemand bool // see steer.Rankings.RankOnDemand
 }
 
 func (s Source) load() (*config.Config, error) {
@@ -118,6 +120,9 @@ func (s Source) read(cfg *config.Config) (f *Files, err error) {
 		return nil, err
 	} else {
 		f.rankings = g.Rankings()
+	}
+	if s.onDemand {
+		f.rankings.RankOnDemand()
 	}
 	p := publish.New(conditions.New(f.world, conditions.Options{}), publish.Options{Rankings: f.rankings})
 	dir := zonedir.New(cfg.Zones)

@@ -35,7 +35,7 @@ type Version struct {
 // geolocation database. s, if it has a Path, provides the settings for a zones directory, and the zones
 // for a database. within is the path to use in a revision that names none. The caller must call Close.
 func (s Source) Open(arg, within string) (v *Version, err error) {
-	v = &Version{}
+	v, s.onDemand = &Version{}, true
 	defer func() {
 		if err != nil {
 			if c := v.checkout; c != nil && c.skipped != nil {

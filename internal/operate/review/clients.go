@@ -43,16 +43,18 @@ func exactClient(t *place.Table, p netip.Prefix) *client {
 	return &client{prefix: p, exact: true, country: at.Country, continent: at.Continent}
 }
 
-// mapNets returns the prefixes in the models' maps, and a View whose classes number them from 1.
-func mapNets(models []*Model) ([]netip.Prefix, *place.View) {
-	var rules []*steer.Rule
-	for _, m := range models {
-		for z := range m.world.Zones.Each {
-			if z.Steering != nil {
-				rules = append(rules, z.Steering.Rules()...)
-			}
+// rules returns the policies of all zones.
+func (m *Model) rules() (list []*steer.Rule) {
+	for z := range m.world.Zones.Each {
+		if z.Steering != nil {
+			list = append(list, z.Steering.Rules()...)
 		}
 	}
+	return list
+}
+
+// mapNets returns the prefixes in the rules' maps, and a View whose classes number them from 1.
+func mapNets(rules []*steer.Rule) ([]netip.Prefix, *place.View) {
 	list := slices.Compact(slices.SortedFunc(slices.Values(steer.NetsOf(rules)), netip.Prefix.Compare))
 	var four, six []place.Network
 	for i, p := range list {
@@ -98,10 +100,17 @@ func blocks(before, after *place.Table, nets *place.View, f func(netip.Prefix, c
 // cells cuts the address space by the geolocation data and the maps of two models, which may be the
 // same. Each country's users are spread evenly over its public IPv4 addresses.
 func cells(before, after *Model) (list []*client) {
-	nets, view := mapNets([]*Model{before, after})
+	rules := slices.Concat(before.rules(), after.rules())
+	nets, view := mapNets(rules)
 	tables := [...]*place.Table{before.table(), after.table()}
+	// A city database has far more places than the sites have orders.
+	alike := [2][]uint32{steer.AlikePlaces(rules, tables[0])}
+	if alike[1] = alike[0]; tables[1] != tables[0] {
+		alike[1] = steer.AlikePlaces(rules, tables[1])
+	}
 	known, best := map[cellKey]*client{}, map[*client]int{}
 	blocks(tables[0], tables[1], view, func(p netip.Prefix, key cellKey) {
+		key.before, key.after = alike[0][key.before], alike[1][key.after]
 		c, a := known[key], p.Addr()
 		if c == nil {
 			old, now := tables[0].Place(key.before), tables[1].Place(key.after)
