@@ -2,7 +2,7 @@ package tests
 
 import "testing"
 
-// A hook sends its output to whoever pushes, so it must not quote files outside the revision.
+// A hook sends its output to the pusher, so it must not quote files outside the revision.
 func TestRevisionStaysInside(t *testing.T) {
 	term := reviewRepository(t)
 	term.expect(`mkdir ../private; echo 'hunter2 hunter2 hunter2: hunter2' | tee ../private/x.zone > ../private/file; private=$(cd ../private; pwd)

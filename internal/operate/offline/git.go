@@ -76,7 +76,7 @@ func checkOut(arg, within string) (c *checkout, path string, err error) {
 }
 
 // cutLinks makes the symbolic links that do not lead to a file of the revision lead nowhere. A hook
-// shows errors to whoever pushes, and both sides of a diff would read the same file.
+// shows errors to the pusher, and both sides of a diff would read the same file.
 func (c *checkout) cutLinks() error {
 	root, err := os.OpenRoot(c.tree)
 	if err != nil {
