@@ -45,7 +45,7 @@ func lock(f *os.File, shared bool, wait time.Duration) error {
 		case errors.Is(err, syscall.EINTR):
 		case !errors.Is(err, syscall.EWOULDBLOCK):
 			return fmt.Errorf("cannot lock file: %w", err)
-		case time.Since(began) >= wait, isRunning(f):
+		case time.Since(began) >= wait, time.Since(began) >= killWait && isRunning(f):
 			return fmt.Errorf("the file is in use by %s; stop that process, or set \"store\" to another path in geodns.yaml", holder(f))
 		}
 	}

@@ -18,6 +18,9 @@ const (
 	// lockWait is how long to wait for another process to release the file, as during a restart.
 	lockWait  = 5 * time.Second
 	lockRetry = 50 * time.Millisecond
+	// killWait replaces lockWait if that process seems to be running. A killed one seems so until the
+	// kernel has freed its memory and sockets, which is slow for AF_XDP.
+	killWait = time.Second
 	// attempts limits the retries when the file appears, vanishes or is found corrupt while
 	// opening.
 	attempts = 5

@@ -516,7 +516,7 @@ func TestLocked(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "geodns.db")
 	s := mustOpen(t, path, &log)
 	fill(t, s)
-	// Opening fails immediately if the owner is still running.
+	// Opening fails early if the owner is still running.
 	_, err := open(path, log.logger(), time.Hour)
 	if err == nil || !strings.Contains(err.Error(), "the file is in use by ") {
 		t.Errorf("opened twice: %v", err)
