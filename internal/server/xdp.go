@@ -138,11 +138,11 @@ func (x *xdpInterface) sleep(d time.Duration) bool {
 
 // follow diverts the addresses that are served now.
 func (x *xdpInterface) follow() error {
-	nic, err := net.InterfaceByIndex(x.device.Index())
+	mtu, err := x.device.MTU()
 	if err != nil {
-		return fmt.Errorf("%w; restart when the interface is back", err)
+		return err
 	}
-	x.mtu.Store(int64(nic.MTU))
+	x.mtu.Store(int64(mtu))
 	served, err := expandWildcards(x.s.addrs)
 	if err != nil {
 		return err

@@ -172,3 +172,32 @@ func TestUpgradeLosesNoQuery(t *testing.T) {
 	s.expect(false)
 	await(t, "the program to be detached", func() bool { return !s.attached() })
 }
+
+// The program only diverts frames for the hardware address that it was built with.
+func TestChangedHardwareAddressIsReported(t *testing.T) {
+	s := start(t)
+	s.awaitLog(1, "server-started")
+	s.site.IP("link set eth0 address 02:00:00:00:00:77")
+	const changed = "xdp-unavailable.*hardware address changed.*restart"
+	s.awaitLog(1, changed)
+	must(t, s.command("upgrade"))
+	s.awaitLog(2, changed)
+	s.site.IP("link set eth0 address " + serverMAC.String())
+	s.awaitLog(2, "xdp-started")
+	s.expect(true)
+}
+
+// The kernel refuses to map the rings of a removed interface, which must not affect the others.
+func TestUpgradeAfterAnInterfaceWasRemoved(t *testing.T) {
+	s := newServer(t)
+	s.site.IP("link add eth1 type veth peer name other")
+	s.write("geodns.yaml", config+"xdp: {interfaces: [eth0, eth1]}")
+	s.run(documented...)
+	s.awaitLog(2, "xdp-started")
+	s.awaitLog(1, "server-started")
+	s.site.IP("link del eth1")
+	s.awaitLog(1, "xdp-unavailable.*eth1.*restart when")
+	must(t, s.command("upgrade"))
+	s.awaitLog(2, "xdp-started.*eth0")
+	s.expect(true)
+}

@@ -12,6 +12,7 @@ import (
 	"net"
 	"net/netip"
 	"os"
+	"slices"
 	"sync/atomic"
 	"unsafe"
 
@@ -26,7 +27,7 @@ import (
 const (
 	// handoverName names a Device's descriptors during an upgrade. It must change if their order, the
 	// header, the sizes of the rings or the program's key do.
-	handoverName = "xdp 1"
+	handoverName = "xdp 2"
 	// headerSize keeps the frames aligned for any page size.
 	headerSize = 64 << 10
 	// maxEndpoints limits the addresses that are diverted. The sockets serve the rest.
@@ -38,6 +39,7 @@ type header struct {
 	owner            atomic.Int32 // the process that uses the rings, or 0
 	index, queues    int32
 	native, loopback bool
+	mac              [6]byte // the program diverts only frames for this address
 }
 
 // Device is a network interface with the program attached and a socket for each queue.
@@ -85,6 +87,7 @@ func (d *Device) open(name string) error {
 		return fmt.Errorf("cannot allocate frames: %w", err)
 	}
 	d.index, d.queues, d.loopback = int32(nic.Index), int32(queues), routesLoopback(name)
+	d.mac = [6]byte(nic.HardwareAddr)
 	if d.served, err = ebpf.NewMap(&ebpf.MapSpec{Name: "geodns_served", Type: ebpf.Hash, KeySize: endpointSize, ValueSize: 1, MaxEntries: maxEndpoints}); err != nil {
 		return err
 	}
@@ -147,8 +150,30 @@ func (d *Device) mmap() error {
 
 func (d *Device) frames(queue int) []byte { return d.memory[headerSize+queue*MemorySize:][:MemorySize] }
 
-// Export adds the descriptors to a list for the next process.
+var errRemoved = errors.New("the interface was removed; restart when it is back")
+
+// MTU returns the interface's current MTU, or why the program can no longer serve the interface.
+func (d *Device) MTU() (int, error) {
+	all, err := net.Interfaces()
+	if err != nil {
+		return 0, fmt.Errorf("cannot list the interfaces: %w", err)
+	}
+	i := slices.IndexFunc(all, func(nic net.Interface) bool { return nic.Index == d.Index() })
+	if i < 0 {
+		return 0, errRemoved
+	}
+	if was := net.HardwareAddr(d.mac[:]); !slices.Equal(all[i].HardwareAddr, was) {
+		return 0, fmt.Errorf("the hardware address changed from %s to %s; restart the server", was, all[i].HardwareAddr)
+	}
+	return all[i].MTU, nil
+}
+
+// Export adds the descriptors to a list for the next process. It leaves out those of a removed
+// interface, because their rings cannot be mapped again and Inherit would fail.
 func (d *Device) Export(to *handover.Sockets) {
+	if _, err := d.MTU(); errors.Is(err, errRemoved) {
+		return
+	}
 	for _, fd := range []int{d.memoryFD, d.link, d.served.FD()} {
 		to.Add(handoverName, fd)
 	}
