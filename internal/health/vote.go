@@ -51,6 +51,8 @@ type Tally struct {
 	Here    Count // the other servers at this server's site
 	Sites   Count // the other sites, one vote each
 	Servers Count // all other servers
+	// OneWay is set if a server that reports the target down does not hear this one.
+	OneWay bool
 }
 
 // WithSite returns t with the servers of one site added. here is true for this server's site.

@@ -29,6 +29,8 @@ type cluster struct {
 	// dead makes the first node refuse connections, or hang if hangs is set.
 	dead  atomic.Bool
 	hangs bool
+	// cutOff makes the probes of all other nodes fail.
+	cutOff atomic.Bool
 	// firstDelay is how much longer the first node takes to respond.
 	firstDelay time.Duration
 	mon        *monitor.Monitor
@@ -36,7 +38,7 @@ type cluster struct {
 
 func (c *cluster) probe(ctx context.Context, k monitor.Key, check *steertxt.Check) probe.Result {
 	first := k.Addr == c.first
-	dead := first && c.dead.Load() // a probe that reached the live node passes
+	dead := first && c.dead.Load() || !first && c.cutOff.Load() // a probe that reached the live node passes
 	if dead && c.hangs {
 		<-ctx.Done()
 		return probe.Result{Reason: "timeout", Silent: true}

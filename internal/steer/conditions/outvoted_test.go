@@ -48,3 +48,37 @@ www._steer TXT "v=steer1; policy=failover; order=192.0.2.1,192.0.2.2; failback=m
 		})
 	}
 }
+
+// For a while, no packet leaves the site of the deciding server and the active step. The server still hears
+// the others, who need longer than it does to see the repair.
+func TestManualFailoverStaysAfterOneWayPartition(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := &cluster{}
+		c.start(t, 0, slog.New(slog.DiscardHandler))
+		c.mon.EnableVoting(noDrills{}, false)
+		c.serve(t, `web._check TXT "v=check1; type=tcp; port=80; every=10s; timeout=2s; rise=3"
+www._steer TXT "v=steer1; policy=failover; order=192.0.2.1,192.0.2.2; failback=manual; check=web"
+`)
+		report := func(active health.State, cutOff bool, lasts time.Duration) {
+			tally := func(s health.State) health.Tally {
+				one := health.Count{}.With(s)
+				all := health.Tally{}.WithSite(one, false).WithSite(one, false)
+				all.OneWay = cutOff && s == health.Down
+				return all
+			}
+			c.cutOff.Store(cutOff)
+			c.mon.SetTallies([]health.TargetID{c.mon.Target(0).ID, c.mon.Target(1).ID}, []health.Tally{tally(active), tally(health.Up)})
+			sleep(lasts)
+		}
+		report(health.Up, false, time.Minute)
+		report(health.Up, true, 25*time.Second)
+		report(health.Down, true, 10*time.Minute)
+		report(health.Down, false, 11*time.Second)
+		c.ApplyVerdicts() // a node with a faster check has recovered
+		sleep(19 * time.Second)
+		report(health.Up, false, time.Minute)
+		if got := fmt.Sprint(c.answers()); got != "[192.0.2.1]" {
+			t.Errorf("the failover moved to %s when the partition ended", got)
+		}
+	})
+}

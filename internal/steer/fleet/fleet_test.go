@@ -87,6 +87,21 @@ func TestPartitionHeals(t *testing.T) {
 	}
 }
 
+func TestTallyShowsOneWayPartition(t *testing.T) {
+	simulate(t, func(t *testing.T, n *network) {
+		ns := n.fleet("abc")
+		ns[2].set(true, 7)
+		for _, cut := range []bool{false, true, false} {
+			n.drop(func(from, _ int) bool { return cut && from == 1 })
+			time.Sleep(heardFor + 2*reportEvery)
+			ns[1].wantServers(7, 1, 1, "while ns1 hears the others")
+			if down, up := ns[1].voter.tally(7), ns[1].voter.tally(8); down.OneWay != cut || up.OneWay {
+				t.Errorf("cut: %t; tallies %+v and %+v", cut, down, up)
+			}
+		}
+	})
+}
+
 func TestStatusShowsWhoHearsWhom(t *testing.T) {
 	simulate(t, func(t *testing.T, n *network) {
 		ns := n.fleet("abc")

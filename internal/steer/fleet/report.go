@@ -122,6 +122,9 @@ func (f *Fleet) receiveReport(p *peer, m *message) {
 		p.sequence, p.Heard, p.LastHeard, p.retired = m.sequence, true, time.Now(), false
 		p.heardUntil = p.LastHeard.Add(max(heardFor, time.Duration(min(m.lasts, 60))*time.Second))
 	}
+	if p.HearsUs != m.hearsYou {
+		f.touch(p.roster) // see health.Tally.OneWay
+	}
 	if p.HearsUs, p.Hears = m.hearsYou, int(min(m.hears, maxServers)); m.first == 0 && m.roster != 0 {
 		p.Summary = m.summary
 	}

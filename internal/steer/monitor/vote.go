@@ -115,6 +115,8 @@ func (m *Monitor) vote(t *target, own health.State, now time.Time) health.State 
 	switch {
 	case own != health.Up || voted != health.Down:
 		t.provenAt = time.Time{}
+	case tally.OneWay || t.tally.OneWay:
+		t.provenAt = now.Add(t.rule.LongestRecovery()) // a one-way partition: the wait begins when it ends
 	case !t.provenAt.IsZero():
 	case t.ballot == health.Up && tally.Servers.Total() == t.tally.Servers.Total():
 		t.provenAt = now.Add(proofWait) // a peer has just seen it fail
