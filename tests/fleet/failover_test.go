@@ -1,6 +1,9 @@
 package fleet
 
-import "testing"
+import (
+	"errors"
+	"testing"
+)
 
 // A manual failover leaves a node that only the primary's site can reach, although the primary's probes pass.
 func TestLocalOnlyNodeAtThePrimary(t *testing.T) {
@@ -17,10 +20,11 @@ func TestLocalOnlyNodeAtThePrimary(t *testing.T) {
 // awaitFirstStep undoes any move of the failover that a stall has caused.
 func (w *world) awaitFirstStep(primary *server) {
 	w.await("the failover is at its first step", func() error {
-		if primary.expect("db", w.node(1)) == nil {
-			return nil
+		err := primary.expect("db", w.node(1))
+		if err != nil { // until the first step is up, failback succeeds with the second
+			err = errors.Join(err, primary.run("failback", "db."+origin))
 		}
-		return primary.run("failback", "db."+origin)
+		return err
 	})
 	w.awaitAnswer("db", w.node(1))
 }

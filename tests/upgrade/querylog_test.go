@@ -73,9 +73,12 @@ func TestQueryLogOnFullDisk(t *testing.T) {
 		s.must(s.expect("udp", "www", "127.1.0.1"))
 		return strings.Contains(s.log(), "no space left on device")
 	})
-	if out, _ := s.run("status"); !strings.Contains(string(out), "cannot write the query log") {
-		t.Errorf("the status is\n%s", out)
-	}
+	// A smaller write may still fit, and end the failure for a moment.
+	s.await("the failure in the status", func() bool {
+		s.must(s.expect("udp", "www", "127.1.0.1"))
+		out, _ := s.run("status")
+		return strings.Contains(string(out), "cannot write the query log")
+	})
 	s.must(os.Remove(s.path("mounted/other")))
 	s.must(s.expect("udp", "ns1", "127.0.0.1"))
 	s.await("the entry", func() bool {
