@@ -33,18 +33,19 @@ func TestPrimaries(t *testing.T) {
 				steps := m.change()
 				if kind != harness.NSD {
 					sent(t, main, update(m.zone, steps))
+					serial = serialOf(main.at(), m.zone)
 				} else {
-					write(t, m.text(serial+1), main.dir, "example.org.zone")
+					// Asking NSD could return the previous serial, since its old process answers for a while.
+					serial++
+					write(t, m.text(serial), main.dir, "example.org.zone")
 					main.signal(syscall.SIGHUP)
-					until(t, "NSD serves the changed file", func() bool { return serialOf(main.at(), m.zone) == serial+1 }, main.log)
+					until(t, "NSD serves the changed file", func() bool { return serialOf(main.at(), m.zone) == serial }, main.log)
 				}
 				// All three send the full zone if the changes would be larger.
-				serial = serialOf(main.at(), m.zone)
 				if i%pace[kind] == 0 {
 					reaches(t, first, m.zone, serial)
 				}
 			}
-			serial = serialOf(main.at(), m.zone)
 			has(t, main, m.zone, m.content())
 			for _, s := range []*server{first, second} {
 				reaches(t, s, m.zone, serial)
