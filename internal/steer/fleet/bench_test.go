@@ -74,7 +74,7 @@ func BenchmarkFleet(b *testing.B) {
 		if err := f.Start(b.Context(), 0, nil); err != nil {
 			b.Fatal(err)
 		}
-		f.Summarize(fixedSummary{Queries: 50_000, Zones: 1000, Serials: 1 << 63, Geography: "world.mmdb, built 2026-01-01", Detail: make([]byte, 100)})
+		f.Summarize(fixedSummary{Queries: 50_000, Zones: 1000, Serials: 1 << 63, Geography: "world.mmdb, built 2026-01-01"})
 		f.Vote()
 		fleets, voters = append(fleets, f), append(voters, v)
 	}

@@ -105,12 +105,12 @@ func TestTallyShowsOneWayPartition(t *testing.T) {
 func TestStatusShowsWhoHearsWhom(t *testing.T) {
 	simulate(t, func(t *testing.T, n *network) {
 		ns := n.fleet("abc")
-		summary := Summary{Queries: 5, Zones: 6, Serials: 1 << 63, Geography: "built in", Isolated: true, Down: 2, Detail: []byte{1}}
+		summary := Summary{Queries: 5, Zones: 6, Serials: 1 << 63, Geography: "built in", Isolated: true, Down: 2}
 		ns[2].Summarize(fixedSummary(summary))
 		n.drop(func(from, to int) bool { return from == 1 && to == 2 })
 		time.Sleep(5 * time.Second)
 		got := ns[1].server("ns2")
-		want := Server{Name: "ns2", Site: "b", Release: "v1", Address: hostAddress(2), Heard: true, LastHeard: got.LastHeard, Hears: 1, Summary: summary}
+		want := Server{Name: "ns2", Site: "b", Release: "v1", Address: hostAddress(2), Heard: true, LastHeard: got.LastHeard, Summary: summary}
 		if !reflect.DeepEqual(got, want) || ns[2].server("ns1").Heard || !ns[1].server("ns3").HearsUs {
 			t.Errorf("got  %+v\nwant %+v", got, want)
 		}
@@ -430,7 +430,7 @@ func TestSharedValuesArePagedAndExpire(t *testing.T) {
 		time.Sleep(sharedFor - time.Second)
 		got := ns[1].Shared("loads")
 		for key, list := range got {
-			if len(list) != 1 || list[0].Server != "ns2" || list[0].Site != "b" || !bytes.Equal(list[0].Value, values[key]) {
+			if len(list) != 1 || list[0].Server != "ns2" || !bytes.Equal(list[0].Value, values[key]) {
 				t.Fatalf("%s: %+v", key, list)
 			}
 		}

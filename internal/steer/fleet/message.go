@@ -42,7 +42,6 @@ type message struct {
 	runs, packed []byte
 	lasts        uint64 // seconds until the next report, if an upgrade delays it
 	hearsYou     bool
-	hears        uint64
 	summary      Summary // only if first is zero
 
 	// Shared values.
@@ -65,8 +64,8 @@ func (m *message) fields() []field {
 	return []field{
 		1: {text: &m.name}, 2: {number: &m.boot}, 3: {number: &m.sequence},
 		4: {number: &m.roster}, 5: {number: &m.first}, 6: {number: &m.count}, 7: {bytes: &m.runs}, 8: {bytes: &m.packed},
-		9: {flag: &m.hearsYou}, 10: {number: &m.hears},
-		11: {number: &s.Queries}, 12: {number: &s.Zones}, 13: {number: &s.Serials}, 14: {text: &s.Geography}, 15: {bytes: &s.Detail},
+		9:  {flag: &m.hearsYou},
+		11: {number: &s.Queries}, 12: {number: &s.Zones}, 13: {number: &s.Serials}, 14: {text: &s.Geography},
 		16: {flag: &s.Isolated}, 17: {number: &s.Down}, 18: {number: &m.lasts},
 		19: {text: &m.site}, 20: {text: &m.release}, 21: {number: &m.formats},
 		22: {bytes: &m.targets}, 23: {text: &m.topic}, 24: {list: &m.values},

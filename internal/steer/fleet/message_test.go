@@ -20,16 +20,16 @@ type goldenMessage struct {
 
 // golden pins the encoding, which other releases read.
 func golden() []goldenMessage {
-	runs := message{name: "a", boot: 1, sequence: 300, roster: 2, hearsYou: true, hears: 4}
+	runs := message{name: "a", boot: 1, sequence: 300, roster: 2, hearsYou: true}
 	runs.fill(append(slices.Repeat([]health.State{health.Up}, 40), health.Down))
 	packed := message{first: 5}
 	packed.fill([]health.State{health.Up, health.Down, health.Unknown, health.Up, health.Down})
 	return []goldenMessage{
-		{runs, "01 0a0161 1001 18ac02 2002 3029 3a03a10106 4801 5004"},
+		{runs, "01 0a0161 1001 18ac02 2002 3029 3a03a10106 4801"},
 		{packed, "01 2805 3005 42024902"},
 		{
-			message{lasts: 15, summary: Summary{Queries: 1, Zones: 2, Serials: 3, Geography: "g", Detail: []byte{4}, Isolated: true, Down: 5}},
-			"01 5801 6002 6803 720167 7a0104 800101 880105 90010f",
+			message{lasts: 15, summary: Summary{Queries: 1, Zones: 2, Serials: 3, Geography: "g", Isolated: true, Down: 5}},
+			"01 5801 6002 6803 720167 800101 880105 90010f",
 		},
 		{message{boot: 7, site: "s", release: "v", formats: 1}, "01 1007 9a010173 a2010176 a80101"},
 		{message{name: "a", targets: encodeRoster([]health.TargetID{0x0102030405060708})}, "01 0a0161 b201080102030405060708"},
@@ -61,7 +61,7 @@ func TestReportsSurvivePaging(t *testing.T) {
 		for size, longest := r.IntN(20_000), 1<<r.IntN(12); len(states) < size; {
 			states = append(states, slices.Repeat([]health.State{health.State(r.IntN(3))}, 1+r.IntN(longest))...)
 		}
-		m := message{name: strings.Repeat("n", 128), boot: 1 << 63, sequence: 1 << 41, roster: 1 << 63, summary: Summary{Detail: make([]byte, maxDetail)}}
+		m := message{name: strings.Repeat("n", 128), boot: 1 << 63, sequence: 1 << 41, roster: 1 << 63, summary: Summary{Serials: 1 << 63, Geography: strings.Repeat("g", 64)}}
 		for rest := states; len(rest) > 0; m.first += m.count {
 			rest, m.hearsYou = m.fill(rest), true
 			page, err := decode(m.encode())

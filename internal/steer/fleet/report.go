@@ -70,9 +70,7 @@ func (f *Fleet) summarize() {
 		return
 	}
 	s := source.FleetSummary()
-	if s.Geography = clip(s.Geography, 64); len(s.Detail) > maxDetail {
-		s.Detail = nil
-	}
+	s.Geography = clip(s.Geography, 64)
 	f.locked(func() { f.summary = s })
 }
 
@@ -96,7 +94,7 @@ func (f *Fleet) report(r *roster, states []health.State, lasts time.Duration) {
 			_ = f.engine.SendBestEffort(n, packet) // the peer's status shows it if reports are lost
 		}
 	}
-	if m.hears = uint64(len(to[true])); r != nil {
+	if r != nil {
 		m.roster = r.hash
 	}
 	for more := true; more; more = len(states) > 0 {
@@ -125,7 +123,7 @@ func (f *Fleet) receiveReport(p *peer, m *message) {
 	if p.HearsUs != m.hearsYou {
 		f.touch(p.roster) // see health.Tally.OneWay
 	}
-	if p.HearsUs, p.Hears = m.hearsYou, int(min(m.hears, maxServers)); m.first == 0 && m.roster != 0 {
+	if p.HearsUs = m.hearsYou; m.first == 0 && m.roster != 0 {
 		p.Summary = m.summary
 	}
 	if m.roster == 0 {

@@ -69,7 +69,7 @@ func (f *Fleet) Shared(topic string) (all map[string][]Shared) {
 			p.expireShared()
 			for k, v := range p.shared {
 				if k.topic == topic {
-					all[k.key] = append(all[k.key], Shared{p.Name, p.Site, v.value, v.at})
+					all[k.key] = append(all[k.key], Shared{p.Name, v.value, v.at})
 				}
 			}
 		}

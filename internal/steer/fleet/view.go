@@ -16,11 +16,7 @@ type Summary struct {
 	Geography string // identifies its geolocation data; only the first 64 bytes are sent
 	Isolated  bool
 	Down      uint64 // nodes that are down
-	// Detail is anything else. It is not sent if it is longer than 400 bytes.
-	Detail []byte
 }
-
-const maxDetail = 400
 
 // Summarizer supplies this server's Summary. It is called once a second, without any lock held.
 type Summarizer interface{ FleetSummary() Summary }
@@ -34,9 +30,8 @@ type Server struct {
 	// it has never reported. Both are always set for this server.
 	Heard     bool
 	LastHeard time.Time
-	// HearsUs is true if it heard this server at its last report, and Hears counts the peers that it heard.
+	// HearsUs is true if it heard this server at its last report.
 	HearsUs bool
-	Hears   int
 	// Unreadable is true if its release speaks no format that this one knows. It abstains.
 	Unreadable bool
 	// Duplicate is the address of a second server that uses the same name, if there is one.
@@ -63,9 +58,9 @@ type Ballot struct {
 
 // Shared is a value that a peer passed to Share.
 type Shared struct {
-	Server, Site string
-	Value        []byte
-	At           time.Time // when it arrived
+	Server string
+	Value  []byte
+	At     time.Time // when it arrived
 }
 
 // Status returns a snapshot of the fleet.
@@ -77,9 +72,7 @@ func (f *Fleet) Status() (s Status) {
 		}
 		for _, p := range f.peers {
 			one := p.Server
-			if one.Duplicate = p.duplicate.current(); p.Heard {
-				self.Hears++
-			}
+			one.Duplicate = p.duplicate.current()
 			s.Servers = append(s.Servers, one)
 		}
 		s.Servers = append(s.Servers, self)
