@@ -1,8 +1,6 @@
 package main
 
 import (
-	"crypto/rand"
-	"encoding/base64"
 	"fmt"
 
 	"geodns/internal/config"
@@ -21,9 +19,7 @@ as the second line, move it to the first line, then remove the old key.`,
 		Example: "  (umask 077; geodns fleet keygen > fleet.key)",
 		Args:    noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			key := make([]byte, config.FleetKeySize)
-			_, _ = rand.Read(key) // it never fails
-			_, err := fmt.Fprintln(cmd.OutOrStdout(), base64.StdEncoding.EncodeToString(key))
+			_, err := fmt.Fprintln(cmd.OutOrStdout(), config.NewFleetKey())
 			return err
 		},
 	})

@@ -2,6 +2,7 @@ package config
 
 import (
 	"cmp"
+	"crypto/rand"
 	"encoding/base64"
 	"net"
 	"net/netip"
@@ -116,6 +117,13 @@ func checkFleet(r *reader, c *Config) {
 	if len(c.ServerName()) > maxFleetName {
 		r.failKey("fleet", "this server's name is longer than %d characters; set a shorter identity.id-server", maxFleetName)
 	}
+}
+
+// NewFleetKey returns a random key, as a line of fleet.key-file.
+func NewFleetKey() string {
+	key := make([]byte, FleetKeySize)
+	_, _ = rand.Read(key) // it never fails
+	return base64.StdEncoding.EncodeToString(key)
 }
 
 // readFleetKeys reads the key file, which has one key per line.

@@ -14,6 +14,9 @@ type MapRecord struct {
 	steertxt.Map
 }
 
+// Sites returns all names in the record's order=.
+func (r *MapRecord) Sites() []string { return sitesIn(r.Order) }
+
 // MapRecords returns the records of a rule's map, or nil if it has none.
 func MapRecords(r *Rule) (list []MapRecord) {
 	if r.mapping == nil {

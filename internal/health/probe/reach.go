@@ -10,7 +10,7 @@ import (
 )
 
 // Reach tests whether a remote host is reachable. steertxt.CheckDNS accepts any response to a UDP
-// query, record.CheckTCP needs a connection, and steertxt.CheckICMP needs an echo reply and ignores
+// query, steertxt.CheckTCP needs a connection, and steertxt.CheckICMP needs an echo reply and ignores
 // the port. from is as Target.Source. The context is the only deadline.
 func Reach(ctx context.Context, how steertxt.CheckType, from netip.Addr, at netip.AddrPort) Result {
 	check := &steertxt.Check{Type: how, Port: at.Port(), Name: steertxt.Name("\x00"), QType: wire.TypeSOA}

@@ -2,8 +2,6 @@ package demo
 
 import (
 	"context"
-	"crypto/rand"
-	"encoding/base64"
 	"errors"
 	"fmt"
 	"net/netip"
@@ -55,13 +53,6 @@ func (s nameServer) client(dir string) *control.Client {
 	c := control.NewClient(s.socket(dir))
 	c.Timeout = patience
 	return c
-}
-
-// newSecret returns a key that suits both the fleet and TSIG.
-func newSecret() string {
-	key := make([]byte, config.FleetKeySize)
-	_, _ = rand.Read(key) // it never fails
-	return base64.StdEncoding.EncodeToString(key)
 }
 
 // fleetConfig writes and loads the settings that make s a member of the fleet.

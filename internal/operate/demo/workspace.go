@@ -6,6 +6,8 @@ import (
 	"os"
 	"path/filepath"
 	"syscall"
+
+	"geodns/internal/config"
 )
 
 const (
@@ -34,7 +36,7 @@ const (
 type workspace struct {
 	dir, zones            string
 	lock, log             *os.File
-	fleetKey, transferKey string // new for each run
+	fleetKey, transferKey string // new for each run; a fleet key also suits TSIG
 }
 
 func (w *workspace) path(name string) string { return filepath.Join(w.dir, name) }
@@ -62,7 +64,7 @@ func checkPrivate(dir string) error {
 
 // openWorkspace locks the demo directory and replaces any files from an earlier run.
 func openWorkspace(samples bool, zone string) (w *workspace, err error) {
-	w = &workspace{dir: samplesState, zones: samplesDir, fleetKey: newSecret(), transferKey: newSecret()}
+	w = &workspace{dir: samplesState, zones: samplesDir, fleetKey: config.NewFleetKey(), transferKey: config.NewFleetKey()}
 	if !samples {
 		if w.dir, err = userDir(); err != nil {
 			return nil, err

@@ -121,15 +121,13 @@ func (t *Today) readMap() {
 			continue
 		}
 		for _, p := range r.Nets {
-			t.networks[p] = sitesIn(r)
+			t.networks[p] = r.Sites()
 		}
 		for _, c := range r.Countries {
-			t.countries[c] = sitesIn(r)
+			t.countries[c] = r.Sites()
 		}
 	}
 }
-
-func sitesIn(r *steer.MapRecord) []string { return steertxt.Parts(strings.Join(r.Order, "+")) }
 
 // order returns the sites for clients at a place that no net= matches, or nil if that is unknown.
 func (t *Today) order(at uint32) []string {
@@ -171,7 +169,7 @@ func (t *Today) only(places []place.Place) (sites []string, ok bool) {
 	for i, p := range places {
 		var allowed []string
 		if r, _ := t.written(p); r != nil && r.Only {
-			allowed = sitesIn(r)
+			allowed = r.Sites()
 		}
 		if i > 0 && !slices.Equal(sites, allowed) {
 			return nil, false

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"geodns/internal/base/plain"
+	"geodns/internal/change/zonedir"
 	"geodns/internal/config"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zonefile"
@@ -105,14 +106,14 @@ func (s Source) settings(path string, c *checkout) (cfg *config.Config, err erro
 			cfg.Skipped = config.Errors{{File: above, Message: "not used, so clients are located with the built-in data; specify this file instead of the zones directory"}}
 		}
 		cfg.Zones = path
-		own, _ := filepath.Glob(filepath.Join(path, "*.zone"))
+		own, _ := filepath.Glob(filepath.Join(path, "*"+zonedir.Suffix))
 		if inner := filepath.Join(path, "zones"); own == nil && isDir(inner) {
 			cfg.Zones = inner
 		}
 		return cfg, nil
 	}
 	switch {
-	case strings.HasSuffix(path, ".zone") || strings.HasSuffix(path, ".expect"):
+	case strings.HasSuffix(path, zonedir.Suffix) || strings.HasSuffix(path, zonedir.ExpectSuffix):
 		return nil, fmt.Errorf("%s is a single file; specify its directory, or a configuration", path)
 	case s.Path != "":
 		return nil, fmt.Errorf("--config cannot be combined with the configuration %s; specify a zones directory, or omit --config", path)

@@ -63,7 +63,7 @@ func (t *Tester) limitsOf(q question) (list []string) {
 			var sets []string
 			for _, m := range steer.MapRecords(r) {
 				if m.Only {
-					sites := slices.DeleteFunc(strings.Split(strings.Join(m.Order, "+"), "+"), func(name string) bool {
+					sites := slices.DeleteFunc(m.Sites(), func(name string) bool {
 						return !slices.ContainsFunc(p.Sites, func(s steer.Site) bool { return s.Name == name })
 					})
 					sets = append(sets, strings.Join(distinct(sites), ","))
