@@ -243,7 +243,7 @@ func (m *siteMap) unmatched(has *place.Contents) (list []unmatched) {
 	return list
 }
 
-// NewerFeatures describes what the program uses that releases before maps and pools lack. It is for
+// NewerFeatures describes what the program uses that older releases lack. It is for
 // warnings about secondaries. p may be nil.
 func NewerFeatures(p *Program) (list []string) {
 	if p == nil {
@@ -265,6 +265,8 @@ func NewerFeatures(p *Program) (list []string) {
 	note(slices.ContainsFunc(p.Checks, func(k Check) bool {
 		return len(k.Headers) > 0 || k.Send != "" || k.Use != "" && !k.Type.NeedsEntry()
 	}), "header=, send= or use= in an HTTP or TLS check")
+	note(slices.ContainsFunc(p.Checks, func(k Check) bool { return k.NoVote }), "vote=no")
+	note(slices.ContainsFunc(p.Sites, func(s Site) bool { return s.FleetCapacity > 0 }) || slices.ContainsFunc(p.Nodes, func(n Node) bool { return n.FleetCapacity > 0 }), "fleet-capacity=")
 	slices.Sort(list)
 	return list
 }
