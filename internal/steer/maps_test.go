@@ -71,6 +71,7 @@ func TestMapProblems(t *testing.T) {
 		{eu + "us A 192.0.2.34\np CNAME us\n" + `p._steer TXT "v=steer1; policy=nearest; map=m; cname=fra:us"`, `warning steer-only: us.example. leads to site "iad"`},
 		{`db._check TXT "v=check1; type=mysql; use=db; role=writable"` + "\n" + `www._steer TXT "v=steer1; policy=failover; order=fra+dub,iad; check=db"`, "error steer-tags: fra+dub could return two writable nodes"},
 		{record("order=fra; country=EU") + policy, "warning steer-country: country=EU matches no member state"},
+		{record("order=fra; group=EU; country=EU") + policy, ""},
 		{record("order=fra,dbu") + policy, `error steer-site-unknown: site "dbu" of map "m" not found; did you mean dub?`},
 		{`a._node TXT "v=node1; target=a.test."` + "\n" + `p._steer TXT "v=steer1; pool=a"`, "error steer-no-records: cannot steer p.example.: the name does not exist; add an ordinary CNAME"},
 		{`a._node TXT "v=node1; target=a.test."` + "\np CNAME www\n" + `p._steer TXT "v=steer1; policy=failover; order=a"`, "error steer-cname-owner: the name is a CNAME and has no addresses to steer; add pool=a"},
