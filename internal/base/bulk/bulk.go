@@ -1,4 +1,4 @@
-// Package bulk owns the opening of large inputs such as logs: compression and progress.
+// Package bulk owns the opening of large inputs such as logs: compression, text encoding and progress.
 package bulk
 
 import (

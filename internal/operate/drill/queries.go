@@ -84,7 +84,7 @@ type logReader struct {
 }
 
 func (l *logReader) readText(in io.Reader, file string) error {
-	lines := bufio.NewScanner(in)
+	lines := bufio.NewScanner(bulk.Text(in))
 	lines.Buffer(nil, maxLine)
 	for n := 1; lines.Scan(); n++ {
 		text := strings.TrimSpace(strings.TrimPrefix(lines.Text(), "\ufeff"))

@@ -45,6 +45,15 @@ func TestReadLog(t *testing.T) {
 	}
 }
 
+func TestReadLogAsSaved(t *testing.T) {
+	const text = "192.0.2.1 a.example A\r\n?\r\n192.0.2.1 b.example A\r\n"
+	for _, saved := range []string{text, strings.ReplaceAll(text, "\n", ""), "\xff\xfe" + strings.Join(strings.Split(text, ""), "\x00") + "\x00"} {
+		if l, err := ReadLog(strings.NewReader(saved), "q"); err != nil || len(l.Queries) != 2 || l.Skipped != 1 || !strings.HasPrefix(l.Why, "q:2: ") {
+			t.Errorf("%q: %+v, %v", saved, l, err)
+		}
+	}
+}
+
 func TestReadLogWhole(t *testing.T) {
 	var text strings.Builder
 	text.WriteString("2026-11-20T12:00:10Z 192.0.2.1 a.example A\n?\n2026-11-20T12:00:00Z 192.0.2.2 A.example A\n192.0.2.3 b.example A\n??\n")

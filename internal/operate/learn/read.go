@@ -11,9 +11,7 @@ import (
 	"strconv"
 	"strings"
 
-	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/transform"
-
+	"geodns/internal/base/bulk"
 	"geodns/internal/base/plain"
 	"geodns/internal/geo"
 )
@@ -35,13 +33,13 @@ type File struct {
 
 // Read adds the samples in a site's log, which is nginx's or CSV. name is used in messages.
 func (s *Samples) Read(site string, in io.Reader, name string) (f File, err error) {
-	lines := bufio.NewScanner(transform.NewReader(in, unicode.BOMOverride(transform.Nop)))
+	lines := bufio.NewScanner(bulk.Text(in))
 	lines.Buffer(make([]byte, maxLine), maxLine)
 	lines.Split(splitLines)
 	var format format
 	tiny, list := 0, s.of(site)
 	for number := 1; lines.Scan() && (f.Good > 0 || f.Bad < maxLeading); number++ {
-		line := strings.TrimLeft(strings.TrimRight(lines.Text(), " \r\n"), " \ufeff")
+		line := strings.TrimLeft(strings.TrimRight(lines.Text(), " \n"), " \ufeff")
 		if strings.Trim(line, ",;\t\" ") == "" || line[0] == '#' {
 			continue
 		}
@@ -79,14 +77,11 @@ func (s *Samples) Read(site string, in io.Reader, name string) (f File, err erro
 	return f, nil
 }
 
-// splitLines splits after LF, CRLF or CR, and cuts lines that fill the buffer.
+// splitLines splits after LF, and cuts lines that fill the buffer.
 func splitLines(data []byte, atEOF bool) (int, []byte, error) {
-	end := bytes.IndexAny(data, "\r\n") + 1
+	end := bytes.IndexByte(data, '\n') + 1
 	switch {
-	case end > 0 && (data[end-1] == '\n' || end < len(data)):
-		if data[end-1] == '\r' && data[end] == '\n' {
-			end++
-		}
+	case end > 0:
 	case len(data) == maxLine || atEOF && len(data) > 0:
 		end = len(data)
 	default:

@@ -4,10 +4,12 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"io"
 	"net/netip"
 	"slices"
 	"strings"
 
+	"geodns/internal/base/bulk"
 	"geodns/internal/base/plain"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zonefile"
@@ -75,11 +77,11 @@ func (s *selector) matches(c *client) bool {
 // parse reads the expectations for the zone with the given apex. It reports up to plain.MaxListed
 // invalid lines.
 func parse(file string, data, apex []byte) (list []expectation, err error) {
-	if bytes.IndexByte(data, 0) >= 0 {
-		return nil, fmt.Errorf("%s:1: the file is binary or in UTF-16; save it as UTF-8", file)
+	if data, err = io.ReadAll(bulk.Text(bytes.NewReader(data))); err != nil || bytes.IndexByte(data, 0) >= 0 {
+		return nil, fmt.Errorf("%s:1: the file is binary; save it as UTF-8 text", file)
 	}
 	var errs []error
-	text := strings.NewReplacer("\r\n", "\n", "\r", "\n", "\ufeff", "").Replace(string(data))
+	text := strings.ReplaceAll(string(data), "\ufeff", "") // concatenated files have several BOMs
 	for i, line := range strings.Split(text, "\n") {
 		x := expectation{line: i + 1}
 		fields, err := splitLine(line)

@@ -34,8 +34,8 @@ func TestParseErrors(t *testing.T) {
 			t.Errorf("%q: got %v, want %q in line 3", test[0], err, test[1])
 		}
 	}
-	if _, err := parse("f", []byte("\xff\xfeD\x00E\x00"), []byte(apex)); err == nil || !strings.Contains(err.Error(), "UTF-16") {
-		t.Errorf("UTF-16: got %v", err)
+	if _, err := parse("f", []byte("\x7fELF\x00\x00"), []byte(apex)); err == nil || !strings.Contains(err.Error(), "binary") {
+		t.Errorf("a binary file: got %v", err)
 	}
 }
 
@@ -52,6 +52,7 @@ func TestParseSpellings(t *testing.T) {
 	for _, text := range []string{
 		"\ufeffDE,FR www A down=a,2001:db8::1 only b c\r\n",
 		"; comment\r  de, fr\tWWW.example.\ta\tDOWN=A, 2001:DB8:0::1  gets only b, c # comment",
+		"\xff\xfe" + strings.Join(strings.Split("DE,FR www A down=a,2001:db8::1 only b c\r\n", ""), "\x00") + "\x00",
 		"DE,FR www.example A down=a,2001:db8::1 ONLY b,c",
 	} {
 		if got := read(text); !reflect.DeepEqual(got, want) {
