@@ -82,11 +82,15 @@ func parseAt(text string, now time.Time) (time.Time, error) {
 	if text == "" {
 		return time.Time{}, nil
 	}
-	if c, err := time.Parse("15:04", text); err == nil {
+	for _, layout := range []string{"15:04", time.TimeOnly} {
+		c, err := time.Parse(layout, text)
+		if err != nil {
+			continue
+		}
 		y, m, d := now.Date()
-		at := time.Date(y, m, d, c.Hour(), c.Minute(), 0, 0, now.Location())
+		at := time.Date(y, m, d, c.Hour(), c.Minute(), c.Second(), 0, now.Location())
 		if !at.After(now) {
-			at = time.Date(y, m, d+1, c.Hour(), c.Minute(), 0, 0, now.Location())
+			at = time.Date(y, m, d+1, c.Hour(), c.Minute(), c.Second(), 0, now.Location())
 		}
 		return at, nil
 	}

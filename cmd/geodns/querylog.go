@@ -39,7 +39,7 @@ func newLog() *cobra.Command {
 		Long: `Log searches the dnstap query log, including its rotated files. Without FILE it reads
 dnstap.file from the configuration; - is standard input. It needs no running server.
 
-A TIME is an age such as 90m or 3d, a local time such as 14:30, 2026-11-20 or
+A TIME is an age such as 90m or 3d, a local time such as 14:30, 14:30:05, 2026-11-20 or
 "2026-11-20 14:30", or 2026-11-20T14:30:00Z.`,
 		Example: `  geodns log --client 203.0.113.7 --since 2h
   geodns log --top zones --since 2026-11-01 --until 2026-12-01`,
@@ -101,7 +101,7 @@ func parsePast(flag, text string, now, after time.Time) (time.Time, error) {
 	if age, err := parseDuration(strings.TrimPrefix(text, "-")); err == nil {
 		return now.Add(-age), nil
 	}
-	if len(text) > len("15:04") {
+	if len(text) > len(time.TimeOnly) {
 		after = time.Time{}.In(now.Location()) // parseAt refuses earlier times
 	}
 	at, err := parseAt(text, after)
@@ -185,6 +185,7 @@ func (x *logCommand) run(cmd *cobra.Command, files []string) (err error) {
 	piped := len(files) == 1 && files[0] == "-"
 	found, lines, live := false, json.NewEncoder(out), isTerminal(cmd.OutOrStdout()) || piped && x.follow
 	lines.SetEscapeHTML(false)
+	several, firstServer := len(files) > 1, ""
 	s.Found = func(e *querylog.Entry) error {
 		if found = true; tally != nil {
 			tally.Add(e)
@@ -201,7 +202,14 @@ func (x *logCommand) run(cmd *cobra.Command, files []string) (err error) {
 		if x.output == "json" {
 			return lines.Encode(r)
 		}
-		_, err := fmt.Fprintln(out, r.String())
+		line := r.String()
+		if r.Server != "" {
+			firstServer = cmp.Or(firstServer, r.Server)
+			if several = several || r.Server != firstServer; several {
+				line += " on " + r.Server
+			}
+		}
+		_, err := fmt.Fprintln(out, line)
 		return err
 	}
 	if piped {

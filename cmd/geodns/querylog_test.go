@@ -107,12 +107,41 @@ func TestLogOmitsTheCountryOfAMixedNetwork(t *testing.T) {
 	s.refused("sends its query log to a collector", "log")
 }
 
+func TestLogNamesTheServer(t *testing.T) {
+	var files []string
+	var collected []byte
+	for _, name := range []string{"ns1", "ns2"} {
+		s := startSiteWith(t, "control: run/control.sock\nhttp: \"\"\nstore: geodns.db\ndnstap: {file: dnstap}\nidentity: {id-server: "+name+"}\n"+unwatched,
+			[2]string{"zones/b.example.zone", harness.ZoneText(1, 0)})
+		if _, _, err := (&dns.Client{Timeout: harness.Patience}).Exchange(new(dns.Msg).SetQuestion("q.b.example.", dns.TypeA), s.addr()); err != nil {
+			t.Fatal(err)
+		}
+		if err := s.end(); err != nil { // writes the entries
+			t.Fatal(err)
+		}
+		file := filepath.Join(filepath.Dir(s.config), "dnstap")
+		data, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		collected = append(collected, data...)
+		if files = append(files, file); len(files) == 2 {
+			s.write("collected", string(collected))
+			s.has(`.* NXDOMAIN\n`, "log", "--name", "q.b.example", file)
+			s.has(`.* NXDOMAIN on ns1\n.* NXDOMAIN on ns2\n`, "log", "--name", "q.b.example", files[0], file)
+			s.has(`.* NXDOMAIN\n.* NXDOMAIN on ns2\n`, "log", "--name", "q.b.example", filepath.Join(filepath.Dir(file), "collected"))
+		}
+	}
+}
+
 func TestLogTimes(t *testing.T) {
 	now := time.Date(2026, 11, 20, 9, 30, 0, 0, time.FixedZone("", 3600))
 	for _, tt := range [][3]string{
 		{"90m", "", "11-20 08:00 01-01 00:00"},
 		{"3d", "1h", "11-17 09:30 11-20 08:30"},
 		{"09:00", "10:00", "11-20 09:00 11-20 10:00"},
+		{"09:29:30", "09:29:31", "11-20 09:29 11-20 09:29"},
+		{"09:30:20", "", "11-19 09:30"},
 		{"23:00", "01:00", "11-19 23:00 11-20 01:00"},
 		{"3d", "09:00", "11-17 09:30 11-20 09:00"},
 		{"2026-10-01", "2026-11-01 12:00", "10-01 00:00 11-01 12:00"},
