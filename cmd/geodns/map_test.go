@@ -282,6 +282,16 @@ world._map TXT "v=map1; order=sin; only=yes; net=%s/32"
 	}
 }
 
+func TestLearnNamesOnlyAsTheObstacle(t *testing.T) {
+	d := newLearnDir(t, fmt.Sprintf(nearestPolicy, "; map=world")+`world._map TXT "v=map1; order=fra,dub; only=yes"`+"\n")
+	d.write("fra.log", strings.Repeat("85.214.1.1 40000\n", 30))
+	d.write("sin.log", strings.Repeat("85.214.1.1 5000\n", 30))
+	code, _, report := d.learn("--config", d.path("geodns.yaml"), "--within", "world")
+	if code != exitFailure || !strings.Contains(report, "only=yes keeps measured clients from sin,") || strings.Contains(report, "lower --min-samples") {
+		t.Errorf("%d, %s", code, report)
+	}
+}
+
 // The manual's nginx lines must produce a log that map learn reads.
 func TestLearnFromNginx(t *testing.T) {
 	manual, err := os.ReadFile("../../docs/learn.md")

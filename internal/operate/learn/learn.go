@@ -11,6 +11,7 @@ import (
 	"math"
 	"net/netip"
 	"slices"
+	"strings"
 
 	"geodns/internal/geo/country"
 	"geodns/internal/geo/place"
@@ -47,11 +48,12 @@ type learner struct {
 	// if learned records exist: what just missed a threshold last time must not pass it by chance.
 	samples, caution int
 	regions          map[string]*region
+	barred           map[string]bool // sites with enough samples from clients that only=yes keeps from them
 }
 
 // Learn returns the records for the samples. A network needs minSamples from each of two sites.
 func Learn(s *Samples, t *Today, minSamples int) (*Result, error) {
-	l := &learner{Today: t, sites: s.sites(), samples: minSamples, caution: 1, regions: map[string]*region{}}
+	l := &learner{Today: t, sites: s.sites(), samples: minSamples, caution: 1, regions: map[string]*region{}, barred: map[string]bool{}}
 	l.Result = Result{subtree: t.subtree(), Countries: map[string]Order{}, Networks: map[netip.Prefix]Order{}}
 	if len(t.countries)+len(t.networks) > 0 {
 		l.caution = 2
@@ -83,6 +85,10 @@ func Learn(s *Samples, t *Today, minSamples int) (*Result, error) {
 		l.decideNetwork(network{prefix, at, make([]stat, len(l.sites))})
 	}
 	if len(l.Countries)+len(l.Networks) == 0 {
+		if len(l.barred) > 0 {
+			return nil, fmt.Errorf("nothing learned: only=yes keeps measured clients from %s, and no allowed site shows a clear gain in %d samples or more; let clients measure the sites that only=yes allows, or change that record",
+				strings.Join(slices.Sorted(maps.Keys(l.barred)), ", "), minSamples)
+		}
 		return nil, fmt.Errorf("nothing learned: a network needs %d samples from each of two sites and a clear gain, a country %d samples; let clients measure every site, or lower --min-samples", minSamples, countryShare*minSamples)
 	}
 	l.estimate()
@@ -239,7 +245,11 @@ func (l *learner) arrange(start, only []string, n network, need int, gain func(f
 	candidates := slices.Concat(start, only, slices.DeleteFunc(slices.Clone(l.sites), func(site string) bool { return !measured(site) }))
 	var movable []string
 	for _, site := range candidates {
-		if !slices.Contains(order, site) && (only == nil || slices.Contains(only, site)) {
+		if only != nil && !slices.Contains(only, site) {
+			if measured(site) {
+				l.barred[site] = true
+			}
+		} else if !slices.Contains(order, site) {
 			if order = append(order, site); measured(site) {
 				movable = append(movable, site)
 			}
