@@ -141,7 +141,8 @@ func (s *survey) askFleet(e *exposure, expires *time.Time, key, missing string) 
 			addrs, _ := s.World.Addresses([]byte(zonefile.Apex(host)))
 			return !slices.ContainsFunc(addrs, func(a netip.Addr) bool { return slices.Contains(served, a) })
 		}); rest != nil {
-			e.doubt = "The name " + notMonitored(rest) + "."
+			// It may be one of the fleet's servers, but nothing proves which one answers there.
+			e.doubt = "No fleet server reports listening at " + join(rest) + ", which may be a proxy or outside the fleet."
 		}
 	}
 	if doubt != "" && !e.late {

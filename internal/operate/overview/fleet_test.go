@@ -97,6 +97,7 @@ func fleetScenes(ns2 string, secondary func(*Input)) []scene {
 		outage("not confirmed", func(_ *server, r *DrainReport) { *r = DrainReport{} }),
 		outage("needed by a peer", func(_ *server, r *DrainReport) { r.Needed = true }),
 		outage("a peer's answers are cached", func(_ *server, r *DrainReport) { r.CachedMillis = 90_000 }),
+		outage("a peer is behind a proxy", func(_ *server, r *DrainReport) { r.Serves = nil }),
 		outage("silent peer", has(control.FleetSilent)),
 		scene{name: "fleet, another site down, nobody heard", down: "10.0.2.", after: time.Hour, edit: func(in *Input) {
 			inFleet(nil, has(control.FleetSilent))(in)
