@@ -102,12 +102,9 @@ func (t *Tap) Add(lane int, e *Entry) {
 		}
 		b.frames = t.appendFrame(b.frames, e)
 		b.entries++
-		due := before < flushAt && len(b.frames) >= flushAt
-		if b.mu.Unlock(); due {
-			select {
-			case w.wake <- struct{}{}:
-			default:
-			}
+		full := before < flushAt && len(b.frames) >= flushAt
+		if b.mu.Unlock(); full {
+			w.wake.Wake()
 		}
 		return
 	}

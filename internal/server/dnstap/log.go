@@ -15,6 +15,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"geodns/internal/base/due"
 	"geodns/internal/config"
 )
 
@@ -121,9 +122,10 @@ type writer struct {
 	buffers []buffer
 	spare   []byte
 
-	wake, stop, done chan struct{}
-	ctx              context.Context
-	abort            func()
+	wake       due.Signal
+	stop, done chan struct{}
+	ctx        context.Context
+	abort      func()
 
 	out     output        // nil while the log is off
 	target  config.Dnstap // the settings that out was made for
@@ -137,7 +139,7 @@ func newWriter(l *Log, log *slog.Logger) *writer {
 	cpus := min(runtime.NumCPU(), runtime.GOMAXPROCS(0)) // a container may have few of its host's CPUs
 	w := &writer{
 		owner: l, log: log, buffers: make([]buffer, max(minBuffers, 2*cpus)), spare: make([]byte, 0, bufferSize),
-		wake: make(chan struct{}, 1), stop: make(chan struct{}), done: make(chan struct{}),
+		wake: due.NewSignal(), stop: make(chan struct{}), done: make(chan struct{}),
 	}
 	for i := range w.buffers {
 		w.buffers[i].frames = make([]byte, 0, bufferSize)

@@ -161,8 +161,8 @@ func (q *Queue) Bytes(f Frame) []byte {
 
 // Prefetch speeds up reading a frame, which the card or another CPU has just written.
 func (q *Queue) Prefetch(f Frame) {
-	prefetch.Line((*atomic.Uint64)(unsafe.Pointer(&q.memory[f.Addr&^7])))
-	prefetch.Line((*atomic.Uint64)(unsafe.Pointer(&q.memory[(f.Addr+uint64(f.Len)-1)&^7])))
+	prefetch.Line(&q.memory[f.Addr])
+	prefetch.Line(&q.memory[f.Addr+uint64(f.Len)-1])
 }
 
 // Send adds a frame to those that Flush sends.
