@@ -206,6 +206,13 @@ over CNAME out.b.example.
 	checkLines(t, dir, lines)
 }
 
+func TestRecordKeepsLinesInUTF16(t *testing.T) {
+	text := "\xff\xfe" + strings.Join(strings.Split("DE www A gets nyc\r\n", ""), "\x00") + "\x00"
+	dir := reviewDir(t, "zones/a.example.zone", reviewZone, "zones/a.example.expect", text)
+	reviewed(t, "test --record "+dir, exitOK)
+	reviewed(t, "test "+dir, exitFailure, "DE www A gets nyc", "1 failed")
+}
+
 // Recorded answers notice the loss of an only=yes, which no single failure shows.
 func TestRecordOnlyYes(t *testing.T) {
 	dir := reviewDir(t, "zones/a.example.zone", strings.Replace(reviewZone, "order=fra,nyc", "order=fra,nyc; only=yes", 1))

@@ -4,10 +4,12 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
+	"io"
 	"maps"
 	"slices"
 	"strings"
 
+	"geodns/internal/base/bulk"
 	"geodns/internal/dns/wire"
 	"geodns/internal/steer"
 )
@@ -16,8 +18,9 @@ import (
 const marker = "# Recorded by geodns test --record, which replaces everything below this line."
 
 // Record returns an expectation file that today's answers pass, for the zone with the given apex. It
-// keeps the lines of old that were not recorded. The result is nil if the zone steers nothing.
+// keeps the lines of old that were not recorded, as UTF-8. The result is nil if the zone steers nothing.
 func (t *Tester) Record(old, apex []byte) []byte {
+	old, _ = io.ReadAll(bulk.Text(bytes.NewReader(old))) // decoding replaces what is invalid, and never fails
 	kept, _, recorded := bytes.Cut(old, []byte(marker))
 	questions := steered(t.m.world.Zones.Get(apex))
 	if questions == nil && !recorded {
