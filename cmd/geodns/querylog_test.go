@@ -147,6 +147,8 @@ func TestLogTimes(t *testing.T) {
 		{"2026-10-01", "2026-11-01 12:00", "10-01 00:00 11-01 12:00"},
 		{"2026-11-20T07:00:00Z", "", "11-20 07:00"},
 		{"1h", "2h", "--since must be earlier"},
+		{"09:10:20", "09:10", "--since must be earlier"},
+		{"09:10", "09:10", "--since must be earlier"},
 		{"noon", "", `--since "noon" is not a valid time`},
 	} {
 		x := logCommand{since: tt[0], until: tt[1], output: "text"}
