@@ -87,8 +87,9 @@ func (x *logCommand) parse(now time.Time, limited bool) (err error) {
 	if f.Until, err = parsePast("--until", x.until, now, yesterday); err != nil {
 		return err
 	}
-	// A time of day just before --since is a slip, and does not mean the next day.
-	slip := len(x.until) <= len(time.TimeOnly) && strings.Contains(x.until, ":") && f.Since.Equal(yesterday) && f.Until.Sub(f.Since) > 23*time.Hour
+	// A time of day just before --since is a slip, and does not mean tomorrow.
+	tomorrow := f.Until.After(now) && f.Until.Day() != now.Day()
+	slip := len(x.until) <= len(time.TimeOnly) && tomorrow && f.Until.Sub(f.Since) > 23*time.Hour
 	if slip || !f.Until.IsZero() && !f.Since.Before(f.Until) {
 		return errors.New("--since must be earlier than --until")
 	}
