@@ -13,6 +13,8 @@ import (
 // The rules that TestOutages checks:
 //
 //	converge  A newer version at a primary that stays up arrives within the longer SOA interval.
+//	          If another primary confirms the copy meanwhile, it may take two: a round can skip a primary
+//	          that is still considered dead.
 //	refresh   A copy is confirmed again within the refresh interval while its primary stays up.
 //	notify    An announced version arrives promptly, or within the retry interval of the sender's
 //	          return. A restart does not change that.
@@ -247,10 +249,13 @@ func (m *model) checkProgress(z *simZone, s *State) {
 		retry = maxRetry
 	}
 	for _, p := range z.primaries {
-		since := later(p.since, z.steady)
+		since, converge := later(p.since, z.steady), max(m.refresh, retry)
+		if z.confirmedBy != p && z.confirmed.After(since) {
+			converge *= 2
+		}
 		switch {
 		case p.is != up:
-		case z.lacks(z.serials[p]) && m.overdue(z, since.Add(max(m.refresh, retry))):
+		case z.lacks(z.serials[p]) && m.overdue(z, since.Add(converge)):
 			m.fail(z, "converge", "%v has serial %d: %+v", p.addr, z.serials[p], *s)
 		case z.full && m.overdue(z, later(since, m.acted).Add(retry)):
 			m.fail(z, "full", "%+v", *s)
