@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"geodns/internal/base/due"
 	"geodns/internal/change/files"
 	"geodns/internal/change/publish"
 	"geodns/internal/change/settings"
@@ -50,7 +51,7 @@ type differences struct {
 }
 
 func (m *Member) watchCheckout(ctx context.Context) {
-	for pause := time.Duration(0); sleep(ctx, pause); {
+	for pause := time.Duration(0); due.Sleep(ctx, pause); {
 		begin := time.Now()
 		m.compareCheckout()
 		pause = max(checkoutPause, min(time.Minute, checkoutShare*time.Since(begin)))

@@ -14,6 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"geodns/internal/base/due"
 	"geodns/internal/change/files"
 	"geodns/internal/change/keys"
 	"geodns/internal/change/persist"
@@ -116,7 +117,7 @@ func (m *Member) Start(ctx context.Context, work *sync.WaitGroup) {
 	work.Go(func() { m.watchCheckout(ctx) })
 	work.Go(func() { m.copyKeys(ctx) })
 	work.Go(func() {
-		for sleep(ctx, time.Second) {
+		for due.Sleep(ctx, time.Second) {
 			m.claim()
 			m.reviewEndedDrains()
 		}
@@ -137,15 +138,6 @@ func (m *Member) Unchallenged() bool {
 
 // fleet returns the "fleet" section in force.
 func (m *Member) fleet() *config.Fleet { return &m.Settings.Config().Fleet }
-
-// sleep waits for d, and reports whether ctx is still not done.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
-	return ctx.Err() == nil
-}
 
 // network implements role.Network with the fleet's shared values.
 type network struct{ fleet *fleet.Fleet }

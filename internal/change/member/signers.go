@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"geodns/internal/base/due"
 	"geodns/internal/base/plain"
 	"geodns/internal/change/keys"
 	"geodns/internal/change/role"
@@ -109,7 +110,7 @@ func (m *Member) copyKeys(ctx context.Context) {
 			m.editReport(func(r *keyReport) { share(m.Fleet, topicKeys, *r) })
 		}
 	})
-	for pause := time.Duration(0); sleep(ctx, pause); {
+	for pause := time.Duration(0); due.Sleep(ctx, pause); {
 		begin := time.Now()
 		lacks := slices.ContainsFunc(m.zones(), func(z *zone.Zone) bool { return !m.Keys.HasKeysOf(z) })
 		unsure := m.awaitsZones()

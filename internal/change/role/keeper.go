@@ -147,7 +147,7 @@ func (k *Keeper) Run(ctx context.Context) {
 	for k.act(ctx) {
 		k.step(ctx)
 		<-k.acting
-		sleep(ctx, stepEvery)
+		due.Sleep(ctx, stepEvery)
 	}
 	k.acting <- struct{}{} // waits for a command, and refuses later ones
 	k.requests.Wait()
@@ -272,13 +272,4 @@ func (k *Keeper) enterPhase(p Phase) {
 	s := k.State()
 	s.Phase = p
 	k.enter(s)
-}
-
-// sleep waits for d, and reports whether ctx is still not done.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
-	return ctx.Err() == nil
 }

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"geodns/internal/base/due"
 	"geodns/internal/change/publish"
 	"geodns/internal/dns/lineage"
 	"geodns/internal/dns/wire"
@@ -166,7 +167,7 @@ func (s *server) start() {
 	}
 	work.Go(func() { k.Run(ctx) })
 	work.Go(func() {
-		for sleep(ctx, 300*time.Millisecond) {
+		for due.Sleep(ctx, 300*time.Millisecond) {
 			p.do(s.transfer)
 		}
 	})
@@ -362,7 +363,7 @@ func (p process) History() Versions { return p.Versions() }
 // call runs f on another server after a delay, and fails after a timeout if that is out of reach.
 func (p process) call(ctx context.Context, member string, f func(*server)) error {
 	reached := false
-	sleep(ctx, 100*time.Millisecond)
+	due.Sleep(ctx, 100*time.Millisecond)
 	p.do(func() {
 		if other := p.reach(member); other != nil {
 			reached = true
@@ -372,7 +373,7 @@ func (p process) call(ctx context.Context, member string, f func(*server)) error
 	if reached {
 		return nil
 	}
-	sleep(ctx, 2*time.Second)
+	due.Sleep(ctx, 2*time.Second)
 	return errors.New("timed out")
 }
 

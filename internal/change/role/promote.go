@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"geodns/internal/base/due"
 	"geodns/internal/dns/lineage"
 )
 
@@ -109,7 +110,7 @@ func (k *Keeper) assess(ctx context.Context) Promotion {
 			p.Kind = Takeover
 		}
 		early := len(p.Unheard) > 0 && time.Since(k.started) < HeardFor && p.Kind != None
-		if !early && (p.Refused == "" || time.Since(begin) > HeardFor+announceEvery) || !sleep(ctx, stepEvery) {
+		if !early && (p.Refused == "" || time.Since(begin) > HeardFor+announceEvery) || !due.Sleep(ctx, stepEvery) {
 			return p
 		}
 	}
@@ -127,7 +128,7 @@ func (k *Keeper) awaitWriting(ctx context.Context) error {
 			return fmt.Errorf("%s has become the primary instead, in term %d", v.Primary, v.Term)
 		case v.Phase == Writing:
 			return nil
-		case time.Since(begin) > handOverFor, !sleep(ctx, stepEvery):
+		case time.Since(begin) > handOverFor, !due.Sleep(ctx, stepEvery):
 			return fmt.Errorf("this server is the primary in term %d, but accepts no changes yet, and keeps trying: %w",
 				v.Term, cmp.Or(obstacle, ctx.Err(), context.DeadlineExceeded))
 		}

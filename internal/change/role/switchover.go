@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"geodns/internal/base/due"
 	"geodns/internal/dns/lineage"
 )
 
@@ -69,7 +70,7 @@ func (k *Keeper) switchOver(ctx context.Context) error {
 		}
 	}()
 	why := fmt.Errorf("%s did not stop writing; see geodns status there", from.Primary)
-	for stopped, ready := false, false; sleep(ctx, stepEvery); {
+	for stopped, ready := false, false; due.Sleep(ctx, stepEvery); {
 		r, heard := direct(k.learn())[from.Primary]
 		switch {
 		case k.State().Role != from:

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"geodns/internal/base/due"
 	"geodns/internal/health"
 )
 
@@ -109,7 +110,7 @@ func (f *Fleet) countLoop(ctx context.Context) {
 		}
 		began := time.Now()
 		f.count()
-		sleep(ctx, min(reportGap, 10*time.Since(began))) // in a large fleet, count the reports of many peers at once
+		due.Sleep(ctx, min(reportGap, 10*time.Since(began))) // in a large fleet, count the reports of many peers at once
 	}
 }
 

@@ -172,7 +172,7 @@ func (f *Fleet) Start(ctx context.Context, wait time.Duration, saved *Saved) (er
 	for _, loop := range []func(context.Context){f.countLoop, f.expireLoop, f.joinLoop, f.relayLoop} {
 		f.loops.Go(func() { loop(alive) })
 	}
-	for until := time.Now().Add(min(wait, startWait)); !f.settled() && time.Now().Before(until) && sleep(ctx, 5*time.Millisecond); {
+	for until := time.Now().Add(min(wait, startWait)); !f.settled() && time.Now().Before(until) && due.Sleep(ctx, 5*time.Millisecond); {
 	}
 	f.count()
 	return nil
@@ -233,13 +233,4 @@ func (f *Fleet) Close() {
 		_ = f.transport.Shutdown()
 	}
 	f.loops.Wait()
-}
-
-// sleep waits for d, and reports whether ctx is still not done.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
-	return ctx.Err() == nil
 }

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"geodns/internal/base/due"
 	"geodns/internal/base/handover"
 	"geodns/internal/config"
 )
@@ -24,7 +25,7 @@ func TestSlowLookupsDelayNothingElse(t *testing.T) {
 		n.open(2, "b", joining()).start(nil)
 		h := n.open(3, "c", joining("hangs.example:7946", "slow.example:7946", hostAddress(1).String()))
 		h.lookUpHost = func(ctx context.Context, _, host string) ([]netip.Addr, error) {
-			if !sleep(ctx, map[string]time.Duration{"hangs.example": time.Hour, "slow.example": 20 * time.Second}[host]) {
+			if !due.Sleep(ctx, map[string]time.Duration{"hangs.example": time.Hour, "slow.example": 20 * time.Second}[host]) {
 				return nil, ctx.Err()
 			}
 			return []netip.Addr{hostAddress(2).Addr()}, nil

@@ -10,6 +10,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"geodns/internal/base/due"
 )
 
 // joinsEach is how many servers one round tries to join.
@@ -28,7 +30,7 @@ type joins struct {
 // a partition.
 func (f *Fleet) joinLoop(ctx context.Context) {
 	f.loops.Go(func() {
-		for first := true; first || sleep(ctx, joinEvery*9/10+rand.N(joinEvery/5)); first = false {
+		for first := true; first || due.Sleep(ctx, joinEvery*9/10+rand.N(joinEvery/5)); first = false {
 			f.resolve(ctx)
 			f.rejoin(first)
 		}

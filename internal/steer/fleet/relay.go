@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/memberlist"
+
+	"geodns/internal/base/due"
 )
 
 // This file carries reports around a broken link. A server that misses a peer's report asks a few others
@@ -62,7 +64,7 @@ func (f *Fleet) receiveDirect(p *peer, m *message, now time.Time) {
 
 // relayLoop asks for the reports that are late, and sends the rosters that others have asked for.
 func (f *Fleet) relayLoop(ctx context.Context) {
-	for sleep(ctx, relayCheck) {
+	for due.Sleep(ctx, relayCheck) {
 		var requests, rosters []parcel
 		f.locked(func() { requests, rosters = f.relayRequests(), f.relayedRosters() })
 		for _, x := range requests {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"geodns/internal/base/due"
 	"geodns/internal/health"
 
 	"github.com/hashicorp/memberlist"
@@ -16,27 +17,27 @@ func (f *Fleet) reportLoop(ctx context.Context) {
 	defer tick.Stop()
 	var sent []health.State
 	var rostered time.Time
-	for due := true; ; {
+	for owed := true; ; {
 		r := f.updateRoster(&rostered)
 		var states []health.State
 		if r != nil {
 			states = f.o.Voter.Ballots(r.ids)
 		}
-		if due || !slices.Equal(states, sent) {
+		if owed || !slices.Equal(states, sent) {
 			f.report(r, states, 0)
 			sent = states
-			sleep(ctx, reportGap)
+			due.Sleep(ctx, reportGap)
 		}
 		select {
 		case <-ctx.Done():
 			return
 		case <-f.o.Voter.BallotsChanged():
-			due = false
-			sleep(ctx, 5*time.Millisecond) // verdicts change in bursts
+			owed = false
+			due.Sleep(ctx, 5*time.Millisecond) // verdicts change in bursts
 		case <-f.reportNow:
-			due = true
+			owed = true
 		case <-tick.C:
-			due = true
+			owed = true
 			f.summarize()
 		}
 	}
@@ -180,7 +181,7 @@ func (f *Fleet) fetch(p *peer, hash uint64) {
 // expireLoop ends the votes of the peers that have fallen silent.
 func (f *Fleet) expireLoop(ctx context.Context) {
 	const stall = 250 * time.Millisecond
-	for next := time.Now(); sleep(ctx, time.Until(next)); {
+	for next := time.Now(); due.Sleep(ctx, time.Until(next)); {
 		// If this process was stalled, the reports are waiting in its socket.
 		if time.Since(next) > stall {
 			next = time.Now().Add(stall)

@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"time"
 
+	"geodns/internal/base/due"
 	"geodns/internal/base/handover"
 	"geodns/internal/base/limit"
 
@@ -118,7 +119,7 @@ func (t *transport) export(sockets *handover.Sockets) {
 func (t *transport) start() {
 	t.readers.Go(func() {
 		for !t.bound.Load() {
-			if !sleep(t.ctx, bindEvery) {
+			if !due.Sleep(t.ctx, bindEvery) {
 				return
 			}
 			t.bind(nil)
@@ -151,7 +152,7 @@ func (t *transport) accept() {
 	for t.ctx.Err() == nil {
 		c, err := t.tcp.Accept()
 		if err != nil {
-			sleep(t.ctx, 100*time.Millisecond) // such as too many open files
+			due.Sleep(t.ctx, 100*time.Millisecond) // such as too many open files
 			continue
 		}
 		client := limit.Client(c.RemoteAddr().(*net.TCPAddr).AddrPort().Addr())
