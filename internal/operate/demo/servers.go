@@ -87,31 +87,31 @@ func promoteFirst(ctx context.Context, dir string) error {
 }
 
 // awaitFleet waits until every name server hears the others and has that many nodes up, so that the
-// walkthrough's answers are true when it is printed. It gives up silently: the log has the reason.
+// walkthrough's answers are true when it is printed.
 func awaitFleet(ctx context.Context, dir string, up int) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
-	defer cancel()
-	for _, s := range nameServers() {
-		for client := s.client(dir); ctx.Err() == nil; time.Sleep(20 * time.Millisecond) {
-			status, err := client.Status(ctx, false)
-			if err == nil && status.Nodes.Counts.Up >= up && status.Fleet.Heard == len(nameServers()) &&
-				!slices.ContainsFunc(status.Fleet.Servers, func(p control.FleetServer) bool { return !p.HearsUs }) {
-				break
-			}
-		}
-	}
+	awaitStatus(ctx, dir, nameServers(), func(s *control.Status) bool {
+		return s.Nodes.Counts.Up >= up && s.Fleet.Heard == len(nameServers()) &&
+			!slices.ContainsFunc(s.Fleet.Servers, func(p control.FleetServer) bool { return !p.HearsUs })
+	})
 }
 
 // awaitKeys waits until the primary knows that every name server has the signing keys, because its status warns
-// until then. Like awaitFleet, it gives up silently.
+// until then.
 func awaitKeys(ctx context.Context, dir string) {
+	awaitStatus(ctx, dir, nameServers()[:1], func(s *control.Status) bool {
+		return s.Role != nil && !slices.ContainsFunc(s.Role.Servers, func(x control.RoleServer) bool { return x.Keys != control.KeysAll })
+	})
+}
+
+// awaitStatus waits until each server is ready. It gives up silently: the log has the reason.
+func awaitStatus(ctx context.Context, dir string, servers []nameServer, ready func(*control.Status) bool) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	lacksKeys := func(s control.RoleServer) bool { return s.Keys != control.KeysAll }
-	for client := nameServers()[0].client(dir); ctx.Err() == nil; time.Sleep(20 * time.Millisecond) {
-		status, err := client.Status(ctx, false)
-		if err == nil && status.Role != nil && !slices.ContainsFunc(status.Role.Servers, lacksKeys) {
-			return
+	for _, s := range servers {
+		for client := s.client(dir); ctx.Err() == nil; time.Sleep(20 * time.Millisecond) {
+			if status, err := client.Status(ctx, false); err == nil && ready(&status) {
+				break
+			}
 		}
 	}
 }
