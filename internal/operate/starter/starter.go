@@ -98,6 +98,10 @@ func (s *Setup) Write() error {
 	if _, err := os.Lstat(schema); err != nil && s.NewConfigFile() != "" {
 		files = append(files, file{schema, 0o644, writeSchema})
 	}
+	ignore := filepath.Join(s.Dir, ".gitignore")
+	if _, err := os.Lstat(ignore); err != nil && len(s.Servers) > 0 {
+		files = append(files, file{ignore, 0o644, s.render("gitignore.tmpl")})
+	}
 	for i, f := range files {
 		if err := f.create(); err != nil {
 			for _, written := range files[:i] {
