@@ -51,7 +51,7 @@ push() { git add . && git commit -qm change && git push -q "$@" origin main; }; 
 	term.refuses("echo 'bad A 192.0.2.256' >> zones/*.zone; push", `remote: [0-9a-f]+:zones/example.org.zone:13:`)
 	term.refuses("undo; echo '@ MX 10 nowhere' >> zones/*.zone; push", `remote: [0-9a-f]+:zones/example.org.zone:13:1: .*mx-no-address`)
 	term.refuses("undo; sed -i 's/country=GB/&; drain=yes/' zones/*.zone; push", `zones/example.org.expect:2: failed: GB www A gets lon\s+remote: +GB, 192.0.2.0/24 got nyc`)
-	term.refuses("undo; sed -i 's/country=US/&; drain=yes/' zones/*.zone; push", `(?s)nyc +lon .* 198.51.100.0/24.*more than --max-move 10%.*hook declined`)
+	term.refuses("undo; sed -i 's/country=US/&; drain=yes/' zones/*.zone; push", `(?s)nyc +lon .* 198.51.100.0/24.*more than --max-move 10%.*git push -o move.*hook declined`)
 	term.expect("git push -q -o move origin main 2>/dev/null; git rev-parse main origin/main | uniq | wc -l", "1")
 	term.refuses("git push -q origin :main", "remote: main must not be deleted")
 	term.expect("git push -q origin main:topic && git push -q origin :topic", "")
