@@ -91,4 +91,8 @@ func TestPrimaryReportsLocalDrains(t *testing.T) {
 	ns3.must("drain", "fra")
 	c.await("it names ns3", func(s *server) error { return s.shows("status", "fra is drained by a local command on ns3") }, ns1)
 	c.note(ns3.shows("status", "fra is drained", "!local command"))
+	const remedy = "fra has a local drain on ns3; run geodns undrain fra there"
+	c.note(ns1.shows("undrain fra", remedy))
+	ns1.must("drain", "fra")
+	c.note(ns1.shows("undrain fra", "no longer drained", remedy))
 }

@@ -6,12 +6,14 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strings"
 	"time"
 
 	"geodns/internal/base/plain"
 	"geodns/internal/change/transfer"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/operate/drill"
+	"geodns/internal/operate/overview"
 	"geodns/internal/server/control"
 	"geodns/internal/steer/conditions"
 )
@@ -85,7 +87,14 @@ func (ad *Admin) Undrain(o control.UndrainRequest) (control.DrainResult, error) 
 	if errors.Is(err, conditions.ErrNotOwn) {
 		err = &control.Refusal{Status: http.StatusForbidden, Text: err.Error()}
 	}
-	return ad.drainResult(&out, o.DryRun), err
+	r := ad.drainResult(&out, o.DryRun)
+	if on := overview.LocalDrains(ad.Member.Role(), ad.drainReports())[name]; len(on) > 0 {
+		text := fmt.Sprintf("%s has a local drain on %s; run geodns undrain %[1]s there", name, strings.Join(on, ", "))
+		if r.Withheld = append(r.Withheld, text); err != nil {
+			err = fmt.Errorf("%w; %s", err, text)
+		}
+	}
+	return r, err
 }
 
 func (ad *Admin) drainResult(out *conditions.Drained, dry bool) control.DrainResult {

@@ -1,6 +1,7 @@
 package overview
 
 import (
+	"cmp"
 	"fmt"
 	"hash/fnv"
 	"maps"
@@ -78,7 +79,9 @@ func DrainReports(in *Input) map[string]DrainReport {
 		if !d.Primary && slices.ContainsFunc(nodes, (*node).inCopy) {
 			r.Local = d.Name
 		}
-		reports[drainKey(&d, nodes)] = r
+		key := drainKey(&d, nodes)
+		r.Local = cmp.Or(r.Local, reports[key].Local) // the primary's drain may have begun in the same second
+		reports[key] = r
 	}
 	return reports
 }
@@ -88,20 +91,24 @@ func (n *node) inCopy() bool {
 	return slices.ContainsFunc(n.names, func(of *name) bool { return of.moment.Copy })
 }
 
-// localDrains reports, on the primary of fleet.servers, the drains that its undrain cannot cancel.
-func (s *survey) localDrains() (list []control.Incident) {
-	role := s.Status.Role
+// LocalDrains returns, on the primary of fleet.servers, the servers with drains that its undrain cannot cancel, by drained name.
+func LocalDrains(role *control.Role, all map[string]map[string]DrainReport) map[string][]string {
 	if role == nil || role.Primary != role.Self {
 		return nil
 	}
-	servers := map[string][]string{} // by drained name
+	servers := map[string][]string{}
 	for _, x := range where(role.Servers, func(x control.RoleServer) bool { return x.Heard }) {
-		for _, reports := range s.Reports {
+		for _, reports := range all {
 			if name := plain.Text(reports[x.Name].Local); name != "" {
-				servers[name] = append(servers[name], x.Name)
+				servers[name] = addOnce(servers[name], x.Name)
 			}
 		}
 	}
+	return servers
+}
+
+func (s *survey) localDrains() (list []control.Incident) {
+	servers := LocalDrains(s.Status.Role, s.Reports)
 	for _, name := range slices.Sorted(maps.Keys(servers)) {
 		on := join(servers[name])
 		list = append(list, control.Incident{
