@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"os/signal"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -165,13 +166,15 @@ func statusPage(out io.Writer, s *control.Status, now time.Time, colour bool) er
 
 // incidentsText prints the summary that the status page begins with: the worst incident with its
 // advice, then the other headlines, with the advice on the primary and on probes that cannot run, and
-// for each drain whether it is safe to switch off.
+// for each drain whether it is safe to switch off. An incident about the primary does not count as the
+// worst, because it says nothing about the users of a site that was lost with it.
 func incidentsText(w *page, list []control.Incident) {
+	worst := slices.IndexFunc(list, func(x control.Incident) bool { return x.Kind != control.KindPrimary })
 	for i, x := range list {
 		code := map[control.Level]string{control.LevelOK: green, control.LevelCritical: red}[x.Level]
 		w.printf("%s\n", w.paint(cmp.Or(code, yellow), x.Headline))
 		for _, a := range x.Advice {
-			if i > 0 && a.Question != control.SwitchOffQuestion && x.Kind != control.KindUnchecked && x.Kind != control.KindPrimary {
+			if i != worst && a.Question != control.SwitchOffQuestion && x.Kind != control.KindUnchecked && x.Kind != control.KindPrimary {
 				continue
 			}
 			w.printf("  %-22s %s\n", a.Question, strings.TrimSpace(a.Short+" "+a.Long))

@@ -25,6 +25,7 @@ import (
 	"geodns/internal/change/publish"
 	"geodns/internal/config"
 	"geodns/internal/dns/wire"
+	"geodns/internal/server/control"
 	"geodns/internal/zonestore"
 )
 
@@ -171,7 +172,7 @@ func (st *Store) Problems() (list []plain.Problem) {
 	}
 	for apex, z := range st.zones.Where(func(z zoneState) bool { return z.lost != nil }) {
 		name := wire.NameString([]byte(apex))
-		unready("updates-lost", name, z.lost.Error(), st.lostRemedy("run geodns zone restore "+name))
+		unready(control.CodeUpdatesLost, name, z.lost.Error(), st.lostRemedy("run geodns zone restore "+name))
 	}
 	if st.DB == nil {
 		return list

@@ -60,7 +60,7 @@ func TestPromoteBeforeDrain(t *testing.T) {
 			in.Status.Role, in.PrimaryOf = roleOf(self, "ns1", "kKK"), func([]byte) string { return "ns1" }
 			in.Copies = func() []*control.TransferStatus { return []*control.TransferStatus{{Zone: "example.", Lost: true}} }
 		}}.overview(t).Incidents[0])
-		want := "The primary ns1 is silent. Unless the primary returns within a minute, first promote ns2. Run both commands on ns2: " +
+		want := "The primary ns1 is silent. Unless the primary will be back in minutes, first promote ns2. Run both commands on ns2: " +
 			"[geodns promote" + socket + " geodns drain lon --for 6h --reason repair" + socket + "]"
 		if !strings.Contains(got, want) || strings.Contains(got, "each other") {
 			t.Errorf("%s: no %q in %s", self, want, got)

@@ -60,10 +60,10 @@ func (s *survey) promoteAdvice() control.Advice {
 	return fix
 }
 
-// cutOffWarning returns a sentence and a space if a promotion here may make a second primary, or else "".
+// cutOffWarning returns a sentence and a space if this server may be the one that is cut off, or else "".
 func (s *survey) cutOffWarning() string {
-	servers := s.Status.Role.Servers
-	if len(servers) > 2 && len(where(servers, func(x control.RoleServer) bool { return x.Heard })) == 1 {
+	r := s.Status.Role
+	if r != nil && len(r.Servers) > 2 && len(where(r.Servers, func(x control.RoleServer) bool { return x.Heard })) == 1 {
 		return "This server hears no other, so first check that it is not the one that is cut off. "
 	}
 	return ""

@@ -55,3 +55,16 @@ func TestRole(t *testing.T) {
 		}
 	}
 }
+
+// Regression: a primary that was cut off blamed its secondaries.
+func TestCutOffPrimary(t *testing.T) {
+	for servers, cutOff := range map[string]bool{"Kkk": true, "KkK": false} {
+		got := fmt.Sprint(scene{after: time.Hour, edit: func(in *Input) {
+			in.Status.Role = roleOf("ns1", "ns1", servers)
+			in.Peers.Peers = []control.Peer{{Name: "ns2", Silent: in.Now}}
+		}}.overview(t).Incidents[0])
+		if !strings.Contains(got, "is not responding") || strings.Contains(got, "not the one that is cut off") != cutOff {
+			t.Errorf("%s: %s", servers, got)
+		}
+	}
+}

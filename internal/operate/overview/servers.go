@@ -67,12 +67,17 @@ func (s *survey) unavailableZones() []control.Incident {
 	for _, name := range s.unavailable {
 		names = append(names, short(name))
 	}
+	fix := todo("Fix the zone's file or transfer.", "This shows the cause:", s.CLI.CommandOn("zone status", names[0]))
+	if lost := where(s.Status.Problems, func(p plain.Problem) bool { return p.Code == control.CodeUpdatesLost }); len(lost) > 0 {
+		p := slices.MinFunc(lost, func(a, b plain.Problem) int { return cmp.Compare(a.Zone, b.Zone) })
+		fix = todo("Recover "+short(p.Zone)+".", "The store has lost its latest version. "+sentence(strings.TrimSuffix(p.Remedy, ".")))
+	}
 	return []control.Incident{{
 		Kind: "zone-down", Level: control.LevelCritical, Headline: clause(names, "is", "are") + " not being served.",
 		Advice: []control.Advice{
 			users("Yes, unless another name server answers.", "Resolvers try the zone's other name servers."),
 			done("It returns SERVFAIL.", "It has no usable version."),
-			todo("Fix the zone's file or transfer.", "This shows the cause:", s.CLI.CommandOn("zone status", names[0])),
+			fix,
 		},
 	}}
 }
@@ -163,7 +168,8 @@ func (s *survey) secondaries() (list []control.Incident) {
 			next := todo("Read that server's log.", "Check its network, its TSIG key and transfer.allow here. For details:",
 				s.CLI.Command("status", "--peers"))
 			if p.Name != "" { // fleet.servers gives it its key and its permission
-				next.Long = "Check that it runs, its network, and that it has the same geodns.yaml and fleet key. For details:"
+				next.Long = s.cutOffWarning() +
+					"Check that it runs, its network, and that it has the same geodns.yaml and fleet key. For details:"
 			}
 			if p.Differs > 0 && p.Silent.IsZero() {
 				next = todo("Transfer the zones again.", "This shows which, and how:", s.CLI.Command("status", "--peers"))

@@ -66,6 +66,7 @@ const (
 	CodeBrokenFile  = "zone-file-broken"
 	CodeUnsteered   = "steering-problems-found"
 	CodePrimaryLost = "primary-lost"
+	CodeUpdatesLost = "updates-lost"
 )
 
 // UpgradeNote returns a sentence about SecondariesNeed, or "".
