@@ -128,17 +128,19 @@ func heldText(w *page, f *control.HeldFile) {
 		remedy += ", which then only adds records"
 	}
 	w.remark(yellow, fmt.Sprintf("%s is not loaded: %s; %s", f.File, why, remedy))
-	records := func(where string, lines []string, all int, note string) {
-		for _, text := range lines {
-			w.printf("    only %s: %s%s\n", where, strings.Join(strings.Fields(text), " "), note)
-		}
-		if more := all - len(lines); more > 0 {
-			w.printf("    only %s: %s%s\n", where, plain.Count(more, "more record"), note)
-		}
-	}
 	removed := f.OnlyServedAll - f.Kept
 	listed := min(removed, len(f.OnlyServed))
-	records("in the file", f.OnlyInFile, f.OnlyInFileAll, "")
-	records("served", f.OnlyServed[:listed], removed, "")
-	records("served", f.OnlyServed[listed:], f.Kept, " (kept if you accept the file)")
+	onlyText(w, "in the file", f.OnlyInFile, f.OnlyInFileAll, "")
+	onlyText(w, "served", f.OnlyServed[:listed], removed, "")
+	onlyText(w, "served", f.OnlyServed[listed:], f.Kept, " (kept if you accept the file)")
+}
+
+// onlyText prints the first of all records that only one side has.
+func onlyText(w *page, where string, lines []string, all int, note string) {
+	for _, text := range lines {
+		w.printf("    only %s: %s%s\n", where, strings.Join(strings.Fields(text), " "), note)
+	}
+	if more := all - len(lines); more > 0 {
+		w.printf("    only %s: %s%s\n", where, plain.Count(more, "more record"), note)
+	}
 }

@@ -21,7 +21,8 @@ version served is written to NAME.zone in the zones directory. Comments are not
 preserved.
 
 It also recovers a zone that returns SERVFAIL because updates were lost to store
-corruption. It uses the salvaged records, or the zone file if you specify --from-file.
+corruption. It uses the salvaged records, merges later edits of the file, and lists the
+file's records that are still missing. With --from-file, it uses only the zone file.
 The new serial is higher than any previous one, so secondaries pick up the change.
 
 The corrupt store is kept next to the new one (NAME.corrupt-TIME). A secondary may still
@@ -53,6 +54,12 @@ func restoreText(out io.Writer, res *control.RestoreResult) error {
 	if res.DryRun {
 		what = "not changed; would be restored"
 	}
-	return printf(out, "%s: %s from %s with %s, as serial %d (serial %d is lost)\n", res.Zone, what,
+	w := newPage(out)
+	w.printf("%s: %s from %s with %s, as serial %d (serial %d is lost)\n", res.Zone, what,
 		from, plain.Count(res.Records, "record"), res.Serial, res.Lost)
+	if res.OnlyInFileAll > 0 {
+		w.remark(yellow, "the zone lacks records of its file, which were lost or deleted by updates; add those that you need with an update")
+		onlyText(w, "in the file", res.OnlyInFile, res.OnlyInFileAll, "")
+	}
+	return w.err
 }

@@ -39,7 +39,7 @@ func corruptPrimary(t *testing.T) (c *cluster, ns1, ns2 *server) {
 // The other servers have the whole zone, so the remedy is to promote one of them.
 func TestCorruptPrimaryHandsOver(t *testing.T) {
 	c, ns1, ns2 := corruptPrimary(t)
-	ns1.says("status", "run geodns promote on another server")
+	ns1.says("status", "The store has lost its latest version. Run geodns promote on another server")
 	ns2.must("promote")
 	c.awaitPrimary(ns2, 2)
 	ns2.add("later")
@@ -53,6 +53,16 @@ func TestCorruptPrimaryIsRestored(t *testing.T) {
 	c, ns1, _ := corruptPrimary(t)
 	ns1.must("zone", "restore", origin)
 	ns1.write(zoneFile, c.zone("old A 192.0.2.100", "edited A 192.0.2.101"))
+	c.awaitAnswer("edited", "192.0.2.101")
+	c.awaitAnswer("old", "NXDOMAIN")
+	c.awaitProblem(ns1, control.CodeFileHeld, false)
+}
+
+// Regression: an edit of the file before the restore was never served.
+func TestCorruptPrimaryMergesEdits(t *testing.T) {
+	c, ns1, _ := corruptPrimary(t)
+	c.write(zoneFile, c.zone("old A 192.0.2.100", "edited A 192.0.2.101"))
+	ns1.must("zone", "restore", origin)
 	c.awaitAnswer("edited", "192.0.2.101")
 	c.awaitAnswer("old", "NXDOMAIN")
 	c.awaitProblem(ns1, control.CodeFileHeld, false)

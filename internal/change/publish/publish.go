@@ -316,10 +316,15 @@ func (p *Publisher) Check(changes []Change) []Checked {
 // served version, or nil for a whole zone. Steering problems are passed to report, and the zone
 // falls back to its previous steering, if any.
 func (p *Publisher) Install(z *zone.Zone, changes []*zone.Changeset, origin zonestore.Origin, by string, report func([]steer.Problem)) {
-	v := zonestore.Version{Serial: z.Serial(), At: time.Now(), Origin: origin, By: by}
-	// Mark the version as not coming from a file, so that a restart alone does not replace it with
-	// the file's contents.
-	d := &draft{Change: Change{Apex: z.Apex()}, zone: z, fresh: true, source: Source{Modified: true}, version: v, mode: storeBestEffort}
+	p.install(z, changes, zonestore.Version{Origin: origin, By: by}, 0, report)
+}
+
+// install is Install for a version that may be based on the file with that hash.
+func (p *Publisher) install(z *zone.Zone, changes []*zone.Changeset, v zonestore.Version, file uint64, report func([]steer.Problem)) {
+	v.Serial, v.At = z.Serial(), time.Now()
+	// Mark the version as modified, so that a restart alone does not replace it with the file's contents.
+	source := Source{File: file, Modified: true}
+	d := &draft{Change: Change{Apex: z.Apex()}, zone: z, fresh: true, source: source, version: v, mode: storeBestEffort}
 	defer p.locks.lock(d.Apex)()
 	d.cur = p.Serving(d.Apex)
 	for _, c := range changes {
@@ -329,7 +334,7 @@ func (p *Publisher) Install(z *zone.Zone, changes []*zone.Changeset, origin zone
 			d.addChanged(c)
 		}
 	}
-	if origin != zonestore.FromTransfer {
+	if v.Origin != zonestore.FromTransfer {
 		if err := p.expandInstalled(d); err != nil {
 			p.o.Failed(d.Apex, AliasesOutdated, err)
 		}

@@ -57,8 +57,8 @@ func (p *Publisher) carryStamp(d *draft) (err error) {
 	return err
 }
 
-// WithFile marks a restored version as made from a file, which would otherwise be held as another primary's.
-func (p *Publisher) WithFile(z, file *zone.Zone) (*zone.Zone, error) {
+// withFile stamps a restored version with its file, so that loading an unchanged file makes no further version.
+func (p *Publisher) withFile(z, file *zone.Zone) (*zone.Zone, error) {
 	s := lineage.Stamp{Writer: p.o.Rules.ZoneSettings(z.Apex()).Writer, File: file.Digest()}
 	if s.Term == 0 || dnssec.Presigned(z) {
 		return z, nil
@@ -79,7 +79,7 @@ func (p *Publisher) stamp(d *draft) error {
 	if d.Zone != nil {
 		s.File = d.Zone.Digest()
 	} else if d.cur == nil {
-		s.File = lineage.Of(d.zone).File // see WithFile
+		s.File = lineage.Of(d.zone).File // see withFile
 	}
 	before := d.zone
 	if err := d.apply(lineage.Set(d.zone, s)); err != nil {

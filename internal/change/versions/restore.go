@@ -7,12 +7,15 @@ import (
 	"os"
 	"path/filepath"
 
+	"geodns/internal/base/plain"
 	"geodns/internal/change/files"
 	"geodns/internal/change/publish"
 	"geodns/internal/change/zonedir"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
+	"geodns/internal/dns/zonefile"
 	"geodns/internal/server/control"
+	"geodns/internal/steer"
 	"geodns/internal/zonestore"
 )
 
@@ -38,49 +41,54 @@ func (vs *Commands) Restore(name string, o control.RestoreRequest, by string) (c
 		return res, fmt.Errorf(
 			"%s has not lost any updates, so there is nothing to restore; use geodns zone rollback to return to an older version", res.Zone)
 	}
+	return vs.restoreLost(apex, res, by)
+}
+
+// restoreLost serves a zone that has lost updates. The caller must hold vs.Files.
+func (vs *Commands) restoreLost(apex []byte, res control.RestoreResult, by string) (control.RestoreResult, error) {
 	info, err := vs.Store.DB.Zone(apex)
 	if err != nil {
 		return res, err
 	}
-	file, err := vs.zoneFile(res.Zone)
-	if err != nil && o.FromFile {
+	// The shrink limit applies to the file's edits, unless the operator has chosen the file.
+	scan := zonedir.ScanOptions{All: true, Force: res.FromFile}
+	file, err := vs.zoneFile(res.Zone, scan)
+	if err != nil && res.FromFile {
 		return res, err
 	}
-	z := file
-	if !o.FromFile {
-		if z, _, err = vs.Store.DB.ContentZone(apex, zonestore.Current); err != nil {
+	s := publish.Salvaged{Zone: file.Zone, File: file.Zone, Source: file.Source, FromFile: res.FromFile}
+	if !res.FromFile {
+		if s.Zone, _, err = vs.Store.DB.ContentZone(apex, zonestore.Current); err != nil {
 			return res, fmt.Errorf("cannot restore %s from the corrupt store (%w); use --from-file to restore it from its zone file",
 				res.Zone, err)
 		}
 	}
-	if z, _, err = publish.WithSerial(z, info.Newest.Serial+1); err != nil {
+	if s.Zone, _, err = publish.WithSerial(s.Zone, info.Newest.Serial+1); err != nil {
 		return res, err
 	}
-	res.Lost, res.Serial, res.Records = info.Newest.Serial, z.Serial(), z.Records()
-	if err := vs.Publisher.Signer.Ready(z); err != nil {
+	unmerged := vs.Publisher.Unmerged(s)
+	res.Lost, res.Serial, res.Records = info.Newest.Serial, s.Zone.Serial(), s.Zone.Records()
+	res.OnlyInFile, res.OnlyInFileAll = zonefile.Lines(unmerged, plain.MaxListed), len(unmerged)
+	if err := vs.Publisher.Signer.Ready(s.Zone); err != nil || res.DryRun {
 		return res, err
 	}
-	if o.DryRun {
-		return res, nil
+	var report func([]steer.Problem) // loading the file logs its problems
+	if s.File == nil {
+		report = vs.Store.CopyProblemLogger(apex)
 	}
-	// Store the file as the baseline, so that future edits are merged into the zone.
-	if file != nil {
-		if err := vs.Publisher.StoreSeed(file); err != nil {
-			return res, err
-		}
-		if z, err = vs.Publisher.WithFile(z, file); err != nil {
-			return res, err
-		}
+	if err := vs.Publisher.Reinstate(s, by, report); err != nil {
+		return res, err
 	}
-	vs.Publisher.Install(z, nil, zonestore.FromCommand, by, vs.Store.CopyProblemLogger(apex))
 	vs.Store.Recovered(apex)
 	vs.Publisher.State.Refresh()
-	if file == nil {
+	if s.File == nil {
 		return res, nil
 	}
-	// Reloading changes no records, but associates the file with the zone.
-	base := vs.Dir.Name(vs.Dir.StateOf(res.Zone).File)
-	_, err = vs.Files.Load(files.Options{ScanOptions: zonedir.ScanOptions{All: true, Names: []string{base}, Force: true}})
+	scan.Names = []string{file.Name}
+	_, err = vs.Files.Load(files.Options{ScanOptions: scan}) // merges the file's edits
+	if z := vs.Publisher.Serving(apex); z != nil && z.Serial() != res.Serial {
+		res.Serial, res.Records = z.Serial(), z.Records()
+	}
 	return res, err
 }
 
@@ -122,20 +130,21 @@ func (vs *Commands) restoreRemoved(z *zone.Zone, res control.RestoreResult) (con
 }
 
 // zoneFile reads a zone's file. The caller must hold vs.Files.
-func (vs *Commands) zoneFile(name string) (*zone.Zone, error) {
+func (vs *Commands) zoneFile(name string, scan zonedir.ScanOptions) (none zonedir.Result, err error) {
 	file := vs.Dir.StateOf(name).File
 	if file == "" {
-		return nil, fmt.Errorf("%s has no zone file", name)
+		return none, fmt.Errorf("%s has no zone file", name)
 	}
-	results, err := vs.Dir.Scan(zonedir.ScanOptions{All: true, Names: []string{vs.Dir.Name(file)}, Force: true})
+	scan.Names = []string{vs.Dir.Name(file)}
+	results, err := vs.Dir.Scan(scan)
 	for i := range results {
 		if r := &results[i]; r.Zone != nil && wire.NameString(r.Apex) == name {
-			return r.Zone, nil
+			return *r, nil
 		}
 	}
 	if f := vs.Dir.StateOf(name).First; err == nil && f.Message != "" {
 		// geodns check does not see every cause, such as a missing DNSSEC key.
-		return nil, f
+		return none, f
 	}
-	return nil, errors.Join(fmt.Errorf("%s has errors: run geodns check for details", file), err)
+	return none, errors.Join(fmt.Errorf("%s has errors: run geodns check for details", file), err)
 }

@@ -130,6 +130,9 @@ type RestoreResult struct {
 	File     string `json:"file"`
 	FromFile bool   `json:"from-file"`
 	DryRun   bool   `json:"dry-run"`
+	// OnlyInFile lists the first of the OnlyInFileAll records of the zone file that stay out of the zone.
+	OnlyInFile    []string `json:"only-in-file,omitempty"`
+	OnlyInFileAll int      `json:"only-in-file-all,omitempty"`
 }
 
 // History returns the newest n versions of a zone.
