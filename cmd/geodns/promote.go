@@ -130,17 +130,17 @@ func heldText(w *page, f *control.HeldFile) {
 	w.remark(yellow, fmt.Sprintf("%s is not loaded: %s; %s", f.File, why, remedy))
 	removed := f.OnlyServedAll - f.Kept
 	listed := min(removed, len(f.OnlyServed))
-	onlyText(w, "in the file", f.OnlyInFile, f.OnlyInFileAll, "")
-	onlyText(w, "served", f.OnlyServed[:listed], removed, "")
-	onlyText(w, "served", f.OnlyServed[listed:], f.Kept, " (kept if you accept the file)")
+	recordsText(w, "only in the file", f.OnlyInFile, f.OnlyInFileAll, "")
+	recordsText(w, "only served", f.OnlyServed[:listed], removed, "")
+	recordsText(w, "only served", f.OnlyServed[listed:], f.Kept, " (kept if you accept the file)")
 }
 
-// onlyText prints the first of all records that only one side has.
-func onlyText(w *page, where string, lines []string, all int, note string) {
+// recordsText prints the first of all records, each after a label.
+func recordsText(w *page, label string, lines []string, all int, note string) {
 	for _, text := range lines {
-		w.printf("    only %s: %s%s\n", where, strings.Join(strings.Fields(text), " "), note)
+		w.printf("    %s: %s%s\n", label, strings.Join(strings.Fields(text), " "), note)
 	}
 	if more := all - len(lines); more > 0 {
-		w.printf("    only %s: %s%s\n", where, plain.Count(more, "more record"), note)
+		w.printf("    %s: %s%s\n", label, plain.Count(more, "more record"), note)
 	}
 }

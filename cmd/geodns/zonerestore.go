@@ -22,7 +22,7 @@ preserved.
 
 It also recovers a zone that returns SERVFAIL because updates were lost to store
 corruption. It uses the salvaged records, merges later edits of the file, and lists the
-file's records that are still missing. With --from-file, it uses only the zone file.
+differences that remain. With --from-file, it uses only the zone file.
 The new serial is higher than any previous one, so secondaries pick up the change.
 
 The corrupt store is kept next to the new one (NAME.corrupt-TIME). A secondary may still
@@ -57,9 +57,17 @@ func restoreText(out io.Writer, res *control.RestoreResult) error {
 	w := newPage(out)
 	w.printf("%s: %s from %s with %s, as serial %d (serial %d is lost)\n", res.Zone, what,
 		from, plain.Count(res.Records, "record"), res.Serial, res.Lost)
-	if res.OnlyInFileAll > 0 {
-		w.remark(yellow, "the zone lacks records of its file, which were lost or deleted by updates; add those that you need with an update")
-		onlyText(w, "in the file", res.OnlyInFile, res.OnlyInFileAll, "")
+	if res.Added.All+res.Removed.All > 0 {
+		w.printf("the next version merges the file's later edits:\n")
+		recordsText(w, "added", res.Added.First, res.Added.All, "")
+		recordsText(w, "removed", res.Removed.First, res.Removed.All, "")
+	}
+	if res.FileError != "" {
+		w.remark(yellow, "the zone's file is not loaded: "+res.FileError)
+	} else if res.OnlyInFile.All+res.OnlyServed.All > 0 {
+		w.remark(yellow, "the zone differs from its file, because of updates or the lost version; correct any wrong records with an update")
+		recordsText(w, "only in the file", res.OnlyInFile.First, res.OnlyInFile.All, "")
+		recordsText(w, "only served", res.OnlyServed.First, res.OnlyServed.All, "")
 	}
 	return w.err
 }

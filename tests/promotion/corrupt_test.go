@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"os"
+	"strings"
 	"testing"
 
 	"github.com/miekg/dns"
@@ -22,18 +23,23 @@ func corruptPrimary(t *testing.T) (c *cluster, ns1, ns2 *server) {
 		m.RemoveName([]dns.RR{&dns.ANY{Hdr: dns.RR_Header{Name: absolute("old")}}})
 		return s.send(m)
 	}, ns1)
-	ns1.add("damaged")
-	ns1.kill()
-	stored, err := os.ReadFile(ns1.path("state/geodns.db"))
+	c.loseUpdate(ns1)
+	return c, ns1, ns2
+}
+
+// loseUpdate restarts the primary with a store in which one more update, of the name damaged, is unreadable.
+func (c *cluster) loseUpdate(primary *server) {
+	primary.add("damaged")
+	primary.kill()
+	stored, err := os.ReadFile(primary.path("state/geodns.db"))
 	c.must(err)
-	ns1.write("state/geodns.db", string(bytes.ReplaceAll(stored, []byte("damaged"), []byte("damageD"))))
-	ns1.start()
-	c.awaitProblem(ns1, "updates-lost", true)
+	primary.write("state/geodns.db", string(bytes.ReplaceAll(stored, []byte("damaged"), []byte("damageD"))))
+	primary.start()
+	c.awaitProblem(primary, control.CodeUpdatesLost, true)
 	c.await("the primary writes, and all hear it", func(s *server) error {
 		status, err := s.status()
-		return cmp.Or(err, unless(err == nil && status.Role.Heard && (s != ns1 || status.Role.Phase == "writing"), status.Role))
+		return cmp.Or(err, unless(err == nil && status.Role.Heard && (s != primary || status.Role.Phase == "writing"), status.Role))
 	})
-	return c, ns1, ns2
 }
 
 // The other servers have the whole zone, so the remedy is to promote one of them.
@@ -45,7 +51,7 @@ func TestCorruptPrimaryHandsOver(t *testing.T) {
 	ns2.add("later")
 	c.awaitAnswer("damaged", added)
 	c.awaitAnswer("old", "NXDOMAIN")
-	c.awaitProblem(ns1, "updates-lost", false)
+	c.awaitProblem(ns1, control.CodeUpdatesLost, false)
 }
 
 // Regression: the restored zone's file was held, and accepting it brought back what updates had deleted.
@@ -66,4 +72,43 @@ func TestCorruptPrimaryMergesEdits(t *testing.T) {
 	c.awaitAnswer("edited", "192.0.2.101")
 	c.awaitAnswer("old", "NXDOMAIN")
 	c.awaitProblem(ns1, control.CodeFileHeld, false)
+}
+
+// Regression: the file was held once it was repaired, and accepting it brought back what updates had deleted.
+func TestCorruptPrimaryWithBrokenFile(t *testing.T) {
+	c, ns1, _ := corruptPrimary(t)
+	ns1.write(zoneFile, c.zone("old A 192.0.2.100", "edited A 1"))
+	ns1.says("zone restore "+origin, "the zone's file is not loaded")
+	ns1.write(zoneFile, c.zone("old A 192.0.2.100", "edited A 192.0.2.101"))
+	c.awaitAnswer("edited", "192.0.2.101")
+	c.awaitAnswer("old", "NXDOMAIN")
+}
+
+// A stale checkout, which was held when the store was damaged, has no edits to merge.
+func TestCorruptPrimaryWithStaleFile(t *testing.T) {
+	c, ns1, ns2, _ := newCluster(t)
+	c.write(zoneFile, c.zone("old A 192.0.2.100"))
+	ns1.write(zoneFile, c.zone("second A 192.0.2.102"))
+	c.begin()
+	ns2.must("promote")
+	c.awaitPrimary(ns2, 2)
+	c.awaitProblem(ns2, control.CodeFileHeld, true)
+	c.loseUpdate(ns2)
+	ns2.says("zone restore "+origin, "only in the file: old.", "only served: second.")
+	c.awaitAnswer("damaged", "NXDOMAIN")
+	c.awaitAnswer("second", "192.0.2.102")
+	c.awaitAnswer("old", "NXDOMAIN")
+}
+
+// If the merge is refused, the restore says so, and the next primary does not take the file as loaded.
+func TestCorruptPrimaryWithStrictSerial(t *testing.T) {
+	c, ns1, ns2, _ := newCluster(t)
+	c.write("geodns.yaml", strings.Replace(c.common(), "{dnssec: on,", "{dnssec: on, serial: strict,", 1)+c.list())
+	c.begin()
+	ns1.add("first")
+	c.loseUpdate(ns1)
+	c.write(zoneFile, c.zone("edited A 192.0.2.101"))
+	ns1.says("zone restore "+origin, "the zone's file is not loaded", "raise the serial")
+	c.awaitAnswer("damaged", "NXDOMAIN")
+	ns2.says("promote", "only in the file: edited.")
 }

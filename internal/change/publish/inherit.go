@@ -46,22 +46,26 @@ func (d *draft) loadedBefore() bool {
 func (d *draft) takesOver() bool { return d.kept.source.File == 0 && lineage.Of(d.cur).Term != 0 }
 
 // EnsureSeed gives an inherited zone that takes updates a merge baseline, if no file has ever matched here.
-// The baseline has only the apex's SOA and NS records, so the first merge removes no other record.
 func (p *Publisher) EnsureSeed(apex []byte) error {
 	if !p.o.Rules.ZoneSettings(apex).Updates || !p.Inherited(apex) || p.last(apex).seeded {
 		return nil
 	}
-	z, b := p.Serving(apex), zone.NewBuilder()
+	return p.StoreSeed(bareSeed(p.Serving(apex)))
+}
+
+// bareSeed returns a baseline with only the apex's SOA and NS records, so that the first merge removes no other record.
+func bareSeed(z *zone.Zone) *zone.Zone {
+	b := zone.NewBuilder()
 	b.Add(new(z.SOA().WithSerial(0)))
 	set, _ := z.ApexNode().Set(wire.TypeNS)
 	for data := range wire.Records(set.Records) {
-		b.Add(&wire.RR{Owner: apex, Type: wire.TypeNS, TTL: set.TTL, Data: data})
+		b.Add(&wire.RR{Owner: z.Apex(), Type: wire.TypeNS, TTL: set.TTL, Data: data})
 	}
 	seed, _ := b.Finish() // the records come from a valid zone
-	return p.StoreSeed(seed)
+	return seed
 }
 
-// MergeOnlyAdds reports whether a zone's baseline is the one from EnsureSeed, or will be.
+// MergeOnlyAdds reports whether a zone's baseline is the one from bareSeed, or will be.
 func (p *Publisher) MergeOnlyAdds(apex []byte) bool {
 	info, err := p.o.Store.Zone(apex)
 	return err == nil && (info.Seed == nil || info.Seed.Serial == 0)
@@ -71,7 +75,7 @@ func (p *Publisher) MergeOnlyAdds(apex []byte) bool {
 func (p *Publisher) SplitByMerge(z *zone.Zone, list []wire.RR) (removed, kept []wire.RR) {
 	seed, _, err := p.o.Store.ContentZone(z.Apex(), zonestore.Seed)
 	for _, rr := range list {
-		inSeed := rr.Type == wire.TypeNS && wire.EqualFold(rr.Owner, z.Apex()) // as in EnsureSeed
+		inSeed := rr.Type == wire.TypeNS && wire.EqualFold(rr.Owner, z.Apex()) // as in bareSeed
 		if err == nil {
 			_, inSeed = find(seed, &rr)
 		}

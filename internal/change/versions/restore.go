@@ -55,8 +55,10 @@ func (vs *Commands) restoreLost(apex []byte, res control.RestoreResult, by strin
 	file, err := vs.zoneFile(res.Zone, scan)
 	if err != nil && res.FromFile {
 		return res, err
+	} else if err != nil {
+		res.FileError = err.Error()
 	}
-	s := publish.Salvaged{Zone: file.Zone, File: file.Zone, Source: file.Source, FromFile: res.FromFile}
+	s := publish.Salvaged{Zone: file, File: file, Source: vs.Dir.StateOf(res.Zone).Source, FromFile: res.FromFile}
 	if !res.FromFile {
 		if s.Zone, _, err = vs.Store.DB.ContentZone(apex, zonestore.Current); err != nil {
 			return res, fmt.Errorf("cannot restore %s from the corrupt store (%w); use --from-file to restore it from its zone file",
@@ -66,9 +68,12 @@ func (vs *Commands) restoreLost(apex []byte, res control.RestoreResult, by strin
 	if s.Zone, _, err = publish.WithSerial(s.Zone, info.Newest.Serial+1); err != nil {
 		return res, err
 	}
-	unmerged := vs.Publisher.Unmerged(s)
+	edits, rest, err := vs.Publisher.CompareSalvaged(s)
+	if err != nil {
+		return res, fmt.Errorf("cannot merge the file of %s (%w); use --from-file to restore the zone from it", res.Zone, err)
+	}
 	res.Lost, res.Serial, res.Records = info.Newest.Serial, s.Zone.Serial(), s.Zone.Records()
-	res.OnlyInFile, res.OnlyInFileAll = zonefile.Lines(unmerged, plain.MaxListed), len(unmerged)
+	res.Added, res.Removed, res.OnlyInFile, res.OnlyServed = listOf(edits.Add), listOf(edits.Del), listOf(rest.Add), listOf(rest.Del)
 	if err := vs.Publisher.Signer.Ready(s.Zone); err != nil || res.DryRun {
 		return res, err
 	}
@@ -76,7 +81,7 @@ func (vs *Commands) restoreLost(apex []byte, res control.RestoreResult, by strin
 	if s.File == nil {
 		report = vs.Store.CopyProblemLogger(apex)
 	}
-	if err := vs.Publisher.Reinstate(s, by, report); err != nil {
+	if err := vs.Publisher.Reinstate(s, !edits.Empty(), by, report); err != nil {
 		return res, err
 	}
 	vs.Store.Recovered(apex)
@@ -84,12 +89,19 @@ func (vs *Commands) restoreLost(apex []byte, res control.RestoreResult, by strin
 	if s.File == nil {
 		return res, nil
 	}
-	scan.Names = []string{file.Name}
-	_, err = vs.Files.Load(files.Options{ScanOptions: scan}) // merges the file's edits
-	if z := vs.Publisher.Serving(apex); z != nil && z.Serial() != res.Serial {
-		res.Serial, res.Records = z.Serial(), z.Records()
+	scan.Names = []string{vs.Dir.Name(vs.Dir.StateOf(res.Zone).File)}
+	results, err := vs.Files.Load(files.Options{ScanOptions: scan}) // merges the file's edits
+	if _, refused := vs.zoneIn(results, res.Zone); refused != nil && err == nil {
+		res.FileError, res.Added, res.Removed = refused.Error(), control.RecordList{}, control.RecordList{}
 	}
 	return res, err
+}
+
+func listOf(list []wire.RR) control.RecordList {
+	if len(list) == 0 {
+		return control.RecordList{}
+	}
+	return control.RecordList{First: zonefile.Lines(list, plain.MaxListed), All: len(list)}
 }
 
 // restoreRemoved recreates a removed zone's file and serves the zone.
@@ -130,21 +142,31 @@ func (vs *Commands) restoreRemoved(z *zone.Zone, res control.RestoreResult) (con
 }
 
 // zoneFile reads a zone's file. The caller must hold vs.Files.
-func (vs *Commands) zoneFile(name string, scan zonedir.ScanOptions) (none zonedir.Result, err error) {
+func (vs *Commands) zoneFile(name string, scan zonedir.ScanOptions) (*zone.Zone, error) {
 	file := vs.Dir.StateOf(name).File
 	if file == "" {
-		return none, fmt.Errorf("%s has no zone file", name)
+		return nil, fmt.Errorf("%s has no zone file", name)
 	}
 	scan.Names = []string{vs.Dir.Name(file)}
 	results, err := vs.Dir.Scan(scan)
+	z, refused := vs.zoneIn(results, name)
+	if refused != nil {
+		return nil, errors.Join(refused, err)
+	}
+	return z, nil
+}
+
+// zoneIn returns a zone from the results of a scan, or why its file was refused.
+func (vs *Commands) zoneIn(results []zonedir.Result, name string) (*zone.Zone, error) {
 	for i := range results {
 		if r := &results[i]; r.Zone != nil && wire.NameString(r.Apex) == name {
-			return *r, nil
+			return r.Zone, nil
 		}
 	}
-	if f := vs.Dir.StateOf(name).First; err == nil && f.Message != "" {
+	state := vs.Dir.StateOf(name)
+	if state.First.Message != "" {
 		// geodns check does not see every cause, such as a missing DNSSEC key.
-		return none, f
+		return nil, state.First
 	}
-	return none, errors.Join(fmt.Errorf("%s has errors: run geodns check for details", file), err)
+	return nil, fmt.Errorf("%s has errors: run geodns check for details", state.File)
 }

@@ -130,9 +130,20 @@ type RestoreResult struct {
 	File     string `json:"file"`
 	FromFile bool   `json:"from-file"`
 	DryRun   bool   `json:"dry-run"`
-	// OnlyInFile lists the first of the OnlyInFileAll records of the zone file that stay out of the zone.
-	OnlyInFile    []string `json:"only-in-file,omitempty"`
-	OnlyInFileAll int      `json:"only-in-file-all,omitempty"`
+	// Added and Removed are the edits of the zone file that are merged into the restored version.
+	Added   RecordList `json:"added,omitzero"`
+	Removed RecordList `json:"removed,omitzero"`
+	// OnlyInFile and OnlyServed are the differences that remain.
+	OnlyInFile RecordList `json:"only-in-file,omitzero"`
+	OnlyServed RecordList `json:"only-served,omitzero"`
+	// FileError says why the zone file is not loaded.
+	FileError string `json:"file-error,omitempty"`
+}
+
+// RecordList holds the first records of a list, and counts them all.
+type RecordList struct {
+	First []string `json:"first"`
+	All   int      `json:"all"`
 }
 
 // History returns the newest n versions of a zone.
