@@ -147,6 +147,7 @@ func serversSteps(w *page, s *starter.Setup) {
 	}
 	first := s.Servers[0]
 	w.printf("wrote %s, %s and %s\n", s.NewConfigFile(), s.KeyFile(), s.ZoneFile())
+	step("keep out of git", s.KeyFile())
 	if s.Configured {
 		step("use the new file", "mv -b "+s.NewConfigFile()+" "+s.ConfigFile())
 	}
