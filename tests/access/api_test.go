@@ -276,6 +276,8 @@ func TestCommandFindsThePrimary(t *testing.T) {
 	if got := s.commanded(); got != "fra1/deploy fra" {
 		t.Errorf("the primary has %q", got)
 	}
+	// A drain is acknowledged before it is published, and nothing notifies this secondary.
+	s.eventually("the drain is published", func() bool { return strings.Contains(s.geodns("zone", "history", "shop.example"), "token deploy") })
 	second.geodns("zone", "retransfer", "shop.example")
 	second.eventually("the drain keeps its token for a promotion", func() bool { return second.commanded() == "fra1/deploy fra" })
 
