@@ -39,7 +39,10 @@ func TestReadme(t *testing.T) {
 	}
 	tour, _ := first.start(run[1], endOfTour)
 	// The samples are not probed, and must not greet a new user with an alarm.
-	second.expect("bin/geodns status --socket run/control.sock | head -1 | grep -o 'are up'", "are up")
+	status, _ := second.start("bin/geodns status --socket run/control.sock", exitMark)
+	if headline, _, _ := strings.Cut(status, "\n"); !strings.Contains(headline, "are up") {
+		t.Fatalf("the status must begin by saying that the nodes are up:\n%s", status)
+	}
 	second.follow(blocks(document(t, "docs/samples.md", ports), "console"), 5)
 	second.follow(blocks(readme, "console"), 15)
 	for line := range strings.Lines(transcriptOf(tour)) {
