@@ -263,7 +263,7 @@ func TestDrill(t *testing.T) {
 	}
 
 	began := time.Now()
-	run := r.start("run", "--lose", "lon", "--for", either("6s", "10s"), "--force", "-o", "json")
+	run := r.start("run", "--lose", "lon", "--for", "1h", "--force", "-o", "json")
 	w.until("names New York's nodes", began, away)
 	order.until("names New York's node", began, func(x *sighting) bool { return sameAddrs(x.addrs, r.nyc[:1]) })
 	solo.until("is answered although nothing lives", time.Now(), func(x *sighting) bool { return sameAddrs(x.addrs, r.lon[:1]) })
@@ -277,9 +277,12 @@ func TestDrill(t *testing.T) {
 		t.Errorf("London's nodes got %d probes while they were lost", now-before)
 	}
 	w.keeps("the site is still lost", r.nyc...)
+	if code, out, errs = r.drill("stop"); code != 0 {
+		t.Fatalf("stop: code %d\n%s%s", code, out, errs)
+	}
 	code, out, errs = run.wait()
 	ended := time.Now()
-	r.judgeReport(code, out, errs, "the drill ended on schedule")
+	r.judgeReport(code, out, errs, "it was stopped")
 	w.until("names London's nodes again", ended, both)
 	if r.requests() == before {
 		t.Error("London's nodes got no probes after the drill")
@@ -287,6 +290,20 @@ func TestDrill(t *testing.T) {
 	if _, out, _ := r.drill("plan", "--lose", "lon"); !strings.Contains(out, "www."+origin) || !strings.Contains(out, "lon -> nyc") {
 		t.Errorf("plan as text:\n%s", out)
 	}
+}
+
+// A drill ends by itself. What holds during a drill is checked by TestDrill, whose drill cannot end too early.
+func TestDrillEndsOnSchedule(t *testing.T) {
+	t.Parallel()
+	r := newRehearsal(t, timing, promise)
+	w, order := r.watch("www", dns.TypeA, london), r.watch("order", dns.TypeA, london)
+	w.until("names London's nodes", time.Now(), only(r.lon...))
+	order.until("names London's node", time.Now(), only(r.lon[0]))
+	began := time.Now()
+	code, out, errs := r.drill("run", "--lose", "lon", "--for", either("6s", "10s"), "--force", "-o", "json")
+	r.judgeReport(code, out, errs, "the drill ended on schedule")
+	w.until("names New York's nodes", began, only(r.nyc...))
+	w.until("names London's nodes again", time.Now(), only(r.lon...))
 }
 
 // judgeReport checks the report of a completed drill.
