@@ -63,7 +63,7 @@ func drainLine(d *control.Drain, now time.Time) string {
 	case d.Unmatched && d.Owner != "":
 		return text + " is not used by " + d.Owner + ", so its drain for that name has no effect: cancel it with geodns undrain"
 	case d.Unmatched:
-		return text + " is not in any zone, so its drain" + spanText(d, "drain", now) +
+		return text + " is not in any zone that is served, so its drain" + spanText(d, "drain", now) +
 			" has no effect: if it was renamed, drain it by its new name"
 	case d.Active && d.Primary:
 		text += " is drained by the primary"

@@ -267,6 +267,10 @@ func TestRemovedZone(t *testing.T) {
 	t.Parallel()
 	simulate(t, func(t *testing.T, n *internet) {
 		m := n.secure()
+		m.Publisher.Vacate(apexOf(example)) // as after store corruption
+		if got := m.problems(); strings.Contains(got, "moved away") {
+			t.Errorf("a zone that returns SERVFAIL has not moved away: %s", got)
+		}
 		m.Publisher.Publish([]publish.Change{{Apex: apexOf(example)}})
 		contains(t, m.problems(), "the zone is not served, but its parent has a DS")
 		must(m.Off(example, true))

@@ -177,7 +177,7 @@ func (k *Keeper) status(e *entry, full bool) control.Signing {
 		faults := k.faults.of(s.Zone, k.World.Load(), k.Settings.Config())
 		list, bogus := s.problems(&o, faults, setting.On, setting.Algorithm, now)
 		out.Problems, out.Bogus = append(out.Problems, list...), bogus || s.HasDS && len(faults) > 0
-		if z == nil && s.HasDS {
+		if s.HasDS && k.World.Load().Zones.Get(apex) == nil {
 			out.Problems = append(out.Problems,
 				"the zone is not served, but its parent has a DS; if it has moved away permanently, run "+s.command("off", "--force"))
 		}

@@ -133,7 +133,8 @@ func (f *Finder) NoZonesHint() string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	t, err := f.walk(0)
-	if err != nil || !f.layout.Detect && slices.ContainsFunc(t.files, f.layout.mayBeZone) || f.last != nil && len(f.last.zones) > 0 {
+	byName := !f.layout.Detect || f.last == nil // the files have not been read
+	if err != nil || byName && slices.ContainsFunc(t.files, f.layout.mayBeZone) || f.last != nil && len(f.last.zones) > 0 {
 		return ""
 	}
 	t, _ = f.walk(maxDepth)

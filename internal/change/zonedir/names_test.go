@@ -34,6 +34,17 @@ func TestUnnamed(t *testing.T) {
 	}
 }
 
+// Regression: a server that had not read its files yet advised renaming them.
+func TestUnreadFilesAreNotMisnamed(t *testing.T) {
+	dir := t.TempDir()
+	if err := os.WriteFile(filepath.Join(dir, "example.org.zone"), nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if got := NewFinder(dir, Layout{Detect: true}).NoZonesHint(); got != "" {
+		t.Error(got)
+	}
+}
+
 // An absolute path counts as inside the directory, even through a symbolic link.
 func TestWithin(t *testing.T) {
 	top := t.TempDir()
