@@ -201,7 +201,7 @@ func (s *survey) deadNames(stranded bool) []control.Incident {
 			if d.Active && n.coveredBy(&d) &&
 				slices.ContainsFunc(n.nodes, func(x *node) bool { return x.failure == nil && x.coveredBy(&d) }) {
 				cli, at := s.cliFor(&d)
-				fix = todo("Cancel a drain, if that is safe.", s.displayName(d.Name, d.Zone)+" is drained, but not down"+at+":",
+				fix = todo("Cancel a drain, if that is safe.", s.displayName(d.Name, d.Zone)+" is drained, but not down. Run this"+at+":",
 					commandOn(cli, "undrain", &d, s.zoneFlag(&d)))
 				break
 			}

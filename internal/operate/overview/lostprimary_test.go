@@ -26,7 +26,7 @@ func TestAdviceWithoutPrimary(t *testing.T) {
 		{sc: scene{down: "10.0.1."}, status: control.TransferStatus{Lost: true}, want: []string{"the primary is unreachable", here}},
 		{sc: scene{down: "10.0.1."}, status: control.TransferStatus{Error: "no response"}, want: []string{"the primary is unreachable", here}},
 		{sc: scene{drained: "lon"}, fleet: ns2(control.FleetSilent), want: []string{"once it is back (the primary ns2 is silent)"}},
-		{sc: scene{drained: "lon", down: "10.0.2."}, status: control.TransferStatus{Lost: true}, want: []string{"not down on the primary once it is back"}},
+		{sc: scene{drained: "lon", down: "10.0.2."}, status: control.TransferStatus{Lost: true}, want: []string{"not down. Run this on the primary once it is back"}},
 	} {
 		c.status.Zone, c.status.Primary, c.sc.after = "example.", "10.0.2.53:53", time.Hour
 		c.sc.edit = func(in *Input) {
