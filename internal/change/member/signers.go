@@ -112,8 +112,8 @@ func (m *Member) copyKeys(ctx context.Context) {
 	})
 	for pause := time.Duration(0); due.Sleep(ctx, pause); {
 		begin := time.Now()
+		unsure := m.awaitsZones() // first, so that a zone that arrives now counts in one of the two
 		lacks := slices.ContainsFunc(m.zones(), func(z *zone.Zone) bool { return !m.Keys.HasKeysOf(z) })
-		unsure := m.awaitsZones()
 		m.editReport(func(r *keyReport) { r.Lacks, r.Unsure = lacks, unsure })
 		m.sendKeys(&sending)
 		pause = max(keysEvery, min(resendKeys, keysShare*time.Since(begin)))
