@@ -213,6 +213,8 @@ func TestPartitionedPrimary(t *testing.T) {
 	c.must(ns1.update("cut-off"))
 	ns1.must("drain", "dub")
 	ns2.says("promote", "in place of ns1")
+	c.await("a drain warns that it is alone", func(s *server) error { return s.shows("drain dub --dry-run", "hears no other server") }, ns1)
+	c.await("a drain does not warn", func(s *server) error { return s.shows("drain dub --dry-run", "would be", "!hears no other") }, ns2)
 	c.must(ns2.update("promoted"))
 
 	// After a restart it answers, but takes no updates.

@@ -57,7 +57,17 @@ func (ad *Admin) Drain(o control.DrainRequest) (control.DrainResult, error) {
 		r.Withheld = append(r.Withheld,
 			"this server cannot see the releases of its secondaries; any that lack drain --name ignore this drain")
 	}
+	if isAlonePrimary(ad.Member.Role()) && !slices.ContainsFunc(r.Drains, func(d control.Drain) bool { return d.Isolated }) {
+		r.Withheld = append(r.Withheld, "this primary hears no other server, so it may be cut off and see healthy nodes as down; "+
+			"the drain will reach the others when they are heard again, unless one is promoted")
+	}
 	return r, err
+}
+
+// isAlonePrimary reports whether this server is the primary of several, and hears none of the others.
+func isAlonePrimary(r *control.Role) bool {
+	return r != nil && r.Primary == r.Self && len(r.Servers) > 1 &&
+		!slices.ContainsFunc(r.Servers, func(x control.RoleServer) bool { return x.Heard && x.Name != r.Self })
 }
 
 // hasSteeringSecondaries reports whether any peer outside fleet.servers may transfer the steering records. Every
