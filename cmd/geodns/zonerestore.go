@@ -65,9 +65,15 @@ func restoreText(out io.Writer, res *control.RestoreResult) error {
 	if res.FileError != "" {
 		w.remark(yellow, "the zone's file is not loaded: "+res.FileError)
 	} else if res.OnlyInFile.All+res.OnlyServed.All > 0 {
-		w.remark(yellow, "the zone differs from its file, because of updates or the lost version; correct any wrong records with an update")
+		w.remark(yellow, "the zone differs from its file, because of updates, or of edits that the store has lost track of; "+
+			"to correct it, send updates, or run geodns zone export --write "+res.Zone+" and edit the file")
 		recordsText(w, "only in the file", res.OnlyInFile.First, res.OnlyInFile.All, "")
 		recordsText(w, "only served", res.OnlyServed.First, res.OnlyServed.All, "")
+	}
+	if res.Shared && res.DryRun {
+		w.remark(yellow, "this replaces the other servers' copies; if one has the lost version, geodns promote there keeps it")
+	} else if res.Shared {
+		w.remark(yellow, "a server that had the lost version saves it in a file, which geodns status there names")
 	}
 	return w.err
 }

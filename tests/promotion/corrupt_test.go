@@ -46,6 +46,7 @@ func (c *cluster) loseUpdate(primary *server) {
 func TestCorruptPrimaryHandsOver(t *testing.T) {
 	c, ns1, ns2 := corruptPrimary(t)
 	ns1.says("status", "The store has lost its latest version. Run geodns promote on another server")
+	ns1.says("zone restore --dry-run "+origin, "geodns promote there keeps it")
 	ns2.must("promote")
 	c.awaitPrimary(ns2, 2)
 	ns2.add("later")
@@ -66,12 +67,13 @@ func TestCorruptPrimaryIsRestored(t *testing.T) {
 
 // Regression: an edit of the file before the restore was never served.
 func TestCorruptPrimaryMergesEdits(t *testing.T) {
-	c, ns1, _ := corruptPrimary(t)
+	c, ns1, ns2 := corruptPrimary(t)
 	c.write(zoneFile, c.zone("old A 192.0.2.100", "edited A 192.0.2.101"))
-	ns1.must("zone", "restore", origin)
+	ns1.says("zone restore "+origin, "added: edited.", "saves it in a file")
 	c.awaitAnswer("edited", "192.0.2.101")
 	c.awaitAnswer("old", "NXDOMAIN")
 	c.awaitProblem(ns1, control.CodeFileHeld, false)
+	c.awaitProblem(ns2, control.CodeExported, true)
 }
 
 // Regression: the file was held once it was repaired, and accepting it brought back what updates had deleted.

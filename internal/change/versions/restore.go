@@ -73,6 +73,7 @@ func (vs *Commands) restoreLost(apex []byte, res control.RestoreResult, by strin
 		return res, fmt.Errorf("cannot merge the file of %s (%w); use --from-file to restore the zone from it", res.Zone, err)
 	}
 	res.Lost, res.Serial, res.Records = info.Newest.Serial, s.Zone.Serial(), s.Zone.Records()
+	res.Shared = len(vs.Settings.Config().Fleet.Servers) > 1
 	res.Added, res.Removed, res.OnlyInFile, res.OnlyServed = listOf(edits.Add), listOf(edits.Del), listOf(rest.Add), listOf(rest.Del)
 	if err := vs.Publisher.Signer.Ready(s.Zone); err != nil || res.DryRun {
 		return res, err

@@ -138,6 +138,8 @@ type RestoreResult struct {
 	OnlyServed RecordList `json:"only-served,omitzero"`
 	// FileError says why the zone file is not loaded.
 	FileError string `json:"file-error,omitempty"`
+	// Shared is true if the other servers of fleet.servers take the restored version in place of theirs.
+	Shared bool `json:"shared,omitempty"`
 }
 
 // RecordList holds the first records of a list, and counts them all.
