@@ -66,7 +66,7 @@ func restoreText(out io.Writer, res *control.RestoreResult) error {
 		w.remark(yellow, "the zone's file is not loaded: "+res.FileError)
 	} else if res.OnlyInFile.All+res.OnlyServed.All > 0 {
 		w.remark(yellow, "the zone differs from its file, because of updates, or of edits that the store has lost track of; "+
-			"to correct it, send updates, or run geodns zone export --write "+res.Zone+" and edit the file")
+			"if a record is wrong, send an update, or save a copy of the file, run geodns zone export --write "+res.Zone+" and edit it")
 		recordsText(w, "only in the file", res.OnlyInFile.First, res.OnlyInFile.All, "")
 		recordsText(w, "only served", res.OnlyServed.First, res.OnlyServed.All, "")
 	}

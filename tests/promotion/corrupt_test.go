@@ -110,7 +110,11 @@ func TestCorruptPrimaryWithStrictSerial(t *testing.T) {
 	ns1.add("first")
 	c.loseUpdate(ns1)
 	c.write(zoneFile, c.zone("edited A 192.0.2.101"))
-	ns1.says("zone restore "+origin, "the zone's file is not loaded", "raise the serial")
+	for _, command := range []string{"zone restore --dry-run ", "zone restore "} {
+		ns1.says(command+origin, "the zone's file is not loaded", "raise the serial")
+	}
 	c.awaitAnswer("damaged", "NXDOMAIN")
-	ns2.says("promote", "only in the file: edited.")
+	ns1.kill() // it may still be comparing versions, and would then take the next term itself
+	c.await("it is promoted", func(s *server) error { _, err := s.run("promote"); return err }, ns2)
+	c.awaitProblem(ns2, control.CodeFileHeld, true)
 }

@@ -43,7 +43,7 @@ func (p *Publisher) Reinstate(s Salvaged, edited bool, by string, report func([]
 	case p.hasBaseline(s):
 	case s.File != nil:
 		err = p.StoreSeed(s.File)
-	default:
+	case !p.last(s.Zone.Apex()).seeded:
 		err = p.StoreSeed(bareSeed(s.Zone)) // or the repaired file would replace the dynamic records
 	}
 	// The merge may be refused, and a stamp would make the next primary skip the file.

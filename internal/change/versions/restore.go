@@ -50,8 +50,9 @@ func (vs *Commands) restoreLost(apex []byte, res control.RestoreResult, by strin
 	if err != nil {
 		return res, err
 	}
-	// The shrink limit applies to the file's edits, unless the operator has chosen the file.
-	scan := zonedir.ScanOptions{All: true, Force: res.FromFile}
+	// The shrink limit applies to the file's edits, unless the operator has chosen the file. A forced scan
+	// lasts, so a dry run makes none.
+	scan := zonedir.ScanOptions{All: true, Force: res.FromFile && !res.DryRun}
 	file, err := vs.zoneFile(res.Zone, scan)
 	if err != nil && res.FromFile {
 		return res, err
@@ -75,6 +76,10 @@ func (vs *Commands) restoreLost(apex []byte, res control.RestoreResult, by strin
 	res.Lost, res.Serial, res.Records = info.Newest.Serial, s.Zone.Serial(), s.Zone.Records()
 	res.Shared = len(vs.Settings.Config().Fleet.Servers) > 1
 	res.Added, res.Removed, res.OnlyInFile, res.OnlyServed = listOf(edits.Add), listOf(edits.Del), listOf(rest.Add), listOf(rest.Del)
+	if !edits.Empty() && vs.Settings.Zones().Settings(apex).Strict && !wire.NewerSerial(file.Serial(), res.Serial) {
+		stale := &publish.SerialError{Apex: apex, File: file.Serial(), Served: res.Serial}
+		noteRefusal(&res, stale.Error()+"; "+stale.Remedy())
+	}
 	if err := vs.Publisher.Signer.Ready(s.Zone); err != nil || res.DryRun {
 		return res, err
 	}
@@ -92,10 +97,15 @@ func (vs *Commands) restoreLost(apex []byte, res control.RestoreResult, by strin
 	}
 	scan.Names = []string{vs.Dir.Name(vs.Dir.StateOf(res.Zone).File)}
 	results, err := vs.Files.Load(files.Options{ScanOptions: scan}) // merges the file's edits
-	if _, refused := vs.zoneIn(results, res.Zone); refused != nil && err == nil {
-		res.FileError, res.Added, res.Removed = refused.Error(), control.RecordList{}, control.RecordList{}
+	if _, refused := vs.zoneIn(results, res.Zone); refused != nil && len(results) > 0 {
+		noteRefusal(&res, refused.Error())
 	}
 	return res, err
+}
+
+// noteRefusal replaces the merged edits in res by the reason why they are not merged.
+func noteRefusal(res *control.RestoreResult, why string) {
+	res.FileError, res.Added, res.Removed = why, control.RecordList{}, control.RecordList{}
 }
 
 func listOf(list []wire.RR) control.RecordList {
@@ -165,7 +175,9 @@ func (vs *Commands) zoneIn(results []zonedir.Result, name string) (*zone.Zone, e
 		}
 	}
 	state := vs.Dir.StateOf(name)
-	if state.First.Message != "" {
+	if state.File == "" {
+		return nil, fmt.Errorf("%s has no zone file", name)
+	} else if state.First.Message != "" {
 		// geodns check does not see every cause, such as a missing DNSSEC key.
 		return nil, state.First
 	}
