@@ -9,7 +9,8 @@ func EachChanged(old, z *Zone, f func(rel []byte)) {
 		return
 	}
 	z.eachUnshared(old, func(is, was Node) {
-		if !was.Valid() || !bytes.HasPrefix(is.b, was.b[:was.length()]) {
+		// What follows a node in its chunk may be written by the next version.
+		if !was.Valid() || !bytes.Equal(is.b[:is.length()], was.b[:was.length()]) {
 			f(is.Rel())
 		}
 	})
