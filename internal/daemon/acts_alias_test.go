@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"fmt"
+	"maps"
 	"net"
 	"regexp"
 	"slices"
@@ -129,7 +130,10 @@ func (x *stage) aliasesFollowed() {
 				if strings.HasSuffix(target, ".test.") {
 					found = addresses(target)
 				}
-				if len(found) == 0 {
+				hidden := slices.ContainsFunc(slices.Collect(maps.Values(x.zones)), func(o *actedZone) bool {
+					return o.private && !z.private && dns.IsSubDomain(o.name, target)
+				})
+				if len(found) == 0 || hidden {
 					return true // the name keeps what it had
 				}
 				want = append(want, found...)
