@@ -127,10 +127,23 @@ func (m *Member) claim() {
 // applyCopiedDrains puts the drains in the zones in force, for zones that have just become copies.
 func (m *Member) applyCopiedDrains() {
 	for s := range m.World.Load().Zones.Each {
-		name := wire.NameString(s.Apex())
-		if s.Zone != nil && m.Settings.FromMembers(s.Apex()) {
-			m.Conditions.SetForeign(name, publish.DrainsOf(s.Program(), name))
+		if m.Settings.FromMembers(s.Apex()) {
+			m.applyDrainsOf(s.Apex())
 		}
+	}
+}
+
+// applyDrainsOf applies the drains in a zone's served version. If a transfer replaces that meanwhile, the
+// new version's drains may have been overwritten, so they are applied again.
+func (m *Member) applyDrainsOf(apex []byte) {
+	name := wire.NameString(apex)
+	for applied := (*zone.Zone)(nil); ; {
+		s := m.World.Load().Zones.Get(apex)
+		if s == nil || s.Zone == nil || s.Zone == applied {
+			return
+		}
+		m.Conditions.SetForeign(name, publish.DrainsOf(s.Program(), name))
+		applied = s.Zone
 	}
 }
 
