@@ -10,7 +10,6 @@ import (
 	"geodns/internal/change/role"
 	"geodns/internal/change/zonedir"
 	"geodns/internal/dns/lineage"
-	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/health"
 	"geodns/internal/server/control"
@@ -128,22 +127,8 @@ func (m *Member) claim() {
 func (m *Member) applyCopiedDrains() {
 	for s := range m.World.Load().Zones.Each {
 		if m.Settings.FromMembers(s.Apex()) {
-			m.applyDrainsOf(s.Apex())
+			m.Secondary.ApplyDrains(s.Apex())
 		}
-	}
-}
-
-// applyDrainsOf applies the drains in a zone's served version. If a transfer replaces that meanwhile, the
-// new version's drains may have been overwritten, so they are applied again.
-func (m *Member) applyDrainsOf(apex []byte) {
-	name := wire.NameString(apex)
-	for applied := (*zone.Zone)(nil); ; {
-		s := m.World.Load().Zones.Get(apex)
-		if s == nil || s.Zone == nil || s.Zone == applied {
-			return
-		}
-		m.Conditions.SetForeign(name, publish.DrainsOf(s.Program(), name))
-		applied = s.Zone
 	}
 }
 

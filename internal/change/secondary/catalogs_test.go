@@ -326,11 +326,8 @@ func TestCatalogZoneLimit(t *testing.T) {
 func TestDrainLimit(t *testing.T) {
 	withCatalog(t, func(f *follower, relist func(string, ...string)) {
 		synctest.Wait()
-		p, drain := f.suppliers[0], wire.AppendText(nil, "v=state1; drain; from=2026-01-01T00:00:00Z")
-		for i := range steer.MaxDrains + 1 {
-			p.extra = append(p.extra, wire.RR{Owner: []byte(zonefile.Apex(fmt.Sprintf("d%d._state.a.", i))), Type: wire.TypeTXT, Data: drain})
-		}
-		p.serial++
+		p := f.suppliers[0]
+		p.serial, p.extra = p.serial+1, drainRecords(steer.MaxDrains+1)
 		if relist("x", "a."); f.Reached[limit.Drains].Load() == 0 {
 			f.t.Error("the limit was not counted")
 		}

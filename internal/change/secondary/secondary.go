@@ -15,7 +15,6 @@ import (
 	"sync/atomic"
 
 	"geodns/internal/base/due"
-	"geodns/internal/base/limit"
 	"geodns/internal/change"
 	"geodns/internal/change/persist"
 	"geodns/internal/change/publish"
@@ -28,7 +27,6 @@ import (
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/dns/zonefile"
-	"geodns/internal/steer"
 )
 
 // Secondary keeps the copies of other servers' zones up to date.
@@ -49,6 +47,8 @@ type Secondary struct {
 	made change.Notes[bool]
 	// keepsUnlisted is set while zones wait for the members' catalog; see unlisted.
 	keepsUnlisted atomic.Bool
+	// draining is held from reading a zone's drains until they are in force, so that older ones never replace newer ones.
+	draining sync.Mutex
 
 	// following is held while secondary zones are added or removed. It is taken after the lock on
 	// reloads.
@@ -132,21 +132,17 @@ func (sec *Secondary) Reconfigure(cfg *config.Config) error {
 
 // Served applies the drains, or the members, in a new version of a secondary zone.
 func (sec *Secondary) Served(z *zone.Zone) {
-	served, name := sec.World.Load().Zones.Get(z.Apex()), wire.NameString(z.Apex())
-	if served == nil {
+	if sec.World.Load().Zones.Get(z.Apex()) == nil {
 		return
 	}
+	name := wire.NameString(z.Apex())
 	if sec.Settings.Config().Consumes(name) {
 		sec.membersChanged(sec.readCatalog(z))
 	}
 	if name == sec.Settings.Config().Fleet.Catalog && sec.keepsUnlisted.Load() {
 		sec.Refresh()
 	}
-	drains := publish.DrainsOf(served.Program(), name)
-	if len(drains) >= steer.MaxDrains {
-		sec.Reached.Add(limit.Drains)
-	}
-	sec.Conditions.SetForeign(name, drains)
+	sec.ApplyDrains(z.Apex())
 }
 
 // reportDecisions sends this secondary's failover decisions to its primaries until ctx is
@@ -267,7 +263,7 @@ func (sec *Secondary) dropSecondaries(old, now []config.Secondary, keep func(ape
 		}
 		apex, unsaved := []byte(zonefile.Apex(s.Zone)), sec.preserveRemoved(&s)
 		sec.Publisher.Publish([]publish.Change{{Apex: apex}})
-		sec.Conditions.SetForeign(s.Zone, nil) // must come after Publish: see publish.ZoneSettings.Leaving
+		sec.endDrains(s.Zone) // must come after Publish: see publish.ZoneSettings.Leaving
 		if sec.store.DB != nil {
 			// A catalog must not erase the data of a former local zone with the same name.
 			if z, err := sec.store.DB.Zone(apex); err == nil &&
