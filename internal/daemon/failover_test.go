@@ -4,8 +4,10 @@ import (
 	"context"
 	"log/slog"
 	"math"
+	"net/netip"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -29,14 +31,14 @@ import (
 func TestFailoverWithoutIPv6(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var keeper *conditions.Keeper
-		dead := ""
+		var dead atomic.Pointer[netip.Addr]
 		m := monitor.New(monitor.Options{
 			Prober: monitortest.Prober(func(_ context.Context, k monitor.Key, _ *steertxt.Check) probe.Result {
 				time.Sleep(10 * time.Millisecond)
 				if k.Addr.Is6() {
 					return probe.Result{Reason: "this machine has no IPv6", Local: true, Weight: -1}
 				}
-				return probe.Result{OK: k.Addr.String() != dead, Reason: "pretended", Weight: -1}
+				return probe.Result{OK: dead.Load() == nil || k.Addr != *dead.Load(), Reason: "pretended", Weight: -1}
 			}),
 			Changed:     func() { keeper.ApplyVerdicts() },
 			MaxInFlight: 10, Log: slog.New(slog.DiscardHandler),
@@ -82,7 +84,7 @@ db._steer TXT "v=steer1; policy=failover; order=one,two; check=db; failback=manu
 		}
 		time.Sleep(time.Minute)
 		serves("at first", "one")
-		dead = "192.0.2.1"
+		dead.Store(new(netip.MustParseAddr("192.0.2.1")))
 		time.Sleep(time.Minute)
 		serves("when that is dead", "two")
 	})

@@ -39,7 +39,7 @@ func TestForcedCatalogSurvivesRestart(t *testing.T) {
 		}
 		restart()
 		f.suppliers[0].dead = false
-		if time.Sleep(3 * time.Hour); served("a.") || !served("b.") {
+		if f.pass(3 * time.Hour); served("a.") || !served("b.") {
 			f.t.Fatalf("the forced catalog was not applied: %q", f.refusedCatalogs())
 		}
 		restart()
@@ -59,7 +59,7 @@ func TestStoredForceExpires(t *testing.T) {
 			f.t.Fatal("the catalog was not held back")
 		}
 		f.stop()
-		time.Sleep(25 * time.Hour)
+		f.pass(25 * time.Hour)
 		f.start(f.Settings.Start)
 		f.suppliers[0].dead = false
 		if relist("x", "c."); len(f.refusedCatalogs()) != 1 {
@@ -118,7 +118,7 @@ func TestMemberLabels(t *testing.T) {
 			f.start(f.Settings.Start)
 			synctest.Wait()
 			relist(one, f.t, "y", "")
-			time.Sleep(3 * time.Hour)
+			f.pass(3 * time.Hour)
 			f.stop()
 		}, 100, 100},
 	} {
@@ -146,14 +146,14 @@ func TestMemberLabels(t *testing.T) {
 				for _, p := range f.suppliers {
 					synctest.Wait()
 					relist(p, t, "x", "")
-					time.Sleep(3 * time.Hour)
+					f.pass(3 * time.Hour)
 				}
 				expect("before", 100)
 				f.suppliers[0].serial, f.suppliers[1].serial = 10, 10
 				c.act(f, f.suppliers[0], f.suppliers[1])
 				f.start(cfg)
 				expect("after the restart", c.first)
-				time.Sleep(3 * time.Hour)
+				f.pass(3 * time.Hour)
 				expect("in the end", c.last)
 				f.stop()
 			})
@@ -186,7 +186,7 @@ func withCatalog(t *testing.T, test func(f *follower, relist func(label string, 
 				p.members[zonefile.Apex(name)] = catalog.Member{Name: []byte(zonefile.Apex(name)), ID: label + name[:1]}
 			}
 			p.list(t)
-			time.Sleep(3 * time.Hour)
+			f.pass(3 * time.Hour)
 		}
 		relist("x", "a.")
 		test(f, relist)
@@ -220,7 +220,7 @@ func TestCatalogListsRemovedZone(t *testing.T) {
 		relist("x", "a.", "v.")
 		stored("listed", 7)
 		f.Force()
-		time.Sleep(time.Hour)
+		f.pass(time.Hour)
 		stored("forced", 1)
 	})
 }
@@ -237,8 +237,7 @@ func TestJoiningMatchesFollowing(t *testing.T) {
 		f.start(cfg)
 		defer f.stop()
 		settled := func() string {
-			time.Sleep(time.Minute)
-			synctest.Wait()
+			f.pass(time.Minute)
 			zones := map[string]string{}
 			for s := range f.World.Load().Zones.Each {
 				settings := f.Settings.ZoneSettings(s.Apex())
@@ -314,7 +313,7 @@ func TestCatalogZoneLimit(t *testing.T) {
 			} else {
 				f.refresher.RetryFailed() // as a plain reload does
 			}
-			time.Sleep(time.Hour)
+			f.pass(time.Hour)
 			served := func(name string) bool { return f.Publisher.Serving([]byte(zonefile.Apex(name))) != nil }
 			if reasons := f.refusedCatalogs(); !served("a.") || served("c.") != (most == 3) || len(reasons) != 3-most || f.Reached[limit.CatalogZones].Load() == 0 {
 				f.t.Errorf("limit %d: a. served: %v, c. served: %v, reasons: %q", most, served("a."), served("c."), reasons)

@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -92,6 +93,14 @@ type follower struct {
 	t         *testing.T
 	suppliers []*supplier
 	stop      func()
+	turns     atomic.Int64 // shows the race detector that the test and the requests take turns
+}
+
+// pass lets time pass, in which the suppliers are asked.
+func (f *follower) pass(d time.Duration) {
+	f.turns.Add(1)
+	time.Sleep(d)
+	synctest.Wait()
 }
 
 // supplied replaces the network by a follower's suppliers.
@@ -145,6 +154,7 @@ func (f *follower) start(cfg *config.Config) {
 	var work sync.WaitGroup
 	sec.Start(ctx, &work, new(sync.Mutex))
 	f.stop = func() {
+		f.turns.Add(1)
 		cancel()
 		work.Wait()
 		store.Close()
@@ -162,6 +172,7 @@ func (f *follower) load() error {
 
 func (f *follower) ask(p fetch.Primary, apex []byte) (*zone.Zone, error) {
 	time.Sleep(time.Millisecond)
+	f.turns.Add(1)
 	for _, s := range f.suppliers {
 		if s.at != p.Addr {
 			continue
@@ -257,11 +268,11 @@ func followInOrder(t *testing.T, acts []string, which []int) (wrong string) {
 			case "by hand":
 				cfg = configured(p, f.suppliers...)
 			case "a second":
-				time.Sleep(time.Second)
+				f.pass(time.Second)
 			case "an hour":
-				time.Sleep(time.Hour)
+				f.pass(time.Hour)
 			case "ten days":
-				time.Sleep(10 * 24 * time.Hour)
+				f.pass(10 * 24 * time.Hour)
 			case "restart":
 				f.stop()
 				f.start(cfg)
@@ -272,12 +283,11 @@ func followInOrder(t *testing.T, acts []string, which []int) (wrong string) {
 			}
 			synctest.Wait()
 		}
-		time.Sleep(time.Second) // a transfer in flight must not get the final serial from its old supplier
+		f.pass(time.Second) // a transfer in flight must not get the final serial from its old supplier
 		for _, p := range f.suppliers {
 			p.dead, p.serial = false, 1000
 		}
-		time.Sleep(3 * time.Hour) // long enough to refresh the catalogs and then all zones
-		synctest.Wait()
+		f.pass(3 * time.Hour) // long enough to refresh the catalogs and then all zones
 		for _, name := range []string{"a.", "b."} {
 			if text := f.judge(cfg, name); text != "" {
 				wrong = name + " " + text
@@ -347,7 +357,7 @@ func TestHandedOverBeforeRestart(t *testing.T) {
 		for _, p := range f.suppliers {
 			p.members[apex] = catalog.Member{Name: []byte(apex), ID: "x"}
 			p.list(t)
-			time.Sleep(3 * time.Hour)
+			f.pass(3 * time.Hour)
 		}
 		if serial() != 100 {
 			t.Fatalf("serial %d before", serial())
@@ -355,11 +365,11 @@ func TestHandedOverBeforeRestart(t *testing.T) {
 		one.members[apex] = catalog.Member{Name: []byte(apex), ID: "x", Coo: []byte(zonefile.Apex("two."))}
 		one.list(t)
 		two.dead = true
-		time.Sleep(3 * time.Hour)
+		f.pass(3 * time.Hour)
 		f.stop()
 		f.start(cfg)
 		two.dead = false
-		time.Sleep(3 * time.Hour)
+		f.pass(3 * time.Hour)
 		if serial() != 10 {
 			t.Errorf("handed over to a supplier with serial 10, and %d is served", serial())
 		}

@@ -4,6 +4,7 @@ import (
 	"math"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -22,6 +23,7 @@ type waiting struct {
 	silent map[uint32]bool // slots that don't answer at all
 	rising map[uint32]bool // slots that are down, but pass their probes
 	asked  int
+	turns  atomic.Int64 // shows the race detector that the test and the Keeper's timers take turns
 }
 
 func wait(t *testing.T) *waiting { return waitFor(t, "db") }
@@ -34,6 +36,7 @@ func waitFor(t *testing.T, checks string) *waiting {
 	w.Keeper = New(world.NewCurrent(), Options{
 		Health: fakeHealth{verdicts: func() *health.Verdicts { return health.NewVerdicts(w.states, nil) }, ask: func([]uint32) { w.asked++ }},
 		Probes: &steer.ProbeResults{Last: func(slot uint32) (time.Time, health.Outcome) {
+			w.turns.Add(1)
 			if w.silent[slot] || w.states[slot] == health.Down && !w.rising[slot] {
 				return w.heard[slot], health.Failed
 			}

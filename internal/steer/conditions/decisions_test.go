@@ -41,7 +41,7 @@ func TestAdopt(t *testing.T) {
 func TestAdoptedStepWithStaleVerdict(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := wait(t)
-		pass := func(d time.Duration) { time.Sleep(d); synctest.Wait() }
+		pass := func(d time.Duration) { w.turns.Add(1); time.Sleep(d); synctest.Wait() }
 		w.states[1] = health.Down
 		w.ApplyLinks([]byte("\x01a\x07example\x00"))
 		pass(time.Second)
