@@ -66,8 +66,7 @@ func (ad *Admin) Drain(o control.DrainRequest) (control.DrainResult, error) {
 
 // isAlonePrimary reports whether this server is the primary of several, and hears none of the others.
 func isAlonePrimary(r *control.Role) bool {
-	return r != nil && r.Primary == r.Self && len(r.Servers) > 1 &&
-		!slices.ContainsFunc(r.Servers, func(x control.RoleServer) bool { return x.Heard && x.Name != r.Self })
+	return r.HearsNoOther() && r.Primary == r.Self
 }
 
 // hasSteeringSecondaries reports whether any peer outside fleet.servers may transfer the steering records. Every

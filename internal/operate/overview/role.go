@@ -62,8 +62,7 @@ func (s *survey) promoteAdvice() control.Advice {
 
 // cutOffWarning returns a sentence and a space if this server may be the one that is cut off, or else "".
 func (s *survey) cutOffWarning() string {
-	r := s.Status.Role
-	if r != nil && len(r.Servers) > 2 && len(where(r.Servers, func(x control.RoleServer) bool { return x.Heard })) == 1 {
+	if r := s.Status.Role; r.HearsNoOther() && len(r.Servers) > 2 {
 		return "This server hears no other, so first check that it is not the one that is cut off. "
 	}
 	return ""

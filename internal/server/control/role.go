@@ -58,6 +58,11 @@ func (r *Role) Summary() string {
 	return fmt.Sprintf("%s (term %d)", r.Primary, r.Term)
 }
 
+// HearsNoOther reports whether there are other servers, and this one hears none of them. r may be nil.
+func (r *Role) HearsNoOther() bool {
+	return r != nil && len(r.Servers) > 1 && !slices.ContainsFunc(r.Servers, func(s RoleServer) bool { return s.Heard && s.Name != r.Self })
+}
+
 // PrimaryLacksKeys reports whether the primary is known to lack the keys of a signed zone. r may be nil.
 func (r *Role) PrimaryLacksKeys() bool {
 	return r != nil && slices.ContainsFunc(r.Servers, func(s RoleServer) bool {
