@@ -55,6 +55,19 @@ func TestCorruptPrimaryHandsOver(t *testing.T) {
 	c.awaitProblem(ns1, control.CodeUpdatesLost, false)
 }
 
+// Regression: the log and the status took a lost zone for one that is gone. They called its settings
+// and drains useless, and advised turning DNSSEC off.
+func TestLostZoneIsNotGone(t *testing.T) {
+	c, ns1, _, _ := newCluster(t)
+	c.begin()
+	ns1.must("drain", "fra", "--for", "1h")
+	c.loseUpdate(ns1)
+	ns1.says("status", "The drain of fra cannot be checked while a zone is not being served.")
+	if strings.Contains(ns1.log(), "no such zone is served") {
+		t.Errorf("the zone was missing at the start:\n%s", ns1.log())
+	}
+}
+
 // Regression: the restored zone's file was held, and accepting it brought back what updates had deleted.
 func TestCorruptPrimaryIsRestored(t *testing.T) {
 	c, ns1, _ := corruptPrimary(t)

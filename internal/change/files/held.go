@@ -61,8 +61,10 @@ func (ld *Loader) restoreMembers() (restored bool) {
 		case fleet.Leads && publish.WasTransferred(&info) && info.Member.Catalog != catalog && !isCatalog: // another primary's zone
 		case listed && !ld.Settings.Secondary(info.Apex):
 			ld.store.NoteRemoved(time.Now(), info.Apex)
-		default:
-			restored = ld.store.RestoreLocal(info.Apex) || restored
+		case ld.store.RestoreLocal(info.Apex):
+			restored = true
+		case ld.store.Lost(info.Apex) != nil:
+			ld.Publisher.Vacate(info.Apex) // otherwise it looks removed until the files are read
 		}
 	}
 	return restored

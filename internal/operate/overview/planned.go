@@ -103,14 +103,17 @@ func (s *survey) drains() (list []control.Incident) {
 		if d.Token != "" {
 			x.Detail += " Set by token " + d.Token + "."
 		}
-		if d.Unmatched {
+		switch {
+		case !d.Unmatched:
+			s.adviseOnDrain(&x, &d)
+		case len(s.unavailable) > 0 && (d.Zone == "" || slices.Contains(s.unavailable, d.Zone)):
+			x.Headline = "The drain of " + d.Name + d.For() + " cannot be checked while a zone is not being served."
+		default:
 			x.Level, x.Headline = control.LevelWarning, "The drain of "+d.Name+d.For()+" has no effect."
 			x.Detail = "No zone uses that name any more. If it was renamed, drain it by its new name."
 			if d.Owner != "" {
 				x.Detail = "That name does not use it any more."
 			}
-		} else {
-			s.adviseOnDrain(&x, &d)
 		}
 		list = append(list, x)
 	}
