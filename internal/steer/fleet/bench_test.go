@@ -126,10 +126,14 @@ func BenchmarkFleet(b *testing.B) {
 	b.ReportMetric(time.Since(began).Seconds(), "changes-s")
 	cost("scattered", 3*time.Second)
 
+	// Relays multiply the reports, and with all those failures the members would exhaust the cores that they share.
+	const few = 100
+	set(false, scattered[few:changes]...)
+	await((members - 1) * few)
 	split.Store(true)
-	await((members/2 - 1) * changes)
+	await((members/2 - 1) * few)
 	time.Sleep(25 * time.Second) // the engine declares the other half dead
 	split.Store(false)
-	b.ReportMetric(await((members-1)*changes), "heal-s")
+	b.ReportMetric(await((members-1)*few), "heal-s")
 	b.ReportMetric(0, "ns/op")
 }
