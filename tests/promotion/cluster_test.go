@@ -271,12 +271,18 @@ func (s *server) launch(words ...string) {
 	go func() { _ = cmd.Wait() }()
 }
 
-// start returns when the server takes commands. It finds its entry by its address.
-func (s *server) start() {
+// launchServer starts geodns, which finds its entry by its address.
+func (s *server) launchServer() {
 	s.c.Helper()
 	binary, err := filepath.Abs(target.Binary)
 	s.c.must(cmp.Or(err, os.MkdirAll(s.path("state"), 0o700)))
 	s.launch(append(s.site.Enter(), binary, "serve", "--config", s.path("geodns.yaml"))...)
+}
+
+// start returns when the server takes commands.
+func (s *server) start() {
+	s.c.Helper()
+	s.launchServer()
 	s.c.await("it has started", func(s *server) error { return unless(strings.Contains(s.log(), "server-started"), "see its log") }, s)
 }
 

@@ -9,6 +9,7 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"time"
 
 	"geodns/internal/server/control"
 	"geodns/tests/harness"
@@ -111,4 +112,22 @@ func TestDrainOnARestoredPrimary(t *testing.T) {
 	c.awaitAnswer("later", added, ns1)
 	c.awaitPrimary(ns1, 2)
 	c.await("it names the drain", func(s *server) error { return s.shows("status", "these drains ended", ": fra;") }, ns1)
+}
+
+// Regression: a former primary that had just returned accepted a drain without a word, and dropped it a moment later.
+func TestDrainOnReturningPrimaryWarns(t *testing.T) {
+	c, ns1, ns2, _ := newCluster(t)
+	c.begin()
+	ns1.kill()
+	c.await("it is promoted", func(s *server) error { _, err := s.run("promote"); return err }, ns2)
+	c.awaitPrimary(ns2, 2)
+	ns1.launchServer()
+	c.must(harness.Retry(patience, time.Millisecond, func() error {
+		out, err := ns1.run("drain", "fra", "--dry-run")
+		local := strings.Contains(out, "this drain is local")
+		if err == nil && !local && !strings.Contains(out, "hears no other") && !strings.Contains(out, "may no longer be the primary") {
+			t.Errorf("no warning:\n%s", out)
+		}
+		return unless(local, out)
+	}))
 }

@@ -232,6 +232,8 @@ func TestPartitionedPrimary(t *testing.T) {
 	c.awaitAnswer("cut-off", "NXDOMAIN")
 	c.awaitAnswer("www", "192.0.2.1 192.0.2.17")
 	c.awaitProblem(ns1, control.CodeDrainsEnded, true)
+	ns2.must("drain", "dub") // as the remedy says
+	c.awaitProblem(ns1, control.CodeDrainsEnded, false)
 	c.awaitProblem(ns1, control.CodeExported, true)
 	files := ns1.files("state/exported/*")
 	if len(files) != 1 || !strings.Contains(c.exports(), "cut-off") {

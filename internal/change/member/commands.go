@@ -25,3 +25,9 @@ func (m *Member) BeginCommand() (done func(), err error) {
 	}
 	return m.commands.RUnlock, nil
 }
+
+// Unconfirmed reports whether this server acts as the primary although another may have replaced it. Call
+// it between BeginCommand and done.
+func (m *Member) Unconfirmed() bool {
+	return m != nil && m.fleet().Leads && (m.Settings.Role().Phase == role.Starting || m.keeper.View().Primary != m.fleet().Self)
+}

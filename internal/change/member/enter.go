@@ -2,16 +2,11 @@ package member
 
 import (
 	"slices"
-	"strings"
-	"time"
 
 	"geodns/internal/change/files"
 	"geodns/internal/change/publish"
 	"geodns/internal/change/role"
 	"geodns/internal/change/zonedir"
-	"geodns/internal/dns/lineage"
-	"geodns/internal/dns/zone"
-	"geodns/internal/health"
 	"geodns/internal/server/control"
 )
 
@@ -130,44 +125,4 @@ func (m *Member) applyCopiedDrains() {
 			m.Secondary.ApplyDrains(s.Apex())
 		}
 	}
-}
-
-// endedDrains holds the drains that this server had issued as the primary.
-type endedDrains struct {
-	list health.Drains
-	// at is zero until the new primary's zones have arrived. list then has only the drains that they lack.
-	at time.Time
-}
-
-// reviewEndedDrains finds out which drains the new term does not have, once its zones have arrived. Its
-// primary is this server again if it had to take newer copies.
-func (m *Member) reviewEndedDrains() {
-	e, s := m.ended.Load(), m.Settings.Role()
-	if e == nil || !e.at.IsZero() || s.Phase != role.Following && s.Phase != role.Writing {
-		return
-	}
-	outdated := func(z *zone.Zone) bool { r := lineage.Of(z).Role; return r.Term != 0 && r != s.Role }
-	if slices.ContainsFunc(m.zones(), outdated) && time.Since(s.Since) < time.Minute {
-		return
-	}
-	if s.Phase == role.Following {
-		m.applyCopiedDrains()
-	}
-	own, kept := m.Conditions.Drains()
-	if s.Phase == role.Writing {
-		kept = slices.Concat(own, kept)
-	}
-	now := &endedDrains{at: time.Now()}
-	for _, d := range e.list {
-		same := func(o health.Drain) bool {
-			return o.Name == d.Name && o.Owner == d.Owner && (d.Zone == "" || strings.EqualFold(o.Zone, d.Zone))
-		}
-		if !d.Over(now.at) && !slices.ContainsFunc(kept, same) {
-			now.list = append(now.list, d)
-			m.Log.Warn("drain ended, because the new primary does not have it",
-				"event", "drain-ended-with-role", "name", d.Name, "zone", d.Zone,
-				"remedy", "if it is still needed, run geodns drain on "+s.Primary)
-		}
-	}
-	m.ended.CompareAndSwap(e, now)
 }

@@ -57,16 +57,16 @@ func (ad *Admin) Drain(o control.DrainRequest) (control.DrainResult, error) {
 		r.Withheld = append(r.Withheld,
 			"this server cannot see the releases of its secondaries; any that lack drain --name ignore this drain")
 	}
-	if isAlonePrimary(ad.Member.Role()) && !slices.ContainsFunc(r.Drains, func(d control.Drain) bool { return d.Isolated }) {
+	switch role := ad.Member.Role(); {
+	case slices.ContainsFunc(r.Drains, func(d control.Drain) bool { return d.Isolated }): // it is not sent to the others
+	case role.HearsNoOther() && role.Primary == role.Self:
 		r.Withheld = append(r.Withheld, "this primary hears no other server, so it may be cut off and see healthy nodes as down; "+
 			"the drain will reach the others when they are heard again, unless one is promoted")
+	case ad.Member.Unconfirmed():
+		r.Withheld = append(r.Withheld, "this server may no longer be the primary, and the drain would end with that role; "+
+			"check it with geodns status in a few seconds")
 	}
 	return r, err
-}
-
-// isAlonePrimary reports whether this server is the primary of several, and hears none of the others.
-func isAlonePrimary(r *control.Role) bool {
-	return r.HearsNoOther() && r.Primary == r.Self
 }
 
 // hasSteeringSecondaries reports whether any peer outside fleet.servers may transfer the steering records. Every

@@ -1,0 +1,59 @@
+package member
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"geodns/internal/change/role"
+	"geodns/internal/dns/lineage"
+	"geodns/internal/dns/zone"
+	"geodns/internal/health"
+)
+
+// endedDrains holds the drains that this server had issued as the primary.
+type endedDrains struct {
+	list health.Drains
+	// at is zero until the new primary's zones have arrived. list then has only the drains that they lack.
+	at time.Time
+}
+
+// reviewEndedDrains finds out which drains the new term does not have, once its zones have arrived. Its
+// primary is this server again if it had to take newer copies.
+func (m *Member) reviewEndedDrains() {
+	e, s := m.ended.Load(), m.Settings.Role()
+	if e == nil || len(e.list) == 0 || s.Phase != role.Following && s.Phase != role.Writing {
+		return
+	}
+	if !e.at.IsZero() {
+		m.ended.CompareAndSwap(e, &endedDrains{list: m.stillLacking(e.list, s.Phase), at: e.at})
+		return
+	}
+	outdated := func(z *zone.Zone) bool { r := lineage.Of(z).Role; return r.Term != 0 && r != s.Role }
+	if slices.ContainsFunc(m.zones(), outdated) && time.Since(s.Since) < time.Minute {
+		return
+	}
+	if s.Phase == role.Following {
+		m.applyCopiedDrains()
+	}
+	now := &endedDrains{list: m.stillLacking(e.list, s.Phase), at: time.Now()}
+	for _, d := range now.list {
+		m.Log.Warn("drain ended, because the new primary does not have it",
+			"event", "drain-ended-with-role", "name", d.Name, "zone", d.Zone,
+			"remedy", "if it is still needed, run geodns drain on "+s.Primary)
+	}
+	m.ended.CompareAndSwap(e, now)
+}
+
+// stillLacking returns the drains in list that are not over, and that the primary does not have.
+func (m *Member) stillLacking(list health.Drains, phase role.Phase) health.Drains {
+	own, kept := m.Conditions.Drains()
+	if phase == role.Writing {
+		kept = slices.Concat(own, kept)
+	}
+	return slices.DeleteFunc(slices.Clone(list), func(d health.Drain) bool {
+		return d.Over(time.Now()) || slices.ContainsFunc(kept, func(o health.Drain) bool {
+			return o.Name == d.Name && o.Owner == d.Owner && (d.Zone == "" || strings.EqualFold(o.Zone, d.Zone))
+		})
+	})
+}
