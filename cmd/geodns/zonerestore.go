@@ -55,7 +55,7 @@ func restoreText(out io.Writer, res *control.RestoreResult) error {
 		what = "not changed; would be restored"
 	}
 	w := newPage(out)
-	w.printf("%s: %s from %s with %s, as serial %d (serial %d is lost)\n", res.Zone, what,
+	w.printf("%s: %s from %s with %s, as serial %d (serial %d is lost, and earlier changes may be)\n", res.Zone, what,
 		from, plain.Count(res.Records, "record"), res.Serial, res.Lost)
 	if res.Added.All+res.Removed.All > 0 {
 		w.printf("the next version merges the file's later edits:\n")

@@ -27,13 +27,18 @@ func corruptPrimary(t *testing.T) (c *cluster, ns1, ns2 *server) {
 	return c, ns1, ns2
 }
 
-// loseUpdate restarts the primary with a store in which one more update, of the name damaged, is unreadable.
-func (c *cluster) loseUpdate(primary *server) {
+// damageStore stops the primary, and leaves a store in which one more update, of the name damaged, is unreadable.
+func (c *cluster) damageStore(primary *server) {
 	primary.add("damaged")
 	primary.kill()
 	stored, err := os.ReadFile(primary.path("state/geodns.db"))
 	c.must(err)
 	primary.write("state/geodns.db", string(bytes.ReplaceAll(stored, []byte("damaged"), []byte("damageD"))))
+}
+
+// loseUpdate restarts the primary with a damaged store.
+func (c *cluster) loseUpdate(primary *server) {
+	c.damageStore(primary)
 	primary.start()
 	c.awaitProblem(primary, control.CodeUpdatesLost, true)
 	c.await("the primary writes, and all hear it", func(s *server) error {
@@ -66,6 +71,43 @@ func TestLostZoneIsNotGone(t *testing.T) {
 	if strings.Contains(ns1.log(), "no such zone is served") {
 		t.Errorf("the zone was missing at the start:\n%s", ns1.log())
 	}
+}
+
+// A primary that has not compared its versions has not read its files either, so a restore would merge nothing.
+func TestRestoreWaitsForTheRole(t *testing.T) {
+	c, ns1, _, _ := newCluster(t)
+	c.begin()
+	c.damageStore(ns1)
+	ns1.setLink(false)
+	ns1.start()
+	c.awaitProblem(ns1, control.CodeUpdatesLost, true)
+	if out, err := ns1.run("zone", "restore", origin); err == nil || !strings.Contains(out, "not accepting changes as the primary") {
+		t.Errorf("restore: %v\n%s", err, out)
+	}
+}
+
+// A former primary drops a lost zone that the new one has removed meanwhile.
+func TestLostZoneIsRemovedElsewhere(t *testing.T) {
+	c, ns1, ns2, ns3 := newCluster(t)
+	c.write("zones/a.example.zone", plainZone) // for the shrink limit
+	c.write("zones/b.example.zone", plainZone)
+	c.begin()
+	c.damageStore(ns1)
+	c.await("it is promoted", func(s *server) error { _, err := s.run("promote"); return err }, ns2)
+	c.awaitPrimary(ns2, 2)
+	c.must(os.Remove(ns2.path(zoneFile)))
+	c.awaitAnswer("www", "REFUSED")
+	ns1.start()
+	c.awaitAnswer("www", "REFUSED")
+	c.awaitProblem(ns1, control.CodeUpdatesLost, false)
+
+	// Its checkout still has the file, with which the zone can come back.
+	c.await("it is promoted", func(s *server) error { _, err := s.run("promote"); return err }, ns1)
+	c.awaitProblem(ns1, control.CodeFileHeld, true)
+	_, _ = ns1.run("zone", "reload", origin) // this accepts the file, and finds the damage
+	c.awaitProblem(ns1, control.CodeUpdatesLost, true)
+	ns1.must("zone", "restore", origin)
+	c.awaitAnswer("www", "192.0.2.1 192.0.2.17", ns1, ns3) // ns2 protects the updates of the zone that it removed
 }
 
 // Regression: the restored zone's file was held, and accepting it brought back what updates had deleted.

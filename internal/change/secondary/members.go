@@ -133,7 +133,8 @@ func (sec *Secondary) unlisted(cfg *config.Config, list []config.Secondary) (mor
 		if listed[name] || !sec.Settings.FromMembers(s.Apex()) {
 			continue
 		}
-		if s.Zone != nil || sec.Settings.Role().Phase == role.Gathering && sec.lastVersion(s.Apex()) != nil {
+		lost := sec.store.Lost(s.Apex()) != nil // it must leave like the others if the catalog lacks it
+		if s.Zone != nil || lost || sec.Settings.Role().Phase == role.Gathering && sec.lastVersion(s.Apex()) != nil {
 			more = append(more, config.Secondary{Zone: name, Primaries: cfg.Catalog.Consume[0].Primaries})
 		}
 	}

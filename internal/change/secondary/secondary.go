@@ -264,6 +264,9 @@ func (sec *Secondary) dropSecondaries(old, now []config.Secondary, keep func(ape
 		apex, unsaved := []byte(zonefile.Apex(s.Zone)), sec.preserveRemoved(&s)
 		sec.Publisher.Publish([]publish.Change{{Apex: apex}})
 		sec.endDrains(s.Zone) // must come after Publish: see publish.ZoneSettings.Leaving
+		if sec.store.Lost(apex) != nil {
+			sec.store.Recovered(apex)
+		}
 		if sec.store.DB != nil {
 			// A catalog must not erase the data of a former local zone with the same name.
 			if z, err := sec.store.DB.Zone(apex); err == nil &&

@@ -32,7 +32,7 @@ func (vs *Commands) Restore(name string, o control.RestoreRequest, by string) (c
 		return res, err
 	}
 	res.Zone = wire.NameString(apex)
-	if vs.Store.WasRemoved(apex) {
+	if vs.Store.WasRemoved(apex) && vs.Store.Lost(apex) == nil {
 		return vs.restoreRemoved(kept, res)
 	}
 	vs.Files.Lock()
@@ -40,6 +40,9 @@ func (vs *Commands) Restore(name string, o control.RestoreRequest, by string) (c
 	if vs.Store.Lost(apex) == nil {
 		return res, fmt.Errorf(
 			"%s has not lost any updates, so there is nothing to restore; use geodns zone rollback to return to an older version", res.Zone)
+	}
+	if !vs.Settings.Role().Phase.Writes() { // the files have not been read
+		return res, publish.ErrHeld
 	}
 	return vs.restoreLost(apex, res, by)
 }

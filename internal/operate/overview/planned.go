@@ -107,7 +107,8 @@ func (s *survey) drains() (list []control.Incident) {
 		case !d.Unmatched:
 			s.adviseOnDrain(&x, &d)
 		case len(s.unavailable) > 0 && (d.Zone == "" || slices.Contains(s.unavailable, d.Zone)):
-			x.Headline = "The drain of " + d.Name + d.For() + " cannot be checked while a zone is not being served."
+			x.Level, x.Headline = control.LevelWarning, "The drain of "+d.Name+d.For()+" cannot be checked while a zone is not being served."
+			x.Detail = "No other zone uses that name. If it was renamed, drain it by its new name."
 		default:
 			x.Level, x.Headline = control.LevelWarning, "The drain of "+d.Name+d.For()+" has no effect."
 			x.Detail = "No zone uses that name any more. If it was renamed, drain it by its new name."
