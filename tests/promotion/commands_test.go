@@ -122,11 +122,29 @@ func TestDrainOnReturningPrimaryWarns(t *testing.T) {
 	c.await("it is promoted", func(s *server) error { _, err := s.run("promote"); return err }, ns2)
 	c.awaitPrimary(ns2, 2)
 	ns1.launchServer()
-	c.must(harness.Retry(patience, time.Millisecond, func() error {
-		out, err := ns1.run("drain", "fra", "--dry-run")
+	ns1.warnsUntilDrainsAreLocal()
+}
+
+// Regression: the same happened between the end of a partition and the demotion.
+func TestDrainAfterPartitionWarns(t *testing.T) {
+	c, ns1, ns2, _ := newCluster(t)
+	c.begin()
+	ns1.setLink(false)
+	c.await("it is promoted", func(s *server) error { _, err := s.run("promote"); return err }, ns2)
+	ns2.write(zoneFile, c.zone("later A 192.0.2.101"))
+	c.awaitAnswer("later", "192.0.2.101", c.servers[1:]...) // so both report the new term
+	c.await("it is alone", func(s *server) error { return s.shows("drain fra --dry-run", "hears no other") }, ns1)
+	ns1.setLink(true)
+	ns1.warnsUntilDrainsAreLocal()
+}
+
+// warnsUntilDrainsAreLocal tries drains on a former primary until it has stepped down.
+func (s *server) warnsUntilDrainsAreLocal() {
+	s.c.must(harness.Retry(patience, time.Millisecond, func() error {
+		out, err := s.run("drain", "fra", "--dry-run")
 		local := strings.Contains(out, "this drain is local")
 		if err == nil && !local && !strings.Contains(out, "hears no other") && !strings.Contains(out, "may no longer be the primary") {
-			t.Errorf("no warning:\n%s", out)
+			s.c.Errorf("no warning:\n%s", out)
 		}
 		return unless(local, out)
 	}))

@@ -29,5 +29,14 @@ func (m *Member) BeginCommand() (done func(), err error) {
 // Unconfirmed reports whether this server acts as the primary although another may have replaced it. Call
 // it between BeginCommand and done.
 func (m *Member) Unconfirmed() bool {
-	return m != nil && m.fleet().Leads && (m.Settings.Role().Phase == role.Starting || m.keeper.View().Primary != m.fleet().Self)
+	if m == nil || !m.fleet().Leads {
+		return false
+	}
+	own := m.Settings.Role()
+	for _, r := range m.keeper.View().Heard {
+		if r.Role.Compare(own.Role) > 0 {
+			return true
+		}
+	}
+	return own.Phase == role.Starting
 }
