@@ -110,6 +110,34 @@ func TestLostZoneIsRemovedElsewhere(t *testing.T) {
 	c.awaitAnswer("www", "192.0.2.1 192.0.2.17", ns1, ns3) // ns2 protects the updates of the zone that it removed
 }
 
+// Regression: a former primary that was promoted again before it had a copy erased what it had salvaged, and
+// removed the zone from the other servers.
+func TestLostZoneSurvivesPromotion(t *testing.T) {
+	c, ns1, ns2, ns3 := newCluster(t)
+	c.begin()
+	ns1.add("salvaged")
+	c.damageStore(ns1)
+	c.await("it is promoted", func(s *server) error { _, err := s.run("promote"); return err }, ns2)
+	c.awaitPrimary(ns2, 2)
+	ns2.kill()
+	ns1.start()
+	awaitPhase := func(phase string, alone bool) {
+		c.await("it is "+phase, func(s *server) error {
+			status, err := s.status()
+			return cmp.Or(err, unless(err == nil && status.Role.Phase == phase && status.Role.HearsNoOther() == alone, status.Role))
+		}, ns1)
+	}
+	awaitPhase("following", false)
+	ns3.kill()
+	awaitPhase("following", true)
+	ns1.must("promote")
+	awaitPhase("writing", true)
+	ns1.must("zone", "restore", origin)
+	ns3.start()
+	ns1.add("later")
+	c.awaitAnswer("salvaged", added)
+}
+
 // Regression: the restored zone's file was held, and accepting it brought back what updates had deleted.
 func TestCorruptPrimaryIsRestored(t *testing.T) {
 	c, ns1, _ := corruptPrimary(t)

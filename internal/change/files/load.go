@@ -67,6 +67,7 @@ func (ld *Loader) Load(o Options) (results []zonedir.Result, err error) {
 			changes = append(changes, ch)
 			if r.Gone {
 				removed = append(removed, r.Apex)
+				ld.store.Recovered(r.Apex) // the damage is found again if the file returns
 			} else {
 				ld.store.InheritDrains(r.Apex)
 			}

@@ -110,7 +110,7 @@ func (sec *Secondary) isLocal(cfg *config.Config, name string) bool {
 		return sec.Dir.HasZone(name)
 	}
 	apex := []byte(zonefile.Apex(name))
-	return sec.Settings.FromMembers(apex) && sec.Publisher.Serving(apex) != nil
+	return sec.Settings.FromMembers(apex) && (sec.Publisher.Serving(apex) != nil || sec.store.Lost(apex) != nil)
 }
 
 // unlisted returns the served zones of the members that list lacks, as long as this server has no

@@ -28,6 +28,9 @@ func (vs *Commands) Restore(name string, o control.RestoreRequest, by string) (c
 		return res,
 			fmt.Errorf("no version of %s is stored here; if it was a catalog member, run geodns zone restore on its primary", e.Zone)
 	}
+	if errors.Is(err, zonestore.ErrCorrupt) {
+		return res, fmt.Errorf("%w; the zone was removed, so put its file back first", err)
+	}
 	if err != nil {
 		return res, err
 	}
