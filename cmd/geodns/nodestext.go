@@ -61,10 +61,11 @@ func drainLine(d *control.Drain, now time.Time) string {
 	}
 	switch {
 	case d.Unmatched && d.Owner != "":
-		return text + " is not used by " + d.Owner + ", so its drain for that name has no effect: cancel it with geodns undrain"
+		return text + " is not used by " + d.Owner +
+			", so its drain for that name has no effect: unless the zone is out of service, cancel it with geodns undrain"
 	case d.Unmatched:
 		return text + " is not in any zone that is served, so its drain" + spanText(d, "drain", now) +
-			" has no effect: if it was renamed, drain it by its new name"
+			" has no effect here: if it was renamed, drain it by its new name"
 	case d.Active && d.Primary:
 		text += " is drained by the primary"
 	case d.Active && d.Token != "":

@@ -73,6 +73,21 @@ func TestLostZoneIsNotGone(t *testing.T) {
 	}
 }
 
+// Regression: an undrain seemed to work, but reached no other server, and the promotion undid it.
+func TestCommandsMissLostZone(t *testing.T) {
+	const warning = "does not reach that zone"
+	c, ns1, _, _ := newCluster(t)
+	c.write("zones/a.example.zone", c.zone())
+	c.begin()
+	ns1.must("drain", "fra", "--for", "1h")
+	c.loseUpdate(ns1)
+	c.note(ns1.shows("undrain fra", "no longer drained", warning))
+	c.note(ns1.shows("drain dub --dry-run", "would be drained", warning))
+	c.note(ns1.shows("drain dub --dry-run --zone "+origin, warning))
+	c.note(ns1.shows("failback db."+origin+" --to dub", warning))
+	c.note(ns1.shows("drain dub --dry-run --zone a.example", "would be drained", "!"+warning))
+}
+
 // A primary that has not compared its versions has not read its files either, so a restore would merge nothing.
 func TestRestoreWaitsForTheRole(t *testing.T) {
 	c, ns1, _, _ := newCluster(t)

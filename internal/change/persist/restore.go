@@ -27,6 +27,11 @@ func (st *Store) Unavailable(apex []byte) error {
 // Lost returns why a dynamic zone's newest version is corrupt, or nil.
 func (st *Store) Lost(apex []byte) error { return st.zones.Get(apex).lost }
 
+// AnyLost reports whether Lost returns an error for any zone.
+func (st *Store) AnyLost() bool {
+	return len(st.zones.Where(func(z zoneState) bool { return z.lost != nil })) > 0
+}
+
 // lostRemedy puts a better remedy before a restore, which would replace the members' whole copies.
 func (st *Store) lostRemedy(restore string) string {
 	if len(st.Settings.Config().Fleet.Servers) < 2 {

@@ -172,7 +172,7 @@ func (st *Store) Problems() (list []plain.Problem) {
 	}
 	for apex, z := range st.zones.Where(func(z zoneState) bool { return z.lost != nil }) {
 		name := wire.NameString([]byte(apex))
-		unready(control.CodeUpdatesLost, name, z.lost.Error(), st.lostRemedy("run geodns zone restore "+name))
+		unready(control.CodeUpdatesLost, name, z.lost.Error(), st.lostRemedy("run geodns zone restore "+name+" (try --dry-run first)"))
 	}
 	if st.DB == nil {
 		return list

@@ -66,7 +66,7 @@ func (ad *Admin) Drain(o control.DrainRequest) (control.DrainResult, error) {
 		r.Withheld = append(r.Withheld, "this server may no longer be the primary, and the drain would end with that role; "+
 			"check it with geodns status in a few seconds")
 	}
-	return r, err
+	return ad.warnOfLostZone(o.Zone, r, err)
 }
 
 // hasSteeringSecondaries reports whether any peer outside fleet.servers may transfer the steering records. Every
@@ -103,7 +103,7 @@ func (ad *Admin) Undrain(o control.UndrainRequest) (control.DrainResult, error) 
 			err = fmt.Errorf("%w; %s", err, text)
 		}
 	}
-	return r, err
+	return ad.warnOfLostZone(o.Zone, r, err)
 }
 
 func (ad *Admin) drainResult(out *conditions.Drained, dry bool) control.DrainResult {

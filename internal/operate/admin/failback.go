@@ -31,7 +31,7 @@ func (ad *Admin) Failback(o control.FailbackRequest) (control.FailbackResult, er
 		Zone: o.Zone, Name: o.Name, To: to, Reason: o.Reason, Force: o.Force, DryRun: o.DryRun,
 	})
 	if err != nil {
-		return r, err
+		return r, ad.explainLostZone(o.Zone, err)
 	}
 	r.Refused, r.Unstored = out.Refused, out.Unstored
 	for i := range out.Failovers {

@@ -1,0 +1,36 @@
+package admin
+
+import (
+	"fmt"
+
+	"geodns/internal/dns/zonefile"
+	"geodns/internal/server/control"
+)
+
+// lostZoneWarning names no zone, because a token may not be allowed to see the status.
+const lostZoneWarning = "store corruption has taken a zone out of service here, and the command does not reach that zone on any server; " +
+	"recover it as geodns status says, then repeat the command"
+
+// missesLostZone reports whether a command for one zone, or for all if zone is "", covers one that has lost updates.
+func (ad *Admin) missesLostZone(zone string) bool {
+	if zone == "" {
+		return ad.Store.AnyLost()
+	}
+	return ad.Store.Lost([]byte(zonefile.Apex(zone))) != nil
+}
+
+// explainLostZone adds lostZoneWarning to an error that a lost zone may have caused.
+func (ad *Admin) explainLostZone(zone string, err error) error {
+	if err == nil || !ad.missesLostZone(zone) {
+		return err
+	}
+	return fmt.Errorf("%w; %s", err, lostZoneWarning)
+}
+
+// warnOfLostZone adds lostZoneWarning to the outcome of a drain or undrain, if it applies.
+func (ad *Admin) warnOfLostZone(zone string, r control.DrainResult, err error) (control.DrainResult, error) {
+	if ad.missesLostZone(zone) {
+		r.Withheld = append(r.Withheld, lostZoneWarning)
+	}
+	return r, ad.explainLostZone(zone, err)
+}
