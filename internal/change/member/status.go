@@ -150,6 +150,7 @@ func (m *Member) checkoutProblems() (list []plain.Problem) {
 			add(name, "the file "+f.name+" has errors here")
 		case m.Publisher.Serving(f.apex) == nil:
 			add(name, fmt.Sprintf("the file %s is here, but the primary does not serve %s", f.name, name))
+		case f.compared == 0: // the zone has arrived since the last comparison
 		default:
 			add(name, "the file "+f.name+" differs from the one that the primary loaded")
 		}
