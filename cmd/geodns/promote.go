@@ -66,7 +66,7 @@ func promotionText(out, stderr io.Writer, p *control.Promotion) error {
 	}
 	line := func(format string, args ...any) { w.remark(yellow, fmt.Sprintf(format, args...)) }
 	if len(p.Unheard) > 0 && p.Kind == "takeover" {
-		line("not heard: %s; changes that only they have are exported there when they return", strings.Join(p.Unheard, ", "))
+		line("not heard: %s; a server that returns saves its unreplicated changes in a file", strings.Join(p.Unheard, ", "))
 	} else if len(p.Unheard) > 0 {
 		line("not heard: %s; they follow when they return", strings.Join(p.Unheard, ", "))
 	}

@@ -194,7 +194,7 @@ func (k *Keeper) status(e *entry, full bool) control.Signing {
 		out.Until = cmp.Or(o.now, now).Add(s.wait() - s.Waited).Truncate(time.Second)
 	}
 	if out.WaitsFor, out.Todo = s.describe(&o); out.Todo == "" && s.Doubt == unanswered {
-		out.Todo = "nobody has confirmed the keys yet; check dnssec.resolver or, if the zone has no others, run " + s.command("confirm")
+		out.Todo = "the keys are not confirmed yet; check dnssec.resolver or, if the zone has no other keys, run " + s.command("confirm")
 	}
 	if k.World.Load().Zones.Get(apex) == nil {
 		refusal = nil // For is no longer called for a removed zone
