@@ -67,6 +67,9 @@ func TestLostZoneIsNotGone(t *testing.T) {
 	c.begin()
 	ns1.must("drain", "fra", "--for", "1h")
 	c.loseUpdate(ns1)
+	if out, err := ns1.run("undrain", "fra"); err == nil || !strings.Contains(out, "nothing was changed") {
+		t.Errorf("an undrain that reaches no zone: %v\n%s", err, out)
+	}
 	ns1.says("status", "The drain of fra cannot be checked while a zone is not being served.")
 	if strings.Contains(ns1.log(), "no such zone is served") {
 		t.Errorf("the zone was missing at the start:\n%s", ns1.log())
@@ -125,15 +128,16 @@ func TestLostZoneIsRemovedElsewhere(t *testing.T) {
 	c.awaitAnswer("www", "192.0.2.1 192.0.2.17", ns1, ns3) // ns2 protects the updates of the zone that it removed
 }
 
-// Regression: a former primary that was promoted again before it had a copy erased what it had salvaged, and
-// removed the zone from the other servers.
-func TestLostZoneSurvivesPromotion(t *testing.T) {
-	c, ns1, ns2, ns3 := newCluster(t)
+// promoteWithLostZone makes ns1, whose store is damaged, the primary again before it has a copy of the zone. The
+// other servers have stopped with the returned serial.
+func (c *cluster) promoteWithLostZone() (theirs uint32) {
+	ns1, ns2, ns3 := c.servers[0], c.servers[1], c.servers[2]
 	c.begin()
 	ns1.add("salvaged")
 	c.damageStore(ns1)
 	c.await("it is promoted", func(s *server) error { _, err := s.run("promote"); return err }, ns2)
 	c.awaitPrimary(ns2, 2)
+	theirs = ns2.serial(origin)
 	ns2.kill()
 	ns1.start()
 	awaitPhase := func(phase string, alone bool) {
@@ -147,10 +151,32 @@ func TestLostZoneSurvivesPromotion(t *testing.T) {
 	awaitPhase("following", true)
 	ns1.must("promote")
 	awaitPhase("writing", true)
+	return theirs
+}
+
+// Regression: the promotion erased what had been salvaged, and removed the zone from the other servers.
+func TestLostZoneSurvivesPromotion(t *testing.T) {
+	c, ns1, _, ns3 := newCluster(t)
+	theirs := c.promoteWithLostZone()
 	ns1.must("zone", "restore", origin)
+	if ours := ns1.serial(origin); ours <= theirs {
+		t.Errorf("restored as serial %d, which an outside secondary with %d ignores", ours, theirs)
+	}
 	ns3.start()
 	ns1.add("later")
 	c.awaitAnswer("salvaged", added)
+}
+
+// Regression: deleting the held file of a lost zone left the server degraded.
+func TestLostZoneLeavesWithHeldFile(t *testing.T) {
+	c, ns1, _, _ := newCluster(t)
+	c.write("zones/a.example.zone", plainZone) // for the shrink limit
+	c.write("zones/b.example.zone", plainZone)
+	c.promoteWithLostZone()
+	c.must(os.Remove(ns1.path(zoneFile)))
+	ns1.must("reload")
+	c.must(ns1.expect("www", "REFUSED"))
+	c.awaitProblem(ns1, control.CodeUpdatesLost, false)
 }
 
 // Regression: the restored zone's file was held, and accepting it brought back what updates had deleted.

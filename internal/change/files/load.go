@@ -67,13 +67,13 @@ func (ld *Loader) Load(o Options) (results []zonedir.Result, err error) {
 			changes = append(changes, ch)
 			if r.Gone {
 				removed = append(removed, r.Apex)
-				ld.store.Recovered(r.Apex) // the damage is found again if the file returns
 			} else {
 				ld.store.InheritDrains(r.Apex)
 			}
 		}
 	}
 	ld.Publisher.Publish(changes)
+	ld.forgetLosses(results)
 	ld.store.ZonesRemoved(removed, "its file was deleted", "restore the file")
 	if cfg := ld.Settings.Config(); cfg.Catalog.Produce != "" || len(cfg.Catalog.Consume) > 0 {
 		ld.primary.Catalog.Refresh()
@@ -86,6 +86,20 @@ func (ld *Loader) Load(o Options) (results []zonedir.Result, err error) {
 	return results, nil
 }
 
+// forgetLosses ends the warnings about lost zones that are now served from their files, or removed. If a removed
+// zone's file returns, the damage is found again.
+func (ld *Loader) forgetLosses(results []zonedir.Result) {
+	for i := range results {
+		apex := results[i].Apex
+		if ld.store.Lost(apex) == nil {
+			continue
+		}
+		if s := ld.World.Load().Zones.Get(apex); s == nil && results[i].Gone || s != nil && s.Zone != nil {
+			ld.store.Recovered(apex)
+		}
+	}
+}
+
 // changeOf returns the change to publish after reading a zone file, if any.
 func (ld *Loader) changeOf(r *zonedir.Result, reapply bool) (ch publish.Change, ok bool) {
 	ch = r.Change()
@@ -94,7 +108,7 @@ func (ld *Loader) changeOf(r *zonedir.Result, reapply bool) (ch publish.Change, 
 		return ch, false // the zone is not served from a file
 	case r.Gone && ld.zones.Get(r.Apex).held != notHeld:
 		ld.noteHold(r.Apex, notHeld)
-		return ch, ld.Publisher.Serving(r.Apex) != nil
+		return ch, ld.Publisher.Serving(r.Apex) != nil || ld.store.Lost(r.Apex) != nil
 	case ld.zones.Get(r.Apex).held != notHeld:
 		return ch, false
 	case r.Zone != nil && ld.Publisher.Serving(r.Apex) == nil && ld.store.Unavailable(r.Apex) != nil:

@@ -101,6 +101,17 @@ func (p *Publisher) lead(d *draft) uint32 {
 	return TakeoverLead
 }
 
+// LeadAfterLoss returns by how much a restored zone's serial must exceed the lost one. Each term since that of the
+// salvaged version, which may be nil, can have begun with a takeover.
+func (p *Publisher) LeadAfterLoss(apex []byte, salvaged *zone.Zone) uint32 {
+	const maxTerms = 1000 // keeps the step well below half of the serials (RFC 1982)
+	t, was := p.o.Rules.ZoneSettings(apex), lineage.Of(salvaged)
+	if t.Strict || was.Term == 0 || was.Term >= t.Term {
+		return 1
+	}
+	return uint32(min(t.Term-was.Term, maxTerms)) * TakeoverLead
+}
+
 // Unclaimed reports whether z, which may be nil, needs a version in the current term and can have one. A
 // zone whose serials come from its file waits for the next change, because that will need the next serial.
 func (p *Publisher) Unclaimed(z *zone.Zone) bool {

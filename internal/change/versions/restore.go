@@ -66,13 +66,15 @@ func (vs *Commands) restoreLost(apex []byte, res control.RestoreResult, by strin
 		res.FileError = err.Error()
 	}
 	s := publish.Salvaged{Zone: file, File: file, Source: vs.Dir.StateOf(res.Zone).Source, FromFile: res.FromFile}
+	salvaged, _, err := vs.Store.DB.ContentZone(apex, zonestore.Current)
 	if !res.FromFile {
-		if s.Zone, _, err = vs.Store.DB.ContentZone(apex, zonestore.Current); err != nil {
+		if err != nil {
 			return res, fmt.Errorf("cannot restore %s from the corrupt store (%w); use --from-file to restore it from its zone file",
 				res.Zone, err)
 		}
+		s.Zone = salvaged
 	}
-	if s.Zone, _, err = publish.WithSerial(s.Zone, info.Newest.Serial+1); err != nil {
+	if s.Zone, _, err = publish.WithSerial(s.Zone, info.Newest.Serial+vs.Publisher.LeadAfterLoss(apex, salvaged)); err != nil {
 		return res, err
 	}
 	edits, rest, err := vs.Publisher.CompareSalvaged(s)

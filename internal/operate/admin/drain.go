@@ -89,6 +89,9 @@ func (ad *Admin) Undrain(o control.UndrainRequest) (control.DrainResult, error) 
 	if err != nil {
 		return control.DrainResult{}, err
 	}
+	if err := ad.refuseFutileUndrain(o, name); err != nil {
+		return control.DrainResult{}, err
+	}
 	out, err := ad.Conditions.UndrainAs(conditions.Caller{Token: o.Token, OwnOnly: o.OwnOnly}, o.Zone, name, o.DryRun, o.Owners...)
 	if theirs, ok := errors.AsType[conditions.PrimaryDrainError](err); ok {
 		err = fmt.Errorf("%w%s", err, plain.Aside(ad.Settings.PrimaryOf([]byte(zonefile.Apex(theirs.Zone)))))

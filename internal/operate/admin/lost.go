@@ -1,10 +1,14 @@
 package admin
 
 import (
+	"errors"
 	"fmt"
+	"slices"
 
 	"geodns/internal/dns/zonefile"
+	"geodns/internal/health"
 	"geodns/internal/server/control"
+	"geodns/internal/steer/conditions"
 )
 
 // lostZoneWarning names no zone, because a token may not be allowed to see the status.
@@ -24,7 +28,7 @@ func (ad *Admin) explainLostZone(zone string, err error) error {
 	if err == nil || !ad.missesLostZone(zone) {
 		return err
 	}
-	return fmt.Errorf("%w; %s", err, lostZoneWarning)
+	return fmt.Errorf("%s (without that zone: %w)", lostZoneWarning, err)
 }
 
 // warnOfLostZone adds lostZoneWarning to the outcome of a drain or undrain, if it applies.
@@ -33,4 +37,18 @@ func (ad *Admin) warnOfLostZone(zone string, r control.DrainResult, err error) (
 		r.Withheld = append(r.Withheld, lostZoneWarning)
 	}
 	return r, ad.explainLostZone(zone, err)
+}
+
+// refuseFutileUndrain returns an error if a member's undrain can only be meant for a lost zone. The other servers
+// would keep the drain, and so would the next primary.
+func (ad *Admin) refuseFutileUndrain(o control.UndrainRequest, name string) error {
+	if len(ad.Settings.Config().Fleet.Servers) < 2 || !ad.missesLostZone(o.Zone) {
+		return nil
+	}
+	out, err := ad.Conditions.UndrainAs(conditions.Caller{Token: o.Token, OwnOnly: o.OwnOnly}, o.Zone, name, true, o.Owners...)
+	places := ad.Conditions.Places()
+	if err != nil || slices.ContainsFunc(out.Drains, func(d health.Drain) bool { return ad.matchesAny(places, &d) }) {
+		return nil // the command itself reports the error
+	}
+	return errors.New("nothing was changed: " + lostZoneWarning)
 }
