@@ -257,7 +257,7 @@ func (x *stage) fresh() *stage {
 			x.t.Fatal(err)
 		}
 		for _, e := range list {
-			if e.Type().IsRegular() {
+			if e.Type().IsRegular() && !beingWritten(filepath.Join(sub, e.Name())) {
 				if err := copyWhole(filepath.Join(x.dir, sub, e.Name()), filepath.Join(c.dir, sub, e.Name())); err != nil {
 					x.t.Fatal(err)
 				}
@@ -270,6 +270,13 @@ func (x *stage) fresh() *stage {
 	}
 	c.server.settle()
 	return c
+}
+
+// beingWritten reports whether path is a temporary file beside the store, where a running server may replace its
+// record of answers at any moment.
+func beingWritten(path string) bool {
+	temporary, _ := filepath.Match(".*.tmp", filepath.Base(path)) // the pattern is valid
+	return temporary && filepath.Base(filepath.Dir(path)) == "store"
 }
 
 // copyWhole makes a consistent copy of a file or database. It relies on every transaction ending

@@ -122,7 +122,14 @@ func FuzzControl(f *testing.F) {
 			t.Fatalf("the request broke the status or the zone: %v", err)
 		}
 		_ = fs.WalkDir(os.DirFS(root), ".", func(name string, e fs.DirEntry, err error) error {
-			if err == nil && !e.IsDir() && !ownFile.MatchString(name) {
+			switch {
+			case err != nil, e.IsDir(), ownFile.MatchString(name):
+			case beingWritten(name):
+				harness.Await(t, name+" has its final name", func() bool {
+					_, err := os.Stat(filepath.Join(root, name))
+					return errors.Is(err, fs.ErrNotExist)
+				})
+			default:
 				t.Errorf("the server created %s", name)
 			}
 			return nil
