@@ -42,6 +42,7 @@ import (
 	"cmp"
 	"errors"
 	"net/netip"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -373,9 +374,19 @@ func (p *Publisher) serveLeniently(d *draft, report func([]steer.Problem)) {
 	_ = p.finish(d) // the version is served even if it can't be stored
 }
 
-// Vacate makes zones return SERVFAIL because they have expired or have not been transferred yet.
+// Vacate makes zones return SERVFAIL although they may have a version, as when that has expired.
 func (p *Publisher) Vacate(apexes ...[]byte) {
 	defer p.locks.lock(apexes...)()
+	p.vacate(apexes)
+}
+
+// Reserve makes new zones return SERVFAIL until they are transferred. It keeps any version that has arrived meanwhile.
+func (p *Publisher) Reserve(apexes ...[]byte) {
+	defer p.locks.lock(apexes...)()
+	p.vacate(slices.DeleteFunc(slices.Clone(apexes), func(apex []byte) bool { return p.Serving(apex) != nil }))
+}
+
+func (p *Publisher) vacate(apexes [][]byte) {
 	list := make([]*draft, len(apexes))
 	for i, apex := range apexes {
 		list[i] = &draft{Change: Change{Apex: apex, Vacant: true}}

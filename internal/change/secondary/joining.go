@@ -49,7 +49,7 @@ func (sec *Secondary) joinMembers(added []catalog.Member) bool {
 		zones, apexes = append(zones, refresh.Zone{Apex: m.Name, Primaries: primaries}), append(apexes, m.Name)
 	}
 	sec.Settings.Set(sec.Settings.Config(), sec.Settings.Zones().With(sec.zones[before:]))
-	sec.Publisher.Vacate(apexes...)
+	sec.Publisher.Reserve(apexes...)
 	sec.storeLabels(labels, false)
 	sec.refresher.AddZones(zones)
 	sec.logSecondaries(before)

@@ -235,7 +235,7 @@ func (sec *Secondary) setSecondaries(list []config.Secondary) {
 			sec.made.Edit(apex, func(made *bool) { *made = true })
 		}
 	}
-	sec.Publisher.Vacate(vacant...)
+	sec.Publisher.Reserve(vacant...)
 	sec.zones = list
 	sec.refresher.SetZones(zones)
 	for _, apex := range back {

@@ -1,0 +1,43 @@
+package secondary
+
+import (
+	"net/netip"
+	"path/filepath"
+	"testing"
+
+	"geodns/internal/config"
+	"geodns/internal/dns/catalog"
+	"geodns/internal/dns/zonefile"
+	"geodns/internal/zonestore"
+	"geodns/tests/harness"
+)
+
+// Regression: a primary that had lost its disk took a zone from a member while the catalog was adding it. The
+// catalog replaced the copy by SERVFAIL, and the primary then removed the zone.
+func TestJoiningKeepsTakenCopy(t *testing.T) {
+	apex := []byte(zonefile.Apex("a."))
+	p := &supplier{
+		name: "one", at: netip.MustParseAddrPort("192.0.2.1:53"), serial: 1,
+		members: map[string]catalog.Member{string(apex): {Name: apex, ID: "x"}},
+	}
+	p.list(t)
+	cfg := config.Default()
+	cfg.Store, cfg.Catalog.Consume = filepath.Join(t.TempDir(), "geodns.db"), []config.Secondary{{Zone: "one.", Primaries: p.from()}}
+	f := &follower{t: t}
+	f.start(cfg)
+	defer f.stop()
+	added := f.readCatalog(p.zone(t, []byte(zonefile.Apex("one.")))).Added
+
+	joined := make(chan bool)
+	f.mu.Lock()
+	go func() { joined <- f.joinMembers(added) }()
+	harness.Await(t, "the zone was found absent", func() bool { return harness.Blocked("(*Secondary).claimMembers") })
+	f.Publisher.Install(p.zone(t, apex), nil, zonestore.FromTransfer, "", nil)
+	f.mu.Unlock()
+	if !<-joined {
+		t.Fatal("the member did not join")
+	}
+	if f.Publisher.Serving(apex) == nil {
+		t.Error("the copy is no longer served")
+	}
+}
