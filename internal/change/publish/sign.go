@@ -86,7 +86,9 @@ func (s *Signer) keysFor(last *zone.Zone) (*dnssec.Keys, error) {
 // Ready returns an error if a successor of z could not be signed now, although it has to be.
 func (s *Signer) Ready(z *zone.Zone) (err error) {
 	if s.handles(z.Apex()) && dnssec.Managed(z) {
-		_, err = s.keysFor(z)
+		if _, err = s.keysFor(z); err == nil {
+			s.retryRefused(z.Apex())
+		}
 	}
 	return err
 }
@@ -120,6 +122,9 @@ func (s *Signer) plan(d *draft) (rebased bool, err error) {
 		if d.cur = s.p.loadNewest(d.Apex); d.cur != nil {
 			sp.keys, sp.err = s.keysFor(d.cur)
 		}
+	}
+	if sp.err == nil {
+		s.retryRefused(d.Apex)
 	}
 	if sp.on() {
 		s.track(d.Apex, sp.err)

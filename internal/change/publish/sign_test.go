@@ -319,6 +319,27 @@ func TestSigningGates(t *testing.T) {
 	}
 }
 
+// Regression: if an update or a command was the first to find the keys again, the refused file waited for the next retry.
+func TestFoundKeysReleaseRefusedFile(t *testing.T) {
+	for want, find := range map[string]func(s *signingServer) error{
+		"abu": func(s *signingServer) error { return s.update("u") },
+		"ab":  func(s *signingServer) error { return s.Signer.Ready(s.zone()) },
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newSigningServer(t, ZoneSettings{Updates: true}, testKeys(1), hostsNamed("a"))
+			s.expect(true, "a")
+			s.setKeys(nil, errors.New("missing"))
+			s.load(hostsNamed("ab"))
+			s.expect(true, "a")
+			s.setKeys(testKeys(1), nil)
+			if err := find(s); err != nil {
+				t.Fatal(err)
+			}
+			s.expect(true, want)
+		})
+	}
+}
+
 // A new zone whose keys are unreadable has no data, because a DS may exist.
 func TestNoKeysNoVersion(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -96,6 +96,17 @@ func (s *Signer) track(apex []byte, blocked error) {
 	}
 }
 
+// retryRefused schedules a pass at once if the zone's file waits for a gate that the caller has found open.
+func (s *Signer) retryRefused(apex []byte) {
+	s.mu.Lock()
+	x := s.zones[string(apex)]
+	waits := x != nil && x.reread && x.blocked != nil
+	s.mu.Unlock()
+	if waits {
+		s.Refresh(apex)
+	}
+}
+
 // unblock forgets the gates of a zone that is not signed.
 func (s *Signer) unblock(apex []byte) {
 	s.mu.Lock()
