@@ -64,7 +64,7 @@ func (ld *Loader) restoreMembers() (restored bool) {
 		case ld.store.RestoreLocal(info.Apex):
 			restored = true
 		case ld.store.Lost(info.Apex) != nil:
-			ld.Publisher.Vacate(info.Apex) // otherwise it looks removed until the files are read
+			ld.Publisher.Reserve(info.Apex) // otherwise it looks removed until the files are read
 		}
 	}
 	return restored

@@ -131,7 +131,7 @@ func serveText(t *testing.T, p *publish.Publisher, name, text string) {
 	if z == nil {
 		t.Fatal(problems)
 	}
-	p.Restore(z, nil)
+	p.Install(z, nil, zonestore.FromTransfer, "", nil)
 }
 
 func testState(t *testing.T, log *slog.Logger, m *monitor.Monitor) *stateStore {

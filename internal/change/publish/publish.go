@@ -353,9 +353,12 @@ func (p *Publisher) install(z *zone.Zone, changes []*zone.Changeset, v zonestore
 }
 
 // Restore serves the stored version z unchanged, unless a newer version is waiting to be stored.
-// Steering problems are passed to report.
+// It keeps any version that has arrived since z was read. Steering problems are passed to report.
 func (p *Publisher) Restore(z *zone.Zone, report func([]steer.Problem)) {
 	defer p.locks.lock(z.Apex())()
+	if p.Serving(z.Apex()) != nil {
+		return
+	}
 	if failedWrite := p.behind.failedWrite(z.Apex()); failedWrite != nil {
 		z = failedWrite.zone
 	}
@@ -380,7 +383,7 @@ func (p *Publisher) Vacate(apexes ...[]byte) {
 	p.vacate(apexes)
 }
 
-// Reserve makes new zones return SERVFAIL until they are transferred. It keeps any version that has arrived meanwhile.
+// Reserve makes zones return SERVFAIL until they have a version. It keeps any version that has arrived meanwhile.
 func (p *Publisher) Reserve(apexes ...[]byte) {
 	defer p.locks.lock(apexes...)()
 	p.vacate(slices.DeleteFunc(slices.Clone(apexes), func(apex []byte) bool { return p.Serving(apex) != nil }))

@@ -12,19 +12,25 @@ import (
 	"geodns/tests/harness"
 )
 
-// Regression: a primary that had lost its disk took a zone from a member while the catalog was adding it. The
-// catalog replaced the copy by SERVFAIL, and the primary then removed the zone.
-func TestJoiningKeepsTakenCopy(t *testing.T) {
-	apex := []byte(zonefile.Apex("a."))
-	p := &supplier{
+// consumerOfOneZone starts a consumer that has not yet read p's catalog, which lists apex.
+func consumerOfOneZone(t *testing.T) (f *follower, p *supplier, apex []byte) {
+	apex = []byte(zonefile.Apex("a."))
+	p = &supplier{
 		name: "one", at: netip.MustParseAddrPort("192.0.2.1:53"), serial: 1,
 		members: map[string]catalog.Member{string(apex): {Name: apex, ID: "x"}},
 	}
 	p.list(t)
 	cfg := config.Default()
 	cfg.Store, cfg.Catalog.Consume = filepath.Join(t.TempDir(), "geodns.db"), []config.Secondary{{Zone: "one.", Primaries: p.from()}}
-	f := &follower{t: t}
+	f = &follower{t: t}
 	f.start(cfg)
+	return f, p, apex
+}
+
+// Regression: a primary that had lost its disk took a zone from a member while the catalog was adding it. The
+// catalog replaced the copy by SERVFAIL, and the primary then removed the zone.
+func TestJoiningKeepsTakenCopy(t *testing.T) {
+	f, p, apex := consumerOfOneZone(t)
 	defer f.stop()
 	added := f.readCatalog(p.zone(t, []byte(zonefile.Apex("one.")))).Added
 
@@ -39,5 +45,19 @@ func TestJoiningKeepsTakenCopy(t *testing.T) {
 	}
 	if f.Publisher.Serving(apex) == nil {
 		t.Error("the copy is no longer served")
+	}
+}
+
+// Regression: a removed zone returned to the catalog. Its stored version replaced a newer copy that a
+// promotion took while that version was being read.
+func TestRestoringKeepsTakenCopy(t *testing.T) {
+	f, p, apex := consumerOfOneZone(t)
+	defer f.stop()
+	stored := p.zone(t, apex)
+	p.serial++
+	f.Publisher.Install(p.zone(t, apex), nil, zonestore.FromTransfer, "", nil)
+	f.Publisher.Restore(stored, nil)
+	if serial := f.Publisher.Serving(apex).Serial(); serial != p.serial {
+		t.Errorf("serial %d is served, want %d", serial, p.serial)
 	}
 }
