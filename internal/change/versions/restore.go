@@ -29,7 +29,8 @@ func (vs *Commands) Restore(name string, o control.RestoreRequest, by string) (c
 			fmt.Errorf("no version of %s is stored here; if it was a catalog member, run geodns zone restore on its primary", e.Zone)
 	}
 	if errors.Is(err, zonestore.ErrCorrupt) {
-		return res, fmt.Errorf("%w; the zone was removed, so put its file back first, or its entry if it was a secondary zone", err)
+		return res, fmt.Errorf("%w; the zone was removed, so put its file back first; "+
+			"if it was a secondary zone, configure it again to transfer it", err)
 	}
 	if err != nil {
 		return res, err
