@@ -44,8 +44,7 @@ func Tags() []TagDoc {
 }
 
 const (
-	textMust = "tags that a server must support to use the record; " +
-		"if a listed tag is unknown, the server rejects the record instead of ignoring the tag"
+	textMust     = "a server that does not know one of these tags rejects the record instead of ignoring the tag"
 	textCapacity = "the maximum number of answers per second from each name server; excess clients are sent to their next choice"
 	textFleetCap = "the maximum number of answers per second from all name servers of a fleet together; with capacity=, both limits apply"
 	textOverride = " when probing here, for the named check or else all; a node's tag wins over its site's"
