@@ -36,11 +36,11 @@ func Isolate(unshare uintptr) (code int, done bool) {
 	default:
 		return 0, false
 	}
+	// The child inherits the priority of the thread that starts it, and Pdeathsig fires when that thread exits.
+	runtime.LockOSThread()
 	// Try to raise the priority. Other tests run concurrently, and a CPU-starved server would mark
 	// every node down.
 	_ = syscall.Setpriority(syscall.PRIO_PROCESS, 0, -10)
-	// Pdeathsig fires when the parent thread exits, so keep this thread alive.
-	runtime.LockOSThread()
 	flags := uintptr(syscall.CLONE_NEWNET)
 	if os.Geteuid() != 0 {
 		flags |= syscall.CLONE_NEWUSER
