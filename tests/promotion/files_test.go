@@ -83,11 +83,25 @@ func TestAcceptedFileOnlyAdds(t *testing.T) {
 	ns2.says("promote", "only adds records")
 	ns2.add("later")
 	c.awaitAnswer("second", "NXDOMAIN")
-	ns2.must("zone", "reload", origin)
+	ns2.says("zone reload "+origin, "lacks 3 records", "first."+origin, "with a dynamic update")
 	c.awaitAnswer("second", "192.0.2.102")
 	c.awaitAnswer("first", "192.0.2.101")
 	c.awaitAnswer("dynamic", added)
 	c.awaitAnswer("later", added)
+}
+
+// Regression: the log said that a held file had put a drained site back in service.
+func TestHeldFileEndsNoDrain(t *testing.T) {
+	c, ns1, ns2, _ := newCluster(t)
+	ns2.write(zoneFile, c.zone("second A 192.0.2.102"))
+	c.begin()
+	ns1.must("drain", "fra", "--for", "1h")
+	c.awaitAnswer("www", "192.0.2.17")
+	ns2.says("promote", "shop.example.zone is not loaded")
+	c.awaitPrimary(ns2, 2)
+	if strings.Contains(ns2.log(), "back in service") {
+		t.Error("the log warns of a drain that still holds")
+	}
 }
 
 // The accepted file matched once, and has a record that the former primary removed since.

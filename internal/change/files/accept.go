@@ -46,6 +46,9 @@ func (ld *Loader) acceptZones(list []*zonedir.Result) {
 		own = append(own, r)
 	}
 	for i, c := range zonedir.Check(ld.Publisher, own) {
+		if accepted[own[i]] {
+			ld.findKept(own[i])
+		}
 		if r := own[i]; r.Zone != nil && c.Signed && dnssec.HasOwnRecords(r.Zone) {
 			r.Warn("dnssec-records-ignored",
 				"geodns signs this zone, so the file's DNSKEY, CDS, CDNSKEY, RRSIG and NSEC records are ignored",
@@ -71,7 +74,7 @@ func (ld *Loader) acceptZones(list []*zonedir.Result) {
 // findUndrained warns about drained sites and nodes that are no longer in the file. Drains match by
 // name, so a rename puts the addresses back in service.
 func (ld *Loader) findUndrained(r *zonedir.Result) {
-	if r.Zone == nil {
+	if r.Zone == nil || ld.zones.Get(r.Apex).held != notHeld {
 		return
 	}
 	served := ld.World.Load().Zones.Get(r.Apex)

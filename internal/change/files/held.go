@@ -3,6 +3,7 @@ package files
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"geodns/internal/base/plain"
@@ -100,6 +101,21 @@ func (ld *Loader) holds(r *zonedir.Result) bool {
 	}
 	ld.noteHold(r.Apex, why)
 	return why != notHeld
+}
+
+// findKept names the records that stay although an accepted file lacks them, because no baseline tells
+// its deletions from dynamic records.
+func (ld *Loader) findKept(r *zonedir.Result) {
+	served := ld.Publisher.Serving(r.Apex)
+	if r.Zone == nil || served == nil || !ld.Settings.Zones().Settings(r.Apex).Updates || !ld.Publisher.MergeOnlyAdds(r.Apex) {
+		return
+	}
+	if _, kept := ld.Publisher.SplitByMerge(served, publish.Difference(served, r.Zone).Del); len(kept) > 0 {
+		r.Warn("records-kept",
+			fmt.Sprintf("this file lacks %s that the zone keeps, starting with: %s",
+				plain.Count(len(kept), "record"), strings.Join(zonefile.Lines(kept, 5), ", ")),
+			"compare the file with geodns zone export "+wire.NameString(r.Apex)+", and delete outdated records with a dynamic update")
+	}
 }
 
 // findStampedDigest warns about a file's own ZONEMD record, which does not cover the stamp.
