@@ -95,6 +95,23 @@ func TestCommandsOnAPrimaryWithoutKeys(t *testing.T) {
 	c.awaitProblem(ns3, control.CodeDrainsEnded, true)
 }
 
+// Regression: a signer that only waited for its keys advised a promotion, and called the drain lost.
+func TestDrainWaitsForTheKeys(t *testing.T) {
+	c, ns1, ns2, ns3 := newCluster(t)
+	c.begin()
+	ns2.kill()
+	ns1.kill()
+	c.must(os.RemoveAll(ns1.path("state")))
+	ns1.start()
+	c.await("it writes", func(s *server) error {
+		status, err := s.status()
+		return cmp.Or(err, unless(err == nil && status.Role.Phase == "writing", status.Role))
+	}, ns1)
+	ns1.says("drain fra --for 1h", "until another signer sends them")
+	ns2.start()
+	c.awaitAnswer("www", "192.0.2.17", ns1, ns2, ns3)
+}
+
 // A primary with a restored store replaces its zones once it hears a member, and must name the drains that end with that.
 func TestDrainOnARestoredPrimary(t *testing.T) {
 	c, ns1, _, _ := newCluster(t)

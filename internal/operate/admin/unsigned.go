@@ -2,9 +2,11 @@ package admin
 
 import (
 	"fmt"
+	"slices"
 
 	"geodns/internal/base/plain"
 	"geodns/internal/dns/zonefile"
+	"geodns/internal/server/control"
 	"geodns/internal/steer/conditions"
 )
 
@@ -21,6 +23,9 @@ func (ad *Admin) unsignedWarnings(out *conditions.Drained) (list []string) {
 		seen[name] = true
 		switch err := ad.Publisher.Signer.Ready(z); {
 		case err == nil:
+		case ad.Member.Writing() && !ad.Keys.HasKeysOf(z) && ad.isSigner():
+			list = append(list, "this primary lacks the signing keys of "+name+", so the command reaches no other server "+
+				"until another signer sends them; check that with geodns status in a few seconds")
 		case ad.Member.Writing() && !ad.Keys.HasKeysOf(z):
 			list = append(list, "this primary lacks the signing keys of "+name+", so the command reaches no other server, "+
 				"and the next promotion undoes it; run geodns promote on a server that has the keys, and repeat the command there")
@@ -29,4 +34,10 @@ func (ad *Admin) unsignedWarnings(out *conditions.Drained) (list []string) {
 		}
 	}
 	return plain.Top(list)
+}
+
+// isSigner reports whether fleet.servers lets this server get the keys from the others.
+func (ad *Admin) isSigner() bool {
+	r := ad.Member.Role()
+	return r != nil && slices.ContainsFunc(r.Servers, func(s control.RoleServer) bool { return s.Name == r.Self && s.Signer })
 }
