@@ -103,9 +103,10 @@ func (m *Member) roleProblems(r *control.Role) []plain.Problem {
 		}
 	case waiting && time.Since(v.Since) > role.HeardFor:
 		p = plain.Problem{
-			Code:   control.CodePrimaryWaiting,
-			Text:   "this primary holds updates, zone files and new keys until it hears another server, which may have been promoted",
-			Remedy: "start or reconnect another server; if you are sure that none was promoted, run geodns promote --force here",
+			Code: control.CodePrimaryWaiting,
+			Text: "this primary holds updates, zone files and new keys until it hears another server, which may have been promoted",
+			Remedy: "start or reconnect another server; " +
+				"if you are sure that none was promoted and this store is not from a backup, run geodns promote --force here",
 		}
 	case r.Heard || silence < silentAfter:
 		return nil

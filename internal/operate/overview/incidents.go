@@ -260,6 +260,8 @@ func (s *survey) sitesDown() (list []control.Incident) {
 		}
 		if len(fix.Commands) > 0 && s.needsPromotion(at) {
 			s.promoteFirst(&fix)
+		} else if len(fix.Commands) > 0 {
+			fix.Long = s.cutOffWarning() + fix.Long
 		}
 		x.Advice = []control.Advice{m.Advice, did, fix}
 		list = append(list, s.qualify(noteDamping(x, claim, nodes), claim, nodes))

@@ -67,3 +67,15 @@ func TestPromoteBeforeDrain(t *testing.T) {
 		}
 	}
 }
+
+// Regression: a primary that had started while it was cut off advised draining a healthy site.
+func TestPrimaryThatStartedAloneDoubts(t *testing.T) {
+	for heard, cutOff := range map[string]bool{"Kkk": true, "KkK": false} {
+		got := fmt.Sprint(scene{down: "10.0.1.", after: time.Hour, edit: func(in *Input) {
+			in.Status.Role = roleOf("ns1", "ns1", heard)
+		}}.overview(t).Incidents[0])
+		if !strings.Contains(got, "geodns drain lon") || strings.Contains(got, "not the one that is cut off") != cutOff {
+			t.Errorf("%s: %s", heard, got)
+		}
+	}
+}
