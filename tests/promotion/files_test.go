@@ -76,8 +76,8 @@ func TestStaleCheckout(t *testing.T) {
 // No file has ever matched on the promoted server, so the one that the operator accepts only adds.
 func TestAcceptedFileOnlyAdds(t *testing.T) {
 	c, ns1, ns2, _ := newCluster(t)
-	ns1.write(zoneFile, c.zone("first A 192.0.2.101"))
-	ns2.write(zoneFile, c.zone("second A 192.0.2.102"))
+	ns1.write(zoneFile, c.zone("first A 192.0.2.101", "both 60 A 192.0.2.103"))
+	ns2.write(zoneFile, c.zone("second A 192.0.2.102", "both 30 A 192.0.2.103"))
 	c.begin()
 	ns1.add("dynamic")
 	ns2.says("promote", "only adds records")

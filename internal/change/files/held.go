@@ -110,9 +110,9 @@ func (ld *Loader) findKept(r *zonedir.Result) {
 	if r.Zone == nil || served == nil || !ld.Settings.Zones().Settings(r.Apex).Updates || !ld.Publisher.MergeOnlyAdds(r.Apex) {
 		return
 	}
-	if _, kept := ld.Publisher.SplitByMerge(served, publish.Difference(served, r.Zone).Del); len(kept) > 0 {
+	if kept := ld.Publisher.KeptByMerge(served, r.Zone); len(kept) > 0 {
 		r.Warn("records-kept",
-			fmt.Sprintf("this file lacks %s that the zone keeps, starting with: %s",
+			fmt.Sprintf("this file lacks %s that the zone keeps, including %s",
 				plain.Count(len(kept), "record"), strings.Join(zonefile.Lines(kept, 5), ", ")),
 			"compare the file with geodns zone export "+wire.NameString(r.Apex)+", and delete outdated records with a dynamic update")
 	}

@@ -88,6 +88,15 @@ func (p *Publisher) SplitByMerge(z *zone.Zone, list []wire.RR) (removed, kept []
 	return removed, kept
 }
 
+// KeptByMerge returns the records of z that merging file keeps, although the file lacks them under any TTL.
+func (p *Publisher) KeptByMerge(z, file *zone.Zone) []wire.RR {
+	_, kept := p.SplitByMerge(z, Difference(z, file).Del)
+	return slices.DeleteFunc(kept, func(rr wire.RR) bool {
+		_, inFile := find(file, &rr)
+		return inFile
+	})
+}
+
 // EditedSince reports whether the versions of z after a serial may have changed more than the generated
 // records.
 func (p *Publisher) EditedSince(z *zone.Zone, serial uint32) (edited bool) {
