@@ -2,7 +2,6 @@ package admin
 
 import (
 	"fmt"
-	"slices"
 
 	"geodns/internal/base/plain"
 	"geodns/internal/dns/zonefile"
@@ -23,9 +22,9 @@ func (ad *Admin) unsignedWarnings(out *conditions.Drained) (list []string) {
 		seen[name] = true
 		switch err := ad.Publisher.Signer.Ready(z); {
 		case err == nil:
-		case ad.Member.Writing() && !ad.Keys.HasKeysOf(z) && ad.isSigner():
+		case ad.Member.Writing() && !ad.Keys.HasKeysOf(z) && canGetKeys(ad.Member.Role()):
 			list = append(list, "this primary lacks the signing keys of "+name+", so the command reaches no other server "+
-				"until another signer sends them; check that with geodns status in a few seconds")
+				"until another signer sends them, and a promotion before that undoes it; check geodns status in a few seconds")
 		case ad.Member.Writing() && !ad.Keys.HasKeysOf(z):
 			list = append(list, "this primary lacks the signing keys of "+name+", so the command reaches no other server, "+
 				"and the next promotion undoes it; run geodns promote on a server that has the keys, and repeat the command there")
@@ -36,8 +35,15 @@ func (ad *Admin) unsignedWarnings(out *conditions.Drained) (list []string) {
 	return plain.Top(list)
 }
 
-// isSigner reports whether fleet.servers lets this server get the keys from the others.
-func (ad *Admin) isSigner() bool {
-	r := ad.Member.Role()
-	return r != nil && slices.ContainsFunc(r.Servers, func(s control.RoleServer) bool { return s.Name == r.Self && s.Signer })
+// canGetKeys reports whether this server is one of several signers.
+func canGetKeys(r *control.Role) bool {
+	var self, other bool
+	for _, s := range r.Servers {
+		if s.Name == r.Self {
+			self = s.Signer
+		} else if s.Signer {
+			other = true
+		}
+	}
+	return self && other
 }

@@ -1,0 +1,17 @@
+package admin
+
+import (
+	"testing"
+
+	"geodns/internal/server/control"
+)
+
+// The only signer must not be told to wait for its keys.
+func TestCanGetKeys(t *testing.T) {
+	for _, c := range []struct{ self, other, want bool }{{true, true, true}, {true, false, false}, {false, true, false}} {
+		r := &control.Role{Self: "ns1", Servers: []control.RoleServer{{Name: "ns1", Signer: c.self}, {Name: "ns2", Signer: c.other}}}
+		if got := canGetKeys(r); got != c.want {
+			t.Errorf("%+v: got %t", c, got)
+		}
+	}
+}
