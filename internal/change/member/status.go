@@ -105,8 +105,8 @@ func (m *Member) roleProblems(r *control.Role) []plain.Problem {
 		p = plain.Problem{
 			Code: control.CodePrimaryWaiting,
 			Text: "this primary holds updates, zone files and new keys until it hears another server, which may have been promoted",
-			Remedy: "start or reconnect another server; " +
-				"if you are sure that none was promoted and this store is not from a backup, run geodns promote --force here",
+			Remedy: "start or reconnect another server; if you are sure that none was promoted, run geodns promote --force here " +
+				"(with a store from a backup, that can drop later updates)",
 		}
 	case r.Heard || silence < silentAfter:
 		return nil

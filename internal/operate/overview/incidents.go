@@ -260,8 +260,8 @@ func (s *survey) sitesDown() (list []control.Incident) {
 		}
 		if len(fix.Commands) > 0 && s.needsPromotion(at) {
 			s.promoteFirst(&fix)
-		} else if len(fix.Commands) > 0 {
-			fix.Long = s.cutOffWarning() + fix.Long
+		} else if warning := s.cutOffWarning(); len(fix.Commands) > 0 && warning != "" {
+			fix.Long = warning + "If the site is really down, drain it" + on + " to keep it out:"
 		}
 		x.Advice = []control.Advice{m.Advice, did, fix}
 		list = append(list, s.qualify(noteDamping(x, claim, nodes), claim, nodes))
