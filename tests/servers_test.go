@@ -21,8 +21,8 @@ func TestInitServers(t *testing.T) {
 		"test $(wc -l < a/geodns.yaml) -le 15 && stat -c %a a/fleet.key && grep ' NS \\|^ns' a/zones/* && rm -r a",
 		"600\n@ NS ns1\n@ NS ns2\n@ NS ns.example.net.\nns1 A 192.0.2.53\nns2 A 198.51.100.53")
 	term.expect("bin/geodns init --dir a --server a=2001:db8::1@x --server 'b=[2001:db8::2]:5353@y'"+check+"rm -r a", "")
-	term.expect("unset ${!GIT_@}; "+initA+"> /dev/null && git init -q a && git -C a check-ignore fleet.key xfer.key key.pem cert.pem && rm -rf a",
-		"fleet.key\nxfer.key\nkey.pem")
+	term.expect("unset ${!GIT_@}; "+initA+"> /dev/null && git init -q a && git -C a check-ignore fleet.key xfer.key xfer.secret key.pem cert.pem && rm -rf a",
+		"fleet.key\nxfer.key\nxfer.secret\nkey.pem")
 	term.expect("mkdir a; echo mine > a/.gitignore; "+initA+"> /dev/null && cat a/.gitignore && rm -r a", "mine")
 	term.expect("bin/geodns init --dir a --dnssec > /dev/null && bin/geodns check --config a/geodns.yaml | grep -o ', signed,'", ", signed,")
 }
