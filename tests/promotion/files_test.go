@@ -76,14 +76,14 @@ func TestStaleCheckout(t *testing.T) {
 // No file has ever matched on the promoted server, so the one that the operator accepts only adds.
 func TestAcceptedFileOnlyAdds(t *testing.T) {
 	c, ns1, ns2, _ := newCluster(t)
-	ns1.write(zoneFile, c.zone("first A 192.0.2.101", "both 60 A 192.0.2.103"))
-	ns2.write(zoneFile, c.zone("second A 192.0.2.102", "both 30 A 192.0.2.103"))
+	ns1.write(zoneFile, c.zone("first A 192.0.2.101", "both 60 A 192.0.2.103", "moved A 192.0.2.104", "$GENERATE 1-3 a$ A 192.0.2.106"))
+	ns2.write(zoneFile, c.zone("second A 192.0.2.102", "both 30 A 192.0.2.103", "moved A 192.0.2.105"))
 	c.begin()
 	ns1.add("dynamic")
 	ns2.says("promote", "only adds records")
 	ns2.add("later")
 	c.awaitAnswer("second", "NXDOMAIN")
-	ns2.says("zone reload "+origin, "lacks 3 records", "first."+origin, "with a dynamic update")
+	ns2.says("zone reload "+origin, "lacks 7 records", "moved."+origin, "with a dynamic update")
 	c.awaitAnswer("second", "192.0.2.102")
 	c.awaitAnswer("first", "192.0.2.101")
 	c.awaitAnswer("dynamic", added)

@@ -111,9 +111,10 @@ func (ld *Loader) findKept(r *zonedir.Result) {
 		return
 	}
 	if kept := ld.Publisher.KeptByMerge(served, r.Zone); len(kept) > 0 {
+		shown := min(len(kept), 5)
 		r.Warn("records-kept",
 			fmt.Sprintf("this file lacks %s that the zone keeps, including %s",
-				plain.Count(len(kept), "record"), strings.Join(zonefile.Lines(kept, 5), ", ")),
+				plain.Count(len(kept), "record"), strings.Join(zonefile.Lines(kept[:shown], shown), ", ")),
 			"compare the file with geodns zone export "+wire.NameString(r.Apex)+", and delete outdated records with a dynamic update")
 	}
 }

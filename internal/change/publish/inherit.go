@@ -89,12 +89,18 @@ func (p *Publisher) SplitByMerge(z *zone.Zone, list []wire.RR) (removed, kept []
 }
 
 // KeptByMerge returns the records of z that merging file keeps, although the file lacks them under any TTL.
+// Those at the file's own names come first, because an edit probably meant to replace them.
 func (p *Publisher) KeptByMerge(z, file *zone.Zone) []wire.RR {
 	_, kept := p.SplitByMerge(z, Difference(z, file).Del)
-	return slices.DeleteFunc(kept, func(rr wire.RR) bool {
-		_, inFile := find(file, &rr)
-		return inFile
-	})
+	var edited, others []wire.RR
+	for _, rr := range kept {
+		if _, hasName := file.Find(rr.Owner); !hasName {
+			others = append(others, rr)
+		} else if _, hasRecord := find(file, &rr); !hasRecord {
+			edited = append(edited, rr)
+		}
+	}
+	return append(edited, others...)
 }
 
 // EditedSince reports whether the versions of z after a serial may have changed more than the generated
