@@ -102,6 +102,7 @@ func TestRestoreWaitsForTheRole(t *testing.T) {
 	if out, err := ns1.run("zone", "restore", origin); err == nil || !strings.Contains(out, "not accepting changes as the primary") {
 		t.Errorf("restore: %v\n%s", err, out)
 	}
+	c.note(ns1.shows("promote", "with a store from a backup"))
 	ns1.must("promote", "--force")
 	ns1.must("zone", "restore", origin)
 	c.awaitProblem(ns1, control.CodeUpdatesLost, false)

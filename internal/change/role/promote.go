@@ -97,7 +97,8 @@ func (k *Keeper) assess(ctx context.Context) Promotion {
 		case v.Primary == k.o.Name:
 			p.Kind, p.To = Release, v.Role
 			p.Refused = "this server is the primary, but has not compared its zones with any other server, " +
-				"and one of them may have been promoted"
+				"and one of them may have been promoted; " +
+				"with a store from a backup, going ahead can also drop later updates"
 		case primaryHeard:
 			p.Kind = Switchover
 		case v.Term == 0:
