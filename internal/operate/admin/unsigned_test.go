@@ -6,7 +6,7 @@ import (
 	"geodns/internal/server/control"
 )
 
-// The only signer must not be told to wait for its keys.
+// The warning promises keys only if there is another signer.
 func TestCanGetKeys(t *testing.T) {
 	for _, c := range []struct{ self, other, want bool }{{true, true, true}, {true, false, false}, {false, true, false}} {
 		r := &control.Role{Self: "ns1", Servers: []control.RoleServer{{Name: "ns1", Signer: c.self}, {Name: "ns2", Signer: c.other}}}
