@@ -66,7 +66,8 @@ var mayImport = map[string][]string{
 
 	// What changes the snapshot.
 	"internal/dns/zonefile":     {"dns/wire", "dns/steertxt"},
-	"internal/change/zonedir":   {"base/limit", "base/background", "dns/wire", "dns/zone", "dns/zonefile", "steer", "steer/positions", "change/publish", "base/osfile"},
+	"internal/change/gitdir":    {"base/atomicfile", "base/plain"},
+	"internal/change/zonedir":   {"change/gitdir", "base/limit", "base/background", "dns/wire", "dns/zone", "dns/zonefile", "steer", "steer/positions", "change/publish", "base/osfile"},
 	"internal/zonestore":        {"base/limit", "dns/zone", "dns/wire", "base/osfile"},
 	"internal/base/guard":       nil,
 	"internal/operate/learn":    {"base/bulk", "base/plain", "dns/steertxt", "dns/wire", "geo", "geo/country", "geo/place", "steer", "steer/world", "steer/ranking"},

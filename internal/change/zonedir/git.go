@@ -3,10 +3,10 @@ package zonedir
 import (
 	"os"
 	"path/filepath"
-	"strings"
 	"time"
 
 	"geodns/internal/base/osfile"
+	"geodns/internal/change/gitdir"
 )
 
 // gitTree tracks the git work tree that contains the directory, if any. Git holds index.lock while
@@ -24,44 +24,7 @@ type gitTree struct {
 type gitState struct{ lock, index stamp }
 
 // find locates the work tree that contains path, which must be free of symbolic links.
-func (g *gitTree) find(path string) {
-	g.dir = ""
-	for at := path; filepath.IsAbs(at); at = filepath.Dir(at) {
-		info, err := os.Lstat(filepath.Join(at, ".git"))
-		switch {
-		case err == nil && info.IsDir():
-			g.dir = filepath.Join(at, ".git")
-			return
-		case err == nil && info.Mode().IsRegular():
-			g.dir = gitFile(at)
-			return
-		}
-		if at == filepath.Dir(at) {
-			return
-		}
-	}
-}
-
-// gitFile returns the directory named in the .git file of a linked work tree or a submodule
-// (gitrepository-layout(5)).
-func gitFile(at string) string {
-	f, err := os.Open(filepath.Join(at, ".git"))
-	if err != nil {
-		return ""
-	}
-	defer f.Close()
-	var buf [8 + 4096]byte // PATH_MAX
-	n, _ := f.Read(buf[:])
-	dir, ok := strings.CutPrefix(string(buf[:n]), "gitdir: ")
-	if !ok {
-		return ""
-	}
-	dir = strings.TrimRight(dir, "\r\n")
-	if !filepath.IsAbs(dir) {
-		dir = filepath.Join(at, dir)
-	}
-	return dir
-}
+func (g *gitTree) find(path string) { _, g.dir = gitdir.Find(path) }
 
 func (g *gitTree) state() (s gitState) {
 	if g.dir == "" {

@@ -1,0 +1,55 @@
+package gitdir
+
+import (
+	"encoding/json"
+	"path/filepath"
+	"time"
+
+	"geodns/internal/base/atomicfile"
+	"geodns/internal/base/plain"
+)
+
+const pullFile = "geodns-pull.json"
+
+// State describes a checkout.
+type State struct {
+	Commit string `json:"commit"` // the full ID; "" if it is unknown
+	// Failure is why the last geodns pull failed, in one line with the remedy, or "".
+	Failure string `json:"failure,omitempty"`
+	// Since is when the first of the consecutive failures happened.
+	Since time.Time `json:"since,omitzero"`
+}
+
+// Read returns the state of the checkout that contains path, or the zero State. A failure no longer
+// counts once someone has checked out another commit.
+func Read(path string) State {
+	_, dir := Locate(path)
+	if dir == "" {
+		return State{}
+	}
+	var last State
+	commit := head(dir)
+	if json.Unmarshal([]byte(text(filepath.Join(dir, pullFile))), &last) != nil || last.Commit != commit {
+		return State{Commit: commit}
+	}
+	return last
+}
+
+// Record saves the result of a pull in a git directory. failure is "" after a success.
+func Record(dir, failure string, since time.Time) error {
+	data, err := json.Marshal(State{Commit: head(dir), Failure: failure, Since: since})
+	if err != nil {
+		return err
+	}
+	return atomicfile.Replace(filepath.Join(dir, pullFile), nil, atomicfile.Bytes(data))
+}
+
+// Problems returns a warning if the pull fails.
+func (s State) Problems() []plain.Problem {
+	if s.Failure == "" {
+		return nil
+	}
+	return []plain.Problem{{
+		Code: "pull-failed", Text: "geodns pull has been failing since " + s.Since.UTC().Format(time.DateTime) + " UTC: " + s.Failure,
+	}}
+}
