@@ -287,6 +287,22 @@ func TestCommandFindsThePrimary(t *testing.T) {
 	s.as("deploy", 0, "status --socket "+s.path("c.sock"))
 }
 
+func TestCommandSkipsAServerWithoutTheToken(t *testing.T) {
+	t.Parallel()
+	zones, at := map[string]string{"shop.example.": shop}, harness.FreePort(t).String()
+	s := startAPI(t, "", zones)
+	start(t, fmt.Sprintf("api: {listen: [%q], tokens: {old: {sha256: %x, status: true}}}\n", at, sha256.Sum256([]byte("old"))), zones)
+	first := " --server http://" + at
+	for range 11 { // each makes two attempts, so the last one gets 429
+		s.as("deploy", 0, "drain fra1"+first+",https://"+s.at)
+	}
+	if got := s.commanded(); got != "fra1/deploy fra" {
+		t.Errorf("the primary has %q, want the drain", got)
+	}
+	s.as("wrong", 1, "drain fra1"+first+",https://"+s.at, "the token is missing or not valid")
+	s.as("deploy", 1, "drain fra1"+first+",https://"+harness.FreePort(t).String(), at, "the token is missing or not valid", "cannot reach")
+}
+
 func TestNewToken(t *testing.T) {
 	t.Parallel()
 	out, _ := run(t, nil, "api", "token", "deploy")

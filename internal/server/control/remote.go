@@ -99,6 +99,7 @@ func (e unansweredError) Error() string { return strings.Join(e, "; ") }
 func (f *finder) RoundTrip(req *http.Request) (*http.Response, error) {
 	var failures unansweredError
 	var secondary *http.Response
+	withoutToken := 0
 	first, known := int(f.first.Load()), f.found.Load() || len(f.servers) == 1
 	unfit := sync.OnceValue(func() []string { return f.unfit(req) })
 	for i := range f.servers {
@@ -111,10 +112,14 @@ func (f *finder) RoundTrip(req *http.Request) (*http.Response, error) {
 		switch {
 		case err != nil:
 			failures = append(failures, unreachable(f.servers[at], err))
+		case res.StatusCode == http.StatusUnauthorized || res.StatusCode == http.StatusTooManyRequests:
+			// A new token reaches one server after another.
+			if withoutToken++; withoutToken == len(f.servers) {
+				return res, nil
+			}
+			failures = append(failures, refusedBy(f.servers[at], res, body))
 		case res.StatusCode == http.StatusConflict || res.StatusCode >= http.StatusInternalServerError:
-			refusal := Refusal{Text: res.Status}
-			_ = json.Unmarshal(body, &refusal) // a proxy's error page is not JSON
-			failures = append(failures, fmt.Sprintf("%s: %s", f.servers[at], plain.Text(refusal.Text)))
+			failures = append(failures, refusedBy(f.servers[at], res, body))
 		case res.Header.Get(PrimaryHeader) == "":
 			f.first.Store(int64(at))
 			f.found.Store(true)
@@ -153,6 +158,12 @@ func (f *finder) unfit(req *http.Request) []string {
 		}
 	}
 	return why
+}
+
+func refusedBy(server *url.URL, res *http.Response, body []byte) string {
+	refusal := Refusal{Text: res.Status}
+	_ = json.Unmarshal(body, &refusal) // a proxy's error page is not JSON
+	return fmt.Sprintf("%s: %s", server, plain.Text(refusal.Text))
 }
 
 func unreachable(server *url.URL, err error) string {
