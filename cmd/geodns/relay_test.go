@@ -85,6 +85,34 @@ func TestRelayUpdates(t *testing.T) {
 	relay.awaitLog("cannot relay it to the primary")
 }
 
+// Nothing notifies the relay, so only its own request can bring the update.
+func TestRelayServesWhatItAcknowledges(t *testing.T) {
+	primary, relay := newMember(t), newMember(t)
+	primary.write("zones/a.example.zone", pairText(10, ""))
+	primary.write("geodns.yaml", fmt.Sprintf("listen: [%q]\n%s", primary.at, takesUpdates))
+	primary.begin()
+	relay.relayTo(primary)
+	relay.begin()
+	relay.awaitSerial("a.example", 10)
+	for i, network := range []string{"udp", "tcp", "udp", "tcp"} {
+		name := fmt.Sprintf("new%d.a.example.", i)
+		if got := relay.tryUpdate(network, name+" 60 A 192.0.2.7", true); got != dns.RcodeSuccess {
+			t.Fatalf("adding %s: %s, want NOERROR", name, dns.RcodeToString[got])
+		}
+		if got := relay.address(name); got != "192.0.2.7" {
+			t.Logf("%s is %s after its acknowledgement; only a stall beyond the limit allows that", name, got)
+			relay.awaitLog("the transfer has not finished")
+		}
+	}
+	relay.awaitSerial("a.example", 14)
+
+	primary.reconfigure("allow: [127.0.0.1", "allow: [127.0.0.99")
+	if got := relay.tryUpdate("tcp", "stuck.a.example. 60 A 192.0.2.7", true); got != dns.RcodeSuccess {
+		t.Errorf("an update that cannot be transferred: %s, want the primary's NOERROR", dns.RcodeToString[got])
+	}
+	relay.awaitLog("may still give the old answer")
+}
+
 // Two servers that take each other for the primary don't pass an update back and forth.
 func TestRelayLoop(t *testing.T) {
 	a, b := newMember(t), newMember(t)

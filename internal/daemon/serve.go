@@ -202,7 +202,7 @@ func (d *instance) connect() {
 		Conditions: d.Conditions, Rules: d.Settings, Zones: d.primary, Members: d.member,
 		Replays: d.upgrade.carried.Replays, Sender: send.New(changes, steer.Hidden),
 		Notified: d.secondary.Refresher().Notified, MaxTransfers: cfg.Limits.TransfersOut, Reached: d.Reached, Log: d.Log,
-		Keys: d.keys, Relay: d.primary,
+		Keys: d.keys, Relay: d.primary, CatchUp: d.secondary.Refresher().CatchUp,
 	})
 }
 

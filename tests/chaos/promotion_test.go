@@ -62,7 +62,7 @@ func (r *run) switchOver() {
 	r.awaitFleet()
 	from, to := r.current(), r.secondary()
 	r.note("switchover", from, "to", to)
-	r.excuse(from.id, older, updated) // it acknowledges what it has relayed before it has the new version
+	r.excuse(from.id, older, updated) // after 1.5 s, it acknowledges what it has relayed without the new version
 	finish := r.startChanges(updated)
 	r.progress()
 	r.promote(to)

@@ -1,6 +1,7 @@
 package transfer
 
 import (
+	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -58,6 +59,8 @@ type Options struct {
 	Keys       Keys // may be nil
 	Members    Members
 	Relay      Relay // may be nil
+	// CatchUp waits until a secondary zone is as new as its primary's. It is needed with Relay.
+	CatchUp func(ctx context.Context, apex []byte) error
 	// Replays detects duplicate and replayed updates.
 	Replays *update.Replays
 	// Sender serves outgoing zone transfers.

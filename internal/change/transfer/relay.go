@@ -1,12 +1,17 @@
 package transfer
 
 import (
+	"context"
 	"log/slog"
 	"time"
 
 	"geodns/internal/dns/wire"
 	"geodns/internal/server"
 )
+
+// catchUpTimeout limits how long an acknowledgement is held back. Clients built on miekg/dns give up after 2 s by
+// default, and would report a stored update as failed.
+const catchUpTimeout = 1500 * time.Millisecond
 
 // Relay passes updates on to the primary. primary.Primary implements it.
 type Relay interface {
@@ -34,7 +39,22 @@ func (e *Exchanger) relay(x *server.Exchange, apex []byte) {
 	e.count(UpdateRelayed)
 	e.o.Log.Debug("update relayed to the primary", "event", "update-relayed",
 		"zone", wire.NameString(apex), "peer", x.From.String(), "key", signer(x))
+	if wire.Rcode(response[3]&0x0f) == wire.RcodeNoError {
+		e.awaitRelayed(x, apex)
+	}
 	if err := x.Send(response); err != nil {
 		e.o.Log.Debug("cannot send response", "event", "response-failed", "peer", x.From.String(), "error", err)
+	}
+}
+
+// awaitRelayed waits until this server answers with an update that the primary has acknowledged, because
+// clients such as Terraform read it back at once.
+func (e *Exchanger) awaitRelayed(x *server.Exchange, apex []byte) {
+	ctx, cancel := context.WithTimeout(context.Background(), catchUpTimeout)
+	defer cancel()
+	if err := e.o.CatchUp(ctx, apex); err != nil {
+		e.log(slog.LevelWarn, UpdateRelayed, x, "relayed update acknowledged, but this server may still give the old answer", "update-relay-late",
+			"zone", wire.NameString(apex), "peer", x.From.String(), "key", signer(x), "waited", catchUpTimeout, "error", err,
+			"remedy", "check the zone's transfers with geodns status, or send updates to the primary")
 	}
 }

@@ -43,6 +43,8 @@ type entry struct {
 	cancel context.CancelFunc
 	gone   bool // removed by SetZones
 
+	readers []reader
+
 	times       times
 	expires     time.Time // zero if there is no copy
 	expired     bool

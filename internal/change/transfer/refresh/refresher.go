@@ -197,6 +197,7 @@ func (r *Refresher) forget(p *primary) {
 
 func (r *Refresher) remove(e *entry, now time.Time) {
 	e.gone = true
+	e.releaseReaders()
 	e.cancelPoll()
 	e.in.remove(e)
 	r.await(e, nil, now)
@@ -290,7 +291,7 @@ func (r *Refresher) requestRefresh(e *entry, w request, now time.Time) {
 	// Restart a queued round so that it reflects the new request.
 	e.in.remove(e)
 	e.at, e.round, e.due = idle, nil, now
-	if e.wanted != transfer {
+	if e.wanted != transfer && len(e.readers) == 0 {
 		e.due = later(now, e.began.Add(notifyGap))
 	}
 	r.schedule(e)

@@ -78,6 +78,7 @@ func (r *Refresher) finish(e *entry, now time.Time) {
 	poll := pulseRetry
 	e.due = now.Add(r.retryDelay(e, tried))
 	if rd.ok {
+		e.releaseReaders()
 		poll, e.due = pulse, earlier(e.due, now.Add(r.refreshDelay(e, now)))
 	} else {
 		r.setLossDeadline(e, now)
