@@ -396,6 +396,21 @@ groups:
         annotations:
           summary: 'The primary {{ $labels.instance }} ignores edits to a zone file since its promotion; geodns status there says how to accept it'
           runbook: runbooks/lost-primary.md#promoting-a-secondary
+      - alert: GeodnsMemberDrifted
+        # The servers report a difference only after ten minutes.
+        expr: max by (job) (geodns_role_problems{problem="member-drifted"} > 0)
+        for: 1m
+        labels: {severity: ticket}
+        annotations:
+          summary: 'A promotion would change the configuration or hold zone files; geodns status names the server and the remedy'
+          runbook: runbooks/lost-primary.md#a-member-is-not-ready
+      - alert: GeodnsPullFailing
+        expr: geodns_pull_failing > 0
+        for: 10m
+        labels: {severity: ticket}
+        annotations:
+          summary: '{{ $labels.instance }} gets no new commits; geodns status there says why'
+          runbook: runbooks/lost-primary.md#a-member-is-not-ready
       - alert: GeodnsKeysNotCopied
         expr: max by (job) (geodns_role_problems{problem="keys-not-copied"} > 0)
         for: 15m

@@ -47,7 +47,7 @@ func TestServers(t *testing.T) {
 	run("geodns status"+ns1, "primary ns1, this server (term 1)\n...")
 	run("geodns status --peers"+ns1+" | grep 'in sync$' | cut -d' ' -f1", "ns2\nns3")
 	run("geodns status"+ns2+" | cut -d';' -f1", "primary ns1 (term 1)\nDNSSEC 1 signed by the primary\n...")
-	run("geodns status --peers"+ns2, "only the primary monitors the other servers; run this command on ns1")
+	run("geodns status --peers"+ns2+" | tail -1", "only the primary monitors zone transfers; for those, run this command on ns1")
 	run("geodns dnssec status"+ns2, "example.org.: signed by the primary; for its keys and DS, run this command on ns1\n...")
 	run("geodns drain a --force --for 1h"+ns1, "...")
 	run("geodns status"+ns2+" | grep -o 'a is drained' | uniq", "a is drained")

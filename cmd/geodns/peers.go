@@ -17,7 +17,7 @@ in sync or behind, the current lag, and recent propagation times. The server pol
 SOA records after each change until they catch up, and every few minutes otherwise. With
 geodns secondaries it compares the records too, by a digest. The exit code is 1 if they
 differ, or if a secondary has been behind, unresponsive or ahead of this server for more
-than a minute.`
+than a minute. With fleet.servers, it first shows which members could take over now.`
 
 // peers prints the sync status of the secondaries.
 func (r *remote) peers(cmd *cobra.Command, all bool) error {
@@ -46,12 +46,13 @@ func peersLate(p *control.Peers, now time.Time) bool {
 
 func peersText(out io.Writer, p *control.Peers, now time.Time, colour bool) error {
 	w := &page{w: out, colour: colour}
+	membersText(w, p.Members)
 	if len(p.Peers) == 0 && p.PrimarySilent {
-		w.printf("only the primary monitors the other servers, and %s is not heard; see geodns status\n", p.Primary)
+		w.printf("only the primary monitors zone transfers, and %s is not heard; see geodns status\n", p.Primary)
 		return w.err
 	}
 	if len(p.Peers) == 0 && p.Primary != "" {
-		w.printf("only the primary monitors the other servers; run this command on %s\n", p.Primary)
+		w.printf("only the primary monitors zone transfers; for those, run this command on %s\n", p.Primary)
 		return w.err
 	}
 	if len(p.Peers) == 0 {

@@ -83,6 +83,7 @@ func promotionText(out, stderr io.Writer, p *control.Promotion) error {
 	if len(p.Keyless) > 0 && p.DryRun {
 		line("%s", keylessText(p.Keyless))
 	}
+	configChangeText(w, &p.Config, p.Former)
 	if p.FormerKeyless {
 		line("%s lacks signing keys, so its drains, undrains and failbacks in those zones do not carry over; repeat them here", p.Former)
 	}

@@ -65,6 +65,9 @@ func (d *instance) reload(force bool) control.Reload {
 	d.manager().Reloading()
 	defer func() { d.manager().Ready("serving " + plain.Count(d.World.Load().Zones.Len(), "zone")) }()
 	r := d.files.Reload(force, d.reloadConfig)
+	if d.member != nil {
+		d.member.Standby.Refresh()
+	}
 	r.Warnings = append(r.Warnings,
 		slices.DeleteFunc(d.keys.Await(), func(text string) bool { return slices.Contains(r.Warnings, text) })...)
 	return r

@@ -28,6 +28,7 @@ import (
 	"geodns/internal/change/publish"
 	"geodns/internal/change/secondary"
 	"geodns/internal/change/settings"
+	"geodns/internal/change/standby"
 	"geodns/internal/change/transfer"
 	"geodns/internal/change/transfer/send"
 	"geodns/internal/change/update"
@@ -249,7 +250,10 @@ func (d *instance) serve(ctx context.Context) error {
 	if err := d.startFleet(ctx); err != nil {
 		return err
 	}
-	uses := member.Uses{Log: d.Log, Settings: d.Settings, World: d.World, Store: d.store, Fleet: d.probes.Fleet}
+	uses := member.Uses{
+		Log: d.Log, Settings: d.Settings, World: d.World, Store: d.store, Fleet: d.probes.Fleet,
+		Config: standby.File{Path: d.o.Config, Load: d.configure},
+	}
 	var err error
 	if d.member, err = member.New(uses, d.upgrade.carried.Writing); err != nil {
 		return err

@@ -110,7 +110,7 @@ var mayImport = map[string][]string{
 	"internal/base/limit/limittest": {"base/limit"},
 	"internal/base/limit":           nil,
 	"internal/base/due":             nil,
-	"internal/operate/metrics":      {"base/limit", "base/plain", "server/control", "base/handover", "change/transfer", "change/transfer/converge", "dns/wire", "health", "health/probe", "operate/admin", "operate/overview", "operate/page", "resolver", "server", "steer", "steer/fleet", "steer/monitor", "steer/world", "steer/report"},
+	"internal/operate/metrics":      {"change/gitdir", "base/limit", "base/plain", "server/control", "base/handover", "change/transfer", "change/transfer/converge", "dns/wire", "health", "health/probe", "operate/admin", "operate/overview", "operate/page", "resolver", "server", "steer", "steer/fleet", "steer/monitor", "steer/world", "steer/report"},
 	"internal/config":               {"base/plain", "dns/wire", "dns/steertxt", "dns/zonefile", "base/osfile"},
 
 	"internal/operate/page":        {"base/limit", "server/control", "resolver/explain", "base/plain"},
@@ -122,7 +122,7 @@ var mayImport = map[string][]string{
 	// The owners in a running server. Each of change calls only those that its doc.go lists before it.
 	"internal/change":                    {"change/aliases", "base/limit", "change/publish", "change/settings", "change/zonedir", "steer/conditions", "steer/world"},
 	"internal/change/role":               {"base/due", "dns/lineage"},
-	"internal/change/member":             {"base/atomicfile", "base/due", "base/plain", "change/files", "change/keys", "change/persist", "change/primary", "change/publish", "change/role", "change/secondary", "change/settings", "change/transfer/fetch", "change/transfer/report", "change/versions", "change/zonedir", "config", "dns/catalog", "dns/dnssec", "dns/lineage", "dns/wire", "dns/zone", "dns/zonefile", "health", "server/control", "steer/conditions", "steer/fleet", "steer/world", "zonestore"},
+	"internal/change/member":             {"base/atomicfile", "base/due", "base/plain", "change/files", "change/keys", "change/persist", "change/primary", "change/publish", "change/role", "change/secondary", "change/settings", "change/standby", "change/transfer/fetch", "change/transfer/report", "change/versions", "change/zonedir", "config", "dns/catalog", "dns/dnssec", "dns/lineage", "dns/wire", "dns/zone", "dns/zonefile", "health", "server/control", "steer/conditions", "steer/fleet", "steer/world", "zonestore"},
 	"internal/change/files":              {"base/due", "base/limit", "base/plain", "change", "change/persist", "change/primary", "change/publish", "change/secondary", "change/settings", "change/zonedir", "config", "dns/wire", "dns/zonefile", "server/control", "steer", "steer/world", "zonestore", "dns/dnssec", "dns/lineage", "dns/zonemd"},
 	"internal/change/geography":          {"base/background", "config", "geo", "geo/builtin", "geo/country", "geo/towns", "steer", "base/plain"},
 	"internal/change/persist":            {"base/plain", "change", "change/publish", "change/zonedir", "config", "dns/wire", "dns/zonefile", "health", "server/control", "steer", "steer/conditions", "steer/monitor", "zonestore"},
@@ -136,6 +136,7 @@ var mayImport = map[string][]string{
 	"internal/operate/api":               {"base/handover", "base/plain", "config", "server/control"},
 	"internal/operate/offline":           {"change/keys", "base/guard", "change/geography", "change/publish", "change/zonedir", "config", "dns/zonefile", "geo", "operate/check", "operate/drill", "resolver/explain", "server/certs", "server/control", "steer", "steer/conditions", "steer/world", "base/atomicfile", "base/plain", "dns/wire", "operate/review", "dns/zone", "operate/forecast", "operate/querylog"},
 	"internal/server/certs":              {"config", "server", "server/control", "base/plain"},
+	"internal/change/standby":            {"base/due", "base/plain", "change/gitdir", "change/role", "config", "dns/lineage", "server/control", "steer/fleet"},
 	"internal/base/osfile":               nil,
 	"internal/change/keys":               {"change", "base/atomicfile", "base/due", "base/plain", "change/settings", "config", "dns/dnssec", "dns/wire", "dns/zone", "dns/zonefile", "server/control", "steer/world", "change/publish"},
 	"internal/dns/alias":                 {"dns/dnssec", "dns/steertxt", "dns/wire", "dns/zone"},

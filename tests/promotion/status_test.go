@@ -35,8 +35,10 @@ func (c *cluster) note(err error) {
 func TestStatusOfMembers(t *testing.T) {
 	c, ns1, ns2, ns3 := newCluster(t)
 	c.write(zoneFile, c.zone(`cdn._node TXT "v=node1; target=www.shop.example."`, "shop CNAME www", `shop._steer TXT "v=steer1; pool=cdn"`))
+	c.write("geodns.yaml", c.common()+c.list()+"transfer: {allow: [192.0.2.9]}\n")
 	c.begin()
 	for _, s := range c.servers {
+		c.note(s.shows("status", "!upgrade the secondaries"))
 		c.note(unless(!regexp.MustCompile(`WARN.*refresh-failed.*no primary yet`).MatchString(s.log()), "a new fleet warns of a failed refresh"))
 	}
 	c.await("the fleet counts one zone", func(s *server) error {

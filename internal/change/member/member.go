@@ -23,6 +23,7 @@ import (
 	"geodns/internal/change/role"
 	"geodns/internal/change/secondary"
 	"geodns/internal/change/settings"
+	"geodns/internal/change/standby"
 	"geodns/internal/config"
 	"geodns/internal/dns/lineage"
 	"geodns/internal/steer/conditions"
@@ -38,6 +39,7 @@ type Uses struct {
 	World    *world.Current
 	Store    *persist.Store
 	Fleet    *fleet.Fleet
+	Config   standby.File
 }
 
 // Owners holds the owners that a Member drives. They are created after it, because they read the role.
@@ -61,6 +63,7 @@ type Reloader interface {
 type Member struct {
 	Uses
 	Owners
+	Standby  *standby.Tracker
 	keeper   *role.Keeper
 	checkout checkout
 	signers  signers
@@ -88,6 +91,7 @@ func New(u Uses, writing bool) (*Member, error) {
 		}
 	}
 	m := &Member{Uses: u}
+	m.Standby = standby.New(standby.Options{Settings: u.Settings, Fleet: u.Fleet, File: u.Config, Checkout: m.checkoutMatch})
 	m.alive, m.stop = context.WithCancel(context.Background())
 	m.keeper = role.New(role.Options{
 		Name: cfg.Fleet.Self, Host: host{m}, Network: network{u.Fleet}, Log: u.Log, Role: stored, Writing: writing,
@@ -116,6 +120,7 @@ func (m *Member) Start(ctx context.Context, work *sync.WaitGroup) {
 	work.Go(func() { m.keeper.Run(ctx) })
 	work.Go(func() { m.watchCheckout(ctx) })
 	work.Go(func() { m.copyKeys(ctx) })
+	work.Go(func() { m.Standby.Run(ctx) })
 	work.Go(func() {
 		for due.Sleep(ctx, time.Second) {
 			m.claim()

@@ -42,7 +42,18 @@ func (m *Member) Promote(o control.PromoteRequest) (control.Promotion, error) {
 		m.correctFiles(&out)
 	}
 	m.describeZones(&out, p.Kind == role.Takeover)
-	return out, err
+	if p.Kind == role.Switchover || p.Kind == role.Takeover {
+		out.Config = m.Standby.ChangeFrom(p.From)
+	}
+	return out, adviseLoser(err, p.To.Primary, before.Self)
+}
+
+// adviseLoser adds the next step to the error of a promotion that another server has won.
+func adviseLoser(err error, winner, self string) error {
+	if err == nil || winner == "" || winner == self {
+		return err
+	}
+	return plain.Advised{Err: err, Remedy: "make changes on " + winner + ", or run geodns promote here again to have it hand over"}
 }
 
 // describeZones lists the zones that a promotion cannot fully take over.

@@ -8,6 +8,7 @@ import (
 
 	"geodns/internal/base/plain"
 	"geodns/internal/change/role"
+	"geodns/internal/change/standby"
 	"geodns/internal/dns/wire"
 	"geodns/internal/server/control"
 )
@@ -44,6 +45,7 @@ func (m *Member) Role() *control.Role {
 	if r.Heard {
 		r.LastHeard = time.Now()
 	}
+	m.Standby.Describe(r)
 	return r
 }
 
@@ -61,7 +63,7 @@ func (m *Member) Problems() (list []plain.Problem) {
 		return nil
 	}
 	r := m.Role()
-	list = slices.Concat(m.roleProblems(r), keyProblems(r), m.leftKeys(r), m.checkoutProblems())
+	list = slices.Concat(m.roleProblems(r), keyProblems(r), m.leftKeys(r), m.checkoutProblems(), standby.Problems(r))
 	for _, path := range m.exported() {
 		list = append(list, plain.Problem{
 			Code: control.CodeExported, Text: "this server had changes that the primary lacks, and exported its copy to " + path,
@@ -128,6 +130,19 @@ func (m *Member) roleProblems(r *control.Role) []plain.Problem {
 }
 
 func oneLine(err error) string { return strings.ReplaceAll(err.Error(), "\n", "; ") }
+
+// checkoutMatch sums up the last comparison of the zone files. It proves nothing while a zone has not arrived.
+func (m *Member) checkoutMatch() control.Match {
+	var unsure bool
+	m.editReport(func(r *keyReport) { unsure = r.Unsure })
+	switch d := m.checkout.result.Load(); {
+	case d == nil || unsure:
+		return control.MatchUnknown
+	case d.err != nil || len(d.files)+len(d.fileless) > 0:
+		return control.MatchDiffers
+	}
+	return control.MatchSame
+}
 
 // checkoutProblems lists the zone files that differ from the primary's.
 func (m *Member) checkoutProblems() (list []plain.Problem) {

@@ -72,6 +72,16 @@ func fleetOf(status *fleet.Status) *control.Fleet {
 	return f
 }
 
+// mayBeOlder reports whether a secondary may run an older release. With fleet.servers, that concerns only the
+// primary, and the servers outside the list that it notifies.
+func mayBeOlder(s *control.Status, secondaries []control.Peer) bool {
+	outside := slices.DeleteFunc(secondaries, func(p control.Peer) bool { return p.Name != "" })
+	if r := s.Role; r != nil && (r.Primary != r.Self || len(outside) == 0) {
+		return false
+	}
+	return s.Fleet == nil || !sameRelease(s.Fleet, outside, s.Version)
+}
+
 // sameRelease reports whether there are secondaries, and the fleet shows that they all run the release.
 func sameRelease(f *control.Fleet, secondaries []control.Peer, release string) bool {
 	host := func(address string) netip.Addr {

@@ -74,6 +74,18 @@ func TestSameRelease(t *testing.T) {
 	}
 }
 
+func TestOnlyThePrimaryAdvisesUpgrading(t *testing.T) {
+	for _, c := range []struct {
+		self, notified string // "" is a server outside the list
+		want           bool
+	}{{"ns1", "", true}, {"ns1", "ns2", false}, {"ns2", "", false}} {
+		s := &control.Status{Role: &control.Role{Self: c.self, Primary: "ns1"}, Fleet: &control.Fleet{}}
+		if got := mayBeOlder(s, []control.Peer{{Name: c.notified}}); got != c.want {
+			t.Errorf("%s notifies %q: it advises upgrading: %t, want %t", c.self, c.notified, got, c.want)
+		}
+	}
+}
+
 func TestPartialLoads(t *testing.T) {
 	three := make([]control.FleetServer, 3)
 	for _, test := range []struct {

@@ -31,7 +31,7 @@ func (ad *Admin) Overview() control.Overview {
 func (ad *Admin) overviewInput(s *control.Status) *overview.Input {
 	in := &overview.Input{
 		Server: ad.Settings.Start.ServerName(), CLI: control.CLI{Program: os.Args[0]},
-		World: ad.World.Load(), Status: s, Peers: ad.Peers(false), Now: time.Now(),
+		World: ad.World.Load(), Status: s, Peers: ad.secondaries(false), Now: time.Now(),
 		Target: func(slot uint32) control.Target { return TargetOf(new(ad.Monitor.Target(slot))) },
 		Zones:  ad.zonesIn, Versions: ad.newestVersions, Journal: ad.Journal, Meter: &ad.meter, Reports: ad.drainReports(),
 		Own: ad.Settings.OwnAddresses(), Secondaries: ad.secondariesOf, Ask: ad.askSecondary,

@@ -67,7 +67,7 @@ func (ad *Admin) status(all bool) control.Status {
 		Aliases:    ad.Aliases.Status(listLimit(all)),
 		Fleet:      ad.FleetStatus(listLimit(all)),
 	}
-	if ad.hasSteeringSecondaries() && (s.Fleet == nil || !sameRelease(s.Fleet, ad.Peers(false).Peers, ad.Version)) {
+	if ad.hasSteeringSecondaries() && mayBeOlder(&s, ad.secondaries(false).Peers) {
 		s.SecondariesNeed = newerFeatures(w)
 	}
 	s.Unsteered = ad.Unsteered()
@@ -161,8 +161,17 @@ func (ad *Admin) Isolation() *control.Isolation {
 	return out
 }
 
-// Peers returns the status of the secondaries.
+// Peers returns the sync status of the secondaries, and which members could take over.
 func (ad *Admin) Peers(all bool) control.Peers {
+	p := ad.secondaries(all)
+	if r := ad.Member.Role(); r != nil {
+		p.Members = r.Servers
+	}
+	return p
+}
+
+// secondaries returns the sync status of the secondaries.
+func (ad *Admin) secondaries(all bool) control.Peers {
 	limit := plain.MaxListed
 	if all {
 		limit = math.MaxInt

@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
 	"geodns/internal/base/limit"
+	"geodns/internal/change/gitdir"
 	"geodns/internal/change/transfer"
 	"geodns/internal/change/transfer/converge"
 	"geodns/internal/operate/admin"
@@ -69,6 +70,7 @@ func (c *collector) Collect(out chan<- prometheus.Metric) {
 	peers(s, c.Primary.Watcher().Status(0).Peers)
 	fleetMetrics(s, c.FleetStatus(1), c.Fleet.Status())
 	roleMetrics(s, c.Member.Role(), append(c.Member.Problems(), c.Files.HeldFiles()...))
+	s.gauge(pullFailingDesc, boolValue(gitdir.Read(c.Settings.Start.Zones).Failure != ""))
 	s.gauge(buildDesc, 1, c.Version, runtime.Version())
 }
 

@@ -99,6 +99,7 @@ func (s *survey) needsPromotion(x *site) bool {
 func (s *survey) promoteFirst(fix *control.Advice) {
 	next, cli := s.nextPrimary()
 	fix.Long = strings.TrimSuffix(fix.Long, ":") + ". The primary " + s.Status.Role.Primary + " is silent. " + s.cutOffWarning() +
+		unreadyWarning(s.Status.Role, next) +
 		"Unless the primary will be back in minutes, first promote " + next + ". Run both commands on " + next + ":"
 	fix.Commands = slices.Insert(fix.Commands, 0, cli.Command("promote"))
 }

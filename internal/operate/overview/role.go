@@ -56,8 +56,18 @@ func (s *survey) promoteAdvice() control.Advice {
 	} else if slices.ContainsFunc(r.Servers, func(x control.RoleServer) bool { return x.Name == next && x.Keys == control.KeysAll }) {
 		fix.Long = "Run this on " + next + ", which has the signing keys:"
 	}
-	fix.Long = s.cutOffWarning() + fix.Long
+	fix.Long = s.cutOffWarning() + unreadyWarning(r, next) + fix.Long
 	return fix
+}
+
+// unreadyWarning returns a sentence and a space if the server to promote is not ready, or else "".
+func unreadyWarning(r *control.Role, next string) string {
+	for _, x := range r.Servers {
+		if x.Name == next && x.Ready == control.ReadyNo {
+			return "The best choice is " + next + ", but " + x.Why + ". "
+		}
+	}
+	return ""
 }
 
 // cutOffWarning returns a sentence and a space if this server may be the one that is cut off, or else "".
@@ -77,15 +87,22 @@ func (s *survey) nextPrimary() (name string, cli control.CLI) {
 	return r.Self, s.CLI
 }
 
-// successor returns the best eligible server that is heard, preferably one with the keys. Ties go by name,
-// so that all servers suggest the same one.
+// successor returns the most ready of the eligible servers that are heard. Keys count most, because a pull or
+// reload cannot bring them. Ties go by name, so that all servers suggest the same one.
 func successor(r *control.Role, eligible func(control.RoleServer) bool) string {
 	heard := where(r.Servers, func(x control.RoleServer) bool { return x.Heard && eligible(x) })
 	if len(heard) == 0 {
 		return ""
 	}
 	return slices.MinFunc(heard, func(a, b control.RoleServer) int {
-		return cmp.Or(trueFirst(a.Keys == control.KeysAll, b.Keys == control.KeysAll), cmp.Compare(a.Name, b.Name))
+		return cmp.Or(
+			trueFirst(a.Keys == control.KeysAll, b.Keys == control.KeysAll),
+			trueFirst(a.Ready == control.ReadyYes, b.Ready == control.ReadyYes),
+			trueFirst(a.Config != control.MatchDiffers, b.Config != control.MatchDiffers),
+			trueFirst(a.Checkout != control.MatchDiffers, b.Checkout != control.MatchDiffers),
+			trueFirst(a.PullFailure == "", b.PullFailure == ""),
+			cmp.Compare(a.Name, b.Name),
+		)
 	}).Name
 }
 

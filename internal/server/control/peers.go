@@ -19,6 +19,8 @@ type Peers struct {
 	Primary string `json:"primary,omitempty"`
 	// PrimarySilent is true if this server does not hear Primary.
 	PrimarySilent bool `json:"primary-silent,omitempty"`
+	// Members lists fleet.servers, and whether each could take over.
+	Members []RoleServer `json:"members,omitempty"`
 }
 
 // Peer is the sync status of one secondary.

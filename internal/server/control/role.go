@@ -21,6 +21,9 @@ const (
 	CodeFileMissing     = "zone-file-missing"
 	CodeKeysNotCopied   = "keys-not-copied"
 	CodeKeysLeft        = "keys-left"
+
+	CodeMemberDrifted    = "member-drifted"
+	CodeMemberPullFailed = "member-pull-failed" // on another server
 )
 
 // KindPrimary is the Incident.Kind for a primary that is missing, lost or waiting.
@@ -93,7 +96,12 @@ type RoleServer struct {
 	Heard   bool   `json:"heard"`
 	// Keys is "all" if the server is known to have every signing key, "some" if it lacks one, "none" if it
 	// gets none, and "unknown" if it is not heard. It is empty if no zone is signed.
-	Keys string `json:"keys"`
+	Keys    string `json:"keys"`
+	Release string `json:"release"`
+	Standby
+	// Ready says whether it could take over now: yes, no, unknown, or primary. Why explains no and unknown.
+	Ready string `json:"ready"`
+	Why   string `json:"why,omitempty"`
 }
 
 // Values of RoleServer.Keys.
@@ -129,6 +137,8 @@ type Promotion struct {
 	Keyless  []string `json:"keyless"`
 	// FormerKeyless is true if Former lacks signing keys, so that its commands are missing from signed zones.
 	FormerKeyless bool `json:"former-keyless,omitempty"`
+	// Config is set for a switchover or takeover.
+	Config ConfigChange `json:"config,omitzero"`
 	// Held lists the files that are not loaded, and Fileless the zones that stay without a file.
 	Held     []HeldFile `json:"held"`
 	Fileless []string   `json:"fileless"`

@@ -421,7 +421,7 @@ func TestOldPacketsAreDropped(t *testing.T) {
 
 func TestSharedValuesArePagedAndExpire(t *testing.T) {
 	simulate(t, func(t *testing.T, n *network) {
-		ns, values := n.fleet("ab"), map[string][]byte{"too long": make([]byte, maxSharedSize)}
+		ns, values := n.fleet("ab"), map[string][]byte{"too long": make([]byte, MaxSharedSize)}
 		for i := range 500 {
 			values[fmt.Sprint(i)] = bytes.Repeat([]byte{byte(i)}, i)
 		}

@@ -9,7 +9,7 @@ import (
 const (
 	sharedFor     = 30 * time.Second
 	maxSharedKeys = 8192 // per server
-	maxSharedSize = 800  // bytes of a key and its value
+	MaxSharedSize = 800  // bytes of a key and its value
 )
 
 type sharedKey struct{ topic, key string }
@@ -28,7 +28,7 @@ func (f *Fleet) Share(topic string, values map[string][]byte) {
 		room := 0
 		for _, key := range slices.Sorted(maps.Keys(values)) {
 			size := len(key) + len(values[key])
-			if size > maxSharedSize {
+			if size > MaxSharedSize {
 				continue
 			}
 			if size += 8; size > room { // 8 bytes for two tags and lengths

@@ -1,0 +1,53 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	"geodns/internal/base/plain"
+	"geodns/internal/server/control"
+)
+
+// membersText prints which of fleet.servers could take over.
+func membersText(w *page, members []control.RoleServer) {
+	if len(members) == 0 {
+		return
+	}
+	w.columns(func() {
+		w.printf("SERVER\tRELEASE\tCONFIGURATION\tCHECKOUT\tCOMMIT\tKEYS\tREADY TO TAKE OVER\n")
+		for i := range members {
+			s := &members[i]
+			config, commit, ready := string(s.Config), cmp.Or(plain.Clip(s.Commit, 8, ""), "-"), w.paint(green, s.Ready)
+			if s.Unreloaded {
+				config = "not reloaded"
+			}
+			if s.PullFailure != "" {
+				commit += " (pull fails)"
+			}
+			if s.Why != "" {
+				ready = w.paint(yellow, s.Ready+": "+s.Why)
+			}
+			w.printf("%s\t%s\t%s\t%s\t%s\t%s\t%s\n",
+				s.Name, cmp.Or(s.Release, "unknown"), config, cmp.Or(s.Checkout, "-"), commit, cmp.Or(s.Keys, "-"), ready)
+		}
+	})
+	w.printf("\n")
+}
+
+// configChangeText says which settings change with the primary.
+func configChangeText(w *page, c *control.ConfigChange, former string) {
+	switch c.Match {
+	case control.MatchUnknown:
+		w.remark(yellow, "the configuration of "+former+" is unknown; check that this server has the same tokens, keys and grants")
+	case control.MatchDiffers:
+		w.remark(yellow, fmt.Sprintf("the configuration in force here differs from that of %s in %s; "+
+			"if this one is older, update geodns.yaml and the key files, and run geodns reload", former, strings.Join(c.Differing, ", ")))
+	}
+	if len(c.Revived) > 0 {
+		w.remark(red, fmt.Sprintf("this server accepts what %s had revoked or never had: %s", former, plain.List(c.Revived, plain.MaxListed)))
+	}
+	if c.Unreloaded {
+		w.remark(yellow, "the configuration file here was changed but not reloaded; run geodns reload")
+	}
+}

@@ -1,0 +1,95 @@
+package standby
+
+import (
+	"bytes"
+	"encoding/binary"
+	"maps"
+	"os"
+	"slices"
+	"time"
+
+	"geodns/internal/config"
+	"geodns/internal/dns/lineage"
+	"geodns/internal/server/control"
+)
+
+// maxCredentials keeps a reference within the size of a shared value.
+const maxCredentials = 48
+
+// File is the configuration file.
+type File struct {
+	Path string
+	// Load returns what a reload would put in force.
+	Load func() (*config.Config, error)
+}
+
+// reference is the fingerprint of a primary's configuration. Different releases exchange it as JSON.
+type reference struct {
+	lineage.Role
+	At       int64             `json:"at"`  // in milliseconds, by the primary's clock
+	Key      string            `json:"key"` // the name of the key of the hashes
+	Sections map[string]uint32 `json:"sections"`
+	// Credentials has four bytes for each token and TSIG key. It is nil if there are too many.
+	Credentials []byte `json:"credentials"`
+}
+
+// localConfig is what is known of this server's configuration.
+type localConfig struct {
+	inForce    *config.Config
+	prints     map[string]config.Fingerprint
+	file       os.FileInfo
+	unreloaded bool
+}
+
+// update reads the file again if it has changed, or if the configuration in force has.
+func (l *localConfig) update(cfg *config.Config, f File) {
+	if cfg != l.inForce {
+		*l = localConfig{inForce: cfg, prints: cfg.Fingerprints()}
+	}
+	was := l.file
+	l.file, _ = os.Stat(f.Path) // without the file, Load fails too
+	if now := l.file; now != nil &&
+		(!now.Mode().IsRegular() || os.SameFile(was, now) && was.ModTime().Equal(now.ModTime()) && was.Size() == now.Size()) {
+		return
+	}
+	onDisk, err := f.Load()
+	key := cfg.Fleet.MemberKeys[0]
+	l.unreloaded = err != nil || !maps.Equal(onDisk.Fingerprints()[key].Sections, l.prints[key].Sections)
+}
+
+// reference returns what this server shares as the primary.
+func (l *localConfig) reference(as lineage.Role) reference {
+	key := l.inForce.Fleet.MemberKeys[0]
+	own := l.prints[key]
+	r := reference{Role: as, At: time.Now().UnixMilli(), Key: key, Sections: own.Sections}
+	if len(own.Credentials) <= maxCredentials {
+		r.Credentials = []byte{}
+		for _, hash := range own.Credentials {
+			r.Credentials = binary.BigEndian.AppendUint32(r.Credentials, hash)
+		}
+	}
+	return r
+}
+
+// compare skips the sections that only one of two releases knows.
+func (l *localConfig) compare(r reference) control.ConfigChange {
+	c := control.ConfigChange{Match: control.MatchUnknown, Unreloaded: l.unreloaded}
+	own, ok := l.prints[r.Key]
+	if !ok {
+		return c
+	}
+	c.Match = control.MatchSame
+	for name, hash := range own.Sections {
+		if theirs, ok := r.Sections[name]; ok && theirs != hash {
+			c.Match, c.Differing = control.MatchDiffers, append(c.Differing, name)
+		}
+	}
+	for name, hash := range own.Credentials {
+		if r.Credentials != nil && !bytes.Contains(r.Credentials, binary.BigEndian.AppendUint32(nil, hash)) {
+			c.Revived = append(c.Revived, name)
+		}
+	}
+	slices.Sort(c.Differing)
+	slices.Sort(c.Revived)
+	return c
+}

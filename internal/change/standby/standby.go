@@ -1,0 +1,146 @@
+// Package standby finds out which member of fleet.servers could take over now. The primary shares a fingerprint of
+// its configuration, and each member compares itself with that and shares the result. Members also pass the
+// fingerprint on, so that one that starts after the loss of the primary still gets it. Nothing is stored.
+package standby
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"geodns/internal/base/due"
+	"geodns/internal/base/plain"
+	"geodns/internal/change/gitdir"
+	"geodns/internal/change/role"
+	"geodns/internal/config"
+	"geodns/internal/dns/lineage"
+	"geodns/internal/server/control"
+	"geodns/internal/steer/fleet"
+)
+
+const (
+	topic        = "standby"
+	keyReport    = "report"
+	keyReference = "reference"
+)
+
+// Options holds what a Tracker reads.
+type Options struct {
+	Settings interface {
+		Config() *config.Config
+		Role() role.State
+	}
+	Fleet interface {
+		Share(topic string, values map[string][]byte)
+		Shared(topic string) map[string][]fleet.Shared
+		Status() fleet.Status
+	}
+	File File
+	// Checkout returns the result of the last comparison of the zone files.
+	Checkout func() control.Match
+}
+
+// Tracker compares this server with the primary, and collects the other members' results.
+type Tracker struct {
+	o Options
+
+	mu       sync.Mutex
+	local    localConfig
+	primary  reference // of the last primary other than this server
+	drifting time.Time // since when this server has differed, or zero
+
+	own atomic.Pointer[control.Standby] // the last report, so that the status never waits for a file
+}
+
+// New returns a Tracker that reports nothing until it runs.
+func New(o Options) *Tracker { return &Tracker{o: o} }
+
+// Run reports to the other members until ctx is done.
+func (t *Tracker) Run(ctx context.Context) {
+	for pause := time.Duration(0); due.Sleep(ctx, pause); pause = time.Second {
+		t.Refresh()
+	}
+}
+
+// Refresh compares and reports at once.
+func (t *Tracker) Refresh() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	cfg, current := t.o.Settings.Config(), t.o.Settings.Role().Role
+	change, git := t.compare(current), gitdir.Read(cfg.Zones)
+	own, passed := control.Standby{
+		Config: change.Match, Differing: change.Differing, Unreloaded: change.Unreloaded,
+		Checkout: t.o.Checkout(), Commit: git.Commit, PullFailure: git.Failure, PullSince: git.Since,
+	}, t.primary
+	if current.Primary == cfg.Fleet.Self {
+		own.Config, own.Checkout, passed = control.MatchSame, "", t.local.reference(current)
+	}
+	if own.Drift() == nil {
+		t.drifting = time.Time{}
+	} else {
+		t.drifting = cmp.Or(t.drifting, time.Now())
+		own.DriftSeconds = int64(time.Since(t.drifting).Seconds())
+	}
+	t.own.Store(&own)
+	data, _ := json.Marshal(passed) // it has only numbers and strings
+	t.o.Fleet.Share(topic, map[string][]byte{keyReport: encode(own), keyReference: data})
+}
+
+// encode shortens the error of the pull job until a report fits into a shared value.
+func encode(s control.Standby) []byte {
+	for room := fleet.MaxSharedSize; ; room = room * 3 / 4 {
+		s.PullFailure = plain.Clip(s.PullFailure, room, "...")
+		if data, _ := json.Marshal(s); len(keyReport)+len(data) <= fleet.MaxSharedSize || room == 0 {
+			return data
+		}
+	}
+}
+
+// ChangeFrom says what changes if this server replaces a primary, or has just replaced it.
+func (t *Tracker) ChangeFrom(former lineage.Role) control.ConfigChange {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.compare(former)
+}
+
+// compare compares this server with the newest fingerprint of a primary. t.mu is held.
+func (t *Tracker) compare(with lineage.Role) control.ConfigChange {
+	cfg := t.o.Settings.Config()
+	t.local.update(cfg, t.o.File)
+	for _, s := range t.o.Fleet.Shared(topic)[keyReference] {
+		var r reference
+		if json.Unmarshal(s.Value, &r) != nil || r.Role != with || r.Primary == cfg.Fleet.Self {
+			continue
+		}
+		if s.Server == r.Primary && time.Since(s.At) <= role.HeardFor { // even if its clock went back
+			t.primary = r
+			break
+		}
+		if t.primary.Role != with || r.At > t.primary.At {
+			t.primary = r
+		}
+	}
+	if t.primary.Role != with {
+		return t.local.compare(reference{})
+	}
+	return t.local.compare(t.primary)
+}
+
+// Reports returns the last report of this server, and those of the last 30 s from the others, by name.
+// Release 1.0 sends none.
+func (t *Tracker) Reports() map[string]control.Standby {
+	all := map[string]control.Standby{}
+	for _, s := range t.o.Fleet.Shared(topic)[keyReport] {
+		var r control.Standby
+		if json.Unmarshal(s.Value, &r) == nil {
+			all[s.Server] = r
+		}
+	}
+	if own := t.own.Load(); own != nil {
+		all[t.o.Settings.Config().Fleet.Self] = *own
+	}
+	return all
+}

@@ -1,0 +1,235 @@
+package standby
+
+import (
+	"encoding/base64"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"math"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"geodns/internal/change/role"
+	"geodns/internal/config"
+	"geodns/internal/dns/lineage"
+	"geodns/internal/server/control"
+	"geodns/internal/steer/fleet"
+)
+
+// These tests have real files, a fake clock and no sockets. tests/promotion has the same cases with processes.
+
+type testFleet struct {
+	t       *testing.T
+	role    lineage.Role
+	members []*testMember
+}
+
+type testMember struct {
+	*Tracker
+	fleet     *testFleet
+	name, dir string
+	cfg       *config.Config
+	checkout  control.Match
+	sent      map[string][]byte
+	silent    bool
+}
+
+func (m *testMember) Config() *config.Config              { return m.cfg }
+func (m *testMember) Role() role.State                    { return role.State{Writer: lineage.Writer{Role: m.fleet.role}} }
+func (m *testMember) Status() fleet.Status                { return fleet.Status{} }
+func (m *testMember) Share(_ string, v map[string][]byte) { m.sent = v }
+
+func (m *testMember) Shared(string) map[string][]fleet.Shared {
+	all := map[string][]fleet.Shared{}
+	for _, other := range m.fleet.members {
+		for key, value := range other.sent {
+			if other != m && !other.silent {
+				all[key] = append(all[key], fleet.Shared{Server: other.name, Value: value, At: time.Now()})
+			}
+		}
+	}
+	return all
+}
+
+func (f *testFleet) must(err error) {
+	f.t.Helper()
+	if err != nil {
+		f.t.Fatal(err)
+	}
+}
+
+func (m *testMember) write(name, text string) {
+	m.fleet.must(os.WriteFile(filepath.Join(m.dir, name), []byte(text), 0o600))
+}
+
+func (m *testMember) load() (*config.Config, error) {
+	cfg, err := config.Load(filepath.Join(m.dir, "geodns.yaml"))
+	if err != nil {
+		return nil, err
+	}
+	return cfg, cfg.Join(m.name)
+}
+
+// reload writes a file, and puts the configuration in force.
+func (m *testMember) reload(name, text string) {
+	m.write(name, text)
+	var err error
+	m.cfg, err = m.load()
+	m.fleet.must(err)
+}
+
+func (m *testMember) start() {
+	m.Tracker = New(Options{
+		Settings: m, Fleet: m, File: File{filepath.Join(m.dir, "geodns.yaml"), m.load}, Checkout: func() control.Match { return m.checkout },
+	})
+}
+
+func fleetKey(n int) string {
+	return base64.StdEncoding.EncodeToString(fmt.Appendf(nil, "%032d", n)) + "\n"
+}
+
+// withTokens returns a configuration with the tokens t1 to tN.
+func withTokens(n int) string {
+	text := "zones: .\nfleet:\n  key-file: fleet.key\n  servers:\n"
+	for i := range 3 {
+		text += fmt.Sprintf("    - {name: ns%d, address: 127.0.0.%[1]d, site: s%[1]d}\n", i+1)
+	}
+	text += "api:\n  listen: [\"127.0.0.1:8443\"]\n  tokens: {"
+	for i := range n {
+		text += fmt.Sprintf(`t%d: {sha256: "%064[1]d", status: true}, `, i+1)
+	}
+	return text + "}\n"
+}
+
+func newFleet(t *testing.T) (f *testFleet, ns1, ns2, ns3 *testMember) {
+	f = &testFleet{t: t, role: lineage.Role{Term: 1, Primary: "ns1"}}
+	for i := range 3 {
+		m := &testMember{fleet: f, name: fmt.Sprint("ns", i+1), dir: t.TempDir(), checkout: control.MatchSame}
+		m.write("fleet.key", fleetKey(1))
+		m.reload("geodns.yaml", withTokens(2))
+		m.start()
+		f.members = append(f.members, m)
+	}
+	return f, f.members[0], f.members[1], f.members[2]
+}
+
+// view lets the members report, and returns what ns3 then knows.
+func (f *testFleet) view() *control.Role {
+	r := &control.Role{Self: "ns3", Primary: f.role.Primary, Term: f.role.Term}
+	for _, m := range f.members {
+		if !m.silent {
+			m.Refresh()
+		}
+		r.Servers = append(r.Servers, control.RoleServer{Name: m.name, Heard: true})
+	}
+	f.members[2].Describe(r)
+	return r
+}
+
+// expect checks the verdict on ns2.
+func (f *testFleet) expect(after, ready, why string) {
+	f.t.Helper()
+	if got := f.view().Servers[1]; got.Ready != ready || !strings.HasSuffix(got.Why, why) {
+		f.t.Errorf("after %s, ns2 is %+v; want %s: %s", after, got, ready, why)
+	}
+}
+
+func TestVerdicts(t *testing.T) {
+	f, ns1, ns2, _ := newFleet(t)
+	ns1.silent = true
+	f.expect("no report from the primary", "unknown", "the primary's configuration")
+	ns1.silent, ns2.silent = false, true
+	f.expect("no report from ns2", "unknown", "(release 1.0 sends none)")
+	ns2.silent = false
+	f.expect("all reports", "yes", "")
+	ns2.write("geodns.yaml", "{")
+	f.expect("a broken file", "no", "not reloaded")
+	ns2.write("geodns.yaml", withTokens(2)+"# a comment\n")
+	f.expect("a new comment", "yes", "")
+	f.must(os.Remove(filepath.Join(ns2.dir, "geodns.yaml")))
+	f.expect("a deleted file", "no", "not reloaded")
+	ns2.write("geodns.yaml", withTokens(2))
+	ns1.reload("fleet.key", fleetKey(2)+fleetKey(1))
+	ns2.reload("fleet.key", fleetKey(1)+fleetKey(2))
+	f.expect("half a rotation", "no", "differs in fleet")
+	f.role, ns1.silent = lineage.Role{Term: 3, Primary: "ns1"}, true
+	f.expect("a term without a report", "unknown", "the primary's configuration")
+}
+
+func TestWarnsAfterTenMinutes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f, ns1, ns2, _ := newFleet(t)
+		warns := func(after, want string) {
+			t.Helper()
+			if got := Problems(f.view()); !strings.Contains(fmt.Sprint(got), want) || want == "" && got != nil {
+				t.Errorf("after %s, the warnings are %q; want %q", after, got, want)
+			}
+		}
+		ns2.reload("geodns.yaml", withTokens(1)+"shrink-limit: 10%\n")
+		warns("the change", "")
+		time.Sleep(10*time.Minute - time.Second)
+		warns("9m59s", "")
+		time.Sleep(time.Second)
+		warns("10m", "ns2 has been out of step for 10m0s: its configuration differs in api, shrink-limit; give ns2 and ns1 the same")
+		ns1.write("geodns.yaml", withTokens(1))
+		warns("an edit on the primary", "run geodns reload on ns1")
+		ns1.write("geodns.yaml", withTokens(2))
+		ns2.write("geodns.yaml", withTokens(2))
+		warns("an edit on ns2", "run geodns reload on ns2")
+		ns2.reload("geodns.yaml", withTokens(2))
+		warns("the reload", "")
+		ns2.checkout = control.MatchDiffers
+		warns("a new difference", "")
+		time.Sleep(10 * time.Minute)
+		warns("10m of a stale checkout", "run geodns pull")
+	})
+}
+
+func TestRevocationOutlivesThePrimary(t *testing.T) {
+	for left, want := range map[int][]string{0: {"the token t1", "the token t2"}, 1: {"the token t2"}, maxCredentials + 1: nil} {
+		synctest.Test(t, func(t *testing.T) {
+			f, ns1, ns2, ns3 := newFleet(t)
+			f.view()
+			time.Sleep(time.Minute)
+			ns2.silent = true // it keeps the older fingerprint
+			ns1.reload("geodns.yaml", withTokens(left))
+			f.view()
+			ns1.silent, ns2.silent = true, false
+			for _, m := range []*testMember{ns3, ns2} {
+				if got := m.ChangeFrom(f.role); !slices.Equal(got.Differing, []string{"api"}) || !slices.Equal(got.Revived, want) {
+					t.Errorf("the lost primary had %d tokens: %s finds %+v; want api and %q", left, m.name, got, want)
+				}
+			}
+		})
+	}
+}
+
+// The fleet drops a larger value without an error.
+func TestLargestValuesFit(t *testing.T) {
+	f, ns1, _, _ := newFleet(t)
+	ns1.reload("geodns.yaml", withTokens(maxCredentials))
+	f.view()
+	r := ns1.local.reference(lineage.Role{Term: math.MaxUint64, Primary: strings.Repeat("n", 128)})
+	for name := range r.Sections {
+		r.Sections[name] = math.MaxUint32
+	}
+	ref, err := json.Marshal(r)
+	f.must(err)
+	report := encode(control.Standby{
+		Config: control.MatchDiffers, Differing: slices.Collect(maps.Keys(r.Sections)), Checkout: control.MatchDiffers,
+		Commit: strings.Repeat("a", 64), DriftSeconds: math.MaxInt64, PullFailure: "the cause" + strings.Repeat("<", 2000), PullSince: time.Now(),
+	})
+	for key, value := range map[string][]byte{keyReference: ref, keyReport: report} {
+		if size := len(key) + len(value); size > fleet.MaxSharedSize {
+			t.Errorf("the %s has %d bytes; want at most %d", key, size, fleet.MaxSharedSize)
+		}
+	}
+	if !strings.Contains(string(report), "the cause") {
+		t.Errorf("the report lacks the beginning of the error: %s", report)
+	}
+}

@@ -1,0 +1,94 @@
+package standby
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"geodns/internal/base/plain"
+	"geodns/internal/server/control"
+)
+
+// warnAfter leaves time for a change to reach all servers.
+const warnAfter = 10 * time.Minute
+
+// Describe adds to each server of r whether it could take over.
+func (t *Tracker) Describe(r *control.Role) {
+	reports, releases := t.Reports(), map[string]string{}
+	for _, s := range t.o.Fleet.Status().Servers {
+		releases[s.Name] = plain.Text(s.Release)
+	}
+	for i := range r.Servers {
+		s := &r.Servers[i]
+		report, reported := reports[s.Name]
+		if !reported || !s.Heard {
+			report = control.Standby{Config: control.MatchUnknown, Checkout: control.MatchUnknown}
+		}
+		s.Release, s.Standby = releases[s.Name], report
+		s.Ready, s.Why = verdict(s, r, reported)
+	}
+}
+
+func verdict(s *control.RoleServer, r *control.Role, reported bool) (ready, why string) {
+	faults := s.Drift()
+	if s.Keys == control.KeysNone || s.Keys == control.KeysSome {
+		faults = append(faults, "it lacks signing keys")
+	}
+	switch {
+	case !s.Heard:
+		return control.ReadyUnknown, "it is not heard"
+	case s.Name == r.Primary:
+		return control.ReadyPrimary, ""
+	case faults != nil:
+		return control.ReadyNo, strings.Join(faults, "; ")
+	case !reported:
+		return control.ReadyUnknown, "it has sent no report (release 1.0 sends none)"
+	case r.Term == 0:
+		return control.ReadyUnknown, "there is no primary to compare it with"
+	case s.Config != control.MatchSame:
+		return control.ReadyUnknown, "it has no report of the primary's configuration"
+	case s.Checkout != control.MatchSame || s.Keys == control.KeysUnknown:
+		return control.ReadyUnknown, "it is still waiting for zones"
+	}
+	return control.ReadyYes, ""
+}
+
+// Problems lists the members that have differed for long, and the others whose pull job fails. r has passed Describe.
+func Problems(r *control.Role) (list []plain.Problem) {
+	for i := range r.Servers {
+		s := &r.Servers[i]
+		if drift := time.Duration(s.DriftSeconds) * time.Second; drift >= warnAfter {
+			list = append(list, plain.Problem{
+				Code: control.CodeMemberDrifted, Remedy: remedy(s, r),
+				Text: fmt.Sprintf("%s has been out of step for %s: %s", s.Name, plain.Age(drift), strings.Join(s.Drift(), "; ")),
+			})
+		}
+		if s.PullFailure != "" && s.Name != r.Self {
+			list = append(list, plain.Problem{
+				Code: control.CodeMemberPullFailed, Remedy: "see geodns status there",
+				Text: fmt.Sprintf("geodns pull has been failing on %s for %s: %s", s.Name, plain.Age(time.Since(s.PullSince)), s.PullFailure),
+			})
+		}
+	}
+	return list
+}
+
+// remedy does not assume that the primary is right: it may be the one that missed a change.
+func remedy(s *control.RoleServer, r *control.Role) string {
+	var steps []string
+	both := s.Name + " and " + r.Primary
+	switch {
+	case s.Unreloaded:
+		steps = append(steps, "run geodns reload on "+s.Name)
+	case s.Config != control.MatchDiffers:
+	case slices.ContainsFunc(r.Servers, func(x control.RoleServer) bool { return x.Name == r.Primary && x.Unreloaded }):
+		steps = append(steps, "run geodns reload on "+r.Primary)
+	default:
+		steps = append(steps, "give "+both+" the same geodns.yaml and key files, and run geodns reload on both")
+	}
+	if s.Checkout == control.MatchDiffers {
+		steps = append(steps, "give "+both+" the same zone files (with git, run geodns pull on both)")
+	}
+	return strings.Join(steps, "; ")
+}
