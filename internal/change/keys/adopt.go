@@ -118,8 +118,38 @@ func (s *state) contradictedBy(z *zone.Zone) bool {
 // unneeded lists keys that no DS names.
 func (s state) adopt(pairs []*pair, before *zone.Zone, unneeded []public, now time.Time) (state, error) {
 	published, all := keysOf(before), usable(pairs, now)
-	var entry, data []public
-	var unpublished []key
+	entry, data, unpublished := classify(all, before, now)
+	if err := checkEntryKeys(s.Zone, entry, before, unneeded); err != nil {
+		return s, err
+	}
+	if before == nil {
+		published = publishedByTiming(pairs, entry[0].Algorithm, now)
+	} else if len(entry) == 2 {
+		entry = rollOrder(entry[0], entry[1], all[0].public, before)
+	}
+	roles := assignRoles(entry, data, published)
+	if err := checkRoles(roles, entry[0].Algorithm, entry[len(entry)-1].Algorithm); err != nil {
+		return s, err
+	}
+	for i, k := range roles {
+		roles[i].Offered = before != nil && k.signsKeys() && requested(before, k.public)
+	}
+	if len(entry) == 1 {
+		roles = append(roles, unpublished...)
+	}
+	adopted := s.replaceKeys(roles)
+	if before != nil {
+		adopted.TTL = max(adopted.TTL, greatestTTL(before))
+	}
+	for _, p := range all {
+		adopted.TTL = max(adopted.TTL, p.ttl)
+	}
+	return adopted.enter(control.KeysStandby, now, nil), nil
+}
+
+// classify returns the key-signing keys, at most one ZSK, and at most one key that signs unpublished.
+func classify(all []*pair, before *zone.Zone, now time.Time) (entry, data []public, unpublished []key) {
+	published := keysOf(before)
 	for _, p := range all {
 		switch {
 		case before != nil && !slices.Contains(published, p.public):
@@ -138,30 +168,51 @@ func (s state) adopt(pairs []*pair, before *zone.Zone, unneeded []public, now ti
 			data = []public{p.public}
 		}
 	}
+	return entry, data, unpublished
+}
+
+// checkEntryKeys returns an error if a key-signing key is missing, or there are too many.
+func checkEntryKeys(name string, entry []public, before *zone.Zone, unneeded []public) error {
 	// The parent's DS may name any key-signing key that signs.
-	missing := slices.DeleteFunc(slices.Clone(published), func(p public) bool {
+	missing := slices.DeleteFunc(keysOf(before), func(p public) bool {
 		inUse := requested(before, p) || p.entry() && p.Flags&dns.REVOKE == 0 && (signedBy(before, wire.TypeDNSKEY, p) || !before.Signed())
 		return !inUse || slices.Contains(entry, p) || slices.Contains(unneeded, p)
 	})
 	switch {
 	case len(missing) > 0:
-		return s, missingKeys(s.Zone, missing)
+		return missingKeys(name, missing)
 	case len(entry) == 0 && before != nil:
-		return s, missingKeys(s.Zone, published)
+		return missingKeys(name, keysOf(before))
 	case len(entry) == 0:
-		return s, errors.New("none of the files holds an active key-signing key (flags 257); include the key that the parent's DS names")
+		return errors.New("none of the files holds an active key-signing key (flags 257); include the key that the parent's DS names")
 	case len(entry) > 2:
-		return s, fmt.Errorf("there are more than two key-signing keys (%s); leave out those that are not in use", tagsText(entry))
+		return fmt.Errorf("there are more than two key-signing keys (%s); leave out those that are not in use", tagsText(entry))
 	}
-	if len(entry) == 2 && before != nil {
-		signs := func(t wire.Type, i int) bool { return signedBy(before, t, entry[i]) }
-		if signs(wire.TypeSOA, 1) && !signs(wire.TypeSOA, 0) {
-			entry[0], entry[1] = entry[1], entry[0]
-		}
-		if signs(wire.TypeSOA, 0) && !signs(wire.TypeDNSKEY, 1) && !requested(before, entry[1]) && entry[1] == all[0].public {
-			entry = entry[:1] // the older key has been rolled out
+	return nil
+}
+
+// rollOrder returns the current one of two key-signing keys, and then the other unless it has been rolled out.
+func rollOrder(a, b, oldest public, z *zone.Zone) []public {
+	if signedBy(z, wire.TypeSOA, b) && !signedBy(z, wire.TypeSOA, a) {
+		a, b = b, a
+	}
+	if signedBy(z, wire.TypeSOA, a) && !signedBy(z, wire.TypeDNSKEY, b) && !requested(z, b) && b == oldest {
+		return []public{a}
+	}
+	return []public{a, b}
+}
+
+// publishedByTiming includes an inactive key until it is deleted, since caches hold its signatures.
+func publishedByTiming(pairs []*pair, algorithm uint8, now time.Time) (list []public) {
+	for _, p := range pairs {
+		if !p.ended(now) || !p.past("delete", now) && p.Flags&dns.REVOKE == 0 && p.Algorithm == algorithm {
+			list = append(list, p.public)
 		}
 	}
+	return list
+}
+
+func assignRoles(entry, data, published []public) []key {
 	roles := []key{{public: entry[0], Role: csk}}
 	if len(data) > 0 {
 		roles = []key{{public: entry[0], Role: ksk}, {public: data[0], Role: zsk}}
@@ -169,34 +220,31 @@ func (s state) adopt(pairs []*pair, before *zone.Zone, unneeded []public, now ti
 	if len(entry) == 2 {
 		roles = append(roles, key{public: entry[1], Role: next})
 	}
-	if before == nil {
-		for _, p := range pairs {
-			// An inactive key stays published until it is deleted, since caches hold its signatures.
-			if !p.ended(now) || !p.past("delete", now) && p.Flags&dns.REVOKE == 0 && p.Algorithm == entry[0].Algorithm {
-				published = append(published, p.public)
-			}
-		}
-	}
 	for _, p := range published {
 		if !slices.ContainsFunc(roles, func(k key) bool { return k.public == p }) {
 			roles = append(roles, key{public: p, Role: old})
 		}
 	}
-	for i := range roles {
-		k := &roles[i]
+	return roles
+}
+
+// checkRoles returns an error if keys cannot be published together. from and to differ in an algorithm roll-over.
+func checkRoles(roles []key, from, to uint8) error {
+	for i, k := range roles {
 		// RFC 4035 2.2: every algorithm in the DNSKEY set must sign everything.
-		if k.Algorithm != entry[0].Algorithm && (k.Role == zsk || k.Algorithm != entry[len(entry)-1].Algorithm) {
-			return s, twoAlgorithms(entry[0].Algorithm, k.Algorithm)
+		if k.Algorithm != from && (k.Role == zsk || k.Algorithm != to) {
+			return twoAlgorithms(from, k.Algorithm)
 		}
 		if slices.ContainsFunc(roles[:i], func(other key) bool { return other.tag() == k.tag() }) {
-			return s, sameTag(k.tag())
+			return sameTag(k.tag())
 		}
-		k.Offered = before != nil && k.signsKeys() && requested(before, k.public)
 	}
-	if len(entry) == 1 {
-		roles = append(roles, unpublished...)
-	}
-	adopted := state{Zone: s.Zone, Exposed: true}
+	return nil
+}
+
+// replaceKeys returns a new state with the given keys, and with what must be remembered of s.
+func (s *state) replaceKeys(roles []key) state {
+	adopted := state{Zone: s.Zone, Exposed: true, TTL: s.TTL}
 	for _, k := range s.Keys {
 		// Keys that were in doubt may be in the stored version, which must not be taken for another signer's.
 		if (!k.inUse() || s.Doubt != "") && !slices.ContainsFunc(roles, func(r key) bool { return r.public == k.public }) {
@@ -207,14 +255,7 @@ func (s state) adopt(pairs []*pair, before *zone.Zone, unneeded []public, now ti
 	if s.Doubt == contradicted {
 		adopted.Doubt = contradicted
 	}
-	adopted.TTL = s.TTL
-	if before != nil {
-		adopted.TTL = max(adopted.TTL, greatestTTL(before))
-	}
-	for _, p := range all {
-		adopted.TTL = max(adopted.TTL, p.ttl)
-	}
-	return adopted.enter(control.KeysStandby, now, nil), nil
+	return adopted
 }
 
 func twoAlgorithms(a, b uint8) error {
