@@ -23,10 +23,10 @@ func (k *Keeper) find(text string) (*entry, error) {
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if k.zones[name] == nil && k.World.Load().Zones.Get(apexOf(name)) == nil {
+	if k.zones.byName[name] == nil && k.World.Load().Zones.Get(apexOf(name)) == nil {
 		return nil, &control.NotServedError{Zone: name}
 	}
-	return k.entry(name), nil
+	return k.zones.entry(name), nil
 }
 
 // Signing checks a zone's name servers and parent, and returns its status.
@@ -224,7 +224,7 @@ func (k *Keeper) Export(name string) (files []control.KeyFile, err error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	for _, one := range e.state.with(key.signs) {
-		p, err := k.load(e, one.public)
+		p, err := e.load(k.files.dir, one.public)
 		if err != nil {
 			return nil, err
 		}

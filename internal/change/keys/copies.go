@@ -45,14 +45,6 @@ func signersOf(z *zone.Zone) []public {
 	return slices.DeleteFunc(keysOf(z), func(p public) bool { return !signedBy(z, wire.TypeDNSKEY, p) && !signedBy(z, wire.TypeSOA, p) })
 }
 
-// hasFile reports whether a key's file was there at the last listing. The caller holds the lock.
-func (k *Keeper) hasFile(name string, p public) bool {
-	if time.Since(k.listed) > relistAfter {
-		k.list()
-	}
-	return slices.Contains(k.files[filePrefix(name)], p.fileName(name)+".private")
-}
-
 // HasKeysOf reports whether this server could sign the next version of z, if that needs keys.
 func (k *Keeper) HasKeysOf(z *zone.Zone) bool {
 	if !NeedsKeys(z) {
@@ -62,21 +54,21 @@ func (k *Keeper) HasKeysOf(z *zone.Zone) bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return !slices.ContainsFunc(needed, func(p public) bool {
-		e := k.zones[name]
-		return (e == nil || e.private[p] == nil) && !k.hasFile(name, p)
+		e := k.zones.byName[name]
+		return (e == nil || e.private[p] == nil) && !k.files.has(name, p)
 	})
 }
 
 // held returns the keys of a zone that can be copied: on the primary those that its state signs with, and
 // elsewhere those in use whose files are here. The caller holds the lock.
 func (k *Keeper) held(name string, z *zone.Zone) []public {
-	if e := k.zones[name]; e != nil && e.state.active() && !k.Settings.Secondary(apexOf(name)) {
+	if e := k.zones.byName[name]; e != nil && e.state.active() && !k.Settings.Secondary(apexOf(name)) {
 		return publics(e.state.with(key.signs))
 	}
 	if z == nil || !NeedsKeys(z) {
 		return nil
 	}
-	return slices.DeleteFunc(keysOf(z), func(p public) bool { return !k.hasFile(name, p) })
+	return slices.DeleteFunc(keysOf(z), func(p public) bool { return !k.files.has(name, p) })
 }
 
 func tagsOf(list []public) string {
@@ -111,12 +103,12 @@ func (k *Keeper) CopyOf(name string) (Copy, error) {
 	c := Copy{Zone: name, Tags: tagsOf(list)}
 	for _, p := range list {
 		var found *pair
-		if e := k.zones[name]; e != nil {
+		if e := k.zones.byName[name]; e != nil {
 			found = e.private[p]
 		}
 		if found == nil {
 			var err error
-			if found, err = k.dir.readKey(name, p); err != nil {
+			if found, err = k.files.dir.readKey(name, p); err != nil {
 				return c, err
 			}
 		}
@@ -132,15 +124,15 @@ func (k *Keeper) StoreCopies(copies []Copy, fromPrimary bool) error {
 		return errors.New("the server is being upgraded")
 	}
 	added := false
-	err := os.MkdirAll(string(k.dir), 0o700)
+	err := os.MkdirAll(string(k.files.dir), 0o700)
 	k.mu.Lock()
-	k.list()
+	k.files.list()
 	for i := 0; i < len(copies) && err == nil; i++ {
 		var n int
-		n, err = k.storeCopy(&copies[i], fromPrimary)
+		n, err = k.files.storeCopy(&copies[i], keysOf(k.Publisher.Serving(apexOf(copies[i].Zone))), fromPrimary)
 		added = added || n > 0
 	}
-	k.list()
+	k.files.list()
 	k.mu.Unlock()
 	if added && !fromPrimary {
 		k.Reconfigure()
@@ -148,13 +140,12 @@ func (k *Keeper) StoreCopies(copies []Copy, fromPrimary bool) error {
 	return err
 }
 
-// storeCopy returns the number of keys that are new. The caller holds the lock.
-func (k *Keeper) storeCopy(c *Copy, fromPrimary bool) (added int, err error) {
+// storeCopy returns the number of keys that are new.
+func (f *Files) storeCopy(c *Copy, published []public, fromPrimary bool) (added int, err error) {
 	pairs, err := parsePairs(c.Files)
 	if err != nil {
 		return 0, err
 	}
-	published := keysOf(k.Publisher.Serving(apexOf(c.Zone)))
 	inUse := map[string]bool{}
 	for _, p := range published {
 		inUse[p.fileName(c.Zone)] = true
@@ -164,19 +155,19 @@ func (k *Keeper) storeCopy(c *Copy, fromPrimary bool) (added int, err error) {
 			continue
 		}
 		inUse[p.fileName(c.Zone)] = true
-		if _, err := k.dir.readKey(c.Zone, p.public); err == nil {
+		if _, err := f.dir.readKey(c.Zone, p.public); err == nil {
 			continue
 		}
-		for _, f := range p.files() {
-			if err := atomicfile.Secret(k.dir.path(f.Name), atomicfile.Bytes([]byte(f.Text))); err != nil {
+		for _, file := range p.files() {
+			if err := atomicfile.Secret(f.dir.path(file.Name), atomicfile.Bytes([]byte(file.Text))); err != nil {
 				return added, err
 			}
 		}
 		added++
 	}
-	for _, file := range k.files[filePrefix(c.Zone)] {
-		if name, isKey := control.KeyName(file); isKey && fromPrimary && !inUse[name] && os.MkdirAll(k.dir.path("retired"), 0o700) == nil {
-			_ = os.Rename(k.dir.path(file), k.dir.path("retired", file)) // a failure only leaves it where it is
+	for _, file := range f.names[filePrefix(c.Zone)] {
+		if name, isKey := control.KeyName(file); isKey && fromPrimary && !inUse[name] && os.MkdirAll(f.dir.path("retired"), 0o700) == nil {
+			_ = os.Rename(f.dir.path(file), f.dir.path("retired", file)) // a failure only leaves it where it is
 		}
 	}
 	return added, nil
@@ -187,29 +178,28 @@ func (k *Keeper) storeCopy(c *Copy, fromPrimary bool) (added int, err error) {
 func (k *Keeper) ForgetStates() {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	for name, e := range k.zones {
+	for name, e := range k.zones.byName {
 		if !e.state.active() || !k.Settings.FromMembers(apexOf(name)) {
 			continue
 		}
-		_ = os.Remove(k.dir.path(filePrefix(name) + stateSuffix)) // the gate would find such a state outdated
+		_ = os.Remove(k.files.dir.path(filePrefix(name) + stateSuffix)) // the gate would find such a state outdated
 		k.resetGate(e)
 		e.state, e.value, e.serial, e.seen = state{Zone: name}, nil, nil, observation{}
 		e.refusal, e.unsaved, e.lost, e.uncopied = nil, nil, nil, nil
 		clear(e.private)
 	}
-	k.list()
+	k.files.list()
 }
 
 // uncopied returns a new key that must not be used yet, and the signers that it waits for. With a DS, a key
-// that is lost with the primary could leave the zone unable to be signed. The caller holds the lock.
-func (k *Keeper) uncopied(e *entry) (waiting public, signers []string) {
-	s, z := &e.state, k.Publisher.Serving(apexOf(e.state.Zone))
-	if k.Signers == nil || !s.HasDS || s.Confirmed || z == nil {
+// that is lost with the primary could leave the zone unable to be signed. z is the served version.
+func (s *state) uncopied(z *zone.Zone, others Signers) (waiting public, signers []string) {
+	if others == nil || !s.HasDS || s.Confirmed || z == nil {
 		return waiting, nil
 	}
 	for _, one := range s.with(func(k key) bool { return k.Role == next || k.Role == incoming }) {
 		if !slices.Contains(keysOf(z), one.public) && !signedBy(z, wire.TypeSOA, one.public) {
-			return one.public, k.Signers.Unstored(s.Zone, tagsOf(publics(s.with(key.signs))))
+			return one.public, others.Unstored(s.Zone, tagsOf(publics(s.with(key.signs))))
 		}
 	}
 	return waiting, nil
@@ -220,8 +210,8 @@ func (k *Keeper) CopiesStored(names []string) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	for _, name := range names {
-		if e := k.zones[name]; e != nil && e.uncopied != nil {
-			k.checkSoon(e)
+		if e := k.zones.byName[name]; e != nil && e.uncopied != nil {
+			k.zones.checkSoon(e)
 		}
 	}
 }

@@ -143,13 +143,13 @@ func (ob *observer) localParent(ctx context.Context, z *zone.Zone, name string, 
 	return p
 }
 
-// childRecords returns the DS records to set for the zones below e, and the children whose DS records
+// childRecords returns the DS records to set for a zone's children, and the children whose DS records
 // stay as they are.
-func (k *Keeper) childRecords(e *entry) (list []wire.RR, keep [][]byte) {
-	for _, child := range k.below[e.state.Zone] {
+func childRecords(children []*entry, secondary func(apex []byte) bool) (list []wire.RR, keep [][]byte) {
+	for _, child := range children {
 		s, apex, g := &child.state, apexOf(child.state.Zone), &child.gate
 		switch {
-		case k.Settings.Secondary(apex), s.has(other): // another signer may replace its keys
+		case secondary(apex), s.has(other): // another signer may replace its keys
 		case errors.Is(child.refusal, publish.ErrContradicted) && g.seen != nil && len(g.seen.ds) > 0:
 			// The child's other servers still answer with the keys that these name.
 			for _, ds := range g.seen.ds {
@@ -173,7 +173,7 @@ func (k *Keeper) childRecords(e *entry) (list []wire.RR, keep [][]byte) {
 // releaseChildren leaves the DS of a former signed child to its parent's file, once the child has
 // moved away or has another signer.
 func (k *Keeper) releaseChildren(e *entry) {
-	for _, child := range k.below[e.state.Zone] {
+	for _, child := range k.zones.below[e.state.Zone] {
 		if s := child.state; s.Withdrawn && !s.active() {
 			if served := k.World.Load().Zones.Get(apexOf(s.Zone)); served == nil || served.Zone != nil && dnssec.Presigned(served.Zone) {
 				s.Withdrawn = false
@@ -184,9 +184,9 @@ func (k *Keeper) releaseChildren(e *entry) {
 }
 
 // droppedDS returns a problem if a zone has become a secondary, and lost the DS that was set here.
-func (k *Keeper) droppedDS(s *state) []string {
+func (s *state) droppedDS(w *world.World) []string {
 	apex := apexOf(s.Zone)
-	z, m := enclosing(k.World.Load(), apex)
+	z, m := enclosing(w, apex)
 	if !s.HasDS || !dnssec.Managed(z) || m.Kind != zone.Cut || m.Label != 0 || setAt(z, apex, wire.TypeDS).Records != nil {
 		return nil
 	}

@@ -60,7 +60,7 @@ func (k *Keeper) pass(e *entry, setting config.Signing, last *zone.Zone) error {
 	switch inService := last.Signed() && s.Doubt != contradicted; {
 	case inService && before != nil:
 		k.resetGate(e)
-		next, pairs, err := k.candidate(e, before)
+		next, pairs, err := k.files.candidate(e.state, before)
 		if err == nil {
 			err = k.commit(e, next, pairs...)
 		}
@@ -72,7 +72,7 @@ func (k *Keeper) pass(e *entry, setting config.Signing, last *zone.Zone) error {
 	case inService && s.active() && slices.ContainsFunc(keysOf(last), s.publishes):
 	default:
 		k.observer.held.Edit(last.Apex(), func(z **zone.Zone) { *z = last })
-		k.askSoon(e)
+		k.inquiries.askSoon(e)
 		if g.seen == nil && s.Doubt == contradicted {
 			return contradiction{publish.ErrPending}
 		} else if g.seen == nil {
@@ -83,7 +83,7 @@ func (k *Keeper) pass(e *entry, setting config.Signing, last *zone.Zone) error {
 	}
 	g.open = true
 	k.observer.held.Edit(last.Apex(), func(z **zone.Zone) { *z = nil })
-	k.askSoon(e)
+	k.inquiries.askSoon(e)
 	return nil
 }
 
@@ -102,35 +102,6 @@ func (g *gate) finish() {
 	}
 }
 
-// candidate returns the state in which the zone would be signed with the keys that are here, and those
-// that must be stored for it. before is another signer's version, or nil. The state is not active if the
-// zone has no keys yet.
-func (k *Keeper) candidate(e *entry, before *zone.Zone) (s state, pairs []*pair, err error) {
-	s, now := e.state, time.Now()
-	switch {
-	case before == nil && s.active():
-		return s, nil, nil
-	case before == nil && s.Phase == control.KeysStandby:
-		return s.begin(now), nil, nil
-	case s.has(other):
-		return s, nil,
-			errors.New("the other signer has changed its keys; run geodns dnssec import --other-signer with its DNSKEY records again")
-	case now.Sub(k.listed) > time.Second:
-		k.list()
-	}
-	prefix := filePrefix(s.Zone)
-	if err := cmp.Or(k.unreadable, k.damaged[prefix]); err != nil {
-		return s, nil, err
-	}
-	if pairs, err = k.dir.findPairs(&s, k.files[prefix]); err != nil || len(pairs) == 0 && before == nil {
-		return s, nil, err
-	}
-	if s, err = s.adopt(pairs, before, publics(s.with(func(k key) bool { return k.Role == old })), now); err != nil {
-		return s, nil, err
-	}
-	return s.begin(now), pairs, nil
-}
-
 // admit puts keys in use unless the answers contradict them. Made, imported, found, restored and
 // copied keys all come this way.
 func (k *Keeper) admit(e *entry, setting config.Signing, last *zone.Zone) error {
@@ -142,9 +113,9 @@ func (k *Keeper) admit(e *entry, setting config.Signing, last *zone.Zone) error 
 	} else if !last.Signed() || was.behind(last) {
 		before = was.foreign(last)
 	}
-	s, pairs, err := k.candidate(e, before)
+	s, pairs, err := k.files.candidate(e.state, before)
 	if err != nil && w != nil && g.confirmed {
-		s, pairs, err = k.candidate(e, nil)
+		s, pairs, err = k.files.candidate(e.state, nil)
 		for _, rival := range ev.rivals(&was) {
 			s = s.dismiss(keysOf(rival.Zone))
 		}
@@ -163,7 +134,7 @@ func (k *Keeper) admit(e *entry, setting config.Signing, last *zone.Zone) error 
 			"once you have checked the keys with dig, run %s", was.command("confirm"))
 	}
 	if err != nil {
-		return k.refusal(e, w, last, err)
+		return ev.refusal(&was, w, last, k.Publisher.Serving(last.Apex()), err)
 	}
 	s.Doubt = ""
 	if !ev.answered() && !g.confirmed {
@@ -210,12 +181,11 @@ func (ev *evidence) hasLeft(s *state) bool {
 }
 
 // refusal returns err, as a contradiction if the zone's last version must not be served either.
-func (k *Keeper) refusal(e *entry, w *witness, last *zone.Zone, err error) error {
-	ev := e.gate.seen
+func (ev *evidence) refusal(s *state, w *witness, last, served *zone.Zone, err error) error {
 	switch {
-	case w == nil && !ev.wrongDS(&e.state) && e.state.Doubt != contradicted, dnssec.Presigned(last):
+	case w == nil && !ev.wrongDS(s) && s.Doubt != contradicted, dnssec.Presigned(last):
 		return err
-	case last.Signed(), k.Publisher.Serving(last.Apex()) == nil, w != nil && len(ev.ds) > 0:
+	case last.Signed(), served == nil, w != nil && len(ev.ds) > 0:
 		return contradiction{err}
 	}
 	return err // the zone stays unsigned
@@ -231,7 +201,7 @@ func (k *Keeper) firstKey(e *entry, s state, setting config.Signing) error {
 // introduce makes a key, stores it, and enters the phase that publishes it. Every key that this server
 // publishes as new comes this way.
 func (k *Keeper) introduce(e *entry, s state, algorithm uint8, r role) error {
-	p, err := k.makeKey(&s, algorithm)
+	p, err := s.makeKey(k.Signers, algorithm)
 	if err != nil {
 		return err
 	}
@@ -239,10 +209,10 @@ func (k *Keeper) introduce(e *entry, s state, algorithm uint8, r role) error {
 	return k.commit(e, s.begin(time.Now()), p)
 }
 
-// makeKey returns a new key for a zone, if this server may make one.
-func (k *Keeper) makeKey(s *state, algorithm uint8) (*pair, error) {
-	if k.Signers != nil {
-		if err := k.Signers.MayMakeKeys(); err != nil {
+// makeKey returns a new key for a zone, if this server may make one. fleet may be nil.
+func (s *state) makeKey(fleet Signers, algorithm uint8) (*pair, error) {
+	if fleet != nil {
+		if err := fleet.MayMakeKeys(); err != nil {
 			return nil, err
 		}
 	}

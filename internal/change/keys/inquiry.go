@@ -12,6 +12,7 @@ import (
 
 	"github.com/miekg/dns"
 
+	"geodns/internal/base/due"
 	"geodns/internal/base/plain"
 	"geodns/internal/change/publish"
 )
@@ -25,55 +26,77 @@ const (
 	maxAwait = queryTimeout + 2*time.Second
 )
 
-// askSoon schedules a zone's first inquiry.
-func (k *Keeper) askSoon(e *entry) {
-	if g := &e.gate; g.seen == nil && g.asked == nil {
-		g.asked, k.unasked = make(chan struct{}), append(k.unasked, e)
-		k.asking.Wake()
+// inquiries queues the first inquiries, so that no zone waits for the routine checks of others.
+type inquiries struct {
+	mu sync.Mutex // taken after Keeper.mu
+	// urgent is for the zones that wait at the gate, and routine for the others.
+	urgent, routine *lane
+	wake            due.Signal
+}
+
+// lane limits inquiries. A zone waits in a queue and not in a goroutine, whose stack would take more
+// memory than the zone.
+type lane struct {
+	queue   []*entry
+	running int
+	slots   chan struct{} // one is held while any inquiry uses the network
+}
+
+func newLane(limit int) *lane { return &lane{slots: make(chan struct{}, limit)} }
+
+// askSoon schedules a zone's first inquiry. The caller holds Keeper.mu.
+func (q *inquiries) askSoon(e *entry) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if g, l := &e.gate, q.urgent; g.seen == nil && g.asked == nil {
+		if g.open {
+			l = q.routine
+		}
+		g.asked, l.queue = make(chan struct{}), append(l.queue, e)
+		q.wake.Wake()
 	}
 }
 
-// runInquiries makes the first inquiries until ctx is done. They have their own limit, so that no zone
-// waits for the routine checks of others.
-func (k *Keeper) runInquiries(ctx context.Context) {
+// run calls inquire for each queued zone until ctx is done. yield lets the next zone start early.
+func (q *inquiries) run(ctx context.Context, inquire func(ctx context.Context, e *entry, yield func())) {
 	var work sync.WaitGroup
 	defer work.Wait()
-	// Zones that are out of service have a limit of their own. A zone waits in a queue and not in a
-	// goroutine, whose stack would take more memory than the zone.
-	limits, running := map[bool]int{false: cap(k.urgent), true: cap(k.routine)}, map[bool]int{}
-	start := func(e *entry, open bool) {
-		running[open]++
+	start := func(l *lane, e *entry) {
+		l.running++
 		leave := sync.OnceFunc(func() {
-			k.mu.Lock()
-			defer k.mu.Unlock()
-			running[open]--
-			k.asking.Wake()
+			q.mu.Lock()
+			defer q.mu.Unlock()
+			l.running--
+			q.wake.Wake()
 		})
 		work.Go(func() {
 			defer leave()
-			k.inquire(ctx, e, leave)
+			inquire(ctx, e, leave)
 		})
 	}
-	queues := map[bool][]*entry{}
 	for {
-		k.mu.Lock()
-		for _, e := range k.unasked {
-			queues[e.gate.open] = append(queues[e.gate.open], e)
-		}
-		k.unasked = nil
-		for _, open := range []bool{false, true} {
-			for ; len(queues[open]) > 0 && running[open] < limits[open]; queues[open] = queues[open][1:] {
-				if e := queues[open][0]; e.gate.asked != nil {
-					start(e, open)
-				}
+		q.mu.Lock()
+		for _, l := range []*lane{q.urgent, q.routine} {
+			for ; len(l.queue) > 0 && l.running < cap(l.slots); l.queue = l.queue[1:] {
+				start(l, l.queue[0])
 			}
 		}
-		k.mu.Unlock()
+		q.mu.Unlock()
 		select {
 		case <-ctx.Done():
 			return
-		case <-k.asking:
+		case <-q.wake:
 		}
+	}
+}
+
+// inquireFirst is like inquire, unless the zone got its first answers while it was queued.
+func (k *Keeper) inquireFirst(ctx context.Context, e *entry, yield func()) {
+	k.mu.Lock()
+	waiting := e.gate.asked != nil
+	k.mu.Unlock()
+	if waiting {
+		k.inquire(ctx, e, yield)
 	}
 }
 
@@ -90,9 +113,9 @@ func (k *Keeper) inquire(ctx context.Context, e *entry, yield func()) {
 		return
 	}
 	k.mu.Lock()
-	z, slots := k.observer.held.Get(apexOf(name)), k.urgent
+	z, slots := k.observer.held.Get(apexOf(name)), k.inquiries.urgent.slots
 	if e.gate.open {
-		z, slots = k.observer.zone(apexOf(name)), k.routine
+		z, slots = k.observer.zone(apexOf(name)), k.inquiries.routine.slots
 	}
 	needed := e.gate.seen == earlier && !e.gate.settled && (z != nil || e.gate.asked != nil)
 	k.mu.Unlock()
@@ -130,7 +153,7 @@ func (k *Keeper) finish(list ...*entry) {
 func (k *Keeper) waitingBelow(e *entry) (list []chan struct{}) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	for _, child := range k.below[e.state.Zone] {
+	for _, child := range k.zones.below[e.state.Zone] {
 		if g := &child.gate; !e.gate.open && !g.open && g.seen == nil && g.asked != nil {
 			list = append(list, g.asked)
 		}
@@ -183,7 +206,7 @@ func (k *Keeper) conclude(e *entry, ev *evidence) bool {
 	} else if before != nil && e.refusal != nil && before.Error() == e.refusal.Error() {
 		return false
 	}
-	k.refreshParents(s.Zone)
+	k.zones.refreshParents(s.Zone)
 	return true
 }
 

@@ -19,7 +19,7 @@ func TestManyZonesAtTheGate(t *testing.T) {
 		m := n.newMachine(`zone: {"*": {dnssec: on}}` + "\n")
 		clear(m.zoneFiles)
 		m.open()
-		m.urgent = make(chan struct{}, limit)
+		m.inquiries.urgent = newLane(limit)
 		for _, prefix := range []string{"", "child."} {
 			for i := range parents {
 				name := fmt.Sprintf("%sz%d.test.", prefix, i)

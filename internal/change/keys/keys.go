@@ -15,7 +15,6 @@ package keys
 import (
 	"errors"
 	"fmt"
-	"iter"
 	"log/slog"
 	"os"
 	"slices"
@@ -58,29 +57,16 @@ type Uses struct {
 // Keeper holds the keys of all zones. It implements publish.Keyring and control.KeyCommands.
 type Keeper struct {
 	Uses
-	dir      directory
-	hasStore bool
-	observer observer
-	loop     due.Loop
-	faults   childFaults
-	asking   due.Signal
-	// urgent and routine limit the inquiries about zones that wait at the gate, and about the others.
-	// rereading is a lock.
-	urgent, routine, rereading chan struct{}
+	hasStore  bool
+	observer  observer
+	faults    childFaults
+	inquiries inquiries
+	rereading chan struct{} // a lock
 
-	mu    sync.Mutex // never held while publishing, or waiting for the network
-	zones map[string]*entry
-	// below lists the entries below each name, for the DS records of a parent.
-	below map[string][]*entry
-	queue due.Queue
-	// files and unreadable are the result of listing the directory, at the time listed.
-	files      map[string][]string
-	unreadable error
-	listed     time.Time
-	damaged    map[string]error // unusable state files, by filePrefix
-	// unasked lists the entries that await their first inquiry, and unread the zones that await Reread.
-	unasked []*entry
-	unread  [][]byte
+	mu     sync.Mutex // never held while publishing, or waiting for the network
+	zones  roster
+	files  Files
+	unread [][]byte // the zones that await Reread
 }
 
 // entry is a zone that has keys, or should have.
@@ -112,56 +98,19 @@ type entry struct {
 // New reads the key directory. hasStore is false if the server runs without a store.
 func New(u Uses, hasStore bool) *Keeper {
 	k := &Keeper{
-		Uses: u, dir: directory(u.Settings.Start.KeyDirectory()), hasStore: hasStore, loop: due.NewLoop(),
-		observer: newObserver(u.Settings, u.World), zones: map[string]*entry{}, below: map[string][]*entry{},
-		asking: due.NewSignal(), rereading: make(chan struct{}, 1),
-		urgent: make(chan struct{}, maxInquiries), routine: make(chan struct{}, maxInquiries/4),
+		Uses: u, hasStore: hasStore, observer: newObserver(u.Settings, u.World), rereading: make(chan struct{}, 1),
+		inquiries: inquiries{wake: due.NewSignal(), urgent: newLane(maxInquiries), routine: newLane(maxInquiries / 4)},
+		zones:     roster{byName: map[string]*entry{}, below: map[string][]*entry{}, loop: due.NewLoop()},
+		files:     Files{dir: directory(u.Settings.Start.KeyDirectory())},
 	}
-	k.readStates()
+	k.files.readStates(k.resume)
 	return k
 }
 
-func (k *Keeper) list() {
-	k.files, k.unreadable = k.dir.list()
-	k.listed = time.Now()
-}
-
-// readStates reads the state files of the zones that have no state yet.
-func (k *Keeper) readStates() {
-	k.list()
-	k.damaged = map[string]error{}
-	for prefix, names := range k.files {
-		if !slices.Contains(names, prefix+stateSuffix) {
-			continue
-		}
-		if s, err := k.dir.readState(prefix + stateSuffix); err != nil {
-			k.damaged[prefix] = err
-		} else if e := k.entry(s.Zone); e.state.Phase == "" {
-			k.set(e, s)
-		}
-	}
-}
-
-// entry returns a zone's entry, which it creates if necessary.
-func (k *Keeper) entry(name string) *entry {
-	e := k.zones[name]
-	if e == nil {
-		e = &entry{state: state{Zone: name}, private: map[public]*pair{}, inquiring: make(chan struct{}, 1)}
-		e.item.Value, k.zones[name] = e, e
-		for above := range ancestors(name) {
-			k.below[above] = append(k.below[above], e)
-		}
-	}
-	return e
-}
-
-func ancestors(name string) iter.Seq[string] {
-	return func(yield func(string) bool) {
-		for apex := apexOf(name); len(apex) > 1; {
-			if apex = wire.Parent(apex); !yield(wire.NameString(apex)) {
-				return
-			}
-		}
+// resume puts a stored state in force, unless its zone has one already.
+func (k *Keeper) resume(s state) {
+	if e := k.zones.entry(s.Zone); e.state.Phase == "" {
+		k.set(e, s)
 	}
 }
 
@@ -182,10 +131,10 @@ func (k *Keeper) For(apex []byte, last *zone.Zone) (*dnssec.Keys, error) {
 	setting := k.Settings.Config().SigningOf(name)
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if k.zones[name] == nil && !setting.On && !dnssec.Managed(last) {
+	if k.zones.byName[name] == nil && !setting.On && !dnssec.Managed(last) {
 		return nil, nil
 	}
-	return k.keysOf(k.entry(name), last)
+	return k.keysOf(k.zones.entry(name), last)
 }
 
 // keysOf is like For, with the lock held.
@@ -200,8 +149,8 @@ func (k *Keeper) keysOf(e *entry, last *zone.Zone) (*dnssec.Keys, error) {
 		e.value, err = k.build(e)
 	}
 	if (err == nil) != (e.refusal == nil) {
-		k.checkSoon(e)
-		k.refreshParents(e.state.Zone)
+		k.zones.checkSoon(e)
+		k.zones.refreshParents(e.state.Zone)
 	}
 	e.refusal = err
 	switch {
@@ -252,7 +201,7 @@ func (k *Keeper) commit(e *entry, s state, pairs ...*pair) error {
 		return slices.ContainsFunc(s.Keys, func(k key) bool { return k.public == p && k.signs() })
 	}
 	pairs = slices.DeleteFunc(slices.Clone(pairs), func(p *pair) bool { return !signs(p.public) })
-	if err := k.dir.write(&s, pairs...); err != nil {
+	if err := k.files.dir.write(&s, pairs...); err != nil {
 		return err
 	}
 	e.unsaved = nil
@@ -265,7 +214,7 @@ func (k *Keeper) commit(e *entry, s state, pairs ...*pair) error {
 		}
 	}
 	if !slices.Equal(s.Keys, e.state.Keys) {
-		k.dir.retire(&s)
+		k.files.dir.retire(&s)
 	}
 	changed := s.Phase != e.state.Phase
 	k.set(e, s)
@@ -290,25 +239,16 @@ func (k *Keeper) set(e *entry, s state) {
 		return
 	}
 	e.value, e.serial, e.seen.servers = nil, nil, verdict{}
-	k.checkSoon(e)
+	k.zones.checkSoon(e)
 	if !slices.Equal(s.offered(), was.offered()) || s.Withdrawn != was.Withdrawn || s.active() != was.active() && len(s.offered()) > 0 {
-		k.refreshParents(s.Zone)
-	}
-}
-
-func (k *Keeper) refreshParents(name string) {
-	for above := range ancestors(name) {
-		if p := k.zones[above]; p != nil {
-			p.value = nil
-			k.checkSoon(p)
-		}
+		k.zones.refreshParents(s.Zone)
 	}
 }
 
 // load returns the private half of one of the zone's keys.
-func (k *Keeper) load(e *entry, p public) (*pair, error) {
+func (e *entry) load(dir directory, p public) (*pair, error) {
 	if e.private[p] == nil {
-		found, err := k.dir.loadKey(e.state.Zone, p)
+		found, err := dir.loadKey(e.state.Zone, p)
 		if err != nil {
 			return nil, err
 		}
@@ -320,18 +260,18 @@ func (k *Keeper) load(e *entry, p public) (*pair, error) {
 // build returns what the state prescribes.
 func (k *Keeper) build(e *entry) (*dnssec.Keys, error) {
 	s := new(e.state)
-	waiting, signers := k.uncopied(e)
+	waiting, signers := s.uncopied(k.Publisher.Serving(apexOf(s.Zone)), k.Signers)
 	e.uncopied = signers
 	if signers != nil {
 		s.Keys = s.with(func(one key) bool { return one.public != waiting })
 	}
 	v := &dnssec.Keys{TTL: keyTTL, New: !s.Exposed, FormerSerial: e.gate.former}
-	v.DS, v.Keep = k.childRecords(e)
+	v.DS, v.Keep = childRecords(k.zones.below[s.Zone], k.Settings.Secondary)
 	for _, one := range s.with(key.published) {
 		v.DNSKEY = append(v.DNSKEY, one.rdata())
 	}
 	for _, one := range s.with(key.signs) {
-		p, err := k.load(e, one.public)
+		p, err := e.load(k.files.dir, one.public)
 		if err != nil {
 			return nil, err
 		}
@@ -362,6 +302,6 @@ func (k *Keeper) build(e *entry) (*dnssec.Keys, error) {
 func (k *Keeper) HasDS(apex []byte) bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	e := k.zones[wire.NameString(apex)]
+	e := k.zones.byName[wire.NameString(apex)]
 	return e != nil && e.state.active() && e.state.HasDS
 }

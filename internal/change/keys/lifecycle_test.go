@@ -102,7 +102,7 @@ func TestPlantedSkippedWait(t *testing.T) {
 				t.Fatalf("%s: not waiting, or bogus before the fault: %+v %s", skipped, m.status(example), n.bogus)
 			}
 			n.primary.mu.Lock()
-			n.primary.zones[example].state.Waited = 100 * day
+			n.primary.zones.byName[example].state.Waited = 100 * day
 			n.primary.mu.Unlock()
 			n.primary.status(example)
 			if n.pass(time.Hour); n.bogus == "" {

@@ -463,7 +463,7 @@ func (m *machine) serving(name string) *zone.Zone {
 func (m *machine) state(name string) state {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.entry(name).state
+	return m.zones.entry(name).state
 }
 
 func (m *machine) status(name string) control.Signing {

@@ -12,6 +12,7 @@ import (
 
 	"geodns/internal/base/plain"
 	"geodns/internal/dns/dnssec"
+	"geodns/internal/dns/zone"
 	"geodns/internal/server/control"
 )
 
@@ -64,7 +65,7 @@ func (k *Keeper) importOthers(o control.ImportRequest) (control.Signing, error) 
 	}
 	ev := k.observer.gather(context.Background(), name, k.observer.zone(apexOf(name)))
 	k.mu.Lock()
-	err = k.addOthers(k.entry(name), list, ttl, ev, o.Force)
+	err = k.addOthers(k.zones.entry(name), list, ttl, ev, o.Force)
 	k.mu.Unlock()
 	return k.imported(name, err)
 }
@@ -109,7 +110,7 @@ func (k *Keeper) addOthers(e *entry, list []public, ttl time.Duration, ev *evide
 	case ev.parent.known && s.matches(ev.ds, key.published) == 0 && !force:
 		return errors.New(`the parent has no DS for these keys, so there is nothing to keep secure; set "dnssec: on" instead`)
 	}
-	p, err := k.makeKey(&s, all[0].Algorithm)
+	p, err := s.makeKey(k.Signers, all[0].Algorithm)
 	if err != nil {
 		return err
 	}
@@ -117,12 +118,11 @@ func (k *Keeper) addOthers(e *entry, list []public, ttl time.Duration, ev *evide
 	return k.commit(e, s.enter(control.KeysMoveDS, now, nil), p)
 }
 
-// observeMove asks whether the parent and the other signer have added our key.
-func (k *Keeper) observeMove(ctx context.Context, s *state, o *observation) {
-	o.parent = k.observer.parent(ctx, s.Zone)
-	z := k.Publisher.Serving(apexOf(s.Zone))
-	if z == nil || !dnssec.Presigned(z) && !k.Settings.Secondary(z.Apex()) {
-		z = k.observer.resolvedCopy(ctx, s.Zone)
+// move asks whether the parent and the other signer have added our key. z is the served version, or nil.
+func (ob *observer) move(ctx context.Context, s *state, z *zone.Zone, o *observation) {
+	o.parent = ob.parent(ctx, s.Zone)
+	if z == nil || !dnssec.Presigned(z) && !ob.settings.Secondary(z.Apex()) {
+		z = ob.resolvedCopy(ctx, s.Zone)
 	}
 	if z == nil {
 		o.servers = verdict{is: unknown, why: "the resolver does not show the zone's keys"}

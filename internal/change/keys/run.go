@@ -14,30 +14,21 @@ import (
 )
 
 const (
-	// After a change, the pause between a zone's checks doubles from firstPause to maxPause, or to
-	// restPause if the zone is secure or only waits for caches.
-	firstPause, maxPause, restPause = time.Second, 10 * time.Minute, time.Hour
 	// saveEvery limits how often the progress of a wait is stored.
 	saveEvery = 5 * time.Minute
 	// maxChecks limits the zones that are checked at once.
 	maxChecks = 16
 )
 
-func (k *Keeper) checkSoon(e *entry) {
-	e.pause = 0
-	k.queue.Set(&e.item, time.Now())
-	k.loop.Wake()
-}
-
 // Run advances the states of all zones until ctx is done.
 func (k *Keeper) Run(ctx context.Context) {
 	var checks sync.WaitGroup
 	defer checks.Wait()
-	checks.Go(func() { k.runInquiries(ctx) })
+	checks.Go(func() { k.inquiries.run(ctx, k.inquireFirst) })
 	slots := make(chan struct{}, maxChecks)
-	k.loop.Run(ctx, func() time.Duration {
+	k.zones.loop.Run(ctx, func() time.Duration {
 		k.mu.Lock()
-		it, wait := k.queue.Take(time.Now()), k.queue.Wait(time.Now())
+		it, wait := k.zones.queue.Take(time.Now()), k.zones.queue.Wait(time.Now())
 		k.mu.Unlock()
 		if it != nil {
 			slots <- struct{}{}
@@ -62,7 +53,7 @@ func (k *Keeper) check(ctx context.Context, e *entry) {
 	o, local := observation{wanted: k.setting(s.Zone).On}, !k.Settings.Secondary(apex)
 	if s.Phase == control.KeysMoveDS {
 		local, gated = true, false
-		k.observeMove(ctx, &s, &o)
+		k.observer.move(ctx, &s, k.Publisher.Serving(apex), &o)
 	} else if local && (s.active() || retry) {
 		k.observe(ctx, e, &s, &o)
 	}
@@ -74,7 +65,7 @@ func (k *Keeper) check(ctx context.Context, e *entry) {
 	if local && !gated && e.state.Phase == s.Phase && slices.Equal(e.state.Keys, s.Keys) { // else a command came first
 		k.advance(e, &o)
 	}
-	k.schedule(e, local)
+	k.zones.schedule(e, local)
 	changed := e.state.Phase != s.Phase || !slices.Equal(e.state.Keys, s.Keys)
 	k.mu.Unlock()
 	if changed {
@@ -171,25 +162,6 @@ func (k *Keeper) advance(e *entry, o *observation) {
 	}
 }
 
-func (k *Keeper) schedule(e *entry, local bool) {
-	s := &e.state
-	if e.item.Scheduled() && e.pause == 0 || len(s.with(key.signs)) == 0 && e.refusal == nil {
-		return
-	}
-	e.pause = min(max(firstPause, 2*e.pause), restPause)
-	pause := min(e.pause, maxPause)
-	if left := s.wait() - s.Waited; s.Waiting && left > 0 {
-		pause = min(e.pause, left)
-	} else if e.refusal == nil && e.value != nil && s.Phase == control.KeysSecure && e.seen.servers.is != no || !local {
-		pause = restPause
-	}
-	if seen := e.gate.seen; s.Doubt != "" || seen != nil && !seen.answered() {
-		pause = min(pause, maxPause)
-	}
-	k.queue.Set(&e.item, time.Now().Add(pause))
-	k.loop.Wake()
-}
-
 // checkFiles notes whether a restart would find the zone's keys.
 func (k *Keeper) checkFiles(e *entry) {
 	e.reading.Lock()
@@ -197,7 +169,7 @@ func (k *Keeper) checkFiles(e *entry) {
 	k.mu.Lock()
 	s := e.state
 	k.mu.Unlock()
-	intact, lost := k.dir.check(&s, e.intact)
+	intact, lost := k.files.dir.check(&s, e.intact)
 	k.mu.Lock()
 	e.intact, e.lost = intact, lost
 	k.mu.Unlock()
@@ -218,18 +190,18 @@ func (k *Keeper) logProblems(e *entry) {
 func (k *Keeper) Reconfigure() (warnings []string) {
 	var changed []string
 	k.mu.Lock()
-	k.readStates()
+	k.files.readStates(k.resume)
 	for served := range k.World.Load().Zones.Each {
 		name := wire.NameString(served.Apex())
-		e, on := k.zones[name], k.setting(name).On
+		e, on := k.zones.byName[name], k.setting(name).On
 		if e == nil && on || e != nil && (e.refusal != nil || on != (e.state.active() && e.state.Phase != control.KeysLeaving)) {
 			changed = append(changed, name)
 		}
 	}
-	for _, e := range k.zones {
-		if len(k.below[e.state.Zone]) > 0 {
+	for _, e := range k.zones.byName {
+		if len(k.zones.below[e.state.Zone]) > 0 {
 			e.value = nil // a child may have become a secondary zone, or a local one
-			k.checkSoon(e)
+			k.zones.checkSoon(e)
 		}
 	}
 	k.mu.Unlock()
@@ -238,7 +210,7 @@ func (k *Keeper) Reconfigure() (warnings []string) {
 			_ = k.Publisher.Signer.Sync(apex) // the error is reported below
 		}
 		k.mu.Lock()
-		k.checkSoon(k.entry(name))
+		k.zones.checkSoon(k.zones.entry(name))
 		k.mu.Unlock()
 	}
 	for _, e := range k.entries() {

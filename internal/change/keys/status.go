@@ -157,7 +157,7 @@ func (s *state) wrongDS(ds *dns.DS) string {
 func (k *Keeper) entries() []*entry {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	return slices.Collect(maps.Values(k.zones))
+	return slices.Collect(maps.Values(k.zones.byName))
 }
 
 // status returns a zone's status. It leaves out the records and keys unless full is set.
@@ -182,7 +182,7 @@ func (k *Keeper) status(e *entry, full bool) control.Signing {
 				"the zone is not served, but its parent has a DS; if it has moved away permanently, run "+s.command("off", "--force"))
 		}
 	} else if !local && s.active() {
-		s.Phase, out.State, out.Problems = control.KeysStandby, control.KeysStandby, append(out.Problems, k.droppedDS(&s)...)
+		s.Phase, out.State, out.Problems = control.KeysStandby, control.KeysStandby, append(out.Problems, s.droppedDS(k.World.Load())...)
 	}
 	if s.Phase == control.KeysStandby && z != nil {
 		if list := slices.DeleteFunc(keysOf(z), func(p public) bool { return !p.entry() || s.knows(p) }); len(list) > 0 {
@@ -304,7 +304,7 @@ func (k *Keeper) all(full bool) []control.Signing {
 	k.mu.Lock()
 	for s := range k.World.Load().Zones.Each {
 		if s.Zone != nil && s.Zone.Signed() {
-			if name := wire.NameString(s.Apex()); k.zones[name] == nil {
+			if name := wire.NameString(s.Apex()); k.zones.byName[name] == nil {
 				entries = append(entries, &entry{state: state{Zone: name}})
 			}
 		}

@@ -20,7 +20,7 @@ import (
 func (k *Keeper) MayTransfer(apex []byte, peer netip.Addr, hasCopy bool) error {
 	name := wire.NameString(apex)
 	k.mu.Lock()
-	e := k.zones[name]
+	e := k.zones.byName[name]
 	var withheld string
 	guarded := e != nil && !e.gate.settled && (e.gate.open || k.observer.held.Get(apex) != nil)
 	if guarded {
@@ -68,7 +68,7 @@ func (k *Keeper) MayTransfer(apex []byte, peer netip.Addr, hasCopy bool) error {
 	g.peers[peer] = fmt.Sprintf("transfers to %s are withheld: %s; import the right keys or, to replace its copy, run %s", peer, why,
 		s.command("confirm"))
 	if g.peers[peer] != withheld {
-		k.checkSoon(e)
+		k.zones.checkSoon(e)
 	}
 	return errors.New(g.peers[peer])
 }

@@ -1,0 +1,112 @@
+package keys
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+	"time"
+
+	"geodns/internal/dns/dnssec"
+	"geodns/internal/dns/zone"
+	"geodns/internal/server/control"
+)
+
+// Files is a key directory and its last listing. It is not safe for concurrent use.
+type Files struct {
+	dir        directory
+	names      map[string][]string // by filePrefix
+	unreadable error
+	listed     time.Time
+	damaged    map[string]error // unusable state files, by filePrefix
+}
+
+// OpenFiles lists a key directory, which need not exist.
+func OpenFiles(dir string) *Files {
+	f := &Files{dir: directory(dir)}
+	f.list()
+	return f
+}
+
+func (f *Files) list() {
+	f.names, f.unreadable = f.dir.list()
+	f.listed = time.Now()
+}
+
+// readStates lists the directory again, and passes each usable state to found.
+func (f *Files) readStates(found func(state)) {
+	f.list()
+	f.damaged = map[string]error{}
+	for prefix, names := range f.names {
+		if !slices.Contains(names, prefix+stateSuffix) {
+			continue
+		}
+		if s, err := f.dir.readState(prefix + stateSuffix); err != nil {
+			f.damaged[prefix] = err
+		} else {
+			found(s)
+		}
+	}
+}
+
+// has reports whether a key's file was there at the last listing.
+func (f *Files) has(name string, p public) bool {
+	if time.Since(f.listed) > relistAfter {
+		f.list()
+	}
+	return slices.Contains(f.names[filePrefix(name)], p.fileName(name)+".private")
+}
+
+// candidate returns the state in which the zone would be signed with the keys that are here, and those
+// that must be stored for it. before is another signer's version, or nil. The state is not active if the
+// zone has no keys yet.
+func (f *Files) candidate(s state, before *zone.Zone) (_ state, pairs []*pair, err error) {
+	now := time.Now()
+	switch {
+	case before == nil && s.active():
+		return s, nil, nil
+	case before == nil && s.Phase == control.KeysStandby:
+		return s.begin(now), nil, nil
+	case s.has(other):
+		return s, nil,
+			errors.New("the other signer has changed its keys; run geodns dnssec import --other-signer with its DNSKEY records again")
+	case now.Sub(f.listed) > time.Second:
+		f.list()
+	}
+	prefix := filePrefix(s.Zone)
+	if err := cmp.Or(f.unreadable, f.damaged[prefix]); err != nil {
+		return s, nil, err
+	}
+	if pairs, err = f.dir.findPairs(&s, f.names[prefix]); err != nil || len(pairs) == 0 && before == nil {
+		return s, nil, err
+	}
+	if s, err = s.adopt(pairs, before, publics(s.with(func(k key) bool { return k.Role == old })), now); err != nil {
+		return s, nil, err
+	}
+	return s.begin(now), pairs, nil
+}
+
+// GroupSize opens the keys that a server would sign a zone with. It returns the most records that a
+// steered answer can have with them, or the error that the server would report. It writes nothing.
+func (f *Files) GroupSize(zone string) (size int, err error) {
+	s, prefix := state{Zone: zone}, filePrefix(zone)
+	err = f.unreadable
+	if slices.Contains(f.names[prefix], prefix+stateSuffix) {
+		s, err = f.dir.readState(prefix + stateSuffix)
+	}
+	for _, one := range s.with(key.signs) {
+		if err == nil {
+			_, err = f.dir.loadKey(zone, one.public)
+		}
+	}
+	if err == nil && len(s.with(key.signs)) == 0 {
+		var pairs []*pair
+		if pairs, err = f.dir.findPairs(&s, f.names[prefix]); err == nil && len(pairs) > 0 {
+			s, err = s.adopt(pairs, nil, nil, time.Now())
+		}
+	}
+	size = dnssec.MaxGroup
+	for _, one := range s.with(key.signs) {
+		size = min(size, dnssec.GroupSize(one.Algorithm))
+	}
+	return size, err
+}

@@ -1,0 +1,79 @@
+package keys
+
+import (
+	"iter"
+	"time"
+
+	"geodns/internal/base/due"
+	"geodns/internal/dns/wire"
+	"geodns/internal/server/control"
+)
+
+// After a change, the pause between a zone's checks doubles from firstPause to maxPause, or to
+// restPause if the zone is secure or only waits for caches.
+const firstPause, maxPause, restPause = time.Second, 10 * time.Minute, time.Hour
+
+// roster holds the entries, and decides when each is checked next. It is not safe for concurrent use.
+type roster struct {
+	byName map[string]*entry
+	below  map[string][]*entry // by each ancestor's name, for the DS records of a parent
+	queue  due.Queue
+	loop   due.Loop
+}
+
+// entry returns a zone's entry, which it creates if necessary.
+func (r *roster) entry(name string) *entry {
+	e := r.byName[name]
+	if e == nil {
+		e = &entry{state: state{Zone: name}, private: map[public]*pair{}, inquiring: make(chan struct{}, 1)}
+		e.item.Value, r.byName[name] = e, e
+		for above := range ancestors(name) {
+			r.below[above] = append(r.below[above], e)
+		}
+	}
+	return e
+}
+
+func ancestors(name string) iter.Seq[string] {
+	return func(yield func(string) bool) {
+		for apex := apexOf(name); len(apex) > 1; {
+			if apex = wire.Parent(apex); !yield(wire.NameString(apex)) {
+				return
+			}
+		}
+	}
+}
+
+func (r *roster) checkSoon(e *entry) {
+	e.pause = 0
+	r.queue.Set(&e.item, time.Now())
+	r.loop.Wake()
+}
+
+func (r *roster) refreshParents(name string) {
+	for above := range ancestors(name) {
+		if p := r.byName[above]; p != nil {
+			p.value = nil
+			r.checkSoon(p)
+		}
+	}
+}
+
+func (r *roster) schedule(e *entry, local bool) {
+	s := &e.state
+	if e.item.Scheduled() && e.pause == 0 || len(s.with(key.signs)) == 0 && e.refusal == nil {
+		return
+	}
+	e.pause = min(max(firstPause, 2*e.pause), restPause)
+	pause := min(e.pause, maxPause)
+	if left := s.wait() - s.Waited; s.Waiting && left > 0 {
+		pause = min(e.pause, left)
+	} else if e.refusal == nil && e.value != nil && s.Phase == control.KeysSecure && e.seen.servers.is != no || !local {
+		pause = restPause
+	}
+	if seen := e.gate.seen; s.Doubt != "" || seen != nil && !seen.answered() {
+		pause = min(pause, maxPause)
+	}
+	r.queue.Set(&e.item, time.Now().Add(pause))
+	r.loop.Wake()
+}
