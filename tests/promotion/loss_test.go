@@ -297,6 +297,11 @@ func TestRestoredAndLostDisk(t *testing.T) {
 			t.Errorf("term %d: the key is %v, %v", term, now, err)
 		}
 	}
+	for line := range strings.Lines(ns1.log()) {
+		if first, _, found := strings.Cut(line, "dnssec import"); found && !strings.Contains(first, "another signer (ns2)") {
+			t.Errorf("after the loss of the disk, the log advises an import, want it to name the other signer first: %s", line)
+		}
+	}
 	if text := c.exports(); text != "" {
 		t.Errorf("nothing was lost, but this was exported:\n%s", text)
 	}

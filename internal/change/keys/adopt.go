@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/miekg/dns"
@@ -180,9 +181,9 @@ func checkEntryKeys(name string, entry []public, before *zone.Zone, unneeded []p
 	})
 	switch {
 	case len(missing) > 0:
-		return missingKeys(name, missing)
+		return missingKeys{zone: name, keys: missing}
 	case len(entry) == 0 && before != nil:
-		return missingKeys(name, keysOf(before))
+		return missingKeys{zone: name, keys: keysOf(before)}
 	case len(entry) == 0:
 		return errors.New("none of the files holds an active key-signing key (flags 257); include the key that the parent's DS names")
 	case len(entry) > 2:
@@ -268,8 +269,19 @@ func sameTag(tag uint16) error {
 		"replace one of them on the current signer first", tag)
 }
 
-func missingKeys(zone string, list []public) error {
-	return fmt.Errorf("the private key for DNSKEY %s is not here; "+
-		"run geodns dnssec import with the zone's key files (%s+*), or see \"A lost key\" in dnssec.md",
-		tagsText(list), filePrefix(zone))
+// missingKeys is the error for published keys whose private halves are not here.
+type missingKeys struct {
+	zone    string
+	keys    []public
+	senders []string // the signers that will send them
+}
+
+func (m missingKeys) Error() string {
+	wait := ""
+	if len(m.senders) > 0 {
+		wait = "another signer (" + strings.Join(m.senders, ", ") + ") will send it within seconds if it is running and has it; otherwise "
+	}
+	return fmt.Sprintf("the private key for DNSKEY %s is not here; "+
+		`%srun geodns dnssec import with the zone's key files (%s+*), or see "A lost key" in dnssec.md`,
+		tagsText(m.keys), wait, filePrefix(m.zone))
 }

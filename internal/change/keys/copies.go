@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"geodns/internal/base/atomicfile"
+	"geodns/internal/config"
 	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
@@ -43,6 +44,20 @@ func NeedsKeys(z *zone.Zone) bool { return dnssec.Managed(z) }
 // signersOf returns the keys whose signatures z has.
 func signersOf(z *zone.Zone) []public {
 	return slices.DeleteFunc(keysOf(z), func(p public) bool { return !signedBy(z, wire.TypeDNSKEY, p) && !signedBy(z, wire.TypeSOA, p) })
+}
+
+// nameSenders adds to an error about missing keys of z the servers that will send them.
+func nameSenders(err error, z *zone.Zone, f *config.Fleet) error {
+	missing, ok := errors.AsType[missingKeys](err)
+	if self := f.Member(f.Self); !ok || self == nil || !self.Signer || !NeedsKeys(z) {
+		return err
+	}
+	for _, other := range f.Others() {
+		if other.Signer {
+			missing.senders = append(missing.senders, other.Name)
+		}
+	}
+	return missing
 }
 
 // HasKeysOf reports whether this server could sign the next version of z, if that needs keys.

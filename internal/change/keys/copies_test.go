@@ -4,7 +4,10 @@ import (
 	"slices"
 	"sync/atomic"
 	"testing"
+	"time"
 
+	"geodns/internal/config"
+	"geodns/internal/dns/zone"
 	"geodns/internal/server/control"
 )
 
@@ -78,6 +81,33 @@ func TestStoredCopies(t *testing.T) {
 		store(current, true, 1)
 		if !signer.HasKeysOf(m.serving(example)) {
 			t.Error("it lacks the key")
+		}
+	})
+}
+
+// The advice promises a key only if another server would send it.
+func TestAdviceAboutMissingKeys(t *testing.T) {
+	t.Parallel()
+	simulate(t, func(t *testing.T, n *internet) {
+		ours, file := n.secure().serving(example), parseZone(example, exampleFile)
+		servers := []config.Member{{Name: "ns1", Signer: true}, {Name: "ns2"}, {Name: "ns3", Signer: true}}
+		const importFirst = "is not here; run geodns dnssec import"
+		for name, tt := range map[string]struct {
+			z       *zone.Zone
+			self    string
+			servers []config.Member
+			want    string
+		}{
+			"two signers":     {ours, "ns1", servers, "is not here; another signer (ns3) will send it"},
+			"the only signer": {ours, "ns1", servers[:2], importFirst},
+			"not a signer":    {ours, "ns2", servers, importFirst},
+			"no fleet":        {ours, "", nil, importFirst},
+			"not signed here": {file, "ns1", servers, importFirst},
+		} {
+			var fleet config.Fleet
+			fleet.Self, fleet.Servers = tt.self, tt.servers
+			_, err := state{Zone: example}.adopt(nil, ours, nil, time.Now())
+			contains(t, name+": "+nameSenders(err, tt.z, &fleet).Error(), tt.want, "dnssec import")
 		}
 	})
 }

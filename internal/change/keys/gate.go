@@ -65,7 +65,7 @@ func (k *Keeper) pass(e *entry, setting config.Signing, last *zone.Zone) error {
 			err = k.commit(e, next, pairs...)
 		}
 		if err != nil {
-			return err
+			return nameSenders(err, last, &k.Settings.Config().Fleet)
 		}
 	case g.open:
 		return nil
