@@ -30,15 +30,24 @@ func corruptPrimary(t *testing.T) (c *cluster, ns1, ns2 *server) {
 // damageStore stops the primary, and leaves a store in which one more update, of the name damaged, is unreadable.
 func (c *cluster) damageStore(primary *server) {
 	primary.add("damaged")
-	primary.kill()
-	stored, err := os.ReadFile(primary.path("state/geodns.db"))
-	c.must(err)
-	primary.write("state/geodns.db", string(bytes.ReplaceAll(stored, []byte("damaged"), []byte("damageD"))))
+	primary.corruptLabel("damaged")
 }
 
-// loseUpdate restarts the primary with a damaged store.
+// corruptLabel stops the server, and damages its store wherever that has a text.
+func (s *server) corruptLabel(text string) {
+	s.kill()
+	stored, err := os.ReadFile(s.path("state/geodns.db"))
+	s.c.must(cmp.Or(err, unless(bytes.Contains(stored, []byte(text)), "the store lacks "+text)))
+	s.write("state/geodns.db", strings.ReplaceAll(string(stored), text, strings.ToUpper(text)))
+}
+
+// loseUpdate restarts the primary with a damaged update that has reached no other server.
 func (c *cluster) loseUpdate(primary *server) {
-	c.damageStore(primary)
+	primary.add("shared")
+	primary.setLink(false)
+	c.must(primary.update("damaged"))
+	primary.corruptLabel("damaged")
+	primary.setLink(true)
 	primary.start()
 	c.awaitProblem(primary, control.CodeUpdatesLost, true)
 	c.await("the primary writes, and all hear it", func(s *server) error {
@@ -47,15 +56,39 @@ func (c *cluster) loseUpdate(primary *server) {
 	})
 }
 
-// The other servers have the whole zone, so the remedy is to promote one of them.
+// A damaged zone is only behind if a member has its last version. The file of the static zone is stale by then.
+func TestDamagedZonesComeFromMembers(t *testing.T) {
+	c, ns1, _, ns3 := newCluster(t)
+	c.write("zones/a.example.zone", plainZone+"damaged 60 A "+added+"\n")
+	c.begin()
+	ns1.must("drain", "fra", "--for", "1h")
+	c.awaitAnswer("www", "192.0.2.17")
+	c.awaitAnswer("damaged.a.example.", added)
+	c.damageStore(ns1)
+	ns1.write("zones/a.example.zone", plainZone)
+	ns1.setLink(false)
+	ns1.start()
+	c.must(cmp.Or(ns1.expect("damaged", "SERVFAIL"), ns1.expect("damaged.a.example.", "SERVFAIL")))
+	ns1.setLink(true)
+	ns3.add("later")
+	c.awaitPrimary(ns1, 2)
+	c.awaitAnswer("damaged", added)
+	c.awaitAnswer("damaged.a.example.", added)
+	c.awaitAnswer("www", "192.0.2.17")
+	if text := c.exports(); text != "" {
+		t.Errorf("got these exports, want none:\n%s", text)
+	}
+}
+
+// The other servers have an older but whole zone, so the remedy is to promote one of them.
 func TestCorruptPrimaryHandsOver(t *testing.T) {
 	c, ns1, ns2 := corruptPrimary(t)
-	ns1.says("status", "The store has lost its latest version. Run geodns promote on another server")
+	ns1.says("status", "The store has lost its latest version.", "run geodns promote on another server")
 	ns1.says("zone restore --dry-run "+origin, "geodns promote there keeps it")
 	ns2.must("promote")
 	c.awaitPrimary(ns2, 2)
 	ns2.add("later")
-	c.awaitAnswer("damaged", added)
+	c.awaitAnswer("shared", added)
 	c.awaitAnswer("old", "NXDOMAIN")
 	c.awaitProblem(ns1, control.CodeUpdatesLost, false)
 }

@@ -60,20 +60,12 @@ func (m *Member) isFileAlone(z *zone.Zone) bool {
 // lacksEdits reports whether old has updates or edits that never reached next. Drains and signatures do
 // not count.
 func (m *Member) lacksEdits(next, old *zone.Zone) bool {
-	was, is := lineage.VersionOf(old), lineage.VersionOf(next)
-	if is.Contains(was) || publish.Difference(old, next).Empty() {
+	r, shared := lineage.Relate(lineage.VersionOf(next), lineage.VersionOf(old))
+	if r.Includes() || publish.Difference(old, next).Empty() {
 		return false
 	}
-	// Find the last version that both descend from.
-	for _, b := range append([]lineage.Branch{{Run: was.Run, Serial: was.Serial}}, was.Past...) {
-		if serial, ok := is.Shared(b.Run); ok {
-			if wire.NewerSerial(serial, b.Serial) {
-				serial = b.Serial
-			}
-			return serial == was.Serial || m.Publisher.EditedSince(old, serial)
-		}
-	}
-	return true
+	b := m.Publisher.Since(old, shared)
+	return r == lineage.Unrelated || b.Edited || b.Updated
 }
 
 // exported returns the paths of the exported files.

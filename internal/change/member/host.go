@@ -68,21 +68,23 @@ func (h host) Versions() role.Versions {
 	return all
 }
 
-func (h host) History() role.Versions {
-	all := role.Versions{}
+func (h host) History() role.History {
+	own := role.History{Versions: role.Versions{}, Lost: map[string]uint32{}, UpdatedSince: func(name string, serial uint32) bool {
+		return h.Publisher.Since(h.Publisher.Newest(apexOf(name)), serial).Updated
+	}}
 	for s := range h.World.Load().Zones.Each {
-		if !h.Settings.FromMembers(s.Apex()) {
-			continue
-		}
-		z := s.Zone
-		if z == nil && h.Store.DB != nil {
-			z, _ = h.Store.DB.LoadZone(s.Apex()) // corruption is reported when the zone is loaded to be served
-		}
-		if z != nil {
-			all[wire.NameString(z.Apex())] = lineage.VersionOf(z)
+		switch apex, name := s.Apex(), wire.NameString(s.Apex()); {
+		case !h.Settings.FromMembers(apex):
+		case s.Zone == nil && h.Store.Lost(apex) != nil:
+			info, _ := h.Store.DB.Zone(apex) // without its serial, any copy will do
+			own.Lost[name] = info.Newest.Serial
+		default:
+			if z := h.Publisher.Newest(apex); z != nil {
+				own.Versions[name] = lineage.VersionOf(z)
+			}
 		}
 	}
-	return all
+	return own
 }
 
 // EncodedVersions implements transfer.Members.
@@ -135,7 +137,7 @@ func (h host) Take(ctx context.Context, copies []role.Copy) error {
 		if listed, _ := catalog.Members(z); listed != nil {
 			copies = slices.DeleteFunc(slices.Clone(copies), func(c role.Copy) bool {
 				_, ok := listed.Find(apexOf(c.Zone))
-				return !ok && h.Publisher.Serving(apexOf(c.Zone)) == nil
+				return !ok && h.Publisher.Serving(apexOf(c.Zone)) == nil && h.Store.Lost(apexOf(c.Zone)) == nil
 			})
 		}
 	}

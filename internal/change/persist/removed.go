@@ -145,9 +145,13 @@ func (st *Store) NoteRemoved(at time.Time, apexes ...[]byte) {
 	}
 }
 
-// Served takes a zone off the removed list once it is served again.
+// Served takes a zone off the removed and lost lists once it is served again.
 func (st *Store) Served(apex []byte) {
-	if st.WasRemoved(apex) && st.Publisher.Serving(apex) != nil {
+	if st.Publisher.Serving(apex) == nil {
+		return
+	}
+	st.Recovered(apex)
+	if st.WasRemoved(apex) {
 		st.NoteRemoved(time.Time{}, apex)
 	}
 }

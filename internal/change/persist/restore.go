@@ -24,7 +24,7 @@ func (st *Store) Unavailable(apex []byte) error {
 	return st.Lost(apex)
 }
 
-// Lost returns why a dynamic zone's newest version is corrupt, or nil.
+// Lost returns why a local zone's newest version is corrupt, as long as nothing replaces it, or nil.
 func (st *Store) Lost(apex []byte) error { return st.zones.Get(apex).lost }
 
 // AnyLost reports whether Lost returns an error for any zone.
@@ -32,12 +32,16 @@ func (st *Store) AnyLost() bool {
 	return len(st.zones.Where(func(z zoneState) bool { return z.lost != nil })) > 0
 }
 
-// lostRemedy puts a better remedy before a restore, which would replace the members' whole copies.
-func (st *Store) lostRemedy(restore string) string {
-	if len(st.Settings.Config().Fleet.Servers) < 2 {
+// lostRemedy puts better remedies before a restore, which would replace the members' whole copies.
+func (st *Store) lostRemedy(apex []byte, restore string) string {
+	switch {
+	case st.Settings.Zones().Zone(apex).Granted == nil:
+		return "it is taken from another server or from its file, as soon as this server accepts changes as the primary"
+	case len(st.Settings.Config().Fleet.Servers) < 2:
 		return restore
 	}
-	return "run geodns promote on another server that has the zone; if none has, " + restore
+	return "it is taken from any server that has the lost version; to use an older copy, run geodns promote on another server; " +
+		"if none has the zone, " + restore
 }
 
 // Recovered clears Lost.
@@ -65,7 +69,7 @@ func (st *Store) noteLost(apex []byte, err error) {
 		}
 		st.Log.Error("dynamic updates lost to store corruption: the zone returns SERVFAIL until it is restored",
 			"event", "updates-lost", "zone", name, "error", err,
-			"remedy", st.lostRemedy("run geodns zone restore --dry-run "+name+" to see what can be recovered"))
+			"remedy", st.lostRemedy(apex, "run geodns zone restore --dry-run "+name+" to see what can be recovered"))
 	case rules.Secondary(apex):
 		st.Log.Error("secondary zone lost to store corruption: it will be transferred again",
 			"event", "copy-lost", "zone", name, "error", err)
@@ -74,6 +78,9 @@ func (st *Store) noteLost(apex []byte, err error) {
 				"event", "copy-delete-failed", "zone", name, "error", err)
 		}
 	default:
+		if st.Settings.Role().Phase.Compares() { // the members' copies come before a checkout that may be stale
+			st.zones.Edit(apex, func(z *zoneState) { z.lost = err })
+		}
 		st.Log.Error("zone history lost to store corruption: serving the zone from its file",
 			"event", "history-lost", "zone", name, "error", err)
 	}

@@ -172,7 +172,8 @@ func (st *Store) Problems() (list []plain.Problem) {
 	}
 	for apex, z := range st.zones.Where(func(z zoneState) bool { return z.lost != nil }) {
 		name := wire.NameString([]byte(apex))
-		unready(control.CodeUpdatesLost, name, z.lost.Error(), st.lostRemedy("run geodns zone restore "+name+" (try --dry-run first)"))
+		remedy := st.lostRemedy([]byte(apex), "run geodns zone restore "+name+" (try --dry-run first)")
+		unready(control.CodeUpdatesLost, name, z.lost.Error(), remedy)
 	}
 	if st.DB == nil {
 		return list

@@ -102,19 +102,3 @@ func (p *Publisher) KeptByMerge(z, file *zone.Zone) []wire.RR {
 	}
 	return append(edited, others...)
 }
-
-// EditedSince reports whether the versions of z after a serial may have changed more than the generated
-// records.
-func (p *Publisher) EditedSince(z *zone.Zone, serial uint32) (edited bool) {
-	if p.o.Store == nil {
-		return true
-	}
-	p.behind.wait(z.Apex())
-	reached := serial
-	err := p.o.Store.Journal(z.Apex(), serial, func(c *zonestore.Change) error {
-		edited = edited || len(Authored(z, c.Del))+len(Authored(z, c.Add)) > 0
-		reached = c.Serial
-		return nil
-	})
-	return edited || err != nil || reached != z.Serial()
-}

@@ -43,6 +43,14 @@ func (p *Publisher) Settled(apex []byte) *zone.Zone {
 	return p.Serving(apex)
 }
 
+// Newest is like Settled, but returns the stored version of a zone that is out of service.
+func (p *Publisher) Newest(apex []byte) *zone.Zone {
+	if z := p.Settled(apex); z != nil {
+		return z
+	}
+	return p.loadNewest(apex)
+}
+
 // carryStamp gives a file's records the stamp of the current version, with the file's digest. An unchanged
 // file then makes no version.
 func (p *Publisher) carryStamp(d *draft) (err error) {

@@ -46,10 +46,11 @@ type Keeper struct {
 	announce due.Signal
 	// acting is held during a step or a command. It guards the fields up to mu.
 	acting chan struct{}
-	// forced lets the primary write without hearing a member.
-	forced  bool
-	retryAt time.Time
-	taken   []Copy // by the last promotion
+	// promoted lets the primary write without hearing a member, and forced without the versions of one that it hears.
+	promoted, forced bool
+	retryAt          time.Time
+	taken            []Copy   // by the last promotion
+	skipped          []string // the members that it could not ask
 	// refused is the last request for a switchover that timed out.
 	refused uint64
 	// compared holds, for each member whose versions were compared with ours, its report at that time.
@@ -230,7 +231,7 @@ func (k *Keeper) learn() map[string]Report {
 	if err := k.o.Host.Save(best); err != nil {
 		k.o.Log.Error("cannot store the term", "event", "term-store-failed", "term", best.Term, "error", err)
 	}
-	k.forced = false
+	k.promoted, k.forced = false, false
 	if best.Primary != k.o.Name {
 		k.enter(State{Writer: lineage.Writer{Role: best}, Phase: Following})
 		return heard
@@ -238,7 +239,7 @@ func (k *Keeper) learn() map[string]Report {
 	k.mu.Lock()
 	exact := k.report.Ready && best.Term == s.Term+1
 	k.mu.Unlock()
-	k.forced = exact
+	k.promoted = exact
 	k.enter(State{Writer: lineage.Writer{Role: best}, Phase: Gathering, Exact: exact})
 	return heard
 }
@@ -251,7 +252,11 @@ func (k *Keeper) enter(s State) {
 	}
 	s.Since = time.Now()
 	if s.Role != was.Role {
-		k.o.Log.Warn("the primary has changed", "event", "primary-changed", "primary", s.Primary, "term", s.Term, "was", was.Primary)
+		message := "the primary has changed"
+		if s.Primary == was.Primary {
+			message = "the primary has begun a new term"
+		}
+		k.o.Log.Warn(message, "event", "primary-changed", "primary", s.Primary, "term", s.Term, "was", was.Primary)
 		k.tell(func(r *Report) { r.Role, r.Phase = s.Role, Gathering }) // fences the others while Enter works
 	}
 	k.o.Host.Enter(s)

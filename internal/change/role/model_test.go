@@ -62,6 +62,8 @@ type disk struct {
 	zone *zone.Zone
 	// inherited is true if no file was loaded here since the last transfer.
 	inherited bool
+	// updated is the serial of the zone's last update. lost is the serial of a damaged zone, or 0.
+	updated, lost uint32
 }
 
 // fleet is the simulated world. mu guards it and all its servers.
@@ -83,6 +85,7 @@ type server struct {
 	disk
 	backup   *disk
 	checkout int
+	deaf     bool // it is heard, but takes no connections
 
 	// These belong to the running process. keeper is nil if there is none.
 	keeper  *Keeper
@@ -215,10 +218,10 @@ func (s *server) publish(c *zone.Changeset, file *zone.Zone) {
 // update reports whether the server acknowledges an update.
 func (s *server) update() (ok bool) {
 	s.locked(func() {
-		if ok = s.state.Phase == Writing; ok {
+		if ok = s.state.Phase == Writing && s.lost == 0; ok {
 			label := fmt.Sprint("update", len(s.acked))
 			s.publish(&zone.Changeset{Add: []wire.RR{record(label)}}, nil)
-			s.acked = append(s.acked, label)
+			s.acked, s.updated = append(s.acked, label), s.zone.Serial()
 			s.note("%s acknowledges %s, serial %d", s.name, label, s.zone.Serial())
 		}
 	})
@@ -238,7 +241,7 @@ func (s *server) renew() {
 func (s *server) load(accept bool) {
 	file := fileOf(s.checkout)
 	switch {
-	case s.state.Phase != Writing:
+	case s.state.Phase != Writing, s.lost != 0:
 	case s.zone == nil:
 		s.publish(nil, file)
 	case publish.Matches(s.zone, file):
@@ -261,20 +264,20 @@ func (s *server) pull(accept bool) {
 
 // install replaces the zone by another server's version. The lock is held.
 func (s *server) install(from *server) {
-	if s.zone != nil && !lineage.VersionOf(from.zone).Contains(lineage.VersionOf(s.zone)) {
+	if r, _ := lineage.Relate(lineage.VersionOf(from.zone), lineage.VersionOf(s.zone)); !r.Includes() {
 		s.exports = append(s.exports, s.zone)
 		s.note("%s exports serial %d", s.name, s.zone.Serial())
 	}
-	s.zone, s.inherited = from.zone, true
+	s.zone, s.inherited, s.updated, s.lost = from.zone, true, from.updated, 0
 }
 
 // transfer is a secondary's refresh. The lock is held.
 func (s *server) transfer() {
 	from := s.reach(s.state.Primary)
-	if s.state.Phase != Following || from == nil || from.zone == nil || from.state.Phase == Starting || from.zone == s.zone {
+	if s.state.Phase != Following || from == nil || from.zone == nil || from.state.Phase.Compares() || from.zone == s.zone {
 		return
 	}
-	if was, is := lineage.Of(s.zone), lineage.Of(from.zone); was.Role == s.state.Role && is.Role.Compare(was.Role) < 0 {
+	if Accepts(s.state.Role, lineage.VersionOf(s.zone), lineage.VersionOf(from.zone)) != nil {
 		return
 	}
 	if s.zone == nil || !s.inherited || s.whole || wire.NewerSerial(from.zone.Serial(), s.zone.Serial()) {
@@ -358,14 +361,23 @@ func (p process) Versions() (v Versions) {
 	return maps.Clone(v)
 }
 
-func (p process) History() Versions { return p.Versions() }
+func (p process) History() (h History) {
+	p.do(func() {
+		updated := p.updated
+		h = History{Versions: p.versions(), UpdatedSince: func(_ string, serial uint32) bool { return updated > serial }}
+		if p.lost != 0 {
+			h.Lost = map[string]uint32{zoneName: p.lost}
+		}
+	})
+	return h
+}
 
 // call runs f on another server after a delay, and fails after a timeout if that is out of reach.
 func (p process) call(ctx context.Context, member string, f func(*server)) error {
 	reached := false
 	due.Sleep(ctx, 100*time.Millisecond)
 	p.do(func() {
-		if other := p.reach(member); other != nil {
+		if other := p.reach(member); other != nil && !other.deaf {
 			reached = true
 			f(other)
 		}
@@ -386,7 +398,7 @@ func (p process) Take(ctx context.Context, copies []Copy) (err error) {
 	for _, c := range copies {
 		refused := false
 		err = p.call(ctx, c.Member, func(other *server) {
-			if refused = other.zone == nil || other.state.Phase == Starting; !refused {
+			if refused = other.zone == nil || other.state.Phase.Compares(); !refused {
 				p.install(other)
 			}
 		})

@@ -54,17 +54,13 @@ func (k *Keeper) Promote(ctx context.Context, force, dryRun bool) (Promotion, er
 			p.Kind = Takeover
 		}
 	}
+	if dryRun && (p.Kind == First || p.Kind == Takeover) {
+		k.forecast(ctx, &p)
+	}
 	if force {
 		p.Refused = ""
 	}
-	if dryRun {
-		if p.Kind == First || p.Kind == Takeover {
-			answers, _ := k.survey(ctx, direct(k.heard())) // a member that fails here is asked again by the promotion
-			p.Copies = newest(k.State(), k.o.Host.History(), answers)
-		}
-		return p, nil
-	}
-	if p.Refused != "" || p.Kind == None {
+	if dryRun || p.Refused != "" || p.Kind == None {
 		return p, nil
 	}
 	if err := ctx.Err(); err != nil {
@@ -75,10 +71,24 @@ func (k *Keeper) Promote(ctx context.Context, force, dryRun bool) (Promotion, er
 			return p, err
 		}
 	}
-	k.forced, k.taken = true, nil
+	k.promoted, k.forced, k.taken, k.skipped = true, force, nil, nil
 	err := k.awaitWriting(ctx)
-	p.To, p.Copies = k.State().Role, k.taken
+	p.To, p.Copies, p.Unheard = k.State().Role, k.taken, append(p.Unheard, k.skipped...)
 	return p, err
+}
+
+// forecast adds to p what a new term would take from the members, and what it would wait for.
+func (k *Keeper) forecast(ctx context.Context, p *Promotion) {
+	answers := k.survey(ctx, direct(k.heard()))
+	d := plan(State{Writer: lineage.Writer{Role: p.To}, Phase: Gathering}, k.o.Host.History(), answers)
+	p.Copies, p.Unheard = d.take, append(p.Unheard, unanswered(answers)...)
+	if d.wait != nil && p.Refused == "" {
+		p.Refused = waitsFor(d.wait)
+	}
+}
+
+func waitsFor(obstacle error) string {
+	return "the promotion waits, because another server may have later updates: " + strings.ReplaceAll(obstacle.Error(), "\n", "; ")
 }
 
 // assess finds out how this server can become the primary. It waits until reports that are still on their
@@ -94,6 +104,8 @@ func (k *Keeper) assess(ctx context.Context) Promotion {
 		switch {
 		case v.Phase == Writing || v.Phase == HandingOver:
 			p.Kind, p.To = None, v.Role
+		case v.Primary == k.o.Name && v.Obstacle != nil && k.promoted:
+			p.Kind, p.To, p.Refused = Release, v.Role, waitsFor(v.Obstacle)
 		case v.Primary == k.o.Name:
 			p.Kind, p.To = Release, v.Role
 			p.Refused = "this server is the primary, but has not compared its zones with any other server, " +
@@ -130,7 +142,8 @@ func (k *Keeper) awaitWriting(ctx context.Context) error {
 		case v.Phase == Writing:
 			return nil
 		case time.Since(begin) > handOverFor, !due.Sleep(ctx, stepEvery):
-			return fmt.Errorf("this server is the primary in term %d, but accepts no changes yet, and keeps trying: %w",
+			return fmt.Errorf("this server is the primary in term %d, but accepts no changes yet, and keeps trying: %w; "+
+				"geodns status has the next step",
 				v.Term, cmp.Or(obstacle, ctx.Err(), context.DeadlineExceeded))
 		}
 	}

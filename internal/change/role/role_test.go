@@ -180,3 +180,67 @@ func TestEqualTermsGoToTheFirstName(t *testing.T) {
 		f.settled(b, 2, 1)
 	})
 }
+
+func TestPromotionWaitsForAHeardMember(t *testing.T) {
+	for _, force := range []bool{false, true} {
+		trio(t, func(t *testing.T, f *fleet, a, b, c *server) {
+			f.setLink(a, b, false)
+			a.update() // reaches only c
+			time.Sleep(time.Second)
+			a.crash()
+			f.locked(func() { c.deaf = true })
+			time.Sleep(5 * time.Second)
+			if p, _ := b.keeper.Promote(b.alive, false, true); !strings.Contains(p.Refused, "cannot ask "+c.name) {
+				t.Errorf("the dry run gives %+v, want it to name %s", p, c.name)
+			}
+			if _, err := b.promote(false); err == nil || !strings.Contains(err.Error(), "cannot ask "+c.name) || b.update() {
+				t.Fatalf("promote = %v, want it to wait for %s and take no update", err, c.name)
+			}
+			exports := 0
+			if force {
+				if p, err := b.promote(true); err != nil || !slices.Contains(p.Unheard, c.name) {
+					t.Errorf("promote --force = %+v, %v; want it to name %s", p, err, c.name)
+				}
+				exports = 2
+			}
+			f.locked(func() { c.deaf = false })
+			f.setLink(a, b, true)
+			a.start()
+			f.settled(b, 2, exports)
+		})
+	}
+}
+
+func TestDamagedZoneIsTakenFromAMember(t *testing.T) {
+	trio(t, func(t *testing.T, f *fleet, a, _, _ *server) {
+		a.damage(nil)
+		a.start()
+		f.settled(a, 2, 0)
+	})
+}
+
+// A restored primary passes the members' serial with drains and signatures alone.
+func TestGeneratedVersionsLoseToUpdates(t *testing.T) {
+	for _, force := range []bool{false, true} {
+		trio(t, func(t *testing.T, f *fleet, a, _, _ *server) {
+			f.locked(func() { a.backup = new(a.disk) })
+			a.update()
+			time.Sleep(time.Second)
+			a.isolate(true)
+			a.replaceDisk(true, nil)
+			for range 3 {
+				a.crash()
+				a.start()
+				a.renew()
+			}
+			_, _ = a.promote(force)
+			a.isolate(false)
+			f.settled(a, 2, 1)
+			f.locked(func() {
+				if !has(a.zone, f.acked[1]) {
+					t.Errorf("force %t: %s is not served, want the members' copy", force, f.acked[1])
+				}
+			})
+		})
+	}
+}

@@ -41,7 +41,7 @@ func simulate(t *testing.T, random *rand.Rand) {
 	destroyed := map[string]bool{}
 	for range 40 {
 		s, other, act := pick(), pick(), ""
-		switch n := random.IntN(20); {
+		switch n := random.IntN(21); {
 		case n < 4:
 			act = "starts"
 			s.start()
@@ -68,6 +68,9 @@ func simulate(t *testing.T, random *rand.Rand) {
 			restore := n == 15 && s.backup != nil
 			act = fmt.Sprint("loses its store, restored ", restore)
 			s.replaceDisk(restore, destroyed)
+		case n < 18:
+			act = "has its zone damaged"
+			s.damage(destroyed)
 		default:
 			act = "pulls a new commit"
 			f.locked(func() { f.commits++ })
@@ -93,6 +96,7 @@ func simulate(t *testing.T, random *rand.Rand) {
 		mustPromote(t, pick(), First)
 		time.Sleep(5 * time.Second)
 	}
+	f.repairLoss()
 	f.wantAgreement(destroyed)
 }
 
@@ -111,6 +115,36 @@ func (s *server) replaceDisk(restore bool, destroyed map[string]bool) {
 			}
 		}
 	})
+}
+
+// damage stops a server, and leaves only the serial of its zone.
+func (s *server) damage(destroyed map[string]bool) {
+	var was disk
+	s.crash()
+	if s.locked(func() { was = s.disk }); was.zone != nil {
+		s.replaceDisk(false, destroyed)
+		s.locked(func() { s.role, s.lost = was.role, was.zone.Serial() })
+	}
+}
+
+// repairLoss gives the primary an empty store if its zone is still lost. That is right only if every copy is older.
+func (f *fleet) repairLoss() {
+	for _, s := range f.servers {
+		var lost bool
+		f.locked(func() {
+			lost = s.state.Phase == Writing && s.lost != 0
+			for _, other := range f.servers {
+				if lost && other.zone != nil && other.zone.Serial() >= s.lost {
+					f.t.Errorf("%s has lost serial %d; want it to take serial %d from %s", s.name, s.lost, other.zone.Serial(), other.name)
+				}
+			}
+		})
+		if lost {
+			s.replaceDisk(false, nil)
+			s.start()
+			time.Sleep(20 * time.Second)
+		}
+	}
 }
 
 func mustPromote(t *testing.T, s *server, kind Kind) Promotion {

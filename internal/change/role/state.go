@@ -23,6 +23,12 @@ const (
 // Leads reports whether the zones are local zones in this phase.
 func (p Phase) Leads() bool { return p == Starting || p == Writing || p == HandingOver }
 
+// follows reports whether another server's versions count in this phase.
+func (p Phase) follows() bool { return p == Following || p == CatchingUp }
+
+// Compares reports whether the server is named the primary, and may still lack what the members have.
+func (p Phase) Compares() bool { return p == Starting || p == Gathering }
+
 // Writes reports whether files, updates and new keys are accepted.
 func (p Phase) Writes() bool { return p == "" || p == Writing }
 
@@ -66,6 +72,17 @@ type Network interface {
 // Versions holds a server's versions of the members' zones and of their catalog, by zone name.
 type Versions map[string]lineage.Version
 
+// History is what a server knows of its own versions.
+type History struct {
+	// Versions includes the stored zones that are out of service, as for lack of keys. Such a zone would
+	// otherwise pass for removed, and later overwrite the members' newer copies.
+	Versions Versions
+	// Lost holds the last serial of each zone that is damaged in the store.
+	Lost map[string]uint32
+	// UpdatedSince reports whether a zone may have had an update or a rollback after a serial.
+	UpdatedSince func(zone string, serial uint32) bool
+}
+
 // Copy is a version that a member has.
 type Copy struct {
 	Zone, Member string
@@ -83,9 +100,8 @@ type Host interface {
 	// Versions returns this server's versions, and VersionsOf asks a member for its own.
 	Versions() Versions
 	VersionsOf(ctx context.Context, member string) (Versions, error)
-	// History is like Versions, but adds the stored versions of zones that are out of service, as for lack of
-	// keys. Such a zone would otherwise pass for removed, and later overwrite the members' newer copies.
-	History() Versions
+	// History returns what this server would build on as the primary.
+	History() History
 	// Take fetches copies and serves them. It first exports each version that its replacement lacks.
 	Take(ctx context.Context, copies []Copy) error
 	// Refresh schedules a transfer from the primary. With whole, serials are not compared.

@@ -101,12 +101,5 @@ func (k *Keeper) catchUp(ctx context.Context, primary string) error {
 	if a.err != nil {
 		return a.err
 	}
-	var copies []Copy
-	own := k.o.Host.Versions()
-	for _, zone := range slices.Sorted(maps.Keys(a.versions)) {
-		if v := a.versions[zone]; v.Digest != own[zone].Digest {
-			copies = append(copies, Copy{zone, primary, v})
-		}
-	}
-	return k.o.Host.Take(ctx, copies)
+	return k.o.Host.Take(ctx, plan(k.State(), History{Versions: k.o.Host.Versions()}, []answer{a}).take)
 }

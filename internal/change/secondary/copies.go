@@ -87,9 +87,6 @@ func (sec copies) Install(apex []byte, got *fetch.Result) {
 	gone, old := sec.displaced(apex, got)
 	sec.Publisher.Install(got.Zone, got.Changes, zonestore.FromTransfer, got.Kind, sec.store.CopyProblemLogger(apex))
 	sec.made.Edit(apex, func(made *bool) { *made = false })
-	if sec.store.Lost(apex) != nil { // from when this server was the primary
-		sec.store.Recovered(apex)
-	}
 	if len(gone) > 0 {
 		sec.logDisplaced(gone, old, got.Zone)
 	}

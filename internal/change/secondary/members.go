@@ -64,20 +64,10 @@ func (sec *Secondary) acceptFromMember(apex []byte, next *zone.Zone) error {
 	if err := sec.mayTransfer(apex); err != nil {
 		return err
 	}
-	old := sec.Publisher.Serving(apex)
-	if was, is := lineage.Of(old), lineage.Of(next); was.Role == sec.Settings.Role().Role && is.Term != 0 && is.Role.Compare(was.Role) < 0 {
-		return fmt.Errorf("the version is from term %d, which has ended", is.Term)
+	if err := role.Accepts(sec.Settings.Role().Role, lineage.VersionOf(sec.Publisher.Serving(apex)), lineage.VersionOf(next)); err != nil {
+		return err
 	}
-	return sec.Members.Preserve(sec.lastVersion(apex), next)
-}
-
-// lastVersion returns the served version of a zone, or else the stored one, or nil.
-func (sec *Secondary) lastVersion(apex []byte) *zone.Zone {
-	z := sec.Publisher.Settled(apex)
-	if z == nil && sec.store.DB != nil {
-		z, _ = sec.store.DB.LoadZone(apex)
-	}
-	return z
+	return sec.Members.Preserve(sec.Publisher.Newest(apex), next)
 }
 
 // Take fetches one version from a member, outside the schedule, and serves it.
@@ -97,7 +87,7 @@ func (sec *Secondary) Take(ctx context.Context, from fetch.Primary, apex []byte,
 		return err
 	}
 	defer got.Done()
-	if err := sec.Members.Preserve(sec.lastVersion(apex), got.Zone); err != nil {
+	if err := sec.Members.Preserve(sec.Publisher.Newest(apex), got.Zone); err != nil {
 		return err
 	}
 	c.Install(apex, got)
@@ -134,7 +124,7 @@ func (sec *Secondary) unlisted(cfg *config.Config, list []config.Secondary) (mor
 			continue
 		}
 		lost := sec.store.Lost(s.Apex()) != nil // it must leave like the others if the catalog lacks it
-		if s.Zone != nil || lost || sec.Settings.Role().Phase == role.Gathering && sec.lastVersion(s.Apex()) != nil {
+		if s.Zone != nil || lost || sec.Settings.Role().Phase == role.Gathering && sec.Publisher.Newest(s.Apex()) != nil {
 			more = append(more, config.Secondary{Zone: name, Primaries: cfg.Catalog.Consume[0].Primaries})
 		}
 	}

@@ -50,7 +50,7 @@ func (c *Current) IsMemberKey(name string) bool { return c.Config().Fleet.IsMemb
 
 // Withholds implements transfer.Rules. A primary that has not compared its versions yet may be out of date.
 func (c *Current) Withholds(key string) bool {
-	return c.Role().Phase == role.Starting && c.IsMemberKey(key)
+	return c.Role().Phase.Compares() && c.IsMemberKey(key)
 }
 
 // FromMembers reports whether a zone is the members', as opposed to a copy of another server's zone.

@@ -7,6 +7,7 @@
 package lineage
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/binary"
 	"slices"
@@ -65,8 +66,13 @@ type Version struct {
 	Digest zone.Digest `json:"digest"`
 }
 
-// VersionOf returns the identity of z.
-func VersionOf(z *zone.Zone) Version { return Version{Of(z), z.Serial(), z.Digest()} }
+// VersionOf returns the identity of z, which may be nil.
+func VersionOf(z *zone.Zone) Version {
+	if z == nil {
+		return Version{}
+	}
+	return Version{Of(z), z.Serial(), z.Digest()}
+}
 
 // Next returns the stamp of the version that w makes from v.
 func (v Version) Next(w Writer) Stamp {
@@ -76,34 +82,6 @@ func (v Version) Next(w Writer) Stamp {
 	}
 	s.Writer = w
 	return s
-}
-
-// Shared returns the last serial of a run that v builds on. ok is false if v does not descend from it.
-func (v Version) Shared(run uint64) (serial uint32, ok bool) {
-	if run == v.Run {
-		return v.Serial, true
-	}
-	if i := slices.IndexFunc(v.Past, func(b Branch) bool { return b.Run == run }); i >= 0 {
-		return v.Past[i].Serial, true
-	}
-	return 0, false
-}
-
-// Contains reports whether old is v or one of its ancestors.
-func (v Version) Contains(old Version) bool {
-	if old.Run == v.Run && old.Serial == v.Serial {
-		return old.Digest == v.Digest
-	}
-	last, ok := v.Shared(old.Run)
-	return ok && !wire.NewerSerial(old.Serial, last)
-}
-
-// Newer reports whether v is newer than other: by role, and then by serial.
-func (v Version) Newer(other Version) bool {
-	if by := v.Role.Compare(other.Role); by != 0 {
-		return by > 0
-	}
-	return wire.NewerSerial(v.Serial, other.Serial)
 }
 
 // Owner returns the name of the record in a zone.
@@ -134,6 +112,16 @@ func Of(z *zone.Zone) Stamp {
 	}
 	if list := records(z); len(list) == 1 {
 		return decode(list[0].Data)
+	}
+	return Stamp{}
+}
+
+// Among returns the stamp in a list of a zone's records, or the zero Stamp.
+func Among(list []wire.RR) Stamp {
+	for i := range list {
+		if rr := &list[i]; rr.Type == Type && bytes.HasPrefix(rr.Owner, []byte(Labels)) {
+			return decode(rr.Data)
+		}
 	}
 	return Stamp{}
 }

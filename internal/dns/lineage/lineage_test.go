@@ -1,6 +1,7 @@
 package lineage
 
 import (
+	"cmp"
 	"reflect"
 	"testing"
 
@@ -21,29 +22,43 @@ func TestHistories(t *testing.T) {
 	promoted := next(first, writer(2, 2), 100_010)
 	restarted := next(promoted, writer(2, 3), 100_011)
 	restored := next(first, writer(1, 4), 12)
+	opposite := map[Relation]Relation{Ahead: Behind, Behind: Ahead}
 	for _, tt := range []struct {
-		name            string
-		v, other        Version
-		contains, newer bool
+		name     string
+		v, other Version
+		want     Relation
+		shared   uint32
+		outranks bool
 	}{
-		{"itself", first, first, true, false},
-		{"an earlier version", lost, first, true, true},
-		{"a later version", first, lost, false, false},
-		{"two runs back", restarted, first, true, true},
-		{"after the branch", restarted, lost, false, true},
-		{"a lower term with a higher serial", next(lost, writer(1, 1), 200_000), promoted, false, false},
-		{"the same serial after a restore", restored, lost, false, false},
-		{"the same run and serial with other records", lost, Version{lost.Stamp, 12, 1}, false, false},
+		{"itself", first, first, Same, 10, false},
+		{"a missing zone", first, Version{}, Ahead, 0, true},
+		{"an earlier version", lost, first, Ahead, 10, true},
+		{"a later version", first, lost, Behind, 10, false},
+		{"two runs back", restarted, first, Ahead, 10, true},
+		{"after the branch", restarted, lost, Forked, 10, true},
+		{"two branches from one version", promoted, restored, Forked, 10, true},
+		{"a lower term with a higher serial", next(lost, writer(1, 1), 200_000), promoted, Forked, 10, false},
+		{"the same serial after a restore", restored, lost, Forked, 10, false},
+		{"the same run and serial with other records", lost, Version{lost.Stamp, 12, 1}, Unrelated, 0, false},
+		{"another beginning", next(Version{}, writer(1, 9), 20), lost, Unrelated, 0, true},
+		{"without stamps", Version{Serial: 2, Digest: 2}, Version{Serial: 1, Digest: 1}, Ahead, 1, true},
 	} {
-		if contains, newer := tt.v.Contains(tt.other), tt.v.Newer(tt.other); contains != tt.contains || newer != tt.newer {
-			t.Errorf("%s: contains %t, newer %t", tt.name, contains, newer)
+		if got, shared := Relate(tt.v, tt.other); got != tt.want || shared != tt.shared {
+			t.Errorf("%s: Relate = %s, %d; want %s, %d", tt.name, got, shared, tt.want, tt.shared)
+		}
+		want := cmp.Or(opposite[tt.want], tt.want)
+		if got, shared := Relate(tt.other, tt.v); got != want || shared != tt.shared {
+			t.Errorf("%s, reversed: Relate = %s, %d; want %s, %d", tt.name, got, shared, want, tt.shared)
+		}
+		if got := tt.v.Outranks(tt.other); got != tt.outranks {
+			t.Errorf("%s: Outranks = %t, want %t", tt.name, got, tt.outranks)
 		}
 	}
 	for run := range uint64(100) {
 		restarted = next(restarted, writer(2, 10+run), restarted.Serial+1)
 	}
-	if len(restarted.Past) != maxPast || restarted.Contains(first) {
-		t.Errorf("got %d branches", len(restarted.Past))
+	if got, _ := Relate(restarted, first); len(restarted.Past) != maxPast || got != Unrelated {
+		t.Errorf("after 100 restarts: got %d branches and %s, want %d and %s", len(restarted.Past), got, maxPast, Unrelated)
 	}
 	if (Role{2, "a"}).Compare(Role{2, "b"}) <= 0 || (Role{3, "b"}).Compare(Role{2, "a"}) <= 0 {
 		t.Error("the wrong role wins")
