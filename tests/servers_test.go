@@ -23,7 +23,13 @@ func TestInitServers(t *testing.T) {
 	term.expect("bin/geodns init --dir a --server a=2001:db8::1@x --server 'b=[2001:db8::2]:5353@y'"+check+"rm -r a", "")
 	term.expect("unset ${!GIT_@}; "+initA+"> /dev/null && git init -q a && git -C a check-ignore fleet.key xfer.key xfer.secret key.pem cert.pem && rm -rf a",
 		"fleet.key\nxfer.key\nxfer.secret\nkey.pem")
-	term.expect("mkdir a; echo mine > a/.gitignore; "+initA+"> /dev/null && cat a/.gitignore && rm -r a", "mine")
+	for _, command := range []string{initA, "bin/geodns init --dir a "} {
+		term.expect(`mkdir a; printf '*.secret\n!public.key' > a/.gitignore; `+command+"> /dev/null && xargs < a/.gitignore && rm -r a",
+			"*.key *.private key.pem /state/ /control.sock *.secret !public.key")
+	}
+	term.expect("mkdir a; echo mine > a/list; ln -s list a/.gitignore; "+initA+"> /dev/null && cat a/list && rm -r a",
+		"warning: cannot update a/.gitignore: not a regular file; keep these out of git yourself: "+
+			"*.key *.private *.secret key.pem /state/ /control.sock\nmine")
 	term.expect("bin/geodns init --dir a --dnssec > /dev/null && bin/geodns check --config a/geodns.yaml | grep -o ', signed,'", ", signed,")
 }
 

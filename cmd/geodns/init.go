@@ -28,7 +28,7 @@ func newInit() *cobra.Command {
 		Long: `Init writes a commented configuration and a zone (default: example.org) in which www points
 to the healthy web servers among the given addresses (default: this machine). It never
 overwrites a file. Beside a new configuration it puts geodns.schema.json, with which
-editors complete and check that file.
+editors complete and check that file. It adds patterns for keys to an existing .gitignore.
 
 When run as root without --dir, it writes to /etc/geodns and configures the server to
 listen on this machine's address, port 53. If a configuration is already there, such as the
@@ -50,6 +50,9 @@ and address records. If /etc/geodns has a configuration, the new one is geodns.y
 			}
 			if err := s.Write(); err != nil {
 				return err
+			}
+			if err := s.Ignore(); err != nil {
+				notef(cmd.ErrOrStderr(), "warning: %s\n", err.Error())
 			}
 			return printNextSteps(cmd.OutOrStdout(), &s)
 		},

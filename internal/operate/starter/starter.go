@@ -1,6 +1,6 @@
 // Package starter owns the first configuration and zone that geodns init writes.
 //
-// It writes all its files or none, and never replaces a file.
+// It writes all its files or none, and never replaces a file. It only adds lines to .gitignore.
 package starter
 
 import (
@@ -97,10 +97,6 @@ func (s *Setup) Write() error {
 	schema := filepath.Join(s.Dir, "geodns.schema.json") // the first line of each configuration names it
 	if _, err := os.Lstat(schema); err != nil && s.NewConfigFile() != "" {
 		files = append(files, file{schema, 0o644, writeSchema})
-	}
-	ignore := filepath.Join(s.Dir, ".gitignore")
-	if _, err := os.Lstat(ignore); err != nil && len(s.Servers) > 0 {
-		files = append(files, file{ignore, 0o644, s.render("gitignore.tmpl")})
 	}
 	for i, f := range files {
 		if err := f.create(); err != nil {

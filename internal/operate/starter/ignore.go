@@ -1,0 +1,45 @@
+package starter
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"geodns/internal/base/atomicfile"
+)
+
+// Ignore adds the patterns of keys and state that .gitignore lacks. Only a fleet gets a new file.
+func (s *Setup) Ignore() error {
+	path := filepath.Join(s.Dir, ".gitignore")
+	patterns := []string{"*.key", "*.private", "*.secret", "key.pem"}
+	if !s.System {
+		patterns = append(patterns, "/state/", "/control.sock")
+	}
+	var old []byte
+	info, err := os.Lstat(path)
+	switch {
+	case errors.Is(err, fs.ErrNotExist) && len(s.Servers) == 0:
+		return nil
+	case errors.Is(err, fs.ErrNotExist):
+		err = nil
+	case err == nil && info.Mode().IsRegular():
+		old, err = os.ReadFile(path)
+	default: // git does not follow a link here
+		err = cmp.Or(err, errors.New("not a regular file"))
+	}
+	lines := strings.Split(strings.ReplaceAll(string(old), "\r\n", "\n"), "\n")
+	patterns = slices.DeleteFunc(patterns, func(p string) bool { return slices.Contains(lines, p) })
+	if err == nil && len(patterns) > 0 {
+		// The last match wins, so the user's exceptions stay below.
+		err = atomicfile.Replace(path, info, atomicfile.Bytes(append([]byte(strings.Join(patterns, "\n")+"\n"), old...)))
+	}
+	if err != nil {
+		return fmt.Errorf("cannot update %s: %w; keep these out of git yourself: %s", path, err, strings.Join(patterns, " "))
+	}
+	return nil
+}
