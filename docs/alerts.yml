@@ -410,7 +410,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: '{{ $labels.instance }} gets no new commits; geodns status there says why'
-          runbook: runbooks/lost-primary.md#a-member-is-not-ready
+          runbook: git.md#when-it-fails
       - alert: GeodnsKeysNotCopied
         expr: max by (job) (geodns_role_problems{problem="keys-not-copied"} > 0)
         for: 15m

@@ -21,8 +21,8 @@ contents:
   - {src: geodns.yaml, dst: /etc/geodns/geodns.yaml, type: config|noreplace, file_info: &data {mode: 0o644}}
   - {dst: /usr/share/geodns, type: dir}
   - {src: ../internal/operate/starter/geodns.schema.json, dst: /usr/share/geodns/, file_info: *data}
-  - {src: systemd/*.service, dst: /lib/systemd/system/, packager: deb, file_info: *data}
-  - {src: systemd/*.service, dst: /usr/lib/systemd/system/, packager: rpm, file_info: *data}
+  - {src: systemd/geodns*, dst: /lib/systemd/system/, packager: deb, file_info: *data}
+  - {src: systemd/geodns*, dst: /usr/lib/systemd/system/, packager: rpm, file_info: *data}
   - {src: systemd/sysusers.conf, dst: /usr/lib/sysusers.d/geodns.conf, file_info: *data}
   - {dst: /usr/libexec/geodns, type: dir}
   - {src: systemd/sysctl, dst: /usr/libexec/geodns/sysctl, file_info: &program {mode: 0o755}}
@@ -45,7 +45,7 @@ overrides:
   deb:
     depends: [systemd | systemd-standalone-sysusers | systemd-sysusers]
     recommends: [ca-certificates]
-    suggests: [bind9-dnsutils]
+    suggests: [bind9-dnsutils, git]
     scripts: {postinstall: deb/postinst, preremove: deb/prerm, postremove: deb/postrm}
   rpm:
     depends: [systemd]

@@ -59,6 +59,7 @@ func newRoot() *cobra.Command {
 		newDrill(),
 		newMap(),
 		newReload(),
+		newPull(),
 		newUpgrade(),
 		newZone(),
 		newDNSSEC(),

@@ -28,25 +28,31 @@ func addUserFlag(cmd *cobra.Command) {
 	}
 }
 
-func switchUser(name string) error {
+// userIDs returns a user's ID, followed by its group IDs, the primary one first.
+func userIDs(name string) ([]int, error) {
 	u, err := user.Lookup(name)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	groups, err := u.GroupIds()
 	if err != nil {
-		return err
+		return nil, err
 	}
 	var ids []int
 	for _, text := range append([]string{u.Uid, u.Gid}, groups...) {
 		id, err := strconv.Atoi(text)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		ids = append(ids, id)
 	}
-	if syscall.Geteuid() == ids[0] {
-		return nil
+	return ids, nil
+}
+
+func switchUser(name string) error {
+	ids, err := userIDs(name)
+	if err != nil || syscall.Geteuid() == ids[0] {
+		return err
 	}
 	return cmp.Or(syscall.Setgroups(ids[1:]), syscall.Setgid(ids[1]), syscall.Setuid(ids[0]))
 }

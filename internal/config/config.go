@@ -11,19 +11,25 @@ import (
 
 // Load reads and validates the configuration at path, and checks that the referenced files and
 // directories exist. Any error is of type Errors.
-func Load(path string) (*Config, error) { return load(path, nil) }
+func Load(path string) (*Config, error) { return load(&reader{name: path}) }
+
+// LoadCopy is like Load, but reads the configuration and each file that it names at locate(FILE).
+func LoadCopy(path string, locate func(string) string) (*Config, error) {
+	return load(&reader{name: path, locate: locate})
+}
 
 // LoadWithoutSecrets is like Load for a machine other than the server. It skips the absent files that
 // do not decide answers, and lists them in Skipped. The result must not be served.
-func LoadWithoutSecrets(path string) (*Config, error) { return load(path, &withoutSecrets{}) }
+func LoadWithoutSecrets(path string) (*Config, error) {
+	return load(&reader{name: path, noSecrets: &withoutSecrets{}})
+}
 
-func load(path string, noSecrets *withoutSecrets) (*Config, error) {
-	data, err := readFile(path)
+func load(r *reader) (*Config, error) {
+	data, err := readFile(located(r, r.name))
 	if err != nil {
-		return nil, Errors{{File: path, Message: err.Error()}}
+		return nil, Errors{{File: r.name, Message: err.Error()}}
 	}
-	c, r := parse(path, data)
-	r.noSecrets = noSecrets
+	c := parseWith(r, data)
 	if !r.unreadable {
 		r.checkFiles(c)
 		r.checkAddresses(c)
@@ -87,13 +93,18 @@ func (r *reader) finish(c *Config) (*Config, error) {
 }
 
 func parse(name string, data []byte) (*Config, *reader) {
-	r := &reader{name: name, places: map[string]place{}}
+	r := &reader{name: name}
+	return parseWith(r, data), r
+}
+
+func parseWith(r *reader, data []byte) *Config {
+	r.places = map[string]place{}
 	c := Default()
 	c.Zones = r.resolvePath(c.Zones)
 	if body := r.document(data); body != nil {
 		r.mapping("", body, schema(c))
 	}
-	return c, r
+	return c
 }
 
 // readFile reads at most maxSize+1 bytes, so that a device or an endless pipe cannot exhaust

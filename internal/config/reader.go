@@ -16,6 +16,8 @@ type place struct{ line, column int }
 
 // reader reads a configuration and collects its errors.
 type reader struct {
+	locate func(string) string // see LoadCopy; may be nil
+
 	name string
 	errs Errors
 	// unreadable is set if the text is not valid YAML, so its keys are unknown.
@@ -71,9 +73,16 @@ func (r *reader) warnKey(key, format string, args ...any) {
 // resolvePath resolves p against the directory of the configuration file.
 func (r *reader) resolvePath(p string) string {
 	if p == "" || filepath.IsAbs(p) || p[0] == '/' { // the server's paths are absolute on Windows, too
-		return p
+		return located(r, p)
 	}
-	return filepath.Join(filepath.Dir(r.name), p)
+	return located(r, filepath.Join(filepath.Dir(r.name), p))
+}
+
+func located(r *reader, path string) string {
+	if r.locate == nil || path == "" {
+		return path
+	}
+	return r.locate(path)
 }
 
 // placeOf returns the start of a node. A block mapping's token is its first colon, so the first key

@@ -84,8 +84,10 @@ func serving(t testing.TB) *machine {
 }
 
 // documented returns the commands below a heading of docs/install.md.
-func documented(t testing.TB, heading string) string {
-	text, err := os.ReadFile("../../docs/install.md")
+func documented(t testing.TB, heading string) string { return documentedIn(t, "install.md", heading) }
+
+func documentedIn(t testing.TB, page, heading string) string {
+	text, err := os.ReadFile("../../docs/" + page)
 	block := regexp.MustCompile("(?s)# " + heading + "\n.*?```sh\n(.*?)```").FindSubmatch(text)
 	if block == nil {
 		t.Fatalf("no commands below %q: %v", heading, err)

@@ -8,7 +8,7 @@ func TestContents(t *testing.T) {
 	m := boot(t, "192.0.2.53")
 	t.Log(m.run("lintian --allow-root --fail-on error geodns_*.deb"))
 	m.run(documented(t, "Install"))
-	m.expect("systemd-analyze verify geodns.service geodns-sysctl.service", `\A\z`)
+	m.expect("systemd-analyze verify geodns.service geodns-sysctl.service geodns-pull.service geodns-pull.timer", `\A\z`)
 	t.Log(m.run("systemd-analyze security --offline=true --threshold=20 /lib/systemd/system/geodns.service >score; tail -1 score"))
 	m.expect("man --warnings geodns.1 geodns.yaml.5 geodns.8 >/dev/null", `\A\z`)
 	m.expect("man geodns", `(?s)geodns zone rollback.*--dry-run`)
@@ -79,6 +79,7 @@ func TestRPM(t *testing.T) {
 	m.expect("rpm -qp --configfiles *.rpm", "^/etc/geodns/geodns.yaml$")
 	m.run("test -z \"$(rpm -qpl *.rpm | grep -v geodns)\"") // it must not own the system's directories
 	m.run(rpm + documented(t, "With rpm") + "rpm -V geodns")
+	m.expect("fails systemctl is-enabled geodns-pull.timer", "^disabled$")
 	m.expect(documented(t, "Serve a zone"), "^192.0.2.10$")
 	m.expect(rpm+"rpm -U /dist/1.0.1/*.rpm; dig @192.0.2.53 +short www.example.org", "^192.0.2.10$")
 	m.runs("1.0.1")

@@ -40,7 +40,7 @@ func Locate(path string) (top, dir string) {
 // head returns the commit that is checked out, or "" if it is unknown, as with the reftable format.
 func head(dir string) string {
 	id := text(filepath.Join(dir, "HEAD"))
-	if ref, ok := strings.CutPrefix(id, "ref: "); ok {
+	if ref, ok := strings.CutPrefix(id, "ref: "); ok && filepath.IsLocal(ref) {
 		common := resolve(dir, text(filepath.Join(dir, "commondir")))
 		if id = text(filepath.Join(common, ref)); id == "" {
 			before, _, _ := strings.Cut(text(filepath.Join(common, "packed-refs"))+"\n", " "+ref+"\n")

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"geodns/internal/base/plain"
+	"geodns/internal/change/gitdir"
 	"geodns/internal/dns/wire"
 	"geodns/internal/server/control"
 	"geodns/internal/steer"
@@ -44,6 +45,7 @@ func (ad *Admin) addProblems(s *control.Status) {
 		vacantPolicies(w),
 		ad.API.Problems(),
 		ad.Settings.Config().ExposedSecrets(),
+		gitdir.Read(ad.Settings.Config().Zones).Problems(),
 		partialLoads(s.Fleet, s.Nodes.Loads),
 	)
 	for _, u := range s.Unsteered {

@@ -46,12 +46,19 @@ func (s Source) Open(arg, within string) (v *Version, err error) {
 	if err != nil {
 		return v, err
 	}
-	if v.Files, err = s.read(cfg); err != nil && v.checkout != nil {
-		return v, v.checkout.conceal(err)
-	} else if err != nil {
-		return v, err
+	if err = v.load(s, cfg, arg); err == nil {
+		v.gaps = gaps
 	}
-	v.gaps = gaps
+	return v, err
+}
+
+// load reads the zones of a configuration. arg names the version in errors.
+func (v *Version) load(s Source, cfg *config.Config, arg string) (err error) {
+	if v.Files, err = s.read(cfg); err != nil && v.checkout != nil {
+		return v.checkout.conceal(err)
+	} else if err != nil {
+		return err
+	}
 	v.Model = review.Version{Model: forecast.New(v.World(), v.rankings.Table), Zones: map[string]*zone.Zone{}}
 	var broken []string
 	for i := range v.Results {
@@ -69,7 +76,7 @@ func (s Source) Open(arg, within string) (v *Version, err error) {
 	if broken != nil {
 		v.Broken = fmt.Errorf("%s has zone files with errors:\n%s", arg, strings.Join(broken, "\n"))
 	}
-	return v, nil
+	return nil
 }
 
 // abandon closes the version if err is not nil, and returns err with the paths of its revision.

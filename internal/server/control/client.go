@@ -94,6 +94,9 @@ func (c *Client) exchange(ctx context.Context, method, path string, body any, re
 	return read(answer)
 }
 
+// StoppedError means that no server listens on the control socket.
+type StoppedError struct{ error }
+
 // explain adds a remedy to a connection error.
 func (c *Client) explain(err error) error {
 	var unanswered unansweredError
@@ -101,10 +104,12 @@ func (c *Client) explain(err error) error {
 	case errors.As(err, &unanswered):
 		return unanswered
 	case errors.Is(err, fs.ErrNotExist):
-		return fmt.Errorf("cannot find the control socket %s; start the server with geodns serve (packages: "+
-			"systemctl start geodns), or specify --socket or --config", c.path)
+		return StoppedError{fmt.Errorf("cannot find the control socket %s; start the server with geodns serve (packages: "+
+			"systemctl start geodns), or specify --socket or --config", c.path)}
 	case errors.Is(err, syscall.ECONNREFUSED):
-		return fmt.Errorf("the server that opened the control socket %s is no longer running; restart it with geodns serve", c.path)
+		return StoppedError{
+			fmt.Errorf("the server that opened the control socket %s is no longer running; restart it with geodns serve", c.path),
+		}
 	case errors.Is(err, fs.ErrPermission):
 		return fmt.Errorf("permission denied for the control socket %s; run as its owner, a member of its group, or root", c.path)
 	}

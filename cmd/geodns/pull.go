@@ -1,0 +1,50 @@
+//go:build linux
+
+package main
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"geodns/internal/operate/pull"
+)
+
+func newPull() *cobra.Command {
+	var job pull.Job
+	var user string
+	cmd := &cobra.Command{
+		Use:   "pull",
+		Short: "Fetch, check and apply the newest git commit",
+		Long: `Pull updates the git checkout that contains the zones, and reloads the server. The new
+commit must pass geodns check, and geodns test if it has expectations. Local edits are
+never discarded. After a failure, geodns status says why. See docs/git.md.`,
+		Args: noArgs,
+		RunE: func(cmd *cobra.Command, _ []string) (err error) {
+			if job.Timeout <= 0 {
+				return usageError{errors.New("--timeout must be positive")}
+			}
+			if job.Config, err = filepath.Abs(job.Config); err != nil {
+				return err
+			}
+			if user != "" {
+				if job.User, err = userIDs(user); err != nil {
+					return fmt.Errorf("--user is invalid: %w", err)
+				}
+			} else if os.Geteuid() == 0 && job.Config == defaultConfig {
+				job.User, _ = userIDs("geodns") // only the packages create it
+			}
+			job.Note = func(text string) { notef(cmd.OutOrStdout(), "%s\n", text) }
+			return job.Run(cmd.Context())
+		},
+	}
+	flags := cmd.Flags()
+	flags.StringVar(&job.Config, "config", defaultConfig, "the server's configuration `FILE`")
+	flags.DurationVar(&job.Timeout, "timeout", 2*time.Minute, "give up a fetch after this `DURATION`")
+	flags.StringVar(&user, "user", "", "as root: check as the server's `USER`; default: geodns, for the default configuration")
+	return cmd
+}

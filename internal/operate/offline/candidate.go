@@ -1,0 +1,123 @@
+package offline
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+
+	"geodns/internal/change/zonedir"
+	"geodns/internal/config"
+	"geodns/internal/dns/zonefile"
+	"geodns/internal/operate/check"
+	"geodns/internal/operate/review"
+)
+
+// Candidate is a temporary copy of a server's checkout as it would be at another commit. Unlike a
+// revision under review, it has the untracked files, such as keys, and its links are followed.
+type Candidate struct{ c *checkout }
+
+// Stage copies a commit of the checkout at top into the empty directory temp. zones is the zones directory.
+func Stage(top, gitDir, commit, zones, temp string) (Candidate, error) {
+	c := &checkout{revision: commit, top: top, tree: filepath.Join(temp, "tree")}
+	n := Candidate{c}
+	if err := cmp.Or(os.Mkdir(c.tree, 0o755), c.readTree(gitDir, top, commit, c.tree, 0)); err != nil {
+		return n, err
+	}
+	if exists(filepath.Join(c.tree, ".gitmodules")) {
+		return n, errors.New("submodules are not supported; keep the files in one repository")
+	}
+	root, err := os.OpenRoot(c.tree)
+	if err != nil {
+		return n, err
+	}
+	defer root.Close()
+	untracked, err := git(nil, "-C", top, "--git-dir", gitDir, "ls-files", "--others", "--directory", "-z")
+	for name := range strings.FieldsFuncSeq(untracked, func(r rune) bool { return r == 0 }) {
+		err = cmp.Or(err, n.adopt(root, filepath.Clean(name), n.locate(zones)))
+	}
+	return n, cmp.Or(err, c.ownIncludes(c.tree))
+}
+
+// adopt adds an untracked file or directory to the copy.
+func (n Candidate) adopt(root *os.Root, name, zones string) error {
+	from, to := filepath.Join(n.c.top, name), filepath.Join(n.c.tree, name)
+	if _, err := root.Lstat(name); err == nil {
+		entries, _ := os.ReadDir(from) // if it is a file, git refuses to overwrite it
+		for _, e := range entries {
+			err = cmp.Or(err, n.adopt(root, filepath.Join(name, e.Name()), zones))
+		}
+		return err
+	}
+	if err := root.MkdirAll(filepath.Dir(name), 0o755); err != nil {
+		return err
+	}
+	if !isIn(zones, to) {
+		return root.Symlink(from, name)
+	}
+	// $INCLUDE follows no link out of the zones directory.
+	if out, err := exec.Command("cp", "-a", from, to).CombinedOutput(); err != nil {
+		return fmt.Errorf("cannot copy the untracked %s (%w): %s", from, err, out)
+	}
+	return nil
+}
+
+// locate returns the copy of an absolute path that leads into the checkout, and any other path unchanged.
+func (n Candidate) locate(path string) string {
+	path = filepath.Clean(path)
+	if parent := filepath.Dir(path); parent != path {
+		if dir := n.locate(parent); n.c.contains(dir) {
+			return filepath.Join(dir, filepath.Base(path))
+		}
+	}
+	if target, err := filepath.EvalSymlinks(path); err == nil && isIn(n.c.top, target) {
+		return n.c.own(target)
+	}
+	return path
+}
+
+// Verify returns the first error that geodns check or geodns test would report once the commit is
+// checked out. configuration is the absolute path of the server's own.
+func (n Candidate) Verify(configuration string) error {
+	cfg, err := config.LoadCopy(configuration, n.locate)
+	if err == nil {
+		err = firstError(configuration, cfg)
+	}
+	if err == nil {
+		err = firstFailure(cfg)
+	}
+	if err != nil {
+		return errors.New(strings.ReplaceAll(err.Error(), n.c.tree, n.c.top))
+	}
+	return nil
+}
+
+func firstError(configuration string, cfg *config.Config) error {
+	report, err := (&configCheck{config: configuration}).run(cfg, check.Options{NoWarnings: true})
+	for _, f := range report.Findings {
+		if f.Severity == zonefile.Error {
+			return errors.New(f.String())
+		}
+	}
+	return err
+}
+
+func firstFailure(cfg *config.Config) error {
+	if names, err := zonedir.NewFinder(cfg.Zones, layoutOf(cfg)).Expectations(); len(names) == 0 {
+		return err
+	}
+	v := &Version{}
+	if err := v.load(Source{onDemand: true}, cfg, cfg.Zones); err != nil || v.Broken != nil {
+		return cmp.Or(err, v.Broken)
+	}
+	results, err := v.Test(nil)
+	for i := range results {
+		if r := &results[i]; r.Status == review.Failed {
+			return fmt.Errorf("%s:%d: failed: %s: %s", r.File, r.Line, r.Text, r.Why)
+		}
+	}
+	return err
+}
