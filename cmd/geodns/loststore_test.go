@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -65,6 +66,9 @@ func TestRebuiltPrimaryWaits(t *testing.T) {
 	primary.edit("x A 192.0.2.1\n")
 	primary.restart()
 	primary.failsUpdate()
+	if out := fmt.Sprint(primary.geodns("zone", "rollback", "a.example", "10")); !strings.Contains(out, "the only copy") {
+		t.Errorf("a rollback gave %s, want the same refusal as an update", out)
+	}
 	primary.awaitSerial("a.example", 10)
 	primary.write("zones/a.example.zone", strings.ReplaceAll(secondary.must("zone", "export", "a.example"), " 11 ", " 12 "))
 	primary.geodns("reload")

@@ -126,7 +126,7 @@ func heldText(w *page, f *control.HeldFile) {
 	case f.Unlisted:
 		why = "this server got no copy of " + f.Zone + " from the former primary"
 	case f.OnlyAdds:
-		remedy += ", which then only adds records"
+		remedy += ", which may then keep records that git has removed"
 	}
 	w.remark(yellow, fmt.Sprintf("%s is not loaded: %s; %s", f.File, why, remedy))
 	removed := f.OnlyServedAll - f.Kept

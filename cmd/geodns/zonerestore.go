@@ -71,7 +71,7 @@ func restoreText(out io.Writer, res *control.RestoreResult) error {
 		recordsText(w, "only served", res.OnlyServed.First, res.OnlyServed.All, "")
 	}
 	if res.Shared && res.DryRun {
-		w.remark(yellow, "this replaces the other servers' copies; if one has the lost version, geodns promote there keeps it")
+		w.remark(yellow, "this replaces the other servers' copies; if one has a whole version, geodns promote there keeps it")
 	} else if res.Shared {
 		w.remark(yellow, "a server that had the lost version saves it in a file, which geodns status there names")
 	}

@@ -121,7 +121,7 @@ func (p *inProcess) settle() {
 	if p.d.Publisher != nil {
 		p.d.Publisher.Aliases.Sync(context.Background())
 		p.d.Publisher.State.All()
-		p.d.Publisher.Flush()
+		p.d.Publisher.Storage.Flush()
 	}
 }
 

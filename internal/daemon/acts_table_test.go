@@ -1,9 +1,12 @@
 package daemon
 
 import (
+	"cmp"
 	"maps"
+	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/miekg/dns"
@@ -61,6 +64,7 @@ func acts() []act {
 		{"resolver", (*stage).switchResolver},
 		{"mount", (*stage).mountLate},
 		{"full", (*stage).fillDisk},
+		{"damage", (*stage).damage},
 		{"node", func(x *stage, _ *actedZone, n int) { x.nodes.turn(n); x.steady() }},
 		{"outage", func(x *stage, _ *actedZone, n int) { x.server.stop(); x.nodes.turn(n); x.start(); x.steady() }},
 
@@ -272,5 +276,23 @@ func (x *stage) await(what string, ok func() bool) {
 	if !harness.Within(harness.Patience, time.Millisecond, ok) {
 		x.fail("it never happens that %s", what)
 		return
+	}
+}
+
+// damage makes one more update unreadable in the store. geodns zone restore must bring back all the rest.
+func (x *stage) damage(z *actedZone, _ int) {
+	if x.reload(); z.served == nil || !z.updates || z.copied || z.file.broken {
+		return
+	}
+	if !x.sendUpdate(z.name, parsed("u0 0 TXT intact", z.name)[0], true) {
+		x.fail("an update of %s is refused", z.name)
+	}
+	x.server.stop()
+	path := filepath.Join(x.dir, "store/geodns.db")
+	stored, err := os.ReadFile(path)
+	x.write(path, strings.ReplaceAll(string(stored), "intact", "broken"))
+	x.start()
+	if _, failed := x.control().Restore(x.ctx, z.name, control.RestoreRequest{}); err != nil || failed != nil {
+		x.fail("restoring the damaged %s: %v", z.name, cmp.Or(err, failed))
 	}
 }

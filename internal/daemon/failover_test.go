@@ -65,7 +65,7 @@ db._steer TXT "v=steer1; policy=failover; order=one,two; check=db; failback=manu
 			t.Fatal(err)
 		}
 		z, _ := b.Finish()
-		program, problems := p.Compile(z, nil)
+		program, problems := p.Programs.Compile(z, nil)
 		if program == nil {
 			t.Fatal(problems)
 		}

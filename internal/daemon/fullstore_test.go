@@ -83,7 +83,7 @@ func TestSerialAfterRemovalOnFullDisk(t *testing.T) {
 	l.fill()
 	l.file(manyNames(60, 20_000))
 	l.file(manyNames(61, 20_000))
-	if l.UnstoredCount() != 1 {
+	if l.Storage.UnstoredCount() != 1 {
 		t.Fatal("the store had room")
 	}
 	before := l.served()
@@ -114,7 +114,7 @@ func TestOneCompactionAtATime(t *testing.T) {
 			t.Fatalf("%d compactions at once after %d updates", n, i+1)
 		}
 	}
-	l.Close()
+	l.Storage.Close()
 	after, err := os.Stat(l.path)
 	if err != nil || after.Size() > 4*before.Size() {
 		t.Errorf("the store grew from %d to %d octets: %v", before.Size(), after.Size(), err)
@@ -129,7 +129,7 @@ func TestSerialAfterRestartOnFullDisk(t *testing.T) {
 		first := l.served()
 		l.fill()
 		l.file(manyNames(60, 20_000))
-		if l.UnstoredCount() != 1 {
+		if l.Storage.UnstoredCount() != 1 {
 			t.Fatal("the store had room")
 		}
 		l.restart()
@@ -151,12 +151,12 @@ func TestDrainOnFullDisk(t *testing.T) {
 	l.file(manyNames(60, 5000) + "lon._site TXT \"v=site1; net=192.0.2.0/24\"\n")
 	l.setDrains(health.Drains{{Name: "lon"}})
 	l.State.All()
-	l.Flush()
-	if _, ok := l.served().Find([]byte("\x03lon\x06_state" + libraryApex)); !ok || l.UnstoredCount() != 1 {
-		t.Fatalf("drain published: %t; unstored zones: %d", ok, l.UnstoredCount())
+	l.Storage.Flush()
+	if _, ok := l.served().Find([]byte("\x03lon\x06_state" + libraryApex)); !ok || l.Storage.UnstoredCount() != 1 {
+		t.Fatalf("drain published: %t; unstored zones: %d", ok, l.Storage.UnstoredCount())
 	}
 	l.free()
-	l.Flush()
+	l.Storage.Flush()
 	if kept, err := l.store.LoadZone([]byte(libraryApex)); err != nil || !zone.Diff(kept, l.served()).Empty() {
 		t.Errorf("the drain was not stored: %v", err)
 	}

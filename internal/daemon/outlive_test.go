@@ -57,7 +57,7 @@ func TestRollbackThenUpdates(t *testing.T) {
 	l.file(fileText("10", "ns"))
 	first := l.served()
 	l.file(f)
-	if err := l.Edit([]byte(libraryApex), zonestore.FromCommand, func(cur *zone.Zone) []publish.Version {
+	if err := l.Edit([]byte(libraryApex), publish.KindRollback, func(cur *zone.Zone) []publish.Version {
 		next, c, err := publish.Rollback(cur, zone.Diff(cur, first))
 		if err != nil {
 			t.Fatal(err)
@@ -90,7 +90,7 @@ func TestBrokenFileAfterFullDisk(t *testing.T) {
 	l.file(fileText("10", "ns"))
 	l.fill()
 	l.file(manyNames(60, 20_000))
-	l.Flush()
+	l.Storage.Flush()
 	l.free()
 	l.update("a")
 	l.update("b")
@@ -121,7 +121,7 @@ func TestRestoredUpdatesStay(t *testing.T) {
 		err = l.store.Forget([]byte(libraryApex)) // simulate corruption
 	}
 	if err == nil {
-		err = l.StoreSeed(zoneFrom(t, fileText("10", "ns")))
+		err = l.Storage.StoreBaseline(zoneFrom(t, fileText("10", "ns")))
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -155,12 +155,12 @@ func TestOlderCopyOnFullDisk(t *testing.T) {
 	install(first)
 	l.fill()
 	install(large)
-	if l.UnstoredCount() != 1 {
+	if l.Storage.UnstoredCount() != 1 {
 		t.Fatal("the large version was kept")
 	}
 	install(last)
 	l.free()
-	l.Flush()
+	l.Storage.Flush()
 	if z, err := l.store.LoadZone([]byte(libraryApex)); err != nil || z.Serial() != 12 {
 		t.Errorf("12 is served, kept is %v: %v", z.Serial(), err)
 	}

@@ -112,7 +112,7 @@ func (d *instance) apply(cfg *config.Config, r *control.Reload) error {
 	if err := d.secondary.Reconfigure(cfg); err != nil {
 		return err
 	}
-	d.Publisher.ApplyAccess()
+	d.Publisher.Programs.ApplyAccess()
 	d.store.SetLimits(cfg)
 	d.primary.Reconfigure()
 	d.level.Set(cfg.Log.Level)
@@ -155,7 +155,7 @@ func (d *instance) applyProbing(cfg *config.Config, changed []string) {
 	}
 	if slices.ContainsFunc([]string{"probe-allow", "site", "zone", "transfer.allow", "secondary", "catalog.produce"}, has) {
 		// Targets and with= permissions are resolved when steering is compiled, so recompile it.
-		d.Publisher.SetRankings(d.Publisher.Rankings())
+		d.Publisher.Programs.SetRankings(d.Publisher.Programs.Rankings())
 	}
 	if has("anchors") || has("site") {
 		d.probes.WarnUnusedSite()
@@ -167,5 +167,5 @@ func (d *instance) reloadGeography() {
 	d.files.Lock()
 	defer d.files.Unlock()
 	defer d.files.TuneGC()()
-	d.geography.Update(d.Publisher.Rankings())
+	d.geography.Update(d.Publisher.Programs.Rankings())
 }

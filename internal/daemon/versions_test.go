@@ -73,11 +73,12 @@ func (l *library) ZoneSettings([]byte) publish.ZoneSettings {
 	return publish.ZoneSettings{Updates: l.updates, Strict: l.strict, Sealed: l.sealed, Transferable: true}
 }
 
-func (l *library) NewerSerial([]byte) (uint32, bool) { return l.seen, l.seen != 0 }
-func (*library) Lends(_, _ []byte) bool              { return true }
-func (*library) HasPrimary([]byte, string) bool      { return false }
-func (*library) Overtook([]byte, uint32, uint32)     {}
-func (*library) Numbered(*zone.Zone)                 {}
+func (l *library) NewerSerial([]byte) (uint32, bool)    { return l.seen, l.seen != 0 }
+func (*library) Lends(_, _ []byte) bool                 { return true }
+func (*library) HasPrimary([]byte, string) bool         { return false }
+func (*library) DivergenceError([]byte) (uint32, error) { return 0, nil }
+func (*library) Overtook([]byte, uint32, uint32)        {}
+func (*library) Numbered(*zone.Zone)                    {}
 
 // setDrains replaces the drains. They outlast a restart.
 func (l *library) setDrains(list health.Drains) {
@@ -88,7 +89,7 @@ func (l *library) setDrains(list health.Drains) {
 // restart simulates a process restart, after which no zone is served.
 func (l *library) restart() {
 	l.t.Helper()
-	l.Close()
+	l.Storage.Close()
 	if err := l.store.Close(); err != nil {
 		l.t.Fatal(err)
 	}
@@ -103,12 +104,12 @@ func (l *library) file(text string) {
 	for _, c := range []byte(text) {
 		source = source*31 + uint64(c) + 1
 	}
-	program, problems := l.Compile(z, nil)
+	program, problems := l.Programs.Compile(z, nil)
 	if program == nil && len(problems) > 0 {
 		l.t.Fatal(problems)
 	}
 	l.Publish([]publish.Change{{Apex: z.Apex(), Zone: z, Steering: program, File: source, By: "a.example.zone"}})
-	l.Flush()
+	l.Storage.Flush()
 }
 
 const libraryApex = "\x01a\x07example\x00"
@@ -141,7 +142,7 @@ func (l *library) want(serial uint32, names string) {
 // chain checks that replaying the journal on top of from yields the served version.
 func (l *library) chain(from *zone.Zone) error {
 	l.t.Helper()
-	l.Flush()
+	l.Storage.Flush()
 	z := from
 	err := l.journal().Changes([]byte(libraryApex), from.Serial(), func(c *send.Change) error {
 		next, err := z.Apply(&zone.Changeset{Del: c.Del, Add: c.Add})
@@ -157,7 +158,7 @@ func (l *library) chain(from *zone.Zone) error {
 // update adds a name, as a dynamic update would.
 func (l *library) update(name string) {
 	l.t.Helper()
-	err := l.Edit([]byte(libraryApex), zonestore.FromUpdate, func(cur *zone.Zone) []publish.Version {
+	err := l.Edit([]byte(libraryApex), publish.KindUpdate, func(cur *zone.Zone) []publish.Version {
 		owner, _ := zonefile.ParseNameLower(name, []byte(libraryApex))
 		next, c, err := publish.Advance(cur, &zone.Changeset{Add: []wire.RR{{Owner: owner, Type: wire.TypeA, TTL: 60, Data: []byte{192, 0, 2, 9}}}})
 		if err != nil {
@@ -177,7 +178,7 @@ func TestBatchBeyondSecondary(t *testing.T) {
 	l.file(fileText("1", "www"))
 	first := l.served()
 	l.seen = 3
-	err := l.Edit([]byte(libraryApex), zonestore.FromUpdate, func(cur *zone.Zone) (list []publish.Version) {
+	err := l.Edit([]byte(libraryApex), publish.KindUpdate, func(cur *zone.Zone) (list []publish.Version) {
 		for range 3 {
 			next, c, err := publish.Advance(cur, &zone.Changeset{})
 			if err != nil {

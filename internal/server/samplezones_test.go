@@ -108,6 +108,6 @@ func (p trial) Update(apex []byte, req *update.Request, _ string, grants update.
 		done(wire.RcodeRefused, err)
 		return
 	}
-	p.Compile(next, nil)
+	p.Programs.Compile(next, nil)
 	done(wire.RcodeNoError, nil)
 }

@@ -71,7 +71,7 @@ func signedWorld(tb testing.TB, more ...string) *world.Current {
 	}
 	h := world.NewCurrent()
 	p := publish.New(conditions.New(h, conditions.Options{}), publish.Options{})
-	program, found := p.Compile(z, nil)
+	program, found := p.Programs.Compile(z, nil)
 	if program == nil {
 		tb.Fatal(found)
 	}

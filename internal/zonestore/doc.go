@@ -29,7 +29,7 @@
 //
 // # Layouts
 //
-// The version is MAJOR.MINOR, currently 1.6. A release opens any file whose major version it
+// The version is MAJOR.MINOR, currently 1.7. A release opens any file whose major version it
 // knows. These rules make it always possible to downgrade by one release:
 //
 //   - Additions that can be ignored raise the minor version: a new bucket, a new key, or fields at
@@ -47,5 +47,7 @@
 //     steering memory for pools and steps of several sites, and the records that signing generates.
 //   - 1.6 changed no encoding. It added state entries for the role and for held files, the stamp
 //     of package lineage as a record, and a flag for it in a version's source hash.
+//   - 1.7 changed no encoding. A seed's source hash gained its digest and a flag for a guess, a seed can
+//     come from a transfer, and a stamp can end with the seed's digest.
 //   - The meta bucket, its layout key and that key's checksum format never change.
 package zonestore

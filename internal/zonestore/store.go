@@ -34,7 +34,7 @@ const (
 	keyAll    = "all"
 
 	layoutMajor = 1
-	layoutMinor = 6
+	layoutMinor = 7
 )
 
 // Store is an open store file. It is safe for concurrent use. A method that fails leaves the file

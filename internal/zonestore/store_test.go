@@ -349,7 +349,7 @@ func TestLayouts(t *testing.T) {
 		before, err := os.ReadFile(path)
 		must(t, err)
 		_, err = open(path, log.logger(), 0)
-		if err == nil || !strings.Contains(err.Error(), "file format 2.0 is too new (this release supports 1.6)") {
+		if err == nil || !strings.Contains(err.Error(), "file format 2.0 is too new (this release supports 1.7)") {
 			t.Errorf("error %v", err)
 		}
 		after, err := os.ReadFile(path)
@@ -374,7 +374,7 @@ func TestLayouts(t *testing.T) {
 			mustClose(t, s)
 		}
 		writeRaw(t, path, func(tx *bolt.Tx) error {
-			if text, err := get(tx, bucketMeta, keyLayout); err != nil || string(text) != "1.6" {
+			if text, err := get(tx, bucketMeta, keyLayout); err != nil || string(text) != "1.7" {
 				t.Errorf("%q, %v", text, err)
 			}
 			return nil

@@ -85,6 +85,7 @@ func TestCorruptPrimaryHandsOver(t *testing.T) {
 	c, ns1, ns2 := corruptPrimary(t)
 	ns1.says("status", "The store has lost its latest version.", "run geodns promote on another server")
 	ns1.says("zone restore --dry-run "+origin, "geodns promote there keeps it")
+	c.awaitProblem(ns2, control.CodePrimaryDamaged, true)
 	ns2.must("promote")
 	c.awaitPrimary(ns2, 2)
 	ns2.add("later")

@@ -73,21 +73,53 @@ func TestStaleCheckout(t *testing.T) {
 	served()
 }
 
-// No file has ever matched on the promoted server, so the one that the operator accepts only adds.
-func TestAcceptedFileOnlyAdds(t *testing.T) {
+// No file has ever matched on the promoted server. It still merges as the former primary would, with a rollback too.
+func TestAcceptedFileMergesFromTheBaseline(t *testing.T) {
 	c, ns1, ns2, _ := newCluster(t)
-	ns1.write(zoneFile, c.zone("first A 192.0.2.101", "both 60 A 192.0.2.103", "moved A 192.0.2.104", "$GENERATE 1-3 a$ A 192.0.2.106"))
-	ns2.write(zoneFile, c.zone("second A 192.0.2.102", "both 30 A 192.0.2.103", "moved A 192.0.2.105"))
+	ns1.write(zoneFile, c.zone("first A 192.0.2.101", "moved A 192.0.2.103"))
+	ns2.write(zoneFile, c.zone("second A 192.0.2.102", "moved A 192.0.2.105"))
 	c.begin()
 	ns1.add("dynamic")
-	ns2.says("promote", "only adds records")
+	good := ns1.serial(origin)
+	ns1.write(zoneFile, c.zone("first A 192.0.2.101", "moved A 192.0.2.104"))
+	c.awaitAnswer("moved", "192.0.2.104")
+	ns1.must("zone", "rollback", origin, fmt.Sprint(good))
+	ns2.says("promote", "shop.example.zone is not loaded")
 	ns2.add("later")
 	c.awaitAnswer("second", "NXDOMAIN")
-	ns2.says("zone reload "+origin, "lacks 7 records", "moved."+origin, "with a dynamic update")
+	if out, err := ns2.run("zone", "export", "--write", origin); err == nil || !strings.Contains(out, "would lose its edits") {
+		t.Errorf("exporting over a held file: got %q, want a refusal", out)
+	}
+	ns2.accept()
 	c.awaitAnswer("second", "192.0.2.102")
-	c.awaitAnswer("first", "192.0.2.101")
+	c.awaitAnswer("moved", "192.0.2.105")
+	c.awaitAnswer("first", "NXDOMAIN")
 	c.awaitAnswer("dynamic", added)
 	c.awaitAnswer("later", added)
+}
+
+// accept loads the held file of the main zone, once its baseline is here.
+func (s *server) accept() {
+	s.c.Helper()
+	s.c.await("it has the baseline", func(s *server) error { return s.shows("status", "keeps dynamic records") }, s)
+	s.must("zone", "reload", origin)
+}
+
+// The next primary neither undoes a rollback nor forgets it.
+func TestRollbackSurvivesPromotion(t *testing.T) {
+	c, ns1, ns2, _ := newCluster(t)
+	c.write(zoneFile, c.zone("app A 192.0.2.101"))
+	c.begin()
+	good := ns1.serial(origin)
+	c.write(zoneFile, c.zone("app A 192.0.2.102"))
+	c.awaitAnswer("app", "192.0.2.102")
+	ns1.must("zone", "rollback", origin, fmt.Sprint(good))
+	c.awaitAnswer("app", "192.0.2.101")
+	ns2.must("promote")
+	c.awaitProblem(ns2, "zone-file-differs", true)
+	c.awaitAnswer("app", "192.0.2.101")
+	c.write(zoneFile, c.zone("app A 192.0.2.103"))
+	c.awaitAnswer("app", "192.0.2.103")
 }
 
 // Regression: the log said that a held file had put a drained site back in service.
@@ -113,9 +145,9 @@ func TestAcceptedFileRestoresRecords(t *testing.T) {
 	ns1.write(zoneFile, c.zone("second A 192.0.2.102"))
 	c.awaitAnswer("old", "NXDOMAIN")
 	ns2.says("promote", "only in the file: old."+origin)
-	ns2.must("zone", "reload", origin)
+	ns2.accept()
 	c.awaitAnswer("old", "192.0.2.100")
-	c.awaitAnswer("second", "192.0.2.102") // it could be a dynamic record
+	c.awaitAnswer("second", "NXDOMAIN")
 }
 
 // Regression: a newer checkout was treated as a stale one, and accepting it advised a rollback of its edits.

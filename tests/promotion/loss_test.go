@@ -239,7 +239,9 @@ func TestPartitionedPrimary(t *testing.T) {
 	if len(files) != 1 || !strings.Contains(c.exports(), "cut-off") {
 		t.Fatalf("exported %q:\n%s", files, c.exports())
 	}
+	c.await("the status names the update", func(s *server) error { return s.shows("status", "(cut-off."+origin+")", files[0]) }, ns2)
 	c.must(os.Remove(files[0]))
+	c.awaitProblem(ns2, control.CodeMemberExported, false)
 	c.awaitProblem(ns1, control.CodeExported, false)
 }
 

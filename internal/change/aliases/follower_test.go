@@ -68,7 +68,7 @@ func startWith(t testing.TB, o publish.Options) *server {
 	s.stop = func() {
 		cancel()
 		work.Wait()
-		s.Close()
+		s.Storage.Close()
 	}
 	t.Cleanup(s.stop)
 	return s
@@ -405,7 +405,7 @@ func BenchmarkFanOut(b *testing.B) {
 						time.Sleep(5 * time.Millisecond)
 					}
 				}
-				s.Flush()
+				s.Storage.Flush()
 			}
 			s.resolves("192.0.2.1")
 			s.Publish(changes)

@@ -2,6 +2,7 @@ package files
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -10,6 +11,7 @@ import (
 
 	"geodns/internal/base/limit"
 	"geodns/internal/base/plain"
+	"geodns/internal/change/publish"
 	"geodns/internal/change/zonedir"
 	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/wire"
@@ -17,8 +19,11 @@ import (
 	"geodns/internal/steer"
 )
 
-// ruleDropped is the rule for files that delete records from dynamic updates.
-const ruleDropped = "updates-dropped"
+// The rules for files that delete records from dynamic updates, and for those that may fail to delete their own.
+const (
+	ruleDropped = "updates-dropped"
+	ruleKept    = "records-kept"
+)
 
 // acceptZones validates zones read from files. A zone that can't be published keeps its last good
 // version.
@@ -34,10 +39,13 @@ func (ld *Loader) acceptZones(list []*zonedir.Result) {
 			r.Refuse("secondary", zonedir.NotUsed, zonedir.NotUsedRemedy)
 			continue
 		}
-		if ld.primary.RefuseDiverged(r) || ld.holds(r) {
+		if err := ld.Publisher.Admit(publish.KindFile, r.Change(), ld.holds(r)); err != nil {
+			if !errors.Is(err, publish.ErrFileHeld) {
+				r.Refuse("serial", err.Error(), "")
+			}
 			continue
 		}
-		if !ld.Serving.Load() && ld.Publisher.DiffersFromFile(r.Apex) {
+		if !ld.Serving.Load() && ld.Publisher.Storage.DiffersFromFile(r.Apex) {
 			ld.store.RestoreLocal(r.Apex) // other zones may depend on this one; safe because no queries are served yet
 		}
 		ld.store.CheckLost(r.Apex)
@@ -46,9 +54,7 @@ func (ld *Loader) acceptZones(list []*zonedir.Result) {
 		own = append(own, r)
 	}
 	for i, c := range zonedir.Check(ld.Publisher, own) {
-		if accepted[own[i]] {
-			ld.findKept(own[i])
-		}
+		warnKept(own[i], c.Kept)
 		if r := own[i]; r.Zone != nil && c.Signed && dnssec.HasOwnRecords(r.Zone) {
 			r.Warn("dnssec-records-ignored",
 				"geodns signs this zone, so the file's DNSKEY, CDS, CDNSKEY, RRSIG and NSEC records are ignored",

@@ -16,6 +16,7 @@ import (
 	"geodns/internal/change/secondary"
 	"geodns/internal/change/zonedir"
 	"geodns/internal/config"
+	"geodns/internal/dns/zone"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/server/control"
 	"geodns/internal/steer/world"
@@ -51,10 +52,11 @@ type Loader struct {
 
 // zoneState holds the warnings about a zone that outlast a scan.
 type zoneState struct {
-	conflict, dropped string // from merging the file with dynamic updates
-	ineffective       string // truncated or misnamed steering records
-	held              hold
-	rolledBack        bool // the zone may still differ from its file
+	conflict, dropped, kept string // from merging the file with dynamic updates
+	ineffective             string // truncated or misnamed steering records
+	held                    hold
+	vouched                 [2]zone.Digest // see Vouch
+	rolledBack              bool           // the zone may still differ from its file
 	// followed is set if rolledBack dates from before this server started as a follower, which may be promoted.
 	followed bool
 }
@@ -106,7 +108,7 @@ func (ld *Loader) LoadAll() error {
 	ld.secondary.DropLeaving(false)
 	ld.store.NoteFormerCopies(copies)
 	if restored && ld.Settings.Start.Fleet.Follows() {
-		ld.Publisher.SetRankings(ld.Publisher.Rankings()) // they were compiled as local zones
+		ld.Publisher.Programs.SetRankings(ld.Publisher.Programs.Rankings()) // they were compiled as local zones
 	}
 	ld.first = ld.World.Load()
 	return nil
@@ -211,9 +213,9 @@ func (ld *Loader) expectZones() (copies [][]byte) {
 
 // recordsOfFile returns the record count of a zone's last accepted file, or 0 if unknown.
 func (ld *Loader) recordsOfFile(z *zonestore.ZoneInfo) int {
-	switch {
-	case z.Seed != nil && z.Seed.Source == zonestore.Hash{}: // the merge baseline still matches the file (no rollback)
-		return z.Seed.Records
+	switch n, ok := publish.RecordsInFile(z); {
+	case ok:
+		return n
 	case z.Current == nil, publish.SourceOf(z).Modified:
 		return 0
 	case publish.SourceOf(z).Signed:
@@ -229,7 +231,7 @@ func (ld *Loader) recordsOfFile(z *zonestore.ZoneInfo) int {
 // Their drains reach secondaries through the zone at apex, so it must stay in service.
 func (ld *Loader) replicatedDependents(apex []byte) (list []string) {
 	if ld.Settings.Zones().Shares {
-		for _, name := range ld.Publisher.Dependents(apex) {
+		for _, name := range ld.Publisher.Programs.Dependents(apex) {
 			list = append(list, zonefile.Apex(name))
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/lineage"
 	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zone"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/dns/zonemd"
 	"geodns/internal/server/control"
@@ -96,23 +97,30 @@ func (ld *Loader) holds(r *zonedir.Result) bool {
 	case ld.reapplying:
 	case served == nil && (ld.zones.Get(r.Apex).held == heldUnlisted || ld.takingOver()):
 		why = heldUnlisted
-	case lineage.Of(served).Term != 0 && ld.Publisher.Inherited(r.Apex) && !publish.Matches(served, r.Zone):
+	case lineage.Of(served).Term == 0, !ld.Publisher.Storage.Inherited(r.Apex):
+	case ld.zones.Get(r.Apex).vouched == [2]zone.Digest{r.Zone.Digest(), lineage.Of(served).File}:
+	case !publish.Matches(served, r.Zone):
 		why = heldDiffers
+	case ld.Settings.Zones().Settings(r.Apex).Updates, !publish.Difference(served, r.Zone).Empty():
+		ld.RolledBack(r.Apex) // perhaps by the former primary: rollbackWarning finds out
 	}
 	ld.noteHold(r.Apex, why)
 	return why != notHeld
 }
 
-// findKept names the records that stay although an accepted file lacks them, because no baseline tells
-// its deletions from dynamic records.
-func (ld *Loader) findKept(r *zonedir.Result) {
-	served := ld.Publisher.Serving(r.Apex)
-	if r.Zone == nil || served == nil || !ld.Settings.Zones().Settings(r.Apex).Updates || !ld.Publisher.MergeOnlyAdds(r.Apex) {
-		return
-	}
-	if kept := ld.Publisher.KeptByMerge(served, r.Zone); len(kept) > 0 {
-		shown := min(len(kept), 5)
-		r.Warn("records-kept",
+// IsHeld reports whether a zone's file waits for the operator.
+func (ld *Loader) IsHeld(apex []byte) bool { return ld.zones.Get(apex).held != notHeld }
+
+// Vouch notes that a file is known to be newer than the one from which a zone's next copy was made.
+func (ld *Loader) Vouch(apex []byte, newer, older zone.Digest) {
+	ld.zones.Edit(apex, func(z *zoneState) { z.vouched = [2]zone.Digest{newer, older} })
+}
+
+// warnKept names the records that stay although a file lacks them, because no baseline tells its deletions
+// from dynamic records.
+func warnKept(r *zonedir.Result, kept []wire.RR) {
+	if shown := min(len(kept), 5); r.Zone != nil && shown > 0 {
+		r.Warn(ruleKept,
 			fmt.Sprintf("this file lacks %s that the zone keeps, including %s",
 				plain.Count(len(kept), "record"), strings.Join(zonefile.Lines(kept[:shown], shown), ", ")),
 			"compare the file with geodns zone export "+wire.NameString(r.Apex)+", and delete outdated records with a dynamic update")
@@ -162,8 +170,8 @@ func (ld *Loader) heldProblem(apex []byte, why hold) plain.Problem {
 	switch {
 	case why == heldUnlisted:
 		p.Text = fmt.Sprintf("the file of %s is not loaded, because this server got no copy of that zone from the former primary", name)
-	case ld.Settings.Zones().Settings(apex).Updates && ld.Publisher.MergeOnlyAdds(apex):
-		p.Remedy += ", which then only adds records, because no earlier file matched here"
+	case ld.Settings.Zones().Settings(apex).Updates && ld.Publisher.Storage.LacksBaseline(ld.Publisher.Serving(apex)):
+		p.Remedy += ", which may then keep records that git has removed, because no server has sent the former primary's file"
 	case ld.Settings.Zones().Settings(apex).Updates:
 		p.Remedy += ", which keeps dynamic records"
 	}

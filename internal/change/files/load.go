@@ -218,7 +218,7 @@ func (ld *Loader) loadWatched(o zonedir.ScanOptions) ([]zonedir.Result, error) {
 	}
 	var dependents []*world.Served
 	for i := range results {
-		for _, name := range ld.Publisher.Dependents(results[i].Apex) {
+		for _, name := range ld.Publisher.Programs.Dependents(results[i].Apex) {
 			apex := []byte(zonefile.Apex(name))
 			dependents = append(dependents, before.Get(apex), ld.World.Load().Zones.Get(apex))
 		}

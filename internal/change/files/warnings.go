@@ -29,13 +29,16 @@ func (ld *Loader) Problems(scope plain.Scope) (list []plain.Problem) {
 		return list
 	}
 	var rollbacks, merges []plain.Problem
-	for apex, z := range ld.zones.Where(func(z zoneState) bool { return z.rolledBack || z.conflict != "" || z.dropped != "" }) {
+	for apex, z := range ld.zones.Where(func(z zoneState) bool { return z.rolledBack || z.conflict+z.dropped+z.kept != "" }) {
 		name := wire.NameString([]byte(apex))
 		if z.conflict != "" {
 			merges = append(merges, plain.Problem{Code: "updates-conflict", Zone: name, Text: z.conflict})
 		}
 		if z.dropped != "" {
 			merges = append(merges, plain.Problem{Code: "updates-dropped", Zone: name, Text: z.dropped})
+		}
+		if z.kept != "" {
+			merges = append(merges, plain.Problem{Code: ruleKept, Zone: name, Text: z.kept})
 		}
 		if len(rollbacks) < plain.MaxListed { // each one reads the store
 			rollbacks = append(rollbacks, ld.rollbackWarning(apex)...)
@@ -80,7 +83,9 @@ func (ld *Loader) noteMerge(r *zonedir.Result) {
 		}
 		return ""
 	}
-	ld.zones.Edit(r.Apex, func(z *zoneState) { z.conflict, z.dropped = first(zonedir.RuleConflict), first(ruleDropped) })
+	ld.zones.Edit(r.Apex, func(z *zoneState) {
+		z.conflict, z.dropped, z.kept = first(zonedir.RuleConflict), first(ruleDropped), first(ruleKept)
+	})
 }
 
 // RolledBack notes that a zone may now differ from its file.
@@ -94,12 +99,12 @@ func (ld *Loader) rollbackWarning(apex string) []plain.Problem {
 	if !state.rolledBack || state.followed && ld.Settings.Secondary([]byte(apex)) {
 		return nil
 	}
-	ld.Publisher.WaitStored([]byte(apex)) // finish pending writes before reading the store below
-	if state.followed && !ld.Publisher.HasFile([]byte(apex)) {
+	ld.Publisher.Storage.WaitStored([]byte(apex)) // finish pending writes before reading the store below
+	if state.followed && !ld.Publisher.Storage.HasFile([]byte(apex)) {
 		return nil // a transfer has replaced that version
 	}
 	merged := ld.Settings.Zones().Zone([]byte(apex)).Updates != nil
-	if !ld.Publisher.DiffersFromFile([]byte(apex)) || merged && !ld.Publisher.Rewound([]byte(apex)) {
+	if !ld.Publisher.Storage.DiffersFromFile([]byte(apex)) || merged && !ld.Publisher.Storage.Rewound([]byte(apex)) {
 		ld.zones.Edit([]byte(apex), func(z *zoneState) { z.rolledBack, z.followed = false, false })
 		return nil
 	}

@@ -15,7 +15,6 @@ import (
 	"geodns/internal/change/publish"
 	"geodns/internal/dns/zone"
 	"geodns/internal/server/control"
-	"geodns/internal/zonestore"
 )
 
 var rollPhases = []control.KeyPhase{control.KeysRollPublish, control.KeysRollDS, control.KeysRollSign}
@@ -231,9 +230,9 @@ func TestRollbackAndOlderStore(t *testing.T) {
 		n.reach(control.KeysSecure)
 		n.pass(2 * day)
 
-		err := m.Publisher.Edit(apexOf(example), zonestore.FromCommand, func(cur *zone.Zone) []publish.Version {
+		err := m.Publisher.Edit(apexOf(example), publish.KindRollback, func(cur *zone.Zone) []publish.Version {
 			z, c, err := publish.Rollback(cur, zone.Diff(cur, then))
-			return []publish.Version{{Zone: must(z, err), Changes: c, Rollback: true}}
+			return []publish.Version{{Zone: must(z, err), Changes: c}}
 		})
 		n.pass(2 * day)
 		contains(t, records(must(n.secondary, err), "www."+example, dns.TypeA), "198.51.100.1")

@@ -392,7 +392,7 @@ func (m *machine) run() {
 	m.stop = sync.OnceFunc(func() {
 		cancel()
 		work.Wait()
-		m.Publisher.Flush()
+		m.Publisher.Storage.Flush()
 		if err := m.store.Close(); err != nil {
 			panic(err)
 		}

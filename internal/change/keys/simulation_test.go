@@ -16,7 +16,6 @@ import (
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/server/control"
-	"geodns/internal/zonestore"
 )
 
 const resolverAddr, secondaryAddr = "192.0.2.53", "192.0.2.2"
@@ -45,12 +44,12 @@ func (m *machine) restore(b backup, pattern string) {
 // overtake raises the primary's serial above the secondary's, as package primary does after a lost store.
 func (n *internet) overtake() {
 	synctest.Wait()
-	_ = n.primary.Publisher.Edit(apexOf(example), zonestore.FromCommand, func(cur *zone.Zone) []publish.Version {
+	_ = n.primary.Publisher.Edit(apexOf(example), publish.KindSerial, func(cur *zone.Zone) []publish.Version {
 		if n.secondary == nil || wire.NewerSerial(cur.Serial(), n.secondary.Serial()) {
 			return nil
 		}
 		z, c, err := publish.WithSerial(cur, n.secondary.Serial()+1)
-		return []publish.Version{{Zone: must(z, err), Changes: c, Commands: true}}
+		return []publish.Version{{Zone: must(z, err), Changes: c}}
 	}) // it fails while the zone is blocked
 }
 

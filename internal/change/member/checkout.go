@@ -10,7 +10,6 @@ import (
 	"geodns/internal/base/due"
 	"geodns/internal/change/files"
 	"geodns/internal/change/publish"
-	"geodns/internal/change/settings"
 	"geodns/internal/change/zonedir"
 	"geodns/internal/dns/lineage"
 	"geodns/internal/dns/wire"
@@ -58,8 +57,7 @@ func (m *Member) watchCheckout(ctx context.Context) {
 	}
 }
 
-// compareCheckout reads the files that have changed. One that matches becomes the baseline from which its
-// zone's next file is merged after a promotion.
+// compareCheckout reads the files that have changed. One that matches is offered as a baseline.
 func (m *Member) compareCheckout() {
 	c := &m.checkout
 	c.mu.Lock()
@@ -109,10 +107,6 @@ func (m *Member) uncompared() []string {
 }
 
 func (m *Member) noteFiles(results []zonedir.Result) {
-	if len(results) == 0 {
-		return
-	}
-	asPrimary, err := settings.NewZones(m.Settings.Config(), nil)
 	for i := range results {
 		if r := &results[i]; r.Gone {
 			delete(m.checkout.files, r.File)
@@ -129,8 +123,8 @@ func (m *Member) noteFiles(results []zonedir.Result) {
 			continue
 		}
 		f.digest, f.compared, f.matches = r.Zone.Digest(), identity(served), served != nil && publish.Matches(served, r.Zone)
-		if f.matches && err == nil && asPrimary.Zone(r.Apex).Updates != nil && m.Store.DB != nil {
-			if err := m.Publisher.StoreSeed(r.Zone); err != nil {
+		if f.matches && m.baselines.needed(r.Apex) {
+			if err := m.Publisher.Storage.OfferFile(r.Zone); err != nil {
 				m.Store.PublishFailed(r.Apex, publish.StoreFailed, err)
 			}
 		}

@@ -18,6 +18,7 @@ func (h host) Enter(s role.State) {
 		h.stepBack(s)
 		return
 	}
+	h.baselines.completeBriefly(h.alive)
 	// The files' results are recorded like those of any reload.
 	r := h.Files.Serially(false, func(*control.Reload) ([]zonedir.Result, error) { return h.beginWriting(s) })
 	if r.Error != "" {
@@ -73,9 +74,6 @@ func (m *Member) beginWriting(s role.State) ([]zonedir.Result, error) {
 		}
 	}
 	for _, z := range m.zones() {
-		if err := m.Publisher.EnsureSeed(z.Apex()); err != nil {
-			m.Store.PublishFailed(z.Apex(), publish.StoreFailed, err)
-		}
 		if !m.isCatalog(z) {
 			_ = m.Publisher.Claim(z.Apex()) // claim tries again
 		}

@@ -1,20 +1,32 @@
 package member
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"geodns/internal/base/atomicfile"
+	"geodns/internal/base/plain"
 	"geodns/internal/change/publish"
+	"geodns/internal/change/role"
 	"geodns/internal/change/settings"
 	"geodns/internal/change/versions"
 	"geodns/internal/dns/lineage"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
+)
+
+const (
+	// exportHeading begins an exported file. The names that it was made for follow on the same line.
+	exportHeading = "; the primary lacks changes to: "
+	// maxExportNames limits their text, so that a notice fits into a packet.
+	maxExportNames = 250
 )
 
 // exportDirectory returns where copies are saved before another history replaces them.
@@ -24,7 +36,11 @@ func (m *Member) exportDirectory() string {
 
 // Preserve implements secondary.Members.
 func (m *Member) Preserve(old, next *zone.Zone) error {
-	if old == nil || m.isCatalog(old) || next != nil && !m.lacksEdits(next, old) || next == nil && m.isFileAlone(old) {
+	if old == nil || m.isCatalog(old) || next == nil && m.isFileAlone(old) {
+		return nil
+	}
+	names := m.missingNames(old, next)
+	if len(names) == 0 {
 		return nil
 	}
 	v, name := lineage.VersionOf(old), wire.NameString(old.Apex())
@@ -35,7 +51,10 @@ func (m *Member) Preserve(old, next *zone.Zone) error {
 	path := filepath.Join(m.exportDirectory(), file)
 	err := os.MkdirAll(m.exportDirectory(), 0o750)
 	if err == nil {
-		err = atomicfile.Create(path, func(f *os.File) error { return versions.Write(f, old) })
+		err = atomicfile.Create(path, func(f *os.File) error {
+			_, err := f.WriteString(exportHeading + listNames(names) + "\n")
+			return cmp.Or(err, versions.Write(f, old))
+		})
 	}
 	switch {
 	case errors.Is(err, fs.ErrExist): // an earlier transfer failed after the export
@@ -44,7 +63,7 @@ func (m *Member) Preserve(old, next *zone.Zone) error {
 			err, m.exportDirectory())
 	default:
 		m.Log.Warn("this server had changes that the primary lacks: exported its copy",
-			"event", "versions-exported", "zone", name, "file", path,
+			"event", "versions-exported", "zone", name, "file", path, "names", listNames(names),
 			"remedy", "apply what you need on the primary, then delete the file")
 	}
 	return nil
@@ -57,15 +76,43 @@ func (m *Member) isFileAlone(z *zone.Zone) bool {
 	return err == nil && rules.Zone(z.Apex()).Strict && rules.Zone(z.Apex()).Updates == nil
 }
 
-// lacksEdits reports whether old has updates or edits that never reached next. Drains and signatures do
-// not count.
-func (m *Member) lacksEdits(next, old *zone.Zone) bool {
-	r, shared := lineage.Relate(lineage.VersionOf(next), lineage.VersionOf(old))
-	if r.Includes() || publish.Difference(old, next).Empty() {
-		return false
+// missingNames returns the names at which old has updates or edits that never reached next, sorted. Drains and
+// signatures do not count.
+func (m *Member) missingNames(old, next *zone.Zone) (names []string) {
+	if next == nil {
+		return []string{wire.NameString(old.Apex())}
 	}
-	b := m.Publisher.Since(old, shared)
-	return r == lineage.Unrelated || b.Edited || b.Updated
+	was, is := lineage.VersionOf(old), lineage.VersionOf(next)
+	r, shared := lineage.Relate(is, was)
+	if r.Includes() {
+		return nil
+	}
+	b := publish.Branch{Updated: true}
+	if r != lineage.Unrelated {
+		b = m.Publisher.Storage.Since(old, shared)
+	}
+	if b.FileBefore != 0 && b.FileBefore == is.File && m.Settings.Role().Phase == role.Gathering {
+		m.Files.Vouch(old.Apex(), was.File, is.File) // only this side was edited, so its file is merged again
+		if !b.Updated {
+			return nil
+		}
+	}
+	c := publish.Difference(old, next)
+	for _, rr := range slices.Concat(c.Del, c.Add) {
+		if b.Names == nil || b.Names[string(rr.Owner)] {
+			names = append(names, wire.NameString(rr.Owner))
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+func listNames(names []string) string {
+	n := min(len(names), plain.MaxListed)
+	for n > 1 && len(plain.List(names, n)) > maxExportNames {
+		n--
+	}
+	return plain.List(names, n)
 }
 
 // exported returns the paths of the exported files.
@@ -77,4 +124,31 @@ func (m *Member) exported() (paths []string) {
 		}
 	}
 	return paths
+}
+
+// exportProblems describes the exported files, for the status of a server that calls this one who.
+func (m *Member) exportProblems(code, who string) (list []plain.Problem) {
+	const remedy = "compare it with geodns zone export, apply what you need on the primary, then delete the file"
+	paths := m.exported()
+	for _, path := range paths[:min(len(paths), plain.MaxListed)] {
+		text := who + " had changes that the primary lacks" + plain.Aside(namesIn(path)) + ", and exported its copy to " + path
+		list = append(list, plain.Problem{Code: code, Text: text, Remedy: remedy})
+	}
+	if more := len(paths) - len(list); more > 0 {
+		list = append(list, plain.Problem{Code: code, Text: fmt.Sprintf("%s has %d more exports in %s", who, more, m.exportDirectory())})
+	}
+	return list
+}
+
+// namesIn returns the names in an exported file's heading, or "" if it has none.
+func namesIn(path string) string {
+	f, err := os.Open(path)
+	if err != nil {
+		return ""
+	}
+	defer f.Close()
+	start, _ := io.ReadAll(io.LimitReader(f, int64(len(exportHeading)+maxExportNames)))
+	line, _, _ := strings.Cut(string(start), "\n")
+	_, names, _ := strings.Cut(line, exportHeading)
+	return names
 }

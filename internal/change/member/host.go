@@ -70,7 +70,7 @@ func (h host) Versions() role.Versions {
 
 func (h host) History() role.History {
 	own := role.History{Versions: role.Versions{}, Lost: map[string]uint32{}, UpdatedSince: func(name string, serial uint32) bool {
-		return h.Publisher.Since(h.Publisher.Newest(apexOf(name)), serial).Updated
+		return h.Publisher.Storage.Since(h.Publisher.Newest(apexOf(name)), serial).Updated
 	}}
 	for s := range h.World.Load().Zones.Each {
 		switch apex, name := s.Apex(), wire.NameString(s.Apex()); {

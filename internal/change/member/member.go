@@ -63,12 +63,13 @@ type Reloader interface {
 type Member struct {
 	Uses
 	Owners
-	Standby  *standby.Tracker
-	keeper   *role.Keeper
-	checkout checkout
-	signers  signers
-	ended    atomic.Pointer[endedDrains]
-	commands sync.RWMutex // read-locked by each drain and failback, and locked while the role steps back
+	Standby   *standby.Tracker
+	keeper    *role.Keeper
+	checkout  checkout
+	baselines *baselines
+	signers   signers
+	ended     atomic.Pointer[endedDrains]
+	commands  sync.RWMutex // read-locked by each drain and failback, and locked while the role steps back
 
 	alive context.Context // done once the server stops or is upgraded
 	stop  func()
@@ -91,6 +92,7 @@ func New(u Uses, writing bool) (*Member, error) {
 		}
 	}
 	m := &Member{Uses: u}
+	m.baselines = &baselines{m: m}
 	m.Standby = standby.New(standby.Options{Settings: u.Settings, Fleet: u.Fleet, File: u.Config, Checkout: m.checkoutMatch})
 	m.alive, m.stop = context.WithCancel(context.Background())
 	m.keeper = role.New(role.Options{
@@ -119,6 +121,8 @@ func (m *Member) Start(ctx context.Context, work *sync.WaitGroup) {
 	}
 	work.Go(func() { m.keeper.Run(ctx) })
 	work.Go(func() { m.watchCheckout(ctx) })
+	work.Go(func() { m.baselines.run(ctx) })
+	work.Go(func() { notices{m}.run(ctx) })
 	work.Go(func() { m.copyKeys(ctx) })
 	work.Go(func() { m.Standby.Run(ctx) })
 	work.Go(func() {

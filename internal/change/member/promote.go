@@ -83,7 +83,7 @@ func (m *Member) describeFiles(out *control.Promotion) {
 	rules, err := settings.NewZones(m.Settings.Config(), nil)
 	for _, f := range d.files {
 		served := m.Publisher.Serving(f.apex)
-		if served == nil && !hasCatalog || served != nil && (dnssec.Presigned(served) || !m.Publisher.Inherited(f.apex)) {
+		if served == nil && !hasCatalog || served != nil && (dnssec.Presigned(served) || !m.Publisher.Storage.Inherited(f.apex)) {
 			continue // the file is loaded
 		}
 		held := control.HeldFile{
@@ -92,13 +92,13 @@ func (m *Member) describeFiles(out *control.Promotion) {
 			OnlyServed: []string{}, OnlyInFile: []string{},
 		}
 		merges := served != nil && err == nil && rules.Zone(f.apex).Updates != nil
-		held.OnlyAdds = merges && m.Publisher.MergeOnlyAdds(f.apex)
+		held.OnlyAdds = merges && m.Publisher.Storage.LacksBaseline(served)
 		if served != nil && len(out.Held) < plain.MaxListed {
 			if file := m.readFile(f.name); file != nil {
 				c := publish.Difference(served, file)
 				removed, kept := c.Del, []wire.RR(nil)
 				if merges {
-					removed, kept = m.Publisher.SplitByMerge(served, c.Del)
+					removed, kept = m.Publisher.Storage.SplitByMerge(served, file, c.Del)
 				}
 				lines := append(zonefile.Lines(removed, plain.MaxListed), zonefile.Lines(kept, plain.MaxListed)...)
 				held.OnlyServed = append(held.OnlyServed, lines[:min(len(lines), plain.MaxListed)]...)

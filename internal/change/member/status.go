@@ -64,12 +64,7 @@ func (m *Member) Problems() (list []plain.Problem) {
 	}
 	r := m.Role()
 	list = slices.Concat(m.roleProblems(r), keyProblems(r), m.leftKeys(r), m.checkoutProblems(), standby.Problems(r))
-	for _, path := range m.exported() {
-		list = append(list, plain.Problem{
-			Code: control.CodeExported, Text: "this server had changes that the primary lacks, and exported its copy to " + path,
-			Remedy: "compare it with geodns zone export, apply what you need on the primary, then delete the file",
-		})
-	}
+	list = slices.Concat(list, m.exportProblems(control.CodeExported, "this server"), notices{m}.problems())
 	if e := m.ended.Load(); e != nil && len(e.list) > 0 && time.Since(e.at) < endedShown {
 		var names []string
 		for _, d := range e.list {

@@ -42,7 +42,7 @@ func (st *Store) PreviousZones() []zonestore.ZoneInfo {
 // RestoreDrains restores the drains of a former secondary zone, which may now have a file.
 func (st *Store) RestoreDrains(apex []byte) {
 	if z, err := st.DB.LoadZone(apex); err == nil { // errors are reported when the zone is served
-		program, _ := st.Publisher.Compile(z, nil)
+		program, _ := st.Publisher.Programs.Compile(z, nil)
 		name := wire.NameString(apex)
 		st.Conditions.SetForeign(name, publish.DrainsOf(program, name))
 	}
@@ -119,7 +119,7 @@ func (st *Store) ZonesRemoved(apexes [][]byte, why, back string) {
 			remedy += ", or run geodns zone restore " + name
 		}
 		attrs := []any{"zone", name, "remedy", remedy}
-		if list := st.Publisher.Dependents(apex); len(list) > 0 {
+		if list := st.Publisher.Programs.Dependents(apex); len(list) > 0 {
 			attrs = append(attrs, "still used by (with=)", strings.Join(list[:min(len(list), plain.MaxListed)], " "))
 		}
 		st.Log.With("event", "zone-removed").Warn("zone removed: "+why+", so its names are no longer served", attrs...)
@@ -164,7 +164,7 @@ func (st *Store) WasRemoved(apex []byte) bool { return !st.zones.Get(apex).remov
 func (st *Store) ForgetRemoved() {
 	for key := range st.zones.Where(func(z zoneState) bool { return !z.removed.IsZero() && time.Since(z.removed) > removedRetention }) {
 		apex := []byte(key)
-		if len(st.Publisher.Dependents(apex)) > 0 || st.Publisher.Serving(apex) != nil {
+		if len(st.Publisher.Programs.Dependents(apex)) > 0 || st.Publisher.Serving(apex) != nil {
 			continue
 		}
 		if err := st.DB.Forget(apex); err != nil {

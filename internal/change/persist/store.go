@@ -209,10 +209,10 @@ func (st *Store) Writable() error {
 // SaveAll stores what it can, and returns an error if some state is still only in memory. If verify
 // is set, it reads the whole store back; otherwise it only checks the permissions.
 func (st *Store) SaveAll(verify bool) error {
-	st.Publisher.Flush()
+	st.Publisher.Storage.Flush()
 	st.Conditions.Save()
 	err := st.Writable()
-	switch zones, state := st.Publisher.UnstoredCount(), st.Conditions.Unstored(); {
+	switch zones, state := st.Publisher.Storage.UnstoredCount(), st.Conditions.Unstored(); {
 	case err != nil:
 	case zones > 0:
 		err = fmt.Errorf("%s could not be stored", plain.Count(zones, "zone"))
@@ -242,7 +242,7 @@ func (st *Store) Run(ctx context.Context) {
 			return
 		case <-tick.C:
 			if st.DB.ReadOnly() == nil {
-				st.Publisher.RetryWrites()
+				st.Publisher.Storage.RetryWrites()
 			}
 		case <-pending.Save:
 		}
@@ -268,7 +268,7 @@ func (st *Store) Close() {
 	}
 	st.closed.Do(func() {
 		if st.Publisher != nil {
-			st.Publisher.Close()
+			st.Publisher.Storage.Close()
 		}
 		if err := st.DB.Close(); err != nil {
 			st.Log.Warn("cannot close the store cleanly", "event", "store-close-failed", "error", err)

@@ -18,11 +18,11 @@ func (st *Store) WriteProblems() (list []plain.Problem) {
 	}
 	const remedy = "check for a full disk"
 	path := st.Settings.Start.Store
-	if n := st.Publisher.UnstoredCount(); n > 0 {
+	if n := st.Publisher.Storage.UnstoredCount(); n > 0 {
 		text := fmt.Sprintf("cannot write %s to the store %s: recent changes will be lost on restart", plain.Count(n, "zone"), path)
 		list = append(list, plain.Problem{Code: "store-failed", Text: text, Remedy: remedy, Unready: true})
 	}
-	if f := st.Publisher.LastWriteFailure(); f != nil && time.Since(f.At) < refusalShown {
+	if f := st.Publisher.Storage.LastWriteFailure(); f != nil && time.Since(f.At) < refusalShown {
 		zone := wire.NameString(f.Apex)
 		text := fmt.Sprintf("cannot write to the store %s, so the last update or command was refused (zone %s, at %s): %v",
 			path, zone, f.At.UTC().Format(time.RFC3339), f.Err)

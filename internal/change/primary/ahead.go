@@ -12,7 +12,6 @@ import (
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/server/control"
-	"geodns/internal/zonestore"
 )
 
 // overtake handles a secondary that has a newer serial and therefore ignores our changes. If this
@@ -65,7 +64,7 @@ func (pr *Primary) notifyKey(peer netip.AddrPort) string {
 func (pr *Primary) raiseSerial(apex []byte, peer netip.AddrPort, serial uint32, note string) {
 	name := wire.NameString(apex)
 	var raised uint32
-	err := pr.Publisher.Edit(apex, zonestore.FromCommand, func(cur *zone.Zone) []publish.Version {
+	err := pr.Publisher.Edit(apex, publish.KindSerial, func(cur *zone.Zone) []publish.Version {
 		if dnssec.Presigned(cur) || !wire.NewerSerial(serial+1, cur.Serial()) {
 			return nil
 		}
@@ -74,7 +73,7 @@ func (pr *Primary) raiseSerial(apex []byte, peer netip.AddrPort, serial uint32, 
 			return nil
 		}
 		raised = next.Serial()
-		return []publish.Version{{Zone: next, Changes: changes, Note: note, Commands: true}}
+		return []publish.Version{{Zone: next, Changes: changes, Note: note}}
 	})
 	switch {
 	case err != nil:

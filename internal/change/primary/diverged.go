@@ -5,8 +5,6 @@ import (
 	"net/netip"
 
 	"geodns/internal/base/plain"
-	"geodns/internal/change/publish"
-	"geodns/internal/change/zonedir"
 	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
@@ -36,7 +34,7 @@ func (pr *Primary) Numbered(z *zone.Zone) {
 // outgoing transfer.
 func (pr *Primary) BeforeTransfer(apex []byte) {
 	pr.zones.Edit(apex, func(z *zoneState) { z.unsent = optionalSerial{} })
-	pr.Publisher.WaitStored(apex)
+	pr.Publisher.Storage.WaitStored(apex)
 }
 
 // checkSerial detects divergence: a secondary reporting a serial that this server has never sent.
@@ -86,7 +84,7 @@ func (pr *Primary) DivergenceError(apex []byte) (theirs uint32, err error) {
 	if !known.ok || !pr.store.StoresUpdates(apex) {
 		return 0, nil
 	}
-	pr.Publisher.WaitStored(apex)
+	pr.Publisher.Storage.WaitStored(apex)
 	theirs, name := known.n, wire.NameString(apex)
 	if info, err := pr.store.DB.Zone(apex); err != nil || !info.Removed.IsZero() || !wire.NewerSerial(theirs, info.Newest.Serial) {
 		return 0, nil
@@ -94,20 +92,6 @@ func (pr *Primary) DivergenceError(apex []byte) (theirs uint32, err error) {
 	return theirs,
 		fmt.Errorf("updates and edits to %s are refused: this server lost its store, "+
 			"and serial %d on a secondary may be the only copy of the dynamic records; %s", name, theirs, divergedRemedy(name, theirs))
-}
-
-// RefuseDiverged rejects edits to a diverged zone's file, unless the file's serial is newer than
-// the secondary's.
-func (pr *Primary) RefuseDiverged(r *zonedir.Result) bool {
-	theirs, why := pr.DivergenceError(r.Apex)
-	if why == nil || wire.NewerSerial(r.Zone.Serial(), theirs) {
-		return false
-	}
-	if info, err := pr.store.DB.Zone(r.Apex); err == nil && publish.SourceOf(&info).File == r.Source {
-		return false
-	}
-	r.Refuse("serial", why.Error(), "")
-	return true
 }
 
 // divergedProblems lists the diverged zones that the operator must resolve.

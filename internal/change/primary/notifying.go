@@ -185,7 +185,7 @@ func (pr *Primary) Notify(z *zone.Zone) error {
 			"no servers to notify for %s: list its secondaries under transfer.notify in the configuration, then run geodns reload",
 			wire.NameString(z.Apex()))
 	}
-	pr.Publisher.WaitStored(z.Apex())
+	pr.Publisher.Storage.WaitStored(z.Apex())
 	pr.notifier.Notify(z.Apex(), z.SOA(), peers)
 	return nil
 }

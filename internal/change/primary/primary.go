@@ -106,7 +106,7 @@ func (pr *Primary) Start(ctx context.Context, work *sync.WaitGroup, reloading sy
 	}
 	done, first := make(chan struct{}), pr.Settings.Zones() // a reload may replace them before the goroutine runs
 	work.Go(func() {
-		pr.Publisher.Flush() // measure convergence only for versions published after startup
+		pr.Publisher.Storage.Flush() // measure convergence only for versions published after startup
 		pr.announceAll(func(*zone.Zone) bool { return true })
 		close(done)
 		pr.watcher.Run(ctx)
@@ -209,12 +209,9 @@ func (pr *Primary) applyUpdates(apex []byte, edit func(*zone.Zone) []publish.Ver
 	if pr.store.DB == nil {
 		return cmp.Or(pr.store.Err, persist.ErrNone) // an acknowledged update must never be lost
 	}
-	if _, err := pr.DivergenceError(apex); err != nil {
-		return err
-	}
 	program := func() *steer.Program { return pr.World.Load().Zones.Get(apex).Program() }
 	before := program()
-	err := pr.Publisher.Edit(apex, zonestore.FromUpdate, edit)
+	err := pr.Publisher.Edit(apex, publish.KindUpdate, edit)
 	if after := program(); after != before && pr.affectsState(after.RevisionOf(before)) {
 		pr.Conditions.Pending.Publish.Wake()
 	}

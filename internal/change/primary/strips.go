@@ -113,12 +113,12 @@ func (pr *Primary) renewZones() {
 			"run geodns zone retransfer --full for these zones on each secondary", "event", "strip-serials-unchanged", "zones", others)
 	}
 	for _, apex := range list {
-		err := pr.Publisher.Edit(apex, zonestore.FromCommand, func(cur *zone.Zone) []publish.Version {
+		err := pr.Publisher.Edit(apex, publish.KindFullTransfer, func(cur *zone.Zone) []publish.Version {
 			next, changes, err := publish.Advance(cur, &zone.Changeset{})
 			if err != nil {
 				return nil // changing only the SOA can't fail
 			}
-			return []publish.Version{{Zone: next, Changes: changes, Note: noteStrip, Same: true}}
+			return []publish.Version{{Zone: next, Changes: changes, Note: noteStrip}}
 		})
 		if err != nil {
 			pr.Log.Error("cannot raise the zone serial after the \"strip\" option in transfer.allow changed: "+

@@ -14,13 +14,10 @@ import (
 	"geodns/internal/dns/steertxt"
 	"geodns/internal/dns/zone"
 	"geodns/internal/steer"
-	"geodns/internal/zonestore"
 )
 
 // aliasRetry is how soon a zone is tried again whose aliases could not be published.
 const aliasRetry = 10 * time.Second
-
-var errWithheld = errors.New("a secondary has a newer serial")
 
 // AliasSync makes the aliases of local zones follow their targets: other zones, and the outside hosts that
 // package aliases looks up. Each changed zone gets a new serial.
@@ -261,13 +258,9 @@ func (a *AliasSync) Sync(ctx context.Context) {
 
 func (a *AliasSync) sync(apex []byte) {
 	var failed error
-	err := a.p.Edit(apex, zonestore.FromCommand, func(cur *zone.Zone) []Version {
+	err := a.p.Edit(apex, KindState, func(cur *zone.Zone) []Version {
 		x := a.expandAgain(cur)
 		if x == nil || x.Changes.Empty() {
-			return nil
-		}
-		if a.p.State.Withheld(apex) != nil {
-			failed = errWithheld
 			return nil
 		}
 		next, whole, err := Advance(cur, x.Changes)
@@ -275,7 +268,7 @@ func (a *AliasSync) sync(apex []byte) {
 		if err != nil {
 			return nil
 		}
-		return []Version{{Zone: next, Changes: whole, Note: steertxt.AliasNote, Commands: true, aliases: x}}
+		return []Version{{Zone: next, Changes: whole, Note: steertxt.AliasNote, aliases: x}}
 	})
 	if err = cmp.Or(failed, err); a.noteResult(string(apex), err) {
 		a.p.o.Failed(apex, AliasesOutdated, err)

@@ -57,7 +57,7 @@ func (s *server) resolves(host string, addrs ...string) {
 func (s *server) editTo(origin, text string) error {
 	file := zoneOf(s.t, origin, text)
 	defer s.follow()
-	return s.Edit(file.Apex(), zonestore.FromUpdate, func(cur *zone.Zone) []Version {
+	return s.Edit(file.Apex(), KindUpdate, func(cur *zone.Zone) []Version {
 		bare, _ := alias.Bare(cur)
 		file, _, _ = WithSerial(file, cur.Serial())
 		c := zone.Diff(bare, file)
@@ -241,7 +241,7 @@ func TestRollbackBringsNoOldAddresses(t *testing.T) {
 	s.load("a.test.", "www ALIAS lb.cloud.example.\nmore TXT x\n")
 	s.resolves("lb.cloud.example.", "198.51.100.2")
 	for _, to := range []int{1, 0, 1} {
-		err := s.Edit(versions[0].Apex(), zonestore.FromCommand, func(cur *zone.Zone) []Version {
+		err := s.Edit(versions[0].Apex(), KindRollback, func(cur *zone.Zone) []Version {
 			next, changes, err := Rollback(cur, zone.Diff(cur, versions[to]))
 			if err != nil {
 				t.Fatal(err)

@@ -17,7 +17,7 @@ func TestNewAddressesOfAnAliasAreNoEdit(t *testing.T) {
 	defer store.Close()
 	s := newServer(t)
 	s.o.Store = store
-	defer s.Flush()
+	defer s.Storage.Flush()
 
 	const text = "www ALIAS lb.cloud.example.\n"
 	s.load("a.test.", text)
@@ -35,7 +35,7 @@ func TestNewAddressesOfAnAliasAreNoEdit(t *testing.T) {
 		if c := Difference(before, z); !c.Empty() {
 			t.Errorf("%v: %d records are reported as deleted, and %d as added", addrs, len(c.Del), len(c.Add))
 		}
-		if s.EditedSince(z, first.Serial()) {
+		if len(s.Storage.Since(z, first.Serial()).Names) > 0 {
 			t.Errorf("%v: the look-up counts as an edit", addrs)
 		}
 	}
@@ -48,7 +48,7 @@ func TestNewAddressesOfAnAliasAreNoEdit(t *testing.T) {
 		if err := s.editTo("a.test.", edited); err != nil {
 			t.Fatal(err)
 		}
-		if !s.EditedSince(s.served("a.test.").Zone, before.Serial()) {
+		if len(s.Storage.Since(s.served("a.test.").Zone, before.Serial()).Names) == 0 {
 			t.Errorf("%q does not count as an edit", edited)
 		}
 	}

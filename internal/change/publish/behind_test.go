@@ -13,7 +13,7 @@ func TestKeptWaitsForVersionBeingServed(t *testing.T) {
 		s, z := newServer(t), zoneOf(t, "a.example.", "")
 		var kept atomic.Bool
 		s.o.Gone = func([]byte) { // called right after the swap
-			go func() { s.WaitStored(z.Apex()); kept.Store(true) }()
+			go func() { s.Storage.WaitStored(z.Apex()); kept.Store(true) }()
 			if synctest.Wait(); kept.Load() {
 				t.Error("Kept returned before the version was queued")
 			}

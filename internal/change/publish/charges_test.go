@@ -27,7 +27,7 @@ func TestPrimaryBudget(t *testing.T) {
 		}
 	}
 	first := []byte("\x02a1\x00")
-	s.charged[s.o.Rules.ZoneSettings(first).Primary] = steer.SharedBudget - 200<<10
+	s.Programs.charged[s.o.Rules.ZoneSettings(first).Primary] = steer.SharedBudget - 200<<10
 	install("a1.", 100, 1)
 	install("a2.", 100, 0)
 	install("a1.", 100, 1)

@@ -18,7 +18,6 @@ import (
 	"geodns/internal/health"
 	"geodns/internal/steer"
 	"geodns/internal/steer/world"
-	"geodns/internal/zonestore"
 )
 
 // stateOwner returns the name <labels>._state.<apex> in wire format.
@@ -110,7 +109,7 @@ func (y *StateSync) update(zones iter.Seq[*world.Served]) {
 	}
 	for _, apex := range list {
 		var failed error
-		err := y.p.Edit(apex, zonestore.FromCommand, func(cur *zone.Zone) []Version {
+		err := y.p.Edit(apex, KindState, func(cur *zone.Zone) []Version {
 			c := y.changesFor(y.p.conditions.World().Zones.Get(apex))
 			if c.Empty() {
 				return nil
@@ -121,12 +120,12 @@ func (y *StateSync) update(zones iter.Seq[*world.Served]) {
 			if err != nil {
 				return nil
 			}
-			return []Version{{Zone: next, Changes: whole, By: by, Note: "commands in force", Commands: true}}
+			return []Version{{Zone: next, Changes: whole, By: by, Note: "commands in force"}}
 		})
 		err = cmp.Or(failed, err)
 		if errors.As(err, new(SignError)) {
 			y.p.o.Failed(apex, CommandsUnsigned, err)
-		} else if err != nil && !errors.Is(err, ErrHeld) {
+		} else if err != nil && !errors.Is(err, ErrHeld) && !errors.Is(err, errAhead) {
 			y.p.o.Failed(apex, StoreFailed, err)
 		}
 	}
@@ -211,15 +210,11 @@ func without(list, other []wire.RR) (rest []wire.RR) {
 	return rest
 }
 
-// Withheld returns the served version of a zone if a secondary has a newer one, or nil. Commands
-// and failovers must not create a version in that case: its serial would overtake the secondary's,
-// and stale data would replace another primary's changes.
+// Withheld returns the served version of a zone if its _state records must stay as they are, because a
+// secondary has a newer serial. Otherwise it returns nil.
 func (y *StateSync) Withheld(apex []byte) *world.Served {
 	s := y.p.conditions.World().Zones.Get(apex)
-	if s == nil || s.Zone == nil || s.Steering == nil {
-		return nil
-	}
-	if seen, newer := y.p.o.Secondaries.NewerSerial(apex); !newer || !wire.NewerSerial(seen, s.Zone.Serial()) {
+	if s == nil || s.Zone == nil || s.Steering == nil || admit(KindState, situation{ahead: y.p.ahead(s.Zone)}) == nil {
 		return nil
 	}
 	return s

@@ -28,7 +28,7 @@ func newPair(t *testing.T, f *stored) *pair {
 	p.startPrimary(f)
 	s := p.secondary
 	s.Keeper = conditions.New(s.live, conditions.Options{Health: judged(s.watch.Verdicts), Links: p})
-	s.conditions = s.Keeper
+	s.Publisher = New(s.Keeper, s.o)
 	s.o.Rules = rules(func([]byte) ZoneSettings { return ZoneSettings{Copy: true} })
 	return p
 }

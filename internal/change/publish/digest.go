@@ -12,18 +12,18 @@ import (
 )
 
 // seals reports whether to generate a ZONEMD record for z (RFC 8976).
-func (p *Publisher) seals(z *zone.Zone) bool {
-	return p.o.Rules.ZoneSettings(z.Apex()).Sealed && !dnssec.Presigned(z)
+func (d *draft) seals(z *zone.Zone) bool {
+	return d.rules.Sealed && !dnssec.Presigned(z)
 }
 
 // seal removes stale ZONEMD records and generates a new one if configured. These edits become
 // part of the draft's last step.
-func (p *Publisher) seal(d *draft) error {
+func (d *draft) seal() error {
 	if !d.unsealed {
 		return nil
 	}
-	c := &zone.Changeset{Del: p.staleDigests(d.zone)}
-	if p.seals(d.zone) {
+	c := &zone.Changeset{Del: d.staleDigests(d.zone)}
+	if d.seals(d.zone) {
 		rr, err := zonemd.Record(d.zone, zonemd.SHA384)
 		if err != nil {
 			return err
@@ -48,9 +48,9 @@ func combineChanges(first, second *zone.Changeset) *zone.Changeset {
 	return c
 }
 
-// unsealed returns z without its stale or generated ZONEMD records.
-func (p *Publisher) unsealed(z *zone.Zone) (*zone.Zone, error) {
-	list := p.staleDigests(z)
+// withoutDigests returns z without its stale or generated ZONEMD records.
+func (d *draft) withoutDigests(z *zone.Zone) (*zone.Zone, error) {
+	list := d.staleDigests(z)
 	if len(list) == 0 {
 		return z, nil
 	}
@@ -59,11 +59,11 @@ func (p *Publisher) unsealed(z *zone.Zone) (*zone.Zone, error) {
 
 // staleDigests returns the digests to remove: all of them if we generate our own or have added a
 // stamp, otherwise those for another serial. Some secondaries refuse a zone with a stale digest.
-func (p *Publisher) staleDigests(z *zone.Zone) []wire.RR {
+func (d *draft) staleDigests(z *zone.Zone) []wire.RR {
 	switch {
 	case dnssec.Presigned(z):
 		return nil
-	case p.seals(z), lineage.Of(z).Term != 0:
+	case d.seals(z), lineage.Of(z).Term != 0:
 		return digests(z)
 	}
 	return slices.DeleteFunc(digests(z), func(rr wire.RR) bool {

@@ -18,12 +18,6 @@ type Version struct {
 	// Changes is the difference from the previous version, including the SOA.
 	Changes  *zone.Changeset
 	By, Note string
-	// Commands is true if the version can be rebuilt from the zone file and the active commands.
-	Commands bool
-	// Same is true if only the serial changed.
-	Same bool
-	// Rollback is true if the version restores an older one.
-	Rollback bool
 	// MayBorrow, if set, reports whether the version's author may use another zone's steering.
 	MayBorrow func(apex []byte) bool
 
@@ -35,63 +29,74 @@ type Version struct {
 // successors in order, or none if nothing changes. Concurrent calls for one zone are serialised. If
 // a secondary has a newer serial, editions from updates and rollbacks are renumbered in place.
 //
-// The versions are stored first, unless they come from commands, and then served atomically. An
+// The versions are stored first, unless they can be generated again, and then served atomically. An
 // error means that nothing changed.
-func (p *Publisher) Edit(apex []byte, origin zonestore.Origin, edit func(cur *zone.Zone) []Version) error {
+func (p *Publisher) Edit(apex []byte, k Kind, edit func(cur *zone.Zone) []Version) error {
 	defer p.locks.lock(apex)()
-	d := &draft{Change: Change{Apex: apex}, cur: p.Serving(apex), fresh: true, unsealed: true, mode: storeFirst}
+	d := p.newDraft(Change{Apex: apex})
 	if d.cur == nil {
 		return ErrNotServed
 	}
-	d.kept, d.err = p.storedState(apex) // waits for pending writes, because edit may read the store
+	d.kept, d.err = p.Storage.storedState(apex) // waits for pending writes, because edit may read the store
+	refusal := admit(k, p.situationOf(d))
+	if refusal != nil && k.authored() {
+		return refusal // even a change without effect would be judged by records that may be stale
+	}
 	editions := edit(d.cur)
 	if len(editions) == 0 {
 		return nil
+	} else if refusal != nil {
+		return refusal
 	}
-	last := &editions[len(editions)-1]
-	if last.Commands {
-		d.mode = storeLater
-	}
-	d.edited = !last.Commands && !last.Same
-	if err := p.mayEdit(d); err != nil {
+	if err := p.prepareEdit(d, k, editions); err != nil {
 		return err
 	}
-	d.sameAddresses = !d.edited
+	var unwound error
+	if k == KindRollback {
+		d.rewound, unwound = p.Storage.rewind(d, editions[len(editions)-1].Changes)
+	}
+	if err := p.finish(d); err != nil {
+		return err
+	}
+	if err := cmp.Or(unwound, p.Storage.keepBaseline(d.rewound)); err != nil {
+		p.o.Failed(apex, RewindFailed, err)
+	}
+	return nil
+}
+
+// prepareEdit expands, numbers and compiles the versions of an Edit.
+func (p *Publisher) prepareEdit(d *draft, k Kind, editions []Version) error {
+	d.fresh, d.unsealed, d.edited, d.sameAddresses = true, true, k.authored(), !k.authored()
+	if k.authored() || k == KindFullTransfer {
+		d.mode = storeFirst
+	}
 	if err := p.expandEdited(d, editions); err != nil {
 		return err
 	}
-	if err := p.renumber(d, editions); err != nil {
+	if err := renumber(d.cur, editions, p.usedSerials(d).floor()); err != nil {
 		return err
 	}
-	d.zone = last.Zone
-	d.sign.renewal = last.renewal
+	last := &editions[len(editions)-1]
+	d.zone, d.sign.renewal = last.Zone, last.renewal
 	rebased, err := p.Signer.plan(d)
 	if err = cmp.Or(err, d.sign.err); err != nil {
 		return err
 	}
-	if !rebased {
-		for _, e := range editions {
-			d.addChanged(e.Changes)
-		}
+	from, origin := d.cur.Serial(), zonestore.FromCommand
+	if k == KindUpdate {
+		origin = zonestore.FromUpdate
 	}
-	if err := p.compileEdited(d); err != nil {
-		return err
-	}
-	d.source = p.sourceOf(d, d.kept.source.File, d.edited || d.kept.source.Modified)
-	from := d.cur.Serial()
 	for _, e := range editions {
 		d.version = zonestore.Version{Serial: e.Zone.Serial(), At: time.Now(), Origin: origin, By: e.By, Note: e.Note}
-		d.steps = append(d.steps, &zonestore.Change{From: from, Version: d.version, Del: e.Changes.Del, Add: e.Changes.Add})
+		if !rebased {
+			d.addChanged(e.Changes)
+			d.steps = append(d.steps, &zonestore.Change{From: from, Version: d.version, Del: e.Changes.Del, Add: e.Changes.Add})
+		}
 		from = d.version.Serial
 	}
-	if rebased {
-		d.steps = nil
-	}
-	if err := p.finish(d); err != nil || !last.Rollback {
+	if err := p.Programs.compileEdited(d); err != nil {
 		return err
 	}
-	if err := p.rewindSeed(d, last.Changes); err != nil {
-		p.o.Failed(apex, RewindFailed, err)
-	}
+	d.source = d.sourceOf(d.kept.source.File, d.edited || d.kept.source.Modified)
 	return nil
 }

@@ -58,7 +58,7 @@ func (p *Publisher) expandFile(d *draft, contents map[string]*zone.Zone) (err er
 		return nil
 	}
 	if d.cur == nil && d.kept.whole {
-		d.cur = p.loadNewest(d.Apex) // it has the last addresses
+		d.cur = p.Storage.loadNewest(d.Apex) // it has the last addresses
 	}
 	d.aliases = p.expand(d.zone, d.cur, alias.Owners(d.zone), contents)
 	if err := Failure(steer.AliasProblems(d.aliases.Problems)); err != nil || d.aliases.Changes.Empty() {
@@ -84,13 +84,13 @@ func (p *Publisher) expandInstalled(d *draft) error {
 // it would replace, or nil.
 func (p *Publisher) CompileFile(z, last *zone.Zone, others map[string]*zone.Zone) (*steer.Program, []steer.Problem) {
 	if !alias.Present(z) {
-		return p.Compile(z, others)
+		return p.Programs.Compile(z, others)
 	}
 	z, problems := steer.Expanded(z, p.expand(z, last, alias.Owners(z), others).Outcome)
 	if z == nil {
 		return nil, problems
 	}
-	program, more := p.Compile(z, others)
+	program, more := p.Programs.Compile(z, others)
 	return program, append(problems, more...)
 }
 

@@ -10,15 +10,18 @@ import (
 	"geodns/internal/zonestore"
 )
 
-// A zone is inherited if it came from another primary, and has not been loaded from a file here since.
+// A zone is inherited if it came from another primary, and has not been loaded from a file here since. Its stamp
+// names its baseline, which members fetch from each other.
+
+func (k storedZone) inherited() bool { return k.source.File == 0 }
 
 // Inherited reports whether a zone is served, and no file here has contributed to it.
-func (p *Publisher) Inherited(apex []byte) bool {
-	if p.o.Store == nil || p.Serving(apex) == nil {
+func (st *Storage) Inherited(apex []byte) bool {
+	if st.o.Store == nil || serving(st.conditions, apex) == nil {
 		return false
 	}
-	p.behind.wait(apex)
-	return p.last(apex).source.File == 0
+	st.behind.wait(apex)
+	return st.last(apex).inherited()
 }
 
 // Matches reports whether file is the one that the primary loaded for z, or has the same records as z.
@@ -30,75 +33,82 @@ func Matches(z, file *zone.Zone) bool {
 func Difference(z, other *zone.Zone) *zone.Changeset {
 	c := dnssec.Diff(z, other)
 	c = &zone.Changeset{Del: Authored(z, c.Del), Add: Authored(other, c.Add)}
-	if a, b := z.SOA(), other.SOA(); a.TTL != b.TTL || !slices.Equal(a.WithSerial(0).Data, b.WithSerial(0).Data) {
-		c.Del, c.Add = append(c.Del, a), append(c.Add, b)
+	if !sameSOA(z, other) {
+		c.Del, c.Add = append(c.Del, z.SOA()), append(c.Add, other.SOA())
 	}
 	return c
 }
 
-// loadedBefore reports whether d's file is the one that the former primary loaded last.
-func (d *draft) loadedBefore() bool {
-	return d.kept.source.File == 0 && !d.Reapply && lineage.Of(d.cur).File == d.Zone.Digest()
+// sameSOA compares two versions' SOA records, apart from the serial.
+func sameSOA(z, other *zone.Zone) bool {
+	a, b := z.SOA(), other.SOA()
+	return a.TTL == b.TTL && slices.Equal(a.WithSerial(0).Data, b.WithSerial(0).Data)
 }
 
-// takesOver reports whether d's file is the first here for a zone of fleet.servers, where a file that differs is held
-// until it is accepted. Any other zone without a file, such as a restored one, must keep the deletions by its updates.
-func (d *draft) takesOver() bool { return d.kept.source.File == 0 && lineage.Of(d.cur).Term != 0 }
+// LacksBaseline reports whether a version of a dynamic zone needs a baseline from another member.
+func (st *Storage) LacksBaseline(z *zone.Zone) bool {
+	if st.o.Store == nil || z == nil {
+		return false
+	}
+	st.behind.wait(z.Apex())
+	k := st.last(z.Apex())
+	madeHere := !k.inherited() && !st.o.Rules.ZoneSettings(z.Apex()).Copy
+	return !k.baseline.stored || !madeHere && (k.baseline.digest == 0 || k.baseline.digest != lineage.Of(z).Baseline())
+}
 
-// EnsureSeed gives an inherited zone that takes updates a merge baseline, if no file has ever matched here.
-func (p *Publisher) EnsureSeed(apex []byte) error {
-	if !p.o.Rules.ZoneSettings(apex).Updates || !p.Inherited(apex) || p.last(apex).seeded {
+// Baseline returns a zone's stored baseline if that has a digest, and otherwise nil.
+func (st *Storage) Baseline(apex []byte, digest zone.Digest) *Baseline {
+	st.locks.lock(apex)() // waits for the version that names it
+	if st.behind.wait(apex); st.o.Store == nil || st.last(apex).baseline.digest != digest {
 		return nil
 	}
-	return p.StoreSeed(bareSeed(p.Serving(apex)))
-}
-
-// bareSeed returns a baseline with only the apex's SOA and NS records, so that the first merge removes no other record.
-func bareSeed(z *zone.Zone) *zone.Zone {
-	b := zone.NewBuilder()
-	b.Add(new(z.SOA().WithSerial(0)))
-	set, _ := z.ApexNode().Set(wire.TypeNS)
-	for data := range wire.Records(set.Records) {
-		b.Add(&wire.RR{Owner: z.Apex(), Type: wire.TypeNS, TTL: set.TTL, Data: data})
+	z, c, err := st.o.Store.ContentZone(apex, zonestore.Seed)
+	if err != nil {
+		return nil // the store logs damage
 	}
-	seed, _ := b.Finish() // the records come from a valid zone
-	return seed
+	return &Baseline{Zone: z, Rewound: baselineOf(&c).rewound}
 }
 
-// MergeOnlyAdds reports whether a zone's baseline is the one from bareSeed, or will be.
-func (p *Publisher) MergeOnlyAdds(apex []byte) bool {
-	info, err := p.o.Store.Zone(apex)
-	return err == nil && (info.Seed == nil || info.Seed.Serial == 0)
+// OfferBaseline stores another member's baseline: now if the served version names it, or else together with
+// the next version that is installed, if that does.
+func (st *Storage) OfferBaseline(b *Baseline) error {
+	apex := b.Zone.Apex()
+	defer st.locks.lock(apex)()
+	b.transferred = true
+	if z := serving(st.conditions, apex); lineage.Of(z).Baseline() != b.Zone.Digest() {
+		st.offers.Store(string(apex), b)
+	} else if st.LacksBaseline(z) {
+		return st.keepBaseline(b)
+	}
+	return nil
+}
+
+// takeOffer returns the baseline that was offered for z, or nil.
+func (st *Storage) takeOffer(z *zone.Zone) *Baseline {
+	if b, ok := st.offers.LoadAndDelete(string(z.Apex())); ok && b.(*Baseline).Zone.Digest() == lineage.Of(z).Baseline() {
+		return b.(*Baseline)
+	}
+	return nil
+}
+
+// OfferFile makes a file of this checkout the baseline of a copy that matches it and lacks one. A 1.0 primary sends none.
+func (st *Storage) OfferFile(file *zone.Zone) error {
+	defer st.locks.lock(file.Apex())()
+	if z := serving(st.conditions, file.Apex()); st.LacksBaseline(z) && Matches(z, file) {
+		return st.StoreBaseline(file)
+	}
+	return nil
 }
 
 // SplitByMerge divides the records of z that a file lacks into those that merging the file removes, and those that it keeps.
-func (p *Publisher) SplitByMerge(z *zone.Zone, list []wire.RR) (removed, kept []wire.RR) {
-	seed, _, err := p.o.Store.ContentZone(z.Apex(), zonestore.Seed)
+func (st *Storage) SplitByMerge(z, file *zone.Zone, list []wire.RR) (removed, kept []wire.RR) {
+	baseline, _, err := st.baselineFor(z, file)
 	for _, rr := range list {
-		inSeed := rr.Type == wire.TypeNS && wire.EqualFold(rr.Owner, z.Apex()) // as in bareSeed
-		if err == nil {
-			_, inSeed = find(seed, &rr)
-		}
-		if inSeed || rr.Type == wire.TypeSOA {
+		if rr.Type == wire.TypeSOA || err == nil && has(baseline, &rr) {
 			removed = append(removed, rr)
 		} else {
 			kept = append(kept, rr)
 		}
 	}
 	return removed, kept
-}
-
-// KeptByMerge returns the records of z that merging file keeps, although the file lacks them under any TTL.
-// Those at the file's own names come first, because an edit probably meant to replace them.
-func (p *Publisher) KeptByMerge(z, file *zone.Zone) []wire.RR {
-	_, kept := p.SplitByMerge(z, Difference(z, file).Del)
-	var edited, others []wire.RR
-	for _, rr := range kept {
-		if _, hasName := file.Find(rr.Owner); !hasName {
-			others = append(others, rr)
-		} else if _, hasRecord := find(file, &rr); !hasRecord {
-			edited = append(edited, rr)
-		}
-	}
-	return append(edited, others...)
 }

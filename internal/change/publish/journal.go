@@ -2,38 +2,99 @@ package publish
 
 import (
 	"cmp"
+	"math"
+	"slices"
 
 	"geodns/internal/dns/lineage"
+	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/zonestore"
 )
 
 // Branch summarises the versions of a zone after a serial. Generated records do not count.
 type Branch struct {
-	// Edited is true if a file changed records, and Updated if anything else may have.
-	Edited, Updated bool
+	// Updated is true if anything but a file may have changed records.
+	Updated bool
+	// Names holds the owners of all changed records, or is nil if they are unknown.
+	Names map[string]bool
 	// FileBefore is the digest of the file that the first edit replaced, or 0.
 	FileBefore zone.Digest
 }
 
 // Since reads the journal from a serial up to z, which may be nil. A gap counts as an update.
-func (p *Publisher) Since(z *zone.Zone, serial uint32) (b Branch) {
-	if p.o.Store == nil || z == nil {
+func (st *Storage) Since(z *zone.Zone, serial uint32) (b Branch) {
+	if st.o.Store == nil || z == nil {
 		return Branch{Updated: true}
 	}
-	p.behind.wait(z.Apex())
+	st.behind.wait(z.Apex())
+	b.Names = map[string]bool{}
 	reached := serial == z.Serial()
-	err := p.o.Store.Journal(z.Apex(), serial, func(c *zonestore.Change) error {
-		switch authored := len(Authored(z, c.Del))+len(Authored(z, c.Add)) > 0; c.Origin {
-		case zonestore.FromFile:
-			b.Edited, b.FileBefore = b.Edited || authored, cmp.Or(b.FileBefore, lineage.Among(c.Del).File)
-		default:
-			b.Updated = b.Updated || authored
+	err := st.o.Store.Journal(z.Apex(), serial, func(c *zonestore.Change) error {
+		changed := Authored(z, slices.Concat(c.Del, c.Add))
+		for i := range changed {
+			b.Names[string(changed[i].Owner)] = true
+		}
+		if c.Origin == zonestore.FromFile {
+			b.FileBefore = cmp.Or(b.FileBefore, lineage.Among(c.Del).File)
+		} else if len(changed) > 0 {
+			b.Updated = true
 		}
 		reached = reached || c.Serial == z.Serial()
 		return nil
 	})
-	b.Updated = b.Updated || err != nil || !reached
+	if err != nil || !reached {
+		return Branch{Updated: true}
+	}
 	return b
 }
 
+// origins returns the origin of each record's last change in the stored history, keyed by
+// zone.RecordKey. It ignores rollbacks.
+func (st *Storage) origins(apex []byte, list []wire.RR) (map[string]zonestore.Origin, error) {
+	info, err := st.o.Store.Zone(apex)
+	if err != nil || len(list) == 0 {
+		return nil, err
+	}
+	origins := make(map[string]zonestore.Origin, len(list))
+	for i := range list {
+		origins[zone.RecordKey(&list[i])] = ""
+	}
+	return origins, st.o.Store.Journal(apex, info.Oldest, func(c *zonestore.Change) error {
+		for _, rr := range slices.Concat(c.Del, c.Add) {
+			key := zone.RecordKey(&rr)
+			if _, wanted := origins[key]; wanted && c.Origin != zonestore.FromCommand {
+				origins[key] = c.Origin
+			}
+		}
+		return nil
+	})
+}
+
+// oldestOrigin returns FromTransfer if a zone's history begins with a transfer, and otherwise FromFile.
+func (st *Storage) oldestOrigin(apex []byte) zonestore.Origin {
+	if list, _ := st.o.Store.History(apex, math.MaxInt32); len(list) > 0 && list[len(list)-1].Origin == zonestore.FromTransfer {
+		return zonestore.FromTransfer
+	}
+	return zonestore.FromFile
+}
+
+// Dynamic returns those records in list that updates may have made, here or on a former primary. They
+// are part of z, the newest version of a local zone.
+func (st *Storage) Dynamic(z *zone.Zone, list []wire.RR) []wire.RR {
+	if st.o.Store == nil || len(list) == 0 {
+		return nil
+	}
+	seed, _, err := st.o.Store.ContentZone(z.Apex(), zonestore.Seed)
+	if err != nil {
+		seed = z
+	}
+	// After an export, the file and the merge baseline contain dynamic records too. On a promoted
+	// secondary, nothing tells them from the other transferred records.
+	origins, _ := st.origins(z.Apex(), list)
+	oldest, member := st.oldestOrigin(z.Apex()), st.o.Rules.ZoneSettings(z.Apex()).Member
+	return slices.DeleteFunc(slices.Clone(list), func(rr wire.RR) bool {
+		_, inFile := find(seed, &rr)
+		origin := cmp.Or(origins[zone.RecordKey(&rr)], oldest)
+		return inFile && origin != zonestore.FromUpdate && (member || origin != zonestore.FromTransfer)
+	})
+}

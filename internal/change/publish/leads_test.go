@@ -62,7 +62,7 @@ func TestLeadIsRenamed(t *testing.T) {
 	s.turn()
 	two := dbRecords + "two._node TXT \"v=node1; addr=192.0.2.2\"\ndb._steer TXT \"v=steer1; policy=failover; order=one,two; check=db; failback=manual\"\n"
 	named := zoneOf(t, "a.example.", two)
-	p, _ := s.Compile(named, nil)
+	p, _ := s.Programs.Compile(named, nil)
 	if got := string(s.ToPublish(p)[0].Data); !strings.Contains(got, "active=two;") {
 		t.Errorf("copies are told that %s serves, want two", got)
 	}

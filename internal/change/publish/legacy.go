@@ -17,7 +17,7 @@ import (
 // plus the generated records, which the journal and the commands in force provide. The result is nil
 // unless the stored hashes confirm it, for example if the file has changed.
 func (p *Publisher) rebuildUnstored(d *draft) *zone.Zone {
-	j, err := p.readJournal(d.Zone)
+	j, err := p.Storage.readJournal(d)
 	if err != nil {
 		return nil
 	}
@@ -36,11 +36,11 @@ func (p *Publisher) rebuildUnstored(d *draft) *zone.Zone {
 	if err != nil {
 		return nil
 	}
-	old := &draft{unsealed: true}
-	if old.zone, err = z.Apply(&zone.Changeset{Del: p.staleDigests(z), Add: generated}); err != nil {
+	old := &draft{rules: d.rules, unsealed: true}
+	if old.zone, err = z.Apply(&zone.Changeset{Del: d.staleDigests(z), Add: generated}); err != nil {
 		return nil
 	}
-	if len(j.changed) == 0 && p.seal(old) != nil { // only the configuration tells whether it had a digest
+	if len(j.changed) == 0 && old.seal() != nil { // only the configuration tells whether it had a digest
 		return nil
 	}
 	return old.zone
@@ -53,20 +53,21 @@ type journalSummary struct {
 	added     map[uint64]bool    // 0, and the stateHash of each change's additions
 }
 
-func (p *Publisher) readJournal(z *zone.Zone) (journalSummary, error) {
+func (st *Storage) readJournal(d *draft) (journalSummary, error) {
+	z := d.Zone
 	j := journalSummary{map[string]wire.RR{}, map[string]bool{}, map[uint64]bool{0: true}}
-	info, err := p.o.Store.Zone(z.Apex())
+	info, err := st.o.Store.Zone(z.Apex())
 	if err != nil || info.Oldest == info.Newest.Serial {
 		return j, err
 	}
-	return j, p.o.Store.Journal(z.Apex(), info.Oldest, func(c *zonestore.Change) error {
+	return j, st.o.Store.Journal(z.Apex(), info.Oldest, func(c *zonestore.Change) error {
 		for _, rr := range c.Del {
 			j.changed[string(rr.Owner)] = true
 			delete(j.generated, zone.RecordKey(&rr))
 		}
 		for _, rr := range c.Add {
 			j.changed[string(rr.Owner)] = true
-			if IsStateName(z, rr.Owner) || rr.Type == zonemd.Type && p.seals(z) {
+			if IsStateName(z, rr.Owner) || rr.Type == zonemd.Type && d.seals(z) {
 				j.generated[zone.RecordKey(&rr)] = rr
 			}
 		}

@@ -8,36 +8,20 @@ import (
 	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
-	"geodns/internal/zonestore"
 )
 
-// merge applies the file's edits since the last merge to a dynamic zone, preserving updates. next
+// merge applies the file's edits since the baseline before to a dynamic zone, preserving updates. next
 // has the newer of the two serials.
 //
 // If the file and updates have incompatible records for a name (such as a CNAME and other data),
-// the name is left unchanged and reported in conflicts. seed is the file without the conflicting
+// the name is left unchanged and reported in conflicts. baseline is the file without the conflicting
 // edits, so that they are retried on the next read.
-//
-// If cur is inherited, the baseline may be older than the edits of the former primary. Records that
-// are no longer served then count as new in the file.
-func (p *Publisher) merge(cur, file *zone.Zone, inherited bool) (next, seed *zone.Zone, conflicts []error, err error) {
-	before, _, err := p.o.Store.ContentZone(cur.Apex(), zonestore.Seed)
-	if err != nil {
-		return nil, nil, nil, err
-	}
+func merge(before, cur, file *zone.Zone) (next, baseline *zone.Zone, conflicts []error, err error) {
 	if cur, err = alias.Bare(cur); err != nil {
 		return nil, nil, nil, err
 	}
 	if file, err = alias.Bare(file); err != nil {
 		return nil, nil, nil, err
-	}
-	if inherited {
-		gone := slices.DeleteFunc(zone.Diff(cur, before).Add, func(rr wire.RR) bool {
-			return rr.Type == wire.TypeSOA || rr.Type == wire.TypeNS && wire.EqualFold(rr.Owner, cur.Apex())
-		})
-		if before, err = before.Apply(&zone.Changeset{Del: gone}); err != nil {
-			return nil, nil, nil, err
-		}
 	}
 	// Ignore serials when merging, because the served serial may have been raised automatically.
 	if before, _, err = WithSerial(before, file.Serial()); err != nil {
@@ -46,14 +30,14 @@ func (p *Publisher) merge(cur, file *zone.Zone, inherited bool) (next, seed *zon
 	edit := zone.Diff(before, file)
 	todo := remaining(cur, edit)
 	if changed, err := applyEdit(cur, todo); err == nil {
-		next, seed = changed, file
-	} else if next, seed, conflicts, err = mergeByName(cur, file, edit, todo); err != nil {
+		next, baseline = changed, file
+	} else if next, baseline, conflicts, err = mergeByName(cur, file, edit, todo); err != nil {
 		return nil, nil, nil, err
 	}
 	if wire.NewerSerial(file.Serial(), next.Serial()) {
 		next, _, err = WithSerial(next, file.Serial())
 	}
-	return next, seed, conflicts, err
+	return next, baseline, conflicts, err
 }
 
 // applyEdit is like z.Apply, but also fails if c puts an ALIAS and records that exclude it at one name.
@@ -71,8 +55,8 @@ func applyEdit(z *zone.Zone, c *zone.Changeset) (*zone.Zone, error) {
 }
 
 // mergeByName merges an edit one name at a time, skipping names that conflict.
-func mergeByName(cur, file *zone.Zone, edit, todo *zone.Changeset) (next, seed *zone.Zone, conflicts []error, err error) {
-	next, seed = cur, file
+func mergeByName(cur, file *zone.Zone, edit, todo *zone.Changeset) (next, baseline *zone.Zone, conflicts []error, err error) {
+	next, baseline = cur, file
 	all, done := byOwner(cur, edit), byOwner(cur, todo)
 	for owner, c := range done {
 		changed, err := applyEdit(next, c)
@@ -81,12 +65,12 @@ func mergeByName(cur, file *zone.Zone, edit, todo *zone.Changeset) (next, seed *
 			continue
 		}
 		conflicts = append(conflicts, err)
-		if seed, err = seed.Apply(&zone.Changeset{Del: all[owner].Add, Add: all[owner].Del}); err != nil {
+		if baseline, err = baseline.Apply(&zone.Changeset{Del: all[owner].Add, Add: all[owner].Del}); err != nil {
 			return nil, nil, nil, err
 		}
 	}
 	slices.SortFunc(conflicts, func(a, b error) int { return bytes.Compare([]byte(a.Error()), []byte(b.Error())) })
-	return next, seed, conflicts, nil
+	return next, baseline, conflicts, nil
 }
 
 // byOwner splits a change to z by owner name. An ALIAS stays with the other records of its name.
@@ -156,4 +140,9 @@ func find(z *zone.Zone, rr *wire.RR) (have wire.RR, ok bool) {
 		}
 	}
 	return wire.RR{}, false
+}
+
+func has(z *zone.Zone, rr *wire.RR) bool {
+	_, ok := find(z, rr)
+	return ok
 }

@@ -4,85 +4,96 @@ import (
 	"fmt"
 	"slices"
 
-	"geodns/internal/dns/alias"
 	"geodns/internal/dns/dnssec"
+	"geodns/internal/dns/lineage"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
-	"geodns/internal/dns/zonemd"
 )
 
-// begin creates a draft for each change, combining the zone file with any updates or rollbacks.
-// contents maps each apex to the resulting zone, for compiling steering across zones. The caller
-// must hold the zones' locks.
-func (p *Publisher) begin(changes []Change) (drafts []*draft, contents map[string]*zone.Zone) {
-	drafts = make([]*draft, len(changes))
-	contents = make(map[string]*zone.Zone, len(changes))
-	for i := range changes {
-		d := &draft{Change: changes[i]}
-		drafts[i] = d
-		if d.Zone != nil {
-			d.err = p.chooseContent(d)
-			contents[string(d.Apex)] = d.zone
-		}
-	}
-	for _, d := range drafts { // aliases read the other zones
-		if d.Zone == nil || d.err != nil {
-			continue
-		}
-		if d.err = p.expandFile(d, contents); d.err == nil {
-			d.rebased, d.err = p.Signer.plan(d)
-		}
-		contents[string(d.Apex)] = d.zone
-	}
-	return drafts, contents
+// serials holds the serials of a zone that may be in use. Each is nil if there is none, or if it does not count.
+type serials struct {
+	last *uint32 // of the previous version, served or stored
+	// secondary is newer than last. A secondary that followed another primary may have other records under it.
+	secondary *uint32
+	// retired was served before a restart but never stored, or is where another signer left the zone. Even an
+	// unchanged zone must pass it.
+	retired *uint32
+	// takeovers counts the primaries that may have given out later serials without this server's knowledge.
+	takeovers uint32
 }
 
-// chooseContent sets d.zone to the file's records, the current version or a merge of both.
-func (p *Publisher) chooseContent(d *draft) (err error) {
-	d.kept, _ = p.storedState(d.Apex)
-	d.cur, d.zone, d.program = p.Serving(d.Apex), d.Zone, d.Steering
-	if !d.kept.source.Modified {
-		return nil
-	}
-	if d.cur == nil {
-		if d.cur = p.loadNewest(d.Apex); d.cur == nil {
-			return nil
-		}
-	}
-	t := p.o.Rules.ZoneSettings(d.Apex)
-	same := !d.Reapply && d.File != 0 && d.kept.source.File == d.File || d.loadedBefore()
-	switch {
-	case t.Updates && d.loadedBefore():
-		d.source.Modified, d.zone, d.seed = true, d.cur, d.Zone
-	case d.kept.seeded && t.Updates && !(same && d.kept.rewound == d.File):
-		d.source.Modified = true
-		d.zone, d.seed, d.conflicts, err = p.merge(d.cur, d.Zone, d.takesOver())
-	case same && !d.fileIsCurrent():
-		// Keep any rollback or earlier dynamic updates until the file changes.
-		d.source.Modified, d.zone = true, d.cur
-		if t.Updates && !d.kept.seeded {
-			d.seed = d.Zone // the baseline for future merges
-		}
-		if d.kept.source.Sealed && !t.Sealed {
-			d.zone, err = d.cur.Apply(&zone.Changeset{Del: digests(d.cur)})
-		}
-	}
-	return err
+// TakeoverLead is how far a serial jumps when the former primary did not hand over. That server may have
+// given later serials to secondaries, which would ignore another version under the same number.
+const TakeoverLead = 100_000
+
+// floor returns the lowest serial for the next version. At least one serial must be set.
+func (s serials) floor() uint32 {
+	const maxTakeovers = 1000 // keeps the step well below half of the serials (RFC 1982)
+	return *newest(s.last, s.secondary, s.retired) + max(1, min(s.takeovers, maxTakeovers)*TakeoverLead)
 }
 
-// fileIsCurrent reports whether the file has the same records as d.cur, as it does after an export.
-func (d *draft) fileIsCurrent() bool {
-	file, _, err := WithSerial(d.Zone, d.cur.Serial())
-	return err == nil && onlyGenerated(d.cur, dnssec.Diff(d.cur, file), d.kept.source.Sealed)
+func newest(list ...*uint32) (found *uint32) {
+	for _, serial := range list {
+		if found == nil || serial != nil && wire.NewerSerial(*serial, *found) {
+			found = serial
+		}
+	}
+	return found
+}
+
+// usedSerials gathers the serials that a draft must pass.
+func (p *Publisher) usedSerials(d *draft) (s serials) {
+	if noted, ok := p.o.Serials[string(d.Apex)]; d.cur != nil {
+		s.last = new(d.cur.Serial())
+	} else if d.kept.known {
+		s.last = &d.kept.serial
+	} else if ok {
+		s.last = &noted
+	}
+	fromFile := d.Zone != nil
+	if fromFile && dnssec.Presigned(d.zone) {
+		return s // its serial cannot be raised
+	}
+	strict := fromFile && d.rules.Strict
+	if d.cur != nil && d.edited && !strict {
+		s.secondary = new(p.NewestSerial(d.cur))
+	}
+	if d.cur != nil && d.followsTakeover() {
+		s.takeovers = 1
+	}
+	if serial, ok := p.Storage.unstoredSerial(d); ok && !(strict && d.Zone.Serial() == serial) {
+		s.retired = &serial
+	}
+	if fromFile && d.sign.keys != nil && !strict && !d.rules.Updates { // passing it could discard dynamic records
+		s.retired = newest(s.retired, d.sign.keys.FormerSerial)
+	}
+	return s
+}
+
+// followsTakeover reports whether d is the first version since a primary was lost.
+func (d *draft) followsTakeover() bool {
+	t, was := &d.rules, lineage.Of(d.cur)
+	ownHistory := was.Term == 0 && (d.kept.source.File != 0 || t.Term == 1 && !d.kept.transferred)
+	return was.Role != t.Role && t.Term != 0 && !t.Exact && !t.Strict && !ownHistory && !dnssec.Presigned(d.cur)
+}
+
+// SerialAfterLoss returns the serial for a zone that replaces a lost version. Each term since that of the
+// salvaged version, which may be nil, can have begun with a takeover.
+func (p *Publisher) SerialAfterLoss(apex []byte, lost uint32, salvaged *zone.Zone) uint32 {
+	s := serials{last: &lost}
+	if t, was := p.o.Rules.ZoneSettings(apex), lineage.Of(salvaged); !t.Strict && was.Term != 0 && was.Term < t.Term {
+		s.takeovers = uint32(t.Term - was.Term)
+	}
+	return s.floor()
 }
 
 // number assigns a serial to a version from a file. If nothing changed, it reuses d.cur.
 func (p *Publisher) number(d *draft) (err error) {
-	d.source = p.sourceOf(d, d.File, d.source.Modified)
+	d.source = d.sourceOf(d.File, d.source.Modified)
 	// If the zone was removed, we don't know which version its secondaries have.
 	back := p.Serving(d.Apex) == nil && d.kept.removed
 	if d.cur == nil && d.kept.whole && (back || d.kept.source != d.source) {
-		d.cur = p.loadNewest(d.Apex) // the file changed while the server was stopped
+		d.cur = p.Storage.loadNewest(d.Apex) // the file changed while the server was stopped
 		if d.cur != nil && dnssec.Presigned(d.cur) && !d.sign.on() {
 			d.sign.err = p.Signer.mayUnsign(d)
 		}
@@ -91,51 +102,28 @@ func (p *Publisher) number(d *draft) (err error) {
 		d.cur = p.rebuildUnstored(d)
 	}
 	d.fresh = true
-	if d.cur == nil {
-		err = p.numberFirst(d)
-	} else {
-		err = p.numberNext(d, back)
+	used := p.usedSerials(d)
+	if d.cur != nil {
+		err = d.numberNext(used.floor(), back)
+	} else if used.last != nil {
+		err = d.numberFirst(used)
 	}
-	used, ok := p.unstoredSerial(d)
-	if former, moved := p.formerSerial(d); moved && (!ok || wire.NewerSerial(former, used)) {
-		used, ok = former, true
-	}
-	if err != nil || !ok || dnssec.Presigned(d.zone) || wire.NewerSerial(d.zone.Serial(), used) ||
-		p.o.Rules.ZoneSettings(d.Apex).Strict && d.Zone.Serial() == used {
+	if err != nil || used.retired == nil || wire.NewerSerial(d.zone.Serial(), *used.retired) {
 		return err
 	}
 	d.fresh = true
 	if d.cur == nil {
-		d.cur = p.loadNewest(d.Apex) // keep the history continuous
+		d.cur = p.Storage.loadNewest(d.Apex) // keep the history continuous
 	}
-	d.zone, _, err = WithSerial(d.zone, used+1)
+	used.secondary = nil // only an edit overtakes a secondary
+	d.zone, _, err = WithSerial(d.zone, used.floor())
 	return err
-}
-
-// formerSerial returns the serial at which another signer left the zone, which secondaries may have. It
-// is not passed if that could discard dynamic records.
-func (p *Publisher) formerSerial(d *draft) (serial uint32, ok bool) {
-	if d.sign.keys == nil || d.sign.keys.FormerSerial == nil {
-		return 0, false
-	}
-	t := p.o.Rules.ZoneSettings(d.Apex)
-	return *d.sign.keys.FormerSerial, !t.Strict && !t.Updates
-}
-
-// unstoredSerial returns the newest serial that was served before a restart but never stored.
-// Secondaries may have it, so it must not be used again.
-func (p *Publisher) unstoredSerial(d *draft) (serial uint32, ok bool) {
-	if p.o.Store == nil {
-		return 0, false
-	}
-	serial, ok = p.o.Store.Unstored(d.Apex)
-	return serial, ok && (!d.kept.known || wire.NewerSerial(serial, d.kept.serial))
 }
 
 // numberNext assigns a serial to the version after d.cur, or detects that nothing changed. back is
 // true if the zone was removed and is being added again.
-func (p *Publisher) numberNext(d *draft, back bool) (err error) {
-	cur, next := d.cur, p.nextSerial(d)
+func (d *draft) numberNext(next uint32, back bool) (err error) {
+	cur := d.cur
 	if own := d.zone.Serial(); wire.NewerSerial(own, cur.Serial()) {
 		if wire.NewerSerial(next, own) {
 			d.zone, _, err = WithSerial(d.zone, next)
@@ -146,21 +134,21 @@ func (p *Publisher) numberNext(d *draft, back bool) (err error) {
 	if err != nil {
 		return err
 	}
-	before, err := p.unsealed(cur)
+	before, err := d.withoutDigests(cur)
 	if err != nil {
 		return err
 	}
-	if same, err = p.unsealed(same); err != nil {
+	if same, err = d.withoutDigests(same); err != nil {
 		return err
 	}
 	changes := zone.Diff(before, same)
 	signed := dnssec.Presigned(d.zone) // the signature covers the serial: RFC 4034 3.1.8.1
 	if changes.Empty() && !d.sign.outdates(cur) &&
-		(signed && d.zone.Serial() == cur.Serial() || !back && (!p.seals(cur) || before != cur)) {
+		(signed && d.zone.Serial() == cur.Serial() || !back && (!d.seals(cur) || before != cur)) {
 		d.zone, d.fresh = cur, false
 		return nil
 	}
-	if signed || p.o.Rules.ZoneSettings(d.Apex).Strict && !onlyGenerated(cur, changes, d.kept.source.Sealed) {
+	if signed || d.rules.Strict && !onlyGenerated(cur, changes, d.kept.source.Sealed) {
 		return &SerialError{Apex: d.Apex, File: d.zone.Serial(), Served: cur.Serial(), Signed: signed}
 	}
 	if len(digests(cur))+len(digests(d.zone)) == 0 {
@@ -168,16 +156,6 @@ func (p *Publisher) numberNext(d *draft, back bool) (err error) {
 	}
 	d.zone, _, err = WithSerial(d.zone, next)
 	return err
-}
-
-// nextSerial returns the lowest serial allowed after d.cur. An automatic serial must be newer than
-// every secondary's, because a secondary that followed another primary may have different records
-// under the same serial.
-func (p *Publisher) nextSerial(d *draft) uint32 {
-	if dnssec.Presigned(d.zone) || p.o.Rules.ZoneSettings(d.Apex).Strict {
-		return d.cur.Serial() + 1
-	}
-	return p.NewestSerial(d.cur) + p.lead(d)
 }
 
 // NewestSerial returns the newest serial of a zone that is known to be in use, here or on a
@@ -189,17 +167,11 @@ func (p *Publisher) NewestSerial(cur *zone.Zone) uint32 {
 	return cur.Serial()
 }
 
-// renumber raises the serials in editions above those of all secondaries, in place. Intermediate
+// renumber raises the serials in editions to at least floor, in place. Intermediate
 // versions are renumbered too, because IXFR must not start from an ambiguous serial.
-func (p *Publisher) renumber(d *draft, editions []Version) (err error) {
-	cur, used := d.cur, d.cur.Serial()
-	if d.edited {
-		used = p.NewestSerial(cur)
-	}
-	if serial, ok := p.unstoredSerial(d); ok && wire.NewerSerial(serial, used) {
-		used = serial
-	}
-	if used += p.lead(d) - 1; used == cur.Serial() {
+func renumber(cur *zone.Zone, editions []Version, floor uint32) (err error) {
+	used := floor - 1
+	if used == cur.Serial() {
 		return nil
 	}
 	for i := range editions {
@@ -231,40 +203,24 @@ func (p *Publisher) reportOvertaking(d *draft) {
 	}
 }
 
-// onlyGenerated reports whether a change affects only _state records, the addresses of aliases, signatures made here
-// and, if sealed is true, ZONEMD records.
-func onlyGenerated(z *zone.Zone, c *zone.Changeset, sealed bool) bool {
-	for _, rr := range slices.Concat(c.Del, c.Add) {
-		if alias.Generated(z, rr.Owner, rr.Type) {
-			continue
-		}
-		if !IsStateName(z, rr.Owner) && !(sealed && rr.Type == zonemd.Type) && !dnssec.Generated(z, rr.Owner, rr.Type) {
-			return false
-		}
-	}
-	return true
-}
-
 // numberFirst assigns a serial to the first version after startup.
-func (p *Publisher) numberFirst(d *draft) (err error) {
-	own, newest := d.zone.Serial(), d.kept.serial
-	noted, ok := p.o.Serials[string(d.Apex)]
-	next := newest + 1
+func (d *draft) numberFirst(used serials) (err error) {
+	own, last, next := d.zone.Serial(), *used.last, used.floor()
 	switch {
-	case !d.kept.known && ok && (d.sign.on() || d.aliases != nil) && !wire.NewerSerial(own, noted):
-		next = noted + 1 // new signatures and addresses need a new serial
-	case !d.kept.known && ok && wire.NewerSerial(noted, own):
-		newest, next = noted, noted
-	case !d.kept.known, wire.NewerSerial(own, newest):
+	case wire.NewerSerial(own, last):
 		return nil
+	case !d.kept.known:
+		if !d.sign.on() && d.aliases == nil { // new signatures and addresses need a new serial
+			next = last
+		}
 	case d.kept.source == d.source && !d.sign.on() && d.aliases == nil:
 		// The inputs are unchanged, so keep the stored serial, which we may have raised.
-		d.fresh, next = false, newest
-	case p.o.Rules.ZoneSettings(d.Apex).Strict && d.kept.source.File != d.File:
-		d.staleSerial = &SerialError{Apex: d.Apex, File: own, Served: newest}
+		d.fresh, next = false, last
+	case d.rules.Strict && d.kept.source.File != d.File:
+		d.staleSerial = &SerialError{Apex: d.Apex, File: own, Served: last}
 	}
 	if dnssec.Presigned(d.zone) && next != own {
-		d.staleSerial = &SerialError{Apex: d.Apex, File: own, Served: newest, Signed: true}
+		d.staleSerial = &SerialError{Apex: d.Apex, File: own, Served: last, Signed: true}
 		return nil
 	}
 	d.zone, _, err = WithSerial(d.zone, next)

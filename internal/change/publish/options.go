@@ -58,6 +58,8 @@ type Rules interface {
 type Secondaries interface {
 	// NewerSerial returns the newest serial seen on a secondary, if it is newer than ours.
 	NewerSerial(apex []byte) (serial uint32, newer bool)
+	// DivergenceError returns an error if a secondary's serial may stand for the only copy of dynamic records.
+	DivergenceError(apex []byte) (theirs uint32, err error)
 	// Overtook is called when a file, update or rollback raises the serial above that one.
 	Overtook(apex []byte, theirs, ours uint32)
 	// Numbered is called before a new version from a file is served.
@@ -67,12 +69,13 @@ type Secondaries interface {
 // standalone is the default for Rules and Secondaries.
 type standalone struct{}
 
-func (standalone) ZoneSettings([]byte) ZoneSettings  { return ZoneSettings{} }
-func (standalone) Lends(_, _ []byte) bool            { return true }
-func (standalone) HasPrimary([]byte, string) bool    { return false }
-func (standalone) NewerSerial([]byte) (uint32, bool) { return 0, false }
-func (standalone) Overtook([]byte, uint32, uint32)   {}
-func (standalone) Numbered(*zone.Zone)               {}
+func (standalone) ZoneSettings([]byte) ZoneSettings       { return ZoneSettings{} }
+func (standalone) Lends(_, _ []byte) bool                 { return true }
+func (standalone) HasPrimary([]byte, string) bool         { return false }
+func (standalone) NewerSerial([]byte) (uint32, bool)      { return 0, false }
+func (standalone) DivergenceError([]byte) (uint32, error) { return 0, nil }
+func (standalone) Overtook([]byte, uint32, uint32)        {}
+func (standalone) Numbered(*zone.Zone)                    {}
 
 // Options configures a Publisher. A nil field disables its feature.
 type Options struct {

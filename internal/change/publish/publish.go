@@ -1,8 +1,10 @@
 // Package publish owns how zones change. Every version, whether from a file, an update, a
 // transfer or a command, is a draft that passes through these stages, each in its own file:
 //
+//	admit   decide whether the change may go ahead
+//	content choose the file, the stored version or a merge of both
 //	expand  add the addresses of its aliases
-//	number  determine the records and the serial
+//	number  determine the serial
 //	steer   compile the steering for the geolocation data
 //	stamp   record the term and the run, in fleet.servers
 //	sign    add the DNSSEC records
@@ -30,7 +32,7 @@
 // other source when a file is broken or missing. A version that differs from its file
 // (Source.Modified) is served until the file changes, even across restarts. If updates changed the
 // zone, an edit of the file is merged into it; otherwise the file replaces it. The merge compares
-// the file with the stored seed, which a rollback also rewinds.
+// the file with the stored Baseline, which a rollback also rewinds.
 //
 // A signed zone's file has no signatures. Its differences are applied to the last signed version, so
 // that all stages see the same generated records, and only what changed is signed again.
@@ -42,9 +44,6 @@ import (
 	"cmp"
 	"errors"
 	"net/netip"
-	"slices"
-	"sync"
-	"sync/atomic"
 	"time"
 
 	"geodns/internal/base/due"
@@ -81,27 +80,13 @@ type Publisher struct {
 	Signer *Signer
 	// Aliases keeps the addresses of aliases in local zones up to date.
 	Aliases *AliasSync
+	// Programs compiles steering, and Storage talks to the store.
+	Programs *Programs
+	Storage  *Storage
 
 	conditions *conditions.Keeper
 	o          Options
-	behind     *writeQueue
 	locks      *locks
-	groups     swapGroups
-	compacting sync.WaitGroup
-	compacted  sync.Map // the zones that are being compacted, by apex
-
-	writeFailure atomic.Pointer[WriteFailure]
-
-	mu        sync.Mutex // held while compiling and publishing steering policies
-	rankings  *steer.Rankings
-	withCache steer.WithCache
-	// dependents maps a zone's apex to the apexes of the served zones that reference it in with=.
-	dependents map[string]map[string]bool
-	// withVersions holds older zone versions that with= still resolves to, because their sites, nodes and
-	// checks are unchanged.
-	withVersions map[string]*zone.Zone
-	charges      map[string]charge        // by apex
-	charged      map[netip.AddrPort]int64 // totals by primary
 }
 
 // New returns a Publisher.
@@ -116,86 +101,17 @@ func New(k *conditions.Keeper, o Options) *Publisher {
 	if o.Failed == nil {
 		o.Failed = func([]byte, Trouble, error) {}
 	}
-	p := &Publisher{conditions: k, o: o, rankings: o.Rankings, locks: newLocks()}
-	p.dependents, p.withVersions = map[string]map[string]bool{}, map[string]*zone.Zone{}
-	p.charges, p.charged = map[string]charge{}, map[netip.AddrPort]int64{}
-	p.behind, p.State = newWriteQueue(p), &StateSync{p: p, outdated: due.NewSignal()}
-	p.Signer, p.Aliases = newSigner(p), newAliasSync(p)
+	p := &Publisher{conditions: k, o: o, locks: newLocks()}
+	p.State, p.Signer, p.Aliases = &StateSync{p: p, outdated: due.NewSignal()}, newSigner(p), newAliasSync(p)
+	p.Storage = &Storage{conditions: k, o: &p.o, locks: p.locks}
+	p.Storage.behind = newWriteQueue(p.Storage)
+	p.Programs = &Programs{
+		conditions: k, o: &p.o, storage: p.Storage, rankings: o.Rankings,
+		recompiled: p.Signer.recompiled, swapped: p.Aliases.served,
+		dependents: map[string]map[string]bool{}, withVersions: map[string]*zone.Zone{},
+		charges: map[string]charge{}, charged: map[netip.AddrPort]int64{},
+	}
 	return p
-}
-
-// draft is a zone version in the publishing pipeline. Each stage fills in more fields.
-type draft struct {
-	Change
-	// cur is the previous version, served or stored, or nil if unknown. kept is the zone's stored
-	// state.
-	cur  *zone.Zone
-	kept storedZone
-	// zone holds the records built so far, and program holds their compiled steering policies.
-	zone    *zone.Zone
-	program *steer.Program
-	source  Source
-	// fresh is true for a new version. version is its metadata. steps holds the changes from cur;
-	// if nil, they are computed on demand.
-	fresh   bool
-	version zonestore.Version
-	steps   []*zonestore.Change
-	// diff holds the changes from cur apart from the serial, if numbering has computed them.
-	diff *zone.Changeset
-	// changed lists the records that were removed from or added to cur, or is nil if they are unknown.
-	changed []wire.RR
-	// unsealed is true for a local version that still lacks the records that finish generates.
-	unsealed bool
-	// rebased is true if signing replaced the file's records, so that its steering must be compiled again.
-	rebased bool
-	sign    signPlan
-	// aliases is set if the version's aliases were expanded. sameAddresses is true if they had no need to be.
-	aliases       *expansion
-	sameAddresses bool
-	// edited is true if the version comes from a file, update or rollback.
-	edited bool
-	// seed holds the file's records, to be stored with a zone that updates have changed. It is nil
-	// if the file alone defines the zone.
-	seed *zone.Zone
-	// conflicts lists the file's records that conflict with updates.
-	conflicts []error
-	// staleSerial is set if the file's serial is too old but there is no earlier version to serve instead.
-	staleSerial error
-
-	err error // set if the draft can't be published
-
-	mode      storeMode
-	announced bool
-}
-
-func (d *draft) addChanged(c *zone.Changeset) {
-	d.changed = append(append(d.changed, c.Del...), c.Add...)
-}
-
-// apply adds generated records to the draft.
-func (d *draft) apply(c *zone.Changeset) error {
-	if c.Empty() {
-		return nil
-	}
-	z, err := d.zone.Apply(c)
-	if err == nil {
-		d.amend(z, c)
-	}
-	return err
-}
-
-// amend replaces d.zone by z, to which c leads. c becomes part of the last step, and may be nil if it
-// is larger than maxDiff.
-func (d *draft) amend(z *zone.Zone, c *zone.Changeset) {
-	d.zone = z
-	if c == nil || len(c.Del)+len(c.Add) > maxDiff {
-		d.steps = nil // comparing the versions takes less memory
-	}
-	if len(d.steps) > 0 {
-		last := d.steps[len(d.steps)-1]
-		c = combineChanges(&zone.Changeset{Del: last.Del, Add: last.Add}, c)
-		last.Del, last.Add = c.Del, c.Add
-	}
 }
 
 // Publish applies changes from zone files atomically, assigning serials and adding _state records.
@@ -222,7 +138,6 @@ func (p *Publisher) Publish(changes []Change) {
 			if d.fresh {
 				p.o.Secondaries.Numbered(d.zone)
 			}
-			d.edited = true
 			d.version = zonestore.Version{Serial: d.zone.Serial(), At: time.Now(), Origin: zonestore.FromFile, By: d.By}
 			if c := d.diff; c != nil && len(digests(d.zone)) == 0 && wire.NewerSerial(d.zone.Serial(), d.cur.Serial()) {
 				d.steps = []*zonestore.Change{{
@@ -236,7 +151,7 @@ func (p *Publisher) Publish(changes []Change) {
 }
 
 // settle compiles a version from a file and adds its _state records and serial. Apart from the serial
-// (see nextSerial), the result depends only on the file, the configuration, the active
+// (see usedSerials), the result depends only on the file, the configuration, the active
 // commands and the store. contents holds the zones that change with it.
 func (p *Publisher) settle(d *draft, contents map[string]*zone.Zone) error {
 	if d.err != nil {
@@ -245,14 +160,14 @@ func (p *Publisher) settle(d *draft, contents map[string]*zone.Zone) error {
 		return d.sign.err // even if the file is unchanged
 	}
 	if d.source.Modified || d.rebased || d.aliases != nil {
-		if err := p.compileStrict(d, contents); err != nil {
+		if err := p.Programs.compileStrict(d, contents); err != nil {
 			return err
 		}
 	}
 	if err := p.State.addTo(d); err != nil {
 		return err
 	}
-	if err := p.carryStamp(d); err != nil {
+	if err := d.carryStamp(); err != nil {
 		return err
 	}
 	if err := p.number(d); err != nil {
@@ -260,7 +175,7 @@ func (p *Publisher) settle(d *draft, contents map[string]*zone.Zone) error {
 	}
 	if d.zone == d.cur {
 		p.Signer.recompiled(d.zone) // a zone that it names in with= may change with it
-		return p.compileStrict(d, contents)
+		return p.Programs.compileStrict(d, contents)
 	}
 	d.unsealed = true
 	return d.sign.err
@@ -287,6 +202,8 @@ type Checked struct {
 	// Dropped lists the records from updates or a former primary that would be deleted from Before.
 	Dropped []wire.RR
 	Before  *zone.Zone
+	// Kept lists the records that stay, because no baseline tells whether the file has deleted them.
+	Kept []wire.RR
 	// Signed is true if geodns signs the zone.
 	Signed bool
 }
@@ -300,9 +217,9 @@ func (p *Publisher) Check(changes []Change) []Checked {
 	for i, d := range drafts {
 		c := &list[i]
 		c.Dropped, c.Before = p.dropped(d)
-		c.Signed = d.sign.keys != nil
+		c.Signed, c.Kept = d.sign.keys != nil, d.leftovers()
 		c.Steering, c.Problems = p.CompileFile(d.Zone, d.cur, contents)
-		if t := p.o.Rules.ZoneSettings(d.Apex); t.Strict || t.Updates || d.Zone.Signed() || d.sign.err != nil { // only these zones can fail
+		if t := d.rules; t.Strict || t.Updates || d.Zone.Signed() || d.sign.err != nil { // only these zones can fail
 			d.program = c.Steering
 			if err := p.settle(d, contents); !errors.Is(err, ErrPending) {
 				c.Err = err
@@ -313,103 +230,19 @@ func (p *Publisher) Check(changes []Change) []Checked {
 	return list
 }
 
-// Install serves a version that did not come from a file. changes holds the differences from the
-// served version, or nil for a whole zone. Steering problems are passed to report, and the zone
-// falls back to its previous steering, if any.
-func (p *Publisher) Install(z *zone.Zone, changes []*zone.Changeset, origin zonestore.Origin, by string, report func([]steer.Problem)) {
-	p.install(z, changes, zonestore.Version{Origin: origin, By: by}, 0, report)
-}
-
-// install is Install for a version that may be based on the file with that hash.
-func (p *Publisher) install(z *zone.Zone, changes []*zone.Changeset, v zonestore.Version, file uint64, report func([]steer.Problem)) {
-	v.Serial, v.At = z.Serial(), time.Now()
-	// Mark the version as modified, so that a restart alone does not replace it with the file's contents.
-	source := Source{File: file, Modified: true}
-	d := &draft{Change: Change{Apex: z.Apex()}, zone: z, fresh: true, source: source, version: v, mode: storeBestEffort}
-	defer p.locks.lock(d.Apex)()
-	d.cur = p.Serving(d.Apex)
-	for _, c := range changes {
-		v.Serial = serialIn(c.Add)
-		d.steps = append(d.steps, &zonestore.Change{From: serialIn(c.Del), Version: v, Del: c.Del, Add: c.Add})
-		if d.cur != nil && d.cur.Serial() == d.steps[0].From {
-			d.addChanged(c)
-		}
-	}
-	if v.Origin != zonestore.FromTransfer {
-		if err := p.expandInstalled(d); err != nil {
-			p.o.Failed(d.Apex, AliasesOutdated, err)
-		}
-		rebased, err := p.Signer.plan(d)
-		if err != nil {
-			p.o.Failed(d.Apex, Refused, err)
-			return
-		}
-		d.unsealed, d.source.Signed = d.sign.on(), d.sign.on()
-		if rebased {
-			d.steps, d.changed = nil, nil
-		}
-	}
-	p.serveLeniently(d, report)
-}
-
-// Restore serves the stored version z unchanged, unless a newer version is waiting to be stored.
-// It keeps any version that has arrived since z was read. Steering problems are passed to report.
-func (p *Publisher) Restore(z *zone.Zone, report func([]steer.Problem)) {
-	defer p.locks.lock(z.Apex())()
-	if p.Serving(z.Apex()) != nil {
-		return
-	}
-	if failedWrite := p.behind.failedWrite(z.Apex()); failedWrite != nil {
-		z = failedWrite.zone
-	}
-	p.serveLeniently(&draft{Change: Change{Apex: z.Apex()}, zone: z, mode: alreadyStored}, report)
-}
-
-// serveLeniently serves a version even if its steering has errors.
-func (p *Publisher) serveLeniently(d *draft, report func([]steer.Problem)) {
-	var problems []steer.Problem
-	p.mu.Lock()
-	d.program, problems = p.revise(d)
-	p.mu.Unlock()
-	if len(problems) > 0 && report != nil {
-		report(problems)
-	}
-	_ = p.finish(d) // the version is served even if it can't be stored
-}
-
-// Vacate makes zones return SERVFAIL although they may have a version, as when that has expired.
-func (p *Publisher) Vacate(apexes ...[]byte) {
-	defer p.locks.lock(apexes...)()
-	p.vacate(apexes)
-}
-
-// Reserve makes zones return SERVFAIL until they have a version. It keeps any version that has arrived meanwhile.
-func (p *Publisher) Reserve(apexes ...[]byte) {
-	defer p.locks.lock(apexes...)()
-	p.vacate(slices.DeleteFunc(slices.Clone(apexes), func(apex []byte) bool { return p.Serving(apex) != nil }))
-}
-
-func (p *Publisher) vacate(apexes [][]byte) {
-	list := make([]*draft, len(apexes))
-	for i, apex := range apexes {
-		list[i] = &draft{Change: Change{Apex: apex, Vacant: true}}
-	}
-	_ = p.finish(list...) // there is nothing to store
-}
-
 // finish is the one path by which versions enter service. It completes and stores them, and serves
 // them atomically. A version that fails is left out, and the last such error is returned.
 func (p *Publisher) finish(drafts ...*draft) (failed error) {
 	list := make([]*draft, 0, len(drafts))
 	for _, d := range drafts {
-		err := p.stamp(d)
+		err := d.stamp()
 		if err == nil {
 			err = p.Signer.signAndSeal(d)
 		}
 		if err == nil {
-			err = p.keepFirst(d)
+			err = p.Storage.keepFirst(d)
 			if d.mode == storeFirst {
-				p.noteWrite(d.Apex, err)
+				p.Storage.noteWrite(d.Apex, err)
 			}
 		}
 		if err == nil {
@@ -439,10 +272,10 @@ func (p *Publisher) finish(drafts ...*draft) (failed error) {
 // swapAndQueue serves the drafts and queues them for writing. It returns the zones that were not
 // queued.
 func (p *Publisher) swapAndQueue(list []*draft) (unqueued []*zone.Zone) {
-	defer p.behind.expect(list)()
-	p.swap(list)
+	defer p.Storage.behind.expect(list)()
+	p.Programs.swap(list)
 	for _, d := range list {
-		if d.zone != nil && !p.queueWrite(d) {
+		if d.zone != nil && !p.Storage.queueWrite(d) {
 			unqueued = append(unqueued, d.zone)
 		}
 	}
@@ -451,9 +284,25 @@ func (p *Publisher) swapAndQueue(list []*draft) (unqueued []*zone.Zone) {
 
 // Serving returns the zone that is served at an apex (wire form, lower case),
 // or nil.
-func (p *Publisher) Serving(apex []byte) *zone.Zone {
-	if s := p.conditions.World().Zones.Get(apex); s != nil {
+func (p *Publisher) Serving(apex []byte) *zone.Zone { return serving(p.conditions, apex) }
+
+func serving(k *conditions.Keeper, apex []byte) *zone.Zone {
+	if s := k.World().Zones.Get(apex); s != nil {
 		return s.Zone
 	}
 	return nil
+}
+
+// Settled returns the served version of a zone, after any that is in the making.
+func (p *Publisher) Settled(apex []byte) *zone.Zone {
+	defer p.locks.lock(apex)()
+	return p.Serving(apex)
+}
+
+// Newest is like Settled, but returns the stored version of a zone that is out of service.
+func (p *Publisher) Newest(apex []byte) *zone.Zone {
+	if z := p.Settled(apex); z != nil {
+		return z
+	}
+	return p.Storage.loadNewest(apex)
 }

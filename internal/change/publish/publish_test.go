@@ -181,7 +181,7 @@ func (s *server) put(zones ...*zone.Zone) {
 	}
 	var changes []Change
 	for _, z := range zones {
-		p, problems := s.Compile(z, fresh)
+		p, problems := s.Programs.Compile(z, fresh)
 		for i := range problems {
 			if !problems[i].Warning {
 				s.t.Fatalf("%s: %s", wire.NameString(z.Apex()), problems[i].Error())
@@ -345,7 +345,7 @@ func TestQueryCountsStay(t *testing.T) {
 	for what, act := range map[string]func(){
 		"an edit":              func() { s.put(zoneOf(t, "example.", "x A 192.0.2.9\n"+twoSites)) },
 		"a drain":              func() { s.drained("lon") },
-		"new geolocation data": func() { s.SetRankings(steer.NewRankings(s.Rankings().Table)) },
+		"new geolocation data": func() { s.Programs.SetRankings(steer.NewRankings(s.Programs.Rankings().Table)) },
 	} {
 		if act(); s.served("example.").QueryCount() != 7 {
 			t.Fatalf("the count is %d after %s", s.served("example.").QueryCount(), what)
@@ -364,7 +364,7 @@ func TestDrainsStay(t *testing.T) {
 		s.put(zoneOf(t, "example.", "x A 192.0.2.9\n"+twoSites))
 		s.want("example.", "www", "198.51.100.1")
 		// Changing the geolocation data also recompiles everything.
-		s.SetRankings(steer.NewRankings(s.Rankings().Table))
+		s.Programs.SetRankings(steer.NewRankings(s.Programs.Rankings().Table))
 		s.want("example.", "www", "198.51.100.1")
 		before := s.live.Load()
 		time.Sleep(time.Hour)
@@ -560,7 +560,7 @@ func TestSlotsNeverMixed(t *testing.T) {
 			"drain": func(t *rapid.T) {
 				s.drained(rapid.SampledFrom([]string{"lon", "nyc"}).Draw(t, "site"))
 			},
-			"geography": func(*rapid.T) { s.SetRankings(steer.NewRankings(s.Rankings().Table)) },
+			"geography": func(*rapid.T) { s.Programs.SetRankings(steer.NewRankings(s.Programs.Rankings().Table)) },
 			"": func(t *rapid.T) {
 				s.ApplyVerdicts()
 				w := s.live.Load()

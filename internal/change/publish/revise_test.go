@@ -107,10 +107,10 @@ func (x *twins) edit(origin, text string, secondary bool) {
 		return
 	}
 	z := list[0].Zone
-	_, problems := b.Compile(z, nil)
+	_, problems := b.Programs.Compile(z, nil)
 	switch {
 	case !secondary:
-		err := a.Edit(z.Apex(), zonestore.FromUpdate, func(*zone.Zone) []Version { return list })
+		err := a.Edit(z.Apex(), KindUpdate, func(*zone.Zone) []Version { return list })
 		if want := Failure(problems); fmt.Sprint(err) != fmt.Sprint(want) {
 			x.Fatalf("%s: got %v, want %v", text, err, want)
 		} else if err != nil {
@@ -121,7 +121,7 @@ func (x *twins) edit(origin, text string, secondary bool) {
 	default:
 		a.Install(z, []*zone.Changeset{list[0].Changes}, zonestore.FromTransfer, "", nil)
 	}
-	b.withCache = steer.WithCache{}
+	b.Programs.withCache = steer.WithCache{}
 	b.Install(z, nil, zonestore.FromTransfer, "", nil)
 	if origin == "z.example." {
 		if x.history = append(x.history, text); a.served(origin).Steering.Revised() {
@@ -139,7 +139,7 @@ func (x *twins) act(secondary bool) {
 	case n < 12:
 		x.edit("z.example.", x.record()+x.oneOf("", "", "\n"+x.record()), secondary)
 	case n < 13:
-		if _, problems := x.servers[1].Compile(x.servers[1].served("z.example.").Zone, nil); fallsBack(problems) {
+		if _, problems := x.servers[1].Programs.Compile(x.servers[1].served("z.example.").Zone, nil); fallsBack(problems) {
 			return // fallbacks depend on the previous program, so one extra compilation can change them
 		}
 		x.edit("l.example.", x.oneOf("www A 10.0.0.1", `lent._node TXT "v=node1; addr=10.1.0.3; drain=yes"`), secondary)
@@ -194,7 +194,7 @@ func (x *twins) describe(i int) (lines []string) {
 		add("probed", k, arrival)
 	}
 	b.Metered(func(u steer.Unit, limits steer.Limits, _ uint64) { add(u, limits) })
-	add(b.Charge(), b.Drained == nil, w.Clock == 0, s.Places(), s.Ramping(), s.Dependents(s.served("l.example.").Apex()))
+	add(b.Charge(), b.Drained == nil, w.Clock == 0, s.Places(), s.Ramping(), s.Programs.Dependents(s.served("l.example.").Apex()))
 	if s.Save(); i == 1 {
 		s.SaveAll()
 	}
@@ -264,11 +264,11 @@ func TestRevisionLosesItsBase(t *testing.T) {
 	e := toggled(t, z, "n0 A 10.1.200.1")[0]
 	d := &draft{Change: Change{Apex: z.Apex()}, cur: z, zone: e.Zone}
 	d.addChanged(e.Changes)
-	if err := s.compileEdited(d); err != nil || !d.program.Revised() {
+	if err := s.Programs.compileEdited(d); err != nil || !d.program.Revised() {
 		t.Fatalf("no revision: %v", err)
 	}
-	s.SetRankings(s.Rankings())
-	s.swap([]*draft{d})
+	s.Programs.SetRankings(s.Programs.Rankings())
+	s.Programs.swap([]*draft{d})
 	if got := s.answer("z.example.", "n0"); len(got) != 2 || len(s.watch.probed) != 81 {
 		t.Errorf("got %v and %d targets, want 2 addresses and 81 targets", got, len(s.watch.probed))
 	}

@@ -16,9 +16,12 @@ type Salvaged struct {
 	FromFile bool
 }
 
-// hasBaseline reports whether the merge baseline has survived with the records, so that the file's later edits are known.
-func (p *Publisher) hasBaseline(s Salvaged) bool {
-	return !s.FromFile && !p.MergeOnlyAdds(s.Zone.Apex())
+// survivor returns the baseline that has survived with the salvaged records, if a file made it.
+func (p *Publisher) survivor(s Salvaged) storedBaseline {
+	if b := p.Storage.last(s.Zone.Apex()).baseline; !s.FromFile && !b.guessed {
+		return b
+	}
+	return storedBaseline{}
 }
 
 // CompareSalvaged returns what merging the file will change, and the changes from the result to the file. Those
@@ -28,8 +31,12 @@ func (p *Publisher) CompareSalvaged(s Salvaged) (edits, rest *zone.Changeset, er
 		return &zone.Changeset{}, &zone.Changeset{}, nil
 	}
 	merged := s.Zone
-	if p.hasBaseline(s) && p.last(s.Zone.Apex()).rewound != s.Source {
-		if merged, _, _, err = p.merge(s.Zone, s.File, false); err != nil {
+	if b := p.survivor(s); b.stored && !b.transferred && b.rewound != s.Source {
+		before, _, err := p.o.Store.ContentZone(s.Zone.Apex(), zonestore.Seed)
+		if err == nil {
+			merged, _, _, err = merge(before, s.Zone, s.File)
+		}
+		if err != nil {
 			return nil, nil, err
 		}
 	}
@@ -39,12 +46,14 @@ func (p *Publisher) CompareSalvaged(s Salvaged) (edits, rest *zone.Changeset, er
 // Reinstate serves a salvaged zone. The next Publish of its file merges the edits since the baseline, and
 // edited says whether there are any. Steering problems are passed to report.
 func (p *Publisher) Reinstate(s Salvaged, edited bool, by string, report func([]steer.Problem)) (err error) {
-	switch {
-	case p.hasBaseline(s):
+	switch b := p.survivor(s); {
+	case b.transferred:
+		s.File, s.Source = nil, 0 // the zone stays inherited, because this checkout may be stale
+	case b.stored:
 	case s.File != nil:
-		err = p.StoreSeed(s.File)
-	case !p.last(s.Zone.Apex()).seeded:
-		err = p.StoreSeed(bareSeed(s.Zone)) // or the repaired file would replace the dynamic records
+		err = p.Storage.StoreBaseline(s.File)
+	default: // without one, the repaired file would replace the dynamic records
+		err = p.Storage.keepBaseline(&Baseline{Zone: guessBaseline(s.Zone), guessed: true})
 	}
 	// The merge may be refused, and a stamp would make the next primary skip the file.
 	if err == nil && s.File != nil && !edited {

@@ -56,7 +56,7 @@ func monitored(t *testing.T, zones ...*zone.Zone) *server {
 func compareUpdates(t *testing.T, small, large *server, origin, text string) {
 	cost := func(s *server) uint64 {
 		return allocated(func() {
-			if err := s.Edit(s.served(origin).Apex(), zonestore.FromUpdate, func(z *zone.Zone) []Version { return toggled(t, z, text) }); err != nil {
+			if err := s.Edit(s.served(origin).Apex(), KindUpdate, func(z *zone.Zone) []Version { return toggled(t, z, text) }); err != nil {
 				t.Fatal(err)
 			}
 			s.Save()

@@ -115,11 +115,11 @@ func (s *Signer) plan(d *draft) (rebased bool, err error) {
 	}
 	sp, fromFile := &d.sign, d.Zone != nil
 	if fromFile && d.cur == nil && d.kept.source.Signed {
-		d.cur = s.p.loadNewest(d.Apex)
+		d.cur = s.p.Storage.loadNewest(d.Apex)
 	}
 	sp.keys, sp.err = s.keysFor(cmp.Or(d.cur, d.zone))
 	if fromFile && d.cur == nil && d.kept.whole && sp.on() {
-		if d.cur = s.p.loadNewest(d.Apex); d.cur != nil {
+		if d.cur = s.p.Storage.loadNewest(d.Apex); d.cur != nil {
 			sp.keys, sp.err = s.keysFor(d.cur)
 		}
 	}
@@ -167,11 +167,11 @@ func (s *Signer) signAndSeal(d *draft) (err error) {
 		if d.unsealed && sp.err != nil {
 			return sp.err
 		}
-		return s.p.seal(d)
+		return d.seal()
 	}
 	defer func() { s.noteResult(d.Apex, err) }()
 	// The apex NSEC must list ZONEMD before the digest is known.
-	sealed, digest := s.p.seals(d.zone), &zone.Changeset{}
+	sealed, digest := d.seals(d.zone), &zone.Changeset{}
 	have := digests(d.zone)
 	if !sealed {
 		digest.Del = have
@@ -211,7 +211,7 @@ func (s *Signer) signAndSeal(d *draft) (err error) {
 	if !sealed {
 		return nil
 	}
-	if err := s.p.seal(d); err != nil {
+	if err := d.seal(); err != nil {
 		return err
 	}
 	if z, c, err = sign(context.Background(),
@@ -255,9 +255,7 @@ func (s *Signer) fallback(d *draft) *draft {
 	}
 	last := &draft{Change: Change{Apex: d.Apex, Vacant: true}, zone: d.cur, mode: alreadyStored}
 	if d.cur != nil {
-		s.p.mu.Lock()
-		defer s.p.mu.Unlock()
-		last.program, _ = s.p.steer(d.cur, nil, nil)
+		s.p.Programs.compileLenient(last)
 	}
 	return last
 }

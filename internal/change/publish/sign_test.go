@@ -96,7 +96,7 @@ func (s *signingServer) start() {
 	s.stop = func() {
 		cancel()
 		work.Wait()
-		s.Close()
+		s.Storage.Close()
 	}
 }
 
@@ -115,7 +115,7 @@ func (s *signingServer) load(text string) {
 	hash := fnv.New64()
 	hash.Write([]byte(text))
 	c := Change{Apex: example, Zone: zoneOf(s.t, "example.", text), File: hash.Sum64()}
-	c.Steering, _ = s.Compile(c.Zone, nil)
+	c.Steering, _ = s.Programs.Compile(c.Zone, nil)
 	s.Publish([]Change{c})
 }
 
@@ -123,7 +123,7 @@ func (s *signingServer) zone() *zone.Zone { return s.Serving(example) }
 
 // update adds a host.
 func (s *signingServer) update(label string) error {
-	return s.Edit(example, zonestore.FromUpdate, func(cur *zone.Zone) []Version {
+	return s.Edit(example, KindUpdate, func(cur *zone.Zone) []Version {
 		z, c, _ := Advance(cur, &zone.Changeset{Add: []wire.RR{{Owner: []byte(zonefile.Apex(label + ".example.")), Type: wire.TypeA, TTL: 60, Data: []byte{192, 0, 2, 1}}}})
 		return []Version{{Zone: z, Changes: c}}
 	})
@@ -133,7 +133,7 @@ func (s *signingServer) update(label string) error {
 func (s *signingServer) expect(signed bool, letters string) *zone.Zone {
 	s.t.Helper()
 	synctest.Wait()
-	s.Flush()
+	s.Storage.Flush()
 	z, have := s.zone(), ""
 	for c := byte('a'); c <= 'z'; c++ {
 		if _, ok := z.Find(append([]byte{1, c}, example...)); ok {
@@ -164,12 +164,12 @@ func (s *signingServer) rollBack(serial uint32) {
 		net.Add(&zone.Changeset{Del: c.Del, Add: c.Add})
 		return nil
 	})
-	if err := s.Edit(example, zonestore.FromCommand, func(cur *zone.Zone) []Version {
+	if err := s.Edit(example, KindRollback, func(cur *zone.Zone) []Version {
 		z, c, err := Rollback(cur, net.Undo())
 		if err != nil {
 			s.t.Fatal(err)
 		}
-		return []Version{{Zone: z, Changes: c, Rollback: true}}
+		return []Version{{Zone: z, Changes: c}}
 	}); err != nil {
 		s.t.Fatal(err)
 	}
@@ -421,7 +421,7 @@ func TestTablesFollowAnotherZone(t *testing.T) {
 		lend := func(text string, with ...Change) {
 			c := Change{Apex: []byte("\x04dict\x00")}
 			c.Zone, _, _ = WithSerial(zoneOf(t, "dict.", text), 1+9*uint32(len(with)))
-			c.Steering, _ = s.Compile(c.Zone, nil)
+			c.Steering, _ = s.Programs.Compile(c.Zone, nil)
 			s.Publish(append(with, c))
 		}
 		const node = "cdn._node TXT \"v=node1; target=%s.cdn.test.\"\n"
@@ -461,9 +461,9 @@ func BenchmarkSign(b *testing.B) {
 	s.setKeys(keys, nil)
 	for s.Signer.Refresh(); !s.zone().Signed(); time.Sleep(10 * time.Millisecond) {
 	}
-	s.Flush()
+	s.Storage.Flush()
 	signing := cpu() - before
-	s.compacting.Wait()
+	s.Storage.compacting.Wait()
 	if err := s.update("second"); err != nil { // compiles all steering once more
 		b.Fatal(err)
 	}

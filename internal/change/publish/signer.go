@@ -14,7 +14,6 @@ import (
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/steer"
-	"geodns/internal/zonestore"
 )
 
 // Signer is the stage that signs local zones (sign.go). It also makes the versions that only signing
@@ -300,23 +299,22 @@ func (s *Signer) pass(apex []byte, prepared *zone.Zone) (again time.Duration, la
 
 // publish makes a version that changes only the serial and what signing adds.
 func (s *Signer) publish(apex []byte, r renewal, note string) (failed error) {
-	err := s.p.Edit(apex, zonestore.FromCommand, func(cur *zone.Zone) []Version {
-		// As with StateSync.Withheld, stale data must not replace another primary's changes.
-		if seen, newer := s.p.o.Secondaries.NewerSerial(apex); newer && seen == cur.Serial()+1 {
-			failed = errNothingToSign
-			if !r.optional {
-				why := fmt.Errorf("a new version would overtake serial %d on a secondary; see geodns status --peers", seen)
-				failed = SignError{wire.NameString(apex), why}
-			}
-			s.noteResult(apex, failed)
-			return nil
-		}
-		v := Version{Note: note, Commands: true, Same: true, renewal: r}
+	err := s.p.Edit(apex, KindSignatures, func(cur *zone.Zone) []Version {
+		v := Version{Note: note, renewal: r}
 		if v.Zone, v.Changes, failed = Advance(cur, &zone.Changeset{}); failed != nil {
 			return nil
 		}
 		return []Version{v}
 	})
+	if errors.Is(err, errAhead) {
+		if r.optional {
+			return errNothingToSign
+		}
+		seen, _ := s.p.o.Secondaries.NewerSerial(apex)
+		why := fmt.Errorf("a new version would overtake serial %d on a secondary; see geodns status --peers", seen)
+		err = SignError{wire.NameString(apex), why}
+		s.noteResult(apex, err)
+	}
 	return errors.Join(failed, err)
 }
 

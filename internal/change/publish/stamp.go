@@ -1,6 +1,7 @@
 package publish
 
 import (
+	"cmp"
 	"errors"
 
 	"geodns/internal/dns/dnssec"
@@ -13,56 +14,34 @@ import (
 // On a server in fleet.servers, each version that is made here gets a lineage.Stamp. A zone that was
 // signed elsewhere cannot carry one.
 
-// TakeoverLead is how far a serial jumps when the former primary did not hand over. That server may have
-// given later serials to secondaries, which would ignore another version under the same number.
-const TakeoverLead = 100_000
-
-// ErrHeld means that the server's role does not allow a change at the moment.
-var ErrHeld = errors.New("this server is not accepting changes as the primary; see geodns status")
-
-// Standing is what the role of this server allows. It is zero without fleet.servers.
-type Standing struct {
-	lineage.Writer
-	// NoEdits refuses updates and rollbacks, and NoVersions every new version.
-	NoEdits, NoVersions bool
-	// Exact is true if the former primary handed over.
-	Exact bool
-}
-
-// mayEdit returns ErrHeld unless the role allows a version. The caller holds the zone's lock.
-func (p *Publisher) mayEdit(d *draft) error {
-	if s := p.o.Rules.ZoneSettings(d.Apex).Standing; s.NoVersions || s.NoEdits && d.edited {
-		return ErrHeld
-	}
-	return nil
-}
-
-// Settled returns the served version of a zone, after any that is in the making.
-func (p *Publisher) Settled(apex []byte) *zone.Zone {
-	defer p.locks.lock(apex)()
-	return p.Serving(apex)
-}
-
-// Newest is like Settled, but returns the stored version of a zone that is out of service.
-func (p *Publisher) Newest(apex []byte) *zone.Zone {
-	if z := p.Settled(apex); z != nil {
-		return z
-	}
-	return p.loadNewest(apex)
-}
-
 // carryStamp gives a file's records the stamp of the current version, with the file's digest. An unchanged
 // file then makes no version.
-func (p *Publisher) carryStamp(d *draft) (err error) {
+func (d *draft) carryStamp() (err error) {
 	var s lineage.Stamp
-	if p.o.Rules.ZoneSettings(d.Apex).Term != 0 && !dnssec.Presigned(d.zone) {
-		s = lineage.Of(d.cur)
-		s.File = d.Zone.Digest()
+	if d.rules.Term != 0 && !dnssec.Presigned(d.zone) {
+		s = d.withInputs(lineage.Of(d.cur))
 	}
 	if c := lineage.Set(d.zone, s); !c.Empty() {
 		d.zone, err = d.zone.Apply(c)
 	}
 	return err
+}
+
+// withInputs returns s with the digests of the draft's file and baseline.
+func (d *draft) withInputs(s lineage.Stamp) lineage.Stamp {
+	if d.Zone != nil {
+		s.File, s.Partial = d.Zone.Digest(), d.kept.baseline.digest
+	} else if d.cur == nil {
+		own := lineage.Of(d.zone) // see withFile
+		s.File, s.Partial = own.File, own.Partial
+	}
+	if b := cmp.Or(d.baseline, d.rewound); b != nil {
+		s.Partial = b.Zone.Digest()
+	}
+	if s.Partial == s.File || !d.rules.Updates {
+		s.Partial = 0
+	}
+	return s
 }
 
 // withFile stamps a restored version with its file, so that loading an unchanged file makes no further version.
@@ -75,20 +54,11 @@ func (p *Publisher) withFile(z, file *zone.Zone) (*zone.Zone, error) {
 }
 
 // stamp marks a new local version as this run's.
-func (p *Publisher) stamp(d *draft) error {
+func (d *draft) stamp() error {
 	if d.zone == nil || !d.fresh || d.version.Origin == zonestore.FromTransfer || dnssec.Presigned(d.zone) {
 		return nil
 	}
-	var from lineage.Version
-	if d.cur != nil {
-		from = lineage.VersionOf(d.cur)
-	}
-	s := from.Next(p.o.Rules.ZoneSettings(d.Apex).Writer)
-	if d.Zone != nil {
-		s.File = d.Zone.Digest()
-	} else if d.cur == nil {
-		s.File = lineage.Of(d.zone).File // see withFile
-	}
+	s := d.withInputs(lineage.VersionOf(d.cur).Next(d.rules.Writer))
 	before := d.zone
 	if err := d.apply(lineage.Set(d.zone, s)); err != nil {
 		return err
@@ -97,27 +67,6 @@ func (p *Publisher) stamp(d *draft) error {
 		d.program = d.program.CarryOver(d.zone)
 	}
 	return nil
-}
-
-// lead returns by how much the serial of the version after d.cur must rise.
-func (p *Publisher) lead(d *draft) uint32 {
-	t, was := p.o.Rules.ZoneSettings(d.Apex), lineage.Of(d.cur)
-	ownHistory := was.Term == 0 && (d.kept.source.File != 0 || t.Term == 1 && !d.kept.transferred)
-	if was.Role == t.Role || t.Term == 0 || t.Exact || t.Strict || ownHistory || dnssec.Presigned(d.cur) {
-		return 1
-	}
-	return TakeoverLead
-}
-
-// LeadAfterLoss returns by how much a restored zone's serial must exceed the lost one. Each term since that of the
-// salvaged version, which may be nil, can have begun with a takeover.
-func (p *Publisher) LeadAfterLoss(apex []byte, salvaged *zone.Zone) uint32 {
-	const maxTerms = 1000 // keeps the step well below half of the serials (RFC 1982)
-	t, was := p.o.Rules.ZoneSettings(apex), lineage.Of(salvaged)
-	if t.Strict || was.Term == 0 || was.Term >= t.Term {
-		return 1
-	}
-	return uint32(min(t.Term-was.Term, maxTerms)) * TakeoverLead
 }
 
 // Unclaimed reports whether z, which may be nil, needs a version in the current term and can have one. A
@@ -135,8 +84,8 @@ func (p *Publisher) Claim(apex []byte) (failed error) {
 	if !p.Unclaimed(p.Serving(apex)) {
 		return nil
 	}
-	err := p.Edit(apex, zonestore.FromCommand, func(cur *zone.Zone) []Version {
-		v := Version{Note: "this server became the primary", Commands: true, Same: true}
+	err := p.Edit(apex, KindSerial, func(cur *zone.Zone) []Version {
+		v := Version{Note: "this server became the primary"}
 		if v.Zone, v.Changes, failed = Advance(cur, &zone.Changeset{}); failed != nil || !p.Unclaimed(cur) {
 			return nil
 		}

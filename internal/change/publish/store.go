@@ -1,15 +1,29 @@
 package publish
 
 import (
-	"encoding/binary"
 	"errors"
+	"sync"
+	"sync/atomic"
 
-	"geodns/internal/dns/alias"
-	"geodns/internal/dns/dnssec"
+	"geodns/internal/dns/lineage"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
+	"geodns/internal/steer/conditions"
 	"geodns/internal/zonestore"
 )
+
+// Storage owns the stored versions and baselines of all zones, and the writes that are pending or have failed.
+type Storage struct {
+	conditions *conditions.Keeper
+	o          *Options
+	locks      *locks
+
+	behind       *writeQueue
+	compacting   sync.WaitGroup
+	compacted    sync.Map // the zones that are being compacted, by apex
+	offers       sync.Map // the *Baseline for each zone's next version, by apex
+	writeFailure atomic.Pointer[WriteFailure]
+}
 
 // storeMode specifies when a version is stored.
 type storeMode uint8
@@ -29,44 +43,45 @@ const (
 
 // keepFirst stores a version before it is served, if its mode requires that. On error, the version
 // must not be served.
-func (p *Publisher) keepFirst(d *draft) error {
+func (st *Storage) keepFirst(d *draft) error {
 	switch {
-	case p.o.Store == nil || d.mode == storeLater || d.mode == alreadyStored:
+	case st.o.Store == nil || d.mode == storeLater || d.mode == alreadyStored:
 		return nil
 	case d.mode == storeBestEffort:
-		_, _ = p.catchUp(d.Apex)
-		if err := p.keep(d); err != nil {
-			p.o.Failed(d.Apex, StoreFailed, err)
+		_, _ = st.catchUp(d.Apex)
+		if err := st.keep(d); err != nil {
+			st.o.Failed(d.Apex, StoreFailed, err)
 		}
 		return nil
 	case d.err != nil:
 		return d.err // the previous version could not be stored
-	case !d.kept.seeded && p.o.Rules.ZoneSettings(d.Apex).Updates:
-		if err := p.StoreSeed(d.cur); err != nil {
+	case d.rules.Updates && !d.kept.baseline.stored && !(d.kept.source.Modified && lineage.Of(d.cur).Term != 0):
+		// The version before the first update stands for the file. One from another member may have updates already.
+		if err := st.StoreBaseline(d.cur); err != nil {
 			return err
 		}
 	}
-	return p.write(d)
+	return st.write(d)
 }
 
 // queueWrite queues a served version if its mode is storeLater, and reports whether it was queued.
 // The queue calls Options.Served after the write.
-func (p *Publisher) queueWrite(d *draft) bool {
-	if p.o.Store == nil || d.mode != storeLater {
+func (st *Storage) queueWrite(d *draft) bool {
+	if st.o.Store == nil || d.mode != storeLater {
 		return false
 	}
-	p.behind.add(d)
+	st.behind.add(d)
 	return true
 }
 
 // storedState waits for pending writes and returns a zone's stored state. It retries any failed
 // write, and returns an error if the retry fails.
-func (p *Publisher) storedState(apex []byte) (k storedZone, err error) {
-	if p.o.Store == nil {
+func (st *Storage) storedState(apex []byte) (k storedZone, err error) {
+	if st.o.Store == nil {
 		return k, nil
 	}
-	failedWrite, err := p.catchUp(apex)
-	k = p.last(apex)
+	failedWrite, err := st.catchUp(apex)
+	k = st.last(apex)
 	if err != nil {
 		// The unstored version is still the newest.
 		k.known, k.whole, k.serial, k.source = true, true, failedWrite.zone.Serial(), failedWrite.source
@@ -75,25 +90,25 @@ func (p *Publisher) storedState(apex []byte) (k storedZone, err error) {
 }
 
 // catchUp waits for a zone's pending writes, and retries the one that failed, if any.
-func (p *Publisher) catchUp(apex []byte) (failedWrite *draft, err error) {
-	p.behind.wait(apex)
-	if failedWrite = p.behind.failedWrite(apex); failedWrite != nil {
-		err = p.keep(failedWrite)
+func (st *Storage) catchUp(apex []byte) (failedWrite *draft, err error) {
+	st.behind.wait(apex)
+	if failedWrite = st.behind.failedWrite(apex); failedWrite != nil {
+		err = st.keep(failedWrite)
 	}
 	return failedWrite, err
 }
 
 // keep stores a version, along with any data from earlier failed writes. On failure, the version is
 // still served and the write is retried later.
-func (p *Publisher) keep(d *draft) error {
-	if failedWrite := p.behind.failedWrite(d.Apex); failedWrite != nil && failedWrite != d {
+func (st *Storage) keep(d *draft) error {
+	if failedWrite := st.behind.failedWrite(d.Apex); failedWrite != nil && failedWrite != d {
 		d = d.after(failedWrite)
 	}
-	err := p.write(d)
+	err := st.write(d)
 	if err != nil && d.mode == storeLater {
-		err = errors.Join(err, p.o.Store.NoteUnstored(d.Apex, d.zone.Serial()))
+		err = errors.Join(err, st.o.Store.NoteUnstored(d.Apex, d.zone.Serial()))
 	}
-	p.behind.recordResult(d, err)
+	st.behind.recordResult(d, err)
 	return err
 }
 
@@ -107,37 +122,35 @@ func (d *draft) after(failedWrite *draft) *draft {
 		}
 		n.steps = nil // these changes are relative to a version that was never stored
 	}
-	if d.source.Modified && n.seed == nil {
-		n.seed = failedWrite.seed
+	if d.source.Modified && n.baseline == nil {
+		n.baseline = failedWrite.baseline
 	}
 	return &n
 }
 
 // write stores a version and its changes, so that the zone survives a broken or deleted file. If
 // the version differs from the file, the file's records are stored too.
-func (p *Publisher) write(d *draft) (err error) {
-	kept := p.last(d.Apex)
+func (st *Storage) write(d *draft) (err error) {
+	kept := st.last(d.Apex)
 	if d.fresh {
-		err = p.record(d)
+		err = st.record(d)
 	}
 	switch {
 	case err != nil:
 		return err
-	case d.fresh && d.cur == nil && len(d.steps) == 0 && d.seed == nil && !kept.seeded:
+	case d.fresh && d.cur == nil && len(d.steps) == 0 && d.baseline == nil && !kept.baseline.stored:
 		return nil // a first version is stored whole
-	case d.seed != nil, d.source.Modified && kept.seeded:
-		if d.seed != nil {
-			err = p.StoreSeed(d.seed)
-		}
+	case d.baseline != nil, d.source.Modified && kept.baseline.stored:
+		err = st.keepBaseline(d.baseline)
 		if err == nil && !d.fresh && kept.source != d.source {
-			err = p.o.Store.SetSource(d.Apex, d.version.Serial, d.source.hash())
+			err = st.o.Store.SetSource(d.Apex, d.version.Serial, d.source.hash())
 		}
-	case !d.source.Modified && kept.seeded, !d.fresh && kept.source != d.source:
-		err = p.o.Store.Begin(d.Apex, d.version, d.source.hash())
+	case !d.source.Modified && kept.baseline.stored, !d.fresh && kept.source != d.source:
+		err = st.o.Store.Begin(d.Apex, d.version, d.source.hash())
 	}
 	// Earlier releases did not store the contents of zones that came from files.
-	if err == nil && !kept.whole && !p.last(d.Apex).whole {
-		err = p.o.Store.Compact(d.Apex, zonestore.RecordsOf(d.zone))
+	if err == nil && !kept.whole && !st.last(d.Apex).whole {
+		err = st.o.Store.Compact(d.Apex, zonestore.RecordsOf(d.zone))
 	}
 	return err
 }
@@ -148,7 +161,7 @@ const maxDiff = 100_000
 
 // record appends a version's changes to the journal. If they don't follow on from the stored
 // version, it stores the whole zone and restarts the history.
-func (p *Publisher) record(d *draft) error {
+func (st *Storage) record(d *draft) error {
 	steps, source := d.steps, d.source.hash()
 	if len(steps) == 0 && d.cur != nil && wire.NewerSerial(d.zone.Serial(), d.cur.Serial()) {
 		if c := zone.Diff(d.cur, d.zone); d.mode == storeLater || len(c.Del)+len(c.Add) <= maxDiff {
@@ -160,17 +173,17 @@ func (p *Publisher) record(d *draft) error {
 		for _, c := range steps {
 			c.Source = source
 		}
-		err := p.o.Store.Append(d.Apex, steps...)
+		err := st.o.Store.Append(d.Apex, steps...)
 		switch {
 		case err == nil:
-			p.compact(d.Apex)
+			st.compact(d.Apex)
 			return nil
 		case !errors.Is(err, zonestore.ErrNotFound) && !errors.Is(err, zonestore.ErrOutOfSequence) &&
 			!errors.Is(err, zonestore.ErrJournalFull) && !errors.Is(err, zonestore.ErrCorrupt):
 			return err // don't discard the history just because the disk is full
 		}
 	}
-	return p.o.Store.PutContent(d.Apex, zonestore.Current, d.version, source, zonestore.RecordsOf(d.zone))
+	return st.o.Store.PutContent(d.Apex, zonestore.Current, d.version, source, zonestore.RecordsOf(d.zone))
 }
 
 // serialIn returns the serial of the SOA in list, or 0 if there is none.
@@ -186,18 +199,18 @@ func serialIn(list []wire.RR) uint32 {
 
 // compact stores a new snapshot of a zone once many changes have accumulated. Only one compaction
 // runs per zone, because each writes the whole zone.
-func (p *Publisher) compact(apex []byte) {
-	if due, err := p.o.Store.NeedsCompaction(apex); err != nil || !due {
+func (st *Storage) compact(apex []byte) {
+	if due, err := st.o.Store.NeedsCompaction(apex); err != nil || !due {
 		return
 	}
-	if _, busy := p.compacted.LoadOrStore(string(apex), true); busy {
+	if _, busy := st.compacted.LoadOrStore(string(apex), true); busy {
 		return
 	}
-	p.compacting.Go(func() {
-		defer p.compacted.Delete(string(apex))
-		if z := p.Serving(apex); z != nil {
-			if err := p.o.Store.Compact(apex, zonestore.RecordsOf(z)); err != nil {
-				p.o.Failed(apex, CompactionFailed, err)
+	st.compacting.Go(func() {
+		defer st.compacted.Delete(string(apex))
+		if z := serving(st.conditions, apex); z != nil {
+			if err := st.o.Store.Compact(apex, zonestore.RecordsOf(z)); err != nil {
+				st.o.Failed(apex, CompactionFailed, err)
 			}
 		}
 	})
@@ -205,155 +218,55 @@ func (p *Publisher) compact(apex []byte) {
 
 // loadNewest returns a zone's newest version from the retry queue or the store, or nil. It is for
 // zones that are not currently served.
-func (p *Publisher) loadNewest(apex []byte) *zone.Zone {
-	if p.o.Store == nil {
+func (st *Storage) loadNewest(apex []byte) *zone.Zone {
+	if st.o.Store == nil {
 		return nil
 	}
-	if failedWrite := p.behind.failedWrite(apex); failedWrite != nil {
+	if failedWrite := st.behind.failedWrite(apex); failedWrite != nil {
 		return failedWrite.zone
 	}
-	z, _ := p.o.Store.LoadZone(apex)
+	z, _ := st.o.Store.LoadZone(apex)
 	return z
 }
 
-// StoreSeed stores file as the merge baseline of a dynamic zone, so that only later edits to the
-// file are applied.
-func (p *Publisher) StoreSeed(file *zone.Zone) error { return p.keepSeed(file, zonestore.Hash{}) }
-
-func (p *Publisher) keepSeed(file *zone.Zone, rewound zonestore.Hash) error {
-	file, err := alias.Bare(file)
-	if err != nil {
-		return err
-	}
-	v := zonestore.Version{Serial: file.Serial(), Origin: zonestore.FromFile}
-	return p.o.Store.PutContent(file.Apex(), zonestore.Seed, v, rewound, func(yield func(*wire.RR) error) error {
-		return zonestore.RecordsOf(file)(func(rr *wire.RR) error {
-			if dnssec.Generated(file, rr.Owner, rr.Type) {
-				return nil
-			}
-			return yield(rr)
-		})
-	})
-}
-
 // storedZone describes a zone's stored state: its newest version, and whether it has a snapshot and a
-// merge baseline (seed).
+// merge baseline.
 type storedZone struct {
-	known, whole, seeded bool
-	removed              bool // the zone was taken out of service
-	transferred          bool // its newest version came from another server
-	serial               uint32
-	source               Source
-	rewound              uint64 // the hash of the file whose edits were rolled back: see rewindSeed
+	known, whole bool
+	removed      bool // the zone was taken out of service
+	transferred  bool // its newest version came from another server
+	serial       uint32
+	source       Source
+	baseline     storedBaseline
 }
 
-func (p *Publisher) last(apex []byte) storedZone {
-	info, err := p.o.Store.Zone(apex)
+func (st *Storage) last(apex []byte) storedZone {
+	info, err := st.o.Store.Zone(apex)
 	if err != nil && !errors.Is(err, zonestore.ErrNotFound) {
-		p.o.Failed(apex, HistoryReadFailed, err)
+		st.o.Failed(apex, HistoryReadFailed, err)
 	}
-	k := storedZone{
-		known: !info.Newest.At.IsZero(), whole: info.Current != nil, seeded: info.Seed != nil,
+	return storedZone{
+		known: !info.Newest.At.IsZero(), whole: info.Current != nil, baseline: baselineOf(info.Seed),
 		removed: !info.Removed.IsZero(), transferred: WasTransferred(&info), serial: info.Newest.Serial, source: SourceOf(&info),
 	}
-	if k.seeded {
-		k.rewound = binary.BigEndian.Uint64(info.Seed.Source[:])
-	}
-	return k
 }
 
 // DiffersFromFile reports whether a zone has changes that did not come from its file.
-func (p *Publisher) DiffersFromFile(apex []byte) bool {
-	return p.o.Store != nil && p.last(apex).source.Modified
+func (st *Storage) DiffersFromFile(apex []byte) bool {
+	return st.o.Store != nil && st.last(apex).source.Modified
 }
 
 // HasFile reports whether a zone's newest stored version is based on a file.
-func (p *Publisher) HasFile(apex []byte) bool {
-	return p.o.Store != nil && p.last(apex).source.File != 0
+func (st *Storage) HasFile(apex []byte) bool {
+	return st.o.Store != nil && st.last(apex).source.File != 0
 }
 
-// Source identifies the inputs of a version. The zero value means that they are unknown.
-type Source struct {
-	// File is a hash of the zone file and its includes.
-	File uint64
-	// Commands is a hash of the _state records.
-	Commands uint64
-	// Sealed is true if the version has a generated digest.
-	Sealed bool
-	// Modified is true if the version has changes that are not in the file, such as dynamic updates
-	// or a rollback.
-	Modified bool
-	// Signed is true if this server signed the version. Records is then the number of records in the
-	// file, or 0 if unknown.
-	Signed  bool
-	Records uint32
-	// Stamped is true if the version was made in fleet.servers, so the file alone does not reproduce it.
-	Stamped bool
-}
-
-// sourceOf returns the inputs of a draft. file is the hash of the zone file.
-func (p *Publisher) sourceOf(d *draft, file uint64, apart bool) Source {
-	s := Source{File: file, Commands: d.program.CommandsHash(), Sealed: p.seals(d.zone), Modified: apart, Signed: d.sign.on()}
-	s.Stamped = p.o.Rules.ZoneSettings(d.Apex).Term != 0 && !dnssec.Presigned(d.zone)
-	switch {
-	case !s.Signed:
-	case d.Zone != nil:
-		s.Records = uint32(d.Zone.Records())
-	case d.cur.Signed():
-		s.Records = d.kept.source.Records
-	default:
-		s.Records = uint32(d.cur.Records())
+// unstoredSerial returns the newest serial that was served before a restart but never stored.
+// Secondaries may have it, so it must not be used again.
+func (st *Storage) unstoredSerial(d *draft) (serial uint32, ok bool) {
+	if st.o.Store == nil {
+		return 0, false
 	}
-	return s
-}
-
-// On-disk encodings of Source.Modified. Earlier releases wrote no marker, and stored a zone's
-// contents only if it was modified.
-const (
-	markerFileOnly = 1
-	markerModified = 2
-)
-
-// hash encodes s for the store. SourceOf decodes it.
-func (s Source) hash() (h zonestore.Hash) {
-	binary.BigEndian.PutUint64(h[:], s.File)
-	binary.BigEndian.PutUint64(h[8:], s.Commands)
-	if s.Sealed {
-		h[16] = 1
-	}
-	if s.Signed {
-		// Releases that can't sign must not take the version for the file's, or they would serve other
-		// records under its serial.
-		binary.BigEndian.PutUint64(h[8:], ^s.Commands)
-		h[18] = 1
-		binary.BigEndian.PutUint32(h[19:], s.Records)
-	}
-	if s.Stamped {
-		h[23] = 1
-	}
-	h[17] = markerFileOnly
-	if s.Modified {
-		h[17] = markerModified
-	}
-	return h
-}
-
-// SourceOf returns the inputs of a zone's newest stored version.
-func SourceOf(z *zonestore.ZoneInfo) Source {
-	h := &z.Source
-	s := Source{
-		File: binary.BigEndian.Uint64(h[:]), Commands: binary.BigEndian.Uint64(h[8:]), Sealed: h[16] != 0, Stamped: h[23] != 0,
-		Modified: h[17] == markerModified || h[17] == 0 && z.Current != nil,
-	}
-	if s.Signed = h[18] != 0; s.Signed {
-		s.Commands, s.Records = ^s.Commands, binary.BigEndian.Uint32(h[19:])
-	}
-	return s
-}
-
-// WasTransferred reports whether a zone's newest version came from a transfer and has not been
-// replaced by a file. The origin alone is not enough, because loading a file with identical records
-// creates no version.
-func WasTransferred(z *zonestore.ZoneInfo) bool {
-	return z.Newest.Origin == zonestore.FromTransfer && SourceOf(z).File == 0
+	serial, ok = st.o.Store.Unstored(d.Apex)
+	return serial, ok && (!d.kept.known || wire.NewerSerial(serial, d.kept.serial))
 }

@@ -10,29 +10,29 @@ import (
 
 // swap installs drafts in the World and recompiles the zones that depend on them. The caller must
 // hold the zones' locks.
-func (p *Publisher) swap(list []*draft) {
+func (ps *Programs) swap(list []*draft) {
 	switch {
 	case len(list) == 0:
 	case len(list) == 1 && list[0].mode == storeBestEffort && list[0].program == nil:
-		p.swapInGroup(list[0])
+		ps.swapInGroup(list[0])
 	default:
-		p.mu.Lock()
-		defer p.mu.Unlock()
-		p.swapLocked(list)
+		ps.mu.Lock()
+		defer ps.mu.Unlock()
+		ps.swapLocked(list)
 	}
 }
 
-// swapLocked is like swap, with p.mu held.
-func (p *Publisher) swapLocked(list []*draft) {
+// swapLocked is like swap, with ps.mu held.
+func (ps *Programs) swapLocked(list []*draft) {
 	var c world.Change
 	fresh := map[string]*zone.Zone{} // nil for a removed zone
-	zones, dependents := p.conditions.World().Zones, map[string]bool{}
+	zones, dependents := ps.conditions.World().Zones, map[string]bool{}
 	for _, d := range list {
-		fresh[string(d.Apex)] = p.lend(d)
+		fresh[string(d.Apex)] = ps.lend(d)
 		switch {
 		case d.zone != nil:
-			if p.withVersions[string(d.Apex)] == nil {
-				maps.Copy(dependents, p.dependents[string(d.Apex)])
+			if ps.withVersions[string(d.Apex)] == nil {
+				maps.Copy(dependents, ps.dependents[string(d.Apex)])
 			}
 		case d.Vacant:
 			c.Put = append(c.Put, world.Unavailable(d.Apex))
@@ -43,24 +43,24 @@ func (p *Publisher) swapLocked(list []*draft) {
 	for apex := range dependents {
 		if _, changed := fresh[apex]; !changed {
 			s := zones.Get([]byte(apex))
-			c.Put = append(c.Put, p.bound(s.Zone, p.recompile(s.Zone, s.Steering.Program, fresh)))
+			c.Put = append(c.Put, ps.bound(s.Zone, ps.recompile(s.Zone, s.Steering.Program, fresh)))
 		}
 	}
 	for _, d := range list {
 		if d.zone == nil {
 			continue
 		}
-		if d.program != nil && (d.program.Zone() != d.zone || p.needsRecompile(d.program, fresh) || p.lostBase(d)) {
-			d.program = p.recompile(d.zone, d.program, fresh)
+		if d.program != nil && (d.program.Zone() != d.zone || ps.needsRecompile(d.program, fresh) || ps.lostBase(d)) {
+			d.program = ps.recompile(d.zone, d.program, fresh)
 		}
-		c.Put = append(c.Put, p.bound(d.zone, d.program))
+		c.Put = append(c.Put, ps.bound(d.zone, d.program))
 	}
-	p.serve(c)
-	p.Aliases.served(list)
+	ps.serve(c)
+	ps.swapped(list)
 	for _, d := range list {
 		if d.zone == nil {
-			p.setCharge(d.Apex, nil)
-			p.o.Gone(d.Apex)
+			ps.setCharge(d.Apex, nil)
+			ps.o.Gone(d.Apex)
 		}
 	}
 }
@@ -68,20 +68,20 @@ func (p *Publisher) swapLocked(list []*draft) {
 // lostBase reports whether d.program was compiled incrementally from a base that is now stale. This
 // happens if the served zone is recompiled, or switches between primary and secondary, while d is
 // being stored.
-func (p *Publisher) lostBase(d *draft) bool {
-	s := p.conditions.World().Zones.Get(d.Apex)
-	return d.program.Revised() && (d.program.RevisionOf(s.Program()) == nil || s.Steering.Copy != p.o.Rules.ZoneSettings(d.Apex).Copy)
+func (ps *Programs) lostBase(d *draft) bool {
+	s := ps.conditions.World().Zones.Get(d.Apex)
+	return d.program.Revised() && (d.program.RevisionOf(s.Program()) == nil || s.Steering.Copy != ps.o.Rules.ZoneSettings(d.Apex).Copy)
 }
 
 // bound prepares a zone for serving and starts monitoring its probe targets.
-func (p *Publisher) bound(z *zone.Zone, program *steer.Program) *world.Served {
-	p.setCharge(z.Apex(), program)
+func (ps *Programs) bound(z *zone.Zone, program *steer.Program) *world.Served {
+	ps.setCharge(z.Apex(), program)
 	if program == nil {
 		return world.Serve(z)
 	}
 	s := world.Steered(program)
-	s.Steering.Copy = p.o.Rules.ZoneSettings(z.Apex()).Copy
-	w := p.conditions.World()
+	s.Steering.Copy = ps.o.Rules.ZoneSettings(z.Apex()).Copy
+	w := ps.conditions.World()
 	before := w.Zones.Get(z.Apex())
 	arrivals := func() []steer.Arrival {
 		if before == nil {
@@ -90,63 +90,63 @@ func (p *Publisher) bound(z *zone.Zone, program *steer.Program) *world.Served {
 		return program.Arrivals(before.Zone, &steer.Inputs{LiveProgram: before.Steering, Verdicts: w.Verdicts})
 	}
 	switch {
-	case p.o.Health == nil:
+	case ps.o.Health == nil:
 	case program.Revised():
-		s.Steering.Slots = p.o.Health.Extend(before.Steering.Slots, program, arrivals)
+		s.Steering.Slots = ps.o.Health.Extend(before.Steering.Slots, program, arrivals)
 	default:
-		s.Steering.Slots = p.o.Health.Bind(program, arrivals)
+		s.Steering.Slots = ps.o.Health.Bind(program, arrivals)
 	}
 	return s
 }
 
 // serve applies a change to the World. The old health slots are released afterwards, because
 // queries read them until the change takes effect.
-func (p *Publisher) serve(c world.Change) {
-	before := p.conditions.World().Zones
+func (ps *Programs) serve(c world.Change) {
+	before := ps.conditions.World().Zones
 	for _, s := range c.Put {
 		s.CountAfter(before.Get(s.Apex()))
-		s.Access = p.o.Rules.ZoneSettings(s.Apex()).Access
+		s.Access = ps.o.Rules.ZoneSettings(s.Apex()).Access
 	}
-	p.conditions.Serve(c)
+	ps.conditions.Serve(c)
 	for _, s := range c.Put {
-		p.release(s.Apex(), before.Get(s.Apex()), s)
+		ps.release(s.Apex(), before.Get(s.Apex()), s)
 	}
 	for _, apex := range c.Remove {
-		p.release(apex, before.Get(apex), nil)
+		ps.release(apex, before.Get(apex), nil)
 	}
 }
 
 // ApplyAccess serves the zones again whose ZoneSettings.Access has changed.
-func (p *Publisher) ApplyAccess() {
-	p.mu.Lock()
-	defer p.mu.Unlock()
+func (ps *Programs) ApplyAccess() {
+	ps.mu.Lock()
+	defer ps.mu.Unlock()
 	var c world.Change
-	for s := range p.conditions.World().Zones.Each {
+	for s := range ps.conditions.World().Zones.Each {
 		switch {
-		case s.Access.Equal(p.o.Rules.ZoneSettings(s.Apex()).Access):
+		case s.Access.Equal(ps.o.Rules.ZoneSettings(s.Apex()).Access):
 		case s.Steering == nil:
 			c.Put = append(c.Put, new(*s))
 		default:
-			c.Put = append(c.Put, p.bound(s.Zone, p.recompile(s.Zone, s.Steering.Program, nil)))
+			c.Put = append(c.Put, ps.bound(s.Zone, ps.recompile(s.Zone, s.Steering.Program, nil)))
 		}
 	}
 	if c.Put != nil {
-		p.serve(c)
+		ps.serve(c)
 	}
 }
 
 // release drops the health slots and with= references that a zone no longer needs. Either version
 // may be nil.
-func (p *Publisher) release(apex []byte, old, next *world.Served) {
+func (ps *Programs) release(apex []byte, old, next *world.Served) {
 	was, is := old.Program(), next.Program()
 	if v := is.RevisionOf(was); v != nil {
 		if len(v.Retired) > 0 && next.Steering.Slots != nil {
-			p.o.Health.Retire(next.Steering.Slots, v.Retired)
+			ps.o.Health.Retire(next.Steering.Slots, v.Retired)
 		}
 		return
 	}
-	p.relink(apex, was, is)
+	ps.relink(apex, was, is)
 	if was != nil && old.Steering.Slots != nil {
-		p.o.Health.Unbind(old.Steering.Slots)
+		ps.o.Health.Unbind(old.Steering.Slots)
 	}
 }

@@ -35,16 +35,16 @@ func (s *swapGroups) close() {
 }
 
 // swapInGroup is like swap for one draft, but shares the work with concurrent calls.
-func (p *Publisher) swapInGroup(d *draft) {
-	g, first := p.groups.join(d)
+func (ps *Programs) swapInGroup(d *draft) {
+	g, first := ps.groups.join(d)
 	if !first {
 		<-g.done
 		return
 	}
 	defer close(g.done)
 	runtime.Gosched() // the others were woken by the same transaction, and wait for a CPU
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.groups.close()
-	p.swapLocked(g.list)
+	ps.mu.Lock()
+	defer ps.mu.Unlock()
+	ps.groups.close()
+	ps.swapLocked(g.list)
 }

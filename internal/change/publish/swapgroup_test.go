@@ -17,25 +17,25 @@ func TestCopiesShareAWorld(t *testing.T) {
 	s := newServer(t)
 	worlds := make([]*world.World, zones)
 	var calls sync.WaitGroup
-	s.Publisher.mu.Lock()
+	s.Programs.mu.Lock()
 	for i := range zones {
 		b, apex := zone.NewBuilder(), fmt.Appendf(nil, "\x03z%02d\x00", i)
 		b.Add(&wire.RR{Owner: apex, Type: wire.TypeSOA, Data: make([]byte, 22)})
 		b.Add(&wire.RR{Owner: apex, Type: wire.TypeNS, Data: []byte{0}})
 		z, _ := b.Finish()
 		calls.Go(func() {
-			s.swap([]*draft{{Change: Change{Apex: apex}, zone: z, mode: storeBestEffort}})
+			s.Programs.swap([]*draft{{Change: Change{Apex: apex}, zone: z, mode: storeBestEffort}})
 			worlds[i] = s.live.Load()
 		})
 	}
 	for joined := 0; joined < zones; runtime.Gosched() {
-		s.groups.mu.Lock()
-		if s.groups.open != nil {
-			joined = len(s.groups.open.list)
+		s.Programs.groups.mu.Lock()
+		if s.Programs.groups.open != nil {
+			joined = len(s.Programs.groups.open.list)
 		}
-		s.groups.mu.Unlock()
+		s.Programs.groups.mu.Unlock()
 	}
-	s.Publisher.mu.Unlock()
+	s.Programs.mu.Unlock()
 	calls.Wait()
 	for i, w := range worlds {
 		if w.Zones.Len() != zones {

@@ -10,13 +10,13 @@ type WriteFailure struct {
 }
 
 // noteWrite records the result of storing a version that has no other copy.
-func (p *Publisher) noteWrite(apex []byte, err error) {
+func (st *Storage) noteWrite(apex []byte, err error) {
 	if err == nil {
-		p.writeFailure.Store(nil)
+		st.writeFailure.Store(nil)
 	} else {
-		p.writeFailure.Store(&WriteFailure{apex, time.Now(), err})
+		st.writeFailure.Store(&WriteFailure{apex, time.Now(), err})
 	}
 }
 
 // LastWriteFailure returns nil unless the latest such change was refused.
-func (p *Publisher) LastWriteFailure() *WriteFailure { return p.writeFailure.Load() }
+func (st *Storage) LastWriteFailure() *WriteFailure { return st.writeFailure.Load() }

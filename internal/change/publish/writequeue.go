@@ -9,7 +9,7 @@ import (
 // writeQueue is the write-behind queue. It stores versions that are already served, then announces
 // them. Each zone's versions are stored in order.
 type writeQueue struct {
-	p    *Publisher
+	st   *Storage
 	mu   sync.Mutex
 	done *sync.Cond
 	// drafts holds the pending versions by apex; an entry remains while a worker handles the zone.
@@ -28,8 +28,8 @@ type writeQueue struct {
 // fsync.
 const maxWriters = 32
 
-func newWriteQueue(p *Publisher) *writeQueue {
-	b := &writeQueue{p: p, drafts: map[string][]*draft{}, failedWrites: map[string]*draft{}, expected: map[string]bool{}}
+func newWriteQueue(st *Storage) *writeQueue {
+	b := &writeQueue{st: st, drafts: map[string][]*draft{}, failedWrites: map[string]*draft{}, expected: map[string]bool{}}
 	b.done = sync.NewCond(&b.mu)
 	return b
 }
@@ -77,13 +77,13 @@ func (b *writeQueue) run() {
 		b.drafts[key] = nil
 		b.mu.Unlock()
 		for _, d := range list {
-			if err := b.p.keep(d); err != nil {
-				b.p.o.Failed(d.Apex, StoreFailed, err)
+			if err := b.st.keep(d); err != nil {
+				b.st.o.Failed(d.Apex, StoreFailed, err)
 			}
 			if !d.announced {
 				// Announce even an unchanged zone: it may have been removed and added again, in
 				// which case monitoring of its secondaries must restart.
-				b.p.o.Served(d.zone)
+				b.st.o.Served(d.zone)
 			}
 		}
 		b.mu.Lock()
@@ -134,41 +134,41 @@ func (b *writeQueue) recordResult(d *draft, err error) {
 }
 
 // UnstoredCount returns the number of zones whose newest version could not be stored.
-func (p *Publisher) UnstoredCount() int {
-	p.behind.mu.Lock()
-	defer p.behind.mu.Unlock()
-	return len(p.behind.failedWrites)
+func (st *Storage) UnstoredCount() int {
+	st.behind.mu.Lock()
+	defer st.behind.mu.Unlock()
+	return len(st.behind.failedWrites)
 }
 
+// Flush waits for pending writes and retries failed ones once.
+func (st *Storage) Flush() {
+	st.behind.flush()
+	st.RetryWrites()
+	st.behind.flush()
+}
+
+// Close flushes pending writes and waits for compactions, so that the store can be closed safely.
+func (st *Storage) Close() {
+	st.Flush()
+	st.compacting.Wait()
+}
+
+// WaitStored waits for a zone's pending writes. Call it before sending the zone to another server.
+func (st *Storage) WaitStored(apex []byte) { st.behind.wait(apex) }
+
 // RetryWrites requeues the zone versions that could not be stored.
-func (p *Publisher) RetryWrites() {
-	p.behind.mu.Lock()
-	apexes := slices.Collect(maps.Keys(p.behind.failedWrites))
-	p.behind.mu.Unlock()
+func (st *Storage) RetryWrites() {
+	st.behind.mu.Lock()
+	apexes := slices.Collect(maps.Keys(st.behind.failedWrites))
+	st.behind.mu.Unlock()
 	for _, apex := range apexes {
-		unlock := p.locks.lock([]byte(apex))
-		p.behind.wait([]byte(apex)) // a pending write may replace the failed version
-		if failedWrite := p.behind.failedWrite([]byte(apex)); failedWrite != nil {
+		unlock := st.locks.lock([]byte(apex))
+		st.behind.wait([]byte(apex)) // a pending write may replace the failed version
+		if failedWrite := st.behind.failedWrite([]byte(apex)); failedWrite != nil {
 			again := *failedWrite
 			again.announced = true
-			p.behind.add(&again)
+			st.behind.add(&again)
 		}
 		unlock()
 	}
 }
-
-// Flush waits for pending writes and retries failed ones once.
-func (p *Publisher) Flush() {
-	p.behind.flush()
-	p.RetryWrites()
-	p.behind.flush()
-}
-
-// Close flushes pending writes and waits for compactions, so that the store can be closed safely.
-func (p *Publisher) Close() {
-	p.Flush()
-	p.compacting.Wait()
-}
-
-// WaitStored waits for a zone's pending writes. Call it before sending the zone to another server.
-func (p *Publisher) WaitStored(apex []byte) { p.behind.wait(apex) }

@@ -41,11 +41,12 @@ func plan(s State, own History, answers []answer) (d decision) {
 	for _, zone := range slices.Sorted(maps.Keys(best)) {
 		d.take = append(d.take, best[zone])
 	}
-	if s.Phase.Leads() && !d.raise && !slices.ContainsFunc(d.take, func(c Copy) bool { return own.knows(c.Zone) }) {
+	continues := !d.raise && own.wroteIn(s.Role)
+	if s.Phase.Leads() && continues && !slices.ContainsFunc(d.take, func(c Copy) bool { return own.knows(c.Zone) }) {
 		d.take = nil // the catalog is not behind, so these zones were removed here
 	}
 	// Within a term, a member that answers late is still compared. A new term would outrank its updates.
-	if d.raise || !s.Exact && !own.wroteIn(s.Role) {
+	if d.raise || !continues && !s.Exact {
 		d.wait = errors.Join(failures...)
 	}
 	return d

@@ -45,6 +45,7 @@ func TestPlan(t *testing.T) {
 		{name: "a lost zone with older copies", state: starting, lost: 12, members: copies{backup, later}},
 		{name: "a takeover", state: gathering, own: backup, members: copies{latest, later}, want: "ns2"},
 		{name: "a takeover of a missing zone", state: gathering, members: copies{later}, want: "ns2"},
+		{name: "a restart during a takeover", state: State{Writer: writer(2, 3), Phase: Starting}, members: copies{later}, want: "ns2"},
 		{name: "a takeover waits", state: gathering, own: later, members: copies{later, failed}, want: "wait"},
 		{name: "a switchover skips a member", state: handedOver, own: later, members: copies{later, failed}},
 		{name: "a fork from an earlier term", state: gathering, own: next(backup, 2, 3, 12), members: copies{latest}},

@@ -83,7 +83,7 @@ func (sec *Secondary) overwrites(old, new *catalog.Catalog) error {
 		return nil // the operator has just configured this catalog
 	}
 	for _, m := range catalog.Compare(old, new).Added {
-		if sec.store.WasRemoved(m.Name) && !sec.storedCopy(m.Name) && sec.Publisher.DiffersFromFile(m.Name) {
+		if sec.store.WasRemoved(m.Name) && !sec.storedCopy(m.Name) && sec.Publisher.Storage.DiffersFromFile(m.Name) {
 			return fmt.Errorf("the catalog adds %s, which would overwrite the stored dynamic updates of a removed local zone "+
 				"with the same name; if that is intended, run geodns reload --force", wire.NameString(m.Name))
 		}

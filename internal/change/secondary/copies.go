@@ -33,10 +33,14 @@ func (sec copies) Fetch(ctx context.Context, p fetch.Primary, apex []byte, have 
 }
 
 func (sec copies) fetch(ctx context.Context, p fetch.Primary, apex []byte, have *zone.Zone, progress func()) (*fetch.Result, error) {
-	return fetch.Fetch(ctx, p, apex, have, fetch.Options{
+	got, err := fetch.Fetch(ctx, p, apex, have, fetch.Options{
 		Keys: sec.Settings.Keys(), Budget: sec.room, MaxOctets: sec.Settings.Config().Limits.TransferZone,
 		OnProgress: progress, Reached: sec.Reached,
 	})
+	if err == nil && got.Zone != nil && sec.Settings.FromMembers(apex) {
+		sec.Members.FetchBaseline(ctx, p, got.Zone)
+	}
+	return got, err
 }
 
 func (sec copies) Have(apex []byte) *zone.Zone {
@@ -87,6 +91,9 @@ func (sec copies) Install(apex []byte, got *fetch.Result) {
 	gone, old := sec.displaced(apex, got)
 	sec.Publisher.Install(got.Zone, got.Changes, zonestore.FromTransfer, got.Kind, sec.store.CopyProblemLogger(apex))
 	sec.made.Edit(apex, func(made *bool) { *made = false })
+	if sec.Settings.FromMembers(apex) {
+		sec.Members.Installed(got.Zone)
+	}
 	if len(gone) > 0 {
 		sec.logDisplaced(gone, old, got.Zone)
 	}

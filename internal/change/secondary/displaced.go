@@ -27,7 +27,7 @@ func (sec *Secondary) displaced(apex []byte, got *fetch.Result) (gone []wire.RR,
 		}
 		return publish.Removed(old, got.Zone), old
 	}
-	if !sec.Publisher.DiffersFromFile(apex) {
+	if !sec.Publisher.Storage.DiffersFromFile(apex) {
 		return nil, nil
 	}
 	if old == nil {
@@ -36,7 +36,7 @@ func (sec *Secondary) displaced(apex []byte, got *fetch.Result) (gone []wire.RR,
 			return nil, nil
 		}
 	}
-	return sec.Publisher.Dynamic(old, publish.Removed(old, got.Zone)), old
+	return sec.Publisher.Storage.Dynamic(old, publish.Removed(old, got.Zone)), old
 }
 
 // logDisplaced reports the result of displaced, once the new version is stored.

@@ -195,7 +195,7 @@ func (sec *Secondary) DropLeaving(edited bool) (kept [][]byte) {
 	sec.following.Lock()
 	defer sec.following.Unlock()
 	kept = sec.dropSecondaries(sec.leaving, sec.zones, func(apex []byte) bool {
-		return edited || len(sec.Publisher.Dependents(apex)) > 0
+		return edited || len(sec.Publisher.Programs.Dependents(apex)) > 0
 	})
 	sec.leaving = nil
 	sec.Settings.SetUnwanted(nil)

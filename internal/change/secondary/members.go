@@ -25,6 +25,10 @@ type Members interface {
 	// Preserve exports a version before next replaces it, unless next has all its changes. next is nil if
 	// the zone is removed.
 	Preserve(old, next *zone.Zone) error
+	// FetchBaseline asks the sender of a version for its merge baseline, if that is missing. Installed is called
+	// once the version is served.
+	FetchBaseline(ctx context.Context, from fetch.Primary, z *zone.Zone)
+	Installed(z *zone.Zone)
 }
 
 // mayTransfer returns an error if a zone must not be taken from the primary in the configuration.

@@ -131,7 +131,7 @@ func (e *Exchanger) Answer(x *server.Exchange) {
 		}
 		e.update(x, apex)
 	default:
-		if !e.sendVersions(x, apex) && !e.sendDecisions(x, apex) {
+		if !e.sendToMember(x, apex) && !e.sendDecisions(x, apex) {
 			e.transfer(x, apex)
 		}
 	}

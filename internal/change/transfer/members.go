@@ -4,6 +4,7 @@ import (
 	"geodns/internal/change/transfer/report"
 	"geodns/internal/change/transfer/send"
 	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zone"
 	"geodns/internal/server"
 )
 
@@ -11,15 +12,24 @@ import (
 type Members interface {
 	// EncodedVersions returns the versions of this server's zones.
 	EncodedVersions() []byte
+	// EncodedBaseline returns a zone's merge baseline if that has a digest, and otherwise nil.
+	EncodedBaseline(apex []byte, digest zone.Digest) []byte
 }
 
-// sendVersions answers a member's AXFR request for report.VersionsName. It returns false for any other
-// request.
-func (e *Exchanger) sendVersions(x *server.Exchange, name []byte) bool {
-	if string(name) != report.VersionsName || x.Query.Type != wire.TypeAXFR || !x.TCP || !e.o.Rules.IsMemberKey(signer(x)) {
+// sendToMember answers a member's AXFR request for versions or a baseline. It returns false for any other request.
+func (e *Exchanger) sendToMember(x *server.Exchange, name []byte) bool {
+	var text []byte
+	switch apex, digest, baseline := report.CutBaselineName(name); {
+	case x.Query.Type != wire.TypeAXFR || !x.TCP || !e.o.Rules.IsMemberKey(signer(x)):
+		return false
+	case baseline:
+		text = e.o.Members.EncodedBaseline(apex, digest)
+	case string(name) == report.VersionsName:
+		text = e.o.Members.EncodedVersions()
+	default:
 		return false
 	}
-	z := report.Zone(name, 0, report.TextRecords(name, e.o.Members.EncodedVersions()))
+	z := report.Zone(name, 0, report.TextRecords(name, text))
 	// The peer reports failures.
 	_, _ = e.o.Sender.Serve(&send.Request{Message: x.Msg, Query: x.Query, Zone: z, Session: x.Session}, x.Send)
 	return true

@@ -28,7 +28,6 @@ import (
 	"geodns/internal/dns/zonemd"
 	"geodns/internal/server/control"
 	"geodns/internal/steer"
-	"geodns/internal/zonestore"
 )
 
 // exportFilter selects the RRsets to export.
@@ -218,7 +217,12 @@ func (vs *Commands) writeFile(apex []byte, out *control.WriteResult) error {
 		return err
 	}
 	out.File = path
-	changed := vs.Publisher.Edit(apex, zonestore.FromCommand, func(cur *zone.Zone) []publish.Version {
+	err = vs.Publisher.Admit(publish.KindExport, publish.Change{Apex: apex}, vs.Files.IsHeld(apex))
+	if errors.Is(err, publish.ErrFileHeld) {
+		return fmt.Errorf("%w, and overwriting %s would lose its edits: accept it with geodns zone reload %s, "+
+			"or replace it with the output of geodns zone export", err, path, out.Zone)
+	}
+	changed := vs.Publisher.Edit(apex, publish.KindExport, func(cur *zone.Zone) []publish.Version {
 		var text bytes.Buffer
 		var says *zone.Zone
 		if says, err = vs.asFile(cur); err == nil {
@@ -234,7 +238,7 @@ func (vs *Commands) writeFile(apex []byte, out *control.WriteResult) error {
 		if vs.Store.DB != nil && vs.Settings.Zones().Zone(apex).Updates != nil {
 			// This version is the baseline for future merges. A crash before it is stored is
 			// harmless: the file is then merged as an edit that has already been applied.
-			err = vs.Publisher.StoreSeed(says)
+			err = vs.Publisher.Storage.StoreBaseline(says)
 		}
 		return nil
 	})

@@ -41,7 +41,7 @@ func (vs *Commands) Find(name string) (apex []byte, z *zone.Zone, err error) {
 		if !vs.Store.WasRemoved(apex) {
 			return nil, nil, &control.NotServedError{Zone: wire.NameString(apex)}
 		}
-		vs.Publisher.WaitStored(apex)
+		vs.Publisher.Storage.WaitStored(apex)
 		z, err = vs.Store.DB.LoadZone(apex)
 		return apex, z, err
 	}
@@ -87,7 +87,7 @@ func (vs *Commands) summaries(apex []byte, n int) ([]zonestore.Summary, error) {
 	if vs.Store.DB == nil {
 		return nil, persist.ErrNone
 	}
-	vs.Publisher.WaitStored(apex)
+	vs.Publisher.Storage.WaitStored(apex)
 	list, err := vs.Store.DB.History(apex, n)
 	if errors.Is(err, zonestore.ErrNotFound) {
 		return nil, nil
@@ -165,7 +165,7 @@ func (vs *Commands) undoChanges(apex []byte, z *zone.Zone, serial uint32) (*zone
 	if vs.Store.DB == nil {
 		return nil, persist.ErrNone
 	}
-	vs.Publisher.WaitStored(apex)
+	vs.Publisher.Storage.WaitStored(apex)
 	var net zone.Net
 	err := vs.Store.DB.Journal(apex, serial, func(c *zonestore.Change) error {
 		net.Add(&zone.Changeset{Del: c.Del, Add: c.Add})

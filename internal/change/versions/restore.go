@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"geodns/internal/base/plain"
 	"geodns/internal/change/files"
@@ -45,8 +46,8 @@ func (vs *Commands) Restore(name string, o control.RestoreRequest, by string) (c
 		return res, fmt.Errorf(
 			"%s has not lost any updates, so there is nothing to restore; use geodns zone rollback to return to an older version", res.Zone)
 	}
-	if !vs.Settings.Role().Phase.Writes() { // the files have not been read
-		return res, publish.ErrHeld
+	if err := vs.Publisher.Admit(publish.KindRestore, publish.Change{Apex: apex}, false); err != nil {
+		return res, err
 	}
 	return vs.restoreLost(apex, res, by)
 }
@@ -60,7 +61,7 @@ func (vs *Commands) restoreLost(apex []byte, res control.RestoreResult, by strin
 	// The shrink limit applies to the file's edits, unless the operator has chosen the file. A forced scan
 	// lasts, so a dry run makes none.
 	scan := zonedir.ScanOptions{All: true, Force: res.FromFile && !res.DryRun}
-	file, err := vs.zoneFile(res.Zone, scan)
+	file, err := vs.zoneFile(res.Zone, scan, res.FromFile)
 	if err != nil && res.FromFile {
 		return res, err
 	} else if err != nil {
@@ -75,7 +76,7 @@ func (vs *Commands) restoreLost(apex []byte, res control.RestoreResult, by strin
 		}
 		s.Zone = salvaged
 	}
-	if s.Zone, _, err = publish.WithSerial(s.Zone, info.Newest.Serial+vs.Publisher.LeadAfterLoss(apex, salvaged)); err != nil {
+	if s.Zone, _, err = publish.WithSerial(s.Zone, vs.Publisher.SerialAfterLoss(apex, info.Newest.Serial, salvaged)); err != nil {
 		return res, err
 	}
 	edits, rest, err := vs.Publisher.CompareSalvaged(s)
@@ -161,14 +162,19 @@ func (vs *Commands) restoreRemoved(z *zone.Zone, res control.RestoreResult) (con
 	return res, fmt.Errorf("wrote %s, but zone %s is still not served: see geodns zone status", res.File, res.Zone)
 }
 
-// zoneFile reads a zone's file. The caller must hold vs.Files.
-func (vs *Commands) zoneFile(name string, scan zonedir.ScanOptions) (*zone.Zone, error) {
+// zoneFile reads a zone's file, with anySize even if the shrink limit refuses it. The caller must hold vs.Files.
+func (vs *Commands) zoneFile(name string, scan zonedir.ScanOptions, anySize bool) (*zone.Zone, error) {
 	file := vs.Dir.StateOf(name).File
 	if file == "" {
 		return nil, fmt.Errorf("%s has no zone file", name)
 	}
 	scan.Names = []string{vs.Dir.Name(file)}
 	results, err := vs.Dir.Scan(scan)
+	if anySize && slices.ContainsFunc(results, func(r zonedir.Result) bool { return r.Shrunk }) {
+		fresh := zonedir.New(vs.Settings.Start.Zones) // it knows no earlier size
+		files.Configure(fresh, vs.Settings.Config())
+		results, err = fresh.Scan(scan)
+	}
 	z, refused := vs.zoneIn(results, name)
 	if refused != nil {
 		return nil, errors.Join(refused, err)

@@ -12,7 +12,6 @@ import (
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/dns/zonemd"
 	"geodns/internal/server/control"
-	"geodns/internal/zonestore"
 )
 
 // shownLines limits the lists of added and deleted records in a rollback result.
@@ -30,13 +29,13 @@ func (vs *Commands) Rollback(name string, o control.RollbackRequest, by string) 
 		return res, err
 	}
 	var editions []publish.Version
-	edited := vs.Publisher.Edit(apex, zonestore.FromCommand, func(cur *zone.Zone) []publish.Version {
+	edited := vs.Publisher.Edit(apex, publish.KindRollback, func(cur *zone.Zone) []publish.Version {
 		var next *zone.Zone
 		var changes *zone.Changeset
 		if next, changes, err = vs.rolledBack(apex, cur, &res); err != nil || next == nil || o.DryRun {
 			return nil
 		}
-		editions = []publish.Version{{Zone: next, Changes: changes, By: by, Note: fmt.Sprintf("rollback to %d", o.Serial), Rollback: true}}
+		editions = []publish.Version{{Zone: next, Changes: changes, By: by, Note: fmt.Sprintf("rollback to %d", o.Serial)}}
 		return editions
 	})
 	var steering *publish.SteeringError
@@ -115,7 +114,7 @@ func (vs *Commands) rolledBack(apex []byte, cur *zone.Zone, res *control.Rollbac
 	// Both lists start with the SOA.
 	del, add := publish.Authored(cur, changes.Del[1:]), changes.Add[1:]
 	res.DelAll, res.AddAll = len(del), len(add)
-	res.DelDynamic = len(vs.Publisher.Dynamic(cur, del))
+	res.DelDynamic = len(vs.Publisher.Storage.Dynamic(cur, del))
 	res.Del, res.Add = zonefile.Lines(del, shownLines), zonefile.Lines(add, shownLines)
 	withOld, _, err := publish.WithSerial(next, cur.Serial())
 	if err != nil {

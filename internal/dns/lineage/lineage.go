@@ -57,7 +57,12 @@ type Stamp struct {
 	// File is the digest of the zone file that the primary last loaded, or 0 if that is unknown.
 	File zone.Digest `json:"file"`
 	Past []Branch    `json:"past,omitempty"` // newest first
+	// Partial is the digest of the merge baseline if that is not the file, as after a rollback or a conflict.
+	Partial zone.Digest `json:"partial,omitempty"`
 }
+
+// Baseline returns the digest of the records from which the next file is merged, or 0 if that is unknown.
+func (s Stamp) Baseline() zone.Digest { return cmp.Or(s.Partial, s.File) }
 
 // Version identifies one version of a zone.
 type Version struct {
@@ -141,7 +146,8 @@ func Set(z *zone.Zone, s Stamp) *zone.Changeset {
 }
 
 // The RDATA is the format, the term, the run and the file's digest, then the primary's name with its
-// length, then each branch. Numbers are big-endian.
+// length, then each branch. Partial follows unless it is 0; 1.0 skips it, because it is shorter than a branch.
+// Numbers are big-endian.
 const (
 	headerSize = 1 + 3*8 + 1
 	branchSize = 8 + 4
@@ -155,6 +161,9 @@ func (s Stamp) encode() []byte {
 	b = append(append(b, byte(len(s.Primary))), s.Primary...)
 	for _, branch := range s.Past {
 		b = binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint64(b, branch.Run), branch.Serial)
+	}
+	if s.Partial != 0 {
+		b = binary.BigEndian.AppendUint64(b, uint64(s.Partial))
 	}
 	return b
 }
@@ -170,6 +179,9 @@ func decode(b []byte) (s Stamp) {
 	s.Primary = string(b[headerSize:end])
 	for b = b[end:]; len(b) >= branchSize; b = b[branchSize:] {
 		s.Past = append(s.Past, Branch{binary.BigEndian.Uint64(b), binary.BigEndian.Uint32(b[8:])})
+	}
+	if len(b) >= 8 {
+		s.Partial = zone.Digest(binary.BigEndian.Uint64(b))
 	}
 	return s
 }

@@ -88,7 +88,7 @@ func Start(ctx context.Context, work *sync.WaitGroup, o Owners) *Admin {
 	ad.Versions = &versions.Commands{
 		Settings: o.Settings, Dir: o.Dir, World: o.World, Publisher: o.Publisher, Store: o.Store, Files: o.Files,
 	}
-	ad.Drills = drill.Local(o.Loss, o.World, o.Settings.Guard, o.Publisher.Rankings(), o.Log, func() float64 {
+	ad.Drills = drill.Local(o.Loss, o.World, o.Settings.Guard, o.Publisher.Programs.Rankings(), o.Log, func() float64 {
 		perSecond, _ := ad.meter.Rate()
 		return perSecond
 	})

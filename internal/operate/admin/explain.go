@@ -32,7 +32,7 @@ func (ad *Admin) Report(q control.Question) (*explain.Report, error) {
 		return t.Confirmed, t.Error, ok
 	}
 	asked.Unavailable = ad.whyUnavailable
-	r, err := explain.Explain(ad.World.Load(), ad.Publisher.Rankings().Table, &asked, draw)
+	r, err := explain.Explain(ad.World.Load(), ad.Publisher.Programs.Rankings().Table, &asked, draw)
 	if err != nil {
 		return nil, err
 	}

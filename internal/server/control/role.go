@@ -15,6 +15,8 @@ const (
 	CodePrimaryCutOff   = "primary-unreachable" // only other servers hear it
 	CodePrimaryWaiting  = "primary-waiting"
 	CodeExported        = "versions-exported"
+	CodeMemberExported  = "member-exported"
+	CodePrimaryDamaged  = "primary-damaged"
 	CodeDrainsEnded     = "drains-ended"
 	CodeCheckoutDiffers = "checkout-differs"
 	CodeFileHeld        = "zone-file-held"
@@ -158,7 +160,7 @@ type HeldFile struct {
 	// Unlisted is true if the zone is not served, and Broken if the file has errors.
 	Unlisted bool `json:"unlisted"`
 	Broken   bool `json:"broken"`
-	// OnlyAdds is true if accepting the file would remove no record, because no earlier one matched.
+	// OnlyAdds is true if accepting the file may keep records that git has removed, because the merge baseline is missing.
 	OnlyAdds bool `json:"only-adds"`
 	// OnlyServed and OnlyInFile list the first records that differ, and the counts cover all of them.
 	OnlyServed    []string `json:"only-served"`

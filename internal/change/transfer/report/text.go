@@ -5,13 +5,36 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strconv"
 
 	"geodns/internal/dns/tsig"
 	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zone"
 )
 
 // VersionsName names the zone in which a server in fleet.servers lists the versions of its zones.
 const VersionsName = "\x09_versions\x06geodns\x07invalid\x00"
+
+// MaxTextName is the length of the longest name that has room for TextRecords below it.
+const MaxTextName = wire.MaxName - len("\x0500000")
+
+// baselineLabels begins the name of a zone's merge baseline, and is followed by its digest and the apex.
+const baselineLabels = "\x09_baseline\x10"
+
+// BaselineName names the zone in which a member offers a merge baseline.
+func BaselineName(apex []byte, digest zone.Digest) []byte {
+	return append([]byte(baselineLabels+digest.String()), apex...)
+}
+
+// CutBaselineName undoes BaselineName for a valid name.
+func CutBaselineName(name []byte) (apex []byte, digest zone.Digest, ok bool) {
+	rest, ok := bytes.CutPrefix(name, []byte(baselineLabels))
+	if !ok || len(name) > MaxTextName {
+		return nil, 0, false
+	}
+	n, err := strconv.ParseUint(string(rest[:16]), 16, 64)
+	return rest[16:], zone.Digest(n), err == nil
+}
 
 // TextRecords returns text in numbered TXT records below a name.
 func TextRecords(name, text []byte) (list []wire.RR) {

@@ -1,0 +1,58 @@
+package member
+
+import (
+	"bytes"
+	"compress/gzip"
+	"io"
+	"math"
+	"testing"
+
+	"geodns/internal/change/publish"
+	"geodns/internal/change/transfer/report"
+	"geodns/internal/dns/zone"
+)
+
+const exampleApex = "\x07example\x00"
+
+func exampleBaseline() *publish.Baseline {
+	apex := []byte(exampleApex)
+	return &publish.Baseline{Zone: report.Zone(apex, 7, report.TextRecords(apex, []byte("text"))), Rewound: math.MaxUint64}
+}
+
+func TestDecodeBaseline(t *testing.T) {
+	b := exampleBaseline()
+	data, digest := encodeBaseline(b), b.Zone.Digest()
+	for _, tt := range []struct {
+		name, apex string
+		data       []byte
+		digest     zone.Digest
+		ok         bool
+	}{
+		{"whole", exampleApex, data, digest, true},
+		{"empty", exampleApex, nil, digest, false},
+		{"truncated", exampleApex, data[:len(data)/2], digest, false},
+		{"another digest", exampleApex, data, digest + 1, false},
+		{"another zone", "\x00", data, digest, false},
+	} {
+		got, err := decodeBaseline(tt.data, []byte(tt.apex), tt.digest)
+		if (err == nil) != tt.ok || tt.ok && (got.Rewound != b.Rewound || !zone.Diff(got.Zone, b.Zone).Empty()) {
+			t.Errorf("%s: decodeBaseline = %+v, %v; want the baseline: %t", tt.name, got, err, tt.ok)
+		}
+	}
+}
+
+func FuzzDecodeBaseline(f *testing.F) {
+	b := exampleBaseline()
+	r, _ := gzip.NewReader(bytes.NewReader(encodeBaseline(b)))
+	text, _ := io.ReadAll(r)
+	f.Add(text)
+	f.Fuzz(func(t *testing.T, text []byte) {
+		var data bytes.Buffer
+		w, _ := gzip.NewWriterLevel(&data, gzip.NoCompression)
+		_, _ = w.Write(text)
+		_ = w.Close()
+		if got, err := decodeBaseline(data.Bytes(), []byte(exampleApex), b.Zone.Digest()); err == nil && !zone.Diff(got.Zone, b.Zone).Empty() {
+			t.Errorf("decodeBaseline(%q) accepts other records, want an error", text)
+		}
+	})
+}

@@ -1,0 +1,97 @@
+package publish
+
+import (
+	"errors"
+
+	"geodns/internal/dns/lineage"
+	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zone"
+)
+
+// Kind is what a change does to a local zone.
+type Kind uint8
+
+// Values of Kind. People and their programs make the first five.
+const (
+	KindUpdate       Kind = iota
+	KindRollback          // geodns zone rollback
+	KindFile              // a zone file
+	KindRestore           // geodns zone restore
+	KindExport            // geodns zone export --write, which changes the file and the baseline
+	KindState             // drains, failover decisions and the addresses of aliases
+	KindSignatures        // what signing adds
+	KindSerial            // only the serial and the stamp
+	KindFullTransfer      // a serial that makes secondaries transfer the whole zone
+)
+
+// authored reports whether a change comes from outside, as opposed to being generated here.
+func (k Kind) authored() bool { return k <= KindExport }
+
+// Reasons why a change is not admitted.
+var (
+	// ErrHeld means that the server's role does not allow a change at the moment.
+	ErrHeld = errors.New("this server is not accepting changes as the primary; see geodns status")
+	// ErrFileHeld means that the zone's file waits for the operator.
+	ErrFileHeld = errors.New("the zone's file is not loaded, because it differs from the former primary's")
+
+	errAhead = errors.New("a secondary has a newer serial")
+)
+
+// Standing is what the role of this server allows. It is zero without fleet.servers.
+type Standing struct {
+	lineage.Writer
+	// NoEdits refuses the changes that people make, and NoVersions every new version.
+	NoEdits, NoVersions bool
+	// Exact is true if the former primary handed over.
+	Exact bool
+}
+
+// situation is what can stand in the way of a change to one zone.
+type situation struct {
+	Standing
+	// diverged is set if a secondary may have the only copy of dynamic records.
+	diverged error
+	// ahead is by how much a secondary's serial exceeds the served one.
+	ahead uint32
+	// held is true if the zone's file waits for the operator.
+	held bool
+}
+
+// admit decides whether a change may go ahead. Generated versions must not overtake a secondary, because stale
+// data would replace another primary's changes. Signatures expire, so they may come as close as one serial.
+func admit(k Kind, s situation) error {
+	switch {
+	case s.NoVersions, s.NoEdits && k.authored():
+		return ErrHeld
+	case s.diverged != nil && (k == KindUpdate || k == KindRollback || k == KindFile):
+		return s.diverged
+	case s.held && (k == KindFile || k == KindExport):
+		return ErrFileHeld
+	case s.ahead > 0 && k == KindState, s.ahead == 1 && k == KindSignatures:
+		return errAhead
+	}
+	return nil
+}
+
+// Admit returns why a change must not be made, or nil. Edit asks by itself. c needs only its Apex, unless it
+// is a file. held is true if the zone's file waits for the operator.
+func (p *Publisher) Admit(k Kind, c Change, held bool) error {
+	s := p.situationOf(p.newDraft(c))
+	s.held = held
+	return admit(k, s)
+}
+
+func (p *Publisher) situationOf(d *draft) situation {
+	s := situation{Standing: d.rules.Standing}
+	if d.cur != nil {
+		s.ahead = p.ahead(d.cur)
+	}
+	// A file with a newer serial resolves a divergence, and the file that is served already changes nothing.
+	theirs, err := p.o.Secondaries.DivergenceError(d.Apex)
+	if err != nil && (d.Zone == nil || !wire.NewerSerial(d.Zone.Serial(), theirs) && p.Storage.last(d.Apex).source.File != d.File) {
+		s.diverged = err
+	}
+	return s
+}
+
+func (p *Publisher) ahead(z *zone.Zone) uint32 { return p.NewestSerial(z) - z.Serial() }

@@ -1,0 +1,157 @@
+package publish
+
+import (
+	"encoding/binary"
+	"slices"
+
+	"geodns/internal/dns/alias"
+	"geodns/internal/dns/dnssec"
+	"geodns/internal/dns/lineage"
+	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zone"
+	"geodns/internal/zonestore"
+)
+
+// Baseline is the part of a zone file that a dynamic zone has merged. The next file's differences from it are
+// edits, and the zone's differences from it are updates. The store calls it the seed.
+type Baseline struct {
+	Zone *zone.Zone
+	// Rewound is the hash of a file whose edits were rolled back, or 0. It is not merged until it changes.
+	Rewound uint64
+
+	guessed     bool // no file was at hand
+	transferred bool // it comes from another member, and says nothing of this checkout
+}
+
+// newBaseline returns a baseline with the records of file, except those that aliases and signing add.
+func newBaseline(file *zone.Zone) (*Baseline, error) {
+	file, err := alias.Bare(file)
+	if err == nil && dnssec.Managed(file) {
+		file, err = file.Apply(dnssec.Unsign(file))
+	}
+	return &Baseline{Zone: file}, err
+}
+
+// storedBaseline describes a stored Baseline. Formats before 1.7 have no digest.
+type storedBaseline struct {
+	stored, guessed, transferred bool
+	rewound                      uint64
+	digest                       zone.Digest
+}
+
+// baselineOf decodes what keepBaseline has stored.
+func baselineOf(c *zonestore.Content) (b storedBaseline) {
+	if c == nil {
+		return b
+	}
+	b.stored, b.transferred = true, c.Origin == zonestore.FromTransfer
+	b.rewound, b.digest = binary.BigEndian.Uint64(c.Source[:]), zone.Digest(binary.BigEndian.Uint64(c.Source[24:]))
+	b.guessed = c.Source[8] != 0 || b.digest == 0 && c.Serial == 0 // format 1.6 marked a guess by its serial
+	return b
+}
+
+// keepBaseline stores b, unless it is nil or stored already.
+func (st *Storage) keepBaseline(b *Baseline) error {
+	if b == nil || st.last(b.Zone.Apex()).baseline == (storedBaseline{true, b.guessed, b.transferred, b.Rewound, b.Zone.Digest()}) {
+		return nil
+	}
+	var h zonestore.Hash
+	binary.BigEndian.PutUint64(h[:], b.Rewound)
+	binary.BigEndian.PutUint64(h[24:], uint64(b.Zone.Digest()))
+	if b.guessed {
+		h[8] = 1
+	}
+	v := zonestore.Version{Serial: b.Zone.Serial(), Origin: zonestore.FromFile}
+	if b.transferred {
+		v.Origin = zonestore.FromTransfer
+	}
+	return st.o.Store.PutContent(b.Zone.Apex(), zonestore.Seed, v, h, zonestore.RecordsOf(b.Zone))
+}
+
+// StoreBaseline makes file the baseline of a dynamic zone, so that only its later edits are applied.
+func (st *Storage) StoreBaseline(file *zone.Zone) error {
+	b, err := newBaseline(file)
+	if err != nil {
+		return err
+	}
+	return st.keepBaseline(b)
+}
+
+// RecordsInFile returns the number of records in a dynamic zone's last file, if its baseline tells.
+func RecordsInFile(z *zonestore.ZoneInfo) (n int, ok bool) {
+	if b := baselineOf(z.Seed); !b.stored || b.rewound != 0 {
+		return 0, false
+	}
+	return z.Seed.Records, true
+}
+
+// baselineFor returns the records from which file is merged into cur.
+func (st *Storage) baselineFor(cur, file *zone.Zone) (baseline *zone.Zone, guessed bool, err error) {
+	k, stamp := st.last(cur.Apex()), lineage.Of(cur)
+	if k.baseline.stored {
+		baseline, _, err = st.o.Store.ContentZone(cur.Apex(), zonestore.Seed)
+		madeHere := !k.inherited() || stamp.Term == 0
+		if err != nil || madeHere && !k.baseline.guessed || baseline.Digest() == stamp.Baseline() {
+			return baseline, false, err
+		}
+	}
+	if stamp.File == file.Digest() {
+		return file, false, nil
+	}
+	return guessBaseline(cur, baseline, file), true, nil
+}
+
+// guessBaseline returns the records of z that one of the files has, with the apex's SOA and NS records. A merge
+// then keeps all others, which may come from updates. A file may be nil.
+func guessBaseline(z *zone.Zone, files ...*zone.Zone) *zone.Zone {
+	b := zone.NewBuilder()
+	_ = zonestore.RecordsOf(z)(func(rr *wire.RR) error {
+		inFile := slices.ContainsFunc(files, func(file *zone.Zone) bool { return file != nil && has(file, rr) })
+		if inFile || len(rr.Owner) == len(z.Apex()) && (rr.Type == wire.TypeSOA || rr.Type == wire.TypeNS) {
+			b.Add(rr)
+		}
+		return nil
+	})
+	guess, _ := b.Finish() // the records come from a valid zone
+	return guess
+}
+
+// rewind returns the baseline without the file edits that a rollback undoes, or nil if there are none. Otherwise
+// the restored records would look like dynamic updates, and no later edit could replace them.
+func (st *Storage) rewind(d *draft, undo *zone.Changeset) (*Baseline, error) {
+	if st.o.Store == nil {
+		return nil, nil
+	}
+	c := &zone.Changeset{Del: Authored(d.cur, undo.Del), Add: Authored(d.zone, undo.Add)}
+	origins, err := st.origins(d.Apex, slices.Concat(c.Del, c.Add))
+	if err != nil {
+		return nil, err
+	}
+	dynamic := func(rr wire.RR) bool { return origins[zone.RecordKey(&rr)] != zonestore.FromFile }
+	c.Del, c.Add = slices.DeleteFunc(c.Del, dynamic), slices.DeleteFunc(c.Add, dynamic)
+	if !sameSOA(d.cur, d.zone) {
+		c.Add = append(c.Add, d.zone.SOA())
+	}
+	if c.Empty() {
+		return nil, nil
+	}
+	b := &Baseline{}
+	if d.kept.baseline.stored {
+		b.Zone, _, err = st.o.Store.ContentZone(d.Apex, zonestore.Seed)
+	} else {
+		b, err = newBaseline(d.cur)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if b.Zone, err = b.Zone.Apply(remaining(b.Zone, c)); err != nil {
+		return nil, err
+	}
+	b.Rewound = d.source.File
+	return b, nil
+}
+
+// Rewound reports whether a zone's file still contains edits that were rolled back.
+func (st *Storage) Rewound(apex []byte) bool {
+	return st.o.Store != nil && st.last(apex).baseline.rewound != 0
+}

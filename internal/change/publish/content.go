@@ -1,0 +1,117 @@
+package publish
+
+import (
+	"slices"
+
+	"geodns/internal/dns/alias"
+	"geodns/internal/dns/dnssec"
+	"geodns/internal/dns/lineage"
+	"geodns/internal/dns/zone"
+	"geodns/internal/dns/zonemd"
+)
+
+// begin creates a draft for each change, combining the zone file with any updates or rollbacks.
+// contents maps each apex to the resulting zone, for compiling steering across zones. The caller
+// must hold the zones' locks.
+func (p *Publisher) begin(changes []Change) (drafts []*draft, contents map[string]*zone.Zone) {
+	drafts = make([]*draft, len(changes))
+	contents = make(map[string]*zone.Zone, len(changes))
+	for i := range changes {
+		d := p.newDraft(changes[i])
+		d.edited = d.Zone != nil
+		drafts[i] = d
+		if d.Zone != nil {
+			d.err = p.readContent(d)
+			contents[string(d.Apex)] = d.zone
+		}
+	}
+	for _, d := range drafts { // aliases read the other zones
+		if d.Zone == nil || d.err != nil {
+			continue
+		}
+		if d.err = p.expandFile(d, contents); d.err == nil {
+			d.rebased, d.err = p.Signer.plan(d)
+		}
+		contents[string(d.Apex)] = d.zone
+	}
+	return drafts, contents
+}
+
+// choice is where the records of a file's version come from.
+type choice uint8
+
+const (
+	useFile     choice = iota
+	keepCurrent        // a rollback or earlier updates stay until the file changes
+	mergeBoth
+)
+
+// choose decides between a file and the current version.
+func (d *draft) choose() choice {
+	if d.cur == nil || !d.kept.source.Modified {
+		return useFile
+	}
+	stamp := lineage.Of(d.cur)
+	loadedHere, loadedElsewhere := d.File != 0 && d.kept.source.File == d.File, d.kept.inherited() && stamp.File == d.Zone.Digest()
+	unchanged := !d.Reapply && (loadedHere || loadedElsewhere)
+	switch rolledBack := unchanged && d.kept.baseline.rewound == d.File; {
+	case d.rules.Updates && (d.kept.baseline.stored || stamp.Term != 0) && !rolledBack:
+		return mergeBoth
+	case unchanged && !d.fileIsCurrent():
+		return keepCurrent
+	}
+	return useFile
+}
+
+// readContent reads what is stored, and sets d.zone and d.baseline as choose decides.
+func (p *Publisher) readContent(d *draft) (err error) {
+	d.kept, _ = p.Storage.storedState(d.Apex)
+	if d.cur == nil && d.kept.source.Modified {
+		d.cur = p.Storage.loadNewest(d.Apex)
+	}
+	d.zone, d.program = d.Zone, d.Steering
+	var baseline *zone.Zone
+	switch d.choose() {
+	case useFile:
+		if d.rules.Updates && d.rules.Member {
+			baseline = d.Zone // the other members need it before the first update
+		}
+	case keepCurrent:
+		d.source.Modified, d.zone = true, d.cur
+		if d.rules.Updates && !d.kept.baseline.stored {
+			baseline = d.Zone
+		}
+		if d.kept.source.Sealed && !d.rules.Sealed {
+			d.zone, err = d.cur.Apply(&zone.Changeset{Del: digests(d.cur)})
+		}
+	case mergeBoth:
+		d.source.Modified = true
+		if baseline, d.guessed, err = p.Storage.baselineFor(d.cur, d.Zone); err == nil {
+			d.zone, baseline, d.conflicts, err = merge(baseline, d.cur, d.Zone)
+		}
+	}
+	if err == nil && baseline != nil {
+		d.baseline, err = newBaseline(baseline)
+	}
+	return err
+}
+
+// fileIsCurrent reports whether the file has the same records as d.cur, as it does after an export.
+func (d *draft) fileIsCurrent() bool {
+	file, _, err := WithSerial(d.Zone, d.cur.Serial())
+	return err == nil && onlyGenerated(d.cur, dnssec.Diff(d.cur, file), d.kept.source.Sealed)
+}
+
+// onlyGenerated reports whether a change affects only _state records, the addresses of aliases, signatures made here
+// and, if sealed is true, ZONEMD records.
+func onlyGenerated(z *zone.Zone, c *zone.Changeset, sealed bool) bool {
+	for _, rr := range slices.Concat(c.Del, c.Add) {
+		if alias.Generated(z, rr.Owner, rr.Type) {
+			continue
+		}
+		if !IsStateName(z, rr.Owner) && !(sealed && rr.Type == zonemd.Type) && !dnssec.Generated(z, rr.Owner, rr.Type) {
+			return false
+		}
+	}
+	return true
+}

@@ -1,0 +1,90 @@
+package publish
+
+import (
+	"slices"
+	"time"
+
+	"geodns/internal/dns/zone"
+	"geodns/internal/steer"
+	"geodns/internal/zonestore"
+)
+
+// Install serves a version that did not come from a file. changes holds the differences from the
+// served version, or nil for a whole zone. Steering problems are passed to report, and the zone
+// falls back to its previous steering, if any.
+func (p *Publisher) Install(z *zone.Zone, changes []*zone.Changeset, origin zonestore.Origin, by string, report func([]steer.Problem)) {
+	p.install(z, changes, zonestore.Version{Origin: origin, By: by}, 0, report)
+}
+
+// install is Install for a version that may be based on the file with that hash.
+func (p *Publisher) install(z *zone.Zone, changes []*zone.Changeset, v zonestore.Version, file uint64, report func([]steer.Problem)) {
+	v.Serial, v.At = z.Serial(), time.Now()
+	defer p.locks.lock(z.Apex())()
+	d := p.newDraft(Change{Apex: z.Apex()})
+	d.zone, d.fresh, d.version, d.mode, d.baseline = z, true, v, storeBestEffort, p.Storage.takeOffer(z)
+	// Mark the version as modified, so that a restart alone does not replace it with the file's contents.
+	d.source = Source{File: file, Modified: true}
+	for _, c := range changes {
+		v.Serial = serialIn(c.Add)
+		d.steps = append(d.steps, &zonestore.Change{From: serialIn(c.Del), Version: v, Del: c.Del, Add: c.Add})
+		if d.cur != nil && d.cur.Serial() == d.steps[0].From {
+			d.addChanged(c)
+		}
+	}
+	if v.Origin != zonestore.FromTransfer {
+		if err := p.expandInstalled(d); err != nil {
+			p.o.Failed(d.Apex, AliasesOutdated, err)
+		}
+		rebased, err := p.Signer.plan(d)
+		if err != nil {
+			p.o.Failed(d.Apex, Refused, err)
+			return
+		}
+		d.unsealed, d.source.Signed = d.sign.on(), d.sign.on()
+		if rebased {
+			d.steps, d.changed = nil, nil
+		}
+	}
+	p.serveLeniently(d, report)
+}
+
+// Restore serves the stored version z unchanged, unless a newer version is waiting to be stored.
+// It keeps any version that has arrived since z was read. Steering problems are passed to report.
+func (p *Publisher) Restore(z *zone.Zone, report func([]steer.Problem)) {
+	defer p.locks.lock(z.Apex())()
+	if p.Serving(z.Apex()) != nil {
+		return
+	}
+	if failedWrite := p.Storage.behind.failedWrite(z.Apex()); failedWrite != nil {
+		z = failedWrite.zone
+	}
+	p.serveLeniently(&draft{Change: Change{Apex: z.Apex()}, zone: z, mode: alreadyStored}, report)
+}
+
+// serveLeniently serves a version even if its steering has errors.
+func (p *Publisher) serveLeniently(d *draft, report func([]steer.Problem)) {
+	if problems := p.Programs.compileLenient(d); len(problems) > 0 && report != nil {
+		report(problems)
+	}
+	_ = p.finish(d) // the version is served even if it can't be stored
+}
+
+// Vacate makes zones return SERVFAIL although they may have a version, as when that has expired.
+func (p *Publisher) Vacate(apexes ...[]byte) {
+	defer p.locks.lock(apexes...)()
+	p.vacate(apexes)
+}
+
+// Reserve makes zones return SERVFAIL until they have a version. It keeps any version that has arrived meanwhile.
+func (p *Publisher) Reserve(apexes ...[]byte) {
+	defer p.locks.lock(apexes...)()
+	p.vacate(slices.DeleteFunc(slices.Clone(apexes), func(apex []byte) bool { return p.Serving(apex) != nil }))
+}
+
+func (p *Publisher) vacate(apexes [][]byte) {
+	list := make([]*draft, len(apexes))
+	for i, apex := range apexes {
+		list[i] = &draft{Change: Change{Apex: apex, Vacant: true}}
+	}
+	_ = p.finish(list...) // there is nothing to store
+}

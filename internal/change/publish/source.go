@@ -1,0 +1,94 @@
+package publish
+
+import (
+	"encoding/binary"
+
+	"geodns/internal/dns/dnssec"
+	"geodns/internal/zonestore"
+)
+
+// Source identifies the inputs of a version. The zero value means that they are unknown.
+type Source struct {
+	// File is a hash of the zone file and its includes.
+	File uint64
+	// Commands is a hash of the _state records.
+	Commands uint64
+	// Sealed is true if the version has a generated digest.
+	Sealed bool
+	// Modified is true if the version has changes that are not in the file, such as dynamic updates
+	// or a rollback.
+	Modified bool
+	// Signed is true if this server signed the version. Records is then the number of records in the
+	// file, or 0 if unknown.
+	Signed  bool
+	Records uint32
+	// Stamped is true if the version was made in fleet.servers, so the file alone does not reproduce it.
+	Stamped bool
+}
+
+// sourceOf returns the inputs of a draft. file is the hash of the zone file.
+func (d *draft) sourceOf(file uint64, apart bool) Source {
+	s := Source{File: file, Commands: d.program.CommandsHash(), Sealed: d.seals(d.zone), Modified: apart, Signed: d.sign.on()}
+	s.Stamped = d.rules.Term != 0 && !dnssec.Presigned(d.zone)
+	switch {
+	case !s.Signed:
+	case d.Zone != nil:
+		s.Records = uint32(d.Zone.Records())
+	case d.cur.Signed():
+		s.Records = d.kept.source.Records
+	default:
+		s.Records = uint32(d.cur.Records())
+	}
+	return s
+}
+
+// On-disk encodings of Source.Modified. Earlier releases wrote no marker, and stored a zone's
+// contents only if it was modified.
+const (
+	markerFileOnly = 1
+	markerModified = 2
+)
+
+// hash encodes s for the store. SourceOf decodes it.
+func (s Source) hash() (h zonestore.Hash) {
+	binary.BigEndian.PutUint64(h[:], s.File)
+	binary.BigEndian.PutUint64(h[8:], s.Commands)
+	if s.Sealed {
+		h[16] = 1
+	}
+	if s.Signed {
+		// Releases that can't sign must not take the version for the file's, or they would serve other
+		// records under its serial.
+		binary.BigEndian.PutUint64(h[8:], ^s.Commands)
+		h[18] = 1
+		binary.BigEndian.PutUint32(h[19:], s.Records)
+	}
+	if s.Stamped {
+		h[23] = 1
+	}
+	h[17] = markerFileOnly
+	if s.Modified {
+		h[17] = markerModified
+	}
+	return h
+}
+
+// SourceOf returns the inputs of a zone's newest stored version.
+func SourceOf(z *zonestore.ZoneInfo) Source {
+	h := &z.Source
+	s := Source{
+		File: binary.BigEndian.Uint64(h[:]), Commands: binary.BigEndian.Uint64(h[8:]), Sealed: h[16] != 0, Stamped: h[23] != 0,
+		Modified: h[17] == markerModified || h[17] == 0 && z.Current != nil,
+	}
+	if s.Signed = h[18] != 0; s.Signed {
+		s.Commands, s.Records = ^s.Commands, binary.BigEndian.Uint32(h[19:])
+	}
+	return s
+}
+
+// WasTransferred reports whether a zone's newest version came from a transfer and has not been
+// replaced by a file. The origin alone is not enough, because loading a file with identical records
+// creates no version.
+func WasTransferred(z *zonestore.ZoneInfo) bool {
+	return z.Newest.Origin == zonestore.FromTransfer && SourceOf(z).File == 0
+}
