@@ -145,7 +145,8 @@ func TestPullRepeatsAReload(t *testing.T) {
 	term := newPullTerminal(t)
 	term.serve()
 	term.accepts(`push 'echo "shrink-limit: 40%" >> geodns.yaml'`)
-	term.expect("grep config-changed ~/log | grep -o shrink-limit", "shrink-limit")
+	// The log may lag, and only a query is retried.
+	term.expect("geodns status --config $config > /dev/null; grep config-changed ~/log | grep -o shrink-limit", "shrink-limit")
 	const restart = "restart required for: workers"
 	term.refuses(`push 'echo "workers: 3" >> geodns.yaml'; pull`, restart)
 	term.refuses("pull", restart)
