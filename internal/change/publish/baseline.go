@@ -32,6 +32,9 @@ func newBaseline(file *zone.Zone) (*Baseline, error) {
 	return &Baseline{Zone: file}, err
 }
 
+// needsBaseline reports whether a version differs from its file, or may come to on another member.
+func (d *draft) needsBaseline() bool { return d.source.Modified || d.rules.Member && d.rules.Updates }
+
 // storedBaseline describes a stored Baseline. Formats before 1.7 have no digest.
 type storedBaseline struct {
 	stored, guessed, transferred bool

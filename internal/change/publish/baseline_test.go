@@ -32,16 +32,7 @@ func TestMergeAfterPromotion(t *testing.T) {
 		{name: "for another version", before: edited, after: edited, file: edited, want: guessed, kept: 2},
 		{name: "none", want: guessed, kept: 2},
 	} {
-		store, err := zonestore.Open(filepath.Join(t.TempDir(), "db"), slog.New(slog.DiscardHandler))
-		if err != nil {
-			t.Fatal(err)
-		}
-		parse := func(text string) *zone.Zone { return zoneOf(t, "example.", text) }
-		settings := ZoneSettings{Member: true, Updates: true}
-		settings.Writer = lineage.Writer{Role: lineage.Role{Term: 1, Primary: "ns1"}, Run: 1}
-		p := New(conditions.New(world.NewCurrent(), conditions.Options{}), Options{
-			Store: store, Rules: rules(func([]byte) ZoneSettings { return settings }),
-		})
+		p, parse := newMember(t), func(text string) *zone.Zone { return zoneOf(t, "example.", text) }
 		z, err := p.withFile(parse("app A 192.0.2.1\ndynamic A 192.0.2.7\nttl 60 A 192.0.2.5\n"), parse(theirs))
 		err = cmp.Or(err, p.Storage.OfferBaseline(&Baseline{Zone: parse(tt.before)}))
 		p.Install(z, nil, zonestore.FromTransfer, "AXFR", nil)
@@ -55,9 +46,41 @@ func TestMergeAfterPromotion(t *testing.T) {
 		if c := Difference(p.Serving(z.Apex()), parse(tt.want)); !c.Empty() {
 			t.Errorf("baseline %s: the merge has %q, want %q instead", tt.name, zonefile.Lines(c.Del, 9), zonefile.Lines(c.Add, 9))
 		}
-		p.Storage.Close()
-		if err := cmp.Or(err, store.Close()); err != nil {
+		if err != nil {
 			t.Errorf("baseline %s: %v", tt.name, err)
+		}
+	}
+}
+
+// newMember returns the Publisher of a primary in fleet.servers, whose zones take updates.
+func newMember(t *testing.T) *Publisher {
+	store, err := zonestore.Open(filepath.Join(t.TempDir(), "db"), slog.New(slog.DiscardHandler))
+	if err != nil {
+		t.Fatal(err)
+	}
+	settings := ZoneSettings{Member: true, Updates: true}
+	settings.Writer = lineage.Writer{Role: lineage.Role{Term: 1, Primary: "ns1"}, Run: 1}
+	p := New(conditions.New(world.NewCurrent(), conditions.Options{}), Options{
+		Store: store, Rules: rules(func([]byte) ZoneSettings { return settings }),
+	})
+	t.Cleanup(func() {
+		p.Storage.Close()
+		_ = store.Close()
+	})
+	return p
+}
+
+// The primary offers the baseline that its stamp names, also before the first update.
+func TestPrimaryKeepsItsBaseline(t *testing.T) {
+	p, file := newMember(t), zoneOf(t, "example.", "app A 192.0.2.1\n")
+	p.Publish([]Change{{Apex: file.Apex(), Zone: file, File: 1}})
+	for _, k := range []Kind{KindSerial, KindFullTransfer, KindUpdate} {
+		err := p.Edit(file.Apex(), k, func(cur *zone.Zone) []Version {
+			next, changes, _ := Advance(cur, &zone.Changeset{})
+			return []Version{{Zone: next, Changes: changes}}
+		})
+		if got := p.Storage.Baseline(file.Apex(), lineage.Of(p.Serving(file.Apex())).Baseline()); err != nil || got == nil {
+			t.Errorf("after a change of kind %d: Baseline = %v, %v; want the file", k, got, err)
 		}
 	}
 }

@@ -73,8 +73,8 @@ func (p *Publisher) readContent(d *draft) (err error) {
 	var baseline *zone.Zone
 	switch d.choose() {
 	case useFile:
-		if d.rules.Updates && d.rules.Member {
-			baseline = d.Zone // the other members need it before the first update
+		if d.needsBaseline() {
+			baseline = d.Zone
 		}
 	case keepCurrent:
 		d.source.Modified, d.zone = true, d.cur

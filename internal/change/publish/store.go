@@ -122,14 +122,14 @@ func (d *draft) after(failedWrite *draft) *draft {
 		}
 		n.steps = nil // these changes are relative to a version that was never stored
 	}
-	if d.source.Modified && n.baseline == nil {
+	if d.needsBaseline() && n.baseline == nil {
 		n.baseline = failedWrite.baseline
 	}
 	return &n
 }
 
 // write stores a version and its changes, so that the zone survives a broken or deleted file. If
-// the version differs from the file, the file's records are stored too.
+// the version needs a baseline, that is stored too, and otherwise deleted.
 func (st *Storage) write(d *draft) (err error) {
 	kept := st.last(d.Apex)
 	if d.fresh {
@@ -140,12 +140,12 @@ func (st *Storage) write(d *draft) (err error) {
 		return err
 	case d.fresh && d.cur == nil && len(d.steps) == 0 && d.baseline == nil && !kept.baseline.stored:
 		return nil // a first version is stored whole
-	case d.baseline != nil, d.source.Modified && kept.baseline.stored:
+	case d.baseline != nil, d.needsBaseline() && kept.baseline.stored:
 		err = st.keepBaseline(d.baseline)
 		if err == nil && !d.fresh && kept.source != d.source {
 			err = st.o.Store.SetSource(d.Apex, d.version.Serial, d.source.hash())
 		}
-	case !d.source.Modified && kept.baseline.stored, !d.fresh && kept.source != d.source:
+	case kept.baseline.stored, !d.fresh && kept.source != d.source:
 		err = st.o.Store.Begin(d.Apex, d.version, d.source.hash())
 	}
 	// Earlier releases did not store the contents of zones that came from files.
