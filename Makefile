@@ -17,7 +17,7 @@ GO      ?= go
 LDFLAGS := -s -w -X main.version=$(VERSION) -X main.commit=$(COMMIT)
 
 .DEFAULT_GOAL := build
-.PHONY: build install laptops run package test test-packages bench-restart bench-peers lint bench fuzz conformance timings chaos pgo world land pictures clean help
+.PHONY: build install laptops run package test test-race test-packages bench-restart bench-peers lint bench fuzz conformance timings chaos pgo world land pictures clean help
 
 build: ## build bin/geodns (the default target)
 	CGO_ENABLED=0 $(GO) build -trimpath -buildvcs=false -ldflags '$(LDFLAGS)' -o '$(BIN)' ./cmd/geodns
@@ -40,7 +40,7 @@ package: ## build a deb and an rpm in dist/; GOARCH=arm64 for another architectu
 # Tests, linters and the servers that tests build share one set of compiled packages. Each other
 # combination of flags compiles all dependencies again. make conformance tests with the profile.
 test test-packages lint chaos: export CGO_ENABLED = 0
-test test-packages lint chaos: export GOFLAGS += -trimpath -pgo=off
+test test-race test-packages lint chaos: export GOFLAGS += -trimpath -pgo=off
 
 # Random tests use a fixed seed, so that a failure points to the change under test.
 # make conformance uses a new seed. Many tests mostly wait, so one more package runs than there
@@ -48,6 +48,14 @@ test test-packages lint chaos: export GOFLAGS += -trimpath -pgo=off
 test: ## install what the tests need (scripts/deps), and run them
 	scripts/deps
 	RAPID_SEED=$(SEED) GEODNS_TEST_SEED=$(SEED) $(GO) test -vet=off -p $$(($$(nproc) + 1)) -timeout 20m ./...
+
+# The packages that start goroutines. The race detector needs cgo, and so a C compiler.
+RACE ?= $(sort $(dir $(shell grep -rlE --include='*.go' --exclude='*_test.go' '^\s*go |\.Go\b|\.AfterFunc\b' ./cmd ./internal)))
+test-race: export CGO_ENABLED = 1
+test-race: ## the race detector on the packages with goroutines (or RACE=./PACKAGE), and on three servers that lose their primary
+	scripts/deps
+	RAPID_SEED=$(SEED) GEODNS_TEST_SEED=$(SEED) $(GO) test -race -vet=off -timeout 60m $(RACE)
+	GEODNS_TEST_BINARY= GEODNS_TEST_BUILDFLAGS=-race $(GO) test -race -vet=off -count=1 -timeout 30m -run TestSwitchoverAndLoss ./tests/promotion
 
 test-packages: ## as root: test the packages and the container under a booted systemd
 	scripts/deps tests/packages/needs

@@ -65,6 +65,7 @@ type cluster struct {
 type server struct {
 	c               *cluster
 	name, addr, dir string
+	binary          string // if it is not the one under test
 	site            *harness.Site
 	group           int // the process group, which outlasts upgrades
 	control         *control.Client
@@ -260,7 +261,10 @@ func (s *server) setLink(up bool) {
 	}
 }
 
+func (s *server) program() string { return cmp.Or(s.binary, target.Binary) }
+
 func (s *server) launch(words ...string) {
+	s.checkLog()
 	log, err := os.Create(s.path("log"))
 	s.c.must(err)
 	defer log.Close()
@@ -274,7 +278,7 @@ func (s *server) launch(words ...string) {
 // launchServer starts geodns, which finds its entry by its address.
 func (s *server) launchServer() {
 	s.c.Helper()
-	binary, err := filepath.Abs(target.Binary)
+	binary, err := filepath.Abs(s.program())
 	s.c.must(cmp.Or(err, os.MkdirAll(s.path("state"), 0o700)))
 	s.launch(append(s.site.Enter(), binary, "serve", "--config", s.path("geodns.yaml"))...)
 }
@@ -296,9 +300,18 @@ func (s *server) kill() {
 
 var panicked = regexp.MustCompile(`\bpanic|fatal error:|DATA RACE`)
 
+// checkLog fails the test if the server's last run had a panic or a data race.
+func (s *server) checkLog() {
+	log := s.log()
+	if at := panicked.FindStringIndex(log); at != nil {
+		s.c.Errorf("%s failed:\n%.8000s", s.name, log[at[0]:])
+	}
+}
+
 func (s *server) remove() {
 	s.kill()
-	if log := s.log(); s.c.Failed() || panicked.MatchString(log) {
+	s.checkLog()
+	if log := s.log(); s.c.Failed() {
 		s.c.Errorf("log of %s:\n%s", s.name, log[max(0, len(log)-4000):])
 	}
 	_ = os.RemoveAll(s.dir)
@@ -311,7 +324,7 @@ func (s *server) log() string {
 
 // run runs a command against the server. An error includes its output.
 func (s *server) run(args ...string) (string, error) {
-	out, err := exec.Command(target.Binary, append(args, "--socket", s.path("socket"))...).CombinedOutput()
+	out, err := exec.Command(s.program(), append(args, "--socket", s.path("socket"))...).CombinedOutput()
 	if err != nil {
 		err = fmt.Errorf("geodns %s on %s: %w: %s", args[0], s.name, err, out)
 	}
