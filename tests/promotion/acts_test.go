@@ -1,0 +1,372 @@
+package promotion
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"os"
+	"slices"
+	"strings"
+	"syscall"
+
+	"github.com/miekg/dns"
+
+	"geodns/internal/server/control"
+	"geodns/tests/harness"
+)
+
+// acts lists what can happen in a history. Each act begins and ends with all servers running and connected.
+var acts = map[string]func(*history, *server){
+	"commit":         func(h *history, _ *server) { h.push(h.head().edited(h.random), nil) },
+	"missed-commit":  func(h *history, s *server) { h.push(h.head().edited(h.random), s) },
+	"revert":         func(h *history, s *server) { h.push(h.commits[max(0, len(h.commits)-2)], s) },
+	"clear":          (*history).deleteHosts,
+	"pull":           (*history).pull,
+	"update":         (*history).update,
+	"backup":         (*history).backUp,
+	"restart":        func(h *history, s *server) { s.kill(); h.boot(s) },
+	"restart-all":    (*history).restartAll,
+	"upgrade":        (*history).upgrade,
+	"wipe":           (*history).wipe,
+	"damage":         (*history).damage,
+	"restore":        (*history).restore,
+	"restore-alone":  (*history).restoreAlone,
+	"fork-by-commit": (*history).forkByCommit,
+	"fork-by-update": (*history).forkByUpdate,
+	"switchover":     (*history).promote,
+	"stale":          (*history).promoteStale,
+	"newer":          (*history).promoteNewer,
+	"takeover":       (*history).takeOver,
+	"late-takeover":  (*history).takeOverLate,
+	"partition":      (*history).partition,
+}
+
+var (
+	everyday    = strings.Fields("commit missed-commit missed-commit revert pull update update update backup")
+	mainFaults  = strings.Fields("damage@0 restore@0 fork-by-commit@0 stale@member newer@member partition@member")
+	otherFaults = strings.Fields(`restart@0 restart-all@0 wipe@0 restore-alone@0 fork-by-update@0
+		restart@member wipe@member damage@member restore@member switchover@member takeover@member late-takeover@member`)
+)
+
+func (h *history) head() commit { return h.commits[len(h.commits)-1] }
+
+func (h *history) record(next commit) {
+	for _, zone := range allZones {
+		if was, is := h.head()[zone].records(), next[zone].records(); !slices.Equal(was, is) {
+			h.Logf("  commit %d of %s: deletes %q, adds %q", len(h.commits), zone, without(was, is), without(is, was))
+		}
+	}
+	h.commits = append(h.commits, next)
+}
+
+// push adds a commit, which the connected servers pull, except for missing.
+func (h *history) push(next commit, missing *server) {
+	h.record(next)
+	for _, s := range h.connected() {
+		if s != missing {
+			h.pull(s)
+		}
+	}
+}
+
+func (h *history) deleteHosts(*server) {
+	next := commit{}
+	for _, zone := range allZones {
+		next[zone] = zoneContent{}
+	}
+	h.push(next, nil)
+}
+
+func (h *history) fetch(s *server) {
+	h.head().checkOut(s)
+	h.checkouts[s] = len(h.commits) - 1
+}
+
+func (h *history) pull(s *server) {
+	h.fetch(s)
+	h.load()
+}
+
+func (h *history) update(s *server) {
+	for _, zone := range dynamicZones {
+		h.apply(h.randomUpdate(h.random, zone), s, h.lone)
+	}
+}
+
+// work makes changes while a server is away.
+func (h *history) work() {
+	h.update(h.primary)
+	if h.random.IntN(2) == 0 {
+		h.push(h.head().edited(h.random), nil)
+	}
+	h.compare()
+}
+
+// upgrade restarts each server of another release with the binary under test.
+func (h *history) upgrade(*server) {
+	for _, s := range h.servers {
+		if s.program() != target.Binary {
+			s.kill()
+			s.binary = target.Binary
+			s.start()
+			h.compare()
+		}
+	}
+}
+
+// boot starts a server, which may get a new commit first.
+func (h *history) boot(s *server) {
+	if h.sometimes(s.name + " pulls a new commit before it starts") {
+		h.record(h.head().edited(h.random))
+		h.fetch(s)
+	}
+	s.start()
+}
+
+func (h *history) restartAll(*server) {
+	for _, s := range h.servers {
+		s.kill()
+	}
+	for _, i := range h.random.Perm(len(h.servers)) {
+		h.boot(h.servers[i])
+	}
+}
+
+// backUp takes a snapshot of a running server's disk.
+func (h *history) backUp(s *server) {
+	h.must(cmp.Or(os.RemoveAll(s.path("backup")), syscall.Kill(-s.group, syscall.SIGSTOP)))
+	harness.MustRun(h.T, "cp", "-a", s.path("state"), s.path("backup"))
+	h.must(syscall.Kill(-s.group, syscall.SIGCONT))
+	h.backedUp[s] = h.checkouts[s]
+}
+
+func (h *history) wipe(s *server) {
+	s.kill()
+	h.must(os.RemoveAll(s.path("state")))
+	h.boot(s)
+}
+
+func (h *history) restore(s *server) {
+	s.kill()
+	h.must(os.RemoveAll(s.path("state")))
+	harness.MustRun(h.T, "cp", "-a", s.path("backup"), s.path("state"))
+	if h.sometimes("the checkout is restored too") {
+		h.checkouts[s] = h.backedUp[s]
+		h.commits[h.checkouts[s]].checkOut(s)
+	}
+	s.start()
+}
+
+// damage corrupts the last update in a store, or the records of the files, or the whole store.
+func (h *history) damage(s *server) {
+	const store = "state/geodns.db"
+	label := []string{h.mark(h.primary, h.lone), "constant", ""}[h.random.IntN(3)]
+	h.Logf("  damaging %s", cmp.Or(label, "everything"))
+	h.compare()
+	h.await("the store has "+label, func(s *server) error {
+		data, err := os.ReadFile(s.path(store))
+		return cmp.Or(err, unless(bytes.Contains(data, []byte(label)), "not found"))
+	}, s)
+	s.kill()
+	data, err := os.ReadFile(s.path(store))
+	h.must(err)
+	if label == "" {
+		clear(data)
+	} else {
+		data = bytes.ReplaceAll(data, []byte(label), []byte("x"+label[1:]))
+	}
+	s.write(store, string(data))
+	h.boot(s)
+}
+
+// isolate cuts a server off while do runs.
+func (h *history) isolate(s *server, do func()) {
+	s.setLink(false)
+	h.cutOff = s
+	do()
+	h.cutOff = nil
+	s.setLink(true)
+}
+
+// restoreAlone starts a restored server three times before it meets the others.
+func (h *history) restoreAlone(s *server) {
+	h.isolate(s, func() {
+		h.restore(s)
+		for range 2 {
+			s.kill()
+			s.start()
+		}
+	})
+}
+
+// fork restores the primary from a backup of its own term, and forces it to write while it is cut off.
+func (h *history) fork(afterBackup, afterRestore func()) {
+	s := h.primary
+	h.push(h.head().edited(h.random), nil)
+	h.mark(s, h.lone) // an acknowledged update is on disk
+	h.compare()
+	h.awaitProblem(s, control.CodeFileHeld, false)
+	h.backUp(s)
+	afterBackup()
+	h.isolate(s, func() {
+		h.restore(s)
+		s.must("promote", "--force")
+		afterRestore()
+	})
+}
+
+// commitAlone makes a cut-off primary load a commit, which does not count yet.
+func (h *history) commitAlone() {
+	h.record(h.head().edited(h.random))
+	h.fetch(h.primary)
+	h.primary.reload()
+}
+
+// forkByCommit gives the members updates, and the primary only commits, so nothing may be lost.
+func (h *history) forkByCommit(*server) {
+	var label string
+	h.fork(func() {
+		label = h.mark(h.primary, h.lone)
+		h.work()
+	}, func() {
+		for range 1 + h.random.IntN(4) {
+			h.commitAlone()
+		}
+	})
+	for _, zone := range dynamicZones {
+		h.awaitAnswer(label+"."+zone, added)
+	}
+}
+
+// branch is the dynamic zones of a primary after updates that the lone server has not seen.
+type branch struct {
+	labels  []string
+	records map[string][]dns.RR
+}
+
+func (h *history) newBranch() branch {
+	b := branch{records: map[string][]dns.RR{}}
+	for range 1 + h.random.IntN(3) {
+		b.labels = append(b.labels, h.mark(h.primary))
+	}
+	for _, zone := range dynamicZones {
+		records, err := h.primary.transfer(zone)
+		h.must(err)
+		b.records[zone] = records
+	}
+	return b
+}
+
+// forkByUpdate gives both sides updates. Either may win, and the status must name the other's.
+func (h *history) forkByUpdate(*server) {
+	var kept, lost branch
+	h.fork(func() {
+		kept = h.newBranch()
+		for zone, records := range kept.records {
+			h.await("all have the updates", func(*server) error { return h.agree(zone, records) }, h.primary)
+		}
+	}, func() { lost = h.newBranch() })
+	for _, zone := range dynamicZones {
+		h.await("all serve one branch of "+zone, func(*server) error {
+			first := h.agree(zone, kept.records[zone])
+			if first == nil {
+				return nil
+			}
+			kept, lost = lost, kept
+			second := h.agree(zone, kept.records[zone])
+			return unless(second == nil, errors.Join(first, second))
+		}, h.primary)
+		for _, label := range kept.labels {
+			h.apply(h.addition(label, zone), h.lone)
+		}
+		h.awaitNamed(h.primary, zone, lost.labels[0]+"."+zone, lost.records[zone])
+	}
+	h.deleteExports()
+}
+
+// deleteExports ends the warnings, as the runbook says.
+func (h *history) deleteExports() {
+	h.compare()
+	for _, s := range h.servers {
+		h.must(os.RemoveAll(s.path("state/exported")))
+	}
+	h.awaitProblem(h.primary, "member-exported", false)
+}
+
+// promote repeats the command, because it is refused while another server still hears a lost primary.
+func (h *history) promote(s *server) {
+	h.await("it is promoted", func(s *server) error { _, err := s.run("promote"); return err }, s)
+	h.primary = s
+	h.awaitRoles()
+	h.load()
+}
+
+// promoteStale promotes a server that has missed a pull.
+func (h *history) promoteStale(s *server) {
+	h.push(h.head().edited(h.random), s)
+	h.update(h.primary)
+	h.promote(s)
+}
+
+// promoteNewer promotes a server that has missed one pull, and then got a commit that the primary has missed.
+func (h *history) promoteNewer(s *server) {
+	h.push(h.head().edited(h.random), s)
+	h.update(h.primary)
+	h.push(h.head().edited(h.random), h.primary)
+	h.promote(s)
+}
+
+// replace promotes s in place of a lost primary. The operator may forget to pull first.
+func (h *history) replace(s *server) {
+	if h.sometimes(s.name + " pulls") {
+		h.fetch(s)
+	}
+	h.promote(s)
+	h.work()
+}
+
+func (h *history) takeOver(s *server) {
+	former := h.primary
+	former.kill()
+	h.replace(s)
+	if h.sometimes(former.name + " returns from its backup") {
+		h.restore(former)
+	} else {
+		former.start()
+	}
+}
+
+// takeOverLate promotes a server that was down, so that only the third one has the last changes.
+func (h *history) takeOverLate(s *server) {
+	former := h.primary
+	s.kill()
+	h.work()
+	former.kill()
+	third := h.connected()[0]
+	s.start()
+	h.await("it hears "+third.name, func(s *server) error {
+		status, err := s.status()
+		return cmp.Or(err, unless(hears(status.Role, third), status.Role))
+	}, s)
+	h.replace(s)
+	former.start()
+}
+
+// partition replaces a primary that is cut off, and has acknowledged updates since.
+func (h *history) partition(s *server) {
+	var lost branch
+	h.isolate(h.primary, func() {
+		for _, zone := range dynamicZones {
+			h.apply(h.randomUpdate(h.random, zone), h.primary)
+		}
+		if h.sometimes("the cut-off primary loads a commit") {
+			h.commitAlone()
+		}
+		lost = h.newBranch()
+		h.replace(s)
+	})
+	for _, zone := range dynamicZones {
+		h.awaitNamed(s, zone, lost.labels[0]+"."+zone, lost.records[zone])
+	}
+	h.deleteExports()
+}

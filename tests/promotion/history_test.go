@@ -1,0 +1,278 @@
+package promotion
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/miekg/dns"
+
+	"geodns/internal/base/plain"
+	"geodns/internal/server/control"
+)
+
+// TestOneHistory plays random commits, updates and faults. After each, every member must serve the same records as a lone
+// server that saw the same commits and updates, and no fault. A commit counts from when the primary loads it.
+// GEODNS_TEST_SEQUENCES sets the number of sequences, and GEODNS_TEST_ACTS replays one.
+func TestOneHistory(t *testing.T) {
+	if sequence := os.Getenv("GEODNS_TEST_ACTS"); sequence != "" {
+		newHistory(t).play(sequence)
+		return
+	}
+	if !measuring {
+		t.Parallel()
+	}
+	seed, err := strconv.ParseUint(os.Getenv("GEODNS_TEST_SEED"), 10, 64)
+	if err != nil {
+		seed = rand.Uint64()
+	}
+	r := rand.New(rand.NewPCG(seed, 0))
+	list := deal(r, mainFaults, 3)
+	if n, _ := strconv.Atoi(os.Getenv("GEODNS_TEST_SEQUENCES")); n > 0 {
+		for len(list) < n {
+			list = append(list, deal(r, slices.Concat(mainFaults, otherFaults), 6)...)
+		}
+		list = list[:n]
+	}
+	for i, sequence := range list {
+		t.Run(strconv.Itoa(i), func(t *testing.T) {
+			t.Logf("GEODNS_TEST_SEED=%d; to replay: GEODNS_TEST_ACTS='%s' go test ./tests/promotion -run OneHistory", seed, sequence)
+			newHistory(t).play(sequence)
+		})
+	}
+}
+
+// deal shuffles the faults, and returns sequences that have n of them each, with everyday acts in between.
+func deal(r *rand.Rand, faults []string, n int) (sequences []string) {
+	for hand := range slices.Chunk(r.Perm(len(faults)), n) {
+		var list []string
+		for _, i := range hand {
+			for range 1 + r.IntN(4) {
+				list = append(list, fmt.Sprintf("%s@%d.%d", everyday[r.IntN(len(everyday))], r.IntN(3), r.IntN(1000)))
+			}
+			fault := strings.Replace(faults[i], "@member", fmt.Sprint("@", 1+r.IntN(2)), 1)
+			list = append(list, fmt.Sprintf("%s.%d", fault, r.IntN(1000)))
+		}
+		sequences = append(sequences, strings.Join(list, " "))
+	}
+	return sequences
+}
+
+// TestMixedMembers moves the role between this build and GEODNS_TEST_PREVIOUS, and then upgrades the older
+// servers. Without that variable, it makes one switchover within this build.
+func TestMixedMembers(t *testing.T) {
+	if !measuring {
+		t.Parallel()
+	}
+	fleets, steps := map[string][]string{"one release": nil}, "switchover@1"
+	if path := os.Getenv("GEODNS_TEST_PREVIOUS"); path != "" {
+		previous, err := filepath.Abs(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		fleets = map[string][]string{"previous first": {previous, target.Binary, previous}, "current first": {target.Binary, previous, target.Binary}}
+		// The role goes from ns1 to ns2 and back, twice. A wiped member gets the zones and keys from the other release.
+		steps = "wipe@1 switchover@1 wipe@2 switchover@2 takeover@1 takeover@2 upgrade@0"
+	}
+	var sequence string
+	for i, step := range strings.Fields(steps) {
+		sequence += fmt.Sprintf("update@1.%d1 commit@0.%[1]d2 update@2.%[1]d3 %s.%[1]d4 ", i+1, step)
+	}
+	for name, binaries := range fleets {
+		t.Run(name, func(t *testing.T) { newHistory(t, binaries...).play(sequence) })
+	}
+}
+
+// history is a cluster, its repository, and the lone server that shows what the cluster should serve.
+type history struct {
+	*cluster
+	primary, lone *server
+	cutOff        *server // or nil
+	key           *dns.DNSKEY
+	random        *rand.Rand // of the current act
+
+	commits   []commit
+	checkouts map[*server]int // indexes of commits
+	backedUp  map[*server]int // the checkouts in the backups
+	loaded    int             // the last commit that a primary has loaded
+	markers   int
+}
+
+// newHistory starts the servers, by default with the binary under test. All are signers, and have a backup.
+func newHistory(t *testing.T, binaries ...string) *history {
+	c, ns1, _, _ := newCluster(t)
+	for i, binary := range binaries {
+		c.servers[i].binary = binary
+	}
+	var content zoneContent
+	for host := range content {
+		content[host].has[host%addresses] = true
+	}
+	first := commit{}
+	for _, zone := range allZones {
+		first[zone] = content
+	}
+	config := strings.Replace(c.common(), "zone: {", fmt.Sprintf("zone: {%s: {updates: [{key: %s}]}, ", dynamicZones[1], keyName), 1) +
+		fmt.Sprintf("transfer: {allow: [\"key:%s\"]}\n", keyName)
+	c.write("geodns.yaml", config+strings.ReplaceAll(c.list(), "signer: false", "signer: true"))
+	for _, s := range c.servers {
+		first.checkOut(s)
+	}
+	h := &history{cluster: c, primary: ns1, lone: c.startLone(config, first), commits: []commit{first}}
+	h.checkouts, h.backedUp = map[*server]int{}, map[*server]int{}
+	c.begin()
+	var err error
+	h.key, err = ns1.key()
+	c.must(err)
+	h.mark(ns1, h.lone)
+	h.compare()
+	for _, s := range c.servers {
+		h.backUp(s)
+	}
+	return h
+}
+
+// play performs acts of the form NAME@SERVER.SEED. Server 0 is the primary, and 1 and 2 follow it in the list.
+// In the end all servers pull, and a commit that deletes all hosts exposes a wrong merge baseline.
+func (h *history) play(text string) {
+	for act := range strings.FieldsSeq(text + " pull@0.0 pull@1.0 pull@2.0 clear@0.0 update@0.0") {
+		var offset, seed int
+		name, numbers, _ := strings.Cut(act, "@")
+		if _, err := fmt.Sscanf(numbers, "%d.%d", &offset, &seed); err != nil || acts[name] == nil || offset < 0 {
+			h.Fatalf("%q is not an act: want NAME@SERVER.SEED, with one of %q", act, slices.Sorted(maps.Keys(acts)))
+		}
+		s := h.servers[(slices.Index(h.servers, h.primary)+offset)%len(h.servers)]
+		h.Logf("%s on %s, which has commit %d; the primary %s has %d, and serves %d",
+			act, s.name, h.checkouts[s], h.primary.name, h.checkouts[h.primary], h.loaded)
+		h.random = rand.New(rand.NewPCG(uint64(seed), 0))
+		acts[name](h, s)
+		h.load()
+		h.compare()
+	}
+	h.awaitProblem(h.primary, control.CodeFileHeld, false)
+}
+
+// sometimes reports whether the current act takes a variant, and logs it.
+func (h *history) sometimes(variant string) bool {
+	taken := h.random.IntN(2) == 0
+	if taken {
+		h.Log("  " + variant)
+	}
+	return taken
+}
+
+// connected returns the servers that run, and are not cut off.
+func (h *history) connected() []*server {
+	return slices.DeleteFunc(slices.Clone(h.servers), func(s *server) bool { return s.group == 0 || s == h.cutOff })
+}
+
+// awaitRoles waits until the connected servers hear each other, follow the primary, and have the keys.
+func (h *history) awaitRoles() {
+	h.Helper()
+	h.await(h.primary.name+" is the primary", func(s *server) error {
+		status, err := s.status()
+		if err != nil {
+			return err
+		}
+		r := status.Role
+		ok := r.Primary == h.primary.name && r.Phase == map[bool]string{true: "writing", false: "following"}[s == h.primary]
+		for _, other := range h.connected() {
+			ok = ok && (other == s || hears(r, other))
+		}
+		return cmp.Or(unless(ok && len(status.Reasons) == 0, fmt.Sprintf("%q, %+v", status.Problems, r)),
+			unless(len(s.files("state/keys/*.private")) > 0, "it has no keys"))
+	}, h.connected()...)
+}
+
+func hears(r *control.Role, s *server) bool {
+	return r != nil && slices.ContainsFunc(r.Servers, func(other control.RoleServer) bool { return other.Name == s.name && other.Heard })
+}
+
+// agree returns an error unless the connected servers have the wanted records under one serial.
+func (h *history) agree(zone string, want []dns.RR) error {
+	versions := map[string]string{}
+	for _, s := range h.connected() {
+		got, err := s.transfer(zone)
+		if err = cmp.Or(err, sameRecords(got, want)); err == nil && zone == origin {
+			err = signedBy(h.key, got)
+		}
+		if err != nil {
+			return fmt.Errorf("%s: %w", s.name, err)
+		}
+		versions[got[0].String()] = s.name
+	}
+	return unless(len(versions) == 1, fmt.Sprintf("the SOA records differ: %q", versions))
+}
+
+// compare waits until the connected servers have the lone server's records.
+func (h *history) compare() {
+	h.Helper()
+	h.awaitRoles()
+	for _, zone := range allZones {
+		want, err := h.lone.transfer(zone)
+		h.must(err)
+		h.await(zone+" is the same as", func(*server) error { return h.agree(zone, want) }, h.lone)
+	}
+}
+
+// load makes the primary and the lone server load the primary's checkout, if that is newer than what is served.
+// As in the runbook, only a newer file is accepted: an older one stays held, and one that matches needs no command.
+func (h *history) load() {
+	if h.checkouts[h.primary] <= h.loaded {
+		return
+	}
+	h.awaitRoles()
+	before, files := h.commits[h.loaded], h.commits[h.checkouts[h.primary]]
+	h.loaded = h.checkouts[h.primary]
+	files.checkOut(h.lone)
+	h.lone.reload()
+	h.primary.reload()
+	for _, zone := range allZones {
+		if files[zone] != before[zone] {
+			h.accept(zone)
+		}
+	}
+}
+
+// accept loads a zone's file if it is held. It waits while the status says that the baseline has not arrived.
+func (h *history) accept(zone string) {
+	var held []plain.Problem
+	h.await("the baseline of "+zone+" is here", func(s *server) error {
+		held = slices.DeleteFunc(s.problems(control.CodeFileHeld), func(p plain.Problem) bool { return p.Zone != zone })
+		return unless(len(held) == 0 || !strings.Contains(held[0].Remedy, "no server has sent"), held)
+	}, h.primary)
+	if len(held) > 0 {
+		h.Logf("  accepting the held file of %s", zone)
+		h.primary.must("zone", "reload", zone)
+	}
+}
+
+func (s *server) reload() {
+	s.c.Helper()
+	result, err := s.control.Reload(context.Background(), false)
+	s.c.must(cmp.Or(err, unless(result.OK(), fmt.Sprintf("the reload on %s failed: %+v", s.name, result))))
+}
+
+// mark adds a new name to the dynamic zones of some servers, and returns its label. The label sorts before all hosts.
+func (h *history) mark(servers ...*server) string {
+	h.markers++
+	label := fmt.Sprintf("added%03d", h.markers)
+	for _, zone := range dynamicZones {
+		h.apply(h.addition(label, zone), servers...)
+	}
+	return label
+}
+
+func (h *history) addition(label, zone string) *dns.Msg {
+	m := new(dns.Msg).SetUpdate(zone)
+	m.Insert(h.parse(zone, label+" 60 A "+added))
+	return m
+}

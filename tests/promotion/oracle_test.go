@@ -1,0 +1,227 @@
+package promotion
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/miekg/dns"
+
+	"geodns/internal/base/plain"
+	"geodns/internal/server/control"
+	"geodns/tests/harness"
+)
+
+// This file has the changes that TestOneHistory makes, and its comparison with a lone server.
+
+var (
+	dynamicZones = []string{origin, "dynamic.example."} // only the first is signed
+	allZones     = append([]string{"static.example."}, dynamicZones...)
+)
+
+// Commits and updates share a few names and addresses, so that they often change the same record.
+const (
+	hosts     = 4
+	addresses = 3
+)
+
+// zoneContent is the part of a zone file that commits change.
+type zoneContent [hosts]struct {
+	longTTL bool
+	has     [addresses]bool
+}
+
+// commit is the content of all zone files, by zone.
+type commit map[string]zoneContent
+
+func hostRecord(host, address int, longTTL bool) string {
+	return fmt.Sprintf("h%d %d A 192.0.2.%d", host, map[bool]int{false: 60, true: 300}[longTTL], address+1)
+}
+
+func (z zoneContent) records() (list []string) {
+	for host, set := range z {
+		for address, has := range set.has {
+			if has {
+				list = append(list, hostRecord(host, address, set.longTTL))
+			}
+		}
+	}
+	return list
+}
+
+// file returns the zone file. Its constant records keep every commit within the shrink limit.
+func (z zoneContent) file() string {
+	return plainZone + "$GENERATE 1-12 constant 60 TXT $\n" + strings.Join(z.records(), "\n") + "\n"
+}
+
+// edited returns the next commit, with up to three edits in each zone.
+func (c commit) edited(r *rand.Rand) commit {
+	next := maps.Clone(c)
+	for _, zone := range allZones {
+		z := next[zone]
+		for range r.IntN(4) {
+			switch set, address := &z[r.IntN(hosts)], r.IntN(addresses); r.IntN(4) {
+			case 0:
+				set.longTTL = !set.longTTL
+			case 1:
+				set.has = [addresses]bool{}
+				set.has[address] = true
+			default:
+				set.has[address] = !set.has[address]
+			}
+		}
+		next[zone] = z
+	}
+	return next
+}
+
+func (c commit) checkOut(s *server) {
+	for zone, z := range c {
+		name := "zones/" + zone + "zone"
+		if text, _ := os.ReadFile(s.path(name)); string(text) != z.file() { // like git, leave the others untouched
+			s.write(name, z.file())
+		}
+	}
+}
+
+func (c *cluster) parse(zone, text string) (list []dns.RR) {
+	parser := dns.NewZoneParser(strings.NewReader(text), zone, "")
+	for rr, ok := parser.Next(); ok; rr, ok = parser.Next() {
+		list = append(list, rr)
+	}
+	c.must(parser.Err())
+	return list
+}
+
+// randomUpdate returns an update with two operations.
+func (c *cluster) randomUpdate(r *rand.Rand, zone string) *dns.Msg {
+	m := new(dns.Msg).SetUpdate(zone)
+	for range 2 {
+		text := hostRecord(r.IntN(hosts), r.IntN(addresses), r.IntN(4) == 0)
+		operation := []string{"add", "replace with", "delete", "delete the name of"}[r.IntN(4)]
+		c.Logf("  update of %s: %s %s", zone, operation, text)
+		switch record := c.parse(zone, text); operation {
+		case "add":
+			m.Insert(record)
+		case "replace with":
+			m.RemoveRRset(record)
+			m.Insert(record)
+		case "delete":
+			m.Remove(record)
+		default:
+			m.RemoveName(record)
+		}
+	}
+	return m
+}
+
+// apply repeats an update until each server has acknowledged it.
+func (c *cluster) apply(m *dns.Msg, servers ...*server) {
+	c.Helper()
+	c.await("an update of "+m.Question[0].Name+" is acknowledged", func(s *server) error {
+		m.Id = dns.Id() // otherwise it is a replay
+		return s.send(m.Copy())
+	}, servers...)
+}
+
+// startLone starts a server without a fleet. The members cannot reach it, because its other keys would stop their transfers.
+func (c *cluster) startLone(config string, files commit) *server {
+	s := c.newServer("lone", fmt.Sprintf("127.0.%d.1", c.id))
+	binary, err := filepath.Abs(target.Binary)
+	c.must(cmp.Or(err, os.Mkdir(s.path("zones"), 0o700), os.Mkdir(s.path("state"), 0o700)))
+	harness.WriteTinyDatabase(c.T, s.path("world.mmdb"))
+	s.write("geodns.yaml", config+fmt.Sprintf("listen: [\"%s:53\"]\n", s.addr))
+	files.checkOut(s)
+	s.launch(binary, "serve", "--config", s.path("geodns.yaml"))
+	return s
+}
+
+// transfer returns a zone's records, beginning with the SOA.
+func (s *server) transfer(zone string) (list []dns.RR, err error) {
+	client := dns.Transfer{ReadTimeout: harness.Patience, TsigSecret: map[string]string{keyName: secret(-1)}}
+	parts, err := client.In(new(dns.Msg).SetAxfr(zone).SetTsig(keyName, dns.HmacSHA256, 300, time.Now().Unix()), s.addr+":53")
+	if err != nil {
+		return nil, err
+	}
+	for part := range parts {
+		list, err = append(list, part.RR...), cmp.Or(err, part.Error)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("AXFR of %s from %s: %w", zone, s.name, err)
+	}
+	return list[:len(list)-1], nil
+}
+
+// authored returns the records that come from files and updates, without the SOA.
+func authored(records []dns.RR) (list []string) {
+	for _, rr := range records {
+		if t := rr.Header().Rrtype; t == dns.TypeA || t == dns.TypeTXT || t == dns.TypeNS {
+			list = append(list, strings.Join(strings.Fields(rr.String()), " "))
+		}
+	}
+	return list
+}
+
+func without(list, others []string) []string {
+	return slices.DeleteFunc(slices.Clone(list), func(s string) bool { return slices.Contains(others, s) })
+}
+
+func sameRecords(got, want []dns.RR) error {
+	missing, extra := without(authored(want), authored(got)), without(authored(got), authored(want))
+	return unless(len(missing)+len(extra) == 0, fmt.Sprintf("missing %q, extra %q", missing, extra))
+}
+
+// signedBy returns an error unless key has signed all addresses.
+func signedBy(key *dns.DNSKEY, records []dns.RR) error {
+	sets := map[string][]dns.RR{}
+	for _, rr := range records {
+		if a, ok := rr.(*dns.A); ok {
+			sets[a.Hdr.Name] = append(sets[a.Hdr.Name], a)
+		}
+	}
+	for _, rr := range records {
+		if sig, ok := rr.(*dns.RRSIG); ok && sig.Verify(key, sets[sig.Hdr.Name]) == nil {
+			delete(sets, sig.Hdr.Name)
+		}
+	}
+	return unless(len(sets) == 0, fmt.Sprintf("not signed by the first key: %v", sets))
+}
+
+// problems returns the server's problems that have one of the codes.
+func (s *server) problems(codes ...string) []plain.Problem {
+	status, err := s.status()
+	s.c.must(err)
+	return slices.DeleteFunc(status.Problems, func(p plain.Problem) bool { return !slices.Contains(codes, p.Code) })
+}
+
+// awaitNamed waits until the primary's status names a missing record's owner, and an export that has the given records.
+func (c *cluster) awaitNamed(primary *server, zone, owner string, records []dns.RR) {
+	c.Helper()
+	c.await("the status names the missing update of "+owner, func(*server) error {
+		problems := primary.problems("member-exported", control.CodeExported)
+		var files []string
+		for _, s := range c.servers {
+			for _, path := range s.files("state/exported/" + zone + "*.zone") {
+				text, err := os.ReadFile(path)
+				c.must(err)
+				if sameRecords(c.parse(zone, string(text)), records) != nil {
+					continue
+				}
+				files = append(files, path)
+				if slices.ContainsFunc(problems, func(p plain.Problem) bool {
+					has := func(part string) bool { return strings.Contains(p.String(), part) }
+					return has(filepath.Base(path)) && (s == primary || has(s.name) && has(strings.TrimSuffix(owner, "."+zone)))
+				}) {
+					return nil
+				}
+			}
+		}
+		return fmt.Errorf("the exports with the update are %q, and the status has %q", files, problems)
+	}, primary)
+}
