@@ -47,7 +47,7 @@
 //     steering memory for pools and steps of several sites, and the records that signing generates.
 //   - 1.6 changed no encoding. It added state entries for the role and for held files, the stamp
 //     of package lineage as a record, and a flag for it in a version's source hash.
-//   - 1.7 changed no encoding. A seed's source hash gained its digest and a flag for a guess, a seed can
-//     come from a transfer, and a stamp can end with the seed's digest.
+//   - 1.7 changed no encoding. A seed's version has its digest as the author, and notes a guess or a transfer.
+//     A stamp can end with the seed's digest and a flag for a rollback.
 //   - The meta bucket, its layout key and that key's checksum format never change.
 package zonestore

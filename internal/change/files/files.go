@@ -213,9 +213,9 @@ func (ld *Loader) expectZones() (copies [][]byte) {
 
 // recordsOfFile returns the record count of a zone's last accepted file, or 0 if unknown.
 func (ld *Loader) recordsOfFile(z *zonestore.ZoneInfo) int {
-	switch n, ok := publish.RecordsInFile(z); {
-	case ok:
-		return n
+	switch {
+	case z.Seed != nil && z.Seed.Source == zonestore.Hash{}: // the merge baseline still matches the file (no rollback)
+		return z.Seed.Records
 	case z.Current == nil, publish.SourceOf(z).Modified:
 		return 0
 	case publish.SourceOf(z).Signed:

@@ -100,7 +100,7 @@ func (ld *Loader) rollbackWarning(apex string) []plain.Problem {
 		return nil
 	}
 	ld.Publisher.Storage.WaitStored([]byte(apex)) // finish pending writes before reading the store below
-	if state.followed && !ld.Publisher.Storage.HasFile([]byte(apex)) {
+	if state.followed && ld.Publisher.Storage.Inherited([]byte(apex)) {
 		return nil // a transfer has replaced that version
 	}
 	merged := ld.Settings.Zones().Zone([]byte(apex)).Updates != nil

@@ -16,7 +16,6 @@ import (
 
 	"geodns/internal/base/due"
 	"geodns/internal/change"
-	"geodns/internal/change/publish"
 	"geodns/internal/change/transfer/fetch"
 	"geodns/internal/change/transfer/report"
 	"geodns/internal/config"
@@ -31,6 +30,8 @@ const (
 	// within baselineTimeout for each pass.
 	baselineWait    = 2 * time.Second
 	baselineTimeout = time.Minute
+	// baselineRetry is the longest pause while no member has a baseline.
+	baselineRetry = 30 * time.Second
 )
 
 // baselines fetches the merge baseline of each dynamic zone, so that any member merges the next file as the
@@ -75,12 +76,13 @@ func (m *Member) Installed(z *zone.Zone) {
 func (b *baselines) run(ctx context.Context) {
 	var last *config.Config
 	for pause := time.Second; due.Sleep(ctx, pause); {
-		begin := time.Now()
 		if cfg := b.m.Settings.Config(); b.missing.Swap(false) || cfg != last {
 			b.complete(ctx, baselineTimeout, notices{b.m}.senders())
 			last = cfg
 		}
-		pause = max(time.Second, min(time.Minute, checkoutShare*time.Since(begin)))
+		if pause = min(2*pause, baselineRetry); !b.missing.Load() {
+			pause = time.Second
+		}
 	}
 }
 
@@ -110,7 +112,7 @@ func (b *baselines) fetch(ctx context.Context, from fetch.Primary, z *zone.Zone)
 	if len(name) > report.MaxTextName {
 		return false
 	}
-	var got *publish.Baseline
+	var got *zone.Zone
 	data, err := (&report.Peer{Server: from, Keys: []string{from.Key}}).Text(ctx, name, b.m.Settings.Keys())
 	if err == nil {
 		got, err = decodeBaseline(data, z.Apex(), want)
@@ -133,38 +135,31 @@ func (m *Member) EncodedBaseline(apex []byte, digest zone.Digest) []byte {
 	return nil
 }
 
-// Releases exchange a baseline as compressed JSON: a baselineHeader, and then each baselineRecord.
-type (
-	baselineHeader struct {
-		Rewound uint64 `json:"rewound"`
-	}
-	baselineRecord struct {
-		Owner []byte    `json:"owner"`
-		Type  wire.Type `json:"type"`
-		TTL   uint32    `json:"ttl"`
-		Data  []byte    `json:"data"`
-	}
-)
+// baselineRecord is one record of a baseline. Releases exchange them as compressed lines of JSON.
+type baselineRecord struct {
+	Owner []byte    `json:"owner"`
+	Type  wire.Type `json:"type"`
+	TTL   uint32    `json:"ttl"`
+	Data  []byte    `json:"data"`
+}
 
-func encodeBaseline(b *publish.Baseline) []byte {
+func encodeBaseline(b *zone.Zone) []byte {
 	var data bytes.Buffer // cannot fail
 	w := gzip.NewWriter(&data)
 	e := json.NewEncoder(w)
-	_ = e.Encode(baselineHeader{b.Rewound})
-	_ = zonestore.RecordsOf(b.Zone)(func(rr *wire.RR) error { return e.Encode(baselineRecord{rr.Owner, rr.Type, rr.TTL, rr.Data}) })
+	_ = zonestore.RecordsOf(b)(func(rr *wire.RR) error { return e.Encode(baselineRecord{rr.Owner, rr.Type, rr.TTL, rr.Data}) })
 	_ = w.Close()
 	return data.Bytes()
 }
 
-// decodeBaseline returns an error unless data has exactly the records with a digest.
-func decodeBaseline(data, apex []byte, want zone.Digest) (*publish.Baseline, error) {
+// decodeBaseline returns an error unless data has exactly the records with the digest want.
+func decodeBaseline(data, apex []byte, want zone.Digest) (*zone.Zone, error) {
 	r, err := gzip.NewReader(bytes.NewReader(data))
 	if err != nil {
 		return nil, fmt.Errorf("the server sent no baseline: %w", err)
 	}
-	var header baselineHeader
 	d, b := json.NewDecoder(io.LimitReader(r, maxVersionsSize)), zone.NewBuilder()
-	for err = d.Decode(&header); err == nil && d.More(); {
+	for err == nil && d.More() {
 		var rr baselineRecord
 		if err = d.Decode(&rr); err == nil && wire.NameLen(rr.Owner) == len(rr.Owner) && wire.HasSuffix(rr.Owner, apex) {
 			b.Add(&wire.RR{Owner: rr.Owner, Type: rr.Type, TTL: rr.TTL, Data: rr.Data})
@@ -174,5 +169,5 @@ func decodeBaseline(data, apex []byte, want zone.Digest) (*publish.Baseline, err
 	if err != nil || z == nil || z.Digest() != want || !bytes.Equal(z.Apex(), apex) {
 		return nil, cmp.Or(err, errors.New("the records differ from those that the version names"))
 	}
-	return &publish.Baseline{Zone: z, Rewound: header.Rewound}, nil
+	return z, nil
 }

@@ -4,24 +4,22 @@ import (
 	"bytes"
 	"compress/gzip"
 	"io"
-	"math"
 	"testing"
 
-	"geodns/internal/change/publish"
 	"geodns/internal/change/transfer/report"
 	"geodns/internal/dns/zone"
 )
 
 const exampleApex = "\x07example\x00"
 
-func exampleBaseline() *publish.Baseline {
+func exampleBaseline() *zone.Zone {
 	apex := []byte(exampleApex)
-	return &publish.Baseline{Zone: report.Zone(apex, 7, report.TextRecords(apex, []byte("text"))), Rewound: math.MaxUint64}
+	return report.Zone(apex, 7, report.TextRecords(apex, []byte("text")))
 }
 
 func TestDecodeBaseline(t *testing.T) {
 	b := exampleBaseline()
-	data, digest := encodeBaseline(b), b.Zone.Digest()
+	data, digest := encodeBaseline(b), b.Digest()
 	for _, tt := range []struct {
 		name, apex string
 		data       []byte
@@ -35,7 +33,7 @@ func TestDecodeBaseline(t *testing.T) {
 		{"another zone", "\x00", data, digest, false},
 	} {
 		got, err := decodeBaseline(tt.data, []byte(tt.apex), tt.digest)
-		if (err == nil) != tt.ok || tt.ok && (got.Rewound != b.Rewound || !zone.Diff(got.Zone, b.Zone).Empty()) {
+		if (err == nil) != tt.ok || tt.ok && !zone.Diff(got, b).Empty() {
 			t.Errorf("%s: decodeBaseline = %+v, %v; want the baseline: %t", tt.name, got, err, tt.ok)
 		}
 	}
@@ -51,7 +49,7 @@ func FuzzDecodeBaseline(f *testing.F) {
 		w, _ := gzip.NewWriterLevel(&data, gzip.NoCompression)
 		_, _ = w.Write(text)
 		_ = w.Close()
-		if got, err := decodeBaseline(data.Bytes(), []byte(exampleApex), b.Zone.Digest()); err == nil && !zone.Diff(got.Zone, b.Zone).Empty() {
+		if got, err := decodeBaseline(data.Bytes(), []byte(exampleApex), b.Digest()); err == nil && !zone.Diff(got, b).Empty() {
 			t.Errorf("decodeBaseline(%q) accepts other records, want an error", text)
 		}
 	})

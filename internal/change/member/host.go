@@ -75,7 +75,9 @@ func (h host) History() role.History {
 	for s := range h.World.Load().Zones.Each {
 		switch apex, name := s.Apex(), wire.NameString(s.Apex()); {
 		case !h.Settings.FromMembers(apex):
-		case s.Zone == nil && h.Store.Lost(apex) != nil:
+		case s.Zone != nil:
+			own.Versions[name] = lineage.VersionOf(s.Zone)
+		case h.Store.Lost(apex) != nil:
 			info, _ := h.Store.DB.Zone(apex) // without its serial, any copy will do
 			own.Lost[name] = info.Newest.Serial
 		default:

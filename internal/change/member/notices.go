@@ -41,7 +41,7 @@ func (n notices) own() (list []plain.Problem) {
 	}
 	if n.m.Writing() && n.m.Store.AnyLost() {
 		list = append(list, plain.Problem{
-			Code: control.CodePrimaryDamaged, Text: "the store of the primary " + f.Self + " has lost a zone, which takes no changes",
+			Code: control.CodePrimaryDamaged, Text: "the store of the primary " + f.Self + " has lost a zone, so changes to it are refused",
 			Remedy: "see geodns status on " + f.Self,
 		})
 	}

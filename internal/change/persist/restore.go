@@ -36,11 +36,11 @@ func (st *Store) AnyLost() bool {
 func (st *Store) lostRemedy(apex []byte, restore string) string {
 	switch {
 	case st.Settings.Zones().Zone(apex).Granted == nil:
-		return "it is taken from another server or from its file, as soon as this server accepts changes as the primary"
+		return "wait: this server takes it from another one, or from its file, once it accepts changes as the primary"
 	case len(st.Settings.Config().Fleet.Servers) < 2:
 		return restore
 	}
-	return "it is taken from any server that has the lost version; to use an older copy, run geodns promote on another server; " +
+	return "this server takes it from any member that has the lost version; to use an older copy, run geodns promote on another server; " +
 		"if none has the zone, " + restore
 }
 
@@ -78,10 +78,12 @@ func (st *Store) noteLost(apex []byte, err error) {
 				"event", "copy-delete-failed", "zone", name, "error", err)
 		}
 	default:
+		source := "its file"
 		if st.Settings.Role().Phase.Compares() { // the members' copies come before a checkout that may be stale
 			st.zones.Edit(apex, func(z *zoneState) { z.lost = err })
+			source = "a member's copy or its file, once a member is heard"
 		}
-		st.Log.Error("zone history lost to store corruption: serving the zone from its file",
+		st.Log.Error("zone history lost to store corruption: serving the zone from "+source,
 			"event", "history-lost", "zone", name, "error", err)
 	}
 	st.CountError()

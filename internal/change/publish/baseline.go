@@ -3,6 +3,7 @@ package publish
 import (
 	"encoding/binary"
 	"slices"
+	"strconv"
 
 	"geodns/internal/dns/alias"
 	"geodns/internal/dns/dnssec"
@@ -12,63 +13,64 @@ import (
 	"geodns/internal/zonestore"
 )
 
-// Baseline is the part of a zone file that a dynamic zone has merged. The next file's differences from it are
+// baseline is the part of a zone file that a dynamic zone has merged. The next file's differences from it are
 // edits, and the zone's differences from it are updates. The store calls it the seed.
-type Baseline struct {
-	Zone *zone.Zone
-	// Rewound is the hash of a file whose edits were rolled back, or 0. It is not merged until it changes.
-	Rewound uint64
-
+type baseline struct {
+	*zone.Zone
+	// rewound is the hash of a file whose edits were rolled back here, or 0. It is not merged until it changes.
+	rewound     uint64
 	guessed     bool // no file was at hand
 	transferred bool // it comes from another member, and says nothing of this checkout
 }
 
 // newBaseline returns a baseline with the records of file, except those that aliases and signing add.
-func newBaseline(file *zone.Zone) (*Baseline, error) {
+func newBaseline(file *zone.Zone) (*baseline, error) {
 	file, err := alias.Bare(file)
 	if err == nil && dnssec.Managed(file) {
 		file, err = file.Apply(dnssec.Unsign(file))
 	}
-	return &Baseline{Zone: file}, err
+	return &baseline{Zone: file}, err
 }
 
 // needsBaseline reports whether a version differs from its file, or may come to on another member.
 func (d *draft) needsBaseline() bool { return d.source.Modified || d.rules.Member && d.rules.Updates }
 
-// storedBaseline describes a stored Baseline. Formats before 1.7 have no digest.
+// storedBaseline describes a stored baseline. Formats before 1.7 have no digest.
 type storedBaseline struct {
 	stored, guessed, transferred bool
 	rewound                      uint64
 	digest                       zone.Digest
 }
 
+const noteGuessed = "guessed"
+
 // baselineOf decodes what keepBaseline has stored.
 func baselineOf(c *zonestore.Content) (b storedBaseline) {
 	if c == nil {
 		return b
 	}
-	b.stored, b.transferred = true, c.Origin == zonestore.FromTransfer
-	b.rewound, b.digest = binary.BigEndian.Uint64(c.Source[:]), zone.Digest(binary.BigEndian.Uint64(c.Source[24:]))
-	b.guessed = c.Source[8] != 0 || b.digest == 0 && c.Serial == 0 // format 1.6 marked a guess by its serial
-	return b
+	digest, _ := strconv.ParseUint(c.By, 16, 64)
+	return storedBaseline{
+		stored: true, guessed: c.Note == noteGuessed, transferred: c.Origin == zonestore.FromTransfer,
+		rewound: binary.BigEndian.Uint64(c.Source[:]), digest: zone.Digest(digest),
+	}
 }
 
 // keepBaseline stores b, unless it is nil or stored already.
-func (st *Storage) keepBaseline(b *Baseline) error {
-	if b == nil || st.last(b.Zone.Apex()).baseline == (storedBaseline{true, b.guessed, b.transferred, b.Rewound, b.Zone.Digest()}) {
+func (st *Storage) keepBaseline(b *baseline) error {
+	if b == nil || st.last(b.Apex()).baseline == (storedBaseline{true, b.guessed, b.transferred, b.rewound, b.Digest()}) {
 		return nil
 	}
 	var h zonestore.Hash
-	binary.BigEndian.PutUint64(h[:], b.Rewound)
-	binary.BigEndian.PutUint64(h[24:], uint64(b.Zone.Digest()))
+	binary.BigEndian.PutUint64(h[:], b.rewound)
+	v := zonestore.Version{Serial: b.Serial(), Origin: zonestore.FromFile, By: b.Digest().String()}
 	if b.guessed {
-		h[8] = 1
+		v.Note = noteGuessed
 	}
-	v := zonestore.Version{Serial: b.Zone.Serial(), Origin: zonestore.FromFile}
 	if b.transferred {
 		v.Origin = zonestore.FromTransfer
 	}
-	return st.o.Store.PutContent(b.Zone.Apex(), zonestore.Seed, v, h, zonestore.RecordsOf(b.Zone))
+	return st.o.Store.PutContent(b.Apex(), zonestore.Seed, v, h, zonestore.RecordsOf(b.Zone))
 }
 
 // StoreBaseline makes file the baseline of a dynamic zone, so that only its later edits are applied.
@@ -80,28 +82,25 @@ func (st *Storage) StoreBaseline(file *zone.Zone) error {
 	return st.keepBaseline(b)
 }
 
-// RecordsInFile returns the number of records in a dynamic zone's last file, if its baseline tells.
-func RecordsInFile(z *zonestore.ZoneInfo) (n int, ok bool) {
-	if b := baselineOf(z.Seed); !b.stored || b.rewound != 0 {
-		return 0, false
-	}
-	return z.Seed.Records, true
+// ownsBaseline reports whether the stored baseline is right because this server made it. Otherwise it must have the
+// digest in the stamp.
+func (k storedZone) ownsBaseline(s lineage.Stamp) bool {
+	return k.baseline.stored && !k.baseline.guessed && (s.Term == 0 || !k.inherited() && !s.Rewound)
 }
 
 // baselineFor returns the records from which file is merged into cur.
-func (st *Storage) baselineFor(cur, file *zone.Zone) (baseline *zone.Zone, guessed bool, err error) {
+func (st *Storage) baselineFor(cur, file *zone.Zone) (before *zone.Zone, guessed bool, err error) {
 	k, stamp := st.last(cur.Apex()), lineage.Of(cur)
 	if k.baseline.stored {
-		baseline, _, err = st.o.Store.ContentZone(cur.Apex(), zonestore.Seed)
-		madeHere := !k.inherited() || stamp.Term == 0
-		if err != nil || madeHere && !k.baseline.guessed || baseline.Digest() == stamp.Baseline() {
-			return baseline, false, err
+		before, _, err = st.o.Store.ContentZone(cur.Apex(), zonestore.Seed)
+		if err != nil || k.ownsBaseline(stamp) || before.Digest() == stamp.Baseline() {
+			return before, false, err
 		}
 	}
-	if stamp.File == file.Digest() {
+	if stamp.File == file.Digest() && !stamp.Rewound {
 		return file, false, nil
 	}
-	return guessBaseline(cur, baseline, file), true, nil
+	return guessBaseline(cur, before, file), true, nil
 }
 
 // guessBaseline returns the records of z that one of the files has, with the apex's SOA and NS records. A merge
@@ -121,7 +120,7 @@ func guessBaseline(z *zone.Zone, files ...*zone.Zone) *zone.Zone {
 
 // rewind returns the baseline without the file edits that a rollback undoes, or nil if there are none. Otherwise
 // the restored records would look like dynamic updates, and no later edit could replace them.
-func (st *Storage) rewind(d *draft, undo *zone.Changeset) (*Baseline, error) {
+func (st *Storage) rewind(d *draft, undo *zone.Changeset) (*baseline, error) {
 	if st.o.Store == nil {
 		return nil, nil
 	}
@@ -138,23 +137,25 @@ func (st *Storage) rewind(d *draft, undo *zone.Changeset) (*Baseline, error) {
 	if c.Empty() {
 		return nil, nil
 	}
-	b := &Baseline{}
+	b := &baseline{}
 	if d.kept.baseline.stored {
 		b.Zone, _, err = st.o.Store.ContentZone(d.Apex, zonestore.Seed)
+	} else if d.kept.source.Modified && lineage.Of(d.cur).Term != 0 {
+		return nil, nil // d.cur may have updates, so it cannot stand for the file
 	} else {
 		b, err = newBaseline(d.cur)
 	}
 	if err != nil {
 		return nil, err
 	}
-	if b.Zone, err = b.Zone.Apply(remaining(b.Zone, c)); err != nil {
+	if b.Zone, err = b.Apply(remaining(b.Zone, c)); err != nil {
 		return nil, err
 	}
-	b.Rewound = d.source.File
+	b.rewound = d.source.File
 	return b, nil
 }
 
-// Rewound reports whether a zone's file still contains edits that were rolled back.
+// Rewound reports whether a zone's file still contains edits that were rolled back, here or on a former primary.
 func (st *Storage) Rewound(apex []byte) bool {
-	return st.o.Store != nil && st.last(apex).baseline.rewound != 0
+	return lineage.Of(serving(st.conditions, apex)).Rewound || st.o.Store != nil && st.last(apex).baseline.rewound != 0
 }

@@ -2,8 +2,10 @@ package publish
 
 import (
 	"cmp"
+	"fmt"
 	"log/slog"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"geodns/internal/dns/lineage"
@@ -34,9 +36,9 @@ func TestMergeAfterPromotion(t *testing.T) {
 	} {
 		p, parse := newMember(t), func(text string) *zone.Zone { return zoneOf(t, "example.", text) }
 		z, err := p.withFile(parse("app A 192.0.2.1\ndynamic A 192.0.2.7\nttl 60 A 192.0.2.5\n"), parse(theirs))
-		err = cmp.Or(err, p.Storage.OfferBaseline(&Baseline{Zone: parse(tt.before)}))
+		err = cmp.Or(err, p.Storage.OfferBaseline(parse(tt.before)))
 		p.Install(z, nil, zonestore.FromTransfer, "AXFR", nil)
-		err = cmp.Or(err, p.Storage.OfferBaseline(&Baseline{Zone: parse(tt.after)}), p.Storage.OfferFile(parse(tt.file)))
+		err = cmp.Or(err, p.Storage.OfferBaseline(parse(tt.after)), p.Storage.OfferFile(parse(tt.file)))
 
 		changes := []Change{{Apex: z.Apex(), Zone: parse(edited), File: 1, Reapply: true}}
 		if kept := p.Check(changes)[0].Kept; len(kept) != tt.kept {
@@ -82,5 +84,72 @@ func TestPrimaryKeepsItsBaseline(t *testing.T) {
 		if got := p.Storage.Baseline(file.Apex(), lineage.Of(p.Serving(file.Apex())).Baseline()); err != nil || got == nil {
 			t.Errorf("after a change of kind %d: Baseline = %v, %v; want the file", k, got, err)
 		}
+	}
+}
+
+// loadApp publishes a file in which app has one address, and returns the version.
+func loadApp(t *testing.T, p *Publisher, host uint64) *zone.Zone {
+	file := zoneOf(t, "example.", fmt.Sprintf("app A 192.0.2.%d\n", host))
+	p.Publish([]Change{{Apex: file.Apex(), Zone: file, File: host}})
+	return p.Serving(file.Apex())
+}
+
+// An edit changes an address from 1 to 2, and is rolled back. Another member then loads that file, and one with 3.
+func TestRollbackAndPromotion(t *testing.T) {
+	for _, tt := range []struct {
+		name             string
+		copies           []int // the versions that reach the member
+		bare, afterwards bool  // no baseline arrives; the member makes the rollback itself
+	}{
+		{name: "in step", copies: []int{0, 1, 2}},
+		{name: "after missing the edit", copies: []int{0, 2}},
+		{name: "without a baseline", copies: []int{2}, bare: true},
+		{name: "on the new primary", copies: []int{0, 1}, afterwards: true},
+	} {
+		former, p := newMember(t), newMember(t)
+		copyVersion := func(i int, z *zone.Zone) {
+			if !slices.Contains(tt.copies, i) {
+				return
+			}
+			if !tt.bare && p.Storage.LacksBaseline(z) {
+				_ = p.Storage.OfferBaseline(former.Storage.Baseline(z.Apex(), lineage.Of(z).Baseline()))
+			}
+			p.Install(z, nil, zonestore.FromTransfer, "IXFR", nil)
+		}
+		good := loadApp(t, former, 1)
+		rollBack := func(p *Publisher) *zone.Zone {
+			_ = p.Edit(good.Apex(), KindRollback, func(cur *zone.Zone) []Version {
+				next, changes, _ := Rollback(cur, zone.Diff(cur, good))
+				return []Version{{Zone: next, Changes: changes}}
+			})
+			return p.Serving(good.Apex())
+		}
+		copyVersion(0, good)
+		copyVersion(1, loadApp(t, former, 2))
+		copyVersion(2, rollBack(former))
+		if loadApp(t, p, 2); tt.afterwards {
+			rollBack(p)
+		}
+		if c := Difference(good, loadApp(t, p, 2)); !c.Empty() {
+			t.Errorf("%s: the unchanged file adds %q, want the rollback to stay", tt.name, zonefile.Lines(c.Add, 9))
+		}
+		next := zoneOf(t, "example.", "app A 192.0.2.3\n")
+		warned := p.Check([]Change{{Apex: next.Apex(), Zone: next, File: 3}})[0].Kept
+		if kept := Removed(loadApp(t, p, 3), next); len(kept) != len(warned) || len(kept) > 0 != tt.bare {
+			t.Errorf("%s: the next edit keeps %q and warns of %d; want a leftover only without a baseline, and a warning then",
+				tt.name, zonefile.Lines(kept, 9), len(warned))
+		}
+	}
+}
+
+// Format 1.6 marked a guess by serial 0, which a file can have too.
+func TestOldBaselineWithSerialZero(t *testing.T) {
+	p := newMember(t)
+	z := loadApp(t, p, 1)
+	p.Storage.Flush()
+	file, _, _ := WithSerial(zoneOf(t, "example.", "deleted A 192.0.2.9\n"), 0)
+	stored := p.o.Store.PutContent(z.Apex(), zonestore.Seed, zonestore.Version{}, zonestore.Hash{}, zonestore.RecordsOf(file))
+	if got, guessed, err := p.Storage.baselineFor(z, file); cmp.Or(stored, err) != nil || guessed || got.Digest() != file.Digest() {
+		t.Errorf("baselineFor: guessed %t, error %v; want the stored records", guessed, cmp.Or(stored, err))
 	}
 }

@@ -54,7 +54,7 @@ func (d *draft) choose() choice {
 	stamp := lineage.Of(d.cur)
 	loadedHere, loadedElsewhere := d.File != 0 && d.kept.source.File == d.File, d.kept.inherited() && stamp.File == d.Zone.Digest()
 	unchanged := !d.Reapply && (loadedHere || loadedElsewhere)
-	switch rolledBack := unchanged && d.kept.baseline.rewound == d.File; {
+	switch rolledBack := unchanged && (d.kept.baseline.rewound == d.File || stamp.Rewound); {
 	case d.rules.Updates && (d.kept.baseline.stored || stamp.Term != 0) && !rolledBack:
 		return mergeBoth
 	case unchanged && !d.fileIsCurrent():
@@ -70,28 +70,28 @@ func (p *Publisher) readContent(d *draft) (err error) {
 		d.cur = p.Storage.loadNewest(d.Apex)
 	}
 	d.zone, d.program = d.Zone, d.Steering
-	var baseline *zone.Zone
+	var merged *zone.Zone
 	switch d.choose() {
 	case useFile:
 		if d.needsBaseline() {
-			baseline = d.Zone
+			merged = d.Zone
 		}
 	case keepCurrent:
 		d.source.Modified, d.zone = true, d.cur
-		if d.rules.Updates && !d.kept.baseline.stored {
-			baseline = d.Zone
+		if d.rules.Updates && !d.kept.baseline.stored && !lineage.Of(d.cur).Rewound {
+			merged = d.Zone
 		}
 		if d.kept.source.Sealed && !d.rules.Sealed {
 			d.zone, err = d.cur.Apply(&zone.Changeset{Del: digests(d.cur)})
 		}
 	case mergeBoth:
 		d.source.Modified = true
-		if baseline, d.guessed, err = p.Storage.baselineFor(d.cur, d.Zone); err == nil {
-			d.zone, baseline, d.conflicts, err = merge(baseline, d.cur, d.Zone)
+		if merged, d.guessed, err = p.Storage.baselineFor(d.cur, d.Zone); err == nil {
+			d.zone, merged, d.conflicts, err = merge(merged, d.cur, d.Zone)
 		}
 	}
-	if err == nil && baseline != nil {
-		d.baseline, err = newBaseline(baseline)
+	if err == nil && merged != nil {
+		d.baseline, err = newBaseline(merged)
 	}
 	return err
 }

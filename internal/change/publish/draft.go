@@ -40,7 +40,7 @@ type draft struct {
 	// edited is true if the version comes from a file, update or rollback.
 	edited bool
 	// baseline is stored with the version, unless it is nil. A rollback has rewound instead, which is stored afterwards.
-	baseline, rewound *Baseline
+	baseline, rewound *baseline
 	// guessed is true if the file was merged without the true baseline.
 	guessed bool
 	// conflicts lists the file's records that conflict with updates.

@@ -29,7 +29,7 @@ func (p *Publisher) dropped(d *draft) (gone []wire.RR, before *zone.Zone) {
 	}
 	gone = Removed(before, d.zone)
 	// A member's merge baseline is a file that the former primary loaded, so it tells edits from updates.
-	if t := d.rules; d.kept.source.File == 0 && !(t.Member && t.Updates && (d.kept.baseline.stored || d.source.Modified)) {
+	if t := d.rules; d.kept.inherited() && !(t.Member && t.Updates && (d.kept.baseline.stored || d.source.Modified)) {
 		return gone, before // the zone has never been loaded from a file
 	}
 	return p.Storage.Dynamic(before, gone), before

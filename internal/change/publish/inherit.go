@@ -51,31 +51,29 @@ func (st *Storage) LacksBaseline(z *zone.Zone) bool {
 		return false
 	}
 	st.behind.wait(z.Apex())
-	k := st.last(z.Apex())
-	madeHere := !k.inherited() && !st.o.Rules.ZoneSettings(z.Apex()).Copy
-	return !k.baseline.stored || !madeHere && (k.baseline.digest == 0 || k.baseline.digest != lineage.Of(z).Baseline())
+	k, stamp := st.last(z.Apex()), lineage.Of(z)
+	if k.ownsBaseline(stamp) && !st.o.Rules.ZoneSettings(z.Apex()).Copy {
+		return false
+	}
+	return k.baseline.digest == 0 || k.baseline.digest != stamp.Baseline()
 }
 
-// Baseline returns a zone's stored baseline if that has a digest, and otherwise nil.
-func (st *Storage) Baseline(apex []byte, digest zone.Digest) *Baseline {
+// Baseline returns a zone's stored baseline if it has the given digest, and otherwise nil.
+func (st *Storage) Baseline(apex []byte, digest zone.Digest) *zone.Zone {
 	st.locks.lock(apex)() // waits for the version that names it
 	if st.behind.wait(apex); st.o.Store == nil || st.last(apex).baseline.digest != digest {
 		return nil
 	}
-	z, c, err := st.o.Store.ContentZone(apex, zonestore.Seed)
-	if err != nil {
-		return nil // the store logs damage
-	}
-	return &Baseline{Zone: z, Rewound: baselineOf(&c).rewound}
+	z, _, _ := st.o.Store.ContentZone(apex, zonestore.Seed) // the store logs damage
+	return z
 }
 
 // OfferBaseline stores another member's baseline: now if the served version names it, or else together with
 // the next version that is installed, if that does.
-func (st *Storage) OfferBaseline(b *Baseline) error {
-	apex := b.Zone.Apex()
+func (st *Storage) OfferBaseline(records *zone.Zone) error {
+	apex, b := records.Apex(), &baseline{Zone: records, transferred: true}
 	defer st.locks.lock(apex)()
-	b.transferred = true
-	if z := serving(st.conditions, apex); lineage.Of(z).Baseline() != b.Zone.Digest() {
+	if z := serving(st.conditions, apex); lineage.Of(z).Baseline() != b.Digest() {
 		st.offers.Store(string(apex), b)
 	} else if st.LacksBaseline(z) {
 		return st.keepBaseline(b)
@@ -84,9 +82,9 @@ func (st *Storage) OfferBaseline(b *Baseline) error {
 }
 
 // takeOffer returns the baseline that was offered for z, or nil.
-func (st *Storage) takeOffer(z *zone.Zone) *Baseline {
-	if b, ok := st.offers.LoadAndDelete(string(z.Apex())); ok && b.(*Baseline).Zone.Digest() == lineage.Of(z).Baseline() {
-		return b.(*Baseline)
+func (st *Storage) takeOffer(z *zone.Zone) *baseline {
+	if b, ok := st.offers.LoadAndDelete(string(z.Apex())); ok && b.(*baseline).Digest() == lineage.Of(z).Baseline() {
+		return b.(*baseline)
 	}
 	return nil
 }
@@ -94,7 +92,7 @@ func (st *Storage) takeOffer(z *zone.Zone) *Baseline {
 // OfferFile makes a file of this checkout the baseline of a copy that matches it and lacks one. A 1.0 primary sends none.
 func (st *Storage) OfferFile(file *zone.Zone) error {
 	defer st.locks.lock(file.Apex())()
-	if z := serving(st.conditions, file.Apex()); st.LacksBaseline(z) && Matches(z, file) {
+	if z := serving(st.conditions, file.Apex()); st.LacksBaseline(z) && !lineage.Of(z).Rewound && Matches(z, file) {
 		return st.StoreBaseline(file)
 	}
 	return nil
@@ -102,9 +100,9 @@ func (st *Storage) OfferFile(file *zone.Zone) error {
 
 // SplitByMerge divides the records of z that a file lacks into those that merging the file removes, and those that it keeps.
 func (st *Storage) SplitByMerge(z, file *zone.Zone, list []wire.RR) (removed, kept []wire.RR) {
-	baseline, _, err := st.baselineFor(z, file)
+	before, _, err := st.baselineFor(z, file)
 	for _, rr := range list {
-		if rr.Type == wire.TypeSOA || err == nil && has(baseline, &rr) {
+		if rr.Type == wire.TypeSOA || err == nil && has(before, &rr) {
 			removed = append(removed, rr)
 		} else {
 			kept = append(kept, rr)

@@ -60,10 +60,14 @@ func (st *Storage) origins(apex []byte, list []wire.RR) (map[string]zonestore.Or
 		origins[zone.RecordKey(&list[i])] = ""
 	}
 	return origins, st.o.Store.Journal(apex, info.Oldest, func(c *zonestore.Change) error {
+		origin, was := c.Origin, lineage.Among(c.Del)
+		if origin == zonestore.FromTransfer && was.Term != 0 && was.File != lineage.Among(c.Add).File {
+			origin = zonestore.FromFile // on a former primary; updates in the same transfer count too
+		}
 		for _, rr := range slices.Concat(c.Del, c.Add) {
 			key := zone.RecordKey(&rr)
 			if _, wanted := origins[key]; wanted && c.Origin != zonestore.FromCommand {
-				origins[key] = c.Origin
+				origins[key] = origin
 			}
 		}
 		return nil

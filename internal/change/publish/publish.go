@@ -32,7 +32,7 @@
 // other source when a file is broken or missing. A version that differs from its file
 // (Source.Modified) is served until the file changes, even across restarts. If updates changed the
 // zone, an edit of the file is merged into it; otherwise the file replaces it. The merge compares
-// the file with the stored Baseline, which a rollback also rewinds.
+// the file with the stored baseline, which a rollback also rewinds.
 //
 // A signed zone's file has no signatures. Its differences are applied to the last signed version, so
 // that all stages see the same generated records, and only what changed is signed again.

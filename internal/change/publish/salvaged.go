@@ -18,10 +18,14 @@ type Salvaged struct {
 
 // survivor returns the baseline that has survived with the salvaged records, if a file made it.
 func (p *Publisher) survivor(s Salvaged) storedBaseline {
-	if b := p.Storage.last(s.Zone.Apex()).baseline; !s.FromFile && !b.guessed {
-		return b
+	info, _ := p.o.Store.Zone(s.Zone.Apex()) // on error, there is none
+	b := baselineOf(info.Seed)
+	if s.FromFile || b.guessed {
+		return storedBaseline{}
+	} else if b.stored && b.digest == 0 && info.Seed.Serial == 0 && s.File != nil {
+		return storedBaseline{} // format 1.6 marked a guess by this serial
 	}
-	return storedBaseline{}
+	return b
 }
 
 // CompareSalvaged returns what merging the file will change, and the changes from the result to the file. Those
@@ -53,7 +57,7 @@ func (p *Publisher) Reinstate(s Salvaged, edited bool, by string, report func([]
 	case s.File != nil:
 		err = p.Storage.StoreBaseline(s.File)
 	default: // without one, the repaired file would replace the dynamic records
-		err = p.Storage.keepBaseline(&Baseline{Zone: guessBaseline(s.Zone), guessed: true})
+		err = p.Storage.keepBaseline(&baseline{Zone: guessBaseline(s.Zone), guessed: true})
 	}
 	// The merge may be refused, and a stamp would make the next primary skip the file.
 	if err == nil && s.File != nil && !edited {

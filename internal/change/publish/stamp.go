@@ -30,13 +30,15 @@ func (d *draft) carryStamp() (err error) {
 // withInputs returns s with the digests of the draft's file and baseline.
 func (d *draft) withInputs(s lineage.Stamp) lineage.Stamp {
 	if d.Zone != nil {
-		s.File, s.Partial = d.Zone.Digest(), d.kept.baseline.digest
+		s.File = d.Zone.Digest()
 	} else if d.cur == nil {
 		own := lineage.Of(d.zone) // see withFile
-		s.File, s.Partial = own.File, own.Partial
+		s.File, s.Partial, s.Rewound = own.File, own.Partial, own.Rewound
 	}
 	if b := cmp.Or(d.baseline, d.rewound); b != nil {
-		s.Partial = b.Zone.Digest()
+		s.Partial, s.Rewound = b.Digest(), b == d.rewound
+	} else if kept := d.kept.baseline; d.Zone != nil && kept.rewound == d.File && !s.Rewound {
+		s.Partial, s.Rewound = kept.digest, true // the rollback is older than the stamp
 	}
 	if s.Partial == s.File || !d.rules.Updates {
 		s.Partial = 0

@@ -21,7 +21,7 @@ type Storage struct {
 	behind       *writeQueue
 	compacting   sync.WaitGroup
 	compacted    sync.Map // the zones that are being compacted, by apex
-	offers       sync.Map // the *Baseline for each zone's next version, by apex
+	offers       sync.Map // the *baseline for each zone's next version, by apex
 	writeFailure atomic.Pointer[WriteFailure]
 }
 
@@ -254,11 +254,6 @@ func (st *Storage) last(apex []byte) storedZone {
 // DiffersFromFile reports whether a zone has changes that did not come from its file.
 func (st *Storage) DiffersFromFile(apex []byte) bool {
 	return st.o.Store != nil && st.last(apex).source.Modified
-}
-
-// HasFile reports whether a zone's newest stored version is based on a file.
-func (st *Storage) HasFile(apex []byte) bool {
-	return st.o.Store != nil && st.last(apex).source.File != 0
 }
 
 // unstoredSerial returns the newest serial that was served before a restart but never stored.

@@ -12,7 +12,7 @@ import (
 type Members interface {
 	// EncodedVersions returns the versions of this server's zones.
 	EncodedVersions() []byte
-	// EncodedBaseline returns a zone's merge baseline if that has a digest, and otherwise nil.
+	// EncodedBaseline returns a zone's merge baseline if it has the given digest, and otherwise nil.
 	EncodedBaseline(apex []byte, digest zone.Digest) []byte
 }
 

@@ -28,11 +28,15 @@ func (vs *Commands) Rollback(name string, o control.RollbackRequest, by string) 
 	if err := vs.mayRollBack(apex, z, &res); err != nil {
 		return res, err
 	}
+	if o.DryRun {
+		_, _, err := vs.rolledBack(apex, z, &res)
+		return res, err
+	}
 	var editions []publish.Version
 	edited := vs.Publisher.Edit(apex, publish.KindRollback, func(cur *zone.Zone) []publish.Version {
 		var next *zone.Zone
 		var changes *zone.Changeset
-		if next, changes, err = vs.rolledBack(apex, cur, &res); err != nil || next == nil || o.DryRun {
+		if next, changes, err = vs.rolledBack(apex, cur, &res); err != nil || next == nil {
 			return nil
 		}
 		editions = []publish.Version{{Zone: next, Changes: changes, By: by, Note: fmt.Sprintf("rollback to %d", o.Serial)}}
@@ -48,7 +52,7 @@ func (vs *Commands) Rollback(name string, o control.RollbackRequest, by string) 
 	case edited != nil:
 		return res, edited
 	}
-	if !res.Same && !o.DryRun {
+	if !res.Same {
 		res.After = editions[0].Zone.Serial()
 		vs.Files.RolledBack(apex)
 		vs.Publisher.State.Refresh() // drained sites may have been added or removed

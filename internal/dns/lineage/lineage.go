@@ -59,6 +59,8 @@ type Stamp struct {
 	Past []Branch    `json:"past,omitempty"` // newest first
 	// Partial is the digest of the merge baseline if that is not the file, as after a rollback or a conflict.
 	Partial zone.Digest `json:"partial,omitempty"`
+	// Rewound is true if a rollback is the reason. The file is then not merged until it changes.
+	Rewound bool `json:"rewound,omitempty"`
 }
 
 // Baseline returns the digest of the records from which the next file is merged, or 0 if that is unknown.
@@ -146,8 +148,8 @@ func Set(z *zone.Zone, s Stamp) *zone.Changeset {
 }
 
 // The RDATA is the format, the term, the run and the file's digest, then the primary's name with its
-// length, then each branch. Partial follows unless it is 0; 1.0 skips it, because it is shorter than a branch.
-// Numbers are big-endian.
+// length, then each branch. Unless Partial is 0, it follows with an octet for Rewound; 1.0 skips them, because they
+// are shorter than a branch. Numbers are big-endian.
 const (
 	headerSize = 1 + 3*8 + 1
 	branchSize = 8 + 4
@@ -163,7 +165,10 @@ func (s Stamp) encode() []byte {
 		b = binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint64(b, branch.Run), branch.Serial)
 	}
 	if s.Partial != 0 {
-		b = binary.BigEndian.AppendUint64(b, uint64(s.Partial))
+		b = append(binary.BigEndian.AppendUint64(b, uint64(s.Partial)), 0)
+		if s.Rewound {
+			b[len(b)-1] = 1
+		}
 	}
 	return b
 }
@@ -180,8 +185,9 @@ func decode(b []byte) (s Stamp) {
 	for b = b[end:]; len(b) >= branchSize; b = b[branchSize:] {
 		s.Past = append(s.Past, Branch{binary.BigEndian.Uint64(b), binary.BigEndian.Uint32(b[8:])})
 	}
-	if len(b) >= 8 {
+	if len(b) > 8 {
 		s.Partial = zone.Digest(binary.BigEndian.Uint64(b))
+		s.Rewound = s.Partial != 0 && b[8] != 0
 	}
 	return s
 }
