@@ -132,7 +132,6 @@ func newHistory(t *testing.T, binaries ...string) *history {
 	var err error
 	h.key, err = ns1.key()
 	c.must(err)
-	h.mark(ns1, h.lone)
 	h.compare()
 	for _, s := range c.servers {
 		h.backUp(s)
@@ -217,8 +216,8 @@ func (h *history) compare() {
 	h.Helper()
 	h.awaitRoles()
 	for _, zone := range allZones {
-		want, err := h.lone.transfer(zone)
-		h.must(err)
+		var want []dns.RR
+		h.await(zone+" is transferred", func(s *server) (err error) { want, err = s.transfer(zone); return err }, h.lone)
 		h.await(zone+" is the same as", func(*server) error { return h.agree(zone, want) }, h.lone)
 	}
 }
