@@ -9,6 +9,7 @@ import (
 
 	"geodns/internal/change/transfer/fetch"
 	"geodns/internal/dns/zone"
+	"geodns/tests/harness"
 )
 
 // Regression test: a responsive primary counted as reachable even if its transfers failed.
@@ -80,11 +81,11 @@ func TestHeardDuringTransfer(t *testing.T) {
 			ask, comes := h.hooks.fetch, 0
 			h.hooks.fetch = func(ctx context.Context, p fetch.Primary, apex []byte, have *zone.Zone, came func()) (*fetch.Result, error) {
 				for range comes {
-					time.Sleep(time.Second)
+					time.Sleep(time.Second) // on the fake clock
 					came()
 				}
 				if stalls && comes > 0 {
-					time.Sleep(time.Minute)
+					time.Sleep(time.Minute) // on the fake clock
 				}
 				return ask(ctx, p, apex, have, came)
 			}
@@ -114,7 +115,7 @@ func TestHeardDuringTransfer(t *testing.T) {
 func TestAsk(t *testing.T) {
 	run(t, func(t *testing.T) {
 		h, s := one(t)
-		var log strings.Builder
+		var log harness.Output
 		h.o.Log = slog.New(slog.NewTextHandler(&log, nil))
 		h.start()
 		for _, test := range []struct {
