@@ -274,8 +274,9 @@ func TestGitFile(t *testing.T) {
 		if err := os.WriteFile(filepath.Join(dir, ".git"), []byte(content), 0o644); err != nil {
 			t.Fatal(err)
 		}
-		if got := gitFile(dir); got != want {
-			t.Errorf("%.30q: %q, want %q", content, got, want)
+		var g gitTree
+		if g.find(dir); g.dir != want {
+			t.Errorf("with %.30q in .git, the directory is %q, want %q", content, g.dir, want)
 		}
 	}
 	var g gitTree
