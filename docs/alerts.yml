@@ -375,6 +375,34 @@ groups:
         annotations:
           summary: 'The primary holds updates, zone files and new keys; geodns status there says why'
           runbook: runbooks/fleet.md#the-primary-is-waiting
+      - alert: GeodnsPrimaryAlone
+        expr: max by (job) (geodns_role_problems{problem="primary-alone"} > 0)
+        for: 0m
+        labels: {severity: page}
+        annotations:
+          summary: 'The primary has had no standby for a minute, so only it has new updates; start or reconnect another server'
+          runbook: runbooks/fleet.md#the-fleet-is-not-protected
+      - alert: GeodnsUnprotected
+        expr: max by (job) (geodns_role_problems{problem="unprotected"} > 0)
+        for: 0m
+        labels: {severity: ticket}
+        annotations:
+          summary: 'For ten minutes, one more fault could have stopped changes; geodns status says why'
+          runbook: runbooks/fleet.md#the-fleet-is-not-protected
+      - alert: GeodnsEtcdUnusable
+        expr: max by (job) (geodns_role_problems{problem=~"etcd-unusable|etcd-prefix-taken"} > 0)
+        for: 10m
+        labels: {severity: ticket}
+        annotations:
+          summary: 'A server cannot use a member of etcd; geodns status there says why'
+          runbook: runbooks/fleet.md#the-fleet-is-not-protected
+      - alert: GeodnsTakeoversFrequent
+        expr: max by (job) (geodns_role_problems{problem="takeovers-frequent"} > 0)
+        for: 0m
+        labels: {severity: ticket}
+        annotations:
+          summary: 'The primary was replaced three times within an hour; check the disks and the network to etcd'
+          runbook: runbooks/fleet.md#the-fleet-is-not-protected
       - alert: GeodnsNoPrimary
         expr: geodns_role_problems{problem="no-primary"} > 0
         for: 15m

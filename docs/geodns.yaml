@@ -249,6 +249,16 @@ fleet:
   # follow from the list, and "geodns promote" chooses the primary. See servers.md. An entry looks like
   # {name: ns1, address: 192.0.2.53, site: fra, signer: true, fleet: "192.0.2.53:7946"}.
   servers: []
+  # With etcd, a standby confirms each update, and a lost primary is replaced. See takeover.md.
+  etcd:
+    # Client URLs, such as "https://192.0.2.53:2379".
+    servers: []
+    # Each fleet needs its own.
+    prefix: /geodns/
+    # etcd's CA, and this server's client certificate and key.
+    ca-file: ""
+    cert-file: ""
+    key-file: ""
 
 log:
   # Minimum log level: debug, info, warn or error.

@@ -28,6 +28,7 @@ type checkFlags struct {
 	quiet     bool
 	rules     bool
 	noSecrets bool
+	etcd      bool
 	zoneFiles string
 	revision  string
 }
@@ -56,6 +57,7 @@ invalid.`,
 	flags.BoolVar(&f.rules, "rules", false, "list the rules and exit")
 	flags.StringVar(&f.zoneFiles, "zone-files", "suffix", "which files in a DIRECTORY are zone files: suffix (NAME.zone) or detect")
 	flags.StringVar(&f.revision, "revision", "", "check this git `REVISION`, or REVISION:PATH, without its secrets")
+	flags.BoolVar(&f.etcd, "etcd", false, "also contact each server in fleet.etcd, to check its URL, the certificates and the prefix")
 	addNoSecretsFlag(cmd, &f.noSecrets)
 	addUserFlag(cmd)
 	return cmd
@@ -77,7 +79,7 @@ func (f *checkFlags) run(cmd *cobra.Command, files []string) error {
 	if f.revision != "" {
 		report, err = offline.CheckRevision(f.revision, options)
 	} else if len(files) == 0 {
-		report, err = offline.Source{Path: f.config, NoSecrets: f.noSecrets}.Check(options)
+		report, err = offline.Source{Path: f.config, NoSecrets: f.noSecrets, Etcd: f.etcd}.Check(options)
 	} else {
 		report, err = offline.Check("", files, options)
 	}
@@ -104,6 +106,8 @@ func (f *checkFlags) options(cmd *cobra.Command, files []string) (o check.Option
 		return o, usageError{errors.New("--config cannot be combined with zone file arguments")}
 	case f.revision != "" && (len(files) > 0 || cmd.Flags().Changed("config")):
 		return o, usageError{errors.New("--revision cannot be combined with --config or zone files; use REVISION:PATH")}
+	case f.etcd && (len(files) > 0 || f.revision != "" || f.noSecrets):
+		return o, usageError{errors.New("--etcd cannot be combined with zone files, --revision or --no-secrets")}
 	case f.zoneFiles != "suffix" && f.zoneFiles != "detect":
 		return o, usageError{fmt.Errorf("--zone-files %q is invalid: expected suffix or detect", f.zoneFiles)}
 	case len(files) == 0 && cmd.Flags().Changed("zone-files"):

@@ -214,6 +214,9 @@ func serverText(w *page, s *control.Status, now time.Time) {
 	}
 	if s.Role != nil {
 		w.printf("primary\t%s\n", s.Role.Summary())
+		if t := s.Role.Takeover; t != nil {
+			w.printf("takeover\t%s\n", t.Summary())
+		}
 	}
 	if f := s.Fleet; f != nil {
 		w.printf("fleet\t%s; %.0f queries/s in all\n", f.Summary(), f.PerSecond)

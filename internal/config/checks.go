@@ -337,7 +337,7 @@ func (r *reader) resolveChecks(c *Config, withFiles bool) {
 			r.checkDirectory(e)
 			r.readPassword(e)
 			r.readServerKey(e)
-			e.readCA(r)
+			e.CA = readCA(r, join(e.prefix, "ca-file"), e.caFile)
 			e.readHeaders(r)
 		}
 		c.Checks = append(c.Checks, e.Check)

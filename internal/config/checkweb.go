@@ -12,28 +12,32 @@ import (
 )
 
 // Roots returns the CAs in the entry's ca-file, or nil if it has none.
-func (c *Check) Roots() *x509.CertPool {
+func (c *Check) Roots() *x509.CertPool { return roots(c.CA) }
+
+func roots(pem string) *x509.CertPool {
 	pool := x509.NewCertPool()
-	if !pool.AppendCertsFromPEM([]byte(c.CA)) {
+	if !pool.AppendCertsFromPEM([]byte(pem)) {
 		return nil
 	}
 	return pool
 }
 
-func (e *checkEntry) readCA(r *reader) {
+// readCA returns the contents of a ca-file.
+func readCA(r *reader, key, file string) (pem string) {
 	const remedy = "specify a PEM file with the certificate of your CA"
-	key, before := join(e.prefix, "ca-file"), len(r.errs)
-	r.checkFile(key, e.caFile, remedy)
-	if e.caFile == "" || len(r.errs) > before || skips(r, key, e.caFile) {
-		return
+	before := len(r.errs)
+	r.checkFile(key, file, remedy)
+	if file == "" || len(r.errs) > before || skips(r, key, file) {
+		return ""
 	}
-	data, err := readFile(e.caFile)
-	e.CA = strings.TrimPrefix(string(data), "\ufeff")
+	data, err := readFile(file)
+	pem = strings.TrimPrefix(string(data), "\ufeff")
 	if err != nil {
-		r.failKey(key, "%s: %v", e.caFile, err)
-	} else if e.Roots() == nil {
-		r.failKey(key, "%s: no certificate found; %s", e.caFile, remedy)
+		r.failKey(key, "%s: %v", file, err)
+	} else if roots(pem) == nil {
+		r.failKey(key, "%s: no certificate found; %s", file, remedy)
 	}
+	return pem
 }
 
 // headers returns the field for an entry's secret request headers.

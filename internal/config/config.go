@@ -41,6 +41,7 @@ func load(r *reader) (*Config, error) {
 		r.readCookieSecrets(&c.Cookies)
 		checkFleet(r, c)
 		readFleetKeys(r, &c.Fleet)
+		readEtcdFiles(r, &c.Fleet.Etcd)
 	}
 	return r.finish(c)
 }
@@ -66,15 +67,14 @@ func ControlSocket(name string, data []byte) (path string, ok bool) {
 	return c.Control, !r.unreadable && !r.failed["control"]
 }
 
-// ZonePosition returns the 1-based line and column of a zone's entry in the "zone" section of the
-// configuration file at path.
-func ZonePosition(path, zone string) (line, column int) {
+// Position returns the 1-based line and column of a key, such as "fleet.etcd", in the configuration file at path.
+func Position(path, key string) (line, column int) {
 	data, err := readFile(path)
 	if err != nil {
 		return 1, 1
 	}
 	_, r := parse(path, data)
-	at := r.places["zone."+zone]
+	at := r.places[key]
 	return at.line, at.column
 }
 

@@ -222,8 +222,9 @@ cookies: {enabled: false}
 			{AnchorICMP, netip.MustParseAddrPort("[2001:db8::7]:0")},
 			{AnchorICMP, netip.MustParseAddrPort("[2001:db8::8]:0")},
 		},
-		Site: "lon-1",
-		Log:  Log{Level: slog.LevelDebug, Format: FormatJSON},
+		Site:  "lon-1",
+		Fleet: Default().Fleet,
+		Log:   Log{Level: slog.LevelDebug, Format: FormatJSON},
 		Limits: Limits{
 			UDPPayload: 4096, TCPClients: 10, TCPPerClient: 2, TCPIdle: 90 * time.Second, TCPQueries: 7, TransferMemory: 2 << 30, TransferZone: 64 << 20, ZoneFile: 3 << 30,
 			CatalogZones: 500_000, UpdateRate: 20_000, TransfersOut: 256,

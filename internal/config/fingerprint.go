@@ -40,6 +40,9 @@ func (c *Config) Fingerprints() map[string]Fingerprint {
 		"zone":       canonical(c.ZoneList),
 		"zone-files": canonical(c.DetectZones),
 	}
+	if f.Etcd.Enabled() {
+		sections["fleet"] += canonical(f.Etcd.Prefix)
+	}
 	credentials := map[string]string{}
 	for _, t := range c.API.Tokens {
 		if len(c.API.Listen) > 0 {

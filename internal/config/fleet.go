@@ -38,6 +38,7 @@ type Fleet struct {
 	Keys []Secret
 	// Servers lists all name servers, if they share this file (servers: []).
 	Servers []Member
+	Etcd    Etcd
 	Membership
 }
 
@@ -56,6 +57,7 @@ func fleetSection(f *Fleet) field {
 		listOf("join", &f.Join, `["198.51.100.53:7946", "ns3.example.org:7946"]`, fleetPeer),
 		keys,
 		members("servers", &f.Servers),
+		etcdSection(&f.Etcd),
 	)
 }
 
@@ -103,6 +105,7 @@ func warnUnreachablePeers(r *reader, f *Fleet) {
 // checkFleet reports the keys that a fleet needs and lacks.
 func checkFleet(r *reader, c *Config) {
 	f := &c.Fleet
+	checkEtcd(r, f)
 	_, listed := r.places["fleet.servers"]
 	if !f.Enabled() && !f.Listed() {
 		if listed && len(r.errs) > 0 {

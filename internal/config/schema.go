@@ -214,6 +214,7 @@ func Default() *Config {
 		PageAllow:   []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8"), netip.MustParsePrefix("::1/128")},
 		Transfer:    Transfer{Max: 16},
 		StartWait:   3 * time.Second,
+		Fleet:       Fleet{Etcd: Etcd{Prefix: defaultEtcdPrefix}},
 		Log:         Log{Level: slog.LevelInfo, Format: FormatAuto},
 		RRL:         defaultRRL(),
 		Cookies:     Cookies{Enabled: true},

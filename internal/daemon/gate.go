@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"geodns/internal/change/transfer"
 	"geodns/internal/change/transfer/send"
 	"geodns/internal/server"
 )
@@ -17,6 +18,8 @@ type gate struct {
 	opened   sync.Cond
 	handler  func(*server.Exchange) // nil while requests are held back
 	inFlight atomic.Int64           // requests and journal reads that may need the store
+	closing  bool                   // only updates are held back so far
+	updates  atomic.Int64           // in flight
 }
 
 // newGate returns a closed gate.
@@ -28,15 +31,23 @@ func newGate() *gate {
 
 // Answer implements server.Exchanges. The server limits how many calls can be waiting.
 func (g *gate) Answer(x *server.Exchange) {
+	var update int64
+	if transfer.IsUpdate(x) {
+		update = 1
+	}
 	g.mu.Lock()
-	for g.handler == nil {
+	for g.handler == nil || g.closing && update > 0 {
 		g.opened.Wait()
 	}
 	handle := g.handler
 	g.inFlight.Add(1)
+	g.updates.Add(update)
 	g.mu.Unlock()
 	// Once the response begins, the request has made its changes and only waits for the client.
-	x.BeforeSend = sync.OnceFunc(func() { g.inFlight.Add(-1) })
+	x.BeforeSend = sync.OnceFunc(func() {
+		g.inFlight.Add(-1)
+		g.updates.Add(-update)
+	})
 	defer x.BeforeSend()
 	handle(x)
 }
@@ -45,14 +56,23 @@ func (g *gate) Answer(x *server.Exchange) {
 func (g *gate) open(handler func(*server.Exchange)) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.handler = handler
+	g.handler, g.closing = handler, false
 	g.opened.Broadcast()
 }
 
-// close holds back new requests, and waits for those that need the store until ctx is done.
+// close holds back new requests, and waits for those that need the store until ctx is done. Updates go first,
+// because they may be waiting for a transfer.
 func (g *gate) close(ctx context.Context) {
+	g.mu.Lock()
+	g.closing = true
+	g.mu.Unlock()
+	awaitZero(ctx, &g.updates)
 	g.open(nil)
-	for g.inFlight.Load() > 0 && ctx.Err() == nil {
+	awaitZero(ctx, &g.inFlight)
+}
+
+func awaitZero(ctx context.Context, n *atomic.Int64) {
+	for n.Load() > 0 && ctx.Err() == nil {
 		time.Sleep(time.Millisecond)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/miekg/dns"
 
 	"geodns/internal/base/handover"
+	"geodns/internal/dns/wire"
 	"geodns/internal/server"
 	"geodns/tests/harness"
 )
@@ -55,11 +56,34 @@ func TestHoldWaitsForRequests(t *testing.T) {
 		harness.Within(harness.Patience, time.Millisecond, func() bool { return harness.Blocked("(*gate).close") || t.Failed() })
 		finished.Store(true)
 	})
-	go p.d.gate.Answer(&server.Exchange{})
+	go p.d.gate.Answer(&server.Exchange{Query: &wire.Query{}})
 	<-entered
 	var sockets handover.Sockets
 	defer sockets.Close()
 	if err := p.d.hold(&sockets, true); err != nil || !finished.Load() {
 		t.Errorf("hold returned %v; the request had finished: %v", err, finished.Load())
 	}
+}
+
+// An update waits for the standby, which first has to transfer it.
+func TestClosingGatePassesTransfersWhileUpdatesWait(t *testing.T) {
+	g, entered, transferred := newGate(), make(chan struct{}), make(chan struct{})
+	g.open(func(x *server.Exchange) {
+		if x.Query.Opcode != wire.OpcodeUpdate {
+			close(transferred)
+			return
+		}
+		close(entered)
+		<-transferred
+	})
+	go g.Answer(&server.Exchange{Query: &wire.Query{Opcode: wire.OpcodeUpdate}})
+	<-entered
+	var closed atomic.Bool
+	go func() {
+		g.close(t.Context())
+		closed.Store(true)
+	}()
+	harness.Await(t, "the gate waits for the update", func() bool { return harness.Blocked("(*gate).close") })
+	go g.Answer(&server.Exchange{Query: &wire.Query{Type: wire.TypeIXFR}})
+	harness.Await(t, "the transfer passes, and the gate closes", closed.Load)
 }

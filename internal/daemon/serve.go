@@ -255,9 +255,10 @@ func (d *instance) serve(ctx context.Context) error {
 		Config: standby.File{Path: d.o.Config, Load: d.configure},
 	}
 	var err error
-	if d.member, err = member.New(uses, d.upgrade.carried.Writing); err != nil {
+	if d.member, err = member.New(uses, d.upgrade.carried.Writing, d.upgrade.carried.InSync); err != nil {
 		return err
 	}
+	defer d.member.Close()
 	d.connect()
 	defer func() { _ = d.ending.runAll(context.Background()) }() // errors were already reported
 	if err := d.Conditions.Start(); err != nil {

@@ -14,6 +14,7 @@ import (
 
 	"geodns/internal/base/handover"
 	"geodns/internal/change/files"
+	"geodns/internal/change/role"
 	"geodns/internal/change/update"
 	"geodns/internal/config"
 	"geodns/internal/daemon/process"
@@ -49,6 +50,8 @@ type carriedState struct {
 	Fleet   *fleet.Saved         `json:"fleet"`
 	// Writing is true if the old process was the primary of fleet.servers, and accepted changes.
 	Writing bool `json:"writing"`
+	// InSync is nil without fleet.etcd.
+	InSync *role.Carried `json:"in_sync,omitempty"`
 	// CookieSecret is nil if the old release did not send it.
 	CookieSecret *[16]byte `json:"cookie_secret"`
 }
@@ -112,6 +115,9 @@ func (d *instance) takeStore() error {
 		}
 	}
 	d.store.Open()
+	if old.Force || d.store.DB == nil || d.store.DB.Rebuilt() { // the store may lack what the old process confirmed
+		d.upgrade.carried.InSync = nil
+	}
 	d.probes.RestoreAgents(d.upgrade.carried.Agents)
 	if secret := d.upgrade.carried.CookieSecret; secret != nil {
 		d.server.SetCookieSecret(*secret)

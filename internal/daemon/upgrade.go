@@ -224,7 +224,7 @@ func (d *instance) pause(sockets *handover.Sockets, overlap bool) {
 	}
 	d.work.stop()
 	d.upgrade.terms, d.upgrade.carried.Agents = d.terms(false), d.probes.Agents()
-	d.upgrade.carried.Writing = d.member.Writing()
+	d.upgrade.carried.Writing, d.upgrade.carried.InSync = d.member.Writing(), d.member.Carry()
 	d.probes.Fleet.Export(sockets)
 	if overlap {
 		d.upgrade.carried.Fleet = d.probes.Fleet.Snapshot()

@@ -7,11 +7,19 @@ import (
 	"geodns/internal/change/publish"
 	"geodns/internal/change/role"
 	"geodns/internal/change/zonedir"
+	"geodns/internal/dns/lineage"
 	"geodns/internal/server/control"
 )
 
 // Enter implements role.Host.
 func (h host) Enter(s role.State) {
+	if was := h.Settings.Role(); s.Auto && s.Primary != was.Primary && s.Primary == h.fleet().Self {
+		// Nobody may have run promote, which would have said so.
+		if c := h.Standby.ChangeFrom(was.Role); c.Match == control.MatchDiffers {
+			h.Log.Warn("this server takes over with another configuration than the former primary's", "event", "takeover-config-differs",
+				"differs", c.Differing, "revived", c.Revived, "remedy", "if this one is older, update it and run geodns reload")
+		}
+	}
 	if s.Phase != role.Writing {
 		h.Files.Lock()
 		defer h.Files.Unlock()
@@ -64,8 +72,11 @@ func (m *Member) stepBack(s role.State) {
 // beginWriting takes over the zones, and then lets updates and files change them.
 func (m *Member) beginWriting(s role.State) ([]zonedir.Result, error) {
 	starting := s
-	starting.Phase = role.Starting
-	if !m.fleet().Leads {
+	starting.Phase, starting.Claiming = role.Starting, true
+	restarted := s.Auto && m.fleet().Leads && lineage.Of(m.Publisher.Serving(apexOf(m.fleet().Catalog))).Primary == s.Primary
+	if m.fleet().Leads && s.Auto {
+		m.Settings.SetRole(starting)
+	} else if !m.fleet().Leads {
 		m.compareCheckout()
 		m.Settings.SetRole(starting)
 		m.reconfigure(starting)
@@ -74,7 +85,7 @@ func (m *Member) beginWriting(s role.State) ([]zonedir.Result, error) {
 		}
 	}
 	for _, z := range m.zones() {
-		if !m.isCatalog(z) {
+		if !m.isCatalog(z) || restarted { // files that were added during a restart are not held
 			_ = m.Publisher.Claim(z.Apex()) // claim tries again
 		}
 	}

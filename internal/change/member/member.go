@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"geodns/internal/base/due"
+	"geodns/internal/change/etcd"
 	"geodns/internal/change/files"
 	"geodns/internal/change/keys"
 	"geodns/internal/change/persist"
@@ -65,6 +66,7 @@ type Member struct {
 	Owners
 	Standby   *standby.Tracker
 	keeper    *role.Keeper
+	takeover  *takeover
 	checkout  checkout
 	baselines *baselines
 	signers   signers
@@ -79,8 +81,8 @@ type Member struct {
 var roleKey = zonestore.Key{Subject: "fleet", Name: "primary", Kind: "role"}
 
 // New reads the stored role, and derives the settings from it. It returns nil without fleet.servers.
-// writing is true if this process continues one that was writing as the primary.
-func New(u Uses, writing bool) (*Member, error) {
+// writing is true if this process continues one that was writing as the primary, and carried is from its Carry.
+func New(u Uses, writing bool, carried *role.Carried) (*Member, error) {
 	cfg := u.Settings.Start
 	if cfg.Fleet.Self == "" {
 		return nil, nil
@@ -95,13 +97,24 @@ func New(u Uses, writing bool) (*Member, error) {
 	m.baselines = &baselines{m: m}
 	m.Standby = standby.New(standby.Options{Settings: u.Settings, Fleet: u.Fleet, File: u.Config, Checkout: m.checkoutMatch})
 	m.alive, m.stop = context.WithCancel(context.Background())
-	m.keeper = role.New(role.Options{
+	o := role.Options{
 		Name: cfg.Fleet.Self, Host: host{m}, Network: network{u.Fleet}, Log: u.Log, Role: stored, Writing: writing,
-	})
+	}
+	if cfg.Fleet.Etcd.Enabled() {
+		client, err := etcd.New(m.fleet)
+		if err != nil {
+			return nil, err
+		}
+		o.Etcd, o.Replica, o.Carried, m.takeover = client, replica{m}, carried, &takeover{client: client}
+	}
+	if m.keeper = role.New(o); m.takeover != nil {
+		m.takeover.auto = m.keeper.Auto
+	}
 	s := m.keeper.State()
 	cfg = cfg.As(s.Primary, s.Phase.Leads())
 	zones, err := settings.NewZones(cfg, cfg.Secondaries())
 	if err != nil {
+		m.Close()
 		return nil, err
 	}
 	u.Settings.Start = cfg
@@ -124,6 +137,9 @@ func (m *Member) Start(ctx context.Context, work *sync.WaitGroup) {
 	work.Go(func() { m.baselines.run(ctx) })
 	work.Go(func() { notices{m}.run(ctx) })
 	work.Go(func() { m.copyKeys(ctx) })
+	if m.takeover != nil {
+		work.Go(func() { m.takeover.run(ctx) })
+	}
 	work.Go(func() { m.Standby.Run(ctx) })
 	work.Go(func() {
 		for due.Sleep(ctx, time.Second) {

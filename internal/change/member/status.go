@@ -28,7 +28,7 @@ func (m *Member) Role() *control.Role {
 	v, f := m.keeper.View(), m.fleet()
 	r := &control.Role{
 		Self: f.Self, Primary: v.Primary, Term: v.Term, Phase: string(v.Phase), Since: v.Since,
-		HeardBy: append([]string{}, v.HeardBy...), LastHeard: v.PrimaryHeard,
+		HeardBy: append([]string{}, v.HeardBy...), LastHeard: v.PrimaryHeard, Takeover: m.takeover.status(),
 	}
 	keys := m.keysOfMembers()
 	for _, s := range f.Servers {
@@ -63,7 +63,8 @@ func (m *Member) Problems() (list []plain.Problem) {
 		return nil
 	}
 	r := m.Role()
-	list = slices.Concat(m.roleProblems(r), keyProblems(r), m.leftKeys(r), m.checkoutProblems(), standby.Problems(r))
+	list = slices.Concat(m.takeover.problems(r, m.roleProblems(r)),
+		keyProblems(r), m.leftKeys(r), m.checkoutProblems(), standby.Problems(r))
 	list = slices.Concat(list, m.exportProblems(control.CodeExported, "this server"), notices{m}.problems())
 	if e := m.ended.Load(); e != nil && len(e.list) > 0 && time.Since(e.at) < endedShown {
 		var names []string

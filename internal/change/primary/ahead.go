@@ -131,6 +131,8 @@ func (pr *Primary) NewerSerial(apex []byte) (serial uint32, newer bool) {
 type Members interface {
 	// Unchallenged reports whether all of them are heard, and none has a higher term.
 	Unchallenged() bool
+	// BeginUpdate is role.Auto.BeginUpdate. It requires fleet.etcd.
+	BeginUpdate(zone string) (acknowledge func() error)
 }
 
 // mayBeSuccessors reports whether a secondary's serial may be that of a member which was promoted without

@@ -10,6 +10,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"net/netip"
 	"slices"
 	"strconv"
@@ -19,6 +20,7 @@ import (
 	"geodns/internal/change"
 	"geodns/internal/change/persist"
 	"geodns/internal/change/publish"
+	"geodns/internal/change/transfer"
 	"geodns/internal/change/transfer/converge"
 	"geodns/internal/change/transfer/fetch"
 	"geodns/internal/change/transfer/notify"
@@ -201,7 +203,26 @@ func (pr *Primary) Update(apex []byte, req *update.Request, key string, grants u
 		done(wire.RcodeRefused, errors.New("this secondary zone is being removed; send updates to its primary"))
 		return
 	}
+	if pr.Settings.Role().Auto {
+		done = onceConfirmed(pr.Members.BeginUpdate(wire.NameString(apex)), done)
+	}
 	pr.updater.Submit(apex, req, key, grants, done)
+}
+
+// onceConfirmed holds back the results that say something about the zone's contents. It waits outside the zone's queue.
+func onceConfirmed(acknowledge func() error, done func(wire.Rcode, error)) func(wire.Rcode, error) {
+	return func(rcode wire.Rcode, why error) {
+		if rcode == wire.RcodeServFail || rcode == wire.RcodeRefused {
+			done(rcode, why)
+			return
+		}
+		go func() {
+			if err := acknowledge(); err != nil {
+				rcode, why = wire.RcodeServFail, fmt.Errorf("%w: %w", transfer.ErrUnconfirmed, err)
+			}
+			done(rcode, why)
+		}()
+	}
 }
 
 // applyUpdates edits a zone, and schedules an update of its _state records if it may need one.

@@ -156,6 +156,12 @@ func (st *Storage) Close() {
 // WaitStored waits for a zone's pending writes. Call it before sending the zone to another server.
 func (st *Storage) WaitStored(apex []byte) { st.behind.wait(apex) }
 
+// Unstored waits for a zone's pending writes, and reports whether the last one failed.
+func (st *Storage) Unstored(apex []byte) bool {
+	st.behind.wait(apex)
+	return st.behind.failedWrite(apex) != nil
+}
+
 // RetryWrites requeues the zone versions that could not be stored.
 func (st *Storage) RetryWrites() {
 	st.behind.mu.Lock()

@@ -30,12 +30,12 @@ func (k *Keeper) ask(ctx context.Context, member string, r Report) answer {
 }
 
 // survey asks the heard members for their versions. The answers are sorted by member.
-func (k *Keeper) survey(ctx context.Context, heard map[string]Report) []answer {
+func survey(ctx context.Context, heard map[string]Report, ask func(context.Context, string, Report) answer) []answer {
 	names := slices.Sorted(maps.Keys(heard))
 	list := make([]answer, len(names))
 	var all sync.WaitGroup
 	for i, name := range names {
-		all.Go(func() { list[i] = k.ask(ctx, name, heard[name]) })
+		all.Go(func() { list[i] = ask(ctx, name, heard[name]) })
 	}
 	all.Wait()
 	return list
@@ -117,28 +117,40 @@ func (k *Keeper) logAhead() {
 		"event", "member-ahead")
 }
 
-// establish lets the primary write, once it has the newest versions of the members that it hears.
-func (k *Keeper) establish(ctx context.Context, heard map[string]Report) {
+// tooEarly reports whether a new primary should wait before it compares versions.
+func (k *Keeper) tooEarly(heard map[string]Report) bool {
 	s, others := k.State(), k.o.Host.Others()
-	alone := k.promoted || len(others) == 0
 	// A member that has not adopted the role may still receive versions from the former primary.
 	unfenced := slices.ContainsFunc(others, func(name string) bool { r, ok := heard[name]; return ok && r.Role != s.Role })
-	switch {
-	case time.Now().Before(k.retryAt), len(heard) == 0 && !alone:
+	return time.Now().Before(k.retryAt) ||
+		len(heard) < len(others) && time.Since(k.started) < HeardFor || unfenced && time.Since(s.Since) < HeardFor
+}
+
+// establish lets the primary write, once it has the newest versions of the members that it hears.
+func (k *Keeper) establish(ctx context.Context, heard map[string]Report) {
+	s, alone := k.State(), k.promoted || len(k.o.Host.Others()) == 0
+	if s.Auto && !k.unchecked {
+		k.Auto.establish(ctx, heard)
 		return
-	case len(heard) < len(others) && time.Since(k.started) < HeardFor, unfenced && time.Since(s.Since) < HeardFor:
+	} else if k.tooEarly(heard) || len(heard) == 0 && !alone {
 		return
 	}
-	answers := k.survey(ctx, heard)
+	answers := survey(ctx, heard, k.ask)
 	skipped, d := unanswered(answers), plan(s, k.o.Host.History(), answers)
 	switch {
 	case d.wait != nil && !k.forced:
 		k.postpone(d.wait)
-		return
 	case len(skipped) == len(answers) && !alone:
 		k.postpone(answers[0].err)
-		return
+	default:
+		k.skipped = skipped
+		k.carryOut(ctx, d)
 	}
+}
+
+// carryOut takes the newest copies, and begins to write.
+func (k *Keeper) carryOut(ctx context.Context, d decision) {
+	s := k.State()
 	if s.Phase == Starting && (d.raise || len(d.take) > 0) {
 		k.logAhead()
 		k.enterPhase(Gathering)
@@ -149,7 +161,7 @@ func (k *Keeper) establish(ctx context.Context, heard map[string]Report) {
 	}
 	if d.raise { // the next term is stored first, so that a crash cannot leave two histories in this one
 		s.Term++
-		if k.raise(s.Role) != nil {
+		if k.raise(ctx, s.Role) != nil || s.Auto && !k.unchecked { // a term in etcd needs its own witness
 			return
 		}
 	}
@@ -157,7 +169,7 @@ func (k *Keeper) establish(ctx context.Context, heard map[string]Report) {
 		k.postpone(err)
 		return
 	}
-	k.taken, k.skipped = d.take, skipped
+	k.taken = d.take
 	k.learn()
 	if k.State().Role == s.Role && ctx.Err() == nil {
 		k.enterPhase(Writing)
@@ -165,13 +177,24 @@ func (k *Keeper) establish(ctx context.Context, heard map[string]Report) {
 }
 
 // raise stores a role that names this server, and begins to gather.
-func (k *Keeper) raise(r lineage.Role) error {
+func (k *Keeper) raise(ctx context.Context, r lineage.Role) error {
+	s := k.State()
+	if s.Auto && !k.unchecked {
+		defer k.learn()
+		err := k.Auto.begin(ctx, s.Role, k.Auto.self())
+		k.postpone(err)
+		return err
+	}
 	if err := k.o.Host.Save(r); err != nil {
 		err = fmt.Errorf("cannot store the term: %w", err)
 		k.postpone(err)
 		return err
 	}
-	k.enter(State{Writer: lineage.Writer{Role: r}, Phase: Gathering})
+	if s.Phase != Starting {
+		s = State{Phase: Gathering}
+	}
+	s.Role = r
+	k.enter(s)
 	return nil
 }
 

@@ -37,10 +37,17 @@ type Options struct {
 	Role lineage.Role
 	// Writing is true if this process continues one that was writing, as in an upgrade.
 	Writing bool
+	// Etcd is nil without fleet.etcd, and Carried unless an upgrade started this process.
+	Etcd    Etcd
+	Replica Replica
+	Carried *Carried
 }
 
 // Keeper owns a server's role. It is safe for concurrent use.
 type Keeper struct {
+	// Auto is nil without fleet.etcd.
+	Auto *Auto
+
 	o        Options
 	started  time.Time
 	announce due.Signal
@@ -51,6 +58,8 @@ type Keeper struct {
 	retryAt          time.Time
 	taken            []Copy   // by the last promotion
 	skipped          []string // the members that it could not ask
+	// unchecked lets a term begin without etcd and a witness: with force, or from a primary without fleet.etcd.
+	unchecked bool
 	// refused is the last request for a switchover that timed out.
 	refused uint64
 	// compared holds, for each member whose versions were compared with ours, its report at that time.
@@ -74,13 +83,18 @@ func New(o Options) *Keeper {
 		compared: map[string]Report{}, asking: map[string]bool{}, answers: make(chan answer),
 		state: State{Writer: lineage.Writer{Role: o.Role}, Phase: Following, Since: now},
 	}
+	writing := o.Writing || len(o.Host.Others()) == 0
+	if k.state.Auto = o.Etcd != nil; k.state.Auto {
+		k.Auto = newAuto(k)
+		writing, k.report.Process = k.Auto.term.Load() != nil, k.Auto.id
+	}
 	if o.Role.Primary == o.Name {
 		k.state.Run, k.state.Phase = NewID(), Starting
-		if o.Writing || len(o.Host.Others()) == 0 {
+		if writing {
 			k.state.Phase = Writing
 		}
 	}
-	k.report = Report{Writer: k.state.Writer, Phase: k.state.Phase, Boot: NewID()}
+	k.report.Writer, k.report.Phase, k.report.Boot = k.state.Writer, k.state.Phase, NewID()
 	return k
 }
 
@@ -145,6 +159,10 @@ func (k *Keeper) Run(ctx context.Context) {
 	var announcing sync.WaitGroup
 	defer announcing.Wait()
 	announcing.Go(func() { k.announceLoop(ctx) })
+	if k.Auto != nil {
+		k.Auto.runTerm()
+		defer k.Auto.Close()
+	}
 	for k.act(ctx) {
 		k.step(ctx)
 		<-k.acting
@@ -190,17 +208,28 @@ func (k *Keeper) announceLoop(ctx context.Context) {
 	}
 }
 
-// tell changes the report, and sends it.
+// tell edits the report, and sends it if that changes it.
 func (k *Keeper) tell(edit func(*Report)) {
 	k.mu.Lock()
-	edit(&k.report)
-	k.mu.Unlock()
-	k.announce.Wake()
+	defer k.mu.Unlock()
+	was := k.report
+	if edit(&k.report); k.report != was {
+		k.announce.Wake()
+	}
+}
+
+func (k *Keeper) ownReport() Report {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return k.report
 }
 
 // step does what the reports require.
 func (k *Keeper) step(ctx context.Context) {
 	heard := direct(k.learn())
+	if k.Auto != nil {
+		k.Auto.step(ctx)
+	}
 	switch k.State().Phase {
 	case Following:
 		k.follow(ctx, heard)
@@ -211,14 +240,19 @@ func (k *Keeper) step(ctx context.Context) {
 			k.watchMembers(ctx, heard)
 		}
 	case HandingOver:
-		k.handOver(heard)
+		k.handOver(ctx, heard)
 	}
 }
 
 // learn adopts the highest role that is reported, and returns the reports.
 func (k *Keeper) learn() map[string]Report {
 	heard, s := k.heard(), k.State()
-	best := s.Role
+	best, own := s.Role, false
+	if k.Auto != nil {
+		if r, _ := k.Auto.register.last(); r.Role.Compare(best) > 0 {
+			best, own = r.Role, r.Leader == k.Auto.id
+		}
+	}
 	for _, r := range heard {
 		if r.Role.Compare(best) > 0 {
 			best = r.Role
@@ -231,15 +265,19 @@ func (k *Keeper) learn() map[string]Report {
 	if err := k.o.Host.Save(best); err != nil {
 		k.o.Log.Error("cannot store the term", "event", "term-store-failed", "term", best.Term, "error", err)
 	}
-	k.promoted, k.forced = false, false
+	k.promoted, k.forced, k.unchecked = false, false, false
 	if best.Primary != k.o.Name {
 		k.enter(State{Writer: lineage.Writer{Role: best}, Phase: Following})
 		return heard
 	}
-	k.mu.Lock()
-	exact := k.report.Ready && best.Term == s.Term+1
-	k.mu.Unlock()
-	k.promoted = exact
+	if own && s.Phase == Starting { // it keeps its zones and drains, unless a member is ahead
+		s.Role = best
+		k.enter(s)
+		return heard
+	}
+	exact := k.ownReport().Ready && best.Term == s.Term+1
+	former, ok := heard[s.Primary]
+	k.promoted, k.unchecked = exact, exact && ok && former.Process == 0
 	k.enter(State{Writer: lineage.Writer{Role: best}, Phase: Gathering, Exact: exact})
 	return heard
 }
@@ -250,7 +288,7 @@ func (k *Keeper) enter(s State) {
 	if s.Phase.Leads() && !was.Phase.Leads() {
 		s.Run = NewID()
 	}
-	s.Since = time.Now()
+	s.Since, s.Auto = time.Now(), was.Auto
 	if s.Role != was.Role {
 		message := "the primary has changed"
 		if s.Primary == was.Primary {
@@ -259,7 +297,11 @@ func (k *Keeper) enter(s State) {
 		k.o.Log.Warn(message, "event", "primary-changed", "primary", s.Primary, "term", s.Term, "was", was.Primary)
 		k.tell(func(r *Report) { r.Role, r.Phase = s.Role, Gathering }) // fences the others while Enter works
 	}
-	k.o.Host.Enter(s)
+	if s.Auto {
+		k.Auto.enter(s)
+	} else {
+		k.o.Host.Enter(s)
+	}
 	k.o.Log.Info("role changed", "event", "role-changed", "phase", s.Phase, "primary", s.Primary, "term", s.Term)
 	k.mu.Lock()
 	if s.Role != was.Role {

@@ -77,6 +77,7 @@ type fleet struct {
 	exports []*zone.Zone
 	trace   []string
 	begin   time.Time
+	etcd    *cluster // nil without fleet.etcd
 }
 
 type server struct {
@@ -86,6 +87,7 @@ type server struct {
 	backup   *disk
 	checkout int
 	deaf     bool // it is heard, but takes no connections
+	machine
 
 	// These belong to the running process. keeper is nil if there is none.
 	keeper  *Keeper
@@ -101,8 +103,10 @@ type timedReport struct {
 	at time.Time
 }
 
-func newFleet(t *testing.T, size int) *fleet {
-	f := &fleet{t: t, cut: map[[2]string]bool{}, begin: time.Now()}
+func newFleet(t *testing.T, size int) *fleet { return newFleetWith(t, size, nil) }
+
+func newFleetWith(t *testing.T, size int, etcd *cluster) *fleet {
+	f := &fleet{t: t, etcd: etcd, cut: map[[2]string]bool{}, begin: time.Now()}
 	for i := range size {
 		f.servers = append(f.servers, &server{fleet: f, name: fmt.Sprint("ns", i+1)})
 	}
@@ -146,7 +150,7 @@ func (s *server) isolate(isolated bool) {
 // reach returns a running server that s can connect to, or nil. The lock is held.
 func (s *server) reach(name string) *server {
 	for _, other := range s.servers {
-		if other.name == name && other != s && other.keeper != nil && !s.cut[[2]string{s.name, name}] {
+		if other.name == name && other != s && other.keeper != nil && other.frozenFor() <= 0 && !s.cut[[2]string{s.name, name}] {
 			return other
 		}
 	}
@@ -161,7 +165,7 @@ func (s *server) start() {
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	p := process{s, ctx}
-	k := New(Options{Name: s.name, Host: p, Network: p, Log: slog.New(slog.DiscardHandler), Role: s.role})
+	k := New(p.withEtcd(Options{Name: s.name, Host: p, Network: p, Log: slog.New(slog.DiscardHandler), Role: s.role}))
 	var work sync.WaitGroup
 	s.keeper, s.alive, s.state, s.reports, s.whole = k, ctx, k.State(), map[string]timedReport{}, false
 	s.stop = func() {
@@ -231,7 +235,7 @@ func (s *server) update() (ok bool) {
 // renew makes a version without an edit, as a drain or a signature does.
 func (s *server) renew() {
 	s.locked(func() {
-		if s.zone != nil && (s.state.Phase == Writing || s.state.Phase == Starting) {
+		if s.zone != nil && s.keeper != nil && s.state.MakesVersions() {
 			s.publish(&zone.Changeset{}, nil)
 		}
 	})
@@ -277,7 +281,7 @@ func (s *server) transfer() {
 	if s.state.Phase != Following || from == nil || from.zone == nil || from.state.Phase.Compares() || from.zone == s.zone {
 		return
 	}
-	if Accepts(s.state.Role, lineage.VersionOf(s.zone), lineage.VersionOf(from.zone)) != nil {
+	if have, next := lineage.VersionOf(s.zone), lineage.VersionOf(from.zone); Accepts(s.state.Role, have, next) != nil || s.state.Keeps(have, next) {
 		return
 	}
 	if s.zone == nil || !s.inherited || s.whole || wire.NewerSerial(from.zone.Serial(), s.zone.Serial()) {
@@ -294,6 +298,7 @@ type process struct {
 
 // do calls f with the lock held, unless the process has crashed.
 func (p process) do(f func()) {
+	p.thaw()
 	p.locked(func() {
 		if p.ctx.Err() == nil {
 			f()
@@ -334,6 +339,9 @@ func (p process) Others() (names []string) {
 }
 
 func (p process) Save(r lineage.Role) error {
+	if p.fullDisk.Load() {
+		return errDiskFull
+	}
 	p.do(func() { p.role = r })
 	return p.ctx.Err()
 }
@@ -398,7 +406,8 @@ func (p process) Take(ctx context.Context, copies []Copy) (err error) {
 	for _, c := range copies {
 		refused := false
 		err = p.call(ctx, c.Member, func(other *server) {
-			if refused = other.zone == nil || other.state.Phase.Compares(); !refused {
+			changed := p.state.Auto && lineage.VersionOf(other.zone).Digest != c.Version.Digest
+			if refused = changed || other.zone == nil || other.state.Phase.Compares(); !refused {
 				p.install(other)
 			}
 		})

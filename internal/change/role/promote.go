@@ -44,7 +44,7 @@ func (k *Keeper) Promote(ctx context.Context, force, dryRun bool) (Promotion, er
 	}
 	defer func() { <-k.acting }()
 	p := k.assess(ctx)
-	if p.Kind == Switchover && !dryRun {
+	if p.Kind == Switchover && !dryRun && (p.Refused == "" || force) {
 		switch err := k.switchOver(ctx); {
 		case errors.Is(err, errSilent):
 			p = k.assess(ctx)
@@ -66,8 +66,10 @@ func (k *Keeper) Promote(ctx context.Context, force, dryRun bool) (Promotion, er
 	if err := ctx.Err(); err != nil {
 		return p, err
 	}
-	if p.Kind == First || p.Kind == Takeover {
-		if err := k.raise(p.To); err != nil {
+	if p.Kind != Switchover && p.To != p.From {
+		k.unchecked = force
+		if err := k.raise(ctx, p.To); err != nil {
+			k.unchecked = false
 			return p, err
 		}
 	}
@@ -79,7 +81,7 @@ func (k *Keeper) Promote(ctx context.Context, force, dryRun bool) (Promotion, er
 
 // forecast adds to p what a new term would take from the members, and what it would wait for.
 func (k *Keeper) forecast(ctx context.Context, p *Promotion) {
-	answers := k.survey(ctx, direct(k.heard()))
+	answers := survey(ctx, direct(k.heard()), k.ask)
 	d := plan(State{Writer: lineage.Writer{Role: p.To}, Phase: Gathering}, k.o.Host.History(), answers)
 	p.Copies, p.Unheard = d.take, append(p.Unheard, unanswered(answers)...)
 	if d.wait != nil && p.Refused == "" {
@@ -121,6 +123,9 @@ func (k *Keeper) assess(ctx context.Context) Promotion {
 				v.Primary, strings.Join(v.HeardBy, ", "))
 		default:
 			p.Kind = Takeover
+		}
+		if v.Auto {
+			k.Auto.vet(&p)
 		}
 		early := len(p.Unheard) > 0 && time.Since(k.started) < HeardFor && p.Kind != None
 		if !early && (p.Refused == "" || time.Since(begin) > HeardFor+announceEvery) || !due.Sleep(ctx, stepEvery) {

@@ -43,6 +43,19 @@ type State struct {
 	Since time.Time
 	// Exact is true if this term began with a switchover, so that no server has a later serial.
 	Exact bool
+	// Auto is true with fleet.etcd. The Host sets Claiming on its way into Writing.
+	Auto, Claiming bool
+}
+
+// MakesVersions reports whether drains, decisions and signatures are published. With fleet.etcd, those of a starting
+// primary would outrank the updates that it lacks (rule 4).
+func (s State) MakesVersions() bool {
+	return s.Phase.Writes() || s.Phase == Starting && (!s.Auto || s.Claiming)
+}
+
+// Keeps reports whether a zone that takes updates, or the catalog, must not be replaced by a copy (rule 5).
+func (s State) Keeps(have, next lineage.Version) bool {
+	return s.Auto && have.Term != 0 && next.Term != 0 && have.Outranks(next)
 }
 
 // Report is what a member tells the others, twice a second. Different releases exchange it as JSON.
@@ -57,6 +70,12 @@ type Report struct {
 	Ready bool   `json:"ready,omitempty"`
 	// HandsTo is the request for which the primary has stopped writing.
 	HandsTo uint64 `json:"hands-to,omitempty"`
+	// These four are sent only with fleet.etcd. Process is the sender's Process.ID.
+	Process uint64  `json:"process,omitempty"`
+	Fitness Fitness `json:"fitness,omitempty"`
+	// Candidate is true if it could begin a term now, and InSync if it is the primary and its standby confirms.
+	Candidate bool `json:"candidate,omitempty"`
+	InSync    bool `json:"in-sync,omitempty"`
 	// Relayed is set by the receiver if the report came by way of a third server.
 	Relayed bool `json:"-"`
 }
@@ -89,7 +108,7 @@ type Copy struct {
 	Version      lineage.Version
 }
 
-// Host is the server whose role a Keeper decides. Only Others and VersionsOf are called concurrently.
+// Host is the server whose role a Keeper decides. Only Others, Versions and VersionsOf are called concurrently.
 type Host interface {
 	// Others returns the names of the other members.
 	Others() []string

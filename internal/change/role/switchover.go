@@ -29,7 +29,7 @@ func (k *Keeper) beginHandOver(heard map[string]Report) bool {
 }
 
 // handOver completes the switchover, or resumes writing.
-func (k *Keeper) handOver(heard map[string]Report) {
+func (k *Keeper) handOver(ctx context.Context, heard map[string]Report) {
 	k.mu.Lock()
 	s, request := k.state, k.report.HandsTo
 	k.mu.Unlock()
@@ -37,6 +37,12 @@ func (k *Keeper) handOver(heard map[string]Report) {
 	for name, r := range heard {
 		switch {
 		case r.Asks != request:
+		case r.Ready && s.Auto && r.Process != 0:
+			// Every member learns the term from etcd. A write that fails may still apply, so this server waits while etcd answers.
+			why = k.Auto.begin(ctx, s.Role, Process{name, r.Process})
+			if _, down := k.Auto.register.last(); why == nil || down == nil && time.Since(s.Since) < handOverFor {
+				return
+			}
 		case r.Ready:
 			next := lineage.Role{Term: s.Term + 1, Primary: name}
 			if why = k.o.Host.Save(next); why == nil {

@@ -21,6 +21,8 @@ func (sec copies) Serial(ctx context.Context, p fetch.Primary, apex []byte) (fet
 	if err := sec.mayTransfer(apex); err != nil {
 		return fetch.SOAResult{}, err
 	}
+	ctx, cancel := sec.whilePrimary(ctx, apex)
+	defer cancel()
 	return fetch.Serial(ctx, p, apex, sec.Settings.Keys())
 }
 
@@ -28,6 +30,8 @@ func (sec copies) Fetch(ctx context.Context, p fetch.Primary, apex []byte, have 
 	if err := sec.mayTransfer(apex); err != nil {
 		return nil, err
 	}
+	ctx, cancel := sec.whilePrimary(ctx, apex)
+	defer cancel()
 	got, err := sec.fetch(ctx, p, apex, have, progress)
 	return got, sec.excuse(apex, err)
 }

@@ -47,6 +47,15 @@ func (sec *Secondary) mayTransfer(apex []byte) error {
 	return nil
 }
 
+// whilePrimary ends a request when the primary changes. With fleet.etcd, updates would otherwise wait until a
+// connection to the lost one times out.
+func (sec *Secondary) whilePrimary(ctx context.Context, apex []byte) (context.Context, func()) {
+	if sec.Settings.Role().Auto && sec.Settings.FromMembers(apex) {
+		return sec.Settings.WhileRoleLasts(ctx)
+	}
+	return ctx, func() {}
+}
+
 // expected is a failure that is no reason for a warning, because the primary has yet to begin.
 type expected struct{ error }
 
@@ -71,11 +80,17 @@ func (sec *Secondary) acceptFromMember(apex []byte, next *zone.Zone) error {
 	if err := role.Accepts(sec.Settings.Role().Role, lineage.VersionOf(sec.Publisher.Serving(apex)), lineage.VersionOf(next)); err != nil {
 		return err
 	}
-	return sec.Members.Preserve(sec.Publisher.Newest(apex), next)
+	old := sec.Publisher.Newest(apex)
+	guarded := sec.Settings.Zones().Zone(apex).Granted != nil || wire.NameString(apex) == sec.Settings.Config().Fleet.Catalog
+	if guarded && sec.Settings.Role().Keeps(lineage.VersionOf(old), lineage.VersionOf(next)) {
+		return errors.New("it is older than this server's copy, which may have acknowledged updates")
+	}
+	return sec.Members.Preserve(old, next)
 }
 
 // Take fetches one version from a member, outside the schedule, and serves it.
 func (sec *Secondary) Take(ctx context.Context, from fetch.Primary, apex []byte, want zone.Digest) error {
+	sec.refresher.AwaitInstall(apex) // from the former primary
 	c, have := copies{sec}, sec.Publisher.Serving(apex)
 	if have != nil && have.Digest() == want {
 		return nil
@@ -91,6 +106,9 @@ func (sec *Secondary) Take(ctx context.Context, from fetch.Primary, apex []byte,
 		return err
 	}
 	defer got.Done()
+	if sec.Settings.Role().Auto && got.Zone.Digest() != want {
+		return errors.New("its copy has changed since it was listed")
+	}
 	if err := sec.Members.Preserve(sec.Publisher.Newest(apex), got.Zone); err != nil {
 		return err
 	}

@@ -45,6 +45,20 @@ func (c *Current) AwaitRole() {
 	}
 }
 
+// WhileRoleLasts returns a context that ends with the role or the phase.
+func (c *Current) WhileRoleLasts(ctx context.Context) (context.Context, func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	replaced := c.role.Load().replaced
+	go func() {
+		select {
+		case <-replaced:
+			cancel()
+		case <-ctx.Done():
+		}
+	}()
+	return ctx, cancel
+}
+
 // IsMemberKey implements transfer.Rules.
 func (c *Current) IsMemberKey(name string) bool { return c.Config().Fleet.IsMemberKey(name) }
 
@@ -70,6 +84,6 @@ func (c *Current) PrimaryOf(apex []byte) string {
 func (c *Current) standing() publish.Standing {
 	s := c.Role()
 	return publish.Standing{
-		Writer: s.Writer, Exact: s.Exact, NoEdits: !s.Phase.Writes(), NoVersions: !s.Phase.Writes() && s.Phase != role.Starting,
+		Writer: s.Writer, Exact: s.Exact, NoEdits: !s.Phase.Writes(), NoVersions: !s.MakesVersions(),
 	}
 }

@@ -126,6 +126,9 @@ func (e *Exchanger) Answer(x *server.Exchange) {
 	case wire.OpcodeNotify:
 		e.notify(x, apex)
 	case wire.OpcodeUpdate:
+		if e.confirm(x) {
+			return
+		}
 		if x.Session != nil {
 			e.o.Rules.AwaitRole()
 		}
@@ -304,6 +307,9 @@ func notifySerial(x *server.Exchange) *uint32 {
 	return &serial
 }
 
+// ErrUnconfirmed means that the result of an update might not outlast a takeover.
+var ErrUnconfirmed = errors.New("not confirmed")
+
 var errDuplicate = errors.New("duplicate update ignored; resending the original response")
 
 // update handles a dynamic update (RFC 2136).
@@ -374,6 +380,10 @@ func (e *Exchanger) update(x *server.Exchange, apex []byte) {
 	case r.err == nil:
 		e.count(UpdateDone)
 		e.reply(x, rcode)
+	case errors.Is(r.err, ErrUnconfirmed):
+		e.log(slog.LevelWarn, UpdateFailed, x, "update failed with SERVFAIL, but may still be served", "update-unconfirmed",
+			"zone", wire.NameString(apex), "peer", x.From.String(), "error", r.err, "remedy", "see geodns status, then resend the update")
+		fallthrough
 	case rcode == wire.RcodeServFail:
 		e.count(UpdateFailed)
 		e.reply(x, rcode)

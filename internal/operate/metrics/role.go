@@ -1,6 +1,9 @@
 package metrics
 
 import (
+	"maps"
+	"slices"
+
 	"geodns/internal/base/plain"
 	"geodns/internal/server/control"
 )
@@ -9,6 +12,10 @@ var (
 	termDesc         = desc("primary_term", "The term of the primary of fleet.servers; 0 until the first geodns promote.", "primary")
 	isPrimaryDesc    = desc("is_primary", "1 if this server is the primary of fleet.servers.")
 	roleProblemsDesc = desc("role_problems", "Problems of a server in fleet.servers, by their code in geodns status.", "problem")
+	protectedDesc    = desc("takeover_protected", "1 if any one server or site can be lost, with fleet.etcd.")
+	aloneDesc        = desc("takeover_alone", "1 if this primary acknowledges updates without a standby.")
+	inSyncDesc       = desc("takeover_in_sync", "1 if a server is in the in-sync set.", "server")
+	etcdUpDesc       = desc("takeover_etcd_up", "1 if etcd answers this server.")
 	pullFailingDesc  = desc("pull_failing", "1 if the last geodns pull failed.")
 )
 
@@ -24,6 +31,18 @@ func roleMetrics(s sink, r *control.Role, problems []plain.Problem) {
 		control.CodeExported: 0, control.CodeDrainsEnded: 0, control.CodeCheckoutDiffers: 0, control.CodeKeysNotCopied: 0,
 		control.CodeKeysLeft: 0, control.CodeFileHeld: 0, control.CodeMemberDrifted: 0, control.CodeMemberPullFailed: 0,
 		control.CodeMemberExported: 0, control.CodePrimaryDamaged: 0,
+	}
+	if t := r.Takeover; t != nil {
+		s.gauge(protectedDesc, boolValue(t.Protected))
+		s.gauge(aloneDesc, boolValue(t.Alone))
+		s.gauge(etcdUpDesc, boolValue(t.Etcd))
+		for _, server := range r.Servers {
+			s.gauge(inSyncDesc, boolValue(slices.Contains(t.Set, server.Name)), server.Name)
+		}
+		maps.Copy(byCode, counts{
+			control.CodeEtcdUnusable: 0, control.CodePrefixTaken: 0, control.CodeUnprotected: 0, control.CodePrimaryAlone: 0,
+			control.CodeManyTakeovers: 0,
+		})
 	}
 	for _, p := range problems {
 		byCode[p.Code]++

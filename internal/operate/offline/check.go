@@ -2,6 +2,7 @@ package offline
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"log/slog"
 	"net/netip"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"geodns/internal/base/guard"
+	"geodns/internal/change/etcd"
 	"geodns/internal/change/geography"
 	"geodns/internal/change/zonedir"
 	"geodns/internal/config"
@@ -61,6 +63,11 @@ func (s Source) Check(o check.Options) (check.Report, error) {
 		return check.Report{}, err
 	}
 	c := configCheck{config: s.Path}
+	if s.Etcd {
+		if err := c.etcd(&cfg.Fleet); err != nil {
+			return check.Report{}, err
+		}
+	}
 	report, err := c.run(cfg, o)
 	report.Gaps = emptySubmodules(cfg)
 	return report, err
@@ -168,7 +175,7 @@ func (f *configCheck) run(cfg *config.Config, o check.Options) (check.Report, er
 		}
 	}
 	for _, z := range cfg.UnservedZones(served) {
-		line, column := config.ZonePosition(f.config, z.Name)
+		line, column := config.Position(f.config, "zone."+z.Name)
 		f.warn(line, column, "zone."+z.Name+": "+config.Unserved)
 	}
 	g := guard.New(cfg.ProbeAllow)
@@ -209,6 +216,23 @@ func (f *configCheck) sharing(cfg *config.Config, zones []check.Summary) {
 			"transfer.allow permits zone transfers, but no server is notified of changes: drains, failbacks and edits reach secondaries "+
 				"up to one refresh interval late; set transfer.notify to [ns] or to a list of secondaries")
 	}
+}
+
+// etcd reports what would keep this machine from using fleet.etcd.
+func (f *configCheck) etcd(fleet *config.Fleet) error {
+	if !fleet.Etcd.Enabled() {
+		return errors.New("--etcd requires fleet.etcd in the configuration; see docs/takeover.md")
+	}
+	client, err := etcd.New(func() *config.Fleet { return fleet })
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	line, column := config.Position(f.config, "fleet.etcd")
+	for _, p := range client.Diagnose(context.Background()) {
+		f.found = append(f.found, fileFinding(f.config, line, column, zonefile.Error, "configuration", p.String()))
+	}
+	return nil
 }
 
 // certificate reports problems with the TLS certificate and key.

@@ -42,6 +42,8 @@ type Source struct {
 	Path string
 	// NoSecrets skips the absent files that only the server needs. See config.LoadWithoutSecrets.
 	NoSecrets bool
+	// Etcd lets Check contact the servers in fleet.etcd.
+	Etcd bool
 	// Like, if not nil, supplies the geolocation data if its files have the same content.
 	Like *Files
 

@@ -97,6 +97,10 @@ func (s *survey) needsPromotion(x *site) bool {
 
 // promoteFirst puts the promotion before the drain in fix. A drain on a secondary would outlast the next primary's undrain.
 func (s *survey) promoteFirst(fix *control.Advice) {
+	if r := s.Status.Role; r.Takeover != nil {
+		fix.Long = strings.TrimSuffix(fix.Long, ":") + ". The primary " + r.Primary + " is silent. Run this on the server that takes over:"
+		return
+	}
 	next, cli := s.nextPrimary()
 	fix.Long = strings.TrimSuffix(fix.Long, ":") + ". The primary " + s.Status.Role.Primary + " is silent. " + s.cutOffWarning() +
 		unreadyWarning(s.Status.Role, next) +

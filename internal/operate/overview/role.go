@@ -40,6 +40,9 @@ func (s *survey) role() []control.Incident {
 	default:
 		x.Headline, x.Since = "The primary is lost: "+r.Primary+" is silent.", r.LastHeard
 		x.Advice = []control.Advice{answers, done("It serves its copies.", "It never promotes a server by itself."), s.promoteAdvice()}
+		if r.Takeover != nil {
+			x.Advice = []control.Advice{answers, done("It serves its copies.", sentence(p.Text)), todo(sentence(p.Remedy), "")}
+		}
 	}
 	return []control.Incident{x}
 }

@@ -246,6 +246,9 @@ func (s *survey) nameServers() control.NameServers {
 	addFleet(&n, s.Status.Fleet)
 	if r := s.Status.Role; r != nil {
 		n.Details = slices.Insert(n.Details, 0, "Primary: "+r.Summary())
+		if r.Takeover != nil {
+			n.Details = slices.Insert(n.Details, 1, "Takeover: "+r.Takeover.Summary())
+		}
 	}
 	if note := s.Status.UpgradeNote(); note != "" {
 		n.Details = append(n.Details, "Note: "+note)

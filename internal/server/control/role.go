@@ -48,6 +48,8 @@ type Role struct {
 	LastHeard time.Time `json:"last-heard"`
 	// Servers lists fleet.servers.
 	Servers []RoleServer `json:"servers"`
+	// Takeover is nil without fleet.etcd.
+	Takeover *Takeover `json:"takeover,omitempty"`
 }
 
 // Summary names the primary and the term.

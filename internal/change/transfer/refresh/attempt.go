@@ -20,6 +20,7 @@ type attempt struct {
 	peer    *primary
 	primary fetch.Primary
 	wasDead bool // the primary was marked dead when the attempt started
+	prompt  bool // the primary has announced a version, so the SOA query is skipped
 	// installing is true if the attempt released its concurrency slot before installing the zone.
 	installing bool
 }
@@ -89,7 +90,7 @@ func (a *attempt) try() (ok, done bool, err error) {
 	}()
 	have := a.base()
 	var seen *fetch.SOAResult
-	if have != nil {
+	if have != nil && !a.prompt {
 		s, err := a.serial(have)
 		if err != nil {
 			return false, false, err

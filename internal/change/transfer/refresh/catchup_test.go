@@ -67,3 +67,20 @@ func TestCatchUpWithFailingTransfers(t *testing.T) {
 		}
 	})
 }
+
+func TestAwaitSerialNeedsOneRequest(t *testing.T) {
+	run(t, func(t *testing.T) {
+		h, primary := following(t)
+		h.change(func() { primary.serial, primary.after = 6, 10*time.Millisecond })
+		begin := time.Now()
+		var callers sync.WaitGroup
+		for range 2 { // the second one joins the round in flight
+			callers.Go(func() { h.AwaitSerial(t.Context(), apex, 6) })
+			h.sleep(time.Millisecond)
+		}
+		callers.Wait()
+		if soa, _, _ := h.questions(primary); soa != 0 || h.have(apex).Serial() != 6 || time.Since(begin) != primary.after {
+			t.Errorf("got serial %d after %v and %d SOA queries, want 6 after one transfer", h.have(apex).Serial(), time.Since(begin), soa)
+		}
+	})
+}

@@ -58,6 +58,7 @@ func (r *Refresher) dispatch(ctx context.Context, jobs *sync.WaitGroup, now time
 			r.extendLossDeadline(e, now.Add(pulseWait))
 		}
 		a := attempt{r: r, e: e, peer: p, primary: e.round.plan[e.round.next], wasDead: p.dead()}
+		a.prompt = e.prompt && e.behind() && !e.failed
 		a.ctx, e.cancel = context.WithCancel(ctx)
 		jobs.Go(a.run)
 		r.list(p, now)

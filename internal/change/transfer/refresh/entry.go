@@ -44,6 +44,7 @@ type entry struct {
 	gone   bool // removed by SetZones
 
 	readers []reader
+	prompt  bool // see AwaitSerial
 
 	times       times
 	expires     time.Time // zero if there is no copy

@@ -63,7 +63,7 @@ func Briefings(ctx context.Context, all []*Peer, keys *tsig.Keyring) (list []Bri
 	var mu sync.Mutex
 	Gather(ctx, BriefingLabels, all, keys, func(apex []byte, serial uint32, records []wire.RR, from netip.AddrPort) error {
 		b := Briefing{Apex: apex, Serial: serial, From: from}
-		if err := json.Unmarshal(textOf(records), &b); err != nil {
+		if err := json.Unmarshal(TextOf(records), &b); err != nil {
 			return err
 		}
 		mu.Lock()

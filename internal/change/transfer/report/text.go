@@ -36,6 +36,9 @@ func CutBaselineName(name []byte) (apex []byte, digest zone.Digest, ok bool) {
 	return rest[16:], zone.Digest(n), err == nil
 }
 
+// ConfirmName names the zone of the updates in which a primary asks a member what it has stored.
+const ConfirmName = "\x08_confirm\x06geodns\x07invalid\x00"
+
 // TextRecords returns text in numbered TXT records below a name.
 func TextRecords(name, text []byte) (list []wire.RR) {
 	for part := range slices.Chunk(text, 16<<10) {
@@ -45,8 +48,8 @@ func TextRecords(name, text []byte) (list []wire.RR) {
 	return list
 }
 
-// textOf undoes TextRecords.
-func textOf(records []wire.RR) (text []byte) {
+// TextOf undoes TextRecords.
+func TextOf(records []wire.RR) (text []byte) {
 	slices.SortFunc(records, func(a, b wire.RR) int { return bytes.Compare(a.Owner, b.Owner) })
 	for i := range records {
 		part, _ := wire.JoinText(records[i].Data)
@@ -58,5 +61,5 @@ func textOf(records []wire.RR) (text []byte) {
 // Text fetches the text that a peer offers below a name.
 func (s *Peer) Text(ctx context.Context, name []byte, keys *tsig.Keyring) ([]byte, error) {
 	_, records, err := s.fetch(ctx, name, keys)
-	return textOf(records), err
+	return TextOf(records), err
 }

@@ -1,0 +1,89 @@
+package etcd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/grpc/status"
+
+	"geodns/internal/base/plain"
+	"geodns/internal/server/control"
+)
+
+// Diagnose reads from every server, and lists what is wrong.
+func (c *Client) Diagnose(ctx context.Context) (list []plain.Problem) {
+	clusters := map[uint64]bool{}
+	for _, server := range c.servers {
+		keys, err := c.probe(ctx, server)
+		if err != nil {
+			list = append(list, explain(server, err))
+			continue
+		}
+		if clusters[keys.Header.GetClusterId()] {
+			continue
+		}
+		clusters[keys.Header.GetClusterId()] = true
+		if _, err := c.decode(keys); err != nil {
+			list = append(list, plain.Problem{
+				Code: control.CodePrefixTaken, Text: plain.Text(err.Error()),
+				Remedy: "give this fleet its own fleet.etcd.prefix and restart, or delete that key if nothing uses it",
+			})
+		}
+		if len(clusters) > 1 {
+			list = append(list, plain.Problem{
+				Code:   control.CodeEtcdUnusable,
+				Text:   fmt.Sprintf("etcd at %s is not in the same cluster as the servers listed before it", server.Endpoints()[0]),
+				Remedy: "list the members of one cluster in fleet.etcd.servers; see etcdctl member list",
+			})
+		}
+	}
+	return list
+}
+
+// probe reads both keys. It repeats a request that times out, because the first one also has to connect.
+func (c *Client) probe(ctx context.Context, server *clientv3.Client) (keys *clientv3.TxnResponse, err error) {
+	for range 3 {
+		attempt, cancel := limited(ctx)
+		keys, err = c.get(attempt, server)
+		if cancel(); !errors.Is(err, context.DeadlineExceeded) {
+			break
+		}
+	}
+	return keys, err
+}
+
+// explain adds the remedy to an error. gRPC passes on only the text of a connection's error.
+func explain(server *clientv3.Client, err error) plain.Problem {
+	url, cause := server.Endpoints()[0], status.Convert(err).Message()
+	if _, inner, ok := strings.Cut(cause, `desc = "`); ok {
+		cause = strings.TrimPrefix(strings.TrimSuffix(inner, `"`), "transport: ")
+	}
+	if _, reason, ok := strings.Cut(cause, ": connect: "); ok {
+		cause = reason
+	}
+	has := func(parts ...string) bool {
+		return slices.ContainsFunc(parts, func(part string) bool { return strings.Contains(cause, part) })
+	}
+	remedy := "check that etcd runs there, that this is one of its listen-client-urls, and the firewall"
+	switch closed := has("server preface", "connection reset", "broken pipe", "EOF"); {
+	case errors.Is(err, context.DeadlineExceeded):
+		cause = "no response within " + callTimeout.String()
+	case has("no leader"):
+		remedy = "start or reconnect a majority of etcd's members"
+	case has("etcdserver:"):
+		remedy = "see etcd's log; this server must be allowed to read and write below fleet.etcd.prefix"
+	case has("x509:"):
+		remedy = "etcd's certificate must be valid, name this address, and come from the CA in fleet.etcd.ca-file"
+	case has("not look like a TLS handshake"), closed && has("handshake failed"):
+		remedy = "check the port; if etcd runs without TLS, use http://"
+	case closed && strings.HasPrefix(url, "http:"):
+		remedy = "check the port; if etcd runs with TLS, use https://"
+	case closed, has("tls:", "handshake failed"):
+		remedy = "fleet.etcd.cert-file must hold a valid client certificate from the CA in etcd's trusted-ca-file"
+	}
+	return plain.Problem{Code: control.CodeEtcdUnusable, Text: fmt.Sprintf("cannot use etcd at %s: %s", url, plain.Text(cause)), Remedy: remedy}
+}

@@ -1,0 +1,97 @@
+package member
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+	"time"
+
+	"geodns/internal/change/role"
+	"geodns/internal/change/transfer/fetch"
+	"geodns/internal/change/transfer/report"
+	"geodns/internal/dns/lineage"
+	"geodns/internal/dns/wire"
+	"geodns/internal/server/control"
+)
+
+// failureCounts is how long a refused change counts against the store. A secondary makes no change that could clear it.
+const failureCounts = 30 * time.Second
+
+// replica implements role.Replica.
+type replica struct{ *Member }
+
+func (r replica) Site(name string) string {
+	if s := r.fleet().Member(name); s != nil {
+		return s.Site
+	}
+	return ""
+}
+
+func (r replica) Catalog() string { return r.fleet().Catalog }
+
+func (r replica) Fitness() role.Fitness {
+	var keys keyReport
+	r.editReport(func(own *keyReport) { keys = *own })
+	switch f := r.Publisher.Storage.LastWriteFailure(); {
+	case r.Store.Writable() != nil, r.Publisher.Storage.UnstoredCount() > 0, f != nil && time.Since(f.At) < failureCounts:
+		return 0
+	case keys.Boot == 0, keys.Lacks, keys.Unsure, r.Store.AnyLost(), r.Publisher.Serving(apexOf(r.Catalog())) == nil:
+		return role.Stores
+	case r.checkoutMatch() != control.MatchSame:
+		return role.Complete
+	}
+	return role.Matches
+}
+
+// Stored reads the store, because a version that could not be written may be served all the same.
+func (r replica) Stored(name string) (lineage.Version, error) {
+	apex := apexOf(name)
+	z := r.Publisher.Serving(apex)
+	if err := r.Store.Writable(); err != nil || z == nil {
+		return lineage.Version{}, err
+	}
+	if r.Publisher.Storage.Unstored(apex) {
+		return lineage.Version{}, fmt.Errorf("%s could not be written to the store", name)
+	}
+	info, err := r.Store.DB.Zone(apex)
+	if err == nil && wire.NewerSerial(z.Serial(), info.Newest.Serial) {
+		err = fmt.Errorf("serial %d of %s is not in the store", z.Serial(), name)
+	}
+	return lineage.VersionOf(z), err
+}
+
+func (r replica) Await(ctx context.Context, versions role.Versions) {
+	var all sync.WaitGroup
+	defer all.Wait()
+	for name, v := range versions {
+		if z := r.Publisher.Serving(apexOf(name)); z == nil || wire.NewerSerial(v.Serial, z.Serial()) {
+			all.Go(func() { r.Secondary.Refresher().AwaitSerial(ctx, apexOf(name), v.Serial) })
+		}
+	}
+}
+
+// Request sends an update for report.ConfirmName, which has room for the versions. The signed NOERROR is the confirmation.
+func (r replica) Request(ctx context.Context, name string, request role.Request) error {
+	to, err := r.contact(name)
+	if err != nil {
+		return err
+	}
+	apex := []byte(report.ConfirmName)
+	text, _ := json.Marshal(request) // it has only numbers and strings
+	return inOwnWords(fetch.Update(ctx, to, apex, report.TextRecords(apex, text), r.Settings.Keys()))
+}
+
+// inOwnWords drops what package fetch says about zones and their primaries.
+func inOwnWords(err error) error {
+	e, ok := errors.AsType[*fetch.Error](err)
+	switch {
+	case !ok:
+		return err
+	case e.Cause == fetch.Denied:
+		return errors.New("it lacks the term or a version, or cannot store them; see geodns status there")
+	}
+	return errors.New(strings.ReplaceAll(e.Problem, "the primary", "it"))
+}

@@ -1,0 +1,153 @@
+package member
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"geodns/internal/base/due"
+	"geodns/internal/base/plain"
+	"geodns/internal/change/etcd"
+	"geodns/internal/change/role"
+	"geodns/internal/server/control"
+)
+
+const (
+	diagnoseEvery    = 5 * time.Second
+	unprotectedAfter = 10 * time.Minute
+	aloneAfter       = time.Minute
+	manyTakeovers    = 3
+	// takeoverWithin is how long a takeover may take before the status asks for a person.
+	takeoverWithin = 20 * time.Second
+)
+
+// takeover owns the connection to etcd, and tells people whether the fleet is protected. It is nil without fleet.etcd.
+type takeover struct {
+	auto      *role.Auto
+	client    *etcd.Client
+	diagnosis atomic.Pointer[[]plain.Problem]
+	protected atomic.Pointer[time.Time] // when the fleet last was, or else when this server started
+}
+
+func (t *takeover) run(ctx context.Context) {
+	for pause := time.Duration(0); due.Sleep(ctx, pause); pause = diagnoseEvery {
+		if pause == 0 || t.auto.Protection().WhyNot == nil {
+			t.protected.Store(new(time.Now()))
+		}
+		t.diagnosis.Store(new(t.client.Diagnose(ctx)))
+	}
+}
+
+// Close ends the connections to etcd.
+func (m *Member) Close() {
+	if m != nil && m.takeover != nil {
+		m.takeover.auto.Close()
+		m.takeover.client.Close()
+	}
+}
+
+// Carry returns what the next process needs for fleet.etcd, or nil. The work from Start must have ended.
+func (m *Member) Carry() *role.Carried {
+	if m == nil || m.takeover == nil {
+		return nil
+	}
+	return m.takeover.auto.Carry()
+}
+
+// BeginUpdate implements primary.Members.
+func (m *Member) BeginUpdate(zone string) (acknowledge func() error) {
+	return m.takeover.auto.BeginUpdate(zone)
+}
+
+// Confirm implements transfer.Members.
+func (m *Member) Confirm(request []byte) error {
+	var r role.Request
+	if m.takeover == nil {
+		return errors.New("this server runs without fleet.etcd")
+	} else if err := json.Unmarshal(request, &r); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(m.alive, role.LateAfter)
+	defer cancel()
+	return m.takeover.auto.Confirm(ctx, r)
+}
+
+func (t *takeover) status() *control.Takeover {
+	if t == nil {
+		return nil
+	}
+	p := t.auto.Protection()
+	s := &control.Takeover{
+		Etcd: p.EtcdAnswers, Set: p.Set, Protected: p.WhyNot == nil, Alone: !p.AloneSince.IsZero(),
+		Awaited: append([]string{}, p.Awaited...), Takeovers: p.Takeovers,
+	}
+	if p.WhyNot != nil {
+		s.WhyNot = oneLine(p.WhyNot)
+	}
+	return s
+}
+
+// problems returns the problems of the role as they are with fleet.etcd, and adds its own.
+func (t *takeover) problems(r *control.Role, ofRole []plain.Problem) []plain.Problem {
+	if t == nil {
+		return ofRole
+	}
+	p := t.auto.Protection()
+	for i := range ofRole {
+		explainWait(&ofRole[i], p.Obstacle, time.Since(r.LastHeard))
+	}
+	unprotected := time.Since(*cmp.Or(t.protected.Load(), new(time.Now())))
+	return slices.Concat(ofRole, *cmp.Or(t.diagnosis.Load(), new([]plain.Problem)), protectionProblems(p, unprotected))
+}
+
+// explainWait says why no server has taken over.
+func explainWait(p *plain.Problem, obstacle error, silence time.Duration) {
+	const force = "changes resume once that is repaired; if it cannot be, geodns promote --force goes ahead, and can lose updates"
+	switch {
+	case p.Code == control.CodePrimaryWaiting && obstacle != nil:
+		p.Text, p.Remedy = "this primary makes no changes until it has a new term: "+oneLine(obstacle), force
+	case p.Code != control.CodePrimarySilent:
+	case obstacle != nil:
+		p.Text, p.Remedy = p.Text+", and this server cannot take over: "+oneLine(obstacle), force
+	case silence < takeoverWithin:
+		p.Remedy = "wait a few seconds for another server to take over"
+	}
+}
+
+// protectionProblems lists the risks that have lasted long enough to need a person.
+func protectionProblems(p role.Protection, unprotected time.Duration) (list []plain.Problem) {
+	if p.Stalled && p.WhyNot != nil {
+		list = append(list, plain.Problem{
+			Code:   control.CodePrimaryWaiting,
+			Text:   "updates fail while this primary waits for " + strings.Join(append(p.Awaited, "etcd"), " or ") + ": " + oneLine(p.WhyNot),
+			Remedy: "repair that; or, to acknowledge updates without a standby, restart this server and run geodns promote --force",
+		})
+	}
+	if alone := time.Since(p.AloneSince); !p.AloneSince.IsZero() && alone >= aloneAfter {
+		list = append(list, plain.Problem{
+			Code:   control.CodePrimaryAlone,
+			Text:   fmt.Sprintf("this primary has had no standby for %s, so it may have the only copy of acknowledged updates", plain.Age(alone)),
+			Remedy: "start or reconnect another server with fleet.etcd, and see geodns status there",
+		})
+	}
+	if p.WhyNot != nil && unprotected >= unprotectedAfter {
+		list = append(list, plain.Problem{
+			Code:   control.CodeUnprotected,
+			Text:   fmt.Sprintf("the fleet has not been protected for %s: %s", plain.Age(unprotected), oneLine(p.WhyNot)),
+			Remedy: "repair that, because another fault can stop changes",
+		})
+	}
+	if p.Takeovers >= manyTakeovers {
+		list = append(list, plain.Problem{
+			Code: control.CodeManyTakeovers, Text: fmt.Sprintf("there have been %d takeovers in the last hour", p.Takeovers),
+			Remedy: "look for takeover-started and lease-given-up in the logs, and check the disks and the network to etcd",
+		})
+	}
+	return list
+}

@@ -1,0 +1,55 @@
+package member
+
+import (
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"geodns/internal/base/plain"
+	"geodns/internal/change/role"
+	"geodns/internal/server/control"
+)
+
+func TestProtectionProblems(t *testing.T) {
+	why := errors.New("etcd has not answered")
+	for _, tt := range []struct {
+		role.Protection
+		unprotected time.Duration
+		want        string
+	}{
+		{role.Protection{Takeovers: 2}, time.Hour, ""},
+		{role.Protection{Takeovers: 3}, 0, "takeovers-frequent"},
+		{role.Protection{WhyNot: why, AloneSince: time.Now()}, 9 * time.Minute, ""},
+		{role.Protection{WhyNot: why, AloneSince: time.Now().Add(-time.Minute)}, 10 * time.Minute, "primary-alone unprotected"},
+		{role.Protection{WhyNot: why, Stalled: true}, 0, "primary-waiting"},
+	} {
+		var codes []string
+		for _, p := range protectionProblems(tt.Protection, tt.unprotected) {
+			codes = append(codes, p.Code)
+		}
+		if got := strings.Join(codes, " "); got != tt.want {
+			t.Errorf("%+v for %v: got %q, want %q", tt.Protection, tt.unprotected, got, tt.want)
+		}
+	}
+}
+
+func TestExplainWait(t *testing.T) {
+	for _, tt := range []struct {
+		code     string
+		obstacle error
+		silence  time.Duration
+		want     string
+	}{
+		{control.CodePrimarySilent, nil, 12 * time.Second, "wait a few seconds"},
+		{control.CodePrimarySilent, nil, time.Minute, "the usual remedy"},
+		{control.CodePrimarySilent, errors.New("waiting for ns1"), 0, "cannot take over: waiting for ns1"},
+		{control.CodePrimaryWaiting, errors.New("waiting for ns2"), 0, "a new term: waiting for ns2"},
+		{control.CodePrimaryCutOff, errors.New("waiting for ns1"), 0, "the usual remedy"},
+	} {
+		p := plain.Problem{Code: tt.code, Remedy: "the usual remedy"}
+		if explainWait(&p, tt.obstacle, tt.silence); !strings.Contains(p.String(), tt.want) {
+			t.Errorf("%s with %v after %v: got %q, want %q", tt.code, tt.obstacle, tt.silence, p, tt.want)
+		}
+	}
+}

@@ -1,0 +1,199 @@
+package role
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"geodns/internal/base/due"
+	"geodns/internal/dns/lineage"
+)
+
+// restFor is how long a primary that cannot work leaves the lease to others.
+const restFor = 30 * time.Second
+
+// Fitness is how well a member could serve as the primary. Each value includes those before it.
+type Fitness int
+
+// Values of Fitness. It is 0 if the store fails, or without fleet.etcd.
+const (
+	Stores   Fitness = 1 + iota // its store works
+	Complete                    // it has the catalog, the zones and all signing keys
+	Matches                     // its checkout matches
+)
+
+// Replica is what fleet.etcd needs of a server, beyond Host. It is safe for concurrent use.
+type Replica interface {
+	Site(member string) string
+	Fitness() Fitness
+	// Catalog returns the name of the members' catalog.
+	Catalog() string
+	// Stored returns the served version of a zone, which is zero if there is none, or an error if it is not stored.
+	Stored(zone string) (lineage.Version, error)
+	// Await has zones transferred from the primary, until it serves these versions or ctx is done.
+	Await(context.Context, Versions)
+	// Request returns the result of a member's Auto.Confirm.
+	Request(ctx context.Context, member string, r Request) error
+}
+
+// Auto is the part of a Keeper that exists only with fleet.etcd.
+type Auto struct {
+	k        *Keeper
+	id       uint64
+	replica  Replica
+	register *register
+	reread   due.Signal
+	ctx      context.Context
+	stop     func()
+	work     sync.WaitGroup
+
+	term atomic.Pointer[term] // nil unless this process writes
+	// saved is the role that is stored and in force, or nil while it changes or cannot be stored.
+	saved     atomic.Pointer[lineage.Role]
+	gaveUp    atomic.Pointer[time.Time]
+	unwritten atomic.Pointer[error] // the result of the last attempt to write a term or a set
+
+	// Keeper.acting guards these.
+	vacantSince time.Time
+	retryAt     time.Time
+}
+
+// Carried is what an upgrade passes on. Different releases exchange it as JSON.
+type Carried struct {
+	ID      uint64       `json:"id"`
+	Role    lineage.Role `json:"role"`
+	Open    bool         `json:"open"`
+	Awaited []Process    `json:"awaited"`
+	Standby Process      `json:"standby"`
+}
+
+// newAuto begins to read etcd at once, so that the lease lasts while an upgrade loads the zones.
+func newAuto(k *Keeper) *Auto {
+	o := &k.o
+	a := &Auto{k: k, id: NewID(), replica: o.Replica, register: newRegister(o.Etcd), reread: due.NewSignal()}
+	a.ctx, a.stop = context.WithCancel(context.Background())
+	a.saved.Store(&o.Role)
+	if c := o.Carried; c != nil && c.Role == o.Role {
+		a.id = c.ID
+		if o.Writing {
+			t := a.newTerm(c.Role, c.Open)
+			for _, p := range c.Awaited {
+				if s := t.await(p); p == c.Standby {
+					t.chosen = s
+				}
+			}
+			a.term.Store(t)
+		}
+	}
+	a.work.Go(a.watch)
+	return a
+}
+
+// Close stops all work. Keeper.Run calls it too.
+func (a *Auto) Close() {
+	a.stop()
+	a.work.Wait()
+}
+
+// Carry returns what the next process needs. Keeper.Run must have returned.
+func (a *Auto) Carry() *Carried {
+	c := &Carried{ID: a.id, Role: a.storedRole()}
+	if t := a.term.Load(); t != nil {
+		if c.Open = t.open; t.chosen != nil {
+			c.Standby = t.chosen.Process
+		}
+		for _, s := range t.awaited {
+			c.Awaited = append(c.Awaited, s.Process)
+		}
+	}
+	return c
+}
+
+func (a *Auto) self() Process { return Process{a.k.o.Name, a.id} }
+
+// leads reports whether etcd names this process for a role.
+func (a *Auto) leads(r Reading, role lineage.Role) bool { return r.Role == role && r.Leader == a.id }
+
+func (a *Auto) storedRole() (r lineage.Role) {
+	if saved := a.saved.Load(); saved != nil {
+		r = *saved
+	}
+	return r
+}
+
+// watch reads etcd, and keeps the lease while the record names this process. The next round repeats what fails.
+func (a *Auto) watch() {
+	for tick := time.Tick(readEvery); a.ctx.Err() == nil; {
+		switch r, err := a.register.read(a.ctx); {
+		case err != nil, r.Leader != a.id, a.resting() && r.Lease == 0:
+		case a.resting():
+			_ = a.register.etcd.Revoke(a.ctx, r.Lease)
+		case r.Lease == 0:
+			_ = a.register.write(a.ctx, r, r.Record)
+		default:
+			_ = a.register.etcd.Renew(a.ctx, r.Lease)
+		}
+		select {
+		case <-a.ctx.Done():
+		case <-a.reread:
+		case <-tick:
+		}
+	}
+}
+
+func (a *Auto) resting() bool {
+	at := a.gaveUp.Load()
+	return at != nil && time.Since(*at) < restFor
+}
+
+// giveUp ends the lease, if another member could use it.
+func (a *Auto) giveUp(why error) {
+	for _, r := range a.k.heard() {
+		if r.Candidate && !a.resting() {
+			a.k.o.Log.Warn("this primary cannot work: letting another server take over", "event", "lease-given-up", "reason", why)
+			a.gaveUp.Store(new(time.Now()))
+		}
+	}
+}
+
+// enter is Host.Enter. It stops confirming and acknowledging before the role changes.
+func (a *Auto) enter(s State) {
+	if s.Role != a.storedRole() {
+		a.saved.Store(nil)
+		a.reread.Wake()
+	}
+	if t := a.term.Load(); t != nil && (t.role != s.Role || s.Phase != Writing && s.Phase != HandingOver) {
+		a.term.Store(nil)
+		t.end()
+	}
+	if s.Phase == Writing && a.term.Load() == nil {
+		a.term.Store(a.newTerm(s.Role, a.k.unchecked))
+		a.k.unchecked = false
+		defer a.runTerm()
+	}
+	a.k.o.Host.Enter(s)
+	a.noteSaved(s.Role)
+}
+
+func (a *Auto) runTerm() {
+	if t := a.term.Load(); t != nil {
+		a.work.Go(t.keepSet)
+		a.work.Go(t.confirmBatches)
+	}
+}
+
+var errStore = errors.New("this server's store does not work")
+
+// noteSaved lets this process confirm the role in force, if it can be stored.
+func (a *Auto) noteSaved(r lineage.Role) {
+	if a.saved.Load() != nil {
+		return
+	}
+	if a.k.o.Host.Save(r) == nil {
+		a.saved.Store(&r)
+	} else {
+		a.retryAt = time.Now().Add(retryAfter)
+	}
+}

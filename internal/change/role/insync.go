@@ -1,0 +1,213 @@
+package role
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"geodns/internal/base/due"
+	"geodns/internal/dns/lineage"
+)
+
+// This file has rule 2: only the primary changes the set, and it waits for every member that etcd may have in it.
+
+const (
+	// reviewEvery is short enough to keep the connection to the standby open.
+	reviewEvery = 500 * time.Millisecond
+	// enlistFor limits the search for a standby while updates wait for a new set.
+	enlistFor = time.Second
+	// outFor is how long a member that was late cannot be the standby.
+	outFor = 10 * time.Second
+)
+
+// term owns the in-sync set for as long as this process writes in one role.
+type term struct {
+	*Auto
+	role           lineage.Role
+	ctx            context.Context
+	end            func()
+	queued, review due.Signal
+	stalled        atomic.Pointer[batch] // the last one for which an update timed out
+
+	// These belong to keepSet.
+	chosen *standby             // the standby that the set should have, or nil
+	out    map[string]time.Time // when each member was last late
+
+	mu sync.Mutex
+	// open is true once updates may be answered: after etcd has this term's own set, or with force.
+	open       bool
+	awaited    []*standby
+	aloneSince time.Time
+	next       *batch
+}
+
+// standby is a member that updates wait for.
+type standby struct {
+	Process
+	ctx     context.Context // done once they no longer do
+	release func()
+	late    atomic.Bool
+}
+
+func (a *Auto) newTerm(role lineage.Role, open bool) *term {
+	t := &term{Auto: a, role: role, open: open, queued: due.NewSignal(), review: due.NewSignal(), out: map[string]time.Time{}}
+	t.ctx, t.end = context.WithCancel(a.ctx)
+	t.aloneSince = time.Now()
+	return t
+}
+
+// await makes updates wait for a member.
+func (t *term) await(p Process) *standby {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if i := slices.IndexFunc(t.awaited, func(s *standby) bool { return s.Process == p }); i >= 0 {
+		return t.awaited[i]
+	}
+	s := &standby{Process: p}
+	s.ctx, s.release = context.WithCancel(t.ctx)
+	t.awaited = append(t.awaited, s)
+	return s
+}
+
+// keepSet maintains the set until the term ends.
+func (t *term) keepSet() {
+	for t.ctx.Err() == nil {
+		t.checkStandby()
+		if r, err := t.register.last(); err == nil && !t.resting() {
+			t.improve(!t.written(r))
+			t.writeSet()
+		}
+		r, _ := t.register.last()
+		confirms := t.chosen != nil && t.written(r)
+		t.k.tell(func(own *Report) { own.InSync = confirms && t.ctx.Err() == nil })
+		select {
+		case <-t.ctx.Done():
+		case <-t.review:
+		case <-time.After(reviewEvery):
+		}
+	}
+}
+
+// checkStandby has the catalog confirmed, and gives up on a standby that is late.
+func (t *term) checkStandby() {
+	s := t.chosen
+	if s == nil {
+		return
+	}
+	err := errors.New("it did not confirm an update in time")
+	if !s.late.Load() {
+		err = t.confirm(t.ctx, s.Process, nil)
+	}
+	if err != nil && t.ctx.Err() == nil {
+		t.k.o.Log.Warn("the standby is late: replacing it", "event", "standby-late", "standby", s.Name, "error", err)
+		t.chosen, t.out[s.Name] = nil, time.Now()
+	}
+}
+
+// improve chooses a standby if there is none, or one at another site. In a hurry, updates are waiting.
+func (t *term) improve(hurry bool) {
+	heard := direct(t.k.heard())
+	names := slices.DeleteFunc(slices.Sorted(maps.Keys(heard)), func(name string) bool {
+		return heard[name].Fitness < Stores || time.Since(t.out[name]) < outFor
+	})
+	if len(names) == 0 {
+		return
+	}
+	remote := func(name string) int { return count(t.replica.Site(name) != t.replica.Site(t.k.o.Name)) }
+	best := slices.MaxFunc(names, func(a, b string) int { return cmp.Or(remote(a)-remote(b), int(heard[a].Fitness-heard[b].Fitness)) })
+	if t.chosen != nil && remote(best) <= remote(t.chosen.Name) {
+		return
+	}
+	ctx := t.ctx
+	if hurry {
+		var cancel func()
+		ctx, cancel = context.WithTimeout(ctx, enlistFor)
+		defer cancel()
+	}
+	if err := t.enlist(ctx, Process{best, heard[best].Process}); err != nil && ctx.Err() == nil {
+		t.k.o.Log.Warn("a member cannot become the standby", "event", "standby-refused", "member", best, "error", err)
+		t.out[best] = time.Now()
+	}
+}
+
+func count(b bool) int {
+	if b {
+		return 1
+	}
+	return 0
+}
+
+func (t *term) zones() []string { return slices.Collect(maps.Keys(t.k.o.Host.Versions())) }
+
+// enlist chooses a member once it has every acknowledged update.
+func (t *term) enlist(ctx context.Context, p Process) error {
+	if err := t.confirm(ctx, p, t.zones()); err != nil { // it catches up before updates have to wait for it
+		return err
+	}
+	s := t.await(p)
+	s.late.Store(false)
+	if err := t.confirm(ctx, p, t.zones()); err != nil {
+		return err
+	}
+	t.chosen = s
+	return nil
+}
+
+// set returns the set that etcd should have.
+func (t *term) set() []Process {
+	if t.chosen == nil {
+		return []Process{t.self()}
+	}
+	return []Process{t.self(), t.chosen.Process}
+}
+
+// written reports whether etcd has the set, and updates wait for no other member.
+func (t *term) written(r Reading) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.open && len(t.awaited) == len(t.set())-1 && t.leads(r, t.role) && slices.Equal(r.Set, t.set())
+}
+
+// writeSet asks etcd for the set. Only its reply releases a member: after a read, an earlier write could still apply.
+func (t *term) writeSet() {
+	r, _ := t.register.last()
+	if t.written(r) || r.Role.Compare(t.role) > 0 {
+		return
+	}
+	var err error
+	if !t.open { // the former set may have the only other copies
+		_, err = t.stored(t.zones())
+	}
+	if err == nil {
+		err = t.register.write(t.ctx, r, Record{t.role, t.id, t.set(), r.Takeovers})
+	}
+	if t.unwritten.Store(&err); err != nil {
+		return
+	}
+	t.k.o.Log.Info("the in-sync set has changed", "event", "in-sync-set-changed", "set", namesOf(t.set()), "term", t.role.Term)
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.awaited = slices.DeleteFunc(t.awaited, func(s *standby) bool {
+		if s != t.chosen {
+			s.release()
+		}
+		return s != t.chosen
+	})
+	if t.open = true; len(r.Set) > 1 {
+		t.aloneSince = time.Now()
+	}
+	t.queued.Wake()
+}
+
+func namesOf(set []Process) []string {
+	names := []string{}
+	for _, p := range set {
+		names = append(names, p.Name)
+	}
+	return names
+}

@@ -1,0 +1,109 @@
+package config
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"net/netip"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/goccy/go-yaml/ast"
+)
+
+const (
+	defaultEtcdPrefix = "/geodns/"
+	etcdExample       = `"https://192.0.2.53:2379"`
+)
+
+// Etcd holds fleet.etcd: the cluster through which the members replace a lost primary.
+type Etcd struct {
+	Servers []string // client URLs (servers: [])
+	Prefix  string   // of this fleet's keys (prefix: /geodns/)
+	// CAFile verifies the servers, and CertFile and KeyFile identify this one (ca-file: "", cert-file: "", key-file: "").
+	CAFile, CertFile, KeyFile string
+	CA                        string // the contents of CAFile
+}
+
+// Enabled reports whether the configuration has fleet.etcd.
+func (e *Etcd) Enabled() bool { return len(e.Servers) > 0 }
+
+// Roots returns the CAs in ca-file, or nil for those of the system.
+func (e *Etcd) Roots() *x509.CertPool { return roots(e.CA) }
+
+func etcdSection(e *Etcd) field {
+	return section("etcd",
+		atStart(listOf("servers", &e.Servers, "["+etcdExample+"]", etcdServer)),
+		atStart(text("prefix", &e.Prefix, 255)),
+		atStart(path("ca-file", &e.CAFile, true)),
+		atStart(path("cert-file", &e.CertFile, true)),
+		atStart(path("key-file", &e.KeyFile, true)),
+	)
+}
+
+// etcdServer parses n as the client URL of an etcd member.
+func etcdServer(r *reader, key string, n ast.Node) (string, bool) {
+	s, ok := r.str(key, n)
+	if !ok {
+		return "", false
+	}
+	if strings.Contains(s, "@") {
+		r.fail(key, n, "must not contain a user or a password; use cert-file and key-file")
+		return "", false
+	}
+	s = strings.TrimSuffix(s, "/")
+	if u, err := url.Parse(s); err == nil && u.Hostname() != "" && (s == "http://"+u.Host || s == "https://"+u.Host) {
+		if port, err := strconv.ParseUint(u.Port(), 10, 16); err == nil && port > 0 {
+			return s, true
+		}
+	}
+	r.fail(key, n, "%s is not a client URL of etcd; expected http or https, an address and a port, as in %s", quote(s), etcdExample)
+	return "", false
+}
+
+// checkEtcd reports the keys of fleet.etcd that are missing or have no effect.
+func checkEtcd(r *reader, f *Fleet) {
+	const key = "fleet.etcd"
+	e := &f.Etcd
+	hasFiles := e.CAFile+e.CertFile+e.KeyFile != ""
+	switch {
+	case len(r.errs) > 0:
+		return // entries with errors are missing from the lists
+	case !e.Enabled() && (hasFiles || e.Prefix != defaultEtcdPrefix):
+		r.failKey(key, "servers is missing; list the members of etcd, as in servers: [%s]", etcdExample)
+	case e.Enabled() && !f.Listed():
+		r.failKey(key, "requires fleet.servers; see docs/servers.md")
+	case (e.CertFile == "") != (e.KeyFile == ""):
+		r.failKey(key, "cert-file and key-file belong together; set both or neither")
+	case hasFiles && slices.ContainsFunc(e.Servers, func(s string) bool { return strings.HasPrefix(s, "http:") }):
+		r.failKey(key+".servers", "certificates have no effect on http://; use https:// for all servers")
+	}
+	for i, s := range e.Servers {
+		_, host, _ := strings.Cut(s, "://")
+		if _, err := netip.ParseAddrPort(host); err != nil {
+			r.warnKey(item(key+".servers", i), "%s has a host name; use the IP address, which also works while DNS does not", quote(s))
+		}
+	}
+}
+
+// readEtcdFiles verifies the certificates. Expiry is only a warning, because it must not keep a server from answering.
+func readEtcdFiles(r *reader, e *Etcd) {
+	const key, remedy = "fleet.etcd.cert-file", "specify PEM files with a client certificate from etcd's CA, and its key"
+	e.CA = readCA(r, "fleet.etcd.ca-file", e.CAFile)
+	if e.CertFile == "" || e.KeyFile == "" {
+		return
+	}
+	before := len(r.errs)
+	r.checkFile(key, e.CertFile, remedy)
+	if _, ok := r.secretFile("fleet.etcd.key-file", e.KeyFile, remedy); !ok || len(r.errs) > before || skips(r, key, e.CertFile) {
+		return
+	}
+	switch pair, err := tls.LoadX509KeyPair(e.CertFile, e.KeyFile); {
+	case err != nil:
+		r.failKey(key, "%s: %v; %s", e.CertFile, err, remedy)
+	case time.Now().After(pair.Leaf.NotAfter):
+		r.warnKey(key, "%s expired on %s, so etcd refuses this server; renew it", e.CertFile, pair.Leaf.NotAfter.Format(time.DateOnly))
+	}
+}
