@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"crypto/tls"
 	"crypto/x509"
 	"net/netip"
@@ -30,8 +31,13 @@ type Etcd struct {
 // Enabled reports whether the configuration has fleet.etcd.
 func (e *Etcd) Enabled() bool { return len(e.Servers) > 0 }
 
-// Roots returns the CAs in ca-file, or nil for those of the system.
-func (e *Etcd) Roots() *x509.CertPool { return roots(e.CA) }
+// Roots returns the CAs in ca-file, or nil for those of the system. With an unusable file, none is trusted.
+func (e *Etcd) Roots() *x509.CertPool {
+	if e.CAFile == "" {
+		return nil
+	}
+	return cmp.Or(roots(e.CA), x509.NewCertPool())
+}
 
 func etcdSection(e *Etcd) field {
 	return section("etcd",
@@ -88,8 +94,18 @@ func checkEtcd(r *reader, f *Fleet) {
 	}
 }
 
-// readEtcdFiles verifies the certificates. Expiry is only a warning, because it must not keep a server from answering.
+// readEtcdFiles verifies the certificates. An error fails geodns check, but must not keep a server from answering.
 func readEtcdFiles(r *reader, e *Etcd) {
+	before := len(r.errs)
+	verifyEtcdFiles(r, e)
+	for _, wrong := range r.errs[before:] {
+		wrong.Unusable = true
+		r.warnings = append(r.warnings, wrong)
+	}
+	r.errs = r.errs[:before]
+}
+
+func verifyEtcdFiles(r *reader, e *Etcd) {
 	const key, remedy = "fleet.etcd.cert-file", "specify PEM files with a client certificate from etcd's CA, and its key"
 	e.CA = readCA(r, "fleet.etcd.ca-file", e.CAFile)
 	if e.CertFile == "" || e.KeyFile == "" {

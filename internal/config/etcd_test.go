@@ -41,9 +41,6 @@ func TestEtcdErrors(t *testing.T) {
 		{`prefix: /other/`, "servers is missing"},
 		{`servers: ["http://192.0.2.53:2379"], ca-file: old`, "use https://"},
 		{secureEtcd + `cert-file: old`, "set both or neither"},
-		{secureEtcd + `ca-file: k`, "no certificate found"},
-		{secureEtcd + `cert-file: old, key-file: hunter2`, "file not found"},
-		{secureEtcd + `cert-file: old, key-file: k`, "key input"},
 	} {
 		_, err := withEtcd(t, tt.section)
 		if got := fmt.Sprint(err); !strings.Contains(got, tt.want) || strings.Contains(got, "\n") || strings.Contains(got, "hunter2") {
@@ -52,6 +49,25 @@ func TestEtcdErrors(t *testing.T) {
 	}
 	if _, err := Parse("c", []byte("fleet: {etcd: {"+secureEtcd+"}}")); !strings.Contains(fmt.Sprint(err), "requires fleet.servers") {
 		t.Errorf("without the list of servers: got %v, want an error that asks for it", err)
+	}
+}
+
+func TestBadEtcdFilesLetTheServerStart(t *testing.T) {
+	for _, tt := range []struct{ section, want string }{
+		{secureEtcd + `ca-file: k`, "no certificate found"},
+		{secureEtcd + `cert-file: old, key-file: hunter2`, "file not found"},
+		{secureEtcd + `cert-file: old, key-file: k`, "key input"},
+	} {
+		c, err := withEtcd(t, tt.section)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if w := c.Warnings; len(w) != 1 || !w[0].Unusable || !strings.Contains(w[0].Message, tt.want) || strings.Contains(w[0].Message, "hunter2") {
+			t.Errorf("%s: got the warnings %v, want only %q as unusable, and no secret", tt.section, w, tt.want)
+		}
+		if e := c.Fleet.Etcd; e.CAFile != "" && e.Roots() == nil {
+			t.Errorf("%s: the system's CAs are trusted, want none", tt.section)
+		}
 	}
 }
 

@@ -51,7 +51,10 @@ func New(fleet func() *config.Fleet) (*Client, error) {
 	if cfg.CertFile != "" { // read for each connection, so that a renewal needs no restart
 		secure.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
 			pair, err := tls.LoadX509KeyPair(cfg.CertFile, cfg.KeyFile)
-			return &pair, err
+			if err != nil { // it may quote a key that was pasted in place of its path
+				return nil, errors.New("cannot load the client certificate; geodns check has the reason")
+			}
+			return &pair, nil
 		}
 	}
 	// With gRPC's default of two minutes, the lease would end after an outage of etcd.
