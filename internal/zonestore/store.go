@@ -10,6 +10,7 @@ import (
 	"runtime/debug"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	bolt "go.etcd.io/bbolt"
 	bolterrors "go.etcd.io/bbolt/errors"
@@ -59,14 +60,15 @@ type Store struct {
 	memory atomic.Pointer[Store]
 	moving sync.Mutex
 
-	limit   atomic.Pointer[Limits] // nil for the defaults
-	commits commits
-	staging sync.Mutex // held by appendStaged, whose calls would overwrite each other's blobs
-	gens    generations
-	timers  waitingTimers
-	members members
-	serials serialFile
-	logged  sync.Map // names of zones that were logged as corrupt
+	limit      atomic.Pointer[Limits] // nil for the defaults
+	commits    commits
+	committing atomic.Pointer[time.Time] // when the commit in flight began
+	staging    sync.Mutex                // held by appendStaged, whose calls would overwrite each other's blobs
+	gens       generations
+	timers     waitingTimers
+	members    members
+	serials    serialFile
+	logged     sync.Map // names of zones that were logged as corrupt
 }
 
 // ReadOnly returns the error that prevents writes until the store is reopened, or nil if it is
@@ -203,13 +205,24 @@ func (s *Store) write(f func(*bolt.Tx) error) error {
 			err = f(tx)
 		}
 		if err == nil {
+			began := new(time.Now())
+			s.committing.Store(began)
 			err = tx.Commit()
+			s.committing.CompareAndSwap(began, nil)
 		} else {
 			_ = tx.Rollback()
 		}
 		ended = true
 		return err
 	})
+}
+
+// Committing returns how long the current write has been waiting for the disk, or 0.
+func (s *Store) Committing() time.Duration {
+	if began := s.committing.Load(); began != nil {
+		return time.Since(*began)
+	}
+	return 0
 }
 
 // errBroken is returned after a panic in bbolt.

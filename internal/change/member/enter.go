@@ -16,8 +16,9 @@ func (h host) Enter(s role.State) {
 	if was := h.Settings.Role(); s.Auto && s.Primary != was.Primary && s.Primary == h.fleet().Self {
 		// Nobody may have run promote, which would have said so.
 		if c := h.Standby.ChangeFrom(was.Role); c.Match == control.MatchDiffers {
-			h.Log.Warn("this server takes over with another configuration than the former primary's", "event", "takeover-config-differs",
-				"differs", c.Differing, "revived", c.Revived, "remedy", "if this one is older, update it and run geodns reload")
+			h.Log.Warn("this server takes over with a configuration that differs from the former primary's",
+				"event", "takeover-config-differs", "differs", c.Differing, "revived", c.Revived,
+				"remedy", "if this one is older, update it and run geodns reload")
 		}
 	}
 	if s.Phase != role.Writing {

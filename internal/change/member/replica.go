@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -17,8 +18,12 @@ import (
 	"geodns/internal/server/control"
 )
 
-// failureCounts is how long a refused change counts against the store. A secondary makes no change that could clear it.
-const failureCounts = 30 * time.Second
+const (
+	// failureCounts is how long a refused change counts against the store. A secondary makes no change that could clear it.
+	failureCounts = 30 * time.Second
+	// hungAfter is how long one write may take before the disk counts as failed.
+	hungAfter = 10 * time.Second
+)
 
 // replica implements role.Replica.
 type replica struct{ *Member }
@@ -36,7 +41,8 @@ func (r replica) Fitness() role.Fitness {
 	var keys keyReport
 	r.editReport(func(own *keyReport) { keys = *own })
 	switch f := r.Publisher.Storage.LastWriteFailure(); {
-	case r.Store.Writable() != nil, r.Publisher.Storage.UnstoredCount() > 0, f != nil && time.Since(f.At) < failureCounts:
+	case r.Store.Writable() != nil, r.Store.DB.Committing() > hungAfter, f != nil && time.Since(f.At) < failureCounts,
+		slices.ContainsFunc(r.Publisher.Storage.UnstoredZones(), r.Settings.FromMembers):
 		return 0
 	case keys.Boot == 0, keys.Lacks, keys.Unsure, r.Store.AnyLost(), r.Publisher.Serving(apexOf(r.Catalog())) == nil:
 		return role.Stores

@@ -126,7 +126,7 @@ func protectionProblems(p role.Protection, unprotected time.Duration) (list []pl
 		list = append(list, plain.Problem{
 			Code:   control.CodePrimaryWaiting,
 			Text:   "updates fail while this primary waits for " + strings.Join(append(p.Awaited, "etcd"), " or ") + ": " + oneLine(p.WhyNot),
-			Remedy: "repair that; or, to acknowledge updates without a standby, restart this server and run geodns promote --force",
+			Remedy: "run geodns check --etcd; to go on without etcd and a standby, restart this server and run geodns promote --force",
 		})
 	}
 	if alone := time.Since(p.AloneSince); !p.AloneSince.IsZero() && alone >= aloneAfter {
@@ -140,7 +140,7 @@ func protectionProblems(p role.Protection, unprotected time.Duration) (list []pl
 		list = append(list, plain.Problem{
 			Code:   control.CodeUnprotected,
 			Text:   fmt.Sprintf("the fleet has not been protected for %s: %s", plain.Age(unprotected), oneLine(p.WhyNot)),
-			Remedy: "repair that, because another fault can stop changes",
+			Remedy: "another fault can stop changes; see geodns status --peers and geodns check --etcd",
 		})
 	}
 	if p.Takeovers >= manyTakeovers {

@@ -1,10 +1,6 @@
 package publish
 
-import (
-	"maps"
-	"slices"
-	"sync"
-)
+import "sync"
 
 // writeQueue is the write-behind queue. It stores versions that are already served, then announces
 // them. Each zone's versions are stored in order.
@@ -156,6 +152,16 @@ func (st *Storage) Close() {
 // WaitStored waits for a zone's pending writes. Call it before sending the zone to another server.
 func (st *Storage) WaitStored(apex []byte) { st.behind.wait(apex) }
 
+// UnstoredZones returns the apexes of the zones that UnstoredCount counts.
+func (st *Storage) UnstoredZones() (apexes [][]byte) {
+	st.behind.mu.Lock()
+	defer st.behind.mu.Unlock()
+	for apex := range st.behind.failedWrites {
+		apexes = append(apexes, []byte(apex))
+	}
+	return apexes
+}
+
 // Unstored waits for a zone's pending writes, and reports whether the last one failed.
 func (st *Storage) Unstored(apex []byte) bool {
 	st.behind.wait(apex)
@@ -164,13 +170,10 @@ func (st *Storage) Unstored(apex []byte) bool {
 
 // RetryWrites requeues the zone versions that could not be stored.
 func (st *Storage) RetryWrites() {
-	st.behind.mu.Lock()
-	apexes := slices.Collect(maps.Keys(st.behind.failedWrites))
-	st.behind.mu.Unlock()
-	for _, apex := range apexes {
-		unlock := st.locks.lock([]byte(apex))
-		st.behind.wait([]byte(apex)) // a pending write may replace the failed version
-		if failedWrite := st.behind.failedWrite([]byte(apex)); failedWrite != nil {
+	for _, apex := range st.UnstoredZones() {
+		unlock := st.locks.lock(apex)
+		st.behind.wait(apex) // a pending write may replace the failed version
+		if failedWrite := st.behind.failedWrite(apex); failedWrite != nil {
 			again := *failedWrite
 			again.announced = true
 			st.behind.add(&again)

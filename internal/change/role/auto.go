@@ -51,7 +51,9 @@ type Auto struct {
 
 	term atomic.Pointer[term] // nil unless this process writes
 	// saved is the role that is stored and in force, or nil while it changes or cannot be stored.
-	saved     atomic.Pointer[lineage.Role]
+	saved atomic.Pointer[lineage.Role]
+	// unguarded is a role whose primary was heard without fleet.etcd, and so did not keep the set in sync.
+	unguarded atomic.Pointer[lineage.Role]
 	gaveUp    atomic.Pointer[time.Time]
 	unwritten atomic.Pointer[error] // the result of the last attempt to write a term or a set
 
@@ -148,11 +150,23 @@ func (a *Auto) resting() bool {
 	return at != nil && time.Since(*at) < restFor
 }
 
+// run begins the work that needs the zones. The store has its own watcher, because a disk that hangs can block the Keeper.
+func (a *Auto) run() {
+	a.runTerm()
+	a.work.Go(func() {
+		for due.Sleep(a.ctx, reviewEvery) {
+			if r, _ := a.register.last(); r.Leader == a.id && a.replica.Fitness() < Stores {
+				a.giveUp(errStore)
+			}
+		}
+	})
+}
+
 // giveUp ends the lease, if another member could use it.
 func (a *Auto) giveUp(why error) {
 	for _, r := range a.k.heard() {
 		if r.Candidate && !a.resting() {
-			a.k.o.Log.Warn("this primary cannot work: letting another server take over", "event", "lease-given-up", "reason", why)
+			a.k.o.Log.Warn("this primary cannot accept changes: letting another server take over", "event", "lease-given-up", "reason", why)
 			a.gaveUp.Store(new(time.Now()))
 		}
 	}
@@ -162,6 +176,7 @@ func (a *Auto) giveUp(why error) {
 func (a *Auto) enter(s State) {
 	if s.Role != a.storedRole() {
 		a.saved.Store(nil)
+		a.unwritten.Store(nil)
 		a.reread.Wake()
 	}
 	if t := a.term.Load(); t != nil && (t.role != s.Role || s.Phase != Writing && s.Phase != HandingOver) {
@@ -193,7 +208,9 @@ func (a *Auto) noteSaved(r lineage.Role) {
 	}
 	if a.k.o.Host.Save(r) == nil {
 		a.saved.Store(&r)
-	} else {
-		a.retryAt = time.Now().Add(retryAfter)
+		return
+	}
+	if a.retryAt = time.Now().Add(retryAfter); r.Primary == a.k.o.Name {
+		a.giveUp(errStore)
 	}
 }

@@ -75,7 +75,7 @@ func (a *Auto) stored(zones []string) (Versions, error) {
 	for _, zone := range append(slices.Clip(zones), a.replica.Catalog()) {
 		v, err := a.replica.Stored(zone)
 		if err != nil {
-			return nil, err
+			return nil, fmt.Errorf("%w: %w", errStore, err)
 		} else if v.Digest != 0 {
 			all[zone] = lineage.Version{Stamp: lineage.Stamp{Writer: lineage.Writer{Run: v.Run}}, Serial: v.Serial, Digest: v.Digest}
 		}
@@ -179,10 +179,14 @@ func (t *term) confirmBatch(zones []string, awaited []*standby) error {
 		return err
 	}
 	for _, s := range awaited {
-		for s.ctx.Err() == nil && t.confirm(s.ctx, s.Process, zones) != nil {
+		for s.ctx.Err() == nil {
+			if err := t.confirm(s.ctx, s.Process, zones); err == nil {
+				break
+			} else if errors.Is(err, errStore) {
+				return err
+			}
 			s.late.Store(true)
 			t.review.Wake()
-			due.Sleep(s.ctx, stepEvery)
 		}
 	}
 	if t.ctx.Err() != nil || t.storedRole() != t.role {

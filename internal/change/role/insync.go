@@ -78,7 +78,8 @@ func (t *term) await(p Process) *standby {
 func (t *term) keepSet() {
 	for t.ctx.Err() == nil {
 		t.checkStandby()
-		if r, err := t.register.last(); err == nil && !t.resting() {
+		// A primary whose store fails is no witness, so it must leave the set as it is.
+		if r, err := t.register.last(); err == nil && !t.resting() && t.fitness() >= Stores {
 			t.improve(!t.written(r))
 			t.writeSet()
 		}
@@ -103,7 +104,7 @@ func (t *term) checkStandby() {
 	if !s.late.Load() {
 		err = t.confirm(t.ctx, s.Process, nil)
 	}
-	if err != nil && t.ctx.Err() == nil {
+	if err != nil && t.ctx.Err() == nil && !errors.Is(err, errStore) {
 		t.k.o.Log.Warn("the standby is late: replacing it", "event", "standby-late", "standby", s.Name, "error", err)
 		t.chosen, t.out[s.Name] = nil, time.Now()
 	}

@@ -160,7 +160,7 @@ func (k *Keeper) Run(ctx context.Context) {
 	defer announcing.Wait()
 	announcing.Go(func() { k.announceLoop(ctx) })
 	if k.Auto != nil {
-		k.Auto.runTerm()
+		k.Auto.run()
 		defer k.Auto.Close()
 	}
 	for k.act(ctx) {

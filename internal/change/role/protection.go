@@ -35,9 +35,8 @@ func (a *Auto) Protection() Protection {
 	}
 	reports[a.k.o.Name] = own
 	p.WhyNot = cmp.Or(err, a.unprotected(r, reports))
-	if failure := *cmp.Or(a.unwritten.Load(), new(error)); p.WhyNot == nil {
-		a.unwritten.Store(nil)
-	} else if failure != nil && err == nil && !errors.Is(failure, ErrOutdated) {
+	failure := *cmp.Or(a.unwritten.Load(), new(error))
+	if failure != nil && p.WhyNot != nil && err == nil && !errors.Is(failure, ErrOutdated) {
 		p.WhyNot, p.Obstacle = fmt.Errorf("%w; the last write failed: %w", p.WhyNot, failure), cmp.Or(p.Obstacle, failure)
 	}
 	if t := a.term.Load(); t != nil {

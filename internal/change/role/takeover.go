@@ -30,6 +30,9 @@ func (a *Auto) step(ctx context.Context) {
 	if due {
 		a.noteSaved(s.Role)
 	}
+	if primary, ok := heard[s.Primary]; ok && primary.Role == s.Role && primary.Process == 0 {
+		a.unguarded.Store(&s.Role)
+	}
 	own, named := Report{Fitness: a.fitness()}, s.Primary == a.k.o.Name
 	r, err := a.basis(s.Role, direct(heard))
 	// The primary is the last resort, or a zone whose keys no server has would stop all changes after a restart.
@@ -37,13 +40,8 @@ func (a *Auto) step(ctx context.Context) {
 	a.k.tell(func(r *Report) { r.Fitness, r.Candidate = own.Fitness, own.Candidate })
 
 	leading := a.leads(r, s.Role) || a.k.unchecked || a.term.Load() != nil
-	if leading && own.Fitness < Stores {
-		a.giveUp(errStore)
-	}
 	restarted := named && own.Fitness >= Complete
-	primary, ok := heard[s.Primary]
-	alive := r.Lease != 0 || ok && primary.Process == 0 // one without fleet.etcd has no lease
-	if leading || !own.Candidate || alive && !restarted {
+	if leading || !own.Candidate || r.Lease != 0 && !restarted {
 		a.vacantSince = time.Time{}
 		return
 	}
@@ -96,7 +94,7 @@ func (e awaitedError) Error() string {
 // basis returns the record that the term after role would continue, and why this server cannot begin that term.
 func (a *Auto) basis(role lineage.Role, heard map[string]Report) (Reading, error) {
 	r, err := a.register.last()
-	switch {
+	switch unguarded := a.unguarded.Load(); {
 	case err != nil:
 		return r, err
 	case a.fitness() < Stores:
@@ -105,6 +103,8 @@ func (a *Auto) basis(role lineage.Role, heard map[string]Report) (Reading, error
 		return r, ErrOutdated
 	case role.Term == 0:
 		r.Set = []Process{a.self()}
+	case unguarded != nil && *unguarded == role:
+		return r, fmt.Errorf("%s has run without fleet.etcd, so it may have the only copy of acknowledged updates", role.Primary)
 	case r.Role == role:
 	case role.Primary != a.k.o.Name: // rule 5
 		return r, fmt.Errorf("etcd does not have term %d, so it is unknown which servers have all acknowledged updates", role.Term)

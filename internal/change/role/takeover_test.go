@@ -166,6 +166,13 @@ func TestProgress(t *testing.T) {
 		{"the primary loses etcd", func(f cast) { f.locked(func() { f.primary.noEtcd, f.primary.noKeys = true, true }) }, 16, 2, "ns2 ns3"},
 		{"the primary reaches only etcd", func(f cast) { f.primary.isolate(true) }, 5, 1, "ns1"},
 		{"the primary's disk is full", func(f cast) { f.primary.fullDisk.Store(true) }, 12, 2, "ns2 ns3"},
+		{"the primary's disk fills up before there is a candidate", func(f cast) {
+			f.locked(func() { f.standby.noKeys, f.third.noKeys = true, true })
+			f.play(time.Second)
+			f.primary.fullDisk.Store(true)
+			f.play(3 * time.Second)
+			f.locked(func() { f.standby.noKeys, f.third.noKeys = false, false })
+		}, 12, 2, "ns2 ns3"},
 		{"the primary restarts", func(f cast) { f.primary.restart() }, 4, 2, "ns1 ns2"},
 		{"the primary's store is restored", func(f cast) { f.primary.revert(true) }, 4, 2, "ns1 ns2"},
 		{"the primary's store is wiped", func(f cast) { f.locked(func() { f.primary.noKeys = true }); f.primary.revert(false) }, 16, 2, "ns2 ns3"},
@@ -294,6 +301,17 @@ func (s *server) restartWithKey(has bool) {
 	s.locked(func() { s.lacksKey = !has })
 	s.restart()
 	s.play(15 * time.Second)
+}
+
+// The set in etcd is outdated once the primary has run without the key.
+func TestKeyRemovedFromPrimaryFirst(t *testing.T) {
+	withCast(t, "no takeover", 0, func(_ *testing.T, f cast) {
+		f.primary.restartWithKey(false)
+		f.primary.isolate(true)
+		f.play(10 * time.Second)
+		f.primary.restartWithKey(true)
+		f.wantNoLoss()
+	})
 }
 
 func TestKeyRemovedAndAdded(t *testing.T) {
