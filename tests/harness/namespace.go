@@ -80,7 +80,7 @@ func again(inside string) *exec.Cmd {
 }
 
 // MustRun runs a command that must succeed, and returns what it printed.
-func MustRun(t *testing.T, name string, args ...string) string {
+func MustRun(t testing.TB, name string, args ...string) string {
 	t.Helper()
 	out, err := try(name, args...)
 	if err != nil {
@@ -109,7 +109,7 @@ func try(name string, args ...string) (string, error) {
 
 // NeedsNamespaces skips the test if network namespaces are not permitted, as in some containers. If
 // they should work but do not, the test fails.
-func NeedsNamespaces(t *testing.T) {
+func NeedsNamespaces(t testing.TB) {
 	t.Helper()
 	why := os.Getenv(envInside)
 	if why == ownNamespace {
@@ -122,7 +122,7 @@ func NeedsNamespaces(t *testing.T) {
 }
 
 // Fill writes to a file until the disk is full.
-func Fill(t *testing.T, file string) {
+func Fill(t testing.TB, file string) {
 	t.Helper()
 	f, err := os.Create(file)
 	if err != nil {
@@ -140,14 +140,14 @@ func Fill(t *testing.T, file string) {
 // Site is a data centre, simulated by a network namespace with one uplink. Both are removed when
 // the test ends.
 type Site struct {
-	t *testing.T
+	t testing.TB
 	// PID is the process that holds the namespace.
 	PID int
 }
 
 // NewSite creates a site with the addresses prefix.10 to prefix.19. The test is at prefix.1.
 // outside and inside name the two ends of the link.
-func NewSite(t *testing.T, prefix, outside, inside string) *Site {
+func NewSite(t testing.TB, prefix, outside, inside string) *Site {
 	t.Helper()
 	holder := exec.Command("sleep", "1d")
 	holder.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET, Pdeathsig: syscall.SIGKILL}

@@ -174,6 +174,7 @@ var mayImport = map[string][]string{
 	"tests/fleet":       {"tests/harness"},
 	"tests/sync":        {"tests/harness"},
 	"tests/promotion":   {"tests/harness"},
+	"tests/takeover":    {"tests/harness"},
 	"tests/steering":    {"tests/harness"},
 	"tests/access":      {"tests/harness", "tests/zonegen"},
 	"tests/updates":     {"tests/harness"},

@@ -1,0 +1,98 @@
+package harness
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"regexp"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/miekg/dns"
+)
+
+// This file has helpers for clusters whose servers run at different sites. The test is the router between them.
+
+// NewRoutedSite creates the site 10.cluster.number.0/24, which reaches the other sites through the test.
+func NewRoutedSite(t testing.TB, cluster, number int) *Site {
+	t.Helper()
+	if err := os.WriteFile("/proc/sys/net/ipv4/ip_forward", []byte("1"), 0); err != nil {
+		t.Fatal(err)
+	}
+	prefix := fmt.Sprintf("10.%d.%d", cluster, number)
+	s := NewSite(t, prefix, fmt.Sprintf("c%dns%d", cluster, number), "uplink")
+	s.IP("route add 10.0.0.0/8 via " + prefix + ".1")
+	return s
+}
+
+// SetLink drops the packets between two addresses at routed sites, or lets them pass again.
+func SetLink(t testing.TB, a, b string, up bool) {
+	t.Helper()
+	rule := map[bool]string{true: "del", false: "add"}[up]
+	MustRun(t, "ip", "rule", rule, "from", a, "to", b, "blackhole")
+	MustRun(t, "ip", "rule", rule, "from", b, "to", a, "blackhole")
+}
+
+// StartGroup starts a program in dir, and returns its process group, which outlasts upgrades.
+func StartGroup(t testing.TB, dir string, log *os.File, words ...string) int {
+	t.Helper()
+	cmd := exec.Command(words[0], words[1:]...)
+	cmd.Dir, cmd.Stderr, cmd.SysProcAttr = dir, log, &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	go func() { _ = cmd.Wait() }()
+	return cmd.Process.Pid
+}
+
+// KillGroup kills a process group, and waits until it has released its files. It ignores group 0.
+func KillGroup(t testing.TB, group int) {
+	t.Helper()
+	if group == 0 {
+		return
+	}
+	_ = syscall.Kill(-group, syscall.SIGKILL)
+	if err := AwaitGroup(group); err != nil {
+		t.Fatal(err)
+	}
+}
+
+var crashed = regexp.MustCompile(`\bpanic|fatal error:|DATA RACE`)
+
+// CheckLog fails the test if a server's log shows a panic or a data race.
+func CheckLog(t testing.TB, server, log string) {
+	t.Helper()
+	if at := crashed.FindStringIndex(log); at != nil {
+		t.Errorf("%s failed:\n%.8000s", server, log[at[0]:])
+	}
+}
+
+// SendUpdate signs and sends an update, and returns nil if it was acknowledged.
+func SendUpdate(m *dns.Msg, network, server, key, secret string) error {
+	m.SetTsig(key, dns.HmacSHA256, 300, time.Now().Unix())
+	client := dns.Client{Net: network, Timeout: 30 * time.Second, TsigSecret: map[string]string{key: secret}}
+	r, _, err := client.Exchange(m, server)
+	if err == nil && r.Rcode != dns.RcodeSuccess {
+		return errors.New(dns.RcodeToString[r.Rcode])
+	}
+	return err
+}
+
+// Repeat calls do at an interval, until stop is called or the test ends.
+func Repeat(t testing.TB, every time.Duration, do func(i int)) (stop func()) {
+	ctx, cancel := context.WithCancel(context.Background())
+	var work sync.WaitGroup
+	work.Go(func() {
+		for i, tick := 0, time.Tick(every); ctx.Err() == nil; i++ {
+			do(i)
+			<-tick
+		}
+	})
+	stop = func() { cancel(); work.Wait() }
+	t.Cleanup(stop)
+	return stop
+}

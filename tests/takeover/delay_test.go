@@ -1,0 +1,66 @@
+package takeover
+
+import (
+	"fmt"
+	"os"
+	"strconv"
+	"sync"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"geodns/tests/harness"
+)
+
+// delay adds a round-trip time between the sites. Packets take a detour through a TUN device, because some kernels lack netem.
+func (c *cluster) delay(roundTrip time.Duration) {
+	name, table := fmt.Sprint("delay", c.id), strconv.Itoa(1000+c.id)
+	device := c.openTUN(name)
+	harness.MustRun(c, "ip", "link", "set", name, "up", "txqueuelen", "10000")
+	harness.MustRun(c, "ip", "route", "add", "default", "dev", name, "table", table)
+	for _, link := range []string{"all", name} {
+		c.must(os.WriteFile("/proc/sys/net/ipv4/conf/"+link+"/rp_filter", []byte("0"), 0))
+	}
+	for _, m := range c.machines {
+		harness.MustRun(c, "ip", "rule", "add", "iif", fmt.Sprintf("c%d%s", c.id, m.name), "table", table)
+	}
+	type packet struct {
+		data []byte
+		due  time.Time
+	}
+	line := make(chan packet, 10_000)
+	var work sync.WaitGroup
+	work.Go(func() {
+		defer close(line)
+		for {
+			data := make([]byte, 1500)
+			n, err := device.Read(data)
+			if err != nil {
+				return
+			}
+			line <- packet{data[:n], time.Now().Add(roundTrip / 2)}
+		}
+	})
+	work.Go(func() {
+		for p := range line {
+			time.Sleep(time.Until(p.due)) // the packet is on its way
+			_, _ = device.Write(p.data)
+		}
+	})
+	c.Cleanup(func() {
+		_ = device.Close()
+		work.Wait()
+	})
+}
+
+func (c *cluster) openTUN(name string) *os.File {
+	fd, err := unix.Open("/dev/net/tun", unix.O_RDWR|unix.O_NONBLOCK|unix.O_CLOEXEC, 0)
+	if err != nil {
+		c.Fatalf("cannot open /dev/net/tun: %v; run the benchmark as root", err)
+	}
+	request, err := unix.NewIfreq(name)
+	c.must(err)
+	request.SetUint16(unix.IFF_TUN | unix.IFF_NO_PI)
+	c.must(unix.IoctlIfreq(fd, unix.TUNSETIFF, request))
+	return os.NewFile(uintptr(fd), name)
+}

@@ -1,0 +1,77 @@
+package takeover
+
+import (
+	"bytes"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"strings"
+	"time"
+
+	"geodns/tests/harness"
+)
+
+// startEtcd starts the member with its environment file, as Debian's unit does.
+func (m *machine) startEtcd() {
+	words := append([]string{"env", "GOMAXPROCS=1"}, strings.Fields(m.read("etc/default/etcd"))...) // idle threads cost CPU
+	m.etcd = m.launch("etcd.log", append(words, "etcd")...)
+}
+
+func (m *machine) killEtcd() {
+	harness.KillGroup(m.c, m.etcd)
+	m.etcd = 0
+}
+
+func (m *machine) wipeEtcd() { m.remove(etcdDir) }
+
+func (m *machine) backUpEtcd() {
+	m.c.await("etcd is backed up", func() error {
+		_, err := m.run("etcdctl", "--endpoints=https://"+m.addr+":2379", "--cacert=ca.pem", "--cert=ns1.pem", "--key=ns1.key", "snapshot", "save", "snapshot")
+		return err
+	})
+}
+
+func (m *machine) restoreEtcd() {
+	m.wipeEtcd()
+	m.c.must(m.shell("-ec", `. /etc/default/etcd
+etcdctl snapshot restore snapshot --name $ETCD_NAME --data-dir $ETCD_DATA_DIR \
+  --initial-cluster $ETCD_INITIAL_CLUSTER --initial-advertise-peer-urls $ETCD_INITIAL_ADVERTISE_PEER_URLS`))
+}
+
+// record is the fleet's state in etcd.
+type record struct {
+	Term  uint64
+	Set   []struct{ Name string }
+	Fleet []string
+}
+
+// awaitRecord waits until the member has a leader, and returns the record, which is zero if there is none.
+// It uses etcd's JSON gateway, because etcdctl takes seconds to start on a busy machine.
+func (m *machine) awaitRecord() (r record) {
+	m.c.Helper()
+	pair, err := tls.LoadX509KeyPair(m.path("etc/geodns/etcd.pem"), m.path("etc/geodns/etcd.key"))
+	m.c.must(err)
+	secure := &tls.Config{Certificates: []tls.Certificate{pair}, RootCAs: x509.NewCertPool()}
+	secure.RootCAs.AppendCertsFromPEM([]byte(m.read("etc/etcd/ca.pem")))
+	client := http.Client{Timeout: 3 * time.Second, Transport: &http.Transport{TLSClientConfig: secure}}
+	defer client.CloseIdleConnections()
+	request, _ := json.Marshal(map[string][]byte{"key": []byte("/geodns/state")})
+	var found struct{ Kvs []struct{ Value []byte } }
+	m.c.await("etcd answers on "+m.name, func() error {
+		res, err := client.Post("https://"+m.addr+":2379/v3/kv/range", "application/json", bytes.NewReader(request))
+		if err != nil {
+			return err
+		}
+		defer res.Body.Close()
+		if res.StatusCode != http.StatusOK {
+			return fmt.Errorf("status %s, want 200", res.Status)
+		}
+		return json.NewDecoder(res.Body).Decode(&found)
+	})
+	for _, kv := range found.Kvs {
+		m.c.must(json.Unmarshal(kv.Value, &r))
+	}
+	return r
+}

@@ -1,0 +1,238 @@
+package takeover
+
+import (
+	"cmp"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"slices"
+	"strconv"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	"geodns/tests/harness"
+)
+
+const (
+	// backWithin is the limit of the measuring run for a pause in changes.
+	backWithin = 20 * time.Second
+	// pastLease is long enough for a lease to end, and for a takeover to follow.
+	pastLease = 14 * time.Second
+	// clustersAtOnce is the number of clusters that share a layout's faults in the measuring run.
+	clustersAtOnce = 4
+)
+
+type kind string
+
+// Each kind hits a server together with its etcd member. wipe and restore kill both, and replace geodns's store and keys.
+const (
+	kill    kind = "kill"
+	freeze  kind = "freeze"
+	cut     kind = "cut"
+	oneLink kind = "link"
+	wipe    kind = "wipe"
+	restore kind = "restore"
+)
+
+var kinds = []kind{kill, freeze, cut, oneLink, wipe, restore}
+
+var ranks = []string{"primary", "standby", "third"}
+
+type fault struct {
+	kind kind
+	// victim is an index of ranks, and so is peer, the other end of oneLink.
+	victim, peer int
+	// hold is the least duration. The fault also lasts until changes are back, unless it is brief.
+	hold  time.Duration
+	brief bool
+}
+
+// randomFaults returns n faults in random order. The kinds are equally frequent, and half hit the primary.
+func randomFaults(r *rand.Rand, n int) (list []fault) {
+	victims := []int{0, 1, 0, 2, 0, 1}
+	for _, i := range r.Perm(n) {
+		victim := victims[i/len(kinds)%len(victims)]
+		list = append(list, fault{
+			kind: kinds[i%len(kinds)], victim: victim, peer: (victim + 1 + r.IntN(2)) % len(ranks),
+			hold: time.Duration(r.Int64N(int64(pastLease))), brief: r.IntN(3) == 0,
+		})
+	}
+	return list
+}
+
+// No acknowledged update is lost, no query fails, and changes come back without a command.
+func TestFaults(t *testing.T) {
+	t.Parallel()
+	for _, layout := range []struct {
+		name    string
+		servers int
+		short   []fault
+	}{
+		{"three-sites", threeSites, []fault{{kind: wipe}, {kind: freeze, victim: 1}}},
+		{"witness", withWitness, []fault{{kind: restore, brief: true}, {kind: cut}}},
+	} {
+		t.Run(layout.name, func(t *testing.T) {
+			t.Parallel()
+			plans, all := [][]fault{layout.short}, &pauses{}
+			if measuring {
+				plans = randomPlans(t, layout.servers)
+			}
+			t.Cleanup(func() { all.print(t) })
+			for i, plan := range plans {
+				t.Run(strconv.Itoa(i), func(t *testing.T) {
+					t.Parallel()
+					newCluster(t, layout.servers).play(plan, all)
+				})
+			}
+		})
+	}
+}
+
+func randomPlans(t *testing.T, layout int) [][]fault {
+	count, err := strconv.Atoi(os.Getenv(envFaults))
+	seed, seedErr := strconv.ParseUint(cmp.Or(os.Getenv("GEODNS_TEST_SEED"), fmt.Sprint(rand.Uint32())), 10, 64)
+	if err != nil || seedErr != nil || count < 1 {
+		t.Fatalf("%s and GEODNS_TEST_SEED must be positive numbers", envFaults)
+	}
+	t.Logf("GEODNS_TEST_SEED=%d", seed)
+	faults := randomFaults(rand.New(rand.NewPCG(seed, uint64(layout))), count)
+	return slices.Collect(slices.Chunk(faults, (count+clustersAtOnce-1)/clustersAtOnce))
+}
+
+func (c *cluster) play(plan []fault, all *pauses) {
+	c.begin()
+	for _, s := range c.servers {
+		s.signal(syscall.SIGSTOP)
+		s.copyDir(storeDir, "backup")
+		s.signal(syscall.SIGCONT)
+		s.awaitAnswers()
+	}
+	load := c.startClients()
+	for _, f := range plan {
+		c.await("a fault meets a protected fleet", func() error { return c.endure(f, load, all) })
+	}
+	load.finish()
+}
+
+func (m *machine) copyDir(from, to string) {
+	m.remove(to)
+	harness.MustRun(m.c, "cp", "-a", m.path(from), m.path(to))
+}
+
+// endure applies and heals one fault. It returns an error if the fleet lost its protection just before.
+func (c *cluster) endure(f fault, load *clients, all *pauses) error {
+	before := c.awaitProtected()
+	ranked := []*machine{c.named(before.Takeover.Set[0]), c.named(before.Takeover.Set[1])}
+	ranked = append(ranked, without(c.machines, ranked...)...)
+	victim, peer := ranked[f.victim], ranked[f.peer]
+	what, spared := fmt.Sprintf("%s of %s (%s)", f.kind, victim.name, ranks[f.victim]), without(c.servers, victim)
+	if f.kind == oneLink {
+		what += " to " + peer.name
+		spared = nil // either end may be unable to relay
+	}
+	if err := load.update(ranked[0]); err != nil { // the last update before a fault is the most likely to be lost
+		return err
+	}
+	heal := victim.inject(f.kind, peer)
+	began := time.Now()
+	c.Logf("%s %s in term %d", clock(began), what, before.Term)
+	if f.kind != oneLink && victim.wasAlone() {
+		heal()
+		c.Logf("that was a second fault, because a stall had removed the standby")
+		return fmt.Errorf("%s was alone", victim.name)
+	}
+	time.Sleep(f.hold - time.Since(began)) // the fault may end in any phase of a takeover
+	if !f.brief {
+		load.awaitChanges(began, spared)
+		load.awaitAny(began, c.servers...)
+	}
+	victim.replaceStore(f.kind)
+	heal()
+	healed := time.Now()
+	for _, s := range c.servers {
+		s.awaitAnswers()
+	}
+	c.awaitEtcd()
+	load.awaitChanges(time.Now(), c.servers)
+	after := c.awaitProtected()
+	load.verify()
+
+	pause := max(load.awaitChanges(began, spared), load.longestPause(began))
+	all.add(f.victim, pause)
+	c.Logf("%s for %.1f s: changes paused for %.1f s; protected %.1f s after its end, under %s in term %d",
+		what, healed.Sub(began).Seconds(), pause.Seconds(), time.Since(healed).Seconds(), after.Primary, after.Term)
+	if measuring && pause > backWithin {
+		c.Errorf("%s %s: changes paused for %v, want at most %v", clock(began), what, pause, backWithin)
+	}
+	return nil
+}
+
+func (m *machine) inject(k kind, peer *machine) (heal func()) {
+	switch k {
+	case freeze:
+		m.signal(syscall.SIGSTOP)
+		return func() { m.signal(syscall.SIGCONT) }
+	case cut:
+		return m.disconnect(without(m.c.machines, m)...)
+	case oneLink:
+		return m.disconnect(peer)
+	default:
+		m.kill()
+		return m.start
+	}
+}
+
+// disconnect drops the packets to and from other machines. Clients still reach all of them.
+func (m *machine) disconnect(others ...*machine) (heal func()) {
+	set := func(up bool) {
+		for _, other := range others {
+			harness.SetLink(m.c, m.addr, other.addr, up)
+		}
+	}
+	set(false)
+	return func() { set(true) }
+}
+
+func (m *machine) replaceStore(k kind) {
+	switch {
+	case !slices.Contains(m.c.servers, m):
+	case k == wipe:
+		m.remove(storeDir)
+	case k == restore:
+		m.copyDir("backup", storeDir)
+	case k == kill:
+		m.copyDir(storeDir, "backup") // so that restores are of different ages
+	}
+}
+
+// wasAlone reports whether a machine that has just been lost is the whole in-sync set.
+func (m *machine) wasAlone() bool {
+	set := without(m.c.machines, m)[0].awaitRecord().Set
+	return len(set) == 1 && set[0].Name == m.name
+}
+
+// pauses collects how long changes stood still, by the rank of the victim.
+type pauses struct {
+	mu     sync.Mutex
+	byRank [3][]time.Duration
+}
+
+func (p *pauses) add(rank int, pause time.Duration) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.byRank[rank] = append(p.byRank[rank], pause)
+}
+
+func (p *pauses) print(t *testing.T) {
+	for rank, list := range p.byRank {
+		if len(list) > 0 {
+			t.Logf("%d faults of the %s: median pause %.1f s, longest %.1f s", len(list), ranks[rank], median(list).Seconds(), slices.Max(list).Seconds())
+		}
+	}
+}
+
+func median(list []time.Duration) time.Duration {
+	return slices.Sorted(slices.Values(list))[len(list)/2]
+}
