@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 	"time"
 )
 
@@ -19,11 +20,18 @@ func AwaitGroup(group int) error {
 		fields := strings.Fields(string(stat[bytes.LastIndexByte(stat, ')')+1:])) // state, parent, group
 		return len(fields) > 2 && fields[0] != "Z" && fields[2] == strconv.Itoa(group)
 	}
-	var threads []string
+	var processes []os.DirEntry
 	var err error
 	if !Within(time.Minute, 10*time.Millisecond, func() bool {
-		threads, err = filepath.Glob("/proc/[0-9]*/task/*/stat")
-		return !slices.ContainsFunc(threads, running)
+		processes, err = os.ReadDir("/proc")
+		return !slices.ContainsFunc(processes, func(p os.DirEntry) bool {
+			pid, _ := strconv.Atoi(p.Name())
+			if its, _ := syscall.Getpgid(pid); its != group { // reading all threads takes minutes on a starved machine
+				return false
+			}
+			threads, _ := filepath.Glob("/proc/" + p.Name() + "/task/*/stat")
+			return slices.ContainsFunc(threads, running)
+		})
 	}) {
 		return fmt.Errorf("process group %d is still running", group)
 	}
