@@ -13,11 +13,9 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"sync/atomic"
-	"syscall"
 	"testing"
 	"time"
 
@@ -82,11 +80,9 @@ func newCluster(t *testing.T) (c *cluster, ns1, ns2, ns3 *server) {
 	}
 	c = &cluster{T: t, id: int(networks.Add(1)%250 + 1)}
 	c.must(harness.NoteSources("../.."))
-	c.must(os.WriteFile("/proc/sys/net/ipv4/ip_forward", []byte("1"), 0))
 	for i := 1; i <= 3; i++ {
 		s := c.newServer(fmt.Sprint("ns", i), c.address(i, 10))
-		s.site = harness.NewSite(t, fmt.Sprintf("10.%d.%d", c.id, i), fmt.Sprintf("c%d%s", c.id, s.name), "uplink")
-		s.site.IP("route add 10.0.0.0/8 via " + c.address(i, 1))
+		s.site = harness.NewRoutedSite(t, c.id, i)
 		c.must(os.Mkdir(s.path("zones"), 0o700))
 		harness.WriteTinyDatabase(t, s.path("world.mmdb")) // the built-in data would dominate the startup time
 		c.servers = append(c.servers, s)
@@ -254,25 +250,19 @@ func (s *server) write(name, text string) {
 
 // setLink connects or disconnects the server's site.
 func (s *server) setLink(up bool) {
-	rule := map[bool]string{true: "del", false: "add"}[up]
 	for _, other := range slices.DeleteFunc(slices.Clone(s.c.servers), func(o *server) bool { return o == s }) {
-		harness.MustRun(s.c.T, "ip", "rule", rule, "from", s.addr, "to", other.addr, "blackhole")
-		harness.MustRun(s.c.T, "ip", "rule", rule, "from", other.addr, "to", s.addr, "blackhole")
+		harness.SetLink(s.c, s.addr, other.addr, up)
 	}
 }
 
 func (s *server) program() string { return cmp.Or(s.binary, target.Binary) }
 
 func (s *server) launch(words ...string) {
-	s.checkLog()
+	harness.CheckLog(s.c, s.name, s.log())
 	log, err := os.Create(s.path("log"))
 	s.c.must(err)
 	defer log.Close()
-	cmd := exec.Command(words[0], words[1:]...)
-	cmd.Dir, cmd.Stderr, cmd.SysProcAttr = s.dir, log, &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
-	s.c.must(cmd.Start())
-	s.group = cmd.Process.Pid
-	go func() { _ = cmd.Wait() }()
+	s.group = harness.StartGroup(s.c, s.dir, log, words...)
 }
 
 // launchServer starts geodns, which finds its entry by its address.
@@ -291,26 +281,13 @@ func (s *server) start() {
 }
 
 func (s *server) kill() {
-	if s.group != 0 {
-		_ = syscall.Kill(-s.group, syscall.SIGKILL)
-		s.c.must(harness.AwaitGroup(s.group))
-		s.group = 0
-	}
-}
-
-var panicked = regexp.MustCompile(`\bpanic|fatal error:|DATA RACE`)
-
-// checkLog fails the test if the server's last run had a panic or a data race.
-func (s *server) checkLog() {
-	log := s.log()
-	if at := panicked.FindStringIndex(log); at != nil {
-		s.c.Errorf("%s failed:\n%.8000s", s.name, log[at[0]:])
-	}
+	harness.KillGroup(s.c, s.group)
+	s.group = 0
 }
 
 func (s *server) remove() {
 	s.kill()
-	s.checkLog()
+	harness.CheckLog(s.c, s.name, s.log())
 	if log := s.log(); s.c.Failed() {
 		s.c.Errorf("log of %s:\n%s", s.name, log[max(0, len(log)-4000):])
 	}
@@ -406,13 +383,7 @@ func (s *server) update(name string) error {
 
 // send signs and sends an update, and returns nil if it was acknowledged.
 func (s *server) send(m *dns.Msg) error {
-	m.SetTsig(keyName, dns.HmacSHA256, 300, time.Now().Unix())
-	client := dns.Client{Net: "tcp", Timeout: 30 * time.Second, TsigSecret: map[string]string{keyName: secret(-1)}}
-	r, _, err := client.Exchange(m, s.addr+":53")
-	if err != nil {
-		return err
-	}
-	return unless(r.Rcode == dns.RcodeSuccess, dns.RcodeToString[r.Rcode])
+	return harness.SendUpdate(m, "tcp", s.addr+":53", keyName, secret(-1))
 }
 
 // add sends an update until it is acknowledged, and waits until all running servers have it.

@@ -2,12 +2,10 @@ package promotion
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"os"
 	"os/exec"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -76,17 +74,7 @@ func (s *server) validates() error {
 
 // repeat calls do with a short pause until the result is called.
 func (c *cluster) repeat(do func(i int)) (stop func()) {
-	ctx, cancel := context.WithCancel(context.Background())
-	var work sync.WaitGroup
-	work.Go(func() {
-		for i, tick := 0, time.Tick(50*time.Millisecond); ctx.Err() == nil; i++ {
-			do(i)
-			<-tick
-		}
-	})
-	stop = func() { cancel(); work.Wait() }
-	c.Cleanup(stop)
-	return stop
+	return harness.Repeat(c, 50*time.Millisecond, do)
 }
 
 // updates sends updates to each server in turn. The result ends that, and returns the acknowledged names.
