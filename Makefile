@@ -55,7 +55,7 @@ test-race: export CGO_ENABLED = 1
 test-race: ## the race detector on the packages with goroutines (or RACE=./PACKAGE), and on three servers that lose their primary
 	scripts/deps
 	RAPID_SEED=$(SEED) GEODNS_TEST_SEED=$(SEED) $(GO) test -race -vet=off -timeout 60m $(RACE)
-	GEODNS_TEST_BINARY= GEODNS_TEST_BUILDFLAGS=-race $(GO) test -race -vet=off -count=1 -timeout 30m -run TestSwitchoverAndLoss ./tests/promotion
+	GEODNS_TEST_BINARY= GEODNS_TEST_BUILDFLAGS=-race $(GO) test -race -vet=off -count=1 -timeout 30m -p 1 -parallel 1 -run 'TestSwitchoverAndLoss|TestFaults|TestNoTakeover' ./tests/promotion ./tests/takeover
 
 test-packages: ## as root: test the packages and the container under a booted systemd
 	scripts/deps tests/packages/needs
