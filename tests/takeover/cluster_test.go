@@ -58,7 +58,7 @@ func TestMain(m *testing.M) {
 	// The drills mostly wait, but with too many clusters on a starved machine, no standby is ever in time.
 	_ = flag.Set("test.parallel", "3")
 	if measuring {
-		_ = flag.Set("test.parallel", fmt.Sprint(2*clustersAtOnce))
+		_ = flag.Set("test.parallel", fmt.Sprint(clustersAtOnce))
 	}
 	os.Exit(harness.Main(m, &target))
 }

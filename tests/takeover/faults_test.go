@@ -20,7 +20,7 @@ const (
 	backWithin = 20 * time.Second
 	// pastLease is long enough for a lease to end, and for a takeover to follow.
 	pastLease = 14 * time.Second
-	// clustersAtOnce is the number of clusters that share a layout's faults in the measuring run.
+	// clustersAtOnce is the number of clusters that run together in the measuring run. They share a layout's faults.
 	clustersAtOnce = 4
 )
 
@@ -34,9 +34,11 @@ const (
 	oneLink kind = "link"
 	wipe    kind = "wipe"
 	restore kind = "restore"
+	// unlink deletes the store and the keys under the running server, and ends with a restart.
+	unlink kind = "unlink"
 )
 
-var kinds = []kind{kill, freeze, cut, oneLink, wipe, restore}
+var kinds = []kind{kill, freeze, cut, oneLink, wipe, restore, unlink}
 
 var ranks = []string{"primary", "standby", "third"}
 
@@ -138,7 +140,7 @@ func (c *cluster) endure(f fault, load *clients, all *pauses) error {
 	heal := victim.inject(f.kind, peer)
 	began := time.Now()
 	c.Logf("%s %s in term %d", clock(began), what, before.Term)
-	if f.kind != oneLink && victim.wasAlone() {
+	if f.kind != oneLink && f.kind != unlink && victim.wasAlone() { // after those two, it can still change the set
 		heal()
 		c.Logf("that was a second fault, because a stall had removed the standby")
 		return fmt.Errorf("%s was alone", victim.name)
@@ -178,6 +180,12 @@ func (m *machine) inject(k kind, peer *machine) (heal func()) {
 		return m.disconnect(without(m.c.machines, m)...)
 	case oneLink:
 		return m.disconnect(peer)
+	case unlink:
+		_ = os.RemoveAll(m.path(storeDir)) // the server may be adding a file
+		return func() {
+			m.kill()
+			m.start()
+		}
 	default:
 		m.kill()
 		return m.start
