@@ -135,6 +135,8 @@ func TestPullKeepsLocalWork(t *testing.T) {
 		term.rejects(fork, "history was rewritten, or the commit is local")
 		term.accepts(`$(pull 2>&1 | grep -o 'git reset --keep [0-9a-f]*')`)
 	}
+	term.rejects(`push 'git reset -q --hard HEAD~; echo "nonsense: 1" >> geodns.yaml'`, "is rejected.*nonsense")
+	term.accepts(`push 'sed -i /nonsense/d geodns.yaml'; $(pull 2>&1 | grep -o 'git reset --keep [0-9a-f]*')`)
 	term.rejects("git switch -q --detach", "follows no remote branch")
 	term.accepts("git switch -q main")
 	term.expect(`push 'touch more'; for i in 1 2 3 4; do pull 2>&1 & done | grep -v '^not reloaded' | cut -c1-11`, "checked out")

@@ -228,7 +228,14 @@ func TestPartitionedPrimary(t *testing.T) {
 		t.Fatalf("exported %q:\n%s", files, c.exports())
 	}
 	c.await("the status names the update", func(s *server) error { return s.shows("status", "(cut-off."+origin+")", files[0]) }, ns2)
+	ns1.kill()
+	c.await("the status misses ns1", func(s *server) error {
+		status, err := s.status()
+		return cmp.Or(err, unless(err == nil && !status.Role.Servers[0].Heard, status.Role))
+	}, ns2)
+	ns2.says("status", files[0])
 	c.must(os.Remove(files[0]))
+	ns1.start()
 	c.awaitProblem(ns2, control.CodeMemberExported, false)
 	c.awaitProblem(ns1, control.CodeExported, false)
 }

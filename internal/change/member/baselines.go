@@ -77,7 +77,7 @@ func (b *baselines) run(ctx context.Context) {
 	var last *config.Config
 	for pause := time.Second; due.Sleep(ctx, pause); {
 		if cfg := b.m.Settings.Config(); b.missing.Swap(false) || cfg != last {
-			b.complete(ctx, baselineTimeout, notices{b.m}.senders())
+			b.complete(ctx, baselineTimeout, b.m.notices.senders())
 			last = cfg
 		}
 		if pause = min(2*pause, baselineRetry); !b.missing.Load() {

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"geodns/internal/base/due"
+	"geodns/internal/base/plain"
 	"geodns/internal/change/etcd"
 	"geodns/internal/change/files"
 	"geodns/internal/change/keys"
@@ -69,6 +70,7 @@ type Member struct {
 	takeover  *takeover
 	checkout  checkout
 	baselines *baselines
+	notices   *notices
 	signers   signers
 	ended     atomic.Pointer[endedDrains]
 	commands  sync.RWMutex // read-locked by each drain and failback, and locked while the role steps back
@@ -94,7 +96,7 @@ func New(u Uses, writing bool, carried *role.Carried) (*Member, error) {
 		}
 	}
 	m := &Member{Uses: u}
-	m.baselines = &baselines{m: m}
+	m.baselines, m.notices = &baselines{m: m}, &notices{m: m, last: map[string][]plain.Problem{}}
 	m.Standby = standby.New(standby.Options{Settings: u.Settings, Fleet: u.Fleet, File: u.Config, Checkout: m.checkoutMatch})
 	m.alive, m.stop = context.WithCancel(context.Background())
 	o := role.Options{
@@ -135,7 +137,7 @@ func (m *Member) Start(ctx context.Context, work *sync.WaitGroup) {
 	work.Go(func() { m.keeper.Run(ctx) })
 	work.Go(func() { m.watchCheckout(ctx) })
 	work.Go(func() { m.baselines.run(ctx) })
-	work.Go(func() { notices{m}.run(ctx) })
+	work.Go(func() { m.notices.run(ctx) })
 	work.Go(func() { m.copyKeys(ctx) })
 	if m.takeover != nil {
 		work.Go(func() { m.takeover.run(ctx) })

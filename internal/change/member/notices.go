@@ -3,9 +3,8 @@ package member
 import (
 	"context"
 	"encoding/json"
-	"slices"
 	"strconv"
-	"strings"
+	"sync"
 	"time"
 
 	"geodns/internal/base/due"
@@ -16,25 +15,33 @@ import (
 
 const (
 	topicNotices = "notices"
-	// keyPresent is shared even if there is no notice.
-	keyPresent = "present"
+	// keyCount holds the number of notices, whose keys count from 0.
+	keyCount = "count"
 )
 
 // notices carries the problems that one member observes and another's status must show: a member's exports
 // to the primary, and the primary's lost zones to the members. Each is a plain.Problem in JSON.
-type notices struct{ m *Member }
+type notices struct {
+	m *Member
 
-func (n notices) run(ctx context.Context) {
+	mu sync.Mutex
+	// last holds each member's notices. They outlast its silence, because the exported changes are still missing.
+	last map[string][]plain.Problem
+}
+
+func (n *notices) run(ctx context.Context) {
 	for pause := time.Duration(0); due.Sleep(ctx, pause); pause = time.Second {
-		values := map[string][]byte{keyPresent: []byte("{}")}
-		for i, p := range n.own() {
+		n.collect()
+		own := n.own()
+		values := map[string][]byte{keyCount: []byte(strconv.Itoa(len(own)))}
+		for i, p := range own {
 			values[strconv.Itoa(i)], _ = json.Marshal(p) // it has only strings
 		}
 		n.m.Fleet.Share(topicNotices, values)
 	}
 }
 
-func (n notices) own() (list []plain.Problem) {
+func (n *notices) own() (list []plain.Problem) {
 	f := n.m.fleet()
 	if !f.Leads {
 		return n.m.exportProblems(control.CodeMemberExported, f.Self)
@@ -49,8 +56,8 @@ func (n notices) own() (list []plain.Problem) {
 }
 
 // senders returns the members that are heard, except those on 1.0.
-func (n notices) senders() (names []string) {
-	for _, s := range n.m.Fleet.Shared(topicNotices)[keyPresent] {
+func (n *notices) senders() (names []string) {
+	for _, s := range n.m.Fleet.Shared(topicNotices)[keyCount] {
 		if time.Since(s.At) <= role.HeardFor {
 			names = append(names, s.Server)
 		}
@@ -58,17 +65,39 @@ func (n notices) senders() (names []string) {
 	return names
 }
 
+// collect keeps the notices of the members that are heard.
+func (n *notices) collect() {
+	all := n.m.Fleet.Shared(topicNotices)
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for _, sender := range all[keyCount] {
+		if time.Since(sender.At) > role.HeardFor {
+			continue
+		}
+		count, _ := strconv.Atoi(string(sender.Value))
+		n.last[sender.Server] = nil
+		for i := range min(count, len(all)) {
+			for _, s := range all[strconv.Itoa(i)] {
+				var p plain.Problem
+				if s.Server == sender.Server && json.Unmarshal(s.Value, &p) == nil {
+					n.last[s.Server] = append(n.last[s.Server], p)
+				}
+			}
+		}
+	}
+}
+
 // problems returns the other members' notices for this server.
-func (n notices) problems() (list []plain.Problem) {
+func (n *notices) problems() (list []plain.Problem) {
 	f := n.m.fleet()
-	for _, values := range n.m.Fleet.Shared(topicNotices) {
-		for _, s := range values {
-			var p plain.Problem
-			if time.Since(s.At) <= role.HeardFor && (f.Leads || s.Server == f.Primary) && json.Unmarshal(s.Value, &p) == nil && p.Code != "" {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for _, other := range f.Others() {
+		for _, p := range n.last[other.Name] {
+			if p.Code == control.CodeMemberExported && f.Leads || p.Code == control.CodePrimaryDamaged && other.Name == f.Primary {
 				list = append(list, p)
 			}
 		}
 	}
-	slices.SortFunc(list, func(a, b plain.Problem) int { return strings.Compare(a.Text, b.Text) })
-	return slices.Compact(list)
+	return list
 }

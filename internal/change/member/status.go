@@ -65,7 +65,7 @@ func (m *Member) Problems() (list []plain.Problem) {
 	r := m.Role()
 	list = slices.Concat(m.takeover.problems(r, m.roleProblems(r)),
 		keyProblems(r), m.leftKeys(r), m.checkoutProblems(), standby.Problems(r))
-	list = slices.Concat(list, m.exportProblems(control.CodeExported, "this server"), notices{m}.problems())
+	list = slices.Concat(list, m.exportProblems(control.CodeExported, "this server"), m.notices.problems())
 	if e := m.ended.Load(); e != nil && len(e.list) > 0 && time.Since(e.at) < endedShown {
 		var names []string
 		for _, d := range e.list {

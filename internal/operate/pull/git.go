@@ -76,7 +76,7 @@ func (r repository) readable() error {
 	return nil
 }
 
-// fetch returns the newest commit of the upstream branch, which must contain the checkout's.
+// fetch returns the newest commit of the upstream branch.
 func (r repository) fetch(ctx context.Context, timeout time.Duration) (string, error) {
 	limited, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("timed out after %s", timeout))
 	defer cancel()
@@ -89,12 +89,17 @@ func (r repository) fetch(ctx context.Context, timeout time.Duration) (string, e
 	if commit == "" {
 		return "", fmt.Errorf("%s follows no remote branch; there, run git switch BRANCH and git branch -u origin/BRANCH", r.top)
 	}
+	return commit, nil
+}
+
+// leadsTo returns an error unless a commit contains the checkout's. The remedy is to take it, so check it first.
+func (r repository) leadsTo(ctx context.Context, commit string) error {
 	extra, err := r.git(ctx, "rev-list", "-1", commit+"..HEAD")
 	if extra != "" {
 		err = fmt.Errorf("the remote branch lacks commit %.8s: its history was rewritten, or the commit is local; "+
 			"push it, or drop it with git reset --keep %.8s in %s", extra, commit, r.top)
 	}
-	return commit, err
+	return err
 }
 
 // localEdits returns the edited files. It fails unless the commit has the same contents for each.

@@ -89,6 +89,9 @@ func (j *Job) update(ctx context.Context) error {
 	if err := j.verify(commit); err != nil {
 		return fmt.Errorf("commit %.8s is rejected, so the checkout is unchanged: %w", commit, err)
 	}
+	if err := j.leadsTo(ctx, commit); err != nil {
+		return err
+	}
 	if err := j.fastForward(context.WithoutCancel(ctx), commit, pushed); err != nil {
 		return fmt.Errorf("cannot check out commit %.8s in %s: %w", commit, j.top, err)
 	}
