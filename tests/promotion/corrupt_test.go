@@ -227,15 +227,39 @@ func TestCorruptPrimaryIsRestored(t *testing.T) {
 	c.awaitProblem(ns1, control.CodeFileHeld, false)
 }
 
-// Regression: an edit of the file before the restore was never served.
+// Regression: an edit of the file before the restore was never served. And a member that got the restored
+// version together with the edit exported its copy, although it had nothing more.
 func TestCorruptPrimaryMergesEdits(t *testing.T) {
 	c, ns1, ns2 := corruptPrimary(t)
+	ns2.kill()
 	c.write(zoneFile, c.zone("old A 192.0.2.100", "edited A 192.0.2.101"))
-	ns1.says("zone restore "+origin, "added: edited.", "saves it in a file")
+	ns1.says("zone restore "+origin, "added: edited.")
+	ns2.start()
 	c.awaitAnswer("edited", "192.0.2.101")
 	c.awaitAnswer("old", "NXDOMAIN")
 	c.awaitProblem(ns1, control.CodeFileHeld, false)
-	c.awaitProblem(ns2, control.CodeExported, true)
+	if text := c.exports(); text != "" {
+		t.Errorf("got these exports, want none:\n%s", text)
+	}
+}
+
+// The only member that has the lost update is away during the restore.
+func TestRestoredZoneMeetsLostUpdate(t *testing.T) {
+	c, ns1, ns2, ns3 := newCluster(t)
+	c.begin()
+	ns3.kill()
+	c.damageStore(ns1)
+	ns2.kill()
+	ns1.start()
+	ns3.start()
+	c.await("the zone is restored", func(s *server) error { return s.shows("zone restore "+origin, "saves it in a file") }, ns1)
+	ns2.start()
+	ns1.add("later")
+	c.awaitAnswer("damaged", "NXDOMAIN")
+	c.await("the status names the update", func(s *server) error {
+		got := s.problems(control.CodeMemberExported)
+		return unless(len(got) == 1 && strings.Contains(got[0].Text, "(damaged."+origin+")"), got)
+	}, ns1)
 }
 
 // Regression: the file was held once it was repaired, and accepting it brought back what updates had deleted.

@@ -1,6 +1,7 @@
 package publish
 
 import (
+	"geodns/internal/dns/lineage"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/steer"
@@ -16,6 +17,8 @@ type draft struct {
 	// state.
 	cur  *zone.Zone
 	kept storedZone
+	// parent stands in for cur in the stamp of a zone that is restored after corruption.
+	parent lineage.Version
 	// zone holds the records built so far, and program holds their compiled steering policies.
 	zone    *zone.Zone
 	program *steer.Program

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"geodns/internal/dns/lineage"
 	"geodns/internal/dns/zone"
 	"geodns/internal/steer"
 	"geodns/internal/zonestore"
@@ -13,17 +14,22 @@ import (
 // served version, or nil for a whole zone. Steering problems are passed to report, and the zone
 // falls back to its previous steering, if any.
 func (p *Publisher) Install(z *zone.Zone, changes []*zone.Changeset, origin zonestore.Origin, by string, report func([]steer.Problem)) {
-	p.install(z, changes, zonestore.Version{Origin: origin, By: by}, 0, report)
+	p.install(z, changes, zonestore.Version{Origin: origin, By: by}, basis{}, report)
 }
 
-// install is Install for a version that may be based on the file with that hash.
-func (p *Publisher) install(z *zone.Zone, changes []*zone.Changeset, v zonestore.Version, file uint64, report func([]steer.Problem)) {
+// basis is what a restored version was made from.
+type basis struct {
+	file   uint64 // its hash, or 0
+	parent lineage.Version
+}
+
+func (p *Publisher) install(z *zone.Zone, changes []*zone.Changeset, v zonestore.Version, from basis, report func([]steer.Problem)) {
 	v.Serial, v.At = z.Serial(), time.Now()
 	defer p.locks.lock(z.Apex())()
 	d := p.newDraft(Change{Apex: z.Apex()})
 	d.zone, d.fresh, d.version, d.mode, d.baseline = z, true, v, storeBestEffort, p.Storage.takeOffer(z)
 	// Mark the version as modified, so that a restart alone does not replace it with the file's contents.
-	d.source = Source{File: file, Modified: true}
+	d.source, d.parent = Source{File: from.file, Modified: true}, from.parent
 	for _, c := range changes {
 		v.Serial = serialIn(c.Add)
 		d.steps = append(d.steps, &zonestore.Change{From: serialIn(c.Del), Version: v, Del: c.Del, Add: c.Add})

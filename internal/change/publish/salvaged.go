@@ -1,6 +1,7 @@
 package publish
 
 import (
+	"geodns/internal/dns/lineage"
 	"geodns/internal/dns/zone"
 	"geodns/internal/steer"
 	"geodns/internal/zonestore"
@@ -14,6 +15,8 @@ type Salvaged struct {
 	Source uint64
 	// FromFile is true if Zone has the file's records, not those from the store.
 	FromFile bool
+	// Parent is the stored version that Zone continues. It is zero with FromFile.
+	Parent lineage.Version
 }
 
 // survivor returns the baseline that has survived with the salvaged records, if a file made it.
@@ -64,7 +67,7 @@ func (p *Publisher) Reinstate(s Salvaged, edited bool, by string, report func([]
 		s.Zone, err = p.withFile(s.Zone, s.File)
 	}
 	if err == nil {
-		p.install(s.Zone, nil, zonestore.Version{Origin: zonestore.FromCommand, By: by}, s.Source, report)
+		p.install(s.Zone, nil, zonestore.Version{Origin: zonestore.FromCommand, By: by}, basis{s.Source, s.Parent}, report)
 	}
 	return err
 }

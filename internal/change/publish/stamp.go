@@ -60,7 +60,11 @@ func (d *draft) stamp() error {
 	if d.zone == nil || !d.fresh || d.version.Origin == zonestore.FromTransfer || dnssec.Presigned(d.zone) {
 		return nil
 	}
-	s := d.withInputs(lineage.VersionOf(d.cur).Next(d.rules.Writer))
+	parent := d.parent
+	if d.cur != nil {
+		parent = lineage.VersionOf(d.cur)
+	}
+	s := d.withInputs(parent.Next(d.rules.Writer))
 	before := d.zone
 	if err := d.apply(lineage.Set(d.zone, s)); err != nil {
 		return err

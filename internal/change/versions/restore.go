@@ -12,6 +12,7 @@ import (
 	"geodns/internal/change/files"
 	"geodns/internal/change/publish"
 	"geodns/internal/change/zonedir"
+	"geodns/internal/dns/lineage"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/dns/zonefile"
@@ -74,7 +75,7 @@ func (vs *Commands) restoreLost(apex []byte, res control.RestoreResult, by strin
 			return res, fmt.Errorf("cannot restore %s from the corrupt store (%w); use --from-file to restore it from its zone file",
 				res.Zone, err)
 		}
-		s.Zone = salvaged
+		s.Zone, s.Parent = salvaged, lineage.VersionOf(salvaged)
 	}
 	if s.Zone, _, err = publish.WithSerial(s.Zone, vs.Publisher.SerialAfterLoss(apex, info.Newest.Serial, salvaged)); err != nil {
 		return res, err
