@@ -56,7 +56,9 @@ type zoneState struct {
 	ineffective             string // truncated or misnamed steering records
 	held                    hold
 	vouched                 [2]zone.Digest // see Vouch
-	rolledBack              bool           // the zone may still differ from its file
+	// shrinks is true if the file that is held would exceed the shrink limit.
+	shrinks    bool
+	rolledBack bool // the zone may still differ from its file
 	// followed is set if rolledBack dates from before this server started as a follower, which may be promoted.
 	followed bool
 }

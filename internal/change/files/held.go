@@ -1,6 +1,7 @@
 package files
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -101,11 +102,18 @@ func (ld *Loader) holds(r *zonedir.Result) bool {
 	case ld.zones.Get(r.Apex).vouched == [2]zone.Digest{r.Zone.Digest(), lineage.Of(served).File}:
 	case !publish.Matches(served, r.Zone):
 		why = heldDiffers
+		shrinks := ld.Dir.Shrinks(ld.formerRecords(served), r.Stats.Records)
+		ld.zones.Edit(r.Apex, func(z *zoneState) { z.shrinks = shrinks })
 	case ld.Settings.Zones().Settings(r.Apex).Updates, !publish.Difference(served, r.Zone).Empty():
 		ld.RolledBack(r.Apex) // perhaps by the former primary: rollbackWarning finds out
 	}
 	ld.noteHold(r.Apex, why)
 	return why != notHeld
+}
+
+// formerRecords returns the size of the file that the former primary loaded for z.
+func (ld *Loader) formerRecords(z *zone.Zone) int {
+	return dnssec.UnsignedRecords(cmp.Or(ld.Publisher.Storage.Baseline(z.Apex(), lineage.Of(z).Baseline()), z))
 }
 
 // IsHeld reports whether a zone's file waits for the operator.
@@ -229,8 +237,17 @@ func (ld *Loader) HeldFiles() (list []plain.Problem) {
 		return nil
 	}
 	for apex, z := range ld.zones.Where(func(z zoneState) bool { return z.held != notHeld }) {
-		if ld.Dir.HasZone(wire.NameString([]byte(apex))) {
-			list = append(list, ld.heldProblem([]byte(apex), z.held))
+		name := wire.NameString([]byte(apex))
+		if !ld.Dir.HasZone(name) {
+			continue
+		}
+		list = append(list, ld.heldProblem([]byte(apex), z.held))
+		if z.held == heldDiffers && z.shrinks {
+			list = append(list, plain.Problem{
+				Code: control.CodeHeldFileShrinks, Zone: name,
+				Text:   "the file of " + name + " would remove more records than shrink-limit allows, so geodns pull does not accept it",
+				Remedy: "compare it with geodns zone export " + name + " before you accept it",
+			})
 		}
 	}
 	return list

@@ -13,12 +13,17 @@ import (
 // serials, which are assigned when a version is published.
 func (s *scan) compare(f *file, r *reading) {
 	had := max(f.records, r.Replaces)
-	if lost := had - r.Stats.Records; !s.o.Force && s.ShrinkLimit > 0 && had >= ShrinkFrom && lost*100 > s.ShrinkLimit*had {
+	if lost := had - r.Stats.Records; !s.o.Force && s.Shrinks(had, r.Stats.Records) {
 		r.problem("shrink-limit",
 			fmt.Sprintf("the new version would remove %d of %d records (more than %d percent)", lost, had, s.ShrinkLimit),
 			"if this is intended, run geodns reload --force or raise \"shrink-limit\" in the configuration")
 		r.Zone, r.Shrunk = nil, true
 	}
+}
+
+// Shrinks reports whether a change from had to has records exceeds ShrinkLimit.
+func (d *Dir) Shrinks(had, has int) bool {
+	return d.ShrinkLimit > 0 && had >= ShrinkFrom && (had-has)*100 > d.ShrinkLimit*had
 }
 
 // limit returns the missing files that count as deleted. If too many are missing, the likely cause

@@ -55,9 +55,13 @@ func (j *Job) Run(ctx context.Context) error {
 		defer lock.Close()
 		ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
 		defer stop()
-		err = j.update(ctx)
-		mended := err == nil && last.Failure != "" // perhaps by restoring the configuration
-		if err = errors.Join(err, j.reload(ctx, mended)); ctx.Err() != nil {
+		if err = j.update(ctx); err == nil {
+			mended := last.Failure != "" // perhaps by restoring the configuration
+			err = cmp.Or(j.reload(ctx, mended), j.acceptHeld(ctx))
+		} else {
+			err = errors.Join(err, j.reload(ctx, false))
+		}
+		if ctx.Err() != nil {
 			return errors.New("interrupted; run it again")
 		}
 	}
@@ -147,9 +151,7 @@ func (j *Job) reload(ctx context.Context, always bool) error {
 	if cfg.Control == "" {
 		return fmt.Errorf("cannot reload without the control socket; set \"control\" in %s, and restart the server", j.Config)
 	}
-	server := control.NewClient(cfg.Control)
-	server.Timeout = 30 * time.Minute
-	res, err := server.Reload(ctx, false)
+	res, err := connect(cfg.Control).Reload(ctx, false)
 	switch {
 	case errors.As(err, new(control.StoppedError)):
 		j.Note("not reloaded: no server is running at " + cfg.Control)
@@ -168,4 +170,10 @@ func (j *Job) reload(ctx context.Context, always bool) error {
 	}
 	_, err = j.git(ctx, "update-ref", reloadedRef, head)
 	return err
+}
+
+func connect(socket string) *control.Client {
+	server := control.NewClient(socket)
+	server.Timeout = 30 * time.Minute
+	return server
 }

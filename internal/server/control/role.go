@@ -20,6 +20,7 @@ const (
 	CodeDrainsEnded     = "drains-ended"
 	CodeCheckoutDiffers = "checkout-differs"
 	CodeFileHeld        = "zone-file-held"
+	CodeHeldFileShrinks = "held-file-shrinks"
 	CodeFileMissing     = "zone-file-missing"
 	CodeKeysNotCopied   = "keys-not-copied"
 	CodeKeysLeft        = "keys-left"

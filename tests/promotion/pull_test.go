@@ -1,0 +1,37 @@
+package promotion
+
+import (
+	"testing"
+
+	"geodns/internal/server/control"
+	"geodns/tests/harness"
+)
+
+// A commit that the former primary never pulled is served without a person. That proves nothing about a file
+// outside git, and the shrink limit still applies.
+func TestPullAcceptsHeldFiles(t *testing.T) {
+	c, ns1, ns2, _ := newCluster(t)
+	c.write("zones/shrunk.example.zone", plainZone+"$GENERATE 1-200 h$ 60 A "+added+"\n")
+	c.begin()
+	ns1.add("updated")
+	c.awaitAnswer("h1.shrunk.example.", added)
+	ns2.write(zoneFile, c.zone("pushed A 192.0.2.101"))
+	ns2.write("zones/new.example.zone", plainZone)
+	ns2.write("zones/shrunk.example.zone", plainZone)
+	inCheckout := func(script string) {
+		harness.MustRun(t, "bash", "-ec", `unset ${!GIT_@}; export HOME=$0 GIT_CONFIG_NOSYSTEM=1; geodns=$(realpath "$1"); cd ~/zones; `+script,
+			ns2.dir, ns2.program())
+	}
+	inCheckout(`git init -qb main; git init -q --bare ~/remote; git remote add origin ~/remote; git add .
+		git -c user.name=author -c user.email=author@example.org commit -qm change; git push -qu origin main`)
+	ns2.write("zones/untracked.example.zone", plainZone)
+	ns2.must("promote")
+	c.awaitProblem(ns2, control.CodeFileHeld, true)
+
+	inCheckout(`"$geodns" pull --config ~/geodns.yaml`)
+	c.must(ns2.expect("pushed", "192.0.2.101"))
+	c.note(ns2.expect("updated", added))
+	c.note(ns2.expect("ns1.new.example.", "192.0.2.53"))
+	c.note(ns2.expect("h1.shrunk.example.", added))
+	c.note(ns2.expect("ns1.untracked.example.", "REFUSED"))
+}
