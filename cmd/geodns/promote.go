@@ -68,7 +68,7 @@ func promotionText(out, stderr io.Writer, p *control.Promotion) error {
 	if len(p.Unheard) > 0 && p.Kind == "takeover" {
 		line("not heard: %s; a server that returns saves its unreplicated changes in a file", strings.Join(p.Unheard, ", "))
 	} else if len(p.Unheard) > 0 {
-		line("not heard: %s; they follow when they return", strings.Join(p.Unheard, ", "))
+		line("not heard: %s; when they return, their copies are compared with this server's, and the newest wins", strings.Join(p.Unheard, ", "))
 	}
 	for _, c := range p.Taken[:min(len(p.Taken), plain.MaxListed)] {
 		w.printf("  %s\n", fmt.Sprintf("%s: the newest copy, serial %d, comes from %s", c.Zone, c.Serial, c.From))

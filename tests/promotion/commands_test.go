@@ -142,17 +142,12 @@ func TestDrainOnReturningPrimaryWarns(t *testing.T) {
 	ns1.warnsUntilDrainsAreLocal()
 }
 
-// Regression: the same happened between the end of a partition and the demotion.
-func TestDrainAfterPartitionWarns(t *testing.T) {
-	c, ns1, ns2, _ := newCluster(t)
+// A drain on a primary that hears no other may be overruled. TestMayBeReplaced has the moment after the partition.
+func TestDrainOnCutOffPrimaryWarns(t *testing.T) {
+	c, ns1, _, _ := newCluster(t)
 	c.begin()
 	ns1.setLink(false)
-	c.await("it is promoted", func(s *server) error { _, err := s.run("promote"); return err }, ns2)
-	ns2.write(zoneFile, c.zone("later A 192.0.2.101"))
-	c.awaitAnswer("later", "192.0.2.101", c.servers[1:]...) // so both report the new term
 	c.await("it is alone", func(s *server) error { return s.shows("drain fra --dry-run", "hears no other") }, ns1)
-	ns1.setLink(true)
-	ns1.warnsUntilDrainsAreLocal()
 }
 
 // warnsUntilDrainsAreLocal tries drains on a former primary until it has stepped down.

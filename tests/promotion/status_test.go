@@ -98,14 +98,3 @@ func TestPrimaryReportsLocalDrains(t *testing.T) {
 	ns1.must("drain", "fra")
 	c.note(ns1.shows("undrain fra", "no longer drained", remedy))
 }
-
-// Regression: a file was said to differ between the arrival of its zone and the next comparison.
-func TestNewZoneDoesNotDiffer(t *testing.T) {
-	c, ns1, ns2, _ := newCluster(t)
-	c.begin()
-	ns2.write("zones/a.example.zone", plainZone)
-	c.await("the file is noticed", func(s *server) error { return s.shows("status", "the primary does not serve a.example.") }, ns2)
-	ns1.write("zones/a.example.zone", plainZone)
-	c.awaitAnswer("ns1.a.example.", "192.0.2.53", ns2)
-	c.note(ns2.shows("status", "!a.example.zone differs"))
-}

@@ -29,11 +29,11 @@ func (m *Member) BeginCommand() (done func(), err error) {
 // Unconfirmed reports whether this server acts as the primary although another may have replaced it. Call
 // it between BeginCommand and done.
 func (m *Member) Unconfirmed() bool {
-	if m == nil || !m.fleet().Leads {
-		return false
-	}
-	own := m.Settings.Role()
-	for _, r := range m.keeper.View().Heard {
+	return m != nil && m.fleet().Leads && mayBeReplaced(m.Settings.Role(), m.keeper.View())
+}
+
+func mayBeReplaced(own role.State, v role.View) bool {
+	for _, r := range v.Heard {
 		if r.Role.Compare(own.Role) > 0 {
 			return true
 		}

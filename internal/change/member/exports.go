@@ -131,7 +131,7 @@ func (m *Member) exportProblems(code, who string) (list []plain.Problem) {
 	const remedy = "compare it with geodns zone export, repeat the updates or pull the commits that you need, then delete the file"
 	paths := m.exported()
 	for _, path := range paths[:min(len(paths), plain.MaxListed)] {
-		text := who + " had changes that the primary lacks" + plain.Aside(namesIn(path)) + ", and exported its copy to " + path
+		text := who + " had changes that are no longer served" + plain.Aside(namesIn(path)) + ", and exported its copy to " + path
 		list = append(list, plain.Problem{Code: code, Text: text, Remedy: remedy})
 	}
 	if more := len(paths) - len(list); more > 0 {

@@ -157,18 +157,25 @@ func (m *Member) checkoutProblems() (list []plain.Problem) {
 		return list
 	}
 	for _, f := range d.files {
-		switch name := wire.NameString(f.apex); {
-		case f.digest == 0:
-			add(name, "the file "+f.name+" has errors here")
-		case m.Publisher.Serving(f.apex) == nil:
-			add(name, fmt.Sprintf("the file %s is here, but the primary does not serve %s", f.name, name))
-		case f.compared == 0: // the zone has arrived since the last comparison
-		default:
-			add(name, "the file "+f.name+" differs from the one that the primary loaded")
+		if text := f.difference(m.Publisher.Serving(f.apex) != nil); text != "" {
+			add(wire.NameString(f.apex), text)
 		}
 	}
 	for _, name := range d.fileless {
 		add(name, name+" has no file here")
 	}
 	return list
+}
+
+// difference describes a file that did not match in the last comparison, or returns "" if that is outdated.
+func (f localFile) difference(served bool) string {
+	switch {
+	case f.digest == 0:
+		return "the file " + f.name + " has errors here"
+	case !served:
+		return fmt.Sprintf("the file %s is here, but the primary does not serve %s", f.name, wire.NameString(f.apex))
+	case f.compared == 0: // the zone has arrived since
+		return ""
+	}
+	return "the file " + f.name + " differs from the one that the primary loaded"
 }
