@@ -73,7 +73,7 @@ const (
 )
 
 // unsteered reports lost steering. Nothing else would, because such names have no nodes that fail.
-func (s *survey) unsteered() []control.Incident {
+func unsteered(s *survey) []control.Incident {
 	list := s.Status.Unsteered
 	if len(list) == 0 {
 		return nil

@@ -47,8 +47,8 @@ func localSurvey(in *Input) *survey {
 func OutageReports(in *Input) map[string]DrainReport {
 	s := localSurvey(in)
 	s.outages = map[string]DrainReport{}
-	s.sitesDown()
-	s.nodesDown()
+	sitesDown(s)
+	nodesDown(s)
 	return s.outages
 }
 
@@ -107,7 +107,7 @@ func LocalDrains(role *control.Role, all map[string]map[string]DrainReport) map[
 	return servers
 }
 
-func (s *survey) localDrains() (list []control.Incident) {
+func localDrains(s *survey) (list []control.Incident) {
 	servers := LocalDrains(s.Status.Role, s.Reports)
 	for _, name := range slices.Sorted(maps.Keys(servers)) {
 		on := join(servers[name])

@@ -13,7 +13,7 @@ import (
 const disputeTolerance = time.Minute
 
 // fleetProblems reports the other name servers that have a problem, with one incident per kind.
-func (s *survey) fleetProblems() (list []control.Incident) {
+func fleetProblems(s *survey) (list []control.Incident) {
 	f := s.Status.Fleet
 	if f == nil {
 		return nil
@@ -30,14 +30,14 @@ func (s *survey) fleetProblems() (list []control.Incident) {
 			}
 		}
 		if len(names) > 0 {
-			list = append(list, s.fleetProblem(p, names, append(servers, control.FleetServer{})[0]))
+			list = append(list, fleetProblem(s, p, names, append(servers, control.FleetServer{})[0]))
 		}
 	}
 	return list
 }
 
 // fleetProblem describes a problem of the named servers, with details of the first.
-func (s *survey) fleetProblem(p control.FleetProblem, names []string, one control.FleetServer) control.Incident {
+func fleetProblem(s *survey, p control.FleetProblem, names []string, one control.FleetServer) control.Incident {
 	x := control.Incident{Kind: "fleet-" + string(p), Level: control.LevelWarning}
 	the := "The name server "
 	if len(distinct(names)) > 1 {
@@ -94,7 +94,7 @@ func (s *survey) fleetProblem(p control.FleetProblem, names []string, one contro
 }
 
 // disputes reports the nodes that some name servers find up and others down.
-func (s *survey) disputes() []control.Incident {
+func disputes(s *survey) []control.Incident {
 	f := s.Status.Fleet
 	if f == nil || len(f.Disputes) == 0 {
 		return nil
@@ -133,14 +133,14 @@ func (s *survey) disputes() []control.Incident {
 
 // qualify limits an incident about failed nodes to this server's view, if others find one of them up
 // and no majority decides, or if this server may be the one that is cut off. claim is the headline's first sentence.
-func (s *survey) qualify(x control.Incident, claim string, failed []*node) control.Incident {
+func qualify(s *survey, x control.Incident, claim string, failed []*node) control.Incident {
 	f := s.Status.Fleet
 	if f == nil {
 		return x
 	}
 	doubt := func(why string, fix control.Advice) control.Incident {
 		x.Headline, x.Until = claim+" "+why, time.Time{}
-		if s.isolation() == nil { // otherwise incidents adds it
+		if isolation(s) == nil { // otherwise incidents adds it
 			x.Headline = fromHere + x.Headline
 		}
 		x.Advice[0], x.Advice[2] = users("Unknown.", "The fault may be in this server's network path."), fix
@@ -181,7 +181,7 @@ func (s *survey) nodeName(address string) string {
 }
 
 // placedFleet returns the fleet with each server at the location of its site.
-func (s *survey) placedFleet() *control.Fleet {
+func placedFleet(s *survey) *control.Fleet {
 	if s.Status.Fleet == nil {
 		return nil
 	}

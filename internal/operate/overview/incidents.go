@@ -19,22 +19,22 @@ import (
 const fromHere = "As seen from here: "
 
 // incidents lists everything that needs attention, worst first.
-func (s *survey) incidents() []control.Incident {
-	list := slices.Concat(s.writers(), s.deadNames(false), s.deadNames(true), s.overload(),
-		s.unavailableZones(), bogus(s.Status.DNSSEC, s.CLI), s.sitesDown(),
-		s.role(), s.unsteered(), s.secondaries(),
-		s.spills(), s.degraded(), unchecked(s.names), s.unprobed(), s.drill(), s.drains(), s.localDrains(), s.nodesDown(),
-		s.disputes(), s.fleetProblems(), s.failbacks(), s.warnings())
+func incidents(s *survey) []control.Incident {
+	list := slices.Concat(writers(s), deadNames(s, false), deadNames(s, true), overload(s),
+		unavailableZones(s), bogus(s.Status.DNSSEC, s.CLI), sitesDown(s),
+		noPrimary(s), unsteered(s), secondaries(s),
+		spills(s), degraded(s), unchecked(s.names), unprobed(s), drill(s), drains(s), localDrains(s), nodesDown(s),
+		disputes(s), fleetProblems(s), failbacks(s), warnings(s))
 	list = append(list, aliasTargets(s.Status.Aliases, s.Now)...)
 	slices.SortStableFunc(list, func(a, b control.Incident) int { return worstFirst(a.Level, b.Level) })
 	// Isolation comes first, because it puts every probe result in doubt.
 	for i, x := range list {
-		if s.isolation() != nil && slices.Contains([]string{"writer", "name-down", "site-down", "nodes-down"}, x.Kind) {
+		if isolation(s) != nil && slices.Contains([]string{"writer", "name-down", "site-down", "nodes-down"}, x.Kind) {
 			list[i].Headline, list[i].Advice = fromHere+x.Headline, nil
 		}
 	}
-	if list = append(s.isolation(), list...); len(list) == 0 {
-		list = append(list, s.healthy())
+	if list = append(isolation(s), list...); len(list) == 0 {
+		list = append(list, healthy(s))
 	}
 	for i := range list {
 		list[i].Detail = strings.TrimSpace(s.since(list[i].Since) + list[i].Detail)
@@ -42,7 +42,7 @@ func (s *survey) incidents() []control.Incident {
 	return first(list, maxIncidents)
 }
 
-func (s *survey) healthy() control.Incident {
+func healthy(s *survey) control.Incident {
 	x := control.Incident{Kind: "none", Level: control.LevelOK, Headline: "All sites are up.", Detail: "Nothing to do."}
 	count := map[control.Health]int{}
 	for _, n := range s.nodes {
@@ -76,7 +76,7 @@ func (s *survey) healthy() control.Incident {
 
 // unprobed reports a forgotten probe-allow: checks that don't run at all, or run for only some of a
 // name's nodes.
-func (s *survey) unprobed() []control.Incident {
+func unprobed(s *survey) []control.Incident {
 	nodes := where(s.nodes, func(n *node) bool { return n.refused })
 	if slices.ContainsFunc(s.nodes, func(n *node) bool { return n.probed }) {
 		nodes = where(nodes, func(n *node) bool { return slices.ContainsFunc(n.names, func(of *name) bool { return of.probed }) })
@@ -147,7 +147,7 @@ func noneLive(names []*name, what string) string {
 }
 
 // deadNames reports the names that have no live node for any client, or for those of an only=yes.
-func (s *survey) deadNames(stranded bool) []control.Incident {
+func deadNames(s *survey, stranded bool) []control.Incident {
 	names := where(s.names, func(n *name) bool {
 		return n.dead() && (n.census.Stranded != nil) == stranded && n.moment.ActiveStep(n.rule).Alarm.IsZero()
 	})
@@ -192,7 +192,7 @@ func (s *survey) deadNames(stranded bool) []control.Incident {
 	case n.Records.Live > 0 && n.rule.FailsOver():
 		x.Headline = n.Name + " points to a target that is down."
 		did = done("It did not switch.", "Failover: "+report.SwitchCondition(n.rule, new(n.moment.ActiveStep(n.rule)))+".")
-		cli, at := s.failbackAt(n)
+		cli, at := failbackAt(s, n)
 		fix = todo("Switch to a live target.", at, cli.CommandOn("failback", n.Name))
 	case n.Records.Drained > 0:
 		fix.Short, fix.Long = "Cancel a drain, or bring back a node.",
@@ -200,7 +200,7 @@ func (s *survey) deadNames(stranded bool) []control.Incident {
 		for _, d := range s.ordered {
 			if d.Active && n.coveredBy(&d) &&
 				slices.ContainsFunc(n.nodes, func(x *node) bool { return x.failure == nil && x.coveredBy(&d) }) {
-				cli, at := s.cliFor(&d)
+				cli, at := cliFor(s, &d)
 				fix = todo("Cancel a drain, if that is safe.", s.displayName(d.Name, d.Zone)+" is drained, but not down. Run this"+at+":",
 					commandOn(cli, "undrain", &d, s.zoneFlag(&d)))
 				break
@@ -213,10 +213,10 @@ func (s *survey) deadNames(stranded bool) []control.Incident {
 		affected.Long += " " + n.Name + " still has live " + s.names[i].Type + " records."
 	}
 	x.Advice = []control.Advice{affected, did, fix}
-	return []control.Incident{s.qualify(x, x.Headline, failed)}
+	return []control.Incident{qualify(s, x, x.Headline, failed)}
 }
 
-func (s *survey) sitesDown() (list []control.Incident) {
+func sitesDown(s *survey) (list []control.Incident) {
 	for _, at := range first(where(s.sites, (*site).down), maxIncidents) {
 		if s.drilled(at) {
 			continue
@@ -231,7 +231,7 @@ func (s *survey) sitesDown() (list []control.Incident) {
 		if len(at.movedTo) > 0 {
 			did = done("Moved its traffic to "+join(at.movedTo)+".", loads(at.movedTo))
 		}
-		drain, on := s.drainCommand(at)
+		drain, on := drainCommand(s, at)
 		fix := todo("Repair the site.", "It returns by itself. To keep it out until you are done, drain it"+on+":", drain)
 		if slices.ContainsFunc(namesOf(nodes, func(n *node) []*name { return n.names }), func(n *name) bool { return n.rule.Shared() }) {
 			fix.Long = "Manual failovers stay where they are; other names return by themselves. To keep it out, drain it" + on + ":"
@@ -259,12 +259,12 @@ func (s *survey) sitesDown() (list []control.Incident) {
 			x.Headline += " Users are served from " + join(at.movedTo) + "."
 		}
 		if len(fix.Commands) > 0 && s.needsPromotion(at) {
-			s.promoteFirst(&fix)
-		} else if warning := s.cutOffWarning(); len(fix.Commands) > 0 && warning != "" {
+			promoteFirst(s, &fix)
+		} else if warning := cutOffWarning(s); len(fix.Commands) > 0 && warning != "" {
 			fix.Long = warning + "If the site is really down, drain it" + on + " to keep it out:"
 		}
 		x.Advice = []control.Advice{m.Advice, did, fix}
-		list = append(list, s.qualify(noteDamping(x, claim, nodes), claim, nodes))
+		list = append(list, qualify(s, noteDamping(x, claim, nodes), claim, nodes))
 	}
 	return list
 }
@@ -288,7 +288,7 @@ func loads(sites []*site) string {
 }
 
 // nodesDown reports failed nodes at sites that are still up.
-func (s *survey) nodesDown() []control.Incident {
+func nodesDown(s *survey) []control.Incident {
 	nodes := where(s.nodes, func(n *node) bool { return n.down() && !n.site.down() && !s.drilled(n.site) })
 	if len(nodes) == 0 {
 		return nil
@@ -318,10 +318,10 @@ func (s *survey) nodesDown() []control.Incident {
 		x.Headline += " Other nodes serve the users."
 	}
 	x.Advice = []control.Advice{m.Advice, did, fix}
-	return []control.Incident{s.qualify(noteDamping(x, claim, nodes), claim, nodes)}
+	return []control.Incident{qualify(s, noteDamping(x, claim, nodes), claim, nodes)}
 }
 
-func (s *survey) writers() (list []control.Incident) {
+func writers(s *survey) (list []control.Incident) {
 	for _, f := range s.Status.Nodes.Sides {
 		if !f.Alarmed() {
 			continue
@@ -346,7 +346,7 @@ func (s *survey) writers() (list []control.Incident) {
 }
 
 // failbacks reports failovers that could return to their first target but wait for a command.
-func (s *survey) failbacks() []control.Incident {
+func failbacks(s *survey) []control.Incident {
 	names := where(s.names, func(n *name) bool {
 		if !n.rule.Shared() {
 			return false
@@ -358,9 +358,9 @@ func (s *survey) failbacks() []control.Incident {
 	if len(names) == 0 {
 		return nil
 	}
-	cli, at := s.failbackAt(names[0])
+	cli, at := failbackAt(s, names[0])
 	fix := todo("Switch back when you are ready.", at)
-	for _, n := range first(distinct(where(names, func(n *name) bool { _, same := s.failbackAt(n); return same == at })), 3) {
+	for _, n := range first(distinct(where(names, func(n *name) bool { _, same := failbackAt(s, n); return same == at })), 3) {
 		fix.Commands = append(fix.Commands, cli.CommandOn("failback", n))
 	}
 	return []control.Incident{{
@@ -373,7 +373,7 @@ func (s *survey) failbacks() []control.Incident {
 }
 
 // failbackAt returns how and where to run geodns failback for a name.
-func (s *survey) failbackAt(n *name) (cli control.CLI, sentence string) {
+func failbackAt(s *survey, n *name) (cli control.CLI, sentence string) {
 	switch {
 	case !n.rule.Shared():
 		return s.CLI, "Run this here, and the same on each other name server:"
@@ -385,7 +385,7 @@ func (s *survey) failbackAt(n *name) (cli control.CLI, sentence string) {
 	return control.OnPrimary(), "Run this" + s.onPrimary(n.zone) + ":"
 }
 
-func (s *survey) spills() (list []control.Incident) {
+func spills(s *survey) (list []control.Incident) {
 	for _, l := range s.Status.Nodes.Loads {
 		if l.Spill > 0 {
 			tag, detail := "capacity=", fmt.Sprintf("It gets %.0f answers per second and has a capacity of %d.", l.Rate, l.Capacity)

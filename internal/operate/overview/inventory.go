@@ -54,7 +54,7 @@ func (a *Alarms) Inventory(in *Input, limit int) Inventory {
 	defer a.mu.Unlock()
 	if in.Now.After(a.reuseTill) && a.counted.Value() != in.World {
 		s := newSurvey(in)
-		a.inventory, a.counted = s.inventory(limit), weak.Pointer[world.World]{}
+		a.inventory, a.counted = inventory(s, limit), weak.Pointer[world.World]{}
 		if len(s.names) > fewNames {
 			a.counted = weak.Make(in.World)
 		}
@@ -68,8 +68,8 @@ func (a *Alarms) Inventory(in *Input, limit int) Inventory {
 	return out
 }
 
-func (s *survey) inventory(limit int) (out Inventory) {
-	out.Nodes = s.nodeStates()
+func inventory(s *survey, limit int) (out Inventory) {
+	out.Nodes = nodeStates(s)
 	out.SitesDown = len(where(s.sites, func(x *site) bool { return x.down() && !s.drilled(x) }))
 	for _, x := range first(where(s.sites, func(x *site) bool { return x.ID != "" }), maxSites) {
 		c := SiteCount{ID: x.ID, Health: x.Health, key: x.key}

@@ -181,10 +181,10 @@ func (j *Journal) newest() (list []entry) {
 const mergeWindow = 10 * time.Second
 
 // changes describes the journal's entries, newest first.
-func (s *survey) changes() (list []control.Event) {
+func changes(s *survey) (list []control.Event) {
 	var subjects [][]string
 	for _, e := range s.Journal.newest() {
-		event, merged := s.describe(e), false
+		event, merged := describe(s, e), false
 		for i := len(list) - 1; i >= 0 && !merged && list[i].At.Sub(e.at) < mergeWindow; i-- {
 			if merged = list[i].Text == event.Text && list[i].Site == event.Site && list[i].By == event.By; merged {
 				subjects[i] = append(subjects[i], event.Subject)
@@ -206,7 +206,7 @@ func (s *survey) changes() (list []control.Event) {
 	return list
 }
 
-func (s *survey) describe(e entry) control.Event {
+func describe(s *survey, e entry) control.Event {
 	fill := func(text string) string { return os.Expand(text, func(key string) string { return e.fields[key] }) }
 	subject, text, by := wording(e.fields["event"])
 	out := control.Event{At: e.at, Subject: short(fill(subject)), Text: fill(text), By: fill(by)}

@@ -17,7 +17,7 @@ func TestChangesEndWithTheVerdictInForce(t *testing.T) {
 			})
 		}
 		s := &survey{}
-		if got := s.describe(journal.newest()[0]); got.Text != own+", no longer overruled" {
+		if got := describe(s, journal.newest()[0]); got.Text != own+", no longer overruled" {
 			t.Errorf("the node is %s, and the newest change is %+v", own, got)
 		}
 	}

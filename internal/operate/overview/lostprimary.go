@@ -53,7 +53,7 @@ func (s *survey) silentServer(address string) (name string) {
 }
 
 // cliFor returns the command line for the server that owns a drain, and words that say which it is.
-func (s *survey) cliFor(d *control.Drain) (cli control.CLI, on string) {
+func cliFor(s *survey, d *control.Drain) (cli control.CLI, on string) {
 	if !d.Primary {
 		return s.CLI, ""
 	}
@@ -66,7 +66,7 @@ func (s *survey) cliFor(d *control.Drain) (cli control.CLI, on string) {
 }
 
 // cliToDrain is like cliFor, for a new drain. Without fleet.servers, that can do without the primary.
-func (s *survey) cliToDrain(x *site) (cli control.CLI, on string) {
+func cliToDrain(s *survey, x *site) (cli control.CLI, on string) {
 	if !x.Secondary {
 		return s.CLI, ""
 	}
@@ -96,13 +96,13 @@ func (s *survey) needsPromotion(x *site) bool {
 }
 
 // promoteFirst puts the promotion before the drain in fix. A drain on a secondary would outlast the next primary's undrain.
-func (s *survey) promoteFirst(fix *control.Advice) {
+func promoteFirst(s *survey, fix *control.Advice) {
 	if r := s.Status.Role; r.Takeover != nil {
 		fix.Long = strings.TrimSuffix(fix.Long, ":") + ". The primary " + r.Primary + " is silent. Run this on the server that takes over:"
 		return
 	}
 	next, cli := s.nextPrimary()
-	fix.Long = strings.TrimSuffix(fix.Long, ":") + ". The primary " + s.Status.Role.Primary + " is silent. " + s.cutOffWarning() +
+	fix.Long = strings.TrimSuffix(fix.Long, ":") + ". The primary " + s.Status.Role.Primary + " is silent. " + cutOffWarning(s) +
 		unreadyWarning(s.Status.Role, next) +
 		"Unless the primary will be back in minutes, first promote " + next + ". Run both commands on " + next + ":"
 	fix.Commands = slices.Insert(fix.Commands, 0, cli.Command("promote"))

@@ -22,7 +22,7 @@ type NodeStates struct {
 // FailedNode names a node and its site, which may be "".
 type FailedNode struct{ Node, Site string }
 
-func (s *survey) nodeStates() (out NodeStates) {
+func nodeStates(s *survey) (out NodeStates) {
 	for _, n := range s.nodes {
 		switch {
 		case n.Health == control.HealthDrained, n.down() && s.drilled(n.site):

@@ -63,14 +63,14 @@ type Input struct {
 }
 
 // Incidents returns only Overview.Incidents.
-func Incidents(in *Input) []control.Incident { return newSurvey(in).incidents() }
+func Incidents(in *Input) []control.Incident { return incidents(newSurvey(in)) }
 
 // Build returns the overview.
 func Build(in *Input) control.Overview {
 	s := newSurvey(in)
 	o := control.Overview{
 		Server: in.Server, Version: in.Status.Version, At: in.Now, CLI: in.CLI,
-		Incidents: s.incidents(), Next: s.next(), Fleet: s.placedFleet(),
+		Incidents: incidents(s), Next: upcoming(s), Fleet: placedFleet(s),
 		Sites: []control.SiteView{}, SitesAll: len(s.sites),
 		Names: []control.NameView{}, NamesAll: len(s.names), ZonesAll: in.World.Zones.Len(),
 	}
@@ -87,18 +87,18 @@ func Build(in *Input) control.Overview {
 	}
 	o.Traffic, o.Flows = in.Meter.report(ids)
 	o.Traffic.Queries = in.Status.Queries.Total
-	s.addZones(&o)
-	o.Changes = append(o.Changes, s.changes()...)
+	addZones(s, &o)
+	o.Changes = append(o.Changes, changes(s)...)
 	slices.SortStableFunc(o.Changes, func(a, b control.Event) int { return b.At.Compare(a.At) })
 	slices.SortStableFunc(o.Next, func(a, b control.Event) int {
 		return cmp.Or(trueFirst(b.At.IsZero(), a.At.IsZero()), a.At.Compare(b.At))
 	})
-	o.Changes, o.Next = s.dated(o.Changes), s.dated(o.Next)
+	o.Changes, o.Next = dated(s, o.Changes), dated(s, o.Next)
 	return o
 }
 
 // dated truncates a list of events and fills in their times as text.
-func (s *survey) dated(events []control.Event) []control.Event {
+func dated(s *survey, events []control.Event) []control.Event {
 	list := []control.Event{}
 	for _, e := range first(events, maxEvents) {
 		e.When = cmp.Or(e.When, s.timeOfDay(e.At))

@@ -61,8 +61,8 @@ func commandOn(cli control.CLI, verb string, d *control.Drain, zone string, more
 
 // drainCommand returns a command line that drains a site, but nothing else with the same label, and
 // where to run it.
-func (s *survey) drainCommand(x *site) (line, on string) {
-	cli, on := s.cliToDrain(x)
+func drainCommand(s *survey, x *site) (line, on string) {
+	cli, on := cliToDrain(s, x)
 	in := func(zone string) string {
 		return command(cli, "drain", x.Label, zone, "--for", "6h", "--reason", "repair")
 	}
@@ -93,7 +93,7 @@ func (s *survey) inForce() (list []control.Drain) {
 	return list
 }
 
-func (s *survey) drains() (list []control.Incident) {
+func drains(s *survey) (list []control.Incident) {
 	for _, d := range first(s.inForce(), maxIncidents) {
 		x := control.Incident{
 			Kind: "drain", Level: control.LevelPlanned, Since: d.From, Until: d.Until,
@@ -105,7 +105,7 @@ func (s *survey) drains() (list []control.Incident) {
 		}
 		switch {
 		case !d.Unmatched:
-			s.adviseOnDrain(&x, &d)
+			adviseOnDrain(s, &x, &d)
 		case len(s.unavailable) > 0 && (d.Zone == "" || slices.Contains(s.unavailable, d.Zone)):
 			x.Level, x.Headline = control.LevelWarning, "The drain of "+d.Name+d.For()+" cannot be checked while a zone is not being served."
 			x.Detail = "No other zone uses that name. If it was renamed, drain it by its new name."
@@ -132,7 +132,7 @@ func (s *survey) unrecorded(d *control.Drain) bool {
 	return s.knownSince.Sub(d.From) > time.Second && s.Now.Sub(d.From) < 24*time.Hour
 }
 
-func (s *survey) adviseOnDrain(x *control.Incident, d *control.Drain) {
+func adviseOnDrain(s *survey, x *control.Incident, d *control.Drain) {
 	nodes, sites := s.drained(d)
 	affected := users("No.", "Other nodes serve them.")
 	if at := s.siteNamed(d.Name, d.Zone); at != nil && len(at.movedTo) > 0 {
@@ -150,7 +150,7 @@ func (s *survey) adviseOnDrain(x *control.Incident, d *control.Drain) {
 	if dead := namesOf(nodes, (*node).deadNames); len(dead) > 0 {
 		affected = users("Yes.", noneLive(dead, "no other live node"))
 	}
-	cli, on := s.cliFor(d)
+	cli, on := cliFor(s, d)
 	fix := todo("Cancel the drain"+on+" when you are done.", "", commandOn(cli, "undrain", d, s.zoneFlag(d)))
 	if !d.Until.IsZero() {
 		hours := fmt.Sprintf("%dh", int(d.Until.Sub(s.Now).Hours())+3)
@@ -159,7 +159,7 @@ func (s *survey) adviseOnDrain(x *control.Incident, d *control.Drain) {
 	}
 	off := control.Advice{Question: control.SwitchOffQuestion}
 	off.Short, off.Long = s.canSwitchOff(d, nodes, sites)
-	s.warnOfRole(&off, d)
+	warnOfRole(s, &off, d)
 	x.Advice = []control.Advice{affected, off, fix}
 }
 
@@ -228,7 +228,7 @@ func (s *survey) drilled(x *site) bool {
 	return d != nil && x.coveredBy(&control.Drain{Name: d.Site, Zone: d.Zone})
 }
 
-func (s *survey) drill() []control.Incident {
+func drill(s *survey) []control.Incident {
 	d := s.Status.Drill
 	if d == nil {
 		return nil
@@ -244,8 +244,8 @@ func (s *survey) drill() []control.Incident {
 	}}
 }
 
-// next lists what will happen without the operator.
-func (s *survey) next() (list []control.Event) {
+// upcoming lists what will happen without the operator.
+func upcoming(s *survey) (list []control.Event) {
 	list = s.expiries
 	add := func(at time.Time, subject, text string) {
 		e := control.Event{At: at, Subject: subject, Text: text}

@@ -12,13 +12,13 @@ import (
 
 // This file covers the primary of fleet.servers.
 
-// hasOwnIncident reports whether role describes a problem.
+// hasOwnIncident reports whether noPrimary describes a problem.
 func hasOwnIncident(p plain.Problem) bool {
 	return slices.Contains([]string{control.CodeNoPrimary, control.CodePrimarySilent, control.CodePrimaryWaiting}, p.Code)
 }
 
-// role reports why no server accepts changes.
-func (s *survey) role() []control.Incident {
+// noPrimary reports why no server accepts changes.
+func noPrimary(s *survey) []control.Incident {
 	problems, r := where(s.Status.Problems, hasOwnIncident), s.Status.Role
 	if len(problems) == 0 || r == nil {
 		return nil
@@ -39,7 +39,7 @@ func (s *survey) role() []control.Incident {
 		x.Advice = []control.Advice{answers, done("It waits.", sentence(p.Text)), todo(sentence(p.Remedy), "")}
 	default:
 		x.Headline, x.Since = "The primary is lost: "+r.Primary+" is silent.", r.LastHeard
-		x.Advice = []control.Advice{answers, done("It serves its copies.", "It never promotes a server by itself."), s.promoteAdvice()}
+		x.Advice = []control.Advice{answers, done("It serves its copies.", "It never promotes a server by itself."), promoteAdvice(s)}
 		if r.Takeover != nil {
 			x.Advice = []control.Advice{answers, done("It serves its copies.", sentence(p.Text)), todo(sentence(p.Remedy), "")}
 		}
@@ -50,7 +50,7 @@ func (s *survey) role() []control.Incident {
 func sentence(text string) string { return strings.ToUpper(text[:1]) + text[1:] + "." }
 
 // promoteAdvice says which server should replace a lost primary.
-func (s *survey) promoteAdvice() control.Advice {
+func promoteAdvice(s *survey) control.Advice {
 	r := s.Status.Role
 	next, cli := s.nextPrimary()
 	fix := todo("Restart "+r.Primary+", or promote another server.", "Run this on "+next+":", cli.Command("promote"))
@@ -59,7 +59,7 @@ func (s *survey) promoteAdvice() control.Advice {
 	} else if slices.ContainsFunc(r.Servers, func(x control.RoleServer) bool { return x.Name == next && x.Keys == control.KeysAll }) {
 		fix.Long = "Run this on " + next + ", which has the signing keys:"
 	}
-	fix.Long = s.cutOffWarning() + unreadyWarning(r, next) + fix.Long
+	fix.Long = cutOffWarning(s) + unreadyWarning(r, next) + fix.Long
 	return fix
 }
 
@@ -74,7 +74,7 @@ func unreadyWarning(r *control.Role, next string) string {
 }
 
 // cutOffWarning returns a sentence and a space if this server may be the one that is cut off, or else "".
-func (s *survey) cutOffWarning() string {
+func cutOffWarning(s *survey) string {
 	if r := s.Status.Role; r.HearsNoOther() && len(r.Servers) > 2 {
 		return "This server hears no other, so first check that it is not the one that is cut off. "
 	}
@@ -110,7 +110,7 @@ func successor(r *control.Role, eligible func(control.RoleServer) bool) string {
 }
 
 // warnOfRole adds to the answer to "Can I switch it off?" if the primary, or the only copy of a key, is in a drained site.
-func (s *survey) warnOfRole(off *control.Advice, d *control.Drain) {
+func warnOfRole(s *survey, off *control.Advice, d *control.Drain) {
 	r := s.Status.Role
 	if r == nil || d.Owner != "" {
 		return

@@ -15,7 +15,7 @@ import (
 
 // This file covers the name servers and their zones, as opposed to the nodes behind them.
 
-func (s *survey) isolation() []control.Incident {
+func isolation(s *survey) []control.Incident {
 	i := s.Status.Nodes.Isolation
 	if i == nil || !i.Isolated {
 		return nil
@@ -35,7 +35,7 @@ func (s *survey) isolation() []control.Incident {
 	return []control.Incident{x}
 }
 
-func (s *survey) overload() []control.Incident {
+func overload(s *survey) []control.Incident {
 	x := s.Meter.recent()
 	switch many := max(100, x.queries/100); {
 	case x.dropped > many:
@@ -59,7 +59,7 @@ func (s *survey) overload() []control.Incident {
 	}}
 }
 
-func (s *survey) unavailableZones() []control.Incident {
+func unavailableZones(s *survey) []control.Incident {
 	if len(s.unavailable) == 0 {
 		return nil
 	}
@@ -86,10 +86,10 @@ func (s *survey) unavailableZones() []control.Incident {
 const maxFileIncidents = 3
 
 // degraded reports the reasons for which /readyz fails.
-func (s *survey) degraded() (list []control.Incident) {
+func degraded(s *survey) (list []control.Incident) {
 	reasons := where(s.Status.Problems, func(p plain.Problem) bool { return p.Unready && p.Code != control.CodeIsolated })
 	if r := s.Status.Role; r != nil && r.Term == 0 {
-		reasons = where(reasons, func(p plain.Problem) bool { return p.Zone != s.Catalog }) // role explains it
+		reasons = where(reasons, func(p plain.Problem) bool { return p.Zone != s.Catalog }) // noPrimary explains it
 	}
 	for _, z := range where(s.Status.Broken, func(z control.Zone) bool { return z.State == control.StateKept && len(z.Findings) > 0 }) {
 		reasons = where(reasons, func(p plain.Problem) bool { return p.Code != control.CodeBrokenFile || p.Zone != z.Name })
@@ -113,21 +113,21 @@ func (s *survey) degraded() (list []control.Incident) {
 		list[0].Advice[2].Short = "Restore or correct the files. The first problem:"
 	}
 	texts, _ := plain.Lines(reasons)
-	return append(list, s.messages("degraded", control.LevelWarning, "This name server is degraded.", texts)...)
+	return append(list, messages(s, "degraded", control.LevelWarning, "This name server is degraded.", texts)...)
 }
 
-func (s *survey) warnings() []control.Incident {
+func warnings(s *survey) []control.Incident {
 	_, texts := plain.Lines(where(s.Status.Problems, func(p plain.Problem) bool {
 		return p.Code != control.CodeUnsteered && !hasOwnIncident(p)
 	}))
 	if keys := s.Status.Restart; len(keys) > 0 {
 		texts = append(texts, "restart required for: "+strings.Join(keys, ", "))
 	}
-	return s.messages("warnings", control.LevelNotice, "This name server has "+plain.Count(len(texts), "warning")+".", texts)
+	return messages(s, "warnings", control.LevelNotice, "This name server has "+plain.Count(len(texts), "warning")+".", texts)
 }
 
 // messages turns status messages, which include their own remedies, into one incident.
-func (s *survey) messages(kind string, level control.Level, headline string, texts []string) []control.Incident {
+func messages(s *survey, kind string, level control.Level, headline string, texts []string) []control.Incident {
 	if len(texts) == 0 {
 		return nil
 	}
@@ -162,13 +162,13 @@ func (s *survey) peerProblem(p *control.Peer) (text string, since time.Time) {
 	return "", time.Time{}
 }
 
-func (s *survey) secondaries() (list []control.Incident) {
+func secondaries(s *survey) (list []control.Incident) {
 	for _, p := range s.Peers.Peers {
 		if text, since := s.peerProblem(&p); text != "" {
 			next := todo("Read that server's log.", "Check its network, its TSIG key and transfer.allow here. For details:",
 				s.CLI.Command("status", "--peers"))
 			if p.Name != "" { // fleet.servers gives it its key and its permission
-				next.Long = s.cutOffWarning() +
+				next.Long = cutOffWarning(s) +
 					"Check that it runs, its network, and that it has the same geodns.yaml and fleet key. For details:"
 			}
 			if p.Differs > 0 && p.Silent.IsZero() {
@@ -195,7 +195,7 @@ func (s *survey) secondaries() (list []control.Incident) {
 
 const noneMonitored = "No others are monitored."
 
-func (s *survey) nameServers() control.NameServers {
+func nameServers(s *survey) control.NameServers {
 	n, waiting := control.NameServers{Level: control.LevelOK}, ""
 	for _, p := range first(s.Peers.Peers, maxEvents) {
 		text, _ := s.peerProblem(&p)
@@ -257,7 +257,7 @@ func (s *survey) nameServers() control.NameServers {
 }
 
 // listedZones chooses the zones to show: those with problems, recently changed ones, then any.
-func (s *survey) listedZones() map[string]bool {
+func listedZones(s *survey) map[string]bool {
 	names := map[string]bool{}
 	add := func(list ...string) bool {
 		for _, name := range first(list, maxZones-len(names)) {
@@ -280,12 +280,12 @@ func (s *survey) listedZones() map[string]bool {
 }
 
 // addZones adds the zones, with their past changes and upcoming expiries.
-func (s *survey) addZones(o *control.Overview) {
-	zones := first(s.Zones(s.listedZones()), maxZones)
-	o.NameServers, o.Zones = s.nameServers(), []control.ZoneView{}
+func addZones(s *survey, o *control.Overview) {
+	zones := first(s.Zones(listedZones(s)), maxZones)
+	o.NameServers, o.Zones = nameServers(s), []control.ZoneView{}
 	for _, z := range zones {
 		v := control.ZoneView{Name: cmp.Or(short(z.Name), z.File), Serial: z.Serial, Records: z.Records, Changed: z.Loaded}
-		v.Level, v.State = s.zoneState(&z)
+		v.Level, v.State = zoneState(s, &z)
 		v.State += signing(s.World, z.Name)
 		for i, version := range s.Versions(z.Name) {
 			by := strings.TrimSpace(version.Origin + " " + version.By)
@@ -311,7 +311,7 @@ func (s *survey) addZones(o *control.Overview) {
 	})
 }
 
-func (s *survey) zoneState(z *control.Zone) (control.Level, string) {
+func zoneState(s *survey, z *control.Zone) (control.Level, string) {
 	switch {
 	case z.State == control.StateKept:
 		return control.LevelWarning, "file has errors"
