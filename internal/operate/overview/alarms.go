@@ -83,7 +83,7 @@ func unsteered(s *survey) []control.Incident {
 		which = fmt.Sprintf("%d zones", n)
 	}
 	return []control.Incident{{
-		Kind: "unsteered", Level: control.LevelCritical, Headline: "Steering does not work as written in " + which + ".",
+		Kind: kindUnsteered, Headline: "Steering does not work as written in " + which + ".",
 		Advice: []control.Advice{
 			users("Possibly.", "They can be sent to dead, drained or distant nodes, and no failure there is reported."),
 			done("It serves the records that it could read.", ""),

@@ -40,7 +40,7 @@ func aliasGone(t *control.AliasTarget) control.Incident {
 		fix = todo("If the address is meant to be published, add it to probe-allow.", t.Dropped+".")
 	}
 	return control.Incident{
-		Kind: "alias-gone", Level: control.LevelCritical, Since: t.Since,
+		Kind: kindAliasGone, Subjects: []string{short(t.Target)}, Since: t.Since,
 		Headline: "No address is left at the ALIAS target " + short(t.Target) + ".", Detail: "Cause: " + t.Error + ".",
 		Advice: []control.Advice{users("Probably.", aliasUsers(t)), did, fix},
 	}
@@ -52,7 +52,7 @@ func aliasFailing(t *control.AliasTarget) control.Incident {
 		affected, did = "Only if its addresses have changed.", done("It answers with the last addresses.", "Probes still leave out dead ones.")
 	}
 	return control.Incident{
-		Kind: "alias-failing", Level: control.LevelWarning, Since: t.Since,
+		Kind: kindAliasFailing, Subjects: []string{short(t.Target)}, Since: t.Since,
 		Headline: "Cannot look up the ALIAS target " + short(t.Target) + ".", Detail: "Cause: " + t.Error + ".",
 		Advice: []control.Advice{users(affected, aliasUsers(t)), did, todo("Check the resolver, and the target's name servers.", "")},
 	}

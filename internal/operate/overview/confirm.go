@@ -112,7 +112,7 @@ func localDrains(s *survey) (list []control.Incident) {
 	for _, name := range slices.Sorted(maps.Keys(servers)) {
 		on := join(servers[name])
 		list = append(list, control.Incident{
-			Kind: "local-drain", Level: control.LevelWarning, Headline: name + " is drained by a local command on " + on + ".",
+			Kind: kindLocalDrain, Subjects: []string{name}, Headline: name + " is drained by a local command on " + on + ".",
 			Detail: "After an undrain there, this report stays for up to 30 seconds.",
 			Advice: []control.Advice{
 				users("Possibly.", "The name servers can give different answers."),

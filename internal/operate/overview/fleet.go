@@ -38,7 +38,10 @@ func fleetProblems(s *survey) (list []control.Incident) {
 
 // fleetProblem describes a problem of the named servers, with details of the first.
 func fleetProblem(s *survey, p control.FleetProblem, names []string, one control.FleetServer) control.Incident {
-	x := control.Incident{Kind: "fleet-" + string(p), Level: control.LevelWarning}
+	x := control.Incident{Kind: "fleet-" + string(p), Subjects: names}
+	if p == control.FleetRelayed || p == control.FleetDeaf {
+		x.Subjects = append([]string{s.Server}, names...) // both ends of a link report the same incident
+	}
 	the := "The name server "
 	if len(distinct(names)) > 1 {
 		the = "The name servers "
@@ -82,7 +85,7 @@ func fleetProblem(s *survey, p control.FleetProblem, names []string, one control
 		x.Detail = one.Name + " runs " + one.Release + ", and this server " + s.Status.Version + "."
 		x.Advice = []control.Advice{mayDiffer, done("It votes without them.", ""), todo("Upgrade the older servers.", "")}
 	case control.FleetGeography:
-		x.Level = control.LevelNotice
+		x.Subjects = nil // each server names the others
 		x.Headline = the + clause(names, "has", "have") + " other geolocation data."
 		x.Detail = one.Name + " has " + one.Geography + "."
 		x.Advice = []control.Advice{
@@ -109,7 +112,7 @@ func disputes(s *survey) []control.Incident {
 	}
 	oldest := f.Disputes[0]
 	x := control.Incident{
-		Kind: "fleet-dispute", Level: control.LevelNotice, Since: oldest.Since,
+		Kind: kindDispute, Subjects: nodes, Since: oldest.Since,
 		Headline: "The name servers disagree about " + which + ".", Detail: nodes[0] + " is " + oldest.String() + ".",
 		Advice: []control.Advice{
 			users("Possibly.", "Clients on the same network path as a failing probe may fail too."),
@@ -134,10 +137,7 @@ func disputes(s *survey) []control.Incident {
 // qualify limits an incident about failed nodes to this server's view, if others find one of them up
 // and no majority decides, or if this server may be the one that is cut off. claim is the headline's first sentence.
 func qualify(s *survey, x control.Incident, claim string, failed []*node) control.Incident {
-	f := s.Status.Fleet
-	if f == nil {
-		return x
-	}
+	f := cmp.Or(s.Status.Fleet, &control.Fleet{})
 	doubt := func(why string, fix control.Advice) control.Incident {
 		x.Headline, x.Until = claim+" "+why, time.Time{}
 		if isolation(s) == nil { // otherwise incidents adds it
@@ -152,24 +152,11 @@ func qualify(s *survey, x control.Incident, claim string, failed []*node) contro
 				todo("Test it from a third place before you drain it.", s.nodeName(v.Address)+" is "+v.String()+"."))
 		}
 	}
-	if home, alone := cutOff(f); alone && slices.ContainsFunc(failed, func(n *node) bool { return n.site.Label != home }) {
+	if home, alone := cutOff(s.Status); alone && slices.ContainsFunc(failed, func(n *node) bool { return n.site.Label != home }) {
 		return doubt("This server hears no other site.", todo("Run geodns status at another site before you drain anything.",
 			"If those name servers hear each other, this site is cut off."))
 	}
 	return x
-}
-
-// cutOff returns this server's site, and whether two or more other sites are silent and none is heard.
-// One cut link explains that better than several lost sites.
-func cutOff(f *control.Fleet) (home string, alone bool) {
-	sites := map[string]bool{}
-	for _, x := range f.Servers {
-		sites[x.Site] = true
-		if x.Self {
-			home = x.Site
-		}
-	}
-	return home, f.Sites == 1 && len(sites) > 2
 }
 
 // nodeName returns the label of the node with an address or host, or else the address.

@@ -25,25 +25,30 @@ func incidents(s *survey) []control.Incident {
 		noPrimary(s), unsteered(s), secondaries(s),
 		spills(s), degraded(s), unchecked(s.names), unprobed(s), drill(s), drains(s), localDrains(s), nodesDown(s),
 		disputes(s), fleetProblems(s), failbacks(s), warnings(s))
-	list = append(list, aliasTargets(s.Status.Aliases, s.Now)...)
-	slices.SortStableFunc(list, func(a, b control.Incident) int { return worstFirst(a.Level, b.Level) })
-	// Isolation comes first, because it puts every probe result in doubt.
-	for i, x := range list {
-		if isolation(s) != nil && slices.Contains([]string{"writer", "name-down", "site-down", "nodes-down"}, x.Kind) {
-			list[i].Headline, list[i].Advice = fromHere+x.Headline, nil
-		}
-	}
-	if list = append(isolation(s), list...); len(list) == 0 {
+	table := kinds()
+	list = slices.Concat(isolation(s), list, aliasTargets(s.Status.Aliases, s.Now), cutOffServer(s), etcdDown(s), fromProblems(s, table))
+	if len(list) == 0 {
 		list = append(list, healthy(s))
 	}
 	for i := range list {
-		list[i].Detail = strings.TrimSpace(s.since(list[i].Since) + list[i].Detail)
+		x := &list[i]
+		table[x.Kind].complete(s, x)
+		x.Detail = strings.TrimSpace(s.since(x.Since) + x.Detail)
+		if list[0].Kind == kindIsolated && slices.Contains([]string{kindWriter, kindNameDown, kindSiteDown, kindNodesDown}, x.Kind) {
+			x.Headline, x.Advice = fromHere+x.Headline, nil
+		}
 	}
-	return first(list, maxIncidents)
+	// Isolation comes first, because it puts every probe result in doubt.
+	slices.SortStableFunc(list, func(a, b control.Incident) int {
+		return cmp.Or(trueFirst(a.Kind == kindIsolated, b.Kind == kindIsolated), control.WorstFirst(a.Level, b.Level))
+	})
+	list = first(list, maxIncidents)
+	link(s, table, list)
+	return list
 }
 
 func healthy(s *survey) control.Incident {
-	x := control.Incident{Kind: "none", Level: control.LevelOK, Headline: "All sites are up.", Detail: "Nothing to do."}
+	x := control.Incident{Kind: kindNone, Headline: "All sites are up.", Detail: "Nothing to do."}
 	count := map[control.Health]int{}
 	for _, n := range s.nodes {
 		count[n.Health]++
@@ -85,7 +90,7 @@ func unprobed(s *survey) []control.Incident {
 		return nil
 	}
 	return []control.Incident{{
-		Kind: "unprobed", Level: control.LevelWarning, Headline: clause(nodes, "is", "are") + " not being probed.",
+		Kind: kindUnprobed, Headline: clause(nodes, "is", "are") + " not being probed.",
 		Advice: []control.Advice{
 			users("Unknown.", "A failure there would go unnoticed."),
 			done("It treats unprobed nodes as up.", "Private and local addresses are probed only with permission."),
@@ -102,7 +107,7 @@ func unchecked(all []*name) []control.Incident {
 	}
 	nodes := distinct(names[0].unchecked)
 	return []control.Incident{{
-		Kind: control.KindUnchecked, Level: control.LevelWarning, Headline: "This server cannot check all nodes of " + join(names) + ".",
+		Kind: kindUnchecked, Headline: "This server cannot check all nodes of " + join(names) + ".",
 		Advice: []control.Advice{
 			users("Unknown.", "This server would notice neither a failure nor a recovery."),
 			done("It treats those nodes as up.", "Those that were down stay down."),
@@ -159,7 +164,7 @@ func deadNames(s *survey, stranded bool) []control.Incident {
 		failed = append(failed, n.failed...)
 	}
 	n := names[0]
-	x := control.Incident{Kind: "name-down", Level: control.LevelCritical, Headline: noneLive(names, "no live node")}
+	x := control.Incident{Kind: kindNameDown, Subjects: distinct(names), Headline: noneLive(names, "no live node")}
 	x.Since, x.Detail = failures(failed)
 	affected := users("Yes.", "Unless the health check is wrong, users get errors.")
 	did := done("It has nowhere to send them.", "It still returns nodes that are down, in case some of them work.")
@@ -190,7 +195,7 @@ func deadNames(s *survey, stranded bool) []control.Incident {
 	}
 	switch {
 	case n.Records.Live > 0 && n.rule.FailsOver():
-		x.Headline = n.Name + " points to a target that is down."
+		x.Headline, x.Runbook = n.Name+" points to a target that is down.", "runbooks/failback.md#the-active-target-is-down"
 		did = done("It did not switch.", "Failover: "+report.SwitchCondition(n.rule, new(n.moment.ActiveStep(n.rule)))+".")
 		cli, at := failbackAt(s, n)
 		fix = todo("Switch to a live target.", at, cli.CommandOn("failback", n.Name))
@@ -223,7 +228,7 @@ func sitesDown(s *survey) (list []control.Incident) {
 		}
 		nodes := where(at.nodes, (*node).down)
 		claim := at.Name + " is down."
-		x := control.Incident{Kind: "site-down", Level: control.LevelWarning, Headline: claim}
+		x := control.Incident{Kind: kindSiteDown, Subjects: []string{at.ID}, Headline: claim}
 		x.Since, x.Detail = failures(nodes)
 		m := s.impact(nodes, at)
 		s.expect(&m, at.Name)
@@ -260,8 +265,6 @@ func sitesDown(s *survey) (list []control.Incident) {
 		}
 		if len(fix.Commands) > 0 && s.needsPromotion(at) {
 			promoteFirst(s, &fix)
-		} else if warning := cutOffWarning(s); len(fix.Commands) > 0 && warning != "" {
-			fix.Long = warning + "If the site is really down, drain it" + on + " to keep it out:"
 		}
 		x.Advice = []control.Advice{m.Advice, did, fix}
 		list = append(list, qualify(s, noteDamping(x, claim, nodes), claim, nodes))
@@ -295,7 +298,7 @@ func nodesDown(s *survey) []control.Incident {
 	}
 	since, why := failures(nodes)
 	x := control.Incident{
-		Kind: "nodes-down", Level: control.LevelNotice, Since: since, Detail: why, Headline: clause(nodes, "is", "are") + " down.",
+		Kind: kindNodesDown, Subjects: distinct(nodes), Since: since, Detail: why, Headline: clause(nodes, "is", "are") + " down.",
 	}
 	if len(nodes) > 2 {
 		x.Headline = fmt.Sprintf("%d of %d nodes are down.", len(nodes), len(where(s.nodes, func(n *node) bool { return n.probed })))
@@ -327,7 +330,7 @@ func writers(s *survey) (list []control.Incident) {
 			continue
 		}
 		x := control.Incident{
-			Kind: "writer", Level: control.LevelCritical, Since: f.Alarm,
+			Kind: kindWriter, Subjects: []string{short(f.Name)}, Since: f.Alarm,
 			Headline: short(f.Name) + " has no writable node that this server can reach.",
 		}
 		x.Advice = []control.Advice{
@@ -364,7 +367,7 @@ func failbacks(s *survey) []control.Incident {
 		fix.Commands = append(fix.Commands, cli.CommandOn("failback", n))
 	}
 	return []control.Incident{{
-		Kind: "failback", Level: control.LevelNotice, Headline: clause(names, "is", "are") + " still failed over.",
+		Kind: kindFailback, Headline: clause(names, "is", "are") + " still failed over.",
 		Detail: "The preferred target is up again.",
 		Advice: []control.Advice{
 			users("No.", "The standby serves them."), done("It did not switch back.", "The policy has failback=manual."), fix,
@@ -395,7 +398,7 @@ func spills(s *survey) (list []control.Incident) {
 					l.FleetRate, plain.Count(l.Servers, "name server"), l.Rate, l.FleetCapacity)
 			}
 			list = append(list, control.Incident{
-				Kind: "over-capacity", Level: control.LevelWarning, Headline: s.displayName(l.Name, l.Zone) + " is at its capacity.",
+				Kind: kindOverCapacity, Subjects: []string{l.Name, short(l.Zone)}, Headline: s.displayName(l.Name, l.Zone) + " is at its capacity.",
 				Detail: detail,
 				Advice: []control.Advice{
 					users("Some may see delays.", "They are served by their second choice."),

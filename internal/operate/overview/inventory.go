@@ -102,7 +102,7 @@ func inventory(s *survey, limit int) (out Inventory) {
 	}
 	for _, z := range first(slices.SortedFunc(maps.Values(zones), func(a, b *ZoneCount) int {
 		if a.Level != b.Level {
-			return worstFirst(a.Level, b.Level)
+			return control.WorstFirst(a.Level, b.Level)
 		}
 		return cmp.Compare(a.Name, b.Name)
 	}), limit) {

@@ -51,7 +51,7 @@ func TestPromoteBeforeDrain(t *testing.T) {
 		in.World.Zones.Get([]byte("\x07example\x00")).Steering.Copy = true
 		in.Status.Role, in.PrimaryOf = roleOf("ns3", "ns1", "kkK"), func([]byte) string { return "ns1" }
 	}}.overview(t).Incidents[0])
-	if !strings.Contains(alone, "first check that it is not the one that is cut off") {
+	if !strings.Contains(alone, "at another site before you drain") || strings.Contains(alone, "geodns promote") {
 		t.Errorf("a server that hears no other advises a takeover without a warning: %s", alone)
 	}
 	for self, socket := range map[string]string{"ns2": " --socket /run/here.sock", "ns3": ""} {
@@ -70,11 +70,11 @@ func TestPromoteBeforeDrain(t *testing.T) {
 
 // Regression: a primary that had started while it was cut off advised draining a healthy site.
 func TestPrimaryThatStartedAloneDoubts(t *testing.T) {
-	for heard, cutOff := range map[string]bool{"Kkk": true, "KkK": false} {
+	for heard, cutOff := range map[string]bool{"kkK": true, "KkK": false} {
 		got := fmt.Sprint(scene{down: "10.0.1.", after: time.Hour, edit: func(in *Input) {
-			in.Status.Role = roleOf("ns1", "ns1", heard)
+			in.Status.Role = roleOf("ns3", "ns3", heard)
 		}}.overview(t).Incidents[0])
-		if !strings.Contains(got, "geodns drain lon") || strings.Contains(got, "not the one that is cut off") != cutOff {
+		if strings.Contains(got, "geodns drain lon") == cutOff || strings.Contains(got, "As seen from here") != cutOff {
 			t.Errorf("%s: %s", heard, got)
 		}
 	}

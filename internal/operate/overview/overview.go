@@ -135,11 +135,6 @@ func trueFirst(a, b bool) int {
 	return 1
 }
 
-func worstFirst(a, b control.Level) int {
-	order := []control.Level{control.LevelCritical, control.LevelWarning, control.LevelPlanned, control.LevelNotice, control.LevelOK}
-	return slices.Index(order, a) - slices.Index(order, b)
-}
-
 func later(a, b time.Time) time.Time {
 	if b.After(a) {
 		return b

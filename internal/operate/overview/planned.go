@@ -96,7 +96,7 @@ func (s *survey) inForce() (list []control.Drain) {
 func drains(s *survey) (list []control.Incident) {
 	for _, d := range first(s.inForce(), maxIncidents) {
 		x := control.Incident{
-			Kind: "drain", Level: control.LevelPlanned, Since: d.From, Until: d.Until,
+			Kind: kindDrain, Subjects: strings.Fields(d.Name + " " + short(s.zoneFlag(&d)) + " " + short(d.Owner)), Since: d.From, Until: d.Until,
 			Headline: s.displayName(d.Name, d.Zone) + " is drained" + s.extent(&d) + ".",
 			Detail:   "Reason: " + cmp.Or(d.Reason, "none given") + ".",
 		}
@@ -234,7 +234,7 @@ func drill(s *survey) []control.Incident {
 		return nil
 	}
 	return []control.Incident{{
-		Kind: "drill", Level: control.LevelPlanned, Since: d.Since, Until: d.Until,
+		Kind: kindDrill, Since: d.Since, Until: d.Until,
 		Headline: "A drill simulates the loss of " + s.displayName(d.Site, d.Zone) + ".",
 		Advice: []control.Advice{
 			users("They move to other sites.", "The site itself keeps running."),

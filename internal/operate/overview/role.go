@@ -23,7 +23,7 @@ func noPrimary(s *survey) []control.Incident {
 	if len(problems) == 0 || r == nil {
 		return nil
 	}
-	x := control.Incident{Kind: control.KindPrimary, Level: control.LevelCritical}
+	x := control.Incident{Kind: kindPrimary}
 	answers := users("Not by itself.", "Queries are answered, but zones cannot be changed.")
 	switch p := problems[0]; p.Code {
 	case control.CodeNoPrimary:
@@ -39,12 +39,22 @@ func noPrimary(s *survey) []control.Incident {
 		x.Advice = []control.Advice{answers, done("It waits.", sentence(p.Text)), todo(sentence(p.Remedy), "")}
 	default:
 		x.Headline, x.Since = "The primary is lost: "+r.Primary+" is silent.", r.LastHeard
+		x.Subjects, x.Runbook = []string{r.Primary}, "runbooks/lost-primary.md"
 		x.Advice = []control.Advice{answers, done("It serves its copies.", "It never promotes a server by itself."), promoteAdvice(s)}
 		if r.Takeover != nil {
 			x.Advice = []control.Advice{answers, done("It serves its copies.", sentence(p.Text)), todo(sentence(p.Remedy), "")}
 		}
 	}
 	return []control.Incident{x}
+}
+
+// etcdDown reports that this server cannot use etcd, or one of its members.
+func etcdDown(s *survey) []control.Incident {
+	problems := s.problems(control.CodeEtcdUnusable)
+	if r := s.Status.Role; r != nil && r.Takeover != nil && !r.Takeover.Etcd {
+		return problemIncident(kindEtcd, "etcd does not answer.", "No. But no server can take over if the primary fails.", problems)
+	}
+	return problemIncident(kindEtcdMember, "A member of etcd cannot be used.", "No. The other members still answer.", problems)
 }
 
 func sentence(text string) string { return strings.ToUpper(text[:1]) + text[1:] + "." }
@@ -69,14 +79,6 @@ func unreadyWarning(r *control.Role, next string) string {
 		if x.Name == next && x.Ready == control.ReadyNo {
 			return "The best choice is " + next + ", but " + x.Why + ". "
 		}
-	}
-	return ""
-}
-
-// cutOffWarning returns a sentence and a space if this server may be the one that is cut off, or else "".
-func cutOffWarning(s *survey) string {
-	if r := s.Status.Role; r.HearsNoOther() && len(r.Servers) > 2 {
-		return "This server hears no other, so first check that it is not the one that is cut off. "
 	}
 	return ""
 }

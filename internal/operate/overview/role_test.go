@@ -35,8 +35,8 @@ func TestRole(t *testing.T) {
 		{"lost, on the other survivor", "", control.CodePrimarySilent, roleOf("ns3", "ns1", "kKK"), "Run this on ns2", "here"},
 		{"lost, and no keys anywhere", "", control.CodePrimarySilent, roleOf("ns3", "ns1", "kNN"), "Run this on ns2:", "here"},
 		{"lost, without keys", "", control.CodePrimarySilent, roleOf("ns3", "ns1", "kKN"), "Run this on ns2, which has the signing keys", "here"},
-		{"lost or cut off", "", control.CodePrimarySilent, roleOf("ns3", "ns1", "kkK"), "not the one that is cut off", "warning"},
-		{"waiting", "", control.CodePrimaryWaiting, roleOf("ns1", "ns1", "Kkk"), "This primary is holding its changes.", "warning"},
+		{"lost or cut off", "", control.CodePrimarySilent, roleOf("ns3", "ns1", "kkK"), "not the one that is cut off", "warnings"},
+		{"waiting", "", control.CodePrimaryWaiting, roleOf("ns1", "ns1", "Kkk"), "This primary is holding its changes.", "warnings"},
 		{"the primary's site", "lon", "", roleOf("ns1", "ns1", "KNK"), "is in this site: first run geodns promote on ns3.", "Yes"},
 		{"the only signer's site", "lon", "", roleOf("ns2", "ns2", "KNN"), "only known copy of a signing key", "Yes"},
 		{"a primary without keys", "lon", "", roleOf("ns3", "ns2", "KNK"), "The primary lacks signing keys", "Yes"},
@@ -47,7 +47,7 @@ func TestRole(t *testing.T) {
 				in.Status.Problems = []plain.Problem{{Code: c.code, Text: "text", Remedy: "remedy"}}
 			}
 		}}.overview(t)
-		if got := fmt.Sprint(o.Incidents); len(o.Incidents) != 1 || !strings.Contains(got, c.want) || strings.Contains(got, c.not) {
+		if got := fmt.Sprint(o.Incidents); len(control.Outages(o.Incidents)) != 1 || !strings.Contains(got, c.want) || strings.Contains(got, c.not) {
 			t.Errorf("%s: want %q and no %q in %s", c.name, c.want, c.not, got)
 		}
 		if got := o.NameServers.Details[0]; !strings.HasPrefix(got, "Primary: "+c.role.Primary) || !strings.Contains(got, "(term 2)") {

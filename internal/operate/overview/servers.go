@@ -21,7 +21,7 @@ func isolation(s *survey) []control.Incident {
 		return nil
 	}
 	x := control.Incident{
-		Kind: "isolated", Level: control.LevelWarning, Since: i.Since,
+		Kind: kindIsolated, Since: i.Since,
 		Headline: "This name server is cut off. Other sites may be fine.", Detail: "No connectivity check and no remote node responds.",
 		Advice: []control.Advice{
 			users("Unknown from here.", "Look at another name server."),
@@ -41,7 +41,7 @@ func overload(s *survey) []control.Incident {
 	case x.dropped > many:
 	case x.limited > many:
 		return []control.Incident{{
-			Kind: "rate-limited", Level: control.LevelNotice, Headline: "Some clients exceed the rate limit.",
+			Kind: kindRateLimited, Headline: "Some clients exceed the rate limit.",
 			Detail: fmt.Sprintf(
 				"%.0f responses per second are over the limit. The log names a source; if it is legitimate, add it to rrl.exempt.",
 				x.rate(x.limited)),
@@ -50,7 +50,7 @@ func overload(s *survey) []control.Incident {
 		return nil
 	}
 	return []control.Incident{{
-		Kind: "overload", Level: control.LevelWarning, Headline: "This name server is overloaded.",
+		Kind: kindOverload, Headline: "This name server is overloaded.",
 		Detail: fmt.Sprintf("It answers %.0f queries per second and loses %.0f.", x.rate(x.queries), x.rate(x.dropped)),
 		Advice: []control.Advice{
 			users("Some see delays.", "Their resolvers must retry, or ask another name server."),
@@ -73,7 +73,7 @@ func unavailableZones(s *survey) []control.Incident {
 		fix = todo("Recover "+short(p.Zone)+".", "The store has lost its latest version. "+sentence(strings.TrimSuffix(p.Remedy, ".")))
 	}
 	return []control.Incident{{
-		Kind: "zone-down", Level: control.LevelCritical, Headline: clause(names, "is", "are") + " not being served.",
+		Kind: kindZoneDown, Headline: clause(names, "is", "are") + " not being served.",
 		Advice: []control.Advice{
 			users("Yes, unless another name server answers.", "Resolvers try the zone's other name servers."),
 			done("It returns SERVFAIL.", "It has no usable version."),
@@ -94,7 +94,7 @@ func degraded(s *survey) (list []control.Incident) {
 	for _, z := range where(s.Status.Broken, func(z control.Zone) bool { return z.State == control.StateKept && len(z.Findings) > 0 }) {
 		reasons = where(reasons, func(p plain.Problem) bool { return p.Code != control.CodeBrokenFile || p.Zone != z.Name })
 		list = append(list, control.Incident{
-			Kind: "zone-file", Level: control.LevelWarning, Since: z.Since, Headline: "The file of " + short(z.Name) + " has errors.",
+			Kind: kindZoneFile, Subjects: []string{short(z.Name)}, Since: z.Since, Headline: "The file of " + short(z.Name) + " has errors.",
 			Advice: []control.Advice{
 				users("No.", "But the latest edit is not being served."),
 				done("Kept the last good version.", fmt.Sprintf("Its serial is %d.", z.Serial)),
@@ -113,7 +113,7 @@ func degraded(s *survey) (list []control.Incident) {
 		list[0].Advice[2].Short = "Restore or correct the files. The first problem:"
 	}
 	texts, _ := plain.Lines(reasons)
-	return append(list, messages(s, "degraded", control.LevelWarning, "This name server is degraded.", texts)...)
+	return append(list, messages(s, kindDegraded, "This name server is degraded.", texts)...)
 }
 
 func warnings(s *survey) []control.Incident {
@@ -123,15 +123,15 @@ func warnings(s *survey) []control.Incident {
 	if keys := s.Status.Restart; len(keys) > 0 {
 		texts = append(texts, "restart required for: "+strings.Join(keys, ", "))
 	}
-	return messages(s, "warnings", control.LevelNotice, "This name server has "+plain.Count(len(texts), "warning")+".", texts)
+	return messages(s, kindWarnings, "This name server has "+plain.Count(len(texts), "warning")+".", texts)
 }
 
 // messages turns status messages, which include their own remedies, into one incident.
-func messages(s *survey, kind string, level control.Level, headline string, texts []string) []control.Incident {
+func messages(s *survey, kind, headline string, texts []string) []control.Incident {
 	if len(texts) == 0 {
 		return nil
 	}
-	x := control.Incident{Kind: kind, Level: level, Headline: headline, Detail: texts[0]}
+	x := control.Incident{Kind: kind, Headline: headline, Detail: texts[0]}
 	if len(texts) > 1 {
 		x.Advice = []control.Advice{todo(fmt.Sprintf("Read all %d messages.", len(texts)), "", s.CLI.Command("status"))}
 	}
@@ -180,7 +180,7 @@ func secondaries(s *survey) (list []control.Incident) {
 					s.CLI.Command("status", "--peers"))
 			}
 			list = append(list, control.Incident{
-				Kind: "secondary", Level: control.LevelWarning, Since: since,
+				Kind: kindSecondary, Subjects: []string{cmp.Or(p.Name, s.silentServer(p.Address), p.Address)}, Since: since,
 				Headline: "The secondary " + p.Label() + " " + text + ".", Detail: p.Error,
 				Advice: []control.Advice{
 					users("Some may be.", "Resolvers that ask it may get other answers than here, or none."),
@@ -307,7 +307,7 @@ func addZones(s *survey, o *control.Overview) {
 		o.Zones = append(o.Zones, v)
 	}
 	slices.SortFunc(o.Zones, func(a, b control.ZoneView) int {
-		return cmp.Or(worstFirst(a.Level, b.Level), cmp.Compare(a.Name, b.Name))
+		return cmp.Or(control.WorstFirst(a.Level, b.Level), cmp.Compare(a.Name, b.Name))
 	})
 }
 

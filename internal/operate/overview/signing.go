@@ -11,7 +11,7 @@ import (
 func bogus(sum *control.SigningSummary, cli control.CLI) []control.Incident {
 	if sum != nil && len(sum.Bogus) == 0 && len(sum.Failing) > 0 {
 		return []control.Incident{{
-			Kind: "dnssec-failing", Level: control.LevelWarning, Headline: short(sum.Failing[0]) + " is not being signed.",
+			Kind: kindDNSSECFailing, Headline: short(sum.Failing[0]) + " is not being signed.",
 			Advice: []control.Advice{
 				users("Not yet.", "Validating resolvers will reject the zone once its signatures expire."),
 				done("It serves the last version that it has.", "Edits, updates and drains are not published."),
@@ -27,7 +27,7 @@ func bogus(sum *control.SigningSummary, cli control.CLI) []control.Incident {
 		names[i] = short(name)
 	}
 	return []control.Incident{{
-		Kind: "dnssec-bogus", Level: control.LevelCritical, Headline: "DNSSEC validation fails for " + plain.List(names, 3) + ".",
+		Kind: kindDNSSECBogus, Headline: "DNSSEC validation fails for " + plain.List(names, 3) + ".",
 		Advice: []control.Advice{
 			users("Yes, if the parent has a DS.", "Validating resolvers return SERVFAIL for the zone."),
 			done("It serves the last version that it has.", ""),

@@ -185,7 +185,7 @@ func newSurvey(in *Input) *survey {
 	}
 	slices.SortFunc(s.names, func(a, b *name) int {
 		if a.Level != b.Level {
-			return worstFirst(a.Level, b.Level)
+			return control.WorstFirst(a.Level, b.Level)
 		}
 		return cmp.Or(trueFirst(a.probed, b.probed), strings.Compare(a.Name, b.Name), strings.Compare(a.Type, b.Type))
 	})

@@ -89,13 +89,13 @@ func because(text, reason string) string {
 func short(name string) string { return cmp.Or(strings.TrimSuffix(name, "."), name) }
 
 func users(short, long string) control.Advice {
-	return control.Advice{Question: "Are users affected?", Short: short, Long: long}
+	return control.Advice{Question: control.UsersQuestion, Short: short, Long: long}
 }
 
 func done(short, long string) control.Advice {
-	return control.Advice{Question: "What did geodns do?", Short: short, Long: long}
+	return control.Advice{Question: control.DoneQuestion, Short: short, Long: long}
 }
 
 func todo(short, long string, commands ...string) control.Advice {
-	return control.Advice{Question: "What do I have to do?", Short: short, Long: long, Commands: commands}
+	return control.Advice{Question: control.TodoQuestion, Short: short, Long: long, Commands: commands}
 }

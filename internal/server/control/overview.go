@@ -52,10 +52,27 @@ type Incident struct {
 	Until time.Time `json:"until,omitzero"`
 	// Advice answers up to three questions, such as "Are users affected?".
 	Advice []Advice `json:"advice,omitempty"`
+
+	// ID is the same on all servers that see the incident, as in site-down:lon.
+	ID string `json:"id"`
+	// Subjects names the first of the sites, servers, nodes or names that it is about.
+	Subjects []string `json:"subjects,omitempty"`
+	// Cause is the ID of the incident that explains this one. That one has no Cause.
+	Cause string `json:"cause,omitempty"`
+	// Explains lists the codes of the Status.Problems that it accounts for.
+	Explains []string `json:"explains,omitempty"`
+	// Next is what to do first about it and its consequences. It is nil if there is a Cause.
+	Next    *Advice `json:"next,omitempty"`
+	Runbook string  `json:"runbook,omitempty"` // a page of the manual, relative to docs/
 }
 
-// SwitchOffQuestion is the question that the incident of a drain answers.
-const SwitchOffQuestion = "Can I switch it off?"
+// Questions that Advice answers.
+const (
+	UsersQuestion     = "Are users affected?"
+	DoneQuestion      = "What did geodns do?"
+	TodoQuestion      = "What do I have to do?"
+	SwitchOffQuestion = "Can I switch it off?" // for a drain
+)
 
 // Advice answers one question about an incident. Short is a self-contained summary.
 type Advice struct {

@@ -1,0 +1,166 @@
+package overview
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+
+	"geodns/internal/base/plain"
+	"geodns/internal/server/control"
+)
+
+// fromProblems reports the kinds that have their headline in the table.
+func fromProblems(s *survey, table map[string]kind) (list []control.Incident) {
+	for _, name := range slices.Sorted(maps.Keys(table)) {
+		if k := table[name]; k.headline != "" {
+			list = append(list, problemIncident(name, k.headline, k.affected, s.problems(k.explains...))...)
+		}
+	}
+	return list
+}
+
+// problemIncident returns an incident with the remedy of the first problem, if there is one.
+func problemIncident(kind, headline, affected string, problems []plain.Problem) []control.Incident {
+	if len(problems) == 0 {
+		return nil
+	}
+	fix := todo(sentence(cmp.Or(problems[0].Remedy, "fix the cause")), "Reported: "+problems[0].Text+".")
+	return []control.Incident{{Kind: kind, Headline: headline, Advice: []control.Advice{users(affected, ""), fix}}}
+}
+
+// problems returns the problems with any of the codes.
+func (s *survey) problems(codes ...string) []plain.Problem {
+	return where(s.Status.Problems, func(p plain.Problem) bool { return slices.Contains(codes, p.Code) })
+}
+
+// complete adds to an incident what follows from its kind.
+func (k kind) complete(s *survey, x *control.Incident) {
+	x.Level, x.Runbook = cmp.Or(x.Level, k.level), cmp.Or(x.Runbook, k.runbook)
+	if k.about == ofThisServer {
+		x.Subjects = []string{s.Server}
+	}
+	x.ID, x.Subjects = x.Kind, slices.Compact(slices.Sorted(slices.Values(x.Subjects)))
+	// Nodes and names come and go during one incident.
+	if len(x.Subjects) > 0 && k.about != ofNodes && k.about != ofNames {
+		x.ID += ":" + strings.Join(x.Subjects, ",")
+	}
+	for _, p := range s.problems(k.explains...) {
+		x.Explains = addOnce(x.Explains, p.Code)
+	}
+}
+
+// link sets the Cause of each consequence, and the Next step of each incident that has no cause.
+func link(s *survey, table map[string]kind, list []control.Incident) {
+	causes := map[int]int{}
+	root := func(i int) int {
+		for cause, ok := causes[i]; ok; cause, ok = causes[i] {
+			i = cause
+		}
+		return i
+	}
+	for i, x := range list {
+		if j := explainer(s, x.Kind, list); j >= 0 {
+			causes[i] = j
+		}
+		for _, name := range table[x.Kind].causes {
+			for j, cause := range list {
+				if root(i) == i && cause.Kind == name && root(j) != i && covers(s, table, &cause, &x) {
+					causes[i] = j
+				}
+			}
+		}
+	}
+	for i := range list {
+		x, r := &list[i], &list[root(i)]
+		if x.Subjects = first(x.Subjects, plain.MaxListed); x != r {
+			x.Cause = r.ID
+		}
+		// A server that may be cut off must not act on what it sees, and without etcd a promotion is unsafe.
+		if table[x.Kind].urgent && r.Next == nil && !slices.Contains([]string{kindIsolated, kindCutOff, kindEtcd}, r.Kind) {
+			r.Next, r.Runbook = x.Answer(control.TodoQuestion), x.Runbook
+		}
+	}
+	for i := range list {
+		if x := &list[i]; x.Cause == "" {
+			x.Next = cmp.Or(x.Next, x.Answer(control.TodoQuestion))
+		}
+	}
+}
+
+// explainer returns the index of the cause of an incident that only collects problems, if others explain all of them, or -1.
+func explainer(s *survey, kind string, list []control.Incident) int {
+	if kind != kindDegraded && (kind != kindWarnings || len(s.Status.Restart) > 0) {
+		return -1
+	}
+	i := -1
+	for _, p := range where(s.Status.Problems, func(p plain.Problem) bool { return p.Unready == (kind == kindDegraded) }) {
+		if i = slices.IndexFunc(list, func(x control.Incident) bool { return slices.Contains(x.Explains, p.Code) }); i < 0 {
+			break
+		}
+	}
+	return i
+}
+
+// covers reports whether cause accounts for all the name servers and nodes of effect.
+func covers(s *survey, table map[string]kind, cause, effect *control.Incident) bool {
+	parts, failed := partsOf(s, table[effect.Kind].about, effect.Subjects), partsOf(s, table[cause.Kind].about, cause.Subjects)
+	hit := func(p part) bool { return failed[p] }
+	switch cause.Kind {
+	case kindIsolated, kindEtcd:
+		return true
+	case kindCutOff:
+		home, _ := cutOff(s.Status)
+		hit = func(p part) bool { return p.node == nil || p.node.site.Label != home }
+	case kindRelayed:
+		sites := serverSites(s.Status)
+		hit = func(p part) bool {
+			return failed[p] || p.node != nil && slices.ContainsFunc(cause.Subjects, func(x string) bool { return sites[x] == p.node.site.Label })
+		}
+	case kindNameDown: // no one site explains it, so it stands for all that share its nodes
+		return slices.ContainsFunc(slices.Collect(maps.Keys(parts)), hit)
+	}
+	if effect.Kind == kindNameDown && len(parts) == 0 {
+		return false // its nodes are drained
+	}
+	return len(where(slices.Collect(maps.Keys(parts)), hit)) == len(parts)
+}
+
+// part is a name server or a node.
+type part struct {
+	server string
+	node   *node
+}
+
+// partsOf returns the name servers and nodes that sorted subjects stand for.
+func partsOf(s *survey, about subject, subjects []string) map[part]bool {
+	has := func(name string) bool { _, found := slices.BinarySearch(subjects, name); return found }
+	var servers []string
+	var nodes []*node
+	switch about {
+	case ofServers, ofThisServer:
+		servers = subjects
+	case ofNodes:
+		nodes = where(s.nodes, func(n *node) bool { return has(n.Name) })
+	case ofNames:
+		for _, n := range where(s.names, func(n *name) bool { return n.dead() && has(n.Name) }) {
+			nodes = append(nodes, n.failed...)
+		}
+	case ofSite:
+		// A drained site that still runs explains nothing.
+		nodes = where(s.nodes, func(n *node) bool { return has(n.site.ID) && n.failure != nil })
+		for name, label := range serverSites(s.Status) {
+			if len(nodes) > 0 && nodes[0].site.Label == label {
+				servers = append(servers, name)
+			}
+		}
+	}
+	parts := map[part]bool{}
+	for _, name := range servers {
+		parts[part{server: name}] = true
+	}
+	for _, n := range nodes {
+		parts[part{node: n}] = true
+	}
+	return parts
+}

@@ -1,0 +1,76 @@
+package overview
+
+import (
+	"slices"
+	"strings"
+
+	"geodns/internal/server/control"
+)
+
+// allServers returns the servers of the fleet, including listed ones that were never heard.
+func allServers(st *control.Status) (list []control.FleetServer) {
+	if st.Fleet != nil {
+		list = slices.Clone(st.Fleet.Servers)
+	}
+	if r := st.Role; r != nil {
+		for _, x := range r.Servers {
+			if !slices.ContainsFunc(list, func(known control.FleetServer) bool { return known.Name == x.Name }) {
+				list = append(list, control.FleetServer{Name: x.Name, Site: x.Site, Heard: x.Heard, Self: x.Name == r.Self})
+			}
+		}
+	}
+	return list
+}
+
+// serverSites returns the label of each server's site.
+func serverSites(st *control.Status) map[string]string {
+	sites := map[string]string{}
+	for _, x := range allServers(st) {
+		sites[x.Name] = strings.ToLower(x.Site)
+	}
+	return sites
+}
+
+// cutOff returns this server's site, and whether it hears no other site while most sites or servers are silent.
+// One cut link explains that better than several losses.
+func cutOff(st *control.Status) (home string, alone bool) {
+	all, sites, heard, silent := allServers(st), []string{}, []string{}, 0
+	for _, x := range all {
+		if sites = addOnce(sites, x.Site); x.Heard || x.Self {
+			heard, home = addOnce(heard, x.Site), strings.ToLower(x.Site)
+		} else {
+			silent++
+		}
+	}
+	return home, len(heard) == 1 && (len(sites) > 2 || 2*silent > len(all))
+}
+
+// cutOffWarning returns a sentence and a space if this server may be the one that is cut off, or else "".
+func cutOffWarning(s *survey) string {
+	if _, alone := cutOff(s.Status); alone {
+		return "This server hears no other, so first check that it is not the one that is cut off. "
+	}
+	return ""
+}
+
+// cutOffServer reports that this server may be cut off. A fleet that is still being set up is not.
+func cutOffServer(s *survey) []control.Incident {
+	r := s.Status.Role
+	if _, alone := cutOff(s.Status); !alone || r != nil && r.Term == 0 {
+		return nil
+	}
+	affected := users("Unknown from here.", "")
+	if r != nil && r.Primary == r.Self && r.Takeover == nil {
+		affected.Long = "Updates that this primary accepts now can be lost if another server is promoted."
+	}
+	return []control.Incident{{
+		Kind: kindCutOff, Headline: s.Server + " hears no name server at another site, so it may be cut off.",
+		Advice: []control.Advice{
+			affected, done("It answers by its own probes.", ""),
+			todo("Run geodns status at another site.", "If the servers there hear each other, repair the network of "+s.Server+
+				"; if they have stopped, start them. Do not promote or drain until you know: "+drainMovesMore),
+		},
+	}}
+}
+
+const drainMovesMore = "a drain also moves names without a health check, and manual failovers, which do not move back."

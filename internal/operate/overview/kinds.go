@@ -1,0 +1,151 @@
+package overview
+
+import (
+	"slices"
+
+	"geodns/internal/server/control"
+)
+
+// Values of Incident.Kind. Programs match on them.
+const (
+	kindNone         = "none"
+	kindIsolated     = "isolated"
+	kindCutOff       = "cut-off"
+	kindSiteDown     = "site-down"
+	kindNodesDown    = "nodes-down"
+	kindNameDown     = "name-down"
+	kindWriter       = "writer"
+	kindFailback     = "failback"
+	kindOverCapacity = "over-capacity"
+	kindUnprobed     = "unprobed"
+	kindUnchecked    = control.KindUnchecked
+	kindUnsteered    = "unsteered"
+	kindAliasGone    = "alias-gone"
+	kindAliasFailing = "alias-failing"
+	kindDrain        = "drain"
+	kindLocalDrain   = "local-drain"
+	kindDrill        = "drill"
+
+	kindPrimary    = control.KindPrimary
+	kindSecondary  = "secondary"
+	kindEtcd       = "etcd"
+	kindEtcdMember = "etcd-member"
+	kindDispute    = "fleet-dispute"
+	kindSilent     = "fleet-" + string(control.FleetSilent)
+	kindRelayed    = "fleet-" + string(control.FleetRelayed)
+	kindDeaf       = "fleet-" + string(control.FleetDeaf)
+	kindDuplicate  = "fleet-" + string(control.FleetDuplicate)
+	kindUnreadable = "fleet-" + string(control.FleetUnreadable)
+	kindGeography  = "fleet-" + string(control.FleetGeography)
+
+	kindZoneDown      = "zone-down"
+	kindZoneFile      = "zone-file"
+	kindDNSSECBogus   = "dnssec-bogus"
+	kindDNSSECFailing = "dnssec-failing"
+	kindStore         = "store"
+	kindOverload      = "overload"
+	kindRateLimited   = "rate-limited"
+	kindDegraded      = "degraded"
+	kindWarnings      = "warnings"
+)
+
+// subject says what Incident.Subjects holds.
+type subject int
+
+const (
+	ofFleet      subject = iota // nothing, or names that only tell incidents apart
+	ofThisServer                // filled in by complete
+	ofServers
+	ofSite
+	ofNodes
+	ofNames
+)
+
+// kind is what all incidents of one kind have in common.
+type kind struct {
+	level   control.Level // unless the incident sets its own
+	runbook string        // below docs/
+	about   subject
+	// causes lists the kinds that can explain this one, best first. covers decides whether one does.
+	causes []string
+	// urgent is set if its remedy comes before that of its cause.
+	urgent bool
+	// explains lists the codes of the problems that it accounts for.
+	explains []string
+	// headline, if set, makes any of those problems an incident. affected says what users notice.
+	headline, affected string
+}
+
+// kinds returns the table of all kinds.
+func kinds() map[string]kind {
+	const (
+		critical, warning, planned, notice = control.LevelCritical, control.LevelWarning, control.LevelPlanned, control.LevelNotice
+
+		general, fleet, lostSite    = "runbooks/README.md", "runbooks/fleet.md", "runbooks/lost-data-centre.md"
+		failback, alone, signatures = "runbooks/failback.md", "runbooks/isolated-name-server.md", "runbooks/expiring-signatures.md"
+		maintenance, probing        = "runbooks/planned-maintenance.md", "health.md#what-may-be-probed"
+		server, unprotected         = fleet + "#a-server-has-a-problem", fleet + "#the-fleet-is-not-protected"
+	)
+	// A fault in this server's own network explains what it sees of all others.
+	networkOr := func(causes ...string) []string { return append([]string{kindIsolated, kindCutOff}, causes...) }
+	stale := []string{control.CodePrimaryLost, "refresh-failed"}
+	etcd := []string{control.CodeEtcdUnusable}
+	return map[string]kind{
+		kindNone:     {level: control.LevelOK},
+		kindIsolated: {level: warning, runbook: alone, about: ofThisServer, explains: []string{control.CodeIsolated}},
+		kindCutOff:   {level: warning, runbook: server, about: ofThisServer, causes: []string{kindIsolated}},
+
+		kindSiteDown:  {level: warning, runbook: lostSite, about: ofSite, causes: networkOr(kindNameDown)},
+		kindNodesDown: {level: notice, runbook: lostSite + "#some-nodes-are-down", about: ofNodes, causes: networkOr(kindNameDown)},
+		kindNameDown: {
+			level: critical, runbook: "runbooks/everything-is-down.md", about: ofNames, causes: networkOr(kindSiteDown), urgent: true,
+		},
+		kindWriter:       {level: critical, runbook: failback + "#no-writer-or-several", causes: []string{kindIsolated}},
+		kindFailback:     {level: notice, runbook: failback},
+		kindOverCapacity: {level: warning, runbook: "steering.md#capacity-spill-and-ramp", causes: []string{kindSiteDown}},
+		kindUnprobed:     {level: warning, runbook: probing},
+		kindUnchecked:    {level: warning, runbook: probing, about: ofThisServer},
+		kindUnsteered:    {level: critical, runbook: general + "#steering-does-not-work", explains: []string{control.CodeUnsteered}},
+		kindAliasGone:    {level: critical, runbook: general + "#an-alias-target-is-gone"},
+		kindAliasFailing: {level: warning, runbook: general + "#an-alias-target-is-gone", causes: networkOr()},
+		kindDrain:        {level: planned, runbook: maintenance, about: ofSite},
+		kindLocalDrain:   {level: warning, runbook: maintenance},
+		kindDrill:        {level: planned, runbook: "drill.md"},
+
+		kindPrimary: {
+			level: critical, runbook: fleet + "#the-primary-is-waiting", about: ofServers, causes: networkOr(kindEtcd, kindSilent), urgent: true,
+			explains: slices.Concat(stale, []string{control.CodeNoPrimary, control.CodePrimarySilent, control.CodePrimaryWaiting}),
+		},
+		kindSecondary: {
+			level: warning, runbook: general + "#a-secondary-is-behind", about: ofServers, causes: networkOr(kindSilent, kindRelayed, kindDeaf),
+		},
+		kindSilent: {
+			level: warning, runbook: server, about: ofServers, causes: networkOr(kindSiteDown, kindDrain),
+			explains: []string{control.CodeUnprotected, "fleet-capacity-partial"},
+		},
+		kindRelayed:    {level: warning, runbook: server, about: ofServers, explains: slices.Concat(stale, []string{control.CodePrimaryCutOff})},
+		kindDeaf:       {level: warning, runbook: server, about: ofServers, causes: []string{kindRelayed}},
+		kindDuplicate:  {level: warning, runbook: server, about: ofServers, explains: []string{"fleet-duplicate-name"}},
+		kindUnreadable: {level: warning, runbook: server, about: ofServers, explains: []string{"fleet-format-unknown"}},
+		kindGeography:  {level: notice, runbook: server},
+		kindDispute: {
+			level: notice, runbook: fleet + "#the-servers-disagree-about-a-node", about: ofNodes,
+			causes: []string{kindRelayed, kindSiteDown, kindNodesDown},
+		},
+		kindEtcd:       {level: warning, runbook: unprotected, causes: networkOr(), explains: append(etcd, control.CodeUnprotected)},
+		kindEtcdMember: {level: warning, runbook: unprotected, causes: networkOr(kindSilent, kindRelayed), explains: etcd},
+
+		kindZoneDown:      {level: critical, runbook: general + "#queries-get-servfail", about: ofThisServer},
+		kindZoneFile:      {level: warning, runbook: general + "#a-zone-file-is-broken"},
+		kindDNSSECBogus:   {level: critical, runbook: signatures},
+		kindDNSSECFailing: {level: warning, runbook: signatures},
+		kindStore: {
+			level: warning, about: ofThisServer, explains: []string{"store-failed", "store-refuses-changes", "store-loses-state"},
+			headline: "This name server cannot write to its disk.", affected: "No. But changes may be refused, or lost at a restart.",
+		},
+		kindOverload:    {level: warning, runbook: general + "#the-server-is-overloaded", about: ofThisServer},
+		kindRateLimited: {level: notice, runbook: general + "#the-server-is-overloaded", about: ofThisServer},
+		kindDegraded:    {level: warning, about: ofThisServer},
+		kindWarnings:    {level: notice, about: ofThisServer},
+	}
+}

@@ -1,0 +1,41 @@
+package control
+
+import "slices"
+
+// Outage is an incident that has no cause, with those that it explains. Its Level is the worst of them all.
+type Outage struct {
+	Incident
+	Consequences []Incident `json:"consequences,omitempty"`
+}
+
+// Outages groups incidents by their cause, and keeps the worst first.
+func Outages(list []Incident) (outages []Outage) {
+	at := map[int]int{} // from the index of a cause to that of its outage
+	for i, x := range list {
+		root := slices.IndexFunc(list, func(r Incident) bool { return r.ID == x.Cause })
+		if x.Cause == "" || root < 0 {
+			root = i
+		}
+		if _, seen := at[root]; !seen {
+			at[root], outages = len(outages), append(outages, Outage{Incident: list[root]})
+		}
+		if o := &outages[at[root]]; root != i {
+			o.Consequences, o.Level = append(o.Consequences, x), slices.MinFunc([]Level{o.Level, x.Level}, WorstFirst)
+		}
+	}
+	return outages
+}
+
+// WorstFirst compares levels for sorting.
+func WorstFirst(a, b Level) int {
+	order := []Level{LevelCritical, LevelWarning, LevelPlanned, LevelNotice, LevelOK}
+	return slices.Index(order, a) - slices.Index(order, b)
+}
+
+// Answer returns the advice on a question, or nil.
+func (x *Incident) Answer(question string) *Advice {
+	if i := slices.IndexFunc(x.Advice, func(a Advice) bool { return a.Question == question }); i >= 0 {
+		return &x.Advice[i]
+	}
+	return nil
+}
