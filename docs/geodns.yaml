@@ -338,6 +338,13 @@ dnstap:
   mask-ipv4: 32
   mask-ipv6: 128
 
+# A message when an incident starts, and one when it ends. See notifications.md.
+notifications:
+  # How long it must last, or be over: 1s to 1h.
+  wait: 30s
+  # Such as {name: chat, url-file: chat.secret} or {name: mail, command: [/usr/local/bin/mail-on-call]}.
+  receivers: []
+
 tls:
   # Addresses for transfers over TLS (RFC 9103), such as "192.0.2.53:853". Queries
   # and updates are answered there, too (RFC 7858): TLS 1.3. Transfers need the protocol "dot"

@@ -51,6 +51,7 @@ func newRoot() *cobra.Command {
 		newDiff(),
 		newGeo(),
 		newStatus(),
+		newNotifications(),
 		newDrain(),
 		newUndrain(),
 		newFailback(),

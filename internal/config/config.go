@@ -42,6 +42,7 @@ func load(r *reader) (*Config, error) {
 		checkFleet(r, c)
 		readFleetKeys(r, &c.Fleet)
 		readEtcdFiles(r, &c.Fleet.Etcd)
+		readReceivers(r, c.Notifications.Receivers)
 	}
 	return r.finish(c)
 }

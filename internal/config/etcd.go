@@ -98,6 +98,11 @@ func checkEtcd(r *reader, f *Fleet) {
 func readEtcdFiles(r *reader, e *Etcd) {
 	before := len(r.errs)
 	verifyEtcdFiles(r, e)
+	tolerate(r, before)
+}
+
+// tolerate turns the errors from an index on into warnings that fail only geodns check.
+func tolerate(r *reader, before int) {
 	for _, wrong := range r.errs[before:] {
 		wrong.Unusable = true
 		r.warnings = append(r.warnings, wrong)

@@ -100,6 +100,8 @@ type Config struct {
 	Cookies  Cookies
 	Identity Identity
 	Dnstap   Dnstap
+	// Notifications names who gets a message about incidents.
+	Notifications Notifications
 	// ProxyAllow lists the load balancers, which must send a PROXY protocol header (proxy-allow: []).
 	ProxyAllow []netip.Prefix
 	// Relay is the primary, on a server in fleet.servers that passes updates on to it. See As.
@@ -232,6 +234,7 @@ func Default() *Config {
 			UpdateRate:     20_000,
 			TransfersOut:   256,
 		},
+		Notifications: Notifications{Wait: 30 * time.Second},
 	}
 }
 
@@ -315,6 +318,7 @@ func schema(c *Config) []field {
 		rrlSection(&c.RRL),
 		cookiesSection(&c.Cookies),
 		dnstapSection(&c.Dnstap),
+		notificationsSection(&c.Notifications),
 		proxyAllow(&c.ProxyAllow),
 		section("tls",
 			listen("tls.listen", &c.TLS.Listen, `["127.0.0.1:853"]`),

@@ -65,6 +65,7 @@ func (d *instance) reload(force bool) control.Reload {
 	d.manager().Reloading()
 	defer func() { d.manager().Ready("serving " + plain.Count(d.World.Load().Zones.Len(), "zone")) }()
 	r := d.files.Reload(force, d.reloadConfig)
+	d.admin.Notifications.Changed.Wake()
 	if d.member != nil {
 		d.member.Standby.Refresh()
 	}

@@ -310,6 +310,7 @@ func (d *instance) serve(ctx context.Context) error {
 	d.work.Go(func() { d.primary.RunNotifier(alive) })
 	d.work.Go(func() { d.files.Run(alive) })
 	d.member.Start(alive, &d.work.WaitGroup)
+	d.work.Go(func() { d.admin.Notifications.Run(alive) })
 	d.announceServing()
 	if !d.o.Embedded {
 		d.work.Go(func() { process.ReleaseMemorySoon(alive) })

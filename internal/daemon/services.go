@@ -64,7 +64,8 @@ func (d *instance) openControl() error {
 	if d.Settings.Start.Control == "" {
 		return nil
 	}
-	s, err := control.Listen(d.Settings.Start.Control, control.Handlers{Commands: d.commands(), Keys: d.keys, Log: d.Log}, d.inherited)
+	handlers := control.Handlers{Commands: d.commands(), Keys: d.keys, Local: d.admin, Log: d.Log}
+	s, err := control.Listen(d.Settings.Start.Control, handlers, d.inherited)
 	if err != nil {
 		remedy := `set "control" in the configuration to another path, or to "" to disable it`
 		if errors.Is(err, fs.ErrPermission) {

@@ -48,6 +48,6 @@
 //   - 1.6 changed no encoding. It added state entries for the role and for held files, the stamp
 //     of package lineage as a record, and a flag for it in a version's source hash.
 //   - 1.7 changed no encoding. A seed's version has its digest as the author, and notes a guess or a transfer.
-//     A stamp can end with the seed's digest and a flag for a rollback.
+//     A stamp can end with the seed's digest and a flag for a rollback. Package notification keeps a file beside the store.
 //   - The meta bucket, its layout key and that key's checksum format never change.
 package zonestore

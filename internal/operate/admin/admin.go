@@ -22,6 +22,7 @@ import (
 	"geodns/internal/change/versions"
 	"geodns/internal/operate/api"
 	"geodns/internal/operate/drill"
+	"geodns/internal/operate/notification"
 	"geodns/internal/operate/overview"
 	"geodns/internal/server"
 	"geodns/internal/server/certs"
@@ -71,6 +72,8 @@ type Admin struct {
 	Owners
 	Versions *versions.Commands
 	Drills   *drill.Runner
+	// Notifications is run by daemon, once the server answers.
+	Notifications *notification.Sender
 
 	meter  overview.Meter
 	alarms overview.Alarms
@@ -85,6 +88,7 @@ type Admin struct {
 // Start begins to sample the traffic and to record what is answered, until ctx is done.
 func Start(ctx context.Context, work *sync.WaitGroup, o Owners) *Admin {
 	ad := &Admin{Owners: o}
+	ad.Notifications = ad.newSender()
 	ad.Versions = &versions.Commands{
 		Settings: o.Settings, Dir: o.Dir, World: o.World, Publisher: o.Publisher, Store: o.Store, Files: o.Files,
 	}

@@ -44,6 +44,7 @@ func (ad *Admin) addProblems(s *control.Status) {
 		ignoredTags(w),
 		vacantPolicies(w),
 		ad.API.Problems(),
+		ad.Notifications.Problems(),
 		ad.Settings.Config().ExposedSecrets(),
 		gitdir.Read(ad.Settings.Config().Zones).Problems(),
 		partialLoads(s.Fleet, s.Nodes.Loads),

@@ -106,6 +106,8 @@ func (h *Handlers) routes() map[string]route {
 			return []any{"name", o.Name, "zone", o.Zone, "to", o.To, "force", o.Force, "dry-run", o.DryRun}
 		}),
 
+		pathTestNotifications: {http.MethodPost, h.testNotifications},
+
 		pathPromote:   h.promoteRoute(),
 		pathUpgrade:   {http.MethodPost, h.upgrade},
 		pathDrill:     {http.MethodPost, h.drill},

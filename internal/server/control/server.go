@@ -31,8 +31,9 @@ const (
 // Handlers serves HTTP requests by calling Commands.
 type Handlers struct {
 	Commands
-	Keys KeyCommands
-	Log  *slog.Logger
+	Keys  KeyCommands
+	Local LocalCommands
+	Log   *slog.Logger
 	// Caller, if not nil, identifies a remote client in the log, in place of its user and process.
 	Caller []any
 }

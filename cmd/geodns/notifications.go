@@ -1,0 +1,38 @@
+package main
+
+import (
+	"cmp"
+	"errors"
+	"io"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"geodns/internal/server/control"
+)
+
+func newNotifications() *cobra.Command {
+	var r remote
+	test := &cobra.Command{
+		Use:   "test",
+		Short: "Send a test message to each receiver",
+		Long: `Test makes the running server send a message to each entry of notifications.receivers, and exits
+with 1 if any fails. Run it on every server, since any of them may have to report an incident.`,
+		Args: noArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			list, err := r.server.TestNotifications(cmd.Context())
+			err = r.show(cmd, list, err, func(out io.Writer) (err error) {
+				for _, d := range list {
+					err = errors.Join(err, printf(out, "%s: %s\n", d.Receiver, cmp.Or(d.Error, "sent")))
+				}
+				return err
+			})
+			if err == nil && slices.ContainsFunc(list, func(d control.Delivery) bool { return d.Error != "" }) {
+				return errors.New("not every receiver accepted the message")
+			}
+			return err
+		},
+	}
+	r.flags(test, readTimeout)
+	return newGroup("notifications", "Check the webhooks and commands that report incidents", test)
+}

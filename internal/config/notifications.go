@@ -1,0 +1,89 @@
+package config
+
+import (
+	"net/url"
+	"strings"
+	"time"
+
+	"github.com/goccy/go-yaml/ast"
+)
+
+const receiverExample = "{name: chat, url-file: chat.secret}"
+
+// Notifications holds the "notifications" section.
+type Notifications struct {
+	// Wait is how long an incident must last, or be over, before a message is sent (wait: 30s).
+	Wait      time.Duration
+	Receivers []Receiver // receivers: []
+}
+
+// Receiver is a webhook or a command.
+type Receiver struct {
+	Name    string
+	Command []string
+	URLFile string
+	URL     Secret // empty unless Load has found one in URLFile
+}
+
+func notificationsSection(c *Notifications) field {
+	form := aList(aMapping(receiverFields(&Receiver{}), "name"))
+	return section("notifications",
+		duration("wait", &c.Wait, time.Second, time.Hour),
+		field{name: "receivers", value: &c.Receivers, shape: form, read: func(r *reader, key string, n ast.Node) {
+			list, ok := n.(*ast.SequenceNode)
+			if !ok { // the value is not shown, because it may be a URL
+				r.fail(key, n, "must be a list such as [%s]", receiverExample)
+				return
+			}
+			names := firstSeen{}
+			for i, n := range list.Values {
+				if to, ok := readReceiver(r, item(key, i), n); ok && !names.duplicate(r, key, n, to.Name) {
+					c.Receivers = append(c.Receivers, to)
+				}
+			}
+		}},
+	)
+}
+
+func receiverFields(to *Receiver) []field {
+	return []field{text("name", &to.Name, maxCheckName), path("url-file", &to.URLFile, false), command("command", &to.Command)}
+}
+
+func readReceiver(r *reader, key string, n ast.Node) (to Receiver, ok bool) {
+	before, fields := len(r.errs), receiverFields(&to)
+	if m, ok := n.(*ast.MappingNode); !ok {
+		r.fail(key, n, "must be a mapping such as %s", receiverExample)
+	} else if r.rejectUnknownKeys(key, m, fields) {
+		r.mapping(key, m, fields)
+	}
+	switch {
+	case len(r.errs) > before:
+	case !isCheckName(to.Name):
+		r.fail(key, n, "needs a name of letters, digits, hyphens, underscores or dots, as in %s", receiverExample)
+	case (to.URLFile == "") == (to.Command == nil):
+		r.fail(key, n, `must set either "url-file" or "command"`)
+	}
+	return to, len(r.errs) == before
+}
+
+// readReceivers reads the URLs and checks the programs.
+func readReceivers(r *reader, list []Receiver) {
+	if len(r.errs) > 0 {
+		return // entries with errors are missing from the list
+	}
+	defer tolerate(r, 0)
+	const remedy = "put the webhook's URL into a file that only the server can read, and keep it out of git"
+	for i, to := range list {
+		key := item("notifications.receivers", i)
+		if to.Command != nil {
+			r.checkProgram(&checkEntry{prefix: key, Check: Check{Command: to.Command}})
+		} else if data, ok := r.secretFile(key+".url-file", to.URLFile, remedy); ok {
+			text := strings.TrimSpace(string(data))
+			if u, err := url.Parse(text); err == nil && u.Hostname() != "" && (u.Scheme == "http" || u.Scheme == "https") {
+				list[i].URL = newSecret([]byte(text))
+			} else {
+				r.failKey(key+".url-file", "%s must contain one URL that begins with https:// or http://", to.URLFile)
+			}
+		}
+	}
+}

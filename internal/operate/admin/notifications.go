@@ -1,0 +1,30 @@
+package admin
+
+import (
+	"context"
+	"net/netip"
+
+	"geodns/internal/operate/notification"
+	"geodns/internal/operate/overview"
+	"geodns/internal/server/control"
+)
+
+func (ad *Admin) newSender() *notification.Sender {
+	u := notification.Uses{Log: ad.Log, Name: ad.Settings.Start.ServerName(), Config: ad.Settings.Config, Fleet: ad.Fleet}
+	if ad.Store.DB != nil {
+		u.File = ad.Settings.Start.Store + ".notified"
+	}
+	u.Incidents = func(thorough bool) []control.Incident {
+		in := ad.overviewInput(new(ad.status(false)))
+		if !thorough {
+			in.Secondaries = func([]byte) []netip.AddrPort { return nil }
+		}
+		return overview.Incidents(in)
+	}
+	return notification.New(u)
+}
+
+// TestNotifications implements control.LocalCommands.
+func (ad *Admin) TestNotifications(ctx context.Context) ([]control.Delivery, error) {
+	return ad.Notifications.Test(ctx)
+}

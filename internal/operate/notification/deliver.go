@@ -1,0 +1,102 @@
+package notification
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"os/exec"
+	"strings"
+	"syscall"
+	"time"
+
+	"geodns/internal/config"
+)
+
+// timeout limits one attempt.
+const timeout = 20 * time.Second
+
+// deliver makes one attempt. connected may cancel a webhook's request by returning an error.
+func deliver(ctx context.Context, to config.Receiver, m message, connected func() error) (err error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	lines := m.lines()
+	m.Text = forChat(lines)
+	body, _ := json.Marshal(m) // the type has no field that can fail
+	if to.Command != nil {
+		err = run(ctx, to.Command, append(body, '\n'), lines)
+	} else {
+		err = post(ctx, to.URL, body, connected)
+	}
+	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		return fmt.Errorf("timed out after %v", timeout)
+	}
+	return err
+}
+
+// post follows no redirect. Its errors contain neither the URL nor the response, which may quote it.
+func post(ctx context.Context, url config.Secret, body []byte, connected func() error) error {
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, string(url.Reveal()), bytes.NewReader(body))
+	if err != nil || req.URL.Host == "" {
+		return errNoURL
+	}
+	req.Header.Set("Content-Type", "application/json")
+	if password, _ := req.URL.User.Password(); req.URL.User != nil {
+		req.SetBasicAuth(req.URL.User.Username(), password)
+	}
+	t := &http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true, TLSHandshakeTimeout: timeout}
+	t.DialContext = func(_ context.Context, network, address string) (net.Conn, error) {
+		c, err := new(net.Dialer).DialContext(ctx, network, address)
+		if err != nil {
+			return nil, err
+		}
+		if err := connected(); err != nil {
+			return nil, errors.Join(err, c.Close())
+		}
+		return c, nil
+	}
+	res, err := t.RoundTrip(req)
+	if errors.Is(err, errOutdated) {
+		return err
+	} else if err != nil {
+		unquoted, _, _ := strings.Cut(err.Error(), ` "`)
+		return errors.New(strings.ReplaceAll(unquoted, req.URL.Hostname(), "HOST"))
+	}
+	defer res.Body.Close()
+	if res.StatusCode/100 != 2 {
+		return fmt.Errorf("the webhook returned %d %s", res.StatusCode, http.StatusText(res.StatusCode))
+	}
+	return nil
+}
+
+// run keeps the server's environment from the command, and the command's output from its error's text,
+// because both may contain secrets.
+func run(ctx context.Context, command []string, body []byte, lines []string) error {
+	cmd := exec.CommandContext(ctx, command[0], command[1:]...)
+	cmd.Env = []string{
+		"PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "LANG=C.UTF-8",
+		"GEODNS_SUBJECT=" + lines[0], "GEODNS_TEXT=" + strings.Join(lines, "\n"),
+	}
+	var output head
+	cmd.Dir, cmd.Stdin, cmd.Stderr, cmd.WaitDelay = "/", bytes.NewReader(body), &output, time.Second
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
+	err := cmd.Run()
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
+		exit.Stderr = output
+	} else if errors.Is(err, exec.ErrWaitDelay) { // it succeeded, and left a child to finish the job
+		return nil
+	}
+	return err
+}
+
+// head keeps the start of what is written to it.
+type head []byte
+
+func (h *head) Write(b []byte) (int, error) {
+	*h = append(*h, b[:min(len(b), maxLine-len(*h))]...)
+	return len(b), nil
+}

@@ -1,0 +1,266 @@
+// Package notification owns the messages that webhooks and commands get when an incident starts and ends.
+//
+// There is no queue and no leader. For each receiver, the servers share which incidents they see and the last
+// message about each, and a message is due where the two differ. The willing servers take turns to send it.
+//
+// Invariant: a server defers only to servers that it hears, so a partition can repeat a message but not withhold it.
+package notification
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"geodns/internal/base/atomicfile"
+	"geodns/internal/base/due"
+	"geodns/internal/base/plain"
+	"geodns/internal/config"
+	"geodns/internal/server/control"
+	"geodns/internal/steer/fleet"
+)
+
+const (
+	// topic and a receiver's name form a topic of fleet.Share, which maps IDs of incidents to claims.
+	topic       = "notified/"
+	maxHeadline = 200
+	// pauseFactor keeps the surveys of very many zones to a fraction of one CPU, and maxPause renews claims in time.
+	pauseFactor = 20
+	maxPause    = 20 * time.Second
+	// reunion is the time to hear the other servers once the network is back.
+	reunion = 3 * time.Second
+)
+
+var (
+	errNoURL    = errors.New("its url-file is unusable (geodns check shows why)")
+	errOutdated = errors.New("the message may be outdated")
+)
+
+// Uses holds what a Sender uses of the server.
+type Uses struct {
+	Log    *slog.Logger
+	Name   string
+	Config func() *config.Config
+	Fleet  *fleet.Fleet // nil without a fleet
+	File   string       // keeps the records across restarts and upgrades; "" without a store
+	// Incidents asks the secondaries what they answer only if thorough is set.
+	Incidents func(thorough bool) []control.Incident
+}
+
+// Sender sends this server's share of the fleet's notifications.
+type Sender struct {
+	Uses
+	// Changed must be woken after a reload.
+	Changed due.Signal
+	saved   []byte // the contents of File
+
+	mu       sync.Mutex
+	trackers map[string]*tracker // by receiver
+	failures map[string]failure  // by receiver, until it accepts a message
+}
+
+type failure struct {
+	err   error
+	at    time.Time
+	alone bool
+}
+
+// New returns a Sender that does nothing before Run.
+func New(u Uses) *Sender {
+	return &Sender{Uses: u, Changed: due.NewSignal(), trackers: map[string]*tracker{}, failures: map[string]failure{}}
+}
+
+// Run sends messages until ctx is done. Without receivers, it only waits for Changed.
+func (s *Sender) Run(ctx context.Context) {
+	s.saved, _ = os.ReadFile(s.File) // without it, messages may be repeated
+	var sending sync.WaitGroup
+	for ctx.Err() == nil {
+		var again <-chan time.Time
+		if c := s.Config().Notifications; len(c.Receivers) > 0 {
+			v := view{now: time.Now(), wait: c.Wait, incidents: uncover(s.Incidents(false))}
+			again = time.After(min(maxPause, max(c.Wait/6, pauseFactor*time.Since(v.now))))
+			for _, to := range c.Receivers {
+				if id, r, ok := s.decide(to.Name, v); ok {
+					sending.Go(func() { s.send(ctx, to, id, r) })
+				}
+			}
+			s.save()
+		}
+		select {
+		case <-ctx.Done():
+		case <-s.Changed:
+		case <-again:
+		}
+	}
+	sending.Wait()
+	s.save()
+}
+
+// heard returns the other servers that are heard. alone is set if there should be some, and there are none.
+func (s *Sender) heard() (names []string, alone bool) {
+	status := s.Fleet.Status()
+	for _, x := range status.Servers {
+		if x.Heard && !x.Self {
+			names = append(names, x.Name)
+		}
+	}
+	return names, names == nil && len(status.Servers)+len(status.Unreached) > 1
+}
+
+// decide calls a receiver's tracker with the others' claims, and shares its own.
+func (s *Sender) decide(receiver string, v view) (id string, r record, ok bool) {
+	heard, alone := s.heard()
+	v.peers, v.alone = map[string]map[string]claim{}, alone
+	for id, list := range s.Fleet.Shared(topic + receiver) {
+		v.peers[id] = map[string]claim{}
+		for _, x := range list {
+			var c claim
+			if json.Unmarshal(x.Value, &c) != nil {
+				continue
+			} else if !slices.Contains(heard, x.Server) {
+				c = claim{Last: c.Last} // what it has sent stays true
+			}
+			v.peers[id][x.Server] = c
+		}
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	// A failure while this server was cut off says nothing about the receiver.
+	maps.DeleteFunc(s.failures, func(_ string, f failure) bool { return f.alone && !alone || v.now.Sub(f.at) > keep })
+	t, values := s.tracker(receiver, v.now), map[string][]byte{}
+	id, r, ok = t.next(v)
+	for id, e := range t.entries {
+		var b bytes.Buffer
+		encoder := json.NewEncoder(&b)
+		encoder.SetEscapeHTML(false) // a headline must fit fleet.MaxSharedSize
+		_ = encoder.Encode(e.claim)
+		values[id] = b.Bytes()
+	}
+	s.Fleet.Share(topic+receiver, values)
+	return id, r, ok
+}
+
+// tracker returns a receiver's tracker. A new one continues from the saved records.
+func (s *Sender) tracker(receiver string, now time.Time) *tracker {
+	if s.trackers[receiver] == nil {
+		s.trackers[receiver] = &tracker{self: s.Name, entries: map[string]*entry{}}
+		var all map[string]map[string]record
+		_ = json.Unmarshal(s.saved, &all)
+		for id, r := range all[receiver] {
+			s.trackers[receiver].entry(id, now).adopt(r)
+		}
+	}
+	return s.trackers[receiver]
+}
+
+// save writes the records if they have changed. The store reports a full disk, and the next call tries again.
+func (s *Sender) save() {
+	all := map[string]map[string]record{}
+	s.mu.Lock()
+	for receiver, t := range s.trackers {
+		all[receiver] = map[string]record{}
+		for id, e := range t.entries {
+			if e.Last.At != 0 {
+				all[receiver][id] = e.Last
+			}
+		}
+	}
+	s.mu.Unlock()
+	data, _ := json.Marshal(all)
+	if len(all) > 0 && s.File != "" && !bytes.Equal(data, s.saved) && atomicfile.Secret(s.File, atomicfile.Bytes(data)) == nil {
+		s.saved = data
+	}
+}
+
+func (s *Sender) send(ctx context.Context, to config.Receiver, id string, r record) {
+	all := uncover(s.Incidents(true))
+	m, current, err := ended(s.Name, id, r, all), true, errOutdated
+	if r.Open {
+		m, current = started(s.Name, id, all)
+		r.Kind, r.Level, r.Headline = m.Incident.Kind, m.Incident.Level, plain.Clip(plain.Text(m.Incident.Headline), maxHeadline, "..")
+	}
+	if current {
+		err = s.attempt(ctx, to, m)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.trackers[to.Name].done(time.Now(), id, r, err == nil)
+	s.Changed.Wake()
+}
+
+// attempt delivers a message, and notes the outcome for the log and the status.
+func (s *Sender) attempt(ctx context.Context, to config.Receiver, m message) error {
+	_, alone := s.heard()
+	err := deliver(ctx, to, m, func() error {
+		// The connection may be the first sign that the network is back.
+		if alone && due.Sleep(ctx, reunion) {
+			if _, still := s.heard(); !still {
+				return errOutdated
+			}
+		}
+		return nil
+	})
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	log := s.Log.With("receiver", to.Name, "incident", m.Incident.ID, "state", m.Event)
+	if err == nil {
+		delete(s.failures, to.Name)
+		log.Info("notification sent", "event", "notification-sent")
+	} else if ctx.Err() == nil && !errors.Is(err, errOutdated) {
+		s.failures[to.Name] = failure{err, time.Now(), alone}
+		log.Warn("cannot send a notification", "event", "notification-failed", "error", err)
+	}
+	return err
+}
+
+// Test sends a test message to each receiver.
+func (s *Sender) Test(ctx context.Context) ([]control.Delivery, error) {
+	receivers := s.Config().Notifications.Receivers
+	if len(receivers) == 0 {
+		return nil, errors.New("no receiver is configured; add one to notifications.receivers in geodns.yaml, and run geodns reload")
+	}
+	x := control.Incident{ID: "test", Kind: "test", Level: control.LevelOK, Headline: "Notifications from this server arrive here."}
+	list := make([]control.Delivery, len(receivers))
+	var sending sync.WaitGroup
+	for i, to := range receivers {
+		sending.Go(func() {
+			list[i].Receiver = to.Name
+			err := s.attempt(ctx, to, message{Event: "test", Server: s.Name, Incident: x})
+			if exit, ok := errors.AsType[*exec.ExitError](err); ok {
+				list[i].Error = err.Error() + plain.Aside(strings.Join(strings.Fields(string(exit.Stderr)), " "))
+			} else if err != nil {
+				list[i].Error = err.Error()
+			}
+		})
+	}
+	sending.Wait()
+	return list, nil
+}
+
+// Problems lists the receivers that are unusable, or did not accept their last message.
+func (s *Sender) Problems() (list []plain.Problem) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, to := range s.Config().Notifications.Receivers {
+		err := s.failures[to.Name].err
+		if to.Command == nil && to.URL.Reveal() == nil {
+			err = errNoURL
+		}
+		if err != nil {
+			list = append(list, plain.Problem{
+				Code: "notification-failed", Text: fmt.Sprintf("cannot notify %s: %v", to.Name, err),
+				Remedy: "fix that, then run geodns notifications test",
+			})
+		}
+	}
+	return list
+}

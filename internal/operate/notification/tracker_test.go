@@ -1,0 +1,239 @@
+package notification
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"geodns/internal/server/control"
+)
+
+const wait = 30 * time.Second
+
+// simulation runs three servers whose clocks differ, with random delays and lost packets.
+type simulation struct {
+	*rand.Rand
+	second  int
+	servers []*simulated
+	got     []string // at the receiver: +ID or -ID
+}
+
+type simulated struct {
+	tracker
+	skew              time.Duration
+	sees              []control.Incident
+	shared            map[string]map[string]claim // by server and incident
+	dead, cut, barred bool                        // cut from the fleet, barred from the receiver
+	wake, attempts    int
+	arrives           int
+	finish            func()
+}
+
+func newSimulation(seed uint64) *simulation {
+	w := &simulation{Rand: rand.New(rand.NewPCG(seed, 0))}
+	for _, i := range w.Perm(3) {
+		s := &simulated{skew: time.Duration(w.IntN(600)) * time.Second}
+		s.self = fmt.Sprint("ns", i)
+		s.wipe()
+		w.servers = append(w.servers, s)
+	}
+	return w
+}
+
+func (s *simulated) wipe() {
+	s.tracker, s.shared = tracker{self: s.self, entries: map[string]*entry{}}, map[string]map[string]claim{}
+}
+
+// show gives incidents, as ID or ID<CAUSE, to some servers one after another, and then lets seconds pass.
+func (w *simulation) show(servers, incidents string, seconds int) {
+	for _, letter := range servers {
+		s := w.servers[letter-'a']
+		s.sees = nil
+		for word := range strings.FieldsSeq(incidents) {
+			id, cause, _ := strings.Cut(word, "<")
+			s.sees = append(s.sees, control.Incident{ID: id, Cause: cause, Level: control.LevelWarning})
+		}
+		w.pass(w.IntN(3))
+	}
+	w.pass(seconds)
+}
+
+func (w *simulation) pass(seconds int) {
+	for range seconds {
+		w.second++
+		for _, s := range w.servers {
+			if s.busy && w.second == s.arrives {
+				s.finish()
+				s.wake = 0
+			}
+			if !s.dead && w.second >= s.wake {
+				w.step(s)
+			}
+		}
+	}
+}
+
+func (w *simulation) step(s *simulated) {
+	now := func() time.Time { return time.Unix(1e9+int64(w.second), 0).Add(s.skew) }
+	heard := slices.DeleteFunc(slices.Clone(w.servers), func(o *simulated) bool { return o == s || o.dead || o.cut || s.cut })
+	v := view{now: now(), wait: wait, incidents: s.sees, peers: map[string]map[string]claim{}, alone: len(heard) == 0}
+	for _, o := range heard {
+		for id, c := range s.shared[o.self] {
+			if v.peers[id] == nil {
+				v.peers[id] = map[string]claim{}
+			}
+			v.peers[id][o.self] = c
+		}
+	}
+	if id, r, ok := s.next(v); ok {
+		delivered := !s.barred
+		s.attempts++
+		s.arrives, s.finish = w.second+1+w.IntN(15), func() { s.done(now(), id, r, delivered) }
+		if delivered {
+			w.got = append(w.got, map[bool]string{true: "+", false: "-"}[r.Open]+id)
+		}
+	}
+	claims := map[string]claim{}
+	for id, e := range s.entries {
+		claims[id] = e.claim
+	}
+	for _, o := range heard {
+		if w.IntN(10) > 0 {
+			o.shared[s.self] = claims
+		}
+	}
+	s.wake = w.second + 1 + w.IntN(5)
+}
+
+// Each story ends with a dot at the receiver, after which all is repaired.
+func TestWhoSendsWhat(t *testing.T) {
+	type server = *simulated
+	for name, tt := range map[string]struct {
+		want string
+		play func(w *simulation, a, b, c server)
+	}{
+		"all see it":  {"+x . -x", func(w *simulation, _, _, _ server) { w.show("abc", "x y<x", 300) }},
+		"it is brief": {".", func(w *simulation, _, _, _ server) { w.show("abc", "x", 15) }},
+		"the others see it later, and longer": {"+x . -x", func(w *simulation, _, _, _ server) {
+			w.show("a", "x", w.IntN(60))
+			w.show("bc", "x", 100)
+			w.show("ab", "", 200)
+		}},
+		"its only witness is lost, and returns empty": {"+x . -x", func(w *simulation, a, _, _ server) {
+			w.show("a", "x", 100)
+			a.dead = true
+			w.pass(300)
+			a.wipe()
+		}},
+		"the sender is lost before the end": {"+x -x .", func(w *simulation, a, _, _ server) {
+			w.show("abc", "x", 100)
+			a.dead = true
+			w.show("abc", "", 100)
+		}},
+		"servers are lost before the start, and return": {"+x . -x", func(w *simulation, a, b, _ server) {
+			w.show("abc", "x", 15)
+			a.dead, b.dead = true, true
+			w.pass(100)
+			a.wipe()
+			b.wipe()
+			a.dead, b.dead = false, false
+			w.pass(200)
+		}},
+		"a consequence comes first and goes last": {"+x -x .", func(w *simulation, _, _, _ server) {
+			w.show("abc", "y", 15)
+			w.show("abc", "x y<x", 100)
+			w.show("abc", "y", 70)
+		}},
+		"a consequence stays": {"+x -x +y . -y", func(w *simulation, _, _, _ server) {
+			w.show("abc", "x y<x", 100)
+			w.show("abc", "y", 200)
+		}},
+		"only one knows the cause": {"+x . -x", func(w *simulation, _, _, _ server) {
+			w.show("a", "x y<x", 0)
+			w.show("bc", "y", 400)
+		}},
+		"the cause cannot be reported": {"+y . -y", func(w *simulation, a, _, _ server) {
+			a.barred = true
+			w.show("a", "x y<x", 0)
+			w.show("bc", "y", 300)
+		}},
+		"only one reaches the receiver": {"+x . -x", func(w *simulation, a, b, _ server) {
+			a.barred, b.barred = true, true
+			w.show("abc", "x", 150)
+		}},
+		"the receiver returns": {"+x . -x", func(w *simulation, a, b, c server) {
+			a.barred, b.barred, c.barred = true, true, true
+			w.show("abc", "x", w.IntN(300))
+			a.barred, b.barred, c.barred = false, false, false
+			w.pass(400)
+		}},
+		"a cut-off server has no backlog": {"+x . -x", func(w *simulation, a, _, _ server) {
+			a.cut, a.barred = true, true
+			w.show("a", "cut y<cut", 0)
+			w.show("bc", "x", 100+w.IntN(100))
+			a.cut, a.barred = false, false
+			w.pass(10)
+			w.show("a", "y", 40)
+		}},
+		"both sides of a partition report": {"+x +x . -x", func(w *simulation, a, _, _ server) {
+			a.cut = true
+			w.show("abc", "x", 100)
+		}},
+		"it flaps": {"+x -x +x -x +x . -x", func(w *simulation, _, _, _ server) {
+			for range 8 {
+				w.show("abc", "", 95)
+				w.show("abc", "x", 70)
+			}
+		}},
+	} {
+		for seed := range uint64(100) {
+			w := newSimulation(seed)
+			tt.play(w, w.servers[0], w.servers[1], w.servers[2])
+			w.got = append(w.got, ".")
+			for _, s := range w.servers {
+				s.dead, s.cut, s.barred, s.sees = false, false, false, nil
+			}
+			w.pass(300)
+			if got := strings.Join(w.got, " "); got != tt.want {
+				t.Errorf("%s, seed %d: the receiver got %q, want %q", name, seed, got, tt.want)
+				break
+			}
+		}
+	}
+}
+
+func TestRetriesAndMemoryAreBounded(t *testing.T) {
+	w := newSimulation(1)
+	w.show("abc", "x", 100)
+	for _, s := range w.servers {
+		s.barred, s.attempts = true, 0
+	}
+	w.show("abc", "y", 3*3600)
+	w.show("abc", "", 24*3600)
+	for _, s := range w.servers {
+		if s.attempts < 2*maxTries-1 || s.attempts > 2*maxTries || len(s.entries) > 0 {
+			t.Errorf("%s tried two messages %d times and keeps %d entries, want %d and none", s.self, s.attempts, len(s.entries), 2*maxTries)
+		}
+	}
+}
+
+func TestDrainHidesNothingCritical(t *testing.T) {
+	all := uncover([]control.Incident{
+		{ID: "drain", Level: control.LevelPlanned},
+		{ID: "silent", Level: control.LevelWarning, Cause: "drain"},
+		{ID: "primary", Level: control.LevelCritical, Cause: "drain"},
+	})
+	if all[1].Cause == "" || all[2].Cause != "" {
+		t.Errorf("got %+v, want only the critical consequence as a new root", all)
+	}
+}
+
+func TestTextStaysText(t *testing.T) {
+	m := message{Event: "ended", Server: "ns1", Incident: control.Incident{Headline: "` @channel\n<!here> *a*", Detail: "[b](c)"}}
+	if got, want := forChat(m.lines()), "`ENDED (geodns on ns1): ' @\u200bchannel?\u2039!here> *a*`\n`[b](c)`"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
