@@ -80,6 +80,8 @@ paths:
                   drained: {type: boolean, description: A drain for all names is active or scheduled}
                   safe: {type: boolean, description: "No name server sends clients there, and old answers have expired"}
                   why: {type: string}
+                  silent: {type: array, items: {type: string}, description: The secondaries that do not respond}
+                  safe-without-silent: {type: boolean, description: What safe would be if they answered nobody}
         "400": {$ref: "#/components/responses/Invalid"}
         "401": {$ref: "#/components/responses/Unauthorized"}
         "403": {$ref: "#/components/responses/Forbidden"}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -17,6 +18,9 @@ const waitPoll = 500 * time.Millisecond
 // parseWait parses --wait, and checks that the other flags can lead to a proof.
 func (x *drainCommand) parseWait(cmd *cobra.Command) (wait time.Duration, err error) {
 	if !cmd.Flags().Changed("wait") {
+		if x.ignoreSilent {
+			return 0, errors.New("--ignore-silent requires --wait")
+		}
 		return 0, nil
 	}
 	switch wait, err = parseDuration(x.wait); {
@@ -34,7 +38,7 @@ func (x *drainCommand) parseWait(cmd *cobra.Command) (wait time.Duration, err er
 // asking while the server is unreachable, since it may be restarting.
 func (x *drainCommand) awaitSwitchOff(cmd *cobra.Command, wait time.Duration) error {
 	end := time.Now().Add(wait)
-	for first := true; ; first = false {
+	for shown := -1; ; { // the number of silent servers in the last note
 		// The last question gets some time too, so that the result names a fact and not a timeout.
 		ctx, cancel := context.WithTimeout(cmd.Context(), time.Until(end)+10*time.Second)
 		off, err := x.server.SwitchOff(ctx, x.order.Zone, x.order.Name)
@@ -44,18 +48,24 @@ func (x *drainCommand) awaitSwitchOff(cmd *cobra.Command, wait time.Duration) er
 			return fmt.Errorf("the drain is set, but the wait failed: %w", err)
 		case err != nil:
 			off.Why = err.Error()
-		case off.Safe:
+		case off.Safe, off.SafeWithoutSilent && x.ignoreSilent:
+			if !off.Safe {
+				notef(cmd.ErrOrStderr(), "assuming that no client gets answers from %s\n", strings.Join(off.Silent, ", "))
+			}
 			if x.output == "text" {
 				err = printf(cmd.OutOrStdout(), "%s can be switched off\n", x.order.Name)
 			}
 			return err
 		case !off.Drained:
 			return fmt.Errorf("do not switch it off: %s", off.Why)
+		case off.Silent != nil && !x.ignoreSilent:
+			off.Why += " If no client can reach " + strings.Join(off.Silent, " or ") + ", add --ignore-silent."
 		}
 		if !time.Now().Before(end) {
 			return fmt.Errorf("timed out after %s, and the drain stays. Can %s be switched off? %s", x.wait, x.order.Name, off.Why)
 		}
-		if first && x.output == "text" {
+		if len(off.Silent) > shown && x.output == "text" {
+			shown = len(off.Silent)
 			notef(cmd.ErrOrStderr(), "waiting until it can be switched off: %s\n", off.Why)
 		}
 		time.Sleep(min(waitPoll, time.Until(end)))

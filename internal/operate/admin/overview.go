@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"net"
 	"net/netip"
@@ -141,10 +142,11 @@ func (ad *Admin) reachedSecondaries(zone string, t time.Time) (at time.Time, lat
 		apexes = append(apexes, z.Steering.With()...)
 	}
 	for _, apex := range apexes {
-		one, late := ad.Primary.Watcher().Reached(apex, t)
-		if late.IsValid() {
-			return one, late
+		one, peer := ad.Primary.Watcher().Reached(apex, t)
+		if peer.IsValid() && one.IsZero() {
+			return one, peer
 		}
+		late = cmp.Or(late, peer)
 		if one.After(at) {
 			at = one
 		}

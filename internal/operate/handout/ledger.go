@@ -61,6 +61,8 @@ type Offer struct {
 	// Open is set while a secondary may still make the offer, and Late names one that is known to lag.
 	Open bool           `json:",omitempty"`
 	Late netip.AddrPort `json:"-"`
+	// ExpiresIfOff is set while only silent secondaries lag. It is what Expires would be if they answered nobody.
+	ExpiresIfOff time.Time `json:"-"`
 }
 
 // terms holds the fields of a current Offer other than its Key, in a sixth of the memory.
@@ -308,6 +310,11 @@ func (l *Ledger) follow(now time.Time) {
 		o := l.past[key]
 		published := o.Left.Add(publishDelay)
 		at, late := l.reached(o.Zone, published)
+		if !late.IsValid() || at.IsZero() || now.Before(published) {
+			o.ExpiresIfOff = time.Time{}
+		} else if o.ExpiresIfOff.IsZero() {
+			o.ExpiresIfOff = later(o.Expires, o.expiry(now))
+		}
 		if late.IsValid() {
 			at = now
 		}

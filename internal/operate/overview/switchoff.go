@@ -1,6 +1,8 @@
 package overview
 
 import (
+	"cmp"
+	"net/netip"
 	"slices"
 	"strings"
 	"time"
@@ -21,7 +23,55 @@ func SwitchOff(in *Input, zone, name string) control.SwitchOff {
 	earlier := *in
 	earlier.Now = in.Now.Add(-cacheSlack)
 	s := newSurvey(&earlier)
-	all := where(in.Status.Nodes.Drains, func(d control.Drain) bool {
+	out := switchOff(s, zone, name)
+	if out.Safe || !out.Drained {
+		return out
+	}
+	if silent := assumeOff(s); silent != nil {
+		rest := switchOff(s, zone, name)
+		out.Silent, out.SafeWithoutSilent = silent, rest.Safe
+		out.Why += " Apart from " + join(silent) + ": " + rest.Why
+	}
+	return out
+}
+
+// assumeOff changes a survey as if the secondaries that are heard neither over DNS nor in the fleet answered
+// nobody, and returns their names.
+func assumeOff(s *survey) (names []string) {
+	if _, alone := cutOff(s.Status); alone || s.isolation() != nil {
+		return nil // the others probably run
+	}
+	status, secondaries, off := *s.Status, s.Secondaries, map[netip.AddrPort]bool{}
+	f := *cmp.Or(status.Fleet, &control.Fleet{})
+	s.Peers.Peers = slices.Clone(s.Peers.Peers)
+	for i, p := range s.Peers.Peers {
+		at, _ := netip.ParseAddrPort(p.Address)
+		same := func(name, address string) bool {
+			other, _ := netip.ParseAddrPort(address)
+			return p.Name != "" && name == p.Name || p.Name == "" && other.Addr() == at.Addr()
+		}
+		heard := func(x control.FleetServer) bool { return x.Heard && same(x.Name, x.Address) }
+		if p.Silent.IsZero() || slices.ContainsFunc(f.Servers, heard) {
+			continue
+		}
+		f.Servers = where(f.Servers, func(x control.FleetServer) bool { return !same(x.Name, x.Address) })
+		f.Unreached = where(f.Unreached, func(address string) bool { return !same(status.Role.NameAt(address), address) })
+		names, off[at], s.Peers.Peers[i] = append(names, p.Label()), true, control.Peer{Address: p.Address}
+	}
+	status.Fleet, s.Status, s.askUntil = &f, &status, time.Time{}
+	s.Secondaries = func(apex []byte) []netip.AddrPort {
+		return where(secondaries(apex), func(at netip.AddrPort) bool { return !off[at] })
+	}
+	for i, o := range s.offers {
+		if !o.ExpiresIfOff.IsZero() {
+			s.offers[i].Expires, s.offers[i].Late = o.ExpiresIfOff, netip.AddrPort{}
+		}
+	}
+	return names
+}
+
+func switchOff(s *survey, zone, name string) control.SwitchOff {
+	all := where(s.Status.Nodes.Drains, func(d control.Drain) bool {
 		return d.Name == name && d.Owner == "" && !d.Unmatched && (zone == "" || d.Zone == "" || d.Zone == zone)
 	})
 	if len(all) == 0 {

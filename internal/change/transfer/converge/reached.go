@@ -6,19 +6,22 @@ import (
 )
 
 // Reached reports whether all peers have the versions of a zone that were served here up to time t.
-// If so, at is a time by which they had them. Otherwise, late is a peer that may lack one.
+// If so, at is a time by which they had them. Otherwise, late is a peer that may lack one, and at is
+// zero unless all such peers are silent.
 func (w *Watcher) Reached(apex []byte, t time.Time) (at time.Time, late netip.AddrPort) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if z := w.zones[string(apex)]; z != nil {
 		for _, p := range z.pairs {
 			if !p.known || p.uncompared || !p.differs.IsZero() || !p.ahead.IsZero() || !p.behindSince.IsZero() && !p.behindSince.After(t) {
-				return time.Time{}, p.peer.addr
+				if at, late = p.peer.silent, p.peer.addr; at.IsZero() {
+					return at, late
+				}
 			}
 			if p.arrived.After(at) {
 				at = p.arrived
 			}
 		}
 	}
-	return at, netip.AddrPort{}
+	return at, late
 }
