@@ -196,7 +196,7 @@ func jsonFields() []string {
 		"drill plan": drill.Plan{}, "drill run": drill.Report{}, "check": checkJSON{}, "check --rules": []ruleJSON{}, "geo lookup": []foundJSON{},
 		"zone status": []control.Zone{}, "zone notify": []control.NotifyStatus{}, "zone history": control.History{}, "zone history --serial": control.ZoneChange{},
 		"zone rollback": control.RollbackResult{}, "zone restore": control.RestoreResult{}, "zone export --write": control.WriteResult{},
-		"dnssec status": []control.Signing{},
+		"dnssec status": []control.Signing{}, "notifications test": []control.Delivery{}, "backup": backupResult{},
 		"test":          testReport{}, "diff": review.Diff{},
 	} {
 		noteFields(all, command, reflect.TypeOf(v), nil)

@@ -62,6 +62,7 @@ func newRoot() *cobra.Command {
 		newReload(),
 		newPull(),
 		newUpgrade(),
+		newBackup(),
 		newZone(),
 		newDNSSEC(),
 		newFleet(),

@@ -90,7 +90,6 @@ func TestBackUpRestoreMove(t *testing.T) {
 	m := serving(t)
 	m.allowUpdates()
 	m.update("saved")
-	m.expect(documented(t, "Without stopping")+"geodns check example.org.zone; cat example.org.zone", "saved")
 	const state = "ask saved.example.org later.example.org example.org SOA"
 	saved := `\A192.0.2.77\n` + m.run("ask example.org SOA") + `\z`
 	m.expect(documented(t, "Back up")+"stat -c %a geodns-backup.tar", "^600$")

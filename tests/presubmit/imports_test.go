@@ -10,7 +10,7 @@ import (
 // mayImport says which packages of the house each may import: things flow one
 // way. A package that is not here has no place in the house yet.
 var mayImport = map[string][]string{
-	"cmd/geodns":      {"operate/pull", "operate/check", "config", "server/control", "daemon", "operate/demo", "operate/drill", "resolver/explain", "geo", "geo/build", "geo/builtin", "geo/country", "geo/anycast", "geo/coverage", "geo/towns", "geo/download", "geo/remote", "geo/whois", "base/guard", "base/plain", "operate/starter", "steer", "steer/ranking", "dns/wire", "change/zonedir", "dns/zonefile", "change/geography", "operate/offline", "base/atomicfile", "geo/place", "operate/migrate", "operate/migrate/bind", "operate/migrate/gdnsd", "operate/migrate/route53", "operate/review", "base/bulk", "dns/steertxt", "operate/learn", "operate/querylog", "operate/forecast"},
+	"cmd/geodns":      {"operate/pull", "operate/backup", "operate/check", "config", "server/control", "daemon", "operate/demo", "operate/drill", "resolver/explain", "geo", "geo/build", "geo/builtin", "geo/country", "geo/anycast", "geo/coverage", "geo/towns", "geo/download", "geo/remote", "geo/whois", "base/guard", "base/plain", "operate/starter", "steer", "steer/ranking", "dns/wire", "change/zonedir", "dns/zonefile", "change/geography", "operate/offline", "base/atomicfile", "geo/place", "operate/migrate", "operate/migrate/bind", "operate/migrate/gdnsd", "operate/migrate/route53", "operate/review", "base/bulk", "dns/steertxt", "operate/learn", "operate/querylog", "operate/forecast"},
 	"internal/daemon": {anything},
 
 	// These only describe their groups.
@@ -135,6 +135,7 @@ var mayImport = map[string][]string{
 	"internal/daemon/process":            {"config", "server"},
 	"internal/operate/admin":             {"change/gitdir", "base/guard", "base/plain", "change", "change/files", "change/geography", "change/persist", "change/primary", "change/secondary", "change/transfer", "change/versions", "change/zonedir", "config", "dns/wire", "dns/zonefile", "health", "operate/drill", "operate/notification", "operate/handout", "operate/overview", "resolver/explain", "server", "server/certs", "server/control", "steer", "steer/conditions", "steer/decision", "steer/fleet", "steer/monitor", "steer/world", "change/keys", "operate/querylog", "change/member", "steer/advice", "steer/report", "operate/api", "change/role", "dns/steertxt"},
 	"internal/operate/notification":      {"base/atomicfile", "base/due", "base/plain", "config", "server/control", "steer/fleet"},
+	"internal/operate/backup":            {"base/atomicfile", "config", "server/control"},
 	"internal/operate/api":               {"base/handover", "base/plain", "config", "server/control"},
 	"internal/operate/offline":           {"change/etcd", "change/keys", "base/guard", "change/geography", "change/publish", "change/zonedir", "config", "dns/zonefile", "geo", "operate/check", "operate/drill", "resolver/explain", "server/certs", "server/control", "steer", "steer/conditions", "steer/world", "base/atomicfile", "base/plain", "dns/wire", "operate/review", "dns/zone", "operate/forecast", "operate/querylog"},
 	"internal/server/certs":              {"config", "server", "server/control", "base/plain"},

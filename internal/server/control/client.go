@@ -60,6 +60,11 @@ func (c *Client) requestJSON(ctx context.Context, method, path string, body any,
 
 // exchange sends a request and calls read with the response body.
 func (c *Client) exchange(ctx context.Context, method, path string, body any, read func(io.Reader) error) error {
+	return c.roundTrip(ctx, method, path, body, func(res *http.Response) error { return read(io.LimitReader(res.Body, maxResponse)) })
+}
+
+// roundTrip is like exchange, for a response of any size.
+func (c *Client) roundTrip(ctx context.Context, method, path string, body any, read func(*http.Response) error) error {
 	if c.Timeout > 0 {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, c.Timeout)
@@ -83,15 +88,14 @@ func (c *Client) exchange(ctx context.Context, method, path string, body any, re
 		return c.explain(err)
 	}
 	defer res.Body.Close()
-	answer := io.LimitReader(res.Body, maxResponse)
 	if res.StatusCode != http.StatusOK {
 		f := &Refusal{Status: res.StatusCode}
-		if err := json.NewDecoder(answer).Decode(f); err != nil || f.Text == "" {
+		if err := json.NewDecoder(io.LimitReader(res.Body, maxResponse)).Decode(f); err != nil || f.Text == "" {
 			return fmt.Errorf("the program listening on %s is not geodns: it returned %s", c.path, res.Status)
 		}
 		return f
 	}
-	return read(answer)
+	return read(res)
 }
 
 // StoppedError means that no server listens on the control socket.

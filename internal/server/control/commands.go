@@ -107,6 +107,7 @@ func (h *Handlers) routes() map[string]route {
 		}),
 
 		pathTestNotifications: {http.MethodPost, h.testNotifications},
+		pathStore:             {http.MethodGet, h.copyStore},
 
 		pathPromote:   h.promoteRoute(),
 		pathUpgrade:   {http.MethodPost, h.upgrade},

@@ -37,7 +37,8 @@ func (p problem) describe() (event, text, remedy string) {
 	d := [problemKinds][3]string{
 		wrongKey: {
 			"fleet-wrong-key", "cannot decrypt a fleet message",
-			"if the sender is one of your servers, give both the same fleet.key-file and reload",
+			"if the sender is one of your servers, one of the two missed a key rotation or was restored from an older backup: " +
+				"give both the same fleet.key-file and reload",
 		},
 		junk: {"fleet-junk", "ignoring data that is not a fleet message", firewall},
 		otherFormat: {

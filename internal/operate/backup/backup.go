@@ -1,0 +1,168 @@
+// Package backup owns geodns backup: a tar archive of a running server's store, keys, configuration and zone files.
+//
+// Invariant: the server supplies only the contents of its store. The command chooses the paths and reads the
+// rest, so the server's sandbox does not matter, and the server cannot decide where a restore writes.
+package backup
+
+import (
+	"archive/tar"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"geodns/internal/base/atomicfile"
+	"geodns/internal/config"
+	"geodns/internal/server/control"
+)
+
+// Write creates a backup that only its owner can read, and returns the number of entries. It never replaces a file.
+func Write(ctx context.Context, file, configFile string, server *control.Client) (entries int, err error) {
+	if _, err := os.Lstat(file); err == nil {
+		return 0, fmt.Errorf("%s already exists; choose another name, or remove it", file)
+	}
+	c, paths, err := sources(configFile)
+	if err != nil {
+		return 0, err
+	}
+	a := archive{config: c, added: map[string]bool{}}
+	err = atomicfile.CreateAs(file, 0o600, func(f *os.File) (err error) {
+		a.Writer = tar.NewWriter(f)
+		// The store comes first: newer files and keys then look like a change just before a crash.
+		if a.self, err = f.Stat(); err == nil && c.Store != "" {
+			err = server.CopyStore(ctx, c.Store, a.addStore)
+		}
+		for i := 0; i < len(paths) && err == nil; i++ {
+			err = a.addTree(paths[i])
+		}
+		return cmp.Or(err, a.Close())
+	})
+	if errors.Is(err, fs.ErrPermission) {
+		err = fmt.Errorf("%w; run this as root", err)
+	}
+	if err != nil {
+		return 0, fmt.Errorf("cannot write the backup %s: %w", file, err)
+	}
+	return len(a.added), nil
+}
+
+// sources returns the configuration, and the absolute paths to copy besides the store.
+func sources(configFile string) (c *config.Config, paths []string, err error) {
+	if configFile, err = filepath.Abs(configFile); err != nil {
+		return nil, nil, err
+	}
+	c, err = config.LoadCopy(configFile, func(path string) string {
+		paths = append(paths, path)
+		return path
+	})
+	if err != nil {
+		return nil, nil, err
+	}
+	dir := filepath.Dir(configFile)
+	if _, err := os.Stat(filepath.Join(dir, ".git")); err == nil || filepath.Base(dir) == "geodns" {
+		paths = append(paths, dir) // any other directory may be /etc, or a home
+	}
+	if c.Store != "" {
+		paths = append(paths, filepath.Join(filepath.Dir(c.Store), "exported"))
+	}
+	return c, slices.Insert(paths, 0, c.KeyDirectory()), nil
+}
+
+type archive struct {
+	*tar.Writer
+	config      *config.Config
+	self, store fs.FileInfo
+	added       map[string]bool
+}
+
+func (a *archive) addStore(size int64, contents io.Reader) (err error) {
+	path := a.config.Store
+	a.store, err = os.Stat(path)
+	if err != nil {
+		return err
+	}
+	// Newer serials that a restore left in place would make the store look damaged.
+	return cmp.Or(a.addPath(filepath.Dir(path)), a.add(path, a.store, size, contents), a.add(path+".serials", a.store, 0, contents))
+}
+
+// addTree adds a file or directory if it exists, and its target if it is a link.
+func (a *archive) addTree(path string) error {
+	before, err := os.Stat(path)
+	if errors.Is(err, fs.ErrNotExist) || a.omits(path) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	if !before.IsDir() {
+		err = a.addPath(filepath.Dir(path)) // its mode may be what protects a secret
+	}
+	target, linkErr := filepath.EvalSymlinks(path)
+	if err = cmp.Or(err, linkErr, a.addPath(path)); err != nil {
+		return err
+	}
+	err = filepath.WalkDir(target, func(path string, _ fs.DirEntry, err error) error { return cmp.Or(err, a.addPath(path)) })
+	after, _ := os.Stat(path)
+	if errors.Is(err, fs.ErrNotExist) || path == a.config.KeyDirectory() && after != nil && !after.ModTime().Equal(before.ModTime()) {
+		return fmt.Errorf("%s changed while it was read; try again", path)
+	}
+	return err
+}
+
+// omits reports whether a path is the query log, or a record of what was answered or sent, which a restore would make false.
+func (a *archive) omits(path string) bool {
+	c := a.config
+	return slices.Contains([]string{c.Dnstap.File, c.Store + ".answers", c.Store + ".notified"}, path)
+}
+
+// resolved resolves the links above a path, because tar does not unpack through links.
+func resolved(path string) string {
+	dir, _ := filepath.EvalSymlinks(filepath.Dir(path))
+	return filepath.Join(cmp.Or(dir, filepath.Dir(path)), filepath.Base(path))
+}
+
+func (a *archive) addPath(path string) error {
+	info, err := os.Lstat(path)
+	switch {
+	case a.added[resolved(path)] || a.omits(path) || os.SameFile(info, a.store):
+		return nil
+	case err != nil:
+		return err
+	case os.SameFile(info, a.self):
+		return fmt.Errorf("%s is part of the backup, and may be in git; choose another directory", filepath.Dir(path))
+	case info.IsDir() || info.Mode().Type() == fs.ModeSymlink:
+		return a.add(path, info, 0, nil)
+	case !info.Mode().IsRegular():
+		return nil
+	}
+	f, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	if info, err = f.Stat(); err != nil { // it may have been replaced
+		return err
+	}
+	return a.add(path, info, info.Size(), f)
+}
+
+func (a *archive) add(path string, info fs.FileInfo, size int64, contents io.Reader) error {
+	path = resolved(path)
+	link, _ := os.Readlink(path)
+	h, err := tar.FileInfoHeader(info, link)
+	if err != nil {
+		return err
+	}
+	h.Name, h.Size, h.Format, a.added[path] = cmp.Or(path[1:], "."), size, tar.FormatPAX, true
+	if err = a.WriteHeader(h); err == nil {
+		_, err = io.CopyN(a, contents, size)
+	}
+	if err != nil {
+		return fmt.Errorf("cannot copy %s: %w", path, err)
+	}
+	return nil
+}
