@@ -2,7 +2,6 @@ package notification
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 
 	"geodns/internal/base/plain"
@@ -23,19 +22,19 @@ type message struct {
 
 // started returns the message about the incident with an ID, if that is still a root.
 func started(server, id string, all []control.Incident) (m message, ok bool) {
-	i := slices.IndexFunc(all, func(x control.Incident) bool { return x.ID == id && x.Cause == "" })
-	if i < 0 {
-		return m, false
+	for _, o := range control.Outages(all) {
+		if o.ID == id {
+			return message{Event: "started", Server: server, Incident: o.Incident, Consequences: o.Consequences}, true
+		}
 	}
-	others := slices.DeleteFunc(slices.Clone(all), func(x control.Incident) bool { return x.Cause != id })
-	return message{Event: "started", Server: server, Incident: all[i], Consequences: others}, true
+	return m, false
 }
 
 // ended also names the worst remaining incident, which may have replaced this one.
 func ended(server, id string, r record, all []control.Incident) message {
 	x := control.Incident{ID: id, Kind: r.Kind, Level: r.Level, Headline: r.Headline}
-	if i := slices.IndexFunc(all, func(x control.Incident) bool { return x.Cause == "" }); i >= 0 {
-		x.Detail = "Status now: " + all[i].Headline
+	if rest := control.Outages(all); len(rest) > 0 {
+		x.Detail = "Status now: " + rest[0].Headline
 	}
 	return message{Event: "ended", Server: server, Incident: x}
 }

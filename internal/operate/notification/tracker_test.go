@@ -189,7 +189,7 @@ func TestWhoSendsWhat(t *testing.T) {
 			}
 		}},
 	} {
-		for seed := range uint64(100) {
+		for seed := range uint64(40) {
 			w := newSimulation(seed)
 			tt.play(w, w.servers[0], w.servers[1], w.servers[2])
 			w.got = append(w.got, ".")

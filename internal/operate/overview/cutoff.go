@@ -60,6 +60,15 @@ func cutOffServer(s *survey) []control.Incident {
 		return nil
 	}
 	affected := users("Unknown from here.", "")
+	if s.problems("fleet-wrong-key") != nil {
+		fix := todo("Compare fleet.key-file with another server's, and do not promote.",
+			"This one may have missed a key rotation, or come from a backup before it. Copy the current file here, then run:",
+			s.CLI.Command("reload"))
+		return []control.Incident{{
+			Kind: kindCutOff, Headline: s.Server + " hears no other site, and cannot decrypt the fleet messages that arrive.",
+			Advice: []control.Advice{affected, fix}, Explains: []string{"fleet-wrong-key"},
+		}}
+	}
 	if r != nil && r.Primary == r.Self && r.Takeover == nil {
 		affected.Long = "Updates that this primary accepts now can be lost if another server is promoted."
 	}
