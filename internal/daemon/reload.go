@@ -66,8 +66,8 @@ func (d *instance) reload(force bool) control.Reload {
 	defer func() { d.manager().Ready("serving " + plain.Count(d.World.Load().Zones.Len(), "zone")) }()
 	r := d.files.Reload(force, d.reloadConfig)
 	d.admin.Notifications.Changed.Wake()
-	if d.member != nil {
-		d.member.Standby.Refresh()
+	if d.member != nil && r.Error == "" {
+		d.member.Standby.Reloaded()
 	}
 	r.Warnings = append(r.Warnings,
 		slices.DeleteFunc(d.keys.Await(), func(text string) bool { return slices.Contains(r.Warnings, text) })...)

@@ -2,9 +2,12 @@ package takeover
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
+
+	"geodns/internal/server/control"
 )
 
 // geodns check and the status give the cause and the remedy, and the server keeps answering.
@@ -30,6 +33,16 @@ func TestMistakesAreExplained(t *testing.T) {
 		s.awaitAnswers()
 		s.explains(mistake.name, mistake.want...)
 	}
+	primary := without(c.servers, s)[0]
+	primary.awaitOutput("status --peers", "no: it cannot use etcd")
+	s.configure(strings.ReplaceAll(c.recipe.fleet, ":2379", ":2380"))
+	s.awaitOutput("check --etcd", "2380 is etcd's port for its own members")
+	s.configure(regexp.MustCompile(`, "https[^"]*"`).ReplaceAllString(c.recipe.fleet, ""))
+	s.awaitOutput("check --etcd", "lists 1 of etcd's 3 members")
+	s.killServer()
+	s.configure("fleet:\n")
+	s.startServer()
+	s.awaitOutput("promote --dry-run", "refused", "runs without fleet.etcd")
 
 	foreign.configure(strings.ReplaceAll(c.recipe.fleet, "-file: ", "-file: "+s.path("etc/geodns")+"/"))
 	foreign.startServer()
@@ -42,6 +55,44 @@ func TestMistakesAreExplained(t *testing.T) {
 	}
 }
 
+// The status must not promise more than holds: with a key that was revoked, or with etcd's bare majority.
+func TestRisksAreNamed(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, withWitness)
+	stale := c.servers[1]
+	stale.write(configFile, strings.Replace(stale.read(configFile), "keys: [", "keys: [{name: old., algorithm: hmac-sha256, secret: "+secret+"}, ", 1))
+	c.begin()
+	c.promote(c.servers[0])
+	stale.awaitOutput("status --peers", "its configuration differs in keys")
+	c.promote(stale)
+	stale.awaitOutput("status --output json", control.CodeTakeoverConfig, "the key old.")
+	_, err := stale.geodns("reload")
+	c.must(err)
+	if out, _ := stale.geodns("status", "--output", "json"); strings.Contains(out, control.CodeTakeoverConfig) {
+		t.Errorf("the status after a reload is %s, want no %s", out, control.CodeTakeoverConfig)
+	}
+	c.machines[2].killEtcd()
+	stale.awaitOutput("status --output json", "only 2 of etcd's 3 members")
+}
+
+// awaitOutput waits until a command prints all parts, whether or not it fails.
+func (m *machine) awaitOutput(command string, parts ...string) {
+	m.c.Helper()
+	m.c.await("geodns "+command+" has the wanted text", func() error {
+		out, _ := m.geodns(strings.Fields(command)...)
+		return hasAll(out, parts)
+	})
+}
+
+func hasAll(out string, parts []string) error {
+	for _, part := range parts {
+		if !strings.Contains(strings.Join(strings.Fields(out), " "), part) {
+			return fmt.Errorf("%q is missing in:\n%s", part, out)
+		}
+	}
+	return nil
+}
+
 // explains waits until the check fails, and it and the status have all parts. A stall makes them report a timeout instead.
 func (m *machine) explains(mistake string, parts ...string) {
 	m.c.Helper()
@@ -51,12 +102,7 @@ func (m *machine) explains(mistake string, parts ...string) {
 			if err == nil && command != "status" {
 				m.c.Fatalf("geodns %s passes with %s, want a failure:\n%s", command, mistake, out)
 			}
-			for _, part := range parts {
-				if !strings.Contains(strings.Join(strings.Fields(out), " "), part) {
-					return fmt.Errorf("%q is missing in:\n%s", part, out)
-				}
-			}
-			return nil
+			return hasAll(out, parts)
 		})
 	}
 }

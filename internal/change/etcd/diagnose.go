@@ -14,15 +14,57 @@ import (
 	"geodns/internal/server/control"
 )
 
-// Diagnose reads from every server, and lists what is wrong.
-func (c *Client) Diagnose(ctx context.Context) (list []plain.Problem) {
-	clusters := map[uint64]bool{}
+// Diagnosis is what is wrong with etcd, as this server sees it.
+type Diagnosis struct {
+	Problems []plain.Problem
+	// Fragile is set if members are missing, and the loss of one more would end the majority.
+	Fragile error
+}
+
+// Diagnose reads from every server.
+func (c *Client) Diagnose(ctx context.Context) Diagnosis {
+	problems, answering := c.probeAll(ctx)
+	d, voters := Diagnosis{Problems: problems}, c.countVoters(ctx)
+	if len(c.servers) < voters {
+		d.Problems = append(d.Problems, plain.Problem{
+			Code:   control.CodeEtcdUnusable,
+			Text:   fmt.Sprintf("fleet.etcd.servers lists %d of etcd's %d members", len(c.servers), voters),
+			Remedy: "add the client URLs that etcdctl member list shows, and restart",
+		})
+	}
+	if answering < voters && answering-1 <= voters/2 {
+		d.Fragile = fmt.Errorf("this server reaches only %d of etcd's %d members", answering, voters)
+	}
+	return d
+}
+
+// countVoters returns the last known size of the cluster, or 0.
+func (c *Client) countVoters(ctx context.Context) int {
+	list, err := call(ctx, c, func(ctx context.Context, server *clientv3.Client) (*clientv3.MemberListResponse, error) {
+		return server.MemberList(ctx)
+	})
+	if err == nil {
+		var voters int32
+		for _, m := range list.Members {
+			if !m.IsLearner {
+				voters++
+			}
+		}
+		c.voters.Store(voters)
+	}
+	return int(c.voters.Load())
+}
+
+// probeAll lists the problems of the servers, and counts the distinct members that answer.
+func (c *Client) probeAll(ctx context.Context) (list []plain.Problem, answering int) {
+	clusters, members := map[uint64]bool{}, map[uint64]bool{}
 	for _, server := range c.servers {
 		keys, err := c.probe(ctx, server)
 		if err != nil {
 			list = append(list, explain(server, err))
 			continue
 		}
+		members[keys.Header.GetMemberId()] = true
 		if clusters[keys.Header.GetClusterId()] {
 			continue
 		}
@@ -41,7 +83,7 @@ func (c *Client) Diagnose(ctx context.Context) (list []plain.Problem) {
 			})
 		}
 	}
-	return list
+	return list, len(members)
 }
 
 // probe reads both keys. It repeats a request that times out, because the first one also has to connect.
@@ -70,6 +112,8 @@ func explain(server *clientv3.Client, err error) plain.Problem {
 	}
 	remedy := "check that etcd runs there, that this is one of its listen-client-urls, and the firewall"
 	switch closed := has("server preface", "connection reset", "broken pipe", "EOF"); {
+	case strings.HasSuffix(url, ":2380"):
+		remedy = "2380 is etcd's port for its own members; clients use 2379"
 	case errors.Is(err, context.DeadlineExceeded):
 		cause = "no response within " + callTimeout.String()
 	case has("no leader"):

@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io/fs"
 	"net/netip"
 	"slices"
 	"sync/atomic"
@@ -34,6 +35,7 @@ type Client struct {
 	// servers has one client for each URL, because a shared one keeps sending requests to a member in a minority.
 	servers []*clientv3.Client
 	turn    atomic.Uint32 // selects the server in use
+	voters  atomic.Int32  // see countVoters
 }
 
 // state is the value of "state". Different releases exchange it as JSON.
@@ -51,7 +53,10 @@ func New(fleet func() *config.Fleet) (*Client, error) {
 	if cfg.CertFile != "" { // read for each connection, so that a renewal needs no restart
 		secure.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
 			pair, err := tls.LoadX509KeyPair(cfg.CertFile, cfg.KeyFile)
-			if err != nil { // it may quote a key that was pasted in place of its path
+			// err itself may quote a key that was pasted in place of its path.
+			if unread, ok := errors.AsType[*fs.PathError](err); ok {
+				return nil, fmt.Errorf("the server's user cannot read cert-file or key-file: %w", unread.Err)
+			} else if err != nil {
 				return nil, errors.New("cannot load the client certificate; geodns check has the reason")
 			}
 			return &pair, nil

@@ -51,7 +51,7 @@ func eventually(t *testing.T, what string, try func() error) {
 func wantDiagnosis(t *testing.T, c *Client, want string) {
 	t.Helper()
 	eventually(t, "diagnosing", func() error {
-		if got := c.Diagnose(t.Context()); len(got) != 1 || !strings.Contains(got[0].String(), want) {
+		if got := c.Diagnose(t.Context()).Problems; len(got) != 1 || !strings.Contains(got[0].String(), want) {
 			return fmt.Errorf("got %v, want only %q", got, want)
 		}
 		return nil

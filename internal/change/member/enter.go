@@ -15,7 +15,7 @@ import (
 func (h host) Enter(s role.State) {
 	if was := h.Settings.Role(); s.Auto && s.Primary != was.Primary && s.Primary == h.fleet().Self {
 		// An automatic takeover has no output of promote to say so.
-		if c := h.Standby.ChangeFrom(was.Role); c.Match == control.MatchDiffers {
+		if c := h.Standby.TakeOver(was.Role); c.Match == control.MatchDiffers {
 			h.Log.Warn("this server takes over with a configuration that differs from the former primary's",
 				"event", "takeover-config-differs", "differs", c.Differing, "revived", c.Revived,
 				"remedy", "if this one is older, update it and run geodns reload")

@@ -46,7 +46,7 @@ func (r replica) Fitness() role.Fitness {
 		return 0
 	case keys.Boot == 0, keys.Lacks, keys.Unsure, r.Store.AnyLost(), r.Publisher.Serving(apexOf(r.Catalog())) == nil:
 		return role.Stores
-	case r.checkoutMatch() != control.MatchSame:
+	case r.checkoutMatch() != control.MatchSame, r.Standby.ConfigDiffers():
 		return role.Complete
 	}
 	return role.Matches

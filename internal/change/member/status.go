@@ -46,6 +46,7 @@ func (m *Member) Role() *control.Role {
 		r.LastHeard = time.Now()
 	}
 	m.Standby.Describe(r)
+	m.takeover.markUnable(r)
 	return r
 }
 
@@ -64,7 +65,7 @@ func (m *Member) Problems() (list []plain.Problem) {
 	}
 	r := m.Role()
 	list = slices.Concat(m.takeover.problems(r, m.roleProblems(r)),
-		keyProblems(r), m.leftKeys(r), m.checkoutProblems(), standby.Problems(r))
+		keyProblems(r), m.leftKeys(r), m.checkoutProblems(), standby.Problems(r), m.Standby.TakeoverProblems())
 	list = slices.Concat(list, m.exportProblems(control.CodeExported, "this server"), m.notices.problems())
 	if e := m.ended.Load(); e != nil && len(e.list) > 0 && time.Since(e.at) < endedShown {
 		var names []string

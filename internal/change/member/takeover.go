@@ -31,16 +31,41 @@ const (
 type takeover struct {
 	auto      *role.Auto
 	client    *etcd.Client
-	diagnosis atomic.Pointer[[]plain.Problem]
+	diagnosis atomic.Pointer[etcd.Diagnosis]
 	protected atomic.Pointer[time.Time] // when the fleet last was, or else when this server started
 }
 
 func (t *takeover) run(ctx context.Context) {
 	for pause := time.Duration(0); due.Sleep(ctx, pause); pause = diagnoseEvery {
-		if pause == 0 || t.auto.Protection().WhyNot == nil {
+		if pause == 0 || t.protection().WhyNot == nil {
 			t.protected.Store(new(time.Now()))
 		}
 		t.diagnosis.Store(new(t.client.Diagnose(ctx)))
+	}
+}
+
+func (t *takeover) lastDiagnosis() *etcd.Diagnosis {
+	return cmp.Or(t.diagnosis.Load(), new(etcd.Diagnosis))
+}
+
+// protection also considers etcd's own members, since a site usually takes one with it.
+func (t *takeover) protection() role.Protection {
+	p := t.auto.Protection()
+	p.WhyNot = cmp.Or(p.WhyNot, t.lastDiagnosis().Fragile)
+	return p
+}
+
+// markUnable corrects the readiness of the members that would not take over by themselves. Once the primary is
+// lost, readiness is about promotions by hand.
+func (t *takeover) markUnable(r *control.Role) {
+	if t == nil || !r.Heard {
+		return
+	}
+	p := t.protection()
+	for i := range r.Servers {
+		if s := &r.Servers[i]; s.Ready == control.ReadyYes && !slices.Contains(p.Candidates, s.Name) {
+			s.Ready, s.Why = control.ReadyNo, "it cannot use etcd or its store; see geodns status there"
+		}
 	}
 }
 
@@ -82,7 +107,7 @@ func (t *takeover) status() *control.Takeover {
 	if t == nil {
 		return nil
 	}
-	p := t.auto.Protection()
+	p := t.protection()
 	s := &control.Takeover{
 		Etcd: p.EtcdAnswers, Set: p.Set, Protected: p.WhyNot == nil, Alone: !p.AloneSince.IsZero(),
 		Awaited: append([]string{}, p.Awaited...), Takeovers: p.Takeovers,
@@ -98,12 +123,12 @@ func (t *takeover) problems(r *control.Role, ofRole []plain.Problem) []plain.Pro
 	if t == nil {
 		return ofRole
 	}
-	p := t.auto.Protection()
+	p := t.protection()
 	for i := range ofRole {
 		explainWait(&ofRole[i], p.Obstacle, time.Since(r.LastHeard))
 	}
 	unprotected := time.Since(*cmp.Or(t.protected.Load(), new(time.Now())))
-	return slices.Concat(ofRole, *cmp.Or(t.diagnosis.Load(), new([]plain.Problem)), protectionProblems(p, unprotected))
+	return slices.Concat(ofRole, t.lastDiagnosis().Problems, protectionProblems(p, unprotected))
 }
 
 // explainWait says why no server has taken over.

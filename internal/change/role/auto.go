@@ -21,7 +21,7 @@ type Fitness int
 const (
 	Stores   Fitness = 1 + iota // its store works
 	Complete                    // it has the catalog, the zones and all signing keys
-	Matches                     // its checkout matches
+	Matches                     // its checkout matches, and its configuration is not known to differ
 )
 
 // Replica is what fleet.etcd needs of a server, beyond Host. It is safe for concurrent use.

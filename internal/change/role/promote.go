@@ -126,6 +126,8 @@ func (k *Keeper) assess(ctx context.Context) Promotion {
 		}
 		if v.Auto {
 			k.Auto.vet(&p)
+		} else if p.Kind == Switchover && v.Heard[v.Primary].Process != 0 {
+			p.Refused = "this server runs without fleet.etcd, so no server would confirm its updates or take over from it"
 		}
 		early := len(p.Unheard) > 0 && time.Since(k.started) < HeardFor && p.Kind != None
 		if !early && (p.Refused == "" || time.Since(begin) > HeardFor+announceEvery) || !due.Sleep(ctx, stepEvery) {

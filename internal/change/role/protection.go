@@ -16,6 +16,8 @@ type Protection struct {
 	// Obstacle is why this server could not take over, and Awaited lists the members that it would wait for.
 	Obstacle error
 	Awaited  []string
+	// Candidates lists the members that report that they could take over.
+	Candidates []string
 	// AloneSince is zero unless this server acknowledges updates without a standby.
 	AloneSince time.Time
 	// Stalled is true if updates time out here. Awaited then lists the members that they wait for.
@@ -34,6 +36,11 @@ func (a *Auto) Protection() Protection {
 		p.Obstacle = errors.New("this server lacks zones or signing keys")
 	}
 	reports[a.k.o.Name] = own
+	for name, report := range reports {
+		if report.Candidate {
+			p.Candidates = append(p.Candidates, name)
+		}
+	}
 	p.WhyNot = cmp.Or(err, a.unprotected(r, reports))
 	failure := *cmp.Or(a.unwritten.Load(), new(error))
 	if failure != nil && p.WhyNot != nil && err == nil && !errors.Is(failure, ErrOutdated) {

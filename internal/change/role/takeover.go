@@ -165,7 +165,7 @@ func (a *Auto) vet(p *Promotion) {
 	}
 	p.To.Term = p.From.Term + 1
 	if _, err := a.basis(p.From, heard); err != nil {
-		p.Refused = err.Error()
+		p.Refused = err.Error() + "; going ahead can lose updates"
 	}
 }
 

@@ -273,7 +273,8 @@ func TestPromoteWithEtcd(t *testing.T) {
 	})
 	withCast(t, "to a member without the key, and back", 0, func(t *testing.T, f cast) {
 		f.third.restartWithKey(false)
-		mustPromote(t, f.third, Switchover)
+		wantRefusal(t, f.third, "runs without fleet.etcd")
+		mustForce(t, f.third, 2)
 		f.play(20 * time.Second)
 		f.wantWriting(1, "ns1", "ns2")
 		mustPromote(t, f.standby, Switchover)

@@ -229,7 +229,7 @@ func (f *configCheck) etcd(fleet *config.Fleet) error {
 	}
 	defer client.Close()
 	line, column := config.Position(f.config, "fleet.etcd")
-	for _, p := range client.Diagnose(context.Background()) {
+	for _, p := range client.Diagnose(context.Background()).Problems {
 		f.found = append(f.found, fileFinding(f.config, line, column, zonefile.Error, "configuration", p.String()))
 	}
 	return nil

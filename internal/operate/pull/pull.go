@@ -13,6 +13,7 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -160,6 +161,8 @@ func (j *Job) reload(ctx context.Context, always bool) error {
 		return fmt.Errorf("the reload failed: %w", err)
 	case res.Error != "":
 		return fmt.Errorf("the reload failed: %s", strings.ReplaceAll(res.Error, ":\n", ": "))
+	case slices.Contains(res.Restart, "fleet.etcd.servers"):
+		return fmt.Errorf("commit %.8s is checked out; %s; follow docs/takeover.md, and restart the primary last", head, res.RestartWarning())
 	case len(res.Restart) > 0:
 		return fmt.Errorf("commit %.8s is checked out; %s; run geodns upgrade, or restart the server", head, res.RestartWarning())
 	case res.BrokenAll > 0:

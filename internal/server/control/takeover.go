@@ -4,11 +4,12 @@ import "strings"
 
 // Codes of the problems that servers with fleet.etcd have.
 const (
-	CodeEtcdUnusable  = "etcd-unusable"
-	CodePrefixTaken   = "etcd-prefix-taken"
-	CodeUnprotected   = "unprotected"
-	CodePrimaryAlone  = "primary-alone"
-	CodeManyTakeovers = "takeovers-frequent"
+	CodeEtcdUnusable   = "etcd-unusable"
+	CodePrefixTaken    = "etcd-prefix-taken"
+	CodeUnprotected    = "unprotected"
+	CodePrimaryAlone   = "primary-alone"
+	CodeManyTakeovers  = "takeovers-frequent"
+	CodeTakeoverConfig = "takeover-config-differs"
 )
 
 // Takeover says whether a fleet with fleet.etcd would replace a lost primary, as one server sees it.
