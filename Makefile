@@ -44,9 +44,11 @@ test test-race test-packages lint chaos: export GOFLAGS += -trimpath -pgo=off
 
 # Random tests use a fixed seed, so that a failure points to the change under test.
 # make conformance uses a new seed. Many tests mostly wait, so one more package runs than there
-# are CPUs. make lint runs vet.
+# are CPUs. make lint runs vet. The server is linked once, instead of by each package.
+test: export GEODNS_TEST_BINARY ?= $(CURDIR)/bin/test/geodns
 test: ## install what the tests need (scripts/deps), and run them
 	scripts/deps
+	$(GO) build -ldflags=-w $(GEODNS_TEST_BUILDFLAGS) -o bin/test/geodns ./cmd/geodns
 	RAPID_SEED=$(SEED) GEODNS_TEST_SEED=$(SEED) $(GO) test -vet=off -p $$(($$(nproc) + 1)) -timeout 20m ./...
 
 # The packages that start goroutines. The race detector needs cgo, and so a C compiler.

@@ -79,11 +79,11 @@ func find(kind Kind, program string) (Target, error) {
 }
 
 func build(dir string) (string, error) {
-	if bin := os.Getenv(EnvBinary); bin != "" {
-		return exec.LookPath(bin)
-	}
 	bin := filepath.Join(dir, "geodns")
-	// Each package links its own binary, and debug information would double the time for that.
+	if given := os.Getenv(EnvBinary); given != "" {
+		return bin, install(given, bin)
+	}
+	// Debug information would double the time for linking.
 	args := append([]string{"build", "-ldflags=-w"}, strings.Fields(os.Getenv(EnvBuildFlags))...)
 	args = append(args, "-o", bin, "geodns/cmd/geodns")
 	out, err := exec.Command("go", args...).CombinedOutput()
@@ -91,6 +91,18 @@ func build(dir string) (string, error) {
 		return "", fmt.Errorf("go %s: %w\n%s", strings.Join(args, " "), err, out)
 	}
 	return bin, nil
+}
+
+// install copies a program, because tests rely on its name, and open its directory to other users.
+func install(program, to string) error {
+	from, err := exec.LookPath(program)
+	if err != nil {
+		return err
+	}
+	if out, err := exec.Command("install", from, to).CombinedOutput(); err != nil {
+		return fmt.Errorf("copying %s: %w\n%s", from, err, out)
+	}
+	return nil
 }
 
 // Main implements TestMain. It builds the server once, runs the tests and returns their exit code.
