@@ -56,6 +56,7 @@ func ask(ctx context.Context, resolver netip.AddrPort, host string, t uint16) (r
 			if response, err = exchange(ctx, query, server); err != nil {
 				lost = true
 			} else if r, err = readReply(response, host, t); err == nil {
+				r.Addrs = withoutDNS64(ctx, server, r.Addrs)
 				return r, nil
 			}
 			err = fmt.Errorf("resolver %s: %w", server, err)

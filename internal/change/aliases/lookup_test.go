@@ -97,3 +97,35 @@ func TestSystemResolvers(t *testing.T) {
 		t.Errorf("got %v, %v", got, err)
 	}
 }
+
+func TestDNS64AddressesAreDropped(t *testing.T) {
+	// It embeds an IPv4 address too, as those of some CDNs do.
+	const native = "2001:db9::c633:6407"
+	for invented, discovery := range map[string]string{
+		"64:ff9b::c633:6407":         "",
+		"2001:db8:64::c633:6407":     "2001:db8:64::c000:aa",
+		"2001:db8:c633:6407::":       "2001:db8:c000:ab::",
+		"2001:db8:1:c633:64:700::":   "2001:db8:1:c000:0:aa00::",
+		"2001:db8:1:2:c6:3364:700:0": "2001:db8:1:2:c0:0:aa00:0",
+	} {
+		udp, err := net.ListenUDP("udp4", &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1)})
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { udp.Close() })
+		handler := dns.HandlerFunc(func(w dns.ResponseWriter, query *dns.Msg) {
+			m, name := response(t, query, dns.RcodeRefused, true), query.Question[0].Name
+			if a := map[string]string{"old.x.": invented, "new.x.": native, "ipv4only.arpa.": discovery}[name]; a != "" {
+				m = response(t, query, 0, true, name+" 60 AAAA "+a)
+			}
+			_ = w.WriteMsg(m)
+		})
+		go func() { _ = dns.ActivateAndServe(nil, udp, handler) }()
+		for host, want := range map[string]string{"old.x.": "[]", "new.x.": "[" + native + "]"} {
+			r, err := ask(t.Context(), udp.LocalAddr().(*net.UDPAddr).AddrPort(), host, dns.TypeAAAA)
+			if err != nil || fmt.Sprint(r.Addrs) != want {
+				t.Errorf("%s at a resolver that invents %s: got %v, %v; want %s", host, invented, r.Addrs, err, want)
+			}
+		}
+	}
+}
