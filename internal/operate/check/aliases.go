@@ -58,6 +58,9 @@ func (t *zoneSet) expandAliases(c *checker) {
 	c.aliasUse = aliasUse{names: aliases.Namer(slices.Collect(maps.Keys(outcome.Outside))), failed: expanded == nil}
 	if expanded != nil {
 		c.zone = expanded
+		for _, owner := range outcome.Owners {
+			t.aliasTTL(c, []byte(owner))
+		}
 	}
 }
 

@@ -9,6 +9,9 @@ import (
 // childKeys checks CDS and CDNSKEY records, which signal the desired DS records to the parent zone
 // (RFC 7344).
 func (c *checker) childKeys(n *node) {
+	if isSignal(n.owner) {
+		return
+	}
 	for _, t := range []wire.Type{wire.TypeCDS, wire.TypeCDNSKEY} {
 		name := wire.TypeString(t)
 		for _, r := range n.get(t) {
@@ -25,6 +28,12 @@ func (c *checker) childKeys(n *node) {
 			}
 		}
 	}
+}
+
+// isSignal reports whether a name has the form _dsboot.CHILD._signal.HOST, at which a parent reads another
+// zone's keys (RFC 9615 3.2).
+func isSignal(name []byte) bool {
+	return bytes.HasPrefix(name, []byte("\x07_dsboot")) && bytes.Contains(name, []byte("\x07_signal"))
 }
 
 // isDeleteRequest reports whether a CDS or CDNSKEY record has algorithm 0, which requests removal of

@@ -200,6 +200,7 @@ var rules = []Rule{
 	{"alias-loop", errs, "steering", "an `ALIAS` that leads into a loop"},
 	{"alias-empty", warns, "steering", "an `ALIAS` whose local target gives no addresses"},
 	{"alias-partial", warns, "steering", "an `ALIAS` to a pool, or to more than 64 addresses of a family"},
+	{"alias-ttl", warns, "steering", "an `ALIAS` that is cached far longer than its target"},
 	{"alias-failover", warns, "steering", "an `ALIAS` that copies a failover with state"},
 	{"steer-secondary", warns, "steering", "a name server of a steered zone that does not steer"},
 	{steer.RuleUnused, warns, "steering", "an unused site, node, check or map"},
