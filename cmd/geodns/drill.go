@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"os"
 
 	"github.com/spf13/cobra"
 
@@ -78,11 +77,12 @@ func (x *drillPlan) run(cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
+	fatal := len(p.Gaps)
 	if x.log != nil {
-		p.Gaps = append(p.Gaps, x.log.Gaps...)
+		p.Gaps, fatal = append(p.Gaps, x.log.Gaps...), fatal+len(x.log.Gaps.Fatal())
 	}
 	printGaps(cmd.ErrOrStderr(), p.Gaps)
-	return failedIf(p.Lost > 0 || p.Unreachable > 0 || len(p.Gaps) > 0, x.show(cmd, p, nil, func(out io.Writer) error {
+	return failedIf(p.Lost > 0 || p.Unreachable > 0 || fatal > 0, x.show(cmd, p, nil, func(out io.Writer) error {
 		w := newPage(out)
 		err := planText(out, p)
 		w.gaps(p.Gaps)
@@ -111,12 +111,7 @@ func readQueries(stdin io.Reader, file string, keep querylog.Keep) (*querylog.Lo
 	if file == "-" {
 		return keep.ReadLog(stdin, "standard input")
 	}
-	f, err := os.Open(file)
-	if err != nil {
-		return nil, fmt.Errorf("cannot read the query log: %w", err)
-	}
-	defer f.Close()
-	return keep.ReadLog(f, file)
+	return keep.ReadFiles(file)
 }
 
 // online gets the plan from the running server.

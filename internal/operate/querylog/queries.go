@@ -2,10 +2,14 @@ package querylog
 
 import (
 	"bufio"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"net/netip"
+	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -81,6 +85,47 @@ type Keep func(*Query) bool
 // ReadLog is like the function ReadLog.
 func (keep Keep) ReadLog(in io.Reader, file string) (*Log, error) {
 	l := &logReader{known: map[Query]int{}, keep: keep}
+	if err := l.read(in, file); err != nil {
+		return nil, err
+	}
+	return l.result(file)
+}
+
+// ReadFiles is like ReadLog for a log and its rotated files, as Search finds them. What cannot be read
+// of those is a gap of the kind plain.Unnamed.
+func (keep Keep) ReadFiles(path string) (*Log, error) {
+	l := &logReader{known: map[Query]int{}, keep: keep}
+	current, err := os.Open(path) // before the listing, so that a rotation hides no file
+	defer func() { _ = current.Close() }()
+	older := slices.DeleteFunc(withMoved(rotated(path), path, current), func(file string) bool { return isFile(current, file) })
+	if err == nil {
+		if err := l.read(current, path); err != nil {
+			return nil, err
+		}
+	} else if len(older) == 0 || !errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("cannot read the query log: %w", err)
+	}
+	named := len(l.Gaps)
+	for _, file := range slices.Backward(older) {
+		f, err := os.Open(file)
+		if err == nil {
+			err = l.read(f, file)
+			_ = f.Close()
+		}
+		if err != nil {
+			l.Gaps.Add(plain.Skipped, "%v; repair this rotated file, or move it away", err)
+		}
+	}
+	for i := named; i < len(l.Gaps); i++ {
+		l.Gaps[i].Kind = plain.Unnamed
+	}
+	return l.result(path)
+}
+
+// read adds the queries and gaps of one file.
+func (l *logReader) read(in io.Reader, file string) error {
+	before := l.Log
+	l.Skipped, l.Why, l.LeftOut, l.masked = 0, "", 0, 0
 	in, err := new(bulk.Progress).Plain(in)
 	if err == nil {
 		if buffered := bufio.NewReader(in); Detect(buffered) {
@@ -89,11 +134,18 @@ func (keep Keep) ReadLog(in io.Reader, file string) (*Log, error) {
 			err = l.readText(buffered, file)
 		}
 	}
-	switch {
-	case err != nil:
-		return nil, fmt.Errorf("reading %s failed after %d lines: %w", file, l.Lines+l.Skipped, err)
-	case l.Lines > 0:
+	if err == nil {
 		l.noteGaps(file)
+	} else {
+		err = fmt.Errorf("reading %s failed after %d lines: %w", file, l.Lines-before.Lines+l.Skipped, err)
+	}
+	l.Skipped, l.LeftOut, l.Why = before.Skipped+l.Skipped, before.LeftOut+l.LeftOut, cmp.Or(before.Why, l.Why)
+	return err
+}
+
+func (l *logReader) result(file string) (*Log, error) {
+	switch {
+	case l.Lines > 0:
 		return &l.Log, nil
 	case l.Skipped == 0:
 		return nil, fmt.Errorf("%s contains no queries", file)
