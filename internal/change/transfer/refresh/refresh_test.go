@@ -628,3 +628,23 @@ func TestAskedWhenExpired(t *testing.T) {
 		})
 	}
 }
+
+// A primary that returns without a new version must not be blamed until the next retry.
+func TestNotifyOfSameSerialEndsFailure(t *testing.T) {
+	for _, outage := range []time.Duration{time.Second, 20 * time.Second} { // the first ends with a query in flight
+		run(t, func(t *testing.T) {
+			h, s := one(t)
+			h.start()
+			h.wantEvents("install example.")
+			h.change(func() { s.dead = true })
+			h.sleep(time.Until(h.state(apex).Next) + outage)
+			h.change(func() { s.dead = false })
+			back := time.Now()
+			h.Notified(apex, s.addr.Addr(), new(uint32(5)))
+			h.sleep(10 * time.Second)
+			if st := h.state(apex); st.LastError != "" || st.LastOK.Before(back) {
+				t.Errorf("NOTIFY after an outage of %v: got %+v, want a refreshed zone", outage, st)
+			}
+		})
+	}
+}

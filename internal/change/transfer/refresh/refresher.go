@@ -243,6 +243,10 @@ func (r *Refresher) Notified(apex []byte, from netip.Addr, serial *uint32) bool 
 		e.first, e.unsure, e.retries = p.addr, e.unsure || serial == nil, 0
 		r.requestRefresh(e, w, now)
 		r.save(e) // the primary does not repeat a NOTIFY that was acknowledged
+	} else if e.state.LastError != "" || e.state.Warning != "" || e.at == asking && *serial == e.state.Serial {
+		// The primary may be back without a new version. A query in flight may have been sent before that.
+		e.first = p.addr
+		r.requestRefresh(e, check, now)
 	}
 	r.loop.Wake()
 	return true
