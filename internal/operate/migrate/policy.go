@@ -88,6 +88,11 @@ func (im *Import) Check(name, comment string, c steertxt.Check) string {
 	return label
 }
 
+// ReadsFile reports whether the check with a label has type=file.
+func (im *Import) ReadsFile(label string) bool {
+	return slices.ContainsFunc(im.checks, func(c namedCheck) bool { return c.label == label && strings.Contains(c.text, "; type=file") })
+}
+
 // Escape returns text as the value of a tag.
 func Escape(text string) string { return strings.NewReplacer("%", "%25", ";", "%3B").Replace(text) }
 

@@ -68,7 +68,7 @@ func readZones(c *config, vs *views) (served []*zone) {
 	}
 	// A server without public zones is protected by its network, which the report says.
 	mixed := slices.ContainsFunc(vs.apexes, func(apex string) bool { return public(apex) && !vs.fallback.zones[apex].stock() })
-	widened := map[*statement][]string{}
+	widened := map[widening][]string{}
 	for _, apex := range vs.apexes {
 		base := r.base(apex)
 		z := base.zones[apex]
@@ -95,9 +95,9 @@ func readZones(c *config, vs *views) (served []*zone) {
 			r.restrict(z)
 		} else if kept {
 			served = append(served, z)
-			for _, s := range r.restrictions(apex) {
-				if !z.stock() {
-					widened[s] = append(widened[s], z.name())
+			for _, s := range r.restrictions(apex, public(apex)) {
+				if w := (widening{s, public(apex)}); !z.stock() {
+					widened[w] = append(widened[w], z.name())
 				}
 			}
 		}
@@ -111,12 +111,20 @@ func readZones(c *config, vs *views) (served []*zone) {
 			}
 		}
 	}
-	for s, names := range widened {
-		c.im.Differs(s.at,
-			"some clients cannot query %s here, but geodns answers everybody; restrict it with query-allow, listen or a firewall",
-			plain.List(names, 5))
+	for w, names := range widened {
+		remedy := "restrict it with query-allow, listen or a firewall"
+		if w.public {
+			remedy = "it is public, so do nothing, or block only those clients in a firewall"
+		}
+		c.im.Differs(w.at, "some clients cannot query %s here, but geodns answers everybody; %s", plain.List(names, 5), remedy)
 	}
 	return served
+}
+
+// widening is a restriction that the import drops, for public zones or for others.
+type widening struct {
+	*statement
+	public bool
 }
 
 // base returns the view from which a zone is imported: that of the public, or else the last one that
@@ -131,14 +139,17 @@ func (r *zoneReader) base(apex string) (base *view) {
 }
 
 // restrictions returns the statements that keep some clients from querying a zone.
-func (r *zoneReader) restrictions(apex string) (list []*statement) {
+func (r *zoneReader) restrictions(apex string, public bool) (list []*statement) {
 	vs := r.views
 	if vs.refuses {
 		list = append(list, vs.list[len(vs.list)-1].statement)
 	}
 	for _, v := range vs.list {
 		if z := v.zones[apex]; v.sample != nil && z == nil {
-			list = append(list, v.statement)
+			// A view that resolves reaches a public zone like any other.
+			if !public || (scope{v.statement, r.options}).get("recursion").value() == "no" {
+				list = append(list, v.statement)
+			}
 		} else if v.sample != nil {
 			for _, name := range [...]string{"allow-query", "allow-query-on"} {
 				s := z.scope.get(name)

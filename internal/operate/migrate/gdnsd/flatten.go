@@ -211,9 +211,13 @@ func (f *flattener) health() {
 	}
 	for _, s := range all {
 		if !slices.Equal(s.checks, p.Steer.Check) {
-			f.im.Differs(s.at,
-				"geodns probes all addresses of a name alike, so these get check=%s too; "+
-					"check-port=, check-host= and check-path= can adapt it", strings.Join(p.Steer.Check, ","))
+			remedy := "check-port=, check-host= and check-path= can adapt it"
+			newFile := func(label string) bool { return f.im.ReadsFile(label) && !slices.Contains(s.checks, label) }
+			if slices.ContainsFunc(p.Steer.Check, newFile) {
+				remedy = `with "unlisted: down" they are always down, unless you list them as up in its file`
+			}
+			f.im.Differs(s.at, "geodns probes all addresses of a name alike, so these get check=%s too; %s",
+				strings.Join(p.Steer.Check, ","), remedy)
 		}
 	}
 	for i, has := range f.has {
