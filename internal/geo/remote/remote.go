@@ -98,7 +98,9 @@ func (c *Client) Send(ctx context.Context, u *url.URL, header http.Header, named
 		DisableKeepAlives: true, DisableCompression: true,
 	}
 	reply, err := t.RoundTrip(req)
-	if err != nil {
+	if err != nil && proxy != nil {
+		return nil, Failure(u.Host+" through the proxy "+proxy.Host, err)
+	} else if err != nil {
 		return nil, Failure(u.Host, err)
 	}
 	return reply, nil

@@ -63,3 +63,14 @@ func TestRedirects(t *testing.T) {
 		}
 	}
 }
+
+func TestFailureNamesProxy(t *testing.T) {
+	proxy := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }))
+	defer proxy.Close()
+	at := proxy.Listener.Addr().String()
+	c := &Client{Proxy: http.ProxyURL(&url.URL{Scheme: "http", Host: at, User: url.UserPassword("u", "SECRET")})}
+	_, err := c.Get(t.Context(), &url.URL{Scheme: "https", Host: "vendor.invalid"}, nil)
+	if got := fmt.Sprint(err); !strings.Contains(got, "proxy "+at) || strings.Contains(got, "SECRET") {
+		t.Errorf("through a proxy that hangs up: got %q, want its address without its password", got)
+	}
+}

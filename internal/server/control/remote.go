@@ -2,6 +2,7 @@ package control
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/json"
@@ -167,7 +168,15 @@ func refusedBy(server *url.URL, res *http.Response, body []byte) string {
 }
 
 func unreachable(server *url.URL, err error) string {
-	return fmt.Sprintf("cannot reach %s: %v%s", server, cause(err), remedyFor(err))
+	const bypass = " (check HTTPS_PROXY, or add the server to NO_PROXY)"
+	proxy, _ := http.ProxyFromEnvironment(&http.Request{URL: server}) // err has any error
+	if proxy == nil {
+		return fmt.Sprintf("cannot reach %s: %v%s", server, cause(err), remedyFor(err))
+	}
+	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "proxyconnect" {
+		return fmt.Sprintf("cannot reach the proxy %s for %s: %v%s", proxy.Host, server, cause(op.Err), bypass)
+	}
+	return fmt.Sprintf("cannot reach %s through the proxy %s: %v%s", server, proxy.Host, cause(err), cmp.Or(remedyFor(err), bypass))
 }
 
 // send sends a copy of req to one server, and reads the whole response.
