@@ -155,14 +155,14 @@ func TestHostileText(t *testing.T) {
 	for _, n := range []int{1, namedNodes + 1} {
 		synctest.Test(t, func(t *testing.T) {
 			f := newFixture(0)
-			fill(reflect.ValueOf(&f.overview).Elem(), "\"><evil>\n\nevil:\revil:", n)
+			fill(reflect.ValueOf(&f.overview).Elem(), "\"><evil>\n\nevil:\revil:\u202e\u2067\x1b", n)
 			f.src.Overview = func() control.Overview { time.Sleep(9 * time.Second); return f.overview } // fewer updates
 			for _, path := range []string{"/", "/wall", "/events", "/explain?name=<evil>&type=<evil>"} {
 				body := f.get(path).Body.String()
 				if !strings.Contains(body, "&lt;evil&gt;") {
 					t.Errorf("%s lacks the text", path)
 				}
-				for _, bad := range []string{"<evil", "\nevil", "\r", "cannot render this section", "NaN"} {
+				for _, bad := range []string{"<evil", "\nevil", "\r", "\u202e", "\u2067", "\x1b", "cannot render this section", "NaN"} {
 					if _, after, found := strings.Cut(body, bad); found {
 						t.Errorf("%s contains %q%.200s", path, bad, after)
 					}

@@ -49,13 +49,14 @@ func newRenderer() *renderer {
 }
 
 // render executes a template. It escapes newlines, so that data cannot inject a server-sent event.
+// It replaces other control characters, some of which reverse the text around them.
 func (r *renderer) render(name string, data any) template.HTML {
 	var b strings.Builder
 	if err := r.templates.ExecuteTemplate(&b, name, data); err != nil {
 		return template.HTML(fmt.Sprintf(`<p id="%s">Internal error: cannot render this section: %s</p>`,
 			name, template.HTMLEscapeString(plain.Text(err.Error()))))
 	}
-	return template.HTML(strings.ReplaceAll(strings.ReplaceAll(b.String(), "\r", ""), "\n", "&#10;"))
+	return template.HTML(plain.Text(strings.NewReplacer("\r", "", "\n", "&#10;", "\t", "&#9;").Replace(b.String())))
 }
 
 // snapshot holds an Overview and its HTML and JSON forms, each rendered at most once.
