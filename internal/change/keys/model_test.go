@@ -242,7 +242,7 @@ func (n *internet) observe() {
 	synctest.Wait()
 	z := n.primary.serving(example)
 	transfer := z != nil && !n.stalled && (n.secondary == nil || wire.NewerSerial(z.Serial(), n.secondary.Serial())) &&
-		n.primary.MayTransfer(z.Apex(), netip.MustParseAddr("192.0.2.2"), n.secondary != nil) == nil
+		n.primary.MayTransfer(z.Apex(), netip.MustParseAddr("192.0.2.2"), "", n.secondary != nil) == nil
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.serve(n.secondary); transfer {

@@ -12,6 +12,7 @@ import (
 
 	"geodns/internal/base/plain"
 	"geodns/internal/dns/dnssec"
+	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/server/control"
 )
@@ -129,8 +130,14 @@ func (ob *observer) move(ctx context.Context, s *state, z *zone.Zone, o *observa
 		return
 	}
 	o.ttl = greatestTTL(z)
+	signed := slices.ContainsFunc(keysOf(z), func(p public) bool { return signedBy(z, wire.TypeDNSKEY, p) })
 	if s.behind(z) {
 		o.servers = verdict{no, "the other signer has changed its keys", "import them again with --other-signer"}
+	} else if !signed && slices.ContainsFunc(keysOf(z), func(p public) bool { return !s.knows(p) }) {
+		o.servers = verdict{
+			no, "the other signer has new keys, and the resolver omits signatures, so they may be in use",
+			"import them again with --other-signer",
+		}
 	} else if slices.Contains(keysOf(z), s.with(key.signs)[0].public) {
 		o.servers = verdict{is: yes}
 	}

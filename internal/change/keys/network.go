@@ -113,6 +113,7 @@ type target uint8
 
 const (
 	recursive target = iota
+	unchecked        // a resolver, with the CD bit
 	guarded          // a name server, whose address may come from zone data
 	trusted
 )
@@ -121,8 +122,8 @@ const (
 func (ob *observer) ask(ctx context.Context, to netip.AddrPort, name string, t uint16, kind target) (r *dns.Msg, err error) {
 	q := new(dns.Msg).SetQuestion(name, t).SetEdns0(1232, true)
 	d, source := &net.Dialer{}, netip.AddrPort{}
-	q.RecursionDesired = kind == recursive
-	if kind != recursive {
+	q.RecursionDesired, q.CheckingDisabled = kind == recursive || kind == unchecked, kind == unchecked
+	if !q.RecursionDesired {
 		source = netip.AddrPortFrom(ob.settings.SourceFor(to.Addr()), 0)
 	}
 	if kind == guarded {
@@ -143,7 +144,7 @@ func (ob *observer) ask(ctx context.Context, to netip.AddrPort, name string, t u
 }
 
 // resolve asks the configured resolver, or else the system's.
-func (ob *observer) resolve(ctx context.Context, name string, t uint16) (r *dns.Msg, err error) {
+func (ob *observer) resolve(ctx context.Context, name string, t uint16, kind target) (r *dns.Msg, err error) {
 	configured := ob.settings.Config().DNSSEC.Resolver
 	list := []netip.AddrPort{configured.Addr}
 	if configured.Off {
@@ -153,7 +154,7 @@ func (ob *observer) resolve(ctx context.Context, name string, t uint16) (r *dns.
 	}
 	err = errors.New("/etc/resolv.conf lists no resolver")
 	for _, to := range list {
-		if r, err = ob.ask(ctx, to, name, t, recursive); err == nil && !r.RecursionAvailable && !r.Authoritative {
+		if r, err = ob.ask(ctx, to, name, t, kind); err == nil && !r.RecursionAvailable && !r.Authoritative {
 			err = errors.New("it does not offer recursion")
 		}
 		if err == nil {
@@ -196,7 +197,7 @@ func (ob *observer) parent(ctx context.Context, name string) (p delegation) {
 }
 
 func (ob *observer) resolvedParent(ctx context.Context, name string) (p delegation) {
-	r, err := ob.resolve(ctx, name, dns.TypeDS)
+	r, err := ob.resolve(ctx, name, dns.TypeDS, recursive)
 	if err != nil {
 		return delegation{why: err.Error()}
 	}
@@ -321,7 +322,7 @@ func (ob *observer) host(ctx context.Context, sources []*zone.Zone, host []byte,
 
 func (ob *observer) lookUp(ctx context.Context, host string) (addrs []netip.Addr, err error) {
 	for _, t := range []uint16{dns.TypeA, dns.TypeAAAA} {
-		r, err := ob.resolve(ctx, host, t)
+		r, err := ob.resolve(ctx, host, t, recursive)
 		if err != nil {
 			return nil, err
 		}

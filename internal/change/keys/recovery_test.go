@@ -47,10 +47,10 @@ func TestNewSecondaryWasSilent(t *testing.T) {
 		m, peer := n.newMachine(on), netip.MustParseAddr(secondaryAddr)
 		m.start()
 		synctest.Wait()
-		contains(t, m.MayTransfer(apexOf(example), peer, false), "withheld")
+		contains(t, m.MayTransfer(apexOf(example), peer, "", false), "withheld")
 		synctest.Wait()
 		n.locked(func() { delete(n.silent, secondaryAddr) })
-		if err := m.MayTransfer(apexOf(example), peer, false); err != nil {
+		if err := m.MayTransfer(apexOf(example), peer, "", false); err != nil {
 			t.Error(err)
 		}
 	})
@@ -72,10 +72,10 @@ func TestNobodyAnswers(t *testing.T) {
 				t.Fatalf("%+v", m.status(example))
 			}
 			contains(t, m.problems(), "transfers to 192.0.2.2 are withheld", "geodns dnssec confirm example.org")
-			contains(t, m.MayTransfer(apexOf(example), netip.MustParseAddr(secondaryAddr), false), "withheld")
+			contains(t, m.MayTransfer(apexOf(example), netip.MustParseAddr(secondaryAddr), "", false), "withheld")
 			if remedy == "confirm" {
 				must(m.Confirm(example))
-				if err := m.MayTransfer(apexOf(example), netip.MustParseAddr(secondaryAddr), true); err != nil ||
+				if err := m.MayTransfer(apexOf(example), netip.MustParseAddr(secondaryAddr), "", true); err != nil ||
 					strings.Contains(m.problems(), "withheld") {
 					t.Errorf("%v: %s", err, m.problems())
 				}

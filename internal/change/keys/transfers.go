@@ -16,8 +16,8 @@ import (
 
 // MayTransfer returns an error if the served version could replace a copy that has other keys. Until
 // the gate is settled, it asks each server for its keys before the first transfer. hasCopy is true if
-// the request shows that the server has a copy.
-func (k *Keeper) MayTransfer(apex []byte, peer netip.Addr, hasCopy bool) error {
+// the request shows that the server has a copy. key is the TSIG key of the request.
+func (k *Keeper) MayTransfer(apex []byte, peer netip.Addr, key string, hasCopy bool) error {
 	name := wire.NameString(apex)
 	k.mu.Lock()
 	e := k.zones.byName[name]
@@ -43,12 +43,19 @@ func (k *Keeper) MayTransfer(apex []byte, peer netip.Addr, hasCopy bool) error {
 		silent = errors.Is(err, errTimeout)
 		return r, served(r, err)
 	})
+	if v.is != yes && !listed && k.Settings.IsMemberKey(key) {
+		k.mu.Lock()
+		s, needed := e.state, e.inDoubt() && (hasCopy || silent || e.gate.holders[peer])
+		k.mu.Unlock()
+		if needed {
+			v = k.observer.members(&s)
+		}
+	}
 
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	g, s := &e.gate, &e.state
 	ev, why := cmp.Or(g.seen, &evidence{}), ""
-	inDoubt := s.Doubt != "" || !g.open && (!ev.answered() || len(ev.ds) > 0)
 	if g.peers == nil {
 		g.peers, g.holders = map[netip.Addr]string{}, map[netip.Addr]bool{}
 	}
@@ -58,7 +65,7 @@ func (k *Keeper) MayTransfer(apex []byte, peer netip.Addr, hasCopy bool) error {
 	case theirs != nil && s.contradictedBy(theirs) && !ev.refutes(name, theirs):
 		why, g.rival = "it answers with other keys ("+tagsText(keysOf(theirs))+")", &witness{theirs, fmt.Sprint("secondary ", to), listed}
 	// A server may ask for the whole zone after its request for changes was refused.
-	case v.is != yes && inDoubt && (g.holders[peer] || silent):
+	case v.is != yes && e.inDoubt() && (g.holders[peer] || silent):
 		why = "it may have other keys, but " + v.why + ", and the parent's DS has not confirmed ours"
 	}
 	if why == "" {
@@ -71,6 +78,31 @@ func (k *Keeper) MayTransfer(apex []byte, peer netip.Addr, hasCopy bool) error {
 		k.zones.checkSoon(e)
 	}
 	return errors.New(g.peers[peer])
+}
+
+// inDoubt reports whether the zone may have other keys elsewhere.
+func (e *entry) inDoubt() bool {
+	ev := cmp.Or(e.gate.seen, &evidence{})
+	return e.state.Doubt != "" || !e.gate.open && (!ev.answered() || len(ev.ds) > 0)
+}
+
+// members asks the other servers in fleet.servers whether their keys agree with s. Behind NAT or in a pod,
+// a member sends from an address that is not listed, so its request may come from any of them.
+func (ob *observer) members(s *state) verdict {
+	for _, m := range ob.settings.Config().Fleet.Others() {
+		theirs, v := ob.copyAt(s.Zone, func(t uint16) (*dns.Msg, verdict) {
+			r, err := ob.ask(context.Background(), m.Address, s.Zone, t, trusted)
+			return r, served(r, err)
+		})
+		if theirs != nil && s.contradictedBy(theirs) {
+			v = verdict{is: no, why: "answers with other keys"}
+		}
+		if v.is != yes {
+			v.why = fmt.Sprintf("sends from an unlisted address; it may be %s (%s), which %s", m.Name, m.Address, v.why)
+			return v
+		}
+	}
+	return verdict{is: yes}
 }
 
 // withheld lists why transfers are withheld.

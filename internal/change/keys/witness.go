@@ -120,10 +120,17 @@ func (ob *observer) private(name string) bool {
 // resolvedCopy returns the apex of a signed zone as the resolver has it, or nil.
 func (ob *observer) resolvedCopy(ctx context.Context, name string) *zone.Zone {
 	z, _ := ob.copyAt(name, func(t uint16) (*dns.Msg, verdict) {
-		if r, err := ob.resolve(ctx, name, t); err == nil {
-			return r, verdict{is: yes}
+		r, err := ob.resolve(ctx, name, t, recursive)
+		if err != nil {
+			return nil, verdict{}
 		}
-		return nil, verdict{}
+		// Unless it validates, systemd-resolved passes signatures on only with CD. Other resolvers must still validate.
+		if len(r.Answer) > 0 && !slices.ContainsFunc(r.Answer, func(rr dns.RR) bool { return rr.Header().Rrtype == dns.TypeRRSIG }) {
+			if signed, err := ob.resolve(ctx, name, t, unchecked); err == nil {
+				r = signed
+			}
+		}
+		return r, verdict{is: yes}
 	})
 	return z
 }

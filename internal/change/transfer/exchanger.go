@@ -47,7 +47,7 @@ type Zones interface {
 // Keys guards the copies of signed zones. keys.Keeper implements it.
 type Keys interface {
 	// MayTransfer returns an error if the served version could replace a copy that has other keys.
-	MayTransfer(apex []byte, peer netip.Addr, hasCopy bool) error
+	MayTransfer(apex []byte, peer netip.Addr, key string, hasCopy bool) error
 }
 
 // Options configures an Exchanger.
@@ -204,7 +204,7 @@ func (e *Exchanger) transfer(x *server.Exchange, apex []byte) {
 	}
 	if x.TCP && (x.Query.Type == wire.TypeAXFR || req.Serial != s.Zone.Serial()) {
 		if e.o.Keys != nil {
-			if err := e.o.Keys.MayTransfer(apex, x.From.Addr().Unmap(), x.Query.Type == wire.TypeIXFR); err != nil {
+			if err := e.o.Keys.MayTransfer(apex, x.From.Addr().Unmap(), signer(x), x.Query.Type == wire.TypeIXFR); err != nil {
 				e.deny(x, apex, wire.RcodeServFail, err.Error())
 				return
 			}
