@@ -248,7 +248,7 @@ func (f *configCheck) certificate(cfg *config.Config) {
 			f.found = append(f.found, fileFinding(e.File, e.Line, e.Column, zonefile.Error, rule, e.Message))
 		}
 	}
-	if text := certs.Validity(cert, time.Now()); text != "" {
+	if text := certs.Validity(cfg.TLS, cert, time.Now()); text != "" {
 		f.found = append(f.found, fileFinding(cfg.TLS.Certificate, 0, 0, zonefile.Warning, rule, text))
 	}
 }

@@ -29,6 +29,7 @@ const renewal = 7 * 24 * time.Hour
 type Current struct {
 	current atomic.Pointer[tls.Certificate] // nil if TLS is off
 	refused atomic.Pointer[string]
+	uses    atomic.Pointer[config.TLS] // stored before current
 }
 
 // Load reads the configured certificate and key. It returns nil if no listener
@@ -105,18 +106,24 @@ func readPEM(file, kind, what string) ([]byte, error) {
 }
 
 // Validity returns a warning if a certificate is expired, not yet valid or about to expire.
-func Validity(cert *tls.Certificate, now time.Time) string {
+func Validity(cfg config.TLS, cert *tls.Certificate, now time.Time) string {
 	const day = "2006-01-02T15:04:05Z"
 	if cert == nil {
 		return ""
 	}
+	var effects []string
+	if len(cfg.Listen) > 0 {
+		effects = append(effects, "secondaries that verify it cannot transfer zones")
+	}
+	if cfg.ForAPI {
+		effects = append(effects, "remote commands to api.listen fail")
+	}
+	effect := ": " + strings.Join(effects, ", and ")
 	switch leaf := cert.Leaf; {
 	case now.After(leaf.NotAfter):
-		return "the certificate expired at " + leaf.NotAfter.UTC().Format(day) +
-			": secondaries that verify it cannot transfer zones; renew it and run geodns reload"
+		return "the certificate expired at " + leaf.NotAfter.UTC().Format(day) + effect + "; renew it and run geodns reload"
 	case now.Before(leaf.NotBefore):
-		return "the certificate is not valid before " + leaf.NotBefore.UTC().Format(day) +
-			": secondaries that verify it cannot transfer zones; check this machine's clock, or wait"
+		return "the certificate is not valid before " + leaf.NotBefore.UTC().Format(day) + effect + "; check this machine's clock, or wait"
 	case now.After(leaf.NotAfter.Add(-renewal)):
 		return "the certificate expires at " + leaf.NotAfter.UTC().Format(day) + "; renew it and run geodns reload"
 	}
@@ -130,6 +137,7 @@ func (c *Current) Open(cfg config.TLS, log *slog.Logger) error {
 		return err
 	}
 	logValidity(log, cfg, cert)
+	c.uses.Store(&cfg)
 	c.current.Store(cert)
 	return nil
 }
@@ -139,7 +147,7 @@ func (c *Current) Get() *tls.Certificate { return c.current.Load() }
 
 // logValidity logs and returns a certificate's warnings.
 func logValidity(log *slog.Logger, cfg config.TLS, cert *tls.Certificate) (texts []string) {
-	if text := Validity(cert, time.Now()); text != "" {
+	if text := Validity(cfg, cert, time.Now()); text != "" {
 		texts = []string{config.Error{File: cfg.Certificate, Message: text}.Error()}
 		log.Warn("TLS certificate or key warning", "event", "tls-warning", "warning", texts[0])
 	}
@@ -152,11 +160,13 @@ func (c *Current) Problems() (list []plain.Problem) {
 	if cert == nil {
 		return nil
 	}
+	cfg := *c.uses.Load()
+	unready := len(cfg.Listen) > 0 // DNS does not depend on the API
 	if text := c.refused.Load(); text != nil {
-		list = append(list, plain.Problem{Code: "tls-reload-failed", Text: *text, Unready: true})
+		list = append(list, plain.Problem{Code: "tls-reload-failed", Text: *text, Unready: unready})
 	}
 	if now := time.Now(); now.After(cert.Leaf.NotAfter) || now.Before(cert.Leaf.NotBefore) {
-		list = append(list, plain.Problem{Code: "tls-certificate-invalid", Text: "TLS: " + Validity(cert, now), Unready: true})
+		list = append(list, plain.Problem{Code: "tls-certificate-invalid", Text: "TLS: " + Validity(cfg, cert, now), Unready: unready})
 	}
 	return list
 }

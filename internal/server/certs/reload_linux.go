@@ -43,6 +43,7 @@ func (c *Current) Reload(s *server.Server, log *slog.Logger, r *control.Reload, 
 			cfg.TLS.Listen = running.TLS.Listen
 		}
 	}
+	c.uses.Store(new(cfg.TLS))
 	c.current.Store(cert)
 	return old != nil && cert != nil && !slices.EqualFunc(old.Certificate, cert.Certificate, bytes.Equal)
 }
