@@ -4,6 +4,7 @@ package probing
 import (
 	"context"
 	"log/slog"
+	"maps"
 	"net"
 	"net/netip"
 	"slices"
@@ -13,6 +14,7 @@ import (
 
 	"geodns/internal/base/due"
 	"geodns/internal/base/limit"
+	"geodns/internal/base/plain"
 	"geodns/internal/change/settings"
 	"geodns/internal/config"
 	"geodns/internal/dns/steertxt"
@@ -78,12 +80,21 @@ func New(uses Uses) *Probes {
 func (p *Probes) target(k monitor.Key, check *steertxt.Check) probe.Target {
 	return probe.Target{
 		Addr: k.Addr, Check: check, Entry: (*p.entries.Load())[check.Use], Sendable: p.uses.Settings.Config().ProbeSend,
-		Guard: p.uses.Settings.Guard, Reached: p.uses.Reached, Source: p.source(k.Addr),
+		Guard: p.uses.Settings.Guard, Reached: p.uses.Reached, Source: p.source(k.Addr), Subjects: &p.Subjects,
 	}
 }
 
 func (p *Probes) source(to netip.Addr) netip.Addr {
 	return p.uses.Settings.Config().ProbeSource.For(to)
+}
+
+// Problems returns the warnings about status files.
+func (p *Probes) Problems() (list []plain.Problem) {
+	entries := *p.entries.Load()
+	for _, name := range slices.Sorted(maps.Keys(entries)) {
+		list = append(list, p.Subjects.Problems(entries[name])...)
+	}
+	return list
 }
 
 // Isolated implements conditions.Health.

@@ -8,6 +8,8 @@ import (
 	"os"
 	"strings"
 	"syscall"
+
+	"geodns/internal/base/bulk"
 )
 
 // maxFile limits a file of states, and maxFirstLine what is used of any other status file, in bytes.
@@ -46,15 +48,15 @@ func (r *attempt) File() (string, error) {
 		return "", local("timed out reading the status file for %q; check for an unresponsive network file system", r.c.Use)
 	case <-f.done:
 	}
-	switch {
+	switch s := e.states(f.text); {
 	case errors.Is(f.err, errNoFile) && e.Unlisted != "":
 		return "", local("%s does not exist", e.File) // it may be about to be replaced
 	case f.err != nil:
 		return "", f.err
-	case e.Unlisted != "" || listsStates(f.text):
-		return r.stateIn(e, f.text)
+	case e.Unlisted != "" || s.isList(r.t.Subjects.of(e)):
+		return r.stateIn(e, s)
 	}
-	return r.parseFile(f.text[:min(len(f.text), maxFirstLine)])
+	return r.parseFile(f.text)
 }
 
 // fileRead is a read of a status file, shared by concurrent probes.
@@ -100,21 +102,24 @@ func readFile(name string) (string, error) {
 	if !st.Mode().IsRegular() {
 		return "", local("%s is not a regular file", name)
 	}
-	data, err := io.ReadAll(io.LimitReader(f, maxFile+1))
+	data, err := io.ReadAll(io.LimitReader(bulk.Text(f), maxFile+1))
 	if err != nil {
 		return "", local("%v", err)
 	}
 	return string(data), nil
 }
 
+// parseFile applies the first line that is not blank or a comment.
 func (r *attempt) parseFile(text string) (string, error) {
-	line, _, _ := strings.Cut(strings.TrimLeft(text, " \t\r\n"), "\n")
-	if strings.TrimSpace(line) == "" {
-		return "the status file exists", nil
+	for line := range strings.Lines(text) {
+		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
+			continue
+		}
+		reason, err := r.applyAgentLine(line[:min(len(line), maxFirstLine)])
+		if err != nil {
+			return "", fmt.Errorf("status file: %w", err)
+		}
+		return "status file: " + reason, nil
 	}
-	reason, err := r.applyAgentLine(strings.TrimRight(line, "\r"))
-	if err != nil {
-		return "", fmt.Errorf("status file: %w", err)
-	}
-	return "status file: " + reason, nil
+	return "the status file exists", nil
 }

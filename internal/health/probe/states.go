@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/netip"
 	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -13,6 +14,9 @@ type states struct {
 	text  string
 	lines map[string]string // agent lines, by address or lower-case node label
 	err   error
+	heads []string // the first word of each line, written like the keys of lines
+	// evident is set if the form of the file shows that it is a list, whatever the nodes are called.
+	evident bool
 }
 
 const statePair = `"?([^\s"=,]+)"?\s*=>?\s*"?((?i:up|down))(?:/\d+)?"?[\s,]*`
@@ -22,13 +26,15 @@ var (
 	onePair   = regexp.MustCompile(statePair)
 	onlyPairs = regexp.MustCompile(`^(?:` + statePair + `)+$`)
 	namedLine = regexp.MustCompile(`^([^\s"=,]+)(\s*=>\s*|\s+)(\w.*)$`)
+	twoWords  = regexp.MustCompile(`^[\w.-]+\s+\w+$`)
+	firstWord = regexp.MustCompile(`[^\s"=,]+`)
 )
 
 // stateLines yields the numbers and texts of the lines that are more than comments.
 func stateLines(text string) func(yield func(int, string) bool) {
 	return func(yield func(int, string) bool) {
 		number := 0
-		for line := range strings.Lines(strings.TrimPrefix(text, "\ufeff")) {
+		for line := range strings.Lines(text) {
 			number++
 			if end := strings.IndexAny(line, "#;"); end >= 0 {
 				line = line[:end]
@@ -53,26 +59,42 @@ func listsStates(text string) bool {
 	return false
 }
 
-func parseStates(text string) *states {
-	s := &states{text: text, lines: map[string]string{}}
-	add := func(name, state string) {
-		if a, err := netip.ParseAddr(name); err == nil {
-			name = a.String()
+// isList reports whether the file has states for single nodes. Only the labels of the nodes can tell
+// "web1 down" from "service down".
+func (s *states) isList(known func(name string) bool) bool {
+	return s.evident || len(s.heads) > 0 && !isAgentLine(s.heads[0]) && slices.ContainsFunc(s.heads, func(name string) bool {
+		_, err := netip.ParseAddr(name)
+		return err == nil || known(name)
+	})
+}
+
+// subjectName returns the canonical form of an address or label, which may be followed by a colon.
+func subjectName(word string) string {
+	bare := strings.TrimSuffix(word, ":")
+	for _, text := range [...]string{word, bare} {
+		if a, err := netip.ParseAddr(text); err == nil {
+			return a.String()
 		}
-		s.lines[strings.ToLower(name)] = state
 	}
+	return strings.ToLower(cmp.Or(bare, word))
+}
+
+func parseStates(text string) *states {
+	s, table := &states{text: text, lines: map[string]string{}}, true
 	for number, line := range stateLines(text) {
+		head := subjectName(cmp.Or(firstWord.FindString(line), line))
+		s.heads, table = append(s.heads, head), table && twoWords.MatchString(line) && !isAgentLine(head)
 		if onlyPairs.MatchString(line) {
 			for _, m := range onePair.FindAllStringSubmatch(line, -1) {
-				add(m[1], strings.ToLower(m[2]))
+				s.lines[subjectName(m[1])] = strings.ToLower(m[2])
 			}
 		} else if m := namedLine.FindStringSubmatch(line); m != nil && isAgentLine(m[3]) {
-			add(m[1], m[3])
-		} else {
+			s.lines[head] = m[3]
+		} else if s.err == nil {
 			s.err = fmt.Errorf("line %d is not valid; write an address or node and its state, as in: 192.0.2.10 => down", number)
-			break
 		}
 	}
+	s.evident = listsStates(text) || table && len(s.lines) > 1
 	return s
 }
 
@@ -87,11 +109,10 @@ func (e *Entry) states(text string) *states {
 }
 
 // stateIn judges the target by its line in a file of states. A file with a mistake changes no verdict.
-func (r *attempt) stateIn(e *Entry, text string) (string, error) {
-	if len(text) > maxFile {
+func (r *attempt) stateIn(e *Entry, s *states) (string, error) {
+	if len(s.text) > maxFile {
 		return "", local("the status file for %q exceeds %d KiB", r.c.Use, maxFile>>10)
 	}
-	s := e.states(text)
 	if s.err != nil {
 		return "", local("the status file for %q: %v", r.c.Use, s.err)
 	}

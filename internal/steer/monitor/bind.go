@@ -128,6 +128,7 @@ func (m *Monitor) begin(slot uint32, zone string, key Key, check *steer.Check, a
 	}
 	m.targets[slot] = t
 	m.vicinity.countTarget(key, 1)
+	m.Subjects.Count(key.Addr, &t.check, 1)
 	if refused != "" {
 		return
 	}
@@ -221,6 +222,7 @@ func (m *Monitor) release(slots []uint32) {
 		m.targets[s] = nil
 		m.verdicts.Set(health.Unknown, false, health.AgentRequest{Slot: s, Share: health.WholeShare})
 		m.vicinity.countTarget(t.key, -1)
+		m.Subjects.Count(t.key.Addr, &t.check, -1)
 		m.election.withdraw(t)
 		gone = append(gone, t)
 		m.noteUnsaved(t, health.Target{})

@@ -89,6 +89,9 @@ type Options struct {
 
 // Monitor tracks the health of all targets. It is safe for concurrent use.
 type Monitor struct {
+	// Subjects has the targets of type=file checks.
+	Subjects probe.Subjects
+
 	o        Options
 	schedule *probe.Schedule
 	commands *probe.Schedule // exec checks, with lower concurrency
