@@ -22,6 +22,10 @@ type Fingerprint struct {
 func (c *Config) Fingerprints() map[string]Fingerprint {
 	f := &c.Fleet
 	keys := slices.DeleteFunc(slices.Clone(c.Keys), func(k Key) bool { return f.IsMemberKey(k.Name) })
+	zones := slices.Clone(c.ZoneList)
+	for i := range zones {
+		zones[i].Exempt = false // it changes no answer, and older members lack it
+	}
 	sections := map[string]string{
 		"api":          canonical(c.API.Tokens) + canonical(len(c.API.Listen) > 0),
 		"catalog":      canonical(Catalog{Produce: f.Catalog, Consume: f.OutsideConsume}),
@@ -37,7 +41,7 @@ func (c *Config) Fingerprints() map[string]Fingerprint {
 			Decisions: slices.DeleteFunc(slices.Clone(c.Transfer.Decisions), f.IsMemberKey),
 			Notify:    f.OutsideNotify, NotifyNS: c.Transfer.NotifyNS,
 		}),
-		"zone":       canonical(c.ZoneList),
+		"zone":       canonical(zones),
 		"zone-files": canonical(c.DetectZones),
 	}
 	if f.Etcd.Enabled() {

@@ -1,10 +1,15 @@
 package config
 
 import (
+	"fmt"
+	"iter"
 	"net/netip"
 	"slices"
 
 	"github.com/goccy/go-yaml/ast"
+
+	"geodns/internal/base/plain"
+	"geodns/internal/dns/wire"
 )
 
 // ZoneTransfer holds the peers that a zone has in addition to those of the "transfer" section. Its
@@ -22,14 +27,14 @@ func zoneAccess(n ast.Node, z *Zone) []field {
 		z.Transfer = ZoneTransfer{}
 	}
 	if hasKey(n, "query-allow") {
-		z.Private, z.QueryAllow = true, nil
+		z.Private, z.QueryAllow, z.Exempt = true, nil, false
 	}
 	return []field{
 		section("transfer", peers("allow", &z.Transfer.Allow), notifyTargets("notify", &z.Transfer.Notify, &z.Transfer.NotifyNS)),
 		networks("query-allow", &z.QueryAllow, `[10.0.0.0/8, "fd00::/8"]`).then(func(*reader, string, ast.Node) {
 			has := func(prefix string) bool { return slices.Contains(z.QueryAllow, netip.MustParsePrefix(prefix)) }
 			if has("0.0.0.0/0") && has("::/0") {
-				z.Private, z.QueryAllow = false, nil
+				z.Private, z.QueryAllow, z.Exempt = false, nil, true
 			}
 		}),
 	}
@@ -44,4 +49,31 @@ func (c *Config) AllTransfers() *Transfer {
 		t.Allow, t.Notify, t.NotifyNS = append(t.Allow, own.Allow...), append(t.Notify, own.Notify...), t.NotifyNS || own.NotifyNS
 	}
 	return &t
+}
+
+// PublicChildren warns of the served zones that lie below a private zone, but have no query-allow.
+func (c *Config) PublicChildren(served iter.Seq[[]byte]) (list []plain.Problem) {
+	if !slices.ContainsFunc(c.ZoneList, func(z Zone) bool { return z.Private }) {
+		return nil
+	}
+	for apex := range served {
+		name := wire.NameString(apex)
+		if own := c.SettingsOf(name); own.Private || own.Exempt || name == c.Catalog.Produce || name == c.Fleet.Catalog {
+			continue
+		}
+		for wire.Labels(apex) > 1 { // a private root zone says nothing about the others
+			apex = wire.Parent(apex)
+			if above := c.ZoneOf(wire.NameString(apex)); above != nil && above.Exempt {
+				break
+			} else if above != nil && above.Private {
+				list = append(list, plain.Problem{
+					Code: "child-zone-public", Zone: name,
+					Text:   fmt.Sprintf("zone %s is public, although %s above it is private", name, above.Name),
+					Remedy: fmt.Sprintf(`set query-allow for it or for "*.%s"; to keep it public, list [0.0.0.0/0, "::/0"]`, above.Name),
+				})
+				break
+			}
+		}
+	}
+	return plain.Arrange(list)
 }

@@ -39,6 +39,8 @@ type Zone struct {
 	// Private is true if only the source addresses in QueryAllow get answers (query-allow: not set).
 	Private    bool
 	QueryAllow []netip.Prefix
+	// Exempt is true if query-allow lists all addresses. It only silences a warning.
+	Exempt bool
 }
 
 // Wildcard reports whether the entry covers all zones below a name, and returns that name.

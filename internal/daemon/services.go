@@ -20,7 +20,7 @@ func (d *instance) startServices(ctx context.Context) error {
 	d.admin = admin.Start(ctx, &d.work.WaitGroup, admin.Owners{
 		Parts: &d.Parts, Process: d, Version: d.o.Version, ConfigFile: d.o.Config,
 		Server: d.server, Certificates: &d.shared.certificates, Geography: d.geography,
-		Monitor: d.probes.Monitor, Fleet: d.probes.Fleet, Loss: &d.probes.Loss,
+		Monitor: d.probes.Monitor, Fleet: d.probes.Fleet, Loss: &d.probes.Loss, StatusFiles: d.probes,
 		Store: d.store, Primary: d.primary, Secondary: d.secondary, Files: d.files, Keys: d.keys,
 		Member: d.member, Exchanger: d.exchanger, Journal: &d.journal,
 		API: &d.api,

@@ -14,6 +14,8 @@ import (
 type Permissions interface {
 	// Knows reports whether a client may know that a zone exists: it may query it, transfer it or update it.
 	Knows(apex []byte, from netip.Addr, key string) bool
+	// MayUpdate reports whether a key may update a zone.
+	MayUpdate(apex []byte, key string) bool
 }
 
 // source returns the address that decides about access. It is never the client subnet, which anyone can set.
@@ -41,10 +43,20 @@ func (v *Resolver) closestVisible(s *world.Served) *world.Served {
 		if v.q.Type == wire.TypeSOA && v.q.Name.Len == len(s.Apex()) && v.Permissions.Knows(s.Apex(), v.source(), v.in.Key) {
 			break // secondaries poll the serial
 		}
+		if v.seeksZone(s) {
+			break
+		}
 		v.other.Set(s.Apex())
 		s, _ = v.w.Zones.Find(&v.other, true)
 	}
 	return s
+}
+
+// seeksZone reports whether an outsider that may update s asks which zone has a name, as nsupdate does
+// (RFC 2136 4.3). If a zone above s answered, the update would go there.
+func (v *Resolver) seeksZone(s *world.Served) bool {
+	return v.q.Type == wire.TypeSOA && v.in.Key != "" && v.q.Name.Len > len(s.Apex()) && v.Permissions != nil &&
+		!s.Access.Admits(v.source()) && v.Permissions.MayUpdate(s.Apex(), v.in.Key)
 }
 
 // deniesMember answers NXDOMAIN, and returns true, if the query is about a catalog's entry for a zone that

@@ -189,6 +189,11 @@ func (v *Resolver) query() Outcome {
 	if s.Access != nil && s.Access.Catalog && v.deniesMember() {
 		return NXDomain
 	}
+	if s.Access != nil && v.seeksZone(s) {
+		v.matched = v.q.Name.NLabels - v.z.Labels()
+		v.negative() // the same for all names, so that it reveals none
+		return NoData
+	}
 	o := v.follow()
 	v.additional()
 	return o

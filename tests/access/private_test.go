@@ -168,7 +168,9 @@ zone:
 	for _, peer := range []client{{network: "udp", from: "127.7.0.1"}, {network: "udp", from: outside, key: "all."}, {network: "udp", from: outside, key: "red."}} {
 		shows(t, "a peer", s.ask(peer, "db.example.", dns.TypeSOA), "hostmaster.db.example.")
 		shows(t, "a peer", s.ask(peer, "www.db.example.", dns.TypeA), "REFUSED")
-		shows(t, "a peer", s.ask(peer, "www.db.example.", dns.TypeSOA), "REFUSED")
+		if peer.key != "red." { // see TestUpdaterFindsPrivateZone
+			shows(t, "a peer", s.ask(peer, "www.db.example.", dns.TypeSOA), "REFUSED")
+		}
 	}
 	shows(t, "a transfer", s.ask(client{network: "tcp", from: "127.7.0.1"}, "db.example.", dns.TypeAXFR), "192.0.2.2")
 	shows(t, "an insider's transfer", s.ask(insider, "db.example.", dns.TypeAXFR), "REFUSED")
@@ -239,4 +241,47 @@ zone:
 	s.eventually("the secondary is watched for its three zones", func() bool {
 		return strings.Contains(strings.Join(strings.Fields(s.geodns("status", "--peers", "-o", "json")), ""), `"zones":3,"in-sync":3,`)
 	})
+}
+
+// Without a "zone" line, nsupdate sends its update to the zone that a signed SOA query names.
+func TestUpdaterFindsPrivateZone(t *testing.T) {
+	t.Parallel()
+	const config = `transfer: {allow: ["key:all."]}
+zone:
+  example: {updates: [{key: red.}, {key: all.}]}
+  corp.example: {updates: [{key: red.}], ` + private + "}\n"
+	s := start(t, config, map[string]string{"example.": head, "corp.example.": head + "wiki CNAME vault\n"}, "corp.example.")
+	red := client{network: "tcp", from: outside, key: "red."}
+	for _, name := range []string{"new.corp.example.", "wiki.corp.example."} {
+		shows(t, "the updater's SOA query", s.ask(red, name, dns.TypeSOA), "NOERROR", "hostmaster.corp.example.", "!vault")
+		shows(t, "the updater's other query", s.ask(red, name, dns.TypeCNAME), "NXDOMAIN", "hostmaster.example.")
+		for _, key := range []string{"", "all."} {
+			shows(t, "the SOA query with key "+key, s.ask(client{network: "tcp", from: outside, key: key}, name, dns.TypeSOA), "hostmaster.example.")
+		}
+	}
+	for _, name := range []string{"www.example.", "db.corp.example."} {
+		m := new(dns.Msg).SetUpdate("example.")
+		m.Insert([]dns.RR{&dns.A{Hdr: dns.RR_Header{Name: name, Rrtype: dns.TypeA, Ttl: 60}, A: net.IPv4(10, 0, 0, 1)}})
+		shows(t, "an update of the parent", red.exchange(t, s.Addr(), m).String(), "NOERROR")
+	}
+	s.eventually("the misplaced record is logged", func() bool { return strings.Contains(s.Log(), `"name":"db.corp.example."`) })
+	shows(t, "the log", s.Log(), "update-misplaced", `!"name":"www.example."`)
+}
+
+func TestPublicChildOfPrivateZone(t *testing.T) {
+	t.Parallel()
+	const config = "zone:\n  corp.example: {" + private + "}\n  open.corp.example: {query-allow: [0.0.0.0/0, \"::/0\"]}\n"
+	s := start(t, config, map[string]string{"corp.example.": head, "a.lab.corp.example.": head, "open.corp.example.": head}, "corp.example.")
+	reports := func() map[string]string {
+		checked, _ := run(t, nil, "check", "--config", s.path("geodns.yaml"))
+		reloaded, _ := run(t, nil, "reload", "--socket", s.path("c.sock"))
+		return map[string]string{"check": checked, "reload": reloaded, "status": s.geodns("status")}
+	}
+	for command, out := range reports() {
+		shows(t, command, out, "a.lab.corp.example. is public", "!open.corp.example. is public")
+	}
+	s.reconfigure(config + "  \"*.corp.example\": {" + private + "}\n")
+	for command, out := range reports() {
+		shows(t, command+" after the remedy", out, "!is public")
+	}
 }

@@ -187,6 +187,9 @@ func (ld *Loader) Reload(force bool, configure func(*control.Reload) error) cont
 		more, err := ld.loadChanged(force)
 		r.Warnings = append(r.Warnings, ld.updatesEnded(before)...)
 		r.Warnings = append(r.Warnings, ld.UnservedWarnings()...)
+		for _, p := range ld.Settings.Config().PublicChildren(ld.World.Load().Apexes) {
+			r.Warnings = append(r.Warnings, p.String())
+		}
 		r.Warnings = append(r.Warnings, ld.awaitedWarnings()...)
 		r.Warnings = append(r.Warnings, ld.unloadedWarnings()...)
 		if force && err == nil {

@@ -170,15 +170,8 @@ func (ld *Loader) withWarnings() (list []plain.Problem) {
 // UnservedWarnings warns about an empty zones directory, ignored files and settings for unknown
 // zones.
 func (ld *Loader) UnservedWarnings() (list []string) {
-	cfg, zones := ld.Settings.Config(), ld.World.Load().Zones
-	served := func(yield func([]byte) bool) {
-		for s := range zones.Each {
-			if !yield(s.Apex()) {
-				return
-			}
-		}
-	}
-	for _, z := range cfg.UnservedZones(served) {
+	cfg := ld.Settings.Config()
+	for _, z := range cfg.UnservedZones(ld.World.Load().Apexes) {
 		list = append(list, "zone."+z.Name+": "+config.Unserved)
 	}
 	if text := ld.Dir.Finder.NoZonesHint(); text != "" && !cfg.HasSecondaries() {

@@ -87,3 +87,8 @@ func (r *Zones) WithOwnPeers() iter.Seq2[string, *Zone] {
 func (c *Current) Knows(apex []byte, from netip.Addr, key string) bool {
 	return c.Zones().Zone(apex).Knows(from, key)
 }
+
+// MayUpdate implements resolver.Permissions.
+func (c *Current) MayUpdate(apex []byte, key string) bool {
+	return len(c.Zones().Zone(apex).Granted[key]) > 0
+}

@@ -379,6 +379,7 @@ func (e *Exchanger) update(x *server.Exchange, apex []byte) {
 				"check the clocks on both sides, then resend the update with a new signature"))
 	case r.err == nil:
 		e.count(UpdateDone)
+		e.logMisplaced(x, s.Zone, req)
 		e.reply(x, rcode)
 	case errors.Is(r.err, ErrUnconfirmed):
 		e.log(slog.LevelWarn, UpdateFailed, x, "update failed with SERVFAIL, but may still be served", "update-unconfirmed",

@@ -1,8 +1,10 @@
 package transfer
 
 import (
+	"log/slog"
 	"slices"
 
+	"geodns/internal/change/update"
 	"geodns/internal/dns/catalog"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
@@ -40,5 +42,25 @@ func (e *Exchanger) foreignMembers(x *server.Exchange, z *zone.Zone, rules *Zone
 		}
 		allowed, _ := e.o.Rules.Access(wire.AppendLower(nil, member)).Allows(x.From.Addr(), signer(x))
 		return !allowed
+	}
+}
+
+// logMisplaced warns if an update of z added a record at a name of a private zone below it. That is no error:
+// an ACME challenge for a private name belongs in the public parent.
+func (e *Exchanger) logMisplaced(x *server.Exchange, z *zone.Zone, req *update.Request) {
+	for _, rr := range req.Updates {
+		if rr.Class != wire.ClassIN {
+			continue
+		} else if rr.Type == wire.TypeNS || rr.Type == wire.TypeDS {
+			return // a delegation, perhaps with glue
+		}
+		for child := rr.Name; len(child) > len(z.Apex()); child = wire.Parent(child) {
+			if s := e.served(child); s != nil && !s.Access.Covers(nil) {
+				e.log(slog.LevelWarn, UpdateDone, x, "an update added a name of a private zone to its parent", "update-misplaced",
+					"zone", wire.NameString(z.Apex()), "name", wire.NameString(rr.Name), "key", signer(x),
+					"remedy", "if the record is private, delete it, and send the update to zone "+wire.NameString(child))
+				return
+			}
+		}
 	}
 }

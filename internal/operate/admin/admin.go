@@ -10,6 +10,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"geodns/internal/base/plain"
 	"geodns/internal/change"
 	"geodns/internal/change/files"
 	"geodns/internal/change/geography"
@@ -56,6 +57,7 @@ type Owners struct {
 	Geography    *geography.Data
 	Monitor      *monitor.Monitor
 	Fleet        *fleet.Fleet // nil without a fleet
+	StatusFiles  interface{ Problems() []plain.Problem }
 	Loss         *drill.Loss
 	Store        *persist.Store
 	Primary      *primary.Primary

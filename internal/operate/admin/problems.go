@@ -43,6 +43,8 @@ func (ad *Admin) addProblems(s *control.Status) {
 		unmatchedTags(w),
 		ignoredTags(w),
 		vacantPolicies(w),
+		ad.StatusFiles.Problems(),
+		ad.Settings.Config().PublicChildren(w.Apexes),
 		ad.API.Problems(),
 		ad.Notifications.Problems(),
 		ad.Settings.Config().ExposedSecrets(),

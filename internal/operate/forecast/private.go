@@ -6,6 +6,7 @@ import "net/netip"
 type strangers struct{}
 
 func (strangers) Knows([]byte, netip.Addr, string) bool { return false }
+func (strangers) MayUpdate([]byte, string) bool         { return false }
 
 // WithQueryAllow returns a Model of the same zones, in which a private zone exists only for the clients in
 // its query-allow. Other models answer as if every client had a resolver there.

@@ -178,6 +178,10 @@ func (f *configCheck) run(cfg *config.Config, o check.Options) (check.Report, er
 		line, column := config.Position(f.config, "zone."+z.Name)
 		f.warn(line, column, "zone."+z.Name+": "+config.Unserved)
 	}
+	for _, p := range cfg.PublicChildren(served) {
+		line, column := config.Position(f.config, "zone")
+		f.warn(line, column, p.String())
+	}
 	g := guard.New(cfg.ProbeAllow)
 	refused := slices.DeleteFunc(report.Nodes, func(a netip.Addr) bool { r := g.Check(a); return r == nil || !r.Own && !isInternal(a) })
 	if len(refused) > 0 {

@@ -310,3 +310,12 @@ func (t *Table) tally(apex []byte, by int) {
 		t.labels[n/64] &^= 1 << (n % 64)
 	}
 }
+
+// Apexes yields the apex of each zone.
+func (w *World) Apexes(yield func([]byte) bool) {
+	for s := range w.Zones.Each {
+		if !yield(s.Apex()) {
+			return
+		}
+	}
+}
