@@ -197,7 +197,7 @@ func jsonFields() []string {
 		"zone status": []control.Zone{}, "zone notify": []control.NotifyStatus{}, "zone history": control.History{}, "zone history --serial": control.ZoneChange{},
 		"zone rollback": control.RollbackResult{}, "zone restore": control.RestoreResult{}, "zone export --write": control.WriteResult{},
 		"dnssec status": []control.Signing{}, "notifications test": []control.Delivery{}, "backup": backupResult{},
-		"test":          testReport{}, "diff": review.Diff{},
+		"test": testReport{}, "diff": review.Diff{},
 	} {
 		noteFields(all, command, reflect.TypeOf(v), nil)
 	}

@@ -229,9 +229,10 @@ cookies: {enabled: false}
 			UDPPayload: 4096, TCPClients: 10, TCPPerClient: 2, TCPIdle: 90 * time.Second, TCPQueries: 7, TransferMemory: 2 << 30, TransferZone: 64 << 20, ZoneFile: 3 << 30,
 			CatalogZones: 500_000, UpdateRate: 20_000, TransfersOut: 256,
 		},
-		Identity: Identity{NSID: "ns 1", Version: `geodns "x"`, IDServer: "ns1.example"},
-		Dnstap:   defaultDnstap(),
-		RRL:      RRL{RRLLogOnly, 5, 50, []netip.Prefix{netip.MustParsePrefix("10.0.0.0/8")}},
+		Identity:      Identity{NSID: "ns 1", Version: `geodns "x"`, IDServer: "ns1.example"},
+		Dnstap:        defaultDnstap(),
+		Notifications: Notifications{Wait: 30 * time.Second},
+		RRL:           RRL{RRLLogOnly, 5, 50, []netip.Prefix{netip.MustParsePrefix("10.0.0.0/8")}},
 	}
 	got.Limited = nil // see TestUnsentPasswords
 	if d := cmp.Diff(expected, got, compareAddrs); d != "" {

@@ -41,16 +41,16 @@ func TestBackupDuringUpdates(t *testing.T) {
 	key, err := s.key()
 	c.must(err)
 	s.must("drain", "fra")
-	clients, before := 4, int64(50)
+	clients, before := 10, int64(50)
 	if measuring {
-		clients, before = 50, 10_000
+		clients, before = 200, 10_000
 	}
 	var acknowledged sync.Map
 	var count atomic.Int64
 	var stops []func()
 	start := time.Now()
 	for client := range clients {
-		stops = append(stops, harness.Repeat(t, 48*time.Millisecond, func(i int) {
+		stops = append(stops, harness.Repeat(t, 190*time.Millisecond, func(i int) {
 			if name := fmt.Sprintf("u%d-%d", client, i); s.update(name) == nil {
 				acknowledged.Store(name, count.Add(1))
 			}
