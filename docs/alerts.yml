@@ -176,6 +176,26 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} drops the queries of a load balancer; geodns status names it, and gives the remedy'
           runbook: balancer.md
+      - alert: GeodnsCheckEditFails
+        expr: max by (job) (geodns_check_edits_failing) > 0
+        labels: {severity: page}
+        annotations:
+          summary: 'No node passes an edited check, which applies ten minutes after the edit; geodns status names it'
+          runbook: health.md#an-edited-check-is-on-trial
+      - alert: GeodnsTLSAMismatch
+        expr: max by (job) (geodns_tlsa_mismatches) > 0
+        for: 5m
+        labels: {severity: page}
+        annotations:
+          summary: 'The certificate of a mail server matches no TLSA record; geodns status prints the record to add'
+          runbook: health.md#tlsa-records
+      - alert: GeodnsRouteWithdrawn
+        expr: geodns_routable == 0
+        for: 1h
+        labels: {severity: ticket}
+        annotations:
+          summary: '{{ $labels.instance }} has failed /routez for an hour; its response gives the reason'
+          runbook: anycast.md
       - alert: GeodnsXDPUnused
         expr: geodns_xdp_active == 0
         for: 15m

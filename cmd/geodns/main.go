@@ -56,6 +56,7 @@ func newRoot() *cobra.Command {
 		newUndrain(),
 		newFailback(),
 		newPromote(),
+		newRoute(),
 		newLog(),
 		newDrill(),
 		newMap(),

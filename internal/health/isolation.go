@@ -11,6 +11,8 @@ const (
 	// minAnchors is the number of usable connectivity checks needed to detect isolation. With only
 	// one, an outage of that host would look the same as isolation.
 	minAnchors = 2
+	// refuteWithin is how long nodes have to prove that only the anchors are lost.
+	refuteWithin = 2 * time.Second
 )
 
 // IsolationDecision determines whether probe failures may mark a target down.
@@ -50,7 +52,8 @@ type anchor struct {
 	ok    bool
 	// unusable is true if this machine has never been able to probe the anchor.
 	unusable bool
-	answered bool // has responded at least once
+	answered bool      // has responded at least once
+	failing  time.Time // start of the first of its failures in a row, or zero
 }
 
 // NewIsolation returns an Isolation with the given number of connectivity checks (anchors),
@@ -63,6 +66,11 @@ func NewIsolation(anchors int) *Isolation { return &Isolation{anchors: make([]an
 func (s *Isolation) RecordAnchor(n int, ok, local bool, began, at time.Time) (ended bool) {
 	a := &s.anchors[n]
 	a.began, a.ok = began, ok
+	if ok {
+		a.failing = time.Time{}
+	} else if a.failing.IsZero() {
+		a.failing = began
+	}
 	a.answered = a.answered || ok
 	a.unusable = local && !a.answered
 	return ok && s.Answered(began, at)
@@ -118,6 +126,23 @@ func (s *Isolation) allFailed(since time.Time) (usable int, allFailed bool) {
 		}
 	}
 	return usable, allFailed
+}
+
+// Lost reports whether two or more anchors have responded before, each has now failed twice, and no
+// remote host has responded since the last began to fail. Unlike Rule, it needs no failing node.
+func (s *Isolation) Lost(at time.Time) bool {
+	lost, unrefuted := 0, false
+	for _, a := range s.anchors {
+		if !a.answered {
+			continue
+		}
+		if a.ok || !a.began.After(a.failing) || at.Sub(a.failing) < refuteWithin {
+			return false
+		}
+		lost++
+		unrefuted = unrefuted || !s.proof.After(a.failing)
+	}
+	return lost >= minAnchors && unrefuted
 }
 
 // Outdated reports whether a remote probe started before isolation ended, in which case its failure

@@ -34,6 +34,8 @@ type server struct {
 	ownZone         bool // it is a primary
 	group           int  // the process group, which outlasts upgrades
 	control         *control.Client
+	settings        string   // added to geodns.yaml
+	flags           []string // added to geodns serve
 }
 
 // add prepares a server at a site. The first one is the primary of the others.
@@ -94,7 +96,7 @@ keys: [{name: key., algorithm: hmac-sha256, secret: %q}]
 	case !s.ownZone:
 		text += fmt.Sprintf("secondary: [{zone: %s, primaries: [\"%s:53\"], key: key.}]\n", origin, first.addr)
 	}
-	s.write("geodns.yaml", text)
+	s.write("geodns.yaml", text+s.settings)
 }
 
 // serve gives the server a zone file of its own.
@@ -128,7 +130,7 @@ func (s *server) start(flags ...string) {
 	s.w.must(err)
 	defer log.Close()
 	words := append(s.w.sites[s.site].Enter(), s.path("geodns"), "serve", "--config", s.path("geodns.yaml"))
-	cmd := exec.Command(words[0], append(words[1:], flags...)...)
+	cmd := exec.Command(words[0], slices.Concat(words[1:], s.flags, flags)...)
 	cmd.Stderr, cmd.SysProcAttr = log, &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
 	s.w.must(cmd.Start())
 	s.group = cmd.Process.Pid

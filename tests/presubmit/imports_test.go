@@ -78,7 +78,7 @@ var mayImport = map[string][]string{
 	"internal/operate/drill":    {"base/plain", "dns/wire", "dns/zonefile", "steer/world", "steer", "dns/steertxt", "geo/place", "resolver", "base/guard", "operate/querylog", "operate/forecast", "steer/report"},
 	"internal/steer/spill":      nil,
 	"internal/steer/fleet":      {"base/due", "base/handover", "base/limit", "base/plain", "config", "health", "steer/spill"},
-	"internal/steer/monitor":    {"base/due", "base/limit", "health", "health/probe", "steer", "dns/steertxt", "base/plain", "steer/world", "dns/zonefile"},
+	"internal/steer/monitor":    {"base/due", "base/limit", "health", "health/probe", "steer", "dns/steertxt", "base/plain", "steer/world", "dns/zonefile", "dns/wire"},
 	"internal/operate/check":    {"base/plain", "dns/wire", "dns/zone", "dns/zonefile", "change/zonedir", "steer", "dns/steertxt", "steer/positions", "dns/dnssec", "steer/advice", "steer/report", "steer/tables", "dns/alias"},
 	"internal/resolver/explain": {"dns/wire", "dns/zonefile", "steer/world", "steer", "dns/steertxt", "geo", "geo/anycast", "geo/towns", "health", "resolver", "base/plain", "steer/ranking", "steer/report", "dns/alias"},
 	// It knows nothing of how zones change: publish hands new versions in, and carries out

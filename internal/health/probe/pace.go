@@ -153,6 +153,13 @@ func (s *Schedule) Share(t *Task, zone string) {
 	t.zones = append(t.zones, a)
 }
 
+// Serves reports whether a zone is among those that share a task.
+func (s *Schedule) Serves(t *Task, zone string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.ContainsFunc(t.zones, func(a account) bool { return a.zone == zone })
+}
+
 // lightest returns the least busy of the zones that share the task, as measured by the probes
 // function.
 func (t *Task) lightest(probes func(account) int) account {

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"geodns/internal/dns/steertxt"
 )
 
 // cipherSuites lists the suites that common clients accept. It adds RSA key exchange and CBC with
@@ -86,6 +88,9 @@ func (r *attempt) certificate(s tls.ConnectionState) error {
 	left := time.Until(ends)
 	r.mu.Lock()
 	r.res.CertDays = max(int(left/(24*time.Hour)), 0)
+	if r.c.Type == steertxt.CheckSMTP && r.c.TLS == steertxt.TLSStart {
+		r.res.Chain = &Chain{s.PeerCertificates}
+	}
 	r.mu.Unlock()
 	switch {
 	case r.c.CertDays == 0 || left >= time.Duration(r.c.CertDays)*24*time.Hour:

@@ -82,6 +82,9 @@ type Admin struct {
 	// geography identifies the geolocation data to the fleet.
 	geography atomic.Pointer[string]
 
+	filled       atomic.Bool // see stillEmpty
+	sharingRoute sync.Mutex  // keeps an older state from being shared last
+
 	mu      sync.Mutex
 	records world.Summaries[int]
 	serials world.Summaries[serials]
@@ -98,6 +101,7 @@ func Start(ctx context.Context, work *sync.WaitGroup, o Owners) *Admin {
 		perSecond, _ := ad.meter.Rate()
 		return perSecond
 	})
+	ad.stillEmpty() // zones that were loaded at startup count, even if they are gone by the first request
 	ad.startLedger(ctx, work)
 	work.Go(func() { ad.measureTraffic(ctx) })
 	if o.Fleet != nil {

@@ -40,6 +40,8 @@ func (ad *Admin) addProblems(s *control.Status) {
 		ad.ownersProblems(plain.WithWarnings),
 		ad.Aliases.Problems(),
 		ad.Fleet.Status().Problems,
+		ad.routeProblems(),
+		ad.Monitor.TLSAProblems(w),
 		unmatchedTags(w),
 		ignoredTags(w),
 		vacantPolicies(w),
@@ -51,6 +53,9 @@ func (ad *Admin) addProblems(s *control.Status) {
 		gitdir.Read(ad.Settings.Config().Zones).Problems(),
 		partialLoads(s.Fleet, s.Nodes.Loads),
 	)
+	for _, t := range ad.Monitor.Trials() {
+		list = append(list, t.Problem())
+	}
 	for _, u := range s.Unsteered {
 		list = append(list, plain.Problem{Code: control.CodeUnsteered, Zone: u.Zone, Text: u.Reason})
 	}

@@ -89,6 +89,7 @@ func (ad *Admin) reportToFleet(ctx context.Context) {
 		start := time.Now()
 		ad.geography.Store(new(ad.Geography.Identity()))
 		ad.shareSerials()
+		ad.shareRoute()
 		in, reports := ad.briefInput(), map[string]overview.DrainReport{}
 		if slices.ContainsFunc(in.Status.Nodes.Drains, func(d control.Drain) bool { return d.Active }) {
 			reports = overview.DrainReports(in)

@@ -60,6 +60,7 @@ func (c *collector) Collect(out chan<- prometheus.Metric) {
 	s := sink{out}
 	c.traffic(s)
 	c.zones(s)
+	c.safeguards(s)
 	signing(s, c.Keys.Brief())
 	aliasMetrics(s, c.Aliases.Status(math.MaxInt))
 	c.reloads(s)

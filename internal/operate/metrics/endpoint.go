@@ -132,7 +132,7 @@ func EndpointsOf(ad *admin.Admin) Endpoints {
 	}
 	return Endpoints{
 		Metrics: NewRegistry(ad), World: ad.World, Page: page.New(from), Health: ad.Health,
-		Ready: ad.Reasons, Notes: ad.Notes, Reached: ad.Reached, Log: ad.Log,
+		Ready: ad.Reasons, Route: ad.Unroutable, Notes: ad.Notes, Reached: ad.Reached, Log: ad.Log,
 		Trusted: func(r *http.Request) bool { return from.Refusal(r) == "" },
 		Hosts:   func() []string { return ad.Settings.Config().HTTPHosts },
 	}

@@ -47,6 +47,8 @@ type Endpoints struct {
 	Health func() error
 	// Ready returns the reasons the server is degraded, one sentence each.
 	Ready func() []string
+	// Route returns the reasons to send clients to another server.
+	Route func() []string
 	// Notes optionally returns extra lines for /readyz that do not affect its status.
 	Notes func() []string
 	// Trusted optionally limits who sees the text from Ready and Notes, which can quote zone files.
@@ -157,6 +159,7 @@ func (e *Endpoints) handler(open *connections) http.Handler {
 	}
 	mux.HandleFunc("GET /healthz", e.healthz)
 	mux.HandleFunc("GET /readyz", e.readyz)
+	mux.HandleFunc("GET /routez", func(w http.ResponseWriter, r *http.Request) { writeHealth(w, r, e.Route(), nil) })
 	if e.Page != nil {
 		mux.HandleFunc("GET /", func(w http.ResponseWriter, r *http.Request) {
 			if host := hostOf(r.Host); !e.hostAllowed(host) {

@@ -25,6 +25,9 @@ const (
 	kindDrain        = "drain"
 	kindLocalDrain   = "local-drain"
 	kindDrill        = "drill"
+	kindCheckEdit    = "check-edit"
+	kindTLSA         = "tlsa-mismatch"
+	kindWithdrawn    = "route-withdrawn"
 
 	kindPrimary    = control.KindPrimary
 	kindSecondary  = "secondary"
@@ -111,6 +114,16 @@ func kinds() map[string]kind {
 		kindDrain:        {level: planned, runbook: maintenance, about: ofSite},
 		kindLocalDrain:   {level: warning, runbook: maintenance},
 		kindDrill:        {level: planned, runbook: "drill.md"},
+
+		kindCheckEdit: {level: critical, runbook: "health.md#an-edited-check-is-on-trial", explains: []string{codeOnTrial, codeTrialExpired}},
+		kindTLSA: {
+			level: warning, runbook: "health.md#tlsa-records", explains: []string{"tlsa-mismatch"},
+			headline: "A mail server's certificate matches no TLSA record.", affected: "Yes, if they send mail with DANE.",
+		},
+		kindWithdrawn: {
+			level: planned, runbook: "anycast.md", about: ofThisServer, explains: []string{"route-withdrawn"},
+			headline: "This name server is taken out of routing.", affected: "No, while other name servers take its clients.",
+		},
 
 		kindPrimary: {
 			level: critical, runbook: fleet + "#the-primary-is-waiting", about: ofServers, causes: networkOr(kindEtcd, kindSilent), urgent: true,

@@ -41,6 +41,8 @@ type Commands interface {
 
 	// Promote makes this server the primary of fleet.servers.
 	Promote(PromoteRequest) (Promotion, error)
+	// Route takes this server out of anycast or a load balancer, or puts it back.
+	Route(RouteRequest) (RouteResult, error)
 
 	// The methods below return a *NotServedError for an unknown zone. The by parameter identifies
 	// the caller.
@@ -104,6 +106,9 @@ func (h *Handlers) routes() map[string]route {
 		}),
 		"/v1/failback": post(h, "failback", Commands.Failback, `{"name": "www.example.org.", "to": "lon"}`, func(o *FailbackRequest) []any {
 			return []any{"name", o.Name, "zone", o.Zone, "to", o.To, "force", o.Force, "dry-run", o.DryRun}
+		}),
+		"/v1/route": post(h, "route", Commands.Route, `{"out": true, "force": false}`, func(o *RouteRequest) []any {
+			return []any{"out", o.Out, "force", o.Force}
 		}),
 
 		pathTestNotifications: {http.MethodPost, h.testNotifications},

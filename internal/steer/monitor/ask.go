@@ -15,7 +15,7 @@ func (m *Monitor) Ask(slots []uint32) {
 	for _, slot := range slots {
 		if t := m.targets[slot]; t != nil && t.task != nil {
 			t.wanted = now
-			m.scheduleOf(t).Soon(t.task)
+			m.probeSoon(t)
 		}
 	}
 }

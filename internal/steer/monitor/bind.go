@@ -43,15 +43,16 @@ func (m *Monitor) Extend(bound []uint32, p *steer.Program, arrivals func() []ste
 	m.mu.Unlock()
 	part := *p
 	part.Targets = p.Targets[len(bound):]
-	slots := append(bound, m.acquire(&part, arrivals)...)
+	slots := append(bound, m.acquire(&part, len(bound) == 0, arrivals)...)
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.bindings[&slots[0]] = b
 	return slots
 }
 
-// acquire adds a reference to each of a program's targets and returns their slots.
-func (m *Monitor) acquire(p *steer.Program, arrivals func() []steer.Arrival) []uint32 {
+// acquire adds a reference to each of a program's targets and returns their slots. whole is false for a
+// revision, which edits no check.
+func (m *Monitor) acquire(p *steer.Program, whole bool, arrivals func() []steer.Arrival) []uint32 {
 	keys := make([]Key, len(p.Targets))
 	texts := make([]string, len(p.Checks))
 	for i := range p.Checks {
@@ -87,6 +88,9 @@ func (m *Monitor) acquire(p *steer.Program, arrivals func() []steer.Arrival) []u
 			arrival = arrivals()
 		}
 		m.beginAll(p, zone, keys, why, arrival, slots, added)
+		if whole {
+			m.beginTrials(m.edits(zone, added, slots))
+		}
 	}
 	for _, slot := range slots {
 		if t := m.targets[slot]; t.task != nil {
@@ -124,7 +128,7 @@ func (m *Monitor) beginAll(p *steer.Program, zone string, keys []Key, why []stri
 func (m *Monitor) begin(slot uint32, zone string, key Key, check *steer.Check, arrival steer.Arrival, refused string) {
 	t := &target{
 		key: key, addr: key.Addr, slot: slot, check: check.Check, name: check.Name, zone: check.Zone, refused: refused,
-		rule: health.Rule{Fall: check.Fall, Rise: check.Rise, Every: check.Every, Timeout: check.Timeout},
+		rule: ruleOf(&check.Check),
 	}
 	m.targets[slot] = t
 	m.vicinity.countTarget(key, 1)
@@ -175,8 +179,23 @@ func (m *Monitor) prepare(t *target) {
 	m.probeAnchorsEarly(t)
 }
 
-func (m *Monitor) scheduleOf(t *target) *probe.Schedule {
-	if t.check.Type == steertxt.CheckExec {
+func ruleOf(c *steertxt.Check) health.Rule {
+	return health.Rule{Fall: c.Fall, Rise: c.Rise, Every: c.Every, Timeout: c.Timeout}
+}
+
+// probeSoon runs the check that decides a target's verdict at once. m.mu must be held.
+func (m *Monitor) probeSoon(t *target) {
+	if f := t.fallback; f != nil && f.task != nil {
+		m.scheduleFor(&f.check).Soon(f.task)
+	} else {
+		m.scheduleOf(t).Soon(t.task)
+	}
+}
+
+func (m *Monitor) scheduleOf(t *target) *probe.Schedule { return m.scheduleFor(&t.check) }
+
+func (m *Monitor) scheduleFor(c *steertxt.Check) *probe.Schedule {
+	if c.Type == steertxt.CheckExec {
 		return m.commands
 	}
 	return m.schedule
@@ -227,6 +246,7 @@ func (m *Monitor) release(slots []uint32) {
 		gone = append(gone, t)
 		m.noteUnsaved(t, health.Target{})
 		m.leave(t)
+		m.leaveTrial(t)
 		m.forget(s, t)
 		if t.task != nil && !t.met {
 			m.seen()

@@ -40,10 +40,10 @@ func (m *Monitor) attempt(ctx context.Context, t *target) probe.Result {
 func (m *Monitor) died(t *target) {
 	// Don't increase the probe rate for a server that closes every connection.
 	now := time.Now().UnixNano()
-	if now-t.lastDrop.Swap(now) < int64(t.rule.Every) {
+	if now-t.lastDrop.Swap(now) < int64(t.check.Every) {
 		return
 	}
-	t.confirm.Store(int32(t.rule.Fall))
+	t.confirm.Store(int32(t.check.Fall))
 	m.scheduleOf(t).Soon(t.task)
 }
 
@@ -57,7 +57,7 @@ func (m *Monitor) confirmed(t *target, ok bool) {
 		}
 		t.confirm.Store(left - 1)
 		if left > 1 {
-			m.scheduleOf(t).Soon(t.task)
+			m.probeSoon(t)
 		}
 	}
 }

@@ -74,7 +74,11 @@ func (m *Monitor) reportAnchor(i int, w *watch, r probe.Result, began time.Time)
 		return // the anchor has been replaced
 	}
 	now := time.Now()
+	fell := w.last.OK && !r.OK
 	w.began, w.last, w.at = began, r, now
+	if fell {
+		m.confirmLoss(now)
+	}
 	cannotProbe := r.Local && !r.Silent // a timeout during a stall does not make the anchor unusable
 	if cannotProbe && !w.warned {
 		w.warned = true

@@ -56,6 +56,15 @@ func (t *target) saved() health.Target {
 	return j
 }
 
+// savedKey returns the key of the check that gave the verdict. So to the next process, a trial looks
+// like an edit that was made while the server was stopped.
+func (t *target) savedKey() Key {
+	if t.fallback != nil {
+		return t.fallback.key
+	}
+	return t.key
+}
+
 // unsaved is the inverse of saved.
 func (t *target) unsaved(j health.Target) health.Target {
 	j.Demoted = t.check.Role != steertxt.RoleAny && j.State == health.Down && j.Fails+j.Successes == 0
@@ -65,13 +74,13 @@ func (t *target) unsaved(j health.Target) health.Target {
 // recall applies a saved verdict to a new target and reports whether there was one. met is true if
 // the verdict is recent enough to count as the first result. m.mu must be held.
 func (m *Monitor) recall(t *target, now time.Time) (known, met bool) {
-	old, ok := m.kept[Key{Addr: t.key.Addr, Check: t.key.Check}]
+	old, ok := m.kept[t.savedKey().stored()]
 	if !ok || old.State == health.Unknown || old.Seen.After(now) {
 		return false, false
 	}
 	gap := now.Sub(old.Seen)
 	// An agent's drain and weight only survive an upgrade. Otherwise, wait for its next reply.
-	t.request, ok = m.keptAgents[Key{Addr: t.key.Addr, Check: t.key.Check}]
+	t.request, ok = m.keptAgents[t.key.stored()]
 	met = gap <= keptFor*t.rule.Every && (ok || t.check.Type != steertxt.CheckAgent)
 	if !met && m.serving {
 		return false, false // the saved verdict is stale
@@ -88,7 +97,7 @@ func (m *Monitor) recall(t *target, now time.Time) (known, met bool) {
 // if its zone is soon added again. m.mu must be held.
 func (m *Monitor) leave(t *target) {
 	if m.serving && t.judged.State != health.Unknown {
-		k := Key{Addr: t.key.Addr, Check: t.key.Check}
+		k := t.savedKey().stored()
 		m.kept[k], m.leaving[k] = t.saved(), t.judged.Seen.Add(keptFor*t.rule.Every)
 	}
 }
@@ -124,7 +133,7 @@ func (m *Monitor) Export() (list []SavedVerdict) {
 	m.unsaved = map[Key]bool{}
 	for _, t := range m.targets {
 		if t != nil && t.judged.State != health.Unknown {
-			list = append(list, SavedVerdict{Key: t.key, Target: t.saved(), Zone: t.zone})
+			list = append(list, SavedVerdict{Key: t.savedKey(), Target: t.saved(), Zone: t.zone})
 		}
 	}
 	return list
@@ -135,6 +144,15 @@ func (m *Monitor) Export() (list []SavedVerdict) {
 func (m *Monitor) ExportChanged() (list []SavedVerdict) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	for _, tr := range m.trials {
+		for t := range tr.targets {
+			if t.fallback != nil {
+				list = append(list, SavedVerdict{Key: t.savedKey(), Target: t.saved()})
+				delete(m.unsaved, t.key.stored())
+				delete(m.unsaved, t.savedKey().stored())
+			}
+		}
+	}
 	for k := range m.unsaved {
 		before := len(list)
 		for _, k.Near = range []bool{false, true} { // they share a key in the store
@@ -152,11 +170,20 @@ func (m *Monitor) ExportChanged() (list []SavedVerdict) {
 
 // noteUnsaved queues a target for ExportChanged if its verdict has changed. m.mu must be held.
 func (m *Monitor) noteUnsaved(t *target, now health.Target) {
-	if t.noted != now && m.unsaved != nil {
-		m.unsaved[Key{Addr: t.key.Addr, Check: t.key.Check}] = true
+	if t.noted != now {
+		m.markUnsaved(t.key)
 	}
 	t.noted = now
 }
+
+func (m *Monitor) markUnsaved(k Key) {
+	if m.unsaved != nil {
+		m.unsaved[k.stored()] = true
+	}
+}
+
+// stored returns the part of a key that is saved.
+func (k Key) stored() Key { return Key{Addr: k.Addr, Check: k.Check} }
 
 // nameKey identifies a target by address and check name, so it survives edits to the check.
 type nameKey struct {
@@ -191,12 +218,8 @@ func (m *Monitor) forget(slot uint32, t *target) {
 // did, so that nodes stay in answers while awaiting their next probe. It does not copy a verdict if
 // the check now requires a different role.
 func (m *Monitor) inherit(t *target) bool {
-	slot, ok := m.named[nameKey{addr: t.key.Addr, host: t.key.host(), check: t.name, zone: t.zone}]
-	if !ok || m.targets[slot] == nil || m.targets[slot] == t {
-		return false
-	}
-	old := m.targets[slot]
-	if old.judged.State == health.Unknown || old.check.Role != t.check.Role && t.check.Role != steertxt.RoleAny {
+	old := m.predecessor(t)
+	if old == nil || old.judged.State == health.Unknown || old.check.Role != t.check.Role && t.check.Role != steertxt.RoleAny {
 		return false
 	}
 	t.judged = old.judged

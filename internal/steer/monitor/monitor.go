@@ -128,6 +128,7 @@ type Monitor struct {
 	sharesChanged bool                 // an agent has changed its weight since the last publication
 
 	election *election // nil without a fleet
+	trials   map[checkName]*trial
 }
 
 // target is the state of a target used by at least one zone.
@@ -161,6 +162,7 @@ type target struct {
 	deferredSince time.Time
 
 	poll
+	fallback *fallback // nil unless the check is on trial
 
 	held    Held         // connection kept open between probes
 	gone    bool         // no zone uses the target any more
@@ -176,7 +178,7 @@ func New(o Options) *Monitor {
 		registry: health.NewRegistry[Key](), first: make(chan struct{}), stats: newStats(), named: map[nameKey]uint32{},
 		kept: map[Key]health.Target{}, leaving: map[Key]time.Time{},
 		commands: probe.NewSchedule(probe.MaxRunning), anchorSchedule: probe.NewSchedule(maxAnchorProbes),
-		waiting: map[*target]bool{}, site: o.Site,
+		waiting: map[*target]bool{}, site: o.Site, trials: map[checkName]*trial{},
 		vicinity: vicinity{map[netip.Prefix]int{}}, bindings: map[*uint32]binding{},
 	}
 	m.schedule.Primary = func(zone string) netip.AddrPort { return m.o.Primary(zone) }
@@ -210,10 +212,17 @@ func (m *Monitor) report(slot uint32, t *target, r probe.Result, began time.Time
 	if !r.OK && !r.Local && t.check.PortOverridden() {
 		r.Reason = fmt.Sprintf("port %d (check-port=): %s", t.check.Port, r.Reason)
 	}
-	t.last, t.lastAt = r, now
 	if t.host != nil {
 		t.addr = t.host.last
 	}
+	if !m.excuse(t, &r) {
+		m.apply(t, r, began, now)
+	}
+}
+
+// apply updates a target with a result that counts. m.mu must be held.
+func (m *Monitor) apply(t *target, r probe.Result, began, now time.Time) {
+	t.last, t.lastAt = r, now
 	m.updateRefusal(t, &r)
 	if r.Refused {
 		return

@@ -10,6 +10,7 @@ import (
 
 // Run probes targets and publishes their verdicts until ctx is cancelled.
 func (m *Monitor) Run(ctx context.Context) {
+	m.resumeTrials()
 	var probing sync.WaitGroup
 	probing.Go(func() { m.schedule.Run(ctx) })
 	probing.Go(func() { m.commands.Run(ctx) })
@@ -46,6 +47,7 @@ func (m *Monitor) sweep() {
 	m.swept = now
 	m.publishShares()
 	m.expireKept(now)
+	m.reviewTrials(now)
 	// A long gap means that the process was paused and could not have received results.
 	if now.Sub(before) > 2*sweep {
 		m.resumed = now

@@ -2,6 +2,7 @@ package world
 
 import (
 	"net/netip"
+	"slices"
 
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
@@ -27,24 +28,50 @@ func (w *World) Rules(owner []byte) (p *steer.LiveProgram, rules []*steer.Rule) 
 	return s.Steering, rules
 }
 
-// maxAliases limits the CNAMEs that HostAddresses follows.
+// maxAliases limits the CNAMEs that find follows.
 const maxAliases = 8
 
 // HostAddresses returns all IPv4 and IPv6 addresses that the served zones have for a host, whatever
 // their steering. If the host or its CNAME is outside these zones, it returns that name instead.
 // ok is false if its zone is configured here, but not loaded.
 func (w *World) HostAddresses(host []byte) (found [2][]netip.Addr, outside string, ok bool) {
+	node, _, outside, ok := w.find(host)
+	for f, t := range [...]wire.Type{wire.TypeA, wire.TypeAAAA} {
+		for _, data := range recordsAt(node, t) {
+			a, _ := netip.AddrFromSlice(data)
+			found[f] = append(found[f], a)
+		}
+	}
+	return found, outside, ok
+}
+
+// Records returns the RDATA that the served zones have for a name, and its owner after any CNAMEs.
+func (w *World) Records(name []byte, t wire.Type) (records [][]byte, owner []byte) {
+	node, owner, _, _ := w.find(name)
+	return recordsAt(node, t), owner
+}
+
+func recordsAt(node zone.Node, t wire.Type) [][]byte {
+	if !node.Valid() {
+		return nil
+	}
+	set, _ := node.Set(t)
+	return slices.Collect(wire.Records(set.Records))
+}
+
+// find follows CNAMEs to a host's node, which is invalid if there is none. See HostAddresses.
+func (w *World) find(host []byte) (node zone.Node, owner []byte, outside string, ok bool) {
 	next := host
 	var name wire.Name
 	for i := 0; i <= maxAliases && name.Set(next); i++ {
 		s, _ := w.Zones.Find(&name, false)
 		if s == nil || s.Zone == nil {
-			return found, wire.NameString(next), s == nil
+			return node, next, wire.NameString(next), s == nil
 		}
 		m, exists := s.Zone.Lookup(&name), true
 		switch m.Kind {
 		case zone.Cut, zone.Redirected:
-			return found, wire.NameString(next), true
+			return node, next, wire.NameString(next), true
 		case zone.Missing:
 			m.Node, exists = s.Zone.Wildcard(&m)
 		}
@@ -55,14 +82,7 @@ func (w *World) HostAddresses(host []byte) (found [2][]netip.Addr, outside strin
 			next, _, _ = wire.NextRecord(alias.Records)
 			continue
 		}
-		for f, t := range [...]wire.Type{wire.TypeA, wire.TypeAAAA} {
-			set, _ := m.Node.Set(t)
-			for data := range wire.Records(set.Records) {
-				a, _ := netip.AddrFromSlice(data)
-				found[f] = append(found[f], a)
-			}
-		}
-		break
+		return m.Node, next, "", true
 	}
-	return found, "", true
+	return node, next, "", true
 }

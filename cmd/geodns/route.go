@@ -1,0 +1,42 @@
+package main
+
+import (
+	"io"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"geodns/internal/server/control"
+)
+
+func newRoute() *cobra.Command {
+	o := control.RouteRequest{Out: true}
+	out := routeCommand("out", "Make /routez fail on this server", &o)
+	out.Long = `Out makes /routez fail, so that your routing daemon or load balancer sends clients to
+other name servers. This server keeps answering. It stays out until geodns route in,
+also after a restart.`
+	out.Flags().BoolVar(&o.Force, "force", false, "take it out although no other server of the fleet passes /routez")
+	in := routeCommand("in", "Cancel geodns route out", &control.RouteRequest{})
+	return newGroup("route", "Take this name server out of anycast or a load balancer", out, in)
+}
+
+func routeCommand(use, short string, o *control.RouteRequest) *cobra.Command {
+	var r remote
+	cmd := &cobra.Command{
+		Use: use, Short: short, Args: noArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			res, err := r.server.Route(cmd.Context(), *o)
+			return r.show(cmd, res, err, func(out io.Writer) error {
+				w := newPage(out)
+				if res.OK {
+					w.printf("/routez passes\n")
+				} else {
+					w.printf("/routez fails: %s\n", strings.Join(res.Reasons, "; "))
+				}
+				return w.err
+			})
+		},
+	}
+	r.flags(cmd, readTimeout)
+	return cmd
+}

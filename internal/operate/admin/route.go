@@ -1,0 +1,138 @@
+package admin
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"slices"
+	"time"
+
+	"geodns/internal/base/plain"
+	"geodns/internal/server/control"
+	"geodns/internal/steer/fleet"
+)
+
+const (
+	// topicRoute has one key, of the same name. Its value is empty if the server passes /routez.
+	topicRoute = "route"
+	// fillWait is how long a new server that has some zones waits for most of the others. They may be
+	// missing on every server.
+	fillWait = time.Minute
+)
+
+// Unroutable returns why clients are better off at another server, for /routez. A cause that all servers
+// can share must never be among the reasons. Anyone may read them.
+func (ad *Admin) Unroutable() (reasons []string) {
+	if err := ad.Health(); err != nil {
+		reasons = append(reasons, err.Error())
+	}
+	if ad.routeProblems() != nil {
+		reasons = append(reasons, "taken out by geodns route out")
+	}
+	if ad.stillEmpty() {
+		reasons = append(reasons, "still waiting for its zones")
+	}
+	if cutOff(ad.Monitor.AnchorsLost(), !ad.Monitor.Isolation().Since.IsZero(), ad.Fleet.Status().Servers) {
+		reasons = append(reasons, "cut off: no anchor, remote node or name server at another site responds")
+	}
+	return reasons
+}
+
+// cutOff reports whether this server has lost its network. A silent fleet does not prove that, because the
+// last survivor hears nobody either. Nor does isolation alone, because anchors that never responded may be
+// wrong on every server.
+func cutOff(anchorsLost, isolated bool, servers []fleet.Server) bool {
+	self := slices.IndexFunc(servers, func(s fleet.Server) bool { return s.Self })
+	if self < 0 {
+		return anchorsLost
+	}
+	remote := func(s fleet.Server) bool { return s.Site != servers[self].Site }
+	oneSite := !slices.ContainsFunc(servers, remote)
+	heard := slices.ContainsFunc(servers, func(s fleet.Server) bool { return s.Heard && !s.Self && (oneSite || remote(s)) })
+	return !heard && (anchorsLost || isolated)
+}
+
+// stillEmpty reports whether this server has yet to get its zones. Losing them later does not count,
+// because zones expire or are deleted on all servers at once.
+func (ad *Admin) stillEmpty() bool {
+	if ad.filled.Load() {
+		return false
+	}
+	served, awaited := 0, 0
+	for s := range ad.World.Load().Zones.Each {
+		switch {
+		case ad.Settings.Zones().Zone(s.Apex()).Catalog:
+		case s.Zone != nil:
+			served++
+		case ad.Settings.Secondary(s.Apex()):
+			awaited++
+		}
+	}
+	if served == 0 || awaited > served && time.Since(ad.Started) < fillWait {
+		return true
+	}
+	ad.filled.Store(true)
+	return false
+}
+
+// routeMarker returns the file that exists while this server is taken out. It is not part of the store,
+// which may be restored on another machine.
+func (ad *Admin) routeMarker() string {
+	return cmp.Or(ad.Settings.Start.Store, ad.Settings.Start.Control) + ".withdrawn"
+}
+
+func (ad *Admin) routeProblems() []plain.Problem {
+	info, err := os.Stat(ad.routeMarker())
+	if err != nil {
+		return nil
+	}
+	return []plain.Problem{{
+		Code: "route-withdrawn", Remedy: "to put it back, run geodns route in",
+		Text: "this server was taken out at " + info.ModTime().UTC().Format(time.RFC3339) + ", so /routez fails",
+	}}
+}
+
+// Route implements control.Commands.
+func (ad *Admin) Route(o control.RouteRequest) (control.RouteResult, error) {
+	var err error
+	switch {
+	case !o.Out:
+		if err = os.Remove(ad.routeMarker()); errors.Is(err, fs.ErrNotExist) {
+			err = nil
+		}
+	case !o.Force && ad.lastRoutable():
+		return control.RouteResult{}, errors.New("refused (no changes made): no other server of the fleet is heard and passes /routez; " +
+			"run geodns route in on another one first, or use --force")
+	default:
+		err = os.WriteFile(ad.routeMarker(), nil, 0o600)
+	}
+	if err != nil {
+		return control.RouteResult{}, fmt.Errorf("cannot save the change: %w; make that directory writable, or change the route by hand", err)
+	}
+	ad.shareRoute()
+	reasons := ad.Unroutable()
+	return control.RouteResult{OK: reasons == nil, Reasons: append([]string{}, reasons...)}, nil
+}
+
+func (ad *Admin) shareRoute() {
+	ad.sharingRoute.Lock()
+	defer ad.sharingRoute.Unlock()
+	var value []byte
+	if ad.Unroutable() != nil {
+		value = []byte("out")
+	}
+	ad.Fleet.Share(topicRoute, map[string][]byte{topicRoute: value})
+}
+
+// lastRoutable reports whether this is the only server of a fleet that takes clients. Older releases
+// share nothing, and count as taking them.
+func (ad *Admin) lastRoutable() bool {
+	out := map[string]bool{}
+	for _, s := range ad.Fleet.Shared(topicRoute)[topicRoute] {
+		out[s.Server] = len(s.Value) > 0
+	}
+	return ad.Fleet != nil && ad.Unroutable() == nil &&
+		!slices.ContainsFunc(ad.Fleet.Status().Servers, func(s fleet.Server) bool { return !s.Self && s.Heard && !out[s.Name] })
+}

@@ -1,0 +1,84 @@
+package monitor
+
+import (
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+
+	"geodns/internal/base/plain"
+	"geodns/internal/dns/steertxt"
+	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zonefile"
+	"geodns/internal/health/probe"
+	"geodns/internal/steer"
+	"geodns/internal/steer/world"
+)
+
+// presented is a chain that a mail server showed to a probe.
+type presented struct {
+	*probe.Chain
+	port uint16
+	sni  string
+}
+
+// TLSAProblems lists the mail servers whose last certificate matches none of their TLSA records in w.
+func (m *Monitor) TLSAProblems(w *world.World) (list []plain.Problem) {
+	chains := m.chains()
+	if len(chains) == 0 {
+		return nil
+	}
+	for _, host := range mailHosts(w) {
+		addrs, _, _ := w.HostAddresses([]byte(zonefile.Apex(host)))
+		for _, a := range slices.Concat(addrs[:]...) {
+			for _, c := range chains[a] {
+				if c.sni != "" && zonefile.Apex(c.sni) != zonefile.Apex(host) {
+					continue // senders ask for the host's name, and may get another certificate
+				}
+				records, owner := w.Records([]byte(zonefile.Apex(fmt.Sprintf("_%d._tcp.%s", c.port, host))), wire.TypeTLSA)
+				if record := c.Mismatch(records); record != "" {
+					list = append(list, plain.Problem{
+						Code:   "tlsa-mismatch",
+						Text:   fmt.Sprintf("the certificate of %s at %s matches no TLSA record, so senders that use DANE don't deliver to it", host, a),
+						Remedy: "if it is the right certificate, add \"" + wire.NameString(owner) + " TLSA " + record + `"`,
+					})
+				}
+			}
+		}
+	}
+	return slices.Compact(list)
+}
+
+func (m *Monitor) chains() map[netip.Addr][]presented {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	all := map[netip.Addr][]presented{}
+	for _, t := range m.targets {
+		if t != nil && t.last.Chain != nil && t.fallback == nil {
+			all[t.addr] = append(all[t.addr], presented{t.last.Chain, t.check.Port, t.check.SNI})
+		}
+	}
+	return all
+}
+
+// mailHosts returns, for the zones with an SMTP check, the apex, the steered names, and their MX targets.
+func mailHosts(w *world.World) []string {
+	hosts := map[string]bool{}
+	add := func(name []byte) {
+		hosts[wire.NameString(name)] = true
+		records, _ := w.Records(name, wire.TypeMX)
+		for _, mx := range records {
+			hosts[wire.NameString(wire.Target(wire.TypeMX, mx))] = true
+		}
+	}
+	smtp := func(c steer.Check) bool { return c.Type == steertxt.CheckSMTP }
+	for s := range w.Zones.Each {
+		if s.Steering != nil && s.Steering.Program != nil && slices.ContainsFunc(s.Steering.Checks, smtp) {
+			add(s.Apex())
+			for _, r := range s.Steering.Rules() {
+				add(slices.Concat(r.Owner, s.Apex()))
+			}
+		}
+	}
+	return slices.Sorted(maps.Keys(hosts))
+}

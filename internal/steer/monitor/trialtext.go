@@ -1,0 +1,63 @@
+package monitor
+
+import (
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+	"time"
+
+	"geodns/internal/base/plain"
+	"geodns/internal/dns/steertxt"
+)
+
+// Trial describes an edited check that no node passes, although some passed it before the edit.
+type Trial struct {
+	Zone, Check, Edit string
+	Node, Failure     string // one node, and why it fails
+	Since, Until      time.Time
+	Expired           bool // the edited check decides now
+}
+
+// Problem describes the trial for the status and the log.
+func (t *Trial) Problem() plain.Problem {
+	code, effect := "check-on-trial", "the previous check decides until"
+	if t.Expired {
+		code, effect = "check-trial-expired", "the edit has been in force since"
+	}
+	return plain.Problem{
+		Code: code, Zone: t.Zone,
+		Text: fmt.Sprintf("no node passes the edited check %s in %s (%s): %s: %s; %s %s",
+			t.Check, t.Zone, t.Edit, t.Node, t.Failure, effect, t.Until.UTC().Format(time.RFC3339)),
+		Remedy: "undo the edit on the primary: in the zone file, or with geodns zone rollback",
+	}
+}
+
+func (t *Trial) log(to *slog.Logger) {
+	p := t.Problem()
+	to.Warn("edited check fails on every node", "event", p.Code, "check", t.Check, "zone", t.Zone, "reason", p.Text, "remedy", p.Remedy)
+}
+
+// describeEdit lists the tags that differ.
+func describeEdit(from, to *steertxt.Check) string {
+	was, is := strings.Split(from.String(), "; "), strings.Split(to.String(), "; ")
+	return tagsNotIn(was, is) + ", was " + tagsNotIn(is, was)
+}
+
+// tagsNotIn returns the tags that other lacks, without the values that can hold a token.
+func tagsNotIn(other, tags []string) string {
+	var list []string
+	for _, tag := range tags {
+		if slices.Contains(other, tag) {
+			continue
+		}
+		if key, _, _ := strings.Cut(tag, "="); slices.Contains([]string{"path", "header", "send", "body"}, key) {
+			tag = key + "=..."
+		}
+		list = append(list, tag)
+	}
+	if list == nil {
+		return "the default"
+	}
+	return plain.Text(strings.Join(list, " "))
+}

@@ -1,0 +1,160 @@
+package fleet
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"os/exec"
+	"regexp"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"geodns/internal/base/plain"
+)
+
+const anycastAddr = "192.0.2.53"
+
+// spawn runs a program until the test ends.
+func (w *world) spawn(words ...string) {
+	cmd := exec.Command(words[0], words[1:]...)
+	cmd.Stderr, cmd.SysProcAttr = os.Stderr, &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
+	w.must(cmd.Start())
+	w.Cleanup(func() { _, _ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL), cmd.Wait() })
+}
+
+// announce runs BIRD and the script of the manual beside a server.
+func (s *server) announce() {
+	manual, err := os.ReadFile("../../docs/anycast.md")
+	s.w.must(err)
+	local := strings.NewReplacer("198.51.100.10", s.addr, "198.51.100.1", s.w.prefix(s.site)+".1", "birdc", "/usr/sbin/birdc -s "+s.path("bird.ctl"))
+	for _, block := range regexp.MustCompile("(?s)```(bird|sh)\n(.*?)```").FindAllStringSubmatch(string(manual), -1) {
+		s.write(block[1], local.Replace(block[2]))
+	}
+	site := s.w.sites[s.site]
+	s.w.spawn(append(site.Enter(), "/usr/sbin/bird", "-f", "-c", s.path("bird"), "-s", s.path("bird.ctl"))...)
+	s.w.await("BIRD has started", func() error { return exec.Command("/usr/sbin/birdc", "-s", s.path("bird.ctl"), "show status").Run() })
+	s.w.spawn(append(site.Enter(), s.path("sh"))...)
+}
+
+// newAnycast starts three servers that announce one address to the router. The anchors are at a fourth site.
+func newAnycast(t *testing.T) *world {
+	w := newWorld(t, 4)
+	w.listen(3, ":443")
+	router := "router id 10.0.0.1;\nprotocol device {}\nprotocol kernel { ipv4 { export all; }; }\n"
+	for site := range 3 {
+		s := w.add(site)
+		s.settings = fmt.Sprintf("anchors: [\"tcp://%s.17:443\", \"tcp://%[1]s.18:443\"]\n", w.prefix(3))
+		s.flags = []string{"--http", "127.0.0.1:8053", "--listen", s.addr + ":53", "--listen", anycastAddr + ":53"}
+		w.sites[site].IP("address add " + anycastAddr + "/32 dev lo")
+		router += fmt.Sprintf("protocol bgp %s { local %s.1 as 64496; neighbor %s as 64512; connect delay time 1; "+
+			"ipv4 { import all; export none; }; }\n", s.name, w.prefix(site), s.addr)
+		s.announce()
+	}
+	first := w.servers[0]
+	first.write("router", router)
+	w.spawn("/usr/sbin/bird", "-f", "-c", first.path("router"), "-s", first.path("router.ctl"))
+	w.start()
+	return w
+}
+
+func (w *world) router(command string) string {
+	out, _ := exec.Command("/usr/sbin/birdc", "-s", w.servers[0].path("router.ctl"), command).CombinedOutput()
+	return string(out)
+}
+
+// awaitRoutes waits until the router has routes from exactly these servers.
+func (w *world) awaitRoutes(want string) time.Time {
+	w.Helper()
+	return w.await("the router has routes from "+want, func() error {
+		text := w.router("show route")
+		names := slices.Sorted(slices.Values(regexp.MustCompile(`ns\d`).FindAllString(text, -1)))
+		return unless(strings.Join(names, " ") == want, text)
+	})
+}
+
+func (w *world) withdrawals() string {
+	return fmt.Sprint(regexp.MustCompile(`Import withdraws: +\d+`).FindAllString(w.router("show protocols all \"ns*\""), -1))
+}
+
+func (s *server) routez() string {
+	words := append(s.w.sites[s.site].Enter(), "curl", "-sS", "-m", "30", "http://127.0.0.1:8053/routez")
+	out, _ := exec.Command(words[0], words[1:]...).CombinedOutput()
+	return strings.TrimSpace(string(out))
+}
+
+func (w *world) awaitProblem(code string, want bool, servers ...*server) time.Time {
+	w.Helper()
+	return w.await(fmt.Sprintf("%s is %t", code, want), w.each(func(s *server) error {
+		status, err := s.status()
+		has := slices.ContainsFunc(status.Problems, func(p plain.Problem) bool { return p.Code == code })
+		return cmp.Or(err, unless(has == want, status.Problems))
+	}, servers...))
+}
+
+// The manual's recipe withdraws a server for its own faults, and none for a fault that all share.
+func TestAnycast(t *testing.T) {
+	w := newAnycast(t)
+	ns0, ns1, ns2 := w.servers[0], w.servers[1], w.servers[2]
+	w.awaitRoutes("ns0 ns1 ns2")
+	w.awaitAnswer("ns0", anycastAddr, &server{name: "anycast", addr: anycastAddr})
+
+	cut := w.firewall(w.cut(2)...) // the BGP session stays up
+	w.figure("a cut-off server loses its route", w.awaitRoutes("ns0 ns1").Sub(cut), 10*time.Second)
+	w.firewall()
+	w.awaitRoutes("ns0 ns1 ns2")
+
+	w.must(ns1.run("route", "out", "--force"))
+	w.awaitRoutes("ns0 ns2")
+	w.must(ns1.run("upgrade"))
+	if got := ns1.routez(); got != "taken out by geodns route out" {
+		t.Errorf("after route out and an upgrade, /routez is %q, want it taken out", got)
+	}
+	w.must(ns1.run("route", "in"))
+	w.awaitRoutes("ns0 ns1 ns2")
+
+	before := w.withdrawals()
+	w.firewall("th dport 7946", "tcp dport 80")
+	for _, s := range w.servers {
+		s.write("zones/typo.example.zone", "x A 192.0.2\n")
+		if s.run("reload") == nil {
+			t.Errorf("%s accepted a broken zone file", s.name)
+		}
+	}
+	w.await("all are alone, and find the remote nodes dead", w.each(func(s *server) error {
+		return cmp.Or(s.hears(1), s.expect("www", w.node(s.site)))
+	}))
+	w.must(w.each(func(s *server) error {
+		got := s.routez()
+		return unless(got == "ok", "/routez after shared faults: "+got)
+	})())
+	if after := w.withdrawals(); after != before || after == "[]" {
+		t.Errorf("shared faults changed the router's counts from %s to %s, want no withdrawal", before, after)
+	}
+	if err := ns0.run("route", "out"); err == nil || !strings.Contains(err.Error(), "--force") {
+		t.Errorf("route out on a server that hears no other: got %v, want a refusal", err)
+	}
+	ns2.kill()
+	w.awaitRoutes("ns0 ns1")
+}
+
+// A typo in a check reaches the secondaries by transfer, and changes no answer and no failover.
+func TestEditedCheck(t *testing.T) {
+	w := newTrio(t)
+	ns0, edited := w.servers[0], time.Now()
+	ns0.serve(strings.Replace(w.zone(), "port=80", "port=81", 1))
+	w.figure("all servers report the edit", w.awaitProblem("check-on-trial", true).Sub(edited), 5*time.Second)
+	w.must(w.each(func(s *server) error { return s.run("upgrade") }, w.servers[:2]...)())
+	w.awaitProblem("check-on-trial", true)
+	if status, err := w.servers[1].status(); err != nil || !strings.Contains(fmt.Sprint(status.Incidents[0]), "port=81, was port=80") {
+		t.Errorf("a secondary reports %+v (%v), want the edit first", status.Incidents, err)
+	}
+	w.must(w.nodes[2].Close())
+	w.awaitAnswer("www", w.nodesAt(0, 1))
+	w.awaitAnswer("db", w.node(1))
+	ns0.serve(w.zone())
+	w.awaitProblem("check-on-trial", false)
+	w.awaitAnswer("www", w.nodesAt(0, 1))
+}
