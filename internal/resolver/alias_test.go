@@ -30,10 +30,16 @@ const (
 type aliasOracle struct {
 	*oracle
 	targets [][]string
+	looping []string // the names that led into a loop
 }
 
 // flatten returns the addresses of a name as text. ok is false for a loop.
 func (o *aliasOracle) flatten(name string, depth int) (addrs []string, ok bool) {
+	defer func() {
+		if !ok {
+			o.looping = append(o.looping, zonefile.Apex(name))
+		}
+	}()
 	if depth == 16 {
 		return nil, false
 	}
@@ -68,6 +74,18 @@ type zoneList map[string]*zone.Zone
 
 func (l zoneList) Zone(apex []byte) (alias.Source, bool) {
 	return alias.Source{Zone: l[string(apex)]}, l[string(apex)] != nil
+}
+
+// lacks reports whether a name has neither records nor an ALIAS in its zone.
+func (l zoneList) lacks(name string) bool {
+	for apex := []byte(name); ; apex = wire.Parent(apex) {
+		if z := l[string(apex)]; z != nil {
+			_, found := z.Find([]byte(name))
+			return !found && alias.DeclaredAt(z, []byte(name)) == nil
+		} else if len(apex) <= 1 {
+			return false
+		}
+	}
 }
 
 func (zoneList) Answer(steertxt.Name) (alias.Answer, bool) {
@@ -129,7 +147,11 @@ func TestAliasesEqualOracle(t *testing.T) {
 			p.world.Zones = p.world.Zones.With(world.Change{Put: []*world.Served{world.Serve(expanded)}})
 		}
 		for _, owner := range owners {
+			o.looping = nil
 			want, ok := o.flatten(owner, -1)
+			if slices.ContainsFunc(o.looping, real.lacks) {
+				continue // a missing name ends the loop, as TestAliasTargetBehindWildcard checks
+			}
 			if rule := broken[zonefile.Apex(owner)]; rule == alias.RuleInvalid || !ok && rule == alias.RuleLoop || len(want) > alias.MaxAddresses {
 				continue
 			}

@@ -198,16 +198,16 @@ func TestAliasCopiesThePolicy(t *testing.T) {
 func TestAliasErrorsRefuseTheEdit(t *testing.T) {
 	const good = "www ALIAS ns1\n"
 	for text, want := range map[string]string{
-		"www ALIAS www":                    "loop",
-		"www ALIAS x.b.test.":              "loop",
-		"$GENERATE 1-20 n$ ALIAS n${1}":    "leads through more than 16 names",
-		"*.w ALIAS a.w":                    "loop",
-		"n ALIAS ns1\nn A 192.0.2.1":       "A or AAAA",
-		"n ALIAS ns1\nn CNAME ns1":         "CNAME",
-		good + "www NS ns1":                "delegated",
-		"$GENERATE 1-17 www ALIAS h$.x.":   "limit 16",
-		"www ALIAS shop.cdn.com":           "end the name with a dot: shop.cdn.com.",
-		`www._alias._steer TXT "v=alias1"`: "no target=",
+		"www ALIAS www":                                                 "loop",
+		"www ALIAS x.b.test.":                                           "loop",
+		"$GENERATE 1-20 n$ ALIAS n${1}":                                 "leads through more than 16 names",
+		"*.w ALIAS a.w\na.w CNAME a.w":                                  "loop",
+		"n ALIAS ns1\nn A 192.0.2.1":                                    "A or AAAA",
+		"n ALIAS ns1\nn CNAME ns1":                                      "CNAME",
+		good + "www NS ns1":                                             "delegated",
+		"$GENERATE 1-17 www ALIAS h$.x.":                                "limit 16",
+		"www ALIAS shop.cdn.com":                                        "end the name with a dot: shop.cdn.com.",
+		`www._alias._steer TXT "v=alias1"`:                              "no target=",
 		good + `www._steer TXT "v=steer1; policy=failover; order=typo"`: "not found",
 	} {
 		s := newServer(t)

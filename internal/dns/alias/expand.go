@@ -63,6 +63,7 @@ type expander struct {
 	sources  Sources
 	out      *Outcome
 	followed map[steertxt.Name]*result
+	cyclic   []steertxt.Name          // the followed hosts that lead into a loop
 	answered map[steertxt.Name]Answer // the outside hosts in the notes of last; nil until needed
 }
 

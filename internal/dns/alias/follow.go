@@ -85,6 +85,9 @@ func (e *expander) follow(host steertxt.Name) *result {
 	e.followed[host] = &result{loop: true, cycle: true} // for as long as the host is on the way
 	r := e.visit(host)
 	e.followed[host] = r
+	if r.cycle {
+		e.cyclic = append(e.cyclic, host)
+	}
 	return r
 }
 
@@ -137,7 +140,17 @@ func (e *expander) visit(host steertxt.Name) *result {
 	if n := node(s.Zone, rel, ""); n.Valid() && n.Cut() { // a wildcard delegation
 		return e.outside(host)
 	}
-	return e.visitName(host, s, rel)
+	known := len(e.cyclic)
+	r := e.visitName(host, s, rel)
+	if !r.cycle || string(rel)+string(apex) == string(host) {
+		return r
+	}
+	// Only a wildcard leads into the loop, so the host is just missing: an update may add it.
+	for _, passed := range e.cyclic[known:] {
+		delete(e.followed, passed)
+	}
+	e.cyclic = e.cyclic[:known]
+	return only(host, steertxt.Found{})
 }
 
 // visitName returns what a host gets from the name that matches it in its zone.
