@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"os"
 	"path/filepath"
+	"reflect"
 	"regexp"
 	"strings"
 	"testing"
@@ -201,6 +202,16 @@ func TestSchemaRejectsMistakes(t *testing.T) {
 		}
 		if _, err := Parse("geodns.yaml", []byte(text)); err == nil {
 			t.Errorf("%s: the server accepts it", text)
+		}
+	}
+}
+
+// By default, Ajv refuses a schema with an unknown keyword.
+func TestSchemaHasOnlyStandardKeywords(t *testing.T) {
+	draft := jsonschema.NewCompiler().MustCompile("http://json-schema.org/draft-07/schema") // built into the library
+	for f := range reflect.TypeFor[shape]().Fields() {
+		if keyword, _, _ := strings.Cut(f.Tag.Get("json"), ","); draft.Properties[keyword] == nil {
+			t.Errorf("the schema uses %s, want only keywords of draft 7", keyword)
 		}
 	}
 }

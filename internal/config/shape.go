@@ -8,11 +8,9 @@ type shape struct {
 	Description string `json:"description,omitempty"`
 	Default     any    `json:"default,omitempty"`
 	// Type lists the allowed JSON types. Each keyword below applies only to values of its own type.
-	Type    []string `json:"type"`
-	Enum    []any    `json:"enum,omitempty"`
-	Pattern string   `json:"pattern,omitempty"`
-	// Expected replaces Pattern in the messages of yaml-language-server.
-	Expected   string            `json:"patternErrorMessage,omitempty"`
+	Type       []string          `json:"type"`
+	Enum       []any             `json:"enum,omitempty"`
+	Pattern    string            `json:"pattern,omitempty"`
 	Minimum    *int              `json:"minimum,omitempty"`
 	Maximum    *int              `json:"maximum,omitempty"`
 	Items      *shape            `json:"items,omitempty"`
@@ -27,7 +25,7 @@ const addressPattern = `([0-9.]+|\[[0-9A-Fa-f:.]+\]):[0-9]+`
 func aString() *shape { return &shape{Type: []string{"string"}} }
 
 func matching(pattern, expected string) *shape {
-	return &shape{Type: []string{"string"}, Pattern: "^(" + pattern + ")$", Expected: "Expected " + expected + "."}
+	return &shape{Type: []string{"string"}, Pattern: "^(" + pattern + ")$", Description: "Expected " + expected + "."}
 }
 
 // anAddress returns the shape of IP:PORT. others is a pattern for further words, and begins with "|".
@@ -80,7 +78,7 @@ func (s shape) or(types ...string) *shape {
 
 // orText returns a copy of s that also allows the strings of text.
 func (s shape) orText(text *shape) *shape {
-	s.Pattern, s.Expected = text.Pattern, text.Expected
+	s.Pattern, s.Description = text.Pattern, text.Description
 	return s.or("string")
 }
 
