@@ -123,7 +123,7 @@ func (n *network) roots() (*x509.CertPool, error) {
 		return nil, fmt.Errorf("cannot read the certificate authority: %w", err)
 	}
 	pool := x509.NewCertPool()
-	if !pool.AppendCertsFromPEM(data) {
+	if !pool.AppendCertsFromPEM(bulk.Decode(data)) {
 		return nil, fmt.Errorf("%s has no certificate in PEM format", file)
 	}
 	return pool, nil

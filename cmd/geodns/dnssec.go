@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"geodns/internal/base/atomicfile"
+	"geodns/internal/base/bulk"
 	"geodns/internal/base/plain"
 	"geodns/internal/server/control"
 )
@@ -304,7 +305,7 @@ func readKeyFile(path string) (control.KeyFile, error) {
 		return control.KeyFile{}, fmt.Errorf("%s is not a key file", path)
 	}
 	text, err := os.ReadFile(path)
-	return control.KeyFile{Name: path, Text: string(text)}, err
+	return control.KeyFile{Name: path, Text: string(bulk.Decode(text))}, err
 }
 
 func newDNSSECExport() *cobra.Command {

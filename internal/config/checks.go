@@ -13,6 +13,8 @@ import (
 	"strings"
 
 	"github.com/goccy/go-yaml/ast"
+
+	"geodns/internal/base/bulk"
 )
 
 // Check is an entry in the "checks" section. It holds settings that a zone may reference by name
@@ -412,6 +414,9 @@ func (r *reader) readPassword(e *checkEntry) {
 		r.failKey(key, "%s has more than one line; it must contain only the password", file)
 	default:
 		e.Password = newSecret([]byte(s))
+		if s != strings.TrimSpace(s) {
+			r.warnKey(key, "the password in %s begins or ends with a space; remove the space unless it is part of the password", file)
+		}
 	}
 }
 
@@ -432,7 +437,7 @@ func (r *reader) readServerKey(e *checkEntry) {
 		return
 	}
 	var public any
-	if block, _ := pem.Decode(data); block != nil {
+	if block, _ := pem.Decode(bulk.Decode(data)); block != nil {
 		public, _ = x509.ParsePKIXPublicKey(block.Bytes)
 	}
 	var ok bool

@@ -38,8 +38,8 @@ checks:
 	if c := got.Check("missing"); c != nil {
 		t.Errorf("an entry that is not there: %v", c)
 	}
-	if d := cmp.Diff(Errors(nil), got.Warnings); d != "" {
-		t.Errorf("warnings: %s", d)
+	if len(got.Warnings) != 1 || !strings.Contains(got.Warnings[0].Message, "db.password begins or ends with a space") {
+		t.Errorf("got the warnings %q, want only that about the file's spaces", got.Warnings)
 	}
 }
 

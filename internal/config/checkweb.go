@@ -8,6 +8,7 @@ import (
 
 	"github.com/goccy/go-yaml/ast"
 
+	"geodns/internal/base/bulk"
 	"geodns/internal/dns/steertxt"
 )
 
@@ -31,7 +32,7 @@ func readCA(r *reader, key, file string) (pem string) {
 		return ""
 	}
 	data, err := readFile(file)
-	pem = strings.TrimPrefix(string(data), "\ufeff")
+	pem = bulk.Decode(string(data))
 	if err != nil {
 		r.failKey(key, "%s: %v", file, err)
 	} else if roots(pem) == nil {
@@ -80,7 +81,7 @@ func (e *checkEntry) readHeaders(r *reader) {
 	key := join(e.prefix, "headers-file")
 	data, ok := r.secretFile(key, e.headersFile,
 		`save lines such as "Authorization: Bearer TOKEN" in this file and make it readable only by the server`)
-	for i, line := range strings.Split(strings.TrimPrefix(string(data), "\ufeff"), "\n") {
+	for i, line := range strings.Split(string(data), "\n") {
 		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
 			continue
 		}

@@ -81,6 +81,7 @@ func Position(path, key string) (line, column int) {
 
 // finish returns c, or the collected errors if there are any.
 func (r *reader) finish(c *Config) (*Config, error) {
+	reportTypography(r)
 	if err := r.errs.orNil(); err != nil {
 		return nil, err
 	}

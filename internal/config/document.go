@@ -41,6 +41,7 @@ func (r *reader) parseYAML(data []byte) ast.Node {
 	}
 	// The lexer counts CRLF after a comment as two lines.
 	data = bytes.ReplaceAll(data, []byte("\r\n"), []byte("\n"))
+	r.typography = findTypography(r.name, string(data))
 	tokens := lexer.Tokenize(string(data))
 	if !r.checkTokens(tokens) {
 		return nil
@@ -65,6 +66,10 @@ func (r *reader) checkText(data []byte) bool {
 			c, size := utf8.DecodeRune(line)
 			if c == utf8.RuneError && size == 1 {
 				r.failAt(place{n + 1, column}, "invalid UTF-8; save the file as UTF-8")
+				return false
+			}
+			if c == '\r' {
+				r.failAt(place{n + 1, column}, "unexpected control character %U; use LF or CRLF line endings", c)
 				return false
 			}
 			if c < ' ' && c != '\t' || c == 0x7f {

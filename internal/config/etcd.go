@@ -6,12 +6,15 @@ import (
 	"crypto/x509"
 	"net/netip"
 	"net/url"
+	"os"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/goccy/go-yaml/ast"
+
+	"geodns/internal/base/bulk"
 )
 
 const (
@@ -121,10 +124,20 @@ func verifyEtcdFiles(r *reader, e *Etcd) {
 	if _, ok := r.secretFile("fleet.etcd.key-file", e.KeyFile, remedy); !ok || len(r.errs) > before || skips(r, key, e.CertFile) {
 		return
 	}
-	switch pair, err := tls.LoadX509KeyPair(e.CertFile, e.KeyFile); {
+	switch pair, err := e.Certificate(); {
 	case err != nil:
 		r.failKey(key, "%s: %v; %s", e.CertFile, err, remedy)
 	case time.Now().After(pair.Leaf.NotAfter):
 		r.warnKey(key, "%s expired on %s, so etcd refuses this server; renew it", e.CertFile, pair.Leaf.NotAfter.Format(time.DateOnly))
 	}
+}
+
+// Certificate reads the client certificate and its key.
+func (e *Etcd) Certificate() (tls.Certificate, error) {
+	chain, chainErr := os.ReadFile(e.CertFile)
+	key, keyErr := os.ReadFile(e.KeyFile)
+	if err := cmp.Or(chainErr, keyErr); err != nil {
+		return tls.Certificate{}, err
+	}
+	return tls.X509KeyPair(bulk.Decode(chain), bulk.Decode(key))
 }

@@ -150,14 +150,14 @@ func readFleetKeys(r *reader, f *Fleet) {
 		return
 	}
 	data, ok := r.secretFile(key, f.KeyFile, remedy)
-	for i, line := range strings.Split(strings.TrimPrefix(string(data), "\ufeff"), "\n") {
+	for i, line := range strings.Split(string(data), "\n") {
 		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
 			continue
 		}
 		secret, err := base64.StdEncoding.DecodeString(line)
 		switch {
 		case strings.Contains(line, "\x00"):
-			r.failKey(key, "%s is UTF-16 or binary; save it as UTF-8", f.KeyFile)
+			r.failKey(key, "%s is binary, or mixes UTF-16 with other text; save it as UTF-8", f.KeyFile)
 			return
 		case err != nil || len(secret) != FleetKeySize:
 			r.failKey(key, "%s:%d: expected %d bytes in base64; %s", f.KeyFile, i+1, FleetKeySize, remedy)

@@ -21,7 +21,7 @@ func TestFleet(t *testing.T) {
 		{valid, "", "has 0 keys"},
 		{valid, strings.Repeat(key+"\n", 5), "has 5 keys"},
 		{valid, key + "\n" + key[4:], `k:2: expected 32 bytes in base64; generate a key with "geodns fleet keygen"`},
-		{valid, "\xff\xfeY\x00W\x00", "UTF-16"},
+		{valid, key + "\n\xff\xfeY\x00W\x00", "UTF-16"},
 		{strings.TrimPrefix(valid, "site: lon\n"), key, "needs a site"},
 		{"site: lon\nfleet: {key-file: k}", key, "listen is missing"},
 		{"site: lon\nfleet: {listen: \"192.0.2.1:7946\"}", key, "key-file is missing"},

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+
+	"geodns/internal/base/bulk"
 )
 
 // maxKeyFile is the maximum size of a key file, in bytes.
@@ -38,7 +40,7 @@ func (r *reader) readSecret(key, file, remedy string) ([]byte, error) {
 		return nil, fmt.Errorf("%s: %w", file, fileError(err, ""))
 	}
 	r.checkSecretFile(key, file)
-	return data, nil
+	return bulk.Decode(data), nil
 }
 
 func isMissing(err error) bool {

@@ -28,6 +28,8 @@ type reader struct {
 	failed map[string]bool
 	// warnings lists settings that are valid but risky.
 	warnings Errors
+	// typography holds the result of findTypography.
+	typography Errors
 	// keys holds the valid "keys" entries, and badKeys is set if any were rejected. cited lists the
 	// references to TSIG keys from other settings.
 	keys    []keyEntry

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"geodns/internal/base/bulk"
 	"geodns/internal/geo/place"
 )
 
@@ -69,14 +70,13 @@ func readNetworks(name, text string, over *place.Overlay, o Options) (networksFi
 
 func (r *networksReader) readAll(text string) (networksFile, error) {
 	r.seen = map[string]uint32{}
-	text = PlainText(text)
+	text = bulk.Decode(text)
 	var err error
 	if r.sheet, err = NewSheet(text); err != nil {
 		return networksFile{}, Errors{{File: r.name, Line: 1, Column: 1, Message: err.Error()}}
 	}
 	for text != "" && len(r.errs) < maxErrors {
 		r.text, text, _ = strings.Cut(text, "\n")
-		r.text = strings.TrimSuffix(r.text, "\r")
 		if r.line++; r.line == math.MaxUint32 {
 			r.fail(0, "too many lines; the limit is about 4 billion")
 			break

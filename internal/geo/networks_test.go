@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"geodns/internal/base/bulk"
 	"geodns/internal/geo/place"
 )
 
@@ -223,7 +224,7 @@ func FuzzNetworks(f *testing.F) {
 			if !errors.As(err, &errs) || len(errs) == 0 || len(errs) > maxErrors {
 				t.Fatalf("error is %v", err)
 			}
-			lines := strings.Split(PlainText(text), "\n")
+			lines := strings.Split(bulk.Decode(text), "\n")
 			for _, e := range errs {
 				if e.Line < 1 || e.Line > len(lines) || e.Column < 1 || e.Column > len(lines[e.Line-1])+1 {
 					t.Fatalf("%v is not in the text", e)

@@ -30,8 +30,12 @@ func Cells(line string, separator byte, buf []Field) []Field {
 func splitCSV(line string, separator byte, comments bool, fields []Field) (_ []Field, quote, after int) {
 	ends := func(at int) bool { return at == len(line) || line[at] == separator || comments && line[at] == '#' }
 	skipBlanks := func(at int) int {
-		for !ends(at) && (line[at] == ' ' || line[at] == '\t') {
-			at++
+		for !ends(at) {
+			c, size := utf8.DecodeRuneInString(line[at:])
+			if plainSpace(c) != ' ' && c != '\t' {
+				break
+			}
+			at += size
 		}
 		return at
 	}

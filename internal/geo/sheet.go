@@ -7,27 +7,11 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"unicode"
 	"unicode/utf8"
 
 	"golang.org/x/text/encoding/charmap"
-	"golang.org/x/text/encoding/unicode"
 )
-
-// PlainText converts a file as spreadsheets save it to UTF-8 with LF or CRLF line endings.
-func PlainText(text string) string {
-	order := unicode.LittleEndian
-	switch {
-	case strings.HasPrefix(text, "\xfe\xff"), len(text) > 3 && text[0] == 0 && text[1] != 0 && text[2] == 0:
-		order = unicode.BigEndian
-		fallthrough
-	case strings.HasPrefix(text, "\xff\xfe"), len(text) > 3 && text[0] != 0 && text[1] == 0 && text[3] == 0:
-		text, _ = unicode.UTF16(order, unicode.UseBOM).NewDecoder().String(text) // invalid input becomes U+FFFD
-	}
-	if strings.Count(text, "\r") != strings.Count(text, "\r\n") {
-		text = strings.NewReplacer("\r\r\n", "\n", "\r\n", "\n", "\r", "\n").Replace(text)
-	}
-	return strings.TrimLeft(text, "\ufeff")
-}
 
 const (
 	maxTitles  = 10 // rows above the header
@@ -59,7 +43,7 @@ func NewSheet(head string) (*Sheet, error) {
 		line = strings.TrimRight(line[:min(len(line), maxFeedLine)], "\r\n")
 		cells, separator, isHeader := firstRow(line)
 		switch {
-		case strings.Trim(line, ",;\t\" ") == "", strings.HasPrefix(strings.TrimLeft(line, "\t\" "), "#"):
+		case strings.Trim(line, ",;\t\" \u00a0") == "", strings.HasPrefix(strings.TrimLeft(line, "\t\" \u00a0"), "#"):
 			continue
 		case cells == nil && !found:
 			if titles++; titles > maxTitles || addressLike.MatchString(line) {
@@ -169,14 +153,25 @@ func (s *Sheet) Split(number int, line string, strict bool, buf []Field) (r Row)
 			}
 		case s.columns[i] == "city" && !strict && !utf8.ValidString(c.Text):
 			c.Text, _ = charmap.Windows1252.NewDecoder().String(c.Text)
+			c.Text = strings.Map(plainSpace, c.Text)
 			r.Doubt = Field{
 				fmt.Sprintf("the city is not UTF-8, and was read as %q (Windows-1252); save the file as \"CSV UTF-8\"", clip(c.Text)), c.At,
 			}
+		case s.columns[i] == "city" && utf8.ValidString(c.Text):
+			c.Text = strings.Map(plainSpace, c.Text)
 		case s.columns[i] == "lat" || s.columns[i] == "lon":
 			c.Text = strings.Replace(strings.Replace(c.Text, ",", ".", 1), "\u2212", "-", 1)
 		}
 	}
 	return r
+}
+
+// plainSpace replaces a no-break space and its like with an ordinary one.
+func plainSpace(c rune) rune {
+	if c >= utf8.RuneSelf && unicode.Is(unicode.Zs, c) {
+		return ' '
+	}
+	return c
 }
 
 // errorValue matches what a spreadsheet writes for a formula that failed.

@@ -25,8 +25,11 @@ func TestSpreadsheetForms(t *testing.T) {
 		"UTF-16": encoded(unicode.LittleEndian, unicode.UseBOM), "UTF-16BE": encoded(unicode.BigEndian, unicode.IgnoreBOM),
 		"empty rows": replaced("\n", "\n,,,\n\"\",\"\"\n"), "empty columns": replaced("\n", ",,,\n"), "no-break spaces": replaced("GB,", "GB\u00a0,"),
 		"a title": above("Our networks,,,\n,,,\n"), "a quoted comment": above("\"# ours, all of them\",,\n"),
-		"a separator line": func(s string) string { return "sep=;\n" + strings.ReplaceAll(s, ",", ";") },
-		"pasted twice":     func(s string) string { return s + s },
+		"a separator line":         func(s string) string { return "sep=;\n" + strings.ReplaceAll(s, ",", ";") },
+		"no-break spaces in cells": replaced("Office ", "Office\u00a0", "Århus", "\u00a0\"Århus\"\u202f"),
+		"a row of no-break spaces": above("\u00a0,\u00a0\n"),
+		"joined with BOMs":         func(s string) string { return "\ufeff" + s + "\ufeff" + s },
+		"pasted twice":             func(s string) string { return s + s },
 	}
 	for _, clean := range []string{
 		"prefix,city,country,lat,lon\n192.0.2.0/24,Office #2,GB,51.5,-0.1\n2001:db8::/32,Århus,US,,\n",

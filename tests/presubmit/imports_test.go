@@ -46,10 +46,10 @@ var mayImport = map[string][]string{
 	// What is read of steering and of geography.
 	"internal/dns/steertxt":         {"base/plain", "dns/wire"},
 	"internal/steer/positions":      {"steer", "dns/wire", "dns/zonefile", "dns/steertxt", "steer/advice"},
-	"internal/geo":                  {"base/atomicfile", "geo/country", "geo/place", "geo/region", "geo/towns", "base/plain", "base/osfile"},
+	"internal/geo":                  {"base/bulk", "base/atomicfile", "geo/country", "geo/place", "geo/region", "geo/towns", "base/plain", "base/osfile"},
 	"internal/geo/region":           {"geo/towns"},
 	"internal/geo/region/mkregions": {"geo/towns"},
-	"internal/geo/build":            {"base/atomicfile", "geo", "geo/anycast", "geo/country", "geo/place", "geo/towns", "base/plain"},
+	"internal/geo/build":            {"base/bulk", "base/atomicfile", "geo", "geo/anycast", "geo/country", "geo/place", "geo/towns", "base/plain"},
 	"internal/geo/builtin":          {"geo", "geo/place"},
 	"internal/geo/builtin/mkworld":  {"geo", "geo/build", "geo/builtin"},
 	"internal/geo/country":          nil,
@@ -65,7 +65,7 @@ var mayImport = map[string][]string{
 	"internal/geo/whois":    {"geo", "geo/anycast", "geo/country", "geo/place", "geo/remote", "base/guard", "base/osfile"},
 
 	// What changes the snapshot.
-	"internal/dns/zonefile":     {"dns/wire", "dns/steertxt"},
+	"internal/dns/zonefile":     {"base/plain", "dns/wire", "dns/steertxt"},
 	"internal/change/gitdir":    {"base/atomicfile", "base/plain"},
 	"internal/change/zonedir":   {"change/gitdir", "base/limit", "base/background", "dns/wire", "dns/zone", "dns/zonefile", "steer", "steer/positions", "change/publish", "base/osfile"},
 	"internal/zonestore":        {"base/limit", "dns/zone", "dns/wire", "base/osfile"},
@@ -111,7 +111,7 @@ var mayImport = map[string][]string{
 	"internal/base/limit":           nil,
 	"internal/base/due":             nil,
 	"internal/operate/metrics":      {"change/gitdir", "base/limit", "base/plain", "server/control", "base/handover", "change/transfer", "change/transfer/converge", "dns/wire", "health", "health/probe", "operate/admin", "operate/overview", "operate/page", "resolver", "server", "steer", "steer/fleet", "steer/monitor", "steer/world", "steer/report"},
-	"internal/config":               {"base/plain", "dns/wire", "dns/steertxt", "dns/zonefile", "base/osfile"},
+	"internal/config":               {"base/bulk", "base/plain", "dns/wire", "dns/steertxt", "dns/zonefile", "base/osfile"},
 
 	"internal/operate/page":        {"base/limit", "server/control", "resolver/explain", "base/plain"},
 	"internal/operate/page/mkland": {"operate/page"},
@@ -138,10 +138,10 @@ var mayImport = map[string][]string{
 	"internal/operate/backup":            {"base/atomicfile", "config", "server/control"},
 	"internal/operate/api":               {"base/handover", "base/plain", "config", "server/control"},
 	"internal/operate/offline":           {"change/etcd", "change/keys", "base/guard", "change/geography", "change/publish", "change/zonedir", "config", "dns/zonefile", "geo", "operate/check", "operate/drill", "resolver/explain", "server/certs", "server/control", "steer", "steer/conditions", "steer/world", "base/atomicfile", "base/plain", "dns/wire", "operate/review", "dns/zone", "operate/forecast", "operate/querylog"},
-	"internal/server/certs":              {"config", "server", "server/control", "base/plain"},
+	"internal/server/certs":              {"base/bulk", "config", "server", "server/control", "base/plain"},
 	"internal/change/standby":            {"base/due", "base/plain", "change/gitdir", "change/role", "config", "dns/lineage", "server/control", "steer/fleet"},
 	"internal/base/osfile":               nil,
-	"internal/change/keys":               {"change", "base/atomicfile", "base/due", "base/plain", "change/settings", "config", "dns/dnssec", "dns/wire", "dns/zone", "dns/zonefile", "server/control", "steer/world", "change/publish"},
+	"internal/change/keys":               {"base/bulk", "change", "base/atomicfile", "base/due", "base/plain", "change/settings", "config", "dns/dnssec", "dns/wire", "dns/zone", "dns/zonefile", "server/control", "steer/world", "change/publish"},
 	"internal/dns/alias":                 {"dns/dnssec", "dns/steertxt", "dns/wire", "dns/zone"},
 	"internal/change/aliases":            {"base/due", "base/guard", "base/plain", "change/publish", "change/settings", "dns/alias", "dns/steertxt", "dns/wire", "dns/zone", "server/control", "steer/world", "steer/report"},
 	"internal/dns/dnssec":                {"dns/steertxt", "dns/wire", "dns/zone"},

@@ -19,6 +19,9 @@ func TestText(t *testing.T) {
 	} {
 		for _, end := range []string{"\n", "\r\n", "\r"} {
 			saved, _ := e.NewEncoder().String(strings.ReplaceAll(want, "\n", end))
+			if got := Decode(saved + saved); got != want+want {
+				t.Errorf("%q twice: got %q, want %q", saved, got, want+want)
+			}
 			for _, in := range []io.Reader{Text(strings.NewReader(saved)), iotest.OneByteReader(Text(strings.NewReader(saved)))} {
 				if got, err := io.ReadAll(in); string(got) != want || err != nil {
 					t.Errorf("%q: got %q, %v", saved, got, err)

@@ -52,7 +52,7 @@ func New(fleet func() *config.Fleet) (*Client, error) {
 	secure := &tls.Config{RootCAs: cfg.Roots()}
 	if cfg.CertFile != "" { // read for each connection, so that a renewal needs no restart
 		secure.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
-			pair, err := tls.LoadX509KeyPair(cfg.CertFile, cfg.KeyFile)
+			pair, err := cfg.Certificate()
 			// err itself may quote a key that was pasted in place of its path.
 			if unread, ok := errors.AsType[*fs.PathError](err); ok {
 				return nil, fmt.Errorf("the server's user cannot read cert-file or key-file: %w", unread.Err)

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"geodns/internal/base/atomicfile"
+	"geodns/internal/base/bulk"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/server/control"
@@ -104,7 +105,7 @@ func (d directory) findPairs(s *state, names []string) (pairs []*pair, err error
 	}
 	for _, file := range halves {
 		text, _ := os.ReadFile(d.path(file))
-		list, _ := parseLone(s.Zone, cleanText(string(text)))
+		list, _ := parseLone(s.Zone, bulk.Decode(string(text)))
 		pairs = append(pairs, slices.DeleteFunc(list, func(p *pair) bool { return p.fileName(s.Zone)+".private" != file })...)
 	}
 	if len(pairs) == 0 && len(halves) > 0 {

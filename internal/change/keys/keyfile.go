@@ -15,6 +15,7 @@ import (
 
 	"github.com/miekg/dns"
 
+	"geodns/internal/base/bulk"
 	"geodns/internal/base/plain"
 	"geodns/internal/dns/dnssec"
 	"geodns/internal/server/control"
@@ -157,15 +158,11 @@ func (p *pair) files() []control.KeyFile {
 	}
 }
 
-func cleanText(text string) string {
-	return strings.ReplaceAll(strings.TrimPrefix(text, "\ufeff"), "\r", "")
-}
-
 // parsePairs reads the keys in files, and ignores other files. Its errors never quote a file.
 func parsePairs(files []control.KeyFile) (list []*pair, err error) {
 	texts := map[string]string{}
 	for _, f := range files {
-		texts[f.Name] = cleanText(f.Text)
+		texts[f.Name] = bulk.Decode(f.Text)
 	}
 	for _, f := range files {
 		name, ok := control.KeyName(f.Name)

@@ -1,6 +1,7 @@
 package keys
 
 import (
+	"cmp"
 	"crypto"
 	"crypto/ecdsa"
 	"crypto/ed25519"
@@ -19,6 +20,7 @@ import (
 
 	"github.com/miekg/dns"
 
+	"geodns/internal/base/bulk"
 	"geodns/internal/base/plain"
 	"geodns/internal/server/control"
 )
@@ -36,8 +38,8 @@ func parseLone(zone, text string) (list []*pair, err error) {
 	var private crypto.Signer
 	if block, _ := pem.Decode([]byte(text)); block == nil {
 		raw, algorithms, err = publicOfBIND(text)
-	} else if parsed, bad := x509.ParsePKCS8PrivateKey(block.Bytes); bad != nil {
-		err = errors.New("it is not an unencrypted PKCS #8 key for RSA, P-256, P-384 or Ed25519; convert it with openssl pkey")
+	} else if parsed, bad := parsePEM(block); bad != nil {
+		err = errors.New("it is not an unencrypted private key for RSA, P-256, P-384 or Ed25519; convert it with openssl pkey")
 	} else {
 		private, _ = parsed.(crypto.Signer)
 		raw, algorithms, err = publicOfSigner(private)
@@ -55,6 +57,17 @@ func parseLone(zone, text string) (list []*pair, err error) {
 		}
 	}
 	return list, err
+}
+
+// parsePEM reads PKCS #8, and the older forms that PowerDNS writes.
+func parsePEM(block *pem.Block) (crypto.PrivateKey, error) {
+	switch block.Type {
+	case "EC PRIVATE KEY":
+		return x509.ParseECPrivateKey(block.Bytes)
+	case "RSA PRIVATE KEY":
+		return x509.ParsePKCS1PrivateKey(block.Bytes)
+	}
+	return x509.ParsePKCS8PrivateKey(block.Bytes)
 }
 
 // publicOfSigner returns the public key field of a DNSKEY record, and the algorithms that it suits.
@@ -116,15 +129,20 @@ func publicOfBIND(text string) ([]byte, []uint8, error) {
 // identify returns the keys in files that are a zone's, by its published keys and its DS records. The
 // others are left out, since Knot keeps the keys of all zones in one directory.
 func identify(zone string, files []control.KeyFile, published []public, ds []*dns.DS) (found []*pair, err error) {
+	var unread error
 	for _, f := range files {
-		list, err := parseLone(zone, cleanText(f.Text))
-		if err != nil && len(files) == 1 {
-			return nil, fmt.Errorf("%s: %w", plain.Text(f.Name), err)
+		list, err := parseLone(zone, bulk.Decode(f.Text))
+		if err != nil {
+			unread = cmp.Or(unread, fmt.Errorf("%s: %w", plain.Text(f.Name), err))
+			continue
 		}
 		i := slices.IndexFunc(list, func(p *pair) bool { return slices.Contains(published, p.public) || p.namedByAny(zone, ds) })
 		if i >= 0 || len(published) == 0 && len(files) == 1 {
 			found = append(found, list[max(i, 0)])
 		}
+	}
+	if len(found) == 0 && unread != nil {
+		return nil, unread
 	}
 	if len(found) == 0 && len(files) > 0 && len(published) == 0 {
 		return nil, errors.New("no DNSKEY or DS record shows the roles of several keys; import only the key-signing key, " +

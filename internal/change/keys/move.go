@@ -10,6 +10,7 @@ import (
 
 	"github.com/miekg/dns"
 
+	"geodns/internal/base/bulk"
 	"geodns/internal/base/plain"
 	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/wire"
@@ -29,7 +30,7 @@ const maxOthers = 8
 // parseOthers reads the DNSKEY records of one zone, as dig prints them, and ignores other records.
 func parseOthers(files []control.KeyFile) (name string, list []public, ttl time.Duration, err error) {
 	for _, f := range files {
-		parser := dns.NewZoneParser(strings.NewReader(cleanText(f.Text)), ".", "")
+		parser := dns.NewZoneParser(strings.NewReader(bulk.Decode(f.Text)), ".", "")
 		parser.SetDefaultTTL(0)
 		for rr, ok := parser.Next(); ok; rr, ok = parser.Next() {
 			k, ok := rr.(*dns.DNSKEY)

@@ -44,9 +44,7 @@ func (l *lines) next() ([]byte, error) {
 	if err != nil && err != io.EOF {
 		return nil, err
 	}
-	if l.line == 1 {
-		text = bytes.TrimPrefix(text, []byte("\ufeff"))
-	}
+	text = bytes.TrimPrefix(text, []byte("\ufeff")) // of a file that was appended
 	return bytes.TrimSuffix(bytes.TrimSuffix(text, []byte("\n")), []byte("\r")), nil
 }
 

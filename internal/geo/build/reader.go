@@ -2,6 +2,7 @@ package build
 
 import (
 	"bufio"
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -11,6 +12,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"geodns/internal/base/bulk"
 	"geodns/internal/base/plain"
 	"geodns/internal/geo"
 	"geodns/internal/geo/country"
@@ -50,7 +52,7 @@ func (r *reader) file(s Source) error {
 	}
 	r.name, r.line, r.date, r.rangeCount = s.Path, 0, time.Time{}, 0
 	begun4, begun6 := len(r.v4), len(r.v6)
-	if err := r.parse(r.progress.reader(f), s.Kind); err != nil {
+	if err := r.parse(bulk.Text(r.progress.reader(f)), s.Kind); err != nil {
 		return err
 	}
 	if s.Kind == Geofeed || s.Kind == CSV {
@@ -76,21 +78,11 @@ func (r *reader) parse(f io.Reader, k Kind) error {
 	}
 	buffered := bufio.NewReaderSize(f, maxLine)
 	peeked, _ := buffered.Peek(maxLine) // reading the lines reports an error
-	head := strings.TrimSuffix(string(peeked), "\r")
-	f = buffered
-	if geo.PlainText(head) != strings.TrimPrefix(head, "\ufeff") {
-		all, err := io.ReadAll(f)
-		if err != nil {
-			return fmt.Errorf("%s: cannot read file: %w", r.name, withoutPath(err))
-		}
-		head = geo.PlainText(string(all))
-		f = strings.NewReader(head)
-	}
-	sheet, err := geo.NewSheet(geo.PlainText(head))
+	sheet, err := geo.NewSheet(bulk.Decode(string(peeked)))
 	if err != nil {
 		return fmt.Errorf("%s: %w", r.name, err)
 	}
-	return r.lines(f, (&table{reader: r, sheet: sheet, strict: k == Geofeed}).row)
+	return r.lines(buffered, (&table{reader: r, sheet: sheet, strict: k == Geofeed}).row)
 }
 
 // lines calls parse for each non-empty line.
@@ -106,7 +98,7 @@ func (r *reader) lines(f io.Reader, parse func(line string)) error {
 			r.bad(0, "%v", err)
 		case err != nil:
 			return fmt.Errorf("%s: cannot read file: %w", r.name, withoutPath(err))
-		case len(text) > 0:
+		case len(bytes.TrimSpace(text)) > 0:
 			r.text = string(text)
 			parse(r.text)
 		}

@@ -94,16 +94,15 @@ func decode(at Pos, data []byte) (string, error) {
 	if bytes.HasPrefix(data, []byte(RawZone)) {
 		return string(data), nil
 	}
-	if bytes.IndexByte(data, 0) >= 0 { // UTF-16 has a zero in every ASCII character
-		data, _ = io.ReadAll(bulk.Text(bytes.NewReader(data)))
+	decoder := bulk.Text
+	if bytes.IndexByte(data, '\n') >= 0 {
+		decoder = bulk.UTF8 // a stray CR may be inside a comment or string
 	}
+	data, _ = io.ReadAll(decoder(bytes.NewReader(data)))
 	if bytes.IndexByte(data, 0) >= 0 {
 		return "", at.Errorf("the file is binary, or mixes UTF-16 with other text, as PowerShell's >> can; save it as UTF-8")
 	}
 	text := strings.ReplaceAll(string(data), "\r\n", "\n")
-	if !strings.Contains(text, "\n") {
-		text = strings.ReplaceAll(text, "\r", "\n")
-	}
 	if strings.Contains(text, "\ufeff") {
 		text = laterMark.ReplaceAllString(text, "$1")
 	}

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"io"
 	"net/netip"
 	"slices"
 	"strings"
@@ -84,12 +83,11 @@ func (s *selector) matches(c *forecast.Client) bool {
 // parse reads the expectations for the zone with the given apex. It reports up to plain.MaxListed
 // invalid lines.
 func parse(file string, data, apex []byte) (list []expectation, err error) {
-	if data, err = io.ReadAll(bulk.Text(bytes.NewReader(data))); err != nil || bytes.IndexByte(data, 0) >= 0 {
+	if data = bulk.Decode(data); bytes.IndexByte(data, 0) >= 0 {
 		return nil, fmt.Errorf("%s:1: the file is binary; save it as UTF-8 text", file)
 	}
 	var errs []error
-	text := strings.ReplaceAll(string(data), "\ufeff", "") // concatenated files have several BOMs
-	for i, line := range strings.Split(text, "\n") {
+	for i, line := range strings.Split(string(data), "\n") {
 		x := expectation{line: i + 1}
 		fields, err := splitLine(line)
 		if err == nil && len(fields) > 0 {

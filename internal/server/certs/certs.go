@@ -14,6 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"geodns/internal/base/bulk"
 	"geodns/internal/base/plain"
 	"geodns/internal/config"
 )
@@ -86,7 +87,7 @@ func readPEM(file, kind, what string) ([]byte, error) {
 	}
 	var out []byte
 	seen := ""
-	for block, rest := pem.Decode(rest); block != nil; block, rest = pem.Decode(rest) {
+	for block, rest := pem.Decode(bulk.Decode(rest)); block != nil; block, rest = pem.Decode(rest) {
 		switch {
 		case strings.Contains(block.Type, "ENCRYPTED") || block.Headers["DEK-Info"] != "":
 			seen = "an encrypted key"
