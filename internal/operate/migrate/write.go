@@ -120,6 +120,9 @@ func (im *Import) Write(dir string) (summary string, err error) {
 
 // render turns the zones into files, and returns the number of zones to serve.
 func (im *Import) render() (served int) {
+	for _, z := range im.zones {
+		im.unsteerOccluded(z)
+	}
 	w := &zoneWriter{im: im, declared: declare(im), includes: map[[2]string]string{}}
 	for _, z := range im.zones {
 		if !z.Withheld {

@@ -5,7 +5,9 @@ import (
 	"errors"
 	"io"
 	"maps"
+	"math"
 	"slices"
+	"strconv"
 	"strings"
 
 	"geodns/internal/operate/migrate"
@@ -29,10 +31,23 @@ type record struct {
 	CidrRoutingConfig    *struct{ LocationName string }
 	GeoProximityLocation *struct {
 		AWSRegion, LocalZoneGroup string
-		Coordinates               *struct{ Latitude, Longitude json.Number }
+		Coordinates               *struct{ Latitude, Longitude degrees }
 	}
 
 	at migrate.Pos
+}
+
+// degrees is a coordinate. Route 53 writes it as a string that need not be a JSON number, such as "+07.5".
+type degrees float64
+
+// UnmarshalJSON implements json.Unmarshaler. An invalid value becomes an unknown location.
+func (d *degrees) UnmarshalJSON(text []byte) error {
+	v, err := strconv.ParseFloat(strings.Trim(string(text), `"`), 64)
+	if err != nil {
+		v = math.NaN()
+	}
+	*d = degrees(v)
+	return nil
 }
 
 var recordFields = strings.Fields(`Name Type SetIdentifier TTL ResourceRecords AliasTarget HealthCheckId Weight Failover Region

@@ -26,8 +26,7 @@ var regions = map[string][]float64{
 func placeOf(r *record) (name string, at []float64) {
 	name = r.Region
 	if g := r.GeoProximityLocation; g != nil && g.Coordinates != nil {
-		lat, _ := g.Coordinates.Latitude.Float64()
-		lon, _ := g.Coordinates.Longitude.Float64()
+		lat, lon := float64(g.Coordinates.Latitude), float64(g.Coordinates.Longitude)
 		if math.Abs(lat) <= 90 && math.Abs(lon) <= 180 {
 			return cmp.Or(r.SetIdentifier, "site"), []float64{lat, lon}
 		}

@@ -1,6 +1,7 @@
 package route53
 
 import (
+	"encoding/json"
 	"os"
 	"path/filepath"
 	"strings"
@@ -101,4 +102,15 @@ func FuzzRead(f *testing.F) {
 			}
 		}
 	})
+}
+
+// Coordinates are strings, which need not be JSON numbers.
+func TestCoordinates(t *testing.T) {
+	for text, want := range map[string]float64{`"+47.60"`: 47.6, `"-07.5"`: -7.5, `"47."`: 47, `47.5`: 47.5} {
+		var r record
+		err := json.Unmarshal([]byte(`{"GeoProximityLocation": {"Coordinates": {"Latitude": `+text+`, "Longitude": `+text+`}}}`), &r)
+		if _, at := placeOf(&r); err != nil || len(at) != 2 || at[0] != want || at[1] != want {
+			t.Errorf("%s: got %v, %v, want %v", text, at, err, want)
+		}
+	}
 }
