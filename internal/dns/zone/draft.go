@@ -284,7 +284,7 @@ func (d *draft) conflict() *Problem {
 
 var cnameConflict = &Problem{
 	Rule: "cname-and-other", Message: "CNAME and other data at the same name",
-	Remedy: "remove either the CNAME or the other records (RFC 2181 10.1)",
+	Remedy: "to get the target's addresses, change CNAME to ALIAS; or remove the CNAME or the other records (RFC 2181 10.1)",
 }
 
 // stored reports whether the name has records or children, and therefore needs a node.

@@ -39,25 +39,44 @@ func (p *parser) alias(ttl ttlField, at int) {
 	if !ok {
 		return
 	}
-	owner, apex := p.owner, p.apex.name
-	if apex == nil {
-		apex = p.originLower
-	}
-	defer func() { p.owner = owner }() // the next line may inherit it
-	// A name outside the zone stays as it is, and is reported like any other.
-	if len(apex) > 0 && wire.HasSuffix(owner, apex) {
-		p.owner = slices.Concat(owner[:len(owner)-len(apex)], []byte(steertxt.AliasLabels), apex)
-	}
-	if len(p.owner) > wire.MaxName {
-		p.fail(&toks[0], 0, RuleAlias, "the name is too long for an ALIAS record",
-			"shorten it to "+itoa(wire.MaxName-len(steertxt.AliasLabels))+" bytes")
+	data := wire.AppendText(nil, steertxt.AliasText(steertxt.Name(target)))
+	if !p.charge(&toks[0], recordSize+int64(len(data))) {
 		return
 	}
-	if p.o.Strings != nil {
-		p.o.Strings.first = len(toks) // the text is not in the file
+	rr := wire.RR{Owner: bytes.Clone(p.owner), Type: wire.TypeTXT, TTL: seconds, Data: data}
+	p.aliases = append(p.aliases, heldAlias{rr, p.place(&toks[0], 0)})
+	if p.apex.name != nil {
+		releaseAliases(p, p.apex.name)
 	}
-	p.data = wire.AppendText(p.data[:0], steertxt.AliasText(steertxt.Name(target)))
-	p.emit(wire.TypeTXT, seconds)
+}
+
+// heldAlias is an ALIAS that waits for the SOA, because the name of its TXT record depends on the apex.
+type heldAlias struct {
+	rr  wire.RR
+	pos Pos
+}
+
+// releaseAliases emits the aliases that have been held.
+func releaseAliases(p *parser, apex []byte) {
+	for _, a := range p.aliases {
+		// A name outside the zone stays as it is, and is reported like any other.
+		if owner := a.rr.Owner; len(apex) > 0 && wire.HasSuffix(owner, apex) {
+			a.rr.Owner = slices.Concat(owner[:len(owner)-len(apex)], []byte(steertxt.AliasLabels), apex)
+		}
+		if p.o.Strings != nil {
+			p.o.Strings.first = len(p.lx.toks) // the text is not in the file
+		}
+		if len(a.rr.Owner) > wire.MaxName {
+			p.addFinding(Finding{
+				Pos: a.pos, Rule: RuleAlias, Message: "the name is too long for an ALIAS record",
+				Remedy: "shorten it to " + itoa(wire.MaxName-len(steertxt.AliasLabels)) + " bytes",
+			})
+		} else if !p.done {
+			p.rr = a.rr
+			deliver(p, a.pos)
+		}
+	}
+	p.aliases = p.aliases[:0]
 }
 
 // AddAlias writes an ALIAS record, like Add. target is in wire form.

@@ -44,6 +44,7 @@ func (p *parser) generic(t wire.Type, first int) bool {
 		return p.fail(&toks[first], 0, "generic", "the data is not valid for type "+wire.TypeString(t),
 			"correct it, or use the standard syntax for this type")
 	}
+	warnPrivateType(p, &toks[first-1], t)
 	if t == wire.TypeSVCB || t == wire.TypeHTTPS {
 		// This is only a warning, because transferred records are exported in generic form and the
 		// export must be loadable.

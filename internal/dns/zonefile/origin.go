@@ -21,6 +21,7 @@ type apexWatch struct {
 // note compares the origin with the owner of the first SOA.
 func (a *apexWatch) note(p *parser) {
 	if a.name == nil {
+		addMissingDot(p)
 		a.name, a.relative = bytes.Clone(p.owner), !p.lx.blank && relative(p.text(&p.lx.toks[0])) && !p.stated
 		a.align(p)
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"path/filepath"
+	"unicode/utf8"
 
 	"github.com/miekg/dns"
 
@@ -34,6 +35,7 @@ type parser struct {
 	data, scratch            []byte
 
 	apex      apexWatch
+	aliases   []heldAlias
 	expansion expansion
 }
 
@@ -73,6 +75,7 @@ func Parse(r io.Reader, o Options, rec func(rr *wire.RR, pos Pos) error, report 
 		o.Strings.p = p
 	}
 	p.run()
+	releaseAliases(p, p.originLower) // the file has no valid SOA
 	if o.Strings != nil {
 		o.Strings.p = nil // release the buffers
 	}
@@ -87,7 +90,7 @@ func newParser(r io.Reader, o Options, rec func(*wire.RR, Pos) error, report fun
 
 // run parses the current file.
 func (p *parser) run() {
-	p.handleBOM()
+	p.checkEncoding()
 	for !p.done && p.lx.next() {
 		if p.lx.bad.rule != "" {
 			p.badEntry()
@@ -103,26 +106,6 @@ func (p *parser) run() {
 	p.stats.Bytes += p.lx.read
 	if p.lx.err != nil && p.err == nil {
 		p.done, p.err = true, p.lx.err
-	}
-}
-
-func (p *parser) handleBOM() {
-	l := p.lx
-	l.fill()
-	head := l.buf[:l.end]
-	switch {
-	case bytes.HasPrefix(head, []byte("\xef\xbb\xbf")):
-		p.addFinding(Finding{
-			Pos: Pos{p.file, 1, 1}, Severity: Warning, Rule: "byte-order-mark",
-			Message: "the file begins with a byte order mark, which is skipped", Remedy: "save the file as UTF-8 without a BOM",
-		})
-		l.pos = 3
-	case bytes.HasPrefix(head, []byte("\xff\xfe")), bytes.HasPrefix(head, []byte("\xfe\xff")):
-		p.addFinding(Finding{
-			Pos: Pos{p.file, 1, 1}, Rule: "byte-order-mark",
-			Message: "the file is in UTF-16, which is not supported", Remedy: "save the file as UTF-8 or ASCII",
-		})
-		l.pos, l.end, l.eof = 0, 0, true
 	}
 }
 
@@ -227,6 +210,11 @@ func (p *parser) setOwner(t *token) bool {
 		return false
 	}
 	p.ownerState = goodOwner
+	if p.text(t)[0] >= utf8.RuneSelf {
+		if f, odd := findTypography(p, p.lx.toks[:1], "syntax"); odd {
+			p.warn(t, f.Rule, f.Message+", which becomes part of the name", f.Remedy)
+		}
+	}
 	p.apex.checkName(p, t)
 	return true
 }
@@ -331,6 +319,9 @@ func (p *parser) record(typ wire.Type, ttl ttlField, first int) {
 	if ok {
 		p.emit(typ, seconds)
 	}
+	if typ == wire.TypeSOA {
+		releaseAliases(p, p.apex.name)
+	}
 	if p.lx.cut > first && (typ == wire.TypeTXT || typ == dns.TypeSPF || typ == dns.TypeCAA) {
 		p.warnCut(&p.lx.toks[p.lx.cut-1])
 	}
@@ -381,14 +372,18 @@ func (p *parser) effectiveTTL(typ wire.Type, ttl ttlField, at int) (uint32, bool
 	return 0, false
 }
 
-// emit passes a record to the callback.
+// emit charges for the current record, and delivers it.
 func (p *parser) emit(typ wire.Type, ttl uint32) {
 	if !p.charge(&p.lx.toks[0], recordSize+int64(len(p.data))) {
 		return
 	}
-	p.stats.Records++
 	p.rr.Owner, p.rr.Type, p.rr.TTL, p.rr.Data = p.owner, typ, ttl, p.data
-	pos := p.place(&p.lx.toks[0], 0)
+	deliver(p, p.place(&p.lx.toks[0], 0))
+}
+
+// deliver passes p.rr to the callback.
+func deliver(p *parser, pos Pos) {
+	p.stats.Records++
 	err := p.rec(&p.rr, pos)
 	if err == nil {
 		return
@@ -448,7 +443,11 @@ func (p *parser) fail(t *token, at int, rule, message, remedy string) bool {
 		message = "$GENERATE value " + itoa(g.value) + ": " + message
 		g.failed = true
 	}
-	p.addFinding(Finding{Pos: p.place(t, at), Rule: rule, Message: message, Remedy: remedy})
+	f, odd := findTypography(p, p.lx.toks, rule) // the likely cause, and hard to see
+	if !odd {
+		f = Finding{Pos: p.place(t, at), Rule: rule, Message: message, Remedy: remedy}
+	}
+	p.addFinding(f)
 	return false
 }
 

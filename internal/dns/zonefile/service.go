@@ -49,6 +49,8 @@ func (p *parser) serviceField(t wire.Type, at int) bool {
 		param = append(param, 0, 0)
 		if plain {
 			param = append(param, value...)
+		} else if (key == keyIPv4Hint || key == keyIPv6Hint) && string(value) == "auto" {
+			return p.fail(tok, 0, "service", string(name)+"=auto is an extension of PowerDNS", "list the addresses, or remove the hint")
 		} else if param, ok = appendValue(param, key, value); !ok {
 			return p.fail(tok, 0, "service", quote(text)+" is not a valid value for key "+string(name), "see RFC 9460 7 for the format")
 		}
