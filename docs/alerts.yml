@@ -210,6 +210,18 @@ groups:
         annotations:
           summary: '{{ $value | humanize }} queries per second get SERVFAIL on{{ range query "rate(geodns_responses_total{rcode=\"SERVFAIL\"}[5m]) > 1" }} {{ .Labels.instance }}{{ end }}; check for zones that never loaded or a failover without a writer'
           runbook: runbooks/README.md#queries-get-servfail
+      - alert: GeodnsRiskyChange
+        expr: max by (job) (geodns_risky_changes{outcome="served"} > 0)
+        labels: {severity: page}
+        annotations:
+          summary: 'A change that looks like a mistake is being served; geodns status says how to undo it'
+          runbook: runbooks/README.md#a-change-looks-like-a-mistake
+      - alert: GeodnsRiskyUpdateRefused
+        expr: max by (job) (geodns_risky_changes{outcome="refused"} > 0)
+        labels: {severity: ticket}
+        annotations:
+          summary: 'An update that looks like a mistake was refused; geodns status names its key'
+          runbook: runbooks/README.md#a-change-looks-like-a-mistake
       - alert: GeodnsZoneBroken
         expr: geodns_zone_failures > 0
         for: 5m

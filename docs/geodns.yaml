@@ -33,6 +33,10 @@ watch: auto
 # the zones lose their files at once, they stay in service.
 shrink-limit: 50%
 
+# What to do with a change that looks like a mistake: warn, or refuse it unless it is forced.
+# See mistakes.md.
+risky-changes: warn
+
 # Per-zone settings, by zone name:
 #   example.org: {file: db.example.org}
 #   cluster.example: {serial: strict}

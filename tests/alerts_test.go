@@ -177,6 +177,8 @@ var sick = []struct {
 	{alert: "GeodnsManyNodesDown", metric: `geodns_nodes{job="geodns", instance="one", state="down"}`, values: "20x3000", minute: 2},
 	{alert: "GeodnsSiteDown", metric: `geodns_sites_down{job="geodns", instance="one"}`, values: "1x3000", minute: 2},
 	{alert: "GeodnsUnsteered", metric: `geodns_unsteered_zones{job="geodns", instance="one"}`, values: "1x3000", minute: 2},
+	{alert: "GeodnsRiskyChange", metric: `geodns_risky_changes{job="geodns", instance="one", outcome="served"}`, values: "1+0x3000", minute: 1},
+	{alert: "GeodnsRiskyUpdateRefused", metric: `geodns_risky_changes{job="geodns", instance="one", outcome="refused"}`, values: "1+0x3000", minute: 1},
 	{alert: "GeodnsAliasTargetGone", metric: `geodns_alias_trouble_seconds{job="geodns", instance="one", target="a.", state="gone"}`, values: "0+60x3000", minute: 1},
 	{alert: "GeodnsAliasLookupsFail", metric: `geodns_alias_trouble_seconds{job="geodns", instance="one", target="a.", state="failing"}`, values: "0+60x3000", minute: 7},
 	{alert: "GeodnsAliasProblem", metric: `geodns_alias_problem_zones{job="geodns", instance="one"}`, values: "1x3000", minute: 6},

@@ -31,7 +31,7 @@ configuration key needs a restart.`,
 		},
 	}
 	r.flags(cmd, reloadTimeout)
-	cmd.Flags().BoolVar(&force, "force", false, "accept zone files and catalogs that shrank by more than \"shrink-limit\"")
+	cmd.Flags().BoolVar(&force, "force", false, "accept risky changes, and zone files and catalogs that shrank by more than \"shrink-limit\"")
 	return cmd
 }
 

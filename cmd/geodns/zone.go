@@ -116,6 +116,6 @@ func newZoneReload() *cobra.Command {
 		},
 	}
 	r.flags(cmd, reloadTimeout)
-	cmd.Flags().BoolVar(&force, "force", false, "accept the file even if it shrank by more than \"shrink-limit\"")
+	cmd.Flags().BoolVar(&force, "force", false, "accept the file even if it is a risky change, or shrank by more than \"shrink-limit\"")
 	return cmd
 }

@@ -33,6 +33,7 @@ run geodns zone export --write. Secondary zones must be rolled back on their pri
 	}
 	r.flags(cmd, reloadTimeout)
 	cmd.Flags().BoolVar(&o.DryRun, "dry-run", false, "only show what would change")
+	cmd.Flags().BoolVar(&o.Force, "force", false, "accept a risky change")
 	return cmd
 }
 
@@ -62,6 +63,9 @@ func rollbackText(out io.Writer, res *control.RollbackResult) error {
 		res.After, plain.Count(res.DelAll, "record"), res.AddAll, soa)
 	if res.DelDynamic > 0 {
 		w.printf("this removed %s; to undo that, run geodns zone rollback %s %d\n", dynamic, name, res.Before)
+	}
+	for _, text := range res.Warnings {
+		w.printf("warning: %s\n", text)
 	}
 	if res.Merged {
 		w.printf("%s was not changed; the rolled-back edits will return the next time the file changes; "+

@@ -2,7 +2,7 @@
 // and transfers (transfer). All of them end in publish, the only path to the World and the store.
 //
 // In a running server, these owners drive them. Each calls only those before it: settings, persist,
-// primary, secondary, keys, files, versions, member.
+// primary, secondary, keys, risk, files, versions, member.
 //
 // They may import every group except operate and daemon.
 package change

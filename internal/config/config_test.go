@@ -143,6 +143,7 @@ workers: 8
 zones: /srv/zones
 watch: poll
 shrink-limit: 7%
+risky-changes: refuse
 store: state/geodns.db
 control: ""
 http: "[::1]:80"
@@ -183,6 +184,7 @@ cookies: {enabled: false}
 		Zones:       "/srv/zones",
 		Watch:       WatchPoll,
 		ShrinkLimit: 7,
+		RefuseRisky: true,
 		Store:       "/etc/geodns/state/geodns.db",
 		Journal:     Default().Journal,
 		HTTP:        netip.MustParseAddrPort("[::1]:80"),

@@ -27,15 +27,16 @@ func (c *Config) Fingerprints() map[string]Fingerprint {
 		zones[i].Exempt = false // it changes no answer, and older members lack it
 	}
 	sections := map[string]string{
-		"api":          canonical(c.API.Tokens) + canonical(len(c.API.Listen) > 0),
-		"catalog":      canonical(Catalog{Produce: f.Catalog, Consume: f.OutsideConsume}),
-		"dnssec":       canonical(c.DNSSEC.Resolver.Off),
-		"fleet":        canonical(Fleet{Servers: f.Servers, Keys: f.Keys}),
-		"keys":         canonical(keys),
-		"limits":       canonical(Limits{ZoneFile: c.Limits.ZoneFile, UpdateRate: c.Limits.UpdateRate}),
-		"probe-allow":  canonical(c.ProbeAllow),
-		"secondary":    canonical(c.Secondary),
-		"shrink-limit": canonical(c.ShrinkLimit),
+		"api":           canonical(c.API.Tokens) + canonical(len(c.API.Listen) > 0),
+		"catalog":       canonical(Catalog{Produce: f.Catalog, Consume: f.OutsideConsume}),
+		"dnssec":        canonical(c.DNSSEC.Resolver.Off),
+		"fleet":         canonical(Fleet{Servers: f.Servers, Keys: f.Keys}),
+		"keys":          canonical(keys),
+		"limits":        canonical(Limits{ZoneFile: c.Limits.ZoneFile, UpdateRate: c.Limits.UpdateRate}),
+		"probe-allow":   canonical(c.ProbeAllow),
+		"risky-changes": canonical(c.RefuseRisky),
+		"secondary":     canonical(c.Secondary),
+		"shrink-limit":  canonical(c.ShrinkLimit),
 		"transfer": canonical(Transfer{
 			Allow:     slices.DeleteFunc(slices.Clone(c.Transfer.Allow), func(p Peer) bool { return f.IsMemberKey(p.Key) }),
 			Decisions: slices.DeleteFunc(slices.Clone(c.Transfer.Decisions), f.IsMemberKey),

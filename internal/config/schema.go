@@ -37,6 +37,8 @@ type Config struct {
 	// ShrinkLimit is the maximum percentage of a zone's records that a reload may remove unless it
 	// is forced; 0 disables the limit (shrink-limit: 50%).
 	ShrinkLimit int
+	// RefuseRisky refuses the changes that look like mistakes, instead of warning about them (risky-changes: warn).
+	RefuseRisky bool
 	// Store is the database file; "" disables persistence (store: /var/lib/geodns/geodns.db).
 	Store   string
 	Journal Journal
@@ -252,6 +254,7 @@ func schema(c *Config) []field {
 		choice("zone-files", &c.DetectZones, "suffix, detect", false, true),
 		atStart(choice("watch", &c.Watch, "auto, poll, off", WatchAuto, WatchPoll, WatchOff)),
 		percent("shrink-limit", &c.ShrinkLimit),
+		choice("risky-changes", &c.RefuseRisky, "warn, refuse", false, true),
 		zones("zone", &c.ZoneList),
 		atStart(path("store", &c.Store, true)),
 		section("journal",

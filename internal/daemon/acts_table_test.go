@@ -53,6 +53,7 @@ func acts() []act {
 		{"check", edit(func(f *zoneFile, _ int) { f.unchecked = !f.unchecked })},
 		{"many", (*stage).editMany},
 		{"twice", (*stage).editTwice},
+		{"slip", (*stage).slip},
 		{"rename", (*stage).rename},
 		{"restore", (*stage).restore},
 

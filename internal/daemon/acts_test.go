@@ -46,7 +46,8 @@ func TestActsBuilt(t *testing.T) {
 // failedOnce returns the minimised sequences from past failures.
 func failedOnce() []string {
 	return []string{
-		"comment@plain.0",  // steering was lost
+		"comment@plain.0", // steering was lost
+		"slip@plain.0; dnssec@plain.0; slip@plain.1; updates@plain.0; update@plain.0; slip@plain.0",
 		"export@plain.0",   // steering was lost
 		"break@plain.0",    // SERVFAIL after a restart
 		"case@seeded.0",    // the MX was deleted

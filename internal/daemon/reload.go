@@ -60,11 +60,19 @@ func (d *instance) Reload(force bool) control.Reload {
 }
 
 // reload reads the configuration and changed zone files, for SIGHUP and geodns reload. force
-// overrides the shrink limit.
+// overrides the shrink limit and the judge.
 func (d *instance) reload(force bool) control.Reload {
 	d.manager().Reloading()
 	defer func() { d.manager().Ready("serving " + plain.Count(d.World.Load().Zones.Len(), "zone")) }()
-	r := d.files.Reload(force, d.reloadConfig)
+	var reloaded func()
+	r := d.files.Reload(force, func(r *control.Reload) (err error) {
+		reloaded, err = d.reloadConfig(r, force)
+		return err
+	})
+	if reloaded != nil {
+		reloaded()
+	}
+	r.Warnings = append(r.Warnings, d.judge.Lines("")...)
 	d.admin.Notifications.Changed.Wake()
 	if d.member != nil && r.Error == "" {
 		d.member.Standby.Reloaded()
@@ -76,15 +84,21 @@ func (d *instance) reload(force bool) control.Reload {
 
 // reloadConfig rereads and applies the configuration, except for keys that are only read at
 // startup. A setting that can't be applied keeps its old value until the next reload retries it.
-func (d *instance) reloadConfig(r *control.Reload) error {
+// reloaded, if not nil, must be called once the zones follow the configuration.
+func (d *instance) reloadConfig(r *control.Reload, force bool) (reloaded func(), err error) {
 	cfg, err := d.configure()
 	if err != nil {
-		return fmt.Errorf("the configuration is invalid:\n%w", err)
+		return nil, fmt.Errorf("the configuration is invalid:\n%w", err)
 	}
 	for _, w := range cfg.Warnings {
 		r.Warnings = append(r.Warnings, w.Error())
 	}
-	return d.apply(cfg, r)
+	if force {
+		reloaded = d.judge.Accept
+	} else if reloaded, err = d.judge.ReviewConfig(cfg); err != nil {
+		return nil, err
+	}
+	return reloaded, d.apply(cfg, r)
 }
 
 // Apply implements member.Reloader.

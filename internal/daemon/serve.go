@@ -26,6 +26,7 @@ import (
 	"geodns/internal/change/persist"
 	"geodns/internal/change/primary"
 	"geodns/internal/change/publish"
+	"geodns/internal/change/risk"
 	"geodns/internal/change/secondary"
 	"geodns/internal/change/settings"
 	"geodns/internal/change/standby"
@@ -39,6 +40,7 @@ import (
 	"geodns/internal/dns/zone"
 	"geodns/internal/operate/admin"
 	"geodns/internal/operate/api"
+	"geodns/internal/operate/inspect"
 	"geodns/internal/operate/metrics"
 	"geodns/internal/operate/overview"
 	"geodns/internal/server"
@@ -94,6 +96,7 @@ type instance struct {
 	store     *persist.Store
 	primary   *primary.Primary
 	secondary *secondary.Secondary
+	judge     *risk.Judge
 	files     *files.Loader
 	keys      *keys.Keeper
 	member    *member.Member // nil without fleet.servers
@@ -168,6 +171,8 @@ func (d *instance) connect() {
 	cfg := d.Settings.Start
 	d.primary, d.secondary = primary.New(&d.Parts, d.store), secondary.New(&d.Parts, d.store)
 	d.files = files.New(&d.Parts, &d.shared.reloads, d.store, d.primary, d.secondary)
+	d.judge = risk.New(&d.Parts, &inspect.Inspector{Parts: &d.Parts})
+	d.files.Removed = d.judge.Removed
 	d.Conditions = conditions.New(d.World, conditions.Options{
 		Health: d.probes, Links: d.secondary.Refresher(), Store: d.store.State(d.probes.Monitor, &d.probes.Loss),
 		Probes: &steer.ProbeResults{Last: d.probes.LastProbe, Wait: cfg.StartWait},
@@ -178,14 +183,14 @@ func (d *instance) connect() {
 	d.keys.Reread, d.keys.Notify, d.keys.NewStore = d.files.RereadAll, d.primary.Notify, d.store.New
 	d.Dir.HasDS = d.keys.HasDS
 	d.Publisher = publish.New(d.Conditions, publish.Options{
-		Rankings: d.geography.Rankings(), Health: d.probes.Monitor, Store: d.store.DB, Serials: d.store.Serials(),
+		Rankings: d.geography.Rankings(), Health: d.probes.Monitor, Store: d.store.DB, Serials: d.store.Serials(), Judge: d.judge,
 		Rules: d.Settings, Secondaries: d.primary, Keyring: d.keys, Served: d.served, Gone: d.primary.Gone, Failed: d.store.PublishFailed,
 	})
 	d.keys.Publisher = d.Publisher
 	if m := d.member; m != nil {
 		m.Owners = member.Owners{
 			Conditions: d.Conditions, Publisher: d.Publisher, Primary: d.primary,
-			Secondary: d.secondary, Files: d.files, Keys: d.keys, Server: d,
+			Secondary: d.secondary, Files: d.files, Keys: d.keys, Judge: d.judge, Server: d,
 		}
 		d.primary.Members, d.secondary.Members, d.keys.Signers = m, m, m
 	}

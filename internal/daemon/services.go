@@ -23,7 +23,7 @@ func (d *instance) startServices(ctx context.Context) error {
 		Monitor: d.probes.Monitor, Fleet: d.probes.Fleet, Loss: &d.probes.Loss, StatusFiles: d.probes,
 		Store: d.store, Primary: d.primary, Secondary: d.secondary, Files: d.files, Keys: d.keys,
 		Member: d.member, Exchanger: d.exchanger, Journal: &d.journal,
-		API: &d.api,
+		API: &d.api, Judge: d.judge,
 	})
 	d.work.Go(func() {
 		d.geography.Follow(ctx, func() {

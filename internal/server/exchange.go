@@ -33,6 +33,8 @@ type exchangeSlots struct{ signed, unsigned chan struct{} }
 // Exchange is a well-formed request whose opcode or type the resolver doesn't handle. Its
 // signature, if any, has been verified.
 type Exchange struct {
+	// Reason, if set, is a short text that Reply sends to EDNS clients as an extended error.
+	Reason string
 	// Msg is the message as received, including its TSIG.
 	Msg   []byte
 	Query *wire.Query
@@ -70,6 +72,10 @@ func (x *Exchange) Sent() bool { return x.sent }
 // Reply responds with just an RCODE (RFC 1996 3.11, RFC 2136 3.8), signed if the request was.
 func (x *Exchange) Reply(rcode wire.Rcode) error {
 	msg := appendBare(make([]byte, 0, 512), x.Msg, x.Query, rcode)
+	if n := byte(len(x.Reason)); n > 0 && x.Query.EDNS.Present {
+		msg[len(msg)-1] = 6 + n                                                       // the OPT's RDLENGTH
+		msg = append(append(msg, 0, 15, 0, 2+n, 0, byte(wire.EDEOther)), x.Reason...) // RFC 8914 2
+	}
 	if x.Session != nil {
 		var err error
 		if msg, err = x.Session.Sign(msg, time.Now()); err != nil {

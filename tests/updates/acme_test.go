@@ -140,7 +140,7 @@ func certified(t *testing.T, a *authority, file string, names []string, tokens m
 // those.
 func TestCertbot(t *testing.T) {
 	t.Parallel()
-	s := start(t)
+	s := start(t, refusing)
 	a := newAuthority(t, s)
 	before := s.axfr(boss, apex)
 	host, port, _ := net.SplitHostPort(s.Addr())
@@ -163,7 +163,7 @@ dns_rfc2136_algorithm = HMAC-SHA512
 // and replaces the whole RRset with its token.
 func TestLego(t *testing.T) {
 	t.Parallel()
-	s := start(t)
+	s := start(t, refusing)
 	a := newAuthority(t, s)
 	before := s.axfr(boss, apex)
 	dir := filepath.Join(s.dir, "lego")
@@ -181,7 +181,7 @@ func TestLego(t *testing.T) {
 // tests above really validates.
 func TestCertificateWithoutGrant(t *testing.T) {
 	t.Parallel()
-	s := start(t)
+	s := start(t, refusing)
 	a := newAuthority(t, s)
 	before := s.axfr(boss, apex)
 	cmd := exec.CommandContext(t.Context(), "lego", "--server", a.url, "--accept-tos", "--email", "hostmaster@zone.example", "--path", filepath.Join(s.dir, "lego"),

@@ -26,7 +26,7 @@ func (s *server) sent(k key, network string, m *dns.Msg) {
 // values in one message and adds the new ones in the next.
 func TestExternalDNS(t *testing.T) {
 	t.Parallel()
-	s := start(t)
+	s := start(t, refusing)
 	zone := s.axfr(boss, apex)
 	if !zone.records[fullOf("www 300 A 192.0.2.10")] || !zone.records[fullOf("www 300 A 198.51.100.10")] {
 		t.Errorf("a steered name is not transferred as it is stored: %v", zone.records)
@@ -61,7 +61,7 @@ func TestExternalDNS(t *testing.T) {
 // the answer. It then adds the token in one update and removes it in another.
 func TestCertManager(t *testing.T) {
 	t.Parallel()
-	s := start(t)
+	s := start(t, refusing)
 	before := s.axfr(boss, apex)
 	challenge := "_acme-challenge.shop.eu.zone.example."
 	var found []string
@@ -138,7 +138,7 @@ func TestOctoDNS(t *testing.T) {
 // clients use to detect concurrent changes.
 func TestDNSControl(t *testing.T) {
 	t.Parallel()
-	s := start(t)
+	s := start(t, refusing)
 	zone := s.axfr(boss, apex)
 	m := update()
 	m.Insert(records(t, "@ 3600 NS dnscontrol.invalid."))
@@ -177,7 +177,7 @@ func TestDNSControl(t *testing.T) {
 // delegation's NS records from the authority section.
 func TestTerraform(t *testing.T) {
 	t.Parallel()
-	s := start(t)
+	s := start(t, refusing)
 	zone := s.axfr(boss, apex)
 	read := func(name string, qtype uint16) *dns.Msg {
 		t.Helper()

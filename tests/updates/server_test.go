@@ -93,8 +93,8 @@ type server struct {
 	dir string
 }
 
-// start starts geodns with the default zone and keys.
-func start(t *testing.T) *server {
+// start starts geodns with the default zone and keys, and any further settings.
+func start(t *testing.T, settings ...string) *server {
 	t.Helper()
 	config := fmt.Sprintf(`listen: ["127.0.0.1:@PORT@"]
 zones: zones
@@ -110,7 +110,7 @@ zone:
       - {key: boss.example., names: ["@"], types: [NS, SOA]}
       - {key: certs.example., names: ["*"], types: [TXT]}
 `, boss.yaml(), certs.yaml(), stranger.yaml())
-	return startWith(t, config, 0, map[string]string{"zone.example": base})
+	return startWith(t, config+strings.Join(settings, ""), 0, map[string]string{"zone.example": base})
 }
 
 // startWith starts geodns with the given configuration and zones, keyed by name.

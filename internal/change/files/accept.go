@@ -55,6 +55,7 @@ func (ld *Loader) acceptZones(list []*zonedir.Result) {
 	}
 	for i, c := range zonedir.Check(ld.Publisher, own) {
 		warnKept(own[i], c.Kept)
+		ld.refuseIneffective(own[i])
 		if r := own[i]; r.Zone != nil && c.Signed && dnssec.HasOwnRecords(r.Zone) {
 			r.Warn("dnssec-records-ignored",
 				"geodns signs this zone, so the file's DNSKEY, CDS, CDNSKEY, RRSIG and NSEC records are ignored",
@@ -74,6 +75,14 @@ func (ld *Loader) acceptZones(list []*zonedir.Result) {
 				fmt.Sprintf("to keep them, run geodns zone rollback %s %d and geodns zone export --write %[1]s, then commit the file",
 					wire.NameString(r.Apex), c.Before.Serial()))
 		}
+	}
+}
+
+// refuseIneffective applies risky-changes to the errors of geodns check that only a file's text shows. If the
+// file is accepted, noteIneffective reports them.
+func (ld *Loader) refuseIneffective(r *zonedir.Result) {
+	if ld.Settings.Config().RefuseRisky && r.Served != nil && len(r.Ineffective) > 0 && ld.zones.Get(r.Apex).ineffective == "" {
+		r.Risk = &publish.RiskError{Harm: "fails geodns check: " + r.Ineffective[0].Message, Remedy: publish.FileRemedy}
 	}
 }
 

@@ -27,6 +27,8 @@ import (
 type Loader struct {
 	*change.Parts
 	History *History
+	// Removed is called for a zone whose file has gone, unless that was forced. It may be nil.
+	Removed func(was *world.Served, file string)
 
 	store     *persist.Store
 	primary   *primary.Primary
@@ -78,6 +80,7 @@ func New(parts *change.Parts, history *History, store *persist.Store, pr *primar
 // Configure applies the zone file settings.
 func Configure(dir *zonedir.Dir, cfg *config.Config) {
 	dir.ShrinkLimit, dir.MaxSize = cfg.ShrinkLimit, cfg.Limits.ZoneFile
+	dir.KeepZones = cfg.RefuseRisky
 	dir.SetLayout(zonedir.Layout{Names: cfg.FileNames(), Detect: cfg.DetectZones})
 }
 

@@ -72,7 +72,11 @@ func (ld *Loader) Load(o Options) (results []zonedir.Result, err error) {
 			}
 		}
 	}
+	before := ld.World.Load().Zones
 	ld.Publisher.Publish(changes)
+	if !o.Force {
+		ld.reportRisks(results, before)
+	}
 	ld.forgetLosses(results)
 	ld.store.ZonesRemoved(removed, "its file was deleted", "restore the file")
 	if cfg := ld.Settings.Config(); cfg.Catalog.Produce != "" || len(cfg.Catalog.Consume) > 0 {
@@ -84,6 +88,17 @@ func (ld *Loader) Load(o Options) (results []zonedir.Result, err error) {
 	ld.noteHeld()
 	ld.Log.With("event", "zone-files-read").Info("zone files read", ld.summary(results)...)
 	return results, nil
+}
+
+// reportRisks lets the judge warn about the files that were published.
+func (ld *Loader) reportRisks(results []zonedir.Result, before *world.Table) {
+	for i := range results {
+		if r := &results[i]; r.Gone && ld.Removed != nil {
+			ld.Removed(before.Get(r.Apex), r.Name)
+		} else if r.Zone != nil && r.Served != nil {
+			r.Served()
+		}
+	}
 }
 
 // forgetLosses ends the warnings about lost zones that are now served from their files, or removed. If a removed
@@ -162,7 +177,7 @@ func (ld *Loader) logStaleLock() {
 }
 
 // Reload calls configure, which applies the configuration, and then reads the changed zone files.
-// force overrides the shrink limit.
+// force overrides the shrink limit and the judge.
 func (ld *Loader) Reload(force bool, configure func(*control.Reload) error) control.Reload {
 	return ld.Serially(true, func(r *control.Reload) ([]zonedir.Result, error) {
 		if ld.Paused.Load() {

@@ -22,6 +22,7 @@ import (
 	"geodns/internal/change/persist"
 	"geodns/internal/change/primary"
 	"geodns/internal/change/publish"
+	"geodns/internal/change/risk"
 	"geodns/internal/change/role"
 	"geodns/internal/change/secondary"
 	"geodns/internal/change/settings"
@@ -52,6 +53,7 @@ type Owners struct {
 	Secondary  *secondary.Secondary
 	Files      *files.Loader
 	Keys       *keys.Keeper
+	Judge      *risk.Judge
 	Server     Reloader
 }
 

@@ -3,6 +3,7 @@ package member
 import (
 	"context"
 	"encoding/json"
+	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -20,7 +21,8 @@ const (
 )
 
 // notices carries the problems that one member observes and another's status must show: a member's exports
-// to the primary, and the primary's lost zones to the members. Each is a plain.Problem in JSON.
+// to the primary, the primary's lost zones to the members, and risky changes to all.
+// Each is a plain.Problem in JSON.
 type notices struct {
 	m *Member
 
@@ -32,7 +34,7 @@ type notices struct {
 func (n *notices) run(ctx context.Context) {
 	for pause := time.Duration(0); due.Sleep(ctx, pause); pause = time.Second {
 		n.collect()
-		own := n.own()
+		own := append(n.own(), n.m.Judge.Problems()...)
 		values := map[string][]byte{keyCount: []byte(strconv.Itoa(len(own)))}
 		for i, p := range own {
 			values[strconv.Itoa(i)], _ = json.Marshal(p) // it has only strings
@@ -89,12 +91,14 @@ func (n *notices) collect() {
 
 // problems returns the other members' notices for this server.
 func (n *notices) problems() (list []plain.Problem) {
-	f := n.m.fleet()
+	f, heard := n.m.fleet(), n.senders()
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for _, other := range f.Others() {
 		for _, p := range n.last[other.Name] {
-			if p.Code == control.CodeMemberExported && f.Leads || p.Code == control.CodePrimaryDamaged && other.Name == f.Primary {
+			risky := p.Code == control.CodeRiskyChange || p.Code == control.CodeRiskyRefused
+			if risky && slices.Contains(heard, other.Name) ||
+				p.Code == control.CodeMemberExported && f.Leads || p.Code == control.CodePrimaryDamaged && other.Name == f.Primary {
 				list = append(list, p)
 			}
 		}

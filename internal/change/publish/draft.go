@@ -42,6 +42,8 @@ type draft struct {
 	sameAddresses bool
 	// edited is true if the version comes from a file, update or rollback.
 	edited bool
+	// continues is true if the Judge need not read the zone again: see Judge.Replaced.
+	continues bool
 	// baseline is stored with the version, unless it is nil. A rollback has rewound instead, which is stored afterwards.
 	baseline, rewound *baseline
 	// guessed is true if the file was merged without the true baseline.

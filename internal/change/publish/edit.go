@@ -18,6 +18,8 @@ type Version struct {
 	// Changes is the difference from the previous version, including the SOA.
 	Changes  *zone.Changeset
 	By, Note string
+	// Force skips the Judge.
+	Force bool
 	// MayBorrow, if set, reports whether the version's author may use another zone's steering.
 	MayBorrow func(apex []byte) bool
 
@@ -51,6 +53,10 @@ func (p *Publisher) Edit(apex []byte, k Kind, edit func(cur *zone.Zone) []Versio
 	if err := p.prepareEdit(d, k, editions); err != nil {
 		return err
 	}
+	served, err := p.reviewEdit(d, k, editions)
+	if err != nil {
+		return err
+	}
 	var unwound error
 	if k == KindRollback {
 		d.rewound, unwound = p.Storage.rewind(d, editions[len(editions)-1].Changes)
@@ -58,6 +64,7 @@ func (p *Publisher) Edit(apex []byte, k Kind, edit func(cur *zone.Zone) []Versio
 	if err := p.finish(d); err != nil {
 		return err
 	}
+	served()
 	if err := cmp.Or(unwound, p.Storage.keepBaseline(d.rewound)); err != nil {
 		p.o.Failed(apex, RewindFailed, err)
 	}

@@ -90,6 +90,8 @@ type Options struct {
 	// Rules holds the zones' settings. Without it, every zone is a static zone file.
 	Rules       Rules
 	Secondaries Secondaries
+	// Judge reviews files, updates and rollbacks.
+	Judge Judge
 	// Keyring holds the keys of the zones that are signed here.
 	Keyring Keyring
 	// Offline gives the outside targets of aliases their alias.StandIns.

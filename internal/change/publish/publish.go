@@ -6,6 +6,7 @@
 //	expand  add the addresses of its aliases
 //	number  determine the serial
 //	steer   compile the steering for the geolocation data
+//	propose let the Judge look for mistakes
 //	stamp   record the term and the run, in fleet.servers
 //	sign    add the DNSSEC records
 //	digest  add the ZONEMD record
@@ -206,6 +207,9 @@ type Checked struct {
 	Kept []wire.RR
 	// Signed is true if geodns signs the zone.
 	Signed bool
+	// Risk and Served are the results of Judge.Review. Both are nil unless the file replaces another version.
+	Risk   error
+	Served func()
 }
 
 // Check predicts the outcome of publishing the changes together.
@@ -226,6 +230,9 @@ func (p *Publisher) Check(changes []Change) []Checked {
 			}
 			c.Conflicts = d.conflicts
 		}
+	}
+	if p.o.Judge != nil {
+		p.reviewFiles(drafts, contents, list)
 	}
 	return list
 }
@@ -259,6 +266,9 @@ func (p *Publisher) finish(drafts ...*draft) (failed error) {
 		}
 	}
 	for i, d := range list {
+		if p.o.Judge != nil && !d.continues {
+			p.o.Judge.Replaced(d.Apex)
+		}
 		if d.zone != nil && p.Signer.withdrawn(d.Apex) {
 			list[i] = &draft{Change: Change{Apex: d.Apex, Vacant: true}}
 		}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"geodns/internal/base/limit"
+	"geodns/internal/change/publish"
 	"geodns/internal/change/transfer/send"
 	"geodns/internal/change/update"
 	"geodns/internal/dns/wire"
@@ -430,5 +431,8 @@ func (e *Exchanger) refuseAndRemember(x *server.Exchange, apex []byte, rcode wir
 
 func (e *Exchanger) refuseUpdate(x *server.Exchange, apex []byte, rcode wire.Rcode, err error) {
 	e.refused(UpdateRefused, x, "update refused", "update-refused", apex, err)
+	if risk, ok := errors.AsType[*publish.RiskError](err); ok {
+		x.Reason = "this update " + risk.Summary + "; see geodns status" // the key may not be allowed to read more
+	}
 	e.reply(x, rcode)
 }

@@ -139,13 +139,14 @@ func (u *Updater) take(q *queue) []*job {
 	return batch
 }
 
-// do applies and answers a batch. If the batch makes the zone's steering invalid, it is bisected so
+// do applies and answers a batch. If the batch makes the zone's steering invalid or is risky, it is bisected so
 // that only the offending updates are refused.
 func (u *Updater) do(apex []byte, batch []*job) {
 	err := u.applyBatch(apex, batch)
 	var invalid *publish.SteeringError
 	steering := errors.As(err, &invalid)
-	if steering && len(batch) > 1 {
+	_, risky := errors.AsType[*publish.RiskError](err)
+	if (steering || risky) && len(batch) > 1 {
 		u.do(apex, batch[:len(batch)/2])
 		u.do(apex, batch[len(batch)/2:])
 		return
@@ -155,6 +156,8 @@ func (u *Updater) do(apex []byte, batch []*job) {
 		switch {
 		case err != nil && j.depends && steering:
 			j.done(wire.RcodeRefused, refuse(wire.RcodeRefused, nil, "the zone's steering records would be invalid: %v", err))
+		case j.depends && risky:
+			j.done(wire.RcodeRefused, err)
 		case err != nil && j.depends:
 			failed++
 			j.done(wire.RcodeServFail, err)

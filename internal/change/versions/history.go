@@ -10,6 +10,7 @@ import (
 	"geodns/internal/change/files"
 	"geodns/internal/change/persist"
 	"geodns/internal/change/publish"
+	"geodns/internal/change/risk"
 	"geodns/internal/change/settings"
 	"geodns/internal/change/zonedir"
 	"geodns/internal/dns/dnssec"
@@ -29,6 +30,7 @@ type Commands struct {
 	Publisher *publish.Publisher
 	Store     *persist.Store
 	Files     *files.Loader
+	Judge     *risk.Judge
 }
 
 // Find looks up a zone by name. z is nil if the zone exists but has no version.

@@ -39,7 +39,7 @@ func (vs *Commands) Rollback(name string, o control.RollbackRequest, by string) 
 		if next, changes, err = vs.rolledBack(apex, cur, &res); err != nil || next == nil {
 			return nil
 		}
-		editions = []publish.Version{{Zone: next, Changes: changes, By: by, Note: fmt.Sprintf("rollback to %d", o.Serial)}}
+		editions = []publish.Version{{Zone: next, Changes: changes, By: by, Force: o.Force, Note: fmt.Sprintf("rollback to %d", o.Serial)}}
 		return editions
 	})
 	var steering *publish.SteeringError
@@ -49,12 +49,15 @@ func (vs *Commands) Rollback(name string, o control.RollbackRequest, by string) 
 	case errors.As(edited, &steering):
 		return res, fmt.Errorf("cannot roll back to serial %d of %s because that version now has a steering error: %w",
 			o.Serial, res.Zone, edited)
+	case errors.As(edited, new(*publish.RiskError)):
+		return res, fmt.Errorf("cannot roll back to serial %d of %s: %w", o.Serial, res.Zone, edited)
 	case edited != nil:
 		return res, edited
 	}
 	if !res.Same {
 		res.After = editions[0].Zone.Serial()
 		vs.Files.RolledBack(apex)
+		res.Warnings = vs.Judge.Lines(res.Zone)
 		vs.Publisher.State.Refresh() // drained sites may have been added or removed
 	}
 	return res, nil

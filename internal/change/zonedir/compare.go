@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"geodns/internal/change/publish"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zonefile"
 )
@@ -22,8 +23,26 @@ func (s *scan) compare(f *file, r *reading) {
 }
 
 // Shrinks reports whether a change from had to has records exceeds ShrinkLimit.
-func (d *Dir) Shrinks(had, has int) bool {
-	return d.ShrinkLimit > 0 && had >= ShrinkFrom && (had-has)*100 > d.ShrinkLimit*had
+func (d *Dir) Shrinks(had, has int) bool { return Shrinks(had, has, d.ShrinkLimit) }
+
+// Shrinks reports whether going from had to has records exceeds a shrink limit.
+func Shrinks(had, has, limit int) bool {
+	return limit > 0 && had >= ShrinkFrom && (had-has)*100 > limit*had
+}
+
+// refuseRisk rejects a version that has a Risk, or that removes its file's zone against KeepZones.
+func (s *scan) refuseRisk(f *file, r *reading) {
+	if r.Zone == nil || s.o.Force {
+		return
+	}
+	if s.KeepZones && f.loaded && string(f.apex) != string(r.Apex) {
+		r.Risk = &publish.RiskError{
+			Harm: "replaces the zone " + wire.NameString(f.apex) + " with " + wire.NameString(r.Apex), Remedy: publish.FileRemedy,
+		}
+	}
+	if r.Risk != nil {
+		r.Refuse("risky-change", "this change "+r.Risk.Harm, r.Risk.Remedy)
+	}
 }
 
 // limit returns the missing files that count as deleted. If too many are missing, the likely cause
@@ -68,7 +87,7 @@ func (t *reconciler) limit(away []string, readings []reading) (gone []string, re
 		}
 		user := t.user(f, away, readings)
 		secure := loses(f) && t.HasDS != nil && t.HasDS(f.apex)
-		if !loses(f) || !secure && (!limited || !tooMany && user == "" && f.reported.what != missing) {
+		if !loses(f) || !secure && !t.KeepZones && (!limited || !tooMany && user == "" && f.reported.what != missing) {
 			gone = append(gone, name)
 			continue
 		}
@@ -89,6 +108,8 @@ func (t *reconciler) limit(away []string, readings []reading) (gone []string, re
 				wire.NameString(f.apex))
 			r.Findings[0].Remedy = "restore the file; if the zone has moved away with its keys, run geodns reload --force; " +
 				"otherwise run geodns dnssec off first"
+		case !tooMany && user == "":
+			r.Findings[0].Remedy = "restore the file; to remove the zone, run geodns reload --force"
 		case !tooMany:
 			r.Findings[0].Message = fmt.Sprintf(
 				"the zone file for %s is missing, but %s still uses the zone in a with= setting, so secondaries need it",

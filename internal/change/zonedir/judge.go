@@ -33,7 +33,7 @@ func (r *Result) Change() publish.Change {
 func Check(p *publish.Publisher, list []*Result) []publish.Checked {
 	changes := make([]publish.Change, len(list))
 	for i, r := range list {
-		changes[i] = publish.Change{Apex: r.Apex, Zone: r.Zone, File: r.Source, Reapply: r.Reapply}
+		changes[i] = publish.Change{Apex: r.Apex, Zone: r.Zone, File: r.Source, By: r.Name, Reapply: r.Reapply}
 	}
 	checked := p.Check(changes)
 	for i := range checked {
@@ -66,7 +66,8 @@ func (r *Result) judge(c *publish.Checked) {
 				r.Needs = append(r.Needs, with)
 			}
 		}
-		r.Steering = c.Steering
+		r.Steering, r.Served = c.Steering, c.Served
+		r.Risk, _ = errors.AsType[*publish.RiskError](c.Risk)
 		if publish.Failure(c.Problems) != nil {
 			r.Zone = nil
 		}

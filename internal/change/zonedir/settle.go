@@ -125,6 +125,7 @@ func (t *reconciler) validate(r *reading) {
 	if r.Zone != nil && f.loaded && bytes.Equal(r.Apex, f.apex) && f.reported != (verdict{sum: r.sum, what: good}) {
 		t.compare(f, r)
 	}
+	t.refuseRisk(f, r)
 	if r.Zone == nil && f.loaded {
 		r.Apex, r.Kept = f.apex, true
 		if t.ServedElsewhere != nil && t.ServedElsewhere(string(f.apex)) {
@@ -152,6 +153,8 @@ func (t *reconciler) take(r *reading) bool {
 		t.refuse(f, r, other)
 	case r.Shrunk:
 		now.what = shrunk
+	case r.Zone == nil && r.Risk != nil:
+		now.what = risky
 	case r.Zone == nil:
 		now.what = broken
 	}

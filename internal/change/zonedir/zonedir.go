@@ -15,6 +15,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"geodns/internal/change/publish"
 	"geodns/internal/dns/zone"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/steer"
@@ -43,6 +44,8 @@ type Dir struct {
 	// with at least ShrinkFrom records. It also limits the percentage of zones removed at once.
 	// Zero disables the limit. It may be changed between scans.
 	ShrinkLimit int
+	// KeepZones means that removing any zone requires Force. It may be changed between scans.
+	KeepZones bool
 	// KeepMissing means that the previous run kept zones because too many files were missing. If it is
 	// set, the first scan keeps the zones of all missing files, regardless of ShrinkLimit's
 	// threshold.
@@ -114,6 +117,7 @@ const (
 	good
 	broken
 	shrunk    // refused by the shrink limit
+	risky     // refused for its Result.Risk, which also depends on other files
 	missing   // the file is missing, but its zone is kept as a precaution
 	postponed // the file is missing, and its zone may be about to get another source
 	taken     // refused since the zone belongs to another file
@@ -161,6 +165,9 @@ type Result struct {
 	Replaces int
 	// Reapply is passed to Check; see publish.Change.
 	Reapply bool
+	// Risk, which Accept may set, refuses the version unless the scan is forced. Served is publish.Checked.Served.
+	Risk   *publish.RiskError
+	Served func()
 	// Gone means that the file was deleted or now defines a different zone.
 	Gone bool
 	// Kept means that the file was refused, but its zone has an older good version.
@@ -185,7 +192,7 @@ type ScanOptions struct {
 	// current and previously known files. Unless All or Force is set, the scan also covers the rest
 	// of a git checkout.
 	Names []string
-	// Force accepts changes that the shrink limit would refuse or has refused.
+	// Force accepts changes that the shrink limit, KeepZones or a Result.Risk would refuse or has refused.
 	Force bool
 
 	// index, if set, identifies a git checkout whose changed files are all listed in Names.

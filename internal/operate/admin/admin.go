@@ -18,6 +18,7 @@ import (
 	"geodns/internal/change/member"
 	"geodns/internal/change/persist"
 	"geodns/internal/change/primary"
+	"geodns/internal/change/risk"
 	"geodns/internal/change/secondary"
 	"geodns/internal/change/transfer"
 	"geodns/internal/change/versions"
@@ -63,6 +64,7 @@ type Owners struct {
 	Primary      *primary.Primary
 	Secondary    *secondary.Secondary
 	Files        *files.Loader
+	Judge        *risk.Judge
 	Keys         *keys.Keeper
 	Member       *member.Member // nil without fleet.servers
 	Exchanger    *transfer.Exchanger
@@ -95,7 +97,7 @@ func Start(ctx context.Context, work *sync.WaitGroup, o Owners) *Admin {
 	ad := &Admin{Owners: o}
 	ad.Notifications = ad.newSender()
 	ad.Versions = &versions.Commands{
-		Settings: o.Settings, Dir: o.Dir, World: o.World, Publisher: o.Publisher, Store: o.Store, Files: o.Files,
+		Settings: o.Settings, Dir: o.Dir, World: o.World, Publisher: o.Publisher, Store: o.Store, Files: o.Files, Judge: o.Judge,
 	}
 	ad.Drills = drill.Local(o.Loss, o.World, o.Settings.Guard, o.Publisher.Programs.Rankings(), o.Log, func() float64 {
 		perSecond, _ := ad.meter.Rate()

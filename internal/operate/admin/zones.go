@@ -145,6 +145,7 @@ func (ad *Admin) ReloadZone(name string, force bool) (control.Reload, error) {
 	r := ad.Files.ReloadZones(files.Options{ScanOptions: zonedir.ScanOptions{All: true, Names: names, Force: force}, Reapply: true})
 	// Report problems with this zone only.
 	r.Broken = []control.Zone{}
+	r.Warnings = append(r.Warnings, ad.Judge.Lines(zones[0].Name)...)
 	now, err := ad.Zones([]string{name})
 	if err != nil && len(r.Gone) == 0 {
 		return r, err

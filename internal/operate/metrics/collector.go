@@ -150,6 +150,11 @@ func (c *collector) zones(s sink) {
 	s.gauge(zonesDesc, float64(serving))
 	s.gauge(brokenDesc, float64(local.Broken))
 	s.gauge(shrunkDesc, float64(local.Shrunk))
+	risky := counts{}
+	for _, p := range c.Judge.Problems() {
+		risky[p.Code]++
+	}
+	s.gauges(riskyDesc, counts{"served": risky[control.CodeRiskyChange], "refused": risky[control.CodeRiskyRefused]})
 	s.gauge(recordsDesc, float64(c.Records()))
 	s.counters(loadsDesc, counts{"taken": local.Loads, "refused": local.Failures})
 	s.gauges(copiesDesc, counts{

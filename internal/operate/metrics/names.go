@@ -53,6 +53,7 @@ var (
 
 	zonesDesc       = desc("zones", "Zones being served.")
 	brokenDesc      = desc("zone_failures", "Zone files that currently fail to load.")
+	riskyDesc       = desc("risky_changes", "Recent changes that look like mistakes.", "outcome")
 	shrunkDesc      = desc("zone_shrunk", "Zone files rejected for exceeding shrink-limit.")
 	loadsDesc       = desc("zone_loads_total", "Zone file loads, by result: taken (accepted), refused.", "result")
 	recordsDesc     = desc("records", "Records in all zones.")

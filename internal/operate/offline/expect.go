@@ -45,15 +45,16 @@ func (v *Version) expectFiles() (list []expectFile, err error) {
 	return list, errors.Join(errs...)
 }
 
-func (f *expectFile) read() ([]byte, error) {
-	in, err := zonedir.Open(f.path)
+// ReadExpectations returns the contents of an expectation file.
+func ReadExpectations(file string) ([]byte, error) {
+	in, err := zonedir.Open(file)
 	if err != nil {
-		return nil, fmt.Errorf("cannot read %s: %w", f.path, err)
+		return nil, fmt.Errorf("cannot read %s: %w", file, err)
 	}
 	defer in.Close()
 	data, err := io.ReadAll(io.LimitReader(in, review.MaxFileSize+1))
 	if len(data) > review.MaxFileSize {
-		return nil, fmt.Errorf("%s is larger than %d MiB; cover more clients with each line", f.path, review.MaxFileSize>>20)
+		return nil, fmt.Errorf("%s is larger than %d MiB; cover more clients with each line", file, review.MaxFileSize>>20)
 	}
 	return data, err
 }
@@ -67,7 +68,7 @@ func (v *Version) Test(server *review.Server) (results []review.Result, err erro
 	t := review.NewTester(v.Model.Model)
 	t.Server = server
 	for _, f := range files {
-		data, err := f.read()
+		data, err := ReadExpectations(f.path)
 		if err != nil {
 			return nil, v.rename(err)
 		}
@@ -119,7 +120,7 @@ func (v *Version) Record() (written []string, err error) {
 		var old []byte
 		like, err := os.Stat(f.path)
 		if err == nil {
-			old, err = f.read()
+			old, err = ReadExpectations(f.path)
 		}
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return written, err

@@ -43,6 +43,8 @@ const (
 
 	kindZoneDown      = "zone-down"
 	kindZoneFile      = "zone-file"
+	kindRisky         = control.CodeRiskyChange
+	kindRiskyRefused  = control.CodeRiskyRefused
 	kindDNSSECBogus   = "dnssec-bogus"
 	kindDNSSECFailing = "dnssec-failing"
 	kindStore         = "store"
@@ -152,6 +154,14 @@ func kinds() map[string]kind {
 		kindZoneFile:      {level: warning, runbook: general + "#a-zone-file-is-broken"},
 		kindDNSSECBogus:   {level: critical, runbook: signatures},
 		kindDNSSECFailing: {level: warning, runbook: signatures},
+		kindRisky: {
+			level: critical, runbook: general + "#a-change-looks-like-a-mistake", explains: []string{control.CodeRiskyChange},
+			headline: "A change that looks like a mistake is being served.", affected: "Yes, unless the change was intended.",
+		},
+		kindRiskyRefused: {
+			level: warning, runbook: general + "#a-change-looks-like-a-mistake", explains: []string{control.CodeRiskyRefused},
+			headline: "An update that looks like a mistake was refused.", affected: "Not by that update.",
+		},
 		kindStore: {
 			level: warning, about: ofThisServer, explains: []string{"store-failed", "store-refuses-changes", "store-loses-state"},
 			headline: "This name server cannot write to its disk.", affected: "No. But changes may be refused, or lost at a restart.",

@@ -74,16 +74,20 @@ func NewTester(m *forecast.Model) *Tester {
 // Test checks the expectations in data for the zone with the given apex. It fails if a line is
 // invalid, or if the server does not respond.
 func (t *Tester) Test(file string, data, apex []byte) (results []Result, err error) {
-	list, err := parse(file, data, apex)
+	s, err := Parse(file, data, apex)
 	if err != nil {
 		return nil, err
 	}
-	for i := range list {
-		x := &list[i]
-		r := Result{File: file, Line: x.line, Text: x.text, Status: Passed}
+	return t.run(s)
+}
+
+func (t *Tester) run(s Suite) (results []Result, err error) {
+	for i := range s.lines {
+		x := &s.lines[i]
+		r := Result{File: s.file, Line: x.line, Text: x.text, Status: Passed}
 		if t.Server != nil && x.Outage != (forecast.Outage{}) {
 			r.Status, r.Why = Skipped, "a running server cannot simulate "+x.Outage.String()
-		} else if err := t.check(x, apex, &r); err != nil {
+		} else if err := t.check(x, s.apex, &r); err != nil {
 			r.Status, r.Why = Failed, plain.Text(err.Error())
 		} else if r.Failures != nil {
 			r.Status, r.Why = Failed, r.Failures[0].String()

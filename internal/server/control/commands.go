@@ -143,7 +143,7 @@ func (h *Handlers) routes() map[string]route {
 		}, "{}, or empty", nil),
 		zonePrefix + "rollback": postZone(h, "zone rollback", Commands.Rollback,
 			`{"serial": 2026112001, "dry-run": false}`, func(o *RollbackRequest) []any {
-				return []any{"serial", o.Serial, "dry-run", o.DryRun}
+				return []any{"serial", o.Serial, "dry-run", o.DryRun, "force", o.Force}
 			}),
 		zonePrefix + "restore": postZone(h, "zone restore", Commands.Restore,
 			`{"from-file": false, "dry-run": false}`, func(o *RestoreRequest) []any {

@@ -81,10 +81,18 @@ type WriteResult struct {
 	Same bool `json:"same"`
 }
 
+// The codes of problems about changes that look like mistakes.
+const (
+	CodeRiskyChange  = "risky-change"
+	CodeRiskyRefused = "risky-update-refused"
+)
+
 // RollbackRequest is the body of POST /v1/zones/NAME/rollback.
 type RollbackRequest struct {
 	Serial uint32 `json:"serial"`
 	DryRun bool   `json:"dry-run"`
+	// Force accepts a risky change. Release 1.0 refuses the field.
+	Force bool `json:"force,omitempty"`
 }
 
 // RollbackResult is the result of a rollback or its dry run.
@@ -111,6 +119,8 @@ type RollbackResult struct {
 	// Merged is set if the zone accepts updates, so file edits are merged into it. Otherwise the
 	// file replaces the zone when it is next read.
 	Merged bool `json:"merged"`
+	// Warnings lists the zone's risky changes that are in service afterwards.
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 // RestoreRequest is the body of POST /v1/zones/NAME/restore.

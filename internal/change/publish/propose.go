@@ -1,0 +1,118 @@
+package publish
+
+import (
+	"cmp"
+	"sync"
+
+	"geodns/internal/dns/lineage"
+	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zone"
+	"geodns/internal/steer"
+	"geodns/internal/steer/world"
+)
+
+// Judge looks for mistakes in the changes that people and their programs make. risk.Judge implements it.
+type Judge interface {
+	// Review returns a *RiskError, or else a function to call once the change is served.
+	Review(p *Proposal) (served func(), err error)
+	// Replaced is called when a zone changes other than by a reviewed update or by generated records.
+	Replaced(apex []byte)
+}
+
+// RiskError reports a change that is refused because it looks like a mistake.
+type RiskError struct {
+	// Harm says what the change does. Summary says it without quoting the zone.
+	Harm, Summary, Remedy string
+}
+
+// FileRemedy is the remedy of a RiskError about a file.
+const FileRemedy = "correct the files and run geodns reload, or accept the change with geodns reload --force"
+
+// Error implements error.
+func (e *RiskError) Error() string { return "this change " + e.Harm + "; " + e.Remedy }
+
+// Candidate is a version of a zone among the other zones.
+type Candidate struct {
+	Zone *zone.Zone
+	// Program may be nil, or belong to another version.
+	Program *steer.Program
+	// Others returns the served zones, with those that change at the same time. Compile compiles against them.
+	Others  func() *world.Table
+	Compile func(*zone.Zone) *steer.Program
+}
+
+// Proposal is a file, a rollback or a batch of updates that is about to be served.
+type Proposal struct {
+	Kind          Kind
+	Before, After Candidate
+	// Changed lists the records that are removed or added, or is nil if they are unknown.
+	Changed []wire.RR
+	// By has the file, the user, or the key of each update.
+	By []string
+}
+
+// Candidate returns z among the served zones.
+func (p *Publisher) Candidate(z *zone.Zone) Candidate {
+	zones := p.conditions.World().Zones
+	return Candidate{z, zones.Get(z.Apex()).Program(), func() *world.Table { return zones }, p.compiler(nil)}
+}
+
+func (p *Publisher) compiler(contents map[string]*zone.Zone) func(*zone.Zone) *steer.Program {
+	return func(z *zone.Zone) *steer.Program {
+		program, _ := p.Programs.Compile(z, contents) // publishing reports the problems
+		return program
+	}
+}
+
+// reviewEdit is like Judge.Review for the versions of an Edit.
+func (p *Publisher) reviewEdit(d *draft, k Kind, editions []Version) (served func(), err error) {
+	d.continues = k == KindUpdate || !k.authored()
+	if p.o.Judge == nil || k != KindUpdate && k != KindRollback || editions[0].Force {
+		return func() {}, nil
+	}
+	before := p.Candidate(d.cur)
+	x := &Proposal{Kind: k, Before: before, After: Candidate{d.zone, d.program, before.Others, before.Compile}, Changed: d.changed}
+	for i := range editions {
+		x.By = append(x.By, editions[i].By)
+	}
+	return p.o.Judge.Review(x)
+}
+
+// reviewFiles sets Risk or Served for each valid file that replaces another version.
+func (p *Publisher) reviewFiles(drafts []*draft, contents map[string]*zone.Zone, list []Checked) {
+	others := sync.OnceValue(func() *world.Table {
+		var c world.Change
+		for i, d := range drafts {
+			if program := cmp.Or(d.program, list[i].Steering); program != nil {
+				c.Put = append(c.Put, world.Steered(program))
+			} else if d.zone != nil {
+				c.Put = append(c.Put, world.Serve(d.zone))
+			}
+		}
+		return p.conditions.World().Zones.With(c)
+	})
+	for i, d := range drafts {
+		c := &list[i]
+		if cmp.Or(d.err, c.Err, Failure(c.Problems)) != nil {
+			continue
+		}
+		if z := p.replacedBy(d); z != nil {
+			before := Candidate{z, p.Candidate(z).Program, others, p.compiler(contents)}
+			after := Candidate{d.zone, cmp.Or(d.program, c.Steering), others, before.Compile}
+			c.Served, c.Risk = p.o.Judge.Review(&Proposal{Kind: KindFile, Before: before, After: after, By: []string{d.By}})
+		}
+	}
+}
+
+// replacedBy returns the version that a file replaces. It returns nil for a new zone, and for a file that this
+// server or a former primary has accepted already, so that neither a restart nor a promotion can refuse it.
+func (p *Publisher) replacedBy(d *draft) *zone.Zone {
+	accepted := d.kept.source.File == d.File || d.cur != nil && d.kept.inherited() && lineage.Of(d.cur).File == d.Zone.Digest()
+	switch {
+	case accepted && !d.Reapply, d.kept.removed && p.Serving(d.Apex) == nil:
+		return nil
+	case d.cur == nil && d.kept.whole:
+		return p.Storage.loadNewest(d.Apex) // the file changed while the server was stopped
+	}
+	return d.cur
+}

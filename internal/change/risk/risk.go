@@ -1,0 +1,183 @@
+// Package risk owns the judgement of changes that look like mistakes, and the warnings about them.
+//
+// A change is compared with the version that it replaces, so an old flaw blocks nothing. Nothing is stored:
+// a file's verdict depends only on the files, the configuration and the zone's last version.
+package risk
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"geodns/internal/base/plain"
+	"geodns/internal/change"
+	"geodns/internal/change/publish"
+	"geodns/internal/change/zonedir"
+	"geodns/internal/dns/dnssec"
+	"geodns/internal/dns/wire"
+	"geodns/internal/steer/world"
+)
+
+// Flaw is an error of geodns check, or a failure of geodns test.
+type Flaw struct {
+	// Command is "check" or "test". ID is the same in each version that has the flaw.
+	Command, ID, Text string
+}
+
+// Scope is the part of a zone that a change can affect.
+type Scope struct {
+	// Names has the changed names and those that point to them, in lower-case wire form.
+	Names []string
+	// AllAnswers is true if the answers for other names must be tested too.
+	AllAnswers bool
+}
+
+// Inspector finds flaws. inspect.Inspector implements it.
+type Inspector interface {
+	// Flaws is given the name of the zone's file, if it is being read.
+	Flaws(c publish.Candidate, file string, s Scope) []Flaw
+}
+
+// Judge reviews changes. It is safe for concurrent use.
+type Judge struct {
+	*change.Parts
+	inspector Inspector
+	tallies   change.Notes[*tally] // of the zones that updates have changed
+	warnings  warnings
+}
+
+// New returns a Judge.
+func New(parts *change.Parts, i Inspector) *Judge { return &Judge{Parts: parts, inspector: i} }
+
+// harm is what is wrong with a change.
+type harm struct {
+	// id tells a repetition from another mistake. text and summary follow "this change".
+	id, text, summary string
+	// good is the serial from before the harm.
+	good uint32
+	// lasts reports whether a zone still has the harm. It gets nil for a removed zone.
+	lasts func(*world.Served) bool
+}
+
+// Review implements publish.Judge.
+func (j *Judge) Review(p *publish.Proposal) (served func(), err error) {
+	names := changedNames(p)
+	t := j.tallyFor(p, names)
+	size := t.sizeAfter(p, names)
+	h := j.loss(p, t, size)
+	if h == nil {
+		h = j.newFlaws(p, t.scope(p, names))
+	}
+	if h != nil && j.Settings.Config().RefuseRisky {
+		return nil, j.refuse(p, h)
+	}
+	return func() {
+		if p.Kind == publish.KindUpdate {
+			t.advance(p, names, size)
+		}
+		if h != nil {
+			j.warn(p.After.Zone.Apex(), author(p), h, j.undo(p, h))
+		}
+	}, nil
+}
+
+// loss applies shrink-limit to a change that leaves size records.
+func (j *Judge) loss(p *publish.Proposal, t *tally, size int) *harm {
+	before := p.Before.Zone.Serial()
+	top, limit := t.highest(before), j.Settings.Config().ShrinkLimit
+	if size >= int(t.size.Load()) || !zonedir.Shrinks(top.size, size, limit) {
+		return nil
+	}
+	text := fmt.Sprintf("removes %d of %d records", top.size-size, top.size)
+	if top.serial != before {
+		text += ", together with other updates in the last ten minutes"
+	}
+	return &harm{
+		id: fmt.Sprint(top.serial), text: text, summary: "exceeds shrink-limit", good: top.serial,
+		lasts: func(s *world.Served) bool {
+			return s != nil && s.Zone != nil && zonedir.Shrinks(top.size, j.sizeOf(s.Zone), limit)
+		},
+	}
+}
+
+// newFlaws reports the flaws that the previous version does not have.
+func (j *Judge) newFlaws(p *publish.Proposal, scope Scope) *harm {
+	file, key := "", func(f Flaw) string { return f.ID }
+	if p.Kind == publish.KindFile {
+		// A file often comes with new expectations, which the previous version fails in another way.
+		file, key = p.By[0], func(f Flaw) string { return f.Text }
+	}
+	found := j.inspector.Flaws(p.After, file, scope)
+	if len(found) == 0 {
+		return nil
+	}
+	old, added := map[string]bool{}, map[string]bool{}
+	for _, f := range j.inspector.Flaws(p.Before, file, scope) {
+		old[key(f)] = true
+	}
+	if found = slices.DeleteFunc(found, func(f Flaw) bool { return old[key(f)] }); len(found) == 0 {
+		return nil
+	}
+	for _, f := range found {
+		added[f.ID] = true
+	}
+	h := &harm{id: found[0].ID, summary: "fails geodns " + found[0].Command, good: p.Before.Zone.Serial()}
+	if h.text = h.summary + ": " + plain.Clip(found[0].Text, maxQuoted, "..."); len(found) > 1 {
+		h.text += fmt.Sprintf(" (and %d more)", len(found)-1)
+	}
+	h.lasts = func(s *world.Served) bool {
+		return s != nil && s.Zone != nil &&
+			slices.ContainsFunc(j.inspector.Flaws(j.Publisher.Candidate(s.Zone), "", scope), func(f Flaw) bool { return added[f.ID] })
+	}
+	return h
+}
+
+// maxQuoted leaves a warning small enough to be sent to the other members.
+const maxQuoted = 240
+
+func (j *Judge) refuse(p *publish.Proposal, h *harm) error {
+	e := &publish.RiskError{Harm: h.text, Summary: h.summary}
+	switch p.Kind {
+	case publish.KindFile:
+		e.Remedy = publish.FileRemedy
+	case publish.KindRollback:
+		e.Remedy = "if that is intended, add --force"
+	default:
+		e.Remedy = "if that is intended, run geodns zone export --write, edit the file, and run geodns reload --force"
+		if h.good != p.Before.Zone.Serial() {
+			e.Remedy = "to undo the earlier updates, " + j.undo(p, h) + "; to allow more, run geodns reload --force"
+		}
+		if len(p.By) == 1 { // a batch is split and tried again
+			j.warnRefused(p.After.Zone.Apex(), author(p), e)
+		}
+	}
+	return e
+}
+
+func author(p *publish.Proposal) string {
+	by := plain.List(slices.Compact(slices.Sorted(slices.Values(p.By))), 3)
+	switch p.Kind {
+	case publish.KindFile:
+		return "an edit of " + by
+	case publish.KindRollback:
+		return "a rollback by " + cmp.Or(by, "an unknown user")
+	}
+	return "an update with the key " + by
+}
+
+// undo says how to get the last good version back.
+func (j *Judge) undo(p *publish.Proposal, h *harm) string {
+	z := p.After.Zone
+	rules := j.Settings.ZoneSettings(z.Apex())
+	text := fmt.Sprintf("run geodns zone rollback %s %d", wire.NameString(z.Apex()), h.good)
+	if rules.Member {
+		text += " on the primary"
+	}
+	switch {
+	case p.Kind != publish.KindFile:
+		return text
+	case rules.Strict && !rules.Updates, dnssec.Presigned(z), j.Settings.Start.Store == "":
+		return "revert the file, with a newer serial"
+	}
+	return "revert the file, or " + text
+}

@@ -1,0 +1,208 @@
+package risk
+
+import (
+	"maps"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"geodns/internal/change/publish"
+	"geodns/internal/dns/alias"
+	"geodns/internal/dns/dnssec"
+	"geodns/internal/dns/steertxt"
+	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zone"
+	"geodns/internal/steer"
+)
+
+// window is how long the losses of updates add up.
+const window = 10 * time.Minute
+
+const (
+	wildcardLabel = "\x01*"
+	acmeLabel     = "\x0f_acme-challenge"
+	// acmeLength is the length of a DNS-01 challenge: a SHA-256 digest in base64url (RFC 8555 8.4).
+	acmeLength = 43
+)
+
+// nameSet holds absolute names in lower-case wire form.
+type nameSet map[string]bool
+
+// tally lets an update be judged without reading the whole zone. The zone's lock guards all but size.
+type tally struct {
+	size atomic.Int64 // see counted
+	// peaks holds the recent versions that are larger than all later ones, oldest first.
+	peaks []peak
+	// pointers maps a name in the zone to the owners of the records that point to it, or once did. links counts them.
+	pointers map[string]nameSet
+	links    int
+}
+
+type peak struct {
+	size   int
+	serial uint32
+	until  time.Time // when the version was replaced
+}
+
+// Replaced implements publish.Judge.
+func (j *Judge) Replaced(apex []byte) { j.tallies.Edit(apex, func(t **tally) { *t = nil }) }
+
+// tallyFor returns the tally of the version before a change. Only that of updates is complete, and kept.
+func (j *Judge) tallyFor(p *publish.Proposal, changed nameSet) *tally {
+	z := p.Before.Zone
+	if p.Kind != publish.KindUpdate {
+		return newTally(z, changed)
+	}
+	t := j.tallies.Get(z.Apex())
+	if t == nil {
+		t = newTally(z, nil)
+		j.tallies.Edit(z.Apex(), func(kept **tally) { *kept = t })
+	}
+	return t
+}
+
+func (j *Judge) sizeOf(z *zone.Zone) int {
+	t := j.tallies.Get(z.Apex())
+	if t == nil {
+		t = newTally(z, nameSet{})
+	}
+	return int(t.size.Load())
+}
+
+// newTally reads a zone. If only is not nil, it may omit the pointers to other names.
+func newTally(z *zone.Zone, only nameSet) *tally {
+	for name := range only {
+		if strings.HasPrefix(name, wildcardLabel) {
+			only = nil
+		}
+	}
+	t, size, aliases := &tally{pointers: map[string]nameSet{}}, 0, alias.Present(z)
+	z.Each(func(owner []byte, s *zone.RRset) bool {
+		size += counted(z, owner, s, aliases)
+		t.link(z, owner, s, only)
+		return true
+	})
+	t.size.Store(int64(size))
+	return t
+}
+
+// counted returns how many records of a set are neither generated nor ACME challenges, which a CNAME may
+// have moved to any name. aliases is false if z has none.
+func counted(z *zone.Zone, owner []byte, s *zone.RRset, aliases bool) (n int) {
+	if s.Type == wire.TypeZONEMD || dnssec.Generated(z, owner, s.Type) || aliases && alias.Generated(z, owner, s.Type) ||
+		steer.Hidden(owner[:len(owner)-len(z.Apex())]) && publish.IsStateName(z, owner) {
+		return 0
+	}
+	for data := range wire.Records(s.Records) {
+		if s.Type != wire.TypeTXT || !isChallenge(string(owner), string(data[1:])) {
+			n++
+		}
+	}
+	return n
+}
+
+func isChallenge(owner, text string) bool {
+	return strings.HasPrefix(owner, acmeLabel) || len(text) == acmeLength && !strings.ContainsAny(text, " =.:")
+}
+
+func (t *tally) link(z *zone.Zone, owner []byte, s *zone.RRset, only nameSet) {
+	if s.Type != wire.TypeNS && s.Type != wire.TypeMX && s.Type != wire.TypeSRV && s.Type != wire.TypeCNAME {
+		return
+	}
+	var lower [wire.MaxName]byte
+	for data := range wire.Records(s.Records) {
+		to := wire.AppendLower(lower[:0], wire.Target(s.Type, data))
+		if only != nil && !only[string(to)] || !z.Contains(to) || t.pointers[string(to)][string(owner)] {
+			continue
+		}
+		if t.pointers[string(to)] == nil {
+			t.pointers[string(to)] = nameSet{}
+		}
+		t.pointers[string(to)][string(owner)] = true
+		t.links++
+	}
+}
+
+func changedNames(p *publish.Proposal) nameSet {
+	names := nameSet{}
+	for i := range p.Changed {
+		if rr := &p.Changed[i]; rr.Type != wire.TypeSOA {
+			names[string(wire.AppendLower(nil, rr.Owner))] = true
+		}
+	}
+	if z := p.After.Zone; p.Changed == nil {
+		zone.EachChanged(p.Before.Zone, z, func(rel []byte) { names[string(rel)+string(z.Apex())] = true })
+	}
+	return names
+}
+
+// each calls f for the RRsets that the names have in z.
+func (names nameSet) each(z *zone.Zone, f func(owner []byte, s *zone.RRset)) {
+	for name := range names {
+		owner := []byte(name)
+		if n, ok := z.Find(owner); ok {
+			for it := n.All(); it.Next(); {
+				f(owner, &it.Set)
+			}
+		}
+	}
+}
+
+func (t *tally) sizeAfter(p *publish.Proposal, changed nameSet) int {
+	count := func(z *zone.Zone) (n int) {
+		changed.each(z, func(owner []byte, s *zone.RRset) { n += counted(z, owner, s, true) })
+		return n
+	}
+	return int(t.size.Load()) - count(p.Before.Zone) + count(p.After.Zone)
+}
+
+// highest returns the largest version in the window. The current one has the given serial.
+func (t *tally) highest(serial uint32) peak {
+	for ; len(t.peaks) > 0; t.peaks = t.peaks[1:] {
+		if time.Since(t.peaks[0].until) <= window {
+			return t.peaks[0]
+		}
+	}
+	return peak{size: int(t.size.Load()), serial: serial}
+}
+
+// advance applies an update that leaves size records.
+func (t *tally) advance(p *publish.Proposal, changed nameSet, size int) {
+	t.peaks = append(t.peaks, peak{int(t.size.Swap(int64(size))), p.Before.Zone.Serial(), time.Now()})
+	for len(t.peaks) > 0 && t.peaks[len(t.peaks)-1].size <= size {
+		t.peaks = t.peaks[:len(t.peaks)-1]
+	}
+	z := p.After.Zone
+	changed.each(z, func(owner []byte, s *zone.RRset) { t.link(z, owner, s, nil) })
+	if t.links > 2*z.Records() { // most of them are outdated
+		fresh := newTally(z, nil)
+		t.pointers, t.links = fresh.pointers, fresh.links
+	}
+}
+
+func (t *tally) scope(p *publish.Proposal, changed nameSet) Scope {
+	s, seen := Scope{Names: slices.Collect(maps.Keys(changed)), AllAnswers: p.Kind != publish.KindUpdate}, maps.Clone(changed)
+	add := func(name string) {
+		if !seen[name] {
+			seen[name], s.Names = true, append(s.Names, name)
+		}
+	}
+	for i := 0; i < len(s.Names); i++ {
+		name := s.Names[i]
+		rel := []byte(name[:len(name)-len(p.After.Zone.Apex())])
+		s.AllAnswers = s.AllAnswers || steer.Hidden(rel) || steertxt.InMaps(rel)
+		for owner := range t.pointers[name] {
+			add(owner)
+		}
+		if parent, wildcard := strings.CutPrefix(name, wildcardLabel); wildcard {
+			for target := range t.pointers {
+				if strings.HasSuffix(target, parent) {
+					add(target)
+				}
+			}
+		}
+	}
+	slices.Sort(s.Names)
+	return s
+}

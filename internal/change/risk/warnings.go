@@ -1,0 +1,110 @@
+package risk
+
+import (
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"geodns/internal/base/plain"
+	"geodns/internal/change/publish"
+	"geodns/internal/dns/wire"
+	"geodns/internal/server/control"
+	"geodns/internal/steer/world"
+)
+
+// shownFor ends a warning about a change that was probably intended, since nobody has undone it.
+const shownFor = time.Hour
+
+// warnings holds the last plain.MaxListed warnings, oldest first.
+type warnings struct {
+	mu   sync.Mutex
+	list []*warning
+}
+
+type warning struct {
+	plain.Problem
+	*harm
+	apex []byte
+	at   time.Time
+	// confirmed is the last entry of the zone in which the harm was found.
+	confirmed atomic.Pointer[world.Served]
+}
+
+// remove deletes the warnings that match, and returns the others.
+func (ws *warnings) remove(match func(*warning) bool) []*warning {
+	ws.mu.Lock()
+	defer ws.mu.Unlock()
+	ws.list = slices.DeleteFunc(ws.list, match)
+	return slices.Clone(ws.list)
+}
+
+// add reports whether w says more than a warning that it replaces.
+func (ws *warnings) add(w *warning) (news bool) {
+	ws.mu.Lock()
+	defer ws.mu.Unlock()
+	if i := slices.IndexFunc(ws.list, func(o *warning) bool { return o.Zone == w.Zone && o.id == w.id }); i >= 0 {
+		news, ws.list[i] = ws.list[i].Remedy != w.Remedy || ws.list[i].expired(), w
+		return news
+	}
+	ws.list = append(ws.list[max(0, len(ws.list)+1-plain.MaxListed):], w)
+	return true
+}
+
+func (w *warning) expired() bool { return time.Since(w.at) >= shownFor }
+
+func (j *Judge) warn(apex []byte, author string, h *harm, undo string) {
+	j.report(apex, h, control.CodeRiskyChange, author+" "+h.text, "to undo it, "+undo+"; if it is intended, run geodns reload --force")
+}
+
+func (j *Judge) warnRefused(apex []byte, author string, e *publish.RiskError) {
+	h := &harm{id: author, lasts: func(s *world.Served) bool { return s != nil }}
+	j.report(apex, h, control.CodeRiskyRefused, author+" was refused because it "+e.Harm, e.Remedy)
+}
+
+func (j *Judge) report(apex []byte, h *harm, code, text, remedy string) {
+	name := wire.NameString(apex)
+	p := plain.Problem{Code: code, Zone: name, Text: plain.Text(name + ": " + text), Remedy: remedy}
+	if j.warnings.add(&warning{Problem: p, harm: h, apex: slices.Clone(apex), at: time.Now()}) {
+		j.Log.With("event", code).Warn(p.Text, "zone", name, "remedy", remedy)
+	}
+}
+
+// Problems lists the recent risky changes that have not been repaired, and the refused updates. j may be nil.
+func (j *Judge) Problems() (list []plain.Problem) {
+	if j == nil {
+		return nil
+	}
+	for _, w := range j.warnings.remove((*warning).expired) {
+		s, last := j.World.Load().Zones.Get(w.apex), w.confirmed.Load()
+		if s != nil && last != nil && s.Zone == last.Zone && s.Access == last.Access || w.lasts(s) {
+			w.confirmed.Store(s)
+			list = append(list, w.Problem)
+		} else {
+			j.warnings.remove(func(o *warning) bool { return o == w })
+		}
+	}
+	return list
+}
+
+// Lines returns the warnings about served changes for a command's output: those of one zone, or all for "".
+// It reads the expectations again.
+func (j *Judge) Lines(zone string) (lines []string) {
+	for _, w := range j.warnings.remove((*warning).expired) {
+		w.confirmed.Store(nil)
+	}
+	for _, p := range j.Problems() {
+		if p.Code == control.CodeRiskyChange && (zone == "" || p.Zone == zone) {
+			lines = append(lines, p.String())
+		}
+	}
+	return lines
+}
+
+// Accept ends all warnings, and forgets the losses of earlier updates.
+func (j *Judge) Accept() {
+	j.warnings.remove(func(*warning) bool { return true })
+	for apex := range j.tallies.Where(func(*tally) bool { return true }) {
+		j.Replaced([]byte(apex))
+	}
+}
