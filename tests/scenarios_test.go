@@ -43,5 +43,8 @@ func runScripts(t *testing.T, dir string, least int) {
 	}
 	p := harness.Params(target)
 	p.Files = files
+	p.Cmds["tinygeo"] = func(ts *testscript.TestScript, _ bool, _ []string) {
+		harness.WriteTinyDatabase(t, ts.MkAbs("world.mmdb"))
+	}
 	testscript.Run(t, p)
 }

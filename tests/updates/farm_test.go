@@ -67,7 +67,6 @@ func newFarm(t *testing.T) *farm {
 		f.start(s.prefix + "1") // already in the zone file
 	}
 	f.server = startWith(t, config+refusing+"probe-allow: [127.0.88.0/21]\n", 3*machines, map[string]string{"farm.example": zone})
-	write(t, sample(t, "farm.example.expect"), f.server.dir, "zones", "farm.example.expect")
 	return f
 }
 
