@@ -4,7 +4,7 @@
 #
 # severity: page alerts the engineer on call at any hour; ticket can wait until
 # morning. The rules expect the scrape job to be named geodns. What several name
-# servers see pages once.
+# servers see pages once, and so does a site with its name server or the primary.
 groups:
   - name: geodns-nodes
     rules:
@@ -13,7 +13,7 @@ groups:
         for: 1m
         labels: {severity: page}
         annotations:
-          summary: 'Steered names without a live node: {{ $value }}; geodns status lists them'
+          summary: 'Steered names without a live node: {{ $value }}; geodns status --long lists them'
           runbook: runbooks/everything-is-down.md#everything-is-down
       - alert: GeodnsNodesDown
         expr: max by (job, node, site) (geodns_node_down)
@@ -34,7 +34,7 @@ groups:
         for: 1m
         labels: {severity: page}
         annotations:
-          summary: 'The site {{ $labels.site }} has no live node; repair it, or drain it to end this alert'
+          summary: 'The site {{ $labels.site }} has no live node; geodns status says what was lost with it, and what to do'
           runbook: runbooks/lost-data-centre.md#a-data-centre-is-lost
       - alert: GeodnsUnsteered
         expr: max by (job) (geodns_unsteered_zones > 0)
@@ -129,7 +129,13 @@ groups:
           summary: '{{ $labels.instance }}: anchors that have not responded for 30 minutes: {{ $value }}; check that they still exist'
           runbook: runbooks/isolated-name-server.md
       - alert: GeodnsGone
-        expr: up{job="geodns"} == 0
+        # Not within an hour of a page for its site or, if it was the primary, for that.
+        expr: >-
+          up{job="geodns"} == 0
+          unless on (job, instance) (last_over_time(geodns_fleet_own_site[1d])
+            and on (job, site) last_over_time(ALERTS{alertname="GeodnsSiteDown", alertstate="firing"}[1h]))
+          unless on (job, instance) (last_over_time(geodns_is_primary[1d]) == 1
+            and on (job) last_over_time(ALERTS{alertname="GeodnsPrimaryLost", alertstate="firing"}[1h]))
         for: 2m
         labels: {severity: page}
         annotations:
@@ -381,7 +387,7 @@ groups:
         for: 1m
         labels: {severity: ticket}
         annotations:
-          summary: '{{ $labels.instance }}: some name servers find a node up and others down; geodns status shows the votes'
+          summary: '{{ $labels.instance }}: some name servers find a node up and others down; geodns status --long shows the votes'
           runbook: runbooks/fleet.md#the-servers-disagree-about-a-node
       - alert: GeodnsFleetGeographyDiffers
         expr: geodns_fleet_peer_problem{problem="other-geography"}
@@ -393,8 +399,12 @@ groups:
   - name: geodns-primary
     rules:
       - alert: GeodnsPrimaryLost
-        # All secondaries must agree, so that one that is cut off does not page.
-        expr: min by (job) (geodns_role_problems{problem="primary-silent"} and on (job, instance) geodns_is_primary == 0 and on (job, instance) geodns_primary_term > 0) > 0
+        # All secondaries must agree, so that one that is cut off does not page. A lost site pages for its primary.
+        expr: >-
+          min by (job) (geodns_role_problems{problem="primary-silent"} and on (job, instance) geodns_is_primary == 0 and on (job, instance) geodns_primary_term > 0) > 0
+          unless on (job) (last_over_time(geodns_fleet_own_site[1h])
+            and on (job, instance) last_over_time(geodns_is_primary[1h]) == 1
+            and on (job, site) ALERTS{alertname="GeodnsSiteDown"})
         for: 1m
         labels: {severity: page}
         annotations:

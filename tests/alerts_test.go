@@ -285,6 +285,7 @@ func TestAlerts(t *testing.T) {
 	cut[`geodns_is_primary{job="geodns", instance="three"}`] = "0x3000"
 	cut[`geodns_primary_term{job="geodns", instance="three", primary="ns1"}`] = "2x3000"
 	trial(&b, cut, 5, nil)
+	outageTrials(&b)
 	// A short flood raises no alert.
 	burst := well()
 	burst[`geodns_responses_limited_total{job="geodns", instance="one"}`] = "0x15 90000x3000"
@@ -317,6 +318,37 @@ func TestAlerts(t *testing.T) {
 	}
 }
 
+// outageTrials checks that one outage pages once, and that it does not hide another. The server "one" is lost in minute 2.
+func outageTrials(b *strings.Builder) {
+	for _, c := range []struct {
+		primary  int
+		lostSite string
+		want     []string
+	}{
+		{1, "lon", []string{"GeodnsSiteDown"}},
+		{0, "lon", []string{"GeodnsSiteDown"}},
+		{1, "", []string{"GeodnsPrimaryLost"}},
+		{0, "", []string{"GeodnsGone"}},
+		{1, "nyc", []string{"GeodnsSiteDown", "GeodnsPrimaryLost"}},
+		{0, "nyc", []string{"GeodnsSiteDown", "GeodnsGone"}},
+	} {
+		all := series{
+			`up{job="geodns", instance="one"}`:                                             "1 1 0x3000",
+			`geodns_fleet_own_site{job="geodns", instance="one", site="lon"}`:              "1 1 stale",
+			`geodns_is_primary{job="geodns", instance="one"}`:                              fmt.Sprintf("%dx1 stale", c.primary),
+			`geodns_is_primary{job="geodns", instance="two"}`:                              "0x3000",
+			`geodns_primary_term{job="geodns", instance="two"}`:                            "2x3000",
+			`geodns_role_problems{job="geodns", instance="two", problem="primary-silent"}`: fmt.Sprintf("0 0 %dx3000", c.primary),
+		}
+		if c.lostSite != "" {
+			all[`geodns_sites_down{job="geodns", instance="two"}`] = "0 0 1x3000"
+			all[`geodns_site_state{job="geodns", instance="two", state="down", site="`+c.lostSite+`"}`] = "0 0 1x3000"
+		}
+		trial(b, all, 20, c.want)
+		fmt.Fprintf(b, "  - {expr: 'count(count_over_time(ALERTS{alertstate=\"firing\"}[1h]))', eval_time: 20m, exp_samples: [{value: %d}]}\n", len(c.want))
+	}
+}
+
 // namedAlerts is a promtool test case for the texts that name a site or servers.
 const namedAlerts = `- interval: 1m
   input_series:
@@ -329,7 +361,7 @@ const namedAlerts = `- interval: 1m
     exp_alerts:
     - exp_labels: {job: geodns, site: fra, severity: page}
       exp_annotations:
-        summary: The site fra has no live node; repair it, or drain it to end this alert
+        summary: The site fra has no live node; geodns status says what was lost with it, and what to do
         runbook: runbooks/lost-data-centre.md#a-data-centre-is-lost
   - eval_time: 3m
     alertname: GeodnsZoneExpired

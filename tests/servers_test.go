@@ -65,7 +65,7 @@ func TestServers(t *testing.T) {
 	// The keys travel apart from the zone, and may arrive later.
 	run("geodns status"+ns2+" >/dev/null; find ns2 -name '*.private' | wc -l", "1")
 	run("kill %1", "")
-	run("geodns status"+ns2, "The primary is lost: ns1 is silent.\ngeodns promote"+ns2+"\n...")
+	run("geodns status"+ns2, "The name server ns1 is silent.\n- The primary is lost: ns1 is silent.\ngeodns promote"+ns2+"\n...")
 	run("curl 127.0.0.2:8001/metrics", "geodns_primary_term{primary=\"ns1\"} 1\ngeodns_is_primary 0\ngeodns_role_problems{problem=\"primary-silent\"} 1\n...")
 	run("geodns promote"+ns2, "ns2 is the primary now (term 2), in place of ns1\n...")
 	run("curl 127.0.0.3:8001/ | grep -o 'Primary: [^<]*'", "Primary: ns2 (term 2)")

@@ -22,7 +22,7 @@ type drainCommand struct {
 
 const (
 	forever         = "forever"
-	siteOrNodeUsage = "specify one site or node, such as lon or 192.0.2.10; geodns status lists them"
+	siteOrNodeUsage = "specify one site or node, such as lon or 192.0.2.10; geodns status --long lists them"
 )
 
 func newDrain() *cobra.Command {

@@ -89,7 +89,7 @@ const (
 
 func (p *page) paint(code, text string) styled {
 	text = plain.Text(text)
-	if !p.colour {
+	if !p.colour || code == "" {
 		return styled(text)
 	}
 	return styled("\x1b[" + code + "m" + text + "\x1b[0m")

@@ -143,7 +143,7 @@ func TestStatusText(t *testing.T) {
 		LastReload: &control.Reload{At: now.Add(-90 * time.Second), ChangedAll: 1},
 	}
 	var out bytes.Buffer
-	if err := statusText(&out, &s, now); err != nil {
+	if err := statusText(newPage(&out), &s, now, false); err != nil {
 		t.Fatal(err)
 	}
 	want := `geodns v1      pid 7, up 1d2h

@@ -22,12 +22,13 @@ import (
 
 func newStatus() *cobra.Command {
 	var r remote
-	var all, watch, peers bool
+	var all, watch, peers, short, long bool
 	cmd := &cobra.Command{
 		Use:   "status",
 		Short: "Show server and node status",
-		Long: `Status shows the state of the running server, its probed nodes, sites, drains and
-steered names, and all servers of its fleet. Problems come first.
+		Long: `Status shows what is wrong, whether users are affected, and what to do next. On a
+terminal, or with --short, it fits one screen. With --long or --all, and in a pipe or file,
+it also lists the server's state, its fleet, probed nodes, sites, drains and steered names.
 
 With --watch it updates every second until interrupted. If the output is not a terminal,
 it prints one summary line per update.
@@ -38,37 +39,43 @@ it prints one summary line per update.
 			if peers && watch {
 				return usageError{errors.New("--peers and --watch cannot be combined; use watch -n 1 geodns status --peers")}
 			}
+			if short && (long || all || peers) {
+				return usageError{errors.New("--short cannot be combined with --long, --all or --peers")}
+			}
+			short = short || isTerminal(cmd.OutOrStdout()) && !long && !all
 			switch {
 			case peers:
 				return r.peers(cmd, all)
 			case watch:
-				return r.watch(cmd, all)
+				return r.watch(cmd, all, short)
 			}
 			s, err := r.server.Status(cmd.Context(), all)
-			return r.show(cmd, s, err, func(out io.Writer) error { return statusText(out, &s, time.Now()) })
+			return r.show(cmd, s, err, func(out io.Writer) error { return statusText(newPage(out), &s, time.Now(), short) })
 		},
 	}
 	r.flags(cmd, readTimeout)
 	r.networkFlags(cmd)
 	cmd.Flags().BoolVar(&all, "all", false, "do not truncate long lists")
+	cmd.Flags().BoolVar(&long, "long", false, "show all details (default in a pipe or file)")
+	cmd.Flags().BoolVar(&short, "short", false, "fit one screen (default on a terminal)")
 	cmd.Flags().BoolVar(&peers, "peers", false, "show the sync status of the secondaries")
 	cmd.Flags().BoolVarP(&watch, "watch", "w", false, "update every second")
 	return cmd
 }
 
 // watch shows the status until the command is interrupted.
-func (r *remote) watch(cmd *cobra.Command, all bool) error {
+func (r *remote) watch(cmd *cobra.Command, all, short bool) error {
 	ctx, stop := signal.NotifyContext(cmd.Context(), syscall.SIGINT, syscall.SIGTERM)
 	defer stop()
 	out := cmd.OutOrStdout()
-	v := view{out: out, terminal: isTerminal(out), json: r.output == "json", all: all}
+	v := view{out: out, terminal: isTerminal(out), json: r.output == "json", short: short}
 	return v.watch(ctx, func(ctx context.Context) (control.Status, error) { return r.server.Status(ctx, all) }, time.Second)
 }
 
 // view renders the output of "geodns status --watch".
 type view struct {
-	out                 io.Writer
-	terminal, json, all bool
+	out                   io.Writer
+	terminal, json, short bool
 }
 
 // watch refreshes the status until ctx is done. It keeps retrying if the server becomes
@@ -114,7 +121,7 @@ func (v *view) show(s *control.Status, now time.Time) error {
 	case v.terminal:
 		var b bytes.Buffer
 		b.WriteString(v.clear())
-		err := statusPage(&b, s, now, colours(v.out))
+		err := statusText(&page{w: &b, colour: colours(v.out)}, s, now, v.short)
 		if err == nil {
 			// A single write avoids flicker.
 			_, err = v.out.Write(b.Bytes())
@@ -128,18 +135,23 @@ func (v *view) show(s *control.Status, now time.Time) error {
 	return err
 }
 
-func statusText(out io.Writer, s *control.Status, now time.Time) error {
-	return statusPage(out, s, now, colours(out))
+func statusText(w *page, s *control.Status, now time.Time, short bool) error {
+	switch {
+	case len(s.Incidents) == 0: // from an early release
+		detailsText(w, s, now)
+	case short:
+		shortStatus(w, s, now)
+	default:
+		incidentsText(w, s.Incidents)
+		detailsText(w, s, now)
+	}
+	return w.err
 }
 
 // maxRemoved is the maximum number of removed zones that status lists.
 const maxRemoved = 20
 
-func statusPage(out io.Writer, s *control.Status, now time.Time, colour bool) error {
-	w := &page{w: out, colour: colour}
-	if len(s.Incidents) > 0 {
-		incidentsText(w, s.Incidents)
-	}
+func detailsText(w *page, s *control.Status, now time.Time) {
 	w.columns(func() { serverText(w, s, now) })
 	for _, reason := range s.Reasons {
 		w.remark(red, reason)
@@ -161,29 +173,45 @@ func statusPage(out io.Writer, s *control.Status, now time.Time, colour bool) er
 	fleetText(w, s.Fleet, s.Role, now)
 	nodesText(w, &s.Nodes, now)
 	aliasesText(w, s.Aliases, now)
-	return w.err
 }
 
-// incidentsText prints the summary that the status page begins with: the worst incident with its
+// incidentsText prints the summary that the status page begins with: the worst outage with its
 // advice, then the other headlines, with the advice on the primary and on probes that cannot run, and
 // for each drain whether it is safe to switch off. An incident about the primary does not count as the
 // worst, because it says nothing about the users of a site that was lost with it.
 func incidentsText(w *page, list []control.Incident) {
-	worst := slices.IndexFunc(list, func(x control.Incident) bool { return x.Kind != control.KindPrimary })
-	for i, x := range list {
-		code := map[control.Level]string{control.LevelOK: green, control.LevelCritical: red}[x.Level]
-		w.printf("%s\n", w.paint(cmp.Or(code, yellow), x.Headline))
+	outages := control.Outages(list)
+	worst := slices.IndexFunc(outages, func(x control.Outage) bool { return x.Kind != control.KindPrimary })
+	for i, x := range outages {
+		w.printf("%s\n", w.paint(levelColour(x.Level), x.Headline))
+		// Scripts look for advice right below a headline, so only the consequence that it is about comes between.
+		effects, primary := x.Effects(), x.Kind == control.KindPrimary
+		for _, c := range x.Consequences {
+			if c.Kind == control.KindPrimary {
+				w.printf("  - %s\n", c.Headline)
+				effects, primary = slices.DeleteFunc(effects, func(text string) bool { return text == c.Headline }), true
+			}
+		}
 		for _, a := range x.Advice {
-			if i != worst && a.Question != control.SwitchOffQuestion && x.Kind != control.KindUnchecked && x.Kind != control.KindPrimary {
+			if i != worst && a.Question != control.SwitchOffQuestion && x.Kind != control.KindUnchecked && !primary {
 				continue
 			}
-			w.printf("  %-22s %s\n", a.Question, strings.TrimSpace(a.Short+" "+a.Long))
+			w.printf("%s%s\n", adviceLabel(a.Question), strings.TrimSpace(a.Short+" "+a.Long))
 			for _, command := range a.Commands {
-				w.printf("  %-22s   %s\n", "", command)
+				w.printf("%s  %s\n", adviceLabel(""), command)
 			}
+		}
+		for _, text := range effects {
+			w.printf("  - %s\n", text)
 		}
 	}
 	w.printf("\n")
+}
+
+func adviceLabel(question string) string { return fmt.Sprintf("  %-22s ", question) }
+
+func levelColour(level control.Level) string {
+	return cmp.Or(map[control.Level]string{control.LevelOK: green, control.LevelCritical: red}[level], yellow)
 }
 
 func serverText(w *page, s *control.Status, now time.Time) {

@@ -61,8 +61,10 @@ func TestStates(t *testing.T) {
 
 	c.kill("nyc1")
 	b.await(".critical h1", "shop.* no live node")
+	b.await(".also", "London is down")
 	b.audit("wall-no-live-node", screen{1920, 1080, "light"})
 	b.open(c.url(""))
+	b.await(".effects", "London is down")
 	eval[bool](b, `document.querySelector("[data-key=lon] details").open = true`)
 	b.audit("no-live-node", dark)
 }

@@ -13,6 +13,7 @@ var (
 		"Servers of the fleet, by state: heard (including this one), silent, unreached (an entry of fleet.join). "+
 			"All geodns_fleet metrics are omitted without a fleet.", "state")
 	fleetSitesDesc    = desc("fleet_sites", "Sites with a server that is heard.")
+	fleetOwnSiteDesc  = desc("fleet_own_site", "Always 1; the label is the site of this server.", "site")
 	fleetProblemsDesc = desc("fleet_peer_problems",
 		"Servers of the fleet with a problem: silent, relayed, does-not-hear-us, duplicate-name, unreadable, other-geography.", "problem")
 	fleetProblemDesc = desc("fleet_peer_problem", "1 for each current problem of a server of the fleet; omitted if there are too many.",
@@ -37,6 +38,9 @@ func fleetMetrics(s sink, f *control.Fleet, traffic fleet.Status) {
 		"heard": uint64(f.Heard), "silent": uint64(len(f.Servers) - f.Heard), "unreached": uint64(len(f.Unreached)),
 	})
 	s.gauge(fleetSitesDesc, float64(f.Sites))
+	if i := slices.IndexFunc(f.Servers, func(x control.FleetServer) bool { return x.Self }); i >= 0 {
+		s.gauge(fleetOwnSiteDesc, 1, f.Servers[i].Site)
+	}
 	for _, p := range control.FleetProblems() {
 		var peers []string
 		for _, x := range f.Servers {

@@ -26,7 +26,11 @@ func problemIncident(kind, headline, affected string, problems []plain.Problem) 
 		return nil
 	}
 	fix := todo(sentence(cmp.Or(problems[0].Remedy, "fix the cause")), "Reported: "+problems[0].Text+".")
-	return []control.Incident{{Kind: kind, Headline: headline, Advice: []control.Advice{users(affected, ""), fix}}}
+	detail := ""
+	if len(problems) > 1 {
+		detail = "The long status has " + plain.Count(len(problems), "message") + " about this."
+	}
+	return []control.Incident{{Kind: kind, Headline: headline, Detail: detail, Advice: []control.Advice{users(affected, ""), fix}}}
 }
 
 // problems returns the problems with any of the codes.

@@ -53,7 +53,7 @@ func fleetProblem(s *survey, p control.FleetProblem, names []string, one control
 		x.Headline, x.Since, x.Detail = the+clause(names, "is", "are")+" silent.", one.LastHeard, f.Summary()+"."
 		x.Advice = []control.Advice{
 			users("Unknown.", "A silent server may be down, or just unreachable from here. Resolvers try the other name servers."),
-			done("It votes with the servers that it hears.", "It keeps trying to reach the others."),
+			done("It carries on with the servers that it hears.", "It keeps trying to reach the others."),
 			todo("Check that geodns runs there.",
 				"Then check that the fleet's port is open for UDP and TCP, and that the keys are the same."),
 		}
@@ -67,8 +67,8 @@ func fleetProblem(s *survey, p control.FleetProblem, names []string, one control
 	case control.FleetRelayed:
 		x.Headline = the + clause(names, "is", "are") + " heard only through other servers."
 		x.Advice = []control.Advice{
-			users("Not by itself.", "But zones and decisions are not relayed, so a secondary may fall behind."),
-			done("It counts the relayed votes.", ""),
+			users("Not by itself.", "But zones need a direct link, so a secondary may fall behind."),
+			done("It gets their probe results through the others.", ""),
 			todo("Repair the link.", "UDP from "+one.Address+" must reach the fleet's port here."),
 		}
 	case control.FleetDeaf:

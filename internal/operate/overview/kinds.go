@@ -33,6 +33,11 @@ const (
 	kindSecondary  = "secondary"
 	kindEtcd       = "etcd"
 	kindEtcdMember = "etcd-member"
+	kindNoStandby  = "no-standby"
+	kindExported   = "exported"
+	kindFileHeld   = "file-held"
+	kindDrifted    = "drifted"
+	kindPull       = "pull"
 	kindDispute    = "fleet-dispute"
 	kindSilent     = "fleet-" + string(control.FleetSilent)
 	kindRelayed    = "fleet-" + string(control.FleetRelayed)
@@ -50,9 +55,11 @@ const (
 	kindStore         = "store"
 	kindOverload      = "overload"
 	kindRateLimited   = "rate-limited"
-	kindDegraded      = "degraded"
-	kindWarnings      = "warnings"
+	kindDegraded      = control.KindDegraded
+	kindWarnings      = control.KindWarnings
 )
+
+const lostPrimary = "runbooks/lost-primary.md"
 
 // subject says what Incident.Subjects holds.
 type subject int
@@ -94,7 +101,7 @@ func kinds() map[string]kind {
 	// A fault in this server's own network explains what it sees of all others.
 	networkOr := func(causes ...string) []string { return append([]string{kindIsolated, kindCutOff}, causes...) }
 	stale := []string{control.CodePrimaryLost, "refresh-failed"}
-	etcd := []string{control.CodeEtcdUnusable}
+	etcd := []string{control.CodeEtcdUnusable, control.CodeUnprotected}
 	return map[string]kind{
 		kindNone:     {level: control.LevelOK},
 		kindIsolated: {level: warning, runbook: alone, about: ofThisServer, explains: []string{control.CodeIsolated}},
@@ -147,8 +154,30 @@ func kinds() map[string]kind {
 			level: notice, runbook: fleet + "#the-servers-disagree-about-a-node", about: ofNodes,
 			causes: []string{kindRelayed, kindSiteDown, kindNodesDown},
 		},
-		kindEtcd:       {level: warning, runbook: unprotected, causes: networkOr(), explains: append(etcd, control.CodeUnprotected)},
+		kindEtcd:       {level: warning, runbook: unprotected, causes: networkOr(), explains: etcd},
 		kindEtcdMember: {level: warning, runbook: unprotected, causes: networkOr(kindSilent, kindRelayed), explains: etcd},
+		kindNoStandby: {
+			level: warning, runbook: unprotected, causes: networkOr(kindSilent), explains: []string{control.CodePrimaryAlone},
+			headline: "No server can take over from the primary.", affected: "No. But updates would be lost with the primary.",
+		},
+		kindExported: {
+			level: warning, runbook: lostPrimary + "#when-the-old-primary-returns",
+			explains: []string{control.CodeExported, control.CodeMemberExported},
+			headline: "A server had changes that the primary lacks.", affected: "Possibly. Those changes are not being served.",
+		},
+		kindFileHeld: {
+			level: warning, runbook: lostPrimary + "#promoting-a-secondary", explains: []string{control.CodeFileHeld},
+			headline: "The new primary ignores edits to a zone file.", affected: "No. It serves the former primary's version.",
+		},
+		kindDrifted: {
+			level: warning, runbook: lostPrimary + "#a-member-is-not-ready", causes: []string{kindPull},
+			explains: []string{control.CodeMemberDrifted, control.CodeTakeoverConfig},
+			headline: "The servers' configurations or zone files differ.", affected: "Possibly, after a change of primary.",
+		},
+		kindPull: {
+			level: warning, runbook: "git.md#when-it-fails", causes: networkOr(), explains: []string{"pull-failed", control.CodeMemberPullFailed},
+			headline: "A server gets no new commits.", affected: "No. But the latest edits may not be served.",
+		},
 
 		kindZoneDown:      {level: critical, runbook: general + "#queries-get-servfail", about: ofThisServer},
 		kindZoneFile:      {level: warning, runbook: general + "#a-zone-file-is-broken"},

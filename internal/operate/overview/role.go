@@ -39,7 +39,7 @@ func noPrimary(s *survey) []control.Incident {
 		x.Advice = []control.Advice{answers, done("It waits.", sentence(p.Text)), todo(sentence(p.Remedy), "")}
 	default:
 		x.Headline, x.Since = "The primary is lost: "+r.Primary+" is silent.", r.LastHeard
-		x.Subjects, x.Runbook = []string{r.Primary}, "runbooks/lost-primary.md"
+		x.Subjects, x.Runbook = []string{r.Primary}, lostPrimary
 		x.Advice = []control.Advice{answers, done("It serves its copies.", "It never promotes a server by itself."), promoteAdvice(s)}
 		if r.Takeover != nil {
 			x.Advice = []control.Advice{answers, done("It serves its copies.", sentence(p.Text)), todo(sentence(p.Remedy), "")}

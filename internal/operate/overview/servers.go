@@ -113,7 +113,7 @@ func degraded(s *survey) (list []control.Incident) {
 		list[0].Advice[2].Short = "Restore or correct the files. The first problem:"
 	}
 	texts, _ := plain.Lines(reasons)
-	return append(list, messages(s, kindDegraded, "This name server is degraded.", texts)...)
+	return append(list, messages(kindDegraded, "This name server is degraded.", texts)...)
 }
 
 func warnings(s *survey) []control.Incident {
@@ -123,17 +123,17 @@ func warnings(s *survey) []control.Incident {
 	if keys := s.Status.Restart; len(keys) > 0 {
 		texts = append(texts, "restart required for: "+strings.Join(keys, ", "))
 	}
-	return messages(s, kindWarnings, "This name server has "+plain.Count(len(texts), "warning")+".", texts)
+	return messages(kindWarnings, "This name server has "+plain.Count(len(texts), "warning")+".", texts)
 }
 
 // messages turns status messages, which include their own remedies, into one incident.
-func messages(s *survey, kind, headline string, texts []string) []control.Incident {
+func messages(kind, headline string, texts []string) []control.Incident {
 	if len(texts) == 0 {
 		return nil
 	}
 	x := control.Incident{Kind: kind, Headline: headline, Detail: texts[0]}
 	if len(texts) > 1 {
-		x.Advice = []control.Advice{todo(fmt.Sprintf("Read all %d messages.", len(texts)), "", s.CLI.Command("status"))}
+		x.Advice = []control.Advice{todo(fmt.Sprintf("Start with the first of %d:", len(texts)), texts[0])}
 	}
 	return []control.Incident{x}
 }

@@ -71,18 +71,18 @@ func (v *view) SiteSummary() string {
 }
 
 type incident struct {
-	control.Incident
+	*control.Outage
 	view *view
 }
 
-// Verdict returns the most severe incident.
-func (v *view) Verdict() incident { return incident{v.Incidents[0], v} }
+// Verdict returns the most severe outage.
+func (v *view) Verdict() incident { return incident{&control.Outages(v.Incidents)[0], v} }
 
-// Others returns all incidents except the most severe.
+// Others returns all outages except the most severe.
 func (v *view) Others() folded[incident] {
 	var list []incident
-	for _, in := range v.Incidents[1:] {
-		list = append(list, incident{in, v})
+	for _, in := range control.Outages(v.Incidents)[1:] {
+		list = append(list, incident{&in, v})
 	}
 	return fold(list, shownEvents)
 }

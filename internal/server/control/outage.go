@@ -2,7 +2,14 @@ package control
 
 import "slices"
 
-// Outage is an incident that has no cause, with those that it explains. Its Level is the worst of them all.
+// Kinds of the incidents that only collect Status.Problems.
+const (
+	KindDegraded = "degraded"
+	KindWarnings = "warnings"
+)
+
+// Outage is an incident that has no cause, with those that it explains. Its Level is the worst of them all,
+// and its Advice has their one next step.
 type Outage struct {
 	Incident
 	Consequences []Incident `json:"consequences,omitempty"`
@@ -23,7 +30,24 @@ func Outages(list []Incident) (outages []Outage) {
 			o.Consequences, o.Level = append(o.Consequences, x), slices.MinFunc([]Level{o.Level, x.Level}, WorstFirst)
 		}
 	}
+	for i := range outages {
+		o := &outages[i]
+		o.Advice = slices.Clone(o.Advice)
+		if own := o.Answer(TodoQuestion); own != nil && o.Next != nil {
+			*own = *o.Next
+		}
+	}
 	return outages
+}
+
+// Effects returns the headlines of the consequences, except for the count of warnings.
+func (o *Outage) Effects() (list []string) {
+	for _, x := range o.Consequences {
+		if x.Kind != KindWarnings {
+			list = append(list, x.Headline)
+		}
+	}
+	return list
 }
 
 // WorstFirst compares levels for sorting.

@@ -66,7 +66,7 @@ func ForOwner(w *world.World, d health.Drain) (list health.Drains, err error) {
 	}
 	switch {
 	case rules == nil:
-		err = fmt.Errorf("%s is not a steered name; give the whole name, as geodns status lists it", d.Owner)
+		err = fmt.Errorf("%s is not a steered name; give the whole name, as geodns status --long lists it", d.Owner)
 	case len(list) == 0:
 		err = fmt.Errorf("%s does not use %s; geodns explain %[1]s lists its sites and nodes", d.Owner, d.Name)
 	}

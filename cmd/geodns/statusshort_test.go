@@ -1,0 +1,68 @@
+package main
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+	"unicode/utf8"
+
+	"geodns/internal/base/plain"
+	"geodns/internal/server/control"
+)
+
+func TestShortStatus(t *testing.T) {
+	step := func(command string) control.Advice {
+		return control.Advice{Question: control.TodoQuestion, Short: "Run this:", Commands: []string{command}}
+	}
+	site := control.Incident{
+		ID: "site", Headline: "lon is down.", Advice: []control.Advice{step("geodns drain lon")}, Next: new(step("geodns promote")), Runbook: "a.md",
+	}
+	primary := control.Incident{Cause: "site", Headline: "The primary is lost.", Explains: []string{"silent"}}
+	drain := control.Incident{Headline: "nyc is drained.", Advice: []control.Advice{{Question: control.SwitchOffQuestion, Short: "No."}}}
+	long := strings.Repeat("é\x1b[2J\n words ", 90) + strings.Repeat("x", 300)
+	wordy := site
+	wordy.Headline, wordy.Detail = long, long
+	wordy.Advice = []control.Advice{{Question: control.UsersQuestion, Long: long}, {Question: control.DoneQuestion, Long: long}, step("")}
+	for name, c := range map[string]struct {
+		status    control.Status
+		want, not []string
+	}{
+		"one outage": {
+			control.Status{Incidents: []control.Incident{primary, site, drain}, Problems: []plain.Problem{{Code: "silent", Text: "explained"}, {Text: "other"}}},
+			[]string{"lon is down.\n  - The primary is lost.\n", "geodns promote\n", "docs/a.md", "Also: nyc is drained. Can I switch it off? No.", "! other"},
+			[]string{"geodns drain", "explained", "did not fit"},
+		},
+		"remarks without an incident": {
+			control.Status{
+				Incidents: []control.Incident{{Headline: "All sites are up."}}, Restart: []string{"listen"}, Draining: true,
+				Nodes: control.Nodes{Drains: []control.Drain{{Name: "tyo"}}, Unprobed: &control.Unprobed{ProbeAllow: "probe-allow:[a]"}},
+			},
+			[]string{"restart required for: listen", "shutting down", "tyo will be drained", "probe-allow:[a]"}, nil,
+		},
+		"too many": {
+			control.Status{Incidents: []control.Incident{{Headline: "All sites are up."}}, Problems: slices.Repeat([]plain.Problem{{Text: "a"}}, 30)},
+			[]string{"11 more messages did not fit", "--long"}, nil,
+		},
+		"too long": {
+			control.Status{Incidents: append(slices.Repeat([]control.Incident{primary}, 18), wordy, drain), Problems: []plain.Problem{{Text: long}}},
+			[]string{" ...\n", "  - and 1", "geodns promote\n", "Also: nyc", "1 more message did not fit"}, []string{"\x1b"},
+		},
+	} {
+		var out strings.Builder
+		c.status.Reasons, c.status.Warnings = plain.Lines(c.status.Problems)
+		if err := statusText(newPage(&out), &c.status, time.Now(), true); err != nil {
+			t.Fatal(err)
+		}
+		got := out.String()
+		lines := strings.Split(strings.TrimSpace(got), "\n")
+		if len(lines) > 24 || slices.ContainsFunc(lines, func(line string) bool { return utf8.RuneCountInString(line) > 100 }) {
+			t.Errorf("%s: want at most 24 lines of 100 columns, got:\n%s", name, got)
+		}
+		for _, text := range slices.Concat(c.want, c.not) {
+			if want := slices.Contains(c.want, text); strings.Contains(got, text) != want {
+				t.Errorf("%s: contains %q = %v, want %v:\n%s", name, text, !want, want, got)
+			}
+		}
+	}
+}
