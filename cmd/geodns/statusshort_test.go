@@ -38,15 +38,18 @@ func TestShortStatus(t *testing.T) {
 				Incidents: []control.Incident{{Headline: "All sites are up."}}, Restart: []string{"listen"}, Draining: true,
 				Nodes: control.Nodes{Drains: []control.Drain{{Name: "tyo"}}, Unprobed: &control.Unprobed{ProbeAllow: "probe-allow:[a]"}},
 			},
-			[]string{"restart required for: listen", "shutting down", "tyo will be drained", "probe-allow:[a]"}, nil,
+			[]string{"restart required for: listen", "shutting down", "tyo will be drained", "probe-allow:[a]"},
+			nil,
 		},
 		"too many": {
 			control.Status{Incidents: []control.Incident{{Headline: "All sites are up."}}, Problems: slices.Repeat([]plain.Problem{{Text: "a"}}, 30)},
-			[]string{"11 more messages did not fit", "--long"}, nil,
+			[]string{"11 more messages did not fit", "--long"},
+			nil,
 		},
 		"too long": {
 			control.Status{Incidents: append(slices.Repeat([]control.Incident{primary}, 18), wordy, drain), Problems: []plain.Problem{{Text: long}}},
-			[]string{" ...\n", "  - and 1", "geodns promote\n", "Also: nyc", "1 more message did not fit"}, []string{"\x1b"},
+			[]string{" ...\n", "  - and 1", "geodns promote\n", "Also: nyc", "1 more message did not fit"},
+			[]string{"\x1b"},
 		},
 	} {
 		var out strings.Builder
