@@ -33,6 +33,7 @@ var controlSeeds = map[string][]string{
 	"Drain":      {`drain {"name":"lon","zone":"a.example","seconds":60,"reason":"x","force":true,"dry-run":false}`, `drain {"name":"127.0.2.1","at":"2099-01-01T00:00:00+24:00"}`, `drain {"name":"nyc","at":"9999-12-31T23:59:59Z","seconds":60,"force":true}`, `drain {"name":"nyc","seconds":1e99,"force":true}`},
 	"Undrain":    {`undrain {"name":"lon","zone":"a.example","dry-run":false}`},
 	"Failback":   {`failback {"name":"db.a.example","zone":"a.example","to":"nyc","reason":"x","force":true,"dry-run":false}`},
+	"Route":      {`route {"out":true,"force":true}`, `route {"out":false}`},
 	"SwitchOff":  {"switch-off?name=lon&zone=a.example"},
 	"Promote":    {`promote {"force":true,"dry-run":false}`}, // refused, because there is no fleet.servers
 	"Zones":      {"zones", "zones/b.example"},

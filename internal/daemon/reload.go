@@ -74,8 +74,8 @@ func (d *instance) reload(force bool) control.Reload {
 	}
 	r.Warnings = append(r.Warnings, d.judge.Lines("")...)
 	d.admin.Notifications.Changed.Wake()
-	if d.member != nil && r.Error == "" {
-		d.member.Standby.Reloaded()
+	if d.member != nil {
+		d.member.Standby.Reloaded(force)
 	}
 	r.Warnings = append(r.Warnings,
 		slices.DeleteFunc(d.keys.Await(), func(text string) bool { return slices.Contains(r.Warnings, text) })...)

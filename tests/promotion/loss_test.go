@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -80,15 +81,16 @@ func (c *cluster) repeat(do func(i int)) (stop func()) {
 // updates sends updates to each server in turn. The result ends that, and returns the acknowledged names.
 func (c *cluster) updates(prefix string) (stop func() []string) {
 	var acked []string
+	var begun atomic.Bool
 	end := c.repeat(func(i int) {
 		if name := fmt.Sprint(prefix, i); c.servers[i%len(c.servers)].update(name) == nil {
 			acked = append(acked, name)
+			begun.Store(true)
 		}
 	})
 	return func() []string {
-		if end(); len(acked) == 0 {
-			c.Error("no update was acknowledged")
-		}
+		c.await("an update is acknowledged", func(*server) error { return unless(begun.Load(), "none so far") })
+		end()
 		return acked
 	}
 }

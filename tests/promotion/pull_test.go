@@ -28,7 +28,10 @@ func TestPullAcceptsHeldFiles(t *testing.T) {
 	ns2.must("promote")
 	c.awaitProblem(ns2, control.CodeFileHeld, true)
 
-	inCheckout(`"$geodns" pull --config ~/geodns.yaml`)
+	ns2.write("zones/shop.example.expect", "DE pushed A gets 192.0.2.9\n")
+	inCheckout(`! "$geodns" pull --config ~/geodns.yaml`)
+	c.must(ns2.expect("pushed", "NXDOMAIN"))
+	inCheckout(`rm shop.example.expect; "$geodns" pull --config ~/geodns.yaml`)
 	c.must(ns2.expect("pushed", "192.0.2.101"))
 	c.note(ns2.expect("updated", added))
 	c.note(ns2.expect("ns1.new.example.", "192.0.2.53"))

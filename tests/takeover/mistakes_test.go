@@ -66,10 +66,14 @@ func TestRisksAreNamed(t *testing.T) {
 	stale.awaitOutput("status --peers", "its configuration differs in keys")
 	c.promote(stale)
 	stale.awaitOutput("status --output json", control.CodeTakeoverConfig, "the key old.")
-	_, err := stale.geodns("reload")
+	_, err := stale.geodns("reload") // as after any commit
+	c.must(err)
+	stale.awaitOutput("status --output json", control.CodeTakeoverConfig)
+	stale.configure(c.recipe.fleet)
+	_, err = stale.geodns("reload")
 	c.must(err)
 	if out, _ := stale.geodns("status", "--output", "json"); strings.Contains(out, control.CodeTakeoverConfig) {
-		t.Errorf("the status after a reload is %s, want no %s", out, control.CodeTakeoverConfig)
+		t.Errorf("the status without the key is %s, want no %s", out, control.CodeTakeoverConfig)
 	}
 	c.machines[2].killEtcd()
 	stale.awaitOutput("status --output json", "only 2 of etcd's 3 members")

@@ -1,6 +1,7 @@
 package etcd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -38,7 +39,7 @@ func (c *Client) Diagnose(ctx context.Context) Diagnosis {
 	return d
 }
 
-// countVoters returns the last known size of the cluster, or 0.
+// countVoters returns the last known size of the cluster, or else the number of URLs.
 func (c *Client) countVoters(ctx context.Context) int {
 	list, err := call(ctx, c, func(ctx context.Context, server *clientv3.Client) (*clientv3.MemberListResponse, error) {
 		return server.MemberList(ctx)
@@ -52,7 +53,7 @@ func (c *Client) countVoters(ctx context.Context) int {
 		}
 		c.voters.Store(voters)
 	}
-	return int(c.voters.Load())
+	return cmp.Or(int(c.voters.Load()), len(c.servers))
 }
 
 // probeAll lists the problems of the servers, and counts the distinct members that answer.

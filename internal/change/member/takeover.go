@@ -45,7 +45,7 @@ func (t *takeover) run(ctx context.Context) {
 }
 
 func (t *takeover) lastDiagnosis() *etcd.Diagnosis {
-	return cmp.Or(t.diagnosis.Load(), new(etcd.Diagnosis))
+	return cmp.Or(t.diagnosis.Load(), &etcd.Diagnosis{Fragile: errors.New("etcd's members have not been asked yet")})
 }
 
 // protection also considers etcd's own members, since a site usually takes one with it.

@@ -14,7 +14,7 @@ import (
 )
 
 // maxCredentials keeps a reference within the size of a shared value.
-const maxCredentials = 48
+const maxCredentials = 40
 
 // File is the configuration file.
 type File struct {

@@ -53,7 +53,7 @@ type Tracker struct {
 	drifting time.Time // since when this server has differed, or zero
 
 	own atomic.Pointer[control.Standby] // the last report, so that the status never waits for a file
-	// taken is how the configuration changed when this server took over. A reload clears it.
+	// taken is how the configuration changed when this server took over.
 	taken atomic.Pointer[takenConfig]
 }
 

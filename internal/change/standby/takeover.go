@@ -11,7 +11,7 @@ import (
 // takenConfig is how this server's configuration differs from that of the primary that it replaced.
 type takenConfig struct {
 	control.ConfigChange
-	former string
+	former lineage.Role
 }
 
 // ConfigDiffers reports whether the last comparison found another configuration on the primary.
@@ -23,13 +23,15 @@ func (t *Tracker) ConfigDiffers() bool {
 // TakeOver is ChangeFrom, and keeps the result for TakeoverProblems.
 func (t *Tracker) TakeOver(former lineage.Role) control.ConfigChange {
 	c := t.ChangeFrom(former)
-	t.taken.Store(&takenConfig{c, former.Primary})
+	t.taken.Store(&takenConfig{c, former})
 	return c
 }
 
-// Reloaded notes that the configuration file has been put in force.
-func (t *Tracker) Reloaded() {
-	t.taken.Store(nil)
+// Reloaded compares the configuration again. With accepted, the operator prefers it to the former primary's.
+func (t *Tracker) Reloaded(accepted bool) {
+	if c := t.taken.Swap(nil); c != nil && c.Match == control.MatchDiffers && !accepted {
+		t.TakeOver(c.former)
+	}
 	t.Refresh()
 }
 
@@ -39,12 +41,13 @@ func (t *Tracker) TakeoverProblems() []plain.Problem {
 	if c == nil || c.Match != control.MatchDiffers || !t.o.Settings.Config().Fleet.Leads {
 		return nil
 	}
-	text := "this server took over with a configuration that differs from that of " + c.former + " in " + strings.Join(c.Differing, ", ")
+	text := "this server took over with a configuration that differs from that of " + c.former.Primary + " in " +
+		strings.Join(c.Differing, ", ")
 	if len(c.Revived) > 0 {
 		text += ", and accepts what that server had revoked or never had: " + plain.List(c.Revived, plain.MaxListed)
 	}
 	return []plain.Problem{{
 		Code: control.CodeTakeoverConfig, Text: text,
-		Remedy: "bring geodns.yaml up to date, if it is not, and run geodns reload",
+		Remedy: "if this geodns.yaml is older, update it and run geodns reload; if it is newer, run geodns reload --force",
 	}}
 }

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
+	"sync"
 
 	"geodns/internal/base/plain"
 	"geodns/internal/server/control"
@@ -25,9 +26,14 @@ func (j *Job) acceptHeld(ctx context.Context) error {
 	if errors.As(err, new(control.StoppedError)) {
 		return nil
 	}
+	// A fresh clone, or a git pull by hand, has skipped the checks.
+	verify := sync.OnceValue(func() error { return j.verify(j.resolve(ctx, "HEAD")) })
 	for _, p := range status.Problems {
 		shrinks := func(o plain.Problem) bool { return o.Code == control.CodeHeldFileShrinks && o.Zone == p.Zone }
 		if p.Code == control.CodeFileHeld && !slices.ContainsFunc(status.Problems, shrinks) {
+			if rejected := verify(); rejected != nil {
+				return fmt.Errorf("the commit in the checkout is rejected, so %s is not loaded: %w", p.Zone, rejected)
+			}
 			err = errors.Join(err, j.accept(ctx, server, p.Zone))
 		}
 	}

@@ -58,7 +58,9 @@ func (j *Job) Run(ctx context.Context) error {
 		defer stop()
 		if err = j.update(ctx); err == nil {
 			mended := last.Failure != "" // perhaps by restoring the configuration
-			err = cmp.Or(j.reload(ctx, mended), j.acceptHeld(ctx))
+			if err = j.reload(ctx, mended); err == nil {
+				err = j.acceptHeld(ctx)
+			}
 		} else {
 			err = errors.Join(err, j.reload(ctx, false))
 		}
