@@ -154,7 +154,19 @@ func TestEditedCheck(t *testing.T) {
 	w.must(w.nodes[2].Close())
 	w.awaitAnswer("www", w.nodesAt(0, 1))
 	w.awaitAnswer("db", w.node(1))
-	ns0.serve(w.zone())
+
+	w.must(cmp.Or(w.nodes[0].Close(), w.nodes[1].Close()))
+	w.await("a real outage comes before the trial", func() error {
+		status, err := ns0.status()
+		return cmp.Or(err, unless(len(status.Incidents) > 0 && status.Incidents[0].Kind == "name-down", status.Incidents))
+	})
+
+	var undo string
+	w.await("the status names a rollback", func() error {
+		status, err := ns0.status()
+		undo = regexp.MustCompile(`zone rollback \S+ \d+`).FindString(fmt.Sprint(status.Incidents))
+		return cmp.Or(err, unless(undo != "", status.Incidents))
+	})
+	w.must(ns0.run(strings.Fields(undo)...))
 	w.awaitProblem("check-on-trial", false)
-	w.awaitAnswer("www", w.nodesAt(0, 1))
 }

@@ -105,6 +105,29 @@ func Describe(s *zonestore.Summary, reachable bool) control.Version {
 	}
 }
 
+// searchedVersions limits the history that SerialWith reads.
+const searchedVersions = 20
+
+// SerialWith returns the serial to roll back to, to restore a recently deleted record. found is false
+// if this server cannot roll back to such a version. It does not wait for writes.
+func (vs *Commands) SerialWith(name string, record func(wire.RR) bool) (serial uint32, found bool) {
+	apex, z, err := vs.Find(name)
+	if err != nil || vs.Store.DB == nil || vs.mayRollBack(apex, z, &control.RollbackResult{Zone: wire.NameString(apex)}) != nil {
+		return 0, false
+	}
+	list, _ := vs.Store.DB.History(apex, searchedVersions) // an unreadable history has no such version
+	for _, v := range list {
+		err := vs.Store.DB.Journal(apex, v.From, func(c *zonestore.Change) error {
+			found = slices.ContainsFunc(c.Del, record)
+			return errStopScan
+		})
+		if found || !errors.Is(err, errStopScan) {
+			return v.From, found
+		}
+	}
+	return 0, false
+}
+
 // errStopScan stops a journal scan early.
 var errStopScan = errors.New("enough")
 

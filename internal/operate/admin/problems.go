@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -29,6 +30,23 @@ func (ad *Admin) ownersProblems(scope plain.Scope) []plain.Problem {
 	)
 }
 
+// maxUndos limits the histories that one status reads, because one commit can edit thousands of checks.
+const maxUndos = 5
+
+// trialProblems reports the edited checks that no node passes, with the rollback that undoes each.
+func (ad *Admin) trialProblems() (list []plain.Problem) {
+	for i, t := range ad.Monitor.Trials() {
+		p := t.Problem()
+		if i < maxUndos {
+			if serial, ok := ad.Versions.SerialWith(t.Zone, t.IsPrevious); ok {
+				p.Remedy = fmt.Sprintf("revert the edit, or run geodns zone rollback %s %d to undo it and all later changes", t.Zone, serial)
+			}
+		}
+		list = append(list, p)
+	}
+	return list
+}
+
 // addProblems adds all problems to a status that is otherwise complete.
 func (ad *Admin) addProblems(s *control.Status) {
 	var signing []plain.Problem
@@ -53,10 +71,8 @@ func (ad *Admin) addProblems(s *control.Status) {
 		ad.Settings.Config().ExposedSecrets(),
 		gitdir.Read(ad.Settings.Config().Zones).Problems(),
 		partialLoads(s.Fleet, s.Nodes.Loads),
+		ad.trialProblems(),
 	)
-	for _, t := range ad.Monitor.Trials() {
-		list = append(list, t.Problem())
-	}
 	for _, u := range s.Unsteered {
 		list = append(list, plain.Problem{Code: control.CodeUnsteered, Zone: u.Zone, Text: u.Reason})
 	}

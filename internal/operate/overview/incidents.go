@@ -20,8 +20,8 @@ const fromHere = "As seen from here: "
 
 // incidents lists everything that needs attention, worst first.
 func incidents(s *survey) []control.Incident {
-	list := slices.Concat(writers(s), checkEdits(s), deadNames(s, false), deadNames(s, true), overload(s),
-		unavailableZones(s), bogus(s.Status.DNSSEC, s.CLI), sitesDown(s),
+	list := slices.Concat(writers(s), checkEdits(s, codeTrialExpired), deadNames(s, false), deadNames(s, true), overload(s),
+		unavailableZones(s), bogus(s.Status.DNSSEC, s.CLI), checkEdits(s, codeOnTrial), sitesDown(s),
 		noPrimary(s), unsteered(s), secondaries(s),
 		spills(s), degraded(s), unchecked(s.names), unprobed(s), drill(s), drains(s), localDrains(s), nodesDown(s),
 		disputes(s), fleetProblems(s), failbacks(s), warnings(s))

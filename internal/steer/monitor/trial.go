@@ -70,10 +70,8 @@ func (tr *trial) expired() bool { return tr.failed != nil && tr.failed.Expired }
 
 // excuse takes a result of a target's own check, and reports whether a trial keeps it from counting.
 func (m *Monitor) excuse(t *target, r *probe.Result) bool {
-	if tr := m.trials[t.checkName()]; r.OK && tr != nil && tr.texts[t.key.Check] {
-		for other := range tr.targets {
-			m.leaveTrial(other)
-		}
+	if r.OK && len(m.trials) > 0 {
+		m.endTrials(t)
 	}
 	f := t.fallback
 	if f == nil {
@@ -84,6 +82,17 @@ func (m *Monitor) excuse(t *target, r *probe.Result) bool {
 		m.startFallback(t, f)
 	}
 	return true
+}
+
+// endTrials applies the edits that a target has passed, in all zones that share it.
+func (m *Monitor) endTrials(passed *target) {
+	for _, k := range passed.names {
+		if tr := m.trials[checkName{k.zone, k.check}]; tr != nil && tr.texts[passed.key.Check] {
+			for t := range tr.targets {
+				m.leaveTrial(t)
+			}
+		}
+	}
 }
 
 func (m *Monitor) startFallback(t *target, f *fallback) {
@@ -178,7 +187,7 @@ func (tr *trial) failure() *Trial {
 	}
 	f := tr.targets[example]
 	return &Trial{
-		Zone: example.zone, Check: example.name, Edit: describeEdit(&f.check, &example.check),
+		Zone: example.zone, Check: example.name, Edit: describeEdit(&f.check, &example.check), Previous: f.check.String(),
 		Node: example.key.Node(), Failure: f.failure, Since: tr.since, Until: tr.since.Add(trialLasts),
 	}
 }

@@ -93,6 +93,13 @@ func TestTrial(t *testing.T) {
 			e.edit(onPort("82"))
 			e.expect("after the edit", down, up, "")
 		},
+		"a node passes that another zone probed first": func(e *edited) {
+			other := program(e.t, onPort("82"), addr(2))
+			other.Checks[0].Zone = "other.example."
+			e.m.Bind(other, nil)
+			e.edit(onPort("82"))
+			e.expect("after the edit", down, up, "")
+		},
 		"all die at the edit": func(e *edited) {
 			e.set(true, addr(1), addr(2))
 			e.edit(onPort("82"))

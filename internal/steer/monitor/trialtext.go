@@ -9,11 +9,14 @@ import (
 
 	"geodns/internal/base/plain"
 	"geodns/internal/dns/steertxt"
+	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zonefile"
 )
 
 // Trial describes an edited check that no node passes, although some passed it before the edit.
 type Trial struct {
 	Zone, Check, Edit string
+	Previous          string // the check before the edit, in canonical form; it can hold secrets
 	Node, Failure     string // one node, and why it fails
 	Since, Until      time.Time
 	Expired           bool // the edited check decides now
@@ -29,13 +32,23 @@ func (t *Trial) Problem() plain.Problem {
 		Code: code, Zone: t.Zone,
 		Text: fmt.Sprintf("no node passes the edited check %s in %s (%s): %s: %s; %s %s",
 			t.Check, t.Zone, t.Edit, t.Node, t.Failure, effect, t.Until.UTC().Format(time.RFC3339)),
-		Remedy: "undo the edit on the primary: in the zone file, or with geodns zone rollback",
+		Remedy: "revert the edit on the primary",
 	}
 }
 
 func (t *Trial) log(to *slog.Logger) {
 	p := t.Problem()
 	to.Warn("edited check fails on every node", "event", p.Code, "check", t.Check, "zone", t.Zone, "reason", p.Text, "remedy", p.Remedy)
+}
+
+// IsPrevious reports whether a record declares the check as it was before the edit.
+func (t *Trial) IsPrevious(rr wire.RR) bool {
+	if rr.Type != wire.TypeTXT || wire.NameString(rr.Owner) != t.Check+"._check."+t.Zone {
+		return false
+	}
+	text, _ := wire.JoinText(rr.Data)
+	c, _ := steertxt.ParseCheck(text, steertxt.Origin{Apex: []byte(zonefile.Apex(t.Zone))})
+	return c.String() == t.Previous
 }
 
 // describeEdit lists the tags that differ.
