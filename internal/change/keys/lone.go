@@ -1,7 +1,6 @@
 package keys
 
 import (
-	"cmp"
 	"crypto"
 	"crypto/ecdsa"
 	"crypto/ed25519"
@@ -129,11 +128,11 @@ func publicOfBIND(text string) ([]byte, []uint8, error) {
 // identify returns the keys in files that are a zone's, by its published keys and its DS records. The
 // others are left out, since Knot keeps the keys of all zones in one directory.
 func identify(zone string, files []control.KeyFile, published []public, ds []*dns.DS) (found []*pair, err error) {
-	var unread error
+	var unread []error
 	for _, f := range files {
 		list, err := parseLone(zone, bulk.Decode(f.Text))
 		if err != nil {
-			unread = cmp.Or(unread, fmt.Errorf("%s: %w", plain.Text(f.Name), err))
+			unread = append(unread, fmt.Errorf("%s: %w", plain.Text(f.Name), err))
 			continue
 		}
 		i := slices.IndexFunc(list, func(p *pair) bool { return slices.Contains(published, p.public) || p.namedByAny(zone, ds) })
@@ -141,15 +140,19 @@ func identify(zone string, files []control.KeyFile, published []public, ds []*dn
 			found = append(found, list[max(i, 0)])
 		}
 	}
-	if len(found) == 0 && unread != nil {
-		return nil, unread
-	}
-	if len(found) == 0 && len(files) > 0 && len(published) == 0 {
-		return nil, errors.New("no DNSKEY or DS record shows the roles of several keys; import only the key-signing key, " +
+	switch {
+	case len(found) > 0 || len(files) == 0:
+		return found, nil
+	case len(unread) == len(files):
+		return nil, unread[0]
+	case len(published) == 0:
+		err = errors.New("no DNSKEY or DS record shows the roles of several keys; import only the key-signing key, " +
 			"check dnssec.resolver, or first serve the zone as a secondary or from its signed file")
+	default:
+		err = fmt.Errorf("none of the files holds the private key for DNSKEY %s; check --zone and the files", tagsText(published))
 	}
-	if len(found) == 0 && len(files) > 0 {
-		return nil, fmt.Errorf("none of the files holds the private key for DNSKEY %s; check --zone and the files", tagsText(published))
+	if len(unread) > 0 { // it may be the key, or just a stray file
+		err = fmt.Errorf("%w; skipped %w", err, unread[0])
 	}
-	return found, nil
+	return nil, err
 }

@@ -1,32 +1,51 @@
 package keys
 
 import (
-	"crypto/ecdsa"
-	"crypto/rsa"
-	"crypto/x509"
-	"encoding/pem"
+	"slices"
+	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/miekg/dns"
 
 	"geodns/internal/server/control"
 )
 
-// pdnsutil export-zone-key-pem writes SEC 1 and PKCS #1.
-func TestPowerDNSPEM(t *testing.T) {
+// While no server answers the zone's DNSKEY records, the DS still picks the key-signing key from Knot's files.
+func TestLoneKeysByTheirDS(t *testing.T) {
 	t.Parallel()
-	a, b := must(generate(example, dns.ECDSAP256SHA256, nil)), must(generate(example, dns.RSASHA256, nil))
-	file := func(kind string, der []byte) control.KeyFile {
-		return control.KeyFile{Name: kind + ".pem", Text: string(pem.EncodeToMemory(&pem.Block{Type: kind + " PRIVATE KEY", Bytes: der}))}
-	}
-	files := []control.KeyFile{
-		file("EC", must(x509.MarshalECPrivateKey(a.private.(*ecdsa.PrivateKey)))),
-		file("RSA", x509.MarshalPKCS1PrivateKey(b.private.(*rsa.PrivateKey))),
-	}
-	got, err := identify(example, files, []public{a.public, b.public}, nil)
-	if len(got) != 2 || got[0].public != a.public || got[1].public != b.public {
-		t.Errorf("two PEM files gave %d keys and %v, want both keys", len(got), err)
-	}
-	files[0] = file("ENCRYPTED", []byte{1})
-	contains(t, errorOf(identify(example, files, []public{a.public}, nil)), "ENCRYPTED.pem: it is not an unencrypted")
+	synctest.Test(t, func(t *testing.T) {
+		entry, data := must(generate(example, dns.ECDSAP256SHA256, nil)), must(generate(example, dns.ECDSAP256SHA256, nil))
+		n := newInternet(t)
+		n.ds = []dns.RR{entry.record(example).ToDS(dns.SHA256)}
+		m := n.newMachine(on)
+		m.start()
+		files := []control.KeyFile{pemFile(data), {Name: "notes", Text: "text"}, pemFile(entry)}
+		contains(t, errorOf(m.Import(control.ImportRequest{Zone: example, Files: files[:2]})), "roles of several keys")
+		must(m.Import(control.ImportRequest{Zone: example, Files: files}))
+		if m.restart(); !slices.Equal(keysOf(m.serving(example)), []public{entry.public}) {
+			t.Errorf("%+v", m.status(example))
+		}
+	})
+}
+
+// Two DS records of one key, as many registrars publish them, are no sign of a move.
+func TestTwoDigestsAreNoMove(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		entry := must(generate(example, dns.ECDSAP256SHA256, nil))
+		n := newInternet(t)
+		n.ds = []dns.RR{entry.record(example).ToDS(dns.SHA256), entry.record(example).ToDS(dns.SHA384)}
+		m := n.newMachine(on)
+		m.start()
+		files := entry.files()
+		for range 2 {
+			files = append(files, must(generate(example, dns.ECDSAP256SHA256, nil)).files()...)
+		}
+		err := errorOf(m.Import(control.ImportRequest{Files: files}))
+		contains(t, err, "more than two key-signing keys")
+		if err != nil && strings.Contains(err.Error(), "--force") {
+			t.Errorf("wrong advice: %v", err)
+		}
+	})
 }
