@@ -112,7 +112,7 @@ func readFile(name string) (string, error) {
 // parseFile applies the first line that is not blank or a comment.
 func (r *attempt) parseFile(text string) (string, error) {
 	for line := range strings.Lines(text) {
-		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
+		if line = strings.TrimSpace(line); line == "" || line[0] == '#' || line[0] == ';' {
 			continue
 		}
 		reason, err := r.applyAgentLine(line[:min(len(line), maxFirstLine)])

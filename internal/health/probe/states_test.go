@@ -71,6 +71,8 @@ func TestFileOfStates(t *testing.T) {
 		{"\ufeffup\n", "", "up"},
 		{"# web2 => down\n", "", "up"},
 		{"# state\nup\n", "", "up"},
+		{"; web2 => down\n", "", "up"},
+		{"; state\nup\n", "", "up"},
 		{"status: down\n", "", "down"},
 		{"service down\nback up at noon\n", "", "down"},
 		{"down for repair\nweb1 is up next\n", "", "down"},
