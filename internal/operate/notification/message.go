@@ -14,7 +14,7 @@ const maxLine, maxText = 600, 3500
 // message is the body that receivers get.
 type message struct {
 	Text         string             `json:"text"`
-	Event        string             `json:"event"` // started, ended or test
+	Event        string             `json:"event"` // started, worsened, ended or test
 	Server       string             `json:"server"`
 	Incident     control.Incident   `json:"incident"`
 	Consequences []control.Incident `json:"consequences,omitempty"`
@@ -49,8 +49,11 @@ func (m *message) lines() (lines []string) {
 		}
 	}
 	x, label := &m.Incident, m.Event
-	if m.Event == "started" {
+	switch m.Event {
+	case "started":
 		label = string(x.Level)
+	case "worsened":
+		label = string(x.Level) + ", worsened"
 	}
 	add(fmt.Sprintf("%s (geodns on %s): %s", strings.ToUpper(label), m.Server, x.Headline))
 	add(x.Detail)

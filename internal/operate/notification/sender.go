@@ -1,4 +1,4 @@
-// Package notification owns the messages that webhooks and commands get when an incident starts and ends.
+// Package notification owns the messages that webhooks and commands get when an incident starts, worsens and ends.
 //
 // There is no queue and no leader. For each receiver, the servers share which incidents they see and the last
 // message about each, and a message is due where the two differ. The willing servers take turns to send it.
@@ -186,6 +186,9 @@ func (s *Sender) send(ctx context.Context, to config.Receiver, id string, r reco
 	m, current, err := ended(s.Name, id, r, all), true, errOutdated
 	if r.Open {
 		m, current = started(s.Name, id, all)
+		if r.Worsened {
+			m.Event = "worsened"
+		}
 		r.Kind, r.Level, r.Headline = m.Incident.Kind, m.Incident.Level, plain.Clip(plain.Text(m.Incident.Headline), maxHeadline, "..")
 	}
 	if current {

@@ -33,6 +33,31 @@ type record struct {
 	Kind     string        `json:"kind"`
 	Level    control.Level `json:"level"`
 	Headline string        `json:"headline"`
+	Extent   extent        `json:"extent"`
+	// Worsened is set if the incident was open before this message.
+	Worsened bool `json:"worsened"`
+}
+
+// extent measures an outage. It only grows in the records of an open incident, which bounds their number.
+type extent struct {
+	Critical int `json:"critical"` // subjects of the critical incidents, among the cause and its consequences
+	Subjects int `json:"subjects"` // of the cause
+}
+
+func extentOf(id string, all []control.Incident) (n extent) {
+	for _, x := range all {
+		if x.ID == id {
+			n.Subjects += len(x.Subjects)
+		}
+		if x.Level == control.LevelCritical && (x.ID == id || x.Cause == id) {
+			n.Critical += max(1, len(x.Subjects))
+		}
+	}
+	return n
+}
+
+func (n extent) union(o extent) extent {
+	return extent{max(n.Critical, o.Critical), max(n.Subjects, o.Subjects)}
 }
 
 // claim is what a server shares about one incident and one receiver. Other releases read its JSON.
@@ -50,6 +75,8 @@ type claim struct {
 type entry struct {
 	claim
 	incident control.Incident
+	extent   extent
+	worse    time.Time // since when it exceeds what the last message said, or zero
 	witness  bool      // this server has seen it since its last end
 	since    time.Time // when it appeared here
 	root     time.Time // since when it deserves a message, or zero
@@ -118,6 +145,7 @@ func (t *tracker) observe(v view) {
 	}
 	for id, e := range t.entries {
 		e.incident, e.Sees = own[id]
+		e.extent = extentOf(id, v.incidents)
 		e.Explains = t.vouchesFor(e.incident.Cause, v)
 		e.update(v.now, t.self, v.peers[id])
 		if e.Last.expired(v.now) && v.now.Sub(e.seen) > linger && !e.Sending {
@@ -138,6 +166,7 @@ func (r record) expired(now time.Time) bool { return !r.Open && now.Sub(time.Uni
 func (e *entry) adopt(r record) {
 	if cmp.Or(cmp.Compare(r.At, e.Last.At), cmp.Compare(r.By, e.Last.By)) > 0 {
 		e.Last, e.Tries, e.retry, e.witness = r, 0, time.Time{}, e.witness && r.Open
+		e.worse = time.Time{}
 	}
 }
 
@@ -159,8 +188,14 @@ func (e *entry) update(now time.Time, self string, peers map[string]claim) {
 	case e.root.IsZero():
 		e.root = now
 	}
-	e.Willing = !e.root.IsZero() && e.Tries < maxTries
-	if e.Last.Open { // a server that never saw a full disk cannot tell that there is room again
+	worse := e.Last.Open && !e.root.IsZero() && e.extent.union(e.Last.Extent) != e.Last.Extent
+	if worse && e.worse.IsZero() {
+		e.worse = now
+	} else if !worse && !e.worse.IsZero() { // the end gets its own tries
+		e.worse, e.Tries, e.retry = time.Time{}, 0, time.Time{}
+	}
+	e.Willing = !e.root.IsZero() && e.Tries < maxTries && (worse || !e.Last.Open)
+	if e.Last.Open && !seen { // a server that never saw a full disk cannot tell that there is room again
 		e.Willing = e.witness || e.Last.By == self || now.Sub(e.seen) > keep
 	}
 }
@@ -184,6 +219,8 @@ func (e *entry) due(v view) bool {
 	switch {
 	case !e.Willing || v.now.Before(e.retry):
 		return false
+	case !e.worse.IsZero():
+		return v.now.Sub(e.worse) >= v.wait
 	case e.Last.Open:
 		return v.now.Sub(e.seen) >= min(v.wait<<min(e.Last.Flaps, maxFlaps), flapWindow)
 	}
@@ -203,16 +240,18 @@ func (t *tracker) hasTurn(e *entry, peers map[string]claim) bool {
 	return true
 }
 
-// successor returns the record of the next message. For a start, the sender adds what it says.
+// successor returns the record of the next message. Unless it is an end, the sender adds what it says.
 func (e *entry) successor(self string, now time.Time) record {
 	r := e.Last
 	if !r.Open {
+		r.Extent = extent{}
 		r.Flaps++
 		if now.Sub(time.UnixMilli(r.At)) > flapWindow {
 			r.Flaps = 0
 		}
 	}
-	r.At, r.By, r.Open = max(now.UnixMilli(), r.At+1), self, !r.Open
+	r.Worsened, r.Extent = !e.worse.IsZero(), r.Extent.union(e.extent)
+	r.At, r.By, r.Open = max(now.UnixMilli(), r.At+1), self, !r.Open || r.Worsened
 	return r
 }
 

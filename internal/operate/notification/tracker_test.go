@@ -48,13 +48,18 @@ func (s *simulated) wipe() {
 }
 
 // show gives incidents, as ID or ID<CAUSE, to some servers one after another, and then lets seconds pass.
+// An ID is one character, and any further ones are subjects. Only "!" is critical.
 func (w *simulation) show(servers, incidents string, seconds int) {
 	for _, letter := range servers {
 		s := w.servers[letter-'a']
 		s.sees = nil
 		for word := range strings.FieldsSeq(incidents) {
 			id, cause, _ := strings.Cut(word, "<")
-			s.sees = append(s.sees, control.Incident{ID: id, Cause: cause, Level: control.LevelWarning})
+			x := control.Incident{ID: id[:1], Subjects: strings.Split(id[1:], ""), Cause: cause, Level: control.LevelWarning}
+			if x.ID == "!" {
+				x.Level = control.LevelCritical
+			}
+			s.sees = append(s.sees, x)
 		}
 		w.pass(w.IntN(3))
 	}
@@ -172,7 +177,7 @@ func TestWhoSendsWhat(t *testing.T) {
 		}},
 		"a cut-off server has no backlog": {"+x . -x", func(w *simulation, a, _, _ server) {
 			a.cut, a.barred = true, true
-			w.show("a", "cut y<cut", 0)
+			w.show("a", "c y<c", 0)
 			w.show("bc", "x", 100+w.IntN(100))
 			a.cut, a.barred = false, false
 			w.pass(10)
@@ -181,6 +186,21 @@ func TestWhoSendsWhat(t *testing.T) {
 		"both sides of a partition report": {"+x +x . -x", func(w *simulation, a, _, _ server) {
 			a.cut = true
 			w.show("abc", "x", 100)
+		}},
+		"it becomes critical": {"+x +x . -x", func(w *simulation, _, _, _ server) {
+			w.show("abc", "x", 100)
+			w.show("bc", "x !<x", 300)
+		}},
+		"it is critical for a moment": {"+x . -x", func(w *simulation, _, _, _ server) {
+			w.show("abc", "x", 100)
+			w.show("abc", "x !<x", 15)
+			w.show("abc", "x y<x", 100)
+		}},
+		"a second node fails repeatedly": {"+x +x . -x", func(w *simulation, _, _, _ server) {
+			for range 3 {
+				w.show("abc", "x1", 100)
+				w.show("abc", "x12", 100)
+			}
 		}},
 		"it flaps": {"+x -x +x -x +x . -x", func(w *simulation, _, _, _ server) {
 			for range 8 {
