@@ -104,7 +104,8 @@ func TestRestoreFromBeforeKeyRotation(t *testing.T) {
 		if err != nil {
 			return err
 		}
-		return unless(strings.Contains(fmt.Sprint(control.Outages(status.Incidents)[0].Next), "key rotation"), status.Incidents)
+		outages := control.Outages(status.Incidents)
+		return unless(len(outages) > 0 && strings.Contains(fmt.Sprint(outages[0].Next), "key rotation"), status.Incidents)
 	}, ns1)
 	ns1.write("fleet.key", secret(1)+"\n")
 	ns1.must("reload")

@@ -113,10 +113,11 @@ func (a *archive) addTree(path string) error {
 	return err
 }
 
-// omits reports whether a path is the query log, or a record of what was answered or sent, which a restore would make false.
+// omits reports whether a path is the query log, or a record of what was answered, sent or taken out of routing,
+// which a restore would make false.
 func (a *archive) omits(path string) bool {
 	c := a.config
-	return slices.Contains([]string{c.Dnstap.File, c.Store + ".answers", c.Store + ".notified"}, path)
+	return slices.Contains([]string{c.Dnstap.File, c.Store + ".answers", c.Store + ".notified", cmp.Or(c.Store, c.Control) + ".withdrawn"}, path)
 }
 
 // resolved resolves the links above a path, because tar does not unpack through links.
