@@ -1,8 +1,8 @@
 package forecast
 
 import (
-	"slices"
 	"sync"
+	"sync/atomic"
 	"weak"
 
 	"geodns/internal/geo/place"
@@ -11,23 +11,42 @@ import (
 
 // CellCache keeps the last result of Cells, which reads all geolocation data. It is safe for concurrent use.
 type CellCache struct {
-	mu sync.Mutex
+	last atomic.Pointer[cachedCells]
+	// filling is held while last is replaced, so that a burst of changes reads the data once.
+	filling sync.Mutex
+}
+
+type cachedCells struct {
 	// The pointers are weak, so that replaced geolocation data can be freed.
 	table    weak.Pointer[place.Table]
 	rankings map[weak.Pointer[steer.Ranking]]bool
 	cells    []*Client
 }
 
-// Of returns the cells of m, or finer ones.
-func (c *CellCache) Of(m *Model) []*Client {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	table, needed := weak.Make(m.Table()), rankingsOf(m)
-	if table != c.table || slices.ContainsFunc(needed, func(k *steer.Ranking) bool { return !c.rankings[weak.Make(k)] }) {
-		c.table, c.rankings, c.cells = table, map[weak.Pointer[steer.Ranking]]bool{}, Cells(m, m, ByUsers)
-		for _, k := range needed {
-			c.rankings[weak.Make(k)] = true
+// Use calls ask, which asks m, with cells that are fine enough for the policies that it meets. If the last ones
+// turn out too coarse, it calls ask again. That saves looking at every policy of every zone.
+func (c *CellCache) Use(m *Model, ask func([]*Client)) {
+	table := weak.Make(m.Table())
+	last := c.last.Load()
+	if last != nil && last.table == table {
+		covered := true
+		m.meet = func(k *steer.Ranking) { covered = covered && (k == nil || last.rankings[weak.Make(k)]) }
+		ask(last.cells)
+		if m.meet = nil; covered {
+			return
 		}
 	}
-	return c.cells
+	c.filling.Lock()
+	if c.last.Load() != last {
+		c.filling.Unlock()
+		c.Use(m, ask)
+		return
+	}
+	defer c.filling.Unlock()
+	next := &cachedCells{table, map[weak.Pointer[steer.Ranking]]bool{}, Cells(m, m, ByUsers)}
+	for _, k := range rankingsOf(m) {
+		next.rankings[weak.Make(k)] = true
+	}
+	c.last.Store(next)
+	ask(next.cells)
 }

@@ -46,6 +46,7 @@ type version struct {
 	standIns map[*world.Served]map[netip.Addr]steertxt.Name // see named
 	outages  outages
 	used     dependencies
+	meet     func(*steer.Ranking) // if not nil, gets the ranking of each policy that answers
 }
 
 type memberKey struct {
@@ -133,6 +134,9 @@ func (m *Model) Resolve(q Question, c *Client) Answer {
 		}
 		choice, a.Choice.Members = x, m.membersOf(x.Moment.Program, x.Rule, x.Type)
 		m.used.add(x, c, a.Choice.Members)
+		if m.meet != nil {
+			m.meet(x.Rule.Ranking())
+		}
 		if x.Rule.Confines() && x.Rule.Ranking().Confines(&request.Source, &m.scratch) {
 			for _, id := range x.Ranked {
 				a.Confined = append(a.Confined, x.Moment.SiteName(x.Rule, id))

@@ -134,6 +134,18 @@ func TestUpdates(t *testing.T) {
 	r.update(challenges, "", "")
 }
 
+// The clients that were enough for the first update do not include the network that the second one maps.
+func TestNewMapIsTested(t *testing.T) {
+	r := serveZone(t, `a._site TXT "v=site1; net=192.0.2.0/25; at=50,8"
+b._site TXT "v=site1; net=192.0.2.128/25; at=40,-74"
+m._map TXT "v=map1; order=a,b"
+www._steer TXT "v=steer1; policy=nearest; map=m"
+www A 192.0.2.1
+www A 192.0.2.129`, "world www A gets a\n", true)
+	r.update("", "www A 192.0.2.2", "")
+	r.update("", `m._map TXT "v=map1; order=b,a; net=198.51.100.0/24"`, "198.51.100.0/24 got")
+}
+
 func TestLossesAddUp(t *testing.T) {
 	r := serveZone(t, hosts(1, 97), "", true)
 	synctest.Test(t, func(*testing.T) {

@@ -32,6 +32,10 @@ func (s Suite) Select(wanted func(name string) bool) (Suite, bool) {
 
 // Failures returns the lines that m fails.
 func (s Suite) Failures(m *forecast.Model, cells *forecast.CellCache) []Result {
-	results, _ := (&Tester{m: m.WithQueryAllow(), cells: cells.Of(m)}).run(s) // only a server can cause an error
+	var results []Result
+	m = m.WithQueryAllow()
+	cells.Use(m, func(list []*forecast.Client) {
+		results, _ = (&Tester{m: m, cells: list}).run(s) // only a server can cause an error
+	})
 	return slices.DeleteFunc(results, func(r Result) bool { return r.Status != Failed })
 }
