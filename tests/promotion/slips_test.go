@@ -156,6 +156,11 @@ func (x slip) try(c *cluster, refuse bool) {
 	undoable := strings.Contains(headline, riskyTitle)
 	if undoable {
 		c.await("the status reports "+x.says, reported)
+		status, err := c.servers[2].status()
+		c.must(err)
+		if got := fmt.Sprint(status.Problems); !refuse && !strings.Contains(got, "reload --force on ns") {
+			c.Errorf("ns3 reports %s, want the name of the server that can end the warning", got)
+		}
 	}
 	c.Logf("after %.1f s: %s", time.Since(begin).Seconds(), headline)
 	if refuse && !x.partial {

@@ -4,9 +4,11 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"sync"
 
 	"geodns/internal/base/plain"
 	"geodns/internal/change/settings"
+	"geodns/internal/change/zonedir"
 	"geodns/internal/config"
 	"geodns/internal/dns/wire"
 	"geodns/internal/steer/world"
@@ -31,10 +33,12 @@ func (j *Judge) ReviewConfig(cfg *config.Config) (reloaded func(), err error) {
 	if err != nil {
 		return nil, err
 	}
+	// The directory is read, because a zone's file often arrives with the configuration, and followers load no files.
+	files := sync.OnceValue(zonedir.NewFinder(j.Settings.Start.Zones, zonedir.Layout{Names: cfg.FileNames(), Detect: cfg.DetectZones}).Zones)
 	closed := map[*world.Served]*harm{}
 	var texts []string
 	for s := range j.World.Load().Zones.Each {
-		if h := j.closes(s, next); h != nil {
+		if h := j.closes(s, next, files); h != nil {
 			closed[s], texts = h, append(texts, wire.NameString(s.Apex())+": the new configuration "+h.text)
 		}
 	}
@@ -53,14 +57,14 @@ func (j *Judge) ReviewConfig(cfg *config.Config) (reloaded func(), err error) {
 }
 
 // closes returns how new settings turn a zone's clients away, or nil.
-func (j *Judge) closes(s *world.Served, next *settings.Zones) *harm {
+func (j *Judge) closes(s *world.Served, next *settings.Zones, files func() map[string]bool) *harm {
 	const text = "sets a query-allow that refuses the zone's clients"
 	apex, was, now := s.Apex(), s.Access, j.Settings.Zones()
 	switch {
 	case s.Zone == nil, was != nil && was.Catalog:
 	case shutsOut(was, next.Zone(apex).Access):
 		return &harm{id: text, text: text, lasts: func(s *world.Served) bool { return s != nil && shutsOut(was, s.Access) }}
-	case now.Secondary(apex) && now.Lists(string(apex)) && !next.Lists(string(apex)) && !j.Dir.HasZone(wire.NameString(apex)):
+	case now.Secondary(apex) && now.Lists(string(apex)) && !next.Lists(string(apex)) && !files()[string(apex)]:
 		return &harm{id: removesZone, text: removesZone, lasts: func(s *world.Served) bool { return s == nil }}
 	}
 	return nil

@@ -90,7 +90,8 @@ func newTally(z *zone.Zone, only nameSet) *tally {
 // counted returns how many records of a set are neither generated nor ACME challenges, which a CNAME may
 // have moved to any name. aliases is false if z has none.
 func counted(z *zone.Zone, owner []byte, s *zone.RRset, aliases bool) (n int) {
-	if s.Type == wire.TypeZONEMD || dnssec.Generated(z, owner, s.Type) || aliases && alias.Generated(z, owner, s.Type) ||
+	if s.Type == wire.TypeZONEMD || dnssec.IsProof(s.Type) || dnssec.Generated(z, owner, s.Type) ||
+		aliases && alias.Generated(z, owner, s.Type) ||
 		steer.Hidden(owner[:len(owner)-len(z.Apex())]) && publish.IsStateName(z, owner) {
 		return 0
 	}

@@ -54,7 +54,11 @@ func (ws *warnings) add(w *warning) (news bool) {
 func (w *warning) expired() bool { return time.Since(w.at) >= shownFor }
 
 func (j *Judge) warn(apex []byte, author string, h *harm, undo string) {
-	j.report(apex, h, control.CodeRiskyChange, author+" "+h.text, "to undo it, "+undo+"; if it is intended, run geodns reload --force")
+	remedy := "to undo it, " + undo + "; if it is intended, run geodns reload --force"
+	if cfg := j.Settings.Config(); len(cfg.Fleet.Servers) > 0 {
+		remedy += " on " + cfg.Fleet.Self // all members show the warning, but only this one can end it
+	}
+	j.report(apex, h, control.CodeRiskyChange, author+" "+h.text, remedy)
 }
 
 func (j *Judge) warnRefused(apex []byte, author string, e *publish.RiskError) {

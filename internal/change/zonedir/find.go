@@ -40,6 +40,18 @@ type outline struct {
 // Files returns the sorted names of the zone files, relative to the directory.
 func (f *Finder) Files() ([]string, error) { return f.files(nil) }
 
+// Zones returns the zones, in wire form, that the files appear to define. An unreadable directory has none.
+func (f *Finder) Zones() map[string]bool {
+	names, _ := f.Files()
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	zones, s := map[string]bool{}, &survey{included: map[string]string{}}
+	for _, name := range names {
+		zones[f.judge(name, new(f.expand(s, name)), false).zone] = true
+	}
+	return zones
+}
+
 // files is like Files. known holds the files that have been read; those with a served zone stay
 // zone files while they are damaged.
 func (f *Finder) files(known map[string]*file) ([]string, error) {

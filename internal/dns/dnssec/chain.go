@@ -113,7 +113,7 @@ func (s *signing) authoritative(owner []byte, n zone.Node) (sets []zone.RRset, t
 	}
 	for it := n.All(); it.Next(); {
 		switch set := Public(n.Rel(), it.Set); {
-		case len(set.Records) == 0 || isProof(set.Type):
+		case len(set.Records) == 0 || IsProof(set.Type):
 		case !n.Cut() || set.Type == wire.TypeDS:
 			sets, types = append(sets, set), append(types, set.Type)
 		case set.Type == wire.TypeNS:

@@ -113,10 +113,11 @@ func generated(z *zone.Zone, rel []byte, t wire.Type) bool {
 			}
 		}
 	}
-	return isProof(t) || len(rel) == 0 && isKeySet(t)
+	return IsProof(t) || len(rel) == 0 && isKeySet(t)
 }
 
-func isProof(t wire.Type) bool {
+// IsProof reports whether t is a type for signatures or denial of existence.
+func IsProof(t wire.Type) bool {
 	return t == wire.TypeRRSIG || t == wire.TypeNSEC || t == wire.TypeNSEC3 || t == wire.TypeNSEC3PARAM
 }
 
