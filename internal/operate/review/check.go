@@ -121,6 +121,10 @@ func (t *Tester) check(x *expectation, apex []byte, r *Result) error {
 	for _, o := range outages {
 		groups, answers := t.m.With(o).Answers(p, x.Question)
 		for i, g := range groups {
+			if got := named.recognise(answers[i]); t.Server == nil && judge(x, words, got, answers[i]) == "" && vacuous(x, named, got) == "" {
+				asked = true
+				continue // the files give the whole group this answer
+			}
 			for _, c := range representatives(g) {
 				got := answers[i]
 				if t.Server != nil && t.m.IgnoresSubnet(&got, c) {
