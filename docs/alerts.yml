@@ -195,6 +195,13 @@ groups:
         annotations:
           summary: 'The certificate of a mail server matches no TLSA record; geodns status prints the record to add'
           runbook: health.md#tlsa-records
+      - alert: GeodnsNoRoute
+        expr: max by (job) (geodns_routable) == 0 unless on (job) geodns_isolated == 1
+        for: 2m
+        labels: {severity: page}
+        annotations:
+          summary: No name server passes /routez; run geodns route in on one that was taken out
+          runbook: anycast.md#no-server-is-routed
       - alert: GeodnsRouteWithdrawn
         expr: geodns_routable == 0
         for: 1h

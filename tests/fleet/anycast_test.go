@@ -138,6 +138,11 @@ func TestAnycast(t *testing.T) {
 	}
 	ns2.kill()
 	w.awaitRoutes("ns0 ns1")
+	w.must(ns0.run("route", "out", "--force"))
+	status, err := ns0.status()
+	if got := fmt.Sprint(status.Incidents); err != nil || !strings.Contains(got, "No name server that is heard passes /routez") {
+		t.Errorf("the incidents of the last server after route out are %s, %v; want one about /routez", got, err)
+	}
 }
 
 // A typo in a check reaches the secondaries by transfer, and changes no answer and no failover.

@@ -28,7 +28,7 @@ func (ad *Admin) Unroutable() (reasons []string) {
 	if err := ad.Health(); err != nil {
 		reasons = append(reasons, err.Error())
 	}
-	if ad.routeProblems() != nil {
+	if _, err := os.Stat(ad.routeMarker()); err == nil {
 		reasons = append(reasons, "taken out by geodns route out")
 	}
 	if ad.stillEmpty() {
@@ -88,10 +88,14 @@ func (ad *Admin) routeProblems() []plain.Problem {
 	if err != nil {
 		return nil
 	}
-	return []plain.Problem{{
+	p := plain.Problem{
 		Code: "route-withdrawn", Remedy: "to put it back, run geodns route in",
 		Text: "this server was taken out at " + info.ModTime().UTC().Format(time.RFC3339) + ", so /routez fails",
-	}}
+	}
+	if ad.noOtherRoutable() {
+		p.Code = "route-none"
+	}
+	return []plain.Problem{p}
 }
 
 // Route implements control.Commands.
@@ -102,7 +106,7 @@ func (ad *Admin) Route(o control.RouteRequest) (control.RouteResult, error) {
 		if err = os.Remove(ad.routeMarker()); errors.Is(err, fs.ErrNotExist) {
 			err = nil
 		}
-	case !o.Force && ad.lastRoutable():
+	case !o.Force && ad.Unroutable() == nil && ad.noOtherRoutable():
 		return control.RouteResult{}, errors.New("refused (no changes made): no other server of the fleet is heard and passes /routez; " +
 			"run geodns route in on another one first, or use --force")
 	default:
@@ -126,13 +130,13 @@ func (ad *Admin) shareRoute() {
 	ad.Fleet.Share(topicRoute, map[string][]byte{topicRoute: value})
 }
 
-// lastRoutable reports whether this is the only server of a fleet that takes clients. Older releases
+// noOtherRoutable reports whether this server is in a fleet, and hears no other that takes clients. Older releases
 // share nothing, and count as taking them.
-func (ad *Admin) lastRoutable() bool {
+func (ad *Admin) noOtherRoutable() bool {
 	out := map[string]bool{}
 	for _, s := range ad.Fleet.Shared(topicRoute)[topicRoute] {
 		out[s.Server] = len(s.Value) > 0
 	}
-	return ad.Fleet != nil && ad.Unroutable() == nil &&
+	return ad.Fleet != nil &&
 		!slices.ContainsFunc(ad.Fleet.Status().Servers, func(s fleet.Server) bool { return !s.Self && s.Heard && !out[s.Name] })
 }

@@ -28,6 +28,7 @@ const (
 	kindCheckEdit    = "check-edit"
 	kindTLSA         = "tlsa-mismatch"
 	kindWithdrawn    = "route-withdrawn"
+	kindNoRoute      = "route-none"
 
 	kindPrimary    = control.KindPrimary
 	kindSecondary  = "secondary"
@@ -132,6 +133,10 @@ func kinds() map[string]kind {
 		kindWithdrawn: {
 			level: planned, runbook: "anycast.md", about: ofThisServer, explains: []string{"route-withdrawn"},
 			headline: "This name server is taken out of routing.", affected: "No, while other name servers take its clients.",
+		},
+		kindNoRoute: {
+			level: critical, runbook: "anycast.md#no-server-is-routed", explains: []string{"route-none"},
+			headline: "No name server that is heard passes /routez.", affected: "Yes, if anycast or a load balancer follows it.",
 		},
 
 		kindPrimary: {

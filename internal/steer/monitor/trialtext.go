@@ -54,7 +54,11 @@ func (t *Trial) IsPrevious(rr wire.RR) bool {
 // describeEdit lists the tags that differ.
 func describeEdit(from, to *steertxt.Check) string {
 	was, is := strings.Split(from.String(), "; "), strings.Split(to.String(), "; ")
-	return tagsNotIn(was, is) + ", was " + tagsNotIn(is, was)
+	added, removed := tagsNotIn(was, is), tagsNotIn(is, was)
+	if added == removed { // only hidden values differ
+		return "another " + strings.ReplaceAll(added, "...", "")
+	}
+	return added + ", was " + removed
 }
 
 // tagsNotIn returns the tags that other lacks, without the values that can hold a token.
