@@ -119,7 +119,7 @@ func promotionHeadline(p *control.Promotion) string {
 // heldText says why a file is not loaded, and how it differs from the zone.
 func heldText(w *page, f *control.HeldFile) {
 	why, remedy := "it differs from the file that the former primary loaded",
-		"if this checkout is older, update it; if it is newer, accept the file with geodns zone reload "+f.Zone
+		"run geodns pull; without git, update an older checkout; if it is newer, accept the file with geodns zone reload "+f.Zone
 	switch {
 	case f.Broken:
 		why, remedy = "it has errors", "run geodns check"

@@ -115,7 +115,7 @@ func explain(server *clientv3.Client, err error) plain.Problem {
 	switch closed := has("server preface", "connection reset", "broken pipe", "EOF"); {
 	case strings.HasSuffix(url, ":2380"):
 		remedy = "2380 is etcd's port for its own members; clients use 2379"
-	case errors.Is(err, context.DeadlineExceeded):
+	case errors.Is(err, context.DeadlineExceeded), has("deadline exceeded", "i/o timeout"):
 		cause = "no response within " + callTimeout.String()
 	case has("no leader"):
 		remedy = "start or reconnect a majority of etcd's members"

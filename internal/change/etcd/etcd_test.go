@@ -100,3 +100,12 @@ func TestClient(t *testing.T) {
 	})
 	wantDiagnosis(t, connect(t, ours, url), "was not written by geodns")
 }
+
+// Regression: a handshake that timed out was blamed on the certificate.
+func TestSlowHandshake(t *testing.T) {
+	c := connect(t, "192.0.2.53:53", fmt.Sprint("https://", harness.FreePort(t)))
+	err := errors.New(`connection error: desc = "transport: authentication handshake failed: context deadline exceeded"`)
+	if got := explain(c.servers[0], err).String(); !strings.Contains(got, "no response") || strings.Contains(got, "cert") {
+		t.Errorf("explain(%v) = %q, want only a timeout", err, got)
+	}
+}

@@ -173,7 +173,7 @@ func (ld *Loader) heldProblem(apex []byte, why hold) plain.Problem {
 	p := plain.Problem{
 		Code: control.CodeFileHeld, Zone: name,
 		Text:   fmt.Sprintf("the file of %s is not loaded, because it differs from the one that the former primary loaded", name),
-		Remedy: "if this checkout is older, update it; if it is newer, accept the file with geodns zone reload " + name,
+		Remedy: "run geodns pull; without git, update an older checkout; if it is newer, accept the file with geodns zone reload " + name,
 	}
 	switch {
 	case why == heldUnlisted:

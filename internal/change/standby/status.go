@@ -66,7 +66,7 @@ func Problems(r *control.Role) (list []plain.Problem) {
 		}
 		if s.PullFailure != "" && s.Name != r.Self {
 			list = append(list, plain.Problem{
-				Code: control.CodeMemberPullFailed, Remedy: "see geodns status there",
+				Code: control.CodeMemberPullFailed, Remedy: "push a correction, or repair the cause on " + s.Name,
 				Text: fmt.Sprintf("geodns pull has been failing on %s for %s: %s", s.Name, plain.Age(time.Since(s.PullSince)), s.PullFailure),
 			})
 		}
