@@ -116,7 +116,8 @@ func TestAnycast(t *testing.T) {
 	w.awaitRoutes("ns0 ns1 ns2")
 
 	before := w.withdrawals()
-	w.firewall("th dport 7946", "tcp dport 80")
+	own := fmt.Sprintf("ip saddr 10.%d.0.0/16 ", w.id)
+	w.firewall(own+"th dport 7946", own+"tcp dport 80")
 	for _, s := range w.servers {
 		s.write("zones/typo.example.zone", "x A 192.0.2\n")
 		if s.run("reload") == nil {

@@ -142,6 +142,7 @@ func (w *world) listen(site int, address string) (l net.Listener) {
 }
 
 // firewall replaces the rules that drop packets between sites. It returns when they applied, at the earliest.
+// All worlds share the router, so each match must name an address or a link of this one.
 func (w *world) firewall(matches ...string) time.Time {
 	script := "add table ip T; add chain ip T links { type filter hook forward priority 0; }; flush table ip T"
 	for _, m := range matches {
