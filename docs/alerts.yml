@@ -129,11 +129,12 @@ groups:
           summary: '{{ $labels.instance }}: anchors that have not responded for 30 minutes: {{ $value }}; check that they still exist'
           runbook: runbooks/isolated-name-server.md
       - alert: GeodnsGone
-        # Not within an hour of a page for its site or, if it was the primary, for that.
+        # Not within an hour of a page for its site or, if it was the primary, for that. A server that outlived its site's nodes is a new loss.
         expr: >-
           up{job="geodns"} == 0
           unless on (job, instance) (last_over_time(geodns_fleet_own_site[1d])
-            and on (job, site) last_over_time(ALERTS{alertname="GeodnsSiteDown", alertstate="firing"}[1h]))
+            and on (job, site) last_over_time(ALERTS{alertname="GeodnsSiteDown", alertstate="firing"}[1h])
+            unless on (job, instance) last_over_time((geodns_fleet_own_site and on (job, site) ALERTS{alertname="GeodnsSiteDown"} offset 3m)[1d:5m]))
           unless on (job, instance) (last_over_time(geodns_is_primary[1d]) == 1
             and on (job) last_over_time(ALERTS{alertname="GeodnsPrimaryLost", alertstate="firing"}[1h]))
         for: 2m
@@ -411,7 +412,8 @@ groups:
           min by (job) (geodns_role_problems{problem="primary-silent"} and on (job, instance) geodns_is_primary == 0 and on (job, instance) geodns_primary_term > 0) > 0
           unless on (job) (last_over_time(geodns_fleet_own_site[1h])
             and on (job, instance) last_over_time(geodns_is_primary[1h]) == 1
-            and on (job, site) ALERTS{alertname="GeodnsSiteDown"})
+            and on (job, site) ALERTS{alertname="GeodnsSiteDown"}
+            unless on (job, instance) last_over_time((geodns_fleet_own_site and on (job, site) ALERTS{alertname="GeodnsSiteDown"} offset 3m)[1h:5m]))
         for: 1m
         labels: {severity: page}
         annotations:

@@ -319,27 +319,30 @@ func TestAlerts(t *testing.T) {
 	}
 }
 
-// outageTrials checks that one outage pages once, and that it does not hide another. The server "one" is lost in minute 2.
+// outageTrials checks that one outage pages once, and that it does not hide another. A site is lost in minute 2.
 func outageTrials(b *strings.Builder) {
 	for _, c := range []struct {
+		lastUp   int // the last minute of the server "one"
 		primary  int
 		lostSite string
 		want     []string
 	}{
-		{1, "lon", []string{"GeodnsSiteDown"}},
-		{0, "lon", []string{"GeodnsSiteDown"}},
-		{1, "", []string{"GeodnsPrimaryLost"}},
-		{0, "", []string{"GeodnsGone"}},
-		{1, "nyc", []string{"GeodnsSiteDown", "GeodnsPrimaryLost"}},
-		{0, "nyc", []string{"GeodnsSiteDown", "GeodnsGone"}},
+		{1, 1, "lon", []string{"GeodnsSiteDown"}},
+		{1, 0, "lon", []string{"GeodnsSiteDown"}},
+		{1, 1, "", []string{"GeodnsPrimaryLost"}},
+		{1, 0, "", []string{"GeodnsGone"}},
+		{1, 1, "nyc", []string{"GeodnsSiteDown", "GeodnsPrimaryLost"}},
+		{1, 0, "nyc", []string{"GeodnsSiteDown", "GeodnsGone"}},
+		{12, 1, "lon", []string{"GeodnsSiteDown", "GeodnsPrimaryLost"}},
+		{12, 0, "lon", []string{"GeodnsSiteDown", "GeodnsGone"}},
 	} {
 		all := series{
-			`up{job="geodns", instance="one"}`:                                             "1 1 0x3000",
-			`geodns_fleet_own_site{job="geodns", instance="one", site="lon"}`:              "1 1 stale",
-			`geodns_is_primary{job="geodns", instance="one"}`:                              fmt.Sprintf("%dx1 stale", c.primary),
+			`up{job="geodns", instance="one"}`:                                             fmt.Sprintf("1x%d 0x3000", c.lastUp),
+			`geodns_fleet_own_site{job="geodns", instance="one", site="lon"}`:              fmt.Sprintf("1x%d stale", c.lastUp),
+			`geodns_is_primary{job="geodns", instance="one"}`:                              fmt.Sprintf("%dx%d stale", c.primary, c.lastUp),
 			`geodns_is_primary{job="geodns", instance="two"}`:                              "0x3000",
 			`geodns_primary_term{job="geodns", instance="two"}`:                            "2x3000",
-			`geodns_role_problems{job="geodns", instance="two", problem="primary-silent"}`: fmt.Sprintf("0 0 %dx3000", c.primary),
+			`geodns_role_problems{job="geodns", instance="two", problem="primary-silent"}`: fmt.Sprintf("0x%d %dx3000", c.lastUp, c.primary),
 		}
 		if c.lostSite != "" {
 			all[`geodns_sites_down{job="geodns", instance="two"}`] = "0 0 1x3000"
