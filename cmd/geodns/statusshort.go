@@ -48,7 +48,7 @@ func shortStatus(w *page, s *control.Status, now time.Time) {
 	for _, line := range slices.Concat(lines, []styled{""}, wrap(w, "", "", serverSummary(s), 1)) {
 		w.printf("%s\n", line)
 	}
-	w.printf("Add --long for all details.\n")
+	w.printf("For all details, run geodns status --long.\n")
 }
 
 // briefly returns the headlines of an outage, and for a drain whether it is safe to switch off.
@@ -120,6 +120,8 @@ func serverSummary(s *control.Status) string {
 	text = fmt.Sprintf("This is %s: %s Primary: %s.", r.Self, text, r.Primary)
 	if t := r.Takeover; t != nil && t.Protected {
 		text += " Automatic takeover: ready."
+	} else if t != nil && !t.Etcd {
+		text += " Automatic takeover: unavailable."
 	} else if t != nil {
 		text += " Automatic takeover: at risk."
 	}

@@ -131,6 +131,9 @@ func (t *tracker) next(v view) (id string, r record, ok bool) {
 func (t *tracker) observe(v view) {
 	own := map[string]control.Incident{}
 	for _, x := range slices.Backward(v.incidents) {
+		if e := t.entries[x.Continues]; e != nil && e.Last.Open { // a drain does not repair a lost site
+			own[x.Continues], x.Cause = control.Incident{ID: x.Continues}, x.Continues
+		}
 		own[x.ID] = x
 		if e := t.entry(x.ID, v.now); !e.Sees {
 			e.since = v.now

@@ -49,7 +49,9 @@ func (k kind) complete(s *survey, x *control.Incident) {
 	if len(x.Subjects) > 0 && k.about != ofNodes && k.about != ofNames {
 		x.ID += ":" + strings.Join(x.Subjects, ",")
 	}
-	for _, p := range s.problems(k.explains...) {
+	explained := s.problems(append(x.Explains, k.explains...)...)
+	x.Explains = nil
+	for _, p := range explained {
 		x.Explains = addOnce(x.Explains, p.Code)
 	}
 }
@@ -80,8 +82,10 @@ func link(s *survey, table map[string]kind, list []control.Incident) {
 		if x.Subjects = first(x.Subjects, plain.MaxListed); x != r {
 			x.Cause = r.ID
 		}
+		// A lost site's nodes may stay down for hours, while a new primary can move its names.
+		open := r.Next == nil || x.Kind == kindPrimary && r.Kind == kindSiteDown
 		// A server that may be cut off must not act on what it sees, and without etcd a promotion is unsafe.
-		if table[x.Kind].urgent && r.Next == nil && !slices.Contains([]string{kindIsolated, kindCutOff, kindEtcd}, r.Kind) {
+		if table[x.Kind].urgent && open && !slices.Contains([]string{kindIsolated, kindCutOff, kindEtcd}, r.Kind) {
 			r.Next, r.Runbook = x.Answer(control.TodoQuestion), x.Runbook
 		}
 	}
@@ -108,7 +112,10 @@ func explainer(s *survey, kind string, list []control.Incident) int {
 
 // covers reports whether cause accounts for all the name servers and nodes of effect.
 func covers(s *survey, table map[string]kind, cause, effect *control.Incident) bool {
-	parts, failed := partsOf(s, table[effect.Kind].about, effect.Subjects), partsOf(s, table[cause.Kind].about, cause.Subjects)
+	if effect.Kind == kindSecondary && diverged(s, effect.Subjects[0]) {
+		return false
+	}
+	parts, failed := table[effect.Kind].parts(s, effect.Subjects), table[cause.Kind].parts(s, cause.Subjects)
 	hit := func(p part) bool { return failed[p] }
 	switch cause.Kind {
 	case kindIsolated, kindEtcd:
@@ -136,12 +143,15 @@ type part struct {
 	node   *node
 }
 
-// partsOf returns the name servers and nodes that sorted subjects stand for.
-func partsOf(s *survey, about subject, subjects []string) map[part]bool {
+// parts returns the name servers and nodes that sorted subjects stand for.
+func (k kind) parts(s *survey, subjects []string) map[part]bool {
 	has := func(name string) bool { _, found := slices.BinarySearch(subjects, name); return found }
 	var servers []string
 	var nodes []*node
-	switch about {
+	if k.servers != nil {
+		servers = k.servers(s)
+	}
+	switch k.about {
 	case ofServers, ofThisServer:
 		servers = subjects
 	case ofNodes:

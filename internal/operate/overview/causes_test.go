@@ -44,6 +44,38 @@ func TestCauses(t *testing.T) {
 	etcd := func(answers bool, edit func(*Input)) func(*Input) {
 		return func(in *Input) { edit(in); in.Status.Role.Takeover = &control.Takeover{Etcd: answers} }
 	}
+	etcdAt := func(host string) func(*Input) {
+		return func(in *Input) {
+			etcd(true, member("ns3", "KkK", unusable))(in)
+			in.Status.Role.Servers[1].Address = "[2001:db8::2]:53"
+			in.Status.Problems[0].Text = "cannot use etcd at https://" + host + ":2379: connection refused"
+		}
+	}
+	// ns2 has drifted, and the server with the given index cannot pull.
+	drifted := func(stuck int, codes ...string) func(*Input) {
+		return func(in *Input) {
+			member("ns1", "KKK", append(codes, control.CodeMemberDrifted, control.CodeMemberPullFailed)...)(in)
+			in.Status.Role.Servers[1].DriftSeconds, in.Status.Role.Servers[stuck].PullFailure = 900, "timed out"
+		}
+	}
+	publishing := func(servers string) func(*Input) {
+		return func(in *Input) {
+			member("ns1", servers)(in)
+			in.Status.DNSSEC = &control.SigningSummary{States: map[control.KeyPhase]int{control.KeysPublishing: 2}}
+		}
+	}
+	restored := func(in *Input) {
+		relayed(1, member("ns1", "KKK"))(in)
+		in.Peers.Peers = []control.Peer{{Name: "ns2", Ahead: 2}}
+	}
+	pair := func(in *Input) {
+		member("ns1", "KkK", control.CodePrimaryAlone)(in)
+		in.Status.Role.Servers, in.Status.Fleet.Servers = in.Status.Role.Servers[:2], in.Status.Fleet.Servers[:2]
+	}
+	held := func(in *Input) {
+		member("ns1", "KKK", control.CodeFileHeld)(in)
+		in.Status.Problems[0].Remedy = "run geodns zone reload example."
+	}
 	for _, c := range []struct {
 		scene
 		want, next string
@@ -75,9 +107,38 @@ func TestCauses(t *testing.T) {
 		{scene{name: "etcd", edit: etcd(false, member("ns1", "KKK", unusable, control.CodePrimaryWaiting))}, "etcd[primary warnings]", "Mend etcd"},
 		{scene{name: "member of etcd", edit: etcd(true, member("ns1", "KKK", unusable))}, "etcd-member[warnings]", "Mend etcd"},
 		{
-			scene{name: "site with a member of etcd", down: nyc, edit: etcd(true, member("ns3", "KkK", unusable))},
+			scene{name: "site with a member of etcd", down: nyc, edit: etcdAt("10.0.2.99")},
 			"site-down:nyc[fleet-silent etcd-member warnings]", "drain nyc",
 		},
+		{scene{name: "server with a member of etcd", edit: etcdAt("[2001:db8::2]")}, "fleet-silent:ns2[etcd-member warnings]", "runs there"},
+		{scene{name: "the same, by name", edit: etcdAt("ns2.example")}, "fleet-silent:ns2[etcd-member warnings]", "runs there"},
+		{scene{name: "site, and etcd elsewhere", down: nyc, edit: etcdAt("10.0.1.99")}, "site-down:nyc[fleet-silent] etcd-member[warnings]", "drain nyc"},
+		{
+			scene{name: "site with the primary and a name's only node", down: lon, records: shop, edit: member("ns2", "kKK", silent)},
+			"site-down:lon[name-down primary fleet-silent]", "[geodns promote]",
+		},
+		{
+			scene{name: "every node, and the primary", down: "10.", edit: member("ns2", "kKK", silent)},
+			"name-down[site-down site-down primary fleet-silent]", "Bring back a node",
+		},
+		{scene{name: "site, and new keys", down: nyc, edit: publishing("KkK")}, "site-down:nyc[secondary fleet-silent dnssec-waiting]", "drain nyc"},
+		{scene{name: "new keys", edit: publishing("KKK")}, "none[]", "nil"},
+		{scene{name: "link, and a restored primary", edit: restored}, "secondary:ns2[] fleet-relayed:ns1,ns2[]", "Stop edits"},
+		{
+			scene{name: "link, and transfers over another", edit: relayed(2, member("ns2", "KKK", "refresh-failed"))},
+			"fleet-relayed:ns2,ns3[] warnings:ns2[]", "Repair the link",
+		},
+		{scene{name: "the only standby", edit: pair}, "fleet-silent:ns2[secondary no-standby warnings]", "runs there"},
+		{
+			scene{name: "no standby, though one is heard", edit: member("ns1", "KkK", control.CodePrimaryAlone)},
+			"fleet-silent:ns2[secondary] no-standby[warnings]", "runs there",
+		},
+		{scene{name: "exported", edit: member("ns2", "KKK", control.CodeExported)}, "exported[warnings]", "Mend versions-exported"},
+		{scene{name: "held file", edit: held}, "file-held[warnings]", "reload example. "},
+		{scene{name: "pull", edit: drifted(1)}, "pull[drifted warnings]", "pull-failed"},
+		{scene{name: "pull on the primary", edit: drifted(0)}, "pull[drifted warnings]", "pull-failed"},
+		{scene{name: "pull, and drift elsewhere", edit: drifted(2)}, "drifted[] pull[warnings]", "Mend member-drifted"},
+		{scene{name: "pull, and revived tokens", edit: drifted(1, control.CodeTakeoverConfig)}, "drifted[] pull[warnings]", control.CodeTakeoverConfig},
 	} {
 		c.after = time.Hour
 		list := c.overview(t).Incidents
@@ -116,6 +177,15 @@ func TestKinds(t *testing.T) {
 		slugs := strings.NewReplacer(" ", "-", ",", "", "`", "", "'", "").Replace(strings.ToLower(string(page)))
 		if err != nil || anchor != "" && !strings.Contains(slugs, "#-"+anchor+"\n") {
 			t.Errorf("%s: the runbook %s is not a page or section of the manual (%v)", name, k.runbook, err)
+		}
+	}
+}
+
+func TestDrainContinuesLostSite(t *testing.T) {
+	for down, want := range map[string]string{"10.0.2.": "site-down:nyc", "10.0.2.1": ""} {
+		c := scene{down: down, drained: "nyc", after: time.Hour}
+		if x := c.overview(t).Incidents[0]; x.Continues != want {
+			t.Errorf("with %s down, %s continues %q, want %q", down, x.ID, x.Continues, want)
 		}
 	}
 }

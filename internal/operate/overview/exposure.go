@@ -70,7 +70,7 @@ func (s *survey) exposure(nodes []*node, sites ...*site) (e exposure) {
 		if !addrs[o.Addr] && !hosts[o.Host] && !slices.ContainsFunc(sites, here) {
 			continue
 		}
-		e.add(&o)
+		e.add(s, &o)
 		zones[o.Zone] = true
 	}
 	for _, list := range []*[]string{&e.steered, &e.unchecked, &e.plain} {
@@ -80,7 +80,7 @@ func (s *survey) exposure(nodes []*node, sites ...*site) (e exposure) {
 		concerned := !p.Silent.IsZero() || p.ListAll > len(p.List) ||
 			slices.ContainsFunc(p.List, func(z control.PeerZone) bool { return zones[z.Zone] })
 		if text, _ := s.peerProblem(&p); text != "" && concerned {
-			e.doubt, e.late = "The secondary "+p.Address+" "+text+".", true
+			e.doubt, e.late = theSecondary(s, p.Address)+" "+text+".", true
 		}
 	}
 	if !e.late {
@@ -105,7 +105,7 @@ func notMonitored(servers []string) string {
 	return "servers " + join(servers) + " are not monitored from here"
 }
 
-func (e *exposure) add(o *handout.Offer) {
+func (e *exposure) add(s *survey, o *handout.Offer) {
 	name := short(o.Name)
 	switch {
 	case !o.Left.IsZero():
@@ -114,7 +114,7 @@ func (e *exposure) add(o *handout.Offer) {
 			e.expires = later(e.expires, o.Expires)
 		}
 		if o.Late.IsValid() {
-			e.doubt, e.late = "The secondary "+o.Late.String()+" may not have the latest changes.", true
+			e.doubt, e.late = theSecondary(s, o.Late.String())+" may not have the latest changes.", true
 		}
 	case o.Spare:
 	case o.Plain:
@@ -188,10 +188,10 @@ func (s *survey) askSecondaries(e *exposure, names []*name, addrs map[netip.Addr
 			s.Meter.Ledger.Seen(handout.Offer{Key: handout.Key{Addr: a, Zone: n.zone, Name: n.Name + ".", Type: n.census.Type}, TTL: r.TTL})
 		}
 		if errs[i] != nil {
-			e.doubt = "The secondary " + servers[i].String() + " did not answer a query for " + n.Name + "."
+			e.doubt = theSecondary(s, servers[i].String()) + " did not answer a query for " + n.Name + "."
 		} else if len(found) > 0 || hosts[strings.ToLower(r.Host)] || s.isAlias(n, r.Host, sites) ||
 			r.Host == "" && !n.addresses() && r.Records > n.Records.Live {
-			e.elsewhere = "The secondary " + servers[i].String() + " still points " + n.Name +
+			e.elsewhere = theSecondary(s, servers[i].String()) + " still points " + n.Name +
 				" there. It may not steer, or have other probe results."
 		}
 	}

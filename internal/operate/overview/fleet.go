@@ -55,7 +55,7 @@ func fleetProblem(s *survey, p control.FleetProblem, names []string, one control
 			users("Unknown.", "A silent server may be down, or just unreachable from here. Resolvers try the other name servers."),
 			done("It carries on with the servers that it hears.", "It keeps trying to reach the others."),
 			todo("Check that geodns runs there.",
-				"Then check that the fleet's port is open for UDP and TCP, and that the keys are the same."),
+				"Then check that "+cmp.Or(one.Address, "its fleet port")+" is open for UDP and TCP, and that fleet.key-file has the same keys."),
 		}
 		if one.Name == "" && s.Status.Role == nil { // none has ever been heard
 			x.Headline = "No name server was reached at " + join(names) + "."
@@ -66,6 +66,9 @@ func fleetProblem(s *survey, p control.FleetProblem, names []string, one control
 		}
 	case control.FleetRelayed:
 		x.Headline = the + clause(names, "is", "are") + " heard only through other servers."
+		if r := s.Status.Role; r == nil || slices.Contains(names, r.Primary) {
+			x.Explains = staleCodes()
+		}
 		x.Advice = []control.Advice{
 			users("Not by itself.", "But zones need a direct link, so a secondary may fall behind."),
 			done("It gets their probe results through the others.", ""),

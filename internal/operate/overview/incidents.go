@@ -27,7 +27,7 @@ func incidents(s *survey) []control.Incident {
 		disputes(s), fleetProblems(s), failbacks(s), warnings(s))
 	table := kinds()
 	list = slices.Concat(isolation(s), list, aliasTargets(s.Status.Aliases, s.Now), cutOffServer(s), etcdDown(s), fromProblems(s, table),
-		checkEdits(s, codeOnTrial)) // last of its level, because it affects no user yet
+		waitingKeys(s), checkEdits(s, codeOnTrial)) // last of its level, because it affects no user yet
 	if len(list) == 0 {
 		list = append(list, healthy(s))
 	}
@@ -238,7 +238,7 @@ func sitesDown(s *survey) (list []control.Incident) {
 			did = done("Moved its traffic to "+join(at.movedTo)+".", loads(at.movedTo))
 		}
 		drain, on := drainCommand(s, at)
-		fix := todo("Repair the site.", "It returns by itself. To keep it out until you are done, drain it"+on+":", drain)
+		fix := todo("Repair the site.", "Traffic returns once its checks pass. To keep it out until you are done, drain it"+on+":", drain)
 		if slices.ContainsFunc(namesOf(nodes, func(n *node) []*name { return n.names }), func(n *name) bool { return n.rule.Shared() }) {
 			fix.Long = "Manual failovers stay where they are; other names return by themselves. To keep it out, drain it" + on + ":"
 		}

@@ -1,10 +1,6 @@
 package overview
 
-import (
-	"slices"
-
-	"geodns/internal/server/control"
-)
+import "geodns/internal/server/control"
 
 // Values of Incident.Kind. Programs match on them.
 const (
@@ -53,6 +49,7 @@ const (
 	kindRiskyRefused  = control.CodeRiskyRefused
 	kindDNSSECBogus   = "dnssec-bogus"
 	kindDNSSECFailing = "dnssec-failing"
+	kindDNSSECWaiting = "dnssec-waiting"
 	kindStore         = "store"
 	kindOverload      = "overload"
 	kindRateLimited   = "rate-limited"
@@ -81,6 +78,8 @@ type kind struct {
 	about   subject
 	// causes lists the kinds that can explain this one, best first. covers decides whether one does.
 	causes []string
+	// servers, if set, takes the place of the subjects for covers. It returns "" for a fault that is no server's.
+	servers func(*survey) []string
 	// urgent is set if its remedy comes before that of its cause.
 	urgent bool
 	// explains lists the codes of the problems that it accounts for.
@@ -101,7 +100,6 @@ func kinds() map[string]kind {
 	)
 	// A fault in this server's own network explains what it sees of all others.
 	networkOr := func(causes ...string) []string { return append([]string{kindIsolated, kindCutOff}, causes...) }
-	stale := []string{control.CodePrimaryLost, "refresh-failed"}
 	etcd := []string{control.CodeEtcdUnusable, control.CodeUnprotected}
 	return map[string]kind{
 		kindNone:     {level: control.LevelOK},
@@ -141,7 +139,7 @@ func kinds() map[string]kind {
 
 		kindPrimary: {
 			level: critical, runbook: fleet + "#the-primary-is-waiting", about: ofServers, causes: networkOr(kindEtcd, kindSilent), urgent: true,
-			explains: slices.Concat(stale, []string{control.CodeNoPrimary, control.CodePrimarySilent, control.CodePrimaryWaiting}),
+			explains: append(staleCodes(), control.CodeNoPrimary, control.CodePrimarySilent, control.CodePrimaryWaiting),
 		},
 		kindSecondary: {
 			level: warning, runbook: general + "#a-secondary-is-behind", about: ofServers, causes: networkOr(kindSilent, kindRelayed, kindDeaf),
@@ -150,7 +148,7 @@ func kinds() map[string]kind {
 			level: warning, runbook: server, about: ofServers, causes: networkOr(kindSiteDown, kindDrain),
 			explains: []string{control.CodeUnprotected, "fleet-capacity-partial"},
 		},
-		kindRelayed:    {level: warning, runbook: server, about: ofServers, explains: slices.Concat(stale, []string{control.CodePrimaryCutOff})},
+		kindRelayed:    {level: warning, runbook: server, about: ofServers, explains: []string{control.CodePrimaryCutOff}},
 		kindDeaf:       {level: warning, runbook: server, about: ofServers, causes: []string{kindRelayed}},
 		kindDuplicate:  {level: warning, runbook: server, about: ofServers, explains: []string{"fleet-duplicate-name"}},
 		kindUnreadable: {level: warning, runbook: server, about: ofServers, explains: []string{"fleet-format-unknown"}},
@@ -160,9 +158,9 @@ func kinds() map[string]kind {
 			causes: []string{kindRelayed, kindSiteDown, kindNodesDown},
 		},
 		kindEtcd:       {level: warning, runbook: unprotected, causes: networkOr(), explains: etcd},
-		kindEtcdMember: {level: warning, runbook: unprotected, causes: networkOr(kindSilent, kindRelayed), explains: etcd},
+		kindEtcdMember: {level: warning, runbook: unprotected, causes: networkOr(kindSilent, kindRelayed), explains: etcd, servers: etcdHosts},
 		kindNoStandby: {
-			level: warning, runbook: unprotected, causes: networkOr(kindSilent), explains: []string{control.CodePrimaryAlone},
+			level: warning, runbook: unprotected, causes: networkOr(kindSilent), explains: []string{control.CodePrimaryAlone}, servers: otherServers,
 			headline: "No server can take over from the primary.", affected: "No. But updates would be lost with the primary.",
 		},
 		kindExported: {
@@ -175,19 +173,23 @@ func kinds() map[string]kind {
 			headline: "The new primary ignores edits to a zone file.", affected: "No. It serves the former primary's version.",
 		},
 		kindDrifted: {
-			level: warning, runbook: lostPrimary + "#a-member-is-not-ready", causes: []string{kindPull},
+			level: warning, runbook: lostPrimary + "#a-member-is-not-ready", causes: []string{kindPull}, servers: driftedServers,
 			explains: []string{control.CodeMemberDrifted, control.CodeTakeoverConfig},
 			headline: "The servers' configurations or zone files differ.", affected: "Possibly, after a change of primary.",
 		},
 		kindPull: {
 			level: warning, runbook: "git.md#when-it-fails", causes: networkOr(), explains: []string{"pull-failed", control.CodeMemberPullFailed},
-			headline: "A server gets no new commits.", affected: "No. But the latest edits may not be served.",
+			headline: "A server gets no new commits.", affected: "No. But the latest edits may not be served.", servers: withoutCommits,
 		},
 
 		kindZoneDown:      {level: critical, runbook: general + "#queries-get-servfail", about: ofThisServer},
 		kindZoneFile:      {level: warning, runbook: general + "#a-zone-file-is-broken"},
 		kindDNSSECBogus:   {level: critical, runbook: signatures},
 		kindDNSSECFailing: {level: warning, runbook: signatures},
+		kindDNSSECWaiting: {
+			level: notice, runbook: general + "#a-secondary-is-behind", about: ofServers,
+			causes: networkOr(kindSilent, kindRelayed, kindSecondary),
+		},
 		kindRisky: {
 			level: critical, runbook: general + "#a-change-looks-like-a-mistake", explains: []string{control.CodeRiskyChange},
 			headline: "A change that looks like a mistake is being served.", affected: "Yes, unless the change was intended.",
@@ -206,3 +208,6 @@ func kinds() map[string]kind {
 		kindWarnings:    {level: notice, about: ofThisServer},
 	}
 }
+
+// staleCodes returns the codes of the problems that follow when the primary is unreachable.
+func staleCodes() []string { return []string{control.CodePrimaryLost, "refresh-failed"} }

@@ -67,7 +67,9 @@ func cliFor(s *survey, d *control.Drain) (cli control.CLI, on string) {
 
 // cliToDrain is like cliFor, for a new drain. Without fleet.servers, that can do without the primary.
 func cliToDrain(s *survey, x *site) (cli control.CLI, on string) {
-	if !x.Secondary {
+	if r := s.Status.Role; !x.Secondary && r != nil {
+		return s.CLI, " here, on " + r.Self
+	} else if !x.Secondary {
 		return s.CLI, ""
 	}
 	if s.needsPromotion(x) {

@@ -57,7 +57,13 @@ func etcdDown(s *survey) []control.Incident {
 	return problemIncident(kindEtcdMember, "A member of etcd cannot be used.", "No. The other members still answer.", problems)
 }
 
-func sentence(text string) string { return strings.ToUpper(text[:1]) + text[1:] + "." }
+// sentence keeps the case of a leading name, such as etcd or a key, and does not double the dot of a zone's name.
+func sentence(text string) string {
+	if word, _, _ := strings.Cut(text, " "); !strings.Contains(word, ".") && !strings.HasPrefix(word, "etcd") {
+		text = strings.ToUpper(text[:1]) + text[1:]
+	}
+	return strings.TrimSuffix(text, ".") + "."
+}
 
 // promoteAdvice says which server should replace a lost primary.
 func promoteAdvice(s *survey) control.Advice {
@@ -69,7 +75,8 @@ func promoteAdvice(s *survey) control.Advice {
 	} else if slices.ContainsFunc(r.Servers, func(x control.RoleServer) bool { return x.Name == next && x.Keys == control.KeysAll }) {
 		fix.Long = "Run this on " + next + ", which has the signing keys:"
 	}
-	fix.Long = cutOffWarning(s) + unreadyWarning(r, next) + fix.Long
+	risk := "If " + r.Primary + " still runs, the updates that it accepts meanwhile will be set aside. "
+	fix.Long = cmp.Or(cutOffWarning(s), risk) + unreadyWarning(r, next) + fix.Long
 	return fix
 }
 

@@ -70,7 +70,7 @@ func unavailableZones(s *survey) []control.Incident {
 	fix := todo("Fix the zone's file or transfer.", "This shows the cause:", s.CLI.CommandOn("zone status", names[0]))
 	if lost := where(s.Status.Problems, func(p plain.Problem) bool { return p.Code == control.CodeUpdatesLost }); len(lost) > 0 {
 		p := slices.MinFunc(lost, func(a, b plain.Problem) int { return cmp.Compare(a.Zone, b.Zone) })
-		fix = todo("Recover "+short(p.Zone)+".", "The store has lost its latest version. "+sentence(strings.TrimSuffix(p.Remedy, ".")))
+		fix = todo("Recover "+short(p.Zone)+".", "The store has lost its latest version. "+sentence(p.Remedy))
 	}
 	return []control.Incident{{
 		Kind: kindZoneDown, Headline: clause(names, "is", "are") + " not being served.",
@@ -180,7 +180,7 @@ func secondaries(s *survey) (list []control.Incident) {
 					s.CLI.Command("status", "--peers"))
 			}
 			list = append(list, control.Incident{
-				Kind: kindSecondary, Subjects: []string{cmp.Or(p.Name, s.silentServer(p.Address), p.Address)}, Since: since,
+				Kind: kindSecondary, Subjects: []string{peerName(s, &p)}, Since: since,
 				Headline: "The secondary " + p.Label() + " " + text + ".", Detail: p.Error,
 				Advice: []control.Advice{
 					users("Some may be.", "Resolvers that ask it may get other answers than here, or none."),
@@ -191,6 +191,15 @@ func secondaries(s *survey) (list []control.Incident) {
 		}
 	}
 	return list
+}
+
+func peerName(s *survey, p *control.Peer) string {
+	return cmp.Or(p.Name, s.silentServer(p.Address), p.Address)
+}
+
+// theSecondary begins a sentence about the secondary with an address.
+func theSecondary(s *survey, address string) string {
+	return "The secondary " + cmp.Or(s.Status.Role.NameAt(address), address)
 }
 
 const noneMonitored = "No others are monitored."

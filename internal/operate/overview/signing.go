@@ -36,6 +36,29 @@ func bogus(sum *control.SigningSummary, cli control.CLI) []control.Incident {
 	}}
 }
 
+// waitingKeys reports the zones whose keys cannot advance, because that needs an answer from each entry of fleet.servers.
+func waitingKeys(s *survey) []control.Incident {
+	var silent []string
+	for _, p := range where(s.Peers.Peers, func(p control.Peer) bool { return p.Name != "" && !p.Silent.IsZero() }) {
+		silent = append(silent, p.Name)
+	}
+	if silent == nil || s.Status.DNSSEC == nil {
+		return nil
+	}
+	in := s.Status.DNSSEC.States
+	zones := in[control.KeysPublishing] + in[control.KeysRollAlgorithm] + in[control.KeysRollPublish] + in[control.KeysRollSign]
+	if zones == 0 {
+		return nil
+	}
+	return []control.Incident{{
+		Kind: kindDNSSECWaiting, Subjects: silent,
+		Headline: "Publishing the DNSSEC keys of " + plain.Count(zones, "zone") + " waits for " + join(silent) + ". Signing continues.",
+		Advice: []control.Advice{
+			users("No.", ""), todo("Bring back "+join(silent)+".", "This lists the zones:", s.CLI.Command("dnssec", "status")),
+		},
+	}}
+}
+
 // signing returns what to add to a zone's state if it is signed.
 func signing(w *world.World, name string) string {
 	if name != "" {

@@ -114,6 +114,12 @@ func (n *node) down() bool { return n.Health == control.HealthDown }
 
 func (x *site) down() bool { return x.Health == control.HealthDown && x.ID != "" }
 
+// dark reports whether all of a site's probed nodes fail, drained or not.
+func (x *site) dark() bool {
+	probed := where(x.nodes, func(n *node) bool { return n.probed })
+	return len(probed) > 0 && !slices.ContainsFunc(probed, func(n *node) bool { return n.failure == nil })
+}
+
 func (x *site) rank() int {
 	switch {
 	case x.down():

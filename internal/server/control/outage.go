@@ -19,7 +19,7 @@ type Outage struct {
 func Outages(list []Incident) (outages []Outage) {
 	at := map[int]int{} // from the index of a cause to that of its outage
 	for i, x := range list {
-		root := slices.IndexFunc(list, func(r Incident) bool { return r.ID == x.Cause })
+		root := slices.IndexFunc(list, func(r Incident) bool { return r.ID == x.Cause && r.Cause == "" })
 		if x.Cause == "" || root < 0 {
 			root = i
 		}

@@ -59,6 +59,8 @@ type Incident struct {
 	Subjects []string `json:"subjects,omitempty"`
 	// Cause is the ID of the incident that explains this one. That one has no Cause.
 	Cause string `json:"cause,omitempty"`
+	// Continues is the ID of the incident that this drain replaces, as long as its site stays down.
+	Continues string `json:"-"`
 	// Explains lists the codes of the Status.Problems that it accounts for.
 	Explains []string `json:"explains,omitempty"`
 	// Next is what to do first about it and its consequences. It is nil if there is a Cause.

@@ -1,0 +1,36 @@
+package notification
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"geodns/internal/server/control"
+)
+
+// The status advises to drain a lost site, and that does not repair it.
+func TestDrainKeepsLostSiteOpen(t *testing.T) {
+	tr, now := &tracker{self: "ns1", entries: map[string]*entry{}}, time.Now()
+	for _, step := range []struct {
+		incident control.Incident
+		want     string
+	}{
+		{control.Incident{ID: "site-down:lon", Level: control.LevelWarning}, "site-down:lon open=true;"},
+		{control.Incident{ID: "drain:lon", Level: control.LevelWarning, Continues: "site-down:lon"}, ""},
+		{control.Incident{ID: "drain:lon", Level: control.LevelPlanned, Continues: "site-down:lon"}, ""},
+		{control.Incident{ID: "drain:lon", Level: control.LevelPlanned}, "site-down:lon open=false;"},
+		{control.Incident{ID: "drain:lon", Level: control.LevelPlanned, Continues: "site-down:lon"}, ""},
+	} {
+		got := ""
+		for range 100 {
+			now = now.Add(5 * time.Second)
+			if id, r, ok := tr.next(view{now: now, wait: 30 * time.Second, incidents: []control.Incident{step.incident}}); ok {
+				got += fmt.Sprintf("%s open=%v;", id, r.Open)
+				tr.done(now, id, r, true)
+			}
+		}
+		if got != step.want {
+			t.Errorf("%s (%s): sent %q, want %q", step.incident.ID, step.incident.Level, got, step.want)
+		}
+	}
+}

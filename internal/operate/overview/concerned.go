@@ -1,0 +1,78 @@
+package overview
+
+import (
+	"net/netip"
+	"net/url"
+	"regexp"
+	"slices"
+	"strings"
+
+	"geodns/internal/server/control"
+)
+
+// This file finds the servers that a kind concerns, so that a fault elsewhere is not taken for its cause.
+
+// members returns the names of the entries of fleet.servers that match.
+func members(s *survey, match func(control.RoleServer) bool) (names []string) {
+	if r := s.Status.Role; r != nil {
+		for _, x := range where(r.Servers, match) {
+			names = append(names, x.Name)
+		}
+	}
+	return names
+}
+
+func otherServers(s *survey) []string {
+	return members(s, func(x control.RoleServer) bool { return x.Name != s.Status.Role.Self })
+}
+
+func driftedServers(s *survey) []string {
+	if s.problems(control.CodeTakeoverConfig) != nil {
+		return []string{""} // revoked tokens may work again, which must stay in view
+	}
+	return members(s, func(x control.RoleServer) bool { return x.DriftSeconds > 0 })
+}
+
+// withoutCommits returns the servers that a failing pull puts out of step with the primary.
+func withoutCommits(s *survey) []string {
+	stuck := members(s, func(x control.RoleServer) bool { return x.PullFailure != "" })
+	return members(s, func(x control.RoleServer) bool {
+		return slices.Contains(stuck, x.Name) || slices.Contains(stuck, s.Status.Role.Primary)
+	})
+}
+
+var etcdURL = regexp.MustCompile(`https?://\S*[^\s:]`)
+
+// etcdHosts returns, for each unusable member of etcd, another server on its machine or in its lost site.
+func etcdHosts(s *survey) (names []string) {
+	for _, p := range s.problems(control.CodeEtcdUnusable) {
+		u, err := url.Parse(etcdURL.FindString(p.Text))
+		beside := members(s, func(x control.RoleServer) bool {
+			return err == nil && x.Name != s.Status.Role.Self && failsWith(s, &x, u.Hostname())
+		})
+		names = append(names, append(beside, "")[0])
+	}
+	return names
+}
+
+// failsWith reports whether a host is a server's machine, or lies in its site while no node there is up.
+func failsWith(s *survey, x *control.RoleServer, host string) bool {
+	addr, err := netip.ParseAddr(host)
+	if err != nil {
+		return strings.HasPrefix(host+".", x.Name+".")
+	}
+	for _, own := range []string{x.Address, x.Fleet} {
+		if at, _ := netip.ParseAddrPort(own); at.Addr() == addr {
+			return true
+		}
+	}
+	at := s.siteNamed(x.Site, "")
+	return at != nil && at.dark() && slices.ContainsFunc(at.nets, func(p netip.Prefix) bool { return p.Contains(addr) })
+}
+
+// diverged reports whether a secondary answers with a newer or different version, which no network fault explains.
+func diverged(s *survey, name string) bool {
+	return slices.ContainsFunc(s.Peers.Peers, func(p control.Peer) bool {
+		return p.Silent.IsZero() && p.Ahead+p.Differs > 0 && peerName(s, &p) == name
+	})
+}
