@@ -101,11 +101,24 @@ func (e *estate) suffer(o outage, number int) {
 	if dir := os.Getenv(envStatuses); dir != "" {
 		e.must(os.WriteFile(filepath.Join(dir, fmt.Sprintf("%02d.txt", number)), []byte(text), 0o644))
 	}
+	if site, ok := strings.CutPrefix(o.advice, "drain "); ok && !o.etcd {
+		e.drainAwhile(site)
+	}
 	e.wantMessages("started " + o.id)
 	heal()
 	e.awaitCalm()
 	time.Sleep(calmLasts) // the end is due after noticeWait, and no second one may follow
 	e.wantMessages("started "+o.id, "ended "+o.id)
+}
+
+// drainAwhile follows the status's advice for long enough that a false end would be sent.
+func (e *estate) drainAwhile(site string) {
+	m := e.servers[0]
+	_, err := m.run(e.binary, "drain", site, "--socket", m.path("socket"))
+	e.must(err)
+	time.Sleep(calmLasts) // an end would be due after noticeWait
+	_, err = m.run(e.binary, "undrain", site, "--socket", m.path("socket"))
+	e.must(err)
 }
 
 // estate is a cluster with two probed nodes at each site, and a receiver of notifications.

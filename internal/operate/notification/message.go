@@ -66,8 +66,8 @@ func (m *message) lines() (lines []string) {
 			add(command)
 		}
 	}
-	for _, c := range m.Consequences {
-		add("As a result: " + c.Headline)
+	for _, text := range (&control.Outage{Consequences: m.Consequences}).Effects() {
+		add("As a result: " + text)
 	}
 	return lines
 }

@@ -33,9 +33,12 @@ func problemIncident(kind, headline, affected string, problems []plain.Problem) 
 	return []control.Incident{{Kind: kind, Headline: headline, Detail: detail, Advice: []control.Advice{users(affected, ""), fix}}}
 }
 
-// problems returns the problems with any of the codes.
-func (s *survey) problems(codes ...string) []plain.Problem {
-	return where(s.Status.Problems, func(p plain.Problem) bool { return slices.Contains(codes, p.Code) })
+// problems returns the problems with any of the codes, in the order of the codes.
+func (s *survey) problems(codes ...string) (list []plain.Problem) {
+	for _, code := range codes {
+		list = append(list, where(s.Status.Problems, func(p plain.Problem) bool { return p.Code == code })...)
+	}
+	return list
 }
 
 // complete adds to an incident what follows from its kind.
@@ -84,8 +87,7 @@ func link(s *survey, table map[string]kind, list []control.Incident) {
 		}
 		// A lost site's nodes may stay down for hours, while a new primary can move its names.
 		open := r.Next == nil || x.Kind == kindPrimary && r.Kind == kindSiteDown
-		// A server that may be cut off must not act on what it sees, and without etcd a promotion is unsafe.
-		if table[x.Kind].urgent && open && !slices.Contains([]string{kindIsolated, kindCutOff, kindEtcd}, r.Kind) {
+		if table[x.Kind].urgent && open && !comesFirst(r) {
 			r.Next, r.Runbook = x.Answer(control.TodoQuestion), x.Runbook
 		}
 	}
@@ -94,6 +96,12 @@ func link(s *survey, table map[string]kind, list []control.Incident) {
 			x.Next = cmp.Or(x.Next, x.Answer(control.TodoQuestion))
 		}
 	}
+}
+
+// comesFirst reports whether a cause must be repaired before an urgent consequence. A server that may be cut off must
+// not act on what it sees, without etcd a promotion is unsafe, and a server with another key still runs.
+func comesFirst(cause *control.Incident) bool {
+	return slices.Contains([]string{kindIsolated, kindCutOff, kindEtcd}, cause.Kind) || slices.Contains(cause.Explains, codeWrongKey)
 }
 
 // explainer returns the index of the cause of an incident that only collects problems, if others explain all of them, or -1.

@@ -72,6 +72,15 @@ func TestCauses(t *testing.T) {
 		member("ns1", "KkK", control.CodePrimaryAlone)(in)
 		in.Status.Role.Servers, in.Status.Fleet.Servers = in.Status.Role.Servers[:2], in.Status.Fleet.Servers[:2]
 	}
+	// ns1 has never heard ns2, and cannot decrypt what the sender sends.
+	otherKey := func(sender string) func(*Input) {
+		return func(in *Input) {
+			member("ns1", "KkK", "fleet-wrong-key", control.CodePrimaryWaiting)(in)
+			f := in.Status.Fleet
+			f.Servers, f.Unreached = slices.Delete(f.Servers, 1, 2), []string{"10.0.2.53:7946"}
+			in.Status.Role.Servers[1].Fleet, in.Status.Problems[0].Text = f.Unreached[0], "cannot decrypt a fleet message ("+sender+":40000)"
+		}
+	}
 	held := func(in *Input) {
 		member("ns1", "KKK", control.CodeFileHeld)(in)
 		in.Status.Problems[0].Remedy = "run geodns zone reload example."
@@ -139,6 +148,9 @@ func TestCauses(t *testing.T) {
 		{scene{name: "pull on the primary", edit: drifted(0)}, "pull[drifted warnings]", "pull-failed"},
 		{scene{name: "pull, and drift elsewhere", edit: drifted(2)}, "drifted[] pull[warnings]", "Mend member-drifted"},
 		{scene{name: "pull, and revived tokens", edit: drifted(1, control.CodeTakeoverConfig)}, "drifted[] pull[warnings]", control.CodeTakeoverConfig},
+		{scene{name: "pull everywhere", edit: member("ns1", "KKK", control.CodeMemberPullFailed, "pull-failed")}, "pull[warnings]", "Mend pull-failed"},
+		{scene{name: "another key", edit: otherKey("10.0.2.53")}, "fleet-silent:ns2[primary secondary warnings]", "do not promote"},
+		{scene{name: "a stranger's key", edit: otherKey("10.0.2.5")}, "fleet-silent:ns2[primary secondary] warnings:ns1[]", "Mend primary-waiting"},
 	} {
 		c.after = time.Hour
 		list := c.overview(t).Incidents
@@ -186,6 +198,19 @@ func TestDrainContinuesLostSite(t *testing.T) {
 		c := scene{down: down, drained: "nyc", after: time.Hour}
 		if x := c.overview(t).Incidents[0]; x.Continues != want {
 			t.Errorf("with %s down, %s continues %q, want %q", down, x.ID, x.Continues, want)
+		}
+	}
+}
+
+func TestCutOffFromEtcd(t *testing.T) {
+	for _, alone := range []bool{false, true} {
+		c := scene{edit: func(in *Input) {
+			member("ns1", "Kkk", control.CodeEtcdUnusable)(in)
+			in.Status.Role.Takeover = &control.Takeover{Alone: alone}
+		}}
+		got := control.Outages(c.overview(t).Incidents)[0].Answer(control.UsersQuestion).Long
+		if strings.Contains(got, "Updates sent to this server fail") == alone {
+			t.Errorf("alone=%v: got %q, want failing updates only if the primary needs a standby", alone, got)
 		}
 	}
 }

@@ -76,3 +76,15 @@ func diverged(s *survey, name string) bool {
 		return p.Silent.IsZero() && p.Ahead+p.Differs > 0 && peerName(s, &p) == name
 	})
 }
+
+// hasOtherKey reports whether the last message that could not be decrypted came from the host of a silent server.
+func hasOtherKey(s *survey) bool {
+	addresses := slices.Clone(s.Status.Fleet.Unreached)
+	for _, x := range where(s.Status.Fleet.Servers, func(x control.FleetServer) bool { return !x.Heard }) {
+		addresses = append(addresses, x.Address)
+	}
+	problems := s.problems(codeWrongKey)
+	return problems != nil && slices.ContainsFunc(addresses, func(address string) bool {
+		return address != "" && strings.Contains(problems[0].Text, "("+strings.TrimRight(address, "0123456789"))
+	})
+}

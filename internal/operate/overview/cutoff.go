@@ -7,6 +7,8 @@ import (
 	"geodns/internal/server/control"
 )
 
+const codeWrongKey = "fleet-wrong-key"
+
 // allServers returns the servers of the fleet, including listed ones that were never heard.
 func allServers(st *control.Status) (list []control.FleetServer) {
 	if st.Fleet != nil {
@@ -60,17 +62,20 @@ func cutOffServer(s *survey) []control.Incident {
 		return nil
 	}
 	affected := users("Unknown from here.", "")
-	if s.problems("fleet-wrong-key") != nil {
+	if s.problems(codeWrongKey) != nil {
 		fix := todo("Compare fleet.key-file with another server's, and do not promote.",
 			"This one may have missed a key rotation, or come from a backup before it. Copy the current file here, then run:",
 			s.CLI.Command("reload"))
 		return []control.Incident{{
 			Kind: kindCutOff, Headline: s.Server + " hears no other site, and cannot decrypt the fleet messages that arrive.",
-			Advice: []control.Advice{affected, fix}, Explains: []string{"fleet-wrong-key"},
+			Advice: []control.Advice{affected, fix}, Explains: []string{codeWrongKey},
 		}}
 	}
 	if r != nil && r.Primary == r.Self && r.Takeover == nil {
 		affected.Long = "Updates that this primary accepts now can be lost if another server is promoted."
+	} else if r != nil && r.Takeover != nil && !r.Takeover.Etcd && !r.Takeover.Alone &&
+		members(s, func(x control.RoleServer) bool { return x.Heard && x.Name != r.Self }) == nil {
+		affected.Long = "Updates sent to this server fail, because it reaches neither etcd nor another server."
 	}
 	return []control.Incident{{
 		Kind: kindCutOff, Headline: s.Server + " hears no name server at another site, so it may be cut off.",

@@ -61,6 +61,15 @@ func fleetProblem(s *survey, p control.FleetProblem, names []string, one control
 			x.Headline = "No name server was reached at " + join(names) + "."
 			x.Advice[2].Short = "Check the addresses in fleet.join, and that geodns runs there."
 		}
+		if r := s.Status.Role; r != nil && len(f.Unreached) > 0 { // the summary counts only those that were ever heard
+			x.Detail = fmt.Sprintf("%d of the %d listed servers heard.", f.Heard, len(r.Servers))
+		}
+		if hasOtherKey(s) {
+			x.Headline, x.Explains = x.Headline+" The fleet keys differ.", []string{codeWrongKey}
+			x.Advice[2] = todo("Give all servers the same fleet.key-file, and do not promote.",
+				"One side missed a key rotation, or comes from a backup before it. Copy the newest file, then run this where you replaced it:",
+				s.CLI.Command("reload"))
+		}
 		if f.Heard == 1 {
 			x.Advice[1].Short = "It answers by its own probes."
 		}

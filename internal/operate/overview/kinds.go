@@ -174,7 +174,7 @@ func kinds() map[string]kind {
 		},
 		kindDrifted: {
 			level: warning, runbook: lostPrimary + "#a-member-is-not-ready", causes: []string{kindPull}, servers: driftedServers,
-			explains: []string{control.CodeMemberDrifted, control.CodeTakeoverConfig},
+			explains: []string{control.CodeTakeoverConfig, control.CodeMemberDrifted},
 			headline: "The servers' configurations or zone files differ.", affected: "Possibly, after a change of primary.",
 		},
 		kindPull: {

@@ -147,8 +147,8 @@ func adviseOnDrain(s *survey, x *control.Incident, d *control.Drain) {
 			affected = m.Advice
 		}
 	}
-	if len(sites) == 1 && sites[0].dark() {
-		x.Continues = kindSiteDown + ":" + sites[0].ID
+	if len(nodes) > 0 && nodes[0].site.dark() {
+		x.Continues = kindSiteDown + ":" + nodes[0].site.ID
 	}
 	if dead := namesOf(nodes, (*node).deadNames); len(dead) > 0 {
 		affected = users("Yes.", noneLive(dead, "no other live node"))
