@@ -349,7 +349,7 @@ func TestWriteBack(t *testing.T) {
 	}
 
 	// The rollback survives a restart because the store is authoritative.
-	s.has(`.* was not changed; .* run geodns zone export --write a\.example\.\n`, "zone", "rollback", "a.example", "10")
+	s.has(`.* was not changed; editing it will not undo the rollback\n`, "zone", "rollback", "a.example", "10")
 	before, history = s.exportedZone("a.example", "--all"), s.must("zone", "history", "a.example")
 	s.must("zone", "reload", "a.example")
 	unchanged("rolled back, and the file read again")

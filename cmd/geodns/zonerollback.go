@@ -67,6 +67,10 @@ func rollbackText(out io.Writer, res *control.RollbackResult) error {
 	for _, text := range res.Warnings {
 		w.printf("warning: %s\n", text)
 	}
+	if res.OnlyUpdates {
+		w.printf("%s was not changed; editing it will not undo the rollback\n", res.File)
+		return w.err
+	}
 	if res.Merged {
 		w.printf("%s was not changed; the rolled-back edits will return the next time the file changes; "+
 			"correct the file or run geodns zone export --write %s\n", res.File, name)

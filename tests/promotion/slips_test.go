@@ -158,7 +158,7 @@ func (x slip) try(c *cluster, refuse bool) {
 		c.await("the status reports "+x.says, reported)
 		status, err := c.servers[2].status()
 		c.must(err)
-		if got := fmt.Sprint(status.Problems); !refuse && !strings.Contains(got, "reload --force on ns") {
+		if got := fmt.Sprint(status.Problems); !refuse && !strings.Contains(got, "--force on ns") {
 			c.Errorf("ns3 reports %s, want the name of the server that can end the warning", got)
 		}
 	}
@@ -166,7 +166,10 @@ func (x slip) try(c *cluster, refuse bool) {
 	if refuse && !x.partial {
 		c.await("the zones are as before", unchanged)
 	} else if undo := regexp.MustCompile(`zone (rollback \S+ \d+|restore [^;]+)`).FindString(ns1.log()); undo != "" {
-		ns1.must(strings.Fields(undo)...)
+		out := ns1.must(strings.Fields(undo)...)
+		if want := strings.Contains(ns1.log(), "an edit of shop."); strings.Contains(out, "edits will return") != want {
+			c.Errorf("%s printed %q; want a warning about the file's edits: %t", undo, out, want)
+		}
 		c.await(undo+" has undone the slip", unchanged)
 		c.awaitProblem(c.servers[2], "risky-change", false)
 	}
@@ -198,4 +201,39 @@ func TestRefusedFileStaysOut(t *testing.T) {
 	refuses(ns2, "zone", "reload", origin)
 	ns2.must("zone", "reload", "--force", origin)
 	c.awaitAnswer("mail", "NXDOMAIN")
+}
+
+// An update is refused, made on purpose, and accepted after a takeover, each time as the status advises.
+func TestRiskyAdviceWorks(t *testing.T) {
+	c := newSlipCluster(t, "refuse")
+	ns1, ns2, ns3 := c.servers[0], c.servers[1], c.servers[2]
+	advises := func(text string, servers ...*server) {
+		t.Helper()
+		c.await("the status advises "+text, func(s *server) error {
+			status, err := s.status()
+			return cmp.Or(err, unless(strings.Contains(fmt.Sprint(status.Problems), text), status.Problems))
+		}, servers...)
+	}
+	ns3.must("promote", "--force", "--dry-run") // reads the files
+	c.must(os.Remove(ns3.path(otherFile)))
+	ns3.says("promote --force --dry-run", "served without a file: other.example.")
+
+	relay("mail")(c)
+	advises(`set "risky-changes: warn"`, ns1)
+	c.write("geodns.yaml", c.common()+c.list()+"risky-changes: warn\n")
+	for _, s := range c.servers {
+		s.must("reload")
+	}
+	relay("mail")(c)
+	c.awaitAnswer("mail", "NXDOMAIN")
+	const accept = "zone reload " + origin + " --force"
+	advises(accept + " on ns1")
+
+	ns1.kill()
+	ns2.must("promote", "--force")
+	advises(accept+" on ns2", ns2, ns3)
+	ns2.write(otherFile, plainZone)
+	ns2.must(strings.Fields(accept)...)
+	c.awaitProblem(ns3, "risky-change", false)
+	c.must(cmp.Or(ns2.expect("mail", "NXDOMAIN"), ns2.expect("h20.other.example.", "192.0.2.100")))
 }

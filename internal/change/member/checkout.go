@@ -72,7 +72,7 @@ func (m *Member) compareCheckout() {
 		c.dir, c.files = zonedir.New(m.Settings.Start.Zones), map[string]*localFile{}
 	}
 	files.Configure(c.dir, cfg)
-	c.dir.ShrinkLimit = 0
+	c.dir.ShrinkLimit, c.dir.KeepZones = 0, false
 	results, err := c.dir.Scan(zonedir.ScanOptions{})
 	if err == nil {
 		m.noteFiles(results)

@@ -15,7 +15,6 @@ import (
 	"time"
 
 	"geodns/internal/base/due"
-	"geodns/internal/base/plain"
 	"geodns/internal/change/etcd"
 	"geodns/internal/change/files"
 	"geodns/internal/change/keys"
@@ -98,7 +97,7 @@ func New(u Uses, writing bool, carried *role.Carried) (*Member, error) {
 		}
 	}
 	m := &Member{Uses: u}
-	m.baselines, m.notices = &baselines{m: m}, &notices{m: m, last: map[string][]plain.Problem{}}
+	m.baselines, m.notices = &baselines{m: m}, &notices{m: m, last: map[string][]risk.Notice{}}
 	m.Standby = standby.New(standby.Options{Settings: u.Settings, Fleet: u.Fleet, File: u.Config, Checkout: m.checkoutMatch})
 	m.alive, m.stop = context.WithCancel(context.Background())
 	o := role.Options{

@@ -10,8 +10,10 @@ import (
 
 	"geodns/internal/base/due"
 	"geodns/internal/base/plain"
+	"geodns/internal/change/risk"
 	"geodns/internal/change/role"
 	"geodns/internal/server/control"
+	"geodns/internal/steer/fleet"
 )
 
 const (
@@ -22,25 +24,41 @@ const (
 
 // notices carries the problems that one member observes and another's status must show: a member's exports
 // to the primary, the primary's lost zones to the members, and risky changes to all.
-// Each is a plain.Problem in JSON.
+// Each is a risk.Notice in JSON.
 type notices struct {
 	m *Member
 
 	mu sync.Mutex
 	// last holds each member's notices. They outlast its silence, because the exported changes are still missing.
-	last map[string][]plain.Problem
+	last map[string][]risk.Notice
 }
 
 func (n *notices) run(ctx context.Context) {
 	for pause := time.Duration(0); due.Sleep(ctx, pause); pause = time.Second {
 		n.collect()
-		own := append(n.own(), n.m.Judge.Problems()...)
+		n.handOver()
+		var own []risk.Notice
+		for _, p := range n.own() {
+			own = append(own, risk.Notice{Problem: p})
+		}
+		own = append(own, n.m.Judge.Notices()...)
 		values := map[string][]byte{keyCount: []byte(strconv.Itoa(len(own)))}
 		for i, p := range own {
-			values[strconv.Itoa(i)], _ = json.Marshal(p) // it has only strings
+			key := strconv.Itoa(i)
+			values[key] = encodeNotice(p, fleet.MaxSharedSize-len(key))
 		}
 		n.m.Fleet.Share(topicNotices, values)
 	}
+}
+
+// encodeNotice shortens the text to fit in room bytes, because the fleet drops larger values.
+func encodeNotice(p risk.Notice, room int) []byte {
+	data, _ := json.Marshal(p) // it has only plain values
+	if excess := len(data) - room; excess > 0 {
+		p.Text = plain.Clip(p.Text, max(3, len(p.Text)-excess-3), "...")
+		data, _ = json.Marshal(p)
+	}
+	return data
 }
 
 func (n *notices) own() (list []plain.Problem) {
@@ -80,12 +98,30 @@ func (n *notices) collect() {
 		n.last[sender.Server] = nil
 		for i := range min(count, len(all)) {
 			for _, s := range all[strconv.Itoa(i)] {
-				var p plain.Problem
+				var p risk.Notice
 				if s.Server == sender.Server && json.Unmarshal(s.Value, &p) == nil {
 					n.last[s.Server] = append(n.last[s.Server], p)
 				}
 			}
 		}
+	}
+}
+
+// handOver leaves the warnings of a lost primary to its successor.
+func (n *notices) handOver() {
+	f, heard := n.m.fleet(), n.senders()
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for name, list := range n.last {
+		if name == f.Primary || name == f.Self || slices.Contains(heard, name) {
+			continue
+		}
+		for _, p := range list {
+			if f.Primary == f.Self && p.OutlastsSender() {
+				n.m.Judge.Adopt(apexOf(p.Zone), p)
+			}
+		}
+		n.last[name] = slices.DeleteFunc(list, risk.Notice.OutlastsSender)
 	}
 }
 
@@ -97,9 +133,9 @@ func (n *notices) problems() (list []plain.Problem) {
 	for _, other := range f.Others() {
 		for _, p := range n.last[other.Name] {
 			risky := p.Code == control.CodeRiskyChange || p.Code == control.CodeRiskyRefused
-			if risky && slices.Contains(heard, other.Name) ||
+			if risky && slices.Contains(heard, other.Name) || p.OutlastsSender() ||
 				p.Code == control.CodeMemberExported && f.Leads || p.Code == control.CodePrimaryDamaged && other.Name == f.Primary {
-				list = append(list, p)
+				list = append(list, p.Problem)
 			}
 		}
 	}

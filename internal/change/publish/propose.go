@@ -25,8 +25,10 @@ type RiskError struct {
 	Harm, Summary, Remedy string
 }
 
-// FileRemedy is the remedy of a RiskError about a file.
-const FileRemedy = "correct the files and run geodns reload, or accept the change with geodns reload --force"
+// FileRemedy returns the remedy of a RiskError about a file.
+func FileRemedy(apex []byte) string {
+	return "correct the files and run geodns reload, or accept the change with geodns zone reload " + wire.NameString(apex) + " --force"
+}
 
 // Error implements error.
 func (e *RiskError) Error() string { return "this change " + e.Harm + "; " + e.Remedy }

@@ -23,7 +23,8 @@ const removesZone = "removes the zone, so its clients get REFUSED"
 func (j *Judge) Removed(was *world.Served, file string) {
 	if was != nil && was.Zone != nil && was.QueryCount() > 0 && j.World.Load().Zones.Get(was.Apex()) == nil {
 		h := &harm{id: removesZone, text: removesZone, lasts: func(s *world.Served) bool { return s == nil }}
-		j.warn(was.Apex(), "deleting or editing "+file, h, "restore the file, or run geodns zone restore "+wire.NameString(was.Apex()))
+		undo := j.revert("restore the file, or run geodns zone restore " + wire.NameString(was.Apex()))
+		j.warn(was.Apex(), "deleting or editing "+file, h, undo)
 	}
 }
 
@@ -50,7 +51,8 @@ func (j *Judge) ReviewConfig(cfg *config.Config) (reloaded func(), err error) {
 	return func() {
 		for s, h := range closed {
 			if s.QueryCount() > 0 && h.lasts(j.World.Load().Zones.Get(s.Apex())) {
-				j.warn(s.Apex(), "the configuration of "+cfg.ServerName(), h, "revert the configuration and run geodns reload")
+				h.local = true
+				j.warn(s.Apex(), "the configuration of "+cfg.ServerName(), h, "revert the configuration and reload or push it")
 			}
 		}
 	}, nil

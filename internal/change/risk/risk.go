@@ -55,6 +55,8 @@ type harm struct {
 	id, text, summary string
 	// good is the serial from before the harm.
 	good uint32
+	// local is true if the cause is this server's configuration, and rollback if reloading the zone would undo the change.
+	local, rollback bool
 	// lasts reports whether a zone still has the harm. It gets nil for a removed zone.
 	lasts func(*world.Served) bool
 }
@@ -74,8 +76,11 @@ func (j *Judge) Review(p *publish.Proposal) (served func(), err error) {
 	return func() {
 		if p.Kind == publish.KindUpdate {
 			t.advance(p, names, size)
+		} else if len(names) > 0 {
+			j.endAdopted(p.After.Zone.Apex())
 		}
 		if h != nil {
+			h.rollback = p.Kind == publish.KindRollback
 			j.warn(p.After.Zone.Apex(), author(p), h, j.undo(p, h))
 		}
 	}, nil
@@ -85,7 +90,11 @@ func (j *Judge) Review(p *publish.Proposal) (served func(), err error) {
 func (j *Judge) loss(p *publish.Proposal, t *tally, size int) *harm {
 	before := p.Before.Zone.Serial()
 	top, limit := t.highest(before), j.Settings.Config().ShrinkLimit
-	if size >= int(t.size.Load()) || !zonedir.Shrinks(top.size, size, limit) {
+	had := t.oldestSize() // so temporary records may go again
+	if had < zonedir.ShrinkFrom {
+		had = top.size // the zone has just been filled
+	}
+	if size >= int(t.size.Load()) || !zonedir.Shrinks(had, size, limit) {
 		return nil
 	}
 	text := fmt.Sprintf("removes %d of %d records", top.size-size, top.size)
@@ -95,7 +104,7 @@ func (j *Judge) loss(p *publish.Proposal, t *tally, size int) *harm {
 	return &harm{
 		id: fmt.Sprint(top.serial), text: text, summary: "exceeds shrink-limit", good: top.serial,
 		lasts: func(s *world.Served) bool {
-			return s != nil && s.Zone != nil && zonedir.Shrinks(top.size, j.sizeOf(s.Zone), limit)
+			return s != nil && s.Zone != nil && zonedir.Shrinks(had, j.sizeOf(s.Zone), limit)
 		},
 	}
 }
@@ -139,13 +148,13 @@ func (j *Judge) refuse(p *publish.Proposal, h *harm) error {
 	e := &publish.RiskError{Harm: h.text, Summary: h.summary}
 	switch p.Kind {
 	case publish.KindFile:
-		e.Remedy = publish.FileRemedy
+		e.Remedy = publish.FileRemedy(p.After.Zone.Apex())
 	case publish.KindRollback:
 		e.Remedy = "if that is intended, add --force"
 	default:
-		e.Remedy = "if that is intended, run geodns zone export --write, edit the file, and run geodns reload --force"
+		e.Remedy = `if it is intended, set "risky-changes: warn" in the configuration, reload or push it, and send the update again`
 		if h.good != p.Before.Zone.Serial() {
-			e.Remedy = "to undo the earlier updates, " + j.undo(p, h) + "; to allow more, run geodns reload --force"
+			e.Remedy = "to undo the earlier updates, " + j.undo(p, h) + "; " + e.Remedy
 		}
 		if len(p.By) == 1 { // a batch is split and tried again
 			j.warnRefused(p.After.Zone.Apex(), author(p), e)
@@ -173,11 +182,20 @@ func (j *Judge) undo(p *publish.Proposal, h *harm) string {
 	if rules.Member {
 		text += " on the primary"
 	}
+	text += ", which also undoes all later changes"
 	switch {
 	case p.Kind != publish.KindFile:
 		return text
 	case rules.Strict && !rules.Updates, dnssec.Presigned(z), j.Settings.Start.Store == "":
-		return "revert the file, with a newer serial"
+		return j.revert("revert the file") + ", with a newer serial"
 	}
-	return "revert the file, or " + text
+	return j.revert("revert the file") + ", or " + text
+}
+
+// revert says how to undo an edit. In a checkout, a local edit would stop geodns pull.
+func (j *Judge) revert(withoutGit string) string {
+	if j.Dir.InCheckout() {
+		return "revert the commit and push"
+	}
+	return withoutGit
 }

@@ -34,6 +34,8 @@ type tally struct {
 	size atomic.Int64 // see counted
 	// peaks holds the recent versions that are larger than all later ones, oldest first.
 	peaks []peak
+	// past holds the recent versions, at most one a second, oldest first.
+	past []peak
 	// pointers maps a name in the zone to the owners of the records that point to it, or once did. links counts them.
 	pointers map[string]nameSet
 	links    int
@@ -160,17 +162,34 @@ func (t *tally) sizeAfter(p *publish.Proposal, changed nameSet) int {
 
 // highest returns the largest version in the window. The current one has the given serial.
 func (t *tally) highest(serial uint32) peak {
-	for ; len(t.peaks) > 0; t.peaks = t.peaks[1:] {
-		if time.Since(t.peaks[0].until) <= window {
-			return t.peaks[0]
-		}
+	if t.peaks = inWindow(t.peaks); len(t.peaks) > 0 {
+		return t.peaks[0]
 	}
 	return peak{size: int(t.size.Load()), serial: serial}
 }
 
+// oldestSize returns the size at the start of the window.
+func (t *tally) oldestSize() int {
+	if t.past = inWindow(t.past); len(t.past) > 0 {
+		return t.past[0].size
+	}
+	return int(t.size.Load())
+}
+
+func inWindow(list []peak) []peak {
+	for len(list) > 0 && time.Since(list[0].until) > window {
+		list = list[1:]
+	}
+	return list
+}
+
 // advance applies an update that leaves size records.
 func (t *tally) advance(p *publish.Proposal, changed nameSet, size int) {
-	t.peaks = append(t.peaks, peak{int(t.size.Swap(int64(size))), p.Before.Zone.Serial(), time.Now()})
+	replaced := peak{int(t.size.Swap(int64(size))), p.Before.Zone.Serial(), time.Now()}
+	if len(t.past) == 0 || time.Since(t.past[len(t.past)-1].until) >= time.Second {
+		t.past = append(t.past, replaced)
+	}
+	t.peaks = append(t.peaks, replaced)
 	for len(t.peaks) > 0 && t.peaks[len(t.peaks)-1].size <= size {
 		t.peaks = t.peaks[:len(t.peaks)-1]
 	}

@@ -27,6 +27,8 @@ type warning struct {
 	*harm
 	apex []byte
 	at   time.Time
+	// adopted is true if a former primary has judged the change.
+	adopted bool
 	// confirmed is the last entry of the zone in which the harm was found.
 	confirmed atomic.Pointer[world.Served]
 }
@@ -54,11 +56,25 @@ func (ws *warnings) add(w *warning) (news bool) {
 func (w *warning) expired() bool { return time.Since(w.at) >= shownFor }
 
 func (j *Judge) warn(apex []byte, author string, h *harm, undo string) {
-	remedy := "to undo it, " + undo + "; if it is intended, run geodns reload --force"
-	if cfg := j.Settings.Config(); len(cfg.Fleet.Servers) > 0 {
-		remedy += " on " + cfg.Fleet.Self // all members show the warning, but only this one can end it
+	j.report(apex, h, control.CodeRiskyChange, author+" "+h.text, "to undo it, "+undo)
+}
+
+const ifIntended = "; if it is intended, run geodns "
+
+// problem adds the narrowest command that ends a warning, which depends on this server's current role.
+func (j *Judge) problem(w *warning) plain.Problem {
+	p, where := w.Problem, ""
+	if self := j.Settings.Start.Fleet.Self; self != "" {
+		where = " on " + self // all members show the warning, but only this one can end it
 	}
-	j.report(apex, h, control.CodeRiskyChange, author+" "+h.text, remedy)
+	switch {
+	case p.Code != control.CodeRiskyChange:
+	case w.rollback, j.Settings.Secondary(w.apex), j.World.Load().Zones.Get(w.apex) == nil:
+		p.Remedy += ifIntended + "reload --force" + where + ", which also accepts all refused files"
+	default:
+		p.Remedy += ifIntended + "zone reload " + p.Zone + " --force" + where
+	}
+	return p
 }
 
 func (j *Judge) warnRefused(apex []byte, author string, e *publish.RiskError) {
@@ -69,13 +85,24 @@ func (j *Judge) warnRefused(apex []byte, author string, e *publish.RiskError) {
 func (j *Judge) report(apex []byte, h *harm, code, text, remedy string) {
 	name := wire.NameString(apex)
 	p := plain.Problem{Code: code, Zone: name, Text: plain.Text(name + ": " + text), Remedy: remedy}
-	if j.warnings.add(&warning{Problem: p, harm: h, apex: slices.Clone(apex), at: time.Now()}) {
-		j.Log.With("event", code).Warn(p.Text, "zone", name, "remedy", remedy)
+	j.raise(&warning{Problem: p, harm: h, apex: slices.Clone(apex), at: time.Now()})
+}
+
+func (j *Judge) raise(w *warning) {
+	if j.warnings.add(w) {
+		j.Log.With("event", w.Code).Warn(w.Text, "zone", w.Zone, "remedy", j.problem(w).Remedy)
 	}
 }
 
 // Problems lists the recent risky changes that have not been repaired, and the refused updates. j may be nil.
 func (j *Judge) Problems() (list []plain.Problem) {
+	for _, w := range j.current() {
+		list = append(list, j.problem(w))
+	}
+	return list
+}
+
+func (j *Judge) current() (list []*warning) {
 	if j == nil {
 		return nil
 	}
@@ -83,7 +110,7 @@ func (j *Judge) Problems() (list []plain.Problem) {
 		s, last := j.World.Load().Zones.Get(w.apex), w.confirmed.Load()
 		if s != nil && last != nil && s.Zone == last.Zone && s.Access == last.Access || w.lasts(s) {
 			w.confirmed.Store(s)
-			list = append(list, w.Problem)
+			list = append(list, w)
 		} else {
 			j.warnings.remove(func(o *warning) bool { return o == w })
 		}
@@ -103,6 +130,12 @@ func (j *Judge) Lines(zone string) (lines []string) {
 		}
 	}
 	return lines
+}
+
+// AcceptZone is like Accept for one zone.
+func (j *Judge) AcceptZone(apex []byte) {
+	j.warnings.remove(func(w *warning) bool { return slices.Equal(w.apex, apex) })
+	j.Replaced(apex)
 }
 
 // Accept ends all warnings, and forgets the losses of earlier updates.

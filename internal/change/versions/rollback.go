@@ -57,6 +57,8 @@ func (vs *Commands) Rollback(name string, o control.RollbackRequest, by string) 
 	if !res.Same {
 		res.After = editions[0].Zone.Serial()
 		vs.Files.RolledBack(apex)
+		vs.Publisher.Storage.WaitStored(apex)
+		res.OnlyUpdates = res.Merged && !vs.Publisher.Storage.Rewound(apex)
 		res.Warnings = vs.Judge.Lines(res.Zone)
 		vs.Publisher.State.Refresh() // drained sites may have been added or removed
 	}

@@ -37,7 +37,8 @@ func (s *scan) refuseRisk(f *file, r *reading) {
 	}
 	if s.KeepZones && f.loaded && string(f.apex) != string(r.Apex) {
 		r.Risk = &publish.RiskError{
-			Harm: "replaces the zone " + wire.NameString(f.apex) + " with " + wire.NameString(r.Apex), Remedy: publish.FileRemedy,
+			Harm:   "replaces the zone " + wire.NameString(f.apex) + " with " + wire.NameString(r.Apex),
+			Remedy: "correct the file, or accept all refused files with geodns reload --force",
 		}
 	}
 	if r.Risk != nil {

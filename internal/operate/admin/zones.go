@@ -143,6 +143,9 @@ func (ad *Admin) ReloadZone(name string, force bool) (control.Reload, error) {
 			errors.New(zones[0].Name + " has no file here because it is a secondary zone: run geodns zone retransfer to fetch it again")
 	}
 	r := ad.Files.ReloadZones(files.Options{ScanOptions: zonedir.ScanOptions{All: true, Names: names, Force: force}, Reapply: true})
+	if force && r.Error == "" {
+		ad.Judge.AcceptZone([]byte(zonefile.Apex(zones[0].Name)))
+	}
 	// Report problems with this zone only.
 	r.Broken = []control.Zone{}
 	r.Warnings = append(r.Warnings, ad.Judge.Lines(zones[0].Name)...)

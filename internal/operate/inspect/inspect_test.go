@@ -184,3 +184,20 @@ func TestWarningEnds(t *testing.T) {
 		after("an hour", 0)
 	})
 }
+
+func TestTemporaryNamesMayGo(t *testing.T) {
+	r := serveZone(t, hosts(1, 17), "", true)
+	synctest.Test(t, func(*testing.T) {
+		r.update("", hosts(101, 140), "")
+		r.update(hosts(101, 140), "", "")
+		r.update(hosts(1, 1), "", "")
+		r.update(hosts(2, 17), "", "57 of 60 records")
+		r.update("", hosts(101, 140), "")
+		time.Sleep(11 * time.Minute)
+		r.update(hosts(101, 140), "", "40 of 59 records")
+	})
+
+	r = serveZone(t, "", "", true) // a new zone is protected as soon as it is filled
+	r.update("", hosts(1, 40), "")
+	r.update(hosts(1, 40), "", "40 of 43 records")
+}

@@ -119,6 +119,8 @@ type RollbackResult struct {
 	// Merged is set if the zone accepts updates, so file edits are merged into it. Otherwise the
 	// file replaces the zone when it is next read.
 	Merged bool `json:"merged"`
+	// OnlyUpdates is set if the file has no rolled-back edits that could return.
+	OnlyUpdates bool `json:"only-updates"`
 	// Warnings lists the zone's risky changes that are in service afterwards.
 	Warnings []string `json:"warnings,omitempty"`
 }

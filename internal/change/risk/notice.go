@@ -1,0 +1,49 @@
+package risk
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"geodns/internal/base/plain"
+	"geodns/internal/server/control"
+	"geodns/internal/steer/world"
+)
+
+// Notice is a problem as it is sent to the other members.
+type Notice struct {
+	plain.Problem
+	// At is the Unix time of a risky change that all members serve, or else 0.
+	At       int64 `json:"at,omitempty"`
+	Rollback bool  `json:"rollback,omitempty"`
+}
+
+// OutlastsSender reports whether the notice still applies if its sender is lost.
+func (n Notice) OutlastsSender() bool { return time.Since(time.Unix(n.At, 0)) < shownFor }
+
+// Notices is like Problems for the other members.
+func (j *Judge) Notices() (list []Notice) {
+	for _, w := range j.current() {
+		n := Notice{Problem: j.problem(w), Rollback: w.rollback}
+		if w.Code == control.CodeRiskyChange && !w.local {
+			n.At = w.at.Unix()
+		}
+		list = append(list, n)
+	}
+	return list
+}
+
+// Adopt continues the warning of a lost primary. The evidence is lost too, so the zone's next edit or
+// rollback counts as the repair.
+func (j *Judge) Adopt(apex []byte, n Notice) {
+	removed := strings.HasSuffix(n.Text, removesZone)
+	h := &harm{id: n.Text, rollback: n.Rollback, lasts: func(s *world.Served) bool { return (s == nil) == removed }}
+	n.Remedy, _, _ = strings.Cut(n.Remedy, ifIntended)
+	if len(apex) > 0 {
+		j.raise(&warning{Problem: n.Problem, harm: h, apex: apex, at: time.Unix(n.At, 0), adopted: true})
+	}
+}
+
+func (j *Judge) endAdopted(apex []byte) {
+	j.warnings.remove(func(w *warning) bool { return w.adopted && slices.Equal(w.apex, apex) })
+}
