@@ -15,7 +15,7 @@ func TestAlias(t *testing.T) {
 		"$ORIGIN sub.example.\nwww ALIAS @":                   "www.sub" + record + `sub.example."`,
 		"$GENERATE 1-1 n$ ALIAS h$.example.net.":              "n1" + record + `h1.example.net."`,
 		`www TYPE65401 \# 1 00`:                               `www.example. 60 IN TYPE65401 \# 1 00`,
-		`@ TYPE65401 \# 4 026c6200`:                           "replace the type and data with: ALIAS lb.",
+		`@ TYPE65401 \# 6 026c62017800`:                       "replace the type and data with: ALIAS lb.x.",
 		`@ TYPE65402 \# 4 00010178`:                           "LUA record of PowerDNS",
 		"@ HTTPS 1 . ipv4hint=auto":                           "list the addresses",
 		"www AWS ALIAS A lb. Z1 false":                        "geodns import route53",
@@ -61,6 +61,17 @@ func TestExportedApex(t *testing.T) {
 		})
 		if strings.Join(got, " ") != want || stats.Errors > 0 {
 			t.Errorf("%q: got the lines and owners %q and %d errors, want %s", text, got, stats.Errors, want)
+		}
+	}
+}
+
+// Regression: other uses of the private types of PowerDNS got a warning, which fails geodns check --strict.
+func TestOwnPrivateTypes(t *testing.T) {
+	for _, text := range []string{`@ 60 TYPE65401 \# 3 016100`, `@ 60 TYPE65402 \# 3 010203`} {
+		stats, err := Parse(strings.NewReader(text), Options{Origin: []byte(Apex("example"))},
+			func(*wire.RR, Pos) error { return nil }, func(f Finding) { t.Errorf("%s: got %v, want no finding", text, f) })
+		if err != nil || stats.Records != 1 {
+			t.Errorf("%s: got %d records and %v, want one record", text, stats.Records, err)
 		}
 	}
 }

@@ -35,14 +35,15 @@ func failForeignEntry(p *parser) bool {
 	return slices.ContainsFunc(head, func(t token) bool { return failForeign(p, &t, "type") })
 }
 
-// warnPrivateType warns of the types in which PowerDNS transfers its own kinds of records.
+// warnPrivateType warns of the types in which PowerDNS transfers its own kinds of records. Anyone may use
+// those numbers, so the data must fit too.
 func warnPrivateType(p *parser, t *token, typ wire.Type) {
 	const alias, lua = 65401, 65402
 	switch {
-	case typ == alias && wire.CheckData(wire.TypeCNAME, p.data) == "":
+	case typ == alias && wire.CheckData(wire.TypeCNAME, p.data) == "" && wire.Labels(p.data) > 1:
 		p.warn(t, "foreign", "this is an ALIAS as PowerDNS transfers it, which gives the name no addresses here",
 			"replace the type and data with: ALIAS "+wire.NameString(p.data))
-	case typ == lua:
+	case typ == lua && len(p.data) > 2 && wire.CheckData(wire.TypeTXT, p.data[2:]) == "": // a type, and then the script
 		p.warn(t, "foreign", "this looks like a LUA record of PowerDNS, which geodns does not run", foreignSyntax["LUA"].remedy)
 	}
 }
