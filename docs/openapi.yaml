@@ -81,7 +81,7 @@ paths:
                   safe: {type: boolean, description: "No name server sends clients there, and old answers have expired"}
                   why: {type: string}
                   silent: {type: array, items: {type: string}, description: The secondaries that do not respond}
-                  safe-without-silent: {type: boolean, description: What safe would be if they answered nobody}
+                  safe-without-silent: {type: boolean, description: What safe would be if they answered no client}
         "400": {$ref: "#/components/responses/Invalid"}
         "401": {$ref: "#/components/responses/Unauthorized"}
         "403": {$ref: "#/components/responses/Forbidden"}

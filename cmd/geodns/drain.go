@@ -68,7 +68,7 @@ ignore such a drain.`,
 	flags.StringVar(&x.at, "at", "",
 		"start `TIME`, such as 02:00 (next occurrence) or \"2026-11-20 02:00\" in local time, or 2026-11-20T02:00:00Z")
 	flags.StringVar(&x.wait, "wait", "", "wait up to this `DURATION` until the status proves that it can be switched off, or exit with 1")
-	flags.BoolVar(&x.ignoreSilent, "ignore-silent", false, "with --wait, assume that name servers that do not respond answer nobody")
+	flags.BoolVar(&x.ignoreSilent, "ignore-silent", false, "with --wait, assume that name servers that do not respond answer no client")
 	flags.StringVar(&x.order.Reason, "reason", "", "the reason to show in geodns status")
 	flags.BoolVar(&x.order.Force, "force", false, "drain even if a steered name loses its last live node")
 	flags.BoolVar(&x.order.DryRun, "dry-run", false, "only show how the answers would change")

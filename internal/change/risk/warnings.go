@@ -13,7 +13,7 @@ import (
 	"geodns/internal/steer/world"
 )
 
-// shownFor ends a warning about a change that was probably intended, since nobody has undone it.
+// shownFor ends a warning about a change that was probably intended, since it has not been undone.
 const shownFor = time.Hour
 
 // warnings holds the last plain.MaxListed warnings, oldest first.

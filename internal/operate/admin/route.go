@@ -41,7 +41,7 @@ func (ad *Admin) Unroutable() (reasons []string) {
 }
 
 // cutOff reports whether this server has lost its network. A silent fleet does not prove that, because the
-// last survivor hears nobody either. Nor does isolation alone, because anchors that never responded may be
+// last survivor hears no other either. Nor does isolation alone, because anchors that never responded may be
 // wrong on every server.
 func cutOff(anchorsLost, isolated bool, servers []fleet.Server) bool {
 	self := slices.IndexFunc(servers, func(s fleet.Server) bool { return s.Self })

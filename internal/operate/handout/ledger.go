@@ -61,7 +61,7 @@ type Offer struct {
 	// Open is set while a secondary may still make the offer, and Late names one that is known to lag.
 	Open bool           `json:",omitempty"`
 	Late netip.AddrPort `json:"-"`
-	// ExpiresIfOff is set while only silent secondaries lag. It is what Expires would be if they answered nobody.
+	// ExpiresIfOff is set while only silent secondaries lag. It is what Expires would be if they answered no client.
 	ExpiresIfOff time.Time `json:"-"`
 }
 

@@ -36,7 +36,7 @@ func SwitchOff(in *Input, zone, name string) control.SwitchOff {
 }
 
 // assumeOff changes a survey as if the secondaries that are heard neither over DNS nor in the fleet answered
-// nobody, and returns their names.
+// no client, and returns their names.
 func assumeOff(s *survey) (names []string) {
 	if _, alone := cutOff(s.Status); alone || isolation(s) != nil {
 		return nil // the others probably run

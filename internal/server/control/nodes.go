@@ -291,7 +291,7 @@ type SwitchOff struct {
 	// Safe is set if no name server sends clients there, and all old answers have expired.
 	Safe bool   `json:"safe"`
 	Why  string `json:"why"`
-	// Silent names the secondaries that do not respond. SafeWithoutSilent is what Safe would be if they answered nobody.
+	// Silent names the secondaries that do not respond. SafeWithoutSilent is what Safe would be if they answered no client.
 	Silent            []string `json:"silent,omitempty"`
 	SafeWithoutSilent bool     `json:"safe-without-silent,omitempty"`
 }
