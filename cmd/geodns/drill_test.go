@@ -142,8 +142,12 @@ func TestDrillServer(t *testing.T) {
 		_, out, errs := s.geodns("drill", "run", "--lose", "lon", "--for", "1h", "--force")
 		done <- out + errs
 	}()
-	if !harness.Within(10*time.Second, 5*time.Millisecond, func() bool { return s.status().Drill != nil }) {
-		t.Fatal("the drill doesn't begin")
+	for s.status().Drill == nil { // it first plans for the whole world, which is slow under the race detector
+		select {
+		case out := <-done:
+			t.Fatalf("drill run ended with %q, want a running drill", out)
+		case <-time.After(20 * time.Millisecond):
+		}
 	}
 	if _, out, _ := s.geodns("status"); !strings.Contains(out, "drill in progress: simulating an outage of lon until ") {
 		t.Errorf("status says nothing of it:\n%s", out)
