@@ -142,12 +142,9 @@ func TestDrillServer(t *testing.T) {
 		_, out, errs := s.geodns("drill", "run", "--lose", "lon", "--for", "1h", "--force")
 		done <- out + errs
 	}()
-	for s.status().Drill == nil { // it first plans for the whole world, which is slow under the race detector
-		select {
-		case out := <-done:
-			t.Fatalf("drill run ended with %q, want a running drill", out)
-		case <-time.After(20 * time.Millisecond):
-		}
+	// It first plans for the whole world, which is slow under the race detector.
+	if !harness.Within(2*time.Minute, 20*time.Millisecond, func() bool { return s.status().Drill != nil }) {
+		t.Fatal("after drill run, the status has no drill; want one")
 	}
 	if _, out, _ := s.geodns("status"); !strings.Contains(out, "drill in progress: simulating an outage of lon until ") {
 		t.Errorf("status says nothing of it:\n%s", out)
