@@ -35,7 +35,7 @@ func (s *server) restoreFrom(file string) {
 // The server is alone, so that no other can supply what the backup lacks.
 func TestBackupDuringUpdates(t *testing.T) {
 	c, s, _, _ := newCluster(t)
-	s.write("geodns.yaml", c.common()+fmt.Sprintf("listen: [\"%s:53\"]\n", s.addr))
+	s.write("geodns.yaml", c.common()+fmt.Sprintf("listen: [\"%s:53\"]\nlimits: {tcp-per-client: 512}\n", s.addr)) // all clients share an address
 	s.start()
 	c.await("the zone is signed", func(s *server) error { _, err := s.key(); return err })
 	key, err := s.key()
