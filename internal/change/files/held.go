@@ -1,7 +1,6 @@
 package files
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -102,18 +101,13 @@ func (ld *Loader) holds(r *zonedir.Result) bool {
 	case ld.zones.Get(r.Apex).vouched == [2]zone.Digest{r.Zone.Digest(), lineage.Of(served).File}:
 	case !publish.Matches(served, r.Zone):
 		why = heldDiffers
-		shrinks := ld.Dir.Shrinks(ld.formerRecords(served), r.Stats.Records)
+		shrinks := ld.Dir.Shrinks(ld.Publisher.Storage.FileRecords(served), r.Stats.Records)
 		ld.zones.Edit(r.Apex, func(z *zoneState) { z.shrinks = shrinks })
 	case ld.Settings.Zones().Settings(r.Apex).Updates, !publish.Difference(served, r.Zone).Empty():
 		ld.RolledBack(r.Apex) // perhaps by the former primary: rollbackWarning finds out
 	}
 	ld.noteHold(r.Apex, why)
 	return why != notHeld
-}
-
-// formerRecords returns the size of the file that the former primary loaded for z.
-func (ld *Loader) formerRecords(z *zone.Zone) int {
-	return dnssec.UnsignedRecords(cmp.Or(ld.Publisher.Storage.Baseline(z.Apex(), lineage.Of(z).Baseline()), z))
 }
 
 // IsHeld reports whether a zone's file waits for the operator.

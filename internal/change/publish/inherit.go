@@ -1,6 +1,7 @@
 package publish
 
 import (
+	"cmp"
 	"slices"
 
 	"geodns/internal/dns/dnssec"
@@ -66,6 +67,11 @@ func (st *Storage) Baseline(apex []byte, digest zone.Digest) *zone.Zone {
 	}
 	z, _, _ := st.o.Store.ContentZone(apex, zonestore.Seed) // the store logs damage
 	return z
+}
+
+// FileRecords returns the size of the file that a former primary loaded for z.
+func (st *Storage) FileRecords(z *zone.Zone) int {
+	return dnssec.UnsignedRecords(cmp.Or(st.Baseline(z.Apex(), lineage.Of(z).Baseline()), z))
 }
 
 // OfferBaseline stores another member's baseline: now if the served version names it, or else together with
