@@ -56,7 +56,9 @@ func TestStatusNamesTheReadyMember(t *testing.T) {
 	c.await("it recommends ns3", func(s *server) error { return s.shows("status", "Run this on ns3") }, ns2)
 	c.await("it recommends itself", func(s *server) error { return s.shows("status", "Run this here, on ns3") }, ns3)
 	ns3.kill()
-	c.await("it warns of the only choice", func(s *server) error { return s.shows("status", "is ns2, but its zone files differ") })
+	c.await("it warns of the only choice", func(s *server) error {
+		return s.shows("status", "so it may be cut off", "If they are lost, run geodns promote on ns2", "is ns2, but its zone files differ")
+	})
 }
 
 // Regression: a grant that only the primary had reloaded ended with a switchover, without a warning.

@@ -82,7 +82,7 @@ func cutOffServer(s *survey) []control.Incident {
 		Advice: []control.Advice{
 			affected, done("It answers by its own probes.", ""),
 			todo("Run geodns status at another site.", "If the servers there hear each other, repair the network of "+s.Server+
-				"; if they have stopped, start them. Do not promote or drain until you know: "+drainMovesMore),
+				"; if they have stopped, start them. Do not promote or drain until you know: "+drainMovesMore+ifOthersAreLost(s)),
 		},
 	}}
 }

@@ -90,6 +90,16 @@ func unreadyWarning(r *control.Role, next string) string {
 	return ""
 }
 
+// ifOthersAreLost returns a space and the step for the last site, or "" unless its primary is silent.
+func ifOthersAreLost(s *survey) string {
+	r := s.Status.Role
+	if r == nil || s.problems(control.CodePrimarySilent) == nil {
+		return ""
+	}
+	next, _ := s.nextPrimary()
+	return " " + strings.TrimSpace("If they are lost, run geodns promote on "+next+". "+unreadyWarning(r, next))
+}
+
 // nextPrimary returns the server that should replace a lost primary, and the command line for it.
 func (s *survey) nextPrimary() (name string, cli control.CLI) {
 	r := s.Status.Role
