@@ -49,7 +49,7 @@ func TestAlertsNameWhatIs(t *testing.T) {
 	}
 	for _, name := range regexp.MustCompile(`\bgeodns_\w+`).FindAllString(text, -1) {
 		if !known[name] {
-			t.Errorf("%s is no metric of the program", name)
+			t.Errorf("the alerts use %s, which geodns does not export", name)
 		}
 		if !strings.Contains(string(docs), name) {
 			t.Errorf("docs/metrics.md does not explain %s", name)
@@ -66,7 +66,7 @@ func TestAlertsNameWhatIs(t *testing.T) {
 				t.Errorf("%s has no runbook", r.Alert)
 			}
 			for _, problem := range linkProblems(os.DirFS(".."), "docs/"+r.Annotations["runbook"]) {
-				t.Errorf("%s: %s", r.Alert, problem)
+				t.Errorf("the runbook link of %s is broken: %s", r.Alert, problem)
 			}
 		}
 	}

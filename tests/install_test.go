@@ -57,7 +57,7 @@ edns any
 		s, err := installed.Start(harness.Spec{Dir: dir})
 		must(t, err)
 		if wrong, err := harness.Ask(s, questions, binary); err != nil || len(wrong) > 0 {
-			t.Error(err, wrong)
+			t.Errorf("querying the installed server gave the error %v and the wrong answers %q, want neither", err, wrong)
 		}
 		must(t, s.Stop())
 	}

@@ -39,12 +39,12 @@ func TestCapabilitiesAreDropped(t *testing.T) {
 		if m := regexp.MustCompile(`CapPrm:\s+(\w+)`).FindSubmatch(status); m != nil {
 			checked++
 			if bits, _ := strconv.ParseUint(string(m[1]), 16, 64); bits&(1<<unix.CAP_BPF|1<<unix.CAP_SYS_ADMIN|1<<unix.CAP_SETUID) != 0 {
-				t.Errorf("%s: %s", file, m[0])
+				t.Errorf("%s shows %s, want CAP_BPF, CAP_SYS_ADMIN and CAP_SETUID dropped", file, m[0])
 			}
 		}
 	}
 	if checked < 2 {
-		t.Errorf("found %d threads", checked)
+		t.Errorf("checked the capabilities of %d threads, want at least 2", checked)
 	}
 }
 
@@ -62,7 +62,7 @@ func TestMemoryLimit(t *testing.T) {
 		defer s.Stop()
 		metrics := harness.MustRun(t, "curl", "-sS", "--noproxy", "*", fmt.Sprint(at, "/metrics"))
 		if got := regexp.MustCompile(`\ngo_gc_gomemlimit_bytes .*`).FindString(metrics); !regexp.MustCompile(want).MatchString(got) {
-			t.Errorf("memory: %s gives %q", setting, got)
+			t.Errorf("with memory: %s, the metric is %q, want a match for %q", setting, got, want)
 		}
 	}
 }

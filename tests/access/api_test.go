@@ -80,7 +80,7 @@ func (s remote) request(from, token, method, path, body string) (int, map[string
 	defer res.Body.Close()
 	var got map[string]any
 	if err := json.NewDecoder(res.Body).Decode(&got); err != nil {
-		s.t.Fatalf("%s %s: %s: %v", method, path, res.Status, err)
+		s.t.Fatalf("%s %s returned %s with a body that is not a JSON object: %v", method, path, res.Status, err)
 	}
 	return res.StatusCode, got
 }
@@ -274,7 +274,7 @@ func TestCommandFindsThePrimary(t *testing.T) {
 	s.as("wrong", 0, "drain fra1 --token-file "+s.path("token")+servers)
 	s.as("reader", 0, "status"+servers, s.path("geodns.yaml"))
 	if got := s.commanded(); got != "fra1/deploy fra" {
-		t.Errorf("the primary has %q", got)
+		t.Errorf("the primary has the drains %q, want fra1/deploy and fra", got)
 	}
 	// A drain is acknowledged before it is published, and nothing notifies this secondary.
 	s.eventually("the drain is published", func() bool { return strings.Contains(s.geodns("zone", "history", "shop.example"), "token deploy") })
@@ -312,7 +312,7 @@ func TestNewToken(t *testing.T) {
 	s.write("token", out)
 	harness.MustRun(t, target.Binary, "drain", "fra1", "--server", "http://"+at, "--token-file", s.path("token"))
 	if again, _ := run(t, nil, "api", "token", "deploy"); strings.Contains(again, lines[0]) || strings.Contains(entry+s.Log(), lines[0]) {
-		t.Error("the token is repeated")
+		t.Error("the new token appears in a second token, its entry or the log; want it printed only once")
 	}
 }
 

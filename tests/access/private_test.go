@@ -145,7 +145,7 @@ func compareClients(t *testing.T, seed uint64, src zonegen.Source, all map[strin
 		}
 	}
 	if t.Logf("%d of %d requests concerned a private zone", differ, requests); differ < requests/10 {
-		t.Error("too few")
+		t.Error("fewer than a tenth of the requests concerned a private zone, too few for a comparison")
 	}
 }
 

@@ -180,7 +180,7 @@ func (c client) exchange(t *testing.T, to string, m *dns.Msg) *dns.Msg {
 	raw, err := (&dns.Conn{Conn: conn, UDPSize: dns.MaxMsgSize}).ReadMsgHeader(nil)
 	r := new(dns.Msg)
 	if err = errors.Join(err, r.Unpack(raw)); err != nil {
-		t.Fatalf("%+v: %v\n%s", c, err, m)
+		t.Fatalf("client %+v got no valid response: %v\nrequest:\n%s", c, err, m)
 	}
 	r.Extra = slices.DeleteFunc(r.Extra, func(rr dns.RR) bool { return rr.Header().Rrtype == dns.TypeTSIG })
 	return r

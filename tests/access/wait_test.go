@@ -30,7 +30,7 @@ func TestWaitAsksTheSecondaryOfOneZone(t *testing.T) {
 			s.eventually("the wait names the secondary", func() bool {
 				out, code := run(t, nil, "drain", "192.0.2.1", "--wait", "1s", "--socket", s.path("c.sock"))
 				if code == 0 {
-					t.Fatal(out)
+					t.Fatalf("drain --wait succeeded, want it to time out on the secondary:\n%s", out)
 				}
 				return strings.Contains(out, tt.want)
 			})

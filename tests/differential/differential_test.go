@@ -80,7 +80,7 @@ func survey(t *testing.T, seed, first, end int, visit func(*exchange)) {
 			for _, s := range part {
 				all, err := s.exchanges(servers[0], servers[1:]...)
 				if err != nil {
-					t.Errorf("%v\n%s", err, s.source.Text())
+					t.Errorf("querying the servers failed: %v\nzone:\n%s", err, s.source.Text())
 					return
 				}
 				visiting.Lock()

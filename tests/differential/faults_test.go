@@ -36,7 +36,7 @@ func (f *fault) plant(t *testing.T, x *exchange) bool {
 		*r, err = parse(r.raw)
 	}
 	if err != nil {
-		t.Errorf("%s: %v", f.name, err)
+		t.Errorf("planting the fault %q failed: %v", f.name, err)
 	}
 	return differs(r, &before) != ""
 }

@@ -59,7 +59,7 @@ func (k *crowd) receive() (at netip.Addr, ttl uint32) {
 		k.t.Fatal(err)
 	}
 	if len(r.Answer) != 1 {
-		k.t.Fatalf("somebody is turned away, or has too much: %v", r)
+		k.t.Fatalf("want exactly one address for each client, got %v", r)
 	}
 	if s, ok := r.IsEdns0().Option[0].(*dns.EDNS0_SUBNET); !ok || s.SourceScope != 24 {
 		k.t.Fatalf("the scope is not that of the networks that are passed over: %v", r)
@@ -112,10 +112,10 @@ www._steer TXT "v=steer1; policy=nearest; check=web; answers=1"
 	// The site takes 36 to 40 of 120 queries per second. All networks query at the same rate, so it
 	// keeps that share of them.
 	if n := k.all(nodes[:2]...); n < crowdSize/6 || n > crowdSize/2 {
-		t.Errorf("full: %d of %d networks are sent to London, of which a third fits in", n, crowdSize)
+		t.Errorf("London is full and gets %d of %d networks, want about a third", n, crowdSize)
 	}
 	if !strings.Contains(c.server.Log(), "diverting some clients elsewhere") {
-		t.Error("the log says nothing of it")
+		t.Error("London is full, but the log does not report that clients are diverted")
 	}
 	// A full site does not pass clients to a site that is down.
 	nodes[2].kill()
@@ -148,23 +148,23 @@ www._steer TXT "v=steer1; policy=nearest; check=web; answers=1; ramp=10s"
 	begin, last, low := time.Now(), 0, crowdSize
 	for last < crowdSize {
 		if time.Since(begin) > 2*patience {
-			t.Fatalf("after %v, %d of %d are sent to London", time.Since(begin), last, crowdSize)
+			t.Fatalf("the ramp has not finished after %v: London gets %d of %d networks", time.Since(begin), last, crowdSize)
 		}
 		_, ttl := k.ask()
 		n := k.all(nodes[:2]...)
 		if n < last-crowdSize/50 { // a network may be queried just before the share increases
-			t.Fatalf("%d of %d are sent to London, and there were %d before", n, crowdSize, last)
+			t.Fatalf("during the ramp, London's share fell to %d of %d networks, from %d", n, crowdSize, last)
 		}
 		if n > 0 {
 			low = min(low, n)
 		}
 		if last > 0 && n < crowdSize && ttl > 11 {
-			t.Fatalf("while it is ramped up for 10 s, an answer holds for %d s", ttl)
+			t.Fatalf("during a ramp of 10 s, an answer has the TTL %d, want at most 11", ttl)
 		}
 		last = n
 	}
 	if low > crowdSize/2 {
-		t.Errorf("%d of %d were sent to London at first", low, crowdSize)
+		t.Errorf("at the start of the ramp, London got %d of %d networks, want at most half", low, crowdSize)
 	}
 }
 

@@ -57,7 +57,7 @@ func (w *watcher) shares(since time.Time, nodes []netip.Addr) {
 	for a, n := range first {
 		// Even a random pick would exceed these limits only once in a million runs.
 		if share := float64(n) / even; !slices.Contains(nodes, a) || share < .4 || share > 1.8 {
-			w.t.Errorf("%s is first in %d of %d answers, and %d nodes are there", a, n, total, len(nodes))
+			w.t.Errorf("%s is first in %d of %d answers, want an even share among the %d live nodes", a, n, total, len(nodes))
 		}
 	}
 	if len(first) != len(nodes) {

@@ -67,7 +67,7 @@ www._steer TXT "v=steer1; check=web"
 	r.zone(zone + "after 30 A 192.0.2.1\n")
 	r.two.watch("after."+origin, dns.TypeA, 14).until("has the new version", back, func(s *sighting) bool { return len(s.addrs) == 1 })
 	if drains := r.two.drains(); len(drains) > 0 {
-		t.Errorf("the secondary obeys what was commanded behind the cut: %v", drains)
+		t.Errorf("the cut-off secondary has the drains %v, want none", drains)
 	}
 	there.until("names both sites", back, both)
 	here.until("names both sites again", back, both)

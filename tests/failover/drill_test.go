@@ -248,18 +248,18 @@ func TestDrill(t *testing.T) {
 	code, out, errs := r.drill("plan", "--lose", "lon", "-o", "json")
 	var f forecast
 	if err := json.Unmarshal([]byte(out), &f); err != nil || code != 1 || f.Lost != 1 {
-		t.Fatalf("plan: code %d, %d lost, %v\n%s%s", code, f.Lost, err, out, errs)
+		t.Fatalf("drill plan exited with %d and reported %d lost names (%v), want 1 and 1:\n%s%s", code, f.Lost, err, out, errs)
 	}
 	for _, n := range f.Names {
 		if n.Lost != (n.Name == "solo."+origin) || (n.Unnoticed == 1) != (n.Name == "blind."+origin) || n.Name == "far."+origin {
-			t.Errorf("plan: %+v", n)
+			t.Errorf("drill plan reports %+v; want only solo lost, only blind unnoticed, and far not listed", n)
 		}
 	}
 	if n := r.compare(&f, false); n < 100 {
 		t.Errorf("only %d answers were compared", n)
 	}
 	if code, out, errs = r.drill("run", "--lose", "lon"); code != 1 || !strings.Contains(out, "solo."+origin+" A: no live nodes left; all records are served") || !strings.Contains(errs, "refused (no changes made): 1 name would have no live nodes") {
-		t.Errorf("run without --force: code %d\n%s%s", code, out, errs)
+		t.Errorf("drill run without --force exited with %d, want 1 and a refusal that names solo:\n%s%s", code, out, errs)
 	}
 
 	began := time.Now()
@@ -270,7 +270,7 @@ func TestDrill(t *testing.T) {
 	w.watchFor(every)
 	before := r.requests()
 	if code, out, errs = r.drill("run", "--lose", "nyc", "--for", "6s", "--force"); code != 1 || !strings.Contains(errs, "a drill is already running for site lon") {
-		t.Errorf("a second one: code %d\n%s%s", code, out, errs)
+		t.Errorf("a second drill exited with %d, want 1 because one is already running:\n%s%s", code, out, errs)
 	}
 	r.compare(&f, true)
 	if now := r.requests(); now != before {
@@ -278,7 +278,7 @@ func TestDrill(t *testing.T) {
 	}
 	w.keeps("the site is still lost", r.nyc...)
 	if code, out, errs = r.drill("stop"); code != 0 {
-		t.Fatalf("stop: code %d\n%s%s", code, out, errs)
+		t.Fatalf("drill stop exited with %d, want 0:\n%s%s", code, out, errs)
 	}
 	code, out, errs = run.wait()
 	ended := time.Now()
@@ -288,7 +288,7 @@ func TestDrill(t *testing.T) {
 		t.Error("London's nodes got no probes after the drill")
 	}
 	if _, out, _ := r.drill("plan", "--lose", "lon"); !strings.Contains(out, "www."+origin) || !strings.Contains(out, "lon -> nyc") {
-		t.Errorf("plan as text:\n%s", out)
+		t.Errorf("drill plan does not show that www moves from lon to nyc:\n%s", out)
 	}
 }
 
@@ -311,16 +311,16 @@ func (r *rehearsal) judgeReport(code int, out, errs, end string) {
 	r.t.Helper()
 	var m measured
 	if err := json.Unmarshal([]byte(out), &m); err != nil {
-		r.t.Fatalf("the report: %v: code %d\n%s%s", err, code, out, errs)
+		r.t.Fatalf("the drill's report is not valid JSON: %v; exit code %d\n%s%s", err, code, out, errs)
 	}
 	if m.End != end || !m.Back || m.Probes < 4 || (code == 0) != (m.Held && m.Back) {
-		r.t.Errorf("the report: code %d\n%s%s", code, out, errs)
+		r.t.Errorf("the drill exited with %d and reported\n%s%s\nwant the end %q, recovered nodes, at least 4 probes and a matching exit code", code, out, errs, end)
 	}
 	for _, n := range m.Names {
 		switch n.Name {
 		case "solo." + origin, "blind." + origin:
 			if n.Verdict != "not-judged" {
-				r.t.Errorf("%s is %s", n.Name, n.Verdict)
+				r.t.Errorf("the drill's verdict on %s is %s, want not-judged", n.Name, n.Verdict)
 			}
 			continue
 		}
@@ -347,7 +347,7 @@ func TestDrillInterrupted(t *testing.T) {
 		{"terminated", "it was stopped", func(p *rehearsing) { _ = p.cmd.Process.Signal(syscall.SIGTERM) }},
 		{"stopped by another command", "it was stopped", func(*rehearsing) {
 			if code, out, errs := r.drill("stop"); code != 0 || out != "drill stopped: probing of lon has resumed\n" {
-				t.Errorf("stop: code %d\n%s%s", code, out, errs)
+				t.Errorf("drill stop exited with %d, want 0 and a message that probing has resumed:\n%s%s", code, out, errs)
 			}
 		}},
 	} {

@@ -178,7 +178,7 @@ far._steer  TXT "v=steer1; check=web; empty=none"
 			s := x.awaitIsolation(true)
 			t.Logf("%v after the cut it was known, and %v was found to be the begin", time.Since(cut).Round(time.Millisecond), s.Nodes.Isolation.Since.Sub(cut).Round(time.Millisecond))
 			if i := s.Nodes.Isolation; i.Until.Sub(i.Since) != 10*time.Minute || len(i.Anchors) != 2 || i.Anchors[0].OK || i.Anchors[1].OK {
-				t.Errorf("status says %+v", i)
+				t.Errorf("the status shows the isolation %+v, want 10 minutes and two failing anchors", i)
 			}
 			// Health changes of local nodes still apply.
 			died := lon.kill()
@@ -186,7 +186,7 @@ far._steer  TXT "v=steer1; check=web; empty=none"
 			near.keeps("not New York's node", x.nycAddr)
 			for _, target := range x.status().Nodes.Targets {
 				if target.Address == x.nycAddr.String() && target.Verdict != "up" {
-					t.Errorf("isolated, the server takes %s for %s", target.Address, target.Verdict)
+					t.Errorf("the isolated server reports %s as %s, want up", target.Address, target.Verdict)
 				}
 			}
 
@@ -199,7 +199,7 @@ far._steer  TXT "v=steer1; check=web; empty=none"
 			how.mend(x.nyc)
 			t.Logf("%v after the cut it was over", time.Since(mended).Round(time.Millisecond))
 			if s.Nodes.Isolation.Held != 0 {
-				t.Errorf("held afterwards: %+v", s.Nodes.Isolation)
+				t.Errorf("after the isolation, the status shows %+v, want no held verdicts", s.Nodes.Isolation)
 			}
 			www.watchFor(settling)
 			for _, w := range []*watcher{www, far} {
@@ -221,7 +221,7 @@ far._steer  TXT "v=steer1; check=web; empty=none"
 				w.judge([]outage{lost}, promise)
 			}
 			if strings.Contains(x.server.Log(), "this server is no longer isolated") != true {
-				t.Error("the end is not in the log")
+				t.Error("the log does not report the end of the isolation")
 			}
 		})
 	}
@@ -302,6 +302,6 @@ www._steer TXT "v=steer1; check=web; empty=none"
 		return ""
 	})
 	if log := c.server.Log(); strings.Count(log, "node health changed") != len(nodes) {
-		t.Errorf("verdicts turned other than at the start:\n%s", log)
+		t.Errorf("want one health change for each node, at the start, but the log has:\n%s", log)
 	}
 }

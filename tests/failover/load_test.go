@@ -135,7 +135,7 @@ www._steer TXT "v=steer1; check=web; answers=3"
 	took := time.Since(begin)
 	t.Logf("%d questions, %.0f a second, %d answers", f.asked, float64(f.asked)/took.Seconds(), len(log))
 	if measuring && (f.asked < rate*int(took.Seconds())/4 || len(log) < f.asked*9/10) {
-		t.Errorf("%d questions and %d answers are too few to tell", f.asked, len(log))
+		t.Errorf("the load reached %d queries and %d answers, want a quarter of the rate and 90%% answered", f.asked, len(log))
 	}
 	var worst time.Duration
 	for i := range log {
@@ -155,7 +155,7 @@ www._steer TXT "v=steer1; check=web; answers=3"
 		outages[i].from = left
 	}
 	for _, text := range broken(log, outages, 0) {
-		t.Error(text)
+		t.Errorf("the answers under load break a failover rule: %s", text)
 	}
 	judgeDoctored(t, log, outages)
 }

@@ -256,7 +256,7 @@ func number(t *testing.T, name string, standard int) int {
 	}
 	n, err := strconv.Atoi(text)
 	if err != nil || n < 1 {
-		t.Fatalf("%s=%q is no number", name, text)
+		t.Fatalf("%s=%q is not a valid number", name, text)
 	}
 	return n
 }

@@ -57,7 +57,7 @@ www._steer TXT "v=steer1; check=h1,h2"
 	}
 	for _, log := range []string{"11.log", "200.log"} {
 		if text, err := os.ReadFile(in(log)); err != nil || len(text) > 0 {
-			t.Errorf("%s: %q, %v", log, text, err)
+			t.Errorf("the node's log %s has %q (%v), want no request", log, text, err)
 		}
 	}
 }

@@ -119,11 +119,11 @@ func TestPartsOf(t *testing.T) {
 	page := "# One\n\n<!-- test: lose X -->\n```console\n$ a | b\n1\n\n2\n$ c\n```\nmore\n```\n$ not run\n```\n"
 	parts := partsOf(page)
 	if joined(parts) != page {
-		t.Errorf("%q", joined(parts))
+		t.Errorf("splitting and joining the page gives %q, want %q", joined(parts), page)
 	}
 	want := []part{{text: "# One\n\n"}, {event: "lose X"}, {text: "```console\n"}, {command: "a | b", output: "1\n\n2\n"}, {command: "c"}, {text: "```\nmore\n```\n$ not run\n```\n"}}
 	if !slices.Equal(parts, want) {
-		t.Errorf("%q", parts)
+		t.Errorf("partsOf(page) = %q, want %q", parts, want)
 	}
 }
 
@@ -316,7 +316,7 @@ func (d *desk) happen(event string) {
 		pattern := regexp.MustCompile(strings.Join(args, " "))
 		d.eventually(event, func() bool { return pattern.MatchString(d.typed("geodns status")) })
 	default:
-		d.t.Fatalf("what is %q?", event)
+		d.t.Fatalf("the runbook has the unknown test event %q", event)
 	}
 }
 

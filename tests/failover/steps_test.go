@@ -35,7 +35,7 @@ www._steer TXT "v=steer1; policy=failover; order=ADDR.10,ADDR.11,ADDR.12; failba
 	two := w.until("names another one", firstUp, func(s *sighting) bool { return !s.has(third.addr) })
 	t.Logf("%v after the return of the second step, %v after that of the first, %s is answered", two.asked.Sub(secondUp), two.asked.Sub(firstUp), two.String())
 	if !two.has(second.addr) {
-		t.Errorf("%v after its return the first step took over; %v are to pass", two.asked.Sub(firstUp), after)
+		t.Errorf("the first step took over %v after it recovered, want at least %v", two.asked.Sub(firstUp), after)
 	}
 	one := w.until("names the first", firstUp, only(first.addr))
 	if took := one.got.Sub(firstUp); took < after {

@@ -280,7 +280,7 @@ func (w *watcher) always(after time.Time, wrong func(*sighting) string) {
 		n++
 		if text := wrong(&s); text != "" && !told[text] {
 			told[text] = true
-			w.t.Errorf("%s: %s: %s", w.name, text, s.String())
+			w.t.Errorf("wrong answer for %s: %s: %s", w.name, text, s.String())
 		}
 	}
 	if n == 0 {
@@ -319,7 +319,7 @@ func (w *watcher) judge(outages []outage, within time.Duration) {
 		}
 	}
 	for _, text := range broken(log, outages, within) {
-		w.t.Errorf("%s: %s", w.name, text)
+		w.t.Errorf("the answers for %s break a failover rule: %s", w.name, text)
 	}
 	w.pauses()
 	if lost, all := w.lost.Load(), int64(len(log)); lost > all/100 {

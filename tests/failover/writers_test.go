@@ -151,7 +151,7 @@ func (c *cluster) crash() {
 		c.t.Fatal(err)
 	}
 	if !harness.Within(patience, gap, func() bool { return syscall.Kill(c.server.Pid(), 0) != nil }) {
-		c.t.Fatal("the server does not die")
+		c.t.Fatal("timed out waiting for the killed server to exit")
 	}
 	_ = c.server.Stop() // the error only reports the crash
 }

@@ -128,7 +128,7 @@ func TestReplacedServer(t *testing.T) {
 	w.figure("the replaced server votes", w.awaitOverruled(w.servers[2], 0).Sub(began), 10*time.Second)
 	for _, s := range w.servers {
 		if strings.Contains(s.log(), "fleet-duplicate-name") {
-			t.Errorf("%s takes the moved server for a duplicate", s.name)
+			t.Errorf("%s reports the moved server as a duplicate", s.name)
 		}
 	}
 }

@@ -101,7 +101,7 @@ func TestCheckerSOA(t *testing.T) {
 		t.Fatal(err)
 	}
 	if version, err := q.check(answerOf(t, q, soa)); version != 1234 || err != nil {
-		t.Errorf("version %d, %v", version, err)
+		t.Errorf("checking a valid SOA answer gives version %d, %v; want 1234", version, err)
 	}
 }
 
@@ -149,6 +149,6 @@ func TestVerify(t *testing.T) {
 	out, err := cmd.CombinedOutput()
 	if err == nil || !strings.Contains(string(out), "zones/z3.test.zone is not what it should be") &&
 		!strings.Contains(string(out), "zones/inc/z3.txt is not what it should be") {
-		t.Errorf("%v: %s", err, out)
+		t.Errorf("verifying a changed tree gave %v, want a failure that names the file of z3:\n%s", err, out)
 	}
 }

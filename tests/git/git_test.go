@@ -44,7 +44,7 @@ func edits(t *testing.T) int {
 	}
 	n, err := strconv.Atoi(text)
 	if err != nil || n < 1 {
-		t.Fatalf("%s=%q is no number of edits", envEdits, text)
+		t.Fatalf("%s=%q is not a valid number of edits", envEdits, text)
 	}
 	return n
 }
@@ -115,7 +115,7 @@ func TestWatch(t *testing.T) {
 			res := &results[i]
 			for _, f := range res.Findings {
 				if res.Broken() {
-					t.Errorf("%s", f)
+					t.Errorf("a zone failed to load: %s", f)
 				}
 			}
 			if res.Zone != nil || res.Gone {
@@ -192,7 +192,7 @@ func report(t *testing.T, r *repository, a *asker, took time.Duration) {
 	asked, answered := a.asked.Load(), a.answered.Load()
 	t.Logf("%d edits; %d questions, %d answers, %.0f a second; %d wrong", r.edits, asked, answered, float64(answered)/took.Seconds(), a.errors.Load())
 	if answered < int64(10*r.edits) || answered < asked/2 {
-		t.Errorf("%d answers to %d questions are too few to tell", answered, asked)
+		t.Errorf("got %d answers to %d queries, want at least half, and 10 for each edit", answered, asked)
 	}
 }
 

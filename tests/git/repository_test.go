@@ -264,6 +264,6 @@ func (r *repository) run(cmd *exec.Cmd) {
 	var out bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &out
 	if err := cmd.Run(); err != nil {
-		r.t.Fatalf("%v: %v\n%s", cmd.Args, err, &out)
+		r.t.Fatalf("running %v failed: %v\n%s", cmd.Args, err, &out)
 	}
 }

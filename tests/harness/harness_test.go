@@ -69,12 +69,12 @@ func TestExpectAlternatives(t *testing.T) {
 		t.Fatal(err)
 	}
 	if w := blocks[0].check(good(), "wWw.example. IN A"); w != "" {
-		t.Error(w)
+		t.Errorf("a reply that matches an alternative was rejected: %s", w)
 	}
 	other := good()
 	other.Rcode = "SERVFAIL"
 	if w := blocks[0].check(other, "wWw.example. IN A"); !strings.Contains(w, "SERVFAIL") {
-		t.Errorf("a reply that is none of the alternatives: %q", w)
+		t.Errorf("checking a reply that matches no alternative gives %q, want its SERVFAIL reported", w)
 	}
 }
 
@@ -126,7 +126,7 @@ func TestSane(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := sane(raw, m.Id, 0); err != nil {
-		t.Fatalf("a good reply: %v", err)
+		t.Fatalf("sane rejected a valid reply: %v", err)
 	}
 	if sane(raw, m.Id+1, 0) == nil {
 		t.Error("another id is not noticed")
@@ -146,7 +146,7 @@ func TestSane(t *testing.T) {
 	at := len(raw) - len("target.example.") - 1 - 6 - 2 // RDLENGTH
 	compressed[at+1] -= byte(tail - 2)
 	if err := sane(compressed, m.Id, 0); err == nil || !strings.Contains(err.Error(), "compressed") {
-		t.Errorf("compressed RDATA of SRV: %v", err)
+		t.Errorf("sane on an SRV with compressed RDATA = %v, want an error about compression", err)
 	}
 }
 
@@ -161,7 +161,7 @@ func TestCrash(t *testing.T) {
 		`level=INFO panics=0`:                      false,
 	} {
 		if got := crash.MatchString(text); got != want {
-			t.Errorf("%q: %v", text, got)
+			t.Errorf("crash.MatchString(%q) = %v, want %v", text, got, want)
 		}
 	}
 }

@@ -31,7 +31,7 @@ func TestStalls(t *testing.T) {
 		cmd := exec.Command(os.Args[0], "-test.run=^TestStalls$")
 		cmd.Env = append(os.Environ(), "GEODNS_TEST_FROZEN=1")
 		if out, err := cmd.CombinedOutput(); err != nil {
-			t.Fatalf("%v: %s", err, out)
+			t.Fatalf("the test failed in its child process: %v\n%s", err, out)
 		}
 		return
 	}

@@ -100,7 +100,7 @@ func TestBINDPermissions(t *testing.T) {
 		t.Errorf("the secret is in a public file:\n%s", text)
 	}
 	if info, err := os.Stat(filepath.Join(out, "keys", "xfer.secret")); err != nil || info.Mode() != 0o600 {
-		t.Errorf("the key's file: %v, %v", info, err)
+		t.Errorf("the imported key's file is %v (%v), want mode 0600", info, err)
 	}
 }
 
@@ -167,7 +167,7 @@ func TestBINDJournal(t *testing.T) {
 	write(t, zone, old) // as a copy would
 	out, err := exec.Command(target.Binary, "import", "bind", config, "--out", filepath.Join(t.TempDir(), "out")).CombinedOutput()
 	if err == nil || !strings.Contains(string(out), "has updates up to serial 2, but the zone file has serial 1") {
-		t.Errorf("%v: %s", err, out)
+		t.Errorf("importing a zone with a newer journal gave %v, want a refusal that names both serials:\n%s", err, out)
 	}
 	write(t, zone, strings.Replace(old, "hostmaster 1 ", "hostmaster 2 ", 1))
 	importInto(t, "bind", config)

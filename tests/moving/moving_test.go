@@ -133,7 +133,7 @@ func importInto(t *testing.T, kind, source string) string {
 	// These warnings would be about what the import has made, and never true.
 	found, _ := exec.Command(target.Binary, "check", "-q", "--no-secrets", "--config", filepath.Join(out, "geodns.yaml")).Output()
 	if line := regexp.MustCompile(`.*\[(answer-large|steer-unused|steer-one-family)\]`).Find(found); line != nil {
-		t.Errorf("%s", line)
+		t.Errorf("geodns check warns about the imported zones: %s", line)
 	}
 	return out
 }
@@ -181,7 +181,7 @@ func eventually(t *testing.T, check func() string) {
 		return text == ""
 	}
 	if !harness.Within(2*harness.Patience, 50*time.Millisecond, solved) {
-		t.Fatal(text)
+		t.Fatalf("timed out: %s", text)
 	}
 }
 
@@ -281,6 +281,6 @@ func TestManual(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "example.org.zone")
 	write(t, file, text)
 	if out := harness.MustRun(t, target.Binary, "check", file); len(blocks) < 5 || strings.Contains(out, "[steer") {
-		t.Errorf("%d examples:\n%s", len(blocks), out)
+		t.Errorf("checked %d examples, want at least 5 and no steering finding:\n%s", len(blocks), out)
 	}
 }

@@ -34,7 +34,7 @@ func versionsByAge(t *testing.T) []string {
 		for i in {1..10}; do commit; packaging/version; done`, t.TempDir()).CombinedOutput()
 	versions := strings.Fields(string(out))
 	if err != nil || len(versions) != 26 {
-		t.Fatalf("%v\n%s", err, out)
+		t.Fatalf("packaging/version on a sample history gave the error %v, want none and 26 versions:\n%s", err, out)
 	}
 	return slices.Concat(unnumbered, versions)
 }

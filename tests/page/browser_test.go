@@ -122,7 +122,7 @@ func (b *browser) audit(name string, s screen) {
 		eval[bool](b, string(axe)+";true")
 	}
 	for _, problem := range eval[[]string](b, inspect) {
-		b.t.Errorf("%s: %s", name, problem)
+		b.t.Errorf("the page %s fails inspection: %s", name, problem)
 	}
 	size := eval[int](b, `performance.getEntries().filter(e => !e.name.includes("/events")).reduce((sum, e) => sum + (e.decodedBodySize ?? 0), 0)`)
 	b.t.Logf("%s: %d bytes", name, size)

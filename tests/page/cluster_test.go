@@ -195,7 +195,7 @@ func (c *cluster) run(program string, args ...string) string {
 	cmd.Dir = c.dir
 	out, err := cmd.CombinedOutput()
 	if err != nil {
-		c.t.Fatalf("%v: %v\n%s", cmd, err, out)
+		c.t.Fatalf("running %v failed: %v\n%s", cmd, err, out)
 	}
 	return string(out)
 }
@@ -226,7 +226,7 @@ func (c *cluster) watch() (ended func()) {
 	res, err := http.Get(c.url("events"))
 	check(c.t, err)
 	if res.StatusCode != http.StatusOK {
-		c.t.Fatal(res.Status)
+		c.t.Fatalf("the server answered %s, want 200 OK", res.Status)
 	}
 	ctx, done := context.WithCancel(context.Background())
 	go func() {
@@ -289,6 +289,6 @@ func eventually(t testing.TB, problem func() string) {
 		return text == ""
 	}
 	if !harness.Within(2*harness.Patience, 40*time.Millisecond, solved) {
-		t.Fatal(text)
+		t.Fatalf("timed out: %s", text)
 	}
 }

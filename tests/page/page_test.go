@@ -165,7 +165,7 @@ func updatesKeepState(t *testing.T, c *cluster, b *browser) {
 	b.await("#sites tbody tr:first-child", "^Tokyo tyo down")
 	b.await("[data-key=tyo] .events", "down")
 	if after := eval[string](b, state); after != before || !strings.HasPrefix(after, "192.0,tyo,BUTTON,") || !strings.Contains(after, "drain tyo") {
-		t.Errorf("the state was %q and is now %q", before, after)
+		t.Errorf("the page's state was %q before the refresh and %q after it, want the filter, selection and focus kept", before, after)
 	}
 }
 

@@ -95,7 +95,7 @@ func TestDepsNothingMissing(t *testing.T) {
 	m.program(t, "geodns-beta", "")
 	out, err := m.run(t, script)
 	if err != nil || out != "deps: everything that the tests need is installed\n" {
-		t.Errorf("%v, %q", err, out)
+		t.Errorf("with nothing missing, scripts/deps gave %v and %q, want only its confirmation", err, out)
 	}
 	if got := m.logged(t); got != "" {
 		t.Errorf("apt-get was called: %s", got)
@@ -114,7 +114,7 @@ func TestDepsInstalls(t *testing.T) {
 		}
 		out, err := m.run(t, script)
 		if err != nil || !strings.Contains(out, "installing beta with apt-get") {
-			t.Errorf("%v, %q", err, out)
+			t.Errorf("scripts/deps gave %v and %q, want it to install beta", err, out)
 		}
 		want := "apt-get update -qq; policy: #!/bin/sh\nexit 101\n" +
 			"apt-get install -y -qq --no-install-recommends beta; policy: #!/bin/sh\nexit 101\n"
@@ -160,7 +160,7 @@ func TestDepsSudo(t *testing.T) {
 	m.user(t, "1000")
 	m.program(t, "sudo", "[ $1 = true ] && exit; echo \"sudo $1\" >>"+m.log+"\n[ $1 = test ] && { builtin \"$@\"; exit; }\nexec \"$@\"")
 	if out, err := m.run(t, script); err != nil {
-		t.Fatalf("%v, %s", err, out)
+		t.Fatalf("scripts/deps failed with sudo: %v\n%s", err, out)
 	}
 	got := m.logged(t)
 	for _, want := range []string{"sudo test\n", "sudo tee\n", "sudo chmod\n", "sudo apt-get\n", "sudo env\n", "sudo rm\n"} {
@@ -177,10 +177,10 @@ func TestDepsNpm(t *testing.T) {
 	for _, version := range []string{"1.0.0", "1.0.0", "2.0.0"} {
 		write(t, filepath.Join(script, "../../.ci/npm-packages"), "gamma "+version+"\n")
 		if out, err := m.run(t, script); err != nil {
-			t.Fatalf("%v, %q", err, out)
+			t.Fatalf("scripts/deps failed to install an npm package: %v\n%s", err, out)
 		}
 	}
 	if got := m.logged(t); got != "gamma@1.0.0\ngamma@2.0.0\n" {
-		t.Errorf("installed %q", got)
+		t.Errorf("npm installed %q, want each version once", got)
 	}
 }

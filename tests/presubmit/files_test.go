@@ -79,10 +79,10 @@ func TestPackageComments(t *testing.T) {
 func TestFileCheckers(t *testing.T) {
 	long := []byte(strings.Repeat("\n", maxLines))
 	if got := tooLong("a.go", long); got != "" {
-		t.Errorf("%d lines: %s", maxLines, got)
+		t.Errorf("a file of %d lines was refused: %s", maxLines, got)
 	}
 	if tooLong("a.go", append(long, '\n')) == "" {
-		t.Errorf("%d lines are not too long", maxLines+1)
+		t.Errorf("a file of %d lines was accepted, want it refused", maxLines+1)
 	}
 	tests := []struct {
 		text string
@@ -161,14 +161,14 @@ func mentioned(t *testing.T, dir, command string) bool {
 func TestPackagesChecker(t *testing.T) {
 	packages, problems := parsePackages("# list\nb two\n\na one\na one\nc\n")
 	if packages["one"] != "a" || packages["two"] != "b" || len(packages) != 2 {
-		t.Errorf("packages are %v", packages)
+		t.Errorf("parsePackages returned %v, want one:a and two:b", packages)
 	}
 	want := []string{"a comes after b; sort the list, each package once", "a comes after a; sort the list, each package once", `"c": must be PACKAGE COMMAND`}
 	if !slices.Equal(problems, want) {
 		t.Errorf("problems are %q, want %q", problems, want)
 	}
 	if mentioned(t, ".", "no-such"+"-command") {
-		t.Error("a command is found that nobody mentions")
+		t.Error("mentioned found a command that is in no file")
 	}
 }
 
@@ -181,7 +181,7 @@ func TestScriptsParse(t *testing.T) {
 	}
 	for _, s := range append(scripts, filepath.Join(dir, ".ci", "run")) {
 		if out, err := exec.Command("bash", "-n", s).CombinedOutput(); err != nil {
-			t.Errorf("%s: %v\n%s", s, err, out)
+			t.Errorf("%s has a syntax error: %v\n%s", s, err, out)
 		}
 		if info, err := os.Stat(s); err != nil || info.Mode()&0o111 == 0 {
 			t.Errorf("%s cannot be executed: %v", s, err)

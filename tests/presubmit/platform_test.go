@@ -16,7 +16,7 @@ func TestOtherPlatforms(t *testing.T) {
 		cmd.Env = append(os.Environ(), "GOOS="+system, "GOARCH="+arch)
 		out, err := cmd.CombinedOutput()
 		if builds != (err == nil) || builds == strings.Contains(string(out), "needs-64-bit-Linux") {
-			t.Errorf("%s: %v\n%s", platform, err, out)
+			t.Errorf("go list for %s gave %v:\n%s\nwant supported=%t, and a reason if it is not", platform, err, out, builds)
 		}
 	}
 }

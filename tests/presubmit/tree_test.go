@@ -50,7 +50,7 @@ func output(t *testing.T, name string, args ...string) []byte {
 	if err != nil {
 		var exit *exec.ExitError
 		if errors.As(err, &exit) {
-			t.Fatalf("%s %s: %v\n%s", name, strings.Join(args, " "), err, exit.Stderr)
+			t.Fatalf("running %s %s failed: %v\n%s", name, strings.Join(args, " "), err, exit.Stderr)
 		}
 		t.Fatal(err)
 	}

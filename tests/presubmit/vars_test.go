@@ -252,7 +252,7 @@ func TestMutableChecker(t *testing.T) {
 	for _, tt := range tests {
 		f, err := parser.ParseFile(fset, "p.go", header+tt.text, 0)
 		if err != nil {
-			t.Fatalf("%s: %v", tt.text, err)
+			t.Fatalf("cannot parse %q: %v", tt.text, err)
 		}
 		got := mutable(fset, []*ast.File{f}, imports)
 		switch {

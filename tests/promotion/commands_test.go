@@ -156,7 +156,7 @@ func (s *server) warnsUntilDrainsAreLocal() {
 		out, err := s.run("drain", "fra", "--dry-run")
 		local := strings.Contains(out, "this drain is local")
 		if err == nil && !local && !strings.Contains(out, "hears no other") && !strings.Contains(out, "may no longer be the primary") {
-			s.c.Errorf("no warning:\n%s", out)
+			s.c.Errorf("the command succeeded without a warning that this server may be cut off:\n%s", out)
 		}
 		return unless(local, out)
 	}))

@@ -102,7 +102,7 @@ func TestLostZoneIsNotGone(t *testing.T) {
 	ns1.must("drain", "fra", "--for", "1h")
 	c.loseUpdate(ns1)
 	if out, err := ns1.run("undrain", "fra"); err == nil || !strings.Contains(out, "nothing was changed") {
-		t.Errorf("an undrain that reaches no zone: %v\n%s", err, out)
+		t.Errorf("an undrain that reaches no zone gave %v, want an error that nothing was changed:\n%s", err, out)
 	}
 	ns1.says("status", "The drain of fra cannot be checked while a zone is not being served.")
 	if strings.Contains(ns1.log(), "no such zone is served") {
@@ -134,7 +134,7 @@ func TestRestoreWaitsForTheRole(t *testing.T) {
 	ns1.start()
 	c.awaitProblem(ns1, control.CodeUpdatesLost, true)
 	if out, err := ns1.run("zone", "restore", origin); err == nil || !strings.Contains(out, "not accepting changes as the primary") {
-		t.Errorf("restore: %v\n%s", err, out)
+		t.Errorf("zone restore gave %v, want a refusal because the server accepts no changes:\n%s", err, out)
 	}
 	c.note(ns1.shows("promote", "with a store from a backup"))
 	ns1.must("promote", "--force")

@@ -57,7 +57,7 @@ func TestStaleCheckout(t *testing.T) {
 		t.Errorf("no %s in the metrics: %v\n%s", held, err, out)
 	}
 	if out, _ := ns2.run("zone", "rollback", "new.example", "1"); !strings.Contains(out, "it has no file here") {
-		t.Errorf("a rollback without a file: %s", out)
+		t.Errorf("a rollback without a file printed %q, want a message that the file is missing", out)
 	}
 
 	// git pull brings the file that the former primary loaded, and then a later one.
@@ -169,7 +169,7 @@ func TestNewerCheckout(t *testing.T) {
 	c.note(ns2.shows("status", "if it is newer, accept", "keeps dynamic records"))
 	for _, zone := range []string{origin, "static.example."} {
 		if out := ns2.must("zone", "reload", zone); strings.Contains(out, "rollback") {
-			t.Errorf("accepting %s: %s", zone, out)
+			t.Errorf("accepting the file of %s printed %q, want no mention of a rollback", zone, out)
 		}
 		c.awaitAnswer("old."+zone, "NXDOMAIN")
 		c.awaitAnswer("new."+zone, "192.0.2.101")
@@ -222,7 +222,7 @@ func TestChangeToTheList(t *testing.T) {
 	c.awaitPrimary(ns2, 2)
 	c.awaitAnswer("www", "192.0.2.17")
 	if now, err := ns3.key(); err != nil || now.PublicKey != key.PublicKey || c.exports() != "" {
-		t.Errorf("the key is %v, %v; exported %q", now, err, c.exports())
+		t.Errorf("ns3 has the key %v (%v) and the exports are %q, want the original key and no export", now, err, c.exports())
 	}
 	if soa, err := ns3.ask(origin, dns.TypeSOA); err != nil || len(soa.Answer) == 0 || soa.Answer[0].(*dns.SOA).Serial > 1000 {
 		t.Errorf("the serial has jumped: %v, %v", soa, err)

@@ -168,7 +168,7 @@ func TestSwitchoverAndLoss(t *testing.T) {
 	took := time.Since(lost)
 	t.Logf("changes are back on all servers %.1f s after the loss", took.Seconds())
 	if measuring && took > 15*time.Second {
-		t.Error("that took too long")
+		t.Error("the promotion exceeded its limit of 15 s")
 	}
 	ns2.start()
 	ns2.add("after-return")
@@ -227,7 +227,7 @@ func TestPartitionedPrimary(t *testing.T) {
 	c.awaitProblem(ns1, control.CodeExported, true)
 	files := ns1.files("state/exported/*")
 	if len(files) != 1 || !strings.Contains(c.exports(), "cut-off") {
-		t.Fatalf("exported %q:\n%s", files, c.exports())
+		t.Fatalf("the exports are %q, want one file with the cut-off update:\n%s", files, c.exports())
 	}
 	c.await("the status names the update", func(s *server) error { return s.shows("status", "(cut-off."+origin+")", files[0]) }, ns2)
 	ns1.kill()
@@ -293,7 +293,7 @@ func TestRestoredAndLostDisk(t *testing.T) {
 		c.awaitAnswer("before", added)
 		c.awaitAnswer("www", "192.0.2.17")
 		if now, err := ns1.key(); err != nil || now.PublicKey != key.PublicKey {
-			t.Errorf("term %d: the key is %v, %v", term, now, err)
+			t.Errorf("in term %d, the key is %v (%v), want the original key", term, now, err)
 		}
 	}
 	for line := range strings.Lines(ns1.log()) {

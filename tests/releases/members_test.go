@@ -39,7 +39,7 @@ func TestStoredMembers(t *testing.T) {
 			t.Errorf("%s: the history was not recognised: %q", fixture, exported)
 		}
 		if state := decode[struct{ State string }](promoted, "zones/deleted.example.").State; state != "waiting" || promoted.addresses("ns1.deleted.example.") != "" {
-			t.Errorf("%s: the zone of the held file is %s", fixture, state)
+			t.Errorf("%s: the zone of the held file is %s, want it waiting and not served", fixture, state)
 		}
 		former.stop(syscall.SIGTERM)
 		promoted.stop(syscall.SIGTERM)

@@ -86,7 +86,7 @@ func TestBrokenSteering(t *testing.T) {
 		return ask(t, s, "plain.cluster.test.", dns.TypeA, "").Answer[0].(*dns.A).A.String()
 	}
 	if got := answers(t, s); got != lon {
-		t.Fatalf("the client near London gets %q", got)
+		t.Fatalf("the client near London gets %q, want %q", got, lon)
 	}
 	for serial, broken := range []struct{ record, line, remedy string }{
 		{`www._steer TXT "v=steer1; policy=nearest; floor=half"`, "11:", "use a value such as floor=50% or floor=2"},
@@ -98,7 +98,7 @@ func TestBrokenSteering(t *testing.T) {
 		write(t, filepath.Join(dir, file), fmt.Sprintf(cluster, serial+2)+broken.record+"\n")
 		said(t, s, since, "cluster.test.zone", broken.line, broken.remedy)
 		if got, other := answers(t, s), plain(); got != lon || other != "192.0.2.1" {
-			t.Errorf("with %s, the client gets %q, and plain is %s", broken.record, got, other)
+			t.Errorf("with %s, the client gets %q and plain is %s, want %q and 192.0.2.1 as before", broken.record, got, other, lon)
 		}
 	}
 	write(t, filepath.Join(dir, file), fmt.Sprintf(cluster, 9)+`www._steer TXT "v=steer1; policy=failover; order=nyc"`+"\n")
@@ -113,7 +113,7 @@ func TestBadNetworks(t *testing.T) {
 	})
 	file := filepath.Join(dir, "own.csv")
 	if got := answers(t, s); got != lon {
-		t.Fatalf("the client near London gets %q", got)
+		t.Fatalf("the client near London gets %q, want %q", got, lon)
 	}
 	for _, broken := range []struct{ text, says string }{
 		{networks(40, -74) + "203.0.113.0/33,1,1\n", "own.csv:4:"},
@@ -124,7 +124,7 @@ func TestBadNetworks(t *testing.T) {
 		write(t, file, broken.text)
 		said(t, s, since, broken.says)
 		if got := answers(t, s); got != lon {
-			t.Errorf("with %q the client gets %q", broken.text, got)
+			t.Errorf("with %q the client gets %q, want %q as before", broken.text, got, lon)
 		}
 	}
 	write(t, file, networks(40, -74))
@@ -163,7 +163,7 @@ func TestTruncatedDatabase(t *testing.T) {
 	})
 	file := filepath.Join(dir, "world.mmdb")
 	if got := answers(t, s); got != lon {
-		t.Fatalf("the client near London gets %q", got)
+		t.Fatalf("the client near London gets %q, want %q", got, lon)
 	}
 	// Try truncated, corrupted and empty files.
 	flipped := append([]byte(nil), atNyc...)
@@ -179,7 +179,7 @@ func TestTruncatedDatabase(t *testing.T) {
 		}
 		said(t, s, since, "world.mmdb", "cannot reload geolocation data")
 		if got := answers(t, s); got != lon {
-			t.Errorf("with %d octets of %d, variant %d, the client gets %q", len(broken), len(atNyc), i, got)
+			t.Errorf("with %d octets of %d, variant %d, the client gets %q, want %q as before", len(broken), len(atNyc), i, got, lon)
 		}
 	}
 	write(t, file, string(atNyc))

@@ -42,7 +42,7 @@ func TestFreshGeography(t *testing.T) {
 		cmd := exec.Command(target.Binary, strings.Fields("geo "+step.command+" --config geo.yaml")...)
 		cmd.Dir = dir
 		if out, err := cmd.CombinedOutput(); cmd.ProcessState.ExitCode() != step.code || !strings.Contains(string(out), step.output) {
-			t.Fatalf("%s: %v\n%s", step.command, err, out)
+			t.Fatalf("geodns geo %s gave %v:\n%s\nwant exit code %d and %q", step.command, err, out, step.code, step.output)
 		}
 		await(t, s, "the answer after "+step.command, func() bool { return answer() == step.to })
 	}

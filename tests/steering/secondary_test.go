@@ -93,13 +93,13 @@ func TestMapOnSecondary(t *testing.T) {
 	s := newServers(t)
 	s.answer("www", office, "127.0.1.1")
 	if rcode := s.update(`offices.world._map 60 TXT "v=map1; order=nyc; net=` + office + `"`); rcode != dns.RcodeSuccess {
-		t.Fatal(dns.RcodeToString[rcode])
+		t.Fatalf("adding a map entry got %s, want NOERROR", dns.RcodeToString[rcode])
 	}
 	s.answer("www", office, "127.0.2.1")
 	s.answer("www", home, "127.0.1.1")
 	for _, bad := range []string{"order=lon; net=" + office, "order=ams; net=" + home} {
 		if rcode := s.update(`more.world._map 60 TXT "v=map1; ` + bad + `"`); rcode != dns.RcodeRefused {
-			t.Errorf("%s: %s", bad, dns.RcodeToString[rcode])
+			t.Errorf("adding the invalid map entry %q got %s, want REFUSED", bad, dns.RcodeToString[rcode])
 		}
 	}
 	s.answer("www", office, "127.0.2.1")
@@ -118,10 +118,10 @@ func TestDrainOfOneNameOnSecondary(t *testing.T) {
 	s.answer("www", client, "127.0.2.1")
 	s.answer("api", client, "127.0.1.1")
 	if out := s.geodns(1, "status"); !strings.Contains(out, "is drained by the primary for www.m.example until") {
-		t.Error(out)
+		t.Errorf("the secondary's status lacks the primary's drain of www:\n%s", out)
 	}
 	if out := s.signed(new(dns.Msg).SetQuestion("lon._state.m.example.", dns.TypeTXT)).String(); !strings.Contains(out, "name=www.m.example.; must=name") {
-		t.Error(out)
+		t.Errorf("the _state record does not limit the drain to www:\n%s", out)
 	}
 	s.geodns(0, "undrain", "lon")
 	s.answer("www", client, "127.0.1.1")

@@ -103,7 +103,7 @@ func ask(t *testing.T, s *harness.Server, name string, typ uint16, network strin
 			return reply
 		}
 	}
-	t.Fatalf("%s: %s %s: %v", s.Target.Kind, name, dns.Type(typ), err)
+	t.Fatalf("%s did not answer %s %s: %v", s.Target.Kind, name, dns.Type(typ), err)
 	return nil
 }
 

@@ -251,13 +251,13 @@ func TestKeySeesSubtrees(t *testing.T) {
 	} {
 		out := dig(good, name+"."+z.name, "TXT")
 		if !strings.Contains(out, "status: NOERROR") || !strings.Contains(out, want) || strings.Contains(out, "Couldn't verify") {
-			t.Errorf("with the key, %s is\n%s", name, out)
+			t.Errorf("a signed query for %s got\n%s\nwant a verified answer with %q", name, out, want)
 		}
 	}
 	if out := dig(good, "www."+z.name, "A"); strings.Count(out, "\tA\t") < strings.Count(z.plain, "\nwww A ") {
 		t.Errorf("with the key, www is not what is stored:\n%s", out)
 	}
 	if out := dig(keyName+":"+strings.Repeat("A", 43)+"=", "lon._site."+z.name, "TXT"); !strings.Contains(out, "NOTAUTH") || strings.Contains(out, "v=site1") {
-		t.Errorf("with a wrong key, lon._site is\n%s", out)
+		t.Errorf("a query for lon._site with a wrong key got\n%s\nwant NOTAUTH and no record", out)
 	}
 }

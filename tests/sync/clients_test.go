@@ -52,7 +52,7 @@ func TestNsupdate(t *testing.T) {
 			out, err := try(t, n.dir, head+step.lines+"send\nanswer\nquit\n", client[0], client[1:]...)
 			switch {
 			case step.fails == "" && (err != nil || strings.Contains(out, "failed")):
-				t.Errorf("%s: %v: %s\n%s", client, err, out, step.lines)
+				t.Errorf("%s failed on a valid update: %v: %s\n%s", client, err, out, step.lines)
 			case !strings.Contains(out, step.fails):
 				t.Errorf("%s says this, and not %s:\n%s\n%s", client, step.fails, out, step.lines)
 			}
@@ -60,7 +60,7 @@ func TestNsupdate(t *testing.T) {
 				m.do(d)
 			}
 			if c := has(t, s, m.zone, m.content()); c == nil || t.Failed() {
-				t.Fatalf("after %s with\n%s%s", client, step.lines, out)
+				t.Fatalf("the zone is wrong after %s sent\n%s%s", client, step.lines, out)
 			}
 		}
 	}
@@ -83,20 +83,20 @@ func TestClientsHabits(t *testing.T) {
 	for at := name; at != m.zone; at = at[strings.IndexByte(at, '.')+1:] {
 		a := asked(t, s, "udp", at, dns.TypeSOA, false)
 		if len(a.Answer) != 0 || len(a.Ns) != 1 || a.Ns[0].Header().Name != m.zone || a.Ns[0].Header().Rrtype != dns.TypeSOA {
-			t.Errorf("the SOA question for %s is answered with\n%v", at, a)
+			t.Errorf("the SOA query for %s got\n%v\nwant only the zone's SOA, in the authority section", at, a)
 		}
 	}
 	if a := asked(t, s, "udp", m.zone, dns.TypeSOA, true); a.IsTsig() == nil || len(a.Answer) != 1 {
-		t.Errorf("a signed question for the SOA is answered with\n%v", a)
+		t.Errorf("a signed SOA query got\n%v\nwant one record and a TSIG", a)
 	}
 	// Add and remove an ACME challenge over UDP. It must be served immediately.
 	challenge := step{add, m.record("_acme-challenge.very.deep.name 120 TXT token")}
 	for _, kind := range []int{add, drop} {
 		if rcode, err := send(s.at(), "udp", update(m.zone, []step{{kind, challenge.rr}})); err != nil || rcode != dns.RcodeSuccess {
-			t.Fatalf("over UDP: %d, %v", rcode, err)
+			t.Fatalf("an update over UDP got RCODE %d (%v), want NOERROR", rcode, err)
 		}
 		if a := asked(t, s, "udp", name, dns.TypeTXT, true); len(a.Answer) != 1-kind {
-			t.Errorf("%d times TXT after the update:\n%v", len(a.Answer), a)
+			t.Errorf("got %d TXT records after the update:\n%v\nwant %d", len(a.Answer), a, 1-kind)
 		}
 	}
 	// Make 1,000 changes in one message and undo them in another. Each message raises the serial
@@ -110,12 +110,12 @@ func TestClientsHabits(t *testing.T) {
 		sent(t, s, update(m.zone, steps))
 		if kind == add {
 			if c, err := axfr(s.at(), m.zone); err != nil || len(c.records) != len(m.content())+1000 {
-				t.Errorf("after 1,000 additions: %v", err)
+				t.Errorf("the AXFR after 1,000 additions failed, or has the wrong number of records: %v", err)
 			}
 		}
 	}
 	if after := serialOf(s.at(), m.zone); after != before+2 {
-		t.Errorf("two messages took the serial from %d to %d", before, after)
+		t.Errorf("two updates moved the serial from %d to %d, want a step of 2", before, after)
 	}
 	// Terraform and dnscontrol manage the NS of the apex, too.
 	ns := step{add, m.record("@ 300 NS ns2.example.net.")}
@@ -145,7 +145,7 @@ func asked(t *testing.T, s *server, network, name string, typ uint16, signed boo
 	}
 	r, _, err := client.Exchange(m, s.at())
 	if err != nil {
-		t.Fatalf("%s %s: %v", name, dns.Type(typ), err)
+		t.Fatalf("the query for %s %s failed: %v", name, dns.Type(typ), err)
 	}
 	return r
 }

@@ -72,7 +72,7 @@ func TestTenSecondaries(t *testing.T) {
 	}
 	for _, s := range secondaries {
 		if whole, steps := sentTo(t, main, s, "cluster.example."); whole != 1 || steps < 20 {
-			t.Errorf("to %s: %d times whole, %d times as changes", s.addr(), whole, steps)
+			t.Errorf("%s got %d full and %d incremental transfers, want 1 and at least 20", s.addr(), whole, steps)
 		}
 	}
 }

@@ -90,11 +90,11 @@ func (p *pairs) judge(t *testing.T, c *content, base map[string]bool) {
 		delete(rest, p.record("b", i))
 		switch {
 		case a != b:
-			t.Errorf("half of update %d is there: %t, %t", i, a, b)
+			t.Errorf("update %d is partly applied: first record %t, second record %t", i, a, b)
 		case want == there && !a:
 			t.Errorf("update %d was acknowledged and is lost", i)
 		case want == gone && a:
-			t.Errorf("that %d goes was acknowledged and is lost", i)
+			t.Errorf("the deletion of update %d was acknowledged, but its record is back", i)
 		case a:
 			p.want[i] = there
 		default:
@@ -102,7 +102,7 @@ func (p *pairs) judge(t *testing.T, c *content, base map[string]bool) {
 		}
 	}
 	if d := differences(base, rest); d != "" {
-		t.Errorf("beside the updates:\n%s", d)
+		t.Errorf("records that no update touched have changed:\n%s", d)
 	}
 }
 
@@ -203,7 +203,7 @@ func TestCrashes(t *testing.T) {
 	}
 	t.Logf("%d updates acknowledged, %d without an answer, %d versions of a file, %d times IXFR over a crash", p.acked, p.lost, e.version, changes)
 	if p.acked == 0 || changes == 0 {
-		t.Error("nothing was tested")
+		t.Error("no update was acknowledged, or no change was transferred, so the crashes tested nothing")
 	}
 }
 

@@ -47,7 +47,7 @@ func TestFullDisk(t *testing.T) {
 			continue
 		}
 		if rcode != dns.RcodeServerFailure {
-			t.Errorf("an update was answered with %s", dns.RcodeToString[rcode])
+			t.Errorf("an update on the full disk got %s, want SERVFAIL", dns.RcodeToString[rcode])
 		}
 		if refused++; refused == 20 {
 			break
@@ -58,7 +58,7 @@ func TestFullDisk(t *testing.T) {
 	}
 	after := has(t, s, m.zone, m.content())
 	if after != nil && before != nil && after.serial < before.serial {
-		t.Errorf("the serial went from %d to %d", before.serial, after.serial)
+		t.Errorf("the serial went back from %d to %d", before.serial, after.serial)
 	}
 	if !strings.Contains(s.log(), "no space left on device") {
 		t.Errorf("the log does not say what is wrong:\n%s", s.log())
@@ -81,10 +81,10 @@ func TestFullDisk(t *testing.T) {
 	last := has(t, s, m.zone, m.content())
 	if before != nil && last != nil {
 		if incremental, err := before.replay(s.at(), m.zone); err != nil || !incremental {
-			t.Errorf("IXFR over the time without room: incremental=%t, %v", incremental, err)
+			t.Errorf("the IXFR across the time of the full disk gave incremental=%t, %v; want an incremental transfer", incremental, err)
 		}
 		if d := differences(last.records, before.records); d != "" {
-			t.Error(d)
+			t.Errorf("the zone built from the IXFR differs from the served one:\n%s", d)
 		}
 	}
 }
@@ -131,7 +131,7 @@ func TestReadOnlyStore(t *testing.T) {
 	s = n.geodns(1, readOnly)
 	has(t, s, m.zone, m.content())
 	if rcode, err := send(s.at(), "tcp", update(m.zone, m.change())); err != nil || rcode != dns.RcodeServerFailure {
-		t.Errorf("an update that can't be kept is answered with %s, %v", dns.RcodeToString[rcode], err)
+		t.Errorf("an update with a read-only store got %s (%v), want SERVFAIL", dns.RcodeToString[rcode], err)
 	}
 	ready, err := http.Get("http://" + s.addr() + ":8053/readyz")
 	if err != nil {
@@ -140,7 +140,7 @@ func TestReadOnlyStore(t *testing.T) {
 	defer ready.Body.Close()
 	text, err := io.ReadAll(ready.Body)
 	if err != nil || ready.StatusCode != http.StatusServiceUnavailable || !strings.Contains(string(text), "is read-only") {
-		t.Errorf("readyz: %s, %s, %v", ready.Status, text, err)
+		t.Errorf("/readyz returned %s, %q (%v); want 503 and the read-only store as the reason", ready.Status, text, err)
 	}
 	s.stop()
 }
@@ -163,7 +163,7 @@ func TestDamagedCopy(t *testing.T) {
 	second.boot()
 	reaches(t, second, zone, serial)
 	if aside, err := filepath.Glob(store + ".corrupt-*"); len(aside) != 1 || !strings.Contains(second.log(), "store corruption detected") {
-		t.Errorf("kept aside: %v, %v\n%s", aside, err, second.log())
+		t.Errorf("the copies of the damaged store are %v (%v), want one, and the corruption logged:\n%s", aside, err, second.log())
 	}
 }
 

@@ -177,7 +177,7 @@ func TestForeignRecord(t *testing.T) {
 	g := n.geodns(2, setup{secondary: map[string][]int{lied: {1}}})
 	reaches(t, g, lied, 1)
 	if c, err := axfr(g.at(), lied); err != nil || len(c.records) != 3 {
-		t.Errorf("it has %+v, %v", c, err)
+		t.Errorf("the secondary's AXFR gives %+v (%v), want 3 records", c, err)
 	}
 	until(t, "the log names the record", func() bool { return strings.Contains(g.log(), "www.elsewhere.test. A") }, g.log)
 }
@@ -206,7 +206,7 @@ func resident(t *testing.T, s *server) (kib int) {
 			return kib
 		}
 	}
-	t.Fatal("no VmRSS")
+	t.Fatal("the server's status in /proc has no VmRSS")
 	return 0
 }
 

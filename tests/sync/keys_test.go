@@ -87,7 +87,7 @@ func (c *chain) validates(step string) {
 		m := new(dns.Msg).SetQuestion([]string{"www.", "www.", "ns1.", fmt.Sprint("no", i, ".")}[i%4]+signedZone,
 			dns.TypeA).SetEdns0(1232, true)
 		if r, _, err := (&dns.Client{Timeout: patience}).Exchange(m, c.unbound.at()); err != nil || !r.AuthenticatedData {
-			c.t.Fatalf("%s: %v\n%v\n%s", step, err, r, c.unbound.log())
+			c.t.Fatalf("%s: unbound gave no validated answer: %v\n%v\n%s", step, err, r, c.unbound.log())
 		}
 	}
 }
@@ -234,7 +234,7 @@ func TestMoveFromKnotWithItsKeys(t *testing.T) {
 	c, knot, _ := signedByKnot(t)
 	if out := c.main.control("dnssec", "import", "--zone", signedZone, filepath.Join(knot.dir, "keys", "keys")); !strings.Contains(out,
 		", zsk") {
-		t.Error(out)
+		t.Errorf("importing Knot's keys lists no ZSK:\n%s", out)
 	}
 	c.switchOn("secure")
 }
@@ -266,6 +266,6 @@ func TestLostDiskWithManyZones(t *testing.T) {
 		return strings.Count(s.control("dnssec", "status"), "the parent's DS names key 1,") == zones
 	}, s.log)
 	if files, _ := filepath.Glob(filepath.Join(s.dir, "store", "keys", "*")); len(files) > 0 || serialOf(s.at(), "z0.test.") != 0 {
-		t.Errorf("%d key files", len(files))
+		t.Errorf("found %d key files, want none, and z0.test not served", len(files))
 	}
 }

@@ -35,12 +35,12 @@ www._steer 60 TXT "v=steer1; check=web"
 	const opcodeNotify = 4
 	for m := make([]byte, 512); m[2]>>3 != opcodeNotify; {
 		if _, _, err := secondary.ReadFrom(m); err != nil {
-			t.Fatalf("%v\n%s", err, p.out)
+			t.Fatalf("no NOTIFY arrived: %v\n%s", err, p.out)
 		}
 	}
 	conn, err := net.Dial("tcp", n.at(1))
 	if err != nil {
-		t.Fatalf("after the NOTIFY: %v", err)
+		t.Fatalf("the request right after the NOTIFY failed: %v", err)
 	}
 	_ = conn.Close()
 }

@@ -57,7 +57,7 @@ func TestPrimaries(t *testing.T) {
 				// NSD 4.6 sometimes computes a wrong diff between two files, which forces a full
 				// transfer.
 				if (whole != 1 && kind != harness.NSD) || steps < 5 {
-					t.Errorf("%d times whole, %d times as changes:\n%s", whole, steps, s.log())
+					t.Errorf("got %d full and %d incremental transfers, want 1 and at least 5:\n%s", whole, steps, s.log())
 				}
 			}
 		})
@@ -77,7 +77,7 @@ func fetched(t *testing.T, s *server) (whole, changes int) {
 		case "IXFR":
 			changes++
 		default:
-			t.Errorf("of what kind is this? %v", line)
+			t.Errorf("the log has a transfer of an unknown kind: %v", line)
 		}
 	}
 	return whole, changes

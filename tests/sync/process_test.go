@@ -127,7 +127,7 @@ func run(t *testing.T, dir, input, name string, args ...string) string {
 	t.Helper()
 	out, err := try(t, dir, input, name, args...)
 	if err != nil {
-		t.Fatalf("%s %s: %v\n%s", name, strings.Join(args, " "), err, out)
+		t.Fatalf("running %s %s failed: %v\n%s", name, strings.Join(args, " "), err, out)
 	}
 	return out
 }

@@ -27,7 +27,7 @@ func number(t *testing.T, variable string, otherwise int) int {
 	}
 	n, err := strconv.Atoi(text)
 	if err != nil || n < 1 {
-		t.Fatalf("%s=%q is no number of at least 1", variable, text)
+		t.Fatalf("%s=%q is not a positive number", variable, text)
 	}
 	return n
 }
@@ -124,13 +124,13 @@ func TestSecondaries(t *testing.T) {
 			t.Error(err)
 		}
 		if d := differences(m.content(), follow[m.zone].records); d != "" {
-			t.Errorf("%s by IXFR alone:\n%s", m.zone, d)
+			t.Errorf("%s, built from IXFRs alone, differs from the model:\n%s", m.zone, d)
 		}
 		for _, s := range secondaries {
 			whole, steps := sentTo(t, main, s, m.zone)
 			t.Logf("%s to %s: %d times whole, %d times as changes", m.zone, s.kind, whole, steps)
 			if whole < 1 || whole > 1+needlessRetries(s.log(), m.zone) || steps < 5 {
-				t.Errorf("%s went to %s %d times whole, %d times as changes\n%s\n%s", m.zone, s.kind, whole, steps, s.log(), main.log())
+				t.Errorf("%s reached %s by %d full and %d incremental transfers, want 1 and at least 5:\n%s\n%s", m.zone, s.kind, whole, steps, s.log(), main.log())
 			}
 		}
 	}
@@ -161,7 +161,7 @@ func sentTo(t *testing.T, from, to *server, zone string) (whole, changes int) {
 		case "IXFR":
 			changes++
 		default:
-			t.Errorf("of what kind is this? %v", line)
+			t.Errorf("the log has a transfer of an unknown kind: %v", line)
 		}
 	}
 	return whole, changes

@@ -65,7 +65,7 @@ func verifyCopy(t *testing.T, s *server) {
 	t.Helper()
 	list, err := transfer(s.at(), signedZone, nil)
 	if err != nil {
-		t.Fatalf("%s: %v", s.kind, err)
+		t.Fatalf("the transfer from %s failed: %v", s.kind, err)
 	}
 	var text strings.Builder
 	for _, rr := range list[:len(list)-1] {
@@ -198,6 +198,6 @@ func TestSignedRestart(t *testing.T) {
 		t.Errorf("the file's DNSKEY is not reported:\n%s", s.log())
 	}
 	if diff := s.control("zone", "history", "signed.example", "--diff", "2"); !strings.Contains(diff, "+ new.") || strings.Contains(diff, "RRSIG") {
-		t.Errorf("the history shows:\n%s", diff)
+		t.Errorf("zone history --diff shows\n%s\nwant the new record and no RRSIG", diff)
 	}
 }

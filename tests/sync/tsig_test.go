@@ -67,7 +67,7 @@ func exchange(t *testing.T, at string, m *dns.Msg, by signed) (rcode, tsig int) 
 		}
 	}
 	if by.rcode != 0 && len(r.Answer) > 0 {
-		t.Errorf("%s: the answer tells something:\n%v", by.name, r)
+		t.Errorf("%s: the refusal has answer records, want none:\n%v", by.name, r)
 	}
 	return r.Rcode, tsig
 }
@@ -108,7 +108,7 @@ func TestSignatures(t *testing.T) {
 	m.do(step{add, m.record("new 300 A 192.0.2.1")})
 	has(t, main, m.zone, m.content())
 	if serial := serialOf(main.at(), m.zone); serial != 2 {
-		t.Errorf("after one update that was right, the serial is %d", serial)
+		t.Errorf("after one valid update, the serial is %d, want 2", serial)
 	}
 	notifies(t, n, m.zone, second)
 }
@@ -118,21 +118,21 @@ func notifies(t *testing.T, n *network, zone string, second *server) {
 	t.Helper()
 	m := new(dns.Msg).SetNotify(zone)
 	if rcode, _ := exchange(t, second.at(), m, signed{name: "NOTIFY of a stranger", rcode: dns.RcodeRefused}); rcode != dns.RcodeRefused {
-		t.Errorf("NOTIFY of a stranger was answered with %s", dns.RcodeToString[rcode])
+		t.Errorf("a NOTIFY from an unknown sender got %s, want REFUSED", dns.RcodeToString[rcode])
 	}
 	m = new(dns.Msg).SetNotify(zone)
 	m.SetTsig(keyName, dns.HmacSHA256, 300, time.Now().Unix())
 	client := &dns.Client{Timeout: 5 * time.Second, TsigSecret: secrets, Dialer: dialFrom(n.addr(1))}
 	r, _, err := client.Exchange(m, second.at())
 	if err != nil || r.Rcode != dns.RcodeSuccess || r.Opcode != dns.OpcodeNotify || !r.Authoritative || len(r.Question) != 1 {
-		t.Errorf("NOTIFY of the primary: %v\n%v", err, r)
+		t.Errorf("the primary's NOTIFY got %v\n%v\nwant an authoritative NOERROR with the question", err, r)
 	}
 	m = new(dns.Msg).SetNotify(zone)
 	m.SetTsig(keyName, dns.HmacSHA256, 300, time.Now().Unix())
 	client.TsigSecret = map[string]string{keyName: other}
 	r, _, err = client.Exchange(m, second.at())
 	if r == nil || r.Rcode != dns.RcodeNotAuth {
-		t.Errorf("NOTIFY with a wrong secret: %v\n%v", err, r)
+		t.Errorf("a NOTIFY with a wrong secret got %v\n%v\nwant NOTAUTH", err, r)
 	}
 }
 

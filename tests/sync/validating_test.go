@@ -133,7 +133,7 @@ func TestValidatingResolvers(t *testing.T) {
 		m := new(dns.Msg).SetQuestion(name+"."+signedZone, typ).SetEdns0(1232, true)
 		a, _, err := (&dns.Client{Timeout: patience}).Exchange(m, s.at())
 		if err != nil || !a.AuthenticatedData || name == "none" && typ == dns.TypeTXT && len(a.Answer) == 0 {
-			t.Fatalf("%s, %s %s: %v\n%v\n%s", s.kind, name, dns.Type(typ), err, a, s.log())
+			t.Fatalf("%s gave no validated answer for %s %s: %v\n%v\n%s", s.kind, name, dns.Type(typ), err, a, s.log())
 		}
 		for _, rr := range a.Answer {
 			if sig, ok := rr.(*dns.RRSIG); ok {

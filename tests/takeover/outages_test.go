@@ -215,7 +215,7 @@ func (e *estate) wantMessages(want ...string) {
 
 func (e *estate) awaitCalm() {
 	for _, s := range e.servers {
-		e.await("all is well", func() error { return s.reportsOnly("none") })
+		e.await("the status reports no incident", func() error { return s.reportsOnly("none") })
 	}
 }
 

@@ -114,7 +114,7 @@ func certified(t *testing.T, a *authority, file string, names []string, tokens m
 	}
 	block, _ := pem.Decode(text)
 	if block == nil {
-		t.Fatalf("%s is no PEM", file)
+		t.Fatalf("%s is not valid PEM", file)
 	}
 	cert, err := x509.ParseCertificate(block.Bytes)
 	if err != nil {
@@ -189,7 +189,7 @@ func TestCertificateWithoutGrant(t *testing.T) {
 	cmd.Env = append(os.Environ(), "LEGO_CA_CERTIFICATES="+a.root, "RFC2136_NAMESERVER="+s.Addr(), "RFC2136_TSIG_ALGORITHM="+stranger.algorithm,
 		"RFC2136_TSIG_KEY="+stranger.name, "RFC2136_TSIG_SECRET="+stranger.secret)
 	if out, err := cmd.CombinedOutput(); err == nil || !strings.Contains(string(out), "REFUSED") {
-		t.Errorf("lego with a key for something else: %v\n%s", err, out)
+		t.Errorf("lego with a key for other names gave %v, want REFUSED:\n%s", err, out)
 	}
 	s.expect(before, before.serial, nil, nil)
 }

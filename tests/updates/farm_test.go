@@ -83,7 +83,7 @@ func sample(t *testing.T, name string) string {
 func replace(t *testing.T, text, old, young string) string {
 	t.Helper()
 	if old == "" || strings.Count(text, old) != 1 {
-		t.Fatalf("the sample has %d times %q", strings.Count(text, old), old)
+		t.Fatalf("the sample has %d occurrences of %q, want 1", strings.Count(text, old), old)
 	}
 	return strings.Replace(text, old, young, 1)
 }
@@ -192,7 +192,7 @@ func (f *farm) answered(when string) {
 			for range 5 * machines { // the chance of missing one of 51 machines is 10^-18
 				list, err := f.wwwOf(s)
 				if err != nil {
-					f.t.Fatalf("%s: %v", when, err)
+					f.t.Fatalf("%s: the query for www failed: %v", when, err)
 				}
 				for _, a := range list {
 					got[a] = true
@@ -290,7 +290,7 @@ func (f *farm) poolsApart() {
 		u := new(dns.Msg).SetUpdate("farm.example.")
 		u.Insert([]dns.RR{rr})
 		if r := f.signed(apiPool, "udp", u); r.Rcode != dns.RcodeRefused {
-			f.t.Errorf("%s by the key of the pool api: %s", line, dns.RcodeToString[r.Rcode])
+			f.t.Errorf("the update %q with the key of the pool api got %s, want REFUSED", line, dns.RcodeToString[r.Rcode])
 		}
 	}
 	if serial := f.serial(); serial != before {

@@ -17,7 +17,7 @@ func update() *dns.Msg { return new(dns.Msg).SetUpdate(apex) }
 func (s *server) sent(k key, network string, m *dns.Msg) {
 	s.t.Helper()
 	if r := s.signed(k, network, m); r.Rcode != dns.RcodeSuccess {
-		s.t.Fatalf("%s for\n%s", dns.RcodeToString[r.Rcode], m)
+		s.t.Fatalf("got %s, want NOERROR, for the update\n%s", dns.RcodeToString[r.Rcode], m)
 	}
 }
 
@@ -77,15 +77,15 @@ func TestCertManager(t *testing.T) {
 		inside := strings.HasSuffix(at, "."+apex)
 		switch {
 		case at == apex && (r.Rcode != dns.RcodeSuccess || !r.Authoritative):
-			t.Errorf("the SOA of %s: %v", at, r)
+			t.Errorf("the SOA query for %s got\n%v\nwant an authoritative NOERROR", at, r)
 		case inside && (r.Rcode != dns.RcodeNameError || len(r.Ns) != 1 || r.Ns[0].Header().Name != apex):
-			t.Errorf("the SOA of %s: %v", at, r)
+			t.Errorf("the SOA query for %s got\n%v\nwant NXDOMAIN with the zone's SOA", at, r)
 		case at != apex && !inside && r.Rcode != dns.RcodeRefused:
 			t.Errorf("the SOA of %s, which is not served: %v", at, r)
 		}
 	}
 	if !slices.Equal(found, []string{apex}) {
-		t.Fatalf("the zone of %s is found at %q", challenge, found)
+		t.Fatalf("the search for the zone of %s found %q, want only %s", challenge, found, apex)
 	}
 	for i, network := range []string{"udp", "tcp"} {
 		token := fmt.Sprintf(`_acme-challenge.shop.eu 60 TXT "token%d"`, i)
@@ -190,11 +190,11 @@ func TestTerraform(t *testing.T) {
 	}
 	for at, rcode := range map[string]int{"new.tf.zone.example.": dns.RcodeNameError, "old.zone.example.": dns.RcodeSuccess} {
 		if r := read(at, dns.TypeSOA); r.Rcode != rcode || len(r.Answer) > 0 {
-			t.Errorf("the SOA of %s: %v", at, r)
+			t.Errorf("the SOA query for %s got\n%v\nwant RCODE %d and no answer", at, r, rcode)
 		}
 	}
 	if r := read(apex, dns.TypeSOA); len(data(r, dns.TypeSOA)) != 1 {
-		t.Errorf("the SOA of the zone: %v", r)
+		t.Errorf("the SOA query for the apex got\n%v\nwant one SOA", r)
 	}
 	for _, name := range []string{"tf", "www"} { // www is steered and normally returns one address
 		var had []string
@@ -219,7 +219,7 @@ func TestTerraform(t *testing.T) {
 	lost.RemoveRRset(records(t, "www 0 A 192.0.2.0"))
 	lost.Insert(records(t, "www 300 A 203.0.113.7", "tf 300 A 192.0.2.77"))
 	if r := s.signed(boss, "udp", lost); r.Rcode != dns.RcodeRefused {
-		t.Errorf("an update that makes the steering invalid: %s", dns.RcodeToString[r.Rcode])
+		t.Errorf("an update that makes the steering invalid got %s, want REFUSED", dns.RcodeToString[r.Rcode])
 	}
 	s.expect(zone, zone.serial, nil, nil)
 	delegation := []string{"sub 3600 NS ns.elsewhere.test.", "sub 3600 NS ns.other.test."}
@@ -253,7 +253,7 @@ func TestApexNS(t *testing.T) {
 		}
 	}
 	if r := s.signed(certs, "udp", add.Copy()); r.Rcode != dns.RcodeRefused {
-		t.Errorf("NS by a key of TXT: %s", dns.RcodeToString[r.Rcode])
+		t.Errorf("adding NS with a key that may only change TXT got %s, want REFUSED", dns.RcodeToString[r.Rcode])
 	}
 	s.sent(boss, "udp", add)
 	names("ns1.zone.example.", "ns2.zone.example.", "ns9.zone.example.")
@@ -299,7 +299,7 @@ func TestReplayedUpdate(t *testing.T) {
 		buf := make([]byte, 1232)
 		n, err := conn.Conn.Read(buf)
 		if err != nil || n < 12 || buf[3]&15 != dns.RcodeSuccess {
-			t.Errorf("reply % x, %v", buf[:min(n, 12)], err)
+			t.Errorf("the reply has the header % x (%v), want NOERROR", buf[:min(n, 12)], err)
 		}
 	}
 	send()

@@ -140,7 +140,7 @@ func TestNsupdate(t *testing.T) {
 		}
 		before := t.Failed()
 		if zone = s.expect(zone, serial, tt.less, tt.more); t.Failed() && !before {
-			t.Fatalf("that was %q; nsupdate said:\n%s", tt.name, out)
+			t.Fatalf("the zone is wrong after the case %q; nsupdate printed:\n%s", tt.name, out)
 		}
 	}
 }

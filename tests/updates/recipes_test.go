@@ -89,14 +89,14 @@ func TestRecipes(t *testing.T) {
 		cmd := c.command(file)
 		cmd.Dir = dir
 		if out, err := cmd.CombinedOutput(); err != nil {
-			t.Errorf("%s: %v\n%s\n%s", kind, err, text, out)
+			t.Errorf("the checker for %s rejects the recipe: %v\n%s\n%s", kind, err, text, out)
 		}
 		// Make sure that the checker works: it must reject a misspelt keyword.
 		broken := write(t, fmt.Sprintf(c.around, strings.Replace(text, "key", "kee", 1)), dir, "broken.conf")
 		cmd = c.command(broken)
 		cmd.Dir = dir
 		if strings.Contains(text, "key") && cmd.Run() == nil {
-			t.Errorf("%s takes the recipe with a misspelt word, too", kind)
+			t.Errorf("the checker for %s accepts a misspelt recipe, so it proves nothing", kind)
 		}
 	}
 	for kind, least := range map[string]int{"geodns": 7, "bind": 2, "nsd": 2, "knot": 2} {

@@ -156,7 +156,7 @@ func (s *server) ask(name string, qtype uint16) *dns.Msg {
 	s.t.Helper()
 	r, _, err := (&dns.Client{Timeout: 5 * time.Second}).Exchange(new(dns.Msg).SetQuestion(name, qtype), s.Addr())
 	if err != nil {
-		s.t.Fatalf("%s %s: %v", name, dns.TypeToString[qtype], err)
+		s.t.Fatalf("the query for %s %s failed: %v", name, dns.TypeToString[qtype], err)
 	}
 	return r
 }
@@ -177,7 +177,7 @@ func (s *server) signed(k key, network string, m *dns.Msg) *dns.Msg {
 	s.t.Helper()
 	r, err := s.exchange(k, network, m)
 	if err != nil {
-		s.t.Fatalf("%v\n%s", err, m)
+		s.t.Fatalf("the request got no valid response: %v\n%s", err, m)
 	}
 	return r
 }

@@ -79,7 +79,7 @@ func TestSupervisedServerRefuses(t *testing.T) {
 	})
 	s.failUpgrade("runsv would stop or restart the service")
 	if out, _ := s.run("status"); !strings.Contains(string(out), "the last upgrade failed") {
-		t.Errorf("status:\n%s", out)
+		t.Errorf("the status does not report the failed upgrade:\n%s", out)
 	}
 	s.beginUpgrade("--force")
 	s.must(s.add("udp", "new"))

@@ -54,7 +54,7 @@ func TestQueryLog(t *testing.T) {
 		t.Errorf("want %d entries, all but two masked:\n%s", asked, text)
 	}
 	if raw, _ := os.ReadFile(s.path("tap")); !strings.Contains(string(raw), "site=lon policy=failover mask=8") || strings.Contains(s.log(), "dnstap-failed") {
-		t.Errorf("the last file holds %q", raw)
+		t.Errorf("the last query log holds %q, want the steered query, and no dnstap failure in the log", raw)
 	}
 }
 

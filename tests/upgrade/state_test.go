@@ -125,7 +125,7 @@ func TestFailedReloadIsRemembered(t *testing.T) {
 	s.installFaulty("crash")
 	s.failUpgrade("exit status 7")
 	if out, _ := s.run("status"); !strings.Contains(string(out), "zonez") {
-		t.Errorf("status:\n%s", out)
+		t.Errorf("the status does not name the unknown key zonez:\n%s", out)
 	}
 }
 

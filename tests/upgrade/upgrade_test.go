@@ -66,7 +66,7 @@ func (s *server) load(perSecond int) (stop func() (udp harness.SteadyResult, oth
 				if err := do(); s.closedOnStall(err, time.Since(began)) {
 					s.Logf("%s stalled for %v: %v", name, time.Since(began), err)
 				} else if err != nil {
-					s.Errorf("%s: %s: %v", time.Now().Format(time.StampMilli), name, err)
+					s.Errorf("at %s, the client %s failed: %v", time.Now().Format(time.StampMilli), name, err)
 					return
 				}
 				done.Add(1)

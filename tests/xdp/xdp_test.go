@@ -126,7 +126,7 @@ func TestFallsBackToSockets(t *testing.T) {
 	s.awaitLog(1, "server-started")
 	s.expect(false)
 	if s.attached() {
-		t.Error("a program is attached")
+		t.Error("an XDP program is attached to the interface, want none")
 	}
 }
 
@@ -137,7 +137,7 @@ func TestNothingStaysAttached(t *testing.T) {
 		s.awaitLog(i+1, "xdp-started")
 		s.awaitLog(i+1, "server-started")
 		if s.expect(true); !s.attached() {
-			t.Fatal("no program is attached")
+			t.Fatal("the server answers, but no XDP program is attached to the interface")
 		}
 		must(t, s.cmd.Process.Signal(signal))
 		if err := s.cmd.Wait(); err != nil && signal == syscall.SIGTERM {
@@ -163,7 +163,7 @@ func TestUpgradeLosesNoQuery(t *testing.T) {
 	}
 	s.awaitLog(4, "xdp-started")
 	if result := stop(); result.Sent == 0 || result.Lost != 0 {
-		t.Errorf("%+v", result)
+		t.Errorf("the load across the upgrades gave %+v, want queries sent and none lost", result)
 	}
 	s.expect(true)
 
