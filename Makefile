@@ -42,11 +42,16 @@ package: ## build a deb and an rpm in dist/; GOARCH=arm64 for another architectu
 test test-packages lint chaos: export CGO_ENABLED = 0
 test test-race test-packages lint chaos: export GOFLAGS += -trimpath -pgo=off
 
+# A test that lacks root or a program fails in these targets. A plain go test skips it.
+STRICT := test test-race test-race-quick test-packages conformance timings chaos pictures
+$(STRICT): export GEODNS_TEST_STRICT = 1
+$(STRICT): export PATH := $(PATH):/usr/sbin:/sbin
+
 # Random tests use a fixed seed, so that a failure points to the change under test.
 # make conformance uses a new seed. Many tests mostly wait, so one more package runs than there
 # are CPUs. make lint runs vet. The server is linked once, instead of by each package.
 test: export GEODNS_TEST_BINARY ?= $(CURDIR)/bin/test/geodns
-test: ## install what the tests need (scripts/deps), and run them
+test: ## as root: install what the tests need (scripts/deps), and run them
 	scripts/deps
 	$(GO) build -ldflags=-w $(GEODNS_TEST_BUILDFLAGS) -o bin/test/geodns ./cmd/geodns
 	RAPID_SEED=$(SEED) GEODNS_TEST_SEED=$(SEED) $(GO) test -vet=off -p $$(($$(nproc) + 1)) -timeout 20m ./...
@@ -82,7 +87,7 @@ fuzz: ## every fuzz target, FUZZTIME=30s each
 
 conformance: ## all tests again, each property on CHECKS=5000 random cases; 2,000,000 queries against NSD, Knot and BIND; 100,000,000 mutated packets; make timings
 	scripts/deps
-	RAPID_CHECKS=$(CHECKS) GEODNS_TEST_EDITS=2000 GEODNS_TEST_SEQUENCES=34 GEODNS_TEST_FULL_MODEL=1 GEODNS_TEST_QUERIES=2000000 $(GO) test -count=1 -timeout 60m ./...
+	RAPID_CHECKS=$(CHECKS) GEODNS_TEST_EDITS=2000 GEODNS_TEST_SEQUENCES=34 GEODNS_TEST_FULL_MODEL=1 GEODNS_TEST_SLIPS=1 GEODNS_TEST_QUERIES=2000000 $(GO) test -count=1 -timeout 60m ./...
 	GEODNS_TEST_PACKETS=100000000 $(GO) test -count=1 -timeout 3h -run TestMutatedPackets ./internal/server
 	$(MAKE) timings
 

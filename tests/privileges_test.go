@@ -16,12 +16,14 @@ import (
 	"golang.org/x/sys/unix"
 
 	"geodns/tests/harness"
+	"geodns/tests/needs"
 )
 
 // A server that root starts keeps no dangerous capability, in any thread.
 func TestCapabilitiesAreDropped(t *testing.T) {
-	if target.Kind != harness.Geodns || os.Geteuid() != 0 || os.Getenv(harness.EnvBuildFlags) != "" {
-		t.Skip("needs root, and geodns built without cgo")
+	needs.Root(t)
+	if target.Kind != harness.Geodns || os.Getenv(harness.EnvBuildFlags) != "" {
+		t.Skip("needs geodns built without cgo")
 	}
 	dir := t.TempDir()
 	if err := os.CopyFS(dir, fstest.MapFS{"zones/a.example.zone": {Data: []byte(harness.ZoneText(1, 1))}}); err != nil {
@@ -69,8 +71,9 @@ func TestMemoryLimit(t *testing.T) {
 
 // After --user, the command has that user's rights, but the user cannot take it over.
 func TestUserFlag(t *testing.T) {
-	if target.Kind != harness.Geodns || os.Geteuid() != 0 {
-		t.Skip("needs root and geodns")
+	needs.Root(t)
+	if target.Kind != harness.Geodns {
+		t.Skip("needs geodns")
 	}
 	check := exec.CommandContext(t.Context(), target.Binary, "check", "--user", "nobody", "--config", "/dev/fd/3")
 	config, w, err := os.Pipe()

@@ -3,9 +3,10 @@ package tests
 import (
 	"net/http"
 	"net/http/httptest"
-	"os"
 	"strings"
 	"testing"
+
+	"geodns/tests/needs"
 )
 
 // pullSetup leaves the shell in ns1, a server's checkout. The author's clone is beside it.
@@ -178,9 +179,7 @@ func TestPullFromAFailingRemote(t *testing.T) {
 }
 
 func TestPullAsRoot(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("only root can switch users")
-	}
+	needs.Root(t)
 	term := newPullTerminal(t)
 	term.expect(`chmod 755 ~ $TMPDIR; pull() { geodns pull --config $config --user nobody; }`, "")
 	term.rejects(`head -c 32 /dev/urandom | base64 > a.secret; chmod 640 a.secret

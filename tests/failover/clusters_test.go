@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"geodns/tests/needs"
+
 	"github.com/miekg/dns"
 )
 
@@ -246,7 +248,7 @@ www._steer TXT "v=steer1; policy=failover; order=vip1,vip2; check=web"
 // preference when it recovers.
 func TestMail(t *testing.T) {
 	t.Parallel()
-	needsUsers(t)
+	needs.Root(t)
 	c := newCluster(t)
 	one, two := c.smtp(c.addr(25)), c.smtp(c.addr(26))
 	c.zone(`

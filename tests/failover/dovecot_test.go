@@ -22,6 +22,7 @@ import (
 	"github.com/miekg/dns"
 
 	"geodns/tests/harness"
+	"geodns/tests/needs"
 )
 
 // mailbox is a Dovecot instance: a master process, with one login process each for IMAP and POP3.
@@ -166,7 +167,7 @@ func (m *mailbox) tell(pid int, s syscall.Signal) time.Time {
 // by its master and causes no failover.
 func TestConnector(t *testing.T) {
 	t.Parallel()
-	needsUsers(t)
+	needs.Root(t)
 	c := newCluster(t)
 	one, two := c.mailbox(c.addr(28)), c.mailbox(c.addr(29))
 	var zone strings.Builder

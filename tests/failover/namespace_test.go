@@ -3,7 +3,6 @@ package failover
 import (
 	"fmt"
 	"net"
-	"os"
 	"strings"
 	"testing"
 
@@ -23,19 +22,6 @@ type site struct {
 	prefix  string // the first three octets of its addresses
 	outside string // the names of the link's two ends
 	inside  string
-}
-
-// needsUsers skips the test if processes cannot switch users, which Postfix and Dovecot require.
-func needsUsers(t *testing.T) {
-	t.Helper()
-	users, err := os.ReadFile("/proc/self/uid_map")
-	if err != nil {
-		t.Fatal(err)
-	}
-	// The initial namespace maps 2^32-1 user IDs; an unprivileged one maps only one.
-	if f := strings.Fields(string(users)); os.Geteuid() != 0 || len(f) != 3 || f[2] == "1" {
-		t.Skip("its nodes run as several users, which takes root")
-	}
 }
 
 // newSite creates a scenario's nth site. Its node addresses start at .10.

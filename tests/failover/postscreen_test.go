@@ -5,13 +5,15 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"geodns/tests/needs"
 )
 
 // postscreen pauses in its greeting for longer than the default timeout, and allowlists only
 // clients that wait.
 func TestPostscreen(t *testing.T) {
 	t.Parallel()
-	needsUsers(t)
+	needs.Root(t)
 	c := newCluster(t)
 	mx := c.smtp(c.addr(10))
 	mx.kill()

@@ -5,12 +5,14 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"geodns/tests/needs"
 )
 
 // Postfix gets a new certificate, while its TLSA record stays.
 func TestStaleTLSA(t *testing.T) {
 	t.Parallel()
-	needsUsers(t)
+	needs.Root(t)
 	c := newCluster(t)
 	c.control = filepath.Join(c.dir, "c.sock")
 	mx := c.smtp(c.addr(10))

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"geodns/tests/needs"
+
 	"github.com/miekg/dns"
 )
 
@@ -137,6 +139,7 @@ func TestObserver(t *testing.T) {
 
 // The other tests rely on verify detecting an unexpected work tree.
 func TestVerify(t *testing.T) {
+	needs.Programs(t, "git")
 	const env = "GEODNS_TEST_VERIFY"
 	if os.Getenv(env) != "" {
 		r := newRepository(t, random(t), 3, 1)

@@ -10,6 +10,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"geodns/tests/needs"
 )
 
 // repository is a clone whose work tree is served, together with its origin.
@@ -38,6 +40,7 @@ const topicSteps = 3
 // newRepository generates a history and checks out the first commit.
 func newRepository(t *testing.T, rng *rand.Rand, commits, topics int) *repository {
 	t.Helper()
+	needs.Programs(t, "git")
 	top := t.TempDir()
 	r := &repository{t: t, rng: rng, origin: filepath.Join(top, "origin.git"), tree: filepath.Join(top, "tree"), history: &history{}}
 	r.git(top, "init", "-q", "--bare", "--initial-branch=main", r.origin)

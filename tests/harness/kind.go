@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+
+	"geodns/tests/needs"
 )
 
 // EnvServer names the environment variable that chooses the server under test.
@@ -66,7 +68,7 @@ func Peer(kind Kind) (Target, error) {
 	case Gdnsd:
 		return find(kind, "gdnsd")
 	}
-	return Target{}, fmt.Errorf("%s=%q is no server that the harness knows: use geodns, knot, nsd or bind", EnvServer, kind)
+	return Target{}, fmt.Errorf("%s=%q is not a known server: use geodns, knot, nsd or bind", EnvServer, kind)
 }
 
 func find(kind Kind, program string) (Target, error) {
@@ -106,8 +108,12 @@ func install(program, to string) error {
 }
 
 // Main implements TestMain. It builds the server once, runs the tests and returns their exit code.
+// On a machine that cannot run them, it skips them all.
 func Main(m interface{ Run() int }, target *Target) int {
 	flag.Parse()
+	if needs.SkipsPackage() {
+		return 0
+	}
 	overXDP := os.Getenv(EnvXDP) != ""
 	if overXDP {
 		if code, done := Isolate(0); done {

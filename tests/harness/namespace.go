@@ -12,6 +12,8 @@ import (
 	"syscall"
 	"testing"
 
+	"geodns/tests/needs"
+
 	"golang.org/x/sys/unix"
 )
 
@@ -21,6 +23,10 @@ const envInside = "GEODNS_TEST_NAMESPACE"
 
 const ownNamespace = "own"
 
+// exitNoLoopback is the exit code of a child that cannot use its namespace, as under a security
+// policy that grants user namespaces without capabilities.
+const exitNoLoopback = 77
+
 // Isolate reruns the tests in a child process with a new network namespace, and returns its exit
 // code. done is false in the child. unshare names further namespaces, such as CLONE_NEWNS.
 func Isolate(unshare uintptr) (code int, done bool) {
@@ -28,9 +34,9 @@ func Isolate(unshare uintptr) (code int, done bool) {
 	case "":
 	case ownNamespace:
 		// Even the loopback interface is down in a new namespace.
-		if _, err := try("ip", "link", "set", "lo", "up"); err != nil {
-			fmt.Fprintln(os.Stderr, err)
-			return 1, true
+		if err := raiseLoopback(); err != nil {
+			fmt.Fprintln(os.Stderr, "cannot bring up the loopback interface:", err)
+			return exitNoLoopback, true
 		}
 		return 0, false
 	default:
@@ -51,13 +57,9 @@ func Isolate(unshare uintptr) (code int, done bool) {
 		cmd.SysProcAttr.UidMappings = []syscall.SysProcIDMap{{HostID: os.Getuid(), Size: 1}}
 		cmd.SysProcAttr.GidMappings = []syscall.SysProcIDMap{{HostID: os.Getgid(), Size: 1}}
 	}
-	err := cmd.Start()
-	if err != nil {
-		cmd = again(strings.ReplaceAll(err.Error(), "\n", " "))
-		err = cmd.Start()
-	}
-	if err == nil {
-		err = cmd.Wait()
+	err := cmd.Run()
+	if cmd.Process == nil || cmd.ProcessState.ExitCode() == exitNoLoopback {
+		err = again(strings.ReplaceAll(err.Error(), "\n", " ")).Run()
 	}
 	var exit *exec.ExitError
 	switch {
@@ -70,6 +72,21 @@ func Isolate(unshare uintptr) (code int, done bool) {
 	return 0, true
 }
 
+// raiseLoopback does without ip(8), which make test-quick must not need.
+func raiseLoopback() error {
+	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, 0)
+	if err != nil {
+		return err
+	}
+	defer unix.Close(fd)
+	request, err := unix.NewIfreq("lo")
+	if err != nil {
+		return err
+	}
+	request.SetUint16(unix.IFF_UP)
+	return unix.IoctlIfreq(fd, unix.SIOCSIFFLAGS, request)
+}
+
 // again returns a command that re-executes the test binary.
 func again(inside string) *exec.Cmd {
 	cmd := exec.Command(os.Args[0], os.Args[1:]...)
@@ -79,9 +96,13 @@ func again(inside string) *exec.Cmd {
 	return cmd
 }
 
-// MustRun runs a command that must succeed, and returns what it printed.
+// MustRun runs a command that must succeed, and returns what it printed. A command without a path
+// is subject to needs.Programs.
 func MustRun(t testing.TB, name string, args ...string) string {
 	t.Helper()
+	if !strings.Contains(name, "/") {
+		needs.Programs(t, name)
+	}
 	out, err := try(name, args...)
 	if err != nil {
 		t.Fatal(err)
@@ -107,18 +128,12 @@ func try(name string, args ...string) (string, error) {
 	return string(out), nil
 }
 
-// NeedsNamespaces skips the test if network namespaces are not permitted, as in some containers. If
-// they should work but do not, the test fails.
+// NeedsNamespaces skips the test if network namespaces are not permitted, as in some containers.
 func NeedsNamespaces(t testing.TB) {
 	t.Helper()
-	why := os.Getenv(envInside)
-	if why == ownNamespace {
-		return
+	if why := os.Getenv(envInside); why != ownNamespace {
+		needs.Unmet(t, "a network namespace ("+why+")")
 	}
-	if _, err := try("unshare", "--net", "--map-root-user", "true"); err == nil {
-		t.Fatalf("the tests do not run in a network namespace of their own, though this machine has them: %s", why)
-	}
-	t.Skipf("there are no network namespaces here (%s); run it as root, or allow user namespaces", why)
 }
 
 // Fill writes to a file until the disk is full.

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"geodns/tests/needs"
 )
 
 // unnumbered lists the versions that the packages of 0.2.0 to 0.5.0, and of a later commit, really had.
@@ -15,6 +17,7 @@ var unnumbered = []string{"0.0.0+728.g89a576a", "0.0.0+827.g4fa2e45", "0.0.0+941
 
 // versionsByAge returns those, the version of this tree as a tarball, and the versions of a later history.
 func versionsByAge(t *testing.T) []string {
+	needs.Programs(t, "git")
 	for _, file := range []string{"packaging/version", "cmd/geodns/version.go"} {
 		_, _ = os.Stat("../../" + file) // a change must invalidate the test cache
 	}
@@ -40,6 +43,7 @@ func versionsByAge(t *testing.T) []string {
 }
 
 func TestVersionsSortByAge(t *testing.T) {
+	needs.Programs(t, "dpkg")
 	versions := versionsByAge(t)
 	for i, v := range versions[1:] {
 		if err := exec.Command("dpkg", "--compare-versions", versions[i]+"-1", "lt", v+"-1").Run(); err != nil {

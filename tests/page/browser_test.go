@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"geodns/tests/needs"
+
 	"github.com/chromedp/cdproto/emulation"
 	cdppage "github.com/chromedp/cdproto/page"
 	"github.com/chromedp/chromedp"
@@ -117,7 +119,7 @@ func (b *browser) audit(name string, s screen) {
 	if eval[bool](b, "!window.axe") {
 		axe, err := os.ReadFile("../../node_modules/axe-core/axe.min.js")
 		if err != nil {
-			b.t.Fatalf("%v; run scripts/deps, which installs it with npm", err)
+			needs.Unmet(b.t, "axe-core, which scripts/deps installs: "+err.Error())
 		}
 		eval[bool](b, string(axe)+";true")
 	}

@@ -164,7 +164,8 @@ var mayImport = map[string][]string{
 	"tests/presubmit": nil,
 	// Black boxes: they know the program by its sockets.
 	"tests":             {"tests/harness"},
-	"tests/harness":     nil,
+	"tests/harness":     {"tests/needs"},
+	"tests/needs":       nil,
 	"tests/edgeprobe":   {"tests/harness"},
 	"tests/bench":       nil,
 	"tests/bench/peers": {"server/xdp"},
@@ -183,7 +184,7 @@ var mayImport = map[string][]string{
 	"tests/access":      {"tests/harness", "tests/zonegen"},
 	"tests/updates":     {"tests/harness"},
 
-	"tests/zonegen":      nil,
+	"tests/zonegen":      {"tests/needs"},
 	"tests/differential": {"tests/harness", "tests/zonegen"},
 
 	// It also watches a directory in its own process, for the race detector.

@@ -168,7 +168,7 @@ func TestSwitchoverAndLoss(t *testing.T) {
 	took := time.Since(lost)
 	t.Logf("changes are back on all servers %.1f s after the loss", took.Seconds())
 	if measuring && took > 15*time.Second {
-		t.Error("the promotion exceeded its limit of 15 s")
+		t.Errorf("changes were back %v after the loss, want at most 15 s", took)
 	}
 	ns2.start()
 	ns2.add("after-return")

@@ -40,7 +40,7 @@ www._steer 60 TXT "v=steer1; check=web"
 	}
 	conn, err := net.Dial("tcp", n.at(1))
 	if err != nil {
-		t.Fatalf("the request right after the NOTIFY failed: %v", err)
+		t.Fatalf("cannot connect to the server that sent the NOTIFY: %v", err)
 	}
 	_ = conn.Close()
 }

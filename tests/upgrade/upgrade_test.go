@@ -21,6 +21,7 @@ import (
 
 	"geodns/internal/server/control"
 	"geodns/tests/harness"
+	"geodns/tests/needs"
 )
 
 // load runs every kind of client, without retries. stop checks that nothing was lost.
@@ -362,7 +363,7 @@ func TestCapabilities(t *testing.T) {
 	harness.NeedsNamespaces(t)
 	bpf, _ := unix.PrctlRetInt(unix.PR_CAPBSET_READ, unix.CAP_BPF, 0, 0, 0)
 	if ids, _ := os.ReadFile("/proc/self/uid_map"); !strings.Contains(string(ids), "4294967295") || bpf != 1 {
-		t.Skip("needs root with CAP_BPF")
+		needs.Unmet(t, "root with CAP_BPF")
 	}
 	t.Parallel()
 	s := start(t, func(s *server, cmd *exec.Cmd) {

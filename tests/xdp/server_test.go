@@ -18,6 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"geodns/tests/harness"
+	"geodns/tests/needs"
 )
 
 var target harness.Target
@@ -31,14 +32,9 @@ func TestMain(m *testing.M) {
 
 func needsXDP(t *testing.T) {
 	t.Helper()
-	t.Cleanup(func() {
-		if t.Skipped() && os.Getenv("GEODNS_TEST_ROOT") != "" {
-			t.Error("GEODNS_TEST_ROOT is set, so this test must run")
-		}
-	})
 	harness.NeedsNamespaces(t)
 	if users, _ := os.ReadFile("/proc/self/uid_map"); target.Kind != harness.Geodns || !strings.Contains(string(users), "4294967295") {
-		t.Skip("needs geodns, and root outside a user namespace")
+		needs.Unmet(t, "geodns, and root outside a user namespace")
 	}
 	must(t, harness.NoteSources("../.."))
 }

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"geodns/tests/needs"
+
 	"github.com/miekg/dns"
 )
 
@@ -48,6 +50,7 @@ func (z *Zone) Signable() *Zone {
 // Sign signs a zone with a new key. The validity period is irrelevant here.
 func Sign(t testing.TB, z *Zone, how Signing) *SignedZone {
 	t.Helper()
+	needs.Programs(t, "dnssec-signzone")
 	dir := t.TempDir()
 	key := &dns.DNSKEY{
 		Hdr:   dns.RR_Header{Name: z.Apex, Rrtype: dns.TypeDNSKEY, Class: dns.ClassINET, Ttl: 3600},
@@ -62,17 +65,13 @@ func Sign(t testing.TB, z *Zone, how Signing) *SignedZone {
 			t.Fatal(err)
 		}
 	}
-	program, err := exec.LookPath("dnssec-signzone")
-	if err != nil {
-		program = "/usr/sbin/dnssec-signzone"
-	}
 	args := strings.Fields("-z -P -q -n 1 -O full -s 20200101000000 -e 20370101000000 -f - -o " + z.Apex)
-	cmd := exec.Command(program, slices.Concat(args, how.Args, []string{"zone", name})...)
+	cmd := exec.Command("dnssec-signzone", slices.Concat(args, how.Args, []string{"zone", name})...)
 	var log strings.Builder
 	cmd.Dir, cmd.Stderr = dir, &log
 	out, err := cmd.Output()
 	if err != nil {
-		t.Fatalf("dnssec-signzone (installed by scripts/deps): %v\n%s\n%s", err, &log, z.Text())
+		t.Fatalf("dnssec-signzone failed: %v\n%s\n%s", err, &log, z.Text())
 	}
 	served := &Zone{Apex: z.Apex, RRs: slices.Concat(z.RRs, dnssecRecords(string(out))), Signed: true}
 	return &SignedZone{key: key, Served: served, Plain: served.Without(func(rr dns.RR) bool {
