@@ -82,7 +82,7 @@ groups:
         labels: {severity: page}
         annotations:
           summary: 'Failovers that still answer with a step that is not healthy: {{ $value }}'
-          runbook: runbooks/failback.md#the-active-target-is-down
+          runbook: runbooks/failback.md#the-active-step-is-down
       - alert: GeodnsFailedOver
         expr: max by (job) (geodns_failovers{step="other"} > 0)
         for: 1h
@@ -277,7 +277,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: '{{ $labels.instance }}: the store is failing, so updates are refused, or drains and verdicts may be lost on restart; see geodns status and the log'
-          runbook: control.md#when-the-store-was-damaged
+          runbook: runbooks/damaged-store.md
       - alert: GeodnsSecondaryBehind
         expr: geodns_peer_lag_seconds > 60
         for: 5m

@@ -71,7 +71,9 @@ store: /var/lib/geodns/geodns.db
 # history. The oldest changes are dropped first. A zone larger than the per-zone limit may
 # keep up to its own size. Sizes are in KiB, MiB or GiB.
 journal:
+  # History per zone.
   zone: 64MiB
+  # The whole store. Beyond it, history is dropped, and then writes fail.
   total: 8GiB
   # Changes per zone.
   changes: 200000
@@ -87,7 +89,7 @@ http: 127.0.0.1:8053
 http-hosts: []
 
 # Addresses and prefixes that may read the status page and its JSON API, which reveal
-# nodes and steering; [] disables both. /metrics, /healthz and /readyz are not restricted,
+# nodes and steering; [] disables both. /metrics, /healthz, /routez and /readyz are not restricted,
 # but /readyz gives its reasons only to these clients.
 page-allow: [127.0.0.0/8, "::1"]
 
@@ -120,14 +122,17 @@ geo:
   # Where geodns geo update fetches the database: one of maxmind, db-ip and url. For several
   # databases, use a list in the same order.
   update:
-    # An edition such as GeoLite2-City, your account ID, and a file with your licence key.
+    # An edition such as GeoLite2-City.
     maxmind: ""
+    # Your MaxMind account ID.
     account: 0
+    # A file with your MaxMind licence key.
     key-file: ""
     # An edition of DB-IP Lite: city, country or asn.
     db-ip: ""
-    # Any .mmdb, .mmdb.gz or .tar.gz, and optionally where its SHA-256 is published.
+    # Any .mmdb, .mmdb.gz or .tar.gz.
     url: ""
+    # Where the SHA-256 of url is published; optional.
     checksum-url: ""
 
 # TSIG keys (RFC 8945), shared with peers that sign their requests. Each is one of
@@ -152,13 +157,14 @@ transfer:
   # name, except the one in its SOA.
   notify: []
   # Keys with which secondaries may report the failover decisions that they made
-  # while this server was lost, such as [xfer.]; see docs/failover.md. These keys
+  # while this server was lost, such as [xfer.]; see unlisted.md. These keys
   # can move failovers: give them only to your own name servers.
   decisions: []
   # Maximum concurrent incoming transfers, 1 to 1000. One primary gets a quarter of them.
   max: 16
   # Addresses of this machine that transfer requests, SOA queries and NOTIFY are sent from,
-  # such as [192.0.2.53, "2001:db8::53"]. Without one that fits, a listen address is used.
+  # such as [192.0.2.53, "2001:db8::53"]. Without one that fits, a listen address is used;
+  # with 0.0.0.0 or [::], the system chooses.
   source: []
 
 # Zones transferred from other servers:
@@ -168,11 +174,12 @@ transfer:
 # zone apply to all its primaries.
 secondary: []
 
-# Catalog zones (RFC 9432). produce names a catalog of the zones in the zones directory; ""
-# disables it. consume lists catalogs whose members are served here, in the same format as
-# secondary. Members use their catalog's primaries.
+# Catalog zones (RFC 9432).
 catalog:
+  # The name of a catalog of the zones in the zones directory; "" disables it.
   produce: ""
+  # Catalogs whose zones are served here, in the format of secondary. Each zone is transferred
+  # from its catalog's primaries.
   consume: []
 
 # DNSSEC signing, for zones with "dnssec: on".
@@ -236,7 +243,7 @@ start-wait: 3s
 anchors: []
 
 # This server's site, if any, as named in the zones. Its nodes can be marked down even while
-# the server is isolated. A fleet requires it, and gives each site one vote.
+# the server is isolated. In a fleet, each site has one vote. fleet.servers sets it for you.
 site: ""
 
 # Name servers that vote on node health and share their load and status. See fleet.md.
@@ -249,7 +256,7 @@ fleet:
   join: []
   # The keys from "geodns fleet keygen", one per line. The first encrypts, and all decrypt.
   key-file: ""
-  # All name servers, if they share this file. Transfers, NOTIFY, the catalog, "site" and the keys above then
+  # All name servers, if they share this file. Transfers, NOTIFY, the catalog, site, fleet.listen and fleet.join then
   # follow from the list, and "geodns promote" chooses the primary. See servers.md. An entry looks like
   # {name: ns1, address: 192.0.2.53, site: fra, signer: true, fleet: "192.0.2.53:7946"}.
   servers: []
@@ -259,9 +266,11 @@ fleet:
     servers: []
     # Each fleet needs its own.
     prefix: /geodns/
-    # etcd's CA, and this server's client certificate and key.
+    # etcd's CA.
     ca-file: ""
+    # This server's client certificate.
     cert-file: ""
+    # The key of that certificate.
     key-file: ""
 
 log:
@@ -299,7 +308,7 @@ limits:
   # Update messages per key, across all zones. Further ones get SERVFAIL.
   updates-per-second: 20000
   # Concurrent outgoing transfers. Further ones wait for up to 5 seconds. The last quarter is
-  # reserved for secondaries that have no transfer running. A change needs a restart.
+  # reserved for secondaries that have no transfer running.
   transfers-out: 256
   # Soft limit for the whole process: near it, the garbage collector works harder. 0 means
   # GOMEMLIMIT, or else 90 % of the cgroup's or the machine's memory.
@@ -312,19 +321,20 @@ rrl:
   mode: on
   # Similar responses to one /24 or /56. Verified clients get up to five times as many.
   responses-per-second: 200
-  # The same for responses of up to 300 octets.
+  # Like responses-per-second, for responses of up to 300 octets.
   small-responses-per-second: 2000
   # Clients that are never limited. Your list replaces this one.
   exempt: [127.0.0.0/8, "::1"]
 
 # DNS cookies (RFC 7873, RFC 9018).
 cookies:
+  # Whether clients that support cookies get them.
   enabled: true
   # A file with one or two secrets of 32 hexadecimal digits, one per line. Servers that share
   # an anycast address need the same secret. "" uses a random one until the next restart.
   secret-file: ""
 
-# Load balancers that send the PROXY protocol, version 2. Requests from these addresses
+# Load balancers that send the PROXY protocol, version 1 or 2. Requests from these addresses
 # are dropped unless they have the header. See balancer.md.
 proxy-allow: []
 
@@ -338,8 +348,9 @@ dnstap:
   socket: ""
   # Log one response in so many, at random.
   sample: 1
-  # How many leading bits of client addresses and subnets are logged.
+  # How many leading bits of IPv4 client addresses and subnets are logged.
   mask-ipv4: 32
+  # The same for IPv6.
   mask-ipv6: 128
 
 # A message when an incident starts, and one when it ends. See notifications.md.
@@ -360,11 +371,12 @@ tls:
   # --deploy-hook). If the new files are unusable, the old ones stay in service and /readyz
   # reports it.
   certificate: ""
+  # The certificate's unencrypted key, as a PEM file.
   key: ""
 
 xdp:
   # Network interfaces on which UDP queries bypass the kernel and its firewall, over AF_XDP.
-  # See xdp.md. Needs a restart.
+  # See xdp.md.
   interfaces: []
 
 # How the server identifies itself, at most 255 octets each; "" withholds the value.

@@ -184,7 +184,7 @@ components:
               dry-run: {type: boolean}
               unstored: {type: string, description: Why the change will be lost on restart}
     Report:
-      description: What the command prints with -o json; control.md and explain.md list the fields
+      description: What the command prints with -o json; protocol.md and explain.md list the fields
       headers:
         Geodns-Primary: {description: "On a secondary, its primary", schema: {type: string}}
         Geodns-Term: {description: "In fleet.servers, the term and its primary, such as 12 ns1; every route sends it, also for OPTIONS", schema: {type: string}}

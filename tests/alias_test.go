@@ -20,7 +20,7 @@ func aliasRecipes(t *testing.T) (recipes []string) {
 		recipes = append(recipes, aliasHead+block[1])
 	}
 	if len(recipes) < 4 {
-		t.Fatalf("only %d recipes", len(recipes))
+		t.Fatalf("found %d recipes in docs/alias.md, want at least 4", len(recipes))
 	}
 	return recipes
 }

@@ -101,7 +101,7 @@ dnstap: {file: tap}
 	}
 	for client, want := range map[string]int{"127.1.0.1": dns.RcodeSuccess, "127.2.0.1": dns.RcodeRefused} {
 		if r := ask("tcp", client, new(dns.Msg).SetAxfr("example.")); r.Rcode != want {
-			t.Errorf("a transfer for %s got %v", client, r)
+			t.Errorf("AXFR from %s through the balancer got %v, want %s", client, r, dns.RcodeToString[want])
 		}
 	}
 	entry := regexp.MustCompile(`AR 127\.2\.0\.1:\d+ .* TCP .* www.example/IN/A`)

@@ -44,7 +44,7 @@ func dashboardQueries(t *testing.T) (queries []string) {
 		}
 	}
 	if len(queries) < 20 {
-		t.Fatalf("found %d queries: has the format changed?", len(queries))
+		t.Fatalf("found %d queries in docs/grafana.json, want at least 20", len(queries))
 	}
 	return queries
 }
@@ -57,7 +57,7 @@ func TestDashboard(t *testing.T) {
 
 	manual, dir, web := document(t, "docs/metrics.md", ports), t.TempDir(), harness.FreePort(t)
 	if !regexp.MustCompile(`job_name: geodns\n +scrape_interval: 15s`).MatchString(manual) {
-		t.Error("$__rate_interval is a minute by default, and needs four samples")
+		t.Error("docs/metrics.md lacks scrape_interval: 15s for the job geodns; Grafana needs four samples a minute for its rates")
 	}
 	config := "global: {scrape_interval: 1s}\n" + regexp.MustCompile(`(?m)^ *(scrape_interval|rule_files):.*\n`).ReplaceAllString(blocks(manual, "yaml"), "")
 	must(t, os.WriteFile(filepath.Join(dir, "prometheus.yml"), []byte(config), 0o644))
@@ -68,7 +68,7 @@ func TestDashboard(t *testing.T) {
 		queries = slices.DeleteFunc(queries, func(query string) bool { return hasData(t, "http://"+web.String(), query) })
 		return len(queries) == 0
 	}) {
-		t.Fatalf("no data for:\n%s", strings.Join(queries, "\n"))
+		t.Fatalf("Prometheus returned no series for these queries, want at least one each:\n%s", strings.Join(queries, "\n"))
 	}
 }
 
@@ -85,7 +85,7 @@ func hasData(t *testing.T, prometheus, query string) bool {
 	}
 	must(t, json.NewDecoder(res.Body).Decode(&reply))
 	if reply.Error != "" {
-		t.Fatalf("%s: %s", query, reply.Error)
+		t.Fatalf("Prometheus rejected the query %s: %s", query, reply.Error)
 	}
 	return len(reply.Data.Result) > 0 && string(reply.Data.Result[0].Value[1]) != `"NaN"`
 }

@@ -41,7 +41,7 @@ func TestDNSSECManual(t *testing.T) {
 		}
 	}
 	if commands < 10 {
-		t.Errorf("found %d commands: has the format changed?", commands)
+		t.Errorf("found only %d commands in docs/dnssec.md: has the format changed?", commands)
 	}
 
 	// The server's other views show signing, and no private key.
@@ -108,7 +108,7 @@ func (m *signedManual) happen(event string) {
 	case "unset":
 		m.write("geodns.yaml", m.base+"zone: {example.org: {dnssec: off}}\n")
 	default:
-		m.t.Fatalf("unknown event %q", event)
+		m.t.Fatalf("docs/dnssec.md has a test comment with the unknown event %q", event)
 	}
 }
 

@@ -32,12 +32,25 @@ func TestManual(t *testing.T) {
 	}
 }
 
+func TestIndexListsEveryPage(t *testing.T) {
+	listed := map[string]bool{"README.md": true}
+	for _, m := range link.FindAllStringSubmatch(document(t, "docs/README.md", strings.NewReplacer()), -1) {
+		listed[m[1]] = true
+	}
+	must(t, fs.WalkDir(os.DirFS("../docs"), ".", func(file string, _ fs.DirEntry, err error) error {
+		if path.Ext(file) == ".md" && !listed[file] {
+			t.Errorf("docs/README.md has no link to %s; add it to the index", file)
+		}
+		return err
+	}))
+}
+
 func TestManualChecker(t *testing.T) {
 	for _, test := range []struct{ file, text, want string }{
 		{"docs/b.md", "[a](a.md#a-5--share) [b](../docs/a.md) 2026112001 defaced", ""},
 		{"docs/b.md", strings.Repeat("a", maxPageSize+1), "over the limit"},
 		{"docs/b.md", "since 12ab34c", "commit"},
-		{"docs/upgrade.md", "since 12ab34c", ""},
+		{"docs/upgrade-old.md", "since 12ab34c", ""},
 		{"docs/b.md", "run `../elsewhere/script`", "outside the tree"},
 		{"docs/b.md", "[a](c.md)", "no such file"},
 		{"docs/b.md", "[a](a.md#comment)", "no such section"},
@@ -84,11 +97,12 @@ func manualProblems(t *testing.T, tree fs.FS) (problems []string) {
 }
 
 func pageProblems(tree fs.FS, file, text string) (problems []string) {
-	if len(text) > maxPageSize {
+	// The key reference grows with the schema, and is not read from top to bottom.
+	if file != "docs/configuration.md" && len(text) > maxPageSize {
 		problems = append(problems, fmt.Sprintf("%d bytes is over the limit of %d; tighten or split the page", len(text), maxPageSize))
 	}
 	for _, m := range hashLike.FindAllStringSubmatch(text, -1) {
-		if file != "docs/upgrade.md" && m[1] != "ed25519" && strings.ContainsAny(m[1], "abcdef") && strings.ContainsAny(m[1], "0123456789") {
+		if file != "docs/upgrade-old.md" && m[1] != "ed25519" && strings.ContainsAny(m[1], "abcdef") && strings.ContainsAny(m[1], "0123456789") {
 			problems = append(problems, m[1]+" looks like a commit; describe the present")
 		}
 	}

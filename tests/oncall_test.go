@@ -20,17 +20,17 @@ func TestPagingAlertsHaveSections(t *testing.T) {
 			}
 			target := r.Annotations["runbook"]
 			if other := owners[target]; other != "" {
-				t.Errorf("%s and %s share %s", other, r.Alert, target)
+				t.Errorf("the paging alerts %s and %s both link to %s, want a section for each", other, r.Alert, target)
 			}
 			owners[target] = r.Alert
 			file, anchor, _ := strings.Cut(target, "#")
 			if !strings.Contains(section(document(t, "docs/"+file, strings.NewReplacer()), anchor), "`"+r.Alert+"`") {
-				t.Errorf("%s: %s is not a section that names it", r.Alert, target)
+				t.Errorf("the alert %s links to %s, want a section that names the alert", r.Alert, target)
 			}
 		}
 	}
 	if len(owners) == 0 {
-		t.Error("no alert pages: has the format changed?")
+		t.Error("docs/alerts.yml has no alert with severity: page; has the format changed?")
 	}
 }
 
@@ -51,7 +51,7 @@ func TestOnCallPage(t *testing.T) {
 	const limit = 5000
 	page := document(t, "docs/on-call.md", strings.NewReplacer())
 	if len(page) >= limit {
-		t.Errorf("%d bytes; the page must stay under %d", len(page), limit)
+		t.Errorf("docs/on-call.md has %d bytes, want under %d", len(page), limit)
 	}
 	files, err := filepath.Glob("../internal/operate/overview/*.go")
 	must(t, err)
@@ -66,12 +66,12 @@ func TestOnCallPage(t *testing.T) {
 	cells := strings.Join(regexp.MustCompile(`(?m)^\|[^|]*`).FindAllString(section(page, "which-runbook"), -1), "")
 	quotes := regexp.MustCompile("`([^`]+)`").FindAllStringSubmatch(cells, -1)
 	if len(quotes) == 0 {
-		t.Error("the page quotes no headline: has its format changed?")
+		t.Error("docs/on-call.md quotes no headline: has its format changed?")
 	}
 	for _, m := range quotes {
 		for words := range strings.SplitSeq(m[1], " .. ") {
 			if !strings.Contains(source.String(), words) {
-				t.Errorf("no headline of the status has %q", words)
+				t.Errorf("docs/on-call.md quotes the headline %q, which is not in internal/operate/overview", words)
 			}
 		}
 	}

@@ -33,9 +33,9 @@ func TestReadme(t *testing.T) {
 	second.expect("unset ${!GIT_@}; git init -q -b main && git add .", "")
 
 	readme := document(t, "README.md", ports)
-	run := regexp.MustCompile(`^make install .*\n(make run .*)\nmake test .*\n$`).FindStringSubmatch(blocks(readme, "sh"))
+	run := regexp.MustCompile(`^make install .*\n(make run .*)\nmake test-quick .*\nmake test .*\n$`).FindStringSubmatch(blocks(readme, "sh"))
 	if run == nil {
-		t.Fatal("README.md must begin with three commands: make install, make run and make test")
+		t.Fatal("README.md must begin with four commands: make install, make run, make test-quick and make test")
 	}
 	tour, _ := first.start(run[1], endOfTour)
 	// The samples are not probed, and must not greet a new user with an alarm.
@@ -44,7 +44,7 @@ func TestReadme(t *testing.T) {
 		t.Fatalf("the status must begin by saying that the nodes are up:\n%s", status)
 	}
 	second.follow(blocks(document(t, "docs/samples.md", ports), "console"), 5)
-	second.follow(blocks(readme, "console"), 15)
+	second.follow(blocks(readme, "console"), 12)
 	for line := range strings.Lines(transcriptOf(tour)) {
 		if !strings.Contains(readme, line) {
 			t.Errorf("the tour differs from the README's session: %s", line)
@@ -62,7 +62,7 @@ func TestReadme(t *testing.T) {
 	second.expect(ports.Replace("dig @127.0.0.1 -p 5353 +short new.world.example"), "192.0.2.1")
 	second.expect("echo 'bad A 192.0.2.256' >> zones/world.example.zone", "")
 	if before, _ := first.read("192.0.2.256"); strings.Contains(before, "level=INFO") {
-		t.Errorf("the log pushes the tour off the screen:\n%s", before)
+		t.Errorf("make run printed INFO lines after its tour, want only errors:\n%s", before)
 	}
 	first.end(syscall.SIGTERM)
 	second.expect("test ! -e zones/db.demo.example", "")

@@ -22,7 +22,7 @@ func workflowCheck(t *testing.T, dir string) (string, error) {
 func TestSamplesPassTheWorkflow(t *testing.T) {
 	t.Parallel()
 	if out, _ := workflowCheck(t, "../zones"); strings.Count(out, "\n") != 1 || !strings.Contains(out, `set probe-allow: ["fd00:`) {
-		t.Errorf("got:\n%s", out)
+		t.Errorf("geodns check of the samples printed:\n%swant one warning, about probe-allow for their IPv6 addresses", out)
 	}
 }
 
@@ -65,11 +65,11 @@ transfer: {allow: [192.0.2.54], notify: ["192.0.2.54:53"]}
 			must(t, os.WriteFile(filepath.Join(dir, "geodns.yaml"), []byte(config), 0o600))
 			tried++
 			if out, err := workflowCheck(t, dir); err != nil {
-				t.Errorf("%v:\n%s\n%s", err, zone, out)
+				t.Errorf("geodns check of a recipe in %s failed (%v), want it to pass; zone:\n%s\noutput:\n%s", page, err, zone, out)
 			}
 		}
 	}
 	if tried < 10 {
-		t.Errorf("found only %d recipes", tried)
+		t.Errorf("found %d recipes in docs/steering.md and docs/maps.md, want at least 10", tried)
 	}
 }

@@ -53,11 +53,11 @@ func TestEveryKeyHasItsValue(t *testing.T) {
 
 // The documentation lists the keys that need a restart.
 func TestDocumentedAtStart(t *testing.T) {
-	data, err := os.ReadFile("../../docs/control.md")
+	data, err := os.ReadFile("../../docs/configuration.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	if want := "`" + strings.Join(RestartKeys(), "`, `") + "`"; !strings.Contains(strings.Join(strings.Fields(string(data)), " "), want) {
-		t.Errorf("docs/control.md lacks the keys that need a restart: %s", want)
+		t.Errorf("docs/configuration.md lacks the keys that need a restart: %s", want)
 	}
 }

@@ -24,10 +24,10 @@ fleet: {listen: "198.51.100.53:7946", key-file: fleet.key}
 END
 systemd-run /srv/peer/peer serve --config /srv/peer/geodns.yaml`
 
-// TestFleet follows the set-up in docs/fleet.md, in the service's sandbox.
+// TestFleet follows the set-up in docs/unlisted.md, in the service's sandbox.
 func TestFleet(t *testing.T) {
 	m := serving(t)
-	text, err := os.ReadFile("../../docs/fleet.md")
+	text, err := os.ReadFile("../../docs/unlisted.md")
 	m.must(err)
 	blocks := regexp.MustCompile("(?s)```(?:sh|yaml)\n(.*?)```").FindAllStringSubmatch(string(text), 3)
 	m.run(blocks[0][1] + "cat >>/etc/geodns/geodns.yaml <<END\n" + blocks[1][1] + "END" + fleetPeer)

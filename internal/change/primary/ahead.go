@@ -90,7 +90,7 @@ func (pr *Primary) raiseSerial(apex []byte, peer netip.AddrPort, serial uint32, 
 // replacedShown is how long geodns status warns that a secondary's version was overwritten.
 const replacedShown = 24 * time.Hour
 
-const replacedRemedy = `if another server is the primary now, see "When the old primary returns" in docs/runbooks/lost-primary.md; ` +
+const replacedRemedy = `if another server is the primary now, see "When the old primary returns" in docs/runbooks/manual-recovery.md; ` +
 	`otherwise, reapply the lost changes here (to see them, run geodns zone export --serial on the secondary)`
 
 // replacement records that a local change replaced a secondary's newer version of a zone.
@@ -160,7 +160,7 @@ func (pr *Primary) aheadWarnings(now time.Time) (list []plain.Problem) {
 			"local serial %d) and is ignoring local changes: drains and failovers are not replicated. "+
 			"A file edit, update or rollback here would overwrite the newer version. "+
 			"If that server was promoted to primary, "+
-			"make this server its secondary (see \"When the old primary returns\" in docs/runbooks/lost-primary.md); "+
+			"make this server its secondary (see \"When the old primary returns\" in docs/runbooks/manual-recovery.md); "+
 			"if not, save its version with geodns zone export there, then raise the serials in the zone files here",
 			p.Address, plain.Count(p.Ahead, "zone"), *z.Serial, z.Zone, z.Ours)
 		list = append(list, plain.Problem{Code: "secondary-ahead", Zone: z.Zone, Text: text})

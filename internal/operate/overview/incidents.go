@@ -196,7 +196,7 @@ func deadNames(s *survey, stranded bool) []control.Incident {
 	}
 	switch {
 	case n.Records.Live > 0 && n.rule.FailsOver():
-		x.Headline, x.Runbook = n.Name+" points to a target that is down.", "runbooks/failback.md#the-active-target-is-down"
+		x.Headline, x.Runbook = n.Name+" points to a target that is down.", "runbooks/failback.md#the-active-step-is-down"
 		did = done("It did not switch.", "Failover: "+report.SwitchCondition(n.rule, new(n.moment.ActiveStep(n.rule)))+".")
 		cli, at := failbackAt(s, n)
 		fix = todo("Switch to a live target.", at, cli.CommandOn("failback", n.Name))

@@ -1,0 +1,148 @@
+package tests
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"geodns/internal/config"
+)
+
+const keyReferenceIntro = `# Configuration keys
+
+Every key of geodns.yaml. Paths are absolute, or relative to that file. An unknown key is an error, and a key without a
+value keeps its default. This page is generated from the schema, whose texts are the comments in [geodns.yaml](geodns.yaml).
+
+%s
+
+## Keys that need a restart
+
+%s.
+
+If one of these has changed, a reload exits with 1, and the status lists the key until a restart or an [upgrade](upgrade.md).
+Adding or removing fleet.servers as a whole also needs a restart. A reload applies all other changes.
+`
+
+// TestKeyReference checks that docs/configuration.md matches the schema.
+func TestKeyReference(t *testing.T) {
+	var root schemaKey
+	must(t, json.Unmarshal([]byte(document(t, "internal/operate/starter/geodns.schema.json", strings.NewReplacer())), &root))
+	var contents []string
+	var sections string
+	for _, name := range slices.Sorted(maps.Keys(root.Properties)) {
+		contents = append(contents, fmt.Sprintf("[%s](#%s)", name, slug(name)))
+		sections += root.Properties[name].sections("##", name)
+	}
+	want := fmt.Sprintf(keyReferenceIntro, strings.Join(contents, ", "), codeList(config.RestartKeys())) + sections
+
+	headings := map[string]string{}
+	for _, m := range heading.FindAllStringSubmatch(want, -1) {
+		if other, taken := headings[slug(m[1])]; taken {
+			t.Errorf("the keys %s and %s share the anchor #%s, want one for each", other, m[1], slug(m[1]))
+		}
+		headings[slug(m[1])] = m[1]
+	}
+	const page = "docs/configuration.md"
+	if os.Getenv("GEODNS_TEST_WRITE") != "" {
+		must(t, os.WriteFile("../"+page, []byte(want), 0o644))
+	}
+	if document(t, page, strings.NewReplacer()) != want {
+		t.Errorf("%s differs from the schema; run GEODNS_TEST_WRITE=1 go test ./tests -run KeyReference", page)
+	}
+}
+
+// schemaKey is a key in the JSON Schema of geodns.yaml.
+type schemaKey struct {
+	Description          string
+	Default              json.RawMessage
+	Type, Enum, Required []string
+	Minimum, Maximum     *int64
+	Properties           map[string]*schemaKey
+	Items                *schemaKey
+	AdditionalProperties *schemaKey
+}
+
+// UnmarshalJSON also accepts the schema "false", which has no keys.
+func (k *schemaKey) UnmarshalJSON(data []byte) error {
+	if string(data) == "false" {
+		return nil
+	}
+	type plain schemaKey
+	return json.Unmarshal(data, (*plain)(k))
+}
+
+// sections returns the section of a key, followed by those of the keys below it.
+func (k *schemaKey) sections(level, name string) string {
+	text := fmt.Sprintf("\n%s `%s`\n", level, name)
+	for _, paragraph := range []string{k.facts(name), descriptionMarkdown(k.Description)} {
+		if paragraph != "" {
+			text += "\n" + paragraph + "\n"
+		}
+	}
+	parent := k
+	switch {
+	case k.Items != nil:
+		parent, name = k.Items, name+"[]"
+	case k.Properties == nil && k.AdditionalProperties != nil:
+		parent, name = k.AdditionalProperties, name+".NAME"
+	}
+	for _, child := range slices.Sorted(maps.Keys(parent.Properties)) {
+		text += parent.Properties[child].sections("###", name+"."+child)
+	}
+	return text
+}
+
+// facts returns a key's type, values and default, and whether it needs a restart.
+func (k *schemaKey) facts(name string) string {
+	if k.Properties != nil && k.Default == nil {
+		return ""
+	}
+	yamlTypes := strings.NewReplacer("array", "list", "object", "mapping", " or null", "")
+	text := "Type: " + yamlTypes.Replace(strings.Join(k.Type, " or ")) + "."
+	if k.Enum != nil {
+		text = "One of " + codeList(slices.DeleteFunc(k.Enum, func(value string) bool { return value == "" })) + "."
+	}
+	if k.Minimum != nil && k.Maximum != nil {
+		text += fmt.Sprintf(" From %d to %d.", *k.Minimum, *k.Maximum)
+	}
+	if k.Default != nil {
+		value := strings.Join(strings.Fields(string(k.Default)), " ")
+		text += " Default: `" + strings.NewReplacer("[ ", "[", " ]", "]").Replace(value) + "`."
+	}
+	if entry := cmp.Or(k.Items, k.AdditionalProperties); entry != nil && entry.Required != nil {
+		text += " An entry in braces needs " + codeList(entry.Required) + "."
+	}
+	if slices.Contains(config.RestartKeys(), name) {
+		text += " Needs a restart."
+	}
+	if entryOf := regexp.MustCompile(`^(.*?)(\[\]|\.NAME)`).FindStringSubmatch(name); entryOf != nil {
+		text += fmt.Sprintf(" See [`%s`](#%s).", entryOf[1], slug(entryOf[1]))
+	}
+	return text
+}
+
+// descriptionMarkdown turns a comment of geodns.yaml into Markdown. Its indented lines are examples.
+func descriptionMarkdown(description string) string {
+	pageName, escape := regexp.MustCompile(`(?:docs/)?([a-z-]+\.md)`), strings.NewReplacer("*", `\*`, "_", `\_`, "<", `\<`)
+	var text string
+	inExample := false
+	for line := range strings.Lines(description) {
+		if indented := strings.HasPrefix(line, "  "); indented != inExample {
+			text, inExample = text+"\n", indented
+		}
+		if inExample {
+			text += "  " + line
+		} else {
+			text += pageName.ReplaceAllString(escape.Replace(line), "[$1]($1)")
+		}
+	}
+	return text
+}
+
+func codeList(words []string) string { return "`" + strings.Join(words, "`, `") + "`" }
