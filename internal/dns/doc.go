@@ -1,5 +1,5 @@
 // Package dns groups the formats: messages, zone files, the compiled zone, digests, catalogs,
 // signatures of messages, and the text of steering records.
 //
-// They keep no state of the running server and open no sockets. They may import base.
+// They keep no state of the running server and, except for dnsclient, open no sockets. They may import base.
 package dns

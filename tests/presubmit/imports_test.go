@@ -42,6 +42,7 @@ var mayImport = map[string][]string{
 	"internal/server/verified":  {"base/prefetch"},
 	"internal/base/prefetch":    nil,
 	"internal/dns/tsig":         {"dns/wire"},
+	"internal/dns/dnsclient":    {"dns/wire"},
 
 	// What is read of steering and of geography.
 	"internal/dns/steertxt":         {"base/plain", "dns/wire"},
@@ -73,14 +74,14 @@ var mayImport = map[string][]string{
 	"internal/operate/learn":    {"base/bulk", "base/plain", "dns/steertxt", "dns/wire", "geo", "geo/country", "geo/place", "steer", "steer/world", "steer/ranking"},
 	"internal/base/bulk":        nil,
 	"internal/operate/querylog": {"base/bulk", "base/plain", "dns/wire", "server/dnstap", "dns/zonefile"},
-	"internal/health/probe":     {"base/bulk", "base/plain", "base/limit", "base/guard", "dns/steertxt", "dns/wire"},
+	"internal/health/probe":     {"base/bulk", "base/plain", "base/limit", "base/guard", "dns/steertxt", "dns/wire", "base/due", "dns/dnsclient"},
 	"internal/operate/review":   {"base/bulk", "base/plain", "dns/wire", "dns/zone", "dns/zonefile", "geo/country", "geo/coverage", "resolver/explain", "steer", "steer/world", "operate/forecast", "operate/querylog", "dns/alias"},
 	"internal/operate/drill":    {"base/plain", "dns/wire", "dns/zonefile", "steer/world", "steer", "dns/steertxt", "geo/place", "resolver", "base/guard", "operate/querylog", "operate/forecast", "steer/report"},
 	"internal/steer/spill":      nil,
 	"internal/steer/fleet":      {"base/due", "base/handover", "base/limit", "base/plain", "config", "health", "steer/spill"},
 	"internal/steer/monitor":    {"base/due", "base/limit", "health", "health/probe", "steer", "dns/steertxt", "base/plain", "steer/world", "dns/zonefile", "dns/wire"},
 	"internal/operate/check":    {"base/plain", "dns/wire", "dns/zone", "dns/zonefile", "change/zonedir", "steer", "dns/steertxt", "steer/positions", "dns/dnssec", "steer/advice", "steer/report", "steer/tables", "dns/alias"},
-	"internal/resolver/explain": {"dns/wire", "dns/zonefile", "steer/world", "steer", "dns/steertxt", "geo", "geo/anycast", "geo/towns", "health", "resolver", "base/plain", "steer/ranking", "steer/report", "dns/alias"},
+	"internal/resolver/explain": {"dns/wire", "dns/zonefile", "steer/world", "steer", "dns/steertxt", "geo", "geo/anycast", "geo/towns", "health", "resolver", "base/plain", "steer/ranking", "steer/report", "dns/alias", "dns/dnsclient"},
 	// It knows nothing of how zones change: publish hands new versions in, and carries out
 	// what follows for them.
 	"internal/steer/conditions": {"steer/decision", "base/due", "base/paged", "base/plain", "dns/wire", "steer/world", "steer", "health", "steer/spill", "dns/zonefile", "steer/report", "dns/steertxt"},
