@@ -10,7 +10,9 @@ import (
 
 const (
 	// backlogWindow is how often a busy socket checks for overload.
-	backlogWindow = 100 * time.Millisecond
+	backlogWindow = 20 * time.Millisecond
+	// longestWindow allows for a thread that shares its CPU. A longer window was a pause.
+	longestWindow = 200 * time.Millisecond
 	// A socket is overloaded if the kernel drops more than one query in dropShare, in
 	// overloadWindows consecutive windows.
 	dropShare       = 50
@@ -22,7 +24,8 @@ const (
 )
 
 // backlog sizes a UDP socket's receive buffer. A large buffer absorbs bursts and pauses. Under
-// sustained overload it stays full and only delays every response, so it is shrunk until that ends.
+// sustained overload it stays full and delays every response. Queries also leave the CPU cache while
+// they wait, which costs about 5 % of the rate. So it is shrunk until the overload ends.
 type backlog struct {
 	since    time.Time // the start of the window
 	received int
@@ -35,7 +38,7 @@ type backlog struct {
 // size or 0 for no change.
 func (b *backlog) endWindow(now time.Time, drops uint32) (dropped uint32, size int) {
 	dropped, elapsed, windows := drops-b.drops, now.Sub(b.since), 0
-	if int(dropped) > b.received/dropShare && b.busy > elapsed/2 && elapsed < 2*backlogWindow {
+	if int(dropped) > b.received/dropShare && b.busy > elapsed/2 && elapsed < longestWindow {
 		windows = b.windows + 1
 	}
 	switch {
