@@ -162,7 +162,7 @@ func TestAliasesEqualOracle(t *testing.T) {
 					got = append(got, dns.Field(rr, 1))
 				}
 				if r.Rcode != dns.RcodeSuccess || !r.Authoritative || len(r.Answer) > 0 && r.Answer[0].Header().Ttl != 77 {
-					t.Fatalf("%s: %v", owner, r)
+					t.Fatalf("%s: got %v, want an authoritative answer with TTL 77", owner, r)
 				}
 			}
 			slices.Sort(got)

@@ -50,7 +50,7 @@ func pretend(t fataler, z *plainZone, nsec3 bool) *plainZone {
 	add := func(format string, args ...any) {
 		rr, err := dns.NewRR(fmt.Sprintf(format, args...))
 		if err != nil {
-			t.Fatalf("%v", err)
+			t.Fatalf("cannot parse a record of the test zone: %v", err)
 		}
 		z.RRs = append(z.RRs, zonegen.Normal(rr))
 	}
@@ -164,7 +164,7 @@ func (l *load) requests(t fataler) (reqs [][]byte) {
 	for i := range loadHosts {
 		req, err := l.ask(i).Pack()
 		if err != nil {
-			t.Fatalf("%s: %v", l.name, err)
+			t.Fatalf("%s: cannot pack the query: %v", l.name, err)
 		}
 		reqs = append(reqs, req)
 	}
@@ -193,7 +193,7 @@ func TestNoAllocations(t *testing.T) {
 				p.answer(reqs[n%len(reqs)], resolver.Request{TCP: l.tcp, Draw: uint64(n)})
 				n++
 			}); allocs != 0 {
-				t.Errorf("%v allocations", allocs)
+				t.Errorf("%v allocations, want none", allocs)
 			}
 		})
 	}

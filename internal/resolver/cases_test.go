@@ -23,7 +23,7 @@ func parsed(t fataler, apex, text string) *plainZone {
 		z.RRs = append(z.RRs, zonegen.Normal(rr))
 	}
 	if p.Err() != nil {
-		t.Fatalf("%v", p.Err())
+		t.Fatalf("cannot parse the test zone: %v", p.Err())
 	}
 	return z
 }
@@ -138,7 +138,7 @@ func TestUnknownKey(t *testing.T) {
 	}
 	sig := r.IsTsig()
 	if r.Rcode != dns.RcodeNotAuth || p.outcome != resolver.BadKey || len(r.Answer) > 0 {
-		t.Errorf("%s, %v", p.outcome, r)
+		t.Errorf("a query with an unknown key got outcome %s and %v, want NOTAUTH without answers", p.outcome, r)
 	}
 	if sig == nil || sig.Hdr.Name != "nobody." || sig.Algorithm != dns.HmacSHA256 || sig.Error != dns.RcodeBadKey ||
 		sig.MACSize != 0 || sig.OrigId != m.Id || sig.TimeSigned != 1700000000 || sig.Fudge != 300 {

@@ -63,7 +63,7 @@ cdn._steer TXT "v=steer1; policy=nearest; default=l; cname=l:other.example.net."
 		ttls := func() (list []uint32) {
 			r := &dns.Msg{}
 			if err := r.Unpack(p.answer(req, resolver.Request{})); err != nil || len(r.Answer) == 0 {
-				t.Fatalf("%v: %s", err, r)
+				t.Fatalf("got error %v and the response %s, want an answer", err, r)
 			}
 			for _, rr := range append(r.Answer, r.Extra...) {
 				list = append(list, rr.Header().Ttl)
@@ -85,7 +85,7 @@ cdn._steer TXT "v=steer1; policy=nearest; default=l; cname=l:other.example.net."
 			}
 		}
 		if allocs := testing.AllocsPerRun(500, func() { p.answer(req, resolver.Request{}) }); allocs != 0 {
-			t.Errorf("%s %d: %v allocations", q.name, q.typ, allocs)
+			t.Errorf("%s %d: %v allocations, want none", q.name, q.typ, allocs)
 		}
 	}
 }

@@ -25,7 +25,7 @@ func wireRR(t fataler, rr dns.RR) *wire.RR {
 	buf := make([]byte, 70000)
 	n, err := dns.PackRR(rr, buf, 0, nil, false)
 	if err != nil {
-		t.Fatalf("%v: %v", rr, err)
+		t.Fatalf("cannot pack %v: %v", rr, err)
 	}
 	owner := wire.NameLen(buf)
 	return &wire.RR{
@@ -40,12 +40,12 @@ func compiled(t fataler, z *plainZone) *zone.Zone {
 	b := zone.NewBuilder()
 	for _, rr := range z.RRs {
 		if p := b.Add(wireRR(t, rr)); p != nil {
-			t.Fatalf("%v: %v", rr, p)
+			t.Fatalf("the zone builder refused %v: %v", rr, p)
 		}
 	}
 	c, problems := b.Finish()
 	if c == nil || len(problems) > 0 {
-		t.Fatalf("%s: %v", z.Apex, problems)
+		t.Fatalf("building %s gave the problems %v, want none", z.Apex, problems)
 	}
 	return c
 }
@@ -98,7 +98,7 @@ func (p *path) ask(t fataler, m *dns.Msg, in resolver.Request) (*dns.Msg, int) {
 	t.Helper()
 	req, err := m.Pack()
 	if err != nil {
-		t.Fatalf("%v: %v", m, err)
+		t.Fatalf("cannot pack the query %v: %v", m, err)
 	}
 	res := p.answer(req, in)
 	reply := &dns.Msg{}
@@ -106,7 +106,7 @@ func (p *path) ask(t fataler, m *dns.Msg, in resolver.Request) (*dns.Msg, int) {
 		t.Fatalf("%v: the reply does not unpack: %v (%x)", m.Question, err, res)
 	}
 	if reply.Id != m.Id || !reply.Response || len(reply.Question) != 1 || reply.Question[0] != m.Question[0] {
-		t.Fatalf("%v is no reply to %v", reply, m)
+		t.Fatalf("%v is not a reply to %v", reply, m)
 	}
 	return reply, len(res)
 }

@@ -81,7 +81,7 @@ func compareUDP(t *rapid.T, p *path, o *oracle, q asked, size uint16, do bool, d
 	}
 	for _, s := range [][2][]dns.RR{{r.Answer, e.answer}, {r.Ns, e.authority}, {r.Extra, e.additional}} {
 		if what := partOf(s[0], s[1]); what != "" {
-			t.Fatalf("%v\n%s", r, what)
+			t.Fatalf("the response %v\nis not part of the oracle's: %s", r, what)
 		}
 	}
 	whole := differs(r, e) == ""

@@ -51,7 +51,7 @@ func compareSigned(t *testing.T, s *zonegen.SignedZone, p *path, o *oracle, m *d
 		t.Fatalf("%s differs: %v\nwant %q %q %q", what, r, lines(e.answer), lines(e.authority), lines(e.additional))
 	}
 	if err := s.Validate(r, proofs); err != nil {
-		t.Fatalf("%v\n%v", err, r)
+		t.Fatalf("the response does not validate: %v\n%v", err, r)
 	}
 }
 

@@ -48,7 +48,7 @@ func TestSignedShares(t *testing.T) {
 		note := tables.Notes(s.plain, dnssec.MaxGroup)[0].Text
 		printed := regexp.MustCompile(`([\d.]+) gets (\d+)% instead of (\d+)%`).FindAllStringSubmatch(note, -1)
 		if (len(printed) == 0) != kept {
-			t.Errorf("%s: %s", tags, note)
+			t.Errorf("%s: got the note %q; want it to list changed shares: %t", tags, note, !kept)
 		}
 		for _, m := range printed {
 			is, _ := strconv.ParseFloat(m[2], 64)

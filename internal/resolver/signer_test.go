@@ -63,7 +63,7 @@ func (s *signing) compile(z *zone.Zone) *steer.Program {
 	s.t.Helper()
 	p, problems := steer.Compile(z, s.options)
 	if p == nil {
-		s.t.Fatalf("%v", problems)
+		s.t.Fatalf("the steering does not compile: %v", problems)
 	}
 	return p
 }
@@ -267,7 +267,7 @@ func rebuilt(t testing.TB, z *zone.Zone) *zone.Zone {
 	})
 	c, problems := b.Finish()
 	if c == nil {
-		t.Fatal(problems)
+		t.Fatalf("the test zone has problems: %v", problems)
 	}
 	return c
 }
@@ -408,7 +408,7 @@ p._steer TXT "v=steer1; pool=n1"
 				if got != want || !p.resolver.TableMissing || r.Rcode == dns.RcodeServerFailure && len(r.IsEdns0().Option) == 0 {
 					t.Errorf("%s, %s: %s, want %s; counted: %t", name, owner, got, want, p.resolver.TableMissing)
 				} else if err := s.validator.Validate(r, map[string]int{}); err != nil && r.Rcode == dns.RcodeSuccess {
-					t.Errorf("%s, %s: %v", name, owner, err)
+					t.Errorf("%s, %s: the response does not validate: %v", name, owner, err)
 				}
 			}
 		}
@@ -424,7 +424,7 @@ func TestMarkerIsHidden(t *testing.T) {
 	p.world = &w
 	r, _ := p.ask(t, question("_sigs.example.", dnssec.TypeTable, dns.ClassINET, 1232, true), resolver.Request{})
 	if err := s.validator.Validate(r, map[string]int{}); err != nil || r.Rcode != dns.RcodeNameError {
-		t.Errorf("%v\n%v", err, r)
+		t.Errorf("a query for _sigs got validation error %v, want a valid NXDOMAIN:\n%v", err, r)
 	}
 }
 

@@ -51,7 +51,7 @@ func newSteeredPath(t fataler, z *plainZone, k *steer.Rankings) *path {
 	c := compiled(t, z)
 	program, problems := steer.Compile(c, steer.Options{Rankings: k})
 	if program == nil {
-		t.Fatalf("%v", problems)
+		t.Fatalf("the steering does not compile: %v", problems)
 	}
 	w := *p.world
 	w.Zones = w.Zones.With(world.Change{Put: []*world.Served{world.Steered(program)}})
@@ -207,7 +207,7 @@ func TestNoAllocationsSteered(t *testing.T) {
 					p.answer(reqs[n%len(reqs)], resolver.Request{Draw: uint64(n), Source: source(n)})
 					n++
 				}); allocs != 0 {
-					t.Errorf("%s, %d sites, %s: %v allocations", l.name, sites, moment, allocs)
+					t.Errorf("%s, %d sites, %s: %v allocations, want none", l.name, sites, moment, allocs)
 				}
 			}
 		}
@@ -233,7 +233,7 @@ func TestClientOfAnswer(t *testing.T) {
 	asked := func(m *dns.Msg, from int) (string, int) {
 		r, _ := p.ask(t, m, resolver.Request{Source: source(from)})
 		if len(r.Answer) != 1 {
-			t.Fatalf("%v", r)
+			t.Fatalf("got %v, want exactly one answer", r)
 		}
 		return r.Answer[0].(*dns.A).A.String(), scopeOf(r)
 	}

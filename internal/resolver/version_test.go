@@ -31,7 +31,7 @@ func version(t *testing.T, m *dns.Msg) (found string) {
 	for _, o := range m.IsEdns0().Option {
 		if v, ok := o.(*dns.EDNS0_ZONEVERSION); ok {
 			if found != "" || len(v.Version) != 4 {
-				t.Errorf("%+v", m.IsEdns0().Option)
+				t.Errorf("got the options %+v, want one ZONEVERSION of 4 octets", m.IsEdns0().Option)
 				continue
 			}
 			found = fmt.Sprintf("%d %d %d", v.LabelCount, v.Type, binary.BigEndian.Uint32([]byte(v.Version)))

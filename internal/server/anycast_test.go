@@ -33,7 +33,7 @@ func TestAnycastPrefix(t *testing.T) {
 		return
 	}
 	if err != nil || !strings.Contains(string(out), "--- PASS") {
-		t.Errorf("%v\n%s", err, out)
+		t.Errorf("the test did not pass in its namespace: %v\n%s", err, out)
 	}
 }
 

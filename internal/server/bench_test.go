@@ -93,7 +93,7 @@ func (c *batchClient) exchange(n int) {
 		c.tb.Fatalf("%d answers missing: %v", c.want, err)
 	}
 	if c.bad > 0 {
-		c.tb.Fatalf("%d answers are none", c.bad)
+		c.tb.Fatalf("%d responses were invalid, want none", c.bad)
 	}
 }
 

@@ -71,7 +71,7 @@ func TestExchangeUpdate(t *testing.T) {
 		got, from := askUDP(t, loopback(s.Addrs()[0]), packed(t, m))
 		reply := unpacked(t, got)
 		if reply.Rcode != dns.RcodeYXDomain || reply.Id != m.Id || reply.Opcode != dns.OpcodeUpdate || !reply.Response {
-			t.Errorf("%s: %v", at, reply)
+			t.Errorf("%s: an update got %v, want the handler's YXDOMAIN with the same ID", at, reply)
 		}
 		if len(reply.Question) != 1 || reply.Question[0].Name != "Example." || reply.IsEdns0() == nil {
 			t.Errorf("%s: question %v, OPT %v", at, reply.Question, reply.IsEdns0())
@@ -156,6 +156,6 @@ func TestExchangeAllocations(t *testing.T) {
 	q := packed(t, newQuestion("www.example.", dns.TypeA, 1232))
 	out := make([]byte, 0, 1232)
 	if n := testing.AllocsPerRun(100, func() { w.answer(q, addr{v4: true}, true, out) }); n != 0 {
-		t.Errorf("%v allocations", n)
+		t.Errorf("%v allocations, want none", n)
 	}
 }

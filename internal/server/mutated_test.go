@@ -66,7 +66,7 @@ func (s *samples) checkLog(t *testing.T, log config.Dnstap) {
 	}
 	server.CloseLog(s.Server)
 	logged := map[string]uint64{}
-	search := querylog.Search{Warn: func(text string) { t.Error(text) }, Found: func(e *querylog.Entry) error {
+	search := querylog.Search{Warn: func(text string) { t.Errorf("reading the query log gave a warning: %s", text) }, Found: func(e *querylog.Entry) error {
 		for _, p := range []netip.Prefix{e.Source, e.Subnet} {
 			if p.Bits() > log.MaskIPv6 || p.Addr().Is4() && p.Bits() > log.MaskIPv4 {
 				return fmt.Errorf("not masked: %+v", e.Record())

@@ -174,7 +174,7 @@ func TestExplainBind(t *testing.T) {
 	// TEST-NET-1 is never assigned to a host (RFC 5737).
 	_, err = Listen(Config{Listen: []netip.AddrPort{netip.MustParseAddrPort("192.0.2.1:5353")}})
 	if got := ExplainBind(err); got == nil || !strings.Contains(got.Error(), "this machine does not have that address") {
-		t.Errorf("an address of others: %v", got)
+		t.Errorf("binding a foreign address gave %v, want it explained", got)
 	}
 	six := netip.MustParseAddrPort("[::1]:53")
 	tests := []struct {
@@ -190,7 +190,7 @@ func TestExplainBind(t *testing.T) {
 		}
 	}
 	if ExplainBind(nil) != nil {
-		t.Error("nothing is explained")
+		t.Error("ExplainBind(nil) returned an error, want nil")
 	}
 	for _, tt := range []struct {
 		six  bool

@@ -118,7 +118,7 @@ func TestProxiedDefences(t *testing.T) {
 	for _, h := range [][]byte{header("[2001:db8::7]:1", 0), []byte("PROXY TCP6 2001:db8::7 2001:db8::1 1 53\r\n")} {
 		datagram := slices.Concat(h, pack(big))
 		if n := testing.AllocsPerRun(10, func() { w.respond(datagram, source("127.0.0.1"), true, out) }); n != 0 {
-			t.Errorf("%q: %v allocations", h, n)
+			t.Errorf("%q: %v allocations, want none", h, n)
 		}
 	}
 }

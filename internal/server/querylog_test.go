@@ -28,7 +28,7 @@ func TestLoggingAllocatesNothing(t *testing.T) {
 	c.txVec[0].Base = &c.query[0]
 	c.txVec[0].SetLen(len(c.query))
 	if n := testing.AllocsPerRun(4999, func() { c.exchange(1) }); n != 0 {
-		t.Errorf("%v allocations per query", n)
+		t.Errorf("%v allocations per query, want none", n)
 	}
 	eventually(t, s, "all responses are logged", func(c Counters) bool { return c[LogEntries] == 5000 })
 }

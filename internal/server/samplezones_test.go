@@ -61,7 +61,7 @@ func serveSamples(t testing.TB, limits config.RRL, moreFiles ...string) *samples
 	}
 	for i, c := range p.Check(changes) {
 		if changes[i].Steering = c.Steering; c.Err != nil || publish.Failure(c.Problems) != nil {
-			t.Fatal(c.Err, c.Problems)
+			t.Fatalf("a sample zone does not load: %v, %v", c.Err, c.Problems)
 		}
 	}
 	p.Publish(changes)

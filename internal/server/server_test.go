@@ -112,7 +112,7 @@ func framed(msg []byte) []byte {
 func eventually(tb testing.TB, s *Server, what string, ok func(c Counters) bool) {
 	tb.Helper()
 	if !harness.Within(patience, time.Millisecond, func() bool { return ok(s.Counters()) }) {
-		tb.Fatalf("never: %s; counters: %v", what, s.Counters())
+		tb.Fatalf("timed out waiting for %s; counters: %v", what, s.Counters())
 	}
 }
 
@@ -174,10 +174,10 @@ func (c *tcpClient) expectClosed() {
 
 func TestListenErrors(t *testing.T) {
 	if _, err := Listen(Config{}); err == nil {
-		t.Error("no address: no error")
+		t.Error("Listen without addresses succeeded, want an error")
 	}
 	if _, err := Listen(Config{Listen: []netip.AddrPort{{}}}); err == nil {
-		t.Error("empty address: no error")
+		t.Error("Listen on the zero address succeeded, want an error")
 	}
 	for _, l := range []config.Limits{{UDPPayload: 511}, {UDPPayload: 4097}, {TCPClients: -1}, {TCPIdle: -1}, {TCPQueries: -1}, {TCPPerClient: -1}} {
 		if s, err := Listen(Config{Listen: listen("127.0.0.1:0"), Limits: l}); err == nil {
@@ -236,7 +236,7 @@ func TestAddrs(t *testing.T) {
 	s := start(t, Config{Listen: listen("0.0.0.0:0"), Workers: 2}, nil)
 	port := s.Addrs()[0].Port()
 	if port == 0 {
-		t.Fatal("port 0")
+		t.Fatal("Addrs reports port 0, want the port that was bound")
 	}
 	six := start(t, Config{Listen: []netip.AddrPort{netip.AddrPortFrom(netip.IPv6Unspecified(), port)}, Workers: 2}, nil)
 	for _, at := range []netip.AddrPort{s.Addrs()[0], six.Addrs()[0]} {
@@ -319,18 +319,18 @@ func TestWithoutZones(t *testing.T) {
 func TestAddrOf(t *testing.T) {
 	four := addrOf(netip.MustParseAddrPort("192.0.2.1:53"))
 	if four != (addr{ip: [16]byte{192, 0, 2, 1}, port: 53, v4: true}) {
-		t.Errorf("IPv4: %v", four)
+		t.Errorf("addrOf(192.0.2.1:53) = %v, want IPv4 in the first four octets", four)
 	}
 	if mapped := addrOf(netip.MustParseAddrPort("[::ffff:192.0.2.1]:53")); mapped != four {
-		t.Errorf("mapped: %v", mapped)
+		t.Errorf("addrOf of a mapped address = %v, want its IPv4 form", mapped)
 	}
 	six := addrOf(netip.MustParseAddrPort("[2001:db8::1]:53"))
 	if six != (addr{ip: [16]byte{0x20, 1, 0xd, 0xb8, 15: 1}, port: 53}) {
-		t.Errorf("IPv6: %v", six)
+		t.Errorf("addrOf([2001:db8::1]:53) = %v, want the same address and port", six)
 	}
 	neighbour := addrOf(netip.MustParseAddrPort("[2001:db8::ffff]:9"))
 	stranger := addrOf(netip.MustParseAddrPort("[2001:db8:0:1::1]:53"))
 	if six.client() != neighbour.client() || six.client() == stranger.client() {
-		t.Error("an IPv6 client is its /64")
+		t.Error("IPv6 clients are grouped wrongly, want one client for each /64")
 	}
 }

@@ -144,7 +144,7 @@ func unpacked(tb testing.TB, msg []byte) *dns.Msg {
 	tb.Helper()
 	m := new(dns.Msg)
 	if err := m.Unpack(msg); err != nil {
-		tb.Fatalf("%v: % x", err, msg)
+		tb.Fatalf("the response does not unpack: %v: % x", err, msg)
 	}
 	return m
 }
@@ -156,7 +156,7 @@ func tool(t *testing.T, name string, to netip.AddrPort, key string, args ...stri
 	args = append([]string{"-b", "127.0.0.2", "@" + to.Addr().String(), "-p", strconv.Itoa(int(to.Port())), "-y", key}, args...)
 	out, err := exec.CommandContext(t.Context(), name, args...).CombinedOutput()
 	if err != nil && len(out) == 0 {
-		t.Fatalf("%s %v: %v", name, args, err)
+		t.Fatalf("cannot run %s %v: %v", name, args, err)
 	}
 	return string(out)
 }
@@ -218,14 +218,14 @@ func TestSignatureErrors(t *testing.T) {
 	rr := r.IsTsig()
 	if r.Rcode != dns.RcodeNotAuth || rr == nil || rr.Error != dns.RcodeBadTime || rr.MACSize != 32 || len(r.Answer) != 0 ||
 		rr.TimeSigned != uint64(at.Unix())-3600 || rr.OtherData != fmt.Sprintf("%012x", at.Unix()) || r.IsEdns0() == nil {
-		t.Errorf("BADTIME: %v", r)
+		t.Errorf("a query signed an hour ago got %v, want a signed BADTIME with both times", r)
 	}
 	forged, _ := signedBy(t, m, "hmac-sha256.key.", "hmac-sha256", secretOf("hmac-sha1"), at)
 	unknown, _ := signedBy(t, m, "nobody.", "hmac-sha256", secretOf("hmac-sha256"), at)
 	for code, msg := range map[uint16][]byte{dns.RcodeBadSig: forged, dns.RcodeBadKey: unknown} {
 		r := ask(msg)
 		if rr := r.IsTsig(); r.Rcode != dns.RcodeNotAuth || rr == nil || rr.Error != code || rr.MACSize != 0 || len(r.Answer) != 0 {
-			t.Errorf("%s: %v", dns.RcodeToString[int(code)], r)
+			t.Errorf("want an unsigned NOTAUTH with TSIG error %s, got %v", dns.RcodeToString[int(code)], r)
 		}
 	}
 	// RFC 8945 5.2: a malformed TSIG gets an unsigned FORMERR.
@@ -237,7 +237,7 @@ func TestSignatureErrors(t *testing.T) {
 		t.Errorf("a TSIG that cannot be read: %v", r)
 	}
 	if r := ask(good); r.Rcode != dns.RcodeSuccess || len(r.Answer) != 1 || r.IsTsig() == nil {
-		t.Errorf("good: %v", r)
+		t.Errorf("a correctly signed query got %v, want a signed answer", r)
 	}
 }
 
@@ -340,12 +340,12 @@ func TestSignedKinds(t *testing.T) {
 		res := w.answer(req, addr{}, false, make([]byte, 0, maxMessage))
 		r := unpacked(t, res)
 		if r.Rcode != tt.rcode || r.IsTsig() == nil {
-			t.Errorf("%s: %v", tt.name, r)
+			t.Errorf("%s: got %v, want a signed %s", tt.name, r, dns.RcodeToString[tt.rcode])
 			continue
 		}
 		// miekg/dns refuses to verify NOTAUTH responses.
 		if err := dns.TsigVerify(res, secretOf("hmac-sha256"), mac, false); err != nil && r.Rcode != dns.RcodeNotAuth {
-			t.Errorf("%s: %v", tt.name, err)
+			t.Errorf("%s: the response's signature does not verify: %v", tt.name, err)
 		}
 	}
 }
@@ -434,7 +434,7 @@ func TestSetKeys(t *testing.T) {
 		got, _ := askUDP(t, s.Addrs()[0], req)
 		r := unpacked(t, got)
 		if rr := r.IsTsig(); rr == nil || (r.Rcode == dns.RcodeSuccess) != (rr.MACSize == 32) || (r.Rcode == dns.RcodeNotAuth) != (rr.Error == dns.RcodeBadKey) {
-			t.Fatalf("%v", r)
+			t.Fatalf("got %v, want either a signed answer or BADKEY", r)
 		}
 	}
 	stop.Store(true)
@@ -443,7 +443,7 @@ func TestSetKeys(t *testing.T) {
 		s.SetKeys(keys)
 		got, _ := askUDP(t, s.Addrs()[0], req)
 		if r := unpacked(t, got); (r.Rcode == dns.RcodeSuccess) != (keys != nil) {
-			t.Errorf("with %v: %v", keys, r)
+			t.Errorf("with the keys %v got %v, want NOERROR only while the key is configured", keys, r)
 		}
 	}
 }

@@ -450,7 +450,7 @@ func TestTCPShutdownTimeIsUp(t *testing.T) {
 	ctx, cancel := context.WithTimeout(context.Background(), 50*time.Millisecond)
 	defer cancel()
 	if err := s.Shutdown(ctx); !errors.Is(err, context.DeadlineExceeded) {
-		t.Errorf("error %v", err)
+		t.Errorf("Shutdown returned %v, want the context's deadline error", err)
 	}
 	if n := s.Counters()[TCPOpen]; n != 0 {
 		t.Errorf("%d connections are open", n)

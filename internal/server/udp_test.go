@@ -344,23 +344,23 @@ func TestUsable(t *testing.T) {
 	m.n = headerLen
 	u.names[0] = [sockaddrSize]byte{unix.AF_INET, 0, 0, 1}
 	if !u.usable(0) {
-		t.Error("port 1 is usable")
+		t.Error("a datagram from port 1 was dropped, want it answered")
 	}
 	u.names[0][3] = 0
 	if u.usable(0) {
-		t.Error("port 0 is not usable")
+		t.Error("a datagram from port 0 was accepted, want it dropped")
 	}
 	u.names[0][3] = 1
 	m.hdr.SetControllen(0)
 	if u.usable(0) {
-		t.Error("without pktinfo a datagram is not usable")
+		t.Error("a datagram without pktinfo was accepted, want it dropped")
 	}
 	if int(m.hdr.Controllen) != u.controlLen {
 		t.Error("the slot's control length was not restored")
 	}
 	m.hdr.Flags = unix.MSG_CTRUNC
 	if u.usable(0) {
-		t.Error("with half a pktinfo a datagram is not usable")
+		t.Error("a datagram with half a pktinfo was accepted, want it dropped")
 	}
 }
 

@@ -143,7 +143,7 @@ func drawSample(t *rapid.T) *sample {
 		s.req = append(s.req, opt(0, 0, options)...)
 	}
 	if verdict := s.query.Parse(s.req, false); verdict != wire.Accept {
-		t.Fatalf("%x: verdict %d", s.req, verdict)
+		t.Fatalf("Parse(%x) gave verdict %d, want it accepted", s.req, verdict)
 	}
 	r := s.reply
 	r.AA, r.Rcode = rapid.Bool().Draw(t, "aa"), wire.Rcode(rapid.SampledFrom([]int{0, 3, 16}).Draw(t, "rcode"))
@@ -182,7 +182,7 @@ func property(t *rapid.T) {
 	}
 	s.check(t, s.encode(e, limit), limit, len(whole) <= limit)
 	if again := s.encode(e, 65535); !bytes.Equal(whole, again) {
-		t.Fatalf("what was encoded before matters: %x, then %x", whole, again)
+		t.Fatalf("a used and a new encoder wrote %x and %x, want the same", whole, again)
 	}
 }
 
@@ -193,16 +193,16 @@ func (s *sample) check(t *rapid.T, msg []byte, limit int, fits bool) {
 	}
 	m := &dns.Msg{}
 	if err := m.Unpack(msg); err != nil {
-		t.Fatalf("%v: %x", err, msg)
+		t.Fatalf("the encoded response does not unpack: %v: %x", err, msg)
 	}
 	if (m.IsEdns0() != nil) != s.query.EDNS.Present {
-		t.Fatalf("OPT: %v", m.IsEdns0())
+		t.Fatalf("the response has OPT %v, want one only if the query had one", m.IsEdns0())
 	}
 	if got, want := zoneVersion(m), s.query.EDNS.Version && s.reply.HasVersion; (got != nil) != want || want && (got.LabelCount != 1 || got.Type != 0 || got.Version != string(binary.BigEndian.AppendUint32(nil, s.reply.ZoneSerial))) {
-		t.Fatalf("ZONEVERSION: %+v", got)
+		t.Fatalf("got ZONEVERSION %+v, want the zone's serial, and only if it was asked for", got)
 	}
 	if rcode := int(s.reply.Rcode); m.Authoritative != s.reply.AA || m.Rcode != rcode && (m.IsEdns0() != nil || m.Rcode != rcode&15) {
-		t.Fatalf("header %+v", m.MsgHdr)
+		t.Fatalf("got the header %+v, want the reply's AA and RCODE", m.MsgHdr)
 	}
 	got := walk(t, msg)
 	missing := false // a required RRset was omitted, so TC must be set
@@ -224,7 +224,7 @@ func (s *sample) check(t *rapid.T, msg []byte, limit int, fits bool) {
 		}
 	}
 	if m.Truncated != missing {
-		t.Fatalf("TC is %t", m.Truncated)
+		t.Fatalf("TC is %t, want it set only if required records are missing", m.Truncated)
 	}
 }
 
@@ -462,6 +462,6 @@ func TestScratch(t *testing.T) {
 		t.Errorf("%q, %d octets", a, total)
 	}
 	if r.Reset(); r.Scratch(total) == nil {
-		t.Error("Reset does not give back what was handed out")
+		t.Error("Scratch has no room after Reset, want all of it free")
 	}
 }

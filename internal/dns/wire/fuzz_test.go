@@ -43,7 +43,7 @@ func FuzzParse(f *testing.F) {
 			t.Fatalf("the reply does not unpack: %v: %x", err, res)
 		}
 		if m.Id != q.ID || !m.Response || m.Opcode != int(q.Opcode) || m.Rcode != int(q.Rcode) && m.Rcode != int(q.Rcode)&15 || (m.IsEdns0() != nil) != q.EDNS.Present {
-			t.Fatalf("%+v answers %+v", m, q)
+			t.Fatalf("the response %+v does not match the query %+v", m, q)
 		}
 		if !tcp && len(res) > max(512, int(q.EDNS.Size)) {
 			t.Fatalf("a reply of %d octets", len(res))
@@ -62,7 +62,7 @@ func FuzzParse(f *testing.F) {
 func compareParsed(t *testing.T, q *wire.Query, m *dns.Msg) {
 	t.Helper()
 	if len(m.Question) != 1 || m.Response || int(q.Opcode) != m.Opcode || q.RD != m.RecursionDesired {
-		t.Fatalf("%+v is not %+v", q, m)
+		t.Fatalf("parsed %+v, but miekg/dns reads %+v", q, m)
 	}
 	name := make([]byte, 300)
 	n, err := dns.PackDomainName(m.Question[0].Name, name, 0, nil, false)
@@ -71,7 +71,7 @@ func compareParsed(t *testing.T, q *wire.Query, m *dns.Msg) {
 	}
 	o := m.IsEdns0()
 	if (o != nil) != q.EDNS.Present {
-		t.Fatalf("OPT: %v, %+v", o, q.EDNS)
+		t.Fatalf("miekg/dns reads OPT %v, but Parse reads %+v", o, q.EDNS)
 	}
 	if (m.IsTsig() != nil) != (q.TSIG != 0) {
 		t.Fatalf("TSIG: %v, at %d", m.IsTsig(), q.TSIG)
@@ -81,13 +81,13 @@ func compareParsed(t *testing.T, q *wire.Query, m *dns.Msg) {
 	}
 	e := &q.EDNS
 	if o.Version() != 0 || o.Do() != e.DO || max(o.UDPSize(), 512) != e.Size {
-		t.Fatalf("OPT: %v, %+v", o, e)
+		t.Fatalf("miekg/dns reads the OPT header %v, but Parse reads %+v", o, e)
 	}
 	has := func(code uint16) bool {
 		return slices.ContainsFunc(o.Option, func(o dns.EDNS0) bool { return o.Option() == code })
 	}
 	if has(dns.EDNS0NSID) != e.NSID || has(dns.EDNS0COOKIE) != (e.Cookie != nil) || has(dns.EDNS0EXPIRE) != e.Expire || has(dns.EDNS0ZONEVERSION) != e.Version || has(dns.EDNS0SUBNET) != e.ECS.Present || e.Keepalive && !has(dns.EDNS0TCPKEEPALIVE) {
-		t.Fatalf("OPT: %v, %+v", o, e)
+		t.Fatalf("miekg/dns reads the options %v, but Parse reads %+v", o, e)
 	}
 	i := slices.IndexFunc(o.Option, func(o dns.EDNS0) bool { return o.Option() == dns.EDNS0SUBNET })
 	if i < 0 {
@@ -99,7 +99,7 @@ func compareParsed(t *testing.T, q *wire.Query, m *dns.Msg) {
 		addr = addr.To4()
 	}
 	if c.Family != e.ECS.Family || c.SourceNetmask != e.ECS.Source || c.Family != 0 && !bytes.Equal(addr, e.ECS.Addr[:len(addr)]) {
-		t.Fatalf("ECS: %v, %+v", c, e.ECS)
+		t.Fatalf("miekg/dns reads the client subnet %v, but Parse reads %+v", c, e.ECS)
 	}
 }
 
@@ -129,19 +129,19 @@ func FuzzEDNS(f *testing.F) {
 		}
 		if verdict != wire.Accept {
 			if q.Rcode != wire.RcodeFormErr {
-				t.Fatalf("RCODE %d", q.Rcode)
+				t.Fatalf("a rejected query got RCODE %d, want FORMERR", q.Rcode)
 			}
 			return
 		}
 		back := m.IsEdns0()
 		if back.Do() != (flags&0x8000 != 0) || back.Z() != 0 || back.UDPSize() != 1232 {
-			t.Fatalf("OPT %v", back)
+			t.Fatalf("the response has OPT %v, want the query's DO, no other flag and size 1232", back)
 		}
 		var codes []uint16
 		for _, o := range back.Option {
 			codes = append(codes, o.Option())
 			if c, ok := o.(*dns.EDNS0_SUBNET); ok && c.SourceScope != 0 {
-				t.Fatalf("ECS %v", c)
+				t.Fatalf("the response has the client subnet %v, want scope 0", c)
 			}
 		}
 		var want []uint16
@@ -155,7 +155,7 @@ func FuzzEDNS(f *testing.F) {
 			t.Fatalf("options %v, want %v", codes, want)
 		}
 		if i := bytes.Index(rdata, []byte(option(8, string(ecsData(q)))[:4])); q.EDNS.ECS.Present && i < 0 {
-			t.Fatalf("ECS %+v comes from nowhere", q.EDNS.ECS)
+			t.Fatalf("parsed the client subnet %+v, which is not in the query", q.EDNS.ECS)
 		}
 	})
 }

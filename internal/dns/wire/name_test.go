@@ -116,7 +116,7 @@ func TestComparisons(t *testing.T) {
 			t.Fatalf("HasSuffix(%q, %q) = %t", b, a, got)
 		}
 		if got := dns.IsSubDomain(wire.NameString(a), wire.NameString(b)); got != want {
-			t.Fatalf("miekg/dns thinks otherwise: IsSubDomain(%q, %q) = %t", a, b, got)
+			t.Fatalf("miekg/dns disagrees with HasSuffix: IsSubDomain(%q, %q) = %t", a, b, got)
 		}
 	})
 }
@@ -141,7 +141,7 @@ func TestInvalidNames(t *testing.T) {
 	}
 	q := wire.Name{}
 	if q.Set(append(whole, 0)) {
-		t.Error("Set takes a name with something behind it")
+		t.Error("Set accepted a name with trailing octets, want it refused")
 	}
 }
 
@@ -169,15 +169,15 @@ func TestRecords(t *testing.T) {
 			packed = rest
 		}
 		if _, _, ok := wire.NextRecord(packed); ok {
-			t.Fatal("there is one more")
+			t.Fatal("NextRecord found a record after the last one")
 		}
 	})
 	for _, cut := range []string{"\x00", "\x00\x02a"} {
 		if _, _, ok := wire.NextRecord([]byte(cut)); ok {
-			t.Errorf("a record in %q", cut)
+			t.Errorf("NextRecord(%q) found a record, want none in truncated data", cut)
 		}
 	}
 	if wire.Covered(wire.TypeRRSIG, []byte{1}) != 0 || wire.Covered(wire.TypeSIG, []byte{1, 2, 3}) != 0x102 || wire.Covered(wire.TypeA, []byte{1, 2, 3, 4}) != 0 {
-		t.Error("Covered")
+		t.Error("Covered is wrong; want 0 for a short RRSIG and for an A record, and 0x102 for the SIG")
 	}
 }

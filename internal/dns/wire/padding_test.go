@@ -51,7 +51,7 @@ func TestPadding(t *testing.T) {
 		}
 		reply := new(dns.Msg)
 		if err := reply.Unpack(got); err != nil || reply.IsEdns0() == nil {
-			t.Errorf("%s: %v: %x", tt.what, err, got)
+			t.Errorf("%s: got error %v for %x, want a valid response with OPT", tt.what, err, got)
 			continue
 		}
 		for _, o := range reply.IsEdns0().Option {

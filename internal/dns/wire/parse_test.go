@@ -200,14 +200,14 @@ func TestParsed(t *testing.T) {
 		q, verdict, _ := reply(t, msg, tcp)
 		if verdict != wire.Accept || q.ID != 0x1234 || !q.RD || q.Opcode != wire.OpcodeQuery || q.Type != 1 || q.Class != 1 ||
 			q.QuestionLen != len(askA) || string(q.Name.Bytes()) != "\x03www\x07example\x00" || q.Name.NLabels != 2 {
-			t.Errorf("%+v", q)
+			t.Errorf("parsed %+v, want an accepted query 0x1234 for www.example A, with RD", q)
 		}
 		e := &q.EDNS
 		if !e.Present || !e.DO || !e.NSID || !e.Expire || !e.Version || e.Cookie != nil || e.Keepalive != tcp || e.Size != 4096 {
 			t.Errorf("TCP %t: %+v", tcp, e)
 		}
 		if c := e.ECS; !c.Present || c.Family != wire.FamilyIPv6 || c.Source != 20 || c.Addr != [16]byte{0x20, 1, 0x10} {
-			t.Errorf("%+v", c)
+			t.Errorf("parsed the client subnet %+v, want 2001:1000::/20", c)
 		}
 		if !q.SetQuestion([]byte("\x01A\x00"), 28, 1) || q.EDNS.Present || q.QuestionLen != 7 || string(q.Name.Bytes()) != "\x01a\x00" || q.Type != 28 {
 			t.Errorf("SetQuestion: %+v", q)

@@ -30,10 +30,10 @@ func TestSOASerial(t *testing.T) {
 	soa := append([]byte{0, 0}, make([]byte, 20)...)
 	next := RR{Data: soa}.WithSerial(0x01020304).Data
 	if got, ok := SOASerial(next); got != 0x01020304 || !ok || len(next) != len(soa) {
-		t.Errorf("serial %x, %t", got, ok)
+		t.Errorf("after WithSerial, SOASerial = %x, %t, want 1020304", got, ok)
 	}
 	if got, ok := SOASerial(soa); got != 0 || !ok {
-		t.Errorf("the old one has become %x, %t", got, ok)
+		t.Errorf("WithSerial changed the original: SOASerial = %x, %t, want 0", got, ok)
 	}
 	if _, ok := SOASerial(soa[1:]); ok {
 		t.Error("a serial was read where there is no room for one")
@@ -54,7 +54,7 @@ func TestAppendText(t *testing.T) {
 			joined, data = append(joined, data[1:1+n]...), data[1+n:]
 		}
 		if len(data) > 0 || !bytes.Equal(joined, []byte(tt.text)) {
-			t.Errorf("%d octets become others", len(tt.text))
+			t.Errorf("a text of %d octets differs after splitting and joining", len(tt.text))
 		}
 	}
 }

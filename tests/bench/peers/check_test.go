@@ -28,7 +28,7 @@ func TestCompare(t *testing.T) {
 		"nobody steers":         {unsteered, unsteered, true, false},
 	} {
 		if err := c.got.compare(c.first, c.steered); (err == nil) != c.ok {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: compare returned %v; want success: %t", name, err, c.ok)
 		}
 	}
 }
