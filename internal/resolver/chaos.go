@@ -12,20 +12,20 @@ const (
 
 // chaos answers CHAOS queries for the server's version and name, if configured, and refuses the
 // rest.
-func (v *Resolver) chaos() Outcome {
+func (r *Resolver) chaos() Outcome {
 	var text []byte
-	if v.in.Identity != nil && (v.q.Type == wire.TypeTXT || v.q.Type == wire.TypeANY) {
-		switch string(v.q.Name.Bytes()) {
+	if r.in.Identity != nil && (r.q.Type == wire.TypeTXT || r.q.Type == wire.TypeANY) {
+		switch string(r.q.Name.Bytes()) {
 		case versionBind, versionServer:
-			text = v.in.Identity.Version
+			text = r.in.Identity.Version
 		case hostnameBind, idServer:
-			text = v.in.Identity.ID
+			text = r.in.Identity.ID
 		}
 	}
 	if len(text) == 0 {
-		return v.refuse(wire.RcodeRefused, BadClass)
+		return r.refuse(wire.RcodeRefused, BadClass)
 	}
-	v.r.Class = wire.ClassCH
-	v.r.Answer = append(v.r.Answer, wire.Set{Type: wire.TypeTXT, Records: text})
+	r.reply.Class = wire.ClassCH
+	r.reply.Answer = append(r.reply.Answer, wire.Set{Type: wire.TypeTXT, Records: text})
 	return Chaos
 }

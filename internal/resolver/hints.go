@@ -25,35 +25,35 @@ type hinter struct {
 // hints replaces the address hints in s, an HTTPS or SVCB RRset at n, with the addresses chosen for
 // their targets. Hints for a dead node or another site would defeat steering. It returns false if
 // the RRset must be left out, because it has to be shared but depends on the client.
-func (v *Resolver) hints(n zone.Node, s *zone.RRset, use Use, shared bool) bool {
-	if v.stored {
+func (r *Resolver) hints(n zone.Node, s *zone.RRset, use Use, shared bool) bool {
+	if r.stored {
 		return true
 	}
-	if v.hinted == nil {
-		v.hinted = make([]byte, 0, math.MaxUint16) // as large as any response
+	if r.hinted == nil {
+		r.hinted = make([]byte, 0, math.MaxUint16) // as large as any response
 	}
-	start := len(v.hinted)
-	h := hinter{use: use, shared: shared, owner: n, out: v.hinted, room: cap(v.hinted) - start - len(s.Records), ttl: s.TTL}
+	start := len(r.hinted)
+	h := hinter{use: use, shared: shared, owner: n, out: r.hinted, room: cap(r.hinted) - start - len(s.Records), ttl: s.TTL}
 	if h.room < 0 {
 		return false
 	}
 	for data, rest, ok := wire.NextRecord(s.Records); ok; data, rest, ok = wire.NextRecord(rest) {
 		at := len(h.out)
 		h.out = append(h.out, 0, 0)
-		h.hintRecord(v, data)
+		h.hintRecord(r, data)
 		if h.depends {
 			return false
 		}
 		binary.BigEndian.PutUint16(h.out[at:], uint16(len(h.out)-at-2))
 	}
 	if h.steered {
-		v.hinted, s.Records, s.TTL = h.out, h.out[start:], h.ttl
+		r.hinted, s.Records, s.TTL = h.out, h.out[start:], h.ttl
 	}
 	return true
 }
 
 // hintRecord appends a record's RDATA with steered hints. A hint without an address is left out.
-func (h *hinter) hintRecord(v *Resolver, data []byte) {
+func (h *hinter) hintRecord(r *Resolver, data []byte) {
 	target, params := wire.Service(data)
 	if target == nil || data[0]|data[1] == 0 { // RFC 9460 2.4.2: alias mode has no parameters
 		h.out = append(h.out, data...)
@@ -62,7 +62,7 @@ func (h *hinter) hintRecord(v *Resolver, data []byte) {
 	h.out = append(h.out, data[:len(data)-len(params)]...)
 	first := len(h.out)
 	for one, rest := wire.NextServiceKey(params); one != nil; one, rest = wire.NextServiceKey(rest) {
-		x := h.searchHint(v, target, one)
+		x := h.searchHint(r, target, one)
 		if x == nil || !x.steered {
 			h.out = append(h.out, one...)
 			continue
@@ -75,25 +75,25 @@ func (h *hinter) hintRecord(v *Resolver, data []byte) {
 }
 
 // searchHint finds the addresses for a parameter. It returns nil if that is not an address hint.
-func (h *hinter) searchHint(v *Resolver, target, one []byte) *search {
+func (h *hinter) searchHint(r *Resolver, target, one []byte) *search {
 	t := wire.TypeA
 	if key := binary.BigEndian.Uint16(one); key == wire.KeyIPv6Hint {
 		t = wire.TypeAAAA
 	} else if key != wire.KeyIPv4Hint {
 		return nil
 	}
-	x := v.newSearch(t, h.use, h.shared)
+	x := r.newSearch(t, h.use, h.shared)
 	if len(target) > 1 {
-		v.searchName(x, target)
+		r.searchName(x, target)
 	} else {
-		v.searchNode(x, v.hostOf(h.owner, t, one[4:])) // RFC 9460 2.5.2: "." is the owner
+		r.searchNode(x, r.hostOf(h.owner, t, one[4:])) // RFC 9460 2.5.2: "." is the owner
 	}
 	return x
 }
 
 // hostOf returns the node that the hints of the target "." refer to. An owner such as
 // _8443._https.www (RFC 9460 2.3) rarely has addresses, so hints that list one of www follow www.
-func (v *Resolver) hostOf(owner zone.Node, t wire.Type, hint []byte) zone.Node {
+func (r *Resolver) hostOf(owner zone.Node, t wire.Type, hint []byte) zone.Node {
 	rel := owner.Rel()
 	if _, ok := owner.Set(t); ok {
 		return owner
@@ -102,9 +102,9 @@ func (v *Resolver) hostOf(owner zone.Node, t wire.Type, hint []byte) zone.Node {
 		rel = rel[1+rel[0]:]
 	}
 	var name [wire.MaxName]byte
-	n, _ := v.z.Find(append(append(name[:0], rel...), v.z.Apex()...)) // an ancestor always exists
+	n, _ := r.z.Find(append(append(name[:0], rel...), r.z.Apex()...)) // an ancestor always exists
 	s, _ := n.Set(t)
-	for a, rest, ok := wire.NextRecord(s.Records); ok && v.chargeEffort(1); a, rest, ok = wire.NextRecord(rest) {
+	for a, rest, ok := wire.NextRecord(s.Records); ok && r.chargeEffort(1); a, rest, ok = wire.NextRecord(rest) {
 		for at := 0; at+len(a) <= len(hint); at += len(a) {
 			if string(hint[at:at+len(a)]) == string(a) {
 				return n

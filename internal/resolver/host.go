@@ -31,47 +31,47 @@ type search struct {
 }
 
 // newSearch returns the Resolver's search, reset for addresses of type t.
-func (v *Resolver) newSearch(t wire.Type, use Use, shared bool) *search {
-	v.search = search{typ: t, use: use, shared: shared, ttl: math.MaxUint32}
-	return &v.search
+func (r *Resolver) newSearch(t wire.Type, use Use, shared bool) *search {
+	r.search = search{typ: t, use: use, shared: shared, ttl: math.MaxUint32}
+	return &r.search
 }
 
 // aliasCost is the effort of following one alias. See maxEffort.
 const aliasCost = 8
 
 // searchName continues a search at a name.
-func (v *Resolver) searchName(x *search, name []byte) {
-	for v.host.Set(name); x.steps < steer.MaxAliases && v.z.Contains(v.host.Bytes()); x.steps++ {
-		n, alias := steer.Follow(v.z, &v.host)
+func (r *Resolver) searchName(x *search, name []byte) {
+	for r.host.Set(name); x.steps < steer.MaxAliases && r.z.Contains(r.host.Bytes()); x.steps++ {
+		n, alias := steer.Follow(r.z, &r.host)
 		if alias.Records == nil {
 			if n.Valid() {
-				v.searchNode(x, n)
+				r.searchNode(x, n)
 			}
 			return
 		}
-		if !v.chargeEffort(aliasCost) {
+		if !r.chargeEffort(aliasCost) {
 			x.steered = true // the addresses are unknown, and may be dead
 			return
 		}
-		if rule := v.steering.Find(v.z.Hash(n.Rel()), n.Rel(), alias.Type); rule != nil {
-			if !v.enter(x, rule) {
+		if rule := r.steering.Find(r.z.Hash(n.Rel()), n.Rel(), alias.Type); rule != nil {
+			if !r.enter(x, rule) {
 				return
 			}
-			m, t := v.moment(false), v.traceSearch(x, n, alias.Type)
-			records, res := v.chooser.Alias(m, rule, t.choice())
-			v.chose(t, &res)
-			if v.GivesReason && x.use == ForHint {
-				v.giveReason(rule, alias.Type, &res)
+			m, t := r.moment(false), r.traceSearch(x, n, alias.Type)
+			records, res := r.chooser.Alias(m, rule, t.choice())
+			r.chose(t, &res)
+			if r.GivesReason && x.use == ForHint {
+				r.giveReason(rule, alias.Type, &res)
 			}
-			alias.TTL = v.ttl(rule, &alias, &res)
+			alias.TTL = r.ttl(rule, &alias, &res)
 			x.confined = x.confined || res.Confined || rule.Confines()
 			if res.Stage > steer.LastResort {
 				x.res, x.ttl = res, min(x.ttl, alias.TTL)
 				return
 			}
 			// A last resort needs addresses, so it keeps the default if the site's target is elsewhere.
-			if target, _, ok := wire.NextRecord(records); ok && (!x.lastResort || rule.Confines() || wire.Below(target, v.z.Apex())) {
-				v.host.Set(target)
+			if target, _, ok := wire.NextRecord(records); ok && (!x.lastResort || rule.Confines() || wire.Below(target, r.z.Apex())) {
+				r.host.Set(target)
 			}
 		}
 		x.ttl = min(x.ttl, alias.TTL)
@@ -79,49 +79,49 @@ func (v *Resolver) searchName(x *search, name []byte) {
 }
 
 // searchNode continues a search at the node that holds the addresses.
-func (v *Resolver) searchNode(x *search, n zone.Node) {
+func (r *Resolver) searchNode(x *search, n zone.Node) {
 	s, ok := n.Set(x.typ)
 	if !ok {
 		return
 	}
-	rule := v.steering.Find(v.z.Hash(n.Rel()), n.Rel(), x.typ)
+	rule := r.steering.Find(r.z.Hash(n.Rel()), n.Rel(), x.typ)
 	if rule == nil {
 		x.records, x.res, x.ttl = s.Records, steer.Result{}, min(x.ttl, s.TTL)
 		return
 	}
-	if !v.enter(x, rule) {
+	if !r.enter(x, rule) {
 		return
 	}
-	m, t := v.moment(false), v.traceSearch(x, n, x.typ)
+	m, t := r.moment(false), r.traceSearch(x, n, x.typ)
 	m.Circular = slices.Contains(x.tried[:x.steps], rule)
-	x.res = v.chooser.Address(m, rule, familyOf(x.typ), t.choice())
-	v.chose(t, &x.res)
-	if v.GivesReason && x.use == ForHint {
-		v.giveReason(rule, x.typ, &x.res)
+	x.res = r.chooser.Address(m, rule, familyOf(x.typ), t.choice())
+	r.chose(t, &x.res)
+	if r.GivesReason && x.use == ForHint {
+		r.giveReason(rule, x.typ, &x.res)
 	}
 	if rule.Metered() {
-		v.count(rule, x.typ, &x.res)
+		r.count(rule, x.typ, &x.res)
 	}
-	x.rule, x.ttl, x.confined = rule, min(x.ttl, v.ttl(rule, &s, &x.res)), x.confined || x.res.Confined
+	x.rule, x.ttl, x.confined = rule, min(x.ttl, r.ttl(rule, &s, &x.res)), x.confined || x.res.Confined
 	if x.res.Stage < steer.LastResort {
 		x.records = s.Records
 	} else if x.res.Stage == steer.LastResort {
-		v.searchLastResort(x, rule)
+		r.searchLastResort(x, rule)
 	}
 }
 
 // searchLastResort continues a search at the addresses or host in a rule's empty=.
-func (v *Resolver) searchLastResort(x *search, rule *steer.Rule) {
+func (r *Resolver) searchLastResort(x *search, rule *steer.Rule) {
 	x.tried[x.steps], x.rule, x.lastResort = rule, nil, true
 	x.steps++
 	var host []byte
 	if x.records, host = rule.Last(familyOf(x.typ)); host != nil {
-		v.searchName(x, host)
+		r.searchName(x, host)
 	}
 }
 
 // enter reports whether a search may evaluate a rule.
-func (v *Resolver) enter(x *search, rule *steer.Rule) bool {
+func (r *Resolver) enter(x *search, rule *steer.Rule) bool {
 	x.steered, x.depends = true, x.shared && rule.Depends()
-	return !x.depends && v.chargeEffort(rule.Cost())
+	return !x.depends && r.chargeEffort(rule.Cost())
 }

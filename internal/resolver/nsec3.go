@@ -74,4 +74,4 @@ func (h *hasher) label(z *zone.Zone, t target) ([]byte, bool) {
 }
 
 // ProofsLimited reports whether the last answer lacks NSEC3 proofs because they were too expensive.
-func (v *Resolver) ProofsLimited() bool { return v.hash.blocks > maxBlocks }
+func (r *Resolver) ProofsLimited() bool { return r.hash.blocks > maxBlocks }

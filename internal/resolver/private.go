@@ -19,11 +19,11 @@ type Permissions interface {
 }
 
 // source returns the address that decides about access. It is never the client subnet, which anyone can set.
-func (v *Resolver) source() netip.Addr {
+func (r *Resolver) source() netip.Addr {
 	var ip [16]byte
-	binary.BigEndian.PutUint64(ip[:], v.in.Source.Hi)
-	binary.BigEndian.PutUint64(ip[8:], v.in.Source.Lo)
-	if v.in.Source.V4 {
+	binary.BigEndian.PutUint64(ip[:], r.in.Source.Hi)
+	binary.BigEndian.PutUint64(ip[8:], r.in.Source.Lo)
+	if r.in.Source.V4 {
 		return netip.AddrFrom4([4]byte(ip[12:]))
 	}
 	return netip.AddrFrom16(ip)
@@ -31,42 +31,42 @@ func (v *Resolver) source() netip.Addr {
 
 // visible returns s or, if s is private and the client is an outsider, the closest zone above it that
 // the client may query. s may be nil.
-func (v *Resolver) visible(s *world.Served) *world.Served {
+func (r *Resolver) visible(s *world.Served) *world.Served {
 	if s == nil || s.Access == nil {
 		return s
 	}
-	return v.closestVisible(s)
+	return r.closestVisible(s)
 }
 
-func (v *Resolver) closestVisible(s *world.Served) *world.Served {
-	for s != nil && v.Permissions != nil && !s.Access.Admits(v.source()) {
-		if v.q.Type == wire.TypeSOA && v.q.Name.Len == len(s.Apex()) && v.Permissions.Knows(s.Apex(), v.source(), v.in.Key) {
+func (r *Resolver) closestVisible(s *world.Served) *world.Served {
+	for s != nil && r.Permissions != nil && !s.Access.Admits(r.source()) {
+		if r.q.Type == wire.TypeSOA && r.q.Name.Len == len(s.Apex()) && r.Permissions.Knows(s.Apex(), r.source(), r.in.Key) {
 			break // secondaries poll the serial
 		}
-		if v.seeksZone(s) {
+		if r.seeksZone(s) {
 			break
 		}
-		v.other.Set(s.Apex())
-		s, _ = v.w.Zones.Find(&v.other, true)
+		r.other.Set(s.Apex())
+		s, _ = r.w.Zones.Find(&r.other, true)
 	}
 	return s
 }
 
 // seeksZone reports whether an outsider that may update s asks which zone has a name, as nsupdate does
 // (RFC 2136 4.3). If a zone above s answered, the update would go there.
-func (v *Resolver) seeksZone(s *world.Served) bool {
-	return v.q.Type == wire.TypeSOA && v.in.Key != "" && v.q.Name.Len > len(s.Apex()) && v.Permissions != nil &&
-		!s.Access.Admits(v.source()) && v.Permissions.MayUpdate(s.Apex(), v.in.Key)
+func (r *Resolver) seeksZone(s *world.Served) bool {
+	return r.q.Type == wire.TypeSOA && r.in.Key != "" && r.q.Name.Len > len(s.Apex()) && r.Permissions != nil &&
+		!s.Access.Admits(r.source()) && r.Permissions.MayUpdate(s.Apex(), r.in.Key)
 }
 
 // deniesMember answers NXDOMAIN, and returns true, if the query is about a catalog's entry for a zone that
 // the client must not know.
-func (v *Resolver) deniesMember() bool {
-	member := catalog.MemberAt(v.z, v.q.Name.Bytes())
-	if member == nil || v.Permissions == nil || !v.other.Set(member) || v.Permissions.Knows(v.other.Bytes(), v.source(), v.in.Key) {
+func (r *Resolver) deniesMember() bool {
+	member := catalog.MemberAt(r.z, r.q.Name.Bytes())
+	if member == nil || r.Permissions == nil || !r.other.Set(member) || r.Permissions.Knows(r.other.Bytes(), r.source(), r.in.Key) {
 		return false
 	}
-	v.r.Rcode, v.matched = wire.RcodeNXDomain, v.q.Name.NLabels-v.z.Labels()
-	v.negative()
+	r.reply.Rcode, r.matched = wire.RcodeNXDomain, r.q.Name.NLabels-r.z.Labels()
+	r.negative()
 	return true
 }

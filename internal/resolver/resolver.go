@@ -80,7 +80,7 @@ type Resolver struct {
 	w     *world.World
 	q     *wire.Query
 	in    Request
-	r     *wire.Reply
+	reply *wire.Reply
 	z     *zone.Zone
 	name  wire.Name // current alias target
 	other wire.Name // scratch name for additional look-ups
@@ -111,192 +111,192 @@ type Resolver struct {
 	hinted       []byte    // the RRsets of this reply that have rewritten hints
 }
 
-// Resolve fills r with the answer to a well-formed request.
-func (v *Resolver) Resolve(w *world.World, q *wire.Query, in Request, r *wire.Reply) Outcome {
-	v.w, v.q, v.in, v.r, v.extra, v.effort, v.hash.blocks = w, q, in, r, 0, 0, 0
-	v.rule, v.TableMissing, v.ZoneQueries = nil, false, nil
-	v.stamp++
-	r.Reset()
+// Resolve fills reply with the answer to a well-formed request.
+func (r *Resolver) Resolve(w *world.World, q *wire.Query, in Request, reply *wire.Reply) Outcome {
+	r.w, r.q, r.in, r.reply, r.extra, r.effort, r.hash.blocks = w, q, in, reply, 0, 0, 0
+	r.rule, r.TableMissing, r.ZoneQueries = nil, false, nil
+	r.stamp++
+	reply.Reset()
 	switch {
 	case q.TSIG != 0 && !in.Signed:
 		// RFC 8945 5.2.1: the caller found no key with that name.
-		r.TSIGError = wire.TSIGBadKey
-		return v.refuse(wire.RcodeNotAuth, BadKey)
+		reply.TSIGError = wire.TSIGBadKey
+		return r.refuse(wire.RcodeNotAuth, BadKey)
 	case q.Opcode == wire.OpcodeNotify:
-		return v.refuse(wire.RcodeNotAuth, NotAllowed)
+		return r.refuse(wire.RcodeNotAuth, NotAllowed)
 	case q.Opcode == wire.OpcodeUpdate:
-		return v.refuse(wire.RcodeRefused, NotAllowed)
+		return r.refuse(wire.RcodeRefused, NotAllowed)
 	case q.Class == wire.ClassCH:
-		return v.chaos()
+		return r.chaos()
 	case q.Class != wire.ClassIN && q.Class != wire.ClassANY:
-		return v.refuse(wire.RcodeRefused, BadClass)
+		return r.refuse(wire.RcodeRefused, BadClass)
 	case q.Type == wire.TypeAXFR:
 		if !in.TCP {
-			return v.refuse(wire.RcodeNotImp, NoTransfer) // RFC 5936 4.2
+			return r.refuse(wire.RcodeNotImp, NoTransfer) // RFC 5936 4.2
 		}
-		return v.refuse(wire.RcodeRefused, NoTransfer)
+		return r.refuse(wire.RcodeRefused, NoTransfer)
 	case q.Type == wire.TypeIXFR:
-		return v.refuse(wire.RcodeRefused, NoTransfer)
+		return r.refuse(wire.RcodeRefused, NoTransfer)
 	}
-	return v.query()
+	return r.query()
 }
 
 // Matched returns the part of the last query name that exists in the zone: the whole name, a
 // delegation, the owner of a DNAME, or the closest encloser. A zone must have answered the query.
-func (v *Resolver) Matched() []byte { return v.q.Name.Suffix(v.matched) }
+func (r *Resolver) Matched() []byte { return r.q.Name.Suffix(r.matched) }
 
 // Apex returns the name of the zone that answered the last query.
-func (v *Resolver) Apex() []byte { return v.z.Apex() }
+func (r *Resolver) Apex() []byte { return r.z.Apex() }
 
-func (v *Resolver) refuse(rcode wire.Rcode, o Outcome) Outcome {
-	v.r.Rcode = rcode
+func (r *Resolver) refuse(rcode wire.Rcode, o Outcome) Outcome {
+	r.reply.Rcode = rcode
 	return o
 }
 
-func (v *Resolver) query() Outcome {
-	s := v.zoneOf()
-	if v.in.Trace != nil {
-		v.in.Trace.Zone = s
+func (r *Resolver) query() Outcome {
+	s := r.zoneOf()
+	if r.in.Trace != nil {
+		r.in.Trace.Zone = s
 	}
 	if s == nil {
-		v.r.SetEDE(wire.EDENotAuthoritative, "")
-		return v.refuse(wire.RcodeRefused, NotOurs)
+		r.reply.SetEDE(wire.EDENotAuthoritative, "")
+		return r.refuse(wire.RcodeRefused, NotOurs)
 	}
-	v.ZoneQueries = s.Queries
+	r.ZoneQueries = s.Queries
 	if s.Zone == nil {
-		v.r.SetEDE(wire.EDENotReady, "")
-		return v.refuse(wire.RcodeServFail, NotReady)
+		r.reply.SetEDE(wire.EDENotReady, "")
+		return r.refuse(wire.RcodeServFail, NotReady)
 	}
-	v.z, v.steering = s.Zone, s.Steering
-	v.stored, v.showSteering, v.tables, v.emptied.chosen = false, false, nil, false
-	if v.steering != nil {
-		if v.in.Sees != nil {
-			v.stored, v.showSteering = v.in.Sees(v.z.Apex())
+	r.z, r.steering = s.Zone, s.Steering
+	r.stored, r.showSteering, r.tables, r.emptied.chosen = false, false, nil, false
+	if r.steering != nil {
+		if r.in.Sees != nil {
+			r.stored, r.showSteering = r.in.Sees(r.z.Apex())
 		}
-		v.resetChooser()
-		if !v.stored {
-			v.tables = v.steering.Signatures
+		r.resetChooser()
+		if !r.stored {
+			r.tables = r.steering.Signatures
 		}
 	}
-	if v.q.EDNS.Version {
+	if r.q.EDNS.Version {
 		// RFC 9660 2.1: report the zone that encloses the query name. The whole answer comes from
 		// it, because aliases are not followed out of the zone.
-		v.r.HasVersion, v.r.ZoneLabels, v.r.ZoneSerial = true, uint8(v.z.Labels()), v.z.Serial()
-		v.r.SameDigest = v.q.EDNS.Digest == uint64(v.z.Digest())
+		r.reply.HasVersion, r.reply.ZoneLabels, r.reply.ZoneSerial = true, uint8(r.z.Labels()), r.z.Serial()
+		r.reply.SameDigest = r.q.EDNS.Digest == uint64(r.z.Digest())
 	}
 	// RFC 1034 6.2: an answer of class ANY is never authoritative.
-	v.r.AA = v.q.Class == wire.ClassIN
-	if s.Access != nil && s.Access.Catalog && v.deniesMember() {
+	r.reply.AA = r.q.Class == wire.ClassIN
+	if s.Access != nil && s.Access.Catalog && r.deniesMember() {
 		return NXDomain
 	}
-	if s.Access != nil && v.seeksZone(s) {
-		v.matched = v.q.Name.NLabels - v.z.Labels()
-		v.negative() // the same for all names, so that it reveals none
+	if s.Access != nil && r.seeksZone(s) {
+		r.matched = r.q.Name.NLabels - r.z.Labels()
+		r.negative() // the same for all names, so that it reveals none
 		return NoData
 	}
-	o := v.follow()
-	v.additional()
+	o := r.follow()
+	r.additional()
 	return o
 }
 
 // zoneOf returns the zone that answers the query. DS belongs to the parent side of a cut (RFC 4035
 // 3.1.4.1), so the parent answers it if both zones are served.
-func (v *Resolver) zoneOf() *world.Served {
-	if v.q.Type == wire.TypeDS {
-		above, _ := v.w.Zones.Find(&v.q.Name, true)
-		if s := v.visible(above); s != nil && s.Zone != nil {
+func (r *Resolver) zoneOf() *world.Served {
+	if r.q.Type == wire.TypeDS {
+		above, _ := r.w.Zones.Find(&r.q.Name, true)
+		if s := r.visible(above); s != nil && s.Zone != nil {
 			// The zone is the parent only if it delegates exactly this name.
-			if m := s.Zone.Lookup(&v.q.Name); m.Kind == zone.Cut && m.Label == 0 {
+			if m := s.Zone.Lookup(&r.q.Name); m.Kind == zone.Cut && m.Label == 0 {
 				return s
 			}
 		}
 	}
-	if v.in.Zone != nil {
-		return v.visible(v.in.Zone)
+	if r.in.Zone != nil {
+		return r.visible(r.in.Zone)
 	}
-	s, _ := v.w.Zones.Find(&v.q.Name, false)
-	return v.visible(s)
+	s, _ := r.w.Zones.Find(&r.q.Name, false)
+	return r.visible(s)
 }
 
 // follow answers the question, following aliases within the zone (RFC 1034 4.3.2 step 3a).
-func (v *Resolver) follow() Outcome {
-	name := &v.q.Name
+func (r *Resolver) follow() Outcome {
+	name := &r.q.Name
 	var owner []byte // name as written in the reply; nil for the query name
 	for steps := 0; ; steps++ {
-		before := len(v.r.Answer)
-		target, o := v.step(name, owner)
+		before := len(r.reply.Answer)
+		target, o := r.step(name, owner)
 		if target == nil {
 			if steps > 0 {
-				v.dropRepeats(before)
+				r.dropRepeats(before)
 			}
 			return o
 		}
 		if steps == maxSteps {
 			return Loop
 		}
-		if !v.name.Set(target) || !v.z.Contains(v.name.Bytes()) {
+		if !r.name.Set(target) || !r.z.Contains(r.name.Bytes()) {
 			return Outside
 		}
-		name, owner = &v.name, target
+		name, owner = &r.name, target
 	}
 }
 
 // step answers one name in a chain. It returns a target if there is an alias to follow.
-func (v *Resolver) step(name *wire.Name, owner []byte) (target []byte, o Outcome) {
-	m, in := v.z.Lookup(name), v.z
-	if v.steering != nil {
-		if in = v.hide(name, &m); in == v.z {
-			v.at = m.Hash()
+func (r *Resolver) step(name *wire.Name, owner []byte) (target []byte, o Outcome) {
+	m, in := r.z.Lookup(name), r.z
+	if r.steering != nil {
+		if in = r.hide(name, &m); in == r.z {
+			r.at = m.Hash()
 		} else {
-			v.at = v.z.Hash(m.Node.Rel())
+			r.at = r.z.Hash(m.Node.Rel())
 		}
 	}
-	withheld := v.steering == nil && v.z.Signed() && v.withheld(name, &m)
+	withheld := r.steering == nil && r.z.Signed() && r.withheld(name, &m)
 	if owner == nil {
-		v.matched = m.Label
+		r.matched = m.Label
 	}
-	if v.in.Trace != nil {
-		v.traceStep(name, &m, in)
+	if r.in.Trace != nil {
+		r.traceStep(name, &m, in)
 	}
 	if withheld {
-		if len(v.r.Answer) == 0 { // if an alias led here, return the alias instead of REFUSED
-			v.r.AA, v.r.Rcode = false, wire.RcodeRefused
+		if len(r.reply.Answer) == 0 { // if an alias led here, return the alias instead of REFUSED
+			r.reply.AA, r.reply.Rcode = false, wire.RcodeRefused
 		}
 		return nil, NotAllowed
 	}
-	if v.steering != nil && v.steering.HasVacant() {
-		if rule := v.vacantRule(name, &m); rule != nil {
-			return v.answerVacant(owner, rule)
+	if r.steering != nil && r.steering.HasVacant() {
+		if rule := r.vacantRule(name, &m); rule != nil {
+			return r.answerVacant(owner, rule)
 		}
 	}
 	switch m.Kind {
 	case zone.Cut:
 		// The parent zone is authoritative for DS at the delegation point.
-		if v.q.Type != wire.TypeDS || m.Label != 0 {
-			return nil, v.referral(&m, suffix(name, owner, m.Label))
+		if r.q.Type != wire.TypeDS || m.Label != 0 {
+			return nil, r.referral(&m, suffix(name, owner, m.Label))
 		}
 	case zone.Redirected:
-		return v.dname(&m, name, owner)
+		return r.dname(&m, name, owner)
 	case zone.Missing:
 		wild, ok := in.Wildcard(&m)
 		if !ok {
-			v.r.Rcode = wire.RcodeNXDomain
-			v.negative()
-			v.denyName(name, &m)
+			r.reply.Rcode = wire.RcodeNXDomain
+			r.negative()
+			r.denyName(name, &m)
 			return nil, NXDomain
 		}
-		if in != v.z {
-			v.at = v.z.Hash(wild.Rel())
-		} else if v.steering != nil {
-			v.at = m.WildcardHash()
+		if in != r.z {
+			r.at = r.z.Hash(wild.Rel())
+		} else if r.steering != nil {
+			r.at = m.WildcardHash()
 		}
-		if wild.Cut() && v.q.Type != wire.TypeDS {
+		if wild.Cut() && r.q.Type != wire.TypeDS {
 			// RFC 4592 4.2 leaves NS at a wildcard undefined. Treat it as a delegation.
-			return nil, v.referral(&zone.Match{Kind: zone.Cut, Node: wild}, suffix(name, owner, 0))
+			return nil, r.referral(&zone.Match{Kind: zone.Cut, Node: wild}, suffix(name, owner, 0))
 		}
-		return v.node(name, owner, wild, &m)
+		return r.node(name, owner, wild, &m)
 	}
-	return v.node(name, owner, m.Node, nil)
+	return r.node(name, owner, m.Node, nil)
 }
 
 // suffix returns the name from the given label on, as written in the reply.
@@ -312,30 +312,30 @@ func suffix(name *wire.Name, owner []byte, label int) []byte {
 
 // node builds the answer from n, which is an exact match or a wildcard. For a wildcard, encloser is
 // the closest encloser.
-func (v *Resolver) node(name *wire.Name, owner []byte, n zone.Node, encloser *zone.Match) (target []byte, o Outcome) {
-	t := v.q.Type
+func (r *Resolver) node(name *wire.Name, owner []byte, n zone.Node, encloser *zone.Match) (target []byte, o Outcome) {
+	t := r.q.Type
 	if t == wire.TypeANY {
-		o = v.any(owner, n)
-	} else if (t == wire.TypeRRSIG || t == wire.TypeSIG) && v.signaturesOnly(owner, n) {
+		o = r.any(owner, n)
+	} else if (t == wire.TypeRRSIG || t == wire.TypeSIG) && r.signaturesOnly(owner, n) {
 		o = Answered
 	} else if s, ok := n.Set(t); ok {
-		if v.steering == nil {
-			v.answer(owner, n, &s)
+		if r.steering == nil {
+			r.answer(owner, n, &s)
 			o = Answered
 		} else {
-			o = v.answerSteered(owner, n, &s)
+			o = r.answerSteered(owner, n, &s)
 		}
 	} else if s, ok := n.Set(wire.TypeCNAME); ok && n.HasCNAME() {
 		var sig steer.Signature
 		o = Answered
-		if v.steering != nil {
-			sig, o = v.steerAlias(owner, n, &s)
+		if r.steering != nil {
+			sig, o = r.steerAlias(owner, n, &s)
 		}
 		if o == Answered && s.Records != nil {
-			if v.looped(owner, &s) {
+			if r.looped(owner, &s) {
 				return nil, Loop
 			}
-			if o = (signer{v}).answerWith(owner, n, &s, sig); o == Answered {
+			if o = (signer{r}).answerWith(owner, n, &s, sig); o == Answered {
 				target, _, _ = wire.NextRecord(s.Records)
 			}
 		}
@@ -343,13 +343,13 @@ func (v *Resolver) node(name *wire.Name, owner []byte, n zone.Node, encloser *zo
 		o = NoData
 	}
 	if o == NoData {
-		v.negative()
-		v.denyType(name, n, encloser)
-		if v.emptied.chosen {
-			v.nothingLive(n)
+		r.negative()
+		r.denyType(name, n, encloser)
+		if r.emptied.chosen {
+			r.nothingLive(n)
 		}
 	} else if encloser != nil && o == Answered {
-		v.denyExpansion(name, encloser)
+		r.denyExpansion(name, encloser)
 	}
 	return target, o
 }
@@ -368,11 +368,11 @@ func put(to []wire.Set, owner []byte, s *zone.RRset, ttl uint32) []wire.Set {
 }
 
 // answer adds an RRset to the answer section, with its signatures if the DO bit is set.
-func (v *Resolver) answer(owner []byte, n zone.Node, s *zone.RRset) {
-	v.r.Answer = put(v.r.Answer, owner, s, s.TTL)
-	v.r.Answer[len(v.r.Answer)-1].First = v.first(s)
-	if v.q.EDNS.DO {
-		v.r.Answer = signatures(v.r.Answer, owner, n, s.Type, s.TTL)
+func (r *Resolver) answer(owner []byte, n zone.Node, s *zone.RRset) {
+	r.reply.Answer = put(r.reply.Answer, owner, s, s.TTL)
+	r.reply.Answer[len(r.reply.Answer)-1].First = r.first(s)
+	if r.q.EDNS.DO {
+		r.reply.Answer = signatures(r.reply.Answer, owner, n, s.Type, s.TTL)
 	}
 }
 
@@ -397,7 +397,7 @@ func servedTTL(n zone.Node, s *zone.RRset) uint32 {
 
 // first returns the index of the address to send first. Rotating it spreads the load from clients
 // that always use the first address.
-func (v *Resolver) first(s *zone.RRset) int {
+func (r *Resolver) first(s *zone.RRset) int {
 	n := 0
 	switch s.Type {
 	case wire.TypeA:
@@ -408,26 +408,26 @@ func (v *Resolver) first(s *zone.RRset) int {
 	if n < 2 {
 		return 0
 	}
-	return int(uint32(v.in.Draw)) % n
+	return int(uint32(r.in.Draw)) % n
 }
 
 // any answers QTYPE ANY with one RRset over UDP, to limit reflection attacks (RFC 8482 4.1), and
 // with all RRsets over TCP (4.4).
-func (v *Resolver) any(owner []byte, n zone.Node) Outcome {
-	if v.steering != nil && !v.stored && v.steering.Steers(v.at, n.Rel()) {
-		return v.answerMinimalANY(owner, n)
+func (r *Resolver) any(owner []byte, n zone.Node) Outcome {
+	if r.steering != nil && !r.stored && r.steering.Steers(r.at, n.Rel()) {
+		return r.answerMinimalANY(owner, n)
 	}
 	o := NoData
-	for it := n.All(); it.Next() && (o == NoData || v.in.TCP); {
+	for it := n.All(); it.Next() && (o == NoData || r.in.TCP); {
 		switch s := it.Set; {
-		case v.steering != nil && (s.Type == wire.TypeCNAME || isService(s.Type)):
-			o = v.answerSteered(owner, n, &s)
-		case v.steering != nil && (s.Covered() == wire.TypeCNAME || isService(s.Covered())):
+		case r.steering != nil && (s.Type == wire.TypeCNAME || isService(s.Type)):
+			o = r.answerSteered(owner, n, &s)
+		case r.steering != nil && (s.Covered() == wire.TypeCNAME || isService(s.Covered())):
 			// answerSteered adds the signatures that go with its records.
-		case v.in.TCP:
-			v.r.Answer, o = put(v.r.Answer, owner, &s, servedTTL(n, &s)), Answered
+		case r.in.TCP:
+			r.reply.Answer, o = put(r.reply.Answer, owner, &s, servedTTL(n, &s)), Answered
 		case s.Type != wire.TypeRRSIG:
-			v.answer(owner, n, &s)
+			r.answer(owner, n, &s)
 			o = Answered
 		}
 	}
@@ -436,14 +436,14 @@ func (v *Resolver) any(owner []byte, n zone.Node) Outcome {
 
 // signaturesOnly answers QTYPE RRSIG or SIG with all the node's signatures, one set per covered
 // type. It reports whether there are any.
-func (v *Resolver) signaturesOnly(owner []byte, n zone.Node) bool {
-	before := len(v.r.Answer)
+func (r *Resolver) signaturesOnly(owner []byte, n zone.Node) bool {
+	before := len(r.reply.Answer)
 	for it := n.All(); it.Next(); {
-		if s := it.Set; s.Type == v.q.Type {
-			v.r.Answer = put(v.r.Answer, owner, &s, servedTTL(n, &s))
+		if s := it.Set; s.Type == r.q.Type {
+			r.reply.Answer = put(r.reply.Answer, owner, &s, servedTTL(n, &s))
 		}
 	}
-	return len(v.r.Answer) > before
+	return len(r.reply.Answer) > before
 }
 
 // holds reports whether a section contains a zone's RRset under any owner.
@@ -457,16 +457,16 @@ func holds(section []wire.Set, s *zone.RRset) bool {
 }
 
 // negative adds the SOA with the negative caching TTL, min(TTL, MINIMUM) (RFC 2308 3).
-func (v *Resolver) negative() {
-	n := v.z.ApexNode()
+func (r *Resolver) negative() {
+	n := r.z.ApexNode()
 	s, ok := n.Set(wire.TypeSOA)
 	if !ok {
 		return
 	}
 	ttl := min(s.TTL, minimum(s.Records))
-	v.r.Authority = put(v.r.Authority, v.z.Apex(), &s, ttl)
-	if v.q.EDNS.DO {
-		v.r.Authority = signatures(v.r.Authority, v.z.Apex(), n, s.Type, ttl)
+	r.reply.Authority = put(r.reply.Authority, r.z.Apex(), &s, ttl)
+	if r.q.EDNS.DO {
+		r.reply.Authority = signatures(r.reply.Authority, r.z.Apex(), n, s.Type, ttl)
 	}
 }
 
@@ -480,20 +480,20 @@ func minimum(records []byte) uint32 {
 
 // referral adds a delegation's NS records and glue. If the DO bit is set, it also adds the DS
 // records or a proof of their absence. AA stays set if the answer contains an alias.
-func (v *Resolver) referral(m *zone.Match, owner []byte) Outcome {
+func (r *Resolver) referral(m *zone.Match, owner []byte) Outcome {
 	s, _ := m.Node.Set(wire.TypeNS)
-	if len(v.r.Answer) == 0 {
-		v.r.AA = false
+	if len(r.reply.Answer) == 0 {
+		r.reply.AA = false
 	}
 	if owner == nil {
-		owner = v.q.Name.Bytes()
+		owner = r.q.Name.Bytes()
 	}
-	v.r.Authority = put(v.r.Authority, owner, &s, s.TTL)
-	if !v.truncates(&v.r.Authority[len(v.r.Authority)-1]) {
-		v.glue(owner, &s)
+	r.reply.Authority = put(r.reply.Authority, owner, &s, s.TTL)
+	if !r.truncates(&r.reply.Authority[len(r.reply.Authority)-1]) {
+		r.glue(owner, &s)
 	}
-	if v.q.EDNS.DO {
-		v.denyDS(m.Node, owner)
+	if r.q.EDNS.DO {
+		r.denyDS(m.Node, owner)
 	}
 	return Referral
 }

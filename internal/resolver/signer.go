@@ -23,11 +23,11 @@ type emptied struct {
 
 // add appends an RRSIG for the last RRset of a section, if the client wants it. It returns false if
 // there is no room to assemble it.
-func (v signer) add(section *[]wire.Set, sig steer.Signature) bool {
-	if !v.q.EDNS.DO {
+func (sg signer) add(section *[]wire.Set, sig steer.Signature) bool {
+	if !sg.q.EDNS.DO {
 		return true
 	}
-	s := zone.RRset{Type: wire.TypeRRSIG, Records: v.assemble(sig)}
+	s := zone.RRset{Type: wire.TypeRRSIG, Records: sg.assemble(sig)}
 	last := &(*section)[len(*section)-1]
 	if s.Records != nil {
 		*section = put(*section, last.Owner, &s, last.TTL)
@@ -36,13 +36,13 @@ func (v signer) add(section *[]wire.Set, sig steer.Signature) bool {
 }
 
 // assemble returns a signature as a packed RRset in the reply's scratch buffer, or nil.
-func (v signer) assemble(sig steer.Signature) []byte {
+func (sg signer) assemble(sig steer.Signature) []byte {
 	head, tail := sig.Second()
 	size := 2 + len(sig.Head) + len(sig.Tail)
 	if head != nil {
 		size += 2 + len(head) + len(tail)
 	}
-	records := v.r.Scratch(size)
+	records := sg.reply.Scratch(size)
 	if records == nil {
 		return nil
 	}
@@ -58,102 +58,102 @@ func appendSignature(dst, head, tail []byte) []byte {
 }
 
 // fit restricts a choice among a rule's own records to one group, and returns its signature or none.
-func (v signer) fit(rule *steer.Rule, t wire.Type, res *steer.Result, trace *steer.Trace) (sig steer.Signature) {
-	if set := v.tables.Own(rule, familyOf(t), v.in.Now); set != nil && res.Stage < steer.LastResort {
-		sig = set.Fit(v.chooser, &v.now, rule, familyOf(t), res, trace)
+func (sg signer) fit(rule *steer.Rule, t wire.Type, res *steer.Result, trace *steer.Trace) (sig steer.Signature) {
+	if set := sg.tables.Own(rule, familyOf(t), sg.in.Now); set != nil && res.Stage < steer.LastResort {
+		sig = set.Fit(sg.chooser, &sg.now, rule, familyOf(t), res, trace)
 	}
 	return sig
 }
 
 // finish signs what a rule added to the answer after its first sets, or prepares the proof of NODATA.
 // sig is the result of fit, and s has the type and the steered TTL.
-func (v signer) finish(
+func (sg signer) finish(
 	o Outcome, first int, owner []byte, n zone.Node, s *zone.RRset, rule *steer.Rule, sig steer.Signature, lastResort bool,
 ) Outcome {
 	f := familyOf(s.Type)
 	switch {
 	case o == NoData:
-		if v.emptied.nsec = v.tables.Denial(rule, f, v.in.Now); v.emptied.nsec != nil {
+		if sg.emptied.nsec = sg.tables.Denial(rule, f, sg.in.Now); sg.emptied.nsec != nil {
 			return o
 		}
-	case o != Answered || len(v.r.Answer) == first:
+	case o != Answered || len(sg.reply.Answer) == first:
 		return o
 	case lastResort:
-		a := &v.r.Answer[first]
-		if set := v.tables.LastResort(rule, f, a.Records, v.in.Now); set != nil {
+		a := &sg.reply.Answer[first]
+		if set := sg.tables.LastResort(rule, f, a.Records, sg.in.Now); set != nil {
 			res := steer.Result{Pick: a.Pick, First: a.First}
-			sig = set.Narrow(v.chooser, &res)
+			sig = set.Narrow(sg.chooser, &res)
 			a.Pick, a.First = res.Pick, res.First
 		}
 	}
-	if sig.Head != nil && v.add(&v.r.Answer, sig) {
+	if sig.Head != nil && sg.add(&sg.reply.Answer, sig) {
 		return o
 	}
-	v.r.Answer, v.rule = v.r.Answer[:first], nil
-	if o = v.fallBack(n, s, rule); o == Answered {
-		v.answer(owner, n, s)
+	sg.reply.Answer, sg.rule = sg.reply.Answer[:first], nil
+	if o = sg.fallBack(n, s, rule); o == Answered {
+		sg.answer(owner, n, s)
 	}
 	return o
 }
 
 // fallBack replaces s with the stored RRset, which has a signature of its own, for lack of a table.
 // It fails the query instead if all records together could name two writers or forbidden sites.
-func (v signer) fallBack(n zone.Node, s *zone.RRset, rule *steer.Rule) Outcome {
+func (sg signer) fallBack(n zone.Node, s *zone.RRset, rule *steer.Rule) Outcome {
 	stored, _ := n.Set(s.Type)
 	s.Records, s.TTL = stored.Records, min(s.TTL, stored.TTL)
-	v.TableMissing = v.TableMissing || !v.tables.Unfiltered(rule)
+	sg.TableMissing = sg.TableMissing || !sg.tables.Unfiltered(rule)
 	if !rule.FailsOver() && !rule.Confines() {
 		return Answered
 	}
-	o := v.fail(NoSignature, "")
-	v.r.SetEDE(wire.EDERRSIGsMissing, "this server has no valid signature for the steered answer")
+	o := sg.fail(NoSignature, "")
+	sg.reply.SetEDE(wire.EDERRSIGsMissing, "this server has no valid signature for the steered answer")
 	return o
 }
 
 // alias returns the signature of a chosen CNAME, or prepares the proof that there is none. Without a
 // table it falls back to the ordinary CNAME. The results are as for steerAlias.
-func (v signer) alias(n zone.Node, s *zone.RRset, rule *steer.Rule, res *steer.Result) (sig steer.Signature, o Outcome) {
+func (sg signer) alias(n zone.Node, s *zone.RRset, rule *steer.Rule, res *steer.Result) (sig steer.Signature, o Outcome) {
 	if res.Stage > steer.LastResort {
-		if v.emptied.nsec = v.tables.Denial(rule, steer.V4, v.in.Now); v.emptied.nsec != nil {
+		if sg.emptied.nsec = sg.tables.Denial(rule, steer.V4, sg.in.Now); sg.emptied.nsec != nil {
 			return sig, NoData
 		}
-	} else if set := v.tables.Own(rule, steer.V4, v.in.Now); set != nil {
+	} else if set := sg.tables.Own(rule, steer.V4, sg.in.Now); set != nil {
 		return set.Alias(rule, res), Answered
 	}
-	return sig, v.fallBack(n, s, rule)
+	return sig, sg.fallBack(n, s, rule)
 }
 
 // answerWith is like Resolver.answer, but uses sig instead of the stored signatures if it is set.
-func (v signer) answerWith(owner []byte, n zone.Node, s *zone.RRset, sig steer.Signature) Outcome {
+func (sg signer) answerWith(owner []byte, n zone.Node, s *zone.RRset, sig steer.Signature) Outcome {
 	if sig.Head == nil {
-		v.answer(owner, n, s)
+		sg.answer(owner, n, s)
 		return Answered
 	}
-	if v.r.Answer = put(v.r.Answer, owner, s, s.TTL); !v.add(&v.r.Answer, sig) {
-		return v.fail(NoSignature, "the signatures of the answer are too large")
+	if sg.reply.Answer = put(sg.reply.Answer, owner, s, s.TTL); !sg.add(&sg.reply.Answer, sig) {
+		return sg.fail(NoSignature, "the signatures of the answer are too large")
 	}
 	return Answered
 }
 
 // extra adds an RRset to the additional section, unless it has no signature.
-func (v signer) extra(owner []byte, s *zone.RRset, res *steer.Result, sig steer.Signature) {
-	before := len(v.r.Additional)
-	v.r.Additional = put(v.r.Additional, owner, s, s.TTL)
-	v.r.Additional[before].Pick, v.r.Additional[before].First = res.Pick, res.First
-	if sig.Head == nil || !v.add(&v.r.Additional, sig) {
-		v.r.Additional = v.r.Additional[:before]
+func (sg signer) extra(owner []byte, s *zone.RRset, res *steer.Result, sig steer.Signature) {
+	before := len(sg.reply.Additional)
+	sg.reply.Additional = put(sg.reply.Additional, owner, s, s.TTL)
+	sg.reply.Additional[before].Pick, sg.reply.Additional[before].First = res.Pick, res.First
+	if sig.Head == nil || !sg.add(&sg.reply.Additional, sig) {
+		sg.reply.Additional = sg.reply.Additional[:before]
 	}
 }
 
 // hintless removes all address hints from an HTTPS or SVCB RRset if any is steered, and returns its
 // signature. It returns none if s is unchanged.
-func (v signer) hintless(n zone.Node, s *zone.RRset) (sig steer.Signature) {
-	if trial := *s; v.hints(n, &trial, ForAdditional, true) && &trial.Records[0] == &s.Records[0] {
+func (sg signer) hintless(n zone.Node, s *zone.RRset) (sig steer.Signature) {
+	if trial := *s; sg.hints(n, &trial, ForAdditional, true) && &trial.Records[0] == &s.Records[0] {
 		return sig
 	}
-	set := v.tables.Hintless(n.Rel(), s.Type, v.in.Now)
+	set := sg.tables.Hintless(n.Rel(), s.Type, sg.in.Now)
 	if set == nil {
-		v.TableMissing = true
+		sg.TableMissing = true
 		return sig
 	}
 	s.Records = set.Records
@@ -162,27 +162,27 @@ func (v signer) hintless(n zone.Node, s *zone.RRset) (sig steer.Signature) {
 
 // deny replaces the NSEC of n in the authority section, which lists the type, with the one that does
 // not. A response can hold only one NSEC for an owner, and either covers the same names.
-func (v signer) deny(n zone.Node) {
-	i := slices.IndexFunc(v.r.Authority, func(a wire.Set) bool {
-		return a.Type == wire.TypeNSEC && len(a.Owner) == len(n.Rel())+len(v.z.Apex()) && wire.EqualFold(a.Owner[:len(n.Rel())], n.Rel())
+func (sg signer) deny(n zone.Node) {
+	i := slices.IndexFunc(sg.reply.Authority, func(a wire.Set) bool {
+		return a.Type == wire.TypeNSEC && len(a.Owner) == len(n.Rel())+len(sg.z.Apex()) && wire.EqualFold(a.Owner[:len(n.Rel())], n.Rel())
 	})
-	if i < 0 || i+1 == len(v.r.Authority) {
+	if i < 0 || i+1 == len(sg.reply.Authority) {
 		return // no proofs were asked for
 	}
-	nsec, sig := &v.r.Authority[i], &v.r.Authority[i+1]
-	nsec.TTL = min(nsec.TTL, v.emptied.ttl)
-	nsec.Records, sig.Records, sig.TTL = v.emptied.nsec.Records, v.assemble(v.emptied.nsec.Sign(nil)), nsec.TTL
+	nsec, sig := &sg.reply.Authority[i], &sg.reply.Authority[i+1]
+	nsec.TTL = min(nsec.TTL, sg.emptied.ttl)
+	nsec.Records, sig.Records, sig.TTL = sg.emptied.nsec.Records, sg.assemble(sg.emptied.nsec.Sign(nil)), nsec.TTL
 }
 
 // minimalANY answers ANY at a steered owner with its NSEC (RFC 8482 4.1). A wildcard's NSEC must not
 // be expanded, so there the first steered RRset is used.
-func (v signer) minimalANY(owner []byte, n zone.Node) Outcome {
+func (sg signer) minimalANY(owner []byte, n zone.Node) Outcome {
 	if s, ok := n.Set(wire.TypeNSEC); ok && !bytes.HasPrefix(n.Rel(), []byte("\x01*")) {
-		v.answer(owner, n, &s)
+		sg.answer(owner, n, &s)
 		return Answered
 	}
 	it := n.All()
-	for it.Next() && v.steering.Find(v.at, n.Rel(), it.Set.Type) == nil {
+	for it.Next() && sg.steering.Find(sg.at, n.Rel(), it.Set.Type) == nil {
 	}
-	return v.answerSteered(owner, n, &it.Set)
+	return sg.answerSteered(owner, n, &it.Set)
 }

@@ -66,11 +66,11 @@ type Choice struct {
 	steer.Trace
 }
 
-func (v *Resolver) traceStep(name *wire.Name, m *zone.Match, in *zone.Zone) {
+func (r *Resolver) traceStep(name *wire.Name, m *zone.Match, in *zone.Zone) {
 	s := Step{Name: slices.Clone(name.Bytes()), At: slices.Clone(name.Suffix(m.Label)), Node: m.Node}
 	switch m.Kind {
 	case zone.Cut:
-		if v.q.Type != wire.TypeDS || m.Label != 0 {
+		if r.q.Type != wire.TypeDS || m.Label != 0 {
 			s.Found = FoundCut
 		}
 	case zone.Redirected:
@@ -82,33 +82,33 @@ func (v *Resolver) traceStep(name *wire.Name, m *zone.Match, in *zone.Zone) {
 			s.At = slices.Concat([]byte{1, '*'}, s.At)
 		}
 	}
-	v.in.Trace.Path = append(v.in.Trace.Path, s)
+	r.in.Trace.Path = append(r.in.Trace.Path, s)
 }
 
-func (v *Resolver) traceOmitted(owner []byte, t wire.Type) {
-	if v.in.Trace != nil {
-		v.in.Trace.Omitted, v.in.Trace.OmittedType = slices.Clone(owner), t
+func (r *Resolver) traceOmitted(owner []byte, t wire.Type) {
+	if r.in.Trace != nil {
+		r.in.Trace.Omitted, r.in.Trace.OmittedType = slices.Clone(owner), t
 	}
 }
 
 // trace starts recording a steering decision. It returns nil if tracing is off.
-func (v *Resolver) trace(owner []byte, t wire.Type) *Choice {
-	if v.in.Trace == nil {
+func (r *Resolver) trace(owner []byte, t wire.Type) *Choice {
+	if r.in.Trace == nil {
 		return nil
 	}
 	if owner == nil {
-		owner = v.q.Name.Bytes()
+		owner = r.q.Name.Bytes()
 	}
-	v.in.Trace.Choices = append(v.in.Trace.Choices, Choice{Owner: slices.Clone(owner), Type: t})
-	return &v.in.Trace.Choices[len(v.in.Trace.Choices)-1]
+	r.in.Trace.Choices = append(r.in.Trace.Choices, Choice{Owner: slices.Clone(owner), Type: t})
+	return &r.in.Trace.Choices[len(r.in.Trace.Choices)-1]
 }
 
 // traceSearch is like trace, but for a node that a search has reached.
-func (v *Resolver) traceSearch(x *search, n zone.Node, t wire.Type) *Choice {
-	if v.in.Trace == nil || x.use == ForAdditional {
+func (r *Resolver) traceSearch(x *search, n zone.Node, t wire.Type) *Choice {
+	if r.in.Trace == nil || x.use == ForAdditional {
 		return nil
 	}
-	c := v.trace(slices.Concat(n.Rel(), v.z.Apex()), t)
+	c := r.trace(slices.Concat(n.Rel(), r.z.Apex()), t)
 	c.Use = x.use
 	return c
 }

@@ -7,14 +7,14 @@ import (
 )
 
 // vacantRule returns the policy without records that answers in place of a match, or nil.
-func (v *Resolver) vacantRule(name *wire.Name, m *zone.Match) *steer.Rule {
-	if v.stored || m.Kind != zone.Exact && m.Kind != zone.Missing {
+func (r *Resolver) vacantRule(name *wire.Name, m *zone.Match) *steer.Rule {
+	if r.stored || m.Kind != zone.Exact && m.Kind != zone.Missing {
 		return nil
 	}
-	apex := len(v.z.Apex())
-	rule := v.steering.Vacant(name.Buf[:name.Len-apex], v.q.Type)
+	apex := len(r.z.Apex())
+	rule := r.steering.Vacant(name.Buf[:name.Len-apex], r.q.Type)
 	if m.Kind == zone.Exact {
-		if _, has := m.Node.Set(v.q.Type); rule == nil || has || m.Node.HasCNAME() || !rule.Steers(v.q.Type) {
+		if _, has := m.Node.Set(r.q.Type); rule == nil || has || m.Node.HasCNAME() || !rule.Steers(r.q.Type) {
 			return nil
 		}
 		return rule
@@ -22,32 +22,32 @@ func (v *Resolver) vacantRule(name *wire.Name, m *zone.Match) *steer.Rule {
 	// The names between a deleted wildcard and the closest encloser are gone too.
 	for label := 1; rule == nil && label <= m.Label; label++ {
 		parent := name.Suffix(label)
-		rule = v.steering.Vacant(append(append(v.other.Buf[:0], 1, '*'), parent[:len(parent)-apex]...), v.q.Type)
+		rule = r.steering.Vacant(append(append(r.other.Buf[:0], 1, '*'), parent[:len(parent)-apex]...), r.q.Type)
 	}
 	return rule
 }
 
 // answerVacant answers with the empty= of a policy that has no records. The results are as for step.
-func (v *Resolver) answerVacant(owner []byte, rule *steer.Rule) (target []byte, o Outcome) {
-	s, o := rule.VacantSet(v.q.Type), NoData
-	v.emptied = emptied{ttl: s.TTL}
+func (r *Resolver) answerVacant(owner []byte, rule *steer.Rule) (target []byte, o Outcome) {
+	s, o := rule.VacantSet(r.q.Type), NoData
+	r.emptied = emptied{ttl: s.TTL}
 	if alias, _ := rule.Last(steer.V4); rule.Steers(wire.TypeCNAME) && alias != nil {
 		s.Type, s.Records = wire.TypeCNAME, alias
-		if v.looped(owner, &s) {
+		if r.looped(owner, &s) {
 			return nil, Loop
 		}
-		v.r.Answer = put(v.r.Answer, owner, &s, s.TTL)
-		if v.q.Type != wire.TypeCNAME && v.q.Type != wire.TypeANY {
+		r.reply.Answer = put(r.reply.Answer, owner, &s, s.TTL)
+		if r.q.Type != wire.TypeCNAME && r.q.Type != wire.TypeANY {
 			target, _, _ = wire.NextRecord(alias)
 		}
 		return target, Answered
 	}
 	if _, address := steer.FamilyOf(s.Type); address && rule.Steers(s.Type) {
-		o = v.answerLastResort(owner, &s, rule, false)
+		o = r.answerLastResort(owner, &s, rule, false)
 	}
 	if o == NoData {
-		v.negative()
-		v.nothingLive(zone.Node{})
+		r.negative()
+		r.nothingLive(zone.Node{})
 	}
 	return nil, o
 }
