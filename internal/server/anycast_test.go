@@ -7,6 +7,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"geodns/tests/needs"
 )
 
 // inNamespace is the environment variable that is set inside the test's network namespace.
@@ -19,6 +21,7 @@ func TestAnycastPrefix(t *testing.T) {
 		askPrefix(t)
 		return
 	}
+	needs.Programs(t, "ip")
 	cmd := exec.Command(os.Args[0], "-test.run=^TestAnycastPrefix$", "-test.v")
 	cmd.Env = append(os.Environ(), inNamespace+"=1")
 	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET}
@@ -29,8 +32,7 @@ func TestAnycastPrefix(t *testing.T) {
 	}
 	out, err := cmd.CombinedOutput()
 	if err != nil && len(out) == 0 {
-		t.Logf("NOT TESTED: no network namespace: %v", err)
-		return
+		needs.Unmet(t, "network namespaces")
 	}
 	if err != nil || !strings.Contains(string(out), "--- PASS") {
 		t.Errorf("the test did not pass in its namespace: %v\n%s", err, out)

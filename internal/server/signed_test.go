@@ -23,6 +23,7 @@ import (
 	"geodns/internal/resolver"
 	"geodns/internal/steer/conditions"
 	"geodns/internal/steer/world"
+	"geodns/tests/needs"
 )
 
 var tsigAlgorithms = []string{"hmac-md5", "hmac-sha1", "hmac-sha224", "hmac-sha256", "hmac-sha384", "hmac-sha512"}
@@ -153,6 +154,7 @@ func unpacked(tb testing.TB, msg []byte) *dns.Msg {
 // SO_REUSEPORT and may get the server's own port.
 func tool(t *testing.T, name string, to netip.AddrPort, key string, args ...string) string {
 	t.Helper()
+	needs.Programs(t, name)
 	args = append([]string{"-b", "127.0.0.2", "@" + to.Addr().String(), "-p", strconv.Itoa(int(to.Port())), "-y", key}, args...)
 	out, err := exec.CommandContext(t.Context(), name, args...).CombinedOutput()
 	if err != nil && len(out) == 0 {

@@ -25,6 +25,7 @@ import (
 
 	"geodns/internal/config"
 	"geodns/tests/harness"
+	"geodns/tests/needs"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -286,6 +287,7 @@ func TestCollectorRestarts(t *testing.T) {
 
 // fstrm_capture receives the stream, also after its restart, and dnstap-read reads what it saved.
 func TestFstrmCapture(t *testing.T) {
+	needs.Programs(t, "fstrm_capture", "dnstap-read")
 	t.Parallel()
 	dir := must(os.MkdirTemp("", "tap")) // t.TempDir is too long for a Unix socket
 	defer os.RemoveAll(dir)
