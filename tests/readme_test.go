@@ -50,6 +50,7 @@ func TestReadme(t *testing.T) {
 			t.Errorf("the tour differs from the README's session: %s", line)
 		}
 	}
+	second.patient = true // edited zones take effect in the background
 	steering := document(t, "docs/steering.md", ports)
 	recipes, _, _ := strings.Cut(steering, "\n## Where the records go\n")
 	second.expect("cat >> zones/db.demo.example <<'END'\n"+blocks(recipes, "zone")+"END", "")
