@@ -177,24 +177,22 @@ func (m *maker) assign() error {
 		}
 		m.byID[w.ID] = i
 	}
+	claim := func(i int, id string) {
+		if _, taken := m.byID[id]; !taken {
+			m.wanted[i].ID, m.byID[id] = id, i
+		}
+	}
 	had := m.labels()
 	for i := range m.wanted {
 		w := &m.wanted[i]
 		if id, ok := had[string(w.Name)]; ok && w.ID == "" {
-			if _, taken := m.byID[id]; !taken {
-				w.ID = id
-				m.byID[id] = i
-			}
+			claim(i, id)
 		}
 	}
 	for i := range m.wanted {
 		w := &m.wanted[i]
 		for attempt := 0; w.ID == ""; attempt++ {
-			id := m.label(w.Name, attempt)
-			if _, taken := m.byID[id]; !taken {
-				w.ID = id
-				m.byID[id] = i
-			}
+			claim(i, m.label(w.Name, attempt))
 		}
 	}
 	return nil
@@ -260,9 +258,7 @@ func (m *maker) versionOwner() []byte { return append([]byte(version), m.apex...
 
 // node returns a member's owner name, prefixed with the optional property label.
 func (m *maker) node(property string, w *Member) []byte {
-	owner := make([]byte, 0, len(property)+1+len(w.ID)+len(m.zones))
-	owner = append(append(owner, property...), byte(len(w.ID)))
-	return append(append(owner, w.ID...), m.zones...)
+	return slices.Concat([]byte(property), []byte{byte(len(w.ID))}, []byte(w.ID), m.zones)
 }
 
 func (m *maker) addMember(w *Member) {

@@ -52,7 +52,7 @@ func TestMakeNew(t *testing.T) {
 		t.Fatal(err)
 	}
 	if c != nil || z.Serial() != 2026 {
-		t.Errorf("changes %v, serial %d", c, z.Serial())
+		t.Errorf("Make of a new catalog gives changes %v and serial %d, want none and 2026", c, z.Serial())
 	}
 	sum := sha1.Sum([]byte("\x01b\x07example\x00"))
 	b := hex.EncodeToString(sum[:])
@@ -69,10 +69,10 @@ func TestMakeNew(t *testing.T) {
 	}
 	slices.Sort(want)
 	if diff := cmp.Diff(strings.Join(want, "\n"), dump(z)); diff != "" {
-		t.Error(diff)
+		t.Errorf("the new catalog differs (-want +got):\n%s", diff)
 	}
 	if z, _, err := Make(nil, name(t, origin), 0, nil); err != nil || z.Serial() != 1 {
-		t.Errorf("%v, serial %d", err, z.Serial())
+		t.Errorf("Make without a serial gives %v and serial %d, want serial 1", err, z.Serial())
 	}
 }
 
@@ -138,7 +138,7 @@ func TestSerial(t *testing.T) {
 		}
 		// Without changes, Make returns the same zone regardless of the serial hint.
 		if same, c, err := Make(z, name(t, origin), tt.want+9, list(t, "A.")); err != nil || same != z || !c.Empty() {
-			t.Errorf("%v, %v", c, err)
+			t.Errorf("Make with the same members = %v, %v; want the same zone and no changes", c, err)
 		}
 	}
 }
@@ -183,17 +183,17 @@ func TestMakeKeeps(t *testing.T) {
 		old := load(t, basics+"other TXT x\n"+tt.old)
 		z, c, err := Make(old, name(t, origin), 0, tt.members)
 		if err != nil {
-			t.Errorf("%s: %v", tt.name, err)
+			t.Errorf("%s: Make: %v", tt.name, err)
 			continue
 		}
 		want := strings.Split(strings.Replace("catalog.invalid. 0 IN NS invalid.\n"+front+tt.want, "%v", rest+"\n", 1), "\n")
 		want = slices.DeleteFunc(want, func(s string) bool { return s == "" })
 		slices.Sort(want)
 		if diff := cmp.Diff(strings.Join(want, "\n"), dump(z)); diff != "" {
-			t.Errorf("%s: %s", tt.name, diff)
+			t.Errorf("%s: the catalog differs (-want +got):\n%s", tt.name, diff)
 		}
 		if c.Empty() != (z == old) {
-			t.Errorf("%s: %v", tt.name, c)
+			t.Errorf("%s: Make gives the changes %v, want a new zone exactly if there are any", tt.name, c)
 		}
 	}
 }
@@ -303,7 +303,7 @@ func TestMakeOrder(t *testing.T) {
 		random.Shuffle(len(members), func(i, j int) { members[i], members[j] = members[j], members[i] })
 		z, _, err := makeBy(poorLabel, nil, name(t, origin), 1, members)
 		if err != nil || dump(z) != dump(first) {
-			t.Fatalf("%v: %s\n%s", err, dump(z), dump(first))
+			t.Fatalf("Make with shuffled members: error %v, zone\n%s\nwant\n%s", err, dump(z), dump(first))
 		}
 	}
 }
@@ -348,7 +348,7 @@ func BenchmarkMake(b *testing.B) {
 		b.ReportAllocs()
 		for b.Loop() {
 			if c, _ := Members(full); c == nil || len(c.Members) != manyZones {
-				b.Fatal("wrong")
+				b.Fatal("Members did not return all zones")
 			}
 		}
 	})
@@ -357,7 +357,7 @@ func BenchmarkMake(b *testing.B) {
 		b.ReportAllocs()
 		for b.Loop() {
 			if d := Compare(c, c); !d.Empty() {
-				b.Fatal("wrong")
+				b.Fatal("Compare finds changes between a catalog and itself")
 			}
 		}
 	})

@@ -12,7 +12,7 @@ func listing(t *testing.T, text string) *Catalog {
 	t.Helper()
 	name, member, ok := strings.Cut(text, ":")
 	if !ok {
-		t.Fatal(text)
+		t.Fatalf("the listing %q has no colon", text)
 	}
 	c := &Catalog{Apex: []byte("\x01" + name + "\x00")}
 	if id, coo, to := strings.Cut(member, ">"); id != "" {

@@ -2,6 +2,7 @@ package catalog
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -202,12 +203,7 @@ func groups(s *zone.RRset) (list []string) {
 }
 
 func (r *reader) checkDuplicates() {
-	slices.SortFunc(r.members, func(a, b Member) int {
-		if c := wire.CompareNames(a.Name, b.Name); c != 0 {
-			return c
-		}
-		return strings.Compare(a.ID, b.ID)
-	})
+	slices.SortFunc(r.members, func(a, b Member) int { return cmp.Or(wire.CompareNames(a.Name, b.Name), strings.Compare(a.ID, b.ID)) })
 	for i := 1; i < len(r.members); i++ {
 		a, b := &r.members[i-1], &r.members[i]
 		if bytes.Equal(a.Name, b.Name) {

@@ -38,7 +38,7 @@ func load(t testing.TB, text string) *zone.Zone {
 		return nil
 	}, func(f zonefile.Finding) {
 		if f.Severity == zonefile.Error {
-			t.Errorf("%+v", f)
+			t.Errorf("parsing the zone: %v", f)
 		}
 	})
 	if err != nil {
@@ -46,7 +46,7 @@ func load(t testing.TB, text string) *zone.Zone {
 	}
 	z, problems := b.Finish()
 	if z == nil {
-		t.Fatal(problems)
+		t.Fatalf("building the zone: %v", problems)
 	}
 	return z
 }
@@ -112,13 +112,13 @@ func TestMembers(t *testing.T) {
 		}
 		c, problems := Members(load(t, basics+tt.records))
 		if diff := cmp.Diff(tt.want, show(c)); diff != "" {
-			t.Errorf("%s: %s", tt.name, diff)
+			t.Errorf("%s: Members differs (-want +got):\n%s", tt.name, diff)
 		}
 		switch {
 		case tt.problem == "" && len(problems) > 0:
-			t.Errorf("%s: %v", tt.name, problems)
+			t.Errorf("%s: Members reports %v, want no problems", tt.name, problems)
 		case tt.problem != "" && len(problems) == 0:
-			t.Errorf("%s: no problem is told", tt.name)
+			t.Errorf("%s: Members reports nothing, want %q", tt.name, tt.problem)
 		case tt.problem != "" && !strings.Contains(problems[0].Error(), tt.problem):
 			t.Errorf("%s: %v; want ..%s..", tt.name, problems[0], tt.problem)
 		}
@@ -144,7 +144,7 @@ func TestOthers(t *testing.T) {
 		}
 		c, problems := Members(load(t, string(b)))
 		if diff := cmp.Diff(tt.want, show(c)); diff != "" || len(problems) > 0 {
-			t.Errorf("%s: %s %v", tt.file, diff, problems)
+			t.Errorf("%s: Members differs (-want +got):\n%s\nor reports problems: %v", tt.file, diff, problems)
 		}
 	}
 }
@@ -158,7 +158,7 @@ func TestManyProblems(t *testing.T) {
 	}
 	c, problems := Members(load(t, b.String()))
 	if c != nil || len(problems) != maxProblems {
-		t.Errorf("%v, %d problems", show(c), len(problems))
+		t.Errorf("Members = %v with %d problems, want nil and %d", show(c), len(problems), maxProblems)
 	}
 }
 
@@ -176,7 +176,7 @@ func TestNoName(t *testing.T) {
 				t.Fatal(err)
 			}
 			if c, problems := Members(z); c != nil || len(problems) != 1 || !strings.Contains(problems[0].Error(), owner+origin+": invalid PTR target") {
-				t.Errorf("%s %q: %v, %v", owner, data, show(c), problems)
+				t.Errorf("%s PTR %q: Members = %v, %v; want only the error about an invalid PTR target", owner, data, show(c), problems)
 			}
 		}
 	}
@@ -186,7 +186,7 @@ func TestCompare(t *testing.T) {
 	read := func(records string) *Catalog {
 		c, problems := Members(load(t, basics+"version TXT 2\n"+records))
 		if c == nil {
-			t.Fatal(problems)
+			t.Fatalf("reading the catalog: %v", problems)
 		}
 		return c
 	}
@@ -223,6 +223,6 @@ func TestCompare(t *testing.T) {
 		}
 	}
 	if c := Compare(nil, read("u1.zones PTR a.\n")); showAll(&c) != "came u1 a." {
-		t.Errorf("a new catalog: %s", showAll(&c))
+		t.Errorf("Compare with no earlier version = %s, want a. added as u1", showAll(&c))
 	}
 }

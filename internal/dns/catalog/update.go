@@ -117,10 +117,7 @@ func (m *maker) bumpSerial(serial uint32) {
 	if serial == 0 || !wire.NewerSerial(serial, old) {
 		serial = old + 1
 	}
-	// Some implementations treat serial 0 as unset.
-	if serial == 0 {
-		serial = 1
-	}
+	serial = max(serial, 1) // some implementations treat 0 as unset
 	soa := m.old.SOA()
 	m.c.Del = slices.Insert(m.c.Del, 0, soa)
 	m.c.Add = slices.Insert(m.c.Add, 0, soa.WithSerial(serial))

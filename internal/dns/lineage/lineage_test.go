@@ -61,7 +61,7 @@ func TestHistories(t *testing.T) {
 		t.Errorf("after 100 restarts: got %d branches and %s, want %d and %s", len(restarted.Past), got, maxPast, Unrelated)
 	}
 	if (Role{2, "a"}).Compare(Role{2, "b"}) <= 0 || (Role{3, "b"}).Compare(Role{2, "a"}) <= 0 {
-		t.Error("the wrong role wins")
+		t.Error("Compare prefers the wrong role, want the higher term and then the first name")
 	}
 }
 

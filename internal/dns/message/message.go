@@ -84,7 +84,7 @@ type Question struct {
 
 // Question reads the next question. Call it only if Questions is greater than 0.
 func (r *Reader) Question() (Question, error) {
-	name, next, bad := expand(r.name[:0], r.msg, r.at, true)
+	name, next, bad := expand(r.name[:0], r.msg, r.at)
 	if bad != "" {
 		return Question{}, fmt.Errorf("cannot parse the question: %s", bad)
 	}
@@ -114,7 +114,7 @@ func (r *Reader) Next(section int, rec *Record) (more bool, err error) {
 	if r.counts[section] == 0 {
 		return false, nil
 	}
-	name, next, bad := expand(r.name[:0], r.msg, r.at, true)
+	name, next, bad := expand(r.name[:0], r.msg, r.at)
 	if bad != "" {
 		return false, fmt.Errorf("cannot parse the owner name: %s", bad)
 	}
@@ -173,7 +173,7 @@ func (r *Reader) End() (options []byte, err error) {
 //
 // Each pointer must point before every part of the name read so far (RFC 1035 4.1.4), which
 // guarantees termination.
-func expand(dst, msg []byte, at int, pointers bool) (name []byte, next int, bad string) {
+func expand(dst, msg []byte, at int) (name []byte, next int, bad string) {
 	begin, first := len(dst), at
 	for {
 		if at >= len(msg) {
@@ -187,9 +187,6 @@ func expand(dst, msg []byte, at int, pointers bool) (name []byte, next int, bad 
 			}
 			return append(dst, 0), next, ""
 		case n >= 0xc0:
-			if !pointers {
-				return dst, 0, "a compressed name where compression is not allowed"
-			}
 			if at+2 > len(msg) {
 				return dst, 0, "a truncated name"
 			}

@@ -26,7 +26,7 @@ func rr(t testing.TB, text string) dns.RR {
 	t.Helper()
 	r, err := dns.NewRR(text)
 	if err != nil {
-		t.Fatalf("%s: %v", text, err)
+		t.Fatalf("parsing %s: %v", text, err)
 	}
 	return r
 }
@@ -62,33 +62,33 @@ func TestReader(t *testing.T) {
 			t.Fatal(err)
 		}
 		if r.ID() != 4711 || r.Flags()&(FlagQR|FlagAA|FlagTC) != FlagQR|FlagAA || r.Opcode() != wire.OpcodeNotify || r.Rcode() != wire.RcodeYXDomain {
-			t.Errorf("header: %d %x %d %d", r.ID(), r.Flags(), r.Opcode(), r.Rcode())
+			t.Errorf("the header has ID %d, flags %x, opcode %d and rcode %d, want a NOTIFY response with AA and YXDOMAIN", r.ID(), r.Flags(), r.Opcode(), r.Rcode())
 		}
 		if r.Questions() != 1 || r.Left(Answer) != 2 || r.Left(Authority) != 1 || r.Left(Additional) != 1 {
-			t.Error("the numbers of records are wrong")
+			t.Error("Open gives wrong section counts, want 1, 2, 1 and 1")
 		}
 		q, err := r.Question()
 		if err != nil || string(q.Name) != "\x03sub\x07example\x00" || q.Type != wire.TypeIXFR || q.Class != wire.ClassIN || r.Questions() != 0 {
-			t.Fatalf("question %v: %v", q, err)
+			t.Fatalf("Question = %v, %v; want sub.example. IN IXFR", q, err)
 		}
 		for i, text := range texts {
 			want := rr(t, text)
 			var rec Record
 			if more, err := r.Next(sectionOf[i], &rec); err != nil || !more {
-				t.Fatalf("%s: %v, %v", text, more, err)
+				t.Fatalf("%s: Next = %v, %v; want a record", text, more, err)
 			}
 			h := want.Header()
 			if wire.NameString(rec.Owner) != strings.ToLower(h.Name) || rec.Type != h.Rrtype || rec.Class != h.Class || rec.TTL != h.Ttl || rec.Len != len(r.Raw(&rec)) {
-				t.Errorf("%s: %+v", text, rec)
+				t.Errorf("%s: Next gives another header: %+v", text, rec)
 			}
 			if data, err := r.Data(&rec); err != nil || !bytes.Equal(data, bare(t, want)) {
-				t.Errorf("%s: %x: %v", text, data, err)
+				t.Errorf("%s: Data = %x, %v; want %x", text, data, err, bare(t, want))
 			}
 			if r.Left(sectionOf[i]) > 0 {
 				continue
 			}
 			if more, err := r.Next(sectionOf[i], &rec); more || err != nil {
-				t.Fatalf("behind the section of %s: %v, %v", text, more, err)
+				t.Fatalf("Next after %s = %v, %v; want the end of the section", text, more, err)
 			}
 		}
 		if _, err := r.End(); err != nil {
@@ -189,7 +189,7 @@ func TestQuestionBroken(t *testing.T) {
 			t.Fatal(err)
 		}
 		if q, err := r.Question(); err == nil {
-			t.Errorf("%x is the question %v", b, q)
+			t.Errorf("Question reads %x as %v, want an error", b, q)
 		}
 	}
 }
@@ -219,14 +219,14 @@ func TestData(t *testing.T) {
 		}
 		for range 2 {
 			if _, err := r.Next(Answer, &rec); err != nil {
-				t.Fatalf("%s: %v", text, err)
+				t.Fatalf("%s: Next: %v", text, err)
 			}
 			if data, err := r.Data(&rec); err != nil || !bytes.Equal(data, bare(t, want)) {
 				t.Errorf("%s is %x, want %x: %v", text, data, bare(t, want), err)
 			}
 		}
 		if _, err := r.End(); err != nil {
-			t.Errorf("%s: %v", text, err)
+			t.Errorf("%s: End: %v", text, err)
 		}
 	}
 }
@@ -238,11 +238,11 @@ func TestDataTooLong(t *testing.T) {
 	msg := message(name...)
 	msg = append(msg, 0, byte(wire.TypeNXT), 0, 1, 0, 0, 0, 0)
 	if data, err := only(wire.AppendRecord(msg, nxt)); err == nil || !strings.Contains(err.Error(), "65535") {
-		t.Errorf("%d octets: %v", len(data), err)
+		t.Errorf("oversized RDATA gives %d bytes, %v; want an error that names 65535", len(data), err)
 	}
 	nxt = nxt[:65535-len(name)+2]
 	if data, err := only(wire.AppendRecord(msg, nxt)); err != nil || len(data) != 65535 {
-		t.Errorf("%d octets: %v", len(data), err)
+		t.Errorf("the longest RDATA gives %d bytes, %v; want 65535", len(data), err)
 	}
 }
 
@@ -268,7 +268,7 @@ func FuzzReader(f *testing.F) {
 				return
 			}
 			if wire.NameLen(q.Name) != len(q.Name) {
-				t.Fatalf("name %x", q.Name)
+				t.Fatalf("Question gives the invalid name %x", q.Name)
 			}
 		}
 		for section := range sections {
@@ -282,7 +282,7 @@ func FuzzReader(f *testing.F) {
 					break
 				}
 				if wire.NameLen(rec.Owner) != len(rec.Owner) || !bytes.Equal(rec.Owner, wire.AppendLower(nil, rec.Owner)) {
-					t.Fatalf("owner %x", rec.Owner)
+					t.Fatalf("Next gives the owner %x, want a valid name in lower case", rec.Owner)
 				}
 				data, err := r.Data(&rec)
 				if err != nil {
@@ -296,7 +296,7 @@ func FuzzReader(f *testing.F) {
 			}
 		}
 		if _, err := r.End(); err == nil && r.at != len(msg) {
-			t.Fatal("the end is not the end")
+			t.Fatal("End accepted trailing bytes")
 		}
 	})
 }

@@ -19,7 +19,7 @@ func (r *Reader) rdata(rec *Record) (data []byte, bad string) {
 	for i := range len(fields) {
 		if fields[i] == 'C' || fields[i] == 'c' {
 			// The name must end within the RDATA, even if it is compressed.
-			if r.data, at, bad = expand(r.data, msg, at, true); bad != "" {
+			if r.data, at, bad = expand(r.data, msg, at); bad != "" {
 				return nil, "has " + bad
 			}
 			continue

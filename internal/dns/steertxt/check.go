@@ -67,20 +67,10 @@ func (p *parser) dropInapplicableTags(ct CheckType) {
 		if types == nil || slices.Contains(types, ct) {
 			return false
 		}
-		p.clash(t.At, t.Key, t.Key+"= does not apply to type="+string(ct), "remove the tag, which is valid only for "+joinTypes(types))
+		names := texts(types, func(t CheckType) string { return string(t) })
+		p.clash(t.At, t.Key, t.Key+"= does not apply to type="+string(ct), "remove the tag, which is valid only for "+strings.Join(names, ", "))
 		return true
 	})
-}
-
-func joinTypes(types []CheckType) string {
-	out := ""
-	for i, ct := range types {
-		if i > 0 {
-			out += ", "
-		}
-		out += string(ct)
-	}
-	return out
 }
 
 // setDefaults applies the type's defaults, except those that depend on other tags.
@@ -159,20 +149,14 @@ func (c *Check) fields() []field {
 		{"send", c.send, func() []string { return valueIf(c.Send != "", c.Send) }},
 		textField("expect", &c.Expect),
 		hostField("helo", &c.Helo, ""),
-		{
-			"name", func(p *parser, t *Tag) { c.Name, _ = p.name(t.Key, item{t.Value, t.ValueAt}) },
-			func() []string { return c.Name.value() },
-		},
+		nameField("name", &c.Name),
 		{
 			"qtype", func(p *parser, t *Tag) { c.QType = p.qtype(t) },
 			func() []string { return valueIf(c.QType != 0 && c.QType != wire.TypeSOA, typeText(c.QType)) },
 		},
 		{"rcode", func(p *parser, t *Tag) { c.Rcode = p.rcode(t) }, c.rcodeText},
 		{"answer", c.answer, func() []string { return c.Answers }},
-		{"transport", func(p *parser, t *Tag) {
-			w, _ := p.word(t, "udp", "tcp")
-			c.TCP = w == "tcp"
-		}, func() []string { return valueIf(c.TCP, "tcp") }},
+		eitherField("transport", &c.TCP, "udp", "tcp"),
 		{"use", func(p *parser, t *Tag) { c.Use = p.use(t) }, func() []string { return valueIf(c.Use != "", c.Use) }},
 		wordField("role", &c.Role, "any", "writable", "replica"),
 		durationField("lag", &c.Lag, time.Second, day, 0),
@@ -247,27 +231,14 @@ func (c *Check) statusText() []string {
 }
 
 // qtypes lists the types that qtype= accepts by name.
-var qtypes = []struct {
-	name string
-	t    wire.Type
-}{
-	{"A", wire.TypeA},
-	{"AAAA", wire.TypeAAAA},
-	{"CNAME", wire.TypeCNAME},
-	{"MX", wire.TypeMX},
-	{"NS", wire.TypeNS},
-	{"PTR", wire.TypePTR},
-	{"SOA", wire.TypeSOA},
-	{"SRV", wire.TypeSRV},
-	{"TXT", wire.TypeTXT},
+var qtypes = []wire.Type{
+	wire.TypeA, wire.TypeAAAA, wire.TypeCNAME, wire.TypeMX, wire.TypeNS, wire.TypePTR, wire.TypeSOA, wire.TypeSRV, wire.TypeTXT,
 }
 
 func (p *parser) qtype(t *Tag) wire.Type {
 	v := strings.ToUpper(t.Value)
-	for _, q := range qtypes {
-		if q.name == v {
-			return q.t
-		}
+	if i := slices.Index(texts(qtypes, wire.TypeString), v); i >= 0 {
+		return qtypes[i]
 	}
 	// Accept the generic TYPEnnn form (RFC 3597 5).
 	if digits, ok := strings.CutPrefix(v, "TYPE"); ok {
@@ -282,52 +253,32 @@ func (p *parser) qtype(t *Tag) wire.Type {
 }
 
 func typeText(t wire.Type) string {
-	for _, q := range qtypes {
-		if q.t == t {
-			return q.name
-		}
+	if slices.Contains(qtypes, t) {
+		return wire.TypeString(t)
 	}
 	return "TYPE" + strconv.Itoa(int(t))
 }
 
-var rcodes = []struct {
-	name string
-	code wire.Rcode
-}{
-	{"NOERROR", wire.RcodeNoError},
-	{"NXDOMAIN", wire.RcodeNXDomain},
-	{"REFUSED", wire.RcodeRefused},
-	{"SERVFAIL", wire.RcodeServFail},
-}
+// The values of rcode= and their names. The first is the default.
+var (
+	rcodes     = []wire.Rcode{wire.RcodeNoError, wire.RcodeNXDomain, wire.RcodeRefused, wire.RcodeServFail}
+	rcodeWords = []string{"NOERROR", "NXDOMAIN", "REFUSED", "SERVFAIL"}
+)
 
 func (p *parser) rcode(t *Tag) wire.Rcode {
-	words := make([]string, len(rcodes))
-	for i, r := range rcodes {
-		words[i] = r.name
-	}
-	w, _ := p.word(t, words...)
-	return rcodes[max(slices.Index(words, w), 0)].code
+	w, _ := p.word(t, rcodeWords...)
+	return rcodes[max(slices.Index(rcodeWords, w), 0)]
 }
 
 // rcodeText formats rcode=, omitting the default.
 func (c *Check) rcodeText() []string {
-	i := slices.IndexFunc(rcodes, func(r struct {
-		name string
-		code wire.Rcode
-	},
-	) bool {
-		return r.code == c.Rcode
-	})
-	return valueIf(i > 0, rcodes[max(i, 0)].name)
+	i := slices.Index(rcodes, c.Rcode)
+	return valueIf(i > 0, rcodeWords[max(i, 0)])
 }
 
 // use parses use=, which names an entry in the "checks" section of geodns.yaml.
 func (p *parser) use(t *Tag) string {
-	ok := len(t.Value) <= 63
-	for _, c := range []byte(t.Value) {
-		ok = ok && (letter(c) || digit(c) || c == '-' || c == '_' || c == '.')
-	}
-	if !ok {
+	if len(t.Value) > 63 || !alphanumeric(t.Value, "-_.") {
 		p.bad(t, "use="+quote(t.Value)+" is not a valid entry name",
 			"use only letters, digits, hyphens, underscores and dots; define the entry in the checks section of geodns.yaml")
 		return ""

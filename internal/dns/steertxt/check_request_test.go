@@ -6,11 +6,12 @@ import (
 )
 
 // The last of several overrides wins, also in a check that has no host= of its own.
-func TestWithHost(t *testing.T) {
+func TestOverriddenHost(t *testing.T) {
+	site, node := &Overrides{Hosts: []Override{{Value: "site."}}}, &Overrides{Hosts: []Override{{Value: "node."}}}
 	for tags, sni := range map[string]string{"type=smtp; tls=yes": "node", "type=https; host=a": "node", "type=https; sni=a": "a.example", "type=http": ""} {
 		c, _ := ParseCheck([]byte("v=check1; "+tags), Origin{Apex: []byte("\x07example\x00")})
-		if got := c.WithHost("site").WithHost("node").SNI; got != sni {
-			t.Errorf("%s: %q, want %q", tags, got, sni)
+		if got := c.Overridden("web", "", site, node).SNI; got != sni {
+			t.Errorf("%s: the overridden SNI is %q, want %q", tags, got, sni)
 		}
 	}
 }
@@ -38,6 +39,6 @@ func TestRequestProblems(t *testing.T) {
 	}
 	const text = "v=check1; type=http; header=Accept: a/b, c/d%3Bq=1; header=X-A: 1; use=web"
 	if c, problems := ParseCheck([]byte(strings.Replace(text, "A: 1", "A :1", 1)), Origin{Apex: apex}); len(problems) > 0 || c.String() != text {
-		t.Errorf("%s: %s", c, show(problems))
+		t.Errorf("ParseCheck = %s with problems %s, want %s without any", c, show(problems), text)
 	}
 }

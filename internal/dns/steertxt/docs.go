@@ -318,16 +318,16 @@ var tagDocs = []TagDoc{
 	},
 	{
 		Record: steer, Tag: "order", Values: "SITE|NODE|ADDRESS[,...]",
-		Text: "the failover targets (steps), in order of preference; a+b is one step of both", Example: "order=lon,nyc",
+		Text: "the failover's steps, in order of preference; a+b is one step of both", Example: "order=lon,nyc",
 	},
 	{
 		Record: steer, Tag: "failback", Values: "auto|manual|DURATION from 1s to 30d", Default: "auto",
-		Text:    "when to fail back to a preferred target: immediately, on command, or after the target has been up for this long",
+		Text:    "when to fail back to a preferred step: immediately, on command, or after the step has been up for this long",
 		Example: "failback=10m",
 	},
 	{
 		Record: steer, Tag: "lead", Values: "primary|self", Default: "primary",
-		Text: "with failback=manual, whether a secondary that cannot reach its primary keeps the active target " +
+		Text: "with failback=manual, whether a secondary that cannot reach its primary keeps the active step " +
 			"(primary) or fails over based on its own probes (self)", Example: "lead=self",
 	},
 	{
@@ -416,7 +416,7 @@ var tagDocs = []TagDoc{
 		Record: state, Tag: "token", Values: "TEXT of at most 255 bytes",
 		Text: "the name of the API token that set the drain", Example: "token=deploy",
 	},
-	{Record: state, Tag: "active", Values: "SITE|NODE|ADDRESS", Text: "the active failover target", Example: "active=lon"},
+	{Record: state, Tag: "active", Values: "SITE|NODE|ADDRESS", Text: "the active failover step", Example: "active=lon"},
 	{
 		Record: state, Tag: "type", Values: "A|AAAA", Default: "all types",
 		Text: "selects the failover if the name has separate ones for A and AAAA", Example: "type=AAAA",
@@ -435,11 +435,11 @@ var tagDocs = []TagDoc{
 	},
 	{
 		Record: state, Tag: "by", Values: "TEXT of at most 255 bytes",
-		Text: "the name server that chose the failover target", Example: "by=ns2",
+		Text: "the name server that chose the failover step", Example: "by=ns2",
 	},
 	{
 		Record: state, Tag: "since", Values: "TIME as in RFC 3339, whole seconds",
-		Text: "when the failover target was chosen; for display only", Example: "since=2026-11-20T02:00:00Z",
+		Text: "when the failover step was chosen; for display only", Example: "since=2026-11-20T02:00:00Z",
 	},
 	{Record: state, Tag: "reason", Values: "TEXT of at most 255 bytes", Text: "a note for operators", Example: "reason=new switch"},
 	{Record: state, Tag: "must", Values: "TAG[,TAG...]", Text: textMust, Example: "must=drain"},

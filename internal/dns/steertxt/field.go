@@ -56,6 +56,18 @@ func yesField(key string, v *bool) field {
 	return field{key, func(p *parser, t *Tag) { *v = p.yes(t) }, func() []string { return valueIf(*v, "yes") }}
 }
 
+// eitherField declares a tag with two values. v is set for the one that is not the default.
+func eitherField(key string, v *bool, standard, other string) field {
+	return field{key, func(p *parser, t *Tag) {
+		w, _ := p.word(t, standard, other)
+		*v = w == other
+	}, func() []string { return valueIf(*v, other) }}
+}
+
+func nameField(key string, v *Name) field {
+	return field{key, func(p *parser, t *Tag) { *v, _ = p.name(key, item{t.Value, t.ValueAt}) }, func() []string { return v.value() }}
+}
+
 func numberField[T int | uint16 | uint64](key string, v *T, low, high uint64, standard T) field {
 	return field{key, func(p *parser, t *Tag) {
 		if n, ok := p.number(t, low, high); ok {
@@ -115,12 +127,15 @@ func eachField[V any](key string, v *[]V, read func(*parser, *Tag) (V, bool), te
 		if one, ok := read(p, t); ok && p.once(t, text(one), t.Key+"="+t.Value+" appears twice", "remove the duplicate") {
 			*v = append(*v, one)
 		}
-	}, func() (values []string) {
-		for _, one := range *v {
-			values = append(values, text(one))
-		}
-		return values
-	}}
+	}, func() []string { return texts(*v, text) }}
+}
+
+// texts returns the text of each value.
+func texts[V any](values []V, text func(V) string) (list []string) {
+	for _, v := range values {
+		list = append(list, text(v))
+	}
+	return list
 }
 
 // once reports an error and returns false if value already appeared under the same key.

@@ -44,13 +44,10 @@ func (p *parser) warnDot(key string, it item) {
 
 // lastLabel returns the top-level label of a non-root name.
 func lastLabel(name []byte) []byte {
-	for {
-		up := wire.Parent(name)
-		if len(up) < 2 {
-			return name
-		}
-		name = up
+	for wire.Labels(name) > 1 {
+		name = wire.Parent(name)
 	}
+	return name
 }
 
 // hostname parses a name of letters, digits, - and _, and returns it without the trailing dot for use
@@ -77,12 +74,7 @@ func (p *parser) hostname(t *Tag) (string, bool) {
 // for an address.
 func (n Name) isHost() bool {
 	text := n.String()
-	for _, c := range []byte(text) {
-		if !letter(c) && !digit(c) && c != '-' && c != '_' && c != '.' {
-			return false
-		}
-	}
-	return text != "." && !looksLikeAddr(text)
+	return alphanumeric(text, "-_.") && text != "." && !looksLikeAddr(text)
 }
 
 // readName parses a name (RFC 1035 5.1: \X, \DDD, and @ for the apex) into lower-case wire form, or

@@ -37,7 +37,7 @@ func TestReadName(t *testing.T) {
 		}
 	}
 	if n, wrong := readName("www", nil); n != "\x03www\x00" || wrong != "" {
-		t.Errorf("below the root: %q, %q", n, wrong)
+		t.Errorf("readName(www) without an apex = %q, %q; want www.", n, wrong)
 	}
 }
 
@@ -57,7 +57,7 @@ func TestWarnDot(t *testing.T) {
 	} {
 		_, problems := ParseSteer([]byte("v=steer1; cname=lon:"+c.name), Origin{Apex: []byte(c.apex)})
 		if len(problems) > 0 != c.warns || Failed(problems) {
-			t.Errorf("%s at %q: %s", c.name, c.apex, show(problems))
+			t.Errorf("name %s in zone %q gives %s, want no error, and a warning: %t", c.name, c.apex, show(problems), c.warns)
 		}
 	}
 }

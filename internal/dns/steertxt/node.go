@@ -3,7 +3,6 @@ package steertxt
 import (
 	"fmt"
 	"net/netip"
-	"slices"
 	"strconv"
 )
 
@@ -48,11 +47,10 @@ func readTarget(p *parser, t *Tag) Name {
 
 // validate reports a node that has both addr= and target=, or neither.
 func (n *Node) validate(p *parser) {
-	has := func(key string) bool { return slices.ContainsFunc(n.Tags, func(t Tag) bool { return t.Key == key }) }
 	switch t := p.tag("target"); {
-	case t != nil && has("addr"):
+	case t != nil && n.Tags.has("addr"):
 		p.clash(t.At, t.Key, "target= cannot be combined with addr=", "declare one node for the host and another for the addresses")
-	case len(p.tags) > 0 && !has("addr") && !has("target"):
+	case len(p.tags) > 0 && !n.Tags.has("addr") && !n.Tags.has("target"):
 		p.missingTag(0, "addr", "the _node record has no addr=", "add addr=192.0.2.10 (values: ADDRESS), or target= for a host")
 	}
 }

@@ -2,7 +2,6 @@ package steertxt
 
 import (
 	"cmp"
-	"slices"
 	"strconv"
 	"strings"
 )
@@ -69,17 +68,13 @@ func (c Check) Overridden(label, host string, list ...*Overrides) Check {
 		}
 		host = cmp.Or(strings.TrimSuffix(valueFor(o.Hosts, label), "."), host)
 	}
-	sni := c.SNI
-	if host != "" {
-		if c = c.WithHost(host); c.hasSNI() {
-			c.SNI = sni
-		}
+	if host != "" && c.TLS != TLSNone && !c.Tags.has("sni") {
+		c.SNI = host
+	}
+	if host != "" && c.Type.Knows("host") {
+		c.Host = host
 	}
 	return c
-}
-
-func (c *Check) hasSNI() bool {
-	return slices.ContainsFunc(c.Tags, func(t Tag) bool { return t.Key == "sni" })
 }
 
 func valueFor(list []Override, label string) (value string) {
@@ -104,5 +99,5 @@ func OverriddenCheck(value string) string {
 
 // Overridable reports whether a tag such as check-port= can change the check.
 func (c *Check) Overridable(tag string) bool {
-	return c.Type.Knows(strings.TrimPrefix(tag, "check-")) || tag == "check-host" && c.TLS != TLSNone && !c.hasSNI()
+	return c.Type.Knows(strings.TrimPrefix(tag, "check-")) || tag == "check-host" && c.TLS != TLSNone && !c.Tags.has("sni")
 }

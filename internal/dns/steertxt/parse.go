@@ -46,11 +46,11 @@ func (l TagList) Find(key, item string) int {
 
 // String returns the tags in record syntax.
 func (l TagList) String() string {
-	parts := make([]string, len(l))
-	for i, t := range l {
-		parts[i] = t.Key + "=" + encode(t.Value)
-	}
-	return strings.Join(parts, "; ")
+	return strings.Join(texts(l, func(t Tag) string { return t.Key + "=" + encode(t.Value) }), "; ")
+}
+
+func (l TagList) has(key string) bool {
+	return slices.ContainsFunc(l, func(t Tag) bool { return t.Key == key })
 }
 
 func sameAddr(text, canonical string) bool {
@@ -240,13 +240,16 @@ func indent(s string) int {
 	return len(s) - len(rest)
 }
 
-func isKey(s string) bool {
+func isKey(s string) bool { return s != "" && len(s) <= 63 && alphanumeric(s, "-") }
+
+// alphanumeric reports whether s has only ASCII letters, digits and the extra characters.
+func alphanumeric(s, extra string) bool {
 	for _, c := range []byte(s) {
-		if c != '-' && !letter(c) && !digit(c) {
+		if !letter(c) && !digit(c) && strings.IndexByte(extra, c) < 0 {
 			return false
 		}
 	}
-	return s != "" && len(s) <= 63
+	return true
 }
 
 func letter(c byte) bool { return 'a' <= c|0x20 && c|0x20 <= 'z' }
@@ -324,7 +327,7 @@ func (p *parser) readMust() {
 	docs := docsOf(p.record)
 	for _, it := range items {
 		key := strings.ToLower(it.text)
-		has := slices.ContainsFunc(p.all, func(t Tag) bool { return t.Key == key })
+		has := p.all.has(key)
 		switch {
 		case !isKey(key):
 			p.fail(it.at, "must", quote(it.text)+" is not a valid tag name", "list tag names separated by commas")
@@ -385,17 +388,12 @@ func find(docs []TagDoc, key string) *TagDoc {
 
 // suggest returns the remedy for an unknown tag.
 func suggest(key string, docs []TagDoc) string {
-	keys := make([]string, len(docs))
-	for i := range docs {
-		keys[i] = docs[i].Tag
-	}
+	keys := texts(docs, func(d TagDoc) string { return d.Tag })
 	if near := Nearest(key, keys); near != "" {
 		return "did you mean " + near + "=?"
 	}
-	for i := range tagDocs {
-		if tagDocs[i].Tag == key {
-			return key + "= belongs in a _" + tagDocs[i].Record + " record"
-		}
+	if doc := find(tagDocs, key); doc != nil {
+		return key + "= belongs in a _" + doc.Record + " record"
 	}
 	return `remove the tag (a ";" in a value must be escaped as %3B); valid tags are ` + strings.Join(keys, ", ")
 }

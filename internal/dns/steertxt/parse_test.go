@@ -143,7 +143,7 @@ func TestParse(t *testing.T) {
 	for _, c := range parsed {
 		got, problems := parseAny(c.text, Origin{Apex: apex})
 		if len(problems) > 0 {
-			t.Errorf("%s: %s", c.text, show(problems))
+			t.Errorf("parsing %s gives %s, want no problems", c.text, show(problems))
 		}
 		if d := diff(c.want, got); d != "" {
 			t.Errorf("%s: -want +got\n%s", c.text, d)
@@ -269,7 +269,7 @@ func TestTags(t *testing.T) {
 				text += "; drain"
 			}
 			if problems := problemsOf(d.Record, text, Origin{Apex: apex}); len(problems) > 0 {
-				t.Errorf("%s: %s", text, show(problems))
+				t.Errorf("parsing %s gives %s, want no problems", text, show(problems))
 			}
 			if d.Text == "" || d.Values == "" || !strings.HasPrefix(d.Example, d.Tag) {
 				t.Errorf("%s %s is not documented: %+v", d.Record, d.Tag, d)
@@ -278,10 +278,10 @@ func TestTags(t *testing.T) {
 	}
 	tags[2].Tag = "changed"
 	if Tags()[2].Tag == "changed" {
-		t.Error("Tags hands out its own table")
+		t.Error("Tags returns its own table, want a copy")
 	}
 	if names := typeNames(); len(names) != 14 || !slices.Contains(names, "file") {
-		t.Errorf("types of checks: %s", names)
+		t.Errorf("typeNames = %s, want 14, with file among them", names)
 	}
 }
 

@@ -23,7 +23,7 @@ type Sequence uint8
 const (
 	Together Sequence = iota // all sites at once
 	ByPlace                  // site by site, starting with the best for the client's location
-	InSteps                  // in a fixed order for all clients, with one active failover target
+	InSteps                  // in a fixed order for all clients, with one active failover step
 )
 
 // policies holds the properties of each Policy.

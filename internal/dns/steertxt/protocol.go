@@ -111,9 +111,5 @@ func typesWith(tag string) (out []CheckType) {
 
 // typeNames returns the valid values of type=.
 func typeNames() []string {
-	names := make([]string, len(protocols))
-	for i, p := range protocols {
-		names[i] = string(p.name)
-	}
-	return names
+	return texts(protocols, func(p protocol) string { return string(p.name) })
 }

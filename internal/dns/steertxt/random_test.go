@@ -298,7 +298,7 @@ func TestRoundTrip(t *testing.T) {
 				got, problems := parseAny(text, Origin{Apex: apex})
 				likely := []string{RuleNoEffect, RuleSemicolon, RuleTypography, RuleAnswer} // in random values
 				if slices.ContainsFunc(problems, func(p Problem) bool { return !slices.Contains(likely, p.Rule) }) {
-					t.Fatalf("%s: %s", text, show(problems))
+					t.Fatalf("parsing the formatted record %s gives unexpected problems: %s", text, show(problems))
 				}
 				if d := diff(any(value), got); d != "" {
 					t.Fatalf("%s: -want +got\n%s", text, d)
@@ -309,7 +309,7 @@ func TestRoundTrip(t *testing.T) {
 					key, _, _ := strings.Cut(part, "=")
 					at := index(docsOf(record), key)
 					if at < last {
-						t.Fatalf("%s: %s= stands too late", text, key)
+						t.Fatalf("%s: %s= is out of order", text, key)
 					}
 					last = at
 				}
@@ -344,10 +344,10 @@ func fuzz(f *testing.F, record string) {
 		before := bytes.Clone(text)
 		problems := problemsOf(record, string(text), o)
 		if !bytes.Equal(before, text) {
-			t.Fatal("the text was changed")
+			t.Fatal("parsing modified its input")
 		}
 		if len(problems) > 2*maxProblems {
-			t.Fatalf("%d problems", len(problems))
+			t.Fatalf("parsing gives %d problems, want at most %d", len(problems), 2*maxProblems)
 		}
 		for i, p := range problems {
 			if p.At < 0 || p.At > len(text) || p.Text == "" || p.Remedy == "" || i > 0 && p.At < problems[i-1].At {
@@ -380,7 +380,7 @@ func BenchmarkParseLongest(b *testing.B) {
 		b.Run(strings.Trim(part, "; "), func(b *testing.B) {
 			for b.Loop() {
 				if _, problems := ParseSite(text, Origin{}); len(problems) > 2*maxProblems {
-					b.Fatal(len(problems))
+					b.Fatalf("parsing gives %d problems, want at most %d", len(problems), 2*maxProblems)
 				}
 			}
 		})
@@ -392,7 +392,7 @@ func BenchmarkParseSteer(b *testing.B) {
 	b.ReportAllocs()
 	for b.Loop() {
 		if _, problems := ParseSteer(text, Origin{Apex: apex}); len(problems) > 0 {
-			b.Fatal(problems)
+			b.Fatalf("ParseSteer gives %v, want no problems", problems)
 		}
 	}
 }

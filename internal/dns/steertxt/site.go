@@ -71,15 +71,11 @@ func (p *parser) degrees(it item, what string, most float64) (float64, bool) {
 // subdivision reads an ISO 3166-2 code.
 func (p *parser) subdivision(t *Tag) (string, bool) {
 	c, sub, _ := strings.Cut(strings.ToUpper(t.Value), "-")
-	ok := len(sub) >= 1 && len(sub) <= 3 && len(c) == 2
-	for _, b := range []byte(sub) {
-		ok = ok && (letter(b) || digit(b))
-	}
-	if !ok {
+	if len(c) != 2 || sub == "" || len(sub) > 3 || !alphanumeric(sub, "") {
 		p.bad(t, quote(t.Value)+" is not a valid subdivision code", "use an ISO 3166-2 code, as in US-CA")
 		return "", false
 	}
-	c, ok = p.country(t.Key, item{c, t.ValueAt})
+	c, ok := p.country(t.Key, item{c, t.ValueAt})
 	return c + "-" + sub, ok
 }
 

@@ -28,10 +28,7 @@ func (s *State) fields() []field {
 		timeField("from", &s.From),
 		timeField("until", &s.Until),
 		yesField("immediate", &s.Immediate),
-		{
-			"name", func(p *parser, t *Tag) { s.Owner, _ = p.name(t.Key, item{t.Value, t.ValueAt}) },
-			func() []string { return s.Owner.value() },
-		},
+		nameField("name", &s.Owner),
 		textField("token", &s.Token),
 		labelField("active", &s.Active, (*parser).step),
 		{"type", func(p *parser, t *Tag) { s.Types = p.types(t) }, func() []string { return typesText(s.Types) }},

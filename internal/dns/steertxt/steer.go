@@ -1,6 +1,7 @@
 package steertxt
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"net/netip"
@@ -31,10 +32,7 @@ func (s *Steer) fields() []field {
 		wordField("policy", &s.Policy, policyWords()...),
 		labelsField("order", &s.Order, (*parser).step),
 		{"failback", func(p *parser, t *Tag) { s.Failback = p.failback(t) }, s.Failback.value},
-		{"lead", func(p *parser, t *Tag) {
-			w, _ := p.word(t, "primary", "self")
-			s.LeadSelf = w == "self"
-		}, func() []string { return valueIf(s.LeadSelf, "self") }},
+		eitherField("lead", &s.LeadSelf, "primary", "self"),
 		labelField("default", &s.Default, (*parser).label),
 		labelField("map", &s.Map, (*parser).label),
 		eachField("country", &s.CountryOverrides, (*parser).countryOverride,
@@ -59,32 +57,19 @@ var (
 	emptyWords = [...]string{"all", "none", "hold"}
 )
 
-// steeredType is a record type that a policy can apply to.
-type steeredType struct {
-	name string
-	t    wire.Type
-	thin bool // only filtered by health, never chosen by location
-}
-
-var steered = []steeredType{
-	{"A", wire.TypeA, false},
-	{"AAAA", wire.TypeAAAA, false},
-	{"MX", wire.TypeMX, true},
-	{"SRV", wire.TypeSRV, true},
-	{"HTTPS", wire.TypeHTTPS, true},
-	{"SVCB", wire.TypeSVCB, true},
-}
+// steered lists the record types that a policy can apply to.
+var steered = []wire.Type{wire.TypeA, wire.TypeAAAA, wire.TypeMX, wire.TypeSRV, wire.TypeHTTPS, wire.TypeSVCB}
 
 func (p *parser) types(t *Tag) (out []wire.Type) {
 	for _, it := range t.items() {
-		i := slices.IndexFunc(steered, func(s steeredType) bool { return strings.EqualFold(s.name, it.text) })
+		i := slices.IndexFunc(steered, func(s wire.Type) bool { return strings.EqualFold(wire.TypeString(s), it.text) })
 		switch {
 		case i < 0:
 			p.fail(it.at, t.Key, quote(it.text)+" is not a type that can be steered", "use A, AAAA, MX or SRV, separated by commas")
-		case slices.Contains(out, steered[i].t):
-			p.twice(it.at, t.Key, steered[i].name+" appears twice in type=", "remove the duplicate")
+		case slices.Contains(out, steered[i]):
+			p.twice(it.at, t.Key, wire.TypeString(steered[i])+" appears twice in type=", "remove the duplicate")
 		default:
-			out = append(out, steered[i].t)
+			out = append(out, steered[i])
 		}
 	}
 	return out
@@ -159,9 +144,7 @@ func (p *parser) zone(t *Tag) Name {
 	n, wrong := readName(t.Value, nil)
 	switch {
 	case wrong != "" || t.Value == "@":
-		if wrong == "" {
-			wrong = "@ refers to the current zone"
-		}
+		wrong = cmp.Or(wrong, "@ refers to the current zone")
 		p.bad(t, quote(t.Value)+" is not a valid zone name: "+wrong, "use the full name of a zone that is served here")
 		return ""
 	case wire.EqualFold([]byte(n), p.origin.Apex):
@@ -270,11 +253,7 @@ func (s *Steer) emptyText() []string {
 	case s.Empty == EmptyHost:
 		return s.EmptyHost.value()
 	case s.Empty == EmptyAddress:
-		texts := make([]string, len(s.EmptyAddrs))
-		for i, a := range s.EmptyAddrs {
-			texts[i] = a.String()
-		}
-		return joined(texts)
+		return joined(texts(s.EmptyAddrs, netip.Addr.String))
 	case s.Empty != policies[s.Policy].empty:
 		return []string{emptyWords[s.Empty]}
 	}
@@ -298,14 +277,4 @@ func (f Failback) value() []string {
 	return nil
 }
 
-func typesText(list []wire.Type) []string {
-	var names []string
-	for _, t := range list {
-		for _, k := range steered {
-			if k.t == t {
-				names = append(names, k.name)
-			}
-		}
-	}
-	return joined(names)
-}
+func typesText(list []wire.Type) []string { return joined(texts(list, wire.TypeString)) }

@@ -31,34 +31,24 @@ func (p *parser) readable(key, zero string) bool {
 // validateFiltered validates a policy for types such as MX and SRV, where steering only removes
 // records whose target has no live address.
 func (p *parser) validateFiltered(s *Steer) {
-	thin, thick := "", false
-	for _, t := range s.Types {
-		for _, k := range steered {
-			switch {
-			case k.t != t:
-			case !k.thin:
-				thick = true
-			case thin == "":
-				thin = k.name
-			}
-		}
-	}
-	if thin == "" {
+	at := slices.IndexFunc(s.Types, func(t wire.Type) bool { return t != wire.TypeA && t != wire.TypeAAAA })
+	if at < 0 {
 		return
 	}
+	name := wire.TypeString(s.Types[at])
 	if s.Policy.Sequence() == InSteps {
-		p.clash(p.tag("policy").ValueAt, "policy", "policy="+s.Policy.String()+" does not apply to "+thin+" records",
+		p.clash(p.tag("policy").ValueAt, "policy", "policy="+s.Policy.String()+" does not apply to "+name+" records",
 			"remove policy= and use record priorities instead; check= still removes unhealthy targets")
 		return // avoid reporting order= as well
 	}
 	if s.Empty == EmptyAddress || s.Empty == EmptyHost {
-		p.clash(p.tag("empty").ValueAt, "empty", "empty= with an address or host does not apply to "+thin+" records",
-			"use empty=all, none or hold, or steer "+thin+" with a separate record")
+		p.clash(p.tag("empty").ValueAt, "empty", "empty= with an address or host does not apply to "+name+" records",
+			"use empty=all, none or hold, or steer "+name+" with a separate record")
 	}
-	if thick || p.errors > 0 {
+	if s.Steers(wire.TypeA) || s.Steers(wire.TypeAAAA) || p.errors > 0 {
 		return
 	}
-	p.noEffect("on "+thin+" records, which are only filtered by health", "remove the tag", "policy",
+	p.noEffect("on "+name+" records, which are only filtered by health", "remove the tag", "policy",
 		"default", "map", "country", "floor", "pick", "weight", "ramp")
 }
 

@@ -200,17 +200,17 @@ const (
 	EmptyHost    // answer with the addresses of Steer.EmptyHost
 )
 
-// FailbackMode determines when a failover switches back to a preferred target.
+// FailbackMode determines when a failover switches back to a preferred step.
 type FailbackMode uint8
 
 // Values of FailbackMode. FailbackAuto is the default.
 const (
 	FailbackAuto FailbackMode = iota
 	FailbackManual
-	FailbackAfter // once the preferred target has been up for Failback.After
+	FailbackAfter // once the preferred step has been up for Failback.After
 )
 
-// Failback is the rule for switching back to a preferred failover target.
+// Failback is the rule for switching back to a preferred failover step.
 type Failback struct {
 	Mode  FailbackMode
 	After time.Duration // positive; set only for FailbackAfter

@@ -150,12 +150,8 @@ func (p *parser) prefix(t *Tag) (netip.Prefix, bool) {
 // label parses a site, node or check name, which is a single label, and returns it in lower case.
 func (p *parser) label(key string, it item) (string, bool) {
 	s := strings.ToLower(it.text)
-	ok := s != "" && len(s) <= wire.MaxLabel
-	for _, c := range []byte(s) {
-		ok = ok && (letter(c) || digit(c) || c == '-' || c == '_')
-	}
 	switch {
-	case ok:
+	case s != "" && len(s) <= wire.MaxLabel && alphanumeric(s, "-_"):
 		return s, true
 	case s == "":
 		p.fail(it.at, key, "a name is missing in "+key+"=", "remove the extra comma, or add the name")
@@ -169,7 +165,7 @@ func (p *parser) label(key string, it item) (string, bool) {
 	return "", false
 }
 
-// step parses a failover target: what readMember accepts, or several joined by "+".
+// step parses a failover step: what readMember accepts, or several joined by "+".
 func (p *parser) step(key string, it item) (string, bool) { return together(readMember)(p, key, it) }
 
 // readMember parses a site label, a node label or an address.

@@ -2,6 +2,7 @@ package tsig
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/hmac"
 	"encoding/binary"
 	"fmt"
@@ -84,9 +85,6 @@ func (s *Session) request(msg []byte, rr *dns.TSIG) []byte {
 	return s.key.mac(msg, variables(s.key.name, s.key.alg.name, rr, nil))
 }
 
-// Key returns the signing key's name in lower-case presentation form, with the trailing dot.
-func (x *Exchange) Key() string { return x.key.text }
-
 // Verify checks the next response message. It returns the message without its TSIG, and whether it
 // had one. Unsigned messages are provisionally accepted between signed ones (RFC 8945 5.3.1) and
 // returned unchanged. Do not trust them until the next signed message is accepted, and call Finish
@@ -141,7 +139,8 @@ func (x *Exchange) pass(msg []byte) error {
 	// RFC 8945 5.3.1: the first message must be signed.
 	if x.first {
 		return refuse(Malformed, "configure this key on the peer",
-			"the peer returned %s without a signature, although the request was signed with key %s", rcodeName(msg), x.key.text)
+			"the peer returned %s without a signature, although the request was signed with key %s",
+			rcodeName(int(msg[3]&0x0f)), x.key.text)
 	}
 	if x.unsigned == maxUnsigned {
 		return refuse(Malformed, "", "more than %d consecutive response messages are not signed", maxUnsigned)
@@ -225,11 +224,7 @@ func (x *Exchange) reported(rec *record, now time.Time) error {
 		return refuse(f, "synchronise the clocks on both sides",
 			"the peer returned BADTIME: its time is %s and the local time is %s", there, stamp(seconds(now)))
 	}
-	name, ok := dns.RcodeToString[int(f)]
-	if !ok {
-		name = strconv.Itoa(int(f))
-	}
-	return refuse(f, "", "the peer returned TSIG error %s for key %s", name, x.key.text)
+	return refuse(f, "", "the peer returned TSIG error %s for key %s", rcodeName(int(f)), x.key.text)
 }
 
 // Finish checks that the last message was signed (RFC 8945 5.3.1). If it returns an error, discard
@@ -259,10 +254,4 @@ func read48(b []byte) uint64 {
 	return uint64(binary.BigEndian.Uint16(b))<<32 | uint64(binary.BigEndian.Uint32(b[2:]))
 }
 
-func rcodeName(msg []byte) string {
-	code := int(msg[3] & 0x0f)
-	if name, ok := dns.RcodeToString[code]; ok {
-		return name
-	}
-	return strconv.Itoa(code)
-}
+func rcodeName(code int) string { return cmp.Or(dns.RcodeToString[code], strconv.Itoa(code)) }

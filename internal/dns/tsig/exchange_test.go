@@ -104,7 +104,7 @@ func TestExchangeWithLibrary(t *testing.T) {
 			}
 		}
 		if err := x.Finish(); err != nil {
-			t.Errorf("%s: %v", alg, err)
+			t.Errorf("%s: Finish: %v", alg, err)
 		}
 	}
 }
@@ -136,7 +136,7 @@ func TestExchangeUnsignedBetween(t *testing.T) {
 			}
 			if err != nil {
 				if x.Finish() == nil {
-					rt.Fatal("Finish is content")
+					rt.Fatal("Finish = nil after a rejected message, want an error")
 				}
 				return
 			}
@@ -212,7 +212,7 @@ func TestExchangeTampering(t *testing.T) {
 			err = x.Finish()
 		}
 		if err == nil {
-			t.Errorf("%s: accepted", tt.name)
+			t.Errorf("%s: Verify accepted the response, want an error", tt.name)
 		}
 	}
 }
@@ -297,11 +297,11 @@ func TestExchangeErrors(t *testing.T) {
 		plain, _, err := x.Verify(msg, now)
 		wants(t, err, tt.fault, tt.text)
 		if plain != nil || !bytes.Equal(kept, msg) || x.Finish() == nil {
-			t.Errorf("%s: %d octets are given back, or the message is changed", tt.name, len(plain))
+			t.Errorf("%s: a failed Verify returned %d bytes, modified the message, or let Finish succeed", tt.name, len(plain))
 		}
 		var answer *AnswerError
 		if !errors.As(err, &answer) || strings.Contains(err.Error(), theSecret) {
-			t.Errorf("%s: %v", tt.name, err)
+			t.Errorf("%s: Verify = %v, want an AnswerError without the secret", tt.name, err)
 		}
 	}
 }
@@ -320,8 +320,8 @@ func TestExchangeForgedFirst(t *testing.T) {
 	if _, signed, err := x.Verify(right, now); err != nil || !signed {
 		t.Errorf("the right answer: signed %v, %v", signed, err)
 	}
-	if x.Key() != "xfer.example." {
-		t.Errorf("key %s", x.Key())
+	if x.key.text != "xfer.example." {
+		t.Errorf("the exchange uses key %s, want xfer.example.", x.key.text)
 	}
 	if err := x.Finish(); err != nil {
 		t.Error(err)

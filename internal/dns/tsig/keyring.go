@@ -37,20 +37,17 @@ type Key struct {
 	Sees func(apex []byte) (stored, steering bool)
 }
 
-// hidden describes the key without its secret. All formatting methods use it.
-func (k Key) hidden() string { return fmt.Sprintf("key %q (%s)", k.Name, k.Algorithm) }
-
 // String returns the key's name and algorithm, without its secret.
-func (k Key) String() string { return k.hidden() }
+func (k Key) String() string { return fmt.Sprintf("key %q (%s)", k.Name, k.Algorithm) }
 
 // Format writes the redacted form for every verb and flag, including %#v, %+v and %x.
-func (k Key) Format(s fmt.State, _ rune) { _, _ = io.WriteString(s, k.hidden()) }
+func (k Key) Format(s fmt.State, _ rune) { _, _ = io.WriteString(s, k.String()) }
 
 // LogValue returns the redacted form for slog.
-func (k Key) LogValue() slog.Value { return slog.StringValue(k.hidden()) }
+func (k Key) LogValue() slog.Value { return slog.StringValue(k.String()) }
 
 // MarshalText returns the redacted form for JSON and other text encoders.
-func (k Key) MarshalText() ([]byte, error) { return []byte(k.hidden()), nil }
+func (k Key) MarshalText() ([]byte, error) { return []byte(k.String()), nil }
 
 type algorithm struct {
 	text string // same format as Key.Algorithm
@@ -141,10 +138,10 @@ func NewKeyring(keys []Key) (*Keyring, error) {
 	for i := range keys {
 		k, err := prepare(&keys[i])
 		if err != nil {
-			return nil, fmt.Errorf("%s: %w", keys[i].hidden(), err)
+			return nil, fmt.Errorf("%s: %w", keys[i].String(), err)
 		}
 		if r.keys[string(k.name)] != nil {
-			return nil, fmt.Errorf("%s: duplicate key name; rename one of the keys", keys[i].hidden())
+			return nil, fmt.Errorf("%s: duplicate key name; rename one of the keys", keys[i].String())
 		}
 		r.keys[string(k.name)] = k
 	}
@@ -166,14 +163,6 @@ func prepare(from *Key) (*key, error) {
 		return nil, errors.New("the secret is empty")
 	}
 	return &key{text: wire.NameString(name), name: name, alg: alg, sees: from.Sees, stream: streamer(&alg, from.Secret)}, nil
-}
-
-// Len returns the number of keys.
-func (r *Keyring) Len() int {
-	if r == nil {
-		return 0
-	}
-	return len(r.keys)
 }
 
 // find returns the key with this name and algorithm, both in canonical wire form, or nil.

@@ -44,9 +44,6 @@ func (s *Session) Request() (mac []byte, signed uint64) { return s.requestMAC, s
 // OriginalID returns the message ID that the request was signed with. A forwarder may have changed it.
 func (s *Session) OriginalID() uint16 { return s.id }
 
-// Algorithm returns the key's algorithm; see Key.Algorithm.
-func (s *Session) Algorithm() string { return s.key.alg.text }
-
 // Sees returns the result of Key.Sees if the request was validly signed, and false otherwise.
 func (s *Session) Sees(apex []byte) (stored, steering bool) {
 	if s.fault != 0 || s.key.sees == nil {

@@ -102,13 +102,13 @@ func TestVerifyAndSign(t *testing.T) {
 		kept := bytes.Clone(req)
 		s, err := keys.Verify(req, time.Now())
 		if err != nil {
-			t.Fatalf("%s: %v", alg, err)
+			t.Fatalf("%s: Verify: %v", alg, err)
 		}
 		if !bytes.Equal(kept, req) {
 			t.Errorf("%s: Verify changed the message", alg)
 		}
-		if s.Key() != "xfer.example." || s.Algorithm() != alg || !trusted(s) {
-			t.Errorf("%s: signed by %s (%s), trusted %v", alg, s.Key(), s.Algorithm(), trusted(s))
+		if s.Key() != "xfer.example." || s.key.alg.text != alg || !trusted(s) {
+			t.Errorf("%s: signed by %s (%s), trusted %v", alg, s.Key(), s.key.alg.text, trusted(s))
 		}
 		reply := new(dns.Msg)
 		reply.SetReply(question())
@@ -118,7 +118,7 @@ func TestVerifyAndSign(t *testing.T) {
 		}
 		out, err := s.Sign(plain, time.Now())
 		if err != nil {
-			t.Fatalf("%s: %v", alg, err)
+			t.Fatalf("%s: Sign: %v", alg, err)
 		}
 		if len(out) != len(plain)+s.Size() {
 			t.Errorf("%s: the signature takes %d octets, Size says %d", alg, len(out)-len(plain), s.Size())
@@ -244,7 +244,7 @@ func TestFaults(t *testing.T) {
 			t.Errorf("%s: %v, session %v; want %v, %v", tt.name, err, s != nil, tt.want, tt.session)
 		}
 		if err != nil && s != nil && trusted(s) {
-			t.Errorf("%s: trusted", tt.name)
+			t.Errorf("%s: the session is trusted although Verify failed", tt.name)
 		}
 	}
 	var none *Keyring
@@ -304,7 +304,7 @@ func TestSignedErrors(t *testing.T) {
 	}
 	rr := rec.rr
 	if rr.Error != dns.RcodeBadTime || rr.TimeSigned != uint64(old.Unix()) || rr.OtherData != fmt.Sprintf("%012x", now.Unix()) {
-		t.Errorf("TSIG is %v", rr)
+		t.Errorf("the response has the TSIG %v, want BADTIME with the client's time and the server's", rr)
 	}
 	h := hmac.New(sha256.New, []byte(theSecret))
 	h.Write([]byte{0, 32})
@@ -327,16 +327,16 @@ func TestSignLimits(t *testing.T) {
 	full := bytes.Repeat([]byte{0xff}, 100)
 	for _, msg := range [][]byte{nil, make([]byte, 11), full, make([]byte, maxMessage-s.Size()+1)} {
 		if out, err := s.Sign(msg, now); err == nil {
-			t.Errorf("%d octets are signed to %d", len(msg), len(out))
+			t.Errorf("Sign of %d bytes gives %d, want an error", len(msg), len(out))
 		}
 	}
 	out, err := s.Sign(make([]byte, maxMessage-s.Size()), now)
 	if err != nil || len(out) != maxMessage {
-		t.Errorf("%d octets, %v", len(out), err)
+		t.Errorf("Sign of the longest message gives %d bytes, %v; want 65535", len(out), err)
 	}
 	room := make([]byte, 12, 12+s.Size())
 	if out, err := s.Sign(room, now); err != nil || &out[0] != &room[0] {
-		t.Errorf("the room behind the message is not used: %v", err)
+		t.Errorf("Sign did not reuse the message's spare capacity; error %v", err)
 	}
 }
 
@@ -361,8 +361,8 @@ func TestNewKeyringErrors(t *testing.T) {
 		}
 	}
 	var none *Keyring
-	if r := newKeyring(t, "hmac-md5"); r.Len() != 2 || none.Len() != 0 {
-		t.Errorf("%d and %d keys", r.Len(), none.Len())
+	if r := newKeyring(t, "hmac-md5"); len(r.keys) != 2 || none.named("xfer.example") != nil {
+		t.Errorf("NewKeyring has %d keys, want 2, and none in a nil Keyring", len(r.keys))
 	}
 }
 
@@ -405,7 +405,7 @@ func TestSecretsHidden(t *testing.T) {
 		}
 	}
 	if !strings.Contains(text, "xfer.") {
-		t.Error("nothing names the key")
+		t.Error("the formatted output lacks the key's name")
 	}
 }
 
@@ -420,7 +420,7 @@ func TestFaultText(t *testing.T) {
 		}
 	}
 	if Malformed.Rcode() != wire.RcodeFormErr || Malformed.Code() != 0 || BadSig.Rcode() != wire.RcodeNotAuth || BadSig.Code() != 16 {
-		t.Error("RCODEs are wrong")
+		t.Error("wrong Rcode or Code, want FORMERR and 0 for Malformed, NOTAUTH and 16 for BadSig")
 	}
 }
 

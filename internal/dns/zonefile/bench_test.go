@@ -40,9 +40,9 @@ func benchmarkParse(b *testing.B, text []byte) {
 		_, err := Parse(bytes.NewReader(text), Options{File: "bench.zone", Origin: mustName("example.")}, func(rr *wire.RR, _ Pos) error {
 			n += len(rr.Owner) + len(rr.Data)
 			return nil
-		}, func(f Finding) { b.Fatal(f) })
+		}, func(f Finding) { b.Fatalf("parsing the zone: %v", f) })
 		if err != nil || n == 0 {
-			b.Fatal(err, n)
+			b.Fatalf("Parse = %v after %d bytes of records, want some and no error", err, n)
 		}
 	}
 }
@@ -68,7 +68,7 @@ func BenchmarkMiekgZoneParser1M(b *testing.B) {
 			n++
 		}
 		if zp.Err() != nil || n != 1000001 {
-			b.Fatal(zp.Err(), n)
+			b.Fatalf("the library's parser gives %v after %d records, want 1000001 and no error", zp.Err(), n)
 		}
 	}
 }

@@ -44,8 +44,7 @@ func (p *parser) directive() {
 func (p *parser) arguments(least, most int, form string) bool {
 	toks := p.lx.toks
 	if len(toks)-1 < least {
-		last := &toks[len(toks)-1]
-		return p.fail(last, int(last.end-last.start), "directive", "missing argument after "+string(p.text(&toks[0])), "expected "+form)
+		return p.failAtEnd("directive", "missing argument after "+string(p.text(&toks[0])), "expected "+form)
 	}
 	if len(toks)-1 > most {
 		return p.fail(&toks[most+1], 0, "directive",

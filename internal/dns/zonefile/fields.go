@@ -4,6 +4,7 @@ import (
 	"encoding/base32"
 	"encoding/base64"
 	"encoding/hex"
+	"errors"
 	"slices"
 
 	"geodns/internal/dns/wire"
@@ -178,10 +179,8 @@ func (p *parser) base64Field(t wire.Type, k, at int) bool {
 
 // base64Fault reports a decoding error at the token that caused it.
 func (p *parser) base64Fault(t wire.Type, k, at int, err error) {
-	offset := 0
-	if e, ok := err.(base64.CorruptInputError); ok {
-		offset = int(e)
-	}
+	corrupt, _ := errors.AsType[base64.CorruptInputError](err)
+	offset := int(corrupt)
 	for at < len(p.lx.toks)-1 {
 		n := int(p.lx.toks[at].end - p.lx.toks[at].start)
 		if offset < n {

@@ -16,7 +16,7 @@ import (
 func FuzzParse(f *testing.F) {
 	files, err := filepath.Glob("testdata/*.zone")
 	if err != nil || len(files) == 0 {
-		f.Fatal(err, files)
+		f.Fatalf("listing testdata: error %v, files %q; want some zones", err, files)
 	}
 	for _, name := range files {
 		text, err := os.ReadFile(name)
@@ -38,7 +38,7 @@ func checkParse(t *testing.T, text []byte) {
 	}}
 	within := func(p Pos) {
 		if p.File == "f" && (p.Line < 1 || p.Line > len(lines) || p.Column < 1 || p.Column > len(lines[p.Line-1])+1) {
-			t.Fatalf("%v is outside", p)
+			t.Fatalf("the position %v is outside the file", p)
 		}
 	}
 	records, errs := 0, 0
@@ -50,21 +50,21 @@ func checkParse(t *testing.T, text []byte) {
 	}, func(f Finding) {
 		within(f.Pos)
 		if f.Message == "" || f.Rule == "" || strings.Contains(f.String(), "dns:") {
-			t.Fatalf("%+v", f)
+			t.Fatalf("Parse reports %+v, want a rule and a message of our own", f)
 		}
 		if f.Severity == Error && f.Rule != "too-many" {
 			errs++
 		}
 	})
 	if err != nil || stats.Records != records || stats.Errors != errs {
-		t.Fatal(err, stats, records, errs)
+		t.Fatalf("Parse: error %v, stats %+v; want %d records and %d errors", err, stats, records, errs)
 	}
 }
 
 // checkRecord validates a record and checks that it round-trips through text.
 func checkRecord(t *testing.T, rr *wire.RR) {
 	if wire.NameLen(rr.Owner) != len(rr.Owner) || !bytes.Equal(rr.Owner, wire.AppendLower(nil, rr.Owner)) || len(rr.Data) > wire.MaxData || rr.TTL > wire.MaxTTL || wire.MetaType(rr.Type) {
-		t.Fatalf("%+v", rr)
+		t.Fatalf("Parse gives an invalid record: %+v", rr)
 	}
 	line := AppendRR(nil, rr)
 	again := 0
@@ -76,7 +76,7 @@ func checkRecord(t *testing.T, rr *wire.RR) {
 		return nil
 	}, func(f Finding) {
 		if f.Severity == Error {
-			t.Fatalf("%q: %v", line, f)
+			t.Fatalf("parsing the formatted record %q: %v", line, f)
 		}
 	})
 	if err != nil || again != 1 {

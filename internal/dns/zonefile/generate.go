@@ -2,6 +2,7 @@ package zonefile
 
 import (
 	"bytes"
+	"fmt"
 	"strconv"
 
 	"geodns/internal/dns/wire"
@@ -121,7 +122,7 @@ func (p *parser) template(toks []token) (template, bool) {
 		}
 		text := p.text(t)
 		if i == bare {
-			text = unescapeQuotes(text)
+			text = bytes.ReplaceAll(text, []byte(`\"`), []byte(`"`))
 		}
 		var ok bool
 		if out, ok = p.pieces(out, t, text); !ok {
@@ -146,10 +147,6 @@ func (p *parser) dataAt(toks []token) int {
 		}
 	}
 	return len(toks)
-}
-
-func unescapeQuotes(b []byte) []byte {
-	return bytes.ReplaceAll(b, []byte(`\"`), []byte(`"`))
 }
 
 // pieces splits one field at its $ substitutions.
@@ -193,23 +190,17 @@ func iterator(text []byte) (q piece, n int, ok bool) {
 	if len(parts) > 3 {
 		return q, 0, false
 	}
-	digits, sign := parts[0], 1
-	if len(digits) > 0 && (digits[0] == '-' || digits[0] == '+') {
-		if digits[0] == '-' {
-			sign = -1
-		}
-		digits = digits[1:]
-	}
-	v, ok := number(digits, 1<<31-1)
-	if !ok {
+	offset, err := strconv.ParseInt(string(parts[0]), 10, 32)
+	if err != nil || offset == -1<<31 {
 		return q, 0, false
 	}
-	q.offset = sign * int(v)
+	q.offset = int(offset)
 	if len(parts) > 1 {
-		if v, ok = number(parts[1], 255); !ok {
+		width, ok := number(parts[1], 255)
+		if !ok {
 			return q, 0, false
 		}
-		q.width = int(v)
+		q.width = int(width)
 	}
 	if len(parts) > 2 {
 		if len(parts[2]) != 1 || bytes.IndexByte([]byte("doxXnN"), parts[2][0]) < 0 {
@@ -227,32 +218,13 @@ func (t template) appendFor(dst []byte, v int) []byte {
 		n := int64(v) + int64(q.offset)
 		switch q.base {
 		case 0:
-		case 'd':
-			dst = padded(dst, n, 10, q.width, false)
-		case 'o':
-			dst = padded(dst, n, 8, q.width, false)
-		case 'x', 'X':
-			dst = padded(dst, n, 16, q.width, q.base == 'X')
+		case 'd', 'o', 'x', 'X':
+			dst = fmt.Appendf(dst, "%0*"+string(q.base), q.width, n)
 		default:
 			dst = nibbles(dst, n, q.width, q.base == 'N')
 		}
 	}
 	return dst
-}
-
-// padded appends n, zero-padded to width. A sign counts towards the width.
-func padded(dst []byte, n int64, base, width int, upper bool) []byte {
-	if n < 0 {
-		dst, n, width = append(dst, '-'), -n, width-1
-	}
-	digits := strconv.AppendInt(nil, n, base)
-	if upper {
-		digits = bytes.ToUpper(digits)
-	}
-	for i := len(digits); i < width; i++ {
-		dst = append(dst, '0')
-	}
-	return append(dst, digits...)
 }
 
 // nibbles appends the hexadecimal digits of n in ip6.arpa form: least significant first, separated

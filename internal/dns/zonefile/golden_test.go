@@ -22,7 +22,7 @@ var update = flag.Bool("update", false, "write the golden files anew")
 func TestGolden(t *testing.T) {
 	files, err := filepath.Glob("testdata/*.zone")
 	if err != nil || len(files) == 0 {
-		t.Fatal(err, files)
+		t.Fatalf("listing testdata: error %v, files %q; want some zones", err, files)
 	}
 	for _, name := range files {
 		t.Run(filepath.Base(name), func(t *testing.T) {

@@ -83,7 +83,7 @@ func TestExpansionIsMeasured(t *testing.T) {
 func TestForeignSyntax(t *testing.T) {
 	for _, line := range []string{"a DYNA geoip!web", "a 300/10 IN dync geoip!web", `a 60 LUA A "1"`, "$ADDR_LIMIT_V4 2"} {
 		if _, findings, _ := parseFiles(map[string]string{"z": line + "\n"}, Options{}); len(findings) != 1 || !strings.Contains(findings[0], "docs/moving.md") {
-			t.Errorf("%s: %q", line, findings)
+			t.Errorf("parsing %s gives %q, want one finding that links to docs/moving.md", line, findings)
 		}
 	}
 }

@@ -2,6 +2,8 @@ package zonefile
 
 import (
 	"bytes"
+	"encoding/binary"
+	"slices"
 
 	"github.com/miekg/dns"
 )
@@ -56,7 +58,7 @@ func (p *parser) location(at int) bool {
 	}
 	p.data = append(p.data, 0, sizes[0], sizes[1], sizes[2])
 	for _, v := range [3]uint32{latitude, longitude, uint32(altitude)} {
-		p.data = append(p.data, byte(v>>24), byte(v>>16), byte(v>>8), byte(v))
+		p.data = binary.BigEndian.AppendUint32(p.data, v)
 	}
 	return p.expectEnd(dns.TypeLOC, at)
 }
@@ -64,8 +66,7 @@ func (p *parser) location(at int) bool {
 func (p *parser) locationFault(at int, message string) bool {
 	toks := p.lx.toks
 	if at >= len(toks) {
-		last := &toks[len(toks)-1]
-		return p.fail(last, int(last.end-last.start), "rdata-missing", message, locForm)
+		return p.failAtEnd("rdata-missing", message, locForm)
 	}
 	return p.fail(&toks[at], 0, "location", message, locForm)
 }
@@ -74,8 +75,10 @@ func (p *parser) locationFault(at int, message string) bool {
 // of the next token.
 func (p *parser) angle(at int, most uint64, plus, minus byte) (stored uint32, next int, ok bool) {
 	var v uint64
-	limits := [3]uint64{most, 59, 59}
-	units := [3]uint64{locDegree, locMinute, 1000}
+	parts := [...]struct {
+		decimals   int
+		most, unit uint64
+	}{{0, most, locDegree}, {0, 59, locMinute}, {3, 59_999, 1}}
 	for i := 0; at < len(p.lx.toks); i, at = i+1, at+1 {
 		tok := &p.lx.toks[at]
 		text := p.text(tok)
@@ -91,23 +94,12 @@ func (p *parser) angle(at int, most uint64, plus, minus byte) (stored uint32, ne
 				return uint32(locCentre - v), at + 1, true
 			}
 		}
-		decimals := 0
-		if i == 2 {
-			decimals = 3
-		}
-		var n uint64
-		read := i < 3 && !tok.quoted
-		if read {
-			n, read = decimal(text, decimals)
-		}
-		if !read || decimals == 0 && n > limits[i] || decimals > 0 && n >= (limits[i]+1)*1000 {
+		part := parts[min(i, len(parts)-1)]
+		n, valid := decimal(text, part.decimals)
+		if i == len(parts) || tok.quoted || !valid || n > part.most {
 			return 0, at, p.locationFault(at, quote(text)+" is not valid at this position in a LOC record")
 		}
-		if decimals > 0 {
-			v += n
-		} else {
-			v += n * units[i]
-		}
+		v += n * part.unit
 	}
 	return 0, at, p.locationFault(at, "the LOC record has an incomplete coordinate: missing "+string(plus)+" or "+string(minus))
 }
@@ -115,28 +107,11 @@ func (p *parser) angle(at int, most uint64, plus, minus byte) (stored uint32, ne
 // decimal parses a fixed-point number with at most the given number of decimals and returns it
 // scaled by 10^decimals.
 func decimal(text []byte, decimals int) (v uint64, ok bool) {
-	point, digits := -1, 0
-	for i, c := range text {
-		if c == '.' && point < 0 && decimals > 0 {
-			point = i
-			continue
-		}
-		if !isDigit(c) || v > 1<<40 || point >= 0 && i-point > decimals {
-			return 0, false
-		}
-		v, digits = v*10+uint64(c-'0'), digits+1
-	}
-	if digits == 0 {
+	whole, fraction, point := bytes.Cut(text, []byte("."))
+	if point && decimals == 0 || len(fraction) > decimals || len(whole)+len(fraction) == 0 {
 		return 0, false
 	}
-	after := 0
-	if point >= 0 {
-		after = len(text) - point - 1
-	}
-	for ; after < decimals; after++ {
-		v *= 10
-	}
-	return v, true
+	return number(slices.Concat(whole, fraction, bytes.Repeat([]byte("0"), decimals-len(fraction))), 1<<40)
 }
 
 // metres parses a length with up to two decimals and an optional m suffix, and returns centimetres.

@@ -103,22 +103,18 @@ func appendName(dst, text, origin []byte, fold *[256]byte) (out []byte, f nameFa
 // endName finishes the last label of a name and appends origin if the name is relative.
 func endName(dst []byte, start, label, labelAt int, origin []byte) (out []byte, f nameFault, at int) {
 	n := len(dst) - label - 1
-	if n == 0 { // text ended with a dot, so the root label is already in place
-		if len(dst)-start > wire.MaxName {
-			return dst, faultLongName, 0
-		}
-		return dst, 0, 0
-	}
-	if n > wire.MaxLabel {
+	switch {
+	case n == 0: // text ended with a dot, so the root label is already in place
+		origin = nil
+	case n > wire.MaxLabel:
 		return dst, faultLongLabel, labelAt
-	}
-	dst[label] = byte(n)
-	if len(origin) == 0 {
+	case len(origin) == 0:
 		return dst, faultNoOrigin, 0
 	}
 	if len(dst)-start+len(origin) > wire.MaxName {
 		return dst, faultLongName, 0
 	}
+	dst[label] = byte(n)
 	return append(dst, origin...), 0, 0
 }
 
@@ -176,9 +172,6 @@ func parseName(text string, origin []byte, fold *[256]byte) ([]byte, error) {
 
 // Apex returns the lower-case wire form of a validated zone name.
 func Apex(name string) string {
-	apex, err := ParseNameLower(name, []byte{0})
-	if err != nil {
-		return ""
-	}
+	apex, _ := ParseNameLower(name, []byte{0})
 	return string(apex)
 }

@@ -53,40 +53,40 @@ func TestCallback(t *testing.T) {
 		{Pos: other, Message: "elsewhere", Rule: "own"},
 	}
 	if d := cmp.Diff(want, found); d != "" {
-		t.Error(d)
+		t.Errorf("the findings differ (-want +got):\n%s", d)
 	}
 	if !errors.Is(err, ErrStop) || n != 4 || stats.Records != 4 || stats.Errors != 2 || stats.Warnings != 1 {
-		t.Error(err, n, stats)
+		t.Errorf("Parse = %v after %d calls, with %+v; want ErrStop after 4 records, 2 errors and 1 warning", err, n, stats)
 	}
 	if got := want[1].Error(); got != "z:2:1: warning: own words; mend" {
-		t.Error(got)
+		t.Errorf("Finding.Error = %q, want position, severity, message and remedy", got)
 	}
 }
 
 func TestLimits(t *testing.T) {
 	out, stats, err := read(t, strings.NewReader(strings.Repeat("a. 1 A x\n", 2000)), Options{})
 	if len(out) != maxFindings+1 || stats.Errors != maxFindings || err != nil || !strings.HasPrefix(out[maxFindings], "z:1000:8: parsing stopped after 1000 errors") {
-		t.Error(len(out), stats, err, out[len(out)-1])
+		t.Errorf("2000 errors give %d lines, %+v, %v, and last %q; want a stop after 1000", len(out), stats, err, out[len(out)-1])
 	}
 	// Warnings do not stop parsing, but only the first 1,000 are reported.
 	out, stats, err = read(t, strings.NewReader(strings.Repeat("a. 4294967295 A 192.0.2.1\n", 2000)), Options{})
 	if len(out) != 2000+maxFindings || stats.Records != 2000 || stats.Warnings != 2000 || err != nil {
-		t.Error(len(out), stats, err)
+		t.Errorf("2000 warnings give %d lines, %+v, %v; want all records and 1000 warnings reported", len(out), stats, err)
 	}
 	out, stats, err = read(t, strings.NewReader("a. 1 A 192.0.2.1\nb. 1 A 192.0.2.1\nc. 1 A 192.0.2.1\n"), Options{MaxSize: 250})
 	if stats.Records != 2 || err != nil || len(out) != 3 || out[2] != "z:3:1: parsing stopped: the file exceeds 0 MiB after expanding $INCLUDE and $GENERATE; raise \"limits.zone-file\" in the configuration, or split the zone" {
-		t.Error(stats, err, out)
+		t.Errorf("Parse with MaxSize = %+v, %v, %q; want a stop at the third record", stats, err, out)
 	}
 	// A record too large for a transfer would stop secondaries from receiving the zone.
 	txt := strings.Repeat(` "`+strings.Repeat("x", 255)+`"`, 256)
 	out, _, _ = read(t, strings.NewReader("a. 1 TXT "+txt+"\nb. 1 A 192.0.2.1\n"), Options{})
 	if len(out) != 2 || !strings.Contains(out[0], "exceed 64000 bytes") {
-		t.Error(out)
+		t.Errorf("an oversized TXT gives %q, want the limit of 64000 bytes and the next record", out)
 	}
 	key := strings.Repeat("AAAA", 22000)
 	out, _, _ = read(t, strings.NewReader("a. 1 DNSKEY 256 3 8 "+key+"\n"), Options{})
 	if len(out) != 1 || !strings.HasPrefix(out[0], "z:1:13: the DNSKEY record data is too long (66004 bytes)") {
-		t.Error(out)
+		t.Errorf("an oversized DNSKEY gives %q, want one error about its 66004 bytes", out)
 	}
 }
 
@@ -101,7 +101,7 @@ func TestLongEntries(t *testing.T) {
 	} {
 		out, stats, err := read(t, strings.NewReader(c.text), Options{})
 		if err != nil || len(out) != 2 || out[0] != c.want || !strings.HasSuffix(out[1], "b.\t1\tIN\tA\t192.0.2.1") || stats.Bytes != int64(len(c.text)) {
-			t.Errorf("%s: %.200q %+v %v", name, out, stats, err)
+			t.Errorf("%s: Parse gives %.200q, %+v, %v; want %q and the next record", name, out, stats, err, c.want)
 		}
 		if want := fmt.Sprintf("z:%d:1 ", strings.Count(c.text, "\n")); len(out) == 2 && !strings.HasPrefix(out[1], want) {
 			t.Errorf("%s: %s, not %s", name, out[1], want)
@@ -110,7 +110,7 @@ func TestLongEntries(t *testing.T) {
 	// An entry just under the size limit is accepted.
 	text := "a. 1 A (" + strings.Repeat("\n", maxEntry-40) + "192.0.2.1 )\n" + next
 	if out, _, err := read(t, strings.NewReader(text), Options{}); err != nil || len(out) != 2 || !strings.HasPrefix(out[0], "z:1:1 a.") {
-		t.Errorf("%.200q %v", out, err)
+		t.Errorf("an entry just under the limit gives %.200q, %v; want two records", out, err)
 	}
 }
 
@@ -171,10 +171,10 @@ func TestSliding(t *testing.T) {
 	} {
 		got, stats, err := read(t, r, Options{})
 		if err != nil || stats.Errors == 0 || stats.Records < 1000 || stats.Bytes != int64(len(text)) {
-			t.Fatal(name, stats, err)
+			t.Fatalf("%s: Parse = %+v, %v; want the whole text read, with errors and 1000 records or more", name, stats, err)
 		}
 		if d := cmp.Diff(want, got); d != "" {
-			t.Fatalf("%s: %.2000s", name, d)
+			t.Fatalf("%s: the output depends on the reader (-want +got):\n%.2000s", name, d)
 		}
 	}
 }
@@ -183,7 +183,7 @@ func TestReadErrors(t *testing.T) {
 	broken := errors.New("broken")
 	out, _, err := read(t, io.MultiReader(strings.NewReader("a. 1 A 192.0.2.1\nb. 1"), iotest.ErrReader(broken)), Options{})
 	if !errors.Is(err, broken) || len(out) == 0 || !strings.HasPrefix(out[0], "z:1:1 a.") {
-		t.Error(out, err)
+		t.Errorf("a failing reader gives %q, %v; want the first record and its error", out, err)
 	}
 	_, _, err = read(t, stuck{}, Options{})
 	if !errors.Is(err, io.ErrNoProgress) {
@@ -211,7 +211,7 @@ func (badCloser) Close() error { return fs.ErrClosed }
 func TestInclude(t *testing.T) {
 	out, _, err := read(t, strings.NewReader("$INCLUDE x\na. 1 A 192.0.2.1\n"), Options{})
 	if err != nil || len(out) != 2 || out[0] != "z:1:10: $INCLUDE is not allowed here; copy the included records into this file" {
-		t.Error(out, err)
+		t.Errorf("$INCLUDE without Options.Open gives %q, %v; want a refusal and the next record", out, err)
 	}
 	files := fstest.MapFS{}
 	for i := range 20 {
@@ -224,10 +224,10 @@ func TestInclude(t *testing.T) {
 	}}
 	out, stats, err := read(t, strings.NewReader("$include 0\n$INCLUDE /abs\n"), o)
 	if err != nil || stats.Records != maxIncludes || len(out) != maxIncludes+2 || !strings.HasPrefix(out[maxIncludes], "d/15:2:10: includes are nested more than 16 deep") {
-		t.Error(out, stats, err)
+		t.Errorf("endless includes give %q, %+v, %v; want a stop at depth 16", out, stats, err)
 	}
 	if n := len(opened); n != maxIncludes+1 || opened[0] != "d/0" || opened[n-1] != "/abs" {
-		t.Error(opened)
+		t.Errorf("Parse opened %q, want 16 files from d/0 on, and then /abs", opened)
 	}
 }
 
@@ -249,14 +249,14 @@ func TestNoAllocations(t *testing.T) {
 		records := 0
 		return testing.AllocsPerRun(5, func() {
 			r.Reset(text)
-			_, err := Parse(r, Options{File: "z"}, func(*wire.RR, Pos) error { records++; return nil }, func(f Finding) { t.Fatal(f) })
+			_, err := Parse(r, Options{File: "z"}, func(*wire.RR, Pos) error { records++; return nil }, func(f Finding) { t.Fatalf("parsing the zone: %v", f) })
 			if err != nil || records%(n*14) != 0 {
-				t.Fatal(err, records)
+				t.Fatalf("Parse = %v after %d records, want a multiple of %d and no error", err, records, n*14)
 			}
 		})
 	}
 	if few, many := count(10), count(1000); many > few+5 { // the runtime may add a few
-		t.Errorf("%v allocations for 10 times the lines, %v for 1000 times", few, many)
+		t.Errorf("%v allocations for 10 copies of the records and %v for 1000, want none per record", few, many)
 	}
 }
 
@@ -285,13 +285,13 @@ func TestNames(t *testing.T) {
 	} {
 		got, err := ParseName(c.text, origin)
 		if string(got) != c.want || (err == nil) != (c.err == "") || err != nil && !strings.Contains(err.Error(), c.err) {
-			t.Errorf("%q: %q %v", c.text, got, err)
+			t.Errorf("ParseName(%q) = %q, %v; want %q and error %q", c.text, got, err, c.want, c.err)
 		}
 		if lower, _ := ParseNameLower(c.text, mustName("example.")); !bytes.Equal(lower, wire.AppendLower(nil, got)) {
 			t.Errorf("%q: %q, in lower case %q", c.text, got, lower)
 		}
 		if err == nil && wire.NameLen(got) != len(got) {
-			t.Errorf("%q: %q is no name", c.text, got)
+			t.Errorf("ParseName(%q) = %q, which is not a valid name", c.text, got)
 		}
 	}
 	if _, err := ParseName("a", nil); err == nil || !strings.Contains(err.Error(), "no origin") {
@@ -302,17 +302,17 @@ func TestNames(t *testing.T) {
 func TestTypeNames(t *testing.T) {
 	for text, want := range map[string]wire.Type{"a": 1, "AAAA": 28, "Type1": 1, "TYPE65535": 65535, "nsap-ptr": 23, "svcb": 64} {
 		if got, err := ParseType(text); got != want || err != nil {
-			t.Error(text, got, err)
+			t.Errorf("ParseType(%q) = %d, %v; want %d", text, got, err, want)
 		}
 	}
 	for _, text := range []string{"", "TYPE", "TYPE65536", "TYPE-1", "NONSENSE", "None", "Reserved", strings.Repeat("A", 100)} {
 		if got, err := ParseType(text); err == nil {
-			t.Error(text, got)
+			t.Errorf("ParseType(%q) = %d, want an error", text, got)
 		}
 	}
 	for typ := range 65536 {
 		if got, err := ParseType(wire.TypeString(wire.Type(typ))); err != nil || int(got) != typ {
-			t.Error(typ, wire.TypeString(wire.Type(typ)), got, err)
+			t.Errorf("type %d is written as %s, which ParseType reads as %d, %v", typ, wire.TypeString(wire.Type(typ)), got, err)
 		}
 	}
 }
@@ -336,7 +336,7 @@ func TestAppendRR(t *testing.T) {
 		rr := &wire.RR{Owner: owner, Type: c.typ, TTL: 60, Data: []byte(c.data)}
 		want := `\@x.\$a.example.` + "\t60\tIN\t" + wire.TypeString(c.typ) + "\t" + c.want
 		if got := string(AppendRR(nil, rr)); got != want {
-			t.Errorf("%q, not %q", got, want)
+			t.Errorf("AppendRR = %q, want %q", got, want)
 		}
 	}
 }

@@ -168,15 +168,17 @@ func (p *parser) entry() {
 			p.fail(t, 0, "syntax", "the TTL, class or type "+quote(text)+" must not be quoted", "remove the quotes")
 			return
 		case isDigit(text[0]) && !ttl.set:
-			if !p.readTTL(t, &ttl) {
+			// Before the type, any token that starts with a digit must be a TTL.
+			if ttl.value, ttl.set = p.ttl(t); !ttl.set {
 				return
 			}
 			continue
 		case !haveClass:
-			if class, ok := classOf(text); ok {
-				if haveClass = p.checkClass(t, class); !haveClass {
-					return
-				}
+			if class, ok := classOf(text); ok && class != wire.ClassIN {
+				p.fail(t, 0, "class", "the class "+quote(text)+" is not supported", "use IN, or omit the class")
+				return
+			} else if ok {
+				haveClass = true
 				continue
 			}
 		}
@@ -190,8 +192,7 @@ func (p *parser) entry() {
 		}
 		return
 	}
-	last := &toks[len(toks)-1]
-	p.fail(last, int(last.end-last.start), "type-missing", "the entry has no record type",
+	p.failAtEnd("type-missing", "the entry has no record type",
 		"expected owner, TTL, class, type and data, such as: www 300 IN A 192.0.2.1")
 }
 
@@ -199,15 +200,13 @@ func (p *parser) entry() {
 func (p *parser) setOwner(t *token) bool {
 	p.ownerState, p.newOrigin = invalidOwner, false
 	if t.quoted {
-		p.fail(t, 0, "syntax", "the owner "+quote(p.text(t))+" must not be quoted",
+		return p.fail(t, 0, "syntax", "the owner "+quote(p.text(t))+" must not be quoted",
 			"remove the quotes, and escape special characters with a backslash")
-		return false
 	}
 	owner, f, at := appendName(p.owner[:0], p.text(t), p.originLower, &letters.lower)
 	p.owner = owner
 	if f != 0 {
-		p.nameFault(t, f, at, "the owner "+quote(p.text(t)))
-		return false
+		return p.nameFault(t, f, at, "the owner "+quote(p.text(t)))
 	}
 	p.ownerState = goodOwner
 	if p.text(t)[0] >= utf8.RuneSelf {
@@ -240,14 +239,6 @@ type ttlField struct {
 	value uint32 // seconds
 }
 
-// readTTL parses a record's TTL field. Before the type, any token that starts with a digit must be
-// a TTL.
-func (p *parser) readTTL(t *token, ttl *ttlField) bool {
-	v, ok := p.ttl(t)
-	*ttl = ttlField{ok, v}
-	return ok
-}
-
 // ttl parses a TTL and returns it in seconds.
 func (p *parser) ttl(t *token) (uint32, bool) {
 	text := p.text(t)
@@ -256,26 +247,17 @@ func (p *parser) ttl(t *token) (uint32, bool) {
 	case !ok && failForeignEntry(p):
 		return 0, false
 	case t.quoted || !ok:
-		p.fail(t, 0, "ttl", quote(text)+" is not a valid TTL", "use seconds, or numbers with the units w, d, h, m, s, such as 1h30m")
-		return 0, false
+		return 0, p.fail(t, 0, "ttl", quote(text)+" is not a valid TTL",
+			"use seconds, or numbers with the units w, d, h, m, s, such as 1h30m")
 	case tooLarge:
-		p.fail(t, 0, "ttl-range", "the TTL "+quote(text)+" does not fit in 32 bits", "use at most 2147483647 seconds (RFC 2181 8)")
-		return 0, false
+		return 0, p.fail(t, 0, "ttl-range", "the TTL "+quote(text)+" does not fit in 32 bits",
+			"use at most 2147483647 seconds (RFC 2181 8)")
 	case v > wire.MaxTTL:
 		// RFC 2181 8: a TTL with the top bit set is treated as 0. BIND also warns about this.
 		p.warn(t, "ttl-range", "the TTL "+quote(text)+" exceeds 2147483647 seconds and is treated as 0 (RFC 2181 8)", "use a lower TTL")
 		v = 0
 	}
 	return uint32(v), true
-}
-
-// checkClass rejects classes other than IN.
-func (p *parser) checkClass(t *token, class uint16) bool {
-	if class == wire.ClassIN {
-		return true
-	}
-	p.fail(t, 0, "class", "the class "+quote(p.text(t))+" is not supported", "use IN, or omit the class")
-	return false
 }
 
 // recordType parses a type and rejects meta-types.
@@ -449,6 +431,12 @@ func (p *parser) fail(t *token, at int, rule, message, remedy string) bool {
 	}
 	p.addFinding(f)
 	return false
+}
+
+// failAtEnd is like fail for something that is missing after the entry's last token.
+func (p *parser) failAtEnd(rule, message, remedy string) bool {
+	last := &p.lx.toks[len(p.lx.toks)-1]
+	return p.fail(last, int(last.end-last.start), rule, message, remedy)
 }
 
 func (p *parser) warn(t *token, rule, message, remedy string) {

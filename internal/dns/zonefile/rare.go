@@ -45,54 +45,43 @@ func eui(text []byte, octets int) (v uint64, ok bool) {
 	if len(text) != 3*octets-1 {
 		return 0, false
 	}
-	for i, c := range text {
-		if i%3 == 2 {
-			if c != '-' {
-				return 0, false
-			}
-			continue
-		}
-		d := hexDigit(c)
-		if d < 0 {
-			return 0, false
-		}
-		v = v<<4 | uint64(d)
+	return hexGroups(text, "-", octets, 2)
+}
+
+// word returns the text of token at, or nil if it is missing or quoted.
+func (p *parser) word(at int) []byte {
+	if at >= len(p.lx.toks) || p.lx.toks[at].quoted {
+		return nil
 	}
-	return v, true
+	return p.text(&p.lx.toks[at])
+}
+
+// failField reports that token at, which belongs to field k, is missing or invalid.
+func (p *parser) failField(t wire.Type, k, at int, want string) bool {
+	if at >= len(p.lx.toks) {
+		return p.failAtEnd("rdata-missing", "the "+wire.TypeString(t)+" record is incomplete", "expected "+want)
+	}
+	return p.fail(&p.lx.toks[at], 0, "rdata", fieldValue(t, k, p.text(&p.lx.toks[at]))+" is invalid", "expected "+want)
 }
 
 // rareField reads a field with special syntax and returns the index of the next token.
 func (p *parser) rareField(t wire.Type, kind byte, k, at int) (next int, ok bool) {
 	toks := p.lx.toks
-	text := func(at int) []byte {
-		if at >= len(toks) || toks[at].quoted {
-			return nil
-		}
-		return p.text(&toks[at])
-	}
-	bad := func(at int, want string) (int, bool) {
-		if at >= len(toks) {
-			last := &toks[len(toks)-1]
-			return at, p.fail(last, int(last.end-last.start), "rdata-missing",
-				"the "+wire.TypeString(t)+" record is incomplete", "expected "+want)
-		}
-		return at, p.fail(&toks[at], 0, "rdata", fieldValue(t, k, p.text(&toks[at]))+" is invalid", "expected "+want)
-	}
 	switch kind {
 	case 'z': // RFC 1706 6
-		digits, ok := bytes.CutPrefix(bytes.ToLower(text(at)), []byte("0x"))
+		digits, ok := bytes.CutPrefix(bytes.ToLower(p.word(at)), []byte("0x"))
 		data, err := hex.AppendDecode(p.data, bytes.ReplaceAll(digits, []byte("."), nil))
 		if !ok || err != nil || len(data) == len(p.data) {
-			return bad(at, "0x followed by hexadecimal digits, with optional dots")
+			return at, p.failField(t, k, at, "0x followed by hexadecimal digits, with optional dots")
 		}
 		p.data = data
 		return at + 1, true
 	case 'w':
 		start, read := len(p.data), upTo(65535, services)
 		for ; at < len(toks); at++ {
-			port, ok := read(text(at))
+			port, ok := read(p.word(at))
 			if !ok {
-				return bad(at, "a port number")
+				return at, p.failField(t, k, at, "a port number")
 			}
 			for len(p.data) <= start+int(port/8) {
 				p.data = append(p.data, 0)
@@ -100,49 +89,27 @@ func (p *parser) rareField(t wire.Type, kind byte, k, at int) (next int, ok bool
 			p.data[start+int(port/8)] |= 0x80 >> (port % 8)
 		}
 	case 'D': // RFC 8777 4.3.1
-		flag, ok1 := number(text(at), 1)
-		kind, ok2 := number(text(at+1), 127)
+		flag, ok1 := number(p.word(at), 1)
+		kind, ok2 := number(p.word(at+1), 127)
 		if !ok1 || !ok2 {
-			return bad(at, "a discovery flag (0 or 1) followed by a relay type from 0 to 3")
+			return at, p.failField(t, k, at, "a discovery flag (0 or 1) followed by a relay type from 0 to 3")
 		}
 		p.data = append(p.data, byte(flag<<7|kind))
 		return at + 2, true
 	case 'G':
-		switch p.data[1] & 0x7f {
-		case 0: // RFC 4025 3.1, RFC 8777 4.3.1
-			if string(text(at)) != "." {
-				return bad(at, "\".\" for gateway or relay type 0")
-			}
-		case 1:
-			a, ok := ipv4(text(at))
-			if !ok {
-				return bad(at, "an IPv4 address for gateway or relay type 1")
-			}
-			p.data = append(p.data, a[:]...)
-		case 2:
-			a, ok := ipv6(text(at))
-			if !ok {
-				return bad(at, "an IPv6 address for gateway or relay type 2")
-			}
-			p.data = append(p.data, a[:]...)
-		case 3:
-			return at + 1, p.nameField(t, k, at)
-		default:
-			return bad(at, "type 0 for none, 1 for IPv4, 2 for IPv6 or 3 for a name")
-		}
-		return at + 1, true
+		return at + 1, p.gatewayField(t, k, at)
 	case 'A':
 		for ; at < len(toks); at++ {
-			if !p.appendPrefix(text(at)) {
-				return bad(at, "prefixes such as 1:192.0.2.0/24 or !2:2001:db8::/32 (RFC 3123 5)")
+			if !p.appendPrefix(p.word(at)) {
+				return at, p.failField(t, k, at, "prefixes such as 1:192.0.2.0/24 or !2:2001:db8::/32 (RFC 3123 5)")
 			}
 		}
 	case 'P': // RFC 8005 6
-		algorithm, ok := number(text(at), 255)
-		tag, err := hex.DecodeString(string(text(at + 1)))
-		key, err2 := base64.StdEncoding.DecodeString(string(text(at + 2)))
+		algorithm, ok := number(p.word(at), 255)
+		tag, err := hex.DecodeString(string(p.word(at + 1)))
+		key, err2 := base64.StdEncoding.DecodeString(string(p.word(at + 2)))
 		if !ok || err != nil || err2 != nil || len(tag) == 0 || len(tag) > 255 || len(key) == 0 || len(key) > wire.MaxData {
-			return bad(at, "an algorithm, a tag in hexadecimal, a key in base64 and server names")
+			return at, p.failField(t, k, at, "an algorithm, a tag in hexadecimal, a key in base64 and server names")
 		}
 		p.data = binary.BigEndian.AppendUint16(append(p.data, byte(len(tag)), byte(algorithm)), uint16(len(key)))
 		p.data = append(append(p.data, tag...), key...)
@@ -153,6 +120,25 @@ func (p *parser) rareField(t wire.Type, kind byte, k, at int) (next int, ok bool
 		}
 	}
 	return at, true
+}
+
+// gatewayField reads the gateway of an IPSECKEY or the relay of an AMTRELAY (RFC 4025 3.1, RFC 8777 4.3.1).
+func (p *parser) gatewayField(t wire.Type, k, at int) bool {
+	switch p.data[1] & 0x7f {
+	case 0:
+		return string(p.word(at)) == "." || p.failField(t, k, at, `"." for gateway or relay type 0`)
+	case 1:
+		a, ok := ipv4(p.word(at))
+		p.data = append(p.data, a[:]...)
+		return ok || p.failField(t, k, at, "an IPv4 address for gateway or relay type 1")
+	case 2:
+		a, ok := ipv6(p.word(at))
+		p.data = append(p.data, a[:]...)
+		return ok || p.failField(t, k, at, "an IPv6 address for gateway or relay type 2")
+	case 3:
+		return p.nameField(t, k, at)
+	}
+	return p.failField(t, k, at, "type 0 for none, 1 for IPv4, 2 for IPv6 or 3 for a name")
 }
 
 // appendPrefix parses and appends an APL item: [!]family:address/prefix (RFC 3123 5). Trailing zero

@@ -59,10 +59,7 @@ func (l *lexer) recover() {
 		if l.pos == l.end {
 			return
 		}
-		line := l.buf[l.pos:min(l.end, l.pos+lookahead)]
-		if n := bytes.IndexByte(line, '\n'); n >= 0 {
-			line = line[:n]
-		}
+		line, _, _ := bytes.Cut(l.buf[l.pos:min(l.end, l.pos+lookahead)], []byte("\n"))
 		if looksLikeEntry(line) {
 			return
 		}

@@ -14,8 +14,7 @@ func (p *parser) rdata(t wire.Type, first int) bool {
 	toks := p.lx.toks
 	// RFC 3123 4: APL is the only type whose text form may be empty.
 	if first == len(toks) && t != dns.TypeAPL {
-		last := &toks[len(toks)-1]
-		return p.fail(last, int(last.end-last.start), "rdata-missing", "the "+wire.TypeString(t)+" record has no data", expected(t))
+		return p.failAtEnd("rdata-missing", "the "+wire.TypeString(t)+" record has no data", expected(t))
 	}
 	if first < len(toks) && p.isGeneric(&toks[first]) {
 		return p.generic(t, first)
@@ -60,9 +59,7 @@ func (p *parser) fields(t wire.Type, kinds string, at int) bool {
 		kind := kinds[k]
 		// RFC 5155 7.1: the bitmap of an empty non-terminal's NSEC3 is empty.
 		if at == len(toks) && strings.IndexByte("omMwvA", kind) < 0 && (kind != 'B' || !p.keyless(t)) {
-			last := &toks[len(toks)-1]
-			return p.fail(last, int(last.end-last.start), "rdata-missing",
-				"the "+wire.TypeString(t)+" record is missing its "+fieldName(t, k), expected(t))
+			return p.failAtEnd("rdata-missing", "the "+wire.TypeString(t)+" record is missing its "+fieldName(t, k), expected(t))
 		}
 		var ok bool
 		switch kind {
@@ -79,7 +76,7 @@ func (p *parser) fields(t wire.Type, kinds string, at int) bool {
 		case 'l':
 			return p.location(at)
 		case 'o':
-			if ok = at == len(toks); ok {
+			if at == len(toks) {
 				return true
 			}
 			ok = p.stringField(t, 's', k, at)

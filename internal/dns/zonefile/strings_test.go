@@ -33,12 +33,12 @@ func TestStretches(t *testing.T) {
 				t.Errorf("%s: %s, want %s", tt.text, g, tt.want)
 			}
 			return nil
-		}, func(f Finding) { t.Errorf("%s: %v", tt.text, f) })
+		}, func(f Finding) { t.Errorf("parsing %s: %v", tt.text, f) })
 		if err != nil || n != 1 {
 			t.Errorf("%s: %d records, %v", tt.text, n, err)
 		}
 	}
 	if got := new(Strings).Stretches(); got != nil {
-		t.Errorf("unused: %v", got)
+		t.Errorf("Stretches before Parse = %v, want nil", got)
 	}
 }

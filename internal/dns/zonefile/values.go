@@ -76,19 +76,9 @@ func signatureTime(b []byte) (uint64, bool) {
 	if len(b) != 14 {
 		return number(b, 1<<32-1)
 	}
-	v, ok := number(b, 99999999999999)
-	if !ok {
-		return 0, false
-	}
-	second, minute, hour := int(v%100), int(v/100%100), int(v/10000%100)
-	day, month, year := int(v/1e6%100), int(v/1e8%100), int(v/1e10)
-	t := time.Date(year, time.Month(month), day, hour, minute, second, 0, time.UTC)
-	// time.Date normalises out-of-range fields, so a changed field means an invalid date.
-	if t.Day() != day || int(t.Month()) != month || t.Hour() != hour || t.Minute() != minute || t.Second() != second {
-		return 0, false
-	}
+	t, err := time.Parse("20060102150405", string(b))
 	// RFC 4034 3.1.5: timestamps use serial number arithmetic, so keep the low 32 bits.
-	return uint64(uint32(t.Unix())), true
+	return uint64(uint32(t.Unix())), err == nil
 }
 
 // ipv4 parses a dotted quad. It rejects leading zeros, which some parsers treat as octal.
@@ -119,6 +109,7 @@ func ipv4(b []byte) (a [4]byte, ok bool) {
 }
 
 // ipv6 parses an IPv6 address (RFC 4291 2.2). Zone identifiers such as %eth0 are not accepted.
+// netip.ParseAddr would allocate a string for each record.
 func ipv6(b []byte) (a [16]byte, ok bool) {
 	gap, n := -1, 0 // offset of "::" and number of octets parsed
 	if len(b) >= 2 && b[0] == ':' && b[1] == ':' {
@@ -186,24 +177,18 @@ func ipv6Gap(a [16]byte, n, gap int) ([16]byte, bool) {
 }
 
 // groups parses four colon-separated groups of one to four hexadecimal digits (RFC 6742 2.1.2).
-func groups(b []byte) (v uint64, ok bool) {
-	group, digits := 0, 0
-	var part uint64
-	for _, c := range b {
-		if c == ':' {
-			if digits == 0 || group == 3 {
-				return 0, false
-			}
-			v, part, digits, group = v<<16|part, 0, 0, group+1
-			continue
-		}
-		d := hexDigit(c)
-		if d < 0 || digits == 4 {
+func groups(b []byte) (uint64, bool) { return hexGroups(b, ":", 4, 4) }
+
+// hexGroups parses n separated groups, each of at most the given number of hexadecimal digits.
+func hexGroups(b []byte, separator string, n, digits int) (v uint64, ok bool) {
+	for group := range strings.SplitSeq(string(b), separator) {
+		part, err := strconv.ParseUint(group, 16, 64)
+		if err != nil || len(group) > digits {
 			return 0, false
 		}
-		part, digits = part<<4|uint64(d), digits+1
+		v, n = v<<(4*digits)|part, n-1
 	}
-	return v<<16 | part, group == 3 && digits > 0
+	return v, n == 0
 }
 
 func hexDigit(c byte) int {

@@ -17,7 +17,7 @@ import (
 func TestWriter(t *testing.T) {
 	files, err := filepath.Glob("testdata/*.zone")
 	if err != nil || len(files) == 0 {
-		t.Fatal(err, files)
+		t.Fatalf("listing testdata: error %v, files %q; want some zones", err, files)
 	}
 	all := 0
 	for _, name := range files {
@@ -59,7 +59,7 @@ func writeAndRead(t *testing.T, name string, origin []byte, list []wire.RR) {
 	n := 0
 	_, err := Parse(bytes.NewReader(out.Bytes()), Options{File: "written"}, func(rr *wire.RR, pos Pos) error {
 		if n == len(list) {
-			t.Fatalf("%s: more than was written", name)
+			t.Fatalf("%s: read more records than were written", name)
 		}
 		want := &list[n]
 		if !bytes.Equal(rr.Owner, want.Owner) || rr.Type != want.Type || rr.TTL != want.TTL || !bytes.Equal(rr.Data, want.Data) {
@@ -69,7 +69,7 @@ func writeAndRead(t *testing.T, name string, origin []byte, list []wire.RR) {
 		return nil
 	}, func(f Finding) {
 		if f.Severity == Error {
-			t.Fatalf("%s: %v", name, f)
+			t.Fatalf("%s: parsing what was written: %v", name, f)
 		}
 	})
 	if err != nil || n != len(list) {
@@ -105,6 +105,6 @@ func TestWriterFails(t *testing.T) {
 	w := NewWriter(full{}, mustName("example."), 60, "")
 	_ = w.Add(&wire.RR{Owner: mustName("example."), Type: wire.TypeA, Data: []byte{1, 2, 3, 4}})
 	if err := w.Close(); err == nil {
-		t.Error("no error")
+		t.Error("Close = nil after a failed write, want an error")
 	}
 }

@@ -22,7 +22,7 @@ func BenchmarkMillion(b *testing.B) {
 	}
 	z, problems := builder.Finish()
 	if z == nil {
-		b.Fatal(problems)
+		b.Fatalf("building the zone: %v", problems)
 	}
 	b.ReportAllocs()
 	for b.Loop() {

@@ -65,8 +65,8 @@ func Verify(z *zone.Zone) Result {
 	for i := range all {
 		v.precheck(&all[i], all)
 	}
-	if len(v.usable) > 0 && v.compare() {
-		return Result{OK, fmt.Sprintf("the %s digest matches", algorithmName(v.matched))}
+	if len(v.usable) > 0 {
+		return v.compare()
 	}
 	return v.worst
 }
@@ -96,8 +96,6 @@ type verification struct {
 	serial uint32
 	usable []*digest // digests that passed the preliminary checks
 	worst  Result
-	// matched is the hash algorithm of the matching digest.
-	matched uint8
 }
 
 func (v *verification) note(s Status, format string, args ...any) {
@@ -146,24 +144,21 @@ func count(all []digest, scheme, algorithm uint8) (n int) {
 	return n
 }
 
-// compare computes the digests and reports whether one matches.
-func (v *verification) compare() bool {
+// compare computes the digests and returns OK if one matches.
+func (v *verification) compare() Result {
 	algorithms := make([]uint8, len(v.usable))
 	for i, d := range v.usable {
 		algorithms[i] = d.algorithm
 	}
+	var names []string
 	for i, sum := range digests(v.z, algorithms...) {
-		if d := v.usable[i]; bytes.Equal(sum, d.sum) {
-			v.matched = d.algorithm
-			return true
+		names = append(names, algorithmName(algorithms[i]))
+		if bytes.Equal(sum, v.usable[i].sum) {
+			return Result{OK, "the " + names[i] + " digest matches"}
 		}
 	}
-	names := make([]string, len(algorithms))
-	for i, a := range algorithms {
-		names[i] = algorithmName(a)
-	}
 	v.note(Mismatch, "the contents of serial %d do not match the %s digest: %s", v.serial, strings.Join(names, " or the "), v.reason())
-	return false
+	return v.worst
 }
 
 // reason returns the likely cause of a mismatch.

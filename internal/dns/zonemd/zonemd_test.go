@@ -25,7 +25,7 @@ func records(t testing.TB, text, origin string) (list []wire.RR) {
 		return nil
 	}, func(f zonefile.Finding) {
 		if f.Severity == zonefile.Error {
-			t.Errorf("%+v", f)
+			t.Errorf("parsing the zone: %v", f)
 		}
 	})
 	if err != nil {
@@ -41,12 +41,12 @@ func compile(t testing.TB, list []wire.RR) *zone.Zone {
 	b := zone.NewBuilder()
 	for i := range list {
 		if p := b.Add(&list[i]); p != nil && !p.Warning && p.Rule != "out-of-zone" {
-			t.Fatalf("%s: %v", wire.NameString(list[i].Owner), p)
+			t.Fatalf("adding a record at %s: %v", wire.NameString(list[i].Owner), p)
 		}
 	}
 	z, problems := b.Finish()
 	if z == nil {
-		t.Fatal(problems)
+		t.Fatalf("building the zone: %v", problems)
 	}
 	return z
 }
@@ -91,7 +91,7 @@ func TestVectors(t *testing.T) {
 	for _, v := range vectors {
 		z := load(t, file(t, v.file), v.origin)
 		if r := Verify(z); r.Status != OK {
-			t.Errorf("%s: %s: %s", v.file, r.Status, r.Text)
+			t.Errorf("%s: Verify = %s (%s), want ok", v.file, r.Status, r.Text)
 		}
 		for algorithm, want := range published(z) {
 			got, err := Digest(z, SchemeSimple, algorithm)
@@ -121,18 +121,18 @@ func TestRecord(t *testing.T) {
 			}
 			got := parseSet(wire.AppendRecord(nil, rr.Data))
 			if len(got) != 1 || got[0].serial != full.Serial() || got[0].scheme != SchemeSimple || got[0].algorithm != algorithm || !bytes.Equal(got[0].sum, want) {
-				t.Errorf("%s: %x", v.file, rr.Data)
+				t.Errorf("%s: Record has the data %x, want the zone's serial and the digest %x", v.file, rr.Data, want)
 			}
 			soa, _ := full.ApexNode().Set(wire.TypeSOA)
 			if rr.Type != 63 || rr.TTL != soa.TTL || !bytes.Equal(rr.Owner, full.Apex()) {
-				t.Errorf("%s: %+v", v.file, rr)
+				t.Errorf("%s: Record = %+v, want type 63 at the apex, with the SOA's TTL", v.file, rr)
 			}
 			next, err := bare.Apply(&zone.Changeset{Add: []wire.RR{rr}})
 			if err != nil {
 				t.Fatal(err)
 			}
 			if r := Verify(next); r.Status != OK {
-				t.Errorf("%s: %s: %s", v.file, r.Status, r.Text)
+				t.Errorf("%s: Verify = %s (%s), want ok", v.file, r.Status, r.Text)
 			}
 		}
 	}
@@ -155,11 +155,11 @@ func TestDigestRefuses(t *testing.T) {
 	}{{2, 1, "scheme 2"}, {1, 0, "hash algorithm 0"}, {1, 240, "hash algorithm 240"}} {
 		_, err := Digest(z, c.scheme, c.algorithm)
 		if err == nil || !strings.Contains(err.Error(), c.want) || !strings.Contains(err.Error(), "example.") {
-			t.Errorf("%d %d: %v", c.scheme, c.algorithm, err)
+			t.Errorf("Digest with scheme %d and algorithm %d = %v, want an error that names the zone and %s", c.scheme, c.algorithm, err, c.want)
 		}
 	}
 	if _, err := Record(z, 3); err == nil {
-		t.Error("a record with hash algorithm 3")
+		t.Error("Record accepted hash algorithm 3, want an error")
 	}
 }
 
@@ -235,7 +235,7 @@ func TestRootZone(t *testing.T) {
 	list := records(t, zonegen.Delegations(1), ".")
 	z := compile(t, list)
 	if r := Verify(z); r.Status != Mismatch || !strings.Contains(r.Text, "RRSIG records are missing") {
-		t.Errorf("%s: %s", r.Status, r.Text)
+		t.Errorf("Verify without signatures = %s (%s), want a mismatch that names them", r.Status, r.Text)
 	}
 	for _, algorithm := range []uint8{SHA384, SHA512} {
 		if got, want := digests(z, algorithm)[0], slowDigest(t, list, z.Apex(), algorithm); !bytes.Equal(got, want) {
@@ -254,6 +254,6 @@ func TestRootZone(t *testing.T) {
 		t.Fatal(err)
 	}
 	if r := Verify(next); r.Status != OK {
-		t.Errorf("%s: %s", r.Status, r.Text)
+		t.Errorf("Verify with a new digest = %s (%s), want ok", r.Status, r.Text)
 	}
 }
