@@ -93,12 +93,7 @@ func (l Drains) Without(some Drains) Drains {
 
 // Covers reports whether a site or node is drained at the given time.
 func (l Drains) Covers(zone, name string, at time.Time) bool {
-	for i := range l {
-		if l[i].Active(at) && l[i].Covers(zone, name) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(l, func(d Drain) bool { return d.Active(at) && d.Covers(zone, name) })
 }
 
 // Next returns the next time any drain starts or ends, or zero if none does.

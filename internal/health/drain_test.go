@@ -40,13 +40,13 @@ func TestDrains(t *testing.T) {
 		}
 	}
 	if next := list.Next(at(30)); !next.IsZero() {
-		t.Errorf("after all, the next change is %s", next)
+		t.Errorf("after the last drain, Next = %s, want zero", next)
 	}
 	if of := list.Of("b.example.", "nyc"); len(of) != 0 {
-		t.Errorf("another zone's: %v", of)
+		t.Errorf("Of returns the drains of another zone: %v", of)
 	}
 	if rest := list.Without(list.Of("", "nyc")); len(rest) != 1 || !rest[0].Over(at(30)) || rest[0].Over(at(29)) {
-		t.Errorf("left: %v", rest)
+		t.Errorf("Without = %v, want only the drain that ends at 30", rest)
 	}
 }
 
@@ -87,6 +87,6 @@ func TestTurn(t *testing.T) {
 		}
 	}
 	if got := list.NextTransition(at(100)); !got.IsZero() {
-		t.Errorf("after all it turns at %s", got)
+		t.Errorf("after the last drain, NextTransition = %s, want zero", got)
 	}
 }

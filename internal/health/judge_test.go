@@ -99,7 +99,7 @@ func TestExpire(t *testing.T) {
 	// An expired target needs Rise successes again, and its failures keep counting.
 	got, _ := Expire(Target{State: Up, Seen: start, Since: start}, rule, old)
 	if got, turned := Judge(got, true, rule, old); turned || got.State != Unknown {
-		t.Errorf("one success after a silence makes %v", got.State)
+		t.Errorf("one success after expiry gives %v, want unknown", got.State)
 	}
 }
 
@@ -118,7 +118,7 @@ func TestTroubled(t *testing.T) {
 	}
 	for _, tt := range tests {
 		if got := tt.target.Troubled(start.Add(time.Hour)); got != tt.want {
-			t.Errorf("%s: %t", tt.name, got)
+			t.Errorf("%s: Troubled = %t, want %t", tt.name, got, tt.want)
 		}
 	}
 }

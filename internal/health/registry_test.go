@@ -54,7 +54,7 @@ func TestRegistry(t *testing.T) {
 					}
 					if ok {
 						if other, twice := seen[s]; twice {
-							t.Fatalf("slot %d is of %s and %s", s, other, k)
+							t.Fatalf("slot %d is assigned to both %s and %s", s, other, k)
 						}
 						seen[s] = k
 					}
@@ -75,13 +75,13 @@ func TestVerdicts(t *testing.T) {
 		}
 	}
 	if v.State(1000) != Unknown || v.Quiet() || v.Calm() {
-		t.Error("slots that there are not, quiet or calm")
+		t.Errorf("State(1000) = %v, Quiet = %t, Calm = %t; want unknown, false and false", v.State(1000), v.Quiet(), v.Calm())
 	}
 	var none *Verdicts
 	if none.State(0) != Unknown || !none.Quiet() || !none.Calm() {
-		t.Error("no verdicts")
+		t.Error("nil Verdicts are not unknown, quiet and calm")
 	}
 	if v := NewVerdicts([]State{Up, Unknown}, nil); !v.Quiet() || !v.Calm() {
-		t.Error("nothing is down")
+		t.Error("Verdicts with nothing down are not quiet and calm")
 	}
 }

@@ -10,10 +10,7 @@
 // anchors and nodes at other sites. The subpackage probe does the I/O.
 package health
 
-import (
-	"math/bits"
-	"slices"
-)
+import "math/bits"
 
 // State is the health of one target.
 type State uint8
@@ -61,19 +58,11 @@ type Verdicts struct {
 // NewVerdicts returns verdicts for slots 0 to len(states)-1. troubled, if not nil, holds
 // Target.Troubled for each slot.
 func NewVerdicts(states []State, troubled []bool) *Verdicts {
-	v := &Verdicts{words: make([]uint64, (len(states)+perWord-1)/perWord)}
+	var t Table
 	for i, s := range states {
-		slot := uint64(s)
-		if s == Down || s == Joining {
-			v.down++
-		}
-		if troubled != nil && troubled[i] {
-			slot |= trouble
-			v.troubled++
-		}
-		v.words[i/perWord] |= slot << (i % perWord * slotBits)
+		t.Set(s, troubled != nil && troubled[i], AgentRequest{Slot: uint32(i), Share: WholeShare})
 	}
-	return v
+	return t.Verdicts()
 }
 
 // AgentRequest holds the drain and share requested by a target's agent.
@@ -84,42 +73,6 @@ type AgentRequest struct {
 	Drain bool
 	// Share is the percentage of its usual clients that the target should get, up to WholeShare.
 	Share uint8
-}
-
-// WithAgentRequests returns v with the drains and traffic shares requested by agents applied. It
-// does not modify v.
-func (v *Verdicts) WithAgentRequests(list []AgentRequest) *Verdicts {
-	if len(list) == 0 {
-		return v
-	}
-	n := *v
-	n.words, n.shares = slices.Clone(v.words), slices.Clone(v.shares)
-	for _, a := range list {
-		if int(a.Slot/perWord) >= len(n.words) {
-			continue
-		}
-		if bit := uint64(drained) << (a.Slot % perWord * slotBits); a.Drain && n.words[a.Slot/perWord]&bit == 0 {
-			n.words[a.Slot/perWord] |= bit
-			n.drained++
-		}
-		if a.Share < WholeShare {
-			n.shares = n.shared()
-			n.shares[a.Slot] = a.Share
-		}
-	}
-	return &n
-}
-
-// shared returns v.shares, or a new slice filled with WholeShare if v.shares is nil.
-func (v *Verdicts) shared() []uint8 {
-	if v.shares != nil {
-		return v.shares
-	}
-	out := make([]uint8, perWord*len(v.words))
-	for i := range out {
-		out[i] = WholeShare
-	}
-	return out
 }
 
 func (v *Verdicts) slot(slot uint32) uint64 {

@@ -36,7 +36,7 @@ func TestVote(t *testing.T) {
 // Other releases compare IDs. The expected value is from printf '192.0.2.1 v=check1; type=icmp' | sha256sum.
 func TestTargetIDIsPinned(t *testing.T) {
 	if got := IdentifyTarget(netip.MustParseAddr("192.0.2.1"), "v=check1; type=icmp"); got != 0x753e80f981261be8 {
-		t.Errorf("%x", got)
+		t.Errorf("IdentifyTarget = %x, want 753e80f981261be8, as in other releases", got)
 	}
 }
 

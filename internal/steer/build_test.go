@@ -29,7 +29,7 @@ func zoneOf(t fataler, text string) *zone.Zone {
 	b := zone.NewBuilder()
 	fail := func(f zonefile.Finding) {
 		if f.Severity == zonefile.Error {
-			t.Fatalf("%s\n%s", f, text)
+			t.Fatalf("parsing the zone: %s\n%s", f, text)
 		}
 	}
 	_, err := zonefile.Parse(strings.NewReader(text), zonefile.Options{File: "zone"}, func(rr *wire.RR, _ zonefile.Pos) error {
@@ -39,11 +39,11 @@ func zoneOf(t fataler, text string) *zone.Zone {
 		return nil
 	}, fail)
 	if err != nil {
-		t.Fatalf("%v\n%s", err, text)
+		t.Fatalf("reading the zone: %v\n%s", err, text)
 	}
 	z, problems := b.Finish()
 	if z == nil {
-		t.Fatalf("%v\n%s", problems, text)
+		t.Fatalf("building the zone: %v\n%s", problems, text)
 	}
 	return z
 }
@@ -53,11 +53,11 @@ func tableOf(t fataler, dir, csv string) *geo.Table {
 	t.Helper()
 	file := filepath.Join(dir, "networks.csv")
 	if err := os.WriteFile(file, []byte(csv), 0o600); err != nil {
-		t.Fatalf("%v", err)
+		t.Fatalf("writing the networks file: %v", err)
 	}
 	table, err := geo.Load(geo.Options{Networks: file})
 	if err != nil {
-		t.Fatalf("%v\n%s", err, csv)
+		t.Fatalf("loading the networks file: %v\n%s", err, csv)
 	}
 	return table
 }
@@ -71,7 +71,7 @@ func noWorld(t fataler) *steer.Rankings {
 	t.Helper()
 	table, err := geo.Load(geo.Options{})
 	if err != nil {
-		t.Fatalf("%v", err)
+		t.Fatalf("loading an empty location table: %v", err)
 	}
 	return rankings(table)
 }
@@ -90,7 +90,7 @@ func serve(t fataler, text string, k *steer.Rankings) *cluster {
 	z := zoneOf(t, text)
 	p, problems := steer.Compile(z, steer.Options{Rankings: k})
 	if p == nil {
-		t.Fatalf("%v\n%s", problems, text)
+		t.Fatalf("compiling the steering: %v\n%s", problems, text)
 	}
 	return &cluster{z, p, steer.NewChooser(), *p.AllUp()}
 }
@@ -120,7 +120,7 @@ func (c *cluster) records(t fataler, name string, typ wire.Type) []byte {
 	t.Helper()
 	n, ok := c.zone.Find(append(relative(name), c.zone.Apex()...))
 	if !ok {
-		t.Fatalf("there is no %s", name)
+		t.Fatalf("name %s not found in the zone", name)
 	}
 	s, _ := n.Set(typ)
 	return s.Records
@@ -151,6 +151,18 @@ func typeOf(f steer.Family) wire.Type {
 		return wire.TypeAAAA
 	}
 	return wire.TypeA
+}
+
+// withAgents returns v with the requests of some agents.
+func (c *cluster) withAgents(v *health.Verdicts, requests []health.AgentRequest) *health.Verdicts {
+	var table health.Table
+	for _, slot := range c.moment.Slots {
+		table.Set(v.State(slot), v.Troubled(slot), health.AgentRequest{Slot: slot, Share: health.WholeShare})
+	}
+	for _, a := range requests {
+		table.Set(v.State(a.Slot), v.Troubled(a.Slot), a)
+	}
+	return table.Verdicts()
 }
 
 // judge gives each target its own slot and a verdict.

@@ -55,7 +55,7 @@ func (c *cluster) tally(t *testing.T, clients []netip.Addr) (sites, addrs map[st
 		}
 		got := picked(list, res)
 		if len(got) == 0 {
-			t.Fatalf("client %v is turned away", a)
+			t.Fatalf("client %v gets no address", a)
 		}
 		sites[c.program.SiteName(r, res.Site)]++
 		for _, x := range got {
@@ -102,7 +102,7 @@ func TestSpill(t *testing.T) {
 		sites, _ := c.tally(t, clients)
 		about(t, fmt.Sprintf("lon takes %v, nyc %v", tt.lon, tt.nyc), sites["lon"], n, tt.wantLon)
 		if sites["lon"]+sites["nyc"] != n {
-			t.Errorf("%v", sites)
+			t.Errorf("clients by site = %v, want all at lon or nyc", sites)
 		}
 	}
 }
@@ -125,12 +125,12 @@ func TestSpillIsSteady(t *testing.T) {
 				t.Fatalf("%v is at lon with a smaller share, and not with %v", a, share)
 			}
 			if other := a.As4(); at(netip.AddrFrom4([4]byte{other[0], other[1], other[2], 200})) != is {
-				t.Fatalf("the network of %v is in two places", a)
+				t.Fatalf("two clients in the /24 of %v get different sites", a)
 			}
 			was = is
 		}
 		if !was {
-			t.Fatalf("%v is not at lon although all are", a)
+			t.Fatalf("%v does not get lon, although lon admits all clients", a)
 		}
 	}
 }
@@ -146,7 +146,7 @@ func TestSpillOfNodes(t *testing.T) {
 	c.spill(map[string]float64{"a": 0})
 	sites, addrs := c.tally(t, clients)
 	if sites["lon"] != n || addrs["192.0.2.2"] != n {
-		t.Errorf("a is full: %v %v", sites, addrs)
+		t.Errorf("with node a full, clients go to %v and %v, want all at lon and 192.0.2.2", sites, addrs)
 	}
 	c.spill(map[string]float64{"a": 0.5, "b": 0.5})
 	sites, _ = c.tally(t, clients)
@@ -172,7 +172,7 @@ func TestSpillOfAll(t *testing.T) {
 func TestFailoverDoesNotSpill(t *testing.T) {
 	c := serve(t, top+twoSites+sitesText("; capacity=300", "; capacity=3")+"www._steer TXT \"v=steer1; policy=failover; order=lon,nyc; ramp=5m\"\n", londoners(t))
 	if c.rule(t, "www", wire.TypeA).Spreads() || c.program.Ramped() || steer.NewMeters(1).Cells(c.program) != nil {
-		t.Error("a failover is counted, or ramped up")
+		t.Error("a failover sheds, ramps up or counts its answers, want none of these")
 	}
 }
 
@@ -286,7 +286,7 @@ func TestRamps(t *testing.T) {
 				t.Errorf("%s, after %v: %q, want %q", tt.name, m.at, text, m.want)
 			}
 			if again, _ := c.follow(next, start.Add(m.at)); !slices.Equal(again, next) {
-				t.Errorf("%s, after %v: looked at twice, something is different", tt.name, m.at)
+				t.Errorf("%s, after %v: a second evaluation changed the state", tt.name, m.at)
 			}
 			was = next
 		}
@@ -382,15 +382,15 @@ func TestAgents(t *testing.T) {
 		return c.moment.Slots[i]
 	}
 	calm := c.moment.Verdicts
-	c.moment.Verdicts = calm.WithAgentRequests([]health.AgentRequest{{Slot: slot("192.0.2.1"), Share: 40}})
+	c.moment.Verdicts = c.withAgents(calm, []health.AgentRequest{{Slot: slot("192.0.2.1"), Share: 40}})
 	_, addrs := c.tally(t, clientNets(n))
 	about(t, "40 %", addrs["192.0.2.1"], n, 0.2)
-	c.moment.Verdicts = calm.WithAgentRequests([]health.AgentRequest{{Slot: slot("192.0.2.1"), Share: 0, Drain: true}})
+	c.moment.Verdicts = c.withAgents(calm, []health.AgentRequest{{Slot: slot("192.0.2.1"), Share: 0, Drain: true}})
 	if _, addrs = c.tally(t, clientNets(n)); addrs["192.0.2.1"] != 0 || addrs["192.0.2.2"] != n {
-		t.Errorf("drained: %v", addrs)
+		t.Errorf("with 192.0.2.1 drained by its agent, clients get %v, want only 192.0.2.2", addrs)
 	}
 	if w := c.moment.Members(c.rule(t, "www", wire.TypeA), wire.TypeA); w[0].Drainer() != steer.DrainedByAgent || w[1].Drainer() != steer.NotDrained {
-		t.Errorf("%+v", w[:2])
+		t.Errorf("Members = %+v, want only the first drained, by its agent", w[:2])
 	}
 }
 

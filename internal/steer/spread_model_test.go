@@ -147,7 +147,7 @@ func (m *model) press(c *cluster) {
 		}
 		asked = append(asked, one)
 	}
-	c.moment.LiveProgram, c.moment.Verdicts = &b, c.moment.Verdicts.WithAgentRequests(asked)
+	c.moment.LiveProgram, c.moment.Verdicts = &b, c.withAgents(c.moment.Verdicts, asked)
 }
 
 // spreads reports whether the policy can shed clients.

@@ -65,7 +65,7 @@ func TestAgentLineIsLimited(t *testing.T) {
 	to := target(t, serve(t, loopback4, func(c net.Conn) { c.Write(make([]byte, 4096)) }), "type=agent")
 	to.Reached = limittest.Expect(t, limit.ProbeData)
 	if res := ask(t, to, plenty); res.OK {
-		t.Errorf("%+v", res)
+		t.Errorf("probing an agent that sends 4096 bytes = %+v, want a failure", res)
 	}
 }
 
@@ -75,7 +75,7 @@ func TestAgent(t *testing.T) {
 			ap := serve(t, at, func(c net.Conn) { io.WriteString(c, tt.line) })
 			res := ask(t, target(t, ap, "type=agent"), plenty)
 			if res.OK != tt.ok || res.Weight != tt.weight || res.Drain != tt.drain || !strings.Contains(res.Reason, tt.says) {
-				t.Errorf("%q: %+v", tt.line, res)
+				t.Errorf("agent line %q gives %+v, want OK %t, weight %d, drain %t and reason %q", tt.line, res, tt.ok, tt.weight, tt.drain, tt.says)
 			}
 		}
 		ap := serve(t, at, func(c net.Conn) { io.WriteString(c, strings.Repeat("up ", 1000)) })
@@ -100,7 +100,7 @@ func TestFile(t *testing.T) {
 		}
 		res := ask(t, to, plenty)
 		if res.OK != tt.ok || res.Weight != tt.weight || res.Drain != tt.drain || !strings.Contains(res.Reason, tt.says) || res.Local {
-			t.Errorf("%q: %+v", tt.line, res)
+			t.Errorf("status file %q gives %+v, want OK %t, weight %d, drain %t and reason %q", tt.line, res, tt.ok, tt.weight, tt.drain, tt.says)
 		}
 	}
 	for _, text := range []string{"", " \n\n", "\nup\n", "up" + strings.Repeat("\nmore", 10000)} {
@@ -138,13 +138,13 @@ func TestFileOdd(t *testing.T) {
 		res := ask(t, to, plenty)
 		wantFail(t, res, "file")
 		if !res.Local {
-			t.Errorf("%s: %+v", name, res)
+			t.Errorf("status file %s gives %+v, want a local failure", name, res)
 		}
 	}
 	to := target(t, netip.AddrPortFrom(loopback4, 0), "type=file; use=state")
 	to.Entry = &Entry{Name: "state", File: pipe}
 	to.Entry.reading = &fileRead{done: make(chan struct{})}
 	if res := ask(t, to, little); !res.Local || !strings.Contains(res.Reason, "timed out reading the status file") {
-		t.Errorf("%+v", res)
+		t.Errorf("a status file that blocks gives %+v, want a local timeout", res)
 	}
 }

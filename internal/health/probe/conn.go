@@ -1,6 +1,7 @@
 package probe
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -111,9 +112,7 @@ var errOnce = errors.New("a probe may open only one connection")
 func (r *attempt) setCause(err error) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.cause == nil {
-		r.cause = err
-	}
+	r.cause = cmp.Or(r.cause, err)
 	return r.cause
 }
 
@@ -144,13 +143,15 @@ func (c *conn) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// read reads from a socket. On timeout it still returns any data that has arrived, because a
-// stalled process sees the data and the deadline at the same time.
-func read(s interface {
+// socket is a connection, a pipe or a raw socket.
+type socket interface {
 	io.Reader
 	syscall.Conn
-}, p []byte,
-) (n int, err error) {
+}
+
+// read reads from a socket. On timeout it still returns any data that has arrived, because a
+// stalled process sees the data and the deadline at the same time.
+func read(s socket, p []byte) (n int, err error) {
 	if n, err = s.Read(p); !timedOut(err) {
 		return n, err
 	}
@@ -169,9 +170,7 @@ func read(s interface {
 func (c *conn) failing(err error) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.failure == nil {
-		c.failure = err
-	}
+	c.failure = cmp.Or(c.failure, err)
 	return err
 }
 
@@ -189,9 +188,7 @@ func (c *conn) Write(p []byte) (int, error) {
 	defer c.mu.Unlock()
 	if c.kept < 0 {
 		n, err := c.tcp.Write(p)
-		if err != nil && c.failure == nil {
-			c.failure = err
-		}
+		c.failure = cmp.Or(c.failure, err)
 		return n, err
 	}
 	if len(c.logout)+len(p) <= maxLogout {

@@ -102,7 +102,7 @@ func TestMySQLHostile(t *testing.T) {
 				t.Errorf("%s (TLS %d): the server got the password", tt.name, mode)
 			}
 			if res.OK {
-				t.Errorf("%s: %+v", tt.name, res)
+				t.Errorf("%s: Probe = %+v, want a failure", tt.name, res)
 			}
 		}
 	}
@@ -123,7 +123,7 @@ func TestPostgresHostile(t *testing.T) {
 				t.Errorf("%T (TLS %d): the server got an answer", request, mode)
 			}
 			if wantFail(t, res, "scram-sha-256"); !res.Local {
-				t.Errorf("%+v", res)
+				t.Errorf("a request for a weak login gives %+v, want a local failure", res)
 			}
 		}
 	}
@@ -166,7 +166,7 @@ func TestMySQLFull(t *testing.T) {
 		return to
 	}(), plenty)
 	if !res.Local || !strings.Contains(res.Reason, `"tls: verify" or "server-key"`) {
-		t.Errorf("%+v", res)
+		t.Errorf("a request for the password gives %+v, want a local failure that advises tls or server-key", res)
 	}
 }
 

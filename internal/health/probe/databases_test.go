@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"geodns/tests/harness"
+	"geodns/tests/needs"
 )
 
 // unprivileged returns a command that sees itself as an ordinary user, as databases require.
@@ -84,6 +85,7 @@ func grant(t *testing.T, to Target, advice string) string {
 
 func TestRealMariaDB(t *testing.T) {
 	t.Parallel()
+	needs.Programs(t, "mariadb-install-db", "mariadb")
 	harness.NeedsNamespaces(t)
 	dir := t.TempDir()
 	socket := filepath.Join(dir, "s")
@@ -107,12 +109,13 @@ func TestRealMariaDB(t *testing.T) {
 	wantFail(t, ask(t, to, plenty), `replication from "east" has stopped`)
 	sql("ALTER USER probe@'127.%' PASSWORD EXPIRE")
 	if res := ask(t, to, plenty); !res.Local {
-		t.Errorf("an expired password: %+v", res)
+		t.Errorf("an expired password gives %+v, want a local failure", res)
 	}
 }
 
 func TestRealPostgres(t *testing.T) {
 	t.Parallel()
+	needs.Programs(t, "pg_conftool")
 	harness.NeedsNamespaces(t)
 	found, _ := filepath.Glob("/usr/lib/postgresql/*/bin/initdb")
 	if len(found) == 0 {

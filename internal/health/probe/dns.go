@@ -1,6 +1,7 @@
 package probe
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,21 +12,15 @@ import (
 	"time"
 
 	"github.com/miekg/dns"
+
+	"geodns/internal/dns/dnsclient"
 )
 
-const (
-	// udpSize is the advertised EDNS payload size, which avoids fragmentation on nearly all
-	// networks.
-	udpSize = 1232
-	// maxStray is how many unrelated datagrams a probe tolerates.
-	maxStray = 1000
-)
+// maxStray is how many unrelated datagrams a probe tolerates.
+const maxStray = 1000
 
 // DNS sends a query and checks the response.
 func (r *attempt) DNS() (string, error) {
-	if r.anyAnswer {
-		return r.answers()
-	}
 	q, wire, err := r.question()
 	if err != nil {
 		return "", err
@@ -36,6 +31,9 @@ func (r *attempt) DNS() (string, error) {
 	in, err := r.dnsUDP(q, wire)
 	if err != nil {
 		return "", err
+	}
+	if r.anyAnswer {
+		return "answered " + rcodeName(in.Rcode), nil
 	}
 	// RFC 6891 6.2.2, 7: resolvers retry without EDNS if the server does not know it.
 	if in.Rcode == dns.RcodeFormatError && in.IsEdns0() == nil {
@@ -61,7 +59,7 @@ func (r *attempt) question() (*dns.Msg, []byte, error) {
 	// RD is set: a resolver needs it, and an authoritative server may ignore it
 	// (RFC 1034 4.3.1). The ID is random (RFC 5452 9.2), as is the port.
 	q.SetQuestion(name, uint16(r.c.QType))
-	q.SetEdns0(udpSize, false)
+	q.SetEdns0(dnsclient.UDPSize, false)
 	wire, err := q.Pack()
 	if err != nil {
 		return nil, nil, local("internal error: cannot build the query: %v", err)
@@ -84,7 +82,7 @@ func (r *attempt) dnsUDP(q *dns.Msg, wire []byte) (*dns.Msg, error) {
 	if _, err := c.Write(wire); err != nil {
 		return nil, r.failed("sending the query", err)
 	}
-	buf := make([]byte, udpSize+1)
+	buf := make([]byte, dnsclient.UDPSize+1)
 	for range maxStray {
 		n, err := read(c.(*net.UDPConn), buf)
 		if err != nil {
@@ -158,10 +156,7 @@ func (r *attempt) compare(in *dns.Msg) (string, error) {
 }
 
 func rcodeName(rcode int) string {
-	if name := dns.RcodeToString[rcode]; name != "" {
-		return name
-	}
-	return fmt.Sprintf("RCODE %d", rcode)
+	return cmp.Or(dns.RcodeToString[rcode], fmt.Sprint("RCODE ", rcode))
 }
 
 // matches returns a predicate that compares a record's data with text.

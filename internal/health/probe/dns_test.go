@@ -115,7 +115,7 @@ func TestDNS(t *testing.T) {
 				}
 				res := ask(t, target(t, ap, "type=dns"+tt.check+transport), plenty)
 				if res.OK != tt.ok || !strings.Contains(res.Reason, tt.says) {
-					t.Errorf("%s%s: %+v", tt.check, transport, res)
+					t.Errorf("%s%s: Probe = %+v, want OK %t and reason %q", tt.check, transport, res, tt.ok, tt.says)
 				}
 			}
 		}
@@ -176,7 +176,7 @@ func TestDNSDatagrams(t *testing.T) {
 		}
 		res := ask(t, target(t, pc.LocalAddr().(*net.UDPAddr).AddrPort(), "type=dns"), wait)
 		if res.OK != tt.ok || !strings.Contains(res.Reason, tt.says) {
-			t.Errorf("%s: %+v", tt.name, res)
+			t.Errorf("%s: Probe = %+v, want OK %t and reason %q", tt.name, res, tt.ok, tt.says)
 		}
 		pc.Close()
 		<-done

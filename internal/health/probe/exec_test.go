@@ -81,14 +81,14 @@ func TestExec(t *testing.T) {
 	for _, tt := range tests {
 		res := ask(t, command(t, "exit", strconv.Itoa(tt.code), tt.output), plenty)
 		if res.OK != tt.ok || res.Reason != tt.says || res.Local {
-			t.Errorf("%d %q: %+v", tt.code, tt.output, res)
+			t.Errorf("exit code %d with output %q gives %+v, want OK %t and reason %q", tt.code, tt.output, res, tt.ok, tt.says)
 		}
 	}
 	// Regression: the command ran with the secrets in env for any address that a zone listed.
 	elsewhere := command(t, "exit", "0", "")
 	elsewhere.Entry.Networks = []netip.Prefix{netip.MustParsePrefix("10.0.0.0/8")}
 	if res := ask(t, elsewhere, plenty); !res.Local || !strings.Contains(res.Reason, "does not allow running its command for 127.0.0.1") {
-		t.Errorf("%+v", res)
+		t.Errorf("a command for an address outside the entry's networks gives %+v, want a local refusal", res)
 	}
 	wantFail(t, ask(t, command(t, "signal"), plenty), "signal: killed")
 	wantFail(t, ask(t, command(t, "flood"), plenty), "")
@@ -115,7 +115,7 @@ func TestExecEnvironment(t *testing.T) {
 		}
 	}
 	if strings.Contains(res.Reason, "secret") {
-		t.Error(res.Reason)
+		t.Errorf("the command inherited a secret from the environment: %s", res.Reason)
 	}
 }
 
@@ -134,7 +134,7 @@ func TestExecGroup(t *testing.T) {
 		cancel()
 		// On a busy machine, the probe may give up on the killed program and its output.
 		if res.OK != (kind == "orphans") || !strings.Contains(res.Reason, "started") && !strings.Contains(res.Reason, "can't be killed") {
-			t.Errorf("%s: %+v", kind, res)
+			t.Errorf("%s: Probe = %+v, want the program's output, and success only for orphans", kind, res)
 		}
 		if pid := readPid(t, file); !eventually(func() bool { return gone(pid) }) {
 			t.Errorf("%s: process %d still runs", kind, pid)
@@ -197,7 +197,7 @@ func TestExecWrong(t *testing.T) {
 		res := ask(t, to, plenty)
 		wantFail(t, res, "on this machine")
 		if !res.Local {
-			t.Errorf("%q: %+v", cmd, res)
+			t.Errorf("command %q gives %+v, want a local failure", cmd, res)
 		}
 	}
 	to := command(t, "exit", "0", "")

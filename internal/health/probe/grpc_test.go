@@ -67,7 +67,7 @@ func TestGRPC(t *testing.T) {
 				wantFail(t, res, tt.says)
 			}
 			if res.CertDays != 5 && tt.says != "ftp.example" {
-				t.Errorf("%s: %+v", tt.check, res)
+				t.Errorf("%s: Probe = %+v, want CertDays 5", tt.check, res)
 			}
 		}
 		none := serveGRPC(t, at, nil, nil)

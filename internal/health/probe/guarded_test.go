@@ -29,14 +29,14 @@ func TestGuarded(t *testing.T) {
 		c, problems := steertxt.ParseCheck([]byte(full), steertxt.Origin{Apex: []byte("\x07example\x00")})
 		for _, p := range problems {
 			if !p.Warning {
-				t.Fatalf("%s: %v", full, p)
+				t.Fatalf("parsing %s: %v", full, p)
 			}
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), plenty)
 		r := Probe(ctx, Target{Addr: at.Addr(), Check: &c, Entry: entry, Guard: guard.New(nil)})
 		cancel()
 		if !r.Refused || !r.Local || r.OK || !strings.HasPrefix(r.Reason, "127.0.0.1 is a loopback address") {
-			t.Errorf("%s: %+v", text, r)
+			t.Errorf("%s: a guarded probe of loopback = %+v, want it refused", text, r)
 		}
 	}
 	if err := udp.SetReadDeadline(time.Now().Add(10 * time.Millisecond)); err != nil {

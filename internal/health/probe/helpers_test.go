@@ -115,7 +115,7 @@ func target(t testing.TB, ap netip.AddrPort, check string) Target {
 	c, problems := steertxt.ParseCheck([]byte(text), steertxt.Origin{Apex: []byte("\x07example\x00")})
 	for _, p := range problems {
 		if !p.Warning {
-			t.Fatalf("%s: %s; %s", text, p.Text, p.Remedy)
+			t.Fatalf("parsing %s: %s; %s", text, p.Text, p.Remedy)
 		}
 	}
 	return Target{Addr: ap.Addr(), Check: &c}
@@ -203,7 +203,7 @@ func await[T any](t testing.TB, c <-chan T) (v T) {
 	select {
 	case v = <-c:
 	case <-time.After(plenty):
-		t.Fatal("nothing came")
+		t.Fatal("timed out waiting for a value on the channel")
 	}
 	return v
 }

@@ -160,13 +160,6 @@ func (h *Holder) drop(c *Held) {
 	unix.Close(int(c.key.fd))
 }
 
-// Len returns the number of held connections.
-func (h *Holder) Len() int {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return len(h.held)
-}
-
 // Close closes all connections and waits for the watcher to exit.
 func (h *Holder) Close() {
 	h.mu.Lock()

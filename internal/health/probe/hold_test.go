@@ -158,7 +158,7 @@ func TestHold(t *testing.T) {
 			}
 			cut(c, reset)
 			if reason := await(t, died); !strings.HasPrefix(reason, "the persistent connection was ") {
-				t.Errorf("%s: %s", tt.check, reason)
+				t.Errorf("%s: the reason for a cut connection is %q, want that it was closed or reset", tt.check, reason)
 			}
 			<-y.ended
 			held.Close()
@@ -168,7 +168,7 @@ func TestHold(t *testing.T) {
 		held.Close()
 		await(t, y.ended)
 		if !strings.HasSuffix(y.heard(), tt.last) {
-			t.Errorf("%s: the last words are %q", tt.check, y.heard())
+			t.Errorf("%s: the server received %q, want it to end with %q", tt.check, y.heard(), tt.last)
 		}
 		if len(died) > 0 {
 			t.Errorf("%s: died after Close: %s", tt.check, <-died)
@@ -201,7 +201,7 @@ func TestHoldUnasked(t *testing.T) {
 	}
 	more <- true
 	if reason := await(t, died); reason != "received more than 64 KiB of unsolicited data on the persistent connection" {
-		t.Error(reason)
+		t.Errorf("a flooded connection ended with %q, want the limit of 64 KiB", reason)
 	}
 }
 
@@ -222,7 +222,7 @@ func TestHoldNot(t *testing.T) {
 		held, res, _ := hold(t, h, tt.to)
 		wantOK(t, res, tt.says)
 		if held != nil {
-			t.Errorf("%s is held", tt.says)
+			t.Errorf("%s: Hold kept the connection open, want it closed", tt.says)
 		}
 		held.Close()
 	}
@@ -231,7 +231,7 @@ func TestHoldNot(t *testing.T) {
 	held, res, _ := hold(t, h, target(t, broken, "type=http; path=/broken"))
 	wantFail(t, res, "503")
 	if held != nil || h.Len() != 0 {
-		t.Errorf("%d connections of failures are held", h.Len())
+		t.Errorf("%d connections stay open after failed probes, want 0", h.Len())
 	}
 	full := target(t, endless, "type=http")
 	h.most, full.Reached = 0, limittest.Expect(t, limit.ProbesHeld)
@@ -241,7 +241,7 @@ func TestHoldNot(t *testing.T) {
 	held, res, _ = hold(t, h, target(t, endless, "type=http"))
 	wantOK(t, res, "connection not kept open: the server is stopping")
 	if held != nil {
-		t.Error("held after the end")
+		t.Error("Hold kept a connection open after Close")
 	}
 }
 
@@ -255,23 +255,23 @@ func TestHoldMany(t *testing.T) {
 	died := make(chan int, 2*many)
 	for i := range many {
 		if _, res := h.Hold(t.Context(), to, func(string) { died <- i }); !res.OK {
-			t.Fatal(res.Reason)
+			t.Fatalf("Hold failed: %s", res.Reason)
 		}
 	}
 	if h.Len() != many {
-		t.Fatalf("%d are held", h.Len())
+		t.Fatalf("%d connections are open, want %d", h.Len(), many)
 	}
 	close(die)
 	seen := map[int]bool{}
 	for range many {
 		i := await(t, died)
 		if seen[i] {
-			t.Fatalf("%d died twice", i)
+			t.Fatalf("the loss of connection %d was reported twice", i)
 		}
 		seen[i] = true
 	}
 	if h.Len() != 0 {
-		t.Errorf("%d are still held", h.Len())
+		t.Errorf("%d connections are still open, want 0", h.Len())
 	}
 }
 
@@ -294,7 +294,7 @@ func TestHoldChurn(t *testing.T) {
 				held.Close()
 				mu.Lock()
 				if times > 1 {
-					t.Errorf("died %d times", times)
+					t.Errorf("the loss of a connection was reported %d times, want at most once", times)
 				}
 				mu.Unlock()
 			}
@@ -302,7 +302,7 @@ func TestHoldChurn(t *testing.T) {
 	}
 	wg.Wait()
 	if h.Len() != 0 {
-		t.Errorf("%d are still held", h.Len())
+		t.Errorf("%d connections are still open, want 0", h.Len())
 	}
 }
 
@@ -314,10 +314,17 @@ func BenchmarkProbe(b *testing.B) {
 			for b.Loop() {
 				ctx, cancel := context.WithTimeout(b.Context(), plenty)
 				if res := Probe(ctx, to); !res.OK {
-					b.Fatal(res.Reason)
+					b.Fatalf("Probe failed: %s", res.Reason)
 				}
 				cancel()
 			}
 		})
 	}
+}
+
+// Len returns the number of open connections.
+func (h *Holder) Len() int {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return len(h.held)
 }

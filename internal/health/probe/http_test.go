@@ -101,10 +101,10 @@ func TestHTTP(t *testing.T) {
 			} {
 				res := ask(t, to, plenty)
 				if res.OK != tt.ok || !strings.Contains(res.Reason, tt.says) {
-					t.Errorf("%s %t%s: %+v", to.Check.Type, to.Check.HTTP2, tt.check, res)
+					t.Errorf("%s, HTTP/2 %t%s: Probe = %+v, want OK %t and reason %q", to.Check.Type, to.Check.HTTP2, tt.check, res, tt.ok, tt.says)
 				}
 				if to.Check.HTTP2 && res.OK != strings.HasPrefix(res.Reason, "HTTP/2") {
-					t.Errorf("HTTP/2%s: %+v", tt.check, res)
+					t.Errorf("%s: Probe = %+v, want HTTP/2 in the reason exactly on success", tt.check, res)
 				}
 			}
 		}
@@ -200,7 +200,7 @@ func TestCertificates(t *testing.T) {
 				says = "connected"
 			}
 			if res.OK != tt.ok || !strings.Contains(res.Reason, says) || res.CertDays != tt.days {
-				t.Errorf("%s%s: %+v", kind, tt.check, res)
+				t.Errorf("%s%s: Probe = %+v, want OK %t, reason %q and CertDays %d", kind, tt.check, res, tt.ok, says, tt.days)
 			}
 		}
 	}
@@ -244,7 +244,7 @@ func TestHTTPResponses(t *testing.T) {
 		})
 		res := ask(t, target(t, ap, "type=http"+tt.check), plenty)
 		if res.OK != tt.ok || !strings.Contains(res.Reason, tt.says) {
-			t.Errorf("%q: %+v", tt.response, res)
+			t.Errorf("response %q gives %+v, want OK %t and reason %q", tt.response, res, tt.ok, tt.says)
 		}
 	}
 }
@@ -268,7 +268,7 @@ func TestReasonsHideTokens(t *testing.T) {
 			io.WriteString(c, tt[1])
 		})
 		if res := ask(t, target(t, at, "type=http; path=/hunter2"+tt[0]), plenty); len(asked) == 0 || strings.Contains(res.Reason, "hunter2") {
-			t.Errorf("%q: %s", tt, res.Reason)
+			t.Errorf("%q: the reason is %q, want a request to be sent, and its token left out", tt, res.Reason)
 		}
 	}
 }

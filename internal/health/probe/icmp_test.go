@@ -14,12 +14,12 @@ func TestICMP(t *testing.T) {
 		res := ask(t, to, plenty)
 		// Without permission to send ICMP, the probe must name the missing capability.
 		if res.OK == res.Local || res.Local && !strings.Contains(res.Reason, "CAP_NET_RAW") {
-			t.Errorf("%s: %+v", at, res)
+			t.Errorf("pinging %s = %+v, want success, or a local failure that names CAP_NET_RAW", at, res)
 		}
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
 		if res := Probe(ctx, to); res.OK && !res.Local {
-			t.Errorf("%s, after the end: %+v", at, res)
+			t.Errorf("pinging %s with an ended context = %+v, want a failure", at, res)
 		}
 	}
 }
@@ -56,7 +56,7 @@ func TestICMPReply(t *testing.T) {
 		}
 		for _, tt := range tests {
 			if r.isReply(tt.msg, req, false) != tt.want {
-				t.Errorf("%s, %s", at, tt.name)
+				t.Errorf("%s, %s: isReply = %t, want %t", at, tt.name, !tt.want, tt.want)
 			}
 			if !r.t.Addr.Is4() {
 				continue
@@ -66,7 +66,7 @@ func TestICMPReply(t *testing.T) {
 				header := make([]byte, words*4)
 				header[0] = 0x40 | byte(words)
 				if r.isReply(append(header, tt.msg...), req, true) != tt.want {
-					t.Errorf("%s, with a header of %d words", tt.name, words)
+					t.Errorf("%s, with a header of %d words: isReply = %t, want %t", tt.name, words, !tt.want, tt.want)
 				}
 			}
 		}
@@ -89,7 +89,7 @@ func TestChecksum(t *testing.T) {
 			sum = sum>>16 + sum&0xffff
 		}
 		if sum != 0xffff {
-			t.Fatalf("%x", sum)
+			t.Fatalf("a message with its checksum sums to %x, want ffff", sum)
 		}
 	}
 }

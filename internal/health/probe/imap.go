@@ -35,7 +35,7 @@ func (r *attempt) IMAP() (string, error) {
 
 func (d *dialog) imapStartTLS() error {
 	const doing = "waiting for the reply to STARTTLS"
-	if err := d.say("a1 STARTTLS", doing); err != nil {
+	if err := d.send("a1 STARTTLS", doing); err != nil {
 		return err
 	}
 	for {

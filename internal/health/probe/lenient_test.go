@@ -72,7 +72,7 @@ func TestSloppyResponses(t *testing.T) {
 				}
 			})
 			if res := ask(t, target(t, ap, "type="+kind+"; body=ready"), plenty); !res.OK {
-				t.Errorf("%s, %.100q: %s", kind, response, res.Reason)
+				t.Errorf("%s: response %.100q fails with %q, want it accepted", kind, response, res.Reason)
 			}
 		}
 	}
@@ -110,18 +110,18 @@ func TestOldTLS(t *testing.T) {
 	} {
 		ap := serve(t, loopback4, func(c net.Conn) { tls.Server(c, tt.conf).Handshake() })
 		if res := ask(t, target(t, ap, "type=tcp; tls=yes"), plenty); res.OK != tt.ok || res.Local != tt.local || !res.OK && !res.Local && !strings.Contains(res.Reason, "that geodns lacks") {
-			t.Errorf("%s: %+v", tt.name, res)
+			t.Errorf("%s: Probe = %+v, want OK %t and Local %t, and a remote failure to name what geodns lacks", tt.name, res, tt.ok, tt.local)
 		}
 		to := target(t, ap, "type=tcp; tls=yes; sni=www; verify=yes")
 		to.Roots = a.roots
 		if res := ask(t, to, plenty); res.OK != tt.verified || res.Local {
-			t.Errorf("%s, verified: %+v", tt.name, res)
+			t.Errorf("%s: a verifying probe = %+v, want OK %t and no local failure", tt.name, res, tt.verified)
 		}
 		db := &mysqlServer{results: map[string][]string{"read_only": mysqlWritable}, tls: tt.conf}
 		to = target(t, serve(t, loopback4, db.handle), "type=mysql; use=db")
 		to.Entry = &Entry{User: "probe", Password: mysqlPassword, Networks: home, TLS: TLSOn}
 		if res := ask(t, to, plenty); res.OK != tt.ok || res.Local != tt.local {
-			t.Errorf("%s, database: %+v", tt.name, res)
+			t.Errorf("%s: a database probe = %+v, want OK %t and Local %t", tt.name, res, tt.ok, tt.local)
 		}
 	}
 }
@@ -170,7 +170,7 @@ func TestCertDaysOfChain(t *testing.T) {
 			to.Roots = trust.roots
 			res := ask(t, to, plenty)
 			if res.CertDays != tt.days || res.OK != (tt.days > 7) || !res.OK && !strings.Contains(res.Reason, `"middle"`) {
-				t.Errorf("%s%s: %+v", tt.name, trust.tags, res)
+				t.Errorf("%s%s: Probe = %+v, want CertDays %d, and up to 7 days a failure that names the CA", tt.name, trust.tags, res, tt.days)
 			}
 		}
 	}

@@ -55,7 +55,7 @@ func (d *dialog) line(doing string) (string, error) {
 	return strings.TrimRight(string(b), "\r\n"), nil
 }
 
-func (d *dialog) say(line, doing string) error {
+func (d *dialog) send(line, doing string) error {
 	if _, err := d.c.Write([]byte(line + "\r\n")); err != nil {
 		return d.r.failed(doing, err)
 	}
@@ -88,7 +88,7 @@ func (d *dialog) startTLS() error {
 // abrupt disconnects. On a held connection the command is buffered until close.
 func (d *dialog) logout(line string) {
 	d.r.settle()
-	if d.say(line, "logging out") != nil || d.r.hold {
+	if d.send(line, "logging out") != nil || d.r.hold {
 		return
 	}
 	if d.c.SetReadDeadline(time.Now().Add(closeGrace)) == nil {

@@ -95,11 +95,11 @@ func TestMail(t *testing.T) {
 			last := make(chan string, 1)
 			res := ask(t, target(t, serve(t, at, script(conf, tt.turns, last)), tt.check), plenty)
 			if res.OK != tt.ok || !strings.Contains(res.Reason, tt.says) {
-				t.Errorf("%s: %+v", tt.name, res)
+				t.Errorf("%s: Probe = %+v, want OK %t and reason %q", tt.name, res, tt.ok, tt.says)
 			}
 			if tt.ok {
 				if got := await(t, last); got != tt.last {
-					t.Errorf("%s: it said %q in the end", tt.name, got)
+					t.Errorf("%s: the probe's last line is %q, want %q", tt.name, got, tt.last)
 				}
 				if strings.Contains(tt.check, "tls=") != (res.CertDays == 100) {
 					t.Errorf("%s: the certificate lasts for %d days", tt.name, res.CertDays)
@@ -157,7 +157,7 @@ func TestTCP(t *testing.T) {
 			ap := serve(t, at, func(c net.Conn) { io.WriteString(c, tt.banner) })
 			res := ask(t, target(t, ap, tt.check), plenty)
 			if res.OK != tt.ok || !strings.Contains(res.Reason, tt.says) {
-				t.Errorf("%s, %q: %+v", tt.check, tt.banner, res)
+				t.Errorf("%s: banner %q gives %+v, want OK %t and reason %q", tt.check, tt.banner, res, tt.ok, tt.says)
 			}
 		}
 	}
@@ -215,6 +215,6 @@ func TestGreetingPauseIsCancelled(t *testing.T) {
 	result, stop := pausing(t, resume)
 	stop()
 	if res := await(t, result); res.OK || res.RTT >= 3*time.Second+greetPause-time.Second {
-		t.Errorf("%+v", res)
+		t.Errorf("a probe cancelled during the greeting = %+v, want a failure before the pause ends", res)
 	}
 }

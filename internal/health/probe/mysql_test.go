@@ -198,7 +198,7 @@ func TestMySQL(t *testing.T) {
 			to.Entry = &Entry{Name: "db", User: "probe", Password: mysqlPassword, Networks: home}
 			res := ask(t, to, plenty)
 			if res.OK != tt.ok || !strings.Contains(res.Reason, tt.says) || res.Role != tt.role {
-				t.Errorf("%s: %+v", tt.name, res)
+				t.Errorf("%s: Probe = %+v, want OK %t, reason %q and role %v", tt.name, res, tt.ok, tt.says, tt.role)
 			}
 		}
 	}
@@ -223,7 +223,7 @@ func TestMySQLLogin(t *testing.T) {
 	wantFail(t, try(&Entry{User: "probe", Password: mysqlPassword, Networks: home, TLS: TLSVerified}), "certificate")
 	for range 2 {
 		if got := await(t, s.quit); got != "quit" {
-			t.Error(got)
+			t.Errorf("the session ended with %q, want quit", got)
 		}
 	}
 	// A server that can't do TLS does not get the password.
@@ -232,7 +232,7 @@ func TestMySQLLogin(t *testing.T) {
 		plain.handle(c)
 	})
 	if res := try(&Entry{User: "probe", Password: mysqlPassword, Networks: home, TLS: TLSOn}); res.OK {
-		t.Errorf("%+v", res)
+		t.Errorf("a login that requires TLS, at a server without it = %+v, want a failure", res)
 	}
 }
 
@@ -248,7 +248,7 @@ func TestMySQLPackets(t *testing.T) {
 		res := ask(t, to, plenty)
 		wantFail(t, res, "")
 		if strings.Contains(res.Reason, "timeout") {
-			t.Error(res.Reason)
+			t.Errorf("an invalid packet gives %q, want a failure before the timeout", res.Reason)
 		}
 	}
 }

@@ -189,9 +189,7 @@ func (r *attempt) unsupported(method string) error {
 func (r *attempt) mysqlPassword(e *Entry, method string, nonce []byte) ([]byte, error) {
 	password := append([]byte(e.Password), 0)
 	switch {
-	case e.TLS == TLSVerified:
-		return password, nil
-	case e.Password == "":
+	case e.TLS == TLSVerified, e.Password == "":
 		return password, nil
 	case e.TLS == TLSOff && e.ServerKey != nil && method != mysqlClear:
 		for i := range password {
@@ -199,16 +197,11 @@ func (r *attempt) mysqlPassword(e *Entry, method string, nonce []byte) ([]byte, 
 		}
 		return rsa.EncryptOAEP(sha1.New(), rand.Reader, e.ServerKey, password, nil)
 	}
-	return nil, r.cleartextError(method)
-}
-
-// cleartextError returns the error for a method that would reveal the password.
-func (r *attempt) cleartextError(method string) error {
 	remedy := `"tls: verify" or "server-key"`
 	if method == mysqlClear {
 		remedy = `"tls: verify"`
 	}
-	return local("the server requested a cleartext password (%s): add %s to entry %q in geodns.yaml", method, remedy, r.c.Use)
+	return nil, local("the server requested a cleartext password (%s): add %s to entry %q in geodns.yaml", method, remedy, r.c.Use)
 }
 
 // ed25519Proof signs the nonce for MariaDB's ed25519 method. The key is derived from a password of
@@ -220,12 +213,9 @@ func ed25519Proof(password string, nonce []byte) ([]byte, error) {
 		return nil, err
 	}
 	scalar := func(parts ...[]byte) *edwards25519.Scalar {
-		d := sha512.New()
-		for _, p := range parts {
-			d.Write(p)
-		}
+		digest := sha512.Sum512(slices.Concat(parts...))
 		// SetUniformBytes cannot fail on a 64-byte digest.
-		s, _ := edwards25519.NewScalar().SetUniformBytes(d.Sum(nil))
+		s, _ := edwards25519.NewScalar().SetUniformBytes(digest[:])
 		return s
 	}
 	public := new(edwards25519.Point).ScalarBaseMult(secret).Bytes()

@@ -57,7 +57,7 @@ func TestRejects(t *testing.T) {
 	for at, kind := range nodes {
 		everyNetworkCheck(t, &wg, at, func(check string, res Result) {
 			if res.OK || res.Local || res.Silent && slices.Contains(overTCP, check) || strings.Contains(res.Reason, "permission") {
-				t.Errorf("%s, %s, %s: %+v", at, kind, check, res)
+				t.Errorf("%s, %s, %s: Probe = %+v, want a rejection that counts against the node", at, kind, check, res)
 			}
 		})
 	}
@@ -81,7 +81,7 @@ func TestOwnRoutes(t *testing.T) {
 				}
 				everyNetworkCheck(t, &wg, netip.MustParseAddr(at), func(check string, res Result) {
 					if res.OK || res.Local != tt.local && !res.Silent {
-						t.Errorf("%s, %s: %+v", at, check, res)
+						t.Errorf("%s, %s: Probe = %+v, want a failure with Local %t", at, check, res, tt.local)
 					}
 				})
 			}

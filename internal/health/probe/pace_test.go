@@ -129,7 +129,7 @@ func TestAddressIsNotFlooded(t *testing.T) {
 		s.Remove(t)
 	}
 	if len(s.paces) > 0 {
-		t.Errorf("%d paces are left", len(s.paces))
+		t.Errorf("%d rate limiters remain, want 0", len(s.paces))
 	}
 }
 

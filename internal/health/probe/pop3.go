@@ -21,7 +21,7 @@ func (r *attempt) POP3() (string, error) {
 	}
 	if r.c.TLS == steertxt.TLSStart {
 		const doing = "waiting for the reply to STLS"
-		if err := d.say("STLS", doing); err != nil {
+		if err := d.send("STLS", doing); err != nil {
 			return "", err
 		}
 		if _, err := d.positive(doing); err != nil {

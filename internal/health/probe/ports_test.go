@@ -11,6 +11,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"geodns/tests/needs"
 )
 
 // asChild is set when the test runs in its own network namespace.
@@ -24,6 +26,7 @@ func TestPortsAreShared(t *testing.T) {
 		connectWithFewPorts(t)
 		return
 	}
+	needs.Programs(t, "ip")
 	cmd := exec.Command(os.Args[0], "-test.run=^TestPortsAreShared$", "-test.v")
 	cmd.Env = append(os.Environ(), asChild+"=1")
 	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET}
@@ -34,17 +37,16 @@ func TestPortsAreShared(t *testing.T) {
 	}
 	out, err := cmd.CombinedOutput()
 	if err != nil && len(out) == 0 {
-		t.Logf("NOT TESTED: there is no network namespace to be had: %v", err)
-		return
+		needs.Unmet(t, "network namespaces")
 	}
 	if err != nil || !strings.Contains(string(out), "--- PASS") {
-		t.Errorf("%v\n%s", err, out)
+		t.Errorf("the test failed in its network namespace: %v\n%s", err, out)
 	}
 }
 
 func connectWithFewPorts(t *testing.T) {
 	if out, err := exec.Command("ip", "link", "set", "lo", "up").CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, out)
+		t.Fatalf("bringing loopback up: %v: %s", err, out)
 	}
 	if err := os.WriteFile("/proc/sys/net/ipv4/ip_local_port_range", []byte("40000 40001"), 0); err != nil {
 		t.Fatal(err)

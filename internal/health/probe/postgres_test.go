@@ -133,7 +133,7 @@ func TestPostgres(t *testing.T) {
 			to.Entry = &Entry{Name: "db", User: "probe", Password: "p", Networks: home}
 			res := ask(t, to, plenty)
 			if res.OK != tt.ok || !strings.Contains(res.Reason, tt.says) || res.Role != tt.role {
-				t.Errorf("%s: %+v", tt.name, res)
+				t.Errorf("%s: Probe = %+v, want OK %t, reason %q and role %v", tt.name, res, tt.ok, tt.says, tt.role)
 			}
 		}
 	}
@@ -155,12 +155,12 @@ func TestPostgresLogin(t *testing.T) {
 	s := &postgresServer{row: row, auth: "password", tls: a.config(t, 48*time.Hour), quit: make(chan string, 9)}
 	wantOK(t, try(s, &Entry{User: "probe", Password: "p", Networks: home, TLS: TLSVerified, TLSName: "www.example"}), "writable")
 	if q := await(t, s.quit); q != "quit" {
-		t.Error(q)
+		t.Errorf("the session ended with %q, want quit", q)
 	}
 	res = try(s, &Entry{User: "probe", Password: secret, Networks: home, TLS: TLSVerified, TLSName: "www.example"})
 	wantFail(t, res, "error 28P01 while logging in: password authentication failed")
 	if strings.Contains(res.Reason, secret) {
-		t.Error(res.Reason)
+		t.Errorf("the reason has the password: %s", res.Reason)
 	}
 	wantFail(t, try(s, &Entry{User: "probe", Password: "p", Networks: home, TLS: TLSVerified, TLSName: "other.example"}), "other.example")
 	wantFail(t, try(&postgresServer{row: row}, &Entry{User: "probe", Password: "p", Networks: home, TLS: TLSOn}), "refused TLS")
@@ -187,7 +187,7 @@ func TestPostgresRounds(t *testing.T) {
 	for text, ok := range map[string]bool{"R,,r=a,i,s=i=,i=4096": true, "r=,i=99999,i=99999": true, "r=a,s=b,i=10000000": false, "r=a,s=b,i=+010000000": false} {
 		for _, r := range []io.Reader{strings.NewReader(text), iotest.OneByteReader(strings.NewReader(text))} {
 			if _, err := io.ReadAll(&rounds{Reader: r}); ok != (err == nil) {
-				t.Errorf("%s: %v", text, err)
+				t.Errorf("reading %s: error %v, want accepted %t", text, err, ok)
 			}
 		}
 	}

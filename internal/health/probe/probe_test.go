@@ -121,7 +121,7 @@ func TestStubbornServers(t *testing.T) {
 					}
 					res := ask(t, to, little)
 					if res.OK || res.Local || strings.Contains(res.Reason, "127.0.0.1") || strings.Contains(res.Reason, "secret") {
-						t.Errorf("%s: %+v", check, res)
+						t.Errorf("%s: Probe = %+v, want a remote failure that names neither address nor secret", check, res)
 					}
 				})
 			}
@@ -178,7 +178,7 @@ func TestRefused(t *testing.T) {
 			res := ask(t, to, plenty)
 			wantFail(t, res, "connection refused")
 			if res.Local {
-				t.Errorf("%s: a refusal is local", check)
+				t.Errorf("%s: a refused connection counts as a local failure, want it to count against the node", check)
 			}
 		}
 	}
@@ -207,14 +207,14 @@ func TestNoEntry(t *testing.T) {
 		res := ask(t, target(t, netip.AddrPortFrom(loopback4, 0), check), plenty)
 		wantFail(t, res, `entry "db" not found`)
 		if !res.Local {
-			t.Errorf("%s: %+v", check, res)
+			t.Errorf("%s without its entry = %+v, want a local failure", check, res)
 		}
 	}
 }
 
 // A password is sent only to the entry's networks.
 func TestNetworks(t *testing.T) {
-	ap := serve(t, loopback4, func(net.Conn) { t.Error("connected") })
+	ap := serve(t, loopback4, func(net.Conn) { t.Error("the probe connected to an address outside the entry's networks") })
 	for _, networks := range [][]netip.Prefix{nil, {netip.MustParsePrefix("10.0.0.0/8"), netip.MustParsePrefix("127.0.0.2/32")}} {
 		for _, check := range []string{"type=mysql; use=db", "type=postgres; use=db"} {
 			to := target(t, ap, check)
@@ -222,7 +222,7 @@ func TestNetworks(t *testing.T) {
 			res := ask(t, to, plenty)
 			wantFail(t, res, "does not allow sending its password to 127.0.0.1")
 			if !res.Local {
-				t.Errorf("%s: %+v", check, res)
+				t.Errorf("%s outside the entry's networks = %+v, want a local failure", check, res)
 			}
 		}
 	}
@@ -247,7 +247,7 @@ func TestUnreachable(t *testing.T) {
 		r.routed = func(netip.AddrPort) bool { return tt.routed }
 		err := r.failed("testing", &net.OpError{Op: "dial", Err: os.NewSyscallError("connect", tt.err)})
 		if !strings.Contains(err.Error(), tt.says) || isLocal(err) != tt.local {
-			t.Errorf("%v: %v, local %t", tt.err, err, isLocal(err))
+			t.Errorf("failed(%v) = %v, local %t; want %q, local %t", tt.err, err, isLocal(err), tt.says, tt.local)
 		}
 	}
 }
@@ -287,7 +287,7 @@ func FuzzClean(f *testing.F) {
 	f.Fuzz(func(t *testing.T, s string) {
 		got := clean(s)
 		if len(got) > maxReason || strings.ContainsAny(got, "\r\n\x1b") || got == "" || got != clean(got) {
-			t.Errorf("%q: %q", s, got)
+			t.Errorf("clean(%q) = %q, want one short printable line that clean leaves alone", s, got)
 		}
 	})
 }

@@ -2,7 +2,6 @@ package probe
 
 import (
 	"context"
-	"fmt"
 	"net/netip"
 
 	"geodns/internal/dns/steertxt"
@@ -18,17 +17,4 @@ func Reach(ctx context.Context, how steertxt.CheckType, from netip.Addr, at neti
 	defer r.close()
 	r.anyAnswer = how == steertxt.CheckDNS
 	return r.do()
-}
-
-// answers sends a query and accepts any response.
-func (r *attempt) answers() (string, error) {
-	q, wire, err := r.question()
-	if err != nil {
-		return "", err
-	}
-	in, err := r.dnsUDP(q, wire)
-	if err != nil {
-		return "", err
-	}
-	return fmt.Sprintf("answered %s", rcodeName(in.Rcode)), nil
 }

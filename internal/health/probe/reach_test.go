@@ -35,7 +35,7 @@ func TestReachDNS(t *testing.T) {
 		})
 		wantOK(t, reach(t, steertxt.CheckDNS, at), "answered ")
 		if q := await(t, asked); q.Name != "." || q.Qtype != dns.TypeSOA {
-			t.Errorf("it asked for %s %d", q.Name, q.Qtype)
+			t.Errorf("Reach queried %s type %d, want the SOA of the root", q.Name, q.Qtype)
 		}
 	}
 }
@@ -61,7 +61,7 @@ func TestReachICMP(t *testing.T) {
 	for _, at := range loopbacks(t) {
 		r := reach(t, steertxt.CheckICMP, netip.AddrPortFrom(at, 0))
 		if r.OK == r.Local || r.Local && !strings.Contains(r.Reason, "CAP_NET_RAW") {
-			t.Errorf("%s: %+v", at, r)
+			t.Errorf("pinging %s = %+v, want success, or a local failure that names CAP_NET_RAW", at, r)
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package probe
 
 import (
+	"cmp"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -8,6 +9,7 @@ import (
 	"net"
 	"net/netip"
 	"os"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -16,6 +18,7 @@ import (
 
 	"geodns/internal/base/guard"
 	"geodns/internal/base/limit"
+	"geodns/internal/base/plain"
 )
 
 // maxReason is the maximum length of Result.Reason, in bytes.
@@ -45,16 +48,9 @@ func clean(s string) string {
 	}
 	out := b.String()
 	if len(out) > maxReason {
-		out = out[:maxReason-len("…")]
-		for !utf8.ValidString(out) {
-			out = out[:len(out)-1]
-		}
-		out += "…"
+		return plain.Clip(out, maxReason-len("…"), "…")
 	}
-	if out == "" {
-		return "no reason given"
-	}
-	return out
+	return cmp.Or(out, "no reason given")
 }
 
 // sizeLimitError is returned when a target sends too much data. Its value is the limit in bytes.
@@ -138,25 +134,18 @@ func timedOut(err error) bool {
 // isLocalErrno reports whether err is caused by local resources or permissions rather than by the
 // target.
 func isLocalErrno(err error) bool {
-	for _, e := range []syscall.Errno{
+	return slices.ContainsFunc([]syscall.Errno{
 		syscall.EMFILE, syscall.ENFILE, syscall.ENOBUFS, syscall.ENOMEM, syscall.EADDRNOTAVAIL,
 		syscall.EACCES, syscall.EPERM, syscall.EAFNOSUPPORT,
-	} {
-		if errors.Is(err, e) {
-			return true
-		}
-	}
-	return false
+	}, func(e syscall.Errno) bool { return errors.Is(err, e) })
 }
 
 // bare strips the redundant address and operation that package net adds to an error.
 func bare(err error) error {
-	var op *net.OpError
-	var errno syscall.Errno
-	switch {
-	case errors.As(err, &errno):
+	if errno, ok := errors.AsType[syscall.Errno](err); ok {
 		return errno
-	case errors.As(err, &op):
+	}
+	if op, ok := errors.AsType[*net.OpError](err); ok {
 		return op.Err
 	}
 	return err

@@ -21,7 +21,7 @@ func TestSend(t *testing.T) {
 	wantOK(t, ask(t, to, plenty), "+PONG")
 	to.Guard = guard.New(home)
 	if res := ask(t, to, plenty); !res.Local || !strings.Contains(res.Reason, `add "PING" to probe-send`) {
-		t.Errorf("an internal address: %+v", res)
+		t.Errorf("send= to an internal address gives %+v, want a local failure that advises probe-send", res)
 	}
 	to.Sendable = []string{"PING"}
 	wantOK(t, ask(t, to, plenty), "+PONG")
@@ -35,7 +35,7 @@ func TestEntryOfAnotherKind(t *testing.T) {
 		to := target(t, ap, "type=tcp; tls=yes; use=e")
 		to.Entry = e
 		if res := ask(t, to, plenty); !res.Local {
-			t.Errorf("%+v: %+v", e, res)
+			t.Errorf("a TLS check with entry %+v = %+v, want a local failure", e, res)
 		}
 	}
 	// The entry's CA is enforced without verify=yes. Without a name, the address must be certified.
@@ -43,7 +43,7 @@ func TestEntryOfAnotherKind(t *testing.T) {
 		to := target(t, ap, "type=tcp; tls=yes; use=e"+tags)
 		to.Entry = &Entry{Roots: a.roots}
 		if res := ask(t, to, plenty); res.OK != (says == "connected") || res.Local || !strings.Contains(res.Reason, says) {
-			t.Errorf("%s: %+v", tags, res)
+			t.Errorf("%s: Probe = %+v, want reason %q, and no local failure", tags, res, says)
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"geodns/internal/base/due"
 	"geodns/internal/base/limit"
 )
 
@@ -57,7 +58,7 @@ type Schedule struct {
 	tasks    taskHeap
 	paces    map[netip.Prefix]*pace
 	inFlight map[account]int
-	wake     chan struct{}
+	loop     due.Loop
 	probing  sync.WaitGroup
 }
 
@@ -76,7 +77,7 @@ const (
 // NewSchedule returns a Schedule with the given limit on probes in flight.
 func NewSchedule(most int) *Schedule {
 	return &Schedule{
-		slots: make(chan struct{}, most), wake: make(chan struct{}, 1), paces: map[netip.Prefix]*pace{}, inFlight: map[account]int{},
+		slots: make(chan struct{}, most), loop: due.NewLoop(), paces: map[netip.Prefix]*pace{}, inFlight: map[account]int{},
 	}
 }
 
@@ -87,7 +88,7 @@ func (s *Schedule) Add(t *Task) {
 	heap.Push(&s.tasks, t)
 	s.join(t)
 	s.mu.Unlock()
-	s.poke()
+	s.loop.Wake()
 }
 
 // Remove stops a task. A probe in flight is cancelled and not reported.
@@ -116,7 +117,7 @@ func (s *Schedule) Soon(t *Task) {
 		}
 	}
 	s.mu.Unlock()
-	s.poke()
+	s.loop.Wake()
 }
 
 // Next returns when a task's next probe is due. The time is zero while a probe is in flight, and in
@@ -130,28 +131,10 @@ func (s *Schedule) Next(t *Task) time.Time {
 	return t.next
 }
 
-func (s *Schedule) poke() {
-	select {
-	case s.wake <- struct{}{}:
-	default:
-	}
-}
-
 // Run starts probes until the context ends, then waits for the cancelled probes to return.
 func (s *Schedule) Run(ctx context.Context) {
 	defer s.probing.Wait()
-	timer := time.NewTimer(0)
-	defer timer.Stop()
-	for {
-		wait := s.start(ctx)
-		timer.Reset(wait)
-		select {
-		case <-ctx.Done():
-			return
-		case <-timer.C:
-		case <-s.wake:
-		}
-	}
+	s.loop.Run(ctx, func() time.Duration { return s.start(ctx) })
 }
 
 // start launches the probes that are due and returns the time until the next one.
@@ -189,20 +172,18 @@ func (s *Schedule) start(ctx context.Context) time.Duration {
 		s.count(t, 1)
 		removable, cancel := context.WithCancel(ctx)
 		t.cancel = cancel
-		s.probing.Add(1)
-		go s.probe(removable, t, now)
+		s.probing.Go(func() { s.probe(removable, t, now) })
 	}
 	return time.Hour
 }
 
 func (s *Schedule) probe(ctx context.Context, t *Task, began time.Time) {
-	defer s.probing.Done()
 	if t.Prepare != nil {
 		t.Prepare(ctx)
 		began = time.Now()
 	}
 	limited, cancel := context.WithTimeout(ctx, t.Timeout)
-	c := newClock(limited)
+	c := newStallDetector(limited)
 	r := t.Probe(context.WithValue(limited, untimed{}, ctx))
 	r = discountStall(r, c.late(), t.Timeout)
 	cancel()
@@ -230,7 +211,7 @@ func (s *Schedule) probe(ctx context.Context, t *Task, began time.Time) {
 		t.next, t.again = time.Now(), false
 	}
 	heap.Push(&s.tasks, t)
-	s.poke()
+	s.loop.Wake()
 }
 
 // stallDetector detects whether this process was running at a probe's deadline. A process that was
@@ -242,7 +223,7 @@ type stallDetector struct {
 	woken    chan time.Time // when the deadline was noticed
 }
 
-func newClock(limited context.Context) *stallDetector {
+func newStallDetector(limited context.Context) *stallDetector {
 	c := &stallDetector{woken: make(chan time.Time, 1)}
 	c.deadline, _ = limited.Deadline()
 	c.stop = context.AfterFunc(limited, func() { c.woken <- time.Now() })

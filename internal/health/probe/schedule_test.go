@@ -171,7 +171,7 @@ func TestScheduleLate(t *testing.T) {
 				Every: time.Hour, Timeout: timeout, Probe: tt.probe,
 				Report: func(r Result, _ time.Time) {
 					if r.Local != tt.local {
-						t.Errorf("%s: %+v", tt.name, r)
+						t.Errorf("%s: the result is %+v, want Local %t", tt.name, r, tt.local)
 					}
 				},
 			})
@@ -195,7 +195,7 @@ func TestExcuse(t *testing.T) {
 	} {
 		got := discountStall(tt.r, tt.late, timeout)
 		if got.Local != tt.local || got.OK != tt.r.OK {
-			t.Errorf("%+v, %v late: %+v", tt.r, tt.late, got)
+			t.Errorf("discountStall(%+v, %v) = %+v, want Local %t and OK unchanged", tt.r, tt.late, got, tt.local)
 		}
 		if excused := got.Reason != tt.r.Reason; excused != (got.Local && !tt.r.Local) {
 			t.Errorf("%+v, %v late: the reason is %q", tt.r, tt.late, got.Reason)

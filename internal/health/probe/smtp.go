@@ -71,7 +71,7 @@ func (r *attempt) SMTP() (string, error) {
 // the whole reply.
 func (d *dialog) command(line, code, doing string) (string, error) {
 	if line != "" {
-		if err := d.say(line, doing); err != nil {
+		if err := d.send(line, doing); err != nil {
 			return "", err
 		}
 	}

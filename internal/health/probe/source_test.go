@@ -32,11 +32,11 @@ func TestSource(t *testing.T) {
 			wg.Go(func() {
 				to.Source = netip.MustParseAddr(tt.source)
 				if res := ask(t, to, plenty); res.Reason != "connection refused" && res.Reason != "echo reply" {
-					t.Errorf("%s from %s: %+v", check, to.Source, res)
+					t.Errorf("%s from %s = %+v, want a refused connection or an echo reply", check, to.Source, res)
 				}
 				to.Source = netip.MustParseAddr(tt.missing)
 				if res := ask(t, to, plenty); !res.Local || !strings.Contains(res.Reason, "source address "+tt.missing+" is not an address of this machine") {
-					t.Errorf("%s from %s: %+v", check, to.Source, res)
+					t.Errorf("%s from %s = %+v, want a local failure that names the missing source", check, to.Source, res)
 				}
 			})
 		}

@@ -12,7 +12,7 @@ func (r *attempt) TCP() (string, error) {
 		return "", err
 	}
 	if r.c.Send != "" {
-		if err := d.say(r.c.Send, "sending the line in send="); err != nil {
+		if err := d.send(r.c.Send, "sending the line in send="); err != nil {
 			return "", err
 		}
 	}

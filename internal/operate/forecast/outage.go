@@ -134,23 +134,19 @@ func (m *Model) unreachable(p *steer.Program) *Unreachable {
 
 // verdicts returns the verdicts on a zone's targets by local slot, with the lost ones down.
 func (m *Model) verdicts(b *steer.LiveProgram, lost []bool) *health.Verdicts {
-	states, troubled := make([]health.State, len(lost)), slices.Clone(lost)
-	var requests []health.AgentRequest
+	var table health.Table
 	for i := range lost {
-		states[i] = health.Up
-		v := m.World.Verdicts
-		if b.Slots != nil {
+		state, troubled, agent := health.Up, false, health.AgentRequest{Slot: uint32(i), Share: health.WholeShare}
+		if v := m.World.Verdicts; b.Slots != nil {
 			slot := b.Slots[i]
-			states[i], troubled[i] = v.State(slot), lost[i] || v.Troubled(slot)
-			if v.Drained(slot) || v.Share(slot) < health.WholeShare {
-				requests = append(requests, health.AgentRequest{Slot: uint32(i), Drain: v.Drained(slot), Share: v.Share(slot)})
-			}
+			state, troubled, agent.Drain, agent.Share = v.State(slot), v.Troubled(slot), v.Drained(slot), v.Share(slot)
 		}
 		if lost[i] {
-			states[i] = health.Down
+			state, troubled = health.Down, true
 		}
+		table.Set(state, troubled, agent)
 	}
-	return health.NewVerdicts(states, troubled).WithAgentRequests(requests)
+	return table.Verdicts()
 }
 
 // NodesOf returns the probe targets of each node, address and host that a program steers.
